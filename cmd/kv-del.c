@@ -12,29 +12,31 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define HELP                                                                 \
-	"usage: kv-del [options] KEY...\n"                                   \
-	"       kv-del [options] [-f] --prefix P\n"                          \
-	"\n"                                                                 \
-	"Deletes the KEYs, all at once. Exits 1 if none of them existed.\n"  \
-	"\n"                                                                 \
-	"  -p, --prefix P         all keys that begin with P\n"              \
-	"  -f, --force            do not ask, and let P be '': every key\n"  \
-	"  -c, --count            print how many were deleted\n"             \
-	"      --if-version V     only if the one KEY still has version V\n" \
-	"      --fenced           only while the lock of kv-lock is held\n"  \
-	"      --debug-unreliable let the sync of this write fail at "       \
+#define HELP                                                                  \
+	"usage: kv-del [options] KEY...\n"                                    \
+	"       kv-del [options] [-f] --prefix P\n"                           \
+	"\n"                                                                  \
+	"Deletes the KEYs, all at once. Exits 1 if none of them existed.\n"   \
+	"\n"                                                                  \
+	"  -p, --prefix P         all keys that begin with P\n"               \
+	"  -f, --force            do not ask, and let P be '': every key\n"   \
+	"  -c, --count            print how many were deleted\n"              \
+	"      --per-tag          in Ceph: at once only those of one {tag}\n" \
+	"      --if-version V     only if the one KEY still has version V\n"  \
+	"      --fenced           only while the lock of kv-lock is held\n"   \
+	"      --debug-unreliable let the sync of this write fail at "        \
 	"times\n" CLIENT_OPTIONS_HELP
 
 #define SHORT_OPTIONS "p:fc" CLIENT_OPTIONS_SHORT
 
-enum { OPT_IF_VERSION = 256, OPT_FENCED, OPT_DEBUG_UNRELIABLE };
+enum { OPT_IF_VERSION = 256, OPT_PER_TAG, OPT_FENCED, OPT_DEBUG_UNRELIABLE };
 
 static const struct option long_options[] = {
 	{"prefix", required_argument, NULL, 'p'},
 	{"force", no_argument, NULL, 'f'},
 	{"count", no_argument, NULL, 'c'},
 	{"if-version", required_argument, NULL, OPT_IF_VERSION},
+	{"per-tag", no_argument, NULL, OPT_PER_TAG},
 	{"fenced", no_argument, NULL, OPT_FENCED},
 	{"debug-unreliable", no_argument, NULL, OPT_DEBUG_UNRELIABLE},
 	CLIENT_OPTIONS_LONG,
@@ -64,6 +66,9 @@ static int take_option(struct job *job, int letter)
 		job->each.condition = KV_IF_VERSION;
 		return parse_number("--if-version", optarg, 0, INT64_MAX,
 				    &job->each.if_version);
+	case OPT_PER_TAG:
+		job->req.per_tag = true;
+		return 0;
 	case OPT_FENCED:
 		job->fenced = true;
 		return 0;

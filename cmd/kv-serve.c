@@ -100,6 +100,18 @@
 	"      --election-timeout MS  how long it may be silent\n"            \
 	"      --allow-faults       obey orders to cut links, for tests\n"    \
 	"\n"                                                                  \
+	"As a front end of a Ceph cluster:\n"                                 \
+	"\n"                                                                  \
+	"      --rados POOL         serve the keys in POOL or "               \
+	"POOL/NAMESPACE\n"                                                    \
+	"      --ceph-conf FILE     Ceph's configuration\n"                   \
+	"      --ceph-user NAME     log in as client.NAME (admin)\n"          \
+	"      --buckets N          objects that a new store begins with "    \
+	"(8)\n"                                                               \
+	"      --bucket-keys N      keys at which they are split (200000)\n"  \
+	"      --sweep SECONDS      how often expired keys are removed "      \
+	"(600)\n"                                                             \
+	"\n"                                                                  \
 	"  -h, --help               print this\n"                             \
 	"  -V, --version            print the version\n"
 
@@ -145,6 +157,8 @@ static int name_files(struct job *job)
 {
 	const char *dir = job->options.server.dir;
 
+	if (dir == NULL)
+		return 0;
 	if (asprintf(&job->pid_file_default, "%s/kv-serve.pid", dir) < 0 ||
 	    asprintf(&job->log_file, "%s/kv-serve.log", dir) < 0)
 		return err_set(KV_ENOMEM, "out of memory");

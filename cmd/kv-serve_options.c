@@ -5,6 +5,7 @@
 
 #include "base/err.h"
 #include "base/parse.h"
+#include "rados/layout.h"
 
 #include <bsd/stdlib.h>
 #include <fcntl.h>
@@ -44,6 +45,12 @@ enum {
 	OPT_SURVIVOR,
 	OPT_DEBUG_SEED,
 	OPT_DEBUG_RATE,
+	OPT_RADOS,
+	OPT_CEPH_CONF,
+	OPT_CEPH_USER,
+	OPT_BUCKETS,
+	OPT_BUCKET_KEYS,
+	OPT_SWEEP,
 };
 
 const struct option serve_options_long[] = {
@@ -81,6 +88,12 @@ const struct option serve_options_long[] = {
 	{"survivor", no_argument, NULL, OPT_SURVIVOR},
 	{"debug-seed", required_argument, NULL, OPT_DEBUG_SEED},
 	{"debug-rate", required_argument, NULL, OPT_DEBUG_RATE},
+	{"rados", required_argument, NULL, OPT_RADOS},
+	{"ceph-conf", required_argument, NULL, OPT_CEPH_CONF},
+	{"ceph-user", required_argument, NULL, OPT_CEPH_USER},
+	{"buckets", required_argument, NULL, OPT_BUCKETS},
+	{"bucket-keys", required_argument, NULL, OPT_BUCKET_KEYS},
+	{"sweep", required_argument, NULL, OPT_SWEEP},
 	{"node", required_argument, NULL, OPT_NODE},
 	{"mode", required_argument, NULL, OPT_MODE},
 	{"members", required_argument, NULL, OPT_MEMBERS},
@@ -106,8 +119,7 @@ void serve_options_init(struct serve_options *o)
 	const char *dir = getenv("KV_DIR");
 
 	*o = (struct serve_options){
-		.server = {.dir = dir != NULL && dir[0] != '\0' ? dir
-								: "kv-data",
+		.server = {.dir = dir != NULL && dir[0] != '\0' ? dir : NULL,
 			   .max_line = SERVER_MAX_LINE,
 			   .scrub_rate = SCRUB_RATE,
 			   .history = HISTORY,
@@ -239,6 +251,29 @@ static int take_number(struct serve_options *o, int letter, const char *text)
 	return r;
 }
 
+static int take_rados(struct rados_options *o, int letter, const char *arg)
+{
+	switch (letter) {
+	case OPT_RADOS:
+		o->ceph.pool = arg;
+		return 0;
+	case OPT_CEPH_CONF:
+		o->ceph.conf = arg;
+		return 0;
+	case OPT_CEPH_USER:
+		o->ceph.user = arg;
+		return 0;
+	case OPT_BUCKETS:
+		return parse_number("--buckets", arg, 1, LAYOUT_BUCKETS_MAX,
+				    &o->buckets);
+	case OPT_BUCKET_KEYS:
+		return parse_number("--bucket-keys", arg, 8, LAYOUT_KEYS_MAX,
+				    &o->bucket_keys);
+	default:
+		return parse_seconds("--sweep", arg, &o->sweep_ms);
+	}
+}
+
 int serve_option_take(struct serve_options *o, int letter, const char *arg)
 {
 	switch (letter) {
@@ -312,6 +347,9 @@ int serve_option_take(struct serve_options *o, int letter, const char *arg)
 		return parse_rate(arg, &o->server.debug_rate);
 	case '?':
 		return KV_EUSAGE; /* getopt_long() has said what is wrong */
+	case OPT_RADOS ... OPT_SWEEP:
+		o->server.rados = &o->rados;
+		return take_rados(&o->rados, letter, arg);
 	default:
 		return letter >= OPT_NODE
 			       ? node_option_take(&o->node, letter, arg)
@@ -319,11 +357,44 @@ int serve_option_take(struct serve_options *o, int letter, const char *arg)
 	}
 }
 
+static int check_rados(struct serve_options *o)
+{
+	const struct server_options *s = &o->server;
+
+	if (o->rados.ceph.pool == NULL || o->rados.ceph.pool[0] == '\0')
+		return err_set(KV_EUSAGE,
+			       "which of Ceph's pools? give --rados POOL");
+	if (o->node.given || o->node.mode != NULL)
+		return err_set(KV_EUSAGE,
+			       "--rados does not go with the options of a "
+			       "node: front ends need not know each other");
+	if (o->check || o->salvage || o->moved || o->survivor)
+		return err_set(KV_EUSAGE,
+			       "--check, --salvage, --moved and --survivor are "
+			       "for a directory, not for --rados");
+	if (s->threads > 1)
+		return err_set(KV_EUSAGE, "a front end has one event loop: "
+					  "start several instead of --threads");
+	if ((o->search_given && s->search != NULL) || !o->search.keeps_stem)
+		return err_set(KV_EUSAGE, "a store in Ceph cannot be searched");
+	if (s->no_port && s->dir == NULL && s->socket == NULL)
+		return err_set(
+			KV_EUSAGE,
+			"with --port none a front end needs --socket or --dir");
+	o->server.search = NULL;
+	return 0;
+}
+
 int serve_options_check(struct serve_options *o)
 {
 	int r;
 
-	if (o->server.dir[0] == '\0')
+	/* A front end needs one only for its log. */
+	if (o->server.dir == NULL && (o->server.rados == NULL || o->background))
+		o->server.dir = "kv-data";
+	if (o->server.rados != NULL && (r = check_rados(o)) != 0)
+		return r;
+	if (o->server.dir != NULL && o->server.dir[0] == '\0')
 		return err_set(KV_EUSAGE, "--dir needs the name of a "
 					  "directory");
 	if (o->salvage != (o->salvage_to != NULL))

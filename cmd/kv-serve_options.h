@@ -6,6 +6,7 @@
 
 #include "kv-serve_node.h"
 
+#include "replica/rados.h"
 #include "search/search.h"
 #include "serve/server.h"
 
@@ -20,6 +21,7 @@ struct serve_options {
 	const char *search_prefixes[SEARCH_PREFIXES_MAX];
 	bool search_given;
 	struct node_choice node;
+	struct rados_options rados;
 	const char *host; /* NULL: not given */
 	int port;	  /* -1: not given */
 	bool hash_token;

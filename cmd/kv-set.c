@@ -30,6 +30,8 @@
 	"      --replace P        with --bulk: other keys that begin with P "  \
 	"go\n"                                                                 \
 	"      --chunk N          with --bulk: N records at a time\n"          \
+	"      --per-tag          with --bulk, in Ceph: all or none of each "  \
+	"{tag}\n"                                                              \
 	"  -j, --json             records are JSON objects, one a line\n"      \
 	"  -0, --null             records are KEY NUL VALUE NUL\n"             \
 	"      --check-only       with --bulk: read the records, store none\n" \
@@ -55,6 +57,7 @@ enum {
 	OPT_BULK = 256,
 	OPT_CHUNK,
 	OPT_REPLACE,
+	OPT_PER_TAG,
 	OPT_ADD,
 	OPT_APPEND,
 	OPT_TOUCH,
@@ -80,7 +83,7 @@ struct job {
 	uint64_t chunk;
 	const char *replace; /* a prefix, or NULL */
 	int64_t by;	     /* of ADD */
-	bool check_only, formatted, conditional, fenced, print_version;
+	bool check_only, formatted, conditional, fenced, per_tag, print_version;
 	char *operands[2]; /* KEY VALUE, or FILE */
 	int noperands;
 };
@@ -93,6 +96,7 @@ static const struct option long_options[] = {
 	{"bulk", no_argument, NULL, OPT_BULK},
 	{"chunk", required_argument, NULL, OPT_CHUNK},
 	{"replace", required_argument, NULL, OPT_REPLACE},
+	{"per-tag", no_argument, NULL, OPT_PER_TAG},
 	{"json", no_argument, NULL, 'j'},
 	{"null", no_argument, NULL, '0'},
 	{"ttl", required_argument, NULL, 'x'},
@@ -195,6 +199,9 @@ static int take_option(struct job *job, int letter, int argc, char **argv)
 	case OPT_CHECK_ONLY:
 		job->check_only = true;
 		return 0;
+	case OPT_PER_TAG:
+		job->per_tag = true;
+		return 0;
 	case OPT_FENCED:
 		job->fenced = true;
 		return 0;
@@ -211,10 +218,12 @@ static int take_option(struct job *job, int letter, int argc, char **argv)
 
 static int check_options(const struct job *job)
 {
-	if (job->mode != BULK && (job->chunk != 0 || job->replace != NULL ||
-				  job->formatted || job->check_only))
-		return err_set(KV_EUSAGE, "--chunk, --replace, --json, --null "
-					  "and --check-only go with --bulk");
+	if (job->mode != BULK &&
+	    (job->chunk != 0 || job->replace != NULL || job->per_tag ||
+	     job->formatted || job->check_only))
+		return err_set(KV_EUSAGE,
+			       "--chunk, --replace, --per-tag, --json, --null "
+			       "and --check-only go with --bulk");
 	if (job->chunk != 0 && job->replace != NULL)
 		return err_set(KV_EUSAGE, "--replace is one write: leave "
 					  "--chunk out");
@@ -325,6 +334,7 @@ static int set_bulk(const struct job *job)
 		.chunk = job->chunk,
 		.replace = job->replace,
 		.check_only = job->check_only,
+		.per_tag = job->per_tag,
 		.fenced = job->fenced,
 		.ttl_ms = job->write.ttl_ms,
 		.debug_unreliable = job->write.debug_unreliable,

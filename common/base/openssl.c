@@ -4,51 +4,25 @@
 #include "base/openssl.h"
 
 #include "base/err.h"
+#include "base/library.h"
 
-#include <dlfcn.h>
-#include <pthread.h>
-
-#define LIBRARY "libssl.so.3"
-
+#define SYMBOL(name) {#name, offsetof(struct openssl, name)},
+static const struct library_symbol symbols[] = {OPENSSL_FUNCTIONS(SYMBOL){0}};
 static struct openssl functions;
-static char failure[ERR_TEXT_MAX]; /* "": none */
 
-static void load(void)
-{
-	static const struct {
-		const char *name;
-		size_t offset;
-	} names[] = {
-#define OPENSSL_NAME(name) {#name, offsetof(struct openssl, name)},
-		OPENSSL_FUNCTIONS(OPENSSL_NAME)
-#undef OPENSSL_NAME
-	};
-	/* It brings libcrypto along, where the other half of them is. */
-	void *library = dlopen(LIBRARY, RTLD_NOW | RTLD_LOCAL);
-
-	for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++) {
-		void *function =
-			library != NULL ? dlsym(library, names[i].name) : NULL;
-
-		if (function == NULL) {
-			snprintf(failure, sizeof(failure), "%s", dlerror());
-			return;
-		}
-		memcpy((char *)&functions + names[i].offset, &function,
-		       sizeof(function));
-	}
-}
+/* It brings libcrypto along, where the other half of them is. */
+static struct library library = {
+	.file = "libssl.so.3", .symbols = symbols, .table = &functions};
 
 int openssl_load(const struct openssl **out)
 {
-	static pthread_once_t once = PTHREAD_ONCE_INIT;
+	const char *failure = library_load(&library);
 
-	pthread_once(&once, load);
 	*out = &functions;
-	return failure[0] == '\0'
-		       ? 0
-		       : err_set(KV_EUNAVAILABLE,
-				 "TLS needs OpenSSL 3, which cannot be loaded: "
-				 "%s; install libssl3",
-				 failure);
+	if (failure == NULL)
+		return 0;
+	return err_set(KV_EUNAVAILABLE,
+		       "TLS needs OpenSSL 3, which cannot be loaded: %s; "
+		       "install libssl3",
+		       failure);
 }

@@ -101,6 +101,12 @@ static inline bool key_is_system(struct slice key)
 					      sizeof(KEY_SYSTEM_PREFIX) - 1));
 }
 
+/* Whether a client could have stored it. */
+static inline bool key_can_exist(struct slice key)
+{
+	return key.len != 0 && key.len <= KV_KEY_MAX && !key_is_system(key);
+}
+
 /* KV_EUSAGE, with the text. */
 int key_refuse_system(void);
 
@@ -135,7 +141,8 @@ struct range {
 	bool whole, to_write;
 };
 
-#define REQUEST_CLIENT 16u /* bytes of a client's name */
+#define REQUEST_CLIENT 16u		      /* bytes of a client's name */
+#define REQUEST_CLIENT_MS (15u * 60u * 1000u) /* it is remembered */
 
 struct request {
 	enum op op;
@@ -176,6 +183,9 @@ struct request {
 	/* Of such a write: an earlier try may have been carried out. A cluster
 	 * that cannot tell says so (KV_EUNKNOWN) and does nothing. */
 	bool again;
+	/* Of OP_BULK_SET and OP_DELETE: it is enough that the keys of each tag
+	 * change at once. Only a store in Ceph makes use of that. */
+	bool per_tag;
 	/* Deadlines are given, and wanted, as the server's clock has them: for
 	 * copies of a store. Otherwise as the client's has them. */
 	bool exact_deadlines;
@@ -201,6 +211,11 @@ struct request {
 
 /* Whether what it does depends on what is there. */
 bool request_has_conditions(const struct request *req);
+
+bool request_is_about_locks(const struct request *req);
+
+/* KV_EUSAGE, with the text: its number is below the client's last one. */
+int request_refuse_number(const struct request *req, uint64_t last);
 
 /* One record in a reply. */
 struct item {

@@ -46,6 +46,21 @@ bool request_has_conditions(const struct request *req)
 	return false;
 }
 
+bool request_is_about_locks(const struct request *req)
+{
+	return req->op == OP_LOCK || req->op == OP_UNLOCK ||
+	       req->op == OP_LOCKS || req->op == OP_TAKE || req->lock.len != 0;
+}
+
+int request_refuse_number(const struct request *req, uint64_t last)
+{
+	return err_set(KV_EUSAGE,
+		       "the client has written with number %llu, and cannot go "
+		       "back to %llu",
+		       (unsigned long long)last,
+		       (unsigned long long)req->number);
+}
+
 char *key_text(struct slice key, char text[KEY_TEXT_MAX])
 {
 	size_t len = key.len < KEY_TEXT_SHOWN ? key.len : KEY_TEXT_SHOWN;

@@ -24,6 +24,7 @@ struct load {
 	struct progress progress;
 	kv *db; /* NULL: not opened yet */
 	uint64_t stored;
+	bool per_tag;
 };
 
 /* Looking at the clock for each record would cost more than reading it. */
@@ -126,6 +127,20 @@ static int condition_failed(struct load *l, uint64_t place)
 				   err_text());
 }
 
+/* The pieces of a dump need not be atomic. Older releases refuse a request that
+ * says so; therefore only a server that has refused a piece is told. */
+static int ask(struct load *l, struct request *req, struct reply *reply)
+{
+	int r;
+
+	req->per_tag = l->per_tag;
+	r = client_ask(l->db, req, reply);
+	if (r != KV_EUSAGE || l->per_tag || !is_dump(l))
+		return r;
+	req->per_tag = l->per_tag = true;
+	return client_ask(l->db, req, reply);
+}
+
 static int store_batch(struct load *l)
 {
 	struct request req = {
@@ -159,7 +174,7 @@ static int store_batch(struct load *l)
 		client_watch(l->db, show_sent, l);
 	}
 	if (r == 0 && l->batch.count != 0)
-		r = client_ask(l->db, &req, &reply);
+		r = ask(l, &req, &reply);
 	if (r == 0)
 		l->stored += l->batch.count;
 	return r == KV_ECONDITION ? condition_failed(l, reply.count) : r;
@@ -239,6 +254,7 @@ static int load_fd(const struct kv_options *where, int fd, const char *name,
 	struct load l = {
 		.where = where,
 		.options = options,
+		.per_tag = options->per_tag,
 		.reader = record_reader_new(fd, name, options->format),
 	};
 	int r;

@@ -13,6 +13,7 @@ struct bulk_options {
 	uint64_t ttl_ms;     /* for records that bring none; 0: for ever */
 	const char *replace; /* prefix of what they replace; NULL: nothing */
 	bool debug_unreliable;
+	bool per_tag;	 /* see request.per_tag */
 	bool fenced;	 /* see client_fence() */
 	bool check_only; /* the records are read to their end, not stored */
 	int progress_fd; /* it is shown there if that is a terminal; -1 */

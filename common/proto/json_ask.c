@@ -298,6 +298,8 @@ void json_request_write(struct buf *out, const struct request *req,
 		write_member(out, "lock", req->lock);
 		write_number(out, "token", req->token);
 	}
+	if (req->per_tag)
+		LITERAL(out, ",\"whole\":false");
 	if (req->debug_unreliable)
 		LITERAL(out, ",\"debug_unreliable\":true");
 	LITERAL(out, "}\n");

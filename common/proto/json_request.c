@@ -18,16 +18,16 @@
 #define NODES FIELD_BIT(FIELD_NODES)
 #define STALE FIELD_BIT(FIELD_STALE)
 #define TOKEN FIELD_BIT(FIELD_TOKEN)
+#define WHOLE FIELD_BIT(FIELD_WHOLE)
 /* What goes with every write. */
 #define WRITE                                               \
 	(FIELD_BIT(FIELD_DEBUG) | FIELD_BIT(FIELD_CLIENT) | \
 	 FIELD_BIT(FIELD_NUMBER) | FIELD_BIT(FIELD_AGAIN) | \
 	 FIELD_BIT(FIELD_LOCK) | TOKEN)
 #define RANGE (PREFIX | FIELD_BIT(FIELD_FROM) | FIELD_BIT(FIELD_TO))
-#define PAGE                                                    \
-	(FIELD_BIT(FIELD_LIMIT) | FIELD_BIT(FIELD_REVERSE) |    \
-	 FIELD_BIT(FIELD_KEYS_ONLY) | FIELD_BIT(FIELD_CURSOR) | \
-	 FIELD_BIT(FIELD_WHOLE))
+#define PAGE                                                 \
+	(FIELD_BIT(FIELD_LIMIT) | FIELD_BIT(FIELD_REVERSE) | \
+	 FIELD_BIT(FIELD_KEYS_ONLY) | FIELD_BIT(FIELD_CURSOR) | WHOLE)
 
 /* What goes with every search. */
 #define SEARCH                                                       \
@@ -339,15 +339,15 @@ static const struct op_rule {
 	{OP("get"), KEY | STALE, KEY, read_get, OP_GET, 0},
 	{OP("set"), SET | VALUE, KEY | VALUE, read_set, OP_SET, 0},
 	{OP("mget"), KEYS | STALE, KEYS, read_keys, OP_MGET, 0},
-	{OP("delete"), KEY | KEYS | PREFIX | FIELD_CONDITION | WRITE, 0,
+	{OP("delete"), KEY | KEYS | PREFIX | FIELD_CONDITION | WRITE | WHOLE, 0,
 	 read_delete, OP_DELETE, 0},
 	{OP("add"), SET | BY, KEY | BY, read_set, OP_ADD, 0},
 	{OP("append"), SET | VALUE, KEY | VALUE, read_set, OP_APPEND, 0},
 	{OP("push"), PREFIX | VALUE | FIELD_DEADLINE | WRITE, PREFIX | VALUE,
 	 read_push, OP_PUSH, 0},
 	{OP("touch"), SET, KEY, read_set, OP_TOUCH, 0},
-	{OP("bulk_set"), ITEMS | FIELD_BIT(FIELD_REPLACE) | WRITE, ITEMS,
-	 read_items, OP_BULK_SET, 0},
+	{OP("bulk_set"), ITEMS | FIELD_BIT(FIELD_REPLACE) | WRITE | WHOLE,
+	 ITEMS, read_items, OP_BULK_SET, 0},
 	{OP("scan"), RANGE | PAGE | STALE, 0, read_range, OP_SCAN, 0},
 	{OP("count"), RANGE | STALE, 0, read_range, OP_COUNT, 0},
 	{OP("follow"), PREFIX | FIELD_BIT(FIELD_AFTER), 0, read_follow,
@@ -437,7 +437,11 @@ static int read_extras(struct parse *p)
 {
 	struct request *req = p->req;
 	int code = json_field_bool(&p->f, FIELD_DEBUG, &req->debug_unreliable);
+	bool whole = true;
 
+	if (code == 0 && req->op != OP_SCAN)
+		code = json_field_bool(&p->f, FIELD_WHOLE, &whole);
+	req->per_tag = !whole;
 	if (code == 0)
 		code = json_field_bool(&p->f, FIELD_STALE, &req->stale_ok);
 	if (code == 0)

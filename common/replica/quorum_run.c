@@ -158,7 +158,7 @@ static void read_key(void *arg, struct slice key)
 	struct quorum_op *op = arg;
 
 	/* Those that cannot be there, the operation refuses by itself. */
-	if (key.len != 0 && key.len <= KV_KEY_MAX && !key_is_system(key))
+	if (key_can_exist(key))
 		op->text.failed |= quorum_op_reads(op, key) != 0;
 }
 
@@ -401,8 +401,7 @@ static void answer_here(struct quorum *q, const struct request *req,
 
 static const char *why_not(const struct request *req)
 {
-	if (req->op == OP_LOCK || req->op == OP_UNLOCK || req->op == OP_LOCKS ||
-	    req->op == OP_TAKE || req->lock.len != 0)
+	if (request_is_about_locks(req))
 		return "a masterless cluster has no locks; a server that runs "
 		       "alone has them, and a cluster of mode primary";
 	if (request_has_conditions(req) || req->op == OP_ADD ||

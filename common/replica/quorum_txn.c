@@ -76,7 +76,7 @@ static bool do_get(struct txn *t, struct slice key, struct item *item)
 
 	if (own != NULL)
 		return item_of_change(own, item);
-	if (key.len == 0 || key.len > KV_KEY_MAX || key_is_system(key))
+	if (!key_can_exist(key))
 		return false;
 	rd = find_reading(x, key);
 	if (rd == NULL)

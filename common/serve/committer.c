@@ -384,10 +384,9 @@ int committer_new(struct committer **out, struct hub *home, struct gate *gate,
 		return err_set(KV_ENOMEM, "out of memory");
 	c->home = home;
 	c->gate = gate;
-	c->store = store;
 	c->mode = mode;
 	c->events = *events;
-	c->appended = store_appended(store);
+	committer_set_store(c, store);
 	commit_delay_init(&c->delay);
 	c->can_gather = gate->open && sysconf(_SC_NPROCESSORS_ONLN) > 1;
 	r = worker_new(&c->syncer, loop, run_flush, on_flush_done, c);

@@ -54,9 +54,9 @@ struct committer_events {
 	void *arg;
 };
 
-/* It lives on the loop of `home`. 0 or KV_E... with err_text(). The loop must
- * be run after committer_free() and, on failure, after this call, to let go of
- * the handles. */
+/* It lives on the loop of `home`; without a store (NULL) it only ticks. 0 or
+ * KV_E... with err_text(). The loop must be run after committer_free() and, on
+ * failure, after this call, to let go of the handles. */
 int committer_new(struct committer **out, struct hub *home, struct gate *gate,
 		  struct store *store, enum committer_mode mode,
 		  const struct committer_events *events);

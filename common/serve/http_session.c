@@ -156,11 +156,14 @@ static void write_ready(struct buf *out, const struct reply *reply,
 	size_t body;
 
 	if (clustered && !line_is(reply, "quorum", "1")) {
-		what = "no majority of the nodes is reached; this one is";
+		what = "no majority of the nodes is reached; this one:";
 		why = "state";
 	} else if (!clustered && line_is(reply, "read_only", "1")) {
 		what = "the store is read-only:";
 		why = "read_only_reason";
+	} else if (line_is(reply, "pool_failed", "1")) {
+		what = "the pool takes no writes:";
+		why = "pool_failed_reason";
 	} else if (!clustered && line_is(reply, "full", "1")) {
 		what = "there is no room for writes:";
 		why = "full_reason";

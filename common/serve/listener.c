@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -184,6 +185,9 @@ int listener_path(char **out, const char *dir, const char *given)
 	char *here = NULL;
 	int n;
 
+	*out = NULL;
+	if (path == NULL)
+		return 0;
 	if (path[0] != '/') {
 		here = getcwd(NULL, 0);
 		if (here == NULL)
@@ -253,4 +257,29 @@ void listener_close(struct listener *l)
 	    st.st_ino == l->inode)
 		unlink(l->path);
 	uv_close(&l->io.handle, NULL);
+}
+
+/* Descriptors that are not connections: files of the store, the loop's. */
+#define OTHER_FILES 128u
+
+/* As many descriptors as the system lets us have; returns how many. */
+static size_t raise_descriptor_limit(void)
+{
+	struct rlimit limit;
+
+	if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
+		return 1024;
+	if (limit.rlim_cur != limit.rlim_max) {
+		limit.rlim_cur = limit.rlim_max;
+		if (setrlimit(RLIMIT_NOFILE, &limit) != 0)
+			getrlimit(RLIMIT_NOFILE, &limit);
+	}
+	return limit.rlim_cur == RLIM_INFINITY ? SIZE_MAX : limit.rlim_cur;
+}
+
+size_t listener_connections_max(void)
+{
+	size_t files = raise_descriptor_limit();
+
+	return files > 2 * OTHER_FILES ? files - OTHER_FILES : files / 2;
 }

@@ -43,8 +43,9 @@ int listener_open_unix(struct listener *l, uv_loop_t *loop, int given,
 		       const char *path, listener_fn *fn, void *arg);
 
 /* The path of a server's Unix socket into *out, for the caller to free. That is
- * `given`, or the usual one in `dir` if it is NULL. Clients that find the
- * server through its store may stand elsewhere, so it is absolute. */
+ * `given`, or the usual one in `dir` if it is NULL; NULL if both are. Clients
+ * that find the server through its store may stand elsewhere, so it is
+ * absolute. */
 int listener_path(char **out, const char *dir, const char *given);
 
 /* "127.0.0.1:65432" or "[::1]:65432", of a TCP listener. */
@@ -60,5 +61,8 @@ uint16_t listener_port(const struct listener *l);
  * taken its place; does nothing if not open. The loop has to run once more
  * before the struct may go. */
 void listener_close(struct listener *l);
+
+/* Raises the limit of descriptors; returns how many connections that allows. */
+size_t listener_connections_max(void);
 
 #endif

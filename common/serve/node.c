@@ -6,12 +6,9 @@
 
 #include "base/clock.h"
 #include "base/err.h"
-#include "proto/resp.h"
 #include "replica/quorum.h"
 #include "serve/committer.h"
 #include "serve/node_impl.h"
-#include "serve/peer_session.h"
-#include "serve/session.h"
 #include "store/store.h"
 
 #include <bsd/stdlib.h>
@@ -50,32 +47,9 @@ static void on_execute(void *arg, enum forward_protocol protocol,
 		       struct slice bytes, coord_reply_fn *fn, void *fn_arg)
 {
 	struct node *node = arg;
-	struct feed feed = {.now_ms = clock_wall_ms()};
-	struct request *req = &feed.request;
-	struct reply reply = {0};
-	uint64_t own = protocol;
 
-	switch (peer_session_parse(node->waited, &own, bytes, &feed)) {
-	case FEED_REQUEST:
-		req->rights = feed.rights;
-		req->out = &node->out;
-		req->reply_max = req->op == OP_SCAN ? SESSION_PAGE_MAX
-						    : SESSION_REPLY_MAX;
-		coord_submit(&node->replica->coord, req, fn, fn_arg);
-		buf_clear(&node->out);
-		buf_trim(&node->out, HUB_READ_SIZE);
-		break;
-	case FEED_REPLY:
-		reply.encoded = feed.reply;
-		fn(fn_arg, NULL, &reply);
-		break;
-	default:
-		reply.code = feed.code;
-		reply.message = err_text();
-		fn(fn_arg, NULL, &reply);
-	}
-	protocol_peer.settle(node->waited, NULL);
-	(void)protocol_peer.pause(node->waited);
+	reparser_submit(&node->reparser, &node->replica->coord, protocol, bytes,
+			fn, fn_arg);
 }
 
 static void on_progress(void *arg)
@@ -226,16 +200,9 @@ int node_open(struct node **out, const struct node_options *options,
 	uv_timer_init(host->loop, &node->timer);
 	node->timer.data = node;
 	*out = node;
-	node->parser = parser_new();
-	/* A SCAN that waits goes on where the client's did. */
-	if (node->parser != NULL)
-		resp_shared_borrow_cursors(node->parser->resp,
-					   host->hub->parser->resp);
-	if (node->parser != NULL)
-		node->waited = protocol_peer.open(node->parser, 0);
-	if (node->waited == NULL)
-		return err_set(KV_ENOMEM, "out of memory");
-	r = read_secret(node, options);
+	r = reparser_init(&node->reparser, host->hub);
+	if (r == 0)
+		r = read_secret(node, options);
 	if (r == 0)
 		r = node_share_secret(node);
 	return r != 0 ? r : start(node, options);
@@ -251,10 +218,7 @@ void node_close(struct node *node)
 	if (node->replica != NULL)
 		coord_free(&node->replica->coord);
 	node_close_links(node);
-	if (node->waited != NULL)
-		protocol_peer.close(node->waited);
-	parser_free(node->parser);
-	buf_release(&node->out);
+	reparser_release(&node->reparser);
 	while (!TAILQ_EMPTY(&node->handshakes))
 		node_end_handshake(node, TAILQ_FIRST(&node->handshakes));
 	peer_secret_release(&node->secret);

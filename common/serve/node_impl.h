@@ -10,6 +10,7 @@
 #include "serve/node.h"
 #include "serve/peer_link.h"
 #include "serve/peer_secret.h"
+#include "serve/reparse.h"
 
 /* Handshakes of those who dialled must end within this time. */
 #define NODE_SHAKE_MS 5000u
@@ -41,11 +42,7 @@ struct node {
 	TAILQ_HEAD(, node_handshake) handshakes; /* the oldest first */
 	struct complaint complaints[NODE_COMPLAINTS];
 	unsigned next_complaint;
-	/* For requests that waited until this node led: a parser, as the hub's
-	 * may be in use, and where commands write their replies */
-	struct parser *parser;
-	struct peer_session *waited;
-	struct buf out;
+	struct reparser reparser; /* of requests that had to wait */
 	/* A store that waits to be put in the place of ours. */
 	int (*swap)(void *swap_arg);
 	void *swap_arg;

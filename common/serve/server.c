@@ -12,6 +12,7 @@
 #include "proto/resp.h"
 #include "replica/quorum.h"
 #include "search/search.h"
+#include "serve/front_end.h"
 #include "serve/listener.h"
 #include "serve/node.h"
 #include "serve/server_info.h"
@@ -27,7 +28,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 /* Longer than networks take to find another way. */
@@ -38,9 +38,6 @@
 
 /* A server that was killed or told to stop may not be quite gone yet. */
 #define LOCK_TIMEOUT_MS 1000u
-
-/* Descriptors that are not connections: files of the store, the loop's. */
-#define OTHER_FILES 128u
 
 /* The log says at most this often that connections could not be accepted, or
  * that background work failed. */
@@ -54,7 +51,8 @@ struct server {
 	struct store_options store_options;
 	char *store_address; /* for the store's lock file */
 	struct coord *coord;
-	struct node *node; /* NULL: alone; else `coord` is its own */
+	struct node *node;	     /* NULL: alone; else `coord` is its own */
+	struct front_end *front_end; /* the same */
 	struct committer *committer;
 	struct threads threads;
 	struct hub *hub; /* the first */
@@ -66,7 +64,7 @@ struct server {
 	bool has_handles;
 	bool stopping;
 	uint64_t complained_ms, complained_task_ms;
-	char *socket; /* absolute */
+	char *socket; /* absolute; NULL: none */
 	char *address;
 };
 
@@ -245,6 +243,8 @@ static void turn_ended(void *arg, struct hub *hub)
 		hub_turn(hub);
 		if (server->node != NULL)
 			node_turn(server->node);
+		else
+			coord_turn(server->coord);
 		/* The first hub also sees to what its timers wrote and, at
 		 * their next tick, to a store that failed on another. */
 		if (is_first || hub->waiting != 0)
@@ -272,21 +272,6 @@ static void extend_info(void *arg, struct info_line **lines, size_t *n)
 			   server->store_options.secondary, lines, n);
 }
 
-/* As many descriptors as the system lets us have; returns how many. */
-static size_t raise_descriptor_limit(void)
-{
-	struct rlimit limit;
-
-	if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
-		return 1024;
-	if (limit.rlim_cur != limit.rlim_max) {
-		limit.rlim_cur = limit.rlim_max;
-		if (setrlimit(RLIMIT_NOFILE, &limit) != 0)
-			getrlimit(RLIMIT_NOFILE, &limit);
-	}
-	return limit.rlim_cur == RLIM_INFINITY ? SIZE_MAX : limit.rlim_cur;
-}
-
 static void fill_hub(struct server *server, struct hub *hub, size_t most)
 {
 	const struct server_options *o = &server->options;
@@ -308,15 +293,6 @@ static void fill_hub(struct server *server, struct hub *hub, size_t most)
 	hub->options.stall_ms = o->stall_ms ? o->stall_ms : STALL_MS;
 	hub->options.max_clients =
 		o->max_clients && o->max_clients < most ? o->max_clients : most;
-}
-
-static int open_solo(struct server *server)
-{
-	const struct server_options *o = &server->options;
-	struct solo_options solo = {o->debug_seed, o->debug_rate};
-
-	server->coord = solo_new(server->store, &solo);
-	return server->coord != NULL ? 0 : err_set(KV_ENOMEM, "out of memory");
 }
 
 static int open_cluster_node(struct server *server)
@@ -345,6 +321,20 @@ static int open_cluster_node(struct server *server)
 	return 0;
 }
 
+static int open_coordinator(struct server *server)
+{
+	const struct server_options *o = &server->options;
+	struct solo_options solo = {o->debug_seed, o->debug_rate};
+
+	if (o->node != NULL)
+		return open_cluster_node(server);
+	if (o->rados != NULL)
+		return front_end_open(&server->front_end, server->hub, o,
+				      &server->coord);
+	server->coord = solo_new(server->store, &solo);
+	return server->coord != NULL ? 0 : err_set(KV_ENOMEM, "out of memory");
+}
+
 static size_t buffers_max(const struct server_options *o)
 {
 	if (o->max_buffers != 0)
@@ -356,8 +346,7 @@ static size_t buffers_max(const struct server_options *o)
 static int open_team(struct server *server)
 {
 	const struct server_options *o = &server->options;
-	size_t files = raise_descriptor_limit();
-	size_t most = files > 2 * OTHER_FILES ? files - OTHER_FILES : files / 2;
+	size_t most = listener_connections_max();
 	struct committer_events events = {on_committed, on_task_failed, on_room,
 					  server};
 	struct threads *threads = &server->threads;
@@ -371,8 +360,7 @@ static int open_team(struct server *server)
 	r = committer_new(&server->committer, server->hub, &threads->gate,
 			  server->store, o->sync_mode, &events);
 	if (r == 0)
-		r = o->node != NULL ? open_cluster_node(server)
-				    : open_solo(server);
+		r = open_coordinator(server);
 	if (r != 0)
 		return r;
 	for (unsigned i = 0; i < threads->n; i++)
@@ -413,26 +401,30 @@ static int open_listeners(struct server *server)
 	const struct server_options *o = &server->options;
 	char tcp[128] = "";
 	uv_loop_t *loop = server->hub->loop;
-	int r = listener_open_unix(&server->local, loop, o->given_socket,
-				   server->socket, on_connection, server);
+	const char *socket = server->socket != NULL ? server->socket : "";
+	int r = 0;
 
+	if (server->socket != NULL)
+		r = listener_open_unix(&server->local, loop, o->given_socket,
+				       server->socket, on_connection, server);
 	if (r == 0 && !o->no_port)
 		r = listener_open_tcp(&server->tcp, loop, o->given_tcp, o->host,
 				      o->port, on_connection, server);
 	if (r != 0)
 		return r;
-	if (o->socket == NULL)
+	if (o->socket == NULL && o->dir != NULL)
 		fs_adopt(server->socket);
 	if (!o->no_port) {
 		listener_address(&server->tcp, tcp, sizeof(tcp));
 		warn_of_refusals(server, tcp);
 	}
-	if (asprintf(&server->address, "%s%s%s", tcp, o->no_port ? "" : " and ",
-		     server->socket) < 0) {
+	if (asprintf(&server->address, "%s%s%s", tcp,
+		     o->no_port || server->socket == NULL ? "" : " and ",
+		     socket) < 0) {
 		server->address = NULL;
 		return err_set(KV_ENOMEM, "out of memory");
 	}
-	server_info_init(&server->info, tcp, server->socket);
+	server_info_init(&server->info, tcp, socket);
 	for (unsigned i = 0; i < server->threads.n; i++)
 		threads_hub(&server->threads, i)->place = (struct hub_place){
 			.host = o->host,
@@ -478,6 +470,7 @@ static int open_store(struct server *server)
 		.replicated = node != NULL && !node->masterless,
 		.registers = node != NULL && node->masterless,
 		.address = server->store_address,
+		.front_end = server->options.rados != NULL,
 		.scrub_rate = server->options.scrub_rate,
 	};
 	if (!server->store_options.registers)
@@ -491,7 +484,7 @@ static int open_store(struct server *server)
 	if (r == 0)
 		r = store_lock(&server->fs, server->options.dir,
 			       &server->store_options);
-	if (r != 0)
+	if (r != 0 || server->store_options.front_end)
 		return r;
 	server->store_options.fs = server->fs;
 	r = store_open(&server->store, server->options.dir,
@@ -509,11 +502,10 @@ static int open_all(struct server *server)
 			       server->options.log, server->options.log_arg);
 	if (r == 0 && server->options.tls_certificate != NULL)
 		r = read_certificate(server, &server->tls);
-	if (r == 0)
+	if (r == 0 && server->options.dir != NULL)
 		r = open_store(server);
-	if (r != 0)
-		return r;
-	r = open_team(server);
+	if (r == 0)
+		r = open_team(server);
 	if (r != 0)
 		return r;
 	open_handles(server);
@@ -565,6 +557,8 @@ static void close_handles(struct server *server)
 	listener_close(&server->local);
 	if (server->node != NULL)
 		node_close(server->node);
+	if (server->front_end != NULL)
+		front_end_close(server->front_end);
 	if (server->committer != NULL)
 		committer_free(server->committer);
 	if (!server->has_handles)
@@ -582,7 +576,7 @@ int server_close(struct server *server)
 	threads_stop(&server->threads);
 	close_handles(server);
 	threads_close(&server->threads);
-	if (server->options.node == NULL)
+	if (server->options.node == NULL && server->options.rados == NULL)
 		coord_free(server->coord);
 	if (server->store != NULL)
 		r = store_close(server->store);

@@ -9,8 +9,6 @@
  */
 #include "store/txn_internal.h"
 
-#define KEEP_MS (15u * 60u * 1000u)
-
 /* number, version, count; behind them the key that was made, if one was */
 #define VALUE_LEN 24u
 
@@ -46,11 +44,7 @@ int dedup_answered(struct store_txn *x, const struct request *req,
 	if (req->number > number)
 		return 0;
 	if (req->number < number)
-		return err_set(KV_EUSAGE,
-			       "the client has written with number %llu, and "
-			       "cannot go back to %llu",
-			       (unsigned long long)number,
-			       (unsigned long long)req->number);
+		return request_refuse_number(req, number);
 	x->reply->version = get_le64(item.value.data + 8);
 	x->reply->count = get_le64(item.value.data + 16);
 	x->reply->made = slice_of(item.value.data + VALUE_LEN,
@@ -77,7 +71,7 @@ int dedup_remember(struct store_txn *x, const struct request *req)
 	x->changes[x->n++] = (struct change){
 		.key = dedup_key(req, key),
 		.value = slice_of(value, VALUE_LEN + made.len),
-		.expires_ms = store_now(x->s) + KEEP_MS,
+		.expires_ms = store_now(x->s) + REQUEST_CLIENT_MS,
 	};
 	return 0;
 }

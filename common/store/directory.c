@@ -21,6 +21,7 @@
 #define FORMAT_TEXT "kv-store %u\nid %016llx\nmanifest %llu\n"
 #define FORMAT_LOG "log %llu %llu\n"
 #define FORMAT_REGISTERS "registers\n"
+#define FRONT_END_MARK "kv.rados"
 
 bool store_owns_file(const char *name)
 {
@@ -45,7 +46,7 @@ bool store_owns_file(const char *name)
 }
 
 struct contents {
-	bool has_others;
+	bool has_others, is_front_end;
 	bool was_node; /* its store was moved away: it may have others */
 };
 
@@ -61,6 +62,7 @@ static void look_at(void *arg, const char *name)
 
 	c->was_node = c->was_node || strcmp(name, "kv.raft") == 0 ||
 		      strcmp(name, "kv.pulse") == 0;
+	c->is_front_end = c->is_front_end || strcmp(name, FRONT_END_MARK) == 0;
 	for (size_t i = 0; i < sizeof(beside) / sizeof(beside[0]); i++)
 		if (strcmp(name, beside[i]) == 0)
 			return;
@@ -68,7 +70,20 @@ static void look_at(void *arg, const char *name)
 					   strncmp(name, "damaged-", 8) == 0);
 }
 
-int directory_prepare(struct fs *fs, const char *dir, bool create)
+static int mark_front_end(struct fs *fs, const char *dir)
+{
+	char *path;
+	int r = -ENOMEM;
+
+	if (asprintf(&path, "%s/" FRONT_END_MARK, dir) >= 0) {
+		r = fs_replace(fs, dir, path, "", 0);
+		free(path);
+	}
+	return r == 0 ? 0 : err_sys(-r, "cannot write in '%s'", dir);
+}
+
+int directory_prepare(struct fs *fs, const char *dir,
+		      const struct store_options *options)
 {
 	struct contents c = {0};
 	struct fs_identity format;
@@ -79,9 +94,14 @@ int directory_prepare(struct fs *fs, const char *dir, bool create)
 		return err_set(KV_ENOMEM, "no memory to open '%s'", dir);
 	r = fs_identify(fs, path, &format);
 	free(path);
+	if (r == 0 && options->front_end)
+		return err_set(KV_EUSAGE,
+			       "'%s' holds a store; a front end needs a "
+			       "directory of its own",
+			       dir);
 	if (r == 0) /* as nearly always */
 		return 0;
-	r = create ? fs_mkdir(fs, dir) : 0;
+	r = options->create && !options->read_only ? fs_mkdir(fs, dir) : 0;
 	if (r != 0 && r != -EEXIST)
 		return err_sys(-r, "cannot create '%s'", dir);
 	r = fs_list(fs, dir, look_at, &c);
@@ -92,12 +112,19 @@ int directory_prepare(struct fs *fs, const char *dir, bool create)
 			       dir);
 	if (r != 0)
 		return err_sys(-r, "cannot read '%s'", dir);
+	if (c.is_front_end && options->front_end)
+		return 0;
+	if (c.is_front_end)
+		return err_set(KV_EUNREACHABLE,
+			       "the keys of '%s' are in Ceph: serve it with "
+			       "'kv-serve --rados POOL'",
+			       dir);
 	if (!c.was_node && c.has_others)
 		return err_set(KV_EUNREACHABLE,
 			       "'%s' is not a store and holds other files; a "
 			       "store needs a directory of its own",
 			       dir);
-	return 0;
+	return options->front_end ? mark_front_end(fs, dir) : 0;
 }
 
 size_t directory_format(uint64_t id, uint64_t manifest,

@@ -76,8 +76,7 @@ int store_lock(struct fs **out, const char *dir,
 	struct fs *fs = options->fs != NULL ? options->fs : fs_posix();
 	uint64_t end = clock_monotonic_ms() + options->lock_timeout_ms;
 	char owner[FS_OWNER_MAX];
-	int r = directory_prepare(fs, dir,
-				  options->create && !options->read_only);
+	int r = directory_prepare(fs, dir, options);
 
 	if (r != 0)
 		return r;

@@ -330,8 +330,9 @@ int store_open_unread(struct store **out, const char *dir,
 	if (s == NULL)
 		return err_set(KV_ENOMEM, "no memory to open '%s'", dir);
 	given = s->fs;
-	r = options->unlocked ? directory_prepare(s->fs, dir, false)
-			      : store_lock(&s->fs, dir, options);
+	r = options->unlocked
+		    ? directory_prepare(s->fs, dir, &(struct store_options){0})
+		    : store_lock(&s->fs, dir, options);
 	s->owns_lock = s->fs != given;
 	if (r != 0) {
 		store_free(s);

@@ -74,6 +74,10 @@ struct store_options {
 	/* An index of what is in the values, see secondary.h; NULL: none. The
 	 * caller's, who keeps it until the store is closed. */
 	struct secondary *secondary;
+	/* For store_lock() alone: the directory is that of a server without a
+	 * store. It is marked, so that no program makes one there while that
+	 * server is away. */
+	bool front_end;
 };
 
 /*

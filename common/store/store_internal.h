@@ -504,7 +504,8 @@ void store_read_mark(const struct store *s, struct segment_seal *mark);
 
 /* directory.c: makes the directory if asked to, refuses somebody else's; and,
  * once it is locked, reads or makes kv.format. */
-MUST_CHECK int directory_prepare(struct fs *fs, const char *dir, bool create);
+MUST_CHECK int directory_prepare(struct fs *fs, const char *dir,
+				 const struct store_options *options);
 MUST_CHECK int directory_identify(struct store *s, bool has_segments);
 
 /* The text of kv.format: of the store's id, the number of the newest manifest

@@ -24,6 +24,10 @@ servers=() # process numbers of all that were started
 server=    # of the last one
 store=s    # the directory that start_server serves
 
+# Under t/ceph every server is a front end, and each test has a namespace.
+namespace=$(cksum <<<"$BATS_TEST_TMPDIR" | tr -d ' ')
+pool=${KV_TEST_POOL:-}/$namespace
+
 # start_server [OPTION...] - serves $store and returns when it is ready. The
 # clients find it through KV_ADDR; $port is its TCP port, $server its process.
 # KV_SERVE_OPTIONS has options for every server of a run, as t/run sets it.
@@ -37,6 +41,7 @@ spawn_server() {
 	local ready extra
 
 	read -r -a extra <<<"${KV_SERVE_OPTIONS:-}"
+	[ -z "${KV_TEST_POOL:-}" ] || extra+=(--rados "$pool")
 	rm -f "$store.ready"
 	mkfifo "$store.ready"
 	setpriv --pdeathsig KILL kv-serve -d "$store" --port 0 --ready-fd 9 \

@@ -1,0 +1,73 @@
+/*
+ * front_end.c - see front_end.h.
+ */
+#include "serve/front_end.h"
+
+#include "replica/rados.h"
+#include "serve/hub.h"
+#include "serve/reparse.h"
+
+#include <stdlib.h>
+
+struct front_end {
+	const struct server_options *options;
+	struct coord *coord;
+	struct reparser reparser;
+	uv_async_t wake;
+};
+
+static void on_execute(void *arg, enum forward_protocol protocol,
+		       struct slice bytes, coord_reply_fn *fn, void *fn_arg)
+{
+	struct front_end *f = arg;
+
+	reparser_submit(&f->reparser, f->coord, protocol, bytes, fn, fn_arg);
+}
+
+static void on_wake(void *arg)
+{
+	struct front_end *f = arg;
+
+	uv_async_send(&f->wake);
+}
+
+static void on_log(void *arg, const char *line)
+{
+	struct front_end *f = arg;
+
+	f->options->log(f->options->log_arg, line);
+}
+
+int front_end_open(struct front_end **out, struct hub *hub,
+		   const struct server_options *options, struct coord **coord)
+{
+	struct front_end *f = calloc(1, sizeof(*f));
+	struct rados_events events = {on_execute, on_wake, on_log, f};
+	int r = f != NULL ? uv_async_init(hub->loop, &f->wake, NULL)
+			  : UV_ENOMEM;
+
+	if (r != 0) {
+		free(f);
+		return err_sys(-r, "cannot watch other threads");
+	}
+	f->options = options;
+	f->wake.data = f;
+	*out = f;
+	r = reparser_init(&f->reparser, hub);
+	if (r == 0)
+		r = rados_new(&f->coord, options->rados, &events);
+	*coord = f->coord;
+	return r;
+}
+
+static void on_closed(uv_handle_t *handle)
+{
+	free(handle->data);
+}
+
+void front_end_close(struct front_end *f)
+{
+	coord_free(f->coord);
+	reparser_release(&f->reparser);
+	uv_close((uv_handle_t *)&f->wake, on_closed);
+}

@@ -1,0 +1,22 @@
+/*
+ * front_end.h - a server without a store: it gives replica/rados.h a loop.
+ *
+ * Threads: that of the hub's loop.
+ */
+#ifndef SERVE_FRONT_END_H
+#define SERVE_FRONT_END_H
+
+#include "replica/coord.h"
+#include "serve/server.h"
+
+struct front_end;
+
+/* Connects to the pool. The options must stay. Close *out also after a failure,
+ * if it was set. */
+int front_end_open(struct front_end **out, struct hub *hub,
+		   const struct server_options *options, struct coord **coord);
+
+/* Frees the coordinator. The loop has to run once more. */
+void front_end_close(struct front_end *f);
+
+#endif
