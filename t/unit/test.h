@@ -15,6 +15,7 @@
 #include <stdarg.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 struct test {
@@ -87,6 +88,9 @@ static int test_main(const struct test *tests, int n, int argc, char **argv)
 		} else {
 			failed++;
 			printf("not ok %d %s\n", number, tests[i].name);
+			/* For t/mutants one failure is enough. */
+			if (getenv("KV_FAIL_FAST") != NULL)
+				break;
 		}
 	}
 	printf("1..%d\n", number);
