@@ -14,13 +14,34 @@
 /* A server that was told to stop may not be quite gone yet. */
 #define LOCK_TIMEOUT_MS 1000u
 
+/* A masterless node has a second store, with the list of members. */
+static int check_members(const char *dir, struct store_check_report *report)
+{
+	struct store_check_report inner;
+	char *members;
+	int r;
+
+	if (quorum_members_dir(dir, fs_posix(), &members) != 0)
+		return 0;
+	r = store_check(members, NULL, &inner);
+	if (r == KV_EDAMAGED)
+		snprintf(report->damage, sizeof(report->damage),
+			 "in " QUORUM_MEMBERS_DIR "/: %.*s",
+			 (int)sizeof(report->damage) - 16, inner.damage);
+	free(members);
+	return r;
+}
+
 int offline_check(const char *dir)
 {
 	struct store_check_report report = {0};
 	int r = store_check(dir, NULL, &report);
-	bool damaged = report.damage[0] != '\0';
 	struct out out;
+	bool damaged;
 
+	if (r == 0)
+		r = check_members(dir, &report);
+	damaged = report.damage[0] != '\0';
 	if (r != 0 && !damaged)
 		return program_fail(r);
 	out_init(&out, STDOUT_FILENO, "standard output");

@@ -99,6 +99,7 @@ struct sim_node {
 	uint64_t told_id, told_term, told_vote;
 	struct sim_model told; /* masterless: the tag that it said it has of
 				* each key, in place of the hash */
+	uint64_t told_as;      /* its id then */
 };
 
 struct sim_link {

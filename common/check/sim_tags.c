@@ -124,6 +124,16 @@ static bool look(const struct sim_node *n, struct slice key,
 	return true;
 }
 
+/* What a node said under another id binds it no more: it was emptied since. */
+static void follow_id(struct sim_node *n)
+{
+	if (n->told_as == n->quorum->id)
+		return;
+	n->told_as = n->quorum->id;
+	for (size_t i = 0; i < n->told.nlive; i++)
+		n->told.live[i].hash = 0;
+}
+
 /* The node says that it has this on disk, or something newer. */
 static void check_told(struct sim_node *n, struct slice key, uint64_t tag)
 {
@@ -132,6 +142,7 @@ static void check_told(struct sim_node *n, struct slice key, uint64_t tag)
 	char text[SIM_TAG_TEXT];
 	uint64_t has;
 
+	follow_id(n);
 	if (key_is_system(key) || !look(n, key, &item, &has))
 		return;
 	if (has < tag ||
@@ -156,6 +167,7 @@ void sim_check_told(struct sim_node *n)
 	char text[SIM_TAG_TEXT];
 	uint64_t has;
 
+	follow_id(n);
 	for (size_t i = 0; i < n->told.nlive; i++) {
 		struct sim_live *told = &n->told.live[i];
 

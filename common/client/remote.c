@@ -37,6 +37,7 @@
 #include <errno.h>
 #include <poll.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* Buffers larger than this are given back rather than kept for the next. */
 #define BUFFER_KEPT (4u << 20)
@@ -49,6 +50,9 @@
 /* A node of several is given this long to answer, or its share of the time;
  * longer than it keeps a request that waits for a leader. */
 #define ANSWER_MS 1000u
+
+/* Each is first given this long to show that it is alive. */
+#define ALIVE_MS 500u
 
 /* A server that is slow and busy carries out so much of a request in a
  * millisecond: 8 MB a second. */
@@ -100,7 +104,8 @@ static int check_alive(struct remote *r, uint64_t deadline_ms)
 
 /* Tries each address once, the last good one first; the time left is shared
  * fairly, so that one silent host cannot use up all of it. */
-static int connect_any(struct remote *r, uint64_t deadline_ms)
+static int connect_each(struct remote *r, uint64_t deadline_ms,
+			uint64_t most_ms)
 {
 	size_t first = r->at, n = r->addresses.count;
 	int code = KV_EUNREACHABLE;
@@ -108,7 +113,7 @@ static int connect_any(struct remote *r, uint64_t deadline_ms)
 	for (size_t i = 0; i < n && code != 0 && code != KV_EPERM; i++) {
 		uint64_t now = clock_monotonic_ms();
 		uint64_t left = deadline_ms > now ? deadline_ms - now : 0;
-		uint64_t until = now + left / (n - i);
+		uint64_t until = now + MIN(left / (n - i), most_ms);
 
 		r->at = (first + i) % n;
 		code = address_connect(&r->addresses.items[r->at], until,
@@ -122,6 +127,21 @@ static int connect_any(struct remote *r, uint64_t deadline_ms)
 			disconnect(r);
 	}
 	return code;
+}
+
+/* A node that hangs is not waited for long while another one is quick. */
+static int connect_any(struct remote *r, uint64_t deadline_ms)
+{
+	size_t n = r->addresses.count;
+	int code;
+
+	if (n > 1 && clock_monotonic_ms() + 2 * n * ALIVE_MS <= deadline_ms) {
+		code = connect_each(r, deadline_ms, ALIVE_MS);
+		if (code == 0 || code == KV_EPERM)
+			return code;
+		leave_node(r);
+	}
+	return connect_each(r, deadline_ms, UINT64_MAX);
 }
 
 /* Whether it changes what is stored, and may not be done twice. */
@@ -403,7 +423,8 @@ static int ask_any(struct remote *r, const struct request *req,
 			code = connect_any(r, share_of(r, deadline_ms));
 		if (r->socket.fd < 0)
 			return unsure ? still_unknown(r) : code;
-		until = share = share_of(r, deadline_ms);
+		until = share = may_repeat(req) ? share_of(r, deadline_ms)
+						: deadline_ms;
 		until += req->wait_ms;
 		code = exchange(r, req, &until, reply, &again);
 		deadline_ms += until - share - req->wait_ms;

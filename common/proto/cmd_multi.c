@@ -128,6 +128,7 @@ void cmd_multi(struct call *c)
 		return;
 	}
 	c->conn->multi = true;
+	c->conn->executes = false;
 	c->conn->spoilt = c->conn->watch_failed;
 	call_ok(c);
 }

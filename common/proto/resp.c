@@ -42,6 +42,7 @@ static void repeat(void *own)
 	struct resp_conn *conn = own;
 
 	conn->skip_reply = conn->request.silent && !conn->replies_off;
+	conn->executes = false;
 }
 
 static void close_conn(void *own)
@@ -373,6 +374,7 @@ enum feed_result resp_dispatch(struct resp_conn *conn, struct feed *feed,
 	};
 	/* EXEC ends the transaction of the connection, come what may. */
 	request->base.again = c->command->run != cmd_exec;
+	conn->executes = !request->base.again;
 	if (!(c->command->flags & (CMD_READ | CMD_WRITE)))
 		resp_classify(request);
 	feed->request.op = OP_COMMAND;

@@ -103,6 +103,7 @@ struct resp_conn {
 	/* MULTI */
 	bool multi, spoilt; /* a command could not be queued */
 	bool queue_writes;  /* one of them may change something */
+	bool executes;	    /* its EXEC was submitted, and has not begun */
 	struct queued **queue;
 	size_t nqueued, queue_cap, queue_bytes;
 	/* WATCH */

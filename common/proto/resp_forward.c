@@ -274,9 +274,10 @@ struct slice resp_arrived(void *own, const struct reply *reply,
 
 	if (has_tag(tag, TAG_WATCH) && conn->asked)
 		return watch_arrived(conn, reply->code, reply->encoded);
-	/* It failed before it could even begin. */
+	/* It failed before it could even begin. The failure of an earlier one
+	 * is nothing to the transaction that is being queued. */
 	if (has_tag(tag, TAG_EXEC) && reply->code != 0 && conn->multi &&
-	    !conn->asked) {
+	    conn->executes) {
 		multi_discard(conn);
 		watch_forget(conn);
 	}

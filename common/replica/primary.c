@@ -206,11 +206,18 @@ static void link_lost(struct replica *r, uint64_t now_ms, uint64_t id)
 /* Soon after each write, so that no copy from before it names the same file. */
 static void pulse(struct primary *p)
 {
-	if (p->now < p->pulse_ms || store_appended(p->store) == p->pulse_index)
+	struct primary_holdings held;
+
+	if (p->now < p->pulse_ms)
 		return;
+	held = primary_holdings(p);
+	if (store_appended(p->store) == p->pulse_index &&
+	    held.version == p->state.held.version)
+		return;
+	p->state.held = held;
 	p->pulse_ms = p->now + PULSE_MS;
 	p->pulse_index = store_appended(p->store);
-	primary_state_pulse(p->fs, p->options.dir);
+	primary_state_pulse(p->fs, p->options.dir, &held);
 	/* Somebody has deleted it, or put another in its place. */
 	if (!primary_state_stands(&p->state, p->fs, p->options.dir))
 		(void)!primary_save(p);
@@ -323,6 +330,8 @@ static void coord_is_freed(struct coord *c)
 	primary_fail_pending(p, KV_EUNAVAILABLE, why);
 	if (p->phase != PRIMARY_DEAD && p->state.loss == 0) {
 		p->state.stopped = true;
+		p->state.held = primary_holdings(p);
+		primary_state_pulse(p->fs, p->options.dir, &p->state.held);
 		(void)!primary_state_save(&p->state, p->fs, p->options.dir);
 	}
 	release(p);

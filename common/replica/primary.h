@@ -84,7 +84,11 @@ struct primary_options {
 	/* What else belongs to the node is so damaged that it could not start
 	 * again: it is to be filled anew. NULL: nothing else does. */
 	bool (*is_crippled)(void *arg);
-	void *arg; /* of both */
+	/* The id of that store, and how much it has on disk for good. */
+	uint64_t (*holdings)(void *arg, uint64_t *store_id);
+	/* Begins or goes on to empty it. True: that is done, and on disk. */
+	bool (*empty)(void *arg);
+	void *arg; /* of these four */
 };
 
 /*

@@ -127,6 +127,8 @@ uint64_t primary_mix(uint64_t x);
 /* ---- primary_open.c ---- */
 
 int primary_open_state(struct primary *p);
+/* What kv.pulse is to say now. */
+struct primary_holdings primary_holdings(const struct primary *p);
 /* Makes the core anew from the store and the state. */
 int primary_open_core(struct primary *p);
 

@@ -26,17 +26,19 @@ static int load(struct primary_state *state, struct fs *fs, const char *dir)
 			       dir);
 	if (r == 0 && (state->loss == PRIMARY_LOST ||
 		       state->loss == PRIMARY_DAMAGED || state->emptying))
-		return err_set(KV_ECONDITION,
-			       "'%s' has lost its data: start the node, and "
-			       "repair it with 'kv-cluster repair'",
-			       dir);
+		return err_set(
+			KV_ECONDITION,
+			"'%s' has lost its data: start the node, and "
+			"repair it with 'kv-cluster repair'; if no other node "
+			"is left, 'kv-serve --salvage' copies what is sound",
+			dir);
 	return r;
 }
 
 static int save_with_pulse(struct primary_state *state, struct fs *fs,
 			   const char *dir)
 {
-	primary_state_pulse(fs, dir);
+	primary_state_pulse(fs, dir, &state->held);
 	return primary_state_save(state, fs, dir);
 }
 
@@ -87,6 +89,7 @@ int primary_survived(const char *dir, struct fs *fs)
 	state.began = true;
 	state.first.n = 0; /* nor need it be where it was */
 	state.alone = true;
+	state.held = (struct primary_holdings){0};
 	r = store_forget_mark(dir, fs); /* what it has must do */
 	return r == 0 ? save_with_pulse(&state, fs, dir) : r;
 }

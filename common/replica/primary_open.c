@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 static int check_members(const struct primary *p, const struct members *m)
 {
@@ -99,6 +100,34 @@ static void say_loss(struct primary *p)
 			    p->options.dir);
 }
 
+struct primary_holdings primary_holdings(const struct primary *p)
+{
+	struct primary_holdings held = {.node = p->state.id};
+
+	if (p->store == NULL || p->state.emptying)
+		return (struct primary_holdings){0};
+	if (p->options.holdings != NULL)
+		held.version = p->options.holdings(p->options.arg, &held.store);
+	else
+		held.version = MIN(store_durable(p->store),
+				   store_log_committed(p->store));
+	return held;
+}
+
+/* The files of the store are older than the node's others, or are another
+ * node's. It need not know any more how much of its log was committed. */
+static void check_holdings(struct primary *p)
+{
+	struct primary_holdings was = p->state.held, is = primary_holdings(p);
+	bool has_log = p->options.holdings == NULL;
+
+	if (has_log)
+		is.version = store_appended(p->store);
+	if (p->state.loss == 0 && was.node != 0 && was.node == is.node &&
+	    (was.store != is.store || was.version > is.version))
+		p->state.loss = has_log ? PRIMARY_FORGOT : PRIMARY_DAMAGED;
+}
+
 int primary_open_state(struct primary *p)
 {
 	int r = check_members(p, p->options.members);
@@ -132,6 +161,7 @@ int primary_open_state(struct primary *p)
 	if (p->state.loss == 0 && p->state.stored &&
 	    store_appended(p->store) == 0)
 		p->state.loss = PRIMARY_LOST;
+	check_holdings(p);
 	/* Of a copy it goes on to say how the copied node had ended. */
 	p->state.stopped = p->state.stopped && p->state.loss != 0;
 	if (r == 0)
@@ -141,7 +171,7 @@ int primary_open_state(struct primary *p)
 		r = 0;
 	}
 	if (r == 0) /* what it had to say stands in kv.raft */
-		primary_state_pulse(p->fs, p->options.dir);
+		primary_state_pulse(p->fs, p->options.dir, &p->state.held);
 	p->options.members = NULL; /* the caller's */
 	if (p->state.loss != 0)
 		say_loss(p);

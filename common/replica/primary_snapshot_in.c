@@ -153,8 +153,12 @@ void primary_swap(struct primary *p)
 	if (p->phase != PRIMARY_ACTIVE || p->now < p->fetch.pause_ms)
 		return;
 	if (p->state.emptying) {
-		int r = make_empty(p);
+		int r;
 
+		if (p->options.empty != NULL &&
+		    !p->options.empty(p->options.arg))
+			return;
+		r = make_empty(p);
 		if (r != 0 && primary_passes(r)) {
 			give_up(p);
 			return;

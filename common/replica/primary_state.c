@@ -248,10 +248,17 @@ static int read_text(struct fs *fs, const char *path, char *text, size_t *len)
 
 /* ---- whether it is where it was written ---- */
 
-#define PULSE_TEXT "kv-pulse 2 %llx %llx\n"
-#define PULSE_MAX 64
+/* The file itself; the holdings and their sum. */
+#define PULSE_TEXT "kv-pulse 2 %llx %llx\nhad %llx %llx %llx %llx\n"
+#define PULSE_MAX 128
 
-void primary_state_pulse(struct fs *fs, const char *dir)
+static uint64_t sum_of(const struct primary_holdings *held)
+{
+	return held->node + held->store + held->version;
+}
+
+void primary_state_pulse(struct fs *fs, const char *dir,
+			 const struct primary_holdings *held)
 {
 	struct fs_identity id;
 	char text[PULSE_MAX], *path;
@@ -266,7 +273,11 @@ void primary_state_pulse(struct fs *fs, const char *dir)
 		if (fs_identify(fs, path, &id) == 0) {
 			snprintf(text, sizeof(text), PULSE_TEXT,
 				 (unsigned long long)id.inode,
-				 (unsigned long long)id.made_ns);
+				 (unsigned long long)id.made_ns,
+				 (unsigned long long)held->node,
+				 (unsigned long long)held->store,
+				 (unsigned long long)held->version,
+				 (unsigned long long)sum_of(held));
 			(void)!file_pwrite(f, text, strlen(text), 0);
 		}
 		file_close(f);
@@ -288,10 +299,12 @@ bool primary_state_has_pulse(struct fs *fs, const char *dir)
 }
 
 /* False only if it is there and names another file. */
-static bool check_pulse(struct fs *fs, const char *dir)
+static bool check_pulse(struct fs *fs, const char *dir,
+			struct primary_holdings *held)
 {
 	struct fs_identity itself, named;
-	unsigned long long inode, made;
+	unsigned long long inode, made, node = 0, store = 0, version = 0,
+					sum = 0;
 	char text[PULSE_MAX] = "", *path;
 	bool told = false;
 	struct file *f;
@@ -300,11 +313,15 @@ static bool check_pulse(struct fs *fs, const char *dir)
 		return true;
 	if (fs_open(fs, path, FS_READ, &f) == 0) {
 		told = file_pread(f, text, sizeof(text) - 1, 0) > 0 &&
-		       sscanf(text, PULSE_TEXT, &inode, &made) == 2 &&
+		       sscanf(text, PULSE_TEXT, &inode, &made, &node, &store,
+			      &version, &sum) >= 2 &&
 		       fs_identify(fs, path, &itself) == 0;
 		file_close(f);
 	}
 	free(path);
+	*held = (struct primary_holdings){node, store, version};
+	if (sum != sum_of(held))
+		*held = (struct primary_holdings){0};
 	if (told)
 		named = (struct fs_identity){inode, made};
 	return !told || fs_same(&named, &itself);
@@ -320,8 +337,8 @@ static int check_place(struct primary_state *state, struct fs *fs,
 		r = fs_identify(fs, path, &itself);
 	if (r != 0)
 		return err_sys(-r, "cannot look at '%s'", path);
-	if (!(check_pulse(fs, dir) && fs_same(&there, &state->dir) &&
-	      fs_same(&itself, &state->file)) &&
+	if (!(check_pulse(fs, dir, &state->held) &&
+	      fs_same(&there, &state->dir) && fs_same(&itself, &state->file)) &&
 	    state->loss == PRIMARY_SOUND)
 		state->loss = PRIMARY_COPIED;
 	return 0;

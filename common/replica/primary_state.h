@@ -8,7 +8,8 @@
  * was put back. But it may stay the same for months. DIR/kv.pulse holds its own
  * name of that kind, and is made anew while the node writes: a copy that is
  * written over the files of the same run gives itself away by it. It is not
- * synced; one that a power cut has left empty says nothing.
+ * synced; one that a power cut has left empty says nothing. It also says how
+ * much the store had, so that older files of the store alone are noticed.
  */
 #ifndef REPLICA_PRIMARY_STATE_H
 #define REPLICA_PRIMARY_STATE_H
@@ -23,6 +24,13 @@ enum primary_loss {
 	PRIMARY_COPIED,	 /* its files are copies of those that it had */
 	PRIMARY_FORGOT,	 /* others know of promises that it does not */
 	PRIMARY_DAMAGED, /* its data is damaged: the leader will repair it */
+};
+
+/* What a node had on disk for good; zeros: not known. */
+struct primary_holdings {
+	uint64_t node;	  /* its id then */
+	uint64_t store;	  /* the store's id; 0 where snapshots replace it */
+	uint64_t version; /* only grows */
 };
 
 struct primary_state {
@@ -41,6 +49,7 @@ struct primary_state {
 	/* The directory and kv.raft itself, as they were when it was written.
 	 */
 	struct fs_identity dir, file;
+	struct primary_holdings held; /* as kv.pulse has it */
 	/* One of its two texts was not as it was written, first at this offset;
 	 * the next save puts that right. */
 	bool half_damaged;
@@ -58,7 +67,8 @@ MUST_CHECK int primary_state_load(struct primary_state *state, struct fs *fs,
 bool primary_state_stands(const struct primary_state *state, struct fs *fs,
 			  const char *dir);
 /* Makes a new kv.pulse; where that fails there is none. */
-void primary_state_pulse(struct fs *fs, const char *dir);
+void primary_state_pulse(struct fs *fs, const char *dir,
+			 const struct primary_holdings *held);
 /* Whether there is one: a node has run here, also if its kv.raft is gone. */
 bool primary_state_has_pulse(struct fs *fs, const char *dir);
 

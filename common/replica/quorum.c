@@ -9,6 +9,7 @@
 #include "replica/quorum_pages.h"
 
 #include "base/err.h"
+#include "store/secondary.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -22,6 +23,9 @@
 #define HEARD_MS 1000u
 /* What is damaged should have come from others by then. */
 #define DAMAGED_MS 10000u
+/* It is asked for so often, and so many keys at a time. */
+#define HEAL_MS 1000u
+#define HEAL_MAX 256u
 /* Links are made in so long a time after the start. */
 #define START_MS 1000u
 /* One that left a question unanswered is asked again after so long. */
@@ -129,14 +133,47 @@ static void remember_peers(struct quorum *q)
 		q->told_sum = sum;
 }
 
+/* A read brings what the others have of a key, and shows them if theirs is
+ * damaged, too. */
+static void ask_for_damaged(struct quorum *q, size_t n)
+{
+	char text[KEY_TEXT_MAX];
+
+	q->heal_ms = q->now + HEAL_MS;
+	if (store_damage_found(q->store) != q->damage_told)
+		quorum_say(q,
+			   "the value of '%s' is damaged here (%zu in all): "
+			   "asking the other nodes",
+			   key_text(store_damaged_key(q->store, 0), text), n);
+	q->damage_told = store_damage_found(q->store);
+	for (size_t i = 0; i < n && i < HEAL_MAX; i++) {
+		struct slice key = store_damaged_key(q->store, i);
+		struct quorum_op *op =
+			key_can_exist(key) ? quorum_op_new(q) : NULL;
+
+		if (op != NULL && quorum_op_reads(op, key) == 0)
+			quorum_move(q, op, OP_IS_NEW);
+		else if (op != NULL)
+			quorum_op_free(q, op);
+	}
+}
+
 /* What is damaged here, others have. If none brings it although all are there,
- * they never had it; then this node is filled anew. */
+ * they never had it; then this node is filled anew. Not while it is damaged
+ * there, too: one bad value would cost the cluster all its nodes.
+ */
 static void mind_damage(struct quorum *q)
 {
+	size_t damaged =
+		q->store != NULL && !q->failed ? store_damaged(q->store) : 0;
 	unsigned n = quorum_count(q->voters);
+	bool others_too = false;
 
-	if (q->store == NULL || q->failed || n < 2 || quorum_reached(q) < n ||
-	    store_damaged(q->store) == 0)
+	if (damaged != 0 && q->now >= q->heal_ms && quorum_counts(q))
+		ask_for_damaged(q, damaged);
+	for (unsigned i = 0; i < q->members.n; i++)
+		others_too = others_too || q->peers[i].damaged_ms > q->whole_ms;
+	if (damaged == 0 || n < 2 || quorum_reached(q) < n || others_too)
 		q->whole_ms = q->now;
 	else if (q->now > q->whole_ms + DAMAGED_MS)
 		primary_give_up(q->primary);
@@ -368,6 +405,14 @@ static bool is_crippled(void *arg)
 	       store_may_not_open(q->store, &for_good) && for_good;
 }
 
+static uint64_t holdings(void *arg, uint64_t *id)
+{
+	const struct quorum *q = arg;
+
+	*id = store_id(q->store);
+	return q->on_disk;
+}
+
 int quorum_new(struct quorum **out, struct store *store,
 	       const struct primary_options *options,
 	       const struct replica_events *events, uint64_t now_ms)
@@ -389,6 +434,8 @@ int quorum_new(struct quorum **out, struct store *store,
 	q->options.masterless = true;
 	q->options.may_change = quorum_sweep_may_change;
 	q->options.is_crippled = is_crippled;
+	q->options.holdings = holdings;
+	q->options.empty = quorum_empty;
 	q->options.arg = q;
 	if (q->options.fs == NULL)
 		q->options.fs = fs_posix();
@@ -396,6 +443,7 @@ int quorum_new(struct quorum **out, struct store *store,
 		q->options.patience_ms = PATIENCE_MS;
 	q->events = *events;
 	q->store = store;
+	q->written = q->half = q->on_disk = store_register_version(store);
 	q->now = q->started_ms = now_ms;
 	q->self = MEMBERS_MAX;
 	/* No late answer to an earlier run is taken for one to this. */

@@ -34,7 +34,7 @@ static void put_question(struct quorum *q, struct quorum_op *op,
 
 		rd->asked = quorum_look(q, key, &item) == 0 ? item.tag : 0;
 		rd->tag = 0;
-		rd->answered = rd->agreed = 0;
+		rd->answered = rd->agreed = rd->damaged = 0;
 		quorum_put_u64(out, rd->asked);
 		quorum_put_u32(out, (uint32_t)key.len);
 		buf_append_slice(out, key);
@@ -182,8 +182,11 @@ static bool take_answer(struct quorum *q, unsigned from, struct quorum_op *op,
 
 	if (!quorum_take_u8(answers, &what) || what > QUORUM_DAMAGED)
 		return false;
-	if (what == QUORUM_DAMAGED)
+	if (what == QUORUM_DAMAGED) {
+		rd->damaged |= 1u << from;
+		q->peers[from].damaged_ms = q->now;
 		return true;
+	}
 	if (what != QUORUM_SAME && !quorum_take_u64(answers, &tag))
 		return false;
 	if (what == QUORUM_NEWER &&
@@ -235,11 +238,13 @@ static void look(struct quorum *q, const struct quorum_op *op,
 	struct slice pack = kept_pack(op, rd);
 	struct change c;
 
-	if (quorum_look(q, reading_key(op, rd), item) == 0)
+	if (quorum_look(q, reading_key(op, rd), item) == 0) {
 		note(rd, q->self, item->tag,
 		     item->seq <= store_durable(q->store));
-	else
+	} else {
+		rd->damaged |= 1u << q->self;
 		item->tag = 0;
+	}
 	if (rd->kept_tag > item->tag && quorum_take_change(&pack, &c))
 		*item = (struct register_item){
 			.key = c.key,
@@ -256,6 +261,14 @@ static enum verdict judge(struct quorum *q, const struct round *r,
 	unsigned past;
 
 	look(q, op, rd, &item);
+	rd->is_lost = !quorum_is_majority(q, ~rd->damaged);
+	/* Clients give the nodes a moment to heal each other. */
+	if (rd->is_lost)
+		return r->all && q->now >= op->began_ms +
+						       q->options.patience_ms /
+							       4
+			       ? KNOWN
+			       : UNDECIDED;
 	if (!quorum_is_majority(q, rd->answered) || item.tag != rd->tag)
 		return UNDECIDED;
 	if (!item.deleted && item.expires_ms != 0) {
@@ -284,6 +297,8 @@ static int put_values(struct quorum *q, struct quorum_op *op)
 		struct reading *rd = &op->readings[i];
 
 		rd->value_at = op->pack.len;
+		if (rd->is_lost)
+			continue;
 		if (rd->kept_tag == rd->tag && rd->kept_tag != 0)
 			buf_append_slice(&op->pack, kept_pack(op, rd));
 		else
@@ -324,7 +339,9 @@ static void decide(struct quorum *q, const struct round *r,
 			worst = v;
 	}
 	op->seen = r->seen;
-	if (worst == UNDECIDED) {
+	if (worst == UNDECIDED && op->fn == NULL && r->all) {
+		quorum_op_free(q, op);
+	} else if (worst == UNDECIDED) {
 		op->ask_all = true;
 		quorum_move(q, op, OP_IS_NEW);
 	} else if (worst == IN_DOUBT) {

@@ -145,6 +145,34 @@ static bool reckon(struct reckoning *r, struct slice after)
 	return e == 0 && !failed;
 }
 
+static bool note_any(void *arg, const struct register_item *item)
+{
+	struct reckoning *r = arg;
+
+	quorum_put_text(&r->old, item->key);
+	return ++r->nold < RANGE_KEYS && r->old.len < KV_KEY_MAX;
+}
+
+bool quorum_empty(void *arg)
+{
+	const struct range ranges[] = {
+		{.limit = 0}, {.prefix = slice_str(QUORUM_BATCH_PREFIX)}};
+	struct quorum *q = arg;
+	struct reckoning r = {.q = q};
+	int e = 0;
+
+	if (q->failed || store_durable(q->store) < store_appended(q->store))
+		return false;
+	q->equal = 0;
+	for (size_t i = 0; i < 2 && e == 0 && r.nold == 0; i++)
+		e = store_register_walk(q->store, &ranges[i], slice_of(NULL, 0),
+					note_any, &r);
+	if (e == 0 && !buf_failed(&r.old))
+		e = drop(q, buf_slice(&r.old), r.nold);
+	buf_release(&r.old);
+	return e == 0 && r.nold == 0;
+}
+
 /* ---- the question ---- */
 
 void quorum_compare(struct quorum *q)

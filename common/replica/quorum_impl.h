@@ -59,6 +59,8 @@ struct reading {
 	uint64_t tag;		/* the newest of all answers */
 	unsigned answered;	/* members that could say */
 	unsigned agreed;	/* members that have the newest on disk */
+	unsigned damaged;	/* members that cannot read it */
+	bool is_lost;		/* the others are no majority */
 	size_t value_at;	/* in op.pack, once that holds all readings */
 	/* What another one sent and this node has no room for: a pack in
 	 * op.kept. 0: nothing. */
@@ -150,9 +152,10 @@ TAILQ_HEAD(tail_list, tail);
 /* Another member. */
 struct peer {
 	bool up;
-	uint64_t heard_ms;  /* 0: never */
-	uint64_t silent_ms; /* it left a question unanswered, then */
-	uint64_t durable;   /* the most that it said it has on disk */
+	uint64_t heard_ms;   /* 0: never */
+	uint64_t silent_ms;  /* it left a question unanswered, then */
+	uint64_t damaged_ms; /* it said that a key is damaged there, then */
+	uint64_t durable;    /* the most that it said it has on disk */
 	uint64_t missed, deleted, purged; /* see struct quorum_head */
 	struct buf out;			  /* messages for it, */
 	struct buf later;   /* and those that wait for the disk, */
@@ -167,9 +170,11 @@ struct quorum {
 	uint64_t now, ticked_ms;
 	uint64_t started_ms; /* or the members changed */
 	uint64_t whole_ms; /* nothing was damaged then, or somebody was away */
-	uint64_t busy_ms;  /* with a large write, all may be until then */
-	bool heard_out;	   /* see quorum_hear_out() */
-	bool failed;	   /* the store is read-only */
+	uint64_t heal_ms;  /* when damaged keys are asked for again */
+	uint64_t damage_told; /* store_damage_found() at the last log line */
+	uint64_t busy_ms;     /* with a large write, all may be until then */
+	bool heard_out;	      /* see quorum_hear_out() */
+	bool failed;	      /* the store is read-only */
 	char text[ERR_TEXT_MAX];
 
 	/* Who takes part */

@@ -18,6 +18,8 @@ static const char *state_text(const struct quorum *q)
 		return "learning";
 	if (store_is_full(q->store, &why))
 		return "no room on its disk";
+	if (store_damaged(q->store) != 0)
+		return "damaged: lacks values; its log names one";
 	return "ok";
 }
 

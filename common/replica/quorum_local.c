@@ -129,7 +129,6 @@ int quorum_open_tags(struct quorum *q)
 	int r = store_register_get(q->store, slice_str(QUORUM_STATE_KEY),
 				   &item);
 
-	q->written = q->half = q->on_disk = store_register_version(q->store);
 	if (r != 0 && r != KV_ENOTFOUND && r != KV_EDAMAGED)
 		return r;
 	if (r == 0) {
@@ -453,6 +452,8 @@ static int take_one(struct taking *t, const struct change *c)
 	if (!(t->flags & QUORUM_BY_SWEEP) && c->kind == CHANGE_SET &&
 	    c->tag <= q->sealed && c->tag != have.tag)
 		return QUORUM_IS_CLOSED;
+	if (r == KV_EDAMAGED && c->tag == have.tag)
+		store_register_heal(q->store, c);
 	t->any = true;
 	return add_change(t, c);
 }

@@ -101,6 +101,10 @@ enum compared {
 	RANGE_LACKS,
 };
 
+/* For primary_options.empty. What a node has from before it was repaired may be
+ * another cluster's, or newer than the copy that the cluster went back to. */
+bool quorum_empty(void *arg);
+
 /* Puts the question of what is in s->after..s->to, which becomes shorter if
  * that is too much, to all that take part. */
 void quorum_compare(struct quorum *q);

@@ -69,6 +69,7 @@ static bool do_get(struct txn *t, struct slice key, struct item *item)
 {
 	struct quorum_txn *x = txn_of(t);
 	const struct change *own = find_change(x, key);
+	char text[KEY_TEXT_MAX];
 	struct register_item here;
 	struct reading *rd;
 	struct change c;
@@ -84,6 +85,13 @@ static bool do_get(struct txn *t, struct slice key, struct item *item)
 	if (!x->depends && !t->only_tells) {
 		x->depends = true;
 		x->instead = t->instead;
+	}
+	if (rd->is_lost) {
+		t->failed = err_set(KV_EDAMAGED,
+				    "the value of '%s' is damaged on too many "
+				    "nodes: set or delete the key",
+				    key_text(key, text));
+		return false;
 	}
 	if (x->op->is_read) {
 		at = slice_of(x->op->pack.data + rd->value_at,

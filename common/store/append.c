@@ -88,8 +88,8 @@ int store_group_for(struct store *s, uint64_t bytes, enum room_use use,
 	return 0;
 }
 
-static void change_item(const struct change *c, uint64_t version,
-			struct stored_item *item)
+void change_item(const struct change *c, uint64_t version,
+		 struct stored_item *item)
 {
 	*item = (struct stored_item){
 		.key = c->key,

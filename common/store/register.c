@@ -13,9 +13,11 @@
 #include "store/store_internal.h"
 #include "store/walk.h"
 
+#include <stdlib.h>
+
 struct wanted {
 	uint64_t offset;
-	uint64_t tag;
+	uint64_t tag, version;
 };
 
 static int take_tag(void *arg, const struct stored_item *item, uint64_t offset)
@@ -23,15 +25,16 @@ static int take_tag(void *arg, const struct stored_item *item, uint64_t offset)
 	struct wanted *wanted = arg;
 
 	if (offset == wanted->offset)
-		wanted->tag = item->tag;
+		*wanted = (struct wanted){offset, item->tag, item->version};
 	return offset == wanted->offset;
 }
 
 /* Of an item that is damaged. The segment's index has it, or else the head of
  * its record, which has a checksum of its own. */
-static uint64_t find_tag(const struct store *s, struct slice key, location l)
+static struct wanted find_tag(const struct store *s, struct slice key,
+			      location l)
 {
-	struct wanted wanted = {location_offset(l), STORE_TAG_LOST};
+	struct wanted wanted = {location_offset(l), STORE_TAG_LOST, 0};
 	const struct segment *seg = store_segment(s, l);
 	struct index_entry e;
 	struct walk w;
@@ -39,7 +42,7 @@ static uint64_t find_tag(const struct store *s, struct slice key, location l)
 	if (seg->index != NULL &&
 	    segment_index_find(seg->index, key, &e) == 1 &&
 	    e.offset == wanted.offset)
-		return e.tag;
+		return (struct wanted){e.offset, e.tag, e.version};
 	walk_begin(&w, seg, true);
 	w.end = seg->durable;
 	while (walk_next(&w) == 1)
@@ -47,7 +50,7 @@ static uint64_t find_tag(const struct store *s, struct slice key, location l)
 			(void)!walk_items(&w, take_tag, &wanted);
 			break;
 		}
-	return wanted.tag;
+	return wanted;
 }
 
 /* What lies there. KV_EDAMAGED, without a text: but for its tag. A deletion is
@@ -62,7 +65,7 @@ static int read_register(const struct store *s, struct slice key, location l,
 	if (store_item(s, l, &stored, &seq) != 0) {
 		*item = (struct register_item){
 			.key = key,
-			.tag = find_tag(s, key, l),
+			.tag = find_tag(s, key, l).tag,
 			.deleted = deleted,
 		};
 		return deleted && item->tag != STORE_TAG_LOST ? 0 : KV_EDAMAGED;
@@ -95,6 +98,25 @@ int store_register_get(struct store *s, struct slice key,
 int store_register_put(struct store *s, const struct change *changes, size_t n)
 {
 	return store_append(s, changes, n);
+}
+
+void store_register_heal(struct store *s, const struct change *c)
+{
+	struct stored_item item;
+	struct wanted was;
+	char *bytes;
+	location l;
+
+	if (!index_get(store_index(s, c->key), c->key, &l))
+		return;
+	was = find_tag(s, c->key, l);
+	change_item(c, was.version, &item);
+	bytes = was.tag == c->tag ? malloc(item_size(&item)) : NULL;
+	if (bytes == NULL)
+		return;
+	item_encode(bytes, &item);
+	(void)store_heal(s, slice_of(bytes, item_size(&item)));
+	free(bytes);
 }
 
 uint64_t store_register_version(const struct store *s)

@@ -316,6 +316,9 @@ MUST_CHECK int store_may_append(const struct store *s);
 /* Appends the changes as one record and applies them: all or none. */
 MUST_CHECK int store_append(struct store *s, const struct change *changes,
 			    size_t n);
+/* The item that a change becomes; it points into the change. */
+void change_item(const struct change *c, uint64_t version,
+		 struct stored_item *item);
 /* The same in parts. A record that has its place in the log. */
 struct placed {
 	struct group *group;

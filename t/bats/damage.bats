@@ -6,15 +6,6 @@ setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
 }
 
-# flip FILE OFFSET - flips one bit.
-flip() {
-	local byte
-
-	byte=$(od -An -tu1 -j "$2" -N 1 "$1" | tr -d ' ')
-	printf '%b' "\\0$(printf %o $((byte ^ 4)))" |
-		dd of="$1" bs=1 seek="$2" conv=notrunc status=none
-}
-
 # The offset of some text in a file.
 offset_of() {
 	grep -abo "$2" "$1" | head -n 1 | cut -d : -f 1

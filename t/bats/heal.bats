@@ -16,28 +16,6 @@ start_three() {
 	all=127.0.0.1:${ports[n1]},127.0.0.1:${ports[n2]},127.0.0.1:${ports[n3]}
 }
 
-# flip FILE OFFSET - changes one byte.
-flip() {
-	local byte
-
-	byte=$(od -An -tu1 -j "$2" -N 1 "$1" | tr -d ' ')
-	printf '%b' "\\0$(printf %o $((byte ^ 85)))" |
-		dd of="$1" bs=1 seek="$2" conv=notrunc status=none
-}
-
-# flip_text NODE TEXT - changes a byte of it wherever it stands on the disk.
-flip_text() {
-	local file at n=0
-
-	for file in "$1"/*.log; do
-		while IFS=: read -r at _; do
-			flip "$file" "$((at + 3))"
-			n=$((n + 1))
-		done < <(grep -abo "$2" "$file")
-	done
-	[ $n -gt 0 ]
-}
-
 # await_whole NODE - until the node says that nothing is damaged.
 await_whole() {
 	await_info "$1" state ok

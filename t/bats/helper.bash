@@ -118,6 +118,28 @@ dump() {
 	kv-get "$@" --prefix ''
 }
 
+# flip FILE OFFSET - changes one byte.
+flip() {
+	local byte
+
+	byte=$(od -An -tu1 -j "$2" -N 1 "$1" | tr -d ' ')
+	printf '%b' "\\0$(printf %o $((byte ^ 85)))" |
+		dd of="$1" bs=1 seek="$2" conv=notrunc status=none
+}
+
+# flip_text DIR TEXT - changes a byte of it wherever it stands on the disk.
+flip_text() {
+	local file at n=0
+
+	for file in "$1"/*.log; do
+		while IFS=: read -r at _; do
+			flip "$file" "$((at + 3))"
+			n=$((n + 1))
+		done < <(grep -abo "$2" "$file")
+	done
+	[ $n -gt 0 ]
+}
+
 # sanitized - true if the programs are built with a sanitizer, which needs
 # memory and address space of its own.
 sanitized() {

@@ -398,3 +398,49 @@ repaired() {
 		--cluster cluster_data/cluster --secret-file cluster_data/secret
 	assert_output --partial 'belongs to a store of its own'
 }
+
+@test "a node that is repaired brings nothing of its own into the cluster" {
+	start_local_cluster --mode masterless
+	kv-set a old
+	kv-set b old
+	repaired 2
+	kv-cluster stop
+	cp -a cluster_data/n1 copy
+	kv-cluster start
+	printf 'a\tnew\nc\tnew\nd\tnew\n' | kv-set --bulk
+	kv-del b
+	repaired 3
+	kv-cluster stop
+	rm -r cluster_data/n1
+	mv copy cluster_data/n1
+	kv-serve --survivor -d cluster_data/n1
+	kv-cluster up n1
+	for node in n2 n3; do
+		kv-cluster up $node
+		kv-cluster repair $node
+	done
+	assert_equal "$(dump)" $'a\told\nb\told'
+	repaired 2
+}
+
+@test "a damaged value is healed in its place, and counted" {
+	start_local_cluster --mode masterless
+	kv-set k precious
+	repaired 1
+	flip_text cluster_data/n2 precious
+	[ "$(kv-get -a "$(address_of n2)" k)" = precious ]
+	[ "$(KV_ADDR=$(address_of n2) server_info healed_items)" -ge 1 ]
+	kv-cluster stop
+	run -0 kv-serve --check -d cluster_data/n2
+	flip_text cluster_data/n2/members 127.0.0.1
+	run -65 kv-serve --check -d cluster_data/n2
+	assert_output --partial 'in members/: '
+}
+
+@test "an EXEC that is refused does not end the transaction behind it" {
+	start_local_cluster --mode masterless
+	run -0 nc -N 127.0.0.1 "$port" < <(printf '%s\r\n' \
+		multi 'get a' 'set a 2' exec multi 'set f 1' 'set g 1' exec)
+	assert_line --index 3 --partial 'mode primary can'
+	assert_equal "$(dump)" $'f\t1\ng\t1'
+}

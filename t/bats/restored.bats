@@ -278,3 +278,31 @@ others() { status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 	wait $!
 	[ "$(cut -f 2- changes | uniq | xargs)" = 'reset set small 1 set small 2' ]
 }
+
+# old_store_is_noticed MODE - n2 is the only other one to know better, and down.
+old_store_is_noticed() {
+	start_local_cluster --mode "$1"
+	kv-set k old
+	kv-cluster stop
+	cp -a cluster_data/n1 copy
+	kv-cluster up n1
+	kv-cluster up n2
+	kv-set -t 30 k new
+	kv-set later 1
+	kv-cluster stop
+	cp copy/0* copy/kv.mark cluster_data/n1
+	kv-cluster up n1
+	kv-cluster up n3
+	run -69 kv-get -t 3 k
+	kv-cluster up n2
+	await .quorum
+	[ "$(kv-get -t 30 k)" = new ]
+}
+
+@test "older files of the store alone are noticed" {
+	old_store_is_noticed primary
+}
+
+@test "older files of a masterless store are noticed" {
+	old_store_is_noticed masterless
+}

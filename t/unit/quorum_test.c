@@ -180,6 +180,42 @@ static void what_only_a_repaired_node_had_is_not_damaged_for_ever(void)
 	finish();
 }
 
+static void a_value_that_all_have_damaged_costs_only_its_key(void)
+{
+	struct change c = {.key = slice_str("bad"), .kind = CHANGE_DELETE};
+	struct request req = {.op = OP_DELETE, .changes = &c, .nchanges = 1};
+
+	begin_masterless();
+	set(1, "bad", "everywhere");
+	set(1, "good", "1");
+	sim_run_ms(net, 3000);
+	for (unsigned i = 1; i <= 3; i++)
+		damage(i, "everywhere");
+	CHECK_INT(sim_get(net, 1, "bad")->code, KV_EDAMAGED);
+	sim_run_ms(net, 30000);
+	CHECK(has(2, "good", "1"));
+	CHECK_INT(sim_get(net, 3, "bad")->code, KV_EDAMAGED);
+	CHECK_INT(sim_call(net, 1, &req, 5000)->code, 0);
+	CHECK(has(2, "bad", NULL));
+	finish();
+}
+
+/* Nobody is there who could tell it. */
+static void a_copy_over_the_files_of_the_same_run_is_noticed(void)
+{
+	begin_masterless();
+	sim_run_ms(net, 3000);
+	sim_back_up(net, 1);
+	set(1, "k", "since");
+	sim_run_ms(net, 2000);
+	for (unsigned i = 1; i <= 3; i++)
+		sim_crash(net, i, SIM_KILL);
+	sim_restore(net, 1, SIM_FILES_OVER);
+	CHECK_INT(sim_start(net, 1), 0);
+	CHECK(quorum_is_lost(sim_quorum(net, 1)));
+	finish();
+}
+
 /* What was read of several nodes has it as of several batches. */
 static void of_a_key_that_comes_twice_the_newest_counts(void)
 {
@@ -240,4 +276,6 @@ TEST_MAIN(T(tags_are_reserved_on_disk_before_they_are_used),
 	  T(what_was_forgotten_does_not_come_back),
 	  T(of_a_key_that_comes_twice_the_newest_counts),
 	  T(what_only_a_repaired_node_had_is_not_damaged_for_ever),
+	  T(a_value_that_all_have_damaged_costs_only_its_key),
+	  T(a_copy_over_the_files_of_the_same_run_is_noticed),
 	  T(a_node_with_a_new_id_is_not_the_voter_that_it_was))
