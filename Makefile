@@ -11,10 +11,12 @@
 #	make lint       warnings as errors, static checks, scripts, pages
 #	make fuzz       feed anything to the parsers, a minute each
 #	make check-long the tests that take longer the more they look for
+#	make check-rados  front ends over a throw-away Ceph cluster
 #	make bench      speed against redis-server; BENCH="get set" for a part
 #	make bench-search   full text search against SQLite's FTS5 and Lucene
 #	make bench-cluster  a cluster of three against three etcd; BENCH="write read"
 #	make bench-directory  a get and a set without a server against sqlite3
+#	make bench-rados    front ends against librados itself
 #	make mutants    bugs planted on purpose, which the tests must notice
 #	make coverage   the tests' line and branch coverage of the store
 #	make deps       only install what all of these need
@@ -60,14 +62,15 @@ BENCH_SRC := t/bench/json_load.c t/bench/ceiling.c t/bench/follow_load.c
 BENCHES := $(BENCH_SRC:t/bench/%.c=$(BUILD)/t/%)
 # With a library that only it needs.
 ETCD_LOAD := t/bench/etcd_load.c
+RADOS_SRC := t/bench/rados_load.c t/rados/races_test.c
 SEARCH_BENCH := t/bench/search_bench.c
 REDIS_SRC := $(wildcard t/redis/*.c)
 FUZZ_SRC := $(wildcard t/fuzz/*_fuzz.c)
 SRC := $(COMMON_SRC) $(CMD_SRC) $(UNIT_SRC) $(BENCH_SRC) $(ETCD_LOAD) $(SEARCH_BENCH) $(REDIS_SRC) \
-	$(FUZZ_SRC)
+	$(RADOS_SRC) $(FUZZ_SRC)
 PAGES := $(wildcard man/*.[1-8])
 SUITES := $(wildcard t/bats/*.bats)
-SCRIPTS := .ci/run $(wildcard cmd/install/* t/* t/lint/* t/bench/* t/redis/* t/fuzz/*)
+SCRIPTS := .ci/run $(wildcard cmd/install/* t/* t/lint/* t/bench/* t/redis/* t/rados/* t/fuzz/*)
 
 LIB := $(BUILD)/libkv.a
 OBJ := $(SRC:%.c=$(BUILD)/%.o)
@@ -138,6 +141,14 @@ check:
 	$(SUB) -s all unit
 	@BUILD=$(BUILD) t/run $(TESTS)
 
+check-rados:
+	@t/deps build check rados
+	$(SUB) -s all $(BUILD)/t/races_test
+	@BUILD=$(BUILD) t/rados/run
+
+$(BUILD)/t/races_test: $(BUILD)/t/rados/races_test.o $(LIB)
+	$(CC) $(LDFLAGS_ALL) $^ $(LDLIBS_ALL) -o $@
+
 sanitize:
 	$(SUB) check BUILD=build/sanitize CFLAGS='-O1 -g -fno-omit-frame-pointer' \
 		CFLAGS_EXTRA='-fsanitize=address,undefined -fno-sanitize-recover=all'
@@ -183,6 +194,14 @@ bench-cluster:
 
 $(BUILD)/t/etcd_load: $(BUILD)/t/bench/etcd_load.o
 	$(CC) $(LDFLAGS_ALL) $< -lnghttp2 -o $@
+
+bench-rados:
+	@t/deps build rados
+	$(SUB) -s all $(BUILD)/t/rados_load
+	@BUILD=$(BUILD) t/ceph run t/bench/rados
+
+$(BUILD)/t/rados_load: $(BUILD)/t/bench/rados_load.o
+	$(CC) $(LDFLAGS_ALL) $< -lrados -o $@
 
 $(BENCHES): $(BUILD)/t/%: $(BUILD)/t/bench/%.o
 	$(CC) $(LDFLAGS_ALL) $^ -o $@
@@ -342,7 +361,7 @@ lint-cppcheck:
 lint-scripts:
 	@echo "lint: shellcheck"
 	@shellcheck -x $(shell grep -slE '^#!/bin/(ba)?sh' $(SCRIPTS)) \
-		$(wildcard t/bats/*.bash) $(SUITES)
+		$(wildcard t/bats/*.bash t/rados/*.bats) $(SUITES)
 
 lint-pages:
 	@echo "lint: mandoc"
@@ -366,6 +385,6 @@ clean:
 -include $(OBJ:.o=.d)
 
 .PHONY: all unit objects deps deb demo check sanitize tsan bench bench-compaction bench-search bench-directory bench-cluster mutants coverage install uninstall \
-	check-long fuzz lint $(LINTS:%=lint-%) clean FORCE
+	check-long check-rados bench-rados fuzz lint $(LINTS:%=lint-%) clean FORCE
 .SECONDARY:
 .DELETE_ON_ERROR:

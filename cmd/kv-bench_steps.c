@@ -63,6 +63,10 @@ static int each_key(const struct bench *b, enum bench_op op, uint64_t first,
 		plan.batch = b->values.size < FILL_BYTES
 				     ? FILL_BYTES / (unsigned)b->values.size
 				     : 1;
+	if (b->target.in_ceph) {
+		plan.pipeline *= plan.batch;
+		plan.batch = 1;
+	}
 	plan.mix.weights[op] = plan.mix.total = 1;
 	if (result == NULL)
 		return err_set(KV_ENOMEM, "out of memory");

@@ -25,6 +25,8 @@ static int visit(const struct bench *b, const struct stop *stop,
 	struct load_plan plan = b->plan;
 	char label[REPORT_LABEL_MAX];
 
+	if (b->target.in_ceph && stop->batch > 1)
+		return 0;
 	snprintf(label, sizeof(label), "%s, %u client%s", stop->name, clients,
 		 clients == 1 ? "" : "s");
 	plan.clients = clients;

@@ -107,6 +107,15 @@ static inline bool key_can_exist(struct slice key)
 	return key.len != 0 && key.len <= KV_KEY_MAX && !key_is_system(key);
 }
 
+/* A key's hash tag: what stands between the first { and the next }, if that is
+ * a byte at least; else the whole key. The rule is Redis Cluster's. */
+struct slice key_tag(struct slice key);
+
+static inline bool key_has_braces(struct slice key)
+{
+	return key_tag(key).len != key.len;
+}
+
 /* KV_EUSAGE, with the text. */
 int key_refuse_system(void);
 

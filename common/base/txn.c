@@ -61,6 +61,19 @@ int request_refuse_number(const struct request *req, uint64_t last)
 		       (unsigned long long)req->number);
 }
 
+struct slice key_tag(struct slice key)
+{
+	const char *open = key.len != 0 ? memchr(key.data, '{', key.len) : NULL;
+	const char *close;
+
+	if (open == NULL)
+		return key;
+	close = memchr(open, '}', key.len - (size_t)(open - key.data));
+	if (close == NULL || close == open + 1)
+		return key;
+	return slice_of(open + 1, (size_t)(close - open - 1));
+}
+
 char *key_text(struct slice key, char text[KEY_TEXT_MAX])
 {
 	size_t len = key.len < KEY_TEXT_SHOWN ? key.len : KEY_TEXT_SHOWN;

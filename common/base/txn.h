@@ -33,6 +33,7 @@ typedef bool txn_scan_fn(void *arg, struct slice key);
 
 struct txn_stats {
 	const char *dir;
+	bool in_ceph; /* then nothing else is known */
 	uint64_t keys, keys_with_ttl;
 	uint64_t version;     /* of the last write */
 	uint64_t index_bytes; /* memory */

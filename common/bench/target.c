@@ -74,13 +74,15 @@ static void info_value(struct slice info, const char *name, char *to,
 
 static int ask_name(struct target *t, struct resp_client *c)
 {
-	char server[64], version[48];
+	char server[64], version[48], mode[16];
 	struct resp_reply reply;
 	int r = ask(t, c, "INFO server", &reply);
 
 	if (r != 0)
 		return r;
 	info_value(reply.text, "server_name", server, sizeof(server));
+	info_value(reply.text, "kv_mode", mode, sizeof(mode));
+	t->in_ceph = strcmp(mode, "rados") == 0;
 	t->is_kv = strcmp(server, "kv-serve") == 0;
 	info_value(reply.text, t->is_kv ? "kv_version" : "redis_version",
 		   version, sizeof(version));
@@ -177,9 +179,12 @@ static int describe(struct target *t)
 		r = ask_durability(t, &c);
 	if (r == 0)
 		r = ask_setting(t, &c, "dir", t->dir, sizeof(t->dir));
-	if (r == 0)
+	if (r == 0 && !t->in_ceph)
 		r = ask_keys(t, &c);
-	if (!is_local(&t->servers.items[t->at]))
+	if (t->in_ceph)
+		strlcpy(t->file_system, "a pool of Ceph",
+			sizeof(t->file_system));
+	else if (!is_local(&t->servers.items[t->at]))
 		strlcpy(t->file_system, "that of another machine",
 			sizeof(t->file_system));
 	else

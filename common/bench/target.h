@@ -18,7 +18,8 @@ struct target {
 	struct address_list servers;
 	size_t at; /* the one that answered */
 	uint64_t timeout_ms;
-	bool is_kv;		     /* kv-serve: it speaks JSON, too */
+	bool is_kv;   /* kv-serve: it speaks JSON, too */
+	bool in_ceph; /* no batches across tags; counting takes long */
 	char name[MACHINE_TEXT_MAX]; /* "kv-serve 0.1.0", "Redis 7.0.15" */
 	char durability[MACHINE_TEXT_MAX];
 	char dir[1024]; /* its data; "" if it does not say */

@@ -39,6 +39,8 @@ static void write_server(struct info *i)
 	text(i, "redis_build_id", "0");
 	text(i, "server_name", "kv-serve");
 	text(i, "kv_version", KV_VERSION);
+	if (i->store.in_ceph)
+		text(i, "kv_mode", "rados");
 	text(i, "redis_mode", "standalone");
 	if (uname(&os) == 0)
 		buf_printf(i->out, "os:%s %s %s\r\n", os.sysname, os.release,

@@ -164,7 +164,7 @@ static uint64_t do_mark(struct txn *t, struct slice key)
 		return cell->entry.version;
 	if (cell->entry.kind != ENTRY_NONE)
 		return ~cell->entry.version;
-	return ~MAX(cell->floor, cell->guard->entry.tag.deleted);
+	return ~MAX(cell->guard->floor, cell->guard->entry.tag.deleted);
 }
 
 static void *do_alloc(struct txn *t, size_t size)
@@ -182,7 +182,14 @@ static int draft(struct attempt *a, const struct change *c)
 		return buf_failed(&a->changes) ? txn_no_memory() : 0;
 	}
 	a->crosses_tags |= !slice_eq(key_tag(c->key), a->tag);
-	if (a->crosses_tags || !depend_on(a, cell = view_key(a->view, c->key)))
+	if (a->crosses_tags)
+		return 0;
+	cell = view_key(a->view, c->key);
+	if (cell == NULL)
+		return txn_no_memory();
+	if (!depend_on(a, c->kind == CHANGE_SET && view_can_set(cell)
+				  ? cell->guard
+				  : cell))
 		return 0;
 	if (cell->draft == NULL) {
 		cell->draft = do_alloc(&a->txn, sizeof(*c));
@@ -315,7 +322,8 @@ static int do_pick(struct txn *t, struct slice *key)
 
 static void do_stats(struct txn *t, struct txn_stats *stats)
 {
-	*stats = (struct txn_stats){.version = attempt_of(t)->view->version};
+	*stats = (struct txn_stats){.in_ceph = true,
+				    .version = attempt_of(t)->view->version};
 }
 
 static uint64_t do_now(struct txn *t)
@@ -367,7 +375,7 @@ static int check_drafts(struct attempt *a)
 		if (c->guard == c)
 			continue;
 		keys = c->guard->entry.tag.keys;
-		more += sets - (c->entry.kind != ENTRY_NONE);
+		more += sets - view_has(a->view, c);
 	}
 	if (more > 0 && keys + (uint64_t)more > keys_max)
 		return err_set(KV_ETOOBIG,
@@ -386,6 +394,8 @@ static int check_drafts(struct attempt *a)
 
 static void apply_drafts(struct attempt *a, struct reply *reply)
 {
+	for (struct cell *c = a->drafts; c != NULL; c = c->next_draft)
+		view_skip_read(a->view, c);
 	for (struct cell *c = a->drafts; c != NULL; c = c->next_draft) {
 		struct entry e = entry_of(c->draft, a->view->version + 1);
 

@@ -21,19 +21,6 @@
 #define LARGE_PREFIX LAYOUT_ROOT ".value."
 #define DEPTH_MAX 63u
 
-struct slice key_tag(struct slice key)
-{
-	const char *open = key.len != 0 ? memchr(key.data, '{', key.len) : NULL;
-	const char *close;
-
-	if (open == NULL)
-		return key;
-	close = memchr(open, '}', key.len - (size_t)(open - key.data));
-	if (close == NULL || close == open + 1)
-		return key;
-	return slice_of(open + 1, (size_t)(close - open - 1));
-}
-
 /* ---- entries ---- */
 
 static uint32_t sum_of(struct slice name, struct slice bytes)

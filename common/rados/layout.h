@@ -16,6 +16,7 @@
 #ifndef RADOS_LAYOUT_H
 #define RADOS_LAYOUT_H
 
+#include "base/request.h"
 #include "rados/ceph.h"
 
 #define LAYOUT_ROOT "kv"
@@ -45,15 +46,6 @@ static inline struct slice name_rest(struct slice name)
 static inline bool name_is_counted(struct slice name)
 {
 	return name.data[0] == NAME_KEY || name.data[0] == NAME_TAG;
-}
-
-/* What stands between the first { and the next }, if that is a byte at least;
- * else the whole key. The rule is Redis Cluster's. */
-struct slice key_tag(struct slice key);
-
-static inline bool key_has_braces(struct slice key)
-{
-	return key_tag(key).len != key.len;
 }
 
 /* ---- entries: the values of an omap ---- */
@@ -107,7 +99,8 @@ struct entry {
 			uint64_t seed, buckets, keys_max;
 		} root;
 	};
-	struct slice value; /* of a client: reply.made, or reply.message */
+	/* Of a client: reply.made, or reply.message. Of a tag: see view.c. */
+	struct slice value;
 };
 
 /* Bytes of an entry besides its value, at most. */

@@ -4,8 +4,15 @@
  * A large value is stored under a new name before the entry that refers to it,
  * and removed after that entry. What a crash leaves in between, the sweep finds
  * (keeper.c).
+ *
+ * Who sets a key must know whether it is new, and whether it had a large value.
+ * To read each key for that costs a batch 0.3 of its speed. So the entry of a
+ * small tag without large values has a roster: a hash (4) of each of its keys.
+ * Two equal hashes only make a count wrong by one.
  */
 #include "rados/view.h"
+
+#include "base/bytes.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,6 +22,8 @@
 
 /* Names in one fetch: at most 64 MiB of values. */
 #define FETCH_MAX 1024u
+
+#define ROSTER_MAX (256u * 4) /* bytes */
 
 /* Cells of large values. No omap has such a name. */
 #define NAME_LARGE ((enum name_kind)'L')
@@ -313,7 +322,7 @@ bool view_fetch(struct view *v)
 		v->wanted = cell->next_wanted;
 		if (cell->kind == NAME_LARGE)
 			load_large(v, cell);
-		else
+		else if (!cell->is_read)
 			add_to_fetch(v, &f, cell);
 	}
 	for (size_t i = 0; i < f.n; i++)
@@ -322,6 +331,68 @@ bool view_fetch(struct view *v)
 }
 
 /* ---- writing ---- */
+
+static bool has_roster(const struct entry *tag)
+{
+	return tag->kind != ENTRY_DAMAGED && tag->value.len <= ROSTER_MAX &&
+	       tag->value.len == 4 * tag->tag.keys;
+}
+
+/* Where the key is in its tag's roster; else the length of that. */
+static size_t find_in_roster(const struct view *v, const struct cell *cell)
+{
+	uint32_t hash = (uint32_t)layout_hash(v->layout, cell->rest);
+	struct slice roster = cell->guard->entry.value;
+	size_t at = 0;
+
+	while (at < roster.len && get_le32(roster.data + at) != hash)
+		at += 4;
+	return at;
+}
+
+bool view_can_set(const struct cell *cell)
+{
+	return cell->is_read ||
+	       (cell->guard->is_read && has_roster(&cell->guard->entry));
+}
+
+bool view_has(const struct view *v, const struct cell *cell)
+{
+	if (cell->is_read)
+		return cell->entry.kind != ENTRY_NONE;
+	return find_in_roster(v, cell) < cell->guard->entry.value.len;
+}
+
+void view_skip_read(const struct view *v, struct cell *cell)
+{
+	if (!cell->is_read && view_has(v, cell)) {
+		cell->entry.kind = ENTRY_VALUE;
+		cell->stored = slice_str("");
+	}
+	cell->is_read = true;
+}
+
+/* A key comes or goes; its tag does not count that yet. */
+static void change_roster(struct view *v, const struct cell *cell, bool comes)
+{
+	struct cell *tag = cell->guard;
+	struct slice old = tag->entry.value;
+	bool is_kept = has_roster(&tag->entry);
+	size_t at = comes || !is_kept ? old.len : find_in_roster(v, cell);
+
+	if (is_kept && tag->roster == NULL)
+		tag->roster = view_alloc(v, ROSTER_MAX);
+	tag->entry.value = slice_of(tag->roster, 0);
+	if (!is_kept || tag->roster == NULL ||
+	    at == (comes ? ROSTER_MAX : old.len))
+		return;
+	if (old.len != 0)
+		memmove(tag->roster, old.data, old.len);
+	put_le32(tag->roster + at,
+		 comes ? (uint32_t)layout_hash(v->layout, cell->rest)
+		       : get_le32(old.data + old.len - 4));
+	tag->entry.value.len = comes ? old.len + 4 : old.len - 4;
+}
 
 static void count_in_tag(struct cell *tag, bool was, bool is, uint64_t version)
 {
@@ -341,6 +412,7 @@ static void count_in_tag(struct cell *tag, bool was, bool is, uint64_t version)
 void view_put(struct view *v, struct cell *cell, const struct entry *entry)
 {
 	bool was = cell->entry.kind != ENTRY_NONE;
+	bool is = entry->kind == ENTRY_VALUE;
 
 	cell->entry = *entry;
 	cell->entry.value = view_copy(v, entry->value);
@@ -349,10 +421,13 @@ void view_put(struct view *v, struct cell *cell, const struct entry *entry)
 		v->changes_head |= entry->kind == ENTRY_NONE;
 		return;
 	}
-	if (entry->kind != ENTRY_VALUE)
+	if (!is)
 		cell->entry = (struct entry){.kind = ENTRY_NONE};
-	count_in_tag(cell->guard, was, entry->kind == ENTRY_VALUE,
-		     entry->version);
+	if (was != is)
+		change_roster(v, cell, is);
+	if (entry->value.len > LAYOUT_INLINE_MAX)
+		cell->guard->entry.value.len = 0;
+	count_in_tag(cell->guard, was, is, entry->version);
 }
 
 /* Nothing refers to it yet: whatever became of it, no key is changed. */

@@ -43,6 +43,7 @@ struct cell {
 	uint64_t old_large;  /* the large value that `stored` refers to */
 	bool is_read, is_changed;
 	bool is_expected; /* the write depends on it */
+	char *roster;	  /* of a tag: room for its value; or NULL */
 	struct cell *next_wanted;
 	/* For the transaction that runs: what it would change. */
 	struct change *draft;
@@ -107,6 +108,16 @@ struct cell *view_large(struct view *v, const struct entry *large);
 
 /* Begins to read new cells. False: there is nothing to wait for. */
 bool view_fetch(struct view *v);
+
+/* Whether a value can be put there: it was read, or its tag tells enough. */
+bool view_can_set(const struct cell *cell);
+
+/* Of such a cell: whether it has any entry. */
+bool view_has(const struct view *v, const struct cell *cell);
+
+/* Such a cell counts as read, before its tag changes. A value must be put next.
+ */
+void view_skip_read(const struct view *v, struct cell *cell);
 
 /* Changes a cell that was read, and its tag. The value is copied. ENTRY_NONE
  * leaves no trace of it, ENTRY_TOMBSTONE what has to be left. */

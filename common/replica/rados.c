@@ -61,6 +61,7 @@ static void reply_local(struct rados *r, const struct request *req,
 /* What the keys of a request have in common. */
 struct survey {
 	struct buf *keys;
+	size_t nkeys;
 	struct slice tag;
 	bool is_mixed;
 };
@@ -79,6 +80,7 @@ static void note_key(void *arg, struct slice key)
 	if (!key_can_exist(key))
 		return;
 	note_tag(s, key_tag(key));
+	s->nkeys++;
 	put_le32(len, (uint32_t)key.len);
 	buf_append(s->keys, len, sizeof(len));
 	buf_append_slice(s->keys, key);
@@ -106,6 +108,7 @@ static int survey(struct job *job, const struct request *req, struct buf *keys)
 	} else if (reach != REACH_KEYS && !job->writes) {
 		s.is_mixed = true;
 	}
+	job->nkeys = s.nkeys;
 	job->tag = s.is_mixed ? slice_of(NULL, 0) : s.tag;
 	job->is_alone =
 		reach != REACH_KEYS || (job->writes && job->tag.len == 0);

@@ -24,6 +24,7 @@ struct job {
 	size_t nchanges;
 	/* What is read first: keys, each behind its length (4). */
 	struct slice keys, client;
+	size_t nkeys;
 	struct slice tag; /* of all its keys; empty: several, or not known */
 	uint64_t hash;	  /* of the tag */
 	bool writes, is_alone;

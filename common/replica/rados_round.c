@@ -17,6 +17,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#define BATCH_KEYS 16u
 #define ROUND_JOBS 512u
 #define ROUND_BYTES (1u << 20) /* of their requests */
 
@@ -311,6 +312,16 @@ void rados_attempt(struct job *job, const struct request *req)
 	arena_empty(&r->memory);
 }
 
+static void want_keys(struct view *v, const struct job *job)
+{
+	for (size_t at = 0, len; at < job->keys.len; at += 4 + len) {
+		len = get_le32(job->keys.data + at);
+		(void)view_key(v, slice_of(job->keys.data + at + 4, len));
+	}
+	for (size_t i = 0; i < job->nchanges; i++)
+		(void)view_key(v, job->changes[i].key);
+}
+
 static void run_job(struct round *round, struct job *job)
 {
 	struct rados *r = round->r;
@@ -324,6 +335,7 @@ static void run_job(struct round *round, struct job *job)
 		r->events.execute(r->events.arg, job->protocol, job->bytes,
 				  on_reply, job);
 	if (job->outcome == ATTEMPT_LACKS) {
+		want_keys(&round->view, job);
 		STAILQ_INSERT_TAIL(&round->jobs, job, next);
 	} else if (job->outcome == ATTEMPT_ALONE && job->is_alone) {
 		retry_job(r, job, "others keep replacing a large value");
@@ -461,12 +473,11 @@ static void join_round(struct round *round, struct job *job)
 
 	job->round = round;
 	STAILQ_INSERT_TAIL(&round->jobs, job, next);
-	for (size_t at = 0, len; at < job->keys.len; at += 4 + len) {
-		len = get_le32(job->keys.data + at);
-		(void)view_key(v, slice_of(job->keys.data + at + 4, len));
-	}
-	for (size_t i = 0; i < job->nchanges; i++)
-		(void)view_key(v, job->changes[i].key);
+	/* For a batch its tag may tell enough. */
+	if (v->writes && job->nkeys + job->nchanges >= BATCH_KEYS)
+		(void)view_cell(v, NAME_TAG, job->tag);
+	else
+		want_keys(v, job);
 	if (job->client.len != 0 && v->writes)
 		(void)view_cell(v, NAME_CLIENT, job->client);
 }

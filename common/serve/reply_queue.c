@@ -167,6 +167,11 @@ void reply_slot_about(struct reply_slot *slot, const struct reply_scope *scope)
 	slot->scope = *scope;
 }
 
+static bool may_be_same(uint64_t a, uint64_t b)
+{
+	return a == b || a == UINT64_MAX || b == UINT64_MAX;
+}
+
 bool reply_queue_conflicts(const struct reply_queue *q,
 			   const struct reply_scope *scope)
 {
@@ -178,8 +183,8 @@ bool reply_queue_conflicts(const struct reply_queue *q,
 		if (slot->complete || other->key == 0 || scope->key == 0 ||
 		    !(scope->writes || other->writes))
 			continue;
-		if (scope->key == other->key || scope->key == UINT64_MAX ||
-		    other->key == UINT64_MAX)
+		if (may_be_same(scope->key, other->key) &&
+		    may_be_same(scope->tag, other->tag))
 			return true;
 	}
 	return false;

@@ -54,6 +54,7 @@ static inline bool reply_gate_open(const struct reply_gate *gate,
 /* What a request is about, as far as its order matters. */
 struct reply_scope {
 	uint64_t key; /* a hash; 0: none, UINT64_MAX: many, or any */
+	uint64_t tag; /* the same of their key_tag() */
 	bool writes;
 };
 

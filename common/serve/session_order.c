@@ -31,13 +31,20 @@ static bool has_to_wait_for_index(const struct session *s,
 /* So many may be compared with each that follows. */
 #define UNORDERED_MAX 256u
 
+/* Several count as any. */
+static void add_hash(uint64_t *to, struct slice bytes)
+{
+	uint64_t hash = XXH3_64bits(bytes.data, bytes.len) | 1;
+
+	*to = *to == 0 || *to == hash ? hash : UINT64_MAX;
+}
+
 static void add_key(void *arg, struct slice key)
 {
 	struct reply_scope *scope = arg;
 
-	/* Of several keys it is about any. */
-	scope->key = scope->key == 0 ? XXH3_64bits(key.data, key.len) | 1
-				     : UINT64_MAX;
+	add_hash(&scope->key, key);
+	add_hash(&scope->tag, key_tag(key));
 }
 
 /* Where requests that are under way take effect in any order, one that others
@@ -51,8 +58,9 @@ static bool has_to_wait_for_others(struct session *s, const struct request *req,
 		return false;
 	scope->writes = !request_traits(req)->reads_only;
 	reach = request_reach(req, add_key, scope);
-	if (reach == REACH_RANGE || reach == REACH_ALL)
-		scope->key = UINT64_MAX;
+	/* Writes with numbers must not overtake each other. */
+	if (reach == REACH_RANGE || reach == REACH_ALL || req->client.len != 0)
+		scope->key = scope->tag = UINT64_MAX;
 	return s->queue.count >= UNORDERED_MAX ||
 	       reply_queue_conflicts(&s->queue, scope);
 }

@@ -3,6 +3,7 @@
 setup() {
 	load helper
 	cd "$BATS_TEST_TMPDIR" || exit
+	serve_if_in_ceph
 }
 
 # numbers N - N records.

@@ -3,6 +3,7 @@
 setup() {
 	load helper
 	cd "$BATS_TEST_TMPDIR" || exit
+	serve_if_in_ceph
 	printf '%s\t%s\n' a 1 b 2 tmp:1 x tmp:2 y | kv-set -d s --bulk
 }
 

@@ -1,8 +1,10 @@
 # dump.bats - kv-get --dump and back: whole or not at all.
+# shellcheck disable=SC2154 # the helper sets variables
 
 setup() {
 	load helper
 	cd "$BATS_TEST_TMPDIR" || exit
+	serve_if_in_ceph
 	printf 'a\t1\nb\t2\n' | kv-set -d s --bulk
 	kv-set -d s --ttl 1000 c $'\xff 3'
 	kv-get -d s --dump >dump
@@ -84,7 +86,7 @@ setup() {
 }
 
 @test "a dump larger than one write is stored in pieces" {
-	start_server
+	[ -n "$server" ] || start_server
 	yes "$(printf 'v%.0s' {1..1000})" | head -n 30000 | cat -n |
 		sed 's/^ *//' | kv-set --bulk
 	kv-get --dump >large
@@ -100,7 +102,7 @@ setup() {
 }
 
 @test "a deadline in the far future is no obstacle" {
-	start_server
+	[ -n "$server" ] || start_server
 	redis-cli -s s/kv.sock set far 1 pxat 9007199254740999 >/dev/null
 	[ "$(kv-get far)" = 1 ]
 	[ "$(kv-get --print-ttl far)" -gt 1000000000 ]

@@ -15,7 +15,7 @@ bats_require_minimum_version 1.5.0
 bats_load_library bats-support
 bats_load_library bats-assert
 
-tests=$BATS_TEST_DIRNAME
+tests=$BATS_TEST_DIRNAME/../bats
 BUILD=$(realpath "${BUILD:-$tests/../../build}")
 export PATH=$BUILD:$PATH LC_ALL=C.UTF-8
 unset KV_ADDR
@@ -27,6 +27,22 @@ store=s    # the directory that start_server serves
 # Under t/ceph every server is a front end, and each test has a namespace.
 namespace=$(cksum <<<"$BATS_TEST_TMPDIR" | tr -d ' ')
 pool=${KV_TEST_POOL:-}/$namespace
+
+if [ -n "${KV_TEST_POOL:-}" ]; then
+	! grep -qxF -- "$BATS_TEST_DESCRIPTION" "$tests/../rados/refused" ||
+		skip 'not over Ceph'
+	# What suites fill their stores with has no tags.
+	kv-set() {
+		[[ " $* " != *' --bulk '* ]] || set -- --per-tag "$@"
+		command kv-set "$@"
+	}
+	kv-del() { command kv-del --per-tag "$@"; }
+fi
+
+# serve_if_in_ceph - then "-d s" leads there, in suites without a server.
+serve_if_in_ceph() {
+	[ -z "${KV_TEST_POOL:-}" ] || start_server
+}
 
 # start_server [OPTION...] - serves $store and returns when it is ready. The
 # clients find it through KV_ADDR; $port is its TCP port, $server its process.
@@ -41,7 +57,7 @@ spawn_server() {
 	local ready extra
 
 	read -r -a extra <<<"${KV_SERVE_OPTIONS:-}"
-	[ -z "${KV_TEST_POOL:-}" ] || extra+=(--rados "$pool")
+	[ -z "${KV_TEST_POOL:-}" ] || extra+=(--rados "$pool-$store")
 	rm -f "$store.ready"
 	mkfifo "$store.ready"
 	setpriv --pdeathsig KILL kv-serve -d "$store" --port 0 --ready-fd 9 \
@@ -138,6 +154,16 @@ flip_text() {
 		done < <(grep -abo "$2" "$file")
 	done
 	[ $n -gt 0 ]
+}
+
+# eventually COMMAND... - waits until it succeeds, a minute at most.
+eventually() {
+	local end=$((SECONDS + 60))
+
+	until "$@"; do
+		[ $SECONDS -lt $end ] || fail "not within a minute: $*" || return
+		read -r -t 0.05 <> <(:) || :
+	done
 }
 
 # sanitized - true if the programs are built with a sanitizer, which needs

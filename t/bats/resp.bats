@@ -149,11 +149,13 @@ answers() {
 }
 
 @test "replies keep the order of the commands, whatever they wait for" {
-	for i in $(seq 5000); do
+	n=5000
+	[ -z "${KV_TEST_POOL:-}" ] || n=300 # each is a round trip there
+	for i in $(seq $n); do
 		printf 'SET k %s\r\nGET k\r\nECHO %s\r\nNOSUCH\r\n' "$i" "$i"
 	done >commands
 	"$tests/socket" talk "$KV_ADDR" <commands | tr -d '\r' >answer
-	for i in $(seq 5000); do
+	for i in $(seq $n); do
 		printf '+OK\n$%s\n%s\n$%s\n%s\n' ${#i} "$i" ${#i} "$i"
 		printf -- "-ERR unknown command 'NOSUCH', with args beginning with: \n"
 	done >expected

@@ -1,0 +1,165 @@
+# front_end.bats - what is different when the keys are in Ceph.
+# shellcheck disable=SC2154 # the helper sets variables
+
+setup() {
+	load ../bats/helper
+	unset -f kv-set kv-del
+	cd "$BATS_TEST_TMPDIR" || exit
+}
+
+# start_two [OPTION...] - front ends of one store, in the directories s and t.
+start_two() {
+	store=t start_server --rados "$pool-s" "$@"
+	start_server "$@"
+}
+
+objects() { rados -p kv -N "$namespace-s" "$@"; }
+large_values_are() { [ "$(objects ls | grep -c '^kv\.value\.')" -eq "$1" ]; }
+tagged() { seq "$1" "$2" | sed 's/.*/{t}&\tv/'; }
+
+@test "the examples of kv-ceph(7) run" {
+	sed -n '/^\.Sh EXAMPLES/,$p' "$tests/../../man/kv-ceph.7" |
+		sed -n '/^\.Bd/,/^\.Ed/{/^\./!p}' |
+		sed "s/\\\\e/\\\\/g; s|kv/demo|$pool|" >script
+	run -0 bash -euo pipefail script 3>&-
+	assert_line $'{user:1}:name\tada'
+	[ "$(kv-get -d copy --count)" -eq 1003 ]
+}
+
+@test "a write across tags is refused, and the way is named" {
+	start_server
+	run -2 kv-set --bulk < <(numbers 2)
+	assert_output --regexp 'share a tag in braces.*--per-tag'
+	numbers 2 | kv-set --bulk --per-tag
+	run -2 kv-del key1 key2
+	run -2 kv-del --prefix key
+	run -2 kv-set --unique job: 1
+	for words in 'mset a 1 b 2' 'rename key1 a' flushall \
+		$'multi\nset a 1\ndbsize\nexec' $'watch b\nmulti\nset a 1\nexec'; do
+		run -0 redis-cli -p "$port" <<<"$words"
+		assert_output --partial 'ERR a store in Ceph changes'
+	done
+	assert_equal "$(dump)" "$(numbers 2)"
+}
+
+@test "locks, following and searches are refused with a reason" {
+	start_server
+	for words in 'kv-lock name true' 'kv-get --follow' 'kv-search word'; do
+		# shellcheck disable=SC2086 # words
+		run -2 $words
+		assert_output --partial 'a store in Ceph'
+	done
+}
+
+@test "a dump goes in, through buckets that are split, and comes back the same" {
+	start_two --buckets 2 --bucket-keys 500
+	numbers 5000 | kv-set -d local --bulk --ttl 1000
+	head -c 200000 /dev/urandom | kv-set -d local large -
+	kv-get -d local --dump | tee before | kv-set --bulk
+	split() { [ "$(server_info splits)" -ge 14 ]; }
+	eventually split
+	kv-get -d t --dump | cmp - before
+}
+
+@test "a tag does not outgrow a bucket" {
+	start_server --bucket-keys 300
+	tagged 1 200 | kv-set --bulk
+	kv-del '{t}7'
+	tagged 1 250 | kv-set --bulk
+	tagged 200 300 | kv-set --bulk
+	run -65 kv-set '{t}more' 1
+	assert_output --partial 'the tag {t} would have 301 keys'
+	tagged 1 300 | kv-set --bulk
+	kv-del '{t}1'
+	kv-set '{t}more' 1
+}
+
+@test "new keys of a tag come in order, from whichever front end" {
+	start_two
+	for dir in s t s t; do
+		kv-set -d $dir --unique '{jobs}' $dir
+	done >made
+	kv-get --keys | cmp - made
+}
+
+@test "a write that is repeated at another front end is done once" {
+	start_two
+	who='"key":"n","client":"00112233445566778899aabbccddeeff","number"'
+	run -0 talk "{\"op\":\"add\",\"by\":1,$who:1}"
+	assert_equal "$(KV_ADDR=unix:t/kv.sock talk "{\"op\":\"add\",\"by\":1,$who:1}")" "$output"
+	kv-del n
+	# The second try finds nothing; the first comes late.
+	talk "{\"op\":\"delete\",\"again\":true,$who:2}"
+	kv-set n new
+	talk "{\"op\":\"delete\",$who:2}"
+	[ "$(kv-get n)" = new ]
+}
+
+@test "WATCH notices a key that came and went" {
+	start_server
+	for key in k '{t}k'; do
+		run -0 redis-cli -p "$port" < <(printf '%s\n' "watch $key" \
+			"set $key 1" "del $key" multi "set $key 2" exec)
+		run -1 kv-get "$key"
+	done
+}
+
+@test "a large value goes when it is replaced, deleted or has expired" {
+	start_server
+	head -c 65537 /dev/zero >value
+	kv-set a - <value
+	kv-set '{t}1' - <value
+	kv-set --ttl 0.01 b - <value
+	large_values_are 3
+	tagged 1 20 | kv-set --bulk
+	kv-del a
+	eventually large_values_are 1
+	restart_server --sweep 0.1
+	eventually large_values_are 0
+}
+
+@test "damage is told, for that key alone" {
+	start_server --buckets 1
+	numbers 2 | kv-set --bulk --per-tag
+	head -c 70000 /dev/zero | kv-set large -
+	objects setomapval kv.0.0 $'kkey1\1' 'something else, long enough'
+	run -65 kv-get key1
+	value=$(objects ls | grep value)
+	objects put "$value" - --offset 5 <<<x
+	run -65 kv-get large
+	objects rm "$value"
+	run -65 kv-get large
+	run -65 dump
+	assert_line $'key2\tvalue 2'
+	kv-set key1 'value 1'
+	kv-del large
+	assert_equal "$(dump)" "$(numbers 2)"
+}
+
+@test "a missing object is not taken for an empty one" {
+	start_server --buckets 2
+	objects rm kv.0.1 kv
+	run -65 kv-get --count
+	assert_output --partial "'kv.0.1' is missing"
+	run -65 kv-serve --rados "$pool-s" --port 0
+}
+
+@test "no store is made in the directory of a front end that is away" {
+	start_server
+	stop_server
+	run -69 kv-set -d s k v
+	assert_output --partial "the keys of 's' are in Ceph"
+	kv-set -d local k v
+	run -2 kv-serve --rados "$pool" -d local
+}
+
+@test "a front end that cannot start says why" {
+	start_server
+	run -2 kv-serve --rados "$pool-s" --buckets 3
+	assert_output --partial 'was made with --buckets 8'
+	run -69 kv-serve --rados nosuch
+	assert_output --partial 'ceph osd pool create'
+	run -2 kv-serve --rados kv --ceph-conf nosuch
+	run -2 kv-serve --rados kv --threads 2
+	[ ! -e kv-data ]
+}
