@@ -49,6 +49,7 @@ struct sim_fact {
 	uint64_t index;
 	uint64_t key, value; /* hashes; value 0: deleted */
 	uint64_t expires_ms;
+	uint64_t list; /* masterless: of members, when it was first sent */
 };
 
 struct sim_live {

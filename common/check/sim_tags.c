@@ -33,7 +33,7 @@ static void check_end(struct sim_node *n, const struct change *c)
 	const struct sim_fact *was =
 		sim_model_fact(&net->model, c->tag & ~(uint64_t)QUORUM_ENDED,
 			       sim_hash(c->key));
-	unsigned past = 0;
+	unsigned past = 0, voters = quorum_count(n->quorum->voters);
 	char tag[SIM_TAG_TEXT];
 
 	if (was == NULL)
@@ -41,7 +41,9 @@ static void check_end(struct sim_node *n, const struct change *c)
 	for (unsigned i = 1; i <= net->options.nodes; i++)
 		past += sim_wall_ms(&net->nodes[i]) >= was->expires_ms ||
 			net->nodes[i].wall_ms >= was->expires_ms;
-	if (past < quorum_majority(n->quorum))
+	/* It may have ended before the last voter came. */
+	voters -= was->list != n->quorum->list;
+	if (past <= voters / 2)
 		sim_break(net, "%s ends %.*s with tag %s before its time",
 			  n->name, (int)c->key.len, c->key.data,
 			  sim_tag_text(c->tag, tag));
@@ -55,6 +57,7 @@ static void note_item(struct sim_node *n, const struct change *c)
 		.key = sim_hash(c->key),
 		.value = c->kind == CHANGE_SET ? sim_hash(c->value) : 0,
 		.expires_ms = c->expires_ms,
+		.list = n->quorum->list,
 	};
 	const struct sim_fact *known;
 	char tag[SIM_TAG_TEXT];

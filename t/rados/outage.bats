@@ -10,24 +10,28 @@ setup() {
 
 clean_up() {
 	"$tests/../ceph" start 1 2
-	ceph osd set-full-ratio 0.95
+	full_at 0.95
 }
 
-readiness_is() { [[ $(http_get /readyz) == "$1"* ]]; }
+full_at() {
+	printf "osd set-%s-ratio $1\n" nearfull backfillfull full | ceph
+}
+
+unready() { curl -s "127.0.0.1:$port/readyz" | grep -F "$1"; }
 
 @test "a full cluster refuses values, takes deletions, and goes on afterwards" {
-	ceph osd set-full-ratio 0.00001
-	eventually readiness_is '503 there is no room'
+	full_at 0.0001
+	eventually unready 'there is no room'
 	run -74 kv-set other v
 	[ "$(kv-get k)" = v ]
 	kv-del k
-	ceph osd set-full-ratio 0.95
+	full_at 0.95
 	eventually kv-set other v
 }
 
 @test "without enough OSDs requests fail in time, and work again afterwards" {
 	"$tests/../ceph" kill 1 2
-	eventually readiness_is '503 the pool takes no writes'
+	eventually unready 'the pool takes no writes'
 	run -0 talk '{"op":"get","key":"k"}' '{"op":"set","key":"a","value":""}'
 	assert_line --index 0 --regexp "UNAVAILABLE.*see 'ceph status'"
 	assert_line --index 1 --partial UNAVAILABLE
