@@ -29,15 +29,20 @@ static bool give_up(struct attempt *a, enum attempt_outcome outcome)
 
 int attempt_refuse_tags(const struct request *req)
 {
-	return err_set(KV_EUSAGE,
-		       "a store in Ceph changes several keys at once only if "
-		       "they share a tag in braces, as {user:1}:name and "
-		       "{user:1}:mail do%s",
-		       req->op == OP_PUSH ? ": put one into the prefix"
-		       : request_has_conditions(req)
-			       ? ""
-			       : "; kv-set --bulk and kv-del can go tag by "
-				 "tag, with --per-tag");
+	const char *way = "; --per-tag goes tag by tag";
+
+	if (req->op == OP_COMMAND)
+		way = "; send the commands one by one, without MULTI, or use "
+		      "kv-del --per-tag";
+	else if (req->op == OP_PUSH)
+		way = "; put one into the prefix";
+	else if (request_has_conditions(req))
+		way = "";
+	return err_set(
+		KV_EUSAGE,
+		"in Ceph all keys that a write changes or depends on must "
+		"share a tag in braces, as user:{1} and cart:{1} do%s",
+		way);
 }
 
 /* ---- keys ---- */

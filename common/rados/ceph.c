@@ -44,13 +44,14 @@ static uint64_t bound_wait(struct ceph *c, const char *option)
 
 static int configure(struct ceph *c, const struct ceph_options *o)
 {
+	const char *file = o->conf != NULL ? o->conf : getenv("CEPH_CONF");
 	int e = librados.conf_read_file(c->cluster, o->conf);
 
 	if (e != 0)
 		return err_set(KV_EUSAGE,
 			       "cannot read Ceph's configuration '%s': %s; "
 			       "name it with --ceph-conf",
-			       o->conf != NULL ? o->conf : "ceph.conf",
+			       file != NULL ? file : "/etc/ceph/ceph.conf",
 			       strerror(-e));
 	librados.conf_parse_env(c->cluster, NULL);
 	bound_wait(c, "client_mount_timeout");

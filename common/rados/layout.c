@@ -326,7 +326,8 @@ int layout_open(struct layout *l, struct ceph *ceph, uint64_t buckets,
 	l->nbuckets = root.root.buckets;
 	for (size_t i = 0; i < l->nbuckets; i++)
 		l->buckets[i] = bucket_of(0, i, 0);
-	return root.version == 0 ? make_buckets(l, &root) : 0;
+	l->is_new = root.version == 0;
+	return l->is_new ? make_buckets(l, &root) : 0;
 }
 
 static void free_buckets(struct bucket *list, size_t n)

@@ -144,6 +144,7 @@ struct layout {
 	struct ceph *ceph; /* not owned */
 	uint64_t seed;
 	uint64_t keys_max; /* of a bucket, and so of a tag */
+	bool is_new;	   /* layout_open() has made the store */
 	size_t nbuckets;
 	struct bucket *buckets; /* the first ones */
 };

@@ -134,7 +134,29 @@ static void remember_peers(struct quorum *q)
 }
 
 /* A read brings what the others have of a key, and shows them if theirs is
- * damaged, too. */
+ * damaged, too. Of a deletion whose tag is known there is no more to learn. */
+static void heal(struct quorum *q, struct slice key)
+{
+	struct quorum_op *op = key_can_exist(key) ? quorum_op_new(q) : NULL;
+	struct change gone = {.kind = CHANGE_DELETE};
+	struct register_item item;
+
+	if (op == NULL)
+		return;
+	if (quorum_op_reads(op, key) == 0) {
+		gone.key = reading_key(op, op->readings);
+		if (store_register_get(q->store, key, &item) != 0 ||
+		    !item.deleted) {
+			quorum_move(q, op, OP_IS_NEW);
+			return;
+		}
+		gone.tag = item.tag;
+		(void)!store_register_put(q->store, &gone,
+					  1); /* or next time */
+	}
+	quorum_op_free(q, op);
+}
+
 static void ask_for_damaged(struct quorum *q, size_t n)
 {
 	char text[KEY_TEXT_MAX];
@@ -146,16 +168,8 @@ static void ask_for_damaged(struct quorum *q, size_t n)
 			   "asking the other nodes",
 			   key_text(store_damaged_key(q->store, 0), text), n);
 	q->damage_told = store_damage_found(q->store);
-	for (size_t i = 0; i < n && i < HEAL_MAX; i++) {
-		struct slice key = store_damaged_key(q->store, i);
-		struct quorum_op *op =
-			key_can_exist(key) ? quorum_op_new(q) : NULL;
-
-		if (op != NULL && quorum_op_reads(op, key) == 0)
-			quorum_move(q, op, OP_IS_NEW);
-		else if (op != NULL)
-			quorum_op_free(q, op);
-	}
+	for (size_t i = 0; i < n && i < HEAL_MAX; i++)
+		heal(q, store_damaged_key(q->store, i));
 }
 
 /* What is damaged here, others have. If none brings it although all are there,

@@ -7,6 +7,7 @@
 #include "ops/ops.h"
 #include "replica/info_lines.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -36,6 +37,7 @@ static void reply_info(struct rados *r, const struct request *req,
 	info_add_number(&l, "waiting_bytes", r->waiting_bytes);
 	info_add_counter(&l, "rounds", r->rounds);
 	info_add_counter(&l, "retries", r->retries);
+	info_add_counter(&l, "failures", r->failures);
 	info_add_counter(&l, "splits", stats.splits);
 	info_add_counter(&l, "sweeps", stats.sweeps);
 	info_add_counter(&l, "swept", stats.swept);
@@ -190,6 +192,7 @@ static void take(struct rados *r, const struct request *req, coord_reply_fn *fn,
 
 	if (code == 0)
 		code = make_job(r, req, fn, arg);
+	r->failures += code != 0;
 	buf_clear(&r->scratch);
 	buf_trim(&r->scratch, ARENA_KEEP);
 	if (code != 0)
@@ -266,6 +269,7 @@ int rados_new(struct coord **out, const struct rados_options *options,
 		.log_arg = events->arg,
 	};
 	struct rados *r = calloc(1, sizeof(*r));
+	char line[ERR_TEXT_MAX];
 	struct ceph *ceph;
 	int code;
 
@@ -287,6 +291,10 @@ int rados_new(struct coord **out, const struct rados_options *options,
 	}
 	r->probe = (struct probe){
 		.ceph = ceph, .log = events->log, .log_arg = events->arg};
+	snprintf(line, sizeof(line), "%s store in Ceph's pool '%s'",
+		 r->layout.is_new ? "made a new, empty" : "serving the",
+		 options->ceph.pool);
+	events->log(events->arg, line);
 	*out = &r->coord;
 	return 0;
 }

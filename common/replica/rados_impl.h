@@ -70,7 +70,7 @@ struct rados {
 	struct buf scratch;  /* a job in the making */
 	uint64_t version;    /* the highest that was given out here */
 	size_t waiting_bytes;
-	uint64_t rounds, retries;
+	uint64_t rounds, retries, failures;
 	bool is_closing;
 };
 

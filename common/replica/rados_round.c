@@ -57,6 +57,7 @@ static void fail_job(struct rados *r, struct job *job, int code,
 {
 	char text[ERR_TEXT_MAX + 64];
 
+	r->failures++;
 	snprintf(text, sizeof(text), "%s%s", why,
 		 code == KV_EUNKNOWN ? "; the write may or may not be stored"
 				     : "");

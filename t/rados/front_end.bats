@@ -22,7 +22,7 @@ tagged() { seq "$1" "$2" | sed 's/.*/{t}&\tv/'; }
 		sed -n '/^\.Bd/,/^\.Ed/{/^\./!p}' |
 		sed "s/\\\\e/\\\\/g; s|kv/demo|$pool|" >script
 	run -0 bash -euo pipefail script 3>&-
-	assert_line $'{user:1}:name\tada'
+	assert_line $'user:{1}:name\tada'
 	[ "$(kv-get -d copy --count)" -eq 1003 ]
 }
 
@@ -37,7 +37,7 @@ tagged() { seq "$1" "$2" | sed 's/.*/{t}&\tv/'; }
 	for words in 'mset a 1 b 2' 'rename key1 a' flushall \
 		$'multi\nset a 1\ndbsize\nexec' $'watch b\nmulti\nset a 1\nexec'; do
 		run -0 redis-cli -p "$port" <<<"$words"
-		assert_output --partial 'ERR a store in Ceph changes'
+		assert_output --partial 'ERR in Ceph all keys'
 	done
 	assert_equal "$(dump)" "$(numbers 2)"
 }
@@ -155,6 +155,7 @@ tagged() { seq "$1" "$2" | sed 's/.*/{t}&\tv/'; }
 
 @test "a front end that cannot start says why" {
 	start_server
+	grep "made a new, empty store in Ceph's pool '$pool-s'" s.log
 	run -2 kv-serve --rados "$pool-s" --buckets 3
 	assert_output --partial 'was made with --buckets 8'
 	run -69 kv-serve --rados nosuch

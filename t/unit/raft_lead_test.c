@@ -400,7 +400,24 @@ static void a_leader_learns_that_it_lacks_what_is_committed(void)
 	net_free(net);
 }
 
-TEST_MAIN(T(a_leader_learns_that_it_lacks_what_is_committed),
+static void a_learner_is_sent_only_what_is_committed(void)
+{
+	struct net *net = hand_leading(2);
+	struct raft_message m;
+
+	hand_add_learner(net);
+	hand_flush(net);
+	hand_store_and_ack(net, 2, 3);
+	propose(net, 1);
+	CHECK(hand_take(net, 3, &m));
+	do
+		CHECK(m.index + m.count <= 3);
+	while (hand_take(net, 3, &m));
+	net_free(net);
+}
+
+TEST_MAIN(T(a_learner_is_sent_only_what_is_committed),
+	  T(a_leader_learns_that_it_lacks_what_is_committed),
 	  T(figure_8_an_older_term_is_not_committed_by_counting),
 	  T(its_own_disk_counts_when_it_is_written),
 	  T(a_single_voter_commits_and_confirms_at_once),

@@ -152,6 +152,25 @@ static void a_full_disk_refuses_what_grows_and_nothing_else(void)
 	end();
 }
 
+static unsigned spares_lent;
+
+/* What a power cut leaves under the name of a spare is taken for zeros. */
+static void watch_spares(void *arg, const struct simfs *fs,
+			 const struct simfs_step *step)
+{
+	static bool may_be_spare;
+
+	(void)arg;
+	(void)fs;
+	if (step->op == SIMFS_RENAME && strstr(step->path, "spare.") != NULL &&
+	    strstr(step->to, ".log.tmp") != NULL) {
+		may_be_spare = true;
+		spares_lent++;
+	}
+	may_be_spare = may_be_spare && step->op != SIMFS_SYNC_DIR;
+	CHECK(!may_be_spare || step->op != SIMFS_PWRITE);
+}
+
 /* Others have filled the disk to the last byte. */
 static void room_can_be_made_where_none_is_left(void)
 {
@@ -160,6 +179,7 @@ static void room_can_be_made_where_none_is_left(void)
 	begin(40 * SEGMENT);
 	n = fill();
 	simfs_limit(sim, 40 * SEGMENT - fs_room(simfs_fs(sim), "/"));
+	simfs_watch(sim, watch_spares, NULL);
 	for (unsigned key = 0; key < n; key++) {
 		if (key % 3 != 0)
 			CHECK_INT(del(name_of(key)), 1);
@@ -167,6 +187,7 @@ static void room_can_be_made_where_none_is_left(void)
 			pass(1);
 	}
 	pass(2 * SECOND);
+	CHECK(spares_lent > 0);
 	for (unsigned key = 0; key < n / 3; key++)
 		if (key % 3 != 0)
 			CHECK_INT(put(key, VALUE), 0);

@@ -782,6 +782,21 @@ static void a_lost_segment_is_missed(void)
 	end();
 }
 
+static void a_store_without_any_of_its_segments_is_not_a_new_one(void)
+{
+	struct store *again;
+	struct names names;
+
+	make_store();
+	list_files(&names);
+	for (unsigned i = 0; i < names.n; i++)
+		if (strstr(names.list[i], "kv.format") == NULL)
+			CHECK_INT(fs_unlink(simfs_fs(sim), names.list[i]), 0);
+	CHECK_INT(store_forget_mark(DIR, simfs_fs(sim)), 0);
+	CHECK_INT(open_in(sim, true, &again), KV_EDAMAGED);
+	end();
+}
+
 /* As when files are copied while the store is in use. */
 static void a_segment_that_is_older_than_its_index_is_noticed(void)
 {
@@ -951,6 +966,7 @@ TEST_MAIN(T(a_flipped_bit_is_found_and_never_served),
 	  T(the_head_of_an_empty_segment_is_mended),
 	  T(a_scrub_mends_what_the_page_cache_has_whole),
 	  T(a_lost_segment_is_missed),
+	  T(a_store_without_any_of_its_segments_is_not_a_new_one),
 	  T(a_segment_that_is_older_than_its_index_is_noticed),
 	  T(an_older_copy_of_the_newest_segment_is_noticed),
 	  T(a_store_of_one_segment_is_missed_too),
