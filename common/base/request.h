@@ -299,4 +299,7 @@ struct reply {
 	uint64_t lag, lag_ms;
 };
 
+/* Bytes of its keys and values, or of what is encoded. */
+size_t reply_size(const struct reply *reply);
+
 #endif

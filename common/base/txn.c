@@ -61,6 +61,15 @@ int request_refuse_number(const struct request *req, uint64_t last)
 		       (unsigned long long)req->number);
 }
 
+size_t reply_size(const struct reply *reply)
+{
+	size_t size = reply->encoded.len;
+
+	for (size_t i = 0; i < reply->nitems; i++)
+		size += reply->items[i].key.len + reply->items[i].value.len;
+	return size;
+}
+
 struct slice key_tag(struct slice key)
 {
 	const char *open = key.len != 0 ? memchr(key.data, '{', key.len) : NULL;

@@ -47,10 +47,10 @@ int attempt_refuse_tags(const struct request *req)
 
 /* ---- keys ---- */
 
-/* A name is escaped, and may be sent three times. */
+/* During a split a name is sent twice. */
 static size_t weight_of(const struct cell *cell, size_t value_len)
 {
-	return 4 * cell->rest.len + ENTRY_OVERHEAD +
+	return 2 * ceph_name_size(cell->rest) + ENTRY_OVERHEAD +
 	       (value_len <= LAYOUT_INLINE_MAX ? value_len : 0);
 }
 
@@ -391,8 +391,8 @@ static int check_drafts(struct attempt *a)
 			       keys_max);
 	if (a->drafts != NULL && a->weight > WEIGHT_MAX)
 		return err_set(KV_ETOOBIG,
-			       "one write to Ceph takes %zu bytes at most; "
-			       "store fewer keys at a time",
+			       "one write to Ceph takes %zu bytes at most, and "
+			       "keys count twice; change fewer at a time",
 			       WEIGHT_MAX);
 	return 0;
 }

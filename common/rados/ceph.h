@@ -69,6 +69,9 @@ static inline struct pair pairs_at(const struct pairs *p, size_t i)
 /* In a list that is ordered by name. data is NULL if there is no such name. */
 struct slice pairs_find(const struct pairs *p, struct slice name);
 
+/* Bytes that a name takes in a call. */
+size_t ceph_name_size(struct slice name);
+
 /* With the members of struct ceph_call that each uses. */
 enum ceph_verb {
 	CEPH_READ,   /* get, list */

@@ -39,6 +39,15 @@ static void *allocate(struct ceph_call *call, size_t n, size_t size)
 	return p;
 }
 
+size_t ceph_name_size(struct slice name)
+{
+	size_t size = name.len + 1;
+
+	for (size_t i = 0; i < name.len; i++)
+		size += (unsigned char)name.data[i] <= ESCAPE;
+	return size;
+}
+
 /* A NUL follows it. */
 static struct slice escape(struct ceph_call *call, struct slice name, bool ends)
 {

@@ -27,6 +27,9 @@ struct rados_events {
 	/* As in replica.h. */
 	void (*execute)(void *arg, enum forward_protocol protocol,
 			struct slice bytes, coord_reply_fn *fn, void *fn_arg);
+	/* Whether whoever has submitted with `fn_arg` can take a large reply
+	 * now; with `is_next`, only if no other comes before it. */
+	bool (*has_room)(const void *fn_arg, bool is_next);
 	/* On any thread: coord_turn() has work. */
 	void (*wake)(void *arg);
 	void (*log)(void *arg, const char *line);

@@ -1,6 +1,6 @@
 /*
  * rados_impl.h - the inside of rados.h. rados.c makes jobs of requests;
- * rados_round.c carries them out.
+ * rados_lane.c has them wait; rados_round.c carries them out.
  */
 #ifndef REPLICA_RADOS_IMPL_H
 #define REPLICA_RADOS_IMPL_H
@@ -34,6 +34,7 @@ struct job {
 	/* While it is in a round */
 	struct round *round;
 	enum attempt_outcome outcome;
+	bool lacks_room;
 	struct reply *reply; /* waits for the round's write */
 	char memory[];
 };
@@ -66,6 +67,8 @@ struct rados {
 	 * and whatever else needs a round of its own. */
 	struct lane spread, lone;
 	struct lanes due, paused;
+	struct jobs parked; /* reads whose clients have no room for the reply */
+	size_t nparked;
 	struct arena memory; /* of the attempt that runs */
 	struct buf scratch;  /* a job in the making */
 	uint64_t version;    /* the highest that was given out here */
@@ -74,17 +77,38 @@ struct rados {
 	bool is_closing;
 };
 
+/* ---- rados_lane.c ---- */
+
 void rados_init_lanes(struct rados *r);
 
 /* Takes the job, which is from malloc(). */
 void rados_enqueue(struct rados *r, struct job *job);
 
-/* The request of a job that is in a round was parsed again. */
-void rados_attempt(struct job *job, const struct request *req);
-
-/* Lanes that were paused are due again. */
+/* Lanes that were paused are due again, and parked jobs are looked at. */
 void rados_resume(struct rados *r);
 
 void rados_begin_rounds(struct rados *r);
+
+/* It may be able to begin a round. */
+void lane_make_due(struct rados *r, struct lane *lane);
+
+struct job *jobs_take(struct jobs *jobs); /* the first; NULL: none */
+void jobs_fail(struct rados *r, struct jobs *jobs, int code, const char *why);
+
+/* Each takes a job that is in no list. */
+void job_queue(struct rados *r, struct job *job, bool in_front);
+void job_park(struct rados *r, struct job *job);
+/* It fails with `why` if it has been tried for too long. */
+void job_retry(struct rados *r, struct job *job, const char *why);
+void job_fail(struct rados *r, struct job *job, int code, const char *why);
+void job_free(struct rados *r, struct job *job); /* it is answered */
+
+/* ---- rados_round.c ---- */
+
+/* With the first jobs of the lane, which has one at least. */
+void round_begin(struct rados *r, struct lane *lane);
+
+/* The request of a job that is in a round was parsed again. */
+void rados_attempt(struct job *job, const struct request *req);
 
 #endif

@@ -1,11 +1,6 @@
 /*
  * rados_round.c - jobs are carried out in rounds: one read for all of them,
  * their operations one after the other, one write.
- *
- * A bucket has a lane for reads and one for writes, with one round at a time in
- * each. What arrives meanwhile joins the next. That is group commit, and it
- * keeps a front end's writers from failing each other. If another front end was
- * faster, the jobs go back into the lane, for as long as one call may take.
  */
 #include "replica/rados_impl.h"
 
@@ -13,7 +8,6 @@
 #include "base/clock.h"
 
 #include <bsd/stdlib.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -21,13 +15,12 @@
 #define ROUND_JOBS 512u
 #define ROUND_BYTES (1u << 20) /* of their requests */
 
-/* Rounds at once of jobs without a bucket; each may take much memory. */
-#define SPREAD_ROUNDS 4u
-#define LONE_ROUNDS 8u
-
 /* A split that has not moved for so long is ended by the next write. */
 #define THAW_MS 2000u
 #define ALERT_MS 1000u
+
+/* A reply of this size is sent whether its client has room or not. */
+#define REPLY_SMALL (16u << 10)
 
 /* A scan is of one moment within one reply, so that of a tag is large. */
 #define TAG_PAGE_BYTES ((size_t)32 << 20)
@@ -39,141 +32,9 @@ struct round {
 	struct jobs jobs; /* not done yet */
 	struct jobs done; /* their replies wait for the write */
 	struct listing *listings;
-	size_t weight;
+	size_t weight; /* about the bytes of its write, or of its memory */
 	uint64_t hash; /* of one of its tags */
 };
-
-/* ---- jobs end ---- */
-
-static void free_job(struct rados *r, struct job *job)
-{
-	r->waiting_bytes -= job->size;
-	buf_release(&job->missed);
-	free(job);
-}
-
-static void fail_job(struct rados *r, struct job *job, int code,
-		     const char *why)
-{
-	char text[ERR_TEXT_MAX + 64];
-
-	r->failures++;
-	snprintf(text, sizeof(text), "%s%s", why,
-		 code == KV_EUNKNOWN ? "; the write may or may not be stored"
-				     : "");
-	job->fn(job->arg, NULL,
-		&(struct reply){.op = job->op, .code = code, .message = text});
-	free_job(r, job);
-}
-
-static struct job *take_job(struct jobs *jobs)
-{
-	struct job *job = STAILQ_FIRST(jobs);
-
-	if (job != NULL)
-		STAILQ_REMOVE_HEAD(jobs, next);
-	return job;
-}
-
-static void fail_jobs(struct rados *r, struct jobs *jobs, int code,
-		      const char *why)
-{
-	struct job *job;
-
-	while ((job = take_job(jobs)) != NULL)
-		fail_job(r, job, code, why);
-}
-
-/* ---- lanes ---- */
-
-static void init_lane(struct lane *lane, struct bucket *b, unsigned rounds_max)
-{
-	*lane = (struct lane){.bucket = b, .rounds_max = rounds_max};
-	STAILQ_INIT(&lane->jobs);
-}
-
-void rados_init_lanes(struct rados *r)
-{
-	init_lane(&r->spread, NULL, SPREAD_ROUNDS);
-	init_lane(&r->lone, NULL, LONE_ROUNDS);
-	STAILQ_INIT(&r->due);
-	STAILQ_INIT(&r->paused);
-}
-
-/* A long read of a tag that writers have spoilt takes its turn among them.
- * NULL: no memory. */
-static struct lane *lane_of(struct rados *r, const struct job *job)
-{
-	bool with_writers =
-		job->writes || (job->is_alone && job->retried_ms != 0);
-	struct lane *lanes;
-	struct bucket *b;
-
-	if (job->tag.len == 0 || (job->is_alone && !with_writers))
-		return job->is_alone ? &r->lone : &r->spread;
-	b = layout_find(&r->layout, job->hash);
-	lanes = b->user;
-	if (lanes == NULL) {
-		b->user = lanes = calloc(2, sizeof(*lanes));
-		if (lanes == NULL)
-			return NULL;
-		init_lane(&lanes[0], b, 1);
-		init_lane(&lanes[1], b, 1);
-	}
-	return &lanes[with_writers];
-}
-
-static void make_due(struct rados *r, struct lane *lane)
-{
-	if (lane->is_listed || lane->rounds == lane->rounds_max)
-		return;
-	lane->is_listed = true;
-	STAILQ_INSERT_TAIL(lane->is_paused ? &r->paused : &r->due, lane, next);
-	lane->is_paused = false;
-}
-
-void rados_resume(struct rados *r)
-{
-	STAILQ_CONCAT(&r->due, &r->paused);
-}
-
-static void queue_job(struct rados *r, struct job *job, bool in_front)
-{
-	struct lane *lane = lane_of(r, job);
-
-	if (lane == NULL) {
-		fail_job(r, job, KV_ENOMEM, "out of memory");
-		return;
-	}
-	if (in_front)
-		STAILQ_INSERT_HEAD(&lane->jobs, job, next);
-	else
-		STAILQ_INSERT_TAIL(&lane->jobs, job, next);
-	make_due(r, lane);
-}
-
-void rados_enqueue(struct rados *r, struct job *job)
-{
-	job->hash = layout_hash(&r->layout, job->tag);
-	r->waiting_bytes += job->size;
-	queue_job(r, job, false);
-}
-
-static void retry_job(struct rados *r, struct job *job, const char *why)
-{
-	uint64_t now = clock_monotonic_ms();
-	char text[ERR_TEXT_MAX + 64];
-
-	r->retries++;
-	if (job->retried_ms == 0)
-		job->retried_ms = now;
-	if (now - job->retried_ms <= ceph_timeout_ms(r->layout.ceph)) {
-		queue_job(r, job, true);
-		return;
-	}
-	snprintf(text, sizeof(text), "%s; nothing was done: try again", why);
-	fail_job(r, job, KV_EUNAVAILABLE, text);
-}
 
 /* ---- a request.per_tag becomes a job for each tag ---- */
 
@@ -218,6 +79,8 @@ static void add_part(struct job *whole, struct change *changes, size_t n)
 		.tag = key_tag(changes->key),
 		.writes = true,
 	};
+	for (size_t i = 0; i < n; i++)
+		part->size += changes[i].key.len + changes[i].value.len;
 	v->busy++;
 	rados_enqueue(whole->round->r, part);
 }
@@ -270,7 +133,11 @@ static void on_reply(void *arg, const struct request *req,
 		late.encoded = reply->raw;
 	late.raw = slice_of(NULL, 0);
 	if (!job->writes) {
-		job->fn(job->arg, NULL, &late);
+		job->lacks_room =
+			reply_size(&late) > REPLY_SMALL &&
+			!job->round->r->events.has_room(job->arg, false);
+		if (!job->lacks_room)
+			job->fn(job->arg, NULL, &late);
 		return;
 	}
 	if (late.code != 0)
@@ -297,16 +164,17 @@ void rados_attempt(struct job *job, const struct request *req)
 		.full = r->probe.code == KV_EFULL ? r->probe.why : NULL,
 		.missed = &job->missed,
 	};
+	size_t before = round->view.bytes;
 	struct request asked = *req;
 	struct reply reply;
 
 	if (req->op == OP_SCAN && job->tag.len != 0)
 		asked.reply_max = TAG_PAGE_BYTES;
 	attempt_run(&a, &asked, &reply);
-	round->weight += a.weight;
 	job->outcome = a.outcome;
 	if (a.outcome == ATTEMPT_DONE)
 		on_reply(job, req, &reply);
+	round->weight += MAX(a.weight, round->view.bytes - before);
 	if (reply.code == 0 && a.changes.len != 0)
 		add_parts(job, &a.changes);
 	buf_release(&a.changes);
@@ -339,21 +207,22 @@ static void run_job(struct round *round, struct job *job)
 		want_keys(&round->view, job);
 		STAILQ_INSERT_TAIL(&round->jobs, job, next);
 	} else if (job->outcome == ATTEMPT_ALONE && job->is_alone) {
-		retry_job(r, job, "others keep replacing a large value");
+		job_retry(r, job, "others keep replacing a large value");
 	} else if (job->outcome == ATTEMPT_ALONE) {
 		job->is_alone = true;
-		queue_job(r, job, false);
+		job_queue(r, job, false);
 	} else if (job->writes) {
 		STAILQ_INSERT_TAIL(&round->done, job, next);
+	} else if (job->lacks_room) {
+		job_park(r, job);
 	} else {
-		free_job(r, job);
+		job_free(r, job);
 	}
 }
 
 static bool is_full(const struct round *round)
 {
-	return !STAILQ_EMPTY(&round->done) &&
-	       MAX(round->weight, round->view.bytes / 2) > CEPH_WRITE_BYTES;
+	return !STAILQ_EMPTY(&round->done) && round->weight > CEPH_WRITE_BYTES;
 }
 
 static void run_jobs(struct round *round)
@@ -362,9 +231,9 @@ static void run_jobs(struct round *round)
 	struct job *job;
 
 	STAILQ_CONCAT(&jobs, &round->jobs);
-	while (round->view.failed == 0 && (job = take_job(&jobs)) != NULL) {
+	while (round->view.failed == 0 && (job = jobs_take(&jobs)) != NULL) {
 		if (is_full(round))
-			queue_job(round->r, job, true);
+			job_queue(round->r, job, true);
 		else
 			run_job(round, job);
 	}
@@ -419,17 +288,18 @@ static void end_round(struct round *round)
 	if (v->writes)
 		alert_keeper(round);
 	/* They would wait as long, one round after the other. */
-	if (v->failed == KV_EUNAVAILABLE)
-		fail_jobs(r, &lane->jobs, v->failed, v->why);
+	if (v->failed == KV_EUNAVAILABLE ||
+	    (v->failed == KV_EUNKNOWN && v->writes))
+		jobs_fail(r, &lane->jobs, KV_EUNAVAILABLE, v->why);
 	STAILQ_CONCAT(&round->done, &round->jobs);
-	while ((job = take_job(&round->done)) != NULL) {
+	while ((job = jobs_take(&round->done)) != NULL) {
 		if (v->failed == KV_ECONDITION) {
-			retry_job(r, job, v->why);
+			job_retry(r, job, v->why);
 		} else if (v->failed != 0) {
-			fail_job(r, job, v->failed, v->why);
+			job_fail(r, job, v->failed, v->why);
 		} else {
 			job->fn(job->arg, NULL, job->reply);
-			free_job(r, job);
+			job_free(r, job);
 		}
 	}
 	for (struct listing *l = round->listings; l != NULL; l = l->next)
@@ -437,7 +307,7 @@ static void end_round(struct round *round)
 	view_release(v);
 	free(round);
 	lane->rounds--;
-	make_due(r, lane);
+	lane_make_due(r, lane);
 }
 
 static bool fetch(struct round *round)
@@ -483,14 +353,14 @@ static void join_round(struct round *round, struct job *job)
 		(void)view_cell(v, NAME_CLIENT, job->client);
 }
 
-static void begin_round(struct rados *r, struct lane *lane)
+void round_begin(struct rados *r, struct lane *lane)
 {
 	struct round *round = calloc(1, sizeof(*round));
-	struct job *first = take_job(&lane->jobs), *job;
+	struct job *first = jobs_take(&lane->jobs), *job;
 	size_t bytes = first->size;
 
 	if (round == NULL) {
-		fail_job(r, first, KV_ENOMEM, "out of memory");
+		job_fail(r, first, KV_ENOMEM, "out of memory");
 		return;
 	}
 	round->view.layout = &r->layout;
@@ -509,27 +379,9 @@ static void begin_round(struct rados *r, struct lane *lane)
 		if (job == NULL || job->is_alone ||
 		    (bytes += job->size) > ROUND_BYTES)
 			break;
-		join_round(round, take_job(&lane->jobs));
+		join_round(round, jobs_take(&lane->jobs));
 	}
 	lane->rounds++;
 	r->rounds++;
 	advance(&round->view);
-}
-
-void rados_begin_rounds(struct rados *r)
-{
-	struct lane *lane;
-
-	while ((lane = STAILQ_FIRST(&r->due)) != NULL) {
-		STAILQ_REMOVE_HEAD(&r->due, next);
-		while (!STAILQ_EMPTY(&lane->jobs) &&
-		       lane->rounds < lane->rounds_max) {
-			if (lane->bucket != NULL &&
-			    lane->bucket->halves != NULL)
-				queue_job(r, take_job(&lane->jobs), false);
-			else
-				begin_round(r, lane);
-		}
-		lane->is_listed = false;
-	}
 }

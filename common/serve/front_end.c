@@ -4,8 +4,8 @@
 #include "serve/front_end.h"
 
 #include "replica/rados.h"
-#include "serve/hub.h"
 #include "serve/reparse.h"
+#include "serve/session.h"
 
 #include <stdlib.h>
 
@@ -22,6 +22,19 @@ static void on_execute(void *arg, enum forward_protocol protocol,
 	struct front_end *f = arg;
 
 	reparser_submit(&f->reparser, f->coord, protocol, bytes, fn, fn_arg);
+}
+
+/* A session stops taking requests when its replies pile up. But by then it may
+ * have hundreds under way. */
+static bool has_room(const void *slot, bool is_next)
+{
+	const struct session *s = reply_slot_owner(slot);
+
+	if (s == NULL)
+		return true;
+	return session_unsent(s) < SESSION_UNSENT_MAX &&
+	       (reply_slot_is_first(slot) ||
+		(!is_next && s->queue.bytes < SESSION_HELD_MAX));
 }
 
 static void on_wake(void *arg)
@@ -42,7 +55,7 @@ int front_end_open(struct front_end **out, struct hub *hub,
 		   const struct server_options *options, struct coord **coord)
 {
 	struct front_end *f = calloc(1, sizeof(*f));
-	struct rados_events events = {on_execute, on_wake, on_log, f};
+	struct rados_events events = {on_execute, has_room, on_wake, on_log, f};
 	int r = f != NULL ? uv_async_init(hub->loop, &f->wake, NULL)
 			  : UV_ENOMEM;
 

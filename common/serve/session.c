@@ -121,15 +121,6 @@ static bool has_to_repeat(struct session *s, const struct request *req,
 	return true;
 }
 
-static size_t size_of(const struct reply *reply)
-{
-	size_t size = reply->encoded.len;
-
-	for (size_t i = 0; i < reply->nitems; i++)
-		size += reply->items[i].key.len + reply->items[i].value.len;
-	return size;
-}
-
 /* One that had to wait for a leader is there, but need not be kept. */
 static const struct reply *keep_arrival(const struct session *s,
 					const struct request *req,
@@ -138,7 +129,7 @@ static const struct reply *keep_arrival(const struct session *s,
 {
 	if (req != NULL || s->protocol->framed ||
 	    budget_has_room(s->hub->budget) ||
-	    size_of(reply) <= BUDGET_REPLY_SMALL)
+	    reply_size(reply) <= BUDGET_REPLY_SMALL)
 		return reply;
 	*refusal = (struct reply){
 		.code = reply->wrote ? KV_EUNKNOWN : KV_EUNAVAILABLE,

@@ -164,3 +164,15 @@ tagged() { seq "$1" "$2" | sed 's/.*/{t}&\tv/'; }
 	run -2 kv-serve --rados kv --threads 2
 	[ ! -e kv-data ]
 }
+
+@test "a client that does not read holds up only itself" {
+	start_server
+	head -c 1000000 /dev/zero | kv-set large -
+	exec {fd}<>"/dev/tcp/127.0.0.1/$port"
+	yes 'GET large' | head -n 200 >&"$fd"
+	all_came() { [ "$(server_info requests)" -gt 200 ]; }
+	eventually all_came
+	kv-get large >/dev/null
+	[ "$(server_info unread_bytes)" -lt 20000000 ]
+	[ "$(head -c $((200 * 1000012)) <&"$fd" | tr -d '\0' | grep -c 1000000)" -eq 200 ]
+}

@@ -306,7 +306,8 @@ static void writers_do_not_wait_for_ever_for_a_dead_split(void)
 {
 	struct change change = {.key = slice_str("k"), .value = slice_str("1")};
 	struct request req = {.op = OP_SET, .changes = &change, .nchanges = 1};
-	struct rados_events events = {execute, NULL, ignore_line, &req};
+	struct rados_events events = {
+		.execute = execute, .log = ignore_line, .arg = &req};
 	int code = 1;
 
 	begin();
