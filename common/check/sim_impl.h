@@ -252,7 +252,10 @@ void sim_check_tags(struct sim_node *from, const struct sim_node *to,
 		    struct slice head, struct slice body);
 void sim_tags_told(const struct sim_node *from, const struct sim_node *to,
 		   struct slice frame);
-void sim_check_told(struct sim_node *n); /* it has just started */
+void sim_check_told(struct sim_node *n);
+/* Nodes may each end a key by themselves, so that no message tells of it. */
+void sim_note_end(struct sim_node *n,
+		  struct slice key); /* it has just started */
 void sim_free_questions(struct sim_net *net);
 
 /* sim_seen.c: a client of a masterless cluster has an answer; key: of a get. */

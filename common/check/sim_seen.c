@@ -66,6 +66,8 @@ static void see_missing(struct sim_net *net, const struct sim_op *op,
 
 	if (known == 0)
 		return;
+	if (deletion_since(net, key, known) == 0)
+		sim_note_end(&net->nodes[op->node], name);
 	deleted = deletion_since(net, key, known);
 	if (deleted == 0)
 		sim_break(net, "n%u misses %.*s, known before with tag %s",

@@ -99,6 +99,17 @@ static void note_write(struct sim_node *n, struct slice pack)
 			  sim_tag_text(c.tag, tag));
 }
 
+void sim_note_end(struct sim_node *n, struct slice key)
+{
+	struct register_item item;
+
+	if (n->store != NULL && store_register_get(n->store, key, &item) == 0 &&
+	    item.tag & QUORUM_ENDED)
+		note_item(n, &(struct change){.key = key,
+					      .tag = item.tag,
+					      .kind = CHANGE_DELETE});
+}
+
 static void note_pack(struct sim_node *n, struct slice pack)
 {
 	struct change c;

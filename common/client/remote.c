@@ -347,6 +347,12 @@ static void mark_again(struct remote *r, const struct request *req)
 	json_request_write(&r->out, &marked, now_for(req));
 }
 
+/* How much longer than others it may take. Each tag is a write of its own. */
+static uint64_t extra_ms(const struct request *req)
+{
+	return req->wait_ms + (req->per_tag ? req->nchanges : 0);
+}
+
 static uint64_t share_of(const struct remote *r, uint64_t deadline_ms)
 {
 	uint64_t now = clock_monotonic_ms();
@@ -425,9 +431,9 @@ static int ask_any(struct remote *r, const struct request *req,
 			return unsure ? still_unknown(r) : code;
 		until = share = may_repeat(req) ? share_of(r, deadline_ms)
 						: deadline_ms;
-		until += req->wait_ms;
+		until += extra_ms(req);
 		code = exchange(r, req, &until, reply, &again);
-		deadline_ms += until - share - req->wait_ms;
+		deadline_ms += until - share - extra_ms(req);
 		passing = code == 0 && is_passing(reply);
 		if (passing && is_last_word(reply, tries >= r->addresses.count))
 			return code;
@@ -476,7 +482,7 @@ static int remote_ask(struct transport *t, const struct request *req,
 	/* Between requests a server says nothing. */
 	if (r->socket.fd >= 0 && socket_is_stale(&r->socket))
 		disconnect(r);
-	deadline_ms += r->out.len / BYTES_PER_MS + req->wait_ms;
+	deadline_ms += r->out.len / BYTES_PER_MS + extra_ms(req);
 	if (r->socket.fd < 0 && req->cursor.len != 0)
 		return no_reply(r, req, ECONNRESET, false);
 	code = cluster ? ask_any(r, &named, deadline_ms, reply)

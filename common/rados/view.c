@@ -492,9 +492,8 @@ static void on_written(struct view_call *c)
 	if (r == KV_ECONDITION || r == KV_ENOTFOUND)
 		r = err_set(KV_ECONDITION, "others keep writing these keys");
 	view_fail(v, r);
-	if (r == 0)
-		v->count +=
-			(uint64_t)MAX(c->call.counter.by, -(int64_t)v->count);
+	if (r == 0 && c->call.counter.by > 0)
+		v->grown = (uint64_t)c->call.counter.by;
 	RB_FOREACH (cell, cells, &v->cells) {
 		if (cell->is_changed && r == 0)
 			remove_large(v, cell->old_large);

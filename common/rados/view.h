@@ -70,6 +70,7 @@ struct view {
 	char why[ERR_TEXT_MAX];
 	struct entry head; /* of `bucket`, from the first read */
 	uint64_t count;	   /* its keys and tags, if the view writes */
+	uint64_t grown;	   /* how many more it has after the write */
 	uint64_t version;  /* no entry that was read has a higher one */
 	size_t bytes;	   /* of memory */
 

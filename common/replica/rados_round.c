@@ -19,6 +19,10 @@
 #define THAW_MS 2000u
 #define ALERT_MS 1000u
 
+/* After a round that adds so many keys to a full bucket its lane waits for the
+ * next tick. Else a load would run away from the split. */
+#define GROWTH_FAST 128u
+
 /* A reply of this size is sent whether its client has room or not. */
 #define REPLY_SMALL (16u << 10)
 
@@ -262,14 +266,15 @@ static void wait_while_frozen(struct round *round)
 			  err_set(KV_ECONDITION, "the bucket is being split"));
 }
 
-static void alert_keeper(struct round *round)
+static void mind_size(struct round *round)
 {
 	const struct view *v = &round->view;
 	uint64_t now;
 
 	if (v->head.head.family == 0 &&
-	    !layout_is_overfull(v->layout, v->count))
+	    !layout_is_overfull(v->layout, v->count + v->grown))
 		return;
+	round->lane->is_paused |= v->grown >= GROWTH_FAST;
 	now = clock_monotonic_ms();
 	if (now - round->lane->alerted_ms < ALERT_MS || round->r->is_closing)
 		return;
@@ -286,7 +291,7 @@ static void end_round(struct round *round)
 
 	r->version = MAX(r->version, v->version);
 	if (v->writes)
-		alert_keeper(round);
+		mind_size(round);
 	/* They would wait as long, one round after the other. */
 	if (v->failed == KV_EUNAVAILABLE ||
 	    (v->failed == KV_EUNKNOWN && v->writes))
