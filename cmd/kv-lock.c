@@ -203,6 +203,8 @@ static int run(struct job *job, char **argv)
 		r = open_tell_others(&job->where);
 	if (r != 0) {
 		program_complain();
+		kv_close(db);
+		buf_release(&holder);
 		return err_exit_status(r);
 	}
 	status = lock->queue != NULL ? run_each(&each, db, &command)
@@ -213,6 +215,8 @@ static int run(struct job *job, char **argv)
 		if (!command.silent && lock_leave(db, lock) == 0)
 			guard_tell(&guard, GUARD_NOTHING);
 	}
+	kv_close(db);
+	buf_release(&holder);
 	if (command.signal != 0)
 		die_of(command.signal);
 	return status;
