@@ -150,6 +150,13 @@ static void start(struct sim_run *run, unsigned node, bool well)
 		sim_break(run->net, "n%u does not start: %s", node, err_text());
 }
 
+static uint64_t id_of(const struct sim_run *run, unsigned node)
+{
+	uint64_t dir_id;
+
+	return primary_id(sim_primary(run->net, node), &dir_id);
+}
+
 /* `kept`: of what it had promised of terms, votes and entries nothing is gone.
  */
 static bool is_remembered(struct sim_run *run, unsigned node, bool kept)
@@ -188,6 +195,7 @@ static void roll_back(struct sim_run *run, unsigned node)
 	    is_remembered(run, node,
 			  sim_promised(run->net, node) == promised)) {
 		f->notice_us = sim_now_us(run->net) + NOTICE_US;
+		f->notice_id = id_of(run, node);
 		sim_heal(run->net);
 		/* Of what is lost on the way it is not told in time. */
 		if (run->masterless)
@@ -215,7 +223,9 @@ static bool awaits_notice(struct sim_run *run)
 
 	if (f->notice_us == 0)
 		return false;
-	if (primary_is_lost(sim_primary(run->net, f->wiped)))
+	/* Or a repair that was under way has emptied it first. */
+	if (primary_is_lost(sim_primary(run->net, f->wiped)) ||
+	    id_of(run, f->wiped) != f->notice_id)
 		f->notice_us = 0;
 	else if (is_late(run))
 		sim_break(run->net, "n%u's disk went back, and nobody told it",

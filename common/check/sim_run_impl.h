@@ -77,6 +77,7 @@ struct sim_faults {
 	unsigned wiped; /* the node that waits for repair; 0: none */
 	/* Until when it has to find out by itself; 0: it need not. */
 	uint64_t notice_us;
+	uint64_t notice_id; /* of that node, when it went back */
 	struct sim_op *repair;
 	unsigned hurt;	  /* the node whose disk has damaged something; or 0 */
 	uint64_t look_us; /* whether it still lacks that: not before */

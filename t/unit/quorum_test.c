@@ -269,7 +269,32 @@ static void a_node_with_a_new_id_is_not_the_voter_that_it_was(void)
 	finish();
 }
 
-TEST_MAIN(T(tags_are_reserved_on_disk_before_they_are_used),
+/* Whether node 1 takes a frame of node 2 that goes by that list. */
+static bool is_heard(uint64_t list)
+{
+	struct quorum *q = sim_quorum(net, 1), *from = sim_quorum(net, 2);
+	struct quorum_head head = {.highest = q->highest + 1};
+	char bytes[QUORUM_HEAD];
+
+	quorum_head_put(bytes, &head);
+	quorum_receive(q,
+		       &(struct frame){.kind = FRAME_QUORUM,
+				       .quorum = {from->id, from->dir_id, list},
+				       .body = slice_of(bytes, sizeof(bytes))});
+	return q->highest == head.highest;
+}
+
+static void only_who_has_the_same_list_of_members_is_heard(void)
+{
+	begin_masterless();
+	CHECK(!is_heard(sim_quorum(net, 1)->list + 1));
+	CHECK(!is_heard(sim_quorum(net, 1)->list - 1));
+	CHECK(is_heard(sim_quorum(net, 1)->list));
+	finish();
+}
+
+TEST_MAIN(T(only_who_has_the_same_list_of_members_is_heard),
+	  T(tags_are_reserved_on_disk_before_they_are_used),
 	  T(what_others_gave_out_is_remembered),
 	  T(a_node_with_its_old_disk_is_not_counted),
 	  T(deletions_are_remembered_until_all_know_of_them),

@@ -27,6 +27,13 @@ static void nodes_that_join_can_start_again(void)
 							.masterless = true}));
 }
 
-TEST_MAIN(T(the_same_seed_gives_the_same_run),
+/* Else the node gives itself up after a while. */
+static void a_damaged_deletion_heals(void)
+{
+	CHECK(!breaks(
+		&(struct sim_run_options){.seed = 22500, .masterless = true}));
+}
+
+TEST_MAIN(T(a_damaged_deletion_heals), T(the_same_seed_gives_the_same_run),
 	  T(nodes_that_join_can_start_again),
 	  T(masterless_clusters_in_bad_weather_keep_what_they_promised))
