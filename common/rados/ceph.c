@@ -7,6 +7,7 @@
 #include "base/library.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 struct librados librados;
@@ -42,6 +43,19 @@ static uint64_t bound_wait(struct ceph *c, const char *option)
 	return 10000;
 }
 
+/* OSDs that come back have other addresses. If none is left to tell of that,
+ * librados asks the monitors only when a call seems slow. That has to be before
+ * the call is given up, or it never learns. */
+static void notice_slow_calls(struct ceph *c)
+{
+	char seconds[32];
+
+	snprintf(seconds, sizeof(seconds), "%.4f",
+		 (double)c->timeout_ms / 10000);
+	librados.conf_set(c->cluster, "objecter_timeout", seconds);
+	librados.conf_set(c->cluster, "objecter_tick_interval", seconds);
+}
+
 static int configure(struct ceph *c, const struct ceph_options *o)
 {
 	const char *file = o->conf != NULL ? o->conf : getenv("CEPH_CONF");
@@ -57,6 +71,7 @@ static int configure(struct ceph *c, const struct ceph_options *o)
 	bound_wait(c, "client_mount_timeout");
 	bound_wait(c, "rados_mon_op_timeout");
 	c->timeout_ms = bound_wait(c, "rados_osd_op_timeout");
+	notice_slow_calls(c);
 	/* At these limits it would stop the thread that starts a call. */
 	librados.conf_set(c->cluster, "objecter_inflight_ops", "0");
 	librados.conf_set(c->cluster, "objecter_inflight_op_bytes", "0");

@@ -9,7 +9,7 @@ setup() {
 }
 
 clean_up() {
-	"$tests/../ceph" start 1 2
+	"$tests/../ceph" start 0 1 2
 	full_at 0.95
 }
 
@@ -35,7 +35,10 @@ unready() { curl -s "127.0.0.1:$port/readyz" | grep -F "$1"; }
 	run -0 talk '{"op":"get","key":"k"}' '{"op":"set","key":"a","value":""}'
 	assert_line --index 0 --regexp "UNAVAILABLE.*see 'ceph status'"
 	assert_line --index 1 --partial UNAVAILABLE
-	"$tests/../ceph" start 1 2
+	# Then no OSD is left that could tell where the others are.
+	"$tests/../ceph" kill 0
+	talk '{"op":"count"}'
+	"$tests/../ceph" start 0 1 2
 	eventually kv-get --count
 	assert_equal "$(dump)" $'k\tv'
 	stop_server
