@@ -127,11 +127,14 @@ static void learn(struct locks *l, uint64_t now)
 		return;
 	l->run(l->arg, &req, &reply);
 	l->known = reply.code == 0;
+	l->damaged = false;
 	for (size_t i = 0; reply.code == 0 && i < reply.nitems; i++) {
 		const struct item *item = &reply.items[i];
 		const struct lock *lock = find(&l->held, item->key);
 
-		/* What cannot be read cannot be ended either. */
+		/* What cannot be read cannot be ended either, until it heals.
+		 */
+		l->damaged = l->damaged || item->damaged;
 		if (!item->damaged && (lock == NULL || !lock->held))
 			note_held(l, item->key, now,
 				  lock_read(item->value).ttl_ms);
@@ -475,6 +478,7 @@ void locks_tick(struct locks *l, uint64_t now_ms)
 	if (now_ms < l->look_ms)
 		return;
 	l->look_ms = now_ms + LOOK_MS;
+	l->known = l->known && !l->damaged;
 	learn(l, now_ms);
 	for (lock = TAILQ_FIRST(&l->queues.list); lock != NULL; lock = after) {
 		after = TAILQ_NEXT(lock, next);

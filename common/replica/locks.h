@@ -38,6 +38,7 @@ struct locks {
 	struct lock_table held;	  /* or waited for */
 	struct lock_table queues; /* by prefix: those that are waited for */
 	bool known;	  /* those that the store has are in the table */
+	bool damaged;	  /* some could not be read: each tick looks again */
 	uint64_t waiting; /* requests: all that are not answered */
 	bool closed;	  /* nobody is to wait any more */
 	uint64_t look_ms;

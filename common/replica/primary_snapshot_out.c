@@ -79,7 +79,11 @@ static bool make_piece(struct primary *p, struct snapshot_reader **r)
 	buf_clear(&reader->last);
 	e = store_snapshot_next(p->store, reader->snap, PIECE_MAX,
 				&reader->last, &reader->done);
-	reader->lacking = e == KV_EDAMAGED;
+	/* Damage that has no name cannot heal before its segment has a new
+	 * index, and that may be waiting for the snapshot to end. */
+	reader->lacking =
+		e == KV_EDAMAGED &&
+		(primary_lacks_values(p) || store_log_damaged(p->store) != 0);
 	if (e == 0 && reader->done) {
 		store_snapshot_end(p->store, reader->snap);
 		reader->snap = NULL;

@@ -45,7 +45,7 @@ setup() {
 	sed -n 's/^systemctl enable --now \(.*\)/\1/p; s/^systemd-sysusers \(.*\)/\1/p' \
 		"$tree/man/kv-serve.1" | grep '^/opt' >paths
 	{ read -r user && read -r unit; } <paths
-	run -0 systemd-sysusers --root="$PWD/system" --dry-run "$user"
+	run -0 systemd-sysusers --root="$PWD/system" --dry-run - <"system$user"
 	assert_output --partial "Creating user 'kv-serve'"
 	systemctl --root="$PWD/system" enable "$unit"
 	[ "$(readlink system/etc/systemd/system/kv-serve.service)" = "$unit" ]
