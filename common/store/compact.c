@@ -186,12 +186,12 @@ static bool is_settled(const struct store *s, uint64_t seq)
 	return s->durable >= seq && s->revealed >= seq;
 }
 
-/* The manifest of the new segment, which says what it replaces. Whatever is
- * getting its name just now must have it first. */
+/* The manifest of the new segment says what it replaces. That is known when no
+ * item that was left out can come back. Whatever is getting its name just now
+ * must have it first. */
 static bool may_finish(struct store *s, struct compaction *c)
 {
-	return !store_is_naming(s) &&
-	       (s->log == NULL || is_settled(s, c->after)) &&
+	return !store_is_naming(s) && is_settled(s, c->after) &&
 	       store_make_manifest(s, c->out, c->manifest, &c->out->manifest) ==
 		       0;
 }
@@ -262,10 +262,13 @@ static void copy_end(struct store *s, struct compaction *c)
 		if (!(ci->entry.flags & ITEM_TOMBSTONE))
 			ci->wanted = is_at(&places[i], ci->at);
 	}
-	if (c->all_read && c->nchunk == 0) {
-		c->phase = FINISH;
-		c->after = s->applied;
-	}
+	if (!c->all_read || c->nchunk != 0)
+		return;
+	/* They keep what could not be copied. */
+	for (size_t i = 0; i < c->nvictims; i++)
+		c->victims[i]->revived |= c->damaged[i];
+	c->phase = FINISH;
+	c->after = s->applied;
 }
 
 /* COPY */
@@ -354,14 +357,10 @@ static void finish_end(struct store *s, struct compaction *c)
 	out->tombstones = c->out_tombstones;
 	out->tombstone_newest = c->out_tombstone_newest;
 	s->stats.compacted_bytes += out->tail - SEGMENT_RECORDS_AT;
-	/* They keep what could not be copied. */
-	for (size_t i = 0; i < c->nvictims; i++) {
-		if (!c->damaged[i])
-			continue;
-		c->victims[i]->revived = true;
-		/* Some may have been overwritten since. */
-		damage_find_anew(s, c->victims[i]);
-	}
+	/* Some of what could not be copied may have been overwritten since. */
+	for (size_t i = 0; i < c->nvictims; i++)
+		if (c->damaged[i])
+			damage_find_anew(s, c->victims[i]);
 }
 
 /* SWITCH */

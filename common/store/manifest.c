@@ -137,8 +137,10 @@ int store_make_manifest(struct store *s, const struct segment *seg, char *at,
 		if (s->slots[i] != seg && is_there(s->slots[i]))
 			list[m.nothers++] = s->slots[i]->header.number;
 	m.replaced = list + m.nothers;
+	/* One that stays has items that are nowhere else. */
 	for (size_t i = 0; i < n; i++)
-		m.replaced[m.nreplaced++] = victims[i]->header.number;
+		if (!victims[i]->revived)
+			m.replaced[m.nreplaced++] = victims[i]->header.number;
 	manifest_encode(at, &m, seg->seed);
 	free(list);
 	*number = ++s->manifest;

@@ -782,6 +782,43 @@ static void a_lost_segment_is_missed(void)
 	end();
 }
 
+/* Whichever file the next owner does without, key11 is there or missed. */
+static void lose_each_file_but_no_key(void)
+{
+	struct store *running = s;
+	struct names names;
+
+	list_files(&names);
+	for (unsigned i = 0; i < names.n; i++) {
+		struct simfs *copy = simfs_clone(sim);
+
+		CHECK(copy != NULL);
+		CHECK_INT(fs_unlink(simfs_fs(copy), names.list[i]), 0);
+		if (open_in(copy, true, &s) == 0) {
+			read_one(11);
+			CHECK_INT(store_close(s), 0);
+		}
+		simfs_free(copy);
+	}
+	s = running;
+}
+
+/* For it is damaged, or overwritten by what is not on disk yet. */
+static void a_segment_is_missed_whose_item_was_not_copied(void)
+{
+	for (unsigned damaged = 0; damaged < 2; damaged++) {
+		make_store();
+		if (damaged)
+			damage_value(11);
+		CHECK_INT(open_in(sim, false, &s), 0);
+		if (!damaged)
+			overwrite();
+		(void)replace_segments(0, NULL);
+		lose_each_file_but_no_key();
+		end();
+	}
+}
+
 static void a_store_without_any_of_its_segments_is_not_a_new_one(void)
 {
 	struct store *again;
@@ -966,6 +1003,7 @@ TEST_MAIN(T(a_flipped_bit_is_found_and_never_served),
 	  T(the_head_of_an_empty_segment_is_mended),
 	  T(a_scrub_mends_what_the_page_cache_has_whole),
 	  T(a_lost_segment_is_missed),
+	  T(a_segment_is_missed_whose_item_was_not_copied),
 	  T(a_store_without_any_of_its_segments_is_not_a_new_one),
 	  T(a_segment_that_is_older_than_its_index_is_noticed),
 	  T(an_older_copy_of_the_newest_segment_is_noticed),
