@@ -95,23 +95,27 @@ static bool make_piece(struct primary *p, struct snapshot_reader **r)
 	return e == 0;
 }
 
-static void send_piece(struct primary *p, uint64_t to,
-		       const struct snapshot_reader *r, uint64_t snapshot,
-		       uint64_t piece)
+static void send_piece(struct primary *p, const struct snapshot_reader *r)
 {
-	struct frame frame = {
+	const struct frame frame = {
 		.kind = FRAME_CHUNK,
-		.chunk = {snapshot, piece, CHUNK_REFUSED, 0, 0},
+		.chunk = {r->snapshot, r->piece, r->done ? CHUNK_DONE : 0,
+			  r->index, r->term},
+		.body = buf_slice(&r->last),
 	};
 
-	if (r != NULL) {
-		frame.chunk.snapshot = r->snapshot;
-		frame.chunk.flags = r->done ? CHUNK_DONE : 0;
-		frame.chunk.index = r->index;
-		frame.chunk.term = r->term;
-		frame.body = buf_slice(&r->last);
-	}
-	(void)primary_send(p, to, &frame);
+	(void)primary_send(p, r->id, &frame);
+}
+
+static void refuse(struct primary *p, const struct frame *f)
+{
+	const struct frame frame = {
+		.kind = FRAME_CHUNK,
+		.chunk = {f->fetch.snapshot, f->fetch.piece, CHUNK_REFUSED, 0,
+			  0},
+	};
+
+	(void)primary_send(p, f->fetch.node, &frame);
 }
 
 void primary_serve_fetch(struct primary *p, const struct frame *f)
@@ -131,8 +135,10 @@ void primary_serve_fetch(struct primary *p, const struct frame *f)
 		r = NULL;
 	if (r != NULL)
 		r->used_ms = p->now;
-	if (r == NULL || !r->lacking || make_piece(p, &r) || r == NULL)
-		send_piece(p, id, r, snapshot, piece);
+	if (r != NULL && (!r->lacking || make_piece(p, &r)))
+		send_piece(p, r);
+	else if (r == NULL)
+		refuse(p, f);
 }
 
 void primary_readers_go_on(struct primary *p)
@@ -141,7 +147,7 @@ void primary_readers_go_on(struct primary *p)
 		struct snapshot_reader *r = &p->snapshots.readers[i];
 
 		if (r->snapshot != 0 && r->lacking && make_piece(p, &r))
-			send_piece(p, r->id, r, 0, 0);
+			send_piece(p, r);
 	}
 }
 

@@ -533,6 +533,40 @@ static void a_damaged_source_heals_before_it_fills_a_node(void)
 	finish();
 }
 
+static bool awaits_second_piece(struct sim_net *n, void *arg)
+{
+	return sim_primary(n, *(unsigned *)arg)->fetch.piece == 1;
+}
+
+/* The reader takes it, and need not ask again. */
+static void a_piece_that_has_healed_goes_out_as_what_it_is(void)
+{
+	unsigned lead, node;
+
+	begin_with((struct sim_options){.members = 3, .segment_size = 16384});
+	set(leader(), "a", "1");
+	check_same(3);
+	lead = leader();
+	node = follower();
+	sim_crash(net, node, SIM_KILL);
+	set(lead, "z", "the last value");
+	for (unsigned i = 0; i < 10; i++) {
+		set_many("key", 200);
+		sim_run_ms(net, 500);
+	}
+	damage(lead, "the last value");
+	sim_cut(net, 6 - lead - node, lead);
+	CHECK_INT(sim_start(net, node), 0);
+	CHECK(sim_run_until(net, awaits_second_piece, &node, 5000));
+	sim_run_ms(net, 20);
+	sim_heal(net);
+	CHECK(sim_run_until(net, has_healed, &lead, 5000));
+	sim_run_ms(net, 2);
+	CHECK(!awaits_second_piece(net, &node));
+	check_same(3);
+	finish();
+}
+
 static void what_no_source_has_whole_ends_the_order(void)
 {
 	struct sim_op *op;
@@ -711,6 +745,7 @@ TEST_MAIN(T(a_node_whose_last_entry_is_damaged_elects_nobody),
 	  T(an_entry_that_cannot_be_read_is_not_given_up),
 	  T(what_no_majority_can_read_is_not_committed),
 	  T(a_damaged_source_heals_before_it_fills_a_node),
+	  T(a_piece_that_has_healed_goes_out_as_what_it_is),
 	  T(what_no_source_has_whole_ends_the_order),
 	  T(a_node_that_lacks_a_file_is_filled_anew),
 	  T(a_node_that_could_not_start_again_is_filled_anew),
