@@ -3,12 +3,14 @@
  */
 #include "kv-cluster_parts.h"
 
+#include "base/clock.h"
 #include "base/err.h"
 #include "cluster/order.h"
 #include "cluster/server_path.h"
 #include "cluster/status.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,6 +18,7 @@
 #include <unistd.h>
 
 #define ALL UINT32_MAX
+#define AGAIN_MS 20
 
 #define DEFAULT_NODES 3
 #define DEFAULT_PORT 65431
@@ -208,22 +211,34 @@ int cluster_down(struct cluster_job *job, struct out *out)
 	return r;
 }
 
+static int resume(const struct cluster_job *job, const struct member *node)
+{
+	int r = local_signal(&job->local, node, SIGCONT);
+
+	return r != 0 ? r
+		      : order_isolate(&job->local.nodes, node, false,
+				      job->timeout_ms);
+}
+
 int cluster_start_node(struct cluster_job *job, const char *name, bool *ran)
 {
+	uint64_t deadline = clock_monotonic_ms() + job->timeout_ms;
 	const struct member *node;
 	int r = local_find(&job->local, name, &node);
 
 	if (r != 0)
 		return r;
-	*ran = local_pid(&job->local, node) != 0 &&
-	       !local_is_paused(&job->local, node);
-	if (local_pid(&job->local, node) == 0)
-		return start_nodes(job, 1u << (node - job->local.nodes.list));
-	r = local_signal(&job->local, node, SIGCONT);
-	if (r == 0)
-		r = order_isolate(&job->local.nodes, node, false,
-				  job->timeout_ms);
-	return r;
+	/* One that was killed a moment ago is there, but answers no more. */
+	while (local_pid(&job->local, node) != 0) {
+		*ran = !local_is_paused(&job->local, node);
+		r = resume(job, node);
+		if ((r != KV_EUNREACHABLE && r != KV_ECONDITION) ||
+		    clock_monotonic_ms() > deadline)
+			return r;
+		poll(NULL, 0, AGAIN_MS);
+	}
+	*ran = false;
+	return start_nodes(job, 1u << (node - job->local.nodes.list));
 }
 
 int cluster_up(struct cluster_job *job, struct out *out)

@@ -209,6 +209,16 @@ finish_repair() {
 	done
 }
 
+@test "a node that was killed a moment ago is started again" {
+	start_local_cluster
+	# The signal waits, and ends it as soon as it is told to go on.
+	kv-cluster down n1 --pause
+	kill -ALRM "$(cat cluster_data/n1/kv-serve.pid)"
+	run -0 kv-cluster up n1
+	assert_output 'n1 up'
+	assert_equal "$(status '.nodes[0].up')" true
+}
+
 @test "the state has the same members whatever is known" {
 	start_local_cluster
 	names='[.nodes[] | keys_unsorted | join(" ")] | unique | .[]'
