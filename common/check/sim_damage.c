@@ -354,6 +354,7 @@ static bool is_behind(struct sim_run *run, unsigned node)
 {
 	for (unsigned i = 1; i <= run->nodes; i++)
 		if (sim_store(run->net, node) != NULL &&
+		    sim_log_store(run->net, node) != NULL &&
 		    (sim_knows_better(run->net, i, node) ||
 		     (run->masterless && sim_counted_more(run->net, i, node))))
 			return true;

@@ -152,6 +152,8 @@ struct sim_net {
 	size_t nleaders, leaders_cap;
 	struct sim_vote *votes;
 	size_t nvotes, votes_cap;
+	/* One above the newest list of members that had so many voters. */
+	uint64_t list_behind[MEMBERS_MAX + 1];
 	struct sim_model model; /* masterless: of tags instead of entries */
 	struct sim_fact *seen;	/* by clients: tag, key, and when */
 	size_t nseen, seen_cap;

@@ -171,16 +171,18 @@ static const struct sim_live *next_live(const struct sim_model *m, size_t *at)
 
 static void compare(struct sim_node *n, struct slice items)
 {
-	const struct sim_live *live;
-	struct stored_item item;
 	size_t at = 0;
+	const struct sim_live *live = next_live(&n->net->model, &at);
+	struct stored_item item;
 
-	while (items.len != 0) {
-		live = next_live(&n->net->model, &at);
+	for (; items.len != 0; live = next_live(&n->net->model, &at)) {
 		if (!item_decode(items.data, items.len, &item)) {
 			sim_break(n->net, "%s has a garbled snapshot", n->name);
 			return;
 		}
+		if (live != NULL &&
+		    slice_cmp(buf_slice(&live->key), item.key) < 0)
+			break;
 		if (live == NULL ||
 		    !slice_eq(buf_slice(&live->key), item.key) ||
 		    live->hash != state_hash(item.value, item.version,
@@ -195,7 +197,6 @@ static void compare(struct sim_node *n, struct slice items)
 		items.data += item.size;
 		items.len -= item.size;
 	}
-	live = next_live(&n->net->model, &at);
 	if (live != NULL)
 		sim_break(n->net, "%s lacks '%.*s' after entry %llu", n->name,
 			  (int)live->key.len, live->key.data,

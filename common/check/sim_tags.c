@@ -41,8 +41,10 @@ static void check_end(struct sim_node *n, const struct change *c)
 	for (unsigned i = 1; i <= net->options.nodes; i++)
 		past += sim_wall_ms(&net->nodes[i]) >= was->expires_ms ||
 			net->nodes[i].wall_ms >= was->expires_ms;
-	/* It may have ended before the last voter came. */
-	voters -= was->list != n->quorum->list;
+	/* It may have ended before the last voter came, if one has. */
+	if (voters != 0 && was->list != n->quorum->list &&
+	    net->list_behind[voters - 1] > was->list)
+		voters--;
 	if (past <= voters / 2)
 		sim_break(net, "%s ends %.*s with tag %s before its time",
 			  n->name, (int)c->key.len, c->key.data,
@@ -311,9 +313,13 @@ static void check_message(struct sim_node *n, const struct sim_node *to,
 			  enum quorum_message kind, uint64_t id,
 			  struct slice payload)
 {
+	uint64_t *behind =
+		&n->net->list_behind[quorum_count(n->quorum->voters)];
 	struct slice question, pack = payload;
 	unsigned flags;
 
+	if (*behind <= n->quorum->list)
+		*behind = n->quorum->list + 1;
 	switch (kind) {
 	case QUORUM_STORE:
 		if (quorum_take_u8(&pack, &flags)) {

@@ -220,6 +220,23 @@ static void write_order(struct buf *out, const struct cluster_order *order)
 	json_write_string(out, order->nodes);
 }
 
+/* What requests of many kinds may have. */
+static void write_common(struct buf *out, const struct request *req)
+{
+	if (req->stale_ok)
+		LITERAL(out, ",\"stale\":true");
+	if (req->client.len != 0)
+		write_client(out, req);
+	if (req->lock.len != 0) {
+		write_member(out, "lock", req->lock);
+		write_number(out, "token", req->token);
+	}
+	if (req->per_tag)
+		LITERAL(out, ",\"whole\":false");
+	if (req->debug_unreliable)
+		LITERAL(out, ",\"debug_unreliable\":true");
+}
+
 void json_request_write(struct buf *out, const struct request *req,
 			uint64_t now_ms)
 {
@@ -290,17 +307,6 @@ void json_request_write(struct buf *out, const struct request *req,
 	case OP_COMMAND: /* not in JSON */
 		break;
 	}
-	if (req->stale_ok)
-		LITERAL(out, ",\"stale\":true");
-	if (req->client.len != 0)
-		write_client(out, req);
-	if (req->lock.len != 0) {
-		write_member(out, "lock", req->lock);
-		write_number(out, "token", req->token);
-	}
-	if (req->per_tag)
-		LITERAL(out, ",\"whole\":false");
-	if (req->debug_unreliable)
-		LITERAL(out, ",\"debug_unreliable\":true");
+	write_common(out, req);
 	LITERAL(out, "}\n");
 }

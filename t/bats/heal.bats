@@ -58,22 +58,6 @@ all_have_all() {
 	grep -q 'the right value' n3/*.log
 }
 
-# reads_as_before OPTION... - on a busy machine a request may not wait until all
-# has healed. Then it says so, and still shows nothing wrong.
-reads_as_before() {
-	local end=$((SECONDS + 60)) code
-
-	while :; do
-		code=0
-		kv-get "$@" --prefix '' >after || code=$?
-		[ $code -ne 0 ] || break
-		assert_equal $code 65
-		run -1 grep -vxFf before after
-		[ $SECONDS -lt $end ]
-	done
-	cmp after before
-}
-
 @test "damage in many places heals, on each node in turn" {
 	start_three
 	numbers 20000 | kv-set -a "$all" --bulk
@@ -87,8 +71,8 @@ reads_as_before() {
 				flip "$file" $((4096 + (i * 7919 * 131) % (${size:-8192} - 4096)))
 			done
 		done
-		reads_as_before -a "127.0.0.1:${ports[$node]}"
-		reads_as_before -a "127.0.0.1:${ports[$node]}" --stale-ok
+		kv-get -a "127.0.0.1:${ports[$node]}" --prefix '' | cmp - before
+		kv-get -a "127.0.0.1:${ports[$node]}" --stale-ok --prefix '' | cmp - before
 		await_whole "$node"
 	done
 }
