@@ -107,6 +107,24 @@ static int look_for_leader(const struct cluster_job *job, int refusal)
 	return err_set(refusal, "%s", advice != NULL ? advice : why);
 }
 
+/* A masterless node is filled with what the others can read. Where a majority
+ * lacks a value, its key would pass for one that was never set. */
+static int need_whole_majority(const struct cluster_status *status)
+{
+	unsigned damaged = 0;
+
+	for (unsigned i = 0; status->masterless && i < status->n; i++)
+		damaged += status->nodes[i].state == NODE_UP &&
+			   strstr(status->nodes[i].condition, "lacks values") !=
+				   NULL;
+	if (2 * damaged < status->n)
+		return 0;
+	return err_set(KV_EDAMAGED,
+		       "values are damaged on %u of %u nodes, whose logs name "
+		       "the keys: set those anew or delete them first",
+		       damaged, status->n);
+}
+
 /* The cluster carries out one order at a time: that of a kv-cluster which was
  * interrupted may not be done yet, and is waited for. `filled`: the node that
  * the order has filled, if any. */
@@ -122,7 +140,9 @@ static int give_order(const struct cluster_job *job,
 	for (;;) {
 		status_gather(&status, &job->members, cluster_local(job),
 			      CLUSTER_ASK_MS);
-		r = pick_addresses(&job->members, &status, &addresses);
+		r = need_whole_majority(&status);
+		if (r == 0)
+			r = pick_addresses(&job->members, &status, &addresses);
 		if (r != 0)
 			return r;
 		r = cluster_send_order(job, addresses, order, filled);

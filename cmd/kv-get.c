@@ -6,6 +6,7 @@
 
 #include "base/parse.h"
 #include "client/client.h"
+#include "client/dump.h"
 #include "client/open.h"
 #include "client/options.h"
 #include "client/print.h"
@@ -267,6 +268,10 @@ static int run(struct job *job)
 		r = client_check_key(slice_str(job->keys[i]));
 	if (r == 0)
 		r = kv_open(&p->db, &job->where);
+	/* Who reads a dump sees that it is cut off; no input at all is valid.
+	 */
+	if (r != 0 && job->dump)
+		buf_append_str(&p->out.buf, DUMP_FIRST_LINE);
 	if (r != 0)
 		return r;
 	if (client_is_embedded(p->db))

@@ -35,16 +35,17 @@ static int check_members(const char *dir, struct store_check_report *report)
 int offline_check(const char *dir)
 {
 	struct store_check_report report = {0};
-	int r = store_check(dir, NULL, &report);
 	struct out out;
 	bool damaged;
+	int r;
 
+	out_init(&out, STDOUT_FILENO, "standard output");
+	r = store_check_all(dir, NULL, &report, &out.buf);
 	if (r == 0)
 		r = check_members(dir, &report);
 	damaged = report.damage[0] != '\0';
 	if (r != 0 && !damaged)
-		return program_fail(r);
-	out_init(&out, STDOUT_FILENO, "standard output");
+		return program_end(&out, r);
 	buf_printf(&out.buf,
 		   "segments %" PRIu64 "\nrecords %" PRIu64 "\nitems %" PRIu64
 		   "\n",
@@ -78,9 +79,10 @@ int offline_salvage(const char *dir, const char *to)
 	buf_printf(&out.buf,
 		   "segments %" PRIu64 "\nrecords %" PRIu64 "\nkept %" PRIu64
 		   " keys, %" PRIu64 " with an older value\nlost %" PRIu64
-		   " keys, %" PRIu64 " bytes\n",
+		   " keys, %" PRIu64 " bytes%s\n",
 		   report.segments, report.records, report.kept,
-		   report.older_keys, report.lost_keys, report.lost_bytes);
+		   report.older_keys, report.lost_keys, report.lost_bytes,
+		   report.unnamed ? ", and what cannot be named" : "");
 	if (report.losses != 0)
 		r = err_set(KV_EDAMAGED,
 			    "not all of '%s' could be read; '%s' has the rest",

@@ -164,6 +164,17 @@ static void check_written(struct sim_net *net, const struct sim_op *op,
 	learn_write(net, tag);
 }
 
+/* The damage of one node is no client's business. */
+static bool are_several_damaged(const struct sim_net *net)
+{
+	unsigned n = 0;
+
+	for (unsigned i = 1; i <= net->options.nodes; i++)
+		n += sim_store(net, i) != NULL &&
+		     store_damaged(sim_store(net, i)) != 0;
+	return n > 1;
+}
+
 void sim_see(struct sim_net *net, const struct sim_op *op, struct slice key,
 	     const struct reply *reply)
 {
@@ -178,6 +189,8 @@ void sim_see(struct sim_net *net, const struct sim_op *op, struct slice key,
 
 		if (op->op != OP_GET)
 			key = item->key;
+		if (item->damaged && are_several_damaged(net))
+			continue;
 		if (item->found)
 			see(net, op, key, item);
 		else

@@ -101,6 +101,9 @@ static void write_persistence(struct info *i)
 	line(i, "aof_current_size", i->store.used_bytes);
 	line(i, "live_bytes", i->store.live_bytes);
 	line(i, "not_yet_synced_bytes", i->store.waiting_bytes);
+	line(i, "damaged_items", i->store.damaged_items);
+	line(i, "healed_items", i->store.healed_items);
+	line(i, "scrub_last_found", i->store.scrub_last_found);
 	line(i, "syncs", i->store.syncs);
 	line(i, "sync_failures", i->store.sync_failures);
 }

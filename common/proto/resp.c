@@ -187,10 +187,12 @@ static void write_error(struct buf *out, int code, const char *message,
 	case KV_EREADONLY:
 	case KV_EIO:
 	case KV_EFULL:
-	case KV_EDAMAGED:
 		/* How Redis says that its log cannot be written. */
 		resp_error(out, "MISCONF Errors writing to the AOF file: %s",
 			   message);
+		break;
+	case KV_EDAMAGED:
+		resp_error(out, "DAMAGED %s", message);
 		break;
 	case KV_ENOMEM:
 		resp_error(out,

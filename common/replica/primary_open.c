@@ -106,26 +106,50 @@ struct primary_holdings primary_holdings(const struct primary *p)
 
 	if (p->store == NULL || p->state.emptying)
 		return (struct primary_holdings){0};
-	if (p->options.holdings != NULL)
-		held.version = p->options.holdings(p->options.arg, &held.store);
-	else
-		held.version = MIN(store_durable(p->store),
-				   store_log_committed(p->store));
+	if (p->options.holdings != NULL) {
+		held.version =
+			p->options.holdings(p->options.arg, &held.origin);
+		return held;
+	}
+	held.version =
+		MIN(store_durable(p->store), store_log_committed(p->store));
+	/* After a start it has yet to hear how much is committed. */
+	if (p->state.loss == 0 && p->state.held.node == held.node &&
+	    p->state.held.version > held.version)
+		return p->state.held;
+	(void)!store_log_term(p->store, held.version, &held.origin);
 	return held;
 }
 
-/* The files of the store are older than the node's others, or are another
- * node's. It need not know any more how much of its log was committed. */
+/* Of damaged entries only the committed ones can be done without. If all nodes
+ * waited to hear which those are, none could lead and tell. */
+static void recall_commit(struct primary *p)
+{
+	const struct primary_holdings *was = &p->state.held;
+	uint64_t term;
+
+	if (store_log_damaged(p->store) != 0 &&
+	    store_log_term(p->store, was->version, &term) == 0 &&
+	    term == was->origin)
+		(void)!store_log_commit(p->store, was->version);
+}
+
+/* The files of the store may be older than the node's others, or another
+ * node's. */
 static void check_holdings(struct primary *p)
 {
 	struct primary_holdings was = p->state.held, is = primary_holdings(p);
-	bool has_log = p->options.holdings == NULL;
 
-	if (has_log)
-		is.version = store_appended(p->store);
-	if (p->state.loss == 0 && was.node != 0 && was.node == is.node &&
-	    (was.store != is.store || was.version > is.version))
-		p->state.loss = has_log ? PRIMARY_FORGOT : PRIMARY_DAMAGED;
+	if (p->state.loss != 0 || was.node == 0 || was.node != is.node)
+		return;
+	if (p->options.holdings != NULL) {
+		if (was.origin != is.origin || was.version > is.version)
+			p->state.loss = PRIMARY_DAMAGED;
+	} else if (was.version > store_appended(p->store)) {
+		p->state.loss = PRIMARY_FORGOT;
+	} else {
+		recall_commit(p);
+	}
 }
 
 int primary_open_state(struct primary *p)

@@ -254,7 +254,7 @@ static int read_text(struct fs *fs, const char *path, char *text, size_t *len)
 
 static uint64_t sum_of(const struct primary_holdings *held)
 {
-	return held->node + held->store + held->version;
+	return held->node + held->origin + held->version;
 }
 
 void primary_state_pulse(struct fs *fs, const char *dir,
@@ -275,7 +275,7 @@ void primary_state_pulse(struct fs *fs, const char *dir,
 				 (unsigned long long)id.inode,
 				 (unsigned long long)id.made_ns,
 				 (unsigned long long)held->node,
-				 (unsigned long long)held->store,
+				 (unsigned long long)held->origin,
 				 (unsigned long long)held->version,
 				 (unsigned long long)sum_of(held));
 			(void)!file_pwrite(f, text, strlen(text), 0);
@@ -303,7 +303,7 @@ static bool check_pulse(struct fs *fs, const char *dir,
 			struct primary_holdings *held)
 {
 	struct fs_identity itself, named;
-	unsigned long long inode, made, node = 0, store = 0, version = 0,
+	unsigned long long inode, made, node = 0, origin = 0, version = 0,
 					sum = 0;
 	char text[PULSE_MAX] = "", *path;
 	bool told = false;
@@ -313,13 +313,13 @@ static bool check_pulse(struct fs *fs, const char *dir,
 		return true;
 	if (fs_open(fs, path, FS_READ, &f) == 0) {
 		told = file_pread(f, text, sizeof(text) - 1, 0) > 0 &&
-		       sscanf(text, PULSE_TEXT, &inode, &made, &node, &store,
+		       sscanf(text, PULSE_TEXT, &inode, &made, &node, &origin,
 			      &version, &sum) >= 2 &&
 		       fs_identify(fs, path, &itself) == 0;
 		file_close(f);
 	}
 	free(path);
-	*held = (struct primary_holdings){node, store, version};
+	*held = (struct primary_holdings){node, origin, version};
 	if (sum != sum_of(held))
 		*held = (struct primary_holdings){0};
 	if (told)

@@ -29,8 +29,8 @@ enum primary_loss {
 /* What a node had on disk for good; zeros: not known. */
 struct primary_holdings {
 	uint64_t node;	  /* its id then */
-	uint64_t store;	  /* the store's id; 0 where snapshots replace it */
-	uint64_t version; /* only grows */
+	uint64_t origin;  /* the store's id; of a log, the term of that entry */
+	uint64_t version; /* only grows; of a log, an entry that is committed */
 };
 
 struct primary_state {

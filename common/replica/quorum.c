@@ -159,15 +159,7 @@ static void heal(struct quorum *q, struct slice key)
 
 static void ask_for_damaged(struct quorum *q, size_t n)
 {
-	char text[KEY_TEXT_MAX];
-
 	q->heal_ms = q->now + HEAL_MS;
-	if (store_damage_found(q->store) != q->damage_told)
-		quorum_say(q,
-			   "the value of '%s' is damaged here (%zu in all): "
-			   "asking the other nodes",
-			   key_text(store_damaged_key(q->store, 0), text), n);
-	q->damage_told = store_damage_found(q->store);
 	for (size_t i = 0; i < n && i < HEAL_MAX; i++)
 		heal(q, store_damaged_key(q->store, i));
 }

@@ -234,6 +234,14 @@ struct matching {
 	uint64_t seq;
 };
 
+/* What is damaged here is not replaced by something older. */
+static bool outranks(struct quorum *q, struct slice key, uint64_t tag)
+{
+	struct register_item item;
+
+	return quorum_look(q, key, &item) == KV_EDAMAGED && item.tag > tag;
+}
+
 static void match(struct matching *m, const struct entry *here,
 		  const struct entry *there)
 {
@@ -246,6 +254,8 @@ static void match(struct matching *m, const struct entry *here,
 	here = here != NULL ? here : &gone;
 	there = there != NULL ? there : &gone_there;
 	if (here->tag == there->tag || (here->deleted && there->deleted))
+		return;
+	if (here != &gone && here->tag == 0 && outranks(m->q, key, there->tag))
 		return;
 	if (here->tag < there->tag)
 		quorum_put_text(&m->lacks, key);
@@ -357,13 +367,13 @@ bool quorum_exchange(struct quorum *q, unsigned from, struct slice payload)
 	struct buf *push = &q->sweep.pushes[from];
 	struct packed packed = {0};
 	struct slice lacks, key;
-	uint64_t seq = 0;
+	uint64_t seq = 0, before = store_appended(q->store);
 	bool any;
 
 	if (!quorum_take_text(&payload, &lacks))
 		return false;
-	any = payload.len != 0 &&
-	      quorum_take(q, payload, QUORUM_BY_SWEEP, &seq) == 0;
+	any = quorum_take(q, payload, QUORUM_BY_SWEEP, &seq) == 0 &&
+	      store_appended(q->store) != before;
 	while (push->len < LACKS_MAX && quorum_take_text(&lacks, &key))
 		(void)!quorum_pack(q, key, &packed, push, &seq);
 	free(packed.batches);

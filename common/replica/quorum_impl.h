@@ -171,10 +171,9 @@ struct quorum {
 	uint64_t started_ms; /* or the members changed */
 	uint64_t whole_ms; /* nothing was damaged then, or somebody was away */
 	uint64_t heal_ms;  /* when damaged keys are asked for again */
-	uint64_t damage_told; /* store_damage_found() at the last log line */
-	uint64_t busy_ms;     /* with a large write, all may be until then */
-	bool heard_out;	      /* see quorum_hear_out() */
-	bool failed;	      /* the store is read-only */
+	uint64_t busy_ms;  /* with a large write, all may be until then */
+	bool heard_out;	   /* see quorum_hear_out() */
+	bool failed;	   /* the store is read-only */
 	char text[ERR_TEXT_MAX];
 
 	/* Who takes part */
@@ -303,6 +302,7 @@ MUST_CHECK int quorum_look(struct quorum *q, struct slice key,
 struct packed {
 	uint64_t *batches; /* tags */
 	size_t n;
+	uint64_t damaged; /* the last that could not be read: not tried again */
 };
 /* Appends the key's item to `out`, if there is any, and all that must not be
  * seen apart from it and is not in the same message. Nobody may be told of it

@@ -342,6 +342,8 @@ static int pack_batch(struct packing *p, uint64_t tag)
 	tag &= ~(uint64_t)QUORUM_ENDED;
 	if (tag == 0 || has_batch(p->packed, tag))
 		return 0;
+	if (tag == p->packed->damaged)
+		return KV_EDAMAGED;
 	r = store_register_get(p->q->store, batch_key(tag, room), &list);
 	if (r == 0)
 		r = add_batch(p->packed, tag);
@@ -359,6 +361,8 @@ static int pack_batch(struct packing *p, uint64_t tag)
 		if (r == 0)
 			r = pack_batch(p, next);
 	}
+	if (r == KV_EDAMAGED)
+		p->packed->damaged = tag;
 	return r;
 }
 

@@ -4,6 +4,10 @@
  * What a page shows is on the disks of those who sent it, but maybe of no
  * majority: the newest of what was written meanwhile can be missing from the
  * next scan. Single keys are read for sure (quorum_ask.c).
+ *
+ * A node that meets damage sends nothing at first: others answer, or it heals.
+ * When it is asked again, it sends such a key with STORE_TAG_LOST, and does not
+ * count for that key. Where no majority is left, the page shows it as damaged.
  */
 #include "replica/quorum_pages.h"
 
@@ -14,7 +18,7 @@
 #define PAGE_FIRST ((size_t)256 << 10)
 #define PAGE_LAST ((size_t)4 << 20)
 
-enum page_flags { PAGE_REVERSE = 1, PAGE_VALUES = 2 };
+enum page_flags { PAGE_REVERSE = 1, PAGE_VALUES = 2, PAGE_DAMAGED = 4 };
 
 /* ---- what is wanted ---- */
 
@@ -111,7 +115,8 @@ void pages_free(struct pages *p)
 struct part {
 	struct buf *out;
 	size_t max;
-	bool values, more, damaged;
+	unsigned flags;
+	bool more, damaged;
 	uint64_t seq;
 };
 
@@ -121,15 +126,15 @@ static bool add_item(void *arg, const struct register_item *item)
 	struct change c = {
 		.key = item->key,
 		.expires_ms = item->expires_ms,
-		.tag = item->tag,
+		.tag = item->tag != 0 ? item->tag : STORE_TAG_LOST,
 		.kind = item->deleted ? CHANGE_DELETE : CHANGE_SET,
 	};
 
 	part->more = part->out->len >= part->max;
-	part->damaged = item->tag == 0;
+	part->damaged = item->tag == 0 && !(part->flags & PAGE_DAMAGED);
 	if (part->more || part->damaged)
 		return false;
-	if (part->values)
+	if (part->flags & PAGE_VALUES)
 		c.value = item->value;
 	quorum_put_change(part->out, &c);
 	if (item->seq > part->seq)
@@ -155,19 +160,17 @@ void quorum_page_asked(struct quorum *q, unsigned from, uint64_t id,
 	struct range range = {0};
 	struct slice after;
 	struct buf *out;
-	unsigned flags;
 	uint32_t max;
 	size_t begun;
 
-	if (!quorum_take_u8(&payload, &flags) ||
+	if (!quorum_take_u8(&payload, &part.flags) ||
 	    !quorum_take_u32(&payload, &max) ||
 	    !quorum_take_text(&payload, &range.prefix) ||
 	    !quorum_take_text(&payload, &range.from) ||
 	    !quorum_take_text(&payload, &range.to) ||
 	    !quorum_take_text(&payload, &after))
 		return;
-	range.reverse = (flags & PAGE_REVERSE) != 0;
-	part.values = (flags & PAGE_VALUES) != 0;
+	range.reverse = (part.flags & PAGE_REVERSE) != 0;
 	part.max = max < PAGE_LAST ? max : PAGE_LAST;
 	if (read_part(q, &range, after, &part) == 0) {
 		out = quorum_to(q, from, part.seq);
@@ -197,6 +200,8 @@ struct merging {
 	struct pages *p;
 	struct cursor parts[MEMBERS_MAX];
 	unsigned n; /* members */
+	/* Of the key that was met last: who has no item, who a damaged one. */
+	unsigned lacking, damaged;
 };
 
 /* How two keys follow each other in the range. */
@@ -239,10 +244,11 @@ static bool is_past(const struct merging *m, uint64_t expires_ms)
 	return quorum_is_majority(m->q, past);
 }
 
-/* The newest item of the next key; false: there is none. `everywhere`: all have
- * one. */
-static bool next_key(struct merging *m, struct change *newest, bool *everywhere)
+/* The newest item of the next key, or a damaged one if those who can read it
+ * are no majority; false: there is none. */
+static bool next_key(struct merging *m, struct change *newest)
 {
+	struct change lost = {.kind = CHANGE_DELETE};
 	struct slice key = {0};
 	bool any = false;
 
@@ -252,29 +258,40 @@ static bool next_key(struct merging *m, struct change *newest, bool *everywhere)
 			key = m->parts[i].at.key;
 			any = true;
 		}
-	*everywhere = true;
-	newest->tag = 0;
+	m->lacking = m->damaged = 0;
+	*newest = (struct change){.key = key, .kind = CHANGE_DELETE};
 	for (unsigned i = 0; i < m->n && any; i++) {
 		struct cursor *c = &m->parts[i];
 
 		if (!(m->p->from >> i & 1))
 			continue;
 		if (!c->valid || !slice_eq(c->at.key, key)) {
-			*everywhere = false;
+			m->lacking |= 1u << i;
 			continue;
 		}
-		if (c->at.tag > newest->tag)
+		if (c->at.tag == STORE_TAG_LOST) {
+			m->damaged |= 1u << i;
+			if (lost.kind != CHANGE_SET)
+				lost = c->at;
+		} else if (c->at.tag > newest->tag) {
 			*newest = c->at;
+		}
 		advance(c);
 	}
+	if (m->damaged != 0 &&
+	    !quorum_is_majority(m->q, m->p->from & ~m->damaged))
+		*newest = lost;
 	return any;
 }
 
-static void merge(struct quorum *q, struct pages *p)
+/* False: the parts of other nodes may decide about a damaged key. */
+static bool merge(struct quorum *q, struct pages *p)
 {
 	struct merging m = {.q = q, .p = p, .n = q->members.n};
 	struct slice end = {0};
-	bool more = find_end(p, &end), everywhere;
+	bool more = find_end(p, &end);
+	size_t before = p->items.len;
+	uint64_t count = 0;
 	struct change c;
 
 	for (unsigned i = 0; i < m.n; i++)
@@ -282,14 +299,19 @@ static void merge(struct quorum *q, struct pages *p)
 			m.parts[i].rest = buf_slice(&p->parts[i].items);
 			advance(&m.parts[i]);
 		}
-	while (next_key(&m, &c, &everywhere)) {
+	while (next_key(&m, &c)) {
 		if (more && order(p, c.key, end) > 0)
 			break;
+		if (c.tag == STORE_TAG_LOST &&
+		    quorum_is_majority(q, ~m.damaged)) {
+			p->items.len = before;
+			return false;
+		}
 		/* Who lacks what is that old has seen it deleted. */
 		if (c.kind != CHANGE_SET || is_past(&m, c.expires_ms) ||
-		    (c.tag <= q->purged && !everywhere))
+		    (c.tag <= q->purged && m.lacking != 0))
 			continue;
-		p->count++;
+		count++;
 		if (!p->counts)
 			quorum_put_change(&p->items, &c);
 	}
@@ -297,19 +319,28 @@ static void merge(struct quorum *q, struct pages *p)
 		buf_clear(&p->last);
 		buf_append_slice(&p->last, end);
 	}
+	p->count += count;
 	p->complete = !more;
 	clear_parts(p);
+	return true;
 }
 
 /* ---- fetching ---- */
+
+static unsigned flags_of(const struct quorum_op *op)
+{
+	return (op->pages->range.reverse ? PAGE_REVERSE : 0u) |
+	       (op->pages->values ? PAGE_VALUES : 0u) |
+	       (op->sent_ms >= op->began_ms + QUORUM_STORE_MS ? PAGE_DAMAGED
+							      : 0u);
+}
 
 static void put_page(const struct quorum_op *op, struct buf *out)
 {
 	const struct pages *p = op->pages;
 	size_t begun = quorum_begin_message(out, QUORUM_PAGE, op->id);
 
-	quorum_put_u8(out, (p->range.reverse ? PAGE_REVERSE : 0u) |
-				   (p->values ? PAGE_VALUES : 0u));
+	quorum_put_u8(out, flags_of(op));
 	quorum_put_u32(out, (uint32_t)p->size);
 	quorum_put_text(out, p->range.prefix);
 	quorum_put_text(out, p->range.from);
@@ -322,9 +353,8 @@ static void check_page(struct quorum *q, struct quorum_op *op)
 {
 	struct pages *p = op->pages;
 
-	if (!quorum_is_majority(q, p->from))
+	if (!quorum_is_majority(q, p->from) || !merge(q, p))
 		return;
-	merge(q, p);
 	if (buf_failed(&p->items) || buf_failed(&p->last))
 		quorum_fail(q, op, KV_ENOMEM, "no memory for a range");
 	else if (p->counts && !p->complete)
@@ -344,7 +374,7 @@ static void take_part(struct pages *p, unsigned from, uint64_t wall_ms,
 void quorum_begin_page(struct quorum *q, struct quorum_op *op)
 {
 	struct pages *p = op->pages;
-	struct part part = {.max = p->size, .values = p->values};
+	struct part part = {.max = p->size};
 
 	clear_parts(p);
 	op->id = quorum_new_id(q);
@@ -352,6 +382,7 @@ void quorum_begin_page(struct quorum *q, struct quorum_op *op)
 	quorum_move(q, op, OP_PAGES);
 	if (!quorum_counts(q))
 		return; /* it is begun again in time */
+	part.flags = flags_of(op);
 	part.out = &p->parts[q->self].items;
 	if (read_part(q, &p->range, buf_slice(&p->last), &part) == 0)
 		take_part(p, q->self, q->events.wall_ms(q->events.arg),

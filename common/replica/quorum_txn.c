@@ -238,7 +238,13 @@ static int do_scan(struct txn *t, const struct range *range, struct slice after,
 
 static void do_here(struct txn *t, struct item *item)
 {
-	(void)item_of_change(&txn_of(t)->here, item);
+	const struct change *c = &txn_of(t)->here;
+
+	if (c->tag == STORE_TAG_LOST)
+		*item = (struct item){
+			.key = c->key, .found = true, .damaged = true};
+	else
+		(void)item_of_change(c, item);
 }
 
 static uint64_t do_count(struct txn *t, const struct range *range)

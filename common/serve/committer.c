@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/err.h"
+#include "base/txn.h"
 #include "replica/coord.h"
 #include "serve/commit_delay.h"
 #include "serve/gate.h"
@@ -56,10 +57,12 @@ struct committer {
 	struct commit_delay delay;
 	bool can_gather;
 	bool winding_down;
-	bool syncing; /* a group is under way */
-	bool told;    /* that the store has failed */
-	bool full;    /* told that it is */
-	bool held;    /* nothing new is begun */
+	bool syncing;	       /* a group is under way */
+	bool told;	       /* that the store has failed */
+	bool full;	       /* told that it is */
+	bool held;	       /* nothing new is begun */
+	bool damaged;	       /* told that values are */
+	uint64_t damage_found; /* by then */
 	struct worker *syncer;
 	struct worker *tasker;
 	struct store_task *task; /* what the tasker does, or */
@@ -160,8 +163,8 @@ static void on_task_done(void *arg, void *job)
 	}
 	if (c->task != NULL)
 		r = store_task_end(c->store, c->task);
-	else
-		store_scrub_end(c->store, c->scrub);
+	else if (store_scrub_end(c->store, c->scrub))
+		c->events.damage(c->events.arg, err_text());
 	c->task = NULL;
 	c->scrub = NULL;
 	/* One that failed is left alone until the next tick. */
@@ -350,6 +353,27 @@ static bool look_for_room(struct committer *c, char *text)
 	return c->full != was;
 }
 
+static void tell_damage(struct committer *c)
+{
+	size_t n = store_damaged(c->store);
+	uint64_t found = store_damage_found(c->store);
+	char line[ERR_TEXT_MAX], key[KEY_TEXT_MAX];
+
+	if (found == c->damage_found && c->damaged == (n != 0))
+		return;
+	c->damage_found = found;
+	c->damaged = n != 0;
+	if (n != 0)
+		snprintf(line, sizeof(line),
+			 "the value of '%s' is damaged here (%zu in all)",
+			 key_text(store_damaged_key(c->store, n - 1), key), n);
+	else
+		snprintf(line, sizeof(line),
+			 "no value is damaged any more (%llu were so far)",
+			 (unsigned long long)found);
+	c->events.damage(c->events.arg, line);
+}
+
 static void on_tick(uv_timer_t *timer)
 {
 	struct committer *c = timer->data;
@@ -365,6 +389,8 @@ static void on_tick(uv_timer_t *timer)
 		coord_tick(c->home->coord, clock_monotonic_ms());
 	start_task(c);
 	wake_searches(c);
+	if (c->store != NULL && !store_is_in_steps(c->store))
+		tell_damage(c);
 	news = look_for_room(c, why);
 	gate_leave(c->gate);
 	if (news)

@@ -51,6 +51,8 @@ struct committer_events {
 	/* Writes are refused for want of room, as `why` says; or, NULL, there
 	 * is room again. */
 	void (*room)(void *arg, const char *why);
+	/* Damage was found, or is over. Called inside the gate. */
+	void (*damage)(void *arg, const char *line);
 	void *arg;
 };
 

@@ -131,6 +131,11 @@ static void on_room(void *arg, const char *why)
 		say(arg, "there is room again");
 }
 
+static void on_damage(void *arg, const char *line)
+{
+	say(arg, "%s", line);
+}
+
 static void on_connection(void *arg, uv_stream_t *stream, int status)
 {
 	struct server *server = arg;
@@ -348,7 +353,7 @@ static int open_team(struct server *server)
 	const struct server_options *o = &server->options;
 	size_t most = listener_connections_max();
 	struct committer_events events = {on_committed, on_task_failed, on_room,
-					  server};
+					  on_damage, server};
 	struct threads *threads = &server->threads;
 	int r = threads_open(threads, o->threads ? o->threads : 1, turn_ended,
 			     server);
@@ -455,6 +460,15 @@ static int open_without(struct server *server)
 	return store_open(&server->store, dir, &server->store_options);
 }
 
+static int advise_salvage(void)
+{
+	char damage[ERR_TEXT_MAX];
+
+	snprintf(damage, sizeof(damage), "%s", err_text());
+	return err_set(KV_EDAMAGED,
+		       "%s; 'kv-serve --salvage' copies what is left", damage);
+}
+
 static int open_store(struct server *server)
 {
 	const struct node_options *node = server->options.node;
@@ -489,7 +503,9 @@ static int open_store(struct server *server)
 	server->store_options.fs = server->fs;
 	r = store_open(&server->store, server->options.dir,
 		       &server->store_options);
-	return r == KV_EDAMAGED && node != NULL ? open_without(server) : r;
+	if (r != KV_EDAMAGED)
+		return r;
+	return node != NULL ? open_without(server) : advise_salvage();
 }
 
 static int open_all(struct server *server)

@@ -81,28 +81,44 @@ static int check_index(const struct segment *seg,
 		       : damaged(seg, "idx", 0, "the filter");
 }
 
+struct values {
+	const struct segment *seg;
+	struct buf *all;
+};
+
 static int check_value(void *arg, const struct stored_item *item, uint64_t at)
 {
-	const struct segment *seg = arg;
+	const struct values *v = arg;
 	char text[KEY_TEXT_MAX];
 
-	if (item_sound(seg->base + at, item))
-		return 0;
-	return err_set(KV_EDAMAGED,
-		       "'%016llx.log' is damaged at offset %llu: the value of "
-		       "'%s'",
-		       (unsigned long long)seg->header.number,
-		       (unsigned long long)at, key_text(item->key, text));
+	if (!item_sound(v->seg->base + at, item))
+		buf_printf(
+			v->all,
+			"'%016llx.log' is damaged at offset %llu: the value of "
+			"'%s'\n",
+			(unsigned long long)v->seg->header.number,
+			(unsigned long long)at, key_text(item->key, text));
+	return 0;
 }
 
-static int check_values(struct segment *seg)
+/* Damage is noted, and the check goes on. */
+static int note(struct buf *all, int r)
 {
+	if (r != KV_EDAMAGED)
+		return r;
+	buf_printf(all, "%s\n", err_text());
+	return 0;
+}
+
+static int check_values(const struct segment *seg, struct buf *all)
+{
+	struct values values = {seg, all};
 	struct walk w;
 	int r;
 
 	walk_begin(&w, seg, false);
 	while ((r = walk_next(&w)) == 1) {
-		r = walk_items(&w, check_value, seg);
+		r = walk_items(&w, check_value, &values);
 		if (r != 0)
 			break;
 	}
@@ -110,7 +126,7 @@ static int check_values(struct segment *seg)
 }
 
 static int check_segment(struct store *s, struct segment *seg,
-			 struct store_check_report *report)
+			 struct store_check_report *report, struct buf *all)
 {
 	struct segment_index *ix = NULL;
 	struct refs refs;
@@ -119,7 +135,7 @@ static int check_segment(struct store *s, struct segment *seg,
 	if (r == 0)
 		r = check_manifest(seg);
 	if (r == 0)
-		r = check_values(seg);
+		r = check_values(seg, all);
 	if (r == 0)
 		r = refs_collect(&refs, seg, SEGMENT_RECORDS_AT);
 	if (r != 0)
@@ -163,7 +179,7 @@ static void note_number(void *arg, const char *name)
 }
 
 static int check_once(struct store *s, uint64_t number,
-		      struct store_check_report *report)
+		      struct store_check_report *report, struct buf *all)
 {
 	struct segment_seal mark;
 	struct segment *seg;
@@ -181,7 +197,7 @@ static int check_once(struct store *s, uint64_t number,
 		tail_release(&tail);
 	}
 	if (r == 0)
-		r = check_segment(s, seg, report);
+		r = check_segment(s, seg, report, all);
 	segment_free(seg);
 	return r;
 }
@@ -200,18 +216,21 @@ static bool is_gone(struct store *s, uint64_t number)
 
 /* What looks damaged may just be written to, or have been removed. */
 static int check_changing(struct store *s, uint64_t number,
-			  struct store_check_report *report)
+			  struct store_check_report *report, struct buf *all)
 {
 	struct store_check_report before = *report;
+	size_t len = all->len;
 	int r = 0;
 
 	for (unsigned i = 0; i < TRIES; i++) {
 		*report = before;
-		r = check_once(s, number, report);
-		if (r == 0 || r == KV_ENOMEM)
+		all->len = len;
+		r = note(all, check_once(s, number, report, all));
+		if ((r == 0 && all->len == len) || r == KV_ENOMEM)
 			return r;
 		if (is_gone(s, number)) {
 			*report = before;
+			all->len = len;
 			return 0;
 		}
 	}
@@ -219,7 +238,7 @@ static int check_changing(struct store *s, uint64_t number,
 }
 
 static int check_in_use(const char *dir, struct fs *fs,
-			struct store_check_report *report)
+			struct store_check_report *report, struct buf *all)
 {
 	struct store_options options = {
 		.fs = fs, .read_only = true, .unlocked = true};
@@ -234,14 +253,14 @@ static int check_in_use(const char *dir, struct fs *fs,
 	if (r == 0 && fs_list(s->fs, dir, note_number, &numbers) != 0)
 		r = err_set(KV_EIO, "cannot read '%s'", dir);
 	for (size_t at = 0; r == 0 && at < numbers.len; at += 8)
-		r = check_changing(s, get_le64(numbers.data + at), report);
+		r = check_changing(s, get_le64(numbers.data + at), report, all);
 	buf_release(&numbers);
 	(void)store_close(s);
 	return r;
 }
 
-int store_check(const char *dir, struct fs *fs,
-		struct store_check_report *report)
+int store_check_all(const char *dir, struct fs *fs,
+		    struct store_check_report *report, struct buf *all)
 {
 	struct store *s;
 	int r;
@@ -252,13 +271,29 @@ int store_check(const char *dir, struct fs *fs,
 		report->live = store_keys(s);
 		for (unsigned i = 0; i < s->nslots && r == 0; i++)
 			if (s->slots[i] != NULL)
-				r = check_segment(s, s->slots[i], report);
+				r = note(all, check_segment(s, s->slots[i],
+							    report, all));
 		(void)store_close(s);
 	} else if (r == KV_ELOCKED) {
-		r = check_in_use(dir, fs, report);
+		r = check_in_use(dir, fs, report, all);
 	}
-	if (r == KV_EDAMAGED)
-		snprintf(report->damage, sizeof(report->damage), "%s",
-			 err_text());
+	r = note(all, r);
+	if (buf_failed(all))
+		return err_set(KV_ENOMEM, "no memory to check '%s'", dir);
+	if (all->len == 0)
+		return r;
+	snprintf(report->damage, sizeof(report->damage), "%.*s",
+		 (int)((char *)memchr(all->data, '\n', all->len) - all->data),
+		 all->data);
+	return err_set(KV_EDAMAGED, "%s", report->damage);
+}
+
+int store_check(const char *dir, struct fs *fs,
+		struct store_check_report *report)
+{
+	struct buf all = {0};
+	int r = store_check_all(dir, fs, report, &all);
+
+	buf_release(&all);
 	return r;
 }

@@ -42,8 +42,7 @@ struct salvage {
 	store_lost_fn *lost;
 	void *arg;
 	struct store_salvage_report *report;
-	bool unnamed; /* not all keys of what is lost are known */
-	bool failed;  /* out of memory */
+	bool failed; /* out of memory */
 };
 
 /* A place for one more element of an array that doubles. */
@@ -114,7 +113,7 @@ static void add_segment(void *arg, const char *name)
 	}
 	if (r != 0 || seg->mapped < SEGMENT_RECORDS_AT) {
 		say(v, "%s: cannot be read", name);
-		v->unnamed = true;
+		v->report->unnamed = true;
 		return;
 	}
 	if (!segment_header_decode(seg->base, &read, &version) ||
@@ -271,7 +270,7 @@ static void search_index(struct salvage *v, struct segment *seg)
 	r = segment_index_open(v->from->fs, v->from->dir, seg, &seg->index);
 	v->failed = v->failed || r == KV_ENOMEM;
 	if (r != 0) {
-		v->unnamed = true;
+		v->report->unnamed = true;
 		return;
 	}
 	segment_index_read(&reader, seg->index);
@@ -285,7 +284,7 @@ static void search_index(struct salvage *v, struct segment *seg)
 			v->items[v->nitems - 1].lost = true;
 	}
 	if (r != 0 || v->gaps[v->ngaps - 1].to > segment_index_end(seg->index))
-		v->unnamed = true;
+		v->report->unnamed = true;
 }
 
 static int say_missing(void *arg, uint64_t number)
@@ -293,7 +292,7 @@ static int say_missing(void *arg, uint64_t number)
 	struct salvage *v = arg;
 
 	say(v, "%016llx.log: the file is missing", (unsigned long long)number);
-	v->unnamed = true;
+	v->report->unnamed = true;
 	return 0;
 }
 
@@ -373,7 +372,7 @@ static void choose(struct salvage *v, const struct found_item *list, size_t n,
 		.value = list[i].item.value,
 		.expires_ms = list[i].item.expires_ms,
 	};
-	v->report->kept++;
+	v->report->kept += !key_is_system(list[i].item.key);
 }
 
 static int write_all(struct salvage *v, struct store *to)
@@ -419,7 +418,7 @@ static int search_all(struct salvage *v)
 	r = v->failed ? KV_ENOMEM : store_find_missing(from, say_missing, v);
 	if (r != 0 || v->failed)
 		return err_set(KV_ENOMEM, "no memory to salvage");
-	if (v->unnamed)
+	if (v->report->unnamed)
 		say(v, "keys that cannot be named: those that were changed or "
 		       "deleted there may have older values now");
 	return 0;

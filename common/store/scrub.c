@@ -331,10 +331,11 @@ static void file_is_cut(struct store *s, struct segment *seg)
 	s->any_cut = s->any_cut || seg->cut;
 }
 
-void store_scrub_end(struct store *s, struct store_scrub *job)
+bool store_scrub_end(struct store *s, struct store_scrub *job)
 {
 	struct segment *seg = find_segment(s, job->number);
-	uint64_t read = job->to - job->from;
+	uint64_t read = job->to - job->from, mended = s->scrub.mended;
+	bool was_spoiled = seg == NULL || seg->spoiled, news;
 
 	s->scrub.running = false;
 	s->scrub.any = true;
@@ -356,6 +357,12 @@ void store_scrub_end(struct store *s, struct store_scrub *job)
 	}
 	s->scrub.next_ms =
 		clock_monotonic_ms() + 1000 * read / s->options.scrub_rate;
+	news = s->scrub.mended != mended || (!was_spoiled && seg->spoiled);
+	if (news)
+		err_set(KV_EDAMAGED,
+			"'%s' is %s: what can still be read is written anew",
+			job->path, job->gone ? "gone" : "damaged");
 	free(job->path);
 	free(job);
+	return news;
 }

@@ -22,6 +22,7 @@ struct store_scrub;
 /* NULL: nothing is due (store_options.scrub_rate), or one is under way. */
 struct store_scrub *store_scrub_begin(struct store *s);
 void store_scrub_run(struct store_scrub *job);
-void store_scrub_end(struct store *s, struct store_scrub *job);
+/* True: it has saved what the disk lost, as err_text() says. */
+bool store_scrub_end(struct store *s, struct store_scrub *job);
 
 #endif

@@ -259,6 +259,11 @@ struct store_check_report {
 };
 MUST_CHECK int store_check(const char *dir, struct fs *fs,
 			   struct store_check_report *report);
+/* The same, and puts a line into the empty `all` for each damaged value, and
+ * for other damage the first of each segment. */
+MUST_CHECK int store_check_all(const char *dir, struct fs *fs,
+			       struct store_check_report *report,
+			       struct buf *all);
 
 /*
  * Copies everything that is sound in a damaged store into a new one, of each
@@ -272,6 +277,7 @@ struct store_salvage_report {
 	uint64_t kept;	     /* keys in the new store */
 	uint64_t older_keys; /* of them, those whose newest value is lost */
 	uint64_t lost_bytes, lost_keys;
+	bool unnamed;	 /* more keys may be lost, or older */
 	uint64_t losses; /* calls of `lost` */
 };
 MUST_CHECK int store_salvage(const char *dir, const char *to_dir, struct fs *fs,

@@ -44,6 +44,29 @@ three_records() {
 	[ $((at - offset)) -lt 100 ]
 }
 
+@test "every damaged value is named, by --check and in the log of a server" {
+	three_records
+	kv-set -d s last 1
+	flip_text s 'first value'
+	flip_text s 'third value'
+	run -65 --separate-stderr kv-serve --check -d s
+	assert_line --index 0 --partial "the value of 'first'"
+	assert_line --index 1 --partial "the value of 'third'"
+	assert_line 'items 4'
+	start_server
+	run -65 --separate-stderr kv-serve --check -d s
+	[ "$(grep -c 'the value of' <<<"$output")" -eq 2 ]
+	eventually grep -q 'is damaged here (2 in all)' s.log
+	redis-cli -s s/kv.sock info | grep -q '^damaged_items:2'
+	run -65 --separate-stderr kv-get --dump
+	tail -n +2 <<<"$output" | kv-set -d rest --bulk --json
+	[ "$(kv-get -d rest --count)" -eq 2 ]
+	kv-del first third
+	eventually grep -q 'no value is damaged any more' s.log
+	rm s/*1.log
+	eventually grep -q "1.log' is gone" s.log
+}
+
 @test "the end of the log is missed although the server was killed" {
 	start_server
 	kv-set first 1

@@ -111,3 +111,8 @@ setup() {
 	kv-get -d t --dump | kv-set -d u --bulk
 	[ "$(kv-get -d u far)" = 1 ]
 }
+
+@test "a dump that could not even begin is refused" {
+	run -65 kv-set -d copy --bulk < <(kv-get -d nosuch --dump)
+	assert_output --partial 'the dump is cut off'
+}

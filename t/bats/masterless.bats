@@ -437,6 +437,44 @@ repaired() {
 	assert_output --partial 'in members/: '
 }
 
+@test "a value that no node has whole keeps no other out of a scan" {
+	start_local_cluster --mode masterless
+	printf 'a\t1\nk\tprecious\nz\t2\n' | kv-set --bulk
+	repaired 3
+	for node in n1 n2 n3; do
+		kv-cluster down $node --pause
+	done
+	for node in n1 n2 n3; do
+		flip_text cluster_data/$node precious
+		kv-cluster up $node
+	done
+	run -65 --separate-stderr kv-get --prefix ''
+	assert_output $'a\t1\nz\t2'
+	[[ $stderr == *"'k'"* ]]
+	[ "$(kv-get --count)" -eq 3 ]
+	run -65 kv-cluster repair n1
+	assert_output --partial 'set those anew or delete them first'
+	eventually grep -q "the value of 'k' is damaged" cluster_data/n2/kv-serve.log
+	kv-del --prefix k
+	assert_equal "$(dump)" $'a\t1\nz\t2'
+	kv-cluster repair n1
+}
+
+@test "a large batch with a lost value does not hold up the nodes that have it" {
+	start_local_cluster --mode masterless
+	kv-cluster down n3
+	{ printf 'a\tprecious\n'; numbers 30000; } | kv-set --bulk
+	kv-set z 1
+	for node in n1 n2; do
+		kv-cluster down $node
+		flip_text cluster_data/$node precious
+	done
+	kv-cluster start
+	await '.nodes[2].keys == 1'
+	kv-set a again
+	repaired 30002
+}
+
 @test "an EXEC that is refused does not end the transaction behind it" {
 	start_local_cluster --mode masterless
 	run -0 nc -N 127.0.0.1 "$port" < <(printf '%s\r\n' \

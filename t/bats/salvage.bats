@@ -64,7 +64,10 @@ damaged_store() {
 	run -65 kv-serve --salvage -d s --to new
 	[ "$(grep -c 'log: the file is missing' <<<"$output")" -eq 2 ]
 	assert_output --partial 'may have older values now'
+	assert_output --partial 'bytes, and what cannot be named'
 	[ "$(kv-get -d new --count)" -lt 5 ]
+	run -65 kv-serve -d s --port 0
+	assert_output --partial "'kv-serve --salvage' copies what is left"
 }
 
 @test "a sound store is salvaged whole" {

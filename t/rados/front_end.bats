@@ -165,6 +165,15 @@ tagged() { seq "$1" "$2" | sed 's/.*/{t}&\tv/'; }
 	[ ! -e kv-data ]
 }
 
+@test "--ceph-conf and --ceph-user say where to log in, and as who" {
+	sed 's/^\[global\]/[client.ada]/' "$CEPH_CONF" >ada.conf
+	CEPH_CONF=nosuch start_server --ceph-conf ada.conf --ceph-user ada
+	kv-set a 1
+	sed -i 's/client required = none/client required = cephx/' ada.conf
+	run -77 kv-serve --rados kv --ceph-conf ada.conf --ceph-user ada
+	assert_output --partial 'cannot log in to Ceph as client.ada'
+}
+
 @test "a client that does not read holds up only itself" {
 	start_server
 	head -c 1000000 /dev/zero | kv-set large -

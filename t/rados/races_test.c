@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "rados/keeper.h"
+#include "rados/listing.h"
 #include "rados/split.h"
 #include "rados/view.h"
 #include "replica/rados.h"
@@ -154,6 +155,41 @@ static void a_tag_that_changes_between_two_reads_is_noticed(void)
 	while (view_fetch(&v))
 		ceph_drain(layout.ceph);
 	CHECK_INT(commit(&v), KV_ECONDITION);
+	finish();
+}
+
+/* Lists a tag of several pages, and writes to it behind each. */
+static int list_while_writing(bool stale_ok)
+{
+	const struct listing_query query = {
+		.kind = LIST_COUNT,
+		.range.prefix = slice_str("{t}"),
+		.stale_ok = stale_ok,
+	};
+	struct view v = {.layout = &layout};
+	struct listing *l = listing_new(&v, &query);
+
+	CHECK(l != NULL);
+	while (view_fetch(&v) || listing_fetch(l)) {
+		ceph_drain(layout.ceph);
+		set("{t}0", "again");
+	}
+	listing_release(l);
+	view_release(&v);
+	return v.failed;
+}
+
+static void a_tag_is_listed_as_of_one_moment_unless_stale_will_do(void)
+{
+	char key[16];
+
+	begin();
+	for (int i = 0; i < KEYS; i++) {
+		snprintf(key, sizeof(key), "{t}%d", i);
+		set(key, "1");
+	}
+	CHECK_INT(list_while_writing(false), KV_ECONDITION);
+	CHECK_INT(list_while_writing(true), 0);
 	finish();
 }
 
@@ -350,6 +386,7 @@ static void each_flipped_bit_of_an_entry_is_noticed(void)
 
 TEST_MAIN(T(only_writers_of_the_same_tag_disturb_each_other),
 	  T(a_tag_that_changes_between_two_reads_is_noticed),
+	  T(a_tag_is_listed_as_of_one_moment_unless_stale_will_do),
 	  T(no_version_comes_twice_after_a_sweep),
 	  T(nothing_comes_to_refer_to_a_value_that_was_swept),
 	  T(what_is_written_during_a_split_is_in_the_halves),

@@ -277,6 +277,30 @@ static void what_nobody_has_is_an_error_until_it_is_set_anew(void)
 	finish();
 }
 
+static void what_nobody_has_keeps_no_cluster_from_starting(void)
+{
+	begin(3);
+	set(leader(), "a", "the value of a");
+	set(leader(), "b", "the value of b");
+	sim_run_ms(net, 2000);
+	for (unsigned i = 1; i <= 3; i++)
+		sim_crash(net, i, SIM_KILL);
+	for (unsigned i = 1; i <= 3; i++) {
+		/* Alone, it hears nothing of what is committed. */
+		CHECK_INT(sim_start(net, i), 0);
+		sim_run_ms(net, 2000);
+		sim_crash(net, i, SIM_KILL);
+		damage(i, "the value of a");
+	}
+	for (unsigned i = 1; i <= 3; i++)
+		CHECK_INT(sim_start(net, i), 0);
+	CHECK(has(leader(), "b", "the value of b"));
+	CHECK_INT(outcome(begin_get(leader(), "a", false)), KV_EDAMAGED);
+	set(leader(), "a", "another");
+	await_whole(3);
+	finish();
+}
+
 static void a_node_alone_says_what_is_damaged(void)
 {
 	begin(1);
@@ -739,6 +763,7 @@ TEST_MAIN(T(a_node_whose_last_entry_is_damaged_elects_nobody),
 	  T(a_stale_scan_of_a_damaged_node_goes_on_there),
 	  T(whatever_was_read_once_heals_to_the_last_value),
 	  T(what_nobody_has_is_an_error_until_it_is_set_anew),
+	  T(what_nobody_has_keeps_no_cluster_from_starting),
 	  T(a_node_alone_says_what_is_damaged), T(every_flipped_bit_heals),
 	  T(a_follower_gets_entries_that_the_leader_has_damaged),
 	  T(a_leader_that_cannot_read_its_entries_gives_way),

@@ -153,22 +153,29 @@ static void what_was_forgotten_does_not_come_back(void)
 	finish();
 }
 
-/* Its disk damages what it has: nobody brings that, nor ever will. */
-static void what_only_a_repaired_node_had_is_not_damaged_for_ever(void)
+/* Into the store of one node, without a word to the others. */
+static void plant(unsigned node, const char *key, const char *value,
+		  uint64_t counter)
 {
-	struct change c = {.key = slice_str("k"),
-			   .value = slice_str("only-here"),
-			   .tag = 1u << QUORUM_COUNTER_SHIFT};
+	struct change c = {.key = slice_str(key),
+			   .value = slice_str(value),
+			   .tag = counter << QUORUM_COUNTER_SHIFT};
 	struct buf pack = {0};
 	uint64_t seq = 0;
 
-	begin_masterless();
-	sim_partition(net, 1u << 2);
 	quorum_put_change(&pack, &c);
-	CHECK_INT(quorum_take(sim_quorum(net, 3), buf_slice(&pack),
+	CHECK_INT(quorum_take(sim_quorum(net, node), buf_slice(&pack),
 			      QUORUM_BY_SWEEP, &seq),
 		  0);
 	buf_release(&pack);
+}
+
+/* Its disk damages what it has: nobody brings that, nor ever will. */
+static void what_only_a_repaired_node_had_is_not_damaged_for_ever(void)
+{
+	begin_masterless();
+	sim_partition(net, 1u << 2);
+	plant(3, "k", "only-here", 1);
 	sim_run_ms(net, 3000);
 	damage(3, "only-here");
 	sim_heal(net);
@@ -198,6 +205,53 @@ static void a_value_that_all_have_damaged_costs_only_its_key(void)
 	CHECK_INT(sim_call(net, 1, &req, 5000)->code, 0);
 	CHECK(has(2, "bad", NULL));
 	finish();
+}
+
+static void a_scan_shows_no_older_value_for_a_damaged_one(void)
+{
+	struct request req = {.op = OP_SCAN, .has_range = true};
+
+	begin_masterless();
+	set(1, "k", "older");
+	sim_run_ms(net, 1000);
+	sim_crash(net, 3, SIM_KILL);
+	set(1, "k", "newest");
+	sim_partition(net, 1u << 1);
+	damage(1, "newest");
+	CHECK_INT(sim_start(net, 3), 0);
+	sim_run_ms(net, 1000);
+	CHECK_INT(sim_call(net, 3, &req, 5000)->code, KV_EUNAVAILABLE);
+	damage(2, "newest");
+	sim_heal(net);
+	sim_run_ms(net, 1000);
+	CHECK_INT(sim_call(net, 3, &req, 5000)->code, KV_EDAMAGED);
+	finish();
+}
+
+/* The older value is never taken, whether the node that has it leads the
+ * comparison or not. */
+static void repair_goes_on_behind_a_value_that_is_lost(void)
+{
+	char key[16];
+
+	for (unsigned behind = 1; behind <= 3; behind++) {
+		unsigned one = behind % 3 + 1, other = one % 3 + 1;
+
+		begin_masterless();
+		plant(behind, "a", "older", 1);
+		plant(one, "a", "newest", 2);
+		plant(other, "a", "newest", 2);
+		for (unsigned i = 0; i < 5000; i++) {
+			snprintf(key, sizeof(key), "key%u", i);
+			plant(one, key, "v", 3 + i);
+			plant(other, key, "v", 3 + i);
+		}
+		damage(one, "newest");
+		damage(other, "newest");
+		sim_run_ms(net, 15000);
+		CHECK_INT(store_register_live(sim_store(net, behind)), 5001);
+		finish();
+	}
 }
 
 /* Nobody is there who could tell it. */
@@ -301,6 +355,8 @@ TEST_MAIN(T(only_who_has_the_same_list_of_members_is_heard),
 	  T(what_was_forgotten_does_not_come_back),
 	  T(of_a_key_that_comes_twice_the_newest_counts),
 	  T(what_only_a_repaired_node_had_is_not_damaged_for_ever),
+	  T(a_scan_shows_no_older_value_for_a_damaged_one),
+	  T(repair_goes_on_behind_a_value_that_is_lost),
 	  T(a_value_that_all_have_damaged_costs_only_its_key),
 	  T(a_copy_over_the_files_of_the_same_run_is_noticed),
 	  T(a_node_with_a_new_id_is_not_the_voter_that_it_was))

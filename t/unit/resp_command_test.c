@@ -624,12 +624,14 @@ static void errors_of_the_store_are_told_in_redis_words(void)
 				  slice_of("", 0));
 	protocol_resp.write_error(&out, KV_ENOMEM, "no memory",
 				  slice_of("", 0));
+	protocol_resp.write_error(&out, KV_EDAMAGED, "rotten", slice_of("", 0));
 	protocol_resp.write_error(&out, KV_ETOOBIG, "too big", slice_of("", 0));
 	buf_append_char(&out, '\0');
 	CHECK_STR(out.data,
 		  "-MISCONF Errors writing to the AOF file: disk on fire\r\n"
 		  "-OOM command not allowed when used memory > 'maxmemory'. "
 		  "no memory\r\n"
+		  "-DAMAGED rotten\r\n"
 		  "-ERR too big\r\n");
 	buf_release(&out);
 }
