@@ -96,8 +96,7 @@ static void say_loss(struct primary *p)
 		primary_say(p,
 			    "if it was moved here while it was stopped, and "
 			    "the old place is gone, stop it, and say so with "
-			    "'kv-serve --moved -d %s'",
-			    p->options.dir);
+			    "'kv-serve --moved -d DIR'");
 }
 
 struct primary_holdings primary_holdings(const struct primary *p)
@@ -121,15 +120,14 @@ struct primary_holdings primary_holdings(const struct primary *p)
 	return held;
 }
 
-/* Of damaged entries only the committed ones can be done without. If all nodes
- * waited to hear which those are, none could lead and tell. */
+/* What is known to be committed no leader can take away, and it can be done
+ * without if it is damaged on all nodes. */
 static void recall_commit(struct primary *p)
 {
 	const struct primary_holdings *was = &p->state.held;
 	uint64_t term;
 
-	if (store_log_damaged(p->store) != 0 &&
-	    store_log_term(p->store, was->version, &term) == 0 &&
+	if (store_log_term(p->store, was->version, &term) == 0 &&
 	    term == was->origin)
 		(void)!store_log_commit(p->store, was->version);
 }

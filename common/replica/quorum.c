@@ -165,8 +165,9 @@ static void ask_for_damaged(struct quorum *q, size_t n)
 }
 
 /* What is damaged here, others have. If none brings it although all are there,
- * they never had it; then this node is filled anew. Not while it is damaged
- * there, too: one bad value would cost the cluster all its nodes.
+ * they never had it; then this node is filled anew, and counts until then. Not
+ * while it is damaged there, too: one bad value would cost the cluster all its
+ * nodes.
  */
 static void mind_damage(struct quorum *q)
 {
@@ -181,8 +182,7 @@ static void mind_damage(struct quorum *q)
 		others_too = others_too || q->peers[i].damaged_ms > q->whole_ms;
 	if (damaged == 0 || n < 2 || quorum_reached(q) < n || others_too)
 		q->whole_ms = q->now;
-	else if (q->now > q->whole_ms + DAMAGED_MS)
-		primary_give_up(q->primary);
+	q->crippled = q->now > q->whole_ms + DAMAGED_MS;
 }
 
 /* Nobody could be heard meanwhile, and nothing could get on. */
@@ -405,10 +405,8 @@ static const struct replica_ops replica_ops = {
 static bool is_crippled(void *arg)
 {
 	const struct quorum *q = arg;
-	bool for_good;
 
-	return q->store != NULL && !q->failed &&
-	       store_may_not_open(q->store, &for_good) && for_good;
+	return q->crippled;
 }
 
 static uint64_t holdings(void *arg, uint64_t *id)

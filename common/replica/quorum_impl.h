@@ -172,6 +172,7 @@ struct quorum {
 	uint64_t whole_ms; /* nothing was damaged then, or somebody was away */
 	uint64_t heal_ms;  /* when damaged keys are asked for again */
 	uint64_t busy_ms;  /* with a large write, all may be until then */
+	bool crippled;	   /* what is damaged does not heal */
 	bool heard_out;	   /* see quorum_hear_out() */
 	bool failed;	   /* the store is read-only */
 	char text[ERR_TEXT_MAX];

@@ -451,13 +451,13 @@ static int take_one(struct taking *t, const struct change *c)
 	 * take its place, but for a node that does not count and is filled. */
 	if (r == KV_EDAMAGED && !quorum_is_voter(q))
 		have.tag = 0;
+	else if (r == KV_EDAMAGED && store_register_heal(q->store, c))
+		have.tag = c->tag;
 	if (c->tag < have.tag || (c->tag == have.tag && r == 0))
 		return 0;
 	if (!(t->flags & QUORUM_BY_SWEEP) && c->kind == CHANGE_SET &&
 	    c->tag <= q->sealed && c->tag != have.tag)
 		return QUORUM_IS_CLOSED;
-	if (r == KV_EDAMAGED && c->tag == have.tag)
-		store_register_heal(q->store, c);
 	t->any = true;
 	return add_change(t, c);
 }

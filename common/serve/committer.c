@@ -164,7 +164,7 @@ static void on_task_done(void *arg, void *job)
 	if (c->task != NULL)
 		r = store_task_end(c->store, c->task);
 	else if (store_scrub_end(c->store, c->scrub))
-		c->events.damage(c->events.arg, err_text());
+		c->events.news(c->events.arg, err_text());
 	c->task = NULL;
 	c->scrub = NULL;
 	/* One that failed is left alone until the next tick. */
@@ -340,17 +340,16 @@ void committer_join(struct committer *c, uint64_t *group)
 	commit_delay_join(&c->delay, group);
 }
 
-/* Whether that is news; then the text is in `text`. */
-static bool look_for_room(struct committer *c, char *text)
+static void tell_room(struct committer *c)
 {
+	char line[ERR_TEXT_MAX + 32];
 	const char *why;
-	bool was = c->full;
 
-	if (c->store == NULL)
-		return false;
-	c->full = store_is_full(c->store, &why);
-	snprintf(text, ERR_TEXT_MAX, "%s", why);
-	return c->full != was;
+	if (c->full == store_is_full(c->store, &why))
+		return;
+	c->full = !c->full;
+	snprintf(line, sizeof(line), "no room for more: %s", why);
+	c->events.news(c->events.arg, c->full ? line : "there is room again");
 }
 
 static void tell_damage(struct committer *c)
@@ -371,14 +370,13 @@ static void tell_damage(struct committer *c)
 		snprintf(line, sizeof(line),
 			 "no value is damaged any more (%llu were so far)",
 			 (unsigned long long)found);
-	c->events.damage(c->events.arg, line);
+	c->events.news(c->events.arg, line);
 }
 
 static void on_tick(uv_timer_t *timer)
 {
 	struct committer *c = timer->data;
-	char why[ERR_TEXT_MAX];
-	bool more = false, news;
+	bool more = false;
 
 	if (c->ended)
 		on_task_done(c, c);
@@ -391,10 +389,9 @@ static void on_tick(uv_timer_t *timer)
 	wake_searches(c);
 	if (c->store != NULL && !store_is_in_steps(c->store))
 		tell_damage(c);
-	news = look_for_room(c, why);
+	if (c->store != NULL)
+		tell_room(c);
 	gate_leave(c->gate);
-	if (news)
-		c->events.room(c->events.arg, c->full ? why : NULL);
 	uv_timer_start(timer, on_tick, more ? EXPIRE_AGAIN_MS : TICK_MS, 0);
 }
 

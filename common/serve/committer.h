@@ -48,11 +48,9 @@ struct committer_events {
 	void (*committed)(void *arg, struct hub *hub, int failed);
 	/* Background work failed; it is tried again later. */
 	void (*task_failed)(void *arg);
-	/* Writes are refused for want of room, as `why` says; or, NULL, there
-	 * is room again. */
-	void (*room)(void *arg, const char *why);
-	/* Damage was found, or is over. Called inside the gate. */
-	void (*damage)(void *arg, const char *line);
+	/* For the log: want of room, or damage, has begun or is over. Called
+	 * inside the gate. */
+	void (*news)(void *arg, const char *line);
 	void *arg;
 };
 

@@ -123,15 +123,7 @@ static void on_task_failed(void *arg)
 		    err_text());
 }
 
-static void on_room(void *arg, const char *why)
-{
-	if (why != NULL)
-		say(arg, "no room for more: %s", why);
-	else
-		say(arg, "there is room again");
-}
-
-static void on_damage(void *arg, const char *line)
+static void on_news(void *arg, const char *line)
 {
 	say(arg, "%s", line);
 }
@@ -352,8 +344,8 @@ static int open_team(struct server *server)
 {
 	const struct server_options *o = &server->options;
 	size_t most = listener_connections_max();
-	struct committer_events events = {on_committed, on_task_failed, on_room,
-					  on_damage, server};
+	struct committer_events events = {on_committed, on_task_failed, on_news,
+					  server};
 	struct threads *threads = &server->threads;
 	int r = threads_open(threads, o->threads ? o->threads : 1, turn_ended,
 			     server);
@@ -441,7 +433,7 @@ static int open_listeners(struct server *server)
 	return 0;
 }
 
-/* The other nodes have what is lost: this one goes on with an empty store, and
+/* If other nodes have what is lost, this one goes on with an empty store, and
  * without a vote until it is repaired. */
 static int open_without(struct server *server)
 {
@@ -450,6 +442,10 @@ static int open_without(struct server *server)
 	int r;
 
 	snprintf(damage, sizeof(damage), "%s", err_text());
+	if (server->options.node == NULL)
+		return err_set(KV_EDAMAGED,
+			       "%s; 'kv-serve --salvage' copies what is left",
+			       damage);
 	if (server->options.node->masterless)
 		r = quorum_quarantine(dir, server->fs, path, sizeof(path));
 	else
@@ -458,15 +454,6 @@ static int open_without(struct server *server)
 		return r == KV_EUSAGE ? err_set(KV_EDAMAGED, "%s", damage) : r;
 	say(server, "%s; the store was moved to '%s'", damage, path);
 	return store_open(&server->store, dir, &server->store_options);
-}
-
-static int advise_salvage(void)
-{
-	char damage[ERR_TEXT_MAX];
-
-	snprintf(damage, sizeof(damage), "%s", err_text());
-	return err_set(KV_EDAMAGED,
-		       "%s; 'kv-serve --salvage' copies what is left", damage);
 }
 
 static int open_store(struct server *server)
@@ -503,9 +490,7 @@ static int open_store(struct server *server)
 	server->store_options.fs = server->fs;
 	r = store_open(&server->store, server->options.dir,
 		       &server->store_options);
-	if (r != KV_EDAMAGED)
-		return r;
-	return node != NULL ? open_without(server) : advise_salvage();
+	return r == KV_EDAMAGED ? open_without(server) : r;
 }
 
 static int open_all(struct server *server)

@@ -57,6 +57,7 @@ static void compaction_free(struct store *s, struct compaction *c)
 	free(c->spare.path);
 	room_give_back(s, &c->lent);
 	segment_writer_release(&c->writer);
+	buf_release(&c->last_key);
 	free(c->moves);
 	free(c);
 }
@@ -169,7 +170,9 @@ static bool compaction_start(struct store *s)
 		if (s->log != NULL)
 			log_chain_trim(s->log, c->victims[i]);
 	}
-	segment_index_read(&c->reader, c->victims[0]->index);
+	c->opaque = s->log == NULL && n == 1 && segment_is_opaque(victims[0]);
+	if (!c->opaque)
+		segment_index_read(&c->reader, c->victims[0]->index);
 	return true;
 none:
 	c->nvictims = 0;
@@ -253,6 +256,8 @@ static void copy_end(struct store *s, struct compaction *c)
 	struct index_place places[CHUNK_ITEMS];
 	struct slice keys[CHUNK_ITEMS];
 
+	if (c->opaque && !c->all_read)
+		compact_find_live(s, c);
 	for (size_t i = 0; i < c->nchunk; i++)
 		keys[i] = c->chunk[i].entry.key;
 	find_keys(s, keys, c->nchunk, places);

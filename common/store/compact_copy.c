@@ -14,6 +14,7 @@
 #include <time.h>
 
 #define CHUNK_BYTES (1u << 20)
+#define SEARCH_KEYS 16384u /* that compact_find_live() looks at in one step */
 
 /* So many items are on their way from memory while one is copied. */
 #define ITEMS_AHEAD 8u
@@ -78,6 +79,54 @@ static int read_chunk(struct compaction *c)
 	return 0;
 }
 
+/* The key of the entry stands in the victim. */
+static void take_live(struct store *s, struct compaction *c, struct slice key,
+		      location at)
+{
+	struct stored_item item;
+	uint64_t seq;
+
+	if (store_item_of(s, key, at, &item, &seq) != 0) {
+		(void)damage_note(s, key, at);
+		c->damaged[0] = true;
+		return;
+	}
+	c->chunk[c->nchunk++] = (struct chunk_item){
+		.entry = {.key = item.key,
+			  .version = item.version,
+			  .offset = location_offset(at),
+			  .size = item.size},
+		.at = at,
+	};
+}
+
+void compact_find_live(struct store *s, struct compaction *c)
+{
+	static const struct range all = {.limit = 0};
+	struct range_walk w;
+
+	range_first(c->in_system ? s->system : s->index, &w, &all,
+		    buf_slice(&c->last_key));
+	for (unsigned n = 1; w.inside; range_next(&w), n++) {
+		location at = index_cursor_location(&w.cursor);
+
+		if (store_segment(s, at) == c->victims[0])
+			take_live(s, c, buf_slice(&w.key), at);
+		if (c->nchunk == CHUNK_ITEMS || n == SEARCH_KEYS)
+			break;
+	}
+	/* Without memory the victim stays, as if it were damaged. */
+	c->damaged[0] |= w.failed;
+	buf_release(&c->last_key);
+	if (w.inside) {
+		c->last_key = w.key;
+		return;
+	}
+	range_end(&w);
+	c->all_read = c->in_system;
+	c->in_system = true;
+}
+
 /* ---- writing ---- */
 
 static int add_move(struct compaction *c, location from, location to)
@@ -130,7 +179,8 @@ static int copy_item(struct compaction *c, const struct chunk_item *ci)
 	int r;
 
 	if (!item_decode(at, e->size, &item) || item.version != e->version ||
-	    !item_sound(at, &item)) {
+	    !slice_eq(item.key, e->key) || !item_sound(at, &item) ||
+	    segment_is_foreign(seg)) {
 		remade = remake_tombstone(e, &item);
 		if (remade == NULL) {
 			c->damaged[c->chunk_victim] = true;
@@ -197,5 +247,5 @@ int compact_copy(struct store *s, struct compaction *c)
 		return err_sys(-r, "cannot write '%s'", c->out_tmp);
 	pace(s, bytes);
 	c->nchunk = 0;
-	return c->all_read ? 0 : read_chunk(c);
+	return c->all_read || c->opaque ? 0 : read_chunk(c);
 }

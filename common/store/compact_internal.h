@@ -48,6 +48,9 @@ struct compaction {
 	uint64_t lost;		   /* fs_lost_pages() when it began */
 	bool damaged[VICTIMS_MAX]; /* has live items that cannot be copied */
 	bool bad_index;		   /* that of `victim` is damaged */
+	/* The only victim has no index: those of the store are searched. */
+	bool opaque, in_system;
+	struct buf last_key;
 
 	/* What is being written. */
 	struct segment *out;
@@ -61,7 +64,7 @@ struct compaction {
 	struct move *moves;
 	size_t nmoves, moves_cap, switched;
 
-	/* FINISH (of a replicated log), RELEASE: the sequence number that must
+	/* FINISH, RELEASE: the sequence number that must
 	 * be durable and revealed first. */
 	uint64_t after;
 	uint64_t spare_min, spare_max; /* sizes that make a victim a spare */
@@ -72,4 +75,7 @@ struct compaction {
 /* compact_copy.c: writes what is wanted of the last chunk, reads the next. On
  * any thread. */
 MUST_CHECK int compact_copy(struct store *s, struct compaction *c);
+/* The next chunk of an opaque victim, by the owner. */
+void compact_find_live(struct store *s, struct compaction *c);
+
 #endif

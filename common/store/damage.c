@@ -39,6 +39,14 @@ static bool is_known(const struct store *s, location at)
 	return false;
 }
 
+static bool has_known(const struct store *s, unsigned slot)
+{
+	for (size_t i = 0; i < s->ndamaged; i++)
+		if (location_slot(s->damaged[i].at) == slot)
+			return true;
+	return false;
+}
+
 /* When it has no more such items, the segment may be compacted again. */
 static void forget(struct store *s, size_t i)
 {
@@ -47,10 +55,7 @@ static void forget(struct store *s, size_t i)
 	free((char *)(uintptr_t)s->damaged[i].key.data);
 	memmove(&s->damaged[i], &s->damaged[i + 1],
 		(--s->ndamaged - i) * sizeof(*s->damaged));
-	for (i = 0; i < s->ndamaged; i++)
-		if (location_slot(s->damaged[i].at) == slot)
-			return;
-	if (s->slots[slot] != NULL && !s->more_damaged)
+	if (s->slots[slot] != NULL && !s->more_damaged && !has_known(s, slot))
 		s->slots[slot]->damaged = false;
 }
 
@@ -87,7 +92,7 @@ int damage_note(struct store *s, struct slice key, location at)
 	struct segment *seg = store_segment(s, at);
 	char name[SEGMENT_NAME_MAX], text[KEY_TEXT_MAX];
 
-	seg->damaged = true;
+	seg->damaged = seg->doubted = true;
 	/* The entry that set it heals as a whole. */
 	if (add(s, key, at) && !seg->sealed && s->log != NULL &&
 	    s->log->damaged == 0)
@@ -109,7 +114,7 @@ static void look_at(struct store *s, const struct segment *seg,
 
 	if (index_get(store_index(s, key), key, &at) &&
 	    store_segment(s, at) == seg && location_offset(at) == offset &&
-	    store_item(s, at, &item, &seq) != 0)
+	    store_item_of(s, key, at, &item, &seq) != 0)
 		(void)damage_note(s, key, at);
 }
 
@@ -136,6 +141,7 @@ void damage_find(struct store *s, struct segment *seg, uint64_t from)
 	struct walk w;
 	int r = 1;
 
+	seg->doubted = true;
 	if (seg->index == NULL) {
 		walk_begin(&w, seg, false);
 		w.end = seg->durable;
@@ -193,7 +199,7 @@ void damage_passed(struct store *s, struct segment *seg, uint64_t from,
 
 		if (store_segment(s, at) == seg &&
 		    location_offset(at) >= from && location_offset(at) < to &&
-		    store_item(s, at, &item, &seq) == 0)
+		    store_item_of(s, s->damaged[i].key, at, &item, &seq) == 0)
 			take_back(s, i, &item);
 	}
 }
@@ -254,7 +260,8 @@ void damage_forget_sound(struct store *s)
 	uint64_t seq;
 
 	for (size_t i = store_damaged(s); i-- > 0;)
-		if (store_item(s, s->damaged[i].at, &item, &seq) == 0)
+		if (store_item_of(s, s->damaged[i].key, s->damaged[i].at, &item,
+				  &seq) == 0)
 			take_back(s, i, &item);
 }
 
@@ -269,12 +276,15 @@ bool store_may_not_open(const struct store *s, bool *for_good)
 		if (seg == NULL)
 			continue;
 		lacks = lacks || seg->spoiled || seg->cut;
-		*for_good = *for_good || (seg->spoiled && log_needs(s, seg));
+		*for_good = *for_good ||
+			    (seg->spoiled && s->log != NULL &&
+			     (log_needs(s, seg) || segment_is_foreign(seg)));
 		if (!seg->sealed || (seg->index != NULL && !seg->bad_index))
 			continue;
 		lacks = true;
 		/* Entries of the log heal, and then it can be made. */
-		*for_good = *for_good || (seg->broken && seg->part == NULL);
+		*for_good = *for_good || (seg->broken && s->log != NULL &&
+					  seg->part == NULL);
 	}
 	return lacks;
 }
@@ -294,7 +304,7 @@ static bool is_live(const struct store *s, const struct damaged *d)
 
 void damage_find_anew(struct store *s, struct segment *seg)
 {
-	seg->damaged = false;
+	seg->damaged = has_known(s, seg->slot);
 	damage_find(s, seg, SEGMENT_RECORDS_AT);
 	/* A full list has ended the search. */
 	if (s->ndamaged == DAMAGED_MAX)
@@ -446,7 +456,7 @@ int store_item_bytes(struct store *s, struct slice key, struct buf *out)
 
 	if (!index_get(store_index(s, key), key, &at))
 		return KV_ENOTFOUND;
-	if (store_item(s, at, &item, &seq) != 0)
+	if (store_item_of(s, key, at, &item, &seq) != 0)
 		return damage_note(s, key, at);
 	buf_append(out, item.key.data - item_header_size(item.flags),
 		   item.size);

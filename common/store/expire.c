@@ -79,7 +79,7 @@ bool store_expiry_next(struct store *s, uint64_t now, struct buf *entry,
 		*key = slice_of(entry->data + 8, entry->len - 8);
 		if (index_get(store_index(s, *key), *key, l)) {
 			/* It comes back to this when it has healed. */
-			if (store_item(s, *l, &item, &old) != 0)
+			if (store_item_of(s, *key, *l, &item, &old) != 0)
 				(void)damage_note(s, *key, *l);
 			else if (item.expires_ms == *expires_ms)
 				return true;

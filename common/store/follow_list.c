@@ -41,7 +41,7 @@ static int look(struct listing *l, struct slice key, location at,
 
 	if (location_is_deleted(at) || !follow_sees(l->follow, l->step, key))
 		return 0;
-	if (store_item(l->store, at, item, &seq) != 0)
+	if (store_item_of(l->store, key, at, item, &seq) != 0)
 		return damage_note(l->store, key, at);
 	return item->expires_ms == 0 ||
 	       item->expires_ms > store_expired_to(l->store);

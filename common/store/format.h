@@ -60,6 +60,8 @@ struct segment_seal {
 void segment_header_encode(char *block, const struct segment_header *h);
 bool segment_header_decode(const char *block, struct segment_header *h,
 			   uint32_t *format_version);
+/* Whether the block is a valid header, but of another segment than that. */
+bool segment_header_is_other(const char *block, const struct segment_header *h);
 void segment_seal_encode(char *block, const struct segment_seal *s,
 			 uint64_t seed);
 bool segment_seal_decode(const char *block, struct segment_seal *s,

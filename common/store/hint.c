@@ -84,15 +84,15 @@ int store_look_up(struct store *s, struct slice key, location *l,
 	uint64_t its_seq;
 
 	if (hinted(s, key, l) && is_shown(s, l) &&
-	    store_item(s, *l, item, &its_seq) == 0 &&
-	    item->key.len == key.len &&
-	    bytes_equal(item->key.data, key.data, key.len)) {
+	    store_item_of(s, key, *l, item, &its_seq) == 0) {
 		*seq = its_seq;
 		return 0;
 	}
 	if (!index_get(s->index, key, l) || !is_shown(s, l))
 		return KV_ENOTFOUND;
-	return store_item(s, *l, item, seq) == 0 ? 0 : damage_note(s, key, *l);
+	return store_item_of(s, key, *l, item, seq) == 0
+		       ? 0
+		       : damage_note(s, key, *l);
 }
 
 int store_index_put(struct store *s, struct slice key, location l,

@@ -62,7 +62,7 @@ static int read_register(const struct store *s, struct slice key, location l,
 	struct stored_item stored;
 	uint64_t seq;
 
-	if (store_item(s, l, &stored, &seq) != 0) {
+	if (store_item_of(s, key, l, &stored, &seq) != 0) {
 		*item = (struct register_item){
 			.key = key,
 			.tag = find_tag(s, key, l).tag,
@@ -100,23 +100,44 @@ int store_register_put(struct store *s, const struct change *changes, size_t n)
 	return store_append(s, changes, n);
 }
 
-void store_register_heal(struct store *s, const struct change *c)
+/* Whether `left` is that item with damage in its checksum, or elsewhere. If
+ * there is none, it does not belong there. */
+static bool is_remnant(const char *left, const char *bytes, size_t size)
+{
+	return (get_le64(left) == get_le64(bytes)) !=
+	       bytes_equal(left + 8, bytes + 8, size - 8);
+}
+
+bool store_register_heal(struct store *s, const struct change *c)
 {
 	struct stored_item item;
 	struct wanted was;
+	const char *left;
+	bool same, lost;
 	char *bytes;
+	size_t size;
 	location l;
 
 	if (!index_get(store_index(s, c->key), c->key, &l))
-		return;
+		return false;
+	left = store_segment(s, l)->base + location_offset(l);
 	was = find_tag(s, c->key, l);
-	change_item(c, was.version, &item);
-	bytes = was.tag == c->tag ? malloc(item_size(&item)) : NULL;
+	lost = was.tag == STORE_TAG_LOST;
+	same = was.tag == c->tag;
+	change_item(c, lost ? get_le64(left + 16) : was.version, &item);
+	size = item_size(&item);
+	if ((!same && !lost) ||
+	    size > store_segment(s, l)->durable - location_offset(l))
+		return same;
+	bytes = malloc(size);
 	if (bytes == NULL)
-		return;
+		return same;
 	item_encode(bytes, &item);
-	(void)store_heal(s, slice_of(bytes, item_size(&item)));
+	same = same || is_remnant(left, bytes, size);
+	if (same)
+		(void)store_heal(s, slice_of(bytes, size));
 	free(bytes);
+	return same;
 }
 
 uint64_t store_register_version(const struct store *s)

@@ -48,9 +48,9 @@ MUST_CHECK int store_register_get(struct store *s, struct slice key,
 MUST_CHECK int store_register_put(struct store *s, const struct change *changes,
 				  size_t n);
 
-/* If the key's item is damaged and has the tag of the change, puts that in its
- * place, so that the file is whole again. It is not synced. */
-void store_register_heal(struct store *s, const struct change *c);
+/* Whether the change is what the key's damaged item was. Then it is put in its
+ * place, if the file can still be written. It is not synced. */
+bool store_register_heal(struct store *s, const struct change *c);
 
 /* How many writes were ever made: the same number after a restart, but for
  * those that were lost. */

@@ -2,7 +2,7 @@
  * scan.c - snapshots that long scans go on in; see ops/scan.c.
  *
  * The locations of the records are noted. Since the log is never changed in
- * place, they still hold the values of that moment, at 8 bytes a key. While a
+ * place, they still hold the values of that moment, at 12 bytes a key. While a
  * snapshot lives, no segment is released.
  *
  * Snapshots that nobody asks for end after SNAPSHOT_IDLE_MS, and the least
@@ -14,6 +14,7 @@
 
 #include <bsd/stdlib.h>
 #include <stdlib.h>
+#include <xxhash.h>
 
 #define SNAPSHOTS 16
 #define SNAPSHOT_IDLE_MS 60000
@@ -22,8 +23,7 @@ struct snapshot {
 	uint64_t id; /* 0: free */
 	uint64_t used_ms;
 	uint64_t taken_ms; /* wall clock: what had expired then */
-	location *list;
-	size_t count, cap;
+	struct item_list items;
 };
 
 struct snapshots {
@@ -32,7 +32,7 @@ struct snapshots {
 
 static void snapshot_end(struct snapshot *snap)
 {
-	free(snap->list);
+	free(snap->items.list);
 	*snap = (struct snapshot){0};
 }
 
@@ -79,19 +79,34 @@ static struct snapshot *snapshot_new(struct store *s)
 	return oldest;
 }
 
-static bool snapshot_add(struct snapshot *snap, location l)
+static uint32_t key_hash(struct slice key)
 {
-	if (snap->count == snap->cap) {
-		size_t cap = snap->cap ? 2 * snap->cap : 1024;
-		location *list = realloc(snap->list, cap * sizeof(*list));
+	return (uint32_t)XXH3_64bits(key.data, key.len);
+}
+
+bool item_list_add(struct item_list *items, struct slice key, location at)
+{
+	if (items->count == items->cap) {
+		size_t cap = items->cap ? 2 * items->cap : 1024;
+		struct listed_item *list =
+			reallocarray(items->list, cap, sizeof(*list));
 
 		if (list == NULL)
 			return false;
-		snap->list = list;
-		snap->cap = cap;
+		items->list = list;
+		items->cap = cap;
 	}
-	snap->list[snap->count++] = l;
+	items->list[items->count++] = (struct listed_item){at, key_hash(key)};
 	return true;
+}
+
+bool item_list_read(const struct store *s, const struct item_list *items,
+		    size_t i, struct stored_item *item)
+{
+	uint64_t seq;
+
+	return store_item(s, items->list[i].at, item, &seq) == 0 &&
+	       key_hash(item->key) == items->list[i].key_hash;
 }
 
 int txn_do_snapshot(struct txn *t, const struct range *range,
@@ -108,7 +123,7 @@ int txn_do_snapshot(struct txn *t, const struct range *range,
 
 		if (location_is_deleted(l))
 			continue;
-		ok = snapshot_add(snap, l);
+		ok = item_list_add(&snap->items, buf_slice(&w.key), l);
 		max--;
 	}
 	ok = ok && !w.failed;
@@ -122,16 +137,17 @@ int txn_do_snapshot(struct txn *t, const struct range *range,
 	return 0;
 }
 
-/* What is left of the key of a damaged item. */
-static struct slice key_left(const struct store *s, location l)
+/* The key of a damaged item; empty: nobody can tell. */
+static struct slice key_left(struct store *s, const struct listed_item *one)
 {
-	const struct segment *seg = store_segment(s, l);
-	uint64_t offset = location_offset(l);
+	struct segment *seg = store_segment(s, one->at);
+	uint64_t offset = location_offset(one->at);
 	struct stored_item left;
 
-	return item_decode(seg->base + offset, seg->durable - offset, &left)
-		       ? left.key
-		       : slice_of(NULL, 0);
+	if (item_decode(seg->base + offset, seg->durable - offset, &left) &&
+	    key_hash(left.key) == one->key_hash)
+		return left.key;
+	return damage_key(s, seg, offset);
 }
 
 int txn_do_scan_snapshot(struct txn *t, uint64_t id, uint64_t *at,
@@ -147,7 +163,7 @@ int txn_do_scan_snapshot(struct txn *t, uint64_t id, uint64_t *at,
 			snap = &s->snapshots->all[i];
 	/* The client did nothing wrong: what it reads from is gone with the
 	 * time, or with the node that led. */
-	if (snap == NULL || *at > snap->count)
+	if (snap == NULL || *at > snap->items.count)
 		return err_set(KV_ETIMEOUT,
 			       "the scan's cursor is not known any more: it is "
 			       "too old, or the server that gave it is gone or "
@@ -155,14 +171,13 @@ int txn_do_scan_snapshot(struct txn *t, uint64_t id, uint64_t *at,
 	txn_depends(x, s->applied);
 	snap->used_ms = clock_monotonic_ms();
 	x->here_changed = NULL;
-	for (; *at < snap->count; ++*at) {
+	for (; *at < snap->items.count; ++*at) {
 		struct stored_item item;
-		uint64_t seq;
 
-		x->here = snap->list[*at];
-		if (store_item(s, x->here, &item, &seq) != 0) {
+		x->here = snap->items.list[*at].at;
+		if (!item_list_read(s, &snap->items, *at, &item)) {
 			whole = false;
-			x->here_key = key_left(s, x->here);
+			x->here_key = key_left(s, &snap->items.list[*at]);
 		} else if (item.expires_ms != 0 &&
 			   item.expires_ms <= snap->taken_ms) {
 			continue;

@@ -182,6 +182,7 @@ static bool read_head(struct store_scrub *job)
 
 	job->to = SEGMENT_RECORDS_AT;
 	return head != NULL && segment_header_decode(head, &h, &version) &&
+	       segment_seed(h.store_id, h.number) == job->seed &&
 	       (segment_seal_decode(head + SEGMENT_SEAL_AT, &seal, job->seed) ||
 		!job->sealed) &&
 	       manifest_decode(head + SEGMENT_MANIFEST_AT, job->seed, &m, NULL,
@@ -271,8 +272,12 @@ static void find_damage(struct store *s, struct segment *seg, uint64_t at)
 
 	damage_find(s, seg, at);
 	walk_begin(&w, seg, true);
-	while (seg->sealed && r == 1)
+	w.end = seg->durable;
+	while ((seg->sealed || s->log == NULL) && r == 1)
 		r = walk_next(&w);
+	/* The next owner would not get past it. */
+	if (!seg->sealed && r < 0)
+		seg->spoiled = seg->full = seg->failed = true;
 	if (!seg->sealed || (r >= 0 && seg->damaged))
 		return;
 	if (seg->part != NULL)
@@ -341,6 +346,9 @@ bool store_scrub_end(struct store *s, struct store_scrub *job)
 	s->scrub.any = true;
 	s->scrub.number = job->number;
 	s->scrub.at = job->to;
+	/* Its head is not to be mended: that would make the rest pass for ours.
+	 */
+	job->gone |= seg != NULL && job->bad_to != 0 && segment_is_foreign(seg);
 	if (seg != NULL && job->gone && !seg->victim && !seg->released &&
 	    !seg->failed)
 		file_is_gone(s, seg);
@@ -348,6 +356,8 @@ bool store_scrub_end(struct store *s, struct store_scrub *job)
 		s->scrub.at = mend(s, seg, job);
 	else if (seg != NULL && seg->damaged && !job->gone)
 		damage_passed(s, seg, job->from, job->to);
+	else if (seg != NULL && job->bad_to == 0 && job->to >= job->end)
+		seg->doubted = false;
 	if (seg != NULL && !seg->failed && job->cut)
 		file_is_cut(s, seg);
 	store_restore_lengths(s);

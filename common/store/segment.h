@@ -37,7 +37,8 @@ struct segment {
 	bool forming;	/* compaction copies to it: not the owner's yet */
 	bool revived;	/* a victim got items back: it is not to go */
 	bool damaged;	/* has live items that cannot be read: it stays */
-	bool mended;	/* something was put back, and is not synced yet */
+	bool doubted; /* damage was seen: reads compare items with its index */
+	bool mended;  /* something was put back, and is not synced yet */
 	uint64_t asked; /* parts that were read a second time; see damage.c */
 	bool broken;   /* a record of it cannot be read: no index can be made */
 	bool released; /* its files may be gone already */
@@ -66,6 +67,18 @@ struct segment {
 	uint64_t live_words;
 	unsigned replaced;
 };
+
+/* Another segment was written over its file, which is mapped. */
+static inline bool segment_is_foreign(const struct segment *seg)
+{
+	return segment_header_is_other(seg->base, &seg->header);
+}
+
+/* It has no index that can be read, and none can be made. */
+static inline bool segment_is_opaque(const struct segment *seg)
+{
+	return seg->broken && (seg->index == NULL || seg->bad_index);
+}
 
 #define SEGMENT_LIVE_UNIT 32u /* no item is smaller */
 

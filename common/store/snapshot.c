@@ -16,8 +16,8 @@
 #define SNAPSHOTS_MAX 4u
 
 struct store_snapshot {
-	location *list;
-	size_t count, cap, next;
+	struct item_list items;
+	size_t next;
 };
 
 static int no_memory(void)
@@ -25,21 +25,15 @@ static int no_memory(void)
 	return err_set(KV_ENOMEM, "no memory for a snapshot");
 }
 
-static int add(struct store_snapshot *snap, location l)
+static int add(struct store_snapshot *snap, const struct index_cursor *cur,
+	       const struct buf *key)
 {
-	if (l == UNDO_ABSENT)
-		return 0;
-	if (snap->count == snap->cap) {
-		size_t cap = snap->cap ? 2 * snap->cap : 1024;
-		location *list = reallocarray(snap->list, cap, sizeof(*list));
+	location l = index_cursor_location(cur);
 
-		if (list == NULL)
-			return no_memory();
-		snap->list = list;
-		snap->cap = cap;
-	}
-	snap->list[snap->count++] = l;
-	return 0;
+	return l == UNDO_ABSENT ||
+			       item_list_add(&snap->items, buf_slice(key), l)
+		       ? 0
+		       : no_memory();
 }
 
 /* What the keys of one of the indexes were before anything pending. */
@@ -81,15 +75,15 @@ static int collect(struct store_snapshot *snap, const struct index *of,
 			index_cursor_key(&was, &was_key);
 			c = 1;
 		}
-		if (was.valid && now.valid) {
+		if (now.valid)
 			index_cursor_key(&now, &now_key);
+		if (was.valid && now.valid)
 			c = slice_cmp(buf_slice(&now_key), buf_slice(&was_key));
-		}
 		if (buf_failed(&now_key) || buf_failed(&was_key))
 			r = no_memory();
 		else
-			r = add(snap,
-				index_cursor_location(c < 0 ? &now : &was));
+			r = c < 0 ? add(snap, &now, &now_key)
+				  : add(snap, &was, &was_key);
 		if (c <= 0)
 			index_next(&now);
 		if (c >= 0)
@@ -144,13 +138,11 @@ int store_snapshot_begin(struct store *s, struct store_snapshot **out,
 static int add_item(struct store *s, const struct store_snapshot *snap,
 		    struct buf *out, size_t room)
 {
-	location l = snap->list[snap->next];
 	struct stored_item item;
 	size_t before = out->len;
-	uint64_t seq;
 
-	if (store_item(s, l, &item, &seq) != 0)
-		return damage_at(s, l);
+	if (!item_list_read(s, &snap->items, snap->next, &item))
+		return damage_at(s, snap->items.list[snap->next].at);
 	if (item.size > room)
 		return KV_ETOOBIG;
 	/* With its checksum, as it lies in the log. */
@@ -169,7 +161,7 @@ int store_snapshot_next(struct store *s, struct store_snapshot *snap,
 	size_t before = out->len;
 	int r = 0;
 
-	while (snap->next < snap->count && out->len - before < max) {
+	while (snap->next < snap->items.count && out->len - before < max) {
 		r = add_item(s, snap, out,
 			     out->len == before ? SIZE_MAX
 						: max - (out->len - before));
@@ -177,7 +169,7 @@ int store_snapshot_next(struct store *s, struct store_snapshot *snap,
 			break;
 		snap->next++;
 	}
-	*done = snap->next == snap->count;
+	*done = snap->next == snap->items.count;
 	/* What stopped it may be told next time. */
 	return out->len != before ? 0 : r;
 }
@@ -187,6 +179,6 @@ void store_snapshot_end(struct store *s, struct store_snapshot *snap)
 	if (snap == NULL)
 		return;
 	s->log->snapshots--;
-	free(snap->list);
+	free(snap->items.list);
 	free(snap);
 }

@@ -104,6 +104,20 @@ static int damaged_item(const struct segment *seg, uint64_t at)
 		       (unsigned long long)at);
 }
 
+/* The segment's index has the last item of each key in it. */
+static bool fits_index(const struct segment *seg, uint64_t at,
+		       const struct stored_item *item)
+{
+	struct index_entry e;
+	int found = seg->index != NULL
+			    ? segment_index_find(seg->index, item->key, &e)
+			    : KV_ENOTFOUND;
+
+	if (found != 1)
+		return found < 0;
+	return e.offset == at ? e.version == item->version : e.offset > at;
+}
+
 static bool read_item(const struct segment *seg, uint64_t at,
 		      struct stored_item *item)
 {
@@ -112,7 +126,9 @@ static bool read_item(const struct segment *seg, uint64_t at,
 	return item_decode(seg->base + at, seg->durable - at, item) &&
 	       item_sound(seg->base + at, item) &&
 	       (item->version > seg->header.base_version ||
-		seg->header.compacted);
+		seg->header.compacted) &&
+	       !segment_is_foreign(seg) &&
+	       (!seg->doubted || fits_index(seg, at, item));
 }
 
 int store_item(const struct store *s, location l, struct stored_item *item,
@@ -146,6 +162,17 @@ int store_item(const struct store *s, location l, struct stored_item *item,
 	return damaged_item(seg, at);
 }
 
+int store_item_of(const struct store *s, struct slice key, location l,
+		  struct stored_item *item, uint64_t *seq)
+{
+	int r = store_item(s, l, item, seq);
+
+	if (r != 0 || (item->key.len == key.len &&
+		       bytes_equal(item->key.data, key.data, key.len)))
+		return r;
+	return damaged_item(store_segment(s, l), location_offset(l));
+}
+
 static bool is_live(struct store *s, const struct stored_item *item)
 {
 	return item->expires_ms == 0 || item->expires_ms > store_expired_to(s);
@@ -157,7 +184,7 @@ int store_find_system(struct store *s, struct slice key, location *l,
 	*seq = s->last_delete; /* which it may be missing for */
 	if (key.len == 0 || !index_get(s->system, key, l))
 		return KV_ENOTFOUND;
-	if (store_item(s, *l, item, seq) != 0)
+	if (store_item_of(s, key, *l, item, seq) != 0)
 		return damage_note(s, key, *l);
 	return is_live(s, item) ? 0 : KV_ENOTFOUND;
 }

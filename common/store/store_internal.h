@@ -240,6 +240,27 @@ static inline location item_location(const struct segment *seg, uint64_t offset,
 MUST_CHECK int store_item(const struct store *s, location l,
 			  struct stored_item *item, uint64_t *seq);
 
+/* The same, and it must be of that key: a block that the disk wrote to the
+ * wrong place has sound items of other keys. */
+MUST_CHECK int store_item_of(const struct store *s, struct slice key,
+			     location l, struct stored_item *item,
+			     uint64_t *seq);
+
+/* Items as of one moment, to be read later (scan.c). Begins as zeros; who has
+ * it frees the list. */
+struct item_list {
+	struct __attribute__((packed)) listed_item {
+		location at;
+		uint32_t key_hash;
+	} * list;
+	size_t count, cap;
+};
+/* False: out of memory. */
+bool item_list_add(struct item_list *items, struct slice key, location at);
+/* False: it is damaged. */
+bool item_list_read(const struct store *s, const struct item_list *items,
+		    size_t i, struct stored_item *item);
+
 /* The live item of a system key; KV_ENOTFOUND (without a text)
  * if there is none or it has expired; KV_EDAMAGED. *seq as above. */
 MUST_CHECK int store_find_system(struct store *s, struct slice key, location *l,

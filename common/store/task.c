@@ -217,10 +217,12 @@ static void seal_end(struct store *s, struct store_task *task)
 		seg->sealed = seg->sealed || task->sealed;
 		seg->records = task->records;
 	} else if (task->result == KV_EDAMAGED) {
-		/* It stays as it is; what can be read in it is. */
+		/* What can be read in it is, until it heals or is replaced. */
 		seg->broken = true;
 		if (s->log != NULL)
 			log_search_damage(s, seg);
+		else if (!seg->sealed)
+			seg->failed = true;
 	} else if (task->index != NULL) {
 		/* Whether the seal is on disk is not known; never write it
 		 * again. Its end is in the header of the next segment. But a

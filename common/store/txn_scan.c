@@ -7,14 +7,14 @@
 
 #include <bsd/stdlib.h>
 
-static bool is_alive(struct store_txn *x, location l)
+static bool is_alive(struct store_txn *x, struct slice key, location l)
 {
 	struct stored_item item;
 	uint64_t seq;
 
 	if (!location_has_ttl(l))
 		return !location_is_deleted(l);
-	return store_item(x->s, l, &item, &seq) != 0 ||
+	return store_item_of(x->s, key, l, &item, &seq) != 0 ||
 	       !txn_has_expired(x, item.expires_ms);
 }
 
@@ -25,7 +25,7 @@ static bool tell_stored(struct store_txn *x, const struct range_walk *w,
 	x->here_changed = NULL;
 	x->here = index_cursor_location(&w->cursor);
 	x->here_key = buf_slice(&w->key);
-	return !is_alive(x, x->here) || fn(arg, x->here_key);
+	return !is_alive(x, x->here_key, x->here) || fn(arg, x->here_key);
 }
 
 static bool tell_changed(struct store_txn *x, const struct range_walk *w,
@@ -91,7 +91,7 @@ void txn_do_here(struct txn *t, struct item *item)
 		txn_changed_item(x, x->here_changed, item);
 		return;
 	}
-	if (store_item(x->s, x->here, &stored, &seq) == 0) {
+	if (store_item_of(x->s, x->here_key, x->here, &stored, &seq) == 0) {
 		txn_stored_item(&stored, item);
 		return;
 	}
@@ -189,7 +189,8 @@ int txn_do_pick(struct txn *t, struct slice *key)
 		arc4random_buf(&random, sizeof(random));
 		index_pick(x->s->index, random, &cur);
 		l = index_cursor_location(&cur);
-		if (!is_alive(x, l) || store_item(x->s, l, &item, &seq) != 0)
+		if (store_item(x->s, l, &item, &seq) != 0 ||
+		    !is_alive(x, item.key, l))
 			continue;
 		txn_depends(x, seq);
 		*key = item.key;

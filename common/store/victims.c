@@ -47,7 +47,7 @@ static bool predecessor_settled(const struct store *s,
 static bool may_go(const struct store *s, const struct segment *seg)
 {
 	return seg->full && !seg->victim && seg->durable == seg->tail &&
-	       seg->base != NULL && seg->index != NULL && !seg->damaged &&
+	       seg->base != NULL && !seg->damaged &&
 	       (seg->failed || seg->sealed) && predecessor_settled(s, seg);
 }
 
@@ -106,7 +106,7 @@ static bool is_empty(const struct segment *seg)
 }
 
 /* Takes candidates from the front while they qualify and fit in one segment.
- * One alone may be larger, if there is room. */
+ * One alone may be larger if there is much room; or some, and it has to go. */
 static size_t take(struct store *s, const struct candidate *list, size_t n,
 		   double garbage, uint64_t used, struct segment **victims,
 		   size_t max)
@@ -118,7 +118,8 @@ static size_t take(struct store *s, const struct candidate *list, size_t n,
 		if (list[i].garbage < garbage || list[i].used > used)
 			break;
 		if (copied(bytes + list[i].most) > room &&
-		    (bytes != 0 || s->tight))
+		    (bytes != 0 || (s->tight && (!list[i].seg->spoiled ||
+						 room_is_wanted(s)))))
 			continue;
 		bytes += list[i].most;
 		victims[taken++] = list[i].seg;
@@ -127,7 +128,46 @@ static size_t take(struct store *s, const struct candidate *list, size_t n,
 	return taken == 1 && is_empty(victims[0]) ? 0 : taken;
 }
 
-size_t compact_choose(struct store *s, struct segment **victims, size_t max)
+/* Nobody can tell which keys an opaque segment deletes. So it may go when all
+ * that could have older items of them have been compacted, which this asks for.
+ */
+static bool hides_nothing(struct store *s, const struct segment *opaque)
+{
+	bool nothing = true;
+
+	for (unsigned i = 0; i < s->nslots; i++) {
+		struct segment *seg = s->slots[i];
+
+		if (seg != NULL && seg != opaque &&
+		    seg->header.base_version < opaque->tombstone_newest) {
+			seg->spoiled = true;
+			nothing = false;
+		}
+	}
+	return nothing;
+}
+
+/* Of a replicated log other nodes make it whole, or fill this one anew. */
+static struct segment *choose_opaque(struct store *s)
+{
+	for (unsigned i = 0; i < s->nslots && s->log == NULL; i++) {
+		struct segment *seg = s->slots[i];
+
+		if (seg != NULL && segment_is_opaque(seg) && may_go(s, seg) &&
+		    hides_nothing(s, seg))
+			return seg;
+	}
+	return NULL;
+}
+
+static bool has_index(const struct store *s, const struct segment *seg)
+{
+	return seg->index != NULL &&
+	       (s->log != NULL || !segment_is_opaque(seg));
+}
+
+static size_t choose_indexed(struct store *s, struct segment **victims,
+			     size_t max)
 {
 	struct candidate *list = malloc((s->nslots + 1) * sizeof(*list));
 	uint64_t small = store_segment_size(s, 0) / 4;
@@ -138,7 +178,7 @@ size_t compact_choose(struct store *s, struct segment **victims, size_t max)
 	bool failed = false;
 
 	for (unsigned i = 0; list != NULL && i < s->nslots; i++) {
-		if (s->slots[i] == NULL ||
+		if (s->slots[i] == NULL || !has_index(s, s->slots[i]) ||
 		    !log_may_go(s, s->slots[i], keep_from) ||
 		    !may_go(s, s->slots[i]))
 			continue;
@@ -166,4 +206,14 @@ size_t compact_choose(struct store *s, struct segment **victims, size_t max)
 	}
 	free(list);
 	return taken;
+}
+
+size_t compact_choose(struct store *s, struct segment **victims, size_t max)
+{
+	struct segment *opaque = choose_opaque(s);
+	size_t n = choose_indexed(s, victims, max);
+
+	if (n == 0 && opaque != NULL)
+		victims[n++] = opaque;
+	return n;
 }

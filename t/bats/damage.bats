@@ -67,6 +67,18 @@ three_records() {
 	eventually grep -q "1.log' is gone" s.log
 }
 
+@test "the segment of another store is not served, nor made one of this" {
+	kv-set -d s key ours
+	kv-set -d t key else
+	start_server
+	dd if=t/0000000000000001.log of=s/0000000000000001.log conv=notrunc status=none
+	run -65 kv-get key
+	eventually grep -q "1.log' is gone" s.log
+	run -65 kv-get key
+	kill_server
+	run -65 kv-get -d s key
+}
+
 @test "the end of the log is missed although the server was killed" {
 	start_server
 	kv-set first 1

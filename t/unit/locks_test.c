@@ -24,11 +24,14 @@ static uint64_t version; /* of the job that was handed out last */
 
 /* A new leader's disk has damaged what it looks up, and heals. */
 static bool is_healing;
+static bool is_damaged; /* and nobody has it whole yet */
 
 static void run(void *arg, const struct request *req, struct reply *reply)
 {
 	(void)arg;
 	store_execute(store, req, reply);
+	for (size_t i = 0; is_damaged && i < reply->nitems; i++)
+		reply->items[i].damaged = true;
 	if (is_healing)
 		*reply = (struct reply){.op = req->op, .code = KV_EUNAVAILABLE};
 }
@@ -477,7 +480,23 @@ static void a_job_is_free_when_the_time_of_its_worker_is_over(void)
 	end();
 }
 
-TEST_MAIN(T(each_job_is_for_one_and_the_first_comes_first),
+static void a_lock_that_heals_late_still_ends(void)
+{
+	begin();
+	ask(OP_LOCK, "a", 0, 0);
+	locks_end(&locks);
+	is_damaged = true;
+	pass(TTL);
+	is_damaged = false;
+	pass(TTL);
+	pass(OVER);
+	ask(OP_LOCK, "b", 0, 0);
+	CHECK_TOLD("a:yes b:yes ");
+	end();
+}
+
+TEST_MAIN(T(a_lock_that_heals_late_still_ends),
+	  T(each_job_is_for_one_and_the_first_comes_first),
 	  T(who_waits_for_jobs_gets_them_in_turn),
 	  T(a_lock_that_cannot_be_read_at_first_ends_all_the_same),
 	  T(a_job_that_fails_rests_and_is_counted),

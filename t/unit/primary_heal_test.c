@@ -627,6 +627,29 @@ static void damage_all_of(void *arg, const char *name)
 		at += 50;
 }
 
+/* It could heal only when the snapshot has ended. */
+static void no_snapshot_waits_for_damage_that_has_no_name(void)
+{
+	const struct frame first = {.kind = FRAME_FETCH, .fetch = {.node = 7}};
+	struct primary *p;
+	unsigned lead;
+
+	begin_with((struct sim_options){.members = 3, .segment_size = 16384});
+	set(leader(), "a long key that comes first", "1");
+	set_many("key", 600);
+	sim_run_ms(net, 1000);
+	lead = leader();
+	p = sim_primary(net, lead);
+	damage(lead, "a long key");
+	CHECK_INT(fs_list(simfs_fs(sim_disk(net, lead)), "/d", damage_all_of,
+			  &lead),
+		  0);
+	primary_serve_fetch(p, &first);
+	CHECK(!primary_lacks_values(p));
+	CHECK(!snapshots_out_lack(&p->snapshots, 7));
+	finish();
+}
+
 /* While it runs: the next start would find that it cannot. */
 static void a_node_that_could_not_start_again_is_filled_anew(void)
 {
@@ -764,6 +787,7 @@ TEST_MAIN(T(a_node_whose_last_entry_is_damaged_elects_nobody),
 	  T(whatever_was_read_once_heals_to_the_last_value),
 	  T(what_nobody_has_is_an_error_until_it_is_set_anew),
 	  T(what_nobody_has_keeps_no_cluster_from_starting),
+	  T(no_snapshot_waits_for_damage_that_has_no_name),
 	  T(a_node_alone_says_what_is_damaged), T(every_flipped_bit_heals),
 	  T(a_follower_gets_entries_that_the_leader_has_damaged),
 	  T(a_leader_that_cannot_read_its_entries_gives_way),

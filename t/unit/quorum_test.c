@@ -254,6 +254,43 @@ static void repair_goes_on_behind_a_value_that_is_lost(void)
 	}
 }
 
+/* Nothing vouches for their tags any more. */
+static void keys_that_are_damaged_on_two_nodes_heal_at_once(void)
+{
+	begin_masterless();
+	set(1, "first", "1");
+	set(1, "second", "2");
+	damage(1, "first");
+	damage(2, "second");
+	CHECK(has(1, "first", "1"));
+	CHECK(has(2, "second", "2"));
+	CHECK_INT(store_damaged(sim_store(net, 1)), 0);
+	finish();
+}
+
+/* Neither can heal it, for nobody else ever had it. */
+static void two_nodes_that_are_to_be_filled_anew_leave_a_majority(void)
+{
+	char key[16];
+
+	begin_masterless();
+	sim_run_ms(net, 5000);
+	for (unsigned i = 1; i <= 2; i++) {
+		snprintf(key, sizeof(key), "only%u", i);
+		sim_partition(net, 1u << (i - 1));
+		plant(i, key, "precious", 1000000 + i);
+		sim_run_ms(net, 500);
+		damage(i, "precious");
+		(void)begin_get(i, key, true);
+		sim_heal(net);
+	}
+	sim_run_ms(net, 60000);
+	set(3, "a", "1");
+	CHECK(has(1, "only1", NULL));
+	CHECK(has(2, "only2", NULL));
+	finish();
+}
+
 /* Nobody is there who could tell it. */
 static void a_copy_over_the_files_of_the_same_run_is_noticed(void)
 {
@@ -357,6 +394,8 @@ TEST_MAIN(T(only_who_has_the_same_list_of_members_is_heard),
 	  T(what_only_a_repaired_node_had_is_not_damaged_for_ever),
 	  T(a_scan_shows_no_older_value_for_a_damaged_one),
 	  T(repair_goes_on_behind_a_value_that_is_lost),
+	  T(keys_that_are_damaged_on_two_nodes_heal_at_once),
+	  T(two_nodes_that_are_to_be_filled_anew_leave_a_majority),
 	  T(a_value_that_all_have_damaged_costs_only_its_key),
 	  T(a_copy_over_the_files_of_the_same_run_is_noticed),
 	  T(a_node_with_a_new_id_is_not_the_voter_that_it_was))

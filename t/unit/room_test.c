@@ -4,6 +4,7 @@
  */
 #include "base/err.h"
 #include "check/simfs.h"
+#include "store/scrub.h"
 #include "store_ask.h"
 #include "test.h"
 
@@ -30,6 +31,7 @@ static void open_store(void)
 		.segment_min = SEGMENT,
 		.segment_max = SEGMENT,
 		.create = true,
+		.scrub_rate = UINT64_MAX,
 	};
 
 	CHECK_INT(store_open(&s, "/db", &o), 0);
@@ -308,7 +310,28 @@ static void a_store_opens_on_a_full_disk(void)
 	end();
 }
 
-TEST_MAIN(T(a_full_disk_refuses_what_grows_and_nothing_else),
+static void a_full_segment_that_is_lost_is_replaced_on_a_small_disk(void)
+{
+	struct store_scrub *job;
+
+	begin(64 * SEGMENT);
+	for (unsigned key = 0; key < 12; key++)
+		CHECK_INT(put(key, 3970), 0);
+	CHECK_INT(fs_unlink(simfs_fs(sim), "/db/0000000000000002.log"), 0);
+	while ((job = store_scrub_begin(s)) != NULL) {
+		store_scrub_run(job);
+		store_scrub_end(s, job);
+	}
+	pass(SECOND);
+	CHECK_INT(store_close(s), 0);
+	open_store();
+	for (unsigned key = 0; key < 12; key++)
+		CHECK(is_whole(key, 3970));
+	end();
+}
+
+TEST_MAIN(T(a_full_segment_that_is_lost_is_replaced_on_a_small_disk),
+	  T(a_full_disk_refuses_what_grows_and_nothing_else),
 	  T(room_can_be_made_where_none_is_left),
 	  T(room_that_others_make_is_noticed),
 	  T(a_value_that_is_too_large_is_refused_alone),

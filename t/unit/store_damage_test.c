@@ -283,10 +283,9 @@ static void a_bit_that_flips_under_a_server_is_never_served(void)
 
 static struct store *other; /* has the same, whole */
 
-/* Flips a byte of the value of that key, in the segment that holds it. */
-static void damage_value(unsigned key)
+/* Flips a bit of the text, in each file that holds it. */
+static void damage_text(struct slice value)
 {
-	struct slice value = value_of(key, current[key]);
 	struct names names;
 	static char bytes[1 << 16];
 
@@ -306,6 +305,30 @@ static void damage_value(unsigned key)
 					       (uint64_t)(at - bytes) + 3, 1),
 				  0);
 	}
+}
+
+static void damage_value(unsigned key)
+{
+	damage_text(value_of(key, current[key]));
+}
+
+/* Puts a sound item of the same size in the place of that of key11, as a block
+ * does that was meant for somewhere else. */
+static void misplace(const char *key, uint64_t newer_by)
+{
+	struct stored_item item;
+	struct segment *seg;
+	char bytes[1024];
+	uint64_t seq;
+	location at;
+
+	CHECK_INT(store_look_up(s, slice_str("key11"), &at, &item, &seq), 0);
+	seg = store_segment(s, at);
+	item.key = slice_str(key);
+	item.version += newer_by;
+	item_encode(bytes, &item);
+	CHECK_INT(file_pwrite(seg->file, bytes, item.size, location_offset(at)),
+		  0);
 }
 
 /* One that was never stored. */
@@ -730,6 +753,75 @@ static void a_scrub_mends_what_the_page_cache_has_whole(void)
 	end();
 }
 
+static void an_item_of_another_key_is_neither_served_nor_copied(void)
+{
+	struct item_list items = {0};
+	struct stored_item item;
+	location at;
+
+	for (unsigned way = 0; way < 4; way++) {
+		make_store();
+		CHECK_INT(open_in(sim, false, &s), 0);
+		CHECK(index_get(s->index, slice_str("key11"), &at));
+		CHECK(item_list_add(&items, slice_str("key11"), at));
+		misplace("key13", 0);
+		if (way == 0)
+			CHECK(!item_list_read(s, &items, 0, &item));
+		else if (way == 1)
+			scan();
+		else if (way == 2)
+			(void)replace_segments(0, NULL);
+		CHECK_INT(store_damaged(s), way == 1 || way == 2);
+		CHECK_INT(get("key11").code, KV_EDAMAGED);
+		read_all();
+		end();
+	}
+	free(items.list);
+}
+
+static void another_version_of_the_key_is_found_by_a_scrub(void)
+{
+	make_store();
+	CHECK_INT(open_in(sim, false, &s), 0);
+	misplace("key11", 1);
+	scrub_all();
+	CHECK_INT(get("key11").code, KV_EDAMAGED);
+	end();
+}
+
+/* Sealed or not. What was deleted in it stays deleted. */
+static void a_segment_without_any_index_is_replaced(void)
+{
+	struct store_check_report report;
+
+	for (unsigned sealed = 0; sealed < 2; sealed++) {
+		make_store();
+		CHECK_INT(open_in(sim, false, &s), 0);
+		CHECK_INT(del("key11"), 1);
+		current[11] = 0;
+		CHECK_INT(set("struck", "1"), 0);
+		for (unsigned n = 0; n < (sealed ? 28 : 2); n++)
+			put(12 + n, 20, 0);
+		CHECK_INT(store_maintain(s), 0);
+		damage_text(slice_str("struck"));
+		scrub_all();
+		(void)!store_maintain(s); /* it finds that none can be made */
+		CHECK_INT(store_maintain(s), 0);
+		CHECK_INT(store_damaged(s), 1);
+		CHECK_INT(del("struck"), 1);
+		CHECK_INT(store_damaged(s), 0);
+		now += 1000;
+		CHECK_INT(store_maintain(s), 0);
+		CHECK_INT(store_close(s), 0);
+		CHECK_INT(store_check(DIR, simfs_fs(sim), &report), 0);
+		CHECK_INT(open_in(sim, false, &s), 0);
+		refused = 0;
+		read_all();
+		CHECK_INT(refused, 0);
+		end();
+	}
+}
+
 /* ---- files ---- */
 
 /* Removes each segment in turn, and then puts it back. */
@@ -1002,6 +1094,9 @@ TEST_MAIN(T(a_flipped_bit_is_found_and_never_served),
 	  T(a_copy_that_is_damaged_at_once_loses_no_key),
 	  T(the_head_of_an_empty_segment_is_mended),
 	  T(a_scrub_mends_what_the_page_cache_has_whole),
+	  T(a_segment_without_any_index_is_replaced),
+	  T(an_item_of_another_key_is_neither_served_nor_copied),
+	  T(another_version_of_the_key_is_found_by_a_scrub),
 	  T(a_lost_segment_is_missed),
 	  T(a_segment_is_missed_whose_item_was_not_copied),
 	  T(a_store_without_any_of_its_segments_is_not_a_new_one),
