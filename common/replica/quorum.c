@@ -176,6 +176,8 @@ static void mind_damage(struct quorum *q)
 	unsigned n = quorum_count(q->voters);
 	bool others_too = false;
 
+	if (damaged != 0)
+		quorum_note_damage(q);
 	if (damaged != 0 && q->now >= q->heal_ms && quorum_counts(q))
 		ask_for_damaged(q, damaged);
 	for (unsigned i = 0; i < q->members.n; i++)

@@ -192,6 +192,9 @@ struct quorum {
 	uint64_t highest; /* seen or given out */
 	uint64_t high;	  /* none above this is given out: it is on disk */
 	uint64_t new_high, new_high_seq; /* on its way there */
+	/* No item that was known to be damaged at this store_damage_found() has
+	 * a higher tag. */
+	uint64_t damaged_max, damage_found;
 	/* See quorum_sweep.h. */
 	uint64_t closed, sealed, purged, pass;
 	uint64_t equal;	     /* all have the same up to here */
@@ -316,6 +319,9 @@ MUST_CHECK int quorum_pack(struct quorum *q, struct slice key,
  * or KV_EDATA. */
 MUST_CHECK int quorum_take(struct quorum *q, struct slice pack, unsigned flags,
 			   uint64_t *seq);
+/* Keeps quorum.damaged_max true. The sooner after a finding, the lower it is.
+ */
+void quorum_note_damage(struct quorum *q);
 /* The list of the keys of a batch: length (4) and key of each. */
 void quorum_put_batch(struct buf *out, uint64_t tag, struct slice keys);
 void quorum_note_tag(struct quorum *q, uint64_t tag);

@@ -428,6 +428,34 @@ static int add_change(struct taking *t, const struct change *c)
 	return 0;
 }
 
+void quorum_note_damage(struct quorum *q)
+{
+	if (q->damage_found == store_damage_found(q->store))
+		return;
+	q->damage_found = store_damage_found(q->store);
+	q->damaged_max = q->highest | QUORUM_ENDED;
+}
+
+/* The tag that the key's damaged item counts with against a change. It was
+ * acknowledged, too: only itself or what is newer may take its place, but for a
+ * node that does not count and is filled. */
+static uint64_t rank_damaged(struct quorum *q, const struct change *c,
+			     uint64_t tag)
+{
+	size_t known;
+
+	if (!quorum_is_voter(q))
+		return 0;
+	if (store_register_heal(q->store, c))
+		return c->tag;
+	known = store_damaged(q->store);
+	quorum_note_damage(q);
+	while (tag == STORE_TAG_LOST && c->tag > q->damaged_max && known-- > 0)
+		if (slice_eq(store_damaged_key(q->store, known), c->key))
+			return q->damaged_max;
+	return tag;
+}
+
 static int take_one(struct taking *t, const struct change *c)
 {
 	struct quorum *q = t->q;
@@ -447,12 +475,11 @@ static int take_one(struct taking *t, const struct change *c)
 	if (t->flags & QUORUM_FIRST_HAND && c->tag <= q->closed &&
 	    c->tag != have.tag)
 		return QUORUM_IS_CLOSED;
-	/* A damaged one was acknowledged, too: only itself or what is newer may
-	 * take its place, but for a node that does not count and is filled. */
-	if (r == KV_EDAMAGED && !quorum_is_voter(q))
-		have.tag = 0;
-	else if (r == KV_EDAMAGED && store_register_heal(q->store, c))
-		have.tag = c->tag;
+	if (r == KV_EDAMAGED)
+		have.tag = rank_damaged(q, c, have.tag);
+	/* It can neither take it, nor say that it has something newer. */
+	if (have.tag == STORE_TAG_LOST)
+		return QUORUM_IS_FULL;
 	if (c->tag < have.tag || (c->tag == have.tag && r == 0))
 		return 0;
 	if (!(t->flags & QUORUM_BY_SWEEP) && c->kind == CHANGE_SET &&

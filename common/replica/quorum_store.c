@@ -90,8 +90,8 @@ static void finish(struct quorum *q, struct quorum_op *op)
 static const char *why_refused(const struct quorum_op *op)
 {
 	return op->refusal == QUORUM_IS_FULL
-		       ? "the disks of too many nodes are full, or take no "
-			 "writes: it may have happened or not"
+		       ? "the disks of too many nodes are full, damaged or "
+			 "read-only: it may have happened or not"
 		       : "it took too long, and may have happened or not: try "
 			 "again";
 }

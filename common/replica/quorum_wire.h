@@ -52,7 +52,7 @@ enum quorum_store_flags {
 
 enum quorum_refusal {
 	QUORUM_IS_CLOSED = 1, /* it is too late for that tag */
-	QUORUM_IS_FULL = 2,   /* no room, or the store takes no writes */
+	QUORUM_IS_FULL = 2,   /* no room, or it failed or is damaged */
 };
 
 /* Of each frame: what the sender knows, whatever it is about. */

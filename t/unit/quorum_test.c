@@ -268,6 +268,19 @@ static void keys_that_are_damaged_on_two_nodes_heal_at_once(void)
 	finish();
 }
 
+/* Each may have had a newer one, as far as it can tell at first. */
+static void a_write_over_a_lost_tag_is_stored_or_not_acknowledged(void)
+{
+	begin_masterless();
+	set(1, "struck", "1");
+	for (unsigned i = 1; i <= 3; i++)
+		damage(i, "struck");
+	CHECK_INT(sim_set(net, 1, "struck", "2")->code, KV_EUNKNOWN);
+	set(1, "struck", "3");
+	CHECK(has(2, "struck", "3"));
+	finish();
+}
+
 /* Neither can heal it, for nobody else ever had it. */
 static void two_nodes_that_are_to_be_filled_anew_leave_a_majority(void)
 {
@@ -396,6 +409,7 @@ TEST_MAIN(T(only_who_has_the_same_list_of_members_is_heard),
 	  T(repair_goes_on_behind_a_value_that_is_lost),
 	  T(keys_that_are_damaged_on_two_nodes_heal_at_once),
 	  T(two_nodes_that_are_to_be_filled_anew_leave_a_majority),
+	  T(a_write_over_a_lost_tag_is_stored_or_not_acknowledged),
 	  T(a_value_that_all_have_damaged_costs_only_its_key),
 	  T(a_copy_over_the_files_of_the_same_run_is_noticed),
 	  T(a_node_with_a_new_id_is_not_the_voter_that_it_was))

@@ -317,7 +317,7 @@ static void a_full_segment_that_is_lost_is_replaced_on_a_small_disk(void)
 	begin(64 * SEGMENT);
 	for (unsigned key = 0; key < 12; key++)
 		CHECK_INT(put(key, 3970), 0);
-	CHECK_INT(fs_unlink(simfs_fs(sim), "/db/0000000000000002.log"), 0);
+	CHECK_INT(fs_unlink(simfs_fs(sim), "/db/0000000000000001.log"), 0);
 	while ((job = store_scrub_begin(s)) != NULL) {
 		store_scrub_run(job);
 		store_scrub_end(s, job);

@@ -616,6 +616,7 @@ static bool replace_segments(unsigned n, void (*fn)(void))
 		if (s->slots[i] != NULL && s->slots[i]->sealed)
 			s->slots[i]->spoiled = true;
 	while ((task = store_task_begin(s)) != NULL) {
+		CHECK(steps < 1000);
 		if (++steps == n)
 			fn();
 		store_task_run(task);
