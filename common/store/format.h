@@ -98,6 +98,18 @@ struct record {
 	uint64_t synced; /* in bytes */
 };
 
+/* In a segment of the log, versions rise: else the disk wrote a block to the
+ * wrong place. *last is that of the records before, or 0. */
+static inline bool record_follows(const struct record *r, uint64_t *last)
+{
+	if (r->count == 0)
+		return true;
+	if (r->version <= *last)
+		return false;
+	*last = r->version;
+	return true;
+}
+
 static inline uint32_t record_magic(uint64_t seed)
 {
 	return (uint32_t)(seed >> 32) | 1u; /* never 0: zeroed space is none */

@@ -55,8 +55,8 @@ static uint64_t sum_of(const char *line, uint64_t seed)
 
 void key_filter_seal(char *filter, size_t n, uint64_t seed)
 {
-	for (char *line = filter; n > 0; n--, line += KEY_FILTER_LINE)
-		put_le64(line, sum_of(line, seed));
+	for (size_t i = 0; i < n; i++, filter += KEY_FILTER_LINE)
+		put_le64(filter, sum_of(filter, seed) + i + 1);
 }
 
 size_t key_filter_place(size_t n, struct slice key, uint64_t seed)
@@ -64,12 +64,15 @@ size_t key_filter_place(size_t n, struct slice key, uint64_t seed)
 	return place_of(hash_of(key, seed), n);
 }
 
-bool key_filter_is_sound(const char *line, uint64_t seed)
+bool key_filter_is_sound(const char *line, size_t place, uint64_t seed)
 {
-	return get_le64(line) == sum_of(line, seed);
+	uint64_t number = get_le64(line) - sum_of(line, seed);
+
+	return number == place + 1 || number == 0; /* as older releases wrote */
 }
 
-bool key_filter_may_have(const char *line, struct slice key, uint64_t seed)
+bool key_filter_may_have(const char *line, size_t place, struct slice key,
+			 uint64_t seed)
 {
 	uint32_t state = (uint32_t)hash_of(key, seed);
 
@@ -77,7 +80,7 @@ bool key_filter_may_have(const char *line, struct slice key, uint64_t seed)
 		unsigned bit = next_bit(&state);
 
 		if ((line[bit / 8] >> bit % 8 & 1) == 0)
-			return !key_filter_is_sound(line, seed);
+			return !key_filter_is_sound(line, place, seed);
 	}
 	return true;
 }

@@ -30,8 +30,10 @@ void key_filter_seal(char *filter, size_t n, uint64_t seed);
 
 /* The line of a filter of n lines, n > 0, that tells of the key. */
 size_t key_filter_place(size_t n, struct slice key, uint64_t seed);
-/* False: the key is not in the set. A damaged line says so of none. */
-bool key_filter_may_have(const char *line, struct slice key, uint64_t seed);
-bool key_filter_is_sound(const char *line, uint64_t seed);
+/* False: the key is not in the set. A damaged or misplaced line says so of
+ * none. */
+bool key_filter_may_have(const char *line, size_t place, struct slice key,
+			 uint64_t seed);
+bool key_filter_is_sound(const char *line, size_t place, uint64_t seed);
 
 #endif

@@ -241,6 +241,9 @@ static void search_segment(struct salvage *v, const struct segment *seg)
 			add_gap(v, seg, at, valid);
 		if (end)
 			break;
+		if (!seg->header.compacted &&
+		    !record_follows(&w.record, &w.version))
+			v->report->unnamed = true;
 		w.here = valid;
 		if (walk_items(&w, add_item, v) == 0)
 			v->report->records++;

@@ -25,7 +25,9 @@ struct store_scrub {
 	char *path;
 	uint64_t number, seed, end; /* of the segment */
 	uint64_t size;		    /* that its file is to have */
-	bool sealed;
+	bool sealed, compacted;
+	bool disordered;	   /* what is bad may lie before bad_from */
+	uint64_t version;	   /* see record_follows() */
 	uint64_t from, to;	   /* what was read */
 	uint64_t bad_from, bad_to; /* in it; the same: nothing */
 	bool gone;		   /* the file is not there any more */
@@ -99,6 +101,7 @@ struct store_scrub *store_scrub_begin(struct store *s)
 		.end = seg->durable,
 		.size = seg->header.size,
 		.sealed = seg->sealed,
+		.compacted = seg->header.compacted,
 		.from = s->scrub.at,
 		.to = s->scrub.at,
 	};
@@ -166,6 +169,10 @@ static bool read_record(struct store_scrub *job)
 		left -= item.size;
 	}
 	if (left != 0 || !record_head_sound(head, job->seed, digest))
+		return false;
+	job->disordered =
+		!job->compacted && !record_follows(&rec, &job->version);
+	if (job->disordered)
 		return false;
 	job->to = at;
 	return true;
@@ -302,11 +309,11 @@ static uint64_t mend(struct store *s, struct segment *seg,
 		s->scrub.mended += write_head(s, seg);
 		return SEGMENT_RECORDS_AT;
 	}
-	len = cached_record(seg, at);
+	len = job->disordered ? 0 : cached_record(seg, at);
 	if (len != 0 && write_again(seg, at, at + len))
 		s->scrub.mended++;
 	else
-		find_damage(s, seg, at);
+		find_damage(s, seg, job->disordered ? SEGMENT_RECORDS_AT : at);
 	return len != 0 ? at + len : job->end;
 }
 

@@ -36,11 +36,13 @@ bool segment_index_may_have(const struct segment_index *ix, struct slice key)
 {
 	char room[KEY_FILTER_LINE];
 	const char *line;
+	size_t place;
 
 	if (ix->nlines == 0)
 		return false;
-	line = line_at(ix, key_filter_place(ix->nlines, key, ix->seed), room);
-	return line == NULL || key_filter_may_have(line, key, ix->seed);
+	place = key_filter_place(ix->nlines, key, ix->seed);
+	line = line_at(ix, place, room);
+	return line == NULL || key_filter_may_have(line, place, key, ix->seed);
 }
 
 bool segment_index_filter_is_sound(const struct segment_index *ix)
@@ -50,7 +52,7 @@ bool segment_index_filter_is_sound(const struct segment_index *ix)
 	for (size_t i = 0; i < ix->nlines; i++) {
 		const char *line = line_at(ix, i, room);
 
-		if (line == NULL || !key_filter_is_sound(line, ix->seed))
+		if (line == NULL || !key_filter_is_sound(line, i, ix->seed))
 			return false;
 	}
 	return true;

@@ -41,6 +41,9 @@ int walk_next(struct walk *w)
 	if (!record_decode(w->seg->base + w->at, w->end - w->at, w->seg->seed,
 			   w->verify, &w->record))
 		return damaged(w->seg, w->at, "no valid record");
+	if (w->verify && !w->seg->header.compacted &&
+	    !record_follows(&w->record, &w->version))
+		return damaged(w->seg, w->at, "records are out of order");
 	w->here = w->at;
 	w->at += RECORD_HEADER + w->record.length;
 	return 1;

@@ -13,6 +13,7 @@ struct walk {
 	uint64_t end;  /* offset to stop at */
 	bool verify;   /* check the checksums of records, not of values */
 	uint64_t here; /* offset of the current record */
+	uint64_t version;     /* see record_follows() */
 	struct record record; /* the current one */
 };
 

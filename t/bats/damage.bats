@@ -67,6 +67,24 @@ three_records() {
 	eventually grep -q "1.log' is gone" s.log
 }
 
+@test "a record that lies in the place of another one is noticed" {
+	start_server
+	for key in k1 k2 k3 k4; do
+		redis-cli -s s/kv.sock set $key value
+	done
+	file=s/0000000000000001.log
+	size=$(($(offset_of $file k2value) - $(offset_of $file k1value)))
+	dd if=$file of=$file bs=1 count=$size conv=notrunc status=none \
+		skip=$(($(offset_of $file k1value) - 64)) \
+		seek=$(($(offset_of $file k3value) - 64))
+	eventually grep -q "the value of 'k3' is damaged" s.log
+	kill_server
+	run -65 kv-serve --check -d s
+	assert_output --partial 'records are out of order'
+	run -65 kv-get -d s k3
+	run -65 kv-serve --salvage -d s --to new
+}
+
 @test "the segment of another store is not served, nor made one of this" {
 	kv-set -d s key ours
 	kv-set -d t key else

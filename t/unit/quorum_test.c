@@ -284,19 +284,15 @@ static void a_write_over_a_lost_tag_is_stored_or_not_acknowledged(void)
 /* Neither can heal it, for nobody else ever had it. */
 static void two_nodes_that_are_to_be_filled_anew_leave_a_majority(void)
 {
-	char key[16];
-
 	begin_masterless();
 	sim_run_ms(net, 5000);
-	for (unsigned i = 1; i <= 2; i++) {
-		snprintf(key, sizeof(key), "only%u", i);
-		sim_partition(net, 1u << (i - 1));
-		plant(i, key, "precious", 1000000 + i);
-		sim_run_ms(net, 500);
-		damage(i, "precious");
-		(void)begin_get(i, key, true);
-		sim_heal(net);
-	}
+	plant(1, "only1", "precious", 1000001);
+	plant(2, "only2", "precious", 1000002);
+	set(3, "a", "0");
+	damage(1, "precious");
+	damage(2, "precious");
+	(void)begin_get(1, "only1", true);
+	(void)begin_get(2, "only2", true);
 	sim_run_ms(net, 60000);
 	set(3, "a", "1");
 	CHECK(has(1, "only1", NULL));

@@ -3,6 +3,7 @@
  * what it says when it is damaged.
  */
 #include "check/simfs.h"
+#include "store/key_filter.h"
 #include "store/store_internal.h"
 #include "store_ask.h"
 #include "test.h"
@@ -234,7 +235,19 @@ static void an_entry_that_cannot_be_true_is_not_believed(void)
 	free(path);
 }
 
-TEST_MAIN(T(every_key_is_found_and_no_other),
+static void a_line_of_a_filter_hides_no_key_of_another_line(void)
+{
+	char filter[2 * KEY_FILTER_LINE] = {0};
+
+	key_filter_seal(filter, 2, 7);
+	CHECK(!key_filter_may_have(filter, 0, slice_str("key"), 7));
+	CHECK(key_filter_may_have(filter, 1, slice_str("key"), 7));
+	put_le64(filter, get_le64(filter) - 1); /* of an older release */
+	CHECK(key_filter_is_sound(filter, 0, 7));
+}
+
+TEST_MAIN(T(a_line_of_a_filter_hides_no_key_of_another_line),
+	  T(every_key_is_found_and_no_other),
 	  T(the_filter_knows_most_that_are_not_there),
 	  T(a_damaged_block_says_so_and_misleads_nobody),
 	  T(an_entry_that_cannot_be_true_is_not_believed))
