@@ -164,6 +164,15 @@ static void ask_for_damaged(struct quorum *q, size_t n)
 		heal(q, store_damaged_key(q->store, i));
 }
 
+bool quorum_others_are_damaged(const struct quorum *q)
+{
+	for (unsigned i = 0; i < q->members.n; i++)
+		if (q->peers[i].damaged_ms != 0 &&
+		    q->now < q->peers[i].damaged_ms + 3 * HEAL_MS)
+			return true;
+	return false;
+}
+
 /* What is damaged here, others have. If none brings it although all are there,
  * they never had it; then this node is filled anew, and counts until then. Not
  * while it is damaged there, too: one bad value would cost the cluster all its
@@ -174,15 +183,13 @@ static void mind_damage(struct quorum *q)
 	size_t damaged =
 		q->store != NULL && !q->failed ? store_damaged(q->store) : 0;
 	unsigned n = quorum_count(q->voters);
-	bool others_too = false;
 
 	if (damaged != 0)
 		quorum_note_damage(q);
 	if (damaged != 0 && q->now >= q->heal_ms && quorum_counts(q))
 		ask_for_damaged(q, damaged);
-	for (unsigned i = 0; i < q->members.n; i++)
-		others_too = others_too || q->peers[i].damaged_ms > q->whole_ms;
-	if (damaged == 0 || n < 2 || quorum_reached(q) < n || others_too)
+	if (damaged == 0 || n < 2 || quorum_reached(q) < n ||
+	    quorum_others_are_damaged(q))
 		q->whole_ms = q->now;
 	q->crippled = q->now > q->whole_ms + DAMAGED_MS;
 }

@@ -66,6 +66,17 @@ static bool may_forget(const struct quorum *q, const struct register_item *item)
 	return item->deleted && item->tag <= q->purged;
 }
 
+/* A damaged item is as good as none, as long as the others can tell what the
+ * key holds. If they cannot either, who lacks it does not have the same. */
+static bool is_compared(const struct reckoning *r,
+			const struct register_item *item)
+{
+	if (item->deleted)
+		return false;
+	return item->tag != 0 ? item->tag <= r->fence
+			      : quorum_others_are_damaged(r->q);
+}
+
 static bool reckon_item(void *arg, const struct register_item *item)
 {
 	struct reckoning *r = arg;
@@ -78,7 +89,7 @@ static bool reckon_item(void *arg, const struct register_item *item)
 	r->room--;
 	buf_clear(&r->last);
 	buf_append_slice(&r->last, item->key);
-	if (!item->deleted && item->tag != 0 && item->tag <= r->fence)
+	if (is_compared(r, item))
 		r->hash += XXH3_64bits_withSeed(item->key.data, item->key.len,
 						item->tag);
 	if (r->list != NULL)

@@ -246,6 +246,9 @@ static inline uint64_t quorum_new_id(struct quorum *q)
 __attribute__((format(printf, 2, 3))) void quorum_say(struct quorum *q,
 						      const char *fmt, ...);
 
+/* Another member has said lately that it cannot read a key. */
+bool quorum_others_are_damaged(const struct quorum *q);
+
 /* A write of that size is under way: nobody is taken for lost because of it. */
 void quorum_be_patient(struct quorum *q, size_t bytes);
 

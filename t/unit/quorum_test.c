@@ -6,6 +6,7 @@
 #include "primary_cluster.h"
 
 #include "replica/quorum_impl.h"
+#include "store/format.h"
 
 static bool counts(struct sim_net *n, void *arg)
 {
@@ -281,22 +282,48 @@ static void a_write_over_a_lost_tag_is_stored_or_not_acknowledged(void)
 	finish();
 }
 
-/* Neither can heal it, for nobody else ever had it. */
+/* Its key and its checksum: nothing tells which item it was. */
+static void wreck(unsigned node, const char *key)
+{
+	struct register_item item;
+	char sum[9] = "";
+
+	CHECK_INT(
+		store_register_get(sim_store(net, node), slice_str(key), &item),
+		0);
+	memcpy(sum, item.key.data - item_header_size(ITEM_TAG), 8);
+	damage(node, sum);
+	damage(node, key);
+}
+
 static void two_nodes_that_are_to_be_filled_anew_leave_a_majority(void)
 {
 	begin_masterless();
+	set(1, "first", "1");
+	set(1, "second", "2");
 	sim_run_ms(net, 5000);
-	plant(1, "only1", "precious", 1000001);
-	plant(2, "only2", "precious", 1000002);
-	set(3, "a", "0");
-	damage(1, "precious");
-	damage(2, "precious");
-	(void)begin_get(1, "only1", true);
-	(void)begin_get(2, "only2", true);
+	wreck(1, "first");
+	wreck(2, "second");
+	(void)begin_get(1, "first", true);
+	(void)begin_get(2, "second", true);
 	sim_run_ms(net, 60000);
 	set(3, "a", "1");
-	CHECK(has(1, "only1", NULL));
-	CHECK(has(2, "only2", NULL));
+	CHECK(has(1, "first", "1"));
+	CHECK(has(2, "second", "2"));
+	finish();
+}
+
+/* The third node has nothing for it, as of a key that was deleted long ago. */
+static void a_lost_value_does_not_pass_for_a_deleted_one(void)
+{
+	begin_masterless();
+	sim_crash(net, 3, SIM_KILL);
+	set(1, "k", "precious");
+	damage(1, "precious");
+	damage(2, "precious");
+	CHECK_INT(sim_start(net, 3), 0);
+	sim_run_ms(net, 30000);
+	CHECK_INT(sim_get(net, 3, "k")->code, KV_EDAMAGED);
 	finish();
 }
 
@@ -406,6 +433,7 @@ TEST_MAIN(T(only_who_has_the_same_list_of_members_is_heard),
 	  T(keys_that_are_damaged_on_two_nodes_heal_at_once),
 	  T(two_nodes_that_are_to_be_filled_anew_leave_a_majority),
 	  T(a_write_over_a_lost_tag_is_stored_or_not_acknowledged),
+	  T(a_lost_value_does_not_pass_for_a_deleted_one),
 	  T(a_value_that_all_have_damaged_costs_only_its_key),
 	  T(a_copy_over_the_files_of_the_same_run_is_noticed),
 	  T(a_node_with_a_new_id_is_not_the_voter_that_it_was))
