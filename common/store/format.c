@@ -55,16 +55,6 @@ bool segment_header_decode(const char *block, struct segment_header *h,
 	return *format_version == FORMAT_VERSION;
 }
 
-bool segment_header_is_other(const char *block, const struct segment_header *h)
-{
-	struct segment_header other;
-	uint32_t version;
-
-	return (get_le64(block + 16) != h->store_id ||
-		get_le64(block + 24) != h->number) &&
-	       segment_header_decode(block, &other, &version);
-}
-
 void segment_seal_encode(char *block, const struct segment_seal *s,
 			 uint64_t seed)
 {

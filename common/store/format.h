@@ -60,14 +60,24 @@ struct segment_seal {
 void segment_header_encode(char *block, const struct segment_header *h);
 bool segment_header_decode(const char *block, struct segment_header *h,
 			   uint32_t *format_version);
-/* Whether the block is a valid header, but of another segment than that. */
-bool segment_header_is_other(const char *block, const struct segment_header *h);
 void segment_seal_encode(char *block, const struct segment_seal *s,
 			 uint64_t seed);
 bool segment_seal_decode(const char *block, struct segment_seal *s,
 			 uint64_t seed);
 /* The seed of every checksum in that segment, but for those of items. */
 uint64_t segment_seed(uint64_t store_id, uint64_t number);
+
+/* Whether the block is a valid header, but of another segment than that. */
+static inline bool segment_header_is_other(const char *block,
+					   const struct segment_header *h)
+{
+	struct segment_header other;
+	uint32_t version;
+
+	return (get_le64(block + 16) != h->store_id ||
+		get_le64(block + 24) != h->number) &&
+	       segment_header_decode(block, &other, &version);
+}
 
 /*
  * Record: checksum (8), magic (4, from the seed), length of the items (4),

@@ -105,8 +105,9 @@ static int damaged_item(const struct segment *seg, uint64_t at)
 }
 
 /* The segment's index has the last item of each key in it. */
-static bool fits_index(const struct segment *seg, uint64_t at,
-		       const struct stored_item *item)
+__attribute__((cold)) static bool fits_index(const struct segment *seg,
+					     uint64_t at,
+					     const struct stored_item *item)
 {
 	struct index_entry e;
 	int found = seg->index != NULL
@@ -118,8 +119,8 @@ static bool fits_index(const struct segment *seg, uint64_t at,
 	return e.offset == at ? e.version == item->version : e.offset > at;
 }
 
-static bool read_item(const struct segment *seg, uint64_t at,
-		      struct stored_item *item)
+static inline bool read_item(const struct segment *seg, uint64_t at,
+			     struct stored_item *item)
 {
 	/* A recycled file may still have what it held before where a disk lost
 	 * a write: that is sound, but too old. */
