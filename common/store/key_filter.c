@@ -56,7 +56,7 @@ static uint64_t sum_of(const char *line, uint64_t seed)
 void key_filter_seal(char *filter, size_t n, uint64_t seed)
 {
 	for (size_t i = 0; i < n; i++, filter += KEY_FILTER_LINE)
-		put_le64(filter, sum_of(filter, seed) + i + 1);
+		put_le64(filter, sum_of(filter, seed + i + 1));
 }
 
 size_t key_filter_place(size_t n, struct slice key, uint64_t seed)
@@ -66,9 +66,8 @@ size_t key_filter_place(size_t n, struct slice key, uint64_t seed)
 
 bool key_filter_is_sound(const char *line, size_t place, uint64_t seed)
 {
-	uint64_t number = get_le64(line) - sum_of(line, seed);
-
-	return number == place + 1 || number == 0; /* as older releases wrote */
+	return get_le64(line) == sum_of(line, seed + place + 1) ||
+	       get_le64(line) == sum_of(line, seed); /* of an older release */
 }
 
 bool key_filter_may_have(const char *line, size_t place, struct slice key,

@@ -242,7 +242,7 @@ static void a_line_of_a_filter_hides_no_key_of_another_line(void)
 	key_filter_seal(filter, 2, 7);
 	CHECK(!key_filter_may_have(filter, 0, slice_str("key"), 7));
 	CHECK(key_filter_may_have(filter, 1, slice_str("key"), 7));
-	put_le64(filter, get_le64(filter) - 1); /* of an older release */
+	key_filter_seal(filter, 1, 6); /* as older releases did with seed 7 */
 	CHECK(key_filter_is_sound(filter, 0, 7));
 }
 
