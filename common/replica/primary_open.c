@@ -112,10 +112,6 @@ struct primary_holdings primary_holdings(const struct primary *p)
 	}
 	held.version =
 		MIN(store_durable(p->store), store_log_committed(p->store));
-	/* After a start it has yet to hear how much is committed. */
-	if (p->state.loss == 0 && p->state.held.node == held.node &&
-	    p->state.held.version > held.version)
-		return p->state.held;
 	(void)!store_log_term(p->store, held.version, &held.origin);
 	return held;
 }
