@@ -268,8 +268,7 @@ static int run(struct job *job)
 		r = client_check_key(slice_str(job->keys[i]));
 	if (r == 0)
 		r = kv_open(&p->db, &job->where);
-	/* Who reads a dump sees that it is cut off; no input at all is valid.
-	 */
+	/* kv-set accepts empty input, but refuses a dump that is cut off. */
 	if (r != 0 && job->dump)
 		buf_append_str(&p->out.buf, DUMP_FIRST_LINE);
 	if (r != 0)

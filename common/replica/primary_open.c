@@ -116,8 +116,8 @@ struct primary_holdings primary_holdings(const struct primary *p)
 	return held;
 }
 
-/* What is known to be committed no leader can take away, and it can be done
- * without if it is damaged on all nodes. */
+/* Then no leader can truncate these entries, and damage in them does not keep
+ * this node from leading. */
 static void recall_commit(struct primary *p)
 {
 	const struct primary_holdings *was = &p->state.held;

@@ -277,14 +277,13 @@ bool store_may_not_open(const struct store *s, bool *for_good)
 			continue;
 		lacks = lacks || seg->spoiled || seg->cut;
 		*for_good = *for_good ||
-			    (seg->spoiled && s->log != NULL &&
+			    (seg->spoiled &&
 			     (log_needs(s, seg) || segment_is_foreign(seg)));
 		if (!seg->sealed || (seg->index != NULL && !seg->bad_index))
 			continue;
 		lacks = true;
 		/* Entries of the log heal, and then it can be made. */
-		*for_good = *for_good || (seg->broken && s->log != NULL &&
-					  seg->part == NULL);
+		*for_good = *for_good || (seg->broken && seg->part == NULL);
 	}
 	return lacks;
 }
