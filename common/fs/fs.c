@@ -129,6 +129,8 @@ static const struct file_ops posix_file_ops = {
 	.map = posix_map,
 	.remap = posix_remap,
 	.unmap = posix_unmap,
+	.is_resident = fs_map_is_resident,
+	.prefetch = fs_map_prefetch,
 	.close = posix_close,
 };
 

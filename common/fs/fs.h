@@ -103,6 +103,9 @@ struct file_ops {
 	int (*remap)(struct file *f, const void *base, uint64_t off,
 		     size_t len);
 	void (*unmap)(struct file *f, const void *base, size_t len);
+	/* See file_is_resident() and file_prefetch(). */
+	bool (*is_resident)(struct file *f, const void *at, size_t len);
+	void (*prefetch)(struct file *f, const void *at, size_t len);
 	void (*close)(struct file *f);
 };
 
@@ -287,6 +290,30 @@ static inline MUST_CHECK int file_remap(struct file *f, const void *base,
  * the count as it was before, has copied what was checked.
  */
 uint64_t fs_lost_pages(void);
+
+/*
+ * The next three take bytes inside a map of f, and may be called on any thread
+ * while f and the map exist.
+ *
+ * Whether the bytes are in the page cache, so that reading them would not wait
+ * for the disk. One system call per MiB. Only a hint: pages can be evicted at
+ * any time, and Linux reports every page as resident to a process that neither
+ * owns the file nor may write to it.
+ */
+static inline bool file_is_resident(struct file *f, const void *at, size_t len)
+{
+	return f->ops->is_resident(f, at, len);
+}
+
+/* Starts reading exactly the pages that hold the bytes, in large requests, and
+ * does not wait for them. */
+static inline void file_prefetch(struct file *f, const void *at, size_t len)
+{
+	f->ops->prefetch(f, at, len);
+}
+
+/* Reads those pages and waits for them. */
+void file_fetch(struct file *f, const void *at, size_t len);
 
 static inline void file_unmap(struct file *f, const void *base, size_t len)
 {

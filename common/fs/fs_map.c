@@ -39,6 +39,12 @@
  * short program does otherwise. */
 #define WHOLE_MAX ((size_t)1 << 20)
 
+/* One MADV_WILLNEED reads no more than the larger of the device's readahead
+ * and its largest request. This is the default readahead. */
+#define ADVICE_MAX ((size_t)128 << 10)
+
+#define PROBE_PAGES 256u /* per call of mincore() */
+
 #define FIRST_SLOTS 1024u /* a power of two */
 #define TRIES 16u	  /* slots where a map may stand, in each table */
 
@@ -229,6 +235,60 @@ void fs_unmap(const void *base, size_t len)
 	/* Before its place can become somebody else's. */
 	(void)exchange(map, map, 0);
 	munmap((void *)(uintptr_t)base, len);
+}
+
+static char *page_of(const void *at)
+{
+	return (char *)((uintptr_t)at & ~(uintptr_t)(page_size - 1));
+}
+
+bool fs_map_is_resident(struct file *f, const void *at, size_t len)
+{
+	const char *end = (const char *)at + len;
+	unsigned char resident[PROBE_PAGES];
+
+	(void)f;
+	for (char *p = page_of(at); len > 0 && p < end;) {
+		size_t pages = ((size_t)(end - p) + page_size - 1) / page_size;
+
+		if (pages > PROBE_PAGES)
+			pages = PROBE_PAGES;
+		/* Without an answer, fetching first would not help either. */
+		if (mincore(p, pages * page_size, resident) != 0)
+			return true;
+		for (size_t i = 0; i < pages; i++)
+			if (!(resident[i] & 1))
+				return false;
+		p += pages * page_size;
+	}
+	return true;
+}
+
+void fs_map_prefetch(struct file *f, const void *at, size_t len)
+{
+	const char *end = (const char *)at + len;
+
+	(void)f;
+	for (char *p = page_of(at); len > 0 && p < end;) {
+		size_t n = (size_t)(end - p);
+
+		if (n > ADVICE_MAX)
+			n = ADVICE_MAX;
+		madvise(p, n, MADV_WILLNEED);
+		p += n;
+	}
+}
+
+void file_fetch(struct file *f, const void *at, size_t len)
+{
+	const volatile char *bytes = at;
+
+	if (len == 0)
+		return;
+	file_prefetch(f, at, len);
+	for (size_t i = 0; i < len; i += (size_t)1 << PAGE_BITS)
+		(void)bytes[i];
+	(void)bytes[len - 1];
 }
 
 uint64_t fs_lost_pages(void)

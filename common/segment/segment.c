@@ -141,6 +141,39 @@ int segment_map(struct segment *seg)
 	return 0;
 }
 
+/* How many of the bytes are in the map. */
+static size_t mapped_part(const struct segment *seg, uint64_t offset,
+			  uint64_t size)
+{
+	if (seg->base == NULL || offset >= seg->mapped)
+		return 0;
+	return size < seg->mapped - offset ? size : seg->mapped - offset;
+}
+
+bool segment_is_resident(const struct segment *seg, uint64_t offset,
+			 uint64_t size)
+{
+	size_t n = mapped_part(seg, offset, size);
+
+	return n == 0 || file_is_resident(seg->file, seg->base + offset, n);
+}
+
+void segment_prefetch(const struct segment *seg, uint64_t offset, uint64_t size)
+{
+	size_t n = mapped_part(seg, offset, size);
+
+	if (n > 0)
+		file_prefetch(seg->file, seg->base + offset, n);
+}
+
+void segment_fetch(const struct segment *seg, uint64_t offset, uint64_t size)
+{
+	size_t n = mapped_part(seg, offset, size);
+
+	if (n > 0)
+		file_fetch(seg->file, seg->base + offset, n);
+}
+
 static int segment_read_header(struct segment *seg, const char *head,
 			       const char *path, uint64_t number,
 			       uint64_t store_id)

@@ -175,6 +175,17 @@ MUST_CHECK int segment_need_map(struct segment *seg);
 /* Maps the file of a segment that has just got one. 0 or -errno. */
 MUST_CHECK int segment_map(struct segment *seg);
 
+/*
+ * The page cache, for bytes of the segment's file: see file_is_resident(),
+ * file_prefetch() and file_fetch(). Bytes that are not mapped count as
+ * resident. Any thread may call these while the mapped segment is kept.
+ */
+bool segment_is_resident(const struct segment *seg, uint64_t offset,
+			 uint64_t size);
+void segment_prefetch(const struct segment *seg, uint64_t offset,
+		      uint64_t size);
+void segment_fetch(const struct segment *seg, uint64_t offset, uint64_t size);
+
 /* Writes the seal and syncs it; changes nothing in *seg. 0 or -errno. */
 MUST_CHECK int segment_write_seal(const struct segment *seg,
 				  const struct segment_seal *seal);

@@ -488,6 +488,7 @@ static ssize_t sim_pread(struct file *f, void *buf, size_t len, uint64_t off)
 	r = file_step_begin(&st, h, SIMFS_PREAD, off, n);
 	if (r != 0)
 		return simfs_step_end(&st, r);
+	simfs_cache_load(h->node, off, n);
 	if (n > 0)
 		memcpy(buf, h->node->data + off, n);
 	if (st.flip && n > 0)
@@ -601,6 +602,24 @@ static void sim_unmap(struct file *f, const void *base, size_t len)
 	}
 }
 
+static bool sim_is_resident(struct file *f, const void *at, size_t len)
+{
+	const struct simfs_node *node = handle_of(f)->node;
+
+	return simfs_cache_has(node, (uint64_t)((const char *)at - node->data),
+			       len);
+}
+
+static void sim_prefetch(struct file *f, const void *at, size_t len)
+{
+	struct handle *h = handle_of(f);
+	uint64_t pages = simfs_cache_load(
+		h->node, (uint64_t)((const char *)at - h->node->data), len);
+
+	h->sim->prefetched += pages;
+	h->sim->requests += pages > 0;
+}
+
 static void sim_close(struct file *f)
 {
 	struct handle *h = handle_of(f);
@@ -620,6 +639,8 @@ static const struct file_ops sim_file_ops = {
 	.map = sim_map,
 	.remap = sim_remap,
 	.unmap = sim_unmap,
+	.is_resident = sim_is_resident,
+	.prefetch = sim_prefetch,
 	.close = sim_close,
 };
 
@@ -848,6 +869,7 @@ void simfs_free(struct simfs *sim)
 {
 	if (sim == NULL)
 		return;
+	simfs_cache_forget(sim);
 	for (size_t i = 0; i < sim->nchanges; i++)
 		simfs_change_release(sim, &sim->changes[i]);
 	free(sim->changes);

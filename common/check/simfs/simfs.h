@@ -139,6 +139,27 @@ MUST_CHECK int simfs_damage(struct simfs *sim, const char *path, uint64_t off,
 MUST_CHECK int simfs_cut_short(struct simfs *sim, const char *path,
 			       uint64_t size);
 
+/* ---- the page cache ---- */
+
+/*
+ * Evicts every page of every file, and resets the counts. A page becomes
+ * resident again when it is prefetched, fetched, written or read. Only one
+ * simfs at a time may have evicted pages.
+ *
+ * Reads through a map are noticed by protecting the pages, so a system call
+ * that is given an evicted page fails with EFAULT. Cloning, cutting and
+ * digesting the file system count as such reads.
+ */
+void simfs_evict(struct simfs *sim);
+
+struct simfs_reads {
+	uint64_t faults;     /* pages that a reader of a map had to wait for */
+	uint64_t prefetched; /* evicted pages that were prefetched or fetched */
+	uint64_t requests;   /* prefetches and fetches that found any */
+};
+
+struct simfs_reads simfs_reads(const struct simfs *sim);
+
 /* ---- watching ---- */
 
 struct simfs_step {

@@ -119,6 +119,7 @@ void simfs_node_free(struct simfs_node *node)
 		free(node->past[i].old);
 	free(node->past);
 	free(node->old_sizes);
+	simfs_cache_release(node);
 	pool_put(node->pool, node->data, node->size);
 	simfs_pool_unref(node->pool);
 	free(node);
@@ -211,6 +212,7 @@ int simfs_node_write(struct simfs_node *node, const void *buf, size_t len,
 	if (__builtin_add_overflow(off, len, &end) ||
 	    end > node->pool->file_max)
 		return -EFBIG;
+	simfs_cache_load(node, off, len);
 	if (end > node->size)
 		r = resize(node, end);
 	while (r == 0 && len > 0) {
@@ -235,6 +237,7 @@ int simfs_node_truncate(struct simfs_node *node, uint64_t size)
 	r = resize(node, size);
 	if (r != 0)
 		return r;
+	simfs_cache_load(node, size, was - size);
 	memset(node->data + size, 0, was - size);
 	sectors = (size + SIMFS_SECTOR - 1) / SIMFS_SECTOR;
 	ASAN_POISON_MEMORY_REGION(node->data + sectors * SIMFS_SECTOR,

@@ -48,6 +48,8 @@ struct simfs_node {
 	uint64_t *old_sizes; /* oldest first, without the newest */
 	size_t nold_sizes, cap_sizes;
 	bool size_queued;
+	_Atomic bool *evicted; /* by page; NULL: all are resident */
+	size_t nevicted;
 };
 
 struct simfs_node *simfs_node_new(struct simfs_pool *pool, uint64_t number,
@@ -63,6 +65,12 @@ void simfs_node_sync(struct simfs_node *node);
 void simfs_node_sync_failed(struct simfs_node *node);
 /* A copy with its past, or NULL. */
 struct simfs_node *simfs_node_copy(const struct simfs_node *node);
+
+/* simfs_cache.c. Loading returns how many pages were evicted. */
+bool simfs_cache_has(const struct simfs_node *node, uint64_t off, uint64_t len);
+uint64_t simfs_cache_load(struct simfs_node *node, uint64_t off, uint64_t len);
+void simfs_cache_release(struct simfs_node *node);
+void simfs_cache_forget(const struct simfs *sim);
 
 struct simfs_name {
 	char *path;
@@ -112,6 +120,7 @@ struct simfs {
 	size_t nchanges, cap_changes;
 	uint64_t next_number; /* of nodes and changes */
 	uint64_t steps, fired;
+	_Atomic uint64_t page_faults, prefetched, requests; /* simfs_reads() */
 	size_t in_use;
 	uint64_t limit; /* bytes of all files; 0: none */
 	bool dead;	/* the power is cut */
