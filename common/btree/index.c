@@ -14,6 +14,8 @@
  *	index_pool.c    memory of nodes and long keys
  *	index_node.c    search and change within a node; building nodes
  *	index_put.c     insertion: splitting and sharing; loading sorted keys
+ *	index_rank.c    counts and ranks
+ *	index_cut.c     cutting out a range, pasting it back, freeing in steps
  *	index_verify.c  the check of it all
  */
 #include "btree/index_node.h"
@@ -30,27 +32,18 @@ struct index *index_new(void)
 	return ix;
 }
 
-/* Frees the long keys of a subtree; the nodes go with their slabs. */
-static void free_long_keys(struct index *ix, const struct node *nd)
-{
-	struct held one;
-
-	if (nd->level > 0)
-		free_long_keys(ix, nd->first);
-	for (unsigned i = 0; i < nd->n; i++) {
-		if (nd->level > 0)
-			free_long_keys(ix, node_child(nd, (int)i));
-		node_entry(nd, i, &one);
-		long_key_free(&ix->pool, one.e.block);
-	}
-}
-
 void index_free(struct index *ix)
 {
 	if (ix == NULL)
 		return;
-	if (ix->pool.long_keys != 0)
-		free_long_keys(ix, ix->root);
+	assert(ix->piece_count == 0);
+	/* Otherwise the nodes go with their slabs. */
+	if (ix->parent != NULL || ix->pool.long_keys != 0)
+		(void)index_drain(ix, SIZE_MAX);
+	if (ix->parent != NULL) {
+		LIST_REMOVE(ix, sibling);
+		ix->parent->piece_count--;
+	}
 	pool_release(&ix->pool);
 	free(ix);
 }
@@ -62,7 +55,7 @@ uint64_t index_count(const struct index *ix)
 
 size_t index_memory(const struct index *ix)
 {
-	return sizeof(*ix) + pool_memory(&ix->pool);
+	return (1 + ix->piece_count) * sizeof(*ix) + pool_memory(&ix->pool);
 }
 
 struct node *index_leaf(const struct index *ix, struct slice key)
@@ -118,7 +111,7 @@ int index_put(struct index *ix, struct slice key, uint64_t loc, bool *existed,
 	struct path path;
 	unsigned at;
 
-	assert(!ix->loading);
+	assert(!ix->loading && ix->parent == NULL);
 	ix->changes++;
 	*existed = false;
 	if (ix->root == NULL)
@@ -235,16 +228,6 @@ bool index_replace(struct index *ix, const struct index_place *place,
 
 /* ---- walking in order, along the chain of leaves ---- */
 
-/* The outermost leaf on one side. */
-static struct node *edge_leaf(const struct index *ix, bool right)
-{
-	struct node *nd = ix->root;
-
-	while (nd != NULL && nd->level > 0)
-		nd = node_child(nd, right ? (int)nd->n - 1 : -1);
-	return nd;
-}
-
 static void stand(struct index_cursor *cur, const struct index *ix,
 		  struct node *leaf, unsigned slot)
 {
@@ -279,7 +262,7 @@ void index_seek_before(const struct index *ix, struct slice key,
 	unsigned at;
 
 	if (key.len == 0) {
-		leaf = edge_leaf(ix, true);
+		leaf = edge_leaf(ix->root, true);
 		at = leaf != NULL ? leaf->n : 0;
 	} else {
 		leaf = index_leaf(ix, key);
@@ -327,38 +310,6 @@ void index_cursor_key(const struct index_cursor *cur, struct buf *key)
 	buf_append_slice(key, one.e.key);
 }
 
-/* ---- a key at random ---- */
-
-/*
- * A walk from the root that takes any child, then any entry. Nodes are between
- * about half full and full, so that no key is more than a few times as likely
- * as another, whatever the keys look like.
- */
-
-/* The next choice among n, out of the bits of *random. */
-static unsigned choose(uint64_t *random, unsigned n)
-{
-	unsigned chosen = (unsigned)((*random >> 32) % n);
-
-	*random = *random * 6364136223846793005u + 1442695040888963407u;
-	return chosen;
-}
-
-void index_pick(const struct index *ix, uint64_t random,
-		struct index_cursor *cur)
-{
-	struct node *nd = ix->root;
-
-	while (nd != NULL && nd->level > 0)
-		nd = node_child(nd, (int)choose(&random, nd->n + 1u) - 1);
-	*cur = (struct index_cursor){
-		.ix = ix,
-		.leaf = nd,
-		.slot = nd != NULL ? choose(&random, nd->n) : 0,
-		.valid = nd != NULL,
-	};
-}
-
 /* ---- removal ---- */
 
 /*
@@ -381,8 +332,7 @@ static void unlink_leaf(struct node *leaf)
 		leaf->next->prev = leaf->prev;
 }
 
-/* A root with a single child gives way to it. */
-static void lower_root(struct index *ix)
+void index_lower_root(struct index *ix)
 {
 	while (ix->height > 1 && ix->root->n == 0) {
 		struct node *root = ix->root;
@@ -425,11 +375,20 @@ static bool merge_into_left(struct index *ix, struct node *parent, int slot)
 	node_build(left, &src, 0, total);
 	if (right->level == 0)
 		unlink_leaf(right);
+	else
+		left->keys += right->keys;
 	node_free(&ix->pool, right);
 	block = node_remove(parent, (unsigned)slot);
 	if (src.extra == NULL)
 		long_key_free(&ix->pool, block);
 	return true;
+}
+
+bool index_merge_sparse(struct index *ix, struct node *parent, int slot)
+{
+	return (node_live(node_child(parent, slot - 1)) < MERGE_BELOW ||
+		node_live(node_child(parent, slot)) < MERGE_BELOW) &&
+	       merge_into_left(ix, parent, slot);
 }
 
 /* Looks after the nodes of the path from `level` up: merges what has become
@@ -447,7 +406,7 @@ static void merge_up(struct index *ix, struct path *path, unsigned level)
 		      merge_into_left(ix, parent, slot + 1)))
 			break;
 	}
-	lower_root(ix);
+	index_lower_root(ix);
 }
 
 /* Takes the node of the path at `level`, which has become empty, out of the
@@ -485,7 +444,7 @@ bool index_delete(struct index *ix, struct slice key, uint64_t *old)
 	struct path path;
 	unsigned at;
 
-	assert(!ix->loading);
+	assert(!ix->loading && ix->parent == NULL);
 	ix->changes++;
 	if (ix->root == NULL)
 		return false;
@@ -497,6 +456,7 @@ bool index_delete(struct index *ix, struct slice key, uint64_t *old)
 	*old = node_values(leaf)[at];
 	long_key_free(&ix->pool, node_remove(leaf, at));
 	ix->count--;
+	path_count(ix, &path, -1);
 	if (leaf->n > 0) {
 		merge_up(ix, &path, 0);
 	} else {

@@ -9,7 +9,8 @@
  * again by key.
  *
  * Memory: nodes come from slabs of their own (index_memory() says how much);
- * all of it goes at index_free().
+ * a slab is unmapped when its last node is freed, except for one kept in
+ * reserve.
  */
 #ifndef STORE_INDEX_H
 #define STORE_INDEX_H
@@ -26,8 +27,12 @@ struct index *index_new(void);
 void index_free(struct index *ix); /* NULL is allowed */
 
 uint64_t index_count(const struct index *ix);
-/* Moves whenever index_put() or index_delete() is called: as long as it does
- * not, what was looked up is so. */
+/* The number of keys in from <= key < to, in O(log n). An empty slice is no
+ * bound. */
+uint64_t index_count_range(const struct index *ix, struct slice from,
+			   struct slice to);
+/* Changes with every put, delete, cut and paste: while it stays the same, the
+ * results of earlier lookups hold. */
 uint64_t index_changes(const struct index *ix);
 size_t index_memory(const struct index *ix); /* bytes, all included */
 
@@ -91,7 +96,11 @@ void index_seek(const struct index *ix, struct slice key,
 /* The last key < key (an empty slice: the last of all). */
 void index_seek_before(const struct index *ix, struct slice key,
 		       struct index_cursor *cur);
-/* Any key, chosen by the bits of `random`. */
+/* The key that has `rank` keys before it, in O(log n); the end if there is
+ * none. */
+void index_seek_rank(const struct index *ix, uint64_t rank,
+		     struct index_cursor *cur);
+/* A key chosen uniformly, if `random` is uniform. */
 void index_pick(const struct index *ix, uint64_t random,
 		struct index_cursor *cur);
 void index_next(struct index_cursor *cur);
@@ -110,6 +119,37 @@ void index_cursor_key(const struct index_cursor *cur, struct buf *key);
  */
 int index_load(struct index *ix, struct slice key, uint64_t loc);
 int index_load_end(struct index *ix);
+
+/*
+ * Moves the keys in from <= key < to (an empty slice is no bound) into a new
+ * piece, touching O(log n) nodes. *piece is NULL if there are none. 0, or
+ * KV_ENOMEM with the index unchanged.
+ *
+ * A piece is a read-only index. Its nodes stay in the parent's slabs, so it
+ * counts in the parent's index_memory(), needs the same lock as the parent, and
+ * must be freed or pasted before the parent is freed. Changes of the parent do
+ * not invalidate a piece's cursors.
+ */
+int index_cut(struct index *ix, struct slice from, struct slice to,
+	      struct index **piece);
+
+/*
+ * Moves a piece (or NULL) back into its parent in O(log n) and frees its
+ * handle. The parent must have no key between the piece's first and last key.
+ * 0, or KV_ENOMEM with both unchanged.
+ */
+int index_paste(struct index *ix, struct index *piece);
+
+/*
+ * Frees about `nodes` nodes of an index or a piece; true when none is left.
+ * After the first call only index_drain(), index_memory() and index_free() may
+ * be used.
+ */
+bool index_drain(struct index *ix, size_t nodes);
+
+/* An estimate, from a sample of leaves, of the bytes in the nodes and long keys
+ * of this piece or index alone. O(log n). */
+size_t index_footprint(const struct index *piece);
 
 /* Walks the whole tree and checks its order, counts and bounds; for tests.
  * NULL if sound, else what is wrong. */

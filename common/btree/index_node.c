@@ -553,13 +553,18 @@ void source_cut(const struct source *src, unsigned parts, unsigned *cuts)
 		cuts[cut++] = count;
 }
 
+void held_shorten(struct held *h, struct slice below)
+{
+	h->e.key.len = shared_len(below, h->e.key) + 1;
+	h->e.block = NULL;
+}
+
 void source_separator(const struct source *src, unsigned m, struct held *left,
 		      struct held *out)
 {
 	source_entry(src, m - 1, left);
 	source_entry(src, m, out);
-	out->e.key.len = shared_len(left->e.key, out->e.key) + 1;
-	out->e.block = NULL;
+	held_shorten(out, left->e.key);
 }
 
 void node_build(struct node *nd, const struct source *src, unsigned from,

@@ -64,7 +64,10 @@ struct node {
 		struct {
 			struct node *prev, *next;
 		};
-		struct node *first;
+		struct {
+			struct node *first;
+			uint64_t keys; /* in the leaves of this subtree */
+		};
 	};
 	unsigned char bytes[NODE_SIZE - NODE_HEADER];
 };
@@ -113,9 +116,13 @@ struct index {
 	unsigned height;   /* levels; 0: no root */
 	uint64_t count;
 	uint64_t changes;
-	uint64_t shape; /* moves when a key comes or goes */
-	bool loading;	/* between index_load() and index_load_end() */
-	struct pool pool;
+	uint64_t shape;	      /* moves when a key comes or goes */
+	bool loading;	      /* between index_load() and index_load_end() */
+	struct pool pool;     /* unused in a piece */
+	struct index *parent; /* of a piece, else NULL */
+	LIST_HEAD(, index) pieces;
+	LIST_ENTRY(index) sibling;
+	size_t piece_count;
 };
 
 /* The way from a leaf, node[0], to the root. slot[i] says which child of
@@ -176,6 +183,9 @@ struct source {
 unsigned source_count(const struct source *src);
 /* Copies an entry; a key without a block goes to out's own space. */
 void held_set(struct held *out, const struct entry *e);
+/* Shortens the key to the shortest prefix that is above `below`, and forgets
+ * its block. */
+void held_shorten(struct held *h, struct slice below);
 /* The entry; its key lies in `out` or in its block. */
 void source_entry(const struct source *src, unsigned i, struct held *out);
 /* Whether a node can hold the entries from <= i < to. */
@@ -204,6 +214,28 @@ int index_insert(struct index *ix, struct path *path, unsigned at,
 		 struct slice key, uint64_t loc);
 /* The first key of an empty index. */
 int index_insert_first(struct index *ix, struct slice key, uint64_t loc);
+/* Gives a separator its block if it is a long one. False: out of memory. */
+bool index_make_outside(struct index *ix, struct held *sep);
+/* Inserts the separator after the child that the path takes at this level,
+ * splitting upwards as needed. The nodes must be reserved, and the counts on
+ * the path must already include the separator's child. */
+void index_insert_up(struct index *ix, struct path *path, unsigned level,
+		     struct held *sep);
+/* Merges the child at `slot` into its left neighbour if one of them is sparse
+ * and the two fit well within one node. */
+bool index_merge_sparse(struct index *ix, struct node *parent, int slot);
+/* Replaces a root that has a single child by that child, repeatedly. */
+void index_lower_root(struct index *ix);
+
+/* ---- index_rank.c ---- */
+
+/* The number of keys below `key`. */
+uint64_t index_rank(const struct index *ix, struct slice key);
+/* The child of an inner node that holds the key of rank *rank, which becomes
+ * the rank within that child. */
+int node_descend_rank(const struct node *nd, uint64_t *rank);
+/* Recomputes an inner node's count from its children. */
+void node_recount(struct node *nd);
 
 /* ---- the arrays of a node ---- */
 
@@ -261,6 +293,36 @@ static inline struct node *node_child(const struct node *nd, int slot)
 	if (slot < 0)
 		return nd->first;
 	return (struct node *)(uintptr_t)node_values(nd)[slot];
+}
+
+static inline uint64_t node_keys(const struct node *nd)
+{
+	return nd->level > 0 ? nd->keys : nd->n;
+}
+
+/* The outermost leaf on one side of a subtree, or NULL for NULL. */
+static inline struct node *edge_leaf(struct node *nd, bool right)
+{
+	while (nd != NULL && nd->level > 0)
+		nd = node_child(nd, right ? (int)nd->n - 1 : -1);
+	return nd;
+}
+
+static inline void link_after(struct node *leaf, struct node *next)
+{
+	next->prev = leaf;
+	next->next = leaf->next;
+	if (next->next != NULL)
+		next->next->prev = next;
+	leaf->next = next;
+}
+
+/* Adds to the counts of the path's inner nodes. */
+static inline void path_count(const struct index *ix, const struct path *path,
+			      int64_t keys)
+{
+	for (unsigned level = 1; level < ix->height; level++)
+		path->node[level]->keys += (uint64_t)keys;
 }
 
 static inline uint64_t child_value(const struct node *child)

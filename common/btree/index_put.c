@@ -28,8 +28,7 @@
  * Higher: fuller nodes, more work. */
 #define SHARE_BELOW (NODE_SIZE * 3 / 4)
 
-/* Gives a separator its block if it is a long one. */
-static bool make_outside(struct index *ix, struct held *sep)
+bool index_make_outside(struct index *ix, struct held *sep)
 {
 	if (sep->e.key.len <= KEY_INLINE_MAX)
 		return true;
@@ -53,15 +52,6 @@ static void forget_run(struct node *nd, unsigned last)
 	nd->last = (uint16_t)last;
 }
 
-static void link_after(struct node *leaf, struct node *next)
-{
-	next->prev = leaf;
-	next->next = leaf->next;
-	if (next->next != NULL)
-		next->next->prev = next;
-	leaf->next = next;
-}
-
 /* ---- inner nodes ---- */
 
 static void grow_root(struct index *ix, const struct held *sep)
@@ -70,6 +60,7 @@ static void grow_root(struct index *ix, const struct held *sep)
 
 	root->first = ix->root;
 	(void)node_admit(root, 0, &sep->e); /* an empty node has room */
+	node_recount(root);
 	ix->root = root;
 	ix->height++;
 }
@@ -99,16 +90,16 @@ static void split_inner(struct index *ix, struct node *nd, unsigned at,
 	right->first = (struct node *)(uintptr_t)middle.e.value;
 	node_build(nd, &src, 0, m);
 	node_build(right, &src, m + 1, total);
+	node_recount(right);
+	nd->keys -= right->keys;
 	forget_run(nd, at);
 	forget_run(right, at > m ? at - m - 1 : 0);
 	middle.e.value = child_value(right);
 	held_set(sep, &middle.e);
 }
 
-/* Puts the separator behind the child that the path takes at this level, and
- * on up from there. */
-static void insert_up(struct index *ix, struct path *path, unsigned level,
-		      struct held *sep)
+void index_insert_up(struct index *ix, struct path *path, unsigned level,
+		     struct held *sep)
 {
 	for (;; level++) {
 		struct node *nd;
@@ -164,7 +155,7 @@ static int split_leaf(struct index *ix, struct path *path, unsigned at,
 	struct held below, sep;
 
 	source_separator(&src, m, &below, &sep);
-	if (!make_outside(ix, &sep))
+	if (!index_make_outside(ix, &sep))
 		return KV_ENOMEM;
 	right = node_new(&ix->pool, 0);
 	sep.e.value = child_value(right);
@@ -173,7 +164,7 @@ static int split_leaf(struct index *ix, struct path *path, unsigned at,
 	node_build(right, &src, m, old.n + 1u);
 	forget_run(leaf, at);
 	forget_run(right, at >= m ? at - m : 0);
-	insert_up(ix, path, 1, &sep);
+	index_insert_up(ix, path, 1, &sep);
 	return 0;
 }
 
@@ -256,7 +247,7 @@ static void share_commit(struct index *ix, struct share *sh, struct path *path)
 	if (sh->parts == 3) {
 		sh->sep[1].e.value = child_value(sh->leaf[2]);
 		path->slot[1] = sh->right_slot;
-		insert_up(ix, path, 1, &sh->sep[1]);
+		index_insert_up(ix, path, 1, &sh->sep[1]);
 	}
 }
 
@@ -274,13 +265,13 @@ static int share_leaf(struct index *ix, struct path *path, unsigned at,
 		return 0;
 	for (unsigned i = 0; i + 1 < sh.parts; i++)
 		source_separator(&sh.src, sh.edge[i + 1], &below, &sh.sep[i]);
-	if (!make_outside(ix, &sh.sep[0]))
+	if (!index_make_outside(ix, &sh.sep[0]))
 		return KV_ENOMEM;
 	if (!share_parent(&sh, path, &dropped)) {
 		long_key_free(&ix->pool, sh.sep[0].e.block);
 		return 0;
 	}
-	if (sh.parts == 3 && !make_outside(ix, &sh.sep[1])) {
+	if (sh.parts == 3 && !index_make_outside(ix, &sh.sep[1])) {
 		long_key_free(&ix->pool, sh.sep[0].e.block);
 		return KV_ENOMEM;
 	}
@@ -320,8 +311,10 @@ int index_insert(struct index *ix, struct path *path, unsigned at,
 			return KV_ENOMEM;
 		e.key = slice_of(e.block->data, key.len);
 	}
+	path_count(ix, path, 1);
 	if (!node_admit(path->node[0], at, &e) &&
 	    insert_full(ix, path, at, &e) != 0) {
+		path_count(ix, path, -1);
 		long_key_free(&ix->pool, e.block);
 		return KV_ENOMEM;
 	}

@@ -105,6 +105,7 @@ static const char *check_leaf(struct walk *walk, const struct node *leaf)
 static const char *check_node(struct walk *walk, const struct node *nd,
 			      struct bounds bounds)
 {
+	uint64_t keys_before = walk->keys;
 	const char *wrong;
 
 	walk->nodes++;
@@ -117,13 +118,30 @@ static const char *check_node(struct walk *walk, const struct node *nd,
 		return wrong;
 	for (unsigned i = 0; wrong == NULL && i <= nd->n; i++)
 		wrong = check_child(walk, nd, i, bounds);
+	if (wrong == NULL && nd->keys != walk->keys - keys_before)
+		return "a subtree's key count is wrong";
 	return wrong;
+}
+
+/* Adds the nodes and long keys of a piece, which may be partly drained. */
+static void tally(struct walk *walk, const struct node *nd)
+{
+	walk->nodes++;
+	for (unsigned i = 0; i < nd->n; i++) {
+		bool outside;
+
+		(void)node_key_len(nd, i, &outside);
+		walk->long_keys += outside;
+	}
+	for (int i = -1; nd->level > 0 && i < nd->n; i++)
+		tally(walk, node_child(nd, i));
 }
 
 const char *index_verify(const struct index *ix)
 {
 	struct walk walk = {0};
 	struct bounds all = {0};
+	const struct index *piece;
 	const char *wrong;
 
 	if (ix->root != NULL) {
@@ -139,6 +157,11 @@ const char *index_verify(const struct index *ix)
 	}
 	if (walk.keys != ix->count)
 		return "the key count is wrong";
+	if (ix->parent != NULL)
+		return NULL;
+	LIST_FOREACH (piece, &ix->pieces, sibling)
+		if (piece->root != NULL)
+			tally(&walk, piece->root);
 	if (walk.nodes != ix->pool.used)
 		return "a node was leaked";
 	if (walk.long_keys != ix->pool.long_keys)
