@@ -7,6 +7,8 @@
  */
 #include "base/arena.h"
 
+#include "base/memory_budget.h"
+
 #include <stdint.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -35,6 +37,14 @@ static void block_free(struct arena_block *block)
 		munmap(block, sizeof(*block) + block->cap);
 }
 
+static void set_bytes(struct arena *a, size_t bytes)
+{
+	if (a->budget != NULL)
+		atomic_fetch_add(&a->budget->used[MEMORY_TRANSACTIONS],
+				 bytes - a->bytes);
+	a->bytes = bytes;
+}
+
 void *arena_alloc_slow(struct arena *a, size_t size)
 {
 	size_t cap = a->newest != NULL ? a->newest->cap * 2 : BLOCK_MIN;
@@ -44,11 +54,16 @@ void *arena_alloc_slow(struct arena *a, size_t size)
 		return NULL;
 	if (cap > BLOCK_MAX)
 		cap = BLOCK_MAX;
+	if (a->budget != NULL && cap > memory_request_max(a->budget) / 8)
+		cap = memory_request_max(a->budget) / 8;
 	if (cap < size)
 		cap = size;
+	if (a->budget != NULL && !memory_grants(a->budget, a->bytes, cap))
+		return NULL;
 	block = block_new(cap);
 	if (block == NULL)
 		return NULL;
+	set_bytes(a, a->bytes + cap);
 	block->older = a->newest;
 	block->cap = cap;
 	block->used = size;
@@ -75,6 +90,7 @@ void arena_empty_slow(struct arena *a)
 		return;
 	}
 	free_all(block->older);
+	set_bytes(a, block->cap);
 	block->older = NULL;
 	block->used = 0;
 }
@@ -88,6 +104,7 @@ void arena_release(struct arena *a)
 {
 	free_all(a->newest);
 	a->newest = NULL;
+	set_bytes(a, 0);
 }
 
 void arena_free(struct arena *a)

@@ -24,6 +24,8 @@
 /* The largest block that is kept for the next request. */
 #define ARENA_KEEP ((size_t)1 << 20)
 
+struct memory_budget;
+
 struct arena_block {
 	struct arena_block *older;
 	size_t cap, used;
@@ -33,6 +35,10 @@ struct arena_block {
 /* Made of {0} or by arena_new(). */
 struct arena {
 	struct arena_block *newest;
+	size_t bytes; /* of all blocks */
+	/* If set, blocks count as MEMORY_TRANSACTIONS, and allocations that it
+	 * does not grant fail. Set it while the arena has no block. */
+	struct memory_budget *budget;
 };
 
 struct arena *arena_new(void);	  /* NULL: out of memory */

@@ -33,6 +33,7 @@ struct store;
 struct store_flush;
 struct store_task;
 struct secondary;
+struct memory_budget;
 
 struct store_options {
 	struct fs *fs; /* NULL: fs_posix() */
@@ -78,6 +79,10 @@ struct store_options {
 	/* An index of what is in the values, see secondary.h; NULL: none. The
 	 * caller's, who keeps it until the store is closed. */
 	struct secondary *secondary;
+	/* The memory limit, see memory.h; NULL: none. The caller's. With
+	 * must_fit, opening fails if the keys need more than the limit. */
+	struct memory_budget *memory;
+	bool must_fit;
 	/* For store_lock() alone: the directory is that of a server without a
 	 * store. It is marked, so that no program makes one there while that
 	 * server is away. */

@@ -21,6 +21,7 @@
 #include "store/directory.h"
 #include "store/health.h"
 #include "store/keydir.h"
+#include "store/memory.h"
 #include "store/pipeline.h"
 #include "store/segments.h"
 #include "store/space.h"
@@ -71,6 +72,7 @@ struct store {
 	struct identity ident;
 	struct scrub_state scrub;
 	struct store_stats stats;
+	struct memory_state limit;
 
 	struct fs *fs;
 	char *dir;

@@ -53,11 +53,16 @@ struct resp_cluster_facts {
 };
 
 /* And of itself. */
+struct memory_budget;
+
 struct resp_server_facts {
 	struct resp_cluster_facts cluster;
 	uint64_t up_ms;
 	uint64_t clients, clients_max;
 	uint64_t accepted, refused, requests;
+	const struct memory_budget *memory; /* NULL: not known */
+	/* The longest event-loop iteration: ever, and in the last minute */
+	uint64_t loop_max_ms, loop_recent_ms;
 	unsigned threads;
 	unsigned port;
 	const char *host, *socket, *dir; /* NULL: not known */

@@ -20,6 +20,8 @@ int hub_init(struct hub *hub, struct threads *threads, uv_loop_t *loop,
 		.loop = loop,
 		.threads = threads,
 		.budget = &threads->budget,
+		.options = {.max_reply = SIZE_MAX,
+			    .max_waiting = HUB_STORE_MAX},
 		.mailbox.kept = UINT64_MAX,
 	};
 	reply_pool_init(&hub->pool);
@@ -112,7 +114,7 @@ static size_t now_waiting(const struct hub *hub)
 
 static bool is_busy(const struct hub *hub, size_t waiting)
 {
-	return hub->coord->busy || waiting >= HUB_STORE_MAX;
+	return hub->coord->busy || waiting >= hub->options.max_waiting;
 }
 
 void hub_leave(struct hub *hub)
@@ -121,7 +123,7 @@ void hub_leave(struct hub *hub)
 	hub->view.waiting = now_waiting(hub);
 	hub->view.busy = is_busy(hub, hub->view.waiting);
 	/* Sessions will stall for it. */
-	if (hub->view.waiting >= HUB_STORE_MAX)
+	if (hub->view.waiting >= hub->options.max_waiting)
 		hub->mailbox.awaits = store_appended(hub->store);
 	else if (hub->mailbox.awaits <= hub->view.reached.after)
 		hub->mailbox.awaits = 0;

@@ -27,6 +27,7 @@ struct budget;
 struct committer;
 struct coord;
 struct hub;
+struct memory_budget;
 struct node;
 struct session;
 struct store;
@@ -38,11 +39,14 @@ TAILQ_HEAD(session_list, session);
 STAILQ_HEAD(late_list, late);
 TAILQ_HEAD(follower_list, follower);
 
-/* Bytes not durable yet: then it takes no more writes. */
+/* Bytes not durable yet: then it takes no more writes. Less under a small
+ * memory limit. */
 #define HUB_STORE_MAX ((size_t)64 << 20)
 
 struct hub_options {
 	size_t max_line;     /* bytes of one request */
+	size_t max_reply;    /* bytes of the values in one reply */
+	size_t max_waiting;  /* see HUB_STORE_MAX */
 	size_t max_clients;  /* connections above are told so and closed */
 	uint64_t stall_ms;   /* patience with silent clients; quota.h */
 	bool only_near;	     /* requests from other machines are refused */
@@ -151,12 +155,13 @@ struct hub_ops {
 struct hub {
 	const struct hub_ops *ops;
 	uv_loop_t *loop;
-	struct threads *threads;     /* not owned */
-	struct budget *budget;	     /* of all loops */
-	struct store *store;	     /* not owned; inside the gate */
-	struct coord *coord;	     /* not owned; inside the gate */
-	struct committer *committer; /* not owned */
-	struct node *node;	     /* not owned; NULL: not in a cluster */
+	struct threads *threads;      /* not owned */
+	struct budget *budget;	      /* of all loops */
+	struct memory_budget *memory; /* not owned */
+	struct store *store;	      /* not owned; inside the gate */
+	struct coord *coord;	      /* not owned; inside the gate */
+	struct committer *committer;  /* not owned */
+	struct node *node;	      /* not owned; NULL: not in a cluster */
 	struct users *users; /* not owned; NULL: everybody; inside the gate */
 	struct tls_server *tls;	  /* not owned; NULL: none; inside the gate */
 	struct server_info *info; /* not owned; inside the gate */
@@ -169,6 +174,8 @@ struct hub {
 	struct parser *parser;
 	struct reply_pool pool;
 	struct timings timings;
+	uint64_t
+		woke_ms; /* see hub_note_wake(); 0: not yet in this iteration */
 	struct slow slow;
 	struct {
 		struct log_rate dumps, denials, failures;
@@ -211,6 +218,22 @@ void hub_progress(struct hub *hub);
 
 /* What replies wait for now will not happen: they become errors. */
 void hub_lost(struct hub *hub);
+
+/* Notes when this iteration began: libuv reads the clock when its poll returns.
+ * Call it before uv_update_time(). */
+static inline void hub_note_wake(struct hub *hub)
+{
+	if (hub->woke_ms == 0)
+		hub->woke_ms = uv_now(hub->loop);
+}
+
+/* The most that the reply to such a request may hold. */
+static inline size_t hub_reply_max(const struct hub *hub, enum op op)
+{
+	size_t max = request_reply_max(op);
+
+	return max < hub->options.max_reply ? max : hub->options.max_reply;
+}
 
 /* Why clients on other machines get nothing on such a connection; or NULL. */
 const char *hub_refuses_far(const struct hub *hub, bool encrypted);

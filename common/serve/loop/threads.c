@@ -8,6 +8,7 @@
  */
 #include "serve/loop/threads.h"
 
+#include "base/clock.h"
 #include "base/err.h"
 #include "proto/resp/resp.h"
 #include "serve/loop/late.h"
@@ -19,6 +20,23 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+/* libuv's idle time metric would cost a second poll in each iteration. */
+static void on_check(uv_check_t *check)
+{
+	struct loop_thread *m = check->data;
+
+	hub_note_wake(&m->hub);
+}
+
+static void end_iteration(struct loop_thread *m)
+{
+	uint64_t now = clock_monotonic_ms(), woke = m->hub.woke_ms;
+
+	if (woke != 0 && now > woke)
+		iterations_note(&m->iterations, now - woke, now);
+	m->hub.woke_ms = 0;
+}
+
 static void on_prepare(uv_prepare_t *prepare)
 {
 	struct loop_thread *m = prepare->data;
@@ -27,6 +45,7 @@ static void on_prepare(uv_prepare_t *prepare)
 
 	threads->turn_ended(threads->arg, &m->hub);
 	timings_rest(&m->hub.timings);
+	end_iteration(m);
 	if (!m->hub.draining || !STAILQ_EMPTY(&m->hub.tasks) ||
 	    m == threads->members)
 		return;
@@ -56,6 +75,9 @@ static int open_member(struct threads *threads, struct loop_thread *m,
 	uv_prepare_init(&m->loop, &m->prepare);
 	m->prepare.data = m;
 	uv_prepare_start(&m->prepare, on_prepare);
+	uv_check_init(&m->loop, &m->check);
+	m->check.data = m;
+	uv_check_start(&m->check, on_check);
 	if (m != threads->members)
 		resp_shared_join(m->hub.parser->resp,
 				 threads->members[0].hub.parser->resp);
@@ -264,6 +286,22 @@ struct hub_counts threads_counts(const struct threads *threads)
 	return sum;
 }
 
+void threads_longest(const struct threads *threads, uint64_t *max_ms,
+		     uint64_t *recent_ms)
+{
+	uint64_t now = clock_monotonic_ms();
+
+	*max_ms = *recent_ms = 0;
+	for (unsigned i = 0; i < threads->n; i++) {
+		const struct iterations *it = &threads->members[i].iterations;
+		uint64_t recent = iterations_recent_ms(it, now);
+		uint64_t max = atomic_load(&it->max_ms);
+
+		*max_ms = max > *max_ms ? max : *max_ms;
+		*recent_ms = recent > *recent_ms ? recent : *recent_ms;
+	}
+}
+
 void threads_stop(struct threads *threads)
 {
 	for (unsigned i = 1; i < threads->n; i++) {
@@ -284,6 +322,7 @@ static void close_member(struct loop_thread *m)
 {
 	if (m->has_hub) {
 		uv_close((uv_handle_t *)&m->prepare, NULL);
+		uv_close((uv_handle_t *)&m->check, NULL);
 		hub_detach(&m->hub);
 	}
 	if (m->has_loop) {

@@ -20,6 +20,8 @@ struct loop_thread {
 	uv_loop_t loop;
 	struct hub hub;
 	uv_prepare_t prepare;
+	uv_check_t check;
+	struct iterations iterations;
 	pthread_t thread; /* not of the first */
 	bool has_loop, has_hub, has_thread;
 };
@@ -72,6 +74,11 @@ bool threads_is_done(struct threads *threads);
 
 /* Sums over all hubs. Inside the gate, on any thread. */
 struct hub_counts threads_counts(const struct threads *threads);
+
+/* The longest iteration of any loop: ever, and in the last minute. Any thread.
+ */
+void threads_longest(const struct threads *threads, uint64_t *max_ms,
+		     uint64_t *recent_ms);
 
 /* Ends the threads. */
 void threads_stop(struct threads *threads);

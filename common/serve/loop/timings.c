@@ -34,6 +34,36 @@ void histogram_add(struct histogram *h, uint64_t ns, uint64_t n)
 	add(&h->sum_ns, ns * n);
 }
 
+static void raise_to(_Atomic uint64_t *max, uint64_t n)
+{
+	if (n > atomic_load_explicit(max, memory_order_relaxed))
+		atomic_store_explicit(max, n, memory_order_relaxed);
+}
+
+/* A later period compares greater, so it replaces what its slot had. */
+void iterations_note(struct iterations *it, uint64_t took_ms, uint64_t now_ms)
+{
+	uint64_t period = now_ms / ITERATION_SLOT_MS;
+
+	raise_to(&it->max_ms, took_ms);
+	raise_to(&it->slots[period % ITERATION_SLOTS],
+		 period << 32 | (uint32_t)took_ms);
+}
+
+uint64_t iterations_recent_ms(const struct iterations *it, uint64_t now_ms)
+{
+	uint64_t period = now_ms / ITERATION_SLOT_MS, max = 0;
+
+	for (unsigned i = 0; i < ITERATION_SLOTS; i++) {
+		uint64_t slot = atomic_load(&it->slots[i]);
+
+		if ((slot >> 32) + ITERATION_SLOTS > period &&
+		    (uint32_t)slot > max)
+			max = (uint32_t)slot;
+	}
+	return max;
+}
+
 void timings_init(struct timings *t)
 {
 	*t = (struct timings){.stale = true};

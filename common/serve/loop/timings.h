@@ -56,6 +56,23 @@ struct timed {
 	struct slow_request slow; /* session is NULL: it is not looked at */
 };
 
+#define ITERATION_SLOTS 6u
+#define ITERATION_SLOT_MS 10000u
+
+/* The longest iterations of an event loop, without the time it slept. */
+struct iterations {
+	_Atomic uint64_t max_ms;
+	/* The last minute, a slot for each period: the period's number in the
+	 * high half, its maximum in the low half. */
+	_Atomic uint64_t slots[ITERATION_SLOTS];
+};
+
+/* An iteration has ended at now_ms. One thread at a time. */
+void iterations_note(struct iterations *it, uint64_t took_ms, uint64_t now_ms);
+
+/* The longest of about the last minute. */
+uint64_t iterations_recent_ms(const struct iterations *it, uint64_t now_ms);
+
 struct timings {
 	struct histogram kinds[REQUEST_KINDS];
 	uint64_t now_ns; /* when the clock was read last */

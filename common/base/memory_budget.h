@@ -1,0 +1,105 @@
+/*
+ * memory_budget.h - a server's memory limit (--max-memory), how it is divided,
+ * and how much of it is in use.
+ *
+ * The limit applies to the anonymous memory of the process. Modules report what
+ * they hold, by use. What nobody reports, such as paused requests, the buffers
+ * of background jobs and the allocator's overhead, is found by comparing the
+ * sum with the kernel's figure, so every allocation counts.
+ *
+ * Three quarters of the limit are for data: the key directory, and the search
+ * index in what that leaves. The rest is working memory, which lets a full
+ * store serve reads, overwrites and deletions.
+ *
+ * Threads: any.
+ */
+#ifndef BASE_MEMORY_BUDGET_H
+#define BASE_MEMORY_BUDGET_H
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stddef.h>
+
+#define MEMORY_LIMIT_MIN ((size_t)16 << 20)
+
+enum memory_use {
+	MEMORY_KEYS,	     /* key directory */
+	MEMORY_EXPIRIES,     /* expiry index */
+	MEMORY_SEARCH,	     /* search index */
+	MEMORY_WRITES,	     /* write groups and their undo entries */
+	MEMORY_LOG,	     /* uncommitted Raft entries and their undo */
+	MEMORY_HISTORY,	     /* kept for open snapshots and subscribers */
+	MEMORY_BUFFERS,	     /* incomplete requests and unread replies */
+	MEMORY_TRANSACTIONS, /* arenas of running requests */
+	MEMORY_OTHER,	     /* the rest of the process; never reported */
+	MEMORY_USES
+};
+
+struct memory_budget {
+	size_t limit;
+	int statm; /* /proc/self/statm; -1: only reported memory counts */
+	/* The last memory_is_exceeded(), for paths too hot to measure. */
+	atomic_bool exceeded;
+	_Atomic size_t used[MEMORY_OTHER];
+};
+
+struct memory_report {
+	size_t limit, total;
+	size_t used[MEMORY_USES];
+};
+
+/* Counts reported memory only, until memory_budget_measure() is called. */
+void memory_budget_init(struct memory_budget *m, size_t limit);
+/* Does nothing without /proc, or under a sanitizer. */
+void memory_budget_measure(struct memory_budget *m);
+void memory_budget_release(struct memory_budget *m);
+
+static inline void memory_set(struct memory_budget *m, enum memory_use use,
+			      size_t bytes)
+{
+	atomic_store_explicit(&m->used[use], bytes, memory_order_relaxed);
+}
+
+static inline size_t memory_get(const struct memory_budget *m,
+				enum memory_use use)
+{
+	return atomic_load_explicit(&m->used[use], memory_order_relaxed);
+}
+
+/* The share of the key directory and the search index. */
+static inline size_t memory_data_max(const struct memory_budget *m)
+{
+	return m->limit / 4 * 3;
+}
+
+/* The share of one request, reply or transaction, which it may use however full
+ * the server is. */
+static inline size_t memory_request_max(const struct memory_budget *m)
+{
+	return m->limit / 8;
+}
+
+/* "keys", "search", ... */
+const char *memory_use_name(enum memory_use use);
+
+/* The functions below make a system call. */
+
+void memory_report(const struct memory_budget *m, struct memory_report *report);
+
+/* Bytes left below the limit. */
+size_t memory_room(const struct memory_budget *m);
+
+/* Also updates memory_budget.exceeded. */
+bool memory_is_exceeded(struct memory_budget *m);
+
+/* Whether a request that holds `held` bytes may allocate `more`. Measures only
+ * beyond memory_request_max(). */
+bool memory_grants(const struct memory_budget *m, size_t held, size_t more);
+
+/* For messages: MiB, rounded up. */
+static inline size_t memory_mib(size_t bytes)
+{
+	return (bytes >> 20) + (bytes % (1u << 20) != 0);
+}
+
+#endif

@@ -1,0 +1,231 @@
+/*
+ * memory.c - see memory.h.
+ *
+ * The key directory has two thresholds. New keys are refused at the data share,
+ * three quarters of the limit. Up to seven eighths it may still grow by writes
+ * that a full store needs: TTLs for existing keys, locks, and keys that replace
+ * deleted ones. The last matter because scattered deletions leave gaps in the
+ * leaves without freeing any. A store opens if it fits in the whole limit, so
+ * one that was filled to either threshold restarts.
+ */
+#include "store/memory.h"
+
+#include "store/log/log.h"
+
+/* Upper estimates of what an entry takes besides its key: in a B+tree leaf, and
+ * in a write group with its undo entry. */
+#define ENTRY_BYTES 24u
+#define ITEM_BYTES 64u
+
+static size_t keys_memory(const struct store *s)
+{
+	return index_memory(s->keys.index) + index_memory(s->keys.system);
+}
+
+static size_t group_memory(const struct group *g)
+{
+	return g->bytes.len + g->nundo * sizeof(*g->undo);
+}
+
+static size_t log_memory(const struct store_log *log)
+{
+	return log->pending_cap * sizeof(*log->pending) +
+	       log->undo_cap * sizeof(*log->undo);
+}
+
+struct memory_budget *store_memory_budget(const struct store *s)
+{
+	return s->options.memory;
+}
+
+void store_report_memory(struct store *s)
+{
+	struct memory_budget *m = s->options.memory;
+	const struct group *g;
+	size_t writes = 0;
+
+	if (m == NULL)
+		return;
+	TAILQ_FOREACH (g, &s->commit.groups, next)
+		writes += group_memory(g);
+	memory_set(m, MEMORY_KEYS, keys_memory(s));
+	memory_set(m, MEMORY_EXPIRIES, index_memory(s->keys.expiries));
+	memory_set(m, MEMORY_WRITES, writes);
+	memory_set(m, MEMORY_LOG, s->log != NULL ? log_memory(s->log) : 0);
+}
+
+/* ---- admission ---- */
+
+/* What counts against the thresholds. Opening fills the expiry index in key
+ * order, not in its own, which can leave its leaves emptier than they are now.
+ */
+static size_t charged(const struct store *s)
+{
+	size_t expiries = index_memory(s->keys.expiries);
+
+	return keys_memory(s) + expiries + expiries / 4;
+}
+
+static size_t growth_max(const struct memory_budget *m)
+{
+	return m->limit / 8 * 7;
+}
+
+/* Leaves are at least two thirds full. */
+static size_t entry_bytes(struct slice key)
+{
+	return key.len + key.len / 2 + ENTRY_BYTES;
+}
+
+/* The effect of a write on the key directory. */
+struct growth {
+	int64_t keys; /* of clients */
+	int64_t bytes;
+};
+
+static void add_change(const struct store *s, const struct change *c,
+		       struct growth *g)
+{
+	int64_t bytes = (int64_t)entry_bytes(c->key);
+	location l;
+	bool found = keydir_get(&s->keys, c->key, &l);
+	int had = found && !location_is_deleted(l);
+	int had_ttl = had && location_has_ttl(l);
+	int has = c->kind == CHANGE_SET;
+	int has_ttl = has && c->expires_ms != 0;
+
+	g->bytes += (has - had + has_ttl - had_ttl) * bytes;
+	if (!key_is_system(c->key))
+		g->keys += has - had;
+}
+
+static bool has_room_for(struct store *s, const struct growth *g)
+{
+	struct memory_budget *m = s->options.memory;
+	bool adds_keys = g->keys > 0;
+	bool replaces =
+		!adds_keys ||
+		keydir_count(&s->keys) + (size_t)g->keys <= s->limit.most_keys;
+
+	if (g->bytes <= 0)
+		return true;
+	return charged(s) + (size_t)g->bytes <=
+		       (replaces ? growth_max(m) : memory_data_max(m)) &&
+	       !(adds_keys && m->exceeded && memory_is_exceeded(m));
+}
+
+static int refuse_growth(struct store *s)
+{
+	struct memory_report report;
+
+	store_report_memory(s);
+	memory_report(s->options.memory, &report);
+	return err_set(KV_ENOMEM,
+		       "no memory for more keys: the server uses %zu MiB, %zu "
+		       "MiB of them for keys, and --max-memory is %zu MiB; "
+		       "delete keys or raise --max-memory",
+		       memory_mib(report.total),
+		       memory_mib(report.used[MEMORY_KEYS] +
+				  report.used[MEMORY_EXPIRIES]),
+		       memory_mib(report.limit));
+}
+
+static int admit_growth(struct store *s, const struct change *changes, size_t n)
+{
+	struct growth g = {0};
+
+	for (size_t i = 0; i < n; i++)
+		add_change(s, &changes[i], &g);
+	return has_room_for(s, &g) ? 0 : refuse_growth(s);
+}
+
+static int admit_record(struct store *s, size_t bytes)
+{
+	const struct memory_budget *m = s->options.memory;
+
+	store_report_memory(s);
+	if (memory_grants(m, 0, bytes))
+		return 0;
+	return err_set(KV_ENOMEM,
+		       "no memory for a write of %zu MiB: --max-memory is %zu "
+		       "MiB; split the write or raise --max-memory",
+		       memory_mib(bytes), memory_mib(m->limit));
+}
+
+/* Far below the threshold, earlier keys say nothing about what fits. */
+static void note_keys(struct store *s, size_t used)
+{
+	uint64_t keys = keydir_count(&s->keys);
+
+	if (keys > s->limit.most_keys || used < s->options.memory->limit / 2)
+		s->limit.most_keys = keys;
+}
+
+int store_admit(struct store *s, const struct change *changes, size_t n)
+{
+	struct memory_budget *m = s->options.memory;
+	size_t used, most = 0, record = 0;
+	int r = 0;
+
+	if (m == NULL)
+		return 0;
+	used = charged(s);
+	note_keys(s, used);
+	for (const struct change *c = changes; c != changes + n; c++) {
+		if (c->kind != CHANGE_SET)
+			continue;
+		most += entry_bytes(c->key) << (c->expires_ms != 0);
+		record += c->key.len + c->value.len + ITEM_BYTES;
+	}
+	if (record > memory_request_max(m))
+		r = admit_record(s, record);
+	/* Keys are looked up only if the write might not fit. */
+	if (r == 0 && most != 0 &&
+	    (used + most > memory_data_max(m) ||
+	     atomic_load_explicit(&m->exceeded, memory_order_relaxed)))
+		r = admit_growth(s, changes, n);
+	return r;
+}
+
+bool store_refuses_keys(struct store *s)
+{
+	struct growth one = {.keys = 1, .bytes = KV_KEY_MAX};
+
+	return s->options.memory != NULL && !has_room_for(s, &one);
+}
+
+/* ---- opening ---- */
+
+int store_limit_load(struct store *s)
+{
+	size_t used;
+
+	if (!s->options.must_fit)
+		return 0;
+	used = keys_memory(s) + index_memory(s->keys.expiries);
+	if (used <= s->options.memory->limit)
+		return 0;
+	s->limit.spilled += charged(s);
+	return keydir_clear(&s->keys)
+		       ? 0
+		       : err_set(KV_ENOMEM, "out of memory for the index");
+}
+
+int store_check_fit(const struct store *s)
+{
+	size_t need = memory_mib(s->limit.spilled + charged(s));
+	bool in_cluster = s->ident.replicated || s->ident.registers;
+
+	if (s->limit.spilled == 0)
+		return 0;
+	return err_set(
+		KV_ENOMEM,
+		"'%s' does not fit in memory: its keys need about %zu MiB, and "
+		"--max-memory is %zu MiB; provide the memory for --max-memory "
+		"%zuM, or %s",
+		s->dir, need, memory_mib(s->options.memory->limit),
+		need + need / 2,
+		in_cluster ? "dump it with 'kv-get -d DIR --dump'"
+			   : "dump it with 'kv-get -d DIR --dump' and prune it "
+			     "with 'kv-del -d DIR'");
+}

@@ -1,0 +1,47 @@
+/*
+ * memory.h - a store under a memory limit (store_options.memory): what it
+ * reports, which writes it refuses, and whether it fits when it is opened.
+ *
+ * Without a limit, these functions refuse nothing.
+ *
+ * Threads: the store's owner.
+ */
+#ifndef STORE_MEMORY_H
+#define STORE_MEMORY_H
+
+#include "base/memory_budget.h"
+#include "store/store.h"
+
+struct memory_state {
+	uint64_t most_keys; /* high-water mark of the number of keys */
+	size_t spilled;	    /* see store_limit_load() */
+};
+
+/* store_options.memory. */
+struct memory_budget *store_memory_budget(const struct store *s);
+
+/* Reports the store's current uses to the budget. */
+void store_report_memory(struct store *s);
+
+/*
+ * Whether a client may make these changes: 0, or KV_ENOMEM. Refuses those that
+ * grow a full key directory, and a record too large for the working memory.
+ * Deletions always pass. Not for what another node has accepted: a replica must
+ * store that.
+ */
+MUST_CHECK int store_admit(struct store *s, const struct change *changes,
+			   size_t n);
+
+/* Whether store_admit() would refuse one more key. */
+bool store_refuses_keys(struct store *s);
+
+/*
+ * For opening with store_options.must_fit. store_limit_load() follows each key
+ * that is loaded. Whenever the key directory outgrows the limit, it notes the
+ * size and empties the directory, so loading runs to its end in bounded memory.
+ * store_check_fit() then returns KV_ENOMEM with the total.
+ */
+MUST_CHECK int store_limit_load(struct store *s);
+MUST_CHECK int store_check_fit(const struct store *s);
+
+#endif
