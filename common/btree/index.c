@@ -58,6 +58,11 @@ size_t index_memory(const struct index *ix)
 	return (1 + ix->piece_count) * sizeof(*ix) + pool_memory(&ix->pool);
 }
 
+size_t index_memory_used(const struct index *ix)
+{
+	return ix->pool.used * NODE_SIZE + ix->pool.long_bytes;
+}
+
 struct node *index_leaf(const struct index *ix, struct slice key)
 {
 	struct node *nd = ix->root;

@@ -35,6 +35,8 @@ uint64_t index_count_range(const struct index *ix, struct slice from,
  * results of earlier lookups hold. */
 uint64_t index_changes(const struct index *ix);
 size_t index_memory(const struct index *ix); /* bytes, all included */
+/* The part of index_memory() that is in use: without the slabs' free nodes. */
+size_t index_memory_used(const struct index *ix);
 
 /* True and *loc if the key is there. */
 bool index_get(const struct index *ix, struct slice key, uint64_t *loc);

@@ -326,6 +326,7 @@ static void a_drained_prefix_is_unmapped(void)
 	index_free(piece);
 	CHECK(peak > (size_t)16 << 20 && index_memory(ix) < (size_t)7 << 20);
 	CHECK(!is_mapped(leaf));
+	CHECK(index_memory_used(ix) > 0 && index_memory_used(ix) < 32768);
 	CHECK(index_verify(ix) == NULL);
 	ix->root->keys++;
 	CHECK(index_verify(ix) != NULL);
