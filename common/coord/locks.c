@@ -4,7 +4,6 @@
 #include "coord/locks.h"
 
 #include "base/err.h"
-#include "btree/index.h"
 #include "ops/floor.h"
 #include "ops/ops.h"
 
@@ -13,22 +12,37 @@
 /* A holder has a little more than its time: whoever counts it here may have
  * looked at the clock a moment ago. */
 #define SLACK_MS 250u
-/* Between two looks at all locks. */
+/* Between two looks at the waiters. */
 #define LOOK_MS 50u
 /* The place of one who was told to ask again is kept for this long. */
 #define KEEP_MS 1000u
-/* Jobs that are held or rest cost each look 1 or 2 us. For so many that were
- * looked at in vain, the next look is a millisecond later. */
-#define LOOKS_PER_MS 20u
 /* It is known for this long how often a job has failed. */
 #define REMEMBER_MS 600000u
 
-struct lock {
-	TAILQ_ENTRY(lock) next;
-	bool held;
-	uint64_t until_ms;
-	uint64_t tries;	   /* so often it was taken as a job, and not done */
-	struct slice name; /* behind it */
+/* The work of one call, in units of one lock or job examined: about 1 us. */
+#define BUDGET 2048u
+#define RUN_COST 8u /* of a request to the store */
+/* Locks that one request to the store loads, and jobs that it examines. */
+#define LOAD_PAGE 512u
+#define TAKE_PAGE 128u
+/* A queue gets a cursor when a take passes this many locked jobs, and loses it
+ * when nobody has used it for this long. */
+#define CURSOR_FROM 8u
+#define CURSOR_KEEP_MS 60000u
+/* A cursor may have this many marks, and one for each lock. The second scan
+ * that an overflow causes is then O(1) for each mark. */
+#define MARKS_MIN 1024u
+/* A repeated take looks for its job among this many of the holder's locks. */
+#define OWN_MAX 32u
+
+#define NOBODY slice_of(NULL, 0)
+
+/* An unlock by prefix. */
+struct departure {
+	struct task task;
+	uint64_t request;   /* its number: later grants stay */
+	struct buf after;   /* the last name that was examined */
+	struct reply reply; /* so far */
 };
 
 void locks_init(struct locks *l,
@@ -37,90 +51,107 @@ void locks_init(struct locks *l,
 		void *arg)
 {
 	*l = (struct locks){.run = run, .arg = arg};
-	TAILQ_INIT(&l->held);
+	buf_init(&l->load_from);
+	STAILQ_INIT(&l->departures);
 	waiters_init(&l->waiters);
 }
 
-static struct lock *find(const struct locks *l, struct slice name)
+static void spend(struct locks *l, uint64_t work)
 {
-	uint64_t at;
-
-	return l->names != NULL && index_get(l->names, name, &at)
-		       ? (struct lock *)(uintptr_t)at
-		       : NULL;
+	l->budget -= work < l->budget ? (size_t)work : l->budget;
 }
 
-/* NULL: out of memory. */
-static struct lock *find_or_add(struct locks *l, struct slice name)
+static void execute(struct locks *l, const struct request *req,
+		    struct reply *reply)
 {
-	struct lock *lock = find(l, name);
-	uint64_t old;
-	bool existed;
+	spend(l, RUN_COST);
+	l->run(l->arg, req, reply);
+}
+
+/* ---- leases ---- */
+
+/* Without memory to track the lock, all are loaded again later, and this is
+ * NULL. */
+static struct lease *hold(struct locks *l, struct slice name,
+			  struct slice holder, uint64_t until_ms)
+{
+	struct lease *lock = lease_get(&l->leases, name);
 
 	if (lock != NULL)
+		lock->held = lease_assign(&l->leases, lock, holder) &&
+			     lease_schedule(&l->leases, lock, until_ms);
+	if (lock != NULL && lock->held)
 		return lock;
-	if (l->names == NULL)
-		l->names = index_new();
-	lock = calloc(1, sizeof(*lock) + name.len);
-	if (lock == NULL || l->names == NULL ||
-	    index_put(l->names, name, (uintptr_t)lock, &existed, &old) != 0) {
-		free(lock);
-		return NULL;
-	}
-	lock->name = slice_of(memcpy(lock + 1, name.data, name.len), name.len);
-	TAILQ_INSERT_TAIL(&l->held, lock, next);
+	l->damaged = true;
+	return NULL;
+}
+
+/* The holder has its full time from now on. */
+static struct lease *note_held(struct locks *l, struct slice name,
+			       struct slice holder, uint64_t now,
+			       uint64_t ttl_ms)
+{
+	return hold(l, name, holder, now + ttl_ms + SLACK_MS);
+}
+
+static struct lease *note_grant(struct locks *l, struct slice name,
+				uint64_t now, const struct request *req)
+{
+	struct lease *lock =
+		note_held(l, name, req->changes[0].value, now, req->ttl_ms);
+
+	if (lock != NULL)
+		lock->granted = l->requests;
 	return lock;
 }
 
-static void drop_if_idle(struct locks *l, struct lock *lock, uint64_t now)
+/* A free lock stays in the table only to remember a job's attempts. */
+static void drop_if_idle(struct locks *l, struct lease *lock, uint64_t now)
 {
-	uint64_t old;
-
-	if (lock->held ||
-	    (lock->tries != 0 && now < lock->until_ms + REMEMBER_MS))
+	if (lock->held)
 		return;
-	index_delete(l->names, lock->name, &old);
-	TAILQ_REMOVE(&l->held, lock, next);
-	free(lock);
+	(void)lease_assign(&l->leases, lock, NOBODY);
+	if (lock->tries == 0 ||
+	    !lease_schedule(&l->leases, lock, now + REMEMBER_MS))
+		lease_drop(&l->leases, lock);
 }
 
-/* The holder has its full time from now on. Without memory for that, all locks
- * are looked up again later, and this is NULL. */
-static struct lock *note_held(struct locks *l, struct slice name, uint64_t now,
-			      uint64_t ttl_ms)
+static void learn_one(struct locks *l, const struct item *item, uint64_t now)
 {
-	struct lock *lock = find_or_add(l, name);
+	const struct lease *lock = lease_find(&l->leases, item->key);
 
-	if (lock == NULL) {
-		l->known = false;
-		return NULL;
-	}
-	lock->held = true;
-	lock->until_ms = now + ttl_ms + SLACK_MS;
-	return lock;
+	/* What cannot be read cannot be ended either, until it heals. */
+	l->damaged = l->damaged || item->damaged;
+	if (!item->damaged && (lock == NULL || !lock->held))
+		note_held(l, item->key, lock_read(item->value).holder, now,
+			  lock_read(item->value).ttl_ms);
 }
 
+/* Loads the next page of the store's locks. Pages overlap by one. */
 static void learn(struct locks *l, uint64_t now)
 {
-	struct request req = {.op = OP_LOCKS};
+	struct request req = {
+		.op = OP_LOCKS,
+		.range = {.from = buf_slice(&l->load_from), .limit = LOAD_PAGE},
+	};
 	struct reply reply;
 
 	if (l->known)
 		return;
-	l->run(l->arg, &req, &reply);
-	l->known = reply.code == 0;
-	l->damaged = false;
-	for (size_t i = 0; reply.code == 0 && i < reply.nitems; i++) {
-		const struct item *item = &reply.items[i];
-		const struct lock *lock = find(l, item->key);
-
-		/* What cannot be read cannot be ended either, until it heals.
-		 */
-		l->damaged = l->damaged || item->damaged;
-		if (!item->damaged && (lock == NULL || !lock->held))
-			note_held(l, item->key, now,
-				  lock_read(item->value).ttl_ms);
-	}
+	l->damaged = l->damaged && req.range.from.len != 0;
+	execute(l, &req, &reply);
+	l->loading = false;
+	if (reply.code != 0)
+		return;
+	for (size_t i = 0; i < reply.nitems; i++)
+		learn_one(l, &reply.items[i], now);
+	spend(l, 2 * reply.nitems);
+	l->known = reply.nitems < LOAD_PAGE;
+	l->loaded = l->loaded || l->known;
+	l->loading = !l->loaded;
+	buf_clear(&l->load_from);
+	if (!l->known)
+		buf_append_slice(&l->load_from, reply.items[LOAD_PAGE - 1].key);
 }
 
 /* ---- those who wait ---- */
@@ -128,12 +159,19 @@ static void learn(struct locks *l, uint64_t now)
 #define REFUSAL(code_, why) \
 	(&(struct reply){.op = OP_LOCK, .code = (code_), .message = (why)})
 
+#define NO_MEMORY REFUSAL(KV_ENOMEM, "out of memory")
+#define LEADER_CHANGED \
+	REFUSAL(KV_EUNAVAILABLE, "the leader changed; request the lock again")
+
 /* Whoever was told to ask again, or whose connection has ended, would not know
- * what it has. */
+ * what it has. A half-closed connection still gets its first answer. */
 static bool can_have(const struct waiter *w)
 {
+	enum presence presence = request_presence(w->task.req);
+
 	return w->task.fn != NULL &&
-	       request_presence(w->task.req) == CLIENT_CONNECTED;
+	       (w->searching ? presence != CLIENT_GONE
+			     : presence == CLIENT_CONNECTED);
 }
 
 static struct waiter *find_waiter(const struct wait_queue *q,
@@ -162,14 +200,14 @@ static void stop_waiting(struct locks *l, enum wait_kind kind, struct slice key,
 
 /* In the place that it had, or behind all others. False: it does not wait. */
 static bool begin_wait(struct locks *l, uint64_t now, const struct request *req,
-		       coord_reply_fn *fn, void *arg)
+		       bool searching, coord_reply_fn *fn, void *arg)
 {
 	enum wait_kind kind = req->op == OP_TAKE ? WAIT_PREFIX : WAIT_KEY;
 	struct slice key =
 		req->op == OP_TAKE ? req->range.prefix : req->changes[0].key;
 	struct waiter *w;
 
-	if (req->wait_ms == 0 || l->closed)
+	if ((req->wait_ms == 0 && !searching) || l->closed)
 		return false;
 	w = find_waiter(waiters_find(&l->waiters, kind, key),
 			req->changes[0].value);
@@ -179,16 +217,18 @@ static bool begin_wait(struct locks *l, uint64_t now, const struct request *req,
 				       "lock request superseded by a newer one "
 				       "from the same holder"));
 	w = waiters_add(&l->waiters, kind, key, w, req, fn, arg);
-	if (w != NULL)
-		w->until_ms = now + req->wait_ms;
-	return w != NULL;
+	if (w == NULL)
+		return false;
+	w->until_ms = now + req->wait_ms;
+	w->searching = searching;
+	return true;
 }
 
 /* If the lock is free, the first who waits gets it. */
 static void pass_on(struct locks *l, struct slice name, uint64_t now)
 {
 	struct wait_queue *q = waiters_find(&l->waiters, WAIT_KEY, name);
-	const struct lock *lock = find(l, name);
+	const struct lease *lock = lease_find(&l->leases, name);
 	bool held = lock != NULL && lock->held;
 	struct waiter *w, *after;
 	struct reply reply;
@@ -199,10 +239,13 @@ static void pass_on(struct locks *l, struct slice name, uint64_t now)
 		after = TAILQ_NEXT(w, next);
 		if (!can_have(w))
 			continue;
-		l->run(l->arg, task_request(&w->task), &reply);
+		execute(l, task_request(&w->task), &reply);
+		/* Its lease has not been loaded yet. */
+		if (l->loading && reply.code == KV_ECONDITION)
+			break;
 		held = reply.code == 0;
 		if (held)
-			note_held(l, name, now, w->task.req->ttl_ms);
+			note_grant(l, name, now, w->task.req);
 		waiters_remove(&l->waiters, q, w, &reply);
 	}
 	waiters_prune(&l->waiters, q);
@@ -210,39 +253,150 @@ static void pass_on(struct locks *l, struct slice name, uint64_t now)
 
 /* ---- queues ---- */
 
-/* A job, if there is one: that one is held then. False: there may be one later,
- * for which whoever has this condition waits. */
-static bool take(struct locks *l, uint64_t now, const struct request *req,
-		 struct reply *reply)
+/* Marks the holder's own jobs, so that a repeated take finds the same one.
+ * False: out of memory. */
+static bool mark_own(struct locks *l, struct job_cursor *c,
+		     const struct request *req)
 {
-	struct lock *lock;
+	struct slice after = {0};
+	struct lease *lock;
 
-	l->run(l->arg, req, reply);
-	if (reply->code == 0 && reply->nitems == 0)
-		return req->changes[0].condition == KV_IF_PRESENT;
-	if (reply->code != 0)
-		return reply->code != KV_ECONDITION;
-	lock = note_held(l, reply->items[0].key, now, req->ttl_ms);
-	reply->count = lock != NULL ? lock->tries++ : 0;
+	for (unsigned i = 0; i < OWN_MAX; i++) {
+		if (!leases_next(&l->leases, req->changes[0].value,
+				 req->range.prefix, after, &lock))
+			return false;
+		if (lock == NULL)
+			break;
+		job_cursor_mark(c, lock->name);
+		after = lock->name;
+	}
 	return true;
+}
+
+/* The queue's cursor, or NULL. It is created if `wanted`. */
+static struct job_cursor *cursor_of(struct locks *l, struct slice prefix,
+				    uint64_t now, bool wanted)
+{
+	struct wait_queue *q =
+		wanted ? waiters_get(&l->waiters, WAIT_PREFIX, prefix)
+		       : waiters_find(&l->waiters, WAIT_PREFIX, prefix);
+
+	if (q != NULL && q->cursor == NULL && wanted)
+		q->cursor = job_cursor_new();
+	if (q == NULL || q->cursor == NULL)
+		return NULL;
+	q->cursor->used_ms = now;
+	q->cursor->marks_max = MARKS_MIN + l->leases.count;
+	return q->cursor;
+}
+
+/* Examines the next jobs that may be free. True: the reply is final. */
+static bool search_step(struct locks *l, uint64_t now,
+			const struct request *req, struct buf *from,
+			struct reply *reply)
+{
+	struct job_cursor *c = cursor_of(l, req->range.prefix, now, false);
+	struct request part = *req;
+	bool more;
+
+	part.range.limit =
+		c != NULL && job_cursor_next(c, from) ? 1 : TAKE_PAGE;
+	part.range.from = buf_slice(from);
+	if (buf_failed(from)) {
+		*reply = *NO_MEMORY;
+		return true;
+	}
+	execute(l, &part, reply);
+	if (reply->code != 0 && reply->code != KV_ECONDITION)
+		return true;
+	spend(l, reply->count);
+	more = reply->code != 0 && reply->count == part.range.limit;
+	if (c == NULL && reply->count >= CURSOR_FROM)
+		c = cursor_of(l, req->range.prefix, now, true);
+	if (c != NULL)
+		job_cursor_pass(c, part.range.from, reply->cursor);
+	else if (more)
+		*reply = *NO_MEMORY;
+	return c == NULL || !more;
+}
+
+/* Locks the first free job. False: the search has to continue later. */
+static bool search(struct locks *l, uint64_t now, const struct request *req,
+		   struct reply *reply)
+{
+	struct job_cursor *c = cursor_of(l, req->range.prefix, now, false);
+	/* A step for each of the holder's own jobs, and one that advances. */
+	size_t needed = c != NULL ? (OWN_MAX + 1) * (RUN_COST + 1) : 1;
+	bool done = false;
+	struct buf from;
+
+	if (l->budget < needed || (c != NULL && l->loading))
+		return false;
+	if (c != NULL && !mark_own(l, c, req)) {
+		*reply = *NO_MEMORY;
+		return true;
+	}
+	buf_init(&from);
+	while (!done && l->budget > 0)
+		done = search_step(l, now, req, &from, reply);
+	buf_release(&from);
+	return done;
+}
+
+enum take_result {
+	TAKE_ANSWERED, /* with a job, an error or the wanted end of the queue */
+	TAKE_EMPTY,
+	TAKE_LOCKED,
+	TAKE_UNFINISHED,
+};
+
+static enum take_result take(struct locks *l, uint64_t now,
+			     const struct request *req, struct reply *reply)
+{
+	struct lease *lock;
+
+	if (!search(l, now, req, reply))
+		return TAKE_UNFINISHED;
+	if (reply->code != 0)
+		return reply->code == KV_ECONDITION ? TAKE_LOCKED
+						    : TAKE_ANSWERED;
+	if (reply->nitems == 0)
+		return req->changes[0].condition == KV_IF_PRESENT
+			       ? TAKE_ANSWERED
+			       : TAKE_EMPTY;
+	lock = note_grant(l, reply->items[0].key, now, req);
+	reply->count = lock != NULL ? lock->tries++ : 0;
+	return TAKE_ANSWERED;
+}
+
+/* Whether a waiter's take can end, given the result for the one before it. */
+static bool may_end(const struct waiter *w, enum take_result before)
+{
+	return can_have(w) &&
+	       (before == TAKE_ANSWERED || w->searching ||
+		(before == TAKE_EMPTY &&
+		 w->task.req->changes[0].condition == KV_IF_PRESENT));
 }
 
 static void hand_out_jobs(struct locks *l, struct wait_queue *q, uint64_t now)
 {
+	enum take_result result = TAKE_ANSWERED;
 	struct waiter *w, *after;
-	bool left = true; /* a job, or the news that there is none */
 	struct reply reply;
 
-	for (w = TAILQ_FIRST(&q->waiters); w != NULL && left; w = after) {
+	for (w = TAILQ_FIRST(&q->waiters); w != NULL; w = after) {
 		after = TAILQ_NEXT(w, next);
-		if (!can_have(w))
+		if (!may_end(w, result))
 			continue;
-		if (take(l, now, task_request(&w->task), &reply))
+		result = take(l, now, task_request(&w->task), &reply);
+		if (result == TAKE_UNFINISHED) {
+			waiters_wake_queue(&l->waiters, q);
+			break;
+		}
+		if (result == TAKE_ANSWERED || w->task.req->wait_ms == 0)
 			waiters_remove(&l->waiters, q, w, &reply);
 		else
-			left = reply.code == 0;
-		if (!left)
-			q->not_before_ms = now + reply.count / LOOKS_PER_MS;
+			w->searching = false;
 	}
 	waiters_prune(&l->waiters, q);
 }
@@ -265,11 +419,15 @@ void locks_key_changed(void *arg, struct slice key)
 	/* A job is also free again when its lock goes. */
 	if (slice_has_prefix(key, slice_of(LOCK_KEY_PREFIX, skip)))
 		key = slice_of(key.data + skip, key.len - skip);
-	waiters_wake(&l->waiters, key);
+	if (key.len != 0)
+		waiters_wake(&l->waiters, key);
+	else
+		waiters_wake_all(&l->waiters);
 }
 
 void locks_look(struct locks *l, uint64_t now_ms)
 {
+	l->budget = BUDGET;
 	waiters_serve(&l->waiters, now_ms, serve, l);
 }
 
@@ -277,12 +435,18 @@ static void take_one(struct locks *l, uint64_t now, const struct request *req,
 		     coord_reply_fn *fn, void *arg)
 {
 	struct reply reply;
+	enum take_result result = take(l, now, req, &reply);
+	bool searching = result == TAKE_UNFINISHED;
 
-	if (take(l, now, req, &reply) || !begin_wait(l, now, req, fn, arg))
+	if (searching) /* for the case that it cannot wait */
+		reply = l->closed ? *LEADER_CHANGED : *NO_MEMORY;
+	if (result == TAKE_ANSWERED ||
+	    !begin_wait(l, now, req, searching, fn, arg))
 		fn(arg, req, &reply);
-	else
-		waiters_find(&l->waiters, WAIT_PREFIX, req->range.prefix)
-			->not_before_ms = now + reply.count / LOOKS_PER_MS;
+	else if (searching)
+		waiters_wake_queue(&l->waiters,
+				   waiters_find(&l->waiters, WAIT_PREFIX,
+						req->range.prefix));
 }
 
 /* ---- requests ---- */
@@ -292,39 +456,124 @@ static void lock_one(struct locks *l, uint64_t now, const struct request *req,
 {
 	struct reply reply;
 
-	l->run(l->arg, req, &reply);
+	execute(l, req, &reply);
 	if (reply.code == 0)
-		note_held(l, req->changes[0].key, now, req->ttl_ms);
+		note_grant(l, req->changes[0].key, now, req);
 	if (reply.code != KV_ECONDITION || req->token != 0 ||
-	    !begin_wait(l, now, req, fn, arg))
+	    !begin_wait(l, now, req, false, fn, arg))
 		fn(arg, req, &reply);
 }
 
-static void unlock(struct locks *l, struct lock *lock, uint64_t now,
-		   const struct request *req, struct reply *reply)
+/* The lock has been released in the store. */
+static void note_free(struct locks *l, struct lease *lock, uint64_t now)
 {
-	l->run(l->arg, req, reply);
-	if (lock == NULL || reply->code != 0 || reply->count == 0)
-		return;
-	lock->held = req->ttl_ms != 0; /* nobody's, for so long */
-	lock->until_ms = now + req->ttl_ms;
-	if (req->changes[0].condition == KV_IF_VERSION)
-		lock->tries = 0;
+	lock->held = false;
+	pass_on(l, lock->name, now);
+	drop_if_idle(l, lock, now);
 }
 
 static void unlock_one(struct locks *l, uint64_t now, const struct request *req,
 		       coord_reply_fn *fn, void *arg)
 {
-	struct lock *lock = find(l, req->changes[0].key);
+	const struct change *c = req->changes;
+	struct lease *lock = lease_find(&l->leases, c->key);
+	/* The reply may end the request's memory. */
+	bool done = c->condition == KV_IF_VERSION;
+	uint64_t backoff_ms = req->ttl_ms;
 	struct reply reply;
 
-	stop_waiting(l, WAIT_KEY, req->changes[0].key, req->changes[0].value);
-	unlock(l, lock, now, req, &reply);
+	stop_waiting(l, WAIT_KEY, c->key, c->value);
+	execute(l, req, &reply);
 	fn(arg, req, &reply);
-	if (lock != NULL) {
-		pass_on(l, lock->name, now);
-		drop_if_idle(l, lock, now);
+	if (lock == NULL || reply.code != 0 || reply.count == 0)
+		return;
+	if (done)
+		lock->tries = 0;
+	if (backoff_ms != 0)
+		hold(l, lock->name, NOBODY, now + backoff_ms);
+	else
+		note_free(l, lock, now);
+}
+
+static void depart_from(struct locks *l, struct departure *d,
+			struct lease *lock, uint64_t now,
+			const struct request *req)
+{
+	struct change change = {
+		.key = lock->name,
+		.value = req->changes[0].value,
+	};
+	struct request part = {
+		.op = OP_UNLOCK,
+		.rights = req->rights,
+		.changes = &change,
+		.nchanges = 1,
+	};
+	struct reply one;
+
+	execute(l, &part, &one);
+	if (one.code != 0 || one.count == 0)
+		return;
+	one.count += d->reply.count;
+	d->reply = one;
+	note_free(l, lock, now);
+}
+
+/* Releases some of the holder's locks. True: the reply is final. */
+static bool depart(struct locks *l, struct departure *d, uint64_t now,
+		   const struct request *req)
+{
+	struct lease *lock;
+
+	while (!l->loading && l->budget > 0) {
+		if (buf_failed(&d->after) ||
+		    !leases_next(&l->leases, req->changes[0].value,
+				 req->range.prefix, buf_slice(&d->after),
+				 &lock)) {
+			d->reply = *NO_MEMORY;
+			return true;
+		}
+		if (lock == NULL)
+			return true;
+		buf_clear(&d->after);
+		buf_append_slice(&d->after, lock->name);
+		spend(l, 1);
+		if (lock->granted < d->request)
+			depart_from(l, d, lock, now, req);
 	}
+	return false;
+}
+
+/* Moves a departure to the list. False: its reply says why not. */
+static bool keep_departure(struct locks *l, struct departure *d,
+			   const struct request *req)
+{
+	struct departure *kept = l->closed ? NULL : malloc(sizeof(*kept));
+
+	if (kept == NULL || task_keep(&d->task, req) != 0) {
+		d->reply = l->closed ? *LEADER_CHANGED : *NO_MEMORY;
+		free(kept);
+		return false;
+	}
+	*kept = *d;
+	STAILQ_INSERT_TAIL(&l->departures, &kept->task, next);
+	return true;
+}
+
+static struct departure *first_departure(const struct locks *l)
+{
+	return (struct departure *)STAILQ_FIRST(&l->departures);
+}
+
+static void end_departure(struct locks *l, const struct reply *reply)
+{
+	struct departure *d = first_departure(l);
+
+	STAILQ_REMOVE_HEAD(&l->departures, next);
+	task_reply(&d->task, reply);
+	task_release(&d->task);
+	buf_release(&d->after);
+	free(d);
 }
 
 /* Whatever that holder has of the queue, or waits for. */
@@ -332,40 +581,27 @@ static void leave_queue(struct locks *l, uint64_t now,
 			const struct request *req, coord_reply_fn *fn,
 			void *arg)
 {
-	struct slice prefix = req->range.prefix;
-	struct lock *lock, *after;
-	struct reply reply = {.op = OP_UNLOCK}, one;
+	struct departure d = {
+		.task = {.fn = fn, .arg = arg},
+		.request = l->requests,
+		.reply.op = OP_UNLOCK,
+	};
 
-	stop_waiting(l, WAIT_PREFIX, prefix, req->changes[0].value);
-	for (lock = TAILQ_FIRST(&l->held); lock != NULL; lock = after) {
-		struct change change = {
-			.key = lock->name,
-			.value = req->changes[0].value,
-		};
-		struct request part = {
-			.op = OP_UNLOCK,
-			.rights = req->rights,
-			.changes = &change,
-			.nchanges = 1,
-		};
-
-		after = TAILQ_NEXT(lock, next);
-		if (!slice_has_prefix(lock->name, prefix))
-			continue;
-		unlock(l, lock, now, &part, &one);
-		if (one.code == 0 && one.count != 0) {
-			one.count += reply.count;
-			reply = one;
-			pass_on(l, lock->name, now);
-		}
-	}
-	fn(arg, req, &reply);
+	buf_init(&d.after);
+	stop_waiting(l, WAIT_PREFIX, req->range.prefix, req->changes[0].value);
+	if (!depart(l, &d, now, req) && keep_departure(l, &d, req))
+		return;
+	fn(arg, req, &d.reply);
+	buf_release(&d.after);
 }
 
 void locks_submit(struct locks *l, uint64_t now_ms, const struct request *req,
 		  coord_reply_fn *fn, void *arg)
 {
-	learn(l, now_ms);
+	l->budget = BUDGET;
+	l->requests++;
+	if (!l->loading) /* else the ticks continue it */
+		learn(l, now_ms);
 	if (req->op == OP_LOCK)
 		lock_one(l, now_ms, req, fn, arg);
 	else if (req->op == OP_TAKE)
@@ -378,7 +614,7 @@ void locks_submit(struct locks *l, uint64_t now_ms, const struct request *req,
 
 /* ---- time ---- */
 
-static void expire(struct locks *l, struct lock *lock)
+static void expire(struct locks *l, struct lease *lock, uint64_t now)
 {
 	struct change change = {.key = lock->name};
 	struct request req = {
@@ -388,8 +624,27 @@ static void expire(struct locks *l, struct lock *lock)
 	};
 	struct reply reply;
 
-	l->run(l->arg, &req, &reply);
-	lock->held = reply.code != 0; /* then the next look tries again */
+	execute(l, &req, &reply);
+	if (reply.code == 0) {
+		note_free(l, lock, now);
+	} else if (!lease_schedule(&l->leases, lock, now + LOOK_MS)) {
+		lock->held = false;
+		l->damaged = true;
+	}
+}
+
+static void expire_leases(struct locks *l, uint64_t now)
+{
+	struct lease *lock;
+
+	while ((lock = leases_due(&l->leases, now)) != NULL && l->budget > 0) {
+		spend(l, 1);
+		if (lock->held)
+			expire(l, lock, now);
+		else
+			lease_drop(&l->leases, lock);
+	}
+	l->backlog = lock != NULL;
 }
 
 static void look_at_waiters(struct locks *l, struct wait_queue *q, uint64_t now)
@@ -400,13 +655,19 @@ static void look_at_waiters(struct locks *l, struct wait_queue *q, uint64_t now)
 
 	for (w = TAILQ_FIRST(&q->waiters); w != NULL; w = after) {
 		after = TAILQ_NEXT(w, next);
-		if (w->until_ms > now && (w->task.fn == NULL || can_have(w)))
+		if ((w->until_ms > now || w->searching) &&
+		    (w->task.fn == NULL || can_have(w)))
 			continue;
+		w->searching = false;
 		w->until_ms = now + KEEP_MS;
 		if (w->task.fn == NULL)
 			waiters_remove(&l->waiters, q, w, again);
 		else
 			waiters_answer(&l->waiters, w, again);
+	}
+	if (q->cursor != NULL && now >= q->cursor->used_ms + CURSOR_KEEP_MS) {
+		job_cursor_free(q->cursor);
+		q->cursor = NULL;
 	}
 	waiters_prune(&l->waiters, q);
 }
@@ -414,40 +675,34 @@ static void look_at_waiters(struct locks *l, struct wait_queue *q, uint64_t now)
 void locks_tick(struct locks *l, uint64_t now_ms)
 {
 	struct wait_queue *q, *next_queue;
-	struct lock *lock, *after;
+	struct departure *d;
 
-	if (now_ms < l->look_ms)
+	if (now_ms < l->look_ms && !locks_have_work(l))
 		return;
-	l->look_ms = now_ms + LOOK_MS;
-	l->known = l->known && !l->damaged;
+	l->budget = BUDGET;
+	if (now_ms >= l->look_ms) {
+		l->look_ms = now_ms + LOOK_MS;
+		l->known = l->known && !l->damaged;
+		for (q = TAILQ_FIRST(&l->waiters.all); q != NULL;
+		     q = next_queue) {
+			next_queue = TAILQ_NEXT(q, all);
+			look_at_waiters(l, q, now_ms);
+		}
+	}
 	learn(l, now_ms);
-	for (q = TAILQ_FIRST(&l->waiters.all); q != NULL; q = next_queue) {
-		next_queue = TAILQ_NEXT(q, all);
-		look_at_waiters(l, q, now_ms);
-	}
-	for (lock = TAILQ_FIRST(&l->held); lock != NULL; lock = after) {
-		after = TAILQ_NEXT(lock, next);
-		if (lock->held && lock->until_ms <= now_ms)
-			expire(l, lock);
-		if (!lock->held)
-			pass_on(l, lock->name, now_ms);
-		drop_if_idle(l, lock, now_ms);
-	}
+	expire_leases(l, now_ms);
+	while ((d = first_departure(l)) != NULL &&
+	       depart(l, d, now_ms, task_request(&d->task)))
+		end_departure(l, &d->reply);
 	locks_look(l, now_ms);
 }
 
 void locks_end(struct locks *l)
 {
-	struct lock *lock;
-
-	waiters_end(&l->waiters,
-		    REFUSAL(KV_EUNAVAILABLE,
-			    "the leader changed; request the lock again"));
-	while ((lock = TAILQ_FIRST(&l->held)) != NULL) {
-		TAILQ_REMOVE(&l->held, lock, next);
-		free(lock);
-	}
-	index_free(l->names);
-	l->names = NULL;
-	l->known = false;
+	waiters_end(&l->waiters, LEADER_CHANGED);
+	while (first_departure(l) != NULL)
+		end_departure(l, LEADER_CHANGED);
+	leases_release(&l->leases);
+	buf_release(&l->load_from);
+	l->known = l->loading = l->loaded = l->backlog = false;
 }

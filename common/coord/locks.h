@@ -13,25 +13,34 @@
  * Whoever wants a job of a queue (OP_TAKE) waits in the same manner: until one
  * is free or, with KV_IF_PRESENT, until none is left.
  *
+ * Each call does a bounded amount of work. What is left (loading the store's
+ * locks, expiring leases, searching for a job, releasing a holder's locks)
+ * continues in locks_tick(), and its request is answered from there.
+ *
  * Threads: those of the coordinator that it is a part of.
  */
 #ifndef REPLICA_LOCKS_H
 #define REPLICA_LOCKS_H
 
+#include "coord/leases.h"
 #include "coord/waiters.h"
-
-struct lock;
 
 struct locks {
 	/* Carries a request out on the store, at once. */
 	void (*run)(void *arg, const struct request *req, struct reply *reply);
 	void *arg;
-	TAILQ_HEAD(, lock) held; /* or have failed as jobs lately */
-	struct index *names;
+	struct leases leases;	/* held, or failed as jobs lately */
 	struct waiters waiters; /* for a lock by name, for a job by prefix */
 	bool known;		/* those that the store has are in the table */
 	bool damaged; /* some could not be read: each tick looks again */
 	bool closed;  /* nobody is to wait any more */
+	bool loading; /* the first pass over the store's locks is under way */
+	bool loaded;  /* it has ended */
+	bool backlog; /* the last tick left leases that are due */
+	struct buf load_from;	     /* the name at which a pass continues */
+	struct task_list departures; /* unfinished unlocks by prefix */
+	uint64_t requests;	     /* so far */
+	size_t budget;		     /* work that this call may still do */
 	uint64_t look_ms;
 };
 
@@ -49,7 +58,8 @@ static inline bool locks_take(const struct request *req)
 void locks_submit(struct locks *l, uint64_t now_ms, const struct request *req,
 		  coord_reply_fn *fn, void *arg);
 
-/* For store_watch(), with the struct locks as its argument. */
+/* For store_watch(), with the struct locks as its argument. An empty key stands
+ * for any number of keys. */
 void locks_key_changed(void *arg, struct slice key);
 
 /* After a flush: serves the waiters that changes have woken. */
@@ -57,6 +67,13 @@ void locks_look(struct locks *l, uint64_t now_ms);
 
 /* Several times a second: frees locks whose time is over. */
 void locks_tick(struct locks *l, uint64_t now_ms);
+
+/* Whether work is left, so that the next tick should come at once. */
+static inline bool locks_have_work(const struct locks *l)
+{
+	return l->loading || l->backlog || !STAILQ_EMPTY(&l->departures) ||
+	       !TAILQ_EMPTY(&l->waiters.woken);
+}
 
 /* Somebody else decides from now on, or nobody: who waits is told to ask again
  * (KV_EUNAVAILABLE), and all is forgotten. */

@@ -55,17 +55,25 @@ static struct wait_queue *add_queue(struct waiters *t, enum wait_kind kind,
 	return q;
 }
 
+struct wait_queue *waiters_get(struct waiters *t, enum wait_kind kind,
+			       struct slice key)
+{
+	struct wait_queue *q = waiters_find(t, kind, key);
+
+	return q != NULL ? q : add_queue(t, kind, key);
+}
+
 struct waiter *waiters_add(struct waiters *t, enum wait_kind kind,
 			   struct slice key, struct waiter *instead,
 			   const struct request *req, coord_reply_fn *fn,
 			   void *arg)
 {
-	struct wait_queue *q = waiters_find(t, kind, key);
+	struct wait_queue *q;
 	struct waiter *w = instead != NULL ? instead : calloc(1, sizeof(*w));
 	struct task task = {.fn = fn, .arg = arg};
 
 	if (w == NULL || task_keep(&task, req) != 0 ||
-	    (q == NULL && (q = add_queue(t, kind, key)) == NULL)) {
+	    (q = waiters_get(t, kind, key)) == NULL) {
 		task_release(&task);
 		if (instead == NULL)
 			free(w);
@@ -100,7 +108,7 @@ void waiters_prune(struct waiters *t, struct wait_queue *q)
 {
 	uint64_t old;
 
-	if (!TAILQ_EMPTY(&q->waiters))
+	if (!TAILQ_EMPTY(&q->waiters) || q->cursor != NULL)
 		return;
 	if (q->is_woken)
 		TAILQ_REMOVE(&t->woken, q, woken);
@@ -120,6 +128,7 @@ void waiters_end(struct waiters *t, const struct reply *reply)
 			after = TAILQ_NEXT(w, next);
 			waiters_remove(t, q, w, reply);
 		}
+		job_cursor_free(q->cursor);
 		free(q);
 	}
 	assert(t->count == 0);
@@ -134,7 +143,7 @@ static void wake(struct waiters *t, struct wait_queue *q,
 {
 	struct wait_queue *before = TAILQ_LAST(&t->woken, wait_queues);
 
-	if (q == NULL || q->is_woken)
+	if (q == NULL || q->is_woken || TAILQ_EMPTY(&q->waiters))
 		return;
 	q->is_woken = true;
 	while (before != mark && before != NULL && before->number > q->number)
@@ -150,14 +159,18 @@ static void wake(struct waiters *t, struct wait_queue *q,
 void waiters_wake(struct waiters *t, struct slice key)
 {
 	const struct wait_queue *mark = TAILQ_LAST(&t->woken, wait_queues);
+	const struct slice changed = key;
 	struct index_cursor before;
 
 	wake(t, waiters_find(t, WAIT_KEY, key), mark);
 	while (key.len != 0 && t->by_key[WAIT_PREFIX] != NULL) {
+		struct wait_queue *q = waiters_find(t, WAIT_PREFIX, key);
 		struct slice other;
 		size_t n = 0;
 
-		wake(t, waiters_find(t, WAIT_PREFIX, key), mark);
+		if (q != NULL && q->cursor != NULL)
+			job_cursor_mark(q->cursor, changed);
+		wake(t, q, mark);
 		index_seek_before(t->by_key[WAIT_PREFIX], key, &before);
 		if (!before.valid)
 			break;
@@ -165,6 +178,22 @@ void waiters_wake(struct waiters *t, struct slice key)
 		while (n < other.len && other.data[n] == key.data[n])
 			n++;
 		key.len = n;
+	}
+}
+
+void waiters_wake_queue(struct waiters *t, struct wait_queue *q)
+{
+	wake(t, q, TAILQ_LAST(&t->woken, wait_queues));
+}
+
+void waiters_wake_all(struct waiters *t)
+{
+	struct wait_queue *q;
+
+	TAILQ_FOREACH (q, &t->all, all) {
+		if (q->cursor != NULL)
+			job_cursor_rewind(q->cursor, slice_of(NULL, 0));
+		waiters_wake_queue(t, q);
 	}
 }
 
@@ -180,9 +209,6 @@ void waiters_serve(struct waiters *t, uint64_t now_ms, waiters_serve_fn *serve,
 	while (n-- > 0 && (q = TAILQ_FIRST(&t->woken)) != NULL) {
 		TAILQ_REMOVE(&t->woken, q, woken);
 		q->is_woken = false;
-		if (now_ms < q->not_before_ms)
-			wake(t, q, TAILQ_LAST(&t->woken, wait_queues));
-		else
-			serve(arg, q, now_ms);
+		serve(arg, q, now_ms);
 	}
 }

@@ -10,6 +10,7 @@
 #ifndef COORD_WAITERS_H
 #define COORD_WAITERS_H
 
+#include "coord/job_cursor.h"
 #include "coord/task.h"
 
 enum wait_kind { WAIT_KEY, WAIT_PREFIX, WAIT_KINDS };
@@ -19,6 +20,8 @@ struct waiter {
 	struct task task;
 	TAILQ_ENTRY(waiter) next;
 	uint64_t until_ms;
+	/* Its search for a job has not ended once yet: it cannot time out. */
+	bool searching;
 };
 
 struct wait_queue {
@@ -26,8 +29,10 @@ struct wait_queue {
 	TAILQ_HEAD(, waiter) waiters;
 	enum wait_kind kind;
 	bool is_woken;
-	uint64_t number;	/* older queues have lower ones */
-	uint64_t not_before_ms; /* it is not served earlier, though woken */
+	uint64_t number; /* older queues have lower ones */
+	/* Of a prefix, or NULL. The queue owns it and marks changed keys in it.
+	 */
+	struct job_cursor *cursor;
 	struct slice key;
 };
 
@@ -49,6 +54,10 @@ void waiters_end(struct waiters *t, const struct reply *reply);
 struct wait_queue *waiters_find(const struct waiters *t, enum wait_kind kind,
 				struct slice key);
 
+/* Finds or adds the queue. NULL: out of memory. */
+struct wait_queue *waiters_get(struct waiters *t, enum wait_kind kind,
+			       struct slice key);
+
 /* The request waits at the end of the queue, or takes the place of `instead`,
  * which has been answered. NULL: out of memory. */
 struct waiter *waiters_add(struct waiters *t, enum wait_kind kind,
@@ -64,7 +73,7 @@ void waiters_answer(struct waiters *t, struct waiter *w,
 void waiters_remove(struct waiters *t, struct wait_queue *q, struct waiter *w,
 		    const struct reply *reply);
 
-/* Frees the queue if it is empty. */
+/* Frees the queue if it has neither waiters nor a cursor. */
 void waiters_prune(struct waiters *t, struct wait_queue *q);
 
 /* That key has changed. Of the queues that it wakes, the oldest is served
@@ -72,7 +81,13 @@ void waiters_prune(struct waiters *t, struct wait_queue *q);
  */
 void waiters_wake(struct waiters *t, struct slice key);
 
-/* Calls `serve` once for each queue that was woken and is due. */
+/* Any key may have changed. */
+void waiters_wake_all(struct waiters *t);
+
+/* The next waiters_serve() serves the queue. */
+void waiters_wake_queue(struct waiters *t, struct wait_queue *q);
+
+/* Calls `serve` once for each queue that was woken. */
 void waiters_serve(struct waiters *t, uint64_t now_ms, waiters_serve_fn *serve,
 		   void *arg);
 

@@ -11,7 +11,9 @@
  *
  * A queue is the keys below a prefix, each of which is a job. A worker locks
  * the name of the first that is not locked. A job that failed stays locked for
- * a while, with nobody as the holder.
+ * a while, with nobody as the holder. A take examines at most range.limit jobs
+ * from range.from on, and reply.cursor is the last of them; the coordinator
+ * knows where to look (coord/job_cursor.h).
  */
 #include "base/err.h"
 #include "base/number.h"
@@ -229,9 +231,10 @@ int op_unlock(struct txn *t, const struct request *req, struct reply *reply)
 struct choice {
 	struct txn *t;
 	struct slice holder;
-	struct slice job, lock; /* empty: none yet */
-	uint64_t token;		/* 0: it was free */
-	uint64_t passed;
+	struct slice job;  /* empty: none yet */
+	struct slice lock; /* of the last job that was examined */
+	uint64_t token;	   /* 0: it was free */
+	uint64_t passed, limit;
 };
 
 /* The job failed, and its key was set since: that is another job. */
@@ -259,10 +262,8 @@ static bool choose(void *arg, struct slice job)
 	if (t->failed != 0)
 		return false;
 	mine = held && slice_eq(lock_read(item.value).holder, c->holder);
-	if (held && !mine && !is_renewed(t, job, &item)) {
-		c->passed++;
-		return true;
-	}
+	if (held && !mine && !is_renewed(t, job, &item))
+		return ++c->passed != c->limit;
 	c->token = mine ? floor_token(t, item.version) : 0;
 	c->job = txn_copy(t, job);
 	return false;
@@ -271,20 +272,50 @@ static bool choose(void *arg, struct slice job)
 /* Who takes a job reads it, locks it and deletes it. */
 static int check_queue(const struct request *req)
 {
+	const struct range queue = {.prefix = req->range.prefix};
+
 	if (req->rights == NULL)
 		return 0;
 	for (int right = RIGHT_READ; right <= RIGHT_WRITE; right++)
-		if (!rights_cover(req->rights, (enum right)right, &req->range))
-			return rights_refuse_range(
-				req->rights, (enum right)right, &req->range);
+		if (!rights_cover(req->rights, (enum right)right, &queue))
+			return rights_refuse_range(req->rights,
+						   (enum right)right, &queue);
 	return 0;
+}
+
+static bool note_job(void *arg, struct slice job)
+{
+	(void)job;
+	*(bool *)arg = true;
+	return false;
+}
+
+/* The result of a take that passed only locked jobs, or none. */
+static int refuse_take(struct txn *t, const struct range *range,
+		       uint64_t passed)
+{
+	const struct range queue = {.prefix = range->prefix};
+	char text[KEY_TEXT_MAX];
+	bool any = passed != 0;
+	int r = 0;
+
+	if (!any && range->from.len != 0)
+		r = txn_scan(t, &queue, slice_of(NULL, 0), note_job, &any);
+	if (r != 0 || !any)
+		return r;
+	return err_set(KV_ECONDITION,
+		       "all jobs with prefix '%s' are held or in retry backoff",
+		       key_text(range->prefix, text));
 }
 
 int op_take(struct txn *t, const struct request *req, struct reply *reply)
 {
-	struct choice c = {.t = t, .holder = req->changes[0].value};
+	struct choice c = {
+		.t = t,
+		.holder = req->changes[0].value,
+		.limit = req->range.limit,
+	};
 	struct item *item = txn_alloc(t, sizeof(*item));
-	char text[KEY_TEXT_MAX];
 	int r = item != NULL ? check_queue(req) : txn_no_memory();
 
 	t->rights = NULL;
@@ -293,15 +324,11 @@ int op_take(struct txn *t, const struct request *req, struct reply *reply)
 	if (r != 0 || t->failed != 0)
 		return r != 0 ? r : t->failed;
 	reply->count = c.passed;
+	if (c.lock.len != 0)
+		reply->cursor = slice_of(c.lock.data + PREFIX_LEN,
+					 c.lock.len - PREFIX_LEN);
 	if (c.job.len == 0)
-		return c.passed == 0
-			       ? 0
-			       : err_set(KV_ECONDITION,
-					 "all jobs with prefix '%s' are held "
-					 "or in retry backoff (%" PRIu64
-					 " in all)",
-					 key_text(req->range.prefix, text),
-					 c.passed);
+		return refuse_take(t, &req->range, c.passed);
 	if (!txn_get(t, c.job, item))
 		return t->failed;
 	/* It may lie where the lock is going to be written. */
@@ -319,6 +346,7 @@ struct listing {
 	const struct rights *rights;
 	struct reply *reply;
 	size_t cap, bytes, max;
+	uint64_t limit; /* 0: none */
 };
 
 static int add_lock(struct listing *l, struct slice name)
@@ -358,7 +386,8 @@ static bool list_one(void *arg, struct slice key)
 	if (l->rights == NULL || rights_allow(l->rights, RIGHT_WRITE, name) ||
 	    rights_allow(l->rights, RIGHT_READ, name))
 		l->t->failed = add_lock(l, name);
-	return l->t->failed == 0;
+	return l->t->failed == 0 &&
+	       (l->limit == 0 || l->reply->nitems < l->limit);
 }
 
 int op_locks(struct txn *t, const struct request *req, struct reply *reply)
@@ -368,10 +397,13 @@ int op_locks(struct txn *t, const struct request *req, struct reply *reply)
 		.rights = req->rights,
 		.reply = reply,
 		.max = req->reply_max,
+		.limit = req->range.limit,
 	};
 	struct range range = {0};
 	int r = enter(t, req->range.prefix, &range.prefix);
 
+	if (r == 0)
+		r = enter(t, req->range.from, &range.from);
 	return r != 0 ? r
 		      : txn_scan(t, &range, slice_of(NULL, 0), list_one, &l);
 }

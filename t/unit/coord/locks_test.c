@@ -443,7 +443,7 @@ static void who_leaves_the_queue_has_nothing_of_it(void)
 	end();
 }
 
-static void who_waits_behind_many_that_failed_is_served_a_little_later(void)
+static void who_waits_behind_many_that_failed_is_served_at_once(void)
 {
 	char key[16];
 
@@ -457,8 +457,6 @@ static void who_waits_behind_many_that_failed_is_served_a_little_later(void)
 	}
 	take("b", TTL, KV_ALWAYS);
 	set_job("j:new", "x");
-	CHECK_TOLD("");
-	pass(200);
 	CHECK_TOLD("b:j:new=x/0 ");
 	end();
 }
@@ -515,7 +513,7 @@ TEST_MAIN(T(a_lock_that_heals_late_still_ends),
 	  T(a_job_that_failed_and_was_set_again_does_not_rest),
 	  T(a_job_that_is_done_too_late_is_done_if_nobody_has_it),
 	  T(who_leaves_the_queue_has_nothing_of_it),
-	  T(who_waits_behind_many_that_failed_is_served_a_little_later),
+	  T(who_waits_behind_many_that_failed_is_served_at_once),
 	  T(a_write_to_another_key_costs_a_waiter_nothing),
 	  T(a_job_is_free_when_the_time_of_its_worker_is_over),
 	  T(those_who_wait_keep_their_order),

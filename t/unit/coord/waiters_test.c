@@ -79,15 +79,22 @@ static void a_change_wakes_exactly_the_queues_of_its_key(void)
 	CHECK_INT(answers, 84);
 }
 
-static void a_throttled_queue_stays_woken(void)
+static void serve_later(void *arg, struct wait_queue *q, uint64_t now_ms)
+{
+	(void)arg;
+	(void)now_ms;
+	waiters_wake_queue(&table, q);
+}
+
+static void a_queue_woken_while_it_is_served_is_served_next_time(void)
 {
 	changed = slice_str("job:1");
 	waiters_init(&table);
 	wait_for(WAIT_PREFIX, slice_str("job:"));
-	waiters_find(&table, WAIT_PREFIX, slice_str("job:"))->not_before_ms = 5;
 	waiters_wake(&table, changed);
-	CHECK_INT(served(4), 0);
-	CHECK_INT(served(5), 1);
+	waiters_serve(&table, 0, serve_later, NULL);
+	CHECK_INT(served(0), 1);
+	CHECK_INT(served(0), 0);
 	waiters_end(&table, &(struct reply){0});
 }
 
@@ -137,6 +144,6 @@ static void only_an_abandoned_read_is_cancelled(void)
 }
 
 TEST_MAIN(T(a_change_wakes_exactly_the_queues_of_its_key),
-	  T(a_throttled_queue_stays_woken),
+	  T(a_queue_woken_while_it_is_served_is_served_next_time),
 	  T(nested_queues_are_served_oldest_first),
 	  T(only_an_abandoned_read_is_cancelled))
