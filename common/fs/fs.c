@@ -30,82 +30,132 @@
 
 struct posix_file {
 	struct file file;
-	int fd;
+	struct descriptor descriptor;
 	bool direct; /* see FS_DIRECT */
 };
 
-static int fd_of(struct file *f)
+static struct descriptor *descriptor_of(struct file *f)
 {
-	return ((struct posix_file *)f)->fd;
+	return &((struct posix_file *)f)->descriptor;
+}
+
+/* The descriptor for one operation, or -errno; then done(). */
+static int take(struct file *f)
+{
+	return descriptor_take(descriptor_of(f), NULL);
+}
+
+static int done(struct file *f, int result)
+{
+	descriptor_return(descriptor_of(f), false, 0);
+	return result;
 }
 
 static ssize_t posix_pread(struct file *f, void *buf, size_t len, uint64_t off)
 {
-	size_t done = 0;
+	int fd = take(f);
+	size_t got = 0;
 
-	while (done < len) {
-		ssize_t n = pread(fd_of(f), (char *)buf + done, len - done,
-				  (off_t)(off + done));
+	if (fd < 0)
+		return fd;
+	while (got < len) {
+		ssize_t n = pread(fd, (char *)buf + got, len - got,
+				  (off_t)(off + got));
 		if (n == 0)
 			break;
 		if (n < 0 && errno != EINTR)
-			return -errno;
+			return done(f, -errno);
 		if (n > 0)
-			done += (size_t)n;
+			got += (size_t)n;
 		/* The end of the file. The rest would not be aligned, which is
 		 * an error and not nothing. */
-		if (((struct posix_file *)f)->direct && done % SECTOR != 0)
+		if (((struct posix_file *)f)->direct && got % SECTOR != 0)
 			break;
 	}
-	return (ssize_t)done;
+	done(f, 0);
+	return (ssize_t)got;
 }
 
 static int posix_pwrite(struct file *f, const void *buf, size_t len,
 			uint64_t off)
 {
-	size_t done = 0;
+	int fd = take(f), r = 0;
+	size_t put = 0;
 
-	while (done < len) {
-		ssize_t n = pwrite(fd_of(f), (const char *)buf + done,
-				   len - done, (off_t)(off + done));
+	if (fd < 0)
+		return fd;
+	while (put < len && r == 0) {
+		ssize_t n = pwrite(fd, (const char *)buf + put, len - put,
+				   (off_t)(off + put));
 		if (n < 0 && errno != EINTR)
-			return -errno;
+			r = -errno;
 		if (n > 0)
-			done += (size_t)n;
+			put += (size_t)n;
 	}
-	return 0;
+	descriptor_return(descriptor_of(f), true, 0);
+	return r;
 }
 
 static int posix_sync(struct file *f)
 {
+	uint64_t writes;
+	int fd = descriptor_take(descriptor_of(f), &writes), r;
+
+	if (fd < 0)
+		return fd;
 	/* EINTR too is reported: whether the flush ended is not known. */
-	return fdatasync(fd_of(f)) == 0 ? 0 : -errno;
+	r = fdatasync(fd) == 0 ? 0 : -errno;
+	descriptor_return(descriptor_of(f), false, writes);
+	return r;
 }
 
 static int posix_size(struct file *f, uint64_t *size)
 {
+	int fd = take(f);
 	struct stat st;
 
-	if (fstat(fd_of(f), &st) != 0)
-		return -errno;
+	if (fd < 0)
+		return fd;
+	if (fstat(fd, &st) != 0)
+		return done(f, -errno);
 	*size = (uint64_t)st.st_size;
-	return 0;
+	return done(f, 0);
 }
 
 static int posix_truncate(struct file *f, uint64_t size)
 {
-	return ftruncate(fd_of(f), (off_t)size) == 0 ? 0 : -errno;
+	int fd = take(f), r;
+
+	if (fd < 0)
+		return fd;
+	r = ftruncate(fd, (off_t)size) == 0 ? 0 : -errno;
+	descriptor_return(descriptor_of(f), true, 0);
+	return r;
 }
 
 static int posix_map(struct file *f, size_t len, const void **out)
 {
-	return fs_map(fd_of(f), len, out);
+	int fd = take(f);
+
+	return fd < 0 ? fd : done(f, fs_map(fd, len, out));
 }
 
 static int posix_remap(struct file *f, const void *base, uint64_t off,
 		       size_t len)
 {
-	return fs_map_again(fd_of(f), base, off, len);
+	int fd = take(f);
+
+	return fd < 0 ? fd : done(f, fs_map_again(fd, base, off, len));
+}
+
+static void posix_unpin(struct file *f, const char *path)
+{
+	descriptor_unpin(descriptor_of(f), path);
+}
+
+static int posix_pin(struct file *f)
+{
+	return descriptor_pin(descriptor_of(f));
 }
 
 static void posix_unmap(struct file *f, const void *base, size_t len)
@@ -116,7 +166,7 @@ static void posix_unmap(struct file *f, const void *base, size_t len)
 
 static void posix_close(struct file *f)
 {
-	close(fd_of(f));
+	descriptor_close(descriptor_of(f));
 	free(f);
 }
 
@@ -131,11 +181,14 @@ static const struct file_ops posix_file_ops = {
 	.unmap = posix_unmap,
 	.is_resident = fs_map_is_resident,
 	.prefetch = fs_map_prefetch,
+	.unpin = posix_unpin,
+	.pin = posix_pin,
 	.close = posix_close,
 };
 
 /* Takes over the descriptor, also if it fails. */
-static int fs_file_new(int fd, bool direct, struct file **out)
+static int fs_file_new(struct fs_pool *pool, int fd, int flags,
+		       struct file **out)
 {
 	struct posix_file *f = malloc(sizeof(*f));
 
@@ -144,8 +197,12 @@ static int fs_file_new(int fd, bool direct, struct file **out)
 		return -ENOMEM;
 	}
 	f->file.ops = &posix_file_ops;
-	f->fd = fd;
-	f->direct = direct;
+	f->descriptor = (struct descriptor){
+		.pool = pool,
+		.fd = fd,
+		.flags = flags & FS_WRITE ? O_RDWR : O_RDONLY,
+	};
+	f->direct = (flags & FS_DIRECT) != 0;
 	*out = &f->file;
 	return 0;
 }
@@ -157,7 +214,13 @@ struct posix_fs {
 	const char *path; /* of the locked directory; NULL: none is */
 	int dir;	  /* it */
 	int lock;	  /* its file "lock"; -1: it has none */
+	struct fs_pool pool;
 };
+
+static struct fs_pool *pool_of(struct fs *fs)
+{
+	return &((struct posix_fs *)fs)->pool;
+}
 
 /* Where an operation takes place. */
 struct place {
@@ -390,8 +453,8 @@ static int unshare_file(const struct place *at, int shared)
 	return r == 0 ? fd : r;
 }
 
-static int posix_open(struct fs *fs, const char *path, int flags,
-		      struct file **out)
+static int open_once(struct fs *fs, const char *path, int flags,
+		     struct file **out)
 {
 	int how = flags & FS_WRITE ? O_RDWR : O_RDONLY;
 	struct place at;
@@ -408,7 +471,29 @@ static int posix_open(struct fs *fs, const char *path, int flags,
 	if (fd >= 0 && how == O_RDWR && at.dir != AT_FDCWD && is_shared(fd))
 		fd = unshare_file(&at, fd);
 	leave(&at);
-	return fd < 0 ? fd : fs_file_new(fd, (flags & FS_DIRECT) != 0, out);
+	return fd < 0 ? fd : fs_file_new(pool_of(fs), fd, flags, out);
+}
+
+static int posix_open(struct fs *fs, const char *path, int flags,
+		      struct file **out)
+{
+	int r = open_once(fs, path, flags, out);
+
+	if ((r == -EMFILE || r == -ENFILE) && fs_pool_drain(pool_of(fs)))
+		r = open_once(fs, path, flags, out);
+	return r;
+}
+
+static int posix_reopen(struct fs_pool *pool, const char *path, int flags)
+{
+	char *fs = (char *)pool - offsetof(struct posix_fs, pool);
+	struct place at;
+	int r = find((struct fs *)(void *)fs, path, &at);
+
+	if (r == 0)
+		r = open_file(at.dir, at.name, flags);
+	leave(&at);
+	return r;
 }
 
 static int posix_rename(struct fs *fs, const char *from, const char *to)
@@ -632,7 +717,14 @@ static int posix_lock(struct fs *fs, const char *path, const char *owner,
 	if (p == NULL)
 		return -ENOMEM;
 	memcpy(p + 1, path, strlen(path) + 1);
-	*p = (struct posix_fs){{&ops}, (const char *)(p + 1), -1, -1};
+	*p = (struct posix_fs){
+		.fs = {&ops},
+		.path = (const char *)(p + 1),
+		.dir = -1,
+		.lock = -1,
+		.pool = {.mutex = PTHREAD_MUTEX_INITIALIZER,
+			 .reopen = posix_reopen},
+	};
 	p->dir = open_dir(&(struct place){.dir = AT_FDCWD, .name = path});
 	if (p->dir < 0)
 		r = p->dir;
@@ -663,7 +755,11 @@ struct fs *fs_posix(void)
 		.inode = posix_inode,
 		.lock = posix_lock,
 	};
-	static struct posix_fs fs = {.fs = {&ops}};
+	static struct posix_fs fs = {
+		.fs = {&ops},
+		.pool = {.mutex = PTHREAD_MUTEX_INITIALIZER,
+			 .reopen = posix_reopen},
+	};
 
 	return &fs.fs;
 }

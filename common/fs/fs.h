@@ -16,6 +16,7 @@
 #ifndef BASE_FS_H
 #define BASE_FS_H
 
+#include <errno.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -106,6 +107,9 @@ struct file_ops {
 	/* See file_is_resident() and file_prefetch(). */
 	bool (*is_resident)(struct file *f, const void *at, size_t len);
 	void (*prefetch)(struct file *f, const void *at, size_t len);
+	/* See file_unpin(). Both are NULL where files take no descriptors. */
+	void (*unpin)(struct file *f, const char *path);
+	int (*pin)(struct file *f);
 	void (*close)(struct file *f);
 };
 
@@ -119,6 +123,13 @@ struct file {
 
 /* The file system of the machine; a static object, nothing to release. */
 struct fs *fs_posix(void);
+
+/* Whether -errno means that the process lacks descriptors or memory. That says
+ * nothing about the file. */
+static inline bool fs_is_exhausted(ssize_t r)
+{
+	return r == -EMFILE || r == -ENFILE || r == -ENOMEM;
+}
 
 static inline MUST_CHECK int fs_open(struct fs *fs, const char *path, int flags,
 				     struct file **out)
@@ -250,7 +261,8 @@ static inline MUST_CHECK int file_truncate(struct file *f, uint64_t size)
 
 /*
  * A read-only view of the first len bytes that shows later pwrites at once. It
- * outlives close; end it with file_unmap().
+ * outlives close; end it with file_unmap(). A page fault reads only its own
+ * page: use file_prefetch() before reading more than a few.
  *
  * A page that the disk cannot deliver, or that the file has lost, reads as
  * zeros from the first touch on, also when it is written later. So every use
@@ -270,8 +282,8 @@ static inline MUST_CHECK int file_map(struct file *f, size_t len,
 /*
  * Puts the file's own pages back into the map at `base`, where they hold the
  * bytes off..off+len: after they were repaired, or to see whether the trouble
- * has passed. f is that file. The map also begins to read page by page, so that
- * it gets what is good beside a bad sector. Others may read it meanwhile; one
+ * has passed. f is that file. The pages are read anew, one by one, so that the
+ * map gets what is good beside a bad sector. Others may read it meanwhile; one
  * that met the trouble just before may bring the zeros back. -EINVAL: the bytes
  * are not all in the map.
  *
@@ -318,6 +330,27 @@ void file_fetch(struct file *f, const void *at, size_t len);
 static inline void file_unmap(struct file *f, const void *base, size_t len)
 {
 	f->ops->unmap(f, base, len);
+}
+
+/*
+ * Lets the file system close the file's descriptor while it is not in use, and
+ * reopen it by `path` for the next operation. Only a few unpinned files keep
+ * theirs, besides those with writes that no sync has covered. Without memory
+ * the file stays pinned.
+ *
+ * Operations on an unpinned file can also fail as fs_open() does, or with
+ * -ESTALE if the file was deleted or replaced. Its maps are not affected.
+ */
+static inline void file_unpin(struct file *f, const char *path)
+{
+	if (f->ops->unpin != NULL)
+		f->ops->unpin(f, path);
+}
+
+/* The file keeps a descriptor again, as after fs_open(). */
+static inline MUST_CHECK int file_pin(struct file *f)
+{
+	return f->ops->pin != NULL ? f->ops->pin(f) : 0;
 }
 
 static inline void file_close(struct file *f)

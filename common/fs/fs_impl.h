@@ -6,9 +6,11 @@
 #ifndef BASE_FS_IMPL_H
 #define BASE_FS_IMPL_H
 
+#include <pthread.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 struct file;
 
@@ -23,5 +25,39 @@ void fs_unmap(const void *base, size_t len);
 /* fs_map.c: see file_is_resident() and file_prefetch(). */
 bool fs_map_is_resident(struct file *f, const void *at, size_t len);
 void fs_map_prefetch(struct file *f, const void *at, size_t len);
+
+/* ---- fs_pool.c ---- */
+
+#define FS_IDLE_MAX 8u
+
+/* One per file system. The mutex also protects its descriptors. */
+struct fs_pool {
+	pthread_mutex_t mutex;
+	/* Returns a descriptor or -errno. */
+	int (*reopen)(struct fs_pool *pool, const char *path, int flags);
+	struct descriptor *idle[FS_IDLE_MAX]; /* least recently used first */
+	unsigned nidle;
+};
+
+struct descriptor {
+	struct fs_pool *pool;
+	int fd;	    /* -1: closed by the pool */
+	int flags;  /* of open(2), to reopen it */
+	char *path; /* NULL: pinned */
+	dev_t device;
+	ino_t inode;
+	unsigned users;
+	uint64_t writes, synced; /* all writes; those that a sync has covered */
+};
+
+/* Returns the descriptor, or -errno. If given, *writes gets the number of
+ * completed writes, which a sync passes back as `synced`; others pass 0. */
+int descriptor_take(struct descriptor *d, uint64_t *writes);
+void descriptor_return(struct descriptor *d, bool wrote, uint64_t synced);
+void descriptor_unpin(struct descriptor *d, const char *path);
+int descriptor_pin(struct descriptor *d);
+void descriptor_close(struct descriptor *d);
+/* Closes the idle descriptors; false if there were none. */
+bool fs_pool_drain(struct fs_pool *pool);
 
 #endif

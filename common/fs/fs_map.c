@@ -195,6 +195,7 @@ int fs_map(int fd, size_t len, const void **out)
 		    MAP_SHARED | (len <= WHOLE_MAX ? MAP_POPULATE : 0), fd, 0);
 	if (base == MAP_FAILED)
 		return -errno;
+	madvise(base, len, MADV_RANDOM);
 	map = map_word(base, len);
 	while (!exchange(map, 0, map))
 		if (grow() != 0) {

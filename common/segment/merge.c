@@ -9,6 +9,10 @@
 
 #include <stdlib.h>
 
+/* Index blocks that all runs together read ahead, and that each may. */
+#define AHEAD_BLOCKS 8192u
+#define AHEAD_MIN 4u
+
 struct run {
 	struct segment *seg;
 	struct segment_index *index; /* NULL: it has none */
@@ -252,6 +256,9 @@ int merge_seek(struct merge *m, struct slice key)
 		struct run *run = &m->runs[i];
 		int r = run_seek(run, key);
 
+		if (run->reader.window > AHEAD_BLOCKS / m->nruns + AHEAD_MIN)
+			run->reader.window =
+				AHEAD_BLOCKS / m->nruns + AHEAD_MIN;
 		if (r == 0)
 			r = run_load(run);
 		if (r < 0)

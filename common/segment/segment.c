@@ -12,6 +12,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+/* At each multiple of this, readahead is extended to twice as much. The strides
+ * between serve a reader that has just begun. */
+#define WINDOW ((uint64_t)1 << 20)
+
 static const char *const suffixes[SEGMENT_FILES] = {
 	[SEGMENT_LOG] = ".log",
 	[SEGMENT_INDEX] = ".idx",
@@ -174,6 +178,44 @@ void segment_fetch(const struct segment *seg, uint64_t offset, uint64_t size)
 		file_fetch(seg->file, seg->base + offset, n);
 }
 
+void segment_prefetch_window(const struct segment *seg, uint64_t offset,
+			     uint64_t size)
+{
+	bool far =
+		(offset - RECORD_HEADER) / WINDOW != (offset + size) / WINDOW;
+
+	segment_prefetch(seg, offset,
+			 size + 2 * (far ? WINDOW : SEGMENT_STRIDE));
+}
+
+void segment_read_ahead_record(const struct segment *seg, uint64_t offset)
+{
+	struct record rec;
+
+	if (offset < seg->mapped &&
+	    record_decode(seg->base + offset, seg->mapped - offset, seg->seed,
+			  false, &rec))
+		segment_read_ahead(seg, offset, RECORD_HEADER + rec.length);
+}
+
+void segment_load(const struct segment *seg, uint64_t from, uint64_t to)
+{
+	for (uint64_t at = from; at < to; at += WINDOW) {
+		segment_prefetch(seg, at, to - at < WINDOW ? to - at : WINDOW);
+		if (at != from)
+			segment_fetch(seg, at - 1, 1);
+	}
+}
+
+void segment_unpin(const struct segment *seg, const char *dir)
+{
+	char *path = segment_path(dir, seg->header.number, SEGMENT_LOG);
+
+	if (path != NULL && seg->file != NULL)
+		file_unpin(seg->file, path);
+	free(path);
+}
+
 static int segment_read_header(struct segment *seg, const char *head,
 			       const char *path, uint64_t number,
 			       uint64_t store_id)
@@ -271,8 +313,14 @@ int segment_open_head(struct fs *fs, const char *dir, uint64_t number,
 		goto out;
 	}
 	/* What the disk does not deliver is damaged, as in a map. */
-	if (file_pread(seg->file, head, sizeof(head), 0) < 0)
+	r = (int)file_pread(seg->file, head, sizeof(head), 0);
+	if (fs_is_exhausted(r)) {
+		r = err_sys(-r, "cannot read '%s'", path);
+		goto out;
+	}
+	if (r < 0)
 		memset(head, 0, sizeof(head));
+	file_unpin(seg->file, path);
 	r = seg->mapped == 0
 		    ? err_set(KV_EDAMAGED, "'%s' is empty", path)
 		    : segment_read_header(seg, head, path, number, store_id);
@@ -293,6 +341,11 @@ int segment_need_map(struct segment *seg)
 {
 	int r = seg->base == NULL ? segment_map(seg) : 0;
 
+	if (r == -ENOMEM)
+		return err_set(KV_ENOMEM,
+			       "cannot map segment %llu: out of memory or "
+			       "address space, or vm.max_map_count is too low",
+			       (unsigned long long)seg->header.number);
 	return r == 0 ? 0
 		      : err_sys(-r, "cannot read segment %llu",
 				(unsigned long long)seg->header.number);

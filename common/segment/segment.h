@@ -50,6 +50,7 @@ struct segment {
 	bool released; /* its files may be gone already */
 	bool spoiled;  /* its file was deleted, or has lost what opening needs:
 			  compaction replaces it */
+	bool unlinked; /* its file is gone, so nothing in it can heal */
 	bool cut;      /* its file is too short, and gets its length back */
 	bool bad_index;	   /* it is damaged: to be made again */
 	uint64_t log_at;   /* of the log: so many bytes of it come before */
@@ -161,8 +162,8 @@ bool spare_name_parse(const char *name, uint64_t *n);
 struct segment *segment_new(const struct segment_header *header);
 void segment_free(struct segment *seg); /* unmaps and closes; NULL is allowed */
 
-/* Opens an existing file, reads header and seal, and maps it. Errors name the
- * file. */
+/* Opens an existing file, reads header and seal, and maps it. The file is
+ * unpinned. Errors name it. */
 MUST_CHECK int segment_open(struct fs *fs, const char *dir, uint64_t number,
 			    uint64_t store_id, bool writable,
 			    struct segment **out);
@@ -185,6 +186,39 @@ bool segment_is_resident(const struct segment *seg, uint64_t offset,
 void segment_prefetch(const struct segment *seg, uint64_t offset,
 		      uint64_t size);
 void segment_fetch(const struct segment *seg, uint64_t offset, uint64_t size);
+
+/*
+ * Readahead for a reader that goes through the segment in order: call it for
+ * each record or item before reading it. It keeps no state. Whenever the bytes
+ * cross a multiple of SEGMENT_STRIDE, they and at most 2 MiB after them are
+ * prefetched.
+ */
+#define SEGMENT_STRIDE ((uint64_t)128 << 10)
+
+void segment_prefetch_window(const struct segment *seg, uint64_t offset,
+			     uint64_t size);
+
+static inline void segment_read_ahead(const struct segment *seg,
+				      uint64_t offset, uint64_t size)
+{
+	/* A reader of items skips the header in front of each record. */
+	uint64_t from = offset - RECORD_HEADER;
+
+	if (from <= SEGMENT_RECORDS_AT ||
+	    from / SEGMENT_STRIDE != (offset + size) / SEGMENT_STRIDE)
+		segment_prefetch_window(seg, offset, size);
+}
+
+/* The same for the record at that offset, which need not be valid. */
+void segment_read_ahead_record(const struct segment *seg, uint64_t offset);
+
+/* Brings that part of the file into the page cache in order, and waits for all
+ * but the last window. For a reader that then jumps about in it. */
+void segment_load(const struct segment *seg, uint64_t from, uint64_t to);
+
+/* Its file, which has its final name in `dir`, takes no more appends and need
+ * not keep a descriptor: see file_unpin(). */
+void segment_unpin(const struct segment *seg, const char *dir);
 
 /* Writes the seal and syncs it; changes nothing in *seg. 0 or -errno. */
 MUST_CHECK int segment_write_seal(const struct segment *seg,

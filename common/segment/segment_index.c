@@ -31,6 +31,8 @@
 #define ENTRY 20u
 #define ROW 8u /* of the directory */
 
+#define WINDOW_BLOCKS 256u /* of readahead */
+
 struct segment_index {
 	struct file *file;
 	const char *base; /* NULL: only the header was read */
@@ -60,10 +62,14 @@ static bool index_has_last_record(const struct segment_index *ix,
 
 	if (ix->last == 0)
 		return ix->end == SEGMENT_RECORDS_AT;
-	return ix->last < seg->mapped &&
-	       file_pread(seg->file, head, RECORD_HEADER, ix->last) ==
-		       (ssize_t)RECORD_HEADER &&
-	       get_le64(head) == ix->last_sum &&
+	if (ix->last > seg->mapped - RECORD_HEADER)
+		return false;
+	if (seg->base != NULL)
+		memcpy(head, seg->base + ix->last, RECORD_HEADER);
+	else if (file_pread(seg->file, head, RECORD_HEADER, ix->last) !=
+		 (ssize_t)RECORD_HEADER)
+		return false;
+	return get_le64(head) == ix->last_sum &&
 	       record_decode(head, seg->mapped - ix->last, seg->seed, false,
 			     &rec) &&
 	       ix->last + RECORD_HEADER + rec.length == ix->end;
@@ -110,11 +116,16 @@ int segment_index_map(struct segment_index *ix, const struct segment *seg)
 	r = file_map(ix->file, ix->size, &base);
 	if (r == -ENOMEM)
 		return err_set(KV_ENOMEM,
-			       "out of memory for the index of a segment");
+			       "cannot map the index of a segment: out of "
+			       "memory or address space, or vm.max_map_count "
+			       "is too low");
+	if (fs_is_exhausted(r))
+		return err_sys(-r, "cannot map the index of a segment");
 	if (r != 0)
 		return index_damaged();
 	ix->base = base;
 	ix->rows = ix->base + ix->size - ROW * ix->nblocks;
+	file_prefetch(ix->file, ix->rows, ROW * ix->nblocks);
 	return index_has_last_record(ix, seg) &&
 			       ix->rows_sum ==
 				       XXH3_64bits_withSeed(ix->rows,
@@ -155,6 +166,7 @@ int segment_index_open(struct fs *fs, const char *dir,
 		r = segment_index_map(ix, seg);
 	if (r == KV_EDAMAGED)
 		err_set(r, "'%s' is damaged", path);
+	file_unpin(ix->file, path);
 out:
 	if (r == 0)
 		*out = ix;
@@ -296,7 +308,26 @@ static bool enter(struct index_reader *r, size_t i)
 
 void segment_index_read(struct index_reader *r, const struct segment_index *ix)
 {
-	*r = (struct index_reader){.ix = ix};
+	*r = (struct index_reader){.ix = ix, .window = WINDOW_BLOCKS};
+}
+
+/* Before the next block is entered. A lookup enters at most two. */
+static void read_ahead(struct index_reader *r)
+{
+	const struct segment_index *ix = r->ix;
+	size_t read = r->block - r->begun;
+	size_t window = 4 * read < r->window ? 4 * read : r->window;
+	size_t first = r->ahead > r->block ? r->ahead : r->block;
+	const char *from, *to;
+
+	if (read < 2 || first > r->block + window / 2 || first >= ix->nblocks)
+		return;
+	r->ahead = r->block + window;
+	from = block_at(ix, first);
+	to = r->ahead < ix->nblocks ? block_at(ix, r->ahead)
+				    : ix->rows - KEY_FILTER_LINE * ix->nlines;
+	if (from < to && to <= ix->rows)
+		file_prefetch(ix->file, from, (size_t)(to - from));
 }
 
 int segment_index_next(struct index_reader *r, struct index_entry *e)
@@ -306,6 +337,7 @@ int segment_index_next(struct index_reader *r, struct index_entry *e)
 	if (r->left == 0) {
 		if (r->block == r->ix->nblocks)
 			return 0;
+		read_ahead(r);
 		if (!enter(r, r->block))
 			return index_damaged();
 	}
@@ -343,7 +375,7 @@ int segment_index_seek(struct index_reader *r, const struct segment_index *ix,
 	segment_index_read(r, ix);
 	if (ix->nblocks == 0 || key.len == 0)
 		return 0;
-	first = r->block = find_block(ix, key);
+	first = r->begun = r->block = find_block(ix, key);
 	do {
 		before = *r;
 		if (r->left == 0 && r->block == ix->nblocks)
@@ -401,6 +433,9 @@ bool segment_index_filter_is_sound(const struct segment_index *ix)
 {
 	char room[KEY_FILTER_LINE];
 
+	if (ix->base != NULL)
+		file_prefetch(ix->file, line_at(ix, 0, room),
+			      KEY_FILTER_LINE * ix->nlines);
 	for (size_t i = 0; i < ix->nlines; i++) {
 		const char *line = line_at(ix, i, room);
 

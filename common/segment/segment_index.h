@@ -77,12 +77,14 @@ uint64_t segment_index_records(const struct segment_index *ix);
 bool segment_index_may_have(const struct segment_index *ix, struct slice key);
 bool segment_index_filter_is_sound(const struct segment_index *ix);
 
-/* Reading all entries in order. */
+/* Reading all entries in order. Readahead grows with what has been read. */
 struct index_reader {
 	const struct segment_index *ix;
 	size_t block; /* the next one */
 	const char *at, *end;
-	uint32_t left; /* entries in the current block */
+	uint32_t left;	     /* entries in the current block */
+	size_t begun, ahead; /* blocks: the first; the first not prefetched */
+	size_t window;	     /* blocks to prefetch at most; may be lowered */
 };
 void segment_index_read(struct index_reader *r, const struct segment_index *ix);
 /* Begins with the first entry that is not before the key. KV_EDAMAGED: a block

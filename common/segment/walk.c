@@ -38,6 +38,7 @@ int walk_next(struct walk *w)
 {
 	if (w->at >= w->end)
 		return 0;
+	segment_read_ahead_record(w->seg, w->at);
 	if (!codec_record(w->seg->format, w->seg->base + w->at, w->end - w->at,
 			  w->seg->seed, w->verify, &w->record))
 		return damaged(w->seg, w->at, "no valid record");
@@ -88,18 +89,33 @@ static int stale_add(struct tail *tail, uint64_t at)
 	return 0;
 }
 
+static bool is_zero_from(const struct segment *seg, uint64_t at)
+{
+	for (; at < seg->mapped; at += SEGMENT_STRIDE) {
+		uint64_t left = seg->mapped - at;
+		uint64_t n = left < SEGMENT_STRIDE ? left : SEGMENT_STRIDE;
+
+		segment_read_ahead(seg, at, n);
+		if (!bytes_all_zero(seg->base + at, n))
+			return false;
+	}
+	return true;
+}
+
 /* Looks behind the last record that can be read for valid ones. */
 static int tail_look_behind(const struct segment *seg, struct tail *tail)
 {
 	uint32_t magic = record_magic(seg->seed);
 	struct record rec;
 
-	if (bytes_all_zero(seg->base + tail->end, seg->mapped - tail->end))
+	if (is_zero_from(seg, tail->end))
 		return 0; /* as nearly always */
 	for (uint64_t at = tail->end; at + RECORD_HEADER <= seg->mapped;
 	     at += RECORD_ALIGN) {
 		int r;
 
+		if (at % SEGMENT_STRIDE == 0)
+			segment_read_ahead(seg, at, 0);
 		if (get_le32(seg->base + at + 8) != magic)
 			continue;
 		if (codec_record(seg->format, seg->base + at, seg->mapped - at,
@@ -149,6 +165,8 @@ int tail_find(const struct segment *seg, uint64_t from, bool entries,
 	int r = 0;
 
 	*tail = all;
+	segment_prefetch(seg, from, SEGMENT_STRIDE);
+	segment_read_ahead_record(seg, at);
 	while (codec_record(seg->format, seg->base + at, seg->mapped - at,
 			    seg->seed, true, &rec)) {
 		/* All in front of its write was on disk. */
@@ -158,6 +176,7 @@ int tail_find(const struct segment *seg, uint64_t from, bool entries,
 		}
 		last = at;
 		at += RECORD_HEADER + rec.length;
+		segment_read_ahead_record(seg, at);
 		tail_count(&all, &rec);
 		if (at == seg->least_end) {
 			all.unsure = at;

@@ -73,9 +73,11 @@ static int read_manifest(const struct segment *seg, struct manifest *m,
 			 struct buf *others, struct buf *replaced)
 {
 	char at[MANIFEST_SIZE];
+	ssize_t n = file_pread(seg->file, at, sizeof(at), SEGMENT_MANIFEST_AT);
 
-	if (file_pread(seg->file, at, sizeof(at), SEGMENT_MANIFEST_AT) !=
-	    (ssize_t)sizeof(at))
+	if (fs_is_exhausted(n))
+		return err_sys((int)-n, "cannot read a manifest");
+	if (n != (ssize_t)sizeof(at))
 		return lost_manifest(seg);
 	return manifest_decode(at, seg->seed, m, others, replaced)
 		       ? 0

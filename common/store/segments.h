@@ -96,7 +96,7 @@ MUST_CHECK int segments_make_manifest(struct segment_table *t,
 typedef int store_missing_fn(void *arg, uint64_t number);
 
 /* After the segments have been opened: finds those that are missing. 0, what fn
- * returned, or KV_ENOMEM. */
+ * returned, or the error of reading a manifest. */
 MUST_CHECK int store_find_missing(struct store *s, store_missing_fn *fn,
 				  void *arg);
 /* The same: 0, or KV_EDAMAGED, naming the first. */

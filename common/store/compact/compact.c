@@ -46,6 +46,9 @@
 #define VICTIMS_MAX 64
 #define CHUNK_ITEMS 256
 
+/* A victim is read in order if at least this part of it is live. */
+#define DENSE_PART 16
+
 enum phase {
 	COPY,
 	FINISH,
@@ -78,6 +81,8 @@ struct compaction {
 
 	/* Where reading stands. */
 	size_t victim;
+	size_t loaded;		 /* victims that load_victim() has seen */
+	bool dense[VICTIMS_MAX]; /* worth reading from end to end */
 	struct index_reader reader;
 	struct chunk_item chunk[CHUNK_ITEMS];
 	size_t nchunk, chunk_victim;
@@ -234,6 +239,7 @@ static bool compaction_start(struct store *s)
 	for (size_t i = 0; i < c->nvictims; i++) {
 		c->victims[i]->victim = true;
 		c->victims[i]->revived = false;
+		c->dense[i] = victims[i]->live >= victims[i]->tail / DENSE_PART;
 		log_chain_trim(s->log, c->victims[i]);
 	}
 	if (!retention_heals(s) && n == 1 && segment_is_opaque(victims[0]))
@@ -336,6 +342,18 @@ static bool tombstone_needed(struct compaction *c, const struct index_entry *e)
 	}
 	c->out_tombstones_due = c->out_tombstones_due || needed;
 	return needed;
+}
+
+/* Items are copied in the order of their keys, which is none on disk. */
+static void load_victim(struct compaction *c)
+{
+	const struct segment *seg = c->victims[c->victim];
+
+	if (c->loaded > c->victim)
+		return;
+	c->loaded = c->victim + 1;
+	if (c->dense[c->victim])
+		segment_load(seg, 0, seg->tail);
 }
 
 /* All of a chunk is of one victim. */
@@ -482,12 +500,37 @@ static int copy_item(struct compaction *c, const struct chunk_item *ci)
 	return 0;
 }
 
+/* Starts the reads of all wanted items, unless the first and the last suggest
+ * that the victim is in the page cache. */
+static void prefetch_chunk(const struct compaction *c)
+{
+	const struct segment *seg = c->victims[c->chunk_victim];
+	const struct index_entry *first = NULL, *last = NULL;
+
+	for (size_t i = 0; i < c->nchunk; i++) {
+		if (!c->chunk[i].wanted)
+			continue;
+		last = &c->chunk[i].entry;
+		if (first == NULL)
+			first = last;
+	}
+	if (first == NULL ||
+	    (segment_is_resident(seg, first->offset, first->size) &&
+	     segment_is_resident(seg, last->offset, last->size)))
+		return;
+	for (size_t i = 0; i < c->nchunk; i++)
+		if (c->chunk[i].wanted)
+			segment_prefetch(seg, c->chunk[i].entry.offset,
+					 c->chunk[i].entry.size);
+}
+
 /* Copies what is wanted of the chunk. */
 static int write_chunk(struct compaction *c, uint64_t *bytes)
 {
 	const char *base = c->victims[c->chunk_victim]->base;
 	int r = 0;
 
+	prefetch_chunk(c);
 	for (size_t i = 0; i < c->nchunk && r == 0; i++) {
 		if (i + ITEMS_AHEAD < c->nchunk &&
 		    c->chunk[i + ITEMS_AHEAD].wanted)
@@ -526,6 +569,8 @@ static int compact_copy(struct store *s, struct compaction *c)
 		return err_sys(-r, "cannot write '%s'", c->out_tmp);
 	pace(s, bytes);
 	c->nchunk = 0;
+	if (c->source != ALL_READ)
+		load_victim(c);
 	return c->source == VICTIM_INDEX ? read_chunk(c) : 0;
 }
 
@@ -651,6 +696,7 @@ static void finish_end(struct store *s, struct compaction *c)
 	c->phase = SWITCH;
 	out->state = SEGMENT_SEALED;
 	out->durable = out->tail;
+	segment_unpin(out, s->dir);
 	out->tombstones = c->out_tombstones;
 	out->tombstone_newest = c->out_tombstone_newest;
 	s->stats.compacted_bytes += out->tail - SEGMENT_RECORDS_AT;
@@ -661,6 +707,32 @@ static void finish_end(struct store *s, struct compaction *c)
 }
 
 /* SWITCH */
+
+/* Reads the keys that switch_end() is about to look up, so that the owner does
+ * not wait for them. */
+static void switch_run(const struct compaction *c)
+{
+	const struct move *moves = (void *)c->moves.data;
+	size_t end = c->moves.len / sizeof(*moves);
+	uint64_t from, span;
+
+	if (end > c->switched + (size_t)SWITCH_BATCH * SWITCH_BATCHES)
+		end = c->switched + (size_t)SWITCH_BATCH * SWITCH_BATCHES;
+	if (end == c->switched)
+		return;
+	from = location_offset(moves[c->switched].to);
+	span = location_offset(moves[end - 1].to) - from;
+	if (span <= CHUNK_BYTES)
+		segment_prefetch(c->out, from, span);
+	for (size_t i = c->switched; i < end; i++) {
+		uint64_t at = location_offset(moves[i].to);
+		struct slice key = item_key(c->out->base + at);
+		uint64_t last = (uint64_t)(key.data - c->out->base) + key.len;
+
+		if (at / FS_DIRECT_ALIGN != last / FS_DIRECT_ALIGN)
+			segment_fetch(c->out, at, last - at);
+	}
+}
 
 static void switch_some(struct store *s, const struct move *moves, size_t n)
 {
@@ -796,14 +868,17 @@ int compact_run(struct store *s)
 		return copy_run(s, c);
 	case FINISH:
 		return finish_run(s, c);
+	case SWITCH:
+		switch_run(c);
+		break;
 	case RELEASE:
 		return release_run(s, c);
 	case CLOSE:
 		close_victims(c);
-		return 0;
-	default:
-		return 0;
+		buf_release(&c->moves);
+		break;
 	}
+	return 0;
 }
 
 void compact_end(struct store *s)

@@ -143,9 +143,16 @@ static int seal_run(struct store_task *task)
 {
 	struct store *s = task->store;
 	struct segment *seg = task->seg;
-	int r = make_index(task);
+	bool seals = !segment_sealed(seg) && !seg->failed;
+	/* First, so that lack of a descriptor is not taken for a failed write.
+	 */
+	int r = seals ? file_pin(seg->file) : 0;
 
-	if (r != 0 || segment_sealed(seg) || seg->failed)
+	if (r != 0)
+		return err_sys(-r, "cannot open segment %llu of '%s'",
+			       (unsigned long long)seg->header.number, s->dir);
+	r = make_index(task);
+	if (r != 0 || !seals || seg->failed)
 		return r;
 	task->seal.records = task->records;
 	r = segment_write_seal(seg, &task->seal);
@@ -190,6 +197,8 @@ static void seal_end(struct store *s, struct store_task *task)
 		if (retention_replays(s))
 			store_fail(s, task->result, task->why);
 	}
+	if (segment_sealed(seg) || seg->failed)
+		segment_unpin(seg, s->dir);
 }
 
 /* The wall clock may go back: then it is due, too. */

@@ -123,8 +123,13 @@ int store_build_index(struct store *s)
 	r = merge_begin(&m, merged, n);
 	if (r == 0)
 		r = merge_seek(&m, slice_of(NULL, 0));
-	while (r == 0 && (r = merge_next(&m, &seg, &e)) == 1)
+	while (r == 0 && (r = merge_next(&m, &seg, &e)) == 1) {
 		r = store_learn(s, seg, &e, true);
+		if (r == 0)
+			r = store_limit_load(s);
+	}
+	if (r == 0)
+		r = store_check_fit(s);
 	if (r == 0 && (index_load_end(s->keys.index) != 0 ||
 		       index_load_end(s->keys.system) != 0))
 		r = err_set(KV_ENOMEM, "out of memory for the index");

@@ -390,6 +390,7 @@ static enum found read_items(struct follow *f, struct follow_step *step,
 
 		if (!item_decode(at, end - f->item, &item))
 			return GAP;
+		segment_read_ahead(seg, f->item, item.size);
 		wanted = is_wanted(f, step, &item);
 		step->waits = wanted && item.value.len > step->value_max;
 		if (step->waits)
@@ -436,6 +437,9 @@ static enum found read_record(struct store *s, struct follow *f,
 	/* What a store alone writes without items is no change. */
 	counts = commit_counts(s, rec.count);
 	if (f->pass_to != 0 && counts) {
+		if (rec.length < SEGMENT_STRIDE)
+			segment_read_ahead(seg, f->at,
+					   RECORD_HEADER + rec.length);
 		r = pass(f, &rec);
 	} else if (counts) {
 		if (f->item == 0) {

@@ -145,11 +145,11 @@ static int open_segments(struct store *s, const struct found *found)
 
 /* The end of a segment as a later one's header has it. One that an interrupted
  * upgrade has converted has other offsets, and ends with its file. */
-static void learn_end(struct store *s, const struct segment *next)
+static void learn_end(struct store *s, struct segment *seg)
 {
-	SEGMENTS_FOREACH (seg, &s->segs) {
+	SEGMENTS_FOREACH (next, &s->segs) {
 		if (seg->header.number != next->header.prev_number ||
-		    seg->format != next->format || segment_sealed(seg) ||
+		    seg->format != next->format ||
 		    next->header.prev_end > seg->mapped ||
 		    next->header.prev_end < SEGMENT_RECORDS_AT)
 			continue;
@@ -217,7 +217,8 @@ static int open_index(struct store *s, struct segment *seg)
 static int settle_ends(struct store *s, bool *was_closed)
 {
 	SEGMENTS_FOREACH (seg, &s->segs)
-		learn_end(s, seg);
+		if (!segment_sealed(seg))
+			learn_end(s, seg);
 	SEGMENTS_FOREACH (seg, &s->segs) {
 		int r = 0;
 
@@ -292,6 +293,14 @@ static int adopt_spares(struct store *s, const struct buf *names)
 	return 0;
 }
 
+/* An append must not fail for lack of a descriptor. */
+static int pin_active(struct store *s)
+{
+	int r = s->segs.active != NULL ? file_pin(s->segs.active->file) : 0;
+
+	return r == 0 ? 0 : err_sys(-r, "cannot open '%s'", s->dir);
+}
+
 static int recover_found(struct store *s, struct found *found)
 {
 	int r = open_segments(s, found);
@@ -302,6 +311,8 @@ static int recover_found(struct store *s, struct found *found)
 		r = log_drop_replaced(s);
 	if (r == 0)
 		r = settle_ends(s, &found->was_closed);
+	if (r == 0 && !s->options.read_only)
+		r = pin_active(s);
 	if (r == 0)
 		r = on_demand(s) ? demand_begin(s) : store_build_index(s);
 	if (r == 0 && retention_replays(s))
@@ -459,6 +470,7 @@ static struct store *store_new(const char *dir,
 		return NULL;
 	TAILQ_INIT(&s->commit.groups);
 	s->options = *options;
+	s->memory.budget = options->memory;
 	s->fs = options->fs != NULL ? options->fs : fs_posix();
 	arc4random_buf(&s->commit.run, sizeof(s->commit.run));
 	s->commit.run |= (uint64_t)1 << 63; /* it never is RECORD_FINAL */

@@ -327,6 +327,7 @@ static int convert(struct store *s, struct segment *from)
 		segment_free(to);
 		return r;
 	}
+	segment_unpin(to, s->dir);
 	to->slot = from->slot;
 	s->segs.slots[to->slot] = to;
 	if (s->segs.active == from)

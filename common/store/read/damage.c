@@ -254,7 +254,8 @@ bool store_may_not_open(const struct store *s, bool *for_good)
 		lacks = lacks || seg->spoiled || seg->cut;
 		*for_good = *for_good ||
 			    (seg->spoiled && (retention_needs(s, seg) ||
-					      segment_is_foreign(seg)));
+					      segment_is_foreign(seg) ||
+					      (seg->unlinked && seg->damaged)));
 		if (!segment_sealed(seg) ||
 		    (seg->index != NULL && !seg->bad_index))
 			continue;
@@ -357,12 +358,14 @@ int store_mend(struct store *s, struct segment *seg, uint64_t at,
 {
 	int r = file_pwrite(seg->file, bytes.data, bytes.len, at);
 
+	/* The file could not be reopened: there is nothing to sync. */
+	seg->mended = seg->mended || (r != -ESTALE && !fs_is_exhausted(r));
+	seg->unlinked = seg->unlinked || r == -ESTALE;
 	if (r == -EIO)
 		r = write_pages(seg, bytes, at);
 	/* Readers have zeros in the place of pages that could not be read. */
 	if (r == 0 && !bytes_equal(seg->base + at, bytes.data, bytes.len))
 		r = file_remap(seg->file, seg->base, at, bytes.len);
-	seg->mended = true;
 	seg->replaced++;
 	return r == 0 ? 0
 		      : err_sys(-r, "cannot repair segment %llu of '%s'",

@@ -11,6 +11,10 @@
 
 #define PART_SIZE ((uint64_t)2 << 20)
 
+/* A larger item is prefetched, in place of a page fault for each page. The
+ * system call costs little next to its checksum. */
+#define LARGE_ITEM (32u << 10)
+
 /* An item cannot be read: true if it may be worth another try. */
 __attribute__((cold, noinline)) static bool damage_ask_disk(struct segment *seg,
 							    location at)
@@ -55,11 +59,13 @@ __attribute__((cold)) static bool fits_index(const struct segment *seg,
 static inline bool read_item(const struct segment *seg, uint64_t at,
 			     struct stored_item *item)
 {
+	if (!codec_item(seg->format, seg->base + at, seg->durable - at, item))
+		return false;
+	if (item->size > LARGE_ITEM)
+		segment_prefetch(seg, at, item->size);
 	/* A recycled file may still have what it held before where a disk lost
 	 * a write: that is sound, but too old. */
-	return codec_item(seg->format, seg->base + at, seg->durable - at,
-			  item) &&
-	       codec_item_sound(seg->format, seg->base + at, item) &&
+	return codec_item_sound(seg->format, seg->base + at, item) &&
 	       (item->version > seg->header.base_version ||
 		seg->header.compacted) &&
 	       !segment_is_foreign(seg) &&

@@ -41,7 +41,7 @@ struct salvage {
 	void *arg;
 	struct store_salvage_report *report;
 	uint64_t expired_ms; /* the expiry floor */
-	bool failed;	     /* out of memory */
+	int failed;	     /* -errno: out of memory or descriptors */
 };
 
 /* A place for one more element of an array that doubles. */
@@ -55,7 +55,7 @@ static void *grow(struct salvage *v, void *list, size_t n, size_t *cap,
 		return list;
 	p = realloc(list, more * size);
 	if (p == NULL) {
-		v->failed = true;
+		v->failed = -ENOMEM;
 		return list;
 	}
 	*cap = more;
@@ -99,7 +99,7 @@ static void add_segment(void *arg, const char *name)
 	seg = segment_new(&header);
 	if (path == NULL || seg == NULL ||
 	    segments_add(&v->from->segs, seg, v->from->dir) != 0) {
-		v->failed = true;
+		v->failed = -ENOMEM;
 		free(path);
 		segment_free(seg);
 		return;
@@ -107,9 +107,11 @@ static void add_segment(void *arg, const char *name)
 	r = fs_open(v->from->fs, path, FS_READ, &seg->file);
 	if (r == 0)
 		r = segment_map(seg);
+	if (seg->file != NULL)
+		file_unpin(seg->file, path);
 	free(path);
-	if (r == -ENOMEM) { /* which is no damage */
-		v->failed = true;
+	if (fs_is_exhausted(r)) { /* which is no damage */
+		v->failed = r;
 		return;
 	}
 	if (r != 0 || seg->mapped < SEGMENT_RECORDS_AT) {
@@ -136,7 +138,7 @@ static void read_id(struct salvage *v)
 	int r = directory_read(s->fs, s->dir, "kv.format", text,
 			       sizeof(text) - 1);
 
-	v->failed = r == -ENOMEM;
+	v->failed = fs_is_exhausted(r) ? r : 0;
 	if (sscanf(text, "kv-store %*u id %llx", &id) == 1)
 		s->ident.id = id;
 }
@@ -148,7 +150,8 @@ static unsigned detect_format(const struct segment *seg)
 	struct record rec;
 
 	for (uint64_t at = SEGMENT_RECORDS_AT; at < seg->mapped;
-	     at += RECORD_ALIGN)
+	     at += RECORD_ALIGN) {
+		segment_read_ahead(seg, at, 0);
 		for (unsigned format = FORMAT_1; format <= FORMAT_VERSION;
 		     format++)
 			if (codec_record(format, seg->base + at,
@@ -156,6 +159,7 @@ static unsigned detect_format(const struct segment *seg)
 					 &rec) &&
 			    rec.count != 0)
 				return format;
+	}
 	return FORMAT_VERSION;
 }
 
@@ -206,6 +210,7 @@ static int add_item(void *arg, const struct stored_item *item, uint64_t offset)
 	v->items[v->nitems++] = (struct found_item){
 		.item = *item,
 		.prefix = key_prefix(item->key),
+		.seg = v->seg,
 		.lost = offset != 0 &&
 			!codec_item_sound(v->seg->format, v->seg->base + offset,
 					  item),
@@ -230,11 +235,15 @@ static void add_gap(struct salvage *v, const struct segment *seg, uint64_t from,
 static uint64_t next_valid(const struct segment *seg, uint64_t at,
 			   struct record *rec)
 {
-	while (at < seg->tail &&
-	       !codec_record(seg->format, seg->base + at, seg->tail - at,
-			     seg->seed, true, rec))
-		at += RECORD_ALIGN;
-	return at < seg->tail ? at : seg->tail;
+	for (; at < seg->tail; at += RECORD_ALIGN) {
+		if (at % SEGMENT_STRIDE == 0)
+			segment_read_ahead(seg, at, 0);
+		segment_read_ahead_record(seg, at);
+		if (codec_record(seg->format, seg->base + at, seg->tail - at,
+				 seg->seed, true, rec))
+			return at;
+	}
+	return seg->tail;
 }
 
 /* The records of a truncated file stop at `at`. Nothing is lost only if an
@@ -305,7 +314,8 @@ static void search_index(struct salvage *v, struct segment *seg)
 	if (v->ngaps == 0)
 		return;
 	r = segment_index_open(v->from->fs, v->from->dir, seg, &seg->index);
-	v->failed = v->failed || r == KV_ENOMEM;
+	if (r == KV_ENOMEM || r == KV_EFULL)
+		v->failed = r == KV_ENOMEM ? -ENOMEM : -EMFILE;
 	if (r != 0) {
 		v->report->unnamed = true;
 		return;
@@ -404,6 +414,9 @@ static void choose(struct salvage *v, const struct found_item *list, size_t n,
 	if (!found || (list[i].item.expires_ms != 0 &&
 		       list[i].item.expires_ms <= v->expired_ms))
 		return;
+	if (list[i].item.value.len > FS_DIRECT_ALIGN)
+		file_prefetch(list[i].seg->file, list[i].item.value.data,
+			      list[i].item.value.len);
 	batch[(*used)++] = (struct change){
 		.kind = CHANGE_SET,
 		.key = list[i].item.key,
@@ -455,6 +468,8 @@ static int search_all(struct salvage *v)
 		return err_set(KV_EFORMAT, "'%s' contains no segments",
 			       from->dir);
 	SEGMENTS_FOREACH (seg, &from->segs) {
+		if (v->failed)
+			break;
 		if (seg->format > FORMAT_VERSION)
 			return err_set(KV_EFORMAT,
 				       "cannot salvage '%s': it has format "
@@ -464,10 +479,11 @@ static int search_all(struct salvage *v)
 		search_segment(v, seg);
 		search_index(v, seg);
 	}
-	r = v->failed ? KV_ENOMEM : store_find_missing(from, say_missing, v);
-	if (r != 0 || v->failed)
-		return err_set(KV_ENOMEM,
-			       "cannot salvage the store: out of memory");
+	if (v->failed)
+		return err_sys(-v->failed, "cannot salvage '%s'", from->dir);
+	r = store_find_missing(from, say_missing, v);
+	if (r != 0)
+		return r;
 	if (v->report->unnamed)
 		say(v, "some lost keys cannot be identified: keys changed or "
 		       "deleted in the damaged parts may have reverted to "

@@ -28,6 +28,7 @@ struct store_scrub {
 	uint64_t bad_from, bad_to; /* in it; the same: nothing */
 	bool gone;		   /* the file is not there any more */
 	bool cut;		   /* it is too short */
+	bool exhausted; /* of descriptors or memory: try again later */
 
 	struct file *file;
 	char *window; /* a part of the file */
@@ -127,9 +128,10 @@ static const char *want(struct store_scrub *job, uint64_t at, size_t n)
 		job->cap = job->window != NULL ? need : 0;
 		job->len = 0;
 	}
-	if (job->window == NULL)
-		return NULL;
-	got = file_pread(job->file, job->window, need, begin);
+	got = job->window == NULL
+		      ? -ENOMEM
+		      : file_pread(job->file, job->window, need, begin);
+	job->exhausted = job->exhausted || fs_is_exhausted(got);
 	job->at = begin;
 	job->len = got > 0 ? (size_t)got : 0;
 	return at + n <= job->at + job->len ? job->window + (at - begin) : NULL;
@@ -198,6 +200,7 @@ void store_scrub_run(struct store_scrub *job)
 	uint64_t size;
 
 	job->gone = r == -ENOENT;
+	job->exhausted = fs_is_exhausted(r);
 	if (r != 0)
 		return;
 	job->cut = file_size(job->file, &size) == 0 && size < job->size;
@@ -249,6 +252,7 @@ static uint64_t cached_record(const struct segment *seg, uint64_t at)
 {
 	struct record rec;
 
+	segment_read_ahead_record(seg, at);
 	return record_decode(seg->base + at, seg->tail - at, seg->seed, true,
 			     &rec) &&
 			       record_values_sound(seg->base + at)
@@ -342,6 +346,12 @@ bool store_scrub_end(struct store *s, struct store_scrub *job)
 	bool was_spoiled = seg == NULL || seg->spoiled, news;
 
 	s->scrub.running = false;
+	if (job->exhausted) {
+		s->scrub.next_ms = clock_monotonic_ms() + EMPTY_MS;
+		free(job->path);
+		free(job);
+		return false;
+	}
 	s->scrub.any = true;
 	s->scrub.number = job->number;
 	s->scrub.at = job->to;
