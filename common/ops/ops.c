@@ -290,6 +290,9 @@ int op_delete_range(struct txn *t, const struct range *range, uint64_t *deleted)
 	d.max = txn_count(t, &all);
 	if (t->failed != 0 || d.max == 0)
 		return t->failed;
+	*deleted = d.max;
+	if (txn_delete_prefix(t, &all, d.max) || t->failed != 0)
+		return t->failed;
 	d.list = txn_alloc(t, d.max * sizeof(*d.list));
 	if (d.list == NULL)
 		return txn_no_memory();

@@ -194,7 +194,8 @@ static int scan_snapshot(struct page *p)
 	r = txn_scan_snapshot(p->txn, id, &at, add, p);
 	if (r == 0)
 		r = p->failed;
-	return r != 0 || !p->full ? r : write_snapshot_cursor(p, id, at);
+	return r != 0 || at == SNAPSHOT_END ? r
+					    : write_snapshot_cursor(p, id, at);
 }
 
 int op_scan(struct txn *t, const struct request *req, struct reply *reply)

@@ -16,6 +16,7 @@
  *	4	kv.raft has it, so that an older release leaves the node alone
  *	5	the log may hold a token floor (ops/floor.h), which a leader
  *		must apply
+ *	6	the log may hold prefix tombstones (segment/prefix_tombstone.h)
  */
 #ifndef BASE_FRAME_H
 #define BASE_FRAME_H
@@ -23,8 +24,9 @@
 #include "peer/members.h"
 
 #define PROTOCOL_LOWEST 3u
-#define PROTOCOL_HIGHEST 5u
+#define PROTOCOL_HIGHEST 6u
 #define PROTOCOL_TOKEN_FLOOR 5u
+#define PROTOCOL_PREFIXES 6u
 
 enum frame_kind {
 	FRAME_RAFT = 1,	 /* body: a message (raft_wire.h), entries */

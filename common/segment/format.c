@@ -20,7 +20,7 @@ void segment_header_encode(char *block, const struct segment_header *h)
 {
 	memset(block, 0, SEGMENT_BLOCK);
 	memcpy(block, header_magic, sizeof(header_magic));
-	put_le32(block + 8, FORMAT_VERSION);
+	put_le32(block + 8, h->format != 0 ? h->format : FORMAT_VERSION);
 	put_le32(block + 12, h->compacted ? 1 : 0);
 	put_le64(block + 16, h->store_id);
 	put_le64(block + 24, h->number);
@@ -41,7 +41,7 @@ bool segment_header_decode(const char *block, struct segment_header *h,
 	    get_le64(block + HEADER_SUMMED) !=
 		    XXH3_64bits(block, HEADER_SUMMED))
 		return false;
-	*format_version = get_le32(block + 8);
+	*format_version = h->format = get_le32(block + 8);
 	h->compacted = get_le32(block + 12) & 1;
 	h->store_id = get_le64(block + 16);
 	h->number = get_le64(block + 24);
@@ -52,7 +52,7 @@ bool segment_header_decode(const char *block, struct segment_header *h,
 	h->started_ms = get_le64(block + 64);
 	h->base_term = h->compacted ? 0 : get_le64(block + 72);
 	h->committed = h->compacted ? get_le64(block + 72) : 0;
-	return *format_version == FORMAT_VERSION;
+	return h->format >= FORMAT_2 && h->format <= FORMAT_VERSION;
 }
 
 void segment_seal_encode(char *block, const struct segment_seal *s,

@@ -1,6 +1,6 @@
 /*
  * format.h - the bytes of a segment file: header, seal, manifest, records,
- * items. kv-store(5) describes the same for readers outside; format version 2.
+ * items. kv-store(5) describes the same for readers outside.
  * All numbers are little-endian. A segment is
  *
  *	0	header (once, before the segment takes part)
@@ -23,7 +23,11 @@
 #include "base/bytes.h"
 #include "base/slice.h"
 
-#define FORMAT_VERSION 2u
+/* Format 3 is format 2 plus prefix tombstones (prefix_tombstone.h). A store may
+ * have segments of both. */
+#define FORMAT_2 2u
+#define FORMAT_PREFIXES 3u
+#define FORMAT_VERSION 3u
 
 #define SEGMENT_HEADER_AT 0u
 #define SEGMENT_SEAL_AT 512u
@@ -43,6 +47,7 @@ struct segment_header {
 	/* Of replicated stores; they share a place, as no segment has both. */
 	uint64_t base_term; /* in the log: the term of entry base_version */
 	uint64_t committed; /* compacted: the log was committed up to here */
+	uint32_t format;    /* 0: FORMAT_VERSION */
 	bool compacted;	    /* holds copies that compaction made */
 };
 

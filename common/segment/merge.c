@@ -20,7 +20,8 @@ struct run {
 	struct index_reader reader;
 	struct refs refs; /* used if the segment has no (sound) index */
 	bool by_refs;
-	bool walked; /* by merge_find() */
+	bool walked;	 /* by merge_find() */
+	bool saw_prefix; /* a prefix tombstone, on that walk */
 	size_t next;
 	struct index_entry head; /* the current entry */
 };
@@ -244,21 +245,67 @@ void merge_end(struct merge *m)
 			seg->index = seg->front = NULL;
 		}
 	}
+	prefix_set_release(&m->prefixes);
 	free(m->runs);
 	free(m->heap);
 	*m = (struct merge){0};
 }
 
+static bool may_have_prefixes(const struct run *run)
+{
+	if (run->by_refs)
+		return true;
+	return run->index != NULL ? segment_index_has_prefixes(run->index)
+				  : !run->walked || run->saw_prefix;
+}
+
+static int add_prefixes(struct merge *m, struct run *run)
+{
+	int r = run_seek(run, slice_str(PREFIX_TOMBSTONE));
+
+	while (r == 0 && (r = run_load(run)) == 1 &&
+	       is_prefix_tombstone(run->head.key))
+		r = prefix_set_add(&m->prefixes, run->head.key,
+				   run->head.version);
+	return r < 0 ? r : 0;
+}
+
+/* Moves the runs. */
+static int load_prefixes(struct merge *m)
+{
+	int r = 0;
+
+	if (m->prefixes_known)
+		return 0;
+	prefix_set_release(&m->prefixes);
+	for (size_t i = 0; i < m->nruns && r == 0; i++)
+		if (may_have_prefixes(&m->runs[i]))
+			r = add_prefixes(m, &m->runs[i]);
+	prefix_set_sort(&m->prefixes);
+	m->prefixes_known = r == 0;
+	return r;
+}
+
+static bool is_deleted(const struct merge *m, const struct index_entry *e)
+{
+	return m->prefixes.list.len != 0 &&
+	       e->version < prefix_set_version(&m->prefixes, e->key);
+}
+
 int merge_seek(struct merge *m, struct slice key)
 {
+	int r = load_prefixes(m);
+
 	m->nheap = 0;
+	if (r != 0)
+		return r;
 	for (size_t i = 0; i < m->nruns; i++) {
 		struct run *run = &m->runs[i];
-		int r = run_seek(run, key);
 
 		if (run->reader.window > AHEAD_BLOCKS / m->nruns + AHEAD_MIN)
 			run->reader.window =
 				AHEAD_BLOCKS / m->nruns + AHEAD_MIN;
+		r = run_seek(run, key);
 		if (r == 0)
 			r = run_load(run);
 		if (r < 0)
@@ -283,6 +330,7 @@ static int compare_item(void *arg, const struct stored_item *item,
 {
 	struct wanted *w = arg;
 
+	w->run->saw_prefix |= is_prefix_tombstone(item->key);
 	if (slice_eq(item->key, w->key) &&
 	    (!w->found || item->version >= w->run->head.version)) {
 		load_item(w->run, item, offset);
@@ -348,11 +396,15 @@ int merge_find(struct merge *m, struct slice key, struct segment **seg,
 		return 0;
 	*seg = newest->seg;
 	*e = newest->head;
+	r = load_prefixes(m);
+	if (r != 0 || is_deleted(m, e))
+		return r;
 	r = segment_need_map(*seg);
 	return r == 0 ? 1 : r;
 }
 
-int merge_next(struct merge *m, struct segment **seg, struct index_entry *e)
+static int next_key(struct merge *m, struct segment **seg,
+		    struct index_entry *e)
 {
 	int r = 0;
 
@@ -366,4 +418,14 @@ int merge_next(struct merge *m, struct segment **seg, struct index_entry *e)
 	       slice_eq(m->heap[0]->head.key, e->key))
 		r = heap_advance(m);
 	return r == 0 ? 1 : r;
+}
+
+int merge_next(struct merge *m, struct segment **seg, struct index_entry *e)
+{
+	int r;
+
+	do
+		r = next_key(m, seg, e);
+	while (r == 1 && is_deleted(m, e));
+	return r;
 }

@@ -4,10 +4,12 @@
  *
  * Each segment contributes one sorted run, read from its index, or sorted here
  * if it has none that is sound. A heap over the runs' heads yields the keys.
+ * Items that a prefix tombstone deletes are left out.
  */
 #ifndef STORE_MERGE_H
 #define STORE_MERGE_H
 
+#include "segment/prefix_tombstone.h"
 #include "segment/refs.h"
 #include "segment/segment_index.h"
 
@@ -18,6 +20,8 @@ struct merge {
 	size_t nruns;
 	struct run **heap;
 	size_t nheap;
+	struct prefix_set prefixes; /* loaded when first needed */
+	bool prefixes_known;
 };
 
 /* The ends of the segments must be known, and they must stay as they are. Reads

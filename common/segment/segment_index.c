@@ -16,6 +16,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "segment/key_filter.h"
+#include "segment/prefix_tombstone.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -23,7 +24,8 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#define INDEX_MAGIC "kvindex" /* and its NUL: 8 bytes */
+#define INDEX_MAGIC "kvindex"
+#define INDEX_FLAGS_AT 7u
 
 #define INDEX_HEADER 104u
 #define INDEX_SUMMED 96u
@@ -42,6 +44,7 @@ struct segment_index {
 	uint64_t seed, end, version, records; /* of the segment */
 	uint64_t last, last_sum;	      /* its last record */
 	uint64_t rows_sum;
+	bool prefixes;
 	const char *rows;
 };
 
@@ -82,7 +85,7 @@ static bool read_header(struct segment_index *ix, const struct segment *seg)
 
 	if (ix->size < INDEX_HEADER ||
 	    file_pread(ix->file, b, INDEX_HEADER, 0) != (ssize_t)INDEX_HEADER ||
-	    memcmp(b, INDEX_MAGIC, 8) != 0 ||
+	    memcmp(b, INDEX_MAGIC, INDEX_FLAGS_AT) != 0 ||
 	    get_le64(b + INDEX_SUMMED) !=
 		    XXH3_64bits_withSeed(b, INDEX_SUMMED, seg->seed))
 		return false;
@@ -95,6 +98,7 @@ static bool read_header(struct segment_index *ix, const struct segment *seg)
 	ix->rows_sum = get_le64(b + 72);
 	ix->nlines = get_le64(b + 80);
 	ix->records = get_le64(b + 88);
+	ix->prefixes = b[INDEX_FLAGS_AT] & 1;
 	ix->seed = seg->seed;
 	return get_le64(b + 8) == seg->header.number &&
 	       (!segment_sealed(seg) || ix->end == seg->tail) &&
@@ -204,6 +208,11 @@ uint64_t segment_index_end(const struct segment_index *ix)
 uint64_t segment_index_version(const struct segment_index *ix)
 {
 	return ix->version;
+}
+
+bool segment_index_has_prefixes(const struct segment_index *ix)
+{
+	return ix->prefixes;
 }
 
 uint64_t segment_index_records(const struct segment_index *ix)
@@ -591,6 +600,7 @@ int segment_index_look_up(const struct segment_index *ix,
 #define ITEMS_AHEAD 8u
 
 struct writer {
+	bool prefixes;
 	const struct segment *seg;
 	struct buf out, rows, filter;
 	size_t nlines; /* of the filter */
@@ -661,6 +671,7 @@ static void add_entry(struct writer *w, const struct ref *ref)
 	memcpy(at + n, item.key.data, item.key.len);
 	buf_advance(&w->out, n + item.key.len);
 	key_filter_add(w->filter.data, w->nlines, item.key, w->seg->seed);
+	w->prefixes = w->prefixes || is_prefix_tombstone(item.key);
 	w->entries++;
 }
 
@@ -671,6 +682,7 @@ static void encode_header(const struct writer *w, const struct refs *refs)
 	char *at = w->out.data;
 
 	memcpy(at, INDEX_MAGIC, 8);
+	at[INDEX_FLAGS_AT] = w->prefixes ? 1 : 0;
 	put_le64(at + 8, w->seg->header.number);
 	put_le64(at + 16, w->seg->tail);
 	put_le64(at + 24, refs->count);

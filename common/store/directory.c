@@ -195,9 +195,10 @@ size_t directory_format(const struct identity *id, uint64_t manifest,
 			char text[FORMAT_TEXT_MAX])
 {
 	size_t size = FORMAT_TEXT_MAX;
-	uint64_t sum =
-		segment_seed(segment_seed(id->id, FORMAT_VERSION), manifest);
-	int n = snprintf(text, size, FORMAT_TEXT, FORMAT_VERSION,
+	unsigned format =
+		id->noted_format != 0 ? id->noted_format : FORMAT_VERSION;
+	uint64_t sum = segment_seed(segment_seed(id->id, format), manifest);
+	int n = snprintf(text, size, FORMAT_TEXT, format,
 			 (unsigned long long)id->id,
 			 (unsigned long long)manifest);
 
@@ -238,14 +239,19 @@ static int format_create(struct store *s, const char *path)
 		      : err_sys(-r, "cannot create a store in '%s'", s->dir);
 }
 
-int directory_note_manifest(struct store *s, uint64_t manifest)
+int directory_note_manifest(struct store *s, uint64_t manifest, unsigned format)
 {
+	struct identity id = s->ident;
 	char text[FORMAT_TEXT_MAX];
-	size_t n = directory_format(&s->ident, manifest, text);
-	int r = directory_replace(s->fs, s->dir, "kv.format", text, n);
+	int r;
 
-	if (r == 0)
+	id.noted_format = format;
+	r = directory_replace(s->fs, s->dir, "kv.format", text,
+			      directory_format(&id, manifest, text));
+	if (r == 0) {
 		s->ident.least_manifest = manifest;
+		s->ident.noted_format = format;
+	}
 	return r;
 }
 
@@ -294,10 +300,10 @@ static int format_parse(struct store *s, const char *text, const char *path)
 
 	if (sscanf(text, "kv-store %u", &version) != 1)
 		version = FORMAT_VERSION;
-	s->ident.format = version;
+	s->ident.format = s->ident.noted_format = version;
 	if (codec_is_old(version))
 		return format_parse_old(s, text, path);
-	if (version != FORMAT_VERSION)
+	if (version < FORMAT_2 || version > FORMAT_VERSION)
 		return err_set(KV_EFORMAT,
 			       "'%s' has format version %u; this program "
 			       "reads versions 1 to %u: use a newer release",

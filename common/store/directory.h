@@ -13,10 +13,12 @@
 #define IMPORT_DIR "incoming"
 #define IMPORT_MARKER "kv.switch"
 
-/* What kv.format says. Only least_manifest changes while the store is open. */
+/* What kv.format says. Only least_manifest and noted_format change while the
+ * store is open. */
 struct identity {
 	uint64_t id;
-	unsigned format; /* an old one only if the store is read-only */
+	unsigned format; /* when opened; 1 only if the store is read-only */
+	unsigned noted_format; /* now; 0: FORMAT_VERSION */
 	bool replicated, registers;
 	uint64_t least_manifest; /* the newest when kv.format was written */
 	/* Where the log began: behind an entry of a snapshot, or 0. */
@@ -51,8 +53,10 @@ MUST_CHECK int directory_remove(struct store *s, const struct buf *names);
 size_t directory_format(const struct identity *id, uint64_t manifest,
 			char text[FORMAT_TEXT_MAX]);
 /* Has kv.format tell that there is that manifest: for the first segment of a
- * store, and of a log behind a snapshot. Any thread. 0 or -errno. */
-MUST_CHECK int directory_note_manifest(struct store *s, uint64_t manifest);
+ * store, of a log behind a snapshot, and of a format. Any thread. 0 or -errno.
+ */
+MUST_CHECK int directory_note_manifest(struct store *s, uint64_t manifest,
+				       unsigned format);
 
 /* Whether the file name is that of an expiry floor, and its time. */
 bool expiry_floor_parse(const char *name, uint64_t *ms);

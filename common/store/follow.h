@@ -23,6 +23,8 @@
  *	  are. Each segment of the log names the one before it and where that
  *	  ends; a follower goes on only to the one that names the place where it
  *	  stands.
+ *	- The keys that a prefix tombstone deleted are no longer known. They
+ *	  are not in the log, but in memory for a while (history.h).
  *	- A record is damaged. All bytes up to the end of a segment are records,
  *	  so one that cannot be read is noticed.
  *
@@ -71,6 +73,9 @@ struct follow {
 	 * whether another follows. 0: none. */
 	uint64_t item, held, digest;
 	uint32_t left;
+	/* In the middle of a prefix tombstone: the last key that was looked at,
+	 * and the deleted key that is held in place of an item. */
+	struct buf deleted, held_key;
 
 	enum follow_phase {
 		FOLLOW_TAILS,	/* only the log is read */

@@ -18,6 +18,7 @@ struct segment_table {
 	struct segment *active; /* takes appends; NULL before the first */
 	struct segment *output; /* replaces the victims of a compaction */
 	uint64_t next_number;
+	unsigned format;  /* of new segments */
 	uint64_t log_end; /* see segment.log_at */
 	/* Numbers of manifests (manifest.h): the newest; up to which one all
 	 * compactions are complete. */

@@ -133,8 +133,15 @@ void store_execute(struct store *s, const struct request *req,
 bool store_step(struct store *s, struct reply *reply);
 bool store_is_in_steps(const struct store *s);
 
+/* Bytes that open snapshots hold besides the key directory's memory. Under
+ * memory pressure, store_shed_history() ends the large snapshots of scans, and
+ * frees the deleted keys that are kept for subscribers. */
+size_t store_history_memory(const struct store *s);
+void store_shed_history(struct store *s);
+
 /* `fn` is called with each key that is set, deleted, expired or rolled back,
- * system keys included. It must not use the store. NULL: no more calls. */
+ * system keys included. The keys of a prefix tombstone follow from background
+ * work. It must not use the store. NULL: no more calls. */
 typedef void store_watch_fn(void *arg, struct slice key);
 void store_watch(struct store *s, store_watch_fn *fn, void *arg);
 

@@ -20,6 +20,7 @@
 #include "segment/segment_index.h"
 #include "store/directory.h"
 #include "store/health.h"
+#include "store/history.h"
 #include "store/keydir.h"
 #include "store/memory.h"
 #include "store/pipeline.h"
@@ -55,7 +56,7 @@ struct scrub_state {
 /* Background work; see task.c. */
 struct background {
 	struct store_task *task;    /* under way */
-	uint64_t task_failed_ms[4]; /* by kind; 0: the last one did not */
+	uint64_t task_failed_ms[5]; /* by kind; 0: the last one did not */
 	/* How much is written; see is_busy() in task.c. */
 	uint64_t pace_ms, pace_bytes;
 	bool busy;
@@ -66,6 +67,7 @@ struct store {
 	struct segment_table segs; /* first: every write passes its address */
 	struct pipeline commit;
 	struct keydir keys;
+	struct history history;
 	struct space space;
 	struct health health;
 	struct background work;

@@ -3,9 +3,9 @@
  */
 #include "txn/range.h"
 
-/* The first key after all those that begin with prefix, into b; false if there
- * is none (the prefix is empty or all 0xff). */
-static bool prefix_end(struct slice prefix, struct buf *b)
+#include <assert.h>
+
+bool prefix_end(struct slice prefix, struct buf *b)
 {
 	size_t len = prefix.len;
 
@@ -20,7 +20,7 @@ static bool prefix_end(struct slice prefix, struct buf *b)
 	return !buf_failed(b);
 }
 
-static bool in_range(const struct range *range, struct slice key)
+bool range_contains(const struct range *range, struct slice key)
 {
 	return slice_has_prefix(key, range->prefix) &&
 	       (range->from.len == 0 || slice_cmp(key, range->from) >= 0) &&
@@ -38,7 +38,7 @@ static bool read_key(struct range_walk *w)
 static void settle(struct range_walk *w)
 {
 	w->inside = !w->failed && w->cursor.valid && read_key(w) &&
-		    in_range(w->range, buf_slice(&w->key));
+		    range_contains(w->range, buf_slice(&w->key));
 }
 
 static struct slice greater(struct slice a, struct slice b)
@@ -89,6 +89,30 @@ void range_next(struct range_walk *w)
 	else
 		index_next(&w->cursor);
 	settle(w);
+}
+
+void range_resume(const struct index *ix, struct range_walk *w)
+{
+	assert(!w->range->reverse);
+	index_seek(ix, buf_slice(&w->key), &w->cursor);
+	settle(w);
+}
+
+uint64_t range_count(const struct index *ix, const struct range *range,
+		     bool *failed)
+{
+	struct slice from = greater(range->prefix, range->from), to = range->to;
+	struct buf end = {0};
+	uint64_t n = 0;
+
+	if (prefix_end(range->prefix, &end) &&
+	    (to.len == 0 || slice_cmp(buf_slice(&end), to) < 0))
+		to = buf_slice(&end);
+	*failed = buf_failed(&end);
+	if (to.len == 0 || slice_cmp(from, to) < 0)
+		n = index_count_range(ix, from, to);
+	buf_release(&end);
+	return n;
 }
 
 void range_end(struct range_walk *w)

@@ -20,4 +20,17 @@ void range_first(const struct index *ix, struct range_walk *w,
 void range_next(struct range_walk *w);
 void range_end(struct range_walk *w);
 
+/* In place of range_next() when the current key has been deleted from `ix`. */
+void range_resume(const struct index *ix, struct range_walk *w);
+
+/* The number of entries in the range, in O(log n). *failed: out of memory. */
+uint64_t range_count(const struct index *ix, const struct range *range,
+		     bool *failed);
+
+bool range_contains(const struct range *range, struct slice key);
+
+/* The first key after all those that begin with prefix, into b; false if there
+ * is none (the prefix is empty or all 0xff). */
+bool prefix_end(struct slice prefix, struct buf *b);
+
 #endif

@@ -66,8 +66,9 @@ bool txn_get_slow(struct txn *t, struct slice key, struct item *item)
 		t->failed = KV_ENOMEM;
 		return false;
 	}
-	return own != NULL ? txn_item_of(t, own, item)
-			   : t->ops->get(t, key, item);
+	return own != NULL
+		       ? txn_item_of(t, own, item)
+		       : !txn_has_cleared(t, key) && t->ops->get(t, key, item);
 }
 
 static int check_change(const struct txn *t, const struct change *c)

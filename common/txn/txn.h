@@ -91,12 +91,18 @@ struct txn_ops {
 	/* The rest is optional. Keys have expired up to this time; the default
 	 * is txn_now(). */
 	uint64_t (*expired_to)(struct txn *t);
+	/* A key whose deletion, as the first change, deletes all `keys` keys
+	 * with the prefix. False: delete them one by one. A back end that has
+	 * this also counts without a scan. */
+	bool (*prefix_tombstone)(struct txn *t, struct slice prefix,
+				 uint64_t keys, struct slice *tombstone);
 	/* A faster way to pick a key; false: there is none now. */
 	bool (*pick)(struct txn *t, struct slice *key);
 	int (*snapshot)(struct txn *t, const struct range *range,
 			struct slice after, uint64_t max, uint64_t *id);
 	/* As seek; the cursor keeps its position in *at. */
 	void (*seek_snapshot)(struct txn *t, uint64_t id, uint64_t *at);
+	void (*end_snapshot)(struct txn *t, uint64_t id);
 	int (*search)(struct txn *t, const struct search_query *query,
 		      struct search_result *result);
 };
@@ -119,12 +125,14 @@ struct txn {
 	 * reads, so that the right to write a key is enough to look at it; it
 	 * is to write all keys that it looks at. */
 	bool tells_nothing, writes_all;
+	bool clears;		     /* see txn_delete_prefix() */
 	bool paused;		     /* see txn_pause() */
 	const struct rights *rights; /* NULL: all */
 	size_t allocated;	     /* by txn_alloc() */
 	uint64_t version;	     /* that reads of its own changes report */
 	/* During a scan: the position is at this change, else at the cursor. */
 	const struct change *here;
+	struct slice cleared; /* the prefix, if it clears */
 	struct txn_cursor cursor;
 	struct write_set writes;
 };
@@ -262,6 +270,17 @@ static inline int txn_delete(struct txn *t, struct slice key)
 	return txn_change(t, &change, 1);
 }
 
+/* Deletes the `keys` keys of the range with one change, if it is a prefix and
+ * the back end can. The caller has checked the rights, and the prefix must live
+ * until the transaction's end. False: nothing was done, or txn.failed. */
+bool txn_delete_prefix(struct txn *t, const struct range *range, uint64_t keys);
+
+/* Whether that has deleted the key's committed value. */
+static inline bool txn_has_cleared(const struct txn *t, struct slice key)
+{
+	return t->clears && !t->own && slice_has_prefix(key, t->cleared);
+}
+
 /* KV_ENOMEM, with the text. */
 int txn_no_memory(void);
 
@@ -310,11 +329,22 @@ bool txn_has_snapshots(const struct txn *t, const struct range *range);
 int txn_snapshot(struct txn *t, const struct range *range, struct slice after,
 		 uint64_t max, uint64_t *id);
 
-/* As txn_scan(), from place *at of the snapshot (0: the first) on. If `fn` ends
- * it, *at is the place of the key that it was told last; else the snapshot is
- * gone. KV_ETIMEOUT: it is not known any more. */
+/*
+ * As txn_scan(), for page *at of the snapshot (0: the first). *at becomes the
+ * next page, which begins with the key at which `fn` returned false; or
+ * SNAPSHOT_END, and the snapshot is gone. To bound the work, a page may also
+ * end earlier, even without a key. The last few pages can be read again.
+ * KV_ETIMEOUT: it is not known any more.
+ */
+#define SNAPSHOT_END UINT64_MAX
 int txn_scan_snapshot(struct txn *t, uint64_t id, uint64_t *at, txn_scan_fn *fn,
 		      void *arg);
+
+/* Frees a snapshot that will not be read to its end. */
+static inline void txn_snapshot_end(struct txn *t, uint64_t id)
+{
+	t->ops->end_snapshot(t, id);
+}
 
 /* How many keys the range has. 0 and txn.failed: as txn_scan(). */
 uint64_t txn_count(struct txn *t, const struct range *range);

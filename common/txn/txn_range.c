@@ -36,7 +36,7 @@ static int merge(struct txn *t, struct range_walk *changed, txn_scan_fn *fn,
 		t->here = order < 0 ? NULL
 				    : &t->writes.list[index_cursor_location(
 					      &changed->cursor)];
-		if (order < 0 ? !fn(arg, c->key)
+		if (order < 0 ? !txn_has_cleared(t, c->key) && !fn(arg, c->key)
 			      : txn_item_of(t, t->here, &item) &&
 					!fn(arg, item.key))
 			break;
@@ -54,6 +54,7 @@ static int merge(struct txn *t, struct range_walk *changed, txn_scan_fn *fn,
 static int scan(struct txn *t, const struct range *range, struct slice after,
 		txn_scan_fn *fn, void *arg)
 {
+	static const struct txn_cursor_ops nothing;
 	struct range_walk changed = {0};
 
 	if (t->writes.n != 0) {
@@ -63,7 +64,10 @@ static int scan(struct txn *t, const struct range *range, struct slice after,
 			return r;
 		range_first(t->writes.order, &changed, range, after);
 	}
-	t->ops->seek(t, range, after);
+	if (txn_has_cleared(t, range->prefix))
+		t->cursor = (struct txn_cursor){.ops = &nothing};
+	else
+		t->ops->seek(t, range, after);
 	return merge(t, &changed, fn, arg);
 }
 
@@ -84,10 +88,66 @@ uint64_t txn_count_by_scan(struct txn *t, const struct range *range)
 	return t->failed == 0 ? n : 0;
 }
 
+static bool is_committed(struct txn *t, struct slice key)
+{
+	struct item item;
+
+	if (t->ops->get(t, key, &item))
+		return true;
+	if (t->failed != KV_EDAMAGED)
+		return false;
+	t->failed = 0;
+	return true;
+}
+
+/* The back end's count, corrected by each change in the range. */
+static uint64_t count_with_changes(struct txn *t, const struct range *range)
+{
+	uint64_t n = t->ops->count(t, range);
+	struct range_walk w;
+	struct item item;
+
+	if (t->failed == 0)
+		t->failed = write_set_sort(&t->writes);
+	if (t->failed != 0)
+		return 0;
+	range_first(t->writes.order, &w, range, slice_of(NULL, 0));
+	for (; w.inside && t->failed == 0; range_next(&w)) {
+		const struct change *c =
+			&t->writes.list[index_cursor_location(&w.cursor)];
+
+		if (key_is_system(c->key))
+			continue;
+		n += txn_item_of(t, c, &item);
+		n -= is_committed(t, c->key);
+	}
+	if (w.failed)
+		t->failed = txn_no_memory();
+	range_end(&w);
+	return n;
+}
+
 static uint64_t count(struct txn *t, const struct range *range)
 {
-	return t->writes.n == 0 ? t->ops->count(t, range)
-				: txn_count_by_scan(t, range);
+	if (t->writes.n == 0)
+		return t->ops->count(t, range);
+	return t->ops->prefix_tombstone != NULL && !t->clears && !t->own
+		       ? count_with_changes(t, range)
+		       : txn_count_by_scan(t, range);
+}
+
+bool txn_delete_prefix(struct txn *t, const struct range *range, uint64_t keys)
+{
+	struct change tombstone = {.kind = CHANGE_DELETE};
+
+	if (t->clears || t->own || range->from.len != 0 || range->to.len != 0 ||
+	    t->ops->prefix_tombstone == NULL ||
+	    !t->ops->prefix_tombstone(t, range->prefix, keys, &tombstone.key))
+		return false;
+	t->failed =
+		write_set_replace_prefix(&t->writes, range->prefix, &tombstone);
+	t->cleared = range->prefix;
+	return t->clears = t->failed == 0;
 }
 
 /* ---- within the rights ---- */

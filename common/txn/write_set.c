@@ -150,6 +150,26 @@ int write_set_deduplicate(struct write_set *w)
 	return r != 0 ? r : put_each(w, list, n);
 }
 
+int write_set_replace_prefix(struct write_set *w, struct slice prefix,
+			     const struct change *first)
+{
+	struct change *list = arena_alloc(w->memory, w->n + 1, sizeof(*list));
+	size_t n = 0;
+
+	if (list == NULL)
+		return txn_no_memory();
+	list[n++] = *first;
+	for (size_t i = 0; i < w->n; i++)
+		if (!slice_has_prefix(w->list[i].key, prefix) ||
+		    key_is_system(w->list[i].key))
+			list[n++] = w->list[i];
+	write_set_release(w);
+	w->list = list;
+	w->cap = w->n + 1;
+	w->n = n;
+	return 0;
+}
+
 int write_set_sort(struct write_set *w)
 {
 	int r = 0;

@@ -61,6 +61,11 @@ int write_set_own(struct write_set *w);
 /* Leaves only the last change of each key. */
 int write_set_deduplicate(struct write_set *w);
 
+/* Drops the changes of clients' keys with the prefix, and puts `first` in front
+ * of the rest. */
+int write_set_replace_prefix(struct write_set *w, struct slice prefix,
+			     const struct change *first);
+
 /* Builds write_set.order. */
 int write_set_sort(struct write_set *w);
 

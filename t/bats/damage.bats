@@ -262,12 +262,12 @@ three_records() {
 
 @test "a store of another format version is refused, naming the version" {
 	kv-set -d s a 1
-	sed -i 's/kv-store 2/kv-store 999/' s/kv.format
+	sed -i 's/kv-store 3/kv-store 999/' s/kv.format
 	run -65 kv-get -d s a
 	assert_output --partial 999
 	run -65 timeout 20 kv-serve -d s --port 0
 	run -65 kv-serve --check -d s
-	sed -i 's/kv-store 999/kv-store 2/' s/kv.format
+	sed -i 's/kv-store 999/kv-store 3/' s/kv.format
 	[ "$(kv-get -d s a)" = 1 ]
 }
 

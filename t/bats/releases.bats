@@ -98,7 +98,7 @@ upgrade() {
 		await_writes
 	done
 	for node in n1 n2 n3; do
-		await_info $node protocol 5
+		await_info $node protocol 6
 	done
 }
 
@@ -117,7 +117,7 @@ refuse_older() {
 	stop_node n1
 	run -65 env PATH="$OLDER/build:$PATH" kv-serve -d n1 --node n1 \
 		--members "$members" --secret-file secret "$@"
-	assert_output --partial 'it has protocol 5'
+	assert_output --partial 'it has protocol 6'
 	start_node n1 "$@"
 	await_writes
 }
@@ -156,7 +156,7 @@ refuse_older() {
 
 @test "an older release cannot join a cluster that has left its protocol behind" {
 	start_cluster 1
-	await_info n1 protocol 5
+	await_info n1 protocol 6
 	ports[n4]=$("$tests/socket" free 1)
 	PATH=$OLDER/build:$PATH spawn_node n4 --secret-file secret \
 		--port "${ports[n4]}" --join

@@ -102,7 +102,7 @@ declare_moved() {
 @test "a write without a server upgrades format 1" {
 	unpack $format1
 	takes_writes solo
-	assert_equal "$(head -n 1 solo/kv.format)" 'kv-store 2'
+	assert_equal "$(head -n 1 solo/kv.format)" 'kv-store 3'
 	is_whole solo
 	kv-serve --check -d solo
 }

@@ -162,11 +162,36 @@ static bool lead_write(struct log_script *sc)
 	return store_appended(w->store) == before || note_entry(sc, &next);
 }
 
+static bool lead_delete_prefix(struct log_script *sc)
+{
+	struct workload *w = &sc->work;
+	struct log_state next = *log_model_last(&sc->model);
+	unsigned group = workload_lot(w, 3);
+	const char prefix[] = {(char)('a' + group), '-', '\0'};
+	const struct request req = {.op = OP_DELETE,
+				    .range.prefix = slice_str(prefix),
+				    .has_range = true};
+	uint64_t before = store_appended(w->store);
+	struct reply reply;
+
+	for (unsigned key = group; key < MODEL_KEYS; key += 3)
+		next.value[key] = 0;
+	store_log_allow_prefixes(w->store);
+	store_execute(w->store, &req, &reply);
+	if (reply.code != 0)
+		return workload_forgives(w, reply.code) ||
+		       workload_fail(w, "a write was refused");
+	return store_appended(w->store) == before || note_entry(sc, &next);
+}
+
 static bool write_any(struct workload *w)
 {
 	struct log_script *sc = script_of(w);
 
-	return sc->leading ? lead_write(sc) : follow_write(sc);
+	if (!sc->leading)
+		return follow_write(sc);
+	return workload_lot(w, 12) == 0 ? lead_delete_prefix(sc)
+					: lead_write(sc);
 }
 
 /* ---- the rest ---- */

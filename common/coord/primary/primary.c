@@ -611,6 +611,8 @@ static void primary_settle(struct primary *p)
 		primary_trim(p, store_log_first(p->store));
 		pulse(p);
 		primary_raise_protocol(p);
+		if (p->state.protocol >= PROTOCOL_PREFIXES)
+			store_log_allow_prefixes(p->store);
 		/* Replies that are released can bring further requests. */
 		do {
 			primary_note_growth(p);

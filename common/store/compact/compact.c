@@ -31,6 +31,7 @@
  * applies them at once.
  */
 #include "store/compact/compact.h"
+#include "segment/prefix_tombstone.h"
 #include "segment/segment_writer.h"
 #include "store/secondary.h"
 
@@ -177,6 +178,7 @@ static int plan_output(struct store *s, struct compaction *c)
 		 * follows, those too that have no effect yet. */
 		.base_version = retention_base_version(s),
 		.started_ms = store_now(s),
+		.format = s->segs.format,
 		.compacted = true,
 	};
 	int r;
@@ -293,7 +295,8 @@ bool compact_begin(struct store *s)
 		return may_finish(s, c);
 	if (c->phase != RELEASE)
 		return true;
-	if (!retention_is_settled(s, c->after) || snapshots_pinned(s))
+	if (!retention_is_settled(s, c->after) || views_reach(s, c->after) ||
+	    history_is_unsettled(&s->history))
 		return false;
 	spare_revived(c);
 	c->spare_min = space_recycles(&s->space) ? store_segment_size(s, 0)
@@ -318,12 +321,33 @@ bool compact_begin(struct store *s)
 
 /* ---- reading ---- */
 
+/* An index that cannot tell does not say no. */
+static bool may_hide(const struct index_entry *tombstone,
+		     const struct segment_index *ix)
+{
+	struct index_reader reader;
+	struct index_entry e;
+	struct slice prefix;
+	int r;
+
+	if (!is_prefix_tombstone(tombstone->key))
+		return segment_index_find(ix, tombstone->key, &e) != 0;
+	prefix = tombstone_prefix(tombstone->key);
+	if (segment_index_seek(&reader, ix, prefix) != 0)
+		return true;
+	while ((r = segment_index_next(&reader, &e)) == 1 &&
+	       slice_has_prefix(e.key, prefix))
+		if (e.version < tombstone->version &&
+		    !(e.flags & ITEM_TOMBSTONE) && prefix_covers(prefix, e.key))
+			return true;
+	return r < 0;
+}
+
 /* Whether a tombstone still hides something in a segment other than its own.
  * Other victims count: the order in which the files of several vanish in a
  * crash is not known. But then it will be superfluous when they are gone. */
 static bool tombstone_needed(struct compaction *c, const struct index_entry *e)
 {
-	struct index_entry other;
 	bool needed = false;
 
 	for (size_t i = 0; i < c->nothers; i++) {
@@ -332,9 +356,7 @@ static bool tombstone_needed(struct compaction *c, const struct index_entry *e)
 		if (seg == c->victims[c->victim] || seg == c->out ||
 		    seg->header.base_version >= e->version)
 			continue;
-		/* An index that cannot tell does not say no. */
-		if (seg->index != NULL &&
-		    segment_index_find(seg->index, e->key, &other) == 0)
+		if (seg->index != NULL && !may_hide(e, seg->index))
 			continue;
 		needed = true;
 		if (!seg->victim)

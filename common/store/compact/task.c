@@ -3,6 +3,7 @@
  *
  *	spare	 a file of zeros, so that the next segment is there when needed
  *	seal	 a full segment gets its index and its seal
+ *	reclaim	 a step for a deleted range; see reclaim.c
  *	secondary  an index of the values reads what is new; see secondary.h
  *	compact	 see compact.c
  *
@@ -11,6 +12,7 @@
  */
 #include "segment/segment_writer.h"
 #include "store/compact/compact.h"
+#include "store/compact/reclaim.h"
 #include "store/secondary.h"
 
 #include <errno.h>
@@ -22,6 +24,7 @@
 enum task_kind {
 	TASK_SPARE,
 	TASK_SEAL,
+	TASK_RECLAIM,
 	TASK_SECONDARY,
 	TASK_COMPACT,
 };
@@ -238,7 +241,8 @@ bool store_search_lags(struct store *s)
 
 	return x != NULL && s->demand == NULL && s->health.failed == 0 &&
 	       !s->options.read_only &&
-	       s->work.task_failed_ms[TASK_SECONDARY] == 0 && x->ops->lags(x);
+	       s->work.task_failed_ms[TASK_SECONDARY] == 0 &&
+	       (history_is_unsettled(&s->history) || x->ops->lags(x));
 }
 
 /* Before compaction: what that has copied is indexed before it is in use. */
@@ -246,7 +250,9 @@ static bool secondary_begin(struct store *s, struct store_task *task)
 {
 	struct secondary *x = s->secondary;
 
-	if (x == NULL || s->demand != NULL || !is_due(s, task, TASK_SECONDARY))
+	if (x == NULL || s->demand != NULL ||
+	    history_is_unsettled(&s->history) ||
+	    !is_due(s, task, TASK_SECONDARY))
 		return false;
 	task->kind = TASK_SECONDARY;
 	task->job = x->ops->job_begin(x, is_busy(s, task->now_ms));
@@ -265,6 +271,9 @@ static bool choose(struct store *s, struct store_task *task)
 		task->kind = TASK_SEAL;
 		return true;
 	}
+	task->kind = TASK_RECLAIM;
+	if (is_due(s, task, TASK_RECLAIM) && reclaim_is_due(s, task->now_ms))
+		return true;
 	if (secondary_begin(s, task))
 		return true;
 	task->kind = TASK_COMPACT;
@@ -301,6 +310,8 @@ void store_task_run(struct store_task *task)
 	case TASK_SEAL:
 		task->result = seal_run(task);
 		break;
+	case TASK_RECLAIM:
+		break;
 	case TASK_SECONDARY:
 		task->store->secondary->ops->job_run(task->store->secondary,
 						     task->job);
@@ -325,6 +336,12 @@ int store_task_end(struct store *s, struct store_task *task)
 		break;
 	case TASK_SEAL:
 		seal_end(s, task);
+		break;
+	case TASK_RECLAIM:
+		r = reclaim_step(s);
+		if (r != 0)
+			snprintf(task->why, sizeof(task->why), "%s",
+				 err_text());
 		break;
 	case TASK_SECONDARY:
 		r = s->secondary->ops->job_end(s->secondary, task->job);

@@ -247,6 +247,9 @@ int demand_all(struct store *s)
 	if (r != 0 && !TAILQ_EMPTY(&s->commit.groups))
 		return r;
 	demand_end(s);
+	if (!TAILQ_EMPTY(&s->history.ranges))
+		snapshots_drop(s);
+	history_clear(&s->history);
 	if (!keydir_clear(&s->keys))
 		return no_memory(s);
 	s->segs.live_known = false;

@@ -7,6 +7,7 @@
  * reply.after says how far the disk must be before anybody may be told.
  */
 #include "ops/ops.h"
+#include "segment/prefix_tombstone.h"
 #include "store/exec/txn_internal.h"
 #include "store/log/log.h"
 
@@ -52,7 +53,8 @@ static bool is_idle(const struct store *s, const struct change *c)
 {
 	location l;
 
-	return c->kind != CHANGE_SET && !keydir_get(&s->keys, c->key, &l);
+	return c->kind != CHANGE_SET && !keydir_get(&s->keys, c->key, &l) &&
+	       !is_prefix_tombstone(c->key);
 }
 
 /* A deletion of an absent key may still undo an earlier set in the list. */

@@ -8,6 +8,7 @@
  */
 #include "store/follow.h"
 #include "base/number.h"
+#include "segment/prefix_tombstone.h"
 #include "store/exec/exec.h"
 #include "txn/rights.h"
 
@@ -157,6 +158,8 @@ static void follow_to_end(struct store *s, struct follow *f)
 	const struct segment *seg = newest(s);
 
 	f->item = f->held = f->number = f->pass_to = f->origin = 0;
+	buf_release(&f->deleted);
+	buf_release(&f->held_key);
 	f->version = end_version(s);
 	f->term = 0;
 	if (!commit_is_local(s)) {
@@ -228,6 +231,7 @@ int follow_begin(struct store *s, struct follow *f, uint64_t id,
 		.run = s->commit.run,
 		.patience_ms = store_now(s) + PATIENCE_MS,
 	};
+	s->history.subscribed = true;
 	if (after.len == 0) {
 		follow_reset(s, f);
 	} else if (slice_eq(after, slice_str("now"))) {
@@ -243,6 +247,8 @@ int follow_begin(struct store *s, struct follow *f, uint64_t id,
 void follow_end(struct follow *f)
 {
 	buf_release(&f->listed);
+	buf_release(&f->deleted);
+	buf_release(&f->held_key);
 }
 
 /* The segment that a version is in, or that begins behind it. */
@@ -355,29 +361,89 @@ static void tell_held(struct follow *f, struct follow_step *step,
 		.term = rec->term,
 		.more = more || f->phase != FOLLOW_TAILS,
 	};
-	struct stored_item item;
+	struct stored_item item = {
+		.key = buf_slice(&f->held_key),
+		.version = rec->version,
+		.flags = ITEM_TOMBSTONE,
+	};
 
-	(void)item_decode(seg->base + f->held, seg->durable - f->held, &item);
+	if (f->held != 0)
+		(void)item_decode(seg->base + f->held, seg->durable - f->held,
+				  &item);
+	else if (item.key.len == 0)
+		return;
 	if (item.flags & ITEM_TOMBSTONE)
 		e.kind = item.flags & ITEM_EXPIRED ? KV_CHANGE_EXPIRE
 						   : KV_CHANGE_DELETE;
 	e.item = &item;
 	follow_tell(f, step, &e);
 	f->held = 0;
+	buf_clear(&f->held_key);
 }
 
 /* What is still to be listed will be told then. */
 static bool is_wanted(const struct follow *f, const struct follow_step *step,
-		      const struct stored_item *item)
+		      struct slice key)
 {
-	return follow_sees(f, step, item->key) &&
+	return follow_sees(f, step, key) &&
 	       (f->phase < FOLLOW_LISTS ||
 		(f->listed.len != 0 &&
-		 slice_cmp(item->key, buf_slice(&f->listed)) <= 0));
+		 slice_cmp(key, buf_slice(&f->listed)) <= 0));
+}
+
+/* Whether the record at f->at also sets the key, as far as is still known. */
+static bool is_replaced(const struct store *s, const struct follow *f,
+			const struct record *rec, struct slice key)
+{
+	location l;
+
+	return rec->count > 1 && index_get(s->keys.index, key, &l) &&
+	       location_slot(l) == f->slot && location_offset(l) > f->at &&
+	       location_offset(l) < f->at + RECORD_HEADER + rec->length;
+}
+
+/* Reports the keys that a prefix tombstone deleted. FOUND with f->deleted not
+ * empty: there are more. */
+static enum found read_range(const struct store *s, struct follow *f,
+			     struct follow_step *step,
+			     const struct segment *seg,
+			     const struct record *rec, struct slice prefix,
+			     uint64_t *work)
+{
+	const struct deleted_range *range =
+		history_find(&s->history, rec->version);
+	const struct range own = {.prefix = f->prefix};
+	struct range_walk w;
+
+	if (!slice_has_prefix(prefix, f->prefix) &&
+	    !slice_has_prefix(f->prefix, prefix))
+		return FOUND;
+	if (range == NULL || range->keys == NULL)
+		return range == NULL ? GAP : FOUND;
+	range_first(range->keys, &w, &own, buf_slice(&f->deleted));
+	for (; w.inside; range_next(&w)) {
+		struct slice key = buf_slice(&w.key);
+
+		if (is_wanted(f, step, key) && !is_replaced(s, f, rec, key)) {
+			tell_held(f, step, seg, rec, true);
+			buf_append_slice(&f->held_key, key);
+		}
+		*work += FOLLOW_ITEM_WORK + key.len;
+		if (step->told >= step->max || *work >= FOLLOW_WORK ||
+		    buf_failed(&f->held_key))
+			break;
+	}
+	buf_release(&f->deleted);
+	if (w.inside)
+		f->deleted = w.key;
+	else
+		range_end(&w);
+	return w.failed || buf_failed(&f->held_key) ? GAP : FOUND;
 }
 
 /* Tells of the items of a record, until there was enough for this step. */
-static enum found read_items(struct follow *f, struct follow_step *step,
+static enum found read_items(const struct store *s, struct follow *f,
+			     struct follow_step *step,
 			     const struct segment *seg,
 			     const struct record *rec, uint64_t *work)
 {
@@ -391,7 +457,15 @@ static enum found read_items(struct follow *f, struct follow_step *step,
 		if (!item_decode(at, end - f->item, &item))
 			return GAP;
 		segment_read_ahead(seg, f->item, item.size);
-		wanted = is_wanted(f, step, &item);
+		if (is_prefix_tombstone(item.key)) {
+			if (!item_sound(at, &item) ||
+			    read_range(s, f, step, seg, rec,
+				       tombstone_prefix(item.key), work) == GAP)
+				return GAP;
+			if (f->deleted.len != 0)
+				return FOUND;
+		}
+		wanted = is_wanted(f, step, item.key);
 		step->waits = wanted && item.value.len > step->value_max;
 		if (step->waits)
 			return FOUND;
@@ -399,8 +473,7 @@ static enum found read_items(struct follow *f, struct follow_step *step,
 		if (wanted) {
 			if (!item_sound(at, &item))
 				return GAP;
-			if (f->held != 0)
-				tell_held(f, step, seg, rec, true);
+			tell_held(f, step, seg, rec, true);
 			f->held = f->item;
 		}
 		f->item += item.size;
@@ -415,8 +488,7 @@ static enum found read_items(struct follow *f, struct follow_step *step,
 	f->version = rec->version;
 	f->term = rec->term;
 	f->moved = true;
-	if (f->held != 0)
-		tell_held(f, step, seg, rec, false);
+	tell_held(f, step, seg, rec, false);
 	return FOUND;
 }
 
@@ -447,7 +519,7 @@ static enum found read_record(struct store *s, struct follow *f,
 			f->left = rec.count;
 			f->digest = 0;
 		}
-		r = read_items(f, step, seg, &rec, work);
+		r = read_items(s, f, step, seg, &rec, work);
 		if (r == GAP || f->left != 0)
 			return r;
 	}
@@ -625,6 +697,8 @@ int follow_step(struct store *s, struct follow *f, struct follow_step *step)
 	if (f->run != s->commit.run)
 		return err_set(KV_EUNAVAILABLE,
 			       "the node was resynchronised from a snapshot");
+	if (!TAILQ_EMPTY(&s->history.ranges))
+		history_lease(&s->history, f->version, store_now(s));
 	while (code == 0 && !step->waits && step->told < step->max &&
 	       work < FOLLOW_WORK) {
 		r = find_place(s, f, &seg);

@@ -75,6 +75,15 @@ static inline bool is_shown(const struct store *s, location *l)
 	return s->commit.steps == NULL || steps_before(s, l);
 }
 
+/* By the prefix tombstone of a record that is only partly applied. */
+static bool is_being_deleted(const struct store *s, struct slice key,
+			     location *l)
+{
+	return s->commit.steps != NULL &&
+	       history_get(&s->history, key, s->commit.applied, UINT64_MAX,
+			   l) != NULL;
+}
+
 int store_look_up(struct store *s, struct slice key, location *l,
 		  struct stored_item *item, uint64_t *seq)
 {
@@ -85,7 +94,8 @@ int store_look_up(struct store *s, struct slice key, location *l,
 		*seq = its_seq;
 		return 0;
 	}
-	if (!index_get(s->keys.index, key, l) || !is_shown(s, l))
+	if ((!index_get(s->keys.index, key, l) || !is_shown(s, l)) &&
+	    !is_being_deleted(s, key, l))
 		return KV_ENOTFOUND;
 	return store_item_of(s, key, *l, item, seq) == 0
 		       ? 0

@@ -76,6 +76,29 @@ static int live_expire(struct store *s, uint64_t to)
 	return 0;
 }
 
+static void mark_range(struct store *s, const struct deleted_range *range,
+		       bool live)
+{
+	struct index_cursor cur = {0};
+
+	if (range->keys != NULL)
+		index_seek(range->keys, buf_slice(&range->done), &cur);
+	for (; cur.valid; index_next(&cur))
+		segments_mark_live(&s->segs, index_cursor_location(&cur), live);
+}
+
+/* For a search that could not wait for reclaim_step() to do this. */
+static void hide_deleted_ranges(struct store *s)
+{
+	struct deleted_range *range;
+
+	TAILQ_FOREACH (range, &s->history.ranges, next) {
+		if (range->state == RANGE_ACCOUNTS && !range->hidden)
+			mark_range(s, range, false);
+		range->hidden = true;
+	}
+}
+
 int store_know_live(struct store *s)
 {
 	uint64_t to = store_expired_to(s);
@@ -84,6 +107,7 @@ int store_know_live(struct store *s)
 	/* A clock that was put back brings some to life again. */
 	if (!s->segs.live_known || to < s->segs.live_to_ms)
 		r = live_learn(s);
+	hide_deleted_ranges(s);
 	return r == 0 ? live_expire(s, to) : r;
 }
 
@@ -102,8 +126,12 @@ static void note_returning(struct store *s, const struct undo *undo, size_t n,
 
 void store_keep_returning(struct store *s, bool keep)
 {
+	const struct deleted_range *range;
 	const struct group *g;
 
+	TAILQ_FOREACH (range, &s->history.ranges, next)
+		if (range->seq > s->commit.revealed)
+			mark_range(s, range, keep);
 	TAILQ_FOREACH (g, &s->commit.groups, next)
 		note_returning(s, g->undo, g->nundo, keep);
 	if (!commit_is_local(s))

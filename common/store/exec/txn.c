@@ -96,6 +96,9 @@ static void do_stats(struct txn *t, struct txn_stats *stats)
 							   : NULL,
 		.full_reason = store_is_full(s, &full) ? full : NULL,
 	};
+	/* The entries of a deleted range are removed in the background. */
+	if (stats->keys_with_ttl > stats->keys)
+		stats->keys_with_ttl = stats->keys;
 	measure(s, stats);
 }
 
@@ -118,8 +121,10 @@ const struct txn_ops store_txn_ops = {
 	.stats = do_stats,
 	.now_ms = do_now,
 	.expired_to = do_expired_to,
+	.prefix_tombstone = txn_do_prefix_tombstone,
 	.pick = txn_do_pick,
 	.snapshot = txn_do_snapshot,
 	.seek_snapshot = txn_do_seek_snapshot,
+	.end_snapshot = txn_do_end_snapshot,
 	.search = txn_do_search,
 };

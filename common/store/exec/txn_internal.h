@@ -18,7 +18,9 @@ struct store_txn {
 		struct range_walk walk;
 		struct {
 			struct snapshot *snapshot;
-			uint64_t *at;
+			struct view_walk view;
+			uint64_t *at, count;
+			unsigned skipped;
 			bool met_damage;
 		};
 	};
@@ -65,17 +67,20 @@ MUST_CHECK int dedup_answered(struct store_txn *x, const struct request *req,
 /* Adds the change that remembers what came of the write. */
 MUST_CHECK int dedup_remember(struct store_txn *x, const struct request *req);
 
-/* ---- execute.c, txn_scan.c: operations of struct txn_ops ---- */
+/* ---- execute.c, txn_scan.c, txn_count.c: operations of struct txn_ops ---- */
 
 int txn_do_commit(struct txn *t, const struct request *req,
 		  struct reply *reply);
 void txn_do_seek(struct txn *t, const struct range *range, struct slice after);
 void txn_do_item(struct txn *t, struct item *item);
 uint64_t txn_do_count(struct txn *t, const struct range *range);
+bool txn_do_prefix_tombstone(struct txn *t, struct slice prefix, uint64_t keys,
+			     struct slice *tombstone);
 bool txn_do_pick(struct txn *t, struct slice *key);
 int txn_do_snapshot(struct txn *t, const struct range *range,
 		    struct slice after, uint64_t max, uint64_t *id);
 void txn_do_seek_snapshot(struct txn *t, uint64_t id, uint64_t *at);
+void txn_do_end_snapshot(struct txn *t, uint64_t id);
 
 /* ---- secondary.c: the same ---- */
 

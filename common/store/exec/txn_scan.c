@@ -1,6 +1,6 @@
 /*
- * txn_scan.c - a cursor over the store's live keys, and short cuts for counting
- * them and picking one.
+ * txn_scan.c - a cursor over the store's live keys or a snapshot of them, and a
+ * short cut for picking one.
  */
 #include "store/exec/txn_internal.h"
 
@@ -72,20 +72,6 @@ void txn_do_seek(struct txn *t, const struct range *range, struct slice after)
 	settle(x);
 }
 
-/* Keys that have expired are not there, removed or not; as long as there are
- * such, the living have to be counted one by one. */
-uint64_t txn_do_count(struct txn *t, const struct range *range)
-{
-	struct store_txn *x = txn_of(t);
-
-	if (range->prefix.len == 0 && range->from.len == 0 &&
-	    range->to.len == 0 && !store_has_expired(x->s)) {
-		txn_depends(x, x->s->commit.applied);
-		return keydir_count(&x->s->keys);
-	}
-	return txn_count_by_scan(t, range);
-}
-
 #define PICK_TRIES 100
 #define PICK_FEW 64
 
@@ -120,48 +106,85 @@ int txn_do_snapshot(struct txn *t, const struct range *range,
 	return snapshot_take(txn_of(t)->s, range, after, max, id);
 }
 
-/* Skips what had expired when the snapshot was taken. */
+/* Whether the walk's key existed, and had not expired, when the snapshot was
+ * taken. */
+static bool is_in_snapshot(struct store_txn *x)
+{
+	struct stored_item item;
+	uint64_t seq;
+	location l = x->view.at;
+
+	if (l == UNDO_ABSENT || location_is_deleted(l))
+		return false;
+	return !location_has_ttl(l) ||
+	       store_item_of(x->s, x->view.key, l, &item, &seq) != 0 ||
+	       item.expires_ms > x->snapshot->taken_ms;
+}
+
+static bool snapshot_has_more(const struct store_txn *x)
+{
+	return x->view.inside && x->count < x->snapshot->max;
+}
+
+/* After too many keys that are skipped, the page ends early. */
 static void settle_snapshot(struct store_txn *x)
 {
 	struct txn_cursor *c = &x->txn.cursor;
-	struct snapshot *snap = x->snapshot;
-	struct stored_item item;
 
-	for (; (c->valid = *x->at < snap->items.count); ++*x->at) {
-		x->here = snap->items.list[*x->at].at;
-		if (!item_list_read(x->s, &snap->items, *x->at, &item)) {
-			x->met_damage = true;
-			c->key = item_list_damaged_key(
-				x->s, &snap->items.list[*x->at]);
-			return;
-		}
-		c->key = item.key;
-		if (item.expires_ms == 0 || item.expires_ms > snap->taken_ms)
-			return;
+	c->valid = false;
+	while (snapshot_has_more(x) && x->skipped < VIEW_SKIP_MAX) {
+		c->valid = is_in_snapshot(x);
+		if (c->valid)
+			break;
+		x->skipped++;
+		view_next(&x->view);
 	}
-	/* A node asks for the page again when the damage has healed. */
-	if (!x->met_damage)
-		snapshot_end(snap);
+	c->key = x->view.key;
+	x->here = x->view.at;
+	c->failed = x->view.failed ? txn_no_memory() : 0;
 }
 
 static void next_in_snapshot(struct txn *t)
 {
-	++*txn_of(t)->at;
+	txn_of(t)->count++;
+	view_next(&txn_of(t)->view);
 	settle_snapshot(txn_of(t));
+}
+
+static void item_in_snapshot(struct txn *t, struct item *item)
+{
+	txn_do_item(t, item);
+	txn_of(t)->met_damage |= item->damaged;
+}
+
+static void close_snapshot(struct txn *t)
+{
+	struct store_txn *x = txn_of(t);
+
+	*x->at = SNAPSHOT_END;
+	if (snapshot_has_more(x))
+		*x->at = snapshot_add_page(x->snapshot,
+					   buf_slice(&x->view.after), x->count);
+	/* A node asks for the page again when the damage has healed. */
+	else if (!x->met_damage)
+		snapshot_end(x->s, x->snapshot);
+	view_end(&x->view);
 }
 
 void txn_do_seek_snapshot(struct txn *t, uint64_t id, uint64_t *at)
 {
-	static const struct txn_cursor_ops ops = {next_in_snapshot, txn_do_item,
-						  NULL};
+	static const struct txn_cursor_ops none,
+		ops = {next_in_snapshot, item_in_snapshot, close_snapshot};
 	struct store_txn *x = txn_of(t);
 	struct store *s = x->s;
 	struct snapshot *snap = snapshot_find(s, id);
+	const struct snapshot_page *page =
+		snap != NULL ? snapshot_page(snap, *at) : NULL;
 
-	t->cursor = (struct txn_cursor){.ops = &ops};
+	t->cursor = (struct txn_cursor){.ops = page != NULL ? &ops : &none};
 	/* The client did nothing wrong: what it reads from is gone with the
 	 * time, or with the node that led. */
-	if (snap == NULL || *at > snap->items.count) {
+	if (page == NULL) {
 		t->cursor.failed = err_set(
 			KV_ETIMEOUT, "the scan cursor is no longer valid: it "
 				     "expired, or its server has stopped or is "
@@ -171,6 +194,17 @@ void txn_do_seek_snapshot(struct txn *t, uint64_t id, uint64_t *at)
 	txn_depends(x, s->commit.applied);
 	x->snapshot = snap;
 	x->at = at;
+	x->count = page->count;
+	x->skipped = 0;
 	x->met_damage = false;
+	view_first(s, &snap->view, &x->view, buf_slice(&page->after));
 	settle_snapshot(x);
+}
+
+void txn_do_end_snapshot(struct txn *t, uint64_t id)
+{
+	struct snapshot *snap = snapshot_find(txn_of(t)->s, id);
+
+	if (snap != NULL)
+		snapshot_end(txn_of(t)->s, snap);
 }

@@ -97,8 +97,3 @@ uint64_t retention_base_version(const struct store *s)
 {
 	return s->log != NULL ? s->commit.applied : s->commit.version;
 }
-
-bool retention_is_pinned(const struct store *s)
-{
-	return s->log != NULL && s->log->snapshots != 0;
-}

@@ -38,7 +38,4 @@ bool retention_may_go(const struct store *s, const struct segment *seg,
 bool retention_is_settled(const struct store *s, uint64_t seq);
 /* The base version of the segment that a compaction starts to write now. */
 uint64_t retention_base_version(const struct store *s);
-/* Whether a snapshot for a peer keeps all segments from being released. */
-bool retention_is_pinned(const struct store *s);
-
 #endif

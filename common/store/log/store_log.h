@@ -130,6 +130,10 @@ void store_log_follow(struct store *s);
  */
 int store_log_propose(struct store *s, const struct change *changes, size_t n);
 
+/* All members read format 3: new segments have it, and a leader may write
+ * prefix tombstones. */
+void store_log_allow_prefixes(struct store *s);
+
 /* While the others have no room for more: what would grow the store is refused
  * with KV_EFULL and this text. NULL: no longer. */
 void store_log_refuse(struct store *s, const char *why);

@@ -19,6 +19,7 @@
 #include "store/open/open.h"
 #include "segment/segment_writer.h"
 #include "segment/walk.h"
+#include "store/compact/reclaim.h"
 #include "store/replica/replica.h"
 #include "store/secondary.h"
 
@@ -117,7 +118,7 @@ static int open_segments(struct store *s, const struct found *found)
 
 		if (r != 0)
 			return r;
-		if (seg->format < s->ident.format)
+		if (codec_is_old(seg->format) && !codec_is_old(s->ident.format))
 			r = err_set(KV_EDAMAGED,
 				    "segment %016llx of '%s' predates the "
 				    "store's format upgrade: files from an "
@@ -137,6 +138,8 @@ static int open_segments(struct store *s, const struct found *found)
 			s->segs.next_number = seg->header.number + 1;
 		if (seg->header.base_version > s->commit.version)
 			s->commit.version = seg->header.base_version;
+		if (seg->format > s->segs.format)
+			s->segs.format = seg->format;
 		if (!seg->header.compacted)
 			s->segs.active = seg;
 	}
@@ -149,7 +152,7 @@ static void learn_end(struct store *s, struct segment *seg)
 {
 	SEGMENTS_FOREACH (next, &s->segs) {
 		if (seg->header.number != next->header.prev_number ||
-		    seg->format != next->format ||
+		    codec_is_old(seg->format) != codec_is_old(next->format) ||
 		    next->header.prev_end > seg->mapped ||
 		    next->header.prev_end < SEGMENT_RECORDS_AT)
 			continue;
@@ -301,10 +304,28 @@ static int pin_active(struct store *s)
 	return r == 0 ? 0 : err_sys(-r, "cannot open '%s'", s->dir);
 }
 
+/* Only the first manifest must be noted. Older releases also refuse a store by
+ * the format of its segments, so a full disk need not keep it from opening. */
+static int update_format_file(struct store *s)
+{
+	bool needed = s->segs.manifest != 0 && s->ident.least_manifest == 0;
+	int r;
+
+	if (!needed && s->ident.noted_format == s->segs.format)
+		return 0;
+	r = directory_note_manifest(s, s->segs.manifest, s->segs.format);
+	return r == 0 || (!needed && space_is_short(r))
+		       ? 0
+		       : err_sys(-r, "cannot write '%s/kv.format'", s->dir);
+}
+
 static int recover_found(struct store *s, struct found *found)
 {
-	int r = open_segments(s, found);
+	int r;
 
+	/* A Raft node waits for its cluster: store_log_allow_prefixes(). */
+	s->segs.format = s->ident.replicated ? s->ident.format : FORMAT_VERSION;
+	r = open_segments(s, found);
 	if (r == 0)
 		r = store_check_files(s);
 	if (r == 0 && retention_replays(s))
@@ -317,6 +338,9 @@ static int recover_found(struct store *s, struct found *found)
 		r = on_demand(s) ? demand_begin(s) : store_build_index(s);
 	if (r == 0 && retention_replays(s))
 		r = log_recover(s);
+	/* Compaction may have left these ranges incomplete. */
+	if (r == 0)
+		r = reclaim_all(s);
 	if (r == 0 && s->commit.version > VERSION_MAX)
 		r = err_set(KV_EDAMAGED,
 			    "'%s' is damaged: version %llu is out of range",
@@ -328,12 +352,8 @@ static int recover_found(struct store *s, struct found *found)
 		if (r != 0)
 			r = err_sys(-r, "cannot sync '%s'", s->dir);
 	}
-	if (r == 0 && !s->options.read_only && s->segs.manifest != 0 &&
-	    s->ident.least_manifest == 0) {
-		r = directory_note_manifest(s, s->segs.manifest);
-		if (r != 0)
-			r = err_sys(-r, "cannot write '%s/kv.format'", s->dir);
-	}
+	if (r == 0 && !s->options.read_only)
+		r = update_format_file(s);
 	return r;
 }
 
@@ -450,6 +470,7 @@ static void store_free(struct store *s)
 		segment_free(s->segs.slots[i]);
 	space_release(&s->space);
 	free(s->segs.slots);
+	history_clear(&s->history);
 	keydir_release(&s->keys);
 	log_free(s->log);
 	if (s->owns_lock)
@@ -469,6 +490,7 @@ static struct store *store_new(const char *dir,
 	if (s == NULL)
 		return NULL;
 	TAILQ_INIT(&s->commit.groups);
+	TAILQ_INIT(&s->history.ranges);
 	s->options = *options;
 	s->memory.budget = options->memory;
 	s->fs = options->fs != NULL ? options->fs : fs_posix();
@@ -480,7 +502,7 @@ static struct store *store_new(const char *dir,
 		s->options.segment_max = SEGMENT_MAX_DEFAULT;
 	if (s->options.step == 0)
 		s->options.step = STORE_STEP;
-	s->ident.format = FORMAT_VERSION;
+	s->ident.format = s->ident.noted_format = FORMAT_VERSION;
 	s->segs.next_number = 1;
 	s->space.free = UINT64_MAX;
 	s->dir = strdup(dir);

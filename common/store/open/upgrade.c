@@ -1,5 +1,5 @@
 /*
- * upgrade.c - converts a store of an older format to the current one, in place.
+ * upgrade.c - converts a store of format 1 to the current format, in place.
  *
  * Segments are translated record by record, so versions, expiry times and the
  * entries of a Raft log, committed or not, stay as they are. Each translation
@@ -312,11 +312,14 @@ static int make_index(struct store *s, struct segment *seg)
 /* On success `from` is freed, which returns its disk space. */
 static int convert(struct store *s, struct segment *from)
 {
-	struct segment *to = segment_new(&from->header);
+	struct segment_header header = from->header;
+	struct segment *to;
 	char *path = segment_path(s->dir, from->header.number, SEGMENT_LOG);
 	char *temporary = directory_path(s->dir, TEMPORARY);
 	int r = KV_ENOMEM;
 
+	header.format = FORMAT_VERSION;
+	to = segment_new(&header);
 	if (to != NULL && path != NULL && temporary != NULL)
 		r = replace_file(s, from, to, temporary, path);
 	else
@@ -353,7 +356,8 @@ int store_upgrade(const char *dir, struct fs *fs)
 	if (r == 0 && s->segs.active != NULL)
 		store_mark(s, s->segs.active, s->segs.active->tail);
 	if (r == 0)
-		r = failed(s, directory_note_manifest(s, s->segs.manifest));
+		r = failed(s, directory_note_manifest(s, s->segs.manifest,
+						      FORMAT_VERSION));
 	(void)store_close(s);
 	return r;
 }

@@ -6,7 +6,7 @@
 
 #include "store/log/commit.h"
 #include "store/log/retention.h"
-#include "txn/range.h"
+#include "store/read/view.h"
 
 /* The item at a location, whether on disk or still waiting. Its slices live
  * until the next flush or task ends. *seq gets the number that must be durable
@@ -20,24 +20,6 @@ MUST_CHECK int store_item(const struct store *s, location l,
 MUST_CHECK int store_item_of(const struct store *s, struct slice key,
 			     location l, struct stored_item *item,
 			     uint64_t *seq);
-
-/* Items as of one moment, to be read later (scan.c). Begins as zeros; who has
- * it frees the list. */
-struct item_list {
-	struct __attribute__((packed)) listed_item {
-		location at;
-		uint32_t key_hash;
-	} * list;
-	size_t count, cap;
-};
-/* False: out of memory. */
-bool item_list_add(struct item_list *items, struct slice key, location at);
-/* False: it is damaged. */
-bool item_list_read(const struct store *s, const struct item_list *items,
-		    size_t i, struct stored_item *item);
-/* The key of a damaged item; empty: nobody can tell. */
-struct slice item_list_damaged_key(struct store *s,
-				   const struct listed_item *one);
 
 /* damage.c: the live item of that key is damaged. KV_EDAMAGED, with the text.
  */
@@ -65,18 +47,37 @@ void damage_passed(struct store *s, struct segment *seg, uint64_t from,
 		   uint64_t to);
 
 /* scan.c: what a long scan goes on in. */
+#define SNAPSHOT_PAGES 4u
+
 struct snapshot {
 	uint64_t id; /* 0: free */
 	uint64_t used_ms;
 	uint64_t taken_ms; /* wall clock: what had expired then */
-	struct item_list items;
+	uint64_t max;	   /* keys to return */
+	struct view view;
+	uint64_t npages;
+	struct snapshot_page {
+		uint64_t number;
+		struct buf after; /* it begins after this key */
+		uint64_t count;	  /* keys that the pages before it returned */
+	} pages[SNAPSHOT_PAGES];  /* the last ones */
 };
 
 MUST_CHECK int snapshot_take(struct store *s, const struct range *range,
 			     struct slice after, uint64_t max, uint64_t *id);
 struct snapshot *snapshot_find(struct store *s, uint64_t id); /* or NULL */
-void snapshot_end(struct snapshot *snap);
-bool snapshots_pinned(struct store *s); /* may segments not be released? */
-void snapshots_drop(struct store *s);	/* all cursors end */
+void snapshot_end(struct store *s, struct snapshot *snap);
+
+/* Where page n begins; NULL if that is not known. */
+const struct snapshot_page *snapshot_page(struct snapshot *snap, uint64_t n);
+
+/* Records where the next page begins, and returns its number. */
+uint64_t snapshot_add_page(struct snapshot *snap, struct slice after,
+			   uint64_t count);
+
+/* End all; the idle ones; those that hold much memory. */
+void snapshots_drop(struct store *s);
+void snapshots_expire(struct store *s);
+void snapshots_drop_large(struct store *s);
 
 #endif

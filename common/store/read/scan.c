@@ -1,55 +1,64 @@
 /*
- * scan.c - snapshots that long scans go on in; see ops/scan.c.
+ * scan.c - the snapshots that scan cursors name; see ops/scan.c.
  *
- * The locations of the records are noted. Since the log is never changed in
- * place, they still hold the values of that moment, at 12 bytes a key. While a
- * snapshot lives, no segment is released.
- *
- * Snapshots that nobody asks for end after SNAPSHOT_IDLE_MS, and the least
- * recently used one ends when there are too many.
+ * A snapshot is a view (view.h) and the keys at which its last few pages began,
+ * so that a page can be requested again. It ends after SNAPSHOT_IDLE_MS without
+ * a request, and the least recently used one ends when there are too many.
  */
 #include "base/clock.h"
 #include "store/read/read.h"
 
 #include <bsd/stdlib.h>
 #include <stdlib.h>
-#include <xxhash.h>
 
 #define SNAPSHOTS 16
 #define SNAPSHOT_IDLE_MS 60000
+#define SNAPSHOT_LARGE (4u << 20) /* bytes */
 
 struct snapshots {
 	struct snapshot all[SNAPSHOTS];
 };
 
-void snapshot_end(struct snapshot *snap)
+void snapshot_end(struct store *s, struct snapshot *snap)
 {
-	free(snap->items.list);
+	if (snap->id == 0)
+		return;
+	view_close(s, &snap->view);
+	for (unsigned i = 0; i < SNAPSHOT_PAGES; i++)
+		buf_release(&snap->pages[i].after);
 	*snap = (struct snapshot){0};
 }
 
 void snapshots_drop(struct store *s)
 {
 	for (int i = 0; s->snapshots != NULL && i < SNAPSHOTS; i++)
-		snapshot_end(&s->snapshots->all[i]);
+		snapshot_end(s, &s->snapshots->all[i]);
 }
 
-bool snapshots_pinned(struct store *s)
+void snapshots_expire(struct store *s)
 {
-	uint64_t now = clock_monotonic_ms();
-	bool pinned = retention_is_pinned(s);
+	uint64_t now;
 
+	if (s->snapshots == NULL || LIST_EMPTY(&s->history.views))
+		return;
+	now = clock_monotonic_ms();
+	for (int i = 0; i < SNAPSHOTS; i++)
+		if (s->snapshots->all[i].used_ms + SNAPSHOT_IDLE_MS < now)
+			snapshot_end(s, &s->snapshots->all[i]);
+}
+
+void snapshots_drop_large(struct store *s)
+{
 	for (int i = 0; s->snapshots != NULL && i < SNAPSHOTS; i++) {
 		struct snapshot *snap = &s->snapshots->all[i];
 
-		if (snap->id != 0 && snap->used_ms + SNAPSHOT_IDLE_MS < now)
-			snapshot_end(snap);
-		pinned = pinned || snap->id != 0;
+		if (snap->view.before != NULL &&
+		    index_memory(snap->view.before) > SNAPSHOT_LARGE)
+			snapshot_end(s, snap);
 	}
-	return pinned;
 }
 
-static struct snapshot *snapshot_new(struct store *s)
+static struct snapshot *free_snapshot(struct store *s)
 {
 	struct snapshot *oldest;
 
@@ -61,84 +70,29 @@ static struct snapshot *snapshot_new(struct store *s)
 	for (int i = 1; i < SNAPSHOTS; i++)
 		if (s->snapshots->all[i].used_ms < oldest->used_ms)
 			oldest = &s->snapshots->all[i];
-	snapshot_end(oldest);
-	/* Random: a cursor of another scan, or of before a restart, must not
-	 * be taken for this one's. */
-	arc4random_buf(&oldest->id, sizeof(oldest->id));
-	oldest->id |= 1;
-	oldest->used_ms = clock_monotonic_ms();
-	oldest->taken_ms = store_expiry_clock(s);
+	snapshot_end(s, oldest);
 	return oldest;
-}
-
-static uint32_t key_hash(struct slice key)
-{
-	return (uint32_t)XXH3_64bits(key.data, key.len);
-}
-
-bool item_list_add(struct item_list *items, struct slice key, location at)
-{
-	if (items->count == items->cap) {
-		size_t cap = items->cap ? 2 * items->cap : 1024;
-		struct listed_item *list =
-			reallocarray(items->list, cap, sizeof(*list));
-
-		if (list == NULL)
-			return false;
-		items->list = list;
-		items->cap = cap;
-	}
-	items->list[items->count++] = (struct listed_item){at, key_hash(key)};
-	return true;
-}
-
-bool item_list_read(const struct store *s, const struct item_list *items,
-		    size_t i, struct stored_item *item)
-{
-	uint64_t seq;
-
-	return store_item(s, items->list[i].at, item, &seq) == 0 &&
-	       key_hash(item->key) == items->list[i].key_hash;
 }
 
 int snapshot_take(struct store *s, const struct range *range,
 		  struct slice after, uint64_t max, uint64_t *id)
 {
-	struct snapshot *snap = snapshot_new(s);
-	bool ok = snap != NULL;
-	struct range_walk w;
+	struct snapshot *snap = free_snapshot(s);
+	int r = snap != NULL ? view_open(s, &snap->view, range, false,
+					 s->commit.applied)
+			     : err_set(KV_ENOMEM, "out of memory for a scan");
 
-	range_first(s->keys.index, &w, range, after);
-	for (; ok && w.inside && max != 0; range_next(&w)) {
-		location l = index_cursor_location(&w.cursor);
-
-		if (location_is_deleted(l))
-			continue;
-		ok = item_list_add(&snap->items, buf_slice(&w.key), l);
-		max--;
-	}
-	ok = ok && !w.failed;
-	range_end(&w);
-	if (!ok) {
-		if (snap != NULL)
-			snapshot_end(snap);
-		return err_set(KV_ENOMEM, "out of memory for a scan");
-	}
-	*id = snap->id;
+	if (r != 0)
+		return r;
+	/* Random: a cursor of another scan, or of before a restart, must not
+	 * be taken for this one's. */
+	arc4random_buf(&snap->id, sizeof(snap->id));
+	*id = snap->id |= 1;
+	snap->used_ms = clock_monotonic_ms();
+	snap->taken_ms = store_expiry_clock(s);
+	snap->max = max;
+	(void)snapshot_add_page(snap, after, 0);
 	return 0;
-}
-
-struct slice item_list_damaged_key(struct store *s,
-				   const struct listed_item *one)
-{
-	struct segment *seg = store_segment(s, one->at);
-	uint64_t offset = location_offset(one->at);
-	struct stored_item left;
-
-	if (item_decode(seg->base + offset, seg->durable - offset, &left) &&
-	    key_hash(left.key) == one->key_hash)
-		return left.key;
-	return damage_key(s, seg, offset);
 }
 
 struct snapshot *snapshot_find(struct store *s, uint64_t id)
@@ -152,4 +106,30 @@ struct snapshot *snapshot_find(struct store *s, uint64_t id)
 		}
 	}
 	return NULL;
+}
+
+const struct snapshot_page *snapshot_page(struct snapshot *snap, uint64_t n)
+{
+	if (n >= snap->npages || snap->npages - n > SNAPSHOT_PAGES)
+		return NULL;
+	snap->npages = n + 1; /* the later ones may be cut differently now */
+	return snap->pages[n % SNAPSHOT_PAGES].number == n
+		       ? &snap->pages[n % SNAPSHOT_PAGES]
+		       : NULL;
+}
+
+uint64_t snapshot_add_page(struct snapshot *snap, struct slice after,
+			   uint64_t count)
+{
+	struct snapshot_page *page =
+		&snap->pages[snap->npages % SNAPSHOT_PAGES];
+
+	if (page->number < snap->npages)
+		view_pass(&snap->view, buf_slice(&page->after));
+	buf_clear(&page->after);
+	buf_append_slice(&page->after, after);
+	snap->view.failed = snap->view.failed || buf_failed(&page->after);
+	page->count = count;
+	page->number = snap->npages++;
+	return page->number;
 }

@@ -8,6 +8,7 @@
  * ranges of bytes, and by key where the segment's index still tells them; where
  * it does not, a change or a deletion may be undone, and that is said.
  */
+#include "segment/prefix_tombstone.h"
 #include "segment/walk.h"
 #include "store/open/open.h"
 
@@ -188,7 +189,8 @@ static void settle(const struct store *from, struct segment *seg)
 			seg->tail = seal.end;
 	}
 	SEGMENTS_FOREACH (next, &from->segs) {
-		if (!segment_full(seg) && next->format == seg->format &&
+		if (!segment_full(seg) && next->format != 0 &&
+		    codec_is_old(next->format) == codec_is_old(seg->format) &&
 		    next->header.prev_number == seg->header.number &&
 		    next->header.prev_end <= seg->mapped) {
 			seg->tail = next->header.prev_end;
@@ -426,11 +428,32 @@ static void choose(struct salvage *v, const struct found_item *list, size_t n,
 	v->report->kept += !key_is_system(list[i].item.key);
 }
 
+/* Drops the items that a prefix tombstone deletes, readable or not. */
+static int apply_prefix_tombstones(struct salvage *v)
+{
+	struct prefix_set set = {0};
+	size_t kept = 0;
+	int r = 0;
+
+	for (size_t i = 0; i < v->nitems && r == 0; i++)
+		if (is_prefix_tombstone(v->items[i].item.key))
+			r = prefix_set_add(&set, v->items[i].item.key,
+					   v->items[i].item.version);
+	prefix_set_sort(&set);
+	for (size_t i = 0; i < v->nitems; i++)
+		if (v->items[i].item.version >=
+		    prefix_set_version(&set, v->items[i].item.key))
+			v->items[kept++] = v->items[i];
+	v->nitems = kept;
+	prefix_set_release(&set);
+	return r;
+}
+
 static int write_all(struct salvage *v, struct store *to)
 {
 	struct change batch[BATCH];
 	size_t used = 0, bytes = 0;
-	int r = 0;
+	int r = apply_prefix_tombstones(v);
 
 	/* Versions go on from the highest seen, and so do fencing tokens. */
 	for (size_t i = 0; i < v->nitems; i++)

@@ -15,6 +15,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+/* A snapshot has no tombstones, and its node may yet be downgraded. */
+#define IMPORT_FORMAT FORMAT_2
+
 #define SEGMENT_BYTES_DEFAULT (64u << 20)
 
 struct store_import {
@@ -91,6 +94,7 @@ static int segment_begin(struct store_import *im)
 		.store_id = im->id,
 		.number = im->number + 1,
 		.started_ms = im->now_ms,
+		.format = IMPORT_FORMAT,
 		.compacted = true,
 	};
 
@@ -180,6 +184,7 @@ int store_import_add(struct store_import *im, struct slice items)
 static int write_format(struct store_import *im, uint64_t index, uint64_t term)
 {
 	const struct identity id = {.id = im->id,
+				    .noted_format = IMPORT_FORMAT,
 				    .replicated = true,
 				    .base_index = index,
 				    .base_term = term};
@@ -359,7 +364,7 @@ int import_resume(struct fs *fs, const char *dir)
 	if (r != 0)
 		return err_sys(-r, "cannot read '%s/%s'", dir, IMPORT_MARKER);
 	(void)sscanf(text, MARKER_TEXT, &segments);
-	marker_text(expected, segments, FORMAT_VERSION);
+	marker_text(expected, segments, FORMAT_2);
 	if (strcmp(text, expected) != 0)
 		marker_text(expected, segments, FORMAT_1);
 	if (strcmp(text, expected) == 0)
@@ -384,7 +389,7 @@ int store_import_switch(const char *dir, struct fs *fs)
 		r = err_set(KV_EUSAGE, "no complete snapshot import in '%s'",
 			    dir);
 	} else {
-		marker_text(text, n.count, FORMAT_VERSION);
+		marker_text(text, n.count, FORMAT_2);
 		r = directory_replace(fs, dir, IMPORT_MARKER, text,
 				      strlen(text));
 		r = r == 0 ? complete_switch(fs, dir, n.count)

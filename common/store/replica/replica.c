@@ -4,6 +4,8 @@
  */
 #include "store/replica/replica.h"
 
+#include "segment/prefix_tombstone.h"
+
 #include <stdio.h>
 
 int store_log_append(struct store *s, const struct store_log_entry *entry)
@@ -27,6 +29,9 @@ int store_log_append(struct store *s, const struct store_log_entry *entry)
 			    "an entry has items of version %llu, not %llu",
 			    (unsigned long long)entry->version,
 			    (unsigned long long)record.version);
+	if (r == 0 && entry->count != 0 &&
+	    is_prefix_tombstone(item_key(entry->items.data)))
+		store_allow_prefix_tombstone(s);
 	if (r == 0)
 		r = store_group_for(s, size, SPACE_ENTRIES, &g);
 	if (r != 0)
@@ -55,6 +60,12 @@ void store_log_refuse(struct store *s, const char *why)
 {
 	snprintf(s->space.refuses, sizeof(s->space.refuses), "%s",
 		 why != NULL ? why : "");
+}
+
+void store_log_allow_prefixes(struct store *s)
+{
+	s->log->prefixes = true;
+	s->segs.format = FORMAT_VERSION;
 }
 
 int store_log_propose(struct store *s, const struct change *changes, size_t n)

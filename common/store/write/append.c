@@ -9,6 +9,7 @@
  * can move the waiting records elsewhere. A replicated log keeps these entries
  * until the record is committed (log/commit.h).
  */
+#include "segment/prefix_tombstone.h"
 #include "store/write/write.h"
 
 #include <assert.h>
@@ -29,6 +30,7 @@ static int roll(struct store *s, uint64_t need, enum space_use use)
 					: s->commit.version,
 		.base_term = commit_base_term(s),
 		.started_ms = store_now(s),
+		.format = s->segs.format,
 	};
 	struct segment *seg;
 	int r = space_for_segment(s, need + SEGMENT_RECORDS_AT, use,
@@ -56,6 +58,13 @@ static int roll(struct store *s, uint64_t need, enum space_use use)
 	seg->log_at = s->segs.log_end;
 	s->segs.active = seg;
 	return 0;
+}
+
+void store_allow_prefix_tombstone(struct store *s)
+{
+	s->segs.format = FORMAT_VERSION;
+	if (s->segs.active != NULL && s->segs.active->format < FORMAT_PREFIXES)
+		segment_set_full(s->segs.active);
 }
 
 int store_group_for(struct store *s, uint64_t bytes, enum space_use use,
@@ -147,6 +156,38 @@ static int record_bytes(const struct change *changes, size_t n, uint64_t *size)
 	return 0;
 }
 
+/* The entry stays if a rollback could bring back an item that shares it. */
+static void forget_expiry(struct store *s, struct slice key, uint64_t ms)
+{
+	const struct deleted_range *range = NULL;
+	struct stored_item old;
+	uint64_t seq;
+	location l;
+
+	while (!TAILQ_EMPTY(&s->history.ranges) &&
+	       (range = history_get(&s->history, key,
+				    range != NULL ? range->seq
+						  : s->commit.revealed,
+				    UINT64_MAX, &l)) != NULL)
+		if (location_has_ttl(l) && store_item(s, l, &old, &seq) == 0 &&
+		    old.expires_ms == ms)
+			return;
+	keydir_expiry_delete(&s->keys, key, ms);
+}
+
+static int undo_prefix(struct store *s)
+{
+	if (TAILQ_LAST(&s->history.ranges, deleted_ranges)->hidden)
+		s->segs.live_known = false;
+	if (history_paste(&s->history, &s->keys) != 0)
+		return err_set(KV_ENOMEM,
+			       "cannot roll back a write: out of memory");
+	/* Compaction may have left their items out. */
+	SEGMENTS_FOREACH (seg, &s->segs)
+		seg->revived = seg->victim;
+	return 0;
+}
+
 int store_undo(struct store *s, const struct undo *u)
 {
 	struct stored_item item, old = {0};
@@ -158,7 +199,11 @@ int store_undo(struct store *s, const struct undo *u)
 	if (store_item(s, u->now, &item, &seq) != 0 &&
 	    log_item_head(s, u->now, &item) != 0)
 		return KV_EDAMAGED;
-	if (u->before == UNDO_ABSENT) {
+	if (is_prefix_tombstone(item.key)) {
+		r = undo_prefix(s);
+		if (r != 0)
+			return r;
+	} else if (u->before == UNDO_ABSENT) {
 		index_delete(keydir_index(&s->keys, item.key), item.key, &was);
 	} else {
 		if (location_has_ttl(u->before) &&
@@ -181,7 +226,7 @@ int store_undo(struct store *s, const struct undo *u)
 	else
 		store_account(s, u->now, false);
 	if (location_has_ttl(u->now) && item.expires_ms != old.expires_ms)
-		keydir_expiry_delete(&s->keys, item.key, item.expires_ms);
+		forget_expiry(s, item.key, item.expires_ms);
 	return 0;
 }
 
@@ -201,8 +246,7 @@ static int apply_set(struct store *s, const struct stored_item *item,
 	r = keydir_put(&s->keys, item->key, l, &existed, &u->before);
 	if (r != 0) {
 		if (location_has_ttl(l))
-			keydir_expiry_delete(&s->keys, item->key,
-					     item->expires_ms);
+			forget_expiry(s, item->key, item->expires_ms);
 		return err_set(r, "out of memory for a key");
 	}
 	store_account(s, l, true);
@@ -219,7 +263,7 @@ static int apply_set(struct store *s, const struct stored_item *item,
 	if (location_has_ttl(u->before) &&
 	    store_item(s, u->before, &old, &seq) == 0 &&
 	    old.expires_ms != item->expires_ms)
-		keydir_expiry_delete(&s->keys, item->key, old.expires_ms);
+		forget_expiry(s, item->key, old.expires_ms);
 	return 0;
 }
 
@@ -236,13 +280,27 @@ static void apply_delete(struct store *s, const struct stored_item *item,
 		store_account(s, u->before, false);
 		if (location_has_ttl(u->before) &&
 		    store_item(s, u->before, &old, &seq) == 0)
-			keydir_expiry_delete(&s->keys, item->key,
-					     old.expires_ms);
+			forget_expiry(s, item->key, old.expires_ms);
 	}
 	/* Tombstones have an account of their own: they are no use to any
 	 * reader, but must stay as long as an older segment holds the key. */
 	segment_add_tombstone(store_segment(s, l), location_size(l),
 			      item->version);
+}
+
+static int apply_prefix(struct store *s, const struct stored_item *item,
+			uint64_t seq)
+{
+	struct deleted_range *range =
+		history_cut(&s->history, &s->keys, tombstone_prefix(item->key));
+
+	if (range == NULL)
+		return err_set(KV_ENOMEM, "out of memory for a deleted range");
+	range->seq = seq;
+	range->version = item->version;
+	if (s->history.subscribed)
+		range->lease_ms = store_now(s) + RANGE_FIRST_LEASE_MS;
+	return 0;
 }
 
 /* The same where there is no trying again: what cannot be put back is missing
@@ -275,7 +333,10 @@ int store_apply(struct store *s, const struct segment *seg, const char *items,
 		u->now = item_location(seg, at, item.flags, item.expires_ms,
 				       item.size);
 		if (item.flags & ITEM_TOMBSTONE) {
-			apply_delete(s, &item, u->now, u);
+			if (is_prefix_tombstone(item.key))
+				r = apply_prefix(s, &item, seq);
+			if (r == 0)
+				apply_delete(s, &item, u->now, u);
 			s->commit.last_delete = seq;
 		} else {
 			r = apply_set(s, &item, u->now, u);
@@ -286,6 +347,7 @@ int store_apply(struct store *s, const struct segment *seg, const char *items,
 			s->commit.last_delete = last_delete;
 			return r;
 		}
+		views_record(s, item.key, u->before, seq);
 		keydir_notify(&s->keys, item.key);
 		items += item.size;
 		at += item.size;
@@ -383,6 +445,8 @@ int store_place(struct store *s, const struct change *changes, size_t n,
 		r = record_bytes(changes, n, &p->size);
 	if (r == 0 && use == SPACE_GROWTH)
 		r = space_for_growth(s);
+	if (r == 0 && n != 0 && is_prefix_tombstone(changes->key))
+		store_allow_prefix_tombstone(s);
 	if (r == 0)
 		r = store_group_for(s, p->size, use, &p->group);
 	if (r != 0)

@@ -41,6 +41,9 @@ bool store_expiry_next(struct store *s, uint64_t now, struct buf *entry,
 				(void)damage_note(s, *key, *l);
 			else if (item.expires_ms == *expires_ms)
 				return true;
+		} else if (history_get(&s->history, *key, s->commit.revealed,
+				       UINT64_MAX, l) != NULL) {
+			return false; /* a rollback may bring the key back */
 		}
 		/* Without store_expiry_delete(), which takes memory: should
 		 * that fail, the same entry would be found for ever. */
@@ -102,6 +105,8 @@ size_t store_expire(struct store *s, size_t max)
 		n++;
 	}
 	buf_release(&entry);
+	if (expires_ms != 0 && expires_ms <= to)
+		to = expires_ms - 1;
 	s->keys.next_expiry_ms = expires_ms;
 	commit_expired(s, to);
 	return n;

@@ -185,7 +185,7 @@ static int name_file(struct store_flush *job)
 /* Without room for that file the next new segment tries again. */
 static int note_manifest(struct store *s, const struct segment *seg)
 {
-	int r = directory_note_manifest(s, seg->manifest);
+	int r = directory_note_manifest(s, seg->manifest, seg->format);
 
 	return space_is_short(r) ? 0 : r;
 }
@@ -215,7 +215,8 @@ void store_flush_run(struct store_flush *job)
 		/* From now on a store without segments has lost them; and one
 		 * without this one, which no segment before it will name. */
 		if (r == 0 && (job->store->ident.least_manifest == 0 ||
-			       g->seg->header.prev_number == 0))
+			       g->seg->header.prev_number == 0 ||
+			       g->seg->format > job->store->ident.noted_format))
 			r = note_manifest(job->store, g->seg);
 		if (r == 0 && job->ndoomed != 0)
 			r = remove_doomed(job);

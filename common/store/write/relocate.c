@@ -96,22 +96,45 @@ static int copy_group(struct store *s, const struct group *old, uint64_t *seq,
 	return 0;
 }
 
+static bool move_in(struct index *ix, struct slice key, location from,
+		    location to)
+{
+	struct index_place place;
+	location old;
+
+	index_get_many(ix, &key, 1, &place);
+	return place.leaf != NULL && place.location == from &&
+	       index_replace(ix, &place, key, to, &old);
+}
+
+/* A waiting record may have deleted the key with a range. */
+static bool move_key(struct store *s, struct slice key, location from,
+		     location to)
+{
+	struct deleted_range *range;
+
+	if (move_in(keydir_index(&s->keys, key), key, from, to))
+		return true;
+	TAILQ_FOREACH (range, &s->history.ranges, next)
+		if (range->seq > s->commit.durable && range->keys != NULL &&
+		    move_in(range->keys, key, from, to))
+			return true;
+	return false;
+}
+
 /* The index and the accounts follow one item from u->now of the old group. */
 static void follow(struct store *s, location from, location to)
 {
 	struct segment *old = store_segment(s, from);
 	struct segment *new = store_segment(s, to);
 	struct stored_item item;
-	uint64_t seq, at, before;
-	bool existed;
+	uint64_t seq;
 
 	(void)!store_item(s, to, &item, &seq); /* it still waits in memory */
 	if (item.flags & ITEM_TOMBSTONE) {
 		old->tombstones -= location_size(from);
 		segment_add_tombstone(new, location_size(to), item.version);
-	} else if (keydir_get(&s->keys, item.key, &at) && at == from) {
-		(void)index_put(keydir_index(&s->keys, item.key), item.key, to,
-				&existed, &before);
+	} else if (move_key(s, item.key, from, to)) {
 		store_account(s, from, false);
 		store_account(s, to, true);
 	}

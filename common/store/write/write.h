@@ -83,6 +83,10 @@ MUST_CHECK int store_apply(struct store *s, const struct segment *seg,
 /* Undoes one change to the index and the accounts. KV_ENOMEM, KV_EDAMAGED (the
  * item that did it cannot be read): nothing is undone. */
 MUST_CHECK int store_undo(struct store *s, const struct undo *u);
+/* Makes sure that the next record goes into a segment of format 3 or later,
+ * which older releases refuse to read. */
+void store_allow_prefix_tombstone(struct store *s);
+
 /* The group that a record of that many bytes belongs into; starts a group or
  * a segment if need be. KV_EFULL: there is no room for one. */
 MUST_CHECK int store_group_for(struct store *s, uint64_t bytes,

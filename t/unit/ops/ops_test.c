@@ -182,7 +182,7 @@ static void set_many(void)
 	}
 }
 
-/* They have steps; the answer is that of a delete all the same. */
+/* A list has steps, and a prefix one tombstone; both answer as a delete. */
 static void a_long_delete_says_what_it_deleted(void)
 {
 	struct change c[10] = {0};
@@ -204,9 +204,9 @@ static void a_long_delete_says_what_it_deleted(void)
 			c[k] = (struct change){.key = slice_str(names[k]),
 					       .kind = CHANGE_DELETE};
 		reply = execute(ways[i]);
-		CHECK(reply.unfinished);
-		CHECK(has("k0", "v"));
-		while (!store_step(s, &reply))
+		CHECK_INT(reply.unfinished, ways[i] == &many);
+		CHECK_INT(has("k0", "v"), ways[i] == &many);
+		while (ways[i] == &many && !store_step(s, &reply))
 			;
 		CHECK_INT(reply.op, OP_DELETE);
 		CHECK_INT(reply.code, 0);

@@ -36,6 +36,13 @@ static const struct {
 	{"kv.raft", 4, 0xf733ebf1aa1b3979},
 	{"kv.raft", 5, 0x89fa11403f8285e2},
 	{"messages", 5, 0xecd79fc171548464},
+	{"solo", 3, 0x2e7b2749914ef364},
+	{"raft log", 3, 0xf4060a20f158d1bd},
+	{"registers", 3, 0x57869ecfb0b9ced3},
+	{"compacted", 3, 0x7b839da859c0b4b6},
+	{"prefix tombstone", 3, 0x848d5068c00c130a},
+	{"kv.raft", 6, 0x2d53967bcc0a9927},
+	{"messages", 6, 0xecd79fc171548464},
 };
 
 static struct buf out;
@@ -160,6 +167,23 @@ static void the_files_of_a_solo_store(void)
 
 	write_all(s);
 	check_store(disk, s, "solo");
+}
+
+static void a_prefix_tombstone_and_its_index(void)
+{
+	struct simfs *disk = simfs_new(0);
+	struct store *s = create(
+		disk, (struct store_options){.log_keep = 1 << 20, .step = 2});
+
+	for (unsigned n = 0; n < 3; n++)
+		write_one(s, (struct request){.op = OP_SET}, nth_change(n));
+	write_one(s,
+		  (struct request){.op = OP_BULK_SET,
+				   .range.prefix = slice_str("session:"),
+				   .has_range = true},
+		  nth_change(1));
+	write_all(s);
+	check_store(disk, s, "prefix tombstone");
 }
 
 static void the_files_and_entries_of_a_raft_log(void)
@@ -293,6 +317,7 @@ static void the_messages_between_nodes(void)
 	check_pinned("messages", PROTOCOL_HIGHEST);
 }
 
-TEST_MAIN(T(the_files_of_a_solo_store), T(the_files_and_entries_of_a_raft_log),
+TEST_MAIN(T(the_files_of_a_solo_store), T(a_prefix_tombstone_and_its_index),
+	  T(the_files_and_entries_of_a_raft_log),
 	  T(the_files_of_a_masterless_node), T(the_head_of_a_compacted_segment),
 	  T(the_raft_state_of_each_protocol), T(the_messages_between_nodes))

@@ -818,18 +818,19 @@ static void a_scrub_mends_what_the_page_cache_has_whole(void)
 
 static void an_item_of_another_key_is_neither_served_nor_copied(void)
 {
-	struct item_list items = {0};
 	struct stored_item item;
+	uint64_t seq;
 	location at;
 
 	for (unsigned way = 0; way < 4; way++) {
 		make_store();
 		CHECK_INT(open_in(sim, false, &s), 0);
 		CHECK(index_get(s->keys.index, slice_str("key11"), &at));
-		CHECK(item_list_add(&items, slice_str("key11"), at));
 		misplace("key13", 0);
 		if (way == 0)
-			CHECK(!item_list_read(s, &items, 0, &item));
+			CHECK_INT(store_item_of(s, slice_str("key11"), at,
+						&item, &seq),
+				  KV_EDAMAGED);
 		else if (way == 1)
 			scan();
 		else if (way == 2)
@@ -839,7 +840,6 @@ static void an_item_of_another_key_is_neither_served_nor_copied(void)
 		read_all();
 		end();
 	}
-	free(items.list);
 }
 
 static void another_version_of_the_key_is_found_by_a_scrub(void)

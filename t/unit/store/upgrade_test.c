@@ -164,7 +164,7 @@ static void check_recovers(struct simfs *disk)
 	CHECK_INT(fs_open(simfs_fs(later), DIR "/kv.format", FS_READ, &f), 0);
 	CHECK_INT(file_pread(f, text, sizeof(text) - 1, 0), 11);
 	file_close(f);
-	CHECK_STR(text, "kv-store 2\n");
+	CHECK_STR(text, "kv-store 3\n");
 	simfs_free(later);
 	simfs_free(disk);
 }

@@ -1,0 +1,245 @@
+/*
+ * reclaim.c - see reclaim.h.
+ *
+ * The expiry index is ordered by time, and only an item knows its time. A range
+ * with few TTLs reads its items to find their entries. One with many walks the
+ * expiry index instead, which needs no disk.
+ *
+ * A subscriber learns which keys a prefix tombstone deleted from the range. So
+ * a range stays while a subscriber is behind it, and, for one that reconnects,
+ * while it fits in the history that the log keeps.
+ */
+#include "store/compact/reclaim.h"
+
+#include "segment/prefix_tombstone.h"
+#include "store/read/read.h"
+
+#define STEP_KEYS 8u	    /* times options.step */
+#define READ_COST 128u	    /* of an item that may be on disk, in keys */
+#define STEP_NODES 2048u    /* to free */
+#define KEPT_MIN (4u << 20) /* bytes, until there has been a subscriber */
+
+static int no_memory(void)
+{
+	return err_set(KV_ENOMEM, "out of memory for a deleted range");
+}
+
+static uint64_t step_keys(const struct store *s)
+{
+	return (uint64_t)STEP_KEYS * s->options.step;
+}
+
+/* The state's work goes on after the walk's current key, or is finished. */
+static int end_step(struct deleted_range *range, struct range_walk *w)
+{
+	buf_release(&range->done);
+	if (w->inside) {
+		range->done = w->key;
+		return 0;
+	}
+	range->state = range->state == RANGE_ACCOUNTS && range->ttls != 0
+			       ? RANGE_EXPIRIES
+			       : RANGE_KEPT;
+	range_end(w);
+	return 0;
+}
+
+/* Walks on from range->done. The key's buffer is reserved first, so that no key
+ * is handled twice for lack of memory. */
+static bool begin_step(const struct index *ix,
+		       const struct deleted_range *range, struct range_walk *w)
+{
+	static const struct range all;
+
+	range_first(ix, w, &all, buf_slice(&range->done));
+	if (!w->failed && buf_reserve(&w->key, KV_KEY_MAX + 8) != NULL)
+		return true;
+	range_end(w);
+	return false;
+}
+
+static int settle_accounts(struct store *s, struct deleted_range *range)
+{
+	struct range_walk w = {0};
+	uint64_t left = step_keys(s);
+
+	if (range->keys != NULL && !begin_step(range->keys, range, &w))
+		return no_memory();
+	for (; w.inside; range_next(&w)) {
+		location l = index_cursor_location(&w.cursor);
+
+		store_account(s, l, false);
+		range->ttls += location_has_ttl(l);
+		keydir_notify(&s->keys, buf_slice(&w.key));
+		if (--left == 0)
+			break;
+	}
+	return end_step(range, &w);
+}
+
+/* Whether the key has been set again, with that expiry time. */
+static bool expires_at(struct store *s, struct slice key, uint64_t ms,
+		       uint64_t *work)
+{
+	struct stored_item item;
+	uint64_t seq;
+	location l;
+
+	if (!index_get(s->keys.index, key, &l) || !location_has_ttl(l))
+		return false;
+	*work += READ_COST / 16; /* it was written recently */
+	return store_item_of(s, key, l, &item, &seq) != 0 ||
+	       item.expires_ms == ms;
+}
+
+static int expiries_by_items(struct store *s, struct deleted_range *range)
+{
+	struct range_walk w;
+	uint64_t work = 0, seq;
+
+	if (!begin_step(range->keys, range, &w))
+		return no_memory();
+	for (; w.inside; range_next(&w)) {
+		location l = index_cursor_location(&w.cursor);
+		struct slice key = buf_slice(&w.key);
+		struct stored_item item;
+
+		/* An entry that stays does no harm: see keydir.h. */
+		if (location_has_ttl(l) &&
+		    store_item_of(s, key, l, &item, &seq) == 0 &&
+		    !expires_at(s, key, item.expires_ms, &work))
+			keydir_expiry_delete(&s->keys, key, item.expires_ms);
+		work += location_has_ttl(l) ? READ_COST : 1;
+		if (work >= step_keys(s))
+			break;
+	}
+	return end_step(range, &w);
+}
+
+static int expiries_by_index(struct store *s, struct deleted_range *range)
+{
+	struct range_walk w;
+	uint64_t work = 0, old;
+
+	if (!begin_step(s->keys.expiries, range, &w))
+		return no_memory();
+	while (w.inside) {
+		struct slice entry = buf_slice(&w.key);
+		struct slice key = slice_of(entry.data + 8, entry.len - 8);
+		uint64_t be;
+		bool stale;
+
+		memcpy(&be, entry.data, sizeof(be));
+		stale = prefix_covers(range->prefix, key) &&
+			!expires_at(s, key, be64toh(be), &work);
+		if (stale)
+			(void)index_delete(s->keys.expiries, entry, &old);
+		work += stale ? 4 : 1;
+		if (work >= step_keys(s))
+			break;
+		if (stale)
+			range_resume(s->keys.expiries, &w);
+		else
+			range_next(&w);
+	}
+	return end_step(range, &w);
+}
+
+/* The first range with work to do; they are settled in order. A rollback needs
+ * the accounts of its range, and the expiry entries of any. */
+static struct deleted_range *next_range(const struct store *s)
+{
+	struct deleted_range *range, *last;
+
+	TAILQ_FOREACH (range, &s->history.ranges, next)
+		if (range->state != RANGE_KEPT)
+			break;
+	if (range == NULL || range->state == RANGE_FREEING)
+		return range;
+	last = range->state == RANGE_EXPIRIES
+		       ? TAILQ_LAST(&s->history.ranges, deleted_ranges)
+		       : range;
+	return last->seq <= s->commit.revealed ? range : NULL;
+}
+
+static uint64_t history_bytes(const struct store *s)
+{
+	uint64_t bytes = commit_is_local(s) ? s->options.log_keep
+					    : retention_keep_bytes(s);
+
+	return s->history.subscribed || bytes < KEPT_MIN ? bytes : KEPT_MIN;
+}
+
+static void end_unneeded(struct store *s, uint64_t now_ms)
+{
+	struct deleted_range *range;
+	uint64_t bytes = 0;
+
+	TAILQ_FOREACH_REVERSE(range, &s->history.ranges, deleted_ranges, next)
+	{
+		if (range->state != RANGE_KEPT)
+			continue;
+		bytes += deleted_range_bytes(range);
+		if (bytes > history_bytes(s) && range->lease_ms <= now_ms &&
+		    !views_need(s, range))
+			range->state = RANGE_FREEING;
+	}
+}
+
+bool reclaim_is_due(struct store *s, uint64_t now_ms)
+{
+	snapshots_expire(s);
+	end_unneeded(s, now_ms);
+	return next_range(s) != NULL;
+}
+
+int reclaim_step(struct store *s)
+{
+	struct deleted_range *range = next_range(s);
+
+	if (range == NULL)
+		return 0;
+	if (range->state == RANGE_FREEING) {
+		if (range->keys == NULL || index_drain(range->keys, STEP_NODES))
+			history_remove(&s->history, range);
+		return 0;
+	}
+	if (range->state == RANGE_ACCOUNTS)
+		return settle_accounts(s, range);
+	if (range->done.len == 0)
+		range->walks_expiries =
+			range->ttls * READ_COST > index_count(s->keys.expiries);
+	return range->walks_expiries ? expiries_by_index(s, range)
+				     : expiries_by_items(s, range);
+}
+
+int reclaim_all(struct store *s)
+{
+	int r = 0;
+
+	while (r == 0 && next_range(s) != NULL)
+		r = reclaim_step(s);
+	if (r == 0)
+		history_clear(&s->history);
+	return r;
+}
+
+size_t store_history_memory(const struct store *s)
+{
+	const struct view *v;
+	size_t bytes = 0;
+
+	LIST_FOREACH (v, &s->history.views, next)
+		bytes += v->before != NULL ? index_memory(v->before) : 0;
+	return bytes;
+}
+
+void store_shed_history(struct store *s)
+{
+	struct deleted_range *range;
+
+	snapshots_drop_large(s);
+	TAILQ_FOREACH (range, &s->history.ranges, next)
+		if (range->state == RANGE_KEPT && !views_need(s, range))
+			range->state = RANGE_FREEING;
+}

@@ -1,0 +1,90 @@
+/*
+ * history.h - what the key directory used to hold and is still needed: deleted
+ * ranges, and the old locations that open views read (read/view.h).
+ *
+ * Applying a prefix tombstone cuts the keys out of the B+tree in O(log n) and
+ * keeps them as a deleted range. Until the record is committed, a rollback can
+ * paste them back. After that, background steps (compact/reclaim.c) take them
+ * off the segments' accounts, and free them once no view or subscriber needs
+ * them. A location in a range is valid until the range is RANGE_KEPT, and for
+ * as long as a view needs it.
+ */
+#ifndef STORE_HISTORY_H
+#define STORE_HISTORY_H
+
+#include "btree/index.h"
+#include "fs/fs.h"
+#include "segment/location.h"
+
+#include <sys/queue.h>
+
+struct keydir;
+struct view;
+
+enum range_state {
+	RANGE_ACCOUNTS, /* its items still count as live bytes */
+	RANGE_EXPIRIES, /* its keys may still be in the expiry index */
+	RANGE_KEPT,	/* only views and subscribers read it */
+	RANGE_FREEING,	/* nobody may read it */
+};
+
+/* Time for the subscribers to come to a new range. */
+#define RANGE_FIRST_LEASE_MS 5000u
+
+struct deleted_range {
+	TAILQ_ENTRY(deleted_range) next;
+	enum range_state state;
+	uint64_t seq, version; /* of the tombstone's record */
+	struct index *keys;    /* NULL: there were none */
+	struct buf done;       /* the current state's last finished key */
+	uint64_t ttls;	       /* keys with a TTL, counted with the accounts */
+	bool walks_expiries;   /* see compact/reclaim.c */
+	bool hidden;	       /* a search has cleared its live bits */
+	uint64_t lease_ms;     /* kept for a subscriber until then */
+	struct slice prefix;
+};
+
+static inline size_t deleted_range_bytes(const struct deleted_range *range)
+{
+	return sizeof(*range) + range->prefix.len +
+	       (range->keys != NULL ? index_footprint(range->keys) : 0);
+}
+
+TAILQ_HEAD(deleted_ranges, deleted_range);
+
+struct history {
+	struct deleted_ranges ranges; /* oldest first */
+	LIST_HEAD(, view) views;
+	bool subscribed; /* the store has had a subscriber since it opened */
+};
+
+/* Moves the keys with the prefix from the key directory to a new, last range.
+ * NULL: out of memory, and nothing changed. */
+struct deleted_range *history_cut(struct history *h, struct keydir *k,
+				  struct slice prefix);
+
+/* Undoes the last history_cut(). 0, or KV_ENOMEM and nothing changed. */
+MUST_CHECK int history_paste(struct history *h, struct keydir *k);
+
+/* The range of the record with that version, or NULL if it is gone. */
+struct deleted_range *history_find(const struct history *h, uint64_t version);
+
+/* The oldest range with after < seq <= upto that holds the key, and the key's
+ * location there; or NULL. */
+struct deleted_range *history_get(const struct history *h, struct slice key,
+				  uint64_t after, uint64_t upto, location *l);
+
+/* Whether some range is not RANGE_KEPT yet: no segment may be released. */
+bool history_is_unsettled(const struct history *h);
+
+/* A subscriber has read the log up to that version: the newer ranges are kept
+ * for a while. */
+void history_lease(struct history *h, uint64_t version, uint64_t now_ms);
+
+/* Takes over an index that may be large, to free it in steps. */
+void history_discard(struct history *h, struct index *ix);
+
+void history_remove(struct history *h, struct deleted_range *range);
+void history_clear(struct history *h); /* before the key directory is freed */
+
+#endif

@@ -1,0 +1,79 @@
+/*
+ * view.h - a range of the key directory as of one sequence number.
+ *
+ * Opening a view copies nothing. When a key that the view has yet to read
+ * changes for the first time, its old location is recorded; a deleted range
+ * (history.h) is kept whole. Items are never overwritten, and compaction
+ * releases no segment that a view may read, so those locations keep their
+ * values.
+ */
+#ifndef STORE_VIEW_H
+#define STORE_VIEW_H
+
+#include "store/store_internal.h"
+#include "txn/range.h"
+
+struct view {
+	LIST_ENTRY(view) next;
+	uint64_t seq;
+	bool system; /* of the system keys, not the clients' */
+	bool failed; /* a change could not be recorded */
+	struct range range;
+	struct buf bounds;    /* holds the range's slices */
+	struct buf passed;    /* keys up to this one are not read again */
+	struct index *before; /* key -> old location, or UNDO_ABSENT */
+};
+
+/* With a `seq` below commit.applied, the caller must pass the changes since
+ * then to view_record(), oldest first. 0 or KV_ENOMEM. */
+MUST_CHECK int view_open(struct store *s, struct view *v,
+			 const struct range *range, bool system, uint64_t seq);
+void view_close(struct store *s, struct view *v);
+
+/* The record `seq` has changed the key, which was at `before`. */
+void view_record(struct store *s, struct view *v, struct slice key,
+		 location before, uint64_t seq);
+
+static inline void views_record(struct store *s, struct slice key,
+				location before, uint64_t seq)
+{
+	struct view *v;
+
+	LIST_FOREACH (v, &s->history.views, next)
+		view_record(s, v, key, before, seq);
+}
+
+/* No walk will begin before this key any more. */
+void view_pass(struct view *v, struct slice key);
+
+/* Whether an open view may read locations that were replaced up to `seq`. */
+bool views_reach(const struct store *s, uint64_t seq);
+
+/* Whether an open view may read that range. */
+bool views_need(const struct store *s, const struct deleted_range *range);
+
+/*
+ * Steps through a view until the store changes. It also stops at keys that were
+ * created after the view (`at` is UNDO_ABSENT), so that the caller can bound
+ * its work. Start with zeros.
+ */
+struct view_walk {
+	bool inside; /* there is a current entry */
+	bool failed; /* out of memory, now or for the view */
+	struct slice key;
+	location at;
+	struct buf after; /* the key before the current one */
+
+	struct range_walk changed;
+	struct range_walk *sources; /* of unchanged keys, sorted by next key */
+	size_t nsources;
+};
+
+#define VIEW_SKIP_MAX 16384u /* entries to skip in one loop iteration */
+
+void view_first(const struct store *s, const struct view *v,
+		struct view_walk *w, struct slice after);
+void view_next(struct view_walk *w);
+void view_end(struct view_walk *w);
+
+#endif
