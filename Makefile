@@ -17,6 +17,7 @@
 #	make bench-cluster  a cluster of three against three etcd; BENCH="write read"
 #	make bench-directory  a get and a set without a server against sqlite3
 #	make bench-rados    front ends against librados itself
+#	make bench-growth   each command on large stores; see t/bench/growth
 #	make mutants    bugs planted on purpose, which the tests must notice
 #	make coverage   the tests' line and branch coverage of the store
 #	make deps       only install what all of these need
@@ -65,7 +66,7 @@ CMD_SRC := $(wildcard cmd/kv-*/*.c)
 PROGRAMS := $(notdir $(wildcard cmd/kv-*))
 COMMON_SRC := $(sort $(shell find common -name '*.c'))
 UNIT_SRC := $(wildcard t/unit/*/*_test.c)
-BENCH_SRC := t/bench/ceiling.c t/bench/follow_load.c
+BENCH_SRC := t/bench/ceiling.c t/bench/follow_load.c t/bench/growth_load.c
 BENCHES := $(BENCH_SRC:t/bench/%.c=$(BUILD)/t/%)
 # With a library that only it needs.
 ETCD_LOAD := t/bench/etcd_load.c
@@ -217,6 +218,11 @@ bench-directory:
 	@t/deps build bench-directory
 	$(SUB) -s all
 	@BUILD=$(BUILD) t/bench/directory
+
+bench-growth:
+	@t/deps build bench-growth
+	$(SUB) -s all $(BUILD)/t/growth_load
+	@BUILD=$(BUILD) t/bench/growth $(BENCH)
 
 bench-cluster:
 	@t/deps build bench bench-cluster
@@ -442,6 +448,6 @@ clean:
 -include $(OBJ:.o=.d)
 
 .PHONY: all unit objects deps deb demo check sanitize tsan bench bench-compaction bench-search bench-directory bench-cluster mutants coverage install uninstall \
-	check-long check-rados bench-rados fuzz lint $(LINTS:%=lint-%) clean FORCE
+	check-long check-rados bench-rados bench-growth fuzz lint $(LINTS:%=lint-%) clean FORCE
 .SECONDARY:
 .DELETE_ON_ERROR:
