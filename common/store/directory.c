@@ -228,6 +228,9 @@ static int format_create(struct store *s, const char *path)
 	arc4random_buf(&s->ident.id, sizeof(s->ident.id));
 	s->ident.replicated = s->options.replicated;
 	s->ident.registers = s->options.registers;
+	/* Its cluster may have nodes of the release before. */
+	if (s->ident.replicated || s->ident.registers)
+		s->ident.format = s->ident.noted_format = FORMAT_2;
 	n = directory_format(&s->ident, 0, text);
 	/* The directory's own name must last as well; synced first, so that a
 	 * kv.format vouches for it even if what follows fails. */

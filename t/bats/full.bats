@@ -109,6 +109,19 @@ check_values() {
 	run -0 kv-serve --check -d disk/s
 }
 
+@test "a prefix of many keys is deleted on a full disk, and its space returns" {
+	small_disk 32m disk
+	store=disk/s start_server --search none
+	run -74 kv-set --bulk --chunk 1000 < <(seq -f $'session:%060g\tx' 999999)
+	keys=$(kv-get --count)
+	[ "$keys" -gt 50000 ]
+	run -0 kv-del --count --prefix session:
+	assert_output "$keys"
+	for i in {1..100}; do
+		until_set "b$i" "$(printf '%0100000d' "$i")"
+	done
+}
+
 @test "a disk that others fill: the server starts, answers, and waits for room" {
 	small_disk 16m disk
 	head -c 20000 /dev/urandom >value

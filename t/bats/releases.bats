@@ -82,6 +82,12 @@ upgrade() {
 	start_node n1 "$@"
 	await_writes
 	assert_equal "$(node_info n1 protocol)" 4
+	stop_node n1
+	start_older n1 "$@" # it can still be downgraded
+	await_writes
+	stop_node n1
+	start_node n1 "$@"
+	await_writes
 	run -0 kv-cluster status
 	assert_line "n2: runs release 0.2.0, others run $(kv-serve --version |
 		cut -d ' ' -f 2): upgrade and restart the node"
@@ -152,6 +158,29 @@ refuse_older() {
 		[ "$token" -gt "$last" ]
 		last=$token
 	done
+}
+
+@test "a prefix is deleted key by key while an older node must apply it" {
+	plan_cluster 3
+	start_node n1
+	start_node n2
+	start_older n3
+	await_leader n1
+	export KV_ADDR=127.0.0.1:${ports[n1]}
+	run -0 ask n1 '{"op":"cluster_transfer","node":"n1"}'
+	seq -f $'k%g\tv' 5000 | kv-set --bulk
+	run -0 kv-del --count --prefix k
+	assert_output 5000
+	run -0 ask n1 '{"op":"cluster_transfer","node":"n3"}'
+	run -0 kv-get --count --prefix k
+	assert_output 0
+}
+
+@test "an older release refuses a solo store that this one has written" {
+	seq -f $'k%g\tv' 5000 | kv-set -d store --bulk
+	kv-del -d store --prefix k
+	run -65 "$OLDER/build/kv-serve" -d store --check
+	assert_output --partial 'format version 3'
 }
 
 @test "an older release cannot join a cluster that has left its protocol behind" {

@@ -323,8 +323,10 @@ static int recover_found(struct store *s, struct found *found)
 {
 	int r;
 
-	/* A Raft node waits for its cluster: store_log_allow_prefixes(). */
-	s->segs.format = s->ident.replicated ? s->ident.format : FORMAT_VERSION;
+	/* A node may yet be downgraded: see store_log_allow_prefixes(). */
+	s->segs.format = s->ident.replicated || s->ident.registers
+				 ? s->ident.format
+				 : FORMAT_VERSION;
 	r = open_segments(s, found);
 	if (r == 0)
 		r = store_check_files(s);

@@ -37,8 +37,6 @@ static const struct {
 	{"kv.raft", 5, 0x89fa11403f8285e2},
 	{"messages", 5, 0xecd79fc171548464},
 	{"solo", 3, 0x2e7b2749914ef364},
-	{"raft log", 3, 0xf4060a20f158d1bd},
-	{"registers", 3, 0x57869ecfb0b9ced3},
 	{"compacted", 3, 0x7b839da859c0b4b6},
 	{"prefix tombstone", 3, 0x848d5068c00c130a},
 	{"kv.raft", 6, 0x2d53967bcc0a9927},
@@ -101,7 +99,8 @@ static void append_file(struct simfs *disk, const char *path)
 }
 
 /* The first segment is sealed and indexed by now. */
-static void check_store(struct simfs *disk, struct store *s, const char *what)
+static void check_store(struct simfs *disk, struct store *s, const char *what,
+			unsigned format)
 {
 	CHECK_INT(store_maintain(s), 0);
 	append_file(disk, "s/0000000000000001.log");
@@ -110,7 +109,7 @@ static void check_store(struct simfs *disk, struct store *s, const char *what)
 	append_file(disk, "s/kv.mark");
 	CHECK_INT(store_close(s), 0);
 	simfs_free(disk);
-	check_pinned(what, FORMAT_VERSION);
+	check_pinned(what, format);
 }
 
 #define WRITES 160u /* several index blocks and filter lines */
@@ -166,7 +165,7 @@ static void the_files_of_a_solo_store(void)
 		create(disk, (struct store_options){.log_keep = 1 << 20});
 
 	write_all(s);
-	check_store(disk, s, "solo");
+	check_store(disk, s, "solo", FORMAT_VERSION);
 }
 
 static void a_prefix_tombstone_and_its_index(void)
@@ -183,7 +182,7 @@ static void a_prefix_tombstone_and_its_index(void)
 				   .has_range = true},
 		  nth_change(1));
 	write_all(s);
-	check_store(disk, s, "prefix tombstone");
+	check_store(disk, s, "prefix tombstone", FORMAT_VERSION);
 }
 
 static void the_files_and_entries_of_a_raft_log(void)
@@ -197,7 +196,7 @@ static void the_files_and_entries_of_a_raft_log(void)
 	write_all(s);
 	CHECK_INT(store_log_commit(s, store_appended(s)), 0);
 	CHECK_INT(store_log_read(s, 1, 6, 4096, &out, &last), 0);
-	check_store(disk, s, "raft log");
+	check_store(disk, s, "raft log", FORMAT_2);
 }
 
 static void the_files_of_a_masterless_node(void)
@@ -217,7 +216,7 @@ static void the_files_of_a_masterless_node(void)
 		CHECK_INT(store_register_put(s, &c, 1), 0);
 		CHECK_INT(store_sync(s), 0);
 	}
-	check_store(disk, s, "registers");
+	check_store(disk, s, "registers", FORMAT_2);
 }
 
 static void the_head_of_a_compacted_segment(void)
