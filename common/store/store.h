@@ -141,7 +141,8 @@ void store_shed_history(struct store *s);
 
 /* `fn` is called with each key that is set, deleted, expired or rolled back,
  * system keys included. The keys of a prefix tombstone follow from background
- * work. It must not use the store. NULL: no more calls. */
+ * work; when one is rolled back, an empty key stands for them all.
+ * It must not use the store. NULL: no more calls. */
 typedef void store_watch_fn(void *arg, struct slice key);
 void store_watch(struct store *s, store_watch_fn *fn, void *arg);
 

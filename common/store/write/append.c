@@ -182,6 +182,7 @@ static int undo_prefix(struct store *s)
 	if (history_paste(&s->history, &s->keys) != 0)
 		return err_set(KV_ENOMEM,
 			       "cannot roll back a write: out of memory");
+	keydir_notify(&s->keys, slice_of(NULL, 0));
 	/* Compaction may have left their items out. */
 	SEGMENTS_FOREACH (seg, &s->segs)
 		seg->revived = seg->victim;
