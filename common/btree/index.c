@@ -16,6 +16,7 @@
  *	index_put.c     insertion: splitting and sharing; loading sorted keys
  *	index_rank.c    counts and ranks
  *	index_cut.c     cutting out a range, pasting it back, freeing in steps
+ *	index_compact.c moving nodes out of sparse slabs
  *	index_verify.c  the check of it all
  */
 #include "btree/index_node.h"
@@ -42,7 +43,9 @@ void index_free(struct index *ix)
 		(void)index_drain(ix, SIZE_MAX);
 	if (ix->parent != NULL) {
 		LIST_REMOVE(ix, sibling);
-		ix->parent->piece_count--;
+		/* No slab is pinned any more. */
+		if (--ix->parent->piece_count == 0)
+			ix->parent->pool.stuck = 0;
 	}
 	pool_release(&ix->pool);
 	free(ix);

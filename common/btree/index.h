@@ -149,6 +149,14 @@ int index_paste(struct index *ix, struct index *piece);
  */
 bool index_drain(struct index *ix, size_t nodes);
 
+/* Whether index_compact() has work: much of the slabs' memory is free. O(1). */
+bool index_is_fragmented(const struct index *ix);
+
+/* Moves up to about `nodes` nodes out of sparse slabs, so that these can be
+ * unmapped. It invalidates cursors and places as a change does, except those of
+ * pieces, whose nodes stay. It needs no memory. */
+void index_compact(struct index *ix, size_t nodes);
+
 /* An estimate, from a sample of leaves, of the bytes in the nodes and long keys
  * of this piece or index alone. O(log n). */
 size_t index_footprint(const struct index *piece);

@@ -104,7 +104,9 @@ LIST_HEAD(slab_list, slab);
 struct pool {
 	struct slab_list roomy; /* slabs with a free node */
 	struct slab_list full;
-	size_t spare; /* nodes that need no further memory */
+	struct slab_list closed; /* being emptied: they give out no nodes */
+	size_t spare;		 /* nodes that need no further memory */
+	size_t stuck; /* the lowest `spare` since slabs were last reopened */
 	size_t used;  /* nodes handed out */
 	size_t slab_bytes;
 	size_t long_bytes;
@@ -123,6 +125,8 @@ struct index {
 	LIST_HEAD(, index) pieces;
 	LIST_ENTRY(index) sibling;
 	size_t piece_count;
+	bool compacting;    /* index_compact() is in a pass, */
+	uint64_t compacted; /* at this rank */
 };
 
 /* The way from a leaf, node[0], to the root. slot[i] says which child of
@@ -142,6 +146,12 @@ bool pool_reserve(struct pool *pool, size_t nodes);
 /* An empty node, not linked to anything; only after pool_reserve(). */
 struct node *node_new(struct pool *pool, unsigned level);
 void node_free(struct pool *pool, struct node *nd);
+/* Whether enough nodes were freed for closing slabs to pay. */
+bool pool_is_fragmented(const struct pool *pool);
+/* Closes the emptiest slabs whose nodes fit into the others. */
+void pool_close_slabs(struct pool *pool);
+void pool_reopen_slabs(struct pool *pool);
+bool node_must_move(const struct node *nd); /* its slab is closed */
 /* NULL: out of memory. */
 struct long_key *long_key_new(struct pool *pool, struct slice key);
 void long_key_free(struct pool *pool, struct long_key *block); /* or NULL */

@@ -24,6 +24,7 @@ struct slab {
 	unsigned carved;   /* nodes that were ever handed out */
 	unsigned used;
 	bool huge;
+	bool closed;
 };
 
 /* SLAB_SIZE bytes on a multiple of SLAB_SIZE; NULL: out of memory. */
@@ -68,7 +69,10 @@ static void slab_drop(struct pool *pool, struct slab *slab)
 {
 	LIST_REMOVE(slab, link);
 	pool->slab_bytes -= slab_bytes(slab);
-	pool->spare -= SLAB_NODES - slab->used;
+	if (!slab->closed)
+		pool->spare -= SLAB_NODES - slab->used;
+	if (pool->stuck > pool->spare)
+		pool->stuck = pool->spare;
 	munmap(slab, SLAB_SIZE);
 }
 
@@ -77,10 +81,12 @@ void pool_init(struct pool *pool)
 	*pool = (struct pool){0};
 	LIST_INIT(&pool->roomy);
 	LIST_INIT(&pool->full);
+	LIST_INIT(&pool->closed);
 }
 
 void pool_release(struct pool *pool)
 {
+	pool_reopen_slabs(pool);
 	while (!LIST_EMPTY(&pool->roomy))
 		slab_drop(pool, LIST_FIRST(&pool->roomy));
 	while (!LIST_EMPTY(&pool->full))
@@ -122,6 +128,8 @@ struct node *node_new(struct pool *pool, unsigned level)
 		LIST_INSERT_HEAD(&pool->full, slab, link);
 	}
 	pool->spare--;
+	if (pool->stuck > pool->spare)
+		pool->stuck = pool->spare;
 	pool->used++;
 	memset(nd, 0, NODE_HEADER);
 	nd->heap = NODE_SIZE;
@@ -129,10 +137,14 @@ struct node *node_new(struct pool *pool, unsigned level)
 	return nd;
 }
 
+static struct slab *slab_of(const struct node *nd)
+{
+	return (struct slab *)((uintptr_t)nd & ~(uintptr_t)(SLAB_SIZE - 1));
+}
+
 void node_free(struct pool *pool, struct node *nd)
 {
-	struct slab *slab =
-		(struct slab *)((uintptr_t)nd & ~(uintptr_t)(SLAB_SIZE - 1));
+	struct slab *slab = slab_of(nd);
 
 	nd->first = slab->free;
 	slab->free = nd;
@@ -141,10 +153,64 @@ void node_free(struct pool *pool, struct node *nd)
 		LIST_INSERT_HEAD(&pool->roomy, slab, link);
 	}
 	slab->used--;
-	pool->spare++;
+	pool->spare += !slab->closed;
 	pool->used--;
-	if (slab->used == 0 && pool->spare >= SLAB_NODES + SLAB_NODES / 4)
+	if (slab->used == 0 &&
+	    (slab->closed || pool->spare >= SLAB_NODES + SLAB_NODES / 4))
 		slab_drop(pool, slab);
+}
+
+bool pool_is_fragmented(const struct pool *pool)
+{
+	return pool->spare > pool->stuck + 2 * SLAB_NODES + pool->used / 4;
+}
+
+/* Closes slabs with at most `most` nodes while the *room for nodes lasts. Each
+ * takes away its free nodes, and needs as many as it has in use. */
+static void close_up_to(struct pool *pool, size_t most, size_t *room)
+{
+	struct slab *slab, *after;
+
+	for (slab = LIST_FIRST(&pool->roomy); slab != NULL; slab = after) {
+		after = LIST_NEXT(slab, link);
+		if (slab->used > most || *room < SLAB_NODES + SLAB_NODES / 4)
+			continue;
+		*room -= SLAB_NODES;
+		if (slab->used == 0) {
+			slab_drop(pool, slab);
+			continue;
+		}
+		pool->spare -= SLAB_NODES - slab->used;
+		slab->closed = true;
+		LIST_REMOVE(slab, link);
+		LIST_INSERT_HEAD(&pool->closed, slab, link);
+	}
+}
+
+void pool_close_slabs(struct pool *pool)
+{
+	size_t room = pool->spare;
+
+	for (size_t eighths = 1; eighths <= 8; eighths++)
+		close_up_to(pool, SLAB_NODES * eighths / 8, &room);
+}
+
+void pool_reopen_slabs(struct pool *pool)
+{
+	while (!LIST_EMPTY(&pool->closed)) {
+		struct slab *slab = LIST_FIRST(&pool->closed);
+
+		pool->spare += SLAB_NODES - slab->used;
+		slab->closed = false;
+		LIST_REMOVE(slab, link);
+		LIST_INSERT_HEAD(&pool->roomy, slab, link);
+	}
+	pool->stuck = pool->spare;
+}
+
+bool node_must_move(const struct node *nd)
+{
+	return slab_of(nd)->closed;
 }
 
 /* What malloc() takes for a block, as near as one can tell from outside. */

@@ -333,7 +333,72 @@ static void a_drained_prefix_is_unmapped(void)
 	index_free(ix);
 }
 
-TEST_MAIN(T(counts_and_ranks_agree_with_the_model),
+/* Four rows whose nodes alternate in the slabs. */
+static struct index *interleaved_rows(unsigned keys)
+{
+	struct index *ix = index_new();
+	char space[128];
+	uint64_t old;
+	bool existed;
+
+	CHECK(ix != NULL);
+	for (unsigned i = 0; i < keys; i++)
+		CHECK_INT(index_put(ix, row_key((char)('a' + i % 4), i, space),
+				    i, &existed, &old),
+			  0);
+	return ix;
+}
+
+static void compaction_returns_slabs_that_other_keys_pin(void)
+{
+	const unsigned keys = 300000;
+	struct index *ix = interleaved_rows(keys), *piece;
+	size_t peak = index_memory(ix);
+	unsigned steps = 0;
+	char space[128];
+	uint64_t loc;
+	bool existed;
+
+	CHECK(!index_is_fragmented(ix));
+	CHECK_INT(index_cut(ix, slice_str("b"), NO_BOUND, &piece), 0);
+	index_free(piece);
+	CHECK(index_memory(ix) > peak * 9 / 10);
+	for (; index_is_fragmented(ix); steps++) {
+		index_compact(ix, 100);
+		CHECK_INT(index_put(ix, row_key('e', steps, space), 0, &existed,
+				    &loc),
+			  0);
+	}
+	CHECK(steps >= 10);
+	CHECK(index_memory(ix) <= peak / 4 + ((size_t)4 << 20));
+	CHECK(index_verify(ix) == NULL);
+	for (unsigned i = 0; i < keys; i += 4)
+		CHECK(index_get(ix, row_key('a', i, space), &loc) && loc == i);
+	index_free(ix);
+}
+
+static void compaction_ends_although_a_piece_pins_the_slabs(void)
+{
+	struct index *ix = interleaved_rows(300000), *gone, *kept;
+
+	CHECK_INT(index_cut(ix, slice_str("c"), NO_BOUND, &gone), 0);
+	CHECK_INT(index_cut(ix, slice_str("b"), NO_BOUND, &kept), 0);
+	index_free(gone);
+	CHECK(index_is_fragmented(ix));
+	index_compact(ix, SIZE_MAX);
+	CHECK(!index_is_fragmented(ix));
+	CHECK(index_verify(ix) == NULL && index_verify(kept) == NULL);
+	CHECK_INT(index_paste(ix, kept), 0);
+	CHECK_INT(index_count(ix), 150000);
+	index_compact(ix, SIZE_MAX);
+	CHECK(index_memory(ix) <= index_memory_used(ix) + ((size_t)6 << 20));
+	CHECK(index_verify(ix) == NULL);
+	index_free(ix);
+}
+
+TEST_MAIN(T(compaction_returns_slabs_that_other_keys_pin),
+	  T(compaction_ends_although_a_piece_pins_the_slabs),
+	  T(counts_and_ranks_agree_with_the_model),
 	  T(nested_cuts_are_undone_by_pastes),
 	  T(a_piece_is_drained_in_steps_while_its_parent_changes),
 	  T(a_cut_or_paste_without_memory_changes_nothing),
