@@ -186,7 +186,8 @@ class Service:
 
     def load(self, prefix, count, **options):
         if self.is_kv:
-            run(self.client("kv-set", "--bulk", "--chunk", CHUNK),
+            per_tag = ["--per-tag"] if self.mode == "ceph" else []
+            run(self.client("kv-set", "--bulk", "--chunk", CHUNK, *per_tag),
                 records("tsv", prefix, count, **options))
         else:
             self.pipe(records("resp", prefix, count, **options))
