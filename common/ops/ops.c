@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/number.h"
 #include "ops/floor.h"
+#include "txn/value_pool.h"
 
 #include <stdio.h>
 
@@ -207,7 +208,6 @@ int op_append(struct txn *t, struct slice key, struct slice more,
 	      uint64_t expires_ms, uint64_t *len)
 {
 	struct item item = {.expires_ms = expires_ms};
-	char *bytes;
 
 	txn_get(t, key, &item);
 	if (t->failed != 0)
@@ -218,14 +218,7 @@ int op_append(struct txn *t, struct slice key, struct slice more,
 			       "value too large: it would have %llu bytes, the "
 			       "limit is %u",
 			       (unsigned long long)*len, KV_VALUE_MAX);
-	bytes = txn_alloc(t, *len);
-	if (bytes == NULL)
-		return txn_no_memory();
-	if (item.value.len != 0)
-		memcpy(bytes, item.value.data, item.value.len);
-	if (more.len != 0)
-		memcpy(bytes + item.value.len, more.data, more.len);
-	return txn_set(t, key, slice_of(bytes, *len), item.expires_ms);
+	return txn_write_at(t, key, &item, item.value.len, more);
 }
 
 static int add(struct txn *t, const struct request *req, struct reply *reply)

@@ -111,7 +111,8 @@ struct slice txn_copy(struct txn *t, struct slice bytes)
 
 int txn_no_memory(void)
 {
-	return err_set(KV_ENOMEM, "out of memory for a transaction");
+	return err_set(KV_ENOMEM, "out of memory for a transaction: split it, "
+				  "or raise the server's --max-memory");
 }
 
 int key_refuse_system(void)

@@ -5,7 +5,7 @@
 #include "txn/write_set.h"
 
 #include "btree/index.h"
-#include "txn/txn.h"
+#include "txn/value_pool.h"
 
 #include <assert.h>
 
@@ -75,6 +75,18 @@ static int add_to_order(struct write_set *w, size_t at)
 		       : txn_no_memory();
 }
 
+static void hold_value(struct write_set *w, const struct change *change)
+{
+	if (w->values != NULL)
+		value_pool_hold(w->values, change->value);
+}
+
+static void drop_value(struct write_set *w, const struct change *change)
+{
+	if (w->values != NULL)
+		value_pool_drop(w->values, change->value);
+}
+
 int write_set_append(struct write_set *w, const struct change *change)
 {
 	int r;
@@ -91,6 +103,7 @@ int write_set_append(struct write_set *w, const struct change *change)
 	if (w->map.size != 0)
 		key_map_add(&w->map, w->list, w->n);
 	w->n++;
+	hold_value(w, change);
 	return 0;
 }
 
@@ -103,6 +116,7 @@ int write_set_put(struct write_set *w, const struct change *change)
 	if (w->n == 0) {
 		assert(w->cap != 0 && w->order == NULL);
 		w->list[w->n++] = *change;
+		hold_value(w, change);
 		return 0;
 	}
 	r = write_set_find(w, change->key, &old);
@@ -110,9 +124,12 @@ int write_set_put(struct write_set *w, const struct change *change)
 		return r != 0 ? r : write_set_append(w, change);
 	at = (size_t)(old - w->list);
 	r = write_set_own(w);
-	if (r == 0)
-		w->list[at] = *change;
-	return r;
+	if (r != 0)
+		return r;
+	hold_value(w, change);
+	drop_value(w, &w->list[at]);
+	w->list[at] = *change;
+	return 0;
 }
 
 static int put_each(struct write_set *w, const struct change *changes, size_t n)
@@ -163,6 +180,8 @@ int write_set_replace_prefix(struct write_set *w, struct slice prefix,
 		if (!slice_has_prefix(w->list[i].key, prefix) ||
 		    key_is_system(w->list[i].key))
 			list[n++] = w->list[i];
+		else
+			drop_value(w, &w->list[i]);
 	write_set_release(w);
 	w->list = list;
 	w->cap = w->n + 1;

@@ -16,6 +16,8 @@
 
 #define WRITE_SET_INLINE 4
 
+struct value_pool;
+
 struct write_set {
 	struct change *list; /* valid until `memory` is emptied */
 	size_t n;
@@ -24,6 +26,7 @@ struct write_set {
 	struct arena *memory;
 	struct key_map map;  /* built by the first lookup among many */
 	struct index *order; /* key -> place in list; built by the first scan */
+	struct value_pool *values; /* made by the first txn_write_at() */
 	struct change few[WRITE_SET_INLINE];
 };
 
@@ -37,6 +40,7 @@ static inline void write_set_init(struct write_set *w, struct arena *arena,
 	w->memory = arena;
 	w->map = (struct key_map){.seed = seed};
 	w->order = NULL;
+	w->values = NULL;
 }
 
 /* Frees the indexes. The list stays valid. */

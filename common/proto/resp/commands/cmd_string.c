@@ -5,6 +5,7 @@
 #include "base/number.h"
 #include "ops/ops.h"
 #include "proto/resp/command.h"
+#include "txn/value_pool.h"
 
 #include <math.h>
 
@@ -263,20 +264,6 @@ void cmd_strlen(struct call *c)
 	resp_integer(c->out, (int64_t)item.value.len);
 }
 
-/* Makes the value `len` bytes long in memory of its own, old bytes first, then
- * zeros; NULL: the call has failed. */
-static char *resized(struct call *c, const struct item *old, size_t len)
-{
-	char *bytes = call_alloc(c, len);
-
-	if (bytes == NULL)
-		return NULL;
-	if (old->value.len != 0)
-		memcpy(bytes, old->value.data, old->value.len);
-	memset(bytes + old->value.len, 0, len - old->value.len);
-	return bytes;
-}
-
 void cmd_append(struct call *c)
 {
 	uint64_t len = 0;
@@ -292,7 +279,6 @@ void cmd_setrange(struct call *c)
 	struct item old = {0};
 	int64_t offset;
 	size_t len;
-	char *all;
 
 	if (!call_int(c, 2, &offset))
 		return;
@@ -310,11 +296,8 @@ void cmd_setrange(struct call *c)
 	len = (size_t)offset + bytes.len;
 	if (len < old.value.len)
 		len = old.value.len;
-	all = resized(c, &old, len);
-	if (all == NULL)
-		return;
-	memcpy(all + offset, bytes.data, bytes.len);
-	if (call_set(c, c->argv[1], slice_of(all, len), old.expires_ms))
+	if (call_done(c, txn_write_at(c->txn, c->argv[1], &old, (size_t)offset,
+				      bytes)))
 		resp_integer(c->out, (int64_t)len);
 }
 
@@ -384,11 +367,9 @@ void cmd_incrbyfloat(struct call *c)
 {
 	struct item item = {0};
 	long double value = 0, by;
-	char *text = call_alloc(c, FLOAT_TEXT_MAX);
-	size_t len;
+	char text[FLOAT_TEXT_MAX];
+	struct slice sum;
 
-	if (text == NULL)
-		return;
 	if ((txn_get(c->txn, c->argv[1], &item) &&
 	     !float_from_text(item.value, &value)) ||
 	    !float_from_text(c->argv[2], &by)) {
@@ -401,7 +382,7 @@ void cmd_incrbyfloat(struct call *c)
 			   "ERR increment would produce NaN or Infinity");
 		return;
 	}
-	len = float_to_text(text, value);
-	if (call_set(c, c->argv[1], slice_of(text, len), item.expires_ms))
-		resp_bulk(c->out, slice_of(text, len));
+	sum = txn_copy(c->txn, slice_of(text, float_to_text(text, value)));
+	if (sum.len != 0 && call_set(c, c->argv[1], sum, item.expires_ms))
+		resp_bulk(c->out, sum);
 }
