@@ -52,6 +52,10 @@
 	"                           DIR/kv-serve.pid)\n"                       \
 	"      --ready-fd N         write a newline to descriptor N when "     \
 	"ready\n"                                                              \
+	"      --max-memory SIZE    memory limit, such as 4G (3/4 of the "     \
+	"cgroup's or\n"                                                        \
+	"                           the machine's); may lower the next "       \
+	"defaults\n"                                                           \
 	"      --max-line BYTES     maximum request size (268435456)\n"        \
 	"      --max-clients N      maximum number of connections\n"           \
 	"      --max-buffers BYTES  memory for incomplete requests, and the "  \

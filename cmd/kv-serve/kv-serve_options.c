@@ -4,6 +4,7 @@
 #include "kv-serve_options.h"
 
 #include "base/err.h"
+#include "base/memory_budget.h"
 #include "base/parse.h"
 #include "coord/ceph/layout.h"
 #include "coord/quorum/quorum.h"
@@ -224,6 +225,7 @@ enum {
 	OPT_ALLOW_PLAIN,
 	OPT_PID_FILE,
 	OPT_READY_FD,
+	OPT_MAX_MEMORY,
 	OPT_MAX_LINE,
 	OPT_MAX_CLIENTS,
 	OPT_MAX_BUFFERS,
@@ -267,6 +269,7 @@ const struct option serve_options_long[] = {
 	{"background", no_argument, NULL, 'b'},
 	{"pid-file", required_argument, NULL, OPT_PID_FILE},
 	{"ready-fd", required_argument, NULL, OPT_READY_FD},
+	{"max-memory", required_argument, NULL, OPT_MAX_MEMORY},
 	{"max-line", required_argument, NULL, OPT_MAX_LINE},
 	{"max-clients", required_argument, NULL, OPT_MAX_CLIENTS},
 	{"max-buffers", required_argument, NULL, OPT_MAX_BUFFERS},
@@ -319,7 +322,6 @@ void serve_options_init(struct serve_options *o)
 
 	*o = (struct serve_options){
 		.server = {.dir = dir != NULL && dir[0] != '\0' ? dir : NULL,
-			   .max_line = SERVER_MAX_LINE,
 			   .scrub_rate = SCRUB_RATE,
 			   .history = HISTORY,
 			   .debug_seed = arc4random(),
@@ -409,6 +411,10 @@ static int take_number(struct serve_options *o, int letter, const char *text)
 	case OPT_READY_FD:
 		r = parse_number("--ready-fd", text, 0, INT32_MAX, &n);
 		o->ready_fd = (int)n;
+		break;
+	case OPT_MAX_MEMORY:
+		r = parse_size("--max-memory", text, MEMORY_LIMIT_MIN, &n);
+		o->server.max_memory = n;
 		break;
 	case OPT_MAX_LINE:
 		r = parse_number("--max-line", text, MIN_LINE, MAX_LINE, &n);
@@ -600,6 +606,7 @@ int serve_options_check(struct serve_options *o)
 		return err_set(
 			KV_EUSAGE,
 			"--salvage and --to NEWDIR must be used together");
+	server_options_complete(&o->server);
 	if (o->server.max_buffers != 0 &&
 	    o->server.max_buffers < o->server.max_line)
 		return err_set(KV_EUSAGE,

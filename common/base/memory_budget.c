@@ -39,23 +39,6 @@ void memory_budget_release(struct memory_budget *m)
 	m->statm = -1;
 }
 
-const char *memory_use_name(enum memory_use use)
-{
-	static const char *const names[MEMORY_USES] = {
-		[MEMORY_KEYS] = "keys",
-		[MEMORY_EXPIRIES] = "expiries",
-		[MEMORY_SEARCH] = "search",
-		[MEMORY_WRITES] = "writes",
-		[MEMORY_LOG] = "raft_log",
-		[MEMORY_HISTORY] = "history",
-		[MEMORY_BUFFERS] = "buffers",
-		[MEMORY_TRANSACTIONS] = "transactions",
-		[MEMORY_OTHER] = "other",
-	};
-
-	return names[use];
-}
-
 /* 0 if it is not known. */
 static size_t anonymous_bytes(const struct memory_budget *m)
 {

@@ -22,18 +22,21 @@
 
 #define MEMORY_LIMIT_MIN ((size_t)16 << 20)
 
-enum memory_use {
-	MEMORY_KEYS,	     /* key directory */
-	MEMORY_EXPIRIES,     /* expiry index */
-	MEMORY_SEARCH,	     /* search index */
-	MEMORY_WRITES,	     /* write groups and their undo entries */
-	MEMORY_LOG,	     /* uncommitted Raft entries and their undo */
-	MEMORY_HISTORY,	     /* kept for open snapshots and subscribers */
-	MEMORY_BUFFERS,	     /* incomplete requests and unread replies */
-	MEMORY_TRANSACTIONS, /* arenas of running requests */
-	MEMORY_OTHER,	     /* the rest of the process; never reported */
-	MEMORY_USES
-};
+/* X(symbol, name in info). MEMORY_OTHER is last; it is never reported. */
+#define MEMORY_USE_LIST(X)                                                    \
+	X(MEMORY_KEYS, "keys")	       /* key directory */                    \
+	X(MEMORY_EXPIRIES, "expiries") /* expiry index */                     \
+	X(MEMORY_SEARCH, "search")     /* search index */                     \
+	X(MEMORY_WRITES, "writes")     /* write groups and their undo */      \
+	X(MEMORY_LOG, "raft_log")    /* uncommitted entries and their undo */ \
+	X(MEMORY_HISTORY, "history") /* for snapshots and subscribers */      \
+	X(MEMORY_BUFFERS, "buffers") /* of large requests and replies */      \
+	X(MEMORY_TRANSACTIONS, "transactions") /* arenas */                   \
+	X(MEMORY_OTHER, "other")
+
+#define MEMORY_USE_SYMBOL(symbol, name) symbol,
+enum memory_use { MEMORY_USE_LIST(MEMORY_USE_SYMBOL) MEMORY_USES };
+#undef MEMORY_USE_SYMBOL
 
 struct memory_budget {
 	size_t limit;
@@ -78,9 +81,6 @@ static inline size_t memory_request_max(const struct memory_budget *m)
 {
 	return m->limit / 8;
 }
-
-/* "keys", "search", ... */
-const char *memory_use_name(enum memory_use use);
 
 /* The functions below make a system call. */
 

@@ -6,8 +6,10 @@
 #include "base/err.h"
 
 #include <bsd/stdlib.h>
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdbool.h>
+#include <string.h>
 
 #define SECONDS_MAX UINT64_C(31557600000) /* as in the protocol */
 
@@ -34,6 +36,31 @@ int parse_number(const char *what, const char *text, int64_t min, int64_t max,
 			" to %" PRId64,
 			what, text, why, min, max);
 	*out = (uint64_t)v;
+	return 0;
+}
+
+int parse_size(const char *what, const char *text, uint64_t min, uint64_t *out)
+{
+	static const char units[] = "KMGT";
+	const char *p = text, *unit;
+	uint64_t n = 0;
+	unsigned shift = 0;
+
+	for (; is_digit(*p) && n <= INT64_MAX / 10; p++)
+		n = n * 10 + (uint64_t)(*p - '0');
+	unit = *p != '\0' ? strchr(units, toupper((unsigned char)*p)) : NULL;
+	if (unit != NULL) {
+		shift = 10 * (unsigned)(unit - units + 1);
+		p++;
+	}
+	if (!is_digit(*text) || *p != '\0' ||
+	    n > (uint64_t)INT64_MAX >> shift || n << shift < min)
+		return err_set(KV_EUSAGE,
+			       "%s '%s' is not a valid size; expected at least "
+			       "%" PRIu64 " bytes, with an optional suffix K, "
+			       "M, G or T, such as 512M",
+			       what, text, min);
+	*out = n << shift;
 	return 0;
 }
 

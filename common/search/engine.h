@@ -3,6 +3,7 @@
  *
  *	search.c   the engine as the store sees it: searches, results
  *	reader.c   which parts there are, and what of the log they have read
+ *	limit.c	   the memory limit
  *	sweep.c	   parts without what is dead
  *	saved.c	   what was read, for the next one who opens the store
  *	rank.c	   what hits are worth
@@ -82,6 +83,9 @@ struct engine {
 	uint64_t unsaved;   /* bytes of the log that were read since */
 	bool asked;	    /* there was a search: there will be more */
 	uint64_t first;	    /* what `unsaved` is to be for the first one */
+
+	bool suspended;	     /* it does not fit in memory; see limit.c */
+	double per_log_byte; /* ... where it needed at least so many bytes */
 
 	/* Searches since anything came to life or died, and store_changes()
 	 * then. */
@@ -179,6 +183,21 @@ static inline struct place live_place(struct live *l, uint32_t doc)
 		.at = l->part->docs[doc].at,
 	};
 }
+
+/* ---- limit.c ---- */
+
+size_t limit_used(const struct engine *e);
+/* Bytes by which the index may grow. */
+size_t limit_room(const struct engine *e);
+void limit_report(const struct engine *e);
+/* It has run out of room. */
+void limit_suspend(struct engine *e);
+/* Suspends, frees a little or resumes, as is due. Not during a job. */
+void limit_enforce(struct engine *e);
+/* Saving needs a copy of the index in memory. */
+bool limit_may_save(const struct engine *e);
+/* KV_ENOMEM, for a search while it is suspended. */
+int limit_refuse(const struct engine *e);
 
 /* ---- saved.c ---- */
 

@@ -14,9 +14,13 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 /* Of a full segment, this part of the usual backlog is worth a job. */
 #define FULL_PART 16
+
+/* Bytes of index that a byte of text is expected to take, at most. */
+#define TEXT_GROWTH 4u
 
 int engine_set_stem(struct engine *e, const char *language)
 {
@@ -178,17 +182,24 @@ struct sink {
 	int (*add)(struct sink *sink, struct part *p);
 	void *arg;
 	uint64_t left_out;
+	size_t room; /* see limit_room() */
+	bool full;   /* it has failed for lack of that */
 };
 
 static int read_item(struct sink *sink, const struct stored_item *item,
 		     uint64_t offset)
 {
+	size_t before = sink->open != NULL ? part_memory(sink->open) : 0;
+	size_t after = 0;
 	int r;
 
 	if (!text_is_utf8(item->value)) {
 		sink->left_out++;
 		return 0;
 	}
+	sink->full = item->value.len >= sink->room / TEXT_GROWTH;
+	if (sink->full)
+		return no_memory();
 	if (sink->open == NULL || part_is_full(sink->open, item->value.len)) {
 		struct part *p = part_new();
 
@@ -199,12 +210,20 @@ static int read_item(struct sink *sink, const struct stored_item *item,
 			part_free(p);
 			return r;
 		}
-		if (sink->open != NULL)
+		if (sink->open != NULL) {
 			part_close(sink->open);
+			after = part_memory(sink->open);
+		}
 		sink->open = p;
 	}
-	return part_add(sink->open, sink->number, sink->slot, offset,
-			item->value, sink->stemmer);
+	r = part_add(sink->open, sink->number, sink->slot, offset, item->value,
+		     sink->stemmer);
+	after += part_memory(sink->open);
+	if (after > before)
+		sink->room -= MIN(sink->room, after - before);
+	else
+		sink->room += MIN(SIZE_MAX - sink->room, before - after);
+	return r;
 }
 
 static int read_run(struct sink *sink, struct item_run *run)
@@ -289,6 +308,8 @@ static int read_segment(struct engine *e, const struct segment *seg)
 	};
 	int r = 0;
 
+	if (c->to < seg->tail)
+		sink.room = limit_room(e);
 	while (c->to < seg->tail && r == 0) {
 		struct item_run run;
 
@@ -303,6 +324,8 @@ static int read_segment(struct engine *e, const struct segment *seg)
 		else
 			forget_segment(e, c->number);
 	}
+	if (sink.full)
+		limit_suspend(e);
 	if (r != 0)
 		*c = (struct cover){0};
 	e->left_out += sink.left_out;
@@ -392,6 +415,8 @@ static int read_end(struct engine *e, struct job *j)
 	bool wanted = c->number == job->sink.number && c->to == job->from &&
 		      c->replaced == job->replaced;
 
+	if (wanted && job->sink.full)
+		limit_suspend(e);
 	for (unsigned i = 0; i < job->nparts; i++) {
 		if (wanted && r == 0)
 			r = reader_add(e, job->parts[i]);
@@ -405,6 +430,8 @@ static int read_end(struct engine *e, struct job *j)
 		forget_segment(e, c->number);
 		*c = (struct cover){0};
 	}
+	if (job->sink.full) /* no failure of background work */
+		r = 0;
 	stemmer_free(job->sink.stemmer);
 	free(job->parts);
 	free(job);
@@ -427,6 +454,7 @@ static struct job *read_job(struct engine *e, const struct segment *seg,
 		.slot = seg->slot,
 		.add = add_own,
 		.arg = job,
+		.room = limit_room(e),
 	};
 	if (stemmer_new(&job->sink.stemmer, e->language) != 0) {
 		free(job);

@@ -358,6 +358,7 @@ struct saved {
 	struct source covers; /* what is left of it */
 	struct part **parts;
 	uint64_t nparts;
+	size_t room; /* for the file and the parts together */
 };
 
 static void saved_free(struct saved *s)
@@ -392,6 +393,9 @@ static bool take_parts(struct source *s, struct saved *saved)
 		if (!take_terms(s, p) || !take_docs(s, p))
 			return false;
 		part_close(p);
+		if (part_memory(p) > saved->room)
+			return false;
+		saved->room -= part_memory(p);
 	}
 	return saved->parts != NULL && !s->bad;
 }
@@ -403,9 +407,11 @@ static void read_saved(struct job *job)
 	const struct engine *e = saved->engine;
 	struct source s;
 
-	if (store_kept_file(e->store, STORE_SEARCH_FILE, &saved->file) != 0 ||
+	if (store_kept_file(e->store, STORE_SEARCH_FILE, saved->room,
+			    &saved->file) != 0 ||
 	    !is_ours(e, &saved->file))
 		return;
+	saved->room -= saved->file.len;
 	s.at = saved->file.data + HEADER;
 	s.end = saved->file.data + saved->file.len;
 	s.bad = false;
@@ -516,6 +522,7 @@ struct job *saved_begin(struct engine *e)
 		return NULL;
 	saved->job = (struct job){.run = read_saved, .end = end};
 	saved->engine = e;
+	saved->room = limit_room(e);
 	return &saved->job;
 }
 

@@ -185,9 +185,11 @@ static int search(struct secondary *x, const struct search_query *query,
 			       "query too long: the limit is %u bytes",
 			       SEARCH_TEXT_MAX);
 	e->asked = true;
-	r = store_know_live(e->store);
+	r = e->suspended ? KV_ENOMEM : store_know_live(e->store);
 	if (r == 0)
 		r = reader_catch_up(e);
+	if (e->suspended)
+		return limit_refuse(e);
 	if (r != 0)
 		return r;
 	return wants_every(e, query) ? find_every(e, query, result)
@@ -205,8 +207,11 @@ static void detach(struct secondary *x)
 {
 	struct engine *e = engine_of(x);
 
-	saved_store(e);
+	if (limit_may_save(e))
+		saved_store(e);
 	reader_reset(e);
+	limit_report(e);
+	e->suspended = false;
 	e->store = NULL;
 }
 
@@ -221,7 +226,7 @@ static bool lags(struct secondary *x)
 	uint64_t waiting = reader_waiting(e);
 
 	e->asked = true;
-	if (waiting <= LAG * e->backlog)
+	if (e->suspended || waiting <= LAG * e->backlog)
 		return false;
 	if (!e->loaded)
 		return true;
@@ -237,6 +242,9 @@ static void *job_begin(struct secondary *x, bool busy)
 	struct engine *e = engine_of(x);
 	struct job *job;
 
+	limit_enforce(e);
+	if (e->suspended)
+		return NULL;
 	if (!e->loaded)
 		return saved_begin(e);
 	if (busy && !e->asked)
@@ -351,11 +359,12 @@ void search_stats(struct secondary *engine, struct search_stats *stats)
 	*stats = (struct search_stats){
 		.left_out = e->left_out,
 		.read = e->unsaved,
+		.memory = limit_used(e),
+		.suspended = e->suspended,
 		.waiting = e->store != NULL ? reader_waiting(e) : 0,
 	};
 	for (unsigned i = 0; i < e->nparts; i++) {
 		stats->values += e->parts[i]->ndocs;
 		stats->words += e->parts[i]->nterms;
-		stats->memory += part_memory(e->parts[i]);
 	}
 }

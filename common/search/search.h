@@ -26,6 +26,9 @@
  * background work that takes a second. When a store that may be written is
  * closed, what was read is kept beside it, in kv.search, for the next time.
  *
+ * Under a memory limit (store_options.memory), an index that does not fit
+ * beside the keys is dropped, and searches are KV_ENOMEM until it would.
+ *
  * Threads: as the store's. An engine serves one store at a time; it may be
  * given to the next one when that is closed.
  */
@@ -70,6 +73,7 @@ struct search_stats {
 	uint64_t waiting;  /* bytes of the log that are still to be read */
 	uint64_t read;	   /* ... that were, since the store was opened */
 	uint64_t memory;   /* bytes */
+	bool suspended;	   /* it does not fit in memory */
 };
 void search_stats(struct secondary *engine, struct search_stats *stats);
 

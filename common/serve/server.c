@@ -6,17 +6,21 @@
  */
 #include "serve/server.h"
 
+#include "base/arena.h"
 #include "base/clock.h"
 #include "base/err.h"
+#include "base/memory_budget.h"
 #include "coord/quorum/quorum.h"
 #include "proto/resp/resp.h"
 #include "search/search.h"
 #include "serve/front_end.h"
+#include "serve/loop/memory_guard.h"
 #include "serve/loop/threads.h"
 #include "serve/loop/users.h"
 #include "serve/metrics/metrics.h"
 #include "serve/node/node.h"
 #include "serve/os/listener.h"
+#include "serve/os/memory.h"
 #include "serve/os/supervisor.h"
 #include "serve/session/hub_sessions.h"
 #include "serve/session/session.h"
@@ -30,6 +34,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 /* Longer than networks take to find another way. */
@@ -48,6 +53,8 @@
 struct server {
 	struct server_options options;
 	struct server_info info;
+	struct memory_budget memory;
+	struct memory_guard guard;
 	struct fs *fs; /* the locked directory */
 	struct store *store;
 	struct store_options store_options;
@@ -273,6 +280,7 @@ static void turn_ended(void *arg, struct hub *hub)
 static void fill_hub(struct server *server, struct hub *hub, size_t most)
 {
 	const struct server_options *o = &server->options;
+	size_t share = memory_request_max(&server->memory);
 
 	hub->store = server->store;
 	hub->coord = server->coord;
@@ -284,7 +292,12 @@ static void fill_hub(struct server *server, struct hub *hub, size_t most)
 	hub->slow.log = o->log;
 	hub->slow.log_arg = o->log_arg;
 	hub->info = &server->info;
+	hub->memory = hub->parser->json->budget = &server->memory;
 	hub->options.max_line = o->max_line;
+	/* Any one value can be read. */
+	hub->options.max_reply = MAX(share, KV_VALUE_MAX + KV_KEY_MAX);
+	hub->options.max_waiting = MIN(share / 4, HUB_STORE_MAX);
+	resp_shared_set_max(hub->parser->resp, share);
 	hub->options.only_near = server->users == NULL && !o->allow_anyone;
 	hub->options.only_encrypted = !o->allow_plain;
 	hub->options.stall_ms = o->stall_ms ? o->stall_ms : STALL_MS;
@@ -332,12 +345,15 @@ static int open_coordinator(struct server *server)
 	return server->coord != NULL ? 0 : err_set(KV_ENOMEM, "out of memory");
 }
 
-static size_t buffers_max(const struct server_options *o)
+/* At the least, the longest request leaves half its size for the others. */
+static size_t buffers_max(const struct server *server)
 {
+	const struct server_options *o = &server->options;
+	size_t share = MAX(memory_request_max(&server->memory), o->max_line);
+
 	if (o->max_buffers != 0)
 		return o->max_buffers;
-	return o->max_line > SERVER_MAX_BUFFERS / 2 ? 2 * o->max_line
-						    : SERVER_MAX_BUFFERS;
+	return MIN(MAX(SERVER_MAX_BUFFERS, 2 * o->max_line), share + share / 2);
 }
 
 static int open_team(struct server *server)
@@ -352,8 +368,9 @@ static int open_team(struct server *server)
 
 	if (r != 0)
 		return r;
-	budget_set(&threads->budget, buffers_max(o), o->max_line);
+	budget_set(&threads->budget, buffers_max(server), o->max_line);
 	server->hub = threads_hub(threads, 0);
+	server->hub->memory = &server->memory;
 	r = committer_new(&server->committer, server->hub, server->store,
 			  o->sync_mode, &events);
 	if (r == 0)
@@ -370,6 +387,7 @@ static void open_handles(struct server *server)
 	uv_loop_t *loop = server->hub->loop;
 
 	server->has_handles = true;
+	memory_guard_start(&server->guard, server->hub, on_news, server);
 	uv_timer_init(loop, &server->grace);
 	uv_signal_init(loop, &server->on_term);
 	uv_signal_init(loop, &server->on_int);
@@ -482,6 +500,8 @@ static int open_store(struct server *server)
 		.address = server->store_address,
 		.front_end = server->options.rados != NULL,
 		.scrub_rate = server->options.scrub_rate,
+		.memory = &server->memory,
+		.must_fit = true,
 	};
 	if (!server->store_options.registers)
 		server->store_options.log_keep = server->options.history;
@@ -499,6 +519,8 @@ static int open_store(struct server *server)
 	server->store_options.fs = server->fs;
 	r = store_open(&server->store, server->options.dir,
 		       &server->store_options);
+	/* A node reopens its store after a snapshot, which it cannot refuse. */
+	server->store_options.must_fit = false;
 	return r == KV_EDAMAGED ? open_without(server) : r;
 }
 
@@ -525,6 +547,21 @@ static int open_all(struct server *server)
 	return r == 0 ? threads_start(&server->threads) : r;
 }
 
+void server_options_complete(struct server_options *options)
+{
+	struct memory_budget shares;
+
+	if (options->max_memory == 0) {
+		size_t most = memory_available("") / 4 * 3;
+
+		options->max_memory = MAX(most, MEMORY_LIMIT_MIN);
+	}
+	memory_budget_init(&shares, options->max_memory);
+	if (options->max_line == 0)
+		options->max_line =
+			MIN(SERVER_MAX_LINE, memory_request_max(&shares));
+}
+
 int server_open(struct server **out, const struct server_options *options)
 {
 	struct server *server = calloc(1, sizeof(*server));
@@ -534,8 +571,10 @@ int server_open(struct server **out, const struct server_options *options)
 	if (server == NULL)
 		return err_set(KV_ENOMEM, "out of memory");
 	server->options = *options;
-	if (options->max_line == 0)
-		server->options.max_line = SERVER_MAX_LINE;
+	server_options_complete(&server->options);
+	memory_budget_init(&server->memory, server->options.max_memory);
+	memory_budget_measure(&server->memory);
+	allocator_tune(server->memory.limit);
 	r = open_all(server);
 	if (r != 0) {
 		snprintf(text, sizeof(text), "%s", err_text());
@@ -573,6 +612,7 @@ static void close_handles(struct server *server)
 		committer_free(server->committer);
 	if (!server->has_handles)
 		return;
+	memory_guard_stop(&server->guard);
 	uv_close((uv_handle_t *)&server->grace, NULL);
 	uv_close((uv_handle_t *)&server->on_term, NULL);
 	uv_close((uv_handle_t *)&server->on_int, NULL);
@@ -594,6 +634,7 @@ int server_close(struct server *server)
 	fs_unlock(server->fs);
 	users_close(server->users);
 	tls_server_close(server->tls);
+	memory_budget_release(&server->memory);
 	free(server->socket);
 	free(server->store_address);
 	free(server->address);

@@ -43,10 +43,16 @@ struct server_options {
 	const char *socket; /* path; NULL: kv.sock in dir */
 	/* That listen already, at these places; 0: none. See supervisor.h. */
 	int given_tcp, given_socket;
-	size_t max_line;    /* bytes of one request; 0: SERVER_MAX_LINE */
+	/* See base/memory_budget.h; 0: three quarters of what the system
+	 * allows. The rest is for the page cache and page tables. */
+	size_t max_memory;
+	/* Bytes of one request; 0: SERVER_MAX_LINE, or less if memory is short.
+	 */
+	size_t max_line;
 	size_t max_clients; /* 0: as many as descriptors allow */
 	/* Bytes of unfinished requests, and of unread replies: see budget.h.
-	 * Not below max_line; 0: SERVER_MAX_BUFFERS, or twice max_line. */
+	 * Not below max_line; 0: SERVER_MAX_BUFFERS or twice max_line, or less
+	 * if memory is short. */
 	size_t max_buffers;
 	uint64_t stall_ms; /* patience with clients that fall silent; 0: 60 s */
 	/* Requests that take longer are logged; 0: none are. */
@@ -71,6 +77,9 @@ struct server_options {
 	 */
 	void (*reopen_log)(void *arg);
 };
+
+/* Replaces a max_memory or max_line of 0 by its default. */
+void server_options_complete(struct server_options *options);
 
 int server_open(struct server **out, const struct server_options *options);
 

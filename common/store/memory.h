@@ -23,6 +23,9 @@ struct memory_budget *store_memory_budget(const struct store *s);
 /* Reports the store's current uses to the budget. */
 void store_report_memory(struct store *s);
 
+/* Frees what an unusually large request has left, and so its reply's slices. */
+void store_trim_memory(struct store *s);
+
 /*
  * Whether a client may make these changes: 0, or KV_ENOMEM. Refuses those that
  * grow a full key directory, and a record too large for the working memory.

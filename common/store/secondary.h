@@ -61,7 +61,8 @@ struct item_run {
 	const char *at;	   /* the next item, or record */
 	const char *items; /* the end of the record's items */
 	const char *end;
-	uint64_t seed;	 /* of a piece that is on disk; else 0 */
+	const struct segment *seg; /* of a piece that is on disk; else NULL */
+	uint64_t seed;		   /* of a piece that is on disk; else 0 */
 	uint64_t last;	 /* offset of the last record that was read; 0: none */
 	unsigned format; /* of the segment */
 	bool damaged;	 /* something was passed by */
@@ -80,13 +81,14 @@ bool item_run_next(struct item_run *run, struct stored_item *item,
  * What the index wants to find again when the store is opened next time: a file
  * of that name in the store's directory, replaced as a whole. Not of a store
  * that may not be written (KV_EREADONLY) or has writes that are not on disk
- * (KV_EUNAVAILABLE). Reading appends to `out`: KV_ENOTFOUND, KV_EIO, KV_ENOMEM.
+ * (KV_EUNAVAILABLE). Reading appends to `out`: KV_ENOTFOUND, KV_EIO, KV_ENOMEM
+ * (also if it has more than `max` bytes).
  */
 MUST_CHECK int store_may_keep(const struct store *s);
 MUST_CHECK int store_keep_file(struct store *s, const char *name,
 			       struct slice bytes);
 MUST_CHECK int store_kept_file(const struct store *s, const char *name,
-			       struct buf *out);
+			       size_t max, struct buf *out);
 /* The only name so far; store_owns_file() has to know each. */
 #define STORE_SEARCH_FILE "kv.search"
 

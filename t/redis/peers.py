@@ -14,6 +14,7 @@ import subprocess
 import tempfile
 
 PR_SET_PDEATHSIG = 1
+MAX_MEMORY = str(8 << 30)  # the same for both, so that CONFIG GET agrees
 
 
 def die_with_parent():
@@ -125,7 +126,8 @@ class KvServer(Server):
         self.process = subprocess.Popen(
             ['kv-serve', '-d', os.path.join(directory, 'store'),
              *([] if port is None else ['--port', str(port)]),
-             '--socket', self.path, '--ready-fd', str(theirs), *options],
+             '--socket', self.path, '--ready-fd', str(theirs),
+             '--max-memory', MAX_MEMORY, *options],
             pass_fds=[theirs], stderr=subprocess.PIPE, text=True,
             preexec_fn=die_with_parent)
         os.close(theirs)
@@ -151,7 +153,8 @@ class RedisServer(Server):
         self.path = os.path.join(directory, 'redis.sock')
         self.process = subprocess.Popen(
             ['redis-server', '--port', '0', '--unixsocket', self.path,
-             '--databases', '1', '--save', '', '--dir', directory],
+             '--databases', '1', '--save', '', '--dir', directory,
+             '--maxmemory', MAX_MEMORY],
             executable=shutil.which('redis-check-rdb'),
             stdout=subprocess.PIPE, text=True, preexec_fn=die_with_parent)
         for line in self.process.stdout:

@@ -328,7 +328,8 @@ void json_read_value(struct json_reader *r, const struct json_value *value)
 
 int json_no_memory(void)
 {
-	return err_set(KV_ENOMEM, "out of memory while reading a line");
+	return err_set(KV_ENOMEM, "out of memory while reading a line: send "
+				  "less at once, or raise --max-memory");
 }
 
 int json_unescape(struct arena *a, const struct json_value *string,

@@ -57,6 +57,24 @@ bool call_get(struct call *c, struct slice key, struct item *item)
 	return found;
 }
 
+void resp_shared_set_max(struct resp_shared *shared, size_t bytes)
+{
+	shared->max = bytes;
+}
+
+void resp_shared_trim(struct resp_shared *shared, size_t keep)
+{
+	if (shared->reply.cap > keep)
+		buf_release(&shared->reply);
+}
+
+size_t call_reply_max(const struct call *c)
+{
+	size_t max = c->conn->shared->max;
+
+	return max != 0 && max < CALL_REPLY_MAX ? max : CALL_REPLY_MAX;
+}
+
 bool call_has_room(const struct call *c, size_t mark)
 {
 	struct resp_request *request = &c->conn->request;
@@ -64,7 +82,7 @@ bool call_has_room(const struct call *c, size_t mark)
 
 	request->crowded |=
 		request->base.reply_max != 0 && len > request->base.reply_max;
-	return !request->crowded && len < CALL_REPLY_MAX;
+	return !request->crowded && len < call_reply_max(c);
 }
 
 bool call_check(struct call *c, struct slice key, struct slice value)

@@ -161,6 +161,9 @@ bool call_get(struct call *c, struct slice key, struct item *item);
  * this many bytes on top of the last part that was added. */
 #define CALL_REPLY_MAX ((size_t)256 << 20)
 
+/* That, or less under a small memory limit. */
+size_t call_reply_max(const struct call *c);
+
 /* Whether the reply that began at `mark` of the output may still grow. */
 bool call_has_room(const struct call *c, size_t mark);
 

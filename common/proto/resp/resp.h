@@ -101,6 +101,11 @@ void resp_shared_join(struct resp_shared *shared, struct resp_shared *first);
 /* The server is a node of a cluster: what changes how replies are written
  * cannot be part of a transaction, which another node may have to run. */
 void resp_shared_set_clustered(struct resp_shared *shared, bool on);
+/* Lowers the limits on a reply, and on what MULTI and WATCH keep, to so many
+ * bytes each. */
+void resp_shared_set_max(struct resp_shared *shared, size_t bytes);
+/* Between requests: frees what an unusually large reply has left. */
+void resp_shared_trim(struct resp_shared *shared, size_t keep);
 
 /*
  * What the protocol's functions do here (protocol_resp in protocol.h).

@@ -52,6 +52,7 @@ struct resp_shared {
 	struct scan_cursors *cursors;
 	struct ahead ahead;
 	bool clustered;
+	size_t max; /* see resp_shared_set_max(); 0: none */
 	const struct resp_host_ops *host_ops; /* NULL: nobody can be asked */
 	void *host;
 	struct buf reply; /* of commands that need no store */

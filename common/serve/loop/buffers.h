@@ -52,4 +52,11 @@ static inline void buffers_return(struct buffers *b, struct buf *buf)
 	}
 }
 
+/* Frees what an unusually large reply has left. */
+static inline void buffers_trim(struct buffers *b)
+{
+	buf_trim(&b->scratch, BUFFERS_KEEP);
+	buf_trim(&b->command, BUFFERS_KEEP);
+}
+
 #endif

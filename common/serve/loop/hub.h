@@ -174,8 +174,7 @@ struct hub {
 	struct parser *parser;
 	struct reply_pool pool;
 	struct timings timings;
-	uint64_t
-		woke_ms; /* see hub_note_wake(); 0: not yet in this iteration */
+	uint64_t woke_ms; /* see hub_note_wake(); 0: not noted yet */
 	struct slow slow;
 	struct {
 		struct log_rate dumps, denials, failures;

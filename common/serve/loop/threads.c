@@ -45,6 +45,8 @@ static void on_prepare(uv_prepare_t *prepare)
 
 	threads->turn_ended(threads->arg, &m->hub);
 	timings_rest(&m->hub.timings);
+	buffers_trim(&m->hub.buffers);
+	resp_shared_trim(m->hub.parser->resp, BUFFERS_KEEP);
 	end_iteration(m);
 	if (!m->hub.draining || !STAILQ_EMPTY(&m->hub.tasks) ||
 	    m == threads->members)

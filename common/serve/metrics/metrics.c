@@ -4,9 +4,11 @@
 #include "serve/metrics/metrics.h"
 
 #include "base/clock.h"
+#include "base/memory_budget.h"
 #include "proto/json/json_text.h"
 #include "search/search.h"
 #include "serve/loop/committer.h"
+#include "serve/loop/memory_guard.h"
 #include "serve/loop/threads.h"
 #include "serve/loop/timings.h"
 #include "serve/loop/users.h"
@@ -79,7 +81,34 @@ static size_t add_search(struct server_info *info, size_t at)
 	at = add_number(info, at, "search_words", stats.words);
 	at = add_number(info, at, "search_left_out", stats.left_out);
 	at = add_number(info, at, "search_waiting_bytes", stats.waiting);
+	at = add_number(info, at, "search_suspended", stats.suspended);
 	return add_number(info, at, "search_memory_bytes", stats.memory);
+}
+
+static size_t add_memory(const struct hub *hub, size_t at)
+{
+#define LINE(use, name) [use] = "memory_" name "_bytes",
+	static const char *const names[] = {MEMORY_USE_LIST(LINE)};
+#undef LINE
+	struct server_info *info = hub->info;
+	bool refuses = memory_guard_update(hub);
+	struct memory_report report;
+
+	memory_report(hub->memory, &report);
+	at = add_number(info, at, "memory_max", report.limit);
+	at = add_number(info, at, "memory_bytes", report.total);
+	for (size_t use = 0; use < MEMORY_USES; use++)
+		at = add_number(info, at, names[use], report.used[use]);
+	return add_number(info, at, "memory_full", refuses);
+}
+
+static size_t add_loop(const struct hub *hub, size_t at)
+{
+	uint64_t max_ms, recent_ms;
+
+	threads_longest(hub->threads, &max_ms, &recent_ms);
+	at = add_number(hub->info, at, "loop_longest_ms", max_ms);
+	return add_number(hub->info, at, "loop_longest_recent_ms", recent_ms);
 }
 
 void server_info_extend(const struct hub *hub, struct info_line **lines,
@@ -114,6 +143,8 @@ void server_info_extend(const struct hub *hub, struct info_line **lines,
 	at = add_number(info, at, "unread_bytes", budget_replies(budget));
 	at = add_number(info, at, "buffers_max", budget->max);
 	at = add_search(info, at);
+	at = add_memory(hub, at);
+	at = add_loop(hub, at);
 	assert(at <= sizeof(info->texts) / sizeof(*info->texts));
 	more = *n < SERVER_INFO_LINES_MAX - at ? *n
 					       : SERVER_INFO_LINES_MAX - at;

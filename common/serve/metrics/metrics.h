@@ -15,7 +15,7 @@
 #define METRICS_TYPE \
 	"application/openmetrics-text; version=1.0.0; charset=utf-8"
 
-#define SERVER_INFO_LINES_MAX 96u
+#define SERVER_INFO_LINES_MAX 128u
 #define SERVER_INFO_TEXT_MAX 24u
 
 /* What info says about the server besides what the store and the coordinator
@@ -27,7 +27,7 @@ struct server_info {
 	uint64_t started_ms;
 	/* Where the lines of one reply are put together. */
 	struct info_line lines[SERVER_INFO_LINES_MAX];
-	char texts[24][SERVER_INFO_TEXT_MAX];
+	char texts[40][SERVER_INFO_TEXT_MAX];
 	char spread[512]; /* connections of each loop */
 };
 

@@ -150,6 +150,7 @@ void store_read_items(const struct store *s, const struct segment *seg,
 	if (from < seg->durable) {
 		run->begin = run->at = run->items = seg->base + from;
 		run->end = seg->base + seg->durable;
+		run->seg = seg;
 		run->seed = seg->seed;
 		return;
 	}
@@ -202,6 +203,8 @@ bool item_run_next(struct item_run *run, struct stored_item *item,
 		}
 		run->at += item->size;
 		*offset = run->offset + (uint64_t)(at - run->begin);
+		if (run->seg != NULL)
+			segment_read_ahead(run->seg, *offset, item->size);
 		if (run->seed == 0 || codec_item_sound(run->format, at, item))
 			return true;
 		run->damaged = true;
@@ -270,7 +273,8 @@ int store_keep_file(struct store *s, const char *name, struct slice bytes)
 	return r == 0 ? 0 : err_sys(-r, "cannot write '%s/%s'", s->dir, name);
 }
 
-int store_kept_file(const struct store *s, const char *name, struct buf *out)
+int store_kept_file(const struct store *s, const char *name, size_t max,
+		    struct buf *out)
 {
 	char *room;
 	struct file *f;
@@ -282,7 +286,7 @@ int store_kept_file(const struct store *s, const char *name, struct buf *out)
 	if (r != 0)
 		return err_sys(-r, "cannot open '%s/%s'", s->dir, name);
 	r = file_size(f, &size);
-	room = r == 0 ? buf_reserve(out, size) : NULL;
+	room = r == 0 && size <= max ? buf_reserve(out, size) : NULL;
 	if (r == 0 && room == NULL && size != 0)
 		r = -ENOMEM;
 	for (uint64_t at = 0; r == 0 && at < size;) {

@@ -8,6 +8,7 @@
 #include "proto/resp/commands/glob.h"
 #include "proto/resp/resp_conn.h"
 
+#include "base/memory_budget.h"
 #include "kv.h"
 
 #include <stdlib.h>
@@ -38,7 +39,7 @@ static const struct setting settings[] = {
 	{"lazyfree-lazy-user-flush", "no"},
 	{"list-max-listpack-size", "-2"},
 	{"maxclients", NULL},
-	{"maxmemory", "0"},
+	{"maxmemory", NULL},
 	{"maxmemory-policy", "noeviction"},
 	{NOTIFY, "AKE"},
 	{"port", NULL},
@@ -77,6 +78,8 @@ static const char *value_of(const struct setting *s, struct values *v)
 		n = f->port;
 	else if (strcmp(s->name, "io-threads") == 0)
 		n = f->threads;
+	else if (strcmp(s->name, "maxmemory") == 0)
+		n = f->memory != NULL ? f->memory->limit : 0;
 	else
 		n = f->clients_max;
 	snprintf(v->number, sizeof(v->number), "%llu", n);

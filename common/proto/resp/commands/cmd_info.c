@@ -5,6 +5,8 @@
  */
 #include "proto/resp/resp_conn.h"
 
+#include "base/memory_budget.h"
+
 #include <sys/resource.h>
 #include <sys/utsname.h>
 #include <unistd.h>
@@ -76,10 +78,21 @@ static uint64_t resident(void)
 
 static void write_memory(struct info *i)
 {
-	line(i, "used_memory", i->store.index_bytes + i->store.waiting_bytes);
+#define LINE(use, name) [use] = "used_memory_" name,
+	static const char *const names[] = {MEMORY_USE_LIST(LINE)};
+#undef LINE
+	struct memory_report report = {
+		.total = i->store.index_bytes + i->store.waiting_bytes,
+	};
+
+	if (i->facts.memory != NULL)
+		memory_report(i->facts.memory, &report);
+	line(i, "used_memory", report.total);
 	line(i, "used_memory_rss", resident());
 	line(i, "used_memory_index", i->store.index_bytes);
-	line(i, "maxmemory", 0);
+	for (size_t use = 0; use < MEMORY_USES; use++)
+		line(i, names[use], report.used[use]);
+	line(i, "maxmemory", report.limit);
 	text(i, "maxmemory_policy", "noeviction");
 	text(i, "mem_allocator", "libc");
 }
@@ -137,6 +150,8 @@ static void write_stats(struct info *i)
 	line(i, "pubsub_patterns", 0);
 	line(i, "total_error_replies", counts.errors);
 	line(i, "written_bytes", i->store.written_bytes);
+	line(i, "loop_longest_ms", i->facts.loop_max_ms);
+	line(i, "loop_longest_recent_ms", i->facts.loop_recent_ms);
 }
 
 struct slice resp_address_host(const char *address)

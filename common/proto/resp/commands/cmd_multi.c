@@ -12,10 +12,26 @@
 
 #include <stdlib.h>
 
-/* Bytes that may be queued by one connection. */
+/* Bytes that one connection may queue, and the same for watching. */
 #define QUEUE_MAX ((size_t)256 << 20)
 
+/* Only so many watched keys are searched for a repeated one, which would do no
+ * harm but for its memory. */
+#define WATCH_SEARCH_MAX 64u
+
 #define NO_MEMORY "OOM command not allowed: out of memory while queuing it"
+
+static size_t queue_max(const struct resp_conn *conn)
+{
+	size_t max = conn->shared->max;
+
+	return max != 0 && max < QUEUE_MAX ? max : QUEUE_MAX;
+}
+
+static const char *limit_hint(bool lowered)
+{
+	return lowered ? "; split it or raise --max-memory" : "";
+}
 
 void multi_discard(struct resp_conn *conn)
 {
@@ -93,12 +109,13 @@ void multi_queue(struct call *c)
 			   "ERR Command not allowed inside a transaction");
 		return;
 	}
-	if (conn->queue_bytes > QUEUE_MAX) {
+	if (conn->queue_bytes > queue_max(conn)) {
 		conn->spoilt = true;
 		resp_error(c->out,
 			   "ERR transaction is over the limit of %zu bytes of "
-			   "commands",
-			   QUEUE_MAX);
+			   "commands%s",
+			   queue_max(conn),
+			   limit_hint(queue_max(conn) < QUEUE_MAX));
 		return;
 	}
 	q = queued_new(c, &size);
@@ -167,7 +184,7 @@ void watch_forget(struct resp_conn *conn)
 
 bool watch_has(const struct resp_conn *conn, struct slice key)
 {
-	for (size_t i = 0; i < conn->nwatched; i++)
+	for (size_t i = 0; i < conn->nwatched && i < WATCH_SEARCH_MAX; i++)
 		if (slice_eq(conn->watched[i].key, key))
 			return true;
 	return false;
@@ -177,6 +194,8 @@ bool watch_add(struct resp_conn *conn, struct slice key, uint64_t mark)
 {
 	char *copy;
 
+	if (conn->watched_bytes > queue_max(conn))
+		return false;
 	if (conn->nwatched == conn->watched_cap) {
 		size_t cap = conn->watched_cap != 0 ? 2 * conn->watched_cap : 4;
 		struct watched *more =
@@ -218,8 +237,10 @@ void cmd_watch(struct call *c)
 		if (c->txn->failed != 0)
 			return; /* it may be run again */
 		if (!watch_add(conn, key, mark)) {
-			call_fail(c, err_set(KV_ENOMEM,
-					     "out of memory for WATCH"));
+			conn->watch_failed = true;
+			call_fail(c,
+				  err_set(KV_ENOMEM, "out of memory for WATCH: "
+						     "watch fewer keys"));
 			return;
 		}
 	}
@@ -246,7 +267,7 @@ static bool watched_unchanged(struct call *c)
 static void run_queue(struct call *c)
 {
 	struct resp_conn *conn = c->conn;
-	size_t mark = c->out->len;
+	size_t mark = c->out->len, max = call_reply_max(c);
 
 	resp_array(c->out, conn->nqueued);
 	for (size_t i = 0; i < conn->nqueued && c->failed == 0; i++) {
@@ -261,8 +282,9 @@ static void run_queue(struct call *c)
 		if (!call_has_room(c, mark))
 			call_fail(c, err_set(KV_ENOMEM,
 					     "the transaction's replies are "
-					     "over the limit of %zu bytes",
-					     CALL_REPLY_MAX));
+					     "over the limit of %zu bytes%s",
+					     max,
+					     limit_hint(max < CALL_REPLY_MAX)));
 	}
 }
 

@@ -27,7 +27,7 @@ void cmd_mget(struct call *c)
 	resp_array(c->out, c->argc - 1);
 	for (size_t i = 1; i < c->argc; i++) {
 		if (!call_has_room(c, mark)) {
-			call_fail(c, op_refuse_values(CALL_REPLY_MAX));
+			call_fail(c, op_refuse_values(call_reply_max(c)));
 			return;
 		}
 		if (call_get(c, c->argv[i], &item))

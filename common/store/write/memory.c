@@ -1,5 +1,5 @@
 /*
- * memory.c - see memory.h.
+ * memory.c - see store/memory.h.
  *
  * The key directory has two thresholds. New keys are refused at the data share,
  * three quarters of the limit. Up to seven eighths it may still grow by writes
@@ -51,7 +51,14 @@ void store_report_memory(struct store *s)
 	memory_set(m, MEMORY_KEYS, keys_memory(s));
 	memory_set(m, MEMORY_EXPIRIES, index_memory(s->keys.expiries));
 	memory_set(m, MEMORY_WRITES, writes);
+	memory_set(m, MEMORY_HISTORY, store_history_memory(s));
 	memory_set(m, MEMORY_LOG, s->log != NULL ? log_memory(s->log) : 0);
+}
+
+void store_trim_memory(struct store *s)
+{
+	if (s->memory.bytes > ARENA_KEEP && s->commit.steps == NULL)
+		arena_release(&s->memory);
 }
 
 /* ---- admission ---- */
@@ -61,9 +68,10 @@ void store_report_memory(struct store *s)
  */
 static size_t charged(const struct store *s)
 {
-	size_t expiries = index_memory(s->keys.expiries);
+	size_t expiries = index_memory_used(s->keys.expiries);
 
-	return keys_memory(s) + expiries + expiries / 4;
+	return index_memory_used(s->keys.index) +
+	       index_memory_used(s->keys.system) + expiries + expiries / 4;
 }
 
 static size_t growth_max(const struct memory_budget *m)
