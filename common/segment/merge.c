@@ -302,10 +302,10 @@ int merge_seek(struct merge *m, struct slice key)
 	for (size_t i = 0; i < m->nruns; i++) {
 		struct run *run = &m->runs[i];
 
+		r = run_seek(run, key);
 		if (run->reader.window > AHEAD_BLOCKS / m->nruns + AHEAD_MIN)
 			run->reader.window =
 				AHEAD_BLOCKS / m->nruns + AHEAD_MIN;
-		r = run_seek(run, key);
 		if (r == 0)
 			r = run_load(run);
 		if (r < 0)
@@ -315,6 +315,7 @@ int merge_seek(struct merge *m, struct slice key)
 	}
 	for (size_t i = m->nheap / 2; i-- > 0;)
 		heap_sink(m, i);
+	m->mapped = true;
 	return 0;
 }
 
@@ -358,15 +359,16 @@ static int run_walk(struct run *run, struct slice key)
 }
 
 /* The run's item of that key into run->head: 1; 0: it has none; KV_E... */
-static int run_find(struct run *run, struct slice key)
+static int run_find(struct run *run, struct slice key, bool mapped)
 {
 	int r;
 
 	if (!run->by_refs && run->index == NULL && !run->walked)
 		return run_walk(run, key);
 	if (!run->by_refs && run->index != NULL) {
-		r = segment_index_look_up(run->index, run->seg, key,
-					  &run->head);
+		r = mapped ? segment_index_find(run->index, key, &run->head)
+			   : segment_index_look_up(run->index, run->seg, key,
+						   &run->head);
 		if (r >= 0)
 			return r;
 	}
@@ -376,17 +378,25 @@ static int run_find(struct run *run, struct slice key)
 	return r == 1 ? slice_eq(run->head.key, key) : r;
 }
 
-int merge_find(struct merge *m, struct slice key, struct segment **seg,
-	       struct index_entry *e)
+/* As merge_find(). If *seg is not NULL, *e is known to be its item of the key,
+ * and segments with only older items are passed over. */
+static int find(struct merge *m, struct slice key, struct segment **seg,
+		struct index_entry *e)
 {
-	const struct run *newest = NULL;
+	struct run known = {.seg = *seg, .head = *e};
+	const struct run *newest = *seg != NULL ? &known : NULL;
 	int r;
 
 	m->nheap = 0;
 	for (size_t i = 0; i < m->nruns; i++) {
 		struct run *run = &m->runs[i];
 
-		r = run_find(run, key);
+		if (known.seg != NULL &&
+		    (run->seg == known.seg ||
+		     (run->index != NULL &&
+		      segment_index_version(run->index) < e->version)))
+			continue;
+		r = run_find(run, key, m->mapped);
 		if (r < 0)
 			return r;
 		if (r == 1 && (newest == NULL || run_order(run, newest) < 0))
@@ -397,10 +407,31 @@ int merge_find(struct merge *m, struct slice key, struct segment **seg,
 	*seg = newest->seg;
 	*e = newest->head;
 	r = load_prefixes(m);
-	if (r != 0 || is_deleted(m, e))
+	return r != 0 ? r : !is_deleted(m, e);
+}
+
+int merge_find(struct merge *m, struct slice key, struct segment **seg,
+	       struct index_entry *e)
+{
+	int r;
+
+	*seg = NULL;
+	*e = (struct index_entry){0};
+	r = find(m, key, seg, e);
+	if (r != 1)
 		return r;
 	r = segment_need_map(*seg);
 	return r == 0 ? 1 : r;
+}
+
+int merge_is_newest(struct merge *m, struct segment *seg,
+		    const struct index_entry *e)
+{
+	struct segment *found = seg;
+	struct index_entry newest = *e;
+	int r = find(m, e->key, &found, &newest);
+
+	return r == 1 ? found == seg : r;
 }
 
 static int next_key(struct merge *m, struct segment **seg,

@@ -22,6 +22,7 @@ struct merge {
 	size_t nheap;
 	struct prefix_set prefixes; /* loaded when first needed */
 	bool prefixes_known;
+	bool mapped; /* all runs are, since merge_seek() */
 };
 
 /* The ends of the segments must be known, and they must stay as they are. Reads
@@ -38,6 +39,11 @@ uint64_t merge_newest(const struct merge *m);
  * none; KV_E... It does not look into segments that cannot have it. */
 int merge_find(struct merge *m, struct slice key, struct segment **seg,
 	       struct index_entry *e);
+
+/* Whether that entry of the segment's index is the item that merge_find() would
+ * return for its key: 1, 0 or KV_E... */
+int merge_is_newest(struct merge *m, struct segment *seg,
+		    const struct index_entry *e);
 
 /* Goes to the first key that is not before this one; any number of times. */
 MUST_CHECK int merge_seek(struct merge *m, struct slice key);

@@ -12,11 +12,12 @@
  * looking one key up reads, and trusts, no more than it needs. Of most keys
  * that the segment does not have, a filter (key_filter.h) says so.
  *
- *	0	header (104): magic (7), flags (1), segment number (8), segment
- *end (8), entries (8), bytes of the file (8), blocks (8), highest version (8),
- *offset and checksum of the last record (8, 8), checksum of the directory (8),
- *lines of the filter (8), records of the segment (8), checksum of the header's
- *first 96 bytes (8)
+ *	0	header (104): magic (7), flags (1), segment number (8),
+ *		segment end (8), entries (8), bytes of the file (8), blocks
+ *		(8), highest version (8), offset and checksum of the last
+ *		record (8, 8), checksum of the directory (8), lines of the
+ *		filter (8), records of the segment (8), checksum of the
+ *		header's first 96 bytes (8)
  *	104	blocks, each at a multiple of 8: checksum of what follows (8),
  *		bytes behind this head (4), entries (4), entries by key: key
  *		length (3), item flags (1), item size / 8 (4), item offset / 8

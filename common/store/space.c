@@ -54,6 +54,9 @@ uint64_t store_segment_size(const struct store *s, uint64_t need)
 	uint64_t want = segments_live_bytes(&s->segs) / SEGMENT_LIVE_PART;
 	bool troubled = s->segs.active != NULL && s->segs.active->failed;
 
+	/* Each program that opens the store on demand reads the active one. */
+	if (s->demand != NULL)
+		want = 0;
 	if (want > s->space.free / SEGMENT_ROOM_PART)
 		want = s->space.free / SEGMENT_ROOM_PART;
 	/* After a failed sync every moment counts: a small new file. */

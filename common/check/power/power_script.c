@@ -270,7 +270,7 @@ static bool do_visits(struct workload *w)
 		ack(w, UINT64_MAX);
 		if (store_open(&w->store, WORKLOAD_DIR, &options) != 0)
 			return workload_fail(w, "opening failed");
-		ok = write_any(w) && workload_sync(w);
+		ok = write_any(w) && workload_sync(w) && workload_maintain(w);
 	}
 	return ok && workload_reopen(w);
 }

@@ -23,6 +23,10 @@
  * - A tombstone is copied as long as any other segment that began before the
  *   deletion has an item of the key, as its index tells.
  *
+ * A store that was opened on demand has no index to ask or to switch. There an
+ * item is live if no other segment has a newer one, and nothing else runs from
+ * the first step to the last (survey.c).
+ *
  * Opening a replicated store takes what is sealed for the state at one index,
  * and the rest of the log for entries behind it that may be committed or not.
  * Compaction leaves out what later entries have overwritten, so the state that
@@ -31,6 +35,7 @@
  * applies them at once.
  */
 #include "store/compact/compact.h"
+#include "segment/merge.h"
 #include "segment/prefix_tombstone.h"
 #include "segment/segment_writer.h"
 #include "store/secondary.h"
@@ -79,6 +84,7 @@ struct compaction {
 	size_t nvictims;
 	struct segment **others; /* all segments when it began */
 	size_t nothers;
+	struct merge merge; /* of them, in place of a key directory */
 
 	/* Where reading stands. */
 	size_t victim;
@@ -151,6 +157,7 @@ void compact_abandon(struct store *s)
 	stray = c->stray;
 	if (c->bad_index)
 		c->victims[c->victim]->bad_index = true;
+	merge_end(&c->merge);
 	for (size_t i = 0; i < c->nvictims && c->phase == RELEASE; i++)
 		c->victims[i]->released = true;
 	if (c->phase == CLOSE)
@@ -566,6 +573,28 @@ static int write_chunk(struct compaction *c, uint64_t *bytes)
 	return r;
 }
 
+/* Without a key directory: decides which items of the chunk are live. */
+static int judge_chunk(struct compaction *c)
+{
+	int r = 0;
+
+	if (c->merge.runs == NULL) {
+		r = merge_begin(&c->merge, c->others, c->nothers);
+		if (r == 0)
+			r = merge_seek(&c->merge, slice_of(NULL, 0));
+	}
+	for (size_t i = 0; i < c->nchunk && r >= 0; i++) {
+		struct chunk_item *ci = &c->chunk[i];
+
+		if (ci->entry.flags & ITEM_TOMBSTONE)
+			continue;
+		r = merge_is_newest(&c->merge, c->victims[c->chunk_victim],
+				    &ci->entry);
+		ci->wanted = r == 1;
+	}
+	return r < 0 ? r : 0;
+}
+
 /* Sleeps as long as the bytes should take at the rate that was asked for; on
  * the thread that does the copying, never on the owner's. */
 static void pace(const struct store *s, uint64_t bytes)
@@ -593,7 +622,8 @@ static int compact_copy(struct store *s, struct compaction *c)
 	c->nchunk = 0;
 	if (c->source != ALL_READ)
 		load_victim(c);
-	return c->source == VICTIM_INDEX ? read_chunk(c) : 0;
+	r = c->source == VICTIM_INDEX ? read_chunk(c) : 0;
+	return r == 0 && s->demand != NULL ? judge_chunk(c) : r;
 }
 
 /* Where the keys are, in whichever index they belong into. */
@@ -621,7 +651,7 @@ static void copy_end(struct store *s, struct compaction *c)
 	for (size_t i = 0; i < c->nchunk; i++)
 		keys[i] = c->chunk[i].entry.key;
 	find_keys(s, keys, c->nchunk, places);
-	for (size_t i = 0; i < c->nchunk; i++) {
+	for (size_t i = 0; i < c->nchunk && s->demand == NULL; i++) {
 		struct chunk_item *ci = &c->chunk[i];
 
 		if (!(ci->entry.flags & ITEM_TOMBSTONE))
@@ -632,6 +662,7 @@ static void copy_end(struct store *s, struct compaction *c)
 	/* They keep what could not be copied. */
 	for (size_t i = 0; i < c->nvictims; i++)
 		c->victims[i]->revived |= c->damaged[i];
+	merge_end(&c->merge);
 	c->phase = FINISH;
 	c->after = s->commit.applied;
 }
@@ -711,6 +742,19 @@ static int finish_run(struct store *s, struct compaction *c)
 	return r;
 }
 
+/* Without a key directory, only the accounts are switched. */
+static void switch_accounts(struct compaction *c)
+{
+	const struct move *moves = (void *)c->moves.data;
+
+	for (; c->switched < c->moves.len / sizeof(*moves); c->switched++)
+		c->out->live += location_size(moves[c->switched].to);
+	for (size_t i = 0; i < c->nvictims; i++) {
+		c->victims[i]->damaged = c->damaged[i];
+		c->victims[i]->live = 0;
+	}
+}
+
 static void finish_end(struct store *s, struct compaction *c)
 {
 	struct segment *out = c->out;
@@ -726,6 +770,8 @@ static void finish_end(struct store *s, struct compaction *c)
 	for (size_t i = 0; i < c->nvictims; i++)
 		if (c->damaged[i])
 			damage_find_anew(s, c->victims[i]);
+	if (s->demand != NULL)
+		switch_accounts(c);
 }
 
 /* SWITCH */

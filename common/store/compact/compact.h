@@ -15,5 +15,12 @@ void compact_end(struct store *s);
 void compact_abandon(struct store *s); /* gives up what is not yet in use */
 /* victims.c: what is worth compacting; how many of at most max. */
 size_t compact_choose(struct store *s, struct segment **victims, size_t max);
+/* Whether there are so many small segments that it would merge some. */
+bool compact_wants_merge(const struct store *s);
+
+/* survey.c, for a store opened on demand: lets background work compact, if that
+ * is due, until survey_end(). No request may come in between. */
+MUST_CHECK int survey_begin(struct store *s);
+void survey_end(struct store *s);
 
 #endif

@@ -13,6 +13,7 @@
 #include "segment/segment_writer.h"
 #include "store/compact/compact.h"
 #include "store/compact/reclaim.h"
+#include "store/exec/demand.h"
 #include "store/secondary.h"
 
 #include <errno.h>
@@ -277,8 +278,8 @@ static bool choose(struct store *s, struct store_task *task)
 	if (secondary_begin(s, task))
 		return true;
 	task->kind = TASK_COMPACT;
-	return is_due(s, task, TASK_COMPACT) && s->demand == NULL &&
-	       compact_begin(s);
+	return is_due(s, task, TASK_COMPACT) &&
+	       (s->demand == NULL || s->demand->compacting) && compact_begin(s);
 }
 
 struct store_task *store_task_begin(struct store *s)
@@ -365,10 +366,10 @@ int store_task_end(struct store *s, struct store_task *task)
 	return r;
 }
 
-int store_maintain(struct store *s)
+static int run_tasks(struct store *s)
 {
 	struct store_task *task;
-	int r = s->demand != NULL ? demand_maintain(s) : 0;
+	int r = 0;
 
 	while (r == 0) {
 		r = store_sync(s); /* some work waits for what it replaces */
@@ -380,5 +381,20 @@ int store_maintain(struct store *s)
 		store_task_run(task);
 		r = store_task_end(s, task);
 	}
+	return r;
+}
+
+int store_maintain(struct store *s)
+{
+	int r = run_tasks(s), begun;
+
+	if (s->demand == NULL || s->options.read_only ||
+	    s->health.failed != 0 || (r != 0 && r != KV_EFULL))
+		return r;
+	begun = survey_begin(s);
+	if (!s->demand->compacting)
+		return begun != 0 ? begun : r;
+	r = run_tasks(s);
+	survey_end(s);
 	return r;
 }

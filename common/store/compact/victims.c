@@ -146,7 +146,7 @@ static bool hides_nothing(struct store *s, const struct segment *opaque)
 /* Of a replicated log other nodes make it whole, or fill this one anew. */
 static struct segment *choose_opaque(struct store *s)
 {
-	if (retention_heals(s))
+	if (retention_heals(s) || s->demand != NULL)
 		return NULL;
 	SEGMENTS_FOREACH (seg, &s->segs)
 		if (segment_is_opaque(seg) && may_go(s, seg) &&
@@ -161,11 +161,34 @@ static bool has_index(const struct store *s, const struct segment *seg)
 	       (retention_heals(s) || !segment_is_opaque(seg));
 }
 
+/* Segments with fewer bytes of records are small. Programs that open the store
+ * on demand write the shortest segments, however large the store is. */
+static uint64_t small_size(const struct store *s)
+{
+	uint64_t size, most = space_for_copy(s) / 4;
+
+	if (s->demand == NULL)
+		return store_segment_size(s, 0) / 4;
+	size = segments_used_bytes(&s->segs) / 8 + 4 * s->options.segment_min;
+	return size < most ? size : most;
+}
+
+bool compact_wants_merge(const struct store *s)
+{
+	uint64_t small = small_size(s);
+	unsigned n = 0;
+
+	SEGMENTS_FOREACH (seg, &s->segs)
+		n += segment_sealed(seg) &&
+		     seg->tail - SEGMENT_RECORDS_AT < small;
+	return n >= SMALL_MANY;
+}
+
 static size_t choose_indexed(struct store *s, struct segment **victims,
 			     size_t max)
 {
 	struct candidate *list = malloc((s->segs.nslots + 1) * sizeof(*list));
-	uint64_t small = store_segment_size(s, 0) / 4;
+	uint64_t small = small_size(s);
 	uint64_t keep_from = retention_keep_from(s);
 	double used = 0, garbage = 0;
 	size_t n = 0, nsmall = 0, taken = 0;

@@ -8,46 +8,43 @@
  * index, the one that was written to last, the keys are sorted here.
  *
  * What a request names is brought in before it is executed; then everything
- * goes as in any store. Who asks for much, or for what cannot be named (a count
- * of all, say), gets the whole index. All that was written must be on disk when
- * the next request comes.
+ * goes as in any store. Ranges are read from the indexes directly (stream.c).
+ * Who asks for much else, or for what cannot be named (a search, say), gets the
+ * whole index. All that was written must be on disk when the next request
+ * comes.
  */
+#include "store/exec/demand.h"
 #include "ops/ops.h"
-#include "segment/merge.h"
-#include "store/exec/exec.h"
 
 #include <stdlib.h>
 
 /* From so many keys on it is cheaper to read all. */
 #define KEYS_MAX 1000u
 
-/* So many small segments are left to be compacted later. */
-#define SMALL_MAX 32u
-
-struct demand {
-	struct segment **segs; /* those that there were at first */
-	struct merge merge;
-	/* Keys that were brought in, there or not: length (8), key. So few that
-	 * looking at all is less than to make an index. */
-	struct buf known;
-	size_t nknown;
-};
+/* But deleting keys never loads more than this, so that a store whose keys do
+ * not fit in memory can be pruned. */
+#define LOAD_MAX 100000u
 
 static int no_memory(const struct store *s)
 {
 	return err_set(KV_ENOMEM, "cannot open '%s': out of memory", s->dir);
 }
 
-void demand_end(struct store *s)
+static void demand_release(struct demand *d)
 {
-	struct demand *d = s->demand;
-
-	if (d == NULL)
-		return;
 	merge_end(&d->merge);
 	buf_release(&d->known);
+	free(d->stream);
 	free(d->segs);
-	free(d);
+	*d = (struct demand){.garbage = d->garbage, .stale = true};
+}
+
+void demand_end(struct store *s)
+{
+	if (s->demand == NULL)
+		return;
+	demand_release(s->demand);
+	free(s->demand);
 	s->demand = NULL;
 }
 
@@ -99,6 +96,8 @@ static int store_learn(struct store *s, struct segment *seg,
 	if (r != 0)
 		return err_set(r, "out of memory for the index");
 	store_account(s, l, true);
+	if (s->demand != NULL)
+		s->demand->learned += location_size(l);
 	return location_has_ttl(l)
 		       ? keydir_expiry_put(&s->keys, e->key, e->expires_ms)
 		       : 0;
@@ -140,25 +139,101 @@ int store_build_index(struct store *s)
 	return r;
 }
 
-int demand_begin(struct store *s)
+static int begin_merge(struct store *s)
 {
-	struct demand *d = calloc(1, sizeof(*d));
+	struct demand *d = s->demand;
 	size_t n = 0;
 	int r;
 
-	if (d == NULL)
-		return no_memory(s);
-	s->demand = d;
 	d->segs = calloc(s->segs.nslots + 1, sizeof(struct segment *));
 	if (d->segs == NULL)
 		return no_memory(s);
-	while (n < s->segs.nslots && s->segs.slots[n] != NULL) {
-		d->segs[n] = s->segs.slots[n];
-		n++;
+	SEGMENTS_FOREACH (seg, &s->segs) {
+		if (seg->file != NULL)
+			d->segs[n++] = seg;
+		if (seg->index != NULL)
+			d->entries += segment_index_count(seg->index);
 	}
 	r = merge_begin(&d->merge, d->segs, n);
 	if (r == 0 && merge_newest(&d->merge) > s->commit.version)
 		s->commit.version = merge_newest(&d->merge);
+	d->version = s->commit.version;
+	d->written = s->stats.written_bytes;
+	d->stale = r != 0;
+	return r;
+}
+
+int demand_begin(struct store *s)
+{
+	s->demand = calloc(1, sizeof(*s->demand));
+	return s->demand == NULL ? no_memory(s) : begin_merge(s);
+}
+
+uint64_t demand_garbage(const struct store *s)
+{
+	const struct demand *d = s->demand;
+	uint64_t all = d->learned + s->stats.written_bytes - d->written;
+	uint64_t live = segments_live_bytes(&s->segs);
+
+	return d->garbage + (d->segs != NULL && all > live ? all - live : 0);
+}
+
+/* Leaves no key, no account and no merge. */
+static int forget_keys(struct store *s)
+{
+	/* The deletion of an expired key may wait to be written. What cannot be
+	 * is taken back. */
+	int r = TAILQ_EMPTY(&s->commit.groups) ? 0 : store_sync(s);
+
+	if (r != 0 && !TAILQ_EMPTY(&s->commit.groups))
+		return r;
+	s->demand->garbage = demand_garbage(s);
+	demand_release(s->demand);
+	if (!TAILQ_EMPTY(&s->history.ranges))
+		snapshots_drop(s);
+	history_clear(&s->history);
+	if (!keydir_clear(&s->keys))
+		return no_memory(s);
+	s->segs.live_known = false;
+	SEGMENTS_FOREACH (seg, &s->segs)
+		seg->live = seg->tombstones = 0;
+	return 0;
+}
+
+int demand_restart(struct store *s)
+{
+	int r = forget_keys(s);
+
+	return r == 0 ? begin_merge(s) : r;
+}
+
+int demand_account(struct store *s, bool exact)
+{
+	struct demand *d = s->demand;
+	struct segment *seg;
+	struct index_entry e;
+	int r = demand_restart(s);
+
+	if (r != 0)
+		return r;
+	r = merge_seek(&d->merge, slice_of(NULL, 0));
+	while (r == 0 && exact && (r = merge_next(&d->merge, &seg, &e)) == 1) {
+		uint64_t size = location_size(item_location(
+			seg, e.offset, e.flags, e.expires_ms, e.size));
+
+		if (e.flags & ITEM_TOMBSTONE)
+			segment_add_tombstone(seg, size, e.version);
+		else
+			seg->live += size;
+		r = 0;
+	}
+	if (exact) {
+		d->garbage = 0;
+	} else {
+		SEGMENTS_FOREACH (one, &s->segs)
+			one->live = one->tail - SEGMENT_RECORDS_AT;
+	}
+	demand_release(d);
 	return r;
 }
 
@@ -184,49 +259,63 @@ static int bring_next(struct store *s, struct slice *key, bool *live)
 	return r < 0 ? r : 1;
 }
 
-static int bring_key(struct store *s, struct slice key)
+static int look_up(struct store *s, struct slice key)
 {
-	struct demand *d = s->demand;
 	struct segment *seg;
 	struct index_entry e;
-	int r;
+	int r = merge_find(&s->demand->merge, key, &seg, &e);
 
-	if (key.len == 0 || is_known(d, key))
-		return 0;
-	r = merge_find(&d->merge, key, &seg, &e);
-	if (r == 1)
-		r = store_learn(s, seg, &e, false);
-	if (r < 0)
-		return r;
-	/* Where there is none, there is none next time. */
-	return note_known(s, key);
+	return r == 1 ? store_learn(s, seg, &e, false) : r;
 }
 
-static bool ends(const struct range *range, struct slice key)
+static int bring_key(struct store *s, struct slice key)
 {
-	return (range->prefix.len != 0 &&
-		!slice_has_prefix(key, range->prefix) &&
-		slice_cmp(key, range->prefix) > 0) ||
-	       (range->to.len != 0 && slice_cmp(key, range->to) >= 0);
+	int r;
+
+	if (key.len == 0 || is_known(s->demand, key))
+		return 0;
+	r = look_up(s, key);
+	/* Where there is none, there is none next time. */
+	return r == 0 ? note_known(s, key) : r;
+}
+
+/* Replaces the key directory by the keys that the request deletes. */
+static int bring_deleted(struct store *s, const struct request *req)
+{
+	location at;
+	int r = s->demand->nknown != 0 ? demand_restart(s) : 0;
+
+	if (r == 0)
+		r = merge_seek(&s->demand->merge, slice_of(NULL, 0));
+	s->demand->stale = true; /* they are not noted as known */
+	for (size_t i = 0; i < req->nchanges && r == 0; i++)
+		if (req->changes[i].key.len != 0 &&
+		    !keydir_get(&s->keys, req->changes[i].key, &at))
+			r = look_up(s, req->changes[i].key);
+	return r;
+}
+
+static bool deletes_many(const struct demand *d, const struct request *req)
+{
+	return req->op == OP_DELETE && !req->has_range && req->nkeys == 0 &&
+	       req->lock.len == 0 && req->once.client.len == 0 &&
+	       d->entries > LOAD_MAX && d->nknown + req->nchanges > KEYS_MAX;
 }
 
 /* A range from its beginning, up to one living key more than were asked for. */
 static int bring_range(struct store *s, const struct range *range, bool *all)
 {
-	struct slice from = slice_cmp(range->prefix, range->from) > 0
-				    ? range->prefix
-				    : range->from;
 	uint64_t living = 0, n = 0;
 	struct slice key;
 	bool live;
-	int r = merge_seek(&s->demand->merge, from);
+	int r = merge_seek(&s->demand->merge, demand_range_start(range));
 
 	while (r == 0 && (range->limit == 0 || living <= range->limit)) {
 		r = bring_next(s, &key, &live);
 		if (r != 1)
 			break;
 		r = 0;
-		if (ends(range, key))
+		if (demand_range_ends(range, key))
 			break;
 		living += live;
 		if (++n == KEYS_MAX) {
@@ -240,21 +329,11 @@ static int bring_range(struct store *s, const struct range *range, bool *all)
 /* Everything, as any other store has it. */
 int demand_all(struct store *s)
 {
-	/* The deletion of an expired key may wait to be written. What cannot be
-	 * is taken back. */
-	int r = TAILQ_EMPTY(&s->commit.groups) ? 0 : store_sync(s);
+	int r = forget_keys(s);
 
-	if (r != 0 && !TAILQ_EMPTY(&s->commit.groups))
+	if (r != 0)
 		return r;
 	demand_end(s);
-	if (!TAILQ_EMPTY(&s->history.ranges))
-		snapshots_drop(s);
-	history_clear(&s->history);
-	if (!keydir_clear(&s->keys))
-		return no_memory(s);
-	s->segs.live_known = false;
-	SEGMENTS_FOREACH (seg, &s->segs)
-		seg->live = seg->tombstones = 0;
 	return store_build_index(s);
 }
 
@@ -272,7 +351,7 @@ static void bring_named(void *arg, struct slice key)
 		b->result = bring_key(b->s, key);
 }
 
-int demand_request(struct store *s, const struct request *req)
+static int bring(struct store *s, const struct request *req)
 {
 	struct bringing b = {.s = s};
 	enum reach reach = request_reach(req, bring_named, &b);
@@ -281,6 +360,10 @@ int demand_request(struct store *s, const struct request *req)
 	bool all = reach == REACH_ALL || req->once.client.len != 0 ||
 		   req->lock.len != 0;
 
+	/* A program that keeps writing needs compaction between its requests.
+	 */
+	if (!all && req->op != OP_DELETE && reach == REACH_KEYS)
+		all = s->stats.written_bytes > s->options.segment_max;
 	if (reach == REACH_RANGE) {
 		all = req->op != OP_SCAN || req->range.reverse ||
 		      req->cursor.len != 0;
@@ -292,13 +375,13 @@ int demand_request(struct store *s, const struct request *req)
 	return b.result;
 }
 
-/* Those who come for a write each leave small segments, and each costs all who
- * come later a look. */
-int demand_maintain(struct store *s)
+int demand_request(struct store *s, const struct request *req)
 {
-	unsigned small = 0;
+	struct demand *d = s->demand;
+	int r = d->stale ? demand_restart(s) : 0;
 
-	SEGMENTS_FOREACH (seg, &s->segs)
-		small += seg->tail <= s->options.segment_min;
-	return small > SMALL_MAX ? demand_all(s) : 0;
+	if (r != 0)
+		return r;
+	stream_interrupt(d->stream);
+	return deletes_many(d, req) ? bring_deleted(s, req) : bring(s, req);
 }

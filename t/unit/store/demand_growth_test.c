@@ -1,0 +1,143 @@
+/*
+ * A store that is only ever opened on demand compacts itself, and is scanned,
+ * counted and pruned without loading its keys.
+ */
+#include "check/simfs/simfs.h"
+#include "store/store_internal.h"
+#include "store_ask.h"
+#include "test.h"
+
+#define SEGMENT_MIN 8192u
+#define SEGMENT_MAX ((uint64_t)64 * SEGMENT_MIN)
+#define LARGE 9000u /* does not fit in the smallest segment */
+#define VISITS 510u
+
+static struct simfs *sim;
+static uint64_t compacted; /* bytes, by all visits */
+
+enum role { SERVER, WRITER, READER };
+
+static void open_as(enum role role)
+{
+	struct store_options options = {
+		.fs = simfs_fs(sim),
+		.segment_min = SEGMENT_MIN,
+		.segment_max = SEGMENT_MAX,
+		.create = role != READER,
+		.read_only = role == READER,
+		.on_demand = role != SERVER,
+	};
+
+	CHECK_INT(store_open(&s, "db", &options), 0);
+}
+
+static void begin(void)
+{
+	simfs_free(sim);
+	sim = simfs_new(0);
+	compacted = 0;
+}
+
+static void leave(void)
+{
+	CHECK_INT(store_maintain(s), 0);
+	compacted += s->stats.compacted_bytes;
+	CHECK_INT(store_close(s), 0);
+}
+
+static char *name_of(unsigned i, char name[16])
+{
+	snprintf(name, 16, "key%07u", i);
+	return name;
+}
+
+static const char *large_value(unsigned number)
+{
+	static char value[LARGE + 1];
+
+	snprintf(value, sizeof(value), "%*u", (int)LARGE, number);
+	return value;
+}
+
+static void visit(unsigned key, const char *value)
+{
+	char name[16];
+
+	open_as(WRITER);
+	if (value != NULL)
+		CHECK_INT(set(name_of(key, name), value), 0);
+	else
+		CHECK_INT(del(name_of(key, name)), 1);
+	CHECK_INT(store_maintain(s), 0);
+	CHECK(s->demand != NULL && keydir_count(&s->keys) <= 1);
+	leave();
+}
+
+static unsigned count_segments(void)
+{
+	unsigned n = 0;
+
+	SEGMENTS_FOREACH (seg, &s->segs)
+		n++;
+	return n;
+}
+
+static void overwriting_a_large_value_leaves_little_garbage(void)
+{
+	begin();
+	for (unsigned i = 0; i < VISITS; i++) {
+		visit(0, large_value(i));
+		open_as(READER);
+		CHECK(count_segments() <= 10);
+		CHECK(has("key0000000", large_value(i)));
+		CHECK_INT(store_close(s), 0);
+	}
+	CHECK(compacted <= (uint64_t)VISITS * LARGE);
+}
+
+static void many_large_values_are_merged_and_reclaimed(void)
+{
+	char name[16];
+
+	begin();
+	for (unsigned i = 0; i < VISITS; i++)
+		visit(i, large_value(i));
+	CHECK(compacted <= (uint64_t)3 * VISITS * LARGE);
+	open_as(SERVER);
+	CHECK(count_segments() <= VISITS / 10);
+	for (unsigned i = 0; i < VISITS; i++)
+		CHECK(has(name_of(i, name), large_value(i)));
+	CHECK_INT(store_close(s), 0);
+	/* Deletions write little, and still make compaction due. */
+	for (unsigned i = 0; i < VISITS; i++)
+		if (i % 10 != 0)
+			visit(i, NULL);
+	open_as(SERVER);
+	CHECK(segments_used_bytes(&s->segs) <= (uint64_t)VISITS * LARGE / 3);
+	for (unsigned i = 0; i < VISITS; i++)
+		CHECK(i % 10 != 0 ? missing(name_of(i, name))
+				  : has(name_of(i, name), large_value(i)));
+	CHECK_INT(store_close(s), 0);
+}
+
+static void a_program_that_keeps_writing_compacts_before_it_ends(void)
+{
+	struct store_task *task;
+
+	begin();
+	open_as(WRITER);
+	for (unsigned i = 0; i < VISITS; i++) {
+		CHECK_INT(set("key", large_value(i)), 0);
+		CHECK_INT(store_sync(s), 0);
+		while ((task = store_task_begin(s)) != NULL) {
+			store_task_run(task);
+			CHECK_INT(store_task_end(s, task), 0);
+		}
+		CHECK(segments_used_bytes(&s->segs) <= 2 * SEGMENT_MAX);
+	}
+	leave();
+}
+
+TEST_MAIN(T(overwriting_a_large_value_leaves_little_garbage),
+	  T(many_large_values_are_merged_and_reclaimed),
+	  T(a_program_that_keeps_writing_compacts_before_it_ends))
