@@ -45,7 +45,8 @@ int front_end_open(struct front_end **out, struct hub *hub,
 		   const struct server_options *options, struct coord **coord)
 {
 	struct front_end *f = calloc(1, sizeof(*f));
-	struct rados_events events = {has_room, on_wake, on_log, f};
+	struct rados_events events = {has_room, on_wake, on_log, f,
+				      hub->memory};
 	int r = f != NULL ? uv_async_init(hub->loop, &f->wake, NULL)
 			  : UV_ENOMEM;
 

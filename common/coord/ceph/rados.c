@@ -878,6 +878,7 @@ int rados_new(struct coord **out, const struct rados_options *options,
 	r->coord = (struct coord){.ops = &ops, .unordered = true};
 	r->options = *options;
 	r->events = *events;
+	r->memory.budget = events->memory;
 	rados_init_lanes(r);
 	code = ceph_open(&ceph, &options->ceph, events->wake, events->arg);
 	if (code == 0)

@@ -22,6 +22,8 @@ struct rados_options {
 	uint64_t sweep_ms;	       /* 0: ten minutes */
 };
 
+struct memory_budget;
+
 struct rados_events {
 	/* Whether whoever has submitted with `fn_arg` can take a large reply
 	 * now; with `is_next`, only if no other comes before it. */
@@ -30,6 +32,7 @@ struct rados_events {
 	void (*wake)(void *arg);
 	void (*log)(void *arg, const char *line);
 	void *arg;
+	struct memory_budget *memory; /* for transactions; NULL: no limit */
 };
 
 /* Connects, and makes a store if the pool has none; it waits for that, as

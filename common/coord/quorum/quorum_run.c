@@ -11,6 +11,7 @@
 #include "base/bytes.h"
 #include "coord/quorum/quorum_pages.h"
 #include "ops/ops.h"
+#include "store/memory.h"
 
 #include <assert.h>
 #include <stdarg.h>
@@ -182,6 +183,9 @@ static int do_commit(struct txn *t, const struct request *req,
 
 	(void)req;
 	(void)reply;
+	/* Only the coordinator refuses new keys; a replica never does. */
+	if (r == 0 && x->q->store != NULL)
+		r = store_admit(x->q->store, t->writes.list, t->writes.n);
 	for (size_t i = t->writes.n; i-- > 0 && r == 0;) {
 		struct change c = t->writes.list[i];
 
@@ -298,6 +302,8 @@ static void quorum_txn_begin(struct quorum_txn *x, struct quorum *q,
 
 	*x = (struct quorum_txn){.q = q, .op = op};
 	arena_empty(&q->requests.memory);
+	if (q->store != NULL && q->requests.memory.newest == NULL)
+		q->requests.memory.budget = store_memory_budget(q->store);
 	txn_begin(&x->txn, &ops, &q->requests.memory, q->group.dir_id, 0);
 }
 
