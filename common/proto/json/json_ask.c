@@ -134,7 +134,7 @@ static void write_range(struct buf *out, const struct request *req)
 		write_member(out, "from", r->from);
 	if (r->to.len != 0)
 		write_member(out, "to", r->to);
-	if (req->op != OP_SCAN)
+	if (req->op == OP_COUNT)
 		return;
 	if (r->limit != 0) {
 		LITERAL(out, ",\"limit\":");
@@ -279,6 +279,7 @@ void json_request_write(struct buf *out, const struct request *req,
 		break;
 	case OP_SCAN:
 	case OP_COUNT:
+	case OP_LOCKS:
 		write_range(out, req);
 		break;
 	case OP_FOLLOW:
@@ -295,9 +296,6 @@ void json_request_write(struct buf *out, const struct request *req,
 	case OP_UNLOCK:
 	case OP_TAKE:
 		write_lock(out, req);
-		break;
-	case OP_LOCKS:
-		write_member(out, "prefix", req->range.prefix);
 		break;
 	case OP_AUTH:
 		LITERAL(out, ",\"token\":");

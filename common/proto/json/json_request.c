@@ -376,7 +376,8 @@ static const struct op_rule {
 	 PREFIX | VALUE | FIELD_BIT(FIELD_TTL) | FIELD_BIT(FIELD_WAIT) |
 		 FIELD_BIT(FIELD_IF),
 	 PREFIX | VALUE | FIELD_BIT(FIELD_TTL), read_lock, OP_TAKE, 0},
-	{OP("locks"), PREFIX, 0, read_range, OP_LOCKS, 0},
+	{OP("locks"), PREFIX | FIELD_BIT(FIELD_FROM) | FIELD_BIT(FIELD_LIMIT),
+	 0, read_range, OP_LOCKS, 0},
 	{OP("floor"), STALE, 0, NULL, OP_FLOOR, 0},
 	{OP("raise_floor"), VALUE | FIELD_BIT(FIELD_LOCK) | TOKEN, VALUE,
 	 read_floor, OP_RAISE_FLOOR, 0},
