@@ -26,6 +26,7 @@
 
 #include "base/err.h"
 #include "coord/task.h"
+#include "store/fetch.h"
 #include "txn/capability.h"
 
 struct coord;
@@ -51,6 +52,16 @@ struct coord_ops {
 	/* The server is to end: nobody is kept waiting for a lock any more. */
 	void (*end_waits)(struct coord *c);
 	void (*flushed)(struct coord *c, int failed);
+	/* It honours request.progress: the reply may then be `paused`, during
+	 * the call only, and the caller submits the request again. */
+	bool pauses;
+	/* Runs the paused requests that it keeps, as far as they are ready.
+	 * Called once per iteration after coord->due was set or a fetch has
+	 * ended. NULL: it keeps none. */
+	void (*resume)(struct coord *c);
+	/* A client has disconnected: see request_source.stream. Its paused
+	 * reads and snapshots end. May be NULL. */
+	void (*hang_up)(struct coord *c, uint64_t stream);
 	void (*free)(struct coord *c);
 };
 
@@ -61,8 +72,14 @@ struct coord {
 	/* Tasks that have just yielded. Whoever submitted them takes them over,
 	 * and calls tasks_step() until they are finished. Empty if zeroed. */
 	struct task_list yielded;
+	struct fetcher fetcher; /* whoever drives the loop runs its jobs */
+	/* A request that it keeps has paused. The loop is to clear this, call
+	 * coord_resume() and start the fetches. */
+	bool due;
 	/* A long write is being applied: only lookups may run meanwhile. */
 	bool busy;
+	/* The last tick left work: the next one should follow at once. */
+	bool backlog;
 	/* Requests that are under way at once may take effect in any order:
 	 * whoever wants one to come after another waits for its reply. */
 	bool unordered;
@@ -125,10 +142,24 @@ static inline void coord_flushed(struct coord *c, int failed)
 		c->ops->flushed(c, failed);
 }
 
+static inline void coord_resume(struct coord *c)
+{
+	if (c->ops->resume != NULL)
+		c->ops->resume(c);
+}
+
+static inline void coord_hang_up(struct coord *c, uint64_t stream)
+{
+	if (c->ops->hang_up != NULL)
+		c->ops->hang_up(c, stream);
+}
+
 static inline void coord_free(struct coord *c)
 {
-	if (c != NULL)
-		c->ops->free(c);
+	if (c == NULL)
+		return;
+	fetcher_release(&c->fetcher);
+	c->ops->free(c);
 }
 
 /* Whether a reply may leave now. */

@@ -93,7 +93,7 @@ static void execute(struct solo *solo, const struct request *req,
 	uint64_t before = store_appended(solo->store);
 
 	store_execute(solo->store, req, reply);
-	reply->wrote = store_appended(solo->store) != before;
+	reply->wrote = store_appended(solo->store) != before + reply->expired;
 	injure(solo, reply, req->debug_unreliable);
 }
 
@@ -104,7 +104,12 @@ static void run_lock(void *arg, const struct request *req, struct reply *reply)
 
 static void solo_tick(struct coord *c, uint64_t now_ms)
 {
-	locks_tick(&((struct solo *)c)->locks, now_ms);
+	struct locks *locks = &((struct solo *)c)->locks;
+
+	/* A lock request would finish a long write in one go. */
+	if (!c->busy)
+		locks_tick(locks, now_ms);
+	c->backlog = locks_have_work(locks);
 }
 
 static void solo_end_waits(struct coord *c)
@@ -159,7 +164,7 @@ static void solo_submit(struct coord *c, const struct request *req,
 		stepped.source.owner = NULL;
 	stepped.in_steps = true;
 	execute(solo, &stepped, &reply);
-	if (reply.unfinished) {
+	if (reply.unfinished && !reply.paused) {
 		assert(!c->busy);
 		c->busy = true;
 		solo->write = task;
@@ -185,7 +190,8 @@ static void solo_flushed(struct coord *c, int failed)
 	/* What was durable before a failure stays so. */
 	(void)failed;
 	c->revealed = store_durable(((struct solo *)c)->store);
-	locks_look(&((struct solo *)c)->locks, clock_monotonic_ms());
+	if (!c->busy)
+		locks_look(&((struct solo *)c)->locks, clock_monotonic_ms());
 }
 
 static void solo_free(struct coord *c)
@@ -215,6 +221,7 @@ struct coord *solo_new(struct store *store, const struct solo_options *options)
 		.tick = solo_tick,
 		.end_waits = solo_end_waits,
 		.flushed = solo_flushed,
+		.pauses = true,
 		.free = solo_free,
 	};
 	struct solo *solo = malloc(sizeof(*solo));

@@ -5,6 +5,8 @@
 
 #include "ops/ops.h"
 
+#define PROGRESS_MS 100u
+
 int task_keep(struct task *t, const struct request *req)
 {
 	if (t->req == NULL)
@@ -37,6 +39,26 @@ void task_reply(struct task *t, const struct reply *reply)
 		t->req->source.presence = NULL;
 	if (fn != NULL)
 		fn(t->arg, NULL, &late);
+}
+
+bool progress_is_due(uint64_t *last_ms, uint64_t now_ms)
+{
+	if (*last_ms == 0)
+		*last_ms = now_ms; /* a quick request needs none */
+	if (now_ms < *last_ms + PROGRESS_MS)
+		return false;
+	*last_ms = now_ms;
+	return true;
+}
+
+void task_progress(struct task *t, uint64_t done, uint64_t now_ms)
+{
+	if (t->fn != NULL && t->req != NULL && t->req->wants_progress &&
+	    progress_is_due(&t->progress_ms, now_ms))
+		t->fn(t->arg, NULL,
+		      &(struct reply){.op = t->req->op,
+				      .unfinished = true,
+				      .count = done});
 }
 
 bool task_cancel_if_abandoned(struct task *t)

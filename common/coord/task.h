@@ -12,6 +12,9 @@
  *	it waits for an event	the coordinator runs task_request() again when
  *				the keys, the leader or the lock have come
  *
+ * A request that the store has paused (txn/progress.h) becomes a task only if
+ * its caller cannot keep it.
+ *
  * A read is cancelled at either point if its client has gone. A write is not.
  *
  * Threads: inside the coordinator's; a step runs on the loop that submitted.
@@ -35,8 +38,9 @@ typedef void coord_reply_fn(void *arg, const struct request *req,
 struct task {
 	coord_reply_fn *fn; /* NULL: nobody waits for a reply */
 	void *arg;
-	struct request *req; /* a clone, or NULL if it is not needed */
-	size_t size;	     /* bytes that the clone holds */
+	struct request *req;  /* a clone, or NULL if it is not needed */
+	size_t size;	      /* bytes that the clone holds */
+	uint64_t progress_ms; /* of the last interim reply; 0: none yet */
 	/* After task_yield(). True: it is finished, and may have been freed. */
 	bool (*step)(struct task *t);
 	STAILQ_ENTRY(task) next;
@@ -55,6 +59,15 @@ const struct request *task_request(struct task *t);
 
 /* Delivers the reply, if anybody still waits for one. */
 void task_reply(struct task *t, const struct reply *reply);
+
+/* Reports that the request has advanced, to `done` keys. If its client wants
+ * that, `fn` gets an interim reply, at most ten times a second: `unfinished`,
+ * with `count`. The client then restarts its timeout. */
+void task_progress(struct task *t, uint64_t done, uint64_t now_ms);
+
+/* Whether the next interim reply is due; updates *last_ms, which begins as 0.
+ */
+bool progress_is_due(uint64_t *last_ms, uint64_t now_ms);
 
 /* True if it only reads and its client has gone. It is answered then. */
 bool task_cancel_if_abandoned(struct task *t);

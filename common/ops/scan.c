@@ -18,6 +18,7 @@
 
 #define REPLY_MAX_DEFAULT (1u << 20)
 #define ITEMS_MIN 64u
+#define READ_MAX ((size_t)16 << 20)
 
 /* "s", an id, a point, a place */
 #define SNAPSHOT_CURSOR_MAX 48
@@ -27,6 +28,7 @@ struct page {
 	const struct request *req;
 	struct reply *reply;
 	size_t cap, bytes, max;
+	size_t read;	/* bytes of values, also of those left out */
 	uint64_t limit; /* of records; 0: none */
 	bool limited;	/* it has as many records */
 	bool full;	/* the next one did not fit */
@@ -57,6 +59,14 @@ static bool reserve(struct page *p)
 	return true;
 }
 
+/* Where values come from disk, a page of small records ends early. So does one
+ * that reads values only to verify them. */
+static bool is_costly(const struct page *p)
+{
+	return txn_may_suspend(p->txn) &&
+	       (p->txn->cursor.checked >= PROGRESS_STEP || p->read > READ_MAX);
+}
+
 /* Adds the record where the scan stands; false: the page ends before it. */
 static bool add(void *arg, struct slice key)
 {
@@ -70,7 +80,12 @@ static bool add(void *arg, struct slice key)
 	if (p->limited || !reserve(p))
 		return false;
 	item = &reply->items[reply->nitems];
+	p->full = reply->nitems != 0 && is_costly(p);
+	if (p->full)
+		return false;
 	txn_here(p->txn, item);
+	p->read += item->value.len;
+	p->txn->work++;
 	if (p->req->range.keys_only)
 		item->value = slice_of(NULL, 0);
 	more = item->key.len + item->value.len;
@@ -170,8 +185,12 @@ static int scan_live(struct page *p)
 		r = txn_scan(p->txn, range, last, add, p);
 	if (r == 0)
 		r = p->failed;
-	if (r != 0 || !(p->limited || p->full))
+	if (r != 0 || p->txn->paused)
 		return r;
+	if (!p->limited && !p->full)
+		return p->txn->cursor.stop.len != 0
+			       ? write_key_cursor(p, p->txn->cursor.stop)
+			       : 0;
 	last = p->reply->items[p->reply->nitems - 1].key;
 	if (p->limited || !txn_has_snapshots(p->txn, range))
 		return write_key_cursor(p, last);

@@ -123,6 +123,7 @@ struct request *request_clone(const struct request *req, size_t *size)
 		return NULL;
 	}
 	to->rights = clone->rights;
+	to->progress = NULL;
 	/* A shortage of buffers is a fact of the moment. */
 	if (to->reply_strict)
 		to->reply_max = request_reply_max(to->op);

@@ -70,6 +70,7 @@ struct cluster_order {
 
 struct buf;
 struct hub;
+struct progress;
 struct rights;
 struct txn_call;
 struct search_query;
@@ -203,12 +204,26 @@ struct request_source {
 	/* Another node has forwarded it: it is carried out here or not at all.
 	 */
 	bool from_peer;
+	/* The client's connection: the ID of the session, shifted left by
+	 * STREAM_BITS. If it is a peer's, the low bits tell its clients apart.
+	 * Requests of one stream run in order. */
+	uint64_t stream;
 };
+
+#define STREAM_BITS 24u
+
+/* Whether a stream is `of`, or was forwarded through it. */
+static inline bool stream_is_within(uint64_t stream, uint64_t of)
+{
+	return stream == of || stream >> STREAM_BITS << STREAM_BITS == of;
+}
 
 struct request {
 	enum op op;
 	const struct rights *rights; /* of whoever asks; NULL: all */
 	struct request_source source;
+	/* See progress.h; NULL: it cannot pause. A clone has none. */
+	struct progress *progress;
 
 	/* The keys that it is about; see enum op. Unused ones are zero. */
 	struct slice *keys;
@@ -255,6 +270,8 @@ struct request {
 	/* Deadlines are given, and wanted, as the server's clock has them: for
 	 * copies of a store. Otherwise as the client's has them. */
 	bool exact_deadlines;
+	/* The client accepts interim replies: see task_progress(). */
+	bool wants_progress;
 	/* A scan's first record is not let through either: KV_ETOOBIG, and
 	 * nothing was done. */
 	bool reply_strict;
@@ -373,8 +390,10 @@ struct reply {
 	uint64_t after;
 	/* Nor before coord->confirmed has reached this: see coord.h. */
 	uint64_t confirm;
-	bool wrote;	 /* it appended to the log */
-	bool unfinished; /* no reply yet: see coord/task.h */
+	bool wrote;	  /* it appended to the log */
+	bool unfinished;  /* no reply yet: see coord/task.h */
+	bool paused;	  /* nor has it begun to write: see progress.h */
+	uint32_t expired; /* tombstones that were logged before it ran */
 	/* It may be out of date (stale_ok, and the node does not lead): by at
 	 * least so many entries of the log, and heard of the leader so long
 	 * ago. UINT64_MAX: never. */

@@ -26,6 +26,7 @@
 
 #include "base/buf.h"
 #include "txn/capability.h"
+#include "txn/progress.h"
 #include "txn/query.h"
 #include "txn/request.h"
 #include "txn/rights.h"
@@ -65,6 +66,11 @@ struct txn_cursor {
 	bool valid;	  /* false: at the end, or failed */
 	int failed;	  /* KV_E... with err_text(), or from txn_pause() */
 	struct slice key; /* until it moves */
+	/* Items for which the back end has looked whether they are on disk. */
+	uint64_t checked;
+	/* Not empty: the back end has examined the range only up to this key,
+	 * and OP_SCAN ends its page there. Reset by txn_begin() only. */
+	struct slice stop;
 };
 
 struct txn_cursor_ops {
@@ -125,8 +131,12 @@ struct txn {
 	 * reads, so that the right to write a key is enough to look at it; it
 	 * is to write all keys that it looks at. */
 	bool tells_nothing, writes_all;
-	bool clears;		     /* see txn_delete_prefix() */
-	bool paused;		     /* see txn_pause() */
+	bool clears; /* see txn_delete_prefix() */
+	bool paused; /* see txn_pause() */
+	/* It has several operations, so none of them can save its state. */
+	bool indivisible;
+	struct progress *progress;   /* set by the back end; may be NULL */
+	uint64_t work;		     /* of this run: see PROGRESS_STEP */
 	const struct rights *rights; /* NULL: all */
 	size_t allocated;	     /* by txn_alloc() */
 	uint64_t version;	     /* that reads of its own changes report */
@@ -144,6 +154,7 @@ static inline void txn_begin(struct txn *t, const struct txn_ops *ops,
 {
 	memset(t, 0, offsetof(struct txn, version));
 	t->ops = ops;
+	t->cursor.checked = t->cursor.stop.len = 0;
 	t->version = version;
 	write_set_init(&t->writes, arena, seed);
 }
@@ -162,6 +173,35 @@ static inline int txn_pause(struct txn *t)
 	t->paused = true;
 	return t->failed = KV_EUNAVAILABLE;
 }
+
+/*
+ * A long read keeps its state across a pause, whoever caused the pause:
+ *
+ *	if (!txn_resume(t, &state, sizeof(state)))
+ *		begin(&state);
+ *	work, adding to txn.work, and txn_pause() if txn_step_is_over()
+ *	if (txn_suspend(t, &state, sizeof(state), release, bytes))
+ *		return;
+ *	reply, and release(&state);
+ *
+ * The state is moved, and may point into neither the request nor the store.
+ */
+static inline bool txn_may_suspend(const struct txn *t)
+{
+	return t->progress != NULL && !t->indivisible;
+}
+
+static inline bool txn_step_is_over(const struct txn *t)
+{
+	return t->work >= PROGRESS_STEP && txn_may_suspend(t);
+}
+
+bool txn_resume(struct txn *t, void *state, size_t size);
+
+/* False if the transaction has not paused, or the state cannot be kept. `held`
+ * is the memory that the state owns. */
+bool txn_suspend(struct txn *t, const void *state, size_t size,
+		 void (*release)(void *state), size_t held);
 
 /* What is known of a request before it runs. */
 struct traits {
@@ -211,6 +251,11 @@ struct txn_call {
 	 * call has a limit of its own. */
 	size_t reply_max;
 };
+
+static inline bool request_may_rerun(const struct request *req)
+{
+	return req->op != OP_COMMAND || req->call->again;
+}
 
 /* Checks the rights; false: txn.failed says why not. */
 bool txn_may_get(struct txn *t, struct slice key);

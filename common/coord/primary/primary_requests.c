@@ -24,11 +24,28 @@
  * after it (reply.confirm): one for all reads of a turn.
  */
 
-/* Expired keys that are removed at a time. */
-#define EXPIRE_BATCH 1000u
-
 static void primary_wait(struct primary *p, const struct request *req,
 			 coord_reply_fn *fn, void *arg);
+static void keep_paused(struct primary *p, enum origin from,
+			const struct request *req, coord_reply_fn *fn,
+			void *arg);
+static bool waits_for_stream(struct primary *p, enum origin from,
+			     const struct request *req, coord_reply_fn *fn,
+			     void *arg);
+
+/* True if the store has paused the request, which is then seen to. */
+static bool has_paused(struct primary *p, enum origin from,
+		       const struct request *req, const struct reply *reply,
+		       coord_reply_fn *fn, void *arg)
+{
+	if (!reply->paused)
+		return false;
+	if (req->progress->hand_over)
+		keep_paused(p, from, req, fn, arg);
+	else
+		fn(arg, req, reply);
+	return true;
+}
 
 void primary_refuse(const struct request *req, coord_reply_fn *fn, void *arg,
 		    int code, const char *fmt, ...)
@@ -96,7 +113,8 @@ static void answer_here(struct primary *p, enum origin from,
 		return;
 	}
 	store_execute(p->store, req, &reply);
-	if (puts_off(p, from, req, &reply, fn, arg))
+	if (has_paused(p, from, req, &reply, fn, arg) ||
+	    puts_off(p, from, req, &reply, fn, arg))
 		return;
 	if (!p->core.leads)
 		reply.after = 0; /* it sees what is committed, and no more */
@@ -108,14 +126,6 @@ static void answer_here(struct primary *p, enum origin from,
 	fn(arg, req, &reply);
 }
 
-/* Whether a key has expired is for the leader to say, and it says so by
- * deleting it: another's clock may be slower. */
-static void expire_keys(struct primary *p)
-{
-	while (store_expire(p->store, EXPIRE_BATCH) == EXPIRE_BATCH)
-		;
-}
-
 /* Notes what the reply has to wait for. `before`: how long the log was, and how
  * much was not on disk. */
 struct before {
@@ -125,7 +135,6 @@ struct before {
 
 static struct before begin(struct primary *p)
 {
-	expire_keys(p);
 	return (struct before){
 		store_appended(p->store),
 		store_waiting(p->store),
@@ -153,6 +162,9 @@ static void execute(struct primary *p, enum origin from,
 	struct reply reply;
 
 	store_execute(p->store, req, &reply);
+	if (has_paused(p, from, req, &reply, fn, arg))
+		return;
+	before.appended += reply.expired;
 	if (req->op == OP_PING)
 		reply.version = before.appended; /* see FORWARD_LENGTH */
 	if (store_appended(p->store) == before.appended &&
@@ -168,6 +180,7 @@ void primary_run_lock(void *arg, const struct request *req, struct reply *reply)
 	struct before before = begin(p);
 
 	store_execute(p->store, req, reply);
+	before.appended += reply->expired;
 	/* Also of those that the store has, when a new leader looks them up. */
 	if (store_appended(p->store) == before.appended &&
 	    (primary_may_mend(p, req, reply) || primary_seeks_room(p, reply)))
@@ -269,6 +282,9 @@ static void primary_dispatch(struct primary *p, enum origin from,
 			"this node's store is being replaced by a snapshot");
 	else if (local)
 		answer_local(p, req, fn, arg);
+	else if (p->requests.paused != 0 &&
+		 waits_for_stream(p, from, req, fn, arg))
+		return;
 	else if (here)
 		answer_here(p, from, req, fn, arg);
 	else if (p->core.leads && !admin_hands_over(&p->admin) &&
@@ -311,6 +327,15 @@ struct pending {
 	bool once, repeated;
 	struct primary *primary;
 	bool in_use; /* its request is: execute_pending() frees it */
+	bool may_pause;
+	/* From PENDING_PAUSED on: */
+	struct progress progress;
+	size_t held; /* by its progress, as counted in task.size */
+	bool paused_again;
+	bool queued;	/* after an earlier request of its stream */
+	bool final;	/* it is not for this node to find another leader */
+	uint64_t term;	/* in which it paused */
+	uint64_t round; /* in which it ran last */
 };
 
 void requests_init(struct requests *r)
@@ -319,15 +344,57 @@ void requests_init(struct requests *r)
 		TAILQ_INIT(&r->lists[i]);
 }
 
+static uint64_t stream_of(const struct pending *w)
+{
+	return w->task.req->source.stream;
+}
+
+/* Never 0, which is the forwarding node itself. */
+static uint64_t forward_stream(uint64_t stream)
+{
+	uint64_t tag = (stream >> STREAM_BITS) % ((1u << STREAM_BITS) - 1) + 1;
+
+	return tag << FORWARD_STREAM_SHIFT;
+}
+
+static uint64_t forward_id(const struct pending *w)
+{
+	return forward_stream(stream_of(w)) |
+	       w->id << STREAM_BITS >> STREAM_BITS;
+}
+
+/* The first request of the stream from `w` on, or NULL. */
+static struct pending *next_of_stream(struct pending *w, uint64_t stream)
+{
+	while (w != NULL && stream_of(w) != stream)
+		w = TAILQ_NEXT(w, next);
+	return w;
+}
+
+/* Takes it out of its list. The next one of a paused stream may then run. */
+static void delist(struct requests *r, struct pending *w)
+{
+	if (w->state >= PENDING_PAUSED) {
+		struct pending *after =
+			next_of_stream(TAILQ_NEXT(w, next), stream_of(w));
+
+		if (after != NULL && !w->queued)
+			after->queued = false;
+		r->paused--;
+	}
+	TAILQ_REMOVE(&r->lists[w->state], w, next);
+}
+
 static void move(struct requests *r, struct pending *w, enum pending_state to)
 {
-	TAILQ_REMOVE(&r->lists[w->state], w, next);
+	delist(r, w);
 	TAILQ_INSERT_TAIL(&r->lists[to], w, next);
 	w->state = to;
 }
 
 static void free_pending(struct pending *w)
 {
+	store_progress_end(w->primary->store, &w->progress);
 	task_release(&w->task);
 	free(w);
 }
@@ -337,7 +404,7 @@ static void finish(struct pending *w, const struct reply *reply)
 {
 	struct requests *r = &w->primary->requests;
 
-	TAILQ_REMOVE(&r->lists[w->state], w, next);
+	delist(r, w);
 	r->bytes -= w->task.size;
 	task_reply(&w->task, reply);
 	if (!w->in_use)
@@ -374,7 +441,7 @@ static void put_back(struct pending *w)
 	struct pending_list *waiting = &r->lists[PENDING_WAITS];
 	struct pending *before = TAILQ_LAST(waiting, pending_list);
 
-	TAILQ_REMOVE(&r->lists[w->state], w, next);
+	delist(r, w);
 	w->state = PENDING_WAITS;
 	while (before != NULL && before->id > w->id)
 		before = TAILQ_PREV(before, pending_list, next);
@@ -388,8 +455,9 @@ static void put_back(struct pending *w)
 /* The one who was asked has answered. */
 static void take_reply(struct pending *w, const struct reply *reply)
 {
-	if (reply->code == KV_EUNAVAILABLE &&
+	if (reply->code == KV_EUNAVAILABLE && !w->final &&
 	    w->primary->now < w->deadline_ms) {
+		store_progress_end(w->primary->store, &w->progress);
 		if (w->state != PENDING_MENDS) /* else it waits for more */
 			put_back(w);
 	} else if (reply->code != 0 && w->repeated) {
@@ -413,15 +481,24 @@ static void on_executed(void *arg, const struct request *req,
 static void execute_pending(struct primary *p, enum origin from,
 			    struct pending *w)
 {
+	bool pauses = w->may_pause &&
+		      (w->state == PENDING_SENT || w->state >= PENDING_PAUSED);
+
+	w->task.req->progress = pauses ? &w->progress : NULL;
 	w->in_use = true;
+	w->paused_again = false;
 	if (task_cancel_if_abandoned(&w->task))
 		finish(w, &(struct reply){0});
 	else
 		primary_dispatch(p, from, task_request(&w->task), on_executed,
 				 w);
 	w->in_use = false;
-	if (w->task.fn == NULL)
+	p->requests.work += w->progress.spent;
+	if (w->task.fn == NULL) {
 		free_pending(w);
+	} else if (w->state >= PENDING_PAUSED && !w->paused_again) {
+		move(&p->requests, w, PENDING_SENT); /* it waits for a lock */
+	}
 }
 
 static uint64_t whom_to_ask(const struct primary *p)
@@ -435,7 +512,7 @@ static uint64_t whom_to_ask(const struct primary *p)
 static bool send_request(struct primary *p, const struct pending *w)
 {
 	struct frame frame = {.kind = FRAME_FORWARD,
-			      .forward = {w->id, FORWARD_LENGTH}};
+			      .forward = {forward_id(w), FORWARD_LENGTH}};
 	const struct request *req = w->task.req;
 	struct buf body = {0};
 	bool sent;
@@ -529,26 +606,29 @@ static bool is_done_once(const struct request *req)
 		 req->changes[0].kind == CHANGE_SET));
 }
 
-/* Waits, and then is forwarded, or carried out here. */
-static void primary_wait(struct primary *p, const struct request *req,
-			 coord_reply_fn *fn, void *arg)
+/* NULL: it has been refused. */
+static struct pending *pending_new(struct primary *p, const struct request *req,
+				   enum pending_state state, coord_reply_fn *fn,
+				   void *arg)
 {
-	bool alone = !requests_wait(&p->requests);
 	struct pending *w;
 
 	if (p->requests.bytes > PENDING_MAX) {
 		primary_refuse(req, fn, arg, KV_EUNAVAILABLE,
 			       "too many requests are waiting for a leader");
-		return;
+		return NULL;
 	}
 	w = calloc(1, sizeof(*w));
 	if (w == NULL || task_keep(&w->task, req) != 0) {
 		primary_refuse(req, fn, arg, KV_ENOMEM, "out of memory");
 		free(w);
-		return;
+		return NULL;
 	}
 	w->id = ++p->requests.next_id;
-	w->state = request_stays(req) ? PENDING_MENDS : PENDING_WAITS;
+	w->state = state;
+	w->may_pause = req->progress != NULL;
+	w->progress.fetcher = &p->replica.coord.fetcher;
+	w->progress.hand_over = true;
 	w->deadline_ms = p->now + p->options.patience_ms;
 	w->repeats =
 		request_traits(req)->reads_only || request_traits(req)->repeats;
@@ -560,8 +640,185 @@ static void primary_wait(struct primary *p, const struct request *req,
 	w->primary = p;
 	p->requests.bytes += w->task.size;
 	TAILQ_INSERT_TAIL(&p->requests.lists[w->state], w, next);
-	if (alone && w->state == PENDING_WAITS)
+	return w;
+}
+
+/* Waits, and then is forwarded, or carried out here. */
+static void primary_wait(struct primary *p, const struct request *req,
+			 coord_reply_fn *fn, void *arg)
+{
+	bool alone = !requests_wait(&p->requests);
+	struct pending *w = pending_new(
+		p, req, request_stays(req) ? PENDING_MENDS : PENDING_WAITS, fn,
+		arg);
+
+	if (w != NULL && alone && w->state == PENDING_WAITS)
 		primary_drain(p);
+}
+
+/* ---- requests that have paused ---- */
+
+/* Work of all paused requests in one iteration, and the least that a run counts
+ * as. */
+#define RESUME_WORK (2 * PROGRESS_TURN)
+#define RUN_WORK 16u
+
+static enum pending_state paused_list(uint64_t stream)
+{
+	return (enum pending_state)(PENDING_PAUSED +
+				    stream % (PENDING_STATES - PENDING_PAUSED));
+}
+
+/* Appends the request to its stream. NULL: it has been refused. */
+static struct pending *join_stream(struct primary *p, enum origin from,
+				   const struct request *req,
+				   coord_reply_fn *fn, void *arg)
+{
+	struct pending *w = arg;
+
+	if (fn != on_executed) {
+		w = pending_new(p, req, PENDING_SENT, fn, arg);
+		if (w == NULL)
+			return NULL;
+		w->final = from != FROM_CLIENT || req->stale_ok;
+	}
+	w->paused_again = true;
+	if (w->state < PENDING_PAUSED) {
+		move(&p->requests, w, paused_list(stream_of(w)));
+		p->requests.paused++;
+		w->term = p->core.term;
+		w->queued = false;
+	}
+	return w;
+}
+
+static void keep_paused(struct primary *p, enum origin from,
+			const struct request *req, coord_reply_fn *fn,
+			void *arg)
+{
+	struct pending *w = join_stream(p, from, req, fn, arg);
+	struct requests *r = &p->requests;
+
+	p->replica.coord.due = true;
+	if (w == NULL) {
+		store_progress_end(p->store, req->progress);
+		return;
+	}
+	if (req->progress != &w->progress)
+		progress_move(&w->progress, req->progress);
+	w->task.size += w->progress.held - w->held;
+	r->bytes += w->progress.held - w->held;
+	w->held = w->progress.held;
+	if (w->held != 0 && r->bytes - w->held > PENDING_MAX)
+		fail(w, KV_ENOMEM,
+		     "too many large replies are being built; try again later");
+	else if (w->progress.done != 0)
+		task_progress(&w->task, w->progress.done, p->now);
+}
+
+static bool waits_for_stream(struct primary *p, enum origin from,
+			     const struct request *req, coord_reply_fn *fn,
+			     void *arg)
+{
+	uint64_t stream = req->source.stream;
+	struct pending *w = arg;
+
+	if ((fn == on_executed && w->state != PENDING_SENT) ||
+	    next_of_stream(TAILQ_FIRST(&p->requests.lists[paused_list(stream)]),
+			   stream) == NULL)
+		return false;
+	w = join_stream(p, from, req, fn, arg);
+	if (w != NULL)
+		w->queued = true;
+	return true;
+}
+
+static void resume_one(struct primary *p, struct pending *w)
+{
+	static const struct reply lost = {
+		.code = KV_EUNAVAILABLE,
+		.message = "the leader has changed; try again",
+	};
+	const struct request_source *source = &w->task.req->source;
+
+	w->deadline_ms = p->now + p->options.patience_ms;
+	/* Without the link, the peer may have sent later requests elsewhere. */
+	if ((w->term != p->core.term && !w->task.req->stale_ok) ||
+	    (source->from_peer && request_presence(w->task.req) == CLIENT_GONE))
+		take_reply(w, &lost);
+	else
+		execute_pending(p, FROM_QUEUE, w);
+}
+
+/* The first request of the list that may run in this round. A reply can change
+ * any list, so the search starts over each time. */
+static struct pending *next_ready(struct requests *r, unsigned list)
+{
+	struct pending *w;
+
+	TAILQ_FOREACH (w, &r->lists[list], next)
+		if (!w->queued && w->round != r->round &&
+		    progress_is_ready(&w->progress))
+			break;
+	return w;
+}
+
+void primary_resume_paused(struct coord *c)
+{
+	const unsigned lists = PENDING_STATES - PENDING_PAUSED;
+	struct primary *p = (struct primary *)c;
+	struct requests *r = &p->requests;
+	struct pending *w;
+
+	r->round++;
+	r->work = 0;
+	for (unsigned i = 0; i < lists && r->paused != 0; i++) {
+		unsigned list = PENDING_PAUSED + (r->last_list + 1) % lists;
+
+		r->last_list = list - PENDING_PAUSED;
+		while ((w = next_ready(r, list)) != NULL) {
+			if (r->work >= RESUME_WORK) {
+				c->due = true;
+				return;
+			}
+			w->round = r->round;
+			w->progress.spent = 0;
+			r->work += RUN_WORK;
+			resume_one(p, w);
+		}
+	}
+}
+
+static void cancel_reads(struct primary *p, uint64_t stream)
+{
+	struct pending *w, *after;
+
+	for (unsigned i = PENDING_PAUSED; i < PENDING_STATES; i++)
+		for (w = TAILQ_FIRST(&p->requests.lists[i]); w != NULL;
+		     w = after) {
+			after = TAILQ_NEXT(w, next);
+			if (stream_is_within(stream_of(w), stream) &&
+			    request_traits(w->task.req)->reads_only)
+				fail(w, KV_ETIMEOUT,
+				     "the client has disconnected");
+		}
+	p->replica.coord.due |= p->requests.paused != 0;
+}
+
+void primary_hang_up(struct coord *c, uint64_t stream)
+{
+	struct primary *p = (struct primary *)c;
+	struct frame gone = {
+		.kind = FRAME_FORWARD,
+		.forward = {forward_stream(stream), FORWARD_HANG_UP},
+	};
+
+	if (p->requests.paused != 0)
+		cancel_reads(p, stream);
+	if (!p->core.leads && p->core.leader != 0 &&
+	    stream % (1u << STREAM_BITS) == 0 &&
+	    primary_protocol(p) >= PROTOCOL_HANG_UP)
+		(void)primary_send(p, p->core.leader, &gone);
 }
 
 /* ---- what becomes of them ---- */
@@ -573,7 +830,7 @@ static struct pending *find(struct requests *r, enum pending_state state,
 
 	/* Answers come about in the order of the questions. */
 	TAILQ_FOREACH (w, &r->lists[state], next)
-		if (w->id == id)
+		if (forward_id(w) == id)
 			break;
 	return w;
 }

@@ -13,6 +13,10 @@
  * tells once it knows that it still led; and when this node has applied as
  * much, it knows all that was acknowledged before the request came.
  *
+ * A request that the store pauses is kept here if its caller cannot keep it
+ * (txn/progress.h). Later requests of its stream wait for it; others do not.
+ * The ID of a forwarded request names the stream: see FORWARD_STREAM_SHIFT.
+ *
  * Scans that may be stale stay here, too, when they meet damage: their cursors
  * name snapshots of this node's store, which no other node knows.
  */
@@ -23,6 +27,15 @@
 
 #include <sys/queue.h>
 
+/* The high bits of a forwarded request's ID tell the sender's clients apart.
+ * Older releases leave them zero, so all their requests are one stream. */
+#define FORWARD_STREAM_SHIFT (64u - STREAM_BITS)
+
+/* An addition to enum forward_protocol: no request and no reply. The client of
+ * the stream in the ID has disconnected. */
+#define FORWARD_HANG_UP 6u
+#define PROTOCOL_HANG_UP 6u
+
 struct pending;
 TAILQ_HEAD(pending_list, pending);
 
@@ -32,7 +45,10 @@ enum pending_state {
 	PENDING_ORPHANED, /* to one that leads no more; it may still answer */
 	PENDING_BEHIND,	  /* until this node has applied enough to answer it */
 	PENDING_MENDS,	  /* until the damage that it met here has healed */
-	PENDING_STATES
+	/* The store has paused it, or an earlier request of its stream. These
+	 * lists are a hash table by stream, each in order of arrival. */
+	PENDING_PAUSED,
+	PENDING_STATES = PENDING_PAUSED + 61
 };
 
 struct requests {
@@ -41,6 +57,10 @@ struct requests {
 	size_t bytes;	   /* of all of them */
 	uint64_t retry_ms; /* when those that wait are tried again, */
 	bool at_once;	   /* if not in this turn */
+	size_t paused;	   /* in all lists from PENDING_PAUSED on */
+	/* Of primary_resume_paused(), which takes the lists in turn. */
+	uint64_t round, work;
+	unsigned last_list;
 };
 
 /* Where a request comes from decides whether it may wait here. */
@@ -75,6 +95,9 @@ static inline void requests_retry(struct requests *r)
 void primary_drain(struct primary *p);
 /* Carries out those that were behind and are not any more. */
 void primary_catch_up(struct primary *p);
+/* See struct coord_ops. */
+void primary_resume_paused(struct coord *c);
+void primary_hang_up(struct coord *c, uint64_t stream);
 /* Answers those that have waited long enough. */
 void primary_expire_pending(struct primary *p);
 /* An answer of another node. */

@@ -111,7 +111,9 @@ static void facts(void *host, struct resp_server_facts *out)
 		.host = place->host,
 		.socket = place->socket,
 		.dir = place->dir,
+		.memory = hub->memory,
 	};
+	threads_longest(hub->threads, &out->loop_max_ms, &out->loop_recent_ms);
 	if (hub->node != NULL)
 		node_facts(hub->node, &out->cluster);
 }

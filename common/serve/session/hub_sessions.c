@@ -7,6 +7,7 @@
 #include "serve/loop/late.h"
 #include "serve/loop/threads.h"
 #include "serve/session/follower.h"
+#include "serve/session/paused.h"
 #include "serve/session/request_log.h"
 #include "serve/session/session.h"
 #include "store/store.h"
@@ -144,6 +145,7 @@ static void on_wake(uv_async_t *async)
 	buf_release(&news);
 	if (!STAILQ_EMPTY(&hub->tasks))
 		step_tasks(hub);
+	paused_resume(hub);
 	hub_committed(hub);
 	if (order >= HUB_DRAIN && !hub->draining)
 		drain(hub);
@@ -171,6 +173,8 @@ bool hub_turn(struct hub *hub)
 	if (hub->sessions.progress)
 		advance(hub);
 	followers_turn(hub);
+	if (hub->node != NULL && hub->coord->due)
+		uv_async_send(&hub->mailbox.wake);
 	return work;
 }
 

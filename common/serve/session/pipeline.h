@@ -9,6 +9,7 @@
 
 #include "proto/protocol.h"
 #include "serve/loop/reply_queue.h"
+#include "txn/progress.h"
 
 /* Requests under way where they take effect in any order; each is compared with
  * those that follow. */
@@ -26,12 +27,18 @@ enum stall {
 	STALL_ROOM,  /* for its reply */
 	STALL_STORE, /* is busy */
 	STALL_INDEX, /* of a search lags; looked at whenever it is pumped */
+	STALL_PAUSE, /* the store has paused it: see paused.h */
 };
 
 struct pipeline {
 	const struct protocol *protocol; /* NULL until the first byte */
 	void *own;			 /* the protocol's */
-	struct large *large; /* what stood before the input; or NULL */
+	struct large *large;	  /* what stood before the input; or NULL */
+	struct parked *parked;	  /* the same, of a long read */
+	struct progress progress; /* of the next request; inside the gate */
+	uint64_t progress_ms;	  /* see progress_is_due() */
+	bool noted;		  /* the paused request has been counted */
+	bool scanned;		  /* a snapshot may be kept for it */
 	struct reply_queue queue;
 	uint64_t group; /* the last that it waited for; see commit_delay.h */
 	uint64_t put_off_ns; /* since when the next request waits: slow log */

@@ -21,6 +21,7 @@
 #include "serve/node/peer_session.h"
 #include "serve/session/follower.h"
 #include "serve/session/large.h"
+#include "serve/session/paused.h"
 #include "serve/session/request_log.h"
 
 /* Enough for any token. */
@@ -51,6 +52,13 @@ static void put_reply(struct session *s, struct buf *out,
 	if (req == NULL || req->op != OP_COMMAND || reply->code != 0 ||
 	    s->pipeline.protocol->framed) {
 		write_reply(s, out, reply, tag);
+	} else if (req->out != out && out->len == 0 && !buf_failed(out) &&
+		   reply->raw.len == req->out->len &&
+		   reply->raw.len > BUDGET_REPLY_SMALL) {
+		struct buf empty = *out;
+
+		*out = *req->out;
+		*req->out = empty;
 	} else if (req->out != out) {
 		buf_append_slice(out, reply->raw);
 		out->failed |= req->out->failed; /* all after it would shift */
@@ -118,11 +126,15 @@ static const struct reply *note_arrival(struct session *s,
 	return seen;
 }
 
-/* There was no room for the reply, and nothing was done: the request stays in
- * the input until there is. */
+/* It has paused, or there was no room for the reply. Nothing was done, and the
+ * request stays in the input. */
 static bool has_to_repeat(struct session *s, const struct request *req,
 			  const struct reply *reply)
 {
+	if (reply->paused) {
+		s->pipeline.stall = STALL_PAUSE;
+		return true;
+	}
 	if (!s->hub->tight || req == NULL || reply->code != KV_ETOOBIG ||
 	    (req->op == OP_COMMAND && !req->call->again))
 		return false;
@@ -148,6 +160,19 @@ static const struct reply *keep_arrival(const struct session *s,
 	return refusal;
 }
 
+/* An interim reply is dropped if it would overtake a reply or pile up. */
+static void send_progress(struct session *s, struct reply_slot *slot,
+			  const struct reply *reply)
+{
+	if (s == NULL || session_is_closing(s) ||
+	    s->pipeline.protocol->framed || !reply_slot_is_first(slot) ||
+	    s->transport.out.len != 0)
+		return;
+	write_reply(s, &s->transport.out, reply, reply_slot_tag(slot));
+	if (!s->pipeline.pumping)
+		session_enlist(s, SESSIONS_DIRTY);
+}
+
 static void on_reply(void *arg, const struct request *req,
 		     const struct reply *reply)
 {
@@ -156,6 +181,10 @@ static void on_reply(void *arg, const struct request *req,
 	struct reply refusal, seen;
 	size_t mark;
 
+	if (reply->unfinished && reply->code == 0) {
+		send_progress(s, slot, reply);
+		return;
+	}
 	if (s == NULL || has_to_repeat(s, req, reply)) {
 		reply_slot_drop(slot);
 		return;
@@ -220,10 +249,13 @@ static void note(struct session *s, const struct feed *feed,
 	struct hub *hub = s->hub;
 	bool looks = hub->slow.limit_ns != 0;
 
-	hub->counts.requests += feed->count;
-	committer_note(hub->committer, s->id, feed->count);
-	if (feed->request.op == OP_CLUSTER || feed->request.op == OP_SCAN)
-		admin_log_note(s, &feed->request);
+	if (!s->pipeline.noted) {
+		hub->counts.requests += feed->count;
+		committer_note(hub->committer, s->id, feed->count);
+		if (feed->request.op == OP_CLUSTER ||
+		    feed->request.op == OP_SCAN)
+			admin_log_note(s, &feed->request);
+	}
 	if (slot == NULL) {
 		timings_note(&hub->timings, feed);
 		if (looks)
@@ -314,6 +346,16 @@ static void follow(struct session *s, struct feed *feed)
 		note(s, feed, NULL, NULL);
 }
 
+/* The run of a request that has paused, now or earlier, is over. */
+static void after_pause(struct session *s, const struct feed *feed, bool noted)
+{
+	s->pipeline.noted = noted && s->pipeline.stall >= STALL_REPLY;
+	if (s->pipeline.stall == STALL_PAUSE)
+		paused_stall(s, feed);
+	else
+		paused_forget(s);
+}
+
 static void submit(struct session *s, struct feed *feed)
 {
 	struct hub *hub = s->hub;
@@ -334,7 +376,7 @@ static void submit(struct session *s, struct feed *feed)
 	if (session_puts_off(s, req, &scope))
 		return;
 	req->reply_max =
-		hub->tight ? BUDGET_REPLY_SMALL : request_reply_max(req->op);
+		hub->tight ? BUDGET_REPLY_SMALL : hub_reply_max(hub, req->op);
 	req->reply_strict = hub->tight;
 	if (req->op == OP_COMMAND) {
 		req->call->reply_max = hub->tight ? BUDGET_REPLY_SMALL : 0;
@@ -343,12 +385,19 @@ static void submit(struct session *s, struct feed *feed)
 				   ? &s->transport.out
 				   : &hub->buffers.scratch;
 	}
+	req->progress = hub->coord->ops->pauses ? &s->pipeline.progress : NULL;
+	req->source.stream =
+		s->id << STREAM_BITS | req->source.stream % (1u << STREAM_BITS);
+	s->pipeline.scanned |= !request_traits(req)->looks_up &&
+			       request_traits(req)->reads_only;
 	if (coord_answer(hub->coord, req, &reply)) {
-		if (has_to_repeat(s, req, &reply))
-			return;
-		slot = answer(s, feed, &reply);
-		settle(s, feed);
-		note(s, feed, slot, &reply);
+		if (!has_to_repeat(s, req, &reply)) {
+			slot = answer(s, feed, &reply);
+			settle(s, feed);
+			note(s, feed, slot, &reply);
+		}
+		if (s->pipeline.progress.paused || s->pipeline.progress.fetch)
+			after_pause(s, feed, false);
 		return;
 	}
 	slot = push_slot(s, feed->tag);
@@ -366,6 +415,9 @@ static void submit(struct session *s, struct feed *feed)
 		s->pipeline.yielded = slot;
 		uv_async_send(&hub->mailbox.wake);
 	}
+	if (s->pipeline.progress.paused)
+		after_pause(s, feed, true);
+	s->pipeline.noted &= s->pipeline.stall >= STALL_REPLY;
 	if (s->pipeline.protocol->framed)
 		buf_clear(&hub->buffers.command);
 }
@@ -430,6 +482,7 @@ static bool choose_protocol(struct session *s, struct slice *input)
 		if (protocols[i]->sniff(*input))
 			p->protocol = protocols[i];
 	p->queue.unordered = p->protocol->framed;
+	p->progress.hand_over = p->protocol->framed;
 	/* Nodes prove themselves. */
 	if (s->transport.origin == TRANSPORT_REMOTE && !p->protocol->framed)
 		why = hub_refuses_far(s->hub, s->transport.tls != NULL);
@@ -578,6 +631,22 @@ static bool handle_large(struct session *s)
 	return true;
 }
 
+/* False: it has to wait. */
+static bool handle_parked(struct session *s)
+{
+	if (s->state != SESSION_OPEN)
+		return true;
+	if (session_is_full(s))
+		return false;
+	s->hub->tight = !paused_may_reply(s);
+	s->pipeline.stall = STALL_NONE;
+	submit(s, &s->pipeline.parked->feed);
+	if (is_fed_again(&s->pipeline))
+		return false;
+	paused_unpark(s);
+	return true;
+}
+
 static bool handle(struct session *s, struct slice *input)
 {
 	struct feed feed = {
@@ -624,7 +693,7 @@ static bool handle(struct session *s, struct slice *input)
 			coord_hint(s->hub->coord, feed.hints, feed.nhints,
 				   feed.hint_values);
 		act(s, &feed, result);
-		if (is_fed_again(&s->pipeline)) {
+		if (is_fed_again(&s->pipeline) && !paused_park(s, &feed)) {
 			if (s->pipeline.protocol->repeat != NULL)
 				s->pipeline.protocol->repeat(s->pipeline.own);
 			return false;
@@ -641,12 +710,16 @@ bool session_handle(struct session *s, struct slice *input)
 
 	timings_wake(&s->hub->timings);
 	hub_enter(s->hub);
+	s->pipeline.progress.spent = 0;
 	used_up = (s->pipeline.large == NULL || handle_large(s)) &&
+		  (s->pipeline.parked == NULL || handle_parked(s)) &&
 		  handle(s, input);
 	if (s->pipeline.own != NULL)
 		s->quota.kept = s->pipeline.protocol->pause(s->pipeline.own);
 	if (s->pipeline.large != NULL)
 		s->quota.kept += large_size(s->pipeline.large);
+	if (s->pipeline.parked != NULL)
+		s->quota.kept += s->pipeline.parked->size;
 	session_note_login(s);
 	hub_leave(s->hub);
 	return used_up;

@@ -14,6 +14,7 @@
 #include "serve/loop/threads.h"
 #include "serve/node/node.h"
 #include "serve/session/follower.h"
+#include "serve/session/paused.h"
 #include "tls/tls.h"
 
 #include <assert.h>
@@ -127,6 +128,9 @@ static void on_closed(uv_handle_t *handle)
 	hub_enter(hub);
 	TAILQ_REMOVE(&hub->sessions.all, s, all);
 	hub->counts.sessions--;
+	paused_forget(s);
+	paused_unpark(s);
+	paused_hang_up(s);
 	hub_leave(hub);
 	if (s->pipeline.own != NULL)
 		s->pipeline.protocol->close(s->pipeline.own);
@@ -358,6 +362,17 @@ static bool is_encrypted(const struct session *s, const char *data, ssize_t n)
 					    n > 0 && data[0] == TLS_FIRST_BYTE);
 }
 
+/* The session stays until its replies have come, but its reads need not run. */
+static void hang_up_if_gone(struct session *s)
+{
+	if (!s->pipeline.scanned || s->pipeline.queue.count == 0 ||
+	    !paused_client_is_gone(s))
+		return;
+	hub_enter(s->hub);
+	paused_hang_up(s);
+	hub_leave(s->hub);
+}
+
 static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 {
 	struct session *s = stream->data;
@@ -368,6 +383,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 		node_wake(s->hub->node);
 	if (n == UV_EOF) {
 		s->transport.input = TRANSPORT_EOF;
+		hang_up_if_gone(s);
 		session_finish(s);
 	} else if (n < 0) {
 		session_close(s);
@@ -433,6 +449,7 @@ static struct session *session_new(struct hub *hub, bool is_unix)
 		return NULL;
 	}
 	s->hub = hub;
+	s->pipeline.progress.fetcher = &hub->coord->fetcher;
 	s->login.is_trusted = is_unix;
 	s->transport.io.handle.data = s;
 	reply_queue_init(&s->pipeline.queue, &hub->pool, s);

@@ -8,11 +8,10 @@
  */
 #include "ops/ops.h"
 #include "segment/prefix_tombstone.h"
+#include "store/exec/demand.h"
 #include "store/exec/txn_internal.h"
 #include "store/log/log.h"
-
-/* Expired keys that one request may have to remove first. */
-#define EXPIRE_BATCH 1000
+#include "store/memory.h"
 
 /* Makes the store ready for the request. */
 static int prepare(struct store *s, const struct request *req)
@@ -42,11 +41,51 @@ static int prepare(struct store *s, const struct request *req)
 		r = expiry_floor_apply(s);
 	if (r == 0 && s->demand != NULL)
 		r = demand_request(s, req);
-	/* Who is told that a key has expired will not see it again, whatever
-	 * the clock does: that is in the log. */
-	if (r == 0 && s->keys.next_expiry_ms != UINT64_MAX)
-		store_expire(s, EXPIRE_BATCH);
 	return r;
+}
+
+/* What may pause the request before it runs. */
+static void look_ahead(struct store_txn *x, const struct request *req)
+{
+	struct progress *p = req->progress;
+	struct store *s = x->s;
+
+	x->txn.progress = p;
+	if (p != NULL && p->fetch != NULL)
+		fetch_drop(p);
+	if (p != NULL && p->spent >= PROGRESS_TURN &&
+	    request_traits(req)->reads_only && !request_traits(req)->local &&
+	    !request_traits(req)->looks_up) {
+		(void)txn_pause(&x->txn);
+		return;
+	}
+	if (s->keys.next_expiry_ms != UINT64_MAX) {
+		uint64_t before = s->commit.appended;
+
+		backlog_prepare(x, req);
+		x->reply->expired = (uint32_t)(s->commit.appended - before);
+		x->txn.version = s->commit.version + 1;
+	}
+	if (p == NULL || request_may_rerun(req))
+		return;
+	if (!x->txn.paused)
+		cold_check_request(x, req);
+	if (!x->txn.paused)
+		x->txn.progress = NULL;
+}
+
+static void pause_request(struct store_txn *x, const struct request *req)
+{
+	struct progress *p = req->progress;
+
+	if (p->fetch != NULL)
+		cold_wait(x, req);
+	if (x->met != NULL) {
+		backlog_remove_met(x);
+		p->spent += PROGRESS_STEP;
+	}
+	p->paused = true;
+	x->reply->unfinished = x->reply->paused = true;
 }
 
 static bool is_idle(const struct store *s, const struct change *c)
@@ -113,11 +152,17 @@ int txn_do_commit(struct txn *t, const struct request *req, struct reply *reply)
 	struct write_set *w = &t->writes;
 	struct store_txn *x = txn_of(t);
 	struct store *s = x->s;
-	int r = drop_idle(x, req);
+	int r;
 
+	if (s->keys.next_expiry_ms != UINT64_MAX && t->progress != NULL &&
+	    cold_check_writes(x))
+		return KV_EUNAVAILABLE;
+	r = drop_idle(x, req);
 	if (r != 0 || w->n == 0)
 		return r;
-	r = keep_values(x);
+	r = store_admit(s, w->list, w->n);
+	if (r == 0)
+		r = keep_values(x);
 	if (r == 0 && steps_worth_it(s, req, w->n)) {
 		r = steps_begin(s, w->list, w->n,
 				req->source.owner != NULL &&
@@ -147,16 +192,30 @@ void store_execute(struct store *s, const struct request *req,
 
 	*reply = (struct reply){.op = req->op};
 	arena_empty(&s->memory);
+	if (s->demand != NULL && stream_execute(s, req, reply))
+		return;
 	r = prepare(s, req);
 	txn_begin(&x.txn, &store_txn_ops, &s->memory, s->ident.id,
 		  s->commit.version + 1);
 	x.s = s;
 	x.reply = reply;
+	x.backlog_ms = 0;
+	x.met = NULL;
+	x.first_cold = 0;
+	x.stops_at_miss = false;
+	if (r == 0)
+		look_ahead(&x, req);
+	if (x.txn.paused)
+		r = KV_EUNAVAILABLE;
 	if (r == 0 && req->once.client.len != 0)
 		r = dedup_answered(&x, req, &answered);
 	if (r == 0 && !answered)
 		r = request_run(&x.txn, req, reply);
 	txn_end(&x.txn);
+	if (x.txn.work != 0 && req->progress != NULL)
+		req->progress->spent += x.txn.work;
+	if (x.txn.paused)
+		pause_request(&x, req);
 	if (s->log != NULL)
 		s->log->no_clock = false;
 	if (r != 0)

@@ -13,7 +13,7 @@
  * for this very key. A write, whose key lies elsewhere by then, tries the place
  * whose turn it is, and the index compares.
  */
-#include "store/exec/exec.h"
+#include "store/exec/txn_internal.h"
 
 #define CACHE_LINE 64u
 
@@ -84,22 +84,43 @@ static bool is_being_deleted(const struct store *s, struct slice key,
 			   l) != NULL;
 }
 
-int store_look_up(struct store *s, struct slice key, location *l,
-		  struct stored_item *item, uint64_t *seq)
+/* With a transaction, it may pause. */
+static inline int look_up(struct store *s, struct store_txn *x,
+			  struct slice key, location *l,
+			  struct stored_item *item, uint64_t *seq)
 {
 	uint64_t its_seq;
 
-	if (hinted(s, key, l) && is_shown(s, l) &&
-	    store_item_of(s, key, *l, item, &its_seq) == 0) {
-		*seq = its_seq;
-		return 0;
+	if (hinted(s, key, l) && is_shown(s, l)) {
+		if (x != NULL && cold_pauses(x, *l))
+			return KV_EUNAVAILABLE;
+		if (store_item_of(s, key, *l, item, &its_seq) == 0) {
+			*seq = its_seq;
+			return 0;
+		}
 	}
 	if ((!index_get(s->keys.index, key, l) || !is_shown(s, l)) &&
 	    !is_being_deleted(s, key, l))
 		return KV_ENOTFOUND;
+	if (x != NULL && cold_pauses(x, *l))
+		return KV_EUNAVAILABLE;
 	return store_item_of(s, key, *l, item, seq) == 0
 		       ? 0
 		       : damage_note(s, key, *l);
+}
+
+int store_look_up(struct store *s, struct slice key, location *l,
+		  struct stored_item *item, uint64_t *seq)
+{
+	return look_up(s, NULL, key, l, item, seq);
+}
+
+int txn_look_up(struct store_txn *x, struct slice key, struct stored_item *item,
+		uint64_t *seq)
+{
+	location l;
+
+	return look_up(x->s, x, key, &l, item, seq);
 }
 
 static bool is_live(struct store *s, const struct stored_item *item)

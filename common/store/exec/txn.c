@@ -15,14 +15,21 @@ static bool do_get(struct txn *t, struct slice key, struct item *item)
 	if (key.len == 0 || key.len > KV_KEY_MAX)
 		return false;
 	r = x->txn.own ? store_find_system(s, key, &l, &stored, &seq)
-		       : store_look_up(s, key, &l, &stored, &seq);
+		       : txn_look_up(x, key, &stored, &seq);
 	if (r != 0) {
 		txn_depends(x, s->commit.last_delete);
 		if (r != KV_ENOTFOUND)
 			x->txn.failed = r;
+		x->stops_at_miss |= r == KV_EUNAVAILABLE;
 		return false;
 	}
 	txn_depends(x, seq);
+	if (stored.expires_ms - 1 < x->backlog_ms && !x->txn.own) {
+		(void)backlog_meet(x, key);
+		if (t->paused)
+			(void)txn_pause(t);
+		return false;
+	}
 	if (txn_has_expired(x, stored.expires_ms))
 		return false;
 	txn_stored_item(&stored, item);

@@ -51,6 +51,10 @@ uint64_t txn_do_count(struct txn *t, const struct range *range)
 		t->failed = txn_no_memory();
 		return 0;
 	}
+	if (x->backlog_ms != 0 && t->progress != NULL)
+		return n > PROGRESS_STEP && backlog_waits(x)
+			       ? 0
+			       : txn_count_by_scan(t, range);
 	expired = index_count_range(k->expiries, due.from, due.to);
 	if (expired > n || (k->deleted != 0 && n != index_count(k->index)))
 		return txn_count_by_scan(t, range);

@@ -6,14 +6,30 @@
 #define STORE_TXN_INTERNAL_H
 
 #include "store/exec/exec.h"
+#include "store/fetch.h"
+#include "store/write/expire.h"
 #include "txn/txn.h"
+
+/* An expired key that a scan has met. */
+struct met_key {
+	struct met_key *next;
+	struct slice key;
+	unsigned count; /* with those after it */
+};
 
 struct store_txn {
 	struct txn txn;
 	struct store *s;
 	struct reply *reply;
+	/* Keys that expired up to this time may lack a tombstone, which can be
+	 * written; 0: none do. See backlog.c. */
+	uint64_t backlog_ms;
+	struct met_key *met;
+	bool stops_at_miss;  /* a lookup has paused it */
+	location first_cold; /* the item that paused it */
 	/* Where txn.cursor stands: in the index, or in a snapshot. */
 	location here;
+	bool any_expired; /* else a TTL need not be read */
 	union {
 		struct range_walk walk;
 		struct {
@@ -57,6 +73,55 @@ static inline void txn_stored_item(const struct stored_item *stored,
 		.found = true,
 	};
 }
+
+/* ---- cold.c, fetch.c: values that are not in the page cache ---- */
+
+/* A size from which every item is checked. */
+#define COLD_LARGE ((uint64_t)16 << 10)
+
+bool cold_check(struct store_txn *x, location l);
+
+/* True if the item has to be fetched first. The transaction has then paused,
+ * but may go on to find what else it needs. */
+static inline bool cold_pauses(struct store_txn *x, location l)
+{
+	const struct progress *p = x->txn.progress;
+
+	return p != NULL && p->fetcher != NULL &&
+	       (p->fetcher->skip-- <= 0 || location_size(l) >= COLD_LARGE) &&
+	       cold_check(x, l);
+}
+
+/* Whether items have been missing lately. */
+bool cold_is_likely(const struct store_txn *x);
+/* Checks the keys that the request names. */
+void cold_check_request(struct store_txn *x, const struct request *req);
+/* Checks the items with a TTL that the changes replace, because applying a
+ * change reads those. True: it has paused. */
+bool cold_check_writes(struct store_txn *x);
+/* Queues the fetch of a transaction that has paused. */
+void cold_wait(struct store_txn *x, const struct request *req);
+
+/* False: out of memory. */
+bool fetch_add(struct progress *p, const struct segment *seg, uint64_t offset,
+	       uint64_t size);
+bool fetch_was_started(const struct progress *p);
+void fetch_drop(struct progress *p);
+
+/* hint.c: store_look_up(), but KV_EUNAVAILABLE if it has paused. */
+MUST_CHECK int txn_look_up(struct store_txn *x, struct slice key,
+			   struct stored_item *item, uint64_t *seq);
+
+/* ---- backlog.c: expired keys that have not been removed ---- */
+
+/* Removes those that the request depends on, or pauses the transaction. */
+void backlog_prepare(struct store_txn *x, const struct request *req);
+/* Notes one, and marks the transaction as paused if it can be. False: the scan
+ * is to stop. */
+bool backlog_meet(struct store_txn *x, struct slice key);
+/* True: the transaction has paused until there are none. */
+bool backlog_waits(struct store_txn *x);
+void backlog_remove_met(struct store_txn *x);
 
 /* ---- dedup.c: for requests with a client ---- */
 

@@ -13,8 +13,13 @@ static bool is_alive(struct store_txn *x, struct slice key, location l)
 
 	if (!location_has_ttl(l))
 		return !location_is_deleted(l);
-	return store_item_of(x->s, key, l, &item, &seq) != 0 ||
-	       !txn_has_expired(x, item.expires_ms);
+	if (!x->any_expired || store_item_of(x->s, key, l, &item, &seq) != 0)
+		return true;
+	if (item.expires_ms > x->backlog_ms || x->txn.own)
+		return !txn_has_expired(x, item.expires_ms);
+	if (!backlog_meet(x, key))
+		x->txn.cursor.failed = txn_pause(&x->txn);
+	return false;
 }
 
 /* Skips keys that are deleted or have expired. */
@@ -22,14 +27,16 @@ static void settle(struct store_txn *x)
 {
 	struct txn_cursor *c = &x->txn.cursor;
 
-	for (; x->walk.inside; range_next(&x->walk)) {
+	c->failed = 0;
+	for (; x->walk.inside && c->failed == 0; range_next(&x->walk)) {
 		x->here = index_cursor_location(&x->walk.cursor);
 		c->key = buf_slice(&x->walk.key);
 		if (is_alive(x, c->key, x->here))
 			break;
 	}
-	c->valid = x->walk.inside;
-	c->failed = x->walk.failed ? txn_no_memory() : 0;
+	c->valid = x->walk.inside && c->failed == 0;
+	if (x->walk.failed)
+		c->failed = txn_no_memory();
 }
 
 static void do_next(struct txn *t)
@@ -43,12 +50,32 @@ static void do_close(struct txn *t)
 	range_end(&txn_of(t)->walk);
 }
 
+/* For an item that is being fetched: at most as large, so that the scan goes on
+ * to the end of its page. The value has a length but no bytes. */
+static void stand_in(struct txn *t, location l, struct item *item)
+{
+	uint64_t size = location_size(l);
+	uint64_t rest = size / 1000 + ITEM_HEAD + 24 + t->cursor.key.len;
+
+	*item = (struct item){
+		.key = txn_copy(t, t->cursor.key),
+		.value = slice_of(NULL, size > rest ? size - rest : 0),
+		.found = true,
+	};
+}
+
 void txn_do_item(struct txn *t, struct item *item)
 {
 	struct store_txn *x = txn_of(t);
 	struct stored_item stored;
 	uint64_t seq;
 
+	if (cold_is_likely(x))
+		t->cursor.checked++;
+	if (cold_pauses(x, x->here)) {
+		stand_in(t, x->here, item);
+		return;
+	}
 	if (store_item_of(x->s, t->cursor.key, x->here, &stored, &seq) == 0) {
 		txn_stored_item(&stored, item);
 		return;
@@ -69,6 +96,7 @@ void txn_do_seek(struct txn *t, const struct range *range, struct slice after)
 	range_first(t->own ? x->s->keys.system : x->s->keys.index, &x->walk,
 		    range, after);
 	t->cursor.ops = &ops;
+	x->any_expired = store_has_expired(x->s);
 	settle(x);
 }
 
@@ -79,23 +107,25 @@ bool txn_do_pick(struct txn *t, struct slice *key)
 {
 	struct store_txn *x = txn_of(t);
 	struct index_cursor cur;
-	struct stored_item item;
-	uint64_t random, seq;
+	struct buf name = {0};
+	uint64_t random;
 	location l;
 
+	x->any_expired = store_has_expired(x->s);
 	for (int i = 0;
 	     i < PICK_TRIES && index_count(x->s->keys.index) > PICK_FEW; i++) {
 		arc4random_buf(&random, sizeof(random));
 		index_pick(x->s->keys.index, random, &cur);
 		l = index_cursor_location(&cur);
-		if (store_item(x->s, l, &item, &seq) != 0 ||
-		    !is_alive(x, item.key, l))
+		index_cursor_key(&cur, &name);
+		if (buf_failed(&name) || !is_alive(x, buf_slice(&name), l))
 			continue;
-		txn_depends(x, seq);
-		*key = item.key;
-		return true;
+		txn_depends(x, x->s->commit.applied);
+		*key = txn_copy(t, buf_slice(&name));
+		break;
 	}
-	return false;
+	buf_release(&name);
+	return key->len != 0 || t->paused;
 }
 
 /* ---- snapshots ---- */
@@ -103,6 +133,8 @@ bool txn_do_pick(struct txn *t, struct slice *key)
 int txn_do_snapshot(struct txn *t, const struct range *range,
 		    struct slice after, uint64_t max, uint64_t *id)
 {
+	if (backlog_waits(txn_of(t)))
+		return KV_EUNAVAILABLE;
 	return snapshot_take(txn_of(t)->s, range, after, max, id);
 }
 
@@ -116,7 +148,7 @@ static bool is_in_snapshot(struct store_txn *x)
 
 	if (l == UNDO_ABSENT || location_is_deleted(l))
 		return false;
-	return !location_has_ttl(l) ||
+	return !location_has_ttl(l) || !x->snapshot->has_expired ||
 	       store_item_of(x->s, x->view.key, l, &item, &seq) != 0 ||
 	       item.expires_ms > x->snapshot->taken_ms;
 }
@@ -166,7 +198,7 @@ static void close_snapshot(struct txn *t)
 		*x->at = snapshot_add_page(x->snapshot,
 					   buf_slice(&x->view.after), x->count);
 	/* A node asks for the page again when the damage has healed. */
-	else if (!x->met_damage)
+	else if (!x->met_damage && !t->paused)
 		snapshot_end(x->s, x->snapshot);
 	view_end(&x->view);
 }

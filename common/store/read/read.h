@@ -53,6 +53,7 @@ struct snapshot {
 	uint64_t id; /* 0: free */
 	uint64_t used_ms;
 	uint64_t taken_ms; /* wall clock: what had expired then */
+	bool has_expired;  /* anything that was not removed */
 	uint64_t max;	   /* keys to return */
 	struct view view;
 	uint64_t npages;

@@ -90,6 +90,7 @@ int snapshot_take(struct store *s, const struct range *range,
 	*id = snap->id |= 1;
 	snap->used_ms = clock_monotonic_ms();
 	snap->taken_ms = store_expiry_clock(s);
+	snap->has_expired = s->keys.next_expiry_ms <= snap->taken_ms;
 	snap->max = max;
 	(void)snapshot_add_page(snap, after, 0);
 	return 0;

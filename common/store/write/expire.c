@@ -2,7 +2,16 @@
  * expire.c - keys whose end has come. An index has them in the order of their
  * ends, but for registers that were deleted.
  */
-#include "store/write/write.h"
+#include "store/write/expire.h"
+
+#include <sys/param.h>
+
+/* Stale entries that even the smallest batch removes. */
+#define STALE_MIN 8u
+
+/* Items that are prefetched together, and how much of each. */
+#define PREFETCH_KEYS 64u
+#define PREFETCH_BYTES ((uint64_t)64 << 10)
 
 /* The first entry of the expiry index from `entry` on, if it is due. */
 static bool expiry_due(struct store *s, uint64_t now, struct buf *entry,
@@ -27,13 +36,16 @@ static bool expiry_due(struct store *s, uint64_t now, struct buf *entry,
 	return *expires_ms <= now;
 }
 
-bool store_expiry_next(struct store *s, uint64_t now, struct buf *entry,
-		       struct slice *key, location *l, uint64_t *expires_ms)
+/* As store_expiry_next(), but also false after removing *stale entries whose
+ * keys are gone. A deleted range can leave millions. */
+static bool next_due(struct store *s, uint64_t now, struct buf *entry,
+		     struct slice *key, location *l, uint64_t *expires_ms,
+		     size_t *stale)
 {
 	struct stored_item item;
 	uint64_t old;
 
-	while (expiry_due(s, now, entry, expires_ms)) {
+	for (; expiry_due(s, now, entry, expires_ms) && *stale != 0; --*stale) {
 		*key = slice_of(entry->data + 8, entry->len - 8);
 		if (keydir_get(&s->keys, *key, l)) {
 			/* It comes back to this when it has healed. */
@@ -50,6 +62,12 @@ bool store_expiry_next(struct store *s, uint64_t now, struct buf *entry,
 		(void)index_delete(s->keys.expiries, buf_slice(entry), &old);
 	}
 	return false;
+}
+
+bool store_expiry_next(struct store *s, uint64_t now, struct buf *entry,
+		       struct slice *key, location *l, uint64_t *expires_ms)
+{
+	return next_due(s, now, entry, key, l, expires_ms, &(size_t){SIZE_MAX});
 }
 
 bool store_has_expired(const struct store *s)
@@ -79,14 +97,77 @@ uint64_t store_last_expired(const struct store *s)
 	return be64toh(be);
 }
 
+bool store_expire_key(struct store *s, struct slice key)
+{
+	struct change c = {.key = key, .kind = CHANGE_EXPIRE};
+	struct stored_item item;
+	uint64_t seq;
+	location l;
+
+	if (!key_can_exist(key) || !keydir_get(&s->keys, key, &l) ||
+	    !location_has_ttl(l) ||
+	    store_item_of(s, key, l, &item, &seq) != 0 ||
+	    item.expires_ms > store_expiry_clock(s))
+		return true;
+	if (store_append(s, &c, 1) != 0)
+		return false;
+	s->stats.expired_keys++;
+	return true;
+}
+
+/* Removing a key reads its item. If the first of the next keys is on disk,
+ * their reads are started together. */
+static void prefetch_due(struct store *s, uint64_t now, struct slice from)
+{
+	struct index_cursor cur;
+	struct buf entry = {0};
+	uint64_t be;
+	location l;
+
+	index_seek(s->keys.expiries, from, &cur);
+	for (unsigned i = 0; i < PREFETCH_KEYS && cur.valid;
+	     i++, index_next(&cur)) {
+		const struct segment *seg;
+
+		index_cursor_key(&cur, &entry);
+		if (buf_failed(&entry))
+			break;
+		memcpy(&be, entry.data, sizeof(be));
+		if (be64toh(be) > now ||
+		    !keydir_get(&s->keys,
+				slice_of(entry.data + 8, entry.len - 8), &l))
+			break;
+		seg = store_segment(s, l);
+		if (location_offset(l) >= seg->durable ||
+		    (i == 0 && segment_is_resident(seg, location_offset(l), 1)))
+			break;
+		segment_prefetch(seg, location_offset(l),
+				 MIN(location_size(l), PREFETCH_BYTES));
+	}
+	buf_release(&entry);
+}
+
+/* The leader's tombstones remove a follower's keys. Its scans need not read
+ * expiry times while it knows that none has come. */
+static void follow_expiry(struct store *s)
+{
+	struct buf entry = {0};
+
+	if (store_has_expired(s))
+		(void)expiry_due(s, 0, &entry, &s->keys.next_expiry_ms);
+	buf_release(&entry);
+}
+
 size_t store_expire(struct store *s, size_t max)
 {
 	struct change c = {.kind = CHANGE_EXPIRE};
 	struct buf entry = {0};
 	uint64_t now, to, expires_ms;
-	size_t n = 0;
+	size_t n = 0, stale = MAX(max, STALE_MIN);
 	location l;
 
+	if (!commit_leads(s))
+		follow_expiry(s);
 	if (s->keys.next_expiry_ms == UINT64_MAX || s->health.failed ||
 	    s->options.read_only || s->commit.steps != NULL ||
 	    !commit_leads(s) || s->ident.registers)
@@ -96,7 +177,9 @@ size_t store_expire(struct store *s, size_t max)
 		commit_expired(s, now);
 		return 0;
 	}
-	while (store_expiry_next(s, now, &entry, &c.key, &l, &expires_ms)) {
+	while (next_due(s, now, &entry, &c.key, &l, &expires_ms, &stale)) {
+		if (n % PREFETCH_KEYS == PREFETCH_KEYS / 8 && n < max)
+			prefetch_due(s, now, buf_slice(&entry));
 		if (n == max || store_append(s, &c, 1) != 0) {
 			to = expires_ms - 1;
 			break;
@@ -109,5 +192,5 @@ size_t store_expire(struct store *s, size_t max)
 		to = expires_ms - 1;
 	s->keys.next_expiry_ms = expires_ms;
 	commit_expired(s, to);
-	return n;
+	return stale == 0 && store_has_expired(s) ? max : n;
 }

@@ -143,12 +143,22 @@ static int run_checked(struct txn_call *call, struct txn *t, struct buf *out)
 	return r;
 }
 
+static enum reach checked_reach(const struct txn_call *call, reach_fn *fn,
+				void *arg)
+{
+	const struct txn_call *inner =
+		((const struct checked_call *)call)->inner;
+
+	return inner->reach(inner, fn, arg);
+}
+
 static void check_call(struct checked_call *c, struct txn_call *inner)
 {
 	struct request req = {.op = OP_COMMAND, .call = inner};
 
 	c->call = *inner;
 	c->call.run = run_checked;
+	c->call.reach = checked_reach;
 	c->inner = inner;
 	c->n = 0;
 	c->reach = request_reach(&req, note_key, c);

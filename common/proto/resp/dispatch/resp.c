@@ -75,8 +75,10 @@ static void run_others(struct resp_request *request, size_t start)
 	const struct ahead_command *next = &a->list[a->next - request->count];
 	struct buf *out = c->out;
 
+	c->txn->indivisible = true;
 	while (request->ran < request->count &&
 	       out->len - start < RUN_REPLY_MAX) {
+		struct resp_counts before = c->conn->shared->counts;
 		size_t mark = out->len;
 
 		next++;
@@ -84,7 +86,9 @@ static void run_others(struct resp_request *request, size_t start)
 		c->argv = next->words;
 		c->argc = next->nwords;
 		resp_run(c);
-		if (c->failed != 0) { /* it shall fail by itself */
+		if (c->failed != 0) { /* it shall fail or pause by itself */
+			c->conn->shared->counts = before;
+			c->txn->paused = false;
 			c->failed = 0;
 			out->len = mark;
 			break;
@@ -107,13 +111,19 @@ int resp_run_request(struct txn_call *base, struct txn *t, struct buf *out)
 {
 	struct resp_request *request = (struct resp_request *)base;
 	struct call *c = &request->call;
+	struct resp_counts before = c->conn->shared->counts;
 	size_t mark = out->len;
 
+	t->indivisible = c->command->run == cmd_exec;
 	c->txn = t;
 	c->out = out;
 	c->failed = 0;
 	request->crowded = false;
 	resp_run(c);
+	if (t->paused) { /* the run that finishes is counted */
+		c->conn->shared->counts = before;
+		return KV_EUNAVAILABLE;
+	}
 	if (request->silent)
 		out->len = mark;
 	else if (request->count > 1 && c->failed == 0)

@@ -271,15 +271,10 @@ static bool ask_for_marks(struct resp_conn *conn, struct queued *words)
 static int run_clone(struct txn_call *base, struct txn *t, struct buf *out)
 {
 	const struct call *c = &((struct resp_request *)base)->call;
-	struct resp_counts before = c->conn->shared->counts;
-	int r;
 
 	c->conn->rights = t->rights;
 	c->conn->multi = c->command->run == cmd_exec;
-	r = resp_run_request(base, t, out);
-	if (t->paused) /* the run that finishes is counted */
-		c->conn->shared->counts = before;
-	return r;
+	return resp_run_request(base, t, out);
 }
 
 static void free_clone(struct txn_call *base)
@@ -310,6 +305,7 @@ struct txn_call *resp_clone(struct txn_call *base, size_t *size)
 	to = &clone->conn.request;
 	to->base = (struct txn_call){
 		.run = run_clone,
+		.clone = resp_clone,
 		.encode = encode,
 		.free = free_clone,
 		.reach = resp_reach,
@@ -318,6 +314,8 @@ struct txn_call *resp_clone(struct txn_call *base, size_t *size)
 		.again = true,
 	};
 	to->call = (struct call){.conn = &clone->conn, .resp3 = c->resp3};
+	to->silent = ((struct resp_request *)base)->silent &&
+		     c->command->run != cmd_watch;
 	clone->words = queued_new(c, &bytes);
 	*size += sizeof(*clone) + bytes;
 	whole = clone->words != NULL;
