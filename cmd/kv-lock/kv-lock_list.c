@@ -9,6 +9,9 @@
 
 #include <inttypes.h>
 
+/* Locks in one reply; a request for all would delay other clients. */
+#define PAGE 1000u
+
 static void print_lock(struct buf *out, const struct item *item)
 {
 	struct lock_facts facts = lock_read(item->value);
@@ -31,18 +34,52 @@ static void print_lock(struct buf *out, const struct item *item)
 		   (int)facts.holder.len, facts.holder.data, text);
 }
 
+/* Prints the locks after `last`, which becomes the last name printed. Returns
+ * how many there were. */
+static size_t print_page(const struct reply *reply, struct buf *last,
+			 struct buf *out, int *damage)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < reply->nitems; i++) {
+		const struct item *item = &reply->items[i];
+
+		if (slice_cmp(item->key, buf_slice(last)) <= 0)
+			continue;
+		if (item->damaged)
+			*damage = client_damaged(item);
+		else
+			print_lock(out, item);
+		buf_clear(last);
+		buf_append_slice(last, item->key);
+		n++;
+	}
+	return n;
+}
+
 int lock_list(kv *db, struct slice prefix, struct buf *out)
 {
-	struct request req = {.op = OP_LOCKS, .range.prefix = prefix};
+	struct request req = {
+		.op = OP_LOCKS,
+		.range = {.prefix = prefix, .limit = PAGE},
+	};
 	struct reply reply;
-	int r = client_ask(db, &req, &reply);
+	struct buf last;
+	int damage = 0, r = client_ask(db, &req, &reply);
 
-	if (r != 0)
-		return r;
-	for (size_t i = 0; i < reply.nitems; i++)
-		if (reply.items[i].damaged)
-			r = client_damaged(&reply.items[i]);
-		else
-			print_lock(out, &reply.items[i]);
-	return reply.nitems == 0 ? KV_ENOTFOUND : r;
+	if (r == KV_EDATA) { /* an older server has no pages */
+		req.range.limit = 0;
+		r = client_ask(db, &req, &reply);
+	}
+	if (r == 0 && reply.nitems == 0)
+		return KV_ENOTFOUND;
+	buf_init(&last);
+	while (r == 0 && print_page(&reply, &last, out, &damage) != 0 &&
+	       reply.nitems == req.range.limit) {
+		req.range.from = buf_slice(&last);
+		r = buf_failed(&last) ? txn_no_memory()
+				      : client_ask(db, &req, &reply);
+	}
+	buf_release(&last);
+	return r != 0 ? r : damage;
 }

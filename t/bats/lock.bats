@@ -65,6 +65,15 @@ let_go() {
 	run -1 kv-lock --list
 }
 
+@test "a list of several pages has each lock once" {
+	start_server
+	seq -f 'n%04.0f' 1999 >names
+	sed 's/.*/{"op":"lock","key":"&","value":"me","ttl":3600}/' names |
+		nc -N 127.0.0.1 "$port" >replies
+	kv-lock --list >list
+	cut -f 1 list | cmp - names
+}
+
 @test "those who wait are served in their order" {
 	start_server
 	hold
