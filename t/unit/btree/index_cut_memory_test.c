@@ -287,6 +287,7 @@ static bool is_mapped(const void *p)
 	uintptr_t page = (uintptr_t)sysconf(_SC_PAGESIZE);
 	unsigned char resident;
 
+	/* NOLINTNEXTLINE(performance-no-int-to-ptr): rounds down to a page */
 	return mincore((void *)((uintptr_t)p / page * page), 1, &resident) == 0;
 }
 
