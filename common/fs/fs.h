@@ -304,7 +304,7 @@ static inline MUST_CHECK int file_remap(struct file *f, const void *base,
 uint64_t fs_lost_pages(void);
 
 /*
- * The next three take bytes inside a map of f, and may be called on any thread
+ * The next four take bytes inside a map of f, and may be called on any thread
  * while f and the map exist.
  *
  * Whether the bytes are in the page cache, so that reading them would not wait
@@ -326,6 +326,10 @@ static inline void file_prefetch(struct file *f, const void *at, size_t len)
 
 /* Reads those pages and waits for them. */
 void file_fetch(struct file *f, const void *at, size_t len);
+
+/* The same for many megabytes, with at most two of them in flight, so that
+ * other reads do not queue behind them. It does not wait for the last. */
+void file_load(struct file *f, const void *at, size_t len);
 
 static inline void file_unmap(struct file *f, const void *base, size_t len)
 {

@@ -43,6 +43,8 @@
  * and its largest request. This is the default readahead. */
 #define ADVICE_MAX ((size_t)128 << 10)
 
+#define LOAD_WINDOW ((size_t)1 << 20)
+
 #define PROBE_PAGES 256u /* per call of mincore() */
 
 #define FIRST_SLOTS 1024u /* a power of two */
@@ -290,6 +292,19 @@ void file_fetch(struct file *f, const void *at, size_t len)
 	for (size_t i = 0; i < len; i += (size_t)1 << PAGE_BITS)
 		(void)bytes[i];
 	(void)bytes[len - 1];
+}
+
+void file_load(struct file *f, const void *at, size_t len)
+{
+	const char *bytes = at;
+
+	for (size_t done = 0; done < len; done += LOAD_WINDOW) {
+		file_prefetch(f, bytes + done,
+			      len - done < LOAD_WINDOW ? len - done
+						       : LOAD_WINDOW);
+		if (done != 0)
+			file_fetch(f, bytes + done - 1, 1);
+	}
 }
 
 uint64_t fs_lost_pages(void)

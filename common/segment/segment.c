@@ -200,11 +200,10 @@ void segment_read_ahead_record(const struct segment *seg, uint64_t offset)
 
 void segment_load(const struct segment *seg, uint64_t from, uint64_t to)
 {
-	for (uint64_t at = from; at < to; at += WINDOW) {
-		segment_prefetch(seg, at, to - at < WINDOW ? to - at : WINDOW);
-		if (at != from)
-			segment_fetch(seg, at - 1, 1);
-	}
+	size_t n = from < to ? mapped_part(seg, from, to - from) : 0;
+
+	if (n > 0)
+		file_load(seg->file, seg->base + from, n);
 }
 
 void segment_unpin(const struct segment *seg, const char *dir)

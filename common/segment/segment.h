@@ -52,9 +52,10 @@ struct segment {
 			  compaction replaces it */
 	bool unlinked; /* its file is gone, so nothing in it can heal */
 	bool cut;      /* its file is too short, and gets its length back */
-	bool bad_index;	   /* it is damaged: to be made again */
-	uint64_t log_at;   /* of the log: so many bytes of it come before */
-	uint64_t manifest; /* the number of its own; see manifest.h */
+	bool follows_unsealed; /* as of the last compact_choose() */
+	bool bad_index;	       /* it is damaged: to be made again */
+	uint64_t log_at;       /* of the log: so many bytes of it come before */
+	uint64_t manifest;     /* the number of its own; see manifest.h */
 	uint64_t next, next_manifest; /* as its seal has them */
 	struct segment_index *index;  /* NULL until written */
 	/* While it is not full: of what there was when its last owner left. */
@@ -212,8 +213,7 @@ static inline void segment_read_ahead(const struct segment *seg,
 /* The same for the record at that offset, which need not be valid. */
 void segment_read_ahead_record(const struct segment *seg, uint64_t offset);
 
-/* Brings that part of the file into the page cache in order, and waits for all
- * but the last window. For a reader that then jumps about in it. */
+/* file_load() of that part, for a reader that then jumps about in it. */
 void segment_load(const struct segment *seg, uint64_t from, uint64_t to);
 
 /* Its file, which has its final name in `dir`, takes no more appends and need

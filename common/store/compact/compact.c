@@ -739,6 +739,10 @@ static int finish_run(struct store *s, struct compaction *c)
 	}
 	if (r != 0)
 		remove_output(s, c);
+	/* finish_end() searches them. */
+	for (size_t i = 0; i < c->nvictims && r == 0; i++)
+		if (c->damaged[i])
+			segment_load(c->victims[i], 0, c->victims[i]->tail);
 	return r;
 }
 
@@ -903,20 +907,24 @@ static int release_run(struct store *s, struct compaction *c)
 
 /* Tombstones may have become superfluous where a victim could have held what
  * they hide; not those that this compaction has just looked at. */
-static void tombstones_recheck(struct store *s, const struct compaction *c,
-			       const struct segment *victim)
+static void tombstones_recheck(struct store *s, const struct compaction *c)
 {
+	uint64_t oldest = UINT64_MAX;
+
+	for (size_t i = 0; i < c->nvictims; i++)
+		if (c->victims[i]->header.base_version < oldest)
+			oldest = c->victims[i]->header.base_version;
 	SEGMENTS_FOREACH (seg, &s->segs)
 		if (seg != c->out && seg->tombstones != 0 &&
-		    seg->tombstone_newest > victim->header.base_version)
+		    seg->tombstone_newest > oldest)
 			seg->tombstones_due = true;
 }
 
 static void release_end(struct store *s, struct compaction *c)
 {
 	space_give_back(s, &c->spare);
+	tombstones_recheck(s, c);
 	for (size_t i = 0; i < c->nvictims; i++) {
-		tombstones_recheck(s, c, c->victims[i]);
 		segments_retire(&s->segs, c->victims[i]);
 		s->stats.released_segments++;
 	}
@@ -927,15 +935,31 @@ static void release_end(struct store *s, struct compaction *c)
 
 /* The steps, by phase. */
 
+/* Frees the blocks of a failed output here, so that compact_abandon() does not
+ * wait for that. */
+static int discard_if_failed(struct store *s, struct compaction *c, int r)
+{
+	struct segment *out = c->out;
+
+	if (r == 0 || out->file == NULL)
+		return r;
+	(void)!fs_unlink(s->fs, c->out_tmp);
+	if (out->base == NULL) {
+		file_close(out->file);
+		out->file = NULL;
+	}
+	return r;
+}
+
 int compact_run(struct store *s)
 {
 	struct compaction *c = s->work.compaction;
 
 	switch (c->phase) {
 	case COPY:
-		return copy_run(s, c);
+		return discard_if_failed(s, c, copy_run(s, c));
 	case FINISH:
-		return finish_run(s, c);
+		return discard_if_failed(s, c, finish_run(s, c));
 	case SWITCH:
 		switch_run(c);
 		break;

@@ -73,8 +73,11 @@ static int spare_run(struct store_task *task)
 			r = fill_zeros(spare->file, 0, spare->size);
 		if (r == 0)
 			r = fs_rename(fs, tmp, spare->path);
-		if (r != 0 && spare->file != NULL)
+		if (r != 0 && spare->file != NULL) {
 			(void)!fs_unlink(fs, tmp);
+			file_close(spare->file);
+			spare->file = NULL;
+		}
 		free(tmp);
 	}
 	if (space_is_short(r))
@@ -88,10 +91,6 @@ static void spare_end(struct store *s, struct store_task *task)
 		space_made(&s->space);
 	else if (task->short_of != 0)
 		space_note(s, task->short_of, task->spare.size, task->why);
-	if (task->result != 0) {
-		file_close(task->spare.file);
-		task->spare.file = NULL;
-	}
 	space_give_back(s, &task->spare);
 }
 

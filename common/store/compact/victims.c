@@ -31,22 +31,24 @@ struct candidate {
 /* The segment that names this one as its predecessor keeps its end until the
  * seal is on disk; so a segment may go only if its predecessor is sealed, or
  * gone. */
-static bool predecessor_settled(const struct store *s,
-				const struct segment *seg)
+static void note_unsealed_predecessors(struct store *s)
 {
-	SEGMENTS_FOREACH (other, &s->segs)
-		if (!segment_sealed(other) &&
-		    other->header.number == seg->header.prev_number)
-			return false;
-	return true;
+	SEGMENTS_FOREACH (seg, &s->segs)
+		seg->follows_unsealed = false;
+	SEGMENTS_FOREACH (before, &s->segs) {
+		if (segment_sealed(before)) /* all but a few */
+			continue;
+		SEGMENTS_FOREACH (seg, &s->segs)
+			if (seg->header.prev_number == before->header.number)
+				seg->follows_unsealed = true;
+	}
 }
 
-static bool may_go(const struct store *s, const struct segment *seg)
+static bool may_go(const struct segment *seg)
 {
 	return segment_full(seg) && !seg->victim && seg->durable == seg->tail &&
 	       seg->base != NULL && !seg->damaged &&
-	       (seg->failed || segment_sealed(seg)) &&
-	       predecessor_settled(s, seg);
+	       (seg->failed || segment_sealed(seg)) && !seg->follows_unsealed;
 }
 
 /* Headers of the new segment and of its records. */
@@ -149,7 +151,7 @@ static struct segment *choose_opaque(struct store *s)
 	if (retention_heals(s) || s->demand != NULL)
 		return NULL;
 	SEGMENTS_FOREACH (seg, &s->segs)
-		if (segment_is_opaque(seg) && may_go(s, seg) &&
+		if (segment_is_opaque(seg) && may_go(seg) &&
 		    hides_nothing(s, seg))
 			return seg;
 	return NULL;
@@ -199,7 +201,7 @@ static size_t choose_indexed(struct store *s, struct segment **victims,
 		return 0;
 	SEGMENTS_FOREACH (seg, &s->segs) {
 		if (!has_index(s, seg) ||
-		    !retention_may_go(s, seg, keep_from) || !may_go(s, seg))
+		    !retention_may_go(s, seg, keep_from) || !may_go(seg))
 			continue;
 		judge(&list[n], seg);
 		if (waste != 0 && !seg->failed && !seg->spoiled)
@@ -229,9 +231,12 @@ static size_t choose_indexed(struct store *s, struct segment **victims,
 
 size_t compact_choose(struct store *s, struct segment **victims, size_t max)
 {
-	struct segment *opaque = choose_opaque(s);
-	size_t n = choose_indexed(s, victims, max);
+	struct segment *opaque;
+	size_t n;
 
+	note_unsealed_predecessors(s);
+	opaque = choose_opaque(s);
+	n = choose_indexed(s, victims, max);
 	if (n == 0 && opaque != NULL)
 		victims[n++] = opaque;
 	return n;

@@ -147,6 +147,8 @@ void damage_find(struct store *s, struct segment *seg, uint64_t from)
 		log_search_damage(s, seg);
 		return;
 	}
+	if (s->health.ndamaged < DAMAGED_MAX)
+		segment_load(seg, from, seg->durable);
 	segment_index_read(&reader, seg->index);
 	while (s->health.ndamaged < DAMAGED_MAX &&
 	       (r = segment_index_next(&reader, &e)) == 1)

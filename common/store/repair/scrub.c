@@ -18,6 +18,7 @@
 
 struct store_scrub {
 	struct fs *fs;
+	const char *dir; /* the store's */
 	char *path;
 	uint64_t number, seed, end; /* of the segment */
 	uint64_t size;		    /* that its file is to have */
@@ -90,6 +91,7 @@ struct store_scrub *store_scrub_begin(struct store *s)
 		return NULL;
 	*job = (struct store_scrub){
 		.fs = s->fs,
+		.dir = s->dir,
 		.path = segment_path(s->dir, seg->header.number, SEGMENT_LOG),
 		.number = seg->header.number,
 		.seed = seg->seed,
@@ -194,6 +196,23 @@ static bool read_head(struct store_scrub *job)
 			       NULL);
 }
 
+/* The owner is going to search a damaged segment through its map, and should
+ * not have to wait for the disk. */
+static void load_file(const struct store_scrub *job, const char *path,
+		      uint64_t max)
+{
+	struct file *f = NULL;
+	const void *base;
+	uint64_t size;
+
+	if (path != NULL && fs_open(job->fs, path, FS_READ, &f) == 0 &&
+	    file_size(f, &size) == 0 && file_map(f, size, &base) == 0) {
+		file_load(f, base, size < max ? size : max);
+		file_unmap(f, base, size);
+	}
+	file_close(f);
+}
+
 void store_scrub_run(struct store_scrub *job)
 {
 	int r = fs_open(job->fs, job->path, FS_READ | FS_DIRECT, &job->file);
@@ -214,6 +233,14 @@ void store_scrub_run(struct store_scrub *job)
 		}
 	file_close(job->file);
 	free(job->window);
+	if (job->bad_from != 0 && !job->exhausted) {
+		char *index =
+			segment_path(job->dir, job->number, SEGMENT_INDEX);
+
+		load_file(job, job->path, job->end);
+		load_file(job, index, UINT64_MAX);
+		free(index);
+	}
 }
 
 /* ---- what was found ---- */

@@ -3,6 +3,7 @@
  * that goes through a file in order large requests in place of page faults.
  */
 #include "check/simfs/simfs.h"
+#include "store/repair/scrub.h"
 #include "store/store.h"
 #include "test.h"
 
@@ -20,6 +21,7 @@ static struct store *open_store(struct simfs *sim, bool on_demand)
 		.create = !on_demand,
 		.read_only = on_demand,
 		.on_demand = on_demand,
+		.scrub_rate = UINT64_MAX,
 		.segment_min = SEGMENT,
 		.segment_max = SEGMENT,
 	};
@@ -190,7 +192,30 @@ static void background_work_never_faults_on_the_owner(void)
 	simfs_free(sim);
 }
 
+static void the_owner_does_not_wait_for_a_segment_that_scrub_found_damaged(void)
+{
+	struct simfs *sim = filled();
+	struct store *s = open_store(sim, false);
+	struct store_scrub *job;
+	struct simfs_reads before;
+
+	CHECK_INT(simfs_damage(sim, "db/0000000000000001.log", 4096 + 200, 1),
+		  0);
+	simfs_evict(sim);
+	job = store_scrub_begin(s);
+	CHECK(job != NULL);
+	store_scrub_run(job);
+	before = simfs_reads(sim);
+	(void)store_scrub_end(s, job);
+	CHECK_INT(simfs_reads(sim).faults, before.faults);
+	CHECK(simfs_reads(sim).prefetched - before.prefetched <= 1);
+	CHECK_INT(store_damaged(s), 1);
+	CHECK_INT(store_close(s), 0);
+	simfs_free(sim);
+}
+
 TEST_MAIN(T(a_get_reads_only_its_pages),
 	  T(a_large_value_is_read_with_one_request), T(opening_reads_ahead),
 	  T(checking_reads_ahead), T(salvaging_reads_ahead),
-	  T(background_work_never_faults_on_the_owner))
+	  T(background_work_never_faults_on_the_owner),
+	  T(the_owner_does_not_wait_for_a_segment_that_scrub_found_damaged))
