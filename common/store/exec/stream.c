@@ -16,6 +16,8 @@
 
 #define BATCH 256u
 #define BATCH_BYTES (4u << 20)
+#define SAMPLES 8u /* per batch */
+#define COLD_BATCHES 64u
 
 struct stream_item {
 	struct slice key; /* lives as long as the merge */
@@ -29,6 +31,7 @@ struct stream {
 	size_t next, count;
 	struct slice passed; /* the key before batch[next]; empty: unknown */
 	bool ended;	     /* no batch follows */
+	unsigned cold;	     /* batches to prefetch without sampling */
 	uint64_t clock_ms;   /* for expiry: when the scan began */
 };
 
@@ -53,14 +56,16 @@ static bool is_resident(const struct store *s, const struct stream_item *item)
 }
 
 /* A system call per item would slow down a store that is in memory, so a sample
- * decides. */
-static void prefetch_batch(const struct store *s, const struct stream *st)
+ * decides. Few misses escape it, because one counts for many batches. */
+static void prefetch_batch(const struct store *s, struct stream *st)
 {
-	bool resident = true;
-
-	for (size_t i = 0; i < st->count && resident; i += BATCH / 8)
-		resident = is_resident(s, &st->batch[st->count - 1 - i]);
-	for (size_t i = 0; i < st->count && !resident; i++)
+	for (size_t i = 0; i < st->count && st->cold == 0; i += BATCH / SAMPLES)
+		if (!is_resident(s, &st->batch[st->count - 1 - i]))
+			st->cold = COLD_BATCHES;
+	if (st->cold == 0)
+		return;
+	st->cold--;
+	for (size_t i = 0; i < st->count; i++)
 		segment_prefetch(store_segment(s, st->batch[i].at),
 				 location_offset(st->batch[i].at),
 				 st->batch[i].size);

@@ -138,6 +138,126 @@ static void a_program_that_keeps_writing_compacts_before_it_ends(void)
 	leave();
 }
 
+#define KEYS 120000u
+#define BATCH 2000u
+
+static uint64_t change_batch(enum op op, unsigned first, unsigned step)
+{
+	static struct change changes[BATCH];
+	static char names[BATCH][16];
+	struct reply reply;
+
+	for (unsigned i = 0; i < BATCH; i++) {
+		struct slice key =
+			slice_str(name_of(first + i * step, names[i]));
+
+		changes[i] = op == OP_BULK_SET
+				     ? (struct change){.key = key, .value = key}
+				     : (struct change){.kind = CHANGE_DELETE,
+						       .key = key};
+	}
+	reply = execute(&(struct request){
+		.op = op, .changes = changes, .nchanges = BATCH});
+	CHECK_INT(reply.code, 0);
+	CHECK_INT(store_sync(s), 0);
+	return reply.count;
+}
+
+/* Each batch has keys from the whole range. */
+static void fill(void)
+{
+	begin();
+	open_as(SERVER);
+	for (unsigned i = 0; i < KEYS / BATCH; i++)
+		change_batch(OP_BULK_SET, i, KEYS / BATCH);
+	CHECK_INT(del("key0000001"), 1);
+	CHECK_INT(set_ttl("key0000002", slice_str("expired"), 1), 0);
+	leave();
+}
+
+static void a_dump_loads_no_keys_and_prefetches_its_values(void)
+{
+	struct request req = {
+		.op = OP_SCAN, .has_range = true, .reply_max = 100000};
+	struct buf cursor = {0};
+	unsigned next = 0;
+	char name[16];
+
+	fill();
+	open_as(READER);
+	simfs_evict(sim);
+	do {
+		struct reply reply;
+
+		req.cursor = buf_slice(&cursor);
+		reply = execute(&req);
+		CHECK_INT(reply.code, 0);
+		for (size_t i = 0; i < reply.nitems; i++) {
+			CHECK(slice_eq(reply.items[i].value,
+				       slice_str(name_of(next, name))));
+			next += next == 0 ? 3 : 1;
+		}
+		buf_clear(&cursor);
+		buf_append_slice(&cursor, reply.cursor);
+	} while (cursor.len != 0);
+	CHECK_INT(next, KEYS);
+	CHECK(simfs_reads(sim).faults * 4 < simfs_reads(sim).prefetched);
+	CHECK_INT(count_all(), KEYS - 2);
+	CHECK(s->demand != NULL && keydir_count(&s->keys) == 0);
+	buf_release(&cursor);
+	CHECK_INT(store_close(s), 0);
+}
+
+static void deleting_many_keys_loads_only_those(void)
+{
+	fill();
+	open_as(WRITER);
+	CHECK_INT(change_batch(OP_DELETE, 10, 1), BATCH);
+	CHECK_INT(change_batch(OP_DELETE, 10 + BATCH / 2, 1), BATCH / 2);
+	CHECK(missing("key0000010"));
+	CHECK(has("key0000009", "key0000009"));
+	CHECK_INT(count_all(), KEYS - 2 - BATCH * 3 / 2);
+	CHECK(s->demand != NULL && keydir_count(&s->keys) <= BATCH);
+	leave();
+}
+
+static uint64_t delete_prefix(const char *prefix)
+{
+	struct reply reply = execute(&(struct request){
+		.op = OP_DELETE,
+		.range.prefix = slice_str(prefix),
+		.has_range = true,
+	});
+
+	CHECK_INT(reply.code, 0);
+	CHECK_INT(store_sync(s), 0);
+	return reply.count;
+}
+
+static void deleting_a_prefix_loads_no_keys_and_frees_the_space(void)
+{
+	uint64_t before;
+
+	fill();
+	open_as(WRITER);
+	before = segments_used_bytes(&s->segs);
+	CHECK(has("key0000003", "key0000003"));
+	CHECK_INT(delete_prefix("key01000"), 100);
+	CHECK_INT(delete_prefix("key00"), 100000 - 2);
+	CHECK(missing("key0000003") && missing("key0100003"));
+	CHECK_INT(set("key0000004", "again"), 0);
+	CHECK(s->demand != NULL && keydir_count(&s->keys) == 1);
+	leave();
+	open_as(SERVER);
+	CHECK(segments_used_bytes(&s->segs) < before / 3);
+	CHECK_INT(count_all(), KEYS - 100100 + 1);
+	CHECK(has("key0000004", "again") && has("key0100100", "key0100100"));
+	CHECK_INT(store_close(s), 0);
+}
+
 TEST_MAIN(T(overwriting_a_large_value_leaves_little_garbage),
 	  T(many_large_values_are_merged_and_reclaimed),
-	  T(a_program_that_keeps_writing_compacts_before_it_ends))
+	  T(a_program_that_keeps_writing_compacts_before_it_ends),
+	  T(a_dump_loads_no_keys_and_prefetches_its_values),
+	  T(deleting_many_keys_loads_only_those),
+	  T(deleting_a_prefix_loads_no_keys_and_frees_the_space))
