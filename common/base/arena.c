@@ -40,8 +40,7 @@ static void block_free(struct arena_block *block)
 static void set_bytes(struct arena *a, size_t bytes)
 {
 	if (a->budget != NULL)
-		atomic_fetch_add(&a->budget->used[MEMORY_TRANSACTIONS],
-				 bytes - a->bytes);
+		memory_add(a->budget, MEMORY_TRANSACTIONS, bytes - a->bytes);
 	a->bytes = bytes;
 }
 

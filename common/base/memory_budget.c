@@ -80,8 +80,11 @@ size_t memory_room(const struct memory_budget *m)
 
 bool memory_is_exceeded(struct memory_budget *m)
 {
-	bool exceeded = memory_room(m) == 0;
+	struct memory_report report;
+	bool exceeded;
 
+	memory_report(m, &report);
+	exceeded = report.total - report.used[MEMORY_SEARCH] > m->limit;
 	atomic_store_explicit(&m->exceeded, exceeded, memory_order_relaxed);
 	return exceeded;
 }

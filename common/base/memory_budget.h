@@ -63,6 +63,13 @@ static inline void memory_set(struct memory_budget *m, enum memory_use use,
 	atomic_store_explicit(&m->used[use], bytes, memory_order_relaxed);
 }
 
+/* A decrease is the negated size. */
+static inline void memory_add(struct memory_budget *m, enum memory_use use,
+			      size_t bytes)
+{
+	atomic_fetch_add_explicit(&m->used[use], bytes, memory_order_relaxed);
+}
+
 static inline size_t memory_get(const struct memory_budget *m,
 				enum memory_use use)
 {
@@ -89,7 +96,8 @@ void memory_report(const struct memory_budget *m, struct memory_report *report);
 /* Bytes left below the limit. */
 size_t memory_room(const struct memory_budget *m);
 
-/* Also updates memory_budget.exceeded. */
+/* Whether the limit is exceeded even without the search index, which must not
+ * displace keys. Also updates memory_budget.exceeded. */
 bool memory_is_exceeded(struct memory_budget *m);
 
 /* Whether a request that holds `held` bytes may allocate `more`. Measures only

@@ -12,6 +12,8 @@
  */
 #include "search/engine.h"
 
+#include "store/memory.h"
+
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -182,8 +184,9 @@ struct sink {
 	int (*add)(struct sink *sink, struct part *p);
 	void *arg;
 	uint64_t left_out;
-	size_t room; /* see limit_room() */
-	bool full;   /* it has failed for lack of that */
+	struct memory_budget *budget; /* or NULL */
+	size_t room;		      /* see limit_room() */
+	bool full;		      /* it has failed for lack of that */
 };
 
 static int read_item(struct sink *sink, const struct stored_item *item,
@@ -219,6 +222,8 @@ static int read_item(struct sink *sink, const struct stored_item *item,
 	r = part_add(sink->open, sink->number, sink->slot, offset, item->value,
 		     sink->stemmer);
 	after += part_memory(sink->open);
+	if (sink->budget != NULL && after != before)
+		memory_add(sink->budget, MEMORY_SEARCH, after - before);
 	if (after > before)
 		sink->room -= MIN(sink->room, after - before);
 	else
@@ -304,6 +309,7 @@ static int read_segment(struct engine *e, const struct segment *seg)
 		.open = e->open,
 		.stemmer = e->stemmer,
 		.add = add_open,
+		.budget = store_memory_budget(e->store),
 		.arg = e,
 	};
 	int r = 0;
@@ -453,6 +459,7 @@ static struct job *read_job(struct engine *e, const struct segment *seg,
 		.number = seg->header.number,
 		.slot = seg->slot,
 		.add = add_own,
+		.budget = store_memory_budget(e->store),
 		.arg = job,
 		.room = limit_room(e),
 	};

@@ -30,6 +30,10 @@ struct keydir {
 	uint64_t next_expiry_ms;  /* none is earlier; UINT64_MAX: no TTLs */
 	uint64_t expiry_floor;	  /* see expiry_floor.c; 0: none */
 	uint64_t *created;	  /* versions; see keydir.c */
+	/* While loading: expiry times that are not in `expiries` yet, and about
+	 * how many bytes they will take there. See load.c. */
+	struct buf deferred;
+	size_t deferred_need;
 	struct hints hints;
 	store_watch_fn *watcher; /* may be NULL */
 	void *watcher_arg;
@@ -63,6 +67,13 @@ static inline bool keydir_get(const struct keydir *k, struct slice key,
 static inline uint64_t keydir_count(const struct keydir *k)
 {
 	return index_count(k->index) - k->deleted;
+}
+
+/* Bytes of the three indexes, without their free nodes. */
+static inline size_t keydir_memory_used(const struct keydir *k)
+{
+	return index_memory_used(k->index) + index_memory_used(k->system) +
+	       index_memory_used(k->expiries);
 }
 
 /* index_put() of the index that the key belongs into, with the hint's help. */

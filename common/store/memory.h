@@ -1,6 +1,6 @@
 /*
  * memory.h - a store under a memory limit (store_options.memory): what it
- * reports, which writes it refuses, and whether it fits when it is opened.
+ * reports, and which writes it refuses. load.h checks whether it fits at all.
  *
  * Without a limit, these functions refuse nothing.
  *
@@ -14,7 +14,7 @@
 
 struct memory_state {
 	uint64_t most_keys; /* high-water mark of the number of keys */
-	size_t spilled;	    /* see store_limit_load() */
+	size_t spilled;	    /* emptied while loading; see load.h */
 };
 
 /* store_options.memory. */
@@ -37,14 +37,5 @@ MUST_CHECK int store_admit(struct store *s, const struct change *changes,
 
 /* Whether store_admit() would refuse one more key. */
 bool store_refuses_keys(struct store *s);
-
-/*
- * For opening with store_options.must_fit. store_limit_load() follows each key
- * that is loaded. Whenever the key directory outgrows the limit, it notes the
- * size and empties the directory, so loading runs to its end in bounded memory.
- * store_check_fit() then returns KV_ENOMEM with the total.
- */
-MUST_CHECK int store_limit_load(struct store *s);
-MUST_CHECK int store_check_fit(const struct store *s);
 
 #endif

@@ -22,6 +22,7 @@
 #include "store/health.h"
 #include "store/history.h"
 #include "store/keydir.h"
+#include "store/load.h"
 #include "store/memory.h"
 #include "store/pipeline.h"
 #include "store/segments.h"

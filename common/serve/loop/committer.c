@@ -385,8 +385,10 @@ static void on_tick(uv_timer_t *timer)
 	gate_enter(c->gate);
 	if (!c->winding_down && !c->held)
 		more = store_expire(c->store, EXPIRE_MAX) == EXPIRE_MAX;
-	if (!c->winding_down && c->home->coord != NULL)
+	if (!c->winding_down && c->home->coord != NULL) {
 		coord_tick(c->home->coord, clock_monotonic_ms());
+		more = more || c->home->coord->backlog;
+	}
 	start_task(c);
 	wake_searches(c);
 	if (c->store != NULL && !store_is_in_steps(c->store))

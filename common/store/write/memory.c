@@ -5,8 +5,8 @@
  * three quarters of the limit. Up to seven eighths it may still grow by writes
  * that a full store needs: TTLs for existing keys, locks, and keys that replace
  * deleted ones. The last matter because scattered deletions leave gaps in the
- * leaves without freeing any. A store opens if it fits in the whole limit, so
- * one that was filled to either threshold restarts.
+ * leaves without freeing any. A store opens if it fits in the whole limit
+ * (load.c), so one that was filled to either threshold restarts.
  */
 #include "store/memory.h"
 
@@ -63,17 +63,6 @@ void store_trim_memory(struct store *s)
 
 /* ---- admission ---- */
 
-/* What counts against the thresholds. Opening fills the expiry index in key
- * order, not in its own, which can leave its leaves emptier than they are now.
- */
-static size_t charged(const struct store *s)
-{
-	size_t expiries = index_memory_used(s->keys.expiries);
-
-	return index_memory_used(s->keys.index) +
-	       index_memory_used(s->keys.system) + expiries + expiries / 4;
-}
-
 static size_t growth_max(const struct memory_budget *m)
 {
 	return m->limit / 8 * 7;
@@ -117,7 +106,7 @@ static bool has_room_for(struct store *s, const struct growth *g)
 
 	if (g->bytes <= 0)
 		return true;
-	return charged(s) + (size_t)g->bytes <=
+	return keydir_memory_used(&s->keys) + (size_t)g->bytes <=
 		       (replaces ? growth_max(m) : memory_data_max(m)) &&
 	       !(adds_keys && m->exceeded && memory_is_exceeded(m));
 }
@@ -177,7 +166,7 @@ int store_admit(struct store *s, const struct change *changes, size_t n)
 
 	if (m == NULL)
 		return 0;
-	used = charged(s);
+	used = keydir_memory_used(&s->keys);
 	note_keys(s, used);
 	for (const struct change *c = changes; c != changes + n; c++) {
 		if (c->kind != CHANGE_SET)
@@ -200,40 +189,4 @@ bool store_refuses_keys(struct store *s)
 	struct growth one = {.keys = 1, .bytes = KV_KEY_MAX};
 
 	return s->options.memory != NULL && !has_room_for(s, &one);
-}
-
-/* ---- opening ---- */
-
-int store_limit_load(struct store *s)
-{
-	size_t used;
-
-	if (!s->options.must_fit)
-		return 0;
-	used = keys_memory(s) + index_memory(s->keys.expiries);
-	if (used <= s->options.memory->limit)
-		return 0;
-	s->limit.spilled += charged(s);
-	return keydir_clear(&s->keys)
-		       ? 0
-		       : err_set(KV_ENOMEM, "out of memory for the index");
-}
-
-int store_check_fit(const struct store *s)
-{
-	size_t need = memory_mib(s->limit.spilled + charged(s));
-	bool in_cluster = s->ident.replicated || s->ident.registers;
-
-	if (s->limit.spilled == 0)
-		return 0;
-	return err_set(
-		KV_ENOMEM,
-		"'%s' does not fit in memory: its keys need about %zu MiB, and "
-		"--max-memory is %zu MiB; provide the memory for --max-memory "
-		"%zuM, or %s",
-		s->dir, need, memory_mib(s->options.memory->limit),
-		need + need / 2,
-		in_cluster ? "dump it with 'kv-get -d DIR --dump'"
-			   : "dump it with 'kv-get -d DIR --dump' and prune it "
-			     "with 'kv-del -d DIR'");
 }

@@ -1,0 +1,28 @@
+/*
+ * load.h - filling the key directory from keys in ascending order, within the
+ * memory limit.
+ *
+ * With store_options.must_fit, a directory that outgrows the limit is measured
+ * and emptied, so loading runs to its end in bounded memory and can report the
+ * total.
+ *
+ * Functions return 0 or KV_ENOMEM. Threads: the store's owner.
+ */
+#ifndef STORE_LOAD_H
+#define STORE_LOAD_H
+
+#include "store/store.h"
+
+/* The key that was just loaded has this expiry time. */
+MUST_CHECK int store_load_expiry(struct store *s, struct slice key,
+				 uint64_t expires_ms);
+
+/* After each key. It may replace the indexes. */
+MUST_CHECK int store_limit_load(struct store *s);
+
+/* After the last: builds the expiry index, or says how much memory is needed.
+ */
+MUST_CHECK int store_finish_load(struct store *s);
+#define store_check_fit store_finish_load
+
+#endif
