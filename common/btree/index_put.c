@@ -134,6 +134,11 @@ static unsigned leaf_cut(const struct source *src, const struct node *leaf,
 	unsigned m;
 
 	if (is_run(leaf, at)) {
+		/* The keys above an ascending run are cut off once, or they
+		 * would move along with it and take up room in each new leaf.
+		 */
+		if (at < leaf->n && halves_fit(src, at + 1))
+			return at + 1;
 		m = at == leaf->last ? at + 1 : at;
 		if (halves_fit(src, m))
 			return m;

@@ -116,6 +116,26 @@ static void sorted_puts_fill_their_nodes(void)
 	}
 }
 
+/* Keys that fill most of a leaf, and an ascending run just below them. */
+static void a_run_below_other_keys_fills_its_nodes(void)
+{
+	struct index *ix = index_new();
+	uint64_t old, n = 20000;
+	char space[32];
+	bool existed;
+
+	CHECK(ix != NULL);
+	for (uint64_t i = 0; i < 100 + n; i++)
+		CHECK_INT(index_put(ix,
+				    numbered(i < 100 ? n + i : i - 100, false,
+					     space),
+				    i, &existed, &old),
+			  0);
+	CHECK(bytes_per_key(ix) <= 22);
+	CHECK(index_verify(ix) == NULL);
+	index_free(ix);
+}
+
 static void memory_is_given_back_when_keys_go(void)
 {
 	struct index *ix = index_new();
@@ -270,7 +290,9 @@ static void a_delete_and_an_overwrite_need_no_memory(void)
 
 TEST_MAIN(T(scattered_keys_of_16_bytes_cost_at_most_40),
 	  T(putting_into_a_loaded_index_keeps_to_the_bound),
-	  T(sorted_puts_fill_their_nodes), T(memory_is_given_back_when_keys_go),
+	  T(sorted_puts_fill_their_nodes),
+	  T(a_run_below_other_keys_fills_its_nodes),
+	  T(memory_is_given_back_when_keys_go),
 	  T(leaves_that_become_sparse_are_merged),
 	  T(a_moving_window_does_not_grow),
 	  T(a_small_index_takes_little_memory),
