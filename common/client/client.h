@@ -39,6 +39,10 @@ typedef int client_item_fn(void *arg, const struct item *item);
 int client_scan(kv *db, const struct range *range, bool exact,
 		client_item_fn *fn, int (*after_page)(void *arg), void *arg);
 
+/* The same for keys only, including those whose values are damaged. */
+int client_scan_keys(kv *db, const struct range *range, client_item_fn *fn,
+		     void *arg);
+
 /* As kv_follow(), with the changes as the server sends them. `last`: no more
  * has come yet. NULL, about once a second: there was none. */
 typedef int client_change_fn(void *arg, const struct reply *change, bool last);
@@ -67,6 +71,11 @@ struct client_lag client_lag(const kv *db);
  * time, how many of its bytes were sent. It must not use the kv. */
 typedef void client_watch_fn(void *arg, size_t sent, size_t size);
 void client_watch(kv *db, client_watch_fn *fn, void *arg);
+
+/* Has fn called when a server reports that a count, a scan or a range delete
+ * has advanced to so many keys. It must not use the kv. NULL: no more. */
+typedef void client_progress_fn(void *arg, uint64_t keys);
+void client_on_progress(kv *db, client_progress_fn *fn, void *arg);
 
 /* The deadline of a time to live that begins now; 0 (for ever) stays 0. */
 uint64_t client_expiry(uint64_t ttl_ms);

@@ -111,6 +111,12 @@ void client_watch(kv *db, client_watch_fn *fn, void *arg)
 	db->transport->watch_arg = arg;
 }
 
+void client_on_progress(kv *db, client_progress_fn *fn, void *arg)
+{
+	db->transport->progress = fn;
+	db->transport->progress_arg = arg;
+}
+
 int client_ask(kv *db, const struct request *req, struct reply *reply)
 {
 	uint64_t deadline_ms = clock_monotonic_ms() + db->timeout_ms;

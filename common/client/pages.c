@@ -42,16 +42,17 @@ int client_damaged(const struct item *item)
 		       key_text(item->key, text));
 }
 
-/* Hands out a page; the text of the last damaged item goes to `damage`. */
+/* Hands out a page; the text of the last damaged item goes to `damage`. If
+ * that is NULL, damaged items are handed out too. */
 static int each_item(const struct reply *reply, client_item_fn *fn, void *arg,
-		     char damage[ERR_TEXT_MAX])
+		     char *damage)
 {
 	int r = 0;
 
 	for (size_t i = 0; r == 0 && i < reply->nitems; i++) {
 		const struct item *item = &reply->items[i];
 
-		if (!item->damaged) {
+		if (!item->damaged || damage == NULL) {
 			r = fn(arg, item);
 			continue;
 		}
@@ -61,8 +62,10 @@ static int each_item(const struct reply *reply, client_item_fn *fn, void *arg,
 	return r;
 }
 
-int client_scan(kv *db, const struct range *range, bool exact,
-		client_item_fn *fn, int (*after_page)(void *arg), void *arg)
+/* A page may be empty and still have a cursor. */
+static int scan(kv *db, const struct range *range, bool exact,
+		client_item_fn *fn, int (*after_page)(void *arg), void *arg,
+		char *damage)
 {
 	struct request req = {
 		.op = OP_SCAN,
@@ -72,7 +75,6 @@ int client_scan(kv *db, const struct range *range, bool exact,
 	};
 	struct buf cursor;
 	struct reply reply;
-	char damage[ERR_TEXT_MAX] = "";
 	bool more = true;
 	int r = 0;
 
@@ -96,8 +98,26 @@ int client_scan(kv *db, const struct range *range, bool exact,
 			r = after_page(arg);
 	}
 	buf_release(&cursor);
+	return r;
+}
+
+int client_scan(kv *db, const struct range *range, bool exact,
+		client_item_fn *fn, int (*after_page)(void *arg), void *arg)
+{
+	char damage[ERR_TEXT_MAX] = "";
+	int r = scan(db, range, exact, fn, after_page, arg, damage);
+
 	return r == 0 && damage[0] != '\0' ? err_set(KV_EDAMAGED, "%s", damage)
 					   : r;
+}
+
+int client_scan_keys(kv *db, const struct range *range, client_item_fn *fn,
+		     void *arg)
+{
+	struct range keys = *range;
+
+	keys.keys_only = true;
+	return scan(db, &keys, false, fn, NULL, arg, NULL);
 }
 
 struct scan_call {

@@ -19,7 +19,8 @@
  *
  * Time-outs count silence, not length. While a request or a reply is moving,
  * the deadline moves along; and the more a server has been given, the longer it
- * may take to carry it out, which it does without a word.
+ * may take to carry it out. A request that goes through a range asks for
+ * interim replies, each of which restarts the timeout.
  *
  * A page of a scan is a read too, but its snapshot lives in the server that
  * began it: it is never asked for on another connection.
@@ -70,6 +71,8 @@ struct remote {
 	struct socket socket;
 	struct buf out;
 	struct buf in;
+	size_t used;	     /* of `in`: interim replies that were handled */
+	bool lacks_progress; /* a server has refused request.wants_progress */
 	struct arena *arena;
 	/* Who writes, and how many writes there were; with several addresses.
 	 */
@@ -219,36 +222,62 @@ static int send_line(struct remote *r, uint64_t *deadline_ms, size_t *sent)
 	return e;
 }
 
-/* Reads up to the end of a line; 0 and *line without it, or errno. */
+/* Reads up to the end of the next line; 0 and *line without it, or errno. */
 static int receive_line(struct remote *r, uint64_t *deadline_ms,
 			struct slice *line)
 {
-	int e = 0;
+	size_t seen = 0;
+	const char *end;
 
-	buf_clear(&r->in);
-	while (e == 0) {
-		size_t had = r->in.len;
-		const char *end;
+	if (r->used != 0) {
+		r->in.len -= r->used;
+		memmove(r->in.data, r->in.data + r->used, r->in.len);
+		r->used = 0;
+	}
+	while (seen == r->in.len || (end = memchr(r->in.data + seen, '\n',
+						  r->in.len - seen)) == NULL) {
+		/* The reply is never there at once: look only when it is. */
+		int e = r->in.len == 0
+				? await(r, POLLIN, *deadline_ms, r->out.len)
+				: await_more(r, POLLIN, deadline_ms,
+					     r->out.len);
 		ssize_t n;
 
-		/* The reply is never there at once: look only when it is. */
-		e = had == 0 ? await(r, POLLIN, *deadline_ms, r->out.len)
-			     : await_more(r, POLLIN, deadline_ms, r->out.len);
 		if (e != 0)
-			break;
+			return e;
+		seen = r->in.len;
 		n = socket_read(&r->socket, &r->in);
 		if (n == 0)
 			return ECONNRESET;
-		if (n < 0) {
-			e = errno == EAGAIN ? 0 : errno;
-			continue;
-		}
-		end = memchr(r->in.data + had, '\n', (size_t)n);
-		if (end != NULL) {
-			*line = slice_of(r->in.data,
-					 (size_t)(end - r->in.data));
-			return 0;
-		}
+		if (n < 0 && errno != EAGAIN)
+			return errno;
+	}
+	*line = slice_of(r->in.data, (size_t)(end - r->in.data));
+	r->used = line->len + 1;
+	return 0;
+}
+
+/* Reads the final reply. 0 and the result of parsing it in *code, or errno. */
+static int receive_reply(struct remote *r, const struct request *req,
+			 uint64_t *deadline_ms, struct reply *reply, int *code)
+{
+	const struct transport *t = &r->transport;
+	uint64_t now = clock_monotonic_ms();
+	uint64_t silence_ms = *deadline_ms > now ? *deadline_ms - now : 0;
+	struct slice line;
+	int e;
+
+	buf_clear(&r->in);
+	r->used = 0;
+	while ((e = receive_line(r, deadline_ms, &line)) == 0) {
+		*code = json_reply_parse(r->arena, line, req->op, now_for(req),
+					 reply);
+		if (*code != 0 || !reply->unfinished)
+			break;
+		*deadline_ms =
+			MAX(*deadline_ms, clock_monotonic_ms() + silence_ms);
+		if (t->progress != NULL)
+			t->progress(t->progress_arg, reply->count);
 	}
 	return e;
 }
@@ -279,18 +308,18 @@ static int no_reply(struct remote *r, const struct request *req, int e,
 		       req->cursor.len != 0 ? " in the middle of a scan" : "");
 }
 
-/* One exchange on the open connection. *again: it failed in a way that allows
- * the same request to be sent on another connection. *deadline_ms moves. */
-static int exchange(struct remote *r, const struct request *req,
-		    uint64_t *deadline_ms, struct reply *reply, bool *again)
+/* One request and its reply on the open connection. *again: it failed in a way
+ * that allows the same request to be sent on another connection. *deadline_ms
+ * moves. */
+static int round_trip(struct remote *r, const struct request *req,
+		      uint64_t *deadline_ms, struct reply *reply, bool *again)
 {
-	struct slice line;
 	size_t sent = 0;
-	int e = send_line(r, deadline_ms, &sent), code;
+	int e = send_line(r, deadline_ms, &sent), code = 0;
 
 	/* A server that refuses a request half-way says why before it goes. */
 	if (e == 0 || e == EPIPE || e == ECONNRESET) {
-		int received = receive_line(r, deadline_ms, &line);
+		int received = receive_reply(r, req, deadline_ms, reply, &code);
 
 		e = received == 0 || e == 0 ? received : e;
 	}
@@ -302,10 +331,7 @@ static int exchange(struct remote *r, const struct request *req,
 		leave_node(r);
 		return code;
 	}
-	if (sent < r->out.len)
-		disconnect(r);
-	code = json_reply_parse(r->arena, line, req->op, now_for(req), reply);
-	if (code != 0)
+	if (sent < r->out.len || code != 0)
 		disconnect(r);
 	if (code != 0 && is_write(req))
 		return err_set(KV_EUNKNOWN,
@@ -313,6 +339,25 @@ static int exchange(struct remote *r, const struct request *req,
 			       "not have been applied",
 			       server_name(r));
 	return code;
+}
+
+/* An older server has done nothing, because it does not know that field. */
+static bool refuses(const struct reply *reply, const char *message)
+{
+	return reply->code == KV_EDATA && strcmp(reply->message, message) == 0;
+}
+
+/* The same, and again without interim replies if the server has none. */
+static int exchange(struct remote *r, const struct request *req,
+		    uint64_t *deadline_ms, struct reply *reply, bool *again)
+{
+	int code = round_trip(r, req, deadline_ms, reply, again);
+
+	if (code != 0 || !refuses(reply, "unknown field 'progress'") ||
+	    r->socket.fd < 0 || !json_request_drop_progress(&r->out))
+		return code;
+	r->lacks_progress = true;
+	return round_trip(r, req, deadline_ms, reply, again);
 }
 
 /* Whether the reply leaves hope that another node, or the same one a little
@@ -355,8 +400,7 @@ static int exchange_marked(struct remote *r, const struct request *req,
 {
 	int code = exchange(r, req, deadline_ms, reply, again);
 
-	if (code != 0 || reply->code != KV_EDATA ||
-	    strcmp(reply->message, "unknown field 'again'") != 0)
+	if (code != 0 || !refuses(reply, "unknown field 'again'"))
 		return code;
 	buf_clear(&r->out);
 	json_request_write(&r->out, req, now_for(req));
@@ -366,9 +410,10 @@ static int exchange_marked(struct remote *r, const struct request *req,
 }
 
 /* How much longer than others it may take. Each tag is a write of its own. */
-static uint64_t extra_ms(const struct request *req)
+static uint64_t extra_ms(const struct remote *r, const struct request *req)
 {
-	return (op_may_wait(req->op) ? req->wait_ms : 0) +
+	return r->out.len / BYTES_PER_MS +
+	       (op_may_wait(req->op) ? req->wait_ms : 0) +
 	       (req->per_tag ? req->nchanges : 0);
 }
 
@@ -441,7 +486,7 @@ static int ask_any(struct remote *r, const struct request *req,
 
 	for (size_t tries = 1;; tries++) {
 		bool again = false, passing;
-		uint64_t share, until;
+		uint64_t share, until, extra = extra_ms(r, req);
 
 		code = 0;
 		if (r->socket.fd < 0)
@@ -450,10 +495,10 @@ static int ask_any(struct remote *r, const struct request *req,
 			return unsure ? still_unknown(r) : code;
 		until = share = may_repeat(req) ? share_of(r, deadline_ms)
 						: deadline_ms;
-		until += extra_ms(req);
+		until += extra;
 		code = unsure ? exchange_marked(r, req, &until, reply, &again)
 			      : exchange(r, req, &until, reply, &again);
-		deadline_ms += until - share - extra_ms(req);
+		deadline_ms += until - share - extra;
 		passing = code == 0 && is_passing(reply);
 		if (passing && is_last_word(reply, tries >= r->addresses.count))
 			return code;
@@ -481,6 +526,14 @@ static int ask_any(struct remote *r, const struct request *req,
 	}
 }
 
+/* Its time grows with the store, not with its own size. */
+static bool may_take_long(const struct request *req)
+{
+	if (req->op == OP_DELETE || req->op == OP_BULK_SET)
+		return req->has_range || req->per_tag;
+	return req->op == OP_COUNT || req->op == OP_SCAN;
+}
+
 static int remote_ask(struct transport *t, const struct request *req,
 		      uint64_t deadline_ms, struct reply *reply)
 {
@@ -493,6 +546,7 @@ static int remote_ask(struct transport *t, const struct request *req,
 		named.once.client = slice_of(r->client, sizeof(r->client));
 		named.once.number = ++r->number;
 	}
+	named.wants_progress = may_take_long(req) && !r->lacks_progress;
 	buf_clear(&r->in); /* the reply before lived in it until now */
 	buf_trim(&r->in, BUFFER_KEPT);
 	buf_clear(&r->out);
@@ -502,7 +556,7 @@ static int remote_ask(struct transport *t, const struct request *req,
 	/* Between requests a server says nothing. */
 	if (r->socket.fd >= 0 && socket_is_stale(&r->socket))
 		disconnect(r);
-	deadline_ms += r->out.len / BYTES_PER_MS + extra_ms(req);
+	deadline_ms += extra_ms(r, req);
 	if (r->socket.fd < 0 && req->cursor.len != 0)
 		return no_reply(r, req, ECONNRESET, false);
 	code = cluster ? ask_any(r, &named, deadline_ms, reply)

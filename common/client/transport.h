@@ -41,6 +41,10 @@ struct transport {
 	 * of it was sent. NULL: nobody wants to know. */
 	void (*watch)(void *arg, size_t sent, size_t size);
 	void *watch_arg;
+	/* Called for each interim reply. NULL: they only restart the timeout.
+	 */
+	void (*progress)(void *arg, uint64_t keys);
+	void *progress_arg;
 	bool attached; /* the store has an index */
 };
 

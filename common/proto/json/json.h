@@ -60,11 +60,16 @@ void json_change_write(struct buf *out, const struct reply *reply,
 void json_request_write(struct buf *out, const struct request *req,
 			uint64_t now_ms);
 
+/* Removes "progress" from such a line. False: it has none. */
+bool json_request_drop_progress(struct buf *line);
+
 /*
  * Reads the reply to a request of kind `op`. An error that the server reports
  * is a success of this call, told by reply->code and reply->message. Fields
  * that are not known are ignored: servers may say more one day. Slices live as
  * with json_request_parse(); `after` is 0. A get leaves items[0].key empty.
+ *
+ * An interim reply (request.wants_progress) is `unfinished`, with a count.
  *
  * KV_EPROTO if the line is not such a reply, or KV_ENOMEM.
  */

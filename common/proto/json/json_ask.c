@@ -222,6 +222,8 @@ static void write_order(struct buf *out, const struct cluster_order *order)
 }
 
 /* What requests of many kinds may have. */
+#define LAST_MEMBER ",\"progress\":true"
+
 static void write_common(struct buf *out, const struct request *req)
 {
 	if (req->stale_ok)
@@ -236,6 +238,8 @@ static void write_common(struct buf *out, const struct request *req)
 		LITERAL(out, ",\"whole\":false");
 	if (req->debug_unreliable)
 		LITERAL(out, ",\"debug_unreliable\":true");
+	if (req->wants_progress)
+		LITERAL(out, LAST_MEMBER);
 }
 
 void json_request_write(struct buf *out, const struct request *req,
@@ -312,4 +316,17 @@ void json_request_write(struct buf *out, const struct request *req,
 	}
 	write_common(out, req);
 	LITERAL(out, "}\n");
+}
+
+bool json_request_drop_progress(struct buf *line)
+{
+	static const char end[] = LAST_MEMBER "}\n";
+	const size_t len = sizeof(end) - 1;
+
+	if (line->len < len ||
+	    memcmp(line->data + line->len - len, end, len) != 0)
+		return false;
+	line->len -= len;
+	LITERAL(line, "}\n");
+	return true;
 }

@@ -28,9 +28,9 @@ static int not_understood(int code)
 	return err_set(KV_EPROTO, "invalid reply from the server: %s", text);
 }
 
-static int demand(const struct json_fields *f, uint64_t fields)
+static int demand(const struct json_fields *f, field_set fields)
 {
-	return json_fields_only(f, UINT64_MAX, fields, "");
+	return json_fields_only(f, ~(field_set)0, fields, "");
 }
 
 /* The string with a NUL behind it. */
@@ -281,7 +281,7 @@ static int read_change(const struct json_fields *f, uint64_t now_ms,
 		       struct reply *reply)
 {
 	int code = json_fields_only(
-		f, UINT64_MAX, FIELD_BIT(FIELD_AT) | FIELD_BIT(FIELD_CHANGE),
+		f, ~(field_set)0, FIELD_BIT(FIELD_AT) | FIELD_BIT(FIELD_CHANGE),
 		"");
 
 	if (code == 0)
@@ -369,8 +369,13 @@ static int read_answer(struct answer *a)
 static int read_reply(struct answer *a)
 {
 	bool ok = false;
-	int code = demand(&a->f, FIELD_BIT(FIELD_OK));
+	int code;
 
+	a->reply->unfinished = !json_field_given(&a->f, FIELD_OK) &&
+			       json_field_given(&a->f, FIELD_PROGRESS);
+	if (a->reply->unfinished)
+		return read_number(a, FIELD_PROGRESS);
+	code = demand(&a->f, FIELD_BIT(FIELD_OK));
 	if (code == 0)
 		code = json_field_bool(&a->f, FIELD_OK, &ok);
 	if (code != 0)

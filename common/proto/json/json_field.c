@@ -13,41 +13,74 @@
 
 #define WHOLE_MAX 9007199254740992.0 /* 2^53 */
 
-_Static_assert(FIELDS <= 64, "each field has a bit");
+_Static_assert(FIELDS <= 128, "each field has a bit");
 
 static const char *const names[FIELDS] = {
-	[FIELD_OP] = "op",	     [FIELD_KEY] = "key",
-	[FIELD_VALUE] = "value",     [FIELD_PREFIX] = "prefix",
-	[FIELD_FROM] = "from",	     [FIELD_REPLACE] = "replace",
-	[FIELD_QUERY] = "query",     [FIELD_TO] = "to",
-	[FIELD_ID] = "id",	     [FIELD_VERSION] = "version",
-	[FIELD_KEYS] = "keys",	     [FIELD_ITEMS] = "items",
-	[FIELD_TTL] = "ttl",	     [FIELD_EXPIRES_MS] = "expires_ms",
-	[FIELD_IF] = "if",	     [FIELD_IF_VERSION] = "if_version",
-	[FIELD_DELETE] = "delete",   [FIELD_LIMIT] = "limit",
-	[FIELD_REVERSE] = "reverse", [FIELD_KEYS_ONLY] = "keys_only",
-	[FIELD_CURSOR] = "cursor",   [FIELD_DEBUG] = "debug_unreliable",
-	[FIELD_NODE] = "node",	     [FIELD_ADDRESS] = "address",
-	[FIELD_NODES] = "nodes",     [FIELD_CLIENT] = "client",
-	[FIELD_NUMBER] = "number",   [FIELD_AGAIN] = "again",
-	[FIELD_STALE] = "stale",     [FIELD_OFFSET] = "offset",
-	[FIELD_TOP_K] = "top_k",     [FIELD_ANY] = "any",
-	[FIELD_FUZZY] = "fuzzy",     [FIELD_HYBRID] = "hybrid",
-	[FIELD_VALUES] = "values",   [FIELD_SNIPPETS] = "snippets",
-	[FIELD_MARK] = "mark",	     [FIELD_UNMARK] = "unmark",
-	[FIELD_BY] = "by",	     [FIELD_OK] = "ok",
-	[FIELD_FOUND] = "found",     [FIELD_DAMAGED] = "damaged",
-	[FIELD_RESULTS] = "results", [FIELD_DELETED] = "deleted",
-	[FIELD_STORED] = "stored",   [FIELD_COUNT] = "count",
-	[FIELD_TOTAL] = "total",     [FIELD_SCORE] = "score",
-	[FIELD_SNIPPET] = "snippet", [FIELD_LENGTH] = "length",
-	[FIELD_INFO] = "info",	     [FIELD_ERROR] = "error",
-	[FIELD_MESSAGE] = "message", [FIELD_FINAL] = "final",
-	[FIELD_ITEM] = "item",	     [FIELD_LAG] = "lag",
-	[FIELD_TOKEN] = "token",     [FIELD_WHOLE] = "whole",
-	[FIELD_LOCK] = "lock",	     [FIELD_WAIT] = "wait_ms",
-	[FIELD_LAG_MS] = "lag_ms",   [FIELD_AFTER] = "after",
-	[FIELD_AT] = "at",	     [FIELD_CHANGE] = "change",
+	[FIELD_OP] = "op",
+	[FIELD_KEY] = "key",
+	[FIELD_VALUE] = "value",
+	[FIELD_PREFIX] = "prefix",
+	[FIELD_FROM] = "from",
+	[FIELD_REPLACE] = "replace",
+	[FIELD_QUERY] = "query",
+	[FIELD_TO] = "to",
+	[FIELD_ID] = "id",
+	[FIELD_VERSION] = "version",
+	[FIELD_KEYS] = "keys",
+	[FIELD_ITEMS] = "items",
+	[FIELD_TTL] = "ttl",
+	[FIELD_EXPIRES_MS] = "expires_ms",
+	[FIELD_IF] = "if",
+	[FIELD_IF_VERSION] = "if_version",
+	[FIELD_DELETE] = "delete",
+	[FIELD_LIMIT] = "limit",
+	[FIELD_REVERSE] = "reverse",
+	[FIELD_KEYS_ONLY] = "keys_only",
+	[FIELD_CURSOR] = "cursor",
+	[FIELD_DEBUG] = "debug_unreliable",
+	[FIELD_NODE] = "node",
+	[FIELD_ADDRESS] = "address",
+	[FIELD_NODES] = "nodes",
+	[FIELD_CLIENT] = "client",
+	[FIELD_NUMBER] = "number",
+	[FIELD_AGAIN] = "again",
+	[FIELD_STALE] = "stale",
+	[FIELD_OFFSET] = "offset",
+	[FIELD_TOP_K] = "top_k",
+	[FIELD_ANY] = "any",
+	[FIELD_FUZZY] = "fuzzy",
+	[FIELD_HYBRID] = "hybrid",
+	[FIELD_VALUES] = "values",
+	[FIELD_SNIPPETS] = "snippets",
+	[FIELD_MARK] = "mark",
+	[FIELD_UNMARK] = "unmark",
+	[FIELD_BY] = "by",
+	[FIELD_OK] = "ok",
+	[FIELD_FOUND] = "found",
+	[FIELD_DAMAGED] = "damaged",
+	[FIELD_RESULTS] = "results",
+	[FIELD_DELETED] = "deleted",
+	[FIELD_STORED] = "stored",
+	[FIELD_COUNT] = "count",
+	[FIELD_TOTAL] = "total",
+	[FIELD_SCORE] = "score",
+	[FIELD_SNIPPET] = "snippet",
+	[FIELD_LENGTH] = "length",
+	[FIELD_INFO] = "info",
+	[FIELD_ERROR] = "error",
+	[FIELD_MESSAGE] = "message",
+	[FIELD_FINAL] = "final",
+	[FIELD_ITEM] = "item",
+	[FIELD_LAG] = "lag",
+	[FIELD_TOKEN] = "token",
+	[FIELD_WHOLE] = "whole",
+	[FIELD_LOCK] = "lock",
+	[FIELD_WAIT] = "wait_ms",
+	[FIELD_LAG_MS] = "lag_ms",
+	[FIELD_AFTER] = "after",
+	[FIELD_AT] = "at",
+	[FIELD_CHANGE] = "change",
+	[FIELD_PROGRESS] = "progress",
 };
 
 int json_refuse(const struct json_place *place, int code, const char *fmt, ...)
@@ -157,21 +190,30 @@ int json_fields_read(struct json_fields *f, struct arena *a, struct slice line,
 	return read_fields(f, &r);
 }
 
-int json_fields_only(const struct json_fields *f, uint64_t allowed,
-		     uint64_t required, const char *what)
+static enum json_field first_field(field_set fields)
 {
-	uint64_t extra = f->have & ~allowed, lacking = required & ~f->have;
+	int i = 0;
+
+	while ((fields & FIELD_BIT(i)) == 0)
+		i++;
+	return (enum json_field)i;
+}
+
+int json_fields_only(const struct json_fields *f, field_set allowed,
+		     field_set required, const char *what)
+{
+	field_set extra = f->have & ~allowed, lacking = required & ~f->have;
 	enum json_field field;
 
 	if (extra != 0) {
-		field = (enum json_field)__builtin_ctzll(extra);
+		field = first_field(extra);
 		return json_refuse(&f->place, KV_EDATA,
 				   "'%s%s' is not allowed in %s", names[field],
 				   suffix(f, field), what);
 	}
 	if (lacking != 0)
 		return json_refuse(&f->place, KV_EDATA, "'%s' is missing",
-				   names[__builtin_ctzll(lacking)]);
+				   names[first_field(lacking)]);
 	return 0;
 }
 
@@ -427,7 +469,7 @@ int json_field_condition(const struct json_fields *f, struct change *c)
 /* One that deletes, or only has a condition, needs no value. */
 static int read_kind(const struct json_fields *f, struct change *out)
 {
-	const uint64_t value = FIELD_BIT(FIELD_VALUE) | FIELD_DEADLINE;
+	const field_set value = FIELD_BIT(FIELD_VALUE) | FIELD_DEADLINE;
 	bool deletes = false;
 	int code = json_field_bool(f, FIELD_DELETE, &deletes);
 
@@ -441,15 +483,15 @@ static int read_kind(const struct json_fields *f, struct change *out)
 	else if ((f->have & value) == 0 && (f->have & FIELD_CONDITION) != 0)
 		out->kind = CHANGE_NOTHING;
 	else
-		return json_fields_only(f, UINT64_MAX, FIELD_BIT(FIELD_VALUE),
-					"a record");
+		return json_fields_only(f, ~(field_set)0,
+					FIELD_BIT(FIELD_VALUE), "a record");
 	return 0;
 }
 
 int json_record_read(const struct json_fields *f, uint64_t now_ms,
 		     struct change *out)
 {
-	const uint64_t usual = FIELD_BIT(FIELD_KEY) | FIELD_BIT(FIELD_VALUE);
+	const field_set usual = FIELD_BIT(FIELD_KEY) | FIELD_BIT(FIELD_VALUE);
 	int code = json_fields_only(f,
 				    usual | FIELD_DEADLINE | FIELD_CONDITION |
 					    FIELD_BIT(FIELD_DELETE),

@@ -53,6 +53,7 @@ enum json_field {
 	FIELD_WHOLE,
 	FIELD_WAIT,
 	FIELD_AFTER,
+	FIELD_PROGRESS,
 	/* Of replies */
 	FIELD_OK,
 	FIELD_FOUND,
@@ -76,7 +77,9 @@ enum json_field {
 	FIELDS,
 };
 
-#define FIELD_BIT(field) ((uint64_t)1 << (field))
+typedef unsigned __int128 field_set;
+
+#define FIELD_BIT(field) ((field_set)1 << (field))
 #define FIELD_DEADLINE (FIELD_BIT(FIELD_TTL) | FIELD_BIT(FIELD_EXPIRES_MS))
 #define FIELD_CONDITION (FIELD_BIT(FIELD_IF) | FIELD_BIT(FIELD_IF_VERSION))
 
@@ -91,8 +94,8 @@ struct json_fields {
 	struct arena *arena;
 	struct json_place place;
 	bool lenient; /* fields that are not known are ignored: in replies */
-	uint64_t have;
-	uint64_t base64;	      /* given under the name with 64 */
+	field_set have;
+	field_set base64;	      /* given under the name with 64 */
 	struct json_value at[FIELDS]; /* where `have` has the bit */
 };
 
@@ -103,8 +106,8 @@ int json_fields_read(struct json_fields *f, struct arena *a, struct slice line,
 
 /* Refuses fields outside `allowed` and demands those of `required`; `what` is
  * what they belong to, in quotes where it is a name. */
-int json_fields_only(const struct json_fields *f, uint64_t allowed,
-		     uint64_t required, const char *what);
+int json_fields_only(const struct json_fields *f, field_set allowed,
+		     field_set required, const char *what);
 
 static inline bool json_field_given(const struct json_fields *f,
 				    enum json_field field)

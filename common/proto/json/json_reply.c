@@ -236,7 +236,10 @@ void json_reply_write(struct buf *out, const struct reply *reply,
 		buf_append_slice(out, id);
 		buf_append_char(out, ',');
 	}
-	if (reply->code == 0) {
+	if (reply->code == 0 && reply->unfinished) {
+		LITERAL(out, "\"progress\":");
+		buf_append_u64(out, reply->count);
+	} else if (reply->code == 0) {
 		write_done(out, reply, now_ms);
 		write_stale(out, reply);
 	} else {

@@ -19,6 +19,7 @@
 #define STALE FIELD_BIT(FIELD_STALE)
 #define TOKEN FIELD_BIT(FIELD_TOKEN)
 #define WHOLE FIELD_BIT(FIELD_WHOLE)
+#define PROGRESS FIELD_BIT(FIELD_PROGRESS)
 /* What goes with every write. */
 #define WRITE                                               \
 	(FIELD_BIT(FIELD_DEBUG) | FIELD_BIT(FIELD_CLIENT) | \
@@ -198,11 +199,11 @@ static int read_auth(struct parse *p)
 
 static int read_delete(struct parse *p)
 {
-	uint64_t which = p->f.have & (KEY | KEYS | PREFIX);
+	field_set which = p->f.have & (KEY | KEYS | PREFIX);
 	struct request *req = p->req;
 	int code;
 
-	if (__builtin_popcountll(which) != 1)
+	if (which != KEY && which != KEYS && which != PREFIX)
 		return err_set(KV_EDATA, "'delete' takes exactly one of 'key', "
 					 "'keys' and 'prefix'");
 	if (which != KEY && (p->f.have & FIELD_CONDITION))
@@ -336,8 +337,8 @@ static int read_search(struct parse *p)
 static const struct op_rule {
 	struct slice name;
 	const char *shown;
-	uint64_t allowed; /* besides "op" and "id" */
-	uint64_t required;
+	field_set allowed; /* besides "op" and "id" */
+	field_set required;
 	int (*read)(struct parse *p); /* NULL: no members of its own */
 	enum op op;
 	enum cluster_order_kind order;
@@ -345,17 +346,20 @@ static const struct op_rule {
 	{OP("get"), KEY | STALE, KEY, read_get, OP_GET, 0},
 	{OP("set"), SET | VALUE, KEY | VALUE, read_set, OP_SET, 0},
 	{OP("mget"), KEYS | STALE, KEYS, read_keys, OP_MGET, 0},
-	{OP("delete"), KEY | KEYS | PREFIX | FIELD_CONDITION | WRITE | WHOLE, 0,
+	{OP("delete"),
+	 KEY | KEYS | PREFIX | FIELD_CONDITION | WRITE | WHOLE | PROGRESS, 0,
 	 read_delete, OP_DELETE, 0},
 	{OP("add"), SET | BY, KEY | BY, read_set, OP_ADD, 0},
 	{OP("append"), SET | VALUE, KEY | VALUE, read_set, OP_APPEND, 0},
 	{OP("push"), PREFIX | VALUE | FIELD_DEADLINE | WRITE, PREFIX | VALUE,
 	 read_push, OP_PUSH, 0},
 	{OP("touch"), SET, KEY, read_set, OP_TOUCH, 0},
-	{OP("bulk_set"), ITEMS | FIELD_BIT(FIELD_REPLACE) | WRITE | WHOLE,
-	 ITEMS, read_items, OP_BULK_SET, 0},
-	{OP("scan"), RANGE | PAGE | STALE, 0, read_range, OP_SCAN, 0},
-	{OP("count"), RANGE | STALE, 0, read_range, OP_COUNT, 0},
+	{OP("bulk_set"),
+	 ITEMS | FIELD_BIT(FIELD_REPLACE) | WRITE | WHOLE | PROGRESS, ITEMS,
+	 read_items, OP_BULK_SET, 0},
+	{OP("scan"), RANGE | PAGE | STALE | PROGRESS, 0, read_range, OP_SCAN,
+	 0},
+	{OP("count"), RANGE | STALE | PROGRESS, 0, read_range, OP_COUNT, 0},
 	{OP("follow"), PREFIX | FIELD_BIT(FIELD_AFTER), 0, read_follow,
 	 OP_FOLLOW, 0},
 	{OP("search_full_text"),
@@ -455,6 +459,9 @@ static int read_extras(struct parse *p)
 	if (code == 0)
 		code = json_field_bool(&p->f, FIELD_STALE, &req->stale_ok);
 	if (code == 0)
+		code = json_field_bool(&p->f, FIELD_PROGRESS,
+				       &req->wants_progress);
+	if (code == 0)
 		code = json_field_client(&p->f, &req->once.client);
 	if (code == 0)
 		code = json_field_count(&p->f, FIELD_NUMBER, &req->once.number);
@@ -498,7 +505,7 @@ static int refuse_id(const struct json_value *v)
 int json_request_parse(struct arena *a, struct slice line, uint64_t now_ms,
 		       struct request *req, struct slice *id)
 {
-	const uint64_t always = FIELD_BIT(FIELD_OP) | FIELD_BIT(FIELD_ID);
+	const field_set always = FIELD_BIT(FIELD_OP) | FIELD_BIT(FIELD_ID);
 	const struct op_rule *rule = NULL;
 	struct parse p;
 	int code;

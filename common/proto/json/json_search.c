@@ -176,8 +176,9 @@ static int read_text_of(const struct json_fields *f, struct search_hit *hit)
 
 static int read_hit(const struct json_fields *f, struct search_hit *hit)
 {
-	const uint64_t required = FIELD_BIT(FIELD_KEY) | FIELD_BIT(FIELD_SCORE);
-	int code = json_fields_only(f, UINT64_MAX, required, "");
+	const field_set required =
+		FIELD_BIT(FIELD_KEY) | FIELD_BIT(FIELD_SCORE);
+	int code = json_fields_only(f, ~(field_set)0, required, "");
 
 	*hit = (struct search_hit){.score = NAN};
 	if (code == 0 && f->at[FIELD_SCORE].type == '0')
@@ -199,8 +200,8 @@ int json_hits_read(const struct json_fields *f, struct reply *reply)
 	struct json_value member;
 	struct json_fields hit;
 	struct json_list l;
-	int code =
-		json_fields_only(f, UINT64_MAX, FIELD_BIT(FIELD_RESULTS), "");
+	int code = json_fields_only(f, ~(field_set)0, FIELD_BIT(FIELD_RESULTS),
+				    "");
 
 	if (code == 0)
 		code = json_field_count(f, FIELD_TOTAL, &reply->count);

@@ -25,6 +25,8 @@
 #define HALF "half"	  /* send half a line, then close */
 #define AND_CLOSE "+"	  /* before a line: close after it */
 
+#define SLOWLY "~" /* before lines: a moment passes before each */
+
 #define STEPS_MAX 8
 
 static struct {
@@ -79,6 +81,15 @@ static bool read_request(int fd)
 	return false;
 }
 
+static void say_slowly(int fd, const char *lines)
+{
+	for (const char *end; (end = strchr(lines, '\n')) != NULL;
+	     lines = end + 1) {
+		usleep(MOMENT_US);
+		(void)!send(fd, lines, (size_t)(end - lines) + 1, MSG_NOSIGNAL);
+	}
+}
+
 /* Waits until the client has gone. */
 static void await_end(int fd)
 {
@@ -102,7 +113,9 @@ static void *serve(void *arg)
 			break;
 		if (!read_request(fd))
 			break;
-		if (strcmp(step, SILENCE) == 0)
+		if (step[0] == SLOWLY[0])
+			say_slowly(fd, step + 1);
+		if (strcmp(step, SILENCE) == 0 || step[0] == SLOWLY[0])
 			await_end(fd);
 		else if (strcmp(step, HALF) == 0)
 			say(fd, "{\"ok\":tr");
@@ -525,7 +538,90 @@ static void what_moves_may_take_longer_than_the_timeout(void)
 	CHECK_INT(server_stop(db), 1);
 }
 
-TEST_MAIN(T(what_moves_may_take_longer_than_the_timeout),
+#define PROGRESS "{\"progress\":5}\n"
+#define FIVE_TIMES(text) text text text text text
+#define COUNTED "{\"ok\":true,\"count\":7}\n"
+
+static int count(kv *db)
+{
+	uint64_t n = 0;
+	int r = kv_count(db, &(struct kv_range){0}, &n);
+
+	return r != 0 ? r : (int)n;
+}
+
+/* Longer than the first node's share of the time, too. */
+static void interim_replies_restart_the_timeout(void)
+{
+	char addresses[200];
+	struct kv_options o = {.address = addresses, .timeout_ms = 1000};
+	kv *db = NULL;
+
+	SERVER(SLOWLY FIVE_TIMES(FIVE_TIMES(PROGRESS)) COUNTED);
+	snprintf(addresses, sizeof(addresses), "127.0.0.1:1,%s",
+		 server.address);
+	CHECK_INT(kv_open(&db, &o), 0);
+	CHECK_INT(count(db), 7);
+	CHECK_INT(server_stop(db), 1);
+	CHECK_STR(server.last, "{\"op\":\"count\",\"progress\":true}");
+}
+
+static void interim_replies_may_come_with_the_final_one(void)
+{
+	kv *db;
+
+	SERVER(PROGRESS PROGRESS COUNTED, FOUND);
+	db = client(5000);
+	CHECK_INT(count(db), 7);
+	CHECK_INT(get(db), 0);
+	CHECK_INT(server_stop(db), 2);
+}
+
+static void silence_after_an_interim_reply_times_out(void)
+{
+	kv *db;
+
+	SERVER(SLOWLY PROGRESS);
+	db = client(200);
+	CHECK_INT(count(db), KV_ETIMEOUT);
+	CHECK_INT(server_stop(db), 1);
+}
+
+static void an_older_server_is_asked_for_progress_once(void)
+{
+	kv *db;
+
+	SERVER("{\"ok\":false,\"error\":\"BADREQUEST\",\"message\":"
+	       "\"unknown field 'progress'\"}\n",
+	       COUNTED, COUNTED);
+	db = client(5000);
+	CHECK_INT(count(db), 7);
+	CHECK_INT(count(db), 7);
+	CHECK_INT(server_stop(db), 3);
+	CHECK_STR(server.last, "{\"op\":\"count\"}");
+}
+
+static void a_scan_goes_on_after_an_empty_page(void)
+{
+	struct kv_range two = {.limit = 2};
+	struct buf seen = {0};
+	kv *db;
+
+	SERVER(PAGE, "{\"ok\":true,\"items\":[],\"cursor\":\"c2\"}\n",
+	       LAST_PAGE);
+	db = client(5000);
+	CHECK_INT(kv_scan(db, &two, append_record, &seen), 0);
+	CHECK(slice_eq(buf_slice(&seen), slice_str("a1b2")));
+	buf_release(&seen);
+	CHECK_INT(server_stop(db), 3);
+}
+
+TEST_MAIN(T(interim_replies_restart_the_timeout),
+	  T(interim_replies_may_come_with_the_final_one),
+	  T(silence_after_an_interim_reply_times_out),
+	  T(an_older_server_is_asked_for_progress_once),
+	  T(a_scan_goes_on_after_an_empty_page),
+	  T(what_moves_may_take_longer_than_the_timeout),
 	  T(a_value_comes_with_its_version), T(a_missing_key_is_not_found),
 	  T(an_error_of_the_server_keeps_its_words),
 	  T(a_read_without_a_reply_times_out),
