@@ -22,7 +22,7 @@
 #include <unistd.h>
 
 struct shown {
-	struct progress bar;
+	struct progress_line bar;
 	struct out history;
 	bool recording; /* into it */
 	char *server;	/* the path of the program to test */

@@ -23,7 +23,7 @@ static const struct part {
 #define PARTS (sizeof(parts) / sizeof(*parts))
 
 struct watch {
-	struct progress bar;
+	struct progress_line bar;
 	uint64_t before; /* states of the parts that are done */
 };
 

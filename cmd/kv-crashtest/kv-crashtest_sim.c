@@ -132,7 +132,7 @@ static bool run_seed(const struct crashtest *job, uint64_t seed,
 int crashtest_sim(const struct crashtest *job, struct out *out)
 {
 	struct totals totals = {.seeds = 0};
-	struct progress bar;
+	struct progress_line bar;
 	bool failed = false;
 	int r = 0;
 

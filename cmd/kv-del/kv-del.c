@@ -4,7 +4,9 @@
 #include "program.h"
 
 #include "base/parse.h"
+#include "cli/delete_chunks.h"
 #include "cli/options.h"
+#include "cli/progress.h"
 #include "cli/records.h"
 #include "client/client.h"
 
@@ -14,11 +16,12 @@
 
 #define HELP                                                                   \
 	"usage: kv-del [options] KEY...\n"                                     \
-	"       kv-del [options] [-f] --prefix P\n"                            \
+	"       kv-del [options] [-f] --prefix P [--chunk N]\n"                \
 	"\n"                                                                   \
 	"Deletes the KEYs atomically. Exits 1 if none of them existed.\n"      \
 	"\n"                                                                   \
 	"  -p, --prefix P         delete all keys that begin with P\n"         \
+	"      --chunk N          delete them N at a time, not atomically\n"   \
 	"  -f, --force            do not prompt, and allow an empty P (every " \
 	"key)\n"                                                               \
 	"  -c, --count            print the number of keys deleted\n"          \
@@ -31,10 +34,17 @@
 
 #define SHORT_OPTIONS "p:fc" CLIENT_OPTIONS_SHORT
 
-enum { OPT_IF_VERSION = 256, OPT_PER_TAG, OPT_FENCED, OPT_DEBUG_UNRELIABLE };
+enum {
+	OPT_IF_VERSION = 256,
+	OPT_CHUNK,
+	OPT_PER_TAG,
+	OPT_FENCED,
+	OPT_DEBUG_UNRELIABLE
+};
 
 static const struct option long_options[] = {
 	{"prefix", required_argument, NULL, 'p'},
+	{"chunk", required_argument, NULL, OPT_CHUNK},
 	{"force", no_argument, NULL, 'f'},
 	{"count", no_argument, NULL, 'c'},
 	{"if-version", required_argument, NULL, OPT_IF_VERSION},
@@ -48,6 +58,8 @@ struct job {
 	struct kv_options where;
 	struct request req;
 	struct change each; /* what is done with a KEY */
+	uint64_t chunk;	    /* 0: one atomic write */
+	uint64_t total;	    /* keys with the prefix, if they were counted */
 	bool force, count, fenced;
 };
 
@@ -58,6 +70,9 @@ static int take_option(struct job *job, int letter)
 		job->req.range.prefix = slice_str(optarg);
 		job->req.has_range = true;
 		return 0;
+	case OPT_CHUNK:
+		return parse_number("--chunk", optarg, 1, DELETE_CHUNK_MAX,
+				    &job->chunk);
 	case 'f':
 		job->force = true;
 		return 0;
@@ -98,6 +113,8 @@ static int take_keys(struct job *job, char **keys, size_t count)
 					  "use --force to delete them all");
 	if (!job->req.has_range && count == 0)
 		return err_set(KV_EUSAGE, "missing KEY or --prefix");
+	if (job->chunk != 0 && !job->req.has_range)
+		return err_set(KV_EUSAGE, "--chunk requires --prefix");
 	if (job->each.condition == KV_IF_VERSION && count != 1)
 		return err_set(KV_EUSAGE,
 			       "--if-version requires exactly one KEY");
@@ -113,23 +130,38 @@ static int take_keys(struct job *job, char **keys, size_t count)
 	return r;
 }
 
+/* A request that is shown on the terminal if it takes long. */
+static int ask_server(kv *db, const struct request *req, uint64_t *count)
+{
+	struct progress_line progress;
+	struct reply reply;
+	int r;
+
+	progress_begin_quietly(&progress, STDERR_FILENO);
+	client_on_progress(db, progress_on_keys, &progress);
+	r = client_ask(db, req, &reply);
+	client_on_progress(db, NULL, NULL);
+	progress_erase(&progress);
+	*count = r == 0 ? reply.count : 0;
+	return r;
+}
+
 /* Asks the person at the terminal; 0 to go on, KV_ENOTFOUND to leave it. */
-static int ask_person(const struct job *job, kv *db)
+static int ask_person(struct job *job, kv *db)
 {
 	struct slice prefix = job->req.range.prefix;
-	struct kv_range range = {
-		.prefix = prefix.data,
-		.prefix_len = prefix.len,
-	};
+	struct request req = {
+		.op = OP_COUNT, .range.prefix = prefix, .has_range = true};
 	char answer[16] = "";
 	struct buf shown;
 	uint64_t count;
-	int r = kv_count(db, &range, &count);
+	int r = ask_server(db, &req, &count);
 
 	if (r != 0)
 		return r;
 	if (count == 0)
 		return KV_ENOTFOUND;
+	job->total = count;
 	buf_init(&shown);
 	record_escape(&shown, prefix);
 	if (prefix.len == 0)
@@ -147,7 +179,7 @@ static int ask_person(const struct job *job, kv *db)
 
 static int run(struct job *job, struct out *out)
 {
-	struct reply reply = {0};
+	uint64_t count = 0;
 	kv *db;
 	int r = kv_open(&db, &job->where);
 
@@ -157,12 +189,23 @@ static int run(struct job *job, struct out *out)
 		r = client_fence(db);
 	if (r == 0 && job->req.has_range && !job->force && isatty(STDIN_FILENO))
 		r = ask_person(job, db);
-	if (r == 0)
-		r = client_ask(db, &job->req, &reply);
+	if (r == 0 && job->chunk != 0)
+		r = delete_chunks(
+			db,
+			&(struct delete_options){
+				.prefix = job->req.range.prefix,
+				.chunk = job->chunk,
+				.total = job->total,
+				.progress_fd = STDERR_FILENO,
+				.debug_unreliable = job->req.debug_unreliable,
+			},
+			&count);
+	else if (r == 0)
+		r = ask_server(db, &job->req, &count);
 	if (job->count && (r == 0 || r == KV_ENOTFOUND))
-		buf_printf(&out->buf, "%" PRIu64 "\n", reply.count);
+		buf_printf(&out->buf, "%" PRIu64 "\n", count);
 	kv_close(db);
-	return r == 0 && reply.count == 0 ? KV_ENOTFOUND : r;
+	return r == 0 && count == 0 ? KV_ENOTFOUND : r;
 }
 
 int main(int argc, char **argv)

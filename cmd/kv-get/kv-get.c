@@ -15,6 +15,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #define HELP                                                                  \
 	"usage: kv-get [options] KEY...\n"                                    \
@@ -288,6 +289,18 @@ static int print_value_or(struct printer *p, struct slice key,
 	return 0;
 }
 
+/* Progress must not mix with records on the terminal, or with a pager's. */
+static bool shows_progress(const struct job *job)
+{
+	struct stat st;
+
+	if (job->follow || !job->has_range)
+		return false;
+	if (job->count || job->dump)
+		return job->count || !isatty(STDOUT_FILENO);
+	return fstat(STDOUT_FILENO, &st) == 0 && S_ISREG(st.st_mode);
+}
+
 static int run(struct job *job)
 {
 	struct printer *p = &job->printer;
@@ -304,6 +317,8 @@ static int run(struct job *job)
 		return r;
 	if (client_is_embedded(p->db))
 		out_hold(&p->out);
+	progress_begin_quietly(&p->progress,
+			       shows_progress(job) ? STDERR_FILENO : -1);
 	if (job->follow)
 		r = follow(job);
 	else if (job->count)
@@ -320,6 +335,7 @@ static int run(struct job *job)
 		r = print_value_or(p, slice_str(job->keys[0]), job->fallback);
 	else
 		r = print_keys(p, job->keys, job->nkeys);
+	progress_erase(&p->progress);
 	if ((job->print_lag || client_lag(p->db).unknown) &&
 	    (r == 0 || r == KV_ENOTFOUND))
 		print_lag(client_lag(p->db));

@@ -22,7 +22,7 @@ struct load {
 	struct record_reader *reader;
 	struct batch batch;
 	struct buf lines; /* a number (8) for each record with a condition */
-	struct progress progress;
+	struct progress_line progress;
 	kv *db; /* NULL: not opened yet */
 	struct restore restore;
 	uint64_t stored;

@@ -31,6 +31,7 @@ static int add_record(void *arg, const struct item *item)
 {
 	struct dump *d = arg;
 
+	print_count_record(d->p);
 	return record_write(&d->page, RECORD_DUMP, item, false);
 }
 

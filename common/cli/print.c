@@ -12,13 +12,21 @@
 
 /* Keys asked for in one request; how many hardly matters beyond a few. */
 #define KEYS_AT_ONCE 1000
+/* Records between two looks at the clock. */
+#define SHOWN_EACH 64u
+
+void print_count_record(struct printer *p)
+{
+	if (++p->printed % SHOWN_EACH == 0)
+		progress_update(&p->progress, p->printed, 0);
+}
 
 static int print_item(void *arg, const struct item *item)
 {
 	struct printer *p = arg;
 	int r = record_write(&p->out.buf, p->format, item, p->keys_only);
 
-	p->printed = true;
+	print_count_record(p);
 	return r != 0 ? r : out_step(&p->out);
 }
 
@@ -26,7 +34,7 @@ int print_range(struct printer *p, const struct range *range)
 {
 	int r = client_scan(p->db, range, false, print_item, NULL, p);
 
-	return r == 0 && !p->printed ? KV_ENOTFOUND : r;
+	return r == 0 && p->printed == 0 ? KV_ENOTFOUND : r;
 }
 
 int print_count(struct printer *p, const struct range *range)
@@ -34,11 +42,14 @@ int print_count(struct printer *p, const struct range *range)
 	struct request req = {
 		.op = OP_COUNT, .range = *range, .has_range = true};
 	struct reply reply;
-	int r = client_ask(p->db, &req, &reply);
-	uint64_t count = reply.count;
+	uint64_t count;
+	int r;
 
+	client_on_progress(p->db, progress_on_keys, &p->progress);
+	r = client_ask(p->db, &req, &reply);
 	if (r != 0)
 		return r;
+	count = reply.count;
 	if (range->limit != 0 && count > range->limit)
 		count = range->limit;
 	buf_append_u64(&p->out.buf, count);

@@ -10,6 +10,7 @@
 #define CLIENT_PRINT_H
 
 #include "cli/out.h"
+#include "cli/progress.h"
 #include "cli/records.h"
 #include "txn/request.h"
 
@@ -18,8 +19,12 @@ struct printer {
 	struct out out;
 	enum record_format format;
 	bool keys_only;
-	bool printed; /* a record */
+	uint64_t printed; /* records */
+	struct progress_line progress;
 };
+
+/* Counts a record that is printed, and shows the progress. */
+void print_count_record(struct printer *p);
 
 /* The exact bytes; a newline behind them only on a terminal. */
 int print_value(struct printer *p, struct slice key);

@@ -11,17 +11,24 @@
 #include <unistd.h>
 
 #define REDRAW_MS 100
+#define QUIET_MS 500
 #define WIDTH_UNKNOWN 80
 #define BAR_MAX 40
 #define BAR_MIN 10
 
-void progress_begin(struct progress *p, int fd, uint64_t total)
+void progress_begin(struct progress_line *p, int fd, uint64_t total)
 {
-	*p = (struct progress){
+	*p = (struct progress_line){
 		.fd = fd >= 0 && isatty(fd) ? fd : -1,
 		.total = total,
 		.started_ms = clock_monotonic_ms(),
 	};
+}
+
+void progress_begin_quietly(struct progress_line *p, int fd)
+{
+	progress_begin(p, fd, 0);
+	p->quiet_ms = QUIET_MS;
 }
 
 static void append_time(struct buf *line, uint64_t seconds)
@@ -45,8 +52,9 @@ static void append_bar(struct buf *line, unsigned columns, double part)
 	buf_append_str(line, "] ");
 }
 
-void progress_render(const struct progress *p, uint64_t records, uint64_t bytes,
-		     uint64_t elapsed_ms, unsigned width, struct buf *line)
+void progress_render(const struct progress_line *p, uint64_t records,
+		     uint64_t bytes, uint64_t elapsed_ms, unsigned width,
+		     struct buf *line)
 {
 	size_t start = line->len;
 	uint64_t ms = elapsed_ms ? elapsed_ms : 1;
@@ -88,7 +96,8 @@ static unsigned terminal_width(int fd)
 	return WIDTH_UNKNOWN - 1;
 }
 
-static void write_line(struct progress *p, struct buf *line, const char *end)
+static void write_line(struct progress_line *p, struct buf *line,
+		       const char *end)
 {
 	buf_append_str(line, "\x1b[K"); /* clear what an older one left */
 	buf_append_str(line, end);
@@ -98,7 +107,7 @@ static void write_line(struct progress *p, struct buf *line, const char *end)
 	buf_release(line);
 }
 
-static void draw(struct progress *p, uint64_t records, uint64_t bytes,
+static void draw(struct progress_line *p, uint64_t records, uint64_t bytes,
 		 uint64_t now_ms, const char *end)
 {
 	struct buf line;
@@ -111,7 +120,7 @@ static void draw(struct progress *p, uint64_t records, uint64_t bytes,
 	p->drawn_ms = now_ms;
 }
 
-void progress_say(struct progress *p, const char *text)
+void progress_say(struct progress_line *p, const char *text)
 {
 	uint64_t now_ms;
 	struct buf line;
@@ -127,18 +136,35 @@ void progress_say(struct progress *p, const char *text)
 	write_line(p, &line, "");
 }
 
-void progress_update(struct progress *p, uint64_t records, uint64_t bytes)
+void progress_update(struct progress_line *p, uint64_t records, uint64_t bytes)
 {
 	uint64_t now_ms;
 
 	if (p->fd < 0)
 		return;
 	now_ms = clock_monotonic_ms();
-	if (now_ms - p->drawn_ms >= REDRAW_MS)
+	if (now_ms - p->drawn_ms >= REDRAW_MS &&
+	    now_ms - p->started_ms >= p->quiet_ms)
 		draw(p, records, bytes, now_ms, "");
 }
 
-void progress_end(struct progress *p, uint64_t records, uint64_t bytes)
+void progress_on_keys(void *progress, uint64_t keys)
+{
+	progress_update(progress, keys, 0);
+}
+
+void progress_erase(struct progress_line *p)
+{
+	struct buf line = {0};
+
+	if (p->drawn_ms == 0)
+		return;
+	buf_append_char(&line, '\r');
+	write_line(p, &line, "");
+	p->drawn_ms = 0;
+}
+
+void progress_end(struct progress_line *p, uint64_t records, uint64_t bytes)
 {
 	if (p->fd >= 0)
 		draw(p, records, bytes, clock_monotonic_ms(), "\n");

@@ -128,7 +128,7 @@ static void input_over_a_limit_is_seen(void)
 static const char *rendered(uint64_t total, uint64_t bytes, unsigned width)
 {
 	static char text[200];
-	struct progress p = {.total = total};
+	struct progress_line p = {.total = total};
 	struct buf line;
 
 	buf_init(&line);

@@ -1,0 +1,124 @@
+/*
+ * delete_chunks.c - see delete_chunks.h.
+ */
+#include "cli/delete_chunks.h"
+
+#include "base/err.h"
+#include "cli/batch.h"
+#include "cli/progress.h"
+#include "client/client.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* A chunk of long keys ends early. */
+#define CHUNK_BYTES ((size_t)8 << 20)
+
+struct deletion {
+	kv *db;
+	const struct delete_options *options;
+	struct batch batch;
+	size_t bytes;	 /* of its keys */
+	struct buf from; /* where the next chunk begins */
+	bool per_tag;
+	uint64_t deleted;
+};
+
+/* 1 ends the scan. */
+static int add_key(void *arg, const struct item *item)
+{
+	struct deletion *d = arg;
+	int r = batch_add(&d->batch, &(struct change){.key = item->key,
+						      .kind = CHANGE_DELETE});
+
+	d->bytes += item->key.len;
+	return r != 0 ? r : d->bytes >= CHUNK_BYTES;
+}
+
+/* Gathers the next chunk: 1 if more may follow, 0 at the end, or a code. */
+static int gather(struct deletion *d)
+{
+	const struct range range = {
+		.prefix = d->options->prefix,
+		.from = buf_slice(&d->from),
+		.limit = d->options->chunk,
+		/* Keys that the user may not read must not stay unnoticed.
+		 * Servers that predate users reject the flag. */
+		.whole = getenv("KV_TOKEN_FILE") != NULL,
+	};
+	struct slice last;
+	int r;
+
+	batch_clear(&d->batch);
+	d->bytes = 0;
+	r = client_scan_keys(d->db, &range, add_key, d);
+	if (r < 0 || (r == 0 && d->batch.count < range.limit))
+		return r;
+	/* Not from the prefix again, over all the tombstones so far. */
+	last = d->batch.changes[d->batch.count - 1].key;
+	buf_clear(&d->from);
+	buf_append_slice(&d->from, last);
+	if (last.len < KV_KEY_MAX)
+		buf_append_char(&d->from, '\0');
+	return buf_failed(&d->from) ? err_sys(ENOMEM, "cannot list the keys")
+				    : 1;
+}
+
+/* Ceph needs per_tag, which older releases refuse: it is sent only to a server
+ * that has refused a chunk without it. */
+static int delete_chunk(struct deletion *d)
+{
+	struct request req = {
+		.op = OP_DELETE,
+		.changes = d->batch.changes,
+		.nchanges = d->batch.count,
+		.per_tag = d->per_tag,
+		.debug_unreliable = d->options->debug_unreliable,
+	};
+	struct reply reply;
+	int r = client_ask(d->db, &req, &reply);
+
+	if (r == KV_EUSAGE && !d->per_tag) {
+		req.per_tag = d->per_tag = true;
+		r = client_ask(d->db, &req, &reply);
+	}
+	if (r == 0)
+		d->deleted += reply.count;
+	return r;
+}
+
+static int explain(int code, uint64_t deleted)
+{
+	char text[ERR_TEXT_MAX - 96];
+
+	snprintf(text, sizeof(text), "%s", err_text());
+	return err_set(code,
+		       "%s; %" PRIu64 " keys were deleted before that: run the "
+		       "command again to delete the rest",
+		       text, deleted);
+}
+
+int delete_chunks(kv *db, const struct delete_options *options,
+		  uint64_t *deleted)
+{
+	struct deletion d = {.db = db, .options = options};
+	struct progress_line progress;
+	int more = 1, r = 0;
+
+	progress_begin(&progress, options->progress_fd, options->total);
+	while (more == 1 && r == 0) {
+		more = gather(&d);
+		if (more < 0)
+			r = more;
+		else if (d.batch.count != 0)
+			r = delete_chunk(&d);
+		progress_update(&progress, d.deleted, d.deleted);
+	}
+	progress_end(&progress, d.deleted, d.deleted);
+	batch_release(&d.batch);
+	buf_release(&d.from);
+	*deleted = d.deleted;
+	return r != 0 && d.deleted != 0 ? explain(r, d.deleted) : r;
+}
