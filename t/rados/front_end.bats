@@ -185,3 +185,17 @@ tagged() { seq "$1" "$2" | sed 's/.*/{t}&\tv/'; }
 	[ "$(server_info unread_bytes)" -lt 20000000 ]
 	[ "$(head -c $((200 * 1000012)) <&"$fd" | tr -d '\0' | grep -c 1000000)" -eq 200 ]
 }
+
+@test "more keys than one request may delete go in chunks" {
+	start_server
+	numbers 100001 | kv-set --bulk --per-tag --chunk 5000
+	[ "$(redis-cli -p "$port" keys 'key*' | sort -u | wc -l)" -eq 100001 ]
+	run -2 kv-del --prefix key
+	assert_output --partial 'kv-del --chunk'
+	run -65 kv-del --per-tag --prefix key
+	assert_output --partial 'kv-del --chunk'
+	run -0 kv-del --count --chunk 5000 --prefix key
+	assert_output 100001
+	run -0 kv-get --count
+	assert_output 0
+}

@@ -33,7 +33,10 @@ int attempt_refuse_tags(const struct request *req)
 
 	if (req->op == OP_COMMAND)
 		way = "; send the commands one by one, without MULTI, or use "
-		      "kv-del --per-tag";
+		      "kv-del --per-tag or kv-del --chunk";
+	else if (req->op == OP_DELETE && req->has_range)
+		way = "; use --per-tag to write each hash tag separately, or "
+		      "kv-del --chunk for any number of keys";
 	else if (req->op == OP_PUSH)
 		way = "; include a hash tag in the prefix";
 	else if (request_has_conditions(req))
@@ -261,7 +264,7 @@ static void do_seek(struct txn *t, const struct range *range,
 	t->cursor = (struct txn_cursor){.ops = &ops};
 	a->listing = find_listing(a, range, after,
 				  lists_values(a) ? LIST_VALUES : LIST_KEYS);
-	a->at = 0;
+	a->at = a->listing != NULL ? listing_seek(a->listing, after) : 0;
 	settle(a);
 }
 
@@ -272,7 +275,15 @@ static uint64_t do_count(struct txn *t, const struct range *range)
 		find_listing(attempt_of(t), range, slice_of(NULL, 0),
 			     range->to_write ? LIST_KEYS : LIST_COUNT);
 
-	return l != NULL ? l->ready : 0;
+	if (l == NULL || !listing_is_too_long(l))
+		return l != NULL ? l->ready : 0;
+	t->failed = err_set(
+		KV_ETOOBIG,
+		"too many keys: in Ceph mode, one request deletes at most %u "
+		"keys, or %zu MiB of keys, across hash tags; nothing was "
+		"changed: use 'kv-del --chunk 5000 --prefix PREFIX'",
+		LISTING_DELETE_KEYS, LISTING_DELETE_BYTES >> 20);
+	return 0;
 }
 
 /* ---- the rest ---- */
@@ -449,6 +460,8 @@ static int run(struct attempt *a, const struct request *req,
 			return recall(&client->entry, req, reply);
 	}
 	r = request_run(&a->txn, req, reply);
+	if (a->txn.paused)
+		a->outcome = MAX(a->outcome, ATTEMPT_YIELDS);
 	if (a->outcome != ATTEMPT_DONE)
 		return KV_EUNAVAILABLE;
 	if (a->crosses_tags)
@@ -469,6 +482,7 @@ void attempt_run(struct attempt *a, const struct request *req,
 	txn_begin(&a->txn, &ops, a->memory, a->view->layout->seed,
 		  a->view->version + 1);
 	a->req = req;
+	a->txn.progress = a->progress;
 	r = run(a, req, reply);
 	txn_end(&a->txn);
 	if (a->view->failed != 0) {

@@ -14,9 +14,10 @@
 #include "txn/txn.h"
 
 enum attempt_outcome {
-	ATTEMPT_DONE,  /* the reply holds once the view is committed */
-	ATTEMPT_LACKS, /* try again when the view has fetched */
-	ATTEMPT_ALONE, /* try again in a new view, without other requests */
+	ATTEMPT_DONE,	/* the reply holds once the view is committed */
+	ATTEMPT_YIELDS, /* try again in the next event-loop iteration */
+	ATTEMPT_LACKS,	/* try again when the view has fetched */
+	ATTEMPT_ALONE,	/* try again in a new view, without other requests */
 };
 
 struct attempt {
@@ -30,6 +31,7 @@ struct attempt {
 	const char *full; /* why only deletions are taken; or NULL */
 	/* The large values that earlier attempts of the request have missed. */
 	struct buf *missed;
+	struct progress *progress; /* kept with the view; may be NULL */
 
 	/* Results */
 	enum attempt_outcome outcome;

@@ -17,6 +17,11 @@
 #define WANTED_FIRST 64u
 #define PAGE_FIRST 16u
 #define PAGE_BYTES (1u << 20)
+/* The pages of all buckets together, however many there are. */
+#define PAGES_KEYS 16384u
+#define PAGES_BYTES (16u << 20)
+/* A window that moves grows by this many keys at a time. */
+#define WINDOW_KEYS 4096u
 
 /* In reverse each attempt reads everything, so it keeps more. */
 #define REVERSE_KEYS 65536u
@@ -72,12 +77,14 @@ static void add_cursors(struct listing *l, struct bucket *b, struct slice last)
 				     .page = PAGE_FIRST};
 	move_cursor(c, last);
 	l->cursors = c;
+	l->ncursors++;
 }
 
 static void drop_cursors(struct listing *l)
 {
 	for (; l->cursors != NULL; l->cursors = l->cursors->next)
 		buf_release(&l->cursors->last);
+	l->ncursors = 0;
 }
 
 static void open_cursors(struct listing *l)
@@ -226,6 +233,22 @@ static void merge_reverse(struct listing *l)
 
 /* ---- reading ---- */
 
+/* After a page of `n` entries and so many bytes. */
+static unsigned next_page(const struct listing_cursor *c, size_t n,
+			  size_t bytes)
+{
+	const struct listing *l = c->listing;
+	/* A count keeps nothing but the pages that are being read. */
+	size_t shares = l->query.kind == LIST_COUNT || is_reverse(l)
+				? MIN(l->ncursors, READS_MAX)
+				: l->ncursors;
+	size_t keys = MIN(MAX(PAGES_KEYS / shares, PAGE_FIRST), CEPH_PAGE_MAX);
+
+	return (unsigned)MIN(MIN(GROWTH * c->page, keys),
+			     1 + n * MIN(PAGE_BYTES, PAGES_BYTES / shares) /
+					     bytes);
+}
+
 static void on_page(struct view_call *read)
 {
 	const struct pairs *page = &read->call.listed;
@@ -252,11 +275,12 @@ static void on_page(struct view_call *read)
 		else if (entry_is_live(&e, now))
 			add_item(c, name_rest(p.name), &e);
 	}
-	if (c->has_ended)
+	if (c->has_ended) {
+		l->ncursors--;
 		return;
+	}
 	move_cursor(c, pairs_at(page, n - 1).name);
-	c->page = (unsigned)MIN(MIN(GROWTH * c->page, CEPH_PAGE_MAX),
-				1 + n * PAGE_BYTES / bytes);
+	c->page = next_page(c, n, bytes);
 }
 
 static void read_page(struct listing_cursor *c)
@@ -275,15 +299,55 @@ static void read_page(struct listing_cursor *c)
 	view_start(read);
 }
 
+bool listing_is_too_long(const struct listing *l)
+{
+	return l->query.range.to_write &&
+	       !key_has_braces(l->query.range.prefix) &&
+	       (l->ready > LISTING_DELETE_KEYS ||
+		l->ready_bytes > LISTING_DELETE_BYTES);
+}
+
 static bool is_enough(const struct listing *l)
 {
-	return l->is_complete || l->ready >= l->wanted;
+	return l->is_complete || l->ready >= l->wanted ||
+	       listing_is_too_long(l);
+}
+
+static bool has_moved(const struct listing *l)
+{
+	return l->unused != 0 && l->unused <= l->ready;
+}
+
+/* Drops the items that the operation has skipped in its last run. */
+static void move_window(struct listing *l)
+{
+	size_t n = l->unused;
+
+	buf_clear(&l->start);
+	buf_append_slice(&l->start, l->items[n - 1]->key);
+	if (buf_failed(&l->start))
+		no_memory(l);
+	l->query.after = buf_slice(&l->start);
+	for (size_t i = 0; i < n; i++) {
+		l->ready_bytes -=
+			l->items[i]->key.len + l->items[i]->entry.value.len;
+		l->view->bytes -= size_of(l->items[i]);
+		free(l->items[i]);
+	}
+	l->nitems -= n;
+	memmove(l->items, l->items + n, l->nitems * sizeof(struct listed *));
+	l->ready -= n;
+	l->wanted -= MIN(l->wanted, n);
+	l->passed += n;
 }
 
 bool listing_fetch(struct listing *l)
 {
 	struct view *v = l->view;
 
+	if (has_moved(l))
+		move_window(l);
+	l->unused = SIZE_MAX;
 	if (v->failed != 0 || is_enough(l))
 		return false;
 	if (is_reverse(l))
@@ -306,12 +370,14 @@ void listing_want_more(struct listing *l)
 
 	if (!is_enough(l))
 		return;
-	l->wanted = GROWTH * l->ready;
+	l->wanted = MAX(GROWTH * l->ready, WANTED_FIRST);
 	if (is_reverse(l)) {
 		l->to = l->items[l->ready - 1]->key;
 		l->has_dropped = false;
 		drop_cursors(l);
 		open_cursors(l);
+	} else if (has_moved(l)) {
+		l->wanted = l->ready + WINDOW_KEYS;
 	} else if (l->ready_bytes < q->bytes_max) {
 		l->wanted =
 			MIN(l->wanted,
@@ -362,6 +428,35 @@ void listing_release(struct listing *l)
 	drop_cursors(l);
 	drop_items(l, 0);
 	free(l->items);
+	buf_release(&l->start);
+}
+
+size_t listing_seek(struct listing *l, struct slice after)
+{
+	size_t low = 0, high = is_reverse(l) || after.len == 0 ? 0 : l->ready;
+
+	while (low < high) {
+		size_t middle = low + (high - low) / 2;
+
+		if (slice_cmp(l->items[middle]->key, after) <= 0)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	l->unused = MIN(l->unused, low);
+	return low;
+}
+
+/* The keys that follow `after` are in the window, or come next. */
+static bool has_position(const struct listing *l, struct slice after)
+{
+	int order = slice_cmp(l->query.after, after);
+
+	if (order >= 0 || is_reverse(l) || l->query.kind == LIST_COUNT)
+		return order == 0;
+	return l->is_complete ||
+	       (l->ready != 0 &&
+		slice_cmp(after, l->items[l->ready - 1]->key) <= 0);
 }
 
 bool listing_answers(const struct listing *l, const struct listing_query *query)
@@ -371,5 +466,5 @@ bool listing_answers(const struct listing *l, const struct listing_query *query)
 	return l->query.kind == query->kind && a->reverse == b->reverse &&
 	       a->to_write == b->to_write && slice_eq(a->prefix, b->prefix) &&
 	       slice_eq(a->from, b->from) && slice_eq(a->to, b->to) &&
-	       slice_eq(l->query.after, query->after);
+	       has_position(l, query->after);
 }

@@ -7,6 +7,9 @@
  * omap can only be listed forwards: in reverse, all of the range is read to
  * find its end.
  *
+ * An operation that keeps its progress seeks ever later keys. The listing then
+ * is a window that moves, and its size does not depend on the range.
+ *
  * Threads: that of the view. Failures are the view's.
  */
 #ifndef RADOS_LISTING_H
@@ -14,6 +17,10 @@
 
 #include "coord/ceph/view.h"
 #include "txn/request.h"
+
+/* Of a range that is deleted across hash tags: each becomes a job at once. */
+#define LISTING_DELETE_KEYS 100000u
+#define LISTING_DELETE_BYTES ((size_t)8 << 20)
 
 enum listing_kind { LIST_COUNT, LIST_KEYS, LIST_VALUES };
 
@@ -35,9 +42,10 @@ struct listed {
 
 struct listing {
 	struct listing *next; /* for its owner */
-	/* How many keys are known, from the beginning of the range on and
-	 * without a gap; and they themselves, unless they are only counted. */
+	/* How many keys are known, from query.after on and without a gap; and
+	 * they themselves, unless they are only counted. */
 	size_t ready;
+	uint64_t passed; /* keys that the window has left behind */
 	struct listed **items;
 	bool is_complete;
 
@@ -47,6 +55,9 @@ struct listing {
 	struct slice prefix, from; /* as names */
 	struct slice to;	   /* the key where reading ends */
 	struct listing_cursor *cursors;
+	size_t ncursors;  /* that have not ended */
+	struct buf start; /* query.after, once the window has moved */
+	size_t unused;	  /* items before all seeks since the last fetch */
 	size_t wanted, nitems, cap, ready_bytes;
 	bool has_dropped; /* in reverse: there is more than was wanted */
 };
@@ -58,6 +69,12 @@ void listing_release(struct listing *l);
 
 bool listing_answers(const struct listing *l,
 		     const struct listing_query *query);
+
+/* The index of the first item after that key, for a query that it answers. */
+size_t listing_seek(struct listing *l, struct slice after);
+
+/* It is to be deleted, and is over the limits above. */
+bool listing_is_too_long(const struct listing *l);
 
 /* What is ready is not enough. */
 void listing_want_more(struct listing *l);

@@ -72,6 +72,7 @@ struct rados {
 	 * and whatever else needs a round of its own. */
 	struct lane spread, lone;
 	struct lanes due, paused;
+	STAILQ_HEAD(rounds, round) yielded; /* until the next turn */
 	struct jobs parked; /* reads whose clients have no room for the reply */
 	size_t nparked;
 	struct arena memory; /* of the attempt that runs */
@@ -151,6 +152,7 @@ static void rados_init_lanes(struct rados *r)
 	init_lane(&r->lone, NULL, LONE_ROUNDS);
 	STAILQ_INIT(&r->due);
 	STAILQ_INIT(&r->paused);
+	STAILQ_INIT(&r->yielded);
 	STAILQ_INIT(&r->parked);
 }
 
@@ -307,6 +309,9 @@ struct round {
 	struct jobs jobs; /* not done yet */
 	struct jobs done; /* their replies wait for the write */
 	struct listing *listings;
+	struct progress progress; /* of its one job, in these listings */
+	STAILQ_ENTRY(round) next;
+	bool yields;
 	size_t weight; /* about the bytes of its write, or of its memory */
 	uint64_t hash; /* of one of its tags */
 };
@@ -331,6 +336,7 @@ static void on_part(void *arg, const struct request *req,
 	if (whole->op == OP_DELETE)
 		whole->reply->count += reply->count;
 	whole->reply->version = MAX(whole->reply->version, reply->version);
+	task_progress(&whole->task, whole->reply->count, clock_monotonic_ms());
 	if (--v->busy == 0)
 		advance(v);
 }
@@ -461,9 +467,14 @@ static void run_job(struct round *round, struct job *job)
 		req = *task_request(&job->task);
 	if (req.op == OP_SCAN && job->tag.len != 0)
 		req.reply_max = TAG_PAGE_BYTES;
+	if (req.op == OP_COMMAND && round->listings != NULL && !job->writes)
+		a.progress = &round->progress;
 	attempt_run(&a, &req, &reply);
 	if (a.outcome == ATTEMPT_DONE) {
 		finish(round, job, &reply);
+	} else if (a.outcome == ATTEMPT_YIELDS) {
+		round->yields = true;
+		STAILQ_INSERT_TAIL(&round->jobs, job, next);
 	} else if (a.outcome == ATTEMPT_LACKS) {
 		want_keys(&round->view, job);
 		STAILQ_INSERT_TAIL(&round->jobs, job, next);
@@ -568,6 +579,7 @@ static void end_round(struct round *round)
 	}
 	for (struct listing *l = round->listings; l != NULL; l = l->next)
 		listing_release(l);
+	progress_release(&round->progress);
 	view_release(v);
 	free(round);
 	lane->rounds--;
@@ -584,6 +596,22 @@ static bool fetch(struct round *round)
 	return waits;
 }
 
+/* A round with listings has one job. False: its client has gone. */
+static bool report_listings(struct round *round)
+{
+	struct job *job = STAILQ_FIRST(&round->jobs);
+	uint64_t keys = 0;
+
+	if (task_cancel_if_abandoned(&job->task)) {
+		job_free(round->r, jobs_take(&round->jobs));
+		return false;
+	}
+	for (const struct listing *l = round->listings; l != NULL; l = l->next)
+		keys += l->passed + l->ready;
+	task_progress(&job->task, keys, clock_monotonic_ms());
+	return true;
+}
+
 /* Goes on until it has to wait. */
 static void advance(struct view *v)
 {
@@ -593,6 +621,13 @@ static void advance(struct view *v)
 		if (round->r->is_closing)
 			view_fail(v, err_set(KV_EUNAVAILABLE,
 					     "the server is stopping"));
+		if (round->yields && v->failed == 0) {
+			STAILQ_INSERT_TAIL(&round->r->yielded, round, next);
+			round->r->events.wake(round->r->events.arg);
+			return;
+		}
+		if (round->listings != NULL && !report_listings(round))
+			continue;
 		if (fetch(round))
 			return;
 		run_jobs(round);
@@ -600,6 +635,19 @@ static void advance(struct view *v)
 	wait_while_frozen(round);
 	if (!view_commit(v))
 		end_round(round);
+}
+
+static void rados_continue_rounds(struct rados *r)
+{
+	struct rounds due = STAILQ_HEAD_INITIALIZER(due);
+	struct round *round;
+
+	STAILQ_CONCAT(&due, &r->yielded);
+	while ((round = STAILQ_FIRST(&due)) != NULL) {
+		STAILQ_REMOVE_HEAD(&due, next);
+		round->yields = false;
+		advance(&round->view);
+	}
 }
 
 static void join_round(struct round *round, struct job *job)
@@ -824,6 +872,7 @@ static void rados_turn(struct coord *c)
 {
 	struct rados *r = (struct rados *)c;
 
+	rados_continue_rounds(r);
 	ceph_poll(r->layout.ceph);
 	rados_begin_rounds(r);
 }
@@ -842,6 +891,7 @@ static void rados_free(struct coord *c)
 
 	r->is_closing = true;
 	keeper_stop(r->keeper);
+	rados_continue_rounds(r);
 	if (r->layout.ceph != NULL)
 		ceph_drain(r->layout.ceph);
 	rados_resume(r);
