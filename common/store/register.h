@@ -65,10 +65,22 @@ MUST_CHECK int store_register_walk(struct store *s, const struct range *range,
 				   struct slice after, store_register_fn *fn,
 				   void *arg);
 
+/* Calls store_fetch_key() (fetch.h) for the items that such a walk would read,
+ * up to so many keys or stored bytes. While the store is in memory, it checks a
+ * few only. */
+void store_register_fetch(struct store *s, const struct range *range,
+			  struct slice after, size_t keys, size_t bytes,
+			  struct progress *p);
+
+/* Whether such a walk of that prefix would find a key. No item is read. */
+bool store_register_any(struct store *s, struct slice prefix);
+
 /* The keys whose deadline has come at `now_ms`, the earliest first, until fn is
- * false. It must not write. They stay until they are written again. */
-void store_register_due(struct store *s, uint64_t now_ms, store_register_fn *fn,
-			void *arg);
+ * false. It must not write. They stay until they are written again. The next
+ * call with the same cursor continues after them; it is empty at the start, and
+ * again at the end. */
+void store_register_due(struct store *s, uint64_t now_ms, struct buf *cursor,
+			store_register_fn *fn, void *arg);
 
 /* How many keys there are, and how many deleted ones. */
 uint64_t store_register_live(const struct store *s);

@@ -6,6 +6,7 @@
  *	sim_damage.c	disks that damage what is on them
  *	sim_load.c	the clients, and their history
  *	sim_locks.c	clients that need locks, and do jobs
+ *	sim_ranges.c	a client that counts and deletes prefixes
  */
 #ifndef CHECK_SIM_RUN_IMPL_H
 #define CHECK_SIM_RUN_IMPL_H
@@ -66,6 +67,17 @@ struct sim_load {
 	struct sim_locks *locks; /* NULL: a masterless cluster has none */
 };
 
+#define SIM_RANGE_KEYS 8u
+
+/* Starts as zeros. */
+struct sim_ranges {
+	struct sim_op *op;
+	unsigned step;	     /* of its script */
+	unsigned generation; /* in its prefix */
+	unsigned keys;	     /* that the prefix has, or is about to get */
+	bool expire;
+};
+
 struct sim_faults {
 	uint64_t strike_us;			/* when the next thing breaks */
 	uint64_t restart_us[SIM_NODES_MAX + 1]; /* 0: not due */
@@ -88,6 +100,7 @@ struct sim_run {
 	unsigned members, nodes;
 	bool masterless;
 	struct sim_load load;
+	struct sim_ranges ranges;
 	struct sim_faults faults;
 	struct sim_run_report *report;
 };
@@ -116,6 +129,9 @@ void sim_locks_step(struct sim_run *run);
 bool sim_locks_finish(struct sim_run *run);
 void sim_locks_judge(struct sim_run *run);
 void sim_locks_end(struct sim_run *run);
+
+/* sim_ranges.c */
+void sim_ranges_step(struct sim_run *run);
 
 /* sim_faults.c */
 void sim_faults_begin(struct sim_run *run);

@@ -105,9 +105,10 @@ struct buf *quorum_to(struct quorum *q, unsigned member, uint64_t seq)
 	return &peer->later;
 }
 
-/* Sends a frame at once, if there is a link. */
-static void quorum_send(struct quorum *q, unsigned member,
-			struct slice messages)
+/* Sends a frame at once, if there is a link. Its messages are `first`, of at
+ * most QUORUM_STORE_HEAD bytes, and `rest`. */
+static void quorum_send(struct quorum *q, unsigned member, struct slice first,
+			struct slice rest)
 {
 	const struct frame f = {
 		.kind = FRAME_QUORUM,
@@ -125,15 +126,31 @@ static void quorum_send(struct quorum *q, unsigned member,
 		.told = q->links.peers[member].durable,
 	};
 	struct peer *peer = &q->links.peers[member];
-	char head[FRAME_HEAD_MAX + QUORUM_HEAD];
+	char head[FRAME_HEAD_MAX + QUORUM_HEAD + QUORUM_STORE_HEAD];
 	size_t len = frame_head(&f, head).len;
 
 	assert(q->group.self != MEMBERS_MAX && member != q->group.self);
 	quorum_head_put(head + len, &h);
+	len += QUORUM_HEAD;
+	if (first.len != 0)
+		memcpy(head + len, first.data, first.len);
 	/* It is up again when it is heard. */
 	if (!q->events.send(q->events.arg, &q->group.members.list[member],
-			    slice_of(head, len + QUORUM_HEAD), messages))
+			    slice_of(head, len + first.len), rest))
 		peer->up = false;
+}
+
+void quorum_send_large(struct quorum *q, uint64_t id, unsigned flags,
+		       struct slice pack)
+{
+	char first[QUORUM_STORE_HEAD];
+
+	if (q->group.self == MEMBERS_MAX || primary_is_lost(q->group.primary))
+		return;
+	quorum_store_head(first, id, flags, pack.len);
+	for (unsigned i = 0; i < q->group.members.n; i++)
+		if (i != q->group.self)
+			quorum_send(q, i, slice_of(first, sizeof(first)), pack);
 }
 
 /* What is written in a turn is on disk with the same sync. */
@@ -177,9 +194,11 @@ static void quorum_send_all(struct quorum *q)
 		if (peer->later.len != 0)
 			hold(links, i);
 		if (links->broadcast.len != 0)
-			quorum_send(q, i, buf_slice(&links->broadcast));
+			quorum_send(q, i, slice_of(NULL, 0),
+				    buf_slice(&links->broadcast));
 		if (peer->out.len != 0 || ping)
-			quorum_send(q, i, buf_slice(&peer->out));
+			quorum_send(q, i, slice_of(NULL, 0),
+				    buf_slice(&peer->out));
 		buf_clear(&peer->out);
 		buf_trim(&peer->out, KEEP_MAX);
 	}
@@ -213,6 +232,7 @@ static void quorum_release_held(struct quorum *q)
 /* All that waits to be sent, and what is known of the others. */
 static void quorum_forget_peers(struct links *links)
 {
+	quorum_drop_deferred(links);
 	while (!TAILQ_EMPTY(&links->held))
 		drop_held(links, TAILQ_FIRST(&links->held));
 	for (unsigned i = 0; i < MEMBERS_MAX; i++) {
@@ -225,6 +245,20 @@ static void quorum_forget_peers(struct links *links)
 
 /* ---- in ---- */
 
+void quorum_take_request(struct quorum *q, unsigned from,
+			 enum quorum_message kind, uint64_t id,
+			 struct slice payload)
+{
+	if (kind == QUORUM_ASK)
+		quorum_asked(q, from, id, payload);
+	else if (kind == QUORUM_STORE)
+		quorum_store_asked(q, from, id, payload);
+	else if (kind == QUORUM_PAGE)
+		quorum_page_asked(q, from, id, payload);
+	else
+		quorum_compare_asked(q, from, id, payload);
+}
+
 static void take_message(struct quorum *q, unsigned from,
 			 const struct quorum_head *head,
 			 enum quorum_message kind, uint64_t id,
@@ -234,13 +268,14 @@ static void take_message(struct quorum *q, unsigned from,
 
 	switch (kind) {
 	case QUORUM_ASK:
-		quorum_asked(q, from, id, payload);
+	case QUORUM_STORE:
+	case QUORUM_PAGE:
+	case QUORUM_COMPARE:
+		if (!quorum_defer(q, from, kind, id, payload))
+			quorum_take_request(q, from, kind, id, payload);
 		break;
 	case QUORUM_ANSWER:
 		quorum_answered(q, from, id, head, payload);
-		break;
-	case QUORUM_STORE:
-		quorum_store_asked(q, from, id, payload);
 		break;
 	case QUORUM_REFUSED:
 		if (!quorum_take_u8(&payload, &refusal))
@@ -248,9 +283,6 @@ static void take_message(struct quorum *q, unsigned from,
 		/* fallthrough */
 	case QUORUM_STORED:
 		quorum_stored(q, from, id, refusal);
-		break;
-	case QUORUM_PAGE:
-		quorum_page_asked(q, from, id, payload);
 		break;
 	case QUORUM_PAGED:
 		quorum_paged(q, from, id, head, payload);
@@ -260,9 +292,6 @@ static void take_message(struct quorum *q, unsigned from,
 		break;
 	case QUORUM_CLOSED:
 		quorum_closed(&q->sweep, from, id);
-		break;
-	case QUORUM_COMPARE:
-		quorum_compare_asked(q, from, id, payload);
 		break;
 	case QUORUM_COMPARED:
 		quorum_compared(q, from, id, payload);
@@ -586,7 +615,7 @@ static uint64_t patience(const struct quorum *q, const struct quorum_op *op,
 			 bool writes)
 {
 	return (writes ? 4 : 1) * (uint64_t)q->options.patience_ms +
-	       quorum_takes_ms(op->pack.len);
+	       quorum_takes_ms(op->pack.len + op->text.len);
 }
 
 static void expire(struct quorum *q, enum op_state state)
@@ -725,7 +754,7 @@ static void tick(struct replica *r, uint64_t now_ms)
 	quorum_tick_stores(q);
 	quorum_tick_pages(q);
 	for (unsigned state = 0; state < OP_STATES; state++)
-		if (state != OP_ASKS)
+		if (state != OP_ASKS && state != OP_NEXT_PAGE)
 			expire(q, (enum op_state)state);
 }
 
@@ -737,6 +766,10 @@ static uint64_t deadline(const struct replica *r)
 
 	for (unsigned state = 0; state < OP_STATES; state++)
 		busy = busy || !TAILQ_EMPTY(&q->requests.ops[state]);
+	if (!TAILQ_EMPTY(&q->requests.ops[OP_NEXT_PAGE]))
+		return q->now;
+	if (quorum_expiry_deadline(q) < at)
+		at = quorum_expiry_deadline(q);
 	if (q->links.ping_ms < at)
 		at = q->links.ping_ms;
 	if (busy && q->now + TICK_MS < at)
@@ -751,6 +784,8 @@ static void turn(struct coord *c)
 	quorum_turn_members(q);
 	fail_hopeless(q);
 	quorum_sweep_turn(q);
+	quorum_expiry_turn(q);
+	quorum_turn_pages(q);
 	quorum_begin_round(q);
 	quorum_give_tags(q);
 	quorum_send_all(q);
@@ -868,6 +903,7 @@ static void release(struct quorum *q)
 	quorum_drop_tails(&q->requests);
 	quorum_close_members(&q->group);
 	quorum_sweep_release(&q->sweep);
+	buf_release(&q->expiry.cursor);
 	arena_release(&q->requests.memory);
 	free((void *)(uintptr_t)q->options.dir);
 	free((void *)(uintptr_t)q->options.node);
@@ -888,6 +924,8 @@ static const struct coord_ops coord_ops = {
 	.hint = hint,
 	.turn = turn,
 	.flushed = flushed,
+	.pauses = true, /* stale reads, in the store */
+	.resume = quorum_resume_cold,
 	.free = coord_is_freed,
 };
 
@@ -950,6 +988,8 @@ int quorum_new(struct quorum **out, struct store *store,
 		q->options.fs = fs_posix();
 	if (q->options.patience_ms == 0)
 		q->options.patience_ms = PATIENCE_MS;
+	q->limits = (struct quorum_limits){
+		QUORUM_PAGE_BYTES, QUORUM_DELETE_KEYS, QUORUM_EXPIRY_KEYS};
 	q->events = *events;
 	q->store = store;
 	q->disk.written = q->disk.half = q->disk.on_disk =
@@ -962,6 +1002,7 @@ int quorum_new(struct quorum **out, struct store *store,
 		TAILQ_INIT(&q->requests.ops[state]);
 	TAILQ_INIT(&q->requests.rounds);
 	TAILQ_INIT(&q->links.held);
+	TAILQ_INIT(&q->links.deferred);
 	TAILQ_INIT(&q->requests.tails);
 	r = q->options.node != NULL ? quorum_open_members(q)
 				    : err_set(KV_ENOMEM, "out of memory");

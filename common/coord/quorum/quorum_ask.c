@@ -22,6 +22,11 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
+
+/* A round that is started again discards late answers. So each time its
+ * operations wait twice as long, up to this many doublings. */
+#define BACKOFF_MAX 3u
 
 /* ---- questions ---- */
 
@@ -120,7 +125,7 @@ void quorum_asked(struct quorum *q, unsigned from, uint64_t id,
 	quorum_end_message(&out, begun);
 	if (ok) /* else it asks another node */
 		buf_append_slice(quorum_to(q, from, seq), buf_slice(&out));
-	free(packed.batches);
+	packed_release(&packed);
 	buf_release(&out);
 }
 
@@ -225,6 +230,8 @@ static bool end_key(struct quorum *q, const struct register_item *item)
 	r = buf_failed(&pack) ? KV_ENOMEM
 			      : quorum_take(q, buf_slice(&pack), 0, &seq);
 	buf_release(&pack);
+	if (r == 0)
+		q->expiry.in_vain = 0;
 	return r == 0;
 }
 
@@ -258,6 +265,7 @@ static enum verdict judge(struct quorum *q, const struct round *r,
 	unsigned past;
 
 	look(q, op, rd, &item);
+	rd->is_bare = quorum_is_majority(&q->group, rd->agreed);
 	assert((rd->agreed & ~rd->answered) == 0);
 	rd->is_lost = !quorum_is_majority(&q->group, ~rd->damaged);
 	/* Clients give the nodes a moment to heal each other. */
@@ -283,27 +291,45 @@ static enum verdict judge(struct quorum *q, const struct round *r,
 							     : IN_DOUBT;
 }
 
-/* All values into op.pack, to be read from. */
-static int put_values(struct quorum *q, struct quorum_op *op)
+/* The values that are in doubt, or the others, into op.pack. */
+static int put_some_values(struct quorum *q, struct quorum_op *op,
+			   bool in_doubt)
 {
 	struct packed packed = {0};
 	uint64_t seq = 0;
 	int r = 0;
 
-	buf_clear(&op->pack);
 	for (size_t i = 0; i < op->nreadings && r == 0; i++) {
 		struct reading *rd = &op->readings[i];
+		struct slice key = reading_key(op, rd);
 
-		rd->value_at = op->pack.len;
-		if (rd->is_lost)
+		if (rd->in_doubt != in_doubt || rd->is_lost)
 			continue;
+		rd->value_at = op->pack.len;
+		op->items += in_doubt;
 		if (rd->kept_tag == rd->tag && rd->kept_tag != 0)
 			buf_append_slice(&op->pack, kept_pack(op, rd));
+		else if (rd->is_bare)
+			r = quorum_pack_bare(q, key, &op->pack, &seq);
 		else
-			r = quorum_pack(q, reading_key(op, rd), &packed,
-					&op->pack, &seq);
+			r = quorum_pack(q, key, &packed, &op->pack, &seq);
 	}
-	free(packed.batches);
+	packed_release(&packed);
+	return r;
+}
+
+/* All values into op.pack, to be read from; first those that are to be stored.
+ */
+static int put_values(struct quorum *q, struct quorum_op *op)
+{
+	int r;
+
+	buf_clear(&op->pack);
+	op->items = 0;
+	r = put_some_values(q, op, true);
+	op->store_len = op->pack.len;
+	if (r == 0)
+		r = put_some_values(q, op, false);
 	op->is_read = true;
 	return r == 0 && buf_failed(&op->pack)
 		       ? err_set(KV_ENOMEM, "out of memory for values")
@@ -322,7 +348,6 @@ static void write_back(struct quorum *q, struct quorum_op *op)
 	/* What only this node has, and not on its disk yet, may come too late
 	 * for the others. But that a key has ended is true at any time. */
 	op->flags = 0;
-	op->items = op->nreadings;
 	quorum_begin_store(op, q);
 }
 
@@ -333,6 +358,7 @@ static void decide(struct quorum *q, const struct round *r,
 
 	for (size_t i = 0; i < op->nreadings; i++) {
 		v = judge(q, r, op, &op->readings[i]);
+		op->readings[i].in_doubt = v == IN_DOUBT;
 		if (v > worst)
 			worst = v;
 	}
@@ -410,13 +436,28 @@ void quorum_answered(struct quorum *q, unsigned from, uint64_t id,
 
 /* ---- rounds ---- */
 
+static void set_cold_aside(struct quorum *q)
+{
+	struct quorum_op *op, *after;
+
+	for (op = TAILQ_FIRST(&q->requests.ops[OP_IS_NEW]); op != NULL;
+	     op = after) {
+		after = TAILQ_NEXT(op, next);
+		if (quorum_op_is_cold(q, op))
+			quorum_move(q, op, OP_FETCHES);
+	}
+}
+
 void quorum_begin_round(struct quorum *q)
 {
 	struct quorum_op *op;
 	struct round *r;
 	size_t begun;
 
-	if (TAILQ_EMPTY(&q->requests.ops[OP_IS_NEW]) || !quorum_counts(q))
+	if (!quorum_counts(q))
+		return;
+	set_cold_aside(q);
+	if (TAILQ_EMPTY(&q->requests.ops[OP_IS_NEW]))
 		return;
 	r = calloc(1, sizeof(*r));
 	if (r == NULL)
@@ -430,6 +471,7 @@ void quorum_begin_round(struct quorum *q)
 		TAILQ_INSERT_TAIL(&r->ops, op, next);
 		op->state = OP_ASKS;
 		r->all = r->all || op->ask_all;
+		r->restarts = MAX(r->restarts, op->restarts);
 		put_question(q, op, &r->question);
 	}
 	quorum_end_message(&r->question, begun);
@@ -470,6 +512,20 @@ static void note_silent(struct quorum *q, const struct round *r)
 			q->links.peers[i].silent_ms = q->now;
 }
 
+/* All were asked and too few have answered: a message may be lost. */
+static void restart_if_overdue(struct quorum *q, struct round *r)
+{
+	uint64_t wait_ms = (QUORUM_ASK_MS << MIN(r->restarts, BACKOFF_MAX)) +
+			   quorum_takes_ms(r->question.len);
+	struct quorum_op *op;
+
+	if (q->now < r->sent_ms + wait_ms)
+		return;
+	TAILQ_FOREACH (op, &r->ops, next)
+		op->restarts++;
+	restart(q, r);
+}
+
 void quorum_tick_rounds(struct quorum *q)
 {
 	struct round *r, *after;
@@ -484,7 +540,7 @@ void quorum_tick_rounds(struct quorum *q)
 		}
 		note_silent(q, r);
 		if ((r->asked | 1u << q->group.self) == q->group.voters) {
-			restart(q, r); /* a message may be lost */
+			restart_if_overdue(q, r);
 		} else {
 			ask_more(q, r, MEMBERS_MAX);
 			r->sent_ms = q->now;

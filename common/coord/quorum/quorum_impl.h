@@ -7,6 +7,8 @@
  *	quorum_run.c	 requests: their transactions, stores and replies
  *	quorum_pages.c	 ranges
  *	quorum_sweep.h	 nodes are compared, and deletions forgotten
+ *	quorum_expiry.c	 expired keys are deleted
+ *	quorum_cold.c	 items that are not in the page cache are fetched first
  *	quorum_info.c	 what a node says of itself
  *	quorum_wire.h	 messages
  *
@@ -40,6 +42,13 @@ static inline uint64_t quorum_takes_ms(size_t bytes)
 	return bytes / 4096;
 }
 
+/* An atomic range delete is one batch, which each node applies in one
+ * event-loop iteration. */
+#define QUORUM_DELETE_KEYS 100000u
+#define QUORUM_DELETE_BYTES ((size_t)8 << 20)
+#define QUORUM_PAGE_BYTES ((size_t)256 << 10)
+#define QUORUM_EXPIRY_KEYS 1024u
+
 #define QUORUM_COUNTER_SHIFT 11u
 #define QUORUM_ENDED 1u /* of a tag: its deadline has passed */
 
@@ -47,6 +56,7 @@ static inline uint64_t quorum_takes_ms(size_t bytes)
 #define QUORUM_STATE_KEY KEY_SYSTEM_PREFIX "state"
 /* With a tag (8, big-endian) behind it: the keys of that batch. */
 #define QUORUM_BATCH_PREFIX KEY_SYSTEM_PREFIX "batch:"
+#define QUORUM_BATCH_KEY_LEN (sizeof(QUORUM_BATCH_PREFIX) - 1 + 8)
 
 /* A key that an operation needs, and what the nodes say of it. */
 struct reading {
@@ -57,6 +67,8 @@ struct reading {
 	unsigned agreed;	/* members that have the newest on disk */
 	unsigned damaged;	/* members that cannot read it */
 	bool is_lost;		/* the others are no majority */
+	bool in_doubt;		/* a majority has yet to store the newest */
+	bool is_bare;		/* a majority has the rest of its batch */
 	size_t value_at;	/* in op.pack, once that holds all readings */
 	/* What another one sent and this node has no room for: a pack in
 	 * op.kept. 0: nothing. */
@@ -65,11 +77,13 @@ struct reading {
 };
 
 enum op_state {
-	OP_IS_NEW,   /* for the next round of questions */
-	OP_ASKS,     /* in a round */
-	OP_IS_READY, /* to be given a tag, when one can be given out */
-	OP_STORES,   /* a majority is to have op.pack */
-	OP_PAGES,    /* see quorum_pages.c */
+	OP_IS_NEW,    /* for the next round of questions */
+	OP_ASKS,      /* in a round */
+	OP_IS_READY,  /* to be given a tag, when one can be given out */
+	OP_STORES,    /* a majority is to have op.pack */
+	OP_PAGES,     /* see quorum_pages.c */
+	OP_NEXT_PAGE, /* for quorum_turn_pages() */
+	OP_FETCHES,   /* waits for this node's disk; see quorum_cold.c */
 	OP_STATES
 };
 
@@ -86,9 +100,15 @@ struct quorum_op {
 	struct reading *readings;
 	size_t nreadings;
 	struct buf kept;
-	bool ask_all; /* a majority could not tell */
+	struct progress cold; /* in OP_FETCHES */
+	bool is_fetched; /* its keys, or its next page, were checked for that */
+	unsigned restarts; /* rounds that were not answered in time */
+	bool ask_all;	   /* a majority could not tell */
 	bool is_read; /* op.pack has all values: a majority has them, too */
 	struct pages *pages;
+	struct progress progress; /* of a command that goes through pages */
+	bool yields;		  /* it runs again without a new page */
+	uint64_t listed;	  /* live keys in all pages so far */
 	/* What it writes, and then replies */
 	bool writes;
 	uint64_t seen; /* a majority had no higher tag; 0: not asked yet */
@@ -97,7 +117,8 @@ struct quorum_op {
 	struct buf encoded;
 	/* What is to be stored */
 	struct buf pack;
-	size_t items; /* in it */
+	size_t store_len; /* of it; the rest is only read */
+	size_t items;	  /* in that part */
 	unsigned flags;
 	uint64_t own_seq; /* it is on this disk when this is durable; 0: not */
 	unsigned stored, refused; /* members */
@@ -110,7 +131,8 @@ struct round {
 	TAILQ_ENTRY(round) next;
 	uint64_t id;
 	uint64_t sent_ms;
-	bool all; /* as many answers as can be had */
+	bool all;	   /* as many answers as can be had */
+	unsigned restarts; /* the most of any of its operations */
 	unsigned asked, from;
 	uint64_t seen;
 	uint64_t clocks[MEMBERS_MAX];
@@ -167,6 +189,8 @@ struct links {
 	struct peer peers[MEMBERS_MAX];
 	struct buf broadcast; /* messages for all */
 	struct held_list held;
+	TAILQ_HEAD(, deferred) deferred; /* received; see quorum_cold.c */
+	size_t deferred_bytes;
 	bool heard_out;	   /* see quorum_hear_out() */
 	uint64_t ping_ms;  /* when all are sent a sign of life */
 	uint64_t busy_ms;  /* with a large write, all may be until then */
@@ -215,6 +239,22 @@ struct quorum_requests {
 	struct arena memory; /* of the operation that runs */
 };
 
+/* Deletion of expired keys, on the node that leads; see quorum_expiry.c. */
+struct expiry {
+	struct buf cursor; /* for store_register_due() */
+	uint64_t next_ms;  /* nothing is started before */
+	unsigned running;  /* operations */
+	uint64_t written;  /* items with a TTL, since the last one started */
+	unsigned in_vain;  /* operations that finished since a key expired */
+};
+
+/* Tests and simulations lower these. */
+struct quorum_limits {
+	size_t page_bytes;
+	uint64_t delete_keys;
+	size_t expiry_keys; /* of one operation, if nothing is written */
+};
+
 struct quorum {
 	struct replica replica; /* first: calls come with a pointer to it */
 	struct primary_options options; /* texts are ours */
@@ -230,6 +270,8 @@ struct quorum {
 	struct quorum_health health;
 	struct quorum_requests requests;
 	struct sweep sweep;
+	struct expiry expiry;
+	struct quorum_limits limits;
 };
 
 static inline unsigned quorum_count(unsigned members)
@@ -276,7 +318,15 @@ bool quorum_is_hopeless(const struct quorum *q);
  * is on disk up to `seq`. */
 struct buf *quorum_to(struct quorum *q, unsigned member, uint64_t seq);
 
+/* Sends a QUORUM_STORE to all at once, which saves a copy of the pack. */
+void quorum_send_large(struct quorum *q, uint64_t id, unsigned flags,
+		       struct slice pack);
+
 void quorum_receive(struct quorum *q, const struct frame *f);
+/* Handles a message that reads or writes items. */
+void quorum_take_request(struct quorum *q, unsigned from,
+			 enum quorum_message kind, uint64_t id,
+			 struct slice payload);
 
 /* It is one of those that decide. */
 static inline bool quorum_is_voter(const struct quorum_group *g)
@@ -290,6 +340,13 @@ static inline bool quorum_counts(const struct quorum *q)
 	return quorum_is_voter(&q->group) && q->links.heard_out;
 }
 
+/* It runs anti-entropy and expiry for the cluster. */
+static inline bool quorum_leads(const struct quorum *q)
+{
+	return primary_leads(q->group.primary) && quorum_counts(q) &&
+	       !q->health.failed;
+}
+
 /* ---- quorum_local.c ---- */
 
 /* What the store remembers of tags; and that this is the disk of the one who
@@ -299,19 +356,24 @@ int quorum_open_tags(struct quorum *q);
  * with the tag that everything was purged up to. KV_EDAMAGED, with the tag. */
 MUST_CHECK int quorum_look(struct quorum *q, struct slice key,
 			   struct register_item *item);
-/* The batches that a message has already. Begins as zeros; who has it frees the
- * list. */
+/* The batches that a message has already. Begins as zeros. */
 struct packed {
-	uint64_t *batches; /* tags */
+	uint64_t *batches; /* tags, in the order in which they were found */
 	size_t n;
+	uint64_t *slots;  /* the same as a hash set, at most half full */
+	size_t nslots;	  /* a power of two */
 	uint64_t damaged; /* the last that could not be read: not tried again */
 };
+void packed_release(struct packed *packed);
 /* Appends the key's item to `out`, if there is any, and all that must not be
  * seen apart from it and is not in the same message. Nobody may be told of it
  * before *seq is durable, which is raised. KV_EDAMAGED, KV_ENOMEM. */
 MUST_CHECK int quorum_pack(struct quorum *q, struct slice key,
 			   struct packed *packed, struct buf *out,
 			   uint64_t *seq);
+/* The same without the rest of its batch, for when a majority has that. */
+MUST_CHECK int quorum_pack_bare(struct quorum *q, struct slice key,
+				struct buf *out, uint64_t *seq);
 /* Takes what is newer of a pack, all in one step. All of it, or what is newer
  * still, is on disk when *seq is, which is raised. 0, an enum quorum_refusal,
  * or KV_EDATA. */
@@ -343,10 +405,8 @@ void quorum_note_equal(struct watermarks *marks, uint64_t tag);
 void quorum_note_purged(struct quorum *q, uint64_t tag);
 /* Not by one that is still to be filled: what it lacks is not deleted. */
 void quorum_mind_purged(struct quorum *q);
-/* There are lists of batches. */
-bool quorum_has_lists(struct store *store);
-/* Of the key of a batch's list. */
-uint64_t quorum_batch_tag(struct slice key);
+/* The key of the list of the batch with that tag. */
+struct slice quorum_batch_key(uint64_t tag, char room[QUORUM_BATCH_KEY_LEN]);
 
 /* ---- quorum_ask.c ---- */
 
@@ -397,6 +457,36 @@ static inline struct slice reading_key(const struct quorum_op *op,
 {
 	return slice_of(op->text.data + rd->key_at, rd->key_len);
 }
+
+/* ---- quorum_cold.c ---- */
+
+/* What a walk is going to read, at most. */
+struct quorum_span {
+	struct range range;
+	struct slice after;
+	size_t keys, bytes;
+};
+
+/* These are true if items have to be fetched first; that is started. */
+bool quorum_fetch_range(struct quorum *q, const struct quorum_span *span,
+			struct progress *p);
+bool quorum_op_is_cold(struct quorum *q, struct quorum_op *op);
+/* The message is then handled later, by quorum_take_request(). */
+bool quorum_defer(struct quorum *q, unsigned from, enum quorum_message kind,
+		  uint64_t id, struct slice payload);
+void quorum_drop_deferred(struct links *links);
+/* For coord_ops.resume. */
+void quorum_resume_cold(struct coord *c);
+
+/* Of a QUORUM_PAGE and a QUORUM_COMPARE. False: it is malformed. */
+bool quorum_page_span(const struct quorum *q, struct slice payload,
+		      struct quorum_span *span);
+bool quorum_compare_span(struct slice payload, struct quorum_span *span);
+
+/* ---- quorum_expiry.c ---- */
+
+void quorum_expiry_turn(struct quorum *q);
+uint64_t quorum_expiry_deadline(const struct quorum *q);
 
 /* ---- quorum_info.c ---- */
 

@@ -20,38 +20,28 @@
 #include <assert.h>
 #include <endian.h>
 #include <stdlib.h>
+#include <xxhash.h>
 
 /* So many tags are reserved at a time. */
 #define HIGH_STEP ((uint64_t)1000000 << QUORUM_COUNTER_SHIFT)
 
 #define STATE_NUMBERS 5u
 
-#define BATCH_KEY_LEN (sizeof(QUORUM_BATCH_PREFIX) - 1 + 8)
-
-static struct slice batch_key(uint64_t tag, char room[BATCH_KEY_LEN])
+struct slice quorum_batch_key(uint64_t tag, char room[QUORUM_BATCH_KEY_LEN])
 {
 	uint64_t be = htobe64(tag & ~(uint64_t)QUORUM_ENDED);
 
-	memcpy(room, QUORUM_BATCH_PREFIX, BATCH_KEY_LEN - 8);
-	memcpy(room + BATCH_KEY_LEN - 8, &be, 8);
-	return slice_of(room, BATCH_KEY_LEN);
-}
-
-uint64_t quorum_batch_tag(struct slice key)
-{
-	uint64_t be = 0;
-
-	if (key.len == BATCH_KEY_LEN)
-		memcpy(&be, key.data + BATCH_KEY_LEN - 8, 8);
-	return be64toh(be);
+	memcpy(room, QUORUM_BATCH_PREFIX, QUORUM_BATCH_KEY_LEN - 8);
+	memcpy(room + QUORUM_BATCH_KEY_LEN - 8, &be, 8);
+	return slice_of(room, QUORUM_BATCH_KEY_LEN);
 }
 
 void quorum_put_batch(struct buf *out, uint64_t tag, struct slice keys)
 {
-	char room[BATCH_KEY_LEN];
+	char room[QUORUM_BATCH_KEY_LEN];
 
 	quorum_put_change(out, &(struct change){
-				       .key = batch_key(tag, room),
+				       .key = quorum_batch_key(tag, room),
 				       .value = keys,
 				       .kind = CHANGE_SET,
 			       });
@@ -253,23 +243,6 @@ void quorum_mind_purged(struct quorum *q)
 		q->marks.purged = 0;
 }
 
-static bool end_walk(void *arg, const struct register_item *item)
-{
-	(void)item;
-	*(bool *)arg = true;
-	return false;
-}
-
-bool quorum_has_lists(struct store *store)
-{
-	const struct range range = {.prefix = slice_str(QUORUM_BATCH_PREFIX)};
-	bool any = false;
-
-	return store_register_walk(store, &range, range.to, end_walk, &any) !=
-		       0 ||
-	       any;
-}
-
 /* ---- items ---- */
 
 int quorum_look(struct quorum *q, struct slice key, struct register_item *item)
@@ -315,57 +288,105 @@ static int pack_key(struct packing *p, struct slice key, uint64_t *tag)
 	return 0;
 }
 
-static bool has_batch(const struct packed *p, uint64_t tag)
+/* Where the tag is in the set, or would be. */
+static uint64_t *slot_of(const struct packed *p, uint64_t tag)
 {
-	for (size_t i = 0; i < p->n; i++)
-		if (p->batches[i] == tag)
-			return true;
-	return false;
+	size_t at = (size_t)XXH3_64bits(&tag, sizeof(tag));
+
+	for (;; at++) {
+		uint64_t *slot = &p->slots[at & (p->nslots - 1)];
+
+		if (*slot == 0 || *slot == tag)
+			return slot;
+	}
 }
 
-static int add_batch(struct packed *p, uint64_t tag)
+static int grow_batches(struct packed *p)
 {
-	uint64_t *more = reallocarray(p->batches, p->n + 1, sizeof(*more));
+	size_t nslots = p->nslots != 0 ? 2 * p->nslots : 16;
+	uint64_t *more = reallocarray(p->batches, nslots / 2, sizeof(*more));
+	uint64_t *slots = more != NULL ? calloc(nslots, sizeof(*slots)) : NULL;
 
-	if (more == NULL)
+	if (more != NULL)
+		p->batches = more;
+	if (slots == NULL)
 		return err_set(KV_ENOMEM, "out of memory for a batch");
-	p->batches = more;
-	p->batches[p->n++] = tag;
+	free(p->slots);
+	p->slots = slots;
+	p->nslots = nslots;
+	for (size_t i = 0; i < p->n; i++)
+		*slot_of(p, p->batches[i]) = p->batches[i];
 	return 0;
 }
 
-/* The list of the batch with that tag and all its keys, if it is one. */
-static int pack_batch(struct packing *p, uint64_t tag)
+/* Removal in reverse order of insertion keeps the probe sequences whole. */
+static void keep_batches(struct packed *p, size_t n)
 {
-	char room[BATCH_KEY_LEN];
+	for (; p->n > n; p->n--)
+		*slot_of(p, p->batches[p->n - 1]) = 0;
+}
+
+void packed_release(struct packed *packed)
+{
+	free(packed->batches);
+	free(packed->slots);
+}
+
+/* Queues the batch with that tag, if it is one and the message lacks it. */
+static int find_batch(struct packing *p, uint64_t tag)
+{
+	struct packed *packed = p->packed;
+	char room[QUORUM_BATCH_KEY_LEN];
 	struct register_item list;
-	struct slice keys, key;
-	uint64_t next;
 	int r;
 
 	tag &= ~(uint64_t)QUORUM_ENDED;
-	if (tag == 0 || has_batch(p->packed, tag))
+	if (tag == 0 || (packed->n != 0 && *slot_of(packed, tag) == tag))
 		return 0;
-	if (tag == p->packed->damaged)
+	if (tag == packed->damaged)
 		return KV_EDAMAGED;
-	r = store_register_get(p->q->store, batch_key(tag, room), &list);
-	if (r == 0)
-		r = add_batch(p->packed, tag);
+	r = store_register_get(p->q->store, quorum_batch_key(tag, room), &list);
+	if (r == 0 && 2 * packed->n == packed->nslots)
+		r = grow_batches(packed);
 	if (r != 0)
 		return r == KV_ENOTFOUND ? 0 : r;
-	quorum_put_change(p->out, &(struct change){
-					  .key = list.key,
-					  .value = list.value,
-					  .kind = CHANGE_SET,
-				  });
+	*slot_of(packed, tag) = packed->batches[packed->n++] = tag;
+	return 0;
+}
+
+/* The list of a queued batch and all its keys. */
+static int pack_members(struct packing *p, uint64_t tag)
+{
+	char room[QUORUM_BATCH_KEY_LEN];
+	struct register_item list;
+	struct slice keys, key;
+	uint64_t next;
+	int r = store_register_get(p->q->store, quorum_batch_key(tag, room),
+				   &list);
+
+	if (r != 0)
+		return r;
+	quorum_put_batch(p->out, tag, list.value);
 	keys = list.value;
 	while (r == 0 && quorum_take_text(&keys, &key)) {
 		r = pack_key(p, key, &next);
 		if (r == 0)
-			r = pack_batch(p, next);
+			r = find_batch(p, next);
 	}
-	if (r == KV_EDAMAGED)
-		p->packed->damaged = tag;
+	return r;
+}
+
+/* The batch with that tag, if it is one, and those that overwrote its keys. A
+ * chain of these can be too long for recursion. */
+static int pack_batch(struct packing *p, uint64_t tag)
+{
+	size_t first = p->packed->n;
+	int r = find_batch(p, tag);
+
+	for (size_t i = first; r == 0 && i < p->packed->n; i++)
+		r = pack_members(p, p->packed->batches[i]);
+	if (r == KV_EDAMAGED && p->packed->n > first)
+		p->packed->damaged = p->packed->batches[first];
 	return r;
 }
 
@@ -383,9 +404,18 @@ int quorum_pack(struct quorum *q, struct slice key, struct packed *packed,
 		r = err_set(KV_ENOMEM, "out of memory for a batch");
 	if (r != 0) { /* no half ones */
 		out->len = before;
-		packed->n = batches;
+		keep_batches(packed, batches);
 	}
 	return r;
+}
+
+int quorum_pack_bare(struct quorum *q, struct slice key, struct buf *out,
+		     uint64_t *seq)
+{
+	struct packing p = {.q = q, .out = out, .seq = seq};
+	uint64_t tag;
+
+	return pack_key(&p, key, &tag);
 }
 
 /* ---- taking what others have ---- */
@@ -490,6 +520,7 @@ static int take_one(struct taking *t, const struct change *c)
 	    c->tag <= q->marks.sealed && c->tag != have.tag)
 		return QUORUM_IS_CLOSED;
 	t->any = true;
+	q->expiry.written += c->expires_ms != 0;
 	return add_change(t, c);
 }
 

@@ -13,30 +13,45 @@
 
 #include "base/bytes.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
-#define PAGE_FIRST ((size_t)256 << 10)
-#define PAGE_LAST ((size_t)4 << 20)
+/* A first page has room for the keys that are wanted, if they are of this size.
+ * Later ones grow by a factor, up to quorum_limits.page_bytes. */
+#define PAGE_ITEM_GUESS 128u
+#define PAGE_ITEM_MIN 26u
+#define PAGE_FIRST_KEYS 16u
+#define PAGE_GROWTH 4u
+/* Values are verified when they are read, even if only keys are sent. */
+#define PAGE_READ_MAX ((size_t)4 << 20)
+/* Pages that one event-loop iteration starts, in bytes asked for. */
+#define TURN_BYTES ((size_t)1 << 20)
 
 enum page_flags { PAGE_REVERSE = 1, PAGE_VALUES = 2, PAGE_DAMAGED = 4 };
 
 /* ---- what is wanted ---- */
 
-static void point_at(struct pages *p, struct slice *after)
+/* How two keys follow each other in the range. */
+static int order(const struct pages *p, struct slice a, struct slice b)
 {
-	struct slice text = buf_slice(&p->text);
+	int c = slice_cmp(a, b);
 
-	(void)(quorum_take_text(&text, &p->range.prefix) &&
-	       quorum_take_text(&text, &p->range.from) &&
-	       quorum_take_text(&text, &p->range.to) &&
-	       quorum_take_text(&text, after));
+	return p->range.reverse ? -c : c;
+}
+
+/* The same for positions: an empty one is the start of the range. */
+static bool is_before(const struct pages *p, struct slice a, struct slice b)
+{
+	return b.len != 0 && (a.len == 0 || order(p, a, b) < 0);
 }
 
 int pages_want(struct quorum_op *op, const struct range *range,
-	       struct slice after, bool counts, bool values)
+	       struct slice after, const struct page_goal *goal)
 {
 	struct pages *p = calloc(1, sizeof(*p));
-	struct slice start;
+	size_t most = op->q->limits.page_bytes;
+	struct slice text;
 
 	if (p == NULL)
 		return err_set(KV_ENOMEM, "out of memory");
@@ -44,33 +59,32 @@ int pages_want(struct quorum_op *op, const struct range *range,
 	quorum_put_text(&p->text, range->prefix);
 	quorum_put_text(&p->text, range->from);
 	quorum_put_text(&p->text, range->to);
-	quorum_put_text(&p->text, after);
-	p->counts = counts;
-	p->values = values;
-	p->size = PAGE_FIRST;
+	buf_append_slice(&p->start, after);
+	buf_append_slice(&p->last, after);
+	p->goal = *goal;
+	p->size = MIN(MAX(goal->keys, PAGE_FIRST_KEYS), most) * PAGE_ITEM_GUESS;
+	p->size = MIN(p->size, most);
 	p->next = op->pages;
 	op->pages = p;
-	if (buf_failed(&p->text))
+	if (buf_failed(&p->text) || buf_failed(&p->start) ||
+	    buf_failed(&p->last))
 		return err_set(KV_ENOMEM, "out of memory");
-	point_at(p, &start);
-	buf_append_slice(&p->last, start);
+	text = buf_slice(&p->text);
+	(void)(quorum_take_text(&text, &p->range.prefix) &&
+	       quorum_take_text(&text, &p->range.from) &&
+	       quorum_take_text(&text, &p->range.to));
 	return 0;
 }
 
 static bool are_of(const struct pages *p, const struct range *range,
 		   struct slice after, bool counts)
 {
-	struct pages copy;
-	struct slice start = {0};
-
-	if (p->counts != counts)
-		return false;
-	copy = *p;
-	point_at(&copy, &start);
-	return slice_eq(p->range.prefix, range->prefix) &&
+	return p->goal.counts == counts && p->range.reverse == range->reverse &&
+	       slice_eq(p->range.prefix, range->prefix) &&
 	       slice_eq(p->range.from, range->from) &&
-	       slice_eq(p->range.to, range->to) && slice_eq(start, after) &&
-	       p->range.reverse == range->reverse;
+	       slice_eq(p->range.to, range->to) &&
+	       !is_before(p, after, buf_slice(&p->start)) &&
+	       (p->complete || !is_before(p, buf_slice(&p->last), after));
 }
 
 struct pages *pages_find(struct quorum_op *op, const struct range *range,
@@ -89,6 +103,36 @@ struct pages *pages_find(struct quorum_op *op, const struct range *range,
 	return p;
 }
 
+struct slice pages_seek(struct pages *p, struct slice after)
+{
+	struct slice rest = buf_slice(&p->items), next = rest;
+	struct change c;
+
+	while (quorum_take_change(&next, &c) && !is_before(p, after, c.key))
+		rest = next;
+	p->unused = MIN(p->unused, p->items.len - rest.len);
+	return rest;
+}
+
+/* Drops the items that the operation has skipped in its last run. */
+static void shrink_window(struct pages *p)
+{
+	struct slice unused;
+	struct change c;
+
+	if (p->unused == 0 || p->unused > p->items.len)
+		return;
+	unused = slice_of(p->items.data, p->unused);
+	while (quorum_take_change(&unused, &c)) {
+		p->count--;
+		p->bytes -= c.key.len + c.value.len;
+	}
+	buf_clear(&p->start);
+	buf_append_slice(&p->start, c.key);
+	p->items.len -= p->unused;
+	memmove(p->items.data, p->items.data + p->unused, p->items.len);
+}
+
 static void clear_parts(struct pages *p)
 {
 	p->from = 0;
@@ -105,6 +149,7 @@ void pages_free(struct pages *p)
 		clear_parts(p);
 		buf_release(&p->text);
 		buf_release(&p->items);
+		buf_release(&p->start);
 		buf_release(&p->last);
 		free(p);
 	}
@@ -114,7 +159,7 @@ void pages_free(struct pages *p)
 
 struct part {
 	struct buf *out;
-	size_t max;
+	size_t max, read;
 	unsigned flags;
 	bool more, damaged;
 	uint64_t seq;
@@ -130,13 +175,14 @@ static bool add_item(void *arg, const struct register_item *item)
 		.kind = item->deleted ? CHANGE_DELETE : CHANGE_SET,
 	};
 
-	part->more = part->out->len >= part->max;
+	part->more = part->out->len >= part->max || part->read >= PAGE_READ_MAX;
 	part->damaged = item->tag == 0 && !(part->flags & PAGE_DAMAGED);
 	if (part->more || part->damaged)
 		return false;
 	if (part->flags & PAGE_VALUES)
 		c.value = item->value;
 	quorum_put_change(part->out, &c);
+	part->read += item->value.len;
 	if (item->seq > part->seq)
 		part->seq = item->seq;
 	return true;
@@ -152,27 +198,50 @@ static int read_part(struct quorum *q, const struct range *range,
 	return r == 0 && buf_failed(part->out) ? KV_ENOMEM : r;
 }
 
+/* What a part of that size reads. */
+static void limit_span(struct quorum_span *span, size_t size, bool values)
+{
+	span->keys = 1 + size / PAGE_ITEM_MIN;
+	span->bytes = values ? 2 * size : PAGE_READ_MAX;
+}
+
+static bool take_page(const struct quorum *q, struct slice payload,
+		      struct quorum_span *span, struct part *part)
+{
+	uint32_t max;
+
+	*span = (struct quorum_span){0};
+	if (!quorum_take_u8(&payload, &part->flags) ||
+	    !quorum_take_u32(&payload, &max) ||
+	    !quorum_take_text(&payload, &span->range.prefix) ||
+	    !quorum_take_text(&payload, &span->range.from) ||
+	    !quorum_take_text(&payload, &span->range.to) ||
+	    !quorum_take_text(&payload, &span->after))
+		return false;
+	span->range.reverse = (part->flags & PAGE_REVERSE) != 0;
+	part->max = MIN(max, q->limits.page_bytes);
+	limit_span(span, part->max, (part->flags & PAGE_VALUES) != 0);
+	return true;
+}
+
+bool quorum_page_span(const struct quorum *q, struct slice payload,
+		      struct quorum_span *span)
+{
+	return take_page(q, payload, span, &(struct part){0});
+}
+
 void quorum_page_asked(struct quorum *q, unsigned from, uint64_t id,
 		       struct slice payload)
 {
 	struct buf items = {0};
 	struct part part = {.out = &items};
-	struct range range = {0};
-	struct slice after;
+	struct quorum_span span;
 	struct buf *out;
-	uint32_t max;
 	size_t begun;
 
-	if (!quorum_take_u8(&payload, &part.flags) ||
-	    !quorum_take_u32(&payload, &max) ||
-	    !quorum_take_text(&payload, &range.prefix) ||
-	    !quorum_take_text(&payload, &range.from) ||
-	    !quorum_take_text(&payload, &range.to) ||
-	    !quorum_take_text(&payload, &after))
+	if (!take_page(q, payload, &span, &part))
 		return;
-	range.reverse = (part.flags & PAGE_REVERSE) != 0;
-	part.max = max < PAGE_LAST ? max : PAGE_LAST;
-	if (read_part(q, &range, after, &part) == 0) {
+	if (read_part(q, &span.range, span.after, &part) == 0) {
 		out = quorum_to(q, from, part.seq);
 		begun = quorum_begin_message(out, QUORUM_PAGED, id);
 		quorum_put_u8(out, part.more);
@@ -203,14 +272,6 @@ struct merging {
 	/* Of the key that was met last: who has no item, who a damaged one. */
 	unsigned lacking, damaged;
 };
-
-/* How two keys follow each other in the range. */
-static int order(const struct pages *p, struct slice a, struct slice b)
-{
-	int c = slice_cmp(a, b);
-
-	return p->range.reverse ? -c : c;
-}
 
 /* Of the parts that go on behind their last item, the one that ends first says
  * how far the page goes. */
@@ -285,12 +346,13 @@ static bool next_key(struct merging *m, struct change *newest)
 }
 
 /* False: the parts of other nodes may decide about a damaged key. */
-static bool merge(struct quorum *q, struct pages *p)
+static bool merge(struct quorum *q, struct quorum_op *op)
 {
+	struct pages *p = op->pages;
 	struct merging m = {.q = q, .p = p, .n = q->group.members.n};
 	struct slice end = {0};
 	bool more = find_end(p, &end);
-	size_t before = p->items.len;
+	size_t before = p->items.len, bytes = 0;
 	uint64_t count = 0;
 	struct change c;
 
@@ -312,7 +374,8 @@ static bool merge(struct quorum *q, struct pages *p)
 		    (c.tag <= q->marks.purged && m.lacking != 0))
 			continue;
 		count++;
-		if (!p->counts)
+		bytes += c.key.len + c.value.len;
+		if (!p->goal.counts)
 			quorum_put_change(&p->items, &c);
 	}
 	if (more) {
@@ -320,6 +383,8 @@ static bool merge(struct quorum *q, struct pages *p)
 		buf_append_slice(&p->last, end);
 	}
 	p->count += count;
+	p->bytes += bytes;
+	op->listed += count;
 	p->complete = !more;
 	clear_parts(p);
 	return true;
@@ -330,7 +395,7 @@ static bool merge(struct quorum *q, struct pages *p)
 static unsigned flags_of(const struct quorum_op *op)
 {
 	return (op->pages->range.reverse ? PAGE_REVERSE : 0u) |
-	       (op->pages->values ? PAGE_VALUES : 0u) |
+	       (op->pages->goal.values ? PAGE_VALUES : 0u) |
 	       (op->sent_ms >= op->began_ms + QUORUM_STORE_MS ? PAGE_DAMAGED
 							      : 0u);
 }
@@ -349,18 +414,53 @@ static void put_page(const struct quorum_op *op, struct buf *out)
 	quorum_end_message(out, begun);
 }
 
-static void check_page(struct quorum *q, struct quorum_op *op)
+static bool has_reached_goal(const struct pages *p)
+{
+	return p->count >= p->goal.keys || p->bytes >= p->goal.bytes ||
+	       pages_are_used_up(p);
+}
+
+static void refuse_deletion(struct quorum *q, struct quorum_op *op)
+{
+	quorum_fail(q, op, KV_ETOOBIG,
+		    "too many keys: a masterless cluster deletes at most "
+		    "%" PRIu64 " keys, or %zu MiB of keys, atomically; nothing "
+		    "was changed: use 'kv-del --chunk 5000 --prefix PREFIX'",
+		    q->limits.delete_keys, QUORUM_DELETE_BYTES >> 20);
+}
+
+static void resume(struct quorum *q, struct quorum_op *op)
+{
+	op->pages->unused = SIZE_MAX;
+	op->yields = false;
+	quorum_resume(q, op);
+}
+
+static void end_page(struct quorum *q, struct quorum_op *op)
 {
 	struct pages *p = op->pages;
 
-	if (!quorum_is_majority(&q->group, p->from) || !merge(q, p))
-		return;
-	if (buf_failed(&p->items) || buf_failed(&p->last))
+	op->began_ms = q->now;
+	op->is_fetched = false;
+	p->fetched++;
+	p->size = MIN(PAGE_GROWTH * p->size, q->limits.page_bytes);
+	task_progress(&op->task, op->listed, q->now);
+	if (buf_failed(&p->items) || buf_failed(&p->start) ||
+	    buf_failed(&p->last)) {
 		quorum_fail(q, op, KV_ENOMEM, "out of memory for a range");
-	else if (p->counts && !p->complete)
-		quorum_begin_page(q, op);
-	else
-		quorum_resume(q, op);
+	} else if (p->goal.deletes && has_reached_goal(p)) {
+		refuse_deletion(q, op);
+	} else if (p->complete || has_reached_goal(p)) {
+		resume(q, op);
+	} else {
+		quorum_move(q, op, OP_NEXT_PAGE);
+	}
+}
+
+static void check_page(struct quorum *q, struct quorum_op *op)
+{
+	if (quorum_is_majority(&q->group, op->pages->from) && merge(q, op))
+		end_page(q, op);
 }
 
 static void take_part(struct pages *p, unsigned from, uint64_t wall_ms,
@@ -371,28 +471,84 @@ static void take_part(struct pages *p, unsigned from, uint64_t wall_ms,
 	p->parts[from].wall_ms = wall_ms;
 }
 
-void quorum_begin_page(struct quorum *q, struct quorum_op *op)
+/* Asks the members that have not answered yet. */
+static void ask_for_page(struct quorum *q, struct quorum_op *op)
 {
 	struct pages *p = op->pages;
 	struct part part = {.max = p->size};
 
-	clear_parts(p);
-	op->id = quorum_new_id(&q->requests);
 	op->sent_ms = q->now;
-	quorum_move(q, op, OP_PAGES);
 	if (!quorum_counts(q))
-		return; /* it is begun again in time */
+		return; /* it is asked again in time */
 	part.flags = flags_of(op);
-	part.out = &p->parts[q->group.self].items;
-	if (read_part(q, &p->range, buf_slice(&p->last), &part) == 0)
-		take_part(p, q->group.self, q->events.wall_ms(q->events.arg),
-			  part.more);
+	if (!(p->from >> q->group.self & 1)) {
+		part.out = &p->parts[q->group.self].items;
+		buf_release(part.out);
+		if (read_part(q, &p->range, buf_slice(&p->last), &part) == 0)
+			take_part(p, q->group.self,
+				  q->events.wall_ms(q->events.arg), part.more);
+	}
 	for (unsigned i = 0; i < q->group.members.n; i++)
-		if (i != q->group.self && q->group.voters >> i & 1)
+		if (i != q->group.self && (q->group.voters & ~p->from) >> i & 1)
 			put_page(op, quorum_to(q, i, 0));
-	if (p->size < PAGE_LAST)
-		p->size *= 2;
 	check_page(q, op);
+}
+
+static void begin_page(struct quorum *q, struct quorum_op *op)
+{
+	clear_parts(op->pages);
+	op->id = quorum_new_id(&q->requests);
+	quorum_move(q, op, OP_PAGES);
+	ask_for_page(q, op);
+}
+
+void quorum_fetch_pages(struct quorum *q, struct quorum_op *op)
+{
+	shrink_window(op->pages);
+	quorum_move(q, op, OP_NEXT_PAGE);
+}
+
+void quorum_yield(struct quorum *q, struct quorum_op *op)
+{
+	op->yields = true;
+	quorum_fetch_pages(q, op);
+}
+
+static bool is_cold(struct quorum *q, struct quorum_op *op)
+{
+	const struct pages *p = op->pages;
+	struct quorum_span span = {.range = p->range,
+				   .after = buf_slice(&p->last)};
+
+	if (op->is_fetched || !quorum_counts(q))
+		return false;
+	op->is_fetched = true;
+	limit_span(&span, p->size, p->goal.values);
+	return quorum_fetch_range(q, &span, &op->cold);
+}
+
+void quorum_turn_pages(struct quorum *q)
+{
+	struct op_list *due = &q->requests.ops[OP_NEXT_PAGE];
+	const struct quorum_op *last = TAILQ_LAST(due, op_list);
+	bool more = last != NULL;
+
+	/* Without other members, an operation is back in the list at once. */
+	for (size_t bytes = 0; more && bytes < TURN_BYTES;) {
+		struct quorum_op *op = TAILQ_FIRST(due);
+
+		more = op != last;
+		bytes += op->yields ? QUORUM_PAGE_BYTES : op->pages->size;
+		op->began_ms = q->now; /* it has waited for this node only */
+		if (task_cancel_if_abandoned(&op->task))
+			quorum_op_free(q, op);
+		else if (op->yields)
+			resume(q, op);
+		else if (is_cold(q, op))
+			quorum_move(q, op, OP_FETCHES);
+		else
+			begin_page(q, op);
+	}
 }
 
 void quorum_paged(struct quorum *q, unsigned from, uint64_t id,
@@ -421,8 +577,14 @@ void quorum_tick_pages(struct quorum *q)
 	for (op = TAILQ_FIRST(&q->requests.ops[OP_PAGES]); op != NULL;
 	     op = after) {
 		after = TAILQ_NEXT(op, next);
-		if (q->now >= op->sent_ms + QUORUM_STORE_MS)
-			quorum_begin_page(q, op);
+		if (q->now < op->sent_ms + QUORUM_STORE_MS)
+			continue;
+		/* A majority could not decide a damaged key, which may have
+		 * healed since. Otherwise late answers still count. */
+		if (quorum_is_majority(&q->group, op->pages->from))
+			begin_page(q, op);
+		else
+			ask_for_page(q, op);
 	}
 }
 
@@ -436,6 +598,6 @@ void quorum_restart_pages(struct quorum *q)
 	while ((op = TAILQ_FIRST(&old)) != NULL) {
 		TAILQ_REMOVE(&old, op, next);
 		op->state = OP_STATES;
-		quorum_begin_page(q, op);
+		begin_page(q, op);
 	}
 }

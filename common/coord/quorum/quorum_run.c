@@ -11,6 +11,7 @@
 #include "base/bytes.h"
 #include "coord/quorum/quorum_pages.h"
 #include "ops/ops.h"
+#include "store/fetch.h"
 #include "store/memory.h"
 
 #include <assert.h>
@@ -174,6 +175,21 @@ static uint64_t do_mark(struct txn *t, struct slice key)
 	return 0;
 }
 
+/* The list of a batch's keys is stored as one value. */
+static int check_batch(const struct write_set *w)
+{
+	size_t bytes = 0;
+
+	for (size_t i = 0; i < w->n; i++)
+		bytes += 4 + w->list[i].key.len;
+	return bytes <= KV_VALUE_MAX
+		       ? 0
+		       : err_set(KV_ETOOBIG,
+				 "too many keys: a masterless cluster writes "
+				 "at most %u MiB of keys atomically",
+				 KV_VALUE_MAX >> 20);
+}
+
 static int do_commit(struct txn *t, const struct request *req,
 		     struct reply *reply)
 {
@@ -186,6 +202,8 @@ static int do_commit(struct txn *t, const struct request *req,
 	/* Only the coordinator refuses new keys; a replica never does. */
 	if (r == 0 && x->q->store != NULL)
 		r = store_admit(x->q->store, t->writes.list, t->writes.n);
+	if (r == 0 && t->writes.n > 1)
+		r = check_batch(&t->writes);
 	for (size_t i = t->writes.n; i-- > 0 && r == 0;) {
 		struct change c = t->writes.list[i];
 
@@ -231,7 +249,11 @@ static void do_next(struct txn *t)
 
 	c->valid = x->rest.len != 0 && quorum_take_change(&x->rest, &x->here);
 	c->key = x->here.key;
-	if (!c->valid && !x->op->pages->complete)
+	if (c->valid || x->op->pages->complete)
+		return;
+	if (pages_are_used_up(x->op->pages))
+		c->stop = buf_slice(&x->op->pages->last);
+	else
 		c->failed = pause_for(x, LACKS_NEXT_PAGE);
 }
 
@@ -247,11 +269,10 @@ static void do_item(struct txn *t, struct item *item)
 }
 
 /* NULL: the transaction pauses until they are fetched. */
-static const struct pages *need_pages(struct quorum_txn *x,
-				      const struct range *range,
-				      struct slice after, bool counts)
+static struct pages *need_pages(struct quorum_txn *x, const struct range *range,
+				struct slice after, bool counts)
 {
-	const struct pages *p =
+	struct pages *p =
 		x->op != NULL ? pages_find(x->op, range, after, counts) : NULL;
 
 	if (p != NULL)
@@ -267,20 +288,22 @@ static void do_seek(struct txn *t, const struct range *range,
 		    struct slice after)
 {
 	static const struct txn_cursor_ops ops = {do_next, do_item, NULL};
-	const struct pages *p = need_pages(txn_of(t), range, after, false);
+	struct pages *p = need_pages(txn_of(t), range, after, false);
 
 	t->cursor = (struct txn_cursor){.ops = &ops,
 					.failed = p == NULL ? t->failed : 0};
 	if (p == NULL)
 		return;
-	txn_of(t)->rest = buf_slice(&p->items);
+	txn_of(t)->rest = pages_seek(p, after);
 	do_next(t);
 }
 
+/* Keys that are counted to be deleted are scanned next: one listing serves
+ * both. */
 static uint64_t do_count(struct txn *t, const struct range *range)
 {
-	const struct pages *p =
-		need_pages(txn_of(t), range, slice_of(NULL, 0), true);
+	const struct pages *p = need_pages(txn_of(t), range, slice_of(NULL, 0),
+					   !range->to_write);
 
 	return p != NULL ? p->count : 0;
 }
@@ -326,6 +349,9 @@ void quorum_op_free(struct quorum *q, struct quorum_op *op)
 	if (op->state != OP_STATES)
 		TAILQ_REMOVE(&q->requests.ops[op->state], op, next);
 	pages_free(op->pages);
+	progress_release(&op->progress);
+	if (op->cold.fetch != NULL)
+		store_progress_end(NULL, &op->cold);
 	task_release(&op->task);
 	buf_release(&op->text);
 	buf_release(&op->encoded);
@@ -489,11 +515,42 @@ static void read_keys(struct quorum *q, struct quorum_op *op,
 		quorum_move(q, op, OP_IS_NEW);
 }
 
+/* A scan over many tombstones replies after this many pages, with a cursor. */
+#define SCAN_PAGES 256u
+
+/* A scan needs one key more than its reply holds, to know that it goes on. A
+ * command keeps its own progress and takes each page as it comes. */
+static struct page_goal goal_of(const struct quorum *q,
+				const struct request *req,
+				const struct quorum_txn *x)
+{
+	struct page_goal goal = {.keys = UINT64_MAX, .bytes = SIZE_MAX};
+
+	if (x->lacks == LACKS_COUNT) {
+		goal.counts = true;
+	} else if (x->range.to_write) {
+		goal.deletes = true;
+		goal.keys = q->limits.delete_keys + 1;
+		goal.bytes = QUORUM_DELETE_BYTES + 1;
+	} else if (req->op == OP_SCAN) {
+		goal.values = !req->range.keys_only;
+		goal.bytes = REQUEST_PAGE_MAX + 1;
+		/* With rights, other parts of the range may follow. */
+		goal.pages = req->rights == NULL ? SCAN_PAGES : 0;
+		if (req->range.limit != 0 && req->range.limit != UINT64_MAX)
+			goal.keys = req->range.limit + 1;
+	} else {
+		goal.keys = 0;
+	}
+	return goal;
+}
+
 static void read_page(struct quorum *q, struct quorum_op *op,
 		      const struct request *req, const struct quorum_txn *x,
 		      coord_reply_fn *fn, void *arg)
 {
 	bool goes_on = op != NULL && x->lacks == LACKS_NEXT_PAGE;
+	const struct page_goal goal = goal_of(q, req, x);
 	int r;
 
 	op = op_for(q, op, req, fn, arg);
@@ -501,12 +558,11 @@ static void read_page(struct quorum *q, struct quorum_op *op,
 		return;
 	r = task_keep(&op->task, req);
 	if (r == 0 && !goes_on)
-		r = pages_want(op, &x->range, x->after, x->lacks == LACKS_COUNT,
-			       req->op == OP_SCAN && !req->range.keys_only);
+		r = pages_want(op, &x->range, x->after, &goal);
 	if (r != 0)
 		quorum_fail(q, op, r, "%s", err_text());
 	else
-		quorum_begin_page(q, op);
+		quorum_fetch_pages(q, op);
 }
 
 /* ---- what it changes ---- */
@@ -526,6 +582,8 @@ static void write_changes(struct quorum *q, struct quorum_op *op,
 	if (reply->raw.len != 0)
 		req->out->len -= reply->raw.len;
 	buf_release(&op->pack); /* what it has read */
+	pages_free(op->pages);
+	op->pages = NULL;
 	op->pack = x->pack;
 	buf_init(&x->pack);
 	if (buf_failed(&op->encoded))
@@ -536,6 +594,7 @@ static void write_changes(struct quorum *q, struct quorum_op *op,
 		.raw = buf_slice(&op->encoded),
 		.wrote = true,
 	};
+	arena_empty(&q->requests.memory); /* the pack has it all */
 	op->writes = true;
 	op->nreadings = 0;
 	if (r != 0)
@@ -554,6 +613,8 @@ static void run(struct quorum *q, struct quorum_op *op,
 	int r;
 
 	quorum_txn_begin(&x, q, op);
+	if (op != NULL && op->pages != NULL && req->op == OP_COMMAND)
+		x.txn.progress = &op->progress;
 	r = request_run(&x.txn, req, &reply);
 	txn_end(&x.txn);
 	if (r != 0)
@@ -565,6 +626,8 @@ static void run(struct quorum *q, struct quorum_op *op,
 		       "over key ranges; use a Raft cluster (--mode primary)");
 	else if (x.lacks == LACKS_KEYS)
 		read_keys(q, op, req, fn, arg);
+	else if (reply.unfinished && x.lacks == LACKS_NOTHING && op != NULL)
+		quorum_yield(q, op);
 	else if (reply.unfinished)
 		read_page(q, op, req, &x, fn, arg);
 	else if (r != 0 || x.pack.len == 0)
@@ -666,6 +729,8 @@ void quorum_submit(struct coord *c, const struct request *req,
 
 /* Who has not confirmed a write by then may lack it for good. */
 #define TAIL_MS 1000u
+/* A pack of more bytes gets a frame of its own. */
+#define LARGE_PACK ((size_t)1 << 20)
 
 /* ---- tags ---- */
 
@@ -689,6 +754,7 @@ static void tag_pack(struct quorum_op *op, uint64_t tag)
 	if (n > 1)
 		quorum_put_batch(&op->pack, tag, buf_slice(&keys));
 	op->items = n;
+	op->store_len = op->pack.len;
 	op->pack.failed = op->pack.failed || keys.failed;
 	buf_release(&keys);
 }
@@ -701,7 +767,8 @@ void quorum_give_tags(struct quorum *q)
 	while (quorum_counts(q) &&
 	       (op = TAILQ_FIRST(&q->requests.ops[OP_IS_READY])) != NULL) {
 		/* Begun so late it could not be said to have happened. */
-		if (q->now > op->began_ms + q->options.patience_ms / 2) {
+		if (q->now > op->began_ms + q->options.patience_ms / 2 +
+				     quorum_takes_ms(op->pack.len)) {
 			quorum_fail_reach(q, op);
 			continue;
 		}
@@ -723,11 +790,11 @@ void quorum_give_tags(struct quorum *q)
 
 static void put_store(const struct quorum_op *op, struct buf *out)
 {
-	size_t begun = quorum_begin_message(out, QUORUM_STORE, op->id);
+	char head[QUORUM_STORE_HEAD];
 
-	quorum_put_u8(out, op->flags);
-	buf_append_slice(out, buf_slice(&op->pack));
-	quorum_end_message(out, begun);
+	quorum_store_head(head, op->id, op->flags, op->store_len);
+	buf_append(out, head, sizeof(head));
+	buf_append(out, op->pack.data, op->store_len);
 }
 
 static void finish(struct quorum *q, struct quorum_op *op)
@@ -773,8 +840,9 @@ void quorum_begin_store(struct quorum_op *op, struct quorum *q)
 	op->sent_ms = q->now;
 	op->stored = op->refused = 0;
 	op->own_seq = 0;
-	quorum_be_patient(q, op->pack.len);
-	r = quorum_take(q, buf_slice(&op->pack), op->flags, &op->own_seq);
+	quorum_be_patient(q, op->store_len);
+	r = quorum_take(q, slice_of(op->pack.data, op->store_len), op->flags,
+			&op->own_seq);
 	if (r == 0 && op->own_seq <= store_durable(q->store)) {
 		op->stored |= 1u << q->group.self;
 	} else if (r != 0) {
@@ -782,7 +850,11 @@ void quorum_begin_store(struct quorum_op *op, struct quorum *q)
 		op->refused |= 1u << q->group.self;
 		op->refusal = (unsigned)r;
 	}
-	put_store(op, &q->links.broadcast);
+	if (op->store_len > LARGE_PACK)
+		quorum_send_large(q, op->id, op->flags,
+				  slice_of(op->pack.data, op->store_len));
+	else
+		put_store(op, &q->links.broadcast);
 	quorum_move(q, op, OP_STORES);
 	check_end(q, op);
 }
@@ -967,7 +1039,7 @@ void quorum_tick_stores(struct quorum *q)
 		unsigned rest = q->group.voters & ~op->stored & ~op->refused;
 
 		if (q->now < op->sent_ms + QUORUM_STORE_MS +
-				     quorum_takes_ms(op->pack.len))
+				     quorum_takes_ms(op->store_len))
 			continue;
 		op->sent_ms = q->now;
 		for (unsigned i = 0; i < q->group.members.n; i++)

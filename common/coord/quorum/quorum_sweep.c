@@ -5,13 +5,17 @@
  */
 #include "coord/quorum/quorum_impl.h"
 
+#include "store/fetch.h"
+
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <xxhash.h>
 
-/* Keys of a range, and how many more another node may have there. */
+/* Keys and bytes of a range, and how many times that another node may have. */
 #define RANGE_KEYS 1024u
-#define RANGE_MORE 4u
+#define RANGE_BYTES ((size_t)2 << 20)
+#define RANGE_MORE 2u
 /* Bytes of what is newer: the rest goes with the next comparison. */
 #define LACKS_MAX ((size_t)1 << 20)
 /* Lists of batches that are dropped at a time. */
@@ -34,9 +38,12 @@
 #define CLOSE_MS 5000u
 /* What is still not the same after so many exchanges stays so for now. */
 #define TRIES_MAX 24u
-/* Deadlines are looked at so often, and so many at a time. */
-#define DUE_MS 100u
-#define DUE_MAX 256u
+/* Passes take longer ranges and do not rest while there are more tombstones
+ * than this, plus a share of the live keys. Else they would pile up under
+ * steady deletion or expiry. */
+#define BACKLOG_KEYS 16384u
+#define BACKLOG_SHARE 4u
+#define BACKLOG_RANGE_KEYS 8192u
 
 enum compare_flags { COMPARE_LIST = 1 };
 
@@ -46,7 +53,8 @@ struct reckoning {
 	struct quorum *q;
 	uint64_t fence;
 	struct slice end; /* the last key; empty: all that follow */
-	size_t room;	  /* for so many */
+	size_t room;	  /* for so many, */
+	size_t bytes;	  /* and for so many bytes of keys and values */
 	uint64_t hash;	  /* of the items up to the fence, in any order */
 	bool more;	  /* there was no room: it ends with `last` */
 	struct buf last;
@@ -106,10 +114,11 @@ static bool reckon_item(void *arg, const struct register_item *item)
 
 	if (r->end.len != 0 && slice_cmp(item->key, r->end) > 0)
 		return false;
-	r->more = r->room == 0;
+	r->more = r->room == 0 || r->bytes == 0;
 	if (r->more)
 		return false;
 	r->room--;
+	r->bytes -= MIN(r->bytes, item->key.len + item->value.len);
 	buf_clear(&r->last);
 	buf_append_slice(&r->last, item->key);
 	if (is_compared(r, item))
@@ -146,21 +155,27 @@ static bool note_list(void *arg, const struct register_item *item)
 {
 	struct reckoning *r = arg;
 
-	if (quorum_batch_tag(item->key) > r->q->marks.purged ||
-	    r->nold == LISTS_MAX)
+	if (r->nold == LISTS_MAX || r->bytes == 0)
 		return false;
+	r->bytes -= MIN(r->bytes, item->value.len);
 	quorum_put_text(&r->old, item->key);
 	r->nold++;
 	return true;
 }
 
-/* The lists of batches that all nodes have. */
+/* The lists of batches that all nodes have. The others, which may be large, are
+ * not read. */
 static void drop_lists(struct quorum *q)
 {
-	const struct range range = {.prefix = slice_str(QUORUM_BATCH_PREFIX)};
-	struct reckoning r = {.q = q};
+	char room[QUORUM_BATCH_KEY_LEN];
+	const struct range range = {
+		.prefix = slice_str(QUORUM_BATCH_PREFIX),
+		.to = quorum_batch_key((q->marks.purged | QUORUM_ENDED) + 1,
+				       room),
+	};
+	struct reckoning r = {.q = q, .bytes = RANGE_BYTES};
 
-	if (store_register_walk(q->store, &range, range.to, note_list, &r) ==
+	if (store_register_walk(q->store, &range, range.from, note_list, &r) ==
 		    0 &&
 	    !buf_failed(&r.old))
 		(void)!drop(q->store, buf_slice(&r.old), r.nold);
@@ -185,7 +200,9 @@ static bool note_any(void *arg, const struct register_item *item)
 	struct reckoning *r = arg;
 
 	quorum_put_text(&r->old, item->key);
-	return ++r->nold < RANGE_KEYS && r->old.len < KV_KEY_MAX;
+	r->bytes -= MIN(r->bytes, item->value.len);
+	return ++r->nold < RANGE_KEYS && r->old.len < KV_KEY_MAX &&
+	       r->bytes != 0;
 }
 
 bool quorum_empty(void *arg)
@@ -193,7 +210,7 @@ bool quorum_empty(void *arg)
 	const struct range ranges[] = {
 		{.limit = 0}, {.prefix = slice_str(QUORUM_BATCH_PREFIX)}};
 	struct quorum *q = arg;
-	struct reckoning r = {.q = q};
+	struct reckoning r = {.q = q, .bytes = RANGE_BYTES};
 	int e = 0;
 
 	if (q->health.failed ||
@@ -211,6 +228,21 @@ bool quorum_empty(void *arg)
 
 /* ---- the question ---- */
 
+/* Many tombstones wait, and all members are there to purge them. */
+static bool has_backlog(const struct quorum *q)
+{
+	return q->sweep.odd == 0 &&
+	       q->sweep.members == quorum_everyone(&q->group) &&
+	       store_register_deleted(q->store) >
+		       BACKLOG_KEYS +
+			       store_register_live(q->store) / BACKLOG_SHARE;
+}
+
+static size_t range_keys(const struct quorum *q)
+{
+	return has_backlog(q) ? BACKLOG_RANGE_KEYS : RANGE_KEYS;
+}
+
 /* Puts the question of what is in s->after..s->to, which becomes shorter if
  * that is too much, to all that take part. */
 static void quorum_compare(struct quorum *q)
@@ -221,7 +253,8 @@ static void quorum_compare(struct quorum *q)
 		.q = q,
 		.fence = s->fence,
 		.end = buf_slice(&to),
-		.room = RANGE_KEYS,
+		.room = range_keys(q),
+		.bytes = RANGE_BYTES,
 		.list = s->differs ? &list : NULL,
 	};
 	bool ok;
@@ -340,6 +373,19 @@ static bool take_question(struct slice *from, struct question *c)
 	return true;
 }
 
+bool quorum_compare_span(struct slice payload, struct quorum_span *span)
+{
+	struct question c;
+
+	if (!take_question(&payload, &c))
+		return false;
+	*span = (struct quorum_span){.range.to = c.to,
+				     .after = c.after,
+				     .keys = BACKLOG_RANGE_KEYS,
+				     .bytes = RANGE_BYTES};
+	return true;
+}
+
 static void answer(struct quorum *q, unsigned from, const struct question *c,
 		   const struct reckoning *r, struct buf *out)
 {
@@ -359,7 +405,7 @@ static void answer(struct quorum *q, unsigned from, const struct question *c,
 		buf_append_slice(out, buf_slice(&m.pack));
 		out->failed |= m.lacks.failed || m.pack.failed;
 	}
-	free(m.packed.batches);
+	packed_release(&m.packed);
 	buf_release(&m.lacks);
 	buf_release(&m.pack);
 }
@@ -370,7 +416,11 @@ void quorum_compare_asked(struct quorum *q, unsigned from, uint64_t id,
 	struct sweep *s = &q->sweep;
 	struct buf list = {0}, out = {0};
 	struct reckoning r = {
-		.q = q, .room = (size_t)RANGE_KEYS * RANGE_MORE, .list = &list};
+		.q = q,
+		.room = (size_t)BACKLOG_RANGE_KEYS * RANGE_MORE,
+		.bytes = RANGE_BYTES * RANGE_MORE,
+		.list = &list,
+	};
 	struct question c;
 	uint64_t seq = 0;
 	size_t begun;
@@ -418,7 +468,7 @@ static bool quorum_exchange(struct quorum *q, unsigned from,
 	      store_appended(q->store) != before;
 	while (push->len < LACKS_MAX && quorum_take_text(&lacks, &key))
 		(void)!quorum_pack(q, key, &packed, push, &seq);
-	free(packed.batches);
+	packed_release(&packed);
 	return any || push->len != 0;
 }
 
@@ -471,7 +521,7 @@ static bool has_work(struct quorum *q)
 {
 	bool any = quorum_count_missed(q) != 0 ||
 		   store_register_deleted(q->store) != 0 ||
-		   quorum_has_lists(q->store);
+		   store_register_any(q->store, slice_str(QUORUM_BATCH_PREFIX));
 
 	/* It was not there for the last pass, or that was in vain. */
 	if ((quorum_who_is_up(q) & ~q->sweep.filled) != 0)
@@ -559,7 +609,9 @@ static void end_pass(struct quorum *q)
 {
 	struct sweep *s = &q->sweep;
 	uint64_t least = s->odd != 0 ? REST_LONG_MS : REST_MS;
-	uint64_t wait = s->brought ? 0 : (q->now - s->began_ms) * REST_TIMES;
+	uint64_t wait = s->brought || has_backlog(q)
+				? 0
+				: (q->now - s->began_ms) * REST_TIMES;
 
 	assert(s->phase == SWEEP_ENDS && (s->odd & ~s->members) == 0);
 	s->filled = s->members & ~s->odd;
@@ -611,7 +663,8 @@ static void next_range(struct quorum *q)
 	buf_clear(&s->to);
 	if (s->tries == 0) {
 		s->differs = false;
-		s->next_ms = q->now + 1 + took; /* others have work to do */
+		/* Others have work to do. */
+		s->next_ms = q->now + (has_backlog(q) ? 0 : 1 + took);
 	}
 	s->tries = 0;
 	s->same = s->answered = 0;
@@ -630,6 +683,22 @@ static void try_again(struct quorum *q)
 	quorum_compare(q);
 }
 
+/* The next range is still being fetched from disk. */
+static bool is_cold(struct quorum *q)
+{
+	struct sweep *s = &q->sweep;
+	const struct quorum_span span = {.after = buf_slice(&s->after),
+					 .keys = range_keys(q),
+					 .bytes = RANGE_BYTES};
+
+	if (s->cold.fetch == NULL)
+		return quorum_fetch_range(q, &span, &s->cold);
+	if (!progress_is_ready(&s->cold))
+		return true;
+	store_progress_end(NULL, &s->cold);
+	return false;
+}
+
 static void step_range(struct quorum *q)
 {
 	struct sweep *s = &q->sweep;
@@ -639,56 +708,11 @@ static void step_range(struct quorum *q)
 		next_range(q);
 	if (s->phase != SWEEP_COMPARES || q->now < s->next_ms)
 		return;
-	if (s->sent_ms == 0)
+	if (s->sent_ms == 0 && !is_cold(q))
 		quorum_compare(q); /* now: the next turn may be far away */
-	else if ((s->answered & others) == others ||
-		 q->now > s->sent_ms + QUESTION_MS)
+	else if (s->sent_ms != 0 && ((s->answered & others) == others ||
+				     q->now > s->sent_ms + QUESTION_MS))
 		try_again(q);
-}
-
-/* ---- deadlines ---- */
-
-static void on_ended(void *arg, const struct request *req,
-		     const struct reply *reply)
-{
-	struct quorum *q = arg;
-
-	(void)req;
-	(void)reply;
-	q->sweep.ends = false;
-}
-
-static bool add_due(void *arg, const struct register_item *item)
-{
-	struct quorum_op *op = arg;
-
-	op->text.failed |= quorum_op_reads(op, item->key) != 0;
-	return op->nreadings < DUE_MAX;
-}
-
-/* Whoever reads such a key has a majority note that it has ended. */
-static void end_keys(struct quorum *q)
-{
-	struct sweep *s = &q->sweep;
-	struct quorum_op *op;
-
-	if (q->now < s->due_ms)
-		return;
-	s->due_ms = q->now + DUE_MS;
-	if (s->ends)
-		return;
-	op = quorum_op_new(q);
-	if (op == NULL)
-		return;
-	store_register_due(q->store, q->events.wall_ms(q->events.arg), add_due,
-			   op);
-	if (op->nreadings == 0 || buf_failed(&op->text)) {
-		quorum_op_free(q, op);
-		return;
-	}
-	op->task = (struct task){.fn = on_ended, .arg = q};
-	s->ends = true;
-	quorum_move(q, op, OP_IS_NEW);
 }
 
 /* ---- turns ---- */
@@ -719,24 +743,17 @@ static void step(struct quorum *q)
 	}
 }
 
-static bool leads(const struct quorum *q)
-{
-	return primary_leads(q->group.primary) && quorum_counts(q) &&
-	       !q->health.failed;
-}
-
 void quorum_sweep_turn(struct quorum *q)
 {
 	struct sweep *s = &q->sweep;
 
-	if (!leads(q)) {
+	if (!quorum_leads(q)) {
 		s->phase = SWEEP_RESTS;
 		quorum_sweep_want(s);
 		s->filled = 0;
 		return;
 	}
 	take_mark(q);
-	end_keys(q);
 	if (q->now >= s->next_ms)
 		step(q);
 }
@@ -753,11 +770,15 @@ uint64_t quorum_sweep_deadline(const struct quorum *q)
 	const struct sweep *s = &q->sweep;
 	uint64_t at = s->marked_ms + MARK_MS;
 
-	if (!leads(q))
+	if (!quorum_leads(q))
 		return UINT64_MAX;
 	if (s->phase != SWEEP_RESTS && s->next_ms > q->now && s->next_ms < at)
 		at = s->next_ms;
-	return !s->ends && s->due_ms < at ? s->due_ms : at;
+	/* Without other members, no answer starts the next range. */
+	if (s->phase == SWEEP_COMPARES && s->members == 1u << q->group.self &&
+	    s->next_ms <= q->now && progress_is_ready(&s->cold))
+		at = q->now;
+	return at;
 }
 
 void quorum_sweep_want(struct sweep *s)
@@ -781,6 +802,7 @@ void quorum_sweep_restart(struct quorum *q)
 
 void quorum_sweep_release(struct sweep *s)
 {
+	store_progress_end(NULL, &s->cold);
 	buf_release(&s->after);
 	buf_release(&s->to);
 	for (unsigned i = 0; i < MEMBERS_MAX; i++)

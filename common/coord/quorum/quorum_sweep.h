@@ -31,6 +31,7 @@
 
 #include "base/buf.h"
 #include "peer/members.h"
+#include "txn/progress.h"
 
 struct quorum;
 
@@ -61,10 +62,9 @@ struct sweep {
 	uint64_t id, sent_ms;		/* question */
 	unsigned answered, same;	/* members */
 	unsigned tries;
+	struct progress cold; /* the fetch of the next range */
 	unsigned
 		filled; /* had all that there was, and the list is that still */
-	uint64_t due_ms; /* when deadlines are looked at again */
-	bool ends;	 /* some are being looked at */
 	/* Of each that is compared */
 	uint64_t joined;   /* the pass that it has heard of, since it started */
 	uint64_t own_seq;  /* what must be on this disk before it goes on */

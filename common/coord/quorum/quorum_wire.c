@@ -168,3 +168,11 @@ void quorum_end_message(struct buf *out, size_t begun)
 	if (!buf_failed(out))
 		put_le32(out->data + begun - 4, (uint32_t)(out->len - begun));
 }
+
+void quorum_store_head(char *to, uint64_t id, unsigned flags, size_t size)
+{
+	to[0] = QUORUM_STORE;
+	put_le64(to + 1, id);
+	put_le32(to + 9, (uint32_t)(1 + size));
+	to[13] = (char)flags;
+}

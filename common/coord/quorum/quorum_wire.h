@@ -97,4 +97,8 @@ size_t quorum_begin_message(struct buf *out, enum quorum_message kind,
 			    uint64_t id);
 void quorum_end_message(struct buf *out, size_t begun);
 
+/* What precedes a pack of that size in a QUORUM_STORE message. */
+#define QUORUM_STORE_HEAD 14u
+void quorum_store_head(char *to, uint64_t id, unsigned flags, size_t size);
+
 #endif

@@ -10,8 +10,12 @@
 #include "store/register.h"
 #include "segment/walk.h"
 #include "store/exec/exec.h"
+#include "store/fetch.h"
 
 #include <stdlib.h>
+
+/* A range counts as in memory if this many of its first keys are. */
+#define FETCH_SAMPLE 256u
 
 struct wanted {
 	uint64_t offset;
@@ -168,26 +172,59 @@ int store_register_walk(struct store *s, const struct range *range,
 		      : 0;
 }
 
-void store_register_due(struct store *s, uint64_t now_ms, store_register_fn *fn,
-			void *arg)
+void store_register_fetch(struct store *s, const struct range *range,
+			  struct slice after, size_t keys, size_t bytes,
+			  struct progress *p)
 {
+	struct range_walk w;
+	size_t read = 0;
+
+	range_first(keydir_index(&s->keys, range->prefix), &w, range, after);
+	for (size_t n = 0; w.inside && n < keys && read < bytes; n++) {
+		if (n == FETCH_SAMPLE && p->fetch == NULL)
+			break;
+		(void)store_fetch_key(s, buf_slice(&w.key), p);
+		read += location_size(index_cursor_location(&w.cursor));
+		range_next(&w);
+	}
+	range_end(&w);
+}
+
+bool store_register_any(struct store *s, struct slice prefix)
+{
+	const struct range range = {.prefix = prefix};
+	struct range_walk w;
+	bool any;
+
+	range_first(keydir_index(&s->keys, prefix), &w, &range, range.from);
+	any = w.inside || w.failed;
+	range_end(&w);
+	return any;
+}
+
+void store_register_due(struct store *s, uint64_t now_ms, struct buf *cursor,
+			store_register_fn *fn, void *arg)
+{
+	bool from_start = cursor->len == 0, more = true;
 	uint64_t first = UINT64_MAX, expires_ms;
 	struct register_item item;
-	struct buf entry = {0};
 	struct slice key;
 	location l;
 
-	if (now_ms < s->keys.next_expiry_ms)
+	if (from_start && now_ms < s->keys.next_expiry_ms)
 		return;
-	while (store_expiry_next(s, now_ms, &entry, &key, &l, &expires_ms)) {
+	while (more &&
+	       store_expiry_next(s, now_ms, cursor, &key, &l, &expires_ms)) {
 		if (first == UINT64_MAX)
 			first = expires_ms;
-		if (read_register(s, key, l, &item) == 0 && !fn(arg, &item))
-			break;
-		buf_append(&entry, "", 1); /* behind it */
+		more = read_register(s, key, l, &item) != 0 || fn(arg, &item);
+		buf_append(cursor, "", 1); /* behind it */
 	}
-	buf_release(&entry);
-	s->keys.next_expiry_ms = first != UINT64_MAX ? first : expires_ms;
+	if (more)
+		buf_release(cursor);
+	if (from_start)
+		s->keys.next_expiry_ms =
+			first != UINT64_MAX ? first : expires_ms;
 }
 
 uint64_t store_register_live(const struct store *s)

@@ -149,9 +149,11 @@ static const char *walk(const char *prefix, const char *after, bool reverse,
 static const char *due(uint64_t at, unsigned most)
 {
 	static struct told t;
+	struct buf cursor = {0};
 
 	t = (struct told){.most = most};
-	store_register_due(s, at, tell, &t);
+	store_register_due(s, at, &cursor, tell, &t);
+	buf_release(&cursor);
 	return t.text;
 }
 

@@ -1,0 +1,196 @@
+/*
+ * quorum_cold.c - keeps items that are not in the page cache from blocking the
+ * event loop.
+ *
+ * Before an operation, a message or a range of anti-entropy reads items, those
+ * that are on disk only are given to the fetcher (store/fetch.h). The work
+ * waits until they have been read, once; what was evicted again meanwhile
+ * blocks. Setting a message aside is safe, because messages may be late or lost
+ * anyway.
+ */
+#include "coord/quorum/quorum_impl.h"
+
+#include "store/fetch.h"
+
+#include <stdlib.h>
+
+/* Of messages that are set aside. Beyond it they block. */
+#define DEFERRED_MAX ((size_t)16 << 20)
+/* Keys that are checked for one operation or message. */
+#define KEYS_MAX 16384u
+
+struct deferred {
+	TAILQ_ENTRY(deferred) next;
+	struct progress progress;
+	unsigned from;
+	enum quorum_message kind;
+	uint64_t id;
+	size_t len;
+	char payload[];
+};
+
+static void use_fetcher(struct quorum *q, struct progress *p)
+{
+	p->fetcher = &q->replica.coord.fetcher;
+}
+
+/* False: nothing has to be fetched. */
+static bool start(struct quorum *q, struct progress *p)
+{
+	if (p->fetch == NULL)
+		return false;
+	store_fetch_start(p);
+	q->replica.coord.due = true;
+	return true;
+}
+
+static void check_pack(struct quorum *q, struct slice pack, struct progress *p)
+{
+	struct change c;
+
+	for (size_t n = 0;
+	     n < KEYS_MAX && pack.len != 0 && quorum_take_change(&pack, &c);
+	     n++)
+		(void)store_fetch_key(q->store, c.key, p);
+}
+
+static void check_questions(struct quorum *q, struct slice questions,
+			    struct progress *p)
+{
+	struct slice key;
+	uint64_t tag;
+
+	for (size_t n = 0; n < KEYS_MAX && quorum_take_u64(&questions, &tag) &&
+			   quorum_take_text(&questions, &key);
+	     n++)
+		(void)store_fetch_key(q->store, key, p);
+}
+
+bool quorum_fetch_range(struct quorum *q, const struct quorum_span *span,
+			struct progress *p)
+{
+	use_fetcher(q, p);
+	store_register_fetch(q->store, &span->range, span->after, span->keys,
+			     span->bytes, p);
+	return start(q, p);
+}
+
+/* ---- operations ---- */
+
+bool quorum_op_is_cold(struct quorum *q, struct quorum_op *op)
+{
+	struct progress *p = &op->cold;
+
+	if (op->is_fetched || q->store == NULL)
+		return false;
+	op->is_fetched = true;
+	use_fetcher(q, p);
+	for (size_t i = 0; i < op->nreadings && i < KEYS_MAX; i++)
+		(void)store_fetch_key(q->store,
+				      reading_key(op, &op->readings[i]), p);
+	if (op->writes) /* it compares with the tags that it replaces */
+		check_pack(q, buf_slice(&op->pack), p);
+	return start(q, p);
+}
+
+static void resume_ops(struct quorum *q)
+{
+	struct quorum_op *op, *after;
+
+	for (op = TAILQ_FIRST(&q->requests.ops[OP_FETCHES]); op != NULL;
+	     op = after) {
+		after = TAILQ_NEXT(op, next);
+		if (!progress_is_ready(&op->cold))
+			continue;
+		store_progress_end(NULL, &op->cold);
+		op->began_ms = q->now;
+		quorum_move(q, op,
+			    op->pages != NULL ? OP_NEXT_PAGE : OP_IS_NEW);
+	}
+}
+
+/* ---- messages ---- */
+
+static bool is_cold(struct quorum *q, enum quorum_message kind,
+		    struct slice payload, struct progress *p)
+{
+	struct quorum_span span;
+	unsigned flags;
+
+	if (kind == QUORUM_PAGE)
+		return quorum_page_span(q, payload, &span) &&
+		       quorum_fetch_range(q, &span, p);
+	if (kind == QUORUM_COMPARE)
+		return quorum_compare_span(payload, &span) &&
+		       quorum_fetch_range(q, &span, p);
+	use_fetcher(q, p);
+	if (kind == QUORUM_ASK)
+		check_questions(q, payload, p);
+	else if (kind == QUORUM_STORE && quorum_take_u8(&payload, &flags))
+		check_pack(q, payload, p);
+	return start(q, p);
+}
+
+bool quorum_defer(struct quorum *q, unsigned from, enum quorum_message kind,
+		  uint64_t id, struct slice payload)
+{
+	size_t size = sizeof(struct deferred) + payload.len;
+	struct progress p = {0};
+	struct deferred *d;
+
+	if (q->links.deferred_bytes + size > DEFERRED_MAX ||
+	    !is_cold(q, kind, payload, &p))
+		return false;
+	d = malloc(size);
+	if (d == NULL) {
+		store_progress_end(NULL, &p);
+		return false;
+	}
+	*d = (struct deferred){.progress = p,
+			       .from = from,
+			       .kind = kind,
+			       .id = id,
+			       .len = payload.len};
+	memcpy(d->payload, payload.data, payload.len);
+	TAILQ_INSERT_TAIL(&q->links.deferred, d, next);
+	q->links.deferred_bytes += size;
+	return true;
+}
+
+static void drop(struct links *links, struct deferred *d)
+{
+	TAILQ_REMOVE(&links->deferred, d, next);
+	links->deferred_bytes -= sizeof(*d) + d->len;
+	store_progress_end(NULL, &d->progress);
+	free(d);
+}
+
+void quorum_drop_deferred(struct links *links)
+{
+	while (!TAILQ_EMPTY(&links->deferred))
+		drop(links, TAILQ_FIRST(&links->deferred));
+}
+
+static void resume_messages(struct quorum *q)
+{
+	struct deferred *d, *after;
+
+	for (d = TAILQ_FIRST(&q->links.deferred); d != NULL; d = after) {
+		after = TAILQ_NEXT(d, next);
+		if (!progress_is_ready(&d->progress))
+			continue;
+		if (q->store != NULL && !q->health.failed &&
+		    !primary_is_lost(q->group.primary))
+			quorum_take_request(q, d->from, d->kind, d->id,
+					    slice_of(d->payload, d->len));
+		drop(&q->links, d);
+	}
+}
+
+void quorum_resume_cold(struct coord *c)
+{
+	struct quorum *q = (struct quorum *)c;
+
+	resume_ops(q);
+	resume_messages(q);
+}
