@@ -294,8 +294,7 @@ static void fill_hub(struct server *server, struct hub *hub, size_t most)
 	hub->info = &server->info;
 	hub->memory = hub->parser->json->budget = &server->memory;
 	hub->options.max_line = o->max_line;
-	/* Any one value can be read. */
-	hub->options.max_reply = MAX(share, KV_VALUE_MAX + KV_KEY_MAX);
+	hub->options.max_reply = share;
 	hub->options.max_waiting = MIN(share / 4, HUB_STORE_MAX);
 	resp_shared_set_max(hub->parser->resp, share);
 	hub->options.only_near = server->users == NULL && !o->allow_anyone;
@@ -369,6 +368,7 @@ static int open_team(struct server *server)
 	if (r != 0)
 		return r;
 	budget_set(&threads->budget, buffers_max(server), o->max_line);
+	threads->budget.ceiling = server->memory.limit / 4;
 	server->hub = threads_hub(threads, 0);
 	server->hub->memory = &server->memory;
 	r = committer_new(&server->committer, server->hub, server->store,

@@ -122,6 +122,13 @@ struct resp_conn {
 	struct resp_request request; /* under way */
 };
 
+/* For resp_parser.words_max: an argument of a few bytes takes many more in the
+ * parser, and again in what the command makes of it. */
+static inline size_t resp_words_max(const struct resp_shared *shared)
+{
+	return shared->max / 64;
+}
+
 /* resp.c: txn_call.run. */
 int resp_run_request(struct txn_call *base, struct txn *t, struct buf *out);
 

@@ -136,6 +136,9 @@ static enum resp_parse read_array(struct reader *r, const char *base,
 		if (count > INT32_MAX ||
 		    (count > 0 && (uint64_t)count > max / BULK_MIN))
 			return fail(r, "invalid multibulk length");
+		if (p->words_max != 0 && count > (int64_t)p->words_max)
+			return fail(r, "too many arguments: send fewer, or "
+				       "raise --max-memory");
 		p->left = count > 0 ? (uint64_t)count : 0;
 	}
 	for (; p->left != 0; p->left--) {

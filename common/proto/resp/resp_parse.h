@@ -22,6 +22,7 @@ struct resp_parser {
 	struct slice *words; /* the command, when it is whole */
 	size_t nwords;
 	size_t cap;
+	size_t words_max; /* of an array; 0: as many as its length allows */
 	char *line; /* the words of an inline command, unquoted; or NULL */
 	/* Of a command that is not whole yet: */
 	const char *base; /* where it began when it was last seen */

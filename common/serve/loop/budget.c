@@ -5,7 +5,7 @@
 
 void budget_init(struct budget *b, void (*freed)(void *arg), void *arg)
 {
-	*b = (struct budget){.freed = freed, .arg = arg};
+	*b = (struct budget){.freed = freed, .arg = arg, .ceiling = SIZE_MAX};
 	pthread_mutex_init(&b->lock, NULL);
 	TAILQ_INIT(&b->growing);
 }

@@ -12,7 +12,9 @@
  * next. The session sees to it that no request stays the oldest in silence.
  *
  * Replies cannot be stopped half-way. While those that wait to be fetched take
- * up the budget, only replies of up to BUDGET_REPLY_SMALL are made.
+ * up the budget, only replies of up to BUDGET_REPLY_SMALL are made. Many
+ * connections can hold much even so: beyond the ceiling, which follows from the
+ * memory limit, replies are made only up to BUDGET_REPLY_TINY.
  *
  * Threads: any. A claim belongs to one of them at a time.
  */
@@ -27,6 +29,7 @@
 
 #define BUDGET_FREE ((size_t)64 << 10)
 #define BUDGET_REPLY_SMALL ((size_t)256 << 10)
+#define BUDGET_REPLY_TINY ((size_t)16 << 10)
 
 /* What one connection holds, as far as it counts; all zero at first. */
 struct budget_claim {
@@ -47,6 +50,7 @@ struct budget {
 	 * written rarely: it has a cache line of its own. */
 	char apart[64];
 	size_t max;
+	size_t ceiling; /* of replies; the owner may lower it from SIZE_MAX */
 	_Atomic size_t replies;
 	atomic_bool awaited;
 };
@@ -69,6 +73,15 @@ void budget_hold_replies(struct budget *b, struct budget_claim *claim,
 static inline bool budget_has_room(const struct budget *b)
 {
 	return atomic_load_explicit(&b->replies, memory_order_relaxed) < b->max;
+}
+
+/* The longest reply that may be made while there is no room. */
+static inline size_t budget_reply_small(const struct budget *b)
+{
+	return atomic_load_explicit(&b->replies, memory_order_relaxed) <
+			       b->ceiling
+		       ? BUDGET_REPLY_SMALL
+		       : BUDGET_REPLY_TINY;
 }
 
 /* Somebody waits until budget_has_room(). */

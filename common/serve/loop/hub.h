@@ -226,12 +226,15 @@ static inline void hub_note_wake(struct hub *hub)
 		hub->woke_ms = uv_now(hub->loop);
 }
 
-/* The most that the reply to such a request may hold. */
+/* The most that the reply to such a request may hold. Any one value can be
+ * read. */
 static inline size_t hub_reply_max(const struct hub *hub, enum op op)
 {
 	size_t max = request_reply_max(op);
 
-	return max < hub->options.max_reply ? max : hub->options.max_reply;
+	return op == OP_GET || max < hub->options.max_reply
+		       ? max
+		       : hub->options.max_reply;
 }
 
 /* Why clients on other machines get nothing on such a connection; or NULL. */
