@@ -190,15 +190,19 @@ bool reclaim_is_due(struct store *s, uint64_t now_ms)
 {
 	snapshots_expire(s);
 	end_unneeded(s, now_ms);
-	return next_range(s) != NULL;
+	return next_range(s) != NULL || index_is_fragmented(s->keys.index) ||
+	       index_is_fragmented(s->keys.expiries);
 }
 
 int reclaim_step(struct store *s)
 {
 	struct deleted_range *range = next_range(s);
 
-	if (range == NULL)
+	if (range == NULL) {
+		index_compact(s->keys.index, STEP_NODES);
+		index_compact(s->keys.expiries, STEP_NODES);
 		return 0;
+	}
 	if (range->state == RANGE_FREEING) {
 		if (range->keys == NULL || index_drain(range->keys, STEP_NODES))
 			history_remove(&s->history, range);

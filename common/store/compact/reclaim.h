@@ -1,5 +1,6 @@
 /*
- * reclaim.h - background steps that settle and free deleted ranges (history.h).
+ * reclaim.h - background steps that settle and free deleted ranges (history.h),
+ * and give the key directory's unused memory back.
  */
 #ifndef STORE_RECLAIM_H
 #define STORE_RECLAIM_H
