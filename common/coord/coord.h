@@ -34,7 +34,8 @@ struct coord;
 struct coord_ops {
 	const struct capabilities *capabilities;
 	/* Answers in place, or is false: nothing was done, and the request is
-	 * to be submitted. Commands it always answers. NULL: it never does. */
+	 * to be submitted. It answers all commands but long lists. NULL: it
+	 * never does. */
 	bool (*answer)(struct coord *c, const struct request *req,
 		       struct reply *reply);
 	void (*submit)(struct coord *c, const struct request *req,

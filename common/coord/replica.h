@@ -23,6 +23,12 @@ struct replica_events {
 	 * The bytes are `head` followed by `body`, copied during the call. */
 	bool (*send)(void *arg, const struct member *to, struct slice head,
 		     struct slice body);
+	/* The same for a large forwarded request, whose body is not copied but
+	 * kept through its owner. It travels apart from all other frames, in no
+	 * order with them. NULL: use `send`. */
+	bool (*send_large)(void *arg, const struct member *to,
+			   struct slice head, struct slice body,
+			   struct request_owner *owner);
 	/* coord->revealed or coord->confirmed has moved. */
 	void (*progress)(void *arg);
 	/* Every reply that was handed out and still waits for `revealed` or
@@ -38,6 +44,11 @@ struct replica_events {
 	 * only, and until replica_set_store() the store is not used. */
 	void (*replace_store)(void *arg, int (*swap)(void *swap_arg),
 			      void *swap_arg);
+	/* Calls `run` on another thread, and later `done` on this one, before
+	 * the coordinator is freed. One job at a time. NULL: there is no other
+	 * thread. */
+	void (*start_job)(void *arg, void (*run)(void *job),
+			  void (*done)(void *job), void *job);
 	/* The wall clock, in ms since 1970. */
 	uint64_t (*wall_ms)(void *arg);
 	/* A sentence for the server's log. */

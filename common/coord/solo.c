@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "coord/locks.h"
 #include "store/store.h"
+#include "txn/txn.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -125,8 +126,8 @@ static bool solo_answer(struct coord *c, const struct request *req,
 {
 	/* The lines of info live in a frame of ours; a long write has steps. */
 	if (req->op == OP_INFO || req->op == OP_CLUSTER || locks_take(req) ||
-	    req->nchanges > STORE_STEP ||
-	    (req->op == OP_DELETE && req->has_range))
+	    req->nchanges > STORE_STEP || req->source.owner != NULL ||
+	    request_is_list(req) || (req->op == OP_DELETE && req->has_range))
 		return false;
 	execute((struct solo *)c, req, reply);
 	return true;
@@ -143,7 +144,6 @@ static bool step_write(struct task *t)
 	solo->coord.busy = false;
 	injure(solo, &reply, solo->unreliable);
 	task_reply(t, &reply);
-	task_release(t);
 	return true;
 }
 
@@ -159,9 +159,6 @@ static void solo_submit(struct coord *c, const struct request *req,
 		locks_submit(&solo->locks, clock_monotonic_ms(), req, fn, arg);
 		return;
 	}
-	/* Only a request that is cheap to keep is also encoded in steps. */
-	if (req->source.owner != NULL && task_keep(&task, req) != 0)
-		stepped.source.owner = NULL;
 	stepped.in_steps = true;
 	execute(solo, &stepped, &reply);
 	if (reply.unfinished && !reply.paused) {
@@ -176,7 +173,6 @@ static void solo_submit(struct coord *c, const struct request *req,
 		reply_info(solo, req, &reply, fn, arg);
 	else
 		fn(arg, req, &reply);
-	task_release(&task);
 }
 
 static void solo_hint(struct coord *c, const struct slice *keys, size_t n,

@@ -22,6 +22,8 @@ static const struct form {
 	[FRAME_WHOLE] = {{8, 8}, true, true},
 	[FRAME_REPAIR] = {{8, 8}, true, false},
 	[FRAME_QUORUM] = {{8, 8, 8}, true, true},
+	[FRAME_PIECE] = {{8, 8, 4, 4}, true, true},
+	[FRAME_PIECE_ACK] = {{8, 4, 4}, true, false},
 	[FRAME_HELLO] = {{0}, true, true},
 	[FRAME_PROOF] = {{0}, true, true},
 	[FRAME_REFUSAL] = {{4}, true, true},

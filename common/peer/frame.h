@@ -16,7 +16,8 @@
  *	4	kv.raft has it, so that an older release leaves the node alone
  *	5	the log may hold a token floor (ops/floor.h), which a leader
  *		must apply
- *	6	the log may hold prefix tombstones (segment/prefix_tombstone.h)
+ *	6	the log may hold prefix tombstones (segment/prefix_tombstone.h),
+ *		and large entries travel in pieces
  */
 #ifndef BASE_FRAME_H
 #define BASE_FRAME_H
@@ -27,6 +28,7 @@
 #define PROTOCOL_HIGHEST 6u
 #define PROTOCOL_TOKEN_FLOOR 5u
 #define PROTOCOL_PREFIXES 6u
+#define PROTOCOL_PIECES 6u
 
 enum frame_kind {
 	FRAME_RAFT = 1,	 /* body: a message (raft_wire.h), entries */
@@ -47,6 +49,9 @@ enum frame_kind {
 	FRAME_WHOLE = 10,  /* body: what the other has of it */
 	FRAME_REPAIR = 11, /* fill this node anew: see primary_heal.c */
 	FRAME_QUORUM = 12, /* body: see coord/quorum/quorum_wire.h */
+	/* Part of a large entry: see coord/primary/primary_pieces.h. */
+	FRAME_PIECE = 13,
+	FRAME_PIECE_ACK = 14,
 	/* Of the handshake */
 	FRAME_HELLO = 64,   /* body: struct peer_hello */
 	FRAME_PROOF = 65,   /* body: a keyed hash */
@@ -110,6 +115,12 @@ struct frame {
 		struct {
 			uint64_t node, dir_id, list; /* members as of */
 		} quorum;
+		struct {
+			uint64_t node, term, transfer, offset;
+		} piece;
+		struct {
+			uint64_t node, transfer, offset; /* 0: start again */
+		} piece_ack;
 		struct {
 			uint64_t code;
 		} refusal;

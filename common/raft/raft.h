@@ -169,7 +169,11 @@ struct raft_options {
 	/* How many of the entries from..to fit into one message: the last
 	 * index, at least `from`. */
 	uint64_t (*fit)(void *arg, uint64_t from, uint64_t to);
-	void *fit_arg;
+	/* Whether the entries from `index` on can be sent to that peer now. If
+	 * not, it gets heartbeats only, and this is asked again with the next
+	 * one or after raft_release(). NULL: they always can. */
+	bool (*ready)(void *arg, uint64_t id, uint64_t index);
+	void *fit_arg; /* of both */
 };
 
 /* What was found on disk. */
@@ -214,6 +218,9 @@ void raft_receive(struct raft *r, uint64_t now_ms,
  * it: it lives. Large ones may be on their way for longer than an election
  * timeout, and what is sent meanwhile comes behind them. */
 void raft_hear(struct raft *r, uint64_t now_ms, uint64_t id);
+
+/* raft_options.ready may have another answer for some peer. */
+void raft_release(struct raft *r);
 
 /* A node without an id learns its own from the first message to it. */
 void raft_name(struct raft *r, uint64_t id);

@@ -238,6 +238,7 @@ void heartbeat(struct raft *r)
 		struct peer *p = &r->peers[i];
 
 		p->due = true;
+		p->held = false;
 		if (p->mode == PEER_STREAM &&
 		    r->now - p->heard_ms > r->options.election_ms)
 			peer_probe(p, p->match + 1);
@@ -369,7 +370,13 @@ void on_append_reply(struct raft *r, struct peer *p,
 static bool has_entries(const struct raft *r, const struct peer *p)
 {
 	return p->mode == PEER_STREAM && p->next <= last_for(r, p) &&
-	       !window_is_full(r, p);
+	       !window_is_full(r, p) && !p->held;
+}
+
+void raft_release(struct raft *r)
+{
+	for (unsigned i = 0; i < r->npeers; i++)
+		r->peers[i].held = false;
 }
 
 static bool wants_message(const struct raft *r, const struct peer *p)
@@ -435,6 +442,8 @@ static void build_append(struct raft *r, struct peer *p,
 	assert(known);
 	r->out.commit = r->commit;
 	r->out.round = r->round;
+	if (has_entries(r, p) && r->options.ready != NULL)
+		p->held = !r->options.ready(r->options.fit_arg, p->id, p->next);
 	if (has_entries(r, p))
 		add_entries(r, p);
 	if (p->mode == PEER_STREAM)

@@ -114,6 +114,7 @@ struct peer {
 	uint64_t next;	/* to be sent */
 	bool due;	/* send something whatever there is */
 	bool probed;	/* PROBE: a question is on its way */
+	bool held;	/* its next entry is not ready to be sent */
 	uint64_t round_sent, round_acked, commit_sent;
 	/* The last entries of messages on their way, oldest first. */
 	uint64_t window[INFLIGHT_MAX];

@@ -9,15 +9,17 @@
 #define STORE_PIPELINE_H
 
 #include "segment/group.h"
+#include "txn/txn.h"
 
 struct pipeline {
 	struct group_queue groups; /* not yet durable, in order */
 	struct group *retired;	   /* its memory is for the next; or NULL */
 	struct store_flush *flush; /* under way */
 	struct file *mark_file;	   /* DIR/kv.mark, or NULL; the flush's */
-	struct steps *steps;	   /* a write that is being applied; or NULL */
-	struct steps *stepped;	   /* that was, and waits for store_step() */
-	size_t waiting;		   /* bytes in groups */
+	struct steps *steps;	   /* a record that is being applied; or NULL */
+	struct steps_outcome *stepped;	  /* waits for store_step(); or NULL */
+	char encoded[TXN_LIST_REPLY_MAX]; /* what that returned of a command */
+	size_t waiting;			  /* bytes in groups */
 	/* Sequence numbers; in a replicated store they are versions. */
 	uint64_t appended;
 	uint64_t durable;

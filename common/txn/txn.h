@@ -223,6 +223,20 @@ enum reach {
 /* Told a key that a request names. */
 typedef void reach_fn(void *arg, struct slice key);
 
+/* The reply for so many keys that were set or deleted; it may use `room`. */
+#define TXN_LIST_REPLY_MAX 24u
+typedef struct slice txn_list_reply_fn(uint64_t count,
+				       char room[TXN_LIST_REPLY_MAX]);
+
+/* A command that does the same as OP_BULK_SET of its words, in pairs, or as
+ * OP_DELETE of them. A store may carry it out as that, in steps. */
+struct txn_list {
+	enum op op;
+	const struct slice *words;
+	size_t nwords;
+	txn_list_reply_fn *encode;
+};
+
 /*
  * The work of a request of kind OP_COMMAND: an operation that brings its own
  * function and writes its own reply. Whoever makes one puts this struct in
@@ -244,6 +258,8 @@ struct txn_call {
 	/* See request_reach() in ops/ops.h. NULL: REACH_ALL. */
 	enum reach (*reach)(const struct txn_call *call, reach_fn *fn,
 			    void *arg);
+	/* NULL: it is no such command, or a short one. */
+	struct txn_list (*list)(const struct txn_call *call);
 	unsigned protocol; /* of what encode() writes: see frame.h */
 	struct traits traits;
 	bool again; /* it may run again after an error */
@@ -251,6 +267,11 @@ struct txn_call {
 	 * call has a limit of its own. */
 	size_t reply_max;
 };
+
+static inline bool request_is_list(const struct request *req)
+{
+	return req->op == OP_COMMAND && req->call->list != NULL;
+}
 
 static inline bool request_may_rerun(const struct request *req)
 {

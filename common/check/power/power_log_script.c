@@ -6,6 +6,8 @@
 
 #include "segment/format.h"
 
+#define BATCH_MAX 4u /* more than two changes take steps */
+
 static struct log_script *script_of(struct workload *w)
 {
 	return (struct log_script *)w; /* its first member */
@@ -128,18 +130,30 @@ static bool follow_write(struct log_script *sc)
 	return note_entry(sc, &next);
 }
 
+static bool do_role(struct log_script *sc);
+
+/* False: the write is left unfinished, for the leader to be deposed. */
+static bool take_steps(struct log_script *sc, struct reply *reply)
+{
+	while (!store_step(sc->work.store, reply))
+		if (workload_lot(&sc->work, 16) == 0)
+			return false;
+	return true;
+}
+
 static bool lead_write(struct log_script *sc)
 {
 	struct workload *w = &sc->work;
 	struct log_state next = *log_model_last(&sc->model);
-	char names[2][MODEL_KEY_MAX];
-	struct change c[2] = {0};
-	struct request req = {.op = OP_BULK_SET, .changes = c};
+	char names[BATCH_MAX][MODEL_KEY_MAX];
+	struct change c[BATCH_MAX] = {0};
+	struct request req = {
+		.op = OP_BULK_SET, .changes = c, .in_steps = true};
 	uint64_t before = store_appended(w->store);
 	unsigned key = workload_lot(w, MODEL_KEYS);
 	struct reply reply;
 
-	req.nchanges = 1 + workload_lot(w, 2);
+	req.nchanges = 1 + workload_lot(w, BATCH_MAX);
 	if (workload_lot(w, 4) == 0)
 		req.op = OP_DELETE;
 	for (size_t i = 0; i < req.nchanges; i++) {
@@ -147,7 +161,7 @@ static bool lead_write(struct log_script *sc)
 
 		model_key(k, names[i]);
 		c[i].key = slice_str(names[i]);
-		/* Both have the same one, which is enough. */
+		/* All have the same one, which is enough. */
 		c[i].value = i == 0 ? new_value(sc, k) : c[0].value;
 		next.value[k] = model_hash(c[i].value);
 		if (req.op != OP_DELETE)
@@ -156,6 +170,8 @@ static bool lead_write(struct log_script *sc)
 		next.value[k] = 0;
 	}
 	store_execute(w->store, &req, &reply);
+	if (reply.unfinished && !take_steps(sc, &reply))
+		return do_role(sc);
 	if (reply.code != 0)
 		return workload_forgives(w, reply.code) ||
 		       workload_fail(w, "a write was refused");
@@ -196,6 +212,44 @@ static bool write_any(struct workload *w)
 
 /* ---- the rest ---- */
 
+static int commit_in_steps(struct store *s, uint64_t to)
+{
+	int r = 0;
+
+	while (r == 0 && store_log_committed(s) < to) {
+		size_t work = store_step_work(s);
+
+		r = store_log_unwind(s);
+		if (r == 0)
+			r = store_log_commit_some(s, to, &work);
+	}
+	return r;
+}
+
+static void follow_in_steps(struct store *s)
+{
+	struct reply reply;
+
+	store_log_step_down(s);
+	while (!store_log_is_settled(s) && store_log_unwind(s) == 0)
+		;
+	(void)store_step(s, &reply); /* of a write that was cut short */
+}
+
+static int lead_in_steps(struct store *s, uint64_t term)
+{
+	int r;
+
+	do {
+		size_t work = store_step_work(s);
+
+		r = store_log_unwind(s);
+		if (r == 0)
+			r = store_log_lead_some(s, term, &work);
+	} while (r == 0 && !store_log_is_settled(s));
+	return r;
+}
+
 static bool do_commit(struct log_script *sc)
 {
 	struct workload *w = &sc->work;
@@ -206,7 +260,7 @@ static bool do_commit(struct log_script *sc)
 	/* What was committed once is so for ever. */
 	if (to < m->committed && m->committed < m->log.n)
 		to = m->committed;
-	if (store_log_commit(w->store, to) != 0)
+	if (commit_in_steps(w->store, to) != 0)
 		return workload_fail(w, "committing failed");
 	if (to > m->committed)
 		m->committed = to;
@@ -217,11 +271,11 @@ static bool do_role(struct log_script *sc)
 {
 	sc->term++;
 	if (sc->leading) {
-		store_log_follow(sc->work.store);
+		follow_in_steps(sc->work.store);
 		sc->leading = false;
 		return shows(sc, committed_state(sc), "deposed");
 	}
-	if (store_log_lead(sc->work.store, sc->term) != 0)
+	if (lead_in_steps(sc->work.store, sc->term) != 0)
 		return workload_fail(&sc->work, "becoming leader failed");
 	sc->leading = true;
 	return shows(sc, log_model_last(&sc->model), "leading");

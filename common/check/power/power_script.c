@@ -122,6 +122,10 @@ static bool write_and_note(struct script *sc, const struct request *req,
 	take_steps(sc, UINT_MAX);
 	before = store_appended(sc->work.store);
 	store_execute(sc->work.store, req, &reply);
+	/* Through the checks, two changes at a time, and into the write. */
+	for (size_t n = (req->nchanges + 1) / 2 + 1; reply.unfinished && n != 0;
+	     n--)
+		(void)store_step(sc->work.store, &reply);
 	if (reply.code != 0) {
 		if (store_appended(sc->work.store) > before)
 			return workload_fail(&sc->work,

@@ -10,6 +10,7 @@
 #include "base/err.h"
 #include "raft/raft_wire.h"
 #include "segment/format.h"
+#include "segment/prefix_tombstone.h"
 #include "store/secondary.h"
 
 #include <stdarg.h>
@@ -119,6 +120,10 @@ static void apply_item(struct sim_net *net, uint64_t index,
 		(unsigned long long)index, (int)item->key.len, item->key.data,
 		key_is_system(item->key) ? 0 : (int)item->value.len,
 		item->value.data);
+	for (size_t i = 0; i < m->nlive && is_prefix_tombstone(item->key); i++)
+		if (prefix_covers(tombstone_prefix(item->key),
+				  buf_slice(&m->live[i].key)))
+			m->live[i].hash = 0;
 	sim_model_find(m, item->key)->hash =
 		gone ? 0 : state_hash(item->value, index, item->expires_ms);
 	if (key_is_system(item->key))
@@ -248,7 +253,8 @@ void sim_audit(struct sim_net *net)
 		struct sim_node *n = &net->nodes[i];
 
 		if (n->up && sim_log_of(n) != NULL && n->swap == NULL &&
-		    !net->model.unknown && net->model.index != 0 &&
+		    !store_is_in_steps(sim_log_of(n)) && !net->model.unknown &&
+		    net->model.index != 0 &&
 		    store_log_committed(sim_log_of(n)) == net->model.index)
 			audit(n);
 	}

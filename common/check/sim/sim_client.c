@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/err.h"
+#include "coord/primary/primary_requests.h"
 #include "proto/json/json.h"
 
 #include <stdio.h>
@@ -451,13 +452,14 @@ static void submit(struct sim_node *n, struct sim_unpacked *u,
 	n->dirty = true;
 }
 
-static void execute(struct sim_node *n, struct slice packed, coord_reply_fn *fn,
-		    void *arg)
+static void execute(struct sim_node *n, struct slice packed, uint64_t stream,
+		    coord_reply_fn *fn, void *arg)
 {
 	struct sim_unpacked u;
 
 	sim_unpack(n, packed, &u);
 	u.req.source.from_peer = true;
+	u.req.source.stream = stream;
 	submit(n, &u, fn, arg);
 }
 
@@ -465,18 +467,22 @@ void sim_carry_out(struct sim_node *n, unsigned origin, struct slice frame)
 {
 	struct forward *f = calloc(1, sizeof(*f));
 	struct frame asked;
+	uint64_t stream;
 
 	if (f == NULL || !frame_read(frame, &asked))
 		abort();
 	*f = (struct forward){n, origin, asked.forward.id,
 			      n->net->links[n->number][origin].number};
+	stream = (UINT32_MAX - (uint64_t)origin) << STREAM_BITS |
+		 asked.forward.id >> FORWARD_STREAM_SHIFT;
 	if (asked.forward.protocol == FORWARD_LENGTH)
 		coord_submit(&n->replica->coord,
 			     &(struct request){.op = OP_PING,
-					       .source.from_peer = true},
+					       .source.from_peer = true,
+					       .source.stream = stream},
 			     on_forward_reply, f);
 	else
-		execute(n, asked.body, on_forward_reply, f);
+		execute(n, asked.body, stream, on_forward_reply, f);
 }
 
 struct sim_op *sim_submit(struct sim_net *net, unsigned node,
@@ -504,6 +510,7 @@ struct sim_op *sim_submit(struct sim_net *net, unsigned node,
 	/* Answers that leave now are taken apart in the same arena. */
 	replica_tick(n->replica, sim_node_ms(n));
 	sim_unpack(n, buf_slice(&c->raw), &u);
+	u.req.source.stream = req->source.stream;
 	submit(n, &u, on_client_reply, c);
 	return &c->op;
 }

@@ -87,6 +87,10 @@ struct sim_node {
 	/* The store is to be replaced when the flush has ended. */
 	int (*swap)(void *arg);
 	void *swap_arg;
+	uint64_t turn_us; /* no turn before: a step takes its time; or 0 */
+	/* On another thread, until the next turn; NULL: nothing is. */
+	void (*job_run)(void *job), (*job_done)(void *job);
+	void *job;
 	bool dirty; /* it had input: a turn is due */
 	/* Checks */
 	uint64_t committed, log_id;

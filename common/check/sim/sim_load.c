@@ -12,6 +12,7 @@
 #include "check/sim/sim_run_impl.h"
 
 #include "base/err.h"
+#include "check/sim/sim_impl.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -187,11 +188,18 @@ static void choose_key(struct sim_run *run, struct sim_client *c)
 	}
 }
 
+static bool has_steps(const struct sim_run *run)
+{
+	return run->net->options.step != 0;
+}
+
 static void choose(struct sim_run *run, struct sim_client *c)
 {
 	c->what = (run->masterless ? plain_mix : mix)[sim_run_draw(run, 16)];
 	if (c->what == SIM_SET_IF_VERSION && c->seen_version == 0)
 		c->what = SIM_GET;
+	if (c->what == SIM_GET && has_steps(run) && sim_run_draw(run, 2) == 0)
+		c->what = sim_run_draw(run, 2) == 0 ? SIM_BULK : SIM_MGET;
 	choose_key(run, c);
 	snprintf(c->value, sizeof(c->value), "v%llu",
 		 (unsigned long long)++run->load.serial);
@@ -216,7 +224,10 @@ static void fill_read(struct sim_run *run, struct sim_client *c,
 					: OP_GET;
 	req->keys = keys;
 	req->nkeys = c->what == SIM_MGET ? 2 : c->what == SIM_SCAN ? 0 : 1;
-	req->stale_ok = c->what == SIM_GET_STALE;
+	req->stale_ok = c->what == SIM_GET_STALE ||
+			(c->what == SIM_MGET && has_steps(run) &&
+			 sim_run_draw(run, 2) == 0);
+	c->stale = req->stale_ok;
 	req->spreads =
 		!req->stale_ok && !run->masterless && sim_run_draw(run, 2) == 0;
 	c->record.kind = HISTORY_GET;
@@ -259,6 +270,15 @@ static void fill_write(struct sim_run *run, struct sim_client *c,
 	case SIM_BULK:
 		req->op = OP_BULK_SET;
 		req->nchanges = 2;
+		/* Between two steps, the second key is not in the index. */
+		if (has_steps(run)) {
+			change[1].kind = CHANGE_DELETE;
+			change[1].value = slice_of(NULL, 0);
+			req->nchanges = 3;
+			/* With a prefix tombstone, from the second time on. */
+			req->range.prefix = slice_str("b");
+			req->has_range = sim_run_draw(run, 3) == 0;
+		}
 		c->record.in_bulk = true;
 		break;
 	default:
@@ -276,10 +296,13 @@ static void ask(struct sim_run *run, struct sim_client *c)
 	struct change changes[] = {
 		{.key = keys[0], .value = slice_str(c->value)},
 		{.key = keys[1], .value = slice_str(c->value)},
+		{.key = keys[1], .value = slice_str(c->value)},
 	};
 	struct request req = {.changes = changes, .nchanges = 1};
 	unsigned node = sim_any_node(run);
 
+	req.source.stream = (uint64_t)(c - run->load.clients + 1)
+			    << STREAM_BITS;
 	c->tries++;
 	sim_log(run->net, "client %u asks n%u: %s %s %s (write %llu)",
 		(unsigned)(c - run->load.clients), node, names[c->what], c->key,
@@ -345,7 +368,12 @@ static void record_read(struct sim_run *run, struct sim_client *c)
 	if (c->what == SIM_SCAN)
 		return;
 	check_value(run, c);
-	if (c->what == SIM_GET_STALE)
+	if (c->what == SIM_MGET && !run->masterless &&
+	    (op->found != op->found_2 ||
+	     !slice_eq(buf_slice(&op->value), buf_slice(&op->value_2))))
+		sim_break(run->net, "n%u returned part of an atomic bulk write",
+			  op->node);
+	if (c->stale)
 		return;
 	c->record.value = op->found ? buf_slice(&op->value) : history_missing();
 	add(run, &c->record);
@@ -357,11 +385,6 @@ static void record_read(struct sim_run *run, struct sim_client *c)
 	}
 	if (c->what != SIM_MGET)
 		return;
-	if (!run->masterless &&
-	    (op->found != op->found_2 ||
-	     !slice_eq(buf_slice(&op->value), buf_slice(&op->value_2))))
-		sim_break(run->net, "n%u returned part of an atomic bulk write",
-			  op->node);
 	c->record.key = slice_str(c->key_2);
 	c->record.value =
 		op->found_2 ? buf_slice(&op->value_2) : history_missing();

@@ -361,6 +361,8 @@ static uint64_t tick_us(const struct sim_node *n)
 	uint64_t ms = replica_deadline(n->replica);
 	uint64_t base = 1000 * n->number;
 
+	if (n->turn_us != 0)
+		return n->turn_us;
 	if (ms == UINT64_MAX)
 		return UINT64_MAX;
 	return ms <= base ? 0 : (ms - base) * 1000;

@@ -62,6 +62,10 @@ struct sim_options {
 	uint64_t log_keep;     /* bytes; 0: one segment */
 	size_t file_max;       /* of simfs; 0: 4 MiB */
 	bool unique_values;    /* no two writes of the clients write the same */
+	/* Of the stores, see store.h; 0: the default. Otherwise steps and jobs
+	 * take time. */
+	unsigned step;
+	size_t piece_bytes; /* as in primary.h */
 	/* A line of a node's log, and what happens to links and nodes; NULL:
 	 * nobody listens. */
 	void (*log)(void *arg, const char *line);
@@ -189,7 +193,7 @@ void sim_break_link(struct sim_net *net, unsigned a, unsigned b);
 /* ---- clients ---- */
 
 /* The op belongs to the net and lives as long. `req` needs op, keys, changes,
- * condition and so on; client and number are passed on too. */
+ * condition and so on; client, number and stream are passed on too. */
 struct sim_op *sim_submit(struct sim_net *net, unsigned node,
 			  const struct request *req);
 /* The same, and runs until it is done, at most so long. */

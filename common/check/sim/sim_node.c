@@ -15,6 +15,7 @@
 #define SEGMENT_SIZE 65536u
 #define TASK_US 100000u
 #define EXPIRE_MAX 1000u
+#define STEP_MAX_US 8000u
 
 /* ---- what the coordinator tells ---- */
 
@@ -65,6 +66,7 @@ static int open_store(struct sim_node *n)
 		.registers = o->masterless,
 		.log_keep = o->log_keep != 0 ? o->log_keep : size,
 		.scrub_rate = UINT64_MAX,
+		.step = o->step,
 	};
 
 	return store_open(&n->store, DIR_NAME, &options);
@@ -95,6 +97,33 @@ static void on_replace_store(void *arg, int (*swap)(void *), void *swap_arg)
 		do_swap(n);
 }
 
+static void take_time(struct sim_node *n)
+{
+	n->turn_us = n->net->now_us + 1 + sim_draw(n->net, STEP_MAX_US);
+}
+
+static void on_start_job(void *arg, void (*run)(void *), void (*done)(void *),
+			 void *job)
+{
+	struct sim_node *n = arg;
+
+	n->job_run = run;
+	n->job_done = done;
+	n->job = job;
+	take_time(n);
+}
+
+static void end_job(struct sim_node *n)
+{
+	void *job = n->job;
+
+	if (job == NULL)
+		return;
+	n->job = NULL;
+	n->job_run(job);
+	n->job_done(job);
+}
+
 /* ---- a turn ---- */
 
 static void begin_flush(struct sim_node *n)
@@ -119,8 +148,19 @@ static void begin_flush(struct sim_node *n)
 void sim_turn(struct sim_node *n)
 {
 	n->dirty = false;
+	if (n->net->now_us < n->turn_us)
+		return;
+	n->turn_us = 0;
 	replica_tick(n->replica, sim_node_ms(n));
+	end_job(n);
+	if (n->replica->coord.due) {
+		n->replica->coord.due = false;
+		coord_resume(&n->replica->coord);
+	}
 	coord_turn(&n->replica->coord);
+	if (n->replica->coord.due ||
+	    (n->net->options.step != 0 && primary_has_steps(n->primary)))
+		take_time(n);
 	begin_flush(n);
 }
 
@@ -171,6 +211,7 @@ static int open_replica(struct sim_node *n)
 		.lost = on_lost,
 		.members = on_members,
 		.replace_store = on_replace_store,
+		.start_job = net->options.step != 0 ? on_start_job : NULL,
 		.wall_ms = sim_wall_ms,
 		.log = on_log,
 		.arg = n,
@@ -185,6 +226,7 @@ static int open_replica(struct sim_node *n)
 		.seed = sim_draw(net, UINT64_MAX),
 		.patience_ms = net->options.patience_ms,
 		.uncommitted_max = net->options.uncommitted_max,
+		.piece_bytes = net->options.piece_bytes,
 	};
 
 	int r;
@@ -261,6 +303,8 @@ void sim_crash(struct sim_net *net, unsigned node, enum sim_crash kind)
 	sim_drop_held(n);
 	/* What is left of the process is taken apart on the old disk, where it
 	 * can do no harm. */
+	end_job(n);
+	n->turn_us = 0;
 	coord_free(&n->replica->coord);
 	n->replica = NULL;
 	n->primary = NULL;

@@ -9,6 +9,7 @@
 
 #include <stdio.h>
 
+#define PIECE_BYTES 8u
 #define SEGMENT_SIZE 16384u
 #define FILE_MAX (256u << 10)
 #define PATIENCE_MS 1000u
@@ -135,6 +136,11 @@ static int begin(struct sim_run *run, const struct sim_run_options *o)
 	run->masterless = o->masterless;
 	run->members = o->members != 0 ? o->members : o->seed % 3 == 0 ? 5 : 3;
 	run->nodes = run->members + (o->seed % 2 == 0);
+	/* Any write of two changes is long then, and may travel in pieces. */
+	if (!o->masterless && o->seed / 2 % 2 != 0) {
+		options.step = 1;
+		options.piece_bytes = o->seed / 4 % 2 != 0 ? PIECE_BYTES : 0;
+	}
 	options.members = run->members;
 	options.nodes = run->nodes;
 	run->report->members = run->members;

@@ -45,6 +45,7 @@ struct sim_client {
 	uint64_t numbers;
 	unsigned tries;
 	bool doubtful; /* an earlier try may have happened */
+	bool stale;    /* its read may be */
 	/* What it read last: for conditions. */
 	char seen_key[SIM_NAME_MAX], seen_value[SIM_NAME_MAX];
 	uint64_t seen_version;

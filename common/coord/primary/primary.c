@@ -266,7 +266,8 @@ static uint64_t fit(void *arg, uint64_t from, uint64_t to)
 {
 	struct primary *p = arg;
 
-	return store_log_fit(p->store, from, to, PRIMARY_MESSAGE_MAX);
+	return store_log_fit(p->store, from, to,
+			     MIN(PRIMARY_MESSAGE_MAX, primary_whole_max(p)));
 }
 
 static int start_core(struct primary *p, struct raft_state *state)
@@ -280,6 +281,7 @@ static int start_core(struct primary *p, struct raft_state *state)
 		.heartbeat_ms = p->options.heartbeat_ms,
 		.election_ms = p->options.election_ms,
 		.fit = fit,
+		.ready = primary_may_send,
 		.fit_arg = p,
 	};
 
@@ -366,7 +368,9 @@ static int primary_open_core(struct primary *p)
 
 	raft_free(p->core.raft);
 	p->core.raft = NULL;
+	primary_steps_end(p);
 	store_log_follow(p->store);
+	p->steps.work = store_step_work(p->store);
 	r = p->state.emptying ? start_blank(p) : start_from_log(p);
 	if (r != 0)
 		return r;
@@ -420,6 +424,7 @@ void primary_die(struct primary *p, const char *reason)
 		    "fix the cause and restart the server",
 		    why);
 	primary_retire(p, false, NULL);
+	primary_steps_end(p);
 	p->phase = PRIMARY_DEAD;
 	primary_end_locks(p);
 	primary_admin_end(p, why); /* it may be one of those that waited */
@@ -492,6 +497,7 @@ static void tick(struct replica *r, uint64_t now_ms)
 	primary_mind_room(p);
 	primary_expire_pending(p);
 	primary_readers_expire(p);
+	primary_expire_stage(p);
 	primary_fetch_retry(p);
 	primary_heal(p);
 	primary_ask_repair(p);
@@ -513,6 +519,8 @@ static uint64_t deadline(const struct replica *r)
 	const struct primary *p = (const struct primary *)r;
 	uint64_t at = UINT64_MAX;
 
+	if (primary_has_steps(p) || primary_has_to_send(p))
+		return p->now;
 	if (is_ticked(p))
 		at = raft_deadline(p->core.raft);
 	if (requests_wait(&p->requests) ||
@@ -524,6 +532,8 @@ static uint64_t deadline(const struct replica *r)
 		take_earlier(&at, p->now + PRIMARY_RETRY_MS);
 	if (p->heal.busy && primary_takes_part(p) && !p->store_failed)
 		take_earlier(&at, p->heal.next_ms);
+	if (locks_have_work(&p->locks) && primary_takes_part(p))
+		take_earlier(&at, p->now + 1);
 	return at;
 }
 
@@ -540,6 +550,8 @@ static void receive(struct replica *r, uint64_t now_ms, struct slice frame)
 		[FRAME_LACK] = primary_serve_lack,
 		[FRAME_WHOLE] = primary_take_whole,
 		[FRAME_REPAIR] = primary_serve_repair,
+		[FRAME_PIECE] = primary_take_piece,
+		[FRAME_PIECE_ACK] = primary_take_piece_ack,
 	};
 	struct primary *p = (struct primary *)r;
 	struct frame f;
@@ -547,9 +559,15 @@ static void receive(struct replica *r, uint64_t now_ms, struct slice frame)
 	p->now = now_ms;
 	if (p->phase == PRIMARY_DEAD || !frame_read(frame, &f))
 		return;
-	if (f.kind == FRAME_RAFT)
+	/* A snapshot would complete the steps. Its reader asks again. */
+	if (f.kind == FRAME_FETCH && f.fetch.snapshot == 0 &&
+	    primary_is_busy(p))
+		return;
+	if (f.kind == FRAME_RAFT && p->phase == PRIMARY_SWAPPING)
+		primary_send_sign_of_life(p);
+	else if (f.kind == FRAME_RAFT)
 		primary_receive_message(p, frame);
-	else if (f.kind <= FRAME_REPAIR && takers[f.kind] != NULL)
+	else if (f.kind <= FRAME_PIECE_ACK && takers[f.kind] != NULL)
 		takers[f.kind](p, &f);
 }
 
@@ -560,6 +578,8 @@ static void hear(struct replica *r, uint64_t now_ms, uint64_t id)
 	p->now = now_ms;
 	if (primary_takes_part(p))
 		raft_hear(p->core.raft, now_ms, id);
+	primary_fetch_hear(p, id);
+	primary_heal_hear(p, id);
 }
 
 static void link_lost(struct replica *r, uint64_t now_ms, uint64_t id)
@@ -636,6 +656,8 @@ static void turn(struct coord *c)
 {
 	struct primary *p = (struct primary *)c;
 
+	primary_step(p);
+	primary_send_more(p);
 	primary_settle(p);
 	primary_swap(p);
 }
@@ -684,6 +706,7 @@ static void release(struct primary *p)
 	snapshot_in_end(&p->fetch);
 	raft_free(p->core.raft);
 	messages_release(&p->messages);
+	store_log_stage_release(&p->pieces.stage);
 	buf_release(&p->heal.answer);
 	free((void *)(uintptr_t)p->options.dir);
 	free((void *)(uintptr_t)p->options.node);
@@ -699,6 +722,7 @@ static void coord_is_freed(struct coord *c)
 
 	if (p->store != NULL)
 		store_watch(p->store, NULL, NULL);
+	primary_steps_end(p);
 	primary_end_locks(p);
 	primary_admin_end(p, why);
 	primary_fail_pending(p, KV_EUNAVAILABLE, why);
@@ -751,6 +775,9 @@ static const struct coord_ops coord_ops = {
 	.turn = turn,
 	.end_waits = end_waits,
 	.flushed = flushed,
+	.pauses = true,
+	.resume = primary_resume_paused,
+	.hang_up = primary_hang_up,
 	.free = coord_is_freed,
 };
 

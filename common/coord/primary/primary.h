@@ -76,6 +76,7 @@ struct primary_options {
 	/* Bytes proposed but not committed, above which writes are refused as
 	 * KV_EUNAVAILABLE; 0: 64 MiB. */
 	size_t uncommitted_max;
+	size_t piece_bytes; /* of a large entry on its way; 0: 256 KiB */
 	/* It only agrees on the members of a masterless cluster: quorum.h. */
 	bool masterless;
 	/* Whether the members may be changed now, and that one may become a

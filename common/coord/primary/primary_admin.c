@@ -328,16 +328,40 @@ static void step_repair(struct primary *p)
  * how it ended. */
 static bool all_is_answered(const struct primary *p)
 {
-	return !p->core.has_reads &&
+	return !p->core.has_reads && !primary_is_busy(p) &&
 	       p->replica.coord.confirmed == p->core.round &&
 	       p->replica.coord.revealed == store_appended(p->store);
+}
+
+/* Whether the heir still lacks entries, and has got some since the last look.
+ * The core would give up after one election timeout. */
+static bool heir_catches_up(struct primary *p)
+{
+	struct admin_command *c = &p->admin.command;
+	struct raft_status status;
+	uint64_t match = 0;
+
+	raft_status(p->core.raft, &status);
+	for (unsigned i = 0; i < status.npeers; i++)
+		if (status.peers[i].id == c->member.id)
+			match = status.peers[i].match;
+	if (c->match != 0 && match > c->match)
+		c->moved_ms = p->now;
+	c->match = match;
+	if (c->moved_ms == 0)
+		c->moved_ms = p->now;
+	return match < status.last && !c->resigns &&
+	       (p->now < c->moved_ms + status.active_ms || primary_advances(p));
 }
 
 static void hand_over(struct primary *p)
 {
 	struct admin_command *c = &p->admin.command;
 
-	if (!all_is_answered(p) && p->now < c->deadline_ms)
+	if (primary_advances(p))
+		c->deadline_ms = p->now + STEP_MS;
+	if ((!all_is_answered(p) && p->now < c->deadline_ms) ||
+	    heir_catches_up(p))
 		return;
 	c->deadline_ms = p->now + (c->resigns ? RESIGN_MS : STEP_MS);
 	c->phase = ADMIN_HALF_DONE;

@@ -22,6 +22,7 @@ struct admin_command {
 	bool resigns; /* transfer: of a node that is to end */
 	struct member member;
 	uint64_t begun_ms, deadline_ms;
+	uint64_t match, moved_ms; /* of an heir; when that last grew */
 	coord_reply_fn *fn;
 	void *arg;
 };

@@ -51,20 +51,19 @@ void primary_commit(struct primary *p)
 {
 	uint64_t committed, to;
 
+	p->steps.behind = false;
 	if (p->store_failed)
 		return;
 	committed = store_log_committed(p->store);
 	to = may_take_effect(p);
 	if (committed < to) {
-		int r = store_log_commit(p->store, to);
+		int r = store_log_commit_some(p->store, to, &p->steps.work);
 
-		/* A damaged entry may heal, and then this is tried again. What
-		 * was to be taken back before cannot. */
-		if (r == KV_EDAMAGED && store_log_damaged(p->store) == 0)
-			primary_give_up(p);
-		else if (r != 0 && r != KV_EDAMAGED)
+		/* A damaged entry may heal, and then this is tried again. */
+		if (r != 0 && r != KV_EDAMAGED)
 			primary_say(p, "cannot apply committed log entries: %s",
 				    err_text());
+		p->steps.behind = r == 0 && p->steps.work == 0;
 		committed = store_log_committed(p->store);
 		membership_commit(&p->members, committed);
 	}
@@ -111,6 +110,8 @@ int primary_propose_members(struct primary *p, const struct members *list,
 	struct buf value;
 	int r;
 
+	if (primary_is_busy(p))
+		return err_set(KV_EUNAVAILABLE, "a long write is under way");
 	primary_note_growth(p);
 	buf_init(&value);
 	members_at_encode(list, p->core.reported + 1, &value);
@@ -134,11 +135,13 @@ static void step_down(struct primary *p)
 {
 	primary_tell_progress(p);
 	p->core.leads = false;
+	p->core.rising = false;
 	p->core.old_bytes = p->core.new_bytes = 0;
 	primary_admin_lost(p);
 	p->events.lost(p->events.arg);
 	p->replica.coord.confirmed = p->core.round; /* nobody waits for it */
-	store_log_follow(p->store);
+	pieces_forget(&p->pieces);
+	primary_steps_step_down(p);
 	primary_say(p, "no longer the leader");
 }
 
@@ -151,10 +154,6 @@ static int begin_term(struct primary *p)
 	struct slice value;
 	int r;
 
-	r = store_log_lead(p->store, p->core.term);
-	if (r != 0)
-		return r;
-	p->core.reported = store_appended(p->store);
 	if (p->state.alone ||
 	    store_system_get(p->store, slice_str(PRIMARY_MEMBERS_KEY),
 			     &value) == KV_ENOTFOUND) {
@@ -166,20 +165,30 @@ static int begin_term(struct primary *p)
 	return r;
 }
 
-static void step_up(struct primary *p)
+void primary_rise(struct primary *p)
 {
-	int r;
+	int r = store_log_lead_some(p->store, p->core.term, &p->steps.work);
 
-	primary_say(p, "elected leader in term %llu",
-		    (unsigned long long)p->core.term);
-	p->core.leads = true;
-	primary_forget_strangers(p);
-	snapshot_in_end(&p->fetch);
-	r = begin_term(p);
+	if (r == 0 && !store_log_is_settled(p->store))
+		return;
+	p->core.rising = false;
+	if (r == 0)
+		r = begin_term(p);
 	if (r == KV_EDAMAGED || primary_passes(r))
 		primary_step_back(p, err_text());
 	else if (r != 0)
 		primary_retire(p, true, err_text());
+}
+
+static void step_up(struct primary *p)
+{
+	primary_say(p, "elected leader in term %llu",
+		    (unsigned long long)p->core.term);
+	p->core.leads = p->core.rising = true;
+	p->core.reported = store_appended(p->store);
+	primary_forget_strangers(p);
+	snapshot_in_end(&p->fetch);
+	primary_rise(p);
 }
 
 static void change_role(struct primary *p, const struct raft_action *action)
@@ -421,6 +430,13 @@ static bool asks_too_much(const struct primary *p, const struct raft_message *m)
 	return m->kind == RAFT_TIMEOUT_NOW && !primary_may_stand(p);
 }
 
+/* Whether appending entries would force a long rollback to complete at once. */
+static bool has_to_unwind(const struct primary *p)
+{
+	return (p->core.leads || !store_log_is_settled(p->store)) &&
+	       !store_log_unwinds_at_once(p->store);
+}
+
 void primary_receive_message(struct primary *p, struct slice frame)
 {
 	const struct raft_message *m = &p->messages.incoming;
@@ -431,8 +447,12 @@ void primary_receive_message(struct primary *p, struct slice frame)
 		messages_queue(&p->messages, frame);
 		return;
 	}
-	if (!messages_parse(&p->messages, frame) || !primary_is_addressed(p, m))
+	if (!messages_parse(&p->messages, frame, &p->pieces.stage) ||
+	    !primary_is_addressed(p, m))
 		return;
+	/* The leader sends them again. */
+	if (m->count != 0 && has_to_unwind(p))
+		messages_drop_entries(&p->messages);
 	primary_remember(p, m);
 	if (asks_too_much(p, m))
 		return;
@@ -453,7 +473,7 @@ void primary_receive_message(struct primary *p, struct slice frame)
 	 * the message could not be saved yet. */
 	if (!p->core.held && p->phase != PRIMARY_SILENT)
 		messages_done(&p->messages);
-	else if (!messages_keep(&p->messages, frame))
+	else if (!messages_keep(&p->messages, frame, &p->pieces.stage))
 		primary_die(p, "out of memory");
 }
 

@@ -16,6 +16,7 @@ struct primary_core {
 	enum raft_role role;
 	uint64_t term, leader;
 	bool leads;
+	bool rising; /* it leads, but has yet to apply its log */
 	uint64_t heard_ms, heard_commit; /* of the leader; 0: never */
 	/* When it last found that its leader lacks what is committed. */
 	uint64_t conflict_term;
@@ -54,7 +55,10 @@ void primary_note_growth(struct primary *p);
 void primary_note_durable(struct primary *p);
 /* A flush ended: what waited for it goes on. */
 void primary_resume(struct primary *p);
+/* Applies committed entries, as far as this iteration's work allows. */
 void primary_commit(struct primary *p);
+/* A new leader applies more of its log; with the last, its term begins. */
+void primary_rise(struct primary *p);
 /* No peer is sent entries before that one any more. */
 void primary_trim(struct primary *p, uint64_t first);
 /* Replies that may leave now are released. */

@@ -13,6 +13,9 @@
  * asked and something is still missing, the next round begins after a while:
  * the node that has it may have been away, or it is overwritten meanwhile.
  *
+ * The next node is asked when one has been silent for a while. An answer that
+ * comes later is used all the same, and further ones get twice its time.
+ *
  * Requests that met damage wait for the first round (primary_requests.c), and
  * are then carried out again.
  *
@@ -29,10 +32,12 @@
 #include "txn/txn.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #define KEYS_MAX ((size_t)64 << 10)   /* bytes of keys in a question */
 #define WHOLE_MAX ((size_t)512 << 10) /* of entries, and of items */
 #define ANSWER_MS 250u		      /* until the next node is asked */
+#define ANSWER_MAX_MS 30000u
 #define PAUSE_MS 10u
 #define AGAIN_MS 1000u
 
@@ -125,6 +130,23 @@ static void put_keys(struct primary *p, struct buf *out)
 	}
 }
 
+static uint64_t answer_ms(const struct heal *h)
+{
+	return MIN(MAX(ANSWER_MS, 2 * h->slow_ms), ANSWER_MAX_MS);
+}
+
+/* Other traffic from that node must not keep a lost question open for ever. */
+void primary_heal_hear(struct primary *p, uint64_t id)
+{
+	struct heal *h = &p->heal;
+	const struct heal_question *q =
+		&h->recent[h->question % HEAL_QUESTIONS];
+
+	if (h->question != 0 && id == h->asked && h->answer.len == 0 &&
+	    p->now < q->asked_ms + ANSWER_MAX_MS)
+		h->next_ms = p->now + answer_ms(h);
+}
+
 static bool ask(struct primary *p, const struct member *to)
 {
 	struct heal *h = &p->heal;
@@ -135,7 +157,10 @@ static bool ask(struct primary *p, const struct member *to)
 
 	h->question = ++h->questions;
 	h->entry = entry != h->refused ? entry : 0;
-	h->next_ms = p->now + ANSWER_MS;
+	h->recent[h->question % HEAL_QUESTIONS] =
+		(struct heal_question){h->question, h->entry, p->now};
+	h->asked = to->id;
+	h->next_ms = p->now + answer_ms(h);
 	frame.lack.node = p->state.id;
 	frame.lack.question = h->question;
 	frame.lack.entry = h->entry;
@@ -226,6 +251,7 @@ void primary_heal(struct primary *p)
 		say_what_healed(p);
 		h->question = 0;
 		h->peer = 0;
+		h->slow_ms = 0;
 		return;
 	}
 	h->rests = false;
@@ -366,6 +392,15 @@ static bool may_have_more(const struct primary *p)
 	       p->heal.from < store_damaged(p->store);
 }
 
+/* Something may have healed. */
+static void go_on(struct primary *p)
+{
+	requests_retry(&p->requests);
+	if (!p->core.held)
+		primary_note_durable(p);
+	primary_readers_go_on(p);
+}
+
 static void take_answer(struct primary *p, struct slice answer)
 {
 	struct slice rest = answer, entries;
@@ -388,19 +423,43 @@ static void take_answer(struct primary *p, struct slice answer)
 	h->question = 0;
 	if (!may_have_more(p))
 		pass_on(h);
-	requests_retry(&p->requests);
-	if (!p->core.held)
-		primary_note_durable(p);
-	primary_readers_go_on(p);
+	go_on(p);
+}
+
+/* The round has gone on without it, and is left as it is. */
+static void take_late_answer(struct primary *p, const struct heal_question *q,
+			     struct slice rest)
+{
+	struct heal *h = &p->heal;
+	uint64_t healed = h->healed;
+	struct slice part;
+
+	h->slow_ms = MAX(h->slow_ms, p->now - q->asked_ms);
+	if (store_is_flushing(p->store) || !take_part(&rest, &part))
+		return;
+	if (q->entry != 0 && part.len != 0)
+		h->healed += store_log_heal(p->store, q->entry, part) == 0;
+	while (take_part(&rest, &part))
+		h->healed += part.len != 0 && store_heal(p->store, part) == 0;
+	if (store_sync_healed(p->store) != 0 || h->healed == healed)
+		return;
+	h->from = 0; /* the list of damaged keys has changed */
+	go_on(p);
 }
 
 void primary_take_whole(struct primary *p, const struct frame *f)
 {
 	struct heal *h = &p->heal;
+	const struct heal_question *q =
+		&h->recent[f->whole.question % HEAL_QUESTIONS];
 
-	if (h->question == 0 || f->whole.question != h->question ||
+	if (!h->busy || q->number == 0 || q->number != f->whole.question ||
 	    h->answer.len != 0 || !primary_takes_part(p) || p->store_failed)
 		return;
+	if (q->number != h->question) {
+		take_late_answer(p, q, f->body);
+		return;
+	}
 	h->first = f->whole.first;
 	take_answer(p, f->body);
 }

@@ -8,19 +8,28 @@
 #include "base/buf.h"
 #include "coord/primary/primary.h"
 
+/* A question that may yet be answered. */
+struct heal_question {
+	uint64_t number, entry, asked_ms;
+};
+#define HEAL_QUESTIONS 64u
+
 /* What is damaged here is asked of the others, one after the other. */
 struct heal {
 	uint64_t question;  /* that is with one of them; 0: none */
 	uint64_t questions; /* so far */
-	uint64_t next_ms;   /* when to go on, whether it was answered or not */
-	bool busy;	    /* there was damage at the last look */
-	bool rests;	    /* all have been asked */
-	unsigned peer;	    /* how many were, in this round */
-	size_t from;	    /* damaged keys that this one does not have */
-	uint64_t entry;	    /* that it is asked for */
-	uint64_t refused;   /* the entry that it does not have */
-	bool gone;	    /* somebody's log begins behind the entry */
-	uint64_t healed;    /* not yet told */
+	struct heal_question recent[HEAL_QUESTIONS]; /* by number */
+	uint64_t asked;	  /* the id of the node that has the question */
+	uint64_t slow_ms; /* the longest time that a late answer took */
+	uint64_t next_ms; /* when to go on, whether it was answered or not */
+	bool busy;	  /* there was damage at the last look */
+	bool rests;	  /* all have been asked */
+	unsigned peer;	  /* how many were, in this round */
+	size_t from;	  /* damaged keys that this one does not have */
+	uint64_t entry;	  /* that it is asked for */
+	uint64_t refused; /* the entry that it does not have */
+	bool gone;	  /* somebody's log begins behind the entry */
+	uint64_t healed;  /* not yet told */
 	/* Damage that there was when this round began; and one that ended. */
 	uint64_t round_items, round_entry;
 	uint64_t vain_items, vain_entry;
@@ -33,6 +42,8 @@ struct heal {
 void primary_heal(struct primary *p);
 /* An answer may have waited for the end of a flush. */
 void primary_heal_resume(struct primary *p);
+/* Part of a frame has come from that node: it may be the answer. */
+void primary_heal_hear(struct primary *p, uint64_t id);
 void primary_serve_lack(struct primary *p, const struct frame *f);
 void primary_take_whole(struct primary *p, const struct frame *f);
 /* Entries that are not committed cannot be read. */

@@ -6,6 +6,8 @@
  *
  *	primary_core.h		drives the consensus core
  *	primary_messages.h	its messages as frames
+ *	primary_pieces.h	large entries, in pieces
+ *	primary_steps.h		long work on the store, in steps
  *	primary_members.h	who takes part, by name; who may vote
  *	primary_handshake.h	who was met, and what was promised
  *	primary_requests.h	requests: carried out here, elsewhere, or later
@@ -33,8 +35,10 @@
 #include "coord/primary/primary_heal.h"
 #include "coord/primary/primary_members.h"
 #include "coord/primary/primary_messages.h"
+#include "coord/primary/primary_pieces.h"
 #include "coord/primary/primary_requests.h"
 #include "coord/primary/primary_snapshot.h"
+#include "coord/primary/primary_steps.h"
 
 /* How often what may have failed for lack of a link is tried again. */
 #define PRIMARY_RETRY_MS 50u
@@ -74,6 +78,8 @@ struct primary {
 
 	struct primary_core core;
 	struct messages messages;
+	struct pieces pieces;
+	struct primary_steps steps;
 	struct membership members;
 	struct handshakes handshakes;
 	struct requests requests;

@@ -49,6 +49,25 @@ bool primary_send(struct primary *p, uint64_t to, const struct frame *f)
 						frame_head(f, head), f->body);
 }
 
+bool primary_send_request(struct primary *p, uint64_t to, const struct frame *f,
+			  const struct request_source *source)
+{
+	const struct member *member = members_find(primary_peers(p), to);
+	const struct replica_events *e = &p->events;
+	struct buf *head = &p->messages.wire;
+	char room[FRAME_HEAD_MAX];
+
+	buf_clear(head);
+	buf_append_slice(head, frame_head(f, room));
+	buf_append_slice(head, f->body);
+	if (member == NULL || buf_failed(head))
+		return false;
+	if (source->owner != NULL && e->send_large != NULL)
+		return e->send_large(e->arg, member, buf_slice(head),
+				     source->raw, source->owner);
+	return e->send(e->arg, member, buf_slice(head), source->raw);
+}
+
 void primary_send_message(struct primary *p, const struct raft_message *out)
 {
 	const struct member *to = members_find(primary_peers(p), out->to);
@@ -57,11 +76,14 @@ void primary_send_message(struct primary *p, const struct raft_message *out)
 
 	if (to == NULL)
 		return;
-	if (out->kind == RAFT_APPEND && out->count != 0) {
+	if (out->kind == RAFT_APPEND && out->count != 0 &&
+	    !(out->count == 1 &&
+	      primary_take_transfer(p, out->to, out->index + 1))) {
 		if (!read_entries(m, p->store, out->index + 1,
 				  out->index + out->count))
 			return; /* no longer there: it gets a snapshot */
 		body = buf_slice(&m->body);
+		p->pieces.sent += body.len;
 	}
 	buf_clear(&m->wire);
 	buf_append_char(&m->wire, FRAME_RAFT);
@@ -140,7 +162,32 @@ static bool parse_entries(struct messages *m, struct slice bytes)
 	return in->count == m->nentries;
 }
 
-bool messages_parse(struct messages *m, struct slice frame)
+void messages_drop_entries(struct messages *m)
+{
+	m->incoming.count = 0;
+	m->incoming.nspans = m->incoming.nchanges = 0;
+	m->nentries = 0;
+	m->nchanges = 0;
+}
+
+/* Index and term identify an entry, whoever sent it. */
+static bool take_staged(struct messages *m, const struct store_log_entry *entry)
+{
+	struct raft_message *in = &m->incoming;
+
+	if (entry == NULL || entry->version != in->index + 1 ||
+	    entry->term != in->spans[0].term) {
+		messages_drop_entries(m);
+		return true;
+	}
+	in->nchanges = 0;
+	/* A member list is the only item of its entry. */
+	return add_entry(m, entry) &&
+	       (entry->count != 1 || note_change(m, entry->version, entry));
+}
+
+bool messages_parse(struct messages *m, struct slice frame,
+		    const struct store_log_stage *stage)
 {
 	struct slice bytes = slice_of(frame.data + 1, frame.len - 1);
 
@@ -148,16 +195,21 @@ bool messages_parse(struct messages *m, struct slice frame)
 	m->nchanges = 0;
 	if (raft_wire_get(&bytes, &m->incoming) != 0)
 		return false;
+	if (m->incoming.kind == RAFT_APPEND && m->incoming.count == 1 &&
+	    bytes.len == 0)
+		return take_staged(m, store_log_staged(stage));
 	if (m->incoming.kind == RAFT_APPEND)
 		return parse_entries(m, bytes);
 	return bytes.len == 0;
 }
 
-bool messages_keep(struct messages *m, struct slice frame)
+bool messages_keep(struct messages *m, struct slice frame,
+		   const struct store_log_stage *stage)
 {
 	buf_clear(&m->kept);
 	buf_append_slice(&m->kept, frame);
-	return !buf_failed(&m->kept) && messages_parse(m, buf_slice(&m->kept));
+	return !buf_failed(&m->kept) &&
+	       messages_parse(m, buf_slice(&m->kept), stage);
 }
 
 void messages_done(struct messages *m)

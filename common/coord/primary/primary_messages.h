@@ -30,11 +30,21 @@ void primary_send_message(struct primary *p, const struct raft_message *out);
 /* To the node with that id; false: there is no link now. */
 bool primary_send(struct primary *p, uint64_t to, const struct frame *f);
 
+/* The same for a forwarded request: the frame's body is followed by the
+ * request's raw bytes, which are not copied if they have an owner. */
+bool primary_send_request(struct primary *p, uint64_t to, const struct frame *f,
+			  const struct request_source *source);
+
 /* Takes a frame apart into `incoming` and `entries`, which point into it.
- * False: it makes no sense, or there is no memory. */
-bool messages_parse(struct messages *m, struct slice frame);
+ * An append without a body is of the staged entry. False: it makes no sense, or
+ * there is no memory. */
+bool messages_parse(struct messages *m, struct slice frame,
+		    const struct store_log_stage *stage);
+/* Turns the append that was parsed into a heartbeat. */
+void messages_drop_entries(struct messages *m);
 /* The same of a copy of the frame, until messages_done(). */
-bool messages_keep(struct messages *m, struct slice frame);
+bool messages_keep(struct messages *m, struct slice frame,
+		   const struct store_log_stage *stage);
 void messages_done(struct messages *m);
 /* Keeps a frame in the queue; what is too much is lost, as on a network. */
 void messages_queue(struct messages *m, struct slice frame);

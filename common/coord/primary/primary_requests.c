@@ -32,6 +32,9 @@ static void keep_paused(struct primary *p, enum origin from,
 static bool waits_for_stream(struct primary *p, enum origin from,
 			     const struct request *req, coord_reply_fn *fn,
 			     void *arg);
+static struct pending *join_stream(struct primary *p, enum origin from,
+				   const struct request *req,
+				   coord_reply_fn *fn, void *arg);
 
 /* True if the store has paused the request, which is then seen to. */
 static bool has_paused(struct primary *p, enum origin from,
@@ -161,8 +164,8 @@ static void execute(struct primary *p, enum origin from,
 	struct before before = begin(p);
 	struct reply reply;
 
-	store_execute(p->store, req, &reply);
-	if (has_paused(p, from, req, &reply, fn, arg))
+	if (!primary_execute(p, req, &reply, fn, arg) ||
+	    has_paused(p, from, req, &reply, fn, arg))
 		return;
 	before.appended += reply.expired;
 	if (req->op == OP_PING)
@@ -206,14 +209,15 @@ void primary_mind_locks(struct primary *p)
 	if (p->locks_term != term)
 		primary_end_locks(p);
 	p->locks_term = term;
-	if (term != 0 && p->store != NULL && primary_takes_part(p))
+	if (term != 0 && p->store != NULL && primary_takes_part(p) &&
+	    !primary_is_busy(p))
 		locks_tick(&p->locks, p->now);
 }
 
 void primary_mind_queues(struct primary *p)
 {
 	if (p->core.leads && p->locks_term == p->core.term &&
-	    p->store != NULL && primary_takes_part(p))
+	    p->store != NULL && primary_takes_part(p) && !primary_is_busy(p))
 		locks_look(&p->locks, p->now);
 }
 
@@ -257,6 +261,15 @@ static void lead(struct primary *p, enum origin from, const struct request *req,
 		execute(p, from, req, fn, arg);
 }
 
+/* If so, primary_step() has the paused requests resumed later. */
+static bool is_blocked(struct primary *p, const struct request *req)
+{
+	bool blocked = primary_blocks(p, req);
+
+	p->requests.blocked = p->requests.blocked || blocked;
+	return blocked;
+}
+
 static void primary_dispatch(struct primary *p, enum origin from,
 			     const struct request *req, coord_reply_fn *fn,
 			     void *arg)
@@ -266,6 +279,8 @@ static void primary_dispatch(struct primary *p, enum origin from,
 	bool local = traits->local && req->op != OP_PING;
 	bool here =
 		from == FROM_CATCH_UP || (req->stale_ok && traits->reads_only);
+	bool leads = p->core.leads && !admin_hands_over(&p->admin) &&
+		     (from != FROM_CLIENT || !requests_wait(&p->requests));
 
 	if (req->op == OP_PING && from == FROM_CLIENT)
 		fn(arg, req, &(struct reply){.op = OP_PING});
@@ -285,10 +300,11 @@ static void primary_dispatch(struct primary *p, enum origin from,
 	else if (p->requests.paused != 0 &&
 		 waits_for_stream(p, from, req, fn, arg))
 		return;
+	else if ((here || leads) && is_blocked(p, req))
+		(void)join_stream(p, from, req, fn, arg);
 	else if (here)
 		answer_here(p, from, req, fn, arg);
-	else if (p->core.leads && !admin_hands_over(&p->admin) &&
-		 (from != FROM_CLIENT || !requests_wait(&p->requests)))
+	else if (leads)
 		lead(p, from, req, fn, arg);
 	else if (from != FROM_CLIENT)
 		primary_refuse(req, fn, arg, KV_EUNAVAILABLE,
@@ -406,6 +422,8 @@ static void finish(struct pending *w, const struct reply *reply)
 
 	delist(r, w);
 	r->bytes -= w->task.size;
+	if (r->largest <= w->task.size)
+		r->largest = 0;
 	task_reply(&w->task, reply);
 	if (!w->in_use)
 		free_pending(w);
@@ -528,10 +546,12 @@ static bool send_request(struct primary *p, const struct pending *w)
 	}
 	if (req->op == OP_COMMAND)
 		req->call->encode(req->call, &body);
-	else if (req->rights != NULL)
-		buf_append_slice(&body, req->source.raw);
-	frame.body = body.len != 0 ? buf_slice(&body) : req->source.raw;
-	sent = !buf_failed(&body) && primary_send(p, w->leader, &frame);
+	frame.body = buf_slice(&body);
+	sent = !buf_failed(&body) &&
+	       (req->op == OP_COMMAND
+			? primary_send(p, w->leader, &frame)
+			: primary_send_request(p, w->leader, &frame,
+					       &req->source));
 	buf_release(&body);
 	return sent;
 }
@@ -551,8 +571,8 @@ static void go_on_here(struct primary *p)
 {
 	struct pending *w, *after;
 
-	for (w = TAILQ_FIRST(&p->requests.lists[PENDING_MENDS]); w != NULL;
-	     w = after) {
+	for (w = TAILQ_FIRST(&p->requests.lists[PENDING_MENDS]);
+	     w != NULL && !primary_is_busy(p); w = after) {
 		after = TAILQ_NEXT(w, next);
 		execute_pending(p, FROM_QUEUE, w);
 	}
@@ -587,7 +607,7 @@ void primary_catch_up(struct primary *p)
 	struct pending *w, *after;
 
 	for (w = TAILQ_FIRST(&r->lists[PENDING_BEHIND]);
-	     w != NULL && p->store != NULL; w = after) {
+	     w != NULL && p->store != NULL && !primary_is_busy(p); w = after) {
 		after = TAILQ_NEXT(w, next);
 		if (w->index > store_log_committed(p->store))
 			continue;
@@ -613,7 +633,7 @@ static struct pending *pending_new(struct primary *p, const struct request *req,
 {
 	struct pending *w;
 
-	if (p->requests.bytes > PENDING_MAX) {
+	if (p->requests.bytes - p->requests.largest > PENDING_MAX) {
 		primary_refuse(req, fn, arg, KV_EUNAVAILABLE,
 			       "too many requests are waiting for a leader");
 		return NULL;
@@ -639,6 +659,8 @@ static struct pending *pending_new(struct primary *p, const struct request *req,
 	w->task.arg = arg;
 	w->primary = p;
 	p->requests.bytes += w->task.size;
+	if (p->requests.largest < w->task.size)
+		p->requests.largest = w->task.size;
 	TAILQ_INSERT_TAIL(&p->requests.lists[w->state], w, next);
 	return w;
 }
@@ -758,7 +780,8 @@ static struct pending *next_ready(struct requests *r, unsigned list)
 
 	TAILQ_FOREACH (w, &r->lists[list], next)
 		if (!w->queued && w->round != r->round &&
-		    progress_is_ready(&w->progress))
+		    progress_is_ready(&w->progress) &&
+		    !is_blocked(w->primary, w->task.req))
 			break;
 	return w;
 }
@@ -901,18 +924,23 @@ static void expire(struct primary *p, enum pending_state state, int code,
 
 void primary_expire_pending(struct primary *p)
 {
-	expire(p, PENDING_BEHIND, KV_EUNAVAILABLE,
-	       "this node is too far behind the leader: try again or use "
-	       "another node");
+	if (!primary_advances(p))
+		expire(p, PENDING_BEHIND, KV_EUNAVAILABLE,
+		       "this node is too far behind the leader: try again or "
+		       "use another node");
 	expire(p, PENDING_MENDS, KV_EUNAVAILABLE,
 	       "this node is still restoring damaged data: try again or use "
 	       "another node");
-	expire(p, PENDING_WAITS, KV_EUNAVAILABLE,
-	       whom_to_ask(p) != 0
-		       ? "timed out waiting for the leader: try again"
-		       : "no leader was found in time: a majority of the nodes "
-			 "are unreachable or need repair, or a new cluster "
-			 "still waits for all its members");
+	/* A leader that hands over completes its long write first. */
+	if (!p->core.leads || !primary_advances(p))
+		expire(p, PENDING_WAITS, KV_EUNAVAILABLE,
+		       whom_to_ask(p) != 0
+			       ? "timed out waiting for the leader: try again"
+			       : "no leader was found in time: a majority of "
+				 "the nodes "
+				 "are unreachable or need repair, or a new "
+				 "cluster "
+				 "still waits for all its members");
 	expire(p, PENDING_ORPHANED, KV_EUNKNOWN,
 	       "the leader changed before it replied: the write may or may not "
 	       "have been applied");

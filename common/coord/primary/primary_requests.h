@@ -17,6 +17,8 @@
  * (txn/progress.h). Later requests of its stream wait for it; others do not.
  * The ID of a forwarded request names the stream: see FORWARD_STREAM_SHIFT.
  *
+ * So is one that has to wait for a long write or a rollback (primary_steps.h).
+ *
  * Scans that may be stale stay here, too, when they meet damage: their cursors
  * name snapshots of this node's store, which no other node knows.
  */
@@ -55,6 +57,8 @@ struct requests {
 	struct pending_list lists[PENDING_STATES];
 	uint64_t next_id;
 	size_t bytes;	   /* of all of them */
+	size_t largest;	   /* of one of them, which does not count */
+	bool blocked;	   /* a paused one waits while the store is busy */
 	uint64_t retry_ms; /* when those that wait are tried again, */
 	bool at_once;	   /* if not in this turn */
 	size_t paused;	   /* in all lists from PENDING_PAUSED on */

@@ -18,13 +18,17 @@ struct snapshot_in {
 	uint32_t piece; /* the next one */
 	uint64_t asked_ms;
 	uint64_t pause_ms; /* none before: one could not be taken */
+	unsigned repeats;  /* of questions; each doubles the wait */
 	struct store_import *import;
+	struct import_job *job; /* under way: it has the import; or NULL */
 };
 
 void primary_fetch_begin(struct primary *p, uint64_t source, uint64_t index);
 void primary_fetch_chunk(struct primary *p, const struct frame *f);
 /* The source cannot answer any more: it is asked again with the next tick. */
 void snapshot_in_link_lost(struct snapshot_in *s, uint64_t source);
+/* Part of a frame has come from that node: it may be the piece. */
+void primary_fetch_hear(struct primary *p, uint64_t id);
 void primary_fetch_retry(struct primary *p);
 void snapshot_in_end(struct snapshot_in *s);
 /* Puts a complete snapshot, or an empty store, in the place of the store. */

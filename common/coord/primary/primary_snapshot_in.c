@@ -2,18 +2,37 @@
  * primary_snapshot_in.c - a snapshot comes in, and the store is replaced.
  *
  * The pieces go into a store beside ours (store_import_*), while this node goes
- * on taking part. When it is complete, the owner of the store is asked to close
- * it, let the new one take its place, and open that. An empty store takes the
- * place in the same way when the node starts again under a new id.
+ * on taking part; they are written, synced and indexed on another thread. When
+ * it is complete, the owner of the store is asked to close it, let the new one
+ * take its place, and open that. An empty store takes the place in the same way
+ * when the node starts again under a new id.
  */
 #include "coord/primary/primary_impl.h"
 
 #include "base/err.h"
 
+#include <stdio.h>
+#include <stdlib.h>
+
 #define AGAIN_MS 500u
+#define REPEATS_MAX 4u
 #define PAUSE_MS 3000u
 
-static void ask(struct primary *p)
+/* A piece on its way to the disk. */
+struct import_job {
+	struct primary *primary; /* not for the other thread */
+	bool wanted;		 /* the fetch has not ended since */
+	struct fs *fs;
+	const char *dir;
+	struct store_import *import; /* NULL: it is the first piece */
+	struct buf items;
+	bool last;
+	uint64_t index, term;
+	int result;
+	char why[ERR_TEXT_MAX];
+};
+
+static bool ask(struct primary *p)
 {
 	const struct frame frame = {
 		.kind = FRAME_FETCH,
@@ -21,27 +40,31 @@ static void ask(struct primary *p)
 	};
 
 	p->fetch.asked_ms = p->now;
-	(void)primary_send(p, p->fetch.source, &frame);
+	return primary_send(p, p->fetch.source, &frame);
 }
 
 void snapshot_in_end(struct snapshot_in *s)
 {
 	if (s->import != NULL)
 		store_import_free(s->import);
-	*s = (struct snapshot_in){.pause_ms = s->pause_ms};
+	if (s->job != NULL)
+		s->job->wanted = false;
+	*s = (struct snapshot_in){
+		.pause_ms = s->pause_ms, .repeats = s->repeats, .job = s->job};
 }
 
 void snapshot_in_link_lost(struct snapshot_in *s, uint64_t source)
 {
 	if (s->source == source)
-		s->asked_ms = 0;
+		s->asked_ms = s->repeats = 0;
 }
 
 void primary_fetch_begin(struct primary *p, uint64_t source, uint64_t index)
 {
 	struct snapshot_in *f = &p->fetch;
 
-	if (p->store_failed || p->core.leads || p->now < f->pause_ms)
+	if (p->store_failed || p->core.leads || p->now < f->pause_ms ||
+	    f->job != NULL)
 		return;
 	/* One that is under way, or about to be put in place, will do, unless
 	 * it ends too early. */
@@ -52,14 +75,7 @@ void primary_fetch_begin(struct primary *p, uint64_t source, uint64_t index)
 	snapshot_in_end(f);
 	f->phase = FETCH_ASKS;
 	f->source = source;
-	ask(p);
-}
-
-static int begin_import(struct primary *p)
-{
-	struct store_options options = {.fs = p->fs};
-
-	return store_import_begin(&p->fetch.import, p->options.dir, &options);
+	(void)ask(p);
 }
 
 /* Each try writes a part of it. */
@@ -70,24 +86,84 @@ static void give_up(struct primary *p)
 	p->fetch.pause_ms = p->now + PAUSE_MS;
 }
 
-static int take_first(struct primary *p, const struct frame *chunk)
+static void run_job(void *arg)
 {
+	struct import_job *job = arg;
+	struct store_options options = {.fs = job->fs};
+	int r = 0;
+
+	if (buf_failed(&job->items))
+		r = err_set(KV_ENOMEM, "out of memory");
+	if (r == 0 && job->import == NULL)
+		r = store_import_begin(&job->import, job->dir, &options);
+	if (r == 0)
+		r = store_import_add(job->import, buf_slice(&job->items));
+	if (r == 0 && job->last)
+		r = store_import_finish(job->import, job->index, job->term);
+	job->result = r;
+	if (r != 0)
+		snprintf(job->why, sizeof(job->why), "%s", err_text());
+}
+
+static void end_job(void *arg)
+{
+	struct import_job *job = arg;
+	struct primary *p = job->primary;
 	struct snapshot_in *f = &p->fetch;
 
-	f->snapshot = chunk->chunk.snapshot;
-	f->index = chunk->chunk.index;
-	f->term = chunk->chunk.term;
-	primary_say(p, "fetching a snapshot as of entry %llu",
-		    (unsigned long long)f->index);
-	return begin_import(p);
+	f->job = NULL;
+	if (!job->wanted) {
+		store_import_free(job->import);
+	} else if (job->result != 0) {
+		store_import_free(job->import);
+		err_set(job->result, "%s", job->why);
+		give_up(p);
+	} else {
+		f->import = job->import;
+		f->piece++;
+		if (job->last)
+			f->phase = FETCH_COMPLETE;
+		else
+			(void)ask(p);
+	}
+	buf_release(&job->items);
+	free(job);
+}
+
+static void take_piece(struct primary *p, const struct frame *chunk)
+{
+	struct snapshot_in *f = &p->fetch;
+	struct import_job *job = malloc(sizeof(*job));
+
+	if (job == NULL) /* it is asked for again */
+		return;
+	*job = (struct import_job){
+		.primary = p,
+		.wanted = true,
+		.fs = p->fs,
+		.dir = p->options.dir,
+		.import = f->import,
+		.last = chunk->chunk.flags & CHUNK_DONE,
+		.index = f->index,
+		.term = f->term,
+	};
+	buf_append_slice(&job->items, chunk->body);
+	f->import = NULL;
+	f->job = job;
+	if (p->events.start_job != NULL) {
+		p->events.start_job(p->events.arg, run_job, end_job, job);
+		return;
+	}
+	run_job(job);
+	end_job(job);
 }
 
 void primary_fetch_chunk(struct primary *p, const struct frame *chunk)
 {
 	struct snapshot_in *f = &p->fetch;
-	int r = 0;
 
-	if (f->phase != FETCH_ASKS || chunk->chunk.piece != f->piece ||
+	if (f->phase != FETCH_ASKS || f->job != NULL ||
+	    chunk->chunk.piece != f->piece ||
 	    (f->snapshot != 0 && chunk->chunk.snapshot != f->snapshot))
 		return;
 	if (chunk->chunk.flags & CHUNK_REFUSED) {
@@ -95,27 +171,33 @@ void primary_fetch_chunk(struct primary *p, const struct frame *chunk)
 		snapshot_in_end(f);
 		return;
 	}
-	if (f->import == NULL)
-		r = take_first(p, chunk);
-	if (r == 0)
-		r = store_import_add(f->import, chunk->body);
-	f->piece++;
-	if (r == 0 && (chunk->chunk.flags & CHUNK_DONE)) {
-		r = store_import_finish(f->import, f->index, f->term);
-		f->phase = FETCH_COMPLETE;
-	} else if (r == 0) {
-		ask(p);
+	if (f->snapshot == 0) {
+		f->snapshot = chunk->chunk.snapshot;
+		f->index = chunk->chunk.index;
+		f->term = chunk->chunk.term;
+		primary_say(p, "fetching a snapshot as of entry %llu",
+			    (unsigned long long)f->index);
 	}
-	if (r != 0)
-		give_up(p);
+	take_piece(p, chunk);
 }
 
+void primary_fetch_hear(struct primary *p, uint64_t id)
+{
+	if (p->fetch.phase == FETCH_ASKS && p->fetch.source == id)
+		p->fetch.asked_ms = p->now;
+}
+
+/* On a slow link, each repetition would add a piece to its queue, and one for
+ * the first piece would replace the snapshot that is on its way. */
 void primary_fetch_retry(struct primary *p)
 {
-	const struct snapshot_in *f = &p->fetch;
+	struct snapshot_in *f = &p->fetch;
 
-	if (f->phase == FETCH_ASKS && f->asked_ms + AGAIN_MS <= p->now)
-		ask(p);
+	if (f->phase != FETCH_ASKS || f->job != NULL ||
+	    p->now < f->asked_ms + ((uint64_t)AGAIN_MS << f->repeats))
+		return;
+	if (ask(p) && f->repeats < REPEATS_MAX)
+		f->repeats++;
 }
 
 /* ---- the store is replaced ---- */
@@ -138,10 +220,11 @@ static bool is_wanted(const struct primary *p)
 
 static int make_empty(struct primary *p)
 {
+	struct store_options options = {.fs = p->fs};
 	int r;
 
 	snapshot_in_end(&p->fetch);
-	r = begin_import(p);
+	r = store_import_begin(&p->fetch.import, p->options.dir, &options);
 	if (r == 0)
 		r = store_import_finish(p->fetch.import, 0, 0);
 	return r;
@@ -149,7 +232,8 @@ static int make_empty(struct primary *p)
 
 void primary_swap(struct primary *p)
 {
-	if (p->phase != PRIMARY_ACTIVE || p->now < p->fetch.pause_ms)
+	if (p->phase != PRIMARY_ACTIVE || p->now < p->fetch.pause_ms ||
+	    p->fetch.job != NULL || primary_is_busy(p))
 		return;
 	if (p->state.emptying) {
 		int r;
@@ -222,6 +306,8 @@ void primary_set_store(struct replica *r, struct store *store)
 	struct primary *p = (struct primary *)r;
 
 	p->store = store;
+	p->fetch.repeats = 0;
+	p->steps.behind = false;
 	buf_release(&p->heal.answer);
 	p->heal = (struct heal){.questions = p->heal.questions};
 	if (store == NULL) {

@@ -31,6 +31,15 @@ struct complaint {
 	uint64_t hash, at_ms;
 };
 
+/* Work for another thread. It frees itself when the loop has seen its end. */
+struct job {
+	uv_work_t work;
+	uv_sem_t ran;
+	struct node *node; /* NULL: it has been ended */
+	void (*run)(void *arg), (*done)(void *arg);
+	void *arg;
+};
+
 struct node {
 	struct node_host host;
 	struct replica *replica;
@@ -47,12 +56,18 @@ struct node {
 	uint64_t timed_index, timed_ns;
 	struct peer_link *links[MEMBERS_MAX];
 	unsigned nlinks;
+	/* A second link to the leader, dialled for the first large request, so
+	 * that nothing queues behind those; or NULL. */
+	struct peer_link *bulk;
 	TAILQ_HEAD(, node_handshake) handshakes; /* the oldest first */
 	struct complaint complaints[NODE_COMPLAINTS];
 	unsigned next_complaint;
 	/* A store that waits to be put in the place of ours. */
 	int (*swap)(void *swap_arg);
 	void *swap_arg;
+	struct store *swapped; /* the job's: the old store, then the new one */
+	char close_error[ERR_TEXT_MAX], open_error[ERR_TEXT_MAX];
+	struct job *job; /* under way; or NULL */
 	/* Names that are cut off, parted and ended by commas; "": none. */
 	char cut[MEMBERS_MAX * (MEMBER_NAME_MAX + 1) + 2];
 };
@@ -85,10 +100,19 @@ static void on_frame(void *arg, struct peer_link *link, struct slice frame)
 		replica_receive(node->replica, clock_monotonic_ms(), frame);
 }
 
+static void close_bulk(struct node *node)
+{
+	if (node->bulk != NULL)
+		peer_link_close(node->bulk);
+	node->bulk = NULL;
+}
+
 static void on_link_lost(void *arg, struct peer_link *link)
 {
 	struct node *node = arg;
 
+	if (link == node->bulk)
+		close_bulk(node);
 	replica_link_lost(node->replica, clock_monotonic_ms(),
 			  peer_link_member(link)->id);
 }
@@ -126,9 +150,9 @@ static void drop_links(struct node *node, const struct members *members)
 	}
 }
 
-static void node_keep_links(struct node *node, const struct members *members)
+static struct peer_link *new_link(struct node *node, const struct member *to)
 {
-	struct peer_link_events events = {
+	const struct peer_link_events events = {
 		.shake = node_shake_ops(),
 		.shake_arg = node,
 		.secret = node->link_secret,
@@ -137,6 +161,12 @@ static void node_keep_links(struct node *node, const struct members *members)
 		.log = node_log,
 		.arg = node,
 	};
+
+	return peer_link_new(node->host.loop, to, &events);
+}
+
+static void node_keep_links(struct node *node, const struct members *members)
+{
 	struct peer_link *link;
 
 	drop_links(node, members);
@@ -147,7 +177,7 @@ static void node_keep_links(struct node *node, const struct members *members)
 		    node_find_link(node, m->name) != NULL ||
 		    node->nlinks == MEMBERS_MAX)
 			continue;
-		link = peer_link_new(node->host.loop, m, &events);
+		link = new_link(node, m);
 		if (link == NULL)
 			node_say(node, "out of memory for a link to '%s'",
 				 m->name);
@@ -159,6 +189,7 @@ static void node_keep_links(struct node *node, const struct members *members)
 static void node_close_links(struct node *node)
 {
 	drop_links(node, &(struct members){0});
+	close_bulk(node);
 }
 
 /* Nodes that are listed here can only be on this machine. */
@@ -288,6 +319,58 @@ static uint64_t node_expire_handshakes(struct node *node, uint64_t now)
 	return UINT64_MAX;
 }
 
+/* ---- jobs ---- */
+
+static void on_job(uv_work_t *work)
+{
+	struct job *job = work->data;
+
+	job->run(job->arg);
+	uv_sem_post(&job->ran);
+}
+
+/* Waits for it, if it has not run yet. */
+static void end_job(struct job *job)
+{
+	uv_sem_wait(&job->ran);
+	job->node->job = NULL;
+	job->node = NULL;
+	job->done(job->arg);
+}
+
+static void after_job(uv_work_t *work, int status)
+{
+	struct job *job = work->data;
+
+	(void)status; /* nobody cancels it */
+	if (job->node != NULL)
+		end_job(job);
+	uv_sem_destroy(&job->ran);
+	free(job);
+}
+
+static void start_job(void *arg, void (*run)(void *job),
+		      void (*done)(void *job), void *job_arg)
+{
+	struct node *node = arg;
+	struct job *job = node->job == NULL ? malloc(sizeof(*job)) : NULL;
+
+	if (job != NULL)
+		*job = (struct job){.work.data = job,
+				    .node = node,
+				    .run = run,
+				    .done = done,
+				    .arg = job_arg};
+	if (job == NULL || uv_sem_init(&job->ran, 0) != 0) {
+		free(job);
+		run(job_arg);
+		done(job_arg);
+		return;
+	}
+	node->job = job;
+	uv_queue_work(node->host.loop, &job->work, on_job, after_job);
+}
+
 /* ---- what the coordinator wants ---- */
 
 static bool on_send(void *arg, const struct member *to, struct slice head,
@@ -302,6 +385,25 @@ static bool on_send(void *arg, const struct member *to, struct slice head,
 	if (node_is_cut(node, to->name))
 		return peer_link_is_up(link);
 	return peer_link_send(link, head, body);
+}
+
+static bool on_send_large(void *arg, const struct member *to, struct slice head,
+			  struct slice body, struct request_owner *owner)
+{
+	struct node *node = arg;
+	struct peer_link *link = node_find_link(node, to->name);
+
+	if (link == NULL || !peer_link_is_up(link))
+		return false;
+	if (node_is_cut(node, to->name))
+		return true;
+	/* What was sent to an earlier leader is orphaned, and times out. */
+	if (node->bulk != NULL && peer_link_member(node->bulk)->id != to->id)
+		close_bulk(node);
+	if (node->bulk == NULL)
+		node->bulk = new_link(node, to);
+	return node->bulk != NULL &&
+	       peer_link_send_large(node->bulk, head, body, owner);
 }
 
 static void on_progress(void *arg)
@@ -384,10 +486,12 @@ static int start(struct node *node, const struct node_options *options)
 	};
 	struct replica_events events = {
 		.send = on_send,
+		.send_large = on_send_large,
 		.progress = on_progress,
 		.lost = on_lost,
 		.members = on_members,
 		.replace_store = on_replace_store,
+		.start_job = start_job,
 		.wall_ms = on_wall_ms,
 		.log = node_log,
 		.arg = node,
@@ -459,6 +563,8 @@ static void on_closed(uv_handle_t *handle)
 
 void node_close(struct node *node)
 {
+	if (node->job != NULL)
+		end_job(node->job);
 	if (node->replica != NULL)
 		coord_free(&node->replica->coord);
 	node_close_links(node);
@@ -476,31 +582,57 @@ struct replica *node_replica(const struct node *node)
 
 /* ---- turns ---- */
 
-/* Nothing is under way any more: puts the store that came in the place of
- * ours. */
-static void swap_store(struct node *node)
+/* On another thread: to free one key directory and load the next takes seconds
+ * at millions of keys. */
+static void run_swap(void *arg)
 {
-	struct hub *hub = node->host.hub;
-	struct store **store = node->host.store;
-	int r = store_close(*store);
+	struct node *node = arg;
 
-	*store = NULL;
-	if (r != 0)
-		node_say(node, "cannot close the replaced store cleanly: %s",
-			 err_text());
-	r = node->swap(node->swap_arg);
-	if (r == 0)
-		r = store_open(store, node->host.dir, node->host.store_options);
+	node->close_error[0] = node->open_error[0] = '\0';
+	if (store_close(node->swapped) != 0)
+		snprintf(node->close_error, ERR_TEXT_MAX, "%s", err_text());
+	node->swapped = NULL;
+	if (node->swap(node->swap_arg) != 0 ||
+	    store_open(&node->swapped, node->host.dir,
+		       node->host.store_options) != 0)
+		snprintf(node->open_error, ERR_TEXT_MAX, "%s", err_text());
+}
+
+static void set_store(struct node *node, struct store *store)
+{
+	*node->host.store = node->host.hub->store = store;
+	committer_set_store(node->host.hub->committer, store);
+}
+
+static void end_swap(void *arg)
+{
+	struct node *node = arg;
+
 	node->swap = NULL;
-	if (r != 0)
+	if (node->close_error[0] != '\0')
+		node_say(node, "cannot close the replaced store cleanly: %s",
+			 node->close_error);
+	if (node->open_error[0] != '\0')
 		node_say(node,
 			 "cannot reopen the store: %s; fix the cause and "
 			 "restart the server",
-			 err_text());
-	hub->store = *store;
-	committer_set_store(hub->committer, *store);
-	committer_hold(hub->committer, false);
-	replica_set_store(node->replica, *store);
+			 node->open_error);
+	set_store(node, node->swapped);
+	replica_set_store(node->replica, node->swapped);
+}
+
+/* Nothing is under way any more: puts the store that came in the place of ours.
+ * A masterless node does so only with an empty one, and needs it at once. */
+static void swap_store(struct node *node)
+{
+	node->swapped = *node->host.store;
+	set_store(node, NULL);
+	if (!node->masterless) {
+		start_job(node, run_swap, end_swap, node);
+		return;
+	}
+	run_swap(node);
+	end_swap(node);
 }
 
 static void arm(struct node *node, uint64_t now)
@@ -513,6 +645,7 @@ static void arm(struct node *node, uint64_t now)
 	if (at == node->armed_for)
 		return;
 	node->armed_for = at;
+	hub_note_wake(node->host.hub);
 	uv_update_time(node->host.loop);
 	uv_timer_start(&node->timer, on_timer, at > now ? at - now : 0, 0);
 }
@@ -568,7 +701,8 @@ void node_turn(struct node *node)
 	hear_links(node);
 	replica_tick(node->replica, clock_monotonic_ms());
 	coord_turn(&node->replica->coord);
-	if (node->swap != NULL && committer_is_quiet(node->host.hub->committer))
+	if (node->swap != NULL && node->job == NULL &&
+	    committer_is_quiet(node->host.hub->committer))
 		swap_store(node);
 	time_replication(node);
 	node_flush(node);

@@ -7,8 +7,10 @@
  */
 #include "serve/node/peer_link.h"
 
+#include "base/bytes.h"
 #include "base/err.h"
 #include "tls/tls.h"
+#include "txn/request.h"
 
 #include <bsd/stdlib.h>
 #include <netdb.h>
@@ -16,6 +18,7 @@
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/queue.h>
 #include <sys/socket.h>
 
 #define BACKOFF_MIN_MS 50u
@@ -28,6 +31,17 @@
 
 #define READ_MIN ((size_t)256 << 10)
 #define BUFFER_KEEP ((size_t)1 << 20)
+
+/* Of a large frame, so much is encrypted and sent in one iteration. */
+#define PART_BYTES ((size_t)1 << 20)
+
+struct large_frame {
+	STAILQ_ENTRY(large_frame) next;
+	struct request_owner *owner;
+	struct slice body; /* what is left of it */
+	size_t head_len;   /* with the frame's length; 0: it was sent */
+	char head[];
+};
 
 struct conn {
 	uv_tcp_t tcp;
@@ -50,6 +64,7 @@ struct peer_link {
 	uv_timer_t timer; /* to dial again, or to give up */
 	uv_getaddrinfo_t resolve;
 	struct conn *conn; /* NULL: none now */
+	STAILQ_HEAD(, large_frame) large;
 	unsigned backoff_ms;
 	bool resolving, closing, closed;
 	char complaint[ERR_TEXT_MAX]; /* the last one */
@@ -93,6 +108,15 @@ static void drop_conn(struct peer_link *link)
 	uv_close((uv_handle_t *)&conn->tcp, on_conn_closed);
 }
 
+static void drop_large(struct peer_link *link)
+{
+	struct large_frame *f = STAILQ_FIRST(&link->large);
+
+	STAILQ_REMOVE_HEAD(&link->large, next);
+	request_owner_drop(f->owner);
+	free(f);
+}
+
 static void on_again(uv_timer_t *timer)
 {
 	dial(timer->data);
@@ -114,12 +138,14 @@ static void dial_later(struct peer_link *link)
 /* The attempt, or what was up, has come to an end. */
 static void give_up(struct peer_link *link, const char *why)
 {
-	bool was_up = link->conn != NULL && link->conn->up;
+	bool loses = peer_link_is_up(link) || !STAILQ_EMPTY(&link->large);
 
+	while (!STAILQ_EMPTY(&link->large))
+		drop_large(link);
 	drop_conn(link);
 	complain(link, why);
 	dial_later(link);
-	if (was_up)
+	if (loses)
 		link->events.lost(link->events.arg, link);
 }
 
@@ -129,6 +155,11 @@ static void on_timeout(uv_timer_t *timer)
 }
 
 /* ---- sending ---- */
+
+static void on_more(uv_timer_t *timer)
+{
+	peer_link_flush(timer->data);
+}
 
 static void on_written(uv_write_t *req, int status)
 {
@@ -141,8 +172,10 @@ static void on_written(uv_write_t *req, int status)
 		return;
 	if (status < 0)
 		give_up(conn->link, uv_strerror(status));
-	else
+	else if (STAILQ_EMPTY(&conn->link->large))
 		peer_link_flush(conn->link);
+	else /* libuv may call back for one write after another */
+		uv_timer_start(&conn->link->timer, on_more, 1, 0);
 }
 
 /* The kernel took only `sent` bytes: the rest goes when it has room. */
@@ -174,6 +207,21 @@ static struct buf *encrypt(struct conn *conn)
 	return tls_output(conn->tls);
 }
 
+static void add_part(struct peer_link *link, struct buf *out)
+{
+	struct large_frame *f = STAILQ_FIRST(&link->large);
+	size_t n = f->body.len < PART_BYTES ? f->body.len : PART_BYTES;
+
+	buf_append(out, f->head, f->head_len);
+	buf_append(out, f->body.data, n);
+	f->head_len = 0;
+	f->body = slice_of(f->body.data + n, f->body.len - n);
+	if (f->body.len == 0)
+		drop_large(link);
+	/* The kernel may take it at once, and then nothing wakes the loop. */
+	uv_timer_start(&link->timer, on_more, 1, 0);
+}
+
 void peer_link_flush(struct peer_link *link)
 {
 	struct conn *conn = link->conn;
@@ -183,6 +231,8 @@ void peer_link_flush(struct peer_link *link)
 
 	if (conn == NULL || conn->writing)
 		return;
+	if (conn->up && !STAILQ_EMPTY(&link->large))
+		add_part(link, &conn->out);
 	out = conn->tls != NULL ? encrypt(conn) : &conn->out;
 	if (buf_failed(&conn->out) || buf_failed(out)) {
 		give_up(link, "out of memory");
@@ -234,6 +284,28 @@ bool peer_link_send(struct peer_link *link, struct slice head,
 	    conn->out.len + conn->sending.len > PEER_LINK_QUEUE_MAX)
 		return false;
 	peer_frame_write(&conn->out, head, body);
+	return true;
+}
+
+bool peer_link_send_large(struct peer_link *link, struct slice head,
+			  struct slice body, struct request_owner *owner)
+{
+	struct large_frame *f;
+
+	if (head.len + body.len > PEER_FRAME_MAX)
+		return false;
+	f = malloc(sizeof(*f) + PEER_FRAME_HEAD + head.len);
+	if (f == NULL)
+		return false;
+	f->owner = owner;
+	owner->refs++;
+	f->body = body;
+	f->head_len = PEER_FRAME_HEAD + head.len;
+	put_le32(f->head, (uint32_t)(head.len + body.len));
+	memcpy(f->head + PEER_FRAME_HEAD, head.data, head.len);
+	STAILQ_INSERT_TAIL(&link->large, f, next);
+	if (peer_link_is_up(link))
+		uv_timer_start(&link->timer, on_more, 0, 0);
 	return true;
 }
 
@@ -454,6 +526,7 @@ struct peer_link *peer_link_new(uv_loop_t *loop, const struct member *to,
 	link->to = *to;
 	link->events = *events;
 	link->backoff_ms = BACKOFF_MIN_MS;
+	STAILQ_INIT(&link->large);
 	uv_timer_init(loop, &link->timer);
 	link->timer.data = link;
 	dial(link);
@@ -468,6 +541,8 @@ const struct member *peer_link_member(const struct peer_link *link)
 void peer_link_close(struct peer_link *link)
 {
 	link->closing = true;
+	while (!STAILQ_EMPTY(&link->large))
+		drop_large(link);
 	drop_conn(link);
 	if (link->resolving)
 		uv_cancel((uv_req_t *)&link->resolve);

@@ -20,6 +20,7 @@
 #define PEER_LINK_QUEUE_MAX ((size_t)64 << 20)
 
 struct peer_link;
+struct request_owner;
 
 struct peer_link_events {
 	const struct peer_shake_ops *shake;
@@ -29,7 +30,7 @@ struct peer_link_events {
 	const unsigned char *secret;
 	/* A frame came back. */
 	void (*frame)(void *arg, struct peer_link *link, struct slice frame);
-	/* It was up and is so no more. */
+	/* It was up and is so no more, or large frames are lost. */
 	void (*lost)(void *arg, struct peer_link *link);
 	/* What an administrator should know: once, until it changes. */
 	void (*log)(void *arg, const char *line);
@@ -46,6 +47,12 @@ bool peer_link_is_up(const struct peer_link *link);
 /* False: it is not up, or has too much to send. */
 bool peer_link_send(struct peer_link *link, struct slice head,
 		    struct slice body);
+
+/* Sends a frame without copying it whole: `body` is read a part at a time, and
+ * a reference to its owner is held until then. The link need not be up yet. It
+ * must not be used for other frames. False: too large, or out of memory. */
+bool peer_link_send_large(struct peer_link *link, struct slice head,
+			  struct slice body, struct request_owner *owner);
 
 /* Whether the kernel has taken more of what waits since the last call: then the
  * other side reads. */

@@ -8,6 +8,7 @@
 
 #include "base/bytes.h"
 #include "base/err.h"
+#include "coord/primary/primary_requests.h"
 #include "peer/peer.h"
 #include "proto/json/json.h"
 #include "proto/resp/resp.h"
@@ -15,6 +16,9 @@
 #include "txn/rights.h"
 
 #include <stdlib.h>
+
+/* A longer JSON request is parsed on another thread. */
+#define AT_ONCE_MAX ((size_t)4 << 20)
 
 struct peer_session {
 	struct node *node; /* NULL: this server is in no cluster */
@@ -233,6 +237,9 @@ static enum feed_result parse_forwarded(struct peer_session *p,
 	} else if (*protocol != FORWARD_JSON) {
 		feed->code = err_set(
 			KV_EDATA, "forwarded request uses an unknown protocol");
+	} else if (bytes.len > AT_ONCE_MAX) {
+		feed->tag = slice_of(NULL, 0);
+		result = FEED_LARGE;
 	} else {
 		feed->code =
 			json_request_parse(p->parser->json, bytes, feed->now_ms,
@@ -246,10 +253,18 @@ static enum feed_result parse_forwarded(struct peer_session *p,
 static enum feed_result feed_forward(struct peer_session *p,
 				     struct frame *asked, struct feed *feed)
 {
-	enum feed_result result =
-		parse_forwarded(p, &asked->forward.protocol, asked->body, feed);
+	uint64_t stream = p->id << STREAM_BITS |
+			  asked->forward.id >> FORWARD_STREAM_SHIFT;
+	enum feed_result result;
 	char head[FRAME_HEAD_MAX];
 
+	if (asked->forward.protocol == FORWARD_HANG_UP) {
+		coord_hang_up(&node_replica(p->node)->coord, stream);
+		return FEED_NOTHING;
+	}
+	result =
+		parse_forwarded(p, &asked->forward.protocol, asked->body, feed);
+	feed->request.source.stream = stream;
 	buf_clear(&p->tag);
 	buf_append_slice(&p->tag, frame_head(asked, head));
 	buf_append_slice(&p->tag, feed->tag);
@@ -265,6 +280,35 @@ static enum feed_result feed_forward(struct peer_session *p,
 		feed->reply = buf_slice(&p->out);
 	}
 	return result;
+}
+
+/* The rest of feed_forward(), for a large JSON request. */
+static enum feed_result read_large(struct arena *a, struct feed *feed)
+{
+	const struct request_source source = feed->request.source;
+	struct slice input = feed->input, bytes, rights, id = {0};
+	char head[FRAME_HEAD_MAX], *tag;
+	struct frame asked;
+	size_t len;
+
+	(void)peer_next(&input, PEER_FRAME_MAX, &bytes);
+	(void)frame_read(bytes, &asked);
+	if (asked.forward.protocol == FORWARD_LIMITED)
+		(void)frame_take_rights(&asked.body, &asked.forward.protocol,
+					&rights);
+	feed->code = json_request_parse(a, asked.body, feed->now_ms,
+					&feed->request, &id);
+	feed->request.source.from_peer = true;
+	feed->request.source.stream = source.stream;
+	len = frame_head(&asked, head).len;
+	tag = arena_alloc(a, len + id.len, 1);
+	if (tag == NULL)
+		return FEED_CLOSE;
+	memcpy(tag, head, len);
+	if (id.len != 0)
+		memcpy(tag + len, id.data, id.len);
+	feed->tag = slice_of(tag, len + id.len);
+	return feed->code == 0 ? FEED_REQUEST : FEED_ERROR;
 }
 
 /* ---- frames ---- */
@@ -323,6 +367,7 @@ const struct protocol protocol_peer = {
 	.settle = settle,
 	.pause = pause_session,
 	.feed = feed_session,
+	.read_large = read_large,
 	.write_reply = write_reply,
 	.write_error = write_error,
 };

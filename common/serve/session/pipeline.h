@@ -43,6 +43,7 @@ struct pipeline {
 	uint64_t group; /* the last that it waited for; see commit_delay.h */
 	uint64_t put_off_ns; /* since when the next request waits: slow log */
 	bool pumping;	     /* handling input: the end of it sends */
+	bool had_large;	     /* it has sent a large request to a node */
 	enum stall stall;
 	const struct reply_slot *yielded; /* with STALL_TASK: its slot */
 };

@@ -63,6 +63,21 @@ static bool has_to_wait_for_others(struct session *s, const struct request *req,
 	       reply_queue_conflicts(&s->pipeline.queue, scope);
 }
 
+/* A node forwards a large request on a link of its own, in no order with the
+ * requests before and after it. */
+static bool has_to_wait_for_large(struct session *s, const struct request *req,
+				  struct reply_scope *scope)
+{
+	if (s->hub->node == NULL || s->hub->coord->unordered ||
+	    s->pipeline.protocol->framed)
+		return false;
+	scope->key = scope->tag = UINT64_MAX;
+	scope->writes = req->source.owner != NULL;
+	s->pipeline.had_large |= scope->writes;
+	return s->pipeline.had_large &&
+	       reply_queue_conflicts(&s->pipeline.queue, scope);
+}
+
 bool session_puts_off(struct session *s, const struct request *req,
 		      struct reply_scope *scope)
 {
@@ -70,6 +85,8 @@ bool session_puts_off(struct session *s, const struct request *req,
 		s->pipeline.stall = STALL_STORE;
 	else if (has_to_wait_for_index(s, req))
 		s->pipeline.stall = STALL_INDEX;
+	else if (has_to_wait_for_large(s, req, scope))
+		s->pipeline.stall = STALL_REPLY;
 	else if (has_to_wait_for_others(s, req, scope))
 		s->pipeline.stall = s->pipeline.queue.count >= UNORDERED_MAX
 					    ? STALL_QUEUE

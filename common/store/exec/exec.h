@@ -15,6 +15,12 @@ MUST_CHECK int store_find_system(struct store *s, struct slice key, location *l,
 MUST_CHECK int store_look_up(struct store *s, struct slice key, location *l,
 			     struct stored_item *item, uint64_t *seq);
 
+/* batch.c: whether the request, which may have steps, is a long list of changes
+ * or has a large value. Then it is only begun: its reply is `unfinished`. */
+bool batch_is_long(const struct store *s, const struct request *req);
+MUST_CHECK int batch_begin(struct store *s, const struct request *req,
+			   struct reply *reply);
+
 /* Loads what the segments' indexes tell of into an empty key directory. */
 MUST_CHECK int store_build_index(struct store *s);
 
@@ -23,8 +29,6 @@ MUST_CHECK int store_build_index(struct store *s);
 MUST_CHECK int demand_begin(struct store *s);
 MUST_CHECK int demand_request(struct store *s, const struct request *req);
 MUST_CHECK int demand_all(struct store *s);
-/* Brings all in if compaction is due, which must know what is live. */
-MUST_CHECK int demand_maintain(struct store *s);
 void demand_end(struct store *s);
 
 /* Replaces the floor by tombstones, syncing in place. */

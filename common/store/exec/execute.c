@@ -19,7 +19,7 @@ static int prepare(struct store *s, const struct request *req)
 	const struct traits *traits = request_traits(req);
 	int r = 0;
 
-	if (!traits->looks_up)
+	if (!traits->looks_up && !traits->local)
 		steps_finish(s);
 	if (s->health.incomplete && !traits->local)
 		return err_set(KV_ENOMEM, "%s", s->health.why);
@@ -27,7 +27,7 @@ static int prepare(struct store *s, const struct request *req)
 	 * and writes are the leader's. */
 	if (s->log != NULL) {
 		s->log->no_clock = req->spreads && !req->stale_ok;
-		r = log_settle(s);
+		r = traits->local ? 0 : log_settle(s);
 		if (r == 0 && !traits->reads_only)
 			r = store_may_append(s);
 	} else if (s->ident.registers && !traits->reads_only) {
@@ -163,16 +163,10 @@ int txn_do_commit(struct txn *t, const struct request *req, struct reply *reply)
 	r = store_admit(s, w->list, w->n);
 	if (r == 0)
 		r = keep_values(x);
-	if (r == 0 && steps_worth_it(s, req, w->n)) {
-		r = steps_begin(s, w->list, w->n,
-				req->source.owner != NULL &&
-					w->list == req->changes,
-				reply);
-		reply->unfinished = r == 0;
-		return r;
-	}
 	if (r == 0 && req->once.client.len != 0)
 		r = dedup_remember(x, req);
+	if (r == 0 && steps_worth_it(s, req, w->n))
+		return steps_append(s, w->list, w->n, reply);
 	if (r == 0)
 		r = store_append(s, w->list, w->n);
 	if (r != 0)
@@ -210,7 +204,9 @@ void store_execute(struct store *s, const struct request *req,
 	if (r == 0 && req->once.client.len != 0)
 		r = dedup_answered(&x, req, &answered);
 	if (r == 0 && !answered)
-		r = request_run(&x.txn, req, reply);
+		r = req->in_steps && batch_is_long(s, req)
+			    ? batch_begin(s, req, reply)
+			    : request_run(&x.txn, req, reply);
 	txn_end(&x.txn);
 	if (x.txn.work != 0 && req->progress != NULL)
 		req->progress->spent += x.txn.work;

@@ -69,21 +69,6 @@ static bool hinted(struct store *s, struct slice key, location *l)
 	return false;
 }
 
-/* What nobody may see yet is replaced by what was there before. */
-static inline bool is_shown(const struct store *s, location *l)
-{
-	return s->commit.steps == NULL || steps_before(s, l);
-}
-
-/* By the prefix tombstone of a record that is only partly applied. */
-static bool is_being_deleted(const struct store *s, struct slice key,
-			     location *l)
-{
-	return s->commit.steps != NULL &&
-	       history_get(&s->history, key, s->commit.applied, UINT64_MAX,
-			   l) != NULL;
-}
-
 /* With a transaction, it may pause. */
 static inline int look_up(struct store *s, struct store_txn *x,
 			  struct slice key, location *l,
@@ -91,7 +76,7 @@ static inline int look_up(struct store *s, struct store_txn *x,
 {
 	uint64_t its_seq;
 
-	if (hinted(s, key, l) && is_shown(s, l)) {
+	if (s->commit.steps == NULL && hinted(s, key, l)) {
 		if (x != NULL && cold_pauses(x, *l))
 			return KV_EUNAVAILABLE;
 		if (store_item_of(s, key, *l, item, &its_seq) == 0) {
@@ -99,8 +84,7 @@ static inline int look_up(struct store *s, struct store_txn *x,
 			return 0;
 		}
 	}
-	if ((!index_get(s->keys.index, key, l) || !is_shown(s, l)) &&
-	    !is_being_deleted(s, key, l))
+	if (!steps_find(s, key, l))
 		return KV_ENOTFOUND;
 	if (x != NULL && cold_pauses(x, *l))
 		return KV_EUNAVAILABLE;

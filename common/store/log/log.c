@@ -12,6 +12,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#define UNDO_KEEP ((size_t)1 << 18) /* entries: 4 MiB */
+
 int log_new(struct store *s)
 {
 	log_free(s->log); /* of the attempt before an upgrade */
@@ -117,6 +119,16 @@ int log_reserve(struct store *s, struct segment *seg, size_t n)
 struct undo *log_undo(struct store_log *log)
 {
 	return log->undo + log->undo_head + log->nundo;
+}
+
+void log_clear_undo(struct store_log *log)
+{
+	log->undo_head = 0;
+	if (log->undo_cap <= UNDO_KEEP)
+		return;
+	free(log->undo);
+	log->undo = NULL;
+	log->undo_cap = 0;
 }
 
 void log_note(struct store *s, struct segment *seg, uint64_t at, uint64_t term)

@@ -34,7 +34,8 @@ struct log_entry {
 
 enum log_role {
 	LOG_FOLLOWING, /* applied == agreed */
-	LOG_UNWINDING, /* the same, once log_settle() has found the memory */
+	LOG_UNWINDING, /* the same, once the rollback is complete */
+	LOG_RISING,    /* it applies what is left, to lead then */
 	LOG_LEADING,   /* applied == appended */
 };
 
@@ -46,6 +47,7 @@ struct store_log {
 	uint64_t last_term;
 
 	enum log_role role;
+	bool stuck;	     /* the last try to roll back failed */
 	uint64_t term;	     /* of the entries that a leader makes */
 	uint64_t expired_to; /* it has deleted what ended until then */
 	/* Following: what the log has not deleted has not expired. The request
@@ -94,6 +96,8 @@ MUST_CHECK int log_reserve(struct store *s, struct segment *seg, size_t n);
 MUST_CHECK int log_reserve_undo(struct store_log *log, size_t n);
 /* Where the undo of the next entry to be applied goes. */
 struct undo *log_undo(struct store_log *log);
+/* There are no undo entries: a long entry's memory is given back. */
+void log_clear_undo(struct store_log *log);
 /* An entry has got its place: into the directory only, ... */
 void log_note(struct store *s, struct segment *seg, uint64_t at, uint64_t term);
 /* ... or pending as well. It is applied already, with n undo entries at
@@ -151,6 +155,12 @@ MUST_CHECK int log_seek(const struct store *s, uint64_t index,
 MUST_CHECK int log_record_at(const struct store *s, const struct log_place *p,
 			     enum log_check check, const char **record,
 			     uint64_t *length);
+
+/* Verifies the items of that record that begin before `until`, going on from
+ * *walk; with the last one, the record. KV_EDAMAGED, and noted. */
+MUST_CHECK int log_verify(const struct store *s, const struct segment *seg,
+			  uint64_t at, uint64_t index, enum log_check check,
+			  uint64_t until, struct log_walk *walk);
 
 /* The record of that entry, at that offset, is damaged: KV_EDAMAGED, with the
  * text. */

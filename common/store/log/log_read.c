@@ -58,6 +58,9 @@ int log_record_at(const struct store *s, const struct log_place *p,
 	*record = log_record(s, seg, p->at, &room);
 	*length = get_le32(*record + 12);
 	if (p->at < seg->durable &&
+	    (check != LOG_HEADER || *length < SEGMENT_STRIDE))
+		segment_read_ahead(seg, p->at, RECORD_HEADER + *length);
+	if (p->at < seg->durable &&
 	    (!record_decode(*record, room, seg->seed, check != LOG_HEADER,
 			    &rec) ||
 	     rec.version != p->index ||
@@ -178,16 +181,26 @@ static void leave(struct store *s, const struct log_place *p, uint64_t from)
 	};
 }
 
+static void put_header(char *to, const char *record)
+{
+	memcpy(to, record + 24, 8);
+	memcpy(to + 8, record + 12, 4);
+	memcpy(to + 12, record + 36, 4);
+}
+
+static int cannot_send(void)
+{
+	return err_set(KV_ENOMEM, "cannot send entries: out of memory");
+}
+
 /* Appends one entry to `out`. */
 static int write_entry(struct buf *out, const char *record, uint64_t length)
 {
 	char *to = buf_reserve(out, ENTRY_HEADER + length);
 
 	if (to == NULL)
-		return err_set(KV_ENOMEM, "cannot send entries: out of memory");
-	memcpy(to, record + 24, 8);
-	memcpy(to + 8, record + 12, 4);
-	memcpy(to + 12, record + 36, 4);
+		return cannot_send();
+	put_header(to, record);
 	memcpy(to + ENTRY_HEADER, record + RECORD_HEADER, length);
 	buf_advance(out, ENTRY_HEADER + length);
 	return 0;
@@ -299,36 +312,51 @@ uint64_t store_log_fit(struct store *s, uint64_t from, uint64_t to, size_t max)
 	return fits;
 }
 
-/* Whether the items fill the entry, are what once came in, and all have one
- * version. */
-static bool items_valid(struct store_log_entry *entry)
+static void walk_on(struct log_walk *w, const char *at,
+		    const struct stored_item *item)
 {
-	const char *at = entry->items.data;
-	size_t left = entry->items.len;
-
-	for (uint32_t i = 0; i < entry->count; i++) {
-		struct stored_item item;
-
-		if (!item_decode(at, left, &item) || !item_sound(at, &item) ||
-		    (i != 0 && item.version != entry->version))
-			return false;
-		entry->version = item.version;
-		entry->digest = item_digest(at, entry->digest);
-		at += item.size;
-		left -= item.size;
-	}
-	return left == 0;
+	w->digest = item_digest(at, w->digest);
+	w->at += item->size;
+	w->items++;
 }
 
-int store_log_entry_next(struct slice *bytes, struct store_log_entry *entry)
+/* Goes on through the items that lie within the first `have` bytes. False: they
+ * do not fill the entry, are not what once came in, or differ in version. */
+static bool items_valid(struct store_log_entry *entry, uint64_t have,
+			struct log_walk *w)
+{
+	while (w->items < entry->count) {
+		const char *at = entry->items.data + w->at;
+		struct stored_item item;
+
+		if (!item_decode(at, have - w->at, &item))
+			return have < entry->items.len;
+		if (!item_sound(at, &item) ||
+		    (w->items != 0 && item.version != entry->version))
+			return false;
+		entry->version = item.version;
+		walk_on(w, at, &item);
+	}
+	entry->digest = w->digest;
+	w->done = w->at == entry->items.len;
+	return w->done;
+}
+
+static int invalid_items(void)
+{
+	return err_set(KV_EDATA, "a log entry contains invalid items");
+}
+
+/* Reads the header of an entry whose items are at most `room` bytes. */
+static int take_header(const struct slice *bytes, uint64_t room,
+		       struct store_log_entry *entry)
 {
 	uint32_t length;
 
 	if (bytes->len < ENTRY_HEADER)
 		return err_set(KV_EDATA, "truncated log entry");
 	length = get_le32(bytes->data + 8);
-	if (length > bytes->len - ENTRY_HEADER ||
-	    length > RECORD_LENGTH_MAX - RECORD_HEADER ||
+	if (length > room || length > RECORD_LENGTH_MAX - RECORD_HEADER ||
 	    length % RECORD_ALIGN != 0)
 		return err_set(KV_EDATA, "truncated log entry");
 	*entry = (struct store_log_entry){
@@ -336,10 +364,20 @@ int store_log_entry_next(struct slice *bytes, struct store_log_entry *entry)
 		.items = slice_of(bytes->data + ENTRY_HEADER, length),
 		.count = get_le32(bytes->data + 12),
 	};
-	if (!items_valid(entry))
-		return err_set(KV_EDATA, "a log entry contains invalid items");
-	bytes->data += ENTRY_HEADER + length;
-	bytes->len -= ENTRY_HEADER + length;
+	return 0;
+}
+
+int store_log_entry_next(struct slice *bytes, struct store_log_entry *entry)
+{
+	struct log_walk walk = {0};
+	int r = take_header(bytes, bytes->len - ENTRY_HEADER, entry);
+
+	if (r != 0)
+		return r;
+	if (!items_valid(entry, entry->items.len, &walk))
+		return invalid_items();
+	bytes->data += ENTRY_HEADER + entry->items.len;
+	bytes->len -= ENTRY_HEADER + entry->items.len;
 	return 0;
 }
 
@@ -363,4 +401,143 @@ bool store_log_entry_get(const struct store_log_entry *entry, struct slice key,
 		left -= item.size;
 	}
 	return found;
+}
+
+/* ---- in pieces ---- */
+
+int log_verify(const struct store *s, const struct segment *seg, uint64_t at,
+	       uint64_t index, enum log_check check, uint64_t until,
+	       struct log_walk *w)
+{
+	uint64_t room;
+	const char *record = log_record(s, seg, at, &room);
+	uint32_t length = get_le32(record + 12), count = get_le32(record + 36);
+	bool on_disk = at < seg->durable;
+
+	if (length > room - RECORD_HEADER || w->at > length)
+		return log_note_damage(s, seg, at, index);
+	while (w->items < count && w->at < until) {
+		const char *bytes = record + RECORD_HEADER + w->at;
+		struct stored_item item;
+
+		if (!item_decode(bytes, length - w->at, &item))
+			return log_note_damage(s, seg, at, index);
+		if (on_disk)
+			segment_read_ahead(seg, at + RECORD_HEADER + w->at,
+					   item.size);
+		if (on_disk && check == LOG_VALUES && !item_sound(bytes, &item))
+			return log_note_damage(s, seg, at, index);
+		walk_on(w, bytes, &item);
+	}
+	if (w->items < count && w->at < length)
+		return 0;
+	if (w->items != count || w->at != length ||
+	    (on_disk && !record_head_sound(record, seg->seed, w->digest)))
+		return log_note_damage(s, seg, at, index);
+	w->done = true;
+	return 0;
+}
+
+static int find_entry(const struct store *s, uint64_t index,
+		      struct log_place *p, const char **record,
+		      uint64_t *length)
+{
+	int r = log_has(s, index) ? log_seek(s, index, LOG_HEADER, p)
+				  : missing(index);
+
+	return r != 0 ? r : log_record_at(s, p, LOG_HEADER, record, length);
+}
+
+uint64_t store_log_size(struct store *s, uint64_t index)
+{
+	struct log_place p = {0};
+	const char *record;
+	uint64_t length = 0;
+
+	return find_entry(s, index, &p, &record, &length) == 0
+		       ? ENTRY_HEADER + length
+		       : 0;
+}
+
+/* The first piece is the header. */
+int store_log_piece(struct store *s, struct store_log_cursor *c, size_t max,
+		    struct buf *out)
+{
+	struct log_place p = {0};
+	char header[ENTRY_HEADER];
+	const char *record = NULL;
+	uint64_t length = 0, at, n;
+	int r = find_entry(s, c->index, &p, &record, &length);
+
+	if (r != 0)
+		return r;
+	if (c->offset == 0) {
+		put_header(header, record);
+		buf_append(out, header, sizeof(header));
+		c->offset = ENTRY_HEADER;
+		c->size = ENTRY_HEADER + length;
+		return buf_failed(out) ? cannot_send() : 0;
+	}
+	if (c->size != ENTRY_HEADER + length)
+		return log_note_damage(s, s->log->parts[p.part]->seg, p.at,
+				       c->index);
+	at = c->offset - ENTRY_HEADER;
+	n = length - at < max ? length - at : max;
+	r = log_verify(s, s->log->parts[p.part]->seg, p.at, c->index,
+		       LOG_VALUES, at + n, &c->walk);
+	if (r != 0)
+		return r;
+	buf_append(out, record + RECORD_HEADER + at, n);
+	c->offset += n;
+	return buf_failed(out) ? cannot_send() : 0;
+}
+
+/* The buffer has its final size at once, so it never moves; its pages are
+ * touched as the pieces come. */
+static int stage_begin(struct store_log_stage *stage, struct slice header)
+{
+	int r = header.len == ENTRY_HEADER
+			? take_header(&header, UINT64_MAX, &stage->entry)
+			: invalid_items();
+
+	if (r != 0)
+		return r;
+	if (buf_reserve(&stage->bytes,
+			RECORD_HEADER + stage->entry.items.len) == NULL)
+		return err_set(KV_ENOMEM,
+			       "cannot receive a log entry: out of memory");
+	buf_advance(&stage->bytes, RECORD_HEADER);
+	stage->entry.items.data = stage->bytes.data + RECORD_HEADER;
+	stage->entry.buffer = &stage->bytes;
+	stage->offset = ENTRY_HEADER;
+	return 0;
+}
+
+int store_log_stage_add(struct store_log_stage *stage, struct slice piece)
+{
+	uint64_t have;
+
+	if (stage->offset == 0)
+		return stage_begin(stage, piece);
+	if (piece.len == 0)
+		return 0;
+	have = stage->offset - ENTRY_HEADER + piece.len;
+	if (have > stage->entry.items.len)
+		return invalid_items();
+	buf_append_slice(&stage->bytes, piece);
+	stage->offset += piece.len;
+	return items_valid(&stage->entry, have, &stage->walk) ? 0
+							      : invalid_items();
+}
+
+const struct store_log_entry *store_log_staged(
+	const struct store_log_stage *stage)
+{
+	return stage->walk.done && stage->bytes.len != 0 ? &stage->entry : NULL;
+}
+
+void store_log_stage_release(struct store_log_stage *stage)
+{
+	buf_release(&stage->bytes);
+	*stage = (struct store_log_stage){0};
 }

@@ -78,11 +78,52 @@ struct store_log_entry {
 	uint32_t count;
 	uint64_t version; /* of all its items: its index; 0: it has none */
 	uint64_t digest;  /* of the items; see segment/format.h */
+	/* Holds the items, and store_log_append() may take it; or NULL. */
+	struct buf *buffer;
 };
 int store_log_entry_next(struct slice *bytes, struct store_log_entry *entry);
 /* Value of the item with that key in the entry; false: it has none. */
 bool store_log_entry_get(const struct store_log_entry *entry, struct slice key,
 			 struct slice *value);
+
+/*
+ * A large entry travels in pieces, whose concatenation is what store_log_read()
+ * gives. Both ends verify it as they go.
+ */
+struct log_walk {
+	uint64_t at; /* bytes of items that are verified */
+	uint64_t digest;
+	uint32_t items;
+	bool done;
+};
+
+/* The bytes of an entry; 0: it cannot be read. */
+uint64_t store_log_size(struct store *s, uint64_t index);
+
+/* Begins as zeros, but for `index`. */
+struct store_log_cursor {
+	uint64_t index;
+	uint64_t offset, size; /* of the next piece; of all, once one is read */
+	struct log_walk walk;
+};
+/* Appends the next piece, of at most max bytes, to `out`. KV_ENOTFOUND,
+ * KV_EDAMAGED, KV_ENOMEM. */
+int store_log_piece(struct store *s, struct store_log_cursor *c, size_t max,
+		    struct buf *out);
+
+/* Begins as zeros. The entry is complete when walk.done. */
+struct store_log_stage {
+	struct store_log_entry entry;
+	uint64_t offset; /* of the next piece */
+	struct buf bytes;
+	struct log_walk walk;
+};
+/* KV_EDATA, KV_ENOMEM: release it. */
+int store_log_stage_add(struct store_log_stage *stage, struct slice piece);
+/* NULL: it is incomplete, or was appended. */
+const struct store_log_entry *store_log_staged(
+	const struct store_log_stage *stage);
+void store_log_stage_release(struct store_log_stage *stage);
 
 /*
  * Damage. An entry whose record is not what was written is KV_EDAMAGED for who
@@ -125,6 +166,31 @@ int store_log_lead(struct store *s, uint64_t term);
 /* Follows: what is not committed has no effect any more; writes are refused
  * with KV_EUNAVAILABLE, and store_expire() does nothing. How it starts. */
 void store_log_follow(struct store *s);
+
+/*
+ * The same three in steps, for an event loop. *work says how many changes may
+ * be applied, and is lowered; store_step_work() is that of one step.
+ *
+ * While store_is_in_steps(), any request but a lookup completes the work first,
+ * in one go. Until store_log_is_settled(), so do lookups and truncations.
+ */
+size_t store_step_work(const struct store *s);
+/* As far as *work allows; not while a rollback is under way. */
+int store_log_commit_some(struct store *s, uint64_t index, size_t *work);
+/* Repeat it until store_log_is_settled(); then it leads. */
+int store_log_lead_some(struct store *s, uint64_t term, size_t *work);
+/* Begins to follow. A long write that is not complete fails with
+ * KV_EUNAVAILABLE; store_step() returns that when it is rolled back. */
+void store_log_step_down(struct store *s);
+/* One step of the rollback, if there is one. KV_ENOMEM, KV_EDAMAGED. */
+int store_log_unwind(struct store *s);
+bool store_log_is_settled(const struct store *s);
+/* Whether one step would roll back all that is not committed. */
+bool store_log_unwinds_at_once(const struct store *s);
+/* A leader's long write is in the log, but lookups do not see it before it is
+ * committed or revealed. */
+bool store_log_hides(const struct store *s);
+void store_log_reveal(struct store *s);
 
 /* A leader's own entry: the changes may be to system keys; n 0: an empty one.
  */

@@ -1,12 +1,32 @@
 /*
- * replica.c - entries of a replicated log are appended, applied and committed.
- * See store_log.h for the promises and log.h for the order of things.
+ * replica.c - entries of a replicated log are appended; replay.c applies
+ * them. See store_log.h for the promises and log.h for the order of things.
  */
 #include "store/replica/replica.h"
 
 #include "segment/prefix_tombstone.h"
 
 #include <stdio.h>
+
+/* Puts the items at the end of the group, after room for a header, which is
+ * returned. An empty group takes the entry's buffer instead of a copy. */
+static char *put_items(struct group *g, const struct store_log_entry *entry)
+{
+	char *bytes;
+
+	if (entry->buffer != NULL && g->bytes.len == 0) {
+		buf_release(&g->bytes);
+		g->bytes = *entry->buffer;
+		g->bytes.len = 0;
+		buf_init(entry->buffer);
+		return g->bytes.data;
+	}
+	bytes = group_reserve(g, RECORD_HEADER + entry->items.len, 0);
+	if (bytes != NULL && entry->items.len != 0)
+		memcpy(bytes + RECORD_HEADER, entry->items.data,
+		       entry->items.len);
+	return bytes;
+}
 
 int store_log_append(struct store *s, const struct store_log_entry *entry)
 {
@@ -19,8 +39,12 @@ int store_log_append(struct store *s, const struct store_log_entry *entry)
 	};
 	struct group *g;
 	char *bytes;
-	int r = store_writable(s);
+	int r;
 
+	/* A write of its own may still lie at the end of the log. */
+	if (s->log->role == LOG_UNWINDING)
+		steps_finish(s);
+	r = store_writable(s);
 	if (r == 0 && s->log->role == LOG_LEADING)
 		r = err_set(KV_EUSAGE,
 			    "a leader cannot append entries from another node");
@@ -36,17 +60,13 @@ int store_log_append(struct store *s, const struct store_log_entry *entry)
 		r = store_group_for(s, size, SPACE_ENTRIES, &g);
 	if (r != 0)
 		return r;
-	bytes = log_reserve(s, g->seg, 0) == 0 ? group_reserve(g, size, 0)
-					       : NULL;
+	bytes = log_reserve(s, g->seg, 0) == 0 ? put_items(g, entry) : NULL;
 	if (bytes == NULL) {
 		store_drop_empty(s, g);
 		return err_set(KV_ENOMEM, "out of memory for a write");
 	}
 	at = g->seg->tail;
 	record_encode(bytes, &record, entry->digest);
-	if (entry->items.len != 0)
-		memcpy(bytes + RECORD_HEADER, entry->items.data,
-		       entry->items.len);
 	group_commit(g, size, s->commit.appended + 1);
 	log_add(s, g->seg, at, entry->term, 0);
 	s->commit.version++;
@@ -70,95 +90,9 @@ void store_log_allow_prefixes(struct store *s)
 
 int store_log_propose(struct store *s, const struct change *changes, size_t n)
 {
+	if (commit_leads(s))
+		steps_finish(s);
 	return store_append(s, changes, n);
-}
-
-/* Applies the first entry that is not, leaving its undo at log_undo(). */
-static int apply_next(struct store *s, size_t *nundo)
-{
-	uint64_t index = s->commit.applied + 1, room;
-	const struct log_entry *e = log_pending(s, index);
-	const char *record = log_record(s, e->seg, e->at, &room);
-	uint32_t n = get_le32(record + 36);
-	struct record head;
-	int r;
-
-	if (e->at < e->seg->durable &&
-	    !codec_record(e->seg->format, record, room, e->seg->seed, true,
-			  &head))
-		return log_note_damage(s, e->seg, e->at, index);
-	r = log_reserve_undo(s->log, n);
-	if (r == 0)
-		r = store_apply(s, e->seg, record + RECORD_HEADER,
-				e->at + RECORD_HEADER, n, index,
-				log_undo(s->log));
-	if (r == 0)
-		s->commit.applied = index;
-	else
-		store_check_rollback(s, r);
-	*nundo = n;
-	return r;
-}
-
-/* The first pending entry needs no undo any more. */
-static void agree(struct store *s)
-{
-	struct store_log *log = s->log;
-	size_t n = log->pending[log->pending_head].nundo;
-
-	log->undo_head += n;
-	log->nundo -= n;
-	log->pending_head++;
-	log->npending--;
-	if (log->nundo == 0)
-		log->undo_head = 0;
-	if (log->npending == 0)
-		log->pending_head = 0;
-	s->commit.agreed++;
-	s->commit.revealed = s->commit.agreed;
-}
-
-int store_log_commit(struct store *s, uint64_t index)
-{
-	int r = log_settle(s);
-	size_t n;
-
-	if (r == 0 && index > s->commit.appended)
-		r = err_set(KV_EUSAGE, "entry %llu is not in the log",
-			    (unsigned long long)index);
-	while (r == 0 && s->commit.agreed < index) {
-		if (s->commit.applied == s->commit.agreed)
-			r = apply_next(s, &n);
-		if (r == 0)
-			agree(s);
-	}
-	return r;
-}
-
-int store_log_lead(struct store *s, uint64_t term)
-{
-	struct store_log *log = s->log;
-	int r = store_writable(s);
-
-	if (r == 0)
-		r = log_settle(s);
-	while (r == 0 && s->commit.applied < s->commit.appended) {
-		size_t n = 0;
-
-		r = apply_next(s, &n);
-		if (r == 0) {
-			log_pending(s, s->commit.applied)->nundo = n;
-			log->nundo += n;
-		}
-	}
-	if (r != 0) {
-		store_log_follow(s);
-		return r;
-	}
-	log->role = LOG_LEADING;
-	log->term = term;
-	log->expired_to = 0;
-	return 0;
 }
 
 uint64_t store_log_committed(const struct store *s)

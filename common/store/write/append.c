@@ -84,7 +84,8 @@ int store_group_for(struct store *s, uint64_t bytes, enum space_use use,
 	if (last == NULL || last->seg != s->segs.active) {
 		opens = s->segs.active->file == NULL;
 	} else if (last != pipeline_flushing(&s->commit) &&
-		   last->bytes.len < GROUP_FULL) {
+		   last->bytes.len < GROUP_FULL &&
+		   bytes <= steps_bytes_large(s)) {
 		*out = last;
 		return 0;
 	}
@@ -133,6 +134,14 @@ void change_item(const struct change *c, uint64_t version,
 		item->flags |= ITEM_TAG;
 }
 
+static int refuse_size(void)
+{
+	return err_set(KV_ETOOBIG,
+		       "batch too large: the limit is %u bytes; split it, for "
+		       "example with 'kv-set --chunk'",
+		       RECORD_LENGTH_MAX);
+}
+
 static int record_bytes(const struct change *changes, size_t n, uint64_t *size)
 {
 	uint64_t total = RECORD_HEADER;
@@ -147,10 +156,7 @@ static int record_bytes(const struct change *changes, size_t n, uint64_t *size)
 		if (one == 0 || item.key.len == 0)
 			return err_set(KV_ETOOBIG, "key or value too large");
 		if (total > RECORD_LENGTH_MAX)
-			return err_set(KV_ETOOBIG,
-				       "batch too large: the limit is %u "
-				       "bytes; split it",
-				       RECORD_LENGTH_MAX);
+			return refuse_size();
 	}
 	*size = total;
 	return 0;
@@ -304,9 +310,7 @@ static int apply_prefix(struct store *s, const struct stored_item *item,
 	return 0;
 }
 
-/* The same where there is no trying again: what cannot be put back is missing
- * from now on. That takes memory only for a key that was deleted. */
-static void take_back_one(struct store *s, const struct undo *u)
+void store_undo_or_lose(struct store *s, const struct undo *u)
 {
 	struct stored_item item;
 	uint64_t seq;
@@ -344,7 +348,7 @@ int store_apply(struct store *s, const struct segment *seg, const char *items,
 		}
 		if (r != 0) {
 			while (i > 0)
-				take_back_one(s, &undo[--i]);
+				store_undo_or_lose(s, &undo[--i]);
 			s->commit.last_delete = last_delete;
 			return r;
 		}
@@ -372,11 +376,30 @@ void store_drop_empty(struct store *s, struct group *g)
 		return;
 	TAILQ_REMOVE(&s->commit.groups, g, next);
 	space_give_back(s, &g->spare);
+	/* Its header names the end of the log, which a truncation may move. */
+	if (g->opens && !commit_is_local(s)) {
+		s->segs.active =
+			segments_numbered(&s->segs, g->seg->header.prev_number);
+		segments_drop(&s->segs, g->seg);
+	}
 	group_retire(g, &s->commit.retired);
 }
 
-void store_encode(const struct store *s, struct placed *p,
-		  const struct change *changes, size_t n)
+void store_encode_items(const struct store *s, struct placed *p,
+			const struct change *changes, size_t n)
+{
+	for (size_t i = 0; i < n; i++) {
+		struct stored_item item;
+
+		change_item(&changes[i], s->commit.version + 1, &item);
+		item_encode(p->end, &item);
+		p->digest = item_digest(p->end, p->digest);
+		p->end += item_size(&item);
+	}
+	p->encoded += n;
+}
+
+static void encode_header(const struct store *s, const struct placed *p)
 {
 	struct record record = {
 		.length = (uint32_t)(p->size - RECORD_HEADER),
@@ -385,17 +408,18 @@ void store_encode(const struct store *s, struct placed *p,
 		.term = commit_term(s),
 	};
 
-	for (size_t i = 0; i < n; i++) {
-		struct stored_item item;
+	record_encode(p->items - RECORD_HEADER, &record, p->digest);
+}
 
-		change_item(&changes[i], record.version, &item);
-		item_encode(p->end, &item);
-		p->digest = item_digest(p->end, p->digest);
-		p->end += item_size(&item);
-	}
-	p->encoded += n;
-	if (p->encoded == p->n)
-		record_encode(p->items - RECORD_HEADER, &record, p->digest);
+void store_shrink(struct placed *p)
+{
+	uint64_t unused =
+		p->size - RECORD_HEADER - (uint64_t)(p->end - p->items);
+
+	p->group->bytes.len -= unused;
+	p->group->seg->tail -= unused;
+	p->size -= unused;
+	p->n = p->encoded;
 }
 
 int store_writable(const struct store *s)
@@ -434,19 +458,17 @@ static enum space_use use_of(const struct store *s,
 	return commit_is_local(s) ? SPACE_DELETIONS : use;
 }
 
-int store_place(struct store *s, const struct change *changes, size_t n,
-		struct placed *p)
+int store_reserve(struct store *s, uint64_t size, size_t n, enum space_use use,
+		  bool clears, struct placed *p)
 {
-	enum space_use use = use_of(s, changes, n);
 	char *record;
-	int r = store_may_append(s);
+	int r = size > RECORD_LENGTH_MAX ? refuse_size() : store_may_append(s);
 
 	p->n = n;
-	if (r == 0)
-		r = record_bytes(changes, n, &p->size);
+	p->size = size;
 	if (r == 0 && use == SPACE_GROWTH)
 		r = space_for_growth(s);
-	if (r == 0 && n != 0 && is_prefix_tombstone(changes->key))
+	if (r == 0 && clears)
 		store_allow_prefix_tombstone(s);
 	if (r == 0)
 		r = store_group_for(s, p->size, use, &p->group);
@@ -465,11 +487,20 @@ int store_place(struct store *s, const struct change *changes, size_t n,
 	return 0;
 }
 
-void store_withdraw(struct store *s, const struct placed *p, size_t applied,
-		    int code)
+int store_place(struct store *s, const struct change *changes, size_t n,
+		struct placed *p)
 {
-	while (applied > 0)
-		take_back_one(s, &p->undo[--applied]);
+	uint64_t size = 0;
+	int r = record_bytes(changes, n, &size);
+
+	return r != 0 ? r
+		      : store_reserve(
+				s, size, n, use_of(s, changes, n),
+				n != 0 && is_prefix_tombstone(changes->key), p);
+}
+
+void store_withdraw(struct store *s, const struct placed *p, int code)
+{
 	group_cut(p->group, p->size, s->commit.appended);
 	store_drop_empty(s, p->group);
 	store_check_rollback(s, code);
@@ -477,6 +508,7 @@ void store_withdraw(struct store *s, const struct placed *p, size_t applied,
 
 void store_complete(struct store *s, const struct placed *p)
 {
+	encode_header(s, p);
 	commit_add(s, p->group, p->at, p->n);
 	s->commit.version++;
 	p->group->last_version = s->commit.version;
@@ -493,11 +525,11 @@ int store_append(struct store *s, const struct change *changes, size_t n)
 
 	if (r != 0)
 		return r;
-	store_encode(s, &p, changes, n);
+	store_encode_items(s, &p, changes, n);
 	r = store_apply(s, p.group->seg, p.items, p.at + RECORD_HEADER, n,
 			s->commit.appended + 1, p.undo);
 	if (r != 0)
-		store_withdraw(s, &p, 0, r);
+		store_withdraw(s, &p, r);
 	else
 		store_complete(s, &p);
 	return r;
@@ -526,7 +558,7 @@ void store_take_back(struct store *s)
 	assert(commit_is_local(s));
 	while ((g = TAILQ_LAST(&s->commit.groups, group_queue)) != busy) {
 		while (g->nundo > 0)
-			take_back_one(s, &g->undo[--g->nundo]);
+			store_undo_or_lose(s, &g->undo[--g->nundo]);
 		TAILQ_REMOVE(&s->commit.groups, g, next);
 		g->seg->tail = g->base;
 		g->seg->records -= g->records;
@@ -540,56 +572,6 @@ void store_take_back(struct store *s)
 	assert(s->commit.revealed <= s->commit.applied);
 	if (s->commit.last_delete > s->commit.appended)
 		s->commit.last_delete = s->commit.appended;
-}
-
-/* Takes the newest entry that is applied back. */
-static int take_back_last(struct store *s)
-{
-	struct store_log *log = s->log;
-	struct log_entry *e = log_pending(s, s->commit.applied);
-
-	while (e->nundo > 0) {
-		int r = store_undo(s, log_undo(log) - 1);
-
-		if (r != 0)
-			return r;
-		e->nundo--;
-		log->nundo--;
-	}
-	s->commit.applied--;
-	return 0;
-}
-
-int log_settle(struct store *s)
-{
-	struct store_log *log = s->log;
-
-	if (log == NULL || log->role != LOG_UNWINDING)
-		return 0;
-	while (s->commit.applied > s->commit.agreed) {
-		int r = take_back_last(s);
-
-		if (r != 0)
-			return r;
-	}
-	assert(log->nundo == 0);
-	log->role = LOG_FOLLOWING;
-	if (s->commit.last_delete > s->commit.agreed)
-		s->commit.last_delete = s->commit.agreed;
-	return 0;
-}
-
-void store_log_follow(struct store *s)
-{
-	struct store_log *log = s->log;
-
-	log->role = LOG_FOLLOWING;
-	if (s->commit.applied == s->commit.agreed)
-		return;
-	/* Pages of scans may hold what is about to vanish. */
-	snapshots_drop(s);
-	log->role = LOG_UNWINDING;
-	(void)!log_settle(s); /* if not now, then before anybody reads */
 }
 
 void store_fail(struct store *s, int code, const char *why)

@@ -317,7 +317,8 @@ int store_flush_end(struct store *s, struct store_flush *job)
 		flush_succeeded(s, job->group);
 	} else {
 		assert(job->group == TAILQ_FIRST(&s->commit.groups));
-		steps_finish(s);
+		if (commit_is_local(s))
+			steps_finish(s);
 		r = may_refuse(s, job) ? flush_refused(s, job)
 				       : flush_failed(s, job);
 	}

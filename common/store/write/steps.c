@@ -1,140 +1,238 @@
 /*
- * steps.c - long writes.
+ * steps.c - long writes of clients; see steps.h.
  *
  * To put a million keys into the index takes a second, in which nobody else
- * would be answered. So a long write gets its place in the log as a whole; then
- * the index is told of some thousand items at a time. To encode them takes as
- * long again. That is done in steps too, before all others, if the request
- * lives long enough.
+ * would be answered. So a long write gets its place in the log as a whole, and
+ * is then applied some thousand items at a time. It joins the log with the last
+ * one: until then it is neither flushed nor sent to other nodes.
  *
- * Until it has the last of them, nobody may see any. A look-up that ends in the
- * new record is led back to where the key was before, by the notes that are
- * there to take the write back. Only look-ups can do that. All else that uses
- * the index or the groups has the rest applied first (steps_finish()), or has
- * nothing to do for the moment (flushes, background work).
- *
- * Not in a replicated store, where several versions of the truth are kept
- * already.
+ * A leader keeps it hidden until it is committed, so that lookups of its keys
+ * do not wait while it is replicated.
  */
-#include "store/write/write.h"
+#include "store/write/steps.h"
 
+#include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 
-struct steps {
-	struct placed placed;
-	const struct change *changes; /* the next ones to encode */
-	const char *items;	      /* the next ones to apply */
-	uint64_t at;
-	size_t applied;
-	int result;
-	char why[ERR_TEXT_MAX];
-	struct reply reply; /* without slices */
-};
-
-bool steps_worth_it(const struct store *s, const struct request *req, size_t n)
+void steps_close(struct store *s)
 {
-	return req->in_steps && n > s->options.step && commit_is_local(s) &&
-	       s->commit.stepped == NULL && req->once.client.len == 0;
+	hidden_release(&s->commit.steps->hidden);
+	free(s->commit.steps);
+	s->commit.steps = NULL;
 }
 
-int steps_begin(struct store *s, const struct change *changes, size_t n,
-		bool lasts, const struct reply *reply)
+static void drop_source(struct steps *x)
 {
-	struct steps *x;
-	int r;
+	if (x->source != NULL)
+		x->free_source(x->source);
+	x->source = NULL;
+}
 
-	steps_finish(s);
-	x = malloc(sizeof(*x));
-	if (x == NULL)
-		return err_set(KV_ENOMEM, "out of memory for a write");
-	r = store_place(s, changes, n, &x->placed);
-	if (r != 0) {
-		free(x);
-		return r;
+static void deliver(struct store *s, struct steps *x)
+{
+	drop_source(x);
+	s->commit.stepped = x->outcome;
+	x->outcome = NULL;
+}
+
+/* ---- the end ---- */
+
+static void undo_some(struct store *s)
+{
+	struct steps *x = s->commit.steps;
+	struct placed p = x->placed;
+	int code = x->outcome->reply.code;
+
+	for (size_t n = s->options.step; n != 0 && x->hidden.applied != 0; n--)
+		store_undo_or_lose(s, &p.undo[--x->hidden.applied]);
+	if (x->hidden.applied != 0)
+		return;
+	deliver(s, x);
+	steps_close(s);
+	if (p.group != NULL)
+		store_withdraw(s, &p, code);
+}
+
+void steps_fail(struct store *s, int code)
+{
+	struct steps *x = s->commit.steps;
+
+	x->outcome->reply.code = code;
+	snprintf(x->outcome->why, sizeof(x->outcome->why), "%s", err_text());
+	drop_source(x);
+	x->step = undo_some;
+}
+
+static void abandon(struct store *s)
+{
+	if (s->commit.steps->step != undo_some)
+		steps_fail(s, err_set(KV_EUNAVAILABLE,
+				      "the leader changed before the write "
+				      "was applied; try again"));
+}
+
+static void reveal(struct store *s)
+{
+	hidden_reveal(s, &s->commit.steps->hidden);
+	steps_close(s);
+}
+
+void steps_complete(struct store *s)
+{
+	struct steps *x = s->commit.steps;
+	struct reply *reply = &x->outcome->reply;
+
+	if (x->hidden.applied == 0) {
+		undo_some(s);
+		return;
 	}
-	if (!lasts)
-		store_encode(s, &x->placed, changes, n);
-	x->changes = changes;
-	x->items = x->placed.items;
-	x->at = x->placed.at + RECORD_HEADER;
-	x->applied = 0;
-	x->result = 0;
-	x->reply = (struct reply){.op = reply->op, .count = reply->count};
+	store_shrink(&x->placed);
+	store_complete(s, &x->placed);
+	if (reply->version == 0) /* else a fencing token */
+		reply->version = s->commit.version;
+	reply->after = s->commit.appended;
+	reply->wrote = true;
+	deliver(s, x);
+	x->placed.group = NULL;
+	x->step = x->abandon = reveal;
+	if (commit_is_local(s))
+		reveal(s);
+}
+
+bool store_log_hides(const struct store *s)
+{
+	return s->commit.steps != NULL && s->commit.steps->step == reveal;
+}
+
+void store_log_reveal(struct store *s)
+{
+	if (store_log_hides(s))
+		reveal(s);
+}
+
+/* ---- the beginning ---- */
+
+int steps_open(struct store *s, void (*step)(struct store *s), enum op op)
+{
+	struct steps *x = malloc(sizeof(*x));
+	struct steps_outcome *outcome = malloc(sizeof(*outcome));
+
+	assert(s->commit.steps == NULL && s->commit.stepped == NULL);
+	if (x == NULL || outcome == NULL) {
+		free(x);
+		free(outcome);
+		return err_set(KV_ENOMEM, "out of memory for a write");
+	}
+	outcome->reply = (struct reply){.op = op};
+	outcome->encode = NULL;
+	*x = (struct steps){
+		.step = step, .abandon = abandon, .outcome = outcome};
 	s->commit.steps = x;
 	return 0;
 }
 
-/* It is over, in one way or the other. */
-static void end(struct store *s, struct steps *x)
+static int hide(struct store *s, struct steps *x, const struct placed *p)
 {
-	s->commit.steps = NULL;
-	s->commit.stepped = x;
-	if (x->result != 0) {
-		snprintf(x->why, sizeof(x->why), "%s", err_text());
-		store_withdraw(s, &x->placed, x->applied, x->result);
-		return;
-	}
-	store_complete(s, &x->placed);
-	x->reply.version = s->commit.version;
-	x->reply.after = s->commit.appended;
-	x->reply.wrote = true;
+	x->placed = *p;
+	return hidden_init(&x->hidden, p->group->seg, p->at, p->n,
+			   s->commit.appended + 1, p->undo);
 }
 
-static void encode_some(struct store *s)
+int steps_place(struct store *s, uint64_t size, size_t n, enum space_use use,
+		bool clears)
+{
+	struct placed p;
+	int r = store_reserve(s, size, n, use, clears, &p);
+
+	return r != 0 ? r : hide(s, s->commit.steps, &p);
+}
+
+/* Applies the next item that is encoded, and adds its cost to *work. */
+static int apply_next(struct store *s, struct steps *x, size_t *work)
+{
+	const char *at = x->placed.items + (x->hidden.to - x->hidden.from);
+	struct stored_item item;
+
+	(void)item_decode(at, UINT32_MAX, &item);
+	*work += steps_cost(item.size);
+	return hidden_apply(s, &x->hidden, at, &item);
+}
+
+int steps_add(struct store *s, const struct change *c)
 {
 	struct steps *x = s->commit.steps;
-	size_t n = x->placed.n - x->placed.encoded;
+	size_t work = 0;
 
-	n = n < s->options.step ? n : s->options.step;
-	store_encode(s, &x->placed, x->changes, n);
-	x->changes += n;
+	assert(x->placed.encoded < x->placed.n);
+	store_encode_items(s, &x->placed, c, 1);
+	return apply_next(s, x, &work);
 }
+
+/* ---- a write whose changes do not outlive the call ---- */
 
 static void apply_some(struct store *s)
 {
 	struct steps *x = s->commit.steps;
-	const struct placed *p = &x->placed;
-	size_t n = p->n - x->applied;
+	size_t work = 0;
+	int r = 0;
 
-	n = n < s->options.step ? n : s->options.step;
-	x->result = store_apply(s, p->group->seg, x->items, x->at, n,
-				s->commit.appended + 1, p->undo + x->applied);
-	if (x->result == 0)
-		x->applied += n;
-	if (x->result != 0 || x->applied == p->n) {
-		end(s, x);
-		return;
-	}
-	for (size_t i = 0; i < n; i++) {
-		struct stored_item item;
-
-		(void)item_decode(x->items, UINT32_MAX, &item);
-		x->items += item.size;
-		x->at += item.size;
-	}
+	while (r == 0 && work < s->options.step &&
+	       x->hidden.applied < x->placed.n)
+		r = apply_next(s, x, &work);
+	if (r != 0)
+		steps_fail(s, r);
+	else if (x->hidden.applied == x->placed.n)
+		steps_complete(s);
 }
 
-static void step(struct store *s)
+bool steps_worth_it(const struct store *s, const struct request *req, size_t n)
 {
-	if (s->commit.steps->placed.encoded < s->commit.steps->placed.n)
-		encode_some(s);
-	else
-		apply_some(s);
+	return req->in_steps && n > s->options.step &&
+	       s->commit.stepped == NULL && req->op != OP_PUSH &&
+	       !op_may_wait(req->op);
 }
+
+int steps_append(struct store *s, const struct change *changes, size_t n,
+		 struct reply *reply)
+{
+	struct placed p;
+	int r = steps_open(s, apply_some, reply->op);
+
+	if (r != 0)
+		return r;
+	r = store_place(s, changes, n, &p);
+	if (r == 0)
+		r = hide(s, s->commit.steps, &p);
+	if (r != 0) {
+		steps_fail(s, r);
+		steps_finish(s);
+		free(s->commit.stepped);
+		s->commit.stepped = NULL;
+		return r;
+	}
+	store_encode_items(s, &s->commit.steps->placed, changes, n);
+	s->commit.steps->outcome->reply.count = reply->count;
+	s->commit.steps->outcome->reply.version = reply->version;
+	reply->unfinished = true;
+	return 0;
+}
+
+/* ---- for the rest of the store ---- */
 
 void steps_finish_now(struct store *s)
 {
 	while (s->commit.steps != NULL)
-		step(s);
+		s->commit.steps->step(s);
 }
 
 void steps_taken_back(struct store *s, int code, const char *why)
 {
-	struct steps *x = s->commit.stepped;
+	struct steps_outcome *x = s->commit.stepped;
 
-	if (x == NULL || x->result != 0 || x->reply.after <= s->commit.appended)
+	if (x == NULL || x->reply.after <= s->commit.appended)
 		return;
-	x->result = code;
+	x->reply = (struct reply){.op = x->reply.op, .code = code};
 	snprintf(x->why, sizeof(x->why), "%s", why);
 }
 
@@ -143,63 +241,34 @@ bool steps_are_in(const struct store *s, const struct group *g)
 	return s->commit.steps != NULL && s->commit.steps->placed.group == g;
 }
 
-/* What the index was told of an item; they lie in the order of their places. */
-static const struct undo *find(const struct steps *x, location l)
+bool steps_find_before(const struct store *s, struct slice key, location *l)
 {
-	const struct undo *undo = x->placed.undo;
-	size_t from = 0, to = x->applied;
-
-	while (to - from > 1) {
-		size_t middle = from + (to - from) / 2;
-
-		if (undo[middle].now <= l)
-			from = middle;
-		else
-			to = middle;
-	}
-	return &undo[from];
-}
-
-bool steps_before(const struct store *s, location *l)
-{
-	const struct placed *p = &s->commit.steps->placed;
-
-	/* A key may come more than once in the same write. */
-	while (location_slot(*l) == p->group->seg->slot &&
-	       location_offset(*l) >= p->at) {
-		location before = find(s->commit.steps, *l)->before;
-
-		if (before == UNDO_ABSENT)
-			return false;
-		*l = before;
-	}
-	return true;
+	return hidden_find(s, &s->commit.steps->hidden, key, l);
 }
 
 bool store_is_in_steps(const struct store *s)
 {
-	return s->commit.steps != NULL || s->commit.stepped != NULL;
+	return s->commit.steps != NULL || s->commit.stepped != NULL ||
+	       (s->log != NULL && !store_log_is_settled(s) && !s->log->stuck);
 }
 
 bool store_step(struct store *s, struct reply *reply)
 {
-	struct steps *x;
+	struct steps_outcome *x;
 
-	if (s->commit.steps != NULL)
-		step(s);
+	if (s->commit.steps != NULL && s->commit.steps->outcome != NULL)
+		s->commit.steps->step(s);
 	x = s->commit.stepped;
 	if (x == NULL)
 		return false;
-	if (x->result == 0 && x->reply.after > s->commit.appended) {
-		/* The store has failed since, and taken it back. */
-		x->result = KV_EREADONLY;
-		snprintf(x->why, sizeof(x->why), "%s", s->health.why);
-	}
+	/* The store may have failed since, and rolled it back. */
+	steps_taken_back(s, KV_EREADONLY, s->health.why);
 	*reply = x->reply;
-	if (x->result != 0) {
-		*reply = (struct reply){.op = x->reply.op, .code = x->result};
-		err_set(x->result, "%s", x->why);
+	if (reply->code != 0) {
+		err_set(reply->code, "%s", x->why);
 		reply->message = err_text();
+	} else if (x->encode != NULL) {
+		reply->encoded = x->encode(reply->count, s->commit.encoded);
 	}
 	s->commit.stepped = NULL;
 	free(x);

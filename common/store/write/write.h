@@ -43,24 +43,58 @@ struct placed {
 };
 MUST_CHECK int store_place(struct store *s, const struct change *changes,
 			   size_t n, struct placed *p);
-/* Encodes the next `n` changes; with the last ones the record is complete. */
-void store_encode(const struct store *s, struct placed *p,
-		  const struct change *changes, size_t n);
+/* The same for at most n items in `size` bytes, the header included.
+ * `clears`: the first is a prefix tombstone. */
+MUST_CHECK int store_reserve(struct store *s, uint64_t size, size_t n,
+			     enum space_use use, bool clears, struct placed *p);
+/* Encodes the next `n` changes. */
+void store_encode_items(const struct store *s, struct placed *p,
+			const struct change *changes, size_t n);
+/* Gives back what the encoded items do not need. It must be the last record. */
+void store_shrink(struct placed *p);
 /* All of it was applied. */
 void store_complete(struct store *s, const struct placed *p);
-/* Only so many of its changes were, because of `code`: it never was. */
-void store_withdraw(struct store *s, const struct placed *p, size_t applied,
-		    int code);
+/* None of it is applied, because of `code`: it never was. */
+void store_withdraw(struct store *s, const struct placed *p, int code);
 
-/* steps.c: places a write that store_step() will apply, if it is long and may
- * be. `reply`: its op and its count are those of the reply in the end. `lasts`:
- * the changes and their slices live until then. */
+/* ---- steps.c; see steps.h ---- */
+
+/* Work is counted in changes. So many bytes count as one more. */
+#define STEPS_CHANGE_BYTES 512u
+
+static inline size_t steps_cost(size_t bytes)
+{
+	return 1 + bytes / STEPS_CHANGE_BYTES;
+}
+
+/* The bytes of one step, about a megabyte. */
+static inline uint64_t steps_bytes(const struct store *s)
+{
+	return (uint64_t)s->options.step * STEPS_CHANGE_BYTES;
+}
+
+/* A larger write has steps, and a group of its own. */
+static inline uint64_t steps_bytes_large(const struct store *s)
+{
+	return 4 * steps_bytes(s);
+}
+
+/* Whether a write of n changes is long, and may be applied in steps. */
 bool steps_worth_it(const struct store *s, const struct request *req, size_t n);
-MUST_CHECK int steps_begin(struct store *s, const struct change *changes,
-			   size_t n, bool lasts, const struct reply *reply);
-/* The location that the key had before the write that is being applied; false:
- * none. */
-bool steps_before(const struct store *s, location *l);
+/* As store_append(), but only encodes them: the reply is `unfinished`, and
+ * store_step() applies them. */
+MUST_CHECK int steps_append(struct store *s, const struct change *changes,
+			    size_t n, struct reply *reply);
+bool steps_find_before(const struct store *s, struct slice key, location *l);
+
+/* The location of a client's key, as lookups are to see it. False: none. */
+static inline bool steps_find(const struct store *s, struct slice key,
+			      location *l)
+{
+	return s->commit.steps == NULL ? index_get(s->keys.index, key, l)
+				       : steps_find_before(s, key, l);
+}
+
 void steps_finish_now(struct store *s);
 /* The log was cut: of a write that is complete nobody has been told yet. */
 void steps_taken_back(struct store *s, int code, const char *why);
@@ -83,6 +117,9 @@ MUST_CHECK int store_apply(struct store *s, const struct segment *seg,
 /* Undoes one change to the index and the accounts. KV_ENOMEM, KV_EDAMAGED (the
  * item that did it cannot be read): nothing is undone. */
 MUST_CHECK int store_undo(struct store *s, const struct undo *u);
+/* The same where there is no trying again: what cannot be put back is missing
+ * from now on. That takes memory only for a key that was deleted. */
+void store_undo_or_lose(struct store *s, const struct undo *u);
 /* Makes sure that the next record goes into a segment of format 3 or later,
  * which older releases refuse to read. */
 void store_allow_prefix_tombstone(struct store *s);
@@ -105,8 +142,8 @@ void store_take_back(struct store *s);
 void store_fail(struct store *s, int code, const char *why);
 /* Fails the store if a rollback has left the index incomplete. */
 void store_check_rollback(struct store *s, int code);
-/* Completes taking back, if memory ran out in the middle: until then nothing
- * may be read. 0 if the store has no log. */
+/* unwind.c: completes a rollback, in one go: until then nothing may be read. 0
+ * if the store has no log. */
 MUST_CHECK int log_settle(struct store *s);
 
 #endif

@@ -55,7 +55,8 @@ static void end(void)
 
 static char names[MANY][8];
 static struct change c[MANY];
-static bool lasts; /* what it points to: then it is encoded in steps, too */
+static bool lasts; /* what it points to: then it is not copied */
+static struct request_owner owner = {.refs = 1};
 
 static void begin_bulk(const char *value, unsigned n)
 {
@@ -63,8 +64,7 @@ static void begin_bulk(const char *value, unsigned n)
 			      .changes = c,
 			      .nchanges = n,
 			      .in_steps = true,
-			      .source.owner = lasts ? &(struct request_owner){0}
-						    : NULL};
+			      .source.owner = lasts ? &owner : NULL};
 
 	memset(c, 0, sizeof(c));
 	for (unsigned i = 0; i < n; i++) {
@@ -96,7 +96,8 @@ static void between_steps_all_is_as_it_was(void)
 		check_all(NULL, MANY);
 		steps++;
 	} while (!store_step(s, &reply));
-	CHECK_INT(steps, (MANY + STEP - 1) / STEP * (lasts ? 2 : 1));
+	CHECK_INT(steps,
+		  (MANY + STEP - 1) / STEP * 2); /* checked, then applied */
 	CHECK_INT(reply.code, 0);
 	CHECK_INT(reply.count, MANY);
 	CHECK_INT(reply.after, store_appended(s));
@@ -304,7 +305,7 @@ static void closing_completes_it(void)
 	end();
 }
 
-static void all_that_holds_if_it_is_encoded_in_steps(void)
+static void all_that_holds_if_it_is_not_copied(void)
 {
 	lasts = true;
 	between_steps_all_is_as_it_was();
@@ -325,4 +326,4 @@ TEST_MAIN(T(between_steps_all_is_as_it_was),
 	  T(a_sync_that_fails_meanwhile_does_no_harm),
 	  T(without_room_it_is_refused_with_the_rest),
 	  T(it_is_refused_if_the_store_fails_meanwhile),
-	  T(closing_completes_it), T(all_that_holds_if_it_is_encoded_in_steps))
+	  T(closing_completes_it), T(all_that_holds_if_it_is_not_copied))

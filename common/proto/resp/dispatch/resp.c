@@ -5,11 +5,48 @@
 #include "proto/resp/resp_conn.h"
 
 #include <ctype.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
 
 /* Replies to several reads at once: about so many bytes. */
 #define RUN_REPLY_MAX ((size_t)64 << 10)
+
+/* An MSET or DEL of more words may be carried out in steps. */
+#define LIST_MIN 1000u
+
+static bool is_list(const struct call *c)
+{
+	return c->command->run == cmd_del ||
+	       (c->command->run == cmd_mset && c->argc % 2 != 0);
+}
+
+static struct slice encode_ok(uint64_t count, char room[TXN_LIST_REPLY_MAX])
+{
+	(void)count;
+	return slice_of(memcpy(room, "+OK\r\n", 6), 5);
+}
+
+static struct slice encode_count(uint64_t count, char room[TXN_LIST_REPLY_MAX])
+{
+	int len = snprintf(room, TXN_LIST_REPLY_MAX, ":%llu\r\n",
+			   (unsigned long long)count);
+
+	return slice_of(room, (size_t)len);
+}
+
+static struct txn_list command_list(const struct txn_call *base)
+{
+	const struct call *c = &((const struct resp_request *)base)->call;
+	bool deletes = c->command->run == cmd_del;
+
+	return (struct txn_list){
+		.op = deletes ? OP_DELETE : OP_BULK_SET,
+		.words = c->argv + 1,
+		.nwords = c->argc - 1,
+		.encode = deletes ? encode_count : encode_ok,
+	};
+}
 
 static void *open_conn(struct parser *parser, uint64_t id)
 {
@@ -396,6 +433,8 @@ enum feed_result resp_start(struct resp_conn *conn, struct feed *feed,
 		.reads_only = c->command->flags & CMD_READ,
 		.looks_up = command_looks_up(c->command),
 	};
+	request->base.list =
+		c->argc > LIST_MIN && is_list(c) ? command_list : NULL;
 	/* EXEC ends the transaction of the connection, come what may. */
 	request->base.again = c->command->run != cmd_exec;
 	conn->executes = !request->base.again;

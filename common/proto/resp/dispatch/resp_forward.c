@@ -309,6 +309,7 @@ struct txn_call *resp_clone(struct txn_call *base, size_t *size)
 		.encode = encode,
 		.free = free_clone,
 		.reach = resp_reach,
+		.list = base->list,
 		.protocol = base->protocol,
 		.traits = base->traits,
 		.again = true,

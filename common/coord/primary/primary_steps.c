@@ -1,0 +1,202 @@
+/*
+ * primary_steps.c - see primary_steps.h.
+ */
+#include "coord/primary/primary_impl.h"
+
+#include "ops/ops.h"
+
+/* A long write that gets no nearer to its commit for this long is hidden no
+ * more: on full disks, the commit may need the work that it holds up. */
+#define HIDE_MS 3000u
+
+bool primary_is_busy(const struct primary *p)
+{
+	return p->store != NULL &&
+	       (p->core.rising || store_is_in_steps(p->store));
+}
+
+bool primary_blocks(const struct primary *p, const struct request *req)
+{
+	if (!primary_is_busy(p))
+		return false;
+	return !request_traits(req)->looks_up || p->core.rising ||
+	       !store_log_is_settled(p->store) ||
+	       (p->core.leads && req->source.stream == p->steps.stream);
+}
+
+bool primary_advances(const struct primary *p)
+{
+	return p->steps.moved_ms != 0 &&
+	       p->now < p->steps.moved_ms + p->options.patience_ms;
+}
+
+/* ---- a leader's long write ---- */
+
+bool primary_execute(struct primary *p, const struct request *req,
+		     struct reply *reply, coord_reply_fn *fn, void *arg)
+{
+	struct primary_steps *x = &p->steps;
+	struct request stepped;
+
+	if (request_traits(req)->reads_only) {
+		store_execute(p->store, req, reply);
+		return true;
+	}
+	stepped = *req;
+	stepped.in_steps = true;
+	store_execute(p->store, &stepped, reply);
+	if (!reply->unfinished || reply->paused)
+		return true;
+	x->writes = true;
+	x->stream = req->source.stream;
+	x->op = req->op;
+	x->once = req->once.client.len != 0;
+	x->appended = store_appended(p->store);
+	x->answered = req->op == OP_COMMAND && !request_is_list(req);
+	if (!x->answered) {
+		x->write = (struct task){.fn = fn, .arg = arg};
+		return false;
+	}
+	/* A command has written its reply, which belongs to its connection. */
+	reply->unfinished = false;
+	reply->wrote = true;
+	reply->after = x->appended + 1;
+	return true;
+}
+
+static void answer(struct primary *p, struct reply *reply)
+{
+	struct primary_steps *x = &p->steps;
+	const struct request req = {.op = x->op};
+
+	if (reply->wrote)
+		p->core.new_bytes += store_log_size(p->store, reply->after);
+	else if (primary_may_mend(p, &req, reply) ||
+		 primary_seeks_room(p, reply))
+		*reply = (struct reply){
+			.op = x->op,
+			.code = KV_EUNAVAILABLE,
+			.message = "the leader's disk is full or it is "
+				   "restoring damaged data: try again",
+		};
+	if (!reply->wrote)
+		reply->confirm = primary_note_read(p);
+	reply->wrote = reply->wrote || x->once;
+	task_reply(&x->write, reply);
+}
+
+static void step_write(struct primary *p)
+{
+	struct primary_steps *x = &p->steps;
+	struct reply reply;
+
+	if (!store_step(p->store, &reply))
+		return;
+	x->writes = false;
+	/* The next entry must not release the reply that waits for this one. */
+	if (x->answered && reply.code != 0) {
+		primary_step_back(p, reply.message);
+		primary_pump(p);
+	} else if (x->answered || x->write.fn != NULL) {
+		answer(p, &reply);
+	}
+}
+
+static void fail_write(struct primary *p)
+{
+	struct primary_steps *x = &p->steps;
+	struct reply reply = {
+		.op = x->op,
+		.code = KV_EUNAVAILABLE,
+		.message = "the leader changed before the write was applied; "
+			   "try again",
+	};
+
+	x->answered = false;
+	if (x->write.fn == NULL)
+		return;
+	if (store_appended(p->store) != x->appended || x->once) {
+		reply.code = KV_EUNKNOWN;
+		reply.message = "the leader was lost before a majority had the "
+				"write; it may or may not have been applied";
+	}
+	task_reply(&x->write, &reply);
+}
+
+/* ---- steps ---- */
+
+/* Damage in what is to be rolled back cannot heal: no other log has it. */
+static void unwind(struct primary *p)
+{
+	int r = store_log_unwind(p->store);
+
+	if (r == KV_EDAMAGED && !p->store_failed)
+		primary_give_up(p);
+}
+
+void primary_step(struct primary *p)
+{
+	struct primary_steps *x = &p->steps;
+	bool busy;
+
+	if (p->store == NULL || p->phase == PRIMARY_DEAD)
+		return;
+	x->work = store_step_work(p->store);
+	if (primary_has_steps(p))
+		x->moved_ms = p->now;
+	if (x->writes)
+		step_write(p);
+	else
+		unwind(p);
+	if (store_log_hides(p->store) && p->now >= x->moved_ms + HIDE_MS)
+		store_log_reveal(p->store);
+	if (p->core.rising)
+		primary_rise(p);
+	/* Also while the node is silent, an entry is not left half applied. */
+	if (x->behind)
+		primary_commit(p);
+	busy = primary_is_busy(p);
+	/* The next long write may begin in the next iteration. */
+	if (x->was_busy && !busy) {
+		primary_mind_locks(p);
+		primary_mind_queues(p);
+	}
+	x->was_busy = busy;
+	if (p->requests.blocked && !busy) {
+		p->requests.blocked = false;
+		p->replica.coord.due = true;
+		/* Before the next long entry; a leader's would be among them.
+		 */
+		if (!p->core.leads)
+			primary_resume_paused(&p->replica.coord);
+	}
+}
+
+bool primary_has_steps(const struct primary *p)
+{
+	if (p->store == NULL || p->phase == PRIMARY_DEAD)
+		return false;
+	if (primary_is_busy(p))
+		return !store_log_hides(p->store);
+	return p->steps.behind || p->requests.blocked;
+}
+
+void primary_steps_step_down(struct primary *p)
+{
+	store_log_step_down(p->store);
+	/* Most rollbacks end here. An error is met again by the next step. */
+	(void)store_log_unwind(p->store);
+	fail_write(p);
+}
+
+void primary_steps_end(struct primary *p)
+{
+	struct reply reply;
+
+	if (p->store == NULL || !primary_is_busy(p))
+		return;
+	store_log_follow(p->store);
+	fail_write(p);
+	(void)store_step(p->store, &reply);
+	p->steps.writes = p->core.rising = false;
+}

@@ -1,0 +1,42 @@
+/*
+ * hidden.h - a record that is applied item by item while lookups still see the
+ * state before it.
+ *
+ * The undo entries, which exist anyway, tell where each key was. Those of sets
+ * are found by the new location, those of deletions in a hash table. Keys that
+ * a prefix tombstone deleted are in its range (history.h).
+ */
+#ifndef STORE_HIDDEN_H
+#define STORE_HIDDEN_H
+
+#include "store/write/write.h"
+
+struct hidden {
+	const struct segment *seg;
+	uint64_t seq;
+	uint64_t from, to; /* offsets of the items that are applied */
+	struct undo *undo; /* one for each */
+	size_t applied;
+	struct deletion *deletions;
+	size_t mask;
+	bool deletes;
+};
+
+/* For the record at offset `at`, of at most n items. 0 or KV_ENOMEM. */
+MUST_CHECK int hidden_init(struct hidden *h, const struct segment *seg,
+			   uint64_t at, size_t n, uint64_t seq,
+			   struct undo *undo);
+void hidden_release(struct hidden *h);
+
+/* Applies the next item, which is at `bytes` and decoded in *item. */
+MUST_CHECK int hidden_apply(struct store *s, struct hidden *h,
+			    const char *bytes, const struct stored_item *item);
+
+/* The record counts from now on: replies about absent keys depend on it. */
+void hidden_reveal(struct store *s, const struct hidden *h);
+
+/* The location that a client's key had before the record. False: none. */
+bool hidden_find(const struct store *s, const struct hidden *h,
+		 struct slice key, location *l);
+
+#endif
