@@ -3,6 +3,8 @@
  */
 #include "serve/loop/budget.h"
 
+#include <stdint.h>
+
 void budget_init(struct budget *b, void (*freed)(void *arg), void *arg)
 {
 	*b = (struct budget){.freed = freed, .arg = arg, .ceiling = SIZE_MAX};
