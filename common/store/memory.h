@@ -35,6 +35,9 @@ void store_trim_memory(struct store *s);
 MUST_CHECK int store_admit(struct store *s, const struct change *changes,
 			   size_t n);
 
+/* The check of the record alone, for a write that is admitted in parts. */
+MUST_CHECK int store_admit_record(struct store *s, size_t bytes);
+
 /* Whether store_admit() would refuse one more key. */
 bool store_refuses_keys(struct store *s);
 

@@ -68,7 +68,8 @@ struct committer {
 	struct store_task *task; /* what the tasker does, or */
 	struct store_scrub *scrub;
 	bool search_waits; /* on some session, for a task */
-	bool ended; /* the task has run, and its end waits for a long write */
+	bool ended;   /* the task has run, and its end waits for a long write */
+	bool put_off; /* a long write was under way at the last look */
 	uv_timer_t tick;
 	uv_idle_t awake; /* keeps the loop from sleeping while a group waits */
 	unsigned nhandles;
@@ -300,10 +301,28 @@ static bool begin_flush(struct committer *c, bool may_stay)
 	return false;
 }
 
+/* On a cluster node, only one iteration may lie between two long writes. The
+ * tick would miss it, and background work would starve. A node has one loop, so
+ * the gate is open. */
+static void run_between_writes(struct committer *c)
+{
+	bool was = c->put_off;
+
+	c->put_off = store_is_in_steps(c->store);
+	if (!was || c->put_off)
+		return;
+	if (c->ended)
+		on_task_done(c, c);
+	else
+		start_task(c);
+}
+
 void committer_run(struct committer *c, struct hub *hub)
 {
 	bool may_stay = true, stays;
 
+	if (c->home->node != NULL && c->store != NULL)
+		run_between_writes(c);
 	/* Again while in place: the replies that a group sets free can let
 	 * requests in that were held back, and the loop must not go to sleep
 	 * on what those wrote. But if others write as well, it would never come

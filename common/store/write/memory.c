@@ -136,10 +136,12 @@ static int admit_growth(struct store *s, const struct change *changes, size_t n)
 	return has_room_for(s, &g) ? 0 : refuse_growth(s);
 }
 
-static int admit_record(struct store *s, size_t bytes)
+int store_admit_record(struct store *s, size_t bytes)
 {
 	const struct memory_budget *m = s->options.memory;
 
+	if (m == NULL || bytes <= memory_request_max(m))
+		return 0;
 	store_report_memory(s);
 	if (memory_grants(m, 0, bytes))
 		return 0;
@@ -175,7 +177,7 @@ int store_admit(struct store *s, const struct change *changes, size_t n)
 		record += c->key.len + c->value.len + ITEM_BYTES;
 	}
 	if (record > memory_request_max(m))
-		r = admit_record(s, record);
+		r = store_admit_record(s, record);
 	/* Keys are looked up only if the write might not fit. */
 	if (r == 0 && most != 0 &&
 	    (used + most > memory_data_max(m) ||
