@@ -72,6 +72,7 @@ struct remote {
 	struct buf out;
 	struct buf in;
 	size_t used;	     /* of `in`: interim replies that were handled */
+	uint64_t timeout_ms; /* of the request, on all nodes together */
 	bool lacks_progress; /* a server has refused request.wants_progress */
 	struct arena *arena;
 	/* Who writes, and how many writes there were; with several addresses.
@@ -257,13 +258,21 @@ static int receive_line(struct remote *r, uint64_t *deadline_ms,
 	return 0;
 }
 
+static uint64_t time_left(uint64_t deadline_ms)
+{
+	uint64_t now = clock_monotonic_ms();
+
+	return deadline_ms > now ? deadline_ms - now : 0;
+}
+
 /* Reads the final reply. 0 and the result of parsing it in *code, or errno. */
 static int receive_reply(struct remote *r, const struct request *req,
 			 uint64_t *deadline_ms, struct reply *reply, int *code)
 {
 	const struct transport *t = &r->transport;
-	uint64_t now = clock_monotonic_ms();
-	uint64_t silence_ms = *deadline_ms > now ? *deadline_ms - now : 0;
+	/* A write that has advanced on one node is of no use on the next. */
+	uint64_t silence_ms =
+		is_write(req) ? r->timeout_ms : time_left(*deadline_ms);
 	struct slice line;
 	int e;
 
@@ -557,6 +566,7 @@ static int remote_ask(struct transport *t, const struct request *req,
 	if (r->socket.fd >= 0 && socket_is_stale(&r->socket))
 		disconnect(r);
 	deadline_ms += extra_ms(r, req);
+	r->timeout_ms = time_left(deadline_ms);
 	if (r->socket.fd < 0 && req->cursor.len != 0)
 		return no_reply(r, req, ECONNRESET, false);
 	code = cluster ? ask_any(r, &named, deadline_ms, reply)
