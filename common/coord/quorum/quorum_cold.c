@@ -167,8 +167,12 @@ static void drop(struct links *links, struct deferred *d)
 
 void quorum_drop_deferred(struct links *links)
 {
-	while (!TAILQ_EMPTY(&links->deferred))
-		drop(links, TAILQ_FIRST(&links->deferred));
+	struct deferred *d, *after;
+
+	for (d = TAILQ_FIRST(&links->deferred); d != NULL; d = after) {
+		after = TAILQ_NEXT(d, next);
+		drop(links, d);
+	}
 }
 
 static void resume_messages(struct quorum *q)
