@@ -57,3 +57,14 @@ records() {
 		assert_equal "$(<replies)" '+OK $4 5000 :5000 $-1'
 	done
 }
+
+@test "a command with too many arguments is refused, and stores nothing" {
+	kv-set -a "127.0.0.1:${ports[$leader]}" k v
+	awk 'BEGIN {
+		printf "*2000002\r\n$3\r\nDEL\r\n"
+		for (i = 0; i <= 2000000; i++)
+			printf "$1\r\nk\r\n"
+	}' | "$tests/socket" talk "127.0.0.1:${ports[$follower]}" >reply
+	grep -q "the limit is 2000000.*kv-set --chunk" reply
+	assert_equal "$(redis "$leader" get k)" v
+}

@@ -162,6 +162,7 @@ static void storm(struct sim_run *run, uint64_t steps)
 	while (sim_steps(run->net) < end && sim_broken(run->net) == NULL) {
 		sim_faults_step(run);
 		sim_load_step(run);
+		sim_ranges_step(run);
 		sim_run_ms(run->net, 1);
 		if (sim_steps(run->net) >= audit) {
 			sim_audit(run->net);

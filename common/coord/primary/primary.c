@@ -6,6 +6,7 @@
 
 #include "base/err.h"
 #include "base/random.h"
+#include "txn/txn.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -680,6 +681,25 @@ static void flushed(struct coord *c, int failed)
 	primary_settle(p);
 }
 
+/* RESP commands are parsed and copied on the event loop. Beyond this, that
+ * alone takes about as long as the default election timeout. */
+#define LIST_WORDS_MAX 2000000u
+
+static void submit(struct coord *c, const struct request *req,
+		   coord_reply_fn *fn, void *arg)
+{
+	if (request_is_list(req) &&
+	    req->call->list(req->call).nwords > LIST_WORDS_MAX &&
+	    primary_members((struct primary *)c)->n > 1)
+		primary_refuse(req, fn, arg, KV_ETOOBIG,
+			       "too many arguments for a cluster: the limit is "
+			       "%u; split the command, or use 'kv-set --chunk' "
+			       "or 'kv-del --chunk'",
+			       LIST_WORDS_MAX);
+	else
+		primary_submit(c, req, fn, arg);
+}
+
 static void end_waits(struct coord *c)
 {
 	struct primary *p = (struct primary *)c;
@@ -770,7 +790,7 @@ const struct capabilities primary_capabilities = {{
 
 static const struct coord_ops coord_ops = {
 	.capabilities = &primary_capabilities,
-	.submit = primary_submit,
+	.submit = submit,
 	.hint = hint,
 	.turn = turn,
 	.end_waits = end_waits,

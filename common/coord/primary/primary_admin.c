@@ -329,6 +329,7 @@ static void step_repair(struct primary *p)
 static bool all_is_answered(const struct primary *p)
 {
 	return !p->core.has_reads && !primary_is_busy(p) &&
+	       !primary_has_steps(p) &&
 	       p->replica.coord.confirmed == p->core.round &&
 	       p->replica.coord.revealed == store_appended(p->store);
 }

@@ -32,6 +32,14 @@ bool primary_advances(const struct primary *p)
 
 /* ---- a leader's long write ---- */
 
+static void send_reply(struct primary *p)
+{
+	struct primary_steps *x = &p->steps;
+
+	if (!x->writes && x->write.fn != NULL && !store_log_hides(p->store))
+		task_reply(&x->write, &x->reply);
+}
+
 bool primary_execute(struct primary *p, const struct request *req,
 		     struct reply *reply, coord_reply_fn *fn, void *arg)
 {
@@ -42,6 +50,7 @@ bool primary_execute(struct primary *p, const struct request *req,
 		store_execute(p->store, req, reply);
 		return true;
 	}
+	send_reply(p);
 	stepped = *req;
 	stepped.in_steps = true;
 	store_execute(p->store, &stepped, reply);
@@ -82,7 +91,8 @@ static void answer(struct primary *p, struct reply *reply)
 	if (!reply->wrote)
 		reply->confirm = primary_note_read(p);
 	reply->wrote = reply->wrote || x->once;
-	task_reply(&x->write, reply);
+	x->reply = *reply;
+	send_reply(p);
 }
 
 static void step_write(struct primary *p)
@@ -115,7 +125,9 @@ static void fail_write(struct primary *p)
 	x->answered = false;
 	if (x->write.fn == NULL)
 		return;
-	if (store_appended(p->store) != x->appended || x->once) {
+	if (!x->writes && x->reply.after <= p->replica.coord.revealed) {
+		reply = x->reply;
+	} else if (store_appended(p->store) != x->appended || x->once) {
 		reply.code = KV_EUNKNOWN;
 		reply.message = "the leader was lost before a majority had the "
 				"write; it may or may not have been applied";
@@ -150,6 +162,7 @@ void primary_step(struct primary *p)
 		unwind(p);
 	if (store_log_hides(p->store) && p->now >= x->moved_ms + HIDE_MS)
 		store_log_reveal(p->store);
+	send_reply(p);
 	if (p->core.rising)
 		primary_rise(p);
 	/* Also while the node is silent, an entry is not left half applied. */
@@ -178,7 +191,8 @@ bool primary_has_steps(const struct primary *p)
 		return false;
 	if (primary_is_busy(p))
 		return !store_log_hides(p->store);
-	return p->steps.behind || p->requests.blocked;
+	return p->steps.behind || p->requests.blocked ||
+	       p->steps.write.fn != NULL;
 }
 
 void primary_steps_step_down(struct primary *p)
@@ -193,7 +207,10 @@ void primary_steps_end(struct primary *p)
 {
 	struct reply reply;
 
-	if (p->store == NULL || !primary_is_busy(p))
+	if (p->store == NULL)
+		return;
+	send_reply(p);
+	if (!primary_is_busy(p))
 		return;
 	store_log_follow(p->store);
 	fail_write(p);

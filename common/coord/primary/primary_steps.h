@@ -21,6 +21,9 @@ struct primary_steps {
 	bool writes;
 	bool answered; /* a command: its reply waits for the commit already */
 	struct task write;
+	/* Its reply, while the write is hidden: sent earlier, it would hold up
+	 * the replies to the lookups that a peer forwards meanwhile. */
+	struct reply reply;
 	uint64_t stream; /* lookups that follow it there must see it */
 	enum op op;
 	bool once;

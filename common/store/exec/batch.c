@@ -292,6 +292,8 @@ static int place(struct store *s, struct batch *b)
 		b->size += r == 0 ? change_bytes(&once) : 0;
 		b->n++;
 	}
+	if (r == 0 && b->sets)
+		r = store_admit_record(s, b->size);
 	return r != 0 ? r
 		      : steps_place(s, RECORD_HEADER + b->size, b->n,
 				    b->sets ? SPACE_GROWTH : SPACE_DELETIONS,

@@ -15,6 +15,7 @@
  * (space.c). A store on its own takes back what waits; what others have as well
  * goes on waiting.
  */
+#include "store/write/flush.h"
 #include "segment/segment_writer.h"
 #include "store/write/write.h"
 
@@ -22,6 +23,9 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+/* To free less memory than this takes at most a few milliseconds. */
+#define TAKEN_MIN ((size_t)16 << 20)
 
 struct store_flush {
 	struct store *store; /* _run reads only fs and dir of it */
@@ -34,6 +38,7 @@ struct store_flush {
 	int result;
 	int short_of; /* -errno of what may pass; nothing was written */
 	bool named; /* the file has the segment's name, perhaps not for good */
+	bool taken; /* the caller frees the group's bytes */
 	char why[ERR_TEXT_MAX];
 };
 
@@ -233,8 +238,16 @@ void store_flush_run(struct store_flush *job)
 	memcpy(job->why, err_text(), sizeof(job->why));
 }
 
-static void flush_succeeded(struct store *s, struct group *g)
+void *store_flush_take_memory(struct store_flush *job)
 {
+	job->taken = job->group->bytes.cap >= TAKEN_MIN && job->result == 0;
+	return job->taken ? job->group->bytes.data : NULL;
+}
+
+static void flush_succeeded(struct store *s, const struct store_flush *job)
+{
+	struct group *g = job->group;
+
 	s->stats.syncs++;
 	/* The map may have lost a page before this was written to it. */
 	if (fs_lost_pages() != 0)
@@ -245,6 +258,8 @@ static void flush_succeeded(struct store *s, struct group *g)
 	commit_synced(s, g);
 	s->commit.waiting -= g->bytes.len;
 	TAILQ_REMOVE(&s->commit.groups, g, next);
+	if (job->taken)
+		buf_init(&g->bytes);
 	group_retire(g, &s->commit.retired);
 }
 
@@ -314,7 +329,7 @@ int store_flush_end(struct store *s, struct store_flush *job)
 
 	s->commit.flush = NULL;
 	if (job->result == 0) {
-		flush_succeeded(s, job->group);
+		flush_succeeded(s, job);
 	} else {
 		assert(job->group == TAILQ_FIRST(&s->commit.groups));
 		if (commit_is_local(s))

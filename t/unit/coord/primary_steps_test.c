@@ -93,6 +93,9 @@ static void lookups_go_on_and_nobody_is_elected(void)
 
 		CHECK(shows_write(op) || !acked || stale);
 		CHECK(op->ended_us - op->began_us <= LOOKUP_MAX_US);
+		/* Its reply is not queued in front of the others. */
+		CHECK(!store_log_hides(sim_store(net, lead)) ||
+		      sim_primary(net, lead)->steps.write.fn != NULL);
 		sim_run_ms(net, 5);
 	}
 	CHECK_INT(write->code, 0);

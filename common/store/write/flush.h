@@ -1,0 +1,13 @@
+/*
+ * flush.h - for an event loop that ends flushes; see store.h for the rest.
+ */
+#ifndef STORE_FLUSH_H
+#define STORE_FLUSH_H
+
+#include "store/store.h"
+
+/* Call it just before store_flush_end(). The buffer of a large group, which the
+ * caller passes to free() after that, on any thread; or NULL. */
+void *store_flush_take_memory(struct store_flush *job);
+
+#endif
