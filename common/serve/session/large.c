@@ -5,6 +5,7 @@
 #include "serve/session/large.h"
 
 #include "base/arena.h"
+#include "serve/loop/threads.h"
 #include "serve/session/session.h"
 
 #include <assert.h>
@@ -62,12 +63,32 @@ static void read_next(struct hub *hub)
 	uv_queue_work(hub->loop, &l->work, on_work, on_read);
 }
 
+static void on_free(uv_work_t *work)
+{
+	struct large *l = work->data;
+
+	arena_release(&l->arena);
+	buf_release(&l->input);
+}
+
+static void on_freed(uv_work_t *work, int status)
+{
+	(void)status;
+	free(work->data);
+}
+
+/* Unmapping 256 MB takes tens of milliseconds. With several loops, the last
+ * reference may be dropped on another one. */
 static void free_large(struct request_owner *owner)
 {
 	struct large *l = (struct large *)owner;
 
-	arena_release(&l->arena);
-	buf_release(&l->input);
+	l->work.data = l;
+	if (l->hub->threads->n == 1 && !l->hub->draining) {
+		uv_queue_work(l->hub->loop, &l->work, on_free, on_freed);
+		return;
+	}
+	on_free(&l->work);
 	free(l);
 }
 
@@ -87,6 +108,7 @@ bool large_begin(struct session *s, const struct feed *feed,
 	}
 	l->owner = (struct request_owner){1, free_large};
 	l->hub = s->hub;
+	l->arena.budget = s->hub->memory;
 	l->session = s;
 	l->protocol = s->pipeline.protocol;
 	l->feed = *feed;

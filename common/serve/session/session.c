@@ -375,11 +375,12 @@ static void submit(struct session *s, struct feed *feed)
 	}
 	if (session_puts_off(s, req, &scope))
 		return;
-	req->reply_max =
-		hub->tight ? BUDGET_REPLY_SMALL : hub_reply_max(hub, req->op);
+	req->reply_max = hub->tight ? budget_reply_small(hub->budget)
+				    : hub_reply_max(hub, req->op);
 	req->reply_strict = hub->tight;
 	if (req->op == OP_COMMAND) {
-		req->call->reply_max = hub->tight ? BUDGET_REPLY_SMALL : 0;
+		req->call->reply_max =
+			hub->tight ? budget_reply_small(hub->budget) : 0;
 		req->out = s->pipeline.protocol->framed ? &hub->buffers.command
 			   : s->pipeline.queue.count == 0
 				   ? &s->transport.out
@@ -506,7 +507,8 @@ static void speak_http(struct session *s)
  * who does not fetch them. */
 static size_t unsent_max(const struct session *s)
 {
-	return session_may_reply(s) ? SESSION_UNSENT_MAX : BUDGET_REPLY_SMALL;
+	return session_may_reply(s) ? SESSION_UNSENT_MAX
+				    : budget_reply_small(s->hub->budget);
 }
 
 static bool is_stalled(const struct session *s)

@@ -56,6 +56,7 @@ static void *open_conn(struct parser *parser, uint64_t id)
 		return NULL;
 	conn->shared = parser->resp;
 	conn->id = id;
+	conn->parser.words_max = resp_words_max(conn->shared);
 	conn->request.base = (struct txn_call){
 		resp_run_request, .clone = resp_clone, .reach = resp_reach};
 	return conn;
