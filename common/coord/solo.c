@@ -181,6 +181,11 @@ static void solo_hint(struct coord *c, const struct slice *keys, size_t n,
 	store_hint(((struct solo *)c)->store, keys, n, values);
 }
 
+static void solo_hang_up(struct coord *c, uint64_t stream)
+{
+	store_hang_up(((struct solo *)c)->store, stream);
+}
+
 static void solo_flushed(struct coord *c, int failed)
 {
 	/* What was durable before a failure stays so. */
@@ -218,6 +223,7 @@ struct coord *solo_new(struct store *store, const struct solo_options *options)
 		.end_waits = solo_end_waits,
 		.flushed = solo_flushed,
 		.pauses = true,
+		.hang_up = solo_hang_up,
 		.free = solo_free,
 	};
 	struct solo *solo = malloc(sizeof(*solo));

@@ -49,6 +49,10 @@ void store_fetch_start(struct progress *p);
 /* Whether a paused request may run again. */
 bool progress_is_ready(const struct progress *p);
 
+/* The client of that stream (txn/request.h) has disconnected. Its snapshots end
+ * in a few seconds, unless it reconnects and continues. */
+void store_hang_up(struct store *s, uint64_t stream);
+
 /* Ends a request that has paused. `s` is NULL if the store is gone. */
 void store_progress_end(struct store *s, struct progress *p);
 

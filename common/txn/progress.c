@@ -32,7 +32,8 @@ bool txn_resume(struct txn *t, void *state, size_t size)
 {
 	struct progress *p = t->progress;
 
-	if (!txn_may_suspend(t) || p->state == NULL)
+	t->resumable = txn_may_suspend(t);
+	if (!t->resumable || p->state == NULL)
 		return false;
 	memcpy(state, p->state, size);
 	free(p->state);
@@ -41,21 +42,43 @@ bool txn_resume(struct txn *t, void *state, size_t size)
 	return true;
 }
 
-bool txn_suspend(struct txn *t, const void *state, size_t size,
-		 void (*release)(void *state), size_t held)
+int txn_keep(struct txn *t, const struct suspension *s)
 {
 	struct progress *p = t->progress;
 
-	if (!t->paused || !txn_may_suspend(t))
+	p->state = malloc(s->size);
+	if (p->state == NULL)
+		return txn_no_memory();
+	memcpy(p->state, s->state, s->size);
+	p->release = s->release;
+	p->held = s->held;
+	return 0;
+}
+
+bool txn_suspend(struct txn *t, const struct suspension *s)
+{
+	if (!t->paused || !txn_may_suspend(t) ||
+	    (t->ops->freeze != NULL && !t->ops->freeze(t, s->range)))
 		return false;
-	p->state = malloc(size);
-	if (p->state == NULL) {
-		t->paused = false;
-		t->failed = txn_no_memory();
+	t->failed = txn_keep(t, s);
+	t->paused = t->failed == 0;
+	if (!t->paused)
 		return false;
-	}
-	memcpy(p->state, state, size);
-	p->release = release;
-	p->held = held;
+	t->progress->done += s->advance;
+	if (s->advance != 0)
+		t->progress->fetches = 0;
+	(void)txn_pause(t);
 	return true;
+}
+
+void txn_get_ahead(struct txn *t, const struct slice *keys, size_t n)
+{
+	struct item item;
+
+	for (size_t i = 0; i < n; i++) {
+		if (t->ops->freeze != NULL && t->work >= PROGRESS_STEP)
+			break;
+		txn_charge(t, txn_get(t, keys[i], &item) ? item.value.len : 0);
+	}
+	(void)txn_pause(t);
 }

@@ -109,6 +109,13 @@ struct txn_ops {
 	/* As seek; the cursor keeps its position in *at. */
 	void (*seek_snapshot)(struct txn *t, uint64_t id, uint64_t *at);
 	void (*end_snapshot)(struct txn *t, uint64_t id);
+	/* Makes later runs read the range as it is now. False: the operation is
+	 * to start over, or txn.failed if it is no longer paused. */
+	bool (*freeze)(struct txn *t, const struct range *range);
+	/* The range's key with `n` keys before it, without a scan; false: it
+	 * cannot tell. */
+	bool (*nth)(struct txn *t, const struct range *range, uint64_t n,
+		    struct slice *key);
 	int (*search)(struct txn *t, const struct search_query *query,
 		      struct search_result *result);
 };
@@ -135,6 +142,7 @@ struct txn {
 	bool paused; /* see txn_pause() */
 	/* It has several operations, so none of them can save its state. */
 	bool indivisible;
+	bool resumable;		     /* its operation has called txn_resume() */
 	struct progress *progress;   /* set by the back end; may be NULL */
 	uint64_t work;		     /* of this run: see PROGRESS_STEP */
 	const struct rights *rights; /* NULL: all */
@@ -180,15 +188,37 @@ static inline int txn_pause(struct txn *t)
  *	if (!txn_resume(t, &state, sizeof(state)))
  *		begin(&state);
  *	work, adding to txn.work, and txn_pause() if txn_step_is_over()
- *	if (txn_suspend(t, &state, sizeof(state), release, bytes))
+ *	if (txn_suspend(t, &suspension))
  *		return;
- *	reply, and release(&state);
- *
- * The state is moved, and may point into neither the request nor the store.
+ *	reply unless it has paused, and release(&state);
  */
+struct suspension {
+	/* Is moved, and may point into neither the request nor the store. */
+	const void *state;
+	size_t size;
+	void (*release)(void *state);
+	size_t held; /* bytes that the state owns */
+	/* The keys that later runs read; NULL: none. They scan forwards, and
+	 * never go back. */
+	const struct range *range;
+	uint64_t advance; /* keys that this run has dealt with */
+};
+
 static inline bool txn_may_suspend(const struct txn *t)
 {
 	return t->progress != NULL && !t->indivisible;
+}
+
+/* Whether later runs would also see the same data as this one. */
+static inline bool txn_may_freeze(const struct txn *t)
+{
+	return txn_may_suspend(t) && t->ops->freeze != NULL;
+}
+
+/* Adds the work of visiting one key, and that many bytes. */
+static inline void txn_charge(struct txn *t, size_t bytes)
+{
+	t->work += 1 + bytes / PROGRESS_UNIT_BYTES;
 }
 
 static inline bool txn_step_is_over(const struct txn *t)
@@ -196,12 +226,27 @@ static inline bool txn_step_is_over(const struct txn *t)
 	return t->work >= PROGRESS_STEP && txn_may_suspend(t);
 }
 
+/* For a series of lookups, which must be atomic: pauses if it can and the step
+ * is over. */
+static inline bool txn_lookups_pause(struct txn *t)
+{
+	return t->work >= PROGRESS_STEP && txn_may_freeze(t) &&
+	       txn_pause(t) != 0;
+}
+
+/* After a lookup has paused: shows the back end the keys that follow, so that
+ * it fetches them together. */
+void txn_get_ahead(struct txn *t, const struct slice *keys, size_t n);
+
+/* False: this is the first run, or the operation has to start over. */
 bool txn_resume(struct txn *t, void *state, size_t size);
 
-/* False if the transaction has not paused, or the state cannot be kept. `held`
- * is the memory that the state owns. */
-bool txn_suspend(struct txn *t, const void *state, size_t size,
-		 void (*release)(void *state), size_t held);
+/* False if the transaction has not paused, or the state is not kept. */
+bool txn_suspend(struct txn *t, const struct suspension *s);
+
+/* Keeps the state of a resumed operation until its reply has been taken. 0 or
+ * KV_ENOMEM. */
+int txn_keep(struct txn *t, const struct suspension *s);
 
 /* What is known of a request before it runs. */
 struct traits {

@@ -261,6 +261,26 @@ static bool take_nth(void *arg, struct slice key)
 	return false;
 }
 
+/* By rank, in the part of all keys that holds it. */
+static bool find_nth(struct txn *t, uint64_t n, struct slice *key)
+{
+	static const struct range all;
+	struct range part = all;
+
+	if (t->ops->nth == NULL || t->writes.n != 0)
+		return false;
+	for (size_t i = 0;
+	     t->rights != NULL && rights_part(t->rights, &all, i, &part); i++) {
+		uint64_t keys = count(t, &part);
+
+		if (n < keys)
+			break;
+		n -= keys;
+	}
+	return t->ops->nth(t, &part, n, key) &&
+	       (t->rights == NULL || rights_allow(t->rights, RIGHT_READ, *key));
+}
+
 int txn_pick(struct txn *t, struct slice *key)
 {
 	static const struct range all;
@@ -280,7 +300,9 @@ int txn_pick(struct txn *t, struct slice *key)
 	if (r == 0 && n != 0) {
 		arc4random_buf(&nth.left, sizeof(nth.left));
 		nth.left %= n;
-		r = txn_scan(t, &all, slice_of(NULL, 0), take_nth, &nth);
+		if (!find_nth(t, nth.left, &nth.key))
+			r = txn_scan(t, &all, slice_of(NULL, 0), take_nth,
+				     &nth);
 	}
 	*key = nth.key;
 	return r != 0 ? r : t->failed;

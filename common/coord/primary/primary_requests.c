@@ -838,6 +838,8 @@ void primary_hang_up(struct coord *c, uint64_t stream)
 
 	if (p->requests.paused != 0)
 		cancel_reads(p, stream);
+	if (p->store != NULL)
+		store_hang_up(p->store, stream);
 	if (!p->core.leads && p->core.leader != 0 &&
 	    stream % (1u << STREAM_BITS) == 0 &&
 	    primary_protocol(p) >= PROTOCOL_HANG_UP)

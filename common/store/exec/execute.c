@@ -53,6 +53,8 @@ static void look_ahead(struct store_txn *x, const struct request *req)
 	x->txn.progress = p;
 	if (p != NULL && p->fetch != NULL)
 		fetch_drop(p);
+	if (p != NULL && p->snapshot != 0)
+		frozen_resume(x);
 	if (p != NULL && p->spent >= PROGRESS_TURN &&
 	    request_traits(req)->reads_only && !request_traits(req)->local &&
 	    !request_traits(req)->looks_up) {
@@ -195,6 +197,8 @@ void store_execute(struct store *s, const struct request *req,
 	x.reply = reply;
 	x.backlog_ms = 0;
 	x.met = NULL;
+	x.frozen = NULL;
+	x.stream = req->source.stream;
 	x.first_cold = 0;
 	x.stops_at_miss = false;
 	if (r == 0)

@@ -3,6 +3,18 @@
  */
 #include "store/exec/txn_internal.h"
 
+static bool get_frozen(struct store_txn *x, struct slice key, struct item *item)
+{
+	struct stored_item stored;
+	int r = frozen_look_up(x, key, &stored);
+
+	if (r == 0)
+		txn_stored_item(&stored, item);
+	else if (r != KV_ENOTFOUND)
+		x->txn.failed = r;
+	return r == 0;
+}
+
 static bool do_get(struct txn *t, struct slice key, struct item *item)
 {
 	struct store_txn *x = txn_of(t);
@@ -14,6 +26,8 @@ static bool do_get(struct txn *t, struct slice key, struct item *item)
 
 	if (key.len == 0 || key.len > KV_KEY_MAX)
 		return false;
+	if (x->frozen != NULL)
+		return get_frozen(x, key, item);
 	r = x->txn.own ? store_find_system(s, key, &l, &stored, &seq)
 		       : txn_look_up(x, key, &stored, &seq);
 	if (r != 0) {
@@ -130,6 +144,8 @@ const struct txn_ops store_txn_ops = {
 	.expired_to = do_expired_to,
 	.prefix_tombstone = txn_do_prefix_tombstone,
 	.pick = txn_do_pick,
+	.nth = txn_do_nth,
+	.freeze = txn_do_freeze,
 	.snapshot = txn_do_snapshot,
 	.seek_snapshot = txn_do_seek_snapshot,
 	.end_snapshot = txn_do_end_snapshot,

@@ -25,8 +25,11 @@ struct store_txn {
 	 * written; 0: none do. See backlog.c. */
 	uint64_t backlog_ms;
 	struct met_key *met;
-	bool stops_at_miss;  /* a lookup has paused it */
-	location first_cold; /* the item that paused it */
+	uint64_t stream;	 /* of the request */
+	struct snapshot *frozen; /* that it reads; NULL: the store as it is */
+	struct view part;	 /* of that, for the cursor */
+	bool stops_at_miss;	 /* a lookup has paused it */
+	location first_cold;	 /* the item that paused it */
 	/* Where txn.cursor stands: in the index, or in a snapshot. */
 	location here;
 	bool any_expired; /* else a TTL need not be read */
@@ -123,6 +126,17 @@ bool backlog_meet(struct store_txn *x, struct slice key);
 bool backlog_waits(struct store_txn *x);
 void backlog_remove_met(struct store_txn *x);
 
+/* ---- txn_frozen.c: requests that take several runs ---- */
+
+bool txn_do_freeze(struct txn *t, const struct range *range);
+/* Finds progress.snapshot, or makes the request start over. */
+void frozen_resume(struct store_txn *x);
+/* As txn_look_up(); an expired key is not found. */
+MUST_CHECK int frozen_look_up(struct store_txn *x, struct slice key,
+			      struct stored_item *item);
+void frozen_seek(struct store_txn *x, const struct range *range,
+		 struct slice after);
+
 /* ---- dedup.c: for requests with a client ---- */
 
 /* *answered: the write was done before, and the reply is there. Or why it must
@@ -141,6 +155,8 @@ void txn_do_item(struct txn *t, struct item *item);
 uint64_t txn_do_count(struct txn *t, const struct range *range);
 bool txn_do_prefix_tombstone(struct txn *t, struct slice prefix, uint64_t keys,
 			     struct slice *tombstone);
+bool txn_do_nth(struct txn *t, const struct range *range, uint64_t n,
+		struct slice *key);
 bool txn_do_pick(struct txn *t, struct slice *key);
 int txn_do_snapshot(struct txn *t, const struct range *range,
 		    struct slice after, uint64_t max, uint64_t *id);

@@ -33,6 +33,9 @@ static void settle(struct store_txn *x)
 		c->key = buf_slice(&x->walk.key);
 		if (is_alive(x, c->key, x->here))
 			break;
+		x->txn.work++;
+		if (x->txn.resumable && txn_step_is_over(&x->txn))
+			c->failed = txn_pause(&x->txn);
 	}
 	c->valid = x->walk.inside && c->failed == 0;
 	if (x->walk.failed)
@@ -92,6 +95,10 @@ void txn_do_seek(struct txn *t, const struct range *range, struct slice after)
 						  do_close};
 	struct store_txn *x = txn_of(t);
 
+	if (x->frozen != NULL) {
+		frozen_seek(x, range, after);
+		return;
+	}
 	txn_depends(x, x->s->commit.applied);
 	range_first(t->own ? x->s->keys.system : x->s->keys.index, &x->walk,
 		    range, after);
@@ -128,14 +135,44 @@ bool txn_do_pick(struct txn *t, struct slice *key)
 	return key->len != 0 || t->paused;
 }
 
+bool txn_do_nth(struct txn *t, const struct range *range, uint64_t n,
+		struct slice *key)
+{
+	const struct store *s = txn_of(t)->s;
+	struct range_walk w;
+	bool found;
+
+	if (store_has_expired(s) || s->keys.deleted != 0)
+		return false;
+	range_first(s->keys.index, &w, range, slice_of(NULL, 0));
+	found = w.inside;
+	if (found) {
+		n += index_count_range(s->keys.index, slice_of(NULL, 0),
+				       buf_slice(&w.key));
+		index_seek_rank(s->keys.index, n, &w.cursor);
+		found = w.cursor.valid;
+	}
+	if (found) {
+		index_cursor_key(&w.cursor, &w.key);
+		found = !buf_failed(&w.key);
+		*key = txn_copy(t, buf_slice(&w.key));
+	}
+	range_end(&w);
+	return found;
+}
+
 /* ---- snapshots ---- */
 
 int txn_do_snapshot(struct txn *t, const struct range *range,
 		    struct slice after, uint64_t max, uint64_t *id)
 {
-	if (backlog_waits(txn_of(t)))
-		return KV_EUNAVAILABLE;
-	return snapshot_take(txn_of(t)->s, range, after, max, id);
+	struct store_txn *x = txn_of(t);
+	int r = backlog_waits(x) ? KV_EUNAVAILABLE
+				 : snapshot_take(x->s, range, after, max, id);
+
+	if (r == 0)
+		snapshot_find(x->s, *id)->stream = x->stream;
+	return r;
 }
 
 /* Whether the walk's key existed, and had not expired, when the snapshot was
@@ -224,6 +261,7 @@ void txn_do_seek_snapshot(struct txn *t, uint64_t id, uint64_t *at)
 		return;
 	}
 	txn_depends(x, s->commit.applied);
+	snap->stream = x->stream;
 	x->snapshot = snap;
 	x->at = at;
 	x->count = page->count;

@@ -50,11 +50,13 @@ void damage_passed(struct store *s, struct segment *seg, uint64_t from,
 #define SNAPSHOT_PAGES 4u
 
 struct snapshot {
-	uint64_t id; /* 0: free */
-	uint64_t used_ms;
-	uint64_t taken_ms; /* wall clock: what had expired then */
-	bool has_expired;  /* anything that was not removed */
-	uint64_t max;	   /* keys to return */
+	uint64_t id;		   /* 0: free */
+	uint64_t ends_ms;	   /* monotonic, unless it is used again */
+	uint64_t stream;	   /* of the client that read it last */
+	LIST_ENTRY(snapshot) next; /* if it is private */
+	uint64_t taken_ms;	   /* wall clock: what had expired then */
+	bool has_expired;	   /* anything that was not removed */
+	uint64_t max;		   /* keys to return */
 	struct view view;
 	uint64_t npages;
 	struct snapshot_page {
@@ -66,6 +68,10 @@ struct snapshot {
 
 MUST_CHECK int snapshot_take(struct store *s, const struct range *range,
 			     struct slice after, uint64_t max, uint64_t *id);
+/* One without pages, for a single request. It displaces no other, and none
+ * displaces it. */
+MUST_CHECK int snapshot_take_private(struct store *s, const struct range *range,
+				     uint64_t *id);
 struct snapshot *snapshot_find(struct store *s, uint64_t id); /* or NULL */
 void snapshot_end(struct store *s, struct snapshot *snap);
 

@@ -3,9 +3,11 @@
  *
  * A snapshot is a view (view.h) and the keys at which its last few pages began,
  * so that a page can be requested again. It ends after SNAPSHOT_IDLE_MS without
- * a request, and the least recently used one ends when there are too many.
+ * a request, or soon after its client has disconnected. The least recently used
+ * one ends when there are too many.
  */
 #include "base/clock.h"
+#include "store/fetch.h"
 #include "store/read/read.h"
 
 #include <bsd/stdlib.h>
@@ -13,10 +15,12 @@
 
 #define SNAPSHOTS 16
 #define SNAPSHOT_IDLE_MS 60000
+#define SNAPSHOT_GRACE_MS 5000	  /* for a client to reconnect */
 #define SNAPSHOT_LARGE (4u << 20) /* bytes */
 
 struct snapshots {
 	struct snapshot all[SNAPSHOTS];
+	LIST_HEAD(, snapshot) private;
 };
 
 void snapshot_end(struct store *s, struct snapshot *snap)
@@ -24,13 +28,33 @@ void snapshot_end(struct store *s, struct snapshot *snap)
 	if (snap->id == 0)
 		return;
 	view_close(s, &snap->view);
+	if (snap->next.le_prev != NULL) {
+		LIST_REMOVE(snap, next);
+		free(snap);
+		return;
+	}
 	for (unsigned i = 0; i < SNAPSHOT_PAGES; i++)
 		buf_release(&snap->pages[i].after);
 	*snap = (struct snapshot){0};
 }
 
+/* Those that end before that time. */
+static void end_private(struct store *s, uint64_t before_ms)
+{
+	struct snapshot *snap, *next;
+
+	for (snap = LIST_FIRST(&s->snapshots->private); snap != NULL;
+	     snap = next) {
+		next = LIST_NEXT(snap, next);
+		if (snap->ends_ms < before_ms)
+			snapshot_end(s, snap);
+	}
+}
+
 void snapshots_drop(struct store *s)
 {
+	if (s->snapshots != NULL)
+		end_private(s, UINT64_MAX);
 	for (int i = 0; s->snapshots != NULL && i < SNAPSHOTS; i++)
 		snapshot_end(s, &s->snapshots->all[i]);
 }
@@ -43,8 +67,22 @@ void snapshots_expire(struct store *s)
 		return;
 	now = clock_monotonic_ms();
 	for (int i = 0; i < SNAPSHOTS; i++)
-		if (s->snapshots->all[i].used_ms + SNAPSHOT_IDLE_MS < now)
+		if (s->snapshots->all[i].ends_ms < now)
 			snapshot_end(s, &s->snapshots->all[i]);
+	end_private(s, now);
+}
+
+void store_hang_up(struct store *s, uint64_t stream)
+{
+	for (int i = 0; s->snapshots != NULL && i < SNAPSHOTS; i++) {
+		struct snapshot *snap = &s->snapshots->all[i];
+
+		if (snap->id != 0 && stream_is_within(snap->stream, stream)) {
+			snap->stream = 0;
+			snap->ends_ms =
+				clock_monotonic_ms() + SNAPSHOT_GRACE_MS;
+		}
+	}
 }
 
 void snapshots_drop_large(struct store *s)
@@ -58,54 +96,90 @@ void snapshots_drop_large(struct store *s)
 	}
 }
 
+static bool has_table(struct store *s)
+{
+	if (s->snapshots == NULL)
+		s->snapshots = calloc(1, sizeof(*s->snapshots));
+	return s->snapshots != NULL;
+}
+
 static struct snapshot *free_snapshot(struct store *s)
 {
 	struct snapshot *oldest;
 
-	if (s->snapshots == NULL)
-		s->snapshots = calloc(1, sizeof(*s->snapshots));
-	if (s->snapshots == NULL)
+	if (!has_table(s))
 		return NULL;
 	oldest = &s->snapshots->all[0];
 	for (int i = 1; i < SNAPSHOTS; i++)
-		if (s->snapshots->all[i].used_ms < oldest->used_ms)
+		if (s->snapshots->all[i].ends_ms < oldest->ends_ms)
 			oldest = &s->snapshots->all[i];
 	snapshot_end(s, oldest);
 	return oldest;
 }
 
-int snapshot_take(struct store *s, const struct range *range,
-		  struct slice after, uint64_t max, uint64_t *id)
+static struct snapshot *touch(struct snapshot *snap)
 {
-	struct snapshot *snap = free_snapshot(s);
-	int r = snap != NULL ? view_open(s, &snap->view, range, false,
-					 s->commit.applied)
-			     : err_set(KV_ENOMEM, "out of memory for a scan");
+	snap->ends_ms = clock_monotonic_ms() + SNAPSHOT_IDLE_MS;
+	return snap;
+}
 
+static int begin(struct store *s, struct snapshot *snap,
+		 const struct range *range, uint64_t *id)
+{
+	int r;
+
+	if (snap == NULL)
+		return err_set(KV_ENOMEM, "out of memory for a scan");
+	r = view_open(s, &snap->view, range, false, s->commit.applied);
 	if (r != 0)
 		return r;
 	/* Random: a cursor of another scan, or of before a restart, must not
 	 * be taken for this one's. */
 	arc4random_buf(&snap->id, sizeof(snap->id));
 	*id = snap->id |= 1;
-	snap->used_ms = clock_monotonic_ms();
-	snap->taken_ms = store_expiry_clock(s);
+	touch(snap)->taken_ms = store_expiry_clock(s);
 	snap->has_expired = s->keys.next_expiry_ms <= snap->taken_ms;
+	return 0;
+}
+
+int snapshot_take(struct store *s, const struct range *range,
+		  struct slice after, uint64_t max, uint64_t *id)
+{
+	struct snapshot *snap = free_snapshot(s);
+	int r = begin(s, snap, range, id);
+
+	if (r != 0)
+		return r;
 	snap->max = max;
 	(void)snapshot_add_page(snap, after, 0);
 	return 0;
 }
 
+int snapshot_take_private(struct store *s, const struct range *range,
+			  uint64_t *id)
+{
+	struct snapshot *snap = has_table(s) ? calloc(1, sizeof(*snap)) : NULL;
+	int r = begin(s, snap, range, id);
+
+	if (r != 0)
+		free(snap);
+	else
+		LIST_INSERT_HEAD(&s->snapshots->private, snap, next);
+	return r;
+}
+
 struct snapshot *snapshot_find(struct store *s, uint64_t id)
 {
-	for (int i = 0; s->snapshots != NULL && i < SNAPSHOTS; i++) {
-		struct snapshot *snap = &s->snapshots->all[i];
+	struct snapshot *snap;
 
-		if (snap->id == id) {
-			snap->used_ms = clock_monotonic_ms();
-			return snap;
-		}
-	}
+	if (s->snapshots == NULL)
+		return NULL;
+	for (int i = 0; i < SNAPSHOTS; i++)
+		if (s->snapshots->all[i].id == id)
+			return touch(&s->snapshots->all[i]);
+	LIST_FOREACH (snap, &s->snapshots->private, next)
+		if (snap->id == id)
+			return touch(snap);
 	return NULL;
 }
 

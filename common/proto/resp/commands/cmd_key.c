@@ -3,7 +3,7 @@
  */
 #include "base/number.h"
 #include "ops/ops.h"
-#include "proto/resp/command.h"
+#include "proto/resp/commands/cmd_lookup.h"
 
 void cmd_del(struct call *c)
 {
@@ -18,12 +18,7 @@ void cmd_del(struct call *c)
 /* EXISTS and TOUCH. */
 void cmd_exists(struct call *c)
 {
-	struct item item;
-	int64_t found = 0;
-
-	for (size_t i = 1; i < c->argc; i++)
-		found += call_get(c, c->argv[i], &item);
-	resp_integer(c->out, found);
+	call_look_up(c, false);
 }
 
 void cmd_type(struct call *c)

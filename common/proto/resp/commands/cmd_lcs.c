@@ -9,16 +9,20 @@
 #include "proto/resp/command.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* Cells of the table: what Redis takes with its defaults. It is half a second
- * of work, during which nobody else is served. */
+ * of work, and is done in steps. */
 #define CELLS_MAX (UINT64_C(1) << 27)
+#define CELLS_PER_UNIT 128u
 
 struct lcs {
 	struct slice a, b;
 	uint32_t *row, *above; /* lengths, b.len + 1 each */
 	uint8_t *up;	       /* a bit a cell: the way back goes up */
+	size_t i, j;	       /* the next cell */
 	size_t len;
+	char *copy; /* of a and b, once it has paused */
 };
 
 struct match {
@@ -64,27 +68,44 @@ static size_t cell(const struct lcs *l, size_t i, size_t j)
 	return (i - 1) * l->b.len + (j - 1);
 }
 
-static void fill(struct lcs *l)
+/* The cells of row i from l->j up to `end`. */
+static void fill_row(struct lcs *l, size_t i, size_t end)
 {
-	for (size_t i = 1; i <= l->a.len; i++) {
-		uint32_t *done = l->above;
+	for (size_t j = l->j; j < end; j++) {
+		uint32_t up = l->above[j], left = l->row[j - 1];
 
-		l->above = l->row;
-		l->row = done;
-		for (size_t j = 1; j <= l->b.len; j++) {
-			uint32_t up = l->above[j], left = l->row[j - 1];
-
-			if (l->a.data[i - 1] == l->b.data[j - 1]) {
-				l->row[j] = l->above[j - 1] + 1;
-				continue;
-			}
-			l->row[j] = up > left ? up : left;
-			if (l->up != NULL && up > left)
-				l->up[cell(l, i, j) / 8] |=
-					(uint8_t)(1u << cell(l, i, j) % 8);
+		if (l->a.data[i - 1] == l->b.data[j - 1]) {
+			l->row[j] = l->above[j - 1] + 1;
+			continue;
 		}
+		l->row[j] = up > left ? up : left;
+		if (l->up != NULL && up > left)
+			l->up[cell(l, i, j) / 8] |=
+				(uint8_t)(1u << cell(l, i, j) % 8);
 	}
-	l->len = l->row[l->b.len];
+	l->j = end;
+}
+
+/* Fills about `max` cells; returns how many. */
+static size_t fill(struct lcs *l, size_t max)
+{
+	size_t cells = 0;
+
+	while (l->i <= l->a.len && cells < max) {
+		size_t n = MIN(l->b.len + 1 - l->j, max - cells);
+		uint32_t *done = l->row;
+
+		fill_row(l, l->i, l->j + n);
+		cells += n + 1;
+		if (l->j <= l->b.len)
+			break;
+		l->len = done[l->b.len];
+		l->row = l->above;
+		l->above = done;
+		l->i++;
+		l->j = 1;
+	}
+	return cells;
 }
 
 static void write_pair(struct buf *out, size_t from, size_t to)
@@ -165,39 +186,94 @@ static void write_result(struct call *c, struct lcs *l, const struct options *o)
 	buf_release(&matches);
 }
 
-void cmd_lcs(struct call *c)
+static void release(void *state)
+{
+	struct lcs *l = state;
+
+	free(l->row);
+	free(l->above);
+	free(l->up);
+	free(l->copy);
+}
+
+static bool refuse_memory(struct call *c)
+{
+	resp_error(c->out, "ERR Insufficient memory, failed allocating "
+			   "transient memory for LCS");
+	return false;
+}
+
+/* False: the error has been written, or the call has failed. */
+static bool begin(struct call *c, struct lcs *l, const struct options *o)
 {
 	struct item a = {0}, b = {0};
-	struct options o;
-	struct lcs l;
 	uint64_t cells;
 
 	call_get(c, c->argv[1], &a);
 	call_get(c, c->argv[2], &b);
-	if (!read_options(c, &o))
-		return;
-	l = (struct lcs){.a = a.value, .b = b.value};
-	cells = (uint64_t)(l.a.len + 1) * (l.b.len + 1);
+	if (c->txn->failed != 0)
+		return false;
+	*l = (struct lcs){.a = a.value, .b = b.value, .i = 1, .j = 1};
+	cells = (uint64_t)(l->a.len + 1) * (l->b.len + 1);
 	if (cells > CELLS_MAX) {
 		resp_error(c->out, "ERR Insufficient memory, transient memory "
 				   "for LCS exceeds proto-max-bulk-len");
+		return false;
+	}
+	l->row = calloc(l->b.len + 1, sizeof(*l->row));
+	l->above = calloc(l->b.len + 1, sizeof(*l->above));
+	if (!o->len)
+		l->up = calloc(cells / 8 + 1, 1);
+	return (l->row != NULL && l->above != NULL &&
+		(o->len || l->up != NULL)) ||
+	       refuse_memory(c);
+}
+
+static bool copy_values(struct lcs *l)
+{
+	l->copy = malloc(l->a.len + l->b.len);
+	if (l->copy == NULL)
+		return false;
+	l->a.data = memcpy(l->copy, l->a.data, l->a.len);
+	if (l->b.len != 0)
+		l->b.data = memcpy(l->copy + l->a.len, l->b.data, l->b.len);
+	return true;
+}
+
+/* True if the state has moved to the transaction. */
+static bool suspend(struct call *c, struct lcs *l)
+{
+	size_t held = l->a.len + l->b.len * (1 + 2 * sizeof(*l->row)) +
+		      (l->up != NULL ? l->a.len * l->b.len / 8 : 0);
+
+	if (l->copy == NULL && !copy_values(l))
+		return refuse_memory(c);
+	(void)txn_pause(c->txn);
+	return txn_suspend(c->txn, &(struct suspension){l, sizeof(*l), release,
+							.held = held});
+}
+
+void cmd_lcs(struct call *c)
+{
+	struct txn *t = c->txn;
+	struct lcs l = {0};
+	struct options o;
+
+	if (!read_options(c, &o))
 		return;
-	}
-	l.row = calloc(l.b.len + 1, sizeof(*l.row));
-	l.above = calloc(l.b.len + 1, sizeof(*l.above));
-	if (!o.len)
-		l.up = calloc(cells / 8 + 1, 1);
-	if (l.row == NULL || l.above == NULL || (!o.len && l.up == NULL)) {
-		resp_error(c->out, "ERR Insufficient memory, failed allocating "
-				   "transient memory for LCS");
-	} else {
-		fill(&l);
-		if (o.len)
+	if (txn_resume(t, &l, sizeof(l)) || begin(c, &l, &o)) {
+		t->work += fill(&l, txn_may_freeze(t)
+					    ? PROGRESS_STEP * CELLS_PER_UNIT
+					    : SIZE_MAX) /
+			   CELLS_PER_UNIT;
+		if (l.i <= l.a.len) {
+			if (suspend(c, &l))
+				return;
+		} else if (o.len) {
 			resp_integer(c->out, (int64_t)l.len);
-		else
+		} else {
 			write_result(c, &l, &o);
+		}
 	}
-	free(l.row);
-	free(l.above);
-	free(l.up);
+	release(&l);
 }

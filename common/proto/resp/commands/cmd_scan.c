@@ -10,11 +10,16 @@
  *
  * So a scan meets every key that is there from its beginning to its end,
  * exactly once, whatever happens to the others.
+ *
+ * Both commands work in steps (txn/progress.h), and may pause in the middle of
+ * matching one key.
  */
+#include "proto/resp/commands/cmd_lookup.h"
 #include "proto/resp/commands/glob.h"
 #include "proto/resp/resp_conn.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sys/queue.h>
 #include <xxhash.h>
 
@@ -104,119 +109,154 @@ static uint64_t remember(struct scan_cursors *t, struct slice key)
 	return number;
 }
 
-struct search {
-	uint64_t number;
-	struct buf *key;
-	bool found;
-};
-
-static bool look_at(void *arg, struct slice key)
-{
-	struct search *s = arg;
-
-	if (number_of(key) != s->number)
-		return true;
-	buf_append_slice(s->key, key);
-	s->found = true;
-	return false;
-}
-
-/* The key that the number stands for; false: the reply has been written, or
- * the call has failed. */
-static bool resume(struct call *c, uint64_t number, struct buf *key)
-{
-	struct cursor *cur = find(c->conn->shared->cursors, number);
-	struct search search = {.number = number, .key = key};
-	int r;
-
-	if (cur != NULL) {
-		buf_append(key, cur->key, cur->len);
-	} else {
-		r = txn_scan(c->txn, &(struct range){0}, slice_of(NULL, 0),
-			     look_at, &search);
-		if (!call_done(c, r))
-			return false;
-		if (!search.found) {
-			resp_error(c->out, "ERR invalid cursor: the scan's "
-					   "last key no longer exists; restart "
-					   "the scan with cursor 0");
-			return false;
-		}
-	}
-	return call_done(c, buf_failed(key) ? txn_no_memory() : 0);
-}
+/* Pattern bytes that are examined in the time of visiting a key. */
+#define GLOB_UNIT 64u
 
 /* A scan under way. */
 struct walk {
-	struct slice pattern; /* empty: every key */
+	/* Of this run only. */
+	struct call *call;
+	struct slice pattern;
+	uint64_t visited;
+
 	bool has_pattern;
-	uint64_t left; /* keys that may still be looked at */
-	bool more;     /* it ended for `left` or for the size */
+	uint64_t sought; /* a forgotten cursor whose key is being looked for */
+	uint64_t left;	 /* keys that may still be looked at */
+	bool more;	 /* it ended for `left` or for the size */
+	bool matching;	 /* `last` is, as far as `glob` says */
+	struct glob glob;
 	size_t count;
 	struct buf found; /* the keys, as bulk strings */
-	struct buf last;  /* of a full page: the last key looked at */
-	bool is_page;	  /* of SCAN: another one may follow */
+	struct buf last;  /* the last key looked at */
 };
 
-static bool take(void *arg, struct slice key)
+static void walk_release(void *state)
 {
-	struct walk *w = arg;
+	struct walk *w = state;
 
-	if (w->left == 0 || w->found.len > CALL_REPLY_MAX) {
-		w->more = true;
-		return false;
-	}
-	w->left--;
-	if (!w->has_pattern || glob_match(w->pattern, key, false)) {
-		resp_bulk(&w->found, key);
-		w->count++;
-	}
-	if (w->is_page && (w->left == 0 || w->found.len > CALL_REPLY_MAX)) {
-		w->left = 0;
-		buf_append_slice(&w->last, key);
-	}
-	return !buf_failed(&w->found);
-}
-
-/* Goes through the keys behind `after` that the pattern can match; false: the
- * call has failed. */
-static bool walk(struct call *c, struct walk *w, struct slice after)
-{
-	bool exact = false;
-	struct range range = {0};
-	int r;
-
-	if (w->has_pattern)
-		range.prefix = glob_prefix(w->pattern, &exact);
-	r = txn_scan(c->txn, &range, after, take, w);
-	if (r == 0 && (buf_failed(&w->found) || buf_failed(&w->last)))
-		r = err_set(KV_ENOMEM, "out of memory for a scan");
-	return call_done(c, r);
-}
-
-static void walk_release(struct walk *w)
-{
 	buf_release(&w->found);
 	buf_release(&w->last);
 }
 
+/* Moves on to the key; false: not in this run. */
+static bool visit(struct walk *w, struct slice key)
+{
+	struct txn *t = w->call->txn;
+
+	if (txn_step_is_over(t)) {
+		(void)txn_pause(t);
+		return false;
+	}
+	txn_charge(t, key.len);
+	w->visited++;
+	buf_clear(&w->last);
+	buf_append_slice(&w->last, key);
+	return !buf_failed(&w->last);
+}
+
+static bool look_at(void *arg, struct slice key)
+{
+	struct walk *w = arg;
+
+	if (!visit(w, key))
+		return false;
+	if (number_of(key) == w->sought)
+		w->sought = 0;
+	return w->sought != 0;
+}
+
+/* Adds the last key if it matches; false: not in this run. */
+static bool match(struct walk *w)
+{
+	struct txn *t = w->call->txn;
+	enum glob_result result = GLOB_YES;
+	uint64_t cost = 0;
+
+	if (w->has_pattern)
+		result = glob_step(
+			&w->glob, w->pattern, buf_slice(&w->last), false, &cost,
+			txn_may_suspend(t) ? PROGRESS_STEP * GLOB_UNIT
+					   : UINT64_MAX);
+	t->work += cost / GLOB_UNIT;
+	w->matching = result == GLOB_UNFINISHED;
+	if (w->matching) {
+		(void)txn_pause(t);
+		return false;
+	}
+	w->glob = (struct glob){0};
+	if (result == GLOB_YES) {
+		resp_bulk(&w->found, buf_slice(&w->last));
+		w->count++;
+	}
+	return !buf_failed(&w->found);
+}
+
+static bool take(void *arg, struct slice key)
+{
+	struct walk *w = arg;
+	struct call reply = {.conn = w->call->conn, .out = &w->found};
+
+	w->more = w->left == 0 || !call_has_room(&reply, 0);
+	if (w->more || !visit(w, key))
+		return false;
+	w->left--;
+	return match(w);
+}
+
+static int scan_on(struct walk *w, const struct range *range, txn_scan_fn *fn)
+{
+	struct txn *t = w->call->txn;
+	struct slice after = txn_copy(t, buf_slice(&w->last));
+
+	return t->failed != 0 ? t->failed : txn_scan(t, range, after, fn, w);
+}
+
+/* Goes through the keys after `last` that the pattern can match. False: the
+ * call has paused or failed. */
+static bool walk(struct call *c, struct walk *w, struct slice pattern)
+{
+	static const struct range all;
+	struct range range = {0};
+	bool exact;
+	int r = 0;
+
+	w->call = c;
+	w->pattern = pattern;
+	w->visited = 0;
+	if (w->has_pattern)
+		range.prefix = glob_prefix(
+			slice_of(pattern.data, MIN(pattern.len, KV_KEY_MAX)),
+			&exact);
+	if (w->sought != 0)
+		r = scan_on(w, &all, look_at);
+	if (r == 0 && w->sought == 0 && (!w->matching || match(w)))
+		r = scan_on(w, &range, take);
+	if (buf_failed(&w->found) || buf_failed(&w->last)) {
+		c->txn->paused = false;
+		r = c->txn->failed = txn_no_memory();
+	}
+	if (txn_suspend(c->txn,
+			&(struct suspension){
+				w, sizeof(*w), walk_release, w->found.len,
+				w->sought != 0 ? &all : &range, w->visited}))
+		*w = (struct walk){0};
+	return call_done(c, r) && c->txn->failed == 0 && !c->txn->paused;
+}
+
 void cmd_keys(struct call *c)
 {
-	struct walk w = {
-		.pattern = c->argv[1],
-		.has_pattern = true,
-		.left = UINT64_MAX,
-	};
+	struct walk w = {.has_pattern = true, .left = UINT64_MAX};
 
-	if (walk(c, &w, slice_of(NULL, 0))) {
+	(void)txn_resume(c->txn, &w, sizeof(w));
+	if (walk(c, &w, c->argv[1])) {
 		if (w.more) {
 			resp_error(c->out,
 				   "ERR the keys are over the reply limit of "
 				   "%zu bytes; use SCAN",
-				   CALL_REPLY_MAX);
+				   call_reply_max(c));
 		} else {
 			resp_array(c->out, w.count);
-			buf_append_slice(c->out, buf_slice(&w.found));
+			call_append_part(c, &w.found);
 		}
 	}
 	walk_release(&w);
@@ -289,14 +329,25 @@ static void reply_page(struct call *c, struct walk *w, bool hide)
 	resp_bulk(c->out, buf_slice(&digits));
 	resp_array(c->out, hide ? 0 : w->count);
 	if (!hide)
-		buf_append_slice(c->out, buf_slice(&w->found));
+		call_append_part(c, &w->found);
 	c->out->failed |= buf_failed(&digits);
 	buf_release(&digits);
 }
 
+static void begin_page(struct call *c, struct walk *w, const struct options *o,
+		       uint64_t number)
+{
+	const struct cursor *cur = find(c->conn->shared->cursors, number);
+
+	*w = (struct walk){.has_pattern = o->has_pattern, .left = o->count};
+	if (cur != NULL)
+		buf_append(&w->last, cur->key, cur->len);
+	else
+		w->sought = number;
+}
+
 void cmd_scan(struct call *c)
 {
-	struct buf after = {0};
 	struct options o;
 	struct walk w;
 	uint64_t number;
@@ -307,15 +358,15 @@ void cmd_scan(struct call *c)
 	}
 	if (!read_options(c, &o))
 		return;
-	w = (struct walk){
-		.pattern = o.pattern,
-		.has_pattern = o.has_pattern,
-		.left = o.count,
-		.is_page = true,
-	};
-	if (number == 0 || resume(c, number, &after))
-		if (walk(c, &w, buf_slice(&after)))
+	if (!txn_resume(c->txn, &w, sizeof(w)))
+		begin_page(c, &w, &o, number);
+	if (walk(c, &w, o.pattern)) {
+		if (w.sought == 0)
 			reply_page(c, &w, o.no_such_type);
+		else
+			resp_error(c->out, "ERR invalid cursor: the scan's "
+					   "last key no longer exists; restart "
+					   "the scan with cursor 0");
+	}
 	walk_release(&w);
-	buf_release(&after);
 }

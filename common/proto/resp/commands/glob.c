@@ -72,32 +72,41 @@ static bool match_one(struct slice p, char c, bool ignore_case, size_t *used)
 	return fold(p.data[*used - 1], ignore_case) == fold(c, ignore_case);
 }
 
-bool glob_match(struct slice pattern, struct slice text, bool ignore_case)
+enum glob_result glob_step(struct glob *g, struct slice pattern,
+			   struct slice text, bool ignore_case, uint64_t *cost,
+			   uint64_t max)
 {
-	size_t p = 0, t = 0, star_p = 0, star_t = 0, used;
-	bool star = false;
+	for (size_t used; *cost < max; *cost += used) {
+		struct slice rest =
+			slice_of(pattern.data + g->p, pattern.len - g->p);
 
-	while (t < text.len) {
-		struct slice rest = slice_of(pattern.data + p, pattern.len - p);
-
+		used = 1;
 		if (rest.len != 0 && rest.data[0] == '*') {
-			star = true;
-			star_p = ++p;
-			star_t = t;
-		} else if (rest.len != 0 &&
-			   match_one(rest, text.data[t], ignore_case, &used)) {
-			p += used;
-			t++;
-		} else if (star) {
-			p = star_p;
-			t = ++star_t;
+			g->star = true;
+			g->star_p = ++g->p;
+			g->star_t = g->t;
+		} else if (g->t == text.len) {
+			return rest.len == 0 ? GLOB_YES : GLOB_NO;
+		} else if (rest.len == 0 && g->star && g->star_p == g->p) {
+			return GLOB_YES; /* the last star takes the rest */
+		} else if (rest.len != 0 && match_one(rest, text.data[g->t],
+						      ignore_case, &used)) {
+			g->p += used;
+			g->t++;
+		} else if (g->star) {
+			g->p = g->star_p;
+			g->t = ++g->star_t;
 		} else {
-			return false;
+			return GLOB_NO;
 		}
 	}
-	while (p < pattern.len && pattern.data[p] == '*')
-		p++;
-	return p == pattern.len;
+	return GLOB_UNFINISHED;
+}
+
+bool glob_match(struct slice pattern, struct slice text, bool ignore_case)
+{
+	return glob_step(&(struct glob){0}, pattern, text, ignore_case,
+			 &(uint64_t){0}, UINT64_MAX) == GLOB_YES;
 }
 
 struct slice glob_prefix(struct slice pattern, bool *exact)
