@@ -2,10 +2,13 @@
  * A store that is only ever opened on demand compacts itself, and is scanned,
  * counted and pruned without loading its keys.
  */
+#include "base/random.h"
 #include "check/simfs/simfs.h"
 #include "store/store_internal.h"
 #include "store_ask.h"
 #include "test.h"
+
+#include <errno.h>
 
 #define SEGMENT_MIN 8192u
 #define SEGMENT_MAX ((uint64_t)64 * SEGMENT_MIN)
@@ -138,6 +141,85 @@ static void a_program_that_keeps_writing_compacts_before_it_ends(void)
 	leave();
 }
 
+/* Keys 0 to 11 in a segment each; then the even ones are deleted, and key 1 is
+ * overwritten. Nothing has been compacted. */
+static void leave_garbage(void)
+{
+	char name[16];
+
+	begin();
+	open_as(WRITER);
+	for (unsigned i = 0; i < 12; i++)
+		CHECK_INT(set(name_of(i, name), large_value(i)), 0);
+	for (unsigned i = 0; i < 12; i += 2)
+		CHECK_INT(del(name_of(i, name)), 1);
+	CHECK_INT(set(name_of(1, name), large_value(100)), 0);
+	CHECK_INT(store_close(s), 0);
+}
+
+static void check_survivors(void)
+{
+	char name[16];
+
+	for (unsigned i = 0; i < 12; i++)
+		CHECK(i % 2 == 0 ? missing(name_of(i, name))
+				 : has(name_of(i, name),
+				       large_value(i == 1 ? 100 : i)));
+}
+
+static unsigned choose_at_random(void *state, const struct simfs_piece *piece)
+{
+	return (unsigned)random_below(state, piece->versions);
+}
+
+/* False: maintenance ended before the fault. */
+static bool maintain_with(const struct simfs *start, struct simfs_fault fault)
+{
+	struct simfs *used = sim = simfs_clone(start);
+	uint64_t state = fault.nth;
+	bool fired;
+
+	open_as(WRITER);
+	simfs_inject(sim, &fault);
+	(void)!store_maintain(s);
+	fired = simfs_fired(sim) != 0;
+	CHECK(fired || s->stats.released_segments >= 8);
+	simfs_clear_faults(sim);
+	if (fault.kind == SIMFS_FAIL)
+		check_survivors();
+	(void)store_close(s);
+	for (unsigned i = 0; i < 4; i++) {
+		sim = simfs_power_cycle(used, choose_at_random, &state);
+		open_as(i % 2 == 0 ? SERVER : READER);
+		check_survivors();
+		CHECK_INT(store_close(s), 0);
+		simfs_free(sim);
+	}
+	simfs_free(used);
+	sim = NULL;
+	return fired;
+}
+
+static void compaction_survives_a_power_cut_or_failure_at_any_operation(void)
+{
+	static const struct simfs_fault faults[] = {
+		{.kind = SIMFS_CUT, .only = SIMFS_CHANGES},
+		{.kind = SIMFS_FAIL, .error = EIO},
+		{.kind = SIMFS_FAIL, .error = EMFILE},
+	};
+	struct simfs *start;
+
+	leave_garbage();
+	start = sim;
+	for (size_t i = 0; i < sizeof(faults) / sizeof(*faults); i++) {
+		struct simfs_fault fault = faults[i];
+
+		for (fault.nth = 1; maintain_with(start, fault);)
+			fault.nth++;
+	}
+	simfs_free(start);
+}
+
 #define KEYS 120000u
 #define BATCH 2000u
 
@@ -258,6 +340,7 @@ static void deleting_a_prefix_loads_no_keys_and_frees_the_space(void)
 TEST_MAIN(T(overwriting_a_large_value_leaves_little_garbage),
 	  T(many_large_values_are_merged_and_reclaimed),
 	  T(a_program_that_keeps_writing_compacts_before_it_ends),
+	  T(compaction_survives_a_power_cut_or_failure_at_any_operation),
 	  T(a_dump_loads_no_keys_and_prefetches_its_values),
 	  T(deleting_many_keys_loads_only_those),
 	  T(deleting_a_prefix_loads_no_keys_and_frees_the_space))
