@@ -98,9 +98,10 @@ static int store_learn(struct store *s, struct segment *seg,
 	store_account(s, l, true);
 	if (s->demand != NULL)
 		s->demand->learned += location_size(l);
-	return location_has_ttl(l)
-		       ? keydir_expiry_put(&s->keys, e->key, e->expires_ms)
-		       : 0;
+	if (!location_has_ttl(l))
+		return 0;
+	return in_order ? store_load_expiry(s, e->key, e->expires_ms)
+			: keydir_expiry_put(&s->keys, e->key, e->expires_ms);
 }
 
 int store_build_index(struct store *s)
@@ -128,7 +129,7 @@ int store_build_index(struct store *s)
 			r = store_limit_load(s);
 	}
 	if (r == 0)
-		r = store_check_fit(s);
+		r = store_finish_load(s);
 	if (r == 0 && (index_load_end(s->keys.index) != 0 ||
 		       index_load_end(s->keys.system) != 0))
 		r = err_set(KV_ENOMEM, "out of memory for the index");
