@@ -227,23 +227,3 @@ int reclaim_all(struct store *s)
 		history_clear(&s->history);
 	return r;
 }
-
-size_t store_history_memory(const struct store *s)
-{
-	const struct view *v;
-	size_t bytes = 0;
-
-	LIST_FOREACH (v, &s->history.views, next)
-		bytes += v->before != NULL ? index_memory(v->before) : 0;
-	return bytes;
-}
-
-void store_shed_history(struct store *s)
-{
-	struct deleted_range *range;
-
-	snapshots_drop_large(s);
-	TAILQ_FOREACH (range, &s->history.ranges, next)
-		if (range->state == RANGE_KEPT && !views_need(s, range))
-			range->state = RANGE_FREEING;
-}

@@ -82,9 +82,8 @@ const struct snapshot_page *snapshot_page(struct snapshot *snap, uint64_t n);
 uint64_t snapshot_add_page(struct snapshot *snap, struct slice after,
 			   uint64_t count);
 
-/* End all; the idle ones; those that hold much memory. */
+/* End all; the idle ones. */
 void snapshots_drop(struct store *s);
 void snapshots_expire(struct store *s);
-void snapshots_drop_large(struct store *s);
 
 #endif

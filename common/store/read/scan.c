@@ -85,7 +85,7 @@ void store_hang_up(struct store *s, uint64_t stream)
 	}
 }
 
-void snapshots_drop_large(struct store *s)
+static void drop_large(struct store *s)
 {
 	for (int i = 0; s->snapshots != NULL && i < SNAPSHOTS; i++) {
 		struct snapshot *snap = &s->snapshots->all[i];
@@ -207,4 +207,24 @@ uint64_t snapshot_add_page(struct snapshot *snap, struct slice after,
 	page->count = count;
 	page->number = snap->npages++;
 	return page->number;
+}
+
+size_t store_history_memory(const struct store *s)
+{
+	const struct view *v;
+	size_t bytes = 0;
+
+	LIST_FOREACH (v, &s->history.views, next)
+		bytes += v->before != NULL ? index_memory(v->before) : 0;
+	return bytes;
+}
+
+void store_shed_history(struct store *s)
+{
+	struct deleted_range *range;
+
+	drop_large(s);
+	TAILQ_FOREACH (range, &s->history.ranges, next)
+		if (range->state == RANGE_KEPT && !views_need(s, range))
+			range->state = RANGE_FREEING;
 }
