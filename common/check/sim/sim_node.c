@@ -194,8 +194,14 @@ void sim_do_task(struct sim_node *n)
 	replica_tick(n->replica, sim_node_ms(n));
 	(void)store_expire(n->store, EXPIRE_MAX);
 	task = store_task_begin(n->store);
+	/* A server tries again as soon as the long entry is applied. */
+	if (store_is_in_steps(n->store))
+		n->task_us = n->net->now_us + STEP_MAX_US / 4;
 	if (task == NULL)
 		return;
+	/* Each prefix delete takes several tasks, before any compaction. */
+	if (n->net->options.step != 0)
+		n->task_us = n->net->now_us + TASK_US / 20;
 	store_task_run(task);
 	(void)!store_task_end(n->store, task);
 }

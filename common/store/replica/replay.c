@@ -138,9 +138,11 @@ static void verify_some(struct store *s)
 static int begin_steps(struct store *s, const struct log_entry *e, uint32_t n)
 {
 	struct replay *x = calloc(1, sizeof(*x));
-	int r = x != NULL ? log_reserve_undo(s->log, n)
-			  : err_set(KV_ENOMEM, "out of memory for a write");
+	int r;
 
+	if (x == NULL)
+		return err_set(KV_ENOMEM, "out of memory for a write");
+	r = log_reserve_undo(s->log, n);
 	if (r == 0)
 		r = hidden_init(&x->steps.hidden, e->seg, e->at, n,
 				s->commit.applied + 1, log_undo(s->log));
