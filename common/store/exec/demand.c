@@ -128,11 +128,11 @@ int store_build_index(struct store *s)
 		if (r == 0)
 			r = store_limit_load(s);
 	}
-	if (r == 0)
-		r = store_finish_load(s);
 	if (r == 0 && (index_load_end(s->keys.index) != 0 ||
 		       index_load_end(s->keys.system) != 0))
 		r = err_set(KV_ENOMEM, "out of memory for the index");
+	if (r == 0)
+		r = store_finish_load(s);
 	if (merge_newest(&m) > s->commit.version)
 		s->commit.version = merge_newest(&m);
 	merge_end(&m);
