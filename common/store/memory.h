@@ -14,6 +14,7 @@
 
 struct memory_state {
 	uint64_t most_keys; /* high-water mark of the number of keys */
+	size_t credit;	    /* bytes of writes that need no closer look */
 	size_t spilled;	    /* emptied while loading; see load.h */
 };
 

@@ -17,6 +17,10 @@
 #define ENTRY_BYTES 24u
 #define ITEM_BYTES 64u
 
+/* Below half the limit, it is enough to measure once in so many bytes written.
+ */
+#define CREDIT_BYTES ((size_t)64 << 10)
+
 static size_t keys_memory(const struct store *s)
 {
 	return index_memory(s->keys.index) + index_memory(s->keys.system);
@@ -160,16 +164,17 @@ static void note_keys(struct store *s, size_t used)
 		s->limit.most_keys = keys;
 }
 
-int store_admit(struct store *s, const struct change *changes, size_t n)
+__attribute__((noinline)) static int admit_slow(struct store *s,
+						const struct change *changes,
+						size_t n)
 {
 	struct memory_budget *m = s->options.memory;
 	size_t used, most = 0, record = 0;
 	int r = 0;
 
-	if (m == NULL)
-		return 0;
 	used = keydir_memory_used(&s->keys);
 	note_keys(s, used);
+	s->limit.credit = used < m->limit / 2 ? CREDIT_BYTES : 0;
 	for (const struct change *c = changes; c != changes + n; c++) {
 		if (c->kind != CHANGE_SET)
 			continue;
@@ -184,6 +189,21 @@ int store_admit(struct store *s, const struct change *changes, size_t n)
 	     atomic_load_explicit(&m->exceeded, memory_order_relaxed)))
 		r = admit_growth(s, changes, n);
 	return r;
+}
+
+int store_admit(struct store *s, const struct change *changes, size_t n)
+{
+	struct memory_budget *m = s->options.memory;
+	size_t bytes;
+
+	if (m == NULL || n == 0)
+		return 0;
+	bytes = changes->key.len + changes->value.len + ITEM_BYTES;
+	if (n != 1 || bytes > s->limit.credit ||
+	    atomic_load_explicit(&m->exceeded, memory_order_relaxed))
+		return admit_slow(s, changes, n);
+	s->limit.credit -= bytes;
+	return 0;
 }
 
 bool store_refuses_keys(struct store *s)
