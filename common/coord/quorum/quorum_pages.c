@@ -253,6 +253,13 @@ void quorum_page_asked(struct quorum *q, unsigned from, uint64_t id,
 
 /* ---- all parts together ---- */
 
+static bool can_decide(const struct quorum *q, const struct pages *p,
+		       unsigned members)
+{
+	return p->goal.is_local ? (members >> q->group.self & 1) != 0
+				: quorum_is_majority(&q->group, members);
+}
+
 struct cursor {
 	struct slice rest;
 	struct change at;
@@ -302,7 +309,7 @@ static bool is_past(const struct merging *m, uint64_t expires_ms)
 		past |= (unsigned)((m->p->from >> i & 1) != 0 &&
 				   m->p->parts[i].wall_ms >= expires_ms)
 			<< i;
-	return quorum_is_majority(&m->q->group, past);
+	return can_decide(m->q, m->p, past);
 }
 
 /* The newest item of the next key, or a damaged one if those who can read it
@@ -340,7 +347,7 @@ static bool next_key(struct merging *m, struct change *newest)
 		advance(c);
 	}
 	if (m->damaged != 0 &&
-	    !quorum_is_majority(&m->q->group, m->p->from & ~m->damaged))
+	    !can_decide(m->q, m->p, m->p->from & ~m->damaged))
 		*newest = lost;
 	return any;
 }
@@ -364,8 +371,7 @@ static bool merge(struct quorum *q, struct quorum_op *op)
 	while (next_key(&m, &c)) {
 		if (more && order(p, c.key, end) > 0)
 			break;
-		if (c.tag == STORE_TAG_LOST &&
-		    quorum_is_majority(&q->group, ~m.damaged)) {
+		if (c.tag == STORE_TAG_LOST && can_decide(q, p, ~m.damaged)) {
 			p->items.len = before;
 			return false;
 		}
@@ -459,7 +465,7 @@ static void end_page(struct quorum *q, struct quorum_op *op)
 
 static void check_page(struct quorum *q, struct quorum_op *op)
 {
-	if (quorum_is_majority(&q->group, op->pages->from) && merge(q, op))
+	if (can_decide(q, op->pages, op->pages->from) && merge(q, op))
 		end_page(q, op);
 }
 
@@ -480,7 +486,7 @@ static void ask_for_page(struct quorum *q, struct quorum_op *op)
 	op->sent_ms = q->now;
 	if (!quorum_counts(q))
 		return; /* it is asked again in time */
-	part.flags = flags_of(op);
+	part.flags = flags_of(op) | (p->goal.is_local ? PAGE_DAMAGED : 0u);
 	if (!(p->from >> q->group.self & 1)) {
 		part.out = &p->parts[q->group.self].items;
 		buf_release(part.out);
@@ -488,7 +494,7 @@ static void ask_for_page(struct quorum *q, struct quorum_op *op)
 			take_part(p, q->group.self,
 				  q->events.wall_ms(q->events.arg), part.more);
 	}
-	for (unsigned i = 0; i < q->group.members.n; i++)
+	for (unsigned i = 0; i < q->group.members.n && !p->goal.is_local; i++)
 		if (i != q->group.self && (q->group.voters & ~p->from) >> i & 1)
 			put_page(op, quorum_to(q, i, 0));
 	check_page(q, op);
@@ -581,7 +587,7 @@ void quorum_tick_pages(struct quorum *q)
 			continue;
 		/* A majority could not decide a damaged key, which may have
 		 * healed since. Otherwise late answers still count. */
-		if (quorum_is_majority(&q->group, op->pages->from))
+		if (can_decide(q, op->pages, op->pages->from))
 			begin_page(q, op);
 		else
 			ask_for_page(q, op);

@@ -28,7 +28,8 @@ struct page_goal {
 	unsigned pages; /* or this many; the range then ends early. 0: any */
 	bool counts;	/* how many keys, and not which */
 	bool values;
-	bool deletes; /* it fails if the goal is reached before the end */
+	bool is_local; /* a stale read: this node alone decides */
+	bool deletes;  /* it fails if the goal is reached before the end */
 };
 
 struct pages {

@@ -515,6 +515,11 @@ static void read_keys(struct quorum *q, struct quorum_op *op,
 		quorum_move(q, op, OP_IS_NEW);
 }
 
+static bool is_stale(const struct request *req)
+{
+	return req->stale_ok && request_traits(req)->reads_only;
+}
+
 /* A scan over many tombstones replies after this many pages, with a cursor. */
 #define SCAN_PAGES 256u
 
@@ -524,7 +529,9 @@ static struct page_goal goal_of(const struct quorum *q,
 				const struct request *req,
 				const struct quorum_txn *x)
 {
-	struct page_goal goal = {.keys = UINT64_MAX, .bytes = SIZE_MAX};
+	struct page_goal goal = {.keys = UINT64_MAX,
+				 .bytes = SIZE_MAX,
+				 .is_local = is_stale(req)};
 
 	if (x->lacks == LACKS_COUNT) {
 		goal.counts = true;
@@ -619,6 +626,10 @@ static void run(struct quorum *q, struct quorum_op *op,
 	txn_end(&x.txn);
 	if (r != 0)
 		request_fail(req, &reply, r);
+	if (is_stale(req)) {
+		reply.stale = true;
+		reply.lag_ms = UINT64_MAX;
+	}
 	if (reply.unfinished && fn != NULL && req->op == OP_COMMAND &&
 	    !req->call->again)
 		refuse(req, fn, arg, KV_EUSAGE,
@@ -647,6 +658,8 @@ void quorum_resume(struct quorum *q, struct quorum_op *op)
 }
 
 /* ---- requests come in ---- */
+
+#define TOMBSTONES_FEW 8192u
 
 static void answer_here(struct quorum *q, const struct request *req,
 			coord_reply_fn *fn, void *arg)
@@ -693,6 +706,23 @@ static void start(struct quorum *q, const struct request *req,
 		run(q, NULL, req, fn, arg);
 }
 
+/* The store would pass any number of tombstones in one iteration; pages bound
+ * that. It counts all keys without a walk. */
+static bool needs_pages(const struct quorum *q, const struct request *req)
+{
+	const struct range *r = &req->range;
+
+	if (!quorum_counts(q) ||
+	    store_register_deleted(q->store) <= TOMBSTONES_FEW)
+		return false;
+	if (req->op == OP_COUNT)
+		return req->rights != NULL ||
+		       r->prefix.len + r->from.len + r->to.len != 0;
+	/* A scan that has a snapshot continues in it. */
+	return req->op == OP_SCAN &&
+	       (req->cursor.len == 0 || req->cursor.data[0] != 's');
+}
+
 void quorum_submit(struct coord *c, const struct request *req,
 		   coord_reply_fn *fn, void *arg)
 {
@@ -705,7 +735,7 @@ void quorum_submit(struct coord *c, const struct request *req,
 		coord_submit(&primary_replica(q->group.primary)->coord, req, fn,
 			     arg);
 	else if (traits->local || req->spreads ||
-		 (req->stale_ok && traits->reads_only))
+		 (is_stale(req) && !needs_pages(q, req)))
 		answer_here(q, req, fn, arg);
 	else if (primary_is_lost(q->group.primary))
 		refuse(req, fn, arg, KV_EUNAVAILABLE,

@@ -362,6 +362,25 @@ static void a_scan_over_very_many_tombstones_replies_with_a_cursor(void)
 	finish();
 }
 
+static void a_stale_count_crosses_tombstones_a_page_at_a_time(void)
+{
+	struct watch w;
+
+	begin_masterless(3);
+	sim_crash(net, 2, SIM_KILL);
+	sim_crash(net, 3, SIM_KILL);
+	plant(0, 9000, tombstone);
+	plant(9000, 9010, live);
+	w = run_watched((struct request){.op = OP_COUNT,
+					 .range.prefix = slice_str("k"),
+					 .stale_ok = true});
+	CHECK_INT(w.op->code, 0);
+	CHECK_INT(w.op->count, 10);
+	CHECK(strstr(w.op->text.data, "\"stale\":true") != NULL);
+	CHECK(w.position > 8900 && w.most <= 2 * PAGE_KEYS);
+	finish();
+}
+
 /* What a server's hub does with its threads. */
 static bool fetch_until_done(struct sim_net *n, void *arg)
 {
@@ -452,7 +471,8 @@ static void cold_items_are_fetched_before_they_are_read(void)
 			run_cold(node, &requests[i]);
 }
 
-TEST_MAIN(T(a_scan_over_very_many_tombstones_replies_with_a_cursor),
+TEST_MAIN(T(a_stale_count_crosses_tombstones_a_page_at_a_time),
+	  T(a_scan_over_very_many_tombstones_replies_with_a_cursor),
 	  T(a_cold_key_holds_up_no_other),
 	  T(cold_items_are_fetched_before_they_are_read),
 	  T(a_count_that_advances_does_not_time_out),
