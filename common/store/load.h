@@ -23,6 +23,5 @@ MUST_CHECK int store_limit_load(struct store *s);
 /* After the last: builds the expiry index, or says how much memory is needed.
  */
 MUST_CHECK int store_finish_load(struct store *s);
-#define store_check_fit store_finish_load
 
 #endif

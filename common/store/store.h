@@ -62,7 +62,7 @@ struct store_options {
 	bool unlocked; /* read_only, beside a writer: store_check() only */
 	bool create;   /* make the directory and an empty store */
 	/* For a few requests, each on disk before the next one: opening does
-	 * not read what is stored. Nothing is compacted then. */
+	 * not read what is stored. Only store_maintain() compacts then. */
 	bool on_demand;
 	/* The log is replicated: see store_log.h. Which of the two a store is
 	 * never changes. */

@@ -23,13 +23,13 @@ key() {
 	long_keys "$1" "$1" | cut -f 1
 }
 
-# fill [OPTION...] - writes keys until not even one more is accepted.
+# fill - writes keys until not even one more is accepted.
 fill() {
 	local chunk
 
 	for chunk in 500 20 1; do
 		long_keys "$(kv-get --count --prefix k)" 40000 >records
-		run -74 kv-set --timeout 600 --bulk --chunk "$chunk" "$@" <records
+		run -74 kv-set --timeout 600 --bulk --chunk "$chunk" <records
 		assert_output --partial 'raise --max-memory'
 	done
 	filled=$(kv-get --count --prefix k)
@@ -111,20 +111,6 @@ holds_less_than() {
 	run -74 kv-set --bulk --chunk 2000 <records
 	sed -n '1~100p' records | head -n 500 | sed 's/\t.*//; s/^/DEL /' | cli >/dev/null
 	tail -n 500 records | kv-set --bulk
-}
-
-@test "a store filled with expiring keys restarts in no more memory" {
-	start_server --max-memory 16M --search none
-	# Each chunk has its own expiry time, and keys from all over the range.
-	awk 'BEGIN { for (i = 0; i < 300000; i++)
-		printf "%080d\tv\n", i * 7919 % 1000003 }' >records
-	run -74 kv-set --bulk --chunk 2000 --ttl 9000 <records
-	assert_output --partial 'raise --max-memory'
-	before=$(server_info memory_expiries_bytes)
-	filled=$(server_info keys)
-	restart_server --max-memory 16M --search none
-	is keys_with_ttl "$filled"
-	[ "$(server_info memory_expiries_bytes)" -le "$before" ]
 }
 
 @test "a store that cannot fit says what it needs, and can be dumped and pruned" {

@@ -35,7 +35,7 @@ static void fresh(void)
 {
 	now = 1000;
 	memory_budget_init(&budget, MEMORY_LIMIT_MIN);
-	disk = simfs_new(0);
+	disk = simfs_new((size_t)16 << 20);
 	CHECK(disk != NULL);
 	open_store();
 }
@@ -94,6 +94,33 @@ static void each_key_keeps_its_expiry_time_when_loaded(void)
 	finish();
 }
 
+/* Each hundred shares an expiry time, and has keys from all over the range. */
+static void a_store_filled_with_expiring_keys_opens_in_no_more_memory(void)
+{
+	char key[64];
+	size_t before;
+	unsigned n = 0;
+
+	fresh();
+	for (int r = 0; r == 0; n += r == 0) {
+		CHECK(n < 1000003);
+		CHECK(snprintf(key, sizeof(key), "%049llu",
+			       n * 7919ull % 1000003) > 0);
+		r = set_ttl(key, slice_str("v"), 5000 + n / 100);
+		CHECK(r == 0 || r == KV_ENOMEM);
+		if (n % 10000 == 0)
+			CHECK_INT(store_maintain(s), 0);
+	}
+	before = memory_get(&budget, MEMORY_EXPIRIES);
+	CHECK_INT(store_close(s), 0);
+	open_store();
+	CHECK_INT(count_all(), n);
+	store_report_memory(s);
+	CHECK(memory_get(&budget, MEMORY_EXPIRIES) <= before);
+	finish();
+}
+
 TEST_MAIN(T(other_uses_hold_back_new_keys_only_while_they_last),
 	  T(the_search_index_does_not_displace_keys),
-	  T(each_key_keeps_its_expiry_time_when_loaded))
+	  T(each_key_keeps_its_expiry_time_when_loaded),
+	  T(a_store_filled_with_expiring_keys_opens_in_no_more_memory))
