@@ -226,7 +226,7 @@ int op_scan(struct txn *t, const struct request *req, struct reply *reply)
 		.max = req->reply_max != 0 ? req->reply_max : REPLY_MAX_DEFAULT,
 	};
 
-	reply->keys_only = req->range.keys_only;
+	reply->keys_only = t->keys_only = req->range.keys_only;
 	return req->cursor.len != 0 && req->cursor.data[0] == 's' &&
 			       t->ops->snapshot != NULL
 		       ? scan_snapshot(&p)

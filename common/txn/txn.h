@@ -142,6 +142,7 @@ struct txn {
 	bool paused; /* see txn_pause() */
 	/* It has several operations, so none of them can save its state. */
 	bool indivisible;
+	bool keys_only;		     /* txn_here() may leave the value out */
 	bool resumable;		     /* its operation has called txn_resume() */
 	struct progress *progress;   /* set by the back end; may be NULL */
 	uint64_t work;		     /* of this run: see PROGRESS_STEP */

@@ -389,8 +389,8 @@ static void submit(struct session *s, struct feed *feed)
 	req->progress = hub->coord->ops->pauses ? &s->pipeline.progress : NULL;
 	req->source.stream =
 		s->id << STREAM_BITS | req->source.stream % (1u << STREAM_BITS);
-	s->pipeline.scanned |= !request_traits(req)->looks_up &&
-			       request_traits(req)->reads_only;
+	if (request_traits(req)->reads_only && !request_traits(req)->looks_up)
+		s->pipeline.scanned = true;
 	if (coord_answer(hub->coord, req, &reply)) {
 		if (!has_to_repeat(s, req, &reply)) {
 			slot = answer(s, feed, &reply);

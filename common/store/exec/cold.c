@@ -13,6 +13,7 @@
 
 #define SAMPLE 61 /* a prime, so as not to be in phase with a workload */
 #define HITS_MAX 16384u
+#define HITS_AT_START 1024u
 
 /* Pages may be evicted again, or be unreadable. After this many fetches the
  * request blocks. */
@@ -50,8 +51,10 @@ static bool fetches(struct store_txn *x, location l)
 
 static void count_check(struct fetcher *f)
 {
-	f->skip = f->hits < HITS_MAX ? 0 : SAMPLE - 1;
-	f->hits += f->hits < HITS_MAX;
+	bool watches = f->hits < (f->missed ? HITS_MAX : HITS_AT_START);
+
+	f->skip = watches ? 0 : SAMPLE - 1;
+	f->hits += watches;
 }
 
 bool cold_check(struct store_txn *x, location l)

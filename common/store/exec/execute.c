@@ -51,10 +51,11 @@ static void look_ahead(struct store_txn *x, const struct request *req)
 	struct store *s = x->s;
 
 	x->txn.progress = p;
-	if (p != NULL && p->fetch != NULL)
+	if (p != NULL && p->paused) {
 		fetch_drop(p);
-	if (p != NULL && p->snapshot != 0)
-		frozen_resume(x);
+		if (p->snapshot != 0)
+			frozen_resume(x);
+	}
 	if (p != NULL && p->spent >= PROGRESS_TURN &&
 	    request_traits(req)->reads_only && !request_traits(req)->local &&
 	    !request_traits(req)->looks_up) {
@@ -195,10 +196,10 @@ void store_execute(struct store *s, const struct request *req,
 		  s->commit.version + 1);
 	x.s = s;
 	x.reply = reply;
+	x.stream = req->source.stream;
 	x.backlog_ms = 0;
 	x.met = NULL;
 	x.frozen = NULL;
-	x.stream = req->source.stream;
 	x.first_cold = 0;
 	x.stops_at_miss = false;
 	if (r == 0)

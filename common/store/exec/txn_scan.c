@@ -67,12 +67,41 @@ static void stand_in(struct txn *t, location l, struct item *item)
 	};
 }
 
+/* A lookup in a segment's index counts as this many residency checks, because
+ * it may wait for the disk. */
+#define INDEX_CHECKS 16u
+
+/* An item without its value, from its segment's index. Only for a large one:
+ * the header of a small one is in the same page as the value. */
+static bool item_from_index(struct store_txn *x, struct item *item)
+{
+	const struct segment *seg = store_segment(x->s, x->here);
+	struct txn_cursor *c = &x->txn.cursor;
+	struct index_entry e;
+
+	if (location_size(x->here) < COLD_LARGE || seg->index == NULL ||
+	    seg->damaged || seg->doubted ||
+	    segment_index_find(seg->index, c->key, &e) != 1 ||
+	    e.offset != location_offset(x->here))
+		return false;
+	c->checked += INDEX_CHECKS;
+	*item = (struct item){
+		.key = txn_copy(&x->txn, c->key),
+		.version = e.tag != 0 ? e.tag : e.version,
+		.expires_ms = e.expires_ms,
+		.found = true,
+	};
+	return true;
+}
+
 void txn_do_item(struct txn *t, struct item *item)
 {
 	struct store_txn *x = txn_of(t);
 	struct stored_item stored;
 	uint64_t seq;
 
+	if (t->keys_only && item_from_index(x, item))
+		return;
 	if (cold_is_likely(x))
 		t->cursor.checked++;
 	if (cold_pauses(x, x->here)) {
