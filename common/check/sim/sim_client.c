@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/err.h"
+#include "check/sim/sim_pause.h"
 #include "coord/primary/primary_requests.h"
 #include "proto/json/json.h"
 
@@ -447,7 +448,7 @@ static void on_forward_reply(void *arg, const struct request *req,
 static void submit(struct sim_node *n, struct sim_unpacked *u,
 		   coord_reply_fn *fn, void *arg)
 {
-	coord_submit(&n->replica->coord, &u->req, fn, arg);
+	sim_pause_submit(n, &u->req, n->net->options.miss_every, fn, arg);
 	buf_release(&u->out);
 	n->dirty = true;
 }

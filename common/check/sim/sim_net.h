@@ -61,6 +61,7 @@ struct sim_options {
 	uint64_t segment_size; /* of the stores; 0: 64 KiB */
 	uint64_t log_keep;     /* bytes; 0: one segment */
 	size_t file_max;       /* of simfs; 0: 4 MiB */
+	unsigned miss_every;   /* see sim_pause.h; 0: no request pauses */
 	bool unique_values;    /* no two writes of the clients write the same */
 	/* Of the stores, see store.h; 0: the default. Otherwise steps and jobs
 	 * take time. */

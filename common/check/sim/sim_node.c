@@ -5,6 +5,7 @@
 #include "check/sim/sim_impl.h"
 
 #include "base/err.h"
+#include "check/sim/sim_pause.h"
 #include "coord/primary/primary_impl.h"
 #include "coord/quorum/quorum.h"
 
@@ -157,6 +158,7 @@ void sim_turn(struct sim_node *n)
 		n->replica->coord.due = false;
 		coord_resume(&n->replica->coord);
 	}
+	sim_pause_turn(n);
 	coord_turn(&n->replica->coord);
 	if (n->replica->coord.due ||
 	    (n->net->options.step != 0 && primary_has_steps(n->primary)))

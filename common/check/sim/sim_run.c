@@ -128,6 +128,7 @@ static int begin(struct sim_run *run, const struct sim_run_options *o)
 		.patience_ms = PATIENCE_MS,
 		.segment_size = SEGMENT_SIZE,
 		.file_max = FILE_MAX,
+		.miss_every = o->seed % 5 == 0 ? 3 : 0,
 		.unique_values = true,
 		.log = o->log,
 		.log_arg = o->log_arg,
