@@ -17,7 +17,8 @@
  *	5	the log may hold a token floor (ops/floor.h), which a leader
  *		must apply
  *	6	the log may hold prefix tombstones (segment/prefix_tombstone.h),
- *		and large entries travel in pieces
+ *		large entries travel in pieces, and forwarded requests name
+ *		their client (FORWARD_STREAM_SHIFT, FORWARD_HANG_UP)
  */
 #ifndef BASE_FRAME_H
 #define BASE_FRAME_H

@@ -120,10 +120,10 @@ void store_execute(struct store *s, const struct request *req,
 		   struct reply *reply);
 
 /*
- * Long writes. One of very many changes that has `in_steps` is only begun by
- * store_execute(), whose reply is `unfinished`. store_step() carries out the
- * next part of it, a millisecond or two; true when it is over: then *reply says
- * how it went.
+ * Long writes. One of very many changes or bytes that has `in_steps` is only
+ * begun by store_execute(), which keeps a copy; its reply is `unfinished`.
+ * store_step() carries out the next part of it, a millisecond or two; true when
+ * it is over: then *reply says how it went.
  *
  * In between others may look keys up, and see what was there before. Whatever
  * else is asked of the store completes the write first, in one go; who can wait
