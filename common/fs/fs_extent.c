@@ -27,6 +27,7 @@ void extent_wait(struct extent e)
 	size_t skew = (uintptr_t)e.at % (size_t)sysconf(_SC_PAGESIZE);
 
 	if (e.len != 0)
+		/* NOLINTNEXTLINE(performance-no-int-to-ptr): drops const */
 		madvise((char *)(uintptr_t)e.at - skew, e.len + skew,
 			MADV_POPULATE_READ);
 }

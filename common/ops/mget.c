@@ -81,7 +81,9 @@ int op_mget(struct txn *t, const struct request *req, struct reply *reply)
 
 	if (!resumed)
 		m.items = txn_alloc(t, req->nkeys * sizeof(*m.items));
-	r = m.items != NULL ? step(t, req, &m) : txn_no_memory();
+	if (m.items == NULL)
+		return txn_no_memory();
+	r = step(t, req, &m);
 	if (t->paused && txn_may_freeze(t)) {
 		if (!keep(&m, from, req->nkeys)) {
 			t->paused = false;

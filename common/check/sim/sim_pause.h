@@ -5,7 +5,7 @@
 #ifndef CHECK_SIM_PAUSE_H
 #define CHECK_SIM_PAUSE_H
 
-#include "coord/coord.h"
+#include "coord/primary/primary.h"
 
 struct sim_node;
 

@@ -139,7 +139,8 @@ bool backlog_waits(struct store_txn *x)
 
 void backlog_remove_met(struct store_txn *x)
 {
-	for (const struct met_key *met = x->met; met != NULL; met = met->next)
+	for (const struct met_key *met = x->met; met != NULL; met = met->next) {
 		expire_key(x, met->key);
-	x->txn.progress->done += x->met->count;
+		x->txn.progress->done++;
+	}
 }

@@ -1,0 +1,58 @@
+#!/usr/bin/env bats
+# paused.bats - requests that pause, for the disk or because they are long, keep
+# their place among the requests of their connection.
+
+setup() {
+	load helper
+	load cluster
+	cd "$BATS_TEST_TMPDIR" || exit
+}
+
+# evict DIR... - drops their files from the page cache, where the file system
+# has one.
+evict() {
+	find "$@" -type f -exec dd if={} iflag=nocache count=0 status=none \;
+}
+
+@test "pipelines keep their order on a cold store, with one loop and with two" {
+	for threads in 1 2; do
+		start_server --search none
+		run -0 "$tests/pipelines" load "$port"
+		stop_server
+		evict "$store"
+		start_server --search none --threads $threads
+		run -0 "$tests/pipelines" check "$port"
+		stop_server
+	done
+}
+
+@test "so they do on a leader, through a follower, and as stale reads" {
+	start_cluster 3 --search none
+	run -0 "$tests/pipelines" load "${ports[n1]}"
+	for name in n1 n2 n3; do
+		kill_node $name
+	done
+	evict n1 n2 n3
+	for name in n1 n2 n3; do
+		start_node $name --search none
+	done
+	await_leader n1
+	run -0 "$tests/pipelines" check "${ports[n1]}" "${ports[n2]}" "${ports[n3]}"
+}
+
+@test "an endless KEYS holds up nobody, and ends when its client goes away" {
+	start_server --search none
+	run -0 "$tests/pipelines" abandon "$store/kv.sock" "$port"
+	eventually is_alone
+}
+
+is_alone() {
+	[ "$(server_info connections)" -eq 1 ]
+}
+
+@test "an endless KEYS through a follower holds up none of its other clients" {
+	start_cluster 3 --search none
+	for name in n1 n2 n3; do
+		run -0 "$tests/pipelines" abandon "$name/kv.sock" "${ports[$name]}"
+	done
+}
