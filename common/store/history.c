@@ -88,6 +88,16 @@ bool history_is_unsettled(const struct history *h)
 	return range != NULL && range->state < RANGE_KEPT;
 }
 
+bool history_reaches(const struct history *h, uint64_t seq)
+{
+	const struct deleted_range *range;
+
+	TAILQ_FOREACH (range, &h->ranges, next)
+		if (range->state < RANGE_KEPT)
+			return range->seq <= seq;
+	return false;
+}
+
 void history_lease(struct history *h, uint64_t version, uint64_t now_ms)
 {
 	struct deleted_range *range;

@@ -74,8 +74,9 @@ struct deleted_range *history_find(const struct history *h, uint64_t version);
 struct deleted_range *history_get(const struct history *h, struct slice key,
 				  uint64_t after, uint64_t upto, location *l);
 
-/* Whether some range is not RANGE_KEPT yet: no segment may be released. */
+/* Whether some range is not RANGE_KEPT yet; and one up to `seq`. */
 bool history_is_unsettled(const struct history *h);
+bool history_reaches(const struct history *h, uint64_t seq);
 
 /* A subscriber has read the log up to that version: the newer ranges are kept
  * for a while. */

@@ -61,6 +61,7 @@ struct background {
 	/* How much is written; see is_busy() in task.c. */
 	uint64_t pace_ms, pace_bytes;
 	bool busy;
+	unsigned reclaims; /* steps since compaction had a turn */
 	struct compaction *compaction;
 };
 

@@ -114,6 +114,8 @@ struct compaction {
 	/* FINISH, RELEASE: the sequence number that must
 	 * be durable and revealed first. */
 	uint64_t after;
+	/* RELEASE: newer views and deleted ranges have no item of a victim. */
+	uint64_t read_until;
 	uint64_t spare_min, spare_max; /* sizes that make a victim a spare */
 	struct spare spare;
 	uint64_t now_ms;
@@ -302,8 +304,9 @@ bool compact_begin(struct store *s)
 		return may_finish(s, c);
 	if (c->phase != RELEASE)
 		return true;
-	if (!retention_is_settled(s, c->after) || views_reach(s, c->after) ||
-	    history_is_unsettled(&s->history))
+	if (!retention_is_settled(s, c->after) ||
+	    views_reach(s, c->read_until) ||
+	    history_reaches(&s->history, c->read_until))
 		return false;
 	spare_revived(c);
 	c->spare_min = space_recycles(&s->space) ? store_segment_size(s, 0)
@@ -850,7 +853,10 @@ static void switch_end(struct store *s, struct compaction *c)
 	for (size_t i = 0; i < c->nvictims && fs_lost_pages() != c->lost; i++)
 		c->victims[i]->revived = true;
 	c->phase = RELEASE;
-	c->after = s->commit.applied;
+	c->after = c->read_until = s->commit.applied;
+	for (size_t i = 0; i < c->nvictims; i++)
+		if (c->victims[i]->live != 0 && !c->victims[i]->revived)
+			c->read_until = UINT64_MAX;
 }
 
 bool store_awaits_items(const struct store *s, const struct segment *seg)

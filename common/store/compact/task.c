@@ -259,6 +259,17 @@ static bool secondary_begin(struct store *s, struct store_task *task)
 	return task->job != NULL;
 }
 
+/* In a row, so that constant prefix deletes do not starve compaction. */
+#define RECLAIMS_MAX 2u
+
+static bool compaction_begin(struct store *s, struct store_task *task)
+{
+	s->work.reclaims = 0;
+	task->kind = TASK_COMPACT;
+	return is_due(s, task, TASK_COMPACT) &&
+	       (s->demand == NULL || s->demand->compacting) && compact_begin(s);
+}
+
 static bool choose(struct store *s, struct store_task *task)
 {
 	if (is_due(s, task, TASK_SPARE) && spare_prepare(s, task)) {
@@ -271,14 +282,14 @@ static bool choose(struct store *s, struct store_task *task)
 		task->kind = TASK_SEAL;
 		return true;
 	}
+	if (s->work.reclaims >= RECLAIMS_MAX && compaction_begin(s, task))
+		return true;
 	task->kind = TASK_RECLAIM;
-	if (is_due(s, task, TASK_RECLAIM) && reclaim_is_due(s, task->now_ms))
+	if (is_due(s, task, TASK_RECLAIM) && reclaim_is_due(s, task->now_ms)) {
+		s->work.reclaims++;
 		return true;
-	if (secondary_begin(s, task))
-		return true;
-	task->kind = TASK_COMPACT;
-	return is_due(s, task, TASK_COMPACT) &&
-	       (s->demand == NULL || s->demand->compacting) && compact_begin(s);
+	}
+	return secondary_begin(s, task) || compaction_begin(s, task);
 }
 
 struct store_task *store_task_begin(struct store *s)

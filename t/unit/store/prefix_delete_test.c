@@ -183,10 +183,7 @@ static void write_keys(unsigned n, const struct slice *prefix)
 	reply = execute(&req);
 	if (reply.unfinished)
 		while (!store_step(s, &reply))
-			if (s->commit.steps != NULL && draw(16) == 0 &&
-			    (prefix == NULL ||
-			     model_count(truth[version], *prefix) >
-				     options.step))
+			if (s->commit.steps != NULL && draw(16) == 0)
 				check_keys();
 	CHECK_INT(reply.code, 0);
 	CHECK_INT(reply.count,
@@ -516,6 +513,21 @@ static void a_large_delete_is_one_small_record_and_is_reclaimed_in_steps(void)
 	end();
 }
 
+static void constant_prefix_deletes_do_not_starve_compaction(void)
+{
+	begin((struct store_options){
+		.step = 2, .segment_min = 16384, .segment_max = 65536});
+	for (unsigned i = 0; i < 3000; i++) {
+		load("session:", 3, 0);
+		CHECK_INT(delete_prefix(slice_str("session:")).count, 3);
+		commit();
+		for (int n = 0; n < 2; n++)
+			(void)run_task();
+	}
+	CHECK(s->stats.released_segments != 0);
+	end();
+}
+
 static void a_few_ttls_among_many_are_found_by_their_items(void)
 {
 	begin((struct store_options){.step = 20, .log_keep = 1 << 20});
@@ -714,6 +726,7 @@ static void a_leader_writes_no_prefix_tombstone_until_all_nodes_read_it(void)
 TEST_MAIN(T(a_solo_store_matches_the_model), T(a_raft_store_matches_the_model),
 	  T(a_subscriber_within_the_history_is_never_reset),
 	  T(a_large_delete_is_one_small_record_and_is_reclaimed_in_steps),
+	  T(constant_prefix_deletes_do_not_starve_compaction),
 	  T(a_few_ttls_among_many_are_found_by_their_items),
 	  T(a_key_that_is_due_during_a_rollback_still_expires),
 	  T(a_count_leaves_out_expired_keys_that_are_not_removed),
