@@ -201,7 +201,7 @@ void sim_do_task(struct sim_node *n)
 		n->task_us = n->net->now_us + STEP_MAX_US / 4;
 	if (task == NULL)
 		return;
-	/* Each prefix delete takes several tasks, before any compaction. */
+	/* Each prefix delete takes several tasks. */
 	if (n->net->options.step != 0)
 		n->task_us = n->net->now_us + TASK_US / 20;
 	store_task_run(task);

@@ -560,10 +560,6 @@ static void receive(struct replica *r, uint64_t now_ms, struct slice frame)
 	p->now = now_ms;
 	if (p->phase == PRIMARY_DEAD || !frame_read(frame, &f))
 		return;
-	/* A snapshot would complete the steps. Its reader asks again. */
-	if (f.kind == FRAME_FETCH && f.fetch.snapshot == 0 &&
-	    primary_is_busy(p))
-		return;
 	if (f.kind == FRAME_RAFT && p->phase == PRIMARY_SWAPPING)
 		primary_send_sign_of_life(p);
 	else if (f.kind == FRAME_RAFT)

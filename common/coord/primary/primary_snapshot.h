@@ -52,6 +52,9 @@ struct snapshot_reader {
 
 struct snapshots_out {
 	struct snapshot_reader readers[SNAPSHOT_READERS];
+	uint64_t waiting[SNAPSHOT_READERS]; /* nodes that asked during a long
+					       write */
+	unsigned nwaiting;
 	uint64_t begun;
 };
 
@@ -61,6 +64,8 @@ void primary_readers_expire(struct primary *p);
 void primary_readers_end(struct primary *p);
 /* Something has healed. */
 void primary_readers_go_on(struct primary *p);
+/* Serves the nodes that waited for a long write, before the next one begins. */
+void primary_readers_begin(struct primary *p);
 /* Whether that node waits for a piece that cannot be made. */
 bool snapshots_out_lack(const struct snapshots_out *s, uint64_t id);
 

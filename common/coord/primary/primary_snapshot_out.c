@@ -118,6 +118,16 @@ static void refuse(struct primary *p, const struct frame *f)
 	(void)primary_send(p, f->fetch.node, &frame);
 }
 
+/* If too many wait, it asks again. */
+static void put_off(struct snapshots_out *s, uint64_t id)
+{
+	for (unsigned i = 0; i < s->nwaiting; i++)
+		if (s->waiting[i] == id)
+			return;
+	if (s->nwaiting < SNAPSHOT_READERS)
+		s->waiting[s->nwaiting++] = id;
+}
+
 void primary_serve_fetch(struct primary *p, const struct frame *f)
 {
 	uint64_t id = f->fetch.node, snapshot = f->fetch.snapshot;
@@ -126,6 +136,10 @@ void primary_serve_fetch(struct primary *p, const struct frame *f)
 
 	if (!primary_takes_part(p))
 		return;
+	if (snapshot == 0 && primary_is_busy(p)) {
+		put_off(&p->snapshots, id);
+		return;
+	}
 	r = snapshot == 0 ? begin(p, id) : find(p, snapshot);
 	if (r != NULL && r->piece + 1 == piece && !r->lacking && !r->done) {
 		r->piece++;
@@ -139,6 +153,20 @@ void primary_serve_fetch(struct primary *p, const struct frame *f)
 		send_piece(p, r);
 	else if (r == NULL)
 		refuse(p, f);
+}
+
+void primary_readers_begin(struct primary *p)
+{
+	struct snapshots_out *s = &p->snapshots;
+
+	while (s->nwaiting != 0 && !primary_is_busy(p)) {
+		const struct frame f = {
+			.kind = FRAME_FETCH,
+			.fetch.node = s->waiting[--s->nwaiting],
+		};
+
+		primary_serve_fetch(p, &f);
+	}
 }
 
 void primary_readers_go_on(struct primary *p)

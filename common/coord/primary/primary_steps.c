@@ -175,6 +175,7 @@ void primary_step(struct primary *p)
 		primary_mind_queues(p);
 	}
 	x->was_busy = busy;
+	primary_readers_begin(p);
 	if (p->requests.blocked && !busy) {
 		p->requests.blocked = false;
 		p->replica.coord.due = true;
