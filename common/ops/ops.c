@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/number.h"
 #include "ops/floor.h"
+#include "ops/mget.h"
 #include "txn/value_pool.h"
 
 #include <stdio.h>
@@ -41,28 +42,19 @@ static int ping(struct txn *t, const struct request *req, struct reply *reply)
 
 static int get(struct txn *t, const struct request *req, struct reply *reply)
 {
-	struct item *item = txn_alloc(t, req->nkeys * sizeof(*item));
-	size_t total = 0;
+	struct item *item = txn_alloc(t, sizeof(*item));
 
 	if (item == NULL)
 		return txn_no_memory();
+	if (!txn_get(t, req->keys[0], item))
+		*item = (struct item){0};
+	item->key = req->keys[0];
 	reply->items = item;
-	reply->nitems = req->nkeys;
-	for (size_t i = 0; i < req->nkeys; i++, item++) {
-		bool found = req->op == OP_GET
-				     ? txn_get(t, req->keys[i], item)
-				     : is_there(t, req->keys[i], item);
-
-		if (!found && t->failed == KV_EPERM)
-			return KV_EPERM;
-		if (!found)
-			*item = (struct item){0};
-		item->key = req->keys[i];
-		total += item->key.len + item->value.len;
-		if (req->reply_max != 0 && total > req->reply_max)
-			return op_refuse_values(req->reply_max);
-	}
-	return 0;
+	reply->nitems = 1;
+	if (t->failed == 0 && req->reply_max != 0 &&
+	    item->key.len + item->value.len > req->reply_max)
+		return op_refuse_values(req->reply_max);
+	return t->failed;
 }
 
 /* Whether the change may happen: 0, or KV_ECONDITION and why not, which begins
@@ -330,7 +322,9 @@ static int command(struct txn *t, const struct request *req,
 const struct operation operations[] = {
 	[OP_PING] = {ping, REACH_NOTHING, {true, true, .local = true}},
 	[OP_GET] = {get, REACH_KEYS, {.reads_only = true, .looks_up = true}},
-	[OP_MGET] = {get, REACH_KEYS, {.reads_only = true, .looks_up = true}},
+	[OP_MGET] = {op_mget,
+		     REACH_KEYS,
+		     {.reads_only = true, .looks_up = true}},
 	[OP_SET] = {set, REACH_KEYS, WRITES_BLINDLY},
 	[OP_DELETE] = {del, REACH_KEYS, WRITES_BLINDLY},
 	[OP_BULK_SET] = {bulk_set, REACH_KEYS, {.tells_nothing = true}},

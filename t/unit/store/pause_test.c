@@ -289,10 +289,38 @@ static void lcs_is_the_same_in_steps(void)
 static void many_lookups_are_atomic(void)
 {
 	begin(0);
-	del(key_of(0));
+	between_runs = change_last_keys;
+	CHECK(begins(say_with_all_keys("MGET"), "*10000\r\n$200\r\n"));
+	CHECK_INT(output.len, 8 + KEYS * 208 + 1);
+	CHECK(runs >= KEYS / PROGRESS_STEP);
 	between_runs = delete_all;
 	CHECK_STR(say_with_all_keys("EXISTS"), ":9999\r\n");
 	CHECK(runs >= KEYS / PROGRESS_STEP);
+	finish();
+}
+
+static void a_long_mget_is_fetched_in_steps(void)
+{
+	static char names[KEYS][8];
+	static struct slice keys[KEYS];
+	struct request req = {.op = OP_MGET, .keys = keys, .nkeys = KEYS};
+	struct reply reply;
+
+	begin(0);
+	for (int i = 0; i < KEYS; i++)
+		keys[i] = slice_of(memcpy(names[i], key_of(i), 6), 6);
+	evict();
+	between_runs = overwrite_last_key;
+	reply = run(&req);
+	CHECK(runs >= KEYS / PROGRESS_STEP && runs < 30);
+	CHECK_INT(simfs_reads(sim).faults, 0);
+	CHECK_INT(reply.nitems, KEYS);
+	for (int i = 0; i < KEYS; i++) {
+		CHECK(slice_eq(reply.items[i].key, keys[i]));
+		CHECK_INT(reply.items[i].value.len, 200);
+		CHECK(!memcmp(reply.items[i].value.data + 195, names[i] + 1,
+			      5));
+	}
 	finish();
 }
 
@@ -497,7 +525,8 @@ TEST_MAIN(T(keys_is_of_one_moment), T(keys_starts_over_without_its_snapshot),
 	  T(listing_keys_reads_nothing_from_disk),
 	  T(scan_finds_a_forgotten_cursor_in_steps),
 	  T(a_glob_pauses_within_one_key), T(lcs_is_the_same_in_steps),
-	  T(many_lookups_are_atomic), T(requests_fetch_their_values_at_once),
+	  T(many_lookups_are_atomic), T(a_long_mget_is_fetched_in_steps),
+	  T(requests_fetch_their_values_at_once),
 	  T(exec_waits_before_it_begins), T(eviction_does_not_starve_a_read),
 	  T(misses_are_noticed_after_a_long_calm),
 	  T(pages_of_a_scan_are_fetched_whole),

@@ -4,7 +4,7 @@
  */
 #include "base/number.h"
 #include "ops/ops.h"
-#include "proto/resp/command.h"
+#include "proto/resp/commands/cmd_lookup.h"
 #include "txn/value_pool.h"
 
 #include <math.h>
@@ -21,20 +21,7 @@ void cmd_get(struct call *c)
 
 void cmd_mget(struct call *c)
 {
-	struct item item;
-	size_t mark = c->out->len;
-
-	resp_array(c->out, c->argc - 1);
-	for (size_t i = 1; i < c->argc; i++) {
-		if (!call_has_room(c, mark)) {
-			call_fail(c, op_refuse_values(call_reply_max(c)));
-			return;
-		}
-		if (call_get(c, c->argv[i], &item))
-			resp_bulk(c->out, item.value);
-		else
-			call_null(c);
-	}
+	call_look_up(c, true);
 }
 
 /* What stands behind the value of SET, or the key of GETEX. */
