@@ -177,6 +177,14 @@ static int ask_person(struct job *job, kv *db)
 	return answer[0] == 'y' || answer[0] == 'Y' ? 0 : KV_ENOTFOUND;
 }
 
+static int suggest_chunks(int code)
+{
+	char text[ERR_TEXT_MAX - 32];
+
+	snprintf(text, sizeof(text), "%s", err_text());
+	return err_set(code, "%s (use --chunk)", text);
+}
+
 static int run(struct job *job, struct out *out)
 {
 	uint64_t count = 0;
@@ -202,6 +210,8 @@ static int run(struct job *job, struct out *out)
 			&count);
 	else if (r == 0)
 		r = ask_server(db, &job->req, &count);
+	if (r == KV_ENOMEM && job->req.has_range && job->chunk == 0)
+		r = suggest_chunks(r);
 	if (job->count && (r == 0 || r == KV_ENOTFOUND))
 		buf_printf(&out->buf, "%" PRIu64 "\n", count);
 	kv_close(db);

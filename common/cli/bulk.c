@@ -34,8 +34,8 @@ struct load {
 /* Bytes of input: less is done before anyone looks. */
 #define SHOWN_FROM 4096u
 
-/* Bytes of a dump that are one write. */
-#define PIECE_BYTES (8u << 20)
+/* Bytes of a dump that are one write. The smallest --max-memory allows it. */
+#define PIECE_BYTES (1u << 20)
 
 static bool is_dump(const struct load *l)
 {
@@ -204,10 +204,10 @@ static int explain(int code, const struct load *l)
 		return err_set(
 			code, "%s; the first %" PRIu64 " records were stored%s",
 			text, l->stored,
-			code == KV_EPERM
+			code == KV_EPERM || code == KV_ETOOBIG
 				? ""
 				: ": run the command again to store the rest");
-	if (code == KV_ETOOBIG && l->db != NULL)
+	if (code == KV_ETOOBIG && l->db != NULL && l->options->replace == NULL)
 		return err_set(code, "%s (use --chunk)", text);
 	return code;
 }

@@ -115,6 +115,6 @@ int limit_refuse(const struct engine *e)
 	return err_set(KV_ENOMEM,
 		       "cannot search: the index does not fit in --max-memory, "
 		       "which is %zu MiB; raise it, index fewer keys with "
-		       "--search PREFIX, or delete keys",
+		       "--search PREFIX, or delete keys and lower --history",
 		       memory_mib(store_memory_budget(e->store)->limit));
 }

@@ -34,6 +34,9 @@ struct deleted_range *history_cut(struct history *h, struct keydir *k,
 	(void)prefix_end(prefix, &end);
 	if (range != NULL && !buf_failed(&end) &&
 	    index_cut(k->index, prefix, buf_slice(&end), &range->keys) == 0) {
+		range->bytes =
+			range->keys != NULL ? index_footprint(range->keys) : 0;
+		h->bytes += range->bytes;
 		TAILQ_INSERT_TAIL(&h->ranges, range, next);
 	} else {
 		free(range);
@@ -128,6 +131,7 @@ void history_discard(struct history *h, struct index *ix)
 void history_remove(struct history *h, struct deleted_range *range)
 {
 	TAILQ_REMOVE(&h->ranges, range, next);
+	h->bytes -= range->bytes;
 	index_free(range->keys);
 	buf_release(&range->done);
 	free(range);

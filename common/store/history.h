@@ -37,23 +37,20 @@ struct deleted_range {
 	uint64_t seq, version; /* of the tombstone's record */
 	struct index *keys;    /* NULL: there were none */
 	struct buf done;       /* the current state's last finished key */
+	size_t bytes;	       /* about what its keys take */
 	uint64_t ttls;	       /* keys with a TTL, counted with the accounts */
 	bool walks_expiries;   /* see compact/reclaim.c */
 	bool hidden;	       /* a search has cleared its live bits */
-	uint64_t lease_ms;     /* kept for a subscriber until then */
+	uint64_t made_ms;
+	uint64_t lease_ms; /* kept for a subscriber until then */
 	struct slice prefix;
 };
-
-static inline size_t deleted_range_bytes(const struct deleted_range *range)
-{
-	return sizeof(*range) + range->prefix.len +
-	       (range->keys != NULL ? index_footprint(range->keys) : 0);
-}
 
 TAILQ_HEAD(deleted_ranges, deleted_range);
 
 struct history {
 	struct deleted_ranges ranges; /* oldest first */
+	size_t bytes; /* of them; part of the key directory's memory */
 	LIST_HEAD(, view) views;
 	bool subscribed; /* the store has had a subscriber since it opened */
 };

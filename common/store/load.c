@@ -170,10 +170,13 @@ static int refuse(const struct store *s)
 		KV_ENOMEM,
 		"'%s' does not fit in memory: its keys need about %zu MiB, and "
 		"--max-memory is %zu MiB; provide the memory for --max-memory "
-		"%zuM, or dump it with 'kv-get -d DIR --dump'%s",
+		"%zuM%s",
 		s->dir, need, memory_mib(s->options.memory->limit),
 		need + need / 2,
-		in_cluster ? "" : " and prune it with 'kv-del -d DIR'");
+		in_cluster ? ""
+			   : ", or dump it with 'kv-get -d DIR --dump' and "
+			     "prune it "
+			     "with 'kv-del -d DIR'");
 }
 
 int store_finish_load(struct store *s)

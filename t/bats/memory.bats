@@ -113,6 +113,18 @@ holds_less_than() {
 	tail -n 500 records | kv-set --bulk
 }
 
+@test "a full store takes keys at once after a prefix delete, and its own dump" {
+	start_server --max-memory 16M --search none
+	fill
+	kv-get --dump >full.dump
+	run -0 talk 'FLUSHALL' 'SET new key'
+	assert_output $'+OK\r\n+OK\r'
+	stop_server
+	store=other start_server --max-memory 20M --search none
+	kv-set --bulk full.dump
+	[ "$(kv-get --count)" -eq "$filled" ]
+}
+
 @test "a store that cannot fit says what it needs, and can be dumped and pruned" {
 	long_keys 1 30000 | kv-set -d s --bulk
 	run -74 timeout 60 kv-serve -d s --port 0 --max-memory 16M

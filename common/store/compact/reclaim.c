@@ -17,7 +17,8 @@
 #define STEP_KEYS 8u	    /* times options.step */
 #define READ_COST 128u	    /* of an item that may be on disk, in keys */
 #define STEP_NODES 2048u    /* to free */
-#define KEPT_MIN (4u << 20) /* bytes, until there has been a subscriber */
+#define KEPT_MIN (4u << 20) /* bytes that are kept in any case */
+#define KEPT_MS 600000u	    /* for more, if there has been a subscriber */
 
 static int no_memory(void)
 {
@@ -162,12 +163,16 @@ static struct deleted_range *next_range(const struct store *s)
 	return last->seq <= s->commit.revealed ? range : NULL;
 }
 
-static uint64_t history_bytes(const struct store *s)
+/* The bytes that a range and all newer ones may take. */
+static uint64_t kept_max(const struct store *s,
+			 const struct deleted_range *range, uint64_t now_ms)
 {
 	uint64_t bytes = commit_is_local(s) ? s->options.log_keep
 					    : retention_keep_bytes(s);
+	bool awaited =
+		s->history.subscribed && now_ms < range->made_ms + KEPT_MS;
 
-	return s->history.subscribed || bytes < KEPT_MIN ? bytes : KEPT_MIN;
+	return awaited || bytes < KEPT_MIN ? bytes : KEPT_MIN;
 }
 
 static void end_unneeded(struct store *s, uint64_t now_ms)
@@ -179,9 +184,9 @@ static void end_unneeded(struct store *s, uint64_t now_ms)
 	{
 		if (range->state != RANGE_KEPT)
 			continue;
-		bytes += deleted_range_bytes(range);
-		if (bytes > history_bytes(s) && range->lease_ms <= now_ms &&
-		    !views_need(s, range))
+		bytes += sizeof(*range) + range->prefix.len + range->bytes;
+		if (bytes > kept_max(s, range, now_ms) &&
+		    range->lease_ms <= now_ms && !views_need(s, range))
 			range->state = RANGE_FREEING;
 	}
 }

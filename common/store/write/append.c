@@ -305,8 +305,9 @@ static int apply_prefix(struct store *s, const struct stored_item *item,
 		return err_set(KV_ENOMEM, "out of memory for a deleted range");
 	range->seq = seq;
 	range->version = item->version;
+	range->made_ms = store_now(s);
 	if (s->history.subscribed)
-		range->lease_ms = store_now(s) + RANGE_FIRST_LEASE_MS;
+		range->lease_ms = range->made_ms + RANGE_FIRST_LEASE_MS;
 	return 0;
 }
 

@@ -12,6 +12,8 @@
 
 #include "store/log/log.h"
 
+#include <sys/param.h>
+
 /* Upper estimates of what an entry takes besides its key: in a B+tree leaf, and
  * in a write group with its undo entry. */
 #define ENTRY_BYTES 24u
@@ -46,16 +48,17 @@ void store_report_memory(struct store *s)
 {
 	struct memory_budget *m = s->options.memory;
 	const struct group *g;
-	size_t writes = 0;
+	size_t writes = 0, deleted;
 
 	if (m == NULL)
 		return;
 	TAILQ_FOREACH (g, &s->commit.groups, next)
 		writes += group_memory(g);
-	memory_set(m, MEMORY_KEYS, keys_memory(s));
+	deleted = MIN(s->history.bytes, keys_memory(s));
+	memory_set(m, MEMORY_KEYS, keys_memory(s) - deleted);
 	memory_set(m, MEMORY_EXPIRIES, index_memory(s->keys.expiries));
 	memory_set(m, MEMORY_WRITES, writes);
-	memory_set(m, MEMORY_HISTORY, store_history_memory(s));
+	memory_set(m, MEMORY_HISTORY, store_history_memory(s) + deleted);
 	memory_set(m, MEMORY_LOG, s->log != NULL ? log_memory(s->log) : 0);
 }
 
@@ -109,6 +112,12 @@ static bool has_room_for(struct store *s, const struct growth *g)
 		keydir_count(&s->keys) + (size_t)g->keys <= s->limit.most_keys;
 
 	if (g->bytes <= 0)
+		return true;
+	/* A prefix delete makes room at once, although it is freed in steps. */
+	if (s->history.bytes != 0 &&
+	    keydir_memory_used(&s->keys) + (size_t)g->bytes <= growth_max(m) &&
+	    keydir_memory_used(&s->keys) + (size_t)g->bytes <=
+		    memory_data_max(m) / 2 + s->history.bytes)
 		return true;
 	return keydir_memory_used(&s->keys) + (size_t)g->bytes <=
 		       (replaces ? growth_max(m) : memory_data_max(m)) &&

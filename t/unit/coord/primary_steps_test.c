@@ -237,7 +237,30 @@ static void a_snapshot_arrives_over_a_slow_link(void)
 	finish();
 }
 
-TEST_MAIN(T(lookups_go_on_and_nobody_is_elected),
+static void a_snapshot_begins_between_two_long_writes(void)
+{
+	struct sim_op *add;
+	unsigned writes = 0;
+
+	begin_with(
+		(struct sim_options){.members = 1, .nodes = 2, .step = STEP});
+	for (unsigned i = 0; i < 6; i++)
+		set_many("k", 1000);
+	sim_run_ms(net, 5000);
+	CHECK(store_log_first(sim_store(net, 1)) > 1);
+	CHECK_INT(sim_start(net, 2), 0);
+	add = sim_order(net, 1, CLUSTER_ADD, 2);
+	for (; sim_primary(net, 1)->snapshots.begun == 0; writes++) {
+		CHECK(writes < 3);
+		CHECK_INT(outcome(begin_bulk(1, "new")), 0);
+	}
+	CHECK_INT(outcome(add), 0);
+	check_same(2);
+	finish();
+}
+
+TEST_MAIN(T(a_snapshot_begins_between_two_long_writes),
+	  T(lookups_go_on_and_nobody_is_elected),
 	  T(what_follows_on_a_connection_sees_the_write),
 	  T(a_leader_that_is_cut_off_at_any_time_applies_all_or_nothing),
 	  T(a_new_leader_completes_the_entry_in_one_term),
