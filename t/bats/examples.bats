@@ -35,7 +35,7 @@ blocks() {
 @test "the examples of kv-del(1) run" {
 	blocks kv-del.1 >script
 	run -0 bash -euo pipefail script
-	assert_output 2
+	assert_output $'2\n5000'
 	[ "$(kv-get -d demo.kv --count)" -eq 0 ]
 }
 
