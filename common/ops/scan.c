@@ -50,8 +50,10 @@ static bool reserve(struct page *p)
 	if (reply->nitems < p->cap)
 		return true;
 	items = txn_alloc(p->txn, cap * sizeof(*items));
+	/* Under a small memory limit the page just ends. */
+	p->full = items == NULL && reply->nitems != 0;
 	if (items == NULL)
-		return fail(p, txn_no_memory());
+		return p->full ? false : fail(p, txn_no_memory());
 	if (reply->nitems != 0)
 		memcpy(items, reply->items, reply->nitems * sizeof(*items));
 	reply->items = items;

@@ -60,6 +60,7 @@ struct segment {
 	struct segment_index *index;  /* NULL until written */
 	/* While it is not full: of what there was when its last owner left. */
 	struct segment_index *front;
+	struct segment *next_aside; /* in the store's table */
 	struct log_part *part; /* replicated: where its entries lie, or NULL */
 
 	/* Accounts, in bytes as location_size() counts them. */

@@ -75,6 +75,23 @@ void segments_drop(struct segment_table *t, struct segment *seg)
 	segment_free(seg);
 }
 
+void segments_set_aside(struct segment_table *t, struct segment *seg)
+{
+	segments_forget(t, seg);
+	seg->next_aside = t->aside;
+	t->aside = seg;
+}
+
+void segments_free_aside(struct segment_table *t)
+{
+	while (t->aside != NULL) {
+		struct segment *seg = t->aside;
+
+		t->aside = seg->next_aside;
+		segment_free(seg);
+	}
+}
+
 uint64_t segments_live_bytes(const struct segment_table *t)
 {
 	uint64_t sum = 0;

@@ -122,6 +122,20 @@ check_values() {
 	done
 }
 
+@test "a disk too full for large writes keeps no history of deleted keys" {
+	small_disk 40m disk
+	store=disk/s start_server --search none
+	awk 'BEGIN { for (i = 0; i < 3000; i++) printf "%d\t%01000d\n", i, 0 }' >records
+	for ((i = 0; i < 20; i++)); do
+		sed "s/^/$i:/" records | kv-set --bulk || break
+	done
+	[ "$i" -gt 3 ]
+	[ "$i" -lt 20 ]
+	kv-del --force --prefix ''
+	set_deadline
+	until kv-set --bulk records; do check_deadline; done
+}
+
 @test "a disk that others fill: the server starts, answers, and waits for room" {
 	small_disk 16m disk
 	head -c 20000 /dev/urandom >value

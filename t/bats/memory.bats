@@ -125,6 +125,27 @@ holds_less_than() {
 	[ "$(kv-get --count)" -eq "$filled" ]
 }
 
+@test "a store of small records is dumped under the smallest limit" {
+	start_server --max-memory 16M --search none
+	seq -f $'key:%012g\tx' 195000 | kv-set --bulk --chunk 2000
+	[ "$(kv-get --keys --prefix key: | wc -l)" -eq 195000 ]
+}
+
+@test "an open scan does not keep a full store from using deleted keys' memory" {
+	start_server --max-memory 16M --search none
+	fill
+	cursor=$(talk '{"op":"scan"}' | jq -r .cursor)
+	kv-del --prefix k
+	long_keys 0 "$((filled * 3 / 4))" >records
+	set_deadline
+	until kv-set --bulk --chunk 500 <records; do
+		talk "{\"op\":\"scan\",\"cursor\":\"$cursor\"}" >page
+		check_deadline
+	done
+	run -0 talk "{\"op\":\"scan\",\"cursor\":\"$cursor\"}"
+	assert_output --partial TIMEOUT
+}
+
 @test "a store that cannot fit says what it needs, and can be dumped and pruned" {
 	long_keys 1 30000 | kv-set -d s --bulk
 	run -74 timeout 60 kv-serve -d s --port 0 --max-memory 16M

@@ -42,7 +42,7 @@ setup() {
 	kv-set --bulk sessions
 	run -0 talk 'MULTI' 'SET a 1' 'DBSIZE' 'FLUSHALL' 'SET b 2' 'KEYS *' 'EXEC'
 	assert_equal "$(tr -d '\r' <<<"$output" | tail -n 8 | xargs)" \
-		'*5 +OK :20001 +OK +OK *1 $1 b'
+		"*5 +OK :20001 +OK +OK *1 \$1 b"
 	restart_server
 	run -0 kv-get --keys --prefix ''
 	assert_output b

@@ -10,11 +10,11 @@
  *
  *	growth_load hot|write|random|expiring PORT CONNECTIONS PAUSE-US KEYS
  *
- * asks the server on 127.0.0.1 until standard input ends: GET of one key, SET
- *of another, GET of any of the first KEYS sessions, or SET of new keys with a
- *TTL of one second. It prints an empty line once connected, and at the end the
- * replies, errors, nil replies, seconds, and the 99th percentile and maximum of
- * the latency in ms.
+ * This asks the server on 127.0.0.1 until standard input ends: GET of one key,
+ * SET of another, GET of any of the first KEYS sessions, or SET of new keys
+ * with a TTL of one second. It prints an empty line once connected, and at the
+ * end the replies, errors, nil replies, seconds, and the 99th percentile and
+ * maximum of the latency in ms.
  */
 #include "base/random.h"
 

@@ -64,9 +64,10 @@ static void sum_entries(char *frame, size_t size)
 
 static void try_frame(struct slice frame)
 {
+	static const struct store_log_stage nothing_staged;
 	static struct messages m;
 
-	if (!messages_parse(&m, frame))
+	if (!messages_parse(&m, frame, &nothing_staged))
 		return;
 	demand(m.nchanges <= RAFT_CHANGES_MAX);
 	if (m.incoming.kind != RAFT_APPEND) {

@@ -372,6 +372,7 @@ int store_task_end(struct store *s, struct store_task *task)
 			s->work.task_failed_ms[task->kind] = task->now_ms;
 		err_set(r, "%s", task->why);
 	}
+	segments_free_aside(&s->segs);
 	free(task);
 	return r;
 }

@@ -67,7 +67,7 @@ static bool is_kept(const struct store *s, const struct segment *seg)
 			       : s->segs.log_end;
 
 	return end < seg->log_at + seg->tail + s->options.log_keep &&
-	       !seg->failed && !seg->spoiled && !space_is_wanted(s);
+	       !seg->failed && !seg->spoiled && space_waste(s) == 0;
 }
 
 bool retention_may_go(const struct store *s, const struct segment *seg,

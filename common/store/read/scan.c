@@ -90,8 +90,8 @@ static void drop_large(struct store *s)
 	for (int i = 0; s->snapshots != NULL && i < SNAPSHOTS; i++) {
 		struct snapshot *snap = &s->snapshots->all[i];
 
-		if (snap->view.before != NULL &&
-		    index_memory(snap->view.before) > SNAPSHOT_LARGE)
+		if (snap->id != 0 &&
+		    view_memory(s, &snap->view) > SNAPSHOT_LARGE)
 			snapshot_end(s, snap);
 	}
 }

@@ -89,6 +89,16 @@ static bool needs(const struct view *v, const struct deleted_range *range)
 		slice_has_prefix(v->range.prefix, range->prefix));
 }
 
+size_t view_memory(const struct store *s, const struct view *v)
+{
+	size_t bytes = v->before != NULL ? index_memory(v->before) : 0;
+	const struct deleted_range *range;
+
+	TAILQ_FOREACH (range, &s->history.ranges, next)
+		bytes += needs(v, range) ? range->bytes : 0;
+	return bytes;
+}
+
 bool views_need(const struct store *s, const struct deleted_range *range)
 {
 	const struct view *v;

@@ -49,6 +49,9 @@ void view_pass(struct view *v, struct slice key);
 /* Whether an open view may read locations that were replaced up to `seq`. */
 bool views_reach(const struct store *s, uint64_t seq);
 
+/* Bytes that it keeps from being freed, with deleted ranges. */
+size_t view_memory(const struct store *s, const struct view *v);
+
 /* Whether an open view may read that range. */
 bool views_need(const struct store *s, const struct deleted_range *range);
 
