@@ -58,7 +58,7 @@ static struct halves split_node(struct pool *pool, struct node *nd,
 	unsigned from;
 
 	if (rank == 0)
-		return (struct halves){.right = nd};
+		return (struct halves){NULL, nd};
 	if (nd->level == 0) {
 		right = divide(pool, nd, (unsigned)rank);
 		link_after(nd, right);

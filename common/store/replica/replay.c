@@ -159,10 +159,11 @@ static int begin_steps(struct store *s, const struct log_entry *e, uint32_t n)
 
 static int take_step(struct store *s)
 {
+	struct replay *x = replay_of(s);
 	int r = 0;
 
-	replay_of(s)->result = &r;
-	s->commit.steps->step(s);
+	x->result = &r;
+	x->steps.step(s);
 	if (s->commit.steps != NULL)
 		replay_of(s)->result = NULL;
 	return r;
