@@ -287,7 +287,8 @@ static bool runs_in_place(struct committer *c, size_t waiting)
 		break;
 	}
 	lone = c->lone_groups == LONE_GROUPS;
-	writing = c->reads * WRITES_PER_READ <= c->writes;
+	/* A sync may queue behind what background work writes. */
+	writing = c->reads * WRITES_PER_READ <= c->writes && c->task == NULL;
 	return (lone || writing) && waiting <= INPLACE_MAX &&
 	       c->sync_ns < INPLACE_NS;
 }

@@ -8,6 +8,7 @@
  */
 #include "ops/ops.h"
 #include "store/exec/txn_internal.h"
+#include "store/memory.h"
 
 #include <sys/param.h>
 
@@ -28,6 +29,16 @@ static bool is_injected(struct fetcher *f)
 	return f->miss_every != 0 && ++f->checks % f->miss_every == 0;
 }
 
+/* A long scan meets every page of a segment several times, in no order. If the
+ * page cache can keep them all, it reads this much at once. */
+#define SCAN_WINDOW ((uint64_t)64 << 10)
+
+static bool fits_in_memory(const struct store *s)
+{
+	return s->options.memory != NULL &&
+	       segments_used_bytes(&s->segs) < s->options.memory->limit / 2;
+}
+
 /* True if the item is on disk and will be fetched. */
 static bool fetches(struct store_txn *x, location l)
 {
@@ -46,6 +57,11 @@ static bool fetches(struct store_txn *x, location l)
 	/* Every read also checks the segment's header. */
 	if (!segment_is_resident(seg, 0, 1))
 		(void)fetch_add(p, seg, 0, 1);
+	if (x->scans && fits_in_memory(x->s)) {
+		size = MIN(roundup(at + size, SCAN_WINDOW), seg->durable);
+		at -= at % SCAN_WINDOW;
+		size -= at;
+	}
 	return fetch_add(p, seg, at, size);
 }
 

@@ -201,7 +201,7 @@ void store_execute(struct store *s, const struct request *req,
 	x.met = NULL;
 	x.frozen = NULL;
 	x.first_cold = 0;
-	x.stops_at_miss = false;
+	x.stops_at_miss = x.scans = false;
 	if (r == 0)
 		look_ahead(&x, req);
 	if (x.txn.paused)

@@ -29,6 +29,7 @@ struct store_txn {
 	struct snapshot *frozen; /* that it reads; NULL: the store as it is */
 	struct view part;	 /* of that, for the cursor */
 	bool stops_at_miss;	 /* a lookup has paused it */
+	bool scans;		 /* much of the store */
 	location first_cold;	 /* the item that paused it */
 	/* Where txn.cursor stands: in the index, or in a snapshot. */
 	location here;

@@ -242,8 +242,32 @@ static void settle_snapshot(struct store_txn *x)
 	c->failed = x->view.failed ? txn_no_memory() : 0;
 }
 
+/* Items lie in no order, so each is a miss in the CPU's caches. */
+#define ITEMS_AHEAD 4u
+
+static void prefetch_ahead(const struct store_txn *x)
+{
+	struct index_cursor cur = x->view.sources->cursor;
+	const struct segment *seg;
+	location l;
+
+	for (unsigned i = 0; i < ITEMS_AHEAD && cur.valid; i++)
+		index_next(&cur);
+	if (!cur.valid)
+		return;
+	l = index_cursor_location(&cur);
+	seg = store_segment(x->s, l);
+	if (seg == NULL || seg->base == NULL ||
+	    location_offset(l) + 256 > seg->durable)
+		return;
+	for (uint64_t line = 0; line < 256; line += 64)
+		__builtin_prefetch(seg->base + location_offset(l) + line);
+}
+
 static void next_in_snapshot(struct txn *t)
 {
+	if (!t->keys_only)
+		prefetch_ahead(txn_of(t));
 	txn_of(t)->count++;
 	view_next(&txn_of(t)->view);
 	settle_snapshot(txn_of(t));
@@ -267,6 +291,18 @@ static void close_snapshot(struct txn *t)
 	else if (!x->met_damage && !t->paused)
 		snapshot_end(x->s, x->snapshot);
 	view_end(&x->view);
+}
+
+/* It covers a quarter of the store, and was not abandoned after a glance. */
+static bool is_long_scan(const struct store *s, const struct snapshot *snap,
+			 uint64_t done)
+{
+	uint64_t keys = keydir_count(&s->keys);
+	bool failed;
+
+	return done >= keys / 200 && snap->max >= keys / 4 &&
+	       range_count(s->keys.index, &snap->view.range, &failed) >=
+		       keys / 4;
 }
 
 void txn_do_seek_snapshot(struct txn *t, uint64_t id, uint64_t *at)
@@ -296,6 +332,7 @@ void txn_do_seek_snapshot(struct txn *t, uint64_t id, uint64_t *at)
 	x->count = page->count;
 	x->skipped = 0;
 	x->met_damage = false;
+	x->scans = is_long_scan(s, snap, page->count);
 	view_first(s, &snap->view, &x->view, buf_slice(&page->after));
 	settle_snapshot(x);
 }
