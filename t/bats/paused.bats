@@ -53,6 +53,6 @@ is_alone() {
 @test "an endless KEYS through a follower holds up none of its other clients" {
 	start_cluster 3 --search none
 	for name in n1 n2 n3; do
-		run -0 "$tests/pipelines" abandon "$name/kv.sock" "${ports[$name]}"
+		"$tests/pipelines" abandon "$name/kv.sock" "${ports[$name]}"
 	done
 }

@@ -53,7 +53,7 @@ static void end(void)
 
 #define MANY 30u
 
-static char names[MANY][8];
+static char names[MANY][16];
 static struct change c[MANY];
 static bool lasts; /* what it points to: then it is not copied */
 static struct request_owner owner = {.refs = 1};
