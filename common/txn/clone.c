@@ -48,6 +48,7 @@ static void copy_slices(struct copier *c, struct clone *clone)
 		&req->once.client,   &clone->search.text,
 		&clone->search.like, &clone->search.prefix,
 		&clone->search.mark, &clone->search.unmark,
+		&clone->search.near, &clone->search.field,
 	};
 
 	c->used = c->raw.len;

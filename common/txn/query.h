@@ -32,6 +32,7 @@
 #ifndef BASE_QUERY_H
 #define BASE_QUERY_H
 
+#include "base/err.h"
 #include "base/slice.h"
 
 #include <stdint.h>
@@ -41,7 +42,7 @@ struct rights;
 enum search_kind {
 	SEARCH_WORDS,	/* the words of the text; ranked by BM25 */
 	SEARCH_SIMILAR, /* values like the text; ranked by cosine */
-	SEARCH_BOTH, /* the best 100 of each in one list, by reciprocal rank */
+	SEARCH_BOTH,	/* both rankings fused; one word is enough */
 };
 
 struct search_query {
@@ -50,9 +51,17 @@ struct search_query {
 	 * brackets; 32 words with a *, or in all with `fuzzy`. Else it is
 	 * KV_ETOOBIG. */
 	struct slice text;
-	struct slice like;   /* SEARCH_SIMILAR: the value of this key is the
-				text, and the key is not among the hits */
-	struct slice prefix; /* only keys that begin with it */
+	struct slice like; /* SEARCH_SIMILAR: the value of this key is the
+			      text, and the key is not among the hits */
+	/* A vector of little-endian float32 numbers, not aligned: finite, and
+	 * not all zero. With SEARCH_SIMILAR it replaces the text. With
+	 * SEARCH_BOTH its ranking is fused with the word ranking of the text.
+	 */
+	struct slice near;
+	/* SEARCH_WORDS: only this member of JSON values is searched. A dotted
+	 * path names a nested member. At most SEARCH_FIELD_MAX bytes. */
+	struct slice field;
+	struct slice prefix;	     /* only keys that begin with it */
 	const struct rights *rights; /* only keys that may be read; NULL: all */
 	/* Hits from `offset` on, at most `limit`. 0: none, only `total`. */
 	uint64_t limit, offset;
@@ -64,9 +73,22 @@ struct search_query {
 	bool snippets; /* ... and with a passage that shows the words */
 	/* What goes in front of each matching word of a snippet, and behind. */
 	struct slice mark, unmark;
+	/* The engine may give up with search_refuse_reply() once the keys,
+	 * values and snippets of the hits exceed this size. 0: no limit. */
+	size_t reply_max;
 };
 
 #define SEARCH_TEXT_MAX (1u << 20)
+#define SEARCH_FIELD_MAX 1024u
+
+/* KV_ETOOBIG, with err_text(). */
+static inline int search_refuse_reply(size_t reply_max)
+{
+	return err_set(KV_ETOOBIG,
+		       "the search results exceed the reply limit of %zu "
+		       "bytes; request fewer results",
+		       reply_max);
+}
 
 /* The usual marks, and how long others may be. */
 #define SEARCH_MARK "["
