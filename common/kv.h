@@ -65,6 +65,8 @@ enum kv_result {
 /* Largest key and value, in bytes. A key has at least one byte. */
 #define KV_KEY_MAX 65536u
 #define KV_VALUE_MAX (64u << 20)
+/* Most numbers in a key's vector. */
+#define KV_VECTOR_MAX 4096u
 
 typedef struct kv kv;
 

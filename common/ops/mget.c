@@ -38,12 +38,24 @@ static int step(struct txn *t, const struct request *req, struct mget *m)
 		}
 		if (t->failed != 0)
 			break;
-		txn_charge(t, item->value.len);
-		m->bytes += key.len + item->value.len;
+		txn_charge(t, item->value.len + item->vector.len);
+		m->bytes += key.len + item->value.len + item->vector.len;
 		if (req->reply_max != 0 && m->bytes > req->reply_max)
 			return op_refuse_values(req->reply_max);
 	}
 	return t->failed;
+}
+
+static bool keep_bytes(struct mget *m, struct slice *bytes)
+{
+	char *copy;
+
+	if (bytes->len == 0)
+		return true;
+	copy = arena_alloc(&m->memory, 1, bytes->len);
+	if (copy != NULL)
+		bytes->data = memcpy(copy, bytes->data, bytes->len);
+	return copy != NULL;
 }
 
 /* Copies the items from `from` on. False: out of memory. */
@@ -56,17 +68,10 @@ static bool keep(struct mget *m, size_t from, size_t n)
 			return false;
 		m->items = memcpy(items, m->items, m->next * sizeof(*items));
 	}
-	for (size_t i = from; i < m->next; i++) {
-		struct slice *value = &m->items[i].value;
-		char *copy;
-
-		if (value->len == 0)
-			continue;
-		copy = arena_alloc(&m->memory, 1, value->len);
-		if (copy == NULL)
+	for (size_t i = from; i < m->next; i++)
+		if (!keep_bytes(m, &m->items[i].value) ||
+		    !keep_bytes(m, &m->items[i].vector))
 			return false;
-		value->data = memcpy(copy, value->data, value->len);
-	}
 	return true;
 }
 

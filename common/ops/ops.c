@@ -52,7 +52,7 @@ static int get(struct txn *t, const struct request *req, struct reply *reply)
 	reply->items = item;
 	reply->nitems = 1;
 	if (t->failed == 0 && req->reply_max != 0 &&
-	    item->key.len + item->value.len > req->reply_max)
+	    item_bytes(item) > req->reply_max)
 		return op_refuse_values(req->reply_max);
 	return t->failed;
 }
@@ -241,7 +241,7 @@ static int touch(struct txn *t, const struct request *req, struct reply *reply)
 	if (r != 0 || !txn_get(t, c->key, &item))
 		return r;
 	reply->count = 1;
-	return txn_set(t, c->key, item.value, c->expires_ms);
+	return txn_set_item(t, c->key, &item, c->expires_ms);
 }
 
 struct deletions {

@@ -68,6 +68,7 @@ int op_push(struct txn *t, const struct request *req, struct reply *reply)
 {
 	const struct change *c = req->changes;
 	const struct range range = {.prefix = c->key, .reverse = true};
+	const struct item item = {.value = c->value, .vector = c->vector};
 	struct last last = {.t = t};
 	int r;
 
@@ -81,5 +82,5 @@ int op_push(struct txn *t, const struct request *req, struct reply *reply)
 	if (r == 0)
 		r = name_key(t, c->key, last.key, &reply->made);
 	reply->count = 1;
-	return r != 0 ? r : txn_set(t, reply->made, c->value, c->expires_ms);
+	return r != 0 ? r : txn_set_item(t, reply->made, &item, c->expires_ms);
 }

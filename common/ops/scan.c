@@ -86,11 +86,11 @@ static bool add(void *arg, struct slice key)
 	if (p->full)
 		return false;
 	txn_here(p->txn, item);
-	p->read += item->value.len;
+	p->read += item->value.len + item->vector.len;
 	p->txn->work++;
 	if (p->req->range.keys_only)
-		item->value = slice_of(NULL, 0);
-	more = item->key.len + item->value.len;
+		item->value = item->vector = slice_of(NULL, 0);
+	more = item_bytes(item);
 	p->full = reply->nitems != 0 && p->bytes + more > p->max;
 	if (p->full)
 		return false;

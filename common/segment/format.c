@@ -193,6 +193,8 @@ bool record_values_sound(const char *at)
 
 /* ---- items ---- */
 
+#define VECTOR_LENGTH_MAX (KV_VECTOR_MAX * sizeof(float))
+
 static size_t padded(size_t n)
 {
 	return (n + RECORD_ALIGN - 1) & ~(size_t)(RECORD_ALIGN - 1);
@@ -200,10 +202,11 @@ static size_t padded(size_t n)
 
 size_t item_size(const struct stored_item *item)
 {
-	if (item->key.len > KV_KEY_MAX || item->value.len > KV_VALUE_MAX)
+	if (item->key.len > KV_KEY_MAX || item->value.len > KV_VALUE_MAX ||
+	    item->vector.len > VECTOR_LENGTH_MAX)
 		return 0;
 	return padded(item_header_size(item->flags) + item->key.len +
-		      item->value.len);
+		      item_payload(item));
 }
 
 static uint64_t item_sum(const char *at, size_t size)
@@ -226,14 +229,37 @@ void item_encode(char *at, const struct stored_item *item)
 		put_le64(p, item->tag);
 		p += 8;
 	}
+	if (item->flags & ITEM_VECTOR) {
+		put_le32(p, (uint32_t)item->vector.len);
+		p += 4;
+		memcpy(p + item->key.len + item->value.len, item->vector.data,
+		       item->vector.len);
+	}
 	memcpy(p, item->key.data, item->key.len);
 	p += item->key.len;
 	if (item->value.len != 0)
 		memcpy(p, item->value.data, item->value.len);
-	p += item->value.len;
+	p += item_payload(item);
 	while ((p - at) % RECORD_ALIGN != 0)
 		*p++ = 0;
 	put_le64(at, item_sum(at, (size_t)(p - at)));
+}
+
+/* Completes an item that was decoded as if it had no vector. */
+__attribute__((noinline)) static bool decode_vector(const char *at,
+						    uint64_t room,
+						    struct stored_item *item)
+{
+	const char *vector = item->value.data + item->value.len;
+	size_t len = get_le32(item->key.data - 4);
+	size_t size = padded((size_t)(vector - at) + len);
+
+	if (len == 0 || len > VECTOR_LENGTH_MAX || len % sizeof(float) != 0 ||
+	    size > room)
+		return false;
+	item->vector = slice_of(vector, len);
+	item->size = (uint32_t)size;
+	return true;
 }
 
 bool item_decode(const char *at, uint64_t room, struct stored_item *item)
@@ -254,11 +280,14 @@ bool item_decode(const char *at, uint64_t room, struct stored_item *item)
 		return false;
 	item->version = get_le64(at + 16);
 	item->expires_ms = item->flags & ITEM_TTL ? get_le64(at + 24) : 0;
-	item->tag = item->flags & ITEM_TAG ? get_le64(at + head - 8) : 0;
+	item->tag = item->flags & ITEM_TAG
+			    ? get_le64(at + (item->flags & ITEM_TTL ? 32 : 24))
+			    : 0;
 	item->key = slice_of(at + head, klen);
 	item->value = slice_of(at + head + klen, vlen);
+	item->vector = slice_of(NULL, 0);
 	item->size = (uint32_t)size;
-	return true;
+	return !(item->flags & ITEM_VECTOR) || decode_vector(at, room, item);
 }
 
 bool item_sound(const char *at, const struct stored_item *item)

@@ -23,10 +23,10 @@
 #include "base/bytes.h"
 #include "base/slice.h"
 
-/* Format 3 is format 2 plus prefix tombstones (prefix_tombstone.h). A store may
- * have segments of both. */
+/* Format 3 is format 2 plus prefix tombstones (prefix_tombstone.h) and items
+ * with vectors. A store may have segments of both. */
 #define FORMAT_2 2u
-#define FORMAT_PREFIXES 3u
+#define FORMAT_3 3u
 #define FORMAT_VERSION 3u
 
 #define SEGMENT_HEADER_AT 0u
@@ -157,14 +157,16 @@ bool record_head_sound(const char *head, uint64_t seed, uint64_t digest);
 /*
  * Item: checksum of all that follows in it (8), value length (4), key length
  * (3), flags (1), version (8), expiry in ms (8, with ITEM_TTL), tag (8, with
- * ITEM_TAG), key, value, zeros up to a multiple of 8.
+ * ITEM_TAG), vector length in bytes (4, with ITEM_VECTOR), key, value, vector,
+ * zeros up to a multiple of 8.
  */
 enum item_flags {
 	ITEM_TTL = 1,	    /* has an expiry */
 	ITEM_TOMBSTONE = 2, /* the key was deleted; no value */
 	ITEM_EXPIRED = 4,   /* a tombstone: because its time had come */
 	ITEM_TAG = 8,	    /* has a tag: see register.h */
-	ITEM_FLAGS = 15,
+	ITEM_VECTOR = 16,   /* has a vector: see txn/vector.h */
+	ITEM_FLAGS = 31,
 };
 
 /* A register (register.h) that was deleted has a tag, no value, and this for
@@ -179,6 +181,7 @@ static inline bool item_is_deletion(unsigned flags, uint64_t expires_ms)
 struct stored_item {
 	struct slice key;
 	struct slice value;
+	struct slice vector; /* not empty if and only if ITEM_VECTOR */
 	uint64_t version;
 	uint64_t expires_ms;
 	uint64_t tag;
@@ -191,7 +194,13 @@ struct stored_item {
 static inline size_t item_header_size(unsigned flags)
 {
 	return ITEM_HEAD + (flags & ITEM_TTL ? 8u : 0) +
-	       (flags & ITEM_TAG ? 8u : 0);
+	       (flags & ITEM_TAG ? 8u : 0) + (flags & ITEM_VECTOR ? 4u : 0);
+}
+
+/* The bytes after the key, without the padding. */
+static inline size_t item_payload(const struct stored_item *item)
+{
+	return item->value.len + item->vector.len;
 }
 
 /* The key of an item that was decoded before. */

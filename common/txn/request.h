@@ -134,12 +134,19 @@ char *key_text(struct slice key, char text[KEY_TEXT_MAX]);
 struct change {
 	struct slice key;
 	struct slice value;
+	struct slice vector; /* of CHANGE_SET: see vector.h; empty: none */
 	uint64_t expires_ms; /* wall clock, ms since 1970; 0: never */
 	uint64_t tag;	     /* see store/register.h; 0: none */
 	enum change_kind kind;
 	enum kv_condition condition;
 	uint64_t if_version;
 };
+
+/* The bytes of its key, value and vector. */
+static inline size_t change_bytes(const struct change *c)
+{
+	return c->key.len + c->value.len + c->vector.len;
+}
 
 /* Keys that begin with prefix and lie in from <= key < to; an empty slice is
  * no bound. */
@@ -312,6 +319,9 @@ void request_free(struct request *clone); /* NULL is allowed */
 /* Whether what it does depends on what is there. */
 bool request_has_conditions(const struct request *req);
 
+/* Whether one of its changes has a vector. */
+bool request_has_vectors(const struct request *req);
+
 /* KV_EUSAGE, with the text: its number is below the client's last one. */
 int request_refuse_number(const struct request *req, uint64_t last);
 
@@ -319,11 +329,18 @@ int request_refuse_number(const struct request *req, uint64_t last);
 struct item {
 	struct slice key;
 	struct slice value;
+	struct slice vector; /* see vector.h; empty: none */
 	uint64_t version;
 	uint64_t expires_ms; /* 0: never */
 	bool found;
 	bool damaged; /* found, but what is on disk is not its value */
 };
+
+/* The bytes of its key, value and vector. */
+static inline size_t item_bytes(const struct item *item)
+{
+	return item->key.len + item->value.len + item->vector.len;
+}
 
 struct info_line {
 	const char *name;  /* [a-z_]+, static */

@@ -4,6 +4,7 @@
 #include "txn/txn.h"
 
 #include "base/err.h"
+#include "txn/vector.h"
 
 #include <utf8proc.h>
 
@@ -49,6 +50,7 @@ bool txn_item_of(struct txn *t, const struct change *c, struct item *item)
 	*item = (struct item){
 		.key = c->key,
 		.value = c->value,
+		.vector = c->vector,
 		.version = t->version,
 		.expires_ms = c->expires_ms,
 		.found = true,
@@ -71,14 +73,24 @@ bool txn_get_slow(struct txn *t, struct slice key, struct item *item)
 		       : !txn_has_cleared(t, key) && t->ops->get(t, key, item);
 }
 
-static int check_change(const struct txn *t, const struct change *c)
+__attribute__((noinline)) static int check_vector_set(struct txn *t,
+						      const struct change *c)
+{
+	int r = txn_check(c->key, c->value);
+
+	t->has_vectors = true;
+	return r != 0 ? r : vector_check(c->vector);
+}
+
+static int check_change(struct txn *t, const struct change *c)
 {
 	if (t->rights != NULL && !rights_allow(t->rights, RIGHT_WRITE, c->key))
 		return rights_refuse(t->rights, RIGHT_WRITE, c->key);
 	if (t->own)
 		return 0;
 	if (c->kind == CHANGE_SET)
-		return txn_check(c->key, c->value);
+		return c->vector.len == 0 ? txn_check(c->key, c->value)
+					  : check_vector_set(t, c);
 	return key_is_system(c->key) ? key_refuse_system() : 0;
 }
 
@@ -131,6 +143,14 @@ bool request_has_conditions(const struct request *req)
 	return false;
 }
 
+bool request_has_vectors(const struct request *req)
+{
+	for (size_t i = 0; i < req->nchanges; i++)
+		if (req->changes[i].vector.len != 0)
+			return true;
+	return false;
+}
+
 int request_refuse_number(const struct request *req, uint64_t last)
 {
 	return err_set(KV_EUSAGE,
@@ -145,7 +165,7 @@ size_t reply_size(const struct reply *reply)
 	size_t size = reply->encoded.len;
 
 	for (size_t i = 0; i < reply->nitems; i++)
-		size += reply->items[i].key.len + reply->items[i].value.len;
+		size += item_bytes(&reply->items[i]);
 	return size;
 }
 

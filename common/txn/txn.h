@@ -138,8 +138,9 @@ struct txn {
 	 * reads, so that the right to write a key is enough to look at it; it
 	 * is to write all keys that it looks at. */
 	bool tells_nothing, writes_all;
-	bool clears; /* see txn_delete_prefix() */
-	bool paused; /* see txn_pause() */
+	bool clears;	  /* see txn_delete_prefix() */
+	bool paused;	  /* see txn_pause() */
+	bool has_vectors; /* a change with a vector was made */
 	/* It has several operations, so none of them can save its state. */
 	bool indivisible;
 	bool keys_only;		     /* txn_here() may leave the value out */
@@ -356,17 +357,32 @@ static inline uint64_t txn_mark(struct txn *t, struct slice key)
 int txn_check(struct slice key, struct slice value);
 
 /* As many changes, in this order. The list must live until the transaction's
- * end, and is not modified. KV_ENOMEM, KV_EPERM or as txn_check(); then nothing
- * was changed. */
+ * end, and is not modified. KV_ENOMEM, KV_EPERM, or as txn_check() and
+ * vector_check(); then nothing was changed. */
 int txn_change(struct txn *t, struct change *changes, size_t n);
 
-/* expires_ms 0: never. Otherwise as txn_change(). */
+/* Drops the key's vector. expires_ms 0: never. Otherwise as txn_change(). */
 static inline int txn_set(struct txn *t, struct slice key, struct slice value,
 			  uint64_t expires_ms)
 {
 	struct change change = {
 		.key = key,
 		.value = value,
+		.expires_ms = expires_ms,
+		.kind = CHANGE_SET,
+	};
+
+	return txn_change(t, &change, 1);
+}
+
+/* As txn_set(), with the value and the vector of an item that was read. */
+static inline int txn_set_item(struct txn *t, struct slice key,
+			       const struct item *item, uint64_t expires_ms)
+{
+	struct change change = {
+		.key = key,
+		.value = item->value,
+		.vector = item->vector,
 		.expires_ms = expires_ms,
 		.kind = CHANGE_SET,
 	};

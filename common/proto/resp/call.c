@@ -96,6 +96,12 @@ bool call_set(struct call *c, struct slice key, struct slice value,
 	return call_done(c, txn_set(c->txn, key, value, expires_ms));
 }
 
+bool call_set_item(struct call *c, struct slice key, const struct item *item,
+		   uint64_t expires_ms)
+{
+	return call_done(c, txn_set_item(c->txn, key, item, expires_ms));
+}
+
 bool call_delete(struct call *c, struct slice key)
 {
 	return call_done(c, txn_delete(c->txn, key));

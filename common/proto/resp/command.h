@@ -177,6 +177,9 @@ void call_cluster(const struct call *c, struct resp_cluster_facts *cluster);
 /* A change; false: it failed, and so has the call. */
 bool call_set(struct call *c, struct slice key, struct slice value,
 	      uint64_t expires_ms);
+/* The same with the value and the vector of an item that was read. */
+bool call_set_item(struct call *c, struct slice key, const struct item *item,
+		   uint64_t expires_ms);
 bool call_delete(struct call *c, struct slice key);
 
 /* The command changes when a key expires, whatever that holds. */

@@ -65,7 +65,7 @@ static struct change change_at(const struct batch *b, size_t i)
 	return (struct change){.key = words[2 * i], .value = words[2 * i + 1]};
 }
 
-static size_t change_bytes(const struct change *c)
+static size_t stored_bytes(const struct change *c)
 {
 	struct stored_item item;
 
@@ -75,7 +75,7 @@ static size_t change_bytes(const struct change *c)
 
 static size_t change_cost(const struct change *c)
 {
-	return steps_cost(c->key.len + c->value.len);
+	return steps_cost(change_bytes(c));
 }
 
 static void begin_txn(struct store *s, struct arena *memory,
@@ -210,7 +210,7 @@ static int delete_range(struct store *s, struct batch *b)
 	b->front.txn.tells_nothing = true;
 	r = op_delete_range(&b->front.txn, &b->req->range, &deleted);
 	for (size_t i = 0; i < w->n; i++)
-		b->size += change_bytes(&w->list[i]);
+		b->size += stored_bytes(&w->list[i]);
 	b->n += w->n;
 	return r;
 }
@@ -241,7 +241,7 @@ static int measure(const struct store *s, struct batch *b,
 		if (c.kind == CHANGE_NOTHING ||
 		    (!b->sets && !keydir_get(&s->keys, c.key, &l)))
 			continue;
-		b->size += change_bytes(&c);
+		b->size += stored_bytes(&c);
 		b->n++;
 	}
 	return r;
@@ -289,7 +289,7 @@ static int place(struct store *s, struct batch *b)
 
 	if (b->req->once.client.len != 0) {
 		r = once_change(s, b, &once);
-		b->size += r == 0 ? change_bytes(&once) : 0;
+		b->size += r == 0 ? stored_bytes(&once) : 0;
 		b->n++;
 	}
 	if (r == 0 && b->sets)

@@ -142,10 +142,12 @@ static int keep_values(struct store_txn *x)
 	uintptr_t from = g != NULL ? (uintptr_t)g->bytes.data : 0;
 
 	for (size_t i = 0; i < x->txn.writes.n && from != 0; i++) {
-		struct slice *value = &x->txn.writes.list[i].value;
+		struct change *c = &x->txn.writes.list[i];
 
-		if ((uintptr_t)value->data - from < g->bytes.len)
-			*value = txn_copy(&x->txn, *value);
+		if ((uintptr_t)c->value.data - from < g->bytes.len)
+			c->value = txn_copy(&x->txn, c->value);
+		if ((uintptr_t)c->vector.data - from < g->bytes.len)
+			c->vector = txn_copy(&x->txn, c->vector);
 	}
 	return x->txn.failed;
 }

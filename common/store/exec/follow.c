@@ -75,6 +75,7 @@ static void follow_tell(struct follow *f, struct follow_step *step,
 		item = (struct item){
 			.key = from->key,
 			.value = from->value,
+			.vector = from->vector,
 			.version = from->version,
 			.expires_ms = from->expires_ms,
 			.found = true,
@@ -466,7 +467,7 @@ static enum found read_items(const struct store *s, struct follow *f,
 				return FOUND;
 		}
 		wanted = is_wanted(f, step, item.key);
-		step->waits = wanted && item.value.len > step->value_max;
+		step->waits = wanted && item_payload(&item) > step->value_max;
 		if (step->waits)
 			return FOUND;
 		f->digest = item_digest(at, f->digest);
@@ -621,7 +622,7 @@ static int follow_list(struct store *s, struct follow *f,
 
 		r = look(&l, buf_slice(&w.key),
 			 index_cursor_location(&w.cursor), &item);
-		if (r == 1 && item.value.len > step->value_max) {
+		if (r == 1 && item_payload(&item) > step->value_max) {
 			step->waits = true;
 			pause_listing(&l, l.item.key);
 			break;

@@ -72,6 +72,7 @@ static inline void txn_stored_item(const struct stored_item *stored,
 	*item = (struct item){
 		.key = stored->key,
 		.value = stored->value,
+		.vector = stored->vector,
 		.version = stored->tag != 0 ? stored->tag : stored->version,
 		.expires_ms = stored->expires_ms,
 		.found = true,

@@ -416,13 +416,14 @@ static void choose(struct salvage *v, const struct found_item *list, size_t n,
 	if (!found || (list[i].item.expires_ms != 0 &&
 		       list[i].item.expires_ms <= v->expired_ms))
 		return;
-	if (list[i].item.value.len > FS_DIRECT_ALIGN)
+	if (item_payload(&list[i].item) > FS_DIRECT_ALIGN)
 		file_prefetch(list[i].seg->file, list[i].item.value.data,
-			      list[i].item.value.len);
+			      item_payload(&list[i].item));
 	batch[(*used)++] = (struct change){
 		.kind = CHANGE_SET,
 		.key = list[i].item.key,
 		.value = list[i].item.value,
+		.vector = list[i].item.vector,
 		.expires_ms = list[i].item.expires_ms,
 	};
 	v->report->kept += !key_is_system(list[i].item.key);
@@ -469,7 +470,7 @@ static int write_all(struct salvage *v, struct store *to)
 			n++;
 		choose(v, &v->items[i], n, batch, &used);
 		if (used != 0)
-			bytes += batch[used - 1].value.len;
+			bytes += change_bytes(&batch[used - 1]);
 		if (used == BATCH || bytes > KV_VALUE_MAX) {
 			bytes = 0;
 			r = put_batch(to, batch, &used);

@@ -15,9 +15,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* A snapshot has no tombstones, and its node may yet be downgraded. */
-#define IMPORT_FORMAT FORMAT_2
-
 #define SEGMENT_BYTES_DEFAULT (64u << 20)
 
 struct store_import {
@@ -27,6 +24,8 @@ struct store_import {
 	uint64_t id;
 	uint64_t number; /* of the last segment */
 	uint64_t now_ms;
+	/* 2 until the first vector, because the node may yet be downgraded. */
+	unsigned format;
 	struct segment *seg; /* being written; NULL: none */
 	char *path;	     /* of its file */
 	struct segment_writer writer;
@@ -61,6 +60,7 @@ int store_import_begin(struct store_import **out, const char *dir,
 
 	if (im == NULL)
 		return no_memory();
+	im->format = FORMAT_2;
 	im->fs = options->fs != NULL ? options->fs : fs_posix();
 	im->segment_bytes = options->segment_max != 0 ? options->segment_max
 						      : SEGMENT_BYTES_DEFAULT;
@@ -94,7 +94,7 @@ static int segment_begin(struct store_import *im)
 		.store_id = im->id,
 		.number = im->number + 1,
 		.started_ms = im->now_ms,
-		.format = IMPORT_FORMAT,
+		.format = im->format,
 		.compacted = true,
 	};
 
@@ -148,8 +148,16 @@ static int item_add(struct store_import *im, const char *at,
 		    const struct stored_item *item)
 {
 	uint64_t offset;
-	int r = im->seg == NULL ? segment_begin(im) : 0;
+	int r = 0;
 
+	if ((item->flags & ITEM_VECTOR) && im->format < FORMAT_3) {
+		r = segment_end(im);
+		if (r != 0)
+			return r;
+		im->format = FORMAT_3;
+	}
+	if (im->seg == NULL)
+		r = segment_begin(im);
 	if (r == 0)
 		r = segment_writer_add(&im->writer, at, item, &offset);
 	if (r != 0)
@@ -184,7 +192,7 @@ int store_import_add(struct store_import *im, struct slice items)
 static int write_format(struct store_import *im, uint64_t index, uint64_t term)
 {
 	const struct identity id = {.id = im->id,
-				    .noted_format = IMPORT_FORMAT,
+				    .noted_format = im->format,
 				    .replicated = true,
 				    .base_index = index,
 				    .base_term = term};

@@ -28,6 +28,25 @@ static char *put_items(struct group *g, const struct store_log_entry *entry)
 	return bytes;
 }
 
+/* A follower may get such an entry before it learns that all members are
+ * upgraded. */
+static bool needs_format_3(const struct store *s,
+			   const struct store_log_entry *entry)
+{
+	struct slice left = entry->items;
+	struct stored_item item;
+
+	if (s->segs.format >= FORMAT_3 && s->segs.active != NULL &&
+	    s->segs.active->format >= FORMAT_3)
+		return false;
+	while (left.len != 0 && item_decode(left.data, left.len, &item)) {
+		if ((item.flags & ITEM_VECTOR) || is_prefix_tombstone(item.key))
+			return true;
+		left = slice_of(left.data + item.size, left.len - item.size);
+	}
+	return false;
+}
+
 int store_log_append(struct store *s, const struct store_log_entry *entry)
 {
 	uint64_t size = RECORD_HEADER + entry->items.len, at;
@@ -53,9 +72,8 @@ int store_log_append(struct store *s, const struct store_log_entry *entry)
 			    "an entry has items of version %llu, not %llu",
 			    (unsigned long long)entry->version,
 			    (unsigned long long)record.version);
-	if (r == 0 && entry->count != 0 &&
-	    is_prefix_tombstone(item_key(entry->items.data)))
-		store_allow_prefix_tombstone(s);
+	if (r == 0 && needs_format_3(s, entry))
+		store_require_format_3(s);
 	if (r == 0)
 		r = store_group_for(s, size, SPACE_ENTRIES, &g);
 	if (r != 0)

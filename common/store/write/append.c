@@ -60,10 +60,10 @@ static int roll(struct store *s, uint64_t need, enum space_use use)
 	return 0;
 }
 
-void store_allow_prefix_tombstone(struct store *s)
+void store_require_format_3(struct store *s)
 {
 	s->segs.format = FORMAT_VERSION;
-	if (s->segs.active != NULL && s->segs.active->format < FORMAT_PREFIXES)
+	if (s->segs.active != NULL && s->segs.active->format < FORMAT_3)
 		segment_set_full(s->segs.active);
 }
 
@@ -114,6 +114,10 @@ void change_item(const struct change *c, uint64_t version,
 		item->value = c->value;
 		item->expires_ms = c->expires_ms;
 		item->flags = c->expires_ms != 0 ? ITEM_TTL : 0;
+		if (c->vector.len != 0) {
+			item->vector = c->vector;
+			item->flags |= ITEM_VECTOR;
+		}
 		break;
 	case CHANGE_DELETE:
 		if (c->tag != 0) {
@@ -142,7 +146,9 @@ static int refuse_size(void)
 		       RECORD_LENGTH_MAX);
 }
 
-static int record_bytes(const struct change *changes, size_t n, uint64_t *size)
+/* *flags gets those that any of the items has. */
+static int record_bytes(const struct change *changes, size_t n, uint64_t *size,
+			unsigned *flags)
 {
 	uint64_t total = RECORD_HEADER;
 	struct stored_item item;
@@ -153,6 +159,7 @@ static int record_bytes(const struct change *changes, size_t n, uint64_t *size)
 		change_item(&changes[i], 0, &item);
 		one = item_size(&item);
 		total += one;
+		*flags |= item.flags;
 		if (one == 0 || item.key.len == 0)
 			return err_set(KV_ETOOBIG, "key or value too large");
 		if (total > RECORD_LENGTH_MAX)
@@ -460,7 +467,7 @@ static enum space_use use_of(const struct store *s,
 }
 
 int store_reserve(struct store *s, uint64_t size, size_t n, enum space_use use,
-		  bool clears, struct placed *p)
+		  bool format_3, struct placed *p)
 {
 	char *record;
 	int r = size > RECORD_LENGTH_MAX ? refuse_size() : store_may_append(s);
@@ -469,8 +476,8 @@ int store_reserve(struct store *s, uint64_t size, size_t n, enum space_use use,
 	p->size = size;
 	if (r == 0 && use == SPACE_GROWTH)
 		r = space_for_growth(s);
-	if (r == 0 && clears)
-		store_allow_prefix_tombstone(s);
+	if (r == 0 && format_3)
+		store_require_format_3(s);
 	if (r == 0)
 		r = store_group_for(s, p->size, use, &p->group);
 	if (r != 0)
@@ -492,12 +499,15 @@ int store_place(struct store *s, const struct change *changes, size_t n,
 		struct placed *p)
 {
 	uint64_t size = 0;
-	int r = record_bytes(changes, n, &size);
+	unsigned flags = 0;
+	int r = record_bytes(changes, n, &size, &flags);
 
 	return r != 0 ? r
-		      : store_reserve(
-				s, size, n, use_of(s, changes, n),
-				n != 0 && is_prefix_tombstone(changes->key), p);
+		      : store_reserve(s, size, n, use_of(s, changes, n),
+				      (flags & ITEM_VECTOR) ||
+					      (n != 0 && is_prefix_tombstone(
+								 changes->key)),
+				      p);
 }
 
 void store_withdraw(struct store *s, const struct placed *p, int code)

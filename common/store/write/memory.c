@@ -188,7 +188,7 @@ __attribute__((noinline)) static int admit_slow(struct store *s,
 		if (c->kind != CHANGE_SET)
 			continue;
 		most += entry_bytes(c->key) << (c->expires_ms != 0);
-		record += c->key.len + c->value.len + ITEM_BYTES;
+		record += change_bytes(c) + ITEM_BYTES;
 	}
 	if (record > memory_request_max(m))
 		r = store_admit_record(s, record);
@@ -207,7 +207,7 @@ int store_admit(struct store *s, const struct change *changes, size_t n)
 
 	if (m == NULL || n == 0)
 		return 0;
-	bytes = changes->key.len + changes->value.len + ITEM_BYTES;
+	bytes = change_bytes(changes) + ITEM_BYTES;
 	if (n != 1 || bytes > s->limit.credit ||
 	    atomic_load_explicit(&m->exceeded, memory_order_relaxed))
 		return admit_slow(s, changes, n);

@@ -140,10 +140,10 @@ static int hide(struct store *s, struct steps *x, const struct placed *p)
 }
 
 int steps_place(struct store *s, uint64_t size, size_t n, enum space_use use,
-		bool clears)
+		bool format_3)
 {
 	struct placed p;
-	int r = store_reserve(s, size, n, use, clears, &p);
+	int r = store_reserve(s, size, n, use, format_3, &p);
 
 	return r != 0 ? r : hide(s, s->commit.steps, &p);
 }

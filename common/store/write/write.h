@@ -44,9 +44,10 @@ struct placed {
 MUST_CHECK int store_place(struct store *s, const struct change *changes,
 			   size_t n, struct placed *p);
 /* The same for at most n items in `size` bytes, the header included.
- * `clears`: the first is a prefix tombstone. */
+ * `format_3`: the first is a prefix tombstone, or one has a vector. */
 MUST_CHECK int store_reserve(struct store *s, uint64_t size, size_t n,
-			     enum space_use use, bool clears, struct placed *p);
+			     enum space_use use, bool format_3,
+			     struct placed *p);
 /* Encodes the next `n` changes. */
 void store_encode_items(const struct store *s, struct placed *p,
 			const struct change *changes, size_t n);
@@ -122,7 +123,7 @@ MUST_CHECK int store_undo(struct store *s, const struct undo *u);
 void store_undo_or_lose(struct store *s, const struct undo *u);
 /* Makes sure that the next record goes into a segment of format 3 or later,
  * which older releases refuse to read. */
-void store_allow_prefix_tombstone(struct store *s);
+void store_require_format_3(struct store *s);
 
 /* The group that a record of that many bytes belongs into; starts a group or
  * a segment if need be. KV_EFULL: there is no room for one. */

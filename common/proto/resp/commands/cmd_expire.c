@@ -124,7 +124,7 @@ static void expire(struct call *c, enum time_unit unit)
 	if (moment <= (int64_t)txn_now(c->txn))
 		ok = call_delete(c, c->argv[1]);
 	else
-		ok = call_set(c, c->argv[1], item.value, (uint64_t)moment);
+		ok = call_set_item(c, c->argv[1], &item, (uint64_t)moment);
 	if (ok)
 		resp_integer(c->out, 1);
 }
@@ -197,6 +197,6 @@ void cmd_persist(struct call *c)
 	call_renews(c);
 	if (!txn_get(c->txn, c->argv[1], &item) || item.expires_ms == 0)
 		resp_integer(c->out, 0);
-	else if (call_set(c, c->argv[1], item.value, 0))
+	else if (call_set_item(c, c->argv[1], &item, 0))
 		resp_integer(c->out, 1);
 }

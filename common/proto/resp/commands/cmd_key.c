@@ -42,7 +42,7 @@ static void rename_key(struct call *c, bool replace)
 		resp_integer(c->out, 0);
 		return;
 	}
-	if (!same && (!call_set(c, to, item.value, item.expires_ms) ||
+	if (!same && (!call_set_item(c, to, &item, item.expires_ms) ||
 		      !call_delete(c, from)))
 		return;
 	if (replace)
@@ -100,7 +100,7 @@ void cmd_copy(struct call *c)
 	if (!txn_get(c->txn, c->argv[1], &item) ||
 	    (!replace && txn_get(c->txn, c->argv[2], &there)))
 		resp_integer(c->out, 0);
-	else if (call_set(c, c->argv[2], item.value, item.expires_ms))
+	else if (call_set_item(c, c->argv[2], &item, item.expires_ms))
 		resp_integer(c->out, 1);
 }
 
@@ -185,5 +185,6 @@ void cmd_memory_usage(struct call *c)
 	else
 		resp_integer(c->out,
 			     (int64_t)(2 * item.key.len + item.value.len +
-				       INDEX_ENTRY + RECORD_EXTRA));
+				       item.vector.len + INDEX_ENTRY +
+				       RECORD_EXTRA));
 }

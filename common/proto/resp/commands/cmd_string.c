@@ -237,10 +237,10 @@ void cmd_getex(struct call *c)
 	if (o.unit != TIME_NONE && !call_expiry(c, o.when, o.unit, &expires))
 		return;
 	resp_bulk(c->out, item.value);
-	if (o.unit != TIME_NONE)
-		set_until(c, key, item.value, expires);
-	else if (o.persist && item.expires_ms != 0)
-		call_set(c, key, item.value, 0);
+	if (expires != 0 && expires <= txn_now(c->txn))
+		call_delete(c, key);
+	else if (o.unit != TIME_NONE || (o.persist && item.expires_ms != 0))
+		call_set_item(c, key, &item, expires);
 }
 
 void cmd_strlen(struct call *c)
