@@ -233,6 +233,21 @@ int kv_get(kv *db, const void *key, size_t key_len, void **value,
 int kv_set(kv *db, const void *key, size_t key_len, const void *value,
 	   size_t value_len, const struct kv_write *write, uint64_t *version);
 
+/*
+ * As kv_set(), and stores `dims` numbers with the value, in the same atomic
+ * write. All vectors of a store have the same dimension. KV_EDATA: another
+ * dimension, no numbers, NaN, infinity, or only zeros. KV_ETOOBIG: more than
+ * KV_VECTOR_MAX. kv_touch() keeps a key's vector; other writes drop it.
+ */
+int kv_set_vector(kv *db, const void *key, size_t key_len, const void *value,
+		  size_t value_len, const float *vector, size_t dims,
+		  const struct kv_write *write, uint64_t *version);
+
+/* *vector is for kv_free(); it is NULL, and *dims is 0, if the key has none.
+ * Otherwise as kv_get(). */
+int kv_get_vector(kv *db, const void *key, size_t key_len, float **vector,
+		  size_t *dims, uint64_t *version);
+
 /* Adds to a value that is a whole number, atomically; *sum, unless NULL, is the
  * new value. A missing key counts as 0; one that exists keeps its deadline.
  * KV_EDATA if the value is not a number, or the sum has more than 64 bits. */

@@ -97,7 +97,7 @@ static bool grow(struct batch *b)
 
 int batch_add(struct batch *b, const struct change *change)
 {
-	size_t len = change->key.len + change->value.len;
+	size_t len = change_bytes(change);
 	struct batch_block *block = b->blocks;
 	struct change *c;
 	char *to;
@@ -113,7 +113,8 @@ int batch_add(struct batch *b, const struct change *change)
 	c = &b->changes[b->count++];
 	*c = *change;
 	to = copy(block->data + block->used, &c->key);
-	copy(to, &c->value);
+	to = copy(to, &c->value);
+	copy(to, &c->vector);
 	block->used += len;
 	return 0;
 }

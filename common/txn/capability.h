@@ -15,6 +15,7 @@ enum capability {
 	CAN_CONDITION,	 /* writes that depend on a stored value */
 	CAN_FOLLOW,	 /* change streams */
 	CAN_SEARCH,	 /* full-text and similarity search */
+	CAN_VECTOR,	 /* a vector stored with a key */
 	CAN_PICK,	 /* a random key */
 	CAN_ADMINISTER,	 /* cluster commands */
 	CAN_TRANSFER,	 /* transfer of the leadership */

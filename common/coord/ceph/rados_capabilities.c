@@ -11,6 +11,8 @@ const struct capabilities rados_capabilities = {{
 		       "solo server or a Raft cluster (--mode primary)",
 	[CAN_SEARCH] = "search is not supported in Ceph mode; search a copy "
 		       "made with kv-get --dump",
+	[CAN_VECTOR] = "vectors are not supported in Ceph mode; use a solo "
+		       "server or a Raft cluster (--mode primary)",
 	[CAN_PICK] = "random keys are not supported in Ceph mode; use a scan",
 	[CAN_ADMINISTER] = REFUSE_ADMINISTER,
 	[CAN_TRANSFER] = REFUSE_ADMINISTER,

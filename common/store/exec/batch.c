@@ -12,6 +12,7 @@
  */
 #include "ops/ops.h"
 #include "segment/prefix_tombstone.h"
+#include "store/exec/dimension.h"
 #include "store/exec/txn_internal.h"
 #include "store/memory.h"
 #include "store/write/steps.h"
@@ -27,13 +28,15 @@ struct batch {
 	struct slice *words;
 	struct arena memory; /* of one slice */
 	size_t next;	     /* change */
-	/* Its write set deletes the range, if the request has one. */
+	/* Its write set deletes the range, if the request has one, and records
+	 * the dimension of its vectors. */
 	struct store_txn front;
 	struct arena front_memory;
 	/* Upper bounds for the record */
 	uint64_t size;
 	size_t n;
 	bool sets;
+	struct vector_use vectors;
 	uint64_t touched; /* bytes of the record that have their pages */
 };
 
@@ -237,6 +240,8 @@ static int measure(const struct store *s, struct batch *b,
 
 		if (c.kind == CHANGE_SET && b->req->has_range)
 			r = keep_key(b, c.key);
+		if (r == 0 && c.vector.len != 0)
+			r = vector_use_add(&b->vectors, &c);
 		b->sets = b->sets || c.kind == CHANGE_SET;
 		if (c.kind == CHANGE_NOTHING ||
 		    (!b->sets && !keydir_get(&s->keys, c.key, &l)))
@@ -282,12 +287,29 @@ static int check_slice(struct store *s, struct batch *b, size_t n)
 	return r;
 }
 
+static int admit_vectors(struct store *s, struct batch *b)
+{
+	const struct write_set *w = &b->front.txn.writes;
+	size_t before = w->n;
+	int r;
+
+	if (!b->req->has_range)
+		begin_txn(s, &b->front_memory, &store_txn_ops, &b->front,
+			  &s->commit.steps->outcome->reply);
+	r = dimension_admit(&b->front, b->req, b->vectors);
+	if (r == 0 && w->n != before) {
+		b->size += stored_bytes(&w->list[before]);
+		b->n++;
+	}
+	return r;
+}
+
 static int place(struct store *s, struct batch *b)
 {
 	struct change once;
-	int r = 0;
+	int r = b->vectors.dims != 0 ? admit_vectors(s, b) : 0;
 
-	if (b->req->once.client.len != 0) {
+	if (r == 0 && b->req->once.client.len != 0) {
 		r = once_change(s, b, &once);
 		b->size += r == 0 ? stored_bytes(&once) : 0;
 		b->n++;
@@ -297,7 +319,8 @@ static int place(struct store *s, struct batch *b)
 	return r != 0 ? r
 		      : steps_place(s, RECORD_HEADER + b->size, b->n,
 				    b->sets ? SPACE_GROWTH : SPACE_DELETIONS,
-				    b->front.txn.clears);
+				    b->front.txn.clears ||
+					    b->vectors.dims != 0);
 }
 
 static void check_some(struct store *s)

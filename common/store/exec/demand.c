@@ -15,6 +15,7 @@
  */
 #include "store/exec/demand.h"
 #include "ops/ops.h"
+#include "store/exec/dimension.h"
 
 #include <stdlib.h>
 
@@ -361,6 +362,11 @@ static int bring(struct store *s, const struct request *req)
 	bool all = reach == REACH_ALL || req->once.client.len != 0 ||
 		   req->lock.len != 0;
 
+	if (!all && (req->op == OP_TOUCH || req->op == OP_COMMAND ||
+		     request_has_vectors(req))) {
+		bring_named(&b, slice_str(DIMENSION_KEY));
+		all = dimension_differs(s, req);
+	}
 	/* A program that keeps writing needs compaction between its requests.
 	 */
 	if (!all && req->op != OP_DELETE && reach == REACH_KEYS)

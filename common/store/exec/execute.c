@@ -9,6 +9,7 @@
 #include "ops/ops.h"
 #include "segment/prefix_tombstone.h"
 #include "store/exec/demand.h"
+#include "store/exec/dimension.h"
 #include "store/exec/txn_internal.h"
 #include "store/log/log.h"
 #include "store/memory.h"
@@ -165,7 +166,10 @@ int txn_do_commit(struct txn *t, const struct request *req, struct reply *reply)
 	r = drop_idle(x, req);
 	if (r != 0 || w->n == 0)
 		return r;
-	r = store_admit(s, w->list, w->n);
+	if (t->has_vectors)
+		r = dimension_admit_writes(x, req);
+	if (r == 0)
+		r = store_admit(s, w->list, w->n);
 	if (r == 0)
 		r = keep_values(x);
 	if (r == 0 && req->once.client.len != 0)

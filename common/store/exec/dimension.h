@@ -1,0 +1,43 @@
+/*
+ * dimension.h - all vectors of a store have the same dimension.
+ *
+ * A system key holds it (4 bytes), followed by a prefix of all keys that have a
+ * vector. The record that stores the first vector also writes that key. A
+ * vector of another dimension is accepted if the store can tell in bounded time
+ * that no key has one: it examines the keys with that prefix, if they are few.
+ */
+#ifndef STORE_DIMENSION_H
+#define STORE_DIMENSION_H
+
+#include "store/store.h"
+
+#define DIMENSION_KEY KEY_SYSTEM_PREFIX "dims"
+
+/* The dimension of the last vector that was stored; 0 if there was none, or its
+ * record is damaged or, in a store opened on demand, not loaded. One lookup. */
+size_t store_vector_dims(struct store *s);
+
+/* The vectors of one write. Empty if zeroed; it borrows a key. */
+struct vector_use {
+	size_t dims;
+	struct slice prefix; /* of all their keys */
+};
+
+/* Adds a change that has a vector. KV_EDATA: its dimension is another. */
+MUST_CHECK int vector_use_add(struct vector_use *use, const struct change *c);
+
+struct store_txn;
+
+/* Checks the vectors against the store, and adds the change of the system key
+ * to the transaction if one is needed. KV_EDATA: the wrong dimension. */
+MUST_CHECK int dimension_admit(struct store_txn *x, const struct request *req,
+			       struct vector_use use);
+
+/* The same for the vectors in the transaction's write set. */
+MUST_CHECK int dimension_admit_writes(struct store_txn *x,
+				      const struct request *req);
+
+/* Whether admitting the request may examine keys that it does not name. */
+bool dimension_differs(struct store *s, const struct request *req);
+
+#endif
