@@ -17,6 +17,7 @@
  *	5	the log may hold a token floor (ops/floor.h), which a leader
  *		must apply
  *	6	the log may hold prefix tombstones (segment/prefix_tombstone.h),
+ *		items and masterless changes may have vectors (txn/vector.h),
  *		large entries travel in pieces, and forwarded requests name
  *		their client (FORWARD_STREAM_SHIFT, FORWARD_HANG_UP)
  */
@@ -30,6 +31,7 @@
 #define PROTOCOL_TOKEN_FLOOR 5u
 #define PROTOCOL_PREFIXES 6u
 #define PROTOCOL_PIECES 6u
+#define PROTOCOL_VECTORS 6u
 
 enum frame_kind {
 	FRAME_RAFT = 1,	 /* body: a message (raft_wire.h), entries */

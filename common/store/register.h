@@ -25,6 +25,7 @@
 struct register_item {
 	struct slice key;
 	struct slice value;
+	struct slice vector;
 	uint64_t tag;
 	uint64_t expires_ms; /* 0: never; of a deleted one always 0 */
 	bool deleted;

@@ -28,7 +28,7 @@ static bool add_key(void *arg, const struct register_item *item)
 	struct gathering *g = arg;
 
 	g->op->text.failed |= quorum_op_reads(g->op, item->key) != 0;
-	g->bytes += item->key.len + item->value.len;
+	g->bytes += item->key.len + item->value.len + item->vector.len;
 	return !buf_failed(&g->op->text) && g->op->nreadings < g->keys_max &&
 	       g->bytes < BYTES_MAX;
 }

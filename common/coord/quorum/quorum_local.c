@@ -278,6 +278,7 @@ static int pack_key(struct packing *p, struct slice key, uint64_t *tag)
 	c = (struct change){
 		.key = item.key,
 		.value = item.value,
+		.vector = item.vector,
 		.expires_ms = item.expires_ms,
 		.tag = item.tag,
 		.kind = item.deleted ? CHANGE_DELETE : CHANGE_SET,

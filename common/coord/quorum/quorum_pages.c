@@ -125,7 +125,7 @@ static void shrink_window(struct pages *p)
 	unused = slice_of(p->items.data, p->unused);
 	while (quorum_take_change(&unused, &c)) {
 		p->count--;
-		p->bytes -= c.key.len + c.value.len;
+		p->bytes -= change_bytes(&c);
 	}
 	buf_clear(&p->start);
 	buf_append_slice(&p->start, c.key);
@@ -179,10 +179,12 @@ static bool add_item(void *arg, const struct register_item *item)
 	part->damaged = item->tag == 0 && !(part->flags & PAGE_DAMAGED);
 	if (part->more || part->damaged)
 		return false;
-	if (part->flags & PAGE_VALUES)
+	if (part->flags & PAGE_VALUES) {
 		c.value = item->value;
+		c.vector = item->vector;
+	}
 	quorum_put_change(part->out, &c);
-	part->read += item->value.len;
+	part->read += item->value.len + item->vector.len;
 	if (item->seq > part->seq)
 		part->seq = item->seq;
 	return true;
@@ -380,7 +382,7 @@ static bool merge(struct quorum *q, struct quorum_op *op)
 		    (c.tag <= q->marks.purged && m.lacking != 0))
 			continue;
 		count++;
-		bytes += c.key.len + c.value.len;
+		bytes += change_bytes(&c);
 		if (!p->goal.counts)
 			quorum_put_change(&p->items, &c);
 	}

@@ -4,8 +4,11 @@
 #include "coord/quorum/quorum_wire.h"
 
 #include "base/bytes.h"
+#include "txn/vector.h"
 
 #define CHANGE_TAG_AT 17u
+/* The kind of a CHANGE_SET that has a vector (PROTOCOL_VECTORS). */
+#define KIND_VECTOR 0x10u
 
 void quorum_head_put(char *to, const struct quorum_head *h)
 {
@@ -92,19 +95,28 @@ bool quorum_take_message(struct slice *from, enum quorum_message *kind,
 	return k != 0 && k < QUORUM_MESSAGES;
 }
 
-/* Kind (1), lengths of key and value (4 each), deadline (8), tag (8), both. */
+/* Kind (1), lengths of key and value (4 each), deadline (8), tag (8), both.
+ * With KIND_VECTOR, the vector's length (4) and the vector follow. */
 bool quorum_take_change(struct slice *from, struct change *c)
 {
 	uint32_t klen, vlen;
 	unsigned kind;
 
-	if (!quorum_take_u8(from, &kind) || kind > CHANGE_DELETE ||
+	if (!quorum_take_u8(from, &kind) ||
+	    (kind > CHANGE_DELETE && kind != KIND_VECTOR) ||
 	    !quorum_take_u32(from, &klen) || !quorum_take_u32(from, &vlen) ||
 	    !quorum_take_u64(from, &c->expires_ms) ||
 	    !quorum_take_u64(from, &c->tag) ||
 	    !quorum_take_bytes(from, klen, &c->key) ||
 	    !quorum_take_bytes(from, vlen, &c->value))
 		return false;
+	c->vector = slice_of(NULL, 0);
+	if (kind == KIND_VECTOR) {
+		if (!quorum_take_text(from, &c->vector) ||
+		    vector_check(c->vector) != 0)
+			return false;
+		kind = CHANGE_SET;
+	}
 	c->kind = (enum change_kind)kind;
 	return klen != 0 && klen <= KV_KEY_MAX && vlen <= KV_VALUE_MAX &&
 	       key_is_system(c->key) == (c->tag == 0) &&
@@ -140,13 +152,15 @@ void quorum_put_text(struct buf *out, struct slice text)
 
 void quorum_put_change(struct buf *out, const struct change *c)
 {
-	quorum_put_u8(out, c->kind);
+	quorum_put_u8(out, c->vector.len != 0 ? KIND_VECTOR : c->kind);
 	quorum_put_u32(out, (uint32_t)c->key.len);
 	quorum_put_u32(out, (uint32_t)c->value.len);
 	quorum_put_u64(out, c->expires_ms);
 	quorum_put_u64(out, c->tag);
 	buf_append_slice(out, c->key);
 	buf_append_slice(out, c->value);
+	if (c->vector.len != 0)
+		quorum_put_text(out, c->vector);
 }
 
 void quorum_set_tag(char *at, uint64_t tag)

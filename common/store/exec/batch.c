@@ -241,7 +241,7 @@ static int measure(const struct store *s, struct batch *b,
 		if (c.kind == CHANGE_SET && b->req->has_range)
 			r = keep_key(b, c.key);
 		if (r == 0 && c.vector.len != 0)
-			r = vector_use_add(&b->vectors, &c);
+			r = vector_use_add(&b->vectors, &c, 1);
 		b->sets = b->sets || c.kind == CHANGE_SET;
 		if (c.kind == CHANGE_NOTHING ||
 		    (!b->sets && !keydir_get(&s->keys, c.key, &l)))

@@ -9,7 +9,7 @@
 
 #define DIMS_BYTES 4u
 /* The prefix only shrinks, so this also bounds how often it is rewritten. */
-#define PREFIX_MAX 64u
+#define PREFIX_MAX (DIMENSION_VALUE_MAX - DIMS_BYTES)
 /* Keys that one write may examine; they are read without pausing. */
 #define EXAMINED_MAX 1000u
 
@@ -27,22 +27,6 @@ static int read_state(struct store *s, struct vector_use *state, uint64_t *seq)
 					   item.value.len - DIMS_BYTES),
 		};
 	return r == KV_ENOTFOUND ? 0 : r;
-}
-
-static int write_state(struct txn *t, struct vector_use state)
-{
-	size_t len = DIMS_BYTES + state.prefix.len;
-	char *value = txn_alloc(t, len);
-
-	if (value == NULL)
-		return txn_no_memory();
-	put_le32(value, (uint32_t)state.dims);
-	memcpy(value + DIMS_BYTES, state.prefix.data, state.prefix.len);
-	return write_set_append(&t->writes,
-				&(struct change){
-					.key = slice_str(DIMENSION_KEY),
-					.value = slice_of(value, len),
-				});
 }
 
 size_t store_vector_dims(struct store *s)
@@ -63,84 +47,122 @@ static struct slice common_prefix(struct slice a, struct slice b)
 	return slice_of(a.data, n);
 }
 
-int vector_use_add(struct vector_use *use, const struct change *c)
+int vector_use_add(struct vector_use *use, const struct change *changes,
+		   size_t n)
 {
-	size_t dims = vector_dims(c->vector);
-	char text[KEY_TEXT_MAX];
+	for (const struct change *c = changes; c != changes + n; c++) {
+		size_t dims = vector_dims(c->vector);
+		char text[KEY_TEXT_MAX];
 
-	if (use->dims != 0 && use->dims != dims)
-		return err_set(KV_EDATA,
-			       "wrong vector dimension: %zu for '%s', but "
-			       "earlier vectors of the write have %zu",
-			       dims, key_text(c->key, text), use->dims);
-	use->prefix =
-		common_prefix(c->key, use->dims != 0 ? use->prefix : c->key);
-	use->dims = dims;
+		if (dims == 0)
+			continue;
+		if (use->dims != 0 && use->dims != dims)
+			return err_set(
+				KV_EDATA,
+				"wrong vector dimension: %zu for '%s', "
+				"but earlier vectors of the write have %zu",
+				dims, key_text(c->key, text), use->dims);
+		use->prefix = common_prefix(c->key, use->dims != 0 ? use->prefix
+								   : c->key);
+		use->dims = dims;
+	}
 	return 0;
 }
 
 /* False only if it is certain that no live key with the prefix has a vector. */
-static bool may_have_vectors(struct store_txn *x, struct slice prefix)
+static bool may_have_vectors(struct store *s, struct slice prefix)
 {
 	const struct range range = {.prefix = prefix};
 	struct range_walk w;
 	bool may = false;
 
-	txn_depends(x, x->s->commit.applied);
-	range_first(x->s->keys.index, &w, &range, slice_of(NULL, 0));
+	range_first(s->keys.index, &w, &range, slice_of(NULL, 0));
 	for (unsigned n = 0; w.inside && !may; n++, range_next(&w)) {
 		struct stored_item item;
 		uint64_t seq;
 
 		may = n == EXAMINED_MAX ||
-		      store_item_of(x->s, buf_slice(&w.key),
+		      store_item_of(s, buf_slice(&w.key),
 				    index_cursor_location(&w.cursor), &item,
 				    &seq) != 0 ||
 		      (item.vector.len != 0 &&
-		       !txn_has_expired(x, item.expires_ms));
+		       (item.expires_ms == 0 ||
+			item.expires_ms > store_expired_to(s)));
 	}
 	may = may || w.failed;
 	range_end(&w);
 	return may;
 }
 
-int dimension_admit(struct store_txn *x, const struct request *req,
+int dimension_check(struct store *s, const struct request *req,
 		    struct vector_use use)
 {
 	struct vector_use state;
 	uint64_t seq;
-	int r;
+	int r = read_state(s, &state, &seq);
 
-	if (!commit_is_local(x->s) && !x->s->log->prefixes)
-		return err_set(KV_EPROTO,
-			       "cannot store a vector: a member may run an "
-			       "older release; upgrade and start every node");
-	r = read_state(x->s, &state, &seq);
-	if (r != 0)
+	if (r != 0 || state.dims == 0 || state.dims == use.dims)
 		return r;
-	txn_depends(x, seq);
-	if (state.dims == use.dims) {
+	if (req->has_range && slice_has_prefix(state.prefix, req->range.prefix))
+		return 0;
+	return may_have_vectors(s, state.prefix)
+		       ? vector_refuse_dims(use.dims, state.dims)
+		       : 0;
+}
+
+bool dimension_update(struct store *s, struct vector_use use,
+		      char value[DIMENSION_VALUE_MAX], struct change *change)
+{
+	struct vector_use state;
+	uint64_t seq;
+
+	if (read_state(s, &state, &seq) != 0) {
+		use.prefix.len = 0;
+	} else if (state.dims == use.dims) {
 		use.prefix = common_prefix(use.prefix, state.prefix);
 		if (use.prefix.len == state.prefix.len)
-			return 0;
-	} else if (state.dims != 0 &&
-		   !(req->has_range &&
-		     slice_has_prefix(state.prefix, req->range.prefix)) &&
-		   may_have_vectors(x, state.prefix)) {
-		return vector_refuse_dims(use.dims, state.dims);
+			return false;
 	}
-	return write_state(&x->txn, use);
+	put_le32(value, (uint32_t)use.dims);
+	memcpy(value + DIMS_BYTES, use.prefix.data, use.prefix.len);
+	*change = (struct change){
+		.key = slice_str(DIMENSION_KEY),
+		.value = slice_of(value, DIMS_BYTES + use.prefix.len),
+	};
+	return true;
+}
+
+int dimension_refuse_old_member(void)
+{
+	return err_set(KV_EPROTO,
+		       "cannot store a vector: a member may run an "
+		       "older release; upgrade and start every node");
+}
+
+int dimension_admit(struct store_txn *x, const struct request *req,
+		    struct vector_use use)
+{
+	char *value = txn_alloc(&x->txn, DIMENSION_VALUE_MAX);
+	struct change change;
+	int r;
+
+	if (value == NULL)
+		return txn_no_memory();
+	if (!commit_is_local(x->s) && !x->s->log->prefixes)
+		return dimension_refuse_old_member();
+	/* A refusal may be due to a write that is not durable yet. */
+	txn_depends(x, x->s->commit.applied);
+	r = dimension_check(x->s, req, use);
+	if (r != 0 || !dimension_update(x->s, use, value, &change))
+		return r;
+	return write_set_append(&x->txn.writes, &change);
 }
 
 int dimension_admit_writes(struct store_txn *x, const struct request *req)
 {
-	const struct write_set *w = &x->txn.writes;
 	struct vector_use use = {0};
-	int r = 0;
+	int r = vector_use_add(&use, x->txn.writes.list, x->txn.writes.n);
 
-	for (size_t i = 0; i < w->n && r == 0; i++)
-		if (w->list[i].vector.len != 0)
-			r = vector_use_add(&use, &w->list[i]);
 	return r != 0 || use.dims == 0 ? r : dimension_admit(x, req, use);
 }
 

@@ -12,6 +12,7 @@
 #include "store/store.h"
 
 #define DIMENSION_KEY KEY_SYSTEM_PREFIX "dims"
+#define DIMENSION_VALUE_MAX 68u
 
 /* The dimension of the last vector that was stored; 0 if there was none, or its
  * record is damaged or, in a store opened on demand, not loaded. One lookup. */
@@ -23,13 +24,24 @@ struct vector_use {
 	struct slice prefix; /* of all their keys */
 };
 
-/* Adds a change that has a vector. KV_EDATA: its dimension is another. */
-MUST_CHECK int vector_use_add(struct vector_use *use, const struct change *c);
+/* Adds the vectors of the changes. KV_EDATA: their dimensions differ. */
+MUST_CHECK int vector_use_add(struct vector_use *use,
+			      const struct change *changes, size_t n);
+
+/* Whether the request may store such vectors. KV_EDATA, KV_EDAMAGED. */
+MUST_CHECK int dimension_check(struct store *s, const struct request *req,
+			       struct vector_use use);
+
+/* The change of the system key that is to be stored with them; false: none. */
+bool dimension_update(struct store *s, struct vector_use use,
+		      char value[DIMENSION_VALUE_MAX], struct change *change);
+
+/* KV_EPROTO, with the text: a cluster member may not read vectors. */
+int dimension_refuse_old_member(void);
 
 struct store_txn;
 
-/* Checks the vectors against the store, and adds the change of the system key
- * to the transaction if one is needed. KV_EDATA: the wrong dimension. */
+/* dimension_check() and dimension_update() within a transaction. */
 MUST_CHECK int dimension_admit(struct store_txn *x, const struct request *req,
 			       struct vector_use use);
 

@@ -9,6 +9,7 @@
  */
 #include "store/register.h"
 #include "segment/walk.h"
+#include "store/exec/dimension.h"
 #include "store/exec/exec.h"
 #include "store/fetch.h"
 
@@ -75,6 +76,7 @@ static int read_register(const struct store *s, struct slice key, location l,
 	*item = (struct register_item){
 		.key = stored.key,
 		.value = stored.value,
+		.vector = stored.vector,
 		.tag = stored.tag,
 		.expires_ms = stored.expires_ms,
 		.seq = seq,
@@ -97,9 +99,34 @@ int store_register_get(struct store *s, struct slice key,
 	return read_register(s, key, l, item) == 0 ? 0 : damage_note(s, key, l);
 }
 
+/* A replica takes any vector, and notes its dimension for later checks. */
+static int put_with_vectors(struct store *s, const struct change *changes,
+			    size_t n, struct vector_use use)
+{
+	char value[DIMENSION_VALUE_MAX];
+	struct change dimension, *all;
+	int r;
+
+	if (!dimension_update(s, use, value, &dimension))
+		return store_append(s, changes, n);
+	all = reallocarray(NULL, n + 1, sizeof(*all));
+	if (all == NULL)
+		return err_set(KV_ENOMEM, "out of memory for a write");
+	memcpy(all, changes, n * sizeof(*all));
+	all[n] = dimension;
+	r = store_append(s, all, n + 1);
+	free(all);
+	return r;
+}
+
 int store_register_put(struct store *s, const struct change *changes, size_t n)
 {
-	return store_append(s, changes, n);
+	struct vector_use use = {0};
+
+	if (vector_use_add(&use, changes, n) != 0)
+		use.prefix.len = 0; /* not all keys were examined */
+	return use.dims != 0 ? put_with_vectors(s, changes, n, use)
+			     : store_append(s, changes, n);
 }
 
 /* Whether `left` is that item with damage in its checksum, or elsewhere. If
