@@ -25,6 +25,7 @@ static const struct {
 	{"generated keys", CAN_CONDITION},
 	{"change streams", CAN_FOLLOW},
 	{"search", CAN_SEARCH},
+	{"vectors", CAN_VECTOR},
 	{"random keys", CAN_PICK},
 	{"cluster commands", CAN_ADMINISTER},
 	{"leadership transfer", CAN_TRANSFER},
