@@ -310,7 +310,7 @@ int kv_follow(kv *db, const struct kv_follow *what, kv_change_fn *fn,
  * The values that have all words of the query, whose language kv-search(1)
  * describes. *total gets how many there are, whatever the limit; it may be
  * NULL, and so may `fn` if nothing else is to be known. None at all is no
- * error. In a masterless cluster, either kind of search may miss recent writes.
+ * error.
  */
 int kv_search_full_text(kv *db, const void *query, size_t query_len,
 			const struct kv_search *search, kv_hit_fn *fn,
@@ -321,6 +321,23 @@ int kv_search_full_text(kv *db, const void *query, size_t query_len,
 int kv_search_embedding(kv *db, const void *text, size_t text_len,
 			const struct kv_search *search, kv_hit_fn *fn,
 			void *arg);
+
+/* As kv_search_full_text(), in one member of the values that are JSON objects.
+ * A dotted path, such as "user.name", names a nested member. */
+int kv_search_field(kv *db, const char *field, const void *query,
+		    size_t query_len, const struct kv_search *search,
+		    kv_hit_fn *fn, void *arg, uint64_t *total);
+
+/* The keys whose vectors are nearest to `vector`, by cosine. With
+ * search->hybrid, that ranking is fused with the word ranking of `text`;
+ * otherwise text_len must be 0. */
+int kv_search_near(kv *db, const float *vector, size_t dims, const void *text,
+		   size_t text_len, const struct kv_search *search,
+		   kv_hit_fn *fn, void *arg);
+
+/* Whether the last search on this kv was answered by a node that may lack
+ * acknowledged writes; see kv_options.stale_ok. */
+bool kv_search_was_stale(const kv *db);
 
 /* The server's or store's description of itself: one "name: value" a line,
  * NUL-terminated; kv_free() it. */
