@@ -262,9 +262,10 @@ void sim_free_questions(struct sim_net *net)
 static void check_stored(struct sim_node *n, struct slice question)
 {
 	struct change c;
+	uint64_t previous;
 	unsigned flags;
 
-	(void)quorum_take_u8(&question, &flags);
+	(void)quorum_take_store(&question, &flags, &previous);
 	while (quorum_take_change(&question, &c))
 		check_told(n, c.key, c.tag);
 }
@@ -315,13 +316,14 @@ static void check_message(struct sim_node *n, const struct sim_node *to,
 	uint64_t *behind =
 		&n->net->list_behind[quorum_count(n->quorum->group.voters)];
 	struct slice question, pack = payload;
+	uint64_t previous;
 	unsigned flags;
 
 	if (*behind <= n->quorum->group.list)
 		*behind = n->quorum->group.list + 1;
 	switch (kind) {
 	case QUORUM_STORE:
-		if (quorum_take_u8(&pack, &flags)) {
+		if (quorum_take_store(&pack, &flags, &previous)) {
 			note_pack(n, pack);
 			if (flags & QUORUM_FIRST_HAND)
 				note_write(n, pack);
@@ -413,11 +415,13 @@ static void describe(struct buf *out, enum quorum_message kind, uint64_t id,
 		[QUORUM_REFUSED] = "refuse",	[QUORUM_PAGE] = "page",
 		[QUORUM_PAGED] = "paged",	[QUORUM_CLOSE] = "close",
 		[QUORUM_CLOSED] = "closed",	[QUORUM_COMPARE] = "compare",
-		[QUORUM_COMPARED] = "compared",
+		[QUORUM_COMPARED] = "compared", [QUORUM_CHECK] = "check",
+		[QUORUM_CHECKED] = "checked",	[QUORUM_BEHIND] = "behind",
+		[QUORUM_SWEPT] = "swept",
 	};
 	char tag[SIM_TAG_TEXT];
 	unsigned flags;
-	uint64_t asked;
+	uint64_t asked, previous;
 	struct slice key;
 
 	buf_printf(out, ", %s #%04x", names[kind], (unsigned)(id & 0xffff));
@@ -427,7 +431,8 @@ static void describe(struct buf *out, enum quorum_message kind, uint64_t id,
 				   sim_tag_text(asked, tag));
 	if (kind == QUORUM_ANSWER)
 		describe_answer(out, payload);
-	if (kind == QUORUM_STORE && quorum_take_u8(&payload, &flags))
+	if (kind == QUORUM_STORE &&
+	    quorum_take_store(&payload, &flags, &previous))
 		describe_items(out, payload);
 	if (kind == QUORUM_COMPARE)
 		describe_items(out, pushed(payload));

@@ -106,7 +106,7 @@ struct buf *quorum_to(struct quorum *q, unsigned member, uint64_t seq)
 }
 
 /* Sends a frame at once, if there is a link. Its messages are `first`, of at
- * most QUORUM_STORE_HEAD bytes, and `rest`. */
+ * most QUORUM_STORE_HEAD_MAX bytes, and `rest`. */
 static void quorum_send(struct quorum *q, unsigned member, struct slice first,
 			struct slice rest)
 {
@@ -126,7 +126,7 @@ static void quorum_send(struct quorum *q, unsigned member, struct slice first,
 		.told = q->links.peers[member].durable,
 	};
 	struct peer *peer = &q->links.peers[member];
-	char head[FRAME_HEAD_MAX + QUORUM_HEAD + QUORUM_STORE_HEAD];
+	char head[FRAME_HEAD_MAX + QUORUM_HEAD + QUORUM_STORE_HEAD_MAX];
 	size_t len = frame_head(&f, head).len;
 
 	assert(q->group.self != MEMBERS_MAX && member != q->group.self);
@@ -140,17 +140,13 @@ static void quorum_send(struct quorum *q, unsigned member, struct slice first,
 		peer->up = false;
 }
 
-void quorum_send_large(struct quorum *q, uint64_t id, unsigned flags,
-		       struct slice pack)
+void quorum_send_large(struct quorum *q, struct slice head, struct slice pack)
 {
-	char first[QUORUM_STORE_HEAD];
-
 	if (q->group.self == MEMBERS_MAX || primary_is_lost(q->group.primary))
 		return;
-	quorum_store_head(first, id, flags, pack.len);
 	for (unsigned i = 0; i < q->group.members.n; i++)
 		if (i != q->group.self)
-			quorum_send(q, i, slice_of(first, sizeof(first)), pack);
+			quorum_send(q, i, head, pack);
 }
 
 /* What is written in a turn is on disk with the same sync. */
@@ -295,6 +291,18 @@ static void take_message(struct quorum *q, unsigned from,
 		break;
 	case QUORUM_COMPARED:
 		quorum_compared(q, from, id, payload);
+		break;
+	case QUORUM_CHECK:
+		quorum_check_asked(q, from, id);
+		break;
+	case QUORUM_CHECKED:
+		quorum_checked(q, from, id, payload);
+		break;
+	case QUORUM_BEHIND:
+		quorum_sweep_want(&q->sweep);
+		break;
+	case QUORUM_SWEPT:
+		quorum_swept(q, payload);
 		break;
 	case QUORUM_MESSAGES:
 		break;
@@ -562,12 +570,14 @@ static void quorum_adopt_members(struct quorum *q)
 			g->self = i;
 	q->links.ping_ms = 0;
 	g->started_ms = q->now;
+	q->requests.last_tag = 0; /* it may write under another number */
 	quorum_mind_purged(q);
 	quorum_recall_peers(q);
 	quorum_sweep_restart(q);
 	quorum_restart_rounds(q);
 	quorum_restart_stores(q);
 	quorum_restart_pages(q);
+	quorum_restart_searches(q);
 }
 
 /* ---- turns ---- */
@@ -754,7 +764,8 @@ static void tick(struct replica *r, uint64_t now_ms)
 	quorum_tick_stores(q);
 	quorum_tick_pages(q);
 	for (unsigned state = 0; state < OP_STATES; state++)
-		if (state != OP_ASKS && state != OP_NEXT_PAGE)
+		if (state != OP_ASKS && state != OP_NEXT_PAGE &&
+		    state != OP_SEARCHES)
 			expire(q, (enum op_state)state);
 }
 
@@ -782,6 +793,7 @@ static void turn(struct coord *c)
 	struct quorum *q = (struct quorum *)c;
 
 	quorum_turn_members(q);
+	quorum_check_searches(q);
 	fail_hopeless(q);
 	quorum_sweep_turn(q);
 	quorum_expiry_turn(q);
@@ -803,10 +815,12 @@ static void flushed(struct coord *c, int failed)
 	}
 	c->revealed = store_durable(q->store);
 	quorum_count_durable(&q->disk, q->store);
+	quorum_settle_stored(q);
 	quorum_release_held(q);
 	quorum_tags_stored(&q->tags, q->store);
 	quorum_sweep_flushed(q);
 	quorum_stored_here(q);
+	quorum_check_searches(q);
 	quorum_give_tags(q);
 	quorum_send_all(q);
 }
@@ -904,6 +918,7 @@ static void release(struct quorum *q)
 	quorum_close_members(&q->group);
 	quorum_sweep_release(&q->sweep);
 	buf_release(&q->expiry.cursor);
+	buf_release(&q->stored.unsynced);
 	arena_release(&q->requests.memory);
 	free((void *)(uintptr_t)q->options.dir);
 	free((void *)(uintptr_t)q->options.node);
@@ -924,7 +939,7 @@ static const struct coord_ops coord_ops = {
 	.hint = hint,
 	.turn = turn,
 	.flushed = flushed,
-	.pauses = true, /* stale reads, in the store */
+	.pauses = true, /* stale reads and searches, in the store */
 	.resume = quorum_resume_cold,
 	.free = coord_is_freed,
 };
@@ -1009,6 +1024,7 @@ int quorum_new(struct quorum **out, struct store *store,
 	if (r == 0) {
 		quorum_adopt_members(q);
 		r = quorum_open_tags(q);
+		coverage_raise_floor(&q->stored.coverage, q->tags.highest);
 	}
 	if (r != 0) {
 		release(q);

@@ -12,7 +12,8 @@
  *
  * A plain register cannot decide by its own value: conditions, increments and
  * whatever else writes a key that it has read are KV_EUSAGE. Requests with
- * stale_ok, and searches, are answered from this node's store.
+ * stale_ok are answered from this node's store. So are searches, once a
+ * majority has shown that it lacks no acknowledged write.
  *
  * Too few nodes to begin with: KV_EUNAVAILABLE, and nothing was done. Too few
  * answers to a write: KV_EUNKNOWN; it may or may not happen.

@@ -115,6 +115,7 @@ static bool is_cold(struct quorum *q, enum quorum_message kind,
 		    struct slice payload, struct progress *p)
 {
 	struct quorum_span span;
+	uint64_t previous;
 	unsigned flags;
 
 	if (kind == QUORUM_PAGE)
@@ -126,7 +127,8 @@ static bool is_cold(struct quorum *q, enum quorum_message kind,
 	use_fetcher(q, p);
 	if (kind == QUORUM_ASK)
 		check_questions(q, payload, p);
-	else if (kind == QUORUM_STORE && quorum_take_u8(&payload, &flags))
+	else if (kind == QUORUM_STORE &&
+		 quorum_take_store(&payload, &flags, &previous))
 		check_pack(q, payload, p);
 	return start(q, p);
 }
@@ -197,4 +199,5 @@ void quorum_resume_cold(struct coord *c)
 
 	resume_ops(q);
 	resume_messages(q);
+	quorum_resume_searches(q);
 }

@@ -6,6 +6,7 @@
  *	quorum_ask.c	 rounds of questions, and what follows from the answers
  *	quorum_run.c	 requests: their transactions, stores and replies
  *	quorum_pages.c	 ranges
+ *	quorum_search.c	 searches, on a node that has all acknowledged writes
  *	quorum_sweep.h	 nodes are compared, and deletions forgotten
  *	quorum_expiry.c	 expired keys are deleted
  *	quorum_cold.c	 items that are not in the page cache are fetched first
@@ -25,6 +26,7 @@
 #include "base/arena.h"
 #include "base/err.h"
 #include "coord/quorum/quorum.h"
+#include "coord/quorum/quorum_coverage.h"
 #include "coord/quorum/quorum_sweep.h"
 #include "coord/quorum/quorum_wire.h"
 #include "store/register.h"
@@ -84,6 +86,8 @@ enum op_state {
 	OP_PAGES,     /* see quorum_pages.c */
 	OP_NEXT_PAGE, /* for quorum_turn_pages() */
 	OP_FETCHES,   /* waits for this node's disk; see quorum_cold.c */
+	OP_CHECKS,    /* a search waits for the coverage of a majority */
+	OP_SEARCHES,  /* the store has paused it */
 	OP_STATES
 };
 
@@ -106,13 +110,15 @@ struct quorum_op {
 	bool ask_all;	   /* a majority could not tell */
 	bool is_read; /* op.pack has all values: a majority has them, too */
 	struct pages *pages;
-	struct progress progress; /* of a command that goes through pages */
+	struct progress progress; /* of a search, or a command with pages */
 	bool yields;		  /* it runs again without a new page */
 	uint64_t listed;	  /* live keys in all pages so far */
+	unsigned checked;	  /* members whose coverage is in op.kept */
 	/* What it writes, and then replies */
 	bool writes;
 	uint64_t seen; /* a majority had no higher tag; 0: not asked yet */
 	uint64_t tag;
+	uint64_t previous; /* the tag given out before; 0: not known */
 	struct reply reply;
 	struct buf encoded;
 	/* What is to be stored */
@@ -166,6 +172,7 @@ struct peer {
 	uint64_t silent_ms;  /* it left a question unanswered, then */
 	uint64_t damaged_ms; /* it said that a key is damaged there, then */
 	uint64_t durable;    /* the most that it said it has on disk */
+	uint64_t swept;	     /* this node has its writes up to this tag */
 	uint64_t missed, deleted, purged; /* see struct quorum_head */
 	struct buf out;			  /* messages for it, */
 	struct buf later;   /* and those that wait for the disk, */
@@ -220,6 +227,12 @@ struct durability {
 	uint64_t written_seq, half_seq;
 };
 
+/* Writes that came from their coordinators; see quorum_search.c. */
+struct stored_writes {
+	struct coverage coverage;
+	struct buf unsynced; /* not in it yet */
+};
+
 /* Condition of the local store. */
 struct quorum_health {
 	bool failed;	   /* the store is read-only */
@@ -233,6 +246,7 @@ struct quorum_health {
 /* Operations in flight. */
 struct quorum_requests {
 	uint64_t last_id;
+	uint64_t last_tag; /* of a write; 0: none since the members changed */
 	struct op_list ops[OP_STATES];
 	struct round_list rounds;
 	struct tail_list tails;
@@ -267,6 +281,7 @@ struct quorum {
 	struct tag_clock tags;
 	struct watermarks marks;
 	struct durability disk;
+	struct stored_writes stored;
 	struct quorum_health health;
 	struct quorum_requests requests;
 	struct sweep sweep;
@@ -319,8 +334,7 @@ bool quorum_is_hopeless(const struct quorum *q);
 struct buf *quorum_to(struct quorum *q, unsigned member, uint64_t seq);
 
 /* Sends a QUORUM_STORE to all at once, which saves a copy of the pack. */
-void quorum_send_large(struct quorum *q, uint64_t id, unsigned flags,
-		       struct slice pack);
+void quorum_send_large(struct quorum *q, struct slice head, struct slice pack);
 
 void quorum_receive(struct quorum *q, const struct frame *f);
 /* Handles a message that reads or writes items. */
@@ -457,6 +471,32 @@ static inline struct slice reading_key(const struct quorum_op *op,
 {
 	return slice_of(op->text.data + rd->key_at, rd->key_len);
 }
+
+/* ---- quorum_search.c ---- */
+
+/* Every member runs a release that reports its coverage. */
+bool quorum_has_coverage(const struct quorum *q);
+/* A write from its coordinator was taken, and is on disk when `seq` is. */
+void quorum_note_stored(struct quorum *q, struct slice pack, uint64_t previous,
+			uint64_t seq);
+/* After a flush, before any write is confirmed. */
+void quorum_settle_stored(struct quorum *q);
+/* These members have the same items up to the fence. */
+void quorum_announce_pass(struct quorum *q, unsigned members, uint64_t fence);
+void quorum_swept(struct quorum *q, struct slice payload);
+void quorum_check_asked(struct quorum *q, unsigned from, uint64_t id);
+void quorum_checked(struct quorum *q, unsigned from, uint64_t id,
+		    struct slice payload);
+
+/* `op` is new, and has its task's callback. */
+void quorum_submit_search(struct quorum *q, struct quorum_op *op,
+			  const struct request *req);
+/* Runs or refuses the searches that have waited enough. */
+void quorum_check_searches(struct quorum *q);
+void quorum_run_search(struct quorum *q, struct quorum_op *op);
+void quorum_resume_searches(struct quorum *q);
+/* The members have changed. */
+void quorum_restart_searches(struct quorum *q);
 
 /* ---- quorum_cold.c ---- */
 

@@ -349,7 +349,7 @@ void quorum_op_free(struct quorum *q, struct quorum_op *op)
 	if (op->state != OP_STATES)
 		TAILQ_REMOVE(&q->requests.ops[op->state], op, next);
 	pages_free(op->pages);
-	progress_release(&op->progress);
+	store_progress_end(q->store, &op->progress);
 	if (op->cold.fetch != NULL)
 		store_progress_end(NULL, &op->cold);
 	task_release(&op->task);
@@ -653,6 +653,8 @@ void quorum_resume(struct quorum *q, struct quorum_op *op)
 	quorum_move(q, op, OP_STATES);
 	if (op->task.req == NULL || task_cancel_if_abandoned(&op->task))
 		quorum_reply(q, op, &(struct reply){0});
+	else if (op->task.req->spreads)
+		quorum_run_search(q, op);
 	else
 		run(q, op, task_request(&op->task), NULL, NULL);
 }
@@ -696,6 +698,13 @@ static void start(struct quorum *q, const struct request *req,
 {
 	const struct traits *traits = request_traits(req);
 
+	if (req->spreads) {
+		struct quorum_op *op = op_for(q, NULL, req, fn, arg);
+
+		if (op != NULL)
+			quorum_submit_search(q, op, req);
+		return;
+	}
 	/* What it reads is known, and running it would only tell that. EXEC
 	 * cannot run twice on its connection. */
 	if (req->op == OP_GET || req->op == OP_MGET ||
@@ -734,8 +743,7 @@ void quorum_submit(struct coord *c, const struct request *req,
 	else if (req->op == OP_CLUSTER)
 		coord_submit(&primary_replica(q->group.primary)->coord, req, fn,
 			     arg);
-	else if (traits->local || req->spreads ||
-		 (is_stale(req) && !needs_pages(q, req)))
+	else if (traits->local || (is_stale(req) && !needs_pages(q, req)))
 		answer_here(q, req, fn, arg);
 	else if (primary_is_lost(q->group.primary))
 		refuse(req, fn, arg, KV_EUNAVAILABLE,
@@ -808,6 +816,8 @@ void quorum_give_tags(struct quorum *q)
 		tag_pack(op, tag);
 		op->tag = tag;
 		op->flags = QUORUM_FIRST_HAND;
+		op->previous = q->requests.last_tag;
+		q->requests.last_tag = tag;
 		if (buf_failed(&op->pack))
 			quorum_fail(q, op, KV_ENOMEM,
 				    "out of memory for a write");
@@ -818,12 +828,25 @@ void quorum_give_tags(struct quorum *q)
 
 /* ---- out ---- */
 
+/* What precedes the pack in its message. */
+static struct slice head_of(const struct quorum_op *op,
+			    char head[QUORUM_STORE_HEAD_MAX])
+{
+	if (op->previous == 0 || !quorum_has_coverage(op->q)) {
+		quorum_store_head(head, op->id, op->flags, op->store_len);
+		return slice_of(head, QUORUM_STORE_HEAD);
+	}
+	quorum_store_head(head, op->id, op->flags | QUORUM_CHAINED,
+			  8 + op->store_len);
+	put_le64(head + QUORUM_STORE_HEAD, op->previous);
+	return slice_of(head, QUORUM_STORE_HEAD_MAX);
+}
+
 static void put_store(const struct quorum_op *op, struct buf *out)
 {
-	char head[QUORUM_STORE_HEAD];
+	char head[QUORUM_STORE_HEAD_MAX];
 
-	quorum_store_head(head, op->id, op->flags, op->store_len);
-	buf_append(out, head, sizeof(head));
+	buf_append_slice(out, head_of(op, head));
 	buf_append(out, op->pack.data, op->store_len);
 }
 
@@ -864,6 +887,8 @@ static void check_end(struct quorum *q, struct quorum_op *op)
 
 void quorum_begin_store(struct quorum_op *op, struct quorum *q)
 {
+	const struct slice pack = slice_of(op->pack.data, op->store_len);
+	char head[QUORUM_STORE_HEAD_MAX];
 	int r;
 
 	op->id = quorum_new_id(&q->requests);
@@ -871,8 +896,9 @@ void quorum_begin_store(struct quorum_op *op, struct quorum *q)
 	op->stored = op->refused = 0;
 	op->own_seq = 0;
 	quorum_be_patient(q, op->store_len);
-	r = quorum_take(q, slice_of(op->pack.data, op->store_len), op->flags,
-			&op->own_seq);
+	r = quorum_take(q, pack, op->flags, &op->own_seq);
+	if (r == 0 && op->flags & QUORUM_FIRST_HAND)
+		quorum_note_stored(q, pack, op->previous, op->own_seq);
 	if (r == 0 && op->own_seq <= store_durable(q->store)) {
 		op->stored |= 1u << q->group.self;
 	} else if (r != 0) {
@@ -881,8 +907,7 @@ void quorum_begin_store(struct quorum_op *op, struct quorum *q)
 		op->refusal = (unsigned)r;
 	}
 	if (op->store_len > LARGE_PACK)
-		quorum_send_large(q, op->id, op->flags,
-				  slice_of(op->pack.data, op->store_len));
+		quorum_send_large(q, head_of(op, head), pack);
 	else
 		put_store(op, &q->links.broadcast);
 	quorum_move(q, op, OP_STORES);
@@ -979,18 +1004,20 @@ static void note_own_tails(struct quorum *q)
 void quorum_store_asked(struct quorum *q, unsigned from, uint64_t id,
 			struct slice payload)
 {
-	uint64_t seq = 0;
+	uint64_t seq = 0, previous;
 	struct buf *out;
 	unsigned flags;
 	size_t begun;
 	int r;
 
-	if (!quorum_take_u8(&payload, &flags))
+	if (!quorum_take_store(&payload, &flags, &previous))
 		return;
 	quorum_be_patient(q, payload.len);
 	r = quorum_take(q, payload, flags & QUORUM_FIRST_HAND, &seq);
 	if (r < 0)
 		return; /* it makes no sense */
+	if (r == 0 && flags & QUORUM_FIRST_HAND)
+		quorum_note_stored(q, payload, previous, seq);
 	out = quorum_to(q, from, r == 0 ? seq : 0);
 	begun = quorum_begin_message(
 		out, r == 0 ? QUORUM_STORED : QUORUM_REFUSED, id);

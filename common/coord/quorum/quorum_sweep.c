@@ -217,6 +217,7 @@ bool quorum_empty(void *arg)
 	    store_durable(q->store) < store_appended(q->store))
 		return false;
 	q->marks.equal = 0;
+	q->stored.coverage = (struct coverage){0};
 	for (size_t i = 0; i < 2 && e == 0 && r.nold == 0; i++)
 		e = store_register_walk(q->store, &ranges[i], slice_of(NULL, 0),
 					note_any, &r);
@@ -615,6 +616,7 @@ static void end_pass(struct quorum *q)
 
 	assert(s->phase == SWEEP_ENDS && (s->odd & ~s->members) == 0);
 	s->filled = s->members & ~s->odd;
+	quorum_announce_pass(q, s->filled, s->fence);
 	/* Who wrote last may have died since, and told nobody who lacks it. */
 	if (s->up_to <= s->fence)
 		s->up_to = 0;

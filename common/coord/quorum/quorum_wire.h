@@ -20,8 +20,9 @@ enum quorum_message {
 	 * byte for each (enum quorum_answer), and what goes with it. */
 	QUORUM_ASK = 1,
 	QUORUM_ANSWER,
-	/* Flags (1), a pack. Answered when all of it is on disk, or by why it
-	 * was not taken (1): an enum quorum_refusal. */
+	/* Flags (1), with QUORUM_CHAINED a tag (8), a pack. Answered when all
+	 * of it is on disk, or by why it was not taken (1): an enum
+	 * quorum_refusal. */
 	QUORUM_STORE,
 	QUORUM_STORED,
 	QUORUM_REFUSED,
@@ -33,8 +34,16 @@ enum quorum_message {
 	QUORUM_CLOSED,
 	QUORUM_COMPARE,
 	QUORUM_COMPARED,
+	/* From QUORUM_PROTOCOL_COVERAGE on; see quorum_search.c. A check is
+	 * answered by a floor (8) and runs (8 and 8 each). */
+	QUORUM_CHECK,
+	QUORUM_CHECKED,
+	QUORUM_BEHIND, /* the sender needs a pass of anti-entropy */
+	QUORUM_SWEPT,  /* a pass has ended: its members (4), its fence (8) */
 	QUORUM_MESSAGES
 };
+
+#define QUORUM_PROTOCOL_COVERAGE 6u
 
 enum quorum_answer {
 	QUORUM_SAME,	/* the tag that the asker has */
@@ -48,6 +57,9 @@ enum quorum_store_flags {
 	QUORUM_FIRST_HAND = 1,
 	/* With a comparison of the sweep, and never in a message by itself. */
 	QUORUM_BY_SWEEP = 2,
+	/* The tag that the same node gave out before this one follows. From
+	 * QUORUM_PROTOCOL_COVERAGE on. */
+	QUORUM_CHAINED = 4,
 };
 
 enum quorum_refusal {
@@ -83,6 +95,15 @@ bool quorum_take_message(struct slice *from, enum quorum_message *kind,
 /* A valid one: a key of a client's, or of the store's own. */
 bool quorum_take_change(struct slice *from, struct change *c);
 
+/* Of a QUORUM_STORE; its pack remains. *previous is 0 if it has none. */
+static inline bool quorum_take_store(struct slice *from, unsigned *flags,
+				     uint64_t *previous)
+{
+	*previous = 0;
+	return quorum_take_u8(from, flags) &&
+	       (!(*flags & QUORUM_CHAINED) || quorum_take_u64(from, previous));
+}
+
 void quorum_put_u8(struct buf *out, unsigned v);
 void quorum_put_u32(struct buf *out, uint32_t v);
 void quorum_put_u64(struct buf *out, uint64_t v);
@@ -97,8 +118,9 @@ size_t quorum_begin_message(struct buf *out, enum quorum_message kind,
 			    uint64_t id);
 void quorum_end_message(struct buf *out, size_t begun);
 
-/* What precedes a pack of that size in a QUORUM_STORE message. */
+/* A QUORUM_STORE message up to its flags, after which `size` bytes follow. */
 #define QUORUM_STORE_HEAD 14u
+#define QUORUM_STORE_HEAD_MAX (QUORUM_STORE_HEAD + 8u) /* with a tag */
 void quorum_store_head(char *to, uint64_t id, unsigned flags, size_t size);
 
 #endif
