@@ -7,6 +7,8 @@
 #include "base/parse.h"
 #include "cli/hits.h"
 #include "cli/options.h"
+#include "cli/progress.h"
+#include "cli/vector_file.h"
 #include "client/client.h"
 #include "txn/query.h"
 
@@ -16,7 +18,8 @@
 
 #define HELP                                                                   \
 	"usage: kv-search [options] QUERY...\n"                                \
-	"       kv-search [options] --similar TEXT... | --like KEY\n"          \
+	"       kv-search [options] --similar TEXT... | --like KEY | --near "  \
+	"FILE\n"                                                               \
 	"\n"                                                                   \
 	"Prints the keys whose values contain all words of QUERY, best match " \
 	"first.\n"                                                             \
@@ -26,9 +29,11 @@
 	"\n"                                                                   \
 	"      --any              match any of the words\n"                    \
 	"      --fuzzy            tolerate typos\n"                            \
+	"      --field NAME       search only this member of JSON values\n"    \
 	"      --similar          find the values most similar to TEXT\n"      \
 	"      --like KEY         find the values most similar to that of "    \
 	"KEY\n"                                                                \
+	"      --near FILE        find the vectors nearest to a JSON array\n"  \
 	"      --hybrid           combine full-text and similarity ranking\n"  \
 	"  -p, --prefix P         only keys that begin with P\n"               \
 	"  -n, --limit N          at most N results (all; 10 for "             \
@@ -51,6 +56,8 @@ enum {
 	OPT_FUZZY,
 	OPT_SIMILAR,
 	OPT_LIKE,
+	OPT_NEAR,
+	OPT_FIELD,
 	OPT_HYBRID,
 	OPT_OFFSET,
 	OPT_SNIPPET,
@@ -62,6 +69,8 @@ static const struct option long_options[] = {
 	{"fuzzy", no_argument, NULL, OPT_FUZZY},
 	{"similar", no_argument, NULL, OPT_SIMILAR},
 	{"like", required_argument, NULL, OPT_LIKE},
+	{"near", required_argument, NULL, OPT_NEAR},
+	{"field", required_argument, NULL, OPT_FIELD},
 	{"hybrid", no_argument, NULL, OPT_HYBRID},
 	{"prefix", required_argument, NULL, 'p'},
 	{"limit", required_argument, NULL, 'n'},
@@ -83,8 +92,10 @@ struct job {
 	struct kv_options where;
 	struct kv_search search;
 	struct hit_printer printer;
-	struct buf text;
-	const char *like;
+	struct progress_line progress;
+	struct buf text, vector;
+	struct slice field;
+	const char *like, *near;
 	bool similar, count;
 };
 
@@ -105,6 +116,12 @@ static int take_option(struct job *job, int letter)
 	case OPT_LIKE:
 		job->like = optarg;
 		s->like_key = true;
+		return 0;
+	case OPT_NEAR:
+		job->near = optarg;
+		return 0;
+	case OPT_FIELD:
+		job->field = slice_str(optarg);
 		return 0;
 	case OPT_HYBRID:
 		s->hybrid = true;
@@ -145,15 +162,25 @@ static int take_option(struct job *job, int letter)
 static int check_options(struct job *job, size_t nwords)
 {
 	struct kv_search *s = &job->search;
-	int ways = job->similar + s->like_key + s->hybrid;
+	bool near_only = job->near != NULL && !s->hybrid;
+	int ways = job->similar + s->like_key + s->hybrid + near_only;
 
+	if (job->near != NULL && (job->similar || s->like_key))
+		return err_set(KV_EUSAGE, "--near cannot be combined with "
+					  "--similar or --like");
+	if (near_only && nwords != 0)
+		return err_set(KV_EUSAGE, "--near FILE takes a query only with "
+					  "--hybrid");
+	if (ways != 0 && job->field.data != NULL)
+		return err_set(KV_EUSAGE,
+			       "--field applies only to full-text search");
 	if (ways > 1)
 		return err_set(KV_EUSAGE, "--similar, --like and --hybrid are "
 					  "mutually exclusive");
 	if (s->like_key && nwords != 0)
 		return err_set(KV_EUSAGE,
 			       "--like KEY cannot be combined with a query");
-	if (!s->like_key && nwords == 0)
+	if (!s->like_key && !near_only && nwords == 0)
 		return err_set(KV_EUSAGE, "missing QUERY");
 	if (ways != 0 && (s->any || s->fuzzy || s->offset || job->count))
 		return err_set(KV_EUSAGE,
@@ -171,7 +198,12 @@ static int check_options(struct job *job, size_t nwords)
 /* The words, with a blank between; or what standard input has. */
 static int take_text(struct job *job, char **words, size_t nwords)
 {
-	if (nwords == 1 && strcmp(words[0], "-") == 0)
+	bool from_input = nwords == 1 && strcmp(words[0], "-") == 0;
+
+	if (from_input && job->near != NULL && strcmp(job->near, "-") == 0)
+		return err_set(KV_EUSAGE, "the query and the vector cannot "
+					  "both come from standard input");
+	if (from_input)
 		return input_read_all(STDIN_FILENO, "standard input",
 				      SEARCH_TEXT_MAX, &job->text);
 	for (size_t i = 0; i < nwords; i++) {
@@ -196,6 +228,9 @@ static int take_snippet(void *arg, const struct kv_hit *hit)
 static void suggest(const struct job *job, kv *db)
 {
 	struct kv_search again = job->search;
+	const struct client_search what = {.options = &again,
+					   .text = buf_slice(&job->text),
+					   .field = job->field};
 	struct buf first = {0};
 	uint64_t total;
 
@@ -203,14 +238,51 @@ static void suggest(const struct job *job, kv *db)
 	again.limit = 1;
 	again.mark = HIT_MARK;
 	again.unmark = HIT_UNMARK;
-	if (kv_search_full_text(db, job->text.data, job->text.len, &again,
-				take_snippet, &first, &total) == 0 &&
+	if (client_search(db, &what, take_snippet, &first, &total) == 0 &&
 	    total != 0)
 		fprintf(stderr,
 			"kv-search: no matches; --fuzzy finds %" PRIu64
 			"; the best is %.*s\n",
 			total, (int)first.len, first.data);
 	buf_release(&first);
+}
+
+static void show_progress(void *arg, uint64_t bytes)
+{
+	char text[64];
+
+	snprintf(text, sizeof(text),
+		 "building the search index: %" PRIu64 " MiB", bytes >> 20);
+	progress_say(arg, text);
+}
+
+static int print_hit(void *arg, const struct kv_hit *hit)
+{
+	struct job *job = arg;
+
+	progress_erase(&job->progress);
+	return hit_print(&job->printer, hit);
+}
+
+static int search(struct job *job, kv *db, uint64_t *total)
+{
+	struct client_search what = {.options = &job->search,
+				     .text = buf_slice(&job->text),
+				     .field = job->field,
+				     .similar = job->similar};
+	int r;
+
+	if (job->near != NULL)
+		what.near = buf_slice(&job->vector);
+	progress_begin(&job->progress, STDERR_FILENO, 0);
+	client_on_progress(db, show_progress, &job->progress);
+	r = client_search(db, &what, job->count ? NULL : print_hit, job, total);
+	client_on_progress(db, NULL, NULL);
+	progress_erase(&job->progress);
+	if (client_lag(db).stale)
+		fprintf(stderr, "kv-search: stale answer: the node may lack "
+				"recent writes\n");
+	return r;
 }
 
 static int run(struct job *job)
@@ -229,13 +301,7 @@ static int run(struct job *job)
 		s->mark = HIT_MARK;
 		s->unmark = HIT_UNMARK;
 	}
-	if (job->similar)
-		r = kv_search_embedding(db, job->text.data, job->text.len, s,
-					hit_print, p);
-	else
-		r = kv_search_full_text(db, job->text.data, job->text.len, s,
-					job->count ? NULL : hit_print, p,
-					&total);
+	r = search(job, db, &total);
 	if (r == 0 && job->count)
 		buf_printf(&p->out.buf, "%" PRIu64 "\n", total);
 	else if (r == 0 && p->printed == 0)
@@ -267,12 +333,16 @@ int main(int argc, char **argv)
 		r = check_options(&job, nwords);
 	if (r == 0)
 		r = take_text(&job, argv + optind, nwords);
+	if (r == 0 && job.near != NULL)
+		r = vector_file_read(job.near, &job.vector);
 	if (r != 0) {
+		buf_release(&job.vector);
 		buf_release(&job.text);
 		return program_fail(r);
 	}
 	out_init(&job.printer.out, STDOUT_FILENO, "standard output");
 	r = run(&job);
+	buf_release(&job.vector);
 	buf_release(&job.text);
 	return program_end(&job.printer.out, r);
 }

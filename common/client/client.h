@@ -49,6 +49,16 @@ typedef int client_change_fn(void *arg, const struct reply *change, bool last);
 int client_follow(kv *db, const struct kv_follow *what, client_change_fn *fn,
 		  void *arg);
 
+/* A search of any kind; otherwise as kv_search_full_text(). `near` and `field`
+ * are as in txn/query.h, and absent if their data are NULL. */
+struct client_search {
+	const struct kv_search *options; /* may be NULL */
+	struct slice text, near, field;
+	bool similar;
+};
+int client_search(kv *db, const struct client_search *what, kv_hit_fn *fn,
+		  void *arg, uint64_t *total);
+
 /* How long it waits for an answer. */
 unsigned client_timeout_ms(const kv *db);
 void client_set_timeout(kv *db, unsigned timeout_ms);
@@ -73,7 +83,8 @@ typedef void client_watch_fn(void *arg, size_t sent, size_t size);
 void client_watch(kv *db, client_watch_fn *fn, void *arg);
 
 /* Has fn called when a server reports that a count, a scan or a range delete
- * has advanced to so many keys. It must not use the kv. NULL: no more. */
+ * has advanced to so many keys, or a search has indexed so many bytes. It must
+ * not use the kv. NULL: no more. */
 typedef void client_progress_fn(void *arg, uint64_t keys);
 void client_on_progress(kv *db, client_progress_fn *fn, void *arg);
 

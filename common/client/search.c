@@ -82,56 +82,91 @@ static int tell_all(const struct reply *reply, kv_hit_fn *fn, void *arg)
 		       : client_damaged(&(struct item){.key = damaged->key});
 }
 
-static int ask(kv *db, enum op op, const struct search_query *query,
-	       kv_hit_fn *fn, void *arg, uint64_t *total)
+/* A released server refuses a member that it does not know. */
+static int explain_refusal(int r)
 {
-	struct request req = {.op = op, .search = query};
-	struct reply reply;
-	int r = attach(db);
+	bool field = strcmp(err_text(), "unknown field 'field'") == 0;
 
+	if (r != KV_EDATA ||
+	    (!field && strcmp(err_text(), "unknown field 'vector'") != 0))
+		return r;
+	return err_set(KV_EUSAGE,
+		       "the server is too old to search by %s; upgrade it",
+		       field ? "field" : "vector");
+}
+
+static int ask(kv *db, const struct search_query *query, kv_hit_fn *fn,
+	       void *arg, uint64_t *total)
+{
+	struct request req = {.op = query->kind == SEARCH_WORDS
+					    ? OP_SEARCH_FULL_TEXT
+					    : OP_SEARCH_EMBEDDING,
+			      .search = query};
+	struct reply reply;
+	int r = search_check_query(query);
+
+	if (r == 0)
+		r = attach(db);
 	if (r == 0)
 		r = client_ask(db, &req, &reply);
 	if (r != 0)
-		return r;
+		return explain_refusal(r);
+	client_transport(db)->search_was_stale = reply.stale;
 	if (total != NULL)
 		*total = reply.count;
 	return fn != NULL ? tell_all(&reply, fn, arg) : 0;
+}
+
+static int choose_similarity(struct search_query *q, const struct kv_search *s)
+{
+	q->kind = s != NULL && s->hybrid ? SEARCH_BOTH : SEARCH_SIMILAR;
+	if (s == NULL || !s->like_key)
+		return 0;
+	if (q->kind == SEARCH_BOTH)
+		return err_set(KV_EUSAGE,
+			       "hybrid search requires a text, not a key");
+	q->like = q->text;
+	q->text = slice_of(NULL, 0);
+	return client_check_key(q->like);
+}
+
+int client_search(kv *db, const struct client_search *what, kv_hit_fn *fn,
+		  void *arg, uint64_t *total)
+{
+	const struct kv_search *s = what->options;
+	struct search_query q = query_of(s, what->text.data, what->text.len);
+	int r = what->similar ? choose_similarity(&q, s) : 0;
+
+	client_transport(db)->search_was_stale = false;
+	q.near = what->near;
+	q.field = what->field;
+	if (!what->similar && s != NULL) {
+		q.offset = s->offset;
+		q.any = s->any;
+		q.fuzzy = s->fuzzy;
+	}
+	if (fn == NULL)
+		q.limit = 0;
+	return r != 0 ? r : ask(db, &q, fn, arg, total);
 }
 
 int kv_search_full_text(kv *db, const void *query, size_t query_len,
 			const struct kv_search *search, kv_hit_fn *fn,
 			void *arg, uint64_t *total)
 {
-	struct search_query q = query_of(search, query, query_len);
+	const struct client_search what = {.options = search,
+					   .text = slice_of(query, query_len)};
 
-	if (search != NULL) {
-		q.offset = search->offset;
-		q.any = search->any;
-		q.fuzzy = search->fuzzy;
-	}
-	if (fn == NULL)
-		q.limit = 0;
-	return ask(db, OP_SEARCH_FULL_TEXT, &q, fn, arg, total);
+	return client_search(db, &what, fn, arg, total);
 }
 
 int kv_search_embedding(kv *db, const void *text, size_t text_len,
 			const struct kv_search *search, kv_hit_fn *fn,
 			void *arg)
 {
-	struct search_query q = query_of(search, text, text_len);
-	int r = 0;
+	const struct client_search what = {.options = search,
+					   .text = slice_of(text, text_len),
+					   .similar = true};
 
-	q.kind = SEARCH_SIMILAR;
-	if (search != NULL && search->hybrid)
-		q.kind = SEARCH_BOTH;
-	if (search != NULL && search->like_key) {
-		if (q.kind == SEARCH_BOTH)
-			return err_set(
-				KV_EUSAGE,
-				"hybrid search requires a text, not a key");
-		q.like = q.text;
-		q.text = slice_of(NULL, 0);
-		r = client_check_key(q.like);
-	}
-	return r != 0 ? r : ask(db, OP_SEARCH_EMBEDDING, &q, fn, arg, NULL);
+	return client_search(db, &what, fn, arg, NULL);
 }

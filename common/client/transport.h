@@ -45,7 +45,8 @@ struct transport {
 	 */
 	void (*progress)(void *arg, uint64_t keys);
 	void *progress_arg;
-	bool attached; /* the store has an index */
+	bool search_was_stale; /* the last one */
+	bool attached;	       /* the store has an index */
 };
 
 /* A connection to the first server of the list ("a:1,b:2") that answers. */

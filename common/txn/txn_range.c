@@ -315,8 +315,11 @@ int txn_search(struct txn *t, const struct search_query *query,
 	struct search_query limited = *query;
 	int r = capability_check(t->ops->capabilities, CAN_SEARCH);
 
+	if (r == 0)
+		r = search_check_query(query);
+	limited.any = query->any || query->kind == SEARCH_BOTH;
 	if (r != 0 || t->rights == NULL)
-		return r != 0 ? r : t->ops->search(t, query, result);
+		return r != 0 ? r : t->ops->search(t, &limited, result);
 	if (query->like.len != 0 &&
 	    !rights_allow(t->rights, RIGHT_READ, query->like))
 		return rights_refuse(t->rights, RIGHT_READ, query->like);

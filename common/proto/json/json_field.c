@@ -81,6 +81,8 @@ static const char *const names[FIELDS] = {
 	[FIELD_AT] = "at",
 	[FIELD_CHANGE] = "change",
 	[FIELD_PROGRESS] = "progress",
+	[FIELD_VECTOR] = "vector",
+	[FIELD_FIELD] = "field",
 };
 
 int json_refuse(const struct json_place *place, int code, const char *fmt, ...)

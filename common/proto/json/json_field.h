@@ -54,6 +54,8 @@ enum json_field {
 	FIELD_WAIT,
 	FIELD_AFTER,
 	FIELD_PROGRESS,
+	FIELD_VECTOR,
+	FIELD_FIELD,
 	/* Of replies */
 	FIELD_OK,
 	FIELD_FOUND,

@@ -5,6 +5,7 @@
 
 #include "base/err.h"
 #include "proto/json/json_text.h"
+#include "proto/json/json_vector.h"
 #include "txn/query.h"
 
 #include <math.h>
@@ -16,15 +17,25 @@
 static int read_text(const struct json_fields *f, struct search_query *q)
 {
 	bool has_key = json_field_given(f, FIELD_KEY);
+	bool has_query = json_field_given(f, FIELD_QUERY);
+	bool has_vector = json_field_given(f, FIELD_VECTOR);
 	int code;
 
-	if (json_field_given(f, FIELD_QUERY) == has_key)
+	if (has_vector && (has_key || has_query != (q->kind == SEARCH_BOTH)))
+		return err_set(KV_EDATA, "'vector' stands alone, or with both "
+					 "'query' and 'hybrid'");
+	if (!has_vector && has_query == has_key)
 		return err_set(KV_EDATA, "a search takes exactly one of "
-					 "'query' and 'key'");
+					 "'query', 'key' and 'vector'");
 	if (has_key && q->kind == SEARCH_BOTH)
 		return err_set(KV_EDATA,
 			       "'hybrid' requires 'query', not 'key'");
 	code = json_field_bytes(f, FIELD_QUERY, SEARCH_TEXT_MAX, &q->text);
+	if (code == 0)
+		code = json_field_vector(f, &q->near);
+	if (code == 0)
+		code = json_field_bytes(f, FIELD_FIELD, SEARCH_FIELD_MAX,
+					&q->field);
 	return code ? code : json_field_key(f, &q->like);
 }
 
@@ -103,8 +114,16 @@ void json_search_write(struct buf *out, const struct request *req)
 
 	if (q->like.len != 0)
 		write_member(out, "key", q->like);
-	else
+	else if (q->near.len == 0 || q->kind == SEARCH_BOTH)
 		write_member(out, "query", q->text);
+	if (q->near.len != 0) {
+		LITERAL(out, ",\"vector\":");
+		json_vector_write(out, q->near);
+	}
+	if (q->field.len != 0) {
+		LITERAL(out, ",\"field\":");
+		json_write_string(out, q->field);
+	}
 	write_count(out, words ? "limit" : "top_k", q->limit);
 	if (q->offset != 0)
 		write_count(out, "offset", q->offset);

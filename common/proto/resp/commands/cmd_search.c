@@ -5,6 +5,7 @@
  */
 #include "base/err.h"
 #include "proto/resp/command.h"
+#include "proto/resp/resp_conn.h"
 
 #include <stdio.h>
 
@@ -12,7 +13,7 @@
 
 struct options {
 	struct search_query query;
-	bool scores, total;
+	bool scores, total, stale;
 };
 
 static bool read_limit(struct call *c, size_t i, struct search_query *q)
@@ -43,6 +44,8 @@ static bool take_flag(struct options *o, struct slice word)
 		q->values = true;
 	else if (word_is(word, "withsnippets"))
 		q->snippets = true;
+	else if (word_is(word, "withstale"))
+		o->stale = true;
 	else if (words && word_is(word, "any"))
 		q->any = true;
 	else if (words && word_is(word, "fuzzy"))
@@ -69,6 +72,10 @@ static bool read_options(struct call *c, struct options *o)
 			i += 2;
 		} else if (word_is(c->argv[i], "prefix") && i + 1 < c->argc) {
 			q->prefix = c->argv[++i];
+		} else if (word_is(c->argv[i], "field") && i + 1 < c->argc) {
+			q->field = c->argv[++i];
+		} else if (word_is(c->argv[i], "vector") && i + 1 < c->argc) {
+			q->near = c->argv[++i];
 		} else if (!take_flag(o, c->argv[i])) {
 			call_syntax_error(c);
 			return false;
@@ -111,6 +118,17 @@ static bool are_sound(struct call *c, const struct search_result *found)
 	return true;
 }
 
+/* Puts a flag before the result. Under READONLY not even a leader confirms
+ * that it is up to date. */
+static void reply_stale(struct call *c)
+{
+	struct resp_cluster_facts cluster;
+
+	call_cluster(c, &cluster);
+	resp_array(c->out, 2);
+	resp_integer(c->out, c->conn->readonly && cluster.clustered);
+}
+
 static void search(struct call *c, struct options *o)
 {
 	size_t mark = c->out->len;
@@ -121,6 +139,7 @@ static void search(struct call *c, struct options *o)
 		return;
 	if (o->total)
 		o->query.limit = 0;
+	o->query.reply_max = call_reply_max(c);
 	r = txn_search(c->txn, &o->query, &found);
 	if (r == KV_ENOTFOUND) {
 		resp_error(c->out, "ERR no such key");
@@ -130,12 +149,14 @@ static void search(struct call *c, struct options *o)
 		call_fail(c, r);
 		return;
 	}
+	if (!are_sound(c, &found))
+		return;
+	if (o->stale)
+		reply_stale(c);
 	if (o->total) {
 		resp_integer(c->out, (int64_t)found.total);
 		return;
 	}
-	if (!are_sound(c, &found))
-		return;
 	resp_array(c->out, found.nhits);
 	for (size_t i = 0; i < found.nhits; i++) {
 		reply_hit(c, o, &found.hits[i]);

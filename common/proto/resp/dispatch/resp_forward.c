@@ -301,6 +301,7 @@ struct txn_call *resp_clone(struct txn_call *base, size_t *size)
 		return NULL;
 	clone->conn.shared = c->conn->shared;
 	clone->conn.resp3 = c->resp3;
+	clone->conn.readonly = c->conn->readonly;
 	clone->conn.is_clone = true;
 	to = &clone->conn.request;
 	to->base = (struct txn_call){
