@@ -59,6 +59,7 @@ static void copy_slices(struct copier *c, struct clone *clone)
 	for (size_t i = 0; i < req->nchanges; i++) {
 		copy_bytes(c, &req->changes[i].key);
 		copy_bytes(c, &req->changes[i].value);
+		copy_bytes(c, &req->changes[i].vector);
 	}
 	if (req->op == OP_CLUSTER) {
 		copy_bytes(c, &req->order.node);
@@ -200,6 +201,7 @@ bool reply_clone(struct reply *to, const struct reply *from,
 	for (size_t i = 0; to->items != NULL && i < to->nitems; i++) {
 		own(&c, &to->items[i].key);
 		own(&c, &to->items[i].value);
+		own(&c, &to->items[i].vector);
 	}
 	if (op_searches(to->op)) {
 		to->hits = copy(&c, to->hits, to->nhits, sizeof(*to->hits));

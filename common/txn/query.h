@@ -32,8 +32,6 @@
 #ifndef BASE_QUERY_H
 #define BASE_QUERY_H
 
-#include "base/buf.h"
-#include "base/bytes.h"
 #include "base/err.h"
 #include "base/slice.h"
 
@@ -82,32 +80,10 @@ struct search_query {
 
 #define SEARCH_TEXT_MAX (1u << 20)
 #define SEARCH_FIELD_MAX 1024u
-#define SEARCH_NEAR_MAX 4096u /* numbers */
 
 /* Checks `field` and `near`, where their data are not NULL. 0, KV_EUSAGE,
  * KV_EDATA or KV_ETOOBIG, with err_text(). */
 int search_check_query(const struct search_query *q);
-int search_check_vector(struct slice vector);
-int search_refuse_dims(void); /* KV_ETOOBIG: over SEARCH_NEAR_MAX */
-
-static inline float search_vector_at(struct slice vector, size_t i)
-{
-	uint32_t bits = get_le32(vector.data + i * sizeof(bits));
-	float x;
-
-	memcpy(&x, &bits, sizeof(x));
-	return x;
-}
-
-static inline void search_vector_append(struct buf *vector, float x)
-{
-	uint32_t bits;
-	char bytes[sizeof(bits)];
-
-	memcpy(&bits, &x, sizeof(bits));
-	put_le32(bytes, bits);
-	buf_append(vector, bytes, sizeof(bytes));
-}
 
 /* KV_ETOOBIG, with err_text(). */
 static inline int search_refuse_reply(size_t reply_max)

@@ -21,13 +21,13 @@ refused() {
 
 @test "a bad vector is refused, with the reason" {
 	refused '[0, 0]' 'all zeros'
-	refused '[]' 'at least one'
+	refused '[]' 'is empty'
 	refused '[1, "2"]' 'element 2 of the vector is not a number'
-	refused '[1, 1e39]' 'element 2 of the vector is NaN, infinite or too large'
+	refused '[1, 1e39]' 'number 2 of the vector is too large'
 	refused '[1, NaN]' 'standard input: '
 	refused '[1] [2]' 'standard input: '
 	refused '1 2' 'JSON array'
-	refused "[$(seq -s , 4097)]" 'at most 4096'
+	refused "[$(seq -s , 4097)]" 'more than 4096'
 }
 
 @test "--near and --field go only with what they apply to" {
@@ -40,8 +40,8 @@ refused() {
 	run -2 kv-search --field '' word
 	run redis-cli -p "$port" kv.similar word field name
 	assert_output --partial 'only to full-text search'
-	run redis-cli -p "$port" kv.similar '' vector abc
-	assert_output --partial '32-bit'
+	run redis-cli -p "$port" kv.similar '' vector abcde
+	assert_output --partial 'truncated'
 }
 
 @test "one word is enough for the word ranking of --hybrid" {

@@ -10,6 +10,7 @@
 
 #include "base/bytes.h"
 #include "coord/quorum/quorum_pages.h"
+#include "coord/quorum/quorum_vectors.h"
 #include "ops/ops.h"
 #include "store/fetch.h"
 #include "store/memory.h"
@@ -103,6 +104,7 @@ static bool item_of_change(const struct change *c, struct item *item)
 	*item = (struct item){
 		.key = c->key,
 		.value = c->value,
+		.vector = c->vector,
 		.version = c->tag,
 		.expires_ms = c->expires_ms,
 		.found = true,
@@ -154,6 +156,7 @@ static bool do_get(struct txn *t, struct slice key, struct item *item)
 	*item = (struct item){
 		.key = here.key,
 		.value = here.value,
+		.vector = here.vector,
 		.version = here.tag,
 		.expires_ms = here.expires_ms,
 		.found = true,
@@ -197,8 +200,9 @@ static int do_commit(struct txn *t, const struct request *req,
 	int r = x->depends ? refuse_reading(x->instead)
 			   : write_set_deduplicate(&t->writes);
 
-	(void)req;
 	(void)reply;
+	if (r == 0 && t->has_vectors)
+		r = quorum_admit_vectors(x->q, req, &t->writes);
 	/* Only the coordinator refuses new keys; a replica never does. */
 	if (r == 0 && x->q->store != NULL)
 		r = store_admit(x->q->store, t->writes.list, t->writes.n);

@@ -118,7 +118,8 @@ static bool reckon_item(void *arg, const struct register_item *item)
 	if (r->more)
 		return false;
 	r->room--;
-	r->bytes -= MIN(r->bytes, item->key.len + item->value.len);
+	r->bytes -= MIN(r->bytes,
+			item->key.len + item->value.len + item->vector.len);
 	buf_clear(&r->last);
 	buf_append_slice(&r->last, item->key);
 	if (is_compared(r, item))

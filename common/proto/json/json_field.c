@@ -6,6 +6,7 @@
 #include "base/err.h"
 #include "base/number.h"
 #include "proto/json/json_text.h"
+#include "proto/json/json_vector.h"
 
 #include <math.h>
 #include <stdarg.h>
@@ -471,12 +472,16 @@ int json_field_condition(const struct json_fields *f, struct change *c)
 /* One that deletes, or only has a condition, needs no value. */
 static int read_kind(const struct json_fields *f, struct change *out)
 {
-	const field_set value = FIELD_BIT(FIELD_VALUE) | FIELD_DEADLINE;
+	const field_set value = FIELD_BIT(FIELD_VALUE) | FIELD_DEADLINE |
+				FIELD_BIT(FIELD_VECTOR);
 	bool deletes = false;
 	int code = json_field_bool(f, FIELD_DELETE, &deletes);
 
 	if (code != 0)
 		return code;
+	if (deletes && json_field_given(f, FIELD_VECTOR))
+		return json_refuse(&f->place, KV_EDATA,
+				   "a deletion cannot have 'vector'");
 	if (deletes && (f->have & value) != 0)
 		return json_refuse(&f->place, KV_EDATA,
 				   "a deletion cannot have 'value' or 'ttl'");
@@ -496,7 +501,8 @@ int json_record_read(const struct json_fields *f, uint64_t now_ms,
 	const field_set usual = FIELD_BIT(FIELD_KEY) | FIELD_BIT(FIELD_VALUE);
 	int code = json_fields_only(f,
 				    usual | FIELD_DEADLINE | FIELD_CONDITION |
-					    FIELD_BIT(FIELD_DELETE),
+					    FIELD_BIT(FIELD_DELETE) |
+					    FIELD_BIT(FIELD_VECTOR),
 				    FIELD_BIT(FIELD_KEY), "a record");
 
 	*out = (struct change){.kind = CHANGE_SET};
@@ -509,5 +515,7 @@ int json_record_read(const struct json_fields *f, uint64_t now_ms,
 	if (code == 0)
 		code = json_field_bytes(f, FIELD_VALUE, KV_VALUE_MAX,
 					&out->value);
+	if (code == 0 && json_field_given(f, FIELD_VECTOR))
+		code = json_field_vector(f, &out->vector);
 	return code != 0 ? code : json_field_ttl(f, now_ms, &out->expires_ms);
 }

@@ -4,30 +4,36 @@
 #include "proto/json/json_vector.h"
 
 #include "base/arena.h"
+#include "base/err.h"
 #include "proto/json/json_field.h"
-#include "txn/query.h"
+#include "txn/vector.h"
 
 #include <float.h>
 #include <math.h>
 
 static int append_number(struct buf *out, const struct json_value *v)
 {
-	size_t n = out->len / sizeof(float);
-	double x;
-	int code;
+	size_t n = vector_dims(buf_slice(out)) + 1;
+	char bytes[VECTOR_NUMBER_BYTES];
+	double x = 0;
+	int code = vector_check_dims(n);
 
-	if (n == SEARCH_NEAR_MAX)
-		return search_refuse_dims();
-	if (v->type != '0')
+	if (code == 0 && v->type != '0')
+		code = err_set(KV_EDATA,
+			       "element %zu of the vector is not a number", n);
+	if (code == 0)
+		code = json_number(v, &x);
+	if (code != 0)
+		return code;
+	/* FLT_MAX printed with nine digits is slightly above it. */
+	if (fabs(x) > FLT_MAX * (1 + 1e-8))
 		return err_set(KV_EDATA,
-			       "element %zu of the vector is not a number",
-			       n + 1);
-	code = json_number(v, &x);
-	if (code == 0) /* nine digits of FLT_MAX are slightly above it */
-		search_vector_append(out, fabs(x) <= FLT_MAX * (1 + 1e-8)
-						  ? (float)x
-						  : INFINITY);
-	return code;
+			       "number %zu of the vector is too large for a "
+			       "32-bit float",
+			       n);
+	vector_put(bytes, 0, (float)x);
+	buf_append(out, bytes, sizeof(bytes));
+	return 0;
 }
 
 int json_vector_parse(struct slice text, struct buf *out)
@@ -53,7 +59,7 @@ int json_vector_parse(struct slice text, struct buf *out)
 	if (code != 0 || r.code != 0)
 		return code != 0 ? code : r.code;
 	return buf_failed(out) ? json_no_memory()
-			       : search_check_vector(buf_slice(out));
+			       : vector_check(buf_slice(out));
 }
 
 int json_field_vector(const struct json_fields *f, struct slice *out)
@@ -82,13 +88,13 @@ int json_field_vector(const struct json_fields *f, struct slice *out)
 void json_vector_write(struct buf *out, struct slice vector)
 {
 	buf_append_char(out, '[');
-	for (size_t i = 0; i < vector.len / sizeof(float); i++) {
+	for (size_t i = 0; i < vector_dims(vector); i++) {
 		size_t at;
 
 		if (i != 0)
 			buf_append_char(out, ',');
 		at = out->len;
-		buf_printf(out, "%.9g", (double)search_vector_at(vector, i));
+		buf_printf(out, "%.9g", (double)vector_get(vector, i));
 		/* The program's locale may have a decimal comma. */
 		for (; at < out->len; at++)
 			if (out->data[at] == ',')

@@ -1,6 +1,6 @@
 /*
  * json_vector.h - vectors as JSON arrays of numbers. In memory they are
- * little-endian float32 numbers that pass search_check_vector().
+ * as in txn/vector.h.
  *
  * Errors: 0, KV_EDATA, KV_ETOOBIG or KV_ENOMEM, with err_text() set.
  */
