@@ -7,7 +7,9 @@
 #include "base/parse.h"
 #include "cli/bulk.h"
 #include "cli/options.h"
+#include "cli/vector_file.h"
 #include "client/client.h"
+#include "txn/vector.h"
 
 #include <getopt.h>
 #include <inttypes.h>
@@ -39,6 +41,8 @@
 	"      --check-only       with --bulk: validate the records, store "   \
 	"nothing\n"                                                            \
 	"  -x, --ttl SECONDS      expire the key after this time\n"            \
+	"      --vector FILE      store the JSON array in FILE as the key's "  \
+	"vector\n"                                                             \
 	"      --add N            add N to the number under KEY, and print "   \
 	"it\n"                                                                 \
 	"      --append           append VALUE to the value of KEY\n"          \
@@ -60,6 +64,7 @@ enum {
 	OPT_OPERAND = 1, /* how getopt_long() tells one that it met */
 	OPT_REPLACE = 256,
 	OPT_PER_TAG,
+	OPT_VECTOR,
 	OPT_ADD,
 	OPT_APPEND,
 	OPT_TOUCH,
@@ -84,6 +89,7 @@ struct job {
 	enum record_format format;
 	uint64_t chunk;
 	const char *replace; /* a prefix, or NULL */
+	const char *vector;  /* a file, or NULL */
 	int64_t by;	     /* of ADD */
 	bool check_only, formatted, conditional, fenced, per_tag, print_version;
 	char *operands[2]; /* KEY VALUE, or FILE */
@@ -102,6 +108,7 @@ static const struct option long_options[] = {
 	{"json", no_argument, NULL, 'j'},
 	{"null", no_argument, NULL, '0'},
 	{"ttl", required_argument, NULL, 'x'},
+	{"vector", required_argument, NULL, OPT_VECTOR},
 	{"add", required_argument, NULL, OPT_ADD},
 	{"append", no_argument, NULL, OPT_APPEND},
 	{"touch", no_argument, NULL, OPT_TOUCH},
@@ -181,6 +188,9 @@ static int take_option(struct job *job, int letter, int argc, char **argv)
 		return record_choose_format(&job->format, letter);
 	case 'x':
 		return parse_seconds("--ttl", optarg, &job->write.ttl_ms);
+	case OPT_VECTOR:
+		job->vector = optarg;
+		return 0;
 	case OPT_ADD:
 		return take_sum(job, optarg);
 	case OPT_APPEND:
@@ -244,6 +254,15 @@ static int check_options(const struct job *job)
 	if (job->mode == UNIQUE && (job->conditional || job->print_version))
 		return err_set(KV_EUSAGE, "--unique cannot be combined with a "
 					  "condition or --print-version");
+	if (job->vector != NULL && job->mode != SET)
+		return err_set(KV_EUSAGE,
+			       "--vector cannot be combined with --add, "
+			       "--append, --touch, --unique or --bulk");
+	if (job->vector != NULL && strcmp(job->vector, "-") == 0 &&
+	    job->noperands == 2 && strcmp(job->operands[1], "-") == 0)
+		return err_set(KV_EUSAGE,
+			       "the vector and the value cannot both "
+			       "come from standard input");
 	if (job->mode != BULK && job->noperands == 0)
 		return err_set(KV_EUSAGE, "missing KEY and VALUE, or --bulk");
 	if (job->mode != BULK && job->noperands < operands_of[job->mode])
@@ -270,10 +289,22 @@ static int push(const struct job *job, kv *db, struct slice value,
 	return 0;
 }
 
+static int set_vector(const struct job *job, kv *db, struct slice value,
+		      struct slice vector, uint64_t *version)
+{
+	struct slice key = slice_str(job->operands[0]);
+	float numbers[KV_VECTOR_MAX];
+
+	vector_to_floats(vector, numbers);
+	return kv_set_vector(db, key.data, key.len, value.data, value.len,
+			     numbers, vector_dims(vector), &job->write,
+			     version);
+}
+
 /* The new number, the new key, or the version if it is wanted, goes to `out`.
  */
 static int write_one(const struct job *job, kv *db, struct slice value,
-		     struct out *out)
+		     struct slice vector, struct out *out)
 {
 	struct slice key = slice_str(job->operands[0]);
 	uint64_t version;
@@ -293,6 +324,8 @@ static int write_one(const struct job *job, kv *db, struct slice value,
 	else if (job->mode == APPEND)
 		r = kv_append(db, key.data, key.len, value.data, value.len,
 			      &job->write, &version);
+	else if (vector.len != 0)
+		r = set_vector(job, db, value, vector, &version);
 	else
 		r = kv_set(db, key.data, key.len, value.data, value.len,
 			   &job->write, &version);
@@ -304,7 +337,7 @@ static int write_one(const struct job *job, kv *db, struct slice value,
 static int set_one(const struct job *job, struct out *out)
 {
 	struct slice value = slice_of(NULL, 0);
-	struct buf input;
+	struct buf input, vector = {0};
 	kv *db = NULL;
 	int r = 0;
 
@@ -318,14 +351,17 @@ static int set_one(const struct job *job, struct out *out)
 	}
 	if (r == 0)
 		r = client_check_value(value);
+	if (r == 0 && job->vector != NULL)
+		r = vector_file_read(job->vector, &vector);
 	if (r == 0)
 		r = kv_open(&db, &job->where);
 	if (r == 0 && job->fenced)
 		r = client_fence(db);
 	if (r == 0)
-		r = write_one(job, db, value, out);
+		r = write_one(job, db, value, buf_slice(&vector), out);
 	kv_close(db);
 	buf_release(&input);
+	buf_release(&vector);
 	return r;
 }
 

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "proto/json/json.h"
+#include "proto/json/json_item.h"
 
 /* What each byte begins: text that stays, an escape, or a UTF-8 sequence of
  * so many bytes. */
@@ -117,10 +118,8 @@ static void write_json(struct buf *out, const struct item *item, bool keys_only)
 {
 	buf_append_char(out, '{');
 	json_write_bytes(out, "key", item->key);
-	if (!keys_only) {
-		buf_append_char(out, ',');
-		json_write_bytes(out, "value", item->value);
-	}
+	if (!keys_only)
+		json_write_value(out, item->value, item->vector);
 }
 
 static void write_json_end(struct buf *out, const struct item *item,

@@ -2,6 +2,7 @@
  * json_ask.c - the client's side of requests; see json.h.
  */
 #include "proto/json/json.h"
+#include "proto/json/json_item.h"
 #include "proto/json/json_search.h"
 #include "proto/json/json_text.h"
 
@@ -70,7 +71,7 @@ static void write_condition(struct buf *out, const struct change *c)
 static void write_item(struct buf *out, const struct change *c, uint64_t now_ms)
 {
 	if (c->kind == CHANGE_SET && c->condition == KV_ALWAYS &&
-	    c->expires_ms == 0 && json_is_text(c->key) &&
+	    c->expires_ms == 0 && c->vector.len == 0 && json_is_text(c->key) &&
 	    json_is_text(c->value)) {
 		buf_append_char(out, '[');
 		json_write_string(out, c->key);
@@ -82,7 +83,7 @@ static void write_item(struct buf *out, const struct change *c, uint64_t now_ms)
 	buf_append_char(out, '{');
 	json_write_bytes(out, "key", c->key);
 	if (c->kind == CHANGE_SET)
-		write_member(out, "value", c->value);
+		json_write_value(out, c->value, c->vector);
 	else if (c->kind == CHANGE_DELETE)
 		LITERAL(out, ",\"delete\":true");
 	write_ttl_member(out, c, now_ms);
@@ -266,13 +267,15 @@ void json_request_write(struct buf *out, const struct request *req,
 	case OP_SET:
 	case OP_APPEND:
 		write_member(out, "key", req->changes[0].key);
-		write_member(out, "value", req->changes[0].value);
+		json_write_value(out, req->changes[0].value,
+				 req->changes[0].vector);
 		write_ttl_member(out, &req->changes[0], now_ms);
 		write_condition(out, &req->changes[0]);
 		break;
 	case OP_PUSH:
 		write_member(out, "prefix", req->changes[0].key);
-		write_member(out, "value", req->changes[0].value);
+		json_write_value(out, req->changes[0].value,
+				 req->changes[0].vector);
 		write_ttl_member(out, &req->changes[0], now_ms);
 		break;
 	case OP_DELETE:

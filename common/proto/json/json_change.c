@@ -2,6 +2,7 @@
  * json_change.c - changes that a follower is told of; see json.h.
  */
 #include "proto/json/json.h"
+#include "proto/json/json_item.h"
 #include "proto/json/json_text.h"
 
 void json_change_write(struct buf *out, const struct reply *reply,
@@ -18,8 +19,7 @@ void json_change_write(struct buf *out, const struct reply *reply,
 		json_write_bytes(out, "key", item->key);
 	}
 	if (item != NULL && reply->change == KV_CHANGE_SET) {
-		buf_append_char(out, ',');
-		json_write_bytes(out, "value", item->value);
+		json_write_value(out, item->value, item->vector);
 		buf_append_char(out, ',');
 		json_write_version(out, "version", item->version);
 		if (item->expires_ms != 0) {

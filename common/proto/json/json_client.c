@@ -8,6 +8,7 @@
 #include "proto/json/json_field.h"
 #include "proto/json/json_search.h"
 #include "proto/json/json_text.h"
+#include "proto/json/json_vector.h"
 
 #include <stdio.h>
 
@@ -86,6 +87,8 @@ static int read_item(struct answer *a, const struct json_fields *f,
 				 (scan ? 0 : FIELD_BIT(FIELD_VALUE)));
 	if (code == 0)
 		code = json_field_bytes(f, FIELD_VALUE, SIZE_MAX, &item->value);
+	if (code == 0)
+		code = json_field_vector(f, &item->vector);
 	if (code == 0)
 		code = json_field_version(f, FIELD_VERSION, &item->version);
 	if (code == 0)
@@ -271,6 +274,8 @@ static int read_change_item(const struct json_fields *f, uint64_t now_ms,
 	code = json_field_bytes(f, FIELD_KEY, SIZE_MAX, &item->key);
 	if (code == 0)
 		code = json_field_bytes(f, FIELD_VALUE, SIZE_MAX, &item->value);
+	if (code == 0)
+		code = json_field_vector(f, &item->vector);
 	if (code == 0)
 		code = json_field_version(f, FIELD_VERSION, &item->version);
 	return code ? code : json_field_ttl(f, now_ms, &item->expires_ms);

@@ -4,6 +4,7 @@
  */
 #include "base/err.h"
 #include "proto/json/json.h"
+#include "proto/json/json_item.h"
 #include "proto/json/json_search.h"
 #include "proto/json/json_text.h"
 
@@ -17,10 +18,8 @@ static void write_found(struct buf *out, const struct item *item,
 		LITERAL(out, ",\"damaged\":true");
 		return;
 	}
-	if (!keys_only) {
-		buf_append_char(out, ',');
-		json_write_bytes(out, "value", item->value);
-	}
+	if (!keys_only)
+		json_write_value(out, item->value, item->vector);
 	buf_append_char(out, ',');
 	json_write_version(out, "version", item->version);
 	if (item->expires_ms != 0) {

@@ -7,9 +7,11 @@
 #include "proto/json/json_field.h"
 #include "proto/json/json_search.h"
 #include "proto/json/json_text.h"
+#include "proto/json/json_vector.h"
 
 #define KEY FIELD_BIT(FIELD_KEY)
 #define VALUE FIELD_BIT(FIELD_VALUE)
+#define VECTOR FIELD_BIT(FIELD_VECTOR)
 #define PREFIX FIELD_BIT(FIELD_PREFIX)
 #define KEYS FIELD_BIT(FIELD_KEYS)
 #define ITEMS FIELD_BIT(FIELD_ITEMS)
@@ -34,7 +36,7 @@
 #define SEARCH                                                       \
 	(FIELD_BIT(FIELD_QUERY) | PREFIX | FIELD_BIT(FIELD_VALUES) | \
 	 FIELD_BIT(FIELD_SNIPPETS) | FIELD_BIT(FIELD_MARK) |         \
-	 FIELD_BIT(FIELD_UNMARK) | STALE)
+	 FIELD_BIT(FIELD_UNMARK) | STALE | PROGRESS)
 
 struct parse {
 	struct json_fields f;
@@ -151,6 +153,8 @@ static int read_set(struct parse *p)
 	if (code == 0)
 		code = json_field_bytes(&p->f, FIELD_VALUE, KV_VALUE_MAX,
 					&c->value);
+	if (code == 0 && json_field_given(&p->f, FIELD_VECTOR))
+		code = json_field_vector(&p->f, &c->vector);
 	if (code == 0)
 		code = json_field_integer(&p->f, FIELD_BY, &p->req->by);
 	if (code == 0 && (p->f.have & FIELD_CONDITION) != 0)
@@ -344,15 +348,15 @@ static const struct op_rule {
 	enum cluster_order_kind order;
 } rules[] = {
 	{OP("get"), KEY | STALE, KEY, read_get, OP_GET, 0},
-	{OP("set"), SET | VALUE, KEY | VALUE, read_set, OP_SET, 0},
+	{OP("set"), SET | VALUE | VECTOR, KEY | VALUE, read_set, OP_SET, 0},
 	{OP("mget"), KEYS | STALE, KEYS, read_keys, OP_MGET, 0},
 	{OP("delete"),
 	 KEY | KEYS | PREFIX | FIELD_CONDITION | WRITE | WHOLE | PROGRESS, 0,
 	 read_delete, OP_DELETE, 0},
 	{OP("add"), SET | BY, KEY | BY, read_set, OP_ADD, 0},
 	{OP("append"), SET | VALUE, KEY | VALUE, read_set, OP_APPEND, 0},
-	{OP("push"), PREFIX | VALUE | FIELD_DEADLINE | WRITE, PREFIX | VALUE,
-	 read_push, OP_PUSH, 0},
+	{OP("push"), PREFIX | VALUE | VECTOR | FIELD_DEADLINE | WRITE,
+	 PREFIX | VALUE, read_push, OP_PUSH, 0},
 	{OP("touch"), SET, KEY, read_set, OP_TOUCH, 0},
 	{OP("bulk_set"),
 	 ITEMS | FIELD_BIT(FIELD_REPLACE) | WRITE | WHOLE | PROGRESS, ITEMS,
@@ -364,11 +368,13 @@ static const struct op_rule {
 	 OP_FOLLOW, 0},
 	{OP("search_full_text"),
 	 SEARCH | FIELD_BIT(FIELD_LIMIT) | FIELD_BIT(FIELD_OFFSET) |
-		 FIELD_BIT(FIELD_ANY) | FIELD_BIT(FIELD_FUZZY),
+		 FIELD_BIT(FIELD_ANY) | FIELD_BIT(FIELD_FUZZY) |
+		 FIELD_BIT(FIELD_FIELD),
 	 FIELD_BIT(FIELD_QUERY), read_search, OP_SEARCH_FULL_TEXT, 0},
 	{OP("search_embedding"),
-	 SEARCH | KEY | FIELD_BIT(FIELD_TOP_K) | FIELD_BIT(FIELD_HYBRID), 0,
-	 read_search, OP_SEARCH_EMBEDDING, 0},
+	 SEARCH | KEY | VECTOR | FIELD_BIT(FIELD_TOP_K) |
+		 FIELD_BIT(FIELD_HYBRID),
+	 0, read_search, OP_SEARCH_EMBEDDING, 0},
 	{OP("lock"),
 	 KEY | VALUE | FIELD_BIT(FIELD_TTL) | FIELD_BIT(FIELD_WAIT) | TOKEN,
 	 KEY | VALUE | FIELD_BIT(FIELD_TTL), read_lock, OP_LOCK, 0},

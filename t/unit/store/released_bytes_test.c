@@ -185,6 +185,22 @@ static void a_prefix_tombstone_and_its_index(void)
 	check_store(disk, s, "prefix tombstone", FORMAT_VERSION);
 }
 
+static void a_vector_on_disk_and_between_nodes(void)
+{
+	struct simfs *disk = simfs_new(0);
+	struct store *s =
+		create(disk, (struct store_options){.log_keep = 1 << 20});
+	struct change c = nth_change(3);
+
+	c.vector = slice_of("\0\0\x80\x3f\0\0\0\xc0", 8); /* 1, -2 */
+	write_one(s, (struct request){.op = OP_SET}, c);
+	c.tag = 9;
+	quorum_put_change(&out, &c);
+	check_pinned("vector change", PROTOCOL_HIGHEST);
+	write_all(s);
+	check_store(disk, s, "vector", FORMAT_VERSION);
+}
+
 static void the_files_and_entries_of_a_raft_log(void)
 {
 	struct simfs *disk = simfs_new(0);
@@ -317,6 +333,7 @@ static void the_messages_between_nodes(void)
 }
 
 TEST_MAIN(T(the_files_of_a_solo_store), T(a_prefix_tombstone_and_its_index),
+	  T(a_vector_on_disk_and_between_nodes),
 	  T(the_files_and_entries_of_a_raft_log),
 	  T(the_files_of_a_masterless_node), T(the_head_of_a_compacted_segment),
 	  T(the_raft_state_of_each_protocol), T(the_messages_between_nodes))
