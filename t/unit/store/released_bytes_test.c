@@ -41,6 +41,8 @@ static const struct {
 	{"prefix tombstone", 3, 0x848d5068c00c130a},
 	{"kv.raft", 6, 0x2d53967bcc0a9927},
 	{"messages", 6, 0xecd79fc171548464},
+	{"vector change", 6, 0x1aba7fc9cedcfc00},
+	{"vector", 3, 0x527aa19da2836bcc},
 };
 
 static struct buf out;
