@@ -45,8 +45,10 @@ int vector_check(struct slice vector)
 int vector_from_floats(const float *numbers, size_t dims, char *room,
 		       struct slice *vector)
 {
-	int r = vector_check_dims(numbers != NULL ? dims : 0);
+	int r = vector_check_dims(dims);
 
+	if (numbers == NULL)
+		return vector_check_dims(0);
 	if (r != 0)
 		return r;
 	for (size_t i = 0; i < dims; i++)

@@ -23,6 +23,13 @@ vector_of() {
 	[ "$(vector_of b -d t)" = null ]
 }
 
+@test "salvage keeps vectors and their dimension" {
+	echo '[1,2]' | kv-set -d s --vector - a 1
+	kv-serve --salvage -d s --to t
+	[ "$(vector_of a -d t)" = '[1,2]' ]
+	run -65 kv-set -d t --vector - b 2 <<<'[1,2,3]'
+}
+
 @test "an invalid vector is refused and nothing is stored" {
 	local bad
 

@@ -168,8 +168,42 @@ static void a_leader_waits_for_the_upgrade_of_all_members(void)
 	end();
 }
 
+static void a_snapshot_carries_vectors_and_their_dimension(void)
+{
+	struct store_import *import;
+	struct store_snapshot *snapshot;
+	struct buf items = {0};
+	uint64_t index, term;
+
+	begin((struct store_options){.replicated = true});
+	store_log_allow_prefixes(s);
+	CHECK_INT(store_log_lead(s, 1), 0);
+	CHECK_INT(set("a", "plain"), 0);
+	CHECK_INT(change(OP_SET, "b", 3), 0);
+	CHECK_INT(store_sync(s), 0);
+	CHECK_INT(store_log_commit(s, store_appended(s)), 0);
+	CHECK_INT(store_snapshot_begin(s, &snapshot, &index, &term), 0);
+	for (bool done = false; !done;)
+		CHECK_INT(store_snapshot_next(s, snapshot, 4096, &items, &done),
+			  0);
+	store_snapshot_end(s, snapshot);
+	CHECK_INT(store_close(s), 0);
+
+	CHECK_INT(store_import_begin(&import, "/db", &options), 0);
+	CHECK_INT(store_import_add(import, buf_slice(&items)), 0);
+	CHECK_INT(store_import_finish(import, index, term), 0);
+	store_import_free(import);
+	buf_release(&items);
+	CHECK_INT(store_import_switch("/db", options.fs), 0);
+	CHECK_INT(store_open(&s, "/db", &options), 0);
+	CHECK(has("a", "plain") && has_vector("b", 3));
+	CHECK_INT(store_vector_dims(s), 3);
+	end();
+}
+
 TEST_MAIN(T(a_vector_stays_until_the_value_changes),
 	  T(an_invalid_vector_stores_nothing),
 	  T(the_dimension_changes_only_when_no_key_has_a_vector),
+	  T(a_snapshot_carries_vectors_and_their_dimension),
 	  T(a_long_write_has_one_dimension),
 	  T(a_leader_waits_for_the_upgrade_of_all_members))
