@@ -279,7 +279,7 @@ static int search(struct job *job, kv *db, uint64_t *total)
 	r = client_search(db, &what, job->count ? NULL : print_hit, job, total);
 	client_on_progress(db, NULL, NULL);
 	progress_erase(&job->progress);
-	if (client_lag(db).stale)
+	if (kv_search_was_stale(db))
 		fprintf(stderr, "kv-search: stale answer: the node may lack "
 				"recent writes\n");
 	return r;

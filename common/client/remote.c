@@ -540,7 +540,8 @@ static bool may_take_long(const struct request *req)
 {
 	if (req->op == OP_DELETE || req->op == OP_BULK_SET)
 		return req->has_range || req->per_tag;
-	return req->op == OP_COUNT || req->op == OP_SCAN;
+	return req->op == OP_COUNT || req->op == OP_SCAN ||
+	       op_searches(req->op);
 }
 
 static int remote_ask(struct transport *t, const struct request *req,

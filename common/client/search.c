@@ -7,6 +7,7 @@
 #include "client/client.h"
 #include "client/transport.h"
 #include "txn/query.h"
+#include "txn/vector.h"
 
 /* "No limit" as a number that JSON can carry. */
 #define NO_LIMIT (UINT64_C(1) << 53)
@@ -169,4 +170,35 @@ int kv_search_embedding(kv *db, const void *text, size_t text_len,
 					   .similar = true};
 
 	return client_search(db, &what, fn, arg, NULL);
+}
+
+int kv_search_field(kv *db, const char *field, const void *query,
+		    size_t query_len, const struct kv_search *search,
+		    kv_hit_fn *fn, void *arg, uint64_t *total)
+{
+	const struct client_search what = {
+		.options = search,
+		.text = slice_of(query, query_len),
+		.field = slice_str(field != NULL ? field : ""),
+	};
+
+	return client_search(db, &what, fn, arg, total);
+}
+
+int kv_search_near(kv *db, const float *vector, size_t dims, const void *text,
+		   size_t text_len, const struct kv_search *search,
+		   kv_hit_fn *fn, void *arg)
+{
+	struct client_search what = {.options = search,
+				     .text = slice_of(text, text_len),
+				     .similar = true};
+	char bytes[VECTOR_BYTES_MAX];
+	int r = vector_from_floats(vector, dims, bytes, &what.near);
+
+	return r != 0 ? r : client_search(db, &what, fn, arg, NULL);
+}
+
+bool kv_search_was_stale(const kv *db)
+{
+	return client_transport((kv *)(uintptr_t)db)->search_was_stale;
 }
