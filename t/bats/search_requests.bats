@@ -24,7 +24,7 @@ refused() {
 	refused '[]' 'is empty'
 	refused '[1, "2"]' 'element 2 of the vector is not a number'
 	refused '[1, 1e39]' 'number 2 of the vector is too large'
-	refused '[1, NaN]' 'standard input: '
+	refused '[1, NaN]' 'must not contain NaN'
 	refused '[1] [2]' 'standard input: '
 	refused '1 2' 'JSON array'
 	refused "[$(seq -s , 4097)]" 'more than 4096'

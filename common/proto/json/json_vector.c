@@ -56,6 +56,11 @@ int json_vector_parse(struct slice text, struct buf *out)
 				 .closes = ']'};
 	while (code == 0 && json_next(&r, &member))
 		code = append_number(out, &member.value);
+	/* Python writes these, although JSON has no such numbers. */
+	if (r.code != 0 && (memmem(text.data, text.len, "NaN", 3) != NULL ||
+			    memmem(text.data, text.len, "Infinity", 8) != NULL))
+		return err_set(KV_EDATA,
+			       "a vector must not contain NaN or Infinity");
 	if (code != 0 || r.code != 0)
 		return code != 0 ? code : r.code;
 	return buf_failed(out) ? json_no_memory()
