@@ -44,7 +44,8 @@ int json_vector_parse(struct slice text, struct buf *out)
 	struct json_reader r;
 	int code = 0;
 
-	while (at < text.len && memchr(" \t\r\n", text.data[at], 4) != NULL)
+	while (at < text.len && text.data[at] != '\0' &&
+	       strchr(" \t\r\n", text.data[at]) != NULL)
 		at++;
 	if (at == text.len || text.data[at] != '[')
 		return err_set(KV_EDATA, "a vector must be a JSON array of "
@@ -80,7 +81,9 @@ int json_field_vector(const struct json_fields *f, struct slice *out)
 		return json_refuse(&f->place, KV_EDATA,
 				   "'vector' must be an array of numbers");
 	code = json_vector_parse(v->text, &vector);
-	copy = code == 0 ? arena_alloc(f->arena, vector.len, 1) : NULL;
+	copy = code == 0 && vector.data != NULL
+		       ? arena_alloc(f->arena, vector.len, 1)
+		       : NULL;
 	if (copy != NULL)
 		*out = slice_of(memcpy(copy, vector.data, vector.len),
 				vector.len);
