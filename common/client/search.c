@@ -12,11 +12,25 @@
 /* "No limit" as a number that JSON can carry. */
 #define NO_LIMIT (UINT64_C(1) << 53)
 
+static void report_progress(void *arg, uint64_t done, uint64_t total)
+{
+	const struct transport *t = arg;
+
+	(void)total;
+	if (t->progress != NULL)
+		t->progress(t->progress_arg, done);
+}
+
 /* A store in this process gets an index of its values with the first search. */
 static int attach(kv *db)
 {
-	static const struct search_options everything = {.keeps_stem = true};
 	struct transport *t = client_transport(db);
+	const struct search_options everything = {
+		.keeps_stem = true,
+		.standalone = true,
+		.progress = report_progress,
+		.progress_arg = t,
+	};
 	struct secondary *index;
 	int r = 0;
 

@@ -1,256 +1,90 @@
 /*
  * search.c - see search.h.
- *
- * A search reads what was written since the last one (reader.c), finds the
- * documents that match, part by part (match.c), and ranks them (rank.c). Then
- * the items of those that are asked for are read from the store.
  */
 #include "search/engine.h"
-#include "search/expr.h"
-#include "search/vector.h"
-#include "search/word_vectors.h"
-
-#include "base/err.h"
+#include "search/text/word_vectors.h"
+#include "store/memory.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
-#define DIMS 64u
 #define BACKLOG (1u << 20)
+#define BATCH_BACKLOGS 4u
 
-/* ---- searches ---- */
+/* Fractions of the memory limit: for a batch, and for all parts in memory. */
+#define BATCH_SHARE 256u
+#define PARTS_SHARE 8u
+#define PARTS_BYTES_MAX ((size_t)128 << 20)
 
-/* How many have to be ranked for that page. */
-static size_t wanted(const struct search_query *query)
+/* ---- limits ---- */
+
+bool engine_is_full(const struct engine *e)
 {
-	size_t n;
+	const struct memory_budget *m = e->setup.budget;
 
-	if (query->limit == 0)
-		return 0;
-	return __builtin_add_overflow(query->offset, query->limit, &n)
-		       ? SIZE_MAX
-		       : n;
+	return m != NULL &&
+	       memory_get(m, MEMORY_SEARCH) >
+		       MIN(m->limit / PARTS_SHARE, PARTS_BYTES_MAX);
 }
 
-/* Nothing lies at offset 0. */
-#define NOWHERE ((struct place){0})
-
-static int find_words(struct engine *e, const struct search_query *query,
-		      const struct expr *expr, struct top *top,
-		      struct search_result *result)
+bool engine_may_write(const struct engine *e, uint64_t size)
 {
-	return expr->root == EXPR_NONE
-		       ? 0
-		       : rank_words(e, expr, query, top, &result->total);
+	const struct secondary_home *home = &e->setup.home;
+
+	return home->writable &&
+	       fs_room(home->fs, home->dir) >= size + home->reserve;
 }
 
-/* `shown`: gets the words for snippets, if there are to be any; or NULL. */
-static int find_similar(struct engine *e, const struct search_query *query,
-			struct expr *shown, struct top *top)
+void engine_distrust(struct engine *e)
 {
-	struct slice text = query->text;
-	struct place place = NOWHERE;
+	uint64_t lost = fs_lost_pages();
 
-	if (query->like.len != 0) {
-		struct stored_item item;
-		uint64_t offset;
-		unsigned slot;
-		int r = store_read_key(e->store, query->like, &item, &slot,
-				       &offset);
-
-		if (r != 0)
-			return r;
-		text = item.value;
-		place = (struct place){slot, (uint32_t)(offset / 8)};
-	}
-	if (query->snippets && shown != NULL) {
-		int r = expr_words(shown, text, e->stemmer);
-
-		if (r != 0)
-			return r;
-	}
-	return vector_search(e, text, place, query, top);
+	for (unsigned i = 0; lost != e->lost_pages && i < e->catalog.n; i++)
+		part_distrust(e->catalog.parts[i]);
+	e->lost_pages = lost;
 }
 
-/* Of each list so many hits count, in the order of their ranks. */
-#define FUSED 100u
-#define FUSED_RANK 60
-
-static void fuse(struct top *into, const struct top *from)
-{
-	for (size_t i = 0; i < from->n; i++) {
-		double score = 1.0 / (double)(FUSED_RANK + 1 + i);
-		struct place place = from->list[i].place;
-		size_t j = 0;
-
-		while (j < into->n && (into->list[j].place.slot != place.slot ||
-				       into->list[j].place.at != place.at))
-			j++;
-		if (j < into->n)
-			into->list[j].score += score;
-		else
-			top_add(into, score, place);
-	}
-}
-
-static int find_both(struct engine *e, const struct search_query *query,
-		     const struct expr *expr, struct top *top,
-		     struct search_result *result)
-{
-	struct top words = {.max = FUSED}, similar = {.max = FUSED};
-	struct top both = {.max = SIZE_MAX};
-	int r = find_words(e, query, expr, &words, result);
-
-	if (r == 0)
-		r = find_similar(e, query, NULL, &similar);
-	if (r == 0) {
-		top_sort(&words);
-		top_sort(&similar);
-		fuse(&both, &words);
-		fuse(&both, &similar);
-		for (size_t i = 0; i < both.n; i++)
-			if (top_wants(top, both.list[i].score))
-				top_add(top, both.list[i].score,
-					both.list[i].place);
-		if (both.failed || top->failed)
-			r = no_memory();
-	}
-	free(words.list);
-	free(similar.list);
-	free(both.list);
-	return r;
-}
-
-/* Whether all hits are wanted, and nothing but their keys. */
-static bool wants_every(const struct engine *e,
-			const struct search_query *query)
-{
-	uint64_t docs = 0;
-
-	for (unsigned i = 0; i < e->nparts; i++)
-		docs += e->parts[i]->ndocs;
-	return query->kind == SEARCH_WORDS && query->offset == 0 &&
-	       query->limit >= docs && !query->values && !query->snippets;
-}
-
-static int find_every(struct engine *e, const struct search_query *query,
-		      struct search_result *result)
-{
-	struct expr expr;
-	int r = expr_parse(&expr, query->text, query->any, query->fuzzy,
-			   e->stemmer);
-
-	if (r == 0)
-		r = every_begin(&e->every, e->nparts);
-	if (r == 0)
-		r = find_words(e, query, &expr, NULL, result);
-	if (r == 0)
-		r = answer_every(e, result);
-	expr_release(&expr);
-	return r;
-}
-
-static int find(struct engine *e, const struct search_query *query,
-		struct search_result *result)
-{
-	struct top top = {.max = wanted(query)};
-	struct expr expr = {.root = EXPR_NONE};
-	int r = 0;
-
-	if (query->kind != SEARCH_SIMILAR)
-		r = expr_parse(&expr, query->text, query->any, query->fuzzy,
-			       e->stemmer);
-	if (r == 0 && query->kind == SEARCH_WORDS)
-		r = find_words(e, query, &expr, &top, result);
-	else if (r == 0 && query->kind == SEARCH_SIMILAR)
-		r = find_similar(e, query, &expr, &top);
-	else if (r == 0)
-		r = find_both(e, query, &expr, &top, result);
-	if (r == 0) {
-		top_sort(&top);
-		r = answer_best(e, query, &expr, &top, result);
-	}
-	free(top.list);
-	expr_release(&expr);
-	return r;
-}
-
-static int search(struct secondary *x, const struct search_query *query,
-		  struct search_result *result)
-{
-	struct engine *e = engine_of(x);
-	int r;
-
-	if (query->text.len > SEARCH_TEXT_MAX)
-		return err_set(KV_ETOOBIG,
-			       "query too long: the limit is %u bytes",
-			       SEARCH_TEXT_MAX);
-	e->asked = true;
-	r = e->suspended ? KV_ENOMEM : store_know_live(e->store);
-	if (r == 0)
-		r = reader_catch_up(e);
-	if (e->suspended)
-		return limit_refuse(e);
-	if (r != 0)
-		return r;
-	return wants_every(e, query) ? find_every(e, query, result)
-				     : find(e, query, result);
-}
-
-/* ---- life ---- */
+/* ---- the store's calls ---- */
 
 static void attach(struct secondary *x, struct store *s)
 {
-	engine_of(x)->store = s;
+	struct engine *e = engine_of(x);
+	struct memory_budget *budget = store_memory_budget(s);
+
+	e->catalog.store = s;
+	e->setup = (struct part_setup){
+		.home = store_secondary_home(s),
+		.ids = &e->ids,
+		.budget = budget,
+		.attached_with = buf_slice(&e->attached_with),
+		.attach = embeddings_attach,
+		.attach_arg = &e->embedder,
+	};
+	e->batch = BATCH_BACKLOGS * e->backlog;
+	if (budget != NULL)
+		e->batch = MIN(e->batch, budget->limit / BATCH_SHARE);
+	e->lost_pages = fs_lost_pages();
 }
 
+/* It stays wanted: a node that replaces its store goes on indexing. */
 static void detach(struct secondary *x)
 {
 	struct engine *e = engine_of(x);
 
-	if (limit_may_save(e))
-		saved_store(e);
-	reader_reset(e);
-	limit_report(e);
-	e->suspended = false;
-	e->store = NULL;
+	jobs_wind_up(e);
+	catalog_release(&e->catalog);
+	e->loaded = e->stalled = false;
+	e->awaited = e->quiet_searches = e->quiet_hits = 0;
+	atomic_store(&e->read, 0);
 }
 
-/* So much of the usual backlog takes a search 0.1 s. */
-#define LAG 8u
-
-/* The first search waits for what there was when it came, however much others
- * write meanwhile. From then on jobs keep up, or a search slows writes down. */
-static bool lags(struct secondary *x)
-{
-	struct engine *e = engine_of(x);
-	uint64_t waiting = reader_waiting(e);
-
-	e->asked = true;
-	if (e->suspended || waiting <= LAG * e->backlog)
-		return false;
-	if (!e->loaded)
-		return true;
-	if (e->first == 0)
-		e->first = e->unsaved + waiting;
-	return e->unsaved < e->first && reader_is_due(e);
-}
-
-/* An index that nobody has used yet is made when there is not much else to do.
- */
 static void *job_begin(struct secondary *x, bool busy)
 {
 	struct engine *e = engine_of(x);
-	struct job *job;
+	struct job *job = jobs_next(e, busy);
 
-	limit_enforce(e);
-	if (e->suspended)
-		return NULL;
-	if (!e->loaded)
-		return saved_begin(e);
-	if (busy && !e->asked)
-		return NULL;
-	job = reader_begin(e);
-	return job != NULL ? job : sweep_begin(e);
+	e->working = job != NULL;
+	return job;
 }
 
 static void job_run(struct secondary *x, void *arg)
@@ -265,36 +99,42 @@ static int job_end(struct secondary *x, void *arg)
 {
 	struct job *job = arg;
 
+	engine_of(x)->working = false;
 	return job->end(engine_of(x), job);
 }
 
-static int set_options(struct engine *e, const struct search_options *o)
-{
-	int r = engine_set_stem(e, o->stem);
+/* ---- options ---- */
 
-	if (r != 0)
-		return r;
-	e->keeps_stem = o->keeps_stem;
-	e->dims = o->dims != 0 ? o->dims : DIMS;
-	e->backlog = o->backlog != 0 ? o->backlog : BACKLOG;
+static int set_embedder(struct engine *e, const struct search_options *o,
+			struct stemmer *stemmer)
+{
+	struct embedder *x = &e->embedder;
+
+	x->dims = o->dims;
 	if (o->vectors != NULL) {
-		r = o->dims == 0
-			    ? word_vectors_read(&e->meanings, o->vectors,
-						e->stemmer)
-			    : err_set(KV_EUSAGE,
-				      "cannot set the number of dimensions: "
-				      "the word vector file determines it");
+		int r = o->dims == 0
+				? word_vectors_read(&x->meanings, o->vectors,
+						    stemmer)
+				: err_set(KV_EUSAGE,
+					  "cannot set the number of "
+					  "dimensions: "
+					  "the word vector file determines it");
 
 		if (r != 0)
 			return r;
-		e->dims = word_vectors_dims(e->meanings);
+		x->dims = word_vectors_dims(x->meanings);
 	}
-	if (e->dims < SEARCH_DIMS_MIN || e->dims > SEARCH_DIMS_MAX ||
-	    e->dims % 16 != 0)
+	if (x->dims > SEARCH_DIMS_MAX || x->dims % SEARCH_DIMS_MIN != 0)
 		return err_set(KV_EUSAGE,
 			       "vector dimensions must be a multiple of 16 "
 			       "from %u to %u, not %u",
-			       SEARCH_DIMS_MIN, SEARCH_DIMS_MAX, e->dims);
+			       SEARCH_DIMS_MIN, SEARCH_DIMS_MAX, x->dims);
+	embedder_describe(x, &e->attached_with);
+	return buf_failed(&e->attached_with) ? no_memory() : 0;
+}
+
+static int set_prefixes(struct engine *e, const struct search_options *o)
+{
 	for (size_t i = 0; i < o->nprefixes; i++) {
 		uint64_t len = htole64(strlen(o->prefixes[i]));
 
@@ -307,6 +147,27 @@ static int set_options(struct engine *e, const struct search_options *o)
 	return buf_failed(&e->prefixes) ? no_memory() : 0;
 }
 
+static int set_options(struct engine *e, const struct search_options *o)
+{
+	struct stemmer *stemmer = NULL;
+	int r = stemmer_new(&stemmer, o->stem);
+
+	if (r == 0)
+		r = set_embedder(e, o, stemmer);
+	stemmer_free(stemmer);
+	if (r == 0 && o->stem != NULL &&
+	    (e->language = strdup(o->stem)) == NULL)
+		r = no_memory();
+	e->keeps_stem = o->keeps_stem;
+	e->standalone = o->standalone;
+	e->backlog = o->backlog != 0 ? o->backlog : BACKLOG;
+	e->progress = o->progress;
+	e->progress_arg = o->progress_arg;
+	e->wanted = o->eager || o->nprefixes != 0 || o->stem != NULL ||
+		    e->embedder.dims != 0;
+	return r != 0 ? r : set_prefixes(e, o);
+}
+
 int search_new(struct secondary **out, const struct search_options *options)
 {
 	static const struct secondary_ops ops = {
@@ -315,8 +176,12 @@ int search_new(struct secondary **out, const struct search_options *options)
 		.job_begin = job_begin,
 		.job_run = job_run,
 		.job_end = job_end,
-		.lags = lags,
-		.search = search,
+		.lags = searching_lags,
+		.search_begin = searching_begin,
+		.search_run = searching_run,
+		.search_end = searching_end,
+		.search_free = searching_free,
+		.search_cancel = searching_cancel,
 	};
 	struct engine *e = calloc(1, sizeof(*e));
 	int r;
@@ -339,32 +204,34 @@ void search_free(struct secondary *engine)
 
 	if (e == NULL)
 		return;
-	reader_reset(e);
-	free(e->parts);
-	free(e->hits);
-	free(e->texts);
-	every_release(&e->every);
-	buf_release(&e->snippets);
 	buf_release(&e->prefixes);
-	word_vectors_free(e->meanings);
+	buf_release(&e->signature);
+	buf_release(&e->attached_with);
+	word_vectors_free(e->embedder.meanings);
 	free(e->language);
-	stemmer_free(e->stemmer);
 	free(e);
 }
 
 void search_stats(struct secondary *engine, struct search_stats *stats)
 {
 	const struct engine *e = engine_of(engine);
+	const struct catalog *c = &e->catalog;
 
-	*stats = (struct search_stats){
-		.left_out = e->left_out,
-		.read = e->unsaved,
-		.memory = limit_used(e),
-		.suspended = e->suspended,
-		.waiting = e->store != NULL ? reader_waiting(e) : 0,
-	};
-	for (unsigned i = 0; i < e->nparts; i++) {
-		stats->values += e->parts[i]->ndocs;
-		stats->words += e->parts[i]->nterms;
+	*stats = (struct search_stats){.read = atomic_load(&e->read),
+				       .parts = c->n};
+	if (c->store == NULL || !e->wanted)
+		return;
+	stats->waiting = catalog_backlog(c).bytes;
+	stats->suspended = e->stalled || (engine_is_full(e) &&
+					  !engine_may_write(e, e->batch));
+	for (unsigned i = 0; i < c->n; i++) {
+		const struct part *p = c->parts[i];
+
+		stats->values += p->docs;
+		stats->words += p->terms;
+		*(p->id != 0 ? &stats->disk : &stats->memory) += p->size;
+		for (uint32_t j = 0; j < p->nextents; j++)
+			if (catalog_segment(c, &p->extents[j]) != NULL)
+				stats->left_out += p->extents[j].left_out;
 	}
 }

@@ -21,13 +21,11 @@
  * does not see the changes of its own transaction: where there are some, it is
  * KV_EUSAGE.
  *
- * The words of new values are read in the background, by store_task_*. A
- * search reads what is left by itself: after a million writes without any
- * background work that takes a second. When a store that may be written is
- * closed, what was read is kept beside it, in kv.search, for the next time.
- *
- * Under a memory limit (store_options.memory), an index that does not fit
- * beside the keys is dropped, and searches are KV_ENOMEM until it would.
+ * An engine does nothing until the store is first searched, unless an option
+ * says that it will be. From then on store_task_* indexes new values, and a
+ * search indexes what is left. The index is kept in files in the store's
+ * directory, but for a bounded part in memory that is saved when the store is
+ * closed.
  *
  * Threads: as the store's. An engine serves one store at a time; it may be
  * given to the next one when that is closed.
@@ -35,6 +33,7 @@
 #ifndef SEARCH_SEARCH_H
 #define SEARCH_SEARCH_H
 
+#include "search/text/limits.h"
 #include "store/secondary.h"
 
 struct search_options {
@@ -42,23 +41,30 @@ struct search_options {
 	 * all. Copied. */
 	const char *const *prefixes;
 	size_t nprefixes;
-	unsigned dims; /* of vectors, SEARCH_DIMS_MIN to _MAX; 0: 64 */
+	/* Similarity uses hashed embeddings of SEARCH_DIMS_MIN to _MAX
+	 * dimensions; 0: the exact cosine of words, or `vectors`. */
+	unsigned dims;
 	/* A file of word vectors (word_vectors.h), which says how many
-	 * dimensions there are; NULL: words are near each other if they look
-	 * alike. Read once. */
+	 * dimensions there are; or NULL. Read once. */
 	const char *vectors;
 	/* A language: words with the same stem are the same then (stem.h).
-	 * NULL: none, or with `keeps_stem` that of the index which was kept
-	 * with the store. Copied. */
+	 * NULL: none, or with `keeps_stem` the one that the store was last
+	 * indexed in. Copied. */
 	const char *stem;
 	bool keeps_stem;
+	/* Index before the first search; the options above imply it. */
+	bool eager;
+	/* For a process without a server: merges parts in place instead of
+	 * relying on background work. */
+	bool standalone;
+	/* Called during a search that has much to index first, on its thread,
+	 * with bytes of the log. May be NULL. */
+	void (*progress)(void *arg, uint64_t done, uint64_t total);
+	void *progress_arg;
 	/* Bytes of the log that a search may be left to read; 0: 1 MiB, which
 	 * takes it some 10 ms. */
 	uint64_t backlog;
 };
-
-#define SEARCH_DIMS_MIN 16u
-#define SEARCH_DIMS_MAX 1024u
 
 /* KV_EUSAGE (dims out of range, or with `vectors`; an empty prefix; a language
  * without stems), KV_ENOMEM, or what is wrong with the file of vectors. */
@@ -67,13 +73,14 @@ void search_free(struct secondary *engine); /* NULL is allowed */
 
 /* What the engine knows of the store, as far as it has read it. */
 struct search_stats {
-	uint64_t values;   /* that can be found */
-	uint64_t words;	   /* different ones */
-	uint64_t left_out; /* values that are not UTF-8 */
-	uint64_t waiting;  /* bytes of the log that are still to be read */
-	uint64_t read;	   /* ... that were, since the store was opened */
-	uint64_t memory;   /* bytes */
-	bool suspended;	   /* it does not fit in memory */
+	uint64_t values;       /* that can be found */
+	uint64_t words;	       /* distinct ones, summed over the parts */
+	uint64_t left_out;     /* values that are not UTF-8 */
+	uint64_t waiting;      /* bytes of the log that are still to be read */
+	uint64_t read;	       /* ... that were, since the store was opened */
+	uint64_t memory, disk; /* bytes */
+	uint64_t parts;
+	bool suspended; /* it cannot go on for lack of memory or disk space */
 };
 void search_stats(struct secondary *engine, struct search_stats *stats);
 

@@ -111,12 +111,12 @@ struct segment *segment_new(const struct segment_header *header)
 
 void segment_free(struct segment *seg)
 {
-	if (seg == NULL)
+	if (seg == NULL || atomic_fetch_sub(&seg->holds, 1) != 0)
 		return;
 	segment_index_close(seg->index);
 	segment_index_close(seg->front);
 	log_part_free(seg->part);
-	free(seg->live_bits);
+	live_bits_release(seg->live_bits);
 	if (seg->base != NULL)
 		file_unmap(seg->file, seg->base, seg->mapped);
 	file_close(seg->file);

@@ -11,7 +11,7 @@
 #define STORE_SEGMENT_H
 
 #include "fs/fs.h"
-#include "segment/codec.h"
+#include "segment/live_bits.h"
 
 struct segment_index;
 struct log_part;
@@ -60,7 +60,7 @@ struct segment {
 	struct segment_index *index;  /* NULL until written */
 	/* While it is not full: of what there was when its last owner left. */
 	struct segment_index *front;
-	struct segment *next_aside; /* in the store's table */
+	atomic_uint holds;     /* see segment_hold() */
 	struct log_part *part; /* replicated: where its entries lie, or NULL */
 
 	/* Accounts, in bytes as location_size() counts them. */
@@ -69,11 +69,9 @@ struct segment {
 	uint64_t tombstone_newest; /* highest version among them */
 	bool tombstones_due;	   /* some may have become superfluous */
 
-	/* For a secondary index (secondary.h): a bit for each live item, at
-	 * segment_live_bit(); and how often bytes of it were
-	 * replaced by others. */
-	uint64_t *live_bits;
-	uint64_t live_words;
+	/* For a secondary index (secondary.h): its live items, and how often
+	 * bytes of it were replaced. */
+	struct live_bits *live_bits;
 	unsigned replaced;
 };
 
@@ -116,20 +114,10 @@ static inline void segment_add_tombstone(struct segment *seg, uint64_t size,
 		seg->tombstone_newest = version;
 }
 
-/* The divisor is the size of the smallest item. */
-static inline uint64_t segment_live_bit(const struct segment *seg,
-					uint64_t offset)
-{
-	return codec_is_old(seg->format) ? offset / 16 : offset / 32;
-}
-
 /* While the store keeps these bits. */
 static inline bool segment_is_live(const struct segment *seg, uint64_t offset)
 {
-	uint64_t bit = segment_live_bit(seg, offset);
-
-	return bit / 64 < seg->live_words &&
-	       (seg->live_bits[bit / 64] >> bit % 64 & 1) != 0;
+	return live_bits_test(seg->live_bits, live_bit(seg->format, offset));
 }
 
 /*
@@ -163,6 +151,13 @@ bool spare_name_parse(const char *name, uint64_t *n);
 /* A planned segment; NULL: out of memory. */
 struct segment *segment_new(const struct segment_header *header);
 void segment_free(struct segment *seg); /* unmaps and closes; NULL is allowed */
+
+/* The segment stays mapped until one more call of segment_free(). */
+static inline struct segment *segment_hold(struct segment *seg)
+{
+	atomic_fetch_add(&seg->holds, 1);
+	return seg;
+}
 
 /* Opens an existing file, reads header and seal, and maps it. The file is
  * unpinned. Errors name it. */

@@ -82,14 +82,19 @@ int directory_move(struct fs *fs, const char *dir, const char *to,
 	return r == -ENOENT ? 0 : r;
 }
 
-bool expiry_floor_parse(const char *name, uint64_t *ms)
+bool numbered_name_parse(const char *name, const char *prefix, uint64_t *n)
 {
-	if (strncmp(name, FLOOR_PREFIX, strlen(FLOOR_PREFIX)) != 0)
+	if (strncmp(name, prefix, strlen(prefix)) != 0)
 		return false;
-	name += strlen(FLOOR_PREFIX);
-	*ms = strtoull(name, NULL, 16);
+	name += strlen(prefix);
+	*n = strtoull(name, NULL, 16);
 	return strspn(name, "0123456789abcdef") == FLOOR_DIGITS &&
 	       name[FLOOR_DIGITS] == '\0';
+}
+
+bool expiry_floor_parse(const char *name, uint64_t *ms)
+{
+	return numbered_name_parse(name, FLOOR_PREFIX, ms);
 }
 
 bool store_owns_file(const char *name)
@@ -111,7 +116,8 @@ bool store_owns_file(const char *name)
 		if (strcmp(whole, own[i]) == 0)
 			return true;
 	return segment_name_parse(whole, &n, &kind) ||
-	       spare_name_parse(whole, &n) || expiry_floor_parse(whole, &n);
+	       spare_name_parse(whole, &n) || expiry_floor_parse(whole, &n) ||
+	       numbered_name_parse(whole, STORE_SEARCH_PREFIX, &n);
 }
 
 struct contents {

@@ -58,6 +58,9 @@ size_t directory_format(const struct identity *id, uint64_t manifest,
 MUST_CHECK int directory_note_manifest(struct store *s, uint64_t manifest,
 				       unsigned format);
 
+/* Whether the name is the prefix and 16 hexadecimal digits, and their value. */
+bool numbered_name_parse(const char *name, const char *prefix, uint64_t *n);
+
 /* Whether the file name is that of an expiry floor, and its time. */
 bool expiry_floor_parse(const char *name, uint64_t *ms);
 

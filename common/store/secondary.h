@@ -1,15 +1,14 @@
 /*
- * secondary.h - what a store does for a secondary index: somebody above the
- * store who keeps an index of what is in the values (search/).
+ * secondary.h - what a store does for a secondary index, which is kept by a
+ * layer above it (search/).
  *
- * The store does not know what is indexed, and does next to nothing for it when
- * it writes. The index reads the log by itself, behind the writes. The store
- * tells it which items are live: a bit an item, which changes together with the
- * store's own index. So what was overwritten, deleted, moved by compaction or
- * taken back is right at once, without a look-up, and the secondary index may
- * hold any number of dead items and the same value at two places.
+ * The store does not know what is indexed. The index reads the log after the
+ * writes, through views (log_view.h), and identifies an item by its position.
+ * The store keeps a bit for each live item, so whatever was overwritten,
+ * deleted, moved by compaction or rolled back is right at once, and the index
+ * may hold any number of dead items.
  *
- * Threads: the owner's, but for job_run().
+ * Threads: the owner's, except where noted.
  */
 #ifndef STORE_SECONDARY_H
 #define STORE_SECONDARY_H
@@ -18,108 +17,90 @@
 #include "txn/query.h"
 
 struct secondary;
+struct secondary_search;
 struct segment;
-struct stored_item;
+
+/* From search_end(): the search has to begin again. */
+#define SECONDARY_AGAIN 1
 
 struct secondary_ops {
-	/* A store was opened, or is about to be closed: all of it is on disk
-	 * then, if that was possible, and no job is under way. */
+	/* The store was opened, or is about to be closed. No job or search is
+	 * under way then. */
 	void (*attach)(struct secondary *x, struct store *s);
 	void (*detach)(struct secondary *x);
-	/* Background work, as store_task_begin() and so on have it. While it
-	 * goes on, the segments stay where they are. NULL: there is none. While
-	 * the store is busy with writes, what nobody waits for can wait. */
+
+	/* Background work, as in store_task_begin(); NULL: there is none. While
+	 * the store is `busy` with writes, optional work can wait. job_run()
+	 * may run on any thread. */
 	void *(*job_begin)(struct secondary *x, bool busy);
 	void (*job_run)(struct secondary *x, void *job);
 	int (*job_end)(struct secondary *x, void *job);
-	/* Whether a search would take so long that it had better wait for
-	 * background work, which is not to be put off from now on. */
+
+	/* Whether a search should wait for background work first. */
 	bool (*lags)(struct secondary *x);
-	/* Answers txn_search(). */
-	int (*search)(struct secondary *x, const struct search_query *query,
-		      struct search_result *result);
+
+	/*
+	 * A search sees the store as it is in search_begin(), which takes
+	 * little time. search_run() does the work, on any thread and beside
+	 * jobs and other searches. The query must outlive the search, and the
+	 * result lives until search_free(). A search that has not run can be
+	 * freed.
+	 */
+	int (*search_begin)(struct secondary *x,
+			    const struct search_query *query,
+			    struct secondary_search **out);
+	void (*search_run)(struct secondary_search *search);
+	int (*search_end)(struct secondary_search *search,
+			  struct search_result *result);
+	void (*search_free)(struct secondary_search *search);
+	/* Makes search_run() return soon. Any thread. */
+	void (*search_cancel)(struct secondary_search *search);
 };
 
-/* The first member of whatever it is. */
+/* The first member of an index. */
 struct secondary {
 	const struct secondary_ops *ops;
 };
 
-/*
- * What there is to be read: the table of segments, with holes. Records begin at
- * SEGMENT_RECORDS_AT and go up to seg->tail; those that are not on disk yet are
- * there, too. A SEGMENT_FORMING one is none yet. A number is never given
- * to a second segment; when seg->replaced has changed, what was read of the
- * segment holds no more.
- */
+/* The table of segments by slot, with holes. Skip SEGMENT_FORMING ones. */
 struct segment *const *store_segments(const struct store *s, unsigned *n);
-
-/* Reads the items of records that lie in one piece. */
-struct item_run {
-	const char *begin; /* the piece, and where it lies in the segment */
-	uint64_t offset;
-	const char *at;	   /* the next item, or record */
-	const char *items; /* the end of the record's items */
-	const char *end;
-	const struct segment *seg; /* of a piece that is on disk; else NULL */
-	uint64_t seed;		   /* of a piece that is on disk; else 0 */
-	uint64_t last;	 /* offset of the last record that was read; 0: none */
-	unsigned format; /* of the segment */
-	bool damaged;	 /* something was passed by */
-};
-
-/* The piece that begins with the record at `from`, which is before seg->tail.
- * It can be read on any thread, and longer than a segment may go on, if it is
- * on disk: `from` is before seg->durable. */
-void store_read_items(const struct store *s, const struct segment *seg,
-		      uint64_t from, struct item_run *run);
-/* The next item that is whole; false: the piece ends. */
-bool item_run_next(struct item_run *run, struct stored_item *item,
-		   uint64_t *offset);
-
-/*
- * What the index wants to find again when the store is opened next time: a file
- * of that name in the store's directory, replaced as a whole. Not of a store
- * that may not be written (KV_EREADONLY) or has writes that are not on disk
- * (KV_EUNAVAILABLE). Reading appends to `out`: KV_ENOTFOUND, KV_EIO, KV_ENOMEM
- * (also if it has more than `max` bytes).
- */
-MUST_CHECK int store_may_keep(const struct store *s);
-MUST_CHECK int store_keep_file(struct store *s, const char *name,
-			       struct slice bytes);
-MUST_CHECK int store_kept_file(const struct store *s, const char *name,
-			       size_t max, struct buf *out);
-/* The only name so far; store_owns_file() has to know each. */
-#define STORE_SEARCH_FILE "kv.search"
 
 uint64_t store_id(const struct store *s);
 
-/* Has segment_is_live() tell the truth until the store is called again: an item
- * that has expired is not live. KV_ENOMEM. */
+/* Where the index may keep files. Any thread may use a copy of this while the
+ * index is attached. */
+struct secondary_home {
+	struct fs *fs;
+	const char *dir;
+	uint64_t store_id;
+	uint64_t reserve; /* disk space that it must leave to the store */
+	bool writable;	  /* false: it must not even try */
+};
+
+struct secondary_home store_secondary_home(const struct store *s);
+
+/* The names of those files: one with settings, and others with 16 hexadecimal
+ * digits after the prefix. Either may have the suffix ".tmp". */
+#define STORE_SEARCH_FILE "kv.search"
+#define STORE_SEARCH_PREFIX "search."
+
+/* Brings the liveness bitmaps up to date, until the store is called again. An
+ * expired item is not live. KV_ENOMEM. */
 MUST_CHECK int store_know_live(struct store *s);
 
-/* Another number whenever an item has come to life or died since. */
+/* Changes whenever an item has become live or dead. */
 uint64_t store_live_changes(const struct store *s);
 
-/* Whether items of the segment may come to life that are not live yet: those
- * that compaction has just copied, and entries of a log that are not committed.
- */
+/* Whether items of the segment may yet become live: those that compaction has
+ * just copied, and uncommitted entries of a replicated log. */
 bool store_awaits_items(const struct store *s, const struct segment *seg);
 
-/* What a write that fails would bring back counts as live, until this is called
- * with false: for who is about to forget what is dead. */
+/* While `keep`, items that a rollback would restore count as live. */
 void store_keep_returning(struct store *s, bool keep);
 
-/* The live item at that place, to be given out; its slices live until the store
- * is called again. KV_EDAMAGED: it has only a key, or, if that cannot be found
- * out, an empty one. */
-MUST_CHECK int store_read_live(struct store *s, const struct segment *seg,
-			       uint64_t offset, struct stored_item *item);
-
-/* After store_know_live(): the live item of a key, and where it is.
- * KV_ENOTFOUND, KV_EDAMAGED. */
-MUST_CHECK int store_read_key(struct store *s, struct slice key,
-			      struct stored_item *item, unsigned *slot,
-			      uint64_t *offset);
+/* After store_know_live(): where the live item of a key is. KV_ENOTFOUND,
+ * KV_EDAMAGED. */
+MUST_CHECK int store_locate(struct store *s, struct slice key, unsigned *slot,
+			    uint64_t *offset);
 
 #endif

@@ -75,23 +75,6 @@ void segments_drop(struct segment_table *t, struct segment *seg)
 	segment_free(seg);
 }
 
-void segments_set_aside(struct segment_table *t, struct segment *seg)
-{
-	segments_forget(t, seg);
-	seg->next_aside = t->aside;
-	t->aside = seg;
-}
-
-void segments_free_aside(struct segment_table *t)
-{
-	while (t->aside != NULL) {
-		struct segment *seg = t->aside;
-
-		t->aside = seg->next_aside;
-		segment_free(seg);
-	}
-}
-
 uint64_t segments_live_bytes(const struct segment_table *t)
 {
 	uint64_t sum = 0;
@@ -111,37 +94,15 @@ uint64_t segments_used_bytes(const struct segment_table *t)
 	return sum;
 }
 
-static bool live_grow(struct segment *seg, uint64_t words)
-{
-	uint64_t *more;
-
-	if (words < 2 * seg->live_words)
-		words = 2 * seg->live_words;
-	more = reallocarray(seg->live_bits, words, sizeof(*more));
-	if (more == NULL)
-		return false;
-	memset(more + seg->live_words, 0,
-	       (words - seg->live_words) * sizeof(*more));
-	seg->live_bits = more;
-	seg->live_words = words;
-	return true;
-}
-
 void segments_mark_live(struct segment_table *t, location l, bool live)
 {
 	struct segment *seg = t->slots[location_slot(l)];
-	uint64_t bit = segment_live_bit(seg, location_offset(l));
+	uint64_t bit = live_bit(seg->format, location_offset(l));
 
+	live = live && !location_is_deleted(l);
 	t->live_changes++;
-	if (bit / 64 >= seg->live_words && !live_grow(seg, bit / 64 + 1)) {
+	if (!live_bits_set(&seg->live_bits, bit, live))
 		t->live_known = false;
-		return;
-	}
-	if (!live || location_is_deleted(l)) {
-		seg->live_bits[bit / 64] &= ~(1ull << bit % 64);
-		return;
-	}
-	seg->live_bits[bit / 64] |= 1ull << bit % 64;
-	if (location_has_ttl(l))
+	if (live && location_has_ttl(l))
 		t->live_to_ms = 0; /* it may have ended already */
 }

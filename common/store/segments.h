@@ -17,7 +17,6 @@ struct segment_table {
 	unsigned nslots;
 	struct segment *active; /* takes appends; NULL before the first */
 	struct segment *output; /* replaces the victims of a compaction */
-	struct segment *aside;	/* a list; see segments_set_aside() */
 	uint64_t next_number;
 	unsigned format;  /* of new segments */
 	uint64_t log_end; /* see segment.log_at */
@@ -53,10 +52,6 @@ MUST_CHECK int segments_add(struct segment_table *t, struct segment *seg,
 void segments_forget(struct segment_table *t, struct segment *seg);
 /* Takes it out and frees it. */
 void segments_drop(struct segment_table *t, struct segment *seg);
-/* Takes it out, but keeps it mapped for a background job that may be reading
- * it, until segments_free_aside(). */
-void segments_set_aside(struct segment_table *t, struct segment *seg);
-void segments_free_aside(struct segment_table *t);
 
 /* Forgets a segment that compaction has replaced. It is the active one if that
  * failed and no write followed: the next write then starts a segment. */

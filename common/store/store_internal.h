@@ -88,7 +88,8 @@ struct store {
 	struct snapshots *snapshots;
 	struct demand *demand;	     /* the index has only what was asked for */
 	struct secondary *secondary; /* attached; or NULL */
-	struct arena memory;	     /* of the last request and its reply */
+	struct secondary_search *search; /* holds the last results; or NULL */
+	struct arena memory;		 /* of the last request and its reply */
 };
 
 /* Wall clock. */

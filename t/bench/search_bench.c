@@ -13,7 +13,7 @@
  */
 #include "base/err.h"
 #include "search/search.h"
-#include "search/words.h"
+#include "search/text/words.h"
 #include "txn/txn.h"
 
 #include <sqlite3.h>

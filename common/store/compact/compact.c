@@ -876,8 +876,8 @@ static int recycle(struct store *s, struct compaction *c,
 	int r;
 
 	if (c->spare.path != NULL || seg->failed || seg->spoiled || seg->cut ||
-	    seg->damaged || seg->mapped < c->spare_min ||
-	    seg->mapped > c->spare_max)
+	    seg->damaged || atomic_load(&seg->holds) != 0 ||
+	    seg->mapped < c->spare_min || seg->mapped > c->spare_max)
 		return 0;
 	path = segment_path(s->dir, seg->header.number, SEGMENT_LOG);
 	spare_name(name, seg->header.number);

@@ -296,6 +296,7 @@ struct store_task *store_task_begin(struct store *s)
 {
 	struct store_task *task;
 
+	store_forget_search(s);
 	if (s->work.task != NULL || s->commit.steps != NULL ||
 	    s->health.failed != 0 || s->options.read_only)
 		return NULL;
@@ -372,7 +373,6 @@ int store_task_end(struct store *s, struct store_task *task)
 			s->work.task_failed_ms[task->kind] = task->now_ms;
 		err_set(r, "%s", task->why);
 	}
-	segments_free_aside(&s->segs);
 	free(task);
 	return r;
 }

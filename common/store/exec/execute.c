@@ -195,6 +195,8 @@ void store_execute(struct store *s, const struct request *req,
 
 	*reply = (struct reply){.op = req->op};
 	arena_empty(&s->memory);
+	if (s->search != NULL)
+		store_forget_search(s);
 	if (s->demand != NULL && stream_execute(s, req, reply))
 		return;
 	r = prepare(s, req);

@@ -9,8 +9,6 @@
 #include "store/secondary.h"
 #include "store/exec/txn_internal.h"
 
-#include <errno.h>
-
 struct segment *const *store_segments(const struct store *s, unsigned *n)
 {
 	*n = s->segs.nslots;
@@ -21,10 +19,10 @@ struct segment *const *store_segments(const struct store *s, unsigned *n)
 
 static void live_forget(struct store *s)
 {
-	SEGMENTS_FOREACH (seg, &s->segs)
-		if (seg->live_words != 0)
-			memset(seg->live_bits, 0,
-			       seg->live_words * sizeof(uint64_t));
+	SEGMENTS_FOREACH (seg, &s->segs) {
+		live_bits_release(seg->live_bits);
+		seg->live_bits = NULL;
+	}
 	s->segs.live_to_ms = 0;
 }
 
@@ -139,170 +137,68 @@ void store_keep_returning(struct store *s, bool keep)
 			       s->log->nundo, keep);
 }
 
-/* ---- reading ---- */
-
-void store_read_items(const struct store *s, const struct segment *seg,
-		      uint64_t from, struct item_run *run)
-{
-	const struct group *g;
-
-	*run = (struct item_run){.offset = from, .format = seg->format};
-	if (from < seg->durable) {
-		run->begin = run->at = run->items = seg->base + from;
-		run->end = seg->base + seg->durable;
-		run->seg = seg;
-		run->seed = seg->seed;
-		return;
-	}
-	g = pipeline_find(&s->commit, seg, from);
-	if (g == NULL)
-		return;
-	run->begin = run->at = run->items = g->bytes.data + (from - g->base);
-	run->end = g->bytes.data + g->bytes.len;
-}
-
-/* To the first item of the next record. One that cannot be read is passed by:
- * the next one begins somewhere behind it, at a multiple of 8. */
-static bool next_record(struct item_run *run)
-{
-	for (; run->end - run->at >= (ptrdiff_t)RECORD_HEADER;
-	     run->at += RECORD_ALIGN) {
-		struct record record = {.length = get_le32(run->at + 12)};
-		uint64_t room = (uint64_t)(run->end - run->at);
-
-		if (run->seed != 0 &&
-		    !record_decode(run->at, room, run->seed, false, &record)) {
-			run->damaged = true;
-			continue;
-		}
-		run->last = run->offset + (uint64_t)(run->at - run->begin);
-		run->at += RECORD_HEADER;
-		run->items = run->at + record.length;
-		return true;
-	}
-	run->at = run->items = run->end;
-	return false;
-}
-
-bool item_run_next(struct item_run *run, struct stored_item *item,
-		   uint64_t *offset)
-{
-	for (;;) {
-		const char *at = run->at;
-
-		if (at == run->items) {
-			if (!next_record(run))
-				return false;
-			continue;
-		}
-		if (!codec_item(run->format, at, (uint64_t)(run->items - at),
-				item)) {
-			run->at = run->items;
-			run->damaged = true;
-			continue;
-		}
-		run->at += item->size;
-		*offset = run->offset + (uint64_t)(at - run->begin);
-		if (run->seg != NULL)
-			segment_read_ahead(run->seg, *offset, item->size);
-		if (run->seed == 0 || codec_item_sound(run->format, at, item))
-			return true;
-		run->damaged = true;
-	}
-}
-
-int store_read_live(struct store *s, const struct segment *seg, uint64_t offset,
-		    struct stored_item *item)
-{
-	location l = location_make(seg->slot, offset, false, 0);
-	uint64_t seq;
-
-	if (store_item(s, l, item, &seq) == 0)
-		return 0;
-	*item = (struct stored_item){
-		.key = damage_key(s, store_segment(s, l), offset),
-	};
-	return err_set(
-		KV_EDAMAGED,
-		"a value is damaged; run 'kv-serve --check' to locate it");
-}
-
-int store_read_key(struct store *s, struct slice key, struct stored_item *item,
-		   unsigned *slot, uint64_t *offset)
+int store_locate(struct store *s, struct slice key, unsigned *slot,
+		 uint64_t *offset)
 {
 	char text[KEY_TEXT_MAX];
+	struct stored_item item;
 	uint64_t seq;
 	location l;
-	int r = store_look_up(s, key, &l, item, &seq);
+	int r = store_look_up(s, key, &l, &item, &seq);
 
 	if (r == 0 && !segment_is_live(store_segment(s, l), location_offset(l)))
 		r = KV_ENOTFOUND; /* it has expired */
 	if (r == KV_ENOTFOUND)
 		return err_set(r, "key '%s' not found", key_text(key, text));
+	if (r != 0)
+		return r;
 	*slot = location_slot(l);
 	*offset = location_offset(l);
-	return r;
+	return 0;
 }
-
-/* ---- a file of its own ---- */
 
 uint64_t store_id(const struct store *s)
 {
 	return s->ident.id;
 }
 
-int store_may_keep(const struct store *s)
+struct secondary_home store_secondary_home(const struct store *s)
 {
-	int r = store_writable(s);
-
-	return r != 0 || TAILQ_EMPTY(&s->commit.groups)
-		       ? r
-		       : err_set(KV_EUNAVAILABLE,
-				 "'%s' has writes that are not synced to disk "
-				 "yet",
-				 s->dir);
-}
-
-int store_keep_file(struct store *s, const char *name, struct slice bytes)
-{
-	int r = store_may_keep(s);
-
-	if (r != 0)
-		return r;
-	r = directory_replace(s->fs, s->dir, name, bytes.data, bytes.len);
-	return r == 0 ? 0 : err_sys(-r, "cannot write '%s/%s'", s->dir, name);
-}
-
-int store_kept_file(const struct store *s, const char *name, size_t max,
-		    struct buf *out)
-{
-	char *room;
-	struct file *f;
-	uint64_t size;
-	int r = directory_open(s->fs, s->dir, name, FS_READ, &f);
-
-	if (r == -ENOENT)
-		return KV_ENOTFOUND;
-	if (r != 0)
-		return err_sys(-r, "cannot open '%s/%s'", s->dir, name);
-	r = file_size(f, &size);
-	room = r == 0 && size <= max ? buf_reserve(out, size) : NULL;
-	if (r == 0 && room == NULL && size != 0)
-		r = -ENOMEM;
-	for (uint64_t at = 0; r == 0 && at < size;) {
-		ssize_t n = file_pread(f, room + at, size - at, at);
-
-		r = n < 0 ? (int)n : n == 0 ? -EIO : 0;
-		at += n > 0 ? (uint64_t)n : 0;
-	}
-	file_close(f);
-	if (r != 0)
-		return err_sys(-r, "cannot read '%s/%s'", s->dir, name);
-	buf_advance(out, size);
-	return 0;
+	return (struct secondary_home){
+		.fs = s->fs,
+		.dir = s->dir,
+		.store_id = s->ident.id,
+		.reserve = 2 * s->options.segment_max,
+		.writable =
+			!codec_is_old(s->ident.format) && !s->options.unlocked,
+	};
 }
 
 /* ---- asking ---- */
+
+void store_forget_search(struct store *s)
+{
+	if (s->search != NULL)
+		s->secondary->ops->search_free(s->search);
+	s->search = NULL;
+}
+
+static int search_in_place(struct store *s, const struct search_query *query,
+			   struct search_result *result)
+{
+	const struct secondary_ops *ops = s->secondary->ops;
+	int r = SECONDARY_AGAIN;
+
+	while (r == SECONDARY_AGAIN) {
+		store_forget_search(s);
+		r = ops->search_begin(s->secondary, query, &s->search);
+		if (r != 0)
+			return r;
+		ops->search_run(s->search);
+		r = ops->search_end(s->search, result);
+	}
+	return r;
+}
 
 int txn_do_search(struct txn *t, const struct search_query *query,
 		  struct search_result *result)
@@ -321,5 +217,5 @@ int txn_do_search(struct txn *t, const struct search_query *query,
 			"search before or after the transaction");
 	/* What is not among the hits may be missing for any write. */
 	txn_depends(x, x->s->commit.applied);
-	return index->ops->search(index, query, result);
+	return search_in_place(x->s, query, result);
 }

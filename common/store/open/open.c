@@ -455,6 +455,7 @@ static void store_free(struct store *s)
 {
 	struct group *g;
 
+	store_forget_search(s);
 	if (s->secondary != NULL)
 		s->secondary->ops->detach(s->secondary);
 	compact_abandon(s);

@@ -61,10 +61,8 @@ static void doom_behind(struct store *s, uint64_t index)
 			log->doomed[log->ndoomed++] = seg->header.number;
 		if (s->segs.active == seg)
 			s->segs.active = NULL;
-		segments_set_aside(&s->segs, seg);
+		segments_drop(&s->segs, seg);
 	}
-	if (s->work.task == NULL)
-		segments_free_aside(&s->segs);
 }
 
 /* The last part that is left, whether it is cut or not, takes no more. */

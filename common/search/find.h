@@ -1,0 +1,21 @@
+/*
+ * find.h - answers a query from a scope, with the ranking that it asks for.
+ */
+#ifndef SEARCH_FIND_H
+#define SEARCH_FIND_H
+
+#include "search/query/answer.h"
+#include "search/vector/embeddings.h"
+
+/* Where the item of search_query.like is in the view. */
+struct like {
+	unsigned slot;
+	uint64_t offset;
+};
+
+/* Any thread. Release the answer in any case. */
+MUST_CHECK int find_answer(const struct scope *s,
+			   const struct embedder *embedder, struct like like,
+			   struct answer *a);
+
+#endif

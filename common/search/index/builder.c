@@ -1,0 +1,410 @@
+/*
+ * builder.c - see builder.h.
+ *
+ * Words are numbered through a hash table and listed in the order of the text.
+ * In the end the distinct words are sorted, and one counting sort puts all
+ * occurrences in their order.
+ */
+#include "search/index/builder.h"
+
+#include <math.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+/* From this many terms on, a radix sort is faster than qsort(). */
+#define RADIX_MIN 512u
+#define RADIX_BITS 11u
+
+/* Arrays of this size grow only with the consent of the memory budget. */
+#define LARGE_BYTES (4u << 20)
+
+struct word {
+	uint32_t text; /* offset in builder.text */
+	uint32_t count;
+	uint16_t frequency; /* in the current document */
+	uint8_t len;
+};
+
+struct slot {
+	uint32_t hash;
+	uint32_t word; /* its number + 1; 0: free */
+};
+
+struct token {
+	uint32_t word;
+	uint32_t occurrence;
+};
+
+struct builder {
+	const struct part_setup *setup;
+	const struct log_view *view;
+	struct stemmer *stemmer;
+	struct buf extents, docs; /* arrays of the structs */
+	uint32_t ndocs, extent_first;
+	uint64_t weight, left_out;
+
+	struct slot *slots;
+	uint32_t mask;
+	struct word *words;
+	uint32_t nwords;
+	struct buf text;
+	struct token *tokens;
+	uint32_t ntokens, tokens_cap;
+};
+
+int builder_new(struct builder **out, const struct part_setup *setup,
+		const struct log_view *view)
+{
+	struct builder *b = calloc(1, sizeof(*b));
+	int r = b != NULL ? stemmer_new(&b->stemmer, setup->language)
+			  : no_memory();
+
+	if (r != 0) {
+		free(b);
+		return r;
+	}
+	b->setup = setup;
+	b->view = view;
+	*out = b;
+	return 0;
+}
+
+void builder_free(struct builder *b)
+{
+	if (b == NULL)
+		return;
+	stemmer_free(b->stemmer);
+	buf_release(&b->extents);
+	buf_release(&b->docs);
+	buf_release(&b->text);
+	free(b->slots);
+	free(b->words);
+	free(b->tokens);
+	free(b);
+}
+
+bool builder_is_full(const struct builder *b)
+{
+	return chunk_is_full(b->ndocs, b->weight);
+}
+
+/* ---- reading values ---- */
+
+/* What is added here needs about as much again when the part is written. */
+static bool may_grow(const struct builder *b, size_t bytes)
+{
+	return bytes < LARGE_BYTES || b->setup->budget == NULL ||
+	       2 * bytes <= memory_room(b->setup->budget);
+}
+
+/* At most half of the slots are used. */
+static bool grow_words(struct builder *b)
+{
+	size_t n = b->slots != NULL ? 2 * (b->mask + 1ull) : 64;
+	size_t bytes = n * sizeof(*b->slots) + n / 2 * sizeof(*b->words);
+	struct slot *slots =
+		may_grow(b, bytes) ? calloc(n, sizeof(*slots)) : NULL;
+	struct word *words =
+		slots != NULL ? reallocarray(b->words, n / 2, sizeof(*words))
+			      : NULL;
+
+	if (words == NULL) {
+		free(slots);
+		return false;
+	}
+	for (size_t i = 0; b->slots != NULL && i <= b->mask; i++) {
+		size_t at = b->slots[i].hash & (n - 1);
+
+		if (b->slots[i].word == 0)
+			continue;
+		while (slots[at].word != 0)
+			at = (at + 1) & (n - 1);
+		slots[at] = b->slots[i];
+	}
+	free(b->slots);
+	b->slots = slots;
+	b->words = words;
+	b->mask = (uint32_t)(n - 1);
+	return true;
+}
+
+static struct slice text_of(const struct builder *b, uint32_t word)
+{
+	return slice_of(b->text.data + b->words[word].text, b->words[word].len);
+}
+
+/* NULL: out of memory. */
+static struct word *find_word(struct builder *b, const struct words *w)
+{
+	uint32_t at;
+
+	if (b->nwords == (b->mask + 1) / 2 && !grow_words(b))
+		return NULL;
+	for (at = w->hash & b->mask; b->slots[at].word != 0;
+	     at = (at + 1) & b->mask) {
+		struct word *word = &b->words[b->slots[at].word - 1];
+
+		if (b->slots[at].hash == w->hash && word->len == w->word.len &&
+		    bytes_equal(b->text.data + word->text, w->word.data,
+				word->len))
+			return word;
+	}
+	b->words[b->nwords] = (struct word){.text = (uint32_t)b->text.len,
+					    .len = (uint8_t)w->word.len};
+	buf_append_slice(&b->text, w->word);
+	if (buf_failed(&b->text))
+		return NULL;
+	b->slots[at] = (struct slot){w->hash, ++b->nwords};
+	return &b->words[b->nwords - 1];
+}
+
+static bool grow_tokens(struct builder *b)
+{
+	uint32_t cap = b->tokens_cap != 0 ? 2 * b->tokens_cap : 64;
+	struct token *more =
+		may_grow(b, b->tokens_cap * sizeof(*more))
+			? reallocarray(b->tokens, cap, sizeof(*more))
+			: NULL;
+
+	if (more == NULL)
+		return false;
+	b->tokens = more;
+	b->tokens_cap = cap;
+	return true;
+}
+
+static bool add_token(struct builder *b, struct word *word, uint32_t position)
+{
+	if (word->frequency == FREQUENCY_MAX)
+		return true;
+	if (b->ntokens == b->tokens_cap && !grow_tokens(b))
+		return false;
+	word->frequency++;
+	word->count++;
+	b->tokens[b->ntokens++] = (struct token){
+		.word = (uint32_t)(word - b->words),
+		.occurrence = b->ndocs << 16 | MIN(position, POSITION_LAST),
+	};
+	return true;
+}
+
+/* A member's term occurs at the first and the last word of its value. */
+static bool add_term(struct builder *b, const struct words *w, uint32_t *words)
+{
+	uint32_t first = *words + 1 - w->member_words;
+	struct word *word;
+
+	if (w->member_words != 0 && first >= POSITION_LAST)
+		return true;
+	word = find_word(b, w);
+	if (word == NULL)
+		return false;
+	if (w->member_words == 0)
+		return add_token(b, word, ++*words);
+	return add_token(b, word, first) && add_token(b, word, *words);
+}
+
+/* Also resets the frequencies for the next document. */
+static float end_doc(struct builder *b, uint32_t first_token)
+{
+	float square = 0;
+
+	for (uint32_t i = first_token; i < b->ntokens; i++) {
+		struct word *word = &b->words[b->tokens[i].word];
+		float weight = word->frequency;
+
+		if (word->frequency > 1)
+			weight = b->text.data[word->text] != MEMBER_MARK
+					 ? 1 + logf(weight)
+					 : 0;
+		square += weight * weight;
+		word->frequency = 0;
+	}
+	return square > 0 ? 1 / sqrtf(square) : 0;
+}
+
+static int cannot_index(const struct builder *b, const struct stored_item *item)
+{
+	if (b->setup->budget == NULL)
+		return no_memory();
+	return err_set(
+		KV_ENOMEM,
+		"cannot search: indexing a value of %zu bytes needs more "
+		"than --max-memory, which is %zu MiB; raise it, or index "
+		"other keys with --search PREFIX",
+		item->value.len, memory_mib(b->setup->budget->limit));
+}
+
+int builder_add(struct builder *b, const struct stored_item *item,
+		uint64_t offset)
+{
+	struct doc doc = {
+		.key = item->key,
+		.at = (uint32_t)(offset / 8),
+		.flags = (item->flags & ITEM_TTL ? DOC_EXPIRES : 0) |
+			 (item->vector.len != 0 ? DOC_VECTOR : 0),
+	};
+	uint32_t first_token = b->ntokens;
+	struct slice text = item->value;
+	struct words w;
+
+	if (!text_is_utf8(text)) {
+		b->left_out++;
+		if (item->vector.len == 0)
+			return 0;
+		text.len = 0;
+	}
+	for (words_begin(&w, text, b->stemmer); words_next(&w);)
+		if (!add_term(b, &w, &doc.words))
+			return cannot_index(b, item);
+	doc.scale = end_doc(b, first_token);
+	buf_append(&b->docs, &doc, sizeof(doc));
+	b->ndocs++;
+	b->weight += doc_weight(&doc);
+	return buf_failed(&b->docs) ? no_memory() : 0;
+}
+
+int builder_end_extent(struct builder *b, const struct extent *x)
+{
+	struct extent ended = *x;
+
+	ended.first = b->extent_first;
+	ended.left_out = b->left_out;
+	buf_append(&b->extents, &ended, sizeof(ended));
+	b->extent_first = b->ndocs;
+	b->left_out = 0;
+	return buf_failed(&b->extents) ? no_memory() : 0;
+}
+
+/* ---- sorting the words ---- */
+
+struct sorted {
+	uint64_t key;
+	uint32_t word;
+};
+
+static int compare_words(const void *x, const void *y, void *arg)
+{
+	const struct sorted *a = x, *b = y;
+
+	if (a->key != b->key)
+		return a->key < b->key ? -1 : 1;
+	return slice_cmp(text_of(arg, a->word), text_of(arg, b->word));
+}
+
+/* An even number of passes, so the result is in `list`. */
+static void sort_keys(struct sorted *list, struct sorted *other, uint32_t n)
+{
+	const uint32_t mask = (1u << RADIX_BITS) - 1;
+
+	for (unsigned shift = 0; shift < 64; shift += RADIX_BITS) {
+		uint32_t starts[1u << RADIX_BITS] = {0}, at = 0;
+		struct sorted *from = list;
+
+		for (uint32_t i = 0; i < n; i++)
+			starts[from[i].key >> shift & mask]++;
+		for (uint32_t i = 0; i <= mask; i++) {
+			at += starts[i];
+			starts[i] = at - starts[i];
+		}
+		for (uint32_t i = 0; i < n; i++)
+			other[starts[from[i].key >> shift & mask]++] = from[i];
+		list = other;
+		other = from;
+	}
+}
+
+/* NULL: out of memory. */
+static struct sorted *sort_words(struct builder *b)
+{
+	uint32_t n = b->nwords;
+	struct sorted *list = reallocarray(NULL, 2ull * n + 1, sizeof(*list));
+
+	if (list == NULL)
+		return NULL;
+	for (uint32_t i = 0; i < n; i++)
+		list[i] = (struct sorted){term_key(text_of(b, i)), i};
+	if (n < RADIX_MIN) {
+		qsort_r(list, n, sizeof(*list), compare_words, b);
+		return list;
+	}
+	sort_keys(list, list + n, n);
+	for (uint32_t from = 0, to; from < n; from = to) {
+		for (to = from + 1; to < n && list[to].key == list[from].key;)
+			to++;
+		if (to - from > 1)
+			qsort_r(list + from, to - from, sizeof(*list),
+				compare_words, b);
+	}
+	return list;
+}
+
+/* ---- writing ---- */
+
+static void write_docs(const struct builder *b, struct writer *w)
+{
+	const struct extent *extents = (const void *)b->extents.data;
+	const struct doc *docs = (const void *)b->docs.data;
+	size_t n = b->extents.len / sizeof(*extents);
+
+	for (size_t i = 0; i < n; i++) {
+		uint32_t end = i + 1 < n ? extents[i + 1].first : b->ndocs;
+
+		writer_extent(w, &extents[i]);
+		for (uint32_t d = extents[i].first; d < end; d++)
+			writer_doc(w, &docs[d],
+				   &b->view->segments[extents[i].slot]);
+	}
+	writer_end_docs(w);
+}
+
+/* A word's count becomes the start of its occurrences, and then their end. */
+static void write_terms(struct builder *b, struct writer *w,
+			const struct sorted *sorted, uint32_t *occurrences)
+{
+	uint32_t at = 0;
+
+	for (uint32_t i = 0; i < b->nwords; i++) {
+		struct word *word = &b->words[sorted[i].word];
+
+		at += word->count;
+		word->count = at - word->count;
+	}
+	for (uint32_t i = 0; i < b->ntokens; i++)
+		occurrences[b->words[b->tokens[i].word].count++] =
+			b->tokens[i].occurrence;
+	at = 0;
+	for (uint32_t i = 0; i < b->nwords; i++) {
+		uint32_t end = b->words[sorted[i].word].count;
+
+		writer_occurrences(w, 0, occurrences + at, end - at);
+		writer_term(w, text_of(b, sorted[i].word));
+		at = end;
+	}
+}
+
+int builder_finish(struct builder *b, uint64_t order, struct part **out)
+{
+	struct sorted *sorted;
+	uint32_t *occurrences;
+	struct writer w;
+	int r;
+
+	free(b->slots);
+	b->slots = NULL;
+	sorted = sort_words(b);
+	occurrences =
+		reallocarray(NULL, b->ntokens + 1ull, sizeof(*occurrences));
+	writer_init(&w, b->setup);
+	if (sorted != NULL && occurrences != NULL) {
+		write_docs(b, &w);
+		write_terms(b, &w, sorted, occurrences);
+		r = writer_finish(&w, order, out);
+	} else {
+		r = no_memory();
+	}
+	writer_release(&w);
+	free(occurrences);
+	free(sorted);
+	return r;
+}

@@ -1,0 +1,230 @@
+/*
+ * part.h - an immutable inverted index of some stretches of the log, in memory
+ * or in a mapped file. The bytes are the same:
+ *
+ *	chunks		the documents, column by column
+ *	terms		postings (postings.h) between dictionary blocks
+ *(terms.h) block index	of the dictionary checksums	4 bytes for each 4 KiB
+ *of the above; only in a file
+ *	directory	counts, signatures, extents and chunks, 8 bytes a number
+ *	trailer		size of the directory (4), version (4), its checksum
+ *(8), "kvsearch"
+ *
+ * A document is one value. Its number is its chunk in the upper 16 bits and its
+ * place there in the lower ones; queries work one chunk at a time.
+ *
+ * Opening verifies only the directory. Every other read calls part_need()
+ * first. After damage, readers find nothing and part_is_damaged() is true, so
+ * check that before using what they found. They never read outside the part,
+ * whatever its bytes are.
+ *
+ * Threads: any may read a part. The fields marked "owner" belong to the thread
+ * that owns the store.
+ */
+#ifndef SEARCH_PART_H
+#define SEARCH_PART_H
+
+#include "base/memory_budget.h"
+#include "search/index/coding.h"
+#include "search/text/limits.h"
+#include "store/secondary.h"
+
+#define PART_MAGIC "kvsearch"
+#define PART_VERSION 4u
+#define PART_TRAILER 24u
+#define PART_BLOCK 4096u
+/* Readers may look this far beyond what they have checked. */
+#define PART_SLACK 128u
+
+#define CHUNK_DOCS 65536u
+#define CHUNK_SET (CHUNK_DOCS / 64) /* words of a set of its documents */
+
+/* A stretch of a segment that has been indexed, in the terms of view_reader. */
+struct extent {
+	uint64_t number; /* of the segment */
+	uint64_t from, to;
+	uint64_t record;   /* the last one in it */
+	uint64_t checksum; /* of that record; only in a file */
+	uint64_t words;	   /* of its documents */
+	uint64_t left_out; /* values that are not UTF-8 */
+	uint32_t first;	   /* the documents from here to the next extent's */
+	bool damaged;	   /* not all of it could be read */
+	/* The segment in this process. EXTENT_VOID: there is none. */
+	unsigned slot, epoch;
+};
+
+#define EXTENT_VOID UINT32_MAX
+
+/* Data about a chunk that layers above keep in the part. */
+enum attachment { ATTACH_EMBEDDINGS, ATTACH_VECTORS, ATTACHMENTS };
+
+struct region {
+	uint32_t at, size;
+};
+
+struct chunk {
+	uint32_t docs;
+	uint32_t before;       /* documents in earlier chunks */
+	struct region columns; /* see struct columns */
+	struct region attached[ATTACHMENTS];
+};
+
+struct alive;
+
+struct part {
+	const char *bytes;
+	uint64_t size;
+	uint32_t data_size; /* up to the checksums */
+	uint64_t id;	    /* of its file; 0: it is in memory */
+	uint64_t order;	    /* among the parts; decides between equal scores */
+	uint64_t store_id;
+	struct slice signature;	    /* how values were turned into terms */
+	struct slice attached_with; /* how the attachments were made */
+	uint64_t docs, words, terms;
+	struct region blocks; /* the dictionary's block index */
+	struct extent *extents;
+	uint32_t nextents;
+	struct chunk *chunks;
+	uint32_t nchunks;
+
+	struct file *file;
+	_Atomic uint64_t *checked; /* a bit for each verified block */
+	atomic_bool damaged;
+	struct memory_budget *budget; /* that counts its bytes; or NULL */
+
+	unsigned refs;	     /* owner */
+	bool merging;	     /* owner */
+	struct alive *alive; /* owner; see live.h */
+	struct part *next;   /* owner */
+};
+
+/* Takes over allocated bytes, also when it fails. KV_ENOMEM, KV_EDAMAGED. */
+MUST_CHECK int part_of_memory(struct part **out, char *bytes, size_t size,
+			      struct memory_budget *budget);
+/* Takes over the file, also when it fails. KV_EDAMAGED: it is not a part of
+ * this version; KV_EIO, KV_ENOMEM. All extents are void at first. */
+MUST_CHECK int part_of_file(struct part **out, struct file *file, uint64_t id);
+/* Unmapping a deleted file is slow. NULL is allowed. */
+void part_free(struct part *p);
+
+/* The path of a part's file, plus a suffix; NULL: out of memory. */
+char *part_path(const struct secondary_home *home, uint64_t id,
+		const char *suffix);
+void part_unlink(const struct secondary_home *home, uint64_t id);
+
+uint32_t part_block_checksum(const char *bytes, size_t size, uint64_t id,
+			     uint64_t block);
+uint64_t part_directory_checksum(const char *bytes, size_t size, uint64_t id);
+
+/* Marks the part as damaged, and returns false. */
+bool part_fail(struct part *p);
+bool part_check(struct part *p, uint64_t at, uint64_t size);
+
+static inline bool part_is_damaged(const struct part *p)
+{
+	return atomic_load(&p->damaged);
+}
+
+/* Whether these bytes exist and have the right checksums. */
+static inline bool part_need(struct part *p, uint64_t at, uint64_t size)
+{
+	uint64_t block = at / PART_BLOCK;
+
+	if (at + size > p->data_size)
+		return part_fail(p);
+	if (p->checked == NULL)
+		return true;
+	if (at % PART_BLOCK + size <= PART_BLOCK &&
+	    atomic_load_explicit(&p->checked[block / 64],
+				 memory_order_relaxed) >>
+			    block % 64 &
+		    1)
+		return true;
+	return part_check(p, at, size);
+}
+
+/* Every block is verified again at its next use. */
+void part_distrust(struct part *p);
+
+/* Starts reading these bytes from the disk. */
+void part_prefetch(struct part *p, uint64_t at, uint64_t size);
+
+/* ---- documents ---- */
+
+enum doc_flags {
+	DOC_EXPIRES = 1,
+	DOC_VECTOR = 2, /* its item has a vector */
+};
+
+struct doc {
+	struct slice key;
+	uint32_t at; /* offset of its item in the segment / 8 */
+	uint32_t words;
+	/* 1 / the length of its vector of term weights, 1 + ln(frequency); 0 if
+	 * it has no words. */
+	float scale;
+	uint8_t flags;
+};
+
+/*
+ * The columns of a chunk, in this order: lengths (1 byte per document, padded
+ * to a multiple of 64), at (4), words (4), scale (4), flags (1), the end of
+ * each key (4), keys.
+ */
+struct columns {
+	struct part *part;
+	uint32_t docs;
+	const uint8_t *lengths; /* words, or 255 for more; verified */
+	const char *at;		/* verified */
+	uint32_t words, scales, flags, key_ends, keys; /* offsets in the part */
+};
+
+static inline uint32_t columns_padded(uint32_t docs)
+{
+	return (docs + 63) / 64 * 64;
+}
+
+/* False: it is damaged. In the following, `doc` is below c->docs. */
+bool columns_open(struct columns *c, struct part *p, uint32_t chunk);
+
+static inline uint32_t columns_at(const struct columns *c, uint32_t doc)
+{
+	return get_le32(c->at + 4ull * doc);
+}
+
+static inline uint32_t columns_words(const struct columns *c, uint32_t doc)
+{
+	uint64_t at = c->words + 4ull * doc;
+
+	if (c->lengths[doc] < UINT8_MAX)
+		return c->lengths[doc];
+	return part_need(c->part, at, 4) ? get_le32(c->part->bytes + at) : 0;
+}
+
+static inline struct slice columns_key(const struct columns *c, uint32_t doc)
+{
+	uint64_t at = c->key_ends + 4ull * doc;
+	uint32_t from, size;
+
+	if (!part_need(c->part, at - 4, 8))
+		return slice_of("", 0);
+	from = doc != 0 ? get_le32(c->part->bytes + at - 4) : 0;
+	size = get_le32(c->part->bytes + at) - from;
+	return part_need(c->part, (uint64_t)c->keys + from, size)
+		       ? slice_of(c->part->bytes + c->keys + from, size)
+		       : slice_of("", 0);
+}
+
+/* The whole column, for get_float(); NULL: it is damaged. */
+const char *columns_scales(const struct columns *c);
+/* False: it is damaged. */
+bool columns_doc(const struct columns *c, uint32_t doc, struct doc *out);
+
+/* Verified; empty if there is none, or it is damaged. It is 8-byte aligned. */
+struct slice part_attachment(struct part *p, uint32_t chunk,
+			     enum attachment kind);
+
+/* The extent that has the document. */
+const struct extent *part_extent(const struct part *p, uint32_t doc);
+
+#endif

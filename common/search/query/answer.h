@@ -1,0 +1,24 @@
+/*
+ * answer.h - the results of a search: keys, and values and snippets on request.
+ */
+#ifndef SEARCH_ANSWER_H
+#define SEARCH_ANSWER_H
+
+#include "search/query/every.h"
+#include "search/query/top.h"
+#include "search/text/expr.h"
+
+/* Zeroed at first. Its slices also point into the scope's parts and view. */
+struct answer {
+	struct search_result result;
+	struct buf hits, texts, snippets;
+};
+
+/* Sorts the top, and takes it from the query's offset on. Snippets mark the
+ * words of `shown`. KV_ENOMEM, KV_ETOOBIG, or the error of scope_check(). */
+MUST_CHECK int answer_best(struct answer *a, struct top *top,
+			   const struct expr *shown);
+MUST_CHECK int answer_every(struct answer *a, struct every *every);
+void answer_release(struct answer *a);
+
+#endif

@@ -1,0 +1,123 @@
+/*
+ * scope.c - see scope.h.
+ */
+#include "search/query/scope.h"
+
+#include "txn/rights.h"
+
+void *scope_reserve(const struct scope *s, struct buf *b, size_t more)
+{
+	void *room;
+
+	if (more > b->cap - b->len && s->budget != NULL &&
+	    !memory_grants(s->budget, b->cap, b->cap + more)) {
+		err_set(KV_ENOMEM,
+			"the search needs more than --max-memory, which is %zu "
+			"MiB; request fewer results or use a narrower query",
+			memory_mib(s->budget->limit));
+		return NULL;
+	}
+	room = buf_reserve(b, more);
+	if (room == NULL)
+		no_memory();
+	return room;
+}
+
+bool filter_open(struct filter *f, const struct scope *s, unsigned part,
+		 uint32_t chunk)
+{
+	const struct search_query *q = s->query;
+
+	f->query = q->prefix.len != 0 || q->rights != NULL ? q : NULL;
+	return live_open(&f->live, s->parts[part], chunk, s->view,
+			 s->alive[part]);
+}
+
+bool filter_has_key(const struct filter *f, uint32_t doc)
+{
+	struct slice key = columns_key(&f->live.columns, doc);
+
+	return slice_has_prefix(key, f->query->prefix) &&
+	       (f->query->rights == NULL ||
+		rights_allow(f->query->rights, RIGHT_READ, key));
+}
+
+static bool hit_columns(const struct scope *s, uint64_t hit, struct columns *c)
+{
+	return columns_open(c, s->parts[hit >> 32], (uint32_t)hit >> 16);
+}
+
+const struct view_segment *hit_place(const struct scope *s, uint64_t hit,
+				     uint64_t *offset)
+{
+	struct columns c;
+
+	if (!hit_columns(s, hit, &c))
+		return NULL;
+	*offset = 8ull * columns_at(&c, hit & 0xffff);
+	return extent_segment(s->view, part_extent(c.part, (uint32_t)hit));
+}
+
+struct slice hit_key(const struct scope *s, uint64_t hit)
+{
+	struct columns c;
+
+	return hit_columns(s, hit, &c) ? columns_key(&c, hit & 0xffff)
+				       : slice_of("", 0);
+}
+
+bool hit_item(const struct scope *s, uint64_t hit, struct stored_item *item)
+{
+	uint64_t offset = 0;
+	const struct view_segment *vs = hit_place(s, hit, &offset);
+
+	return vs != NULL && view_item(vs, offset, item) &&
+	       slice_eq(item->key, hit_key(s, hit));
+}
+
+/* The documents of an extent are in the order of their offsets. */
+static uint64_t find_in_extent(const struct scope *s, unsigned part,
+			       const struct extent *x, uint64_t offset)
+{
+	struct part *p = s->parts[part];
+	uint32_t end =
+		x + 1 < p->extents + p->nextents ? x[1].first : UINT32_MAX;
+
+	for (uint32_t chunk = x->first >> 16;
+	     chunk < p->nchunks && chunk <= end >> 16; chunk++) {
+		uint32_t from = chunk == x->first >> 16 ? x->first & 0xffff : 0;
+		uint32_t to = p->chunks[chunk].docs;
+		struct columns c;
+
+		if (chunk == end >> 16 && (end & 0xffff) < to)
+			to = end & 0xffff;
+		if (!columns_open(&c, p, chunk))
+			break;
+		while (from < to) {
+			uint32_t middle = from + (to - from) / 2;
+
+			if (8ull * columns_at(&c, middle) == offset)
+				return hit_of(part, chunk, middle);
+			if (8ull * columns_at(&c, middle) < offset)
+				from = middle + 1;
+			else
+				to = middle;
+		}
+	}
+	return HIT_NONE;
+}
+
+uint64_t hit_at(const struct scope *s, unsigned slot, uint64_t offset)
+{
+	for (unsigned i = 0; i < s->nparts; i++) {
+		const struct part *p = s->parts[i];
+
+		for (const struct extent *x = p->extents;
+		     x < p->extents + p->nextents; x++)
+			if (x->slot == slot && x->from <= offset &&
+			    offset < x->to &&
+			    extent_segment(s->view, x) != NULL)
+				return find_in_extent(s, i, x, offset);
+	}
+	return HIT_NONE;
+}

@@ -1,0 +1,86 @@
+/*
+ * scope.h - what one search works on: a view of the store, and parts that cover
+ * all of it. Nothing in it changes, so a search may run on any thread.
+ */
+#ifndef SEARCH_SCOPE_H
+#define SEARCH_SCOPE_H
+
+#include "search/index/live.h"
+#include "txn/query.h"
+
+struct stemmer;
+
+struct scope {
+	const struct search_query *query;
+	const struct log_view *view;
+	struct part **parts;
+	struct alive **alive; /* for each part; or NULL there */
+	unsigned nparts;
+	uint64_t docs, words; /* in all parts, dead documents included */
+	struct stemmer *stemmer;
+	struct memory_budget *budget; /* or NULL */
+	atomic_bool cancelled;
+};
+
+/* A hit is a document of a part. Of equal scores, the lower hit comes first. */
+static inline uint64_t hit_of(unsigned part, uint32_t chunk, uint32_t doc)
+{
+	return (uint64_t)part << 32 | chunk << 16 | doc;
+}
+
+#define HIT_NONE UINT64_MAX
+
+/* 0, or KV_EUNAVAILABLE: call it about once per chunk, and give up if it fails.
+ */
+static inline int scope_check(const struct scope *s)
+{
+	return atomic_load_explicit(&s->cancelled, memory_order_relaxed)
+		       ? err_set(KV_EUNAVAILABLE, "the search was cancelled")
+		       : 0;
+}
+
+/* buf_reserve() within the memory budget; NULL comes with an error text. */
+void *scope_reserve(const struct scope *s, struct buf *b, size_t more);
+
+/* The documents of one chunk that may be results: live, with the query's
+ * prefix, and readable by its user. Ask for them in their order. */
+struct filter {
+	struct live live;
+	const struct search_query *query; /* NULL: it asks for all keys */
+};
+
+/* False: the chunk is damaged, and can be skipped. */
+bool filter_open(struct filter *f, const struct scope *s, unsigned part,
+		 uint32_t chunk);
+bool filter_has_key(const struct filter *f, uint32_t doc);
+
+static inline bool filter_has(struct filter *f, uint32_t doc)
+{
+	return live_has(&f->live, doc) &&
+	       (f->query == NULL || filter_has_key(f, doc));
+}
+
+/* Those of the documents 64 * word + i, for each bit i, that it has. */
+static inline uint64_t filter_word(struct filter *f, uint32_t word,
+				   uint64_t docs)
+{
+	uint64_t kept = 0;
+
+	if (f->live.known != NULL && f->query == NULL)
+		return docs & f->live.known[word];
+	for (; docs != 0; docs &= docs - 1)
+		if (filter_has(f, 64 * word + (uint32_t)__builtin_ctzll(docs)))
+			kept |= docs & -docs;
+	return kept;
+}
+
+/* The segment and offset of a hit's item; NULL: it is gone. */
+const struct view_segment *hit_place(const struct scope *s, uint64_t hit,
+				     uint64_t *offset);
+struct slice hit_key(const struct scope *s, uint64_t hit);
+/* False: its item is damaged. */
+bool hit_item(const struct scope *s, uint64_t hit, struct stored_item *item);
+/* The hit of the item at that place; HIT_NONE: it is not indexed. */
+uint64_t hit_at(const struct scope *s, unsigned slot, uint64_t offset);
+
+#endif

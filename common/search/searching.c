@@ -1,0 +1,393 @@
+/*
+ * searching.c - the life of one search.
+ *
+ * It takes a view and the catalog's parts at the same instant. What those leave
+ * uncovered it indexes itself, and offers to the catalog when it ends.
+ * Background jobs keep that small; without them, as in a process that has no
+ * server, the search builds the whole index.
+ */
+#include "search/engine.h"
+#include "search/find.h"
+
+#include <stdlib.h>
+
+/* Further parts in memory are not kept until some have been merged. */
+#define MEMORY_PARTS_MAX 64u
+
+/* Searches in a row that may find the index damaged, and rebuild it. */
+#define REPEATS_MAX 3u
+
+struct secondary_search {
+	struct job job; /* only its result */
+	struct engine *engine;
+	struct log_view *view;
+	struct scope scope;
+	struct like like;
+	struct answer answer;
+	uint64_t lost_pages;
+
+	unsigned cap;	    /* of scope.parts and scope.alive */
+	unsigned shared;    /* the parts before these are the catalog's */
+	unsigned unspilled; /* the parts from here on are in memory */
+	struct indexer indexer;
+	uint64_t backlog;
+	bool catches_up; /* counted in engine.catching_up */
+	bool spill_failed;
+	bool learns_alive;
+	bool ended;
+};
+
+/* The first search waits for as many bytes as there were when it came, however
+ * much is written meanwhile. It indexes the rest itself. */
+bool searching_lags(struct secondary *x)
+{
+	struct engine *e = engine_of(x);
+	struct backlog backlog;
+
+	e->wanted = true;
+	if (!e->loaded || e->catching_up != 0)
+		return true;
+	backlog = catalog_backlog(&e->catalog);
+	if (e->stalled || engine_is_full(e) ||
+	    backlog.bytes <= BACKLOG_LAG * e->backlog ||
+	    backlog.durable < e->batch)
+		return false;
+	if (e->awaited == 0)
+		e->awaited = atomic_load(&e->read) + backlog.bytes;
+	return atomic_load(&e->read) < e->awaited;
+}
+
+/* ---- beginning ---- */
+
+static int reserve_parts(struct secondary_search *s, unsigned n)
+{
+	struct part **parts;
+	struct alive **alive;
+
+	if (n <= s->cap)
+		return 0;
+	n += n / 2;
+	parts = reallocarray(s->scope.parts, n, sizeof(struct part *));
+	if (parts != NULL)
+		s->scope.parts = parts;
+	alive = reallocarray(s->scope.alive, n, sizeof(struct alive *));
+	if (alive != NULL)
+		s->scope.alive = alive;
+	if (parts == NULL || alive == NULL)
+		return no_memory();
+	s->cap = n;
+	return 0;
+}
+
+static void add_part(struct secondary_search *s, struct part *p,
+		     struct alive *alive)
+{
+	p->refs++;
+	if (alive != NULL)
+		alive->refs++;
+	s->scope.parts[s->scope.nparts] = p;
+	s->scope.alive[s->scope.nparts++] = alive;
+}
+
+/* Caching liveness costs as much as testing every document once, so it is done
+ * when searches have tested that many since the last write. */
+static int share_parts(struct secondary_search *s)
+{
+	struct engine *e = s->engine;
+	const struct catalog *c = &e->catalog;
+	uint64_t docs = 0;
+	int r = reserve_parts(s, c->n + 1);
+
+	if (e->changes != s->view->changes)
+		e->quiet_searches = e->quiet_hits = 0;
+	e->changes = s->view->changes;
+	for (unsigned i = 0; i < c->n && r == 0; i++) {
+		struct part *p = c->parts[i];
+
+		if (p->alive != NULL &&
+		    (p->alive->changes != e->changes ||
+		     p->alive->extents != catalog_holding(c, p))) {
+			alive_release(p->alive);
+			p->alive = NULL;
+		}
+		add_part(s, p, p->alive);
+		docs += p->docs;
+	}
+	s->shared = s->unspilled = s->scope.nparts;
+	s->learns_alive = e->quiet_hits >= docs;
+	return r;
+}
+
+static int prepare(struct engine *e)
+{
+	struct job *job;
+
+	e->wanted = true;
+	if (!e->loaded) {
+		int r;
+
+		job = load_begin(e);
+		if (job == NULL)
+			return KV_ENOMEM;
+		job->run(job);
+		r = job->end(e, job);
+		if (r != 0)
+			return r;
+	} else if (e->standalone && !e->working) {
+		jobs_merge_in_place(e);
+	}
+	engine_distrust(e);
+	e->awaited = 0;
+	return 0;
+}
+
+static int take_store(struct secondary_search *s)
+{
+	struct engine *e = s->engine;
+	struct slice like = s->scope.query->like;
+	int r = log_view_open(&s->view, e->catalog.store, VIEW_NOW);
+
+	if (r == 0 && like.len != 0)
+		r = store_locate(e->catalog.store, like, &s->like.slot,
+				 &s->like.offset);
+	if (r == 0)
+		r = share_parts(s);
+	if (r != 0)
+		return r;
+	s->scope.view = s->view;
+	s->backlog = catalog_backlog(&e->catalog).bytes;
+	s->catches_up = s->backlog > BACKLOG_LAG * e->backlog;
+	e->catching_up += s->catches_up;
+	return s->backlog != 0 ? indexer_init(&s->indexer, e, s->view) : 0;
+}
+
+int searching_begin(struct secondary *x, const struct search_query *query,
+		    struct secondary_search **out)
+{
+	struct engine *e = engine_of(x);
+	struct secondary_search *s;
+	int r;
+
+	if (query->text.len > SEARCH_TEXT_MAX)
+		return err_set(KV_ETOOBIG,
+			       "query too long: the limit is %u bytes",
+			       SEARCH_TEXT_MAX);
+	r = prepare(e);
+	if (r != 0)
+		return r;
+	s = calloc(1, sizeof(*s));
+	if (s == NULL)
+		return no_memory();
+	s->engine = e;
+	s->scope.query = query;
+	s->scope.budget = e->setup.budget;
+	s->lost_pages = e->lost_pages;
+	r = take_store(s);
+	if (r != 0)
+		searching_free(s);
+	else
+		*out = s;
+	return r;
+}
+
+/* ---- running ---- */
+
+static bool is_durable(const struct log_view *v, const struct part *p)
+{
+	for (uint32_t i = 0; i < p->nextents; i++)
+		if (p->extents[i].to > v->segments[p->extents[i].slot].durable)
+			return false;
+	return true;
+}
+
+static int merge_to_file(struct secondary_search *s, unsigned n,
+			 struct part **out)
+{
+	struct part_merge *m = NULL;
+	int r = part_merge_new(&m, &s->engine->setup,
+			       s->scope.parts + s->unspilled, n, s->view);
+
+	*out = NULL;
+	if (r == 0)
+		r = part_merge_to_file(m);
+	while (r == 0 && *out == NULL) {
+		r = scope_check(&s->scope);
+		if (r == 0)
+			r = part_merge_step(m, out);
+	}
+	part_merge_free(m);
+	return r;
+}
+
+/* Replaces the parts that this search has in memory by a file, if that is due.
+ * Nobody else knows them, so they can be freed here. */
+static void spill(struct secondary_search *s)
+{
+	struct scope *scope = &s->scope;
+	unsigned n = scope->nparts - s->unspilled;
+	uint64_t bytes = 0;
+	struct part *merged;
+
+	if (!is_durable(s->view, scope->parts[scope->nparts - 1])) {
+		s->unspilled = scope->nparts;
+		return;
+	}
+	for (unsigned i = s->unspilled; i < scope->nparts; i++)
+		bytes += scope->parts[i]->size;
+	if (s->spill_failed ||
+	    (n < MERGE_INPUTS && bytes < SPILL_BATCHES * s->engine->batch))
+		return;
+	s->spill_failed = merge_to_file(s, n, &merged) != 0;
+	if (s->spill_failed)
+		return;
+	while (scope->nparts > s->unspilled)
+		part_free(scope->parts[--scope->nparts]);
+	add_part(s, merged, NULL);
+	s->unspilled++;
+}
+
+static int check_room(const struct secondary_search *s)
+{
+	const struct engine *e = s->engine;
+
+	if (!engine_is_full(e) ||
+	    (!s->spill_failed && engine_may_write(e, SPILL_BATCHES * e->batch)))
+		return scope_check(&s->scope);
+	return err_set(
+		KV_ENOMEM,
+		"cannot search: the index cannot be written to '%s', and does "
+		"not fit in memory; free disk space, or index fewer keys with "
+		"--search PREFIX",
+		e->setup.home.dir);
+}
+
+static int catch_up(struct secondary_search *s)
+{
+	const struct engine *e = s->engine;
+
+	while (s->indexer.read < s->backlog) {
+		struct part *p = NULL;
+		int r = check_room(s);
+
+		if (r == 0)
+			r = reserve_parts(s, s->scope.nparts + 1);
+		if (r == 0)
+			r = indexer_next(&s->indexer, &p);
+		if (r != 0 || p == NULL)
+			return r;
+		add_part(s, p, NULL);
+		spill(s);
+		if (e->progress != NULL && s->catches_up)
+			e->progress(e->progress_arg, s->indexer.read,
+				    s->backlog);
+	}
+	return 0;
+}
+
+void searching_run(struct secondary_search *s)
+{
+	struct scope *scope = &s->scope;
+	int r = catch_up(s);
+
+	for (unsigned i = 0; i < scope->nparts && r == 0; i++) {
+		scope->docs += scope->parts[i]->docs;
+		scope->words += scope->parts[i]->words;
+		if (s->learns_alive && scope->alive[i] == NULL)
+			scope->alive[i] = alive_new(scope->parts[i], s->view);
+	}
+	if (r == 0)
+		r = stemmer_new(&scope->stemmer, s->engine->setup.language);
+	if (r == 0)
+		r = find_answer(scope, &s->engine->embedder, s->like,
+				&s->answer);
+	stemmer_free(scope->stemmer);
+	job_note(&s->job, r);
+}
+
+void searching_cancel(struct secondary_search *s)
+{
+	atomic_store(&s->scope.cancelled, true);
+}
+
+/* ---- ending ---- */
+
+static unsigned count_in_memory(const struct catalog *c)
+{
+	unsigned n = 0;
+
+	for (unsigned i = 0; i < c->n; i++)
+		n += c->parts[i]->id == 0;
+	return n;
+}
+
+/* Hands over what the search has made, also if it was cancelled. */
+static void hand_over(struct secondary_search *s)
+{
+	struct engine *e = s->engine;
+	bool trusted = s->lost_pages == fs_lost_pages();
+
+	s->ended = true;
+	e->catching_up -= s->catches_up;
+	for (unsigned i = 0; i < s->scope.nparts && trusted; i++) {
+		struct part *p = s->scope.parts[i];
+
+		if (i >= s->shared &&
+		    (p->id != 0 || s->catches_up ||
+		     count_in_memory(&e->catalog) < MEMORY_PARTS_MAX))
+			(void)catalog_add(&e->catalog, p);
+		if (p->alive == NULL && s->scope.alive[i] != NULL) {
+			p->alive = s->scope.alive[i];
+			p->alive->refs++;
+		}
+	}
+}
+
+static bool met_damage(const struct secondary_search *s)
+{
+	for (unsigned i = 0; i < s->scope.nparts; i++)
+		if (part_is_damaged(s->scope.parts[i]))
+			return true;
+	return s->lost_pages != fs_lost_pages();
+}
+
+int searching_end(struct secondary_search *s, struct search_result *result)
+{
+	struct engine *e = s->engine;
+
+	hand_over(s);
+	if (met_damage(s)) {
+		catalog_prune(&e->catalog);
+		if (++e->repeats <= REPEATS_MAX)
+			return SECONDARY_AGAIN;
+		e->repeats = 0;
+		return err_set(
+			KV_EDAMAGED,
+			"cannot search: the index in '%s' is damaged again "
+			"after each rebuild; check the disk",
+			e->setup.home.dir);
+	}
+	e->repeats = 0;
+	if (s->job.result != 0)
+		return job_result(&s->job);
+	e->stalled = false;
+	e->quiet_searches++;
+	e->quiet_hits += s->answer.result.total;
+	*result = s->answer.result;
+	return 0;
+}
+
+void searching_free(struct secondary_search *s)
+{
+	if (!s->ended)
+		hand_over(s);
+	for (unsigned i = 0; i < s->scope.nparts; i++) {
+		alive_release(s->scope.alive[i]);
+		catalog_put(&s->engine->catalog, s->scope.parts[i]);
+	}
+	answer_release(&s->answer);
+	indexer_release(&s->indexer);
+	log_view_close(s->view);
+	free(s->scope.parts);
+	free(s->scope.alive);
+	free(s);
+}

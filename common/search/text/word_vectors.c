@@ -1,0 +1,263 @@
+/*
+ * word_vectors.c - see word_vectors.h. Each number takes 8 bits.
+ *
+ * Vectors that were learned together lean to one side, which makes texts look
+ * alike that are not. So what they have in common is taken off (Mu and
+ * Viswanath, "All-but-the-Top", 2018).
+ */
+#include "search/text/word_vectors.h"
+
+#include "base/err.h"
+#include "search/text/limits.h"
+#include "search/text/words.h"
+
+#include <errno.h>
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+struct word_vectors {
+	struct buf words; /* each after its length (1) */
+	/* A hash table, at most half full. */
+	struct entry {
+		uint32_t word; /* offset of its text; 0: free */
+		uint32_t number;
+	} * table;
+	size_t mask;
+	uint32_t n;
+	unsigned dims;	  /* a multiple of 16 */
+	unsigned given;	  /* in the file */
+	struct buf bytes; /* `dims` of each word, in the order of the terms */
+	float mean[SEARCH_DIMS_MAX];
+};
+
+void word_vectors_free(struct word_vectors *v)
+{
+	if (v == NULL)
+		return;
+	buf_release(&v->words);
+	free(v->table);
+	buf_release(&v->bytes);
+	free(v);
+}
+
+unsigned word_vectors_dims(const struct word_vectors *v)
+{
+	return v->dims;
+}
+
+static struct slice word_at(const struct word_vectors *v, uint32_t at)
+{
+	return slice_of(v->words.data + at,
+			(unsigned char)v->words.data[at - 1]);
+}
+
+/* The word's entry, or the free one where it belongs. */
+static struct entry *find(const struct word_vectors *v, struct slice word,
+			  uint32_t hash)
+{
+	size_t at = hash & v->mask;
+
+	while (v->table[at].word != 0 &&
+	       !slice_eq(word_at(v, v->table[at].word), word))
+		at = (at + 1) & v->mask;
+	return &v->table[at];
+}
+
+static bool grow_table(struct word_vectors *v)
+{
+	size_t had = v->table != NULL ? v->mask + 1 : 0,
+	       n = had != 0 ? 2 * had : 64;
+	struct entry *old = v->table, *table = calloc(n, sizeof(*table));
+
+	if (table == NULL)
+		return false;
+	v->table = table;
+	v->mask = n - 1;
+	for (size_t i = 0; i < had; i++)
+		if (old[i].word != 0) {
+			struct slice word = word_at(v, old[i].word);
+
+			*find(v, word, word_hash(word)) = old[i];
+		}
+	free(old);
+	return true;
+}
+
+/* word_hash() reads up to 7 bytes after a word. */
+static bool add_word(struct word_vectors *v, const struct words *w)
+{
+	if ((v->n == (v->mask + 1) / 2 && !grow_table(v)) ||
+	    buf_reserve(&v->words, 1 + w->word.len + 8) == NULL)
+		return false;
+	buf_append_char(&v->words, (char)w->word.len);
+	*find(v, w->word, w->hash) =
+		(struct entry){(uint32_t)v->words.len, v->n++};
+	buf_append_slice(&v->words, w->word);
+	return true;
+}
+
+static unsigned count_fields(const char *line)
+{
+	unsigned n = 0;
+
+	for (;; n++) {
+		line += strspn(line, " \t\r\n");
+		if (*line == '\0')
+			return n;
+		line += strcspn(line, " \t\r\n");
+	}
+}
+
+/* Reads the numbers behind the word. */
+static bool read_numbers(const char *at, float *to, unsigned n)
+{
+	for (unsigned i = 0; i < n; i++) {
+		char *end;
+
+		to[i] = strtof(at, &end);
+		if (end == at || !isfinite(to[i]))
+			return false;
+		at = end;
+	}
+	return at[strspn(at, " \t\r\n")] == '\0';
+}
+
+static int add_numbers(struct word_vectors *v, const float *numbers)
+{
+	char *to = buf_reserve(&v->bytes, v->dims);
+	float most = 0;
+
+	if (to == NULL)
+		return err_set(KV_ENOMEM, "out of memory for word vectors");
+	for (unsigned i = 0; i < v->given; i++)
+		most = fmaxf(most, fabsf(numbers[i]));
+	for (unsigned i = 0; i < v->dims; i++)
+		to[i] = i < v->given && most > 0
+				? (char)lrintf(numbers[i] / most * 127)
+				: 0;
+	buf_advance(&v->bytes, v->dims);
+	return 0;
+}
+
+/* The first line that has numbers says how many they all have. */
+static int set_dims(struct word_vectors *v, const char *line)
+{
+	v->given = count_fields(line) - 1;
+	v->dims = (v->given + 15) / 16 * 16;
+	return v->given != 0 && v->dims <= SEARCH_DIMS_MAX ? 0 : KV_EDATA;
+}
+
+static int add_line(struct word_vectors *v, char *line, struct stemmer *stemmer)
+{
+	size_t len = strcspn(line, " \t\r\n");
+	float numbers[SEARCH_DIMS_MAX];
+	struct words w;
+	int r = v->dims == 0 ? set_dims(v, line) : 0;
+
+	if (r != 0 || !read_numbers(line + len, numbers, v->given))
+		return KV_EDATA;
+	words_begin(&w, slice_of(line, len), stemmer);
+	if (!words_next(&w) || w.from != line || w.at != line + len ||
+	    find(v, w.word, w.hash)->word != 0)
+		return 0;
+	if (!add_word(v, &w))
+		return err_set(KV_ENOMEM, "out of memory for word vectors");
+	return add_numbers(v, numbers);
+}
+
+static int read_lines(struct word_vectors *v, FILE *f, const char *path,
+		      struct stemmer *stemmer)
+{
+	uint64_t number = 0;
+	char *line = NULL;
+	size_t cap = 0;
+	int r = 0;
+
+	while (r == 0 && getline(&line, &cap, f) > 0) {
+		if (++number == 1 && count_fields(line) == 2)
+			continue; /* how many there are */
+		r = add_line(v, line, stemmer);
+	}
+	free(line);
+	if (r == KV_EDATA && v->dims > SEARCH_DIMS_MAX)
+		return err_set(
+			r, "'%s' has vectors of %u dimensions; the limit is %u",
+			path, v->given, SEARCH_DIMS_MAX);
+	if (r == KV_EDATA)
+		return err_set(r,
+			       "invalid word vector on line %llu of '%s': "
+			       "expected a word and %u numbers",
+			       (unsigned long long)number, path, v->given);
+	if (r == 0 && ferror(f))
+		return err_sys(errno, "cannot read '%s'", path);
+	if (r == 0 && v->dims == 0)
+		return err_set(KV_EDATA, "'%s' has no word vectors", path);
+	return r;
+}
+
+/* Adds the vector of a term, of length 1; false: it has none. */
+static bool add_unit(const struct word_vectors *v, size_t term, float *to)
+{
+	const signed char *from =
+		(const signed char *)v->bytes.data + term * v->dims;
+	int32_t square = 0;
+
+	for (unsigned i = 0; i < v->dims; i++)
+		square += from[i] * from[i];
+	for (unsigned i = 0; i < v->dims && square != 0; i++)
+		to[i] += (float)from[i] / sqrtf((float)square);
+	return square != 0;
+}
+
+static void learn_mean(struct word_vectors *v)
+{
+	for (uint32_t i = 0; i < v->n; i++)
+		(void)add_unit(v, i, v->mean);
+	for (unsigned i = 0; i < v->dims; i++)
+		v->mean[i] /= (float)v->n;
+}
+
+int word_vectors_read(struct word_vectors **out, const char *path,
+		      struct stemmer *stemmer)
+{
+	struct word_vectors *v = calloc(1, sizeof(*v));
+	FILE *f;
+	int r;
+
+	if (v == NULL || !grow_table(v)) {
+		word_vectors_free(v);
+		return err_set(KV_ENOMEM, "out of memory for word vectors");
+	}
+	f = fopen(path, "re");
+	r = f == NULL ? err_sys(errno, "cannot open '%s'", path)
+		      : read_lines(v, f, path, stemmer);
+	if (f != NULL)
+		fclose(f);
+	if (r == 0 && v->n != 0)
+		learn_mean(v);
+	if (r != 0) {
+		word_vectors_free(v);
+		return r;
+	}
+	*out = v;
+	return 0;
+}
+
+bool word_vectors_get(const struct word_vectors *v, struct slice word,
+		      uint32_t hash, float *to)
+{
+	const struct entry *entry = find(v, word, hash);
+	float square = 0;
+
+	memset(to, 0, v->dims * sizeof(*to));
+	if (entry->word == 0 || !add_unit(v, entry->number, to))
+		return false;
+	for (unsigned i = 0; i < v->dims; i++) {
+		to[i] -= v->mean[i];
+		square += to[i] * to[i];
+	}
+	for (unsigned i = 0; i < v->dims && square > 0; i++)
+		to[i] /= sqrtf(square);
+	return square > 0;
+}

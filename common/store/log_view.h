@@ -1,0 +1,86 @@
+/*
+ * log_view.h - a consistent snapshot of the log and of which items in it are
+ * live, for a secondary index (secondary.h) to read on any thread.
+ *
+ * A view costs a few words per segment. It keeps its segments mapped, even
+ * after compaction has deleted them, and shares their liveness bitmaps until
+ * the store changes one.
+ *
+ * Threads: the store's owner opens and closes a view; any thread reads it.
+ * Close all views before the store.
+ */
+#ifndef STORE_LOG_VIEW_H
+#define STORE_LOG_VIEW_H
+
+#include "segment/segment.h"
+#include "store/store.h"
+
+enum view_kind {
+	/* The durable log, without liveness. */
+	VIEW_LOG,
+	/* The durable log. Items that a rollback would restore count as live.
+	 */
+	VIEW_KEEP,
+	/* What a read would see now, including writes that are not durable. */
+	VIEW_NOW,
+};
+
+struct view_segment {
+	struct segment *seg; /* NULL: the slot is empty */
+	uint64_t number;     /* never reused */
+	unsigned epoch; /* changes when bytes in the segment are replaced */
+	unsigned format;
+	const char *base; /* of the bytes before `durable` */
+	uint64_t durable;
+	char *pending; /* VIEW_NOW: a copy of the bytes from there to `tail` */
+	uint64_t tail;
+	struct live_bits *live; /* NULL: no item is live */
+	bool settled; /* no dead item can become live, unless it has a TTL */
+};
+
+struct log_view {
+	uint64_t changes; /* store_live_changes() */
+	unsigned n;
+	struct view_segment segments[]; /* by slot */
+};
+
+/* KV_ENOMEM, or the error of mapping a segment. */
+MUST_CHECK int log_view_open(struct log_view **out, struct store *s,
+			     enum view_kind kind);
+void log_view_close(struct log_view *v); /* NULL is allowed */
+
+static inline bool view_is_live(const struct view_segment *vs, uint64_t offset)
+{
+	return live_bits_test(vs->live, live_bit(vs->format, offset));
+}
+
+/* The end of what can be read. */
+static inline uint64_t view_readable(const struct view_segment *vs)
+{
+	return vs->pending != NULL ? vs->tail : vs->durable;
+}
+
+/* Reads and verifies the item at that offset. False: it is damaged, or beyond
+ * view_readable(). Its slices live as long as the view. */
+bool view_item(const struct view_segment *vs, uint64_t offset,
+	       struct stored_item *item);
+
+/* Reads the items of a segment in order. */
+struct view_reader {
+	const struct view_segment *segment;
+	uint64_t at;	    /* the next item or record */
+	uint64_t record;    /* the last record that was entered; 0: none */
+	uint64_t items_end; /* of that record */
+	uint64_t to;
+	bool damaged; /* something was skipped */
+};
+
+/* Continues where a reader had that `at` and `record`; SEGMENT_RECORDS_AT and 0
+ * are the start. Stops at `to` or at view_readable(). */
+void view_reader_begin(struct view_reader *r, const struct view_segment *vs,
+		       uint64_t at, uint64_t record, uint64_t to);
+/* The next undamaged item; false at the end. */
+bool view_reader_next(struct view_reader *r, struct stored_item *item,
+		      uint64_t *offset);
+
+#endif
