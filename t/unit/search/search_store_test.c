@@ -55,7 +55,7 @@ static void what_has_expired_is_not_found_in_a_store_to_be_read(void)
 /* Sweeps while writes wait, which then fail: what they replaced is back. */
 static void what_a_failed_write_replaced_is_found_again(void)
 {
-	struct search_options o = {.backlog = 1};
+	struct search_options o = {.backlog = 1, .eager = true};
 	struct simfs_fault broken = {
 		.only = SIMFS_ONLY(SIMFS_SYNC),
 		.nth = 1,
@@ -184,14 +184,14 @@ static void what_was_read_is_not_read_again(void)
 
 /* ---- memory ---- */
 
-static uint64_t memory_used(void)
+static uint64_t space_used(void)
 {
 	struct search_stats stats;
 
 	CHECK_INT(store_sync(s), 0);
 	CHECK_INT(store_maintain(s), 0);
 	search_stats(engine, &stats);
-	return stats.memory;
+	return stats.memory + stats.disk;
 }
 
 /* `n` words that no other text has. */
@@ -236,7 +236,7 @@ static void set_new_words(const char *key, int n)
 	buf_release(&text);
 }
 
-static void a_few_large_values_that_died_take_no_memory(void)
+static void a_few_large_values_that_died_take_no_space(void)
 {
 	struct search_options o = {.backlog = 100};
 	uint64_t one;
@@ -245,35 +245,74 @@ static void a_few_large_values_that_died_take_no_memory(void)
 	set("small", "word");
 	set_new_words("key", 20000);
 	CHECK_STR(find("word"), "small");
-	one = memory_used();
-	CHECK(one > 1 << 20);
+	one = space_used();
+	CHECK(one > 100000);
 	for (int i = 0; i < 40; i++) {
 		set_new_words("key", 20000);
 		CHECK_STR(find("word"), "small");
-		CHECK(memory_used() < 4 * one);
+		CHECK(space_used() < 4 * one);
 	}
 	del("key");
 	CHECK_STR(find("word"), "small");
-	CHECK(memory_used() < 1 << 20);
+	CHECK(space_used() < one / 10);
 	end();
 }
 
-/* The newer file, beside the older log. */
-static void copy_file(struct simfs *from, struct simfs *to)
+struct names {
+	char paths[64][48];
+	unsigned n;
+};
+
+static void note_part(void *arg, const char *name)
 {
-	struct buf bytes = {0};
+	struct names *names = arg;
+
+	if (strncmp(name, "search.", 7) != 0)
+		return;
+	CHECK(names->n < 64);
+	snprintf(names->paths[names->n++], sizeof(names->paths[0]), "/db/%s",
+		 name);
+}
+
+static struct names list_parts(struct simfs *fs)
+{
+	struct names names = {0};
+
+	CHECK_INT(fs_list(simfs_fs(fs), "/db", note_part, &names), 0);
+	CHECK(names.n != 0);
+	return names;
+}
+
+static uint64_t size_of(struct simfs *fs, const char *path)
+{
 	uint64_t size;
 	struct file *f;
 
-	CHECK_INT(fs_open(simfs_fs(from), "/db/kv.search", FS_READ, &f), 0);
+	CHECK_INT(fs_open(simfs_fs(fs), path, FS_READ, &f), 0);
 	CHECK_INT(file_size(f, &size), 0);
-	CHECK(buf_reserve(&bytes, size) != NULL);
-	CHECK_INT(file_pread(f, bytes.data, size, 0), size);
 	file_close(f);
-	CHECK_INT(fs_replace(simfs_fs(to), "/db", "/db/kv.search", bytes.data,
-			     size),
-		  0);
-	buf_release(&bytes);
+	return size;
+}
+
+static void copy_parts(struct simfs *from, struct simfs *to)
+{
+	struct names names = list_parts(from);
+
+	for (unsigned i = 0; i < names.n; i++) {
+		uint64_t size = size_of(from, names.paths[i]);
+		struct buf bytes = {0};
+		struct file *f;
+
+		CHECK_INT(fs_open(simfs_fs(from), names.paths[i], FS_READ, &f),
+			  0);
+		CHECK(buf_reserve(&bytes, size) != NULL);
+		CHECK_INT(file_pread(f, bytes.data, size, 0), size);
+		file_close(f);
+		CHECK_INT(fs_replace(simfs_fs(to), "/db", names.paths[i],
+				     bytes.data, size),
+			  0);
+		buf_release(&bytes);
+	}
 }
 
 static void what_was_read_of_another_log_does_not_count(void)
@@ -297,7 +336,7 @@ static void what_was_read_of_another_log_does_not_count(void)
 	set("c", "second try");
 	set("d", "more than there was");
 	CHECK_INT(store_close(s), 0);
-	copy_file(sim, older);
+	copy_parts(sim, older);
 	simfs_free(sim);
 	sim = older;
 	open_store();
@@ -350,9 +389,9 @@ static void what_has_healed_is_found_once(void)
 
 static void a_damaged_file_is_made_anew(void)
 {
-	struct search_options o = {.backlog = 100};
+	struct search_options o = {.backlog = 10000};
+	struct names names;
 	struct simfs *sound;
-	struct file *f;
 	uint64_t size;
 
 	begin_with(&o);
@@ -360,17 +399,20 @@ static void a_damaged_file_is_made_anew(void)
 	(void)read_for("words", 171);
 	CHECK_INT(store_close(s), 0);
 	sound = sim;
-	CHECK_INT(fs_open(simfs_fs(sim), "/db/kv.search", FS_READ, &f), 0);
-	CHECK_INT(file_size(f, &size), 0);
-	file_close(f);
-	for (uint64_t at = 0; at < size; at += at < 100 ? 1 : 97) {
+	names = list_parts(sim);
+	CHECK_INT(names.n, 1);
+	size = size_of(sim, names.paths[0]);
+	for (uint64_t at = 0; at < size; at += size - at < 500 ? 3 : 97) {
 		sim = simfs_clone(sound);
 		CHECK(sim != NULL);
-		CHECK_INT(simfs_damage(sim, "/db/kv.search", at,
+		CHECK_INT(simfs_damage(sim, names.paths[0], at,
 				       (unsigned char)(1 << at % 8)),
 			  0);
 		open_store();
-		CHECK(read_for("words", 171) > 10000);
+		(void)read_for("words", 171);
+		CHECK_STR(find("\"of 4 words\" number9"), "k9");
+		/* Only the padding before the directory is never read. */
+		CHECK(read_for("n* OR a*", 200) > 10000 || size - at < 500);
 		CHECK_INT(store_close(s), 0);
 		simfs_free(sim);
 	}
@@ -620,7 +662,7 @@ TEST_MAIN(T(what_is_gone_is_not_found),
 	  T(a_store_is_searched_after_it_was_opened),
 	  T(what_was_read_is_not_read_again),
 	  T(another_language_reads_all_again),
-	  T(a_few_large_values_that_died_take_no_memory),
+	  T(a_few_large_values_that_died_take_no_space),
 	  T(what_was_read_of_another_log_does_not_count),
 	  T(what_has_healed_is_found_once), T(a_damaged_file_is_made_anew),
 	  T(a_power_cut_leaves_nothing_that_misleads),

@@ -40,7 +40,8 @@ static void a_job_outlives_the_segments_that_it_reads(void)
 
 		CHECK(mkdtemp(dir) != NULL);
 		CHECK_INT(search_new(&o.secondary,
-				     &(struct search_options){.backlog = 1024}),
+				     &(struct search_options){.backlog = 1024,
+							      .eager = true}),
 			  0);
 		CHECK_INT(store_open(&s, dir, &o), 0);
 		CHECK_INT(store_log_lead(s, 1), 0);
