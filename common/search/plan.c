@@ -119,27 +119,44 @@ static uint64_t docs_before(const struct part *p, uint32_t extent)
 		       : p->docs;
 }
 
-/* Compaction deletes the segments whose values have died, so there is no need
- * to count the dead. */
-static bool is_half_gone(const struct catalog *c, const struct part *p)
+/*
+ * Whether half of a part belongs to segments that are gone, or has died since
+ * it was made. The second is estimated from the segments' accounts, which a
+ * store without a server does not keep.
+ */
+static bool is_half_dead(const struct engine *e, struct part *p)
 {
 	uint64_t gone = 0;
+	double live = 0;
 
-	for (uint32_t i = 0; i < p->nextents; i++)
-		if (catalog_segment(c, &p->extents[i]) == NULL)
-			gone += p->extents[i].words + docs_before(p, i + 1) -
-				docs_before(p, i);
-	return 2 * gone > p->words + p->docs;
+	for (uint32_t i = 0; i < p->nextents; i++) {
+		const struct segment *seg =
+			catalog_segment(&e->catalog, &p->extents[i]);
+		uint64_t weight = p->extents[i].words + docs_before(p, i + 1) -
+				  docs_before(p, i);
+
+		if (seg == NULL)
+			gone += weight;
+		else if (!e->standalone)
+			live += (double)weight * (double)seg->live /
+				(double)(seg->tail - SEGMENT_RECORDS_AT);
+	}
+	if (live > p->most_live)
+		p->most_live = live;
+	return 2 * gone > p->words + p->docs ||
+	       (p->size > TINY_BYTES && 2 * live < p->most_live);
 }
 
-static uint64_t take_garbage(const struct catalog *c, bool files,
+static uint64_t take_garbage(const struct engine *e, bool files,
 			     struct plan *plan)
 {
+	const struct catalog *c = &e->catalog;
+
 	for (unsigned i = 0; i < c->n; i++) {
 		struct part *p = c->parts[i];
 
 		if ((p->id != 0) == files && !p->merging &&
-		    is_half_gone(c, p) && is_durable(c, p))
+		    is_half_dead(e, p) && is_durable(c, p))
 			return take_inputs(c, &p, 1, plan);
 	}
 	return 0;
@@ -167,7 +184,7 @@ bool plan_memory(const struct engine *e, unsigned least, struct plan *plan)
 		return take_all(c, &list, plan) != 0;
 	bytes = take_similar(c, &list, least, plan);
 	if (bytes == 0)
-		bytes = take_garbage(c, false, plan);
+		bytes = take_garbage(e, false, plan);
 	plan->to_file = bytes >= e->batch && engine_may_write(e, bytes);
 	return bytes != 0 &&
 	       (plan->n == 1 ||
@@ -182,7 +199,7 @@ bool plan_files(const struct engine *e, unsigned least, struct plan *plan)
 	list_candidates(&e->catalog, true, &list);
 	bytes = take_similar(&e->catalog, &list, least, plan);
 	if (bytes == 0)
-		bytes = take_garbage(&e->catalog, true, plan);
+		bytes = take_garbage(e, true, plan);
 	plan->to_file = true;
 	return bytes != 0 && engine_may_write(e, bytes);
 }

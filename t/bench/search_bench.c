@@ -19,7 +19,6 @@
 #include <sqlite3.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -300,17 +299,20 @@ static void measure_ours(void)
 	(void)ask("warm", 10, SEARCH_WORDS);
 	report("kv", "texts indexed",
 	       (double)nlines / (seconds() - began) / 1e3, "k/s");
+	/* A server merges the index of a store that is only searched. */
+	for (unsigned i = 0; i < 100; i++)
+		(void)ask("warm", 10, SEARCH_WORDS);
+	if (store_maintain(s) != 0)
+		die("cannot merge the index");
 	search_stats(engine, &stats);
 	report("kv", "index in memory", (double)stats.memory / 1e6, "MB");
+	report("kv", "index on disk", (double)stats.disk / 1e6, "MB");
+	report("kv", "parts of the index", (double)stats.parts, "");
 	report("kv", "AND, all hits", ask_all(UINT64_MAX, "%s", &hits), "us");
 	report("kv", "AND, hits a query", (double)hits / QUERIES, "");
 	report("kv", "AND, only counted", ask_all(0, "%s", &hits), "us");
 	report("kv", "AND, top 10", ask_all(10, "%s", &hits), "us");
 	report("kv", "phrase, top 10", ask_all(10, "\"%s\"", &hits), "us");
-	began = seconds();
-	(void)ask("warm", 10, SEARCH_SIMILAR);
-	report("kv", "vectors made", (double)nlines / (seconds() - began) / 1e3,
-	       "k/s");
 	report("kv", "similar, top 10", ask_similar(), "ms");
 }
 
@@ -361,16 +363,11 @@ static void measure_quality(void)
 /* The next owner finds the index as it was. */
 static void measure_reopening(void)
 {
-	char path[64];
-	struct stat st;
 	double began = seconds();
 
 	close_store();
 	report("kv", "closed, the index written", (seconds() - began) * 1e3,
 	       "ms");
-	snprintf(path, sizeof(path), "%s/kv.search", dir);
-	if (stat(path, &st) == 0)
-		report("kv", "index on disk", (double)st.st_size / 1e6, "MB");
 	began = seconds();
 	open_store();
 	report("kv", "opened", (seconds() - began) * 1e3, "ms");

@@ -3,11 +3,14 @@
  *
  * The first line is the query, each other line a text. What is found must be
  * among the texts; and if the query is nothing but words, it must be those
- * texts that have them all.
+ * texts that have them all. Then the query's bytes overwrite some of the index,
+ * which must not make a search read outside it.
  */
 #include "base/err.h"
-#include "search/engine.h"
-#include "search/match.h"
+#include "search/index/builder.h"
+#include "search/query/answer.h"
+#include "search/query/rank.h"
+#include "search/text/snippet.h"
 
 #include <stdint.h>
 #include <stdlib.h>
@@ -76,49 +79,142 @@ static void check_snippet(struct slice text, const struct expr *e)
 	buf_release(&out);
 }
 
-static void search(struct part *p, struct slice query, struct slice texts,
-		   bool any, bool fuzzy)
+#define TEXTS_MAX 200u
+
+static struct log_view *view_of_live_items(void)
 {
-	const uint64_t *docs;
-	struct match m = {0};
+	struct log_view *v = calloc(1, sizeof(*v) + sizeof(v->segments[0]));
+
+	demand(v != NULL);
+	v->n = 1;
+	v->segments[0] = (struct view_segment){
+		.number = 1, .tail = 32 * TEXTS_MAX, .format = FORMAT_VERSION};
+	for (unsigned i = 0; i < TEXTS_MAX; i++)
+		demand(live_bits_set(&v->segments[0].live, i, true));
+	return v;
+}
+
+/* Document i is lines[i]. */
+static struct part *build(const struct log_view *v, struct slice texts,
+			  struct slice *lines)
+{
+	static const struct part_setup setup;
+	struct builder *b;
+	struct part *p;
+	unsigned n = 0;
+
+	demand(builder_new(&b, &setup, v) == 0);
+	while (texts.len != 0 && n < TEXTS_MAX) {
+		struct stored_item item = {.key = slice_str("k"),
+					   .value = next_line(&texts)};
+
+		if (!text_is_utf8(item.value))
+			continue;
+		demand(builder_add(b, &item, 32ull * n) == 0);
+		lines[n++] = item.value;
+	}
+	demand(builder_end_extent(b, &(struct extent){.number = 1,
+						      .to = 32 * TEXTS_MAX}) ==
+	       0);
+	demand(builder_finish(b, 0, &p) == 0);
+	builder_free(b);
+	return p;
+}
+
+/* Escapes in JSON are decoded, which has_all() does not do. */
+static void check_hits(const struct top *top, const struct expr *e,
+		       const struct slice *lines)
+{
+	const struct search_query *q = top->scope->query;
+	bool found[TEXTS_MAX] = {0};
+
+	for (size_t i = 0; i < top->n; i++) {
+		demand(top->list[i].hit < top->scope->docs);
+		found[top->list[i].hit] = true;
+	}
+	for (uint32_t d = 0; d < top->scope->docs; d++) {
+		check_snippet(lines[d], e);
+		if (is_plain(q->text) && !q->any && !q->fuzzy &&
+		    memchr(lines[d].data, '\\', lines[d].len) == NULL)
+			demand(found[d] == has_all(lines[d], q->text));
+	}
+}
+
+/* Without `lines`, any result will do. */
+static void search(struct part *p, const struct log_view *v,
+		   const struct search_query *q, const struct slice *lines)
+{
+	struct alive *alive = NULL;
+	struct scope s = {.query = q,
+			  .view = v,
+			  .parts = &p,
+			  .alive = &alive,
+			  .nparts = 1,
+			  .docs = p->docs,
+			  .words = p->words};
+	struct top top = {.scope = &s, .max = SIZE_MAX};
+	struct answer answer = {0};
+	struct every every;
+	uint64_t total;
 	struct expr e;
 
-	if (expr_parse(&e, query, any, fuzzy, NULL) == 0 &&
+	demand(every_init(&every, &s) == 0);
+	if (expr_parse(&e, q->text, q->any, q->fuzzy, NULL) == 0 &&
 	    e.root != EXPR_NONE) {
-		demand(match_phrases(&m, p, &e, fuzzy) == 0);
-		demand(match_docs(&m, &docs) == 0);
-		for (uint32_t d = 0; d < p->ndocs; d++) {
-			struct slice text = next_line(&texts);
-			bool found = docs[d / 64] >> d % 64 & 1;
-
-			check_snippet(text, &e);
-			if (is_plain(query) && !any && !fuzzy)
-				demand(found == has_all(text, query));
+		demand(rank_words(&s, &e, &top, NULL, &total) == 0);
+		demand(rank_words(&s, &e, NULL, &every, &total) == 0);
+		demand(answer_every(&answer, &every) == 0);
+		if (lines != NULL) {
+			demand(!part_is_damaged(p) && top.n == total &&
+			       every.n == total);
+			check_hits(&top, &e, lines);
 		}
-		for (uint32_t i = p->ndocs / 64 + 1; i < DOC_WORDS; i++)
-			demand(docs[i] == 0);
 	}
-	match_release(&m);
+	answer_release(&answer);
+	every_release(&every);
+	top_release(&top);
 	expr_release(&e);
+}
+
+static void search_damaged(const struct part *sound, const struct log_view *v,
+			   const struct search_query *q)
+{
+	char *bytes = malloc(sound->size);
+	struct part *p;
+
+	demand(bytes != NULL);
+	memcpy(bytes, sound->bytes, sound->size);
+	for (size_t i = 0; i + 1 < q->text.len && sound->data_size != 0; i += 8)
+		bytes[(unsigned char)q->text.data[i] *
+		      (size_t)sound->data_size / 256] ^= q->text.data[i + 1];
+	demand(part_of_memory(&p, bytes, sound->size, NULL) == 0);
+	search(p, v, q, NULL);
+	part_free(p);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	char *copy =
 		malloc(size + 1); /* so that reading behind it is noticed */
-	struct slice texts, rest, query;
-	struct part *p = part_new();
+	struct log_view *v = view_of_live_items();
+	struct slice texts, lines[TEXTS_MAX];
+	struct search_query q = {0};
+	struct part *p;
 
-	demand(copy != NULL && p != NULL);
+	demand(copy != NULL);
 	memcpy(copy, data, size);
-	rest = slice_of(copy, size);
-	query = next_line(&rest);
-	texts = rest;
-	while (rest.len != 0)
-		demand(part_add(p, 1, 0, 8, next_line(&rest), NULL) == 0);
-	for (int i = 0; i < 4; i++)
-		search(p, query, texts, i & 1, i & 2);
+	texts = slice_of(copy, size);
+	q.text = next_line(&texts);
+	p = build(v, texts, lines);
+	for (int i = 0; i < 4; i++) {
+		q.any = i & 1;
+		q.fuzzy = i & 2;
+		search(p, v, &q, lines);
+		search_damaged(p, v, &q);
+	}
 	part_free(p);
+	live_bits_release(v->segments[0].live);
+	free(v);
 	free(copy);
 	return 0;
 }

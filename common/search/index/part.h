@@ -94,6 +94,7 @@ struct part {
 
 	unsigned refs;	     /* owner */
 	bool merging;	     /* owner */
+	double most_live;    /* owner; see plan.c */
 	struct alive *alive; /* owner; see live.h */
 	struct part *next;   /* owner */
 };
