@@ -89,7 +89,9 @@ struct store {
 	struct demand *demand;	     /* the index has only what was asked for */
 	struct secondary *secondary; /* attached; or NULL */
 	struct secondary_search *search; /* holds the last results; or NULL */
-	struct arena memory;		 /* of the last request and its reply */
+	struct search_queue *searches;	 /* NULL: searches run in place */
+	uint64_t rollbacks;  /* changes when uncommitted writes may be lost */
+	struct arena memory; /* of the last request and its reply */
 };
 
 /* Wall clock. */

@@ -31,7 +31,7 @@ MUST_CHECK int demand_request(struct store *s, const struct request *req);
 MUST_CHECK int demand_all(struct store *s);
 void demand_end(struct store *s);
 
-/* secondary.c: frees the results of the last search. */
+/* search_job.c: frees the results of the last search. */
 void store_forget_search(struct store *s);
 
 /* Replaces the floor by tombstones, syncing in place. */

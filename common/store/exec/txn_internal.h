@@ -165,7 +165,7 @@ int txn_do_snapshot(struct txn *t, const struct range *range,
 void txn_do_seek_snapshot(struct txn *t, uint64_t id, uint64_t *at);
 void txn_do_end_snapshot(struct txn *t, uint64_t id);
 
-/* ---- secondary.c: the same ---- */
+/* ---- search_job.c: the same ---- */
 
 int txn_do_search(struct txn *t, const struct search_query *query,
 		  struct search_result *result);

@@ -53,6 +53,7 @@ static void end_private(struct store *s, uint64_t before_ms)
 
 void snapshots_drop(struct store *s)
 {
+	s->rollbacks++;
 	if (s->snapshots != NULL)
 		end_private(s, UINT64_MAX);
 	for (int i = 0; s->snapshots != NULL && i < SNAPSHOTS; i++)
