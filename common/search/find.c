@@ -5,6 +5,7 @@
 
 #include "search/query/rank.h"
 #include "search/query/similar.h"
+#include "search/vector/near.h"
 
 /* Reciprocal rank fusion: how many hits of each list count, and its constant.
  */
@@ -27,9 +28,12 @@ static int parse(struct finding *f)
 			  q->fuzzy, f->scope->stemmer);
 }
 
+/* By the vector if there is one, else by the text. */
 static int rank_similar(const struct finding *f, struct slice text,
-			uint64_t except, struct top *top)
+			struct slice vector, uint64_t except, struct top *top)
 {
+	if (vector.len != 0)
+		return near_search(f->scope, vector, except, top);
 	return f->embedder->dims != 0
 		       ? embeddings_search(f->scope, f->embedder, text, except,
 					   top)
@@ -39,7 +43,7 @@ static int rank_similar(const struct finding *f, struct slice text,
 static int find_similar(struct finding *f, struct top *top)
 {
 	const struct scope *s = f->scope;
-	struct slice text = s->query->text;
+	struct slice text = s->query->text, vector = s->query->near;
 	uint64_t except = HIT_NONE;
 	struct stored_item item;
 	int r = 0;
@@ -51,11 +55,12 @@ static int find_similar(struct finding *f, struct top *top)
 				       "a value is damaged; run "
 				       "'kv-serve --check' to locate it");
 		text = item.value;
+		vector = item.vector;
 		except = hit_at(s, f->like.slot, f->like.offset);
 	}
 	if (s->query->snippets)
 		r = expr_words(&f->expr, text, s->stemmer);
-	return r != 0 ? r : rank_similar(f, text, except, top);
+	return r != 0 ? r : rank_similar(f, text, vector, except, top);
 }
 
 static void fuse(struct top *into, struct top *from)
@@ -84,7 +89,8 @@ static int find_both(struct finding *f, struct top *top)
 	if (r == 0)
 		r = rank_words(s, &f->expr, &words, NULL, &f->total);
 	if (r == 0)
-		r = rank_similar(f, s->query->text, HIT_NONE, &similar);
+		r = rank_similar(f, s->query->text, s->query->near, HIT_NONE,
+				 &similar);
 	if (r == 0) {
 		fuse(&both, &words);
 		fuse(&both, &similar);

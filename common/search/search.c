@@ -3,6 +3,7 @@
  */
 #include "search/engine.h"
 #include "search/text/word_vectors.h"
+#include "search/vector/codes.h"
 #include "store/memory.h"
 
 #include <stdlib.h>
@@ -46,6 +47,14 @@ void engine_distrust(struct engine *e)
 
 /* ---- the store's calls ---- */
 
+static int make_attachment(const struct part_setup *setup, enum attachment kind,
+			   const struct attached_doc *docs, uint32_t n,
+			   struct buf *out)
+{
+	return kind == ATTACH_VECTORS ? codes_write(docs, n, out)
+				      : embeddings_attach(setup, docs, n, out);
+}
+
 static void attach(struct secondary *x, struct store *s)
 {
 	struct engine *e = engine_of(x);
@@ -57,7 +66,7 @@ static void attach(struct secondary *x, struct store *s)
 		.ids = &e->ids,
 		.budget = budget,
 		.attached_with = buf_slice(&e->attached_with),
-		.attach = embeddings_attach,
+		.attach = make_attachment,
 		.attach_arg = &e->embedder,
 	};
 	e->batch = BATCH_BACKLOGS * e->backlog;

@@ -178,7 +178,7 @@ static void embed(const struct embedder *e, const struct attached_doc *docs,
 	}
 }
 
-int embeddings_attach(const struct part_setup *setup, enum attachment kind,
+int embeddings_attach(const struct part_setup *setup,
 		      const struct attached_doc *docs, uint32_t n,
 		      struct buf *out)
 {
@@ -189,7 +189,7 @@ int embeddings_attach(const struct part_setup *setup, enum attachment kind,
 	char *to;
 	int r;
 
-	if (kind != ATTACH_EMBEDDINGS || e->dims == 0)
+	if (e->dims == 0)
 		return 0;
 	to = buf_reserve(out, size);
 	counts = calloc(COUNTERS, sizeof(*counts));

@@ -22,8 +22,8 @@ struct embedder {
 /* Appends a text that differs whenever the embeddings would. */
 void embedder_describe(const struct embedder *x, struct buf *out);
 
-/* part_setup.attach, with a struct embedder as its attach_arg. */
-int embeddings_attach(const struct part_setup *setup, enum attachment kind,
+/* Appends ATTACH_EMBEDDINGS. The setup's attach_arg is a struct embedder. */
+int embeddings_attach(const struct part_setup *setup,
 		      const struct attached_doc *docs, uint32_t n,
 		      struct buf *out);
 

@@ -1,0 +1,352 @@
+/*
+ * near.c - see near.h.
+ *
+ * The scan keeps each document whose upper bound reaches the k-th best lower
+ * bound. These candidates are then read from the log, highest bound first,
+ * until the bound falls below the k-th exact score. A fixed depth would not do:
+ * on random vectors, the best 100 estimates hold half of the true top 10.
+ */
+#include "search/vector/near.h"
+
+#include "search/vector/codes.h"
+#include "search/vector/cosine.h"
+#include "search/vector/rotation.h"
+#include "search/vector/scan.h"
+
+#include <math.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+/* Up to this many documents, reading every vector takes less than a
+ * millisecond; up to the next, a margin of three standard errors does. */
+#define EXACT_DOCS 1024u
+#define SMALL_DOCS 16384u
+
+/* Bounds the memory: with this many candidates, the scan stops to read them. */
+#define CANDIDATES_MAX 32768u
+
+/* The disk reads this many candidates at once. */
+#define AHEAD 32u
+/* A guess at the bytes of an item besides its vector. */
+#define ITEM_REST 256u
+
+/* The bound of a vector without a code: above every cosine. */
+#define UNBOUNDED 2.0f
+
+struct nearest {
+	const struct scope *scope;
+	struct slice vector;
+	uint64_t except;
+	struct top *top;       /* by exact score */
+	struct top lower;      /* by lower bound */
+	struct top candidates; /* by upper bound */
+	float least;	       /* no result has a lower score */
+	float errors;	       /* the margin; 0: the codes are not used */
+	scan_fn *scan;
+	struct probe probe;
+	float rotated[KV_VECTOR_MAX];
+	double unit[KV_VECTOR_MAX];
+};
+
+/* ---- groups of codes ---- */
+
+/* Start with {.scope}. */
+struct groups {
+	const struct scope *scope;
+	unsigned part;
+	uint32_t chunk, next_chunk;
+	struct slice rest;
+	struct code_group group;
+	struct filter filter;
+};
+
+static bool next_attachment(struct groups *c)
+{
+	const struct scope *s = c->scope;
+
+	for (; c->part < s->nparts; c->part++, c->next_chunk = 0)
+		if (c->next_chunk < s->parts[c->part]->nchunks) {
+			c->chunk = c->next_chunk++;
+			c->rest = part_attachment(s->parts[c->part], c->chunk,
+						  ATTACH_VECTORS);
+			return true;
+		}
+	return false;
+}
+
+static bool next_group(struct groups *c)
+{
+	while (c->rest.len != 0 || next_attachment(c)) {
+		struct part *p = c->scope->parts[c->part];
+
+		if (c->rest.len == 0)
+			continue;
+		if (codes_next(&c->rest, p->chunks[c->chunk].docs, &c->group) &&
+		    filter_open(&c->filter, c->scope, c->part, c->chunk))
+			return true;
+		part_fail(p);
+		c->rest.len = 0;
+	}
+	return false;
+}
+
+/* False: the group is malformed. */
+static bool doc_at(const struct groups *c, uint32_t i, uint32_t *doc)
+{
+	const struct columns *columns = &c->filter.live.columns;
+
+	*doc = code_doc(&c->group, i);
+	return *doc < columns->docs || part_fail(columns->part);
+}
+
+static bool has_live(struct groups *c)
+{
+	uint32_t doc;
+
+	for (uint32_t i = 0; i < c->group.n && doc_at(c, i, &doc); i++)
+		if (live_has(&c->filter.live, doc))
+			return true;
+	return false;
+}
+
+/* The dimension of the live vectors, preferably `wanted`; 0: there are none. */
+static size_t live_dims(const struct scope *s, size_t wanted)
+{
+	struct groups c = {.scope = s};
+	size_t dims = 0;
+
+	while (dims != wanted && scope_check(s) == 0 && next_group(&c))
+		if (has_live(&c))
+			dims = c.group.dims;
+	return dims;
+}
+
+/* ---- exact scores ---- */
+
+static bool is_full(const struct top *top)
+{
+	return top->n == top->max;
+}
+
+static void raise_least(struct nearest *x, const struct top *top)
+{
+	if (is_full(top) && top->list[0].score > x->least)
+		x->least = (float)top->list[0].score;
+}
+
+/* Starts reading an item from the disk. False: it was in memory. */
+static bool announce(const struct nearest *x, uint64_t hit, bool if_cold)
+{
+	uint64_t offset = 0, size = x->vector.len + ITEM_REST;
+	const struct view_segment *vs = hit_place(x->scope, hit, &offset);
+
+	if (vs == NULL || offset >= vs->durable)
+		return false;
+	size = MIN(size, vs->durable - offset);
+	if (if_cold && segment_is_resident(vs->seg, offset, size))
+		return false;
+	segment_prefetch(vs->seg, offset, size);
+	return true;
+}
+
+/* The last one tells whether they are cold: earlier searches are more likely to
+ * have read the first. */
+static void announce_all(const struct nearest *x, const struct ranked *list,
+			 size_t n)
+{
+	if (n > 1 && announce(x, list[n - 1].hit, true))
+		for (size_t i = 0; i + 1 < n; i++)
+			announce(x, list[i].hit, false);
+}
+
+/* Candidates do not come in the order of their hits, which decides ties. */
+static void score(struct nearest *x, uint64_t hit)
+{
+	struct top *top = x->top;
+	struct stored_item item;
+	double cosine;
+
+	if (!hit_item(x->scope, hit, &item) || item.vector.len != x->vector.len)
+		return;
+	cosine = cosine_with(x->unit, item.vector);
+	if (top_wants(top, cosine) ||
+	    (cosine == top->list[0].score && hit < top->list[0].hit))
+		top_add(top, cosine, hit);
+}
+
+static void prune(struct nearest *x)
+{
+	struct top *c = &x->candidates;
+	size_t kept = 0;
+
+	for (size_t i = 0; i < c->n; i++) {
+		c->list[kept] = c->list[i];
+		kept += c->list[i].score >= x->least;
+	}
+	c->n = kept;
+}
+
+/* Empties the list of candidates. */
+static int rerank(struct nearest *x)
+{
+	struct top *c = &x->candidates, *top = x->top;
+	int r = c->result != 0 ? c->result : x->lower.result;
+
+	prune(x);
+	top_sort(c);
+	for (size_t i = 0; i < c->n && r == 0; i++) {
+		if (is_full(top) && c->list[i].score < top->list[0].score)
+			break;
+		if (i % AHEAD == 0)
+			announce_all(x, c->list + i, MIN(AHEAD, c->n - i));
+		score(x, c->list[i].hit);
+		r = top->result != 0 ? top->result : scope_check(x->scope);
+	}
+	c->n = 0;
+	raise_least(x, top);
+	return r;
+}
+
+/* ---- scanning ---- */
+
+/* HIT_NONE: vector i of the group may not be a result. */
+static uint64_t eligible(const struct nearest *x, struct groups *c, uint32_t i)
+{
+	uint32_t doc;
+	uint64_t hit;
+
+	if (i >= c->group.n || !doc_at(c, i, &doc) ||
+	    !filter_has(&c->filter, doc))
+		return HIT_NONE;
+	hit = hit_of(c->part, c->chunk, doc);
+	return hit != x->except ? hit : HIT_NONE;
+}
+
+static void take_block(struct nearest *x, struct groups *c, uint32_t first)
+{
+	for (uint32_t i = first; i < first + BLOCK_CODES; i++) {
+		uint64_t hit = eligible(x, c, i);
+
+		if (hit != HIT_NONE)
+			top_add(&x->candidates, UNBOUNDED, hit);
+	}
+}
+
+static void scan_block(struct nearest *x, struct groups *c, uint32_t first)
+{
+	const char *block = c->group.blocks +
+			    first / BLOCK_CODES * block_size(x->probe.dims);
+	float bounds[BLOCK_CODES];
+	uint32_t found = x->scan(&x->probe, block, x->least, bounds);
+
+	for (; found != 0; found &= found - 1) {
+		unsigned i = (unsigned)__builtin_ctz(found);
+		uint64_t hit = eligible(x, c, first + i);
+		float lower;
+
+		if (hit == HIT_NONE)
+			continue;
+		top_add(&x->candidates, bounds[i], hit);
+		lower = probe_lower(&x->probe, block, i, bounds[i]);
+		if (top_wants(&x->lower, lower)) {
+			top_add(&x->lower, lower, hit);
+			raise_least(x, &x->lower);
+		}
+	}
+}
+
+static int scan_group(struct nearest *x, struct groups *c)
+{
+	bool coded = x->errors != 0 && c->group.blocks != NULL;
+	int r = scope_check(x->scope);
+
+	if (coded &&
+	    !probe_init(&x->probe, x->rotated, c->group.mean, x->errors)) {
+		part_fail(x->scope->parts[c->part]);
+		return r;
+	}
+	for (uint32_t i = 0; i < c->group.n && r == 0; i += BLOCK_CODES) {
+		if (coded)
+			scan_block(x, c, i);
+		else
+			take_block(x, c, i);
+		if (x->candidates.n < CANDIDATES_MAX)
+			continue;
+		prune(x);
+		if (x->candidates.n > CANDIDATES_MAX / 2)
+			r = rerank(x);
+	}
+	return r;
+}
+
+static int prepare(struct nearest *x)
+{
+	unsigned dims = (unsigned)vector_dims(x->vector);
+	double scale = inverse_length(x->vector);
+	uint64_t docs = x->scope->docs;
+	struct rotation *rotation;
+	const lanes *rotated;
+
+	for (unsigned i = 0; i < dims; i++)
+		x->unit[i] = vector_get(x->vector, i) * scale;
+	x->errors = 0;
+	if (docs <= EXACT_DOCS || docs <= x->top->max)
+		return 0;
+	rotation = rotation_new(dims);
+	if (rotation == NULL)
+		return no_memory();
+	rotated = rotation_apply(rotation, &x->vector, 1);
+	for (unsigned i = 0; i < rotated_dims(dims); i++)
+		x->rotated[i] = rotated[i][0];
+	free(rotation);
+	x->errors = docs <= SMALL_DOCS ? 3 : 2;
+	x->scan = scan_choose();
+	return 0;
+}
+
+static int find_nearest(struct nearest *x)
+{
+	struct groups c = {.scope = x->scope};
+	int r = prepare(x);
+
+	x->lower = (struct top){.scope = x->scope, .max = x->top->max};
+	x->candidates = (struct top){.scope = x->scope, .max = SIZE_MAX};
+	x->least = -INFINITY;
+	while (r == 0 && next_group(&c))
+		if (c.group.dims == vector_dims(x->vector))
+			r = scan_group(x, &c);
+	if (r == 0)
+		r = rerank(x);
+	top_release(&x->lower);
+	top_release(&x->candidates);
+	return r;
+}
+
+int near_search(const struct scope *s, struct slice vector, uint64_t except,
+		struct top *top)
+{
+	struct nearest *x;
+	size_t dims;
+	int r = vector_check(vector);
+
+	if (r != 0)
+		return r;
+	dims = live_dims(s, vector_dims(vector));
+	r = scope_check(s);
+	if (r != 0 || dims == 0)
+		return r;
+	if (dims != vector_dims(vector))
+		return vector_refuse_dims(vector_dims(vector), dims);
+	if (top->max == 0)
+		return 0;
+	x = malloc(sizeof(*x));
+	if (x == NULL)
+		return no_memory();
+	x->scope = s;
+	x->vector = vector;
+	x->except = except;
+	x->top = top;
+	r = find_nearest(x);
+	free(x);
+	return r;
+}
