@@ -46,6 +46,18 @@ static inline unsigned bits_of(uint32_t n)
 	return n != 0 ? 32 - (unsigned)__builtin_clz(n) : 0;
 }
 
+/* For baseline x86-64, compilers call a library function instead. */
+static inline uint32_t count_bits(uint64_t x)
+{
+#ifdef __x86_64__
+	if (__builtin_cpu_supports("popcnt")) {
+		__asm__ volatile("popcnt %0, %0" : "+r"(x) : : "cc");
+		return (uint32_t)x;
+	}
+#endif
+	return (uint32_t)__builtin_popcountll(x);
+}
+
 static inline uint64_t packed_size(uint64_t n, unsigned width)
 {
 	return (n * width + 7) / 8;

@@ -339,6 +339,15 @@ bool columns_open(struct columns *c, struct part *p, uint32_t chunk)
 	return part_need(p, begin, c->words - begin);
 }
 
+void columns_verify_keys(struct columns *c, uint32_t chunk)
+{
+	struct region all = c->part->chunks[chunk].columns;
+	uint32_t end = all.at + all.size;
+
+	if (part_need(c->part, c->key_ends, end - c->key_ends))
+		c->keys_verified = end - c->keys;
+}
+
 const char *columns_scales(const struct columns *c)
 {
 	return part_need(c->part, c->scales, 4ull * c->docs)

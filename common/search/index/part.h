@@ -178,6 +178,7 @@ struct columns {
 	const uint8_t *lengths; /* words, or 255 for more; verified */
 	const char *at;		/* verified */
 	uint32_t words, scales, flags, key_ends, keys; /* offsets in the part */
+	uint32_t keys_verified; /* bytes; see columns_verify_keys() */
 };
 
 static inline uint32_t columns_padded(uint32_t docs)
@@ -207,14 +208,19 @@ static inline struct slice columns_key(const struct columns *c, uint32_t doc)
 	uint64_t at = c->key_ends + 4ull * doc;
 	uint32_t from, size;
 
-	if (!part_need(c->part, at - 4, 8))
+	if (c->keys_verified == 0 && !part_need(c->part, at - 4, 8))
 		return slice_of("", 0);
 	from = doc != 0 ? get_le32(c->part->bytes + at - 4) : 0;
 	size = get_le32(c->part->bytes + at) - from;
-	return part_need(c->part, (uint64_t)c->keys + from, size)
+	return (uint64_t)from + size < c->keys_verified ||
+			       part_need(c->part, (uint64_t)c->keys + from,
+					 size)
 		       ? slice_of(c->part->bytes + c->keys + from, size)
 		       : slice_of("", 0);
 }
+
+/* Makes columns_key() faster, by reading all keys of the chunk now. */
+void columns_verify_keys(struct columns *c, uint32_t chunk);
 
 /* The whole column, for get_float(); NULL: it is damaged. */
 const char *columns_scales(const struct columns *c);

@@ -58,6 +58,8 @@ void postings_open(struct postings *p, struct part *part, struct term term)
 	}
 	p->chunk = term.doc >> 16;
 	p->docs = p->occurrences = 1;
+	p->position_bits = 16;
+	put_le16(p->single, (uint16_t)term.position);
 	if (term.docs == 0 || ((p->chunk >= part->nchunks ||
 				(term.doc & 0xffff) >= chunk_docs(p) ||
 				term.position > POSITION_LAST) &&
@@ -189,12 +191,11 @@ static bool need_positions(struct postings *p)
 	return is_single(p) || part_need(p->part, at, p->next - at);
 }
 
-static uint32_t position_at(const struct postings *p, uint64_t i)
+/* A term that occurs once has its position in the cursor. */
+static const char *position_bytes(const struct postings *p)
 {
-	return is_single(p)
-		       ? p->term.position
-		       : packed_get(p->part->bytes + p->body + p->body_size, i,
-				    p->position_bits);
+	return is_single(p) ? p->single
+			    : p->part->bytes + p->body + p->body_size;
 }
 
 /* The postings are decoded to the end of the list, and expanded from there. */
@@ -202,6 +203,8 @@ uint32_t postings_occurrences(struct postings *p, uint32_t *to)
 {
 	uint32_t *postings = to + (p->occurrences - p->docs);
 	uint32_t docs = postings_list(p, postings), n = 0;
+	const char *positions = position_bytes(p);
+	unsigned bits = p->position_bits;
 
 	if (!need_positions(p))
 		return 0;
@@ -212,24 +215,27 @@ uint32_t postings_occurrences(struct postings *p, uint32_t *to)
 		if (end > p->occurrences - p->docs + i + 1ull)
 			return part_fail(p->part);
 		for (; n < end; n++)
-			to[n] = doc | position_at(p, n);
+			to[n] = doc | packed_get(positions, n, bits);
 	}
 	return n;
 }
 
 void positions_open(struct positions *w, struct postings *p, uint32_t *room)
 {
-	*w = (struct positions){.postings = p, .hits = {.list = room}};
+	*w = (struct positions){.postings = p,
+				.bytes = position_bytes(p),
+				.bits = p->position_bits,
+				.hits = {.list = room}};
 	if (need_positions(p))
 		w->hits = postings_hits(p, room);
 }
 
-static uint32_t occurrences_in(const struct dense *d, uint32_t i, uint64_t mask)
+static inline uint32_t occurrences_in(const struct dense *d, uint32_t i,
+				      uint64_t mask)
 {
-	return (uint32_t)(__builtin_popcountll(dense_word(d->docs, i) & mask) +
-			  __builtin_popcountll(dense_word(d->low, i) & mask) +
-			  2 * __builtin_popcountll(dense_word(d->high, i) &
-						   mask));
+	return count_bits(dense_word(d->docs, i) & mask) +
+	       count_bits(dense_word(d->low, i) & mask) +
+	       2 * count_bits(dense_word(d->high, i) & mask);
 }
 
 static bool seek_dense(struct positions *w, uint32_t doc)
@@ -268,9 +274,4 @@ bool positions_seek(struct positions *w, uint32_t doc)
 		return false;
 	return w->first + w->n <= w->postings->occurrences ||
 	       part_fail(w->postings->part);
-}
-
-uint32_t positions_get(const struct positions *w, uint32_t i)
-{
-	return position_at(w->postings, w->first + i);
 }

@@ -67,6 +67,7 @@ struct postings {
 	uint32_t body, body_size; /* the positions follow */
 	unsigned position_bits;
 	uint32_t next;
+	char single[8];
 };
 
 #define POSTINGS_END UINT32_MAX
@@ -129,6 +130,8 @@ struct positions {
 	uint32_t n; /* in the current document */
 
 	struct postings *postings;
+	const char *bytes;
+	unsigned bits;
 	struct hits hits;
 	uint32_t at;	 /* a posting, or a word of the bitmaps */
 	uint32_t higher; /* the next of dense.higher */
@@ -140,7 +143,11 @@ struct positions {
 void positions_open(struct positions *w, struct postings *p, uint32_t *room);
 /* False: the document does not have the term. */
 bool positions_seek(struct positions *w, uint32_t doc);
-uint32_t positions_get(const struct positions *w, uint32_t i);
+
+static inline uint32_t positions_get(const struct positions *w, uint32_t i)
+{
+	return packed_get(w->bytes, w->first + i, w->bits);
+}
 
 /* Appends a container with these occurrences, which are sorted; returns in how
  * many documents they are. `scratch` is reused between calls. */

@@ -14,6 +14,9 @@
 /* From this many groups on, a radix sort is faster. */
 #define DIGITS_MIN 32u
 
+/* With a hit in this many documents, most blocks of keys are read anyway. */
+#define KEYS_VERIFIED_FROM 256u
+
 /* The hits of one chunk. */
 struct run {
 	unsigned part;
@@ -175,6 +178,8 @@ int every_sort(struct every *x, struct search_hit *hits)
 		/* It was verified when the hits were found. */
 		(void)columns_open(&c, x->scope->parts[runs[r].part],
 				   runs[r].chunk);
+		if (runs[r].end - i > c.docs / KEYS_VERIFIED_FROM)
+			columns_verify_keys(&c, runs[r].chunk);
 		for (; i < runs[r].end; i++) {
 			struct score_group *g = &x->groups[x->list[i].group];
 

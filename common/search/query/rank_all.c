@@ -9,6 +9,7 @@
 #include "search/query/rank.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #ifdef __SSE2__
 #include <emmintrin.h>
@@ -43,6 +44,10 @@ struct table {
 		uint32_t key;
 		uint32_t group;
 	} seen[1u << SEEN_BITS];
+	union {
+		uint64_t set[CHUNK_SET];
+		uint32_t kept[SPARSE_MAX];
+	};
 	uint32_t rooms[][SPARSE_MAX];
 };
 
@@ -60,13 +65,11 @@ bool rank_is_all(const struct expr *e)
 	return root->kind == EXPR_ALL;
 }
 
+/* Of a list. */
 static inline bool column_has(struct column *c, uint32_t doc)
 {
 	const struct hits *h = &c->hits;
 
-	if (h->list == NULL)
-		return (dense_word(h->dense.docs, doc / 64) >> doc % 64 & 1) !=
-		       0;
 	c->at = list_skip(h->list, h->n, c->at, doc << 16);
 	return c->at < h->n && h->list[c->at] >> 16 == doc;
 }
@@ -181,90 +184,175 @@ static inline uint64_t candidates(const struct table *t, uint32_t word,
 
 /* ---- all hits ---- */
 
-/* Documents of one length with the same frequencies have the same score, so it
- * is seldom computed. */
-static inline uint32_t keyed_group(struct table *t, uint32_t doc)
+/*
+ * Documents of one length with the same frequencies have the same score, so it
+ * is seldom computed. A key is the length, then two bits for each frequency
+ * - 1. 0 stands for one that does not fit.
+ */
+static inline uint32_t keyed_group(struct table *t, uint32_t doc, uint32_t key)
 {
-	struct every *every = t->ranking->every;
-	uint32_t key = t->lengths[doc], all = 0;
-	struct seen *seen;
+	struct seen *seen = &t->seen[key * 0x9e3779b1u >> (32 - SEEN_BITS)];
 
-	for (uint32_t i = 0; i < t->n && i < KEYED_COLUMNS; i++) {
-		uint32_t more = column_frequency(&t->columns[i], doc) - 1;
-
-		all |= more;
-		key |= more << (8 + 2 * i);
-	}
-	if (all > 3 || t->n > KEYED_COLUMNS || t->lengths[doc] == UINT8_MAX ||
-	    key == 0)
-		return every_group(every, score_of(t, doc));
-	seen = &t->seen[key * 0x9e3779b1u >> (32 - SEEN_BITS)];
-	if (seen->key != key)
-		*seen = (struct seen){key,
-				      every_group(every, score_of(t, doc))};
+	if (seen->key != key || key == 0)
+		*seen = (struct seen){
+			key, every_group(t->ranking->every, score_of(t, doc))};
 	return seen->group;
 }
 
+static void take_one(struct table *t, uint32_t doc)
+{
+	uint32_t key = t->lengths[doc];
+	bool fits = key != UINT8_MAX && t->n <= KEYED_COLUMNS;
+
+	for (uint32_t i = 0; i < t->n && fits; i++) {
+		uint32_t more = column_frequency(&t->columns[i], doc) - 1;
+
+		fits = more < LEVELS;
+		key |= more << (8 + 2 * i);
+	}
+	every_add(t->ranking->every, doc, keyed_group(t, doc, fits ? key : 0));
+}
+
+/* The same for documents of one word of the bitmaps. */
+static void take_word(struct table *t, uint32_t word, uint64_t docs)
+{
+	const uint8_t *lengths = t->lengths + 64ull * word;
+	uint64_t large = t->n > KEYED_COLUMNS
+				 ? docs
+				 : ~short_ones(lengths, UINT8_MAX - 1);
+	uint64_t bits[2 * KEYED_COLUMNS];
+	uint32_t shifts[2 * KEYED_COLUMNS], n = 0;
+
+	for (uint32_t i = 0; i < t->n && t->n <= KEYED_COLUMNS; i++) {
+		uint64_t low =
+			dense_word(t->columns[i].hits.dense.low, word) & docs;
+		uint64_t high =
+			dense_word(t->columns[i].hits.dense.high, word) & docs;
+
+		bits[n] = low;
+		shifts[n] = 8 + 2 * i;
+		n += low != 0;
+		bits[n] = high;
+		shifts[n] = 9 + 2 * i;
+		n += high != 0;
+		large |= low & high;
+	}
+	for (; docs != 0; docs &= docs - 1) {
+		uint32_t i = (uint32_t)__builtin_ctzll(docs), key = lengths[i];
+
+		for (uint32_t j = 0; j < n; j++)
+			key |= (uint32_t)(bits[j] >> i & 1) << shifts[j];
+		every_add(t->ranking->every, 64 * word + i,
+			  keyed_group(t, 64 * word + i,
+				      large >> i & 1 ? 0 : key));
+	}
+}
+
 /* ---- intersections ---- */
+
+/* Leaves the documents that count in t->set, and returns how many they are. */
+static uint32_t intersect_dense(struct table *t, uint32_t nwords)
+{
+	struct filter *f = &t->ranking->filter;
+	const uint64_t *known = f->query == NULL ? f->live.known : NULL;
+	const char *first = t->columns[0].hits.dense.docs;
+	const char *last = t->columns[t->n - 1].hits.dense.docs;
+	uint64_t *set = t->set;
+	uint32_t n = 0;
+
+	for (uint32_t i = 0; i < nwords; i++)
+		set[i] = dense_word(first, i) & dense_word(last, i);
+	for (uint32_t j = 1; j + 1 < t->n; j++)
+		for (uint32_t i = 0; i < nwords; i++)
+			set[i] &= dense_word(t->columns[j].hits.dense.docs, i);
+	for (uint32_t i = 0; known == NULL && i < nwords; i++)
+		set[i] = filter_word(f, i, set[i]);
+	for (uint32_t i = 0; i < nwords; i++) {
+		set[i] &= known != NULL ? known[i] : UINT64_MAX;
+		n += count_bits(set[i]);
+	}
+	return n;
+}
 
 static void visit_dense(struct table *t)
 {
 	struct ranking *r = t->ranking;
 	uint32_t nwords = t->shortest->hits.dense.nwords;
-	uint32_t room = t->shortest->hits.n;
+	uint32_t n = intersect_dense(t, nwords);
 
-	for (uint32_t i = 0; i < nwords; i++) {
-		uint64_t docs = dense_word(t->columns[0].hits.dense.docs, i);
-		uint32_t n;
-
-		for (uint32_t j = 1; j < t->n; j++)
-			docs &= dense_word(t->columns[j].hits.dense.docs, i);
-		if (docs == 0)
-			continue;
-		docs = filter_word(&r->filter, i, docs);
-		n = (uint32_t)__builtin_popcountll(docs);
-		if (n > room) {
-			part_fail(r->filter.live.columns.part);
-			return;
-		}
-		room -= n;
-		r->total += n;
-		if (r->top != NULL)
-			docs = r->top->max != 0 ? candidates(t, i, docs) : 0;
-		for (; docs != 0; docs &= docs - 1) {
-			uint32_t doc = 64 * i + (uint32_t)__builtin_ctzll(docs);
-
-			if (r->top != NULL)
-				rate(t, doc);
-			else
-				every_add(r->every, doc, keyed_group(t, doc));
-		}
+	if (n > t->shortest->hits.n) {
+		part_fail(r->filter.live.columns.part);
+		return;
 	}
+	r->total += n;
+	if (r->top != NULL && r->top->max == 0)
+		return;
+	for (uint32_t i = 0; i < nwords; i++) {
+		if (t->set[i] == 0)
+			continue;
+		if (r->top == NULL) {
+			take_word(t, i, t->set[i]);
+			continue;
+		}
+		for (uint64_t docs = candidates(t, i, t->set[i]); docs != 0;
+		     docs &= docs - 1)
+			rate(t, 64 * i + (uint32_t)__builtin_ctzll(docs));
+	}
+}
+
+/* Leaves in t->kept the postings of the shortest list whose documents all
+ * bitmaps have. There are no branches to mispredict. */
+static uint32_t probe_bitmaps(struct table *t, const uint32_t *list, uint32_t n)
+{
+	for (const struct column *c = t->columns; c < t->columns + t->n; c++) {
+		const char *docs = c->hits.dense.docs;
+		uint32_t kept = 0;
+
+		if (c->hits.list != NULL)
+			continue;
+		for (uint32_t i = 0; i < n; i++) {
+			t->kept[kept] = list[i];
+			kept += (unsigned char)docs[list[i] >> 19] >>
+					(list[i] >> 16 & 7) &
+				1;
+		}
+		list = t->kept;
+		n = kept;
+	}
+	t->shortest->hits = (struct hits){.n = n, .list = list};
+	return n;
+}
+
+static bool lists_have(struct table *t, uint32_t doc)
+{
+	for (struct column *c = t->columns; c < t->columns + t->n; c++)
+		if (c != t->shortest && c->hits.list != NULL &&
+		    !column_has(c, doc))
+			return false;
+	return true;
 }
 
 static void visit_list(struct table *t)
 {
 	struct ranking *r = t->ranking;
-	const struct hits h = t->shortest->hits;
-	struct column *others[COLUMNS_MAX];
-	uint32_t n = 0;
+	const struct hits all = t->shortest->hits;
 
-	for (struct column *c = t->columns; c < t->columns + t->n; c++)
-		if (c != t->shortest)
-			others[n++] = c;
-	for (uint32_t i = 0; i < h.n; i++) {
-		uint32_t doc = h.list[i] >> 16, j = 0;
+	for (uint32_t from = 0; from < all.n; from += SPARSE_MAX) {
+		uint32_t n = probe_bitmaps(t, all.list + from,
+					   MIN(all.n - from, SPARSE_MAX));
 
-		while (j < n && column_has(others[j], doc))
-			j++;
-		if (j < n || !filter_has(&r->filter, doc))
-			continue;
-		r->total++;
-		t->shortest->at = i;
-		if (r->top == NULL)
-			every_add(r->every, doc, keyed_group(t, doc));
-		else if (r->top->max != 0 && is_candidate(t, doc))
-			rate(t, doc);
+		for (uint32_t i = 0; i < n; i++) {
+			uint32_t doc = t->shortest->hits.list[i] >> 16;
+
+			if (!lists_have(t, doc) || !filter_has(&r->filter, doc))
+				continue;
+			r->total++;
+			t->shortest->at = i;
+			if (r->top == NULL)
+				take_one(t, doc);
+			else if (r->top->max != 0 && is_candidate(t, doc))
+				rate(t, doc);
+		}
 	}
 }
 
