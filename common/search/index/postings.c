@@ -167,7 +167,7 @@ uint32_t dense_higher(const struct dense *d, uint32_t doc)
 uint32_t postings_list(struct postings *p, uint32_t *to)
 {
 	struct hits h = postings_hits(p, to);
-	uint32_t n = 0;
+	uint32_t n = 0, higher = 0;
 
 	if (h.list != NULL)
 		return h.n;
@@ -176,7 +176,8 @@ uint32_t postings_list(struct postings *p, uint32_t *to)
 		     docs != 0 && n < h.n; docs &= docs - 1) {
 			uint32_t doc = 64 * i + (uint32_t)__builtin_ctzll(docs);
 
-			to[n++] = doc << 16 | dense_frequency(&h.dense, doc);
+			to[n++] = doc << 16 |
+				  dense_frequency_from(&h.dense, doc, &higher);
 		}
 	}
 	return n;
@@ -251,7 +252,7 @@ static bool seek_dense(struct positions *w, uint32_t doc)
 		w->before +=
 			(higher_at(d, w->higher) & 0xffff) - DENSE_FREQUENCY;
 	w->first = w->before + occurrences_in(d, w->at, (1ull << doc % 64) - 1);
-	w->n = dense_frequency(d, doc);
+	w->n = dense_frequency_from(d, doc, &(uint32_t){w->higher});
 	return true;
 }
 

@@ -46,14 +46,34 @@ static inline uint64_t dense_word(const char *bitmap, uint32_t i)
 
 uint32_t dense_higher(const struct dense *d, uint32_t doc);
 
-/* Of a document that has the term. */
+/* Of a document that has the term: its frequency, or DENSE_FREQUENCY for more.
+ */
+static inline uint32_t dense_at_least(const struct dense *d, uint32_t doc)
+{
+	return 1 + (uint32_t)(dense_word(d->low, doc / 64) >> doc % 64 & 1) +
+	       2 * (uint32_t)(dense_word(d->high, doc / 64) >> doc % 64 & 1);
+}
+
 static inline uint32_t dense_frequency(const struct dense *d, uint32_t doc)
 {
-	uint32_t n =
-		1 + (uint32_t)(dense_word(d->low, doc / 64) >> doc % 64 & 1) +
-		2 * (uint32_t)(dense_word(d->high, doc / 64) >> doc % 64 & 1);
+	uint32_t n = dense_at_least(d, doc);
 
 	return n < DENSE_FREQUENCY ? n : dense_higher(d, doc);
+}
+
+/* The same, faster, for documents in their order. *at is 0 at first. */
+static inline uint32_t dense_frequency_from(const struct dense *d, uint32_t doc,
+					    uint32_t *at)
+{
+	uint32_t n = dense_at_least(d, doc);
+
+	for (; n == DENSE_FREQUENCY && *at < d->nhigher; ++*at) {
+		uint32_t posting = get_le32(d->higher + 4ull * *at);
+
+		if (posting >> 16 >= doc)
+			return posting >> 16 == doc ? posting & 0xffff : n;
+	}
+	return n;
 }
 
 /* A cursor over the containers of a term. The fields describe the current one.

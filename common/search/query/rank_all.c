@@ -8,6 +8,7 @@
  */
 #include "search/query/rank.h"
 
+#include <math.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -23,9 +24,13 @@
 #define KEYED_COLUMNS 12u
 #define SEEN_BITS 10
 
+/* For a column with less than this share of the weight, the limits on length
+ * assume the highest possible score instead of looking at its frequency. */
+#define NEGLIGIBLE 0.02
+
 struct column {
 	struct hits hits;
-	uint32_t at; /* in a list: the current document, or the next after it */
+	uint32_t at; /* the current document, in a list or in dense.higher */
 	double weight;
 };
 
@@ -75,13 +80,14 @@ static inline bool column_has(struct column *c, uint32_t doc)
 }
 
 /* Of the document that it was last found to have. */
-static inline uint32_t column_frequency(const struct column *c, uint32_t doc)
+static inline uint32_t column_frequency(struct column *c, uint32_t doc)
 {
-	return c->hits.list == NULL ? dense_frequency(&c->hits.dense, doc)
-				    : c->hits.list[c->at] & 0xffff;
+	return c->hits.list == NULL
+		       ? dense_frequency_from(&c->hits.dense, doc, &c->at)
+		       : c->hits.list[c->at] & 0xffff;
 }
 
-static double score_of(const struct table *t, uint32_t doc)
+static inline double score_of(struct table *t, uint32_t doc)
 {
 	double norm = ranking_norm(t->ranking, doc), score = 0;
 
@@ -98,12 +104,18 @@ static double score_of(const struct table *t, uint32_t doc)
 static void learn_limits(struct table *t)
 {
 	const struct ranking *r = t->ranking;
+	double needed;
 
 	if (r->top->n < r->top->max || r->per_word == 0)
 		return;
+	needed = r->top->list[0].score;
+	for (uint32_t i = 0; i < t->n; i++)
+		if (t->columns[i].weight < NEGLIGIBLE * t->weight)
+			needed -= t->columns[i].weight;
 	for (unsigned i = 0; i < LEVELS; i++) {
 		double n = i + 1;
-		double norm = n * t->weight / r->top->list[0].score - n;
+		double norm =
+			needed > 0 ? n * t->weight / needed - n : HUGE_VAL;
 		double words =
 			(norm - BM25_K1 * (1 - BM25_B)) / r->per_word + 1;
 
@@ -124,14 +136,16 @@ static void rate(struct table *t, uint32_t doc)
 	learn_limits(t);
 }
 
-static inline bool is_candidate(const struct table *t, uint32_t doc)
+static inline bool is_candidate(struct table *t, uint32_t doc)
 {
 	uint32_t most = 1;
 
 	if (t->lengths[doc] <= t->longest[0])
 		return true;
 	for (uint32_t i = 0; i < t->n; i++) {
-		uint32_t n = column_frequency(&t->columns[i], doc);
+		uint32_t n = t->columns[i].weight < NEGLIGIBLE * t->weight
+				     ? 1
+				     : column_frequency(&t->columns[i], doc);
 
 		most = n > most ? n : most;
 	}
@@ -170,16 +184,15 @@ static inline uint64_t candidates(const struct table *t, uint32_t word,
 		uint64_t low = dense_word(t->columns[i].hits.dense.low, word);
 		uint64_t high = dense_word(t->columns[i].hits.dense.high, word);
 
+		if (t->columns[i].weight < NEGLIGIBLE * t->weight)
+			continue;
 		twice |= low;
 		thrice |= high;
 		more |= low & high;
 	}
-	more |= short_ones(lengths, t->longest[0]);
-	if ((docs & twice) != 0)
-		more |= twice & short_ones(lengths, t->longest[1]);
-	if ((docs & thrice) != 0)
-		more |= thrice & short_ones(lengths, t->longest[2]);
-	return docs & more;
+	return docs & (more | short_ones(lengths, t->longest[0]) |
+		       (twice & short_ones(lengths, t->longest[1])) |
+		       (thrice & short_ones(lengths, t->longest[2])));
 }
 
 /* ---- all hits ---- */
