@@ -18,8 +18,9 @@
  *		must apply
  *	6	the log may hold prefix tombstones (segment/prefix_tombstone.h),
  *		items and masterless changes may have vectors (txn/vector.h),
- *		large entries travel in pieces, and forwarded requests name
- *		their client (FORWARD_STREAM_SHIFT, FORWARD_HANG_UP)
+ *		large entries travel in pieces, forwarded requests name their
+ *		client (FORWARD_STREAM_SHIFT, FORWARD_HANG_UP), and masterless
+ *		nodes exchange their coverage (QUORUM_PROTOCOL_COVERAGE)
  */
 #ifndef BASE_FRAME_H
 #define BASE_FRAME_H

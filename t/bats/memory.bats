@@ -161,25 +161,18 @@ holds_less_than() {
 	[ "$(kv-get --count --prefix k)" -eq 10000 ]
 }
 
-@test "a search index that does not fit is dropped, and built again when it does" {
+@test "a search index may be larger than the memory limit" {
 	start_server --max-memory 24M --history 0
 	kv-set kept 'a needle'
 	[ "$(kv-search needle)" = kept ]
-	awk 'BEGIN { for (i = 0; i < 20000; i++) { printf "w%d\t", i
+	awk 'BEGIN { for (i = 0; i < 100000; i++) { printf "w%d\t", i
 		for (j = 0; j < 40; j++) printf "w%dx%d ", i, j; print "" } }' |
 		kv-set --bulk --chunk 1000
-	run -74 kv-search needle
-	assert_output --partial 'the index does not fit in --max-memory'
-	is search_suspended 1
-	eventually is memory_search_bytes 0
-	kv-set other key
-	kv-del --prefix w
-	# Compaction leaves the newest segment alone.
-	searches() {
-		head -c 500000 /dev/zero | tr '\0' '\377' | kv-set filler -
-		[ "$(kv-search needle)" = kept ]
-	}
-	eventually searches
+	[ "$(kv-search needle)" = kept ]
+	[ "$(kv-search w99999x39)" = w99999 ]
+	[ "$(kv-search --count 'w1234*')" -eq 11 ]
+	is search_suspended 0
+	[ "$(cli info | tr -d '\r' | sed -n 's/^memory_search_bytes://p')" -le $((4 << 20)) ]
 }
 
 @test "a transaction of many edits takes memory for its result only" {

@@ -9,6 +9,7 @@ from .servers import CHUNK, KV_MODES, wait_until
 
 ALL_MODES = (*KV_MODES, "valkey", "kvrocks")
 SHARDED = ("masterless", "ceph")
+SEARCHED = ("solo", "primary", "masterless")
 GLOB = "session:*-abcd-*"  # about three keys in 65,536
 JOBS = 500
 EXPIRY_SECONDS = 10
@@ -120,11 +121,29 @@ def work_queue(s, n):
     return f"{JOBS} jobs after {n // 100} failed ones"
 
 
+def search(*arguments):
+    """Every session record has the word "member"."""
+    def command(s, n):
+        found = run(s.client("kv-search", "-n", "10", *arguments))
+        expect("results", len(found.splitlines()), 10)
+    return command
+
+
+def search_many(s, n):
+    """Over 1% of the records have a word that begins with these digits."""
+    found = run(s.client("kv-search", "-n", n // 100, "12*"))
+    expect("results", len(found.splitlines()), n // 100)
+    return f"{n // 100} results"
+
+
 def restart(s, n):
     """Of a cluster, one node that the bystanders do not use."""
     node = next((x for x in s.nodes if x.port != s.port), s.nodes[0])
+    began = time.time()
     node.stop()
+    stopped = time.time() - began
     s.start([node])
+    return f"stopped in {stopped:.2f} s"
 
 
 def delete_prefix(s, n):
@@ -168,6 +187,12 @@ COMMANDS = [
             prepare_expiry),
     Command("expiry-rate", expiry_rate, ("masterless",)),
     Command("queue", work_queue, ("solo", "primary"), prepare_queue),
+    Command("search-first", search("member"), SEARCHED),
+    Command("search", search("member", "active"), SEARCHED),
+    Command("search-prefix", search("a*"), SEARCHED),
+    Command("search-fuzzy", search("--fuzzy", "membre"), SEARCHED),
+    Command("search-similar", search("--similar", "active member"), SEARCHED),
+    Command("search-many", search_many, SEARCHED),
     Command("restart", restart, ALL_MODES, stops_a_node=True),
     Command("prefix-delete", delete_prefix, memory_bar=True),
     Command("flushall", flush_all, ALL_MODES, may_refuse=SHARDED,
