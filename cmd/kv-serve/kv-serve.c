@@ -75,8 +75,8 @@
 	"key\n"                                                                \
 	"                           prefix; may be repeated (all)\n"           \
 	"      --stem LANGUAGE      match words by their stems\n"              \
-	"      --dims N             similarity vector dimensions, 16 to 1024 " \
-	"(64)\n"                                                               \
+	"      --dims N             approximate similarity: 16 to 1024 "       \
+	"dimensions\n"                                                         \
 	"      --vectors FILE       word embeddings: word2vec, GloVe or "      \
 	"fastText\n"                                                           \
 	"      --check              verify the store instead of serving it\n"  \

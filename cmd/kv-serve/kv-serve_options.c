@@ -387,7 +387,7 @@ static int take_search(struct serve_options *o, const char *what)
 	if (o->search.nprefixes == SEARCH_PREFIXES_MAX)
 		return err_set(KV_EUSAGE, "--search takes at most %u prefixes",
 			       SEARCH_PREFIXES_MAX);
-	o->search_given = true;
+	o->search_given = o->search.eager = true;
 	if (none)
 		o->server.search = NULL;
 	if (!whole)
@@ -449,6 +449,7 @@ static int take_number(struct serve_options *o, int letter, const char *text)
 		r = parse_number("--dims", text, SEARCH_DIMS_MIN,
 				 SEARCH_DIMS_MAX, &n);
 		o->search.dims = (unsigned)n;
+		o->search.eager = true;
 		break;
 	case OPT_DEBUG_SEED:
 		r = parse_number("--debug-seed", text, 0, INT64_MAX, &n);
@@ -543,10 +544,12 @@ int serve_option_take(struct serve_options *o, int letter, const char *arg)
 	case OPT_STEM:
 		o->search.stem = strcmp(arg, "none") != 0 ? arg : NULL;
 		o->search.keeps_stem = false;
+		o->search.eager = true;
 		return 0;
 	case OPT_VECTORS: /* it is read before the store is */
 		o->search.vectors = arg;
 		o->search.keeps_stem = false;
+		o->search.eager = true;
 		return 0;
 	case OPT_SYNC_THREAD:
 		return parse_sync_thread(arg, &o->server.sync_mode);

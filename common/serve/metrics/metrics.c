@@ -82,6 +82,8 @@ static size_t add_search(struct server_info *info, size_t at)
 	at = add_number(info, at, "search_left_out", stats.left_out);
 	at = add_number(info, at, "search_waiting_bytes", stats.waiting);
 	at = add_number(info, at, "search_suspended", stats.suspended);
+	at = add_number(info, at, "search_disk_bytes", stats.disk);
+	at = add_number(info, at, "search_parts", stats.parts);
 	return add_number(info, at, "search_memory_bytes", stats.memory);
 }
 

@@ -27,7 +27,7 @@ struct server_info {
 	uint64_t started_ms;
 	/* Where the lines of one reply are put together. */
 	struct info_line lines[SERVER_INFO_LINES_MAX];
-	char texts[40][SERVER_INFO_TEXT_MAX];
+	char texts[42][SERVER_INFO_TEXT_MAX];
 	char spread[512]; /* connections of each loop */
 };
 
