@@ -355,6 +355,14 @@ static size_t buffers_max(const struct server *server)
 	return MIN(MAX(SERVER_MAX_BUFFERS, 2 * o->max_line), share + share / 2);
 }
 
+static uint64_t indexed_bytes(void *engine)
+{
+	struct search_stats stats;
+
+	search_stats(engine, &stats);
+	return stats.read;
+}
+
 static int open_team(struct server *server)
 {
 	const struct server_options *o = &server->options;
@@ -373,6 +381,9 @@ static int open_team(struct server *server)
 	server->hub->memory = &server->memory;
 	r = committer_new(&server->committer, server->hub, server->store,
 			  o->sync_mode, &events);
+	if (r == 0 && server->store_options.secondary != NULL)
+		r = committer_serve_searches(server->committer, indexed_bytes,
+					     server->store_options.secondary);
 	if (r == 0)
 		r = open_coordinator(server);
 	if (r != 0)

@@ -5,9 +5,10 @@
  * request without one never pauses for the reasons below; it blocks.
  *
  * A paused run has changed nothing, and its reply has `paused` set. The request
- * waits for values to be read from disk (`fetch`), or only for the next
- * iteration of the event loop. Most operations then start over. A long read
- * saves its position with txn_suspend(), and continues in a snapshot.
+ * waits for values to be read from disk (`fetch`), for a search (`search`), or
+ * only for the next iteration of the event loop. Most operations then start
+ * over. A long read saves its position with txn_suspend(), and continues in a
+ * snapshot.
  *
  * Threads: inside the coordinator's.
  */
@@ -27,6 +28,7 @@
 
 struct fetch;
 struct fetcher;
+struct search_job;
 
 struct progress {
 	struct fetcher *fetcher; /* see store/fetch.h; NULL: block instead */
@@ -40,9 +42,10 @@ struct progress {
 	bool catches_up;  /* it waits until expired keys have been removed */
 	unsigned fetches; /* runs in a row that waited for the disk */
 	struct fetch *fetch;
-	uint64_t snapshot; /* that it reads; 0: none */
-	uint64_t done;	   /* keys so far, for interim replies */
-	void *state;	   /* the operation's; see txn_suspend() */
+	struct search_job *search; /* see store/search_job.h */
+	uint64_t snapshot;	   /* that it reads; 0: none */
+	uint64_t done; /* keys or bytes so far, for interim replies */
+	void *state;   /* the operation's; see txn_suspend() */
 	void (*release)(void *state);
 	size_t held; /* bytes that the state holds */
 };

@@ -256,6 +256,7 @@ struct traits {
 	bool looks_up;	 /* of the functions below it uses txn_get() only */
 	bool local;	 /* it asks a node about itself */
 	bool repeats;	 /* it may be asked for again, as what only reads may */
+	bool queues_search; /* one of its several operations is a search */
 	bool tells_nothing, writes_all; /* see struct txn; not of commands */
 };
 

@@ -348,6 +348,7 @@ struct pending {
 	struct progress progress;
 	size_t held; /* by its progress, as counted in task.size */
 	bool paused_again;
+	bool caught_up; /* it was PENDING_BEHIND, and is answered here */
 	bool queued;	/* after an earlier request of its stream */
 	bool final;	/* it is not for this node to find another leader */
 	uint64_t term;	/* in which it paused */
@@ -461,6 +462,7 @@ static void put_back(struct pending *w)
 
 	delist(r, w);
 	w->state = PENDING_WAITS;
+	w->caught_up = false;
 	while (before != NULL && before->id > w->id)
 		before = TAILQ_PREV(before, pending_list, next);
 	if (before != NULL)
@@ -499,8 +501,9 @@ static void on_executed(void *arg, const struct request *req,
 static void execute_pending(struct primary *p, enum origin from,
 			    struct pending *w)
 {
-	bool pauses = w->may_pause &&
-		      (w->state == PENDING_SENT || w->state >= PENDING_PAUSED);
+	bool pauses =
+		w->may_pause && (w->state == PENDING_SENT ||
+				 w->state >= PENDING_PAUSED || w->caught_up);
 
 	w->task.req->progress = pauses ? &w->progress : NULL;
 	w->in_use = true;
@@ -612,6 +615,7 @@ void primary_catch_up(struct primary *p)
 		if (w->index > store_log_committed(p->store))
 			continue;
 		w->spreads = false; /* if it fails here, the leader may do it */
+		w->caught_up = true;
 		execute_pending(p, FROM_CATCH_UP, w);
 	}
 }
@@ -765,11 +769,13 @@ static void resume_one(struct primary *p, struct pending *w)
 
 	w->deadline_ms = p->now + p->options.patience_ms;
 	/* Without the link, the peer may have sent later requests elsewhere. */
-	if ((w->term != p->core.term && !w->task.req->stale_ok) ||
+	if ((w->term != p->core.term && !w->task.req->stale_ok &&
+	     !w->caught_up) ||
 	    (source->from_peer && request_presence(w->task.req) == CLIENT_GONE))
 		take_reply(w, &lost);
 	else
-		execute_pending(p, FROM_QUEUE, w);
+		execute_pending(p, w->caught_up ? FROM_CATCH_UP : FROM_QUEUE,
+				w);
 }
 
 /* The first request of the list that may run in this round. A reply can change

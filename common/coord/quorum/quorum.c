@@ -940,6 +940,7 @@ static const struct coord_ops coord_ops = {
 	.turn = turn,
 	.flushed = flushed,
 	.pauses = true, /* stale reads and searches, in the store */
+	.hang_up = quorum_hang_up,
 	.resume = quorum_resume_cold,
 	.free = coord_is_freed,
 };

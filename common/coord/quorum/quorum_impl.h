@@ -495,6 +495,7 @@ void quorum_submit_search(struct quorum *q, struct quorum_op *op,
 void quorum_check_searches(struct quorum *q);
 void quorum_run_search(struct quorum *q, struct quorum_op *op);
 void quorum_resume_searches(struct quorum *q);
+void quorum_hang_up(struct coord *c, uint64_t stream);
 /* The members have changed. */
 void quorum_restart_searches(struct quorum *q);
 

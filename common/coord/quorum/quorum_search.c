@@ -215,6 +215,20 @@ void quorum_resume_searches(struct quorum *q)
 	}
 }
 
+void quorum_hang_up(struct coord *c, uint64_t stream)
+{
+	struct quorum *q = (struct quorum *)c;
+	struct quorum_op *op, *after;
+
+	for (op = TAILQ_FIRST(&q->requests.ops[OP_SEARCHES]); op != NULL;
+	     op = after) {
+		after = TAILQ_NEXT(op, next);
+		if (stream_is_within(op->task.req->source.stream, stream))
+			quorum_fail(q, op, KV_ETIMEOUT,
+				    "the client has disconnected");
+	}
+}
+
 /* ---- the proof ---- */
 
 static bool includes_majority(const struct quorum *q,

@@ -104,9 +104,10 @@ struct resp_conn {
 	const struct command *last;
 	char *name, *lib_name, *lib_version; /* NULL: none */
 	/* MULTI */
-	bool multi, spoilt; /* a command could not be queued */
-	bool queue_writes;  /* one of them may change something */
-	bool executes;	    /* its EXEC was submitted, and has not begun */
+	bool multi, spoilt;  /* a command could not be queued */
+	bool queue_writes;   /* one of them may change something */
+	bool queue_searches; /* one of them is a search */
+	bool executes;	     /* its EXEC was submitted, and has not begun */
 	struct queued **queue;
 	size_t nqueued, queue_cap, queue_bytes;
 	/* WATCH */

@@ -9,6 +9,7 @@
 #include "coord/coord.h"
 #include "serve/loop/commit_delay.h"
 #include "serve/loop/hub.h"
+#include "serve/loop/searcher.h"
 #include "serve/loop/threads.h"
 #include "serve/os/gate.h"
 #include "serve/os/worker.h"
@@ -68,7 +69,7 @@ struct committer {
 	struct worker *tasker;
 	struct store_task *task; /* what the tasker does, or */
 	struct store_scrub *scrub;
-	bool search_waits; /* on some session, for a task */
+	struct searcher *searcher; /* NULL: searches are disabled */
 	bool ended;   /* the task has run, and its end waits for a long write */
 	bool put_off; /* a long write was under way at the last look */
 	uv_timer_t tick;
@@ -116,21 +117,16 @@ static void start_task(struct committer *c)
 		worker_start(c->tasker, c);
 }
 
-bool committer_search_waits(struct committer *c)
+/* True: searches wait for background work. */
+static bool start_searches(struct committer *c)
 {
-	if (c->held || c->winding_down || !store_search_lags(c->store))
-		return false;
-	c->search_waits = true;
-	start_task(c);
-	return true;
+	return c->searcher != NULL && !c->held && searcher_start(c->searcher);
 }
 
-/* They come back, and wait again if they must. */
-static void wake_searches(struct committer *c)
+void committer_start_searches(struct committer *c)
 {
-	if (c->search_waits)
-		threads_wake(c->home->threads);
-	c->search_waits = false;
+	if (start_searches(c))
+		start_task(c);
 }
 
 /* A store may also fail without a flush of its own: in the background, or for
@@ -172,7 +168,7 @@ static void on_task_done(void *arg, void *job)
 	/* One that failed is left alone until the next tick. */
 	if (r == 0)
 		start_task(c);
-	wake_searches(c);
+	(void)start_searches(c);
 	gate_leave(c->gate);
 	if (r != 0)
 		c->events.task_failed(c->events.arg);
@@ -227,6 +223,7 @@ static void end_flush(struct committer *c, struct hub *hub)
 	c->told = c->told || failed != 0;
 	c->syncing = false;
 	start_task(c);
+	(void)start_searches(c);
 	gate_leave(c->gate);
 	free_elsewhere(hub->loop, memory);
 	c->events.committed(c->events.arg, hub, failed);
@@ -443,7 +440,8 @@ static void on_tick(uv_timer_t *timer)
 		more = more || c->home->coord->backlog;
 	}
 	start_task(c);
-	wake_searches(c);
+	if (c->searcher != NULL)
+		searcher_tick(c->searcher);
 	if (c->store != NULL && !store_is_in_steps(c->store))
 		tell_damage(c);
 	if (c->store != NULL)
@@ -490,20 +488,35 @@ err:
 	return r;
 }
 
+int committer_serve_searches(struct committer *c,
+			     uint64_t (*indexed)(void *arg), void *arg)
+{
+	int r = searcher_new(&c->searcher, c->home, indexed, arg);
+
+	if (r == 0)
+		searcher_set_store(c->searcher, c->store);
+	return r;
+}
+
 void committer_hold(struct committer *c, bool on)
 {
+	if (on && c->searcher != NULL)
+		searcher_interrupt(c->searcher);
 	c->held = on || c->store == NULL;
 }
 
 bool committer_is_quiet(const struct committer *c)
 {
-	return !c->syncing && !has_task(c);
+	return !c->syncing && !has_task(c) &&
+	       (c->searcher == NULL || searcher_is_quiet(c->searcher));
 }
 
 void committer_set_store(struct committer *c, struct store *store)
 {
 	assert(committer_is_quiet(c));
 	c->store = store;
+	if (c->searcher != NULL)
+		searcher_set_store(c->searcher, store);
 	if (store != NULL)
 		c->appended = store_appended(store);
 	c->held = store == NULL;
@@ -513,6 +526,8 @@ void committer_wind_down(struct committer *c)
 {
 	gate_enter(c->gate);
 	c->winding_down = true;
+	if (c->searcher != NULL)
+		searcher_close(c->searcher);
 	gate_leave(c->gate);
 }
 
@@ -541,6 +556,8 @@ void committer_free(struct committer *c)
 	assert(committer_is_idle(c));
 	worker_free(c->syncer);
 	worker_free(c->tasker);
+	if (c->searcher != NULL)
+		searcher_free(c->searcher);
 	uv_close((uv_handle_t *)&c->tick, on_closed);
 	uv_close((uv_handle_t *)&c->awake, on_closed);
 }

@@ -67,10 +67,13 @@ void committer_note(struct committer *c, uint64_t who, unsigned requests);
  * stays with the client. */
 void committer_join(struct committer *c, uint64_t *group);
 
-/* Whether a search had better wait until background work has read more. That
- * begins at once then; all hubs are woken now and then, to ask again. Inside
- * the gate. */
-bool committer_search_waits(struct committer *c);
+/* From now on the store's searches run on other threads; see searcher_new(). */
+int committer_serve_searches(struct committer *c,
+			     uint64_t (*indexed)(void *arg), void *arg);
+
+/* After a request has paused: starts searches, or the indexing that they wait
+ * for. Inside the gate. */
+void committer_start_searches(struct committer *c);
 
 /* How long syncs took, without what they had to wait for. */
 const struct histogram *committer_syncs(const struct committer *c);
@@ -87,7 +90,7 @@ bool committer_is_quiet(const struct committer *c);
 /* Goes on with another store, or with none (NULL); it must be quiet. */
 void committer_set_store(struct committer *c, struct store *store);
 
-/* Starts no more background work. */
+/* Starts no more background work, and cancels searches. */
 void committer_wind_down(struct committer *c);
 
 /* Nothing waits and nothing is under way. To be asked on its own loop. */

@@ -6,7 +6,9 @@
 
 #include "base/clock.h"
 #include "coord/coord.h"
+#include "serve/loop/committer.h"
 #include "serve/loop/threads.h"
+#include "txn/txn.h"
 
 #include <poll.h>
 #include <stdlib.h>
@@ -81,7 +83,8 @@ void paused_resume(struct hub *hub)
 
 		if (s->pipeline.stall != STALL_PAUSE || !progress_is_ready(p))
 			continue;
-		if (s->pipeline.parked != NULL && paused_client_is_gone(s))
+		if ((s->pipeline.parked != NULL || p->search != NULL) &&
+		    paused_client_is_gone(s))
 			session_doom(s);
 		else
 			s->pipeline.stall = STALL_NONE;
@@ -89,6 +92,7 @@ void paused_resume(struct hub *hub)
 	hub->coord->due = false;
 	coord_resume(hub->coord);
 	start_fetches(hub);
+	committer_start_searches(hub->committer);
 	hub_leave(hub);
 }
 
@@ -116,9 +120,11 @@ void paused_stall(struct session *s, const struct feed *feed)
 bool paused_park(struct session *s, struct feed *feed)
 {
 	struct pipeline *p = &s->pipeline;
+	bool searches =
+		p->progress.search != NULL && request_may_rerun(&feed->request);
 	struct parked *parked;
 
-	if (p->stall != STALL_PAUSE || p->progress.state == NULL)
+	if (p->stall != STALL_PAUSE || (p->progress.state == NULL && !searches))
 		return false;
 	parked = calloc(1, sizeof(*parked));
 	if (parked == NULL) {

@@ -26,7 +26,6 @@ enum stall {
 	STALL_QUEUE, /* holds UNORDERED_MAX replies */
 	STALL_ROOM,  /* for its reply */
 	STALL_STORE, /* is busy */
-	STALL_INDEX, /* of a search lags; looked at whenever it is pumped */
 	STALL_PAUSE, /* the store has paused it: see paused.h */
 };
 
@@ -44,6 +43,7 @@ struct pipeline {
 	uint64_t put_off_ns; /* since when the next request waits: slow log */
 	bool pumping;	     /* handling input: the end of it sends */
 	bool had_large;	     /* it has sent a large request to a node */
+	bool had_search;     /* a node may still owe the reply to one */
 	enum stall stall;
 	const struct reply_slot *yielded; /* with STALL_TASK: its slot */
 };

@@ -629,6 +629,8 @@ static bool handle_large(struct session *s)
 		s->pipeline.large = l;
 		return false;
 	}
+	if (s->pipeline.progress.paused) /* it was refused this time */
+		paused_forget(s);
 	large_end(l);
 	return true;
 }

@@ -285,8 +285,6 @@ void session_pump(struct session *s)
 
 	if (session_is_closing(s))
 		return;
-	if (s->pipeline.stall == STALL_INDEX)
-		s->pipeline.stall = STALL_NONE;
 	full = handle_input(s, &input);
 	buf_consume(&s->transport.in, s->transport.in.len - input.len);
 	if (s->transport.in.len == 0)

@@ -6,7 +6,6 @@
 
 #include "coord/coord.h"
 #include "ops/ops.h"
-#include "serve/loop/committer.h"
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
@@ -18,14 +17,6 @@ static bool has_to_wait_for_store(const struct session *s,
 {
 	return hub_is_busy(s->hub) && !s->pipeline.protocol->framed &&
 	       !request_traits(req)->looks_up;
-}
-
-/* It also goes in front of a search that has much to read first. */
-static bool has_to_wait_for_index(const struct session *s,
-				  const struct request *req)
-{
-	return req->spreads && !s->pipeline.protocol->framed &&
-	       committer_search_waits(s->hub->committer);
 }
 
 /* Several count as any. */
@@ -78,14 +69,32 @@ static bool has_to_wait_for_large(struct session *s, const struct request *req,
 	       reply_queue_conflicts(&s->pipeline.queue, scope);
 }
 
+/* A Raft follower searches its own store, perhaps much later. It must not see
+ * the effect of requests that came after it, which go to the leader at once. */
+static bool has_to_wait_for_search(struct session *s, const struct request *req)
+{
+	static const struct reply_scope all = {
+		.key = UINT64_MAX, .tag = UINT64_MAX, .writes = true};
+	struct pipeline *p = &s->pipeline;
+
+	if (req->spreads) {
+		p->had_search = s->hub->node != NULL &&
+				!s->hub->coord->unordered &&
+				!p->protocol->framed;
+		return false;
+	}
+	if (p->had_search)
+		p->had_search = reply_queue_conflicts(&p->queue, &all);
+	return p->had_search;
+}
+
 bool session_puts_off(struct session *s, const struct request *req,
 		      struct reply_scope *scope)
 {
 	if (has_to_wait_for_store(s, req))
 		s->pipeline.stall = STALL_STORE;
-	else if (has_to_wait_for_index(s, req))
-		s->pipeline.stall = STALL_INDEX;
-	else if (has_to_wait_for_large(s, req, scope))
+	else if (has_to_wait_for_large(s, req, scope) ||
+		 has_to_wait_for_search(s, req))
 		s->pipeline.stall = STALL_REPLY;
 	else if (has_to_wait_for_others(s, req, scope))
 		s->pipeline.stall = s->pipeline.queue.count >= UNORDERED_MAX

@@ -70,6 +70,9 @@ static void look_ahead(struct store_txn *x, const struct request *req)
 		x->reply->expired = (uint32_t)(s->commit.appended - before);
 		x->txn.version = s->commit.version + 1;
 	}
+	if (p != NULL && req->op == OP_COMMAND &&
+	    req->call->traits.queues_search)
+		search_await_index(x);
 	if (p == NULL || request_may_rerun(req))
 		return;
 	if (!x->txn.paused)

@@ -133,7 +133,8 @@ void fetcher_release(struct fetcher *f)
 
 bool progress_is_ready(const struct progress *p)
 {
-	return p->fetch == NULL || !p->fetch->queued;
+	return (p->fetch == NULL || !p->fetch->queued) &&
+	       (p->search == NULL || search_job_is_ready(p->search));
 }
 
 void store_progress_end(struct store *s, struct progress *p)
@@ -145,5 +146,7 @@ void store_progress_end(struct store *s, struct progress *p)
 	if (snap != NULL)
 		snapshot_end(s, snap);
 	fetch_drop(p);
+	if (p->search != NULL)
+		search_job_drop(p);
 	progress_release(p);
 }

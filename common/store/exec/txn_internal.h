@@ -170,4 +170,11 @@ void txn_do_end_snapshot(struct txn *t, uint64_t id);
 int txn_do_search(struct txn *t, const struct search_query *query,
 		  struct search_result *result);
 
+/* For a transaction whose searches will run in place: pauses it while the index
+ * lags. */
+void search_await_index(struct store_txn *x);
+bool search_job_is_ready(const struct search_job *job);
+/* Cancels progress.search, which must not be NULL. */
+void search_job_drop(struct progress *p);
+
 #endif

@@ -41,6 +41,7 @@ void multi_discard(struct resp_conn *conn)
 	conn->queue = NULL;
 	conn->nqueued = conn->queue_cap = conn->queue_bytes = 0;
 	conn->multi = conn->spoilt = conn->queue_writes = false;
+	conn->queue_searches = false;
 }
 
 struct queued *queued_new(const struct call *c, size_t *size)
@@ -127,6 +128,8 @@ void multi_queue(struct call *c)
 	}
 	if (!(c->command->flags & (CMD_READ | CMD_LOCAL)))
 		conn->queue_writes = true;
+	if (c->command->flags & CMD_SPREADS)
+		conn->queue_searches = true;
 	resp_status(c->out, "QUEUED");
 }
 

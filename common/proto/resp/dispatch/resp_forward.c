@@ -65,6 +65,7 @@ void resp_classify(struct resp_request *request)
 	} else if (c->command->run == cmd_exec) {
 		traits->reads_only = !conn->queue_writes || conn->spoilt;
 		traits->local = !conn->multi || conn->spoilt;
+		traits->queues_search = conn->queue_searches && !traits->local;
 	} else {
 		traits->local = true; /* INFO and its like */
 	}
