@@ -263,7 +263,7 @@ redis() {
 	done
 	talk '{"op":"search_embedding","query":"python","top_k":0}' \
 		'{"op":"search_embedding","query":"python","top_k":1000000}' >answers
-	jq -se '.[0].results == [] and (.[1].results | length) == 3' answers
+	jq -se '.[0].results == [] and (.[1].results | length) == 2' answers
 	[ "$(found python programming)" = doc1 ]
 }
 

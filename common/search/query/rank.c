@@ -57,6 +57,15 @@ static int weigh_phrase(struct ranking *r, struct phrase *all, uint32_t node,
 	return 0;
 }
 
+double rank_per_word(const struct scope *s)
+{
+	if (s->query->rights != NULL)
+		return BM25_K1 * BM25_B / WORDS_USUAL;
+	return s->words != 0
+		       ? BM25_K1 * BM25_B * (double)s->docs / (double)s->words
+		       : 0;
+}
+
 /* How rare a word is would reveal the contents of keys that a user may not
  * read, so all words weigh the same for a user with limited rights. */
 static int weigh(struct ranking *r, struct phrase *all)
@@ -66,12 +75,9 @@ static int weigh(struct ranking *r, struct phrase *all)
 	int result = 0;
 
 	mark_scored(r->expr, r->expr->root, r->idf);
-	r->per_word = BM25_K1 * BM25_B / WORDS_USUAL;
+	r->per_word = rank_per_word(s);
 	if (s->query->rights != NULL)
 		return 0;
-	r->per_word = s->words != 0 ? BM25_K1 * BM25_B * (double)s->docs /
-					      (double)s->words
-				    : 0;
 	for (uint32_t i = 0; i < r->expr->nnodes && result == 0; i++)
 		if (r->idf[i] != 0)
 			result = weigh_phrase(r, all, i, &kept);

@@ -21,6 +21,9 @@ MUST_CHECK int rank_words(const struct scope *s, const struct expr *e,
 			  struct top *top, struct every *every,
 			  uint64_t *total);
 
+/* k1 * b / the average number of words in a document. */
+double rank_per_word(const struct scope *s);
+
 /* ---- between rank.c, rank_all.c and rank_tree.c ---- */
 
 struct ranking {
