@@ -200,7 +200,7 @@ static bool add_term(struct builder *b, const struct words *w, uint32_t *words)
 	if (word == NULL)
 		return false;
 	if (w->member_words == 0)
-		return add_token(b, word, ++*words);
+		return add_token(b, word, w->alias ? *words : ++*words);
 	return add_token(b, word, first) && add_token(b, word, *words);
 }
 
@@ -254,7 +254,7 @@ int builder_add(struct builder *b, const struct stored_item *item,
 			return 0;
 		text.len = 0;
 	}
-	for (words_begin(&w, text, b->stemmer); words_next(&w);)
+	for (words_begin_value(&w, text, b->stemmer); words_next(&w);)
 		if (!add_term(b, &w, &doc.words))
 			return cannot_index(b, item);
 	doc.scale = end_doc(b, first_token);

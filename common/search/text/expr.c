@@ -3,7 +3,7 @@
  *
  *	any	= all { "OR" all }
  *	all	= item { item }
- *	item	= [ "NOT" | "-" ] ( "(" any ")" | phrase )
+ *	item	= [ "NOT" | "-" ] ( "(" any ")" | phrase { "," phrase } )
  *
  * Each character is looked at a few times at most, whatever the text.
  *
@@ -111,7 +111,7 @@ static uint32_t add_phrase(struct parser *p, struct slice text, bool prefix)
 	struct words w;
 
 	for (words_begin(&w, text, p->e->stemmer); words_next(&w);)
-		if (!add_word(p, &w))
+		if (!w.alias && !add_word(p, &w))
 			return EXPR_NONE;
 	node.nwords = p->e->nwords - node.word;
 	p->open += p->fuzzy ? node.nwords : prefix;
@@ -127,29 +127,50 @@ static uint32_t add_phrase(struct parser *p, struct slice text, bool prefix)
 
 /* ---- characters ---- */
 
-static bool is_blank(char c)
+/* The end of the space at `at`; or NULL. */
+static const char *after_blank(const struct parser *p, const char *at)
 {
-	return c == ' ' || (c >= '\t' && c <= '\r');
+	int32_t c;
+
+	if (at == p->end)
+		return NULL;
+	at = letter_decode(at, p->end, false, &c);
+	return letter_is_space(c) ? at : NULL;
 }
 
 static void skip_blanks(struct parser *p)
 {
-	while (p->at < p->end && is_blank(*p->at))
-		p->at++;
+	for (const char *at; (at = after_blank(p, p->at)) != NULL;)
+		p->at = at;
 }
 
-static bool ends_chunk(char c)
+static bool ends_chunk(const struct parser *p, const char *at)
 {
-	return is_blank(c) || c == '"' || c == '(' || c == ')';
+	return at == p->end || *at == '"' || *at == '(' || *at == ')' ||
+	       after_blank(p, at) != NULL;
 }
 
-static const char *chunk_end(const struct parser *p)
+static bool is_digit(char c)
 {
-	const char *at = p->at;
+	return c >= '0' && c <= '9';
+}
 
-	while (at < p->end && !ends_chunk(*at))
-		at++;
-	return at;
+/* Reads up to the end of the chunk, or past a comma that is not in a number. */
+static struct slice read_piece(struct parser *p)
+{
+	const char *from = p->at;
+
+	while (!ends_chunk(p, p->at)) {
+		const char *at = p->at;
+		int32_t c;
+
+		p->at = letter_decode(at, p->end, false, &c);
+		if (letter_is_comma(c) &&
+		    !(c == ',' && at > from && is_digit(at[-1]) &&
+		      p->at < p->end && is_digit(*p->at)))
+			return slice_of(from, (size_t)(at - from));
+	}
+	return slice_of(from, (size_t)(p->at - from));
 }
 
 /* Looks no further than the operator is long: what is here may be followed by a
@@ -161,7 +182,7 @@ static bool is_operator(const struct parser *p, struct slice operator)
 	return !p->plain &&
 	       slice_has_prefix(
 		       slice_of(p->at, (size_t)(p->end - p->at)), operator) &&
-	       (end == p->end || ends_chunk(*end));
+	       ends_chunk(p, end);
 }
 
 static bool accept(struct parser *p, const char *operator)
@@ -183,7 +204,8 @@ static bool accept_dashes(struct parser *p)
 
 	while (p->at < p->end && *p->at == '-')
 		p->at++;
-	return p->at - from == 1 && p->at < p->end && !is_blank(*p->at);
+	return p->at - from == 1 && p->at < p->end &&
+	       after_blank(p, p->at) == NULL;
 }
 
 static uint32_t parse_quoted(struct parser *p)
@@ -198,15 +220,6 @@ static uint32_t parse_quoted(struct parser *p)
 	prefix = (to > from && to[-1] == '*') ||
 		 (p->at < p->end && *p->at == '*');
 	return add_phrase(p, slice_of(from, (size_t)(to - from)), prefix);
-}
-
-static uint32_t parse_chunk(struct parser *p)
-{
-	const char *from = p->at, *to = chunk_end(p);
-
-	p->at = to;
-	return add_phrase(p, slice_of(from, (size_t)(to - from)),
-			  to > from && to[-1] == '*');
 }
 
 /* ---- the tree ---- */
@@ -242,6 +255,19 @@ static uint32_t join(struct parser *p, const struct list *list,
 	if (list->n == 1 && !p->e->nodes[list->first].excluded)
 		return list->first;
 	return add_node(p, &node);
+}
+
+static uint32_t parse_chunk(struct parser *p)
+{
+	struct list list = {0};
+
+	do {
+		struct slice text = read_piece(p);
+		bool prefix = text.len != 0 && text.data[text.len - 1] == '*';
+
+		append(p, &list, add_phrase(p, text, prefix));
+	} while (p->result == 0 && !ends_chunk(p, p->at));
+	return join(p, &list, p->any ? EXPR_ANY : EXPR_ALL);
 }
 
 static uint32_t parse_any(struct parser *p, unsigned depth);
@@ -334,17 +360,29 @@ static bool has_word(const struct expr *e, const struct words *w)
 	return false;
 }
 
+static void add_shown(struct parser *p, const struct words *w)
+{
+	struct expr_node node = {
+		.kind = EXPR_PHRASE,
+		.child = EXPR_NONE,
+		.next = EXPR_NONE,
+		.word = p->e->nwords,
+		.nwords = 1,
+	};
+
+	if (add_word(p, w))
+		(void)add_node(p, &node);
+}
+
 int expr_words(struct expr *e, struct slice text, struct stemmer *stemmer)
 {
 	struct parser p = {.e = e};
 	struct words w;
 
 	*e = (struct expr){.root = EXPR_NONE, .stemmer = stemmer};
-	for (words_begin(&w, text, stemmer);
+	for (words_begin_excerpt(&w, text, json_scan_valid(text), stemmer);
 	     e->nwords < SHOWN_MAX && p.result == 0 && words_next(&w);)
 		if (!has_word(e, &w))
-			(void)add_phrase(
-				&p, slice_of(w.from, (size_t)(w.at - w.from)),
-				false);
+			add_shown(&p, &w);
 	return p.result;
 }

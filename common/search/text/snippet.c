@@ -10,9 +10,13 @@
 
 #include "search/text/typo.h"
 
+#include <utf8proc.h>
+
 #define WINDOW 20u
 #define IN_FRONT 4u
 #define SNIPPET_BYTES 400u
+/* Less punctuation than this at either end of the text is shown. */
+#define EDGE_BYTES 16
 
 /* No more of a long text is looked through. */
 #define TEXT_MAX (64u << 10)
@@ -50,6 +54,19 @@ static uint64_t matching(const struct expr *e, const struct words *w,
 	return set;
 }
 
+/* Reads a word with its aliases, and finds what any of them matches. */
+static bool next_match(struct words *w, const struct expr *e, bool fuzzy,
+		       uint64_t *set)
+{
+	*set = 0;
+	while (words_next(w)) {
+		*set |= matching(e, w, fuzzy);
+		if (w->aliases == 0)
+			return true;
+	}
+	return false;
+}
+
 /* The last words that were read. */
 struct window {
 	const char *from[WINDOW + IN_FRONT];
@@ -74,7 +91,8 @@ static int look(const struct window *win, uint32_t n, const char **from)
 	return __builtin_popcountll(all);
 }
 
-static const char *choose(struct slice text, const struct expr *e, bool fuzzy)
+static const char *choose(struct slice text, bool escaped, const struct expr *e,
+			  bool fuzzy)
 {
 	struct window win = {0};
 	const char *best = text.data, *from = NULL;
@@ -82,11 +100,13 @@ static const char *choose(struct slice text, const struct expr *e, bool fuzzy)
 	uint32_t n = 0;
 	int most = 0;
 
-	for (words_begin(&w, text, e->stemmer); words_next(&w); n++) {
-		uint64_t set = matching(e, &w, fuzzy);
+	words_begin_excerpt(&w, text, escaped, e->stemmer);
+	for (uint64_t set; next_match(&w, e, fuzzy, &set); n++) {
 		int found;
 
-		win.from[n % (WINDOW + IN_FRONT)] = w.from;
+		win.from[n % (WINDOW + IN_FRONT)] =
+			n == 0 && w.from - text.data < EDGE_BYTES ? text.data
+								  : w.from;
 		win.sets[n % (WINDOW + IN_FRONT)] = set;
 		if (set == 0)
 			continue;
@@ -99,62 +119,115 @@ static const char *choose(struct slice text, const struct expr *e, bool fuzzy)
 	return best;
 }
 
-static bool is_blank(char c)
+/* ---- writing the passage ---- */
+
+struct line {
+	struct buf *out;
+	size_t begun;	/* where in `out` */
+	const char *at; /* the text is written up to here */
+	bool escaped;
+	bool marked;
+};
+
+static bool is_blank(int32_t c)
 {
-	return (unsigned char)c <= ' ' || c == 0x7f;
+	return c <= ' ' || (c >= 0x7f && c <= 0x9f) ||
+	       (letter_is_space(c) && c != 0x200b);
 }
 
-static bool ends_blank(const struct buf *out, size_t begun)
+/* Embeddings, overrides and isolates would reorder what follows the passage. */
+static bool changes_direction(int32_t c)
 {
-	return out->len <= begun || out->data[out->len - 1] == ' ';
+	return (c >= 0x202a && c <= 0x202e) || (c >= 0x2066 && c <= 0x2069);
 }
 
-/* Control characters, line ends among them, become blanks; several blanks one.
- */
-static void append_line(struct buf *out, size_t begun, const char *from,
-			const char *to)
+static bool ends_blank(const struct line *l)
 {
-	for (; from < to; from++) {
-		if (!is_blank(*from))
-			buf_append_char(out, *from);
-		else if (!ends_blank(out, begun))
-			buf_append_char(out, ' ');
+	return l->out->len <= l->begun || l->out->data[l->out->len - 1] == ' ';
+}
+
+/* A run of spaces and control characters, line ends among them, becomes one
+ * space. */
+static void append_until(struct line *l, const char *to)
+{
+	while (l->at < to) {
+		utf8proc_uint8_t bytes[4];
+		int32_t c;
+
+		l->at = letter_decode(l->at, to, l->escaped, &c);
+		if (is_blank(c)) {
+			if (!ends_blank(l))
+				buf_append_char(l->out, ' ');
+		} else if (!changes_direction(c)) {
+			buf_append(l->out, bytes,
+				   (size_t)utf8proc_encode_char(c, bytes));
+		}
 	}
+}
+
+static void set_marked(struct line *l, const struct search_query *query,
+		       bool marked)
+{
+	if (l->marked != marked)
+		buf_append_slice(l->out, marked ? query->mark : query->unmark);
+	l->marked = marked;
+}
+
+/* Words without anything between them, as in Thai, count as one and share their
+ * marks. Returns whether words are left. */
+static bool append_words(struct line *l, struct words *w,
+			 const struct expr *expr,
+			 const struct search_query *query)
+{
+	/* Escapes have about three times the bytes of their characters. */
+	ptrdiff_t limit = l->escaped ? 3 * SNIPPET_BYTES : SNIPPET_BYTES;
+	const char *from = l->at;
+	size_t before = l->out->len;
+	uint32_t n = 0;
+
+	for (uint64_t set; next_match(w, expr, query->fuzzy, &set);) {
+		if (w->at - from >= limit ||
+		    (l->escaped && l->out->len - before >= SNIPPET_BYTES))
+			return true;
+		if (n == 0 || w->from > l->at) {
+			if (n++ == WINDOW + IN_FRONT)
+				return true;
+			set_marked(l, query, false);
+			append_until(l, w->from);
+		}
+		if (w->at > l->at)
+			set_marked(l, query, set != 0);
+		append_until(l, w->at);
+	}
+	return false;
 }
 
 void snippet(struct buf *out, struct slice text, const struct expr *expr,
 	     const struct search_query *query)
 {
-	const char *from, *at;
-	size_t begun = out->len;
+	struct line l = {.out = out,
+			 .begun = out->len,
+			 .escaped = json_scan_valid(text)};
+	const char *end;
 	struct words w;
+	bool more;
 
 	if (text.len > TEXT_MAX)
 		text.len = TEXT_MAX;
-	while (text.len != 0 && is_blank(*text.data))
+	end = text.data + text.len;
+	while (text.len != 0 && (unsigned char)*text.data <= ' ')
 		text = slice_of(text.data + 1, text.len - 1);
-	from = at = choose(text, expr, query->fuzzy);
-	if (from != text.data)
+	l.at = choose(text, l.escaped, expr, query->fuzzy);
+	if (l.at != text.data)
 		buf_append_str(out, "... ");
-	words_begin(&w, slice_of(from, text.len - (size_t)(from - text.data)),
-		    expr->stemmer);
-	for (uint32_t n = 0; n < WINDOW + IN_FRONT && words_next(&w) &&
-			     w.at - from < (ptrdiff_t)SNIPPET_BYTES;
-	     n++) {
-		bool marked = matching(expr, &w, query->fuzzy) != 0;
-
-		append_line(out, begun, at, w.from);
-		if (marked)
-			buf_append_slice(out, query->mark);
-		append_line(out, begun, w.from, w.at);
-		if (marked)
-			buf_append_slice(out, query->unmark);
-		at = w.at;
-	}
-	if (words_next(&w))
+	words_begin_excerpt(&w, slice_of(l.at, (size_t)(end - l.at)), l.escaped,
+			    expr->stemmer);
+	more = append_words(&l, &w, expr, query);
+	set_marked(&l, query, false);
+	if (more)
 		buf_append_str(out, " ...");
-	else if (w.end - at < 16)
-		append_line(out, begun, at, w.end);
-	if (out->len > begun && ends_blank(out, begun))
+	else if (end - l.at < EDGE_BYTES)
+		append_until(&l, end);
+	if (out->len > l.begun && ends_blank(&l))
 		out->len--;
 }

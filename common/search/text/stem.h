@@ -9,6 +9,8 @@
 
 #include "base/slice.h"
 
+#include <stdint.h>
+
 struct stemmer;
 
 /* For a language by its English name or its code in ISO 639; NULL for NULL.
@@ -18,5 +20,9 @@ void stemmer_free(struct stemmer *s); /* NULL is allowed */
 
 /* Of a word in lower case; until the next call. */
 struct slice stemmer_stem(struct stemmer *s, struct slice word);
+
+/* A number that changes when the language's stems may have. Errors as for
+ * stemmer_new(). */
+int stemmer_fingerprint(const char *language, uint64_t *out);
 
 #endif

@@ -1,9 +1,9 @@
 /*
  * words.c - see words.h.
  *
- * Nearly all text is ASCII, nearly everywhere: a table tells what each byte
- * becomes. libutf8proc, which is some ten times slower, is asked only about
- * words with other characters in them.
+ * Most text is ASCII, for which two tables suffice. A word that has other
+ * characters, or may have aliases, is read again through letters.h, which is
+ * some ten times slower.
  */
 #include "search/text/words.h"
 
@@ -12,8 +12,11 @@
 
 #include <utf8proc.h>
 
+/* Raise it with every change to the words of any text: indexes are rebuilt. */
+#define WORDS_VERSION 2
+
 /* What an ASCII character becomes in a word; 0: it is in none. */
-static const unsigned char folded[128] = {
+static const unsigned char folded[256] = {
 	['0'] = '0', ['1'] = '1', ['2'] = '2', ['3'] = '3', ['4'] = '4',
 	['5'] = '5', ['6'] = '6', ['7'] = '7', ['8'] = '8', ['9'] = '9',
 	['A'] = 'a', ['B'] = 'b', ['C'] = 'c', ['D'] = 'd', ['E'] = 'e',
@@ -29,19 +32,51 @@ static const unsigned char folded[128] = {
 	['y'] = 'y', ['z'] = 'z',
 };
 
-/* One character may become so many (U+FDFA has 18). */
-#define FOLDED_MAX 32
+enum byte_class {
+	TEXT = 1,      /* may begin a word */
+	ESCAPE = 2,    /* the backslash */
+	QUOTE = 4,     /* of JSON */
+	STRUCTURE = 8, /* of JSON, outside strings */
+	JOINS = 16,    /* may continue a word that began in ASCII */
+};
 
-enum role { OUTSIDE, LETTER, MARK, ALONE };
+__extension__ static const uint8_t classes[256] = {
+	['0' ... '9'] = TEXT,	 ['A' ... 'Z'] = TEXT,
+	['a' ... 'z'] = TEXT,	 [0x80 ... 0xff] = TEXT | JOINS,
+	['\\'] = ESCAPE | JOINS, ['"'] = QUOTE,
+	['{'] = STRUCTURE,	 ['}'] = STRUCTURE,
+	['['] = STRUCTURE,	 [']'] = STRUCTURE,
+	[':'] = STRUCTURE,	 [','] = STRUCTURE,
+	['\''] = JOINS,		 ['+'] = JOINS,
+	['#'] = JOINS,		 ['.'] = JOINS,
+};
+
+void words_begin_excerpt(struct words *w, struct slice text, bool escaped,
+			 struct stemmer *stemmer)
+{
+	w->from = w->at = w->next = text.data;
+	w->end = text.data + text.len;
+	w->word = slice_of(w->room, 0);
+	w->member_words = w->aliases = w->index = w->count = 0;
+	w->alias = false;
+	w->stops = escaped ? TEXT | ESCAPE : TEXT;
+	w->escaped = escaped;
+	w->stemmer = stemmer;
+}
 
 void words_begin(struct words *w, struct slice text, struct stemmer *stemmer)
 {
-	w->at = text.data;
-	w->end = text.data + text.len;
-	w->from = w->at;
-	w->word = slice_of(w->room, 0);
-	w->member_words = 0;
-	w->stemmer = stemmer;
+	words_begin_excerpt(w, text, false, stemmer);
+}
+
+void words_begin_value(struct words *w, struct slice value,
+		       struct stemmer *stemmer)
+{
+	words_begin_excerpt(w, value, json_scan_valid(value), stemmer);
+	if (!w->escaped)
+		return;
+	w->stops |= QUOTE | STRUCTURE;
+	w->depth = w->path.n = 0;
 }
 
 uint32_t word_hash(struct slice word)
@@ -59,209 +94,6 @@ uint32_t word_hash(struct slice word)
 	return (uint32_t)h;
 }
 
-/* Chinese and Japanese: what is written without spaces. */
-static bool stands_alone(utf8proc_int32_t c)
-{
-	return (c >= 0x3400 && c <= 0x9fff) || (c >= 0x3040 && c <= 0x30ff) ||
-	       (c >= 0x31f0 && c <= 0x31ff) || (c >= 0x3005 && c <= 0x3007) ||
-	       (c >= 0xf900 && c <= 0xfaff) || (c >= 0xff66 && c <= 0xff9f) ||
-	       (c >= 0x20000 && c <= 0x3ffff);
-}
-
-/* The character at `at`, how many bytes it has (at least one), and whether it
- * belongs into a word. */
-static enum role classify(const char *at, const char *end, utf8proc_int32_t *c,
-			  utf8proc_ssize_t *bytes)
-{
-	if (!((unsigned char)*at & 0x80)) {
-		*c = *at;
-		*bytes = 1;
-		return folded[(unsigned char)*at] != 0 ? LETTER : OUTSIDE;
-	}
-	*bytes = utf8proc_iterate((const utf8proc_uint8_t *)at, end - at, c);
-	if (*bytes <= 0) {
-		*bytes = 1;
-		return OUTSIDE;
-	}
-	switch (utf8proc_category(*c)) {
-	case UTF8PROC_CATEGORY_LU:
-	case UTF8PROC_CATEGORY_LL:
-	case UTF8PROC_CATEGORY_LT:
-	case UTF8PROC_CATEGORY_LM:
-	case UTF8PROC_CATEGORY_LO:
-	case UTF8PROC_CATEGORY_ND:
-	case UTF8PROC_CATEGORY_NL:
-	case UTF8PROC_CATEGORY_NO:
-		return stands_alone(*c) ? ALONE : LETTER;
-	case UTF8PROC_CATEGORY_MN:
-	case UTF8PROC_CATEGORY_MC:
-	case UTF8PROC_CATEGORY_ME:
-		return MARK;
-	default:
-		return OUTSIDE;
-	}
-}
-
-/* Latin letters that Unicode does not take for others with marks, but people
- * without them on their keyboard do; as in ICU's Latin-ASCII. Its sharp s is ss
- * in Unicode, too. */
-static struct slice plain_letter(utf8proc_int32_t c, utf8proc_uint8_t bytes[4])
-{
-	static const struct {
-		utf8proc_int32_t letter;
-		const char *plain;
-	} letters[] = {
-		{0x00e6, "ae"}, /* ae */
-		{0x00f0, "d"},	/* eth */
-		{0x00f8, "o"},	/* o with a stroke */
-		{0x00fe, "th"}, /* thorn */
-		{0x0111, "d"},	/* d with a stroke */
-		{0x0127, "h"},	/* h with a stroke */
-		{0x0131, "i"},	/* i without a dot */
-		{0x0138, "q"},	/* kra */
-		{0x0142, "l"},	/* l with a stroke */
-		{0x014b, "n"},	/* eng */
-		{0x0153, "oe"}, /* oe */
-		{0x0167, "t"},	/* t with a stroke */
-	};
-
-	for (size_t i = 0; i < sizeof(letters) / sizeof(*letters); i++)
-		if (letters[i].letter == c)
-			return slice_str(letters[i].plain);
-	return slice_of(bytes, (size_t)utf8proc_encode_char(c, bytes));
-}
-
-/* Appends what the character becomes; false: the word is full. */
-static bool fold(struct words *w, utf8proc_int32_t c, bool strip)
-{
-	utf8proc_int32_t to[FOLDED_MAX];
-	int boundary = 0, options;
-	utf8proc_ssize_t n = 1;
-
-	to[0] = c < 128 ? folded[c] : c;
-	options = UTF8PROC_COMPAT | UTF8PROC_DECOMPOSE | UTF8PROC_CASEFOLD |
-		  UTF8PROC_IGNORE | (strip ? UTF8PROC_STRIPMARK : 0);
-	if (c >= 128)
-		n = utf8proc_decompose_char(c, to, FOLDED_MAX,
-					    (utf8proc_option_t)options,
-					    &boundary);
-	if (n > 1 &&
-	    n <= FOLDED_MAX) /* Korean syllables, and marks that stay */
-		n = utf8proc_normalize_utf32(to, n, UTF8PROC_COMPOSE);
-	for (utf8proc_ssize_t i = 0; i < n && n <= FOLDED_MAX; i++) {
-		utf8proc_uint8_t bytes[4];
-		struct slice letter = plain_letter(to[i], bytes);
-
-		if (w->word.len + letter.len > WORD_MAX)
-			return false;
-		memcpy(w->room + w->word.len, letter.data, letter.len);
-		w->word.len += letter.len;
-	}
-	return true;
-}
-
-/* A word that is not all ASCII, or what seemed to be one; w->at is at its first
- * character. */
-static void read_any(struct words *w)
-{
-	bool room = true;
-
-	w->from = w->at;
-	w->word.len = 0;
-	while (w->at < w->end) {
-		utf8proc_ssize_t bytes;
-		utf8proc_int32_t c;
-		enum role role = classify(w->at, w->end, &c, &bytes);
-
-		if (role == OUTSIDE || (role == ALONE && w->at != w->from))
-			break;
-		w->at += bytes;
-		if (role != MARK && room)
-			room = fold(w, c, role != ALONE && w->stemmer == NULL);
-		if (role == ALONE)
-			break;
-	}
-}
-
-/* Stems hang on accents, which go only now. */
-static void take_stem(struct words *w)
-{
-	struct slice stem = stemmer_stem(w->stemmer, w->word);
-	struct words plain;
-
-	words_begin(&plain, stem, NULL);
-	if (!words_next(&plain))
-		return;
-	memcpy(w->room, plain.room, plain.word.len);
-	w->word.len = plain.word.len;
-}
-
-static bool found(struct words *w)
-{
-	if (w->word.len == 0)
-		return false;
-	if (w->stemmer != NULL)
-		take_stem(w);
-	w->hash = word_hash(w->word);
-	return true;
-}
-
-bool words_next(struct words *w)
-{
-	const char *at = w->at, *end = w->end;
-	size_t n;
-
-	for (;;) {
-		while (at < end && !((unsigned char)*at & 0x80) &&
-		       !folded[(unsigned char)*at])
-			at++;
-		if (at == end)
-			break;
-		w->from = at;
-		for (n = 0; at < end && !((unsigned char)*at & 0x80) &&
-			    folded[(unsigned char)*at];
-		     at++)
-			if (n < WORD_MAX)
-				w->room[n++] = (char)folded[(unsigned char)*at];
-		w->word.len = n;
-		w->at = at;
-		if (at < end && (unsigned char)*at & 0x80) {
-			w->at = w->from;
-			read_any(w);
-			/* A sign, or a mark without a letter. */
-			if (w->at == w->from) {
-				utf8proc_ssize_t bytes;
-				utf8proc_int32_t c;
-
-				(void)classify(w->at, end, &c, &bytes);
-				w->at += bytes;
-			}
-		}
-		if (found(w))
-			return true;
-		at = w->at;
-	}
-	w->at = end;
-	return false;
-}
-
-struct slice member_term(struct slice path, char room[WORD_MAX])
-{
-	size_t len = path.len < WORD_MAX ? path.len : WORD_MAX - 1;
-
-	room[0] = MEMBER_MARK;
-	memcpy(room + 1, path.data, len);
-	return slice_of(room, 1 + len);
-}
-
-int words_describe(const char *language, struct buf *out)
-{
-	buf_printf(out, "words 1, unicode %s, stems %s",
-		   utf8proc_unicode_version(),
-		   language != NULL ? language : "none");
-	return buf_failed(out) ? no_memory() : 0;
-}
-
 /* How many bytes in front are ASCII. */
 static size_t ascii_front(const char *at, size_t len)
 {
@@ -275,6 +107,339 @@ static size_t ascii_front(const char *at, size_t len)
 	while (n < len && !((unsigned char)at[n] & 0x80))
 		n++;
 	return n;
+}
+
+/* ---- stems ---- */
+
+static void remove_accents(struct words *w, struct slice text)
+{
+	int32_t letters[LETTERS_MAX];
+	struct letter_reader r;
+	uint32_t n = 0;
+
+	for (letters_begin(&r, text, false, 0); r.c >= 0; letters_next(&r))
+		letters_append(letters, &n, r.c);
+	w->word.len = letters_encode(letters, n, true, w->room, WORD_MAX);
+}
+
+/* Stemmers need the accents, so those are removed from the stem. */
+static void take_stem(struct words *w)
+{
+	struct slice stem = stemmer_stem(w->stemmer, w->word);
+
+	if (stem.len == 0)
+		stem = w->word;
+	if (stem.len > WORD_MAX ||
+	    ascii_front(stem.data, stem.len) != stem.len) {
+		remove_accents(w, stem);
+		return;
+	}
+	memmove(w->room, stem.data, stem.len);
+	w->word.len = stem.len;
+}
+
+static inline void finish(struct words *w)
+{
+	if (w->stemmer != NULL)
+		take_stem(w);
+	w->hash = word_hash(w->word);
+}
+
+/* ---- words of any script ---- */
+
+static void spell(struct words *w, struct word_span span)
+{
+	w->word.len =
+		letters_encode(w->letters + span.from, span.to - span.from,
+			       w->stemmer == NULL, w->room, WORD_MAX);
+	finish(w);
+}
+
+static void add_alias(struct words *w, uint32_t from, uint32_t to)
+{
+	if (from != to && w->aliases != WORD_ALIASES_MAX)
+		w->spans[w->aliases++] = (struct word_span){from, to};
+}
+
+/* A stem can make an alias equal to its word, which must not count twice. */
+static void spell_with_aliases(struct words *w, struct word_span word)
+{
+	uint32_t hash, kept = 0;
+
+	spell(w, word);
+	if (w->aliases == 0 || w->stemmer == NULL)
+		return;
+	hash = w->hash;
+	for (uint32_t i = 0; i < w->aliases; i++) {
+		spell(w, w->spans[i]);
+		if (w->hash != hash)
+			w->spans[kept++] = w->spans[i];
+	}
+	w->aliases = kept;
+	spell(w, word);
+}
+
+static void next_alias(struct words *w)
+{
+	spell(w, w->spans[0]);
+	w->alias = true;
+	memmove(w->spans, w->spans + 1, --w->aliases * sizeof(*w->spans));
+}
+
+static void take(struct words *w, struct letter_reader *r)
+{
+	if (r->role != LETTER_IGNORED)
+		letters_append(w->letters, &w->nletters, r->c);
+	w->at = r->to;
+	letters_next(r);
+}
+
+static struct letter_reader peek(const struct letter_reader *r)
+{
+	struct letter_reader ahead = *r;
+
+	letters_next(&ahead);
+	return ahead;
+}
+
+static void read_alone(struct words *w, struct letter_reader *r)
+{
+	bool flag = r->role == LETTER_FLAG;
+
+	take(w, r);
+	if (flag && r->role == LETTER_FLAG)
+		take(w, r);
+	while (r->role == LETTER_MARK || r->role == LETTER_IGNORED ||
+	       (r->role == LETTER_JAMO &&
+		w->letters[w->nletters - 1] >> 8 == 0x11))
+		take(w, r);
+}
+
+/* Letters up to the first that belongs to another word. */
+static void read_run(struct words *w, struct letter_reader *r)
+{
+	bool symbol = r->symbol;
+
+	do
+		take(w, r);
+	while (r->role == LETTER_MARK || r->role == LETTER_IGNORED ||
+	       (r->role == LETTER_PLAIN &&
+		(r->index != 0 || !(symbol || r->symbol))));
+}
+
+/* The end of C++ or C#. */
+static bool read_suffix(struct words *w, struct letter_reader *r)
+{
+	if (r->c == '+' && peek(r).c == '+')
+		take(w, r);
+	else if (r->c != '#' || peek(r).role == LETTER_PLAIN)
+		return false;
+	take(w, r);
+	return true;
+}
+
+static bool is_digit(int32_t c)
+{
+	return c >= '0' && c <= '9';
+}
+
+/* The v2 of v2.1. */
+static bool is_version(const struct words *w, const struct letter_reader *r)
+{
+	if (r->c != '.' || w->letters[0] != 'v' || w->nletters < 2)
+		return false;
+	for (uint32_t i = 1; i < w->nletters; i++)
+		if (!is_digit(w->letters[i]))
+			return false;
+	return is_digit(peek(r).c);
+}
+
+/* Returns where in w->letters the word begins. */
+static uint32_t read_plain(struct words *w, struct letter_reader *r)
+{
+	uint32_t part = 0, end;
+
+	read_run(w, r);
+	if (is_version(w, r)) {
+		add_alias(w, 0, w->nletters);
+		return 1;
+	}
+	while (r->role == LETTER_APOSTROPHE && peek(r).role == LETTER_PLAIN &&
+	       w->aliases < WORD_ALIASES_MAX - 1) {
+		add_alias(w, part, w->nletters);
+		part = w->nletters;
+		letters_next(r);
+		read_run(w, r);
+	}
+	end = w->nletters;
+	if (read_suffix(w, r) || part != 0)
+		add_alias(w, part, end);
+	return 0;
+}
+
+/* Reads the word at w->next; or skips one code point, and returns false. */
+static __attribute__((noinline)) bool read_any(struct words *w)
+{
+	struct letter_reader r;
+	uint32_t first = 0;
+
+	letters_begin(&r, slice_of(w->next, (size_t)(w->end - w->next)),
+		      w->escaped, w->index);
+	w->nletters = 0;
+	if (r.role == LETTER_PLAIN) {
+		w->from = r.from;
+		first = read_plain(w, &r);
+	} else if (r.role == LETTER_ALONE || r.role == LETTER_FLAG ||
+		   r.role == LETTER_JAMO) {
+		w->from = r.from;
+		read_alone(w, &r);
+	} else {
+		letters_next(&r);
+	}
+	w->next = r.from;
+	w->index = r.index;
+	if (w->nletters == 0)
+		return false;
+	spell_with_aliases(w, (struct word_span){first, w->nletters});
+	w->count++;
+	return true;
+}
+
+/* ---- ASCII words ---- */
+
+/* Whether the byte after an ASCII word, of class JOINS, needs read_any(). */
+static bool may_continue(const struct words *w, const char *at)
+{
+	if (*at == '.')
+		return w->room[0] == 'v' && is_digit(at[-1]);
+	if (*at == '+')
+		return w->end - at > 1 && classes[(unsigned char)at[1]] & JOINS;
+	if (*at == '\\')
+		return w->escaped && w->end - at > 1 && at[1] == 'u';
+	return true;
+}
+
+static inline bool read_ascii(struct words *w, const char *at)
+{
+	const char *from = at, *end = w->end;
+	const char *full = end - at > (ptrdiff_t)WORD_MAX ? at + WORD_MAX : end;
+	char *to = w->room;
+	unsigned char c;
+
+	for (; at < full && (c = folded[(unsigned char)*at]) != 0; at++)
+		*to++ = (char)c;
+	if (at == full)
+		while (at < end && folded[(unsigned char)*at] != 0)
+			at++;
+	if (at < end && classes[(unsigned char)*at] & JOINS &&
+	    may_continue(w, at))
+		return false;
+	w->from = from;
+	w->at = w->next = at;
+	w->word.len = (size_t)(to - w->room);
+	finish(w);
+	w->count++;
+	return true;
+}
+
+/* ---- the structure of JSON ---- */
+
+static void open_member(struct words *w)
+{
+	struct path_member *m = json_path_push(&w->path, w->string);
+
+	if (m == NULL)
+		return;
+	m->depth = w->depth;
+	m->start = w->count;
+}
+
+/* Whether a member ends here, and has words. */
+static bool close_member(struct words *w)
+{
+	const struct path_member *m;
+
+	if (w->path.n == 0)
+		return false;
+	m = &w->path.members[w->path.n - 1];
+	if (m->depth != w->depth)
+		return false;
+	w->member_words = w->count - m->start;
+	if (w->member_words != 0) {
+		w->word = json_path_term(&w->path, w->room);
+		w->hash = word_hash(w->word);
+	}
+	w->path.n--;
+	return w->member_words != 0;
+}
+
+/* Returns whether the byte yields a member's term. */
+static inline bool read_structure(struct words *w, const char *at)
+{
+	bool closed = false;
+
+	if (*at == '"') {
+		if (w->stops & STRUCTURE)
+			w->string.data = at + 1;
+		else
+			w->string.len = (size_t)(at - w->string.data);
+		w->stops ^= STRUCTURE;
+	} else if (*at == ':') {
+		open_member(w);
+	} else if (*at == '{' || *at == '[') {
+		w->depth++;
+	} else {
+		closed = close_member(w);
+		w->depth -= *at != ',';
+	}
+	return closed;
+}
+
+bool words_next(struct words *w)
+{
+	const char *at = w->next, *end = w->end;
+
+	if (w->aliases != 0) {
+		next_alias(w);
+		return true;
+	}
+	w->alias = false;
+	w->member_words = 0;
+	for (; at < end; at++) {
+		unsigned kind = classes[(unsigned char)*at] & w->stops;
+
+		if (kind == 0)
+			continue;
+		if (kind & (QUOTE | STRUCTURE)) {
+			if (!read_structure(w, at))
+				continue;
+			w->next = at + 1;
+			return true;
+		}
+		if (folded[(unsigned char)*at] != 0 && read_ascii(w, at))
+			return true;
+		w->next = at;
+		if (read_any(w))
+			return true;
+		at = w->next - 1;
+	}
+	w->next = end;
+	return false;
+}
+
+int words_describe(const char *language, struct buf *out)
+{
+	uint64_t stems = 0;
+	int r = language != NULL ? stemmer_fingerprint(language, &stems) : 0;
+
+	if (r != 0)
+		return r;
+	buf_printf(out, "words %d, utf8proc %s, unicode %s, stems %s %016llx",
+		   WORDS_VERSION, utf8proc_version(),
+		   utf8proc_unicode_version(),
+		   language != NULL ? language : "none",
+		   (unsigned long long)stems);
+	return buf_failed(out) ? no_memory() : 0;
 }
 
 bool text_is_utf8(struct slice text)
