@@ -11,6 +11,7 @@
  *		 scan is one consistent picture, however many writes go on.
  */
 #include "base/err.h"
+#include "base/memory_budget.h"
 #include "ops/ops.h"
 
 #include <inttypes.h>
@@ -45,12 +46,17 @@ static bool reserve(struct page *p)
 {
 	struct reply *reply = p->reply;
 	size_t cap = p->cap != 0 ? 2 * p->cap : ITEMS_MIN;
+	const struct memory_budget *budget = p->txn->writes.memory->budget;
 	struct item *items;
 
 	if (reply->nitems < p->cap)
 		return true;
-	items = txn_alloc(p->txn, cap * sizeof(*items));
-	/* Under a small memory limit the page just ends. */
+	/* Under a small memory limit the page just ends, with memory left for
+	 * its cursor. The earlier arrays are still in the arena. */
+	items = budget == NULL || 4 * cap * sizeof(*items) <=
+					  memory_request_max(budget)
+			? txn_alloc(p->txn, cap * sizeof(*items))
+			: NULL;
 	p->full = items == NULL && reply->nitems != 0;
 	if (items == NULL)
 		return p->full ? false : fail(p, txn_no_memory());

@@ -172,7 +172,7 @@ holds_less_than() {
 	[ "$(kv-search w99999x39)" = w99999 ]
 	[ "$(kv-search --count 'w1234*')" -eq 11 ]
 	is search_suspended 0
-	[ "$(cli info | tr -d '\r' | sed -n 's/^memory_search_bytes://p')" -le $((4 << 20)) ]
+	[ "$(server_info memory_search_bytes)" -le $((4 << 20)) ]
 }
 
 @test "a transaction of many edits takes memory for its result only" {

@@ -131,7 +131,7 @@ def search(*arguments):
 
 def search_many(s, n):
     """Over 1% of the records have a word that begins with these digits."""
-    found = run(s.client("kv-search", "-n", n // 100, "12*"))
+    found = run(s.client("kv-search", "-n", str(n // 100), "12*"))
     expect("results", len(found.splitlines()), n // 100)
     return f"{n // 100} results"
 
