@@ -15,17 +15,13 @@ int op_search(struct txn *t, const struct request *req, struct reply *reply)
 	r = txn_search(t, &query, &found);
 	if (r != 0)
 		return r;
-	for (size_t i = 0; i < found.nhits; i++) {
-		const struct search_text *text = found.hits[i].text;
-
-		total += found.hits[i].key.len;
-		if (text != NULL)
-			total += text->value.len + text->snippet.len;
-	}
+	for (size_t i = 0; i < found.nhits && found.encoded == NULL; i++)
+		total += search_hit_size(&found.hits[i]);
 	if (req->reply_max != 0 && total > req->reply_max)
 		return search_refuse_reply(req->reply_max);
 	reply->hits = found.hits;
 	reply->nhits = found.nhits;
+	reply->encoded_hits = found.encoded;
 	reply->count = found.total;
 	return 0;
 }

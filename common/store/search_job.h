@@ -9,6 +9,7 @@
  *	search_job_run(job);		any thread
  *	search_job_end(job);		owner: its request may run again
  *
+ * A job with a large result is handed out a second time, to encode the hits.
  * store_progress_end() cancels a search. After a rollback or a change of
  * leadership or of the store, it starts over.
  *

@@ -204,6 +204,7 @@ bool reply_clone(struct reply *to, const struct reply *from,
 		own(&c, &to->items[i].vector);
 	}
 	if (op_searches(to->op)) {
+		to->encoded_hits = NULL;
 		to->hits = copy(&c, to->hits, to->nhits, sizeof(*to->hits));
 		for (size_t i = 0; to->hits != NULL && i < to->nhits; i++)
 			own_hit(&c, &to->hits[i]);

@@ -37,7 +37,18 @@
 
 #include <stdint.h>
 
+struct buf;
 struct rights;
+struct search_hit;
+
+/* Writes a hit in the protocol of a reply, as a function of its arguments only.
+ * A search that runs on another thread calls it there, because a million hits
+ * would stall the event loop. */
+struct hit_encoder {
+	void (*write)(struct buf *out, const struct search_hit *hit, bool first,
+		      unsigned flags); /* NULL: there is none */
+	unsigned flags;
+};
 
 enum search_kind {
 	SEARCH_WORDS,	/* the words of the text; ranked by BM25 */
@@ -76,6 +87,7 @@ struct search_query {
 	/* The engine may give up with search_refuse_reply() once the keys,
 	 * values and snippets of the hits exceed this size. 0: no limit. */
 	size_t reply_max;
+	struct hit_encoder encoder;
 };
 
 #define SEARCH_TEXT_MAX (1u << 20)
@@ -120,6 +132,18 @@ struct search_result {
 	struct search_hit *hits; /* the best first */
 	size_t nhits;
 	uint64_t total; /* how many values match the words */
+	/* What the query's encoder wrote for all hits; NULL: it was not used.
+	 * Otherwise the hits are undamaged, and within reply_max. */
+	const struct buf *encoded;
 };
+
+/* The bytes that count against search_query.reply_max. */
+static inline size_t search_hit_size(const struct search_hit *hit)
+{
+	const struct search_text *text = hit->text;
+
+	return hit->key.len +
+	       (text != NULL ? text->value.len + text->snippet.len : 0);
+}
 
 #endif

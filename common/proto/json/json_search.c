@@ -12,6 +12,9 @@
 
 #define HITS 10u /* if the request does not say how many */
 
+static void write_hit(struct buf *out, const struct search_hit *hit, bool first,
+		      unsigned flags);
+
 /* ---- requests ---- */
 
 static int read_text(const struct json_fields *f, struct search_query *q)
@@ -80,6 +83,7 @@ int json_search_read(const struct json_fields *f, struct request *req)
 		return json_no_memory();
 	*q = (struct search_query){
 		.limit = HITS,
+		.encoder.write = write_hit,
 		.mark = slice_str(SEARCH_MARK),
 		.unmark = slice_str(SEARCH_UNMARK),
 	};
@@ -156,23 +160,30 @@ static void write_text(struct buf *out, const struct search_text *text)
 		LITERAL(out, ",\"damaged\":true");
 }
 
+static void write_hit(struct buf *out, const struct search_hit *hit, bool first,
+		      unsigned flags)
+{
+	(void)flags;
+	if (!first)
+		buf_append_char(out, ',');
+	buf_append_char(out, '{');
+	json_write_bytes(out, "key", hit->key);
+	buf_printf(out, ",\"score\":%.6g", hit->score);
+	if (hit->text != NULL)
+		write_text(out, hit->text);
+	buf_append_char(out, '}');
+}
+
 void json_hits_write(struct buf *out, const struct reply *reply)
 {
 	if (reply->op == OP_SEARCH_FULL_TEXT)
 		write_count(out, "total", reply->count);
 	LITERAL(out, ",\"results\":[");
-	for (size_t i = 0; i < reply->nhits; i++) {
-		const struct search_hit *hit = &reply->hits[i];
-
-		if (i != 0)
-			buf_append_char(out, ',');
-		buf_append_char(out, '{');
-		json_write_bytes(out, "key", hit->key);
-		buf_printf(out, ",\"score\":%.6g", hit->score);
-		if (hit->text != NULL)
-			write_text(out, hit->text);
-		buf_append_char(out, '}');
-	}
+	if (reply->encoded_hits != NULL)
+		buf_append_slice(out, buf_slice(reply->encoded_hits));
+	else
+		for (size_t i = 0; i < reply->nhits; i++)
+			write_hit(out, &reply->hits[i], i == 0, 0);
 	buf_append_char(out, ']');
 }
 

@@ -16,6 +16,10 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+/* Smaller results are encoded faster than they are handed to a thread. */
+#define ENCODE_BYTES_MIN ((size_t)32 << 10)
+#define HIT_OVERHEAD 64u
+
 enum job_state {
 	JOB_WAITS,  /* for the index or a slot */
 	JOB_CALLED, /* a slot is reserved for it */
@@ -31,7 +35,7 @@ struct search_job {
 	enum job_state state;
 	bool due;	/* its request may run, to report progress */
 	bool abandoned; /* by its request, while it runs */
-	bool cancelled;
+	_Atomic bool cancelled;
 
 	/* From JOB_BEGUN on. */
 	const struct secondary_ops *ops;
@@ -40,7 +44,9 @@ struct search_job {
 	struct search_query query;
 	uint64_t applied, rollbacks, term; /* of the store, at the view */
 
-	/* JOB_DONE */
+	/* After search_end(). */
+	bool encodes; /* the job runs a second time, for this: */
+	struct buf encoded;
 	struct search_result result;
 	int code;
 	char why[ERR_TEXT_MAX];
@@ -120,7 +126,9 @@ static void drop_search(struct search_job *job)
 	request_free(job->owned);
 	job->search = NULL;
 	job->owned = NULL;
-	job->cancelled = false;
+	buf_release(&job->encoded);
+	job->result = (struct search_result){0};
+	job->cancelled = job->encodes = false;
 }
 
 static void job_free(struct search_job *job)
@@ -137,9 +145,60 @@ static void cancel(struct search_job *job)
 	job->ops->search_cancel(job->search);
 }
 
+static bool is_worth_encoding(const struct search_job *job)
+{
+	const struct search_result *r = &job->result;
+	size_t bytes = 0;
+
+	for (size_t i = 0; i < r->nhits && bytes < ENCODE_BYTES_MIN; i++)
+		bytes += HIT_OVERHEAD + search_hit_size(&r->hits[i]);
+	return bytes >= ENCODE_BYTES_MIN && job->query.encoder.write != NULL;
+}
+
+/* Leaves results that may be refused to the operation. */
+static void encode(struct search_job *job)
+{
+	const struct search_query *q = &job->query;
+	struct search_result *r = &job->result;
+	size_t bytes = 0;
+
+	for (size_t i = 0; i < r->nhits; i++) {
+		const struct search_hit *hit = &r->hits[i];
+
+		bytes += search_hit_size(hit);
+		if (job->cancelled || buf_failed(&job->encoded) ||
+		    (q->reply_max != 0 && bytes > q->reply_max) ||
+		    (hit->text != NULL && hit->text->damaged)) {
+			buf_release(&job->encoded);
+			return;
+		}
+		q->encoder.write(&job->encoded, hit, i == 0, q->encoder.flags);
+	}
+	if (!buf_failed(&job->encoded))
+		r->encoded = &job->encoded;
+}
+
 void search_job_run(struct search_job *job)
 {
-	job->ops->search_run(job->search);
+	if (job->encodes)
+		encode(job);
+	else
+		job->ops->search_run(job->search);
+}
+
+static enum job_state after_run(struct search_job *job)
+{
+	if (job->cancelled)
+		return JOB_IDLE;
+	if (job->encodes)
+		return JOB_DONE;
+	job->code = job->ops->search_end(job->search, &job->result);
+	if (job->code == SECONDARY_AGAIN)
+		return JOB_IDLE;
+	if (job->code != 0)
+		snprintf(job->why, sizeof(job->why), "%s", err_text());
+	job->encodes = job->code == 0 && is_worth_encoding(job);
+	return job->encodes ? JOB_BEGUN : JOB_DONE;
 }
 
 void search_job_end(struct search_job *job)
@@ -148,14 +207,9 @@ void search_job_end(struct search_job *job)
 		job_free(job);
 		return;
 	}
-	job->code = job->cancelled
-			    ? SECONDARY_AGAIN
-			    : job->ops->search_end(job->search, &job->result);
-	if (job->code < 0)
-		snprintf(job->why, sizeof(job->why), "%s", err_text());
-	if (job->code == SECONDARY_AGAIN)
+	move(job, after_run(job));
+	if (job->state == JOB_IDLE)
 		drop_search(job);
-	move(job, job->code == SECONDARY_AGAIN ? JOB_IDLE : JOB_DONE);
 }
 
 bool search_job_is_ready(const struct search_job *job)
@@ -381,6 +435,8 @@ static int search_paused(struct store_txn *x, const struct search_query *query,
 	if (job->state == JOB_DONE) {
 		txn_depends(x, job->applied);
 		*result = job->result;
+		if (query->reply_max != job->query.reply_max)
+			result->encoded = NULL;
 		return job->code != 0 ? err_set(job->code, "%s", job->why) : 0;
 	}
 	if (may_begin(job))

@@ -84,24 +84,51 @@ static bool read_options(struct call *c, struct options *o)
 	return true;
 }
 
-static void reply_hit(struct call *c, const struct options *o,
-		      const struct search_hit *hit)
+/* Flags of the encoder. */
+enum { WITH_SCORE = 1, WITH_VALUE = 2, WITH_SNIPPET = 4 };
+
+static void write_hit(struct buf *out, const struct search_hit *hit, bool first,
+		      unsigned flags)
 {
-	const struct search_query *q = &o->query;
-	size_t n = 1u + o->scores + q->values + q->snippets;
 	char score[32];
 
-	if (n > 1)
-		resp_array(c->out, n);
-	resp_bulk(c->out, hit->key);
-	if (o->scores) {
+	(void)first;
+	if (flags != 0)
+		resp_array(out, 1 + (size_t)__builtin_popcount(flags));
+	resp_bulk(out, hit->key);
+	if (flags & WITH_SCORE) {
 		snprintf(score, sizeof(score), "%.6g", hit->score);
-		resp_bulk_str(c->out, score);
+		resp_bulk_str(out, score);
 	}
-	if (q->values)
-		resp_bulk(c->out, hit->text->value);
-	if (q->snippets)
-		resp_bulk(c->out, hit->text->snippet);
+	if (flags & WITH_VALUE)
+		resp_bulk(out, hit->text->value);
+	if (flags & WITH_SNIPPET)
+		resp_bulk(out, hit->text->snippet);
+}
+
+static struct hit_encoder encoder_for(const struct options *o)
+{
+	return (struct hit_encoder){
+		write_hit, (o->scores ? WITH_SCORE : 0u) |
+				   (o->query.values ? WITH_VALUE : 0u) |
+				   (o->query.snippets ? WITH_SNIPPET : 0u)};
+}
+
+/* False: the reply that began at `mark` is too long. */
+static bool reply_hits(struct call *c, const struct search_result *found,
+		       unsigned flags, size_t mark)
+{
+	resp_array(c->out, found->nhits);
+	if (found->encoded != NULL) {
+		buf_append_slice(c->out, buf_slice(found->encoded));
+		return call_has_room(c, mark);
+	}
+	for (size_t i = 0; i < found->nhits; i++) {
+		write_hit(c->out, &found->hits[i], i == 0, flags);
+		if (!call_has_room(c, mark))
+			return false;
+	}
+	return true;
 }
 
 /* As MGET, it is an error if a value was asked for that is damaged. */
@@ -140,6 +167,7 @@ static void search(struct call *c, struct options *o)
 	if (o->total)
 		o->query.limit = 0;
 	o->query.reply_max = call_reply_max(c);
+	o->query.encoder = encoder_for(o);
 	r = txn_search(c->txn, &o->query, &found);
 	if (r == KV_ENOTFOUND) {
 		resp_error(c->out, "ERR no such key");
@@ -149,7 +177,7 @@ static void search(struct call *c, struct options *o)
 		call_fail(c, r);
 		return;
 	}
-	if (!are_sound(c, &found))
+	if (found.encoded == NULL && !are_sound(c, &found))
 		return;
 	if (o->stale)
 		reply_stale(c);
@@ -157,15 +185,10 @@ static void search(struct call *c, struct options *o)
 		resp_integer(c->out, (int64_t)found.total);
 		return;
 	}
-	resp_array(c->out, found.nhits);
-	for (size_t i = 0; i < found.nhits; i++) {
-		reply_hit(c, o, &found.hits[i]);
-		if (call_has_room(c, mark))
-			continue;
+	if (!reply_hits(c, &found, o->query.encoder.flags, mark)) {
 		c->out->len = mark;
 		resp_error(c->out, "ERR the search results are over the reply "
 				   "size limit; use LIMIT");
-		return;
 	}
 }
 
