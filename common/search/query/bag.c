@@ -74,7 +74,7 @@ int bag_read(struct bag *b, struct slice value, size_t bytes)
 	struct words w;
 	int r = 0;
 
-	for (words_begin(&w, value, b->scope->stemmer);
+	for (words_begin_value(&w, value, b->scope->stemmer);
 	     r == 0 && words_next(&w);) {
 		struct spelling word;
 		struct bag_word *added;

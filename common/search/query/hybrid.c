@@ -72,7 +72,7 @@ static int add_node(struct weighted *q, const struct expr *e, uint32_t at,
 	if (r != 0)
 		return r;
 	t->excluded = t->excluded || excluded;
-	t->weight = t->excluded ? 0 : t->weight + t->idf;
+	t->weight = t->excluded ? 0 : log_frequency(++t->count) * t->idf;
 	return 0;
 }
 

@@ -5,8 +5,7 @@
  * for the terms that have bitmaps, where most postings are. The lightest of
  * them cannot lift a document into the top by themselves. They are added only
  * to the candidates from other terms, and candidates are dropped as the bound
- * on the remaining terms falls. For a cosine, that bound is the Euclidean
- * length of their weights.
+ * on the remaining terms falls.
  *
  * Floats are summed in doubles, which makes the order of the terms immaterial:
  * equal documents get equal scores in every chunk.
@@ -26,6 +25,7 @@
 struct lane {
 	struct dense dense;
 	float weight;
+	bool is_word; /* unlike a prefix, it overlaps with no other word */
 	double bound; /* on what this lane and the following ones add */
 };
 
@@ -142,23 +142,40 @@ static bool add_lists(struct summing *x)
 		else if (h.list != NULL)
 			add_list(x, h, t->weight);
 		else
-			x->lanes[x->nlanes++] = (struct lane){
-				.dense = h.dense, .weight = t->weight};
+			x->lanes[x->nlanes++] =
+				(struct lane){.dense = h.dense,
+					      .weight = t->weight,
+					      .is_word = t->spelling.len != 0};
 	}
 	return any;
 }
 
 /* ---- pruning ---- */
 
+/*
+ * By Cauchy-Schwarz, lanes add at most the Euclidean length of their weights
+ * times that of a document's gains. For a cosine the latter is 1. In BM25,
+ * gain^2 <= n (k1 + 1)^2 / 4K, where K exceeds per_word times the sum of all n,
+ * provided that no two lanes count the same word.
+ */
 static void bound_lanes(struct summing *x)
 {
-	double sum = 0;
+	double sum = 0, square = 0;
+	bool distinct = true;
 
 	for (uint32_t i = x->nlanes; i-- > 0;) {
-		double weight = x->lanes[i].weight;
+		struct lane *lane = &x->lanes[i];
 
-		sum += x->cosine ? weight * weight : weight * (BM25_K1 + 1);
-		x->lanes[i].bound = x->cosine ? sqrt(sum) : sum;
+		sum += lane->weight;
+		square += (double)lane->weight * lane->weight;
+		distinct = distinct && lane->is_word;
+		if (x->cosine)
+			lane->bound = sqrt(square);
+		else if (distinct && square < 4 * x->per_word * sum * sum)
+			lane->bound = (BM25_K1 + 1) *
+				      sqrt(square / (4 * x->per_word));
+		else
+			lane->bound = (BM25_K1 + 1) * sum;
 	}
 }
 
@@ -250,8 +267,8 @@ static void collect(struct summing *x)
 		for (uint64_t docs = x->candidates[i]; docs != 0;
 		     docs &= docs - 1)
 			offer(x, first_doc(i, docs));
-		if (x->touched[i] != 0)
-			memset(&x->sums[64ull * i], 0, 64 * sizeof(x->sums[0]));
+		for (uint64_t docs = x->touched[i]; docs != 0; docs &= docs - 1)
+			x->sums[first_doc(i, docs)] = 0;
 		x->touched[i] = x->excluded[i] = 0;
 	}
 }

@@ -12,9 +12,9 @@
 #define TERMS_MIN 32u
 /* Terms of a user with limited rights, whose cost must not decide. */
 #define TERMS_LIMITED 64u
-/* Further terms stay while all have no more postings than this, or than half
- * the number of documents. */
-#define POSTINGS_MIN (1u << 18)
+/* Further terms stay while all have no more postings than this, or than a
+ * quarter of the number of documents. */
+#define POSTINGS_MIN (1u << 17)
 /* A relative's weight is this, times its closeness, times that of its word. */
 #define RELATED_WEIGHT 0.5f
 
@@ -112,7 +112,7 @@ void weighted_sort(struct weighted *q)
 void weighted_trim(struct weighted *q)
 {
 	const struct scope *s = q->scope;
-	uint64_t budget = MAX(s->docs / 2, POSTINGS_MIN), postings = 0;
+	uint64_t budget = MAX(s->docs / 4, POSTINGS_MIN), postings = 0;
 	uint32_t kept = 0;
 
 	weighted_sort(q);

@@ -16,6 +16,7 @@ struct weighted_term {
 	float weight;		  /* 0: it does not count */
 	float idf;		  /* above 0 */
 	uint64_t docs;		  /* that have it, dead ones included */
+	uint32_t count;		  /* for the caller; 0 at first */
 	bool excluded;		  /* a document that has it is no result */
 	uint32_t phrases;	  /* see weighted_phrase() */
 };
