@@ -65,7 +65,6 @@ int bag_add(struct bag *b, const struct spelling *word, struct bag_word **out)
 	}
 	*out = &b->words[*slot - 1];
 	(*out)->count += (*out)->count < FREQUENCY_MAX;
-	b->occurrences++;
 	return 0;
 }
 
@@ -85,6 +84,7 @@ int bag_read(struct bag *b, struct slice value, size_t bytes)
 			b->partial = true;
 			break;
 		}
+		b->length += !w.alias;
 		word = spelling_of(w.word);
 		r = bag_add(b, &word, &added);
 	}

@@ -41,8 +41,9 @@ struct bag {
 	const struct scope *scope;
 	struct bag_word *words; /* in the order of their first occurrence */
 	uint32_t n;
-	uint32_t occurrences;
-	bool partial; /* some of the text was ignored */
+	uint32_t length; /* of what bag_read() read, as in struct doc: in words
+			  */
+	bool partial;	 /* some of the text was ignored */
 
 	struct buf memory;
 	uint32_t *slots; /* index + 1; 0: free */

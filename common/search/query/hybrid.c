@@ -105,7 +105,7 @@ static int learn_from(struct bag *model, uint64_t hit, size_t rank)
 		r = bag_add(model, &doc.words[i].spelling, &w);
 		if (w != NULL)
 			w->weight += (float)doc.words[i].count /
-				     (float)(doc.occurrences * rank);
+				     (float)(doc.length * rank);
 	}
 	bag_release(&doc);
 	return r;

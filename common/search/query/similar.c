@@ -38,7 +38,7 @@ static void normalise(struct weighted *q)
 
 static struct twin twin_of(const struct weighted *q, const struct bag *bag)
 {
-	struct twin twin = {.words = bag->occurrences};
+	struct twin twin = {.words = bag->length};
 	float square = 0;
 
 	if (bag->partial)

@@ -25,7 +25,6 @@
 struct lane {
 	struct dense dense;
 	float weight;
-	bool is_word; /* unlike a prefix, it overlaps with no other word */
 	double bound; /* on what this lane and the following ones add */
 };
 
@@ -142,40 +141,25 @@ static bool add_lists(struct summing *x)
 		else if (h.list != NULL)
 			add_list(x, h, t->weight);
 		else
-			x->lanes[x->nlanes++] =
-				(struct lane){.dense = h.dense,
-					      .weight = t->weight,
-					      .is_word = t->spelling.len != 0};
+			x->lanes[x->nlanes++] = (struct lane){
+				.dense = h.dense, .weight = t->weight};
 	}
 	return any;
 }
 
 /* ---- pruning ---- */
 
-/*
- * By Cauchy-Schwarz, lanes add at most the Euclidean length of their weights
- * times that of a document's gains. For a cosine the latter is 1. In BM25,
- * gain^2 <= n (k1 + 1)^2 / 4K, where K exceeds per_word times the sum of all n,
- * provided that no two lanes count the same word.
- */
+/* A document's vector has length 1, so by Cauchy-Schwarz lanes add at most the
+ * Euclidean length of their weights to a cosine. */
 static void bound_lanes(struct summing *x)
 {
-	double sum = 0, square = 0;
-	bool distinct = true;
+	double sum = 0;
 
 	for (uint32_t i = x->nlanes; i-- > 0;) {
-		struct lane *lane = &x->lanes[i];
+		double weight = x->lanes[i].weight;
 
-		sum += lane->weight;
-		square += (double)lane->weight * lane->weight;
-		distinct = distinct && lane->is_word;
-		if (x->cosine)
-			lane->bound = sqrt(square);
-		else if (distinct && square < 4 * x->per_word * sum * sum)
-			lane->bound = (BM25_K1 + 1) *
-				      sqrt(square / (4 * x->per_word));
-		else
-			lane->bound = (BM25_K1 + 1) * sum;
+		sum += x->cosine ? weight * weight : weight * (BM25_K1 + 1);
+		x->lanes[i].bound = x->cosine ? sqrt(sum) : sum;
 	}
 }
 
