@@ -271,6 +271,8 @@ struct job *jobs_next(struct engine *e, bool busy)
 	catalog_prune(&e->catalog);
 	if (!e->noted || e->catalog.trash != NULL)
 		return file_begin(e);
+	if (!store_prepare_live(e->catalog.store))
+		return NULL;
 	behind = indexing_is_due(e, busy);
 	quiet = !behind && is_quiet(e);
 	job = merge_next_step(e, false,

@@ -6,6 +6,16 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+struct live_bits *live_bits_new(uint64_t nwords)
+{
+	struct live_bits *b =
+		calloc(1, sizeof(*b) + nwords * sizeof(b->words[0]));
+
+	if (b != NULL)
+		b->nwords = nwords;
+	return b;
+}
+
 void live_bits_release(struct live_bits *b)
 {
 	if (b != NULL && atomic_fetch_sub(&b->shares, 1) == 0)
@@ -15,13 +25,11 @@ void live_bits_release(struct live_bits *b)
 static bool make_private(struct live_bits **b, uint64_t needed)
 {
 	uint64_t had = *b != NULL ? (*b)->nwords : 0;
-	uint64_t nwords = needed <= had ? had : MAX(needed, 2 * had);
 	struct live_bits *copy =
-		calloc(1, sizeof(*copy) + nwords * sizeof(copy->words[0]));
+		live_bits_new(needed <= had ? had : MAX(needed, 2 * had));
 
 	if (copy == NULL)
 		return false;
-	copy->nwords = nwords;
 	if (had != 0)
 		memcpy(copy->words, (*b)->words, had * sizeof(copy->words[0]));
 	live_bits_release(*b);

@@ -37,6 +37,8 @@ static inline struct live_bits *live_bits_share(struct live_bits *b)
 	return b;
 }
 
+/* All zeros. NULL: out of memory. */
+struct live_bits *live_bits_new(uint64_t nwords);
 void live_bits_release(struct live_bits *b);
 
 /* Replaces *b by a copy if it is shared or too short. False: out of memory. */

@@ -73,6 +73,9 @@ struct segment {
 	 * bytes of it were replaced. */
 	struct live_bits *live_bits;
 	unsigned replaced;
+	/* Compaction wrote it, and its victims are still there. Of an item that
+	 * both have, the next owner takes this copy, even if it is dead now. */
+	bool has_copies;
 };
 
 static inline bool segment_full(const struct segment *seg)

@@ -205,6 +205,11 @@ uint64_t segment_index_end(const struct segment_index *ix)
 	return ix->end;
 }
 
+uint64_t segment_index_last(const struct segment_index *ix)
+{
+	return ix->last;
+}
+
 uint64_t segment_index_version(const struct segment_index *ix)
 {
 	return ix->version;

@@ -70,6 +70,8 @@ void segment_index_close(struct segment_index *ix); /* NULL is allowed */
 size_t segment_index_count(const struct segment_index *ix);
 uint64_t segment_index_bytes(const struct segment_index *ix);
 uint64_t segment_index_end(const struct segment_index *ix); /* an offset */
+/* The offset of the last record before that; 0: there is none. */
+uint64_t segment_index_last(const struct segment_index *ix);
 /* The highest version of all items in the segment; 0: there are none. */
 uint64_t segment_index_version(const struct segment_index *ix);
 uint64_t segment_index_records(const struct segment_index *ix);

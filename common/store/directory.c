@@ -100,7 +100,8 @@ bool expiry_floor_parse(const char *name, uint64_t *ms)
 bool store_owns_file(const char *name)
 {
 	static const char *const own[] = {"kv.format", STORE_MARK,
-					  IMPORT_MARKER, STORE_SEARCH_FILE};
+					  IMPORT_MARKER, STORE_SEARCH_FILE,
+					  STORE_LIVE_FILE};
 	char whole[SEGMENT_NAME_MAX];
 	enum segment_file kind;
 	size_t len = strlen(name);

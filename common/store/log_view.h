@@ -18,8 +18,8 @@
 enum view_kind {
 	/* The durable log, without liveness. */
 	VIEW_LOG,
-	/* The durable log. Items that a rollback would restore count as live.
-	 */
+	/* The durable log. Items that a rollback would restore count as live,
+	 * or else no segment is `settled`. */
 	VIEW_KEEP,
 	/* What a read would see now, including writes that are not durable. */
 	VIEW_NOW,
@@ -39,7 +39,8 @@ struct view_segment {
 };
 
 struct log_view {
-	uint64_t changes; /* store_live_changes() */
+	struct store *store; /* for log_view_close() only */
+	uint64_t changes;    /* store_live_changes() */
 	unsigned n;
 	struct view_segment segments[]; /* by slot */
 };

@@ -84,19 +84,23 @@ struct secondary_home store_secondary_home(const struct store *s);
 #define STORE_SEARCH_FILE "kv.search"
 #define STORE_SEARCH_PREFIX "search."
 
+/* The store's own file of liveness bitmaps. */
+#define STORE_LIVE_FILE "kv.live"
+
 /* Brings the liveness bitmaps up to date, until the store is called again. An
  * expired item is not live. KV_ENOMEM. */
 MUST_CHECK int store_know_live(struct store *s);
 
+/* Whether that would take little time. From the first call on, background work
+ * sees to it. */
+bool store_prepare_live(struct store *s);
+
 /* Changes whenever an item has become live or dead. */
 uint64_t store_live_changes(const struct store *s);
 
-/* Whether items of the segment may yet become live: those that compaction has
- * just copied, and uncommitted entries of a replicated log. */
+/* Whether items of the segment may yet become live: the copies of a compaction
+ * that is not complete, and uncommitted entries of a replicated log. */
 bool store_awaits_items(const struct store *s, const struct segment *seg);
-
-/* While `keep`, items that a rollback would restore count as live. */
-void store_keep_returning(struct store *s, bool keep);
 
 /* After store_know_live(): where the live item of a key is. KV_ENOTFOUND,
  * KV_EDAMAGED. */

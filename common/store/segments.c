@@ -96,13 +96,8 @@ uint64_t segments_used_bytes(const struct segment_table *t)
 
 void segments_mark_live(struct segment_table *t, location l, bool live)
 {
-	struct segment *seg = t->slots[location_slot(l)];
-	uint64_t bit = live_bit(seg->format, location_offset(l));
-
-	live = live && !location_is_deleted(l);
-	t->live_changes++;
-	if (!live_bits_set(&seg->live_bits, bit, live))
-		t->live_known = false;
-	if (live && location_has_ttl(l))
-		t->live_to_ms = 0; /* it may have ended already */
+	t->live.changes++;
+	if (!segment_set_live(t->slots[location_slot(l)], location_offset(l),
+			      live && !location_is_deleted(l)))
+		t->live.tracked = false;
 }

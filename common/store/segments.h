@@ -11,6 +11,7 @@
 #include "segment/location.h"
 #include "segment/manifest.h"
 #include "segment/segment.h"
+#include "store/liveness.h"
 
 struct segment_table {
 	struct segment **slots; /* by location_slot(); NULL: free */
@@ -23,11 +24,7 @@ struct segment_table {
 	/* Numbers of manifests (manifest.h): the newest; up to which one all
 	 * compactions are complete. */
 	uint64_t manifest, settled;
-	/* The segments have a bit for each live item; what had expired by
-	 * live_to_ms has none. */
-	bool live_known;
-	uint64_t live_to_ms;
-	uint64_t live_changes; /* of these bits */
+	struct liveness live;
 };
 
 static inline struct segment *segments_from(const struct segment_table *t,
@@ -64,9 +61,24 @@ const struct segment *segments_successor(const struct segment_table *t,
 					 const struct segment *seg);
 uint64_t segments_live_bytes(const struct segment_table *t);
 uint64_t segments_used_bytes(const struct segment_table *t);
-/* The bits that tell which items are live, while they are known.
- */
+/* Changes one liveness bit. False: out of memory. */
+static inline bool segment_set_live(struct segment *seg, uint64_t offset,
+				    bool live)
+{
+	return live_bits_set(&seg->live_bits, live_bit(seg->format, offset),
+			     live);
+}
+
+/* The same while the bits are tracked, which lack of memory ends. */
 void segments_mark_live(struct segment_table *t, location l, bool live);
+
+/* After an item with a TTL was accounted as live: it may have expired. */
+static inline void segments_mark_expiry(struct segment_table *t, location l,
+					uint64_t expires_ms)
+{
+	if (t->live.tracked && expires_ms != 0 && expires_ms <= t->live.to_ms)
+		segments_mark_live(t, l, false);
+}
 
 /* Where an item lies that has these flags and this end. */
 static inline location item_location(const struct segment *seg, uint64_t offset,

@@ -24,7 +24,7 @@ void store_account(struct store *s, location l, bool live)
 	seg->live += live ? location_size(l) : -location_size(l);
 	if (location_is_deleted(l))
 		s->keys.deleted += live ? 1 : -1ull;
-	if (s->segs.live_known)
+	if (s->segs.live.tracked)
 		segments_mark_live(&s->segs, l, live);
 }
 

@@ -38,7 +38,6 @@
 #include "segment/merge.h"
 #include "segment/prefix_tombstone.h"
 #include "segment/segment_writer.h"
-#include "store/secondary.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -105,7 +104,8 @@ struct compaction {
 	struct spare lent; /* becomes its file, where there is little room */
 	char *out_tmp, *out_path;
 	char manifest[MANIFEST_SIZE];
-	bool stray; /* it has its name and could not be removed again */
+	bool stray;  /* it has its name and could not be removed again */
+	bool spared; /* a victim stays */
 	uint64_t out_tombstones, out_tombstone_newest;
 	bool out_tombstones_due; /* some hide items of victims only */
 	struct buf moves;	 /* of struct move */
@@ -290,6 +290,7 @@ static void spare_revived(struct compaction *c)
 		else
 			c->victims[n++] = seg;
 	}
+	c->spared = c->spared || n != c->nvictims;
 	c->nvictims = n;
 }
 
@@ -768,6 +769,7 @@ static void finish_end(struct store *s, struct compaction *c)
 
 	c->phase = SWITCH;
 	out->state = SEGMENT_SEALED;
+	out->has_copies = true;
 	out->durable = out->tail;
 	segment_unpin(out, s->dir);
 	out->tombstones = c->out_tombstones;
@@ -821,6 +823,8 @@ static void switch_some(struct store *s, const struct move *moves, size_t n)
 	find_keys(s, keys, n, places);
 	for (size_t i = 0; i < n; i++) {
 		const struct move *m = &moves[i];
+		uint64_t at = location_offset(m->to);
+		struct stored_item item;
 
 		/* If not, it was written or deleted since. */
 		if (!is_at(&places[i], m->from))
@@ -829,6 +833,9 @@ static void switch_some(struct store *s, const struct move *moves, size_t n)
 				    keys[i], m->to, &old);
 		store_account(s, m->from, false);
 		store_account(s, m->to, true);
+		if (location_has_ttl(m->to) && s->segs.live.tracked &&
+		    item_decode(out->base + at, out->tail - at, &item))
+			segments_mark_expiry(&s->segs, m->to, item.expires_ms);
 	}
 }
 
@@ -857,12 +864,6 @@ static void switch_end(struct store *s, struct compaction *c)
 	for (size_t i = 0; i < c->nvictims; i++)
 		if (c->victims[i]->live != 0 && !c->victims[i]->revived)
 			c->read_until = UINT64_MAX;
-}
-
-bool store_awaits_items(const struct store *s, const struct segment *seg)
-{
-	return (seg == s->segs.output && s->work.compaction->phase <= SWITCH) ||
-	       (seg->part != NULL && seg->part->last > s->commit.applied);
 }
 
 /* RELEASE */
@@ -935,6 +936,7 @@ static void release_end(struct store *s, struct compaction *c)
 		s->stats.released_segments++;
 	}
 	c->out->tombstones_due = c->out_tombstones_due;
+	c->out->has_copies = c->spared;
 	s->segs.settled = c->out->manifest;
 	c->phase = CLOSE;
 }

@@ -4,8 +4,9 @@
  *	spare	 a file of zeros, so that the next segment is there when needed
  *	seal	 a full segment gets its index and its seal
  *	reclaim	 a step for a deleted range; see reclaim.c
- *	secondary  an index of the values reads what is new; see secondary.h
- *	compact	 see compact.c
+ *	secondary  an index of the values reads what is new; see secondary.h. Or
+ *the store builds its liveness bitmaps, or unmaps what a view held compact
+ *see compact.c
  *
  * A piece that fails is left as it was and tried again after a while; other
  * kinds go on, for they may make what it lacks.
@@ -14,6 +15,7 @@
 #include "store/compact/compact.h"
 #include "store/compact/reclaim.h"
 #include "store/exec/demand.h"
+#include "store/exec/liveness.h"
 #include "store/secondary.h"
 
 #include <errno.h>
@@ -33,13 +35,13 @@ enum task_kind {
 struct store_task {
 	enum task_kind kind;
 	struct store *store; /* _run reads only what does not change */
-	struct segment *seg; /* TASK_SEAL */
+	struct segment *seg; /* TASK_SEAL; TASK_SECONDARY: to be freed */
 	struct segment_seal seal;
 	struct segment_index *index; /* TASK_SEAL: the outcome */
 	uint64_t records;	     /* TASK_SEAL: the outcome */
 	bool sealed;		     /* TASK_SEAL: the seal is on disk */
 	struct spare spare;	     /* TASK_SPARE */
-	void *job;		     /* TASK_SECONDARY */
+	void *job;		     /* TASK_SECONDARY: the index's, or NULL */
 	int short_of;		     /* TASK_SPARE: -errno of what may pass */
 	uint64_t now_ms;
 	int result;
@@ -242,24 +244,44 @@ bool store_search_lags(struct store *s)
 	return x != NULL && s->demand == NULL && s->health.failed == 0 &&
 	       !s->options.read_only &&
 	       s->work.task_failed_ms[TASK_SECONDARY] == 0 &&
-	       (history_is_unsettled(&s->history) || x->ops->lags(x));
+	       (history_is_unsettled(&s->history) || x->ops->lags(x) ||
+		!store_prepare_live(s) || views_lag(s));
 }
 
-/* Before compaction: what that has copied is indexed before it is in use. */
 static bool secondary_begin(struct store *s, struct store_task *task)
 {
 	struct secondary *x = s->secondary;
 
+	task->kind = TASK_SECONDARY;
+	task->seg = views_take_orphan(s);
+	if (task->seg != NULL)
+		return true;
 	if (x == NULL || s->demand != NULL ||
 	    history_is_unsettled(&s->history) ||
 	    !is_due(s, task, TASK_SECONDARY))
 		return false;
-	task->kind = TASK_SECONDARY;
 	task->job = x->ops->job_begin(x, is_busy(s, task->now_ms));
-	return task->job != NULL;
+	return task->job != NULL || (s->segs.live.wanted && liveness_lags(s));
 }
 
-/* In a row, so that constant prefix deletes do not starve compaction. */
+static void secondary_run(struct store_task *task)
+{
+	struct secondary *x = task->store->secondary;
+
+	if (task->job != NULL)
+		x->ops->job_run(x, task->job);
+	segment_free(task->seg);
+}
+
+static int secondary_end(struct store *s, const struct store_task *task)
+{
+	if (task->job != NULL)
+		return s->secondary->ops->job_end(s->secondary, task->job);
+	return task->seg == NULL ? liveness_step(s) : 0;
+}
+
+/* Steps for deleted ranges and for the index in a row, so that neither constant
+ * prefix deletes nor indexing starve compaction. */
 #define RECLAIMS_MAX 2u
 
 static bool compaction_begin(struct store *s, struct store_task *task)
@@ -289,7 +311,10 @@ static bool choose(struct store *s, struct store_task *task)
 		s->work.reclaims++;
 		return true;
 	}
-	return secondary_begin(s, task) || compaction_begin(s, task);
+	if (!secondary_begin(s, task))
+		return compaction_begin(s, task);
+	s->work.reclaims++;
+	return true;
 }
 
 struct store_task *store_task_begin(struct store *s)
@@ -325,8 +350,7 @@ void store_task_run(struct store_task *task)
 	case TASK_RECLAIM:
 		break;
 	case TASK_SECONDARY:
-		task->store->secondary->ops->job_run(task->store->secondary,
-						     task->job);
+		secondary_run(task);
 		break;
 	case TASK_COMPACT:
 		task->result = compact_run(task->store);
@@ -356,7 +380,7 @@ int store_task_end(struct store *s, struct store_task *task)
 				 err_text());
 		break;
 	case TASK_SECONDARY:
-		r = s->secondary->ops->job_end(s->secondary, task->job);
+		r = secondary_end(s, task);
 		if (r != 0)
 			snprintf(task->why, sizeof(task->why), "%s",
 				 err_text());

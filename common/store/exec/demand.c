@@ -9,13 +9,15 @@
  *
  * What a request names is brought in before it is executed; then everything
  * goes as in any store. Ranges are read from the indexes directly (stream.c).
- * Who asks for much else, or for what cannot be named (a search, say), gets the
- * whole index. All that was written must be on disk when the next request
- * comes.
+ * Who asks for much else, or for what cannot be named, gets the whole index.
+ * So does a search, unless the saved liveness bitmaps serve (live_replay.c).
+ * All that was written must be on disk when the next request comes.
  */
 #include "store/exec/demand.h"
 #include "ops/ops.h"
 #include "store/exec/dimension.h"
+#include "store/exec/liveness.h"
+#include "txn/query.h"
 
 #include <stdlib.h>
 
@@ -196,7 +198,6 @@ static int forget_keys(struct store *s)
 	history_clear(&s->history);
 	if (!keydir_clear(&s->keys))
 		return no_memory(s);
-	s->segs.live_known = false;
 	SEGMENTS_FOREACH (seg, &s->segs)
 		seg->live = seg->tombstones = 0;
 	return 0;
@@ -336,6 +337,7 @@ int demand_all(struct store *s)
 	if (r != 0)
 		return r;
 	demand_end(s);
+	liveness_forget(s);
 	return store_build_index(s);
 }
 
@@ -353,10 +355,23 @@ static void bring_named(void *arg, struct slice key)
 		b->result = bring_key(b->s, key);
 }
 
+static enum reach bring_for_search(struct bringing *b,
+				   const struct search_query *query)
+{
+	if (!liveness_restore(b->s))
+		return REACH_ALL;
+	bring_named(b, query->like);
+	if (query->near.len != 0 || query->like.len != 0)
+		bring_named(b, slice_str(DIMENSION_KEY));
+	return REACH_NOTHING;
+}
+
 static int bring(struct store *s, const struct request *req)
 {
 	struct bringing b = {.s = s};
-	enum reach reach = request_reach(req, bring_named, &b);
+	enum reach reach = op_searches(req->op)
+				   ? bring_for_search(&b, req->search)
+				   : request_reach(req, bring_named, &b);
 	/* What came of the client's last write has a key of its own, and so has
 	 * a lock. */
 	bool all = reach == REACH_ALL || req->once.client.len != 0 ||

@@ -2,7 +2,7 @@
  * log_view.c - see log_view.h.
  */
 #include "store/log_view.h"
-#include "store/exec/txn_internal.h"
+#include "store/exec/liveness.h"
 #include "store/secondary.h"
 
 #include <stdlib.h>
@@ -10,6 +10,10 @@
 
 /* Where a record's header has the length of its items. */
 #define RECORD_LENGTH_AT 12u
+
+/* Pending bytes that a search copies without waiting for a flush. */
+#define PENDING_MAX ((uint64_t)8 << 20)
+#define ROUNDS_MAX 8u
 
 static int no_memory(void)
 {
@@ -49,6 +53,21 @@ static int copy_pending(const struct store *s, struct view_segment *vs)
 	return 0;
 }
 
+/* The limit doubles whenever all that was pending has become durable, so that
+ * constant large writes cannot starve searches. */
+bool views_lag(struct store *s)
+{
+	struct liveness *v = &s->segs.live;
+
+	if (s->commit.waiting <= PENDING_MAX << v->rounds || s->space.full)
+		return false;
+	if (s->commit.durable >= v->awaited) {
+		v->rounds += v->awaited != 0 && v->rounds < ROUNDS_MAX;
+		v->awaited = s->commit.appended;
+	}
+	return true;
+}
+
 static bool may_roll_back(const struct store *s)
 {
 	return !TAILQ_EMPTY(&s->commit.groups) ||
@@ -57,7 +76,7 @@ static bool may_roll_back(const struct store *s)
 }
 
 static int add_segment(struct store *s, struct view_segment *vs,
-		       struct segment *seg, enum view_kind kind)
+		       struct segment *seg, enum view_kind kind, bool settled)
 {
 	int r = seg->base == NULL && seg->durable > SEGMENT_RECORDS_AT
 			? segment_need_map(seg)
@@ -77,39 +96,75 @@ static int add_segment(struct store *s, struct view_segment *vs,
 	if (kind == VIEW_LOG)
 		return 0;
 	vs->live = live_bits_share(seg->live_bits);
-	vs->settled = !store_awaits_items(s, seg) &&
-		      (kind == VIEW_KEEP || !may_roll_back(s));
+	vs->settled = settled && !store_awaits_items(s, seg);
 	return kind == VIEW_NOW && vs->durable < vs->tail ? copy_pending(s, vs)
 							  : 0;
 }
 
 int log_view_open(struct log_view **out, struct store *s, enum view_kind kind)
 {
+	struct liveness *live = &s->segs.live;
 	struct log_view *v;
 	int r = kind != VIEW_LOG ? store_know_live(s) : 0;
+	bool keeps;
 
 	if (r != 0)
 		return r;
 	v = calloc(1, sizeof(*v) + s->segs.nslots * sizeof(v->segments[0]));
 	if (v == NULL)
 		return no_memory();
+	v->store = s;
 	v->n = s->segs.nslots;
 	v->changes = store_live_changes(s);
-	if (kind == VIEW_KEEP)
-		store_keep_returning(s, true);
+	keeps = kind == VIEW_KEEP && liveness_keep_returning(s, true);
 	SEGMENTS_FOREACH (seg, &s->segs)
 		if (r == 0 && seg->state != SEGMENT_FORMING)
-			r = add_segment(s, &v->segments[seg->slot], seg, kind);
-	if (r == 0 && kind != VIEW_LOG && !s->segs.live_known)
+			r = add_segment(s, &v->segments[seg->slot], seg, kind,
+					keeps || !may_roll_back(s));
+	if (r == 0 && kind != VIEW_LOG && !live->tracked &&
+	    !live->snapshot.valid)
 		r = no_memory();
-	if (kind == VIEW_KEEP)
-		store_keep_returning(s, false);
+	if (keeps)
+		(void)liveness_keep_returning(s, false);
+	if (kind == VIEW_NOW)
+		live->awaited = live->rounds = 0;
 	if (r != 0) {
 		log_view_close(v);
 		return r;
 	}
 	*out = v;
 	return 0;
+}
+
+/* Unmapping a deleted file frees its blocks, which takes long: that is left to
+ * background work, where there is any. */
+static void put_segment(struct store *s, struct segment *seg)
+{
+	struct buf *orphans = &s->segs.live.orphans;
+
+	if (atomic_fetch_sub(&seg->holds, 1) != 0)
+		return;
+	atomic_store(&seg->holds, 0);
+	if (s->options.on_demand || s->health.failed != 0 ||
+	    buf_reserve(orphans, sizeof(struct segment *)) == NULL)
+		segment_free(seg);
+	else
+		buf_append(orphans, &seg, sizeof(struct segment *));
+}
+
+struct segment *views_take_orphan(struct store *s)
+{
+	struct buf *orphans = &s->segs.live.orphans;
+	struct segment *seg = NULL;
+
+	if (orphans->len != 0) {
+		orphans->len -= sizeof(struct segment *);
+		memcpy(&seg, orphans->data + orphans->len,
+		       sizeof(struct segment *));
+	}
+	if (orphans->len == 0)
+		buf_release(orphans);
+	return seg;
 }
 
 void log_view_close(struct log_view *v)
@@ -121,7 +176,7 @@ void log_view_close(struct log_view *v)
 			continue;
 		live_bits_release(v->segments[i].live);
 		free(v->segments[i].pending);
-		segment_free(v->segments[i].seg);
+		put_segment(v->store, v->segments[i].seg);
 	}
 	free(v);
 }

@@ -20,6 +20,7 @@
 #include "segment/segment_writer.h"
 #include "segment/walk.h"
 #include "store/compact/reclaim.h"
+#include "store/exec/liveness.h"
 #include "store/replica/replica.h"
 #include "store/secondary.h"
 
@@ -453,6 +454,7 @@ static int store_recover(struct store *s)
 
 static void store_free(struct store *s)
 {
+	struct segment *orphan;
 	struct group *g;
 
 	store_forget_search(s);
@@ -469,6 +471,9 @@ static void store_free(struct store *s)
 	file_close(s->commit.mark_file);
 	damage_forget_all(&s->health);
 	demand_end(s);
+	liveness_forget(s);
+	while ((orphan = views_take_orphan(s)) != NULL)
+		segment_free(orphan);
 	for (unsigned i = 0; i < s->segs.nslots; i++)
 		segment_free(s->segs.slots[i]);
 	space_release(&s->space);
@@ -636,17 +641,17 @@ static void index_active(struct store *s)
 
 int store_close(struct store *s)
 {
-	int r = 0;
+	bool writes = !s->options.read_only;
+	int r = writes ? store_sync(s) : 0;
 
-	if (!s->options.read_only) {
+	if (r == 0 && writes)
+		index_active(s);
+	if (r == 0)
+		liveness_save(s);
+	if (r == 0 && writes)
+		r = vouch(s);
+	if (r == 0 && writes)
 		r = store_sync(s);
-		if (r == 0)
-			index_active(s);
-		if (r == 0)
-			r = vouch(s);
-		if (r == 0)
-			r = store_sync(s);
-	}
 	store_free(s);
 	return r;
 }

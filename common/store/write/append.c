@@ -190,8 +190,8 @@ static void forget_expiry(struct store *s, struct slice key, uint64_t ms)
 
 static int undo_prefix(struct store *s)
 {
-	if (TAILQ_LAST(&s->history.ranges, deleted_ranges)->hidden)
-		s->segs.live_known = false;
+	/* Its keys were hidden from searches, or missed by liveness.c. */
+	s->segs.live.tracked = false;
 	if (history_paste(&s->history, &s->keys) != 0)
 		return err_set(KV_ENOMEM,
 			       "cannot roll back a write: out of memory");
@@ -231,6 +231,7 @@ int store_undo(struct store *s, const struct undo *u)
 			return err_set(
 				r, "cannot roll back a write: out of memory");
 		store_account(s, u->before, true);
+		segments_mark_expiry(&s->segs, u->before, old.expires_ms);
 		store_segment(s, u->before)->revived = true;
 	}
 	keydir_notify(&s->keys, item.key);
@@ -264,6 +265,8 @@ static int apply_set(struct store *s, const struct stored_item *item,
 		return err_set(r, "out of memory for a key");
 	}
 	store_account(s, l, true);
+	if (location_has_ttl(l))
+		segments_mark_expiry(&s->segs, l, item->expires_ms);
 	/* One with an end may be over, and not there for anybody. */
 	if (!existed || location_has_ttl(u->before) ||
 	    location_is_deleted(u->before))

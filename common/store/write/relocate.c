@@ -137,6 +137,7 @@ static void follow(struct store *s, location from, location to)
 	} else if (move_key(s, item.key, from, to)) {
 		store_account(s, from, false);
 		store_account(s, to, true);
+		segments_mark_expiry(&s->segs, to, item.expires_ms);
 	}
 }
 
