@@ -92,6 +92,7 @@ static struct search_result similar(struct slice text)
 	struct search_result r;
 
 	CHECK_INT(ask(&q, &r).code, 0);
+	CHECK(r.hits != NULL && r.nhits != 0);
 	return r;
 }
 
