@@ -47,17 +47,16 @@ static void set_all(const struct ranking *r, uint64_t *set)
 		set[docs / 64] = (1ull << docs % 64) - 1;
 }
 
-static void set_phrase(struct ranking *r, uint32_t node, uint64_t *set)
+static void add_phrase(struct ranking *r, uint32_t node, uint64_t *set)
 {
 	struct tree *t = r->state;
 	struct hits h = phrase_hits(&r->cursors[node], r->chunk, t->room);
 
 	if (h.list == NULL) {
 		for (uint32_t i = 0; i < t->words; i++)
-			set[i] = dense_word(h.dense.docs, i);
+			set[i] |= dense_word(h.dense.docs, i);
 		return;
 	}
-	memset(set, 0, t->words * sizeof(*set));
 	for (uint32_t i = 0; i < h.n; i++)
 		set[h.list[i] >> 22] |= 1ull << (h.list[i] >> 16 & 63);
 }
@@ -79,13 +78,17 @@ static uint64_t *evaluate(struct ranking *r, uint32_t at)
 	bool begun = false;
 
 	if (nodes[at].kind == EXPR_PHRASE) {
-		set_phrase(r, at, set);
+		memset(set, 0, t->words * sizeof(*set));
+		add_phrase(r, at, set);
 		return set;
 	}
 	for (uint32_t i = nodes[at].child; i != EXPR_NONE; i = nodes[i].next) {
 		if (nodes[i].excluded)
 			continue;
-		if (begun)
+		if (begun && nodes[at].kind == EXPR_ANY &&
+		    nodes[i].kind == EXPR_PHRASE)
+			add_phrase(r, i, set);
+		else if (begun)
 			combine(set, evaluate(r, i), t->words, nodes[at].kind);
 		else
 			memcpy(set, evaluate(r, i), t->words * sizeof(*set));
