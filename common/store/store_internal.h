@@ -54,6 +54,14 @@ struct scrub_state {
 	uint64_t found;	   /* in it */
 };
 
+enum task_kind {
+	TASK_SPARE,
+	TASK_SEAL,
+	TASK_RECLAIM,
+	TASK_SECONDARY,
+	TASK_COMPACT,
+};
+
 /* Background work; see task.c. */
 struct background {
 	struct store_task *task;    /* under way */

@@ -56,9 +56,11 @@ int builder_new(struct builder **out, const struct part_setup *setup,
 		const struct log_view *view)
 {
 	struct builder *b = calloc(1, sizeof(*b));
-	int r = b != NULL ? stemmer_new(&b->stemmer, setup->language)
-			  : no_memory();
+	int r;
 
+	if (b == NULL)
+		return no_memory();
+	r = stemmer_new(&b->stemmer, setup->language);
 	if (r != 0) {
 		free(b);
 		return r;

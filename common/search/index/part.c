@@ -166,7 +166,10 @@ int part_of_memory(struct part **out, char *bytes, size_t size,
 		free(bytes);
 		return no_memory();
 	}
-	*p = (struct part){.bytes = bytes, .size = size, .budget = budget};
+	*p = (struct part){.bytes = bytes,
+			   .allocated = bytes,
+			   .size = size,
+			   .budget = budget};
 	if (budget != NULL)
 		memory_add(budget, MEMORY_SEARCH, size);
 	return opened(out, p, read_directory(p));
@@ -209,10 +212,8 @@ void part_free(struct part *p)
 		return;
 	if (p->budget != NULL)
 		memory_add(p->budget, MEMORY_SEARCH, -p->size);
-	if (p->file == NULL)
-		free((void *)(uintptr_t)
-			     p->bytes); /* NOLINT(performance-no-int-to-ptr) */
-	else if (p->bytes != NULL)
+	free(p->allocated);
+	if (p->file != NULL && p->bytes != NULL)
 		file_unmap(p->file, p->bytes, p->size);
 	file_close(p->file);
 	free(p->checked);

@@ -87,6 +87,7 @@ struct part {
 	struct chunk *chunks;
 	uint32_t nchunks;
 
+	char *allocated; /* the bytes, if they are in memory */
 	struct file *file;
 	_Atomic uint64_t *checked; /* a bit for each verified block */
 	atomic_bool damaged;

@@ -417,6 +417,7 @@ static void read_columns(struct table *t)
 	struct ranking *r = t->ranking;
 	struct column *c = t->columns;
 
+	c->hits = (struct hits){.list = t->kept};
 	t->shortest = c;
 	for (uint32_t i = 0; i < r->expr->nnodes; i++) {
 		if (r->idf[i] == 0)

@@ -12,7 +12,8 @@
 
 static inline int no_memory(void)
 {
-	return err_set(KV_ENOMEM, "out of memory for the search index");
+	err_set(KV_ENOMEM, "out of memory for the search index");
+	return KV_ENOMEM;
 }
 
 #endif

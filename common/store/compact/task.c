@@ -24,14 +24,6 @@
 
 #define RETRY_MS 1000u
 
-enum task_kind {
-	TASK_SPARE,
-	TASK_SEAL,
-	TASK_RECLAIM,
-	TASK_SECONDARY,
-	TASK_COMPACT,
-};
-
 struct store_task {
 	enum task_kind kind;
 	struct store *store; /* _run reads only what does not change */
@@ -235,17 +227,6 @@ static bool is_busy(struct store *s, uint64_t now_ms)
 	s->work.pace_ms = now_ms;
 	s->work.pace_bytes = written;
 	return s->work.busy;
-}
-
-bool store_search_lags(struct store *s)
-{
-	struct secondary *x = s->secondary;
-
-	return x != NULL && s->demand == NULL && s->health.failed == 0 &&
-	       !s->options.read_only &&
-	       s->work.task_failed_ms[TASK_SECONDARY] == 0 &&
-	       (history_is_unsettled(&s->history) || x->ops->lags(x) ||
-		!store_prepare_live(s) || views_lag(s));
 }
 
 static bool secondary_begin(struct store *s, struct store_task *task)

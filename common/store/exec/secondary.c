@@ -2,6 +2,7 @@
  * secondary.c - see secondary.h. The liveness bitmaps are in liveness.c.
  */
 #include "store/secondary.h"
+#include "store/exec/liveness.h"
 #include "store/exec/txn_internal.h"
 
 struct segment *const *store_segments(const struct store *s, unsigned *n)
@@ -19,6 +20,17 @@ bool store_awaits_items(const struct store *s, const struct segment *seg)
 {
 	return seg->has_copies ||
 	       (seg->part != NULL && seg->part->last > s->commit.applied);
+}
+
+bool store_search_lags(struct store *s)
+{
+	struct secondary *x = s->secondary;
+
+	return x != NULL && s->demand == NULL && s->health.failed == 0 &&
+	       !s->options.read_only &&
+	       s->work.task_failed_ms[TASK_SECONDARY] == 0 &&
+	       (history_is_unsettled(&s->history) || x->ops->lags(x) ||
+		!store_prepare_live(s) || views_lag(s));
 }
 
 int store_locate(struct store *s, struct slice key, unsigned *slot,
