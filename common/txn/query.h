@@ -53,7 +53,7 @@ struct hit_encoder {
 enum search_kind {
 	SEARCH_WORDS,	/* the words of the text; ranked by BM25 */
 	SEARCH_SIMILAR, /* values like the text; ranked by cosine */
-	SEARCH_BOTH,	/* both rankings fused; one word is enough */
+	SEARCH_BOTH, /* any word: BM25 with feedback, or fused with vectors */
 };
 
 struct search_query {
@@ -122,7 +122,8 @@ struct search_text {
 struct search_hit {
 	struct slice key;
 	/* Greater is better: BM25 as SQLite's FTS5 has it (there it is
-	 * negative), the cosine, or the sum of 1 / (60 + rank). */
+	 * negative), the cosine, or where rankings are fused the sum of
+	 * 1 / (60 + rank). */
 	double score;
 	const struct search_text *text; /* NULL: nothing was asked for */
 };
