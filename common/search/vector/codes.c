@@ -52,7 +52,7 @@ static struct slice read_vector(struct encoder *e, uint32_t doc)
 		return slice_of(NULL, 0);
 	}
 	if (offset < d->segment->durable)
-		segment_prefetch_window(d->segment->seg, offset, item.size);
+		segment_read_ahead(d->segment->seg, offset, item.size);
 	e->dims_of[doc] = (uint16_t)vector_dims(item.vector);
 	return item.vector;
 }
