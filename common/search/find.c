@@ -3,6 +3,7 @@
  */
 #include "search/find.h"
 
+#include "search/query/hybrid.h"
 #include "search/query/rank.h"
 #include "search/query/similar.h"
 #include "search/vector/near.h"
@@ -86,6 +87,8 @@ static int find_both(struct finding *f, struct top *top)
 	struct top both = {.scope = s, .max = SIZE_MAX};
 	int r = parse(f);
 
+	if (r == 0 && f->embedder->dims == 0 && s->query->near.len == 0)
+		return hybrid_search(s, &f->expr, top, &f->total);
 	if (r == 0)
 		r = rank_words(s, &f->expr, &words, NULL, &f->total);
 	if (r == 0)
