@@ -146,11 +146,13 @@ static bool finds_the_model(void)
 	CHECK_INT(reply.code, 0);
 	for (size_t i = 0; i < reply.nhits; i++) {
 		const struct search_hit *hit = &reply.hits[i];
-		unsigned key;
+		unsigned key = 0;
 		char text[64];
 
-		for (key = 0; !slice_eq(hit->key, slice_str(name_of(key)));)
-			CHECK(++key < KEYS);
+		CHECK_INT(hit->key.len, 4);
+		for (size_t at = 1; at < 4; at++)
+			key = 10 * key + (unsigned)(hit->key.data[at] - '0');
+		CHECK(key < KEYS);
 		snprintf(text, sizeof(text), "%u word", model[key].number);
 		CHECK(slice_eq(hit->text->value, slice_str(text)));
 		CHECK(!seen[key]);
@@ -420,6 +422,62 @@ static void expiry_is_swept_in_steps_and_once(void)
 	end();
 }
 
+static bool has_bit(unsigned key)
+{
+	location l;
+
+	CHECK_INT(store_know_live(s), 0);
+	CHECK(keydir_get(&s->keys, slice_str(name_of(key)), &l));
+	return segment_is_live(store_segment(s, l), location_offset(l));
+}
+
+static void an_expired_item_stays_dead_when_it_is_moved_or_written(void)
+{
+	begin(8192, 1000100);
+	for (unsigned key = 0; key < KEYS; key++)
+		if (key % 10 != 0)
+			drop(key);
+	CHECK(has_bit(0));
+	now = 1000100;
+	CHECK(!has_bit(0));
+	CHECK_INT(store_maintain(s), 0);
+	CHECK(s->stats.compacted_bytes != 0);
+	for (unsigned key = 0; key < KEYS; key += 10)
+		CHECK(!has_bit(key));
+	now -= 10;
+	put(1, now + 5);
+	now += 10;
+	CHECK(!has_bit(1));
+	end();
+}
+
+/* The victim's items stay live, but the next owner takes their copies. */
+static void a_rollback_during_compaction_loses_no_hit(void)
+{
+	const struct segment *output;
+
+	begin(8192, NEVER);
+	for (unsigned key = 0; key < KEYS; key++)
+		if (key % 3 != 0)
+			drop(key);
+	while (s->segs.output == NULL || !s->segs.output->has_copies)
+		CHECK(run_task());
+	output = s->segs.output;
+	for (unsigned key = 0; key < KEYS; key += 3)
+		CHECK_INT(del(name_of(key)), 1);
+	while (run_task())
+		continue;
+	store_take_back(s);
+	while (s->work.compaction != NULL)
+		CHECK(run_task());
+	CHECK(store_awaits_items(s, output));
+	(void)finds_the_model();
+	(void)next_reader_loads_no_keys();
+	reopen(SERVER);
+	(void)finds_the_model();
+	end();
+}
+
 static void a_view_does_not_examine_a_large_pending_write(void)
 {
 	struct log_view *view;
@@ -513,6 +571,8 @@ TEST_MAIN(T(a_store_that_was_never_searched_saves_nothing),
 	  T(searches_match_a_model_across_reopening),
 	  T(the_bitmaps_are_built_in_steps_beside_writes),
 	  T(expiry_is_swept_in_steps_and_once),
+	  T(an_expired_item_stays_dead_when_it_is_moved_or_written),
+	  T(a_rollback_during_compaction_loses_no_hit),
 	  T(a_view_does_not_examine_a_large_pending_write),
 	  T(a_search_waits_for_a_large_flush_but_not_for_ever),
 	  T(a_deleted_segment_is_unmapped_by_background_work),
