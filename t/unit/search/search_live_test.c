@@ -451,6 +451,16 @@ static void an_expired_item_stays_dead_when_it_is_moved_or_written(void)
 	end();
 }
 
+/* Whether compaction has written live items that the keys do not lead to yet.
+ */
+static bool copies_wait(void)
+{
+	SEGMENTS_FOREACH (seg, &s->segs)
+		if (seg->victim && seg->live != 0)
+			return s->segs.output->has_copies;
+	return false;
+}
+
 /* The victim's items stay live, but the next owner takes their copies. */
 static void a_rollback_during_compaction_loses_no_hit(void)
 {
@@ -460,7 +470,7 @@ static void a_rollback_during_compaction_loses_no_hit(void)
 	for (unsigned key = 0; key < KEYS; key++)
 		if (key % 3 != 0)
 			drop(key);
-	while (s->segs.output == NULL || !s->segs.output->has_copies)
+	while (!copies_wait())
 		CHECK(run_task());
 	output = s->segs.output;
 	for (unsigned key = 0; key < KEYS; key += 3)
