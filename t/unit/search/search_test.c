@@ -497,8 +497,8 @@ static void bad_vectors_are_refused_with_their_line(void)
 		{"2 3\na 1 2 3\nb 1 2 x\n",
 		 "invalid word vector on line 3 of '%s': expected a word and 3 "
 		 "numbers"},
-		{"a 1 2 3\n\n", "invalid word vector on line 2 of '%s': "
-				"expected a word and 3 numbers"},
+		{"a 1 2 3\nb\n", "invalid word vector on line 2 of '%s': "
+				 "expected a word and 3 numbers"},
 		{"a 1 nan 3\n", "invalid word vector on line 1 of '%s': "
 				"expected a word and 3 numbers"},
 		{"", "'%s' has no word vectors"},
