@@ -5,6 +5,9 @@
 
 #include "search/text/typo.h"
 
+/* A seek costs about as much as this many steps. */
+#define STEPS_BEFORE_SEEK 16u
+
 static int add_term(const struct scope *s, struct buf *terms, struct term term)
 {
 	if (scope_reserve(s, terms, sizeof(term)) == NULL)
@@ -26,29 +29,47 @@ static int expand_prefix(const struct scope *s, struct part *p,
 	return r;
 }
 
+/* Moves on by at least one term, to the first that is not below `next`. */
+static void skip_to(struct term_cursor *c, struct slice next)
+{
+	for (unsigned i = 0; i < STEPS_BEFORE_SEEK; i++) {
+		terms_next(c);
+		if (!c->valid || slice_cmp(c->text, next) >= 0)
+			return;
+	}
+	terms_seek(c, c->part, next);
+}
+
 static int expand_typos(const struct scope *s, struct part *p,
-			struct slice word, struct buf *terms)
+			const struct typos *typos, struct buf *terms)
 {
 	static const char after_members[] = {MEMBER_MARK + 1};
+	char room[WORD_MAX + 4];
 	struct term_cursor c;
+	struct slice next;
 	int r = 0;
 
 	for (terms_seek(&c, p, slice_of(after_members, 1)); r == 0 && c.valid;
-	     terms_next(&c))
-		r = typo_is_near(word, c.text) ? add_term(s, terms, c.term)
-					       : scope_check(s);
+	     skip_to(&c, next))
+		r = typos_match(typos, c.text, room, &next)
+			    ? add_term(s, terms, c.term)
+			    : scope_check(s);
 	return r;
 }
 
 int expand_word(const struct scope *s, struct part *p, struct slice word,
 		enum expansion how, struct buf *terms)
 {
+	struct typos typos;
 	struct term term;
 
 	if (how == EXPAND_PREFIX)
 		return expand_prefix(s, p, word, terms);
-	if (how == EXPAND_TYPOS)
-		return expand_typos(s, p, word, terms);
+	if (how == EXPAND_TYPOS) {
+		typos_init(&typos, word);
+		if (typos.max != 0)
+			return expand_typos(s, p, &typos, terms);
+	}
 	term = terms_find(p, word);
 	return term.docs != 0 ? add_term(s, terms, term) : 0;
 }

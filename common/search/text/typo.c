@@ -1,43 +1,137 @@
 /*
  * typo.c - see typo.h.
  *
- * Letters are bytes here, so that one that is not ASCII may count as two
- * mistakes.
+ * The optimal string alignment distance, computed a row for each letter of the
+ * other word, and only near the diagonal. When a whole row exceeds the limit,
+ * no word with that prefix matches, and a sorted dictionary can skip ahead.
  */
 #include "search/text/typo.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
-#define SHORT 3u
-#define LONG 8u
+#define SHORT 3
+#define LONG 8
+#define MISTAKES_MAX 2
 
-/* Whether a becomes b with at most `max` mistakes: what is the same at the
- * beginning is passed by, then each kind of mistake is tried. */
-static bool becomes(struct slice a, struct slice b, int max)
+/* cells[DIAGONAL + d] of row i: the distance between the first i letters of the
+ * other word and the first i + d of the word. */
+#define DIAGONAL (MISTAKES_MAX + 1)
+struct row {
+	uint8_t cells[2 * DIAGONAL + 1];
+};
+
+static const struct row far = {{9, 9, 9, 9, 9, 9, 9}};
+
+/* The rows for the letters so far. */
+struct progress {
+	struct row before, last;
+	uint32_t letter; /* of the last row */
+	int n;
+};
+
+static uint32_t take_letter(struct slice text, size_t *at)
 {
-	size_t n = 0;
+	uint32_t letter = (uint32_t)(unsigned char)text.data[(*at)++] << 24;
 
-	while (n < a.len && n < b.len && a.data[n] == b.data[n])
-		n++;
-	a = slice_of(a.data + n, a.len - n);
-	b = slice_of(b.data + n, b.len - n);
-	if (max == 0 || a.len == 0 || b.len == 0)
-		return a.len + b.len <= (size_t)max;
-	if (a.len > 1 && b.len > 1 && a.data[0] == b.data[1] &&
-	    a.data[1] == b.data[0] &&
-	    becomes(slice_of(a.data + 2, a.len - 2),
-		    slice_of(b.data + 2, b.len - 2), max - 1))
-		return true;
-	return becomes(slice_of(a.data + 1, a.len - 1),
-		       slice_of(b.data + 1, b.len - 1), max - 1) ||
-	       becomes(slice_of(a.data + 1, a.len - 1), b, max - 1) ||
-	       becomes(a, slice_of(b.data + 1, b.len - 1), max - 1);
+	for (int shift = 16;
+	     shift >= 0 && *at < text.len && (text.data[*at] & 0xc0) == 0x80;
+	     shift -= 8)
+		letter |= (uint32_t)(unsigned char)text.data[(*at)++] << shift;
+	return letter;
+}
+
+void typos_init(struct typos *t, struct slice word)
+{
+	t->n = 0;
+	for (size_t at = 0; at < word.len && t->n < (int)WORD_MAX;)
+		t->letters[t->n++] = take_letter(word, &at);
+	t->max = t->n < SHORT ? 0 : t->n < LONG ? 1 : MISTAKES_MAX;
+}
+
+/* Computes the row for one more letter; false: all of it exceeds the limit. */
+static bool next_row(const struct typos *t, const struct progress *p,
+		     uint32_t letter, struct row *row)
+{
+	int i = p->n + 1, last = MIN(i + t->max, t->n);
+	bool alive = false;
+
+	*row = far;
+	for (int j = MAX(i - t->max, 0); j <= last; j++) {
+		int k = DIAGONAL + j - i;
+		int cost = MIN(row->cells[k - 1], p->last.cells[k + 1]) + 1;
+
+		if (j > 0)
+			cost = MIN(cost, p->last.cells[k] +
+						 (t->letters[j - 1] != letter));
+		if (j > 1 && t->letters[j - 2] == letter &&
+		    t->letters[j - 1] == p->letter)
+			cost = MIN(cost, p->before.cells[k] + 1);
+		row->cells[k] = (uint8_t)cost;
+		alive |= cost <= t->max;
+	}
+	return alive;
+}
+
+/* `letter` cannot follow the prefix, so only the word's own letters can: the
+ * lowest of those above it; or 0. */
+static uint32_t next_letter(const struct typos *t, const struct progress *p,
+			    uint32_t letter)
+{
+	int last = MIN(p->n + t->max, t->n - 1);
+	uint32_t best = 0;
+	struct row row;
+
+	for (int j = MAX(p->n - t->max - 1, 0); j <= last; j++)
+		if (t->letters[j] > letter &&
+		    (best == 0 || t->letters[j] < best) &&
+		    next_row(t, p, t->letters[j], &row))
+			best = t->letters[j];
+	return best;
+}
+
+/* The prefix with the letter; without one, what follows all that have it. */
+static struct slice bound(struct slice prefix, uint32_t letter, char *room)
+{
+	size_t len = prefix.len;
+
+	memcpy(room, prefix.data, len);
+	if (letter == 0 && len != 0)
+		room[len - 1] = (char)((unsigned char)room[len - 1] + 1);
+	for (; letter != 0; letter <<= 8)
+		room[len++] = (char)(letter >> 24);
+	return slice_of(room, len);
+}
+
+bool typos_match(const struct typos *t, struct slice other,
+		 char room[WORD_MAX + 4], struct slice *next)
+{
+	struct progress p = {.before = far, .last = far};
+
+	*next = slice_of(room, 0);
+	for (int j = 0; j <= t->max; j++)
+		p.last.cells[DIAGONAL + j] = (uint8_t)j;
+	for (size_t at = 0; at < other.len;) {
+		struct slice prefix = slice_of(other.data, at);
+		uint32_t letter = take_letter(other, &at);
+		struct row row;
+
+		if (!next_row(t, &p, letter, &row)) {
+			*next = bound(prefix, next_letter(t, &p, letter), room);
+			return false;
+		}
+		p = (struct progress){p.last, row, letter, p.n + 1};
+	}
+	return abs(t->n - p.n) <= t->max &&
+	       p.last.cells[DIAGONAL + t->n - p.n] <= t->max;
 }
 
 bool typo_is_near(struct slice word, struct slice other)
 {
-	int max = word.len < SHORT ? 0 : word.len < LONG ? 1 : 2;
+	char room[WORD_MAX + 4];
+	struct slice next;
+	struct typos t;
 
-	return abs((int)other.len - (int)word.len) <= max &&
-	       becomes(word, other, max);
+	typos_init(&t, word);
+	return typos_match(&t, other, room, &next);
 }
