@@ -9,12 +9,12 @@
 
 #include "base/err.h"
 #include "search/text/limits.h"
+#include "search/text/word_file.h"
 #include "search/text/words.h"
 
-#include <errno.h>
 #include <math.h>
-#include <stdio.h>
 #include <stdlib.h>
+#include <xxhash.h>
 
 struct word_vectors {
 	struct buf words; /* each after its length (1) */
@@ -28,6 +28,7 @@ struct word_vectors {
 	unsigned dims;	  /* a multiple of 16 */
 	unsigned given;	  /* in the file */
 	struct buf bytes; /* `dims` of each word, in the order of the terms */
+	uint64_t checksum;
 	float mean[SEARCH_DIMS_MAX];
 };
 
@@ -44,6 +45,11 @@ void word_vectors_free(struct word_vectors *v)
 unsigned word_vectors_dims(const struct word_vectors *v)
 {
 	return v->dims;
+}
+
+uint64_t word_vectors_checksum(const struct word_vectors *v)
+{
+	return v->checksum;
 }
 
 static struct slice word_at(const struct word_vectors *v, uint32_t at)
@@ -97,32 +103,6 @@ static bool add_word(struct word_vectors *v, const struct words *w)
 	return true;
 }
 
-static unsigned count_fields(const char *line)
-{
-	unsigned n = 0;
-
-	for (;; n++) {
-		line += strspn(line, " \t\r\n");
-		if (*line == '\0')
-			return n;
-		line += strcspn(line, " \t\r\n");
-	}
-}
-
-/* Reads the numbers behind the word. */
-static bool read_numbers(const char *at, float *to, unsigned n)
-{
-	for (unsigned i = 0; i < n; i++) {
-		char *end;
-
-		to[i] = strtof(at, &end);
-		if (end == at || !isfinite(to[i]))
-			return false;
-		at = end;
-	}
-	return at[strspn(at, " \t\r\n")] == '\0';
-}
-
 static int add_numbers(struct word_vectors *v, const float *numbers)
 {
 	char *to = buf_reserve(&v->bytes, v->dims);
@@ -140,60 +120,27 @@ static int add_numbers(struct word_vectors *v, const float *numbers)
 	return 0;
 }
 
-/* The first line that has numbers says how many they all have. */
-static int set_dims(struct word_vectors *v, const char *line)
-{
-	v->given = count_fields(line) - 1;
-	v->dims = (v->given + 15) / 16 * 16;
-	return v->given != 0 && v->dims <= SEARCH_DIMS_MAX ? 0 : KV_EDATA;
-}
+struct loading {
+	struct word_vectors *vectors;
+	struct stemmer *stemmer;
+};
 
-static int add_line(struct word_vectors *v, char *line, struct stemmer *stemmer)
+static int add_entry(void *arg, struct slice word, const float *numbers,
+		     unsigned n)
 {
-	size_t len = strcspn(line, " \t\r\n");
-	float numbers[SEARCH_DIMS_MAX];
+	const struct loading *l = arg;
+	struct word_vectors *v = l->vectors;
 	struct words w;
-	int r = v->dims == 0 ? set_dims(v, line) : 0;
 
-	if (r != 0 || !read_numbers(line + len, numbers, v->given))
-		return KV_EDATA;
-	words_begin(&w, slice_of(line, len), stemmer);
-	if (!words_next(&w) || w.from != line || w.at != line + len ||
-	    find(v, w.word, w.hash)->word != 0)
+	v->given = n;
+	v->dims = (n + 15) / 16 * 16;
+	words_begin(&w, word, l->stemmer);
+	if (!words_next(&w) || w.from != word.data ||
+	    w.at != word.data + word.len || find(v, w.word, w.hash)->word != 0)
 		return 0;
 	if (!add_word(v, &w))
 		return err_set(KV_ENOMEM, "out of memory for word vectors");
 	return add_numbers(v, numbers);
-}
-
-static int read_lines(struct word_vectors *v, FILE *f, const char *path,
-		      struct stemmer *stemmer)
-{
-	uint64_t number = 0;
-	char *line = NULL;
-	size_t cap = 0;
-	int r = 0;
-
-	while (r == 0 && getline(&line, &cap, f) > 0) {
-		if (++number == 1 && count_fields(line) == 2)
-			continue; /* how many there are */
-		r = add_line(v, line, stemmer);
-	}
-	free(line);
-	if (r == KV_EDATA && v->dims > SEARCH_DIMS_MAX)
-		return err_set(
-			r, "'%s' has vectors of %u dimensions; the limit is %u",
-			path, v->given, SEARCH_DIMS_MAX);
-	if (r == KV_EDATA)
-		return err_set(r,
-			       "invalid word vector on line %llu of '%s': "
-			       "expected a word and %u numbers",
-			       (unsigned long long)number, path, v->given);
-	if (r == 0 && ferror(f))
-		return err_sys(errno, "cannot read '%s'", path);
-	if (r == 0 && v->dims == 0)
-		return err_set(KV_EDATA, "'%s' has no word vectors", path);
-	return r;
 }
 
 /* Adds the vector of a term, of length 1; false: it has none. */
@@ -222,24 +169,23 @@ int word_vectors_read(struct word_vectors **out, const char *path,
 		      struct stemmer *stemmer)
 {
 	struct word_vectors *v = calloc(1, sizeof(*v));
-	FILE *f;
+	struct loading loading = {v, stemmer};
 	int r;
 
 	if (v == NULL || !grow_table(v)) {
 		word_vectors_free(v);
 		return err_set(KV_ENOMEM, "out of memory for word vectors");
 	}
-	f = fopen(path, "re");
-	r = f == NULL ? err_sys(errno, "cannot open '%s'", path)
-		      : read_lines(v, f, path, stemmer);
-	if (f != NULL)
-		fclose(f);
+	r = word_file_read(path, add_entry, &loading);
 	if (r == 0 && v->n != 0)
 		learn_mean(v);
 	if (r != 0) {
 		word_vectors_free(v);
 		return r;
 	}
+	v->checksum =
+		XXH3_64bits_withSeed(v->bytes.data, v->bytes.len,
+				     XXH3_64bits(v->words.data, v->words.len));
 	*out = v;
 	return 0;
 }

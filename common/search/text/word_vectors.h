@@ -1,10 +1,12 @@
 /*
- * word_vectors.h - what words mean, as somebody else has learned it: a file
- * with a word and its numbers a line, as word2vec, GloVe and fastText write it.
+ * word_vectors.h - word embeddings from a file: the text format of word2vec,
+ * GloVe and fastText, with a word and its numbers on each line, or the binary
+ * format of word2vec. The file may be a pipe.
  *
- * A first line with two numbers only (how many words and dimensions) is passed
- * by, and so is what is not one word as words.h has them. Of words that are the
- * same then, the first counts: such files begin with the frequent ones.
+ * A first line with two fields gives the number of words and of dimensions.
+ * A byte order mark is ignored, and so are entries that are
+ * not one word as words.h has them. Of words that are then equal, the first
+ * counts: such files begin with the frequent ones.
  *
  * Threads: it does not change.
  */
@@ -17,13 +19,16 @@
 
 struct word_vectors;
 
-/* KV_EDATA, naming the line; KV_ENOMEM; or why it cannot be read. */
+/* KV_EDATA, naming the line or entry; KV_ENOMEM; or why it cannot be read. */
 int word_vectors_read(struct word_vectors **out, const char *path,
 		      struct stemmer *stemmer);
 void word_vectors_free(struct word_vectors *v); /* NULL is allowed */
 
 /* As many as the file has, and zeros up to a multiple of 16. */
 unsigned word_vectors_dims(const struct word_vectors *v);
+
+/* Of the words and vectors as loaded, whatever the format of the file. */
+uint64_t word_vectors_checksum(const struct word_vectors *v);
 
 /* The word's vector, of length 1; false, and zeros: it has none. */
 bool word_vectors_get(const struct word_vectors *v, struct slice word,
