@@ -41,12 +41,17 @@ static uint32_t take_letter(struct slice text, size_t *at)
 	return letter;
 }
 
+static int mistakes_allowed(int letters)
+{
+	return letters < SHORT ? 0 : letters < LONG ? 1 : MISTAKES_MAX;
+}
+
 void typos_init(struct typos *t, struct slice word)
 {
 	t->n = 0;
 	for (size_t at = 0; at < word.len && t->n < (int)WORD_MAX;)
 		t->letters[t->n++] = take_letter(word, &at);
-	t->max = t->n < SHORT ? 0 : t->n < LONG ? 1 : MISTAKES_MAX;
+	t->max = mistakes_allowed(t->n);
 }
 
 /* Computes the row for one more letter; false: all of it exceeds the limit. */
@@ -126,12 +131,24 @@ bool typos_match(const struct typos *t, struct slice other,
 	       p.last.cells[DIAGONAL + t->n - p.n] <= t->max;
 }
 
+static int count_letters(struct slice text)
+{
+	int n = 0;
+
+	for (size_t i = 0; i < text.len; i++)
+		n += (text.data[i] & 0xc0) != 0x80;
+	return n;
+}
+
 bool typo_is_near(struct slice word, struct slice other)
 {
 	char room[WORD_MAX + 4];
 	struct slice next;
 	struct typos t;
+	int n = count_letters(word);
 
+	if (abs(n - count_letters(other)) > mistakes_allowed(n))
+		return false;
 	typos_init(&t, word);
 	return typos_match(&t, other, room, &next);
 }
