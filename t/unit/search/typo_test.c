@@ -1,10 +1,10 @@
 /*
  * typo_test.c - fuzzy search against a full table of edit distances.
  */
+#include "base/random.h"
 #include "search/text/typo.h"
 #include "search_store.h"
 
-#include <stdlib.h>
 #include <sys/param.h>
 
 #define WORDS 3000
@@ -21,14 +21,16 @@ static struct sample {
 
 static void make_samples(void)
 {
-	srand(1);
+	static const uint8_t likely[] = {0, 1, 1, 1, 2, 2, 2, 3, 4};
+	uint64_t state = 1;
+
 	for (struct sample *w = samples; w < samples + WORDS; w++) {
 		char *to = w->text;
 
-		w->n = 1 + rand() % LENGTH_MAX;
+		w->n = 1 + (int)random_below(&state, LENGTH_MAX);
 		for (int i = 0; i < w->n; i++) {
 			w->letters[i] =
-				rand() % 2 ? rand() % 5 : rand() % 2 + 1;
+				likely[random_below(&state, sizeof(likely))];
 			to += snprintf(to, 5, "%s", alphabet[w->letters[i]]);
 		}
 	}
