@@ -81,17 +81,24 @@ static struct slice unread_until(struct reader *r, char byte)
 	}
 }
 
-/* Copies the next line to r->line, without taking it. */
+/* Copies the next line that is not blank to r->line, without taking it. */
 static bool peek_line(struct reader *r)
 {
-	struct slice s = unread_until(r, '\n');
+	for (;;) {
+		struct slice s = unread_until(r, '\n');
 
-	buf_clear(&r->line);
-	buf_append_slice(&r->line, s);
-	buf_append_char(&r->line, '\0');
-	if (buf_failed(&r->line))
-		r->error = no_memory();
-	return s.len != 0 && r->error == 0;
+		buf_clear(&r->line);
+		buf_append_slice(&r->line, s);
+		buf_append_char(&r->line, '\0');
+		if (buf_failed(&r->line))
+			r->error = no_memory();
+		if (s.len == 0 || r->error != 0)
+			return false;
+		if (strspn(r->line.data, BLANKS) != s.len)
+			return true;
+		r->at += s.len;
+		r->number++;
+	}
 }
 
 static void take_line(struct reader *r)

@@ -4,7 +4,7 @@
  * format of word2vec. The file may be a pipe.
  *
  * A first line with two fields gives the number of words and of dimensions.
- * A byte order mark is ignored, and so are entries that are
+ * Blank lines and a byte order mark are ignored, and so are entries that are
  * not one word as words.h has them. Of words that are then equal, the first
  * counts: such files begin with the frequent ones.
  *

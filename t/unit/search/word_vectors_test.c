@@ -49,9 +49,9 @@ static void every_format_gives_the_same_vectors(void)
 {
 	const struct slice files[] = {
 		BYTES("2 2\ncar 1 0\ntree 0.5 1"),
-		BYTES("car 1 0\ntree 0.5 1\n"),
+		BYTES("car 1 0\n\ntree 0.5 1\n\n \n"),
 		BYTES("\xef\xbb\xbf"
-		      "car 1 0 \r\ntree\t0.5\t1\r\n"),
+		      "car 1 0 \r\ntree\t0.5\t1\r\n\r\n"),
 		BYTES("\xef\xbb\xbf"
 		      "2 2\r\ncar 1 0\r\ntree 0.5 1\r\n"),
 		BYTES("2 2\ncar " ONE ZERO "\ntree " ODD_HALF ONE "\n"),
@@ -80,9 +80,9 @@ static void bad_files_are_refused(void)
 		{BYTES("1 2\ncar " ONE ZERO "tree " ONE ONE), "data after 1"},
 		{BYTES("1 5000\ncar " ONE), "5000 dimensions"},
 		{BYTES("1 2\ncar 1 x\n"), "line 2"},
-		{BYTES("car 1 0\ntree 1\n"), "line 2"},
+		{BYTES("car 1 0\n\ntree 1\n"), "line 3"},
 		{BYTES("\0\0\0"), "line 1"},
-		{BYTES("0 2\n"), "no word vectors"},
+		{BYTES("0 2\n\n"), "no word vectors"},
 	};
 	uint64_t checksum;
 
