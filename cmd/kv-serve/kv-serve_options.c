@@ -482,6 +482,19 @@ static int take_rados(struct rados_options *o, int letter, const char *arg)
 	}
 }
 
+/* Word vectors are read before the store is, so they cannot use its language.
+ */
+static int take_language(struct search_options *o, int letter, const char *arg)
+{
+	if (letter == OPT_VECTORS)
+		o->vectors = arg;
+	else
+		o->stem = strcmp(arg, "none") != 0 ? arg : NULL;
+	o->keeps_stem = false;
+	o->eager = true;
+	return 0;
+}
+
 int serve_option_take(struct serve_options *o, int letter, const char *arg)
 {
 	switch (letter) {
@@ -542,15 +555,8 @@ int serve_option_take(struct serve_options *o, int letter, const char *arg)
 	case OPT_SEARCH:
 		return take_search(o, arg);
 	case OPT_STEM:
-		o->search.stem = strcmp(arg, "none") != 0 ? arg : NULL;
-		o->search.keeps_stem = false;
-		o->search.eager = true;
-		return 0;
-	case OPT_VECTORS: /* it is read before the store is */
-		o->search.vectors = arg;
-		o->search.keeps_stem = false;
-		o->search.eager = true;
-		return 0;
+	case OPT_VECTORS:
+		return take_language(&o->search, letter, arg);
 	case OPT_SYNC_THREAD:
 		return parse_sync_thread(arg, &o->server.sync_mode);
 	case OPT_DEBUG_RATE:

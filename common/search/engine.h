@@ -14,8 +14,8 @@
  *	vector/	    dense vectors
  *
  * Only the store's owner changes the engine. Jobs and searches take references
- * to immutable parts and a view when they begin, run on any thread, and hand
- *the parts that they made to the catalog when they end. There are no locks.
+ * to immutable parts and a view when they begin, and run on any thread. When
+ * they end, they hand new parts to the catalog. There are no locks.
  */
 #ifndef SEARCH_ENGINE_H
 #define SEARCH_ENGINE_H

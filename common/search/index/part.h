@@ -2,13 +2,12 @@
  * part.h - an immutable inverted index of some stretches of the log, in memory
  * or in a mapped file. The bytes are the same:
  *
- *	chunks		the documents, column by column
- *	terms		postings (postings.h) between dictionary blocks
- *(terms.h) block index	of the dictionary checksums	4 bytes for each 4 KiB
- *of the above; only in a file
- *	directory	counts, signatures, extents and chunks, 8 bytes a number
- *	trailer		size of the directory (4), version (4), its checksum
- *(8), "kvsearch"
+ *	chunks       the documents, column by column
+ *	terms        postings (postings.h) and dictionary blocks (terms.h)
+ *	block index  of the dictionary
+ *	checksums    4 bytes for each 4 KiB of the above; only in a file
+ *	directory    counts, signatures, extents and chunks, 8 bytes a number
+ *	trailer      the directory's size (4), version (4), checksum (8), magic
  *
  * A document is one value. Its number is its chunk in the upper 16 bits and its
  * place there in the lower ones; queries work one chunk at a time.

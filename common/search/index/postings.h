@@ -1,19 +1,20 @@
 /*
  * postings.h - the documents that have a term, how often, and where.
  *
- * A term has one container for each chunk that it occurs in:
+ * A term has one container for each chunk that it occurs in: a header, a sparse
+ * or a dense body, and the bit-packed positions of all occurrences.
  *
- *	header		chunk, documents, occurrences - documents and size of
- *the body as varints; bits per position (1) sparse body	blocks of 128
- *documents: bits per gap (1), bits per frequency (1), then gap and frequency -
- *1, bit-packed dense body	a bitmap of the documents; up to two more with
- *the bits of min(frequency, 4) - 1; the postings of higher frequencies
- *	positions	of all occurrences, bit-packed
+ * The header has the chunk, documents, occurrences - documents and the size of
+ * the body as varints, then the bits per position (1). A sparse body has blocks
+ * of 128 documents: bits per gap (1), bits per frequency (1), then each gap and
+ * frequency - 1, bit-packed. A dense body has a bitmap of the documents, up to
+ * two more with the bits of min(frequency, 4) - 1, and the postings of higher
+ * frequencies.
  *
  * In memory, a posting is document << 16 | frequency, and an occurrence is
  * document << 16 | position, both within one chunk. Positions begin with 1.
- *Words after the 65,534th have POSITION_LAST: they are found, but not in
- *phrases.
+ * Words after the 65,534th have POSITION_LAST: they are found, but not in
+ * phrases.
  */
 #ifndef SEARCH_POSTINGS_H
 #define SEARCH_POSTINGS_H

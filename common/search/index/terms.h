@@ -1,16 +1,16 @@
 /*
  * terms.h - the sorted dictionary of a part.
  *
- * A block has up to TERMS_PER_BLOCK front-coded terms, and follows their
- * postings:
+ * A block follows the postings of its terms. It has the size of its entries,
+ * the size of those postings, and up to TERMS_PER_BLOCK front-coded entries.
  *
- *	block	size of the entries, size of the postings, entries
- *	entry	shared << 4 | suffix, or 0 and a byte for each; the suffix; then
- *		documents and size of the postings, or 0, document and position
+ * An entry begins with shared << 4 | suffix length, or with 0 and a byte for
+ * each, and the suffix. Then come the number of documents and the size of the
+ * postings; or, for a term that occurs once, 0, document and position. These
+ * numbers are varints.
  *
- * Numbers are varints. The last form is that of a term that occurs once, as
- * most do in real values. The block index has, for each block, the first 8
- *bytes of its first term as a number (8) and its offset (4).
+ * For each block, the block index has the first 8 bytes of its first term as a
+ * number (8), and its offset (4).
  */
 #ifndef SEARCH_TERMS_H
 #define SEARCH_TERMS_H

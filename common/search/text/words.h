@@ -1,9 +1,9 @@
 /*
  * words.h - the words of a text, as they are indexed and looked for.
  *
- * A word is a run of letters, digits and marks of any script, normalised
- *(NFKC), case-folded and without accents. In scripts without spaces, and in
- *Korean, each letter or syllable is a word with its marks; so is each emoji.
+ * A word is a run of letters, digits and marks of any script, in NFKC form,
+ * case-folded and without accents. In scripts without spaces, and in Korean,
+ * each letter or syllable is a word with its marks; so is each emoji.
  *
  *	struct words w;
  *

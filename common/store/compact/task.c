@@ -4,9 +4,8 @@
  *	spare	 a file of zeros, so that the next segment is there when needed
  *	seal	 a full segment gets its index and its seal
  *	reclaim	 a step for a deleted range; see reclaim.c
- *	secondary  an index of the values reads what is new; see secondary.h. Or
- *the store builds its liveness bitmaps, or unmaps what a view held compact
- *see compact.c
+ *	secondary  work for an index of the values; see secondary.h
+ *	compact	 see compact.c
  *
  * A piece that fails is left as it was and tried again after a while; other
  * kinds go on, for they may make what it lacks.
