@@ -186,7 +186,13 @@ int liveness_step(struct store *s)
 bool store_prepare_live(struct store *s)
 {
 	s->segs.live.wanted = true;
-	return !liveness_lags(s);
+	if (liveness_lags(s))
+		return false;
+	/* Few keys are learned now, before there are many. A search reports
+	 * the lack of memory. */
+	if (!s->segs.live.tracked)
+		(void)!liveness_step(s);
+	return true;
 }
 
 /* For a search that could not wait for reclaim_step() to do this. */
