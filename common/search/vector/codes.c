@@ -118,7 +118,7 @@ static void encode(const struct encoder *e, const lanes *x, char *block,
 		for (unsigned j = 0; j < 8; j++) {
 			lanes r = x[i + j] - e->mean[i + j];
 
-			signs |= (r > 0) & (1 << j);
+			signs |= (r > 0) & (int32_t)(1u << j);
 			square += r * r;
 			sum += (lanes)((lane_bits)r & INT32_MAX);
 		}

@@ -30,6 +30,10 @@
 /* A guess at the bytes of an item besides its vector. */
 #define ITEM_REST 256u
 
+#define CACHE_LINE 64u
+/* From here on, the hardware prefetcher keeps up. */
+#define PREFETCH_MAX 2048u
+
 /* The bound of a vector without a code: above every cosine. */
 #define UNBOUNDED 2.0f
 
@@ -134,44 +138,86 @@ static void raise_least(struct nearest *x, const struct top *top)
 		x->least = (float)top->list[0].score;
 }
 
-/* Starts reading an item from the disk. False: it was in memory. */
-static bool announce(const struct nearest *x, uint64_t hit, bool if_cold)
-{
-	uint64_t offset = 0, size = x->vector.len + ITEM_REST;
-	const struct view_segment *vs = hit_place(x->scope, hit, &offset);
+/* Where a candidate's item is. */
+struct place {
+	const struct view_segment *segment; /* NULL: it may not be a result */
+	uint64_t offset;
+	uint64_t size; /* a guess; 0: it is not in the segment's file yet */
+};
 
-	if (vs == NULL || offset >= vs->durable)
-		return false;
-	size = MIN(size, vs->durable - offset);
-	if (if_cold && segment_is_resident(vs->seg, offset, size))
-		return false;
-	segment_prefetch(vs->seg, offset, size);
-	return true;
+static struct place place_of(const struct nearest *x, uint64_t hit)
+{
+	struct place p = {0};
+	struct filter f;
+
+	if (filter_open(&f, x->scope, (unsigned)(hit >> 32),
+			(uint32_t)hit >> 16) &&
+	    filter_has(&f, hit & 0xffff))
+		p.segment = hit_place(x->scope, hit, &p.offset);
+	if (p.segment != NULL && p.offset < p.segment->durable)
+		p.size = MIN(x->vector.len + ITEM_REST,
+			     p.segment->durable - p.offset);
+	return p;
 }
 
-/* The last one tells whether they are cold: earlier searches are more likely to
- * have read the first. */
-static void announce_all(const struct nearest *x, const struct ranked *list,
-			 size_t n)
+/* Starts reading the items from the disk if the last one is not in memory:
+ * earlier searches are more likely to have read the first. */
+static void announce(const struct place *p, size_t n)
 {
-	if (n > 1 && announce(x, list[n - 1].hit, true))
-		for (size_t i = 0; i + 1 < n; i++)
-			announce(x, list[i].hit, false);
+	while (n > 0 && p[n - 1].size == 0)
+		n--;
+	if (n < 2 || segment_is_resident(p[n - 1].segment->seg, p[n - 1].offset,
+					 p[n - 1].size))
+		return;
+	for (size_t i = 0; i < n; i++)
+		if (p[i].size != 0)
+			segment_prefetch(p[i].segment->seg, p[i].offset,
+					 p[i].size);
+}
+
+/* Into the processor's cache. */
+static void prefetch(const struct place *p, uint64_t most)
+{
+	for (uint64_t at = 0; at < MIN(p->size, most); at += CACHE_LINE)
+		__builtin_prefetch(p->segment->base + p->offset + at);
 }
 
 /* Candidates do not come in the order of their hits, which decides ties. */
-static void score(struct nearest *x, uint64_t hit)
+static void score(struct nearest *x, uint64_t hit, const struct place *p)
 {
 	struct top *top = x->top;
 	struct stored_item item;
 	double cosine;
 
-	if (!hit_item(x->scope, hit, &item) || item.vector.len != x->vector.len)
+	if (p->segment == NULL || !view_item(p->segment, p->offset, &item) ||
+	    item.vector.len != x->vector.len)
 		return;
 	cosine = cosine_with(x->unit, item.vector);
 	if (top_wants(top, cosine) ||
 	    (cosine == top->list[0].score && hit < top->list[0].hit))
 		top_add(top, cosine, hit);
+}
+
+static bool may_improve(const struct top *top, const struct ranked *candidate)
+{
+	return !is_full(top) || candidate->score >= top->list[0].score;
+}
+
+/* At most AHEAD candidates. */
+static void score_all(struct nearest *x, const struct ranked *list, size_t n)
+{
+	struct place places[AHEAD];
+
+	for (size_t i = 0; i < n; i++) {
+		places[i] = place_of(x, list[i].hit);
+		prefetch(&places[i], CACHE_LINE);
+	}
+	announce(places, n);
+	for (size_t i = 0; i < n && may_improve(x->top, &list[i]); i++) {
+		if (i + 1 < n)
+			prefetch(&places[i + 1], PREFETCH_MAX);
+		score(x, list[i].hit, &places[i]);
+	}
 }
 
 static void prune(struct nearest *x)
@@ -194,12 +240,9 @@ static int rerank(struct nearest *x)
 
 	prune(x);
 	top_sort(c);
-	for (size_t i = 0; i < c->n && r == 0; i++) {
-		if (is_full(top) && c->list[i].score < top->list[0].score)
-			break;
-		if (i % AHEAD == 0)
-			announce_all(x, c->list + i, MIN(AHEAD, c->n - i));
-		score(x, c->list[i].hit);
+	for (size_t i = 0; i < c->n && r == 0 && may_improve(top, &c->list[i]);
+	     i += AHEAD) {
+		score_all(x, c->list + i, MIN(AHEAD, c->n - i));
 		r = top->result != 0 ? top->result : scope_check(x->scope);
 	}
 	c->n = 0;
@@ -209,14 +252,14 @@ static int rerank(struct nearest *x)
 
 /* ---- scanning ---- */
 
-/* HIT_NONE: vector i of the group may not be a result. */
-static uint64_t eligible(const struct nearest *x, struct groups *c, uint32_t i)
+/* HIT_NONE: the group has no vector i, or it is the excluded one. */
+static uint64_t hit_in(const struct nearest *x, const struct groups *c,
+		       uint32_t i)
 {
 	uint32_t doc;
 	uint64_t hit;
 
-	if (i >= c->group.n || !doc_at(c, i, &doc) ||
-	    !filter_has(&c->filter, doc))
+	if (i >= c->group.n || !doc_at(c, i, &doc))
 		return HIT_NONE;
 	hit = hit_of(c->part, c->chunk, doc);
 	return hit != x->except ? hit : HIT_NONE;
@@ -225,13 +268,14 @@ static uint64_t eligible(const struct nearest *x, struct groups *c, uint32_t i)
 static void take_block(struct nearest *x, struct groups *c, uint32_t first)
 {
 	for (uint32_t i = first; i < first + BLOCK_CODES; i++) {
-		uint64_t hit = eligible(x, c, i);
+		uint64_t hit = hit_in(x, c, i);
 
-		if (hit != HIT_NONE)
+		if (hit != HIT_NONE && filter_has(&c->filter, hit & 0xffff))
 			top_add(&x->candidates, UNBOUNDED, hit);
 	}
 }
 
+/* Most candidates are pruned, so place_of() filters those that remain. */
 static void scan_block(struct nearest *x, struct groups *c, uint32_t first)
 {
 	const char *block = c->group.blocks +
@@ -241,17 +285,19 @@ static void scan_block(struct nearest *x, struct groups *c, uint32_t first)
 
 	for (; found != 0; found &= found - 1) {
 		unsigned i = (unsigned)__builtin_ctz(found);
-		uint64_t hit = eligible(x, c, first + i);
+		uint64_t hit = hit_in(x, c, first + i);
 		float lower;
 
 		if (hit == HIT_NONE)
 			continue;
-		top_add(&x->candidates, bounds[i], hit);
 		lower = probe_lower(&x->probe, block, i, bounds[i]);
 		if (top_wants(&x->lower, lower)) {
+			if (!filter_has(&c->filter, hit & 0xffff))
+				continue;
 			top_add(&x->lower, lower, hit);
 			raise_least(x, &x->lower);
 		}
+		top_add(&x->candidates, bounds[i], hit);
 	}
 }
 

@@ -232,6 +232,30 @@ static void replaced_vectors_are_not_found(void)
 	end();
 }
 
+/* Each vector is about a page. */
+static void a_cold_search_announces_its_few_reads(void)
+{
+	struct search_query q = {.kind = SEARCH_SIMILAR, .limit = K};
+	struct simfs *other = simfs_new(0);
+	struct search_result r;
+	struct simfs_reads reads;
+
+	begin();
+	fill(2000, 1000, clustered, 1);
+	CHECK_INT(store_sync(s), 0);
+	q.near = encoded(stored);
+	CHECK_INT(ask(&q, &r).code, 0);
+	simfs_evict(sim);
+	CHECK_INT(ask(&q, &r).code, 0);
+	reads = simfs_reads(sim);
+	simfs_evict(other);
+	simfs_free(other);
+	CHECK_INT(r.nhits, K);
+	CHECK(reads.prefetched >= K && reads.prefetched < 500);
+	CHECK(4 * reads.faults < reads.prefetched);
+	end();
+}
+
 static void constant(float *v)
 {
 	for (unsigned i = 0; i < dims; i++)
@@ -326,6 +350,7 @@ TEST_MAIN(T(a_small_store_is_searched_exactly), T(codes_work_in_any_dimension),
 	  T(recall_holds_for_each_shape_of_data),
 	  T(a_large_limit_ranks_more_than_one_list_of_candidates),
 	  T(replaced_vectors_are_not_found),
+	  T(a_cold_search_announces_its_few_reads),
 	  T(equal_vectors_come_in_a_stable_order),
 	  T(the_dimension_is_that_of_the_live_vectors),
 	  T(a_rotation_preserves_inner_products),
