@@ -13,14 +13,15 @@
 #include "search/text/word_vectors.h"
 #include "search/vector/products.h"
 
+#include <inttypes.h>
 #include <math.h>
 #include <stdlib.h>
 
 /* Counters that estimate how many documents of a chunk have a word. */
 #define COUNTERS (1u << 18)
 
-/* What is behind that makes no difference to what a text is about. */
-#define TEXT_MAX (256u << 10)
+/* Words after this many bytes are ignored. */
+#define TEXT_MAX (256 << 10)
 
 /* The word itself counts like so many of its groups of letters. */
 #define WORD_WEIGHT 2
@@ -30,9 +31,11 @@
 
 void embedder_describe(const struct embedder *x, struct buf *out)
 {
-	if (x->dims != 0)
-		buf_printf(out, "%s %u",
-			   x->meanings != NULL ? "vectors" : "hashed", x->dims);
+	if (x->meanings != NULL)
+		buf_printf(out, "vectors %u %016" PRIx64, x->dims,
+			   word_vectors_checksum(x->meanings));
+	else if (x->dims != 0)
+		buf_printf(out, "hashed %u", x->dims);
 }
 
 /* ---- words ---- */
@@ -113,6 +116,15 @@ static void add_scaled(float *restrict to, const float *restrict v,
 			to[i + j] += weight * v[i + j];
 }
 
+/* The text is not cut short, which would make JSON invalid. */
+static bool next_word(struct words *w, struct slice text)
+{
+	while (words_next(w))
+		if (w->member_words == 0)
+			return w->from - text.data < TEXT_MAX;
+	return false;
+}
+
 /* The heavier the fewer documents have it. */
 static float weight_of(uint64_t docs, uint64_t having)
 {
@@ -126,16 +138,14 @@ static uint32_t padded(uint32_t n)
 	return (n + PRODUCTS - 1) / PRODUCTS * PRODUCTS;
 }
 
-static void begin_doc(struct words *w, const struct attached_doc *doc,
-		      struct stemmer *stemmer)
+static struct slice text_of(const struct attached_doc *doc)
 {
 	struct stored_item item;
 
-	if (!view_item(doc->segment, 8ull * doc->at, &item))
-		item.value = slice_of("", 0);
-	if (item.value.len > TEXT_MAX)
-		item.value.len = TEXT_MAX;
-	words_begin(w, item.value, stemmer);
+	if (!view_item(doc->segment, 8ull * doc->at, &item) ||
+	    ((doc->flags & DOC_VECTOR) && !text_is_utf8(item.value)))
+		return slice_of("", 0);
+	return item.value;
 }
 
 /* Returns 1 / its length. */
@@ -161,14 +171,19 @@ static void embed(const struct embedder *e, const struct attached_doc *docs,
 	int8_t *bytes = (int8_t *)to + 4ull * padded(n);
 	struct words w;
 
-	for (uint32_t i = 0; i < n; i++)
-		for (begin_doc(&w, &docs[i], stemmer); words_next(&w);)
+	for (uint32_t i = 0; i < n; i++) {
+		struct slice text = text_of(&docs[i]);
+
+		for (words_begin_value(&w, text, stemmer); next_word(&w, text);)
 			counts[w.hash % COUNTERS]++;
+	}
 	for (uint32_t i = 0; i < n; i++) {
 		float sum[SEARCH_DIMS_MAX], v[SEARCH_DIMS_MAX], scale;
+		struct slice text = text_of(&docs[i]);
 
 		memset(sum, 0, e->dims * sizeof(*sum));
-		for (begin_doc(&w, &docs[i], stemmer); words_next(&w);) {
+		for (words_begin_value(&w, text, stemmer);
+		     next_word(&w, text);) {
 			word_vector(e, w.word, w.hash, v);
 			add_scaled(sum, v, e->dims,
 				   weight_of(n, counts[w.hash % COUNTERS]));
@@ -223,9 +238,7 @@ static bool make_target(const struct scope *s, const struct embedder *e,
 	float most = 0, square = 0;
 	struct words w;
 
-	if (text.len > TEXT_MAX)
-		text.len = TEXT_MAX;
-	for (words_begin(&w, text, s->stemmer); words_next(&w);) {
+	for (words_begin_value(&w, text, s->stemmer); next_word(&w, text);) {
 		uint64_t having = 0;
 
 		for (unsigned i = 0; i < s->nparts; i++)
