@@ -36,10 +36,10 @@ ranks_the_compass() { # [OPTION...]
 }
 
 # Enough keys for the codes to be used: p:N is N / 1000 radians from east.
-circle() { # [OPTION...]
+circle() {
 	awk 'BEGIN { for (i = 0; i < 3000; i++)
 		printf "{\"key\":\"p:%d\",\"value\":\"\",\"vector\":[%.9f,%.9f]}\n",
-			i, cos(i / 1000), sin(i / 1000) }' | kv-set "$@" --bulk -j
+			i, cos(i / 1000), sin(i / 1000) }' | kv-set --bulk -j
 }
 
 @test "vectors are ranked by cosine without a server" {

@@ -278,8 +278,9 @@ static void take_block(struct nearest *x, struct groups *c, uint32_t first)
 /* Most candidates are pruned, so place_of() filters those that remain. */
 static void scan_block(struct nearest *x, struct groups *c, uint32_t first)
 {
-	const char *block = c->group.blocks +
-			    first / BLOCK_CODES * block_size(x->probe.dims);
+	const char *block =
+		c->group.blocks +
+		first / BLOCK_CODES * block_size(rotated_dims(c->group.dims));
 	float bounds[BLOCK_CODES];
 	uint32_t found = x->scan(&x->probe, block, x->least, bounds);
 
