@@ -967,14 +967,22 @@ void primary_fail_pending(struct primary *p, int code, const char *why)
 			     why);
 }
 
+/* Searches too: one that this node gave up would go to the leader. */
+static bool may_wait_long(const struct pending *w)
+{
+	return (w->is_lock && w->state == PENDING_SENT) || w->task.req->spreads;
+}
+
 void primary_end_lock_waits(struct primary *p)
 {
 	struct pending *w, *after;
 
-	for (w = TAILQ_FIRST(&p->requests.lists[PENDING_SENT]); w != NULL;
-	     w = after) {
-		after = TAILQ_NEXT(w, next);
-		if (w->is_lock)
-			fail(w, KV_EUNAVAILABLE, "the server is stopping");
-	}
+	for (unsigned i = 0; i < PENDING_STATES; i++)
+		for (w = TAILQ_FIRST(&p->requests.lists[i]); w != NULL;
+		     w = after) {
+			after = TAILQ_NEXT(w, next);
+			if (may_wait_long(w))
+				fail(w, KV_EUNAVAILABLE,
+				     "the server is stopping");
+		}
 }

@@ -108,7 +108,7 @@ void primary_expire_pending(struct primary *p);
 void primary_forwarded(struct primary *p, const struct frame *f);
 /* Answers to requests sent to that node will not come. */
 void primary_orphan(struct primary *p, uint64_t leader, bool link_lost);
-/* Those that wait for a lock at another node. */
+/* At shutdown: searches, and those that wait for a lock at another node. */
 void primary_end_lock_waits(struct primary *p);
 /* All of them: with that code those that were sent to nobody. */
 void primary_fail_pending(struct primary *p, int code, const char *why);

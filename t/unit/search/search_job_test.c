@@ -320,6 +320,8 @@ static void many_hits_are_encoded_by_the_job(void)
 		snprintf(key, sizeof(key), "k%u", i);
 		CHECK_INT(set(key, "word"), 0);
 	}
+	CHECK_INT(store_sync(s), 0);
+	catch_up();
 	c.query.encoder = (struct hit_encoder){write_dot, '!'};
 	CHECK(pauses(&c));
 	run_job();
