@@ -14,6 +14,7 @@
 #	make check-rados  front ends over a throw-away Ceph cluster
 #	make bench      speed against redis-server; BENCH="get set" for a part
 #	make bench-search   full text search against SQLite's FTS5 and Lucene
+#	make bench-near     vector search against Redis 8 and hnswlib
 #	make bench-cluster  a cluster of three against three etcd; BENCH="write read"
 #	make bench-directory  a get and a set without a server against sqlite3
 #	make bench-rados    front ends against librados itself
@@ -200,6 +201,11 @@ bench:
 	@t/deps build bench
 	$(SUB) -s all $(BENCHES)
 	@BUILD=$(BUILD) t/bench/speed $(BENCH)
+
+bench-near:
+	@t/deps build bench-near
+	$(SUB) -s all
+	@BUILD=$(BUILD) t/bench/near $(BENCH)
 
 bench-search:
 	@t/deps build bench-search
@@ -448,6 +454,6 @@ clean:
 -include $(OBJ:.o=.d)
 
 .PHONY: all unit objects deps deb demo check sanitize tsan bench bench-compaction bench-search bench-directory bench-cluster mutants coverage install uninstall \
-	check-long check-rados bench-rados bench-growth fuzz lint $(LINTS:%=lint-%) clean FORCE
+	check-long check-rados bench-rados bench-growth bench-near fuzz lint $(LINTS:%=lint-%) clean FORCE
 .SECONDARY:
 .DELETE_ON_ERROR:

@@ -182,9 +182,9 @@ static struct job *merge_next_step(struct engine *e, bool files, unsigned least,
 
 	if (*place != NULL)
 		return &(*place)->job;
-	return (files ? plan_files : plan_memory)(e, least, &plan)
-		       ? merge_job_new(e, place, &plan, kind)
-		       : NULL;
+	if (files ? plan_files(e, least, &plan) : plan_memory(e, least, &plan))
+		return merge_job_new(e, place, &plan, kind);
+	return NULL;
 }
 
 /* ---- files ---- */

@@ -255,9 +255,10 @@ static int check_room(const struct secondary_search *s)
 		return scope_check(&s->scope);
 	return err_set(
 		KV_ENOMEM,
-		"cannot search: the index cannot be written to '%s', and does "
-		"not fit in memory; free disk space, or index fewer keys with "
-		"--search PREFIX",
+		"cannot search: the index does not fit in memory, and writing "
+		"it needs more than %zu MiB free in '%s'; free disk space, or "
+		"index fewer keys with --search PREFIX",
+		memory_mib(e->setup.home.reserve + SPILL_BATCHES * e->batch),
 		e->setup.home.dir);
 }
 

@@ -41,7 +41,7 @@ static bool has_word(struct slice text, struct slice word)
 {
 	struct words w;
 
-	for (words_begin(&w, text, NULL); words_next(&w);)
+	for (words_begin_value(&w, text, NULL); words_next(&w);)
 		if (slice_eq(w.word, word))
 			return true;
 	return false;

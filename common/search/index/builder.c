@@ -227,14 +227,16 @@ static float end_doc(struct builder *b, uint32_t first_token)
 
 static int cannot_index(const struct builder *b, const struct stored_item *item)
 {
+	char key[KEY_TEXT_MAX];
+
 	if (b->setup->budget == NULL)
 		return no_memory();
 	return err_set(
 		KV_ENOMEM,
-		"cannot search: indexing a value of %zu bytes needs more "
-		"than --max-memory, which is %zu MiB; raise it, or index "
-		"other keys with --search PREFIX",
-		item->value.len, memory_mib(b->setup->budget->limit));
+		"cannot search: indexing the value of '%s' needs more than "
+		"--max-memory, which is %zu MiB; raise it, delete the key, or "
+		"index other keys with --search PREFIX",
+		key_text(item->key, key), memory_mib(b->setup->budget->limit));
 }
 
 int builder_add(struct builder *b, const struct stored_item *item,

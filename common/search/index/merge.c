@@ -49,8 +49,11 @@ int part_merge_new(struct part_merge **out, const struct part_setup *setup,
 	writer_init(&m->writer, setup);
 	m->view = view;
 	m->n = n;
-	for (unsigned i = 0; i < n; i++)
+	for (unsigned i = 0; i < n; i++) {
 		m->inputs[i].part = inputs[i];
+		/* Damage since its first use must not get a new checksum. */
+		part_distrust(inputs[i]);
+	}
 	*out = m;
 	return 0;
 }

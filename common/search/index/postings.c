@@ -252,7 +252,7 @@ static bool seek_dense(struct positions *w, uint32_t doc)
 		w->before +=
 			(higher_at(d, w->higher) & 0xffff) - DENSE_FREQUENCY;
 	w->first = w->before + occurrences_in(d, w->at, (1ull << doc % 64) - 1);
-	w->n = dense_frequency_from(d, doc, &(uint32_t){w->higher});
+	w->n = dense_frequency_from(d, doc, &w->higher);
 	return true;
 }
 

@@ -11,6 +11,7 @@
 void answer_release(struct answer *a)
 {
 	buf_release(&a->hits);
+	buf_release(&a->keys);
 	buf_release(&a->texts);
 	buf_release(&a->snippets);
 }
@@ -21,6 +22,26 @@ static int reserve_hits(struct answer *a, const struct scope *s, size_t n)
 		scope_reserve(s, &a->hits, (n + 1) * sizeof(*a->result.hits));
 	a->result.nhits = n;
 	return a->result.hits != NULL ? 0 : KV_ENOMEM;
+}
+
+/* A mapped page can be lost at any time, and the engine checks for that only
+ * when the search ends. */
+static int copy_keys(struct answer *a, const struct scope *s)
+{
+	struct search_hit *hits = a->result.hits, *end = hits + a->result.nhits;
+	size_t size = 1;
+	char *to;
+
+	for (const struct search_hit *hit = hits; hit < end; hit++)
+		size += hit->key.len;
+	to = scope_reserve(s, &a->keys, size);
+	if (to == NULL)
+		return KV_ENOMEM;
+	for (struct search_hit *hit = hits; hit < end; hit++) {
+		hit->key.data = memcpy(to, hit->key.data, hit->key.len);
+		to += hit->key.len;
+	}
+	return 0;
 }
 
 /* Starts reading a value from the disk. False: it was in memory. */
@@ -109,14 +130,17 @@ int answer_best(struct answer *a, struct top *top, const struct expr *shown)
 			.key = hit_key(s, list[i].hit),
 			.score = list[i].score,
 		};
-	return s->query->values || s->query->snippets
-		       ? read_texts(a, s, list, shown)
-		       : 0;
+	r = copy_keys(a, s);
+	if (r == 0 && (s->query->values || s->query->snippets))
+		r = read_texts(a, s, list, shown);
+	return r;
 }
 
 int answer_every(struct answer *a, struct every *every)
 {
 	int r = reserve_hits(a, every->scope, every->n);
 
-	return r != 0 ? r : every_sort(every, a->result.hits);
+	if (r == 0)
+		r = every_sort(every, a->result.hits);
+	return r != 0 ? r : copy_keys(a, every->scope);
 }

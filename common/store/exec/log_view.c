@@ -159,8 +159,8 @@ struct segment *views_take_orphan(struct store *s)
 
 	if (orphans->len != 0) {
 		orphans->len -= sizeof(struct segment *);
-		memcpy(&seg, orphans->data + orphans->len,
-		       sizeof(struct segment *));
+		seg = *(struct segment **)(void *)(orphans->data +
+						   orphans->len);
 	}
 	if (orphans->len == 0)
 		buf_release(orphans);

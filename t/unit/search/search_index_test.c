@@ -306,6 +306,68 @@ static void an_index_that_cannot_be_written_still_answers(void)
 	end();
 }
 
+static void note_part(void *arg, const char *name)
+{
+	if (strncmp(name, "search.", 7) == 0)
+		snprintf(arg, 64, "/db/%s", name);
+}
+
+/* Changes the key "k1234" to "K1234" in the only file. */
+static void damage_a_key(void)
+{
+	static char bytes[1 << 20];
+	char path[64] = "";
+	const char *at;
+	struct file *f;
+	ssize_t n;
+
+	CHECK_INT(fs_list(simfs_fs(sim), "/db", note_part, path), 0);
+	CHECK_INT(fs_open(simfs_fs(sim), path, FS_READ, &f), 0);
+	n = file_pread(f, bytes, sizeof(bytes), 0);
+	file_close(f);
+	CHECK(n > 0);
+	at = memmem(bytes, (size_t)n, "k1234k", 6);
+	CHECK(at != NULL);
+	CHECK_INT(simfs_damage(sim, path, (uint64_t)(at - bytes), 0x20), 0);
+}
+
+static void damage_after_first_use_reaches_no_result_and_no_merge(void)
+{
+	const struct search_query all = {.text = slice_str("first"),
+					 .limit = 5000};
+	struct search_query one = all;
+	struct search_result r;
+	char key[16];
+
+	begin_with(&(struct search_options){.backlog = 100000});
+	write_some("first");
+	CHECK_INT(count("first"), 2000);
+	reopen();
+	for (unsigned i = 0; i < 2000; i++) {
+		snprintf(key, sizeof(key), "m%u", i);
+		CHECK_INT(set(key, "second"), 0);
+	}
+	CHECK_INT(store_sync(s), 0);
+	CHECK_INT(ask(&all, &r).code, 0);
+	damage_a_key();
+	CHECK(slice_eq(r.hits[1234].key, slice_str("k1234")));
+	one.prefix = slice_str("k1234");
+	for (unsigned round = 0; round < 20; round++) {
+		for (unsigned i = 0; i < 20000; i++) {
+			snprintf(key, sizeof(key), "n%u.%u", round, i);
+			CHECK_INT(set(key, "third"), 0);
+		}
+		for (unsigned i = 0; i < 70; i++)
+			CHECK_INT(count("second"), 2000);
+		settle();
+		if (strcmp(found_by(&one), "k1234") == 0)
+			break;
+	}
+	reopen();
+	CHECK_STR(found_by(&one), "k1234");
+	end();
+}
+
 static void words_beyond_the_last_position_are_found(void)
 {
 	struct buf text = {0};
@@ -331,4 +393,5 @@ TEST_MAIN(T(many_chunks_and_files_match_the_model),
 	  T(a_search_sees_the_store_as_it_was_when_it_began),
 	  T(a_cancelled_search_indexes_nothing),
 	  T(an_index_that_cannot_be_written_still_answers),
+	  T(damage_after_first_use_reaches_no_result_and_no_merge),
 	  T(words_beyond_the_last_position_are_found))
