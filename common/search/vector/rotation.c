@@ -99,7 +99,7 @@ static void load(const struct rotation *r, const struct slice *vectors,
 
 	for (unsigned i = 0; i < LANES; i++) {
 		v[i] = vectors[i < n ? i : 0];
-		scale[i] = i == 0 || i < n ? inverse_length(v[i]) : scale[0];
+		scale[i] = inverse_length(v[i]);
 	}
 	for (size_t i = 0; i < r->dims; i++)
 		to[i] = (lanes){(float)(vector_get(v[0], i) * scale[0]),

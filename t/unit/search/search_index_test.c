@@ -312,16 +312,14 @@ static void note_part(void *arg, const char *name)
 		snprintf(arg, 64, "/db/%s", name);
 }
 
-/* Changes the key "k1234" to "K1234" in the only file. */
-static void damage_a_key(void)
+/* Changes the key "k1234" to "K1234". */
+static void damage_a_key(const char *path)
 {
 	static char bytes[1 << 20];
-	char path[64] = "";
 	const char *at;
 	struct file *f;
 	ssize_t n;
 
-	CHECK_INT(fs_list(simfs_fs(sim), "/db", note_part, path), 0);
 	CHECK_INT(fs_open(simfs_fs(sim), path, FS_READ, &f), 0);
 	n = file_pread(f, bytes, sizeof(bytes), 0);
 	file_close(f);
@@ -337,33 +335,28 @@ static void damage_after_first_use_reaches_no_result_and_no_merge(void)
 					 .limit = 5000};
 	struct search_query one = all;
 	struct search_result r;
-	char key[16];
+	char key[16], path[64] = "";
 
 	begin_with(&(struct search_options){.backlog = 100000});
 	write_some("first");
 	CHECK_INT(count("first"), 2000);
 	reopen();
+	CHECK_INT(fs_list(simfs_fs(sim), "/db", note_part, path), 0);
 	for (unsigned i = 0; i < 2000; i++) {
 		snprintf(key, sizeof(key), "m%u", i);
 		CHECK_INT(set(key, "second"), 0);
 	}
-	CHECK_INT(store_sync(s), 0);
-	CHECK_INT(ask(&all, &r).code, 0);
-	damage_a_key();
-	CHECK(slice_eq(r.hits[1234].key, slice_str("k1234")));
-	one.prefix = slice_str("k1234");
-	for (unsigned round = 0; round < 20; round++) {
-		for (unsigned i = 0; i < 20000; i++) {
-			snprintf(key, sizeof(key), "n%u.%u", round, i);
-			CHECK_INT(set(key, "third"), 0);
-		}
-		for (unsigned i = 0; i < 70; i++)
-			CHECK_INT(count("second"), 2000);
-		settle();
-		if (strcmp(found_by(&one), "k1234") == 0)
-			break;
-	}
+	CHECK_INT(count("second"), 2000);
 	reopen();
+	CHECK_INT(ask(&all, &r).code, 0);
+	damage_a_key(path);
+	CHECK(slice_eq(r.hits[1234].key, slice_str("k1234")));
+	CHECK_INT(stats_now().parts, 2);
+	for (unsigned i = 0; i < 100; i++) /* which makes a merge due */
+		CHECK_INT(count("second"), 2000);
+	settle();
+	reopen();
+	one.prefix = slice_str("k1234");
 	CHECK_STR(found_by(&one), "k1234");
 	end();
 }
