@@ -104,7 +104,8 @@ REDIS_TESTS := $(filter %_test,$(REDIS)) t/redis/page t/redis/differential \
 	t/redis/python_client t/redis/rights
 # Suites whose servers are to have two event loops as well.
 THREADED := $(addsuffix @--threads=2,$(addprefix t/bats/,serve.bats concurrent.bats \
-	resp.bats budget.bats lock.bats each.bats follow.bats search.bats users.bats))
+	resp.bats budget.bats lock.bats each.bats follow.bats search.bats users.bats \
+	search_server.bats))
 TESTS ?= $(UNIT) $(REDIS_TESTS) $(SUITES) $(THREADED)
 
 # A make below this one: after the packages are there, or with other flags.
