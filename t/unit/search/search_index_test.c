@@ -3,6 +3,7 @@
  * model, what a store pays that is never searched, and searches that overlap
  * writes, merges and compaction.
  */
+#include "base/random.h"
 #include "search_store.h"
 
 #include <errno.h>
@@ -17,6 +18,7 @@ static struct text {
 	uint8_t n; /* 0: deleted */
 	uint8_t words[LENGTH_MAX];
 } texts[DOCS];
+static uint64_t seed = 1;
 
 static void write_doc(unsigned i)
 {
@@ -24,10 +26,10 @@ static void write_doc(unsigned i)
 	struct text *t = &texts[i];
 	int len = 0;
 
-	t->n = (uint8_t)(1 + (unsigned)rand() % LENGTH_MAX);
+	t->n = (uint8_t)(1 + random_below(&seed, LENGTH_MAX));
 	for (unsigned j = 0; j < t->n; j++) {
-		t->words[j] = (uint8_t)__builtin_ctz((unsigned)rand() |
-						     1u << (LETTERS - 1));
+		t->words[j] = (uint8_t)__builtin_ctzll(random_next(&seed) |
+						       1u << (LETTERS - 1));
 		len += snprintf(value + len, sizeof(value) - (size_t)len,
 				"%cx ", 'a' + t->words[j]);
 	}
@@ -154,7 +156,6 @@ static void many_chunks_and_files_match_the_model(void)
 		search_new(&engine, &(struct search_options){.backlog = 16384}),
 		0);
 	open_large();
-	srand(1);
 	for (unsigned i = 0; i < DOCS; i++)
 		write_doc(i);
 	CHECK_INT(store_sync(s), 0);
