@@ -330,14 +330,14 @@ bool columns_open(struct columns *c, struct part *p, uint32_t chunk)
 		.part = p,
 		.docs = docs,
 		.lengths = (const uint8_t *)p->bytes + begin,
-		.at = p->bytes + at,
+		.at = at,
 		.words = at + 4 * docs,
 		.scales = at + 8 * docs,
 		.flags = at + 12 * docs,
 		.key_ends = at + 13 * docs,
 		.keys = at + 17 * docs,
 	};
-	return part_need(p, begin, c->words - begin);
+	return part_need(p, begin, at - begin);
 }
 
 void columns_verify_keys(struct columns *c, uint32_t chunk)

@@ -176,8 +176,8 @@ struct columns {
 	struct part *part;
 	uint32_t docs;
 	const uint8_t *lengths; /* words, or 255 for more; verified */
-	const char *at;		/* verified */
-	uint32_t words, scales, flags, key_ends, keys; /* offsets in the part */
+	/* Offsets in the part. */
+	uint32_t at, words, scales, flags, key_ends, keys;
 	uint32_t keys_verified; /* bytes; see columns_verify_keys() */
 };
 
@@ -191,7 +191,9 @@ bool columns_open(struct columns *c, struct part *p, uint32_t chunk);
 
 static inline uint32_t columns_at(const struct columns *c, uint32_t doc)
 {
-	return get_le32(c->at + 4ull * doc);
+	uint64_t at = c->at + 4ull * doc;
+
+	return part_need(c->part, at, 4) ? get_le32(c->part->bytes + at) : 0;
 }
 
 static inline uint32_t columns_words(const struct columns *c, uint32_t doc)
