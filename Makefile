@@ -292,7 +292,7 @@ FUZZ_TIME ?= 60
 FUZZERS ?= $(FUZZ_SRC:t/fuzz/%_fuzz.c=%)
 # The rooms that read what strangers send; the store stands behind them.
 FUZZED = $(filter $(addsuffix /%,$(addprefix common/,base fs tls btree raft peer txn ops segment \
-	store search proto coord check/simfs)) common/serve/loop/protocol.c,$(LIB_SRC))
+	store search proto coord check/simfs cli client)) common/serve/loop/protocol.c,$(LIB_SRC))
 
 fuzz:
 	@t/deps build fuzz

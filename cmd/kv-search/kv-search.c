@@ -3,8 +3,8 @@
  */
 #include "program.h"
 
-#include "base/input.h"
 #include "base/parse.h"
+#include "base/text.h"
 #include "cli/hits.h"
 #include "cli/options.h"
 #include "cli/progress.h"
@@ -204,8 +204,8 @@ static int take_text(struct job *job, char **words, size_t nwords)
 		return err_set(KV_EUSAGE, "the query and the vector cannot "
 					  "both come from standard input");
 	if (from_input)
-		return input_read_all(STDIN_FILENO, "standard input",
-				      SEARCH_TEXT_MAX, &job->text);
+		return text_read_all(STDIN_FILENO, "standard input",
+				     SEARCH_TEXT_MAX, &job->text);
 	for (size_t i = 0; i < nwords; i++) {
 		if (i != 0)
 			buf_append_char(&job->text, ' ');

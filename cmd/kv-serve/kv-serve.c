@@ -7,6 +7,7 @@
 
 #include "base/buf.h"
 #include "base/input.h"
+#include "base/text.h"
 #include "serve/loop/users.h"
 #include "serve/os/daemon.h"
 #include "serve/os/supervisor.h"
@@ -287,9 +288,11 @@ static int print_hash(void)
 {
 	char hash[TOKEN_HASH_MAX + 1];
 	struct buf token = {0};
-	int r = input_read_all(STDIN_FILENO, "standard input", TOKEN_MAX + 2,
-			       &token);
+	int r = input_read_all(STDIN_FILENO, "standard input",
+			       4 * (TOKEN_MAX + 3), &token);
 
+	if (r == 0)
+		r = text_convert(&token, "the token");
 	if (r == 0)
 		r = users_hash(buf_slice(&token), hash);
 	buf_release(&token);

@@ -5,7 +5,7 @@
 
 #include "base/input.h"
 #include "base/parse.h"
-#include "cli/bulk.h"
+#include "cli/load/bulk.h"
 #include "cli/options.h"
 #include "cli/vector_file.h"
 #include "client/client.h"
@@ -36,9 +36,18 @@
 	"  -c, --chunk N          with --bulk: write N records at a time\n"    \
 	"      --per-tag          with --bulk, in Ceph: atomic only per hash " \
 	"tag\n"                                                                \
-	"  -j, --json             records are JSON objects, one per line\n"    \
-	"  -0, --null             records are KEY NUL VALUE NUL\n"             \
-	"      --check-only       with --bulk: validate the records, store "   \
+	"  -p, --prefix P         with --bulk: put P before each key\n"        \
+	"      --format F         with --bulk: tsv (the default), raw, csv, "  \
+	"env, json,\n"                                                         \
+	"                         object, consul, etcd, nul or dump\n"         \
+	"  -j, --json             --format json: objects with key and value\n" \
+	"  -0, --null             --format nul: KEY NUL VALUE NUL\n"           \
+	"      --key COLUMN       csv: the key's column; the value is the "    \
+	"row as JSON\n"                                                        \
+	"      --value COLUMN     csv: the value's column instead\n"           \
+	"      --delimiter C      csv: the delimiter, or 'tab'\n"              \
+	"      --check-only       with --bulk: validate and count records, "   \
+	"store "                                                               \
 	"nothing\n"                                                            \
 	"  -x, --ttl SECONDS      expire the key after this time\n"            \
 	"      --vector FILE      store the JSON array in FILE as the key's "  \
@@ -63,6 +72,10 @@
 enum {
 	OPT_OPERAND = 1, /* how getopt_long() tells one that it met */
 	OPT_REPLACE = 256,
+	OPT_FORMAT,
+	OPT_KEY,
+	OPT_VALUE,
+	OPT_DELIMITER,
 	OPT_PER_TAG,
 	OPT_VECTOR,
 	OPT_ADD,
@@ -86,7 +99,7 @@ struct job {
 	enum mode mode;
 	struct kv_options where;
 	struct kv_write write;
-	enum record_format format;
+	struct reader_options input;
 	uint64_t chunk;
 	const char *replace; /* a prefix, or NULL */
 	const char *vector;  /* a file, or NULL */
@@ -98,13 +111,18 @@ struct job {
 
 /* In the order of the command line ("-"), so that VALUE can be taken as it is
  * and options may still stand behind it. */
-#define SHORT_OPTIONS "-bc:j0x:" CLIENT_OPTIONS_SHORT
+#define SHORT_OPTIONS "-bc:j0p:x:" CLIENT_OPTIONS_SHORT
 
 static const struct option long_options[] = {
 	{"bulk", no_argument, NULL, 'b'},
 	{"chunk", required_argument, NULL, 'c'},
 	{"replace", required_argument, NULL, OPT_REPLACE},
 	{"per-tag", no_argument, NULL, OPT_PER_TAG},
+	{"prefix", required_argument, NULL, 'p'},
+	{"format", required_argument, NULL, OPT_FORMAT},
+	{"key", required_argument, NULL, OPT_KEY},
+	{"value", required_argument, NULL, OPT_VALUE},
+	{"delimiter", required_argument, NULL, OPT_DELIMITER},
 	{"json", no_argument, NULL, 'j'},
 	{"null", no_argument, NULL, '0'},
 	{"ttl", required_argument, NULL, 'x'},
@@ -160,6 +178,32 @@ static int take_condition(struct job *job, enum kv_condition condition)
 	return 0;
 }
 
+static int take_format(struct job *job, const char *name)
+{
+	enum input_format before = job->input.format;
+	int r = input_format_parse(name, &job->input.format);
+
+	if (r == 0 && job->formatted && job->input.format != before)
+		return err_set(KV_EUSAGE, "--format, --json and --null are "
+					  "mutually exclusive");
+	job->formatted = true;
+	return r;
+}
+
+static int take_delimiter(struct job *job, const char *text)
+{
+	if (strcmp(text, "tab") == 0 || strcmp(text, "\\t") == 0)
+		text = "\t";
+	if (strlen(text) != 1 || (unsigned char)text[0] >= 0x80 ||
+	    strchr("\"\r\n ", text[0]) != NULL)
+		return err_set(
+			KV_EUSAGE,
+			"--delimiter requires 'tab' or one ASCII character "
+			"other than a quote, a space or a line end");
+	job->input.delimiter = text[0];
+	return 0;
+}
+
 static int take_option(struct job *job, int letter, int argc, char **argv)
 {
 	int r;
@@ -183,9 +227,22 @@ static int take_option(struct job *job, int letter, int argc, char **argv)
 			       : err_set(KV_EUSAGE, "--replace requires a "
 						    "non-empty prefix");
 	case 'j':
+		return take_format(job, "json");
 	case '0':
-		job->formatted = true;
-		return record_choose_format(&job->format, letter);
+		return take_format(job, "nul");
+	case OPT_FORMAT:
+		return take_format(job, optarg);
+	case 'p':
+		job->input.prefix = optarg;
+		return 0;
+	case OPT_KEY:
+		job->input.key_column = optarg;
+		return 0;
+	case OPT_VALUE:
+		job->input.value_column = optarg;
+		return 0;
+	case OPT_DELIMITER:
+		return take_delimiter(job, optarg);
 	case 'x':
 		return parse_seconds("--ttl", optarg, &job->write.ttl_ms);
 	case OPT_VECTOR:
@@ -228,14 +285,30 @@ static int take_option(struct job *job, int letter, int argc, char **argv)
 	}
 }
 
+static int check_input(const struct job *job)
+{
+	const struct reader_options *o = &job->input;
+
+	if (job->mode != BULK && o->prefix != NULL)
+		return err_set(KV_EUSAGE, "--prefix requires --bulk");
+	if (o->format != INPUT_CSV &&
+	    (o->key_column != NULL || o->value_column != NULL ||
+	     o->delimiter != '\0'))
+		return err_set(KV_EUSAGE, "--key, --value and --delimiter "
+					  "require --bulk --format csv");
+	if (o->value_column != NULL && o->key_column == NULL)
+		return err_set(KV_EUSAGE, "--value requires --key");
+	return 0;
+}
+
 static int check_options(const struct job *job)
 {
 	if (job->mode != BULK &&
 	    (job->chunk != 0 || job->replace != NULL || job->per_tag ||
 	     job->formatted || job->check_only))
-		return err_set(KV_EUSAGE,
-			       "--chunk, --replace, --per-tag, --json, --null "
-			       "and --check-only require --bulk");
+		return err_set(KV_EUSAGE, "--format, --chunk, --replace, "
+					  "--per-tag, --json, --null "
+					  "and --check-only require --bulk");
 	if (job->chunk != 0 && job->replace != NULL)
 		return err_set(KV_EUSAGE,
 			       "--replace is a single atomic write and cannot "
@@ -368,7 +441,7 @@ static int set_one(const struct job *job, struct out *out)
 static int set_bulk(const struct job *job)
 {
 	struct bulk_options o = {
-		.format = job->format,
+		.input = job->input,
 		.chunk = job->chunk,
 		.replace = job->replace,
 		.check_only = job->check_only,
@@ -377,15 +450,21 @@ static int set_bulk(const struct job *job)
 		.ttl_ms = job->write.ttl_ms,
 		.debug_unreliable = job->write.debug_unreliable,
 		.progress_fd = STDERR_FILENO,
-		.warn = program_complain,
 	};
+	uint64_t count = 0;
+	int r = bulk_load(&job->where, job->operands[0], &o, &count);
 
-	return bulk_load(&job->where, job->operands[0], &o);
+	/* Not on standard output, which may be part of a pipeline. */
+	if (r == 0 && job->check_only)
+		fprintf(stderr, "%s: %" PRIu64 " record%s checked\n",
+			program_invocation_short_name, count,
+			count == 1 ? "" : "s");
+	return r;
 }
 
 int main(int argc, char **argv)
 {
-	struct job job = {.where.create = true};
+	struct job job = {.where.create = true, .input.warn = program_complain};
 	struct out out;
 	int letter, r = 0;
 
@@ -400,6 +479,8 @@ int main(int argc, char **argv)
 	}
 	while (r == 0 && optind < argc) /* behind "--" */
 		r = take_operand(&job, argv[optind++]);
+	if (r == 0)
+		r = check_input(&job);
 	if (r == 0)
 		r = check_options(&job);
 	if (r != 0)

@@ -5,6 +5,7 @@
 
 #include "base/err.h"
 #include "base/input.h"
+#include "base/text.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -43,8 +44,8 @@ static int check_length(struct buf *text, const char *what, const char *path,
 		       path, text->len, min, max);
 }
 
-int secret_read(struct buf *out, const char *what, const char *path, size_t min,
-		size_t max)
+static int read_file(struct buf *out, const char *what, const char *path,
+		     size_t max)
 {
 	/* A FIFO, which is refused, would wait for its other end. */
 	int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC), r;
@@ -53,8 +54,26 @@ int secret_read(struct buf *out, const char *what, const char *path, size_t min,
 		return err_sys(errno, "cannot read %s from '%s'", what, path);
 	r = check_file(fd, what, path);
 	if (r == 0)
-		r = input_read_all(fd, path, max + 2, out);
+		r = input_read_all(fd, path, max, out);
 	close(fd);
+	return r;
+}
+
+int secret_read(struct buf *out, const char *what, const char *path, size_t min,
+		size_t max)
+{
+	int r = read_file(out, what, path, max + 2);
+
+	return r != 0 ? r : check_length(out, what, path, min, max);
+}
+
+int secret_read_text(struct buf *out, const char *what, const char *path,
+		     size_t min, size_t max)
+{
+	int r = read_file(out, what, path, 4 * (max + 3));
+
+	if (r == 0)
+		r = text_convert(out, path);
 	return r != 0 ? r : check_length(out, what, path, min, max);
 }
 

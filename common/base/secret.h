@@ -14,6 +14,11 @@
 int secret_read(struct buf *out, const char *what, const char *path, size_t min,
 		size_t max);
 
+/* The same for a secret that must be text: UTF-16 and UTF-32 are converted. A
+ * UTF-8 byte order mark stays, because it may be part of the secret. */
+int secret_read_text(struct buf *out, const char *what, const char *path,
+		     size_t min, size_t max);
+
 /* Lets go of the memory, with zeros in it. */
 void secret_release(struct buf *secret);
 

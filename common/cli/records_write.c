@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/err.h"
+#include "base/text.h"
 #include "proto/json/json.h"
 #include "proto/json/json_item.h"
 
@@ -106,6 +107,11 @@ void record_escape(struct buf *out, struct slice s)
 static void write_line(struct buf *out, struct slice key,
 		       const struct slice *value)
 {
+	/* A reader would drop it. */
+	if (slice_has_prefix(key, slice_str(TEXT_BOM))) {
+		buf_append_str(out, "\\357\\273\\277");
+		key = text_without_bom(key);
+	}
 	record_escape(out, key);
 	if (value != NULL) {
 		buf_append_char(out, '\t');

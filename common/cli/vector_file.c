@@ -4,7 +4,7 @@
 #include "cli/vector_file.h"
 
 #include "base/err.h"
-#include "base/input.h"
+#include "base/text.h"
 #include "kv.h"
 #include "proto/json/json_vector.h"
 
@@ -40,7 +40,7 @@ int vector_file_read(const char *path, struct buf *vector)
 
 	if (fd < 0)
 		return err_sys(errno, "cannot open '%s'", path);
-	r = input_read_all(fd, name, TEXT_MAX, &text);
+	r = text_read_all(fd, name, TEXT_MAX, &text);
 	if (!is_input)
 		close(fd);
 	if (r == 0)

@@ -73,7 +73,7 @@ int token_send(struct socket *s, const char *server, bool resp,
 			       "refusing to send the token unencrypted to "
 			       "remote server '%s': use tls:HOST:PORT",
 			       server);
-	r = secret_read(&token, "the token", path, 1, TOKEN_MAX);
+	r = secret_read_text(&token, "the token", path, 1, TOKEN_MAX);
 	if (r == 0)
 		r = write_request(&text, buf_slice(&token), resp);
 	if (r == 0)

@@ -8,8 +8,8 @@
 
 #include "base/bytes.h"
 #include "base/err.h"
-#include "base/input.h"
 #include "base/parse.h"
+#include "base/text.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -238,7 +238,7 @@ int members_read(struct members *m, const char *path)
 	if (fd < 0)
 		return err_sys(errno, "cannot read '%s'", path);
 	buf_init(&text);
-	r = input_read_all(fd, path, FILE_MAX, &text);
+	r = text_read_all(fd, path, FILE_MAX, &text);
 	close(fd);
 	if (r == 0 && (text.len > FILE_MAX ||
 		       (text.len != 0 && memchr(text.data, 0, text.len))))

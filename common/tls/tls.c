@@ -517,7 +517,7 @@ static int read_files(struct tls_server *server, const char *certificate,
 	if (o->SSL_CTX_use_certificate_chain_file(server->context,
 						  certificate) != 1)
 		return bad_file(o, "certificate", certificate);
-	r = secret_read(&text, "the private key", key, 1, KEY_MAX);
+	r = secret_read_text(&text, "the private key", key, 1, KEY_MAX);
 	if (r == 0)
 		r = use_key(server, buf_slice(&text), key);
 	secret_release(&text);

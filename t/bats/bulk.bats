@@ -70,7 +70,7 @@ numbers() {
 @test "a bad JSON record is named by its line" {
 	run -65 kv-set -d s --bulk --json <<<$'{"key":"a","value":"1"}\n{"key":"b"}'
 	assert_output --partial 'line 2 of standard input'
-	run -65 kv-set -d s --bulk --json <<<'{"key":"a","value":1}'
+	run -65 kv-set -d s --bulk --json <<<'{"key":"a","value":null}'
 	run -65 kv-set -d s --bulk --json <<<'{"key":"a","valeu":"1"}'
 	run -65 kv-set -d s --bulk --json <<<'not json'
 	run ! kv-get -d s a

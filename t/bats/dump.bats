@@ -58,7 +58,7 @@ setup() {
 }
 
 @test "--check-only looks and stores nothing" {
-	run -0 kv-set -d t --bulk --check-only dump
+	run -0 --separate-stderr kv-set -d t --bulk --check-only dump
 	assert_output ''
 	run -65 kv-set -d t --bulk --check-only <<<'no tab'
 	run -0 kv-set -d t --bulk --check-only --json <<<'{"key":"a","value":"b"}'

@@ -324,6 +324,21 @@ void json_read_value(struct json_reader *r, const struct json_value *value)
 				  .closes = value->type == '{' ? '}' : ']'};
 }
 
+int json_read_single(struct slice text, struct json_value *out)
+{
+	const char *at = text.len != 0 ? text.data : "";
+	struct json_reader r = {.start = at,
+				.end = at + text.len,
+				.name = slice_str("value"),
+				.depth = 1};
+
+	at = is_at(&r, at, '"') ? read_string(&r, at + 1, out)
+				: read_other(&r, at, out);
+	if (at != NULL && at != r.end)
+		refuse(&r, at, "unexpected data after the value");
+	return r.code;
+}
+
 /* ---- what they stand for ---- */
 
 int json_no_memory(void)

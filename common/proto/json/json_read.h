@@ -44,6 +44,9 @@ struct json_reader {
 void json_read_line(struct json_reader *r, struct slice line);
 void json_read_value(struct json_reader *r, const struct json_value *value);
 
+/* Checks text that is one value of any type. 0 or KV_EDATA. */
+int json_read_single(struct slice text, struct json_value *out);
+
 /* The next member, checked in full; false: there is none, or r->code is set. */
 bool json_next(struct json_reader *r, struct json_member *member);
 

@@ -8,10 +8,11 @@
  */
 #include "search/text/word_file.h"
 
-#include "base/buf.h"
 #include "base/bytes.h"
+#include "base/text.h"
 #include "search/text/limits.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <math.h>
@@ -19,7 +20,6 @@
 #include <unistd.h>
 
 #define BLANKS " \t\r\n"
-#define READ_SIZE (64u << 10)
 /* Of a line, or of a word in a binary file. */
 #define ENTRY_MAX (1u << 20)
 
@@ -28,10 +28,7 @@ struct reader {
 	word_entry_fn *fn;
 	void *arg;
 
-	int fd;
-	struct buf in;
-	size_t at; /* in `in`: what is before has been taken */
-	bool ended;
+	struct text_input in;
 	int error;
 
 	struct buf line;	   /* with a NUL */
@@ -45,40 +42,22 @@ struct reader {
 /* What is unread: at least n bytes, unless the file ends or r->error is set. */
 static struct slice unread(struct reader *r, size_t n)
 {
-	while (r->in.len - r->at < n && !r->ended) {
-		char *to;
-		ssize_t got;
-
-		buf_consume(&r->in, r->at);
-		r->at = 0;
-		to = buf_reserve(&r->in, READ_SIZE);
-		got = to != NULL ? read(r->fd, to, READ_SIZE) : 0;
-		if (to == NULL)
-			r->error = no_memory();
-		else if (got > 0)
-			buf_advance(&r->in, (size_t)got);
-		else if (got < 0 && errno != EINTR)
-			r->error = err_sys(errno, "cannot read '%s'", r->path);
-		r->ended = got == 0 || r->error != 0;
-	}
-	return slice_of(r->in.data != NULL ? r->in.data + r->at : "",
-			r->in.len - r->at);
+	if (r->error == 0)
+		r->error = text_need(&r->in, n);
+	return text_unread(&r->in);
 }
 
 /* What is unread, up to and with the byte; else the rest, or more than
  * ENTRY_MAX bytes. */
 static struct slice unread_until(struct reader *r, char byte)
 {
-	for (size_t seen = 0;;) {
-		struct slice s = unread(r, seen + 1);
-		const char *found = memchr(s.data + seen, byte, s.len - seen);
+	size_t len = 0;
+	int found = r->error != 0 ? r->error
+				  : text_find(&r->in, byte, 0, ENTRY_MAX, &len);
 
-		if (found != NULL)
-			return slice_of(s.data, (size_t)(found + 1 - s.data));
-		if (s.len == seen || s.len > ENTRY_MAX)
-			return s;
-		seen = s.len;
-	}
+	r->error = found < 0 ? found : 0;
+	return slice_of(text_unread(&r->in).data,
+			found < 0 ? 0 : len + (size_t)found);
 }
 
 /* Copies the next line that is not blank to r->line, without taking it. */
@@ -96,14 +75,14 @@ static bool peek_line(struct reader *r)
 			return false;
 		if (strspn(r->line.data, BLANKS) != s.len)
 			return true;
-		r->at += s.len;
+		text_skip(&r->in, s.len);
 		r->number++;
 	}
 }
 
 static void take_line(struct reader *r)
 {
-	r->at += r->line.len - 1;
+	text_skip(&r->in, r->line.len - 1);
 	r->number++;
 }
 
@@ -202,7 +181,7 @@ static bool is_binary(struct reader *r, size_t dims)
 static void skip_newlines(struct reader *r)
 {
 	for (struct slice s; (s = unread(r, 1)).len != 0 && *s.data == '\n';)
-		r->at++;
+		text_skip(&r->in, 1);
 }
 
 static bool take_entry(struct reader *r, struct slice *word)
@@ -220,7 +199,7 @@ static bool take_entry(struct reader *r, struct slice *word)
 			return false;
 	}
 	*word = slice_of(s.data, len - 1);
-	r->at += size;
+	text_skip(&r->in, size);
 	return true;
 }
 
@@ -256,20 +235,33 @@ static int read_binary(struct reader *r, unsigned long long words)
 
 /* ---- the file ---- */
 
+static bool take_header(struct reader *r)
+{
+	if (!peek_line(r) || count_fields(r->line.data) != 2)
+		return false;
+	take_line(r);
+	return true;
+}
+
+/* Exact bytes are read until it is clear that the file is not binary. */
 static int read_entries(struct reader *r)
 {
-	unsigned long long words, dims;
+	unsigned long long words = 0, dims = 0;
+	struct slice start = unread(r, 1);
+	bool has_header = start.len != 0 &&
+			  isdigit((unsigned char)*start.data) && take_header(r);
 	char *end;
 
-	if (slice_has_prefix(unread(r, 3), slice_str("\xef\xbb\xbf")))
-		r->at += 3;
-	if (!peek_line(r) || count_fields(r->line.data) != 2)
+	if (has_header) {
+		words = strtoull(r->line.data, &end, 10);
+		dims = strtoull(end, NULL, 10);
+	}
+	if (dims == 0 || !is_binary(r, dims)) {
+		text_decode(&r->in);
+		if (!has_header)
+			(void)take_header(r);
 		return read_text(r);
-	take_line(r);
-	words = strtoull(r->line.data, &end, 10);
-	dims = strtoull(end, NULL, 10);
-	if (dims == 0 || !is_binary(r, dims))
-		return read_text(r);
+	}
 	if (dims > SEARCH_DIMS_MAX)
 		return too_wide(r, dims);
 	r->dims = (unsigned)dims;
@@ -279,14 +271,14 @@ static int read_entries(struct reader *r)
 int word_file_read(const char *path, word_entry_fn *fn, void *arg)
 {
 	struct reader r = {.path = path, .fn = fn, .arg = arg};
-	int result;
+	int fd = open(path, O_RDONLY | O_CLOEXEC), result;
 
-	r.fd = open(path, O_RDONLY | O_CLOEXEC);
-	if (r.fd < 0)
+	if (fd < 0)
 		return err_sys(errno, "cannot open '%s'", path);
+	text_init(&r.in, fd, path);
 	result = read_entries(&r);
-	close(r.fd);
-	buf_release(&r.in);
+	close(fd);
+	text_release(&r.in);
 	buf_release(&r.line);
 	if (result == 0)
 		result = r.error;

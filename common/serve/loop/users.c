@@ -8,7 +8,7 @@
 
 #include "base/clock.h"
 #include "base/err.h"
-#include "base/input.h"
+#include "base/text.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -67,7 +67,7 @@ int users_hash(struct slice token, char text[TOKEN_HASH_MAX])
 	unsigned char digest[TOKEN_DIGEST];
 	int len;
 
-	token = trim(token);
+	token = trim(text_without_bom(token));
 	if (token.len < TOKEN_MIN || token.len > TOKEN_MAX)
 		return err_set(KV_EDATA,
 			       "the token has %zu bytes but needs %u to %u "
@@ -216,7 +216,7 @@ static int read_file(const char *path, struct buf *text)
 			    "o-w on it",
 			    path);
 	else
-		r = input_read_all(fd, path, USERS_FILE_MAX, text);
+		r = text_read_all(fd, path, USERS_FILE_MAX, text);
 	if (fd >= 0)
 		close(fd);
 	buf_append_char(text, '\0');
@@ -291,6 +291,13 @@ static const struct rights *find_rights(const struct users *users,
 	return NULL;
 }
 
+static bool is_known(const struct users *users, struct slice name,
+		     struct slice token, unsigned char digest[TOKEN_DIGEST])
+{
+	return make_digest(token, digest) &&
+	       find_rights(users, digest, name) != NULL;
+}
+
 static void renew(struct users *users, struct login *login)
 {
 	login->rights = NULL;
@@ -337,8 +344,10 @@ bool users_login(struct users *users, struct login *login, const char *protocol,
 	unsigned char digest[TOKEN_DIGEST];
 
 	token = trim(token);
-	if (token.data != NULL && (!make_digest(token, digest) ||
-				   find_rights(users, digest, name) == NULL)) {
+	/* Release 0.2.0 hashed a byte order mark as part of the token. */
+	if (token.data != NULL && !is_known(users, name, token, digest) &&
+	    (text_without_bom(token).len == token.len ||
+	     !is_known(users, name, text_without_bom(token), digest))) {
 		if (token.len !=
 		    0) /* else it only asks whether there are users */
 			note_wrong(&users->wrong, login, protocol);

@@ -4,6 +4,7 @@
  */
 #include "base/err.h"
 #include "cli/dump.h"
+#include "cli/load/reader.h"
 #include "cli/records.h"
 #include "test.h"
 
@@ -36,14 +37,21 @@ escaped(struct slice s)
 	} while (0)
 
 /* A reader of exactly these bytes, with the descriptor it reads from. */
-static struct record_reader *reader_of(struct slice text,
-				       enum record_format format, int *fd)
+static struct reader *reader_of(struct slice text, enum record_format format,
+				int *fd)
 {
+	static struct reader_options options;
+	struct reader *r;
+
 	*fd = memfd_create("records", 0);
 	CHECK(*fd >= 0);
 	CHECK(write(*fd, text.data, text.len) == (ssize_t)text.len);
 	CHECK(lseek(*fd, 0, SEEK_SET) == 0);
-	return record_reader_new(*fd, "'in'", format);
+	options.format = format == RECORD_JSON	? INPUT_JSON
+			 : format == RECORD_NUL ? INPUT_NUL
+						: INPUT_TSV;
+	CHECK_INT(reader_open(&r, *fd, "'in'", &options), 0);
+	return r;
 }
 
 static int write_pair(struct buf *out, enum record_format format,
@@ -106,7 +114,7 @@ static void round_trip(enum record_format format, unsigned char mask,
 {
 	enum { N = 300 };
 	struct buf text, keys[N], values[N];
-	struct record_reader *r;
+	struct reader *r;
 	struct change c;
 	int fd;
 
@@ -130,7 +138,7 @@ static void round_trip(enum record_format format, unsigned char mask,
 	}
 	r = reader_of(buf_slice(&text), format, &fd);
 	for (size_t i = 0; i < N; i++) {
-		CHECK_INT(record_reader_next(r, &c), 1);
+		CHECK_INT(reader_next(r, &c), 1);
 		CHECK(slice_eq(c.key, buf_slice(&keys[i])));
 		CHECK(slice_eq(c.value, buf_slice(&values[i])));
 		CHECK_INT(c.kind, CHANGE_SET);
@@ -138,9 +146,9 @@ static void round_trip(enum record_format format, unsigned char mask,
 		buf_release(&keys[i]);
 		buf_release(&values[i]);
 	}
-	CHECK_INT(record_reader_next(r, &c), 0);
-	CHECK_INT(record_reader_bytes(r), text.len);
-	record_reader_free(r);
+	CHECK_INT(reader_next(r, &c), 0);
+	CHECK_INT(reader_text_bytes(r), text.len);
+	reader_close(r);
 	buf_release(&text);
 	close(fd);
 }
@@ -166,7 +174,7 @@ static void bytes_without_nul_round_trip_between_nuls(void)
 /* The value that the one line KEY<TAB>text brings, or the failure's code. */
 static int read_value(const char *text, struct buf *value)
 {
-	struct record_reader *r;
+	struct reader *r;
 	struct buf line;
 	struct change c;
 	int fd, code;
@@ -175,11 +183,11 @@ static int read_value(const char *text, struct buf *value)
 	buf_append_str(&line, "k\t");
 	buf_append_str(&line, text);
 	r = reader_of(buf_slice(&line), RECORD_LINES, &fd);
-	code = record_reader_next(r, &c);
+	code = reader_next(r, &c);
 	buf_clear(value);
 	if (code == 1)
 		buf_append_slice(value, c.value);
-	record_reader_free(r);
+	reader_close(r);
 	buf_release(&line);
 	close(fd);
 	return code;
@@ -237,15 +245,15 @@ static void only_the_first_tab_ends_the_key(void)
 static void expect_failure(struct slice text, enum record_format format,
 			   int code, const char *sentence)
 {
-	struct record_reader *r;
+	struct reader *r;
 	struct change c;
 	int fd, got;
 
 	r = reader_of(text, format, &fd);
 	do
-		got = record_reader_next(r, &c);
+		got = reader_next(r, &c);
 	while (got == 1);
-	record_reader_free(r);
+	reader_close(r);
 	close(fd);
 	CHECK_INT(got, code);
 	CHECK(strncmp(err_text(), sentence, strlen(sentence)) == 0);
@@ -257,8 +265,8 @@ static void a_bad_line_is_named_by_its_number(void)
 		       "line 3 of 'in': missing tab");
 	expect_failure(S("a\t1\n\t2\n"), RECORD_LINES, KV_EDATA,
 		       "line 2 of 'in': the key is empty");
-	expect_failure(S("a\t1\n\nb\t2\n"), RECORD_LINES, KV_EDATA,
-		       "line 2 of 'in': missing tab");
+	expect_failure(S("a\t1\n\nb 2\n"), RECORD_LINES, KV_EDATA,
+		       "line 3 of 'in': missing tab");
 	expect_failure(S("{\"key\":\"a\",\"value\":\"1\"}\n\n{\"key\":1}\n"),
 		       RECORD_JSON, KV_EDATA, "line 3 of 'in': ");
 }
@@ -288,17 +296,17 @@ static void a_key_over_the_limit_is_refused(void)
 
 static void the_last_line_may_lack_its_newline(void)
 {
-	struct record_reader *r;
+	struct reader *r;
 	struct change c;
 	int fd;
 
 	r = reader_of(S("a\t1\nb\t2"), RECORD_LINES, &fd);
-	CHECK_INT(record_reader_next(r, &c), 1);
-	CHECK_INT(record_reader_next(r, &c), 1);
+	CHECK_INT(reader_next(r, &c), 1);
+	CHECK_INT(reader_next(r, &c), 1);
 	CHECK(slice_eq(c.value, S("2")));
-	CHECK_INT(record_reader_next(r, &c), 0);
-	CHECK_INT(record_reader_next(r, &c), 0);
-	record_reader_free(r);
+	CHECK_INT(reader_next(r, &c), 0);
+	CHECK_INT(reader_next(r, &c), 0);
+	reader_close(r);
 	close(fd);
 }
 
@@ -337,7 +345,7 @@ static int end_of_dump(void (*change)(struct buf *dump))
 	struct item b = {
 		.key = S("b"), .value = S("2"), .expires_ms = 1u << 30};
 	struct dump_sum *sum = dump_sum_new();
-	struct record_reader *r;
+	struct reader *r;
 	struct change c;
 	struct buf dump;
 	size_t mark = 0;
@@ -356,11 +364,10 @@ static int end_of_dump(void (*change)(struct buf *dump))
 	if (change != NULL)
 		change(&dump);
 	r = reader_of(buf_slice(&dump), RECORD_LINES, &fd);
-	CHECK_INT(record_reader_recognise(r), 0);
-	CHECK(record_reader_is_dump(r));
-	while ((code = record_reader_next(r, &c)) == 1)
+	CHECK(reader_is_dump(r));
+	while ((code = reader_next(r, &c)) == 1)
 		;
-	record_reader_free(r);
+	reader_close(r);
 	close(fd);
 	dump_sum_free(sum);
 	buf_release(&dump);

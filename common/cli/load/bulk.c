@@ -1,13 +1,13 @@
 /*
  * bulk.c - see bulk.h.
  */
-#include "cli/bulk.h"
+#include "cli/load/bulk.h"
 
 #include "base/err.h"
 #include "base/input.h"
 #include "cli/batch.h"
+#include "cli/load/restore.h"
 #include "cli/progress.h"
-#include "cli/restore.h"
 #include "client/client.h"
 
 #include <errno.h>
@@ -19,13 +19,13 @@
 struct load {
 	const struct kv_options *where;
 	const struct bulk_options *options;
-	struct record_reader *reader;
+	struct reader *reader;
 	struct batch batch;
 	struct buf lines; /* a number (8) for each record with a condition */
 	struct progress_line progress;
 	kv *db; /* NULL: not opened yet */
 	struct restore restore;
-	uint64_t stored;
+	uint64_t stored, checked;
 	bool per_tag;
 };
 
@@ -39,7 +39,7 @@ struct load {
 
 static bool is_dump(const struct load *l)
 {
-	return record_reader_is_dump(l->reader);
+	return reader_is_dump(l->reader);
 }
 
 /* Whether the next write has all that it shall have, with the records from
@@ -49,23 +49,23 @@ static bool is_full(const struct load *l, uint64_t began)
 	if (l->options->chunk != 0)
 		return l->batch.count >= l->options->chunk;
 	return is_dump(l) &&
-	       record_reader_bytes(l->reader) - began >= PIECE_BYTES;
+	       reader_text_bytes(l->reader) - began >= PIECE_BYTES;
 }
 
 /* What only makes sense in one write. */
 static int check_record(struct load *l, const struct change *c)
 {
 	const char *prefix = l->options->replace;
-	uint64_t number = record_reader_number(l->reader);
+	uint64_t number = reader_line(l->reader);
 
 	if (c->condition != KV_ALWAYS && l->options->chunk != 0)
-		return record_reader_blame(
+		return reader_blame(
 			l->reader, number, KV_EDATA,
 			"conditions cannot be combined with --chunk");
-	if (c->condition != KV_ALWAYS)
+	if (c->condition != KV_ALWAYS && !l->options->check_only)
 		buf_append(&l->lines, (char *)&number, sizeof(number));
 	if (prefix != NULL && !slice_has_prefix(c->key, slice_str(prefix)))
-		return record_reader_blame(
+		return reader_blame(
 			l->reader, number, KV_EDATA,
 			"the key does not begin with the --replace prefix");
 	return 0;
@@ -76,12 +76,12 @@ static int check_record(struct load *l, const struct change *c)
 static int gather(struct load *l)
 {
 	uint64_t expires_ms = client_expiry(l->options->ttl_ms);
-	uint64_t began = record_reader_bytes(l->reader);
+	uint64_t began = reader_text_bytes(l->reader);
 
 	batch_clear(&l->batch);
 	while (!is_full(l, began)) {
 		struct change change;
-		int r = record_reader_next(l->reader, &change);
+		int r = reader_next(l->reader, &change);
 
 		if (r != 1)
 			return r;
@@ -95,7 +95,7 @@ static int gather(struct load *l)
 		if (l->batch.count % SHOWN_EACH == 0)
 			progress_update(&l->progress,
 					l->stored + l->batch.count,
-					record_reader_bytes(l->reader));
+					reader_input_bytes(l->reader));
 	}
 	return 1;
 }
@@ -125,8 +125,7 @@ static int condition_failed(struct load *l, uint64_t place)
 	if ((nth + 1) * sizeof(number) > l->lines.len)
 		return KV_ECONDITION;
 	memcpy(&number, l->lines.data + nth * sizeof(number), sizeof(number));
-	return record_reader_blame(l->reader, number, KV_ECONDITION,
-				   err_text());
+	return reader_blame(l->reader, number, KV_ECONDITION, err_text());
 }
 
 /* The pieces of a dump need not be atomic. Older releases refuse a request that
@@ -151,8 +150,9 @@ static int open_store(struct load *l)
 		r = client_fence(l->db);
 	if (r != 0 || !is_dump(l))
 		return r;
-	l->restore = (struct restore){.db = l->db, .warn = l->options->warn};
-	return restore_raise_floor(&l->restore, record_reader_floor(l->reader));
+	l->restore =
+		(struct restore){.db = l->db, .warn = l->options->input.warn};
+	return restore_raise_floor(&l->restore, reader_floor(l->reader));
 }
 
 static int store_batch(struct load *l)
@@ -178,7 +178,7 @@ static int store_batch(struct load *l)
 	if (r == 0 && is_dump(l))
 		r = restore_report_conflicts(&l->restore, &l->batch);
 	if (l->options->chunk == 0 && l->stored == 0 &&
-	    record_reader_bytes(l->reader) < SHOWN_FROM)
+	    reader_input_bytes(l->reader) < SHOWN_FROM)
 		l->progress.fd = -1;
 	if (r == 0 && l->options->chunk == 0 && !is_dump(l) &&
 	    l->progress.fd >= 0) {
@@ -221,9 +221,9 @@ static int load_all(struct load *l)
 		r = more < 0 ? more : store_batch(l);
 		if (r == 0)
 			progress_update(&l->progress, l->stored,
-					record_reader_bytes(l->reader));
+					reader_input_bytes(l->reader));
 	}
-	progress_end(&l->progress, l->stored, record_reader_bytes(l->reader));
+	progress_end(&l->progress, l->stored, reader_input_bytes(l->reader));
 	return r != 0 ? explain(r, l) : 0;
 }
 
@@ -231,73 +231,80 @@ static int load_all(struct load *l)
 static int check_all(struct load *l)
 {
 	struct change change;
-	uint64_t count = 0;
 	int r;
 
-	while ((r = record_reader_next(l->reader, &change)) == 1)
-		if (++count % SHOWN_EACH == 0 && l->progress.fd >= 0) {
+	while ((r = reader_next(l->reader, &change)) == 1) {
+		r = check_record(l, &change);
+		if (r != 0)
+			break;
+		if (++l->checked % SHOWN_EACH == 0 && l->progress.fd >= 0) {
 			char text[64];
 
 			snprintf(text, sizeof(text),
-				 "checking: %" PRIu64 " records", count);
+				 "checking: %" PRIu64 " records", l->checked);
 			progress_say(&l->progress, text);
 		}
+	}
 	return r;
 }
 
 static int load_checked(struct load *l)
 {
-	int r = record_reader_recognise(l->reader);
+	int r = 0;
 
-	if (r == 0 && (l->options->check_only || is_dump(l)))
-		r = check_all(l);
-	if (r != 0 || l->options->check_only)
-		return r;
 	if (is_dump(l) && l->options->replace != NULL)
 		return err_set(KV_EUSAGE,
 			       "--replace cannot be used with a dump, which is "
 			       "loaded in several writes");
+	if (l->options->check_only || is_dump(l))
+		r = check_all(l);
+	if (r != 0 || l->options->check_only) {
+		progress_erase(&l->progress);
+		return r;
+	}
 	if (is_dump(l))
-		r = record_reader_rewind(l->reader);
+		r = reader_rewind(l->reader);
 	return r != 0 ? r : load_all(l);
 }
 
 static int load_fd(const struct kv_options *where, int fd, const char *name,
-		   const struct bulk_options *options)
+		   const struct bulk_options *options, uint64_t *count)
 {
 	struct load l = {
 		.where = where,
 		.options = options,
 		.per_tag = options->per_tag,
-		.reader = record_reader_new(fd, name, options->format),
 	};
-	int r;
+	uint64_t size = input_bytes_left(fd);
+	int r = reader_open(&l.reader, fd, name, &options->input);
 
-	if (l.reader == NULL)
-		return err_sys(ENOMEM, "cannot read %s", name);
+	if (r != 0)
+		return r;
 	batch_init(&l.batch);
-	progress_begin(&l.progress, options->progress_fd, input_bytes_left(fd));
+	progress_begin(&l.progress, options->progress_fd, size);
 	r = load_checked(&l);
+	*count = options->check_only ? l.checked : l.stored;
 	kv_close(l.db);
 	batch_release(&l.batch);
 	buf_release(&l.lines);
-	record_reader_free(l.reader);
+	reader_close(l.reader);
 	return r;
 }
 
 int bulk_load(const struct kv_options *where, const char *file,
-	      const struct bulk_options *options)
+	      const struct bulk_options *options, uint64_t *count)
 {
 	char name[256];
 	int fd, r;
 
 	if (file == NULL || (file[0] == '-' && file[1] == '\0'))
-		return load_fd(where, STDIN_FILENO, "standard input", options);
+		return load_fd(where, STDIN_FILENO, "standard input", options,
+			       count);
 	snprintf(name, sizeof(name), "'%s'", file);
 	fd = open(file, O_RDONLY | O_CLOEXEC);
 	if (fd < 0)
 		return err_sys(errno, "cannot open %s", name);
-	r = load_fd(where, fd, name, options);
+	r = load_fd(where, fd, name, options, count);
 	close(fd);
 	return r;
 }

@@ -4,20 +4,19 @@
 #ifndef CLIENT_BULK_H
 #define CLIENT_BULK_H
 
-#include "cli/records.h"
+#include "cli/load/reader.h"
 #include "kv.h"
 
 struct bulk_options {
-	enum record_format format;
+	struct reader_options input;
 	uint64_t chunk;	     /* records in one atomic write; 0: all of them */
 	uint64_t ttl_ms;     /* for records that bring none; 0: for ever */
 	const char *replace; /* prefix of what they replace; NULL: nothing */
 	bool debug_unreliable;
-	bool per_tag;	    /* see request.per_tag */
-	bool fenced;	    /* see client_fence() */
-	bool check_only;    /* the records are read to their end, not stored */
-	int progress_fd;    /* it is shown there if that is a terminal; -1 */
-	void (*warn)(void); /* see restore.h */
+	bool per_tag;	 /* see request.per_tag */
+	bool fenced;	 /* see client_fence() */
+	bool check_only; /* the records are read to their end, not stored */
+	int progress_fd; /* it is shown there if that is a terminal; -1 */
 };
 
 /*
@@ -32,8 +31,10 @@ struct bulk_options {
  * A dump is known by its first line, whatever the format. It is checked to its
  * end before any of it is stored, and then stored in several writes, since it
  * may be larger than one can be. Its token floor is stored first.
+ *
+ * *count is the number of records that were stored or checked.
  */
 int bulk_load(const struct kv_options *where, const char *file,
-	      const struct bulk_options *options);
+	      const struct bulk_options *options, uint64_t *count);
 
 #endif

@@ -5,7 +5,7 @@
  * generated, such as an account number, must be overwritten like any other. The
  * floor is raised first, so no new job can take a key between check and write.
  */
-#include "cli/restore.h"
+#include "cli/load/restore.h"
 
 #include "base/err.h"
 #include "client/client.h"

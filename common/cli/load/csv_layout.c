@@ -1,0 +1,260 @@
+/*
+ * csv_layout.c - see csv_layout.h. The sample is parsed with each delimiter. A
+ * header decides; without one, the delimiter must give two columns in each row.
+ */
+#include "cli/load/csv_layout.h"
+
+#include <inttypes.h>
+
+#define SAMPLE_LINES 32u
+#define SAMPLE_BYTES (1u << 20)
+
+#define NOWHERE SIZE_MAX
+
+struct sample {
+	struct slice text;
+	bool is_whole; /* the input ends with it */
+};
+
+/* What one delimiter makes of the sample, up to a header. */
+struct trial {
+	char delimiter;
+	size_t header; /* its offset; or NOWHERE */
+	size_t record; /* the first row with several filled cells; or NOWHERE */
+	unsigned rows, pairs, split; /* all; with two columns; with several */
+};
+
+size_t csv_column(const struct csv_row *row, const char *name)
+{
+	size_t similar = row->n;
+
+	for (size_t i = 0; i < row->n; i++) {
+		if (slice_eq(slice_trim(csv_cell(row, i)), slice_str(name)))
+			return i;
+		if (similar == row->n && slice_is_word(csv_cell(row, i), name))
+			similar = i;
+	}
+	return similar;
+}
+
+static int take_sample(struct source *s, struct sample *out)
+{
+	size_t len = 0;
+	int r = 1;
+
+	for (unsigned n = 0; n < SAMPLE_LINES && r == 1; n++) {
+		r = text_find(&s->in, '\n', len, SAMPLE_BYTES, &len);
+		len += r == 1;
+	}
+	out->text = slice_of(text_unread(&s->in).data,
+			     len < SAMPLE_BYTES ? len : SAMPLE_BYTES);
+	out->is_whole = r == 0 && len <= SAMPLE_BYTES;
+	return r < 0 ? r : 0;
+}
+
+/* Parses the row at *at, and moves past it. As csv_rows_feed(). */
+static int sample_row(struct csv_rows *rows, const struct sample *sample,
+		      size_t *at)
+{
+	int r = 0;
+
+	while (r == 0 && *at < sample->text.len) {
+		size_t used;
+
+		r = csv_rows_feed(rows, slice_from(sample->text, *at), &used);
+		*at += used;
+	}
+	return r == 0 && sample->is_whole ? csv_rows_end(rows) : r;
+}
+
+static size_t count_filled(const struct csv_row *row)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < row->n; i++)
+		n += csv_cell(row, i).len != 0;
+	return n;
+}
+
+static bool is_header(const struct csv_row *row, const char *key_column)
+{
+	if (key_column != NULL)
+		return count_filled(row) >= 2 &&
+		       csv_column(row, key_column) != row->n;
+	return csv_column(row, "key") != row->n &&
+	       csv_column(row, "value") != row->n;
+}
+
+static void count_row(struct trial *t, const struct csv_row *row, size_t at)
+{
+	size_t filled = count_filled(row);
+
+	if (filled == 0)
+		return;
+	t->rows++;
+	t->split += row->n >= 2;
+	t->pairs += row->n >= 2 && csv_width(row) <= 2;
+	if (filled >= 2 && t->record == NOWHERE)
+		t->record = at;
+}
+
+static size_t next_line(struct slice text, size_t at)
+{
+	const char *end = memchr(text.data + at, '\n', text.len - at);
+
+	return end != NULL ? (size_t)(end + 1 - text.data) : text.len;
+}
+
+static int try_delimiter(struct trial *t, const struct sample *sample,
+			 const char *key_column)
+{
+	struct csv_dialect dialect = {t->delimiter, .padded = true};
+	struct csv_rows rows;
+	int r = csv_rows_open(&rows, dialect);
+
+	t->header = t->record = NOWHERE;
+	for (size_t at = 0; r == 0 && at < sample->text.len;) {
+		size_t start = at;
+		int found = sample_row(&rows, sample, &at);
+
+		if (found == 1 && is_header(&rows.row, key_column)) {
+			t->header = start;
+			break;
+		}
+		if (found == 1) {
+			count_row(t, &rows.row, start);
+		} else if (found < 0) { /* a title need not be valid CSV */
+			t->rows++;
+			at = next_line(sample->text, start);
+			csv_rows_close(&rows);
+			r = csv_rows_open(&rows, dialect);
+		} else if (rows.row.n != 0) { /* longer than the sample */
+			t->rows++;
+			t->split++;
+			t->pairs += rows.row.n == 1;
+		}
+	}
+	csv_rows_close(&rows);
+	return r;
+}
+
+static bool has_only_pairs(const struct trial *t)
+{
+	return t->rows != 0 && t->pairs == t->rows;
+}
+
+static bool is_better(const struct trial *a, const struct trial *b)
+{
+	if (a->header != b->header)
+		return a->header < b->header;
+	if (has_only_pairs(a) != has_only_pairs(b))
+		return has_only_pairs(a);
+	return a->split > b->split;
+}
+
+static const char *delimiter_name(char c)
+{
+	return c == '\t' ? "tab" : c == ',' ? "','" : "';'";
+}
+
+static int choose(struct source *s, const struct sample *sample,
+		  const char *delimiters, struct trial *best)
+{
+	char rival = '\0';
+
+	for (const char *d = delimiters; *d != '\0'; d++) {
+		struct trial t = {.delimiter = *d};
+		int r = try_delimiter(&t, sample, s->options->key_column);
+
+		if (r != 0)
+			return r;
+		if (d == delimiters || is_better(&t, best))
+			*best = t;
+		else if (has_only_pairs(&t))
+			rival = *d;
+	}
+	if (rival == '\0' || best->header != NOWHERE)
+		return 0;
+	return source_fail(s, KV_EDATA,
+			   "the delimiter may be %s or %s: choose one with "
+			   "--delimiter",
+			   delimiter_name(best->delimiter),
+			   delimiter_name(rival));
+}
+
+/* A header with a space after each delimiter shows that spaces are padding. */
+static bool is_padded(const struct sample *sample, const struct trial *t)
+{
+	struct csv_rows rows;
+	size_t at = t->header;
+	bool padded = true;
+
+	if (csv_rows_open(&rows, (struct csv_dialect){t->delimiter, false}) ==
+		    0 &&
+	    sample_row(&rows, sample, &at) == 1)
+		for (size_t i = 1; i < csv_width(&rows.row); i++)
+			padded &= slice_has_prefix(csv_cell(&rows.row, i),
+						   slice_str(" "));
+	csv_rows_close(&rows);
+	return padded;
+}
+
+/* Excel's first line "sep=;". */
+static char take_declaration(struct source *s, struct sample *sample)
+{
+	struct slice text = sample->text;
+
+	if (text.len < 6 || !slice_has_prefix(text, slice_str("sep=")) ||
+	    text.data[5] != '\n' || strchr("\"\r\n ", text.data[4]) != NULL)
+		return '\0';
+	source_skip(s, 6);
+	sample->text = slice_from(text, 6);
+	return text.data[4];
+}
+
+static int refuse_record(struct source *s, const struct trial *t)
+{
+	source_skip(s, t->record);
+	s->line = s->lines + 1;
+	source_skip(s, t->header - t->record);
+	return source_fail(
+		s, KV_EDATA,
+		"this row may be a record, but line %" PRIu64 " looks "
+		"like the header: to skip all above it, use --key key "
+		"--value value",
+		s->lines + 1);
+}
+
+int csv_layout_find(struct source *s, struct csv_layout *out)
+{
+	const char *key_column = s->options->key_column;
+	struct trial best = {0};
+	struct sample sample;
+	char given[2] = "";
+	int r = take_sample(s, &sample);
+
+	s->line = s->lines + 1;
+	if (r != 0)
+		return r;
+	given[0] = take_declaration(s, &sample);
+	if (s->options->delimiter != '\0')
+		given[0] = s->options->delimiter;
+	r = choose(s, &sample, given[0] != '\0' ? given : ",;\t", &best);
+	if (r != 0)
+		return r;
+	*out = (struct csv_layout){.dialect.delimiter = best.delimiter,
+				   .has_header = best.header != NOWHERE};
+	if (!out->has_header && key_column != NULL && best.rows != 0)
+		return source_fail(
+			s, KV_EDATA,
+			"no header with a column '%s' and at least one "
+			"other in the first %u lines",
+			key_column, SAMPLE_LINES);
+	if (!out->has_header)
+		return 0;
+	if (key_column == NULL && best.record != NOWHERE)
+		return refuse_record(s, &best);
+	out->dialect.padded = is_padded(&sample, &best);
+	source_skip(s, best.header);
+	return 0;
+}

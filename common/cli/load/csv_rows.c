@@ -1,0 +1,231 @@
+/*
+ * csv_rows.c - see csv_rows.h. libcsv's lenient mode lets a misplaced quote
+ * swallow the following rows, so it runs in strict mode. The one exception is a
+ * quote inside an unquoted cell, as in 5" nail, which can only be literal.
+ */
+#include "cli/load/csv_rows.h"
+
+#include "base/err.h"
+#include "base/library.h"
+#include "kv.h"
+
+#include <errno.h>
+
+#define STRICT (CSV_STRICT | CSV_STRICT_FINI | CSV_REPALL_NL)
+
+/* libcsv grows a cell by this much at a time. */
+#define BLOCK_SIZE (1u << 16)
+/* A row holds a key and a value, in which every quote is doubled. */
+#define ROW_MAX (2 * ((size_t)KV_KEY_MAX + KV_VALUE_MAX) + 1024)
+
+#define LIBCSV_FUNCTIONS(X)   \
+	X(csv_init)           \
+	X(csv_free)           \
+	X(csv_parse)          \
+	X(csv_fini)           \
+	X(csv_error)          \
+	X(csv_set_opts)       \
+	X(csv_set_delim)      \
+	X(csv_set_space_func) \
+	X(csv_set_blk_size)
+
+#define POINTER(name) __typeof__(name) *(name);
+static struct libcsv {
+	LIBCSV_FUNCTIONS(POINTER)
+} lib;
+
+#define SYMBOL(name) {#name, offsetof(struct libcsv, name)},
+static const struct library_symbol symbols[] = {LIBCSV_FUNCTIONS(SYMBOL){0}};
+static struct library library = {
+	.file = "libcsv.so.3", .symbols = symbols, .table = &lib};
+
+/* ---- rows ---- */
+
+static size_t cell_end(const struct csv_row *row, size_t i)
+{
+	size_t end;
+
+	memcpy(&end, row->ends.data + i * sizeof(end), sizeof(end));
+	return end;
+}
+
+struct slice csv_cell(const struct csv_row *row, size_t i)
+{
+	size_t from = i != 0 && i < row->n ? cell_end(row, i - 1) : 0;
+
+	return i < row->n && row->bytes.len != 0
+		       ? slice_of(row->bytes.data + from,
+				  cell_end(row, i) - from)
+		       : slice_str("");
+}
+
+size_t csv_width(const struct csv_row *row)
+{
+	size_t n = row->n;
+
+	while (n != 0 && csv_cell(row, n - 1).len == 0)
+		n--;
+	return n;
+}
+
+void csv_row_add(struct csv_row *row, struct slice cell)
+{
+	buf_append_slice(&row->bytes, cell);
+	buf_append(&row->ends, &row->bytes.len, sizeof(row->bytes.len));
+	row->n += !csv_row_failed(row);
+}
+
+void csv_row_release(struct csv_row *row)
+{
+	buf_release(&row->bytes);
+	buf_release(&row->ends);
+	row->n = 0;
+}
+
+/* ---- parsing ---- */
+
+static void on_cell(void *data, size_t len, void *arg)
+{
+	struct csv_rows *r = arg;
+
+	if (r->row.n <= CSV_COLUMNS_MAX)
+		csv_row_add(&r->row, slice_of(data, len));
+}
+
+static void on_row(int terminator, void *arg)
+{
+	struct csv_rows *r = arg;
+
+	(void)terminator;
+	r->complete = true;
+}
+
+static int is_space(unsigned char c)
+{
+	return c == ' ';
+}
+
+static int is_nothing(unsigned char c)
+{
+	(void)c;
+	return 0;
+}
+
+int csv_rows_open(struct csv_rows *r, struct csv_dialect dialect)
+{
+	const char *failure = library_load(&library);
+
+	*r = (struct csv_rows){.delimiter = dialect.delimiter,
+			       .complete = true};
+	if (failure != NULL)
+		return err_set(KV_EUNAVAILABLE,
+			       "cannot load libcsv: %s; install libcsv3",
+			       failure);
+	lib.csv_init(&r->parser, STRICT);
+	lib.csv_set_delim(&r->parser, (unsigned char)dialect.delimiter);
+	lib.csv_set_space_func(&r->parser,
+			       dialect.padded ? is_space : is_nothing);
+	lib.csv_set_blk_size(&r->parser, BLOCK_SIZE);
+	r->is_open = true;
+	return 0;
+}
+
+void csv_rows_close(struct csv_rows *r)
+{
+	if (r->is_open)
+		lib.csv_free(&r->parser);
+	r->is_open = false;
+	csv_row_release(&r->row);
+}
+
+static void begin_row(struct csv_rows *r)
+{
+	if (!r->complete)
+		return;
+	buf_clear(&r->row.bytes);
+	buf_clear(&r->row.ends);
+	r->row.n = r->fed = 0;
+	r->last = r->delimiter;
+	r->complete = false;
+}
+
+static int no_memory(void)
+{
+	return err_sys(ENOMEM, "cannot read the row");
+}
+
+static int row_result(const struct csv_rows *r)
+{
+	if (csv_row_failed(&r->row))
+		return no_memory();
+	if (r->row.n > CSV_COLUMNS_MAX)
+		return err_set(KV_ETOOBIG, "the row has more than %u columns",
+			       CSV_COLUMNS_MAX);
+	if (r->fed > ROW_MAX)
+		return err_set(KV_ETOOBIG,
+			       "the row exceeds the maximum key and "
+			       "value size, or lacks a closing quote");
+	return r->complete;
+}
+
+static size_t parse(struct csv_rows *r, const char *text, size_t len)
+{
+	size_t done = lib.csv_parse(&r->parser, text, len, on_cell, on_row, r);
+	size_t last = done;
+
+	while (last != 0 && text[last - 1] == ' ')
+		last--;
+	if (last != 0)
+		r->last = text[last - 1];
+	r->fed += done;
+	return done;
+}
+
+/* Strict mode has stopped at `p`. */
+static int pass_quote(struct csv_rows *r, const char *p)
+{
+	size_t done;
+
+	if (lib.csv_error(&r->parser) != CSV_EPARSE)
+		return no_memory();
+	if (*p != '"')
+		return err_set(KV_EDATA,
+			       "unexpected text after a closing quote; write a "
+			       "quote inside a quoted cell as \"\"");
+	if (r->last == r->delimiter)
+		return err_set(KV_EDATA,
+			       "a space before an opening quote is ambiguous: "
+			       "remove it");
+	lib.csv_set_opts(&r->parser, CSV_REPALL_NL);
+	done = parse(r, p, 1);
+	lib.csv_set_opts(&r->parser, STRICT);
+	return done == 1 ? 0 : no_memory();
+}
+
+int csv_rows_feed(struct csv_rows *r, struct slice text, size_t *used)
+{
+	size_t len = 0;
+
+	begin_row(r);
+	while (len < text.len && text.data[len] != '\n' &&
+	       text.data[len] != '\r')
+		len++;
+	len += len < text.len;
+	for (*used = 0;
+	     (*used += parse(r, text.data + *used, len - *used)) < len;
+	     ++*used) {
+		int code = pass_quote(r, text.data + *used);
+
+		if (code != 0)
+			return code;
+	}
+	return row_result(r);
+}
+
+int csv_rows_end(struct csv_rows *r)
+{
+	begin_row(r);
+	if (lib.csv_fini(&r->parser, on_cell, on_row, r) != 0)
+		return err_set(KV_EDATA, "missing closing quote");
+	return row_result(r);
+}

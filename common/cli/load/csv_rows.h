@@ -1,0 +1,63 @@
+/*
+ * csv_rows.h - splits text into rows of cells, with libcsv. The library is
+ * loaded at first use, so that other runs of kv-set start without it.
+ *
+ * Errors have a text, but no position.
+ */
+#ifndef LOAD_CSV_ROWS_H
+#define LOAD_CSV_ROWS_H
+
+#include "base/buf.h"
+
+#include <csv.h>
+
+/* As many as spreadsheets have. */
+#define CSV_COLUMNS_MAX 16384u
+
+struct csv_dialect {
+	char delimiter;
+	bool padded; /* spaces around cells are not part of them */
+};
+
+struct csv_row {
+	struct buf bytes;
+	struct buf ends; /* a size_t for each cell */
+	size_t n;
+};
+
+struct csv_rows {
+	struct csv_parser parser;
+	bool is_open;
+	struct csv_row row;
+	bool complete;
+	size_t fed; /* bytes of the row */
+	/* The last byte of it that is no space; at first the delimiter. */
+	char last;
+	char delimiter;
+};
+
+/* 0 or KV_E...; csv_rows_close() is allowed after both, and on {0}. */
+int csv_rows_open(struct csv_rows *r, struct csv_dialect dialect);
+void csv_rows_close(struct csv_rows *r);
+
+/* Consumes *used bytes, at most a row. 1: r->row is complete, and has no cells
+ * if its line is empty. 0: it needs more. Or KV_E... */
+int csv_rows_feed(struct csv_rows *r, struct slice text, size_t *used);
+
+/* At the end of the input. 1: r->row is a last row; 0; or KV_E... */
+int csv_rows_end(struct csv_rows *r);
+
+/* Empty if i is not below row->n. */
+struct slice csv_cell(const struct csv_row *row, size_t i);
+/* The number of cells up to the last that is not empty. */
+size_t csv_width(const struct csv_row *row);
+
+void csv_row_add(struct csv_row *row, struct slice cell);
+void csv_row_release(struct csv_row *row);
+
+static inline bool csv_row_failed(const struct csv_row *row)
+{
+	return buf_failed(&row->bytes) || buf_failed(&row->ends);
+}
+
+#endif

@@ -1,0 +1,147 @@
+/*
+ * dumped.c - see dumped.h. The checksum covers the decoded lines, so a dump
+ * stays valid after a transfer that changed its encoding or line ends.
+ */
+#include "cli/load/dumped.h"
+
+#include "base/clock.h"
+#include "cli/dump.h"
+#include "cli/out.h"
+#include "proto/json/json.h"
+
+#include <errno.h>
+#include <unistd.h>
+
+int dumped_recognise(struct source *s)
+{
+	for (;;) {
+		int r = text_need(&s->in, sizeof(DUMP_BEGIN) - 1);
+		struct slice text = text_unread(&s->in);
+
+		if (r != 0)
+			return r;
+		if (text.len == 0 || *text.data != '\n')
+			return slice_has_prefix(text, slice_str(DUMP_BEGIN));
+		source_skip(s, 1);
+	}
+}
+
+static int spool_input(struct source *s, int spool)
+{
+	struct slice text;
+	int r;
+
+	while ((r = text_need(&s->in, 1)) == 0 &&
+	       (text = text_unread(&s->in)).len != 0) {
+		ssize_t n = write(spool, text.data, text.len);
+
+		if (n < 0 && errno != EINTR)
+			return err_sys(errno, "cannot write a file in $TMPDIR; "
+					      "pass the dump as a file");
+		text_skip(&s->in, n > 0 ? (size_t)n : 0);
+	}
+	return r;
+}
+
+int dumped_open(struct source *s, struct dumped *d, off_t start)
+{
+	int r;
+
+	*d = (struct dumped){
+		.start = start, .spool = -1, .sum = dump_sum_new()};
+	if (d->sum == NULL)
+		return source_no_memory(s);
+	if (start >= 0)
+		return 0;
+	d->spool = spool_open("the dump");
+	if (d->spool < 0)
+		return d->spool;
+	d->lines_before = s->lines;
+	r = spool_input(s, d->spool);
+	return r != 0 ? r : dumped_rewind(s, d);
+}
+
+int dumped_rewind(struct source *s, struct dumped *d)
+{
+	const char *name = s->in.name;
+	int fd = d->spool >= 0 ? d->spool : s->in.fd;
+
+	if (lseek(fd, d->spool >= 0 ? 0 : d->start, SEEK_SET) < 0)
+		return err_sys(errno, "cannot read %s again", name);
+	text_release(&s->in);
+	text_init(&s->in, fd, name);
+	if (d->spool < 0)
+		text_decode(&s->in);
+	s->lines = d->lines_before;
+	s->records = 0;
+	dump_sum_reset(d->sum);
+	d->begun = false;
+	return 0;
+}
+
+static bool has_newline(const struct source *s)
+{
+	return s->lines == s->line;
+}
+
+static struct slice with_newline(const struct source *s, struct slice line)
+{
+	return slice_of(line.data, line.len + has_newline(s));
+}
+
+static int end_dump(struct source *s, struct dumped *d, struct slice line)
+{
+	struct buf expected = {0};
+	bool same;
+	int r;
+
+	dump_write_end(&expected, d->sum);
+	same = expected.len > 0 &&
+	       slice_eq(line, slice_of(expected.data, expected.len - 1));
+	buf_release(&expected);
+	if (!same)
+		return source_fail(s, KV_EDATA,
+				   "the dump is corrupt: checksum mismatch");
+	r = source_filled_line(s, &line);
+	return r != 1 ? r
+		      : source_fail(
+				s, KV_EDATA,
+				"unexpected data after the end of the dump");
+}
+
+static int next_dumped(struct source *s, void *state, struct change *out)
+{
+	struct dumped *d = state;
+	struct slice line = {0};
+	int r = source_filled_line(s, &line);
+
+	if (r == 1 && !d->begun) {
+		d->begun = true;
+		if (dump_read_floor(with_newline(s, line), &d->floor) != 0)
+			return source_fail(s, KV_EDATA, "%s", err_text());
+		dump_sum_add(d->sum, with_newline(s, line));
+		r = source_filled_line(s, &line);
+	}
+	if (r < 0)
+		return r;
+	if (r == 1 && dump_is_end(line))
+		return end_dump(s, d, line);
+	if (r == 0 || !has_newline(s))
+		return source_fail(
+			s, KV_EDATA,
+			"the dump is truncated: its last line is missing");
+	dump_sum_add(d->sum, with_newline(s, line));
+	r = json_record_parse(&s->arena, line, clock_wall_ms(), out);
+	return r != 0 ? source_fail(s, r, "%s", err_text()) : 1;
+}
+
+static void release(void *state)
+{
+	struct dumped *d = state;
+
+	if (d->spool >= 0)
+		close(d->spool);
+	dump_sum_free(d->sum);
+}
+
+const struct format format_dump = {sizeof(struct dumped), next_dumped, release};

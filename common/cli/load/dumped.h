@@ -1,0 +1,29 @@
+/*
+ * dumped.h - reads a dump (cli/dump.h) twice: to verify it, and to load it.
+ */
+#ifndef LOAD_DUMPED_H
+#define LOAD_DUMPED_H
+
+#include "cli/load/source.h"
+
+#include <sys/types.h>
+
+struct dumped {
+	struct dump_sum *sum;
+	off_t start; /* of the input in its file; -1: it cannot be read twice */
+	int spool;   /* a copy of such input, decoded */
+	uint64_t lines_before; /* blank ones that the copy lacks */
+	uint64_t floor;
+	bool begun;
+};
+
+extern const struct format format_dump;
+
+/* Skips empty lines. 1: a dump follows; 0: it does not; or KV_E... */
+int dumped_recognise(struct source *s);
+
+/* After that. `start` is the input's file offset before any read, or -1. */
+int dumped_open(struct source *s, struct dumped *d, off_t start);
+int dumped_rewind(struct source *s, struct dumped *d);
+
+#endif

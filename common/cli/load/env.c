@@ -1,0 +1,202 @@
+/*
+ * env.c - the format env: NAME=VALUE, as dotenv libraries and shells agree on
+ * it. Nothing is expanded or run.
+ */
+#include "cli/load/env.h"
+
+#include <ctype.h>
+
+struct env {
+	struct buf name, value;
+};
+
+static bool is_space(char c)
+{
+	return c == ' ' || c == '\t';
+}
+
+static bool is_name_byte(char c)
+{
+	return isalnum((unsigned char)c) || c == '_' || c == '.' || c == '-' ||
+	       (unsigned char)c >= 0x80;
+}
+
+static size_t count_spaces(struct slice s)
+{
+	size_t n = 0;
+
+	while (n < s.len && is_space(s.data[n]))
+		n++;
+	return n;
+}
+
+bool env_split(struct slice line, struct slice *name, struct slice *rest)
+{
+	const size_t export = strlen("export");
+	size_t len = 0;
+
+	line = slice_from(line, count_spaces(line));
+	if (slice_has_prefix(line, slice_str("export")) && line.len > export &&
+	    is_space(line.data[export])) {
+		size_t at = export + count_spaces(slice_from(line, export));
+
+		if (at < line.len && line.data[at] != '=')
+			line = slice_from(line, at);
+	}
+	while (len < line.len && is_name_byte(line.data[len]))
+		len++;
+	*name = slice_of(line.data, len);
+	len += count_spaces(slice_from(line, len));
+	if (name->len == 0 || len == line.len || line.data[len] != '=')
+		return false;
+	*rest = slice_from(line, len + 1);
+	return true;
+}
+
+/* A comment starts at a # that follows white space. */
+static struct slice before_comment(struct slice s)
+{
+	for (size_t i = 1; i < s.len; i++)
+		if (s.data[i] == '#' && is_space(s.data[i - 1]))
+			return slice_of(s.data, i);
+	return s;
+}
+
+/* What a backslash and `c` stand for in double quotes; 0: themselves. */
+static char escaped(char c)
+{
+	switch (c) {
+	case 'n':
+		return '\n';
+	case 'r':
+		return '\r';
+	case 't':
+		return '\t';
+	case '"':
+	case '\\':
+	case '$':
+	case '`':
+		return c;
+	default:
+		return '\0';
+	}
+}
+
+/* Appends up to the closing quote, which it consumes; false: not on this line.
+ */
+static bool take_quoted(struct buf *value, struct slice *rest, char quote)
+{
+	for (size_t i = 0; i < rest->len; i++) {
+		char c = rest->data[i];
+
+		if (c == quote) {
+			*rest = slice_from(*rest, i + 1);
+			return true;
+		}
+		if (c == '\\' && quote == '"' && i + 1 == rest->len)
+			return false; /* the line continues */
+		if (c == '\\' && quote == '"' &&
+		    escaped(rest->data[i + 1]) != '\0')
+			c = escaped(rest->data[++i]);
+		buf_append_char(value, c);
+	}
+	buf_append_char(value, '\n');
+	return false;
+}
+
+static int read_quoted(struct source *s, struct buf *value, struct slice *rest)
+{
+	uint64_t first = s->line;
+	char quote = rest->data[0];
+
+	*rest = slice_from(*rest, 1);
+	while (!take_quoted(value, rest, quote)) {
+		int r = value->len <= KV_VALUE_MAX ? source_line(s, rest) : 0;
+
+		if (r == 0)
+			return source_fail_at(s, first, KV_EDATA,
+					      "missing closing quote");
+		if (r == 1)
+			r = source_require_text(s, *rest);
+		if (r != 0)
+			return r;
+	}
+	return 0;
+}
+
+static bool is_quote(struct slice s, size_t at)
+{
+	return at < s.len && (s.data[at] == '"' || s.data[at] == '\'');
+}
+
+/* Quoted pieces may follow each other, as in the shell's 'it'\''s'. */
+static int read_value(struct source *s, struct buf *value, struct slice rest)
+{
+	if (!is_quote(rest, count_spaces(rest))) {
+		buf_append_slice(value, slice_trim(before_comment(rest)));
+		return 0;
+	}
+	rest = slice_from(rest, count_spaces(rest));
+	for (;;) {
+		if (is_quote(rest, 0)) {
+			int r = read_quoted(s, value, &rest);
+
+			if (r != 0)
+				return r;
+		} else if (is_quote(rest, 1) && rest.data[0] == '\\') {
+			buf_append_char(value, rest.data[1]);
+			rest = slice_from(rest, 2);
+		} else {
+			break;
+		}
+	}
+	if (slice_trim(before_comment(rest)).len == 0)
+		return 0;
+	return source_fail(s, KV_EDATA,
+			   "unexpected text after the closing quote: quote the "
+			   "whole value");
+}
+
+static int next_env(struct source *s, void *state, struct change *out)
+{
+	struct env *e = state;
+	struct slice line, name, rest;
+	uint64_t first;
+	int r;
+
+	do
+		r = source_line(s, &line);
+	while (r == 1 &&
+	       (slice_trim(line).len == 0 || slice_trim(line).data[0] == '#'));
+	if (r != 1)
+		return r;
+	r = source_require_text(s, line);
+	if (r != 0)
+		return r;
+	if (!env_split(line, &name, &rest))
+		return source_fail(s, KV_EDATA, "expected NAME=VALUE");
+	first = s->line;
+	buf_clear(&e->name);
+	buf_clear(&e->value);
+	buf_append_slice(&e->name, name);
+	r = read_value(s, &e->value, rest);
+	if (r != 0)
+		return r;
+	if (buf_failed(&e->name) || buf_failed(&e->value))
+		return source_no_memory(s);
+	s->line = first;
+	*out = (struct change){.kind = CHANGE_SET,
+			       .key = buf_slice(&e->name),
+			       .value = buf_slice(&e->value)};
+	return 1;
+}
+
+static void release(void *state)
+{
+	struct env *e = state;
+
+	buf_release(&e->name);
+	buf_release(&e->value);
+}
+
+const struct format format_env = {sizeof(struct env), next_env, release};

@@ -1,0 +1,364 @@
+/*
+ * json_formats.c - the formats json, object, consul and etcd. The outer arrays
+ * and objects are streamed here, so only one element is in memory at a time.
+ */
+#include "cli/load/source.h"
+
+#include "base/clock.h"
+#include "proto/json/json_import.h"
+
+#include <inttypes.h>
+
+/* Expiry times below this, in March 1973, were given in seconds. */
+#define SECONDS_BELOW UINT64_C(100000000000)
+
+/* An array or object that is being streamed. */
+struct container {
+	char closer; /* 0: there is none */
+	bool begun;  /* it has had an element */
+};
+
+struct document {
+	struct container outer;
+	struct container kvs; /* etcd's */
+	bool seen;	      /* an outer container */
+	bool has_header;      /* etcd's */
+	struct buf name;      /* of the current member */
+};
+
+/* ---- the stream ---- */
+
+/* Skips white space: 1 and the next byte, 0 at the end, or KV_E... */
+static int peek(struct source *s, char *c)
+{
+	for (;;) {
+		struct slice text = text_unread(&s->in);
+		size_t want = text.len != 0 && *text.data == *TEXT_BOM ? 3 : 1;
+		int r = text.len < want ? text_need(&s->in, want) : 0;
+
+		s->line = s->lines + 1;
+		if (r != 0 || text_unread(&s->in).len == 0)
+			return r;
+		if (text.len == 0)
+			continue;
+		text = text_unread(&s->in);
+		*c = *text.data;
+		if (*c == ' ' || *c == '\t' || *c == '\n' || *c == '\r')
+			text_skip(&s->in, 1);
+		else if (text_without_bom(text).len != text.len)
+			text_skip(&s->in, 3);
+		else
+			return 1;
+		s->lines += *c == '\n';
+	}
+}
+
+/* The same inside a container: 0 or KV_E... */
+static int peek_inside(struct source *s, char *c)
+{
+	int r = peek(s, c);
+
+	if (r == 0)
+		return source_fail(s, KV_EDATA,
+				   "not valid JSON: the input is truncated");
+	return r < 0 ? r : 0;
+}
+
+/* Consumes a value without checking it. It is valid until more is read. */
+static int take_value(struct source *s, struct slice *value)
+{
+	struct json_split split = {0};
+	char c;
+	int r = peek_inside(s, &c);
+
+	while (r == 0 && !json_split(&split, text_unread(&s->in))) {
+		size_t len = text_unread(&s->in).len;
+
+		if (len > RECORD_MAX)
+			return source_too_long(s);
+		r = text_need(&s->in, len + 1);
+		if (text_unread(&s->in).len == len)
+			break;
+	}
+	if (r != 0)
+		return r;
+	*value = slice_of(text_unread(&s->in).data, split.len);
+	source_skip(s, split.len);
+	return 0;
+}
+
+/* `c` is the next byte. */
+static void enter(struct source *s, struct container *x, char c)
+{
+	text_skip(&s->in, 1);
+	*x = (struct container){.closer = c == '[' ? ']' : '}'};
+}
+
+/* 1: an element follows. 0: the container has ended. Or KV_E... */
+static int next_element(struct source *s, struct container *x)
+{
+	char c = '\0';
+	int r = peek_inside(s, &c);
+
+	if (r != 0)
+		return r;
+	if (c == x->closer) {
+		text_skip(&s->in, 1);
+		x->closer = '\0';
+		return 0;
+	}
+	if (x->begun && c != ',')
+		return source_fail(s, KV_EDATA,
+				   "not valid JSON: a ',' or '%c' is missing",
+				   x->closer);
+	text_skip(&s->in, x->begun);
+	x->begun = true;
+	return 1;
+}
+
+static int blame(const struct source *s, int code)
+{
+	return code != 0 ? source_fail(s, code, "%s", err_text()) : 0;
+}
+
+/* Consumes a member's name and its colon. */
+static int take_name(struct source *s, struct buf *name)
+{
+	struct slice text = {0};
+	char c = '\0';
+	int r = peek_inside(s, &c);
+
+	if (r == 0 && c != '"')
+		return source_fail(s, KV_EDATA,
+				   "not valid JSON: a member name is missing");
+	if (r == 0)
+		r = take_value(s, &text);
+	if (r == 0)
+		r = blame(s, json_import_value(&s->arena, text, &text));
+	if (r != 0)
+		return r;
+	buf_clear(name);
+	buf_append_slice(name, text);
+	r = buf_failed(name) ? source_no_memory(s) : peek_inside(s, &c);
+	if (r == 0 && c != ':')
+		return source_fail(s, KV_EDATA,
+				   "not valid JSON: a ':' is missing");
+	if (r == 0)
+		text_skip(&s->in, 1);
+	return r;
+}
+
+/* As next_element(), through containers that start with `opener` and follow
+ * each other. The input must have at least one; `what` describes it. */
+static int next_in_documents(struct source *s, struct document *d, char opener,
+			     const char *what)
+{
+	for (;;) {
+		char c = '\0';
+		int r = d->outer.closer != '\0' ? next_element(s, &d->outer)
+						: 0;
+
+		if (r != 0)
+			return r;
+		r = peek(s, &c);
+		if (r < 0 || (r == 0 && d->seen))
+			return r;
+		if (r == 0 || c != opener)
+			return source_fail(s, KV_EDATA, "%sexpected %s",
+					   r == 0 ? "the input is empty: " : "",
+					   what);
+		enter(s, &d->outer, c);
+		d->seen = true;
+	}
+}
+
+/* ---- json ---- */
+
+static void check_expiry(struct source *s, uint64_t expires_ms, uint64_t now_ms)
+{
+	if (expires_ms != 0 && expires_ms <= now_ms)
+		source_warn(
+			s, WARN_EXPIRED,
+			"the expiry time %" PRIu64 " is in the past, so the "
+			"key is deleted%s",
+			expires_ms,
+			expires_ms < SECONDS_BELOW
+				? "; expires_ms is in milliseconds, not seconds"
+				: "");
+}
+
+/* Records stand in arrays, or simply follow each other. */
+static int find_record(struct source *s, struct document *d)
+{
+	for (;;) {
+		char c = '\0';
+		int r = d->outer.closer != '\0' ? next_element(s, &d->outer)
+						: 0;
+
+		if (r != 0)
+			return r;
+		r = peek(s, &c);
+		if (r != 1 || c != '[')
+			return r;
+		enter(s, &d->outer, c);
+	}
+}
+
+static int next_json(struct source *s, void *state, struct change *out)
+{
+	struct slice text = {0};
+	uint64_t now_ms;
+	int r = find_record(s, state);
+
+	if (r != 1)
+		return r;
+	r = take_value(s, &text);
+	if (r != 0)
+		return r;
+	if (text.data[0] != '{')
+		return source_fail(s, KV_EDATA,
+				   "a record must be an object with \"key\" "
+				   "and \"value\"");
+	now_ms = clock_wall_ms();
+	r = blame(s, json_import_record(&s->arena, text, now_ms, out));
+	if (r != 0)
+		return r;
+	check_expiry(s, out->expires_ms, now_ms);
+	return 1;
+}
+
+/* ---- object ---- */
+
+static int next_object(struct source *s, void *state, struct change *out)
+{
+	struct document *d = state;
+	struct slice text = {0};
+	char c;
+	int r;
+
+	if (!d->seen) {
+		r = peek(s, &c);
+		if (r != 1 || c != '{')
+			return r < 0 ? r
+				     : source_fail(s, KV_EDATA,
+						   "expected a JSON object");
+		enter(s, &d->outer, c);
+		d->seen = true;
+	}
+	r = d->outer.closer != '\0' ? next_element(s, &d->outer) : 0;
+	if (r == 0 && (r = peek(s, &c)) == 1)
+		return source_fail(s, KV_EDATA,
+				   "unexpected data after the JSON object; "
+				   "records need --json");
+	if (r != 1)
+		return r;
+	r = take_name(s, &d->name);
+	if (r == 0)
+		r = take_value(s, &text);
+	*out = (struct change){.kind = CHANGE_SET, .key = buf_slice(&d->name)};
+	if (r == 0)
+		r = blame(s, json_import_value(&s->arena, text, &out->value));
+	return r != 0 ? r : 1;
+}
+
+/* ---- consul and etcd ---- */
+
+static int take_entry(struct source *s, bool is_etcd, struct change *out)
+{
+	struct json_entry entry;
+	struct slice text = {0};
+	int r = take_value(s, &text);
+
+	if (r == 0)
+		r = blame(s,
+			  json_import_entry(&s->arena, text, is_etcd, &entry));
+	if (r != 0)
+		return r;
+	if (entry.has_flags)
+		source_warn(s, WARN_DROPPED, "Consul's flags are not stored");
+	if (entry.has_lease)
+		source_warn(s, WARN_DROPPED,
+			    "keys with an etcd lease do not expire, unless "
+			    "--ttl is given");
+	*out = (struct change){
+		.kind = CHANGE_SET, .key = entry.key, .value = entry.value};
+	return 1;
+}
+
+static int next_consul(struct source *s, void *state, struct change *out)
+{
+	int r = next_in_documents(s, state, '[',
+				  "the array that 'consul kv export' writes");
+
+	return r != 1 ? r : take_entry(s, false, out);
+}
+
+#define ETCD_OUTPUT "the object that 'etcdctl get -w json' writes"
+
+static bool is_member(const struct document *d, const char *name)
+{
+	return slice_eq(buf_slice(&d->name), slice_str(name));
+}
+
+/* Enters "kvs", and skips any other member of the response. */
+static int take_etcd_member(struct source *s, struct document *d)
+{
+	struct slice text = {0};
+	char c = '\0';
+	int r = take_name(s, &d->name);
+
+	if (r == 0)
+		r = peek_inside(s, &c);
+	if (r != 0)
+		return r;
+	d->has_header |= is_member(d, "header") || is_member(d, "kvs");
+	if (is_member(d, "kvs") && c == '[') {
+		enter(s, &d->kvs, c);
+		return 0;
+	}
+	if (is_member(d, "kvs") && c != 'n')
+		return source_fail(s, KV_EDATA, "'kvs' must be an array");
+	r = take_value(s, &text);
+	if (r == 0 && !slice_eq(text, slice_str("null")))
+		r = blame(s, json_import_value(&s->arena, text, &text));
+	if (r == 0 && is_member(d, "more") && c == 't')
+		source_warn(s, WARN_PARTIAL,
+			    "etcd has more keys than this export: run etcdctl "
+			    "without --limit");
+	return r;
+}
+
+static int next_etcd(struct source *s, void *state, struct change *out)
+{
+	struct document *d = state;
+
+	for (;;) {
+		int r = d->kvs.closer != '\0' ? next_element(s, &d->kvs) : 0;
+
+		if (r != 0)
+			return r != 1 ? r : take_entry(s, true, out);
+		r = next_in_documents(s, d, '{', ETCD_OUTPUT);
+		if (r == 0 && !d->has_header)
+			return source_fail_at(s, 1, KV_EDATA,
+					      "expected " ETCD_OUTPUT);
+		if (r != 1)
+			return r;
+		r = take_etcd_member(s, d);
+		if (r != 0)
+			return r;
+	}
+}
+
+static void release(void *state)
+{
+	struct document *d = state;
+
+	buf_release(&d->name);
+}
+
+const struct format format_json = {sizeof(struct document), next_json, release};
+const struct format format_object = {sizeof(struct document), next_object,
+				     release};
+const struct format format_consul = {sizeof(struct document), next_consul,
+				     release};
+const struct format format_etcd = {sizeof(struct document), next_etcd, release};

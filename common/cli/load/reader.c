@@ -1,0 +1,215 @@
+/*
+ * reader.c - see reader.h. It chooses the parser, and applies what is the same
+ * for all formats: the prefix, the limits and the hint at another format.
+ */
+#include "cli/load/reader.h"
+
+#include "cli/load/dumped.h"
+#include "cli/load/guess.h"
+#include "client/client.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+static const struct {
+	const char *name;
+	const struct format *parser;
+	const char *hint; /* for other input that looks like this */
+} formats[INPUT_FORMATS] = {
+	[INPUT_TSV] = {"tsv", &format_tsv,
+		       "tab-separated values, which need --format tsv or raw"},
+	[INPUT_RAW] = {"raw", &format_raw, NULL},
+	[INPUT_CSV] = {"csv", &format_csv, "CSV, which needs --format csv"},
+	[INPUT_ENV] = {"env", &format_env,
+		       "an environment file, which needs --format env"},
+	[INPUT_JSON] = {"json", &format_json,
+			"JSON records, which need --json"},
+	[INPUT_OBJECT] = {"object", &format_object,
+			  "one JSON object, which needs --format object"},
+	[INPUT_CONSUL] = {"consul", &format_consul,
+			  "a Consul export, which needs --format consul"},
+	[INPUT_ETCD] = {"etcd", &format_etcd,
+			"output of etcdctl, which needs --format etcd"},
+	[INPUT_NUL] = {"nul", &format_nul,
+		       "NUL-separated records, which need --null"},
+	[INPUT_DUMP] = {"dump", &format_dump, NULL},
+};
+
+struct reader {
+	struct source source;
+	enum input_format format;
+	void *state;	/* of the parser */
+	struct buf key; /* with the prefix */
+};
+
+int input_format_parse(const char *name, enum input_format *out)
+{
+	for (enum input_format i = 0; i < INPUT_FORMATS; i++)
+		if (strcmp(name, formats[i].name) == 0) {
+			*out = i;
+			return 0;
+		}
+	return err_set(
+		KV_EUSAGE,
+		"unknown format '%s': expected tsv, raw, csv, env, json, "
+		"object, consul, etcd, nul or dump",
+		name);
+}
+
+static int recognise(struct reader *r)
+{
+	struct source *s = &r->source;
+	int is_dump;
+
+	s->in.consumer = "kv-set --bulk ...";
+	text_decode(&s->in);
+	is_dump = dumped_recognise(s);
+	if (is_dump < 0)
+		return is_dump;
+	if (is_dump) {
+		r->format = INPUT_DUMP;
+		return 0;
+	}
+	if (r->format == INPUT_DUMP)
+		return err_set(KV_EDATA, "%s is not a dump: %s", s->in.name,
+			       text_unread(&s->in).len == 0
+				       ? "it is empty"
+				       : "its first line is not that of kv-get "
+					 "--dump");
+	return 0;
+}
+
+static int start(struct reader *r, int fd)
+{
+	off_t offset = lseek(fd, 0, SEEK_CUR);
+	int code = r->format != INPUT_NUL ? recognise(r) : 0;
+	size_t size = formats[r->format].parser->state_size;
+
+	if (code != 0 || size == 0)
+		return code;
+	r->state = calloc(1, size);
+	if (r->state == NULL)
+		return source_no_memory(&r->source);
+	return r->format == INPUT_DUMP
+		       ? dumped_open(&r->source, r->state, offset)
+		       : 0;
+}
+
+int reader_open(struct reader **out, int fd, const char *name,
+		const struct reader_options *options)
+{
+	struct reader *r = calloc(1, sizeof(*r));
+	int code;
+
+	*out = NULL;
+	if (r == NULL)
+		return err_sys(ENOMEM, "cannot read %s", name);
+	text_init(&r->source.in, fd, name);
+	r->source.options = options;
+	r->format = options->format;
+	code = start(r, fd);
+	if (code == 0)
+		*out = r;
+	else
+		reader_close(r);
+	return code;
+}
+
+void reader_close(struct reader *r)
+{
+	if (r == NULL)
+		return;
+	if (r->state != NULL)
+		formats[r->format].parser->release(r->state);
+	free(r->state);
+	text_release(&r->source.in);
+	arena_release(&r->source.arena);
+	buf_release(&r->key);
+	free(r);
+}
+
+static int add_hint(const struct reader *r, int code)
+{
+	enum input_format guess;
+	char text[ERR_TEXT_MAX];
+
+	if (code != KV_EDATA || r->source.records != 0 || reader_is_dump(r))
+		return code;
+	guess = guess_format(text_start(&r->source.in));
+	if (guess == INPUT_FORMATS || guess == r->format ||
+	    (guess == INPUT_TSV &&
+	     (r->format == INPUT_RAW || r->format == INPUT_CSV)))
+		return code;
+	snprintf(text, sizeof(text), "%s", err_text());
+	return err_set(code, "%s; the input looks like %s", text,
+		       formats[guess].hint);
+}
+
+static int add_prefix(struct reader *r, struct slice *key)
+{
+	buf_clear(&r->key);
+	buf_append_str(&r->key, r->source.options->prefix);
+	buf_append_slice(&r->key, *key);
+	*key = buf_slice(&r->key);
+	return buf_failed(&r->key) ? source_no_memory(&r->source) : 0;
+}
+
+int reader_next(struct reader *r, struct change *out)
+{
+	struct source *s = &r->source;
+	int code = formats[r->format].parser->next(s, r->state, out);
+
+	if (code == 1 && out->key.len == 0)
+		code = source_fail(s, KV_EDATA, "the key is empty");
+	if (code != 1)
+		return add_hint(r, code);
+	code = s->options->prefix != NULL ? add_prefix(r, &out->key) : 0;
+	if (code == 0)
+		code = client_check_key(out->key);
+	if (code == 0)
+		code = client_check_value(out->value);
+	if (code != 0)
+		return source_fail(s, code, "%s", err_text());
+	s->records++;
+	return 1;
+}
+
+bool reader_is_dump(const struct reader *r)
+{
+	return r->format == INPUT_DUMP;
+}
+
+uint64_t reader_floor(const struct reader *r)
+{
+	const struct dumped *d = r->state;
+
+	return d->floor;
+}
+
+int reader_rewind(struct reader *r)
+{
+	return dumped_rewind(&r->source, r->state);
+}
+
+uint64_t reader_line(const struct reader *r)
+{
+	return r->source.line;
+}
+
+int reader_blame(const struct reader *r, uint64_t line, int code,
+		 const char *what)
+{
+	return source_fail_at(&r->source, line, code, what);
+}
+
+uint64_t reader_text_bytes(const struct reader *r)
+{
+	return text_offset(&r->source.in);
+}
+
+uint64_t reader_input_bytes(const struct reader *r)
+{
+	return text_input_offset(&r->source.in);
+}

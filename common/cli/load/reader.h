@@ -1,0 +1,67 @@
+/*
+ * reader.h - reads the records of kv-set --bulk, in any of its formats.
+ *
+ * Memory is bounded by the largest record. Functions return 0 or KV_E... with
+ * err_text(), which names the input and the line.
+ */
+#ifndef LOAD_READER_H
+#define LOAD_READER_H
+
+#include "txn/request.h"
+
+/* kv-set(1) describes them. */
+enum input_format {
+	INPUT_TSV,
+	INPUT_RAW,
+	INPUT_CSV,
+	INPUT_ENV,
+	INPUT_JSON,
+	INPUT_OBJECT,
+	INPUT_CONSUL,
+	INPUT_ETCD,
+	INPUT_NUL,
+	INPUT_DUMP,
+	INPUT_FORMATS,
+};
+
+int input_format_parse(const char *name, enum input_format *out);
+
+struct reader_options {
+	enum input_format format;
+	const char *prefix; /* for each key; or NULL */
+	/* Of CSV; NULL or 0 if not given. */
+	const char *key_column, *value_column;
+	char delimiter;
+	void (*warn)(void); /* reports err_text(); or NULL */
+};
+
+struct reader;
+
+/* Reads the start of the input. A dump is recognised in every format but
+ * INPUT_NUL, and is copied to a spool file if it cannot be read twice. `fd`,
+ * `name` and the options must outlive the reader. */
+int reader_open(struct reader **out, int fd, const char *name,
+		const struct reader_options *options);
+void reader_close(struct reader *r); /* NULL is allowed */
+
+/* 1 and a record that is valid until the next call; 0 at the end; or KV_E...
+ * A dump ends only if it is complete and its checksum matches. */
+int reader_next(struct reader *r, struct change *out);
+
+bool reader_is_dump(const struct reader *r);
+/* A dump's token floor, after the first reader_next(). */
+uint64_t reader_floor(const struct reader *r);
+/* Starts a dump again. */
+int reader_rewind(struct reader *r);
+
+/* The line on which the last record starts; with INPUT_NUL, its number. */
+uint64_t reader_line(const struct reader *r);
+/* Sets err_text() to `what` at that line, and returns `code`. */
+int reader_blame(const struct reader *r, uint64_t line, int code,
+		 const char *what);
+
+/* Bytes consumed so far: after decoding, and an estimate of those before. */
+uint64_t reader_text_bytes(const struct reader *r);
+uint64_t reader_input_bytes(const struct reader *r);
+
+#endif

@@ -1,0 +1,163 @@
+/*
+ * source.c - see source.h.
+ */
+#include "cli/load/source.h"
+
+#include "cli/records.h"
+#include "proto/json/json.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <strings.h>
+
+/* ---- messages ---- */
+
+static int set_message(const struct source *s, const char *label, uint64_t line,
+		       int code, const char *what)
+{
+	char text[ERR_TEXT_MAX];
+
+	snprintf(text, sizeof(text), "%s", what);
+	return err_set(code, "%s%s %" PRIu64 " of %s: %s", label,
+		       s->options->format == INPUT_NUL ? "record" : "line",
+		       line, s->in.name, text);
+}
+
+int source_fail_at(const struct source *s, uint64_t line, int code,
+		   const char *what)
+{
+	return set_message(s, "", line, code, what);
+}
+
+int source_fail(const struct source *s, int code, const char *fmt, ...)
+{
+	char what[ERR_TEXT_MAX];
+	va_list args;
+
+	va_start(args, fmt);
+	vsnprintf(what, sizeof(what), fmt, args);
+	va_end(args);
+	return source_fail_at(s, s->line, code, what);
+}
+
+int source_too_long(const struct source *s)
+{
+	return source_fail(s, KV_ETOOBIG,
+			   "the record exceeds the maximum key and value size");
+}
+
+int source_no_memory(const struct source *s)
+{
+	return err_sys(ENOMEM, "cannot read %s", s->in.name);
+}
+
+void source_warn(struct source *s, enum warning kind, const char *fmt, ...)
+{
+	char what[ERR_TEXT_MAX];
+	va_list args;
+
+	if (source_has_warned(s, kind))
+		return;
+	s->warned |= 1u << kind;
+	if (s->options->warn == NULL)
+		return;
+	va_start(args, fmt);
+	vsnprintf(what, sizeof(what), fmt, args);
+	va_end(args);
+	set_message(s, "warning: ", s->line, 0, what);
+	s->options->warn();
+}
+
+const char *excerpt(struct slice text, char room[EXCERPT_MAX])
+{
+	const size_t most = (EXCERPT_MAX - 4) / 4;
+	size_t len = text.len < most ? text.len : most;
+	struct buf escaped = {0};
+
+	while (len != 0 && len < text.len && (text.data[len] & 0xc0) == 0x80)
+		len--;
+	record_escape(&escaped, slice_of(text.data, len));
+	snprintf(room, EXCERPT_MAX, "%.*s%s", (int)escaped.len,
+		 escaped.len != 0 ? escaped.data : "",
+		 len < text.len ? "..." : "");
+	buf_release(&escaped);
+	return room;
+}
+
+int source_require_text(const struct source *s, struct slice text)
+{
+	if (json_is_text(text))
+		return 0;
+	return source_fail(s, KV_EDATA,
+			   "not UTF-8 text: convert the file, for example with "
+			   "'iconv -f %s -t UTF-8'",
+			   memchr(text.data, '\0', text.len) != NULL
+				   ? "UTF-16LE"
+				   : "WINDOWS-1252");
+}
+
+/* ---- lines ---- */
+
+int source_line(struct source *s, struct slice *line)
+{
+	size_t len;
+	int found = text_find(&s->in, '\n', 0, RECORD_MAX, &len);
+
+	s->line = s->lines + 1;
+	if (found < 0 || (found == 0 && len == 0))
+		return found;
+	if (len > RECORD_MAX)
+		return source_too_long(s);
+	*line = text_without_bom(slice_of(text_unread(&s->in).data, len));
+	text_skip(&s->in, len + (size_t)found);
+	s->lines += (uint64_t)found;
+	return 1;
+}
+
+/* " \t " is a record: its key and its value are a space. */
+static bool is_blank(struct slice line)
+{
+	for (size_t i = 0; i < line.len; i++)
+		if ((line.data[i] != ' ' && line.data[i] != '\t') ||
+		    line.data[i] != line.data[0])
+			return false;
+	return true;
+}
+
+int source_filled_line(struct source *s, struct slice *line)
+{
+	int r;
+
+	do
+		r = source_line(s, line);
+	while (r == 1 && is_blank(*line));
+	return r;
+}
+
+void source_skip(struct source *s, size_t n)
+{
+	const char *at = text_unread(&s->in).data, *end = at + n;
+
+	for (; (at = memchr(at, '\n', (size_t)(end - at))) != NULL; at++)
+		s->lines++;
+	text_skip(&s->in, n);
+}
+
+struct slice slice_trim(struct slice s)
+{
+	while (s.len != 0 && (s.data[0] == ' ' || s.data[0] == '\t'))
+		s = slice_from(s, 1);
+	while (s.len != 0 &&
+	       (s.data[s.len - 1] == ' ' || s.data[s.len - 1] == '\t'))
+		s.len--;
+	return s;
+}
+
+bool slice_is_word(struct slice s, const char *word)
+{
+	s = slice_trim(s);
+	return s.len == strlen(word) &&
+	       (s.len == 0 || strncasecmp(s.data, word, s.len) == 0);
+}

@@ -1,0 +1,90 @@
+/*
+ * source.h - what the parsers of the input formats share: the text, the
+ * position in it, and messages that name that position.
+ */
+#ifndef LOAD_SOURCE_H
+#define LOAD_SOURCE_H
+
+#include "base/arena.h"
+#include "base/err.h"
+#include "base/text.h"
+#include "cli/load/reader.h"
+
+/* The largest record, if each byte is written as six (\u001f). */
+#define RECORD_MAX (6 * ((size_t)KV_KEY_MAX + KV_VALUE_MAX) + 1024)
+
+/* Each is given at most once. */
+enum warning {
+	WARN_UNESCAPED,
+	WARN_NOT_TEXT,
+	WARN_HEADER,
+	WARN_CHANGES,
+	WARN_EXPIRED,
+	WARN_DROPPED,
+	WARN_PARTIAL,
+};
+
+struct source {
+	struct text_input in;
+	const struct reader_options *options;
+	struct arena arena; /* for one record */
+	uint64_t lines;	    /* consumed */
+	uint64_t line;	    /* the one that messages name */
+	uint64_t records;   /* returned */
+	unsigned warned;
+};
+
+/* A parser. Its state starts as zeros. next() is as reader_next(). */
+struct format {
+	size_t state_size;
+	int (*next)(struct source *s, void *state, struct change *out);
+	void (*release)(void *state); /* or NULL */
+};
+
+extern const struct format format_tsv, format_raw, format_nul, format_csv,
+	format_env, format_json, format_object, format_consul, format_etcd;
+
+/* Both return `code`. The arguments may include err_text(). */
+int source_fail(const struct source *s, int code, const char *fmt, ...)
+	__attribute__((format(printf, 3, 4)));
+int source_fail_at(const struct source *s, uint64_t line, int code,
+		   const char *what);
+int source_too_long(const struct source *s);
+int source_no_memory(const struct source *s);
+
+void source_warn(struct source *s, enum warning kind, const char *fmt, ...)
+	__attribute__((format(printf, 3, 4)));
+
+static inline bool source_has_warned(const struct source *s, enum warning kind)
+{
+	return (s->warned >> kind & 1) != 0;
+}
+
+/* The next line, without its end or a byte order mark, which files that were
+ * concatenated have: 1, 0 at the end of the input, or KV_E... */
+int source_line(struct source *s, struct slice *line);
+
+/* The same, but it skips lines of only spaces or only tabs. */
+int source_filled_line(struct source *s, struct slice *line);
+
+/* Consumes n unread bytes, and counts their lines. */
+void source_skip(struct source *s, size_t n);
+
+/* Refuses what is not UTF-8 text, for formats that cannot hold other bytes. */
+int source_require_text(const struct source *s, struct slice text);
+
+/* The start of the user's text, escaped for a message. */
+#define EXCERPT_MAX 168u
+const char *excerpt(struct slice text, char room[EXCERPT_MAX]);
+
+static inline struct slice slice_from(struct slice s, size_t at)
+{
+	return slice_of(s.data + at, s.len - at);
+}
+
+/* Without spaces and tabs at both ends. */
+struct slice slice_trim(struct slice s);
+/* The same but for spaces around `s` and the case of ASCII letters. */
+bool slice_is_word(struct slice s, const char *word);
+
+#endif

@@ -1,0 +1,270 @@
+/*
+ * tsv.c - the formats with a key and a value between separators: tsv, raw and
+ * nul. A record is decoded where it lies, because unescaping only shortens it.
+ */
+#include "cli/load/source.h"
+
+#include "proto/json/json.h"
+
+#define LIBBSD_OPENBSD_VIS /* no call here differs; the header insists */
+#include <bsd/vis.h>
+#include <ctype.h>
+
+/* Only so much of the input is checked for a wrong encoding. */
+#define INSPECTED_BYTES (1u << 20)
+
+#define USE_RAW "use --format raw to take backslashes literally"
+
+/* ---- escapes ---- */
+
+static bool is_octal(char c)
+{
+	return c >= '0' && c <= '7';
+}
+
+/* `p` is at a backslash: the length of the escape if kv-get writes it, or 0. */
+static size_t own_escape(const char *p, const char *end)
+{
+	if (end - p >= 2 &&
+	    (p[1] == '\\' || p[1] == 't' || p[1] == 'n' || p[1] == 'r'))
+		return 2;
+	return end - p >= 4 && p[1] >= '0' && p[1] <= '3' && is_octal(p[2]) &&
+			       is_octal(p[3])
+		       ? 4
+		       : 0;
+}
+
+/* As in C:\temp, but not in the YAML "a:\n  b". */
+static bool follows_drive(struct slice text, const char *p)
+{
+	size_t at = (size_t)(p - text.data);
+
+	return at >= 2 && p[-1] == ':' && isalpha((unsigned char)p[-2]) &&
+	       (at == 2 || (p[-3] > 0 && !isalnum((unsigned char)p[-3]) &&
+			    p[-3] != '\\' && p[-3] != '_')) &&
+	       (at < 4 || p[-4] != '\\') && at + 2 < text.len && p[1] != '\\' &&
+	       (isalnum((unsigned char)p[2]) || p[2] < 0);
+}
+
+/* The first backslash that was probably meant literally, or NULL. */
+static const char *find_unescaped(struct slice text)
+{
+	const char *p = text.data, *end = p + text.len;
+
+	while ((p = memchr(p, '\\', (size_t)(end - p))) != NULL) {
+		size_t len = own_escape(p, end);
+
+		if (len == 0 || follows_drive(text, p))
+			return p;
+		p += len;
+	}
+	return NULL;
+}
+
+/* JSON has no control characters in strings, so unescaping has broken it. */
+static bool is_broken_json(struct slice text)
+{
+	bool in_string = false;
+
+	if (text.len < 2 || (text.data[0] != '{' && text.data[0] != '[') ||
+	    text.data[text.len - 1] != text.data[0] + 2)
+		return false;
+	for (size_t i = 0; i < text.len; i++) {
+		char c = text.data[i];
+
+		if (in_string && (c == '\n' || c == '\t' || c == '\r'))
+			return true;
+		i += c == '\\';
+		in_string ^= c == '"';
+	}
+	return false;
+}
+
+/* The escape at `p` for a message, as it was typed. */
+static const char *show_escape(const char *p, const char *end, char room[3])
+{
+	room[0] = '\\';
+	room[1] = end - p >= 2 && isgraph((unsigned char)p[1]) ? p[1] : '\0';
+	room[2] = '\0';
+	return room;
+}
+
+/* unvis(3) lets a letter stand for itself where vis(3) never writes one, which
+ * would silently take the backslash out of C:\quota. */
+static bool is_escape(char c)
+{
+	return !isalpha((unsigned char)c) || strchr("abEfMnrstvx", c) != NULL;
+}
+
+/* Decodes in place from the first backslash on. On failure, `shown` is the
+ * invalid escape. */
+static bool unescape(struct slice *s, const char *first, char shown[3])
+{
+	const char *end = s->data + s->len;
+	char *to;
+	int state = 0, r;
+
+	memcpy(&to, &first, sizeof(to)); /* text_unread() allows it */
+	for (const char *p = first; p < end; p++) {
+		char c = *p;
+
+		if (c == '\\') {
+			show_escape(p, end, shown);
+			if (state == 0 && p + 1 < end && !is_escape(p[1]))
+				return false;
+		}
+		do {
+			r = unvis(to, c, &state, 0);
+			if (r == UNVIS_VALID || r == UNVIS_VALIDPUSH)
+				to++;
+			else if (r != 0 && r != UNVIS_NOCHAR)
+				return false;
+		} while (r == UNVIS_VALIDPUSH);
+	}
+	r = unvis(to, '\0', &state, UNVIS_END);
+	s->len = (size_t)(to - s->data) + (r == UNVIS_VALID);
+	return r == 0 || r == UNVIS_VALID || r == UNVIS_NOCHAR;
+}
+
+static int decode(struct source *s, struct slice *text)
+{
+	const char *first = memchr(text->data, '\\', text->len), *odd = NULL;
+	bool watches = !source_has_warned(s, WARN_UNESCAPED);
+	char invalid[3], suspect[3];
+
+	if (first == NULL)
+		return 0;
+	if (watches && (odd = find_unescaped(*text)) != NULL)
+		show_escape(odd, text->data + text->len, suspect);
+	if (!unescape(text, first, invalid))
+		return source_fail(s, KV_EDATA,
+				   "invalid vis(3) escape '%s'%s: write a "
+				   "literal backslash as \\\\, or " USE_RAW,
+				   invalid,
+				   invalid[1] == 'N' ? " (NULL in SQL exports)"
+						     : "");
+	if (odd != NULL)
+		source_warn(s, WARN_UNESCAPED,
+			    "'%s' is decoded as an escape, but the input looks "
+			    "unescaped; " USE_RAW,
+			    suspect);
+	else if (watches && is_broken_json(*text))
+		source_warn(s, WARN_UNESCAPED,
+			    "decoding its escapes makes this value invalid "
+			    "JSON; " USE_RAW);
+	return 0;
+}
+
+/* ---- lines ---- */
+
+static bool is_change(const struct change *c)
+{
+	static const char *const events[] = {"set\t", "del\t", "expire\t"};
+	size_t digits = 0;
+
+	while (digits < c->key.len &&
+	       isdigit((unsigned char)c->key.data[digits]))
+		digits++;
+	if (digits == 0 ||
+	    (digits != c->key.len &&
+	     !slice_eq(slice_from(c->key, digits), slice_str("+"))))
+		return false;
+	for (size_t i = 0; i < sizeof(events) / sizeof(events[0]); i++)
+		if (slice_has_prefix(c->value, slice_str(events[i])))
+			return true;
+	return false;
+}
+
+/* Warns about input that is valid, but probably not what was meant. */
+static void inspect(struct source *s, struct slice line, const struct change *c)
+{
+	if (s->records == 0 && slice_is_word(c->key, "key") &&
+	    slice_is_word(c->value, "value") && text_unread(&s->in).len != 0)
+		source_warn(s, WARN_HEADER,
+			    "this looks like a header, but is stored as a "
+			    "record; --format csv skips it");
+	if (s->records < 4 && is_change(c))
+		source_warn(s, WARN_CHANGES,
+			    "this looks like output of kv-get --follow; its "
+			    "positions are stored as keys");
+	if (source_has_warned(s, WARN_NOT_TEXT))
+		return;
+	if (!json_is_text(line))
+		source_warn(s, WARN_NOT_TEXT,
+			    "not UTF-8 text; the bytes are stored as they are. "
+			    "Convert other encodings with iconv(1)");
+	else if (memchr(line.data, '\r', line.len) != NULL)
+		source_warn(s, WARN_NOT_TEXT,
+			    "a carriage return inside the line is stored as "
+			    "it is; the file may have mixed line ends");
+}
+
+static int next_raw(struct source *s, void *state, struct change *out)
+{
+	bool is_early = text_offset(&s->in) < INSPECTED_BYTES;
+	struct slice line;
+	const char *tab;
+	int r = source_filled_line(s, &line);
+
+	(void)state;
+	if (r != 1)
+		return r;
+	tab = memchr(line.data, '\t', line.len);
+	if (tab == NULL)
+		return source_fail(s, KV_EDATA,
+				   "missing tab between key and value");
+	*out = (struct change){.kind = CHANGE_SET};
+	out->key = slice_of(line.data, (size_t)(tab - line.data));
+	out->value = slice_from(line, out->key.len + 1);
+	if (is_early)
+		inspect(s, line, out);
+	return 1;
+}
+
+static int next_tsv(struct source *s, void *state, struct change *out)
+{
+	int r = next_raw(s, state, out);
+
+	if (r != 1)
+		return r;
+	r = decode(s, &out->key);
+	if (r == 0)
+		r = decode(s, &out->value);
+	return r != 0 ? r : 1;
+}
+
+/* A missing NUL means truncated input: no editor leaves one out. */
+static int next_nul(struct source *s, void *state, struct change *out)
+{
+	size_t key_len, len;
+	const char *pair;
+	int r = text_find(&s->in, '\0', 0, RECORD_MAX, &key_len);
+
+	(void)state;
+	s->line++;
+	if (r == 0 && key_len == 0)
+		return 0;
+	len = key_len;
+	if (r == 1)
+		r = text_find(&s->in, '\0', key_len + 1, RECORD_MAX, &len);
+	if (r < 0)
+		return r;
+	if (len > RECORD_MAX)
+		return source_too_long(s);
+	if (r == 0)
+		return source_fail(s, KV_EDATA,
+				   "missing final NUL: the record is truncated "
+				   "or has no value");
+	pair = text_unread(&s->in).data;
+	*out = (struct change){
+		.kind = CHANGE_SET,
+		.key = slice_of(pair, key_len),
+		.value = slice_of(pair + key_len + 1, len - key_len - 1),
+	};
+	text_skip(&s->in, len + 1);
+	return 1;
+}
+
+const struct format format_tsv = {.next = next_tsv};
+const struct format format_raw = {.next = next_raw};
+const struct format format_nul = {.next = next_nul};

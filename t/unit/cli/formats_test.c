@@ -1,0 +1,483 @@
+/*
+ * formats_test.c - the input formats, in every encoding and with every line
+ * end. Input arrives in pieces of random sizes, so each boundary is crossed.
+ */
+#include "base/err.h"
+#include "base/random.h"
+#include "base/text.h"
+#include "cli/load/reader.h"
+#include "cli/records.h"
+#include "proto/json/json.h"
+#include "proto/json/json_text.h"
+#include "test.h"
+
+#include <pthread.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+static uint64_t seed = 1;
+static struct buf warnings, result;
+static bool whole; /* hints and some warnings depend on what has arrived */
+
+struct feed {
+	int fd;
+	struct slice text;
+	uint64_t seed;
+};
+
+/* A packet socket keeps the pieces apart. */
+static void *feed(void *arg)
+{
+	struct feed *f = arg;
+	uint64_t most = f->text.len < 200 ? 3 : f->text.len < 20000 ? 40 : 9000;
+
+	for (size_t at = 0, n; at < f->text.len; at += n) {
+		n = whole ? f->text.len : 1 + random_below(&f->seed, most);
+		n = n < f->text.len - at ? n : f->text.len - at;
+		if (send(f->fd, f->text.data + at, n, MSG_NOSIGNAL) < 0)
+			break;
+	}
+	close(f->fd);
+	return NULL;
+}
+
+static void note_warning(void)
+{
+	buf_printf(&warnings, "%s\n", err_text());
+}
+
+static void append_record(struct buf *b, struct slice key, struct slice value)
+{
+	record_escape(b, key);
+	buf_append_char(b, '=');
+	record_escape(b, value);
+	buf_append_char(b, '|');
+}
+
+/* "key=value|" for each record, or the error's text. */
+static const char *load(struct reader_options options, struct slice text)
+{
+	struct feed f = {.text = text, .seed = random_next(&seed)};
+	struct reader *reader;
+	struct change c;
+	pthread_t thread;
+	int fds[2], r;
+
+	buf_clear(&warnings);
+	buf_clear(&result);
+	CHECK(socketpair(AF_UNIX, SOCK_SEQPACKET, 0, fds) == 0);
+	f.fd = fds[1];
+	CHECK(pthread_create(&thread, NULL, feed, &f) == 0);
+	options.warn = note_warning;
+	r = reader_open(&reader, fds[0], "f", &options);
+	while (r >= 0 && (r = reader_next(reader, &c)) == 1)
+		append_record(&result, c.key, c.value);
+	reader_close(reader);
+	close(fds[0]);
+	pthread_join(thread, NULL);
+	buf_append_char(&warnings, '\0');
+	buf_append_char(&result, '\0');
+	return r < 0 ? err_text() : result.data;
+}
+
+#define AS(name) ((struct reader_options){.format = INPUT_##name})
+#define BY(key, value)                                \
+	((struct reader_options){.format = INPUT_CSV, \
+				 .key_column = (key), \
+				 .value_column = (value)})
+
+#define READS(options, text, records)                               \
+	do {                                                        \
+		CHECK_STR(load(options, slice_str(text)), records); \
+		CHECK_STR(warnings.data, "");                       \
+	} while (0)
+
+#define HAS(actual, part)                                                \
+	do {                                                             \
+		const char *found = (actual);                            \
+		if (strstr(found, part) == NULL)                         \
+			test_fail(__FILE__, __LINE__, "'%s' lacks '%s'", \
+				  found, part);                          \
+	} while (0)
+
+#define FAILS(options, text, part) HAS(load(options, slice_str(text)), part)
+
+#define WARNS(options, text, records, part)                         \
+	do {                                                        \
+		CHECK_STR(load(options, slice_str(text)), records); \
+		HAS(warnings.data, part);                           \
+		CHECK(strchr(warnings.data, '\n')[1] == '\0');      \
+	} while (0)
+
+/* ---- seeded round trips ---- */
+
+static void random_text(struct buf *b, size_t min, bool one_line)
+{
+	static const char *const pieces[] = {
+		"a", "007", " ", ",", ";",  "\"", "'", "\\",  "#",  "=", "$x",
+		"{", "]",   ":", "é", "上", "я",  "😀", "\\n", "\t", "\n"};
+	size_t n = sizeof(pieces) / sizeof(pieces[0]) - (one_line ? 2 : 0);
+
+	for (size_t i = min + random_below(&seed, 12); i > 0; i--)
+		buf_append_str(b, pieces[random_below(&seed, n)]);
+}
+
+static void quote(struct buf *b, struct slice s, char mark, const char *inner)
+{
+	buf_append_char(b, mark);
+	for (size_t i = 0; i < s.len; i++)
+		if (s.data[i] == mark)
+			buf_append_str(b, inner);
+		else
+			buf_append_char(b, s.data[i]);
+	buf_append_char(b, mark);
+}
+
+static void write_entry(struct buf *b, enum input_format format, size_t i,
+			struct slice key, struct slice value)
+{
+	buf_append_str(b, i != 0 ? ",\n\t{\n\t\t\"key\": " : "\t{\"key\": ");
+	if (format == INPUT_ETCD) {
+		buf_append_char(b, '"');
+		base64_write(b, key);
+		buf_append_char(b, '"');
+	} else {
+		json_write_string(b, key);
+	}
+	buf_append_str(b, ",\n\"value\": ");
+	if (format == INPUT_JSON) {
+		json_write_string(b, value);
+	} else {
+		buf_append_char(b, '"');
+		base64_write(b, value);
+		buf_append_char(b, '"');
+	}
+	buf_append_char(b, '}');
+}
+
+static void write_record(struct buf *b, enum input_format format, size_t i,
+			 struct slice key, struct slice value, char delimiter)
+{
+	struct item item = {.key = key, .value = value};
+
+	switch (format) {
+	case INPUT_TSV:
+		record_write(b, RECORD_LINES, &item, false);
+		return;
+	case INPUT_RAW:
+		buf_append_slice(b, key);
+		buf_append_char(b, '\t');
+		buf_append_slice(b, value);
+		break;
+	case INPUT_CSV:
+		quote(b, key, '"', "\"\"");
+		buf_append_char(b, delimiter);
+		quote(b, value, '"', "\"\"");
+		break;
+	case INPUT_ENV:
+		buf_printf(b, "export %.*s=", (int)key.len, key.data);
+		quote(b, value, '\'', "'\\''");
+		break;
+	case INPUT_OBJECT:
+		buf_append_str(b, i != 0 ? "," : "");
+		json_write_string(b, key);
+		buf_append_str(b, " : ");
+		json_write_string(b, value);
+		break;
+	default:
+		write_entry(b, format, i, key, value);
+	}
+	buf_append_str(b, random_below(&seed, 5) == 0 ? "\n\n" : "\n");
+}
+
+static void write_file(struct buf *file, struct buf *records,
+		       enum input_format format, size_t n)
+{
+	static const char *const ends[INPUT_FORMATS][2] = {
+		[INPUT_JSON] = {"[\n", "]"},
+		[INPUT_OBJECT] = {"{\n", "}\n"},
+		[INPUT_CONSUL] = {"[\n", "]\n"},
+		[INPUT_ETCD] = {"{\"header\":{\"revision\":7},\"kvs\":[",
+				"],\"count\":1}\n"},
+	};
+	char delimiter = ",;\t"[random_below(&seed, 3)];
+	struct buf key = {0}, value = {0};
+
+	if (ends[format][0] != NULL)
+		buf_append_str(file, ends[format][0]);
+	if (format == INPUT_CSV && random_below(&seed, 2) == 0)
+		buf_printf(file, "A title\n\nKey%cVALUE\n", delimiter);
+	for (size_t i = 0; i < n; i++) {
+		buf_clear(&key);
+		buf_clear(&value);
+		buf_printf(&key, "k%zu", i);
+		if (format != INPUT_ENV)
+			random_text(&key, 0, format == INPUT_RAW);
+		random_text(&value, 0, format == INPUT_RAW);
+		write_record(file, format, i, buf_slice(&key),
+			     buf_slice(&value), delimiter);
+		append_record(records, buf_slice(&key), buf_slice(&value));
+	}
+	if (ends[format][1] != NULL)
+		buf_append_str(file, ends[format][1]);
+	buf_append_char(records, '\0');
+	buf_release(&key);
+	buf_release(&value);
+}
+
+static void save_as(struct buf *out, struct slice clean, const char *encoding,
+		    const char *line_end, bool bom)
+{
+	iconv_t converter = iconv_open(encoding, "UTF-8");
+	struct buf text = {0};
+	size_t space, left;
+	char *to, *from;
+
+	buf_append_str(&text, bom ? TEXT_BOM : "");
+	for (size_t i = 0; i < clean.len; i++)
+		if (clean.data[i] == '\n')
+			buf_append_str(&text, line_end);
+		else
+			buf_append_char(&text, clean.data[i]);
+	from = text.data;
+	left = text.len;
+	space = 4 * left;
+	to = buf_reserve(out, space);
+	CHECK(iconv(converter, &from, &left, &to, &space) == 0);
+	buf_advance(out, 4 * text.len - space);
+	iconv_close(converter);
+	buf_release(&text);
+}
+
+static void every_format_survives_every_way_of_saving(void)
+{
+	static const char *const encodings[] = {"UTF-8", "UTF-16LE", "UTF-16BE",
+						"UTF-32LE", "UTF-32BE"};
+	static const char *const line_ends[] = {"\n", "\r\n", "\r", "\r\r\n"};
+
+	for (unsigned i = 0; i < 8 * 5 * 4 * 4; i++) {
+		struct reader_options options = {.format = i % 8};
+		struct buf clean = {0}, file = {0}, records = {0};
+		unsigned encoding = i / 8 % 5, round = i / 160;
+
+		write_file(&clean, &records, options.format,
+			   round == 3 && encoding < 2 ? 5000 : 1 + 20 * round);
+		save_as(&file, buf_slice(&clean), encodings[encoding],
+			line_ends[i / 40 % 4], encoding > 2 || round % 2 != 0);
+		CHECK_STR(load(options, buf_slice(&file)), records.data);
+		buf_release(&clean);
+		buf_release(&file);
+		buf_release(&records);
+	}
+}
+
+/* ---- text ---- */
+
+static void line_ends_and_marks(void)
+{
+	READS(AS(TSV), "a\t1\r\n\r\n  \n\t\nb\t2\r", "a=1|b=2|");
+	READS(AS(TSV), TEXT_BOM "a\t1\n" TEXT_BOM "b\t2\n", "a=1|b=2|");
+	READS(AS(TSV), " \t \n", " = |");
+	READS(AS(TSV), "", "");
+	WARNS(AS(TSV), "a\t1\r2\n", "a=1\\r2|", "carriage return");
+	WARNS(AS(TSV), "a\tcaf\xe9\nb\t\xe9\n", "a=caf\\351|b=\\351|",
+	      "line 1 of f: not UTF-8");
+	CHECK_STR(load(AS(NUL), slice_of(TEXT_BOM "a\0\r\n", 8)),
+		  TEXT_BOM "a=\\r\\n|");
+}
+
+static void a_key_that_begins_with_a_byte_order_mark_reads_back(void)
+{
+	struct item item = {.key = slice_str(TEXT_BOM "k"),
+			    .value = slice_str("v")};
+	struct buf line = {0};
+
+	record_write(&line, RECORD_LINES, &item, false);
+	CHECK_STR(load(AS(TSV), buf_slice(&line)), TEXT_BOM "k=v|");
+	buf_release(&line);
+}
+
+static void what_is_not_text_is_named(void)
+{
+	FAILS(AS(TSV), "\x1f\x8b\x08 and so on", "gzip -dc FILE | kv-set");
+	FAILS(AS(CSV), "\x28\xb5\x2f\xfd", "zstd -dc FILE | kv-set");
+	FAILS(AS(CSV), "PK\3\4", "spreadsheet");
+	FAILS(AS(TSV), "\xff\xfe\x61\x61\x61",
+	      "UTF-16LE at byte 5: it is trunc");
+	FAILS(AS(TSV), "\xff\xfe\x61\xdc\x61\x61",
+	      "not valid UTF-16LE at byte 3");
+	FAILS(AS(CSV), "a,1\nb,caf\xe9\n", "line 2 of f: not UTF-8 text");
+	FAILS(AS(ENV), "A='1\n\xe9'\n", "line 2 of f: not UTF-8 text");
+}
+
+/* ---- formats ---- */
+
+static void unescaped_input_is_noticed_once(void)
+{
+	WARNS(AS(TSV), "a\tC:\\temp\nb\tD:\\new\n", "a=C:\\temp|b=D:\\new|",
+	      "line 1 of f: '\\t' is decoded as an escape");
+	WARNS(AS(TSV), "a\t1\nb\tx\\by\n", "a=1|b=x\\010y|", "--format raw");
+	WARNS(AS(TSV), "a\t{\"t\":\"1\\n2\"}\n", "a={\"t\":\"1\\n2\"}|",
+	      "invalid JSON");
+	READS(AS(TSV), "a\tC:\\\\temp x:\\n  y: 1\\ny:\\n\\001\n",
+	      "a=C:\\\\temp x:\\n  y: 1\\ny:\\n\\001|");
+	READS(AS(TSV), "a\t{\\n\"t\": \"\\\\\"\"\\n}\n",
+	      "a={\\n\"t\": \"\\\\\"\"\\n}|");
+	READS(AS(RAW), "a\tC:\\temp\\\n", "a=C:\\\\temp\\\\|");
+	FAILS(AS(TSV), "a\t1\nb\t\\N\n",
+	      "line 2 of f: invalid vis(3) escape '\\N'");
+	WARNS(AS(TSV), "3\tset\ta\t1\n4\tdel\ta\n", "3=set\\ta\\t1|4=del\\ta|",
+	      "--follow");
+}
+
+static void another_format_is_named(void)
+{
+	whole = true;
+	FAILS(AS(TSV), "{\"host\":\"a\",\"port\":1}\n", "--format object");
+	FAILS(AS(JSON), "{\"host\":\"a\",\"port\":1}\n", "--format object");
+	FAILS(AS(TSV), "{\"key\":\"a\",\"value\":\"1\"}\n", "--json");
+	FAILS(AS(JSON), "[{\"key\":\"a\",\"flags\":0}]", "--format consul");
+	FAILS(AS(TSV), "{\"header\":{\"revision\":1}}", "--format etcd");
+	FAILS(AS(TSV), "Title\nkey;value\n", "--format csv");
+	FAILS(AS(TSV), "# a, b\nexport A=1,2\n", "--format env");
+	FAILS(AS(JSON), "a\t1\n", "--format tsv");
+	FAILS(AS(DUMP), "", "f is not a dump: it is empty");
+	FAILS(AS(DUMP), "a\t1\n", "f is not a dump");
+	WARNS(AS(TSV), "Key\tValue\na\t1\n", "Key=Value|a=1|", "header");
+	whole = false;
+}
+
+static void csv_layouts(void)
+{
+	struct reader_options bar = {.format = INPUT_CSV, .delimiter = '|'};
+
+	READS(AS(CSV), "a,007\n,\n\nb,\"1,\"\"2\"\"\n3\",,\nc,5\" nail",
+	      "a=007|b=1,\"2\"\\n3|c=5\" nail|");
+	READS(AS(CSV), "A \"big\" title;\n;\n;Value;KEY\n;1,5;a\n", "a=1,5|");
+	READS(AS(CSV), "key, value\na, \"1, 2\" \nb , 3\n", "a=1, 2|b=3|");
+	READS(AS(CSV), "key,value\na, 1 \n", "a= 1 |");
+	READS(AS(CSV), "key,value\ra,\"1\n2\"\rb,3\r", "a=1\\n2|b=3|");
+	READS(AS(CSV), "sep=;\na;1,5\n", "a=1,5|");
+	READS(AS(CSV), "a;1,5\nb;2\n", "a=1,5|b=2|");
+	READS(AS(CSV), "key,value\n", "");
+	READS(bar, "a|1,5\n", "a=1,5|");
+	WARNS(AS(CSV), "key,value\na,1\n" TEXT_BOM "key,value\nb,2\n",
+	      "a=1|b=2|", "line 3 of f: skipping");
+	WARNS(AS(CSV), "name,value\na,1\n", "name=value|a=1|",
+	      "--key and --value");
+}
+
+static void csv_rows_become_objects(void)
+{
+	READS(BY("id", NULL), "Report,2024\nname,ID,city\n\"A\"\"da\",007,\n",
+	      "007={\"name\":\"A\\\\\"da\",\"ID\":\"007\",\"city\":\"\"}|");
+	READS(BY("id", NULL), ",id,x\n0,a,1\n",
+	      "a={\"\":\"0\",\"id\":\"a\",\"x\":\"1\"}|");
+	READS(BY("id", "x"), ",id,x,y\n0,a,1,2\n", "a=1|");
+	FAILS(BY("id", "z"), "id,x\na,1\n",
+	      "line 1 of f: the header has no column 'z'");
+	FAILS(BY("uid", NULL), "id,x\na,1\n", "no header with a column 'uid'");
+	FAILS(BY("id", NULL), "id,x,x\n", "columns 2 and 3 are both named 'x'");
+	FAILS(BY("id", NULL), "id,,x\na,1,2\n",
+	      "line 2 of f: column 2 has no name");
+	FAILS(BY("id", NULL), "id,x\n,1\n", "line 2 of f: the key is empty");
+}
+
+static void ambiguous_csv_is_refused(void)
+{
+	FAILS(AS(CSV), "a;1,5\nb;2,5\n",
+	      "may be ',' or ';': choose one with --delimiter");
+	FAILS(AS(CSV), "id,name,city\n1,a,b\n", "line 1 of f: 3 columns");
+	FAILS(AS(CSV), "key,value,note\n", "--key key");
+	FAILS(AS(CSV), "\na,1\nkey,value\n",
+	      "line 2 of f: this row may be a record, but line 3");
+	FAILS(AS(CSV), "key,value\na,\"1\n2\"\nb,1,5\n",
+	      "line 4 of f: 3 columns");
+	FAILS(AS(CSV), "key,value\na,1\nTotal\n",
+	      "line 3 of f: 1 column instead of 2");
+	FAILS(AS(CSV), "a,1\nb,\"2\nc,3\n",
+	      "line 2 of f: missing closing quote");
+	FAILS(AS(CSV), "a,1\nb,\"2\"x\n", "line 2 of f: unexpected text after");
+	FAILS(AS(CSV), "a,1\nb, \"2\"\n", "line 2 of f: a space before");
+}
+
+static void env_files(void)
+{
+	READS(AS(ENV),
+	      "# c\n  export A = 1 2 # c\nB=\nC=#x\nD=a#b=c\nexport=$(id)\n",
+	      "A=1 2|B=|C=#x|D=a#b=c|export=$(id)|");
+	READS(AS(ENV), "A=\"1\\n\\\"$X\\q\" # c\nB='\\n\n# \"'\nC=\"1\\\n2\"",
+	      "A=1\\n\"$X\\\\q|B=\\\\n\\n# \"|C=12|");
+	FAILS(AS(ENV), "A=1\nB=\"2\nC=3\n",
+	      "line 2 of f: missing closing quote");
+	FAILS(AS(ENV), "A='1' 2\n", "line 1 of f: unexpected text");
+	FAILS(AS(ENV), "A=1\nrm -rf x\n", "line 2 of f: expected NAME=VALUE");
+}
+
+static void json_values_keep_their_digits(void)
+{
+	READS(AS(JSON),
+	      "{\"key\":\"a\",\"value\":1.10}{\"key\":\"b\",\"value\":true}\n[]"
+	      "\n"
+	      "[{\"key\":\"c\",\"value\": {\n\"x y\": "
+	      "[12345678901234567890123, "
+	      "null, \"\\\\\" ]}}]",
+	      "a=1.10|b=true|c={\"x "
+	      "y\":[12345678901234567890123,null,\"\\\\\\\\\"]}|");
+	READS(AS(OBJECT), "{\"a\\u00e9\":-1E+2,\"b\":[ ],\"c\":\"\"}",
+	      "aé=-1E+2|b=[]|c=|");
+	READS(AS(OBJECT), "{}", "");
+	FAILS(AS(OBJECT), "{\"a\":1,\n\"b\":null}",
+	      "line 2 of f: the value is null");
+	FAILS(AS(OBJECT), "{\"a\":01}", "not valid JSON");
+	FAILS(AS(OBJECT), "{\"a\":1,}", "a member name is missing");
+	FAILS(AS(OBJECT), "{\"a\":1}\n{\"b\":2}",
+	      "line 2 of f: unexpected data");
+	FAILS(AS(OBJECT), "", "expected a JSON object");
+	WARNS(AS(JSON),
+	      "{\"key\":\"a\",\"value\":\"\",\"expires_ms\":1900000000}", "a=|",
+	      "in the past, so the key is deleted; expires_ms is in milli");
+}
+
+static void broken_json_is_refused_at_its_line(void)
+{
+#define GOOD "{\"key\":\"a\",\"value\":\"1\"}"
+	FAILS(AS(JSON), GOOD "\n{\"key\":\"a\"\n" GOOD "\n",
+	      "line 2 of f: not valid");
+	FAILS(AS(JSON), GOOD "\n{\"key\":\"a\n" GOOD "\n",
+	      "line 2 of f: not valid");
+	FAILS(AS(JSON), "[" GOOD ",\n" GOOD,
+	      "line 2 of f: not valid JSON: the input is trunc");
+	FAILS(AS(JSON), "[" GOOD "\n" GOOD "]",
+	      "line 2 of f: not valid JSON: a ',' or ']'");
+	FAILS(AS(JSON), "[" GOOD ",]", "a record must be an object");
+	FAILS(AS(JSON), "[[" GOOD "]]", "a record must be an object");
+	FAILS(AS(JSON), "[" GOOD ",[" GOOD "]", "a record must be an object");
+}
+
+static void exports_of_consul_and_etcd(void)
+{
+	READS(AS(CONSUL), "[{\"Key\":\"a/\",\"Flags\":0,\"Value\":null}]",
+	      "a/=|");
+	WARNS(AS(CONSUL), "[{\"key\":\"a\",\"flags\":7,\"value\":\"AP8=\"}]",
+	      "a=\\000\\377|", "flags");
+	FAILS(AS(CONSUL), "[{\"key\":\"a\",\"value\":\"1\"}]",
+	      "'value' is not base64");
+	FAILS(AS(CONSUL), "", "the input is empty");
+	READS(AS(ETCD), "{\"header\":{\"revision\":1}}\n", "");
+	WARNS(AS(ETCD),
+	      "{\"header\":{},\"kvs\":[{\"key\":\"YQ==\"}],\"more\":true}",
+	      "a=|", "--limit");
+	WARNS(AS(ETCD), "{\"kvs\":[{\"key\":\"YQ==\",\"lease\":7587}]}", "a=|",
+	      "lease");
+	FAILS(AS(ETCD), "{\"host\":\"a\"}",
+	      "expected the object that 'etcdctl");
+}
+
+TEST_MAIN(T(every_format_survives_every_way_of_saving), T(line_ends_and_marks),
+	  T(a_key_that_begins_with_a_byte_order_mark_reads_back),
+	  T(what_is_not_text_is_named), T(unescaped_input_is_noticed_once),
+	  T(another_format_is_named), T(csv_layouts),
+	  T(csv_rows_become_objects), T(ambiguous_csv_is_refused), T(env_files),
+	  T(json_values_keep_their_digits),
+	  T(broken_json_is_refused_at_its_line), T(exports_of_consul_and_etcd))
