@@ -319,7 +319,7 @@ int text_convert(struct buf *b, const char *name)
 		.name = name, .data = *b, .read = b->len, .ended = true};
 	int r;
 
-	if (encoding == NULL)
+	if (encoding == NULL || b->data == NULL)
 		return 0;
 	r = open_converter(&t, encoding);
 	if (r != 0)

@@ -66,6 +66,16 @@ static inline struct slice text_start(const struct text_input *t)
 					      : slice_str("");
 }
 
+static inline char *text_writable(const char *unread)
+{
+	union {
+		const char *from;
+		char *to;
+	} cast = {unread};
+
+	return cast.to;
+}
+
 static inline void text_skip(struct text_input *t, size_t n)
 {
 	t->at += n;

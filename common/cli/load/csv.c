@@ -199,6 +199,9 @@ static void inspect_first(struct source *s, const struct change *c)
 		source_warn(s, WARN_HEADER,
 			    "this looks like a header, but is stored as a "
 			    "record; name its columns with --key and --value");
+	if (slice_has_prefix(c->value, slice_str(" ")))
+		source_warn(s, WARN_SPACES,
+			    "spaces after the delimiter are stored");
 }
 
 static int next_csv(struct source *s, void *state, struct change *out)
@@ -220,6 +223,8 @@ static int next_csv(struct source *s, void *state, struct change *out)
 			       .value = csv_cell(&c->rows.row, c->value)};
 	if (c->header.n == 0 && s->records == 0)
 		inspect_first(s, out);
+	if (slice_trim(out->key).len != out->key.len)
+		source_warn(s, WARN_SPACES, "spaces around the key are stored");
 	if (c->value != WHOLE_ROW)
 		return 1;
 	write_object(c);

@@ -89,6 +89,19 @@ static struct slice with_newline(const struct source *s, struct slice line)
 	return slice_of(line.data, line.len + has_newline(s));
 }
 
+/* Without the spaces that a terminal or an editor may have added. */
+static int next_line(struct source *s, struct slice *line)
+{
+	int r = source_filled_line(s, line);
+
+	if (r != 1)
+		return r;
+	*line = slice_trim(*line);
+	if (has_newline(s))
+		text_writable(line->data)[line->len] = '\n';
+	return 1;
+}
+
 static int end_dump(struct source *s, struct dumped *d, struct slice line)
 {
 	struct buf expected = {0};
@@ -113,14 +126,14 @@ static int next_dumped(struct source *s, void *state, struct change *out)
 {
 	struct dumped *d = state;
 	struct slice line = {0};
-	int r = source_filled_line(s, &line);
+	int r = next_line(s, &line);
 
 	if (r == 1 && !d->begun) {
 		d->begun = true;
 		if (dump_read_floor(with_newline(s, line), &d->floor) != 0)
 			return source_fail(s, KV_EDATA, "%s", err_text());
 		dump_sum_add(d->sum, with_newline(s, line));
-		r = source_filled_line(s, &line);
+		r = next_line(s, &line);
 	}
 	if (r < 0)
 		return r;

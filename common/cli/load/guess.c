@@ -55,8 +55,11 @@ static enum input_format guess_lines(struct slice s)
 		struct slice name, rest;
 
 		s = skip_space(slice_from(s, line.len));
-		if (*line.data == '#')
+		if (*line.data == '#' ||
+		    slice_has_prefix(line, slice_str("//")))
 			continue;
+		if (*line.data == '{' || *line.data == '[')
+			break;
 		if (env_split(line, &name, &rest))
 			return slice_is_word(name, "sep") && rest.len == 1
 				       ? INPUT_CSV

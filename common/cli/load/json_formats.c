@@ -113,7 +113,12 @@ static int next_element(struct source *s, struct container *x)
 				   x->closer);
 	text_skip(&s->in, x->begun);
 	x->begun = true;
-	return 1;
+	r = peek_inside(s, &c);
+	if (r == 0 && c == x->closer)
+		return source_fail(s, KV_EDATA,
+				   "not valid JSON: a ',' stands before '%c'",
+				   c);
+	return r != 0 ? r : 1;
 }
 
 static int blame(const struct source *s, int code)

@@ -90,12 +90,14 @@ int source_require_text(const struct source *s, struct slice text)
 {
 	if (json_is_text(text))
 		return 0;
+	if (memchr(text.data, '\0', text.len) != NULL)
+		return source_fail(
+			s, KV_EDATA,
+			"the text contains a NUL byte; if the file is UTF-16, "
+			"convert it with 'iconv -f UTF-16LE -t UTF-8'");
 	return source_fail(s, KV_EDATA,
 			   "not UTF-8 text: convert the file, for example with "
-			   "'iconv -f %s -t UTF-8'",
-			   memchr(text.data, '\0', text.len) != NULL
-				   ? "UTF-16LE"
-				   : "WINDOWS-1252");
+			   "'iconv -f WINDOWS-1252 -t UTF-8'");
 }
 
 /* ---- lines ---- */

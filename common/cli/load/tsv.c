@@ -101,10 +101,9 @@ static bool is_escape(char c)
 static bool unescape(struct slice *s, const char *first, char shown[3])
 {
 	const char *end = s->data + s->len;
-	char *to;
+	char *to = text_writable(first);
 	int state = 0, r;
 
-	memcpy(&to, &first, sizeof(to)); /* text_unread() allows it */
 	for (const char *p = first; p < end; p++) {
 		char c = *p;
 
@@ -130,7 +129,7 @@ static int decode(struct source *s, struct slice *text)
 {
 	const char *first = memchr(text->data, '\\', text->len), *odd = NULL;
 	bool watches = !source_has_warned(s, WARN_UNESCAPED);
-	char invalid[3], suspect[3];
+	char invalid[3] = "", suspect[3] = "";
 
 	if (first == NULL)
 		return 0;
@@ -175,6 +174,11 @@ static bool is_change(const struct change *c)
 	return false;
 }
 
+static bool is_quoted(struct slice s)
+{
+	return s.len >= 2 && s.data[0] == '"' && s.data[s.len - 1] == '"';
+}
+
 /* Warns about input that is valid, but probably not what was meant. */
 static void inspect(struct source *s, struct slice line, const struct change *c)
 {
@@ -184,9 +188,17 @@ static void inspect(struct source *s, struct slice line, const struct change *c)
 			    "this looks like a header, but is stored as a "
 			    "record; --format csv skips it");
 	if (s->records < 4 && is_change(c))
-		source_warn(s, WARN_CHANGES,
+		source_warn(s, WARN_COLUMNS,
 			    "this looks like output of kv-get --follow; its "
 			    "positions are stored as keys");
+	else if (s->records == 0 &&
+		 memchr(c->value.data, '\t', c->value.len) != NULL)
+		source_warn(s, WARN_COLUMNS,
+			    "all after the first tab is stored as the value; "
+			    "--format csv reads more columns");
+	else if (s->records == 0 && is_quoted(c->key) && is_quoted(c->value))
+		source_warn(s, WARN_COLUMNS,
+			    "the quotes are stored; --format csv removes them");
 	if (source_has_warned(s, WARN_NOT_TEXT))
 		return;
 	if (!json_is_text(line))

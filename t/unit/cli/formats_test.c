@@ -323,6 +323,8 @@ static void unescaped_input_is_noticed_once(void)
 	      "a=C:\\\\temp x:\\n  y: 1\\ny:\\n\\001|");
 	READS(AS(TSV), "a\t{\\n\"t\": \"\\\\\"\"\\n}\n",
 	      "a={\\n\"t\": \"\\\\\"\"\\n}|");
+	WARNS(AS(TSV), "a\t1\t2\n", "a=1\\t2|", "more columns");
+	WARNS(AS(TSV), "\"a\"\t\"1\"\n", "\"a\"=\"1\"|", "quotes are stored");
 	READS(AS(RAW), "a\tC:\\temp\\\n", "a=C:\\\\temp\\\\|");
 	FAILS(AS(TSV), "a\t1\nb\t\\N\n",
 	      "line 2 of f: invalid vis(3) escape '\\N'");
@@ -360,6 +362,8 @@ static void csv_layouts(void)
 	READS(AS(CSV), "sep=;\na;1,5\n", "a=1,5|");
 	READS(AS(CSV), "a;1,5\nb;2\n", "a=1,5|b=2|");
 	READS(AS(CSV), "key,value\n", "");
+	WARNS(AS(CSV), "a, 1\n b,2\n", "a= 1| b=2|",
+	      "spaces after the delimiter");
 	READS(bar, "a|1,5\n", "a=1,5|");
 	WARNS(AS(CSV), "key,value\na,1\n" TEXT_BOM "key,value\nb,2\n",
 	      "a=1|b=2|", "line 3 of f: skipping");
@@ -430,7 +434,7 @@ static void json_values_keep_their_digits(void)
 	FAILS(AS(OBJECT), "{\"a\":1,\n\"b\":null}",
 	      "line 2 of f: the value is null");
 	FAILS(AS(OBJECT), "{\"a\":01}", "not valid JSON");
-	FAILS(AS(OBJECT), "{\"a\":1,}", "a member name is missing");
+	FAILS(AS(OBJECT), "{\"a\":1,}", "a ',' stands before '}'");
 	FAILS(AS(OBJECT), "{\"a\":1}\n{\"b\":2}",
 	      "line 2 of f: unexpected data");
 	FAILS(AS(OBJECT), "", "expected a JSON object");
@@ -450,7 +454,7 @@ static void broken_json_is_refused_at_its_line(void)
 	      "line 2 of f: not valid JSON: the input is trunc");
 	FAILS(AS(JSON), "[" GOOD "\n" GOOD "]",
 	      "line 2 of f: not valid JSON: a ',' or ']'");
-	FAILS(AS(JSON), "[" GOOD ",]", "a record must be an object");
+	FAILS(AS(JSON), "[" GOOD ",]", "a ',' stands before ']'");
 	FAILS(AS(JSON), "[[" GOOD "]]", "a record must be an object");
 	FAILS(AS(JSON), "[" GOOD ",[" GOOD "]", "a record must be an object");
 }
