@@ -325,7 +325,7 @@ int text_convert(struct buf *b, const char *name)
 	if (r != 0)
 		return r;
 	r = convert(&t);
-	explicit_bzero(t.raw.data, t.raw.cap);
+	explicit_bzero(b->data, b->cap); /* now t.raw */
 	*b = t.data;
 	buf_init(&t.data);
 	text_release(&t);

@@ -121,7 +121,7 @@ void reader_close(struct reader *r)
 {
 	if (r == NULL)
 		return;
-	if (r->state != NULL)
+	if (r->state != NULL && formats[r->format].parser->release != NULL)
 		formats[r->format].parser->release(r->state);
 	free(r->state);
 	text_release(&r->source.in);

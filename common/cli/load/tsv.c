@@ -233,12 +233,21 @@ static int next_raw(struct source *s, void *state, struct change *out)
 	return 1;
 }
 
+/* `state` is the offset of the next backslash, as far as it is known: one
+ * search serves all the lines that have none. */
 static int next_tsv(struct source *s, void *state, struct change *out)
 {
-	int r = next_raw(s, state, out);
+	uint64_t *plain_until = state;
+	int r = next_raw(s, NULL, out);
+	struct slice rest;
+	const char *next;
 
-	if (r != 1)
+	if (r != 1 || text_offset(&s->in) <= *plain_until)
 		return r;
+	rest = text_unread(&s->in);
+	next = memchr(rest.data, '\\', rest.len);
+	*plain_until = text_offset(&s->in) +
+		       (next != NULL ? (size_t)(next - rest.data) : rest.len);
 	r = decode(s, &out->key);
 	if (r == 0)
 		r = decode(s, &out->value);
@@ -277,6 +286,6 @@ static int next_nul(struct source *s, void *state, struct change *out)
 	return 1;
 }
 
-const struct format format_tsv = {.next = next_tsv};
+const struct format format_tsv = {sizeof(uint64_t), .next = next_tsv};
 const struct format format_raw = {.next = next_raw};
 const struct format format_nul = {.next = next_nul};
