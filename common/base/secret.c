@@ -13,6 +13,18 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+/*
+ * root may share a file with a group for reading, as PostgreSQL allows for its
+ * key. Kubernetes does so with fsGroup. systemd grants a credential through an
+ * ACL, whose mask stat(2) reports as the group's bits.
+ */
+bool secret_is_private(uid_t owner, mode_t mode)
+{
+	mode_t allowed = owner == 0 ? S_IRGRP : 0;
+
+	return (mode & (S_IRWXG | S_IRWXO) & ~allowed) == 0;
+}
+
 static int check_file(int fd, const char *what, const char *path)
 {
 	struct stat st;
@@ -23,11 +35,14 @@ static int check_file(int fd, const char *what, const char *path)
 		return err_set(KV_EUSAGE,
 			       "cannot read %s from '%s': not a regular file",
 			       what, path);
-	if (st.st_mode & (S_IRWXG | S_IRWXO))
+	if (!secret_is_private(st.st_uid, st.st_mode))
 		return err_set(KV_EPERM,
-			       "%s in '%s' is accessible to other users; run "
-			       "chmod 600 on the file",
-			       what, path);
+			       "%s in '%s' is accessible to other users (mode "
+			       "%04o); run chmod 600 on the file, or %s",
+			       what, path, st.st_mode & ALLPERMS,
+			       st.st_uid == 0
+				       ? "chmod 640 to let its group read it"
+				       : "make root its owner with mode 640");
 	return 0;
 }
 

@@ -6,10 +6,16 @@
 
 #include "base/buf.h"
 
+#include <sys/types.h>
+
+/* Only the owner has access, except that the group may read a file of root. */
+bool secret_is_private(uid_t owner, mode_t mode);
+
 /*
  * Appends the text of the file, blanks at its end aside, which must have from
  * `min` to `max` bytes; `what` is its name for messages, as in "the secret".
- * KV_EPERM: others than the owner may read it; KV_EUSAGE, or as err_sys().
+ * Symbolic links are followed. KV_EPERM: the file is not private; KV_EUSAGE, or
+ * as err_sys().
  */
 int secret_read(struct buf *out, const char *what, const char *path, size_t min,
 		size_t max);

@@ -40,6 +40,7 @@
 	F(SSL_set_accept_state) F(SSL_set_bio) F(SSL_set_connect_state)        \
 	F(SSL_shutdown) F(SSL_write)                                           \
 	F(TLS_client_method) F(TLS_server_method)                              \
+	F(X509_VERIFY_PARAM_add1_host) F(X509_VERIFY_PARAM_set_flags)          \
 	F(X509_VERIFY_PARAM_set1_host) F(X509_VERIFY_PARAM_set1_ip_asc)        \
 	F(X509_VERIFY_PARAM_set_hostflags) F(X509_get0_notAfter)               \
 	F(X509_verify_cert_error_string)

@@ -14,6 +14,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <pthread.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
@@ -470,13 +471,13 @@ static int bad_file(const struct openssl *o, const char *what, const char *path)
 		       why != NULL ? why : "not in PEM format");
 }
 
-/* There is nobody to ask. */
-static int no_password(char *to, int room, int writing, void *arg)
+/* Called only for an encrypted key. A server has nobody to ask. */
+static int no_password(char *to, int room, int writing, void *encrypted)
 {
 	(void)to;
 	(void)room;
 	(void)writing;
-	(void)arg;
+	*(bool *)encrypted = true;
 	return -1;
 }
 
@@ -486,11 +487,20 @@ static int use_key(struct tls_server *server, struct slice text,
 	const struct openssl *o = server->openssl;
 	BIO *bio = o->BIO_new_mem_buf(text.data, (int)text.len);
 	EVP_PKEY *key = NULL;
+	bool encrypted = false;
 	int r = 0;
 
 	if (bio != NULL)
-		key = o->PEM_read_bio_PrivateKey(bio, NULL, no_password, NULL);
-	if (key == NULL)
+		key = o->PEM_read_bio_PrivateKey(bio, NULL, no_password,
+						 &encrypted);
+	if (key == NULL && encrypted)
+		r = err_set(
+			KV_EDATA,
+			"the private key in '%s' is encrypted with a "
+			"passphrase; write an unencrypted copy with 'openssl "
+			"pkey -in FILE -out COPY'",
+			path);
+	else if (key == NULL)
 		r = bad_file(o, "key", path);
 	else if (o->SSL_CTX_use_PrivateKey(server->context, key) != 1 ||
 		 o->SSL_CTX_check_private_key(server->context) != 1)
@@ -623,20 +633,42 @@ static bool is_number(const char *host)
 	       inet_pton(AF_INET6, host, room) == 1;
 }
 
-/* Whom the certificate has to be for; a name is also told to the server, which
- * may have several. */
+/* A trailing dot is not significant in the name or in the certificate, and is
+ * not allowed in SNI (RFC 6066, section 3). */
+static bool expect_name(const struct openssl *o, SSL *ssl, const char *host)
+{
+	X509_VERIFY_PARAM *param = o->SSL_get0_param(ssl);
+	size_t len = strlen(host);
+	char *name;
+	bool ok;
+
+	if (len > 1 && host[len - 1] == '.')
+		len--;
+	if (asprintf(&name, "%.*s.", (int)len, host) < 0)
+		return false;
+	o->X509_VERIFY_PARAM_set_hostflags(
+		param, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
+	ok = o->X509_VERIFY_PARAM_set1_host(param, name, 0) == 1;
+	name[len] = '\0';
+	ok = ok && o->X509_VERIFY_PARAM_add1_host(param, name, 0) == 1 &&
+	     o->SSL_ctrl(ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME,
+			 TLSEXT_NAMETYPE_host_name, name) == 1;
+	free(name);
+	return ok;
+}
+
+/* Sets what the certificate must prove. Its chain may end at any trusted
+ * certificate, not only at a self-signed root. */
 static bool expect(const struct openssl *o, SSL *ssl, const char *host)
 {
 	X509_VERIFY_PARAM *param = o->SSL_get0_param(ssl);
-	char *name = (char *)(uintptr_t)host; /* it is only read */
 
+	if (o->X509_VERIFY_PARAM_set_flags(param, X509_V_FLAG_PARTIAL_CHAIN) !=
+	    1)
+		return false;
 	if (is_number(host))
 		return o->X509_VERIFY_PARAM_set1_ip_asc(param, host) == 1;
-	o->X509_VERIFY_PARAM_set_hostflags(
-		param, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
-	return o->X509_VERIFY_PARAM_set1_host(param, host, 0) == 1 &&
-	       o->SSL_ctrl(ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME,
-			   TLSEXT_NAMETYPE_host_name, name) == 1;
+	return expect_name(o, ssl, host);
 }
 
 /* `ready`: nothing has failed yet. */

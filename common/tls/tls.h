@@ -53,8 +53,9 @@ struct tls *tls_accept(const struct tls_server *server);
 /*
  * The side that connects; its first bytes are in the output. The server has to
  * prove that it is `host`, a name or a number, which must live until
- * tls_is_ready(). `authorities` is a file of certificates in PEM; NULL: those
- * of the system. KV_EDATA, KV_EUNAVAILABLE, KV_ENOMEM, or as err_sys().
+ * tls_is_ready(). `authorities` is a PEM file of trusted certificates, roots or
+ * not; NULL: those of the system. KV_EDATA, KV_EUNAVAILABLE, KV_ENOMEM, or as
+ * err_sys().
  */
 int tls_connect(struct tls **out, const char *host, const char *authorities);
 

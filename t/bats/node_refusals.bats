@@ -55,7 +55,7 @@ setup() {
 	plan_cluster 1
 	run -2 kv-serve -d n1 --node n1 --members "$members"
 	assert_output --partial "the cluster secret 'n1/secret' does not exist"
-	chmod 640 secret
+	chmod 604 secret
 	run -2 kv-serve -d n1 --node n1 --members "$members" --secret-file secret
 	assert_output --partial 'chmod 600'
 	echo short >few

@@ -68,6 +68,24 @@ await_log() {
 	done
 }
 
+@test "KV_CA may hold an intermediate CA, which vouches only for its own" {
+	for name in middle other; do
+		openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 \
+			-nodes -subj /CN=$name -CA ca.pem -CAkey ca.key \
+			-addext basicConstraints=critical,CA:TRUE \
+			-keyout $name.key -out $name.pem 2>/dev/null
+	done
+	"$tests/certificate" server middle IP:127.0.0.1
+	cat middle.pem >>server.pem
+	start_encrypted
+	kv-set colour blue
+	[ "$(KV_CA=middle.pem kv-get colour)" = blue ]
+	KV_CA=other.pem run -69 kv-get colour
+	assert_output --partial 'not signed by a trusted CA'
+	KV_CA=middle.pem run -69 kv-get -a "tls:localhost:$port" colour
+	assert_output --partial 'does not match the host name'
+}
+
 @test "a certificate that has expired is refused" {
 	"$tests/certificate" old ca IP:127.0.0.1 0
 	start_server --tls-cert old.pem --tls-key old.key
@@ -153,7 +171,7 @@ await_log() {
 }
 
 @test "a certificate that cannot be used ends the start: 65, or 77 if others can read the key" {
-	chmod 640 server.key
+	chmod 604 server.key
 	run -77 kv-serve -d s --port 0 --tls-cert server.pem --tls-key server.key
 	assert_output --partial 'chmod 600'
 	run -65 kv-serve -d s --port 0 --tls-cert server.pem --tls-key ca.key
@@ -161,6 +179,10 @@ await_log() {
 	run -65 kv-serve -d s --port 0 --tls-cert ca.key --tls-key ca.key
 	openssl ec -in ca.key -aes128 -passout pass:secret -out locked.key 2>/dev/null
 	run -65 kv-serve -d s --port 0 --tls-cert ca.pem --tls-key locked.key
+	assert_output --partial 'encrypted with a passphrase'
+	openssl pkey -in ca.key -aes256 -passout pass:secret -out locked.key
+	run -65 kv-serve -d s --port 0 --tls-cert ca.pem --tls-key locked.key
+	assert_output --partial 'encrypted with a passphrase'
 	run -2 kv-serve -d s --port 0 --tls-cert server.pem
 }
 

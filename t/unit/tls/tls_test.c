@@ -3,6 +3,7 @@
  */
 #include "base/err.h"
 #include "base/random.h"
+#include "base/secret.h"
 #include "test.h"
 #include "tls/tls.h"
 
@@ -341,11 +342,47 @@ static void a_key_that_others_may_read_is_refused(void)
 
 	ends_open(&e, HOST);
 	ends_close(&e);
-	CHECK_INT(chmod(key, 0640), 0);
+	CHECK_INT(chmod(key, 0604), 0);
 	CHECK_INT(tls_server_open(&again, certificate, key), KV_EPERM);
 	CHECK_INT(chmod(key, 0600), 0);
 	CHECK_INT(tls_server_open(&again, key, key), KV_EDATA);
 	CHECK_INT(tls_server_open(&again, certificate, certificate), KV_EPERM);
+}
+
+static void only_a_file_of_root_may_be_read_by_its_group(void)
+{
+	for (mode_t mode = 0; mode <= ACCESSPERMS; mode++) {
+		mode_t shared = mode & 077;
+
+		CHECK_INT(secret_is_private(1000, S_IFREG | mode), shared == 0);
+		CHECK_INT(secret_is_private(0, S_IFREG | mode),
+			  shared == 0 || shared == 040);
+	}
+}
+
+static void a_trailing_dot_is_neither_compared_nor_sent(void)
+{
+	struct buf *hello;
+	struct ends e;
+
+	ends_open(&e, HOST ".");
+	hello = tls_output(e.client);
+	CHECK(memmem(hello->data, hello->len, HOST, strlen(HOST)) != NULL);
+	CHECK(memmem(hello->data, hello->len, HOST ".", strlen(HOST) + 1) ==
+	      NULL);
+	shake(&e, SIZE_MAX);
+	CHECK(tls_is_ready(e.client));
+	ends_close(&e);
+}
+
+static void a_dot_alone_does_not_switch_the_name_check_off(void)
+{
+	struct ends e;
+
+	ends_open(&e, ".");
+	CHECK_INT(carry(e.client, e.server, &e.to_server, SIZE_MAX), 0);
+	CHECK_INT(carry(e.server, e.client, &e.to_client, SIZE_MAX), KV_EPROTO);
+	ends_close(&e);
 }
 
 TEST_MAIN(T(a_handshake_and_records_may_be_cut_at_any_byte),
@@ -355,4 +392,7 @@ TEST_MAIN(T(a_handshake_and_records_may_be_cut_at_any_byte),
 	  T(a_name_that_the_certificate_does_not_have_is_refused),
 	  T(what_a_server_says_in_plain_text_is_shown), T(the_end_is_said),
 	  T(a_secret_takes_the_place_of_a_certificate),
-	  T(a_key_that_others_may_read_is_refused))
+	  T(a_key_that_others_may_read_is_refused),
+	  T(only_a_file_of_root_may_be_read_by_its_group),
+	  T(a_trailing_dot_is_neither_compared_nor_sent),
+	  T(a_dot_alone_does_not_switch_the_name_check_off))
