@@ -7,6 +7,7 @@
 
 #include "base/err.h"
 #include "cli/out.h"
+#include "cli/records.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -33,12 +34,22 @@ static inline void program_begin(void)
 		close(fd);
 }
 
+/* Prints one line on standard error, after `stamp` and `name`. The
+ * message may quote arguments, files or a server, so controls are escaped. */
+static inline void program_log(const char *stamp, const char *name,
+			       const char *message)
+{
+	char text[8 * ERR_TEXT_MAX];
+
+	fprintf(stderr, "%s%s: %s\n", stamp, name,
+		message_escape(text, sizeof(text), message));
+}
+
 /* Prints what err_text() holds, if anything. */
 static inline void program_complain(void)
 {
 	if (err_text()[0] != '\0')
-		fprintf(stderr, "%s: %s\n", program_invocation_short_name,
-			err_text());
+		program_log("", program_invocation_short_name, err_text());
 }
 
 /* The end of a program that did nothing: why, and the exit status. */

@@ -38,9 +38,12 @@ struct following {
 
 static void write_json(struct buf *out, const struct reply *change)
 {
+	size_t from = out->len;
+
 	buf_append_char(out, '{');
 	json_change_write(out, change, clock_wall_ms());
 	buf_append_str(out, "}\n");
+	record_escape_json(out, from);
 }
 
 static void write_line(struct buf *out, const struct reply *change)

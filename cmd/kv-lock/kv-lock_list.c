@@ -12,6 +12,22 @@
 /* Locks in one reply; a request for all would delay other clients. */
 #define PAGE 1000u
 
+/* The host and the process ID. A client of the protocol may send any bytes, so
+ * only the first tab separates columns. */
+static void print_holder(struct buf *out, struct slice holder)
+{
+	const char *tab = memchr(holder.data, '\t', holder.len);
+
+	if (tab != NULL) {
+		size_t host = (size_t)(tab - holder.data);
+
+		record_escape(out, slice_of(holder.data, host));
+		buf_append_char(out, '\t');
+		holder = slice_of(tab + 1, holder.len - host - 1);
+	}
+	record_escape(out, holder);
+}
+
 static void print_lock(struct buf *out, const struct item *item)
 {
 	struct lock_facts facts = lock_read(item->value);
@@ -30,8 +46,9 @@ static void print_lock(struct buf *out, const struct item *item)
 	gmtime_r(&since, &tm);
 	strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &tm);
 	record_escape(out, item->key);
-	buf_printf(out, "\t%" PRIu64 "\t%.*s\t%s\n", item->version,
-		   (int)facts.holder.len, facts.holder.data, text);
+	buf_printf(out, "\t%" PRIu64 "\t", item->version);
+	print_holder(out, facts.holder);
+	buf_printf(out, "\t%s\n", text);
 }
 
 /* Prints the locks after `last`, which becomes the last name printed. Returns

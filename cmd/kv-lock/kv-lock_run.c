@@ -259,10 +259,11 @@ static enum reaper_event poll_command(struct run *run)
 
 static void report_loss(struct run *run, bool lost)
 {
+	char text[KEY_TEXT_MAX];
+
 	run->told = true;
-	fprintf(stderr, "%s: the lock '%.*s' %s: terminating the command\n",
-		program_invocation_short_name, (int)run->lock->name.len,
-		run->lock->name.data,
+	fprintf(stderr, "%s: the lock '%s' %s: terminating the command\n",
+		program_invocation_short_name, key_text(run->lock->name, text),
 		lost ? "was lost" : "could not be renewed in time");
 }
 

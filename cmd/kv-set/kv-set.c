@@ -356,10 +356,10 @@ static int push(const struct job *job, kv *db, struct slice value,
 
 	if (r != 0)
 		return r;
-	buf_append_slice(&out->buf, slice_of(key, len));
-	buf_append_char(&out->buf, '\n');
+	r = record_write(&out->buf, RECORD_LINES,
+			 &(struct item){.key = slice_of(key, len)}, true);
 	kv_free(key);
-	return 0;
+	return r;
 }
 
 static int set_vector(const struct job *job, kv *db, struct slice value,

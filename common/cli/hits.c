@@ -26,6 +26,8 @@ void hit_show_snippet(struct buf *out, const struct kv_hit *hit)
 
 static void print_json(struct buf *out, const struct kv_hit *hit)
 {
+	size_t from = out->len;
+
 	buf_append_char(out, '{');
 	json_write_bytes(out, "key", slice_of(hit->key, hit->key_len));
 	buf_printf(out, ",\"score\":%.6g", hit->score);
@@ -40,6 +42,7 @@ static void print_json(struct buf *out, const struct kv_hit *hit)
 				 slice_of(hit->snippet, hit->snippet_len));
 	}
 	buf_append_str(out, "}\n");
+	record_escape_json(out, from);
 }
 
 static void print_line(struct hit_printer *p, const struct kv_hit *hit)

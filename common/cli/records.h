@@ -6,10 +6,10 @@
  *                 a line, and UTF-8 text stays readable.
  *   RECORD_JSON   one object a line: "key", "value", or "key64", "value64" in
  *                 base64 where the bytes are not plain UTF-8 text; "ttl" if it
- *                 has a time to live.
+ *                 has a time to live. All control characters are escaped.
  *   RECORD_NUL    KEY<NUL>VALUE<NUL>, raw; neither may hold a NUL.
- *   RECORD_DUMP   as RECORD_JSON, but with the deadline as it is, and with a
- *                 first and a last line: see dump.h.
+ *   RECORD_DUMP   as RECORD_JSON, but with the absolute expiry time, DEL and C1
+ *                 controls unescaped, and a first and a last line: see dump.h.
  *
  * What is written in a format reads back as the same bytes.
  */
@@ -42,5 +42,17 @@ int record_write(struct buf *out, enum record_format format,
  * the rest stays. No locale has a say. strunvis(3) gives the bytes back.
  */
 void record_escape(struct buf *out, struct slice s);
+
+/* JSON allows DEL and the C1 controls in a string, but a terminal may obey
+ * them. Rewrites them as \u escapes in the JSON text from offset `from` on. */
+void record_escape_json(struct buf *out, size_t from);
+
+/* Appends a JSON string for output; invalid UTF-8 is replaced. */
+void record_json_string(struct buf *out, const char *text);
+
+/* Copies a message as one line of text, truncated to fit `size` bytes (at least
+ * 1). It escapes like record_escape(), except that backslashes stay: keys in
+ * messages are already escaped. Allocates nothing, and returns `to`. */
+char *message_escape(char *to, size_t size, const char *message);
 
 #endif

@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "proto/json/json.h"
 #include "proto/json/json_item.h"
+#include "proto/json/json_text.h"
 
 /* What each byte begins: text that stays, an escape, or a UTF-8 sequence of
  * so many bytes. */
@@ -56,28 +57,35 @@ static size_t text_sequence(const unsigned char *s, size_t left)
 	}
 }
 
-static void escape_byte(struct buf *out, unsigned char c)
+#define ESCAPE_MAX 4u
+
+/* Returns the length of the escape. */
+static size_t format_escape(char to[ESCAPE_MAX], unsigned char c)
 {
-	char *p = buf_reserve(out, 4);
 	char letter = c == '\\'	  ? '\\'
 		      : c == '\t' ? 't'
 		      : c == '\n' ? 'n'
 		      : c == '\r' ? 'r'
 				  : 0;
 
-	if (p == NULL)
-		return;
-	p[0] = '\\';
+	to[0] = '\\';
 	if (letter != 0) {
-		p[1] = letter;
-		buf_advance(out, 2);
-		return;
+		to[1] = letter;
+		return 2;
 	}
 	/* Always three digits: a digit may follow. */
-	p[1] = (char)('0' + (c >> 6));
-	p[2] = (char)('0' + (c >> 3 & 7));
-	p[3] = (char)('0' + (c & 7));
-	buf_advance(out, 4);
+	to[1] = (char)('0' + (c >> 6));
+	to[2] = (char)('0' + (c >> 3 & 7));
+	to[3] = (char)('0' + (c & 7));
+	return ESCAPE_MAX;
+}
+
+static void escape_byte(struct buf *out, unsigned char c)
+{
+	char *p = buf_reserve(out, ESCAPE_MAX);
+
+	if (p != NULL)
+		buf_advance(out, format_escape(p, c));
 }
 
 void record_escape(struct buf *out, struct slice s)
@@ -102,6 +110,82 @@ void record_escape(struct buf *out, struct slice s)
 		kept = ++at;
 	}
 	buf_append(out, p + kept, at - kept);
+}
+
+char *message_escape(char *to, size_t size, const char *message)
+{
+	const unsigned char *p = (const unsigned char *)message;
+	size_t left = strlen(message), len = 0;
+
+	while (left != 0 && len + ESCAPE_MAX < size) {
+		size_t n = *p >= ' ' && *p <= '~' ? 1 : text_sequence(p, left);
+
+		if (n != 0) {
+			memcpy(to + len, p, n);
+			len += n;
+		} else {
+			len += format_escape(to + len, *p);
+			n = 1;
+		}
+		p += n;
+		left -= n;
+	}
+	to[len] = '\0';
+	return to;
+}
+
+/* The length of DEL or a C1 control at p[at] in valid UTF-8, else 0. Its last
+ * byte is also its code point. */
+static size_t control_length(const unsigned char *p, size_t at, size_t len)
+{
+	if (p[at] == 0x7f)
+		return 1;
+	return p[at] == 0xc2 && at + 1 < len && p[at + 1] < 0xa0 ? 2 : 0;
+}
+
+void record_escape_json(struct buf *out, size_t from)
+{
+	static const char hex[] = "0123456789abcdef";
+	const size_t escape_len = sizeof("\\u007f") - 1;
+	unsigned char *p = (unsigned char *)out->data;
+	size_t end = out->len, more = 0;
+
+	if (from == end || (memchr(p + from, 0x7f, end - from) == NULL &&
+			    memchr(p + from, 0xc2, end - from) == NULL))
+		return;
+	for (size_t at = from; at < end; at++) {
+		size_t n = control_length(p, at, end);
+
+		more += n != 0 ? escape_len - n : 0;
+	}
+	if (more == 0 || buf_reserve(out, more) == NULL)
+		return;
+	buf_advance(out, more);
+	/* Move the text to the end, and rewrite it from there. */
+	p = (unsigned char *)out->data;
+	memmove(p + from + more, p + from, end - from);
+	for (size_t at = from + more, to = from; to < at;) {
+		size_t n = control_length(p, at, out->len);
+		unsigned char c = p[n == 2 ? at + 1 : at];
+
+		if (n == 0) {
+			p[to++] = p[at++];
+			continue;
+		}
+		memcpy(p + to, "\\u00", escape_len - 2);
+		to += escape_len - 2;
+		p[to++] = (unsigned char)hex[c >> 4];
+		p[to++] = (unsigned char)hex[c & 15];
+		at += n;
+	}
+}
+
+void record_json_string(struct buf *out, const char *text)
+{
+	size_t from = out->len;
+
+	json_write_message(out, text);
+	record_escape_json(out, from);
 }
 
 static void write_line(struct buf *out, struct slice key,
@@ -176,6 +260,7 @@ int record_write(struct buf *out, enum record_format format,
 		 const struct item *item, bool keys_only)
 {
 	const struct slice *value = keys_only ? NULL : &item->value;
+	size_t from = out->len;
 
 	switch (format) {
 	case RECORD_LINES:
@@ -185,6 +270,8 @@ int record_write(struct buf *out, enum record_format format,
 	case RECORD_DUMP:
 		write_json(out, item, keys_only);
 		write_json_end(out, item, format);
+		if (format == RECORD_JSON)
+			record_escape_json(out, from);
 		return 0;
 	case RECORD_NUL:
 		return write_nul(out, item->key, value);

@@ -3,6 +3,8 @@
  */
 #include "cluster/status.h"
 
+#include "cli/records.h"
+
 #include <bsd/stdlib.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -146,7 +148,7 @@ static void write_cell(char *cell, enum column column,
 	else if (column == NODE)
 		snprintf(cell, CELL_MAX, "%s", node->name);
 	else if (column == ADDRESS)
-		snprintf(cell, CELL_MAX, "%.*s", CELL_MAX - 1, node->address);
+		message_escape(cell, CELL_MAX, node->address);
 	else if (column == ROLE)
 		snprintf(cell, CELL_MAX, "%s", state_name(node));
 	else if (node->state != NODE_UP)
@@ -270,14 +272,14 @@ void status_table(const struct cluster_status *status, struct buf *out)
 	write_summary(status, out);
 }
 
-/* Texts have no character that needs an escape; those that are not known are
- * null, as everything else that is not. */
+/* An unknown text is null, like any other unknown value. */
 static void json_text(struct buf *out, const char *name, const char *text)
 {
+	buf_printf(out, ",\"%s\":", name);
 	if (text != NULL && text[0] != '\0')
-		buf_printf(out, ",\"%s\":\"%s\"", name, text);
+		record_json_string(out, text);
 	else
-		buf_printf(out, ",\"%s\":null", name);
+		buf_append_str(out, "null");
 }
 
 static void json_number(struct buf *out, const char *name, bool known,
@@ -316,8 +318,9 @@ static void json_node(const struct cluster_status *status,
 {
 	bool up = node->state == NODE_UP;
 
-	buf_printf(out, "{\"node\":\"%s\",\"address\":\"%s\",\"up\":%s",
-		   node->name, node->address, up ? "true" : "false");
+	buf_printf(out, "{\"node\":\"%s\"", node->name);
+	json_text(out, "address", node->address);
+	buf_printf(out, ",\"up\":%s", up ? "true" : "false");
 	json_text(out, "role", state_name(node));
 	json_text(out, "state", up ? node->condition : NULL);
 	json_text(out, "release", up ? node->release : NULL);
