@@ -50,6 +50,8 @@ int hub_init(struct hub *hub, struct threads *threads, uv_loop_t *loop,
 	}
 	uv_timer_init(loop, &hub->sessions.patience);
 	hub->sessions.patience.data = hub;
+	uv_timer_init(loop, &hub->sessions.excess);
+	hub->sessions.excess.data = hub;
 	uv_timer_init(loop, &hub->subscribers.timer);
 	hub->subscribers.timer.data = hub;
 	return 0;
@@ -59,6 +61,7 @@ void hub_detach(struct hub *hub)
 {
 	uv_close((uv_handle_t *)&hub->mailbox.wake, NULL);
 	uv_close((uv_handle_t *)&hub->sessions.patience, NULL);
+	uv_close((uv_handle_t *)&hub->sessions.excess, NULL);
 	uv_close((uv_handle_t *)&hub->subscribers.timer, NULL);
 }
 

@@ -47,7 +47,7 @@ struct hub_options {
 	size_t max_line;     /* bytes of one request */
 	size_t max_reply;    /* bytes of the values in one reply */
 	size_t max_waiting;  /* see HUB_STORE_MAX */
-	size_t max_clients;  /* connections above are told so and closed */
+	size_t max_clients;  /* connections above are refused; excess.h */
 	uint64_t stall_ms;   /* patience with silent clients; quota.h */
 	bool only_near;	     /* requests from other machines are refused */
 	bool only_encrypted; /* those that are not are refused from there */
@@ -66,6 +66,7 @@ struct hub_counts {
 	uint64_t timed_out; /* closed by us: see quota.h */
 	uint64_t requests;
 	size_t sessions; /* those that have not quite arrived, too */
+	size_t excess;	 /* of those: past max_clients, and not closed yet */
 };
 
 /* What a hub is told by the others; each includes those before. */
@@ -113,15 +114,18 @@ enum session_list_id {
 	SESSIONS_STALLED, /* do not read on for now */
 	SESSIONS_DIRTY,	  /* have output that is to be sent */
 	SESSIONS_WATCHED, /* wait for their clients */
+	SESSIONS_EXCESS,  /* past max_clients, oldest first */
 	SESSION_LISTS
 };
 
 struct session_lists {
 	struct session_list all; /* changed inside the gate only */
 	struct session_list lists[SESSION_LISTS];
-	uv_timer_t patience; /* looks after the watched ones */
-	unsigned nput_off;   /* dirty ones whose output can wait */
-	bool progress;	     /* see hub_progress() */
+	uv_timer_t patience;	/* looks after the watched ones */
+	uv_timer_t excess;	/* expires the oldest excess one */
+	size_t connections_max; /* what the limit on open files allows */
+	unsigned nput_off;	/* dirty ones whose output can wait */
+	bool progress;		/* see hub_progress() */
 };
 
 /* See follower.h. */
@@ -187,6 +191,12 @@ struct hub {
 	struct task_list tasks;	    /* that it steps: see coord/task.h */
 	TAILQ_HEAD(, large) larges; /* see large.h */
 };
+
+/* Its connections that count towards max_clients. Inside the gate. */
+static inline size_t hub_clients(const struct hub *hub)
+{
+	return hub->counts.sessions - hub->counts.excess;
+}
 
 /* 0 or KV_E... with err_text(). The pointers of the caller and its options are
  * filled in by the caller afterwards. */

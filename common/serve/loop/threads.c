@@ -283,7 +283,7 @@ struct hub_counts threads_counts(const struct threads *threads)
 		sum.refused += hub->counts.refused;
 		sum.timed_out += hub->counts.timed_out;
 		sum.requests += hub->counts.requests;
-		sum.sessions += hub->counts.sessions;
+		sum.sessions += hub_clients(hub);
 	}
 	return sum;
 }

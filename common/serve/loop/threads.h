@@ -72,7 +72,8 @@ void threads_committed(struct threads *threads, struct hub *hub);
 /* All sessions are gone and all threads but the caller's have ended or will. */
 bool threads_is_done(struct threads *threads);
 
-/* Sums over all hubs. Inside the gate, on any thread. */
+/* Sums over all hubs; `sessions` leaves out the excess ones. Inside the gate,
+ * on any thread. */
 struct hub_counts threads_counts(const struct threads *threads);
 
 /* The longest iteration of any loop: ever, and in the last minute. Any thread.

@@ -7,6 +7,7 @@
 #include "serve/metrics/http_session.h"
 
 #include "serve/loop/users.h"
+#include "serve/metrics/field.h"
 #include "serve/metrics/metrics.h"
 #include "txn/rights.h"
 
@@ -21,7 +22,8 @@
 enum page { PAGE_METRICS, PAGE_LIVE, PAGE_READY, NPAGES };
 
 struct ask {
-	unsigned char page; /* enum page */
+	unsigned char page;   /* enum page */
+	unsigned char format; /* enum metrics_format */
 	bool head_only;
 	bool last; /* the connection is closed behind the reply */
 };
@@ -31,6 +33,7 @@ struct http {
 	const char *host; /* the server's name for itself */
 	bool is_rebound;  /* see is_own_name() */
 	struct ask ask;
+	struct accept accept;
 	struct slice token; /* of the request under way; data is NULL: none */
 	struct buf out;
 };
@@ -80,9 +83,10 @@ static size_t begin_reply(struct buf *out, const char *status, const char *type,
 		   "HTTP/1.1 %s\r\n"
 		   "Content-Type: %s\r\n"
 		   "Cache-Control: no-store\r\n"
-		   "%s%s"
+		   "%s%s%s"
 		   "Content-Length: %*s\r\n\r\n",
 		   status, type,
+		   strcmp(type, PLAIN) != 0 ? "Vary: Accept\r\n" : "",
 		   strncmp(status, "401", 3) == 0
 			   ? "WWW-Authenticate: Bearer\r\n"
 			   : "",
@@ -192,8 +196,9 @@ static void write_reply(struct buf *out, const struct reply *reply,
 	} else if (ask.page == PAGE_READY) {
 		write_ready(out, reply, &ask);
 	} else {
-		body = begin_reply(out, "200 OK", METRICS_TYPE, &ask);
-		metrics_write(out, reply);
+		body = begin_reply(out, "200 OK",
+				   metrics_content_type(ask.format), &ask);
+		metrics_write(out, reply, ask.format);
 		end_reply(out, body, &ask);
 	}
 }
@@ -240,20 +245,17 @@ static bool read_first(struct http *h, struct slice line)
 	return ask.last || slice_eq(line, slice_str("HTTP/1.1"));
 }
 
-static struct slice trim(struct slice s)
+/* `hosts` are separated by spaces. */
+static bool is_listed(const char *hosts, const char *name)
 {
-	while (s.len != 0 && (*s.data == ' ' || *s.data == '\t')) {
-		s.data++;
-		s.len--;
-	}
-	while (s.len != 0 && strchr(" \t", s.data[s.len - 1]) != NULL)
-		s.len--;
-	return s;
-}
+	while (hosts != NULL && *hosts != '\0') {
+		size_t len = strcspn(hosts, " ");
 
-static bool is_word(struct slice s, const char *word)
-{
-	return s.len == strlen(word) && strncasecmp(s.data, word, s.len) == 0;
+		if (field_is(slice_of(hosts, len), name))
+			return true;
+		hosts += len + (hosts[len] == ' ');
+	}
+	return false;
 }
 
 /* What the page of a stranger shows in a browser on this machine can ask this
@@ -276,8 +278,7 @@ static bool is_own_name(const struct http *h, struct slice host)
 	(void)!gethostname(own, sizeof(own) - 1);
 	return inet_pton(AF_INET, name, &address) == 1 ||
 	       strcasecmp(name, "localhost") == 0 ||
-	       strcasecmp(name, own) == 0 ||
-	       (h->host != NULL && strcasecmp(name, h->host) == 0);
+	       strcasecmp(name, own) == 0 || is_listed(h->host, name);
 }
 
 /* "Name: value". False: there is a body, which nobody needs here. */
@@ -289,17 +290,19 @@ static bool read_field(struct http *h, struct slice line)
 	if (colon == NULL)
 		return false;
 	name = slice_of(line.data, (size_t)(colon - line.data));
-	value = trim(slice_of(colon + 1, line.len - name.len - 1));
-	if (is_word(name, "Content-Length"))
+	value = field_trim(slice_of(colon + 1, line.len - name.len - 1));
+	if (field_is(name, "Content-Length"))
 		return slice_eq(value, slice_str("0"));
-	if (is_word(name, "Host") && !is_own_name(h, value))
+	if (field_is(name, "Host") && !is_own_name(h, value))
 		h->is_rebound = true;
-	if (is_word(name, "Connection") && is_word(value, "close"))
+	if (field_is(name, "Accept"))
+		accept_add(&h->accept, value);
+	if (field_is(name, "Connection") && field_is(value, "close"))
 		h->ask.last = true;
-	if (is_word(name, "Authorization") && value.len > 7 &&
+	if (field_is(name, "Authorization") && value.len > 7 &&
 	    strncasecmp(value.data, "Bearer ", 7) == 0)
-		h->token = trim(slice_of(value.data + 7, value.len - 7));
-	return !is_word(name, "Transfer-Encoding");
+		h->token = field_trim(slice_of(value.data + 7, value.len - 7));
+	return !field_is(name, "Transfer-Encoding");
 }
 
 /* The next line, without its end; false: it is not all there. */
@@ -339,6 +342,7 @@ static enum feed_result answer(struct http *h, struct feed *feed)
 	bool denied = rebound ||
 		      (h->ask.page == PAGE_METRICS && !may_see(h, feed->login));
 
+	h->ask.format = (unsigned char)accept_choose(&h->accept);
 	feed->tag = slice_of(&h->ask, sizeof(h->ask));
 	if (!denied && h->ask.page != PAGE_LIVE) {
 		feed->rights = NULL;
@@ -378,6 +382,7 @@ static enum feed_result feed_http(void *own, struct feed *feed)
 
 	h->token = slice_of(NULL, 0);
 	h->is_rebound = false;
+	h->accept = (struct accept){0};
 	if (take_line(&rest, &line)) {
 		if (!read_first(h, line))
 			return refuse(feed);
@@ -391,6 +396,28 @@ static enum feed_result feed_http(void *own, struct feed *feed)
 		}
 	}
 	return feed->input.len < HEAD_MAX ? FEED_MORE : refuse(feed);
+}
+
+enum http_start http_sniff(struct slice input)
+{
+	static const char *const starts[] = {"GET /", "HEAD /"};
+
+	for (size_t i = 0; i < sizeof(starts) / sizeof(*starts); i++) {
+		if (slice_has_prefix(input, slice_str(starts[i])))
+			return HTTP_YES;
+		if (slice_has_prefix(slice_str(starts[i]), input))
+			return HTTP_UNDECIDED;
+	}
+	return HTTP_NO;
+}
+
+void http_write_refusal(struct buf *out, struct slice input, int code,
+			const char *message)
+{
+	struct ask ask = {.head_only = take_word(&input, "HEAD "),
+			  .last = true};
+
+	write_error(out, code, message, slice_of(&ask, sizeof(ask)));
 }
 
 const struct protocol protocol_http = {

@@ -16,4 +16,13 @@
 
 extern const struct protocol protocol_http;
 
+/* Whether a connection that begins with these bytes sends a GET or HEAD. */
+enum http_start { HTTP_NO, HTTP_UNDECIDED, HTTP_YES };
+enum http_start http_sniff(struct slice input);
+
+/* The last response to such a connection, which is refused as a whole: 403 for
+ * KV_EPERM, otherwise 503. */
+void http_write_refusal(struct buf *out, struct slice input, int code,
+			const char *message);
+
 #endif

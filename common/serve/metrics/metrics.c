@@ -63,10 +63,10 @@ static const char *spread(struct server_info *info,
 	size_t at = 0;
 
 	for (unsigned i = 0; i < threads->n && at < sizeof(info->spread); i++)
-		at += (size_t)snprintf(
-			info->spread + at, sizeof(info->spread) - at, "%s%zu",
-			i == 0 ? "" : " ",
-			threads_hub(threads, i)->counts.sessions);
+		at += (size_t)snprintf(info->spread + at,
+				       sizeof(info->spread) - at, "%s%zu",
+				       i == 0 ? "" : " ",
+				       hub_clients(threads_hub(threads, i)));
 	return info->spread;
 }
 
@@ -181,21 +181,40 @@ static void write_label(struct buf *out, const char *name, struct slice text)
 	buf_append_char(out, '"');
 }
 
-static void write_number(struct buf *out, const struct info_line *line)
+/* In OpenMetrics a family's name lacks the suffix of its samples. Prometheus
+ * text has the whole name there, and its linter expects a help text. */
+static void write_family(struct buf *out, enum metrics_format format,
+			 const char *name, const char *suffix, const char *type)
 {
-	buf_printf(out, "# TYPE kv_%s %s\nkv_%s%s ", line->name,
-		   line->counts ? "counter" : "gauge", line->name,
-		   line->counts ? "_total" : "");
+	if (format == METRICS_OPEN)
+		suffix = "";
+	else
+		buf_printf(out,
+			   "# HELP kv_%s%s The field %s of the info request.\n",
+			   name, suffix, name);
+	buf_printf(out, "# TYPE kv_%s%s %s\n", name, suffix, type);
+}
+
+static void write_number(struct buf *out, enum metrics_format format,
+			 const struct info_line *line)
+{
+	const char *suffix = line->counts ? "_total" : "";
+
+	write_family(out, format, line->name, suffix,
+		     line->counts ? "counter" : "gauge");
+	buf_printf(out, "kv_%s%s ", line->name, suffix);
 	buf_append_slice(out, line->text);
 	buf_append_char(out, '\n');
 }
 
-static void write_text(struct buf *out, const struct info_line *line)
+static void write_text(struct buf *out, enum metrics_format format,
+		       const struct info_line *line)
 {
 	if (line->text.len == 0)
 		return;
-	buf_printf(out, "# TYPE kv_%s info\nkv_%s_info{", line->name,
-		   line->name);
+	write_family(out, format, line->name, "_info",
+		     format == METRICS_OPEN ? "info" : "gauge");
+	buf_printf(out, "kv_%s_info{", line->name);
 	write_label(out, line->name, line->text);
 	buf_append_str(out, "} 1\n");
 }
@@ -230,11 +249,12 @@ static void write_part(struct buf *out, const struct info_line *line,
 	buf_append_char(out, '\n');
 }
 
-static void write_parts(struct buf *out, const struct info_line *line)
+static void write_parts(struct buf *out, enum metrics_format format,
+			const struct info_line *line)
 {
 	struct slice rest = line->text;
 
-	buf_printf(out, "# TYPE kv_%s gauge\n", line->name);
+	write_family(out, format, line->name, "", "gauge");
 	for (unsigned n = 0; rest.len != 0; n++) {
 		size_t len = word_length(rest);
 
@@ -287,17 +307,23 @@ static void write_histogram(struct buf *out, const char *name,
 		   labels, (double)sum->ns / 1e9);
 }
 
-static void write_type(struct buf *out, const char *name)
+static void write_type(struct buf *out, enum metrics_format format,
+		       const char *name, const char *help)
 {
-	buf_printf(out, "# TYPE %s histogram\n# UNIT %s seconds\n", name, name);
+	if (format == METRICS_PROMETHEUS)
+		buf_printf(out, "# HELP %s %s\n", name, help);
+	buf_printf(out, "# TYPE %s histogram\n", name);
+	if (format == METRICS_OPEN)
+		buf_printf(out, "# UNIT %s seconds\n", name);
 }
 
-static void write_requests(struct buf *out, const struct threads *threads)
+static void write_requests(struct buf *out, enum metrics_format format,
+			   const struct threads *threads)
 {
 	static const char name[] = "kv_request_duration_seconds";
 	char labels[64];
 
-	write_type(out, name);
+	write_type(out, format, name, "Request latency.");
 	for (unsigned kind = 0; kind < REQUEST_KINDS; kind++) {
 		struct sum sum = {0};
 		const char *protocol;
@@ -314,33 +340,37 @@ static void write_requests(struct buf *out, const struct threads *threads)
 	}
 }
 
-static void write_one(struct buf *out, const char *name,
+static void write_one(struct buf *out, enum metrics_format format,
+		      const char *name, const char *help,
 		      const struct histogram *h)
 {
 	struct sum sum = {0};
 
 	add(&sum, h);
-	write_type(out, name);
+	write_type(out, format, name, help);
 	write_histogram(out, name, "", &sum);
 }
 
-void metrics_write(struct buf *out, const struct reply *reply)
+void metrics_write(struct buf *out, const struct reply *reply,
+		   enum metrics_format format)
 {
 	for (size_t i = 0; i < reply->ninfo; i++) {
 		const struct info_line *line = &reply->info[i];
 
 		if (line->is_number)
-			write_number(out, line);
+			write_number(out, format, line);
 		else if (line->each != NULL)
-			write_parts(out, line);
+			write_parts(out, format, line);
 		else
-			write_text(out, line);
+			write_text(out, format, line);
 	}
-	write_requests(out, reply->hub->threads);
-	write_one(out, "kv_sync_duration_seconds",
+	write_requests(out, format, reply->hub->threads);
+	write_one(out, format, "kv_sync_duration_seconds", "Sync latency.",
 		  committer_syncs(reply->hub->committer));
 	if (reply->hub->node != NULL)
-		write_one(out, "kv_replication_duration_seconds",
+		write_one(out, format, "kv_replication_duration_seconds",
+			  "Replication latency.",
 			  node_replication(reply->hub->node));
-	buf_append_str(out, "# EOF\n");
+	if (format == METRICS_OPEN)
+		buf_append_str(out, "# EOF\n");
 }

@@ -1,6 +1,7 @@
 /*
  * metrics.h - what a server says of itself: in the reply to info, and in the
- * format of OpenMetrics 1.0.
+ * formats of OpenMetrics 1.0 and Prometheus text 0.0.4. Both formats have the
+ * same samples; only their metadata differs.
  *
  * Each line of info becomes a metric of the same name behind "kv_": a number a
  * gauge, or a counter ("_total") if it only grows; a text a label of a metric
@@ -10,10 +11,8 @@
 #define SERVE_METRICS_H
 
 #include "base/buf.h"
+#include "serve/metrics/accept.h"
 #include "txn/request.h"
-
-#define METRICS_TYPE \
-	"application/openmetrics-text; version=1.0.0; charset=utf-8"
 
 #define SERVER_INFO_LINES_MAX 128u
 #define SERVER_INFO_TEXT_MAX 24u
@@ -40,6 +39,7 @@ void server_info_extend(const struct hub *hub, struct info_line **lines,
 			size_t *n);
 
 /* Of a reply to info that the hub has extended. */
-void metrics_write(struct buf *out, const struct reply *reply);
+void metrics_write(struct buf *out, const struct reply *reply,
+		   enum metrics_format format);
 
 #endif

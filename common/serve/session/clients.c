@@ -57,7 +57,7 @@ static void each_client(void *host, resp_client_fn *fn, void *arg)
 	struct session *s;
 
 	TAILQ_FOREACH (s, &hub->sessions.all, all) {
-		if (session_is_closing(s) || s->doomed)
+		if (session_is_closing(s) || s->doomed || s->seen.is_excess)
 			continue;
 		session_show(s);
 		tell(s, now, fn, arg);
@@ -68,7 +68,7 @@ static void each_client(void *host, resp_client_fn *fn, void *arg)
 		if (other == hub)
 			continue;
 		TAILQ_FOREACH (s, &other->sessions.all, all)
-			if (!s->seen.condemned)
+			if (!s->seen.condemned && !s->seen.is_excess)
 				tell(s, now, fn, arg);
 	}
 }

@@ -6,6 +6,7 @@
 
 #include "serve/loop/late.h"
 #include "serve/loop/threads.h"
+#include "serve/session/excess.h"
 #include "serve/session/follower.h"
 #include "serve/session/paused.h"
 #include "serve/session/request_log.h"
@@ -200,6 +201,7 @@ void hub_close_all(struct hub *hub)
 static void init(struct hub *hub)
 {
 	clients_init(hub);
+	excess_init(hub);
 	hub->timings.slow_end = slow_end;
 }
 

@@ -19,6 +19,7 @@
 #include "serve/metrics/metrics.h"
 #include "serve/node/node.h"
 #include "serve/node/peer_session.h"
+#include "serve/session/excess.h"
 #include "serve/session/follower.h"
 #include "serve/session/large.h"
 #include "serve/session/paused.h"
@@ -457,6 +458,15 @@ static const struct protocol *const protocols[] = {
 	&protocol_json,
 };
 
+const struct protocol *session_sniff(struct slice input)
+{
+	size_t i = 0;
+
+	while (!protocols[i]->sniff(input))
+		i++;
+	return protocols[i];
+}
+
 static bool open_protocol(struct session *s)
 {
 	s->pipeline.own = s->pipeline.protocol->open(s->hub->parser, s->id);
@@ -479,17 +489,23 @@ static bool choose_protocol(struct session *s, struct slice *input)
 	}
 	if (input->len == 0)
 		return false;
-	for (size_t i = 0; p->protocol == NULL; i++)
-		if (protocols[i]->sniff(*input))
-			p->protocol = protocols[i];
+	if (s->seen.is_excess) {
+		excess_answer(s, *input);
+		return false;
+	}
+	p->protocol = session_sniff(*input);
 	p->queue.unordered = p->protocol->framed;
 	p->progress.hand_over = p->protocol->framed;
 	/* Nodes prove themselves. */
 	if (s->transport.origin == TRANSPORT_REMOTE && !p->protocol->framed)
 		why = hub_refuses_far(s->hub, s->transport.tls != NULL);
 	if (why != NULL) {
-		p->protocol->write_error(&s->transport.out, KV_EPERM, why,
-					 slice_of(NULL, 0));
+		if (http_sniff(*input) == HTTP_YES)
+			http_write_refusal(&s->transport.out, *input, KV_EPERM,
+					   why);
+		else
+			p->protocol->write_error(&s->transport.out, KV_EPERM,
+						 why, slice_of(NULL, 0));
 		session_finish(s);
 		return false;
 	}

@@ -38,6 +38,7 @@ struct session_seen {
 	_Atomic size_t input, input_free, output, replies;
 	/* Another loop wants it closed. Inside the gate. */
 	bool condemned;
+	bool is_excess; /* see excess.h; set inside the gate, when it begins */
 };
 
 /* A session only moves down this list. */
@@ -118,6 +119,10 @@ void session_show(struct session *s);
 void session_refuse(struct session *s, int code);
 
 /* ---- between the files of this folder ---- */
+
+/* The protocol of a connection that begins with these bytes, one at least. HTTP
+ * begins as RESP. */
+const struct protocol *session_sniff(struct slice input);
 
 /* Handles requests at the front of `input` and moves it on. False if a limit
  * ended it and not the input. */

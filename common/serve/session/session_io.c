@@ -13,12 +13,12 @@
 #include "base/clock.h"
 #include "serve/loop/threads.h"
 #include "serve/node/node.h"
+#include "serve/session/excess.h"
 #include "serve/session/follower.h"
 #include "serve/session/paused.h"
 #include "tls/tls.h"
 
 #include <assert.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -67,7 +67,8 @@ static void watch(struct session *s)
 	uv_timer_t *timer = &s->hub->sessions.patience;
 	uint64_t every = s->hub->options.stall_ms / QUOTA_IF_AWAITED / 2 + 1;
 
-	if (session_is_listed(s, SESSIONS_WATCHED) || session_is_closing(s))
+	if (session_is_listed(s, SESSIONS_WATCHED) || session_is_closing(s) ||
+	    s->seen.is_excess)
 		return;
 	quota_start(&s->quota, &s->transport, clock_monotonic_ms());
 	session_enlist(s, SESSIONS_WATCHED);
@@ -128,6 +129,7 @@ static void on_closed(uv_handle_t *handle)
 	hub_enter(hub);
 	TAILQ_REMOVE(&hub->sessions.all, s, all);
 	hub->counts.sessions--;
+	hub->counts.excess -= s->seen.is_excess;
 	paused_forget(s);
 	paused_unpark(s);
 	paused_hang_up(s);
@@ -382,6 +384,8 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 	if (n == UV_EOF) {
 		s->transport.input = TRANSPORT_EOF;
 		hang_up_if_gone(s);
+		if (s->seen.is_excess)
+			excess_close(s);
 		session_finish(s);
 	} else if (n < 0) {
 		session_close(s);
@@ -454,18 +458,6 @@ static struct session *session_new(struct hub *hub, bool is_unix)
 	return s;
 }
 
-static void tell_full(struct session *s)
-{
-	char text[128];
-
-	snprintf(text, sizeof(text),
-		 "too many connections: the limit is %zu (--max-clients)",
-		 s->hub->options.max_clients);
-	protocol_json.write_error(&s->transport.out, KV_EUNAVAILABLE, text,
-				  slice_of(NULL, 0));
-	session_finish(s);
-}
-
 /* The stream is open, or `failed` to be. */
 static void begin(struct session *s, bool failed)
 {
@@ -483,17 +475,18 @@ static void begin(struct session *s, bool failed)
 	full = threads_counts(hub->threads).sessions > hub->options.max_clients;
 	hub->counts.accepted += !failed;
 	hub->counts.refused += !failed && full;
+	hub->counts.excess += full;
+	s->seen.is_excess = full;
 	session_note_login(s);
 	hub_leave(hub);
 	if (failed) {
 		session_close(s);
 		return;
 	}
-	if (full)
-		tell_full(s);
-	else
-		set_reading(s, true);
+	set_reading(s, true);
 	may_grow(s);
+	if (full)
+		excess_begin(s);
 }
 
 void session_accept(struct hub *hub, uv_stream_t *listener)
