@@ -22,6 +22,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 /*
@@ -437,6 +438,8 @@ int cluster_up(struct cluster_job *job, struct out *out)
 /* ---- the commands that change a running cluster ---- */
 
 #define AGAIN_MS 50
+#define TRANSFER_PAUSE_MIN_MS 500
+#define TRANSFER_PAUSE_MAX_MS 8000
 
 int cluster_encrypt(const struct cluster_job *job, struct member *node)
 {
@@ -532,20 +535,50 @@ static int pick_addresses(const struct cluster_job *job,
 	return *addresses != NULL ? 0 : KV_ENOMEM;
 }
 
-/* 0: there is a leader, maybe since a moment ago, who may take the order next
- * time. Else the refusal stands; if only people can help, it says how. */
-static int look_for_leader(const struct cluster_job *job, int refusal)
+/* Whether a majority of the nodes runs, not counting `except` (may be NULL). */
+static bool majority_is_up(const struct cluster_status *status,
+			   const struct node_status *except)
+{
+	unsigned n = 0, up = 0;
+
+	for (unsigned i = 0; i < status->n; i++) {
+		if (&status->nodes[i] == except)
+			continue;
+		n++;
+		up += status->nodes[i].state == NODE_UP;
+	}
+	return 2 * up > n;
+}
+
+/* Whether the refusal may be due to nodes that have only just started. */
+static bool may_pass(int refusal)
+{
+	return refusal == KV_EUNAVAILABLE ||
+	       (refusal == KV_ECONDITION &&
+		strstr(err_text(), "bring the others back first") != NULL);
+}
+
+/* After may_pass(). 0: the nodes that the order needs are running, so they may
+ * connect and elect a leader before the next try. Otherwise the refusal stands;
+ * if only an operator can help, it says how. */
+static int look_for_majority(const struct cluster_job *job, int refusal)
 {
 	struct cluster_status status;
 	char why[ERR_TEXT_MAX];
 	const char *advice;
+	bool enough;
 
 	snprintf(why, sizeof(why), "%s", err_text());
 	status_gather(&status, &job->members, cluster_local(job),
 		      CLUSTER_ASK_MS);
-	if (status.quorum)
-		return 0;
 	advice = status_advice(&status);
+	if (refusal == KV_ECONDITION)
+		enough = majority_is_up(&status,
+					status_find(&status, job->operand));
+	else
+		enough = status.quorum || majority_is_up(&status, NULL);
+	if (enough && advice == NULL)
+		return 0;
 	return err_set(refusal, "%s", advice != NULL ? advice : why);
 }
 
@@ -569,7 +602,7 @@ static int need_whole_majority(const struct cluster_status *status)
 
 /* The cluster carries out one order at a time: that of a kv-cluster which was
  * interrupted may not be done yet, and is waited for. `filled`: the node that
- * the order has filled, if any. */
+ * the order has filled, if any. A transfer is tried only once. */
 static int give_order(const struct cluster_job *job,
 		      const struct cluster_order *order,
 		      const struct member *filled)
@@ -590,10 +623,10 @@ static int give_order(const struct cluster_job *job,
 			return r;
 		r = cluster_send_order(job, addresses, order, filled);
 		free(addresses);
-		if (r != KV_EUNAVAILABLE || order->kind == CLUSTER_TRANSFER ||
+		if (!may_pass(r) || order->kind == CLUSTER_TRANSFER ||
 		    clock_monotonic_ms() > deadline)
 			return r;
-		r = look_for_leader(job, r);
+		r = look_for_majority(job, r);
 		if (r != 0)
 			return r;
 		poll(NULL, 0, AGAIN_MS);
@@ -790,10 +823,93 @@ int cluster_remove(struct cluster_job *job, struct out *out)
 	return r;
 }
 
+/* Why the node cannot take over from the leader yet; NULL: it can. It must have
+ * applied `committed` entries. */
+static const char *why_not_heir(const struct cluster_status *status,
+				const struct node_status *node,
+				uint64_t committed)
+{
+	if (node->state != NODE_UP)
+		return "it does not respond";
+	if (status->leader == NULL)
+		return "the cluster has no leader";
+	if (node == status->leader)
+		return NULL;
+	if (node->term != status->leader->term ||
+	    strcmp(node->leader, status->leader->name) != 0)
+		return "it is not connected to the leader";
+	if (strcmp(node->role, "learner") == 0)
+		return "it is a learner";
+	return node->applied < committed ? "it has not caught up" : NULL;
+}
+
+/* Waits until a transfer can succeed: the node follows the leader and has what
+ * was committed when the wait began. */
+static int await_heir(const struct cluster_job *job, uint64_t deadline)
+{
+	struct cluster_status status;
+	uint64_t committed = 0;
+
+	for (;;) {
+		const struct node_status *node;
+		const char *why, *advice;
+
+		status_gather(&status, &job->members, cluster_local(job),
+			      CLUSTER_ASK_MS);
+		if (status.masterless) /* it refuses the order */
+			return 0;
+		if (committed == 0 && status.leader != NULL)
+			committed = status.leader->committed;
+		node = status_find(&status, job->operand);
+		why = why_not_heir(&status, node, committed);
+		if (why == NULL)
+			return 0;
+		advice = status_advice(&status);
+		if (advice != NULL)
+			return err_set(KV_EUNAVAILABLE, "%s", advice);
+		if (clock_monotonic_ms() > deadline ||
+		    (status.leader == NULL && !majority_is_up(&status, NULL)))
+			return err_set(KV_EUNAVAILABLE,
+				       "cannot transfer leadership to '%s': "
+				       "%s; see 'kv-cluster status'",
+				       job->operand, why);
+		poll(NULL, 0, AGAIN_MS);
+	}
+}
+
+/* The leader holds back writes during an attempt, for up to an election timeout
+ * if it fails. So attempts wait for the node, and back off. */
+static int transfer(const struct cluster_job *job)
+{
+	uint64_t deadline = clock_monotonic_ms() + job->timeout_ms;
+	struct cluster_order order = {
+		.kind = CLUSTER_TRANSFER,
+		.node = slice_str(job->operand),
+	};
+	int pause_ms = TRANSFER_PAUSE_MIN_MS;
+
+	for (;;) {
+		int r = await_heir(job, deadline);
+
+		if (r != 0)
+			return r;
+		r = give_order(job, &order, NULL);
+		if ((r != KV_EUNAVAILABLE && r != KV_EUNKNOWN) ||
+		    clock_monotonic_ms() + (uint64_t)pause_ms > deadline)
+			return r;
+		poll(NULL, 0, pause_ms);
+		pause_ms = MIN(2 * pause_ms, TRANSFER_PAUSE_MAX_MS);
+	}
+}
+
 int cluster_transfer(struct cluster_job *job, struct out *out)
 {
-	int r = order_node(job, CLUSTER_TRANSFER);
+	int r = need_node(job);
 
+	if (r == 0)
+		r = need_process(job);
+	if (r == 0)
+		r = transfer(job);
 	if (r == 0)
 		buf_printf(&out->buf, "%s leads\n", job->operand);
 	return r;

@@ -1,0 +1,79 @@
+# just_started.bats - admin commands wait for nodes that run but are not
+# connected yet. Isolation keeps a node in that state for as long as needed.
+# shellcheck disable=SC2154 # the helpers set variables
+
+setup() {
+	load helper
+	load local_cluster
+	cd "$BATS_TEST_TMPDIR" || exit
+	plan_local_cluster
+	start_local_cluster
+	lead=$(leader)
+	read -r node other < <(status '[.nodes[] | select(.role != "leader").node] | join(" ")')
+}
+
+# in_background ARGUMENT... - runs kv-cluster; finished waits for its success.
+in_background() {
+	kv-cluster "$@" --timeout 120 >said 2>&1 3>&- &
+	command=$!
+	servers+=("$command")
+}
+
+finished() {
+	reap "$command" || fail "$(cat said)"
+}
+
+# failures - how many admin commands the nodes have refused.
+failures() {
+	cat cluster_data/n*/kv-serve.log | grep -c 'admin command failed' || true
+}
+
+has_failed() {
+	[ "$(failures)" -gt 0 ]
+}
+
+@test "transfer waits for a node that has just been started" {
+	kv-cluster down "$node"
+	kv-set k v
+	kv-cluster up "$node"
+	run -0 kv-cluster transfer "$node"
+	[ "$(leader)" = "$node" ]
+}
+
+@test "transfer does not stop writes while it waits for the node" {
+	kv-cluster down --isolate "$node"
+	kv-set -a "$(address_of "$lead")" k v
+	in_background transfer "$node"
+	run -69 kv-cluster transfer "$node" --timeout 2
+	assert_output --regexp "cannot transfer leadership to '$node': it (is not connected|has not caught up)"
+	[ "$(failures)" -eq 0 ]
+	kv-cluster up "$node"
+	finished
+	[ "$(leader)" = "$node" ]
+}
+
+@test "remove waits for the other nodes to connect to the leader" {
+	kv-cluster down --isolate "$other"
+	in_background remove "$node"
+	eventually has_failed
+	kv-cluster up "$other"
+	finished
+	[ "$(<said)" = "$node removed" ]
+}
+
+@test "add waits for an election while a majority runs" {
+	kv-cluster partition n1/n2/n3
+	await '.leader == null'
+	in_background add "n4=127.0.0.1:$((port + 3))"
+	eventually has_failed
+	kv-cluster heal
+	finished
+	[ "$(<said)" = 'n4 added' ]
+}
+
+@test "nothing waits for a majority that is down" {
+	kv-cluster down "$lead"
+	kv-cluster down "$other"
+	run -69 timeout 60 kv-cluster transfer "$node" --timeout 3600
+	run -69 timeout 60 kv-cluster remove "$other" --timeout 3600
+}
