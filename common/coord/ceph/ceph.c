@@ -13,6 +13,7 @@
 #include "base/err.h"
 #include "base/library.h"
 #include "base/number.h"
+#include "coord/ceph/sources.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -20,6 +21,7 @@
 #include <rados/librados.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sys/time.h>
 
 /* clang-format off */
@@ -27,7 +29,7 @@
 	F(aio_create_completion2) F(aio_get_return_value)                      \
 	F(aio_read_op_operate) F(aio_release) F(aio_write_op_operate)          \
 	F(conf_get) F(conf_parse_env) F(conf_read_file) F(conf_set) F(connect) \
-	F(create) F(create_read_op) F(create_write_op)                         \
+	F(create2) F(create_read_op) F(create_write_op)                        \
 	F(ioctx_create) F(ioctx_destroy) F(ioctx_set_namespace)                \
 	F(lock_exclusive) F(nobjects_list_close) F(nobjects_list_next)         \
 	F(nobjects_list_open) F(omap_get_end) F(omap_get_next2)                \
@@ -69,6 +71,9 @@ struct ceph {
 
 #define LOCK "kv"
 
+/* Left to itself librados waits for ever, or for five minutes. */
+#define TIMEOUT_S 10
+
 /* ---- the connection ---- */
 
 #define SYMBOL(name) {"rados_" #name, offsetof(struct librados, name)},
@@ -88,49 +93,86 @@ static struct ceph *ceph_new(void)
 	return c;
 }
 
-/* Left to itself librados waits for ever, or for five minutes. Returns ms. */
-static uint64_t bound_wait(struct ceph *c, const char *option)
+/* The effective value of a numeric option; `absent` if there is none. */
+static double get_number(struct ceph *c, const char *option, double absent)
 {
-	char text[32] = "";
-	double seconds;
+	char text[32];
 
-	librados.conf_get(c->cluster, option, text, sizeof(text));
-	seconds = strtod(text, NULL);
-	if (seconds > 0 && seconds < 300)
-		return (uint64_t)(seconds * 1000);
-	librados.conf_set(c->cluster, option, "10");
-	return 10000;
+	return librados.conf_get(c->cluster, option, text, sizeof(text)) == 0
+		       ? strtod(text, NULL)
+		       : absent;
+}
+
+static bool is_set(struct ceph *c, const char *option)
+{
+	char text[2] = "";
+
+	return librados.conf_get(c->cluster, option, text, sizeof(text)) ==
+		       -ENAMETOOLONG ||
+	       *text != '\0';
+}
+
+static void set_number(struct ceph *c, const char *option, double value)
+{
+	char text[32];
+
+	snprintf(text, sizeof(text), "%.10g", value);
+	librados.conf_set(c->cluster, option, text);
+}
+
+/* Replaces librados's default, `unset`, and returns the seconds in effect. What
+ * is set here overrides all other sources from then on. */
+static double default_timeout(struct ceph *c, const char *option, double unset)
+{
+	double seconds = get_number(c, option, unset);
+
+	if (seconds > 0 && seconds != unset)
+		return seconds;
+	set_number(c, option, TIMEOUT_S);
+	return TIMEOUT_S;
 }
 
 /* OSDs that come back have other addresses. If none is left to tell of that,
  * librados asks the monitors only when a call seems slow. That has to be before
  * the call is given up, or it never learns. */
-static void notice_slow_calls(struct ceph *c)
+static void notice_slow_calls(struct ceph *c, double timeout)
 {
-	char seconds[32];
+	double slow = get_number(c, "objecter_timeout", timeout);
 
-	snprintf(seconds, sizeof(seconds), "%.4f",
-		 (double)c->timeout_ms / 10000);
-	librados.conf_set(c->cluster, "objecter_timeout", seconds);
-	librados.conf_set(c->cluster, "objecter_tick_interval", seconds);
+	if (slow + get_number(c, "objecter_tick_interval", timeout) < timeout)
+		return;
+	set_number(c, "objecter_timeout", timeout / 10);
+	set_number(c, "objecter_tick_interval", timeout / 10);
 }
 
-static int configure(struct ceph *c, const struct ceph_options *o)
+void ceph_update_timeouts(struct ceph *c)
 {
-	const char *file = o->conf != NULL ? o->conf : getenv("CEPH_CONF");
-	int e = librados.conf_read_file(c->cluster, o->conf);
+	double seconds = default_timeout(c, "rados_osd_op_timeout", 0);
 
-	if (e != 0)
+	default_timeout(c, "rados_mon_op_timeout", 0);
+	notice_slow_calls(c, seconds);
+	c->timeout_ms = (uint64_t)(MIN(seconds, UINT32_MAX) * 1000);
+}
+
+/* As for Ceph's programs, only a file that an argument names must exist. */
+static int configure(struct ceph *c, const struct ceph_sources *s,
+		     bool *has_file)
+{
+	const char *file = s->file != NULL ? s->file : getenv("CEPH_CONF");
+	int e = file != NULL || !s->skips_defaults
+			? librados.conf_read_file(c->cluster, s->file)
+			: -ENOENT;
+
+	if (e != 0 && (e != -ENOENT || s->file != NULL))
 		return err_set(KV_EUSAGE,
 			       "cannot read Ceph configuration '%s': %s; "
 			       "specify the file with --ceph-conf",
 			       file != NULL ? file : "/etc/ceph/ceph.conf",
 			       strerror(-e));
+	*has_file = e == 0;
 	librados.conf_parse_env(c->cluster, NULL);
-	bound_wait(c, "client_mount_timeout");
-	bound_wait(c, "rados_mon_op_timeout");
-	c->timeout_ms = bound_wait(c, "rados_osd_op_timeout");
-	notice_slow_calls(c);
+	/* It limits the wait for the monitors, so it cannot come from them. */
+	default_timeout(c, "client_mount_timeout", 300);
 	/* At these limits it would stop the thread that starts a call. */
 	librados.conf_set(c->cluster, "objecter_inflight_ops", "0");
 	librados.conf_set(c->cluster, "objecter_inflight_op_bytes", "0");
@@ -159,33 +201,63 @@ static int open_pool(struct ceph *c, const char *name)
 	return 0;
 }
 
-static int connect_to(struct ceph *c, const struct ceph_options *o)
+static int create(struct ceph *c, const struct ceph_sources *s)
 {
-	int e = librados.create(&c->cluster, o->user);
-	int r = e == 0 ? configure(c, o)
-		       : err_sys(-e, "cannot initialise librados");
+	char *name;
+	int e;
 
+	if (asprintf(&name, "client.%s", s->user) < 0)
+		return err_set(KV_ENOMEM, "out of memory");
+	e = librados.create2(&c->cluster, s->cluster, name, 0);
+	free(name);
+	return e == 0 ? 0 : err_sys(-e, "cannot initialise librados");
+}
+
+/* librados returns ENOENT both without monitors and without a keyring. */
+static int check_monitors(struct ceph *c)
+{
+	char service[256] = "";
+
+	if (is_set(c, "mon_host") || is_set(c, "mon_host_override") ||
+	    is_set(c, "monmap"))
+		return 0;
+	librados.conf_get(c->cluster, "mon_dns_srv_name", service,
+			  sizeof(service));
+	return ceph_sources_check_dns(service);
+}
+
+static int connect_to(struct ceph *c, const struct ceph_sources *s)
+{
+	bool has_file = false;
+	int e, r = create(c, s);
+
+	if (r == 0)
+		r = configure(c, s, &has_file);
 	if (r != 0)
 		return r;
 	e = librados.connect(c->cluster);
+	if (e != 0 && !has_file && (r = check_monitors(c)) != 0)
+		return r;
 	if (e == -EPERM || e == -EACCES || e == -ENOENT)
 		return err_set(KV_EPERM,
 			       "cannot authenticate to Ceph as client.%s: %s; "
 			       "check --ceph-user and its keyring",
-			       o->user != NULL ? o->user : "admin",
-			       strerror(-e));
+			       s->user, strerror(-e));
 	if (e != 0)
 		return err_set(
 			KV_EUNREACHABLE,
 			"cannot reach the Ceph monitors: %s; try 'ceph status'",
 			strerror(-e));
-	return open_pool(c, o->pool);
+	/* Only now is the monitors' configuration known. */
+	ceph_update_timeouts(c);
+	return 0;
 }
 
 int ceph_open(struct ceph **out, const struct ceph_options *options,
 	      void (*wake)(void *arg), void *arg)
 {
 	const char *failure = library_load(&library);
+	struct ceph_sources sources;
 	struct ceph *c;
 	int r;
 
@@ -199,7 +271,12 @@ int ceph_open(struct ceph **out, const struct ceph_options *options,
 		return err_set(KV_ENOMEM, "out of memory");
 	c->wake = wake;
 	c->arg = arg;
-	r = connect_to(c, options);
+	r = ceph_sources_init(&sources, options);
+	if (r == 0)
+		r = connect_to(c, &sources);
+	ceph_sources_release(&sources);
+	if (r == 0)
+		r = open_pool(c, options->pool);
 	if (r != 0)
 		ceph_close(c);
 	else

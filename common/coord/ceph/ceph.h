@@ -31,7 +31,7 @@ struct ceph;
 struct ceph_options {
 	const char *pool; /* POOL or POOL/NAMESPACE */
 	const char *conf; /* NULL: where Ceph's own programs look */
-	const char *user; /* NULL: admin */
+	const char *user; /* NULL: from CEPH_ARGS, or admin */
 };
 
 /* Of an omap. Both may have any bytes. */
@@ -132,6 +132,10 @@ void ceph_close(struct ceph *c);
 
 /* No call takes longer. */
 uint64_t ceph_timeout_ms(const struct ceph *c);
+
+/* The monitors can change or remove a timeout at any time: call it regularly,
+ * on a connection from ceph_open(). */
+void ceph_update_timeouts(struct ceph *c);
 
 /* Never waits. `done` is always called, but not from here. */
 void ceph_start(struct ceph *c, struct ceph_call *call);

@@ -37,6 +37,7 @@ struct job {
 	uint64_t hash;	  /* of the tag */
 	bool writes, is_alone;
 	uint64_t retried_ms; /* when it first had to begin anew; 0: never */
+	uint64_t arrived_ms; /* of a request.once; else 0 */
 	struct buf missed;   /* see struct attempt */
 	size_t size;
 	/* While it is in a round */
@@ -497,6 +498,15 @@ static bool is_full(const struct round *round)
 	return !STAILQ_EMPTY(&round->done) && round->weight > CEPH_WRITE_BYTES;
 }
 
+/* Another front end may have applied the request since it arrived here, and the
+ * record of that expires. Ceph's timeout can be longer than the record lasts.
+ */
+static bool is_too_old(const struct job *job)
+{
+	return job->arrived_ms != 0 && clock_monotonic_ms() - job->arrived_ms >
+					       REQUEST_CLIENT_MS / 3 * 2;
+}
+
 static void run_jobs(struct round *round)
 {
 	struct jobs jobs = STAILQ_HEAD_INITIALIZER(jobs);
@@ -506,6 +516,10 @@ static void run_jobs(struct round *round)
 	while (round->view.failed == 0 && (job = jobs_take(&jobs)) != NULL) {
 		if (task_cancel_if_abandoned(&job->task))
 			job_free(round->r, job);
+		else if (is_too_old(job))
+			job_fail(round->r, job, KV_EUNAVAILABLE,
+				 "the request waited too long for Ceph; see "
+				 "'ceph status'");
 		else if (is_full(round))
 			job_queue(round->r, job, true);
 		else
@@ -835,6 +849,8 @@ static int make_job(struct rados *r, const struct request *req,
 		return code;
 	}
 	job->size = sizeof(*job) + job->task.size;
+	if (job->writes && req->once.client.len != 0)
+		job->arrived_ms = clock_monotonic_ms();
 	rados_enqueue(r, job);
 	return 0;
 }
@@ -881,6 +897,7 @@ static void rados_tick(struct coord *c, uint64_t now_ms)
 {
 	struct rados *r = (struct rados *)c;
 
+	ceph_update_timeouts(r->layout.ceph);
 	probe_tick(&r->probe, now_ms);
 	rados_resume(r);
 }
