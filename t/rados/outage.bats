@@ -30,8 +30,9 @@ unready() { curl -s "127.0.0.1:$port/readyz" | grep -F "$1"; }
 }
 
 @test "without enough OSDs requests fail in time, and work again afterwards" {
-	short=$server
-	port=$port KV_ADDR=$KV_ADDR store=default start_server
+	first=("$server" "$port" "$KV_ADDR")
+	store=default start_server
+	read -r server port KV_ADDR <<<"${first[*]}"
 	"$tests/../ceph" kill 1 2
 	eventually unready 'the pool does not accept writes'
 	run -0 talk '{"op":"get","key":"k"}' '{"op":"set","key":"a","value":""}'
@@ -40,11 +41,10 @@ unready() { curl -s "127.0.0.1:$port/readyz" | grep -F "$1"; }
 	# Then no OSD is left that could tell where the others are.
 	"$tests/../ceph" kill 0
 	talk '{"op":"count"}'
-	# Librados by itself would wait for ever.
+	# Without kv's default timeout, librados would wait for ever.
 	eventually grep 'timed out' default.log
 	"$tests/../ceph" start 0 1 2
 	eventually kv-get --count
 	assert_equal "$(dump)" $'k\tv'
 	stop_server
-	server=$short stop_server
 }

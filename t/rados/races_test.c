@@ -5,6 +5,7 @@
 #include "../unit/test.h"
 
 #include "base/clock.h"
+#include "coord/ceph/census.h"
 #include "coord/ceph/keeper.h"
 #include "coord/ceph/listing.h"
 #include "coord/ceph/rados.h"
@@ -396,6 +397,70 @@ static void the_bytes_of_layout_1_do_not_change(void)
 	buf_release(&out);
 }
 
+/* ---- sizes ---- */
+
+static const struct omap_size ceph_default = {200000, 1u << 30};
+
+/* `tagged` keys of one tag, spread evenly among `plain` keys without one. */
+static bool splits(uint64_t tagged, uint64_t plain, size_t value_len)
+{
+	static const char value[LAYOUT_INLINE_MAX];
+	uint64_t all = tagged + plain;
+	struct census c = {0};
+	char name[32];
+
+	for (uint64_t i = 0; i < all; i++) {
+		bool is_tagged = (i + 1) * tagged / all > i * tagged / all;
+
+		snprintf(name, sizeof(name), "k%" PRIu64 "%s", i,
+			 is_tagged ? "{t}" : "");
+		census_add(&c, &(struct layout){.seed = 1},
+			   (struct pair){slice_str(name),
+					 slice_of(value, value_len)});
+	}
+	return census_wants_split(&c, ceph_default);
+}
+
+static void a_bucket_splits_only_if_that_helps(void)
+{
+	CHECK(!splits(0, 100000, 1));
+	CHECK(splits(0, 100002, 1));
+	CHECK(!splits(0, 4096, LAYOUT_INLINE_MAX));
+	CHECK(splits(0, 4098, LAYOUT_INLINE_MAX));
+	CHECK(!splits(150000, 20000, 1));
+	CHECK(splits(150000, 30000, 1));
+	CHECK(!splits(199000, 100, 1));
+	CHECK(!splits(20000, 1000, LAYOUT_INLINE_MAX));
+	CHECK(splits(20000, 5000, LAYOUT_INLINE_MAX));
+}
+
+/* Each adds 1 MiB, a 64th of a step: 1,000 censuses, give or take 31. */
+static void short_lived_front_ends_together_ask_for_censuses(void)
+{
+	int due = 0;
+
+	for (int i = 0; i < 64000; i++)
+		due += growth_add(&(struct growth){0}, 5000, 1 << 20,
+				  ceph_default);
+	CHECK(due > 750 && due < 1250);
+}
+
+static void censuses_follow_growth_and_not_writes(void)
+{
+	struct growth g = {0};
+	uint64_t last = 0;
+	int due = 0;
+
+	for (uint64_t i = 0; i < 2 * ceph_default.entries; i++) {
+		if (!growth_add(&g, i / 2, 0, ceph_default))
+			continue;
+		CHECK(last != 0 || i / 2 == 100001);
+		last = i / 2;
+		due++;
+	}
+	CHECK(due < 16 && last > 199000);
+}
+
 TEST_MAIN(T(only_writers_of_the_same_tag_disturb_each_other),
 	  T(a_tag_that_changes_between_two_reads_is_noticed),
 	  T(a_tag_is_listed_as_of_one_moment_unless_stale_will_do),
@@ -404,5 +469,8 @@ TEST_MAIN(T(only_writers_of_the_same_tag_disturb_each_other),
 	  T(what_is_written_during_a_split_is_in_the_halves),
 	  T(a_split_that_a_writer_has_ended_does_not_go_on),
 	  T(writers_do_not_wait_for_ever_for_a_dead_split),
+	  T(a_bucket_splits_only_if_that_helps),
+	  T(short_lived_front_ends_together_ask_for_censuses),
+	  T(censuses_follow_growth_and_not_writes),
 	  T(each_flipped_bit_of_an_entry_is_noticed),
 	  T(the_bytes_of_layout_1_do_not_change))

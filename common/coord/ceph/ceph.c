@@ -53,6 +53,7 @@ struct ceph {
 	rados_t cluster; /* NULL: the connection is another's */
 	rados_ioctx_t io;
 	uint64_t timeout_ms;
+	struct omap_size omap_limit;
 	size_t under_way;
 	void (*wake)(void *arg);
 	void *arg;
@@ -154,6 +155,19 @@ void ceph_update_timeouts(struct ceph *c)
 	c->timeout_ms = (uint64_t)(MIN(seconds, UINT32_MAX) * 1000);
 }
 
+/* Buckets are never merged, so a tiny threshold must not shatter the store. */
+static void read_omap_limit(struct ceph *c)
+{
+	double entries = get_number(
+		c, "osd_deep_scrub_large_omap_object_key_threshold", 200000);
+	double bytes = get_number(
+		c, "osd_deep_scrub_large_omap_object_value_sum_threshold",
+		1 << 30);
+
+	c->omap_limit.entries = (uint64_t)MIN(MAX(entries, 1000), 0x1p62);
+	c->omap_limit.bytes = (uint64_t)MIN(MAX(bytes, 1 << 20), 0x1p62);
+}
+
 /* As for Ceph's programs, only a file that an argument names must exist. */
 static int configure(struct ceph *c, const struct ceph_sources *s,
 		     bool *has_file)
@@ -250,6 +264,7 @@ static int connect_to(struct ceph *c, const struct ceph_sources *s)
 			strerror(-e));
 	/* Only now is the monitors' configuration known. */
 	ceph_update_timeouts(c);
+	read_omap_limit(c);
 	return 0;
 }
 
@@ -292,6 +307,7 @@ struct ceph *ceph_share(struct ceph *c)
 		return NULL;
 	other->io = c->io;
 	other->timeout_ms = c->timeout_ms;
+	other->omap_limit = c->omap_limit;
 	return other;
 }
 
@@ -311,6 +327,11 @@ void ceph_close(struct ceph *c)
 uint64_t ceph_timeout_ms(const struct ceph *c)
 {
 	return c->timeout_ms;
+}
+
+struct omap_size ceph_omap_limit(const struct ceph *c)
+{
+	return c->omap_limit;
 }
 
 /* ---- names ---- */

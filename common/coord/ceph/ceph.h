@@ -137,6 +137,15 @@ uint64_t ceph_timeout_ms(const struct ceph *c);
  * on a connection from ceph_open(). */
 void ceph_update_timeouts(struct ceph *c);
 
+/* Ceph counts all entries of an omap, and the bytes of their values. */
+struct omap_size {
+	uint64_t entries, bytes;
+};
+
+/* The thresholds of Ceph's large-omap warning, as configured for this client
+ * when it connected. */
+struct omap_size ceph_omap_limit(const struct ceph *c);
+
 /* Never waits. `done` is always called, but not from here. */
 void ceph_start(struct ceph *c, struct ceph_call *call);
 

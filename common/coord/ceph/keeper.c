@@ -9,9 +9,11 @@
 #include "coord/ceph/keeper.h"
 
 #include "base/clock.h"
+#include "coord/ceph/census.h"
 #include "coord/ceph/split.h"
 #include "coord/ceph/view.h"
 
+#include <inttypes.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -30,6 +32,12 @@ struct large {
 	bool is_used;
 };
 
+/* What is remembered of a bucket with a large tag: its bucket.user. */
+struct large_tag {
+	enum census_level level;
+	uint64_t measured_ms;
+};
+
 struct keeper {
 	struct keeper_options options;
 	struct layout layout;
@@ -41,10 +49,14 @@ struct keeper {
 	pthread_cond_t wake;
 	uint64_t alerts[ALERTS_MAX];
 	size_t nalerts;
+	uint64_t tickets;	 /* alerts accepted */
+	_Atomic uint64_t served; /* and finished, in the same order */
 
 	/* The bucket that is worked on */
 	struct split work;
 	uint64_t count, renewed_ms;
+	struct census census;
+	bool is_urgent; /* writers are throttled until it is done */
 
 	/* The sweep that is under way */
 	bool is_sweeping;
@@ -185,6 +197,8 @@ static int sweep_page(void *arg, const struct pairs *page)
 				mark(k, &e);
 			if (is_dead(p.name, &e, now))
 				pairs_add_name(&dead, p.name);
+			else
+				census_add(&k->census, &k->layout, p);
 			bytes += p.name.len + p.value.len;
 		}
 		r = pairs_count(&dead) != 0 ? KV_ECONDITION : 0;
@@ -194,7 +208,7 @@ static int sweep_page(void *arg, const struct pairs *page)
 			r = 0; /* the next sweep may be luckier */
 		buf_release(&dead.buf);
 	}
-	if (n == CEPH_PAGE_MAX && !layout_is_overfull(&k->layout, k->count))
+	if (n == CEPH_PAGE_MAX && !k->is_urgent)
 		rest(k, clock_monotonic_ms() + PAGE_PAUSE_MS);
 	return r;
 }
@@ -214,10 +228,50 @@ static int read_head(struct keeper *k, struct bucket *b)
 	return r;
 }
 
-static bool needs_work(const struct keeper *k)
+/* A tag over the threshold can be many gigabytes, and nothing can be done about
+ * it: its bucket is measured only once per sweep interval. */
+static bool needs_work(const struct keeper *k, const struct bucket *b)
 {
-	return k->work.head.head.family != 0 ||
-	       layout_is_overfull(&k->layout, k->count);
+	const struct large_tag *known = b->user;
+
+	if (k->work.head.head.family != 0 ||
+	    layout_is_overfull(&k->layout, k->count))
+		return true;
+	if (known != NULL && known->level == CENSUS_OVER &&
+	    clock_monotonic_ms() - known->measured_ms < k->options.sweep_ms)
+		return false;
+	return census_is_needed(k->count, ceph_omap_limit(k->layout.ceph));
+}
+
+/* Warns whenever the level rises. */
+static void note_large_tag(struct keeper *k, struct bucket *b)
+{
+	struct omap_size limit = ceph_omap_limit(k->layout.ceph);
+	struct slice tag;
+	enum census_level level = census_level(&k->census, limit, &tag);
+	char line[ERR_TEXT_MAX + KEY_TEXT_MAX], text[KEY_TEXT_MAX];
+	struct large_tag *known;
+
+	if (b->user == NULL && level != CENSUS_SAFE)
+		b->user = calloc(1, sizeof(*known));
+	known = b->user;
+	if (known == NULL)
+		return;
+	if (level > known->level) {
+		snprintf(line, sizeof(line),
+			 "hash tag {%s} cannot be split, and its bucket '%s' "
+			 "has at least %" PRIu64 " entries and %" PRIu64
+			 " bytes, %s "
+			 "Ceph's large-omap threshold of %" PRIu64
+			 " entries or %" PRIu64
+			 " bytes: spread the keys over more hash tags",
+			 key_text(tag, text), b->object,
+			 k->census.entries.total, k->census.bytes.total,
+			 level == CENSUS_OVER ? "over" : "near", limit.entries,
+			 limit.bytes);
+		k->options.log(k->options.log_arg, line);
+	}
+	*known = (struct large_tag){level, clock_monotonic_ms()};
 }
 
 /* With its lock. What is dead goes first: that may spare a split. */
@@ -225,6 +279,7 @@ static int work_on(struct keeper *k, struct bucket *b)
 {
 	int r = 0;
 
+	k->census = (struct census){0};
 	if (k->work.head.head.family != 0 || k->larges.len != 0)
 		r = split_cancel(&k->work);
 	if (r == 0)
@@ -232,9 +287,13 @@ static int work_on(struct keeper *k, struct bucket *b)
 				     sweep_page, k);
 	if (r == 0)
 		r = read_head(k, b);
-	if (r != 0 || k->work.head.head.family != 0 ||
-	    !layout_is_overfull(&k->layout, k->count))
+	if (r != 0 || k->work.head.head.family != 0)
 		return r;
+	if (!layout_is_overfull(&k->layout, k->count) &&
+	    !census_wants_split(&k->census, ceph_omap_limit(k->layout.ceph))) {
+		note_large_tag(k, b);
+		return 0;
+	}
 	r = split_run(&k->work);
 	k->splits += r == 0;
 	return r != 0 ? r : read_head(k, b);
@@ -250,8 +309,10 @@ static void tend(struct keeper *k, struct bucket *b, bool always)
 	if (always)
 		take_alerts(k);
 	r = k->stops ? KV_ELOCKED : b->halves == NULL ? read_head(k, b) : 0;
-	if (r == 0 && b->halves == NULL && (always || needs_work(k))) {
+	if (r == 0 && b->halves == NULL && (always || needs_work(k, b))) {
 		k->work.bucket = b;
+		k->is_urgent =
+			!always || layout_is_overfull(&k->layout, k->count);
 		k->renewed_ms = clock_monotonic_ms() - RENEW_MS;
 		r = goes_on(k);
 		if (r == 0) {
@@ -265,9 +326,23 @@ static void tend(struct keeper *k, struct bucket *b, bool always)
 		tend(k, &b->halves[side], always);
 }
 
+/* Follows the splits of other front ends, so that an alert measures one bucket
+ * and not all that its ancestor has become. */
+static int find_bucket(struct keeper *k, uint64_t hash, struct bucket **b)
+{
+	int r;
+
+	do {
+		*b = layout_find(&k->layout, hash);
+		r = k->stops ? KV_ELOCKED : read_head(k, *b);
+	} while (r == 0 && (*b)->halves != NULL);
+	return r;
+}
+
 static void take_alerts(struct keeper *k)
 {
 	uint64_t alerts[ALERTS_MAX];
+	bool is_done[ALERTS_MAX] = {0};
 	size_t n;
 
 	pthread_mutex_lock(&k->lock);
@@ -275,8 +350,19 @@ static void take_alerts(struct keeper *k)
 	memcpy(alerts, k->alerts, n * sizeof(*alerts));
 	k->nalerts = 0;
 	pthread_mutex_unlock(&k->lock);
-	for (size_t i = 0; i < n; i++)
-		tend(k, layout_find(&k->layout, alerts[i]), false);
+	for (size_t i = 0; i < n; i++, k->served++) {
+		struct bucket *b;
+		int r;
+
+		if (is_done[i])
+			continue;
+		r = find_bucket(k, alerts[i], &b);
+		for (size_t j = i + 1; j < n; j++)
+			is_done[j] |= layout_find(&k->layout, alerts[j]) == b;
+		complain(k, r);
+		if (r == 0)
+			tend(k, b, false);
+	}
 }
 
 /* ---- sweeps ---- */
@@ -406,13 +492,23 @@ void keeper_stop(struct keeper *k)
 	keeper_free(k);
 }
 
-void keeper_alert(struct keeper *k, uint64_t hash)
+uint64_t keeper_alert(struct keeper *k, uint64_t hash)
 {
+	uint64_t ticket = 0;
+
 	pthread_mutex_lock(&k->lock);
-	if (k->nalerts < ALERTS_MAX)
+	if (k->nalerts < ALERTS_MAX) {
 		k->alerts[k->nalerts++] = hash;
+		ticket = ++k->tickets;
+	}
 	pthread_cond_signal(&k->wake);
 	pthread_mutex_unlock(&k->lock);
+	return ticket;
+}
+
+bool keeper_is_pending(struct keeper *k, uint64_t ticket)
+{
+	return ticket > k->served;
 }
 
 struct keeper_stats keeper_stats(struct keeper *k)

@@ -33,9 +33,13 @@ int keeper_start(struct keeper **out, struct ceph *ceph,
 /* Waits for the calls under way. NULL is allowed. */
 void keeper_stop(struct keeper *k);
 
-/* The bucket that has this hash is too full, or its split may be stuck. Advice
- * that may be dropped: give it again while it holds. */
-void keeper_alert(struct keeper *k, uint64_t hash);
+/* The bucket that has this hash may be too large, or its split may be stuck.
+ * Returns a ticket, or 0 if too many alerts wait. The keeper leaves a bucket
+ * that another is working on, so repeat the alert while its cause holds. */
+uint64_t keeper_alert(struct keeper *k, uint64_t hash);
+
+/* Whether the keeper has not finished with that alert yet. */
+bool keeper_is_pending(struct keeper *k, uint64_t ticket);
 
 struct keeper_stats keeper_stats(struct keeper *k);
 

@@ -24,7 +24,7 @@
 #define LAYOUT_INLINE_MAX (64u << 10)
 #define LAYOUT_BUCKETS 8u
 #define LAYOUT_BUCKETS_MAX 65536u
-#define LAYOUT_KEYS_MAX 200000u /* Ceph warns of a larger omap */
+#define LAYOUT_KEYS_MAX 200000u /* of a tag; see also census.h */
 
 /* The first byte of a name in an omap. */
 enum name_kind {
@@ -47,6 +47,13 @@ static inline struct slice name_rest(struct slice name)
 static inline bool name_is_counted(struct slice name)
 {
 	return name.data[0] == NAME_KEY || name.data[0] == NAME_TAG;
+}
+
+/* Of a name that is counted. */
+static inline struct slice name_tag(struct slice name)
+{
+	return name.data[0] == NAME_KEY ? key_tag(name_rest(name))
+					: name_rest(name);
 }
 
 /* ---- entries: the values of an omap ---- */

@@ -12,6 +12,7 @@
 
 #include "base/clock.h"
 #include "coord/ceph/attempt.h"
+#include "coord/ceph/census.h"
 #include "coord/ceph/keeper.h"
 #include "coord/ceph/probe.h"
 #include "coord/info_lines.h"
@@ -57,7 +58,9 @@ struct lane {
 	unsigned rounds, rounds_max;
 	/* Since when the bucket has been frozen with this epoch */
 	uint64_t frozen_ms, frozen_epoch;
-	uint64_t alerted_ms;
+	struct growth growth;
+	bool owes_alert;
+	uint64_t alerted_ms, ticket; /* of its last alert */
 };
 
 STAILQ_HEAD(lanes, lane);
@@ -293,9 +296,11 @@ static void rados_begin_rounds(struct rados *r)
 #define THAW_MS 2000u
 #define ALERT_MS 1000u
 
-/* After a round that adds so many keys to a full bucket its lane waits for the
- * next tick. Else a load would run away from the split. */
+/* After a round that adds so many keys or bytes to a bucket that awaits the
+ * keeper, its lane waits for the next tick. Else a load would run away from the
+ * split. */
 #define GROWTH_FAST 128u
+#define GROWTH_FAST_BYTES (256 << 10)
 
 /* A reply of this size is sent whether its client has room or not. */
 #define REPLY_SMALL (16u << 10)
@@ -553,17 +558,26 @@ static void wait_while_frozen(struct round *round)
 static void mind_size(struct round *round)
 {
 	const struct view *v = &round->view;
-	uint64_t now;
+	struct lane *lane = round->lane;
+	struct rados *r = round->r;
+	uint64_t count = v->count + v->grown;
+	bool is_full = v->head.head.family != 0 ||
+		       layout_is_overfull(v->layout, count);
 
-	if (v->head.head.family == 0 &&
-	    !layout_is_overfull(v->layout, v->count + v->grown))
+	if (r->is_closing || v->head.kind == ENTRY_NONE)
 		return;
-	round->lane->is_paused |= v->grown >= GROWTH_FAST;
-	now = clock_monotonic_ms();
-	if (now - round->lane->alerted_ms < ALERT_MS || round->r->is_closing)
-		return;
-	round->lane->alerted_ms = now;
-	keeper_alert(round->r->keeper, round->hash);
+	lane->owes_alert |= growth_add(&lane->growth, count, v->added,
+				       ceph_omap_limit(v->layout->ceph));
+	if (lane->owes_alert ||
+	    (is_full && clock_monotonic_ms() - lane->alerted_ms >= ALERT_MS)) {
+		lane->alerted_ms = clock_monotonic_ms();
+		lane->ticket = keeper_alert(r->keeper, round->hash);
+		lane->owes_alert &= lane->ticket == 0;
+	}
+	if (is_full || lane->owes_alert ||
+	    keeper_is_pending(r->keeper, lane->ticket))
+		lane->is_paused |= v->grown >= GROWTH_FAST ||
+				   v->added >= GROWTH_FAST_BYTES;
 }
 
 static void end_round(struct round *round)

@@ -54,13 +54,10 @@ int split_cancel(struct split *s)
 /* A client's last write may have been to either half. */
 static bool belongs(const struct split *s, struct slice name, unsigned side)
 {
-	struct slice tag = name_rest(name);
-
 	if (!name_is_counted(name))
 		return name.data[0] == NAME_CLIENT;
-	if (name.data[0] == NAME_KEY)
-		tag = key_tag(tag);
-	return bucket_side(s->bucket, layout_hash(s->layout, tag)) == side;
+	return bucket_side(s->bucket, layout_hash(s->layout, name_tag(name))) ==
+	       side;
 }
 
 /* Gives a half those of `names` that belong there, as `now` has them. `old` is

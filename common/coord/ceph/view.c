@@ -503,6 +503,8 @@ static void on_written(struct view_call *c)
 	view_fail(v, r);
 	if (r == 0 && c->call.counter.by > 0)
 		v->grown = (uint64_t)c->call.counter.by;
+	if (r == KV_ECONDITION)
+		v->added = 0;
 	RB_FOREACH (cell, cells, &v->cells) {
 		if (cell->is_changed && r == 0)
 			remove_large(v, cell->old_large);
@@ -518,16 +520,17 @@ static void add_change(struct view *v, struct ceph_call *call,
 	struct slice name = cell_name(cell);
 	bool is_there = cell->entry.kind != ENTRY_NONE;
 	char *room = view_alloc(v, ENTRY_OVERHEAD + cell->entry.value.len);
+	struct slice bytes = {0};
 
 	if (room == NULL)
 		return;
 	if (is_there)
-		pairs_add(&call->set, name,
-			  entry_encode(&cell->entry, name, room));
-	else
-		pairs_add_name(&call->unset, name);
-	if (name_is_counted(name))
+		bytes = entry_encode(&cell->entry, name, room);
+	pairs_add(is_there ? &call->set : &call->unset, name, bytes);
+	if (name_is_counted(name)) {
 		call->counter.by += is_there - (cell->stored.data != NULL);
+		v->added += (int64_t)bytes.len - (int64_t)cell->stored.len;
+	}
 	if (v->head.head.state == BUCKET_COPYING)
 		pairs_add_name(&call->set, view_name(v, NAME_DIRTY, name));
 }

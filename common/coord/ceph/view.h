@@ -66,8 +66,11 @@ struct view {
 	struct entry head; /* of `bucket`, from the first read */
 	uint64_t count;	   /* its keys and tags, if the view writes */
 	uint64_t grown;	   /* how many more it has after the write */
-	uint64_t version;  /* no entry that was read has a higher one */
-	size_t bytes;	   /* of memory */
+	/* Bytes that the write adds to its values. A value that was replaced
+	 * unread counts as empty. */
+	int64_t added;
+	uint64_t version; /* no entry that was read has a higher one */
+	size_t bytes;	  /* of memory */
 
 	RB_HEAD(cells, cell) cells;
 	struct cell *wanted;
