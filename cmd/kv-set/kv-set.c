@@ -42,9 +42,10 @@
 	"                         object, consul, etcd, nul or dump\n"         \
 	"  -j, --json             --format json: objects with key and value\n" \
 	"  -0, --null             --format nul: KEY NUL VALUE NUL\n"           \
-	"      --key COLUMN       csv: the key's column; the value is the "    \
+	"      --key COLUMN       csv, json: the key's column; the value is "  \
+	"the "                                                                 \
 	"row as JSON\n"                                                        \
-	"      --value COLUMN     csv: the value's column instead\n"           \
+	"      --value COLUMN     csv, json: the value's column instead\n"     \
 	"      --delimiter C      csv: the delimiter, or 'tab'\n"              \
 	"      --check-only       with --bulk: validate and count records, "   \
 	"store "                                                               \
@@ -190,6 +191,14 @@ static int take_format(struct job *job, const char *name)
 	return r;
 }
 
+static int take_column(const char *option, const char **column)
+{
+	if (*column != NULL)
+		return err_set(KV_EUSAGE, "%s may be given only once", option);
+	*column = optarg;
+	return 0;
+}
+
 static int take_delimiter(struct job *job, const char *text)
 {
 	if (strcmp(text, "tab") == 0 || strcmp(text, "\\t") == 0)
@@ -222,6 +231,7 @@ static int take_option(struct job *job, int letter, int argc, char **argv)
 				    &job->chunk);
 	case OPT_REPLACE:
 		job->replace = optarg;
+		job->input.must_be_whole = true;
 		return optarg[0] != '\0'
 			       ? 0
 			       : err_set(KV_EUSAGE, "--replace requires a "
@@ -236,11 +246,9 @@ static int take_option(struct job *job, int letter, int argc, char **argv)
 		job->input.prefix = optarg;
 		return 0;
 	case OPT_KEY:
-		job->input.key_column = optarg;
-		return 0;
+		return take_column("--key", &job->input.key_column);
 	case OPT_VALUE:
-		job->input.value_column = optarg;
-		return 0;
+		return take_column("--value", &job->input.value_column);
 	case OPT_DELIMITER:
 		return take_delimiter(job, optarg);
 	case 'x':
@@ -291,11 +299,14 @@ static int check_input(const struct job *job)
 
 	if (job->mode != BULK && o->prefix != NULL)
 		return err_set(KV_EUSAGE, "--prefix requires --bulk");
-	if (o->format != INPUT_CSV &&
-	    (o->key_column != NULL || o->value_column != NULL ||
-	     o->delimiter != '\0'))
-		return err_set(KV_EUSAGE, "--key, --value and --delimiter "
-					  "require --bulk --format csv");
+	if (o->delimiter != '\0' && o->format != INPUT_CSV)
+		return err_set(KV_EUSAGE,
+			       "--delimiter requires --bulk --format csv");
+	if (o->key_column != NULL && o->format != INPUT_CSV &&
+	    o->format != INPUT_JSON)
+		return err_set(
+			KV_EUSAGE,
+			"--key requires --bulk with --format csv or --json");
 	if (o->value_column != NULL && o->key_column == NULL)
 		return err_set(KV_EUSAGE, "--value requires --key");
 	return 0;

@@ -14,7 +14,7 @@
 /* The longest signature below. */
 #define SIGNATURE_MAX 10u
 /* How far to look for an LF before CR is taken for the line end. */
-#define LOOKAHEAD (1u << 16)
+#define LOOKAHEAD (1u << 20)
 
 /* ---- what the first bytes say ---- */
 
@@ -24,6 +24,15 @@ static bool starts(struct slice s, const char *bytes, size_t len)
 }
 
 #define STARTS(s, literal) starts(s, literal, sizeof(literal) - 1)
+
+/* bzip2's signature could be the start of a key. */
+static bool has_binary_byte(struct slice s)
+{
+	for (size_t i = 0; i < s.len && i < 64; i++)
+		if ((unsigned char)s.data[i] < '\t')
+			return true;
+	return false;
+}
 
 static const char *compressor(struct slice s)
 {
@@ -36,7 +45,7 @@ static const char *compressor(struct slice s)
 	if (STARTS(s, "\x04\x22\x4d\x18"))
 		return "lz4";
 	if (STARTS(s, "BZh") && s.len >= 10 &&
-	    memcmp(s.data + 4, "1AY&SY", 6) == 0)
+	    memcmp(s.data + 4, "1AY&SY", 6) == 0 && has_binary_byte(s))
 		return "bzip2";
 	return NULL;
 }
@@ -200,6 +209,12 @@ static int digest(struct text_input *t)
 		return r;
 	if (t->state == TEXT_UNDECIDED)
 		choose_line_end(t);
+	if (t->state == TEXT_CR &&
+	    memchr(t->data.data + t->end, '\n', t->data.len - t->end) != NULL)
+		return err_set(KV_EDATA,
+			       "%s has both CR and LF line ends: use one kind, "
+			       "and escape a CR in a value as \\r",
+			       t->name);
 	if (t->state == TEXT_LF || t->state == TEXT_CR)
 		normalise(t);
 	return 0;

@@ -53,7 +53,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		return 0;
 	options.format = (data[0] & 15u) % INPUT_FORMATS;
 	options.prefix = (data[0] & 16) != 0 ? "p:" : NULL;
-	if ((data[0] & 64) != 0 && options.format == INPUT_CSV)
+	if ((data[0] & 64) != 0 &&
+	    (options.format == INPUT_CSV || options.format == INPUT_JSON))
 		options.key_column = "id";
 	fd = memfd_create("records", 0);
 	demand(pwrite(fd, data + 1, size - 1, 0) == (ssize_t)size - 1);

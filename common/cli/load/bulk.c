@@ -204,8 +204,10 @@ static int explain(int code, const struct load *l)
 		return err_set(
 			code, "%s; the first %" PRIu64 " records were stored%s",
 			text, l->stored,
-			code == KV_EPERM || code == KV_ETOOBIG
-				? ""
+			code == KV_EPERM || code == KV_ETOOBIG ? ""
+			: code == KV_EDATA
+				? ": correct the input and run the command "
+				  "again"
 				: ": run the command again to store the rest");
 	if (code == KV_ETOOBIG && l->db != NULL && l->options->replace == NULL)
 		return err_set(code, "%s (use --chunk)", text);

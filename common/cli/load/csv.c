@@ -5,6 +5,8 @@
 
 #include "proto/json/json.h"
 
+#include <strings.h>
+
 #define WHOLE_ROW SIZE_MAX
 
 struct csv {
@@ -35,6 +37,8 @@ static int next_row(struct source *s, struct csv_rows *rows)
 			    : csv_rows_end(rows);
 		if (r < 0)
 			return source_fail(s, r, "%s", err_text());
+		s->lines += r == 1 && used != 0 &&
+			    text_unread(&s->in).data[used - 1] == '\r';
 		source_skip(s, used);
 		if (used == 0)
 			break;
@@ -62,15 +66,18 @@ static int next_filled_row(struct source *s, struct csv_rows *rows)
 
 /* ---- the header ---- */
 
-static int check_names(struct source *s, const struct csv_row *header)
+static int check_names(struct source *s, const struct csv *c)
 {
+	const struct csv_row *header = &c->header;
 	char shown[EXCERPT_MAX];
 
 	for (size_t i = 0; i < header->n; i++) {
 		struct slice name = csv_cell(header, i);
 
 		for (size_t j = 0; j < i && name.len != 0; j++)
-			if (slice_eq(name, csv_cell(header, j)))
+			if ((c->value == WHOLE_ROW || j == c->key ||
+			     j == c->value) &&
+			    slice_eq(name, csv_cell(header, j)))
 				return source_fail(s, KV_EDATA,
 						   "columns %zu and %zu are "
 						   "both named '%s'",
@@ -78,6 +85,22 @@ static int check_names(struct source *s, const struct csv_row *header)
 						   excerpt(name, shown));
 	}
 	return 0;
+}
+
+static int refuse_column(struct source *s, const struct csv_row *header,
+			 const char *name)
+{
+	char shown[EXCERPT_MAX];
+	struct buf names = {0};
+	int r;
+
+	for (size_t i = 0; i < header->n && names.len < ERR_TEXT_MAX / 2; i++)
+		buf_printf(&names, "%s'%s'", i != 0 ? ", " : "",
+			   excerpt(csv_cell(header, i), shown));
+	r = source_fail(s, KV_EDATA, "the header has no column '%s', only %.*s",
+			name, (int)names.len, names.len != 0 ? names.data : "");
+	buf_release(&names);
+	return r;
 }
 
 static int choose_columns(struct source *s, struct csv *c)
@@ -91,8 +114,8 @@ static int choose_columns(struct source *s, struct csv *c)
 			    o->key_column != NULL ? o->key_column : "key");
 	c->value = value != NULL ? csv_column(&c->header, value) : WHOLE_ROW;
 	if (c->key == c->columns || c->value == c->columns)
-		return source_fail(s, KV_EDATA, "the header has no column '%s'",
-				   c->value == c->columns ? value : "key");
+		return refuse_column(s, &c->header,
+				     c->value == c->columns ? value : "key");
 	for (size_t i = 0; i < c->columns; i++)
 		named += csv_cell(&c->header, i).len != 0;
 	if (o->key_column == NULL && named > 2)
@@ -102,7 +125,7 @@ static int choose_columns(struct source *s, struct csv *c)
 			"each row as JSON, and with --value value only "
 			"that column",
 			named);
-	return check_names(s, &c->header);
+	return check_names(s, c);
 }
 
 static int begin(struct source *s, struct csv *c)
@@ -129,10 +152,14 @@ static int begin(struct source *s, struct csv *c)
 /* Files that were concatenated repeat it. */
 static bool repeats_header(const struct csv *c)
 {
-	for (size_t i = 0; i < c->header.n; i++)
-		if (!slice_eq(slice_trim(csv_cell(&c->rows.row, i)),
-			      csv_cell(&c->header, i)))
+	for (size_t i = 0; i < c->header.n; i++) {
+		struct slice cell = slice_trim(csv_cell(&c->rows.row, i));
+		struct slice name = csv_cell(&c->header, i);
+
+		if (cell.len != name.len ||
+		    strncasecmp(cell.data, name.data, name.len) != 0)
 			return false;
+	}
 	return c->header.n != 0;
 }
 
@@ -194,8 +221,7 @@ static void write_object(struct csv *c)
 
 static void inspect_first(struct source *s, const struct change *c)
 {
-	if (slice_is_word(c->value, "value") || slice_is_word(c->key, "key") ||
-	    slice_is_word(c->key, "id"))
+	if (looks_like_header(c) || slice_is_word(c->key, "id"))
 		source_warn(s, WARN_HEADER,
 			    "this looks like a header, but is stored as a "
 			    "record; name its columns with --key and --value");

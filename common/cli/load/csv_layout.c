@@ -9,6 +9,7 @@
 #define SAMPLE_LINES 32u
 #define SAMPLE_BYTES (1u << 20)
 
+#define DELIMITERS ",;\t"
 #define NOWHERE SIZE_MAX
 
 struct sample {
@@ -21,6 +22,8 @@ struct trial {
 	char delimiter;
 	size_t header; /* its offset; or NOWHERE */
 	size_t record; /* the first row with several filled cells; or NOWHERE */
+	size_t widest, columns; /* filled cells of a row; of the header */
+	bool has_stray_quotes;
 	unsigned rows, pairs, split; /* all; with two columns; with several */
 };
 
@@ -96,6 +99,8 @@ static void count_row(struct trial *t, const struct csv_row *row, size_t at)
 	t->pairs += row->n >= 2 && csv_width(row) <= 2;
 	if (filled >= 2 && t->record == NOWHERE)
 		t->record = at;
+	if (filled > t->widest)
+		t->widest = filled;
 }
 
 static size_t next_line(struct slice text, size_t at)
@@ -119,12 +124,16 @@ static int try_delimiter(struct trial *t, const struct sample *sample,
 
 		if (found == 1 && is_header(&rows.row, key_column)) {
 			t->header = start;
+			t->columns = count_filled(&rows.row);
 			break;
 		}
 		if (found == 1) {
 			count_row(t, &rows.row, start);
+			t->has_stray_quotes |= rows.stray_quotes != 0;
 		} else if (found < 0) { /* a title need not be valid CSV */
 			t->rows++;
+			if (rows.row.n != 0 && t->record == NOWHERE)
+				t->record = start;
 			at = next_line(sample->text, start);
 			csv_rows_close(&rows);
 			r = csv_rows_open(&rows, dialect);
@@ -149,7 +158,17 @@ static bool is_better(const struct trial *a, const struct trial *b)
 		return a->header < b->header;
 	if (has_only_pairs(a) != has_only_pairs(b))
 		return has_only_pairs(a);
+	if (has_only_pairs(a) && a->has_stray_quotes != b->has_stray_quotes)
+		return b->has_stray_quotes;
 	return a->split > b->split;
+}
+
+/* Whether it would fit as well, perhaps but for a few bad rows. */
+static bool rivals(const struct trial *t, const struct trial *best)
+{
+	return t != best && best->header == NOWHERE && has_only_pairs(best) &&
+	       t->split == t->rows && 2 * t->pairs > t->rows &&
+	       (!t->has_stray_quotes || best->has_stray_quotes);
 }
 
 static const char *delimiter_name(char c)
@@ -158,28 +177,31 @@ static const char *delimiter_name(char c)
 }
 
 static int choose(struct source *s, const struct sample *sample,
-		  const char *delimiters, struct trial *best)
+		  const char *delimiters, struct trial *out)
 {
-	char rival = '\0';
+	struct trial trials[sizeof(DELIMITERS)] = {0};
+	const struct trial *best = trials;
+	size_t n = strlen(delimiters);
 
-	for (const char *d = delimiters; *d != '\0'; d++) {
-		struct trial t = {.delimiter = *d};
-		int r = try_delimiter(&t, sample, s->options->key_column);
+	for (size_t i = 0; i < n; i++) {
+		int r;
 
+		trials[i].delimiter = delimiters[i];
+		r = try_delimiter(&trials[i], sample, s->options->key_column);
 		if (r != 0)
 			return r;
-		if (d == delimiters || is_better(&t, best))
-			*best = t;
-		else if (has_only_pairs(&t))
-			rival = *d;
+		if (is_better(&trials[i], best))
+			best = &trials[i];
 	}
-	if (rival == '\0' || best->header != NOWHERE)
-		return 0;
-	return source_fail(s, KV_EDATA,
-			   "the delimiter may be %s or %s: choose one with "
-			   "--delimiter",
-			   delimiter_name(best->delimiter),
-			   delimiter_name(rival));
+	*out = *best;
+	for (size_t i = 0; i < n; i++)
+		if (rivals(&trials[i], best))
+			return source_fail(s, KV_EDATA,
+					   "the delimiter may be %s or %s: "
+					   "choose one with --delimiter",
+					   delimiter_name(best->delimiter),
+					   delimiter_name(trials[i].delimiter));
+	return 0;
 }
 
 /* A header with a space after each delimiter shows that spaces are padding. */
@@ -225,6 +247,23 @@ static int refuse_record(struct source *s, const struct trial *t)
 		s->lines + 1);
 }
 
+static int refuse_key(struct source *s, const struct sample *sample,
+		      const struct trial *t)
+{
+	size_t at = t->record != NOWHERE ? t->record : 0;
+	struct slice line = slice_of(sample->text.data + at,
+				     next_line(sample->text, at) - at);
+	char shown[EXCERPT_MAX];
+
+	line.len -= line.len != 0 && line.data[line.len - 1] == '\n';
+	return source_fail(
+		s, KV_EDATA,
+		"no header with a column '%s' and at least one other in the "
+		"first %u lines; check the name against '%s', or set "
+		"--delimiter",
+		s->options->key_column, SAMPLE_LINES, excerpt(line, shown));
+}
+
 int csv_layout_find(struct source *s, struct csv_layout *out)
 {
 	const char *key_column = s->options->key_column;
@@ -239,22 +278,23 @@ int csv_layout_find(struct source *s, struct csv_layout *out)
 	given[0] = take_declaration(s, &sample);
 	if (s->options->delimiter != '\0')
 		given[0] = s->options->delimiter;
-	r = choose(s, &sample, given[0] != '\0' ? given : ",;\t", &best);
+	r = choose(s, &sample, given[0] != '\0' ? given : DELIMITERS, &best);
 	if (r != 0)
 		return r;
 	*out = (struct csv_layout){.dialect.delimiter = best.delimiter,
 				   .has_header = best.header != NOWHERE};
 	if (!out->has_header && key_column != NULL && best.rows != 0)
-		return source_fail(
-			s, KV_EDATA,
-			"no header with a column '%s' and at least one "
-			"other in the first %u lines",
-			key_column, SAMPLE_LINES);
+		return refuse_key(s, &sample, &best);
 	if (!out->has_header)
 		return 0;
 	if (key_column == NULL && best.record != NOWHERE)
 		return refuse_record(s, &best);
 	out->dialect.padded = is_padded(&sample, &best);
 	source_skip(s, best.header);
+	s->line = s->lines + 1;
+	if (best.widest >= best.columns)
+		source_warn(s, WARN_DROPPED,
+			    "taking this row as the header, and skipping rows "
+			    "above it that may be records");
 	return 0;
 }

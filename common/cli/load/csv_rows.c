@@ -144,7 +144,7 @@ static void begin_row(struct csv_rows *r)
 		return;
 	buf_clear(&r->row.bytes);
 	buf_clear(&r->row.ends);
-	r->row.n = r->fed = 0;
+	r->row.n = r->fed = r->stray_quotes = 0;
 	r->last = r->delimiter;
 	r->complete = false;
 }
@@ -198,6 +198,7 @@ static int pass_quote(struct csv_rows *r, const char *p)
 			       "remove it");
 	lib.csv_set_opts(&r->parser, CSV_REPALL_NL);
 	done = parse(r, p, 1);
+	r->stray_quotes++;
 	lib.csv_set_opts(&r->parser, STRICT);
 	return done == 1 ? 0 : no_memory();
 }

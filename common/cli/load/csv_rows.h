@@ -30,7 +30,8 @@ struct csv_rows {
 	bool is_open;
 	struct csv_row row;
 	bool complete;
-	size_t fed; /* bytes of the row */
+	size_t stray_quotes; /* in unquoted cells of the row */
+	size_t fed;	     /* bytes of the row */
 	/* The last byte of it that is no space; at first the delimiter. */
 	char last;
 	char delimiter;

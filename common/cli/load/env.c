@@ -84,7 +84,8 @@ static char escaped(char c)
 
 /* Appends up to the closing quote, which it consumes; false: not on this line.
  */
-static bool take_quoted(struct buf *value, struct slice *rest, char quote)
+static bool take_quoted(struct buf *value, struct slice *rest, char quote,
+			bool escapes)
 {
 	for (size_t i = 0; i < rest->len; i++) {
 		char c = rest->data[i];
@@ -93,10 +94,9 @@ static bool take_quoted(struct buf *value, struct slice *rest, char quote)
 			*rest = slice_from(*rest, i + 1);
 			return true;
 		}
-		if (c == '\\' && quote == '"' && i + 1 == rest->len)
+		if (c == '\\' && escapes && i + 1 == rest->len)
 			return false; /* the line continues */
-		if (c == '\\' && quote == '"' &&
-		    escaped(rest->data[i + 1]) != '\0')
+		if (c == '\\' && escapes && escaped(rest->data[i + 1]) != '\0')
 			c = escaped(rest->data[++i]);
 		buf_append_char(value, c);
 	}
@@ -104,13 +104,21 @@ static bool take_quoted(struct buf *value, struct slice *rest, char quote)
 	return false;
 }
 
+/* As in "C:\temp", where nobody means a tab. */
+static bool is_windows_path(struct slice s)
+{
+	return s.len >= 4 && isalpha((unsigned char)s.data[0]) &&
+	       s.data[1] == ':' && s.data[2] == '\\' && s.data[3] != '\\';
+}
+
 static int read_quoted(struct source *s, struct buf *value, struct slice *rest)
 {
 	uint64_t first = s->line;
 	char quote = rest->data[0];
+	bool escapes = quote == '"' && !is_windows_path(slice_from(*rest, 1));
 
 	*rest = slice_from(*rest, 1);
-	while (!take_quoted(value, rest, quote)) {
+	while (!take_quoted(value, rest, quote, escapes)) {
 		int r = value->len <= KV_VALUE_MAX ? source_line(s, rest) : 0;
 
 		if (r == 0)
@@ -132,9 +140,16 @@ static bool is_quote(struct slice s, size_t at)
 /* Quoted pieces may follow each other, as in the shell's 'it'\''s'. */
 static int read_value(struct source *s, struct buf *value, struct slice rest)
 {
+	uint64_t first = s->line;
+
 	if (!is_quote(rest, count_spaces(rest))) {
 		buf_append_slice(value, slice_trim(before_comment(rest)));
-		return 0;
+		return memchr(rest.data, '\r', rest.len) == NULL
+			       ? 0
+			       : source_fail(
+					 s, KV_EDATA,
+					 "a carriage return inside the line: "
+					 "the file has mixed line ends");
 	}
 	rest = slice_from(rest, count_spaces(rest));
 	for (;;) {
@@ -152,9 +167,24 @@ static int read_value(struct source *s, struct buf *value, struct slice rest)
 	}
 	if (slice_trim(before_comment(rest)).len == 0)
 		return 0;
+	if (s->line != first)
+		return source_fail_at(s, first, KV_EDATA,
+				      "missing closing quote, or text after it "
+				      "on a later line");
 	return source_fail(s, KV_EDATA,
 			   "unexpected text after the closing quote: quote the "
 			   "whole value");
+}
+
+/* As in "export A=1 B=2". */
+static bool has_second_assignment(struct slice rest)
+{
+	struct slice value = slice_trim(before_comment(rest)), name;
+	const char *space = memchr(value.data, ' ', value.len);
+
+	return !is_quote(value, 0) && space != NULL &&
+	       env_split(slice_from(value, (size_t)(space - value.data)), &name,
+			 &rest);
 }
 
 static int next_env(struct source *s, void *state, struct change *out)
@@ -175,6 +205,10 @@ static int next_env(struct source *s, void *state, struct change *out)
 		return r;
 	if (!env_split(line, &name, &rest))
 		return source_fail(s, KV_EDATA, "expected NAME=VALUE");
+	if (name.data != slice_trim(line).data && has_second_assignment(rest))
+		return source_fail(s, KV_EDATA,
+				   "export with several assignments: put each "
+				   "on its own line, or quote the value");
 	first = s->line;
 	buf_clear(&e->name);
 	buf_clear(&e->value);

@@ -67,19 +67,33 @@ static enum input_format guess_lines(struct slice s)
 		if (contains(line, "\t"))
 			return slice_is_word(line, "key\tvalue") ? INPUT_CSV
 								 : INPUT_TSV;
-		if (contains(line, ",") || contains(line, ";"))
+		if (contains(line, ",") || contains(line, ";") ||
+		    contains(line, "|"))
 			return INPUT_CSV;
 		n++;
 	}
 	return INPUT_FORMATS;
 }
 
+static bool is_binary(struct slice s)
+{
+	for (size_t i = 0; i < s.len; i++)
+		if ((unsigned char)s.data[i] < ' ' && s.data[i] != '\0' &&
+		    s.data[i] != '\t' && s.data[i] != '\n' && s.data[i] != '\r')
+			return true;
+	return false;
+}
+
 enum input_format guess_format(struct slice start)
 {
+	const char *nul;
+
 	if (start.len > SAMPLE_MAX)
 		start.len = SAMPLE_MAX;
 	start = skip_space(start);
-	if (memchr(start.data, '\0', start.len) != NULL)
-		return INPUT_NUL;
+	nul = memchr(start.data, '\0', start.len);
+	if (nul != NULL &&
+	    memchr(start.data, '\t', (size_t)(nul - start.data)) == NULL)
+		return is_binary(start) ? INPUT_FORMATS : INPUT_NUL;
 	return is_json(start) ? guess_json(start) : guess_lines(start);
 }

@@ -20,10 +20,10 @@ struct container {
 
 struct document {
 	struct container outer;
-	struct container kvs; /* etcd's */
-	bool seen;	      /* an outer container */
-	bool has_header;      /* etcd's */
-	struct buf name;      /* of the current member */
+	struct container kvs;	    /* etcd's */
+	bool seen;		    /* an outer container */
+	bool has_header, has_value; /* etcd's */
+	struct buf name;	    /* of the current member */
 };
 
 /* ---- the stream ---- */
@@ -121,9 +121,27 @@ static int next_element(struct source *s, struct container *x)
 	return r != 0 ? r : 1;
 }
 
-static int blame(const struct source *s, int code)
+/* Passes on the result of parsing `text`. A document may be one long line. */
+static int blame(const struct source *s, struct slice text, int code)
 {
-	return code != 0 ? source_fail(s, code, "%s", err_text()) : 0;
+	if (code == 0)
+		return 0;
+	if (code == KV_EDATA && source_require_text(s, text) != 0)
+		return KV_EDATA;
+	if (s->lines >= s->line)
+		return source_fail(s, code,
+				   "in the value from here to line %" PRIu64
+				   ": %s",
+				   s->lines + 1, err_text());
+	if (s->line > s->records)
+		return source_fail(s, code, "%s", err_text());
+	return source_fail(s, code, "record %" PRIu64 ": %s", s->records + 1,
+			   err_text());
+}
+
+static int parse_value(struct source *s, struct slice text, struct slice *out)
+{
+	return blame(s, text, json_import_value(&s->arena, text, out));
 }
 
 /* Consumes a member's name and its colon. */
@@ -139,7 +157,7 @@ static int take_name(struct source *s, struct buf *name)
 	if (r == 0)
 		r = take_value(s, &text);
 	if (r == 0)
-		r = blame(s, json_import_value(&s->arena, text, &text));
+		r = parse_value(s, text, &text);
 	if (r != 0)
 		return r;
 	buf_clear(name);
@@ -211,6 +229,7 @@ static int find_record(struct source *s, struct document *d)
 
 static int next_json(struct source *s, void *state, struct change *out)
 {
+	const struct reader_options *o = s->options;
 	struct slice text = {0};
 	uint64_t now_ms;
 	int r = find_record(s, state);
@@ -225,7 +244,11 @@ static int next_json(struct source *s, void *state, struct change *out)
 				   "a record must be an object with \"key\" "
 				   "and \"value\"");
 	now_ms = clock_wall_ms();
-	r = blame(s, json_import_record(&s->arena, text, now_ms, out));
+	r = o->key_column != NULL
+		    ? json_import_row(&s->arena, text, o->key_column,
+				      o->value_column, out)
+		    : json_import_record(&s->arena, text, now_ms, out);
+	r = blame(s, text, r);
 	if (r != 0)
 		return r;
 	check_expiry(s, out->expires_ms, now_ms);
@@ -262,7 +285,7 @@ static int next_object(struct source *s, void *state, struct change *out)
 		r = take_value(s, &text);
 	*out = (struct change){.kind = CHANGE_SET, .key = buf_slice(&d->name)};
 	if (r == 0)
-		r = blame(s, json_import_value(&s->arena, text, &out->value));
+		r = parse_value(s, text, &out->value);
 	return r != 0 ? r : 1;
 }
 
@@ -275,10 +298,12 @@ static int take_entry(struct source *s, bool is_etcd, struct change *out)
 	int r = take_value(s, &text);
 
 	if (r == 0)
-		r = blame(s,
+		r = blame(s, text,
 			  json_import_entry(&s->arena, text, is_etcd, &entry));
 	if (r != 0)
 		return r;
+	if (!is_etcd && !entry.has_value)
+		return source_fail(s, KV_EDATA, "'value' is missing");
 	if (entry.has_flags)
 		source_warn(s, WARN_DROPPED, "Consul's flags are not stored");
 	if (entry.has_lease)
@@ -299,6 +324,8 @@ static int next_consul(struct source *s, void *state, struct change *out)
 }
 
 #define ETCD_OUTPUT "the object that 'etcdctl get -w json' writes"
+#define ETCD_HAS_MORE \
+	"etcd has more keys than this export: run etcdctl without --limit"
 
 static bool is_member(const struct document *d, const char *name)
 {
@@ -325,12 +352,25 @@ static int take_etcd_member(struct source *s, struct document *d)
 		return source_fail(s, KV_EDATA, "'kvs' must be an array");
 	r = take_value(s, &text);
 	if (r == 0 && !slice_eq(text, slice_str("null")))
-		r = blame(s, json_import_value(&s->arena, text, &text));
-	if (r == 0 && is_member(d, "more") && c == 't')
-		source_warn(s, WARN_PARTIAL,
-			    "etcd has more keys than this export: run etcdctl "
-			    "without --limit");
-	return r;
+		r = parse_value(s, text, &text);
+	if (r != 0 || !is_member(d, "more") || c != 't')
+		return r;
+	if (s->options->must_be_whole)
+		return source_fail(s, KV_EDATA, ETCD_HAS_MORE);
+	source_warn(s, WARN_PARTIAL, ETCD_HAS_MORE);
+	return 0;
+}
+
+static int end_etcd(struct source *s, const struct document *d)
+{
+	if (!d->has_header)
+		return source_fail_at(s, 1, KV_EDATA, "expected " ETCD_OUTPUT);
+	s->line = 1;
+	if (s->records != 0 && !d->has_value)
+		source_warn(
+			s, WARN_EMPTY,
+			"all values are empty, as with etcdctl --keys-only");
+	return 0;
 }
 
 static int next_etcd(struct source *s, void *state, struct change *out)
@@ -340,14 +380,15 @@ static int next_etcd(struct source *s, void *state, struct change *out)
 	for (;;) {
 		int r = d->kvs.closer != '\0' ? next_element(s, &d->kvs) : 0;
 
-		if (r != 0)
-			return r != 1 ? r : take_entry(s, true, out);
-		r = next_in_documents(s, d, '{', ETCD_OUTPUT);
-		if (r == 0 && !d->has_header)
-			return source_fail_at(s, 1, KV_EDATA,
-					      "expected " ETCD_OUTPUT);
-		if (r != 1)
+		if (r == 1)
+			r = take_entry(s, true, out);
+		if (r != 0) {
+			d->has_value |= r == 1 && out->value.len != 0;
 			return r;
+		}
+		r = next_in_documents(s, d, '{', ETCD_OUTPUT);
+		if (r != 1)
+			return r != 0 ? r : end_etcd(s, d);
 		r = take_etcd_member(s, d);
 		if (r != 0)
 			return r;

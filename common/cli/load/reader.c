@@ -138,11 +138,18 @@ static int add_hint(const struct reader *r, int code)
 	if (code != KV_EDATA || r->source.records != 0 || reader_is_dump(r))
 		return code;
 	guess = guess_format(text_start(&r->source.in));
+	snprintf(text, sizeof(text), "%s", err_text());
+	if (guess == INPUT_JSON && r->format == INPUT_JSON &&
+	    r->source.options->key_column == NULL &&
+	    strstr(text, "not valid JSON") == NULL)
+		return err_set(code,
+			       "%s; for other objects, name the key's member "
+			       "with --key",
+			       text);
 	if (guess == INPUT_FORMATS || guess == r->format ||
 	    (guess == INPUT_TSV &&
 	     (r->format == INPUT_RAW || r->format == INPUT_CSV)))
 		return code;
-	snprintf(text, sizeof(text), "%s", err_text());
 	return err_set(code, "%s; the input looks like %s", text,
 		       formats[guess].hint);
 }

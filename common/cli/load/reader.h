@@ -28,10 +28,10 @@ int input_format_parse(const char *name, enum input_format *out);
 
 struct reader_options {
 	enum input_format format;
-	const char *prefix; /* for each key; or NULL */
-	/* Of CSV; NULL or 0 if not given. */
-	const char *key_column, *value_column;
-	char delimiter;
+	const char *prefix;		       /* for each key; or NULL */
+	const char *key_column, *value_column; /* of CSV and JSON; or NULL */
+	char delimiter;			       /* of CSV; or 0 */
+	bool must_be_whole; /* refuse an export that says it is partial */
 	void (*warn)(void); /* reports err_text(); or NULL */
 };
 

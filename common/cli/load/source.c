@@ -163,3 +163,21 @@ bool slice_is_word(struct slice s, const char *word)
 	return s.len == strlen(word) &&
 	       (s.len == 0 || strncasecmp(s.data, word, s.len) == 0);
 }
+
+static bool is_column_name(struct slice s)
+{
+	static const char *const names[] = {
+		"key",	   "value",	  "id",	     "uuid", "name",
+		"code",	   "sku",	  "email",   "data", "price",
+		"country", "description", "setting", "text", "title"};
+
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+		if (slice_is_word(s, names[i]))
+			return true;
+	return false;
+}
+
+bool looks_like_header(const struct change *c)
+{
+	return is_column_name(c->key) && is_column_name(c->value);
+}

@@ -23,6 +23,7 @@ enum warning {
 	WARN_EXPIRED,
 	WARN_DROPPED,
 	WARN_PARTIAL,
+	WARN_EMPTY,
 };
 
 struct source {
@@ -82,6 +83,9 @@ static inline struct slice slice_from(struct slice s, size_t at)
 {
 	return slice_of(s.data + at, s.len - at);
 }
+
+/* Whether a first record consists of words that usually name columns. */
+bool looks_like_header(const struct change *c);
 
 /* Without spaces and tabs at both ends. */
 struct slice slice_trim(struct slice s);

@@ -15,6 +15,13 @@
 
 #define USE_RAW "use --format raw to take backslashes literally"
 
+struct tsv {
+	/* The offset of the next backslash, as far as it is known: one search
+	 * serves all the lines that have none. */
+	uint64_t plain_until;
+	bool may_have_header;
+};
+
 /* ---- escapes ---- */
 
 static bool is_octal(char c)
@@ -39,7 +46,9 @@ static bool follows_drive(struct slice text, const char *p)
 {
 	size_t at = (size_t)(p - text.data);
 
-	return at >= 2 && p[-1] == ':' && isalpha((unsigned char)p[-2]) &&
+	return at >= 2 && p[-1] == ':' &&
+	       (isupper((unsigned char)p[-2]) ||
+		(p[-2] >= 'c' && p[-2] <= 'e')) &&
 	       (at == 2 || (p[-3] > 0 && !isalnum((unsigned char)p[-3]) &&
 			    p[-3] != '\\' && p[-3] != '_')) &&
 	       (at < 4 || p[-4] != '\\') && at + 2 < text.len && p[1] != '\\' &&
@@ -135,13 +144,17 @@ static int decode(struct source *s, struct slice *text)
 		return 0;
 	if (watches && (odd = find_unescaped(*text)) != NULL)
 		show_escape(odd, text->data + text->len, suspect);
+	if (slice_eq(*text, slice_str("\\N")))
+		return source_fail(s, KV_EDATA,
+				   "invalid vis(3) escape '\\N', which is NULL "
+				   "in SQL exports: "
+				   "export NULL as an empty string, or leave "
+				   "such rows out");
 	if (!unescape(text, first, invalid))
 		return source_fail(s, KV_EDATA,
-				   "invalid vis(3) escape '%s'%s: write a "
+				   "invalid vis(3) escape '%s': write a "
 				   "literal backslash as \\\\, or " USE_RAW,
-				   invalid,
-				   invalid[1] == 'N' ? " (NULL in SQL exports)"
-						     : "");
+				   invalid);
 	if (odd != NULL)
 		source_warn(s, WARN_UNESCAPED,
 			    "'%s' is decoded as an escape, but the input looks "
@@ -180,13 +193,16 @@ static bool is_quoted(struct slice s)
 }
 
 /* Warns about input that is valid, but probably not what was meant. */
-static void inspect(struct source *s, struct slice line, const struct change *c)
+static void inspect(struct source *s, struct tsv *t, struct slice line,
+		    const struct change *c)
 {
-	if (s->records == 0 && slice_is_word(c->key, "key") &&
-	    slice_is_word(c->value, "value") && text_unread(&s->in).len != 0)
+	if (s->records == 0)
+		t->may_have_header = looks_like_header(c);
+	else if (t->may_have_header)
 		source_warn(s, WARN_HEADER,
-			    "this looks like a header, but is stored as a "
-			    "record; --format csv skips it");
+			    "the first line looks like a header, but is stored "
+			    "as a "
+			    "record; --format csv reads headers");
 	if (s->records < 4 && is_change(c))
 		source_warn(s, WARN_COLUMNS,
 			    "this looks like output of kv-get --follow; its "
@@ -218,7 +234,6 @@ static int next_raw(struct source *s, void *state, struct change *out)
 	const char *tab;
 	int r = source_filled_line(s, &line);
 
-	(void)state;
 	if (r != 1)
 		return r;
 	tab = memchr(line.data, '\t', line.len);
@@ -229,25 +244,23 @@ static int next_raw(struct source *s, void *state, struct change *out)
 	out->key = slice_of(line.data, (size_t)(tab - line.data));
 	out->value = slice_from(line, out->key.len + 1);
 	if (is_early)
-		inspect(s, line, out);
+		inspect(s, state, line, out);
 	return 1;
 }
 
-/* `state` is the offset of the next backslash, as far as it is known: one
- * search serves all the lines that have none. */
 static int next_tsv(struct source *s, void *state, struct change *out)
 {
-	uint64_t *plain_until = state;
-	int r = next_raw(s, NULL, out);
+	struct tsv *t = state;
+	int r = next_raw(s, state, out);
 	struct slice rest;
 	const char *next;
 
-	if (r != 1 || text_offset(&s->in) <= *plain_until)
+	if (r != 1 || text_offset(&s->in) <= t->plain_until)
 		return r;
 	rest = text_unread(&s->in);
 	next = memchr(rest.data, '\\', rest.len);
-	*plain_until = text_offset(&s->in) +
-		       (next != NULL ? (size_t)(next - rest.data) : rest.len);
+	t->plain_until = text_offset(&s->in) +
+			 (next != NULL ? (size_t)(next - rest.data) : rest.len);
 	r = decode(s, &out->key);
 	if (r == 0)
 		r = decode(s, &out->value);
@@ -286,6 +299,6 @@ static int next_nul(struct source *s, void *state, struct change *out)
 	return 1;
 }
 
-const struct format format_tsv = {sizeof(uint64_t), .next = next_tsv};
-const struct format format_raw = {.next = next_raw};
+const struct format format_tsv = {sizeof(struct tsv), .next = next_tsv};
+const struct format format_raw = {sizeof(struct tsv), .next = next_raw};
 const struct format format_nul = {.next = next_nul};

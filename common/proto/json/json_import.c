@@ -131,6 +131,50 @@ int json_import_record(struct arena *a, struct slice text, uint64_t now_ms,
 	return code != 0 ? code : json_record_read(&f, now_ms, out);
 }
 
+static int find_member(struct arena *a, struct slice text, const char *name,
+		       struct json_value *out)
+{
+	struct json_reader r;
+	struct json_member m;
+	unsigned found = 0;
+
+	json_read_line(&r, text);
+	while (json_next(&r, &m)) {
+		struct slice plain;
+		int code = json_text(a, &m.name, &plain);
+
+		if (code != 0)
+			return code;
+		if (slice_eq(plain, slice_str(name))) {
+			*out = m.value;
+			found++;
+		}
+	}
+	if (r.code != 0 || found == 1)
+		return r.code;
+	return err_set(KV_EDATA, "the object has %s member '%s'",
+		       found == 0 ? "no" : "more than one", name);
+}
+
+int json_import_row(struct arena *a, struct slice text, const char *key,
+		    const char *value, struct change *out)
+{
+	struct json_value k = {0}, v = {.text = text, .type = '{'};
+	int code;
+
+	*out = (struct change){.kind = CHANGE_SET};
+	arena_empty(a);
+	code = find_member(a, text, key, &k);
+	if (code == 0 && k.type != '"' && k.type != '0')
+		return err_set(KV_EDATA, "'%s' must be a string or a number",
+			       key);
+	if (code == 0 && value != NULL)
+		code = find_member(a, text, value, &v);
+	if (code == 0)
+		code = value_text(a, &k, &out->key);
+	return code != 0 ? code : value_text(a, &v, &out->value);
+}
+
 /* ---- exports ---- */
 
 /* Consul's HTTP API capitalises the names that its export does not. */
@@ -179,6 +223,7 @@ int json_import_entry(struct arena *a, struct slice text, bool key_is_base64,
 			code = member_bytes(a, &m, key_is_base64, &out->key);
 		else if (is_named(&m, "value") && m.value.type != 'n')
 			code = member_bytes(a, &m, true, &out->value);
+		out->has_value |= is_named(&m, "value");
 		out->has_flags |= is_set && is_named(&m, "flags");
 		out->has_lease |= is_set && is_named(&m, "lease");
 	}

@@ -32,9 +32,15 @@ int json_import_value(struct arena *a, struct slice text, struct slice *out);
 int json_import_record(struct arena *a, struct slice text, uint64_t now_ms,
 		       struct change *out);
 
+/* Any object. The member named `key`, a string or a number, is the key. The
+ * value is the member named `value`, or with NULL the whole object. */
+int json_import_row(struct arena *a, struct slice text, const char *key,
+		    const char *value, struct change *out);
+
 /* An object with "key" and a base64 "value", which may be null or missing. */
 struct json_entry {
 	struct slice key, value;
+	bool has_value;
 	bool has_flags, has_lease; /* other than 0 */
 };
 

@@ -17,7 +17,7 @@
 
 static uint64_t seed = 1;
 static struct buf warnings, result;
-static bool whole; /* hints and some warnings depend on what has arrived */
+static bool whole; /* hints depend on what has arrived */
 
 struct feed {
 	int fd;
@@ -279,6 +279,7 @@ static void line_ends_and_marks(void)
 	READS(AS(TSV), TEXT_BOM "a\t1\n" TEXT_BOM "b\t2\n", "a=1|b=2|");
 	READS(AS(TSV), " \t \n", " = |");
 	READS(AS(TSV), "", "");
+	READS(AS(TSV), "BZh91AY&SY\t1\n", "BZh91AY&SY=1|");
 	WARNS(AS(TSV), "a\t1\r2\n", "a=1\\r2|", "carriage return");
 	WARNS(AS(TSV), "a\tcaf\xe9\nb\t\xe9\n", "a=caf\\351|b=\\351|",
 	      "line 1 of f: not UTF-8");
@@ -295,6 +296,18 @@ static void a_key_that_begins_with_a_byte_order_mark_reads_back(void)
 	record_write(&line, RECORD_LINES, &item, false);
 	CHECK_STR(load(AS(TSV), buf_slice(&line)), TEXT_BOM "k=v|");
 	buf_release(&line);
+}
+
+static void a_late_line_feed_is_not_misread(void)
+{
+	struct buf text = {0};
+
+	buf_printf(&text, "a\t1\rb\t%*s\n", 100000, "");
+	HAS(load(AS(TSV), buf_slice(&text)), "a=1\\rb\\t ");
+	buf_clear(&text);
+	buf_printf(&text, "a\t1\rb\t%*s\n", 2 << 20, "");
+	HAS(load(AS(TSV), buf_slice(&text)), "both CR and LF");
+	buf_release(&text);
 }
 
 static void what_is_not_text_is_named(void)
@@ -325,6 +338,7 @@ static void unescaped_input_is_noticed_once(void)
 	      "a={\\n\"t\": \"\\\\\"\"\\n}|");
 	WARNS(AS(TSV), "a\t1\t2\n", "a=1\\t2|", "more columns");
 	WARNS(AS(TSV), "\"a\"\t\"1\"\n", "\"a\"=\"1\"|", "quotes are stored");
+	WARNS(AS(TSV), "Key\tValue\na\t1\n", "Key=Value|a=1|", "header");
 	READS(AS(RAW), "a\tC:\\temp\\\n", "a=C:\\\\temp\\\\|");
 	FAILS(AS(TSV), "a\t1\nb\t\\N\n",
 	      "line 2 of f: invalid vis(3) escape '\\N'");
@@ -345,7 +359,7 @@ static void another_format_is_named(void)
 	FAILS(AS(JSON), "a\t1\n", "--format tsv");
 	FAILS(AS(DUMP), "", "f is not a dump: it is empty");
 	FAILS(AS(DUMP), "a\t1\n", "f is not a dump");
-	WARNS(AS(TSV), "Key\tValue\na\t1\n", "Key=Value|a=1|", "header");
+	CHECK(strstr(load(AS(TSV), slice_str("a\tC:\\\n")), "--null") == NULL);
 	whole = false;
 }
 
@@ -364,6 +378,7 @@ static void csv_layouts(void)
 	READS(AS(CSV), "key,value\n", "");
 	WARNS(AS(CSV), "a, 1\n b,2\n", "a= 1| b=2|",
 	      "spaces after the delimiter");
+	READS(AS(CSV), "a,\"x;y\"\n", "a=x;y|");
 	READS(bar, "a|1,5\n", "a=1,5|");
 	WARNS(AS(CSV), "key,value\na,1\n" TEXT_BOM "key,value\nb,2\n",
 	      "a=1|b=2|", "line 3 of f: skipping");
@@ -377,6 +392,8 @@ static void csv_rows_become_objects(void)
 	      "007={\"name\":\"A\\\\\"da\",\"ID\":\"007\",\"city\":\"\"}|");
 	READS(BY("id", NULL), ",id,x\n0,a,1\n",
 	      "a={\"\":\"0\",\"id\":\"a\",\"x\":\"1\"}|");
+	WARNS(BY("id", "1"), "0,WA\n1,ID\n2,OR\n", "OR=2|",
+	      "line 2 of f: taking this row as the header");
 	READS(BY("id", "x"), ",id,x,y\n0,a,1,2\n", "a=1|");
 	FAILS(BY("id", "z"), "id,x\na,1\n",
 	      "line 1 of f: the header has no column 'z'");
@@ -392,6 +409,10 @@ static void ambiguous_csv_is_refused(void)
 	FAILS(AS(CSV), "a;1,5\nb;2,5\n",
 	      "may be ',' or ';': choose one with --delimiter");
 	FAILS(AS(CSV), "id,name,city\n1,a,b\n", "line 1 of f: 3 columns");
+	FAILS(AS(CSV), "a,x;y\nb,z;w\nc,1,2;3\n", "--delimiter");
+	FAILS(AS(CSV), "a,\"1\"x\nkey,value\n", "line 1 of f: this row may be");
+	FAILS(AS(CSV), "key,value\ra,\"x\ny\"\rb,1,5\r",
+	      "line 4 of f: 3 columns");
 	FAILS(AS(CSV), "key,value,note\n", "--key key");
 	FAILS(AS(CSV), "\na,1\nkey,value\n",
 	      "line 2 of f: this row may be a record, but line 3");
@@ -414,6 +435,11 @@ static void env_files(void)
 	      "A=1\\n\"$X\\\\q|B=\\\\n\\n# \"|C=12|");
 	FAILS(AS(ENV), "A=1\nB=\"2\nC=3\n",
 	      "line 2 of f: missing closing quote");
+	READS(AS(ENV), "A=\"C:\\temp\\\"\nB=\"C:\\\\t\"",
+	      "A=C:\\\\temp\\\\|B=C:\\\\t|");
+	FAILS(AS(ENV), "A=1\rB=2\n", "mixed line ends");
+	FAILS(AS(ENV), "export A=1 B=2\n", "several assignments");
+	FAILS(AS(ENV), "A='1\nB='2'\n", "line 1 of f: missing closing quote");
 	FAILS(AS(ENV), "A='1' 2\n", "line 1 of f: unexpected text");
 	FAILS(AS(ENV), "A=1\nrm -rf x\n", "line 2 of f: expected NAME=VALUE");
 }
@@ -459,6 +485,21 @@ static void broken_json_is_refused_at_its_line(void)
 	FAILS(AS(JSON), "[" GOOD ",[" GOOD "]", "a record must be an object");
 }
 
+static void json_rows_have_any_members(void)
+{
+	struct reader_options rows = {.format = INPUT_JSON, .key_column = "é"};
+
+	READS(rows, "[{\"\\u00e9\": 7, \"x\": [null]}]",
+	      "7={\"\\\\u00e9\":7,\"x\":[null]}|");
+	FAILS(rows, "[{\"é\":1},{\"x\":1}]",
+	      "line 1 of f: record 2: the object has no member 'é'");
+	FAILS(rows, "{\"é\":null}", "must be a string or a number");
+	FAILS(rows, "{\"é\":\"\xfc\"}", "iconv");
+	rows.value_column = "x";
+	READS(rows, "{\"é\":\"a\",\"x\":1.0}", "a=1.0|");
+	FAILS(AS(JSON), "[{\"id\":1}]", "with --key");
+}
+
 static void exports_of_consul_and_etcd(void)
 {
 	READS(AS(CONSUL), "[{\"Key\":\"a/\",\"Flags\":0,\"Value\":null}]",
@@ -467,21 +508,30 @@ static void exports_of_consul_and_etcd(void)
 	      "a=\\000\\377|", "flags");
 	FAILS(AS(CONSUL), "[{\"key\":\"a\",\"value\":\"1\"}]",
 	      "'value' is not base64");
+	FAILS(AS(CONSUL), "[{\"key\":\"a\"}]", "'value' is missing");
 	FAILS(AS(CONSUL), "", "the input is empty");
 	READS(AS(ETCD), "{\"header\":{\"revision\":1}}\n", "");
 	WARNS(AS(ETCD),
-	      "{\"header\":{},\"kvs\":[{\"key\":\"YQ==\"}],\"more\":true}",
-	      "a=|", "--limit");
-	WARNS(AS(ETCD), "{\"kvs\":[{\"key\":\"YQ==\",\"lease\":7587}]}", "a=|",
-	      "lease");
+	      "{\"header\":{},\"kvs\":[{\"key\":\"YQ==\",\"value\":\"MQ==\"}],"
+	      "\"more\":true}",
+	      "a=1|", "--limit");
+	WARNS(AS(ETCD),
+	      "{\"kvs\":[{\"key\":\"YQ==\",\"value\":\"MQ==\",\"lease\":7587}]"
+	      "}",
+	      "a=1|", "lease");
+	WARNS(AS(ETCD), "{\"kvs\":[{\"key\":\"YQ==\"}]}", "a=|", "--keys-only");
+	FAILS(((struct reader_options){INPUT_ETCD, .must_be_whole = true}),
+	      "{\"kvs\":[],\"more\":true}", "--limit");
 	FAILS(AS(ETCD), "{\"host\":\"a\"}",
 	      "expected the object that 'etcdctl");
 }
 
 TEST_MAIN(T(every_format_survives_every_way_of_saving), T(line_ends_and_marks),
 	  T(a_key_that_begins_with_a_byte_order_mark_reads_back),
-	  T(what_is_not_text_is_named), T(unescaped_input_is_noticed_once),
-	  T(another_format_is_named), T(csv_layouts),
-	  T(csv_rows_become_objects), T(ambiguous_csv_is_refused), T(env_files),
+	  T(a_late_line_feed_is_not_misread), T(what_is_not_text_is_named),
+	  T(unescaped_input_is_noticed_once), T(another_format_is_named),
+	  T(csv_layouts), T(csv_rows_become_objects),
+	  T(ambiguous_csv_is_refused), T(env_files),
 	  T(json_values_keep_their_digits),
-	  T(broken_json_is_refused_at_its_line), T(exports_of_consul_and_etcd))
+	  T(broken_json_is_refused_at_its_line), T(json_rows_have_any_members),
+	  T(exports_of_consul_and_etcd))
