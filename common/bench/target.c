@@ -6,9 +6,9 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "bench/wire.h"
+#include "client/dial.h"
 #include "client/open.h"
 #include "client/resp_client.h"
-#include "client/token.h"
 
 #include <bsd/stdlib.h>
 #include <bsd/string.h>
@@ -22,25 +22,31 @@ const char *target_address(const struct target *t)
 int target_connect(const struct target *t, const struct wire *wire,
 		   struct socket *s)
 {
-	uint64_t deadline_ms = clock_monotonic_ms() + t->timeout_ms;
-	int r = address_connect(&t->servers.items[t->at], deadline_ms, s);
+	struct dial_options o = {
+		.servers = &t->servers.items[t->at],
+		.count = 1,
+		.protocol = wire == &wire_resp ? DIAL_RESP : DIAL_JSON,
+		.deadline_ms = clock_monotonic_ms() + t->timeout_ms,
+		.resolved = t->has_peer ? &t->peer : NULL,
+	};
+	size_t at;
 
-	if (r != 0)
-		return r;
-	r = token_send(s, target_address(t), wire == &wire_resp, deadline_ms);
-	if (r != 0)
-		socket_close(s);
-	return r;
+	return dial(&o, s, &at);
 }
 
 static int connect_first(struct target *t, struct socket *s)
 {
-	int r = KV_EUNREACHABLE;
+	struct dial_options o = {
+		.servers = t->servers.items,
+		.count = t->servers.count,
+		.protocol = DIAL_RESP,
+		.deadline_ms = clock_monotonic_ms() + t->timeout_ms,
+	};
+	socklen_t len = sizeof(t->peer);
+	int r = dial(&o, s, &t->at);
 
-	for (size_t i = 0; r != 0 && i < t->servers.count; i++) {
-		t->at = i;
-		r = target_connect(t, &wire_resp, s);
-	}
+	t->has_peer = r == 0 && getpeername(s->fd, &t->peer.any, &len) == 0 &&
+		      t->peer.any.sa_family != AF_UNIX;
 	return r;
 }
 

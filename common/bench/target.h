@@ -8,8 +8,10 @@
 #ifndef BENCH_TARGET_H
 #define BENCH_TARGET_H
 
+#include "base/inet.h"
 #include "bench/machine.h"
 #include "client/address.h"
+#include "client/socket.h"
 #include "kv.h"
 
 #include <stdint.h>
@@ -17,6 +19,9 @@
 struct target {
 	struct address_list servers;
 	size_t at; /* the one that answered */
+	/* Its address over TCP, so that all connections go to one server. */
+	union inet_address peer;
+	bool has_peer;
 	uint64_t timeout_ms;
 	bool is_kv;   /* kv-serve: it speaks JSON, too */
 	bool in_ceph; /* no batches across tags; counting takes long */

@@ -1,22 +1,14 @@
 /*
- * address.c - see address.h. Numbers are not given to getaddrinfo(3): it reads
- * several files and loads libraries before it says what inet_pton(3) knows at
- * once, and a client program lives for about a millisecond.
+ * address.c - see address.h.
  */
 #include "client/address.h"
 
-#include "base/buf.h"
 #include "base/err.h"
-#include "client/dir_server.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
-#include <netdb.h>
-#include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #define UNIX_LEN (sizeof(ADDRESS_UNIX) - 1)
@@ -158,129 +150,4 @@ int address_bind(struct address *a, const char *dir)
 {
 	a->dir = absolute_path(dir);
 	return a->dir != NULL ? 0 : err_sys(ENOMEM, "cannot open '%s'", dir);
-}
-
-static int unreachable(const struct address *a, const char *why)
-{
-	return err_set(
-		KV_EUNREACHABLE,
-		"cannot connect to '%s': %s; is kv-serve running there? (use "
-		"-a for another server, or -d for a store directory)",
-		a->text, why);
-}
-
-/* Waits until the connect that is under way has an outcome: 0 or errno. */
-static int await_connect(int fd, uint64_t deadline_ms)
-{
-	int e = socket_await(fd, POLLOUT, deadline_ms);
-	socklen_t len = sizeof(e);
-
-	if (e == 0 && getsockopt(fd, SOL_SOCKET, SO_ERROR, &e, &len) != 0)
-		e = errno;
-	return e;
-}
-
-/* 0 and *fd, or errno. */
-static int connect_inet(const struct sockaddr *sa, socklen_t sa_len,
-			uint64_t deadline_ms, int *fd)
-{
-	int s = socket(sa->sa_family,
-		       SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	int one = 1, e = 0;
-
-	if (s < 0)
-		return errno;
-	if (connect(s, sa, sa_len) != 0)
-		e = errno == EINPROGRESS ? await_connect(s, deadline_ms)
-					 : errno;
-	if (e != 0) {
-		close(s);
-		return e;
-	}
-	/* A request is one send: holding back its tail only costs time. */
-	(void)setsockopt(s, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
-	*fd = s;
-	return 0;
-}
-
-static int connect_unix(const struct address *a, uint64_t deadline_ms, int *fd)
-{
-	int e = socket_connect_unix(a->path, deadline_ms, fd);
-
-	if (e == ENAMETOOLONG)
-		return unreachable(a, "the path is too long for a socket");
-	return e == 0 ? 0 : unreachable(a, strerror(e));
-}
-
-/* Reads a.b.c.d or an IPv6 number; 0 if the host is neither. */
-static socklen_t numeric_host(const struct address *a,
-			      struct sockaddr_storage *ss)
-{
-	struct sockaddr_in *v4 = (struct sockaddr_in *)ss;
-	struct sockaddr_in6 *v6 = (struct sockaddr_in6 *)ss;
-	in_port_t port = htons((uint16_t)strtoul(a->port, NULL, 10));
-
-	*ss = (struct sockaddr_storage){0};
-	if (inet_pton(AF_INET, a->host, &v4->sin_addr) == 1) {
-		v4->sin_family = AF_INET;
-		v4->sin_port = port;
-		return sizeof(*v4);
-	}
-	if (inet_pton(AF_INET6, a->host, &v6->sin6_addr) == 1) {
-		v6->sin6_family = AF_INET6;
-		v6->sin6_port = port;
-		return sizeof(*v6);
-	}
-	return 0;
-}
-
-static int connect_name(const struct address *a, uint64_t deadline_ms, int *fd)
-{
-	struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
-	struct addrinfo *found;
-	int e = getaddrinfo(a->host, a->port, &hints, &found);
-
-	if (e != 0)
-		return unreachable(a, gai_strerror(e));
-	e = ECONNREFUSED;
-	for (struct addrinfo *ai = found; ai != NULL && e != 0;
-	     ai = ai->ai_next)
-		e = connect_inet(ai->ai_addr, ai->ai_addrlen, deadline_ms, fd);
-	freeaddrinfo(found);
-	return e == 0 ? 0 : unreachable(a, strerror(e));
-}
-
-static int connect_plain(const struct address *a, uint64_t deadline_ms, int *fd)
-{
-	struct sockaddr_storage ss;
-	socklen_t len;
-	int e;
-
-	if (a->dir != NULL)
-		return dir_server_connect(a->dir, deadline_ms, fd);
-	if (a->path != NULL)
-		return connect_unix(a, deadline_ms, fd);
-	len = numeric_host(a, &ss);
-	if (len == 0)
-		return connect_name(a, deadline_ms, fd);
-	e = connect_inet((struct sockaddr *)&ss, len, deadline_ms, fd);
-	return e == 0 ? 0 : unreachable(a, strerror(e));
-}
-
-int address_connect(const struct address *a, uint64_t deadline_ms,
-		    struct socket *s)
-{
-	char why[ERR_TEXT_MAX];
-	int r;
-
-	*s = SOCKET_NONE;
-	r = connect_plain(a, deadline_ms, &s->fd);
-	if (r != 0 || !a->encrypted)
-		return r;
-	r = socket_encrypt(s, a->host, deadline_ms);
-	if (r == 0)
-		return 0;
-	socket_close(s);
-	snprintf(why, sizeof(why), "%s", err_text());
-	return err_set(r, "cannot connect to '%s': %s", a->text, why);
 }

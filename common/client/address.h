@@ -11,7 +11,8 @@
 #ifndef CLIENT_ADDRESS_H
 #define CLIENT_ADDRESS_H
 
-#include "client/socket.h"
+#include <stdbool.h>
+#include <stddef.h>
 
 #define ADDRESS_TLS "tls:"
 #define ADDRESS_UNIX "unix:"
@@ -38,15 +39,5 @@ void address_list_release(struct address_list *list);
 /* From now on each connection goes to the server that holds the directory at
  * that time, wherever it listens; the address only names it. KV_ENOMEM. */
 int address_bind(struct address *address, const char *dir);
-
-/*
- * Connects by the deadline (monotonic ms); see also socket_encrypt(). Looking
- * up a name (not a number) may take longer: the resolver has its own patience.
- *
- * The descriptor is close-on-exec. 0, or an error with err_text() saying what
- * to do, mostly KV_EUNREACHABLE; *s is SOCKET_NONE then.
- */
-int address_connect(const struct address *address, uint64_t deadline_ms,
-		    struct socket *s);
 
 #endif

@@ -13,6 +13,7 @@
 
 #include "base/err.h"
 #include "client/address.h"
+#include "client/socket.h"
 #include "store/store.h"
 
 #include <dirent.h>

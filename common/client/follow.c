@@ -11,9 +11,7 @@
 #include "base/arena.h"
 #include "base/clock.h"
 #include "base/err.h"
-#include "client/address.h"
-#include "client/socket.h"
-#include "client/token.h"
+#include "client/dial.h"
 #include "client/transport.h"
 #include "proto/json/json.h"
 
@@ -29,7 +27,8 @@
 
 struct following {
 	const struct address_list *addresses;
-	const char *name; /* of the server that is being asked */
+	size_t at;	  /* the server that is being asked */
+	const char *name; /* its address */
 	unsigned timeout_ms;
 	struct slice prefix;
 	struct buf after;
@@ -52,8 +51,22 @@ static int lost(const struct following *f, int e)
 		       f->name, strerror(e));
 }
 
-static int begin(struct following *f, const struct address *address,
-		 uint64_t deadline_ms)
+static int connect_any(struct following *f, uint64_t deadline_ms)
+{
+	struct dial_options o = {
+		.servers = f->addresses->items,
+		.count = f->addresses->count,
+		.first = f->at,
+		.protocol = DIAL_JSON,
+		.deadline_ms = deadline_ms,
+	};
+	int r = dial(&o, &f->socket, &f->at);
+
+	f->name = o.servers[f->at].text;
+	return r;
+}
+
+static int begin(struct following *f, uint64_t deadline_ms)
 {
 	struct request req = {
 		.op = OP_FOLLOW,
@@ -62,14 +75,8 @@ static int begin(struct following *f, const struct address *address,
 	};
 	struct buf out = {0};
 	size_t sent;
-	int e, r;
+	int e;
 
-	f->name = address->text;
-	r = address_connect(address, deadline_ms, &f->socket);
-	if (r == 0)
-		r = token_send(&f->socket, f->name, false, deadline_ms);
-	if (r != 0)
-		return r;
 	json_request_write(&out, &req, 0);
 	e = buf_failed(&out) ? ENOMEM
 			     : socket_send(&f->socket, buf_slice(&out),
@@ -127,15 +134,19 @@ static int take_lines(struct following *f)
 	return r;
 }
 
-/* Until the connection ends. By the deadline something must have come. */
-static int follow_one(struct following *f, const struct address *address,
-		      uint64_t deadline_ms)
+/* Until the connection ends. The server has to answer within its share of the
+ * time that is left once it is connected. */
+static int follow_one(struct following *f, uint64_t deadline_ms)
 {
-	int e = 0, r;
+	int e = 0, r = connect_any(f, deadline_ms);
+	uint64_t now = clock_monotonic_ms();
 
-	f->socket = SOCKET_NONE;
+	if (r != 0)
+		return r;
+	if (now < deadline_ms)
+		deadline_ms = now + (deadline_ms - now) / f->addresses->count;
 	buf_clear(&f->in);
-	r = begin(f, address, deadline_ms);
+	r = begin(f, deadline_ms);
 	while (r == 0) {
 		e = socket_receive(&f->socket, &f->in, deadline_ms);
 		r = e == 0 ? take_lines(f) : lost(f, e);
@@ -159,15 +170,11 @@ static int follow_any(struct following *f)
 	int r;
 
 	for (size_t i = 0;; i++) {
-		uint64_t now = clock_monotonic_ms();
-
 		if (i == 0 || f->heard)
-			deadline_ms = now + f->timeout_ms;
-		if (now > deadline_ms)
-			now = deadline_ms;
+			deadline_ms = clock_monotonic_ms() + f->timeout_ms;
 		f->heard = false;
-		r = follow_one(f, &f->addresses->items[i % n],
-			       now + (deadline_ms - now) / n);
+		r = follow_one(f, deadline_ms);
+		f->at = (f->at + 1) % n;
 		if (f->ended || !is_passing(r) || buf_failed(&f->after))
 			return r;
 		if (!f->heard && clock_monotonic_ms() + PAUSE_MS >= deadline_ms)

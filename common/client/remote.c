@@ -29,8 +29,7 @@
 
 #include "base/clock.h"
 #include "base/err.h"
-#include "client/address.h"
-#include "client/token.h"
+#include "client/dial.h"
 #include "ops/ops.h"
 #include "proto/json/json.h"
 
@@ -51,9 +50,6 @@
 /* A node of several is given this long to answer, or its share of the time;
  * longer than it keeps a request that waits for a leader. */
 #define ANSWER_MS 1000u
-
-/* Each is first given this long to show that it is alive. */
-#define ALIVE_MS 500u
 
 /* A server that is slow and busy carries out so much of a request in a
  * millisecond: 8 MB a second. */
@@ -98,54 +94,17 @@ static void leave_node(struct remote *r)
 	r->at = (r->at + 1) % r->addresses.count;
 }
 
-/* The kernel takes connections for a process that hangs. */
-static int check_alive(struct remote *r, uint64_t deadline_ms)
-{
-	buf_clear(&r->in);
-	buf_append_str(&r->in, "{\"op\":\"ping\"}\n");
-	return socket_ask(&r->socket, server_name(r), &r->in, deadline_ms);
-}
-
-/* Tries each address once, the last good one first; the time left is shared
- * fairly, so that one silent host cannot use up all of it. */
-static int connect_each(struct remote *r, uint64_t deadline_ms,
-			uint64_t most_ms)
-{
-	size_t first = r->at, n = r->addresses.count;
-	int code = KV_EUNREACHABLE;
-
-	for (size_t i = 0; i < n && code != 0 && code != KV_EPERM; i++) {
-		uint64_t now = clock_monotonic_ms();
-		uint64_t left = deadline_ms > now ? deadline_ms - now : 0;
-		uint64_t until = now + MIN(left / (n - i), most_ms);
-
-		r->at = (first + i) % n;
-		code = address_connect(&r->addresses.items[r->at], until,
-				       &r->socket);
-		if (code == 0)
-			code = token_send(&r->socket, server_name(r), false,
-					  until);
-		if (code == 0 && n > 1)
-			code = check_alive(r, until);
-		if (code != 0)
-			disconnect(r);
-	}
-	return code;
-}
-
-/* A node that hangs is not waited for long while another one is quick. */
 static int connect_any(struct remote *r, uint64_t deadline_ms)
 {
-	size_t n = r->addresses.count;
-	int code;
+	struct dial_options o = {
+		.servers = r->addresses.items,
+		.count = r->addresses.count,
+		.first = r->at,
+		.protocol = DIAL_JSON,
+		.deadline_ms = deadline_ms,
+	};
 
-	if (n > 1 && clock_monotonic_ms() + 2 * n * ALIVE_MS <= deadline_ms) {
-		code = connect_each(r, deadline_ms, ALIVE_MS);
-		if (code == 0 || code == KV_EPERM)
-			return code;
-		leave_node(r);
-	}
-	return connect_each(r, deadline_ms, UINT64_MAX);
+	return dial(&o, &r->socket, &r->at);
 }
 
 /* Whether it changes what is stored, and may not be done twice. */
@@ -437,6 +396,15 @@ static uint64_t share_of(const struct remote *r, uint64_t deadline_ms)
 	return now + (share < left ? share : left);
 }
 
+/* Connecting leaves the node time to answer. */
+static uint64_t connect_by(const struct remote *r, uint64_t deadline_ms)
+{
+	uint64_t share = share_of(r, deadline_ms);
+
+	return share + ANSWER_MS < deadline_ms ? deadline_ms - ANSWER_MS
+					       : share;
+}
+
 /* Of one server: asks again only where the connection was the trouble. */
 static int ask_once(struct remote *r, const struct request *req,
 		    uint64_t deadline_ms, struct reply *reply)
@@ -499,7 +467,7 @@ static int ask_any(struct remote *r, const struct request *req,
 
 		code = 0;
 		if (r->socket.fd < 0)
-			code = connect_any(r, share_of(r, deadline_ms));
+			code = connect_any(r, connect_by(r, deadline_ms));
 		if (r->socket.fd < 0)
 			return unsure ? still_unknown(r) : code;
 		until = share = may_repeat(req) ? share_of(r, deadline_ms)

@@ -10,7 +10,7 @@
 
 struct resp_client {
 	const char *name;     /* of the server, for messages; the caller's */
-	struct socket socket; /* from address_connect() */
+	struct socket socket; /* from dial() */
 	struct buf out, in;
 };
 

@@ -208,24 +208,6 @@ int socket_receive(struct socket *s, struct buf *in, uint64_t deadline_ms)
 	return n > 0 ? 0 : n == 0 ? ECONNRESET : errno;
 }
 
-int socket_ask(struct socket *s, const char *server, struct buf *text,
-	       uint64_t deadline_ms)
-{
-	size_t sent;
-	int e = socket_send(s, buf_slice(text), deadline_ms, &sent);
-
-	buf_clear(text);
-	while (e == 0 && (text->len == 0 || text->data[text->len - 1] != '\n'))
-		e = socket_receive(s, text, deadline_ms);
-	if (e == ETIMEDOUT)
-		return err_set(KV_ETIMEOUT, "request to '%s' timed out",
-			       server);
-	return e == 0 ? 0
-		      : err_set(KV_EUNREACHABLE,
-				"lost the connection to '%s': %s", server,
-				strerror(e));
-}
-
 bool socket_is_stale(struct socket *s)
 {
 	struct buf said = {0};
@@ -277,9 +259,6 @@ bool socket_is_exposed(const struct socket *s)
 
 static int explain(int e)
 {
-	if (e == ETIMEDOUT)
-		return err_set(KV_EUNREACHABLE, "TLS handshake timed out: is "
-						"TLS enabled on the server?");
 	if (e == ECONNRESET || e == EPIPE)
 		return err_set(KV_EUNREACHABLE,
 			       "connection closed during the TLS handshake: is "
@@ -288,40 +267,32 @@ static int explain(int e)
 			   : err_set(KV_EUNREACHABLE, "%s", strerror(e));
 }
 
-/* Sends its next part and takes what the server answers. The last part leaves
- * together with the first request. */
-static int take_step(struct socket *s, uint64_t deadline_ms)
+/* The client's last message leaves together with the first request. */
+int socket_handshake(struct socket *s, short *events)
 {
 	struct buf none = {0}; /* a server does not speak first */
-	short event = POLLIN;
-	ssize_t n;
-	int e;
+	ssize_t n = socket_read(s, &none);
+	int e = n < 0 && errno != EAGAIN ? errno : n == 0 ? ECONNRESET : 0;
 
-	if (flush(s) != 0) {
-		if (errno != EAGAIN)
-			return errno;
-		event = POLLOUT;
-	}
-	e = socket_await(s->fd, event, deadline_ms);
-	if (e != 0 || event == POLLOUT)
-		return e;
-	n = socket_read(s, &none);
-	e = n < 0 && errno != EAGAIN ? errno : n == 0 ? ECONNRESET : 0;
 	buf_release(&none);
-	return e;
+	if (e != 0)
+		return explain(e);
+	if (tls_is_ready(s->tls))
+		*events = 0;
+	else if (flush(s) == 0)
+		*events = POLLIN;
+	else if (errno == EAGAIN)
+		*events = POLLOUT;
+	else
+		return explain(errno);
+	return 0;
 }
 
-int socket_encrypt(struct socket *s, const char *host, uint64_t deadline_ms)
+int socket_encrypt(struct socket *s, const char *host)
 {
 	const char *authorities = getenv("KV_CA");
-	int e = 0, r;
 
 	if (authorities != NULL && authorities[0] == '\0')
 		authorities = NULL;
-	r = tls_connect(&s->tls, host, authorities);
-	if (r != 0)
-		return r;
-	while (e == 0 && !tls_is_ready(s->tls))
-		e = take_step(s, deadline_ms);
-	return e == 0 ? 0 : explain(e);
+	return tls_connect(&s->tls, host, authorities);
 }

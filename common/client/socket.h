@@ -49,20 +49,19 @@ int socket_send(struct socket *s, struct slice bytes, uint64_t deadline_ms,
  * ECONNRESET: the other side has closed the connection. */
 int socket_receive(struct socket *s, struct buf *in, uint64_t deadline_ms);
 
-/* Sends a line, in whose place comes the server's answer. 0, or KV_ETIMEOUT or
- * KV_EUNREACHABLE with err_text(). */
-int socket_ask(struct socket *s, const char *server, struct buf *text,
-	       uint64_t deadline_ms);
-
 /* Whether anything can be read, or the other side has gone. */
 bool socket_is_stale(struct socket *s);
 
 /* Whether what is said can be read on the way to another machine. */
 bool socket_is_exposed(const struct socket *s);
 
-/* From here on everything is encrypted, and the other side has proven that it
- * is `host`, to the authorities in the file that KV_CA names. 0, or KV_E...
- * with err_text(). */
-int socket_encrypt(struct socket *s, const char *host, uint64_t deadline_ms);
+/* Begins the TLS handshake, in which the server has to prove that it is `host`
+ * to the CAs in the file that KV_CA names. 0, or KV_E... with err_text(). */
+int socket_encrypt(struct socket *s, const char *host);
+
+/* Continues the TLS handshake without waiting. *events is what to poll for
+ * before the next call, or 0 when it is complete. 0, or KV_EUNREACHABLE with
+ * err_text(). */
+int socket_handshake(struct socket *s, short *events);
 
 #endif

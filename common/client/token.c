@@ -59,11 +59,11 @@ static int read_json(const char *server, struct slice text)
 	return r;
 }
 
-int token_send(struct socket *s, const char *server, bool resp,
-	       uint64_t deadline_ms)
+int token_request(const struct socket *s, const char *server, bool resp,
+		  struct buf *request)
 {
 	const char *path = getenv("KV_TOKEN_FILE");
-	struct buf token = {0}, text = {0};
+	struct buf token = {0};
 	int r;
 
 	if (path == NULL || path[0] == '\0')
@@ -75,13 +75,12 @@ int token_send(struct socket *s, const char *server, bool resp,
 			       server);
 	r = secret_read_text(&token, "the token", path, 1, TOKEN_MAX);
 	if (r == 0)
-		r = write_request(&text, buf_slice(&token), resp);
-	if (r == 0)
-		r = socket_ask(s, server, &text, deadline_ms);
-	if (r == 0)
-		r = resp ? read_resp(server, buf_slice(&text))
-			 : read_json(server, buf_slice(&text));
+		r = write_request(request, buf_slice(&token), resp);
 	secret_release(&token);
-	secret_release(&text);
 	return r;
+}
+
+int token_check(const char *server, bool resp, struct slice reply)
+{
+	return resp ? read_resp(server, reply) : read_json(server, reply);
 }

@@ -10,13 +10,16 @@
 #include "client/socket.h"
 
 /*
- * The first thing on a connection that is to speak RESP, or else JSON. Does
- * nothing if there is no KV_TOKEN_FILE. `server` is for messages. KV_EPERM: the
- * connection leads to another machine and is not encrypted, the server does not
- * know the token, or others may read the file; KV_EUNREACHABLE, KV_ETIMEOUT,
- * KV_EPROTO, or as secret_read().
+ * Writes the first request of a connection that is to speak RESP, or else JSON;
+ * nothing if there is no KV_TOKEN_FILE. Free it with secret_release(). `server`
+ * is for messages. KV_EPERM: the connection leads to another machine and is not
+ * encrypted, or others may read the file; or as secret_read().
  */
-int token_send(struct socket *s, const char *server, bool resp,
-	       uint64_t deadline_ms);
+int token_request(const struct socket *s, const char *server, bool resp,
+		  struct buf *request);
+
+/* Checks the reply line. KV_EPERM: the server does not know the token;
+ * KV_EPROTO. */
+int token_check(const char *server, bool resp, struct slice reply);
 
 #endif

@@ -4,7 +4,7 @@
 #include "check/live/storm.h"
 #include "base/clock.h"
 #include "base/random.h"
-#include "client/address.h"
+#include "client/dial.h"
 #include "client/resp_client.h"
 #include "cluster/local.h"
 #include "cluster/order.h"
@@ -131,15 +131,17 @@ static int resp_connect(struct storm_client *c, struct way *way)
 {
 	const struct members *m = &c->storm->cluster.nodes;
 	struct address_list list = {0};
+	struct dial_options o = {
+		.count = 1, .deadline_ms = clock_monotonic_ms() + FOREIGN_MS};
+	size_t at;
 	int r;
 
 	way->node = (way->node + 1) % m->n;
 	way->resp.name = m->list[way->node].address;
 	r = address_list_parse(&list, way->resp.name);
+	o.servers = list.items;
 	if (r == 0)
-		r = address_connect(&list.items[0],
-				    clock_monotonic_ms() + FOREIGN_MS,
-				    &way->resp.socket);
+		r = dial(&o, &way->resp.socket, &at);
 	address_list_release(&list);
 	return r;
 }

@@ -3,7 +3,7 @@
  */
 #include "base/clock.h"
 #include "base/err.h"
-#include "client/address.h"
+#include "client/dial.h"
 #include "test.h"
 
 #include <stdlib.h>
@@ -92,6 +92,18 @@ static void what_is_no_address_is_refused(void)
 	CHECK_REFUSED("unix:");
 }
 
+static int connect_to(const struct address_list *l, struct socket *s)
+{
+	struct dial_options o = {
+		.servers = l->items,
+		.count = l->count,
+		.deadline_ms = clock_monotonic_ms() + 1000,
+	};
+	size_t at;
+
+	return dial(&o, s, &at);
+}
+
 static void connecting_to_nobody_says_what_to_do(void)
 {
 	static const char *const nobody[] = {"unix:/nonexistent/kv.sock",
@@ -102,9 +114,7 @@ static void connecting_to_nobody_says_what_to_do(void)
 		struct socket s;
 
 		CHECK_INT(address_list_parse(&l, nobody[i]), 0);
-		CHECK_INT(address_connect(&l.items[0],
-					  clock_monotonic_ms() + 1000, &s),
-			  KV_EUNREACHABLE);
+		CHECK_INT(connect_to(&l, &s), KV_EUNREACHABLE);
 		CHECK(strstr(err_text(), nobody[i]) != NULL);
 		CHECK(strstr(err_text(), "is kv-serve running") != NULL);
 		address_list_release(&l);
@@ -119,8 +129,7 @@ static void a_path_too_long_for_a_socket_says_so(void)
 
 	memset(text + 6, 'x', 200);
 	CHECK_INT(address_list_parse(&l, text), 0);
-	CHECK_INT(address_connect(&l.items[0], clock_monotonic_ms() + 1000, &s),
-		  KV_EUNREACHABLE);
+	CHECK_INT(connect_to(&l, &s), KV_EUNREACHABLE);
 	CHECK(strstr(err_text(), "too long") != NULL);
 	address_list_release(&l);
 }

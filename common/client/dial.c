@@ -1,0 +1,535 @@
+/*
+ * dial.c - see dial.h.
+ *
+ * One poll(2) loop drives all lookups and attempts. The next lookup or attempt
+ * starts when the previous one has failed or has had its head start. An attempt
+ * goes through the stages below without blocking; the first to pass them all
+ * wins, and the others are closed before they have carried a request.
+ */
+#include "client/dial.h"
+
+#include "base/clock.h"
+#include "base/err.h"
+#include "base/lookup.h"
+#include "base/secret.h"
+#include "client/dir_server.h"
+#include "client/token.h"
+
+#include <errno.h>
+#include <netinet/tcp.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+#include <sys/param.h>
+
+/* The head start of a lookup or connect(2), as RFC 8305 recommends; and of a
+ * server that has accepted the connection and may only be busy. */
+#define CONNECT_DELAY_MS 250u
+#define ANSWER_DELAY_MS 500u
+
+/* While others are pending, servers that failed are tried again after this
+ * long, doubled each time: they may be restarting. */
+#define RETRY_MS 500u
+
+/* The reply to a token or ping is one short line. */
+#define ANSWER_MAX ((size_t)64 << 10)
+
+enum stage {
+	STAGE_LOOKUP,
+	STAGE_CONNECT,
+	STAGE_TLS,
+	STAGE_TOKEN,
+	STAGE_PING,
+	STAGE_READY,
+};
+
+struct attempt {
+	struct socket socket; /* not connected: the attempt has failed */
+	enum stage stage;
+	short events; /* that it waits for */
+	struct buf in;
+};
+
+struct candidate {
+	const struct address *address;
+	bool begun;
+	struct lookup *lookup; /* NULL: none is pending */
+	struct lookup_result found;
+	size_t started; /* attempts, one for each address found */
+	struct attempt attempts[INET_LIST_MAX];
+};
+
+struct watch {
+	struct candidate *candidate;
+	struct attempt *attempt; /* NULL: the candidate's lookup */
+};
+
+struct race {
+	const struct dial_options *o;
+	struct candidate *candidates; /* in the order of preference */
+	struct pollfd *fds;
+	struct watch *watches; /* one for each of fds */
+	uint64_t next_ms;      /* when the next lookup or attempt starts */
+	uint64_t retry_ms, retry_delay_ms;
+	bool over;
+	struct attempt *winner;
+	/* The winner's, or the one whose error is reported. */
+	struct candidate *chosen;
+	enum stage failed_in;
+	int code;
+	char error[ERR_TEXT_MAX];
+};
+
+/* ---- failures ---- */
+
+static int unreachable(const struct candidate *c, const char *why)
+{
+	return err_set(
+		KV_EUNREACHABLE,
+		"cannot connect to '%s': %s; is kv-serve running there? (use "
+		"-a for another server, or -d for a store directory)",
+		c->address->text, why);
+}
+
+static int tls_failed(const struct candidate *c, int code)
+{
+	char why[ERR_TEXT_MAX];
+
+	snprintf(why, sizeof(why), "%s", err_text());
+	return err_set(code, "cannot connect to '%s': %s", c->address->text,
+		       why);
+}
+
+static int lost(const struct candidate *c, int e)
+{
+	if (e == ETIMEDOUT)
+		return err_set(KV_ETIMEOUT, "request to '%s' timed out",
+			       c->address->text);
+	return err_set(KV_EUNREACHABLE, "lost the connection to '%s': %s",
+		       c->address->text, strerror(e));
+}
+
+static int timed_out(const struct candidate *c, enum stage stage)
+{
+	if (stage == STAGE_LOOKUP)
+		return err_set(KV_EUNREACHABLE,
+			       "cannot connect to '%s': name resolution timed "
+			       "out; check DNS, or increase --timeout",
+			       c->address->text);
+	if (stage == STAGE_CONNECT)
+		return unreachable(c, strerror(ETIMEDOUT));
+	if (stage == STAGE_TLS)
+		return err_set(KV_EUNREACHABLE,
+			       "cannot connect to '%s': TLS handshake timed "
+			       "out: is TLS enabled on the server?",
+			       c->address->text);
+	return lost(c, ETIMEDOUT);
+}
+
+/* Keeps the error of the last server's attempt that got furthest. */
+static void note_failure(struct race *r, struct candidate *c, enum stage stage,
+			 int code)
+{
+	r->next_ms = 0;
+	r->over = r->over || code == KV_EPERM;
+	if (code != KV_EPERM &&
+	    (c < r->chosen || (c == r->chosen && stage < r->failed_in)))
+		return;
+	r->chosen = c;
+	r->failed_in = stage;
+	r->code = code;
+	snprintf(r->error, sizeof(r->error), "%s", err_text());
+}
+
+static void attempt_close(struct attempt *a)
+{
+	socket_close(&a->socket);
+	buf_release(&a->in);
+}
+
+/* ---- the stages of an attempt ---- */
+
+static int ask(const struct race *r, const struct candidate *c,
+	       struct attempt *a, struct slice request)
+{
+	size_t sent;
+	/* The send buffer is empty, so this does not wait. */
+	int e = socket_send(&a->socket, request, r->o->deadline_ms, &sent);
+
+	buf_clear(&a->in);
+	a->events = POLLIN;
+	return e == 0 ? 0 : lost(c, e);
+}
+
+static int send_token(const struct race *r, const struct candidate *c,
+		      struct attempt *a)
+{
+	struct buf request = {0};
+	int code = token_request(&a->socket, c->address->text,
+				 r->o->protocol == DIAL_RESP, &request);
+
+	if (code == 0 && request.len != 0)
+		code = ask(r, c, a, buf_slice(&request));
+	secret_release(&request);
+	return code;
+}
+
+static int begin_stage(const struct race *r, const struct candidate *c,
+		       struct attempt *a)
+{
+	enum dial_protocol protocol = r->o->protocol;
+
+	if (a->stage == STAGE_TLS && c->address->encrypted) {
+		int code = socket_encrypt(&a->socket, c->address->host);
+
+		a->events = POLLOUT;
+		return code == 0 ? 0 : tls_failed(c, code);
+	}
+	if (a->stage == STAGE_TOKEN && protocol != DIAL_RAW)
+		return send_token(r, c, a);
+	if (a->stage == STAGE_PING && protocol != DIAL_RAW && r->o->count > 1)
+		return ask(r, c, a,
+			   slice_str(protocol == DIAL_RESP
+					     ? "*1\r\n$4\r\nPING\r\n"
+					     : "{\"op\":\"ping\"}\n"));
+	return 0;
+}
+
+static int read_answer(const struct race *r, const struct candidate *c,
+		       struct attempt *a)
+{
+	ssize_t n = socket_read(&a->socket, &a->in);
+
+	if (n < 0)
+		return errno == EAGAIN ? 0 : lost(c, errno);
+	if (n == 0)
+		return lost(c, ECONNRESET);
+	if (a->in.data[a->in.len - 1] != '\n')
+		return a->in.len < ANSWER_MAX ? 0 : lost(c, EPROTO);
+	a->events = 0;
+	if (a->stage == STAGE_PING)
+		return 0;
+	return token_check(c->address->text, r->o->protocol == DIAL_RESP,
+			   buf_slice(&a->in));
+}
+
+static int end_connect(const struct candidate *c, struct attempt *a)
+{
+	int fd = a->socket.fd, e = 0, one = 1;
+	socklen_t len = sizeof(e);
+
+	if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &e, &len) != 0)
+		e = errno;
+	if (e != 0)
+		return unreachable(c, strerror(e));
+	/* A request is one send: holding back its tail only costs time. */
+	(void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
+	a->events = 0;
+	return 0;
+}
+
+/* Handles an event. Clears a->events when the stage is complete. */
+static int continue_stage(const struct race *r, const struct candidate *c,
+			  struct attempt *a)
+{
+	int code;
+
+	if (a->stage == STAGE_CONNECT)
+		return end_connect(c, a);
+	if (a->stage != STAGE_TLS)
+		return read_answer(r, c, a);
+	code = socket_handshake(&a->socket, &a->events);
+	return code == 0 ? 0 : tls_failed(c, code);
+}
+
+/* ---- scheduling ---- */
+
+static size_t unstarted(const struct candidate *c)
+{
+	return c->begun ? c->found.addresses.count - c->started : 1;
+}
+
+/* An equal share of the time left for the current attempt and each later one.
+ */
+static uint64_t share_ms(const struct race *r, uint64_t now)
+{
+	size_t n = 1;
+
+	for (size_t i = 0; i < r->o->count; i++)
+		n += unstarted(&r->candidates[i]);
+	return (MAX(r->o->deadline_ms, now) - now) / n;
+}
+
+static void give_head_start(struct race *r, uint64_t delay_ms)
+{
+	uint64_t now = clock_monotonic_ms(), share = share_ms(r, now);
+
+	r->next_ms = now + MIN(delay_ms, share);
+}
+
+/* Takes the result of a step, and goes on until the attempt has to wait. */
+static void advance(struct race *r, struct candidate *c, struct attempt *a,
+		    int code)
+{
+	bool has_connected = a->stage == STAGE_CONNECT && a->events == 0;
+
+	while (code == 0 && a->events == 0 && a->stage != STAGE_READY) {
+		a->stage++;
+		code = begin_stage(r, c, a);
+	}
+	if (code != 0) {
+		note_failure(r, c, a->stage, code);
+		attempt_close(a);
+	} else if (a->stage == STAGE_READY) {
+		r->over = true;
+		r->winner = a;
+		r->chosen = c;
+	} else if (has_connected) {
+		give_head_start(r, ANSWER_DELAY_MS);
+	}
+}
+
+/* This blocks, but only while the server's backlog is full. */
+static int connect_unix(const struct race *r, const struct candidate *c,
+			int *fd)
+{
+	uint64_t now = clock_monotonic_ms(), until = now + share_ms(r, now);
+	int e;
+
+	if (c->address->dir != NULL)
+		return dir_server_connect(c->address->dir, until, fd);
+	e = socket_connect_unix(c->address->path, until, fd);
+	if (e == ENAMETOOLONG)
+		return unreachable(c, "the path is too long for a socket");
+	return e == 0 ? 0 : unreachable(c, strerror(e));
+}
+
+static int connect_inet(const struct candidate *c, union inet_address to,
+			struct attempt *a)
+{
+	int fd = socket(to.any.sa_family,
+			SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+
+	a->socket.fd = fd;
+	a->events = POLLOUT;
+	inet_set_port(&to, (uint16_t)strtoul(c->address->port, NULL, 10));
+	if (fd < 0 || (connect(fd, &to.any, inet_length(&to)) != 0 &&
+		       errno != EINPROGRESS))
+		return unreachable(c, strerror(errno));
+	return 0;
+}
+
+static bool is_unix(const struct address *a)
+{
+	return a->dir != NULL || a->path != NULL;
+}
+
+static void start_attempt(struct race *r, struct candidate *c)
+{
+	size_t i = c->started++;
+	struct attempt *a = &c->attempts[i];
+
+	*a = (struct attempt){.socket = SOCKET_NONE, .stage = STAGE_CONNECT};
+	give_head_start(r, CONNECT_DELAY_MS);
+	advance(r, c, a,
+		is_unix(c->address)
+			? connect_unix(r, c, &a->socket.fd)
+			: connect_inet(c, c->found.addresses.items[i], a));
+}
+
+static void end_lookup(struct race *r, struct candidate *c)
+{
+	if (c->lookup != NULL)
+		lookup_finish(c->lookup, &c->found);
+	c->lookup = NULL;
+	if (c->found.status == LOOKUP_FOUND)
+		start_attempt(r, c);
+	else
+		note_failure(r, c, STAGE_LOOKUP,
+			     unreachable(c, c->found.error));
+}
+
+static void start_lookup(struct race *r, struct candidate *c)
+{
+	const struct address *a = c->address;
+
+	c->begun = true;
+	if (is_unix(a) || r->o->resolved != NULL) {
+		c->found.addresses.count = 1;
+		if (r->o->resolved != NULL)
+			c->found.addresses.items[0] = *r->o->resolved;
+	} else if (strcasecmp(a->host, "localhost") == 0) {
+		/* It comes from /etc/hosts, faster than a thread starts. */
+		lookup_now(a->host, &c->found);
+	} else {
+		c->lookup = lookup_begin(a->host, &c->found);
+	}
+	if (c->lookup == NULL)
+		end_lookup(r, c);
+	else
+		give_head_start(r, CONNECT_DELAY_MS);
+}
+
+static struct candidate *next_candidate(const struct race *r)
+{
+	for (size_t i = 0; i < r->o->count; i++)
+		if (unstarted(&r->candidates[i]) != 0)
+			return &r->candidates[i];
+	return NULL;
+}
+
+static bool has_failed(const struct candidate *c)
+{
+	for (size_t i = 0; i < c->started; i++)
+		if (c->attempts[i].socket.fd >= 0)
+			return false;
+	return c->lookup == NULL && unstarted(c) == 0;
+}
+
+static void retry_failed(struct race *r, uint64_t now)
+{
+	for (size_t i = 0; i < r->o->count; i++) {
+		struct candidate *c = &r->candidates[i];
+
+		if (has_failed(c))
+			*c = (struct candidate){.address = c->address};
+	}
+	r->retry_delay_ms *= 2;
+	r->retry_ms = now + r->retry_delay_ms;
+}
+
+static void watch(struct race *r, size_t i, struct candidate *c,
+		  struct attempt *a)
+{
+	r->watches[i] = (struct watch){c, a};
+	if (a != NULL)
+		r->fds[i] = (struct pollfd){a->socket.fd, a->events, 0};
+	else
+		r->fds[i] = (struct pollfd){lookup_fd(c->lookup), POLLIN, 0};
+}
+
+/* Fills fds and watches with what is pending; returns how many. */
+static size_t watch_pending(struct race *r)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < r->o->count; i++) {
+		struct candidate *c = &r->candidates[i];
+
+		if (c->lookup != NULL)
+			watch(r, n++, c, NULL);
+		for (size_t k = 0; k < c->started; k++)
+			if (c->attempts[k].socket.fd >= 0)
+				watch(r, n++, c, &c->attempts[k]);
+	}
+	return n;
+}
+
+static void handle_events(struct race *r, size_t n, uint64_t wait_ms)
+{
+	if (poll(r->fds, n, (int)MIN(wait_ms, INT32_MAX)) < 0 &&
+	    errno != EINTR) {
+		r->code = err_sys(errno, "cannot wait for a connection");
+		snprintf(r->error, sizeof(r->error), "%s", err_text());
+		r->over = true;
+	}
+	for (size_t i = 0; i < n && !r->over; i++) {
+		struct candidate *c = r->watches[i].candidate;
+		struct attempt *a = r->watches[i].attempt;
+
+		if (r->fds[i].revents != 0 && a != NULL)
+			advance(r, c, a, continue_stage(r, c, a));
+		else if (r->fds[i].revents != 0)
+			end_lookup(r, c);
+	}
+}
+
+static void time_out(struct race *r, size_t n)
+{
+	for (size_t i = 0; i < n; i++) {
+		const struct watch *w = &r->watches[i];
+		enum stage stage =
+			w->attempt != NULL ? w->attempt->stage : STAGE_LOOKUP;
+
+		note_failure(r, w->candidate, stage,
+			     timed_out(w->candidate, stage));
+	}
+	r->over = true;
+}
+
+static void race_step(struct race *r)
+{
+	uint64_t now = clock_monotonic_ms(), deadline = r->o->deadline_ms;
+	struct candidate *next = next_candidate(r);
+	uint64_t due = next != NULL ? r->next_ms : r->retry_ms;
+	size_t n = watch_pending(r);
+
+	if (now >= deadline || (n == 0 && next == NULL))
+		time_out(r, n);
+	else if (now < due && n != 0)
+		handle_events(r, n, MIN(due, deadline) - now);
+	else if (next == NULL)
+		retry_failed(r, now);
+	else if (next->begun)
+		start_attempt(r, next);
+	else
+		start_lookup(r, next);
+}
+
+static void race_run(struct race *r)
+{
+	const struct dial_options *o = r->o;
+
+	for (size_t i = 0; i < o->count; i++)
+		r->candidates[i].address =
+			&o->servers[(o->first + i) % o->count];
+	r->chosen = r->candidates;
+	r->retry_delay_ms = RETRY_MS;
+	r->retry_ms = clock_monotonic_ms() + RETRY_MS;
+	start_lookup(r, r->candidates);
+	while (!r->over)
+		race_step(r);
+}
+
+static int race_end(struct race *r, struct socket *s, size_t *at)
+{
+	if (r->winner != NULL) {
+		*s = r->winner->socket;
+		r->winner->socket = SOCKET_NONE;
+	}
+	for (size_t i = 0; i < r->o->count; i++) {
+		struct candidate *c = &r->candidates[i];
+
+		if (c->lookup != NULL)
+			lookup_abandon(c->lookup);
+		for (size_t k = 0; k < c->started; k++)
+			attempt_close(&c->attempts[k]);
+	}
+	*at = (size_t)(r->chosen->address - r->o->servers);
+	return r->winner != NULL ? 0 : err_set(r->code, "%s", r->error);
+}
+
+int dial(const struct dial_options *o, struct socket *s, size_t *at)
+{
+	struct race r = {
+		.o = o,
+		.candidates = calloc(o->count, sizeof(*r.candidates)),
+		.fds = calloc(o->count, INET_LIST_MAX * sizeof(*r.fds)),
+		.watches = calloc(o->count, INET_LIST_MAX * sizeof(*r.watches)),
+	};
+	int code;
+
+	*s = SOCKET_NONE;
+	*at = o->first;
+	if (r.candidates != NULL && r.fds != NULL && r.watches != NULL) {
+		race_run(&r);
+		code = race_end(&r, s, at);
+	} else {
+		code = err_sys(ENOMEM, "cannot connect to '%s'",
+			       o->servers[o->first].text);
+	}
+	free(r.watches);
+	free(r.fds);
+	free(r.candidates);
+	return code;
+}

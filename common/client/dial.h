@@ -1,0 +1,40 @@
+/*
+ * dial.h - connects to the first of several servers that is ready for requests.
+ *
+ * All addresses of all servers are tried in order, with staggered attempts that
+ * overlap, as in RFC 8305. The deadline covers name resolution too.
+ */
+#ifndef CLIENT_DIAL_H
+#define CLIENT_DIAL_H
+
+#include "base/inet.h"
+#include "client/address.h"
+#include "client/socket.h"
+
+/* With JSON or RESP the token, if any, is sent, and each of several servers has
+ * to answer a ping: the kernel accepts connections for a process that hangs. */
+enum dial_protocol {
+	DIAL_RAW, /* nothing is sent, except for the TLS handshake */
+	DIAL_JSON,
+	DIAL_RESP,
+};
+
+struct dial_options {
+	const struct address *servers;
+	size_t count; /* at least 1 */
+	size_t first; /* the order wraps around from this server */
+	enum dial_protocol protocol;
+	uint64_t deadline_ms; /* monotonic */
+	/* Used instead of resolving a host; NULL: none. */
+	const union inet_address *resolved;
+};
+
+/*
+ * 0, a close-on-exec connection in *s, and the server's index in *at. On
+ * failure *s is SOCKET_NONE, and the error is that of the last server in the
+ * order: mostly KV_EUNREACHABLE, or KV_ETIMEOUT if it accepted the connection
+ * and did not answer. KV_EPERM (see token.h) from any server ends all attempts.
+ */
+int dial(const struct dial_options *o, struct socket *s, size_t *at);
+
+#endif
