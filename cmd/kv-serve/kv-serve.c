@@ -32,7 +32,9 @@
 	"\n"                                                                   \
 	"  -d, --dir DIR            store directory, created if missing "      \
 	"(kv-data)\n"                                                          \
-	"      --host HOST          listen on this address (127.0.0.1)\n"      \
+	"      --host HOST          listen on this address or name; may be "   \
+	"repeated\n"                                                           \
+	"                           (127.0.0.1)\n"                             \
 	"      --port PORT          TCP port (65432); 0: any free port, "      \
 	"none: no TCP\n"                                                       \
 	"      --socket PATH        listen on this Unix socket "               \
@@ -120,6 +122,9 @@
 	"  -h, --help               print this text\n"                         \
 	"  -V, --version            print the version\n"
 
+/* How long -b keeps its caller waiting for DNS. */
+#define BACKGROUND_RESOLVE_MS 30000u
+
 struct job {
 	struct serve_options options;
 	struct daemon daemon;
@@ -143,7 +148,7 @@ static void print_log(void *arg, const char *line)
 		strftime(stamp, sizeof(stamp), "%Y-%m-%dT%H:%M:%SZ ", &tm);
 	else if (job->options.background)
 		buf_append(&job->early, line, strlen(line) + 1);
-	fprintf(stderr, "%skv-serve: %s\n", stamp, line);
+	program_log(stamp, "kv-serve", line);
 }
 
 static void repeat_early(struct job *job)
@@ -220,12 +225,22 @@ static void reopen_log(void *arg)
 							 : err_text());
 }
 
-/* On sockets that it was given, if any. */
-static int open_server(struct job *job, struct server **server)
+/* Takes the sockets that were passed, if any, and resolves the hosts. This
+ * comes before the fork of -b, so that the caller can interrupt the wait. */
+static int find_addresses(struct job *job, bool *stopped)
 {
-	struct server_options *o = &job->options.server;
-	struct supervisor_wait wait;
-	int r = supervisor_take_sockets(&job->sockets);
+	struct serve_options *options = &job->options;
+	struct server_options *o = &options->server;
+	struct hosts_wait wait = {
+		/* An orchestrator may publish a node's name after starting it.
+		 */
+		.for_unknown = o->node != NULL,
+		.limit_ms = options->background ? BACKGROUND_RESOLVE_MS : 0,
+		.log = print_log,
+		.log_arg = job,
+	};
+	int r = options->background ? 0
+				    : supervisor_take_sockets(&job->sockets);
 
 	if (r != 0)
 		return r;
@@ -235,8 +250,23 @@ static int open_server(struct job *job, struct server **server)
 		o->no_port = false;
 	if (o->given_socket != 0)
 		o->socket = job->sockets.path;
+	if (o->no_port || o->given_tcp != 0)
+		return 0;
+	r = hosts_resolve(&options->hosts, &wait, stopped);
+	if (r == 0 && *stopped && options->background)
+		return err_set(KV_EUNREACHABLE, "stopped before it was ready");
+	options->node.options.loopback_only =
+		options->node.own_host && hosts_are_loopback(&options->hosts);
+	return r;
+}
+
+static int open_server(struct job *job, struct server **server)
+{
+	struct supervisor_wait wait;
+	int r;
+
 	supervisor_wait_begin(&wait);
-	r = server_open(server, o);
+	r = server_open(server, &job->options.server);
 	supervisor_wait_end(&wait);
 	return r;
 }
@@ -264,17 +294,18 @@ static int serve(struct job *job)
 
 static int run(struct job *job)
 {
-	bool is_parent = false;
-	int r = 0, status = 0;
+	bool is_parent = false, stopped = false;
+	int r, status = 0;
 
 	signal(SIGPIPE, SIG_IGN);
 	signal(SIGHUP, SIG_IGN);
-	if (job->options.background)
+	r = find_addresses(job, &stopped);
+	if (r == 0 && job->options.background)
 		r = daemon_split(&job->daemon, job->options.ready_fd,
 				 &is_parent, &status);
 	if (r == 0 && is_parent)
 		return status;
-	if (r == 0)
+	if (r == 0 && !stopped)
 		r = serve(job);
 	if (r == 0)
 		print_log(job, "stopped");

@@ -131,7 +131,7 @@ static void split_address(struct node_choice *c, const char *address,
 /* Where it listens is where the others reach it, unless it is told to listen
  * elsewhere. */
 static int apply_members(struct node_choice *c, struct server_options *server,
-			 const char *host, int port)
+			 struct hosts *hosts, int port)
 {
 	const struct member *own = members_find_name(&c->list, c->options.name);
 	char line[256];
@@ -144,7 +144,9 @@ static int apply_members(struct node_choice *c, struct server_options *server,
 	c->options.address = own->address;
 	c->options.members = &c->list;
 	split_address(c, own->address, &server->port);
-	server->host = host != NULL ? host : c->host;
+	c->own_host = hosts->count == 0;
+	if (c->own_host)
+		hosts->names[hosts->count++] = c->host;
 	if (port >= 0)
 		server->port = (uint16_t)port;
 	if (c->list.n % 2 == 0) {
@@ -157,18 +159,18 @@ static int apply_members(struct node_choice *c, struct server_options *server,
 	return 0;
 }
 
-/* Who joins says itself where it is reached. */
+/* Who joins says itself where it is reached: at its first host. */
 static int apply_join(struct node_choice *c, struct server_options *server,
-		      const char *host, int port)
+		      const struct hosts *hosts, int port)
 {
-	const char *at = host != NULL ? host : DEFAULT_HOST;
+	const char *at = hosts->names[0];
 	bool v6 = strchr(at, ':') != NULL;
 
 	if (port <= 0)
 		return err_set(KV_EUSAGE,
 			       "--join requires --port, and the --host at "
 			       "which other nodes reach this one");
-	server->host = at;
+	c->own_host = true;
 	server->port = (uint16_t)port;
 	snprintf(c->address, sizeof(c->address), "%s%s%s:%d", v6 ? "[" : "", at,
 		 v6 ? "]" : "", port);
@@ -177,11 +179,11 @@ static int apply_join(struct node_choice *c, struct server_options *server,
 }
 
 /* Checks them all, and fills what the server needs: server->node, and the
- * address to listen on where `host` and `port` were not given (NULL, -1). What
+ * address to listen on where `hosts` and `port` were not given (none, -1). What
  * is odd but allowed is said through server->log. KV_EUSAGE, KV_EIO. */
 static int node_options_apply(struct node_choice *c,
-			      struct server_options *server, const char *host,
-			      int port)
+			      struct server_options *server,
+			      struct hosts *hosts, int port)
 {
 	bool solo = c->mode != NULL ? strcmp(c->mode, "solo") == 0 : !c->given;
 	int r;
@@ -190,8 +192,9 @@ static int node_options_apply(struct node_choice *c,
 		return err_set(
 			KV_EUSAGE,
 			"--mode solo cannot be combined with cluster options");
+	if (hosts->count == 0 && (solo || c->join))
+		hosts->names[hosts->count++] = DEFAULT_HOST;
 	if (solo) {
-		server->host = host != NULL ? host : DEFAULT_HOST;
 		server->port = (uint16_t)(port >= 0 ? port : DEFAULT_PORT);
 		return 0;
 	}
@@ -206,8 +209,8 @@ static int node_options_apply(struct node_choice *c,
 	if (r != 0)
 		return r;
 	server->node = &c->options;
-	return c->join ? apply_join(c, server, host, port)
-		       : apply_members(c, server, host, port);
+	return c->join ? apply_join(c, server, hosts, port)
+		       : apply_members(c, server, hosts, port);
 }
 
 /* ---- all options ---- */
@@ -329,6 +332,7 @@ void serve_options_init(struct serve_options *o)
 		.port = -1,
 		.ready_fd = -1,
 	};
+	o->server.hosts = &o->hosts;
 	o->server.search = &o->search;
 	o->search.prefixes = o->search_prefixes;
 	o->search.keeps_stem = true;
@@ -392,6 +396,16 @@ static int take_search(struct serve_options *o, const char *what)
 		o->server.search = NULL;
 	if (!whole)
 		o->search_prefixes[o->search.nprefixes++] = what;
+	return 0;
+}
+
+static int take_host(struct hosts *hosts, const char *name)
+{
+	if (hosts->count == HOSTS_MAX)
+		return err_set(KV_EUSAGE,
+			       "--host may be given at most %u times",
+			       HOSTS_MAX);
+	hosts->names[hosts->count++] = name;
 	return 0;
 }
 
@@ -505,8 +519,7 @@ int serve_option_take(struct serve_options *o, int letter, const char *arg)
 		o->background = true;
 		return 0;
 	case OPT_HOST:
-		o->host = arg;
-		return 0;
+		return take_host(&o->hosts, arg);
 	case OPT_SOCKET:
 		o->server.socket = arg;
 		return 0;
@@ -638,7 +651,7 @@ int serve_options_check(struct serve_options *o)
 		return err_set(
 			KV_EUSAGE,
 			"--tls-cert and --tls-key must be used together");
-	r = node_options_apply(&o->node, &o->server, o->host, o->port);
+	r = node_options_apply(&o->node, &o->server, &o->hosts, o->port);
 	if (r != 0)
 		return r;
 	if (o->ready_fd >= 0 && fcntl(o->ready_fd, F_GETFD) < 0)

@@ -7,6 +7,7 @@
 #include "coord/ceph/rados.h"
 #include "search/search.h"
 #include "serve/node/node.h"
+#include "serve/os/hosts.h"
 #include "serve/server.h"
 
 #include <getopt.h>
@@ -20,7 +21,8 @@ struct node_choice {
 	const char *members; /* text */
 	const char *cluster; /* file */
 	bool join;
-	bool given; /* any option that only nodes have */
+	bool given;    /* any option that only nodes have */
+	bool own_host; /* it listens on the host of its own address */
 	struct node_options options;
 	struct members list;
 	char host[MEMBER_ADDRESS_MAX + 1];
@@ -34,8 +36,8 @@ struct serve_options {
 	bool search_given;
 	struct node_choice node;
 	struct rados_options rados;
-	const char *host; /* NULL: not given */
-	int port;	  /* -1: not given */
+	struct hosts hosts;
+	int port; /* -1: not given */
 	bool hash_token;
 	const char *check_users; /* NULL: not given */
 	const char *pid_file;	 /* NULL: not given */

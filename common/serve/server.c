@@ -19,6 +19,7 @@
 #include "serve/loop/users.h"
 #include "serve/metrics/metrics.h"
 #include "serve/node/node.h"
+#include "serve/os/hosts.h"
 #include "serve/os/listener.h"
 #include "serve/os/memory.h"
 #include "serve/os/supervisor.h"
@@ -65,7 +66,8 @@ struct server {
 	struct committer *committer;
 	struct threads threads;
 	struct hub *hub; /* the first */
-	struct listener tcp, local;
+	struct listener tcp[INET_LIST_MAX], local;
+	size_t ntcp;
 	uv_timer_t grace;
 	uv_signal_t on_term, on_int, on_hup;
 	struct users *users;	/* NULL: everybody may do everything */
@@ -73,8 +75,9 @@ struct server {
 	bool has_handles;
 	bool stopping;
 	uint64_t complained_ms, complained_task_ms;
-	char *socket; /* absolute; NULL: none */
-	char *address;
+	char *socket;	    /* absolute; NULL: none */
+	struct buf hosts;   /* their names, separated by spaces */
+	struct buf address; /* see server_address() */
 };
 
 __attribute__((format(printf, 2, 3))) static void say(struct server *server,
@@ -162,6 +165,13 @@ static void on_grace(uv_timer_t *timer)
 	threads_order(&server->threads, HUB_CLOSE);
 }
 
+static void close_listeners(struct server *server)
+{
+	for (size_t i = 0; i < server->ntcp; i++)
+		listener_close(&server->tcp[i]);
+	listener_close(&server->local);
+}
+
 static void on_signal(uv_signal_t *handle, int signum)
 {
 	struct server *server = handle->data;
@@ -171,8 +181,7 @@ static void on_signal(uv_signal_t *handle, int signum)
 	server->stopping = true;
 	supervisor_tell("STOPPING=1");
 	say(server, "stopping on %s", signum == SIGTERM ? "SIGTERM" : "SIGINT");
-	listener_close(&server->tcp);
-	listener_close(&server->local);
+	close_listeners(server);
 	hub_enter(server->hub);
 	if (server->node != NULL)
 		replica_resign(node_replica(server->node));
@@ -286,7 +295,7 @@ static void fill_hub(struct server *server, struct hub *hub, size_t most)
 	hub->coord = server->coord;
 	hub->committer = server->committer;
 	hub->users = hub->parser->users = server->users;
-	hub->parser->host = o->host;
+	hub->parser->host = server->hosts.data;
 	hub->tls = server->tls;
 	hub->slow.limit_ns = o->slow_ns;
 	hub->slow.log = o->log;
@@ -412,14 +421,47 @@ static void open_handles(struct server *server)
 	uv_signal_start(&server->on_hup, on_hangup, SIGHUP);
 }
 
-/* Whoever listens there wants them to come. */
-static void warn_of_refusals(struct server *server, const char *address)
+static int open_tcp(struct server *server)
+{
+	const struct server_options *o = &server->options;
+	struct host_sockets sockets = {.count = 1, .fds = {o->given_tcp}};
+	int r = 0;
+
+	if (o->given_tcp == 0)
+		r = hosts_listen(o->hosts, o->port, o->log, o->log_arg,
+				 &sockets);
+	for (size_t i = 0; i < sockets.count; i++) {
+		if (r == 0)
+			r = listener_open_tcp(&server->tcp[server->ntcp++],
+					      server->hub->loop, sockets.fds[i],
+					      on_connection, server);
+		else
+			close(sockets.fds[i]);
+	}
+	return r;
+}
+
+/* Fills server->address, and warns if it invites clients that are refused. */
+static int describe_listeners(struct server *server)
 {
 	const char *why = hub_refuses_far(server->hub, server->tls != NULL);
+	struct buf *text = &server->address;
+	bool loopback = true;
+	char one[128];
 
-	if (why != NULL && !address_is_loopback(address))
+	for (size_t i = 0; i < server->ntcp; i++) {
+		listener_address(&server->tcp[i], one, sizeof(one));
+		buf_printf(text, "%s%s", i != 0 ? ", " : "", one);
+		loopback = loopback && address_is_loopback(one);
+	}
+	if (server->socket != NULL)
+		buf_printf(text, "%s%s", server->ntcp != 0 ? " and " : "",
+			   server->socket);
+	buf_append(text, "", 1);
+	if (why != NULL && !loopback)
 		say(server,
 		    "warning: clients on other machines are refused: %s", why);
+	return buf_failed(text) ? err_set(KV_ENOMEM, "out of memory") : 0;
 }
 
 static int open_listeners(struct server *server)
@@ -434,30 +476,23 @@ static int open_listeners(struct server *server)
 		r = listener_open_unix(&server->local, loop, o->given_socket,
 				       server->socket, on_connection, server);
 	if (r == 0 && !o->no_port)
-		r = listener_open_tcp(&server->tcp, loop, o->given_tcp, o->host,
-				      o->port, on_connection, server);
+		r = open_tcp(server);
+	if (r == 0)
+		r = describe_listeners(server);
 	if (r != 0)
 		return r;
 	if (o->socket == NULL && o->dir != NULL)
 		fs_adopt(server->socket);
-	if (!o->no_port) {
-		listener_address(&server->tcp, tcp, sizeof(tcp));
-		warn_of_refusals(server, tcp);
-	}
-	if (asprintf(&server->address, "%s%s%s", tcp,
-		     o->no_port || server->socket == NULL ? "" : " and ",
-		     socket) < 0) {
-		server->address = NULL;
-		return err_set(KV_ENOMEM, "out of memory");
-	}
+	if (!o->no_port)
+		listener_address(server->tcp, tcp, sizeof(tcp));
 	server_info_init(&server->info, tcp, socket,
 			 server->store_options.secondary);
 	for (unsigned i = 0; i < server->threads.n; i++)
 		threads_hub(&server->threads, i)->place = (struct hub_place){
-			.host = o->host,
+			.host = server->hosts.data,
 			.socket = server->socket,
 			.dir = o->dir,
-			.port = o->no_port ? 0 : listener_port(&server->tcp),
+			.port = o->no_port ? 0 : listener_port(server->tcp),
 			.started_ms = server->info.started_ms,
 		};
 	return 0;
@@ -535,11 +570,25 @@ static int open_store(struct server *server)
 	return r == KV_EDAMAGED ? open_without(server) : r;
 }
 
+static int join_hosts(struct server *server)
+{
+	const struct hosts *h = server->options.hosts;
+
+	for (size_t i = 0; i < h->count; i++)
+		buf_printf(&server->hosts, "%s%s", i != 0 ? " " : "",
+			   h->names[i]);
+	buf_append(&server->hosts, "", 1);
+	return buf_failed(&server->hosts) ? err_set(KV_ENOMEM, "out of memory")
+					  : 0;
+}
+
 static int open_all(struct server *server)
 {
 	int r = listener_path(&server->socket, server->options.dir,
 			      server->options.socket);
 
+	if (r == 0)
+		r = join_hosts(server);
 	if (r == 0 && server->options.users_file != NULL)
 		r = users_open(&server->users, server->options.users_file,
 			       server->options.log, server->options.log_arg);
@@ -598,7 +647,7 @@ int server_open(struct server **out, const struct server_options *options)
 
 const char *server_address(const struct server *server)
 {
-	return server->address;
+	return server->address.data;
 }
 
 int server_run(struct server *server)
@@ -613,8 +662,7 @@ int server_run(struct server *server)
 
 static void close_handles(struct server *server)
 {
-	listener_close(&server->tcp);
-	listener_close(&server->local);
+	close_listeners(server);
 	if (server->node != NULL)
 		node_close(server->node);
 	if (server->front_end != NULL)
@@ -648,7 +696,8 @@ int server_close(struct server *server)
 	memory_budget_release(&server->memory);
 	free(server->socket);
 	free(server->store_address);
-	free(server->address);
+	buf_release(&server->hosts);
+	buf_release(&server->address);
 	free(server);
 	return r;
 }

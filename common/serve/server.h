@@ -18,6 +18,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct hosts;
 struct node_options;
 struct rados_options;
 struct search_options;
@@ -27,10 +28,11 @@ struct server;
 #define SERVER_MAX_BUFFERS ((size_t)512 << 20)
 
 struct server_options {
-	const char *dir;  /* of the store; made if missing */
-	const char *host; /* of the TCP listener */
-	uint16_t port;	  /* 0: a free one */
-	bool no_port;	  /* there is no TCP listener */
+	const char *dir; /* of the store; made if missing */
+	/* To listen on; resolved, unless no_port or given_tcp. */
+	const struct hosts *hosts;
+	uint16_t port; /* 0: a free one */
+	bool no_port;  /* there is no TCP listener */
 	/* Who may do what: see users.h; read again on SIGHUP. NULL: everybody
 	 * everything, but only from this machine unless allow_anyone. */
 	const char *users_file;
@@ -83,7 +85,7 @@ void server_options_complete(struct server_options *options);
 
 int server_open(struct server **out, const struct server_options *options);
 
-/* "127.0.0.1:65432 and /path/kv.sock" */
+/* "127.0.0.1:65432, [::1]:65432 and /path/kv.sock" */
 const char *server_address(const struct server *server);
 
 /* Serves until a signal ends it: then takes no more connections and requests,

@@ -48,6 +48,7 @@ struct node {
 	char name[MEMBER_NAME_MAX + 1];
 	char address[MEMBER_ADDRESS_MAX + 1];
 	bool allow_faults, masterless;
+	bool loopback_only; /* see node_options; cleared by the warning */
 	uv_timer_t timer;
 	uint64_t armed_for; /* what the timer is set to; 0: it is not */
 	uint64_t woke_ms;   /* when input came last */
@@ -150,6 +151,28 @@ static void drop_links(struct node *node, const struct members *members)
 	}
 }
 
+/* Debian maps the machine's own name to 127.0.1.1 in /etc/hosts. */
+static void on_link_resolved(void *arg, struct peer_link *link,
+			     const struct inet_list *addresses)
+{
+	struct node *node = arg;
+	const struct member *to = peer_link_member(link);
+
+	if (!node->loopback_only)
+		return;
+	for (size_t i = 0; i < addresses->count; i++)
+		if (inet_is_local(&addresses->items[i]))
+			return;
+	node->loopback_only = false;
+	node_say(
+		node,
+		"warning: this node's address %s resolves only to loopback, so "
+		"'%s' at %s cannot reach it: add --host with an address of "
+		"this "
+		"machine, or --host 0.0.0.0, or correct /etc/hosts",
+		node->address, to->name, to->address);
+}
+
 static struct peer_link *new_link(struct node *node, const struct member *to)
 {
 	const struct peer_link_events events = {
@@ -158,6 +181,7 @@ static struct peer_link *new_link(struct node *node, const struct member *to)
 		.secret = node->link_secret,
 		.frame = on_frame,
 		.lost = on_link_lost,
+		.resolved = on_link_resolved,
 		.log = node_log,
 		.arg = node,
 	};
@@ -542,6 +566,7 @@ int node_open(struct node **out, const struct node_options *options,
 	if (node == NULL)
 		return err_set(KV_ENOMEM, "out of memory");
 	node->host = *host;
+	node->loopback_only = options->loopback_only;
 	node->allow_faults = options->allow_faults;
 	node->masterless = options->masterless;
 	snprintf(node->name, sizeof(node->name), "%s", options->name);

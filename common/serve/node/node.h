@@ -34,6 +34,8 @@ struct node_options {
 	const char *secret_file;       /* NULL: "secret" in the directory */
 	bool allow_faults;	       /* CLUSTER_CUT is obeyed */
 	bool masterless; /* coord/quorum/quorum.h, not primary.h, decides */
+	/* It listens on the host of `address`, which is only loopback. */
+	bool loopback_only;
 	unsigned heartbeat_ms, election_ms; /* 0: as primary.h has it */
 };
 

@@ -9,22 +9,23 @@
 
 #include "base/bytes.h"
 #include "base/err.h"
+#include "serve/node/peer_dial.h"
 #include "tls/tls.h"
 #include "txn/request.h"
 
 #include <bsd/stdlib.h>
-#include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/queue.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #define BACKOFF_MIN_MS 50u
 #define BACKOFF_MAX_MS 1000u
 
-/* From dialling to the end of the handshake; and how long what was sent may
+/* From connecting to the end of the handshake; and how long what was sent may
  * stay unacknowledged until the connection counts as lost. */
 #define SHAKE_TIMEOUT_MS 5000u
 #define SILENCE_MS 5000u
@@ -45,7 +46,6 @@ struct large_frame {
 
 struct conn {
 	uv_tcp_t tcp;
-	uv_connect_t connect;
 	uv_write_t write;
 	struct peer_link *link; /* NULL: given up */
 	struct peer_shake shake;
@@ -54,23 +54,19 @@ struct conn {
 	struct buf in, out, sending;
 	size_t unsent; /* of `sending`, when peer_link_moves() was called */
 	bool shaking, up, writing;
-	bool leaves; /* to another machine */
 };
 
 struct peer_link {
 	uv_loop_t *loop;
 	struct member to;
 	struct peer_link_events events;
-	uv_timer_t timer; /* to dial again, or to give up */
-	uv_getaddrinfo_t resolve;
+	uv_timer_t timer; /* to send more, or to give up */
+	struct peer_dial *dial;
 	struct conn *conn; /* NULL: none now */
 	STAILQ_HEAD(, large_frame) large;
 	unsigned backoff_ms;
-	bool resolving, closing, closed;
 	char complaint[ERR_TEXT_MAX]; /* the last one */
 };
-
-static void dial(struct peer_link *link);
 
 static void complain(struct peer_link *link, const char *why)
 {
@@ -117,19 +113,14 @@ static void drop_large(struct peer_link *link)
 	free(f);
 }
 
-static void on_again(uv_timer_t *timer)
-{
-	dial(timer->data);
-}
-
 /* Half of the pause at least, so that nodes that lost each other at one time
  * do not come back all at once. */
 static void dial_later(struct peer_link *link)
 {
 	unsigned half = link->backoff_ms / 2;
 
-	uv_timer_start(&link->timer, on_again,
-		       half + arc4random_uniform(half + 1), 0);
+	uv_timer_stop(&link->timer);
+	peer_dial_start(link->dial, half + arc4random_uniform(half + 1));
 	link->backoff_ms *= 2;
 	if (link->backoff_ms > BACKOFF_MAX_MS)
 		link->backoff_ms = BACKOFF_MAX_MS;
@@ -142,6 +133,8 @@ static void give_up(struct peer_link *link, const char *why)
 
 	while (!STAILQ_EMPTY(&link->large))
 		drop_large(link);
+	if (link->conn != NULL && !link->conn->up)
+		peer_dial_demote(link->dial);
 	drop_conn(link);
 	complain(link, why);
 	dial_later(link);
@@ -411,19 +404,12 @@ static void set_options(struct conn *conn)
 				 sizeof(silence));
 }
 
-static void on_connected(uv_connect_t *req, int status)
+static void begin_handshake(struct peer_link *link, bool encrypted)
 {
-	struct conn *conn = req->data;
-	struct peer_link *link = conn->link;
+	struct conn *conn = link->conn;
 
-	if (link == NULL)
-		return;
-	if (status < 0) {
-		give_up(link, uv_strerror(status));
-		return;
-	}
 	set_options(conn);
-	if (conn->leaves &&
+	if (encrypted &&
 	    tls_connect_shared(&conn->tls, link->events.secret) != 0) {
 		give_up(link, err_text());
 		return;
@@ -437,91 +423,65 @@ static void on_connected(uv_connect_t *req, int status)
 		peer_link_flush(link);
 }
 
-/* Nobody can listen to what stays on this machine. */
-static bool is_elsewhere(const struct sockaddr *address)
+static void on_connected(void *arg, int fd, const union inet_address *to)
 {
-	const struct sockaddr_in *v4 = (const struct sockaddr_in *)address;
-	const struct sockaddr_in6 *v6 = (const struct sockaddr_in6 *)address;
-
-	if (address->sa_family == AF_INET)
-		return ntohl(v4->sin_addr.s_addr) >> 24 != IN_LOOPBACKNET;
-	return !IN6_IS_ADDR_LOOPBACK(&v6->sin6_addr);
-}
-
-static void connect_to(struct peer_link *link, const struct sockaddr *address)
-{
+	struct peer_link *link = arg;
 	struct conn *conn = calloc(1, sizeof(*conn));
-	int r;
+	int r = conn != NULL ? uv_tcp_init(link->loop, &conn->tcp) : UV_ENOMEM;
 
-	if (conn == NULL || uv_tcp_init(link->loop, &conn->tcp) != 0) {
+	if (r == 0) {
+		conn->link = link;
+		conn->tcp.data = conn;
+		link->conn = conn;
+		r = uv_tcp_open(&conn->tcp, fd);
+	} else {
 		free(conn);
-		give_up(link, "out of memory");
+	}
+	if (r != 0) {
+		close(fd);
+		give_up(link, uv_strerror(r));
 		return;
 	}
-	conn->link = link;
-	conn->leaves = is_elsewhere(address);
-	conn->tcp.data = conn;
-	conn->connect.data = conn;
-	link->conn = conn;
 	uv_timer_start(&link->timer, on_timeout, SHAKE_TIMEOUT_MS, 0);
-	r = uv_tcp_connect(&conn->connect, &conn->tcp, address, on_connected);
-	if (r != 0)
-		give_up(link, uv_strerror(r));
+	/* Nobody can listen to what stays on this machine. */
+	begin_handshake(link, !inet_is_loopback(to));
+}
+
+static void on_resolved(void *arg, const struct inet_list *addresses)
+{
+	struct peer_link *link = arg;
+
+	link->events.resolved(link->events.arg, link, addresses);
+}
+
+static void on_dial_failed(void *arg, const char *why)
+{
+	give_up(arg, why);
 }
 
 static void on_link_closed(uv_handle_t *handle)
 {
-	struct peer_link *link = handle->data;
-
-	link->closed = true;
-	if (!link->resolving)
-		free(link);
-}
-
-static void on_resolved(uv_getaddrinfo_t *req, int status,
-			struct addrinfo *found)
-{
-	struct peer_link *link = req->data;
-
-	link->resolving = false;
-	if (link->closed)
-		free(link);
-	else if (link->closing)
-		(void)0; /* on_link_closed() frees it */
-	else if (status < 0)
-		give_up(link, uv_strerror(status));
-	else
-		connect_to(link, found->ai_addr);
-	uv_freeaddrinfo(found);
-}
-
-static void dial(struct peer_link *link)
-{
-	struct addrinfo hints = {.ai_family = AF_UNSPEC,
-				 .ai_socktype = SOCK_STREAM};
-	char host[MEMBER_ADDRESS_MAX + 1];
-	const char *address = link->to.address;
-	const char *colon = strrchr(address, ':');
-	size_t skip = address[0] == '[';
-	size_t len = (size_t)(colon - address) - 2 * skip;
-
-	memcpy(host, address + skip, len);
-	host[len] = '\0';
-	link->resolve.data = link;
-	link->resolving =
-		uv_getaddrinfo(link->loop, &link->resolve, on_resolved, host,
-			       colon + 1, &hints) == 0;
-	if (!link->resolving)
-		give_up(link, "out of memory");
+	free(handle->data);
 }
 
 struct peer_link *peer_link_new(uv_loop_t *loop, const struct member *to,
 				const struct peer_link_events *events)
 {
 	struct peer_link *link = calloc(1, sizeof(*link));
+	const struct peer_dial_events dial_events = {
+		.resolved = on_resolved,
+		.connected = on_connected,
+		.failed = on_dial_failed,
+		.arg = link,
+	};
 
 	if (link == NULL)
 		return NULL;
+	link->dial = peer_dial_new(loop, to->address, &dial_events);
+	if (link->dial == NULL) {
+		free(link);
+		return NULL;
+	}
 	link->loop = loop;
 	link->to = *to;
 	link->events = *events;
@@ -529,7 +489,7 @@ struct peer_link *peer_link_new(uv_loop_t *loop, const struct member *to,
 	STAILQ_INIT(&link->large);
 	uv_timer_init(loop, &link->timer);
 	link->timer.data = link;
-	dial(link);
+	peer_dial_start(link->dial, 0);
 	return link;
 }
 
@@ -540,11 +500,9 @@ const struct member *peer_link_member(const struct peer_link *link)
 
 void peer_link_close(struct peer_link *link)
 {
-	link->closing = true;
 	while (!STAILQ_EMPTY(&link->large))
 		drop_large(link);
 	drop_conn(link);
-	if (link->resolving)
-		uv_cancel((uv_req_t *)&link->resolve);
+	peer_dial_close(link->dial);
 	uv_close((uv_handle_t *)&link->timer, on_link_closed);
 }

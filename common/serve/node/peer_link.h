@@ -10,6 +10,7 @@
 #ifndef SERVE_PEER_LINK_H
 #define SERVE_PEER_LINK_H
 
+#include "base/inet.h"
 #include "peer/members.h"
 #include "peer/peer.h"
 
@@ -32,6 +33,9 @@ struct peer_link_events {
 	void (*frame)(void *arg, struct peer_link *link, struct slice frame);
 	/* It was up and is so no more, or large frames are lost. */
 	void (*lost)(void *arg, struct peer_link *link);
+	/* The peer's host was resolved; this happens at each dial. */
+	void (*resolved)(void *arg, struct peer_link *link,
+			 const struct inet_list *addresses);
 	/* What an administrator should know: once, until it changes. */
 	void (*log)(void *arg, const char *line);
 	void *arg;

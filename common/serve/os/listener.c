@@ -17,10 +17,6 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-/* Connections that the kernel keeps until we get to them; it lowers this to
- * its own limit. */
-#define BACKLOG 4096
-
 static void on_connection(uv_stream_t *stream, int status)
 {
 	struct listener *l = stream->data;
@@ -33,56 +29,24 @@ static int start(struct listener *l, listener_fn *fn, void *arg)
 	l->io.handle.data = l;
 	l->fn = fn;
 	l->arg = arg;
-	return uv_listen(&l->io.stream, BACKLOG, on_connection);
+	return uv_listen(&l->io.stream, LISTENER_BACKLOG, on_connection);
 }
 
-static int resolve(const char *host, struct sockaddr_storage *address)
+int listener_open_tcp(struct listener *l, uv_loop_t *loop, int fd,
+		      listener_fn *fn, void *arg)
 {
-	struct addrinfo hints = {.ai_family = AF_UNSPEC,
-				 .ai_socktype = SOCK_STREAM,
-				 .ai_flags = AI_PASSIVE};
-	struct addrinfo *found;
-	int r = getaddrinfo(host, NULL, &hints, &found);
+	int r = uv_tcp_init(loop, &l->io.tcp);
 
-	if (r != 0)
-		return err_set(KV_EUSAGE, "cannot resolve '%s': %s", host,
-			       gai_strerror(r));
-	memcpy(address, found->ai_addr, found->ai_addrlen);
-	freeaddrinfo(found);
-	return 0;
-}
-
-static void set_port(struct sockaddr_storage *address, uint16_t port)
-{
-	if (address->ss_family == AF_INET6)
-		((struct sockaddr_in6 *)address)->sin6_port = htons(port);
-	else
-		((struct sockaddr_in *)address)->sin_port = htons(port);
-}
-
-int listener_open_tcp(struct listener *l, uv_loop_t *loop, int given,
-		      const char *host, uint16_t port, listener_fn *fn,
-		      void *arg)
-{
-	struct sockaddr_storage address;
-	int r = given == 0 ? resolve(host, &address) : 0;
-
-	if (r != 0)
-		return r;
-	if (given == 0)
-		set_port(&address, port);
-	r = uv_tcp_init(loop, &l->io.tcp);
-	if (r != 0)
-		return err_sys(-r, "cannot open a socket");
-	l->open = true;
-	r = given != 0
-		    ? uv_tcp_open(&l->io.tcp, given)
-		    : uv_tcp_bind(&l->io.tcp, (struct sockaddr *)&address, 0);
+	l->open = r == 0;
+	if (r == 0)
+		r = uv_tcp_open(&l->io.tcp, fd);
 	if (r == 0)
 		r = start(l, fn, arg);
+	else
+		close(fd);
 	if (r != 0) {
 		listener_close(l);
-		return err_sys(-r, "cannot listen on '%s' port %u", host, port);
+		return err_sys(-r, "cannot listen on a TCP socket");
 	}
 	return 0;
 }

@@ -29,19 +29,20 @@ struct listener {
 	uint64_t inode;
 };
 
-/* `given` is a socket that listens already, and stays as it is when this ends;
- * 0: there is none, and one is opened as the rest says. */
+/* Connections that the kernel keeps until we get to them; it lowers this to
+ * its own limit. */
+#define LISTENER_BACKLOG 4096
 
-/* A name stands for the first address that it resolves to. Port 0: the kernel
- * chooses; see listener_address(). 0 or KV_E... with err_text(); on failure the
- * loop may have to run once more before the struct may go. */
-int listener_open_tcp(struct listener *l, uv_loop_t *loop, int given,
-		      const char *host, uint16_t port, listener_fn *fn,
-		      void *arg);
+/* Takes over a socket that listens already, also on failure. 0 or KV_E... with
+ * err_text(); on failure the loop may have to run once more before the struct
+ * may go. */
+int listener_open_tcp(struct listener *l, uv_loop_t *loop, int fd,
+		      listener_fn *fn, void *arg);
 
 /* A socket file that nobody listens on any more is replaced; one that is in
  * use, or a file of another kind, is left alone and an error. The path must
- * last as long as the listener. */
+ * last as long as the listener. `given` is a socket that listens already, and
+ * stays as it is when this ends; 0: there is none. */
 int listener_open_unix(struct listener *l, uv_loop_t *loop, int given,
 		       const char *path, listener_fn *fn, void *arg);
 
