@@ -116,7 +116,7 @@
 	"      --ceph-user NAME     authenticate as client.NAME (admin)\n"     \
 	"      --buckets N          initial number of buckets in a new store " \
 	"(8)\n"                                                                \
-	"      --bucket-keys N      keys at which a bucket splits (200000)\n"  \
+	"      --bucket-keys N      most keys in one hash tag (200000)\n"      \
 	"      --sweep SECONDS      garbage collection interval (600)\n"       \
 	"\n"                                                                   \
 	"  -h, --help               print this text\n"                         \
