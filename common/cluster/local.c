@@ -9,6 +9,8 @@
 #include "cli/out.h"
 #include "client/dir_server.h"
 #include "client/transport.h"
+#include "fs/fs.h"
+#include "txn/request.h"
 
 #include <bsd/stdlib.h>
 #include <errno.h>
@@ -115,18 +117,38 @@ static int write_secret(const char *dir)
 	return r;
 }
 
+/* Keeps the first entry that an empty volume would not have. */
+static void note_other(void *arg, const char *name)
+{
+	char *other = arg, shown[KEY_TEXT_MAX];
+
+	if (other[0] == '\0' && !fs_is_volume_entry(name))
+		snprintf(other, KEY_TEXT_MAX, "%s",
+			 key_text(slice_str(name), shown));
+}
+
 static int make_dir(const char *dir)
 {
+	char other[KEY_TEXT_MAX] = "";
+	int r;
+
 	if (mkdir(dir, 0700) == 0)
 		return 0;
 	if (errno != EEXIST)
 		return err_sys(errno, "cannot create '%s'", dir);
-	if (rmdir(dir) == 0 && mkdir(dir, 0700) == 0)
-		return 0; /* it was empty */
-	return err_set(KV_EUSAGE,
-		       "'%s' already exists and is not a cluster directory: "
-		       "specify another with -d",
-		       dir);
+	r = fs_list(fs_posix(), dir, note_other, other);
+	if (r != 0 || other[0] != '\0')
+		return err_set(KV_EUSAGE,
+			       "'%s' already exists and is not a cluster "
+			       "directory (%s%s%s): specify another with -d",
+			       dir, r != 0 ? "" : "it contains '",
+			       r != 0 ? strerror(-r) : other,
+			       r != 0 ? "" : "'");
+	/* It will hold the secret. A mount point cannot be replaced, and may
+	 * belong to somebody else. */
+	if (rmdir(dir) == 0 && mkdir(dir, 0700) != 0)
+		return err_sys(errno, "cannot create '%s'", dir);
+	return 0;
 }
 
 /* Looks before anything is made: the next try may be with another port. */

@@ -133,6 +133,17 @@ static int posix_truncate(struct file *f, uint64_t size)
 	return r;
 }
 
+static int posix_punch(struct file *f, uint64_t off, uint64_t len)
+{
+	int fd = take(f), r;
+
+	if (fd < 0)
+		return fd;
+	r = fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+		      (off_t)off, (off_t)len);
+	return done(f, r == 0 ? 0 : -errno);
+}
+
 static int posix_map(struct file *f, size_t len, const void **out)
 {
 	int fd = take(f);
@@ -176,6 +187,7 @@ static const struct file_ops posix_file_ops = {
 	.sync = posix_sync,
 	.size = posix_size,
 	.truncate = posix_truncate,
+	.punch = posix_punch,
 	.map = posix_map,
 	.remap = posix_remap,
 	.unmap = posix_unmap,
@@ -538,6 +550,18 @@ static int posix_mkdir(struct fs *fs, const char *path)
 	return r;
 }
 
+/* Syncs the file system of a descriptor and closes it. Passes -errno on. */
+static int sync_volume(int fd)
+{
+	int r;
+
+	if (fd < 0)
+		return fd;
+	r = syncfs(fd) == 0 ? 0 : -errno;
+	close(fd);
+	return r;
+}
+
 static int posix_sync_dir(struct fs *fs, const char *path)
 {
 	struct place at;
@@ -550,26 +574,94 @@ static int posix_sync_dir(struct fs *fs, const char *path)
 	if (at.dir != AT_FDCWD && strcmp(at.name, ".") == 0)
 		return fsync(at.dir) == 0 ? 0 : -errno;
 	fd = open_dir(&at);
+	/* We may write to it but not read it. */
+	r = fd == -EACCES ? sync_volume(fs_volume_unnamed(at.dir, at.name, 0))
+			  : fd;
 	leave(&at);
 	if (fd < 0)
-		return fd;
+		return r;
 	r = fsync(fd) == 0 ? 0 : -errno;
 	close(fd);
 	return r;
+}
+
+/* A descriptor for the directory, or -errno. */
+static int find_dir(struct fs *fs, const char *path)
+{
+	struct place at;
+	int r = find(fs, path, &at);
+
+	if (r == 0)
+		r = open_dir(&at);
+	leave(&at);
+	return r;
+}
+
+/* Whether -errno says that a sync is impossible, not that one has failed. */
+static bool cannot_sync(int r)
+{
+	return r == -EACCES || r == -EPERM || r == -EROFS || r == -EINVAL ||
+	       r == -EOPNOTSUPP;
+}
+
+static int posix_sync_parent(struct fs *fs, const char *path)
+{
+	int dir = find_dir(fs, path), parent, r;
+
+	if (dir < 0)
+		return dir;
+	r = parent = open_dir(&(struct place){.dir = dir, .name = ".."});
+	if (parent >= 0) {
+		r = fsync(parent) == 0 ? 0 : -errno;
+		close(parent);
+	}
+	if (cannot_sync(r))
+		return sync_volume(dir);
+	close(dir);
+	return r;
+}
+
+static void posix_disable_cow(struct fs *fs, const char *path)
+{
+	int dir = find_dir(fs, path);
+
+	if (dir < 0)
+		return;
+	fs_volume_disable_cow(dir);
+	close(dir);
+}
+
+static bool posix_needs_reserve(struct fs *fs, const char *path)
+{
+	int dir = find_dir(fs, path);
+	bool needs;
+
+	if (dir < 0)
+		return false;
+	needs = fs_volume_needs_reserve(dir);
+	close(dir);
+	return needs;
+}
+
+static int posix_reserve(struct fs *fs, const char *path, uint64_t size,
+			 struct file **out)
+{
+	struct place at;
+	int r = find(fs, path, &at);
+
+	if (r == 0)
+		r = fs_volume_unnamed(at.dir, at.name, size);
+	leave(&at);
+	return r < 0 ? r : fs_file_new(pool_of(fs), r, FS_WRITE, out);
 }
 
 static int posix_list(struct fs *fs, const char *path, fs_list_fn *fn,
 		      void *arg)
 {
 	struct dirent *entry;
-	struct place at;
-	int r = find(fs, path, &at), fd;
+	int fd = find_dir(fs, path), r;
 	DIR *dir;
 
-	if (r != 0)
-		return r;
-	fd = open_dir(&at);
-	leave(&at);
 	if (fd < 0)
 		return fd;
 	dir = fdopendir(fd);
@@ -708,6 +800,10 @@ static int posix_lock(struct fs *fs, const char *path, const char *owner,
 		.room = posix_room,
 		.identify = posix_identify,
 		.inode = posix_inode,
+		.sync_parent = posix_sync_parent,
+		.disable_cow = posix_disable_cow,
+		.needs_reserve = posix_needs_reserve,
+		.reserve = posix_reserve,
 		.unlock = posix_unlock,
 	};
 	struct posix_fs *p = malloc(sizeof(*p) + strlen(path) + 1);
@@ -753,6 +849,10 @@ struct fs *fs_posix(void)
 		.room = posix_room,
 		.identify = posix_identify,
 		.inode = posix_inode,
+		.sync_parent = posix_sync_parent,
+		.disable_cow = posix_disable_cow,
+		.needs_reserve = posix_needs_reserve,
+		.reserve = posix_reserve,
 		.lock = posix_lock,
 	};
 	static struct posix_fs fs = {
@@ -762,6 +862,19 @@ struct fs *fs_posix(void)
 	};
 
 	return &fs.fs;
+}
+
+int fs_sync_parent(struct fs *fs, const char *dir)
+{
+	char *copy;
+	int r;
+
+	if (fs->ops->sync_parent != NULL)
+		return fs->ops->sync_parent(fs, dir);
+	copy = strdup(dir);
+	r = copy != NULL ? fs_sync_dir(fs, dirname(copy)) : -ENOMEM;
+	free(copy);
+	return r;
 }
 
 int fs_replace_begin(struct fs *fs, const char *path, struct file **f,

@@ -78,6 +78,12 @@ struct fs_ops {
 			struct fs_identity *out);
 	/* Of a file or directory. May be NULL. */
 	struct fs_inode (*inode)(struct fs *fs, const char *path);
+	/* See the functions of these names. Each may be NULL. */
+	int (*sync_parent)(struct fs *fs, const char *dir);
+	void (*disable_cow)(struct fs *fs, const char *dir);
+	bool (*needs_reserve)(struct fs *fs, const char *dir);
+	int (*reserve)(struct fs *fs, const char *dir, uint64_t size,
+		       struct file **out);
 	/* See fs_lock(). Both are NULL where nobody else can be. */
 	int (*lock)(struct fs *fs, const char *dir, const char *owner,
 		    struct fs **out);
@@ -99,6 +105,8 @@ struct file_ops {
 	/* The file ends at `size` from now on; what was behind is free for
 	 * others. It must not grow again. */
 	int (*truncate)(struct file *f, uint64_t size);
+	/* See file_punch(). May be NULL. */
+	int (*punch)(struct file *f, uint64_t off, uint64_t len);
 	/* See file_map(), file_remap() and file_unmap(). */
 	int (*map)(struct file *f, size_t len, const void **out);
 	int (*remap)(struct file *f, const void *base, uint64_t off,
@@ -156,6 +164,38 @@ static inline MUST_CHECK int fs_mkdir(struct fs *fs, const char *path)
 static inline MUST_CHECK int fs_sync_dir(struct fs *fs, const char *path)
 {
 	return fs->ops->sync_dir(fs, path);
+}
+
+/* Makes the directory's own name durable. If its parent cannot be read or does
+ * not support syncs, the directory's whole file system is synced instead. */
+MUST_CHECK int fs_sync_parent(struct fs *fs, const char *dir);
+
+/* Whether a directory entry is one that file systems, volume managers and file
+ * servers put into an empty volume, such as lost+found. */
+bool fs_is_volume_entry(const char *name);
+
+/* Asks that files created in the directory from now on be overwritten in place
+ * (NOCOW on btrfs). Snapshots and reflink copies still force one copy. */
+static inline void fs_disable_cow(struct fs *fs, const char *dir)
+{
+	if (fs->ops->disable_cow != NULL)
+		fs->ops->disable_cow(fs, dir);
+}
+
+/* Whether overwriting a file there may need free space, and fs_reserve() can
+ * set some aside. */
+static inline bool fs_needs_reserve(struct fs *fs, const char *dir)
+{
+	return fs->ops->needs_reserve != NULL &&
+	       fs->ops->needs_reserve(fs, dir);
+}
+
+/* Only where fs_needs_reserve(): a file that occupies `size` bytes until it is
+ * truncated or closed. It has no name, so no copy can share its blocks. */
+static inline MUST_CHECK int fs_reserve(struct fs *fs, const char *dir,
+					uint64_t size, struct file **out)
+{
+	return fs->ops->reserve(fs, dir, size, out);
 }
 
 static inline uint64_t fs_room(struct fs *fs, const char *path)
@@ -257,6 +297,13 @@ static inline MUST_CHECK int file_size(struct file *f, uint64_t *size)
 static inline MUST_CHECK int file_truncate(struct file *f, uint64_t size)
 {
 	return f->ops->truncate(f, size);
+}
+
+/* Frees the disk space of these bytes, which read as zeros from now on. */
+static inline MUST_CHECK int file_punch(struct file *f, uint64_t off,
+					uint64_t len)
+{
+	return f->ops->punch != NULL ? f->ops->punch(f, off, len) : -EOPNOTSUPP;
 }
 
 /*

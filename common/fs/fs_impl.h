@@ -17,6 +17,13 @@ struct file;
 /* fs_inode.c: see fs_inode(). */
 struct fs_inode fs_inode_of(int fd);
 
+/* fs_volume.c: see fs_disable_cow() and fs_needs_reserve(). */
+void fs_volume_disable_cow(int dir);
+bool fs_volume_needs_reserve(int dir);
+/* The descriptor of a new file without a name in the directory `name` of `dir`,
+ * with `size` bytes allocated; or -errno. */
+int fs_volume_unnamed(int dir, const char *name, uint64_t size);
+
 /* fs_map.c: see file_map(), file_remap() and file_unmap(). */
 int fs_map(int fd, size_t len, const void **out);
 int fs_map_again(int fd, const void *base, uint64_t off, size_t len);

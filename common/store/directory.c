@@ -6,14 +6,14 @@
  * where it begins, or that its keys are registers. It is made with the store,
  * written once more when the first segment is there, and checked ever after. A
  * directory without one becomes a store only if nothing is in it that is not
- * ours, or if it was a node's.
+ * ours or the volume's, or if it was a node's.
  */
 #include "store/secondary.h"
 #include "store/store_internal.h"
 
 #include <bsd/stdlib.h>
 #include <errno.h>
-#include <libgen.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -122,7 +122,8 @@ bool store_owns_file(const char *name)
 }
 
 struct contents {
-	bool has_others, is_front_end;
+	char other[NAME_MAX + 1]; /* the first foreign name, in byte order */
+	bool is_front_end;
 	bool was_node; /* its store was moved away: it may have others */
 };
 
@@ -146,8 +147,11 @@ static void look_at(void *arg, const char *name)
 	for (size_t i = 0; i < sizeof(beside) / sizeof(beside[0]); i++)
 		if (strcmp(name, beside[i]) == 0)
 			return;
-	c->has_others = c->has_others || !(store_owns_file(name) ||
-					   strncmp(name, "damaged-", 8) == 0);
+	if (store_owns_file(name) || strncmp(name, "damaged-", 8) == 0 ||
+	    fs_is_volume_entry(name))
+		return;
+	if (c->other[0] == '\0' || strcmp(name, c->other) < 0)
+		snprintf(c->other, sizeof(c->other), "%s", name);
 }
 
 int directory_prepare(struct fs *fs, const char *dir,
@@ -156,6 +160,7 @@ int directory_prepare(struct fs *fs, const char *dir,
 	struct contents c = {0};
 	struct fs_identity format;
 	char *path = directory_path(dir, "kv.format");
+	char shown[KEY_TEXT_MAX];
 	int r;
 
 	if (path == NULL)
@@ -188,11 +193,11 @@ int directory_prepare(struct fs *fs, const char *dir,
 			       "the keys of '%s' are in Ceph: serve it with "
 			       "'kv-serve --rados POOL'",
 			       dir);
-	if (!c.was_node && c.has_others)
+	if (!c.was_node && c.other[0] != '\0')
 		return err_set(KV_EUNREACHABLE,
-			       "'%s' is not a store and contains other files; "
-			       "use an empty directory",
-			       dir);
+			       "'%s' is not a store and contains other files, "
+			       "such as '%s'; use an empty directory",
+			       dir, key_text(slice_str(c.other), shown));
 	if (options->front_end)
 		r = directory_replace(fs, dir, FRONT_END_MARK, "", 0);
 	return r == 0 ? 0 : err_sys(-r, "cannot write in '%s'", dir);
@@ -228,7 +233,6 @@ size_t directory_format(const struct identity *id, uint64_t manifest,
 static int format_create(struct store *s, const char *path)
 {
 	char text[FORMAT_TEXT_MAX];
-	char *dir = strdup(s->dir);
 	size_t n;
 	int r;
 
@@ -239,12 +243,12 @@ static int format_create(struct store *s, const char *path)
 	if (s->ident.replicated || s->ident.registers)
 		s->ident.format = s->ident.noted_format = FORMAT_2;
 	n = directory_format(&s->ident, 0, text);
+	fs_disable_cow(s->fs, s->dir);
 	/* The directory's own name must last as well; synced first, so that a
 	 * kv.format vouches for it even if what follows fails. */
-	r = dir == NULL ? -ENOMEM : fs_sync_dir(s->fs, dirname(dir));
+	r = fs_sync_parent(s->fs, s->dir);
 	if (r == 0)
 		r = fs_replace(s->fs, s->dir, path, text, n);
-	free(dir);
 	return r == 0 ? 0
 		      : err_sys(-r, "cannot create a store in '%s'", s->dir);
 }

@@ -1,0 +1,83 @@
+/*
+ * fs_volume.c - what depends on the kind of volume: the entries that it has
+ * when it is empty, and copy-on-write.
+ */
+#include "fs/fs.h"
+#include "fs/fs_impl.h"
+
+#include <fcntl.h>
+#include <fnmatch.h>
+#include <linux/fs.h>
+#include <linux/magic.h>
+#include <sys/ioctl.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+/* Debian 12's <linux/magic.h> lacks these. */
+#define BCACHEFS_MAGIC 0xca451a4eU
+#define OCFS2_MAGIC 0x7461636fU
+
+bool fs_is_volume_entry(const char *name)
+{
+	static const char *const patterns[] = {
+		/* fsck, journals and quotas */
+		"lost+found", ".journal", ".sujournal", "aquota.user",
+		"aquota.group", "aquota.project", "quota.user", "quota.group",
+		/* snapshots: ZFS, snapper and GPFS, CephFS and UFS, NAS */
+		".zfs", ".snapshots", ".snap", ".snapshot", "~snapshot",
+		"#snapshot", ".ckpt*",
+		/* metadata and trash: GlusterFS, NAS, desktops */
+		".trashcan", ".etc", "@eaDir", "#recycle", "@Recycle", ".Trash",
+		".Trash-[0-9]*",
+		/* a volume or share that macOS or Windows has mounted */
+		".DS_Store", ".fseventsd", ".Spotlight-V100", ".Trashes",
+		".TemporaryItems", "System Volume Information", "$RECYCLE.BIN"};
+
+	for (size_t i = 0; i < sizeof(patterns) / sizeof(*patterns); i++)
+		if (fnmatch(patterns[i], name, 0) == 0)
+			return true;
+	return false;
+}
+
+static uint32_t type_of(int fd)
+{
+	struct statfs st;
+
+	return fstatfs(fd, &st) == 0 ? (uint32_t)st.f_type : 0;
+}
+
+void fs_volume_disable_cow(int dir)
+{
+	/* The requests are declared with a long; the kernel uses an int. */
+	uint32_t flags[2] = {0};
+
+	if (type_of(dir) != BTRFS_SUPER_MAGIC ||
+	    ioctl(dir, FS_IOC_GETFLAGS, flags) != 0)
+		return;
+	/* The kernel refuses it together with compression. */
+	flags[0] = (flags[0] | FS_NOCOW_FL) &
+		   ~(uint32_t)(FS_COMPR_FL | FS_NOCOMP_FL);
+	(void)ioctl(dir, FS_IOC_SETFLAGS, flags);
+}
+
+/* ZFS copies on write too, but its fallocate(2) reserves nothing. */
+bool fs_volume_needs_reserve(int dir)
+{
+	uint32_t type = type_of(dir);
+
+	return type == BTRFS_SUPER_MAGIC || type == XFS_SUPER_MAGIC ||
+	       type == BCACHEFS_MAGIC || type == OCFS2_MAGIC;
+}
+
+int fs_volume_unnamed(int dir, const char *name, uint64_t size)
+{
+	int fd = openat(dir, name, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600), r;
+
+	if (fd < 0)
+		return -errno;
+	if (size == 0 || fallocate(fd, 0, 0, (off_t)size) == 0)
+		return fd;
+	r = -errno;
+	close(fd);
+	return r;
+}
