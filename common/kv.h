@@ -192,6 +192,8 @@ enum kv_change_kind {
 	KV_CHANGE_SET,	  /* key, value */
 	KV_CHANGE_DELETE, /* key */
 	KV_CHANGE_EXPIRE, /* key: its time had come */
+	/* key: it was set, but its value is corrupt; see kv_follow_all() */
+	KV_CHANGE_DAMAGED,
 };
 
 struct kv_change {
@@ -305,6 +307,11 @@ int kv_count(kv *db, const struct kv_range *range, uint64_t *count);
  */
 int kv_follow(kv *db, const struct kv_follow *what, kv_change_fn *fn,
 	      void *arg);
+
+/* As kv_follow(), which ends with KV_EDAMAGED at a corrupt value; this reports
+ * it as KV_CHANGE_DAMAGED and continues, if the server supports that. */
+int kv_follow_all(kv *db, const struct kv_follow *what, kv_change_fn *fn,
+		  void *arg);
 
 /*
  * The values that have all words of the query, whose language kv-search(1)

@@ -48,6 +48,9 @@ int client_scan_keys(kv *db, const struct range *range, client_item_fn *fn,
 typedef int client_change_fn(void *arg, const struct reply *change, bool last);
 int client_follow(kv *db, const struct kv_follow *what, client_change_fn *fn,
 		  void *arg);
+/* The same as kv_follow_all(). */
+int client_follow_all(kv *db, const struct kv_follow *what,
+		      client_change_fn *fn, void *arg);
 
 /* A search of any kind; otherwise as kv_search_full_text(). `near` and `field`
  * are as in txn/query.h, and absent if their data are NULL. */

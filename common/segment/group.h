@@ -42,9 +42,12 @@ struct group {
 	bool opens; /* it is the first of its segment: the file is to be made */
 	struct spare spare; /* or this one taken; see space.c */
 	bool refused;	    /* it could not be made, last time */
-	bool inject;	    /* its sync is to fail, on purpose */
-	bool unsynced;	    /* it may be lost: nothing of anybody's is in it */
-	unsigned attempts;  /* failed syncs so far */
+	bool grows;	    /* a record in it adds data for a client */
+	bool landed;   /* a failed write may have left whole records in the file
+			*/
+	bool inject;   /* its sync is to fail, on purpose */
+	bool unsynced; /* it may be lost: nothing of anybody's is in it */
+	unsigned attempts; /* failed syncs so far */
 };
 
 TAILQ_HEAD(group_queue, group);

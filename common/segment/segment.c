@@ -364,13 +364,14 @@ int segment_open(struct fs *fs, const char *dir, uint64_t number,
 }
 
 int segment_write_seal(const struct segment *seg,
-		       const struct segment_seal *seal)
+		       const struct segment_seal *seal, bool *written)
 {
 	char block[SEGMENT_BLOCK];
 	int r;
 
 	segment_seal_encode(block, seal, seg->seed);
 	r = file_pwrite(seg->file, block, sizeof(block), SEGMENT_SEAL_AT);
+	*written = r == 0;
 	return r == 0 ? file_sync(seg->file) : r;
 }
 

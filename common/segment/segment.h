@@ -219,9 +219,11 @@ void segment_load(const struct segment *seg, uint64_t from, uint64_t to);
  * not keep a descriptor: see file_unpin(). */
 void segment_unpin(const struct segment *seg, const char *dir);
 
-/* Writes the seal and syncs it; changes nothing in *seg. 0 or -errno. */
+/* Writes the seal and syncs it; changes nothing in *seg. 0 or -errno; *written
+ * says whether it got as far as the sync. */
 MUST_CHECK int segment_write_seal(const struct segment *seg,
-				  const struct segment_seal *seal);
+				  const struct segment_seal *seal,
+				  bool *written);
 /* Writes the seal that was read once more, and syncs it. 0 or -errno. */
 MUST_CHECK int segment_repeat_seal(const struct segment *seg);
 

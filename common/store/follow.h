@@ -28,6 +28,9 @@
  *	- A record is damaged. All bytes up to the end of a segment are records,
  *	  so one that cannot be read is noticed.
  *
+ * A subscriber that sets `past_damage` gets KV_CHANGE_DAMAGED for a value that
+ * is corrupt, in the listing and in the log, and the stream continues.
+ *
  * The listing is made in pieces, each of what the store has at that moment. In
  * front of each piece the log is read to its end, and what it says about keys
  * that were listed already is told. So the log has to reach back only to the
@@ -58,6 +61,7 @@ struct follow {
 	 * it never will. */
 	uint64_t patience_ms;
 	unsigned failures; /* in a row */
+	bool past_damage;  /* the caller's, after follow_begin() */
 
 	/* All up to here was told: a record, and its number as above. */
 	uint64_t version, term;
@@ -73,6 +77,7 @@ struct follow {
 	 * whether another follows. 0: none. */
 	uint64_t item, held, digest;
 	uint32_t left;
+	bool held_damaged; /* its key is sound, its value is not */
 	/* In the middle of a prefix tombstone: the last key that was looked at,
 	 * and the deleted key that is held in place of an item. */
 	struct buf deleted, held_key;
@@ -121,8 +126,9 @@ struct follow_step {
 
 /*
  * Reads on, for a millisecond or so, and tells what it finds: at most about
- * step->max bytes, or one change. KV_EDAMAGED: a record that is to be listed,
- * or the end of the log; KV_EUNAVAILABLE: it is another store now; KV_ENOMEM.
+ * step->max bytes, or one change. KV_EDAMAGED: the end of the log, or without
+ * `past_damage` a record that is to be listed; KV_EUNAVAILABLE: it is another
+ * store now; KV_ENOMEM.
  */
 MUST_CHECK int follow_step(struct store *s, struct follow *f,
 			   struct follow_step *step);

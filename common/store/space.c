@@ -15,6 +15,12 @@
  *	replaces can go
  *
  * They are files, not a number: what is merely free is taken by others.
+ *
+ * Zeros reserve nothing where blocks are copied on write: on btrfs, or on XFS
+ * after a reflink copy. There any write may find the disk full. The store is
+ * starved then, and refuses to grow until space is free again. Deletions get
+ * their space from the reserve, an unnamed file that no copy can share, which
+ * is freed piece by piece; and after that from deleting spares.
  */
 #include "store/store_internal.h"
 
@@ -70,7 +76,8 @@ uint64_t store_segment_size(const struct store *s, uint64_t need)
 bool store_is_full(const struct store *s, const char **why)
 {
 	const struct group *g = TAILQ_FIRST(&s->commit.groups);
-	bool full = s->space.full || (g != NULL && g->refused);
+	bool full =
+		s->space.full || s->space.starved || (g != NULL && g->refused);
 
 	*why = full ? s->space.full_why : "";
 	return full;
@@ -97,7 +104,8 @@ static void look(struct store *s)
 	s->space.checked_ms = store_now(s);
 	/* Of a quota the file system may say nothing. */
 	s->space.tight =
-		s->space.free < ROOM_LOW || (s->space.tight && s->space.full);
+		s->space.free < ROOM_LOW ||
+		(s->space.tight && (s->space.full || s->space.starved));
 }
 
 static void set_full(struct space *sp, const char *why)
@@ -116,7 +124,7 @@ void space_note(struct store *s, int r, uint64_t size, const char *why)
 		return;
 	set_full(&s->space, why);
 	s->space.full_ms = store_now(s);
-	s->space.tight = s->space.tight || r == -ENOSPC || r == -EDQUOT;
+	s->space.tight = s->space.tight || space_is_out(r);
 }
 
 void space_made(struct space *sp)
@@ -147,6 +155,76 @@ static int no_room(const struct store *s, uint64_t wanted)
 		       "the disk is full: %s needed in '%s', %s free; free "
 		       "some disk space or delete keys",
 		       want, s->dir, have);
+}
+
+/* ---- copy-on-write ---- */
+
+void space_starve(struct store *s, const char *why)
+{
+	struct space *sp = &s->space;
+
+	sp->starved = sp->tight = true;
+	sp->starved_ms = store_now(s);
+	snprintf(sp->full_why, sizeof(sp->full_why), "%s", why);
+}
+
+static bool starved_just_now(const struct store *s)
+{
+	return s->space.starved && store_now(s) - s->space.starved_ms < TRY_MS;
+}
+
+static uint64_t whole_reserve(const struct store *s)
+{
+	return s->space.needs_reserve
+		       ? STORE_RESERVE_SEGMENTS * s->options.segment_min
+		       : 0;
+}
+
+static void drop_reserve(struct space *sp)
+{
+	file_close(sp->reserve);
+	sp->reserve = NULL;
+	sp->reserve_size = 0;
+}
+
+bool space_draw(struct store *s, uint64_t bytes)
+{
+	struct space *sp = &s->space;
+	uint64_t had = sp->reserve_size;
+
+	if (sp->reserve == NULL)
+		return false;
+	/* File systems copy more than is written: XFS 128 KiB by default. */
+	bytes += s->options.segment_min / 2;
+	if (bytes < sp->reserve_size &&
+	    file_truncate(sp->reserve, sp->reserve_size - bytes) == 0)
+		sp->reserve_size -= bytes;
+	else
+		drop_reserve(sp);
+	sp->drawn += had - sp->reserve_size;
+	return true;
+}
+
+/* Whether a segment and so many more bytes are free. */
+static bool has_free(const struct store *s, uint64_t more)
+{
+	return s->space.free >= s->options.segment_min + more;
+}
+
+/* Growth resumes when what was drawn from the reserve can be put back. */
+static bool has_recovered(const struct store *s)
+{
+	return has_free(s, s->space.drawn);
+}
+
+uint64_t space_wants_reserve(struct store *s)
+{
+	if (s->space.reserve_size == whole_reserve(s) || s->space.starved ||
+	    !has_free(s, whole_reserve(s) - s->space.reserve_size))
+		return 0;
+	s->space.drawn = 0;
+	drop_reserve(&s->space);
+	return whole_reserve(s);
 }
 
 /* ---- spares ---- */
@@ -232,6 +310,8 @@ bool store_give_room(struct store *s)
 	unsigned least = 0;
 	struct spare spare;
 
+	if (space_draw(s, 0))
+		return true;
 	if (s->space.nspares == 0)
 		return false;
 	for (unsigned i = 1; i < s->space.nspares; i++)
@@ -280,6 +360,10 @@ int space_for_segment(struct store *s, uint64_t need, enum space_use use,
 				     : store_segment_size(s, need);
 	if (i < s->space.nspares || use == SPACE_ENTRIES)
 		return 0;
+	/* The flush will draw on the reserve. */
+	if (use == SPACE_DELETIONS && *size < s->space.reserve_size &&
+	    !is_shut(s))
+		return 0;
 	r = is_shut(s) ? err_set(KV_EFULL, "%s", s->space.full_why)
 		       : room_for_file(s, *size, use);
 	if (r != 0 && !is_shut(s) && *size == store_segment_size(s, 0))
@@ -298,7 +382,9 @@ int space_for_growth(const struct store *s)
 	if (s->space.refuses[0] != '\0')
 		return err_set(KV_EFULL, "%s", s->space.refuses);
 	/* Where nothing could be kept back, the rest of the segment is. */
-	return s->space.full && s->space.nspares < kept_back(s, SPACE_GROWTH)
+	return s->space.starved ||
+			       (s->space.full &&
+				s->space.nspares < kept_back(s, SPACE_GROWTH))
 		       ? err_set(KV_EFULL, "%s", s->space.full_why)
 		       : 0;
 }
@@ -307,8 +393,11 @@ bool space_is_awaited(const struct store *s)
 {
 	const struct group *g = TAILQ_FIRST(&s->commit.groups);
 
-	return s->commit.flush == NULL && g != NULL && g->opens &&
-	       g->spare.path == NULL && is_shut(s) &&
+	if (s->commit.flush != NULL || g == NULL)
+		return false;
+	if (g->refused && starved_just_now(s))
+		return true;
+	return g->opens && g->spare.path == NULL && is_shut(s) &&
 	       find_spare(s, g->seg->tail, SPACE_ENTRIES) == s->space.nspares;
 }
 
@@ -357,6 +446,9 @@ uint64_t space_wants_spare(struct store *s, uint64_t now_ms)
 
 	if (s->space.checked_ms == 0 || now_ms - s->space.checked_ms >= LOOK_MS)
 		look(s);
+	if (s->space.starved && (starved_just_now(s) || !has_recovered(s)))
+		return 0;
+	s->space.starved = false;
 	keeps = s->space.tight &&
 		(next || (s->segs.active != NULL &&
 			  s->segs.active->header.prev_number != 0));
@@ -382,12 +474,13 @@ uint64_t space_wants_spare(struct store *s, uint64_t now_ms)
 
 bool space_recycles(const struct space *sp)
 {
-	return sp->nspares < (sp->tight ? STORE_SPARES : 1);
+	return !sp->starved && sp->nspares < (sp->tight ? STORE_SPARES : 1);
 }
 
 bool space_is_wanted(const struct store *s)
 {
-	return s->space.full || s->space.nspares < kept_back(s, SPACE_GROWTH);
+	return s->space.full || s->space.starved ||
+	       s->space.nspares < kept_back(s, SPACE_GROWTH);
 }
 
 double space_waste(const struct store *s)
@@ -427,6 +520,7 @@ void space_lend(struct space *sp, struct spare *out)
 
 void space_release(struct space *sp)
 {
+	drop_reserve(sp);
 	for (unsigned i = 0; i < sp->nspares; i++) {
 		file_close(sp->spares[i].file);
 		free(sp->spares[i].path);

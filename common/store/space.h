@@ -11,6 +11,7 @@
 #include "segment/group.h"
 
 #define STORE_SPARES 3
+#define STORE_RESERVE_SEGMENTS 8 /* of the smallest size */
 
 struct store;
 
@@ -33,6 +34,13 @@ struct space {
 	bool full;
 	uint64_t full_ms; /* when one was tried last */
 	char full_why[ERR_TEXT_MAX];
+	/* An overwrite found no space, and when; full_why says where. */
+	bool starved;
+	uint64_t starved_ms;
+	bool needs_reserve;    /* see fs_needs_reserve() */
+	struct file *reserve;  /* NULL: there is none */
+	uint64_t reserve_size; /* what is left of it */
+	uint64_t drawn;	       /* what was freed of it */
 	/* Why what grows the store is refused although there is room; or "". */
 	char refuses[ERR_TEXT_MAX];
 };
@@ -46,6 +54,19 @@ uint64_t store_segment_size(const struct store *s, uint64_t need);
 bool space_is_short(int r);
 /* A file of that size could not be made: -errno, and the text. */
 void space_note(struct store *s, int r, uint64_t size, const char *why);
+/* Whether -errno means that the disk or a quota is full. */
+static inline bool space_is_out(int r)
+{
+	return r == -ENOSPC || r == -EDQUOT;
+}
+
+/* Overwriting a file has failed for that reason. */
+void space_starve(struct store *s, const char *why);
+/* Frees enough of the reserve for so many bytes, or all of it. False: there is
+ * none. */
+bool space_draw(struct store *s, uint64_t bytes);
+/* The size of the reserve that should be made now, or 0. The old one goes. */
+uint64_t space_wants_reserve(struct store *s);
 /* There may be more than there was: nothing stands against a try. */
 void space_made(struct space *sp);
 /* 0, or KV_EFULL: what grows the store has to wait although it would fit. */

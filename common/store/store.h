@@ -267,6 +267,11 @@ bool store_needs_upgrade(const char *dir);
  * though the end of its log may be gone. */
 MUST_CHECK int store_forget_mark(const char *dir, struct fs *fs);
 
+/* For a store that is not open, on a full disk: frees space that holds no data.
+ * That is its spares, its search index, and the zeros at the end of segments.
+ * False: there was none. */
+bool store_free_unused(struct fs *fs, const char *dir);
+
 /* Moves the files of a store that does not open, and of the one named `also`
  * (NULL: none), to DIR/damaged-N, whose path goes to `path`. Nothing is
  * deleted.

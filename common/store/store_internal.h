@@ -56,6 +56,7 @@ struct scrub_state {
 
 enum task_kind {
 	TASK_SPARE,
+	TASK_RESERVE,
 	TASK_SEAL,
 	TASK_RECLAIM,
 	TASK_SECONDARY,
@@ -64,8 +65,9 @@ enum task_kind {
 
 /* Background work; see task.c. */
 struct background {
-	struct store_task *task;    /* under way */
-	uint64_t task_failed_ms[5]; /* by kind; 0: the last one did not */
+	struct store_task *task; /* under way */
+	uint64_t task_failed_ms[TASK_COMPACT +
+				1]; /* by kind; 0: the last one did not */
 	/* How much is written; see is_busy() in task.c. */
 	uint64_t pace_ms, pace_bytes;
 	bool busy;

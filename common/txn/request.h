@@ -89,7 +89,7 @@ static inline const char *change_name(enum kv_change_kind kind)
 	static const char *const names[] = {
 		[KV_CHANGE_NONE] = "at",       [KV_CHANGE_RESET] = "reset",
 		[KV_CHANGE_SET] = "set",       [KV_CHANGE_DELETE] = "del",
-		[KV_CHANGE_EXPIRE] = "expire",
+		[KV_CHANGE_EXPIRE] = "expire", [KV_CHANGE_DAMAGED] = "damaged",
 	};
 
 	return names[kind];
@@ -247,7 +247,8 @@ struct request {
 		uint64_t floor;			   /* OP_RAISE_FLOOR */
 		const struct search_query *search; /* OP_SEARCH_...: query.h */
 		struct cluster_order order;	   /* OP_CLUSTER */
-		struct { /* OP_LOCK, OP_UNLOCK, OP_TAKE */
+		bool past_damage; /* OP_FOLLOW: see store/follow.h */
+		struct {	  /* OP_LOCK, OP_UNLOCK, OP_TAKE */
 			uint64_t ttl_ms, wait_ms;
 		};
 		struct { /* OP_COMMAND */

@@ -286,6 +286,7 @@ static bool do_truncate(struct log_script *sc)
 	struct workload *w = &sc->work;
 	struct log_model *m = &sc->model;
 	uint64_t least = m->committed, index;
+	int r;
 
 	if (sc->leading && !do_role(sc))
 		return false;
@@ -295,8 +296,10 @@ static bool do_truncate(struct log_script *sc)
 		return true;
 	index = least + 1 + workload_lot(w, (unsigned)(m->log.n - 1 - least));
 	sc->term++;
-	if (log_model_truncate(m, index) != 0 ||
-	    store_log_truncate(w->store, index) != 0)
+	r = store_log_truncate(w->store, index);
+	if (r == KV_EFULL && workload_forgives(w, r))
+		return true;
+	if (r != 0 || log_model_truncate(m, index) != 0)
 		return workload_fail(w, "truncating failed");
 	m->durable = store_durable(w->store);
 	return workload_writes(w, 3) &&

@@ -46,7 +46,7 @@ static void note_refused(struct script *sc)
 	const char *why;
 
 	take_steps(sc, UINT_MAX);
-	if (store_failed(sc->work.store, &why) == 0)
+	if (store_failed(sc->work.store, &why) == 0 && !sc->work.unknown)
 		model_take_back(&sc->model, store_appended(sc->work.store));
 }
 

@@ -100,10 +100,11 @@ bool workload_reopen(struct workload *w)
 	int r = store_close(w->store);
 
 	w->store = NULL;
-	if (r == 0)
+	if (r == 0 && !w->unknown)
 		w->kind->ack(w, UINT64_MAX);
-	else if (!workload_forgives(w, r))
+	else if (r != 0 && !workload_forgives(w, r))
 		return workload_fail(w, "closing failed");
+	w->unknown = false;
 	return workload_start(w, "opening failed", "after reopening");
 }
 
@@ -113,7 +114,7 @@ bool workload_survive(struct workload *w, int r, const char *what)
 
 	if (!workload_forgives(w, r))
 		return workload_fail(w, what);
-	if (store_failed(w->store, &why) == 0)
+	if (store_failed(w->store, &why) == 0 && r != KV_EUNKNOWN)
 		return true;
 	if (!w->faulty)
 		return workload_fail(
@@ -131,8 +132,10 @@ bool workload_writes(struct workload *w, unsigned max)
 	return ok;
 }
 
-static void ack(struct workload *w)
+/* After an operation with that result. */
+static void ack(struct workload *w, int r)
 {
+	w->unknown = r == KV_EUNKNOWN;
 	w->kind->ack(w, store_durable(w->store));
 }
 
@@ -140,7 +143,7 @@ bool workload_sync(struct workload *w)
 {
 	int r = store_sync(w->store);
 
-	ack(w);
+	ack(w, r);
 	if (r != 0)
 		return workload_survive(w, r, "a sync failed");
 	if (store_durable(w->store) != store_appended(w->store)) {
@@ -162,7 +165,7 @@ bool workload_flush(struct workload *w)
 	store_flush_run(job);
 	ok = ok && workload_writes(w, 2);
 	r = store_flush_end(w->store, job);
-	ack(w);
+	ack(w, r);
 	return ok && (r == 0 || workload_survive(w, r, "a flush failed"));
 }
 
@@ -170,7 +173,7 @@ bool workload_maintain(struct workload *w)
 {
 	int r = store_maintain(w->store);
 
-	ack(w);
+	ack(w, r);
 	return r == 0 || workload_survive(w, r, "maintenance failed");
 }
 

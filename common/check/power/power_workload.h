@@ -35,6 +35,7 @@ struct workload {
 	uint64_t writes; /* so far: what the values are made of */
 	bool faulty;	 /* operations fail: errors are no failure */
 	bool crowded;	 /* the disk fills and empties: KV_EFULL is none */
+	bool unknown;	 /* what was just rolled back may be on the disk */
 	struct buf value;
 	struct buf failure; /* empty: none */
 };

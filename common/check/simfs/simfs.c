@@ -101,6 +101,11 @@ void simfs_limit(struct simfs *sim, uint64_t bytes)
 	sim->limit = bytes;
 }
 
+void simfs_copy_on_write(struct simfs *sim, enum simfs_cow mode)
+{
+	sim->cow = mode;
+}
+
 uint64_t simfs_steps(const struct simfs *sim)
 {
 	return sim->steps;
@@ -433,7 +438,7 @@ static bool takes_room(const struct simfs *sim, const struct simfs_node *node)
 static uint64_t simfs_left(const struct simfs *sim)
 {
 	const struct simfs_node *node;
-	uint64_t used = 0;
+	uint64_t used = sim->copied;
 
 	if (sim->limit == 0)
 		return UINT64_MAX;
@@ -498,6 +503,24 @@ static ssize_t sim_pread(struct file *f, void *buf, size_t len, uint64_t off)
 	return (ssize_t)n;
 }
 
+/* Charges an overwrite. -ENOSPC: only *fits bytes of it are written. */
+static int charge_copy(struct handle *h, size_t len, size_t *fits)
+{
+	uint64_t left = simfs_left(h->sim);
+
+	if (len <= left) {
+		h->sim->copied += len;
+		return 0;
+	}
+	if (h->sim->cow == SIMFS_COW_AT_SYNC) {
+		h->node->overdrawn = true;
+		return 0;
+	}
+	*fits = left - left % SIMFS_SECTOR;
+	h->sim->copied += *fits;
+	return -ENOSPC;
+}
+
 static int sim_pwrite(struct file *f, const void *buf, size_t len, uint64_t off)
 {
 	struct handle *h = handle_of(f);
@@ -509,6 +532,8 @@ static int sim_pwrite(struct file *f, const void *buf, size_t len, uint64_t off)
 	if (r == 0 && off + len > h->node->size &&
 	    off + len - h->node->size > simfs_left(h->sim))
 		r = -ENOSPC;
+	if (r == 0 && h->sim->cow != SIMFS_IN_PLACE && off < h->node->size)
+		r = charge_copy(h, len, &st.written);
 	if (r == 0)
 		r = simfs_node_write(h->node, buf, len, off);
 	else if (st.written > 0 && !h->sim->dead)
@@ -523,6 +548,9 @@ static int sim_sync(struct file *f)
 	struct simfs_running st;
 	int r = file_step_begin(&st, h, SIMFS_SYNC, 0, 0);
 
+	if (r == 0 && h->node->overdrawn)
+		r = -ENOSPC;
+	h->node->overdrawn = false;
 	if (r == 0)
 		simfs_node_sync(h->node);
 	else if (!h->sim->dead)
@@ -770,6 +798,34 @@ static uint64_t sim_room(struct fs *fs, const char *path)
 	return simfs_left(sim_of(fs));
 }
 
+static bool sim_needs_reserve(struct fs *fs, const char *dir)
+{
+	(void)dir;
+	return sim_of(fs)->cow != SIMFS_IN_PLACE;
+}
+
+static int sim_reserve(struct fs *fs, const char *dir, uint64_t size,
+		       struct file **out)
+{
+	char *zeros = calloc(1, size);
+	int r = zeros != NULL
+			? sim_open(fs, "/reserve", FS_WRITE | FS_CREATE, out)
+			: -ENOMEM;
+
+	(void)dir;
+	if (r == 0) {
+		r = sim_unlink(fs, "/reserve");
+		if (r == 0)
+			r = sim_pwrite(*out, zeros, size, 0);
+		if (r != 0) {
+			sim_close(*out);
+			*out = NULL;
+		}
+	}
+	free(zeros);
+	return r;
+}
+
 static int sim_list(struct fs *fs, const char *name, fs_list_fn *fn, void *arg)
 {
 	struct simfs *sim = sim_of(fs);
@@ -839,6 +895,8 @@ struct simfs *simfs_new_in(struct simfs_pool *pool)
 		.list = sim_list,
 		.room = sim_room,
 		.identify = sim_identify,
+		.needs_reserve = sim_needs_reserve,
+		.reserve = sim_reserve,
 	};
 	struct simfs *sim = calloc(1, sizeof(*sim));
 

@@ -92,6 +92,13 @@ struct fs *simfs_fs(struct simfs *sim);
  * unlinked takes its room until it is closed and unmapped. */
 void simfs_limit(struct simfs *sim, uint64_t bytes);
 
+/* As after a snapshot or a reflink copy: from now on every overwrite takes
+ * space for good. Without enough, a write stops after the sectors that fit; or
+ * it succeeds, and the file's next sync fails. Both with ENOSPC. */
+enum simfs_cow { SIMFS_IN_PLACE, SIMFS_COW_AT_WRITE, SIMFS_COW_AT_SYNC };
+
+void simfs_copy_on_write(struct simfs *sim, enum simfs_cow mode);
+
 uint64_t simfs_steps(const struct simfs *sim); /* operations so far */
 size_t simfs_in_use(const struct simfs *sim);  /* open files and maps */
 

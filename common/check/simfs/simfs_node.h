@@ -48,6 +48,7 @@ struct simfs_node {
 	uint64_t *old_sizes; /* oldest first, without the newest */
 	size_t nold_sizes, cap_sizes;
 	bool size_queued;
+	bool overdrawn;	       /* the next sync finds no space */
 	_Atomic bool *evicted; /* by page; NULL: all are resident */
 	size_t nevicted;
 };
@@ -123,7 +124,9 @@ struct simfs {
 	_Atomic uint64_t page_faults, prefetched, requests; /* simfs_reads() */
 	size_t in_use;
 	uint64_t limit; /* bytes of all files; 0: none */
-	bool dead;	/* the power is cut */
+	enum simfs_cow cow;
+	uint64_t copied; /* bytes that overwrites have taken */
+	bool dead;	 /* the power is cut */
 	struct simfs_pending_fault faults[SIMFS_FAULTS_MAX];
 	size_t nfaults;
 	simfs_hook *hook;

@@ -342,6 +342,8 @@ struct simfs *simfs_clone(const struct simfs *sim)
 		goto out;
 	copy->next_number = sim->next_number;
 	copy->limit = sim->limit;
+	copy->cow = sim->cow;
+	copy->copied = sim->copied;
 	TAILQ_FOREACH (node, &sim->nodes, link) {
 		struct simfs_node *n = simfs_node_copy(node);
 		if (n == NULL) {

@@ -210,6 +210,8 @@ static void write_follow(struct buf *out, const struct request *req)
 	if (req->range.prefix.len != 0)
 		write_member(out, "prefix", req->range.prefix);
 	write_word(out, "after", req->cursor);
+	if (req->past_damage)
+		LITERAL(out, ",\"damaged\":true");
 }
 
 static void write_order(struct buf *out, const struct cluster_order *order)

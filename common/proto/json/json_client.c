@@ -252,7 +252,7 @@ static int read_change_kind(const struct json_fields *f,
 
 	if (code != 0)
 		return code;
-	for (int i = KV_CHANGE_NONE; i <= KV_CHANGE_EXPIRE; i++) {
+	for (int i = KV_CHANGE_NONE; i <= KV_CHANGE_DAMAGED; i++) {
 		*kind = (enum kv_change_kind)i;
 		if (slice_eq(name, slice_str(change_name(*kind))))
 			return 0;

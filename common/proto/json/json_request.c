@@ -306,6 +306,9 @@ static int read_follow(struct parse *p)
 	int code = json_field_bytes(&p->f, FIELD_PREFIX, KV_KEY_MAX,
 				    &p->req->range.prefix);
 
+	if (code == 0)
+		code = json_field_bool(&p->f, FIELD_DAMAGED,
+				       &p->req->past_damage);
 	return code ? code
 		    : json_field_bytes(&p->f, FIELD_AFTER, SIZE_MAX,
 				       &p->req->cursor);
@@ -364,8 +367,9 @@ static const struct op_rule {
 	{OP("scan"), RANGE | PAGE | STALE | PROGRESS, 0, read_range, OP_SCAN,
 	 0},
 	{OP("count"), RANGE | STALE | PROGRESS, 0, read_range, OP_COUNT, 0},
-	{OP("follow"), PREFIX | FIELD_BIT(FIELD_AFTER), 0, read_follow,
-	 OP_FOLLOW, 0},
+	{OP("follow"),
+	 PREFIX | FIELD_BIT(FIELD_AFTER) | FIELD_BIT(FIELD_DAMAGED), 0,
+	 read_follow, OP_FOLLOW, 0},
 	{OP("search_full_text"),
 	 SEARCH | FIELD_BIT(FIELD_LIMIT) | FIELD_BIT(FIELD_OFFSET) |
 		 FIELD_BIT(FIELD_ANY) | FIELD_BIT(FIELD_FUZZY) |

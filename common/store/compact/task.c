@@ -2,6 +2,7 @@
  * task.c - background work: which piece is next.
  *
  *	spare	 a file of zeros, so that the next segment is there when needed
+ *	reserve	 space for deletions on a copy-on-write disk; see space.c
  *	seal	 a full segment gets its index and its seal
  *	reclaim	 a step for a deleted range; see reclaim.c
  *	secondary  work for an index of the values; see secondary.h
@@ -31,9 +32,11 @@ struct store_task {
 	struct segment_index *index; /* TASK_SEAL: the outcome */
 	uint64_t records;	     /* TASK_SEAL: the outcome */
 	bool sealed;		     /* TASK_SEAL: the seal is on disk */
-	struct spare spare;	     /* TASK_SPARE */
-	void *job;		     /* TASK_SECONDARY: the index's, or NULL */
-	int short_of;		     /* TASK_SPARE: -errno of what may pass */
+	struct spare spare; /* TASK_SPARE; TASK_RESERVE: it has no path */
+	bool unwritten; /* TASK_SEAL: no space for the seal; no sync was tried
+			 */
+	void *job;	/* TASK_SECONDARY: the index's, or NULL */
+	int short_of;	/* TASK_SPARE: -errno of what may pass */
 	uint64_t now_ms;
 	int result;
 	char why[ERR_TEXT_MAX];
@@ -85,6 +88,28 @@ static void spare_end(struct store *s, struct store_task *task)
 	else if (task->short_of != 0)
 		space_note(s, task->short_of, task->spare.size, task->why);
 	space_give_back(s, &task->spare);
+}
+
+/* A failure is not reported: the store works without a reserve. */
+static void reserve_run(struct store_task *task)
+{
+	const struct store *s = task->store;
+	int r = fs_reserve(s->fs, s->dir, task->spare.size, &task->spare.file);
+
+	if (space_is_short(r))
+		task->short_of = r;
+}
+
+static void reserve_end(struct store *s, const struct store_task *task)
+{
+	s->space.reserve = task->spare.file;
+	s->space.checked_ms = 0;
+	if (task->spare.file != NULL)
+		s->space.reserve_size = task->spare.size;
+	else if (task->short_of != 0)
+		s->work.task_failed_ms[TASK_RESERVE] = task->now_ms;
+	else
+		s->space.needs_reserve = false;
 }
 
 /* A damaged index is made again, once compaction does not read it. */
@@ -139,7 +164,7 @@ static int seal_run(struct store_task *task)
 {
 	struct store *s = task->store;
 	struct segment *seg = task->seg;
-	bool seals = !segment_sealed(seg) && !seg->failed;
+	bool seals = !segment_sealed(seg) && !seg->failed, written;
 	/* First, so that lack of a descriptor is not taken for a failed write.
 	 */
 	int r = seals ? file_pin(seg->file) : 0;
@@ -151,7 +176,8 @@ static int seal_run(struct store_task *task)
 	if (r != 0 || !seals || seg->failed)
 		return r;
 	task->seal.records = task->records;
-	r = segment_write_seal(seg, &task->seal);
+	r = segment_write_seal(seg, &task->seal, &written);
+	task->unwritten = !written && space_is_out(r);
 	if (r != 0)
 		return err_sys(-r, "cannot seal segment %llu of '%s'",
 			       (unsigned long long)seg->header.number, s->dir);
@@ -164,7 +190,7 @@ static void seal_end(struct store *s, struct store_task *task)
 	struct segment *seg = task->seg;
 
 	/* A damaged one is better than none. */
-	if (task->index != NULL) {
+	if (task->index != NULL && !task->unwritten) {
 		if (task->index == seg->front)
 			seg->front = NULL;
 		segment_index_close(seg->index);
@@ -184,6 +210,11 @@ static void seal_end(struct store *s, struct store_task *task)
 			log_search_damage(s, seg);
 		else if (!segment_sealed(seg))
 			seg->failed = true;
+	} else if (task->unwritten) {
+		/* With an index it would not be tried again. */
+		if (task->index != seg->front)
+			segment_index_close(task->index);
+		space_starve(s, task->why);
 	} else if (task->index != NULL) {
 		/* Whether the seal is on disk is not known; never write it
 		 * again. Its end is in the header of the next segment. But a
@@ -278,6 +309,10 @@ static bool choose(struct store *s, struct store_task *task)
 		task->kind = TASK_SPARE;
 		return true;
 	}
+	task->kind = TASK_RESERVE;
+	if (is_due(s, task, TASK_RESERVE) &&
+	    (task->spare.size = space_wants_reserve(s)) != 0)
+		return true;
 	if (is_due(s, task, TASK_SEAL))
 		task->seg = seal_wanted(s, &task->seal);
 	if (task->seg != NULL) {
@@ -324,6 +359,9 @@ void store_task_run(struct store_task *task)
 	case TASK_SPARE:
 		task->result = spare_run(task);
 		break;
+	case TASK_RESERVE:
+		reserve_run(task);
+		break;
 	case TASK_SEAL:
 		task->result = seal_run(task);
 		break;
@@ -349,6 +387,9 @@ int store_task_end(struct store *s, struct store_task *task)
 	switch (task->kind) {
 	case TASK_SPARE:
 		spare_end(s, task);
+		break;
+	case TASK_RESERVE:
+		reserve_end(s, task);
 		break;
 	case TASK_SEAL:
 		seal_end(s, task);

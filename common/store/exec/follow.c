@@ -376,6 +376,10 @@ static void tell_held(struct follow *f, struct follow_step *step,
 	if (item.flags & ITEM_TOMBSTONE)
 		e.kind = item.flags & ITEM_EXPIRED ? KV_CHANGE_EXPIRE
 						   : KV_CHANGE_DELETE;
+	else if (f->held_damaged) {
+		e.kind = KV_CHANGE_DAMAGED;
+		item = (struct stored_item){.key = item.key};
+	}
 	e.item = &item;
 	follow_tell(f, step, &e);
 	f->held = 0;
@@ -442,6 +446,20 @@ static enum found read_range(const struct store *s, struct follow *f,
 	return w.failed || buf_failed(&f->held_key) ? GAP : FOUND;
 }
 
+/* Whether only values are corrupt in the record at f->at. To check a record of
+ * more items would take longer than a step: the listing reports those. */
+static bool has_sound_keys(const struct follow *f, const struct segment *seg,
+			   const struct record *rec, uint64_t *work)
+{
+	uint64_t cost = (uint64_t)rec->count * FOLLOW_ITEM_WORK;
+	struct record checked;
+
+	*work += cost;
+	return cost <= FOLLOW_WORK &&
+	       record_decode(seg->base + f->at, seg->durable - f->at, seg->seed,
+			     true, &checked);
+}
+
 /* Tells of the items of a record, until there was enough for this step. */
 static enum found read_items(const struct store *s, struct follow *f,
 			     struct follow_step *step,
@@ -472,10 +490,14 @@ static enum found read_items(const struct store *s, struct follow *f,
 			return FOUND;
 		f->digest = item_digest(at, f->digest);
 		if (wanted) {
-			if (!item_sound(at, &item))
+			bool damaged = !item_sound(at, &item);
+
+			if (damaged && !(f->past_damage &&
+					 has_sound_keys(f, seg, rec, work)))
 				return GAP;
 			tell_held(f, step, seg, rec, true);
 			f->held = f->item;
+			f->held_damaged = damaged;
 		}
 		f->item += item.size;
 		f->left--;
@@ -542,6 +564,8 @@ struct listing {
 	struct follow_step *step;
 	struct stored_item item; /* found, and not told yet */
 	bool found;
+	bool damaged;	/* its value is: the item has only a key, */
+	struct buf key; /* which is here */
 };
 
 /* Tells what was found last. */
@@ -550,7 +574,9 @@ static void tell_found(struct listing *l, bool more)
 	struct follow *f = l->follow;
 	bool resets = f->phase == FOLLOW_RESETS;
 	struct follow_event e = {
-		.kind = resets ? KV_CHANGE_RESET : KV_CHANGE_SET,
+		.kind = resets	     ? KV_CHANGE_RESET
+			: l->damaged ? KV_CHANGE_DAMAGED
+				     : KV_CHANGE_SET,
 		.at = f->version,
 		.term = f->term,
 		.item = resets ? NULL : &l->item,
@@ -576,6 +602,23 @@ static int look(struct listing *l, struct slice key, location at,
 		return damage_note(l->store, key, at);
 	return item->expires_ms == 0 ||
 	       item->expires_ms > store_expired_to(l->store);
+}
+
+/* Tells what was found before, and keeps this in its place. NULL: only the key
+ * is known. */
+static void hold_found(struct listing *l, struct slice key,
+		       const struct stored_item *item)
+{
+	tell_found(l, true);
+	l->damaged = item == NULL;
+	if (l->damaged) {
+		buf_clear(&l->key);
+		buf_append_slice(&l->key, key);
+		l->item = (struct stored_item){.key = buf_slice(&l->key)};
+	} else {
+		l->item = *item;
+	}
+	l->found = !buf_failed(&l->key);
 }
 
 /* There is no more. It is the state at this position if all that the index has
@@ -622,25 +665,29 @@ static int follow_list(struct store *s, struct follow *f,
 
 		r = look(&l, buf_slice(&w.key),
 			 index_cursor_location(&w.cursor), &item);
+		if (r == KV_EDAMAGED && f->past_damage) {
+			hold_found(&l, buf_slice(&w.key), NULL);
+			/* Its checksum was computed all the same. */
+			work += location_size(index_cursor_location(&w.cursor));
+			r = buf_failed(&l.key) ? KV_ENOMEM : 0;
+		}
 		if (r == 1 && item_payload(&item) > step->value_max) {
 			step->waits = true;
 			pause_listing(&l, l.item.key);
 			break;
 		}
-		if (r == 1) {
-			tell_found(&l, true);
-			l.item = item;
-			l.found = true;
-		}
+		if (r == 1)
+			hold_found(&l, item.key, &item);
 		work += FOLLOW_ITEM_WORK + item.size;
 		if (step->told >= step->max || work >= FOLLOW_WORK)
 			pause_listing(&l, buf_slice(&w.key));
 	}
 	if (r >= 0 && !step->more && !step->waits && !w.failed)
 		end_listing(&l);
-	if (w.failed || buf_failed(&f->listed))
+	if (w.failed || buf_failed(&f->listed) || buf_failed(&l.key))
 		r = err_set(KV_ENOMEM, "cannot list the keys: out of memory");
 	range_end(&w);
+	buf_release(&l.key);
 	return r < 0 ? r : 0;
 }
 

@@ -558,8 +558,13 @@ static int recover(struct store **s)
 	if (r != 0) {
 		store_free(*s);
 		*s = NULL;
+		return r;
 	}
-	return r;
+	/* A reserve lasts only as long as its process. */
+	(*s)->space.needs_reserve = !(*s)->options.read_only &&
+				    !(*s)->options.on_demand &&
+				    fs_needs_reserve((*s)->fs, (*s)->dir);
+	return 0;
 }
 
 int store_open(struct store **out, const char *dir,
@@ -648,10 +653,14 @@ int store_close(struct store *s)
 		index_active(s);
 	if (r == 0)
 		liveness_save(s);
-	if (r == 0 && writes)
+	if (r == 0 && writes) {
 		r = vouch(s);
-	if (r == 0 && writes)
-		r = store_sync(s);
+		if (r == 0)
+			r = store_sync(s);
+		/* Without that record the next owner only recovers more. */
+		if (s->space.starved && s->health.failed == 0)
+			r = 0;
+	}
 	store_free(s);
 	return r;
 }

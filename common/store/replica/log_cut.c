@@ -10,7 +10,8 @@
  * log, whole, or the new one, and perhaps segments that the new one has
  * replaced: those in front of it, by number, that do not begin before it does.
  *
- * Entries that still wait to be written go without a trace.
+ * Entries that still wait to be written go without a trace. If a write ran
+ * out of space after some of them, they have to be written first.
  */
 #include "store/replica/replica.h"
 
@@ -132,6 +133,7 @@ static void cut_waiting(struct store *s, uint64_t index)
 
 static int may_truncate(struct store *s, uint64_t index)
 {
+	const struct group *head = TAILQ_FIRST(&s->commit.groups);
 	int r = store_writable(s);
 
 	if (r == 0)
@@ -147,6 +149,10 @@ static int may_truncate(struct store *s, uint64_t index)
 			KV_EUSAGE,
 			"cannot truncate the log: entry %llu is committed",
 			(unsigned long long)index);
+	/* What is in the file would follow the entries that replace it. */
+	if (head != NULL && head->landed && index <= head->last_seq)
+		return err_set(KV_EFULL, "cannot truncate the log: %s",
+			       s->space.full_why);
 	return doomed_reserve(s, index);
 }
 

@@ -14,6 +14,12 @@
  * of room, files or memory, is no failure of the disk, and may work later
  * (space.c). A store on its own takes back what waits; what others have as well
  * goes on waiting.
+ *
+ * Where blocks are copied on write, the group's own write or sync can run out
+ * of space, too. A failed write is repeated in place once space has been freed.
+ * A failed sync ends the file, like any other (relocate.c). If records have to
+ * be rolled back that a restart might still find, their segment ends before
+ * them, and their outcome is unknown until the next segment's header says so.
  */
 #include "store/write/flush.h"
 #include "segment/segment_writer.h"
@@ -36,7 +42,9 @@ struct store_flush {
 	uint64_t *doomed; /* segments that it replaces: see log_cut.c */
 	size_t ndoomed;
 	int result;
-	int short_of; /* -errno of what may pass; nothing was written */
+	int short_of;	  /* -errno of what may pass; nothing was written */
+	bool starved;	  /* an overwrite or its sync found no space */
+	bool sync_failed; /* of the group's bytes */
 	bool named; /* the file has the segment's name, perhaps not for good */
 	bool taken; /* the caller frees the group's bytes */
 	char why[ERR_TEXT_MAX];
@@ -79,6 +87,11 @@ struct store_flush *store_flush_begin(struct store *s)
 			space_take_spare(s, g, g->seg->tail,
 					 commit_is_local(s) ? SPACE_GROWTH
 							    : SPACE_ENTRIES);
+		/* Its size may be that of a spare that an earlier try used up.
+		 */
+		if (g->spare.path == NULL && s->space.starved)
+			g->seg->header.size =
+				store_segment_size(s, g->seg->tail);
 		job->spare = g->spare;
 		g->spare = (struct spare){0};
 		log_take_doomed(s->log, &job->doomed, &job->ndoomed);
@@ -150,8 +163,21 @@ static int begin_file(struct store_flush *job)
 	return r;
 }
 
-static int write_group(struct group *g)
+/* After a failed write, which is a prefix of the group: whether that may hold a
+ * whole record. Part of one is a torn write to recovery. */
+static bool has_landed(const struct group *g)
 {
+	size_t first = RECORD_HEADER + get_le32(g->bytes.data + 12);
+
+	/* Its padding does not count. */
+	return memcmp(g->seg->base + g->base, g->bytes.data,
+		      first - RECORD_ALIGN) == 0 ||
+	       fs_lost_pages() != 0;
+}
+
+static int write_group(struct store_flush *job)
+{
+	struct group *g = job->group;
 	size_t len = g->bytes.len;
 	int r;
 
@@ -159,8 +185,10 @@ static int write_group(struct group *g)
 	if (g->inject) /* a dying disk: some of it, and no sync */
 		len /= 2;
 	r = file_pwrite(g->seg->file, g->bytes.data, len, g->base);
-	if (r == 0 && !g->unsynced)
-		r = g->inject ? -EIO : file_sync(g->seg->file);
+	if (r != 0 || g->unsynced)
+		return r;
+	r = g->inject ? -EIO : file_sync(g->seg->file);
+	job->sync_failed = r != 0;
 	return r;
 }
 
@@ -214,7 +242,8 @@ void store_flush_run(struct store_flush *job)
 	if (g->opens)
 		r = begin_file(job);
 	if (r == 0)
-		r = write_group(g);
+		r = write_group(job);
+	job->starved = space_is_out(r) && job->short_of == 0;
 	if (r == 0 && g->opens) {
 		r = name_file(job);
 		/* From now on a store without segments has lost them; and one
@@ -305,22 +334,103 @@ static bool may_refuse(const struct store *s, const struct store_flush *job)
 	       s->health.failed == 0;
 }
 
-/* Nothing was written, and the disk is sound. */
+/* The group stays in the queue, to be written once more. */
+static int flush_again(struct store *s, struct store_flush *job)
+{
+	if (!commit_is_local(s))
+		log_put_doomed(s->log, &job->doomed, &job->ndoomed);
+	group_unseal(job->group);
+	return 0;
+}
+
+/* The disk is sound, but the group cannot be written now. */
 static int flush_refused(struct store *s, struct store_flush *job)
 {
-	discard_file(s, job);
-	space_note(s, job->short_of, job->group->seg->header.size, job->why);
 	if (!commit_is_local(s)) {
-		log_put_doomed(s->log, &job->doomed, &job->ndoomed);
-		group_unseal(job->group);
 		job->group->refused = true;
-		return 0;
+		return flush_again(s, job);
 	}
 	snapshots_drop(s);
 	store_take_back(s);
 	steps_taken_back(s, job->result, job->why);
 	store_check_rollback(s, KV_ENOMEM);
 	return err_set(job->result, "%s", job->why);
+}
+
+/* Frees space for another try. Only what cannot simply be refused gets any:
+ * deletions, entries of a replicated log, and records that a file may hold. */
+static bool make_room(struct store *s, const struct store_flush *job)
+{
+	const struct group *g = job->group;
+	uint64_t bytes = g->bytes.len;
+
+	if (g->opens)
+		bytes += s->options.segment_min;
+	if (commit_is_local(s) && g->nundo == 0)
+		return false; /* the record of a clean close */
+	if (commit_is_local(s) && g->grows)
+		return (g->landed || g->attempts != 0) &&
+		       bytes < s->space.reserve_size / 2 &&
+		       space_draw(s, bytes);
+	return space_draw(s, bytes) || (job->starved && store_give_room(s));
+}
+
+/* No file could be made for a new segment, and nothing was written. */
+static int flush_short(struct store *s, struct store_flush *job)
+{
+	discard_file(s, job);
+	if (space_is_out(job->short_of) && make_room(s, job)) {
+		space_starve(s, job->why);
+		return flush_again(s, job);
+	}
+	space_note(s, job->short_of, job->group->seg->header.size, job->why);
+	return flush_refused(s, job);
+}
+
+/* Whether the store can outlast the failure although bytes were written. A
+ * replicated log cannot go on past a file whose sync failed. */
+static bool may_starve(const struct store *s, const struct store_flush *job)
+{
+	const struct group *g = job->group;
+
+	return (job->starved || space_is_out(job->short_of)) &&
+	       s->health.failed == 0 &&
+	       (commit_is_local(s) || g->opens || !job->sync_failed);
+}
+
+static int flush_starved(struct store *s, struct store_flush *job)
+{
+	struct group *g = job->group;
+	bool ended = job->sync_failed && !g->opens;
+	char why[ERR_TEXT_MAX];
+
+	space_starve(s, job->why);
+	if (g->opens)
+		discard_file(s, job);
+	else
+		g->landed = g->landed || ended || has_landed(g);
+	if (!ended && make_room(s, job))
+		return flush_again(s, job);
+	if (!commit_is_local(s) || (!g->landed && g->attempts == 0))
+		return flush_refused(s, job);
+	s->stats.sync_failures += ended;
+	/* Each move follows a failed sync of a segment that exists, and leads
+	 * to a new one: the same records do not move forever. */
+	if (ended) {
+		snapshots_drop(s);
+		if (store_relocate(s) == 0)
+			return 0;
+	}
+	if (g->landed) {
+		g->seg->failed = true;
+		segment_set_full(g->seg);
+	}
+	memcpy(why, job->why, sizeof(why));
+	job->result =
+		err_set(KV_EUNKNOWN,
+			"the write may or may not have been applied: %s", why);
+	memcpy(job->why, err_text(), sizeof(job->why));
+	return flush_refused(s, job);
 }
 
 int store_flush_end(struct store *s, struct store_flush *job)
@@ -334,8 +444,12 @@ int store_flush_end(struct store *s, struct store_flush *job)
 		assert(job->group == TAILQ_FIRST(&s->commit.groups));
 		if (commit_is_local(s))
 			steps_finish(s);
-		r = may_refuse(s, job) ? flush_refused(s, job)
-				       : flush_failed(s, job);
+		if (may_refuse(s, job))
+			r = flush_short(s, job);
+		else if (may_starve(s, job))
+			r = flush_starved(s, job);
+		else
+			r = flush_failed(s, job);
 	}
 	free(job->spare.path);
 	free(job->path);

@@ -178,6 +178,7 @@ int store_relocate(struct store *s)
 	struct segment *active = s->segs.active;
 	struct group *g, *head = TAILQ_FIRST(&s->commit.groups);
 	uint64_t tail = head->seg->tail, seq = s->commit.durable;
+	bool grows = false;
 	int r = 0;
 
 	assert(s->commit.steps ==
@@ -189,6 +190,7 @@ int store_relocate(struct store *s)
 	end_failed_segment(s, head);
 	s->commit.relocating = get_le64(head->bytes.data + 16);
 	TAILQ_FOREACH (g, &old, next) {
+		grows = grows || g->grows;
 		r = copy_group(s, g, &seq, map);
 		if (r != 0)
 			break;
@@ -207,8 +209,10 @@ int store_relocate(struct store *s)
 	if (!head->opens)
 		head->seg->records -= head->records;
 	free_groups(s, &old, true);
-	TAILQ_FOREACH (g, &s->commit.groups, next)
+	TAILQ_FOREACH (g, &s->commit.groups, next) {
 		g->attempts = 1;
+		g->grows = grows;
+	}
 out:
 	index_free(map);
 	return r;

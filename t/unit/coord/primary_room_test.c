@@ -90,6 +90,29 @@ static void a_leader_that_cannot_write_its_promises_leads_no_more(void)
 	finish();
 }
 
-TEST_MAIN(T(a_full_leader_refuses_nothing_that_others_have_room_for),
+/* Entries that were written in part wait, or give way to the next leader's. */
+static void a_full_copy_on_write_disk_fails_no_node(void)
+{
+	begin(3);
+	set_many("before", 2000);
+	sim_run_ms(net, 1000);
+	for (unsigned round = 0; round < 12; round++) {
+		unsigned lead = leader();
+		unsigned full = round % 2 ? lead : lead % 3 + 1;
+
+		simfs_copy_on_write(sim_disk(net, full), SIMFS_COW_AT_WRITE);
+		fill(full, round * 3000);
+		for (unsigned i = 0; i < 40; i++)
+			(void)write_at(lead, i);
+		CHECK_INT(write_at(leader(), 40), 0);
+		simfs_limit(sim_disk(net, full), 0);
+		sim_run_ms(net, 3000);
+		check_same(3);
+	}
+	finish();
+}
+
+TEST_MAIN(T(a_full_copy_on_write_disk_fails_no_node),
+	  T(a_full_leader_refuses_nothing_that_others_have_room_for),
 	  T(without_room_on_a_majority_it_is_refused_at_once),
 	  T(a_leader_that_cannot_write_its_promises_leads_no_more))

@@ -279,6 +279,7 @@ void resp_write_change(struct buf *out, const struct reply *reply,
 
 	switch (reply->change) {
 	case KV_CHANGE_SET:
+	case KV_CHANGE_DAMAGED: /* a notification has no value */
 		event = slice_str("set");
 		break;
 	case KV_CHANGE_DELETE:
