@@ -75,3 +75,9 @@ setup() {
 	assert_failure
 	assert_line --index 0 --partial "'$as_text'"
 }
+
+@test "each entry of the server's log is one line of text" {
+	stop_server
+	start_server --socket "$PWD/$raw"
+	grep -qF "and $PWD/$as_text" s.log
+}

@@ -1,5 +1,5 @@
 # metrics_formats.bats - /metrics in the format that Accept asks for.
-# shellcheck disable=SC2154 # the helpers set variables
+# shellcheck disable=SC2034,SC2154 # the helpers read and set variables
 
 setup() {
 	load helper

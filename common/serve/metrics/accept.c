@@ -92,6 +92,7 @@ static bool read_quality(struct slice text, unsigned *quality)
 static bool read_range(struct slice text, struct range *range)
 {
 	*range = (struct range){.type = take_until(&text, ';'),
+				.version = slice_str(""),
 				.quality = QUALITY_MAX};
 	while (text.len != 0) {
 		struct slice rest = take_until(&text, ';');
