@@ -235,11 +235,7 @@ static const char *read_other(struct json_reader *r, const char *at,
 		break;
 	default:
 		if (out->type != '-' && (out->type < '0' || out->type > '9'))
-			return refuse(
-				r, at,
-				out->type == 'N' || out->type == 'I'
-					? "JSON has no NaN, Infinity or None"
-					: "a value is missing");
+			return refuse(r, at, "a value is missing");
 		out->type = '0';
 		at = skip_number(r, at);
 		break;
