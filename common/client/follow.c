@@ -37,8 +37,10 @@ struct following {
 	struct arena *arena;
 	struct buf in;
 	struct socket socket;
-	bool heard; /* something has come on this connection */
-	bool ended; /* `fn` wants no more */
+	bool past_damage; /* ask for KV_CHANGE_DAMAGED */
+	bool plain;	  /* but not on this connection */
+	bool heard;	  /* something has come on this connection */
+	bool ended;	  /* `fn` wants no more */
 };
 
 static int lost(const struct following *f, int e)
@@ -72,6 +74,7 @@ static int begin(struct following *f, uint64_t deadline_ms)
 		.op = OP_FOLLOW,
 		.range.prefix = f->prefix,
 		.cursor = buf_slice(&f->after),
+		.past_damage = f->past_damage && !f->plain,
 	};
 	struct buf out = {0};
 	size_t sent;
@@ -156,6 +159,19 @@ static int follow_one(struct following *f, uint64_t deadline_ms)
 	return r;
 }
 
+/* Release 0.2.0 refuses the field that asks for KV_CHANGE_DAMAGED. */
+static int follow_either(struct following *f, uint64_t deadline_ms)
+{
+	int r;
+
+	f->plain = false;
+	r = follow_one(f, deadline_ms);
+	if (r != KV_EDATA || f->heard || !f->past_damage)
+		return r;
+	f->plain = true;
+	return follow_one(f, deadline_ms);
+}
+
 /* Whether another server, or the same one later, may do better. */
 static bool is_passing(int code)
 {
@@ -173,7 +189,7 @@ static int follow_any(struct following *f)
 		if (i == 0 || f->heard)
 			deadline_ms = clock_monotonic_ms() + f->timeout_ms;
 		f->heard = false;
-		r = follow_one(f, deadline_ms);
+		r = follow_either(f, deadline_ms);
 		f->at = (f->at + 1) % n;
 		if (f->ended || !is_passing(r) || buf_failed(&f->after))
 			return r;
@@ -184,12 +200,13 @@ static int follow_any(struct following *f)
 	}
 }
 
-int client_follow(kv *db, const struct kv_follow *what, client_change_fn *fn,
-		  void *arg)
+static int follow(kv *db, const struct kv_follow *what, bool past_damage,
+		  client_change_fn *fn, void *arg)
 {
 	struct following f = {
 		.timeout_ms = client_timeout_ms(db),
 		.prefix = slice_of(what->prefix, what->prefix_len),
+		.past_damage = past_damage,
 		.fn = fn,
 		.arg = arg,
 	};
@@ -213,7 +230,19 @@ int client_follow(kv *db, const struct kv_follow *what, client_change_fn *fn,
 	return r;
 }
 
-/* ---- the public call ---- */
+int client_follow(kv *db, const struct kv_follow *what, client_change_fn *fn,
+		  void *arg)
+{
+	return follow(db, what, false, fn, arg);
+}
+
+int client_follow_all(kv *db, const struct kv_follow *what,
+		      client_change_fn *fn, void *arg)
+{
+	return follow(db, what, true, fn, arg);
+}
+
+/* ---- the public calls ---- */
 
 struct caller {
 	kv_change_fn *fn;
@@ -253,11 +282,22 @@ static int tell_caller(void *arg, const struct reply *reply, bool last)
 	return caller->fn(caller->arg, &change);
 }
 
-int kv_follow(kv *db, const struct kv_follow *what, kv_change_fn *fn, void *arg)
+static int follow_for(kv *db, const struct kv_follow *what, bool past_damage,
+		      struct caller caller)
 {
 	static const struct kv_follow all;
-	struct caller caller = {fn, arg};
 
-	return client_follow(db, what != NULL ? what : &all, tell_caller,
-			     &caller);
+	return follow(db, what != NULL ? what : &all, past_damage, tell_caller,
+		      &caller);
+}
+
+int kv_follow(kv *db, const struct kv_follow *what, kv_change_fn *fn, void *arg)
+{
+	return follow_for(db, what, false, (struct caller){fn, arg});
+}
+
+int kv_follow_all(kv *db, const struct kv_follow *what, kv_change_fn *fn,
+		  void *arg)
+{
+	return follow_for(db, what, true, (struct caller){fn, arg});
 }
