@@ -23,7 +23,7 @@ struct parser {
 	struct arena *json;
 	struct resp_shared *resp;
 	struct users *users; /* who may see metrics; NULL: everybody */
-	const char *host;    /* where the server listens, as it was told */
+	const char *host;    /* each --host, separated by spaces */
 	struct node *node;   /* whom other nodes reach here; NULL: nobody */
 };
 
