@@ -232,9 +232,6 @@ static int find_addresses(struct job *job, bool *stopped)
 	struct serve_options *options = &job->options;
 	struct server_options *o = &options->server;
 	struct hosts_wait wait = {
-		/* An orchestrator may publish a node's name after starting it.
-		 */
-		.for_unknown = o->node != NULL,
 		.limit_ms = options->background ? BACKGROUND_RESOLVE_MS : 0,
 		.log = print_log,
 		.log_arg = job,

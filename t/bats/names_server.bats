@@ -38,7 +38,8 @@ plan_pair() {
 	kv-set -d s k v
 }
 
-@test "a node waits for its own name to exist" {
+@test "a node waits for its own name to resolve" {
+	resolves db AGAIN
 	plan_cluster 1
 	launch --node n1 --members "n1=db:${ports[n1]}" --secret-file secret
 	logs "waiting for 'db' to resolve"
@@ -48,6 +49,7 @@ plan_pair() {
 }
 
 @test "a joining node waits too, and SIGTERM stops it with status 0" {
+	resolves db AGAIN
 	plan_cluster 1
 	launch --node n1 --join --host db --port "${ports[n1]}" --secret-file secret
 	logs "waiting for 'db' to resolve"
@@ -63,10 +65,11 @@ plan_pair() {
 	stop_server
 }
 
-@test "an unknown name of a solo server, or a malformed one, exits 2" {
+@test "an unknown or malformed name exits 2" {
 	run -2 kv-serve -d s --host typo --port 0
 	assert_output --partial "cannot resolve 'typo'"
 	make_secret secret
+	run -2 timeout 60 kv-serve -d s --node n1 --members n1=typo:1 --secret-file secret
 	run -2 timeout 60 kv-serve -d s --node n1 --members n1=db:1 \
 		--secret-file secret --host db:1
 }

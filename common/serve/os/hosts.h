@@ -18,7 +18,6 @@ struct hosts {
 typedef void hosts_log_fn(void *arg, const char *line);
 
 struct hosts_wait {
-	bool for_unknown;  /* also wait for a name that does not exist yet */
 	uint64_t limit_ms; /* 0: none */
 	hosts_log_fn *log;
 	void *log_arg;

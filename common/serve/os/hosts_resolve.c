@@ -123,9 +123,7 @@ static bool may_be_name(const char *name)
 
 static bool is_final(const struct waiter *w, const struct lookup_result *result)
 {
-	if (!may_be_name(w->name))
-		return true;
-	return result->status == LOOKUP_UNKNOWN && !w->options->for_unknown;
+	return !may_be_name(w->name) || result->status == LOOKUP_UNKNOWN;
 }
 
 static int resolve(struct waiter *w, struct inet_list *addresses)

@@ -28,8 +28,7 @@ static void without_a_preference_it_is_openmetrics(void)
 
 static void the_headers_of_scrapers_are_understood(void)
 {
-	CHECK_OPEN(OPEN ";version=1.0.0," OPEN
-			";version=0.0.1;q=0.75,text/"
+	CHECK_OPEN(OPEN ";version=1.0.0," OPEN ";version=0.0.1;q=0.75,text/"
 			"plain;version=0.0.4;q=0.5,*/*;q=0.1");
 	CHECK_OPEN(OPEN
 		   "; version=0.0.1,text/plain;version=0.0.4;q=0.5,*/*;q=0.1");
