@@ -267,10 +267,10 @@ bool store_needs_upgrade(const char *dir);
  * though the end of its log may be gone. */
 MUST_CHECK int store_forget_mark(const char *dir, struct fs *fs);
 
-/* For a store that is not open, on a full disk: frees space that holds no data.
- * That is its spares, its search index, and the zeros at the end of segments.
- * False: there was none. */
-bool store_free_unused(struct fs *fs, const char *dir);
+/* For a store that is not open: if its disk is nearly full, frees space that
+ * holds no data. That is its spares and its search index, and if it is
+ * `damaged` the zeros at the end of its segments. False: nothing was freed. */
+bool store_free_unused(struct fs *fs, const char *dir, bool damaged);
 
 /* Moves the files of a store that does not open, and of the one named `also`
  * (NULL: none), to DIR/damaged-N, whose path goes to `path`. Nothing is

@@ -105,6 +105,7 @@ int primary_quarantine(const char *dir, struct fs *fs, char *path, size_t size)
 			       "'%s' is not a cluster node's directory", dir);
 	if (r != 0 && !lost)
 		return r;
+	(void)store_free_unused(fs, dir, true);
 	primary_state_damaged(&state);
 	r = lost ? 0 : primary_state_save(&state, fs, dir);
 	return r != 0 ? r

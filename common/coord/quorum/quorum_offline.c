@@ -50,5 +50,8 @@ int quorum_quarantine(const char *dir, struct fs *fs, char *path, size_t size)
 	int r = quorum_members_dir(dir, fs, &members);
 
 	free(members);
-	return r != 0 ? r : store_quarantine(fs, dir, NULL, path, size);
+	if (r != 0)
+		return r;
+	(void)store_free_unused(fs, dir, true);
+	return store_quarantine(fs, dir, NULL, path, size);
 }

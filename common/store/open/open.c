@@ -546,9 +546,14 @@ int store_open_unread(struct store **out, const char *dir,
 	return 0;
 }
 
-static int recover(struct store **s)
+/* *freed: it failed on a full disk, but another try may find space. */
+static int recover(struct store **s, bool *freed)
 {
 	int r = store_recover(*s);
+
+	*freed = r == KV_EFULL && !(*s)->options.read_only &&
+		 !codec_is_old((*s)->ident.format) &&
+		 store_free_unused((*s)->fs, (*s)->dir, false);
 
 	(*s)->commit.found_version = (*s)->commit.version;
 	/* A server cannot sync in place later, when the clock steps back. */
@@ -570,10 +575,16 @@ static int recover(struct store **s)
 int store_open(struct store **out, const char *dir,
 	       const struct store_options *options)
 {
+	bool freed = false;
 	int r = store_open_unread(out, dir, options);
 
 	if (r == 0)
-		r = recover(out);
+		r = recover(out, &freed);
+	if (freed) {
+		r = store_open_unread(out, dir, options);
+		if (r == 0)
+			r = recover(out, &freed);
+	}
 	if (r == 0 && options->secondary != NULL)
 		store_attach(*out, options->secondary);
 	return r;
@@ -589,11 +600,12 @@ int store_open_either(struct store **out, const char *dir, struct fs *fs)
 {
 	struct store_options options = {.fs = fs, .read_only = true};
 	int r = store_open_unread(out, dir, &options);
+	bool freed;
 
 	if (r != 0)
 		return r;
 	(*out)->either_kind = true;
-	return recover(out);
+	return recover(out, &freed);
 }
 
 /* A record that says that all before it is on disk, so that a bad one there is

@@ -9,6 +9,10 @@
 
 #include <stdlib.h>
 
+/* For the Raft state and an empty store, with a margin for btrfs, which reports
+ * some megabytes as free when it is full. */
+#define ROOM_ENOUGH ((uint64_t)16 << 20)
+
 #define PIECE (64u << 10)
 
 /* Zeros beyond this many at the end of one segment stay. */
@@ -63,13 +67,15 @@ static bool punch_zeros(struct fs *fs, const char *dir, const char *name)
 	return freed;
 }
 
-bool store_free_unused(struct fs *fs, const char *dir)
+bool store_free_unused(struct fs *fs, const char *dir, bool damaged)
 {
 	struct buf names = {0}; /* each with its NUL */
 	enum segment_file kind;
 	bool freed = false;
 	uint64_t n;
 
+	if (fs_room(fs, dir) >= ROOM_ENOUGH)
+		return false;
 	if (fs_list(fs, dir, note_name, &names) != 0 || buf_failed(&names))
 		buf_clear(&names);
 	for (size_t at = 0; at < names.len; at += strlen(names.data + at) + 1) {
@@ -77,7 +83,7 @@ bool store_free_unused(struct fs *fs, const char *dir)
 
 		if (is_disposable(name))
 			freed |= directory_unlink(fs, dir, name) == 0;
-		else if (segment_name_parse(name, &n, &kind) &&
+		else if (damaged && segment_name_parse(name, &n, &kind) &&
 			 kind == SEGMENT_LOG)
 			freed |= punch_zeros(fs, dir, name);
 	}
