@@ -10,6 +10,7 @@
  * itself, and never reads its input, misses nothing either.
  */
 #include "kv-get_follow.h"
+#include "program.h"
 
 #include "base/clock.h"
 #include "base/err.h"
@@ -27,6 +28,7 @@ struct following {
 	const struct follow_job *job;
 	struct out *out;  /* for what is printed, or the command's input */
 	uint64_t changes; /* so far */
+	bool damaged;	  /* a corrupt value was reported */
 	bool news;	  /* there is something to be handled */
 	struct buf due;	  /* the cursor to be saved then; empty: not yet */
 	struct handler handler;
@@ -123,6 +125,11 @@ static int on_change(void *arg, const struct reply *change, bool last)
 
 	if (change == NULL)
 		return on_pause(f);
+	if (change->change == KV_CHANGE_DAMAGED && change->nitems != 0) {
+		(void)client_damaged(change->items);
+		program_complain();
+		f->damaged = true;
+	}
 	whole = change->cursor.len != 0;
 	if (job->command == NULL || change->change != KV_CHANGE_NONE) {
 		if (job->json)
@@ -158,10 +165,12 @@ static int follow(kv *db, struct following *f)
 	if (position.len != 0)
 		what.after = position.data;
 	if (r == 0)
-		r = client_follow(db, &what, on_change, f);
+		r = client_follow_all(db, &what, on_change, f);
 	state_close(&f->state);
 	buf_release(&position);
 	buf_release(&f->due);
+	if (r == ENOUGH && f->damaged && f->status == 0)
+		f->status = err_exit_status(KV_EDAMAGED);
 	return r == ENOUGH ? 0 : r;
 }
 
@@ -179,8 +188,11 @@ int follow_changes(kv *db, const struct follow_job *job, struct out *out,
 	struct out input;
 	int r;
 
-	if (job->command == NULL)
-		return follow(db, &f);
+	if (job->command == NULL) {
+		r = follow(db, &f);
+		*status = f.status;
+		return r;
+	}
 	r = spool_open("the changes");
 	if (r < 0)
 		return r;

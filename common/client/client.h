@@ -43,12 +43,9 @@ int client_scan(kv *db, const struct range *range, bool exact,
 int client_scan_keys(kv *db, const struct range *range, client_item_fn *fn,
 		     void *arg);
 
-/* As kv_follow(), with the changes as the server sends them. `last`: no more
- * has come yet. NULL, about once a second: there was none. */
+/* As kv_follow_all(), with the changes as the server sends them. `last`: no
+ * more has come yet. NULL, about once a second: there was none. */
 typedef int client_change_fn(void *arg, const struct reply *change, bool last);
-int client_follow(kv *db, const struct kv_follow *what, client_change_fn *fn,
-		  void *arg);
-/* The same as kv_follow_all(). */
 int client_follow_all(kv *db, const struct kv_follow *what,
 		      client_change_fn *fn, void *arg);
 

@@ -230,12 +230,6 @@ static int follow(kv *db, const struct kv_follow *what, bool past_damage,
 	return r;
 }
 
-int client_follow(kv *db, const struct kv_follow *what, client_change_fn *fn,
-		  void *arg)
-{
-	return follow(db, what, false, fn, arg);
-}
-
 int client_follow_all(kv *db, const struct kv_follow *what,
 		      client_change_fn *fn, void *arg)
 {

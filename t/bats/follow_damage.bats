@@ -29,7 +29,7 @@ setup() {
 }
 
 @test "--exec sees a damaged value, and --state moves past it" {
-	run -65 --separate-stderr kv-get --follow -n 3 --state state --exec -- cat
+	run -65 --separate-stderr kv-get --follow -n 3 --state state --exec cat
 	assert_line $'3+\tdamaged\tb'
 	kv-set b 2
 	run -0 kv-get --follow -n 1 --state state

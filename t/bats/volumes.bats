@@ -71,7 +71,8 @@ unprivileged() {
 	touch a/$'notes\e'
 	run -69 kv-set -d a k v
 	assert_output --partial "such as 'notes\\033'"
-	run -2 kv-cluster up -d a --port "$(free_port)"
+	plan_cluster 1
+	run -2 kv-cluster start -d a -n 1 --port "${ports[n1]}"
 	assert_output --partial "it contains 'notes\\033'"
 }
 
@@ -101,7 +102,7 @@ unprivileged() {
 	done
 	cp -a --reflink=always disk/s disk/copy || skip "no reflinks"
 	fill_up disk
-	run -74 kv-set b 1
+	run -74 kv-set b - < <(head -c 900000 /dev/urandom)
 	[ "$(server_info full)" = 1 ]
 	[ "$(server_info read_only)" = 0 ]
 	kv-del a
@@ -119,10 +120,10 @@ starts_damaged() {
 	KV_ADDR=127.0.0.1:${ports[n1]} kv-set --timeout 20 k v
 	set_deadline
 	until [ -e n1/0000000000000001.log ]; do check_deadline; done
-	stop_node n1
+	kill_node n1
 	printf XXXXXXXX | dd of=n1/kv.format conv=notrunc seek=14 bs=1
 	fill_up n1
-	start_node n1
+	start_node n1 "$@"
 	[ -e n1/damaged-1/0000000000000001.log ]
 	mount -o remount,size=32m n1
 	await_info n1 state ok

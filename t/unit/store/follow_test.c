@@ -118,6 +118,9 @@ static size_t on_change(void *arg, const struct reply *reply)
 	events++;
 	CHECK(reply->version <= version);
 	switch (reply->change) {
+	case KV_CHANGE_DAMAGED: /* it was not asked for */
+		CHECK(false);
+		break;
 	case KV_CHANGE_NONE:
 		break;
 	case KV_CHANGE_RESET:
