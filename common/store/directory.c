@@ -13,6 +13,7 @@
 
 #include <bsd/stdlib.h>
 #include <errno.h>
+#include <fnmatch.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -125,6 +126,7 @@ struct contents {
 	char other[NAME_MAX + 1]; /* the first foreign name, in byte order */
 	bool is_front_end;
 	bool was_node; /* its store was moved away: it may have others */
+	bool has_members, has_quarantine; /* both: a masterless node's */
 };
 
 /* What opening a store, and serving one, may leave behind before kv.format; and
@@ -141,7 +143,11 @@ static void look_at(void *arg, const char *name)
 		"kv.pulse.stamp", "kv.pulse.stamp.tmp"};
 	struct contents *c = arg;
 
-	c->was_node = c->was_node || strcmp(name, "kv.raft") == 0 ||
+	c->has_members = c->has_members || strcmp(name, "members") == 0;
+	c->has_quarantine =
+		c->has_quarantine || fnmatch("damaged-[1-9]*", name, 0) == 0;
+	c->was_node = c->was_node || (c->has_members && c->has_quarantine) ||
+		      strcmp(name, "kv.raft") == 0 ||
 		      strcmp(name, "kv.pulse") == 0;
 	c->is_front_end = c->is_front_end || strcmp(name, FRONT_END_MARK) == 0;
 	for (size_t i = 0; i < sizeof(beside) / sizeof(beside[0]); i++)
