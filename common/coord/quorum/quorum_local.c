@@ -120,6 +120,7 @@ int quorum_open_tags(struct quorum *q)
 	struct register_item item;
 	int r = store_register_get(q->store, slice_str(QUORUM_STATE_KEY),
 				   &item);
+	bool lost;
 
 	if (r != 0 && r != KV_ENOTFOUND && r != KV_EDAMAGED)
 		return r;
@@ -135,10 +136,14 @@ int quorum_open_tags(struct quorum *q)
 	}
 	/* It was a member, but this store never was one's, or has lost what
 	 * that had promised. */
-	if (store_appended(q->group.store) != 0)
+	lost = store_appended(q->group.store) != 0;
+	if (lost)
 		primary_give_up(q->group.primary);
 	r = quorum_remember(q);
-	return r != 0 ? r : store_sync(q->store);
+	if (r == 0)
+		r = store_sync(q->store);
+	/* It gives out no tag before raise_high() has written this record. */
+	return lost && r == KV_EFULL ? 0 : r;
 }
 
 /* Reserves more tags in time. What is appended after that is on disk only if
