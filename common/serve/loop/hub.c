@@ -83,10 +83,12 @@ static void fail_lost(struct hub *hub)
 {
 	struct reply_failure failure = {hub->mailbox.lost_code,
 					hub->mailbox.lost_why};
+	/* A request that only read what was rolled back had no effect. */
+	struct reply_failure full = {KV_EFULL, "the disk is full; try again"};
 
-	hub->ops->fail_waiting(hub,
-			       (struct reply_gate){.after = hub->mailbox.kept},
-			       &failure, &failure);
+	hub->ops->fail_waiting(
+		hub, (struct reply_gate){.after = hub->mailbox.kept}, &failure,
+		failure.code == KV_EUNKNOWN ? &full : &failure);
 	if (hub->mailbox.awaits > hub->mailbox.kept)
 		hub->mailbox.awaits = hub->mailbox.kept;
 	hub->mailbox.kept = UINT64_MAX;
