@@ -174,6 +174,15 @@ static int send_token(const struct race *r, const struct candidate *c,
 	return code;
 }
 
+/* Whether a server that accepts but does not answer could be passed over. The
+ * addresses of localhost are one machine. */
+static bool has_alternative(const struct race *r, const struct candidate *c)
+{
+	return r->o->count > 1 ||
+	       (c->found.addresses.count > 1 &&
+		strcasecmp(c->address->host, "localhost") != 0);
+}
+
 static int begin_stage(const struct race *r, const struct candidate *c,
 		       struct attempt *a)
 {
@@ -187,7 +196,8 @@ static int begin_stage(const struct race *r, const struct candidate *c,
 	}
 	if (a->stage == STAGE_TOKEN && protocol != DIAL_RAW)
 		return send_token(r, c, a);
-	if (a->stage == STAGE_PING && protocol != DIAL_RAW && r->o->count > 1)
+	if (a->stage == STAGE_PING && protocol != DIAL_RAW &&
+	    has_alternative(r, c))
 		return ask(r, c, a,
 			   slice_str(protocol == DIAL_RESP
 					     ? "*1\r\n$4\r\nPING\r\n"
@@ -346,7 +356,10 @@ static void end_lookup(struct race *r, struct candidate *c)
 		start_attempt(r, c);
 	else
 		note_failure(r, c, STAGE_LOOKUP,
-			     unreachable(c, c->found.error));
+			     err_set(KV_EUNREACHABLE,
+				     "cannot connect to '%s': %s; check the "
+				     "name and DNS",
+				     c->address->text, c->found.error));
 }
 
 static void start_lookup(struct race *r, struct candidate *c)

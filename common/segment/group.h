@@ -43,10 +43,11 @@ struct group {
 	struct spare spare; /* or this one taken; see space.c */
 	bool refused;	    /* it could not be made, last time */
 	bool grows;	    /* a record in it adds data for a client */
-	bool landed;   /* a failed write may have left whole records in the file
-			*/
-	bool inject;   /* its sync is to fail, on purpose */
-	bool unsynced; /* it may be lost: nothing of anybody's is in it */
+	bool shrinks;	    /* a record in it only deletes */
+	/* A failed write may have left whole records in the file. */
+	bool landed;
+	bool inject;	   /* its sync is to fail, on purpose */
+	bool unsynced;	   /* it may be lost: nothing of anybody's is in it */
 	unsigned attempts; /* failed syncs so far */
 };
 

@@ -464,6 +464,15 @@ static int describe_listeners(struct server *server)
 	return buf_failed(text) ? err_set(KV_ENOMEM, "out of memory") : 0;
 }
 
+/* XFS needs free blocks even for a socket. */
+static bool make_room(void *arg)
+{
+	struct server *server = arg;
+
+	return server->store != NULL && server->options.socket == NULL &&
+	       store_give_room(server->store);
+}
+
 static int open_listeners(struct server *server)
 {
 	const struct server_options *o = &server->options;
@@ -474,7 +483,8 @@ static int open_listeners(struct server *server)
 
 	if (server->socket != NULL)
 		r = listener_open_unix(&server->local, loop, o->given_socket,
-				       server->socket, on_connection, server);
+				       server->socket, make_room, on_connection,
+				       server);
 	if (r == 0 && !o->no_port)
 		r = open_tcp(server);
 	if (r == 0)

@@ -22,6 +22,17 @@ setup() {
 	assert_output --partial 'is not a cluster node'
 }
 
+@test "a client gets past an address of a name that accepts but does not answer" {
+	local stopped
+	store=stopped start_server --host 127.0.0.2
+	stopped=$server
+	kill -STOP "$stopped"
+	start_server --port "$port"
+	resolves db 127.0.0.2 127.0.0.1
+	kv-set -a "db:$port" --timeout 20 k v
+	assert_equal "$(kv-get k)" v
+}
+
 @test "kv-bench resolves once, and keeps to the address that answered" {
 	start_server
 	silent 127.0.0.2 "$port"

@@ -86,7 +86,7 @@ script() {
 @test "the backup is restored" {
 	script 'A backup'
 	run -0 timeout 60 sh script
-	assert_output $'price\t12'
+	assert_output $'kv-set: 1 record checked\nprice\t12'
 	[ ! -e shop.new ]
 }
 

@@ -113,6 +113,22 @@ unprivileged() {
 	[ "$(kv-get --count)" = 1 ]
 }
 
+@test "a server starts on a full XFS, and leaves no stale pid file" {
+	volume xfs
+	store=disk/s start_server
+	kv-set a 1
+	kv-set b - < <(head -c 2000000 /dev/urandom)
+	set_deadline
+	until compgen -G 'disk/s/*spare*'; do check_deadline; done
+	store=disk/s stop_server
+	echo 1 >disk/s/kv-serve.pid
+	fill_up disk
+	kv-serve -b -d disk/s --port none
+	servers+=("$(head -n 1 disk/s/lock)")
+	[ "$(kv-get -d disk/s a)" = 1 ]
+	run ! grep -qsx 1 disk/s/kv-serve.pid
+}
+
 # starts_damaged [OPTION...] - of the cluster.
 starts_damaged() {
 	mount_at n1 -t tmpfs -o size=8m none

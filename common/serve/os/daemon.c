@@ -153,6 +153,9 @@ int pid_file_write(const char *path)
 	e = errno;
 	if (!ok)
 		unlink(tmp);
+	/* An earlier server's number may be another process's by now. */
+	if (!ok && (e == ENOSPC || e == EDQUOT))
+		unlink(path);
 	free(tmp);
 	return ok ? 0 : err_sys(e, "cannot write the pid file '%s'", path);
 }

@@ -124,7 +124,8 @@ static int bind_unix(struct listener *l, const char *path)
 }
 
 int listener_open_unix(struct listener *l, uv_loop_t *loop, int given,
-		       const char *path, listener_fn *fn, void *arg)
+		       const char *path, bool (*make_room)(void *arg),
+		       listener_fn *fn, void *arg)
 {
 	int r = given == 0 ? remove_stale(path) : 0;
 
@@ -135,11 +136,16 @@ int listener_open_unix(struct listener *l, uv_loop_t *loop, int given,
 		return err_sys(-r, "cannot open a socket");
 	l->open = true;
 	r = given != 0 ? uv_pipe_open(&l->io.pipe, given) : bind_unix(l, path);
+	while (r == -ENOSPC && make_room(arg))
+		r = bind_unix(l, path);
 	if (r == 0)
 		r = start(l, fn, arg);
 	if (r != 0) {
 		listener_close(l);
-		return err_sys(-r, "cannot listen on '%s'", path);
+		return err_sys(-r, "cannot listen on '%s'%s", path,
+			       r == -ENOSPC ? " (give --socket a path on "
+					      "another file system)"
+					    : "");
 	}
 	return 0;
 }

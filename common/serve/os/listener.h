@@ -42,9 +42,11 @@ int listener_open_tcp(struct listener *l, uv_loop_t *loop, int fd,
 /* A socket file that nobody listens on any more is replaced; one that is in
  * use, or a file of another kind, is left alone and an error. The path must
  * last as long as the listener. `given` is a socket that listens already, and
- * stays as it is when this ends; 0: there is none. */
+ * stays as it is when this ends; 0: there is none. On a full disk it tries
+ * again while make_room() says that it has freed something. */
 int listener_open_unix(struct listener *l, uv_loop_t *loop, int given,
-		       const char *path, listener_fn *fn, void *arg);
+		       const char *path, bool (*make_room)(void *arg),
+		       listener_fn *fn, void *arg);
 
 /* The path of a server's Unix socket into *out, for the caller to free. That is
  * `given`, or the usual one in `dir` if it is NULL; NULL if both are. Clients

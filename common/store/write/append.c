@@ -491,6 +491,7 @@ int store_reserve(struct store *s, uint64_t size, size_t n, enum space_use use,
 		return err_set(KV_ENOMEM, "out of memory for a write");
 	}
 	p->group->grows |= use == SPACE_GROWTH;
+	p->group->shrinks |= use == SPACE_DELETIONS;
 	p->at = p->group->seg->tail;
 	p->items = p->end = record + RECORD_HEADER;
 	p->encoded = 0;

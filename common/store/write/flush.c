@@ -369,7 +369,7 @@ static bool make_room(struct store *s, const struct store_flush *job)
 	if (commit_is_local(s) && g->nundo == 0)
 		return false; /* the record of a clean close */
 	if (commit_is_local(s) && g->grows)
-		return (g->landed || g->attempts != 0) &&
+		return (g->landed || g->attempts != 0 || g->shrinks) &&
 		       bytes < s->space.reserve_size / 2 &&
 		       space_draw(s, bytes);
 	return space_draw(s, bytes) || (job->starved && store_give_room(s));

@@ -149,6 +149,18 @@ static void a_failed_overwrite_is_a_full_disk(void)
 	delete_and_recover();
 }
 
+static void a_deletion_is_not_refused_for_a_set_in_its_group(void)
+{
+	begin(SIMFS_COW_AT_WRITE);
+	leave_free(0);
+	CHECK_INT(set(name_of(0), value_of(1)), 0);
+	CHECK_INT(del(name_of(1)), 1);
+	CHECK_INT(sync_store(), 0);
+	CHECK(missing(name_of(1)));
+	CHECK_INT(put(0, 2), KV_EFULL);
+	end();
+}
+
 /* The first sync fails; nothing may touch its file afterwards. */
 static void watch_failed_file(void *arg, const struct simfs *disk,
 			      const struct simfs_step *step)
@@ -291,6 +303,7 @@ static void refused_writes_never_return_and_others_stay(void)
 }
 
 TEST_MAIN(T(a_failed_overwrite_is_a_full_disk),
+	  T(a_deletion_is_not_refused_for_a_set_in_its_group),
 	  T(a_file_whose_sync_found_no_space_is_left_alone),
 	  T(without_a_reserve_a_spare_makes_space_for_deletions),
 	  T(refused_writes_never_return_and_others_stay))
