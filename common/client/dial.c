@@ -121,7 +121,8 @@ static int timed_out(const struct candidate *c, enum stage stage)
 	if (stage == STAGE_TLS)
 		return err_set(KV_EUNREACHABLE,
 			       "cannot connect to '%s': TLS handshake timed "
-			       "out: is TLS enabled on the server?",
+			       "out: is TLS enabled on the server? If so, "
+			       "increase --timeout",
 			       c->address->text);
 	return lost(c, ETIMEDOUT);
 }

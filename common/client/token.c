@@ -30,6 +30,8 @@ static int write_request(struct buf *out, struct slice token, bool resp)
 
 static int refused(const char *server, int code, const char *why)
 {
+	if (code == KV_EUNAVAILABLE)
+		return err_set(code, "'%s': %s", server, why);
 	return err_set(code, "'%s' rejected the token in '%s': %s", server,
 		       getenv("KV_TOKEN_FILE"), why);
 }

@@ -45,6 +45,10 @@ info() {
 
 @test "real clients report the cause" {
 	start_full
+	(umask 077 && echo 0123456789abcdef0123456789abcdef >token)
+	KV_TOKEN_FILE=token run -69 kv-get -a "127.0.0.1:$port" k
+	assert_output --partial 'too many connections'
+	refute_output --partial 'token'
 	run redis-cli -p "$port" ping
 	assert_output --partial 'ERR max number of clients reached'
 	run redis-cli --tls --cacert ca.pem -p "$port" ping
