@@ -89,6 +89,24 @@ saved_as() {
 	assert_output --partial 'line 1 of standard input: key too long'
 }
 
+@test "--key and --value choose a column or a member" {
+	kv-set -d s --bulk --format csv --key id --value name <<<$'id,name,x\na,Ada,1'
+	kv-set -d s --bulk --json --key id <<<'[{"id": 7, "x": 1.0}]'
+	kv-set -d s --bulk --json --key id --value x <<<'{"id":"b","x":true}'
+	printf 'c\0d\0' | kv-set -d s --bulk --format nul
+	run -0 kv-get -d s -p ''
+	assert_output $'7\t{"id":7,"x":1.0}\na\tAda\nb\ttrue\nc\td'
+	run -2 kv-set -d s --bulk --json --key id --key x
+}
+
+@test "--replace refuses a partial etcd export" {
+	kv-set -d s ab 1
+	run -65 kv-set -d s --bulk --format etcd --replace a \
+		<<<'{"kvs":[{"key":"YQ==","value":"MQ=="}],"more":true}'
+	assert_output --partial 'without --limit'
+	[ "$(kv-get -d s -p '')" = $'ab\t1' ]
+}
+
 @test "options that do not fit the format are refused" {
 	run -2 kv-set -d s --bulk --format yaml
 	run -2 kv-set -d s --bulk --format csv --json
