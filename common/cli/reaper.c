@@ -293,6 +293,8 @@ static int supervise(struct tree *t)
 		wake_at(t, enforce(t));
 		take_signals(t, true);
 	}
+	if (t->how->clean_up != NULL)
+		t->how->clean_up(t->how->arg);
 	take_signals(t, false);
 	return 0;
 }
@@ -320,7 +322,11 @@ int reaper_start(struct reaper *rp, const struct reaper_command *command)
 
 	if (tree.shared == MAP_FAILED)
 		return err_sys(errno, "cannot run '%s'", command->name);
-	*rp = (struct reaper){.name = command->name, .shared = tree.shared};
+	*rp = (struct reaper){
+		.name = command->name,
+		.shared = tree.shared,
+		.spares_daemons = command->clean_up == NULL,
+	};
 	rp->shared->status = NO_STATUS;
 	(void)signal(SIGCHLD, SIG_DFL);	  /* SIG_IGN discards exit statuses */
 	prctl(PR_SET_CHILD_SUBREAPER, 1); /* in case the reaper is killed */
@@ -415,7 +421,7 @@ enum reaper_event reaper_poll(struct reaper *rp)
 	}
 	if (status == NO_STATUS)
 		return REAPER_IDLE;
-	if (exited_normally(rp)) {
+	if (rp->spares_daemons && exited_normally(rp)) {
 		prctl(PR_SET_CHILD_SUBREAPER, 0); /* do not adopt its daemons */
 		request(rp, RELEASE);
 		return finish(rp);

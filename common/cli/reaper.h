@@ -4,7 +4,8 @@
  * The command's parent is a reaper process, a child subreaper that adopts every
  * orphan below it. What happens to the descendants depends on the outcome:
  *
- *   the command exits by itself         they keep running
+ *   the command exits by itself         they keep running, unless there is a
+ *                                         clean_up function: then as below
  *   it is interrupted, or dies of a     SIGTERM once it has exited, and SIGKILL
  *     signal                              REAPER_GRACE_MS later
  *   the caller or the reaper dies, or   SIGKILL
@@ -36,12 +37,16 @@ struct reaper_command {
 	/* By lock_clock_ms(), in shared memory, and only ever raised. Enforced
 	 * even if caller and reaper are stopped. NULL: none. */
 	const _Atomic uint64_t *deadline_ms;
+	/* Called in the reaper when no descendant is left, even if the caller
+	 * has died. Not if the reaper is killed or fails. NULL: none. */
+	void (*clean_up)(void *arg);
 };
 
 struct reaper {
 	pid_t pid;
 	struct reaper_shared *shared;
 	const char *name;
+	bool spares_daemons;
 	/* Set by reaper_poll(): */
 	pid_t command;
 	int status;   /* of the command, as from waitpid() */
