@@ -6,6 +6,7 @@
 
 #include "base/parse.h"
 #include "cli/dump.h"
+#include "cli/environment.h"
 #include "cli/options.h"
 #include "cli/print.h"
 #include "client/client.h"
@@ -17,37 +18,42 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#define HELP                                                                  \
-	"usage: kv-get [options] KEY...\n"                                    \
-	"       kv-get [options] --prefix P | --range FROM TO\n"              \
-	"\n"                                                                  \
-	"Prints the exact value of one KEY, or one record per line for "      \
-	"several.\n"                                                          \
-	"\n"                                                                  \
-	"  -p, --prefix P         all keys that begin with P ('': all)\n"     \
-	"  -R, --range FROM TO    all keys with FROM <= key < TO\n"           \
-	"  -k, --keys             print keys only\n"                          \
-	"  -c, --count            print the number of keys\n"                 \
-	"  -n, --limit N          at most N records\n"                        \
-	"  -r, --reverse          in descending key order\n"                  \
-	"  -H, --with-key         print a record even for a single KEY\n"     \
-	"  -j, --json             print one JSON object per line\n"           \
-	"  -0, --null             print KEY NUL VALUE NUL, unescaped\n"       \
-	"      --default VALUE    print VALUE if the single KEY is missing\n" \
-	"      --dump             write a backup that kv-set --bulk "         \
-	"restores\n"                                                          \
-	"      --follow           print the current records, then stream "    \
-	"changes\n"                                                           \
-	"      --after N          only changes after position N, or 'now'\n"  \
-	"      --state FILE       resume from the position in FILE, and "     \
-	"update it\n"                                                         \
-	"      --exec COMMAND...  run COMMAND for changes; must be the last " \
-	"option\n"                                                            \
-	"      --print-ttl        print the remaining TTL of one KEY, in "    \
-	"seconds\n"                                                           \
-	"      --print-version    print the version of one KEY instead\n"     \
-	"      --stale-ok         allow a stale read from any cluster node\n" \
-	"      --print-lag        report the replication lag of a stale "     \
+#define HELP                                                                   \
+	"usage: kv-get [options] KEY...\n"                                     \
+	"       kv-get [options] --prefix P | --range FROM TO\n"               \
+	"       kv-get [options] --prefix P --env [--exec COMMAND...]\n"       \
+	"\n"                                                                   \
+	"Prints the exact value of one KEY, or one record per line for "       \
+	"several.\n"                                                           \
+	"\n"                                                                   \
+	"  -p, --prefix P         all keys that begin with P ('': all)\n"      \
+	"  -R, --range FROM TO    all keys with FROM <= key < TO\n"            \
+	"  -k, --keys             print keys only\n"                           \
+	"  -c, --count            print the number of keys\n"                  \
+	"  -n, --limit N          at most N records\n"                         \
+	"  -r, --reverse          in descending key order\n"                   \
+	"  -H, --with-key         print a record even for a single KEY\n"      \
+	"  -j, --json             print one JSON object per line\n"            \
+	"  -0, --null             print KEY NUL VALUE NUL, unescaped\n"        \
+	"      --default VALUE    print VALUE if the single KEY is missing\n"  \
+	"      --dump             write a backup that kv-set --bulk "          \
+	"restores\n"                                                           \
+	"      --env              print the keys under P as shell variables\n" \
+	"      --allow NAME       with --env: let a key set a protected "      \
+	"variable\n"                                                           \
+	"      --follow           print the current records, then stream "     \
+	"changes\n"                                                            \
+	"      --after N          only changes after position N, or 'now'\n"   \
+	"      --state FILE       resume from the position in FILE, and "      \
+	"update it\n"                                                          \
+	"      --exec COMMAND...  run COMMAND for changes, or with the "       \
+	"variables;\n"                                                         \
+	"                         must be the last option\n"                   \
+	"      --print-ttl        print the remaining TTL of one KEY, in "     \
+	"seconds\n"                                                            \
+	"      --print-version    print the version of one KEY instead\n"      \
+	"      --stale-ok         allow a stale read from any cluster node\n"  \
+	"      --print-lag        report the replication lag of a stale "      \
 	"read\n" CLIENT_OPTIONS_HELP
 
 enum {
@@ -55,6 +61,8 @@ enum {
 	OPT_PRINT_TTL,
 	OPT_DEFAULT,
 	OPT_DUMP,
+	OPT_ENV,
+	OPT_ALLOW,
 	OPT_FOLLOW,
 	OPT_AFTER,
 	OPT_STATE,
@@ -69,7 +77,8 @@ struct job {
 	struct printer printer;
 	bool has_range, count, dump, print_version, print_ttl, print_lag;
 	bool formatted; /* a record even if it is one key's */
-	bool follow;
+	bool follow, env;
+	struct environment environment;
 	const char *after, *state, *fallback;
 	char **command; /* ends with NULL */
 	int status;	/* of the command, if it ended us */
@@ -91,6 +100,8 @@ static const struct option long_options[] = {
 	{"null", no_argument, NULL, '0'},
 	{"default", required_argument, NULL, OPT_DEFAULT},
 	{"dump", no_argument, NULL, OPT_DUMP},
+	{"env", no_argument, NULL, OPT_ENV},
+	{"allow", required_argument, NULL, OPT_ALLOW},
 	{"follow", no_argument, NULL, OPT_FOLLOW},
 	{"after", required_argument, NULL, OPT_AFTER},
 	{"state", required_argument, NULL, OPT_STATE},
@@ -166,6 +177,11 @@ static int take_option(struct job *job, int letter, int argc, char **argv)
 	case OPT_DUMP:
 		job->dump = true;
 		return 0;
+	case OPT_ENV:
+		job->env = true;
+		return 0;
+	case OPT_ALLOW:
+		return environment_allow(&job->environment, optarg);
 	case OPT_FOLLOW:
 		job->follow = job->where.server_only = true;
 		return 0;
@@ -201,13 +217,35 @@ static int check_follow(const struct job *job)
 	return 0;
 }
 
+static int check_env(const struct job *job)
+{
+	if (!job->env)
+		return job->environment.allowed.len == 0
+			       ? 0
+			       : err_set(KV_EUSAGE, "--allow requires --env");
+	if (job->nkeys != 0)
+		return err_set(KV_EUSAGE,
+			       "unexpected argument '%s': --env takes --prefix "
+			       "P, and a command after --exec",
+			       job->keys[0]);
+	if (job->range.from.len != 0 || job->range.to.len != 0 ||
+	    job->range.reverse || job->range.limit != 0 || job->formatted ||
+	    job->count || job->dump || job->follow)
+		return err_set(KV_EUSAGE,
+			       "--env can be combined only with --prefix, "
+			       "--allow, --stale-ok and --exec");
+	return job->has_range ? 0
+			      : err_set(KV_EUSAGE, "--env requires --prefix");
+}
+
 /* What goes with what. --keys and --count alone mean the whole store. */
 static int check_options(struct job *job)
 {
-	if (!job->follow &&
-	    (job->after != NULL || job->state != NULL || job->command != NULL))
+	if (!job->follow && (job->after != NULL || job->state != NULL ||
+			     (job->command != NULL && !job->env)))
 		return err_set(KV_EUSAGE,
-			       "--after, --state and --exec require --follow");
+			       "--after, --state and --exec require --follow; "
+			       "--exec also works with --env");
 	if (job->nkeys == 0 &&
 	    (job->range.keys_only || job->count || job->dump || job->follow))
 		job->has_range = true;
@@ -294,7 +332,7 @@ static bool shows_progress(const struct job *job)
 {
 	struct stat st;
 
-	if (job->follow || !job->has_range)
+	if (job->follow || job->env || !job->has_range)
 		return false;
 	if (job->count || job->dump)
 		return job->count || !isatty(STDOUT_FILENO);
@@ -321,6 +359,9 @@ static int run(struct job *job)
 			       shows_progress(job) ? STDERR_FILENO : -1);
 	if (job->follow)
 		r = follow(job);
+	else if (job->env)
+		r = environment_read(&job->environment, p->db,
+				     job->range.prefix);
 	else if (job->count)
 		r = print_count(p, &job->range);
 	else if (job->dump)
@@ -343,6 +384,29 @@ static int run(struct job *job)
 	return r;
 }
 
+/* Prints the variables, or becomes the command. The store is closed by now, so
+ * the command can open it. Returns the exit status. */
+static int run_with_env(struct job *job)
+{
+	struct out *out = &job->printer.out;
+	char **inherited = environ;
+	sigset_t mask;
+	int r = run(job);
+
+	if (r == KV_ENOTFOUND)
+		program_complain();
+	if (r == 0 && job->command == NULL)
+		r = environment_write(&job->environment, isatty(out->fd),
+				      &out->buf);
+	if (r != 0 || job->command == NULL)
+		return program_end(out, r);
+	sigprocmask(SIG_SETMASK, NULL, &mask);
+	environ = job->environment.merged;
+	r = program_become(job->command, -1, &mask);
+	environ = inherited;
+	return r;
+}
+
 int main(int argc, char **argv)
 {
 	struct job job = {.where.read_only = true};
@@ -361,14 +425,17 @@ int main(int argc, char **argv)
 	job.keys = argv + optind;
 	job.nkeys = (size_t)(argc - optind);
 	if (r == 0)
+		r = check_env(&job);
+	if (r == 0)
 		r = check_options(&job);
-	if (r != 0) {
-		free(job.command);
-		return program_fail(r);
-	}
 	out_init(&job.printer.out, STDOUT_FILENO, "standard output");
-	r = run(&job);
+	if (r != 0)
+		r = program_fail(r);
+	else if (job.env)
+		r = run_with_env(&job);
+	else
+		r = program_end(&job.printer.out, run(&job));
+	environment_release(&job.environment);
 	free(job.command);
-	r = program_end(&job.printer.out, r);
 	return job.status != 0 ? job.status : r;
 }
