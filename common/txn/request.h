@@ -247,8 +247,13 @@ struct request {
 		uint64_t floor;			   /* OP_RAISE_FLOOR */
 		const struct search_query *search; /* OP_SEARCH_...: query.h */
 		struct cluster_order order;	   /* OP_CLUSTER */
-		bool past_damage; /* OP_FOLLOW: see store/follow.h */
-		struct {	  /* OP_LOCK, OP_UNLOCK, OP_TAKE */
+		/* OP_PING: a Raft leader answers, with its log's position. */
+		bool wants_position;
+		struct { /* OP_FOLLOW: see store/follow.h */
+			bool past_damage, has_goal;
+			uint64_t goal;
+		};
+		struct { /* OP_LOCK, OP_UNLOCK, OP_TAKE */
 			uint64_t ttl_ms, wait_ms;
 		};
 		struct { /* OP_COMMAND */

@@ -170,6 +170,8 @@ static void execute(struct primary *p, enum origin from,
 	before.appended += reply.expired;
 	if (req->op == OP_PING)
 		reply.version = before.appended; /* see FORWARD_LENGTH */
+	if (req->op == OP_PING && req->wants_position)
+		reply.after = before.appended;
 	if (store_appended(p->store) == before.appended &&
 	    puts_off(p, from, req, &reply, fn, arg))
 		return;
@@ -282,7 +284,7 @@ static void primary_dispatch(struct primary *p, enum origin from,
 	bool leads = p->core.leads && !admin_hands_over(&p->admin) &&
 		     (from != FROM_CLIENT || !requests_wait(&p->requests));
 
-	if (req->op == OP_PING && from == FROM_CLIENT)
+	if (req->op == OP_PING && from == FROM_CLIENT && !req->wants_position)
 		fn(arg, req, &(struct reply){.op = OP_PING});
 	else if (p->phase == PRIMARY_DEAD && !local)
 		/* Whoever forwarded it will find another leader. */

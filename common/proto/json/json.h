@@ -54,6 +54,11 @@ void json_reply_write(struct buf *out, const struct reply *reply,
 void json_change_write(struct buf *out, const struct reply *reply,
 		       uint64_t now_ms);
 
+/* Reads an object with those members, and ignores any others. Otherwise as
+ * json_reply_parse(), but invalid input is KV_EDATA. */
+int json_change_parse(struct arena *a, struct slice line, uint64_t now_ms,
+		      struct reply *change);
+
 /* The client's side: appends the request as a line with its LF, without "id".
  * `reply_max` does not travel. Deadlines travel as times to live, for clocks
  * differ; with now_ms 0, here and in the reply, as they are. */

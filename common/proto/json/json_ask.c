@@ -212,6 +212,8 @@ static void write_follow(struct buf *out, const struct request *req)
 	write_word(out, "after", req->cursor);
 	if (req->past_damage)
 		LITERAL(out, ",\"damaged\":true");
+	if (req->has_goal)
+		write_number(out, "to", req->goal);
 }
 
 static void write_order(struct buf *out, const struct cluster_order *order)
@@ -313,8 +315,11 @@ void json_request_write(struct buf *out, const struct request *req,
 	case OP_RAISE_FLOOR:
 		write_number(out, "value", req->floor);
 		break;
-	case OP_FLOOR:
 	case OP_PING:
+		if (req->wants_position)
+			LITERAL(out, ",\"at\":true");
+		break;
+	case OP_FLOOR:
 	case OP_INFO:
 	case OP_COMMAND: /* not in JSON */
 		break;

@@ -301,6 +301,24 @@ static int read_change(const struct json_fields *f, uint64_t now_ms,
 	return code;
 }
 
+int json_change_parse(struct arena *a, struct slice line, uint64_t now_ms,
+		      struct reply *change)
+{
+	struct json_fields f;
+	int code = json_fields_read(&f, a, line, true);
+
+	*change = (struct reply){.op = OP_FOLLOW};
+	if (code == 0)
+		code = read_change(&f, now_ms, change);
+	if (code != 0 || change->change == KV_CHANGE_NONE ||
+	    change->change == KV_CHANGE_RESET)
+		return code;
+	code = demand(&f, FIELD_BIT(FIELD_KEY));
+	if (code == 0 && change->change == KV_CHANGE_SET)
+		code = demand(&f, FIELD_BIT(FIELD_VALUE));
+	return code;
+}
+
 static int read_answer(struct answer *a)
 {
 	struct reply *r = a->reply;
@@ -349,6 +367,8 @@ static int read_answer(struct answer *a)
 		code = json_field_bytes(&a->f, FIELD_CURSOR, SIZE_MAX,
 					&r->cursor);
 		return code ? code : read_items(a, FIELD_ITEMS);
+	case OP_PING:
+		return json_field_version(&a->f, FIELD_AT, &r->version);
 	case OP_FOLLOW:
 		return read_change(&a->f, a->now_ms, r);
 	case OP_COUNT:
@@ -362,7 +382,6 @@ static int read_answer(struct answer *a)
 		return read_floor(a);
 	case OP_RAISE_FLOOR:
 	case OP_AUTH:
-	case OP_PING:
 	case OP_CLUSTER:
 	case OP_COMMAND: /* not in JSON */
 		return 0;

@@ -124,7 +124,6 @@ static void write_done(struct buf *out, const struct reply *r, uint64_t now_ms)
 	switch (r->op) {
 	case OP_RAISE_FLOOR:
 	case OP_AUTH:
-	case OP_PING:
 	case OP_CLUSTER:
 	case OP_COMMAND: /* not in JSON */
 		break;
@@ -174,6 +173,12 @@ static void write_done(struct buf *out, const struct reply *r, uint64_t now_ms)
 	case OP_LOCKS:
 	case OP_SCAN:
 		write_scan(out, r, now_ms);
+		break;
+	case OP_PING:
+		if (r->version == 0)
+			break;
+		buf_append_char(out, ',');
+		json_write_version(out, "at", r->version);
 		break;
 	case OP_FOLLOW:
 		buf_append_char(out, ',');

@@ -301,6 +301,11 @@ static int read_range(struct parse *p)
 	return code;
 }
 
+static int read_ping(struct parse *p)
+{
+	return json_field_bool(&p->f, FIELD_AT, &p->req->wants_position);
+}
+
 static int read_follow(struct parse *p)
 {
 	int code = json_field_bytes(&p->f, FIELD_PREFIX, KV_KEY_MAX,
@@ -309,6 +314,9 @@ static int read_follow(struct parse *p)
 	if (code == 0)
 		code = json_field_bool(&p->f, FIELD_DAMAGED,
 				       &p->req->past_damage);
+	p->req->has_goal = json_field_given(&p->f, FIELD_TO);
+	if (code == 0)
+		code = json_field_version(&p->f, FIELD_TO, &p->req->goal);
 	return code ? code
 		    : json_field_bytes(&p->f, FIELD_AFTER, SIZE_MAX,
 				       &p->req->cursor);
@@ -368,8 +376,9 @@ static const struct op_rule {
 	 0},
 	{OP("count"), RANGE | STALE | PROGRESS, 0, read_range, OP_COUNT, 0},
 	{OP("follow"),
-	 PREFIX | FIELD_BIT(FIELD_AFTER) | FIELD_BIT(FIELD_DAMAGED), 0,
-	 read_follow, OP_FOLLOW, 0},
+	 PREFIX | FIELD_BIT(FIELD_AFTER) | FIELD_BIT(FIELD_DAMAGED) |
+		 FIELD_BIT(FIELD_TO),
+	 0, read_follow, OP_FOLLOW, 0},
 	{OP("search_full_text"),
 	 SEARCH | FIELD_BIT(FIELD_LIMIT) | FIELD_BIT(FIELD_OFFSET) |
 		 FIELD_BIT(FIELD_ANY) | FIELD_BIT(FIELD_FUZZY) |
@@ -396,7 +405,7 @@ static const struct op_rule {
 	{OP("raise_floor"), VALUE | FIELD_BIT(FIELD_LOCK) | TOKEN, VALUE,
 	 read_floor, OP_RAISE_FLOOR, 0},
 	{OP("info"), 0, 0, NULL, OP_INFO, 0},
-	{OP("ping"), 0, 0, NULL, OP_PING, 0},
+	{OP("ping"), FIELD_BIT(FIELD_AT), 0, read_ping, OP_PING, 0},
 	{OP("auth"), FIELD_BIT(FIELD_TOKEN), FIELD_BIT(FIELD_TOKEN), read_auth,
 	 OP_AUTH, 0},
 	{OP("cluster_add"), NODE_ADDRESS, NODE_ADDRESS, read_order, OP_CLUSTER,
