@@ -43,6 +43,7 @@
 	"variable\n"                                                           \
 	"      --follow           print the current records, then stream "     \
 	"changes\n"                                                            \
+	"      --once             with --follow: exit when caught up\n"        \
 	"      --after N          only changes after position N, or 'now'\n"   \
 	"      --state FILE       resume from the position in FILE, and "      \
 	"update it\n"                                                          \
@@ -64,6 +65,7 @@ enum {
 	OPT_ENV,
 	OPT_ALLOW,
 	OPT_FOLLOW,
+	OPT_ONCE,
 	OPT_AFTER,
 	OPT_STATE,
 	OPT_EXEC,
@@ -77,7 +79,7 @@ struct job {
 	struct printer printer;
 	bool has_range, count, dump, print_version, print_ttl, print_lag;
 	bool formatted; /* a record even if it is one key's */
-	bool follow, env;
+	bool follow, once, env;
 	struct environment environment;
 	const char *after, *state, *fallback;
 	char **command; /* ends with NULL */
@@ -103,6 +105,7 @@ static const struct option long_options[] = {
 	{"env", no_argument, NULL, OPT_ENV},
 	{"allow", required_argument, NULL, OPT_ALLOW},
 	{"follow", no_argument, NULL, OPT_FOLLOW},
+	{"once", no_argument, NULL, OPT_ONCE},
 	{"after", required_argument, NULL, OPT_AFTER},
 	{"state", required_argument, NULL, OPT_STATE},
 	{"exec", required_argument, NULL, OPT_EXEC},
@@ -183,7 +186,10 @@ static int take_option(struct job *job, int letter, int argc, char **argv)
 	case OPT_ALLOW:
 		return environment_allow(&job->environment, optarg);
 	case OPT_FOLLOW:
-		job->follow = job->where.server_only = true;
+		job->follow = true;
+		return 0;
+	case OPT_ONCE:
+		job->once = true;
 		return 0;
 	case OPT_AFTER:
 		job->after = optarg;
@@ -205,15 +211,18 @@ static int take_option(struct job *job, int letter, int argc, char **argv)
 static int check_follow(const struct job *job)
 {
 	if (!job->follow)
-		return 0;
+		return job->once
+			       ? err_set(KV_EUSAGE, "--once requires --follow")
+			       : 0;
 	if (job->nkeys != 0 || job->range.from.len != 0 ||
 	    job->range.to.len != 0 || job->range.reverse ||
 	    job->range.keys_only || job->count || job->dump ||
 	    job->print_version || job->print_ttl || job->where.stale_ok ||
 	    job->printer.format == RECORD_NUL)
-		return err_set(KV_EUSAGE,
-			       "--follow can be combined only with --prefix, "
-			       "--after, --state, --limit, --json and --exec");
+		return err_set(
+			KV_EUSAGE,
+			"--follow can be combined only with --prefix, "
+			"--once, --after, --state, --limit, --json and --exec");
 	return 0;
 }
 
@@ -288,13 +297,14 @@ static int follow(struct job *job)
 			 .after = job->after},
 		.limit = job->range.limit,
 		.json = job->printer.format == RECORD_JSON,
+		.once = job->once,
 		.state = job->state,
 		.command = job->command,
 	};
 	int r = job->command != NULL ? open_tell_others(&job->where) : 0;
 
 	return r != 0 ? r
-		      : follow_changes(job->printer.db, &changes,
+		      : follow_changes(&job->printer.db, &changes,
 				       &job->printer.out, &job->status);
 }
 
@@ -346,6 +356,7 @@ static int run(struct job *job)
 
 	for (size_t i = 0; r == 0 && i < job->nkeys; i++)
 		r = client_check_key(slice_str(job->keys[i]));
+	job->where.server_only = job->follow && !job->once;
 	if (r == 0)
 		r = kv_open(&p->db, &job->where);
 	/* kv-set accepts empty input, but refuses a dump that is cut off. */
@@ -377,7 +388,7 @@ static int run(struct job *job)
 	else
 		r = print_keys(p, job->keys, job->nkeys);
 	progress_erase(&p->progress);
-	if ((job->print_lag || client_lag(p->db).unknown) &&
+	if (p->db != NULL && (job->print_lag || client_lag(p->db).unknown) &&
 	    (r == 0 || r == KV_ENOTFOUND))
 		print_lag(client_lag(p->db));
 	kv_close(p->db);

@@ -28,6 +28,7 @@ struct following {
 	const struct follow_job *job;
 	struct out *out;  /* for what is printed, or the command's input */
 	uint64_t changes; /* so far */
+	bool embedded;	  /* nothing is handled until the store is closed */
 	bool damaged;	  /* a corrupt value was reported */
 	bool news;	  /* there is something to be handled */
 	struct buf due;	  /* the cursor to be saved then; empty: not yet */
@@ -131,7 +132,9 @@ static int on_change(void *arg, const struct reply *change, bool last)
 		f->damaged = true;
 	}
 	whole = change->cursor.len != 0;
-	if (job->command == NULL || change->change != KV_CHANGE_NONE) {
+	/* The command gets an "at" only as the end of an atomic write. */
+	if (job->command == NULL || change->change != KV_CHANGE_NONE ||
+	    (f->news && f->due.len == 0)) {
 		if (job->json)
 			write_json(&f->out->buf, change);
 		else
@@ -144,7 +147,7 @@ static int on_change(void *arg, const struct reply *change, bool last)
 	/* What is to be remembered must end where one can go on. */
 	enough = job->limit != 0 && f->changes >= job->limit &&
 		 (whole || (job->state == NULL && job->command == NULL));
-	if (whole && (last || enough))
+	if (whole && (last || enough) && !f->embedded)
 		r = handle(f);
 	else
 		r = last && job->command == NULL ? out_flush(f->out)
@@ -152,7 +155,24 @@ static int on_change(void *arg, const struct reply *change, bool last)
 	return r == 0 && enough ? ENOUGH : r;
 }
 
-static int follow(kv *db, struct following *f)
+/* The command may need the store, and a slow reader must not block writers. */
+static int catch_up(kv **db, const struct kv_follow *what, struct following *f)
+{
+	int r;
+
+	f->embedded = client_is_embedded(*db);
+	r = client_follow_once(*db, what, on_change, f);
+	if (f->embedded) {
+		kv_close(*db);
+		*db = NULL;
+		out_unhold(f->out);
+	}
+	if ((r == 0 || (r == ENOUGH && f->embedded)) && f->due.len != 0)
+		r = handle(f);
+	return r == 0 ? ENOUGH : r;
+}
+
+static int follow(kv **db, struct following *f)
 {
 	struct kv_follow what = f->job->what;
 	struct buf position = {0};
@@ -165,7 +185,8 @@ static int follow(kv *db, struct following *f)
 	if (position.len != 0)
 		what.after = position.data;
 	if (r == 0)
-		r = client_follow_all(db, &what, on_change, f);
+		r = f->job->once ? catch_up(db, &what, f)
+				 : client_follow_all(*db, &what, on_change, f);
 	state_close(&f->state);
 	buf_release(&position);
 	buf_release(&f->due);
@@ -174,7 +195,7 @@ static int follow(kv *db, struct following *f)
 	return r == ENOUGH ? 0 : r;
 }
 
-int follow_changes(kv *db, const struct follow_job *job, struct out *out,
+int follow_changes(kv **db, const struct follow_job *job, struct out *out,
 		   int *status)
 {
 	struct following f = {
@@ -182,7 +203,7 @@ int follow_changes(kv *db, const struct follow_job *job, struct out *out,
 		.out = out,
 		.handler.argv = job->command,
 		.state = {.path = job->state,
-			  .timeout_ms = client_timeout_ms(db),
+			  .timeout_ms = client_timeout_ms(*db),
 			  .fd = -1},
 	};
 	struct out input;

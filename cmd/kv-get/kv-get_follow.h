@@ -14,6 +14,7 @@ struct follow_job {
 	struct kv_follow what;
 	uint64_t limit; /* ends after so many changes; 0: never */
 	bool json;
+	bool once; /* ends when it has caught up */
 	/* Where it is kept how far things are; NULL: nowhere. */
 	const char *state;
 	/* Is run for the changes, which are its standard input; NULL: they are
@@ -22,8 +23,9 @@ struct follow_job {
 };
 
 /* Prints changes as they come, or has them handled. *status: that of the
- * command that ended it, or 0. */
-int follow_changes(kv *db, const struct follow_job *job, struct out *out,
+ * command that ended it, or 0. A store in this process is closed before
+ * anything is printed or handled; *db is NULL then. */
+int follow_changes(kv **db, const struct follow_job *job, struct out *out,
 		   int *status);
 
 /* ---- kv-get_exec.c ---- */

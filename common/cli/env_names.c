@@ -25,7 +25,7 @@ static const char *const protected_names[] = {
 	"PROMPT", "PROMPT[2-4]", "PROMPT_COMMAND", "PS[0-4]", "PWD", "RANDOM",
 	"READNULLCMD", "RPROMPT*", "RPS[12]", "SAVEHIST", "SECONDS", "SHELL",
 	"SHELLOPTS", "SHLVL", "SPROMPT", "SRANDOM", "TMOUT", "TMPPREFIX",
-	"TRY_BLOCK_*", "TTYIDLE", "UID", "ZDOTDIR", "ZLE_*", "ZSH_*", "_",
+	"TRY_BLOCK_*", "TTYIDLE", "UID", "WATCH", "ZDOTDIR", "ZLE_*", "ZSH_*", "_",
 	/* The dynamic linker and the C library. */
 	"DYLD_*", "GCONV_PATH", "GETCONF_DIR", "GLIBC_*", "HOSTALIASES", "LANG",
 	"LANGUAGE", "LC_*", "LD_*", "LOCALDOMAIN", "LOCPATH", "MALLOC_*",

@@ -107,7 +107,7 @@ int out_put(struct out *o, const void *data, size_t len)
 }
 
 /* What was held goes in front of what is still in the buffer. */
-static void let_go(struct out *o)
+void out_unhold(struct out *o)
 {
 	char block[OUT_BLOCK];
 	ssize_t n = 1;
@@ -126,11 +126,12 @@ static void let_go(struct out *o)
 		o->failed = err_sys(
 			errno, "cannot read the buffered data for %s", o->name);
 	close(o->held);
+	o->held = -1;
 }
 
 int out_close(struct out *o)
 {
-	let_go(o);
+	out_unhold(o);
 	out_flush(o);
 	buf_release(&o->buf);
 	/* EINTR: the descriptor is gone, and nothing was waiting in it. */

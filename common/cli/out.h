@@ -32,6 +32,9 @@ void out_init(struct out *o, int fd, const char *name);
  * terminal; others go on as before. */
 void out_hold(struct out *o);
 
+/* Ends that: writes what is in the spool, and later output directly. */
+void out_unhold(struct out *o);
+
 /* A nameless file in $TMPDIR or /var/tmp for `what`: a descriptor, to be
  * closed, or KV_E... */
 int spool_open(const char *what);

@@ -6,6 +6,7 @@
 
 #include "base/err.h"
 #include "ops/ops.h"
+#include "store/follow.h"
 #include "store/store.h"
 
 #include <bsd/stdlib.h>
@@ -130,6 +131,51 @@ int embedded_open(struct transport **out, const char *dir,
 	}
 	*out = &e->transport;
 	return 0;
+}
+
+struct subscriber {
+	int (*fn)(void *arg, const struct reply *change, bool last);
+	void *arg;
+	int result;
+};
+
+static size_t deliver(void *arg, const struct reply *change)
+{
+	struct subscriber *s = arg;
+
+	if (s->result == 0)
+		s->result = s->fn(s->arg, change, false);
+	return 1 + reply_size(change);
+}
+
+int embedded_follow(struct transport *t, const struct request *req,
+		    int (*fn)(void *arg, const struct reply *change, bool last),
+		    void *arg)
+{
+	struct store *store = ((struct embedded *)t)->store;
+	struct subscriber s = {.fn = fn, .arg = arg};
+	struct follow_step step = {
+		.max = PAGE_BYTES,
+		.value_max = SIZE_MAX,
+		.fn = deliver,
+		.arg = &s,
+	};
+	struct follow f;
+	int r = follow_begin(store, &f, 0, req->range.prefix, req->cursor);
+
+	f.past_damage = req->past_damage;
+	follow_set_goal(store, &f, req->goal);
+	while (r == 0 && s.result == 0) {
+		r = follow_step(store, &f, &step);
+		if (r == 0 && step.told == 0 && !step.more)
+			r = err_set(KV_EUNAVAILABLE,
+				    "cannot read the log to its end without a "
+				    "server");
+	}
+	follow_end(&f);
+	/* As in embedded_ask(): a key that was hidden stays expired. */
+	store_raise_expiry_floor(store);
+	return s.result != 0 ? s.result : r;
 }
 
 int embedded_find_server(const char *dir, char **address)

@@ -37,10 +37,11 @@ struct following {
 	struct arena *arena;
 	struct buf in;
 	struct socket socket;
-	bool past_damage; /* ask for KV_CHANGE_DAMAGED */
-	bool plain;	  /* but not on this connection */
-	bool heard;	  /* something has come on this connection */
-	bool ended;	  /* `fn` wants no more */
+	const uint64_t *goal; /* see request.goal; or NULL */
+	bool past_damage;     /* ask for KV_CHANGE_DAMAGED */
+	bool plain;	      /* but not on this connection */
+	bool heard;	      /* something has come on this connection */
+	bool ended;	      /* `fn` wants no more */
 };
 
 static int lost(const struct following *f, int e)
@@ -75,6 +76,8 @@ static int begin(struct following *f, uint64_t deadline_ms)
 		.range.prefix = f->prefix,
 		.cursor = buf_slice(&f->after),
 		.past_damage = f->past_damage && !f->plain,
+		.has_goal = f->goal != NULL,
+		.goal = f->goal != NULL ? *f->goal : 0,
 	};
 	struct buf out = {0};
 	size_t sent;
@@ -108,7 +111,8 @@ static int take_line(struct following *f, struct slice line, bool last)
 	f->heard = true;
 	r = f->fn(f->arg, &reply, last);
 	f->ended = r != 0;
-	if (reply.cursor.len != 0) {
+	/* After a reset, only a new listing can complete an interrupted one. */
+	if (reply.cursor.len != 0 || reply.change == KV_CHANGE_RESET) {
 		buf_clear(&f->after);
 		buf_append_slice(&f->after, reply.cursor);
 	}
@@ -201,11 +205,12 @@ static int follow_any(struct following *f)
 }
 
 static int follow(kv *db, const struct kv_follow *what, bool past_damage,
-		  client_change_fn *fn, void *arg)
+		  const uint64_t *goal, client_change_fn *fn, void *arg)
 {
 	struct following f = {
 		.timeout_ms = client_timeout_ms(db),
 		.prefix = slice_of(what->prefix, what->prefix_len),
+		.goal = goal,
 		.past_damage = past_damage,
 		.fn = fn,
 		.arg = arg,
@@ -233,7 +238,76 @@ static int follow(kv *db, const struct kv_follow *what, bool past_damage,
 int client_follow_all(kv *db, const struct kv_follow *what,
 		      client_change_fn *fn, void *arg)
 {
-	return follow(db, what, true, fn, arg);
+	return follow(db, what, true, NULL, fn, arg);
+}
+
+/* ---- catching up ---- */
+
+struct catching_up {
+	client_change_fn *fn;
+	void *arg;
+	uint64_t goal;
+	uint64_t position; /* of the last change, */
+	bool has_cursor;   /* and whether it had one */
+	bool done;
+};
+
+static int until_goal(void *arg, const struct reply *change, bool last)
+{
+	struct catching_up *c = arg;
+	int r = 0;
+
+	if (change == NULL)
+		return c->fn(c->arg, NULL, last);
+	if (change->change != KV_CHANGE_NONE || !c->has_cursor ||
+	    change->version != c->position)
+		r = c->fn(c->arg, change, last);
+	c->position = change->version;
+	c->has_cursor = change->cursor.len != 0;
+	c->done = r == 0 && change->change == KV_CHANGE_NONE &&
+		  change->version >= c->goal;
+	return c->done ? 1 : r;
+}
+
+/* The node that serves the stream may lag, so the leader names the goal. */
+static int ask_goal(kv *db, uint64_t *goal)
+{
+	const struct request req = {.op = OP_PING, .wants_position = true};
+	struct reply reply;
+	int r = client_ask(db, &req, &reply);
+
+	if (r == KV_EDATA)
+		return err_set(KV_EUNAVAILABLE,
+			       "the server cannot report when a change stream "
+			       "has caught up: it runs an older release");
+	if (r == 0)
+		*goal = reply.version;
+	return r;
+}
+
+int client_follow_once(kv *db, const struct kv_follow *what,
+		       client_change_fn *fn, void *arg)
+{
+	struct catching_up c = {.fn = fn, .arg = arg};
+	int r;
+
+	if (client_is_embedded(db)) {
+		const struct request req = {
+			.op = OP_FOLLOW,
+			.range.prefix =
+				slice_of(what->prefix, what->prefix_len),
+			.cursor = slice_str(what->after != NULL ? what->after
+								: ""),
+			.past_damage = true,
+		};
+
+		r = embedded_follow(client_transport(db), &req, until_goal, &c);
+	} else {
+		r = ask_goal(db, &c.goal);
+		if (r == 0)
+			r = follow(db, what, true, &c.goal, until_goal, &c);
+	}
+	return c.done ? 0 : r;
 }
 
 /* ---- the public calls ---- */
@@ -281,8 +355,8 @@ static int follow_for(kv *db, const struct kv_follow *what, bool past_damage,
 {
 	static const struct kv_follow all;
 
-	return follow(db, what != NULL ? what : &all, past_damage, tell_caller,
-		      &caller);
+	return follow(db, what != NULL ? what : &all, past_damage, NULL,
+		      tell_caller, &caller);
 }
 
 int kv_follow(kv *db, const struct kv_follow *what, kv_change_fn *fn, void *arg)

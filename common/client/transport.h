@@ -70,6 +70,12 @@ const struct address_list *remote_addresses(const struct transport *t);
 int embedded_open(struct transport **out, const char *dir,
 		  const struct embedded_options *options);
 
+/* Calls `fn` for the changes of such a store, as a server answers an OP_FOLLOW
+ * with a goal, until `fn` returns other than 0; that is the result. */
+int embedded_follow(struct transport *t, const struct request *req,
+		    int (*fn)(void *arg, const struct reply *change, bool last),
+		    void *arg);
+
 /* The address of the server that holds the store in dir, to be freed; NULL if
  * there is none. */
 int embedded_find_server(const char *dir, char **address);

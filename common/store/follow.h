@@ -62,6 +62,8 @@ struct follow {
 	uint64_t patience_ms;
 	unsigned failures; /* in a row */
 	bool past_damage;  /* the caller's, after follow_begin() */
+	bool has_goal;	   /* see follow_set_goal() */
+	uint64_t goal;
 
 	/* All up to here was told: a record, and its number as above. */
 	uint64_t version, term;
@@ -105,6 +107,12 @@ struct follow {
 MUST_CHECK int follow_begin(struct store *s, struct follow *f, uint64_t id,
 			    struct slice prefix, struct slice after);
 void follow_end(struct follow *f);
+
+/* Has one KV_CHANGE_NONE reported as soon as the stream has reached both
+ * `position` and all that is committed here now. A store that is alone does not
+ * wait for a position beyond its log. */
+void follow_set_goal(const struct store *s, struct follow *f,
+		     uint64_t position);
 
 /* Told of a change: a reply to OP_FOLLOW. It lives during the call. Returns how
  * many bytes became of it. */

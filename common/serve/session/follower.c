@@ -86,6 +86,8 @@ int follower_begin(struct session *s, const struct request *req,
 	buf_append_slice(&f->prefix, req->range.prefix);
 	buf_append_slice(&f->tag, tag);
 	r = begin(hub, f, req->cursor);
+	if (r == 0 && req->has_goal)
+		follow_set_goal(hub->store, &f->follow, req->goal);
 	f->follow.past_damage =
 		s->pipeline.protocol->only_changes || req->past_damage;
 	TAILQ_INSERT_TAIL(&hub->subscribers.list, f, next);

@@ -232,6 +232,11 @@ int follow_begin(struct store *s, struct follow *f, uint64_t id,
 		.run = s->commit.run,
 		.patience_ms = store_now(s) + PATIENCE_MS,
 	};
+	if (s->ident.registers)
+		return err_set(KV_EUSAGE,
+			       "'%s' belongs to a masterless cluster, which "
+			       "has no change stream",
+			       s->dir);
 	s->history.subscribed = true;
 	if (after.len == 0) {
 		follow_reset(s, f);
@@ -243,6 +248,16 @@ int follow_begin(struct store *s, struct follow *f, uint64_t id,
 		return parse_after(s, f, after);
 	}
 	return 0;
+}
+
+void follow_set_goal(const struct store *s, struct follow *f, uint64_t position)
+{
+	uint64_t committed = commit_is_local(s) && s->commit.last_version != 0
+				     ? s->commit.last_version
+				     : end_version(s);
+
+	f->has_goal = true;
+	f->goal = position > committed ? position : committed;
 }
 
 void follow_end(struct follow *f)
@@ -654,8 +669,10 @@ static int follow_list(struct store *s, struct follow *f,
 	struct listing l = {.store = s, .follow = f, .step = step};
 	struct range_walk w;
 	uint64_t work = 0;
-	int r = log_settle(s);
+	int r = s->demand != NULL ? demand_all(s) : 0;
 
+	if (r == 0)
+		r = log_settle(s);
 	if (r != 0)
 		return r;
 	step->after = s->commit.applied;
@@ -693,6 +710,19 @@ static int follow_list(struct store *s, struct follow *f,
 
 /* ---- steps ---- */
 
+/* Reports the position if that is the goal, between two atomic writes. */
+static void check_goal(struct follow *f, struct follow_step *step)
+{
+	if (!f->has_goal || f->version < f->goal || f->phase != FOLLOW_TAILS ||
+	    f->pass_to != 0 || f->item != 0)
+		return;
+	f->has_goal = false;
+	follow_tell(f, step,
+		    &(struct follow_event){.kind = KV_CHANGE_NONE,
+					   .at = f->version,
+					   .term = f->term});
+}
+
 /* All of the log was read. */
 static int at_end(struct store *s, struct follow *f, struct follow_step *step)
 {
@@ -703,11 +733,18 @@ static int at_end(struct store *s, struct follow *f, struct follow_step *step)
 		s->commit.last_version = f->version;
 		s->commit.last_run = f->term;
 	}
-	if (f->phase >= FOLLOW_LISTS)
-		return store_is_in_steps(s) ? 0 : follow_list(s, f, step);
+	if (f->phase >= FOLLOW_LISTS) {
+		int r = store_is_in_steps(s) ? 0 : follow_list(s, f, step);
+
+		step->more |= f->has_goal && f->phase == FOLLOW_TAILS;
+		return r;
+	}
 	if (f->phase == FOLLOW_SETTLES && s->commit.revealed < f->whole)
 		return 0;
 	f->phase = FOLLOW_TAILS;
+	if (commit_is_local(s))
+		f->goal = 0;
+	check_goal(f, step);
 	at.at = f->version;
 	at.term = f->term;
 	if (f->open || (step->mark && f->moved))
@@ -749,6 +786,7 @@ int follow_step(struct store *s, struct follow *f, struct follow_step *step)
 		history_lease(&s->history, f->version, store_now(s));
 	while (code == 0 && !step->waits && step->told < step->max &&
 	       work < FOLLOW_WORK) {
+		check_goal(f, step);
 		r = find_place(s, f, &seg);
 		if (r == FOUND)
 			r = read_record(s, f, step, seg, &work);
