@@ -6,6 +6,7 @@
 #include "base/err.h"
 #include "base/input.h"
 #include "cli/batch.h"
+#include "cli/load/replay.h"
 #include "cli/load/restore.h"
 #include "cli/progress.h"
 #include "client/client.h"
@@ -282,6 +283,12 @@ static int load_fd(const struct kv_options *where, int fd, const char *name,
 
 	if (r != 0)
 		return r;
+	if (reader_changes(l.reader) != NULL) {
+		r = replay_changes(where, reader_changes(l.reader), options,
+				   count);
+		reader_close(l.reader);
+		return r;
+	}
 	batch_init(&l.batch);
 	progress_begin(&l.progress, options->progress_fd, size);
 	r = load_checked(&l);

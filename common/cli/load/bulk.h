@@ -32,6 +32,8 @@ struct bulk_options {
  * end before any of it is stored, and then stored in several writes, since it
  * may be larger than one can be. Its token floor is stored first.
  *
+ * A change stream is replayed as it arrives: see replay.h.
+ *
  * *count is the number of records that were stored or checked.
  */
 int bulk_load(const struct kv_options *where, const char *file,

@@ -5,6 +5,7 @@
 #include "cli/load/reader.h"
 
 #include "cli/load/dumped.h"
+#include "cli/load/events.h"
 #include "cli/load/guess.h"
 #include "client/client.h"
 
@@ -35,6 +36,7 @@ static const struct {
 	[INPUT_NUL] = {"nul", &format_nul,
 		       "NUL-separated records, which need --null"},
 	[INPUT_DUMP] = {"dump", &format_dump, NULL},
+	[INPUT_CHANGES] = {"changes", &(const struct format){0}, NULL},
 };
 
 struct reader {
@@ -54,8 +56,21 @@ int input_format_parse(const char *name, enum input_format *out)
 	return err_set(
 		KV_EUSAGE,
 		"unknown format '%s': expected tsv, raw, csv, env, json, "
-		"object, consul, etcd, nul or dump",
+		"object, consul, etcd, nul, dump or changes",
 		name);
+}
+
+/* No input that these two formats accept looks like a change stream. */
+static int recognise_changes(struct reader *r)
+{
+	int found = 0;
+
+	if (r->format == INPUT_TSV ||
+	    (r->format == INPUT_JSON && r->source.options->key_column == NULL))
+		found = events_recognise(&r->source);
+	if (found == 1)
+		r->format = INPUT_CHANGES;
+	return found < 0 ? found : 0;
 }
 
 static int recognise(struct reader *r)
@@ -68,7 +83,7 @@ static int recognise(struct reader *r)
 	is_dump = dumped_recognise(s);
 	if (is_dump < 0)
 		return is_dump;
-	if (is_dump) {
+	if (is_dump && r->format != INPUT_CHANGES) {
 		r->format = INPUT_DUMP;
 		return 0;
 	}
@@ -78,7 +93,7 @@ static int recognise(struct reader *r)
 				       ? "it is empty"
 				       : "its first line is not that of kv-get "
 					 "--dump");
-	return 0;
+	return recognise_changes(r);
 }
 
 static int start(struct reader *r, int fd)
@@ -181,6 +196,11 @@ int reader_next(struct reader *r, struct change *out)
 		return source_fail(s, code, "%s", err_text());
 	s->records++;
 	return 1;
+}
+
+struct source *reader_changes(struct reader *r)
+{
+	return r->format == INPUT_CHANGES ? &r->source : NULL;
 }
 
 bool reader_is_dump(const struct reader *r)

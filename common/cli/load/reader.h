@@ -21,6 +21,7 @@ enum input_format {
 	INPUT_ETCD,
 	INPUT_NUL,
 	INPUT_DUMP,
+	INPUT_CHANGES,
 	INPUT_FORMATS,
 };
 
@@ -36,6 +37,7 @@ struct reader_options {
 };
 
 struct reader;
+struct source;
 
 /* Reads the start of the input. A dump is recognised in every format but
  * INPUT_NUL, and is copied to a spool file if it cannot be read twice. `fd`,
@@ -47,6 +49,10 @@ void reader_close(struct reader *r); /* NULL is allowed */
 /* 1 and a record that is valid until the next call; 0 at the end; or KV_E...
  * A dump ends only if it is complete and its checksum matches. */
 int reader_next(struct reader *r, struct change *out);
+
+/* The input if it is a change stream, which has events (events.h) instead of
+ * records, so that reader_next() must not be called; otherwise NULL. */
+struct source *reader_changes(struct reader *r);
 
 bool reader_is_dump(const struct reader *r);
 /* A dump's token floor, after the first reader_next(). */
