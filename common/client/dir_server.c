@@ -78,27 +78,10 @@ static bool is_other_server(const char *dir, int fd)
 	       is_kv_serve(peer.pid) && dir_server_rules_out(dir, peer.pid);
 }
 
-/* A directory may have a longer name than a socket address can hold. */
-static int connect_path(const char *path, uint64_t deadline_ms, int *fd)
-{
-	char link[PROC_PATH_MAX];
-	int e = socket_connect_unix(path, deadline_ms, fd), file;
-
-	if (e != ENAMETOOLONG)
-		return e;
-	file = open(path, O_PATH | O_CLOEXEC);
-	if (file < 0)
-		return errno;
-	snprintf(link, sizeof(link), "/proc/self/fd/%d", file);
-	e = socket_connect_unix(link, deadline_ms, fd);
-	close(file);
-	return e;
-}
-
 static int connect_checked(const char *dir, const char *path,
 			   uint64_t deadline_ms, int *fd)
 {
-	int e = connect_path(path, deadline_ms, fd);
+	int e = socket_connect_unix(path, deadline_ms, fd);
 
 	if (e != 0)
 		return err_set(KV_EUNREACHABLE,
@@ -126,7 +109,7 @@ int dir_server_connect(const char *dir, uint64_t deadline_ms, int *fd)
 		return err_set(KV_EUNREACHABLE, "the path '%s' is too long",
 			       dir);
 	if (lstat(path, &st) == 0 && S_ISSOCK(st.st_mode) && st.st_nlink == 1 &&
-	    connect_path(path, deadline_ms, fd) == 0)
+	    socket_connect_unix(path, deadline_ms, fd) == 0)
 		return 0;
 	r = store_find_server(dir, &address);
 	if (r != 0)

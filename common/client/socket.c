@@ -5,13 +5,13 @@
 
 #include "base/clock.h"
 #include "base/err.h"
+#include "base/unix_socket.h"
 #include "tls/tls.h"
 
 #include <errno.h>
 #include <netinet/in.h>
 #include <stdlib.h>
 #include <sys/socket.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 /* Room for what comes, doubled as long as more does. */
@@ -22,8 +22,6 @@
 
 int socket_connect_unix(const char *path, uint64_t deadline_ms, int *fd)
 {
-	struct sockaddr_un sa = {.sun_family = AF_UNIX};
-	size_t len = strlen(path);
 	uint64_t now = clock_monotonic_ms();
 	uint64_t left = deadline_ms > now ? deadline_ms - now : 1;
 	struct timeval patience = {.tv_sec = (time_t)(left / 1000),
@@ -31,9 +29,6 @@ int socket_connect_unix(const char *path, uint64_t deadline_ms, int *fd)
 					   (suseconds_t)(left % 1000) * 1000};
 	int s, e;
 
-	if (len >= sizeof(sa.sun_path))
-		return ENAMETOOLONG;
-	memcpy(sa.sun_path, path, len);
 	s = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	if (s < 0)
 		return errno;
@@ -41,10 +36,10 @@ int socket_connect_unix(const char *path, uint64_t deadline_ms, int *fd)
 	 * would not wait for it; a blocking one waits its turn. */
 	(void)setsockopt(s, SOL_SOCKET, SO_SNDTIMEO, &patience,
 			 sizeof(patience));
-	if (connect(s, (struct sockaddr *)&sa, sizeof(sa)) != 0) {
-		e = errno == EAGAIN ? ETIMEDOUT : errno;
+	e = unix_socket_connect(s, path);
+	if (e != 0) {
 		close(s);
-		return e;
+		return e == EAGAIN ? ETIMEDOUT : e;
 	}
 	*fd = s;
 	return 0;

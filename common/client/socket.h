@@ -24,7 +24,7 @@ struct socket {
 
 #define SOCKET_NONE ((struct socket){.fd = -1})
 
-/* ENAMETOOLONG: the path does not fit into a socket address. */
+/* ENAMETOOLONG: see base/unix_socket.h. */
 int socket_connect_unix(const char *path, uint64_t deadline_ms, int *fd);
 
 void socket_close(struct socket *s);

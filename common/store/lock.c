@@ -113,18 +113,22 @@ int store_find_server(const char *dir, char **address)
 {
 	struct fs *fs = fs_posix();
 	char owner[FS_OWNER_MAX];
-	bool is_named;
+	bool is_named, is_cut;
 	int n;
 
 	*address = NULL;
 	read_owner(fs, dir, owner);
 	is_named = owner[0] != '\0';
+	/* The address of a server in a deep directory does not fit. */
+	is_cut = strlen(owner) == FS_OWNER_MAX - 1 &&
+		 owner[FS_OWNER_MAX - 2] != '\n';
 	/* Most often the last writer was no server. Then nobody who waits for
 	 * the lock is disturbed. */
 	if ((is_named && served_at(owner)[0] == '\0') || !has_writer(fs, dir))
 		return 0;
-	n = is_named ? asprintf(address, "%s", served_at(owner))
-		     : asprintf(address, "unix:%s/" STORE_SOCKET, dir);
+	n = is_named && !is_cut
+		    ? asprintf(address, "%s", served_at(owner))
+		    : asprintf(address, "unix:%s/" STORE_SOCKET, dir);
 	if (n >= 0)
 		return 0;
 	*address = NULL;

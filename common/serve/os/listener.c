@@ -4,6 +4,7 @@
 #include "serve/os/listener.h"
 
 #include "base/err.h"
+#include "base/unix_socket.h"
 #include "store/store.h"
 
 #include <errno.h>
@@ -14,7 +15,6 @@
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 static void on_connection(uv_stream_t *stream, int status)
@@ -54,29 +54,20 @@ int listener_open_tcp(struct listener *l, uv_loop_t *loop, int fd,
 /* Whether a server answers at `path`. */
 static bool is_in_use(const char *path)
 {
-	struct sockaddr_un address = {.sun_family = AF_UNIX};
 	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	bool used;
+	int e;
 
 	if (fd < 0)
 		return false;
-	memcpy(address.sun_path, path, strlen(path) + 1);
-	used = connect(fd, (struct sockaddr *)&address, sizeof(address)) == 0 ||
-	       errno == EAGAIN; /* its queue is full: it lives */
+	e = unix_socket_connect(fd, path);
 	close(fd);
-	return used;
+	return e == 0 || e == EAGAIN; /* its queue is full: it lives */
 }
 
 static int remove_stale(const char *path)
 {
 	struct stat st;
 
-	if (strlen(path) >= sizeof(((struct sockaddr_un *)0)->sun_path))
-		return err_set(KV_EUSAGE,
-			       "socket path '%s' is longer than %zu bytes: "
-			       "choose another with --socket",
-			       path,
-			       sizeof(((struct sockaddr_un *)0)->sun_path) - 1);
 	if (lstat(path, &st) != 0)
 		return errno == ENOENT
 			       ? 0
@@ -101,18 +92,16 @@ static int remove_stale(const char *path)
  * listener is closed. 0 or -errno. */
 static int bind_unix(struct listener *l, const char *path)
 {
-	struct sockaddr_un address = {.sun_family = AF_UNIX};
 	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	struct stat st;
 	int r;
 
 	if (fd < 0)
 		return -errno;
-	memcpy(address.sun_path, path, strlen(path) + 1);
-	if (bind(fd, (struct sockaddr *)&address, sizeof(address)) != 0 ||
-	    lstat(path, &st) != 0)
+	r = -unix_socket_bind(fd, path);
+	if (r == 0 && lstat(path, &st) != 0)
 		r = -errno;
-	else
+	else if (r == 0)
 		r = uv_pipe_open(&l->io.pipe, fd);
 	if (r != 0) {
 		close(fd);
@@ -140,14 +129,19 @@ int listener_open_unix(struct listener *l, uv_loop_t *loop, int given,
 		r = bind_unix(l, path);
 	if (r == 0)
 		r = start(l, fn, arg);
-	if (r != 0) {
-		listener_close(l);
-		return err_sys(-r, "cannot listen on '%s'%s", path,
-			       r == -ENOSPC ? " (give --socket a path on "
-					      "another file system)"
-					    : "");
-	}
-	return 0;
+	if (r == 0)
+		return 0;
+	listener_close(l);
+	if (r == -ENAMETOOLONG)
+		return err_set(KV_EUSAGE,
+			       "a socket path longer than 107 bytes requires "
+			       "/proc and a file name of at most %u bytes: "
+			       "use --socket to choose another than '%s'",
+			       UNIX_SOCKET_NAME_MAX, path);
+	return err_sys(-r, "cannot listen on '%s'%s", path,
+		       r == -ENOSPC ? " (give --socket a path on another file "
+				      "system)"
+				    : "");
 }
 
 int listener_path(char **out, const char *dir, const char *given)
