@@ -99,7 +99,7 @@ int raft_new(struct raft **out, const struct raft_options *options,
 	if (r == NULL)
 		return err_set(KV_ENOMEM, "out of memory for the Raft state");
 	set_options(r, options);
-	r->now = now_ms;
+	r->now = r->created_ms = now_ms;
 	r->round = r->confirmed = r->told.round = options->round;
 	e = set_state(r, state);
 	if (e != 0) {

@@ -163,6 +163,9 @@ struct raft_options {
 	uint64_t seed;	       /* of election timeouts */
 	unsigned heartbeat_ms; /* 0: 50 */
 	unsigned election_ms;  /* 0: 400; drawn from it to twice of it */
+	/* In term 0 no leader can exist, so this node campaigns without waiting
+	 * for an election timeout. Set it on one node, or the votes split. */
+	bool campaigns_first;
 	uint64_t round; /* the last that an earlier core gave to a read */
 	/* Messages with entries on their way to one peer at most. 0: 32 */
 	unsigned inflight_max;

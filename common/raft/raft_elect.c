@@ -29,6 +29,15 @@ static uint64_t draw(struct raft *r, uint64_t below)
 
 void election_rearm(struct raft *r)
 {
+	uint64_t age = r->now - r->created_ms;
+
+	/* The others may not be ready to vote yet. Pre-votes change no state,
+	 * so they are repeated, with exponential backoff. */
+	if (r->options.campaigns_first && r->term == 0 &&
+	    age < r->options.election_ms) {
+		r->election_ms = r->now + 1 + age / 2;
+		return;
+	}
 	r->election_ms = r->now + r->options.election_ms +
 			 draw(r, (uint64_t)r->options.election_ms + 1);
 }

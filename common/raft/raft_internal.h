@@ -156,12 +156,13 @@ struct raft {
 
 	/* Follower and candidate. */
 	uint64_t election_ms; /* when to campaign */
-	uint64_t leader_ms;   /* when the leader was heard */
-	bool prevoting;	      /* a candidate that only asks whether */
-	bool handover;	      /* a candidate by the leader's wish */
-	uint64_t matched;     /* known to be in this leader's log */
-	uint64_t acked;	      /* last told to it */
-	uint64_t round_seen;  /* of this term */
+	uint64_t created_ms;
+	uint64_t leader_ms;  /* when the leader was heard */
+	bool prevoting;	     /* a candidate that only asks whether */
+	bool handover;	     /* a candidate by the leader's wish */
+	uint64_t matched;    /* known to be in this leader's log */
+	uint64_t acked;	     /* last told to it */
+	uint64_t round_seen; /* of this term */
 	uint64_t round_replied;
 
 	/* Leader. */

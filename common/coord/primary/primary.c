@@ -271,6 +271,15 @@ static uint64_t fit(void *arg, uint64_t from, uint64_t to)
 			     MIN(PRIMARY_MESSAGE_MAX, primary_whole_max(p)));
 }
 
+/* All initial members of a new cluster choose the same one. */
+static bool campaigns_first(const struct primary *p)
+{
+	const struct members *first = &p->state.first;
+
+	return p->state.began && first->n != 0 &&
+	       first->list[p->state.cluster_id % first->n].id == p->state.id;
+}
+
 static int start_core(struct primary *p, struct raft_state *state)
 {
 	struct raft_members members[MEMBERS_AT_MAX];
@@ -281,6 +290,7 @@ static int start_core(struct primary *p, struct raft_state *state)
 		.round = p->core.round,
 		.heartbeat_ms = p->options.heartbeat_ms,
 		.election_ms = p->options.election_ms,
+		.campaigns_first = campaigns_first(p),
 		.fit = fit,
 		.ready = primary_may_send,
 		.fit_arg = p,

@@ -88,9 +88,9 @@ void primary_send_message(struct primary *p, const struct raft_message *out)
 	buf_clear(&m->wire);
 	buf_append_char(&m->wire, FRAME_RAFT);
 	raft_wire_put(&m->wire, out);
-	if (!buf_failed(&m->wire))
-		(void)p->events.send(p->events.arg, to, buf_slice(&m->wire),
-				     body);
+	if (!buf_failed(&m->wire) &&
+	    !p->events.send(p->events.arg, to, buf_slice(&m->wire), body))
+		primary_admin_link_lost(p, out->to);
 }
 
 /* ---- in ---- */

@@ -22,6 +22,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+/* Nodes that start together begin to listen within milliseconds. */
+#define BACKOFF_FIRST_MS 4u
 #define BACKOFF_MIN_MS 50u
 #define BACKOFF_MAX_MS 1000u
 
@@ -485,7 +487,7 @@ struct peer_link *peer_link_new(uv_loop_t *loop, const struct member *to,
 	link->loop = loop;
 	link->to = *to;
 	link->events = *events;
-	link->backoff_ms = BACKOFF_MIN_MS;
+	link->backoff_ms = BACKOFF_FIRST_MS;
 	STAILQ_INIT(&link->large);
 	uv_timer_init(loop, &link->timer);
 	link->timer.data = link;

@@ -214,10 +214,13 @@ static void requests_wait_for_a_leader_in_their_order(void)
 
 	begin(3);
 	/* Nobody leads yet, and one of these will. */
+	sim_partition(net, 1);
 	for (unsigned i = 0; i < 3; i++) {
 		ops[i] = begin_set(i + 1, "a", "1");
 		ops[i + 3] = begin_get(i + 1, "a", false);
 	}
+	sim_run_ms(net, 100);
+	sim_heal(net);
 	for (unsigned i = 0; i < 6; i++)
 		CHECK_INT(outcome(ops[i]), 0);
 	for (unsigned i = 3; i < 6; i++)

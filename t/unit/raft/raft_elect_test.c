@@ -406,11 +406,52 @@ static void a_state_that_cannot_be_is_damage(void)
 	CHECK_INT(start(&state), KV_EDAMAGED);
 }
 
+/* When a new core campaigns, relative to its start at 1000 ms. */
+static uint64_t first_deadline(uint64_t term, bool campaigns_first,
+			       uint64_t *after_timeout)
+{
+	const struct raft_members members = {
+		.n = 2,
+		.list = {{.id = 1, .dir_id = 101, .voter = true},
+			 {.id = 2, .dir_id = 102, .voter = true}},
+	};
+	const struct raft_state state = {
+		.term = term, .first = 1, .members = &members, .nmembers = 1};
+	const struct raft_options options = {
+		.id = 1, .dir_id = 101, .campaigns_first = campaigns_first};
+	struct raft_action action;
+	struct raft *r;
+	uint64_t first, now;
+
+	CHECK_INT(raft_new(&r, &options, &state, 1000), 0);
+	first = raft_deadline(r) - 1000;
+	do {
+		now = raft_deadline(r);
+		raft_tick(r, now);
+		while (raft_next(r, &action))
+			CHECK(action.kind != RAFT_SAVE);
+	} while (now < 1400);
+	*after_timeout = raft_deadline(r) - now;
+	raft_free(r);
+	return first;
+}
+
+static void one_node_campaigns_early_only_in_a_new_cluster(void)
+{
+	uint64_t later;
+
+	CHECK_INT(first_deadline(0, true, &later), 1);
+	CHECK(later >= 400);
+	CHECK(first_deadline(0, false, &later) >= 400);
+	CHECK(first_deadline(1, true, &later) >= 400);
+}
+
 TEST_MAIN(T(it_votes_once_a_term), T(it_votes_for_no_shorter_log),
 	  T(a_crash_between_persisting_the_vote_and_answering_keeps_it),
 	  T(who_hears_a_leader_lets_nobody_campaign),
 	  T(who_heard_no_leader_for_long_does),
 	  T(asking_whether_raises_no_term),
+	  T(one_node_campaigns_early_only_in_a_new_cluster),
 	  T(a_refusal_of_a_later_term_teaches_it),
 	  T(the_longest_log_is_not_locked_out_by_an_old_term),
 	  T(votes_of_others_than_voters_do_not_count),
