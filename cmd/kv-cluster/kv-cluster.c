@@ -17,6 +17,7 @@
 
 #define HELP                                                                  \
 	"usage: kv-cluster start [--nodes N] [--port PORT] [-d DIR]\n"        \
+	"       kv-cluster run [--nodes N] [--mode MODE] -- COMMAND...\n"     \
 	"       kv-cluster stop | restart [NODE]\n"                           \
 	"       kv-cluster status [--json | --watch]\n"                       \
 	"       kv-cluster down NODE [--pause | --isolate]\n"                 \
@@ -30,17 +31,20 @@
 	"one that runs elsewhere. down, up, partition and heal inject and "   \
 	"end\n"                                                               \
 	"faults; transfer makes NODE the leader; repair erases NODE and\n"    \
-	"resynchronises it from the others.\n"                                \
+	"resynchronises it from the others. run runs COMMAND against a\n"     \
+	"temporary cluster, which KV_ADDR and KV_CLUSTER name.\n"             \
 	"\n"                                                                  \
-	"  -d, --dir DIR          the local cluster's directory ($KV_DIR, "   \
-	"or\n"                                                                \
-	"                         cluster_data)\n"                            \
+	"  -d, --dir DIR          the local cluster's directory ($KV_DIR,\n"  \
+	"                         $KV_CLUSTER or cluster_data)\n"             \
 	"  -a, --addr ADDR        cluster nodes: HOST:PORT[,HOST:PORT...]\n"  \
 	"                         ($KV_ADDR, if there is no local cluster)\n" \
 	"  -t, --timeout SECONDS  give up after this time (30)\n"             \
-	"  -m, --mode MODE        start: primary (Raft) or masterless\n"      \
-	"  -n, --nodes N          start: number of nodes (3)\n"               \
-	"  -p, --port PORT        start: port of the first node (65431)\n"    \
+	"  -m, --mode MODE        start, run: primary (Raft), masterless or " \
+	"solo\n"                                                              \
+	"  -n, --nodes N          start, run: number of nodes (3)\n"          \
+	"  -p, --port PORT        start, run: port of the first node, or 0 "  \
+	"for\n"                                                               \
+	"                         any free ports (start: 65431, run: 0)\n"    \
 	"  -j, --json             status: print one JSON object\n"            \
 	"  -w, --watch            status: refresh continuously\n"             \
 	"      --pause            down: SIGSTOP instead of SIGKILL\n"         \
@@ -69,17 +73,18 @@ static const struct option long_options[] = {
 	{NULL, 0, NULL, 0},
 };
 
-enum operand { OPERAND_NONE, OPERAND_MAYBE, OPERAND_ONE };
+enum operand { OPERAND_NONE, OPERAND_MAYBE, OPERAND_ONE, OPERAND_COMMAND };
 
 static const struct command {
 	const char *name;
-	cluster_command *run;
-	const char *letters; /* of its options; capitals have no short form */
+	cluster_command *run; /* NULL: cluster_run() */
+	const char *letters;  /* of its options; capitals have no short form */
 	enum operand operand;
 	bool local;  /* only for a cluster on this machine */
 	bool begins; /* there may be none yet */
 } commands[] = {
 	{"start", cluster_start, "mnp", OPERAND_NONE, true, true},
+	{"run", NULL, "mnp", OPERAND_COMMAND, true, true},
 	{"stop", cluster_stop, "", OPERAND_NONE, true, false},
 	{"restart", cluster_restart, "", OPERAND_MAYBE, true, false},
 	{"status", cluster_show, "jw", OPERAND_NONE, false, false},
@@ -112,12 +117,13 @@ static int find_command(int argc, char **argv, const struct command **command)
 
 static int take_mode(struct cluster_job *job, const char *mode)
 {
-	job->mode = mode;
-	if (strcmp(mode, "primary") == 0 || strcmp(mode, "masterless") == 0)
+	job->has_mode = true;
+	if (local_mode_parse(mode, &job->mode))
 		return 0;
-	return err_set(KV_EUSAGE,
-		       "invalid --mode '%s': expected primary or masterless",
-		       mode);
+	return err_set(
+		KV_EUSAGE,
+		"invalid --mode '%s': expected primary, masterless or solo",
+		mode);
 }
 
 static int take_timeout(struct cluster_job *job)
@@ -157,7 +163,8 @@ static int take_option(struct cluster_job *job, const struct command *command,
 		return parse_number("--nodes", optarg, 1, MEMBERS_MAX,
 				    &job->nodes);
 	case 'p':
-		return parse_number("--port", optarg, 1, UINT16_MAX,
+		job->has_port = true;
+		return parse_number("--port", optarg, 0, UINT16_MAX,
 				    &job->port);
 	case 'j':
 		job->json = true;
@@ -174,17 +181,38 @@ static int take_option(struct cluster_job *job, const struct command *command,
 	}
 }
 
+/* NULL if it is unset or empty. */
+static const char *variable(const char *name)
+{
+	const char *value = getenv(name);
+
+	return value != NULL && value[0] != '\0' ? value : NULL;
+}
+
 /* Neither -a nor -d says which cluster. KV_ADDR is for clients of a local one,
  * too; so a directory that is there comes first. */
 static void look_around(struct cluster_job *job, const struct command *command)
 {
-	const char *dir = getenv("KV_DIR"), *address = getenv("KV_ADDR");
-	bool is_named = dir != NULL && dir[0] != '\0';
+	job->dir = variable("KV_DIR");
+	if (job->dir == NULL)
+		job->dir = variable("KV_CLUSTER");
+	if (job->dir != NULL)
+		return;
+	job->dir = "cluster_data";
+	if (!command->local && access(job->dir, F_OK) != 0)
+		job->address = variable("KV_ADDR");
+}
 
-	job->dir = is_named ? dir : "cluster_data";
-	if (!is_named && !command->local && address != NULL &&
-	    address[0] != '\0' && access(job->dir, F_OK) != 0)
-		job->address = address;
+static int take_command(struct cluster_job *job, char **words)
+{
+	if (job->address != NULL || job->dir != NULL)
+		return err_set(KV_EUSAGE,
+			       "'run' takes neither -a nor -d: it creates a "
+			       "cluster in TMPDIR");
+	if (words[0] == NULL)
+		return err_set(KV_EUSAGE, "'run' requires a command");
+	job->command = words;
+	return 0;
 }
 
 static int check_options(struct cluster_job *job, const struct command *command,
@@ -192,6 +220,11 @@ static int check_options(struct cluster_job *job, const struct command *command,
 {
 	int left = argc - optind;
 
+	if (job->mode == LOCAL_SOLO && job->nodes > 1)
+		return err_set(KV_EUSAGE,
+			       "--mode solo has only one node: omit --nodes");
+	if (command->operand == OPERAND_COMMAND)
+		return take_command(job, argv + optind);
 	if (left > (command->operand == OPERAND_NONE ? 0 : 1))
 		return err_set(
 			KV_EUSAGE, "unexpected argument '%s'",
@@ -222,9 +255,7 @@ static int check_options(struct cluster_job *job, const struct command *command,
 static int refuse_elsewhere(const struct cluster_job *job,
 			    const struct command *command)
 {
-	const char *address = getenv("KV_ADDR");
-
-	if (!command->local || address == NULL || address[0] == '\0')
+	if (!command->local || variable("KV_ADDR") == NULL)
 		return KV_ENOTFOUND;
 	return err_set(
 		KV_ENOTFOUND,
@@ -233,6 +264,19 @@ static int refuse_elsewhere(const struct cluster_job *job,
 		"KV_ADDR is ignored here: manage those nodes on their own "
 		"hosts, for example with systemctl",
 		command->name, job->dir);
+}
+
+/* A solo server has no links, membership or leader. */
+static int check_solo(const struct cluster_job *job,
+		      const struct command *command)
+{
+	if (job->local.mode != LOCAL_SOLO || command->run == cluster_show ||
+	    (command->local && !job->isolate))
+		return 0;
+	return err_set(KV_EUSAGE,
+		       "'%s' requires --mode primary or masterless, but the "
+		       "server in '%s' runs with --mode solo",
+		       job->isolate ? "--isolate" : command->name, job->dir);
 }
 
 /* Which nodes there are. */
@@ -246,6 +290,8 @@ static int find_cluster(struct cluster_job *job, const struct command *command)
 		r = local_open(&job->local, job->dir);
 		if (r == KV_ENOTFOUND)
 			r = refuse_elsewhere(job, command);
+		if (r == 0)
+			r = check_solo(job, command);
 		job->members = job->local.nodes;
 	} else {
 		r = status_members(job->address, job->timeout_ms,
@@ -262,6 +308,7 @@ int main(int argc, char **argv)
 {
 	struct cluster_job job = {.timeout_ms = 30000};
 	const struct command *command = NULL;
+	const char *options = SHORT_OPTIONS;
 	struct out out;
 	int letter, r;
 
@@ -269,7 +316,10 @@ int main(int argc, char **argv)
 	if (argc > 1 && argv[1][0] != '-')
 		optind = 2;
 	r = optind == 2 ? find_command(argc, argv, &command) : 0;
-	while (r == 0 && (letter = getopt_long(argc, argv, SHORT_OPTIONS,
+	/* The options of a command to run are its own. */
+	if (command != NULL && command->operand == OPERAND_COMMAND)
+		options = "+" SHORT_OPTIONS;
+	while (r == 0 && (letter = getopt_long(argc, argv, options,
 					       long_options, NULL)) != -1) {
 		if (letter == 'h')
 			return program_print(HELP);
@@ -285,6 +335,8 @@ int main(int argc, char **argv)
 		r = check_options(&job, command, argc, argv);
 	if (r != 0)
 		return program_fail(r);
+	if (job.command != NULL)
+		return cluster_run(&job);
 	out_init(&out, STDOUT_FILENO, "standard output");
 	r = find_cluster(&job, command);
 	if (r == 0)

@@ -55,7 +55,7 @@ static int cluster_await_leader(const struct cluster_job *job)
 static bool has_caught_up(const struct cluster_status *status,
 			  const struct node_status *node)
 {
-	if (status->masterless)
+	if (status->masterless || status->solo)
 		return node != NULL && node->state == NODE_UP && node->quorum &&
 		       strcmp(node->condition, "ok") == 0;
 	return status->leader != NULL && node != NULL &&
@@ -166,11 +166,12 @@ static int cluster_send_order(const struct cluster_job *job,
 
 /* ---- the commands that start and end processes ---- */
 
-#define ALL UINT32_MAX
 #define PROCESS_AGAIN_MS 20
 
-#define DEFAULT_NODES 3
 #define DEFAULT_PORT 65431
+
+/* For the cleanup after a failed start, which may have had a short timeout. */
+#define UNDO_MS 30000u
 
 /* Nodes of store format 1 speak a node protocol that this release does not, and
  * a store that has been upgraded cannot go back. */
@@ -192,6 +193,12 @@ static int check_peers(const struct local *l, const struct member *node)
 				node->name, peer->name);
 	}
 	return 0;
+}
+
+static unsigned node_bit(const struct cluster_job *job,
+			 const struct member *node)
+{
+	return 1u << (node - job->local.nodes.list);
 }
 
 static int start_nodes(struct cluster_job *job, unsigned which)
@@ -218,14 +225,13 @@ static int check_plan(const struct cluster_job *job)
 {
 	const struct members *first = &job->local.first;
 	const char *colon = strrchr(first->list[0].address, ':');
-	const char *mode = job->local.masterless ? "masterless" : "primary";
 
-	if (job->mode != NULL && strcmp(job->mode, mode) != 0)
+	if (job->has_mode && job->mode != job->local.mode)
 		return err_set(KV_EUSAGE,
 			       "the cluster in '%s' was created with --mode "
 			       "%s, which cannot be changed: omit --mode, or "
 			       "specify another directory with -d",
-			       job->dir, mode);
+			       job->dir, local_mode_name(job->local.mode));
 	if ((job->nodes == 0 || job->nodes == first->n) &&
 	    (job->port == 0 || strtoull(colon + 1, NULL, 10) == job->port))
 		return 0;
@@ -237,88 +243,195 @@ static int check_plan(const struct cluster_job *job)
 		       job->dir, first->n, first->list[0].address);
 }
 
-int cluster_start(struct cluster_job *job, struct out *out)
+/* Starts the nodes that are not running: all of them, or none. */
+static int start_all(struct cluster_job *job)
 {
-	int r = local_open(&job->local, job->dir), shown;
+	const struct local *l = &job->local;
 	char why[ERR_TEXT_MAX];
+	unsigned which = 0;
+	int lock, r;
 
-	if (r == KV_ENOTFOUND) {
-		r = local_create(
-			job->dir,
-			job->mode != NULL && strcmp(job->mode, "primary") != 0,
-			job->nodes != 0 ? (unsigned)job->nodes : DEFAULT_NODES,
-			job->port != 0 ? (unsigned)job->port : DEFAULT_PORT);
-		if (r == 0)
-			r = local_open(&job->local, job->dir);
-	} else if (r == 0) {
-		r = check_plan(job);
+	job->members = l->nodes;
+	job->addresses = members_addresses(&job->members);
+	if (job->addresses == NULL)
+		return KV_ENOMEM;
+	lock = local_lock(l, job->timeout_ms);
+	for (unsigned i = 0; i < l->nodes.n; i++)
+		if (local_pid(l, &l->nodes.list[i]) == 0)
+			which |= 1u << i;
+	r = start_nodes(job, which);
+	if (r != 0) {
+		snprintf(why, sizeof(why), "%s", err_text());
+		(void)local_stop(l, which, SIGTERM, UNDO_MS, NULL);
+		err_set(r, "%s", why);
 	}
-	if (r == 0) {
-		job->members = job->local.nodes;
-		job->addresses = members_addresses(&job->members);
-		r = job->addresses == NULL ? KV_ENOMEM : start_nodes(job, ALL);
+	if (lock >= 0)
+		close(lock);
+	return r;
+}
+
+static bool is_complete(const struct cluster_job *job)
+{
+	struct cluster_status status;
+	bool complete;
+
+	status_gather(&status, &job->members, &job->local, job->timeout_ms);
+	complete = status.quorum;
+	for (unsigned i = 0; complete && i < status.n; i++)
+		complete = has_caught_up(&status, &status.nodes[i]);
+	return complete;
+}
+
+/* A new cluster tolerates the loss of a node only once all have joined. */
+static int await_all(const struct cluster_job *job)
+{
+	uint64_t began = clock_monotonic_ms();
+
+	while (!is_complete(job)) {
+		uint64_t waited = clock_monotonic_ms() - began;
+
+		if (waited >= job->timeout_ms)
+			return err_set(KV_EUNAVAILABLE,
+				       "the cluster is not ready after %g "
+				       "seconds: try a longer --timeout",
+				       job->timeout_ms / 1000.0);
+		poll(NULL, 0, (int)MIN(2 + waited / 8, AWAIT_MS));
 	}
-	if (r != 0)
-		return r;
-	/* Without a leader, too: what the nodes say tells why. */
-	r = cluster_await_leader(job);
+	return cluster_await_leader(job);
+}
+
+/* Prints the table after a failed wait too, because it shows the cause. */
+static int report_start(const struct cluster_job *job, int r, struct out *out)
+{
+	char why[ERR_TEXT_MAX];
+	int shown;
+
 	snprintf(why, sizeof(why), "%s", err_text());
 	shown = cluster_print_table(job, out);
+	if (r != 0)
+		return err_set(r, "%s", why);
+	buf_printf(&out->buf, "export KV_ADDR=%s\n", job->addresses);
+	return shown;
+}
+
+/* Undoes cluster_create(), and returns its result. */
+static int undo_create(const struct cluster_job *job, bool made_dir, int r)
+{
+	char why[ERR_TEXT_MAX];
+
+	snprintf(why, sizeof(why), "%s", err_text());
+	if (job->local.nodes.n != 0 &&
+	    local_stop(&job->local, LOCAL_ALL, SIGKILL, UNDO_MS, NULL) == 0)
+		(void)local_destroy(&job->local);
+	if (made_dir)
+		(void)rmdir(job->dir); /* unless another start has filled it */
+	return err_set(r, "%s", why);
+}
+
+int cluster_create(struct cluster_job *job, struct ports *ports,
+		   struct out *out)
+{
+	bool made_dir = access(job->dir, F_OK) != 0;
+	int r;
+
+	ports_lock(ports, job->timeout_ms);
+	r = local_create(job->dir, job->mode, ports);
 	if (r == 0)
-		buf_printf(&out->buf, "export KV_ADDR=%s\n", job->addresses);
-	return r != 0 ? err_set(r, "%s", why) : shown;
+		r = local_open(&job->local, job->dir);
+	if (r == 0)
+		r = start_all(job);
+	ports_release(ports);
+	if (r != 0)
+		return undo_create(job, made_dir, r);
+	r = await_all(job);
+	if (out != NULL)
+		r = report_start(job, r, out);
+	return r == 0 ? 0 : undo_create(job, made_dir, r);
+}
+
+int cluster_start(struct cluster_job *job, struct out *out)
+{
+	struct ports ports = {0};
+	int r = local_open(&job->local, job->dir);
+
+	if (r == KV_ENOTFOUND) {
+		r = ports_choose(&ports, cluster_size(job),
+				 job->has_port ? (unsigned)job->port
+					       : DEFAULT_PORT);
+		if (r == 0)
+			r = cluster_create(job, &ports, out);
+		ports_release(&ports);
+		return r;
+	}
+	if (r == 0)
+		r = check_plan(job);
+	if (r != 0)
+		return r;
+	ports_lock_members(&ports, &job->local.nodes, job->timeout_ms);
+	r = start_all(job);
+	ports_release(&ports);
+	/* Without a quorum the nodes keep running, so that they can be
+	 * repaired. */
+	return r != 0 ? r : report_start(job, cluster_await_leader(job), out);
 }
 
 /* Ends a node in good order, also one that is paused. */
 static int stop_node(struct cluster_job *job, const struct member *node)
 {
-	int r = local_signal(&job->local, node, SIGTERM);
-
-	if (r == KV_ECONDITION)
-		return 0;
-	if (r == 0)
-		r = local_signal(&job->local, node, SIGCONT);
-	if (r == 0 || r == KV_ECONDITION)
-		r = local_await_end(&job->local, node, job->timeout_ms);
-	return r;
+	return local_stop(&job->local, node_bit(job, node), SIGTERM,
+			  job->timeout_ms, NULL);
 }
 
-/* Its directory may have been emptied while it ran. */
-static void tell_not_running(const struct cluster_job *job,
-			     const struct member *node, struct out *out)
+/* For a node that was not signalled. It may be running although its directory
+ * was deleted, or another server may have its port. */
+static int check_not_running(const struct cluster_job *job,
+			     const struct member *node, bool print,
+			     struct out *out)
 {
 	struct members one = {.n = 1, .list[0] = *node};
 	struct cluster_status status;
+	const struct node_status *found = &status.nodes[0];
 
 	status_gather(&status, &one, cluster_local(job), CLUSTER_ASK_MS);
+	if (found->state == NODE_OTHER &&
+	    twin_runs_here(&job->local, found->pid))
+		return err_set(
+			KV_ECONDITION,
+			"node '%s' is still running, but its directory "
+			"was emptied, deleted or moved: stop it with 'kill "
+			"%" PRIu64 "'",
+			node->name, found->pid);
+	if (!print)
+		return 0;
 	buf_printf(&out->buf, "%s was not running\n", node->name);
 	status_others(&status, &out->buf);
+	return 0;
 }
 
 int cluster_stop(struct cluster_job *job, struct out *out)
 {
 	const struct members *m = &job->local.nodes;
-	bool ran[MEMBERS_MAX];
-	int r = 0, one;
+	char why[ERR_TEXT_MAX];
+	unsigned stopped;
+	int failed = local_stop(&job->local, LOCAL_ALL, SIGTERM,
+				job->timeout_ms, &stopped);
+	int r = failed;
 
-	/* All at once: one after the other would elect leaders for nothing. */
+	snprintf(why, sizeof(why), "%s", err_text());
 	for (unsigned i = 0; i < m->n; i++) {
-		ran[i] = local_signal(&job->local, &m->list[i], SIGTERM) == 0;
-		if (ran[i])
-			(void)local_signal(&job->local, &m->list[i], SIGCONT);
-	}
-	for (unsigned i = 0; i < m->n; i++) {
-		one = ran[i] ? local_await_end(&job->local, &m->list[i],
-					       job->timeout_ms)
-			     : 0;
-		if (one != 0)
-			r = one;
-		else if (ran[i])
+		int one = 0;
+
+		if (stopped >> i & 1)
 			buf_printf(&out->buf, "%s stopped\n", m->list[i].name);
 		else
-			tell_not_running(job, &m->list[i], out);
+			one = check_not_running(job, &m->list[i], failed == 0,
+						out);
+		if (one != 0) {
+			r = one;
+			snprintf(why, sizeof(why), "%s", err_text());
+		}
 	}
-	return r;
+	return r == 0 ? 0 : err_set(r, "%s", why);
 }
 
 static int restart_node(struct cluster_job *job, const struct member *node,
@@ -329,7 +442,7 @@ static int restart_node(struct cluster_job *job, const struct member *node,
 	if (r == 0)
 		r = stop_node(job, node);
 	if (r == 0)
-		r = start_nodes(job, 1u << (node - job->local.nodes.list));
+		r = start_nodes(job, node_bit(job, node));
 	if (r == 0)
 		r = cluster_await_node(job, node->name);
 	if (r != 0)
@@ -361,6 +474,18 @@ int cluster_restart(struct cluster_job *job, struct out *out)
 	return r;
 }
 
+static int kill_node(const struct cluster_job *job, const struct member *node)
+{
+	unsigned killed;
+	int r = local_stop(&job->local, node_bit(job, node), SIGKILL,
+			   job->timeout_ms, &killed);
+
+	if (r == 0 && killed == 0)
+		return err_set(KV_ECONDITION, "node '%s' is not running",
+			       node->name);
+	return r;
+}
+
 int cluster_down(struct cluster_job *job, struct out *out)
 {
 	const struct member *node;
@@ -377,9 +502,7 @@ int cluster_down(struct cluster_job *job, struct out *out)
 	} else if (job->pause) {
 		r = local_pause(&job->local, node, job->timeout_ms);
 	} else {
-		r = local_signal(&job->local, node, SIGKILL);
-		if (r == 0)
-			r = local_await_end(&job->local, node, job->timeout_ms);
+		r = kill_node(job, node);
 	}
 	if (r == 0)
 		buf_printf(&out->buf, "%s %s\n", node->name,
@@ -393,9 +516,10 @@ static int resume(const struct cluster_job *job, const struct member *node)
 {
 	int r = local_signal(&job->local, node, SIGCONT);
 
-	return r != 0 ? r
-		      : order_isolate(&job->local.nodes, node, false,
-				      job->timeout_ms);
+	return r != 0 || job->local.mode == LOCAL_SOLO
+		       ? r
+		       : order_isolate(&job->local.nodes, node, false,
+				       job->timeout_ms);
 }
 
 /* Starts the node's process, or lets it go on if it is paused or isolated.
@@ -419,7 +543,7 @@ static int cluster_start_node(struct cluster_job *job, const char *name,
 		poll(NULL, 0, PROCESS_AGAIN_MS);
 	}
 	*ran = false;
-	return start_nodes(job, 1u << (node - job->local.nodes.list));
+	return start_nodes(job, node_bit(job, node));
 }
 
 int cluster_up(struct cluster_job *job, struct out *out)
@@ -813,8 +937,8 @@ int cluster_remove(struct cluster_job *job, struct out *out)
 		r = is_there_already(job, job->operand, "", r);
 	if (r == 0 && job->address == NULL) {
 		r = local_find(&job->local, job->operand, &node);
-		if (r == 0 && local_signal(&job->local, node, SIGTERM) == 0)
-			r = local_await_end(&job->local, node, job->timeout_ms);
+		if (r == 0)
+			r = stop_node(job, node);
 		if (r == 0)
 			r = local_remove(&job->local, job->operand);
 	}

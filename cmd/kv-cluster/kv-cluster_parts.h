@@ -16,10 +16,13 @@ struct cluster_job {
 	const char *address; /* NULL: the cluster in dir */
 	const char *dir;
 	unsigned timeout_ms;
-	uint64_t nodes, port; /* 0: not given */
-	const char *mode;     /* NULL: not given */
+	uint64_t nodes; /* 0: not given */
+	uint64_t port;	/* 0: any free ports */
+	enum local_mode mode;
+	bool has_port, has_mode;
 	bool json, watch, pause, isolate;
 	const char *operand; /* NULL: none */
+	char **command;	     /* of run */
 
 	/* Filled in before the command runs. */
 	struct local local;	/* without an address */
@@ -33,6 +36,16 @@ static inline const struct local *cluster_local(const struct cluster_job *job)
 	return job->address == NULL ? &job->local : NULL;
 }
 
+#define CLUSTER_DEFAULT_NODES 3u
+
+/* The number of nodes of a new cluster. */
+static inline unsigned cluster_size(const struct cluster_job *job)
+{
+	if (job->nodes != 0)
+		return (unsigned)job->nodes;
+	return job->mode == LOCAL_SOLO ? 1 : CLUSTER_DEFAULT_NODES;
+}
+
 /* Members know each other by plain addresses. This makes such a one (0 or
  * KV_ETOOBIG) what this program connects to: in TLS if -a says so. */
 int cluster_encrypt(const struct cluster_job *job, struct member *node);
@@ -44,6 +57,15 @@ cluster_command cluster_start, cluster_stop, cluster_restart, cluster_down,
 	cluster_up;
 cluster_command cluster_partition, cluster_heal, cluster_add, cluster_remove,
 	cluster_transfer, cluster_repair;
+
+/* Creates a cluster in job->dir and returns when all its nodes are ready. It
+ * prints the status table unless `out` is NULL. A failure leaves nothing. It
+ * releases the ports once the nodes listen. */
+int cluster_create(struct cluster_job *job, struct ports *ports,
+		   struct out *out);
+
+/* kv-cluster_run.c. Returns an exit status, or dies of the command's signal. */
+int cluster_run(struct cluster_job *job);
 
 /* kv-cluster_status.c */
 cluster_command cluster_show;

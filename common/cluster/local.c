@@ -3,6 +3,7 @@
  */
 #include "cluster/local.h"
 
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/input.h"
 #include "base/parse.h"
@@ -15,18 +16,41 @@
 #include <bsd/stdlib.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <netinet/in.h>
+#include <ftw.h>
 #include <poll.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/socket.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #define SECRET_BYTES 32
+#define LOCK_RETRY_MS 10
+
+static const char *const mode_names[] = {
+	[LOCAL_PRIMARY] = "primary",
+	[LOCAL_MASTERLESS] = "masterless",
+	[LOCAL_SOLO] = "solo",
+};
+
+const char *local_mode_name(enum local_mode mode)
+{
+	return mode_names[mode];
+}
+
+bool local_mode_parse(const char *name, enum local_mode *mode)
+{
+	for (size_t i = 0; i < sizeof(mode_names) / sizeof(*mode_names); i++) {
+		if (strcmp(name, mode_names[i]) == 0) {
+			*mode = (enum local_mode)i;
+			return true;
+		}
+	}
+	return false;
+}
 
 static char *path_of(const char *dir, const char *name)
 {
@@ -151,64 +175,119 @@ static int make_dir(const char *dir)
 	return 0;
 }
 
-/* Looks before anything is made: the next try may be with another port. */
-static int check_port(unsigned port)
+/* Of two processes that create a cluster in one directory, one succeeds. */
+static int claim_dir(const char *dir)
 {
-	struct sockaddr_in at = {
-		.sin_family = AF_INET,
-		.sin_port = htons((uint16_t)port),
-		.sin_addr.s_addr = htonl(INADDR_LOOPBACK),
-	};
-	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0), on = 1, e = 0;
+	char *path = path_of(dir, "secret");
+	int fd, r = 0;
 
-	if (fd < 0)
-		return err_sys(errno, "cannot check port %u", port);
-	/* As the server does: a port that was just left is free. */
-	if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) != 0 ||
-	    bind(fd, (struct sockaddr *)&at, sizeof(at)) != 0)
-		e = errno;
-	close(fd);
-	return e == 0 ? 0
-		      : err_set(KV_EUSAGE,
-				"port %u is not available: %s; choose another "
-				"with --port",
-				port, strerror(e));
+	if (path == NULL)
+		return KV_ENOMEM;
+	fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	if (fd >= 0)
+		close(fd);
+	else if (errno == EEXIST)
+		r = err_set(KV_EUSAGE,
+			    "another process is creating a cluster in '%s'",
+			    dir);
+	else
+		r = err_sys(errno, "cannot write '%s'", path);
+	free(path);
+	return r;
 }
 
-int local_create(const char *dir, bool masterless, unsigned nodes,
-		 unsigned port)
+static int remove_entry(const char *path, const struct stat *st, int type,
+			struct FTW *at)
+{
+	(void)st;
+	(void)type;
+	(void)at;
+	return remove(path) == 0 || errno == ENOENT ? 0 : -1;
+}
+
+int local_remove_tree(const char *path)
+{
+	if (nftw(path, remove_entry, 16, FTW_DEPTH | FTW_PHYS | FTW_MOUNT) !=
+		    0 &&
+	    errno != ENOENT)
+		return err_sys(errno, "cannot remove '%s'", path);
+	return 0;
+}
+
+static int remove_named(const char *dir, const char *name)
+{
+	char *path = path_of(dir, name);
+	int r = path != NULL ? local_remove_tree(path) : KV_ENOMEM;
+
+	free(path);
+	return r;
+}
+
+int local_destroy(const struct local *l)
+{
+	static const char *const files[] = {"cluster", "nodes", "mode",
+					    "new.tmp", "secret"};
+	int r = 0;
+
+	for (unsigned i = 0; r == 0 && i < l->nodes.n; i++)
+		r = remove_named(l->dir, l->nodes.list[i].name);
+	for (size_t i = 0; r == 0 && i < sizeof(files) / sizeof(*files); i++)
+		r = remove_named(l->dir, files[i]);
+	return r;
+}
+
+int local_create(const char *dir, enum local_mode mode,
+		 const struct ports *ports)
 {
 	struct members m = {0};
 	struct buf text;
 	int r;
 
-	if (port + nodes - 1 > UINT16_MAX)
-		return err_set(KV_EUSAGE,
-			       "%u nodes starting at port %u would need ports "
-			       "above 65535",
-			       nodes, port);
 	buf_init(&text);
-	for (unsigned i = 0; i < nodes; i++)
+	for (unsigned i = 0; i < ports->n; i++)
 		buf_printf(&text, "%sn%u=127.0.0.1:%u", i != 0 ? "," : "",
-			   i + 1, port + i);
+			   i + 1, ports->numbers[i]);
 	buf_append_char(&text, '\0');
 	r = buf_failed(&text) ? err_set(KV_ENOMEM, "out of memory")
 			      : members_parse(&m, text.data);
 	buf_release(&text);
-	for (unsigned i = 0; r == 0 && i < nodes; i++)
-		r = check_port(port + i);
+	if (r == 0)
+		r = ports_check(ports);
 	if (r == 0)
 		r = make_dir(dir);
 	if (r == 0)
-		r = write_secret(dir);
+		r = claim_dir(dir);
+	if (r != 0)
+		return r;
+	r = write_secret(dir);
 	if (r == 0)
-		r = write_mode(dir, masterless ? "masterless" : "primary");
+		r = write_mode(dir, local_mode_name(mode));
 	if (r == 0)
 		r = write_members(dir, "nodes", &m);
 	/* Last, for it is what makes the directory a cluster's. */
 	if (r == 0)
 		r = write_members(dir, "cluster", &m);
+	if (r != 0)
+		(void)local_destroy(&(struct local){.dir = dir});
 	return r;
+}
+
+/* The secret is the one file that is never replaced. */
+int local_lock(const struct local *l, unsigned timeout_ms)
+{
+	uint64_t deadline = clock_monotonic_ms() + timeout_ms;
+	char *path = local_path(l, "secret");
+	int fd = path != NULL ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+
+	free(path);
+	while (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0) {
+		if (errno != EWOULDBLOCK || clock_monotonic_ms() >= deadline) {
+			close(fd);
+			return -1;
+		}
+		poll(NULL, 0, LOCK_RETRY_MS);
+	}
+	return fd;
 }
 
 static int read_members(const struct local *l, const char *name,
@@ -231,7 +310,8 @@ static int read_mode(struct local *l)
 	if (f != NULL)
 		fclose(f);
 	free(path);
-	l->masterless = strcmp(mode, "masterless") == 0;
+	if (!local_mode_parse(mode, &l->mode))
+		l->mode = LOCAL_PRIMARY;
 	return path != NULL ? 0 : KV_ENOMEM;
 }
 
@@ -331,28 +411,30 @@ int local_find(const struct local *l, const char *name,
  * A node is started as anybody would start it: "kv-serve -b", which returns
  * when it serves. Its pid file may be left over from a process that was killed,
  * or have been copied from another node: it is believed only while the store's
- * lock is held and that process has the directory open.
+ * lock is held and that process has the directory open. The lock file has the
+ * number too, while the pid file is missing: early, late, or on a full disk.
  */
 
 #define COMPLAINT_MAX 4096
-#define END_POLL_MS 5
+#define END_POLL_MS 2
+/* From locking a store to writing the lock file. */
+#define IDENTIFY_MS 1000
+/* Until init reaps a node, kill(2) still finds it. Some never do. */
+#define REAP_MS 20
 
-static pid_t read_pid(const char *path)
+/* The number at the beginning of the file; 0: none. */
+static pid_t read_pid(const char *dir, const char *name)
 {
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
-	struct buf text;
+	char *path = path_of(dir, name), text[32] = "";
+	int fd = path != NULL ? open(path, O_RDONLY | O_CLOEXEC) : -1;
 	int64_t n = 0;
 
+	free(path);
 	if (fd < 0)
 		return 0;
-	buf_init(&text);
-	if (input_read_all(fd, path, 64, &text) == 0) {
-		buf_append_char(&text, '\0');
-		if (!buf_failed(&text))
-			n = strtoll(text.data, NULL, 10);
-	}
+	if (read(fd, text, sizeof(text) - 1) > 0)
+		n = strtoll(text, NULL, 10);
 	close(fd);
-	buf_release(&text);
 	return n > 1 && n <= INT32_MAX ? (pid_t)n : 0;
 }
 
@@ -366,33 +448,41 @@ static bool is_held(const char *dir)
 	return held;
 }
 
+static bool exists(pid_t pid)
+{
+	return kill(pid, 0) == 0 || errno == EPERM;
+}
+
+static pid_t read_owner(const char *dir, const char *name)
+{
+	pid_t pid = read_pid(dir, name);
+
+	return pid != 0 && exists(pid) && !dir_server_rules_out(dir, pid) ? pid
+									  : 0;
+}
+
 pid_t local_pid(const struct local *l, const struct member *node)
 {
-	char *dir = local_path(l, node->name), *file = NULL;
+	char *dir = local_path(l, node->name);
 	pid_t pid = 0;
 
-	if (dir != NULL && asprintf(&file, "%s/kv-serve.pid", dir) < 0)
-		file = NULL;
-	if (file != NULL)
-		pid = read_pid(file);
-	if (pid != 0 && (!is_held(dir) || kill(pid, 0) != 0 ||
-			 dir_server_rules_out(dir, pid)))
-		pid = 0;
-	free(file);
+	if (dir != NULL && is_held(dir)) {
+		pid = read_owner(dir, "kv-serve.pid");
+		if (pid == 0)
+			pid = read_owner(dir, "lock");
+	}
 	free(dir);
 	return pid;
 }
 
-bool local_is_paused(const struct local *l, const struct member *node)
+/* The state letter of proc(5); NUL if it cannot be read. */
+static char process_state(pid_t pid)
 {
-	pid_t pid = local_pid(l, node);
 	char path[64], text[512];
 	const char *end;
 	ssize_t n = 0;
 	int fd;
 
-	if (pid == 0)
-		return false;
 	snprintf(path, sizeof(path), "/proc/%d/stat", (int)pid);
 	fd = open(path, O_RDONLY | O_CLOEXEC);
 	if (fd >= 0) {
@@ -402,30 +492,39 @@ bool local_is_paused(const struct local *l, const struct member *node)
 	text[n > 0 ? n : 0] = '\0';
 	/* "PID (name) STATE ...", and a name may have brackets in it. */
 	end = strrchr(text, ')');
-	return end != NULL && strncmp(end, ") T", 3) == 0;
+	return end != NULL && end[1] == ' ' ? end[2] : '\0';
+}
+
+bool local_is_paused(const struct local *l, const struct member *node)
+{
+	pid_t pid = local_pid(l, node);
+
+	return pid != 0 && process_state(pid) == 'T';
 }
 
 /* One node on its way up. */
 struct start {
 	const struct member *node;
-	const char *mode;
+	enum local_mode mode;
 	pid_t pid;
 	int said; /* what it says, if it fails */
 	char *dir, *cluster, *secret;
-	char *host, *port; /* of one that joins; else NULL */
+	char *host, *port; /* of one that joins or is solo; else NULL */
 };
 
 /* What it says goes to `said`. 0 or an errno. */
 static int spawn_server(const char *server, struct start *s, int said)
 {
 	bool joins = s->port != NULL;
-	const char *argv[] = {
+	const char *solo[] = {"kv-serve", "-b",	    "-d",    s->dir, "--host",
+			      s->host,	  "--port", s->port, NULL};
+	const char *member[] = {
 		"kv-serve",
 		"-b",
 		"-d",
 		s->dir,
 		"--mode",
-		s->mode,
+		local_mode_name(s->mode),
 		"--node",
 		s->node->name,
 		"--secret-file",
@@ -438,7 +537,7 @@ static int spawn_server(const char *server, struct start *s, int said)
 		s->port,
 		NULL,
 	};
-
+	const char **argv = s->mode == LOCAL_SOLO ? solo : member;
 	posix_spawn_file_actions_t actions;
 	int e = posix_spawn_file_actions_init(&actions);
 
@@ -479,7 +578,8 @@ static int start_one(const struct local *l, const char *server, struct start *s)
 	s->secret = local_path(l, "secret");
 	if (s->dir == NULL || s->cluster == NULL || s->secret == NULL)
 		return KV_ENOMEM;
-	if (members_find_name(&l->first, s->node->name) == NULL &&
+	if ((l->mode == LOCAL_SOLO ||
+	     members_find_name(&l->first, s->node->name) == NULL) &&
 	    split_address(s) != 0)
 		return KV_ENOMEM;
 	if (pipe2(fds, O_CLOEXEC) != 0)
@@ -551,7 +651,7 @@ int local_start(const struct local *l, const char *server, unsigned which)
 			continue;
 		starts[n] = (struct start){
 			.node = &l->nodes.list[i],
-			.mode = l->masterless ? "masterless" : "primary",
+			.mode = l->mode,
 			.said = -1,
 		};
 		r = start_one(l, server, &starts[n++]);
@@ -596,23 +696,113 @@ int local_pause(const struct local *l, const struct member *node,
 	return r;
 }
 
-int local_await_end(const struct local *l, const struct member *node,
-		    unsigned timeout_ms)
-{
-	char *dir = local_path(l, node->name);
-	unsigned waited = 0;
-	int r = dir != NULL ? 0 : err_set(KV_ENOMEM, "out of memory");
+/* One node on its way down. */
+struct stop {
+	const struct member *node;
+	char *dir;
+	pid_t pid; /* once it was signalled */
+};
 
-	/* Not our child: nothing tells of its end but its lock. Its pid file
-	 * goes before it has written all that it keeps. */
-	for (; r == 0 && is_held(dir); waited += END_POLL_MS) {
-		if (waited >= timeout_ms)
-			r = err_set(KV_ETIMEOUT,
-				    "node '%s' has not exited after %u seconds",
-				    node->name, timeout_ms / 1000);
-		else
-			poll(NULL, 0, END_POLL_MS);
+/* Signals the node if it runs. A server that has locked the store cannot be
+ * identified for a moment; one in another PID namespace never can. */
+static int stop_signal(const struct local *l, struct stop *s, int sig)
+{
+	uint64_t deadline = clock_monotonic_ms() + IDENTIFY_MS;
+	pid_t pid;
+
+	if (access(s->dir, R_OK | X_OK) != 0)
+		return errno == ENOENT || errno == ENOTDIR
+			       ? 0
+			       : err_sys(errno, "cannot inspect node '%s'",
+					 s->node->name);
+	while ((pid = local_pid(l, s->node)) == 0) {
+		if (!is_held(s->dir))
+			return 0;
+		if (clock_monotonic_ms() >= deadline)
+			return err_set(
+				KV_ECONDITION,
+				"cannot signal node '%s': it is running, "
+				"but its process is unknown; find it "
+				"with lslocks(8)",
+				s->node->name);
+		poll(NULL, 0, END_POLL_MS);
 	}
-	free(dir);
-	return r;
+	if (kill(pid, sig) != 0 && errno != ESRCH)
+		return err_sys(errno, "cannot signal node '%s'", s->node->name);
+	kill(pid, SIGCONT);
+	s->pid = pid;
+	return 0;
+}
+
+/* The main thread is a zombie before the last thread has closed the files. */
+static bool has_exited(const struct local *l, const struct stop *s)
+{
+	pid_t successor;
+
+	if (!exists(s->pid))
+		return true;
+	if (process_state(s->pid) != 'Z')
+		return false;
+	successor = local_pid(l, s->node);
+	return successor != 0 ? successor != s->pid : !is_held(s->dir);
+}
+
+/* It is not our child, so this polls. */
+static int stop_await(const struct local *l, const struct stop *s,
+		      uint64_t deadline, unsigned timeout_ms)
+{
+	while (!has_exited(l, s)) {
+		if (clock_monotonic_ms() >= deadline)
+			return err_set(
+				KV_ETIMEOUT,
+				"node '%s' has not exited after %u seconds",
+				s->node->name, timeout_ms / 1000);
+		poll(NULL, 0, END_POLL_MS);
+	}
+	return 0;
+}
+
+/* All are signalled first, or the remaining ones would elect new leaders. */
+int local_stop(const struct local *l, unsigned which, int sig,
+	       unsigned timeout_ms, unsigned *stopped)
+{
+	uint64_t deadline = clock_monotonic_ms() + timeout_ms;
+	struct stop stops[MEMBERS_MAX] = {0};
+	char why[ERR_TEXT_MAX] = "";
+	unsigned n = l->nodes.n, done = 0;
+	int r = 0, one;
+
+	for (unsigned i = 0; i < n; i++) {
+		struct stop *s = &stops[i];
+
+		if (!(which >> i & 1))
+			continue;
+		s->node = &l->nodes.list[i];
+		s->dir = local_path(l, s->node->name);
+		one = s->dir != NULL ? stop_signal(l, s, sig) : KV_ENOMEM;
+		if (one != 0 && r == 0) {
+			r = one;
+			snprintf(why, sizeof(why), "%s", err_text());
+		}
+	}
+	for (unsigned i = 0; i < n; i++) {
+		if (stops[i].pid == 0)
+			continue;
+		one = stop_await(l, &stops[i], deadline, timeout_ms);
+		done |= one == 0 ? 1u << i : 0;
+		if (one != 0 && r == 0) {
+			r = one;
+			snprintf(why, sizeof(why), "%s", err_text());
+		}
+	}
+	deadline = clock_monotonic_ms() + REAP_MS;
+	for (unsigned i = 0; i < n; i++) {
+		while ((done >> i & 1) && exists(stops[i].pid) &&
+		       clock_monotonic_ms() < deadline)
+			poll(NULL, 0, END_POLL_MS);
+		free(stops[i].dir);
+	}
+	if (stopped != NULL)
+		*stopped = done;
+	return r == 0 ? 0 : err_set(r, "%s", why);
 }

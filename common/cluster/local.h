@@ -14,22 +14,42 @@
 #ifndef CLUSTER_LOCAL_H
 #define CLUSTER_LOCAL_H
 
+#include "cluster/ports.h"
 #include "peer/members.h"
 
 #include <sys/types.h>
+
+enum local_mode { LOCAL_PRIMARY, LOCAL_MASTERLESS, LOCAL_SOLO };
+
+/* A set of nodes has a bit for each position in `nodes`. */
+#define LOCAL_ALL UINT32_MAX
 
 struct local {
 	const char *dir;
 	struct members first; /* DIR/cluster */
 	struct members nodes; /* DIR/nodes */
-	bool masterless;      /* DIR/mode */
+	enum local_mode mode; /* DIR/mode */
 };
 
-/* Makes the directory with its files for n1, n2, ... on 127.0.0.1 and as many
- * ports from `port` on. Refuses one that is something else's, and a port that
- * is taken (KV_EUSAGE). */
-int local_create(const char *dir, bool masterless, unsigned nodes,
-		 unsigned port);
+/* The names are those of kv-serve --mode. */
+const char *local_mode_name(enum local_mode mode);
+bool local_mode_parse(const char *name, enum local_mode *mode);
+
+/* Makes the directory with its files for n1, n2, ... on those ports of
+ * 127.0.0.1. Refuses one that is something else's, and a port that is taken
+ * (KV_EUSAGE). After a failure, none of the files is left. */
+int local_create(const char *dir, enum local_mode mode,
+		 const struct ports *ports);
+
+/* Removes those files and the stores of stopped nodes, but not `dir` itself. */
+int local_destroy(const struct local *l);
+
+/* Like rm -rf, without crossing mount points. */
+int local_remove_tree(const char *path);
+
+/* Serialises starts of one cluster. Returns a descriptor, whose closing
+ * releases the lock, or -1 if there is no lock within the timeout. */
+int local_lock(const struct local *l, unsigned timeout_ms);
 
 /* Reads it; `dir` must live as long as *l. KV_ENOTFOUND: there is none. */
 int local_open(struct local *l, const char *dir);
@@ -64,8 +84,11 @@ int local_signal(const struct local *l, const struct member *node, int sig);
 int local_pause(const struct local *l, const struct member *node,
 		unsigned timeout_ms);
 
-/* Waits until the process is gone, at most so long. KV_ETIMEOUT. */
-int local_await_end(const struct local *l, const struct member *node,
-		    unsigned timeout_ms);
+/* Sends the signal, and SIGCONT, to the nodes of `which` that run, and waits
+ * until their processes have exited. *stopped (may be NULL) is the set of
+ * those. It fails if any other still runs: KV_ETIMEOUT, or why it was not
+ * signalled. */
+int local_stop(const struct local *l, unsigned which, int sig,
+	       unsigned timeout_ms, unsigned *stopped);
 
 #endif

@@ -129,11 +129,11 @@ static int ask_info(const char *address, unsigned timeout_ms, kv **db,
 }
 
 /* Also which members it knows; none if it does not say. */
-static void ask_node(struct node_status *node, unsigned timeout_ms,
+static void ask_node(struct node_status *node, unsigned timeout_ms, bool solo,
 		     struct members *known, bool *masterless)
 {
 	struct reply reply;
-	bool is_node = false;
+	bool is_node = solo; /* which has no name */
 	kv *db = NULL;
 	int r = ask_info(node->address, timeout_ms, &db, &reply);
 
@@ -195,7 +195,8 @@ void status_gather(struct cluster_status *status, const struct members *members,
 
 	*status = (struct cluster_status){
 		.n = members->n,
-		.masterless = local != NULL && local->masterless,
+		.masterless = local != NULL && local->mode == LOCAL_MASTERLESS,
+		.solo = local != NULL && local->mode == LOCAL_SOLO,
 	};
 	for (unsigned i = 0; i < members->n; i++) {
 		struct node_status *node = &status->nodes[i];
@@ -204,7 +205,7 @@ void status_gather(struct cluster_status *status, const struct members *members,
 		strlcpy(node->name, members->list[i].name, sizeof(node->name));
 		strlcpy(node->address, members->list[i].address,
 			sizeof(node->address));
-		ask_node(node, timeout_ms, &known, &masterless);
+		ask_node(node, timeout_ms, status->solo, &known, &masterless);
 		if (node->state == NODE_UP && local != NULL &&
 		    local_pid(local, &members->list[i]) != (pid_t)node->pid)
 			node->state = NODE_OTHER;
@@ -212,6 +213,11 @@ void status_gather(struct cluster_status *status, const struct members *members,
 			continue;
 		status->up++;
 		status->masterless = status->masterless || masterless;
+		if (status->solo) {
+			strlcpy(node->role, "solo", sizeof(node->role));
+			strlcpy(node->condition, "ok", sizeof(node->condition));
+			status->quorum = node->quorum = true;
+		}
 		/* One that was deposed may not know it yet. */
 		if (strcmp(node->role, "leader") == 0 &&
 		    (leader == NULL || node->term > leader->term)) {

@@ -50,6 +50,7 @@ struct cluster_status {
 	unsigned n;
 	struct node_status nodes[MEMBERS_MAX];
 	bool masterless;
+	bool solo; /* one server of a local cluster, without replication */
 	const struct node_status *leader; /* NULL: none is known */
 	bool quorum;			  /* it takes writes */
 	unsigned up;

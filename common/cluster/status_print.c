@@ -27,6 +27,18 @@ static const char *state_name(const struct node_status *node)
 	return node->role[0] != '\0' ? node->role : "equal";
 }
 
+static bool is_raft(const struct cluster_status *status)
+{
+	return !status->masterless && !status->solo;
+}
+
+static const char *mode_name(const struct cluster_status *status)
+{
+	return local_mode_name(status->solo	    ? LOCAL_SOLO
+			       : status->masterless ? LOCAL_MASTERLESS
+						    : LOCAL_PRIMARY);
+}
+
 static void write_uptime(char *cell, uint64_t s)
 {
 	if (s < 60)
@@ -98,6 +110,9 @@ static const struct layout masterless = {
 	10,
 	{NODE, ADDRESS, PID, ROLE, REACHES, KEYS, REPAIR, DELETED, UP, SIZE}};
 
+static const struct layout solo = {7,
+				   {NODE, ADDRESS, PID, ROLE, KEYS, UP, SIZE}};
+
 /* What only the node itself can say. */
 static void write_said(char *cell, enum column column,
 		       const struct cluster_status *status,
@@ -159,7 +174,9 @@ static void write_cell(char *cell, enum column column,
 
 static void write_rows(const struct cluster_status *status, struct buf *out)
 {
-	const struct layout *l = status->masterless ? &masterless : &primary;
+	const struct layout *l = status->solo	      ? &solo
+				 : status->masterless ? &masterless
+						      : &primary;
 	char cells[MEMBERS_MAX + 1][COLUMNS_MAX][CELL_MAX];
 	int widths[COLUMNS_MAX] = {0};
 
@@ -244,8 +261,8 @@ static void write_summary(const struct cluster_status *status, struct buf *out)
 	const char *advice = status_advice(status);
 
 	buf_append_char(out, '\n');
-	if (status->masterless)
-		buf_printf(out, "masterless; ");
+	if (!is_raft(status))
+		buf_printf(out, "%s; ", mode_name(status));
 	else if (leader == NULL)
 		buf_printf(out, "no leader; ");
 	else
@@ -325,7 +342,7 @@ static void json_node(const struct cluster_status *status,
 	json_text(out, "state", up ? node->condition : NULL);
 	json_text(out, "release", up ? node->release : NULL);
 	json_number(out, "pid", up, node->pid);
-	if (!status->masterless)
+	if (is_raft(status))
 		json_follower(status, node, out);
 	json_number(out, "uptime_seconds", up, node->uptime_seconds);
 	json_number(out, "disk_bytes", up, node->disk_bytes);
@@ -334,7 +351,7 @@ static void json_node(const struct cluster_status *status,
 		json_text(out, "reaches", up ? node->reaches : NULL);
 		json_number(out, "keys_to_repair", up, node->to_repair);
 		json_number(out, "deleted_keys", up, node->deleted);
-	} else {
+	} else if (is_raft(status)) {
 		json_clock(node, out);
 	}
 	buf_append_char(out, '}');
@@ -345,9 +362,9 @@ void status_json(const struct cluster_status *status, struct buf *out)
 	const struct node_status *leader = status->leader;
 
 	buf_printf(out, "{\"mode\":\"%s\",\"quorum\":%s,\"up\":%u",
-		   status->masterless ? "masterless" : "primary",
-		   status->quorum ? "true" : "false", status->up);
-	if (!status->masterless) {
+		   mode_name(status), status->quorum ? "true" : "false",
+		   status->up);
+	if (is_raft(status)) {
 		json_text(out, "leader", leader != NULL ? leader->name : NULL);
 		json_number(out, "term", leader != NULL,
 			    leader != NULL ? leader->term : 0);

@@ -23,13 +23,19 @@ static bool read_secret(const char *dir, struct buf *secret)
 	       secret_read(secret, "the secret", path, 1, SECRET_MAX) == 0;
 }
 
+static bool are_same(const char *one, const char *other)
+{
+	struct stat a, b;
+
+	return stat(one, &a) == 0 && stat(other, &b) == 0 &&
+	       a.st_dev == b.st_dev && a.st_ino == b.st_ino;
+}
+
 static bool are_twins(const char *one, const char *other)
 {
 	struct buf ours = {0}, theirs = {0};
-	struct stat a, b;
-	bool twins = stat(one, &a) == 0 && stat(other, &b) == 0 &&
-		     (a.st_dev != b.st_dev || a.st_ino != b.st_ino) &&
-		     read_secret(one, &ours) && read_secret(other, &theirs) &&
+	bool twins = !are_same(one, other) && read_secret(one, &ours) &&
+		     read_secret(other, &theirs) &&
 		     slice_eq(buf_slice(&ours), buf_slice(&theirs));
 
 	secret_release(&ours);
@@ -39,7 +45,8 @@ static bool are_twins(const char *one, const char *other)
 
 /* A node keeps its directory open, so the cluster directory is the parent of
  * one of its descriptors, even after a rename. */
-static bool runs_in_twin(const char *dir, uint64_t pid)
+static bool runs_in(const char *dir, uint64_t pid,
+		    bool (*matches)(const char *dir, const char *parent))
 {
 	const struct dirent *entry;
 	char path[PATH_MAX];
@@ -53,10 +60,15 @@ static bool runs_in_twin(const char *dir, uint64_t pid)
 	while (!found && (entry = readdir(fds)) != NULL) {
 		snprintf(path, sizeof(path), "/proc/%" PRIu64 "/fd/%s/..", pid,
 			 entry->d_name);
-		found = are_twins(dir, path);
+		found = matches(dir, path);
 	}
 	closedir(fds);
 	return found;
+}
+
+bool twin_runs_here(const struct local *l, uint64_t pid)
+{
+	return runs_in(l->dir, pid, are_same);
 }
 
 int twin_check(const struct local *l, unsigned timeout_ms)
@@ -72,7 +84,7 @@ int twin_check(const struct local *l, unsigned timeout_ms)
 		const struct node_status *node = &status.nodes[i];
 
 		if (node->state == NODE_OTHER &&
-		    runs_in_twin(l->dir, node->pid))
+		    runs_in(l->dir, node->pid, are_twins))
 			return err_set(KV_EIO,
 				       "cannot start nodes in '%s': %s: "
 				       "Address already in use by another copy "

@@ -13,4 +13,8 @@
  * at one of the cluster's addresses within timeout_ms; otherwise 0. */
 int twin_check(const struct local *l, unsigned timeout_ms);
 
+/* Whether the process has a subdirectory of this very cluster open, even one
+ * that was deleted. */
+bool twin_runs_here(const struct local *l, uint64_t pid);
+
 #endif

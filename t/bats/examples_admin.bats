@@ -110,6 +110,7 @@ cluster_example() {
 	cluster_example 1
 	cluster_example 2
 	assert_line 'exit status 69'
+	cluster_example 3
 }
 
 # In the tests of kv-admin(7), machine N is the address 127.0.0.N and the

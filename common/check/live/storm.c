@@ -11,9 +11,7 @@
 #include "cluster/status.h"
 #include "kv.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
-#include <ftw.h>
 #include <inttypes.h>
 #include <pthread.h>
 #include <signal.h>
@@ -44,6 +42,7 @@ struct storm {
 	const struct storm_options *options;
 	struct storm_report *report;
 	struct local cluster;
+	struct ports ports; /* reserved, also while a node is down */
 	char *dir, *addresses;
 	uint64_t begun_ns;
 	uint64_t random; /* the weather's */
@@ -419,17 +418,9 @@ static void note_ends(struct storm *s, unsigned which)
 
 static int kill_nodes(struct storm *s, unsigned which)
 {
-	const struct members *m = &s->cluster.nodes;
-
 	note_ends(s, which);
 	s->down |= which;
-	for (unsigned i = 0; i < m->n; i++)
-		if (which >> i & 1)
-			(void)local_signal(&s->cluster, &m->list[i], SIGKILL);
-	for (unsigned i = 0; i < m->n; i++)
-		if (which >> i & 1)
-			(void)local_await_end(&s->cluster, &m->list[i],
-					      FAULT_END_MS);
+	(void)local_stop(&s->cluster, which, SIGKILL, FAULT_END_MS, NULL);
 	s->report->kills++;
 	wait_ms(s, random_below(&s->random, FAULT_MS));
 	return start(s, which);
@@ -692,45 +683,11 @@ static int storm_verify(struct storm *s)
 
 #define PROGRESS_MS 500u
 #define END_MS 20000u
-#define PORT_MIN 20000u
-#define PORT_RANGE 10000u /* below what the system gives out by itself */
-#define PORT_TRIES 100u
-
-static bool is_free(unsigned port)
-{
-	struct sockaddr_in a = {
-		.sin_family = AF_INET,
-		.sin_port = htons((uint16_t)port),
-		.sin_addr.s_addr = htonl(INADDR_LOOPBACK),
-	};
-	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-	bool free = fd >= 0 && bind(fd, (struct sockaddr *)&a, sizeof(a)) == 0;
-
-	if (fd >= 0)
-		close(fd);
-	return free;
-}
-
-/* The first of n ports in a row that are free now; 0: none found. */
-static unsigned find_ports(struct storm *s, unsigned n)
-{
-	for (unsigned tries = 0; tries < PORT_TRIES; tries++) {
-		unsigned first = PORT_MIN +
-				 (unsigned)random_below(&s->random, PORT_RANGE);
-		unsigned i = 0;
-
-		while (i < n && is_free(first + i))
-			i++;
-		if (i == n)
-			return first;
-	}
-	return 0;
-}
 
 static int start_cluster(struct storm *s)
 {
 	const char *dir = s->options->dir;
-	unsigned n = s->options->nodes, port = find_ports(s, n);
+	unsigned n = s->options->nodes;
 	int r;
 
 	if (dir == NULL)
@@ -746,10 +703,12 @@ static int start_cluster(struct storm *s)
 		s->dir = NULL;
 		return r;
 	}
-	if (port == 0)
-		return err_set(KV_EUNAVAILABLE,
-			       "cannot find %u consecutive free ports", n);
-	r = local_create(s->dir, s->options->masterless, n, port);
+	r = ports_choose(&s->ports, n, 0);
+	if (r == 0)
+		r = local_create(s->dir,
+				 s->options->masterless ? LOCAL_MASTERLESS
+							: LOCAL_PRIMARY,
+				 &s->ports);
 	if (r == 0)
 		r = local_open(&s->cluster, s->dir);
 	if (r == 0)
@@ -760,25 +719,12 @@ static int start_cluster(struct storm *s)
 	return s->addresses != NULL ? 0 : KV_ENOMEM;
 }
 
-static int remove_one(const char *path, const struct stat *st, int type,
-		      struct FTW *at)
-{
-	(void)st;
-	(void)type;
-	(void)at;
-	return remove(path);
-}
-
 static void end_cluster(struct storm *s, bool keep)
 {
-	const struct members *m = &s->cluster.nodes;
-
-	for (unsigned i = 0; i < m->n; i++)
-		(void)local_signal(&s->cluster, &m->list[i], SIGKILL);
-	for (unsigned i = 0; i < m->n; i++)
-		(void)local_await_end(&s->cluster, &m->list[i], END_MS);
+	(void)local_stop(&s->cluster, LOCAL_ALL, SIGKILL, END_MS, NULL);
+	ports_release(&s->ports);
 	if (s->dir != NULL && !keep)
-		nftw(s->dir, remove_one, 16, FTW_DEPTH | FTW_PHYS);
+		(void)local_remove_tree(s->dir);
 	else if (s->dir != NULL)
 		buf_printf(&s->report->details,
 			   "the stores and the nodes' logs are in '%s'\n",
