@@ -326,6 +326,9 @@ $(BUILD)/public/$(SHARED): $(BUILD)/public/libkv.a
 UNITS = $(addprefix lib/systemd/system/kv-serve,.service @.service .socket)
 SYSUSERS = lib/sysusers.d/kv-serve.conf
 
+# For "bats_load_library kv"; bats searches /usr/lib/bats, whatever LIBDIR is.
+BATS_LIBRARY = lib/bats/kv/load.bash
+
 # What shells need to complete the words of a program.
 bash_completion = share/bash-completion/completions/$(1)
 zsh_completion = $(ZSHDIR)/_$(1)
@@ -333,7 +336,7 @@ fish_completion = share/fish/vendor_completions.d/$(1).fish
 
 INSTALLED = $(PROGRAMS:%=bin/%) include/kv.h $(LIBDIR)/libkv.a \
 	$(LIBDIR)/$(SHARED) $(LIBDIR)/$(SONAME) $(LIBDIR)/pkgconfig/kv-shared.pc \
-	$(LIBDIR)/pkgconfig/kv.pc $(UNITS) $(SYSUSERS) \
+	$(LIBDIR)/pkgconfig/kv.pc $(UNITS) $(SYSUSERS) $(BATS_LIBRARY) \
 	$(foreach program,$(PROGRAMS),$(call bash_completion,$(program)) \
 		$(call zsh_completion,$(program)) $(call fish_completion,$(program))) \
 	$(foreach page,$(notdir $(PAGES)),share/man/man$(subst .,,$(suffix $(page)))/$(page))
@@ -359,6 +362,7 @@ install: all $(BUILD)/public/libkv.a $(BUILD)/public/$(SHARED)
 		cmd/install/completion fish $(BUILD)/$$program \
 			>$(DESTDIR)$(PREFIX)/$(call fish_completion,$$program) || \
 		exit; done
+	install -m 644 cmd/install/bats/kv/load.bash $(DESTDIR)$(PREFIX)/$(BATS_LIBRARY)
 	install -m 644 cmd/install/kv-serve.socket \
 		$(DESTDIR)$(PREFIX)/lib/systemd/system
 	install -m 644 cmd/install/kv-serve.sysusers $(DESTDIR)$(PREFIX)/$(SYSUSERS)

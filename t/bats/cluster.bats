@@ -23,62 +23,62 @@ setup() {
 }
 
 @test "the leader is killed, another one leads, and the killed one catches up" {
-	start_local_cluster
+	kv_setup
 	kv-set key1 value1
 	run -0 kv-get key1
 	assert_output value1
-	old=$(leader)
+	old=$(kv_leader)
 	kv-cluster down "$old"
 	kv-set key2 value2
-	[ "$(leader)" != "$old" ]
+	[ "$(kv_leader)" != "$old" ]
 	run -0 kv-get key1 key2
 	assert_output $'key1\tvalue1\nkey2\tvalue2'
 	kv-cluster up "$old"
-	await '.up == 3 and ([.nodes[].lag] | max) == 0'
-	run -0 kv-get -a "$(address_of "$old")" --stale-ok key2
+	kv_await '.up == 3 and ([.nodes[].lag] | max) == 0'
+	run -0 kv-get -a "$(kv_address "$old")" --stale-ok key2
 	assert_output value2
 	kv-cluster stop
 }
 
 @test "any node takes any request" {
-	start_local_cluster
+	kv_setup
 	for node in n1 n2 n3; do
-		KV_ADDR=$(address_of "$node") kv-set "$node" "through $node"
+		KV_ADDR=$(kv_address "$node") kv-set "$node" "through $node"
 	done
 	for node in n1 n2 n3; do
-		run -0 env KV_ADDR="$(address_of "$node")" kv-get --prefix n
+		run -0 env KV_ADDR="$(kv_address "$node")" kv-get --prefix n
 		assert_output $'n1\tthrough n1\nn2\tthrough n2\nn3\tthrough n3'
 	done
 }
 
 @test "a paused leader is replaced, and follows when it goes on" {
-	start_local_cluster
-	old=$(leader)
+	kv_setup
+	old=$(kv_leader)
 	kv-cluster down "$old" --pause
 	kv-set k v
-	[ "$(leader)" != "$old" ]
+	[ "$(kv_leader)" != "$old" ]
 	kv-cluster up "$old"
-	await ".up == 3 and .leader != \"$old\""
-	run -0 kv-get -a "$(address_of "$old")" k
+	kv_await ".up == 3 and .leader != \"$old\""
+	run -0 kv-get -a "$(kv_address "$old")" k
 	assert_output v
 }
 
 @test "the minority of a partition answers 69, the majority goes on" {
-	start_local_cluster
+	kv_setup
 	kv-set k old
-	old=$(leader)
-	others=$(status "[.nodes[].node | select(. != \"$old\")] | join(\",\")")
+	old=$(kv_leader)
+	others=$(kv_status "[.nodes[].node | select(. != \"$old\")] | join(\",\")")
 	run -0 kv-cluster partition "$old/$others"
 	# Until then it would take the write and not know.
-	await ".nodes[] | select(.node == \"$old\") | .role != \"leader\""
-	run -69 kv-set -a "$(address_of "$old")" --timeout 2 k lost
-	run -69 kv-get -a "$(address_of "$old")" --timeout 2 k
-	run -0 --separate-stderr kv-get -a "$(address_of "$old")" --stale-ok k
+	kv_await ".nodes[] | select(.node == \"$old\") | .role != \"leader\""
+	run -69 kv-set -a "$(kv_address "$old")" --timeout 2 k lost
+	run -69 kv-get -a "$(kv_address "$old")" --timeout 2 k
+	run -0 --separate-stderr kv-get -a "$(kv_address "$old")" --stale-ok k
 	assert_output old
-	kv-set -a "$(address_of "${others%,*}")" --timeout 10 k new
+	kv-set -a "$(kv_address "${others%,*}")" --timeout 10 k new
 	run -0 kv-cluster heal
-	await '.up == 3 and ([.nodes[].lag] | max) == 0'
-	run -0 kv-get -a "$(address_of "$old")" k
+	kv_await '.up == 3 and ([.nodes[].lag] | max) == 0'
+	run -0 kv-get -a "$(kv_address "$old")" k
 	assert_output new
 }
 
@@ -88,10 +88,10 @@ setup() {
 	kv-cluster down n1
 	kv-cluster down n2
 	# Until then n3, if it led, would take the write and not know.
-	await '.up == 1 and .leader == null'
+	kv_await '.up == 1 and .leader == null'
 	run -69 kv-set --timeout 12 k w
 	run -69 kv-get --timeout 12 k
-	run -0 --separate-stderr kv-get -a "$(address_of n3)" --stale-ok k
+	run -0 --separate-stderr kv-get -a "$(kv_address n3)" --stale-ok k
 	assert_output v
 	run -0 redis-cli -h 127.0.0.1 -p $((port + 2)) set k w
 	assert_output --partial CLUSTERDOWN
@@ -101,8 +101,8 @@ setup() {
 }
 
 @test "nodes that are gone are no quorum, also before the leader notices" {
-	start_local_cluster
-	for node in $(status '.leader as $l | .nodes[].node | select(. != $l)'); do
+	kv_setup
+	for node in $(kv_status '.leader as $l | .nodes[].node | select(. != $l)'); do
 		kv-cluster down "$node"
 	done
 	run -69 kv-cluster status
@@ -110,22 +110,22 @@ setup() {
 }
 
 @test "leadership is handed over" {
-	start_local_cluster
-	to=$(follower)
+	kv_setup
+	to=$(kv_follower)
 	run -0 kv-cluster transfer "$to"
 	assert_output "$to leads"
-	[ "$(leader)" = "$to" ]
+	[ "$(kv_leader)" = "$to" ]
 	kv-set k v
 }
 
 @test "a cluster is steered through any of its addresses" {
 	start_local_cluster
-	address=$(address_of "$(follower)")
+	address=$(kv_address "$(kv_follower)")
 	run -0 kv-cluster status -a "$address"
 	assert_line --partial 'quorum; 3 of 3 nodes up'
-	to=$(follower)
+	to=$(kv_follower)
 	run -0 kv-cluster transfer "$to" -a "$address"
-	[ "$(leader)" = "$to" ]
+	[ "$(kv_leader)" = "$to" ]
 	# One that lags is a learner for a while.
 	kv-cluster add "n4=127.0.0.1:$((port + 3))"
 	run -0 kv-cluster status --json -a "$address"
@@ -136,16 +136,16 @@ setup() {
 }
 
 @test "a stale read says how far behind it is" {
-	start_local_cluster
+	kv_setup
 	kv-set k old
-	node=$(follower)
-	run -0 --separate-stderr kv-get -a "$(address_of "$(leader)")" \
+	node=$(kv_follower)
+	run -0 --separate-stderr kv-get -a "$(kv_address "$(kv_leader)")" \
 		--stale-ok --print-lag k
 	assert_equal "$output" old
 	assert_equal "$stderr" 'kv-get: no lag: the leader answered'
 	kv-cluster down "$node" --isolate
 	kv-set k new
-	run -0 --separate-stderr kv-get -a "$(address_of "$node")" \
+	run -0 --separate-stderr kv-get -a "$(kv_address "$node")" \
 		--stale-ok --print-lag k
 	assert_equal "$output" old
 	[[ $stderr =~ ^'kv-get: lag: at least '[0-9]+' entries, last contact with the leader '[0-9]+' ms ago'$ ]]
@@ -159,9 +159,9 @@ setup() {
 	# What comes later vouches for what it follows.
 	kv-set later 1
 	kv-set later 2
-	hurt=$(follower)
-	address=$(address_of "$hurt")
-	others=$(status "[.nodes[].node | select(. != \"$hurt\")] | join(\",\")")
+	hurt=$(kv_follower)
+	address=$(kv_address "$hurt")
+	others=$(kv_status "[.nodes[].node | select(. != \"$hurt\")] | join(\",\")")
 	kv-cluster down "$hurt"
 	dd if=/dev/urandom of="cluster_data/$hurt/0000000000000001.log" bs=64 \
 		count=1 seek=200 conv=notrunc status=none
@@ -179,7 +179,7 @@ setup() {
 	kv-cluster up "${others%,*}"
 	run -0 kv-get -a "$address" key1000
 	assert_output 'value 1000'
-	await '.up == 3 and all(.nodes[]; .state == "ok")'
+	kv_await '.up == 3 and all(.nodes[]; .state == "ok")'
 	run -0 kv-get -a "$address" --stale-ok --print-lag key1000
 	assert_line --partial 'value 1000'
 	run -0 kv-cluster status
@@ -190,13 +190,13 @@ setup() {
 @test "a node that may not write larger files gives way, and goes on when it may" {
 	start_local_cluster
 	kv-set k v
-	full=$(leader)
+	full=$(kv_leader)
 	pid=$(cat "cluster_data/$full/kv-serve.pid")
 	# No file may grow beyond what the first has. The batch does not fit it.
 	prlimit --fsize=1048576: --pid "$pid"
 	seq 1 6000 | awk '{ printf "key%d\t%0300d\n", $1, $1 }' |
 		kv-set --timeout 20 --bulk
-	await ".leader != null and .leader != \"$full\""
+	kv_await ".leader != null and .leader != \"$full\""
 	[ "$(kv-get --count)" -eq 6001 ]
 	run -0 kv-cluster status
 	assert_line "$full: no room on its disk"
@@ -204,8 +204,8 @@ setup() {
 	# A follower by now, without whose disk the others go on.
 	kv-set k w
 	prlimit --fsize=unlimited: --pid "$pid"
-	await '.up == 3 and ([.nodes[].lag] | max) == 0'
-	run -0 kv-get -a "$(address_of "$full")" --stale-ok --count
+	kv_await '.up == 3 and ([.nodes[].lag] | max) == 0'
+	run -0 kv-get -a "$(kv_address "$full")" --stale-ok --count
 	assert_output 6001
 }
 
@@ -228,16 +228,16 @@ setup() {
 	assert_output 'n4 added'
 	run -0 kv-get -a "127.0.0.1:$((port + 3))" --stale-ok --count
 	assert_output 2000
-	gone=$(follower)
+	gone=$(kv_follower)
 	run -0 kv-cluster remove "$gone"
 	assert_output "$gone removed"
-	[ "$(status '.nodes | length')" -eq 3 ]
-	kv-cluster down "$(leader)"
-	kv-set -a "$(status '[.nodes[].address] | join(",")')" after change
+	[ "$(kv_status '.nodes | length')" -eq 3 ]
+	kv-cluster down "$(kv_leader)"
+	kv-set -a "$(kv_status '[.nodes[].address] | join(",")')" after change
 }
 
 @test "a rolling restart never loses the quorum" {
-	start_local_cluster
+	kv_setup
 	(
 		n=0
 		while [ ! -e stop ]; do
@@ -273,7 +273,7 @@ setup() {
 		b	2
 		c	3
 	EOF
-	await '([.nodes[].lag] | max) == 0'
+	kv_await '([.nodes[].lag] | max) == 0'
 	for i in 0 1 2; do
 		run -0 kv-get -a "127.0.0.1:$((port + i))" --stale-ok --prefix ''
 		assert_output $'a\t1\nb\t2\nc\t3'
@@ -311,23 +311,23 @@ setup() {
 }
 
 @test "orders that make no sense are refused and change nothing" {
-	start_local_cluster
+	kv_setup
 	run -2 kv-cluster down n9
 	assert_output --partial 'its nodes are: n1, n2, n3'
 	run -2 kv-cluster partition n1/n2
 	assert_output --partial "'n3' is in no group"
 	run -2 kv-cluster partition n1,n1/n2,n3
 	run -2 kv-cluster transfer n9
-	run -1 kv-cluster remove "$(leader)"
+	run -1 kv-cluster remove "$(kv_leader)"
 	run -2 kv-cluster add n5
 	kv-cluster down n1
 	run -1 kv-cluster down n1
 	run -69 kv-cluster restart
-	[ "$(status '.nodes | length')" -eq 3 ]
+	[ "$(kv_status '.nodes | length')" -eq 3 ]
 }
 
 @test "status tells a paused node from a dead one" {
-	start_local_cluster
+	kv_setup
 	kv-cluster down n1
 	run kv-cluster status # another leader may yet have to be found
 	assert_line --regexp '^n1 +[^ ]+ +- +down '
@@ -338,11 +338,11 @@ setup() {
 }
 
 @test "status exits 69 without a quorum" {
-	start_local_cluster
+	kv_setup
 	run -0 kv-cluster status
 	kv-cluster down n1
 	kv-cluster down n2
-	await '.quorum == false' # a leader believes in it for a moment
+	kv_await '.quorum == false' # a leader believes in it for a moment
 	run -69 kv-cluster status
 	assert_line --partial 'no quorum; 1 of 3 nodes up'
 	run -69 --separate-stderr kv-cluster status --json
@@ -383,9 +383,9 @@ setup() {
 }
 
 @test "a transaction through any node may ask about the connection" {
-	start_local_cluster
-	for node in "$(leader)" "$(follower)"; do
-		at=$(address_of "$node")
+	kv_setup
+	for node in "$(kv_leader)" "$(kv_follower)"; do
+		at=$(kv_address "$node")
 		printf '%s\r\n' MULTI PING 'ECHO x' 'SELECT 0' 'SET k 1' \
 			'CLIENT ID' 'COMMAND COUNT' 'WAIT 0 0' READONLY \
 			'HELLO 2' 'GET k' EXEC PING |
@@ -407,8 +407,8 @@ setup() {
 	numbers 3000 | kv-set -d alone --bulk
 	kv-set -d alone --ttl 1000 short 1
 	kv-get -d alone --dump >dump
-	start_local_cluster
-	kv-set -a "$(address_of "$(follower)")" --bulk dump
+	kv_setup
+	kv-set -a "$(kv_address "$(kv_follower)")" --bulk dump
 	kv-get --dump | cmp - dump
 	kv-get --dump | kv-set -d again --bulk
 	kv-get -d again --dump | cmp - dump

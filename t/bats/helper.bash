@@ -18,7 +18,11 @@ bats_load_library bats-assert
 tests=$BATS_TEST_DIRNAME/../bats
 BUILD=$(realpath "${BUILD:-$tests/../../build}")
 export PATH=$BUILD:$PATH LC_ALL=C.UTF-8
-unset KV_ADDR
+unset KV_ADDR KV_CLUSTER
+
+# The library of this tree, not an installed one.
+export BATS_LIB_PATH=$tests/../../cmd/install/bats:$BATS_LIB_PATH
+bats_load_library kv
 
 servers=() # process numbers of all that were started
 server=    # of the last one
@@ -156,15 +160,7 @@ flip_text() {
 	[ $n -gt 0 ]
 }
 
-# eventually COMMAND... - waits until it succeeds, a minute at most.
-eventually() {
-	local end=$((SECONDS + 60))
-
-	until "$@"; do
-		[ $SECONDS -lt $end ] || fail "not within a minute: $*" || return
-		read -r -t 0.05 <> <(:) || :
-	done
-}
+eventually() { kv_eventually "$@"; }
 
 # set_deadline, check_deadline - limit a loop to two minutes, where the condition
 # is not one command or has to be polled without a pause:
@@ -216,6 +212,7 @@ teardown() {
 		kill -KILL "$pid" 2>/dev/null || continue
 		wait "$pid" 2>/dev/null || true
 	done
+	kv_teardown
 	if declare -F clean_up >/dev/null; then
 		clean_up
 	fi

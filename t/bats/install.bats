@@ -30,6 +30,14 @@ setup() {
 	[ -z "$(find "$root" -type f ! -perm -444)" ]
 }
 
+@test "bats loads the installed library" {
+	BATS_LIB_PATH=$root/opt/kv/lib/bats
+	unset -f kv_assert_value
+	bats_load_library kv
+	"$root/opt/kv/bin/kv-set" -d s k v
+	KV_DIR=s kv_assert_value k v
+}
+
 @test "the units give the server no more rights than it needs" {
 	for unit in "$root"/opt/kv/lib/systemd/system/*.service; do
 		run -0 systemd-analyze security --offline=yes --threshold=20 "$unit"

@@ -8,8 +8,8 @@ setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
 	plan_local_cluster
 	start_local_cluster
-	lead=$(leader)
-	read -r node other < <(status '[.nodes[] | select(.role != "leader").node] | join(" ")')
+	lead=$(kv_leader)
+	read -r node other < <(kv_status '[.nodes[] | select(.role != "leader").node] | join(" ")')
 }
 
 # in_background ARGUMENT... - runs kv-cluster; finished waits for its success.
@@ -37,19 +37,19 @@ has_failed() {
 	kv-set k v
 	kv-cluster up "$node"
 	run -0 kv-cluster transfer "$node"
-	[ "$(leader)" = "$node" ]
+	[ "$(kv_leader)" = "$node" ]
 }
 
 @test "transfer does not stop writes while it waits for the node" {
 	kv-cluster down --isolate "$node"
-	kv-set -a "$(address_of "$lead")" k v
+	kv-set -a "$(kv_address "$lead")" k v
 	in_background transfer "$node"
 	run -69 kv-cluster transfer "$node" --timeout 2
 	assert_output --regexp "cannot transfer leadership to '$node': it (is not connected|has not caught up)"
 	[ "$(failures)" -eq 0 ]
 	kv-cluster up "$node"
 	finished
-	[ "$(leader)" = "$node" ]
+	[ "$(kv_leader)" = "$node" ]
 }
 
 @test "remove waits for the other nodes to connect to the leader" {
@@ -63,7 +63,7 @@ has_failed() {
 
 @test "add waits for an election while a majority runs" {
 	kv-cluster partition n1/n2/n3
-	await '.leader == null'
+	kv_await '.leader == null'
 	in_background add "n4=127.0.0.1:$((port + 3))"
 	eventually has_failed
 	kv-cluster heal

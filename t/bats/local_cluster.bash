@@ -1,5 +1,5 @@
-# local_cluster.bash - for suites that run a cluster with kv-cluster start, in
-# cluster_data of the test's directory.
+# local_cluster.bash - for suites that need a cluster on consecutive ports, in
+# cluster_data of the test's directory. Other tests use kv_setup.
 #
 #	load helper
 #	load local_cluster
@@ -23,26 +23,6 @@ clean_up() {
 # start_local_cluster [OPTION...] - with KV_ADDR naming all nodes.
 start_local_cluster() {
 	run -0 kv-cluster start --port "$port" "$@"
-	KV_ADDR=$(status '[.nodes[].address] | join(",")')
+	KV_ADDR=$(kv_status '[.nodes[].address] | join(",")')
 	export KV_ADDR
 }
-
-# status FILTER - one value of the cluster's state.
-status() {
-	kv-cluster status --json | jq -r "$1"
-}
-
-# await FILTER - waits until the state is so, a minute at most.
-await() {
-	local i
-
-	for ((i = 0; i < 1200; i++)); do
-		kv-cluster status --json | jq -e "$1" >/dev/null && return
-		read -r -t 0.05 <> <(:) || :
-	done
-	fail "not '$1' within a minute: $(kv-cluster status)"
-}
-
-leader() { status .leader; }
-follower() { status '[.nodes[] | select(.role == "follower")][0].node'; }
-address_of() { status ".nodes[] | select(.node == \"$1\").address"; }

@@ -14,7 +14,7 @@ redis() {
 }
 
 repaired() {
-	await '.up == 3 and all(.nodes[]; .state == "ok" and
+	kv_await '.up == 3 and all(.nodes[]; .state == "ok" and
 		.keys_to_repair == 0 and .keys == '"$1"')'
 }
 
@@ -45,7 +45,7 @@ repaired() {
 	assert_equal "$stderr" 'kv-get: lag unknown: one node answered without a quorum'
 	run -69 kv-cluster status
 	assert_line 'masterless; no quorum; 1 of 3 nodes up'
-	assert_equal "$(status '[.nodes[] | keys] | unique | length')" 1
+	assert_equal "$(kv_status '[.nodes[] | keys] | unique | length')" 1
 
 	kv-cluster up n1
 	kv-set key3 value3
@@ -54,7 +54,7 @@ repaired() {
 	kv-cluster up n2
 	repaired 3
 	for node in n1 n2 n3; do
-		run -0 --separate-stderr kv-get -a "$(address_of $node)" \
+		run -0 --separate-stderr kv-get -a "$(kv_address $node)" \
 			--stale-ok --prefix key
 		assert_output $'key1\tvalue1\nkey2\tvalue2\nkey3\tvalue3'
 	done
@@ -63,7 +63,7 @@ repaired() {
 }
 
 @test "a node that missed many keys is repaired to the last one" {
-	start_local_cluster --mode masterless
+	kv_setup --mode masterless
 	kv-set old 1
 	kv-cluster down n2
 	numbers 20000 | kv-set --bulk
@@ -72,22 +72,22 @@ repaired() {
 	kv-cluster up n2
 	# Keys of one batch come once, not each with all of them.
 	mapfile -t keys < <(seq -f 'key%.0f' 1000)
-	run -0 kv-get -a "$(address_of n2)" "${keys[@]}"
+	run -0 kv-get -a "$(kv_address n2)" "${keys[@]}"
 	assert_line --index 999 --partial key1000
 	repaired 20000
-	run -0 --separate-stderr kv-get -a "$(address_of n2)" --stale-ok --count
+	run -0 --separate-stderr kv-get -a "$(kv_address n2)" --stale-ok --count
 	assert_output 20000
-	run -1 --separate-stderr kv-get -a "$(address_of n2)" --stale-ok old
+	run -1 --separate-stderr kv-get -a "$(kv_address n2)" --stale-ok old
 }
 
 @test "what was deleted is forgotten once all nodes know, and stays deleted" {
-	start_local_cluster --mode masterless
+	kv_setup --mode masterless
 	numbers 100 | kv-set --bulk
 	kv-cluster down n3
 	kv-del --prefix key
-	await '.nodes[0].deleted_keys == 100'
+	kv_await '.nodes[0].deleted_keys == 100'
 	kv-cluster up n3
-	await '.up == 3 and all(.nodes[]; .deleted_keys == 0 and .keys == 0)'
+	kv_await '.up == 3 and all(.nodes[]; .deleted_keys == 0 and .keys == 0)'
 	run -0 kv-get --count
 	assert_output 0
 }
@@ -95,10 +95,10 @@ repaired() {
 @test "any node takes any request, in both protocols" {
 	start_local_cluster --mode masterless
 	for node in n1 n2 n3; do
-		kv-set -a "$(address_of $node)" "$node" "through $node"
+		kv-set -a "$(kv_address $node)" "$node" "through $node"
 	done
 	for node in n1 n2 n3; do
-		run -0 kv-get -a "$(address_of $node)" --prefix n
+		run -0 kv-get -a "$(kv_address $node)" --prefix n
 		assert_output $'n1\tthrough n1\nn2\tthrough n2\nn3\tthrough n3'
 		run -0 redis $node get n1
 		assert_output 'through n1'
@@ -108,9 +108,9 @@ repaired() {
 	run -0 redis n1 set n2 changed
 	run -0 redis n2 get n2
 	assert_output changed
-	kv-del -a "$(address_of n3)" n2
-	run -1 kv-get -a "$(address_of n1)" n2
-	run -0 kv-get -a "$(address_of n2)" --count
+	kv-del -a "$(kv_address n3)" n2
+	run -1 kv-get -a "$(kv_address n1)" n2
+	run -0 kv-get -a "$(kv_address n2)" --count
 	assert_output 2
 }
 
@@ -150,22 +150,22 @@ repaired() {
 		--members "$(paste -sd, cluster_data/nodes)"
 	kv-cluster up n1
 	kv-cluster up n2
-	await '.nodes[0].reaches == "n2" and .nodes[1].reaches == "n1"'
+	kv_await '.nodes[0].reaches == "n2" and .nodes[1].reaches == "n1"'
 	run -0 grep -h 'n3.* runs with --mode primary' cluster_data/n?/kv-serve.log
 	kill "$(<other/kv-serve.pid)"
 }
 
 @test "a key with a deadline ends on all nodes" {
-	start_local_cluster --mode masterless
+	kv_setup --mode masterless
 	kv-set --ttl 100 long 1
 	kv-set --ttl 0.2 short 1
 	for node in n1 n2 n3; do
-		run -0 kv-get -a "$(address_of $node)" --print-ttl long
+		run -0 kv-get -a "$(kv_address $node)" --print-ttl long
 	done
 	set_deadline
 	until run kv-get short && [ "$status" -eq 1 ]; do check_deadline; done
 	for node in n1 n2 n3; do
-		run -1 kv-get -a "$(address_of $node)" short
+		run -1 kv-get -a "$(kv_address $node)" short
 	done
 }
 
@@ -232,25 +232,25 @@ repaired() {
 	truncate -s 1000 cluster_data/n1/members/*1.log
 	kv-cluster start
 	repaired 1
-	run -0 kv-get -a "$(address_of n1)" k
+	run -0 kv-get -a "$(kv_address n1)" k
 	assert_output 1
 }
 
 @test "the minority of a partition refuses at once, the majority goes on" {
-	start_local_cluster --mode masterless
+	kv_setup --mode masterless
 	kv-set k old
 	kv-cluster partition n1/n2,n3
-	run -69 kv-set -a "$(address_of n1)" k lost
+	run -69 kv-set -a "$(kv_address n1)" k lost
 	assert_output 'kv-set: no quorum: 1 of 3 nodes are reachable, 2 are needed'
-	run -69 kv-get -a "$(address_of n1)" k
+	run -69 kv-get -a "$(kv_address n1)" k
 	# It goes on to a node that can.
 	kv-set k new
 	run -0 kv-cluster status
 	assert_line --regexp '^n1 .* equal +none '
 	assert_line --regexp '^n2 .* equal +n3 '
 	kv-cluster heal
-	await '.nodes[0].reaches == "n2,n3"'
-	run -0 kv-get -a "$(address_of n1)" k
+	kv_await '.nodes[0].reaches == "n2,n3"'
+	run -0 kv-get -a "$(kv_address n1)" k
 	assert_output new
 }
 
@@ -258,18 +258,18 @@ repaired() {
 	start_local_cluster --mode masterless
 	kv-set k old
 	kv-cluster down n1 --pause
-	run -75 kv-set -a "$(address_of n1)" --timeout 1 k new
+	run -75 kv-set -a "$(kv_address n1)" --timeout 1 k new
 	assert_output --partial 'may or may not have been applied'
 	# Whoever asks elsewhere has to say that it may be the second time.
-	run -0 "$tests/socket" talk "$(address_of n2)" \
+	run -0 "$tests/socket" talk "$(kv_address n2)" \
 		<<<'{"op":"set","key":"k","value":"new","again":true}'
 	assert_output --partial 'may or may not have been applied'
-	run -0 kv-get -a "$(address_of n2)" k
+	run -0 kv-get -a "$(kv_address n2)" k
 	assert_output old
 	# Nobody else had seen it, and n1 carries it out when it goes on.
 	kv-cluster up n1
 	set_deadline
-	until run -0 kv-get -a "$(address_of n2)" k && [ "$output" = new ]; do
+	until run -0 kv-get -a "$(kv_address n2)" k && [ "$output" = new ]; do
 		check_deadline
 	done
 }
@@ -281,15 +281,15 @@ repaired() {
 	assert_output 'n4 added'
 	run -0 kv-cluster remove n1
 	assert_output 'n1 removed'
-	await '.up == 3 and all(.nodes[]; .keys == 1000)'
+	kv_await '.up == 3 and all(.nodes[]; .keys == 1000)'
 	kv-cluster down n2
 	rm -r cluster_data/n2
 	kv-cluster up n2
-	await 'any(.nodes[]; .state == "lost its data: to be repaired")'
-	run -69 kv-get -a "$(address_of n2)" key1
+	kv_await 'any(.nodes[]; .state == "lost its data: to be repaired")'
+	run -69 kv-get -a "$(kv_address n2)" key1
 	run -0 kv-cluster repair n2
 	repaired 1000
-	run -0 kv-get -a "$(address_of n2)" key1000
+	run -0 kv-get -a "$(kv_address n2)" key1000
 	assert_output 'value 1000'
 }
 
@@ -306,7 +306,7 @@ repaired() {
 	run -0 cat cluster_data/n2/kv-serve.log
 	assert_output --partial "the store was moved to 'cluster_data/n2/damaged-1'"
 	repaired 1001
-	run -0 kv-get -a "$(address_of n2)" key1000
+	run -0 kv-get -a "$(kv_address n2)" key1000
 	assert_output 'value 1000'
 }
 
@@ -318,7 +318,7 @@ repaired() {
 	rm -r cluster_data/n3
 	mv copy cluster_data/n3
 	kv-cluster start
-	await '.nodes[2].state == "was copied or restored: to be repaired"'
+	kv_await '.nodes[2].state == "was copied or restored: to be repaired"'
 	kv-cluster stop
 	run -0 kv-serve --moved -d cluster_data/n3
 	kv-cluster start
@@ -380,8 +380,8 @@ repaired() {
 	find cluster_data/n2 -mindepth 1 -delete
 	run -0 kv-cluster status
 	assert_line --regexp "^n2: process $pid is listening on .*stop it with 'kill $pid'"
-	run -0 kv-cluster stop
-	assert_line 'n2 was not running'
+	run -1 kv-cluster stop
+	assert_line --partial "node 'n2' is still running"
 	assert_line --partial "stop it with 'kill $pid'"
 }
 
@@ -430,8 +430,8 @@ repaired() {
 	kv-set k precious
 	repaired 1
 	flip_text cluster_data/n2 precious
-	[ "$(kv-get -a "$(address_of n2)" k)" = precious ]
-	[ "$(KV_ADDR=$(address_of n2) server_info healed_items)" -ge 1 ]
+	[ "$(kv-get -a "$(kv_address n2)" k)" = precious ]
+	[ "$(KV_ADDR=$(kv_address n2) server_info healed_items)" -ge 1 ]
 	kv-cluster stop
 	run -0 kv-serve --check -d cluster_data/n2
 	flip_text cluster_data/n2/members 127.0.0.1
@@ -472,7 +472,7 @@ repaired() {
 		flip_text cluster_data/$node precious
 	done
 	kv-cluster start
-	await '.nodes[2].keys == 1'
+	kv_await '.nodes[2].keys == 1'
 	kv-set a again
 	repaired 30002
 }

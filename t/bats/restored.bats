@@ -27,11 +27,11 @@ back_up() {
 	done
 }
 
-others() { status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
+others() { kv_status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 
 @test "a node that was restored has no vote until it is repaired" {
 	start_local_cluster
-	node=$(follower)
+	node=$(kv_follower)
 	back_up "$node"
 	numbers 500 | kv-set --bulk --chunk 10
 	restore "$node"
@@ -40,25 +40,25 @@ others() { status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 	assert_line "$node: was copied or restored: to be repaired"
 	run -0 grep -c 'restored from a backup' "cluster_data/$node/kv-serve.log"
 	# With it and one other there is no majority.
-	third=$(others "$(leader)" | tr ' ' '\n' | grep -v "$node")
+	third=$(others "$(kv_leader)" | tr ' ' '\n' | grep -v "$node")
 	kv-cluster down "$third"
 	run ! kv-set --timeout 3 late 1
 	run -0 kv-cluster start
 	run -0 kv-cluster repair "$node"
 	run -0 kv-cluster status
 	refute_output --partial 'to be repaired'
-	[ "$(kv-get -a "$(address_of "$node")" --count --prefix key)" -eq 500 ]
+	[ "$(kv-get -a "$(kv_address "$node")" --count --prefix key)" -eq 500 ]
 }
 
 @test "two of three that were restored: the third has all, and begins anew" {
 	start_local_cluster
-	left=$(follower)
+	left=$(kv_follower)
 	read -r a b <<<"$(others "$left")"
 	back_up "$a" "$b"
 	numbers 500 | kv-set --bulk --chunk 10
 	# A majority has it all; the third may be a moment behind.
 	end=$((SECONDS + 60))
-	until [ "$(status '[.nodes[].last_index] | unique | length')" -eq 1 ]; do
+	until [ "$(kv_status '[.nodes[].last_index] | unique | length')" -eq 1 ]; do
 		[ $SECONDS -lt $end ] || fail "$(kv-cluster status)"
 	done
 	kv-cluster down "$left"
@@ -86,7 +86,7 @@ others() { status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 @test "where a majority of the directories is gone, the way out is named" {
 	start_local_cluster
 	kv-set a 1
-	left=$(follower)
+	left=$(kv_follower)
 	read -r a b <<<"$(others "$left")"
 	kv-cluster stop
 	rm -r "cluster_data/$a" "cluster_data/$b"
@@ -100,7 +100,7 @@ others() { status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 @test "a node that was moved while it was stopped goes on, once that is said" {
 	start_local_cluster
 	kv-set a 1
-	node=$(follower)
+	node=$(kv_follower)
 	run -75 kv-serve --moved -d "cluster_data/$node"
 	kv-cluster stop
 	run -1 kv-serve --moved -d "cluster_data/$node"
@@ -125,7 +125,7 @@ others() { status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 
 @test "a copy of a node that ran is not taken for one that was moved" {
 	start_local_cluster
-	node=$(follower)
+	node=$(kv_follower)
 	cp -a "cluster_data/$node" "$node.copy"
 	restore "$node"
 	run -1 kv-serve --moved -d "cluster_data/$node"
@@ -136,7 +136,7 @@ others() { status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 
 @test "a damaged copy in kv.raft is restored from the other, and the log says so" {
 	start_local_cluster
-	node=$(follower)
+	node=$(kv_follower)
 	for at in 20 4116; do
 		kv-cluster down "$node"
 		printf '\377' | dd of="cluster_data/$node/kv.raft" bs=1 seek=$at \
@@ -152,7 +152,7 @@ others() { status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 
 @test "a copy that is written over the files of the same run is noticed" {
 	start_local_cluster
-	node=$(follower)
+	node=$(kv_follower)
 	cp -a "cluster_data/$node" copy
 	numbers 500 | kv-set --bulk --chunk 10
 	end=$((SECONDS + 60))
@@ -174,7 +174,7 @@ others() { status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 # As a snapshot of the disk would: the files stay what they are.
 @test "disks that went back below the file system are noticed by the others" {
 	start_local_cluster
-	read -r a b <<<"$(others "$(leader)")"
+	read -r a b <<<"$(others "$(kv_leader)")"
 	cp -a "cluster_data/$a" "$a.copy"
 	cp -a "cluster_data/$b" "$b.copy"
 	numbers 500 | kv-set --bulk --chunk 10
@@ -196,7 +196,7 @@ others() { status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 # Nobody remembers, but one node has more than the others.
 @test "a majority that went back at once is told of what is missing" {
 	start_local_cluster
-	left=$(follower)
+	left=$(kv_follower)
 	read -r a b <<<"$(others "$left")"
 	cp -a "cluster_data/$a" "$a.copy"
 	cp -a "cluster_data/$b" "$b.copy"
@@ -205,7 +205,7 @@ others() { status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 		head -c 600000 /dev/urandom | kv-set "big$i" -
 	done
 	end=$((SECONDS + 60))
-	until [ "$(status '[.nodes[].applied_index] | unique | length')" -eq 1 ]; do
+	until [ "$(kv_status '[.nodes[].applied_index] | unique | length')" -eq 1 ]; do
 		[ $SECONDS -lt $end ] || fail "$(kv-cluster status)"
 	done
 	for node in $left $a $b; do
@@ -232,7 +232,7 @@ others() { status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 		kv-cluster up "$node"
 		run -0 kv-cluster repair "$node"
 	done
-	assert_equal "$(kv-get -a "$(address_of "$b")" big5 | wc -c)" 600000
+	assert_equal "$(kv-get -a "$(kv_address "$b")" big5 | wc -c)" 600000
 }
 
 @test "a clock that differs from the leader's is told" {
@@ -250,7 +250,7 @@ others() { status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 	END
 	gcc -shared -fPIC -o clock.so clock.c
 	start_local_cluster
-	node=$(follower)
+	node=$(kv_follower)
 	run -0 kv-cluster status
 	refute_output --partial clock
 	kv-cluster down "$node"
@@ -266,13 +266,13 @@ others() { status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 
 @test "who follows a node that is filled anew is not told that it is empty" {
 	start_local_cluster
-	node=$(follower)
+	node=$(kv_follower)
 	head -c 1000000 /dev/zero | tr '\0' x >large
 	for i in $(seq 20); do
 		kv-set "large$i" - <large
 	done
 	kv-set small 1
-	kv-get -a "$(address_of "$node")" --timeout 60 --follow -p small \
+	kv-get -a "$(kv_address "$node")" --timeout 60 --follow -p small \
 		-n 2 >changes &
 	kv-cluster repair "$node" --timeout 60
 	kv-set small 2
@@ -296,7 +296,7 @@ old_store_is_noticed() {
 	kv-cluster up n3
 	run -69 kv-get -t 3 k
 	kv-cluster up n2
-	await .quorum
+	kv_await .quorum
 	[ "$(kv-get -t 30 k)" = new ]
 }
 

@@ -41,6 +41,12 @@ script() {
 	cmp done.txt <(printf 'now: %s\n' 'feed the cat' 'paint the fence')
 }
 
+@test "a process and the shell get the configuration" {
+	script 'Configuring a process'
+	run -0 timeout 60 sh script
+	assert_output $'db.example.org\nconnecting to db.example.org'
+}
+
 @test "the cart has what was put in, and is emptied" {
 	script 'Lists, hashes and sets'
 	run -0 timeout 60 sh script

@@ -26,7 +26,7 @@ await_members() {
 
 # is_whole - three nodes that take part fully.
 is_whole() {
-	[ "$(status '[.nodes[] | select(.state == "ok")] | length')" -eq 3 ] ||
+	[ "$(kv_status '[.nodes[] | select(.state == "ok")] | length')" -eq 3 ] ||
 		fail "$(kv-cluster status)"
 }
 
@@ -36,9 +36,9 @@ interrupt_repair() {
 	local address repair
 
 	numbers 1000 | kv-set --bulk
-	node=$(follower)
-	lead=$(leader)
-	address=$(address_of "$lead")
+	node=$(kv_follower)
+	lead=$(kv_leader)
+	address=$(kv_address "$lead")
 	# So that it cannot end.
 	kv-cluster down "$node" --pause
 	kv-cluster repair "$node" 3>&- &
@@ -53,12 +53,12 @@ finish_repair() {
 	run -0 kv-cluster repair "$node"
 	assert_output "$node repaired"
 	is_whole
-	run -0 kv-get -a "$(address_of "$node")" --stale-ok --count
+	run -0 kv-get -a "$(kv_address "$node")" --stale-ok --count
 	assert_output 1000
 }
 
 @test "a node that runs is not said to be brought up" {
-	start_local_cluster
+	kv_setup
 	run -0 kv-cluster up n1
 	assert_output 'n1 was already running; none of its links is cut'
 	kv-cluster down n1 --pause
@@ -89,8 +89,8 @@ finish_repair() {
 
 @test "a node that was removed by address is no member, and forgotten in the end" {
 	start_local_cluster
-	gone=$(follower)
-	run -0 kv-cluster remove -a "$(address_of "$(leader)")" "$gone"
+	gone=$(kv_follower)
+	run -0 kv-cluster remove -a "$(kv_address "$(kv_leader)")" "$gone"
 	run -0 kv-cluster status
 	assert_line "$gone: not a member of the cluster"
 	run -0 grep -c . cluster_data/nodes
@@ -103,7 +103,7 @@ finish_repair() {
 	refute_output --partial "$gone "
 	run -2 kv-cluster up "$gone"
 	# A refusal for another reason stays one.
-	run -1 kv-cluster remove "$(leader)"
+	run -1 kv-cluster remove "$(kv_leader)"
 	assert_output --partial 'transfer leadership first'
 }
 
@@ -119,8 +119,8 @@ finish_repair() {
 }
 
 @test "an order that needs a node which is down says so" {
-	start_local_cluster
-	node=$(follower)
+	kv_setup
+	node=$(kv_follower)
 	kv-cluster down "$node"
 	for order in repair transfer; do
 		run -69 kv-cluster "$order" "$node"
@@ -132,7 +132,7 @@ finish_repair() {
 }
 
 @test "links are not said to be healed where nobody answers" {
-	start_local_cluster
+	kv_setup
 	kv-cluster down n1 --pause
 	kv-cluster heal
 	kv-cluster stop
@@ -162,15 +162,15 @@ finish_repair() {
 }
 
 @test "a repair that stopped between its halves is finished by another" {
-	start_local_cluster
+	kv_setup
 	numbers 1000 | kv-set --bulk
-	node=$(follower)
-	run -0 kv-cluster remove -a "$(address_of "$(leader)")" "$node"
+	node=$(kv_follower)
+	run -0 kv-cluster remove -a "$(kv_address "$(kv_leader)")" "$node"
 	finish_repair
 }
 
 @test "a repair is finished by another when both it and the node were killed" {
-	start_local_cluster
+	kv_setup
 	interrupt_repair
 	kv-cluster down "$node"
 	kv-cluster up "$node"
@@ -178,7 +178,7 @@ finish_repair() {
 }
 
 @test "a repair is finished by another when the leader was killed, too" {
-	start_local_cluster
+	kv_setup
 	interrupt_repair
 	kv-cluster down "$lead"
 	kv-cluster up "$lead"
@@ -191,12 +191,12 @@ finish_repair() {
 	start_local_cluster
 	numbers 20000 | kv-set --bulk
 	for first in leader node; do
-		node=$(follower)
-		lead=$(leader)
+		node=$(kv_follower)
+		lead=$(kv_leader)
 		kv-cluster down "$node" --pause
 		kv-cluster repair "$node" >said 3>&- &
 		repair=$!
-		await_members "$(address_of "$lead")" "$node=[^ ]*/learner"
+		await_members "$(kv_address "$lead")" "$node=[^ ]*/learner"
 		if [ $first = node ]; then
 			kv-cluster up "$node"
 		fi
@@ -216,26 +216,26 @@ finish_repair() {
 	kill -ALRM "$(cat cluster_data/n1/kv-serve.pid)"
 	run -0 kv-cluster up n1
 	assert_output 'n1 up'
-	assert_equal "$(status '.nodes[0].up')" true
+	assert_equal "$(kv_status '.nodes[0].up')" true
 }
 
 @test "the state has the same members whatever is known" {
-	start_local_cluster
+	kv_setup
 	names='[.nodes[] | keys_unsorted | join(" ")] | unique | .[]'
 	nodes='node address up role state release pid term leader last_index applied_index lag uptime_seconds disk_bytes keys clock_ahead_ms'
 	all='mode quorum up leader term nodes'
-	assert_equal "$(status "$names")" "$nodes"
-	assert_equal "$(status 'keys_unsorted | join(" ")')" "$all"
+	assert_equal "$(kv_status "$names")" "$nodes"
+	assert_equal "$(kv_status 'keys_unsorted | join(" ")')" "$all"
 	kv-set a 1
 	numbers='[.nodes[] | .pid, .term, .last_index, .applied_index, .uptime_seconds, .disk_bytes, .keys] | min'
 	end=$((SECONDS + 60))
-	until [ "$(status "$numbers")" -gt 0 ]; do
+	until [ "$(kv_status "$numbers")" -gt 0 ]; do
 		[ $SECONDS -lt $end ] || fail "$(kv-cluster status --json)"
 	done
 	kv-cluster down n1
 	kv-cluster down n2
-	assert_equal "$(status "$names")" "$nodes"
-	assert_equal "$(status '.nodes[0] | [.role, .up, .pid] | join(" ")')" \
+	assert_equal "$(kv_status "$names")" "$nodes"
+	assert_equal "$(kv_status '.nodes[0] | [.role, .up, .pid] | join(" ")')" \
 		'down false '
 	kv-cluster down n3
 	run -69 --separate-stderr kv-cluster status --json
@@ -245,7 +245,7 @@ finish_repair() {
 }
 
 @test "the state is watched in place on a terminal, which is left as it was" {
-	start_local_cluster
+	kv_setup
 	for end in q SIGINT SIGTERM SIGHUP; do
 		run -0 "$tests/terminal" 24 80 'nodes up' "$end" \
 			kv-cluster status --watch
@@ -257,7 +257,7 @@ finish_repair() {
 }
 
 @test "a terminal that is too small is not written beyond" {
-	start_local_cluster
+	kv_setup
 	run -0 "$tests/terminal" 3 20 ADDRESS q kv-cluster status --watch
 	assert_line --regexp \
 		'^NODE .{15}\\r\\nn1 .{17}\\r\\nn2 .{17}$'
@@ -265,7 +265,7 @@ finish_repair() {
 }
 
 @test "without a terminal one state follows the other" {
-	start_local_cluster
+	kv_setup
 	kv-cluster status --watch >watched 3>&- &
 	watcher=$!
 	end=$((SECONDS + 60))
