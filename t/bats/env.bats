@@ -197,3 +197,15 @@ export LOG_LEVEL_2='it'\\''s'"
 	run -2 kv-get --env
 	run -2 kv-get -p app: --allow PATH
 }
+
+@test "a key that the user may not read is an error, not an omission" {
+	unset KV_DIR
+	(umask 077 && head -c 32 /dev/urandom | base64 >token)
+	echo "web $(kv-serve --hash-token <token) r:app:web/" >users
+	start_server --users users
+	printf '%s\t1\n' app:web/port app:db/password | kv-set --bulk
+	export KV_ADDR=127.0.0.1:$port KV_TOKEN_FILE=token
+	refused 77 web
+	run -0 kv-get -p app:web/ --env
+	assert_output "export PORT='1'"
+}

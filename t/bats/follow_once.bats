@@ -125,3 +125,45 @@ catches_up() {
 	run ! once -d missing
 	[ ! -e missing ]
 }
+
+# scripted REPLIES... - a server on "sock"; it writes the requests to a file.
+scripted() {
+	"$tests/scripted_server" sock "$@" >requests 3>&- &
+	servers+=($!)
+	export KV_ADDR=unix:sock
+	eventually test -S sock
+}
+
+@test "a listing that a lost connection interrupts begins again" {
+	reset='{"ok":true,"at":"9","change":"reset"}'
+	a='{"ok":true,"at":"9","change":"set","key":"a","value":"1"'
+	scripted "$reset" "$reset"$'\n'"$a"',"cursor":"9.1"}'
+	run -0 timeout 60 kv-get -t 60 --follow --after 3 -n 1
+	assert_equal "$(jq -r .after requests)" $'3\nnull'
+}
+
+@test "the command gets an \"at\" that ends a listing" {
+	scripted '{"ok":true,"at":"9","change":"reset"}
+{"ok":true,"at":"9","change":"set","key":"a","value":"1"}
+{"ok":true,"at":"9","change":"at","cursor":"9.1"}'
+	run -0 timeout 60 kv-get -t 60 --follow -n 1 --exec cat
+	assert_output $'9+\treset\n9+\tset\ta\t1\n9\tat'
+}
+
+@test "a user catches up with what may be read" {
+	make_secret token
+	echo "deploy $(kv-serve --hash-token <token) r:app:" >users
+	start_server --users users
+	kv-set app:a 1
+	kv-set secret 1
+	export KV_ADDR=127.0.0.1:$port
+	run -77 once
+	KV_TOKEN_FILE=token run -0 once --after 0
+	assert_output $'1\tset\tapp:a\t1\n2\tat'
+}
+
+@test "a server of an older release is refused" {
+	scripted '{"ok":false,"error":"BADREQUEST","message":"unknown field"}'
+	run -69 once
+	assert_output --partial 'older release'
+}

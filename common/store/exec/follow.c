@@ -232,11 +232,6 @@ int follow_begin(struct store *s, struct follow *f, uint64_t id,
 		.run = s->commit.run,
 		.patience_ms = store_now(s) + PATIENCE_MS,
 	};
-	if (s->ident.registers)
-		return err_set(KV_EUSAGE,
-			       "'%s' belongs to a masterless cluster, which "
-			       "has no change stream",
-			       s->dir);
 	s->history.subscribed = true;
 	if (after.len == 0) {
 		follow_reset(s, f);
