@@ -8,11 +8,11 @@
 #include "client/client.h"
 #include "client/open.h"
 #include "kv-lock_parts.h"
-#include "txn/request.h"
+#include "ops/job.h"
 
-#include <inttypes.h>
+#include <stdatomic.h>
 #include <stdlib.h>
-#include <sys/mman.h>
+#include <strings.h>
 
 #define HELP                                                                   \
 	"usage: kv-lock [options] NAME COMMAND [ARGUMENT...]\n"                \
@@ -28,6 +28,13 @@
 	"key in\n"                                                             \
 	"                         KV_KEY; delete the key if COMMAND "          \
 	"succeeds\n"                                                           \
+	"  -P, --parallel N       with --each: run up to N jobs at once (1)\n" \
+	"      --tries N          with --each and --dead: give up after N "    \
+	"failures\n"                                                           \
+	"      --dead PREFIX      move such a job to this prefix\n"            \
+	"      --drain SIGNAL     with --each: on this signal, finish the "    \
+	"running\n"                                                            \
+	"                         jobs and exit (URG)\n"                       \
 	"  -n, --no-wait          do not wait: exit 1 if the lock is held\n"   \
 	"  -w, --wait SECONDS     wait at most this long; with --each and "    \
 	"no\n"                                                                 \
@@ -38,16 +45,28 @@
 	"after\n"                                                              \
 	"                         its last renewal (10)\n"                     \
 	"      --list             list the held locks and their "              \
-	"holders\n" CLIENT_OPTIONS_HELP_DIR(                                   \
+	"holders\n"                                                            \
+	"  -j, --json             with --list: locks and jobs as JSON, with "  \
+	"state,\n"                                                             \
+	"                         attempts, last exit status and next "        \
+	"try\n" CLIENT_OPTIONS_HELP_DIR(                                       \
 		"store directory of a running server\n")
 
 /* "+": what stands behind NAME belongs to COMMAND. */
-#define SHORT_OPTIONS "+nw:E:" CLIENT_OPTIONS_SHORT
+#define SHORT_OPTIONS "+nw:E:P:j" CLIENT_OPTIONS_SHORT
 
 #define TTL_MS 10000u
 #define TTL_MIN_MS 1000u
 
-enum { OPT_TTL = 256, OPT_LIST, OPT_EACH, OPT_WAIT };
+enum {
+	OPT_TTL = 256,
+	OPT_LIST,
+	OPT_EACH,
+	OPT_WAIT,
+	OPT_TRIES,
+	OPT_DEAD,
+	OPT_DRAIN
+};
 
 static const struct option long_options[] = {
 	{"no-wait", no_argument, NULL, 'n'},
@@ -56,6 +75,11 @@ static const struct option long_options[] = {
 	{"ttl", required_argument, NULL, OPT_TTL},
 	{"list", no_argument, NULL, OPT_LIST},
 	{"each", required_argument, NULL, OPT_EACH},
+	{"parallel", required_argument, NULL, 'P'},
+	{"tries", required_argument, NULL, OPT_TRIES},
+	{"dead", required_argument, NULL, OPT_DEAD},
+	{"drain", required_argument, NULL, OPT_DRAIN},
+	{"json", no_argument, NULL, 'j'},
 	CLIENT_OPTIONS_LONG,
 };
 
@@ -65,7 +89,10 @@ struct job {
 	struct client_queue queue;
 	uint64_t wait_ms;
 	uint64_t refused; /* the exit status if the lock was not obtained */
-	bool list, no_wait;
+	struct each each;
+	char **argv; /* the command */
+	bool list, json, no_wait;
+	bool needs_each; /* an option that only --each has was given */
 };
 
 static int take_queue(struct job *job)
@@ -95,6 +122,55 @@ static int take_wait(struct job *job, char **argv)
 	return 0;
 }
 
+static int take_drain(struct job *job, const char *text)
+{
+	static const struct {
+		const char *name;
+		int number;
+	} signals[] = {
+		{"HUP", SIGHUP},   {"INT", SIGINT},   {"QUIT", SIGQUIT},
+		{"TERM", SIGTERM}, {"USR1", SIGUSR1}, {"USR2", SIGUSR2},
+		{"URG", SIGURG},
+	};
+	const char *name = strncasecmp(text, "SIG", 3) == 0 ? text + 3 : text;
+
+	for (size_t i = 0; i < sizeof(signals) / sizeof(*signals); i++)
+		if (strcasecmp(name, signals[i].name) == 0) {
+			job->each.drain_signal = signals[i].number;
+			return 0;
+		}
+	return err_set(KV_EUSAGE,
+		       "--drain '%s' is not one of HUP, INT, QUIT, TERM, USR1, "
+		       "USR2 and URG",
+		       text);
+}
+
+static int take_worker_option(struct job *job, int letter)
+{
+	uint64_t n = 0;
+	int r;
+
+	job->needs_each = true;
+	switch (letter) {
+	case 'P':
+		r = parse_number("--parallel", optarg, 1, WORKERS_MAX, &n);
+		job->each.workers = (unsigned)n;
+		return r;
+	case OPT_TRIES:
+		r = parse_number("--tries", optarg, 1, JOB_TRIES_MAX, &n);
+		job->queue.limit = (uint32_t)n;
+		return r;
+	case OPT_DEAD:
+		job->queue.dead = slice_str(optarg);
+		return optarg[0] != '\0'
+			       ? 0
+			       : err_set(KV_EUSAGE,
+					 "--dead requires a non-empty prefix");
+	default:
+		return take_drain(job, optarg);
+	}
+}
+
 static int take_option(struct job *job, int letter, char **argv)
 {
 	int r;
@@ -116,6 +192,14 @@ static int take_option(struct job *job, int letter, char **argv)
 			r = err_set(KV_EUSAGE,
 				    "--ttl must be at least 1 second");
 		return r;
+	case 'P':
+	case OPT_TRIES:
+	case OPT_DEAD:
+	case OPT_DRAIN:
+		return take_worker_option(job, letter);
+	case 'j':
+		job->json = true;
+		return 0;
 	case OPT_LIST:
 		job->list = true;
 		return 0;
@@ -133,7 +217,8 @@ static int list(const struct job *job, const char *prefix)
 
 	out_init(&out, STDOUT_FILENO, "standard output");
 	if (r == 0)
-		r = lock_list(db, names, &out.buf);
+		r = job->json ? lock_list_json(db, names, &out)
+			      : lock_list(db, names, &out.buf);
 	kv_close(db);
 	return program_end(&out, r);
 }
@@ -151,32 +236,13 @@ static void die_of(int sig)
 	sigprocmask(SIG_UNBLOCK, &set, NULL);
 }
 
-/* Tells the command which lock it has, and which job. */
-static int set_environment(const struct client_lock *lock)
-{
-	const char *name = lock->name.data;
-	char token[24];
-
-	if (strlen(name) != lock->name.len)
-		return err_set(KV_EDATA, "cannot pass a key that contains a "
-					 "NUL byte to the command");
-	snprintf(token, sizeof(token), "%" PRIu64, lock->token);
-	return setenv("KV_LOCK", name, 1) != 0 ||
-			       setenv("KV_LOCK_TOKEN", token, 1) != 0 ||
-			       (lock->queue != NULL &&
-				setenv("KV_KEY", name, 1) != 0)
-		       ? err_sys(errno, "cannot set the lock's environment "
-					"variables for the command")
-		       : 0;
-}
-
 static int run_one(const struct job *job, kv *db, struct client_lock *lock,
 		   const struct guard *guard, struct command *command)
 {
 	int r = lock_take(db, lock, job->wait_ms, open_timeout_ms(&job->where));
 
 	if (r == 0)
-		r = set_environment(lock);
+		r = run_set_environment(lock);
 	if (r == 0)
 		return run_command(command, &job->where, lock, guard);
 	command->silent = r == KV_EUNREACHABLE;
@@ -184,171 +250,16 @@ static int run_one(const struct job *job, kv *db, struct client_lock *lock,
 	return r == KV_ECONDITION ? (int)job->refused : err_exit_status(r);
 }
 
-/*
- * With --each the command runs for one job after the other, each of which is a
- * key of a queue.
- *
- * The server chooses the job and locks it in one step. What the command has
- * done is told with the key's deletion, in the step that frees the lock; so a
- * job that was done is not offered again, and no other is lost.
- */
-struct each {
-	const struct kv_options *where;
-	struct client_lock *lock; /* of a queue */
-	const struct guard *guard;
-	uint64_t wait_ms;
-	int idle; /* the exit status if there was nothing to do */
-};
-
-/* After a job has failed for the first time; then twice as long each time, up
- * to the second. */
-#define PAUSE_MS 1000u
-#define PAUSE_MAX_MS 300000u
-#define DOUBLED_MAX 8
-
-static uint64_t pause_after(uint64_t tries)
+/* Holds the lock for the command, or is one worker of a queue. */
+static int run(void *arg)
 {
-	return tries <= DOUBLED_MAX ? (uint64_t)PAUSE_MS << tries
-				    : PAUSE_MAX_MS;
-}
-
-/* A file in memory: unlike a pipe it takes any value at once. */
-static int open_value(const struct client_queue *q)
-{
-	size_t len = q->value.len - 1, at = 0;
-	int fd = memfd_create("job", MFD_CLOEXEC);
-	ssize_t n = 0;
-
-	while (fd >= 0 && at < len && n >= 0) {
-		n = write(fd, q->value.data + at, len - at);
-		at += n > 0 ? (size_t)n : 0;
-	}
-	if (fd >= 0 && n >= 0 && lseek(fd, 0, SEEK_SET) == 0)
-		return fd;
-	err_sys(errno, "cannot pass the job to the command");
-	if (fd >= 0)
-		close(fd);
-	return -1;
-}
-
-static int put_off(const struct each *each, kv *db, int status)
-{
-	const struct client_queue *q = each->lock->queue;
-	uint64_t pause_ms = pause_after(q->tries);
-	char text[KEY_TEXT_MAX];
-
-	fprintf(stderr,
-		"%s: job '%s' failed with status %d: retrying in %" PRIu64
-		" s\n",
-		program_invocation_short_name, key_text(each->lock->name, text),
-		status, pause_ms / 1000);
-	return lock_put_off_job(db, each->lock, pause_ms);
-}
-
-/* Tells the server how the job has ended. One that was stopped has not failed:
- * it is free again as soon as kv-lock has left the queue. */
-static int report(const struct each *each, kv *db, struct command *command,
-		  int status)
-{
-	bool stopped = command->asked != 0 || command->signal != 0;
-	char text[KEY_TEXT_MAX];
-	int r = 0;
-
-	if (status == 0)
-		r = lock_end_job(db, each->lock);
-	else if (!stopped)
-		r = put_off(each, db, status);
-	command->silent = r == KV_EUNREACHABLE;
-	if (r != 0 && status == 0)
-		fprintf(stderr,
-			"%s: job '%s' succeeded, but may run again: its key "
-			"could not be deleted\n",
-			program_invocation_short_name,
-			key_text(each->lock->name, text));
-	if (r != 0)
-		program_complain();
-	return r;
-}
-
-/* One job. True: there is to be another, and *status is that of the command;
- * else it is the end's. */
-static bool work(const struct each *each, kv *db, struct command *command,
-		 int *status)
-{
-	int r;
-
-	command->input = open_value(each->lock->queue);
-	if (command->input < 0) {
-		program_complain();
-		*status = STATUS_CANNOT;
-		return false;
-	}
-	if (set_environment(each->lock) == 0) {
-		*status = run_command(command, each->where, each->lock,
-				      each->guard);
-	} else {
-		program_complain();
-		*status = STATUS_CANNOT;
-	}
-	close(command->input);
-	if (command->lost)
-		return false;
-	guard_tell(each->guard, GUARD_LOCK);
-	if (command->never_ran)
-		return false; /* no other job would fare better */
-	r = report(each, db, command, *status);
-	if (r != 0) {
-		*status = err_exit_status(r);
-		return false;
-	}
-	if (command->asked != 0)
-		*status = 128 + command->asked;
-	return command->asked == 0 && command->signal == 0;
-}
-
-/* Runs the command for each job of the queue; returns the exit status. */
-static int run_each(const struct each *each, kv *db, struct command *command)
-{
-	unsigned patience_ms = open_timeout_ms(each->where);
-	int status = each->idle, failed = 0, r;
-	sigset_t mask;
-
-	pthread_sigmask(SIG_SETMASK, NULL, &mask);
-	for (;;) {
-		r = lock_take(db, each->lock, each->wait_ms, patience_ms);
-		if (r != 0)
-			break;
-		if (!work(each, db, command, &status))
-			return status;
-		failed = status != 0 ? status : failed;
-		status = 0;
-		/* Until here a signal would have had the job done twice. */
-		pthread_sigmask(SIG_SETMASK, &mask, NULL);
-	}
-	if (r == KV_ENOTFOUND)
-		return status;
-	if (r == KV_ECONDITION && status == 0)
-		return failed;
-	command->silent = r == KV_EUNREACHABLE;
-	program_complain();
-	return r == KV_ECONDITION ? status : err_exit_status(r);
-}
-
-static int run(struct job *job, char **argv)
-{
+	struct job *job = arg;
 	struct client_lock *lock = &job->lock;
-	struct command command = {.argv = argv, .input = -1};
+	struct command command = {.argv = job->argv, .input = -1};
 	struct guard guard;
 	struct buf holder = {0};
 	kv *db = NULL;
 	int r = lock_name_holder(&holder), status;
-	const struct each each = {
-		.where = &job->where,
-		.lock = lock,
-		.guard = &guard,
-		.wait_ms = job->wait_ms,
-		.idle = (int)job->refused,
-	};
 
 	lock->holder = buf_slice(&holder);
 	if (r == 0)
@@ -358,13 +269,16 @@ static int run(struct job *job, char **argv)
 	if (r == 0)
 		r = open_tell_others(&job->where);
 	if (r != 0) {
-		program_complain();
+		if (lock->queue == NULL ||
+		    !atomic_exchange(&job->each.tally->complained, true))
+			program_complain();
 		kv_close(db);
 		buf_release(&holder);
 		return err_exit_status(r);
 	}
-	status = lock->queue != NULL ? run_each(&each, db, &command)
-				     : run_one(job, db, lock, &guard, &command);
+	status = lock->queue != NULL
+			 ? each_run(&job->each, db, &guard, &command)
+			 : run_one(job, db, lock, &guard, &command);
 	if (!command.lost) {
 		guard_tell(&guard, GUARD_LOCK);
 		/* What is not done here, the guard does. */
@@ -378,6 +292,42 @@ static int run(struct job *job, char **argv)
 	if (command.signal != 0)
 		die_of(command.signal);
 	return status;
+}
+
+static int run_queue(struct job *job)
+{
+	static struct tally alone;
+	struct each *each = &job->each;
+	int status;
+
+	each->where = &job->where;
+	each->lock = &job->lock;
+	each->wait_ms = job->wait_ms;
+	each->idle = (int)job->refused;
+	if (each->workers > 1)
+		return pool_run(each, run, job);
+	each->tally = &alone;
+	status = run(job);
+	return status != 0 ? status : each_status(each);
+}
+
+static int check_options(const struct job *job)
+{
+	const struct client_queue *q = &job->queue;
+	const struct request take = {
+		.range.prefix = q->prefix,
+		.job = {.tries = q->limit, .dead = q->dead},
+	};
+
+	if (job->json && !job->list)
+		return err_set(KV_EUSAGE, "--json requires --list");
+	if (job->needs_each && job->lock.queue == NULL)
+		return err_set(KV_EUSAGE, "--parallel, --tries, --dead and "
+					  "--drain require --each");
+	if ((q->limit != 0) != (q->dead.len != 0))
+		return err_set(KV_EUSAGE,
+			       "--tries and --dead must be given together");
+	return job_check_limit(&take);
 }
 
 static int check_operands(struct job *job, int n, char **operands)
@@ -415,6 +365,7 @@ int main(int argc, char **argv)
 		.lock.ttl_ms = TTL_MS,
 		.wait_ms = UINT64_MAX,
 		.refused = 1,
+		.each = {.workers = 1, .drain_signal = SIGURG},
 	};
 	int letter, r = 0;
 
@@ -429,13 +380,16 @@ int main(int argc, char **argv)
 	}
 	if (r == 0)
 		r = check_operands(&job, argc - optind, argv + optind);
+	if (r == 0)
+		r = check_options(&job);
 	if (r != 0)
 		return program_fail(r);
 	if (job.list)
 		return list(&job, argv[optind]);
+	job.argv = argv + optind + (job.lock.queue == NULL);
 	if (job.lock.queue != NULL)
-		return run(&job, argv + optind);
+		return run_queue(&job);
 	job.lock.name = slice_str(argv[optind]);
 	r = client_check_key(job.lock.name);
-	return r != 0 ? program_fail(r) : run(&job, argv + optind + 1);
+	return r != 0 ? program_fail(r) : run(&job);
 }

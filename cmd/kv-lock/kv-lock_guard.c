@@ -3,9 +3,10 @@
  *
  * A killed process cannot release its lock, and a server cannot tell a dead
  * client from a broken network. So the guard waits for a pipe to close, and
- * then releases the lock. The reaper (cli/reaper.h) holds that pipe open
- * until it has ended the command's descendants. In case the reaper was killed
- * too, the closing of the pipe kills the command's process group (F_SETOWN).
+ * then releases the lock; a job whose command was running has failed. The
+ * reaper (cli/reaper.h) holds that pipe open until it has ended the command's
+ * descendants. In case the reaper was killed too, the closing of the pipe kills
+ * the command's process group (F_SETOWN).
  *
  * A kernel timer kills kv-lock when the lease expires, even if it is stopped.
  */
@@ -36,13 +37,14 @@ static void end_group(pid_t group, uint64_t ttl_ms)
 }
 
 static void give_back(const struct kv_options *where,
-		      const struct client_lock *lock)
+		      const struct client_lock *lock, bool was_running)
 {
 	kv *db;
 
 	if (kv_open(&db, where) != 0)
 		return;
-	(void)lock_leave(db, lock);
+	(void)(was_running ? lock_report_death(db, lock)
+			   : lock_leave(db, lock));
 	kv_close(db);
 }
 
@@ -60,7 +62,7 @@ static void watch(int fd, const struct board *board,
 		return;
 	if (last != GUARD_LOCK)
 		end_group(last, lock->ttl_ms);
-	give_back(where, lock);
+	give_back(where, lock, last != GUARD_LOCK);
 }
 
 int guard_start(const struct kv_options *where, const struct client_lock *lock,

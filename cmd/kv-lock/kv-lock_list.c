@@ -3,9 +3,12 @@
  */
 #include "kv-lock_parts.h"
 
+#include "base/number.h"
+#include "cli/out.h"
 #include "cli/records.h"
 #include "client/client.h"
 #include "ops/ops.h"
+#include "proto/json/json.h"
 
 #include <inttypes.h>
 
@@ -99,4 +102,134 @@ int lock_list(kv *db, struct slice prefix, struct buf *out)
 	}
 	buf_release(&last);
 	return r != 0 ? r : damage;
+}
+
+/* ---- JSON ---- */
+
+/* Cuts off the text up to the first tab. */
+static struct slice next_column(struct slice *text)
+{
+	const char *tab =
+		text->len != 0 ? memchr(text->data, '\t', text->len) : NULL;
+	struct slice column = *text;
+
+	if (tab == NULL) {
+		text->len = 0;
+		return column;
+	}
+	column.len = (size_t)(tab - text->data);
+	*text = slice_of(tab + 1, text->len - column.len - 1);
+	return column;
+}
+
+static void print_number(struct buf *out, const char *name, struct slice text)
+{
+	int64_t n;
+
+	if (text.len != 0 && int_from_text(text, &n))
+		buf_printf(out, ",\"%s\":%" PRId64, name, n);
+	else
+		buf_printf(out, ",\"%s\":null", name);
+}
+
+/* In whole seconds, which jq's fromdate requires. 0 is null. */
+static void print_time(struct buf *out, const char *name, uint64_t ms)
+{
+	time_t seconds = (time_t)(ms / 1000);
+	char text[64];
+	struct tm tm;
+
+	if (ms != 0 && gmtime_r(&seconds, &tm) != NULL &&
+	    strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &tm) != 0)
+		buf_printf(out, ",\"%s\":\"%s\"", name, text);
+	else
+		buf_printf(out, ",\"%s\":null", name);
+}
+
+static void print_json_holder(struct buf *out, const struct item *item,
+			      struct lock_facts lock)
+{
+	buf_printf(out, ",\"token\":\"%" PRIu64 "\",", item->version);
+	json_write_bytes(out, "host", next_column(&lock.holder));
+	print_number(out, "pid", next_column(&lock.holder));
+	print_time(out, "since", lock.since_ms);
+}
+
+/* False: it is a deleted job, which is not shown. */
+static bool print_json(struct buf *out, const struct item *item)
+{
+	struct slice rest = item->value, state = next_column(&rest), last;
+	struct lock_facts lock;
+	size_t from = out->len;
+	bool waits;
+
+	if (slice_eq(state, slice_str("deleted")))
+		return false;
+	buf_append_char(out, '{');
+	json_write_bytes(out, "key", item->key);
+	buf_append_char(out, ',');
+	json_write_bytes(out, "state", state);
+	print_number(out, "attempts", next_column(&rest));
+	print_number(out, "failures", next_column(&rest));
+	last = next_column(&rest);
+	print_number(out, "exit_status", last);
+	buf_printf(out, ",\"worker_died\":%s",
+		   slice_eq(last, slice_str("died")) ? "true" : "false");
+	lock = lock_read(rest);
+	waits = rest.len != 0 && lock.holder.len == 0;
+	/* Rounded up: the job is available at that time. */
+	print_time(out, "next_try",
+		   waits ? lock.since_ms + lock.ttl_ms + 999 : 0);
+	if (lock.holder.len != 0)
+		print_json_holder(out, item, lock);
+	buf_append_str(out, "}\n");
+	record_escape_json(out, from);
+	return true;
+}
+
+/* As print_page(). *result becomes 0 with the first line, or the damage. */
+static size_t print_json_page(const struct reply *reply, struct buf *last,
+			      struct buf *out, int *result)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < reply->nitems; i++) {
+		const struct item *item = &reply->items[i];
+
+		if (slice_cmp(item->key, buf_slice(last)) <= 0)
+			continue;
+		if (item->damaged)
+			*result = client_damaged(item);
+		else if (print_json(out, item) && *result == KV_ENOTFOUND)
+			*result = 0;
+		buf_clear(last);
+		buf_append_slice(last, item->key);
+		n++;
+	}
+	return n;
+}
+
+int lock_list_json(kv *db, struct slice prefix, struct out *out)
+{
+	struct request req = {
+		.op = OP_LOCKS,
+		.range.prefix = prefix,
+		.job.action = JOB_LIST,
+	};
+	int result = KV_ENOTFOUND, r;
+	struct reply reply;
+	struct buf last;
+
+	buf_init(&last);
+	while ((r = client_ask(db, &req, &reply)) == 0 &&
+	       print_json_page(&reply, &last, &out->buf, &result) != 0) {
+		req.range.from = buf_slice(&last);
+		r = buf_failed(&last) ? txn_no_memory() : out_step(out);
+		if (r != 0)
+			break;
+	}
+	buf_release(&last);
+	if (r == KV_EDATA)
+		return lock_refuse_old_server("list the states of jobs");
+	return r != 0 ? r : result;
 }

@@ -5,8 +5,10 @@
 #ifndef CMD_KV_LOCK_PARTS_H
 #define CMD_KV_LOCK_PARTS_H
 
+#include "base/err.h"
 #include "client/lock.h"
 
+#include <signal.h>
 #include <sys/types.h>
 #include <time.h>
 
@@ -47,7 +49,9 @@ void guard_until(const struct guard *guard, uint64_t when_ms);
 
 struct command {
 	char **argv;
-	int input; /* what it reads; -1: standard input */
+	int input;	  /* what it reads; -1: standard input */
+	int drain_signal; /* is not forwarded; 0: none */
+	bool background;  /* it does not get the terminal */
 	/* How it ended: */
 	bool never_ran;
 	bool lost;   /* it was ended because the lock may be another's */
@@ -56,15 +60,65 @@ struct command {
 	bool silent; /* no server answers: the guard gives back the lock */
 };
 
+/* The signals that kv-lock forwards, and SIGCHLD. */
+void run_signals(sigset_t *set);
+
+/* Tells the command which lock it has, and which job. 0 or KV_E... */
+int run_set_environment(const struct client_lock *lock);
+
 /* Runs the command while the lock is held, and renews it. Returns the exit
  * status for kv-lock. Signals are blocked from then on. */
 int run_command(struct command *command, const struct kv_options *where,
 		const struct client_lock *lock, const struct guard *guard);
+
+/* ---- kv-lock_each.c ---- */
+
+#define WORKERS_MAX 1024u
+
+/* What the workers of one kv-lock share. */
+struct tally {
+	_Atomic bool draining; /* no more jobs are to start */
+	_Atomic bool ran;      /* a job has */
+	_Atomic int failed;    /* the status of the last one that failed */
+	_Atomic bool remain;   /* jobs, when the last worker gave up waiting */
+	_Atomic bool complained; /* about an error that each of them gets */
+	_Atomic bool told;	 /* `why` is set */
+	char why[ERR_TEXT_MAX];	 /* those jobs are not available */
+	_Atomic bool busy[WORKERS_MAX]; /* by worker: it has a job */
+};
+
+struct each {
+	const struct kv_options *where;
+	struct client_lock *lock; /* of a queue */
+	uint64_t wait_ms;
+	int idle; /* the exit status if there was nothing to do */
+	int drain_signal;
+	unsigned workers, number; /* how many, and which one this is */
+	struct tally *tally;
+};
+
+/* Runs the command for one job after the other. Returns 0 if it has run out of
+ * jobs or was drained, else the exit status. */
+int each_run(const struct each *each, kv *db, const struct guard *guard,
+	     struct command *command);
+
+/* The exit status when all workers have returned 0. */
+int each_status(const struct each *each);
+
+/* ---- kv-lock_pool.c ---- */
+
+/* Runs `work` in each->workers processes, which differ in each->number and
+ * share a tally. Returns the first status other than 0, or each_status(). */
+int pool_run(struct each *each, int (*work)(void *arg), void *arg);
 
 /* ---- kv-lock_list.c ---- */
 
 /* Appends a line for each lock whose name begins with the prefix: name, token,
  * host, process and since when, with tabs between. KV_ENOTFOUND: none. */
 int lock_list(kv *db, struct slice prefix, struct buf *out);
+
+/* Writes a JSON object for each such lock and job. Errors as above. */
+struct out;
+int lock_list_json(kv *db, struct slice prefix, struct out *out);
 
 #endif

@@ -14,6 +14,7 @@
 #include "cli/reaper.h"
 #include "kv-lock_parts.h"
 
+#include <inttypes.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -223,7 +224,7 @@ static int start(struct run *run)
 		.deadline_ms = &run->guard->board->kill_ms,
 	};
 
-	run->terminal = find_terminal();
+	run->terminal = run->command->background ? -1 : find_terminal();
 	run->has_terminal = is_foreground(run);
 	command.on_terminal = run->terminal >= 0;
 	return reaper_start(&run->reaper, &command);
@@ -334,11 +335,42 @@ static int status_of(const struct run *run)
 	return sig != 0 ? 128 + sig : WEXITSTATUS(run->reaper.status);
 }
 
-int run_command(struct command *command, const struct kv_options *where,
-		const struct client_lock *lock, const struct guard *guard)
+void run_signals(sigset_t *set)
 {
 	static const int signals[] = {SIGCHLD, SIGTERM, SIGINT, SIGHUP,
 				      SIGQUIT, SIGUSR1, SIGUSR2};
+
+	sigemptyset(set);
+	for (size_t i = 0; i < sizeof(signals) / sizeof(*signals); i++)
+		sigaddset(set, signals[i]);
+}
+
+int run_set_environment(const struct client_lock *lock)
+{
+	const char *name = lock->name.data;
+	char token[24], attempt[24];
+	bool failed;
+
+	if (strlen(name) != lock->name.len)
+		return err_set(KV_EDATA, "cannot pass a key that contains a "
+					 "NUL byte to the command");
+	snprintf(token, sizeof(token), "%" PRIu64, lock->token);
+	failed = setenv("KV_LOCK", name, 1) != 0 ||
+		 setenv("KV_LOCK_TOKEN", token, 1) != 0;
+	if (!failed && lock->queue != NULL) {
+		snprintf(attempt, sizeof(attempt), "%" PRIu64,
+			 lock->queue->tries + 1);
+		failed = setenv("KV_KEY", name, 1) != 0 ||
+			 setenv("KV_ATTEMPT", attempt, 1) != 0;
+	}
+	return failed ? err_sys(errno, "cannot set the lock's environment "
+				       "variables for the command")
+		      : 0;
+}
+
+int run_command(struct command *command, const struct kv_options *where,
+		const struct client_lock *lock, const struct guard *guard)
+{
 	struct run run = {
 		.command = command,
 		.where = where,
@@ -348,9 +380,9 @@ int run_command(struct command *command, const struct kv_options *where,
 	sigset_t set;
 	bool started;
 
-	sigemptyset(&set);
-	for (size_t i = 0; i < sizeof(signals) / sizeof(*signals); i++)
-		sigaddset(&set, signals[i]);
+	run_signals(&set);
+	if (command->drain_signal != 0)
+		sigdelset(&set, command->drain_signal);
 	pthread_sigmask(SIG_BLOCK, &set, &run.mask);
 	guard->board->error = 0;
 	set_deadlines(guard, lock);

@@ -9,6 +9,7 @@
 #include "cli/options.h"
 #include "cli/vector_file.h"
 #include "client/client.h"
+#include "client/lock.h"
 #include "txn/vector.h"
 
 #include <getopt.h>
@@ -61,6 +62,8 @@
 	"      --unique           store under a new key that sorts after all " \
 	"others\n"                                                             \
 	"                         with PREFIX, and print the key\n"            \
+	"      --delay SECONDS    with --unique: no worker gets the job "      \
+	"earlier\n"                                                            \
 	"      --if-absent        only if the key does not exist\n"            \
 	"      --if-present       only if the key exists\n"                    \
 	"      --if-version V     only if the key has version V\n"             \
@@ -83,6 +86,7 @@ enum {
 	OPT_APPEND,
 	OPT_TOUCH,
 	OPT_UNIQUE,
+	OPT_DELAY,
 	OPT_IF_ABSENT,
 	OPT_IF_PRESENT,
 	OPT_IF_VERSION,
@@ -101,7 +105,8 @@ struct job {
 	struct kv_options where;
 	struct kv_write write;
 	struct reader_options input;
-	uint64_t chunk;
+	uint64_t chunk, delay_ms;
+	bool delayed;
 	const char *replace; /* a prefix, or NULL */
 	const char *vector;  /* a file, or NULL */
 	int64_t by;	     /* of ADD */
@@ -132,6 +137,7 @@ static const struct option long_options[] = {
 	{"append", no_argument, NULL, OPT_APPEND},
 	{"touch", no_argument, NULL, OPT_TOUCH},
 	{"unique", no_argument, NULL, OPT_UNIQUE},
+	{"delay", required_argument, NULL, OPT_DELAY},
 	{"if-absent", no_argument, NULL, OPT_IF_ABSENT},
 	{"if-present", no_argument, NULL, OPT_IF_PRESENT},
 	{"if-version", required_argument, NULL, OPT_IF_VERSION},
@@ -166,6 +172,15 @@ static int take_sum(struct job *job, const char *text)
 
 	job->by = (int64_t)by;
 	return r != 0 ? r : take_mode(job, ADD);
+}
+
+static int take_delay(struct job *job, const char *text)
+{
+	job->delayed = true;
+	job->delay_ms = 0;
+	return strcmp(text, "0") == 0
+		       ? 0
+		       : parse_seconds("--delay", text, &job->delay_ms);
 }
 
 static int take_condition(struct job *job, enum kv_condition condition)
@@ -264,6 +279,8 @@ static int take_option(struct job *job, int letter, int argc, char **argv)
 		return take_mode(job, TOUCH);
 	case OPT_UNIQUE:
 		return take_mode(job, UNIQUE);
+	case OPT_DELAY:
+		return take_delay(job, optarg);
 	case OPT_IF_ABSENT:
 		return take_condition(job, KV_IF_ABSENT);
 	case OPT_IF_PRESENT:
@@ -299,6 +316,12 @@ static int check_input(const struct job *job)
 
 	if (job->mode != BULK && o->prefix != NULL)
 		return err_set(KV_EUSAGE, "--prefix requires --bulk");
+	if (job->mode != UNIQUE && job->delayed)
+		return err_set(KV_EUSAGE, "--delay requires --unique");
+	if (job->write.ttl_ms != 0 && job->write.ttl_ms <= job->delay_ms)
+		return err_set(KV_EUSAGE,
+			       "--ttl must be longer than --delay, or the job "
+			       "expires before it can run");
 	if (o->delimiter != '\0' && o->format != INPUT_CSV)
 		return err_set(KV_EUSAGE,
 			       "--delimiter requires --bulk --format csv");
@@ -359,18 +382,11 @@ static int check_options(const struct job *job)
 static int push(const struct job *job, kv *db, struct slice value,
 		struct out *out)
 {
-	struct slice prefix = slice_str(job->operands[0]);
-	void *key;
-	size_t len;
-	int r = kv_push(db, prefix.data, prefix.len, value.data, value.len,
-			&job->write, &key, &len);
+	struct item made = {0};
+	int r = lock_push_job(db, slice_str(job->operands[0]), value,
+			      &job->write, job->delay_ms, &made.key);
 
-	if (r != 0)
-		return r;
-	r = record_write(&out->buf, RECORD_LINES,
-			 &(struct item){.key = slice_of(key, len)}, true);
-	kv_free(key);
-	return r;
+	return r != 0 ? r : record_write(&out->buf, RECORD_LINES, &made, true);
 }
 
 static int set_vector(const struct job *job, kv *db, struct slice value,

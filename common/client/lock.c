@@ -44,6 +44,14 @@ int lock_name_holder(struct buf *out)
 		       : 0;
 }
 
+int lock_refuse_old_server(const char *what)
+{
+	return err_set(
+		KV_EPROTO,
+		"cannot %s: the server runs an older release; upgrade it",
+		what);
+}
+
 static int keep_job(struct client_queue *q, const struct reply *reply)
 {
 	const struct item *item = reply->items;
@@ -83,9 +91,13 @@ static int ask(kv *db, struct client_lock *lock, uint64_t wait_ms)
 	if (q != NULL) {
 		req.op = OP_TAKE;
 		req.range.prefix = q->prefix;
+		req.job.tries = q->limit;
+		req.job.dead = q->dead;
 		change.condition = q->endless ? KV_ALWAYS : KV_IF_PRESENT;
 	}
 	r = client_ask(db, &req, &reply);
+	if (r == KV_EDATA && req.job.tries != 0)
+		r = lock_refuse_old_server("limit the tries of a job");
 	if (r == 0 && q != NULL)
 		r = keep_job(q, &reply);
 	if (r != 0)
@@ -148,6 +160,9 @@ int lock_take(kv *db, struct client_lock *lock, uint64_t wait_ms,
 		uint64_t left = until - now;
 
 		r = take_fresh(db, lock, left < step ? left : step);
+		if (r != 0 && lock->queue != NULL &&
+		    lock->queue->before_wait != NULL)
+			lock->queue->before_wait();
 		now = lock_clock_ms();
 		step = passes(r) ? 0 : longest;
 		if (!passes(r))
@@ -168,40 +183,67 @@ int lock_renew(kv *db, struct client_lock *lock)
 	return ask(db, lock, 0);
 }
 
-static int unlock(kv *db, const struct client_lock *lock, struct change *change,
-		  uint64_t pause_ms)
+/* What an unlock reports, and its result. */
+struct release {
+	struct change change;
+	uint64_t pause_ms;
+	struct job_options job;
+	struct slice dead;
+};
+
+static int unlock(kv *db, const struct client_lock *lock, struct release *how)
 {
 	struct request req = {
 		.op = OP_UNLOCK,
-		.changes = change,
+		.changes = &how->change,
 		.nchanges = 1,
 		.token = lock->token,
-		.ttl_ms = pause_ms,
+		.ttl_ms = how->pause_ms,
+		.job = how->job,
 	};
 	struct reply reply;
+	int r;
 
-	change->value = lock->holder;
-	if (change->key.len == 0)
+	how->change.value = lock->holder;
+	if (how->change.key.len == 0)
 		req.range.prefix = lock->queue->prefix;
-	return client_ask(db, &req, &reply);
+	r = client_ask(db, &req, &reply);
+	if (r == KV_EDATA && req.job.end != JOB_RELEASED) {
+		req.job.end = JOB_RELEASED; /* all that an older server knows */
+		r = client_ask(db, &req, &reply);
+	}
+	if (r == 0)
+		how->dead = reply.made;
+	return r;
+}
+
+static int leave(kv *db, const struct client_lock *lock, enum job_end end)
+{
+	struct client_lock all = *lock;
+	struct release how = {0};
+
+	if (lock->queue == NULL)
+		how.change.key = lock->name;
+	else
+		how.job.end = end;
+	all.token = 0;
+	return unlock(db, &all, &how);
 }
 
 int lock_leave(kv *db, const struct client_lock *lock)
 {
-	struct client_lock all = *lock;
-	struct change change = {0};
+	return leave(db, lock, JOB_RELEASED);
+}
 
-	if (lock->queue == NULL)
-		change.key = lock->name;
-	all.token = 0;
-	return unlock(db, &all, &change, 0);
+int lock_report_death(kv *db, const struct client_lock *lock)
+{
+	return leave(db, lock, JOB_DIED);
 }
 
 /* The server may be about to start again, and what is asked here can be asked
  * twice. Nobody renews the lock meanwhile: a node that hangs is left in time to
  * ask another. */
-static int insist(kv *db, const struct client_lock *lock, struct change *change,
-		  uint64_t pause_ms)
+static int insist(kv *db, const struct client_lock *lock, struct release *how)
 {
 	unsigned patience_ms = client_timeout_ms(db);
 	unsigned sixth = (unsigned)(lock->ttl_ms / 6);
@@ -209,10 +251,10 @@ static int insist(kv *db, const struct client_lock *lock, struct change *change,
 	int r;
 
 	client_set_timeout(db, sixth < patience_ms ? sixth : patience_ms);
-	r = unlock(db, lock, change, pause_ms);
+	r = unlock(db, lock, how);
 	while (passes(r) && lock_clock_ms() < until) {
 		poll(NULL, 0, PAUSE_MS);
-		r = unlock(db, lock, change, pause_ms);
+		r = unlock(db, lock, how);
 	}
 	client_set_timeout(db, patience_ms);
 	return passes(r) ? KV_EUNREACHABLE : r; /* err_text() says more */
@@ -220,18 +262,51 @@ static int insist(kv *db, const struct client_lock *lock, struct change *change,
 
 int lock_end_job(kv *db, const struct client_lock *lock)
 {
-	struct change change = {
-		.key = lock->name,
-		.condition = KV_IF_VERSION,
-		.if_version = lock->queue->version,
+	struct release how = {
+		.change.key = lock->name,
+		.change.condition = KV_IF_VERSION,
+		.change.if_version = lock->queue->version,
 	};
 
-	return insist(db, lock, &change, 0);
+	return insist(db, lock, &how);
 }
 
-int lock_put_off_job(kv *db, const struct client_lock *lock, uint64_t pause_ms)
+int lock_fail_job(kv *db, const struct client_lock *lock, uint8_t status,
+		  uint64_t pause_ms, struct slice *dead)
 {
-	struct change change = {.key = lock->name};
+	struct release how = {
+		.change.key = lock->name,
+		.pause_ms = pause_ms,
+		.job = {.end = JOB_EXITED, .status = status},
+	};
+	int r = insist(db, lock, &how);
 
-	return insist(db, lock, &change, pause_ms);
+	*dead = how.dead;
+	return r;
+}
+
+int lock_push_job(kv *db, struct slice prefix, struct slice value,
+		  const struct kv_write *write, uint64_t delay_ms,
+		  struct slice *key)
+{
+	struct change change = {
+		.key = prefix,
+		.value = value,
+		.expires_ms = client_expiry(write->ttl_ms),
+	};
+	const struct request req = {
+		.op = OP_PUSH,
+		.changes = &change,
+		.nchanges = 1,
+		.delay_ms = delay_ms,
+		.debug_unreliable = write->debug_unreliable,
+	};
+	struct reply reply;
+	int r = client_ask(db, &req, &reply);
+
+	if (r == KV_EDATA && delay_ms != 0)
+		return lock_refuse_old_server("delay a job");
+	if (r == 0)
+		*key = reply.made;
+	return r;
 }

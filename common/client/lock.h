@@ -14,7 +14,11 @@
 /* Keys that begin with the prefix, each of which is a job. */
 struct client_queue {
 	struct slice prefix;
-	bool endless; /* no job is no end: others will come */
+	bool endless;	   /* no job is no end: others will come */
+	uint32_t limit;	   /* after this many failures; 0: never, */
+	struct slice dead; /* a job moves to this prefix */
+	/* Called whenever a request of lock_take() got no job; may be NULL. */
+	void (*before_wait)(void);
 	/* The one that was taken; there is a NUL behind both. */
 	struct buf key, value;
 	uint64_t version;
@@ -38,6 +42,10 @@ uint64_t lock_clock_ms(void);
 /* "HOST PID RANDOM", with tabs, for client_lock.holder. KV_ENOMEM. */
 int lock_name_holder(struct buf *out);
 
+/* KV_EPROTO with its text, for a server that has rejected a request's members
+ * as unknown (KV_EDATA). */
+int lock_refuse_old_server(const char *what);
+
 /* Asks for the lock, and for at most wait_ms again until it is free; 0: once.
  * KV_ECONDITION: the text says who holds it. KV_ENOTFOUND: the queue is empty.
  * KV_EUNREACHABLE: no server has answered for patience_ms. It has two thirds of
@@ -52,11 +60,23 @@ int lock_renew(kv *db, struct client_lock *lock);
  * this holder has of it. */
 int lock_leave(kv *db, const struct client_lock *lock);
 
+/* The same for a holder that has died: its jobs have failed. */
+int lock_report_death(kv *db, const struct client_lock *lock);
+
 /* The job is done, and its key goes in the step that frees the lock.
  * KV_EUNREACHABLE: no server has answered for the kv's timeout. */
 int lock_end_job(kv *db, const struct client_lock *lock);
 
-/* The job has failed, and is offered again after that time. Errors as above. */
-int lock_put_off_job(kv *db, const struct client_lock *lock, uint64_t pause_ms);
+/* The job has failed with this exit status. It is offered again after pause_ms,
+ * or has been moved to the key *dead, which is valid until the next call on the
+ * kv. Errors as above. */
+int lock_fail_job(kv *db, const struct client_lock *lock, uint8_t status,
+		  uint64_t pause_ms, struct slice *dead);
+
+/* As kv_push(), for a job that no worker gets before delay_ms have passed. *key
+ * is valid until the next call on the kv. */
+int lock_push_job(kv *db, struct slice prefix, struct slice value,
+		  const struct kv_write *write, uint64_t delay_ms,
+		  struct slice *key);
 
 #endif

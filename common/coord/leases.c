@@ -113,6 +113,7 @@ void lease_drop(struct leases *t, struct lease *lease)
 	(void)lease_assign(t, lease, slice_of(NULL, 0));
 	leave(t->by_time, time_key(lease, &space));
 	leave(t->by_name, lease->name);
+	lease_set_state(t, lease, false, false);
 	LIST_REMOVE(lease, next);
 	t->count--;
 	free(lease);
@@ -142,6 +143,18 @@ bool lease_schedule(struct leases *t, struct lease *lease, uint64_t due_ms)
 	leave(t->by_time, time_key(lease, &space));
 	lease->due_ms = due_ms;
 	return enter(&t->by_time, time_key(lease, &space), lease);
+}
+
+void lease_set_state(struct leases *t, struct lease *lease, bool has_state,
+		     bool suspect)
+{
+	t->states = t->states - lease->has_state + has_state;
+	lease->has_state = has_state;
+	if (lease->suspect)
+		LIST_REMOVE(lease, next_suspect);
+	lease->suspect = has_state && suspect;
+	if (lease->suspect)
+		LIST_INSERT_HEAD(&t->suspects, lease, next_suspect);
 }
 
 struct lease *leases_due(const struct leases *t, uint64_t now_ms)

@@ -14,20 +14,26 @@
 
 struct lease {
 	LIST_ENTRY(lease) next;
-	bool held;	   /* by a client, or for a retry backoff */
-	uint64_t due_ms;   /* see lease_schedule() */
-	uint64_t number;   /* orders leases that are due at the same time */
-	uint64_t granted;  /* for the owner: when it was last requested */
-	uint64_t tries;	   /* times it was taken as a job and not finished */
+	bool held;	  /* by a client, or for a retry backoff */
+	uint64_t due_ms;  /* see lease_schedule() */
+	uint64_t number;  /* orders leases that are due at the same time */
+	uint64_t granted; /* for the owner: when it was last requested */
+	/* Times it was taken as a job and not finished, while a cluster cannot
+	 * store that. */
+	uint64_t tries;
+	bool has_state; /* of a job, in the store: see lease_set_state() */
+	bool suspect;	/* that state may be stale */
+	LIST_ENTRY(lease) next_suspect;
 	struct buf claim;  /* its key in by_holder; empty: no holder */
 	struct slice name; /* allocated with it */
 };
 
 /* Empty if zeroed. */
 struct leases {
-	LIST_HEAD(, lease) all;
+	LIST_HEAD(, lease) all, suspects;
 	struct index *by_name, *by_holder, *by_time;
 	uint64_t count, last_number;
+	uint64_t states; /* leases with has_state */
 };
 
 void leases_release(struct leases *t); /* leaves it empty */
@@ -43,6 +49,11 @@ bool lease_assign(struct leases *t, struct lease *lease, struct slice holder);
 /* Sets when leases_due() returns it. False: out of memory, and it never will.
  */
 bool lease_schedule(struct leases *t, struct lease *lease, uint64_t due_ms);
+
+/* Records whether the store has state for the job of this name. Such a lease is
+ * in `suspects` exactly while it is suspect. */
+void lease_set_state(struct leases *t, struct lease *lease, bool has_state,
+		     bool suspect);
 
 /* The lease that has been due for longest, or NULL. */
 struct lease *leases_due(const struct leases *t, uint64_t now_ms);

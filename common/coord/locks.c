@@ -16,17 +16,18 @@
 #define LOOK_MS 50u
 /* The place of one who was told to ask again is kept for this long. */
 #define KEEP_MS 1000u
-/* It is known for this long how often a job has failed. */
+/* Attempts that cannot be stored are remembered for this long. */
 #define REMEMBER_MS 600000u
 
 /* The work of one call, in units of one lock or job examined: about 1 us. */
 #define BUDGET 2048u
-#define RUN_COST 8u /* of a request to the store */
+#define RUN_COST 8u    /* of a request to the store */
+#define PURGE_COST 24u /* more, for reading a job that may be on disk */
 /* Locks that one request to the store loads, and jobs that it examines. */
 #define LOAD_PAGE 512u
 #define TAKE_PAGE 128u
 /* A queue gets a cursor when a take passes this many locked jobs, and loses it
- * when nobody has used it for this long. */
+ * when nobody has used it for this long and it has no locked jobs left. */
 #define CURSOR_FROM 8u
 #define CURSOR_KEEP_MS 60000u
 /* A cursor may have this many marks, and one for each lock. The second scan
@@ -52,6 +53,7 @@ void locks_init(struct locks *l,
 {
 	*l = (struct locks){.run = run, .arg = arg};
 	buf_init(&l->load_from);
+	buf_init(&l->states_from);
 	STAILQ_INIT(&l->departures);
 	waiters_init(&l->waiters);
 }
@@ -64,8 +66,18 @@ static void spend(struct locks *l, uint64_t work)
 static void execute(struct locks *l, const struct request *req,
 		    struct reply *reply)
 {
+	struct request own = *req;
+
+	own.progress = NULL;
+	if (req->op != OP_PUSH)
+		own.job.durable = l->durable;
 	spend(l, RUN_COST);
-	l->run(l->arg, req, reply);
+	l->run(l->arg, &own, reply);
+	if (reply->code == 0 || !reply->job.moved)
+		return;
+	/* A full disk, for example. The job must not block its queue. */
+	own.job.stays = true;
+	l->run(l->arg, &own, reply);
 }
 
 /* ---- leases ---- */
@@ -83,6 +95,7 @@ static struct lease *hold(struct locks *l, struct slice name,
 	if (lock != NULL && lock->held)
 		return lock;
 	l->damaged = true;
+	l->states_known = false;
 	return NULL;
 }
 
@@ -111,20 +124,48 @@ static void drop_if_idle(struct locks *l, struct lease *lock, uint64_t now)
 	if (lock->held)
 		return;
 	(void)lease_assign(&l->leases, lock, NOBODY);
-	if (lock->tries == 0 ||
-	    !lease_schedule(&l->leases, lock, now + REMEMBER_MS))
+	if (lock->has_state)
+		(void)lease_schedule(&l->leases, lock, UINT64_MAX);
+	else if (lock->tries == 0 ||
+		 !lease_schedule(&l->leases, lock, now + REMEMBER_MS))
 		lease_drop(&l->leases, lock);
 }
 
-static void learn_one(struct locks *l, const struct item *item, uint64_t now)
+/* The job is locked without a holder: for a delay, or a backoff. */
+static void note_wait(struct locks *l, struct slice name, uint64_t now,
+		      const struct job_outcome *job)
+{
+	struct lease *lock = hold(l, name, NOBODY, now + job->wait_ms);
+
+	if (lock != NULL)
+		lease_set_state(&l->leases, lock, job->has_state,
+				lock->suspect);
+}
+
+/* What is left of a delay or backoff: at most all, if the clock went back. */
+static uint64_t wait_left_ms(const struct lock_facts *lock, uint64_t wall_ms)
+{
+	uint64_t passed =
+		wall_ms > lock->since_ms ? wall_ms - lock->since_ms : 0;
+
+	return passed < lock->ttl_ms ? lock->ttl_ms - passed : 0;
+}
+
+static void learn_one(struct locks *l, const struct item *item, uint64_t now,
+		      uint64_t wall_ms)
 {
 	const struct lease *lock = lease_find(&l->leases, item->key);
+	struct lock_facts facts;
 
 	/* What cannot be read cannot be ended either, until it heals. */
 	l->damaged = l->damaged || item->damaged;
-	if (!item->damaged && (lock == NULL || !lock->held))
-		note_held(l, item->key, lock_read(item->value).holder, now,
-			  lock_read(item->value).ttl_ms);
+	if (item->damaged || (lock != NULL && lock->held))
+		return;
+	facts = lock_read(item->value);
+	if (facts.holder.len != 0)
+		note_held(l, item->key, facts.holder, now, facts.ttl_ms);
+	else
+		hold(l, item->key, NOBODY, now + wait_left_ms(&facts, wall_ms));
 }
 
 /* Loads the next page of the store's locks. Pages overlap by one. */
@@ -144,7 +185,7 @@ static void learn(struct locks *l, uint64_t now)
 	if (reply.code != 0)
 		return;
 	for (size_t i = 0; i < reply.nitems; i++)
-		learn_one(l, &reply.items[i], now);
+		learn_one(l, &reply.items[i], now, reply.count);
 	spend(l, 2 * reply.nitems);
 	l->known = reply.nitems < LOAD_PAGE;
 	l->loaded = l->loaded || l->known;
@@ -297,7 +338,7 @@ static bool search_step(struct locks *l, uint64_t now,
 {
 	struct job_cursor *c = cursor_of(l, req->range.prefix, now, false);
 	struct request part = *req;
-	bool more;
+	bool more, spent;
 
 	part.range.limit =
 		c != NULL && job_cursor_next(c, from) ? 1 : TAKE_PAGE;
@@ -310,6 +351,12 @@ static bool search_step(struct locks *l, uint64_t now,
 	if (reply->code != 0 && reply->code != KV_ECONDITION)
 		return true;
 	spend(l, reply->count);
+	if (reply->code == 0 && req->job.action == JOB_PEEK)
+		return true; /* the free job must stay ahead of the cursor */
+	spent = reply->code == 0 &&
+		(reply->job.moved || reply->job.wait_ms != 0);
+	if (spent && !reply->job.moved)
+		note_wait(l, reply->cursor, now, &reply->job);
 	more = reply->code != 0 && reply->count == part.range.limit;
 	if (c == NULL && reply->count >= CURSOR_FROM)
 		c = cursor_of(l, req->range.prefix, now, true);
@@ -317,7 +364,7 @@ static bool search_step(struct locks *l, uint64_t now,
 		job_cursor_pass(c, part.range.from, reply->cursor);
 	else if (more)
 		*reply = *NO_MEMORY;
-	return c == NULL || !more;
+	return !spent && (c == NULL || !more);
 }
 
 /* Locks the first free job. False: the search has to continue later. */
@@ -365,7 +412,12 @@ static enum take_result take(struct locks *l, uint64_t now,
 			       ? TAKE_ANSWERED
 			       : TAKE_EMPTY;
 	lock = note_grant(l, reply->items[0].key, now, req);
-	reply->count = lock != NULL ? lock->tries++ : 0;
+	if (!l->durable)
+		reply->count = lock != NULL ? lock->tries++ : 0;
+	else
+		reply->count = reply->job.attempts - 1;
+	if (lock != NULL && l->durable)
+		lease_set_state(&l->leases, lock, true, false);
 	return TAKE_ANSWERED;
 }
 
@@ -413,7 +465,11 @@ void locks_key_changed(void *arg, struct slice key)
 {
 	struct locks *l = arg;
 	size_t skip = sizeof(LOCK_KEY_PREFIX) - 1;
+	struct lease *job =
+		l->leases.states != 0 ? lease_find(&l->leases, key) : NULL;
 
+	if (job != NULL)
+		lease_set_state(&l->leases, job, job->has_state, true);
 	if (TAILQ_EMPTY(&l->waiters.all))
 		return;
 	/* A job is also free again when its lock goes. */
@@ -423,12 +479,6 @@ void locks_key_changed(void *arg, struct slice key)
 		waiters_wake(&l->waiters, key);
 	else
 		waiters_wake_all(&l->waiters);
-}
-
-void locks_look(struct locks *l, uint64_t now_ms)
-{
-	l->budget = BUDGET;
-	waiters_serve(&l->waiters, now_ms, serve, l);
 }
 
 static void take_one(struct locks *l, uint64_t now, const struct request *req,
@@ -447,6 +497,34 @@ static void take_one(struct locks *l, uint64_t now, const struct request *req,
 		waiters_wake_queue(&l->waiters,
 				   waiters_find(&l->waiters, WAIT_PREFIX,
 						req->range.prefix));
+}
+
+/* Also moves the queue's cursor past the jobs that were delayed before, so that
+ * the next take need not pass them all. */
+static void push_delayed(struct locks *l, uint64_t now,
+			 const struct request *req, coord_reply_fn *fn,
+			 void *arg)
+{
+	struct change nobody = {0};
+	const struct request peek = {
+		.op = OP_TAKE,
+		.range.prefix = req->changes[0].key,
+		.changes = &nobody,
+		.nchanges = 1,
+		.job.action = JOB_PEEK,
+	};
+	struct reply reply;
+	struct buf from;
+
+	buf_init(&from);
+	if (req->rights == NULL ||
+	    rights_cover(req->rights, RIGHT_WRITE, &peek.range))
+		(void)search_step(l, now, &peek, &from, &reply);
+	buf_release(&from);
+	execute(l, req, &reply);
+	if (reply.code == 0 && reply.job.wait_ms != 0) /* else a repeat */
+		note_wait(l, reply.made, now, &reply.job);
+	fn(arg, req, &reply);
 }
 
 /* ---- requests ---- */
@@ -472,6 +550,17 @@ static void note_free(struct locks *l, struct lease *lock, uint64_t now)
 	drop_if_idle(l, lock, now);
 }
 
+/* An unlock has released the lock, or left it to nobody for a backoff. */
+static void note_unlock(struct locks *l, struct lease *lock, uint64_t now,
+			const struct job_outcome *job)
+{
+	lease_set_state(&l->leases, lock, job->has_state, lock->suspect);
+	if (job->wait_ms != 0)
+		note_wait(l, lock->name, now, job);
+	else
+		note_free(l, lock, now);
+}
+
 static void unlock_one(struct locks *l, uint64_t now, const struct request *req,
 		       coord_reply_fn *fn, void *arg)
 {
@@ -479,7 +568,6 @@ static void unlock_one(struct locks *l, uint64_t now, const struct request *req,
 	struct lease *lock = lease_find(&l->leases, c->key);
 	/* The reply may end the request's memory. */
 	bool done = c->condition == KV_IF_VERSION;
-	uint64_t backoff_ms = req->ttl_ms;
 	struct reply reply;
 
 	stop_waiting(l, WAIT_KEY, c->key, c->value);
@@ -489,10 +577,7 @@ static void unlock_one(struct locks *l, uint64_t now, const struct request *req,
 		return;
 	if (done)
 		lock->tries = 0;
-	if (backoff_ms != 0)
-		hold(l, lock->name, NOBODY, now + backoff_ms);
-	else
-		note_free(l, lock, now);
+	note_unlock(l, lock, now, &reply.job);
 }
 
 static void depart_from(struct locks *l, struct departure *d,
@@ -508,6 +593,8 @@ static void depart_from(struct locks *l, struct departure *d,
 		.rights = req->rights,
 		.changes = &change,
 		.nchanges = 1,
+		.job.end = req->job.end,
+		.job.status = req->job.status,
 	};
 	struct reply one;
 
@@ -516,7 +603,8 @@ static void depart_from(struct locks *l, struct departure *d,
 		return;
 	one.count += d->reply.count;
 	d->reply = one;
-	note_free(l, lock, now);
+	d->reply.made = slice_of(NULL, 0);
+	note_unlock(l, lock, now, &one.job);
 }
 
 /* Releases some of the holder's locks. True: the reply is final. */
@@ -606,10 +694,81 @@ void locks_submit(struct locks *l, uint64_t now_ms, const struct request *req,
 		lock_one(l, now_ms, req, fn, arg);
 	else if (req->op == OP_TAKE)
 		take_one(l, now_ms, req, fn, arg);
+	else if (req->op == OP_PUSH)
+		push_delayed(l, now_ms, req, fn, arg);
 	else if (req->range.prefix.len != 0)
 		leave_queue(l, now_ms, req, fn, arg);
 	else
 		unlock_one(l, now_ms, req, fn, arg);
+}
+
+/* ---- stale job state ---- */
+
+/* Loads the next page of the jobs that have state. Any of them may have changed
+ * while nobody was watching. Pages overlap by one. */
+static void learn_states(struct locks *l, uint64_t now)
+{
+	const struct request req = {
+		.op = OP_LOCKS,
+		.range = {.from = buf_slice(&l->states_from),
+			  .limit = LOAD_PAGE},
+		.job.action = JOB_NAMES,
+	};
+	struct reply reply;
+
+	execute(l, &req, &reply);
+	l->stalled = reply.code != 0;
+	for (size_t i = 0; !l->stalled && i < reply.nitems; i++) {
+		struct lease *job = lease_get(&l->leases, reply.items[i].key);
+
+		l->stalled = job == NULL;
+		if (job == NULL)
+			break;
+		lease_set_state(&l->leases, job, true, true);
+		drop_if_idle(l, job, now);
+		spend(l, 2);
+	}
+	if (l->stalled)
+		return;
+	l->states_known = reply.nitems < LOAD_PAGE;
+	buf_clear(&l->states_from);
+	if (!l->states_known)
+		buf_append_slice(&l->states_from,
+				 reply.items[LOAD_PAGE - 1].key);
+}
+
+static void purge(struct locks *l, struct lease *job, uint64_t now)
+{
+	struct change change = {.key = job->name};
+	const struct request req = {
+		.op = OP_UNLOCK,
+		.changes = &change,
+		.nchanges = 1,
+		.job.action = JOB_PURGE,
+	};
+	struct reply reply;
+
+	spend(l, PURGE_COST);
+	execute(l, &req, &reply);
+	l->stalled = reply.code != 0 && reply.code != KV_EDAMAGED;
+	lease_set_state(&l->leases, job, reply.code != 0 || reply.job.has_state,
+			l->stalled);
+	if (reply.code == 0 && reply.count != 0)
+		note_free(l, job, now);
+	else
+		drop_if_idle(l, job, now);
+}
+
+void locks_look(struct locks *l, uint64_t now_ms)
+{
+	l->budget = BUDGET;
+	waiters_serve(&l->waiters, now_ms, serve, l);
+	while (l->budget > 0 && locks_check_states(l)) {
+		if (LIST_EMPTY(&l->leases.suspects))
+			learn_states(l, now_ms);
+		else
+			purge(l, LIST_FIRST(&l->leases.suspects), now_ms);
+	}
 }
 
 /* ---- time ---- */
@@ -621,12 +780,15 @@ static void expire(struct locks *l, struct lease *lock, uint64_t now)
 		.op = OP_UNLOCK,
 		.changes = &change,
 		.nchanges = 1,
+		.job.end = JOB_DIED,
 	};
 	struct reply reply;
 
 	execute(l, &req, &reply);
 	if (reply.code == 0) {
-		note_free(l, lock, now);
+		/* Without a lock in the store, its state was not examined. */
+		reply.job.has_state |= reply.count == 0 && lock->has_state;
+		note_unlock(l, lock, now, &reply.job);
 	} else if (!lease_schedule(&l->leases, lock, now + LOOK_MS)) {
 		lock->held = false;
 		l->damaged = true;
@@ -645,6 +807,15 @@ static void expire_leases(struct locks *l, uint64_t now)
 			lease_drop(&l->leases, lock);
 	}
 	l->backlog = lock != NULL;
+}
+
+/* Without its cursor, the next take would pass all locked jobs again. */
+static bool needs_cursor(const struct locks *l, const struct wait_queue *q)
+{
+	struct lease *first;
+
+	return leases_next(&l->leases, NOBODY, q->key, NOBODY, &first) &&
+	       first != NULL && (first->held || first->has_state);
 }
 
 static void look_at_waiters(struct locks *l, struct wait_queue *q, uint64_t now)
@@ -666,8 +837,11 @@ static void look_at_waiters(struct locks *l, struct wait_queue *q, uint64_t now)
 			waiters_answer(&l->waiters, w, again);
 	}
 	if (q->cursor != NULL && now >= q->cursor->used_ms + CURSOR_KEEP_MS) {
-		job_cursor_free(q->cursor);
-		q->cursor = NULL;
+		q->cursor->used_ms = now;
+		if (!needs_cursor(l, q)) {
+			job_cursor_free(q->cursor);
+			q->cursor = NULL;
+		}
 	}
 	waiters_prune(&l->waiters, q);
 }
@@ -683,6 +857,7 @@ void locks_tick(struct locks *l, uint64_t now_ms)
 	if (now_ms >= l->look_ms) {
 		l->look_ms = now_ms + LOOK_MS;
 		l->known = l->known && !l->damaged;
+		l->stalled = false;
 		for (q = TAILQ_FIRST(&l->waiters.all); q != NULL;
 		     q = next_queue) {
 			next_queue = TAILQ_NEXT(q, all);
@@ -704,5 +879,7 @@ void locks_end(struct locks *l)
 		end_departure(l, LEADER_CHANGED);
 	leases_release(&l->leases);
 	buf_release(&l->load_from);
+	buf_release(&l->states_from);
+	l->states_known = l->stalled = false;
 	l->known = l->loading = l->loaded = l->backlog = false;
 }

@@ -13,6 +13,11 @@
  * Whoever wants a job of a queue (OP_TAKE) waits in the same manner: until one
  * is free or, with KV_IF_PRESENT, until none is left.
  *
+ * A delay or backoff is stored with its start, so it ends at the same
+ * wall-clock time for whoever decides next. A job with state (ops/job.h) stays
+ * in the table even while it is free: when its key changes, the state is
+ * checked, and deleted if it is stale. A new leader checks all state once.
+ *
  * Each call does a bounded amount of work. What is left (loading the store's
  * locks, expiring leases, searching for a job, releasing a holder's locks)
  * continues in locks_tick(), and its request is answered from there.
@@ -29,7 +34,7 @@ struct locks {
 	/* Carries a request out on the store, at once. */
 	void (*run)(void *arg, const struct request *req, struct reply *reply);
 	void *arg;
-	struct leases leases;	/* held, or failed as jobs lately */
+	struct leases leases;	/* held, or jobs that were tried */
 	struct waiters waiters; /* for a lock by name, for a job by prefix */
 	bool known;		/* those that the store has are in the table */
 	bool damaged; /* some could not be read: each tick looks again */
@@ -37,7 +42,13 @@ struct locks {
 	bool loading; /* the first pass over the store's locks is under way */
 	bool loaded;  /* it has ended */
 	bool backlog; /* the last tick left leases that are due */
-	struct buf load_from;	     /* the name at which a pass continues */
+	/* Set by the owner: job state may be written. Without it, attempts are
+	 * counted in memory and have no limit. */
+	bool durable;
+	bool states_known; /* all jobs with state are in the table */
+	bool stalled; /* checking state has failed: wait for the next look */
+	struct buf states_from; /* the name at which loading them continues */
+	struct buf load_from;	/* the name at which a pass continues */
 	struct task_list departures; /* unfinished unlocks by prefix */
 	uint64_t requests;	     /* so far */
 	size_t budget;		     /* work that this call may still do */
@@ -51,7 +62,8 @@ void locks_init(struct locks *l,
 
 static inline bool locks_take(const struct request *req)
 {
-	return req->op == OP_LOCK || req->op == OP_UNLOCK || req->op == OP_TAKE;
+	return req->op == OP_LOCK || req->op == OP_UNLOCK ||
+	       req->op == OP_TAKE || request_is_delayed(req);
 }
 
 /* Such a request. Time is monotonic, in ms. */
@@ -68,11 +80,17 @@ void locks_look(struct locks *l, uint64_t now_ms);
 /* Several times a second: frees locks whose time is over. */
 void locks_tick(struct locks *l, uint64_t now_ms);
 
+static inline bool locks_check_states(const struct locks *l)
+{
+	return l->durable && l->loaded && !l->stalled &&
+	       (!l->states_known || !LIST_EMPTY(&l->leases.suspects));
+}
+
 /* Whether work is left, so that the next tick should come at once. */
 static inline bool locks_have_work(const struct locks *l)
 {
 	return l->loading || l->backlog || !STAILQ_EMPTY(&l->departures) ||
-	       !TAILQ_EMPTY(&l->waiters.woken);
+	       !TAILQ_EMPTY(&l->waiters.woken) || locks_check_states(l);
 }
 
 /* Somebody else decides from now on, or nobody: who waits is told to ask again

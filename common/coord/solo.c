@@ -242,6 +242,7 @@ struct coord *solo_new(struct store *store, const struct solo_options *options)
 		solo->random = 1;
 	STAILQ_INIT(&solo->coord.yielded);
 	locks_init(&solo->locks, run_lock, solo);
+	solo->locks.durable = true;
 	store_watch(store, locks_key_changed, &solo->locks);
 	return &solo->coord;
 }

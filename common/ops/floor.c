@@ -36,34 +36,13 @@ struct state {
 	size_t count;
 };
 
-/* The access of a transaction before it turned to system keys. */
-struct access {
-	const struct rights *rights;
-	bool own;
-};
-
-static struct access system_begin(struct txn *t)
-{
-	struct access before = {t->rights, t->own};
-
-	t->rights = NULL;
-	t->own = true;
-	return before;
-}
-
-static void system_end(struct txn *t, struct access before)
-{
-	t->rights = before.rights;
-	t->own = before.own;
-}
-
 static int state_read(struct txn *t, struct state *s)
 {
-	struct access before = system_begin(t);
+	struct txn_access before = txn_unrestrict(t, true);
 	struct item item;
 	bool found = txn_get(t, slice_str(FLOOR_KEY), &item);
 
-	system_end(t, before);
+	txn_restrict(t, before);
 	*s = (struct state){.epochs = ""};
 	if (!found)
 		return t->failed;
@@ -85,7 +64,7 @@ static int state_write(struct txn *t, const struct state *s, uint64_t version)
 {
 	size_t len = HEADER_BYTES + s->count * EPOCH_BYTES;
 	char *value = txn_alloc(t, len);
-	struct access before;
+	struct txn_access before;
 	int r;
 
 	if (value == NULL)
@@ -93,9 +72,9 @@ static int state_write(struct txn *t, const struct state *s, uint64_t version)
 	put_le64(value, version);
 	put_le64(value + 8, s->floor);
 	memcpy(value + HEADER_BYTES, s->epochs, len - HEADER_BYTES);
-	before = system_begin(t);
+	before = txn_unrestrict(t, true);
 	r = txn_set(t, slice_str(FLOOR_KEY), slice_of(value, len), 0);
-	system_end(t, before);
+	txn_restrict(t, before);
 	return r;
 }
 
@@ -145,15 +124,15 @@ static int begin_epoch(struct txn *t, const struct state *s, uint64_t version)
 	char *epochs = txn_alloc(t, most * EPOCH_BYTES);
 	struct state next = {.floor = s->floor, .epochs = epochs};
 	struct usage u = {t, s, txn_alloc(t, most * sizeof(bool)), false};
-	struct access before;
+	struct txn_access before;
 	int r;
 
 	if (epochs == NULL || u.held == NULL)
 		return txn_no_memory();
 	memset(u.held, 0, most * sizeof(bool));
-	before = system_begin(t);
+	before = txn_unrestrict(t, true);
 	r = txn_scan(t, &locks, slice_of(NULL, 0), note_lock, &u);
-	system_end(t, before);
+	txn_restrict(t, before);
 	if (r != 0)
 		return r;
 	for (size_t i = 0; i < s->count; i++)

@@ -10,14 +10,15 @@
  * nothing.
  *
  * A queue is the keys below a prefix, each of which is a job. A worker locks
- * the name of the first that is not locked. A job that failed stays locked for
- * a while, with nobody as the holder. A take examines at most range.limit jobs
- * from range.from on, and reply.cursor is the last of them; the coordinator
- * knows where to look (coord/job_cursor.h).
+ * the name of the first that is not locked. A job that failed or is delayed is
+ * locked with nobody as the holder; job.h has its attempts. A take examines at
+ * most range.limit jobs from range.from on, and reply.cursor is the last of
+ * them; the coordinator knows where to look (coord/job_cursor.h).
  */
 #include "base/err.h"
 #include "base/number.h"
 #include "ops/floor.h"
+#include "ops/job.h"
 #include "ops/ops.h"
 
 #include <inttypes.h>
@@ -99,11 +100,18 @@ static int refuse_held(struct txn *t, struct slice name,
 						: NULL;
 	size_t host = tab != NULL ? (size_t)(tab - held->holder.data) : 0;
 	char lock[KEY_TEXT_MAX], who[KEY_TEXT_MAX];
+	struct job_state job;
 	struct slice rest;
 	const char *end;
 	uint64_t now = txn_now(t);
 	uint64_t s = now > held->since_ms ? (now - held->since_ms) / 1000 : 0;
 
+	if (held->holder.len == 0 && job_state_read(t, name, &job) &&
+	    job.attempts == 0)
+		return err_set(KV_ECONDITION,
+			       "job '%s' is waiting for its delay of %" PRIu64
+			       " s",
+			       key_text(name, lock), held->ttl_ms / 1000);
 	if (held->holder.len == 0)
 		return err_set(KV_ECONDITION,
 			       "job '%s' failed and is waiting for its retry "
@@ -201,29 +209,100 @@ static int delete_done(struct txn *t, const struct change *c)
 	return r != 0 ? r : t->failed;
 }
 
+/* Records in the job's state that its lock is released. A failure sets the
+ * backoff or, if it is the last, moves the job. */
+static int end_attempt(struct txn *t, const struct request *req,
+		       struct reply *reply)
+{
+	struct slice name = req->changes[0].key;
+	struct job_outcome *out = &reply->job;
+	enum job_match match;
+	struct job_state s;
+	struct item job;
+
+	if (!job_state_read(t, name, &s))
+		return t->failed;
+	match = job_find(t, name, &s, &job);
+	if (match == JOB_DELETED || match == JOB_REPLACED || s.attempts == 0) {
+		if (s.running) /* what failed is not in the queue any more */
+			out->wait_ms = 0;
+		return job_state_delete(t, name);
+	}
+	out->has_state = true;
+	if (!s.running)
+		return 0;
+	s.running = false;
+	if (req->job.end == JOB_RELEASED && req->ttl_ms == 0)
+		return job_state_write(t, name, &s);
+	s.failures += s.failures != UINT32_MAX;
+	s.last = req->job.end;
+	s.status = req->job.status;
+	if (job_is_spent(&s) && match == JOB_SAME && !req->job.stays) {
+		*out = (struct job_outcome){.moved = true};
+		return job_move(t, name, &s, &job, &reply->made);
+	}
+	if (out->wait_ms == 0)
+		out->wait_ms = job_backoff_ms(s.failures);
+	return job_state_write(t, name, &s);
+}
+
+/* Deletes the state of a job that was deleted or written again, with its delay
+ * or backoff. `lock` may be NULL. The state of a running job stays until the
+ * attempt ends. */
+static int purge(struct txn *t, struct slice name, struct slice key,
+		 const struct item *lock, struct reply *reply)
+{
+	bool waits = lock != NULL && lock_read(lock->value).holder.len == 0;
+	struct job_state s;
+	struct item job;
+	enum job_match match;
+	int r;
+
+	if (!job_state_read(t, name, &s))
+		return t->failed;
+	match = lock != NULL && !waits && s.running
+			? JOB_SAME
+			: job_find(t, name, &s, &job);
+	reply->job.has_state = match == JOB_SAME || match == JOB_DAMAGED;
+	if (reply->job.has_state)
+		return 0;
+	reply->count = waits;
+	r = job_state_delete(t, name);
+	return r != 0 || !waits ? r : txn_delete(t, key);
+}
+
 int op_unlock(struct txn *t, const struct request *req, struct reply *reply)
 {
 	const struct change *c = req->changes;
+	bool done = c->condition == KV_IF_VERSION;
 	struct item item;
 	struct slice key;
 	int r = enter_one(t, req, &key);
+	bool found = r == 0 && get_lock(t, key, &item);
 
-	if (r != 0)
-		return r;
-	if (!get_lock(t, key, &item)) /* nobody has begun that job again */
-		return t->failed == 0 && c->condition == KV_IF_VERSION
-			       ? delete_done(t, c)
-			       : t->failed;
+	if (r != 0 || t->failed != 0)
+		return r != 0 ? r : t->failed;
+	if (req->job.action == JOB_PURGE)
+		return purge(t, c->key, key, found ? &item : NULL, reply);
+	/* The report is late, but nobody is running that job again. */
+	if (!found || (done && req->ttl_ms == 0 && c->value.len != 0 &&
+		       lock_read(item.value).holder.len == 0))
+		return done ? delete_done(t, c) : 0;
 	if ((c->value.len != 0 &&
 	     !slice_eq(lock_read(item.value).holder, c->value)) ||
 	    (req->token != 0 && req->token != item.version))
 		return 0;
 	reply->count = 1;
-	if (req->ttl_ms != 0)
-		return write_lock(t, key, slice_of(NULL, 0), req->ttl_ms);
-	if (c->condition == KV_IF_VERSION)
+	reply->job.wait_ms = req->ttl_ms;
+	if (done && req->ttl_ms == 0)
 		r = delete_done(t, c);
-	return r != 0 ? r : txn_delete(t, key);
+	if (r == 0 && req->job.durable)
+		r = end_attempt(t, req, reply);
+	if (r != 0)
+		return r;
+	return reply->job.wait_ms != 0 ? write_lock(t, key, slice_of(NULL, 0),
+						    reply->job.wait_ms)
+				       : txn_delete(t, key);
 }
 
 /* ---- queues ---- */
@@ -261,7 +340,8 @@ static bool choose(void *arg, struct slice job)
 		t->failed = r;
 	if (t->failed != 0)
 		return false;
-	mine = held && slice_eq(lock_read(item.value).holder, c->holder);
+	mine = held && c->holder.len != 0 &&
+	       slice_eq(lock_read(item.value).holder, c->holder);
 	if (held && !mine && !is_renewed(t, job, &item))
 		return ++c->passed != c->limit;
 	c->token = mine ? floor_token(t, item.version) : 0;
@@ -308,6 +388,59 @@ static int refuse_take(struct txn *t, const struct range *range,
 		       key_text(range->prefix, text));
 }
 
+int op_delay_job(struct txn *t, struct slice name, uint64_t delay_ms,
+		 struct reply *reply)
+{
+	const struct job_state s = {.version = t->version};
+	char text[KEY_TEXT_MAX];
+	struct item lock;
+	struct slice key;
+	int r = enter(t, name, &key);
+
+	if (r == 0 && txn_get(t, key, &lock))
+		r = err_set(KV_ECONDITION,
+			    "cannot delay the job: its key '%s' is locked",
+			    key_text(name, text));
+	if (r == 0)
+		r = job_state_write(t, name, &s);
+	reply->job.wait_ms = delay_ms;
+	reply->job.has_state = true;
+	return r != 0 ? r : write_lock(t, key, slice_of(NULL, 0), delay_ms);
+}
+
+/* Counts an attempt, unless the take is a repeated one. A job that has already
+ * failed too often is not handed out: reply.nitems becomes 0. */
+static int begin_attempt(struct txn *t, const struct request *req,
+			 const struct choice *c, struct reply *reply)
+{
+	const struct item *job = reply->items;
+	struct job_state s;
+
+	if (!job_state_read(t, c->job, &s) || s.version != job->version)
+		s = (struct job_state){.version = job->version};
+	reply->job.has_state = true;
+	reply->job.attempts = s.attempts;
+	if (t->failed != 0 || (c->token != 0 && s.running))
+		return t->failed;
+	s.tries = req->job.tries;
+	s.dead = req->job.dead;
+	s.queue_len = (uint32_t)req->range.prefix.len;
+	if (c->token != 0 || !job_is_spent(&s)) {
+		s.running = true;
+		s.attempts += s.attempts != UINT32_MAX;
+		reply->job.attempts = s.attempts;
+		return job_state_write(t, c->job, &s);
+	}
+	reply->nitems = 0;
+	if (req->job.stays) {
+		reply->job.wait_ms = job_backoff_ms(s.failures);
+		return write_lock(t, c->lock, slice_of(NULL, 0),
+				  reply->job.wait_ms);
+	}
+	reply->job.moved = true;
+	return job_move(t, c->job, &s, job, &(struct slice){0});
+}
+
 int op_take(struct txn *t, const struct request *req, struct reply *reply)
 {
 	struct choice c = {
@@ -320,6 +453,8 @@ int op_take(struct txn *t, const struct request *req, struct reply *reply)
 
 	t->rights = NULL;
 	if (r == 0)
+		r = job_check_limit(req);
+	if (r == 0)
 		r = txn_scan(t, &req->range, slice_of(NULL, 0), choose, &c);
 	if (r != 0 || t->failed != 0)
 		return r != 0 ? r : t->failed;
@@ -329,7 +464,7 @@ int op_take(struct txn *t, const struct request *req, struct reply *reply)
 					 c.lock.len - PREFIX_LEN);
 	if (c.job.len == 0)
 		return refuse_take(t, &req->range, c.passed);
-	if (!txn_get(t, c.job, item))
+	if (req->job.action == JOB_PEEK || !txn_get(t, c.job, item))
 		return t->failed;
 	/* It may lie where the lock is going to be written. */
 	item->key = c.job;
@@ -338,7 +473,10 @@ int op_take(struct txn *t, const struct request *req, struct reply *reply)
 	reply->nitems = 1;
 	reply->version = c.token;
 	t->own = true;
-	return c.token != 0 ? t->failed : grant(t, c.lock, req, reply);
+	r = req->job.durable ? begin_attempt(t, req, &c, reply) : t->failed;
+	return r != 0 || c.token != 0 || reply->nitems == 0
+		       ? r
+		       : grant(t, c.lock, req, reply);
 }
 
 struct listing {
@@ -400,8 +538,12 @@ int op_locks(struct txn *t, const struct request *req, struct reply *reply)
 		.limit = req->range.limit,
 	};
 	struct range range = {0};
-	int r = enter(t, req->range.prefix, &range.prefix);
+	int r;
 
+	if (req->job.action != JOB_PLAIN)
+		return job_list(t, req, reply);
+	reply->count = txn_now(t);
+	r = enter(t, req->range.prefix, &range.prefix);
 	if (r == 0)
 		r = enter(t, req->range.from, &range.from);
 	return r != 0 ? r

@@ -98,13 +98,19 @@ int op_check_lock(struct txn *t, struct slice name, uint64_t token);
 int op_lock(struct txn *t, const struct request *req, struct reply *reply);
 /* reply.count: 1 if it was held. An empty holder is whoever has it. With
  * request.ttl_ms nobody has the lock then, and nobody gets it: that is for a
- * job that failed. */
+ * job that failed. With job.durable the same holds for any failure, unless it
+ * is the last: then reply.made is the job's dead-letter key. */
 int op_unlock(struct txn *t, const struct request *req, struct reply *reply);
 /* Locks the first key below the prefix that is not locked yet: reply.items has
  * the key, reply.version is the token. None: there is no key at all.
- * KV_ECONDITION: all are locked; reply.count says how many. */
+ * KV_ECONDITION: all are locked; reply.count says how many. If the first free
+ * job has used up its tries, it is moved or put into backoff instead of taken;
+ * reply.job says which, and reply.cursor is its key. */
 int op_take(struct txn *t, const struct request *req, struct reply *reply);
 int op_locks(struct txn *t, const struct request *req, struct reply *reply);
+/* Keeps a job that this transaction has stored from being taken for so long. */
+int op_delay_job(struct txn *t, struct slice name, uint64_t delay_ms,
+		 struct reply *reply);
 
 /* ---- push.c, scan.c, search.c, info.c: for the table ---- */
 

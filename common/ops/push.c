@@ -82,5 +82,9 @@ int op_push(struct txn *t, const struct request *req, struct reply *reply)
 	if (r == 0)
 		r = name_key(t, c->key, last.key, &reply->made);
 	reply->count = 1;
-	return r != 0 ? r : txn_set_item(t, reply->made, &item, c->expires_ms);
+	if (r == 0)
+		r = txn_set_item(t, reply->made, &item, c->expires_ms);
+	if (r == 0 && req->delay_ms != 0)
+		r = op_delay_job(t, reply->made, req->delay_ms, reply);
+	return r;
 }

@@ -33,6 +33,7 @@
 #define PROTOCOL_PREFIXES 6u
 #define PROTOCOL_PIECES 6u
 #define PROTOCOL_VECTORS 6u
+#define PROTOCOL_JOBS 6u
 
 enum frame_kind {
 	FRAME_RAFT = 1,	 /* body: a message (raft_wire.h), entries */

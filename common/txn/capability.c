@@ -46,7 +46,9 @@ static int check_op(const struct capabilities *c, const struct request *req)
 int capability_check_request(const struct capabilities *c,
 			     const struct request *req)
 {
-	int r = req->lock.len != 0 ? capability_check(c, CAN_LOCK) : 0;
+	int r = req->lock.len != 0 || request_is_delayed(req)
+			? capability_check(c, CAN_LOCK)
+			: 0;
 
 	if (r == 0)
 		r = check_op(c, req);

@@ -61,6 +61,8 @@ static void copy_slices(struct copier *c, struct clone *clone)
 		copy_bytes(c, &req->changes[i].value);
 		copy_bytes(c, &req->changes[i].vector);
 	}
+	if (req->op == OP_TAKE)
+		copy_bytes(c, &req->job.dead);
 	if (req->op == OP_CLUSTER) {
 		copy_bytes(c, &req->order.node);
 		copy_bytes(c, &req->order.address);

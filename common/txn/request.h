@@ -29,7 +29,7 @@ enum op {
 	OP_ADD,	     /* changes[0] without a value, by */
 	OP_APPEND,   /* changes[0] */
 	OP_PUSH,     /* changes[0], of which the key is what the new one begins
-			with */
+			with; delay_ms */
 	OP_TOUCH,    /* changes[0] without a value */
 	OP_SCAN,     /* range, cursor */
 	OP_COUNT,    /* range */
@@ -225,6 +225,44 @@ static inline bool stream_is_within(uint64_t stream, uint64_t of)
 	return stream == of || stream >> STREAM_BITS << STREAM_BITS == of;
 }
 
+/* How an attempt at a job has ended. The numbers are stored. */
+enum job_end {
+	JOB_RELEASED, /* a failure only with request.ttl_ms */
+	JOB_EXITED,   /* it failed with job_options.status */
+	JOB_DIED,     /* its worker died, or its lease expired */
+};
+
+/* Variants of the lock operations. Only JOB_LIST is in the protocol. */
+enum job_action {
+	JOB_PLAIN,
+	JOB_LIST,  /* OP_LOCKS: locks and jobs, with their states */
+	JOB_NAMES, /* OP_LOCKS: the names of the jobs that have state */
+	JOB_PEEK,  /* OP_TAKE: pass locked jobs, and take none */
+	JOB_PURGE, /* OP_UNLOCK: only delete the job's state if it is stale */
+};
+
+#define JOB_TRIES_MAX 1000000000u
+
+/* See ops/job.h. */
+struct job_options {
+	struct slice dead; /* take: where a job goes */
+	uint32_t tries;	   /* after this many failures; 0: never */
+	enum job_action action;
+	enum job_end end; /* unlock */
+	uint8_t status;
+	/* Set by the coordinator: */
+	bool durable; /* job state may be written */
+	bool stays;   /* the move has failed: back off instead */
+};
+
+/* What a push, take or unlock has left of a job, for the coordinator. */
+struct job_outcome {
+	uint64_t wait_ms; /* it was locked without a holder for this long */
+	uint32_t attempts;
+	bool has_state;
+	bool moved; /* to its dead-letter key; with an error: that was tried */
+};
+
 struct request {
 	enum op op;
 	const struct rights *rights; /* of whoever asks; NULL: all */
@@ -253,8 +291,10 @@ struct request {
 			bool past_damage, has_goal;
 			uint64_t goal;
 		};
-		struct { /* OP_LOCK, OP_UNLOCK, OP_TAKE */
+		uint64_t delay_ms; /* OP_PUSH: until the job may be taken */
+		struct {	   /* OP_LOCK, OP_UNLOCK, OP_TAKE, OP_LOCKS */
 			uint64_t ttl_ms, wait_ms;
+			struct job_options job;
 		};
 		struct { /* OP_COMMAND */
 			struct txn_call *call;
@@ -302,6 +342,11 @@ static inline bool op_searches(enum op op)
 static inline bool op_may_wait(enum op op)
 {
 	return op == OP_LOCK || op == OP_TAKE;
+}
+
+static inline bool request_is_delayed(const struct request *req)
+{
+	return req->op == OP_PUSH && req->delay_ms != 0;
 }
 
 static inline size_t request_reply_max(enum op op)
@@ -380,14 +425,17 @@ struct reply {
 		 * were stored or deleted or, with KV_ECONDITION, the place in
 		 * changes of the one that it is about; append: bytes that the
 		 * value has now; search: all that match; take: how often the
-		 * job was taken before, and not done */
+		 * job was taken before, and not done; locks: the wall clock,
+		 * for the coordinator */
 		uint64_t count;
 		int64_t sum; /* add: the value now */
 	};
 	/* The other results. Only those of `op` may be read. */
 	union {
-		struct slice made; /* push: the key; empty for other writes */
-		struct {	   /* get, mget, scan, follow */
+		/* push: the key; unlock: the job's dead-letter key; empty for
+		 * other writes */
+		struct slice made;
+		struct { /* get, mget, scan, follow */
 			struct slice
 				cursor; /* where to go on; empty at the end */
 			bool keys_only; /* values are absent */
@@ -405,6 +453,7 @@ struct reply {
 			const struct hub *hub; /* that was asked; or NULL */
 		};
 	};
+	struct job_outcome job;
 	struct slice raw; /* command: finished, the last bytes of req->out */
 	/* The whole reply in the protocol of the one who asked, when another
 	 * node has made it, or a command that had paused. */

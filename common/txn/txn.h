@@ -175,6 +175,29 @@ static inline void txn_end(struct txn *t)
 		write_set_release(&t->writes);
 }
 
+/* Which keys a transaction may use. */
+struct txn_access {
+	const struct rights *rights;
+	bool own;
+};
+
+/* Lifts the rights and turns to the system keys or to the others, until
+ * txn_restrict() is given the result. */
+static inline struct txn_access txn_unrestrict(struct txn *t, bool system)
+{
+	struct txn_access before = {t->rights, t->own};
+
+	t->rights = NULL;
+	t->own = system;
+	return before;
+}
+
+static inline void txn_restrict(struct txn *t, struct txn_access before)
+{
+	t->rights = before.rights;
+	t->own = before.own;
+}
+
 /* For a back end that has to fetch something first. The operation ends without
  * effect, as after an error; its reply is `unfinished`, and it is run again
  * later (coord/task.h). Returns that error. */

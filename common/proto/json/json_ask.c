@@ -185,6 +185,20 @@ static void write_number(struct buf *out, const char *name, uint64_t n)
 	json_write_version(out, name, n);
 }
 
+static void write_job(struct buf *out, const struct job_options *job)
+{
+	if (job->tries != 0)
+		buf_printf(out, ",\"tries\":%" PRIu32, job->tries);
+	if (job->dead.len != 0)
+		write_member(out, "dead", job->dead);
+	if (job->end == JOB_EXITED)
+		buf_printf(out, ",\"status\":%u", job->status);
+	if (job->end == JOB_DIED)
+		LITERAL(out, ",\"died\":true");
+	if (job->action == JOB_LIST)
+		LITERAL(out, ",\"jobs\":true");
+}
+
 static void write_lock(struct buf *out, const struct request *req)
 {
 	if (req->range.prefix.len != 0)
@@ -203,6 +217,7 @@ static void write_lock(struct buf *out, const struct request *req)
 	}
 	if (req->token != 0)
 		write_number(out, "token", req->token);
+	write_job(out, &req->job);
 }
 
 static void write_follow(struct buf *out, const struct request *req)
@@ -281,6 +296,9 @@ void json_request_write(struct buf *out, const struct request *req,
 		json_write_value(out, req->changes[0].value,
 				 req->changes[0].vector);
 		write_ttl_member(out, &req->changes[0], now_ms);
+		if (req->delay_ms != 0)
+			buf_printf(out, ",\"delay_ms\":%" PRIu64,
+				   req->delay_ms);
 		break;
 	case OP_DELETE:
 		write_delete(out, req);
@@ -288,9 +306,11 @@ void json_request_write(struct buf *out, const struct request *req,
 	case OP_BULK_SET:
 		write_items(out, req, now_ms);
 		break;
+	case OP_LOCKS:
+		write_job(out, &req->job);
+		/* fallthrough */
 	case OP_SCAN:
 	case OP_COUNT:
-	case OP_LOCKS:
 		write_range(out, req);
 		break;
 	case OP_FOLLOW:

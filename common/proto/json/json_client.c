@@ -356,6 +356,10 @@ static int read_answer(struct answer *a)
 		r->count = found;
 		break;
 	case OP_UNLOCK:
+		code = json_field_bytes(&a->f, FIELD_DEAD, SIZE_MAX, &r->made);
+		if (code == 0)
+			code = read_number(a, FIELD_DELETED);
+		break;
 	case OP_DELETE:
 		code = read_number(a, FIELD_DELETED);
 		break;

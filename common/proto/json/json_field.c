@@ -84,6 +84,12 @@ static const char *const names[FIELDS] = {
 	[FIELD_PROGRESS] = "progress",
 	[FIELD_VECTOR] = "vector",
 	[FIELD_FIELD] = "field",
+	[FIELD_DEAD] = "dead",
+	[FIELD_DELAY] = "delay_ms",
+	[FIELD_TRIES] = "tries",
+	[FIELD_STATUS] = "status",
+	[FIELD_DIED] = "died",
+	[FIELD_JOBS] = "jobs",
 };
 
 int json_refuse(const struct json_place *place, int code, const char *fmt, ...)

@@ -160,6 +160,11 @@ static void write_done(struct buf *out, const struct reply *r, uint64_t now_ms)
 		write_version(out, r);
 		break;
 	case OP_UNLOCK:
+		if (r->made.len != 0) {
+			buf_append_char(out, ',');
+			json_write_bytes(out, "dead", r->made);
+		}
+		/* fallthrough */
 	case OP_DELETE:
 		LITERAL(out, ",\"deleted\":");
 		buf_append_u64(out, r->count);

@@ -9,6 +9,8 @@
 #include "proto/json/json_text.h"
 #include "proto/json/json_vector.h"
 
+#include <inttypes.h>
+
 #define KEY FIELD_BIT(FIELD_KEY)
 #define VALUE FIELD_BIT(FIELD_VALUE)
 #define VECTOR FIELD_BIT(FIELD_VECTOR)
@@ -162,6 +164,22 @@ static int read_set(struct parse *p)
 	return code ? code : json_field_ttl(&p->f, p->now_ms, &c->expires_ms);
 }
 
+/* A whole number from min to max, if it is given. */
+static int read_bounded(struct parse *p, enum json_field field,
+			const char *name, uint64_t min, uint64_t max,
+			uint64_t *out)
+{
+	int code = json_field_count(&p->f, field, out);
+
+	if (code == 0 && json_field_given(&p->f, field) &&
+	    (*out < min || *out > max))
+		code = err_set(KV_EDATA,
+			       "'%s' must be a whole number from %" PRIu64
+			       " to %" PRIu64,
+			       name, min, max);
+	return code;
+}
+
 static int read_push(struct parse *p)
 {
 	struct slice *key;
@@ -171,6 +189,10 @@ static int read_push(struct parse *p)
 		return code;
 	key = &p->req->changes[0].key;
 	code = json_field_bytes(&p->f, FIELD_PREFIX, KV_KEY_MAX, key);
+	if (code == 0)
+		code = read_bounded(p, FIELD_DELAY, "delay_ms", 0,
+				    (uint64_t)JSON_TTL_MAX_S * 1000,
+				    &p->req->delay_ms);
 	return code == 0 && key->len == 0
 		       ? err_set(KV_EDATA, "'prefix' must not be empty")
 		       : code;
@@ -246,6 +268,33 @@ static int read_names(struct parse *p, struct change *c)
 	return code;
 }
 
+/* The limit of a take, or the failure that an unlock reports. */
+static int read_job(struct parse *p)
+{
+	struct job_options *job = &p->req->job;
+	bool exited = json_field_given(&p->f, FIELD_STATUS), died = false;
+	uint64_t tries = 0, status = 0;
+	int code =
+		read_bounded(p, FIELD_TRIES, "tries", 1, JOB_TRIES_MAX, &tries);
+
+	if (code == 0)
+		code = json_field_bytes(&p->f, FIELD_DEAD, KV_KEY_MAX,
+					&job->dead);
+	if (code == 0)
+		code = read_bounded(p, FIELD_STATUS, "status", 1, UINT8_MAX,
+				    &status);
+	if (code == 0)
+		code = json_field_bool(&p->f, FIELD_DIED, &died);
+	if (code == 0 &&
+	    exited + died + json_field_given(&p->f, FIELD_IF_VERSION) > 1)
+		code = err_set(KV_EDATA, "'status', 'died' and 'if_version' "
+					 "are mutually exclusive");
+	job->tries = (uint32_t)tries;
+	job->status = (uint8_t)status;
+	job->end = exited ? JOB_EXITED : died ? JOB_DIED : JOB_RELEASED;
+	return code;
+}
+
 /* What it is about, and who asks. */
 static int read_lock(struct parse *p)
 {
@@ -274,7 +323,7 @@ static int read_lock(struct parse *p)
 	if (code == 0)
 		code = json_field_version(&p->f, FIELD_TOKEN, &req->token);
 	req->ttl_ms = until - p->now_ms;
-	return code;
+	return code ? code : read_job(p);
 }
 
 static int read_range(struct parse *p)
@@ -304,6 +353,15 @@ static int read_range(struct parse *p)
 static int read_ping(struct parse *p)
 {
 	return json_field_bool(&p->f, FIELD_AT, &p->req->wants_position);
+}
+
+static int read_locks(struct parse *p)
+{
+	bool jobs = false;
+	int code = json_field_bool(&p->f, FIELD_JOBS, &jobs);
+
+	p->req->job.action = jobs ? JOB_LIST : JOB_PLAIN;
+	return code ? code : read_range(p);
 }
 
 static int read_follow(struct parse *p)
@@ -366,7 +424,9 @@ static const struct op_rule {
 	 read_delete, OP_DELETE, 0},
 	{OP("add"), SET | BY, KEY | BY, read_set, OP_ADD, 0},
 	{OP("append"), SET | VALUE, KEY | VALUE, read_set, OP_APPEND, 0},
-	{OP("push"), PREFIX | VALUE | VECTOR | FIELD_DEADLINE | WRITE,
+	{OP("push"),
+	 PREFIX | VALUE | VECTOR | FIELD_DEADLINE | WRITE |
+		 FIELD_BIT(FIELD_DELAY),
 	 PREFIX | VALUE, read_push, OP_PUSH, 0},
 	{OP("touch"), SET, KEY, read_set, OP_TOUCH, 0},
 	{OP("bulk_set"),
@@ -393,14 +453,18 @@ static const struct op_rule {
 	 KEY | VALUE | FIELD_BIT(FIELD_TTL), read_lock, OP_LOCK, 0},
 	{OP("unlock"),
 	 KEY | PREFIX | VALUE | FIELD_BIT(FIELD_TTL) | TOKEN |
-		 FIELD_BIT(FIELD_IF_VERSION),
+		 FIELD_BIT(FIELD_IF_VERSION) | FIELD_BIT(FIELD_STATUS) |
+		 FIELD_BIT(FIELD_DIED),
 	 VALUE, read_lock, OP_UNLOCK, 0},
 	{OP("take"),
 	 PREFIX | VALUE | FIELD_BIT(FIELD_TTL) | FIELD_BIT(FIELD_WAIT) |
-		 FIELD_BIT(FIELD_IF),
+		 FIELD_BIT(FIELD_IF) | FIELD_BIT(FIELD_TRIES) |
+		 FIELD_BIT(FIELD_DEAD),
 	 PREFIX | VALUE | FIELD_BIT(FIELD_TTL), read_lock, OP_TAKE, 0},
-	{OP("locks"), PREFIX | FIELD_BIT(FIELD_FROM) | FIELD_BIT(FIELD_LIMIT),
-	 0, read_range, OP_LOCKS, 0},
+	{OP("locks"),
+	 PREFIX | FIELD_BIT(FIELD_FROM) | FIELD_BIT(FIELD_LIMIT) |
+		 FIELD_BIT(FIELD_JOBS),
+	 0, read_locks, OP_LOCKS, 0},
 	{OP("floor"), STALE, 0, NULL, OP_FLOOR, 0},
 	{OP("raise_floor"), VALUE | FIELD_BIT(FIELD_LOCK) | TOKEN, VALUE,
 	 read_floor, OP_RAISE_FLOOR, 0},

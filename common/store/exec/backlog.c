@@ -34,9 +34,10 @@ static void count_key(void *arg, struct slice key)
 	++*(uint64_t *)arg;
 }
 
-static bool is_about_locks(enum op op)
+static bool is_about_locks(const struct request *req)
 {
-	return op_may_wait(op) || op == OP_UNLOCK || op == OP_LOCKS;
+	return op_may_wait(req->op) || req->op == OP_UNLOCK ||
+	       req->op == OP_LOCKS || request_is_delayed(req);
 }
 
 /* On a leader, searches rely on the tombstones. A forwarded ping asks for the
@@ -55,7 +56,7 @@ static bool needs_all(const struct store_txn *x, const struct request *req,
 
 	if (needs_tombstones(x->s, req))
 		return true;
-	if (request_traits(req)->local || is_about_locks(req->op))
+	if (request_traits(req)->local || is_about_locks(req))
 		return false;
 	if (p == NULL)
 		return reach > REACH_KEYS;
@@ -87,7 +88,7 @@ static void catch_up(struct store_txn *x)
 void backlog_prepare(struct store_txn *x, const struct request *req)
 {
 	const struct progress *p = x->txn.progress;
-	bool blocks = p == NULL && !is_about_locks(req->op);
+	bool blocks = p == NULL && !is_about_locks(req);
 	uint64_t keys = 0;
 	enum reach reach;
 

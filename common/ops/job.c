@@ -1,0 +1,204 @@
+/*
+ * job.c - see job.h. kv-store(5) describes the record.
+ */
+#include "ops/job.h"
+
+#include "base/bytes.h"
+#include "base/err.h"
+#include "ops/floor.h"
+#include "ops/ops.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define HEADER_BYTES ((size_t)27)
+
+static struct slice state_key(struct txn *t, struct slice name)
+{
+	size_t len = sizeof(JOB_KEY_PREFIX) - 1;
+	char *key = txn_alloc(t, len + name.len);
+
+	if (key == NULL) {
+		t->failed = txn_no_memory();
+		return slice_of(NULL, 0);
+	}
+	memcpy(mempcpy(key, JOB_KEY_PREFIX, len), name.data, name.len);
+	return slice_of(key, len + name.len);
+}
+
+bool job_state_read(struct txn *t, struct slice name, struct job_state *s)
+{
+	struct txn_access before = txn_unrestrict(t, true);
+	struct item item;
+	bool found = txn_get(t, state_key(t, name), &item);
+	const char *p;
+
+	txn_restrict(t, before);
+	*s = (struct job_state){0};
+	if (!found || item.value.len < HEADER_BYTES)
+		return found;
+	p = item.value.data;
+	*s = (struct job_state){
+		.version = get_le64(p),
+		.attempts = get_le32(p + 8),
+		.failures = get_le32(p + 12),
+		.tries = get_le32(p + 16),
+		.queue_len = get_le32(p + 20),
+		.running = p[24] != 0,
+		.last = (enum job_end)p[25],
+		.status = (uint8_t)p[26],
+		.dead = slice_of(p + HEADER_BYTES,
+				 item.value.len - HEADER_BYTES),
+	};
+	return true;
+}
+
+static int store(struct txn *t, struct change *change, bool system)
+{
+	struct txn_access before = txn_unrestrict(t, system);
+	int r = t->failed != 0 ? t->failed : txn_change(t, change, 1);
+
+	txn_restrict(t, before);
+	return r;
+}
+
+int job_state_write(struct txn *t, struct slice name, const struct job_state *s)
+{
+	char *p = txn_alloc(t, HEADER_BYTES + s->dead.len);
+	struct change change = {
+		.key = state_key(t, name),
+		.value = slice_of(p, HEADER_BYTES + s->dead.len),
+	};
+
+	if (p == NULL)
+		return txn_no_memory();
+	put_le64(p, s->version);
+	put_le32(p + 8, s->attempts);
+	put_le32(p + 12, s->failures);
+	put_le32(p + 16, s->tries);
+	put_le32(p + 20, s->queue_len);
+	p[24] = (char)s->running;
+	p[25] = (char)s->last;
+	p[26] = (char)s->status;
+	if (s->dead.len != 0)
+		memcpy(p + HEADER_BYTES, s->dead.data, s->dead.len);
+	return store(t, &change, true);
+}
+
+int job_state_delete(struct txn *t, struct slice name)
+{
+	struct change change = {
+		.key = state_key(t, name),
+		.kind = CHANGE_DELETE,
+	};
+
+	return store(t, &change, true);
+}
+
+enum job_match job_find(struct txn *t, struct slice name,
+			const struct job_state *s, struct item *job)
+{
+	struct txn_access before;
+	bool found;
+
+	if (t->failed != 0)
+		return JOB_DELETED;
+	before = txn_unrestrict(t, false);
+	found = txn_get(t, name, job);
+	txn_restrict(t, before);
+	if (t->failed == KV_EDAMAGED) {
+		t->failed = 0;
+		return JOB_DAMAGED;
+	}
+	if (!found)
+		return JOB_DELETED;
+	return job->version == s->version ? JOB_SAME : JOB_REPLACED;
+}
+
+int job_check_limit(const struct request *take)
+{
+	const struct range dead = {.prefix = take->job.dead};
+
+	if ((take->job.tries != 0) != (dead.prefix.len != 0))
+		return err_set(KV_EUSAGE,
+			       "a limit of tries and a non-empty dead-letter "
+			       "prefix must be given together");
+	if (dead.prefix.len == 0)
+		return 0;
+	if (dead.prefix.len > LOCK_NAME_MAX)
+		return err_set(KV_ETOOBIG,
+			       "dead-letter prefix too long: the limit is %u "
+			       "bytes",
+			       LOCK_NAME_MAX);
+	if (key_is_system(dead.prefix))
+		return key_refuse_system();
+	if (slice_has_prefix(dead.prefix, take->range.prefix) ||
+	    slice_has_prefix(take->range.prefix, dead.prefix))
+		return err_set(KV_EUSAGE,
+			       "the dead-letter prefix overlaps the queue: "
+			       "neither prefix may begin with the other");
+	if (take->rights != NULL &&
+	    !rights_cover(take->rights, RIGHT_WRITE, &dead))
+		return rights_refuse_range(take->rights, RIGHT_WRITE, &dead);
+	return 0;
+}
+
+static bool is_unused(struct txn *t, struct slice key)
+{
+	const struct job_state none = {0};
+	struct item item;
+
+	return key_can_exist(key) &&
+	       job_find(t, key, &none, &item) == JOB_DELETED;
+}
+
+/* The dead-letter prefix and the rest of the job's name. If that key is taken,
+ * a serial number follows, which no earlier move has used. */
+static int name_dead(struct txn *t, struct slice name,
+		     const struct job_state *s, struct slice *key)
+{
+	const size_t suffix = 1 + SERIAL_DIGITS;
+	size_t rest = name.len > s->queue_len ? name.len - s->queue_len : 0;
+	size_t len = s->dead.len + rest;
+	char *bytes = txn_alloc(t, len + suffix + 1);
+	uint64_t serial;
+	int r;
+
+	if (bytes == NULL)
+		return txn_no_memory();
+	memcpy(mempcpy(bytes, s->dead.data, s->dead.len),
+	       name.data + name.len - rest, rest);
+	*key = slice_of(bytes, len);
+	if (is_unused(t, *key))
+		return t->failed;
+	if (len + suffix > KV_KEY_MAX || key_is_system(*key))
+		len = s->dead.len;
+	r = floor_issue(t, &serial);
+	if (r != 0)
+		return r;
+	snprintf(bytes + len, suffix + 1, ".%0*" PRIu64, (int)SERIAL_DIGITS,
+		 serial);
+	*key = slice_of(bytes, len + suffix);
+	return is_unused(t, *key)
+		       ? t->failed
+		       : err_set(KV_ECONDITION, "the dead-letter key exists");
+}
+
+int job_move(struct txn *t, struct slice name, const struct job_state *s,
+	     const struct item *job, struct slice *moved)
+{
+	struct change gone = {.key = name, .kind = CHANGE_DELETE};
+	struct change dead = {
+		.value = job->value,
+		.vector = job->vector,
+		.expires_ms = job->expires_ms,
+	};
+	int r = name_dead(t, name, s, &dead.key);
+
+	*moved = dead.key;
+	if (r == 0)
+		r = store(t, &dead, false);
+	if (r == 0)
+		r = store(t, &gone, false);
+	return r != 0 ? r : job_state_delete(t, name);
+}

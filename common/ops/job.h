@@ -1,0 +1,80 @@
+/*
+ * job.h - the durable state of a job: its attempts, how the last one ended, and
+ * when to give up.
+ *
+ * The state is a system key beside the job's lock (lock.c), and is written in
+ * the same transaction. It names the version of the job that it describes, so
+ * any write to the job's key makes it stale at once. Stale state never affects
+ * a job; the coordinator deletes it in the background (coord/locks.h).
+ *
+ * These functions ignore the transaction's rights. Those that return bool set
+ * txn.failed on error.
+ */
+#ifndef OPS_JOB_H
+#define OPS_JOB_H
+
+#include "txn/txn.h"
+
+#define JOB_KEY_PREFIX KEY_SYSTEM_PREFIX "job:"
+
+struct job_state {
+	uint64_t version;  /* of the job's key */
+	uint32_t attempts; /* times it was taken */
+	uint32_t failures;
+	enum job_end
+		last;	/* the last failure; JOB_RELEASED: none, or unknown */
+	uint8_t status; /* with JOB_EXITED */
+	bool running;	/* the job's lock is that of an attempt */
+	/* From the last take, whose rights were checked: */
+	uint32_t tries;	    /* 0: no limit */
+	uint32_t queue_len; /* of the prefix that `dead` replaces */
+	struct slice dead;
+};
+
+/* The backoff after failure number `n`: 1 s, then doubled, up
+ * to 5 minutes. */
+static inline uint64_t job_backoff_ms(uint64_t n)
+{
+	return n > 9 ? 300000 : UINT64_C(500) << n;
+}
+
+/* False: there is none, and *s is zeroed. */
+bool job_state_read(struct txn *t, struct slice name, struct job_state *s);
+int job_state_write(struct txn *t, struct slice name,
+		    const struct job_state *s);
+int job_state_delete(struct txn *t, struct slice name);
+
+enum job_match {
+	JOB_DELETED, /* or txn.failed */
+	JOB_REPLACED,
+	JOB_SAME,
+	JOB_DAMAGED, /* its version is unknown */
+};
+
+/* Compares the job's key with the state. *job is set if it can be read. */
+enum job_match job_find(struct txn *t, struct slice name,
+			const struct job_state *s, struct item *job);
+
+/* Whether a take may name this limit and dead-letter prefix. KV_EUSAGE,
+ * KV_ETOOBIG, KV_EPERM. */
+int job_check_limit(const struct request *take);
+
+static inline bool job_is_spent(const struct job_state *s)
+{
+	return s->tries != 0 && s->failures >= s->tries;
+}
+
+/* Moves the job below its dead-letter prefix, and deletes its state. No key is
+ * overwritten: *moved is the new one. */
+int job_move(struct txn *t, struct slice name, const struct job_state *s,
+	     const struct item *job, struct slice *moved);
+
+/* ---- listing: job_list.c ---- */
+
+/* The most names in one reply. */
+#define JOB_LIST_PAGE 1000u
+
+/* OP_LOCKS with JOB_LIST or JOB_NAMES. kv-protocol(7) describes the values. */
+int job_list(struct txn *t, const struct request *req, struct reply *reply);
+
+#endif
