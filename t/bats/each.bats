@@ -198,7 +198,7 @@ kv-lock: job 'jobs:00001' failed with status 1: retrying in 2 s"
 	all_done 1
 }
 
-@test "when a worker is killed, another does its job at once" {
+@test "when a worker is killed, another does its job before the lease ends" {
 	start_server
 	jobs_of 2
 	kv-lock --ttl 100 --each jobs: sh -c 'echo >held; sleep 1000' &

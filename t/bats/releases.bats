@@ -193,3 +193,30 @@ refuse_older() {
 		"n4=127.0.0.1:${ports[n4]}"
 	await_log n4 'runs a release that is too old'
 }
+
+@test "a queue works with an older member, and keeps no job state until it is upgraded" {
+	plan_cluster 3
+	start_node n1
+	start_node n2
+	start_older n3
+	await_leader n1
+	export KV_ADDR=127.0.0.1:${ports[n1]}
+	for node in n3 n1; do
+		run -0 ask n1 "{\"op\":\"cluster_transfer\",\"node\":\"$node\"}"
+		assert_output '{"ok":true}'
+		run -76 kv-set --unique --delay 1 job: x
+		assert_output --partial 'older release'
+		kv-set job:1 x
+		run -76 kv-lock --each job: --tries 1 --dead dead: true
+		assert_output --partial 'older release'
+		run -3 kv-lock -n --each job: sh -c 'exit 3'
+		assert_output --partial 'retrying in'
+	done
+	run -0 jq .attempts < <(kv-lock --list --json job:)
+	assert_output 0
+	stop_node n3
+	start_node n3
+	await_info n1 protocol 6
+	run -0 kv-lock --each job: --tries 1 --dead dead: false
+	kv-get dead:1
+}

@@ -259,7 +259,7 @@ static void take_reply(struct sim_node *n, struct sim_op *op, struct slice line)
 		buf_append_slice(&op->value, reply.items[0].value);
 		op->version = reply.items[0].version;
 	}
-	if (op->op == OP_PUSH)
+	if (op->op == OP_PUSH || op->op == OP_UNLOCK)
 		buf_append_slice(&op->key, reply.made);
 	else if (op->op == OP_TAKE && reply.nitems != 0)
 		buf_append_slice(&op->key, reply.items[0].key);

@@ -7,18 +7,30 @@
  * over. All that somebody had is noted and judged at the end: of one lock, or
  * job, each had it after the other, and wrote nothing under its token once the
  * next one had his; a job was held until it was done, and by nobody after that.
+ *
+ * Jobs are also delayed, fail, and lose their workers. Whichever node leads,
+ * their attempts only grow, none is taken during its delay or backoff or after
+ * LIMIT failures, and one that has left the queue unfinished is among the dead
+ * letters, which are taken last.
  */
 #include "check/sim/sim_run_impl.h"
 
 #include "base/err.h"
+#include "check/sim/sim_impl.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #define WORKERS 3u
 #define LOCKS 2u
 #define QUEUE "j"
+#define DEAD "i" /* as long as QUEUE */
+#define LIMIT 2u /* of failures */
+#define DELAY_MAX_MS 3000u
+/* Two clocks that count whole milliseconds. */
+#define ROUNDING_MS 2u
 #define FENCED "f" /* the key that is written under locks */
 #define TTL_MIN_MS 400u
 #define TTL_MORE_MS 1000u
@@ -29,12 +41,13 @@
 /* So often the same is asked for, at most. */
 #define TRIES 5u
 
-enum worker_task { PUSH, TAKE, RENEW, WRITE, END, PUT_OFF, LEAVE };
+enum worker_task { PUSH, TAKE, RENEW, WRITE, END, PUT_OFF, LEAVE, DIE };
 
 static const char *const tasks[] = {
-	[PUSH] = "push",	 [TAKE] = "take", [RENEW] = "renew",
-	[WRITE] = "write under", [END] = "end",	  [PUT_OFF] = "put off",
-	[LEAVE] = "leave",
+	[PUSH] = "push",   [TAKE] = "take",
+	[RENEW] = "renew", [WRITE] = "write under",
+	[END] = "end",	   [PUT_OFF] = "put off",
+	[LEAVE] = "leave", [DIE] = "report the death for",
 };
 
 /* Somebody had the lock or job; or the job was pushed. */
@@ -43,6 +56,11 @@ struct hold {
 	uint64_t token;		    /* 0: it was pushed */
 	uint64_t from_us, until_us; /* in true time */
 	uint64_t written;	    /* the version of its last write */
+	uint64_t attempt;
+	uint64_t next_try_us; /* the job is not to be taken before */
+	unsigned failures;    /* that the server has acknowledged */
+	bool moved;	      /* the server has reported the job as dead */
+	bool dead;	      /* it was taken from the dead letters */
 	bool pushed;
 	bool ended;   /* the server was told that the job is done, */
 	bool deleted; /* and has deleted it */
@@ -57,8 +75,10 @@ struct worker {
 	bool queues;	  /* it wants jobs, and not a lock */
 	size_t has;	  /* the place in holds, from 1; 0: nothing */
 	uint64_t version; /* of its job */
-	uint64_t ttl_ms, wait_ms;
-	uint64_t lasts_us;	 /* the ttl by its clock, in true time */
+	uint64_t ttl_ms, wait_ms, delay_ms;
+	bool may_have_more; /* than its job: a take may have run unanswered */
+	bool takes_dead;    /* the queue is empty: it takes dead letters */
+	uint64_t lasts_us;  /* the ttl by its clock, in true time */
 	bool had_lock, finished; /* once nothing new is begun */
 };
 
@@ -66,7 +86,8 @@ struct sim_locks {
 	struct worker workers[WORKERS];
 	struct hold *holds;
 	size_t nholds, cap;
-	bool over; /* nothing new is begun */
+	int64_t skew_min_ms, skew_max_ms; /* of any wall clock so far */
+	bool over;			  /* nothing new is begun */
 };
 
 static struct hold *hold_of(const struct sim_run *run, const struct worker *w)
@@ -105,6 +126,7 @@ static void be_another(struct sim_run *run, struct worker *w)
 		 (unsigned)(w - run->load.locks->workers),
 		 (unsigned long long)++run->load.serial);
 	w->has = 0;
+	w->may_have_more = false;
 	w->ttl_ms = TTL_MIN_MS + sim_run_draw(run, TTL_MORE_MS);
 	w->lasts_us =
 		w->ttl_ms * (1000 - DRIFT + sim_run_draw(run, 2 * DRIFT + 1));
@@ -129,6 +151,8 @@ static enum worker_task choose(struct sim_run *run, struct worker *w)
 {
 	static const enum worker_task usual[] = {RENEW, WRITE, WRITE, WRITE,
 						 LEAVE};
+	static const enum worker_task ends[] = {END, END, PUT_OFF, PUT_OFF,
+						DIE};
 	bool late = w->has != 0 && left_us(run, w) == 0;
 
 	if (late && sim_run_draw(run, 2) != 0)
@@ -142,11 +166,34 @@ static enum worker_task choose(struct sim_run *run, struct worker *w)
 	if (left_us(run, w) < w->lasts_us / 3 * 2)
 		return RENEW;
 	if (w->queues && sim_run_draw(run, 3) == 0)
-		return sim_run_draw(run, 4) == 0 ? PUT_OFF : END;
+		return ends[sim_run_draw(run, 5)];
 	return usual[sim_run_draw(run, 5)];
 }
 
 /* ---- asking ---- */
+
+static void fill_job(const struct worker *w, struct request *req)
+{
+	if (w->task == PUSH)
+		req->delay_ms = w->delay_ms;
+	if (w->task == PUT_OFF) {
+		req->ttl_ms = REST_MS;
+		req->job = (struct job_options){.end = JOB_EXITED, .status = 1};
+	}
+	if (w->task == DIE)
+		req->job.end = JOB_DIED;
+	if (w->queues && (w->task == TAKE || w->task >= LEAVE)) {
+		req->changes->key = slice_of(NULL, 0);
+		req->range.prefix = slice_str(w->takes_dead ? DEAD : QUEUE);
+	}
+	if (!w->queues || w->task != TAKE)
+		return;
+	req->op = OP_TAKE;
+	req->changes->condition = KV_IF_PRESENT;
+	if (!w->takes_dead)
+		req->job = (struct job_options){.tries = LIMIT,
+						.dead = slice_str(DEAD)};
+}
 
 static void fill(struct sim_run *run, const struct worker *w,
 		 struct request *req, char value[SIM_NAME_MAX])
@@ -154,7 +201,7 @@ static void fill(struct sim_run *run, const struct worker *w,
 	static const enum op ops[] = {
 		[PUSH] = OP_PUSH,    [TAKE] = OP_LOCK,	[RENEW] = OP_LOCK,
 		[WRITE] = OP_SET,    [END] = OP_UNLOCK, [PUT_OFF] = OP_UNLOCK,
-		[LEAVE] = OP_UNLOCK,
+		[LEAVE] = OP_UNLOCK, [DIE] = OP_UNLOCK,
 	};
 	struct change *c = req->changes;
 
@@ -167,26 +214,17 @@ static void fill(struct sim_run *run, const struct worker *w,
 	}
 	if (w->task == WRITE)
 		req->lock = slice_str(w->name);
-	if (w->task != PUSH && w->task != TAKE && w->task != LEAVE)
+	if (w->task != PUSH && w->task != TAKE && w->task < LEAVE)
 		req->token = hold_of(run, w)->token;
 	if (w->task == TAKE || w->task == RENEW)
 		req->ttl_ms = w->ttl_ms;
 	if (w->task == TAKE)
 		req->wait_ms = w->wait_ms;
-	if (w->task == PUT_OFF)
-		req->ttl_ms = REST_MS;
 	if (w->task == END) {
 		c->condition = KV_IF_VERSION;
 		c->if_version = w->version;
 	}
-	if (w->queues && (w->task == TAKE || w->task == LEAVE)) {
-		c->key = slice_of(NULL, 0);
-		req->range.prefix = slice_str(QUEUE);
-	}
-	if (w->queues && w->task == TAKE) {
-		req->op = OP_TAKE;
-		c->condition = KV_IF_PRESENT;
-	}
+	fill_job(w, req);
 }
 
 static void ask(struct sim_run *run, struct worker *w)
@@ -199,6 +237,10 @@ static void ask(struct sim_run *run, struct worker *w)
 
 	w->asked_us = sim_now_us(run->net);
 	w->wait_ms = sim_run_draw(run, w->ttl_ms / 3);
+	if (w->task == PUSH)
+		w->delay_ms = sim_run_draw(run, 3) == 0
+				      ? sim_run_draw(run, DELAY_MAX_MS)
+				      : 0;
 	/* What it has is given back before it says so. */
 	if (w->has != 0 && w->task >= END && left_us(run, w) != 0)
 		hold_of(run, w)->until_us = w->asked_us;
@@ -219,7 +261,8 @@ static void take(struct sim_run *run, struct worker *w)
 	struct hold *h;
 
 	if (w->queues && !op->found) { /* there is no job */
-		w->finished = run->load.locks->over;
+		w->finished = w->takes_dead;
+		w->takes_dead = run->load.locks->over;
 		return;
 	}
 	if (w->queues)
@@ -228,18 +271,37 @@ static void take(struct sim_run *run, struct worker *w)
 	h = note(run, slice_str(w->name));
 	h->token = w->queues ? op->token : op->version;
 	h->until_us = w->asked_us + w->lasts_us;
+	h->attempt = w->queues ? op->count + 1 : 0;
+	h->dead = w->queues && w->takes_dead;
+	if (h->dead) /* it is judged with the job that it was */
+		h->name[0] = QUEUE[0];
 	w->version = op->version;
 	w->has = run->load.locks->nholds;
 	w->had_lock = run->load.locks->over;
 }
 
+static void note_failure(struct sim_run *run, const struct worker *w,
+			 uint64_t backoff_ms)
+{
+	struct hold *h = hold_of(run, w);
+
+	if (w->op->count == 0) /* it was too late, or a repeat */
+		return;
+	h->failures = 1;
+	h->moved = w->op->key.len != 0;
+	h->next_try_us = w->asked_us + backoff_ms * 1000;
+}
+
 static void succeed(struct sim_run *run, struct worker *w)
 {
 	const struct sim_op *op = w->op;
+	struct hold *h;
 
 	switch (w->task) {
 	case PUSH:
-		note(run, buf_slice(&op->key))->pushed = true;
+		h = note(run, buf_slice(&op->key));
+		h->pushed = true;
+		h->next_try_us = w->asked_us + w->delay_ms * 1000;
 		break;
 	case TAKE:
 		take(run, w);
@@ -255,7 +317,14 @@ static void succeed(struct sim_run *run, struct worker *w)
 		w->has = 0;
 		break;
 	case PUT_OFF:
+		note_failure(run, w, REST_MS);
 		w->has = 0;
+		break;
+	case DIE:
+		/* With more, the count does not say which jobs it was about. */
+		if (!w->may_have_more)
+			note_failure(run, w, 1000);
+		be_another(run, w);
 		break;
 	case LEAVE:
 		be_another(run, w);
@@ -269,6 +338,7 @@ static bool fail(struct sim_run *run, struct worker *w, int code)
 	bool passes = code == KV_EUNREACHABLE || code == KV_EUNAVAILABLE ||
 		      code == KV_ETIMEOUT || code == KV_EUNKNOWN;
 
+	w->may_have_more |= passes;
 	if ((w->task == RENEW || w->task == WRITE) && code == KV_ECONDITION &&
 	    left_us(run, w) != 0)
 		sim_break(run->net,
@@ -324,8 +394,16 @@ static void serve(struct sim_run *run, struct worker *w)
 
 void sim_locks_step(struct sim_run *run)
 {
-	for (unsigned i = 0; run->load.locks != NULL && i < WORKERS; i++)
-		serve(run, &run->load.locks->workers[i]);
+	struct sim_locks *l = run->load.locks;
+
+	for (unsigned i = 1; l != NULL && i <= run->nodes; i++) {
+		l->skew_min_ms =
+			MIN(l->skew_min_ms, run->net->nodes[i].skew_ms);
+		l->skew_max_ms =
+			MAX(l->skew_max_ms, run->net->nodes[i].skew_ms);
+	}
+	for (unsigned i = 0; l != NULL && i < WORKERS; i++)
+		serve(run, &l->workers[i]);
 }
 
 int sim_locks_begin(struct sim_run *run)
@@ -360,13 +438,35 @@ static int by_name_and_token(const void *a, const void *b)
 	return c != 0 ? c : (x->token > y->token) - (x->token < y->token);
 }
 
+/* What is wrong with attempt `b` at a job after all of `a`, or NULL. A new
+ * leader continues a wait by its own wall clock. */
+static const char *judge_attempt(const struct sim_locks *l,
+				 const struct hold *a, const struct hold *b)
+{
+	uint64_t slack_ms =
+		(uint64_t)(l->skew_max_ms - l->skew_min_ms) + ROUNDING_MS;
+
+	if (b->attempt == 0 || b->dead)
+		return NULL;
+	if (a->token == b->token)
+		return a->attempt != b->attempt ? "counted differently" : NULL;
+	if (a->dead || a->moved)
+		return "dead";
+	if (a->failures >= LIMIT)
+		return "out of tries";
+	if (a->attempt >= b->attempt)
+		return "counted as often";
+	return b->from_us + slack_ms * 1000 < a->next_try_us ? "still waiting"
+							     : NULL;
+}
+
 /* `b` came after `a`, and now stands for all that came before, too. */
 static void compare(struct sim_run *run, const struct hold *a, struct hold *b)
 {
 	const char *what = a->until_us > b->from_us ? "still held"
 			   : a->written > b->token  ? "used for a later write"
 			   : a->deleted		    ? "done"
-						    : NULL;
+					: judge_attempt(run->load.locks, a, b);
 
 	if (what != NULL)
 		sim_break(run->net,
@@ -378,6 +478,9 @@ static void compare(struct sim_run *run, const struct hold *a, struct hold *b)
 		b->until_us = a->until_us;
 	b->pushed = b->pushed || a->pushed;
 	b->ended = b->ended || a->ended;
+	b->moved = b->moved || a->moved;
+	b->failures += a->failures;
+	b->next_try_us = MAX(b->next_try_us, a->next_try_us);
 }
 
 void sim_locks_judge(struct sim_run *run)
@@ -396,6 +499,9 @@ void sim_locks_judge(struct sim_run *run)
 			compare(run, h, h + 1);
 		else if (h->pushed && !h->ended)
 			sim_break(run->net, "the job '%s' was lost", h->name);
+		else if (h->moved && !h->dead && !h->ended)
+			sim_break(run->net, "the dead letter of '%s' was lost",
+				  h->name);
 	}
 }
 

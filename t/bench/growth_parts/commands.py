@@ -110,15 +110,25 @@ def prepare_queue(s, n):
                      for op in ("lock", "unlock")))
 
 
-def work_queue(s, n):
+def prepare_delayed_queue(s, n):
+    s.load("later:new:", JOBS, value_bytes=1)
+    # A generated key sorts last, so the delayed jobs get a longer prefix.
+    push = {"op": "push", "prefix": "later:delayed:", "value": "x",
+            "delay_ms": 36000000}
+    with Connection(s.port) as c:
+        for _ in range(0, n // 100, 200):
+            c.json(*[push] * 200)
+
+
+def work_queue(s, n, prefix="job:", kind="failed"):
     with Connection(s.port) as c:
         for _ in range(JOBS):
-            job = c.json({"op": "take", "prefix": "job:", "value": "worker",
+            job = c.json({"op": "take", "prefix": prefix, "value": "worker",
                           "ttl": 60})
-            expect("job", job["key"][:8], "job:new:")
+            expect("job", job["key"][:len(prefix) + 4], prefix + "new:")
             c.json({"op": "unlock", "key": job["key"], "value": "worker",
                     "if_version": job["version"]})
-    return f"{JOBS} jobs after {n // 100} failed ones"
+    return f"{JOBS} jobs after {n // 100} {kind} ones"
 
 
 def search(*arguments):
@@ -187,6 +197,8 @@ COMMANDS = [
             prepare_expiry),
     Command("expiry-rate", expiry_rate, ("masterless",)),
     Command("queue", work_queue, ("solo", "primary"), prepare_queue),
+    Command("queue-delayed", lambda s, n: work_queue(s, n, "later:", "delayed"),
+            ("solo", "primary"), prepare_delayed_queue),
     Command("search-first", search("member"), SEARCHED),
     Command("search", search("member", "active"), SEARCHED),
     Command("search-prefix", search("a*"), SEARCHED),

@@ -243,7 +243,10 @@ static void locks_survive_writing_and_reading(void)
 		{.op = OP_UNLOCK},
 		{.op = OP_UNLOCK, .ttl_ms = 4000, .token = 7},
 		{.op = OP_UNLOCK, .range.prefix = slice_str("jobs:")},
+		{.op = OP_UNLOCK, .job = {.end = JOB_EXITED, .status = 255}},
+		{.op = OP_UNLOCK, .job.end = JOB_DIED},
 		{.op = OP_TAKE,
+		 .job = {.tries = JOB_TRIES_MAX, .dead = slice_str("dead\xff")},
 		 .range.prefix = slice_str("jobs:\xff"),
 		 .ttl_ms = 10000,
 		 .wait_ms = 1},
@@ -264,6 +267,9 @@ static void locks_survive_writing_and_reading(void)
 					     NOW, &c, &id),
 			  0);
 		check_same_request(&a, &c);
+		CHECK(slice_eq(a.job.dead, c.job.dead));
+		CHECK(a.job.tries == c.job.tries && a.job.end == c.job.end &&
+		      a.job.status == c.job.status);
 	}
 	buf_release(&b);
 	arena_free(arena);
