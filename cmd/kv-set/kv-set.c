@@ -40,7 +40,8 @@
 	"  -p, --prefix P         with --bulk: put P before each key\n"        \
 	"      --format F         with --bulk: tsv (the default), raw, csv, "  \
 	"env, json,\n"                                                         \
-	"                         object, consul, etcd, nul or dump\n"         \
+	"                         object, consul, etcd, nul, dump or\n"        \
+	"                         changes (of kv-get --follow --json)\n"       \
 	"  -j, --json             --format json: objects with key and value\n" \
 	"  -0, --null             --format nul: KEY NUL VALUE NUL\n"           \
 	"      --key COLUMN       csv, json: the key's column; the value is "  \
@@ -247,10 +248,7 @@ static int take_option(struct job *job, int letter, int argc, char **argv)
 	case OPT_REPLACE:
 		job->replace = optarg;
 		job->input.must_be_whole = true;
-		return optarg[0] != '\0'
-			       ? 0
-			       : err_set(KV_EUSAGE, "--replace requires a "
-						    "non-empty prefix");
+		return 0;
 	case 'j':
 		return take_format(job, "json");
 	case '0':
@@ -322,6 +320,11 @@ static int check_input(const struct job *job)
 		return err_set(KV_EUSAGE,
 			       "--ttl must be longer than --delay, or the job "
 			       "expires before it can run");
+	if (job->replace != NULL && job->replace[0] == '\0' &&
+	    o->format != INPUT_CHANGES)
+		return err_set(KV_EUSAGE,
+			       "--replace requires a non-empty prefix, except "
+			       "with --format changes");
 	if (o->delimiter != '\0' && o->format != INPUT_CSV)
 		return err_set(KV_EUSAGE,
 			       "--delimiter requires --bulk --format csv");
@@ -343,7 +346,8 @@ static int check_options(const struct job *job)
 		return err_set(KV_EUSAGE, "--format, --chunk, --replace, "
 					  "--per-tag, --json, --null "
 					  "and --check-only require --bulk");
-	if (job->chunk != 0 && job->replace != NULL)
+	if (job->chunk != 0 && job->replace != NULL &&
+	    job->input.format != INPUT_CHANGES)
 		return err_set(KV_EUSAGE,
 			       "--replace is a single atomic write and cannot "
 			       "be combined with --chunk");

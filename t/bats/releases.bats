@@ -204,10 +204,10 @@ refuse_older() {
 	for node in n3 n1; do
 		run -0 ask n1 "{\"op\":\"cluster_transfer\",\"node\":\"$node\"}"
 		assert_output '{"ok":true}'
-		run -76 kv-set --unique --delay 1 job: x
+		run -69 kv-set --unique --delay 1 job: x
 		assert_output --partial 'older release'
 		kv-set job:1 x
-		run -76 kv-lock --each job: --tries 1 --dead dead: true
+		run -69 kv-lock --each job: --tries 1 --dead dead: true
 		assert_output --partial 'older release'
 		run -3 kv-lock -n --each job: sh -c 'exit 3'
 		assert_output --partial 'retrying in'
