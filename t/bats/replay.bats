@@ -224,3 +224,23 @@ is_mirrored() {
 	kill "$follower"
 	reap "$mirror"
 }
+
+@test "only --format changes lets a reset replace a whole store" {
+	kv-set -d copy stale 0
+	{
+		event 1+ reset
+		event 1+ set a 1
+		event 1 set b 1
+	} >stream
+	run -2 kv-set -d copy --bulk --replace '' stream
+	kv-set -d copy --bulk --format changes --replace '' </dev/null
+	copy_has stale=0
+	kv-set -d copy --bulk --format changes --replace '' --chunk 1 stream
+	copy_has 'a=1 b=1'
+	start_server
+	kv-set stale 0
+	kv-set --bulk --format changes --replace '' stream
+	assert_equal "$(dump)" $'a\t1\nb\t1'
+	event 2 reset | kv-set --bulk --format changes --replace ''
+	assert_equal "$(kv-get --count)" 0
+}
