@@ -11,8 +11,10 @@
 
 #include "cli/reaper.h"
 
+#include <bsd/stdlib.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 
 struct run {
@@ -23,7 +25,9 @@ struct run {
 	sigset_t mask;	  /* as it was before */
 };
 
-static int make_directory(struct run *run)
+/* Only the reaper's child creates the directory, so that a SIGKILL cannot leave
+ * it behind. The name is unguessable, and so cannot be taken meanwhile. */
+static int name_directory(struct run *run)
 {
 	const char *named = getenv("TMPDIR");
 	const char *tmp = named != NULL && named[0] != '\0' ? named : "/tmp";
@@ -31,13 +35,14 @@ static int make_directory(struct run *run)
 	int r = 0;
 
 	if (parent == NULL ||
-	    asprintf(&run->dir, "%s/kv-cluster.XXXXXX", parent) < 0)
+	    asprintf(&run->dir, "%s/kv-cluster.%08x%08x", parent, arc4random(),
+		     arc4random()) < 0) {
 		run->dir = NULL;
-	if (run->dir == NULL || mkdtemp(run->dir) == NULL)
 		r = err_sys(errno,
 			    "cannot create a temporary directory in '%s' "
 			    "(TMPDIR)",
 			    tmp);
+	}
 	free(parent);
 	return r;
 }
@@ -59,7 +64,10 @@ static int start_and_become(void *arg)
 
 	sigprocmask(SIG_SETMASK, &run->mask, NULL);
 	unsetenv("KV_TOKEN_FILE"); /* it is meant for another server */
-	r = cluster_create(run->job, &run->ports, NULL);
+	if (mkdir(run->dir, 0700) == 0)
+		r = cluster_create(run->job, &run->ports, NULL);
+	else
+		r = err_sys(errno, "cannot create '%s' in TMPDIR", run->dir);
 	if (r == 0)
 		r = set_environment(run);
 	if (r != 0)
@@ -73,6 +81,8 @@ static void clean_up(void *arg)
 	const struct run *run = arg;
 	struct local local;
 
+	if (access(run->dir, F_OK) != 0)
+		return;
 	if (local_open(&local, run->dir) == 0 &&
 	    local_stop(&local, LOCAL_ALL, SIGKILL, run->job->timeout_ms,
 		       NULL) != 0)
@@ -156,7 +166,7 @@ int cluster_run(struct cluster_job *job)
 
 	block_signals(&run);
 	if (r == 0)
-		r = make_directory(&run);
+		r = name_directory(&run);
 	job->dir = run.dir;
 	if (r == 0)
 		status = supervise(&run);

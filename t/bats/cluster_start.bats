@@ -59,11 +59,11 @@ fake_server() {
 		'2 0') winner=b loser=a ;;
 		*) fail 'not exactly one winner' ;;
 		esac
-		[ ! -e $loser ]
+		[ ! -e "$loser" ]
 		assert_equal "$(nodes)" 3
-		kv-set -d $winner k v
-		kv-cluster stop -d $winner
-		rm -r $winner
+		kv-set -d "$winner" k v
+		kv-cluster stop -d "$winner"
+		rm -r "$winner"
 	done
 }
 

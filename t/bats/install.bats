@@ -31,7 +31,7 @@ setup() {
 }
 
 @test "bats loads the installed library" {
-	BATS_LIB_PATH=$root/opt/kv/lib/bats
+	export BATS_LIB_PATH=$root/opt/kv/lib/bats
 	unset -f kv_assert_value
 	bats_load_library kv
 	"$root/opt/kv/bin/kv-set" -d s k v
