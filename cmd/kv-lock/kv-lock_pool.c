@@ -20,7 +20,9 @@ struct pool {
 	struct each *each;
 	int (*work)(void *arg);
 	void *arg;
+	sigset_t handled;	 /* by the supervisor */
 	sigset_t mask;		 /* for the workers */
+	bool drained;		 /* they have been signalled */
 	pid_t pids[WORKERS_MAX]; /* 0: it has ended */
 	unsigned alive;
 	int status; /* of the first worker that ended with an error */
@@ -70,7 +72,9 @@ static void drain(struct pool *p, int status)
 	if (p->status == 0)
 		p->status = status;
 	p->each->tally->draining = true;
-	signal_workers(p, p->each->drain_signal);
+	if (!p->drained)
+		signal_workers(p, p->each->drain_signal);
+	p->drained = true;
 }
 
 static void start(struct pool *p, unsigned number)
@@ -90,7 +94,8 @@ static void start(struct pool *p, unsigned number)
 }
 
 /* A worker that was killed during a job is replaced. That job is in backoff or
- * dead, which limits how often this happens. */
+ * dead, which limits how often this happens. A forwarded signal ends it for
+ * good. */
 static void on_exit_of(struct pool *p, unsigned number, int status)
 {
 	struct tally *tally = p->each->tally;
@@ -100,7 +105,8 @@ static void on_exit_of(struct pool *p, unsigned number, int status)
 
 	p->pids[number] = 0;
 	p->alive--;
-	if (WIFSIGNALED(status) && was_busy && !tally->draining) {
+	if (WIFSIGNALED(status) && was_busy && !tally->draining &&
+	    !sigismember(&p->handled, WTERMSIG(status))) {
 		fprintf(stderr,
 			"%s: a worker was killed by signal %d during a job: "
 			"starting another\n",
@@ -126,20 +132,19 @@ static void reap(struct pool *p)
 int pool_run(struct each *each, int (*work)(void *arg), void *arg)
 {
 	struct pool p = {.each = each, .work = work, .arg = arg};
-	sigset_t set;
 
 	each->tally = mmap(NULL, sizeof(*each->tally), PROT_READ | PROT_WRITE,
 			   MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	if (each->tally == MAP_FAILED)
 		return program_fail(err_sys(errno, "cannot start the workers"));
 	(void)signal(SIGCHLD, SIG_DFL); /* SIG_IGN discards exit statuses */
-	run_signals(&set);
-	sigaddset(&set, each->drain_signal);
-	sigprocmask(SIG_BLOCK, &set, &p.mask);
+	run_signals(&p.handled);
+	sigaddset(&p.handled, each->drain_signal);
+	sigprocmask(SIG_BLOCK, &p.handled, &p.mask);
 	for (unsigned i = 0; i < each->workers && !each->tally->draining; i++)
 		start(&p, i);
 	while (p.alive != 0) {
-		int sig = sigwaitinfo(&set, NULL);
+		int sig = sigwaitinfo(&p.handled, NULL);
 
 		if (sig == SIGCHLD)
 			reap(&p);

@@ -44,7 +44,8 @@ tagged() { seq "$1" "$2" | sed 's/.*/{t}&\tv/'; }
 
 @test "locks, following and searches are refused with a reason" {
 	start_server
-	for words in 'kv-lock name true' 'kv-get --follow' 'kv-search word'; do
+	for words in 'kv-lock name true' 'kv-get --follow' 'kv-search word' \
+		'kv-set --unique --delay 1 {jobs} x' 'kv-lock --list --json'; do
 		# shellcheck disable=SC2086 # words
 		run -2 $words
 		assert_output --partial 'not supported in Ceph mode'

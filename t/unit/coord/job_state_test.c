@@ -23,7 +23,6 @@ static struct locks locks;
 static uint64_t now, wall;
 static uint64_t work, most_work, all_work;
 static uint32_t tries; /* of each take */
-static bool moves_fail;
 
 static struct {
 	bool came;
@@ -38,23 +37,12 @@ static uint64_t wall_ms(void *arg)
 	return wall;
 }
 
-/* Refuses to store a dead letter, as a full disk does. */
-static bool refuses_move(const struct request *req, struct reply *reply)
-{
-	if (!moves_fail || req->op != OP_UNLOCK || req->job.stays ||
-	    req->job.end == JOB_RELEASED)
-		return false;
-	*reply = (struct reply){.code = KV_EFULL, .job.moved = true};
-	return true;
-}
-
 static void run(void *arg, const struct request *req, struct reply *reply)
 {
 	uint64_t examined;
 
 	(void)arg;
-	if (!refuses_move(req, reply))
-		store_execute(store, req, reply);
+	store_execute(store, req, reply);
 	examined = 1 + reply->nitems + (req->op == OP_TAKE ? reply->count : 0);
 	work += examined;
 	all_work += examined;
@@ -206,7 +194,6 @@ static void begin(uint32_t limit)
 	CHECK_INT(store_open(&store, "s", &options), 0);
 	most_work = 0;
 	tries = limit;
-	moves_fail = false;
 	locks_init(&locks, run, NULL);
 	locks.durable = true;
 	store_watch(store, locks_key_changed, &locks);
@@ -302,16 +289,36 @@ static void a_job_that_is_written_again_starts_over(void)
 	end();
 }
 
+static void fill_the_disk(void)
+{
+	static const char value[4096];
+	char key[32];
+	struct change change = {.value = slice_of(value, sizeof(value))};
+	struct request req = {.op = OP_SET, .changes = &change, .nchanges = 1};
+	struct reply reply = {0};
+
+	simfs_limit(sim, (uint64_t)16 << 20);
+	for (int i = 0; reply.code == 0; i++) {
+		snprintf(key, sizeof(key), "fill%d", i);
+		change.key = slice_str(key);
+		store_execute(store, &req, &reply);
+		CHECK_INT(store_sync(store), 0);
+	}
+	CHECK_INT(reply.code, KV_EFULL);
+}
+
 static void a_job_that_cannot_be_moved_backs_off_and_never_runs_again(void)
 {
 	begin(1);
 	set("j:1");
 	take("a");
-	moves_fail = true;
+	fill_the_disk();
 	CHECK_STR(release("j:1", JOB_EXITED, 0), "");
 	CHECK_INT(answer.code, 0);
 	CHECK_INT(keys("j:1"), 1);
-	moves_fail = false;
+	simfs_limit(sim, 0);
+	wall += HOUR;
+	delete_prefix("fill");
 	set("j:2");
 	pass(1000);
 	CHECK_TAKES("a", "j:2", 1);
