@@ -105,6 +105,18 @@ static void write_items(struct buf *out, const struct request *req,
 		write_member(out, "replace", req->range.prefix);
 }
 
+static void write_push(struct buf *out, const struct request *req,
+		       uint64_t now_ms)
+{
+	const struct change *c = req->changes;
+
+	write_member(out, "prefix", c->key);
+	json_write_value(out, c->value, c->vector);
+	write_ttl_member(out, c, now_ms);
+	if (req->delay_ms != 0)
+		buf_printf(out, ",\"delay_ms\":%" PRIu64, req->delay_ms);
+}
+
 static void write_delete(struct buf *out, const struct request *req)
 {
 	if (req->has_range) {
@@ -292,13 +304,7 @@ void json_request_write(struct buf *out, const struct request *req,
 		write_condition(out, &req->changes[0]);
 		break;
 	case OP_PUSH:
-		write_member(out, "prefix", req->changes[0].key);
-		json_write_value(out, req->changes[0].value,
-				 req->changes[0].vector);
-		write_ttl_member(out, &req->changes[0], now_ms);
-		if (req->delay_ms != 0)
-			buf_printf(out, ",\"delay_ms\":%" PRIu64,
-				   req->delay_ms);
+		write_push(out, req, now_ms);
 		break;
 	case OP_DELETE:
 		write_delete(out, req);

@@ -118,6 +118,17 @@ static void write_version(struct buf *out, const struct reply *r)
 	json_write_version(out, "version", r->version);
 }
 
+static void write_deleted(struct buf *out, const struct reply *r)
+{
+	LITERAL(out, ",\"deleted\":");
+	buf_append_u64(out, r->count);
+	write_version(out, r);
+	if (r->op == OP_UNLOCK && r->made.len != 0) {
+		buf_append_char(out, ',');
+		json_write_bytes(out, "dead", r->made);
+	}
+}
+
 static void write_done(struct buf *out, const struct reply *r, uint64_t now_ms)
 {
 	LITERAL(out, "\"ok\":true");
@@ -160,15 +171,8 @@ static void write_done(struct buf *out, const struct reply *r, uint64_t now_ms)
 		write_version(out, r);
 		break;
 	case OP_UNLOCK:
-		if (r->made.len != 0) {
-			buf_append_char(out, ',');
-			json_write_bytes(out, "dead", r->made);
-		}
-		/* fallthrough */
 	case OP_DELETE:
-		LITERAL(out, ",\"deleted\":");
-		buf_append_u64(out, r->count);
-		write_version(out, r);
+		write_deleted(out, r);
 		break;
 	case OP_BULK_SET:
 		LITERAL(out, ",\"stored\":");
