@@ -178,6 +178,11 @@ int embedded_follow(struct transport *t, const struct request *req,
 	return s.result != 0 ? s.result : r;
 }
 
+struct store *embedded_store(struct transport *t)
+{
+	return ((struct embedded *)t)->store;
+}
+
 int embedded_find_server(const char *dir, char **address)
 {
 	return store_find_server(dir, address);

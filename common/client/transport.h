@@ -76,6 +76,9 @@ int embedded_follow(struct transport *t, const struct request *req,
 		    int (*fn)(void *arg, const struct reply *change, bool last),
 		    void *arg);
 
+/* Its store. */
+struct store *embedded_store(struct transport *t);
+
 /* The address of the server that holds the store in dir, to be freed; NULL if
  * there is none. */
 int embedded_find_server(const char *dir, char **address);

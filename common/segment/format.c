@@ -101,7 +101,7 @@ void record_encode(char *at, const struct record *r, uint64_t digest)
 	put_le64(at, digest);
 	put_le32(at + 12, r->length);
 	put_le64(at + 16, r->version);
-	put_le64(at + 24, r->term);
+	put_le64(at + 24, record_stamp(r));
 	put_le32(at + 36, r->count);
 }
 
@@ -168,7 +168,8 @@ bool record_decode(const char *at, uint64_t room, uint64_t seed, bool verify,
 		       !record_head_sound(at, seed, digest)))
 		return false;
 	r->version = get_le64(at + 16);
-	r->term = get_le64(at + 24);
+	r->term = stamp_term(get_le64(at + 24));
+	r->time = stamp_time(get_le64(at + 24));
 	r->synced = (uint64_t)get_le32(at + 32) * RECORD_ALIGN;
 	r->count = get_le32(at + 36);
 	return true;

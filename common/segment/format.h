@@ -23,8 +23,8 @@
 #include "base/bytes.h"
 #include "base/slice.h"
 
-/* Format 3 is format 2 plus prefix tombstones (prefix_tombstone.h) and items
- * with vectors. A store may have segments of both. */
+/* Format 3 is format 2 plus prefix tombstones (prefix_tombstone.h), items with
+ * vectors, and commit times. A store may have segments of both. */
 #define FORMAT_2 2u
 #define FORMAT_3 3u
 #define FORMAT_VERSION 3u
@@ -86,7 +86,7 @@ static inline bool segment_header_is_other(const char *block,
 
 /*
  * Record: checksum (8), magic (4, from the seed), length of the items (4),
- * version (8), term (8), synced (4), count (4), items.
+ * version (8), stamp (8), synced (4), count (4), items.
  *
  * `synced` is an offset in units of 8: all before it in this segment was on
  * disk before this record was written. So a bad record is damage if a later
@@ -110,8 +110,36 @@ struct record {
 	uint32_t count;
 	uint64_t version;
 	uint64_t term;
+	uint64_t time;	 /* of the commit, in seconds since 1970; 0: unknown */
 	uint64_t synced; /* in bytes */
 };
+
+/*
+ * Term and time share 8 bytes, the stamp: the bits 01, the time (34 bits) and
+ * the term (28 bits). A stamp that begins otherwise is a term without a time.
+ */
+#define STAMP_TERM_BITS 28u
+#define STAMP_TERM_MAX (((uint64_t)1 << STAMP_TERM_BITS) - 1)
+#define STAMP_TIME_MAX (((uint64_t)1 << 34) - 1)
+#define STAMP_TIMED ((uint64_t)1 << 62)
+
+static inline uint64_t record_stamp(const struct record *r)
+{
+	if (r->time == 0 || r->time > STAMP_TIME_MAX ||
+	    r->term > STAMP_TERM_MAX)
+		return r->term;
+	return STAMP_TIMED | r->time << STAMP_TERM_BITS | r->term;
+}
+
+static inline uint64_t stamp_time(uint64_t stamp)
+{
+	return stamp >> 62 == 1 ? stamp >> STAMP_TERM_BITS & STAMP_TIME_MAX : 0;
+}
+
+static inline uint64_t stamp_term(uint64_t stamp)
+{
+	return stamp_time(stamp) != 0 ? stamp & STAMP_TERM_MAX : stamp;
+}
 
 /* In a segment of the log, versions rise: else the disk wrote a block to the
  * wrong place. *last is that of the records before, or 0. */

@@ -119,6 +119,7 @@ bool store_owns_file(const char *name)
 			return true;
 	return segment_name_parse(whole, &n, &kind) ||
 	       spare_name_parse(whole, &n) || expiry_floor_parse(whole, &n) ||
+	       numbered_name_parse(whole, BACKUP_PREFIX, &n) ||
 	       numbered_name_parse(whole, STORE_SEARCH_PREFIX, &n);
 }
 

@@ -61,6 +61,16 @@ MUST_CHECK int directory_note_manifest(struct store *s, uint64_t manifest,
 /* Whether the name is the prefix and 16 hexadecimal digits, and their value. */
 bool numbered_name_parse(const char *name, const char *prefix, uint64_t *n);
 
+/* The marker of history.backed_up. */
+#define BACKUP_PREFIX "backup."
+
+/* marker.c: a marker is an empty file with such a name. Moving one creates it
+ * durably, and then removes those with the prefix and a lower number. False: it
+ * could not be created. */
+bool directory_move_marker(struct store *s, const char *prefix, uint64_t n);
+MUST_CHECK int directory_remove_markers(struct store *s, const char *prefix,
+					uint64_t below);
+
 /* Whether the file name is that of an expiry floor, and its time. */
 bool expiry_floor_parse(const char *name, uint64_t *ms);
 

@@ -16,6 +16,7 @@
 #include "fs/fs.h"
 #include "segment/location.h"
 
+#include <stdatomic.h>
 #include <sys/queue.h>
 
 struct keydir;
@@ -53,6 +54,12 @@ struct history {
 	size_t bytes; /* of them; part of the key directory's memory */
 	LIST_HEAD(, view) views;
 	bool subscribed; /* the store has had a subscriber since it opened */
+	/* Feeds (feed.h) that copy the segments, and until when they may. */
+	atomic_uint bases; /* a feed may end on any thread */
+	uint64_t base_lease_ms;
+	/* The first version that the last backup without a server lacks; 0:
+	 * there was none. */
+	uint64_t backed_up;
 };
 
 /* Moves the keys with the prefix from the key directory to a new, last range.

@@ -289,6 +289,7 @@ struct request {
 		bool wants_position;
 		struct { /* OP_FOLLOW: see store/follow.h */
 			bool past_damage, has_goal;
+			bool raw; /* store/feed.h instead */
 			uint64_t goal;
 		};
 		uint64_t delay_ms; /* OP_PUSH: until the job may be taken */

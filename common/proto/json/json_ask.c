@@ -241,6 +241,8 @@ static void write_follow(struct buf *out, const struct request *req)
 		LITERAL(out, ",\"damaged\":true");
 	if (req->has_goal)
 		write_number(out, "to", req->goal);
+	if (req->raw)
+		LITERAL(out, ",\"raw\":true");
 }
 
 static void write_order(struct buf *out, const struct cluster_order *order)

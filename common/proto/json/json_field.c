@@ -59,6 +59,7 @@ static const char *const names[FIELDS] = {
 	[FIELD_OK] = "ok",
 	[FIELD_FOUND] = "found",
 	[FIELD_DAMAGED] = "damaged",
+	[FIELD_RAW] = "raw",
 	[FIELD_RESULTS] = "results",
 	[FIELD_DELETED] = "deleted",
 	[FIELD_STORED] = "stored",

@@ -6,7 +6,9 @@
 #include "base/clock.h"
 #include "serve/node/node.h"
 #include "serve/session/session.h"
+#include "store/feed.h"
 #include "store/follow.h"
+#include "txn/rights.h"
 
 #include <stdlib.h>
 
@@ -27,6 +29,8 @@ struct follower {
 	TAILQ_ENTRY(follower) next;
 	struct session *session;
 	struct follow follow;
+	struct store_feed *feed; /* instead, if the stream is raw */
+	bool feed_has_more;
 	struct buf prefix, tag; /* of the request */
 	bool is_cut;
 	bool waits;	/* until large replies may be made */
@@ -53,7 +57,25 @@ static int no_memory(void)
 	return err_set(KV_ENOMEM, "out of memory for a change stream");
 }
 
-static int begin(struct hub *hub, struct follower *f, struct slice after)
+/* The log also has other clients' IDs and the checksum seeds, which only a user
+ * who can write could misuse. */
+static int check_raw(const struct follower *f)
+{
+	struct session *s = f->session;
+	const struct rights *rights = users_rights(s->hub->users, &s->login);
+
+	if (rights != NULL && !rights->admin &&
+	    (rights->keys[RIGHT_WRITE].n != 0 ||
+	     !rights_cover(rights, RIGHT_READ, &(struct range){0})))
+		return err_set(KV_EPERM,
+			       "permission denied: reading the log requires "
+			       "'admin', or 'r:' and no other right");
+	return f->prefix.len == 0
+		       ? 0
+		       : err_set(KV_EDATA, "a raw stream takes no prefix");
+}
+
+static int begin(struct hub *hub, struct follower *f, const struct request *req)
 {
 	uint64_t id = hub->node != NULL ? node_cluster_id(hub->node) : 0;
 
@@ -63,8 +85,15 @@ static int begin(struct hub *hub, struct follower *f, struct slice after)
 	    (hub->node != NULL && !node_is_filled(hub->node)))
 		return err_set(KV_EUNAVAILABLE,
 			       "the node is being resynchronised");
+	if (req->raw) {
+		int r = check_raw(f);
+
+		return r != 0 ? r
+			      : feed_open(&f->feed, hub->store, id,
+					  req->cursor);
+	}
 	return follow_begin(hub->store, &f->follow, id, buf_slice(&f->prefix),
-			    after);
+			    req->cursor);
 }
 
 int follower_begin(struct session *s, const struct request *req,
@@ -85,8 +114,8 @@ int follower_begin(struct session *s, const struct request *req,
 	f->session = s;
 	buf_append_slice(&f->prefix, req->range.prefix);
 	buf_append_slice(&f->tag, tag);
-	r = begin(hub, f, req->cursor);
-	if (r == 0 && req->has_goal)
+	r = begin(hub, f, req);
+	if (r == 0 && req->has_goal && !req->raw)
 		follow_set_goal(hub->store, &f->follow, req->goal);
 	f->follow.past_damage =
 		s->pipeline.protocol->only_changes || req->past_damage;
@@ -114,6 +143,7 @@ void follower_end(struct session *s)
 	TAILQ_REMOVE(&s->hub->subscribers.list, f, next);
 	atomic_fetch_sub(&s->hub->subscribers.count, 1);
 	follow_end(&f->follow);
+	feed_close(f->feed, s->hub->store);
 	buf_release(&f->prefix);
 	buf_release(&f->tag);
 	free(f);
@@ -144,7 +174,40 @@ static size_t on_change(void *arg, const struct reply *reply)
 	return out->len - mark;
 }
 
-static int read_on(const struct hub *hub, struct follower *f,
+/* A chunk, after a line with its length. Few large chunks cost writers less
+ * than one for each commit. */
+static int read_raw(struct hub *hub, struct follower *f,
+		    struct follow_step *step)
+{
+	struct buf *out = &hub->buffers.scratch, line = {0};
+	struct reply head = {.op = OP_COUNT};
+	int r;
+
+	if (!f->feed_has_more && f->has_begun && !hub->subscribers.beats &&
+	    !feed_has_backlog(f->feed, hub->store))
+		return 0;
+	r = check_raw(f);
+	if (r == 0)
+		r = feed_step(f->feed, hub->store, out, &step->more);
+	if (r != 0)
+		return r;
+	f->feed_has_more = step->more;
+	step->told = head.count = out->len;
+	f->session->pipeline.protocol->write_reply(&line, &head,
+						   buf_slice(&f->tag), 0);
+	if (!buf_failed(&line) && buf_reserve(out, line.len) != NULL) {
+		memmove(out->data + line.len, out->data, out->len);
+		memcpy(out->data, line.data, line.len);
+		buf_advance(out, line.len);
+	} else {
+		buf_clear(out);
+		r = no_memory();
+	}
+	buf_release(&line);
+	return r;
+}
+
+static int read_on(struct hub *hub, struct follower *f,
 		   struct follow_step *step)
 {
 	if (hub->subscribers.leaderless >= LEADERLESS_TICKS)
@@ -154,7 +217,8 @@ static int read_on(const struct hub *hub, struct follower *f,
 	if (hub->store == NULL)
 		return err_set(KV_EUNAVAILABLE,
 			       "the node is being resynchronised");
-	return follow_step(hub->store, &f->follow, step);
+	return f->feed != NULL ? read_raw(hub, f, step)
+			       : follow_step(hub->store, &f->follow, step);
 }
 
 /* Sends what is new, or some of it: then *more. Returns how much. */

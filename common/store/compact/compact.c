@@ -307,7 +307,8 @@ bool compact_begin(struct store *s)
 		return true;
 	if (!retention_is_settled(s, c->after) ||
 	    views_reach(s, c->read_until) ||
-	    history_reaches(&s->history, c->read_until))
+	    history_reaches(&s->history, c->read_until) ||
+	    retention_holds_all(s))
 		return false;
 	spare_revived(c);
 	c->spare_min = space_recycles(&s->space) ? store_segment_size(s, 0)

@@ -182,7 +182,8 @@ bool compact_wants_merge(const struct store *s)
 
 	SEGMENTS_FOREACH (seg, &s->segs)
 		n += segment_sealed(seg) &&
-		     seg->tail - SEGMENT_RECORDS_AT < small;
+		     seg->tail - SEGMENT_RECORDS_AT < small &&
+		     (s->history.backed_up == 0 || !retention_keeps(s, seg));
 	return n >= SMALL_MANY;
 }
 

@@ -10,6 +10,7 @@
 #include "base/number.h"
 #include "segment/prefix_tombstone.h"
 #include "store/exec/exec.h"
+#include "store/log/chain.h"
 #include "txn/rights.h"
 
 #include <stdio.h>
@@ -103,26 +104,6 @@ static bool follow_sees(const struct follow *f, const struct follow_step *step,
 
 /* ---- places ---- */
 
-static bool in_log(const struct segment *seg)
-{
-	return seg != NULL && !seg->header.compacted &&
-	       seg->state != SEGMENT_FORMING &&
-	       seg->durable != SEGMENT_RECORDS_AT && seg->base != NULL;
-}
-
-static const struct segment *newest(const struct store *s)
-{
-	const struct segment *found = NULL;
-
-	if (in_log(s->segs.active))
-		return s->segs.active;
-	SEGMENTS_FOREACH (seg, &s->segs)
-		if (in_log(seg) && (found == NULL ||
-				    seg->header.number > found->header.number))
-			found = seg;
-	return found;
-}
-
 static void stand_at(struct follow *f, const struct segment *seg, uint64_t at)
 {
 	f->number = seg->header.number;
@@ -156,7 +137,7 @@ static void to_last_entry(const struct store *s, struct follow *f)
 
 static void follow_to_end(struct store *s, struct follow *f)
 {
-	const struct segment *seg = newest(s);
+	const struct segment *seg = chain_newest(s);
 
 	f->item = f->held = f->number = f->pass_to = f->origin = 0;
 	buf_release(&f->deleted);
@@ -265,18 +246,10 @@ void follow_end(struct follow *f)
 /* The segment that a version is in, or that begins behind it. */
 static const struct segment *find(const struct store *s, const struct follow *f)
 {
-	const struct segment *found = NULL;
-
-	SEGMENTS_FOREACH (seg, &s->segs) {
-		if (!in_log(seg) || seg->header.base_version > f->version)
-			continue;
-		/* To be compared, the record itself is needed. */
-		if (seg->header.base_version == f->version && f->pass_to != 0)
-			continue;
-		if (found == NULL || seg->header.number > found->header.number)
-			found = seg;
-	}
-	return found;
+	/* To be compared, the record itself is needed. */
+	if (f->pass_to == 0)
+		return chain_find(s, f->version);
+	return f->version != 0 ? chain_find(s, f->version - 1) : NULL;
 }
 
 enum found { FOUND, AT_END, GAP };
@@ -288,7 +261,7 @@ static enum found seek(struct store *s, struct follow *f)
 
 	if (seg == NULL) {
 		/* Nothing was written since, and nothing has to be compared. */
-		return newest(s) == NULL && f->pass_to == 0 &&
+		return chain_newest(s) == NULL && f->pass_to == 0 &&
 				       f->version == end_version(s)
 			       ? AT_END
 			       : GAP;
@@ -302,20 +275,11 @@ static enum found seek(struct store *s, struct follow *f)
 /* From the end of a segment, which may be gone, to the next one. */
 static enum found go_on(const struct store *s, struct follow *f)
 {
-	const struct segment *next = NULL;
+	const struct segment *next = chain_next(s, f->number);
 
-	if (s->segs.active != NULL &&
-	    s->segs.active->header.number == f->number)
-		return AT_END;
-	SEGMENTS_FOREACH (seg, &s->segs)
-		if (in_log(seg) && seg->header.number > f->number &&
-		    (next == NULL || seg->header.number < next->header.number))
-			next = seg;
 	if (next == NULL)
 		return AT_END;
-	if (next->header.base_version != f->version &&
-	    (next->header.prev_number != f->number ||
-	     next->header.prev_end != f->at))
+	if (!chain_continues(next, f->version, f->number, f->at))
 		return GAP;
 	stand_at(f, next, SEGMENT_RECORDS_AT);
 	return FOUND;

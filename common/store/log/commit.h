@@ -33,10 +33,19 @@ static inline bool commit_counts(const struct store *s, size_t n)
 	return n != 0 || s->log != NULL;
 }
 
+/* Whether new records have a commit time. */
+static inline bool commit_is_timed(const struct store *s)
+{
+	return s->log != NULL ? s->log->prefixes : !s->ident.registers;
+}
+
 /* The term of a new record, and the base term of a new segment. */
 static inline uint64_t commit_term(const struct store *s)
 {
-	return s->log != NULL ? s->log->term : s->commit.run;
+	if (s->log != NULL)
+		return s->log->term;
+	return commit_is_timed(s) ? s->commit.run >> (64 - STAMP_TERM_BITS)
+				  : s->commit.run;
 }
 
 static inline uint64_t commit_base_term(const struct store *s)
@@ -75,7 +84,7 @@ static inline void commit_synced(struct store *s, const struct group *g)
 		return;
 	s->commit.revealed = s->commit.durable;
 	s->commit.last_version = g->last_version;
-	s->commit.last_run = s->commit.run;
+	s->commit.last_run = commit_term(s);
 }
 
 /* The sequence number that a reply must wait for if it reveals an item of this

@@ -360,7 +360,8 @@ static int take_header(const struct slice *bytes, uint64_t room,
 	    length % RECORD_ALIGN != 0)
 		return err_set(KV_EDATA, "truncated log entry");
 	*entry = (struct store_log_entry){
-		.term = get_le64(bytes->data),
+		.term = stamp_term(get_le64(bytes->data)),
+		.time = stamp_time(get_le64(bytes->data)),
 		.items = slice_of(bytes->data + ENTRY_HEADER, length),
 		.count = get_le32(bytes->data + 12),
 	};

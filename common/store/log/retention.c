@@ -8,6 +8,8 @@
  */
 #include "store/log/retention.h"
 
+#include "store/log/chain.h"
+
 #define KEEP_DEFAULT (64u << 20)
 
 uint64_t retention_keep_bytes(const struct store *s)
@@ -59,15 +61,37 @@ bool retention_needs(const struct store *s, const struct segment *seg)
 	return !seg->header.compacted;
 }
 
-/* Of a log that is not replicated: for who follows it, while there is room. */
-static bool is_kept(const struct store *s, const struct segment *seg)
+/* It has the last record that was backed up, or a later one. */
+static bool awaits_backup(const struct store *s, const struct segment *seg)
+{
+	const struct segment *next;
+
+	if (s->history.backed_up == 0)
+		return false;
+	next = chain_next(s, seg->header.number);
+	return next == NULL ||
+	       next->header.base_version + 1 >= s->history.backed_up;
+}
+
+bool retention_keeps(const struct store *s, const struct segment *seg)
 {
 	uint64_t end = s->segs.active != NULL
 			       ? s->segs.active->log_at + s->segs.active->tail
 			       : s->segs.log_end;
+	uint64_t keep = s->options.log_keep;
 
-	return end < seg->log_at + seg->tail + s->options.log_keep &&
-	       !seg->failed && !seg->spoiled && space_waste(s) == 0;
+	if (seg->header.compacted)
+		return false;
+	if (s->options.on_demand && awaits_backup(s, seg))
+		keep = KEEP_DEFAULT;
+	return end < seg->log_at + seg->tail + keep && !seg->failed &&
+	       !seg->spoiled && space_waste(s) == 0;
+}
+
+bool retention_holds_all(const struct store *s)
+{
+	return s->history.bases != 0 && !space_is_wanted(s) &&
+	       store_now(s) < s->history.base_lease_ms;
 }
 
 bool retention_may_go(const struct store *s, const struct segment *seg,
@@ -76,7 +100,7 @@ bool retention_may_go(const struct store *s, const struct segment *seg,
 	if (seg->header.compacted)
 		return true;
 	if (s->log == NULL)
-		return !is_kept(s, seg);
+		return !retention_keeps(s, seg);
 	/* The newest tells the next owner where the log goes on, also if it
 	 * could not be read and is no part of that. Without a spoiled one,
 	 * peers that lag get a snapshot. */

@@ -24,6 +24,9 @@ static inline bool retention_heals(const struct store *s)
 	return s->log != NULL;
 }
 
+/* Whether a segment of a standalone store stays for readers of the log. */
+bool retention_keeps(const struct store *s, const struct segment *seg);
+
 /* Whether a segment may be sealed now, or compacted. The latter depends on
  * retention_keep_from(), which is asked once for many. */
 uint64_t retention_keep_bytes(const struct store *s);
@@ -34,6 +37,8 @@ uint64_t retention_keep_from(const struct store *s);
 bool retention_needs(const struct store *s, const struct segment *seg);
 bool retention_may_go(const struct store *s, const struct segment *seg,
 		      uint64_t keep_from);
+/* Whether a backup is copying the segments, so that none is to be released. */
+bool retention_holds_all(const struct store *s);
 /* Whether no record up to that sequence number can be rolled back. */
 bool retention_is_settled(const struct store *s, uint64_t seq);
 /* The base version of the segment that a compaction starts to write now. */

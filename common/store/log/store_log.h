@@ -74,6 +74,7 @@ uint64_t store_log_fit(struct store *s, uint64_t from, uint64_t to, size_t max);
  * entry. The slice points into the bytes. */
 struct store_log_entry {
 	uint64_t term;
+	uint64_t time;	    /* see struct record */
 	struct slice items; /* as they came */
 	uint32_t count;
 	uint64_t version; /* of all its items: its index; 0: it has none */

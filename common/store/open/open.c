@@ -71,6 +71,8 @@ static void found_name(void *arg, const char *name)
 	} else if (expiry_floor_parse(name, &n)) {
 		if (n > f->store->keys.expiry_floor)
 			f->store->keys.expiry_floor = n;
+	} else if (numbered_name_parse(name, BACKUP_PREFIX, &n)) {
+		f->store->history.backed_up = n;
 	} else if (spare_name_parse(name, &n)) {
 		buf_append(&f->spares, name, len + 1);
 		if (n >= f->store->segs.next_number)

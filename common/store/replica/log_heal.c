@@ -22,6 +22,7 @@ static int write_over(struct store *s, const struct log_place *p,
 		.count = e->count,
 		.version = p->index,
 		.term = e->term,
+		.time = e->time,
 	};
 	size_t size = RECORD_HEADER + e->items.len;
 	char *record;

@@ -39,6 +39,8 @@ static bool needs_format_3(const struct store *s,
 	if (s->segs.format >= FORMAT_3 && s->segs.active != NULL &&
 	    s->segs.active->format >= FORMAT_3)
 		return false;
+	if (entry->time != 0)
+		return true;
 	while (left.len != 0 && item_decode(left.data, left.len, &item)) {
 		if ((item.flags & ITEM_VECTOR) || is_prefix_tombstone(item.key))
 			return true;
@@ -55,6 +57,7 @@ int store_log_append(struct store *s, const struct store_log_entry *entry)
 		.count = entry->count,
 		.version = s->commit.version + 1,
 		.term = entry->term,
+		.time = entry->time,
 	};
 	struct group *g;
 	char *bytes;

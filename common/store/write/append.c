@@ -417,6 +417,7 @@ static void encode_header(const struct store *s, const struct placed *p)
 		.count = (uint32_t)p->n,
 		.version = s->commit.version + 1,
 		.term = commit_term(s),
+		.time = commit_is_timed(s) ? store_now(s) / 1000 : 0,
 	};
 
 	record_encode(p->items - RECORD_HEADER, &record, p->digest);
@@ -479,7 +480,8 @@ int store_reserve(struct store *s, uint64_t size, size_t n, enum space_use use,
 	p->size = size;
 	if (r == 0 && use == SPACE_GROWTH)
 		r = space_for_growth(s);
-	if (r == 0 && format_3)
+	/* An older release would take a commit time for part of the term. */
+	if (r == 0 && (format_3 || (!commit_is_local(s) && commit_is_timed(s))))
 		store_require_format_3(s);
 	if (r == 0)
 		r = store_group_for(s, p->size, use, &p->group);

@@ -1,0 +1,22 @@
+/*
+ * feed.h - reads a store's feed (store/feed.h), through a server or directly.
+ */
+#ifndef CLIENT_FEED_H
+#define CLIENT_FEED_H
+
+#include "store/feed.h"
+
+/* Gets each chunk; it may use the kv. `h` is NULL if the server only showed
+ * that it is alive. A result other than 0 ends the feed and is returned. */
+typedef int client_chunk_fn(void *arg, const struct feed_header *h,
+			    struct slice bytes);
+
+/*
+ * `after` is NULL for a base. One connection is made, to the first server from
+ * number `first` on that answers. A store in this process ends with 0 after
+ * FEED_CURRENT. KV_EUSAGE: the store or server has no feed.
+ */
+int client_feed(kv *db, const struct feed_position *after, size_t first,
+		client_chunk_fn *fn, void *arg);
+
+#endif

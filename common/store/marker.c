@@ -1,0 +1,55 @@
+/*
+ * marker.c - empty files whose names hold a number; see directory.h. Programs
+ * that share the directory's lock can write them without disturbing each other.
+ */
+#include "store/store_internal.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+struct markers {
+	const char *prefix;
+	uint64_t below;
+	struct buf names;
+};
+
+static void note_marker(void *arg, const char *name)
+{
+	struct markers *m = arg;
+	uint64_t n;
+
+	if (numbered_name_parse(name, m->prefix, &n) && n < m->below)
+		buf_append(&m->names, name, strlen(name) + 1);
+}
+
+int directory_remove_markers(struct store *s, const char *prefix,
+			     uint64_t below)
+{
+	struct markers m = {.prefix = prefix, .below = below};
+	int r = fs_list(s->fs, s->dir, note_marker, &m);
+
+	if (buf_failed(&m.names))
+		r = -ENOMEM;
+	r = r == 0 ? directory_remove(s, &m.names)
+		   : err_sys(-r, "cannot read '%s'", s->dir);
+	buf_release(&m.names);
+	return r;
+}
+
+bool directory_move_marker(struct store *s, const char *prefix, uint64_t n)
+{
+	struct file *f = NULL;
+	char *path;
+	int r;
+
+	if (asprintf(&path, "%s/%s%016" PRIx64, s->dir, prefix, n) < 0)
+		return false;
+	r = fs_open(s->fs, path, FS_WRITE | FS_CREATE, &f);
+	file_close(f);
+	free(path);
+	if ((r != 0 && r != -EEXIST) || fs_sync_dir(s->fs, s->dir) != 0)
+		return false;
+	(void)!directory_remove_markers(s, prefix, n);
+	return true;
+}
