@@ -34,6 +34,8 @@
 	"                         or --per-tag\n"                              \
 	"      --replace P        with --bulk: delete other keys that begin "  \
 	"with P\n"                                                             \
+	"  -f, --force            with --replace: allow an empty P (every "    \
+	"key)\n"                                                               \
 	"  -c, --chunk N          with --bulk: write N records at a time\n"    \
 	"      --per-tag          with --bulk, in Ceph: atomic only per hash " \
 	"tag\n"                                                                \
@@ -111,6 +113,7 @@ struct job {
 	const char *replace; /* a prefix, or NULL */
 	const char *vector;  /* a file, or NULL */
 	int64_t by;	     /* of ADD */
+	bool force;	     /* the prefix to replace may be empty */
 	bool check_only, formatted, conditional, fenced, per_tag, print_version;
 	char *operands[2]; /* KEY VALUE, or FILE */
 	int noperands;
@@ -118,12 +121,13 @@ struct job {
 
 /* In the order of the command line ("-"), so that VALUE can be taken as it is
  * and options may still stand behind it. */
-#define SHORT_OPTIONS "-bc:j0p:x:" CLIENT_OPTIONS_SHORT
+#define SHORT_OPTIONS "-bc:fj0p:x:" CLIENT_OPTIONS_SHORT
 
 static const struct option long_options[] = {
 	{"bulk", no_argument, NULL, 'b'},
 	{"chunk", required_argument, NULL, 'c'},
 	{"replace", required_argument, NULL, OPT_REPLACE},
+	{"force", no_argument, NULL, 'f'},
 	{"per-tag", no_argument, NULL, OPT_PER_TAG},
 	{"prefix", required_argument, NULL, 'p'},
 	{"format", required_argument, NULL, OPT_FORMAT},
@@ -249,6 +253,9 @@ static int take_option(struct job *job, int letter, int argc, char **argv)
 		job->replace = optarg;
 		job->input.must_be_whole = true;
 		return 0;
+	case 'f':
+		job->force = true;
+		return 0;
 	case 'j':
 		return take_format(job, "json");
 	case '0':
@@ -320,11 +327,6 @@ static int check_input(const struct job *job)
 		return err_set(KV_EUSAGE,
 			       "--ttl must be longer than --delay, or the job "
 			       "expires before it can run");
-	if (job->replace != NULL && job->replace[0] == '\0' &&
-	    o->format != INPUT_CHANGES)
-		return err_set(KV_EUSAGE,
-			       "--replace requires a non-empty prefix, except "
-			       "with --format changes");
 	if (o->delimiter != '\0' && o->format != INPUT_CSV)
 		return err_set(KV_EUSAGE,
 			       "--delimiter requires --bulk --format csv");
@@ -346,6 +348,12 @@ static int check_options(const struct job *job)
 		return err_set(KV_EUSAGE, "--format, --chunk, --replace, "
 					  "--per-tag, --json, --null "
 					  "and --check-only require --bulk");
+	if (job->force && job->replace == NULL)
+		return err_set(KV_EUSAGE, "--force requires --replace");
+	if (job->replace != NULL && job->replace[0] == '\0' && !job->force)
+		return err_set(KV_EUSAGE,
+			       "--replace requires a non-empty prefix, or "
+			       "--force to replace every key");
 	if (job->chunk != 0 && job->replace != NULL &&
 	    job->input.format != INPUT_CHANGES)
 		return err_set(KV_EUSAGE,

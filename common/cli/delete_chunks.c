@@ -21,6 +21,8 @@ struct deletion {
 	const struct delete_options *options;
 	struct batch batch;
 	size_t bytes;	 /* of its keys */
+	uint64_t seen;	 /* keys, also those that stay */
+	struct buf last; /* of them */
 	struct buf from; /* where the next chunk begins */
 	bool per_tag;
 	uint64_t deleted;
@@ -30,9 +32,16 @@ struct deletion {
 static int add_key(void *arg, const struct item *item)
 {
 	struct deletion *d = arg;
-	int r = batch_add(&d->batch, &(struct change){.key = item->key,
-						      .kind = CHANGE_DELETE});
+	const struct delete_options *o = d->options;
+	int r;
 
+	d->seen++;
+	buf_clear(&d->last);
+	buf_append_slice(&d->last, item->key);
+	if (o->keeps != NULL && o->keeps(o->arg, item->key))
+		return 0;
+	r = batch_add(&d->batch, &(struct change){.key = item->key,
+						  .kind = CHANGE_DELETE});
 	d->bytes += item->key.len;
 	return r != 0 ? r : d->bytes >= CHUNK_BYTES;
 }
@@ -42,28 +51,29 @@ static int gather(struct deletion *d)
 {
 	const struct range range = {
 		.prefix = d->options->prefix,
-		.from = buf_slice(&d->from),
+		.from = d->from.len != 0 ? buf_slice(&d->from)
+					 : d->options->from,
+		.to = d->options->to,
 		.limit = d->options->chunk,
 		/* Keys that the user may not read must not stay unnoticed.
 		 * Servers that predate users reject the flag. */
 		.whole = getenv("KV_TOKEN_FILE") != NULL,
 	};
-	struct slice last;
 	int r;
 
 	batch_clear(&d->batch);
-	d->bytes = 0;
+	d->bytes = d->seen = 0;
 	r = client_scan_keys(d->db, &range, add_key, d);
-	if (r < 0 || (r == 0 && d->batch.count < range.limit))
+	if (r < 0 || (r == 0 && d->seen < range.limit))
 		return r;
 	/* Not from the prefix again, over all the tombstones so far. */
-	last = d->batch.changes[d->batch.count - 1].key;
 	buf_clear(&d->from);
-	buf_append_slice(&d->from, last);
-	if (last.len < KV_KEY_MAX)
+	buf_append_slice(&d->from, buf_slice(&d->last));
+	if (d->last.len < KV_KEY_MAX)
 		buf_append_char(&d->from, '\0');
-	return buf_failed(&d->from) ? err_sys(ENOMEM, "cannot list the keys")
-				    : 1;
+	return buf_failed(&d->from) || buf_failed(&d->last)
+		       ? err_sys(ENOMEM, "cannot list the keys")
+		       : 1;
 }
 
 /* Ceph needs per_tag, which older releases refuse: it is sent only to a server
@@ -119,6 +129,7 @@ int delete_chunks(kv *db, const struct delete_options *options,
 	progress_end(&progress, d.deleted, d.deleted);
 	batch_release(&d.batch);
 	buf_release(&d.from);
+	buf_release(&d.last);
 	*deleted = d.deleted;
 	return r != 0 && d.deleted != 0 ? explain(r, d.deleted) : r;
 }

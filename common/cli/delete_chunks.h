@@ -16,6 +16,10 @@
 
 struct delete_options {
 	struct slice prefix;
+	struct slice from, to; /* as in struct range */
+	/* Whether a key stays; called in key order. NULL: none does. */
+	bool (*keeps)(void *arg, struct slice key);
+	void *arg;
 	uint64_t chunk;	 /* keys in one write */
 	uint64_t total;	 /* keys expected, for the progress bar; 0: unknown */
 	int progress_fd; /* -1: none */

@@ -233,14 +233,14 @@ is_mirrored() {
 		event 1 set b 1
 	} >stream
 	run -2 kv-set -d copy --bulk --replace '' stream
-	kv-set -d copy --bulk --format changes --replace '' </dev/null
+	kv-set -d copy --bulk --format changes -f --replace '' </dev/null
 	copy_has stale=0
-	kv-set -d copy --bulk --format changes --replace '' --chunk 1 stream
+	kv-set -d copy --bulk --format changes -f --replace '' --chunk 1 stream
 	copy_has 'a=1 b=1'
 	start_server
 	kv-set stale 0
-	kv-set --bulk --format changes --replace '' stream
+	kv-set --bulk --format changes -f --replace '' stream
 	assert_equal "$(dump)" $'a\t1\nb\t1'
-	event 2 reset | kv-set --bulk --format changes --replace ''
+	event 2 reset | kv-set --bulk --format changes -f --replace ''
 	assert_equal "$(kv-get --count)" 0
 }

@@ -28,6 +28,9 @@ struct load {
 	struct restore restore;
 	uint64_t stored, checked;
 	bool per_tag;
+	/* Of a dump with --replace: */
+	bool in_pieces; /* it is too large for one write */
+	struct buf last_key;
 };
 
 /* Looking at the clock for each record would cost more than reading it. */
@@ -37,6 +40,9 @@ struct load {
 
 /* Bytes of a dump that are one write. The smallest --max-memory allows it. */
 #define PIECE_BYTES (1u << 20)
+
+/* A larger dump replaces its prefix in pieces, which bounds the memory. */
+#define REPLACE_BYTES (16u << 20)
 
 static bool is_dump(const struct load *l)
 {
@@ -49,7 +55,7 @@ static bool is_full(const struct load *l, uint64_t began)
 {
 	if (l->options->chunk != 0)
 		return l->batch.count >= l->options->chunk;
-	return is_dump(l) &&
+	return is_dump(l) && (l->options->replace == NULL || l->in_pieces) &&
 	       reader_text_bytes(l->reader) - began >= PIECE_BYTES;
 }
 
@@ -163,15 +169,15 @@ static int store_batch(struct load *l)
 		.changes = l->batch.changes,
 		.nchanges = l->batch.count,
 		.debug_unreliable = l->options->debug_unreliable,
-		.exact_deadlines = is_dump(l),
-		.has_range = l->options->replace != NULL,
+		.exact_deadlines = is_dump(l) && l->batch.count != 0,
+		.has_range = l->options->replace != NULL && !l->in_pieces,
 	};
 	struct reply reply = {0};
 	int r = 0;
 
 	if (req.has_range)
 		req.range.prefix = slice_str(l->options->replace);
-	if (req.has_range && l->batch.count == 0)
+	if (req.has_range && l->batch.count == 0 && !is_dump(l))
 		return err_set(KV_EDATA, "no input records for --replace: use "
 					 "kv-del --prefix to delete keys");
 	if (l->db == NULL)
@@ -187,7 +193,9 @@ static int store_batch(struct load *l)
 		show_sent(l, 0, 0);
 		client_watch(l->db, show_sent, l);
 	}
-	if (r == 0 && l->batch.count != 0)
+	if (req.has_range && l->batch.count == 0)
+		req.op = OP_DELETE;
+	if (r == 0 && (l->batch.count != 0 || req.has_range))
 		r = ask(l, &req, &reply);
 	if (r == 0)
 		l->stored += l->batch.count;
@@ -222,12 +230,27 @@ static int load_all(struct load *l)
 	while (more == 1 && r == 0) {
 		more = gather(l);
 		r = more < 0 ? more : store_batch(l);
+		if (r == 0 && l->in_pieces)
+			r = restore_delete_others(
+				&l->restore, slice_str(l->options->replace),
+				&l->batch, more == 0);
 		if (r == 0)
 			progress_update(&l->progress, l->stored,
 					reader_input_bytes(l->reader));
 	}
 	progress_end(&l->progress, l->stored, reader_input_bytes(l->reader));
 	return r != 0 ? explain(r, l) : 0;
+}
+
+/* A replacement in pieces relies on it. */
+static int check_order(struct load *l, struct slice key)
+{
+	if (slice_cmp(buf_slice(&l->last_key), key) >= 0)
+		return reader_blame(l->reader, reader_line(l->reader), KV_EDATA,
+				    "--replace requires a dump in key order");
+	buf_clear(&l->last_key);
+	buf_append_slice(&l->last_key, key);
+	return 0;
 }
 
 /* Reads to the end without storing anything. */
@@ -238,6 +261,8 @@ static int check_all(struct load *l)
 
 	while ((r = reader_next(l->reader, &change)) == 1) {
 		r = check_record(l, &change);
+		if (r == 0 && is_dump(l) && l->options->replace != NULL)
+			r = check_order(l, change.key);
 		if (r != 0)
 			break;
 		if (++l->checked % SHOWN_EACH == 0 && l->progress.fd >= 0) {
@@ -251,20 +276,40 @@ static int check_all(struct load *l)
 	return r;
 }
 
+/* In one write, unless it is too large for us or for the store. */
+static int replace_by_dump(struct load *l)
+{
+	bool fits = reader_text_bytes(l->reader) <= REPLACE_BYTES;
+	int r = reader_rewind(l->reader);
+
+	if (r == 0 && fits) {
+		r = load_all(l);
+		if (r != KV_ETOOBIG && r != KV_ENOMEM)
+			return r;
+		r = reader_rewind(l->reader);
+	}
+	if (r != 0)
+		return r;
+	progress_erase(&l->progress);
+	err_set(0, "warning: the replacement is too large for one atomic "
+		   "write; until it ends, clients see old and new keys");
+	l->options->input.warn();
+	l->in_pieces = true;
+	return load_all(l);
+}
+
 static int load_checked(struct load *l)
 {
 	int r = 0;
 
-	if (is_dump(l) && l->options->replace != NULL)
-		return err_set(KV_EUSAGE,
-			       "--replace cannot be used with a dump, which is "
-			       "loaded in several writes");
 	if (l->options->check_only || is_dump(l))
 		r = check_all(l);
 	if (r != 0 || l->options->check_only) {
 		progress_erase(&l->progress);
 		return r;
 	}
+	if (is_dump(l) && l->options->replace != NULL)
+		return replace_by_dump(l);
 	if (is_dump(l))
 		r = reader_rewind(l->reader);
 	return r != 0 ? r : load_all(l);
@@ -296,6 +341,8 @@ static int load_fd(const struct kv_options *where, int fd, const char *name,
 	kv_close(l.db);
 	batch_release(&l.batch);
 	buf_release(&l.lines);
+	buf_release(&l.last_key);
+	restore_release(&l.restore);
 	reader_close(l.reader);
 	return r;
 }

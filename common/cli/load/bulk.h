@@ -30,7 +30,8 @@ struct bulk_options {
  *
  * A dump is known by its first line, whatever the format. It is checked to its
  * end before any of it is stored, and then stored in several writes, since it
- * may be larger than one can be. Its token floor is stored first.
+ * may be larger than one can be. Its token floor is stored first. With
+ * `replace` it is one write if it fits, and it may be empty.
  *
  * A change stream is replayed as it arrives: see replay.h.
  *

@@ -8,14 +8,17 @@
 #include "cli/load/restore.h"
 
 #include "base/err.h"
+#include "cli/delete_chunks.h"
 #include "client/client.h"
 #include "ops/floor.h"
 
 #include <ctype.h>
+#include <errno.h>
 #include <stdio.h>
 
 /* Keys in one mget: enough to amortise the round trip. */
 #define KEYS_AT_ONCE 256u
+#define DELETED_AT_ONCE 10000u
 
 int restore_raise_floor(struct restore *r, uint64_t floor)
 {
@@ -121,4 +124,52 @@ int restore_report_conflicts(struct restore *r, const struct batch *batch)
 			code = compare(r, keys, values, n);
 	}
 	return code;
+}
+
+struct join {
+	const struct batch *piece;
+	size_t next;
+	struct slice done;
+};
+
+static bool is_dumped(void *arg, struct slice key)
+{
+	struct join *j = arg;
+	const struct change *changes = j->piece->changes;
+
+	while (j->next < j->piece->count &&
+	       slice_cmp(changes[j->next].key, key) < 0)
+		j->next++;
+	return slice_eq(key, j->done) || (j->next < j->piece->count &&
+					  slice_eq(changes[j->next].key, key));
+}
+
+int restore_delete_others(struct restore *r, struct slice prefix,
+			  const struct batch *piece, bool last)
+{
+	struct join join = {.piece = piece, .done = buf_slice(&r->done)};
+	struct delete_options o = {
+		.prefix = prefix,
+		.from = join.done,
+		.keeps = is_dumped,
+		.arg = &join,
+		.chunk = DELETED_AT_ONCE,
+		.progress_fd = -1,
+	};
+	uint64_t deleted;
+	int code;
+
+	if (!last)
+		o.to = piece->changes[piece->count - 1].key;
+	code = delete_chunks(r->db, &o, &deleted);
+	buf_clear(&r->done);
+	buf_append_slice(&r->done, o.to);
+	return code == 0 && buf_failed(&r->done)
+		       ? err_sys(ENOMEM, "cannot replace the keys")
+		       : code;
+}
+
+void restore_release(struct restore *r)
+{
+	buf_release(&r->done);
 }

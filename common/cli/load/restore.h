@@ -5,12 +5,14 @@
 #ifndef CLIENT_RESTORE_H
 #define CLIENT_RESTORE_H
 
+#include "base/buf.h"
 #include "cli/batch.h"
 
 struct restore {
 	kv *db;
 	void (*warn)(void); /* reports err_text(); the load continues */
 	bool warned_unreadable;
+	struct buf done; /* the last key of the previous piece */
 };
 
 /* Durably raises the store's token floor (ops/floor.h). A store that cannot
@@ -20,5 +22,13 @@ int restore_raise_floor(struct restore *r, uint64_t floor);
 /* Warns about each generated key of the batch that has another value in the
  * store: two stores can give the same key to different jobs. */
 int restore_report_conflicts(struct restore *r, const struct batch *batch);
+
+/* For each piece of a sorted dump, in order: deletes the keys with the prefix
+ * that lie between its keys or before them; and if it is the last, after them.
+ */
+int restore_delete_others(struct restore *r, struct slice prefix,
+			  const struct batch *piece, bool last);
+
+void restore_release(struct restore *r);
 
 #endif
