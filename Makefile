@@ -60,7 +60,7 @@ LDFLAGS_ALL = -Wl,--as-needed -Wl,--gc-sections $(LDFLAGS) $(CFLAGS_EXTRA)
 archive = $(filter /%,$(shell $(CC) -print-file-name=lib$(1).a 2>/dev/null || :))
 SMALL := -lc $(foreach l,bsd xxhash utf8proc,$(or $(call archive,$(l)),-l$(l))) \
 	$(call archive,md)
-LDLIBS_ALL = -luv -lcjson $(SMALL) -lstemmer -lcrypto -lpthread -lm $(LDLIBS)
+LDLIBS_ALL = -luv -lcjson $(SMALL) -lstemmer -lzstd -lcrypto -lpthread -lm $(LDLIBS)
 
 # Each folder cmd/kv-x is a program.
 CMD_SRC := $(wildcard cmd/kv-*/*.c)

@@ -39,6 +39,13 @@ blocks() {
 	[ "$(kv-get -d demo.kv --count)" -eq 0 ]
 }
 
+@test "the examples of kv-backup(1) run" {
+	blocks kv-backup.1 >script
+	run -0 bash -euo pipefail script
+	assert_line --regexp $'\t3\tdel$'
+	[ "$(dump -d demo.kv)" = $'web:host\texample.org\nweb:port\t443' ]
+}
+
 @test "the examples of kv-lock(1) run" {
 	blocks kv-lock.1 >script
 	run -0 bash -euo pipefail script 3>&-

@@ -1,0 +1,29 @@
+/*
+ * kv-backup_parts.h - what the files of kv-backup share.
+ */
+#ifndef KV_BACKUP_PARTS_H
+#define KV_BACKUP_PARTS_H
+
+#include "backup/archive.h"
+#include "backup/moment.h"
+
+enum action { BACK_UP, PRUNE, DUMP, LIST, LOG, VERIFY };
+
+struct job {
+	enum action action;
+	const char *archive;
+	struct kv_options where;
+	uint64_t interval_ms; /* 0: the default */
+	uint64_t keep;	      /* seconds, if it prunes */
+	struct moment at;
+	struct slice prefix, key;
+	bool follow, new_base, prunes, selects, json;
+};
+
+/* For archive_release(). */
+struct archive job_archive(const struct job *job);
+
+/* Takes a backup, prunes, or both. 0 or KV_E... with err_text(). */
+int write_archive(const struct job *job);
+
+#endif

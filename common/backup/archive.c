@@ -1,0 +1,345 @@
+/*
+ * archive.c - see archive.h.
+ */
+#include "backup/archive.h"
+
+#include "base/err.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define NUMBER_DIGITS 12u
+#define TEMPORARY ".tmp"
+
+static const char *const suffixes[] = {
+	[MEMBER_CHANGES] = ".changes",
+	[MEMBER_BASE] = ".base",
+	[MEMBER_PRUNED] = ".pruned",
+};
+
+struct listing {
+	struct buf members;
+	struct buf leftovers; /* names, each with its NUL */
+	bool has_store;
+};
+
+static char *member_path(const struct archive *a, struct member m,
+			 const char *extra)
+{
+	char *path;
+
+	return asprintf(&path, "%s/%012" PRIu64 "%s%s", a->dir, m.number,
+			suffixes[m.kind], extra) < 0
+		       ? NULL
+		       : path;
+}
+
+static void note_name(void *arg, const char *name)
+{
+	struct listing *l = arg;
+	const char *dot = strchr(name, '.');
+
+	l->has_store |= strcmp(name, "kv.format") == 0;
+	if (dot != NULL && strcmp(dot, ".sort" TEMPORARY) == 0)
+		buf_append(&l->leftovers, name, strlen(name) + 1);
+	if (strspn(name, "0123456789") != NUMBER_DIGITS ||
+	    dot != name + NUMBER_DIGITS)
+		return;
+	for (unsigned i = 0; i < sizeof(suffixes) / sizeof(*suffixes); i++) {
+		struct member m = {strtoull(name, NULL, 10), i};
+		size_t len = strlen(suffixes[i]);
+
+		if (strncmp(dot, suffixes[i], len) != 0)
+			continue;
+		if (dot[len] == '\0')
+			buf_append(&l->members, &m, sizeof(m));
+		else if (strcmp(dot + len, TEMPORARY) == 0)
+			buf_append(&l->leftovers, name, strlen(name) + 1);
+	}
+}
+
+static int compare_members(const void *a, const void *b)
+{
+	const struct member *x = a, *y = b;
+
+	if (x->number != y->number)
+		return x->number < y->number ? -1 : 1;
+	return (int)x->kind - (int)y->kind;
+}
+
+static void listing_release(struct listing *l)
+{
+	buf_release(&l->members);
+	buf_release(&l->leftovers);
+}
+
+static int list(const struct archive *a, struct listing *l)
+{
+	int r = fs_list(a->fs, a->dir, note_name, l);
+
+	if (r != 0)
+		return err_sys(-r, "cannot read the archive '%s'", a->dir);
+	if (buf_failed(&l->members) || buf_failed(&l->leftovers))
+		return backup_no_memory();
+	if (l->has_store)
+		return err_set(KV_EUSAGE, "'%s' is a store, not an archive",
+			       a->dir);
+	if (l->members.len != 0)
+		qsort(l->members.data, l->members.len / sizeof(struct member),
+		      sizeof(struct member), compare_members);
+	return 0;
+}
+
+int archive_list(struct archive *a)
+{
+	struct listing l = {0};
+	int r = list(a, &l);
+	size_t n = r == 0 ? l.members.len / sizeof(struct member) : 0;
+
+	free(a->members);
+	a->members = (void *)l.members.data;
+	a->count = a->pruned = 0;
+	for (size_t i = 0; i < n; i++) {
+		if (a->members[i].kind == MEMBER_PRUNED)
+			a->pruned = a->members[i].number;
+		else
+			a->members[a->count++] = a->members[i];
+	}
+	buf_release(&l.leftovers);
+	return r;
+}
+
+int archive_list_some(struct archive *a)
+{
+	int r = archive_list(a);
+
+	return r == 0 && a->count == 0
+		       ? err_set(KV_EDATA, "'%s' holds no backup", a->dir)
+		       : r;
+}
+
+void archive_release(struct archive *a)
+{
+	free(a->members);
+	a->members = NULL;
+	a->count = 0;
+	packer_release(&a->packer);
+}
+
+int archive_create(struct archive *a)
+{
+	int r = fs_mkdir(a->fs, a->dir);
+
+	if (r != 0 && r != -EEXIST)
+		return err_sys(-r, "cannot create the archive '%s'", a->dir);
+	r = archive_list(a);
+	if (r != 0 || a->count != 0)
+		return r;
+	r = fs_sync_parent(a->fs, a->dir);
+	return r == 0 ? 0 : err_sys(-r, "cannot sync '%s'", a->dir);
+}
+
+/* Frees the path. */
+static int remove_file(const struct archive *a, char *path)
+{
+	int r = path != NULL ? fs_unlink(a->fs, path) : -ENOMEM;
+
+	r = r == 0 || r == -ENOENT ? 0
+				   : err_sys(-r, "cannot remove '%s'",
+					     path != NULL ? path : a->dir);
+	free(path);
+	return r;
+}
+
+static int sync_names(const struct archive *a)
+{
+	int r = fs_sync_dir(a->fs, a->dir);
+
+	return r == 0 ? 0 : err_sys(-r, "cannot sync '%s'", a->dir);
+}
+
+/* A killed writer may also have left its last name in memory only. */
+int archive_clean(struct archive *a)
+{
+	struct listing l = {0};
+	int r = list(a, &l);
+
+	for (size_t at = 0; r == 0 && at < l.leftovers.len;
+	     at += strlen(l.leftovers.data + at) + 1) {
+		char *path;
+
+		r = asprintf(&path, "%s/%s", a->dir, l.leftovers.data + at) < 0
+			    ? backup_no_memory()
+			    : remove_file(a, path);
+	}
+	listing_release(&l);
+	return r != 0 ? r : sync_names(a);
+}
+
+int archive_missing(const struct archive *a, uint64_t number)
+{
+	return err_set(KV_EDAMAGED, "'%s/%012" PRIu64 ".*' is missing", a->dir,
+		       number);
+}
+
+static struct member member_of(const struct summary *s)
+{
+	return (struct member){s->number, s->kind == VOLUME_CHANGES
+						  ? MEMBER_CHANGES
+						  : MEMBER_BASE};
+}
+
+int archive_open(struct archive *a, struct member m, struct volume *v)
+{
+	char *path = member_path(a, m, "");
+	struct member named;
+	int r;
+
+	*v = (struct volume){0};
+	r = path != NULL ? pack_open(&v->pack, &a->packer, a->fs, path)
+			 : backup_no_memory();
+	if (r == 0)
+		r = volume_read_summary(v);
+	named = member_of(&v->summary);
+	if (r == 0 && compare_members(&m, &named) != 0)
+		r = err_set(KV_EDAMAGED,
+			    "'%s' was renamed: it is file number %" PRIu64,
+			    path, named.number);
+	free(path);
+	return r;
+}
+
+int archive_summary(struct archive *a, struct member m, struct summary *out)
+{
+	struct volume v;
+	int r = archive_open(a, m, &v);
+
+	*out = v.summary;
+	volume_release(&v);
+	return r;
+}
+
+int archive_read(struct archive *a, struct member m, struct volume *v)
+{
+	int r = archive_open(a, m, v);
+
+	return r != 0 ? r : volume_read_directory(v);
+}
+
+int archive_begin(struct archive *a, const struct summary *s, struct volume *v)
+{
+	char *path = member_path(a, member_of(s), TEMPORARY);
+	int r;
+
+	*v = (struct volume){.summary = *s};
+	if (path == NULL)
+		return backup_no_memory();
+	r = pack_create(&v->pack, &a->packer, a->fs, path,
+			s->kind == VOLUME_CHANGES ? PACK_FAST : PACK_SMALL);
+	free(path);
+	return r;
+}
+
+void archive_abort(struct archive *a, struct volume *v)
+{
+	if (v->pack != NULL)
+		(void)!fs_unlink(a->fs, v->pack->path);
+	volume_release(v);
+}
+
+int archive_commit(struct archive *a, struct volume *v)
+{
+	char *path = member_path(a, member_of(&v->summary), "");
+	int r = path != NULL ? volume_finish(v) : backup_no_memory();
+
+	if (r == 0) {
+		r = fs_rename(a->fs, v->pack->path, path);
+		if (r != 0)
+			r = err_sys(-r, "cannot create '%s'", path);
+	}
+	free(path);
+	if (r != 0) {
+		archive_abort(a, v);
+		return r;
+	}
+	volume_release(v);
+	return sync_names(a);
+}
+
+struct merger archive_merger(struct archive *a, const char *spool_dir)
+{
+	return (struct merger){
+		.packer = &a->packer,
+		.fs = a->fs,
+		.spool_dir = spool_dir,
+		.fan_in = a->fan_in,
+		.limit = UINT64_MAX,
+	};
+}
+
+struct filling {
+	struct run_writer writer;
+	uint64_t entries, damaged;
+};
+
+static int fill(void *arg, const struct entry *e)
+{
+	struct filling *f = arg;
+
+	f->entries++;
+	f->damaged += (e->flags & ENTRY_DAMAGED) != 0;
+	return run_writer_add(&f->writer, e);
+}
+
+int archive_fill_base(struct volume *v, struct merger *m, uint64_t *damaged)
+{
+	struct filling f = {0};
+	int r;
+
+	run_writer_init(&f.writer, v->pack);
+	r = merger_run(m, fill, &f);
+	if (r == 0)
+		r = run_writer_finish(&f.writer);
+	if (r == 0)
+		r = volume_add_run(v, &f.writer.run);
+	run_writer_release(&f.writer);
+	v->summary.entries = f.entries;
+	*damaged += f.damaged;
+	return r;
+}
+
+static int mark_pruned(const struct archive *a, uint64_t number)
+{
+	char *path = member_path(a, (struct member){number, MEMBER_PRUNED}, "");
+	struct file *f = NULL;
+	int r = path != NULL ? fs_open(a->fs, path, FS_WRITE | FS_CREATE, &f)
+			     : -ENOMEM;
+
+	file_close(f);
+	free(path);
+	return r == 0 || r == -EEXIST
+		       ? sync_names(a)
+		       : err_sys(-r, "cannot prune '%s'", a->dir);
+}
+
+/* The marker comes first, so that the rest of an interrupted removal does not
+ * look like a loss. */
+int archive_remove_before(struct archive *a, uint64_t number)
+{
+	const struct member kept = {number, MEMBER_BASE}, *members;
+	struct listing l = {0};
+	int r = list(a, &l);
+	size_t n = 0;
+
+	members = (const void *)l.members.data;
+	while (r == 0 && n < l.members.len / sizeof(*members) &&
+	       compare_members(&members[n], &kept) < 0)
+		n++;
+	if (n != 0)
+		r = mark_pruned(a, number);
+	for (size_t i = 0; r == 0 && i < n; i++)
+		r = remove_file(a, member_path(a, members[i], ""));
+	listing_release(&l);
+	return r != 0 || n == 0 ? r : sync_names(a);
+}

@@ -1,0 +1,74 @@
+/*
+ * archive.h - an archive's directory: its numbered files, and how one is added.
+ *
+ * A file gets its name when it is complete and durable, and never changes.
+ * Readers take no lock. Functions return 0 or KV_E... with err_text().
+ */
+#ifndef BACKUP_ARCHIVE_H
+#define BACKUP_ARCHIVE_H
+
+#include "backup/file/merger.h"
+#include "backup/file/volume.h"
+
+/* In this order within one number. */
+enum member_kind { MEMBER_CHANGES, MEMBER_BASE, MEMBER_PRUNED };
+
+struct member {
+	uint64_t number;
+	enum member_kind kind;
+};
+
+struct archive {
+	/* The caller's. */
+	struct fs *fs;
+	const char *dir;
+	const char *spool_dir;
+	size_t sort_bytes, fan_in; /* SORTER_BYTES, MERGER_FAN_IN */
+	void (*warn)(void);	   /* reports err_text() */
+
+	struct packer packer;
+	/* As of archive_list(): the bases and changes, oldest first. */
+	struct member *members;
+	size_t count;
+	uint64_t pruned; /* files before this base may be missing */
+};
+
+void archive_release(struct archive *a);
+
+/* Creates the directory if need be. KV_EUSAGE: it holds something else. */
+MUST_CHECK int archive_create(struct archive *a);
+/* Removes what a crash left. Only while no other writer is at work. */
+MUST_CHECK int archive_clean(struct archive *a);
+
+MUST_CHECK int archive_list(struct archive *a);
+/* The same, but KV_EDATA if there is no backup. */
+MUST_CHECK int archive_list_some(struct archive *a);
+
+/* Opens the file and reads its summary. Release *v whatever it returns. */
+MUST_CHECK int archive_open(struct archive *a, struct member m,
+			    struct volume *v);
+MUST_CHECK int archive_summary(struct archive *a, struct member m,
+			       struct summary *out);
+/* The same as archive_open(), and reads its directory. */
+MUST_CHECK int archive_read(struct archive *a, struct member m,
+			    struct volume *v);
+
+/* Begins a file with this summary, which may still change. Committing or
+ * aborting releases it; aborting one that is released does nothing. */
+MUST_CHECK int archive_begin(struct archive *a, const struct summary *s,
+			     struct volume *v);
+MUST_CHECK int archive_commit(struct archive *a, struct volume *v);
+void archive_abort(struct archive *a, struct volume *v);
+
+/* Writes what the merger has into a base that was begun. */
+MUST_CHECK int archive_fill_base(struct volume *v, struct merger *m,
+				 uint64_t *damaged);
+struct merger archive_merger(struct archive *a, const char *spool_dir);
+
+/* Durably removes all files before the base of that number. */
+MUST_CHECK int archive_remove_before(struct archive *a, uint64_t number);
+
+/* KV_EDAMAGED, with the file's name. */
+int archive_missing(const struct archive *a, uint64_t number);
+
+#endif

@@ -1,0 +1,340 @@
+/*
+ * capture.c - see capture.h.
+ *
+ * Any node of a cluster serves a feed, but may lag. So a barrier first asks the
+ * leader for its position, and the backup is current only when the feed has
+ * reached that. The archive then covers the time at which the barrier was sent.
+ */
+#include "backup/capture.h"
+
+#include "backup/full.h"
+#include "backup/moment.h"
+#include "backup/recorder.h"
+#include "base/clock.h"
+#include "base/err.h"
+#include "client/client.h"
+#include "client/feed.h"
+
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <sys/param.h>
+
+/* Why a feed was ended. */
+enum { DONE = 1, STOPPED };
+
+#define RETRY_MS 100u
+/* An idle store gets an empty file now and then, which says that it was idle.
+ */
+#define IDLE_MAX_MS 60000u
+#define RESTARTS_MAX 3u
+
+struct barrier {
+	uint64_t sent_ms; /* monotonic; 0: there is none */
+	uint64_t version; /* 0: the server is no cluster node */
+};
+
+struct capture {
+	const struct capture_options *options;
+	struct recorder recorder;
+	kv *db;
+	struct barrier barrier;
+	uint64_t floor;
+	bool follows; /* cleared for the last increment after a stop */
+	bool wants_base;
+	bool archive_failed; /* the error is not the store's */
+	bool heard;	     /* on this connection */
+	bool is_lost;	     /* a warning has said so */
+	bool has_run;	     /* some connection has worked */
+	unsigned bases;	     /* begun since the last file */
+	uint64_t sealed_ms, idle_ms;
+	uint64_t bytes;
+};
+
+static void warn(const struct capture *c)
+{
+	progress_erase(c->options->progress);
+	c->recorder.archive->warn();
+}
+
+static bool is_stopped(const struct capture *c)
+{
+	return c->follows && *c->options->stop;
+}
+
+static int ask_barrier(struct capture *c)
+{
+	struct request ping = {.op = OP_PING, .wants_position = true};
+	uint64_t now = clock_monotonic_ms();
+	struct reply reply;
+	int r = client_ask(c->db, &ping, &reply);
+
+	if (r != 0)
+		return r;
+	c->barrier = (struct barrier){now, reply.version};
+	r = client_ask(c->db, &(struct request){.op = OP_FLOOR}, &reply);
+	if (r == 0)
+		c->floor = reply.count;
+	return r;
+}
+
+static int seal(struct capture *c, uint64_t until_ms)
+{
+	struct recorder *r = &c->recorder;
+	bool news = recorder_has_news(r);
+	int code;
+
+	if (r->in_base)
+		progress_say(c->options->progress, "compressing the base");
+	code = recorder_seal(r, until_ms, c->floor);
+	c->archive_failed = code != 0;
+	c->wants_base = c->wants_base && !(news && code == 0);
+	c->bases = 0;
+	c->sealed_ms = clock_monotonic_ms();
+	c->idle_ms = news ? c->options->interval_ms
+			  : MIN(2 * c->idle_ms, IDLE_MAX_MS);
+	return code;
+}
+
+static bool file_is_due(const struct capture *c)
+{
+	uint64_t age = clock_monotonic_ms() - c->sealed_ms;
+	uint64_t interval = c->options->interval_ms;
+
+	if (!c->follows)
+		return true;
+	/* The server's ticks come a little early or late. */
+	return age + RETRY_MS >= (recorder_has_news(&c->recorder)
+					  ? interval
+					  : MAX(interval, c->idle_ms));
+}
+
+/* The feed has sent all that its node has. */
+static int on_current(struct capture *c, const struct feed_header *h)
+{
+	struct barrier *b = &c->barrier;
+	uint64_t now = clock_monotonic_ms(), until_ms = h->now_ms;
+	int r = 0;
+
+	if (!file_is_due(c))
+		return 0;
+	if (b->sent_ms == 0)
+		r = ask_barrier(c);
+	if (r != 0 || h->at.version < b->version)
+		return r;
+	if (b->version != 0 && b->sent_ms < now)
+		until_ms -= MIN(until_ms - 1, now - b->sent_ms);
+	b->sent_ms = 0;
+	if (recorder_has_news(&c->recorder) ||
+	    until_ms / 1000 != c->recorder.last.until_ms / 1000)
+		r = seal(c, until_ms);
+	return r != 0 || c->follows ? r : DONE;
+}
+
+static int on_base(struct capture *c)
+{
+	const struct recorder *r = &c->recorder;
+	char text[TIME_TEXT_MAX];
+
+	if (c->bases++ == RESTARTS_MAX && !c->follows)
+		return err_set(KV_EIO,
+			       "giving up: the base was interrupted %u "
+			       "times",
+			       RESTARTS_MAX);
+	if (!r->continues || c->wants_base || c->bases > 1)
+		return 0;
+	err_set(0,
+		"warning: the store's history does not reach back to the end "
+		"of '%s' (%s); taking a new base, which leaves a gap",
+		r->archive->dir, time_text(r->last.until_ms / 1000, text));
+	warn(c);
+	return 0;
+}
+
+static void show_progress(struct capture *c, size_t bytes)
+{
+	char text[64];
+
+	c->bytes += bytes;
+	if (c->follows && !c->recorder.in_base) {
+		progress_erase(c->options->progress);
+		return;
+	}
+	snprintf(text, sizeof(text), "reading the store: %" PRIu64 " MB",
+		 c->bytes / 1000000);
+	progress_say(c->options->progress, text);
+}
+
+static int on_chunk(void *arg, const struct feed_header *h, struct slice bytes)
+{
+	struct capture *c = arg;
+	struct recorder *rec = &c->recorder;
+	int r;
+
+	if (is_stopped(c))
+		return STOPPED;
+	if (h == NULL)
+		return 0;
+	r = recorder_take(rec, h, bytes);
+	c->archive_failed = r != 0;
+	if (r == 0 && (h->flags & FEED_BASE_BEGINS))
+		r = on_base(c);
+	if (r != 0)
+		return r;
+	if (c->is_lost) {
+		err_set(0, "the backup continues");
+		warn(c);
+	}
+	c->heard = c->has_run = true;
+	c->is_lost = false;
+	show_progress(c, bytes.len);
+	if (h->flags & FEED_CURRENT)
+		return on_current(c, h);
+	if ((h->flags & FEED_POSITION) &&
+	    (recorder_is_full(rec) ||
+	     (c->follows && recorder_has_news(rec) && file_is_due(c))))
+		r = seal(c, 0);
+	return r;
+}
+
+static int connect_store(struct capture *c)
+{
+	int r = kv_open(&c->db, c->options->where);
+
+	if (r == 0)
+		r = ask_barrier(c);
+	return r == KV_EDATA ? err_set(r, "the server runs an older release")
+			     : r;
+}
+
+/* The store has no feed, or not for this user; err_text() says why. */
+static int fall_back(struct capture *c, int code)
+{
+	char why[ERR_TEXT_MAX];
+
+	snprintf(why, sizeof(why), "%s", err_text());
+	if (c->follows)
+		return err_set(code == KV_EPERM ? code : KV_EUSAGE,
+			       "cannot back up continuously: %s",
+			       full_reason(c->db, why));
+	return full_backup(&c->recorder, c->db, why, c->options->progress);
+}
+
+/* One connection. 0: the store was read directly, to its end. */
+static int attempt(struct capture *c, size_t nth)
+{
+	struct recorder *rec = &c->recorder;
+	bool resumes = rec->continues && !c->wants_base;
+	int r = connect_store(c);
+
+	c->heard = c->archive_failed = false;
+	if (r == 0)
+		r = client_feed(c->db, resumes ? &rec->last.to : NULL, nth,
+				on_chunk, c);
+	if (c->db != NULL && !c->heard && !c->archive_failed &&
+	    (r == KV_EUSAGE || r == KV_EPERM || r == KV_EDATA)) {
+		r = fall_back(c, r);
+		c->archive_failed = true;
+		r = r == 0 ? DONE : r;
+	}
+	kv_close(c->db);
+	c->db = NULL;
+	return r;
+}
+
+/* Keeps the whole commits that have arrived. */
+static int end_attempt(struct capture *c, int code)
+{
+	char why[ERR_TEXT_MAX];
+	int r = 0;
+
+	snprintf(why, sizeof(why), "%s", err_text());
+	if (!c->archive_failed && recorder_has_news(&c->recorder))
+		r = seal(c, 0);
+	recorder_drop(&c->recorder);
+	return r != 0 ? r : code < 0 ? err_set(code, "%s", why) : code;
+}
+
+static bool is_transient(const struct capture *c, int code)
+{
+	return !c->archive_failed &&
+	       (code == KV_EUNREACHABLE || code == KV_EUNAVAILABLE ||
+		code == KV_ETIMEOUT || code == KV_ELOCKED);
+}
+
+static void warn_because(const struct capture *c, const char *consequence)
+{
+	char why[ERR_TEXT_MAX];
+
+	snprintf(why, sizeof(why), "%s", err_text());
+	err_set(0, "warning: %s; %s", why, consequence);
+	warn(c);
+}
+
+static void pause_for(const struct capture *c, uint64_t ms)
+{
+	for (; ms != 0 && !is_stopped(c); ms -= MIN(ms, RETRY_MS))
+		poll(NULL, 0, (int)MIN(ms, RETRY_MS));
+}
+
+static int run(struct capture *c)
+{
+	const struct capture_options *o = c->options;
+	uint64_t patience_ms =
+		o->where->timeout_ms ? o->where->timeout_ms : 5000;
+	uint64_t deadline_ms = 0;
+
+	for (size_t nth = 0;; nth++) {
+		int r = attempt(c, nth);
+		bool in_log = c->recorder.continues && !c->wants_base &&
+			      !c->recorder.in_base && c->bases == 0;
+
+		r = end_attempt(c, r);
+		if (c->heard)
+			deadline_ms = clock_monotonic_ms() + patience_ms;
+		if (r == DONE || (r == STOPPED && c->bases != 0))
+			return 0;
+		if (r == STOPPED) {
+			c->follows = false;
+		} else if (r == 0) {
+			pause_for(c, o->interval_ms);
+		} else if ((r == RECORDER_UNTIMED || r == KV_EDAMAGED) &&
+			   in_log && c->heard) {
+			warn_because(c,
+				     "taking a new base, which leaves a gap");
+			c->wants_base = true;
+		} else if (!is_transient(c, r) || !c->has_run ||
+			   is_stopped(c) ||
+			   (!c->follows &&
+			    clock_monotonic_ms() >= deadline_ms)) {
+			return r;
+		} else {
+			if (c->follows && !c->is_lost && !c->heard) {
+				warn_because(c, "waiting for the store");
+				c->is_lost = true;
+			}
+			pause_for(c, RETRY_MS);
+		}
+	}
+}
+
+int capture(struct archive *a, const struct capture_options *o)
+{
+	struct capture c = {
+		.options = o,
+		.follows = o->follow,
+		.wants_base = o->new_base,
+		.idle_ms = o->interval_ms,
+	};
+	int r = recorder_init(&c.recorder, a);
+
+	if (r == 0)
+		r = run(&c);
+	progress_erase(o->progress);
+	if (r != 0 || c.recorder.damaged == 0)
+		return r;
+	return err_set(KV_EDAMAGED,
+		       "the backup lacks damaged values (%" PRIu64
+		       "); run 'kv-serve --check' for details",
+		       c.recorder.damaged);
+}

@@ -1,0 +1,32 @@
+/*
+ * capture.h - backs a store up: once, or continuously.
+ */
+#ifndef BACKUP_CAPTURE_H
+#define BACKUP_CAPTURE_H
+
+#include "backup/archive.h"
+#include "cli/progress.h"
+
+#include <stdatomic.h>
+
+struct capture_options {
+	const struct kv_options *where;
+	bool new_base;	      /* even if changes could follow the archive */
+	bool follow;	      /* until *stop */
+	uint64_t interval_ms; /* between files, when following */
+	const atomic_bool *stop;
+	struct progress_line *progress;
+};
+
+/*
+ * The caller has the archive to itself, and has listed it. Without `follow`, it
+ * returns when every write that was acknowledged before the call is durable in
+ * the archive. With it, the same holds for the time of the stop, unless that
+ * interrupts a base; and once the store has been reached, it is waited for.
+ *
+ * 0 or KV_E... with err_text(). KV_EDAMAGED may mean that the backup is
+ * complete, except for values that the store has lost.
+ */
+int capture(struct archive *a, const struct capture_options *o);
+
+#endif

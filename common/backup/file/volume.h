@@ -1,0 +1,72 @@
+/*
+ * volume.h - one file of an archive: runs, a directory of them with the commit
+ * times, and a summary at the end. kv-backup(5) describes the format.
+ *
+ * Functions return 0 or KV_E... with err_text().
+ */
+#ifndef BACKUP_VOLUME_H
+#define BACKUP_VOLUME_H
+
+#include "backup/file/sorter.h"
+#include "store/feed.h"
+
+#define ARCHIVE_FORMAT 1u
+
+enum volume_kind {
+	VOLUME_BASE = 1,    /* all keys at position `to` */
+	VOLUME_CHANGES = 2, /* the commits after `from`, up to `to` */
+	VOLUME_FULL = 3,    /* all keys from a scan; it has no position */
+};
+
+struct summary {
+	uint64_t kind;
+	uint64_t number; /* in the archive */
+	uint64_t id;	 /* of the store; 0: unknown */
+	uint64_t from, from_stamp;
+	struct feed_position to;
+	uint64_t first;	   /* its earliest time, in seconds; 0: no commits */
+	uint64_t until_ms; /* the store was at `to` then */
+	uint64_t floor;	   /* see ops/floor.h */
+	uint64_t entries;
+	struct frame_ref directory;
+};
+
+/* The commits after the previous span, up to `last`, were made in one second.
+ */
+struct span {
+	uint64_t last, time;
+};
+
+/* An open file. Release it after a failure too. */
+struct volume {
+	struct pack *pack;
+	struct summary summary;
+	struct buf spans; /* of struct span */
+	struct buf directory;
+	struct slice runs; /* reading: the rest of the directory */
+};
+
+void volume_release(struct volume *v);
+
+static inline const struct span *volume_spans(const struct volume *v, size_t *n)
+{
+	*n = v->spans.len / sizeof(struct span);
+	return (const void *)v->spans.data;
+}
+
+/* The span that has the version; NULL: none. */
+const struct span *volume_span(const struct volume *v, uint64_t version);
+
+/* Writing: set `pack`, add runs (a sorter_run_fn) and commits in order, fill in
+ * the summary, and finish, which syncs the file. */
+MUST_CHECK int volume_add_run(void *volume, struct run *run);
+void volume_add_commit(struct volume *v, uint64_t version, uint64_t time);
+MUST_CHECK int volume_finish(struct volume *v);
+
+/* Reading: set `pack`, and read the summary; then perhaps the directory; then
+ * perhaps the runs. KV_EFORMAT: a later release wrote it. */
+MUST_CHECK int volume_read_summary(struct volume *v);
+MUST_CHECK int volume_read_directory(struct volume *v);
+MUST_CHECK int volume_each_run(struct volume *v, sorter_run_fn *fn, void *arg);
+
+#endif

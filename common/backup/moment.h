@@ -1,0 +1,26 @@
+/*
+ * moment.h - times and positions as users write and read them.
+ */
+#ifndef BACKUP_MOMENT_H
+#define BACKUP_MOMENT_H
+
+#include <stdint.h>
+
+struct moment {
+	enum { MOMENT_LATEST, MOMENT_TIME, MOMENT_POSITION } kind;
+	uint64_t value; /* seconds since 1970, or a version */
+};
+
+/* ISO 8601, "@SECONDS", "10 minutes ago", a position, or "now". 0, or KV_EUSAGE
+ * with err_text() naming `what`. */
+int moment_parse(const char *what, const char *text, uint64_t now,
+		 struct moment *out);
+
+/* "90s", "10m", "1 hour 30 minutes", "7 days": in seconds. */
+int duration_parse(const char *what, const char *text, uint64_t *seconds);
+
+/* ISO 8601 in UTC. Returns `text`. */
+#define TIME_TEXT_MAX 40u
+const char *time_text(uint64_t seconds, char text[TIME_TEXT_MAX]);
+
+#endif

@@ -1,0 +1,221 @@
+/*
+ * recorder.c - see recorder.h.
+ *
+ * Changes are sorted in pieces, which become the runs of their file. The pieces
+ * of a base go to a temporary file and are merged at the end, which leaves out
+ * the old values and deletions that the store's segments still have.
+ */
+#include "backup/recorder.h"
+
+#include "base/err.h"
+
+#include <stdio.h>
+#include <sys/param.h>
+
+/* These bound what a reader holds of one file, and what a crash loses. */
+#define CHANGES_BYTES_MAX (256u << 20)
+#define SPANS_MAX 65536u
+
+static int on_entry(void *arg, const struct entry *e)
+{
+	struct recorder *r = arg;
+
+	r->volume.summary.entries++;
+	r->damaged += !r->in_base && (e->flags & ENTRY_DAMAGED);
+	return sorter_add(&r->sorter, e);
+}
+
+static int on_record(void *arg, const struct record *rec)
+{
+	struct recorder *r = arg;
+
+	if (r->in_base || rec->count == 0)
+		return 0;
+	if (rec->time == 0)
+		return err_set(RECORDER_UNTIMED,
+			       "an older release has written to the store");
+	volume_add_commit(&r->volume, rec->version, rec->time);
+	return 0;
+}
+
+/* Whether changes from the newest file back to a base are all there. */
+static int check_sequence(struct archive *a)
+{
+	for (size_t i = a->count - 1; a->members[i].kind != MEMBER_BASE; i--)
+		if (i == 0 ||
+		    a->members[i - 1].number + 1 != a->members[i].number)
+			return archive_missing(a, a->members[i].number - 1);
+	return 0;
+}
+
+int recorder_init(struct recorder *r, struct archive *a)
+{
+	char why[ERR_TEXT_MAX] = "";
+	int code = KV_EDAMAGED;
+
+	*r = (struct recorder){
+		.archive = a,
+		.parser = {.on_entry = on_entry,
+			   .on_record = on_record,
+			   .arg = r},
+	};
+	if (a->count == 0) {
+		r->last.number = a->pruned;
+		return 0;
+	}
+	/* An older file still tells whose archive it is. */
+	for (size_t i = a->count; i > 0 && code == KV_EDAMAGED; i--) {
+		code = archive_summary(a, a->members[i - 1], &r->last);
+		if (code == KV_EDAMAGED && why[0] == '\0')
+			snprintf(why, sizeof(why), "%s", err_text());
+	}
+	if (code != 0 && code != KV_EDAMAGED)
+		return code;
+	if (why[0] == '\0' && check_sequence(a) != 0)
+		snprintf(why, sizeof(why), "%s", err_text());
+	r->last.number = a->members[a->count - 1].number;
+	r->continues = why[0] == '\0' && r->last.kind != VOLUME_FULL;
+	if (why[0] != '\0') {
+		err_set(0, "warning: %s; taking a new base", why);
+		a->warn();
+	}
+	return 0;
+}
+
+int recorder_check_store(const struct recorder *r, uint64_t id)
+{
+	if (id == 0 || r->last.id == 0 || id == r->last.id)
+		return 0;
+	return err_set(KV_EDATA,
+		       "'%s' is the archive of another store: use a new "
+		       "directory",
+		       r->archive->dir);
+}
+
+static void drop_file(struct recorder *r)
+{
+	archive_abort(r->archive, &r->volume);
+	merger_release(&r->merger);
+	pack_drop(r->spool);
+	r->spool = NULL;
+	records_reset(&r->parser);
+	buf_clear(&r->sorter.bytes);
+	buf_clear(&r->sorter.refs);
+	r->has_position = r->in_base = false;
+	r->bytes = 0;
+}
+
+void recorder_drop(struct recorder *r)
+{
+	drop_file(r);
+	sorter_release(&r->sorter);
+}
+
+static int begin_file(struct recorder *r, const struct feed_header *h)
+{
+	struct archive *a = r->archive;
+	struct summary s = {.number = r->last.number + 1, .id = h->id};
+	int code;
+
+	r->in_base = (h->flags & FEED_BASE_BEGINS) != 0;
+	if (r->in_base) {
+		s.kind = VOLUME_BASE;
+		s.until_ms = h->now_ms;
+	} else {
+		s.kind = VOLUME_CHANGES;
+		s.from = r->last.to.version;
+		s.from_stamp = r->last.to.stamp;
+		s.until_ms = r->last.until_ms;
+	}
+	code = archive_begin(a, &s, &r->volume);
+	if (code == 0 && r->in_base)
+		code = pack_create_temporary(&r->spool, &a->packer, a->fs,
+					     a->dir);
+	r->merger = archive_merger(a, a->dir);
+	r->sorter.max = a->sort_bytes;
+	r->sorter.pack = r->in_base ? r->spool : r->volume.pack;
+	r->sorter.fn = r->in_base ? merger_add : volume_add_run;
+	r->sorter.arg = r->in_base ? (void *)&r->merger : &r->volume;
+	return code;
+}
+
+int recorder_take(struct recorder *r, const struct feed_header *h,
+		  struct slice bytes)
+{
+	int code = recorder_check_store(r, h->id);
+
+	if (code == 0 && (h->flags & FEED_BASE_BEGINS)) {
+		if (recorder_has_news(r))
+			code = recorder_seal(r, 0, 0);
+		drop_file(r);
+	}
+	if (code != 0 || (h->flags == 0 && bytes.len == 0))
+		return code;
+	if (r->volume.pack == NULL)
+		code = begin_file(r, h);
+	if (code == 0)
+		code = records_parse(&r->parser, h->seed, bytes);
+	r->bytes += bytes.len;
+	if (code != 0 || !(h->flags & FEED_POSITION))
+		return code;
+	if (r->parser.in_record || r->parser.held.len != 0 ||
+	    r->in_base != ((h->flags & FEED_BASE_ENDS) != 0))
+		return err_set(KV_EPROTO, "the store's log stream is invalid");
+	r->volume.summary.to = h->at;
+	r->has_position = true;
+	return 0;
+}
+
+bool recorder_has_news(const struct recorder *r)
+{
+	return r->has_position && (r->in_base || r->volume.spans.len != 0);
+}
+
+bool recorder_is_full(const struct recorder *r)
+{
+	return r->has_position &&
+	       (r->in_base || r->bytes >= CHANGES_BYTES_MAX ||
+		r->volume.spans.len >= SPANS_MAX * sizeof(struct span));
+}
+
+/* The state of a base has held since its last commit. */
+static int finish_base(struct recorder *r)
+{
+	struct summary *s = &r->volume.summary;
+	uint64_t time = stamp_time(s->to.stamp);
+
+	s->first =
+		time != 0 ? MIN(time, s->until_ms / 1000) : s->until_ms / 1000;
+	sorter_release(&r->sorter);
+	return archive_fill_base(&r->volume, &r->merger, &r->damaged);
+}
+
+int recorder_seal(struct recorder *r, uint64_t until_ms, uint64_t floor)
+{
+	struct summary *s = &r->volume.summary, sealed;
+	const struct span *spans;
+	size_t n;
+	int code;
+
+	if (!r->has_position)
+		return 0;
+	spans = volume_spans(&r->volume, &n);
+	/* Not the maximum with earlier files: a wrong clock is corrected. */
+	if (n != 0)
+		s->until_ms = MAX(until_ms, spans[n - 1].time * 1000);
+	else if (until_ms != 0)
+		s->until_ms = until_ms;
+	s->floor = MAX(floor, r->last.floor);
+	code = sorter_flush(&r->sorter);
+	if (code == 0 && r->in_base)
+		code = finish_base(r);
+	sealed = *s;
+	if (code == 0)
+		code = archive_commit(r->archive, &r->volume);
+	if (code == 0) {
+		r->last = sealed;
+		r->continues = true;
+	}
+	drop_file(r);
+	return code;
+}

@@ -1,0 +1,108 @@
+/*
+ * records.c - see records.h.
+ */
+#include "backup/records.h"
+
+#include "backup/file/pack.h"
+#include "base/err.h"
+#include "segment/prefix_tombstone.h"
+#include "txn/request.h"
+
+#define ITEM_MAX (KV_VALUE_MAX + 2 * KV_KEY_MAX)
+
+static int damaged(void)
+{
+	return err_set(KV_EDAMAGED, "a record of the store is damaged; run "
+				    "'kv-serve --check' for details");
+}
+
+static int take_item(struct record_parser *p, const char *at,
+		     const struct stored_item *item)
+{
+	struct entry e = {.key = item->key, .version = item->version};
+
+	if (is_prefix_tombstone(item->key)) {
+		e.key = tombstone_prefix(item->key);
+		e.flags = ENTRY_DELETED | ENTRY_PREFIX;
+	} else if (key_is_system(item->key)) {
+		return 0;
+	} else if (item->flags & ITEM_TOMBSTONE) {
+		e.flags = ENTRY_DELETED |
+			  (item->flags & ITEM_EXPIRED ? ENTRY_EXPIRED : 0);
+	} else {
+		e.expires_ms = item->expires_ms;
+		e.flags = e.expires_ms != 0 ? ENTRY_TTL : 0;
+		if (item_sound(at, item)) {
+			e.value = item->value;
+			e.vector = item->vector;
+			e.flags |= e.vector.len != 0 ? ENTRY_VECTOR : 0;
+		} else {
+			e.flags |= ENTRY_DAMAGED;
+		}
+	}
+	return p->on_entry(p->arg, &e);
+}
+
+/* Takes a header or an item off `in`. 1, 0 if it is incomplete, or KV_E... */
+static int take_one(struct record_parser *p, uint64_t seed, struct slice *in)
+{
+	struct stored_item item;
+	struct slice bytes;
+	int r = 0;
+
+	if (!p->in_record) {
+		if (!bytes_take(in, RECORD_HEADER, &bytes))
+			return 0;
+		memcpy(p->head, bytes.data, RECORD_HEADER);
+		if (!record_decode(p->head, UINT64_MAX, seed, false,
+				   &p->record))
+			return damaged();
+		p->items = p->record.count;
+		p->bytes = p->record.length;
+		p->digest = 0;
+	} else {
+		size_t room = in->len < p->bytes ? in->len : p->bytes;
+
+		if (!item_decode(in->data, room, &item))
+			return room == p->bytes || room > ITEM_MAX ? damaged()
+								   : 0;
+		p->digest = item_digest(in->data, p->digest);
+		r = take_item(p, in->data, &item);
+		*in = slice_of(in->data + item.size, in->len - item.size);
+		p->items--;
+		p->bytes -= item.size;
+	}
+	p->in_record = p->items != 0;
+	if (r == 0 && !p->in_record)
+		r = p->bytes == 0 && record_head_sound(p->head, seed, p->digest)
+			    ? p->on_record(p->arg, &p->record)
+			    : damaged();
+	return r != 0 ? r : 1;
+}
+
+int records_parse(struct record_parser *p, uint64_t seed, struct slice bytes)
+{
+	bool continues = p->held.len != 0;
+	int r = 0;
+
+	if (continues) {
+		buf_append_slice(&p->held, bytes);
+		bytes = buf_slice(&p->held);
+	}
+	while (bytes.len != 0 && (r = take_one(p, seed, &bytes)) == 1)
+		continue;
+	if (!continues)
+		buf_append_slice(&p->held, bytes);
+	else if (bytes.len != p->held.len)
+		buf_consume(&p->held, p->held.len - bytes.len);
+	if (buf_failed(&p->held))
+		return backup_no_memory();
+	buf_trim(&p->held, 1u << 20);
+	return r < 0 ? r : 0;
+}
+
+void records_reset(struct record_parser *p)
+{
+	buf_release(&p->held);
+	p->in_record = false;
+}

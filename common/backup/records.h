@@ -1,0 +1,33 @@
+/*
+ * records.h - turns the bytes of a feed (store/feed.h) into entries, and
+ * verifies their checksums. It holds at most one item.
+ */
+#ifndef BACKUP_RECORDS_H
+#define BACKUP_RECORDS_H
+
+#include "backup/file/entry.h"
+#include "segment/format.h"
+
+struct record_parser {
+	/* Entries come before their record is verified. System keys are left
+	 * out. A result other than 0 is returned. */
+	int (*on_entry)(void *arg, const struct entry *e);
+	int (*on_record)(void *arg, const struct record *rec);
+	void *arg;
+
+	/* Start with zeros. */
+	struct buf held; /* the beginning of an item */
+	char head[RECORD_HEADER];
+	struct record record;
+	uint64_t digest;
+	uint32_t items, bytes; /* left of the record */
+	bool in_record;
+};
+
+/* 0, KV_EDAMAGED or KV_ENOMEM, with err_text(). */
+int records_parse(struct record_parser *p, uint64_t seed, struct slice bytes);
+
+/* Forgets an incomplete record, and frees its memory. */
+void records_reset(struct record_parser *p);
+
+#endif

@@ -1,0 +1,26 @@
+/*
+ * report.h - what is printed of an archive, which must be listed.
+ *
+ * Functions return 0 or KV_E... with err_text().
+ */
+#ifndef BACKUP_REPORT_H
+#define BACKUP_REPORT_H
+
+#include "backup/archive.h"
+#include "backup/moment.h"
+#include "cli/out.h"
+
+/* A dump (cli/dump.h) of the keys with the prefix. After a failure it lacks its
+ * last line, and may lack its first. */
+MUST_CHECK int report_dump(struct archive *a, struct moment at,
+			   struct slice prefix, struct out *out);
+
+/* A line for each period and each gap. KV_EDAMAGED after all of them. */
+MUST_CHECK int report_periods(struct archive *a, bool json, struct out *out);
+
+/* A line for each change of the key, oldest first. KV_ENOTFOUND: it has none.
+ * KV_EDAMAGED after all of them: files are missing. */
+MUST_CHECK int report_key(struct archive *a, struct slice key, bool json,
+			  struct out *out);
+
+#endif

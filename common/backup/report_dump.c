@@ -1,0 +1,94 @@
+/*
+ * report_dump.c - see report.h.
+ */
+#include "backup/report.h"
+
+#include "backup/timeline.h"
+#include "base/err.h"
+#include "cli/dump.h"
+#include "cli/records.h"
+
+#include <inttypes.h>
+
+struct dump {
+	struct out *out;
+	struct dump_sum *sum;
+	uint64_t time_ms;
+	uint64_t damaged;
+	char damaged_key[KEY_TEXT_MAX];
+};
+
+static int print_entry(void *arg, const struct entry *e)
+{
+	struct dump *d = arg;
+	struct buf *to = &d->out->buf;
+	size_t from = to->len;
+	struct item item = {
+		.key = e->key,
+		.value = e->value,
+		.vector = e->vector,
+		.expires_ms = e->expires_ms,
+		.found = true,
+	};
+	int r;
+
+	if (e->expires_ms != 0 && e->expires_ms <= d->time_ms)
+		return 0;
+	if (e->flags & ENTRY_DAMAGED) {
+		if (d->damaged++ == 0)
+			key_text(e->key, d->damaged_key);
+		return 0;
+	}
+	r = record_write(to, RECORD_DUMP, &item, false);
+	if (r != 0)
+		return r;
+	if (buf_failed(to))
+		return backup_no_memory();
+	dump_sum_add(d->sum, slice_of(to->data + from, to->len - from));
+	return out_step(d->out);
+}
+
+static int print_all(struct dump *d, struct merger *m, uint64_t floor)
+{
+	char text[DUMP_FIRST_LINE_MAX];
+	struct slice first = dump_first_line(text, floor);
+	int r;
+
+	dump_sum_add(d->sum, first);
+	buf_append_slice(&d->out->buf, first);
+	r = out_flush(d->out);
+	if (r == 0)
+		r = merger_run(m, print_entry, d);
+	if (r == 0 && d->damaged != 0)
+		return err_set(KV_EDAMAGED,
+			       "the dump lacks values that were damaged in the "
+			       "store (%" PRIu64 "), such as that of '%s'",
+			       d->damaged, d->damaged_key);
+	if (r == 0)
+		dump_write_end(&d->out->buf, d->sum);
+	return r;
+}
+
+int report_dump(struct archive *a, struct moment at, struct slice prefix,
+		struct out *out)
+{
+	struct dump d = {.out = out, .sum = dump_sum_new()};
+	struct merger m = archive_merger(a, a->spool_dir);
+	struct timeline t = {0};
+	struct point p = {0};
+	int r = d.sum != NULL ? timeline_read(&t, a) : backup_no_memory();
+
+	m.prefix = prefix;
+	if (r == 0)
+		r = timeline_find(&t, a, at, &p);
+	if (r == 0)
+		r = timeline_merge(a, &p, &m);
+	d.time_ms = p.time_ms;
+	/* The newest floor: later tokens may still be in use. */
+	if (r == 0)
+		r = print_all(&d, &m, t.floor);
+	merger_release(&m);
+	timeline_release(&t);
+	dump_sum_free(d.sum);
+	return r;
+}

@@ -1,0 +1,308 @@
+/*
+ * timeline.c - see timeline.h.
+ *
+ * The state at a time is that after the last commit with no later time. If the
+ * store's clock was set back, that is the later of two candidates.
+ */
+#include "backup/timeline.h"
+
+#include "base/err.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+struct reading {
+	struct timeline *timeline;
+	struct archive *archive;
+	struct buf periods;
+	struct period period;
+	bool open;	     /* `period` may go on */
+	struct summary last; /* of its last member */
+	uint64_t number;     /* of the previous member */
+};
+
+const struct member_info *timeline_member(const struct timeline *t, size_t i)
+{
+	return (const struct member_info *)(const void *)t->summaries.data + i;
+}
+
+void timeline_release(struct timeline *t)
+{
+	free(t->periods);
+	buf_release(&t->summaries);
+}
+
+static void close_period(struct reading *r)
+{
+	if (r->open)
+		buf_append(&r->periods, &r->period, sizeof(r->period));
+	r->open = false;
+}
+
+/* err_text() says why. Pruning explains what is missing before its marker. */
+static void note_break(struct reading *r, bool pruned)
+{
+	char *text = r->timeline->broken;
+
+	close_period(r);
+	if (!pruned && text[0] == '\0')
+		snprintf(text, sizeof(r->timeline->broken), "%s", err_text());
+}
+
+static bool same_store(const struct summary *a, const struct summary *b)
+{
+	return a->id == b->id || a->id == 0 || b->id == 0;
+}
+
+static void begin_period(struct reading *r, size_t i, const struct summary *s)
+{
+	bool adjoins = r->open && s->kind == VOLUME_BASE &&
+		       r->last.kind != VOLUME_FULL &&
+		       s->to.version == r->last.to.version &&
+		       s->to.stamp == r->last.to.stamp;
+
+	close_period(r);
+	r->period = (struct period){
+		.base = i,
+		.is_full = s->kind == VOLUME_FULL,
+		.first = s->first,
+		.from = s->to.version,
+		.adjoins = adjoins,
+	};
+	memcpy(r->period.broken, r->timeline->broken, sizeof(r->period.broken));
+	r->timeline->broken[0] = '\0';
+	r->open = true;
+}
+
+static void place(struct reading *r, size_t i, const struct volume *v)
+{
+	const struct summary *s = &v->summary;
+	const struct archive *a = r->archive;
+
+	if (s->kind != VOLUME_CHANGES) {
+		if (!same_store(s, &r->last)) {
+			err_set(0, "'%s' is a backup of another store",
+				v->pack->path);
+			note_break(r, false);
+		}
+		begin_period(r, i, s);
+	} else if (!r->open) {
+		(void)archive_missing(a, s->number - 1);
+		note_break(r, s->number <= a->pruned);
+		return;
+	} else if (s->id != r->last.id || s->from != r->last.to.version ||
+		   s->from_stamp != r->last.to.stamp) {
+		err_set(0, "'%s' belongs to another archive", v->pack->path);
+		note_break(r, false);
+		return;
+	}
+	r->last = *s;
+	r->period.end = i + 1;
+	r->period.to = s->to.version;
+	r->period.until_ms = s->until_ms;
+	r->period.bytes += v->pack->size;
+	if (s->first != 0 && s->first < r->period.first)
+		r->period.first = s->first;
+	if (s->floor > r->timeline->floor)
+		r->timeline->floor = s->floor;
+}
+
+static int read_member(struct reading *r, size_t i)
+{
+	struct archive *a = r->archive;
+	struct member m = a->members[i];
+	struct member_info info = {0};
+	struct volume v;
+	int code;
+
+	/* A base that pruning wrote has the number of its last changes. */
+	if (m.number > r->number + 1) {
+		uint64_t missing = r->number + 1;
+
+		(void)archive_missing(a, missing < a->pruned ? a->pruned
+							     : missing);
+		note_break(r, m.number <= a->pruned);
+	}
+	r->number = m.number;
+	code = archive_open(a, m, &v);
+	if (code == 0) {
+		place(r, i, &v);
+		info = (struct member_info){v.summary.first, v.summary.until_ms,
+					    v.summary.to.version, v.pack->size};
+	} else if (code == KV_EDAMAGED || code == KV_EIO) {
+		note_break(r, code == KV_EIO && m.number <= a->pruned);
+		code = 0;
+	}
+	volume_release(&v);
+	buf_append(&r->timeline->summaries, &info, sizeof(info));
+	return code;
+}
+
+int timeline_read(struct timeline *t, struct archive *a)
+{
+	struct reading r = {.timeline = t, .archive = a};
+	int code = 0;
+
+	*t = (struct timeline){0};
+	for (size_t i = 0; i < a->count && code == 0; i++)
+		code = read_member(&r, i);
+	close_period(&r);
+	if (r.number < a->pruned) {
+		(void)archive_missing(a, a->pruned);
+		note_break(&r, false);
+	}
+	t->periods = (void *)r.periods.data;
+	t->count = r.periods.len / sizeof(*t->periods);
+	if (code == 0 && (buf_failed(&r.periods) || buf_failed(&t->summaries)))
+		code = backup_no_memory();
+	return code;
+}
+
+/* ---- finding a state ---- */
+
+/* Negative: the moment is before the period; 0: within it. */
+static int compare(struct moment at, const struct period *p)
+{
+	bool is_time = at.kind == MOMENT_TIME;
+
+	if (!is_time && p->is_full)
+		return -1;
+	if (at.value < (is_time ? p->first : p->from))
+		return -1;
+	return at.value > (is_time ? p->until_ms / 1000 : p->to);
+}
+
+static const char *bound_text(struct moment at, uint64_t time,
+			      uint64_t position, char text[TIME_TEXT_MAX])
+{
+	if (at.kind == MOMENT_TIME)
+		return time_text(time, text);
+	snprintf(text, TIME_TEXT_MAX, "position %" PRIu64, position);
+	return text;
+}
+
+static int refuse(const struct timeline *t, const struct archive *a,
+		  struct moment at)
+{
+	char wanted[TIME_TEXT_MAX], end[TIME_TEXT_MAX], start[TIME_TEXT_MAX];
+	size_t next = t->count;
+	const char *broken;
+
+	while (next > 0 && compare(at, &t->periods[next - 1]) < 0)
+		next--;
+	broken = next < t->count ? t->periods[next].broken : t->broken;
+	bound_text(at, at.value, at.value, wanted);
+	if (broken[0] != '\0')
+		return err_set(KV_EDAMAGED, "cannot restore %s: %s", wanted,
+			       broken);
+	if (next < t->count && t->periods[next].is_full &&
+	    at.kind == MOMENT_POSITION)
+		return err_set(KV_EDATA,
+			       "cannot restore %s: full backups have only a "
+			       "time; see 'kv-backup --list'",
+			       wanted);
+	if (next > 0)
+		bound_text(at, t->periods[next - 1].until_ms / 1000,
+			   t->periods[next - 1].to, end);
+	if (next == t->count)
+		return err_set(KV_EDATA,
+			       "cannot restore %s: '%s' ends at %s; back up "
+			       "again, or omit --at for that state",
+			       wanted, a->dir, end);
+	bound_text(at, t->periods[next].first, t->periods[next].from, start);
+	if (next == 0)
+		return err_set(KV_EDATA, "cannot restore %s: '%s' begins at %s",
+			       wanted, a->dir, start);
+	return err_set(KV_EDATA,
+		       "cannot restore %s: '%s' has a gap between %s and %s",
+		       wanted, a->dir, end, start);
+}
+
+static int find_time(const struct timeline *t, struct archive *a,
+		     const struct period *p, uint64_t time, struct point *out)
+{
+	const struct span *spans;
+	struct volume v;
+	size_t n;
+	int r;
+
+	while (out->last > p->base &&
+	       (timeline_member(t, out->last)->first == 0 ||
+		timeline_member(t, out->last)->first > time))
+		out->last--;
+	if (time < p->until_ms / 1000)
+		out->time_ms = time * 1000 + 999;
+	if (out->last == p->base)
+		return 0;
+	r = archive_read(a, a->members[out->last], &v);
+	spans = volume_spans(&v, &n);
+	while (n > 0 && spans[n - 1].time > time)
+		n--;
+	out->version = n > 0 ? spans[n - 1].last : v.summary.from;
+	volume_release(&v);
+	return r;
+}
+
+static int find_position(const struct timeline *t, struct archive *a,
+			 const struct period *p, uint64_t version,
+			 struct point *out)
+{
+	const struct span *span;
+	struct volume v;
+	int r;
+
+	while (out->last > p->base &&
+	       timeline_member(t, out->last - 1)->to >= version)
+		out->last--;
+	out->version = version;
+	out->time_ms = timeline_member(t, out->last)->first * 1000;
+	if (out->last == p->base)
+		return 0;
+	r = archive_read(a, a->members[out->last], &v);
+	span = volume_span(&v, version);
+	out->time_ms = span != NULL ? span->time * 1000 : v.summary.until_ms;
+	volume_release(&v);
+	return r;
+}
+
+int timeline_find(const struct timeline *t, struct archive *a, struct moment at,
+		  struct point *out)
+{
+	const struct period *p;
+	size_t n = t->count;
+
+	if (n == 0 || (at.kind == MOMENT_LATEST && t->broken[0] != '\0'))
+		return err_set(
+			KV_EDAMAGED, "cannot restore the latest state: %s",
+			t->broken[0] != '\0' ? t->broken : "there is no base");
+	while (at.kind != MOMENT_LATEST && n > 0 &&
+	       compare(at, &t->periods[n - 1]) != 0)
+		n--;
+	if (n == 0)
+		return refuse(t, a, at);
+	p = &t->periods[n - 1];
+	*out = (struct point){p->base, p->end - 1, UINT64_MAX, p->until_ms};
+	if (at.kind == MOMENT_LATEST || p->is_full)
+		return 0;
+	return at.kind == MOMENT_TIME ? find_time(t, a, p, at.value, out)
+				      : find_position(t, a, p, at.value, out);
+}
+
+int timeline_merge(struct archive *a, const struct point *p, struct merger *m)
+{
+	struct summary last;
+	int r = archive_summary(a, a->members[p->last], &last);
+
+	/* A file may end with part of a commit, which the next one repeats. */
+	m->limit = p->version < last.to.version ? p->version : last.to.version;
+	for (size_t i = p->base; i <= p->last && r == 0; i++) {
+		struct volume v;
+
+		r = archive_read(a, a->members[i], &v);
+		if (r == 0)
+			r = volume_each_run(&v, merger_add, m);
+		volume_release(&v);
+	}
+	return r;
+}

@@ -1,0 +1,60 @@
+/*
+ * timeline.h - which states an archive can restore, and from which files.
+ *
+ * A period is a base and the unbroken sequence of changes after it. Every
+ * second and position of a period can be restored, and no other.
+ * Functions need archive_list(), and return 0 or KV_E... with err_text().
+ */
+#ifndef BACKUP_TIMELINE_H
+#define BACKUP_TIMELINE_H
+
+#include "backup/archive.h"
+#include "backup/moment.h"
+
+struct period {
+	size_t base, end; /* its members; `end` is the first after them */
+	bool is_full;	  /* a VOLUME_FULL alone */
+	uint64_t first, until_ms;
+	uint64_t from, to; /* positions */
+	uint64_t bytes;
+	/* It goes on where the previous one ends, so there is no gap. */
+	bool adjoins;
+	char broken[256]; /* why the changes before it are unusable, or "" */
+};
+
+struct timeline {
+	struct period *periods;
+	size_t count;
+	char broken[256];     /* the same for those after the last period */
+	uint64_t floor;	      /* the highest */
+	struct buf summaries; /* see timeline.c */
+};
+
+/* Reads all summaries. Missing and damaged files are no error here. */
+MUST_CHECK int timeline_read(struct timeline *t, struct archive *a);
+void timeline_release(struct timeline *t);
+
+/* What timeline_read() found of a member of a period. */
+struct member_info {
+	uint64_t first, until_ms, to, bytes;
+};
+
+const struct member_info *timeline_member(const struct timeline *t, size_t i);
+
+/* A state: that of members base..last, up to a version. */
+struct point {
+	size_t base, last;
+	uint64_t version;
+	uint64_t time_ms; /* keys that expire until then are gone */
+};
+
+/* KV_EDATA: no period has the moment. KV_EDAMAGED: a file that may have it is
+ * missing or damaged. */
+MUST_CHECK int timeline_find(const struct timeline *t, struct archive *a,
+			     struct moment at, struct point *out);
+
+/* Adds the runs of that state to the merger. */
+MUST_CHECK int timeline_merge(struct archive *a, const struct point *p,
+			      struct merger *m);
+
+#endif

@@ -1,0 +1,15 @@
+/*
+ * verify.h - reads every byte of an archive. 0 or KV_E... with err_text().
+ */
+#ifndef BACKUP_VERIFY_H
+#define BACKUP_VERIFY_H
+
+#include "backup/archive.h"
+
+MUST_CHECK int verify_member(struct archive *a, struct member m);
+
+/* Warns about each missing or damaged file, and is KV_EDAMAGED if there is one.
+ * The archive must be listed. */
+MUST_CHECK int verify_archive(struct archive *a);
+
+#endif
