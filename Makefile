@@ -19,6 +19,7 @@
 #	make bench-directory  a get and a set without a server against sqlite3
 #	make bench-rados    front ends against librados itself
 #	make bench-growth   each command on large stores; see t/bench/growth
+#	make bench-backup   kv-backup on a large store; see t/bench/backup
 #	make mutants    bugs planted on purpose, which the tests must notice
 #	make coverage   the tests' line and branch coverage of the store
 #	make deps       only install what all of these need
@@ -230,6 +231,11 @@ bench-growth:
 	@t/deps build bench-growth
 	$(SUB) -s all $(BUILD)/t/growth_load
 	@BUILD=$(BUILD) t/bench/growth $(BENCH)
+
+bench-backup:
+	@t/deps build bench-growth
+	$(SUB) -s all $(BUILD)/t/growth_load
+	@BUILD=$(BUILD) t/bench/backup $(BENCH)
 
 bench-cluster:
 	@t/deps build bench bench-cluster
@@ -459,6 +465,6 @@ clean:
 -include $(OBJ:.o=.d)
 
 .PHONY: all unit objects deps deb demo check sanitize tsan bench bench-compaction bench-search bench-directory bench-cluster mutants coverage install uninstall \
-	check-long check-rados bench-rados bench-growth bench-near fuzz lint $(LINTS:%=lint-%) clean FORCE
+	check-long check-rados bench-rados bench-growth bench-backup bench-near fuzz lint $(LINTS:%=lint-%) clean FORCE
 .SECONDARY:
 .DELETE_ON_ERROR:
