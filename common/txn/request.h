@@ -192,7 +192,8 @@ static inline void request_owner_drop(struct request_owner *owner)
 
 /* Makes a write idempotent. Asked for again, the last number of a client is
  * answered as it was the first time (for 15 minutes); a smaller one is
- * KV_EUSAGE. What changed nothing is not remembered. */
+ * KV_EUSAGE. What changed nothing is not remembered, except for a retry in a
+ * Raft cluster. */
 struct request_once {
 	struct slice client; /* 16 bytes that no other has; empty: not used */
 	uint64_t number;     /* from 1 on; grows from write to write */

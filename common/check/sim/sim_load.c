@@ -287,6 +287,7 @@ static void fill_write(struct sim_run *run, struct sim_client *c,
 	if (c->number != 0) {
 		req->once.client = slice_of(c->name, sizeof(c->name));
 		req->once.number = c->number;
+		req->once.again = c->doubtful;
 	}
 }
 

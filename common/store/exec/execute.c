@@ -223,6 +223,8 @@ void store_execute(struct store *s, const struct request *req,
 		r = req->in_steps && batch_is_long(s, req)
 			    ? batch_begin(s, req, reply)
 			    : request_run(&x.txn, req, reply);
+	if (req->once.again && !answered)
+		r = dedup_remember_retry(&x, req, r);
 	txn_end(&x.txn);
 	if (x.txn.work != 0 && req->progress != NULL)
 		req->progress->spent += x.txn.work;

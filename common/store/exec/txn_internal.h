@@ -147,6 +147,9 @@ MUST_CHECK int dedup_answered(struct store_txn *x, const struct request *req,
 			      bool *answered);
 /* Adds the change that remembers what came of the write. */
 MUST_CHECK int dedup_remember(struct store_txn *x, const struct request *req);
+/* After a retry has run with that result; returns the result for the client. */
+int dedup_remember_retry(struct store_txn *x, const struct request *req,
+			 int code);
 
 /* ---- execute.c, txn_scan.c, txn_count.c: operations of struct txn_ops ---- */
 

@@ -265,7 +265,45 @@ static void clients_do_not_see_the_stores_own_keys(void)
 	finish();
 }
 
-TEST_MAIN(T(a_write_asked_for_again_is_done_once),
+/* The retry runs first. Its first copy must not delete or set the key later. */
+static void a_late_copy_does_not_follow_a_retry_without_effect(void)
+{
+	struct change gone = {.key = slice_str("a"), .kind = CHANGE_DELETE};
+	struct change second = {.key = slice_str("a"),
+				.value = slice_str("2"),
+				.condition = KV_IF_ABSENT};
+	struct request req = {
+		.op = OP_DELETE,
+		.changes = &gone,
+		.nchanges = 1,
+		.once = {slice_str("0123456789abcdef"), 1, true},
+	};
+	struct reply r;
+
+	fresh(true);
+	store_log_allow_prefixes(s);
+	r = execute(&req);
+	CHECK(r.code == 0 && r.count == 0 && r.after == store_appended(s));
+	CHECK_INT(set("a", "1"), 0);
+	req.once.again = false;
+	r = execute(&req);
+	CHECK(r.code == 0 && r.count == 0 && r.version == 0 && has("a", "1"));
+
+	req.op = OP_SET;
+	req.changes = &second;
+	req.once.number++;
+	req.once.again = true;
+	r = execute(&req);
+	CHECK(r.code == KV_ECONDITION && r.after == store_appended(s));
+	CHECK_INT(del("a"), 1);
+	req.once.again = false;
+	CHECK_INT(execute(&req).code, KV_ECONDITION);
+	CHECK(missing("a"));
+	finish();
+}
+
+TEST_MAIN(T(a_late_copy_does_not_follow_a_retry_without_effect),
+	  T(a_write_asked_for_again_is_done_once),
 	  T(a_node_does_a_write_once_too),
 	  T(a_condition_that_failed_is_tried_again),
 	  T(what_is_taken_back_was_not_done),
