@@ -157,13 +157,14 @@ struct archive job_archive(const struct job *job)
 		.sort_bytes = SORTER_BYTES,
 		.fan_in = MERGER_FAN_IN,
 		.warn = program_complain,
+		.is_read = has_readers,
 	};
 }
 
 static int read_archive(const struct job *job, struct out *out)
 {
 	struct archive a = job_archive(job);
-	int r = archive_list_some(&a);
+	int lock = lock_for_reading(a.dir), r = archive_list_some(&a);
 
 	if (r == 0 && job->action == DUMP)
 		r = report_dump(&a, job->at, job->prefix, out);
@@ -173,6 +174,8 @@ static int read_archive(const struct job *job, struct out *out)
 		r = report_key(&a, job->key, job->json, out);
 	else if (r == 0)
 		r = verify_archive(&a);
+	if (lock >= 0)
+		close(lock);
 	archive_release(&a);
 	return r;
 }

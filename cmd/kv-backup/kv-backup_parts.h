@@ -23,6 +23,12 @@ struct job {
 /* For archive_release(). */
 struct archive job_archive(const struct job *job);
 
+/* A descriptor that holds the lock of the only writer, or KV_E... */
+int lock_for_writing(const char *dir);
+/* A descriptor that keeps pruning from removing files; -1 if that cannot be. */
+int lock_for_reading(const char *dir);
+bool has_readers(const struct archive *a);
+
 /* Takes a backup, prunes, or both. 0 or KV_E... with err_text(). */
 int write_archive(const struct job *job);
 

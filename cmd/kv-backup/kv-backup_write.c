@@ -1,5 +1,5 @@
 /*
- * kv-backup_write.c - the archive's lock, signals, and when to prune.
+ * kv-backup_write.c - signals, and when to prune.
  *
  * A continuous backup prunes on a thread: rewriting a base takes longer than
  * the store may keep its log.
@@ -13,7 +13,6 @@
 
 #include <pthread.h>
 #include <semaphore.h>
-#include <sys/file.h>
 #include <sys/param.h>
 #include <time.h>
 
@@ -46,23 +45,6 @@ static void catch_signals(void)
 		if (sigaction(ends[i], NULL, &was) == 0 &&
 		    was.sa_handler != SIG_IGN)
 			sigaction(ends[i], &action, NULL);
-}
-
-/* A descriptor that holds the lock, or KV_E... */
-static int lock_archive(const char *dir)
-{
-	int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC), e;
-
-	if (fd < 0)
-		return err_sys(errno, "cannot open the archive '%s'", dir);
-	if (flock(fd, LOCK_EX | LOCK_NB) == 0)
-		return fd;
-	e = errno;
-	close(fd);
-	return e == EWOULDBLOCK
-		       ? err_set(KV_ELOCKED,
-				 "another kv-backup is writing to '%s'", dir)
-		       : err_sys(e, "cannot lock the archive '%s'", dir);
 }
 
 static int prune_now(const struct job *job)
@@ -135,15 +117,18 @@ static int back_up(const struct job *job, struct archive *a)
 int write_archive(const struct job *job)
 {
 	struct archive a = job_archive(job);
+	bool is_new = access(a.dir, F_OK) != 0;
 	int r = job->action == PRUNE ? archive_list_some(&a)
 				     : archive_create(&a);
-	int lock = r == 0 ? lock_archive(a.dir) : r;
+	int lock = r == 0 ? lock_for_writing(a.dir) : r;
 
 	r = lock < 0 ? lock : archive_clean(&a);
 	if (r == 0)
 		r = archive_list(&a);
 	if (r == 0)
 		r = job->action == PRUNE ? prune_now(job) : back_up(job, &a);
+	if (r != 0 && is_new && lock >= 0)
+		(void)rmdir(a.dir); /* if it is empty */
 	if (lock >= 0)
 		close(lock);
 	archive_release(&a);

@@ -120,8 +120,11 @@ static const struct option long_options[] = {
  * still to be looked at, so the rest is kept apart. */
 static int take_command(struct job *job, int *argc, char **argv)
 {
-	int n = *argc - optind;
+	int n;
 
+	if (strcmp(optarg, "--") == 0 && optind < *argc)
+		optarg = argv[optind++];
+	n = *argc - optind;
 	job->command = calloc((size_t)n + 2, sizeof(*job->command));
 	if (job->command == NULL)
 		return err_set(KV_ENOMEM, "out of memory for the command");

@@ -34,8 +34,8 @@
 	"                         or --per-tag\n"                              \
 	"      --replace P        with --bulk: delete other keys that begin "  \
 	"with P\n"                                                             \
-	"  -f, --force            with --replace: allow an empty P (every "    \
-	"key)\n"                                                               \
+	"  -f, --force            with --replace: allow an empty P or "        \
+	"dump\n"                                                               \
 	"  -c, --chunk N          with --bulk: write N records at a time\n"    \
 	"      --per-tag          with --bulk, in Ceph: atomic only per hash " \
 	"tag\n"                                                                \
@@ -113,7 +113,7 @@ struct job {
 	const char *replace; /* a prefix, or NULL */
 	const char *vector;  /* a file, or NULL */
 	int64_t by;	     /* of ADD */
-	bool force;	     /* the prefix to replace may be empty */
+	bool force; /* the prefix to replace, or the dump, may be empty */
 	bool check_only, formatted, conditional, fenced, per_tag, print_version;
 	char *operands[2]; /* KEY VALUE, or FILE */
 	int noperands;
@@ -483,6 +483,7 @@ static int set_bulk(const struct job *job)
 		.input = job->input,
 		.chunk = job->chunk,
 		.replace = job->replace,
+		.force = job->force,
 		.check_only = job->check_only,
 		.per_tag = job->per_tag,
 		.fenced = job->fenced,

@@ -101,10 +101,18 @@ int archive_list(struct archive *a)
 	a->members = (void *)l.members.data;
 	a->count = a->pruned = 0;
 	for (size_t i = 0; i < n; i++) {
-		if (a->members[i].kind == MEMBER_PRUNED)
-			a->pruned = a->members[i].number;
-		else
-			a->members[a->count++] = a->members[i];
+		struct member m = a->members[i];
+		const struct member base = {m.number, MEMBER_BASE};
+
+		if (m.kind != MEMBER_PRUNED) {
+			a->members[a->count++] = m;
+		} else if (a->count != 0 && /* a copy may lack the base yet */
+			   compare_members(&a->members[a->count - 1], &base) ==
+				   0) {
+			a->members[0] = base;
+			a->count = 1;
+			a->pruned = m.number;
+		}
 	}
 	buf_release(&l.leftovers);
 	return r;
@@ -175,6 +183,21 @@ int archive_clean(struct archive *a)
 	}
 	listing_release(&l);
 	return r != 0 ? r : sync_names(a);
+}
+
+bool archive_has(const struct archive *a, uint64_t number)
+{
+	bool found = false;
+
+	for (unsigned kind = 0; kind <= MEMBER_BASE && !found; kind++) {
+		char *path = member_path(a, (struct member){number, kind}, "");
+		struct fs_identity id;
+
+		found = path == NULL ||
+			fs_identify(a->fs, path, &id) != -ENOENT;
+		free(path);
+	}
+	return found;
 }
 
 int archive_missing(const struct archive *a, uint64_t number)
@@ -324,7 +347,7 @@ static int mark_pruned(const struct archive *a, uint64_t number)
 }
 
 /* The marker comes first, so that the rest of an interrupted removal does not
- * look like a loss. */
+ * look like a loss, and a reader that starts now ignores the files. */
 int archive_remove_before(struct archive *a, uint64_t number)
 {
 	const struct member kept = {number, MEMBER_BASE}, *members;
@@ -338,6 +361,8 @@ int archive_remove_before(struct archive *a, uint64_t number)
 		n++;
 	if (n != 0)
 		r = mark_pruned(a, number);
+	if (a->is_read != NULL && a->is_read(a))
+		n = 0;
 	for (size_t i = 0; r == 0 && i < n; i++)
 		r = remove_file(a, member_path(a, members[i], ""));
 	listing_release(&l);

@@ -2,7 +2,7 @@
  * archive.h - an archive's directory: its numbered files, and how one is added.
  *
  * A file gets its name when it is complete and durable, and never changes.
- * Readers take no lock. Functions return 0 or KV_E... with err_text().
+ * Functions return 0 or KV_E... with err_text().
  */
 #ifndef BACKUP_ARCHIVE_H
 #define BACKUP_ARCHIVE_H
@@ -25,12 +25,15 @@ struct archive {
 	const char *spool_dir;
 	size_t sort_bytes, fan_in; /* SORTER_BYTES, MERGER_FAN_IN */
 	void (*warn)(void);	   /* reports err_text() */
+	/* Whether a reader that has listed the archive is at work; or NULL. */
+	bool (*is_read)(const struct archive *a);
 
 	struct packer packer;
-	/* As of archive_list(): the bases and changes, oldest first. */
+	/* As of archive_list(): the bases and changes that are not pruned,
+	 * oldest first. */
 	struct member *members;
 	size_t count;
-	uint64_t pruned; /* files before this base may be missing */
+	uint64_t pruned; /* the base before which all is pruned, or 0 */
 };
 
 void archive_release(struct archive *a);
@@ -65,8 +68,11 @@ MUST_CHECK int archive_fill_base(struct volume *v, struct merger *m,
 				 uint64_t *damaged);
 struct merger archive_merger(struct archive *a, const char *spool_dir);
 
-/* Durably removes all files before the base of that number. */
+/* Durably prunes all files before the base of that number, and removes them
+ * unless the archive is being read. */
 MUST_CHECK int archive_remove_before(struct archive *a, uint64_t number);
+
+bool archive_has(const struct archive *a, uint64_t number);
 
 /* KV_EDAMAGED, with the file's name. */
 int archive_missing(const struct archive *a, uint64_t number);

@@ -45,6 +45,7 @@ struct capture {
 	bool archive_failed; /* the error is not the store's */
 	bool heard;	     /* on this connection */
 	bool is_lost;	     /* a warning has said so */
+	bool connected;	     /* ever */
 	bool has_run;	     /* some connection has worked */
 	unsigned bases;	     /* begun since the last file */
 	uint64_t sealed_ms, idle_ms;
@@ -201,6 +202,7 @@ static int connect_store(struct capture *c)
 {
 	int r = kv_open(&c->db, c->options->where);
 
+	c->connected |= r == 0;
 	if (r == 0)
 		r = ask_barrier(c);
 	return r == KV_EDATA ? err_set(r, "the server runs an older release")
@@ -282,7 +284,7 @@ static int run(struct capture *c)
 	const struct capture_options *o = c->options;
 	uint64_t patience_ms =
 		o->where->timeout_ms ? o->where->timeout_ms : 5000;
-	uint64_t deadline_ms = 0;
+	uint64_t deadline_ms = clock_monotonic_ms() + patience_ms;
 
 	for (size_t nth = 0;; nth++) {
 		int r = attempt(c, nth);
@@ -292,24 +294,29 @@ static int run(struct capture *c)
 		r = end_attempt(c, r);
 		if (c->heard)
 			deadline_ms = clock_monotonic_ms() + patience_ms;
-		if (r == DONE || (r == STOPPED && c->bases != 0))
+		if (r == DONE)
 			return 0;
+		if (r == STOPPED && c->bases != 0)
+			return err_set(KV_ETIMEOUT,
+				       "stopped during a base, which is "
+				       "discarded");
 		if (r == STOPPED) {
 			c->follows = false;
 		} else if (r == 0) {
 			pause_for(c, o->interval_ms);
-		} else if ((r == RECORDER_UNTIMED || r == KV_EDAMAGED) &&
-			   in_log && c->heard) {
+		} else if ((r == RECORDER_NEEDS_BASE || r == KV_EDAMAGED) &&
+			   in_log && (c->heard || r == RECORDER_NEEDS_BASE)) {
 			warn_because(c,
 				     "taking a new base, which leaves a gap");
 			c->wants_base = true;
-		} else if (!is_transient(c, r) || !c->has_run ||
+		} else if (!is_transient(c, r) || !c->connected ||
 			   is_stopped(c) ||
-			   (!c->follows &&
+			   (!(c->follows && c->has_run) &&
 			    clock_monotonic_ms() >= deadline_ms)) {
 			return r;
 		} else {
-			if (c->follows && !c->is_lost && !c->heard) {
+			if (c->follows && c->has_run && !c->is_lost &&
+			    !c->heard) {
 				warn_because(c, "waiting for the store");
 				c->is_lost = true;
 			}

@@ -21,8 +21,9 @@ struct capture_options {
 /*
  * The caller has the archive to itself, and has listed it. Without `follow`, it
  * returns when every write that was acknowledged before the call is durable in
- * the archive. With it, the same holds for the time of the stop, unless that
- * interrupts a base; and once the store has been reached, it is waited for.
+ * the archive. With it, the same holds for the time of the stop, or it is
+ * KV_ETIMEOUT during a base; and once the store has been reached, it is waited
+ * for.
  *
  * 0 or KV_E... with err_text(). KV_EDAMAGED may mean that the backup is
  * complete, except for values that the store has lost.

@@ -7,9 +7,9 @@
  */
 #include "backup/recorder.h"
 
+#include "backup/timeline.h"
 #include "base/err.h"
 
-#include <stdio.h>
 #include <sys/param.h>
 
 /* These bound what a reader holds of one file, and what a crash loses. */
@@ -21,6 +21,7 @@ static int on_entry(void *arg, const struct entry *e)
 	struct recorder *r = arg;
 
 	r->volume.summary.entries++;
+	r->newest = MAX(r->newest, e->version);
 	r->damaged += !r->in_base && (e->flags & ENTRY_DAMAGED);
 	return sorter_add(&r->sorter, e);
 }
@@ -32,26 +33,16 @@ static int on_record(void *arg, const struct record *rec)
 	if (r->in_base || rec->count == 0)
 		return 0;
 	if (rec->time == 0)
-		return err_set(RECORDER_UNTIMED,
+		return err_set(RECORDER_NEEDS_BASE,
 			       "an older release has written to the store");
 	volume_add_commit(&r->volume, rec->version, rec->time);
 	return 0;
 }
 
-/* Whether changes from the newest file back to a base are all there. */
-static int check_sequence(struct archive *a)
-{
-	for (size_t i = a->count - 1; a->members[i].kind != MEMBER_BASE; i--)
-		if (i == 0 ||
-		    a->members[i - 1].number + 1 != a->members[i].number)
-			return archive_missing(a, a->members[i].number - 1);
-	return 0;
-}
-
 int recorder_init(struct recorder *r, struct archive *a)
 {
-	char why[ERR_TEXT_MAX] = "";
-	int code = KV_EDAMAGED;
+	struct timeline t;
+	int code;
 
 	*r = (struct recorder){
 		.archive = a,
@@ -59,27 +50,23 @@ int recorder_init(struct recorder *r, struct archive *a)
 			   .on_record = on_record,
 			   .arg = r},
 	};
-	if (a->count == 0) {
-		r->last.number = a->pruned;
+	if (a->count == 0)
 		return 0;
-	}
-	/* An older file still tells whose archive it is. */
-	for (size_t i = a->count; i > 0 && code == KV_EDAMAGED; i--) {
-		code = archive_summary(a, a->members[i - 1], &r->last);
-		if (code == KV_EDAMAGED && why[0] == '\0')
-			snprintf(why, sizeof(why), "%s", err_text());
-	}
-	if (code != 0 && code != KV_EDAMAGED)
-		return code;
-	if (why[0] == '\0' && check_sequence(a) != 0)
-		snprintf(why, sizeof(why), "%s", err_text());
+	code = timeline_read(&t, a);
+	if (code == 0 && t.count != 0)
+		code = archive_summary(
+			a, a->members[t.periods[t.count - 1].end - 1],
+			&r->last);
+	if (code == 0 && t.count != 0)
+		r->base = a->members[t.periods[t.count - 1].base].number;
 	r->last.number = a->members[a->count - 1].number;
-	r->continues = why[0] == '\0' && r->last.kind != VOLUME_FULL;
-	if (why[0] != '\0') {
-		err_set(0, "warning: %s; taking a new base", why);
+	r->continues = t.broken[0] == '\0' && r->last.kind != VOLUME_FULL;
+	if (code == 0 && t.broken[0] != '\0') {
+		err_set(0, "warning: %s; taking a new base", t.broken);
 		a->warn();
 	}
-	return 0;
+	timeline_release(&t);
+	return code;
 }
 
 int recorder_check_store(const struct recorder *r, uint64_t id)
@@ -102,13 +89,25 @@ static void drop_file(struct recorder *r)
 	buf_clear(&r->sorter.bytes);
 	buf_clear(&r->sorter.refs);
 	r->has_position = r->in_base = false;
-	r->bytes = 0;
+	r->bytes = r->newest = 0;
 }
 
 void recorder_drop(struct recorder *r)
 {
 	drop_file(r);
 	sorter_release(&r->sorter);
+}
+
+/* Pruning may have replaced the base. err_text() names the file. */
+static bool has_lost_files(struct recorder *r)
+{
+	struct archive *a = r->archive;
+	uint64_t number;
+
+	if (!archive_has(a, r->base) && archive_list(a) == 0)
+		r->base = MAX(r->base, a->pruned);
+	number = archive_has(a, r->base) ? r->last.number : r->base;
+	return !archive_has(a, number) && archive_missing(a, number) != 0;
 }
 
 static int begin_file(struct recorder *r, const struct feed_header *h)
@@ -121,6 +120,8 @@ static int begin_file(struct recorder *r, const struct feed_header *h)
 	if (r->in_base) {
 		s.kind = VOLUME_BASE;
 		s.until_ms = h->now_ms;
+	} else if (has_lost_files(r)) {
+		return RECORDER_NEEDS_BASE;
 	} else {
 		s.kind = VOLUME_CHANGES;
 		s.from = r->last.to.version;
@@ -159,6 +160,7 @@ int recorder_take(struct recorder *r, const struct feed_header *h,
 	if (code != 0 || !(h->flags & FEED_POSITION))
 		return code;
 	if (r->parser.in_record || r->parser.held.len != 0 ||
+	    r->newest > h->at.version ||
 	    r->in_base != ((h->flags & FEED_BASE_ENDS) != 0))
 		return err_set(KV_EPROTO, "the store's log stream is invalid");
 	r->volume.summary.to = h->at;
@@ -214,6 +216,7 @@ int recorder_seal(struct recorder *r, uint64_t until_ms, uint64_t floor)
 		code = archive_commit(r->archive, &r->volume);
 	if (code == 0) {
 		r->last = sealed;
+		r->base = r->in_base ? sealed.number : r->base;
 		r->continues = true;
 	}
 	drop_file(r);

@@ -10,12 +10,13 @@
 #include "backup/archive.h"
 #include "backup/records.h"
 
-/* The log has a commit without a time, so a new base is needed. */
-#define RECORDER_UNTIMED KV_EFORMAT
+/* A commit has no time, or the archive has lost its end. */
+#define RECORDER_NEEDS_BASE KV_EFORMAT
 
 struct recorder {
 	struct archive *archive;
 	struct summary last; /* of the newest file; its number is 0 if none */
+	uint64_t base;	     /* the number of the base before it */
 	bool continues;	     /* changes can follow that file */
 	uint64_t damaged;    /* values that the store could not supply */
 
@@ -23,6 +24,7 @@ struct recorder {
 	struct volume volume;
 	struct sorter sorter;
 	struct record_parser parser;
+	uint64_t newest;      /* version of its entries */
 	uint64_t bytes;	      /* that it has received */
 	struct merger merger; /* a base's sorted pieces */
 	struct pack *spool;   /* their file */

@@ -8,10 +8,12 @@
 
 #include "backup/timeline.h"
 #include "base/err.h"
+#include "base/number.h"
 #include "cli/records.h"
 #include "proto/json/json.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #define VALUES_HELD (32u << 20)
@@ -99,14 +101,14 @@ static int compare_changes(const void *a, const void *b)
 	return (x->order > y->order) - (x->order < y->order);
 }
 
-/* `c` is NULL if the line has no value. */
+/* `c` is NULL if the line has no value, and `position` 0 if it has none. */
 static int print_line(struct history *h, uint64_t time, uint64_t position,
 		      const char *kind, const struct change_ref *c)
 {
 	struct buf *out = &h->out->buf;
 	struct slice value = {0};
 	size_t from = out->len;
-	char text[TIME_TEXT_MAX];
+	char text[TIME_TEXT_MAX], at[INT_TEXT_MAX] = "-";
 
 	if (c != NULL && c->frame.size != 0) {
 		int r = pack_get(h->spool, &c->frame, c->len, &h->payload);
@@ -117,11 +119,13 @@ static int print_line(struct history *h, uint64_t time, uint64_t position,
 	} else if (c != NULL && c->len != 0) {
 		value = slice_of(h->values.data + c->at, c->len);
 	}
-	buf_printf(out,
-		   h->json ? "{\"time\":\"%s\",\"at\":\"%" PRIu64
-			     "\",\"change\":\"%s\""
-			   : "%s\t%" PRIu64 "\t%s",
-		   time_text(time, text), position, kind);
+	if (position != 0)
+		snprintf(at, sizeof(at), "%" PRIu64, position);
+	buf_printf(out, h->json ? "{\"time\":\"%s\"" : "%s",
+		   time_text(time, text));
+	if (!h->json || position != 0)
+		buf_printf(out, h->json ? ",\"at\":\"%s\"" : "\t%s", at);
+	buf_printf(out, h->json ? ",\"change\":\"%s\"" : "\t%s", kind);
 	if (c != NULL && h->json) {
 		buf_append_char(out, ',');
 		json_write_bytes(out, "value", value);

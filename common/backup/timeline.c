@@ -2,7 +2,7 @@
  * timeline.c - see timeline.h.
  *
  * The state at a time is that after the last commit with no later time. If the
- * store's clock was set back, that is the later of two candidates.
+ * store's clock was set back there are several candidates, and a warning.
  */
 #include "backup/timeline.h"
 
@@ -11,6 +11,13 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
+
+/* A commit is durable, and reaches a backup, this many seconds late at most. */
+#define LAG_MAX 2u
+
+/* A higher position is probably a time. */
+#define LOOKS_LIKE_TIME 1000000000u
 
 struct reading {
 	struct timeline *timeline;
@@ -40,13 +47,13 @@ static void close_period(struct reading *r)
 	r->open = false;
 }
 
-/* err_text() says why. Pruning explains what is missing before its marker. */
-static void note_break(struct reading *r, bool pruned)
+/* err_text() says why. */
+static void note_break(struct reading *r)
 {
 	char *text = r->timeline->broken;
 
 	close_period(r);
-	if (!pruned && text[0] == '\0')
+	if (text[0] == '\0')
 		snprintf(text, sizeof(r->timeline->broken), "%s", err_text());
 }
 
@@ -84,17 +91,17 @@ static void place(struct reading *r, size_t i, const struct volume *v)
 		if (!same_store(s, &r->last)) {
 			err_set(0, "'%s' is a backup of another store",
 				v->pack->path);
-			note_break(r, false);
+			note_break(r);
 		}
 		begin_period(r, i, s);
 	} else if (!r->open) {
 		(void)archive_missing(a, s->number - 1);
-		note_break(r, s->number <= a->pruned);
+		note_break(r);
 		return;
 	} else if (s->id != r->last.id || s->from != r->last.to.version ||
 		   s->from_stamp != r->last.to.stamp) {
 		err_set(0, "'%s' belongs to another archive", v->pack->path);
-		note_break(r, false);
+		note_break(r);
 		return;
 	}
 	r->last = *s;
@@ -102,7 +109,8 @@ static void place(struct reading *r, size_t i, const struct volume *v)
 	r->period.to = s->to.version;
 	r->period.until_ms = s->until_ms;
 	r->period.bytes += v->pack->size;
-	if (s->first != 0 && s->first < r->period.first)
+	/* The clock was ahead at the base, and has been corrected. */
+	if (s->first != 0 && s->until_ms / 1000 < r->period.first)
 		r->period.first = s->first;
 	if (s->floor > r->timeline->floor)
 		r->timeline->floor = s->floor;
@@ -118,11 +126,8 @@ static int read_member(struct reading *r, size_t i)
 
 	/* A base that pruning wrote has the number of its last changes. */
 	if (m.number > r->number + 1) {
-		uint64_t missing = r->number + 1;
-
-		(void)archive_missing(a, missing < a->pruned ? a->pruned
-							     : missing);
-		note_break(r, m.number <= a->pruned);
+		(void)archive_missing(a, r->number + 1);
+		note_break(r);
 	}
 	r->number = m.number;
 	code = archive_open(a, m, &v);
@@ -131,7 +136,7 @@ static int read_member(struct reading *r, size_t i)
 		info = (struct member_info){v.summary.first, v.summary.until_ms,
 					    v.summary.to.version, v.pack->size};
 	} else if (code == KV_EDAMAGED || code == KV_EIO) {
-		note_break(r, code == KV_EIO && m.number <= a->pruned);
+		note_break(r);
 		code = 0;
 	}
 	volume_release(&v);
@@ -141,17 +146,13 @@ static int read_member(struct reading *r, size_t i)
 
 int timeline_read(struct timeline *t, struct archive *a)
 {
-	struct reading r = {.timeline = t, .archive = a};
+	struct reading r = {.timeline = t, .archive = a, .number = a->pruned};
 	int code = 0;
 
 	*t = (struct timeline){0};
 	for (size_t i = 0; i < a->count && code == 0; i++)
 		code = read_member(&r, i);
 	close_period(&r);
-	if (r.number < a->pruned) {
-		(void)archive_missing(a, a->pruned);
-		note_break(&r, false);
-	}
 	t->periods = (void *)r.periods.data;
 	t->count = r.periods.len / sizeof(*t->periods);
 	if (code == 0 && (buf_failed(&r.periods) || buf_failed(&t->summaries)))
@@ -196,11 +197,15 @@ static int refuse(const struct timeline *t, const struct archive *a,
 	if (broken[0] != '\0')
 		return err_set(KV_EDAMAGED, "cannot restore %s: %s", wanted,
 			       broken);
-	if (next < t->count && t->periods[next].is_full &&
-	    at.kind == MOMENT_POSITION)
+	if (at.kind == MOMENT_POSITION && at.value > LOOKS_LIKE_TIME &&
+	    (next == t->count || t->periods[next].is_full))
 		return err_set(KV_EDATA,
-			       "cannot restore %s: full backups have only a "
-			       "time; see 'kv-backup --list'",
+			       "cannot restore %s; for a time, write @%" PRIu64,
+			       wanted, at.value);
+	if (next < t->count && t->periods[next].is_full)
+		return err_set(KV_EDATA,
+			       "cannot restore %s: full backups have only the "
+			       "times that 'kv-backup --list' prints",
 			       wanted);
 	if (next > 0)
 		bound_text(at, t->periods[next - 1].until_ms / 1000,
@@ -223,6 +228,7 @@ static int find_time(const struct timeline *t, struct archive *a,
 		     const struct period *p, uint64_t time, struct point *out)
 {
 	const struct span *spans;
+	uint64_t latest = 0;
 	struct volume v;
 	size_t n;
 	int r;
@@ -240,7 +246,18 @@ static int find_time(const struct timeline *t, struct archive *a,
 	while (n > 0 && spans[n - 1].time > time)
 		n--;
 	out->version = n > 0 ? spans[n - 1].last : v.summary.from;
+	for (size_t i = 0; i < n; i++)
+		latest = MAX(latest, spans[i].time);
+	for (size_t i = p->base; i < out->last; i++)
+		latest = MAX(latest, timeline_member(t, i)->until_ms / 1000);
 	volume_release(&v);
+	if (r == 0 && latest > time + LAG_MAX) {
+		err_set(0,
+			"warning: the store's clock was set back, so this time "
+			"is ambiguous; restoring position %" PRIu64,
+			out->version);
+		a->warn();
+	}
 	return r;
 }
 

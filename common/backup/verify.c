@@ -75,8 +75,9 @@ int verify_archive(struct archive *a)
 	timeline_release(&t);
 	if (r != 0 || faults == 0)
 		return r;
-	return err_set(KV_EDAMAGED,
-		       "'%s' is damaged: restore those files from a copy, or "
-		       "start anew with 'kv-backup --base'",
-		       a->dir);
+	return err_set(
+		KV_EDAMAGED,
+		"'%s' is damaged: restore those files from a copy, or "
+		"take a new base with --base and remove them with --keep",
+		a->dir);
 }

@@ -482,6 +482,8 @@ static int open_once(struct fs *fs, const char *path, int flags,
 		fd = open_file(at.dir, at.name, how);
 	if (fd >= 0 && how == O_RDWR && at.dir != AT_FDCWD && is_shared(fd))
 		fd = unshare_file(&at, fd);
+	if (fd >= 0 && (flags & FS_NO_READAHEAD))
+		(void)posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM);
 	leave(&at);
 	return fd < 0 ? fd : fs_file_new(pool_of(fs), fd, flags, out);
 }

@@ -40,6 +40,9 @@ enum fs_open_flags {
 	 * It also reads what is good beside a bad sector: the cache, and so a
 	 * map, may give up as much as 2 MiB around one. */
 	FS_DIRECT = 4,
+	/* It is read in many places at once, where readahead would evict its
+	 * own pages. Lasts until the file is unpinned. */
+	FS_NO_READAHEAD = 8,
 };
 
 #define FS_DIRECT_ALIGN 4096u

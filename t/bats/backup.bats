@@ -258,7 +258,7 @@ undo_a_mistake() {
 @test "a backup that cannot be written fails and leaves nothing" {
 	head -c 300000 /dev/urandom | kv-set -d s k -
 	run -74 prlimit --fsize=100000 kv-backup -d s archive
-	[ -z "$(ls archive)" ]
+	[ ! -e archive ]
 	kv-backup -d s archive
 	is_current -d s
 }
@@ -309,11 +309,13 @@ undo_a_mistake() {
 	done
 }
 
-@test "an empty dump replaces a prefix, and every key needs --force" {
+@test "an empty dump, and replacing every key, need --force" {
 	kv-set -d s other 1
 	kv-backup -d s archive
 	kv-set -d s web:a 1
-	kv-backup --dump -p web: archive | kv-set -d s --bulk --replace web:
+	kv-backup --dump -p web: archive >empty
+	run -65 kv-set -d s --bulk --replace web: empty
+	kv-set -d s --bulk --force --replace web: empty
 	is_current -d s
 	kv-set -d s web:a 1
 	kv-backup --dump archive >all
@@ -333,4 +335,66 @@ undo_a_mistake() {
 	run -0 kv-set --bulk --replace k large
 	assert_output --partial 'too large for one atomic write'
 	is_current
+}
+
+@test "a base is whole after the store has replaced its only log segment" {
+	start_server
+	kv-set b 50
+	kv-set a overwritten
+	kv-set a 40
+	kv-set c 10
+	file=s/0000000000000001.log
+	flip $file $(($(grep -abo overwritten $file | cut -d : -f 1) - 1))
+	eventually test ! -e $file
+	kv-backup archive
+	[ "$(records)" = 'a=40 b=50 c=10' ]
+	run -0 kv-backup archive
+	assert_output ''
+	kv-set d 1
+	run -0 kv-backup archive
+	assert_output ''
+	is_current
+}
+
+@test "a backup does not build on a truncated or removed file" {
+	start_server
+	for i in 1 2 3; do
+		kv-set k$i v
+		kv-backup archive
+	done
+	truncate -s 100 archive/000000000002.changes
+	run -0 kv-backup archive
+	assert_output --partial 'taking a new base'
+	is_current
+	rm -r archive
+	follow
+	rm archive/*.base archive/*.changes 2>/dev/null || :
+	kv-set k4 v
+	eventually is_current
+}
+
+@test "pruning removes no file while a dump reads the archive" {
+	head -c 1000000 /dev/urandom | kv-set -d s a -
+	head -c 1000000 /dev/urandom | kv-set -d s b -
+	kv-backup -d s archive
+	kv-get -d s --dump >expected
+	exec {fd}< <(kv-backup --dump archive 3>&-)
+	read -r -u "$fd" first
+	kv-del -d s b
+	kv-backup -d s --keep 0s archive
+	[ -e archive/000000000001.base ]
+	{ echo "$first" && cat <&"$fd"; } | cmp - expected
+	wait $!
+	kv-backup --prune --keep 0s archive
+	[ ! -e archive/000000000001.base ]
+}
+
+@test "kv-set warns that keys of a dump have expired" {
+	echo "{\"key\":\"k\",\"value\":\"v\",\"expires_ms\":$(((EPOCHSECONDS + 2) * 1000))}" |
+		kv-set -d s --bulk --json
+	kv-backup -d s archive
+	eventually is_after $((EPOCHSECONDS + 1))
+	kv-backup --dump --at 1 archive >old
+	run -0 kv-set -d t --bulk old
+	assert_output --partial 'have expired since it was made (1)'
 }

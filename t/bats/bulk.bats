@@ -200,7 +200,7 @@ numbers() {
 	run -2 kv-set -d s --bulk --replace '' </dev/null
 	run -2 kv-set -d s --bulk --replace c: --chunk 2 </dev/null
 	kv-get -d s --dump >dump
-	run -2 kv-set -d s --bulk --replace c: dump
+	run -65 kv-set -d s --bulk --replace c: dump
 	[ "$(kv-get -d s --count)" -eq 3 ]
 }
 

@@ -209,3 +209,9 @@ export LOG_LEVEL_2='it'\\''s'"
 	run -0 kv-get -p app:web/ --env
 	assert_output "export PORT='1'"
 }
+
+@test "--exec takes its command after --, too" {
+	kv-set -d own app:x 1
+	run -0 env -u KV_ADDR kv-get -d own -p app: --env --exec -- printenv X
+	assert_output 1
+}

@@ -167,3 +167,14 @@ scripted() {
 	run -69 once
 	assert_output --partial 'older release'
 }
+
+@test "without a server, it resumes in a segment that is sealed by now" {
+	unset KV_ADDR
+	kv-set -d own a 1
+	kv-get -d own --follow --once --state position >/dev/null
+	for i in 1 2 3 4 5 6; do
+		head -c 500000 /dev/zero | kv-set -d own "k$i" -
+	done
+	kv-get -d own --follow --once --state position | cut -f 2,3 >changes
+	seq 6 | sed 's/^/set\tk/' | cmp - changes
+}

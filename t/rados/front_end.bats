@@ -200,3 +200,16 @@ tagged() { seq "$1" "$2" | sed 's/.*/{t}&\tv/'; }
 	run -0 kv-get --count
 	assert_output 0
 }
+
+@test "kv-backup takes full backups, which replace a prefix" {
+	start_server
+	numbers 200 | kv-set --bulk
+	run -0 kv-backup archive
+	assert_output --partial 'a store in Ceph has no single log'
+	kv-get --dump >before
+	kv-set key1 changed
+	kv-set key0 stray
+	kv-backup --dump archive | command kv-set --bulk --replace key
+	kv-get --dump | cmp - before
+	run -2 kv-backup --follow archive
+}

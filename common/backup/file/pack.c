@@ -77,7 +77,8 @@ int pack_open(struct pack **out, struct packer *z, struct fs *fs,
 int pack_create(struct pack **out, struct packer *z, struct fs *fs,
 		const char *path, enum pack_level level)
 {
-	int r = open_file(out, z, fs, path, FS_WRITE | FS_CREATE);
+	int r = open_file(out, z, fs, path,
+			  FS_WRITE | FS_CREATE | FS_NO_READAHEAD);
 
 	if (r == 0)
 		(*out)->level = level;

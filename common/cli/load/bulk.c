@@ -3,6 +3,7 @@
  */
 #include "cli/load/bulk.h"
 
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/input.h"
 #include "cli/batch.h"
@@ -26,7 +27,7 @@ struct load {
 	struct progress_line progress;
 	kv *db; /* NULL: not opened yet */
 	struct restore restore;
-	uint64_t stored, checked;
+	uint64_t stored, checked, expired;
 	bool per_tag;
 	/* Of a dump with --replace: */
 	bool in_pieces; /* it is too large for one write */
@@ -256,6 +257,7 @@ static int check_order(struct load *l, struct slice key)
 /* Reads to the end without storing anything. */
 static int check_all(struct load *l)
 {
+	uint64_t now_ms = clock_wall_ms();
 	struct change change;
 	int r;
 
@@ -265,6 +267,7 @@ static int check_all(struct load *l)
 			r = check_order(l, change.key);
 		if (r != 0)
 			break;
+		l->expired += change.expires_ms - 1 < now_ms;
 		if (++l->checked % SHOWN_EACH == 0 && l->progress.fd >= 0) {
 			char text[64];
 
@@ -280,8 +283,13 @@ static int check_all(struct load *l)
 static int replace_by_dump(struct load *l)
 {
 	bool fits = reader_text_bytes(l->reader) <= REPLACE_BYTES;
-	int r = reader_rewind(l->reader);
+	int r;
 
+	if (l->checked == 0 && !l->options->force)
+		return err_set(KV_EDATA,
+			       "the dump has no keys: add --force to delete "
+			       "all keys with the --replace prefix");
+	r = reader_rewind(l->reader);
 	if (r == 0 && fits) {
 		r = load_all(l);
 		if (r != KV_ETOOBIG && r != KV_ENOMEM)
@@ -307,6 +315,14 @@ static int load_checked(struct load *l)
 	if (r != 0 || l->options->check_only) {
 		progress_erase(&l->progress);
 		return r;
+	}
+	if (l->expired != 0) {
+		progress_erase(&l->progress);
+		err_set(0,
+			"warning: keys of the dump have expired since it was "
+			"made (%" PRIu64 ")",
+			l->expired);
+		l->options->input.warn();
 	}
 	if (is_dump(l) && l->options->replace != NULL)
 		return replace_by_dump(l);

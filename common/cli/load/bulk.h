@@ -12,6 +12,7 @@ struct bulk_options {
 	uint64_t chunk;	     /* records in one atomic write; 0: all of them */
 	uint64_t ttl_ms;     /* for records that bring none; 0: for ever */
 	const char *replace; /* prefix of what they replace; NULL: nothing */
+	bool force;	     /* a dump for `replace` may be empty */
 	bool debug_unreliable;
 	bool per_tag;	 /* see request.per_tag */
 	bool fenced;	 /* see client_fence() */
@@ -31,7 +32,7 @@ struct bulk_options {
  * A dump is known by its first line, whatever the format. It is checked to its
  * end before any of it is stored, and then stored in several writes, since it
  * may be larger than one can be. Its token floor is stored first. With
- * `replace` it is one write if it fits, and it may be empty.
+ * `replace` it is one write if it fits.
  *
  * A change stream is replayed as it arrives: see replay.h.
  *

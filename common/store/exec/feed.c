@@ -12,6 +12,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* How long a node may take to receive a position that it does not have. */
 #define PATIENCE_MS 3000u
@@ -39,12 +40,12 @@ struct store_feed {
 	uint64_t left;		 /* bytes of a long record still to be sent */
 	bool hinted;		 /* the search began at at.offset */
 	bool holds;		 /* it counts in history.bases */
-	/* Of a base: its segments in order, and its highest version. */
+	/* Of a base: its segments in order, and the last record to take. */
 	struct buf extents;
 	size_t copied;
 	uint64_t limit;
 	struct extent log_end;
-	uint64_t log_base; /* the base version of the last segment of the log */
+	uint64_t version; /* of the store */
 };
 
 /* Bytes of a segment, read into the output. */
@@ -64,6 +65,14 @@ static uint64_t committed(const struct store *s)
 		return UINT64_MAX;
 	return s->commit.agreed < s->commit.durable ? s->commit.agreed
 						    : s->commit.durable;
+}
+
+/* The store's version, whether or not the log still has its record. */
+static uint64_t end_version(const struct store *s)
+{
+	return commit_is_local(s)
+		       ? MAX(s->commit.found_version, s->commit.last_version)
+		       : committed(s);
 }
 
 static int damaged(const struct segment *seg, uint64_t offset)
@@ -117,7 +126,7 @@ static bool is_position(const struct store *s, const struct segment *seg,
 static int take_records(const struct store *s, struct store_feed *f,
 			struct window *w, uint64_t limit)
 {
-	struct record rec;
+	struct record rec = {0};
 	int r = 0;
 
 	while (f->left == 0 && (r = next_header(f, w, &rec)) == 1) {
@@ -215,9 +224,7 @@ static int begin_base(struct store_feed *f, struct store *s,
 	last = chain_find(s, f->limit);
 	f->log_end = (struct extent){last != NULL ? last->header.number : 0,
 				     SEGMENT_RECORDS_AT};
-	f->log_base = last != NULL	   ? last->header.base_version
-		      : commit_is_local(s) ? s->commit.found_version
-					   : f->limit;
+	f->version = end_version(s);
 	f->at = (struct feed_position){0};
 	f->copied = f->left = f->number = 0;
 	f->phase = COPIES;
@@ -228,8 +235,8 @@ static int begin_base(struct store_feed *f, struct store *s,
 static void end_base(struct store_feed *f, struct store *s,
 		     struct feed_header *h)
 {
-	if (f->at.version < f->log_base)
-		f->at = (struct feed_position){.version = f->log_base};
+	if (f->at.version < f->version)
+		f->at = (struct feed_position){.version = f->version};
 	stand_at(f, f->log_end.number, f->log_end.end);
 	release_segments(f, s);
 	buf_release(&f->extents);
@@ -276,12 +283,6 @@ static void miss(struct store_feed *f, const struct store *s, bool may_come)
 		f->phase = AWAITS;
 }
 
-static bool is_log_end(const struct store *s, uint64_t version)
-{
-	return version ==
-	       (commit_is_local(s) ? s->commit.found_version : committed(s));
-}
-
 /* A position without a record is where a segment begins, or will begin. */
 static void seek_start(struct store_feed *f, const struct store *s)
 {
@@ -290,7 +291,10 @@ static void seek_start(struct store_feed *f, const struct store *s)
 	if (seg != NULL && seg->header.base_version == f->at.version) {
 		stand_at(f, seg->header.number, SEGMENT_RECORDS_AT);
 		f->phase = TAILS;
-	} else if (chain_newest(s) == NULL && is_log_end(s, f->at.version)) {
+	} else if (f->at.version == end_version(s) &&
+		   (seg == NULL || segment_full(seg))) {
+		if (seg != NULL)
+			stand_at(f, seg->header.number, seg->durable);
 		f->phase = TAILS;
 	} else {
 		miss(f, s, false);
@@ -302,7 +306,7 @@ static void seek_start(struct store_feed *f, const struct store *s)
 static bool pass_records(struct store_feed *f, const struct store *s,
 			 struct window *w)
 {
-	struct record rec;
+	struct record rec = {0};
 	int r;
 
 	while ((r = next_header(f, w, &rec)) == 1) {

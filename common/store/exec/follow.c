@@ -292,9 +292,9 @@ static enum found find_place(struct store *s, struct follow *f,
 	enum found r = FOUND;
 
 	while (r == FOUND) {
-		const struct segment *seg = f->slot < s->segs.nslots
-						    ? s->segs.slots[f->slot]
-						    : NULL;
+		struct segment *seg = f->slot < s->segs.nslots
+					      ? s->segs.slots[f->slot]
+					      : NULL;
 
 		if (f->number == 0) {
 			r = seek(s, f);
@@ -302,8 +302,11 @@ static enum found find_place(struct store *s, struct follow *f,
 		}
 		if (seg != NULL && seg->header.number == f->number &&
 		    f->at < seg->durable) {
+			/* A store that is opened on demand maps late. */
 			*out = seg;
-			return FOUND;
+			return seg->base != NULL || segment_need_map(seg) == 0
+				       ? FOUND
+				       : GAP;
 		}
 		r = go_on(s, f);
 	}

@@ -25,7 +25,7 @@ struct state {
 };
 
 static struct state states[STATES_MAX];
-static size_t nstates;
+static size_t nstates, warnings;
 static uint64_t seed, now_ms, history_bytes;
 static struct simfs *store_disk, *archive_disk;
 static struct archive archive;
@@ -78,8 +78,9 @@ static inline void open_store(void)
 	CHECK_INT(store_open(&s, "store", &o), 0);
 }
 
-static inline void ignore_warning(void)
+static inline void count_warning(void)
 {
+	warnings++;
 }
 
 static inline void use_archive(struct simfs *disk)
@@ -91,7 +92,7 @@ static inline void use_archive(struct simfs *disk)
 		.spool_dir = ".",
 		.sort_bytes = 12000,
 		.fan_in = 5,
-		.warn = ignore_warning,
+		.warn = count_warning,
 	};
 }
 
@@ -102,6 +103,7 @@ static inline void model_begin(uint64_t first_seed, uint64_t history)
 	now_ms = START_MS;
 	states[0] = (struct state){0};
 	nstates = 1;
+	warnings = 0;
 	store_disk = simfs_new(16u << 20);
 	archive_disk = simfs_new(16u << 20);
 	open_store();
