@@ -20,7 +20,9 @@
  *		items and masterless changes may have vectors (txn/vector.h),
  *		large entries travel in pieces, forwarded requests name their
  *		client (FORWARD_STREAM_SHIFT, FORWARD_HANG_UP), and masterless
- *		nodes exchange their coverage (QUORUM_PROTOCOL_COVERAGE)
+ *		nodes exchange their coverage (QUORUM_PROTOCOL_COVERAGE);
+ *		entries have commit times (segment/format.h), and the log may
+ *		hold job states and refused retries
  */
 #ifndef BASE_FRAME_H
 #define BASE_FRAME_H

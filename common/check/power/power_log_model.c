@@ -4,6 +4,7 @@
 #include "check/power/power_log_model.h"
 
 #include "base/bytes.h"
+#include "segment/format.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -64,7 +65,7 @@ uint64_t log_model_content(struct store *s, uint64_t index, uint64_t *term)
 
 	if (store_log_term(s, index, term) == 0 &&
 	    store_log_read(s, index, index, 1, &b, &last) == 0 && b.len >= 16 &&
-	    get_le64(b.data) == *term)
+	    stamp_term(get_le64(b.data)) == *term)
 		h = XXH3_64bits(b.data, b.len) | 1;
 	buf_release(&b);
 	return h;

@@ -48,7 +48,7 @@ uint64_t store_log_spans(const struct store *s, store_log_span_fn *fn,
 			 void *arg);
 
 /*
- * Entries on their way between nodes: term (8), length of the items (4), count
+ * Entries on their way between nodes: stamp (8), length of the items (4), count
  * of the items (4), items as in the log. The index is implied.
  *
  * store_log_read() appends the entries from..to to `out` as long as they come

@@ -127,7 +127,7 @@ static void a_path_too_long_for_a_socket_says_so(void)
 	char text[300] = "unix:/";
 	struct socket s;
 
-	memset(text + 6, 'x', 200);
+	memset(text + 6, 'x', 280); /* no file has such a name */
 	CHECK_INT(address_list_parse(&l, text), 0);
 	CHECK_INT(connect_to(&l, &s), KV_EUNREACHABLE);
 	CHECK(strstr(err_text(), "too long") != NULL);

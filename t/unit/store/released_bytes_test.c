@@ -36,13 +36,13 @@ static const struct {
 	{"kv.raft", 4, 0xf733ebf1aa1b3979},
 	{"kv.raft", 5, 0x89fa11403f8285e2},
 	{"messages", 5, 0xecd79fc171548464},
-	{"solo", 3, 0x2e7b2749914ef364},
+	{"solo", 3, 0xafa56aef24fededa},
 	{"compacted", 3, 0x7b839da859c0b4b6},
-	{"prefix tombstone", 3, 0x848d5068c00c130a},
+	{"prefix tombstone", 3, 0x62512c5eda41c1a9},
 	{"kv.raft", 6, 0x2d53967bcc0a9927},
 	{"messages", 6, 0xecd79fc171548464},
 	{"vector change", 6, 0x1aba7fc9cedcfc00},
-	{"vector", 3, 0x527aa19da2836bcc},
+	{"vector", 3, 0x4860df62556532a0},
 };
 
 static struct buf out;
