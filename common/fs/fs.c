@@ -144,6 +144,18 @@ static int posix_punch(struct file *f, uint64_t off, uint64_t len)
 	return done(f, r == 0 ? 0 : -errno);
 }
 
+static int posix_allocate(struct file *f, uint64_t off, uint64_t len)
+{
+	int fd = take(f), r;
+
+	if (fd < 0)
+		return fd;
+	do
+		r = fallocate(fd, 0, (off_t)off, (off_t)len);
+	while (r != 0 && errno == EINTR);
+	return done(f, r == 0 ? 0 : -errno);
+}
+
 static int posix_map(struct file *f, size_t len, const void **out)
 {
 	int fd = take(f);
@@ -188,6 +200,7 @@ static const struct file_ops posix_file_ops = {
 	.size = posix_size,
 	.truncate = posix_truncate,
 	.punch = posix_punch,
+	.allocate = posix_allocate,
 	.map = posix_map,
 	.remap = posix_remap,
 	.unmap = posix_unmap,

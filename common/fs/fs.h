@@ -110,6 +110,8 @@ struct file_ops {
 	int (*truncate)(struct file *f, uint64_t size);
 	/* See file_punch(). May be NULL. */
 	int (*punch)(struct file *f, uint64_t off, uint64_t len);
+	/* See file_allocate(). May be NULL. */
+	int (*allocate)(struct file *f, uint64_t off, uint64_t len);
 	/* See file_map(), file_remap() and file_unmap(). */
 	int (*map)(struct file *f, size_t len, const void **out);
 	int (*remap)(struct file *f, const void *base, uint64_t off,
@@ -300,6 +302,16 @@ static inline MUST_CHECK int file_size(struct file *f, uint64_t *size)
 static inline MUST_CHECK int file_truncate(struct file *f, uint64_t size)
 {
 	return f->ops->truncate(f, size);
+}
+
+/* Gives these new bytes disk space without writing them; they read as zeros.
+ * The first write to each then also changes the file system's metadata.
+ * -EOPNOTSUPP: write zeros instead. */
+static inline MUST_CHECK int file_allocate(struct file *f, uint64_t off,
+					   uint64_t len)
+{
+	return f->ops->allocate != NULL ? f->ops->allocate(f, off, len)
+					: -EOPNOTSUPP;
 }
 
 /* Frees the disk space of these bytes, which read as zeros from now on. */

@@ -9,14 +9,15 @@
 #include <errno.h>
 
 #define RECORD_BYTES (1u << 20)
-#define SYNC_BYTES (4u << 20)
+/* A commit may wait for one such sync: with 4 MiB, the 99th percentile of
+ * pipelined SET is 13 ms instead of 9. */
+#define SYNC_BYTES (1u << 20)
 
 /* Zeros are synced in pieces, so that a group that is flushed meanwhile does
  * not wait for all of them. The page cache of Linux keeps what comes in one
  * write in one piece (on ext4 since 6.16): larger pieces make random reads
  * faster, and each small write that follows slower. */
 #define ZEROS_PIECE (256u << 10)
-#define ZEROS_SYNC (4u << 20)
 
 int fill_zeros(struct file *f, uint64_t from, uint64_t to)
 {
@@ -32,12 +33,23 @@ int fill_zeros(struct file *f, uint64_t from, uint64_t to)
 		r = file_pwrite(f, zeros, n, from);
 		from += n;
 		unsynced += n;
-		if (r == 0 && (unsynced >= ZEROS_SYNC || from == to)) {
+		if (r == 0 && (unsynced >= SYNC_BYTES || from == to)) {
 			r = file_sync(f);
 			unsynced = 0;
 		}
 	}
 	return r;
+}
+
+int segment_file_prepare(struct file *f, uint64_t from, uint64_t to,
+			 bool allocates)
+{
+	int r = allocates && from < to ? file_allocate(f, from, to - from)
+				       : -EOPNOTSUPP;
+
+	if (r == -EOPNOTSUPP)
+		return fill_zeros(f, from, to);
+	return r != 0 ? r : file_sync(f);
 }
 
 void segment_writer_init(struct segment_writer *w, struct fs *fs,

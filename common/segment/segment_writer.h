@@ -28,6 +28,10 @@ struct segment_writer {
 
 /* Writes zeros to that part of the file, and syncs them. */
 MUST_CHECK int fill_zeros(struct file *f, uint64_t from, uint64_t to);
+/* The same; but with `allocates` the zeros are not written, if the file system
+ * can reserve their space without that. */
+MUST_CHECK int segment_file_prepare(struct file *f, uint64_t from, uint64_t to,
+				    bool allocates);
 
 void segment_writer_init(struct segment_writer *w, struct fs *fs,
 			 const char *path, struct segment *seg);

@@ -1,7 +1,7 @@
 /*
  * space.c - what may still be written when there is little room, or none.
  *
- * A segment's file is filled with zeros before anything is written to it, so a
+ * A segment's file gets all its blocks before anything is written to it, so a
  * full disk shows where a file is made, and nothing that was promised depends
  * on that. The same goes for too many open files, a quota or want of memory. It
  * is no failure of the store, but passes: what would need a new file is refused
@@ -54,6 +54,10 @@
  * some are kept back. */
 #define SEGMENT_ROOM_PART 32
 
+/* Zeros spare each sync a journal commit, but double what is written. From this
+ * size of a group on, the commit costs less. */
+#define GROUP_LARGE ((uint64_t)64 << 10)
+
 uint64_t store_segment_size(const struct store *s, uint64_t need)
 {
 	uint64_t size = s->options.segment_min;
@@ -71,6 +75,12 @@ uint64_t store_segment_size(const struct store *s, uint64_t need)
 	while (size < need)
 		size *= 2;
 	return size;
+}
+
+/* Splitting an allocated extent can take space too, so not on a full disk. */
+bool space_allocates(const struct store *s)
+{
+	return s->space.group_bytes >= GROUP_LARGE && !s->space.tight;
 }
 
 bool store_is_full(const struct store *s, const char **why)

@@ -37,6 +37,7 @@ struct space {
 	/* An overwrite found no space, and when; full_why says where. */
 	bool starved;
 	uint64_t starved_ms;
+	uint64_t group_bytes;  /* decaying mean of what one sync covers */
 	bool needs_reserve;    /* see fs_needs_reserve() */
 	struct file *reserve;  /* NULL: there is none */
 	uint64_t reserve_size; /* what is left of it */
@@ -48,6 +49,9 @@ struct space {
 void space_release(struct space *sp);
 /* The size that a new segment should have, at least `need` bytes. */
 uint64_t store_segment_size(const struct store *s, uint64_t need);
+
+/* Whether a new segment's file is only allocated, and not filled with zeros. */
+bool space_allocates(const struct store *s);
 
 /* Whether what failed with -errno for lack of room, files or memory may work
  * later, if nothing was written. */

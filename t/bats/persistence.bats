@@ -201,3 +201,25 @@ failing_disk() {
 	run -0 kv-get -d clock --keys --prefix ''
 	assert_output new
 }
+
+@test "large writes skip the zero fill, and survive kill -9" {
+	local before
+
+	fallocate -l 1M probe || skip 'the file system cannot allocate space'
+	[ "$(df --output=avail . | tail -n 1)" -gt $((2 << 20)) ] ||
+		skip 'a nearly full disk is always filled with zeros'
+	start_server
+	[ -r "/proc/$server/io" ] || skip 'the kernel does not count writes'
+	head -c 300000 /dev/urandom >value
+	kv-set first - <value
+	kv-set second - <value
+	before=$(awk '/^wchar/ { print $2 }' "/proc/$server/io")
+	for i in $(seq 20); do
+		kv-set "k$i" - <value
+	done
+	[ "$(awk '/^wchar/ { print $2 }' "/proc/$server/io")" -lt $((before + 9000000)) ]
+	kv-set small 1
+	restart_server
+	kv-get k20 | cmp - value
+	[ "$(kv-get --count)" -eq 23 ]
+}

@@ -37,6 +37,7 @@ struct store_task {
 			 */
 	void *job;	/* TASK_SECONDARY: the index's, or NULL */
 	int short_of;	/* TASK_SPARE: -errno of what may pass */
+	bool allocates; /* TASK_SPARE: see space_allocates() */
 	uint64_t now_ms;
 	int result;
 	char why[ERR_TEXT_MAX];
@@ -49,6 +50,7 @@ static bool spare_prepare(struct store *s, struct store_task *task)
 	task->spare.size = space_wants_spare(s, task->now_ms);
 	if (task->spare.size == 0)
 		return false;
+	task->allocates = space_allocates(s);
 	spare_name(name, s->segs.next_number++);
 	task->spare.path = directory_path(s->dir, name);
 	return task->spare.path != NULL;
@@ -66,7 +68,8 @@ static int spare_run(struct store_task *task)
 	if (r == 0) {
 		r = fs_open(fs, tmp, FS_WRITE | FS_CREATE, &spare->file);
 		if (r == 0)
-			r = fill_zeros(spare->file, 0, spare->size);
+			r = segment_file_prepare(spare->file, 0, spare->size,
+						 task->allocates);
 		if (r == 0)
 			r = fs_rename(fs, tmp, spare->path);
 		if (r != 0 && spare->file != NULL) {

@@ -43,6 +43,7 @@ struct store_flush {
 	size_t ndoomed;
 	int result;
 	int short_of;	  /* -errno of what may pass; nothing was written */
+	bool allocates;	  /* see space_allocates() */
 	bool starved;	  /* an overwrite or its sync found no space */
 	bool sync_failed; /* of the group's bytes */
 	bool named; /* the file has the segment's name, perhaps not for good */
@@ -92,6 +93,7 @@ struct store_flush *store_flush_begin(struct store *s)
 		if (g->spare.path == NULL && s->space.starved)
 			g->seg->header.size =
 				store_segment_size(s, g->seg->tail);
+		job->allocates = space_allocates(s);
 		job->spare = g->spare;
 		g->spare = (struct spare){0};
 		log_take_doomed(s->log, &job->doomed, &job->ndoomed);
@@ -128,7 +130,8 @@ static int make_file(struct store_flush *job)
 	}
 	if (r != 0)
 		return r;
-	return fill_zeros(seg->file, 0, seg->header.size);
+	return segment_file_prepare(seg->file, 0, seg->header.size,
+				    job->allocates);
 }
 
 static int write_header(const struct segment *seg, const char *manifest)
@@ -278,6 +281,7 @@ static void flush_succeeded(struct store *s, const struct store_flush *job)
 	struct group *g = job->group;
 
 	s->stats.syncs++;
+	s->space.group_bytes += g->bytes.len / 8 - s->space.group_bytes / 8;
 	/* The map may have lost a page before this was written to it. */
 	if (fs_lost_pages() != 0)
 		(void)!file_remap(g->seg->file, g->seg->base, g->base,
