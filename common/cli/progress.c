@@ -128,7 +128,8 @@ void progress_say(struct progress_line *p, const char *text)
 	if (p->fd < 0)
 		return;
 	now_ms = clock_monotonic_ms();
-	if (now_ms - p->drawn_ms < REDRAW_MS)
+	if (now_ms - p->drawn_ms < REDRAW_MS ||
+	    now_ms - p->started_ms < p->quiet_ms)
 		return;
 	p->drawn_ms = now_ms;
 	buf_init(&line);

@@ -123,7 +123,8 @@ refuse_older() {
 	stop_node n1
 	run -65 env PATH="$OLDER/build:$PATH" kv-serve -d n1 --node n1 \
 		--members "$members" --secret-file secret "$@"
-	assert_output --partial 'it has protocol 6'
+	# Its store has format 3 from the first write after the upgrade on.
+	assert_output --regexp 'it has protocol 6|has format version 3'
 	start_node n1 "$@"
 	await_writes
 }

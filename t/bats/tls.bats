@@ -261,7 +261,7 @@ await_log() {
 	load cluster
 	make_secret secret
 	make_secret other
-	declare -f eventually >script
+	declare -f eventually kv_eventually _kv_fail >script
 	cat >>script <<-'EOT'
 		fail() { echo "$1" && exit 1; }
 		members=n1=10.0.0.1:7000,n2=10.0.0.2:7000,n3=10.0.0.3:7000
