@@ -82,6 +82,14 @@ struct feed {
 	bool hint_values;
 };
 
+/* The next of the requests that were read ahead. */
+enum ahead_kind {
+	AHEAD_NONE,
+	AHEAD_LOOKUP, /* it only looks up a few keys; feed() has no other effect
+		       */
+	AHEAD_OTHER,
+};
+
 /* `own` is what open() has returned. */
 struct protocol {
 	/* It is another node's: replies are put in frames that say which
@@ -111,6 +119,12 @@ struct protocol {
 	 * bytes it keeps besides for what the client has not finished. */
 	size_t (*pause)(void *own);
 	enum feed_result (*feed)(void *own, struct feed *feed);
+	/* Parses whole requests at the front of the input for the next calls of
+	 * feed(), which must get the same struct feed, unless some are left
+	 * from before. It uses nothing that other loops can see. Both may be
+	 * NULL. */
+	enum ahead_kind (*read_ahead)(void *own, struct feed *feed);
+	enum ahead_kind (*ahead)(const void *own);
 	/* Reads what was FEED_LARGE, and is all of the input now. On any
 	 * thread; what it fills lives as long as the arena and the input. NULL:
 	 * nothing is. */

@@ -215,3 +215,45 @@ two_loops() {
 		next "$fd"
 	done | jq -r '[.key, .value] | @tsv' | sort | diff - <(numbers 8)
 }
+
+# A new server checks its first thousand reads under the exclusive lock.
+warm_up() {
+	kv-set warm up
+	redis-benchmark -s "$store/kv.sock" -c 1 -n 2048 -P 64 -q get warm >report
+}
+
+@test "lookups beside writes on all loops are in order and atomic" {
+	start_server --threads 3
+	warm_up
+	"$tests/lookups" "$port"
+}
+
+@test "one loop answers the same lookups" {
+	start_server --threads 1
+	warm_up
+	"$tests/lookups" "$port"
+}
+
+@test "lookups obey rights, MULTI and a reloaded users file" {
+	umask 077
+	head -c 32 /dev/urandom | base64 >token
+	echo "ann $(kv-serve --hash-token <token) r:warm" >users
+	start_server --threads 2 --users users
+	kv-set secret 1
+	warm_up
+	exec {a}<>"/dev/tcp/127.0.0.1/$port"
+	# shellcheck disable=SC2016 # RESP
+	get() { ask "$a" "$(printf '*2\r\n$3\r\nGET\r\n$%d\r\n%s' "${#1}" "$1")"; }
+	[[ $(get warm) == -NOAUTH* ]]
+	[ "$(ask "$a" AUTH ann "$(cat token)")" = +OK ]
+	[ "$(get warm) $(next "$a")" = "\$2 up" ]
+	[[ $(get secret) == -NOPERM* ]]
+	redis-cli -s s/kv.sock info stats | grep -qx $'keyspace_misses:1\r'
+	[ "$(ask "$a" MULTI)" = +OK ]
+	[ "$(get warm)" = +QUEUED ]
+	[ "$(ask "$a" DISCARD)" = +OK ]
+	sed -i 's/r:warm/r:other/' users
+	kill -HUP "$server"
+	KV_TOKEN_FILE=token eventually kv-get -a "127.0.0.1:$port" --default '' other
+	[[ $(get warm) == -NOPERM* ]]
+}

@@ -28,6 +28,9 @@
 /* Up to this a line is read at once: with records of 60 bytes in some 30 ms. */
 #define AT_ONCE_MAX ((size_t)4 << 20)
 
+/* A longer line is read inside the gate, since an error is read twice. */
+#define READ_AHEAD_MAX ((size_t)64 << 10)
+
 /* A line like the one before it, but for this. */
 struct like {
 	struct slice line;	 /* with its end */
@@ -37,6 +40,11 @@ struct like {
 struct json_lines {
 	struct arena *arena;
 	struct like *next, *end; /* what was compared and not yet taken */
+	/* The request in this feed was read ahead, and is not yet taken. */
+	const struct feed *first;
+	size_t first_used;
+	const struct slice *hints;
+	bool looks_up;	/* it, and those like it */
 	size_t scanned; /* so many bytes in front hold no end of a line */
 	bool skipping;	/* inside a line over the limit: its rest goes */
 };
@@ -62,6 +70,7 @@ static size_t lines_pause(void *own)
 	struct json_lines *lines = own;
 
 	lines->next = lines->end = NULL;
+	lines->first = NULL;
 	arena_empty(lines->arena);
 	return 0;
 }
@@ -266,6 +275,8 @@ static enum feed_result feed_line(struct json_lines *lines, struct feed *feed,
 		return FEED_LARGE;
 	if (read_line(lines->arena, feed, line) == FEED_ERROR)
 		return FEED_ERROR;
+	lines->looks_up =
+		feed->request.op == OP_GET || feed->request.op == OP_MGET;
 	look_ahead(lines, feed);
 	return FEED_REQUEST;
 }
@@ -276,6 +287,12 @@ static enum feed_result lines_feed(void *own, struct feed *feed)
 	const char *from = feed->input.data + lines->scanned, *lf;
 	struct slice line;
 
+	if (lines->first == feed) {
+		lines->first = NULL;
+		feed->used = lines->first_used;
+		feed->hints = lines->hints;
+		return FEED_REQUEST;
+	}
 	if (lines->next != lines->end)
 		return take_like(lines, feed);
 	lf = memchr(from, '\n', feed->input.len - lines->scanned);
@@ -289,6 +306,42 @@ static enum feed_result lines_feed(void *own, struct feed *feed)
 		return FEED_NOTHING;
 	}
 	return feed_line(lines, feed, line);
+}
+
+static enum ahead_kind lines_ahead(const void *own)
+{
+	const struct json_lines *lines = own;
+
+	if (lines->first == NULL && lines->next == lines->end)
+		return AHEAD_NONE;
+	return lines->looks_up ? AHEAD_LOOKUP : AHEAD_OTHER;
+}
+
+/* What is no request is left to lines_feed(), which reads it again. */
+static enum ahead_kind lines_read_ahead(void *own, struct feed *feed)
+{
+	struct json_lines *lines = own;
+	size_t most = feed->input.len < READ_AHEAD_MAX ? feed->input.len
+						       : READ_AHEAD_MAX;
+	const char *lf;
+
+	if (lines_ahead(lines) != AHEAD_NONE || lines->skipping ||
+	    lines->scanned != 0)
+		return lines_ahead(lines);
+	lf = memchr(feed->input.data, '\n', most);
+	if (lf == NULL)
+		return AHEAD_NONE;
+	feed->used = (size_t)(lf - feed->input.data) + 1;
+	feed->rights = NULL;
+	feed->hints = NULL;
+	if (feed_line(lines, feed,
+		      slice_of(feed->input.data, feed->used - 1)) !=
+	    FEED_REQUEST)
+		return AHEAD_NONE;
+	lines->first = feed;
+	lines->first_used = feed->used;
+	lines->hints = feed->hints;
+	return lines_ahead(lines);
 }
 
 static void lines_write_reply(struct buf *out, const struct reply *reply,
@@ -314,6 +367,8 @@ const struct protocol protocol_json = {
 	.close = free,
 	.pause = lines_pause,
 	.feed = lines_feed,
+	.read_ahead = lines_read_ahead,
+	.ahead = lines_ahead,
 	.read_large = lines_read_large,
 	.write_reply = lines_write_reply,
 	.write_error = lines_write_error,

@@ -36,6 +36,8 @@ struct ahead {
 	struct ahead_command list[AHEAD_COMMANDS];
 	struct slice words[AHEAD_WORDS];
 	struct slice keys[AHEAD_KEYS];
+	size_t nkeys; /* 0 once the store has been told */
+	bool reads;   /* their values are wanted */
 };
 
 struct resp_counts {

@@ -32,6 +32,9 @@
  * average, and after so many groups of one client only or while so few requests
  * are reads. */
 #define INPLACE_MAX ((size_t)256 << 10)
+/* With several clients, a larger group leaves the loop enough to do meanwhile.
+ */
+#define INPLACE_SHARED_MAX ((size_t)32 << 10)
 #define INPLACE_NS 1000000u
 #define LONE_GROUPS 16u
 #define WRITES_PER_READ 8u
@@ -286,7 +289,8 @@ static bool runs_in_place(struct committer *c, size_t waiting)
 	lone = c->lone_groups == LONE_GROUPS;
 	/* A sync may queue behind what background work writes. */
 	writing = c->reads * WRITES_PER_READ <= c->writes && c->task == NULL;
-	return (lone || writing) && waiting <= INPLACE_MAX &&
+	return (lone ? waiting <= INPLACE_MAX
+		     : writing && waiting <= INPLACE_SHARED_MAX) &&
 	       c->sync_ns < INPLACE_NS;
 }
 
@@ -371,7 +375,7 @@ void committer_run(struct committer *c, struct hub *hub)
 	tell_failure(c, hub);
 }
 
-void committer_note(struct committer *c, uint64_t who, unsigned requests)
+void committer_note(struct committer *c, uint64_t who, uint64_t requests)
 {
 	c->noted += requests;
 	if (c->last_client == who)

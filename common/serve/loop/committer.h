@@ -61,7 +61,7 @@ int committer_new(struct committer **out, struct hub *home, struct store *store,
 		  const struct committer_events *events);
 
 /* Client number `who` has asked for so many things. */
-void committer_note(struct committer *c, uint64_t who, unsigned requests);
+void committer_note(struct committer *c, uint64_t who, uint64_t requests);
 
 /* A client waits for what was written to be on disk. *group is 0 at first and
  * stays with the client. */

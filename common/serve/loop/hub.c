@@ -5,7 +5,7 @@
 
 #include "coord/coord.h"
 #include "serve/loop/threads.h"
-#include "store/store.h"
+#include "store/reader.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -36,7 +36,9 @@ int hub_init(struct hub *hub, struct threads *threads, uv_loop_t *loop,
 	TAILQ_INIT(&hub->subscribers.list);
 	hub->parser = parser_new();
 	hub->buffers.read = malloc(BUFFERS_READ_SIZE);
-	if (hub->parser == NULL || hub->buffers.read == NULL) {
+	hub->reader = store_reader_new();
+	if (hub->parser == NULL || hub->buffers.read == NULL ||
+	    hub->reader == NULL) {
 		hub_release(hub);
 		return err_set(KV_ENOMEM, "out of memory");
 	}
@@ -69,6 +71,7 @@ void hub_release(struct hub *hub)
 {
 	assert(hub->counts.sessions == 0);
 	parser_free(hub->parser);
+	store_reader_free(hub->reader);
 	free(hub->buffers.read);
 	buf_release(&hub->mailbox.arrivals);
 	buf_release(&hub->buffers.scratch);

@@ -17,6 +17,7 @@
 #include "serve/loop/buffers.h"
 #include "serve/loop/reply_queue.h"
 #include "serve/loop/timings.h"
+#include "serve/os/gate.h"
 #include "txn/request.h"
 
 #include <stdatomic.h>
@@ -31,6 +32,7 @@ struct memory_budget;
 struct node;
 struct session;
 struct store;
+struct store_reader;
 struct threads;
 struct tls_server;
 struct users;
@@ -174,6 +176,12 @@ struct hub {
 	struct hub_view view;
 	struct hub_counts counts; /* inside the gate */
 	struct mailbox mailbox;
+	/* For lookups beside other loops. */
+	struct store_reader *reader;
+	struct gate_reader gate_reader;
+	/* Those that the committer has not heard of, and the session that made
+	 * them; 0: several did. */
+	uint64_t shared_reads, shared_by;
 	/* Shared by the sessions */
 	struct parser *parser;
 	struct reply_pool pool;

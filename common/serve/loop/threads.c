@@ -74,6 +74,7 @@ static int open_member(struct threads *threads, struct loop_thread *m,
 	if (r != 0)
 		return r;
 	m->has_hub = true;
+	gate_add_reader(&threads->gate, &m->hub.gate_reader);
 	uv_prepare_init(&m->loop, &m->prepare);
 	m->prepare.data = m;
 	uv_prepare_start(&m->prepare, on_prepare);

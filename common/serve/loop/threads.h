@@ -4,7 +4,8 @@
  *
  * The first loop is at home on the caller's thread; it accepts connections and
  * deals them out, each to the hub that has fewest. Reading, writing and waiting
- * happen on all loops at once, the store is used by one at a time: see gate.h.
+ * happen on all loops at once, and so do parsing and lookups; all else uses the
+ * store one at a time: see gate.h.
  *
  * Threads: all calls belong to the first loop's thread unless they say
  * otherwise.

@@ -360,6 +360,13 @@ bool users_login(struct users *users, struct login *login, const char *protocol,
 	return true;
 }
 
+bool users_rights_known(const struct users *users, const struct login *login,
+			const struct rights **rights)
+{
+	*rights = users != NULL ? login->rights : NULL;
+	return users == NULL || login->seen == users->reading;
+}
+
 const struct rights *users_rights(struct users *users, struct login *login)
 {
 	if (users == NULL)

@@ -63,4 +63,8 @@ const struct rights *users_rights(struct users *users, struct login *login);
  * random, or too long. */
 int users_hash(struct slice token, char text[TOKEN_HASH_MAX]);
 
+/* The same without any change. False: ask users_rights(). */
+bool users_rights_known(const struct users *users, const struct login *login,
+			const struct rights **rights);
+
 #endif

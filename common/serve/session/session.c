@@ -1,7 +1,8 @@
 /*
  * session.c - the requests of a session: from its input through the
- * coordinator into its reply queue; see session.h. All of this is done inside
- * the gate; session_io.c moves the bytes, outside.
+ * coordinator into its reply queue; see session.h. They are parsed outside the
+ * gate where possible, and run inside; session_shared.c has plain lookups, and
+ * session_io.c moves the bytes.
  *
  * A reply that comes at once, with nothing before it and dependent on nothing
  * that is still being synced, goes straight into the output. Only what has to
@@ -24,6 +25,7 @@
 #include "serve/session/large.h"
 #include "serve/session/paused.h"
 #include "serve/session/request_log.h"
+#include "store/reader.h"
 
 /* Enough for any token. */
 #define STRANGER_MAX BUDGET_FREE
@@ -667,13 +669,23 @@ static bool handle_parked(struct session *s)
 	return true;
 }
 
-static bool handle(struct session *s, struct slice *input)
+/* Whether the next requests can be parsed outside the gate. A coordinator that
+ * answers in place has the store to itself. */
+static bool may_read_ahead(const struct session *s)
 {
-	struct feed feed = {
-		.at_once = coord_answers(s->hub->coord),
-		.now_ms = clock_wall_ms(),
-		.login = &s->login,
-	};
+	const struct pipeline *p = &s->pipeline;
+
+	return coord_answers(s->hub->coord) && p->protocol != NULL &&
+	       p->protocol->read_ahead != NULL && p->large == NULL &&
+	       p->parked == NULL && s->follower == NULL &&
+	       !s->quota.is_stranger && s->state == SESSION_OPEN &&
+	       !session_is_full(s);
+}
+
+/* `only_ahead`: it ends with the requests that were read ahead. */
+static bool handle(struct session *s, struct feed *feed, struct slice *input,
+		   bool only_ahead)
+{
 	enum feed_result result;
 
 	s->hub->tight = !session_may_reply(s);
@@ -684,15 +696,15 @@ static bool handle(struct session *s, struct slice *input)
 		if (s->pipeline.protocol == NULL && !choose_protocol(s, input))
 			break;
 		if (!s->pipeline.protocol->framed)
-			feed.rights = users_rights(s->hub->users, &s->login);
-		feed.max = request_max(s, feed.rights);
-		feed.input = *input;
-		feed.used = 0;
-		feed.hints = NULL;
-		feed.kinds = NULL;
-		feed.follows = s->follower != NULL;
-		result = s->pipeline.protocol->feed(s->pipeline.own, &feed);
-		if (!feed.follows)
+			feed->rights = users_rights(s->hub->users, &s->login);
+		feed->max = request_max(s, feed->rights);
+		feed->input = *input;
+		feed->used = 0;
+		feed->hints = NULL;
+		feed->kinds = NULL;
+		feed->follows = s->follower != NULL;
+		result = s->pipeline.protocol->feed(s->pipeline.own, feed);
+		if (!feed->follows)
 			follower_end(s);
 		if (result == FEED_MORE)
 			break;
@@ -705,35 +717,43 @@ static bool handle(struct session *s, struct slice *input)
 			return false;
 		}
 		if (result == FEED_LARGE) {
-			if (!large_begin(s, &feed, input))
+			if (!large_begin(s, feed, input))
 				session_close(s);
 			return false;
 		}
-		if (feed.hints != NULL)
-			coord_hint(s->hub->coord, feed.hints, feed.nhints,
-				   feed.hint_values);
-		act(s, &feed, result);
-		if (is_fed_again(&s->pipeline) && !paused_park(s, &feed)) {
+		if (feed->hints != NULL)
+			coord_hint(s->hub->coord, feed->hints, feed->nhints,
+				   feed->hint_values);
+		act(s, feed, result);
+		if (is_fed_again(&s->pipeline) && !paused_park(s, feed)) {
 			if (s->pipeline.protocol->repeat != NULL)
 				s->pipeline.protocol->repeat(s->pipeline.own);
 			return false;
 		}
-		input->data += feed.used;
-		input->len -= feed.used;
+		input->data += feed->used;
+		input->len -= feed->used;
+		if (only_ahead &&
+		    s->pipeline.protocol->ahead(s->pipeline.own) == AHEAD_NONE)
+			break;
 	}
 	return true;
 }
 
-bool session_handle(struct session *s, struct slice *input)
+static bool handle_alone(struct session *s, struct feed *feed,
+			 struct slice *input, bool only_ahead)
 {
+	struct hub *hub = s->hub;
 	bool used_up;
 
-	timings_wake(&s->hub->timings);
-	hub_enter(s->hub);
-	s->pipeline.progress.spent = 0;
+	hub_enter(hub);
+	store_reader_hand_over(hub->reader, &hub->coord->fetcher);
+	if (hub->shared_reads != 0)
+		committer_note(hub->committer, hub->shared_by,
+			       hub->shared_reads);
+	hub->shared_reads = 0;
 	used_up = (s->pipeline.large == NULL || handle_large(s)) &&
 		  (s->pipeline.parked == NULL || handle_parked(s)) &&
-		  handle(s, input);
+		  handle(s, feed, input, only_ahead);
 	if (s->pipeline.own != NULL)
 		s->quota.kept = s->pipeline.protocol->pause(s->pipeline.own);
 	if (s->pipeline.large != NULL)
@@ -743,4 +763,39 @@ bool session_handle(struct session *s, struct slice *input)
 	session_note_login(s);
 	hub_leave(s->hub);
 	return used_up;
+}
+
+bool session_handle(struct session *s, struct slice *input)
+{
+	const struct protocol *protocol = s->pipeline.protocol;
+	struct feed feed = {
+		.max = s->hub->options.max_line,
+		.at_once = coord_answers(s->hub->coord),
+		.now_ms = clock_wall_ms(),
+		.login = &s->login,
+	};
+
+	timings_wake(&s->hub->timings);
+	s->pipeline.progress.spent = 0;
+	while (input->len != 0 && may_read_ahead(s)) {
+		enum ahead_kind next;
+
+		feed.input = *input;
+		feed.follows = false;
+		next = protocol->read_ahead(s->pipeline.own, &feed);
+		if (next == AHEAD_NONE)
+			break;
+		if (next == AHEAD_LOOKUP &&
+		    session_handle_shared(s, &feed, input)) {
+			if (input->len != 0)
+				continue;
+			s->quota.kept = protocol->pause(s->pipeline.own);
+			return true;
+		}
+		if (!handle_alone(s, &feed, input, true))
+			return false;
+		if (input->len == 0)
+			return true;
+	}
+	return handle_alone(s, &feed, input, false);
 }

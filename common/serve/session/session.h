@@ -128,6 +128,11 @@ const struct protocol *session_sniff(struct slice input);
  * ended it and not the input. */
 bool session_handle(struct session *s, struct slice *input);
 
+/* Answers the lookups that the protocol has read ahead, beside other loops.
+ * False: the next request has to be handled inside the gate. */
+bool session_handle_shared(struct session *s, struct feed *feed,
+			   struct slice *input);
+
 /* Takes what is in hub->buffers.scratch, to be sent when `after` is revealed.
  * Nothing else waits to be sent. Inside the gate. */
 void session_tell(struct session *s, uint64_t after);

@@ -4,7 +4,7 @@
  * A residency check is a system call, which costs as much as a whole GET. So
  * while all checks succeed, only large items and a sample of the others are
  * checked. One miss makes every read checked, until HITS_MAX in a row have
- * succeeded. At any miss rate, about SAMPLE reads block before that begins.
+ * succeeded. At any miss rate, about COLD_SAMPLE reads block before that.
  */
 #include "ops/ops.h"
 #include "store/exec/txn_internal.h"
@@ -12,7 +12,6 @@
 
 #include <sys/param.h>
 
-#define SAMPLE 61 /* a prime, so as not to be in phase with a workload */
 #define HITS_MAX 16384u
 #define HITS_AT_START 1024u
 
@@ -65,11 +64,16 @@ static bool fetches(struct store_txn *x, location l)
 	return fetch_add(p, seg, at, size);
 }
 
+bool cold_checks_all(const struct fetcher *f)
+{
+	return f->hits < (f->missed ? HITS_MAX : HITS_AT_START);
+}
+
 static void count_check(struct fetcher *f)
 {
-	bool watches = f->hits < (f->missed ? HITS_MAX : HITS_AT_START);
+	bool watches = cold_checks_all(f);
 
-	f->skip = watches ? 0 : SAMPLE - 1;
+	f->skip = watches ? 0 : COLD_SAMPLE - 1;
 	f->hits += watches;
 }
 

@@ -32,29 +32,32 @@ static void prefetch_item(const struct store *s, location l)
 		__builtin_prefetch(seg->base + at);
 }
 
-void store_hint(struct store *s, const struct slice *keys, size_t n,
-		bool values)
+void hints_fill(struct hints *h, const struct store *s,
+		const struct slice *keys, size_t n, bool values)
 {
-	struct hints *h = &s->keys.hints;
-
+	h->next = h->n = 0;
+	if (n == 0)
+		return;
 	if (n > STORE_HINTS_MAX)
 		n = STORE_HINTS_MAX;
 	index_get_many(s->keys.index, keys, n, h->places);
 	memcpy(h->keys, keys, n * sizeof(*keys));
 	h->changes = index_changes(s->keys.index);
-	h->next = 0;
 	h->n = (unsigned)n;
 	for (size_t i = 0; i < n && values; i++)
 		if (h->places[i].leaf != NULL)
 			prefetch_item(s, h->places[i].location);
 }
 
-/* Where the key was a moment ago and therefore still is, if it is the one that
- * was hinted at. */
-static bool hinted(struct store *s, struct slice key, location *l)
+void store_hint(struct store *s, const struct slice *keys, size_t n,
+		bool values)
 {
-	struct hints *h = &s->keys.hints;
+	hints_fill(&s->keys.hints, s, keys, n, values);
+}
 
+bool hints_find(struct hints *h, const struct store *s, struct slice key,
+		location *l)
+{
 	for (unsigned i = h->next; i < h->n; i++) {
 		const struct index_place *place = &h->places[i];
 
@@ -76,7 +79,7 @@ static inline int look_up(struct store *s, struct store_txn *x,
 {
 	uint64_t its_seq;
 
-	if (s->commit.steps == NULL && hinted(s, key, l)) {
+	if (s->commit.steps == NULL && hints_find(&s->keys.hints, s, key, l)) {
 		if (x != NULL && cold_pauses(x, *l))
 			return KV_EUNAVAILABLE;
 		if (store_item_of(s, key, *l, item, &its_seq) == 0) {

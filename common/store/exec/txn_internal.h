@@ -84,7 +84,14 @@ static inline void txn_stored_item(const struct stored_item *stored,
 /* A size from which every item is checked. */
 #define COLD_LARGE ((uint64_t)16 << 10)
 
+/* One read in so many is checked: a prime, so as not to be in phase with a
+ * workload. */
+#define COLD_SAMPLE 61
+
 bool cold_check(struct store_txn *x, location l);
+
+/* Whether every read is checked now. */
+bool cold_checks_all(const struct fetcher *f);
 
 /* True if the item has to be fetched first. The transaction has then paused,
  * but may go on to find what else it needs. */
@@ -113,7 +120,14 @@ bool fetch_add(struct progress *p, const struct segment *seg, uint64_t offset,
 bool fetch_was_started(const struct progress *p);
 void fetch_drop(struct progress *p);
 
-/* hint.c: store_look_up(), but KV_EUNAVAILABLE if it has paused. */
+/* hint.c: store_hint() into `h`; and where the key was then and therefore still
+ * is, if it is one of those. */
+void hints_fill(struct hints *h, const struct store *s,
+		const struct slice *keys, size_t n, bool values);
+bool hints_find(struct hints *h, const struct store *s, struct slice key,
+		location *l);
+
+/* store_look_up(), but KV_EUNAVAILABLE if it has paused. */
 MUST_CHECK int txn_look_up(struct store_txn *x, struct slice key,
 			   struct stored_item *item, uint64_t *seq);
 

@@ -72,6 +72,12 @@ static inline bool read_item(const struct segment *seg, uint64_t at,
 	       (!seg->doubted || fits_index(seg, at, item));
 }
 
+bool store_item_at_once(const struct segment *seg, uint64_t at,
+			struct stored_item *item)
+{
+	return !seg->doubted && read_item(seg, at, item);
+}
+
 int store_item(const struct store *s, location l, struct stored_item *item,
 	       uint64_t *seq)
 {

@@ -15,8 +15,13 @@
 MUST_CHECK int store_item(const struct store *s, location l,
 			  struct stored_item *item, uint64_t *seq);
 
-/* The same, and it must be of that key: a block that the disk wrote to the
- * wrong place has sound items of other keys. */
+/* A durable item, without a second try or any change to the segment. False:
+ * ask store_item(). */
+bool store_item_at_once(const struct segment *seg, uint64_t at,
+			struct stored_item *item);
+
+/* As store_item(), and it must be of that key: a block that the disk wrote to
+ * the wrong place has sound items of other keys. */
 MUST_CHECK int store_item_of(const struct store *s, struct slice key,
 			     location l, struct stored_item *item,
 			     uint64_t *seq);

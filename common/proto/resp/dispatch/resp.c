@@ -488,7 +488,7 @@ static size_t note_keys(struct ahead *a, size_t n,
 
 /* Reads the commands at the front of the input that are whole, up to a bound.
  */
-static void look_ahead(struct resp_conn *conn, struct feed *feed)
+static void look_ahead(struct resp_conn *conn, const struct feed *feed)
 {
 	const struct command_lookup *lookup = conn->shared->lookup;
 	struct ahead *a = &conn->shared->ahead;
@@ -517,11 +517,8 @@ static void look_ahead(struct resp_conn *conn, struct feed *feed)
 	a->at = feed->input.data;
 	a->next = 0;
 	a->n = (unsigned)(c - a->list);
-	if (nkeys > 1) {
-		feed->hints = a->keys;
-		feed->nhints = nkeys;
-		feed->hint_values = flags & CMD_READ;
-	}
+	a->nkeys = nkeys;
+	a->reads = flags & CMD_READ;
 }
 
 /* A read that takes little time and cannot go wrong before it runs. */
@@ -564,6 +561,12 @@ static bool take_ahead(struct resp_conn *conn, struct feed *feed,
 		look_ahead(conn, feed);
 	if (a->next == a->n)
 		return false;
+	if (a->nkeys > 1) {
+		feed->hints = a->keys;
+		feed->nhints = a->nkeys;
+		feed->hint_values = a->reads;
+		a->nkeys = 0;
+	}
 	c = &a->list[a->next++];
 	a->at += c->used;
 	feed->used = c->used;
@@ -621,6 +624,31 @@ static enum feed_result feed_conn(void *own, struct feed *feed)
 	return feed_slowly(conn, feed);
 }
 
+static enum ahead_kind next_ahead(const void *own)
+{
+	const struct resp_conn *conn = own;
+	const struct ahead *a = &conn->shared->ahead;
+
+	if (a->conn != conn || a->next == a->n)
+		return AHEAD_NONE;
+	return is_quick_read(&a->list[a->next]) && !conn->multi &&
+			       conn->nqueued == 0 && !conn->skip_reply &&
+			       !conn->replies_off && !conn->no_database
+		       ? AHEAD_LOOKUP
+		       : AHEAD_OTHER;
+}
+
+static enum ahead_kind read_ahead(void *own, struct feed *feed)
+{
+	struct resp_conn *conn = own;
+
+	if (conn->asked || feed->input.data[0] != '*' || conn->parser.left != 0)
+		return AHEAD_NONE;
+	if (next_ahead(conn) == AHEAD_NONE)
+		look_ahead(conn, feed);
+	return next_ahead(conn);
+}
+
 const struct protocol protocol_resp = {
 	.only_changes = true,
 	.sniff = sniff,
@@ -631,6 +659,8 @@ const struct protocol protocol_resp = {
 	.repeat = repeat,
 	.pause = pause_conn,
 	.feed = feed_conn,
+	.read_ahead = read_ahead,
+	.ahead = next_ahead,
 	.write_reply = write_reply,
 	.write_error = write_error,
 };
