@@ -12,7 +12,9 @@
 #	make fuzz       feed anything to the parsers, a minute each
 #	make check-long the tests that take longer the more they look for
 #	make check-rados  front ends over a throw-away Ceph cluster
-#	make bench      speed against redis-server; BENCH="get set" for a part
+#	make bench      speed against Redis and Valkey; BENCH="get set" for a part
+#	make bench-limits   against a server that does nothing, and the disk
+#	make bench-loops    reads on two event loops against one, without sockets
 #	make bench-search   full text search against SQLite's FTS5 and Lucene
 #	make bench-near     vector search against Redis 8 and hnswlib
 #	make bench-cluster  a cluster of three against three etcd; BENCH="write read"
@@ -74,10 +76,11 @@ BENCHES := $(BENCH_SRC:t/bench/%.c=$(BUILD)/t/%)
 ETCD_LOAD := t/bench/etcd_load.c
 RADOS_SRC := t/bench/rados_load.c t/rados/races_test.c
 SEARCH_BENCH := t/bench/search_bench.c
+LOOPS_BENCH := t/bench/loops.c
 REDIS_SRC := $(wildcard t/redis/*.c)
 FUZZ_SRC := $(wildcard t/fuzz/*_fuzz.c)
 SRC := $(COMMON_SRC) $(CMD_SRC) $(UNIT_SRC) $(BENCH_SRC) $(ETCD_LOAD) $(SEARCH_BENCH) $(REDIS_SRC) \
-	$(RADOS_SRC) $(FUZZ_SRC)
+	$(RADOS_SRC) $(FUZZ_SRC) $(LOOPS_BENCH)
 PAGES := $(wildcard man/*.[1-8])
 SUITES := $(wildcard t/bats/*.bats)
 
@@ -196,13 +199,26 @@ tsan:
 		CFLAGS_EXTRA=-fsanitize=thread \
 		TESTS='$(TSAN_TESTS)'
 
-# t/bench/speed says which parts there are; ROUNDS=3 and QUICK=yes shorten it.
+# The head of each script in t/bench lists its parts and variables.
 BENCH ?=
 
 bench:
+	@t/deps build bench-growth
+	$(SUB) -s all
+	@BUILD=$(BUILD) t/bench/versus $(BENCH)
+
+bench-limits:
 	@t/deps build bench
 	$(SUB) -s all $(BENCHES)
 	@BUILD=$(BUILD) t/bench/speed $(BENCH)
+
+bench-loops:
+	@t/deps build
+	$(SUB) -s $(BUILD)/t/loops
+	@$(BUILD)/t/loops
+
+$(BUILD)/t/loops: $(BUILD)/t/bench/loops.o $(LIB)
+	$(CC) $(LDFLAGS_ALL) $^ $(LDLIBS_ALL) -o $@
 
 bench-near:
 	@t/deps build bench-near
@@ -465,6 +481,6 @@ clean:
 -include $(OBJ:.o=.d)
 
 .PHONY: all unit objects deps deb demo check sanitize tsan bench bench-compaction bench-search bench-directory bench-cluster mutants coverage install uninstall \
-	check-long check-rados bench-rados bench-growth bench-backup bench-near fuzz lint $(LINTS:%=lint-%) clean FORCE
+	check-long check-rados bench-rados bench-growth bench-backup bench-limits bench-loops bench-near fuzz lint $(LINTS:%=lint-%) clean FORCE
 .SECONDARY:
 .DELETE_ON_ERROR:
