@@ -209,7 +209,7 @@ static int begin_base(struct store_feed *f, struct store *s,
 	buf_clear(&f->extents);
 	SEGMENTS_FOREACH (seg, &s->segs)
 		if (seg->state != SEGMENT_FORMING && !seg->released &&
-		    seg->file != NULL && seg->durable > SEGMENT_RECORDS_AT &&
+		    seg->durable > SEGMENT_RECORDS_AT && seg->file != NULL &&
 		    (seg->header.compacted ||
 		     seg->header.base_version < f->limit))
 			buf_append(&f->extents,

@@ -78,7 +78,10 @@ static bool may_roll_back(const struct store *s)
 static int add_segment(struct store *s, struct view_segment *vs,
 		       struct segment *seg, enum view_kind kind, bool settled)
 {
-	int r = seg->base == NULL && seg->durable > SEGMENT_RECORDS_AT
+	/* Another thread is then mapping it. */
+	bool opens = pipeline_is_naming(&s->commit) &&
+		     pipeline_flushing(&s->commit)->seg == seg;
+	int r = seg->durable > SEGMENT_RECORDS_AT && seg->base == NULL
 			? segment_need_map(seg)
 			: 0;
 
@@ -89,7 +92,7 @@ static int add_segment(struct store *s, struct view_segment *vs,
 		.number = seg->header.number,
 		.epoch = seg->replaced,
 		.format = seg->format,
-		.base = seg->base,
+		.base = opens ? NULL : seg->base,
 		.durable = MIN(seg->durable, seg->tail),
 		.tail = seg->tail,
 	};
