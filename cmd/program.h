@@ -14,7 +14,9 @@
 #include <getopt.h>
 #include <limits.h>
 #include <signal.h>
+#include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -87,6 +89,27 @@ static inline int program_end(struct out *out, int code)
 #define STATUS_CANNOT 126
 #define STATUS_MISSING 127 /* there is no such command */
 
+/* Whether a directory of PATH that we may search has a file of this name. */
+static inline bool program_is_on_path(const char *name)
+{
+	const char *dir = getenv("PATH");
+	char path[PATH_MAX];
+
+	if (dir == NULL)
+		return true; /* execvp() has a default, which all may search */
+	for (;; dir++) {
+		int len = (int)strcspn(dir, ":");
+		int n = snprintf(path, sizeof(path), "%.*s%s%s", len, dir,
+				 len > 0 ? "/" : "", name);
+
+		if (n < (int)sizeof(path) && access(path, F_OK) == 0)
+			return true;
+		dir += len;
+		if (*dir == '\0')
+			return false;
+	}
+}
+
 /* In a new process: becomes the command, which gets `input` (-1: what we have)
  * and the signals as they were before program_begin(). Returns only where that
  * cannot be, which it has said: the exit status, and errno. */
@@ -100,6 +123,10 @@ static inline int program_become(char *const *argv, int input,
 	if (input < 0 || dup2(input, STDIN_FILENO) == STDIN_FILENO)
 		execvp(argv[0], argv);
 	e = errno;
+	/* execvp() also gives EACCES for a directory that it may not search. */
+	if (e == EACCES && strchr(argv[0], '/') == NULL &&
+	    !program_is_on_path(argv[0]))
+		e = ENOENT;
 	err_sys(e, "cannot run '%s'", argv[0]);
 	program_complain();
 	errno = e;

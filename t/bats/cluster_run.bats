@@ -62,6 +62,17 @@ in_background() {
 	nothing_is_left
 }
 
+@test "a closed directory in PATH does not turn 127 into 126" {
+	local closed=$BATS_TEST_TMPDIR/closed open=$BATS_TEST_TMPDIR/open
+	mkdir -m 0 "$closed"
+	mkdir "$open"
+	touch "$open/not-executable"
+	run -127 env PATH="$closed:$PATH" kv-cluster run -m solo no-such-command
+	assert_output --partial "No such file or directory"
+	run -126 env PATH="$closed:$PATH:$open" kv-cluster run -m solo not-executable
+	rmdir "$closed"
+}
+
 @test "it dies of the signal that killed the command" {
 	run -0 /usr/bin/python3 -c 'import subprocess
 print(subprocess.call("kv-cluster run -m solo sh -c".split() + ["kill -USR1 $$"]))'
