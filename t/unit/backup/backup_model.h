@@ -147,6 +147,7 @@ static inline void write_something(void)
 	if (below(25) == 0) {
 		req = (struct request){.op = OP_DELETE, .has_range = true};
 		req.range.prefix = key_of(below(20));
+		CHECK(req.range.prefix.data != NULL);
 		req.range.prefix.len -= below(2);
 		for (size_t i = 0; i < KEYS; i++)
 			if (slice_has_prefix(key_of(i), req.range.prefix))
