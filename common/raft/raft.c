@@ -26,7 +26,7 @@ static void set_options(struct raft *r, const struct raft_options *options)
 	if (o->heartbeat_ms == 0)
 		o->heartbeat_ms = 50;
 	if (o->election_ms == 0)
-		o->election_ms = 400;
+		o->election_ms = RAFT_ELECTION_MS;
 	if (o->inflight_max == 0)
 		o->inflight_max = 32;
 	if (o->inflight_max > INFLIGHT_MAX)

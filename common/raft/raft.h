@@ -157,6 +157,8 @@ struct raft_action {
 	const struct raft_members *members; /* MEMBERS; until the next call */
 };
 
+#define RAFT_ELECTION_MS 400u /* the default */
+
 struct raft_options {
 	uint64_t id; /* of this node; 0: not known yet (see raft_name) */
 	uint64_t dir_id;

@@ -105,11 +105,15 @@ fake_server() {
 	assert_equal "$(nodes)" 0
 }
 
-@test "a new cluster elects its leader without an election timeout" {
+@test "a node with a raised election timeout is not the first leader" {
 	# shellcheck disable=SC2016 # for the fake server
-	fake_server 'set -- "$@" --election-timeout 60000'
-	for size in 1 3; do
-		run -0 bin/kv-cluster start --port 0 -n $size -d c$size
+	fake_server 'case "$*" in *"/n1 "* | *" n1 "*) ;; *) set -- "$@" --election-timeout 60000 ;; esac'
+	# The node that campaigns first is chosen at random.
+	for round in 1 2 3 4; do
+		run -0 bin/kv-cluster start --port 0 -d c$round
+		grep -q 'elected leader in term' c$round/n1/*.log
+		run -1 grep 'elected leader' c$round/n[23]/*.log
+		kv-cluster stop -d c$round
 	done
 }
 

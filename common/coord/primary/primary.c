@@ -271,12 +271,14 @@ static uint64_t fit(void *arg, uint64_t from, uint64_t to)
 			     MIN(PRIMARY_MESSAGE_MAX, primary_whole_max(p)));
 }
 
-/* All initial members of a new cluster choose the same one. */
+/* All initial members of a new cluster choose the same one. A node with a
+ * raised election timeout declines: that is how users keep it from leading. */
 static bool campaigns_first(const struct primary *p)
 {
 	const struct members *first = &p->state.first;
 
-	return p->state.began && first->n != 0 &&
+	return p->options.election_ms <= RAFT_ELECTION_MS && p->state.began &&
+	       first->n != 0 &&
 	       first->list[p->state.cluster_id % first->n].id == p->state.id;
 }
 

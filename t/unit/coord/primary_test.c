@@ -17,6 +17,17 @@ static void a_new_cluster_elects_one_of_its_members(void)
 	finish();
 }
 
+static void a_new_cluster_does_not_wait_for_an_election_timeout(void)
+{
+	uint64_t start;
+
+	begin(3);
+	start = sim_now_us(net);
+	CHECK(leader() != 0);
+	CHECK(sim_now_us(net) - start < RAFT_ELECTION_MS * 1000ull);
+	finish();
+}
+
 static void a_write_reaches_all_nodes(void)
 {
 	begin(3);
@@ -596,6 +607,7 @@ static void entries_wait_for_the_term_that_they_came_with(void)
 TEST_MAIN(T(entries_wait_for_the_term_that_they_came_with),
 	  T(a_clock_that_differs_from_the_leaders_is_noticed),
 	  T(a_new_cluster_elects_one_of_its_members),
+	  T(a_new_cluster_does_not_wait_for_an_election_timeout),
 	  T(a_write_reaches_all_nodes), T(a_follower_forwards_requests),
 	  T(a_node_alone_is_a_cluster),
 	  T(a_killed_leader_is_replaced_and_nothing_is_lost),
