@@ -203,13 +203,13 @@ tagged() { seq "$1" "$2" | sed 's/.*/{t}&\tv/'; }
 
 @test "kv-backup takes full backups, which replace a prefix" {
 	start_server
-	numbers 200 | kv-set --bulk
+	numbers 200 | sed 's/^/{t}/' | kv-set --bulk
 	run -0 kv-backup archive
 	assert_output --partial 'a store in Ceph has no single log'
 	kv-get --dump >before
-	kv-set key1 changed
-	kv-set key0 stray
-	kv-backup --dump archive | command kv-set --bulk --replace key
+	kv-set '{t}key1' changed
+	kv-set '{t}key0' stray
+	kv-backup --dump archive | kv-set --bulk --replace '{t}key'
 	kv-get --dump | cmp - before
 	run -2 kv-backup --follow archive
 }

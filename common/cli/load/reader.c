@@ -14,6 +14,17 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+/* A change stream is read through reader_changes(). */
+static int next_of_changes(struct source *s, void *state, struct change *out)
+{
+	(void)state;
+	(void)out;
+	return err_set(KV_EDATA, "%s is a change stream, not records",
+		       s->in.name);
+}
+
+static const struct format format_changes = {0, next_of_changes, NULL};
+
 static const struct {
 	const char *name;
 	const struct format *parser;
@@ -36,7 +47,7 @@ static const struct {
 	[INPUT_NUL] = {"nul", &format_nul,
 		       "NUL-separated records, which need --null"},
 	[INPUT_DUMP] = {"dump", &format_dump, NULL},
-	[INPUT_CHANGES] = {"changes", &(const struct format){0}, NULL},
+	[INPUT_CHANGES] = {"changes", &format_changes, NULL},
 };
 
 struct reader {
