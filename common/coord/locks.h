@@ -14,7 +14,7 @@
  * is free or, with KV_IF_PRESENT, until none is left.
  *
  * A delay or backoff is stored with its start, so it ends at the same
- * wall-clock time for whoever decides next. A job with state (ops/job.h) stays
+ * wall-clock time on every future leader. A job with state (ops/job.h) stays
  * in the table even while it is free: when its key changes, the state is
  * checked, and deleted if it is stale. A new leader checks all state once.
  *
