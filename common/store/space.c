@@ -56,7 +56,7 @@
 
 /* Zeros spare each sync a journal commit, but double what is written. From this
  * size of a group on, the commit costs less. */
-#define GROUP_LARGE ((uint64_t)64 << 10)
+#define GROUP_LARGE (64u << 10)
 
 uint64_t store_segment_size(const struct store *s, uint64_t need)
 {
@@ -80,7 +80,10 @@ uint64_t store_segment_size(const struct store *s, uint64_t need)
 /* Splitting an allocated extent can take space too, so not on a full disk. */
 bool space_allocates(const struct store *s)
 {
-	return s->space.group_bytes >= GROUP_LARGE && !s->space.tight;
+	unsigned large = s->options.group_large != 0 ? s->options.group_large
+						     : GROUP_LARGE;
+
+	return s->space.group_bytes >= large && !s->space.tight;
 }
 
 bool store_is_full(const struct store *s, const char **why)

@@ -57,6 +57,9 @@ struct store_options {
 	/* Changes that a step of a long write applies, see store_step(); 0:
 	 * STORE_STEP. */
 	unsigned step;
+	/* While a sync covers this many bytes on average, segments are
+	 * preallocated instead of zero-filled; 0: 64 KiB. */
+	unsigned group_large;
 	unsigned lock_timeout_ms; /* wait this long for another owner */
 	bool read_only;		  /* shares the lock with other readers */
 	bool unlocked; /* read_only, beside a writer: store_check() only */

@@ -52,8 +52,9 @@ struct power_report {
 	uint64_t recoveries; /* cuts and failures during recovery, of states */
 	uint64_t faults;     /* runs with a failing operation */
 	uint64_t scripts;
-	uint64_t exhaustive; /* cuts of which every state was met */
-	struct buf failure;  /* empty: none; else what went wrong, to read */
+	uint64_t allocations; /* segments that the scripts preallocated */
+	uint64_t exhaustive;  /* cuts of which every state was met */
+	struct buf failure;   /* empty: none; else what went wrong, to read */
 };
 
 /* 0 if nothing was found, KV_EDAMAGED if something was (see failure), or

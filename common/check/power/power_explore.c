@@ -273,6 +273,7 @@ static void watch_script(void *arg, const struct simfs *sim,
 	uint64_t acked = ex->kind->work->acked(ex->work);
 	bool look = ex->changed || ex->acked != acked;
 
+	ex->report->allocations += step->op == SIMFS_ALLOCATE;
 	ex->changed |= changes(step);
 	if (ex->work->faulty)
 		look = look && simfs_fired(sim) > 0 && ex->cuts_left > 0;
@@ -347,7 +348,8 @@ static void run_faults(struct explorer *ex)
 		  .error = ENOSPC,
 		  .sticky = true,
 		  .written = 700,
-		  .only = SIMFS_ONLY(SIMFS_PWRITE) | SIMFS_ONLY(SIMFS_CREATE)},
+		  .only = SIMFS_ONLY(SIMFS_PWRITE) | SIMFS_ONLY(SIMFS_CREATE) |
+			  SIMFS_ONLY(SIMFS_ALLOCATE)},
 		 "the disk is full after a short write"},
 		{{.kind = SIMFS_FAIL,
 		  .error = EIO,

@@ -20,6 +20,8 @@ struct store_options workload_options(const struct workload_kind *kind,
 		.segment_min = WORKLOAD_SEGMENT,
 		.segment_max = WORKLOAD_SEGMENT,
 		.step = 2,
+		/* A script then meets both kinds of segment. */
+		.group_large = 512,
 		.create = true,
 		.replicated = kind->replicated,
 		/* Segments before the last are let go. */

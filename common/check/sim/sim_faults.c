@@ -311,7 +311,7 @@ static void fail_disk(struct sim_run *run, unsigned node)
 		.error = EIO,
 		.only = SIMFS_ONLY(SIMFS_PWRITE) | SIMFS_ONLY(SIMFS_CREATE) |
 			SIMFS_ONLY(SIMFS_SYNC) | SIMFS_ONLY(SIMFS_SYNC_DIR) |
-			SIMFS_ONLY(SIMFS_RENAME),
+			SIMFS_ONLY(SIMFS_RENAME) | SIMFS_ONLY(SIMFS_ALLOCATE),
 	};
 
 	if (!sim_is_up(run->net, node) || run->faults.restart_us[node] != 0)

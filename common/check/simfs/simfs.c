@@ -150,6 +150,7 @@ void simfs_step_text(const struct simfs_step *step, struct buf *out)
 		[SIMFS_SYNC] = "sync",
 		[SIMFS_SIZE] = "ask size of",
 		[SIMFS_TRUNCATE] = "truncate",
+		[SIMFS_ALLOCATE] = "allocate",
 		[SIMFS_MAP] = "map",
 	};
 
@@ -157,7 +158,8 @@ void simfs_step_text(const struct simfs_step *step, struct buf *out)
 		   words[step->op], step->path);
 	if (step->to != NULL)
 		buf_printf(out, " to '%s'", step->to);
-	if (step->op == SIMFS_PREAD || step->op == SIMFS_PWRITE)
+	if (step->op == SIMFS_PREAD || step->op == SIMFS_PWRITE ||
+	    step->op == SIMFS_ALLOCATE)
 		buf_printf(out, " %llu+%zu", (unsigned long long)step->off,
 			   step->len);
 	if (step->op == SIMFS_MAP || step->op == SIMFS_TRUNCATE)
@@ -580,6 +582,22 @@ static int sim_truncate(struct file *f, uint64_t size)
 	return simfs_step_end(&st, r);
 }
 
+static int sim_allocate(struct file *f, uint64_t off, uint64_t len)
+{
+	struct handle *h = handle_of(f);
+	struct simfs_running st;
+	int r = file_step_begin(&st, h, SIMFS_ALLOCATE, off, len);
+
+	if (!h->writable)
+		r = -EBADF;
+	if (r != 0 || off + len <= h->node->size)
+		return simfs_step_end(&st, r);
+	r = off + len - h->node->size > simfs_left(h->sim)
+		    ? -ENOSPC
+		    : simfs_node_extend(h->node, off + len);
+	return simfs_step_end(&st, r);
+}
+
 static int sim_map(struct file *f, size_t len, const void **out)
 {
 	struct handle *h = handle_of(f);
@@ -664,6 +682,7 @@ static const struct file_ops sim_file_ops = {
 	.sync = sim_sync,
 	.size = sim_size,
 	.truncate = sim_truncate,
+	.allocate = sim_allocate,
 	.map = sim_map,
 	.remap = sim_remap,
 	.unmap = sim_unmap,

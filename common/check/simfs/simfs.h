@@ -58,6 +58,7 @@ enum simfs_op {
 	SIMFS_SIZE,
 	SIMFS_TRUNCATE,
 	SIMFS_MAP,
+	SIMFS_ALLOCATE,
 	SIMFS_NOPS
 };
 
@@ -67,7 +68,8 @@ enum simfs_op {
 	(SIMFS_ONLY(SIMFS_CREATE) | SIMFS_ONLY(SIMFS_RENAME) |   \
 	 SIMFS_ONLY(SIMFS_UNLINK) | SIMFS_ONLY(SIMFS_MKDIR) |    \
 	 SIMFS_ONLY(SIMFS_SYNC_DIR) | SIMFS_ONLY(SIMFS_PWRITE) | \
-	 SIMFS_ONLY(SIMFS_SYNC) | SIMFS_ONLY(SIMFS_TRUNCATE))
+	 SIMFS_ONLY(SIMFS_SYNC) | SIMFS_ONLY(SIMFS_TRUNCATE) |   \
+	 SIMFS_ONLY(SIMFS_ALLOCATE))
 
 /* NULL: out of memory. file_max: bytes of address space a file; 0: 4 MiB. */
 struct simfs *simfs_new(size_t file_max);
@@ -174,8 +176,8 @@ struct simfs_step {
 	enum simfs_op op;
 	const char *path;
 	const char *to; /* rename only, else NULL */
-	uint64_t off;	/* pread, pwrite */
-	size_t len;	/* pread, pwrite, map */
+	uint64_t off;	/* pread, pwrite, allocate */
+	size_t len;	/* pread, pwrite, allocate, map */
 };
 
 /* Called before each operation; sim may be looked at (cut, cloned), not

@@ -227,6 +227,11 @@ int simfs_node_write(struct simfs_node *node, const void *buf, size_t len,
 	return r;
 }
 
+int simfs_node_extend(struct simfs_node *node, uint64_t size)
+{
+	return size > node->pool->file_max ? -EFBIG : resize(node, size);
+}
+
 int simfs_node_truncate(struct simfs_node *node, uint64_t size)
 {
 	uint64_t was = node->size, sectors;

@@ -58,6 +58,8 @@ struct simfs_node *simfs_node_new(struct simfs_pool *pool, uint64_t number,
 void simfs_node_free(struct simfs_node *node);
 int simfs_node_write(struct simfs_node *node, const void *buf, size_t len,
 		     uint64_t off);
+/* Raises the size and writes no sector: the new bytes read as zeros. */
+int simfs_node_extend(struct simfs_node *node, uint64_t size);
 int simfs_node_truncate(struct simfs_node *node, uint64_t size);
 /* Fills a new node of that size with what `from` has; there is no past. */
 void simfs_node_load(struct simfs_node *node, const struct simfs_node *from,

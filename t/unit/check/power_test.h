@@ -33,6 +33,7 @@ static void explore(int (*explorer)(const struct power_options *options,
 		printf("%.*s", (int)report.failure.len, report.failure.data);
 	power_report_release(&report);
 	CHECK_INT(r, 0);
+	CHECK(report.allocations != 0);
 }
 
 /* Sanitizers take ten times as long. */
