@@ -117,6 +117,8 @@
 	"      --buckets N          initial number of buckets in a new store " \
 	"(8)\n"                                                                \
 	"      --bucket-keys N      most keys in one hash tag (200000)\n"      \
+	"      --change-log         record changes from now on, for "          \
+	"subscribers\n"                                                        \
 	"      --sweep SECONDS      garbage collection interval (600)\n"       \
 	"\n"                                                                   \
 	"  -h, --help               print this text\n"                         \

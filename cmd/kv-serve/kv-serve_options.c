@@ -254,6 +254,7 @@ enum {
 	OPT_CEPH_USER,
 	OPT_BUCKETS,
 	OPT_BUCKET_KEYS,
+	OPT_CHANGE_LOG,
 	OPT_SWEEP,
 };
 
@@ -298,6 +299,7 @@ const struct option serve_options_long[] = {
 	{"ceph-user", required_argument, NULL, OPT_CEPH_USER},
 	{"buckets", required_argument, NULL, OPT_BUCKETS},
 	{"bucket-keys", required_argument, NULL, OPT_BUCKET_KEYS},
+	{"change-log", no_argument, NULL, OPT_CHANGE_LOG},
 	{"sweep", required_argument, NULL, OPT_SWEEP},
 	{"node", required_argument, NULL, OPT_NODE},
 	{"mode", required_argument, NULL, OPT_MODE},
@@ -441,6 +443,7 @@ static int take_number(struct serve_options *o, int letter, const char *text)
 	case OPT_HISTORY:
 		r = parse_number("--history", text, 0, INT64_MAX, &n);
 		o->server.history = n;
+		o->rados.sets_history = true;
 		break;
 	case OPT_MAX_CLIENTS:
 		r = parse_number("--max-clients", text, 1, INT32_MAX, &n);
@@ -484,6 +487,9 @@ static int take_rados(struct rados_options *o, int letter, const char *arg)
 		return 0;
 	case OPT_CEPH_USER:
 		o->ceph.user = arg;
+		return 0;
+	case OPT_CHANGE_LOG:
+		o->change_log = true;
 		return 0;
 	case OPT_BUCKETS:
 		return parse_number("--buckets", arg, 1, LAYOUT_BUCKETS_MAX,
@@ -610,6 +616,7 @@ static int check_rados(struct serve_options *o)
 		return err_set(KV_EUSAGE, "a Ceph front end with --port none "
 					  "requires --socket or --dir");
 	o->server.search = NULL;
+	o->rados.history = s->history;
 	return 0;
 }
 

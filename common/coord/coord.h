@@ -30,6 +30,22 @@
 #include "txn/capability.h"
 
 struct coord;
+struct follow_step;
+
+/* A change stream that the coordinator reads from elsewhere; store/follow.h
+ * describes the changes. */
+struct subscription {
+	/* As follow_step(), but it never blocks. If it returns 0 without `more`
+	 * or `waits`, call it again after the subscriber has been woken. */
+	int (*step)(struct subscription *s, struct follow_step *step);
+	void (*close)(struct subscription *s);
+};
+
+struct subscriber {
+	/* From coord_turn() or coord_tick(); it must only schedule a step. */
+	void (*wake)(void *arg);
+	void *arg;
+};
 
 struct coord_ops {
 	const struct capabilities *capabilities;
@@ -63,6 +79,11 @@ struct coord_ops {
 	/* A client has disconnected: see request_source.stream. Its paused
 	 * reads and snapshots end. May be NULL. */
 	void (*hang_up)(struct coord *c, uint64_t stream);
+	/* Opens the stream that an OP_FOLLOW asks for; close it before the
+	 * coordinator is freed. NULL: changes are read from the store. */
+	int (*subscribe)(struct coord *c, const struct request *req,
+			 const struct subscriber *who,
+			 struct subscription **out);
 	void (*free)(struct coord *c);
 };
 

@@ -443,6 +443,8 @@ struct reply {
 			bool keys_only; /* values are absent */
 			enum kv_change_kind
 				change; /* follow: that of items[0] */
+			/* follow, in Ceph: the writer's wall clock; else 0 */
+			uint64_t committed_ms;
 		};
 		struct { /* search: see query.h */
 			struct search_hit *hits;

@@ -20,6 +20,11 @@ struct rados_options {
 	struct ceph_options ceph;
 	uint64_t buckets, bucket_keys; /* see layout_open() */
 	uint64_t sweep_ms;	       /* 0: ten minutes */
+	bool change_log;	       /* turn it on, if it is not */
+	/* Bytes that the log retains. It replaces the stored number only with
+	 * `sets_history`. */
+	uint64_t history;
+	bool sets_history;
 };
 
 struct memory_budget;
