@@ -45,6 +45,9 @@ struct subscriber {
 	/* From coord_turn() or coord_tick(); it must only schedule a step. */
 	void (*wake)(void *arg);
 	void *arg;
+	/* Its client is told at once that the stream is open, so "now" may be a
+	 * little earlier, but not later. */
+	bool is_confirmed;
 };
 
 struct coord_ops {

@@ -4,18 +4,14 @@
 #include "coord/locks.h"
 
 #include "base/err.h"
+#include "coord/lock_waits.h"
 #include "ops/floor.h"
 #include "ops/ops.h"
 
 #include <stdlib.h>
 
-/* A holder has a little more than its time: whoever counts it here may have
- * looked at the clock a moment ago. */
-#define SLACK_MS 250u
 /* Between two looks at the waiters. */
 #define LOOK_MS 50u
-/* The place of one who was told to ask again is kept for this long. */
-#define KEEP_MS 1000u
 /* Attempts that cannot be stored are remembered for this long. */
 #define REMEMBER_MS 600000u
 
@@ -104,7 +100,7 @@ static struct lease *note_held(struct locks *l, struct slice name,
 			       struct slice holder, uint64_t now,
 			       uint64_t ttl_ms)
 {
-	return hold(l, name, holder, now + ttl_ms + SLACK_MS);
+	return hold(l, name, holder, now + ttl_ms + LOCK_SLACK_MS);
 }
 
 static struct lease *note_grant(struct locks *l, struct slice name,
@@ -142,15 +138,6 @@ static void note_wait(struct locks *l, struct slice name, uint64_t now,
 				lock->suspect);
 }
 
-/* What is left of a delay or backoff: at most all, if the clock went back. */
-static uint64_t wait_left_ms(const struct lock_facts *lock, uint64_t wall_ms)
-{
-	uint64_t passed =
-		wall_ms > lock->since_ms ? wall_ms - lock->since_ms : 0;
-
-	return passed < lock->ttl_ms ? lock->ttl_ms - passed : 0;
-}
-
 static void learn_one(struct locks *l, const struct item *item, uint64_t now,
 		      uint64_t wall_ms)
 {
@@ -165,7 +152,8 @@ static void learn_one(struct locks *l, const struct item *item, uint64_t now,
 	if (facts.holder.len != 0)
 		note_held(l, item->key, facts.holder, now, facts.ttl_ms);
 	else
-		hold(l, item->key, NOBODY, now + wait_left_ms(&facts, wall_ms));
+		hold(l, item->key, NOBODY,
+		     now + lock_wait_left_ms(&facts, wall_ms));
 }
 
 /* Loads the next page of the store's locks. Pages overlap by one. */
@@ -204,65 +192,12 @@ static void learn(struct locks *l, uint64_t now)
 #define LEADER_CHANGED \
 	REFUSAL(KV_EUNAVAILABLE, "the leader changed; request the lock again")
 
-/* Whoever was told to ask again, or whose connection has ended, would not know
- * what it has. A half-closed connection still gets its first answer. */
-static bool can_have(const struct waiter *w)
-{
-	enum presence presence = request_presence(w->task.req);
-
-	return w->task.fn != NULL &&
-	       (w->searching ? presence != CLIENT_GONE
-			     : presence == CLIENT_CONNECTED);
-}
-
-static struct waiter *find_waiter(const struct wait_queue *q,
-				  struct slice holder)
-{
-	struct waiter *w = q != NULL ? TAILQ_FIRST(&q->waiters) : NULL;
-
-	while (w != NULL && !slice_eq(w->task.req->changes[0].value, holder))
-		w = TAILQ_NEXT(w, next);
-	return w;
-}
-
-static void stop_waiting(struct locks *l, enum wait_kind kind, struct slice key,
-			 struct slice holder)
-{
-	struct wait_queue *q = waiters_find(&l->waiters, kind, key);
-	struct waiter *w = find_waiter(q, holder);
-
-	if (w == NULL)
-		return;
-	waiters_remove(
-		&l->waiters, q, w,
-		REFUSAL(KV_ECONDITION, "lock request cancelled by its holder"));
-	waiters_prune(&l->waiters, q);
-}
-
-/* In the place that it had, or behind all others. False: it does not wait. */
+/* False: it does not wait. */
 static bool begin_wait(struct locks *l, uint64_t now, const struct request *req,
 		       bool searching, coord_reply_fn *fn, void *arg)
 {
-	enum wait_kind kind = req->op == OP_TAKE ? WAIT_PREFIX : WAIT_KEY;
-	struct slice key =
-		req->op == OP_TAKE ? req->range.prefix : req->changes[0].key;
-	struct waiter *w;
-
-	if ((req->wait_ms == 0 && !searching) || l->closed)
-		return false;
-	w = find_waiter(waiters_find(&l->waiters, kind, key),
-			req->changes[0].value);
-	if (w != NULL)
-		waiters_answer(&l->waiters, w,
-			       REFUSAL(KV_ECONDITION,
-				       "lock request superseded by a newer one "
-				       "from the same holder"));
-	w = waiters_add(&l->waiters, kind, key, w, req, fn, arg);
-	if (w == NULL)
-		return false;
-	w->until_ms = now + req->wait_ms;
-	w->searching = searching;
-	return true;
+	return (req->wait_ms != 0 || searching) && !l->closed &&
+	       lock_wait_begin(&l->waiters, now, req, searching, fn, arg);
 }
 
 /* If the lock is free, the first who waits gets it. */
@@ -278,7 +213,7 @@ static void pass_on(struct locks *l, struct slice name, uint64_t now)
 		return;
 	for (w = TAILQ_FIRST(&q->waiters); w != NULL && !held; w = after) {
 		after = TAILQ_NEXT(w, next);
-		if (!can_have(w))
+		if (!lock_wait_is_open(w))
 			continue;
 		execute(l, task_request(&w->task), &reply);
 		/* Its lease has not been loaded yet. */
@@ -424,7 +359,7 @@ static enum take_result take(struct locks *l, uint64_t now,
 /* Whether a waiter's take can end, given the result for the one before it. */
 static bool may_end(const struct waiter *w, enum take_result before)
 {
-	return can_have(w) &&
+	return lock_wait_is_open(w) &&
 	       (before == TAKE_ANSWERED || w->searching ||
 		(before == TAKE_EMPTY &&
 		 w->task.req->changes[0].condition == KV_IF_PRESENT));
@@ -570,7 +505,7 @@ static void unlock_one(struct locks *l, uint64_t now, const struct request *req,
 	bool done = c->condition == KV_IF_VERSION;
 	struct reply reply;
 
-	stop_waiting(l, WAIT_KEY, c->key, c->value);
+	lock_wait_cancel(&l->waiters, req);
 	execute(l, req, &reply);
 	fn(arg, req, &reply);
 	if (lock == NULL || reply.code != 0 || reply.count == 0)
@@ -676,7 +611,7 @@ static void leave_queue(struct locks *l, uint64_t now,
 	};
 
 	buf_init(&d.after);
-	stop_waiting(l, WAIT_PREFIX, req->range.prefix, req->changes[0].value);
+	lock_wait_cancel(&l->waiters, req);
 	if (!depart(l, &d, now, req) && keep_departure(l, &d, req))
 		return;
 	fn(arg, req, &d.reply);
@@ -820,22 +755,7 @@ static bool needs_cursor(const struct locks *l, const struct wait_queue *q)
 
 static void look_at_waiters(struct locks *l, struct wait_queue *q, uint64_t now)
 {
-	const struct reply *again = REFUSAL(
-		KV_ECONDITION, "the lock is still held by another client");
-	struct waiter *w, *after;
-
-	for (w = TAILQ_FIRST(&q->waiters); w != NULL; w = after) {
-		after = TAILQ_NEXT(w, next);
-		if ((w->until_ms > now || w->searching) &&
-		    (w->task.fn == NULL || can_have(w)))
-			continue;
-		w->searching = false;
-		w->until_ms = now + KEEP_MS;
-		if (w->task.fn == NULL)
-			waiters_remove(&l->waiters, q, w, again);
-		else
-			waiters_answer(&l->waiters, w, again);
-	}
+	lock_waits_time_out(&l->waiters, q, now);
 	if (q->cursor != NULL && now >= q->cursor->used_ms + CURSOR_KEEP_MS) {
 		q->cursor->used_ms = now;
 		if (!needs_cursor(l, q)) {

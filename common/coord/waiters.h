@@ -20,7 +20,8 @@ struct waiter {
 	struct task task;
 	TAILQ_ENTRY(waiter) next;
 	uint64_t until_ms;
-	/* Its search for a job has not ended once yet: it cannot time out. */
+	/* Its first search for a job, or a call to Ceph, has not ended: it
+	 * cannot time out. */
 	bool searching;
 };
 

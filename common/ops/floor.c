@@ -162,7 +162,7 @@ int floor_issue(struct txn *t, uint64_t *serial)
 
 	txn_stats(t, &stats);
 	*serial = stats.version + 1;
-	if (stats.in_ceph) /* no system keys, and no store-wide version */
+	if (stats.in_ceph) /* versions are above the floor */
 		return 0;
 	r = state_read(t, &s);
 	if (r == 0 && is_pending(&s)) {
@@ -198,7 +198,7 @@ int op_floor(struct txn *t, const struct request *req, struct reply *reply)
 	return r;
 }
 
-static int check_raise(const struct request *req)
+int floor_check_raise(const struct request *req)
 {
 	const struct rights *rights = req->rights;
 
@@ -226,7 +226,7 @@ int op_raise_floor(struct txn *t, const struct request *req,
 {
 	struct txn_stats stats;
 	struct state s;
-	int r = check_raise(req);
+	int r = floor_check_raise(req);
 
 	(void)reply;
 	if (r == 0)

@@ -7,7 +7,7 @@
  * holder's text, since when (wall clock, for people), and its time to live,
  * with tabs between them. How much of that time is left is not stored: whoever
  * decides requests counts it (coord/locks.h), so that a renewal writes
- * nothing.
+ * nothing, except in Ceph (txn_renew()).
  *
  * A queue is the keys below a prefix, each of which is a job. A worker locks
  * the name of the first that is not locked. A job that failed or is delayed is
@@ -50,6 +50,14 @@ struct lock_facts lock_read(struct slice value)
 	facts.since_ms = take_number(&value);
 	facts.holder = value;
 	return facts;
+}
+
+uint64_t lock_wait_left_ms(const struct lock_facts *lock, uint64_t wall_ms)
+{
+	uint64_t passed =
+		wall_ms > lock->since_ms ? wall_ms - lock->since_ms : 0;
+
+	return passed < lock->ttl_ms ? lock->ttl_ms - passed : 0;
 }
 
 /* From here on the transaction is about locks. *key is where the lock
@@ -183,6 +191,7 @@ int op_lock(struct txn *t, const struct request *req, struct reply *reply)
 		if (slice_eq(held.holder, c->value) &&
 		    (req->token == 0 || req->token == item.version)) {
 			reply->version = item.version;
+			txn_renew(t, key);
 			return 0;
 		}
 	}
@@ -472,6 +481,8 @@ int op_take(struct txn *t, const struct request *req, struct reply *reply)
 	reply->items = item;
 	reply->nitems = 1;
 	reply->version = c.token;
+	if (c.token != 0)
+		txn_renew(t, c.lock);
 	t->own = true;
 	r = req->job.durable ? begin_attempt(t, req, &c, reply) : t->failed;
 	return r != 0 || c.token != 0 || reply->nitems == 0

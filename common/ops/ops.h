@@ -89,6 +89,9 @@ struct lock_facts {
 };
 struct lock_facts lock_read(struct slice value);
 
+/* What is left of a delay or backoff: at most all, if the clock went back. */
+uint64_t lock_wait_left_ms(const struct lock_facts *lock, uint64_t wall_ms);
+
 /* 0 if the lock is held under that token, else KV_ECONDITION. */
 int op_check_lock(struct txn *t, struct slice name, uint64_t token);
 

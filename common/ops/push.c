@@ -36,51 +36,51 @@ static bool try_base(struct slice base, const char *digits, struct slice last,
 	return last.len == 0 || slice_cmp(*key, last) > 0;
 }
 
-static int name_key(struct txn *t, struct slice prefix, struct slice last,
-		    struct slice *key)
+static int name_key(struct txn *t, struct slice prefix, struct slice *key)
 {
-	size_t longest = last.len > prefix.len ? last.len : prefix.len;
-	char *room = txn_alloc(t, longest + SERIAL_DIGITS),
+	struct range later = {.prefix = prefix, .reverse = true};
+	char *room = txn_alloc(t, prefix.len + SERIAL_DIGITS),
 	     digits[SERIAL_DIGITS + 8];
-	struct slice base = last;
+	struct last last = {.t = t};
+	struct slice base;
 	uint64_t serial;
-	int r;
+	int r = room != NULL ? floor_issue(t, &serial) : txn_no_memory();
 
-	if (room == NULL)
-		return txn_no_memory();
-	r = floor_issue(t, &serial);
-	if (r != 0)
+	if (r != 0 || room == NULL)
 		return r;
 	snprintf(digits, sizeof(digits), "%0*" PRIu64, (int)SERIAL_DIGITS,
 		 serial);
-	if (try_base(prefix, digits, last, room, key))
-		return 0;
+	(void)try_base(prefix, digits, last.key, room, key);
+	/* Ceph reads all of a range to find its end. */
+	later.from = *key;
+	r = txn_scan(t, &later, slice_of(NULL, 0), keep, &last);
+	if (r != 0 || t->failed != 0 || last.key.len == 0)
+		return r != 0 ? r : t->failed;
+	room = txn_alloc(t, last.key.len + SERIAL_DIGITS);
+	if (room == NULL)
+		return txn_no_memory();
 	/* The last one may have been made like this. */
-	base.len = last.len >= prefix.len + SERIAL_DIGITS
-			   ? last.len - SERIAL_DIGITS
+	base = last.key;
+	base.len = base.len >= prefix.len + SERIAL_DIGITS
+			   ? base.len - SERIAL_DIGITS
 			   : prefix.len;
-	if (!try_base(base, digits, last, room, key))
-		(void)try_base(last, digits, last, room, key);
+	if (!try_base(base, digits, last.key, room, key))
+		(void)try_base(last.key, digits, last.key, room, key);
 	return 0;
 }
 
 int op_push(struct txn *t, const struct request *req, struct reply *reply)
 {
 	const struct change *c = req->changes;
-	const struct range range = {.prefix = c->key, .reverse = true};
+	const struct range range = {.prefix = c->key};
 	const struct item item = {.value = c->value, .vector = c->vector};
-	struct last last = {.t = t};
 	int r;
 
 	if (req->rights != NULL &&
 	    !rights_cover(req->rights, RIGHT_WRITE, &range))
 		return rights_refuse_range(req->rights, RIGHT_WRITE, &range);
 	t->rights = NULL;
-	r = txn_scan(t, &range, slice_of(NULL, 0), keep, &last);
-	if (r == 0)
-		r = t->failed;
-	if (r == 0)
-		r = name_key(t, c->key, last.key, &reply->made);
+	r = name_key(t, c->key, &reply->made);
 	reply->count = 1;
 	if (r == 0)
 		r = txn_set_item(t, reply->made, &item, c->expires_ms);

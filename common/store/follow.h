@@ -108,6 +108,10 @@ MUST_CHECK int follow_begin(struct store *s, struct follow *f, uint64_t id,
 			    struct slice prefix, struct slice after);
 void follow_end(struct follow *f);
 
+/* Reads a cursor, or a position alone: *history is then 0. KV_EUSAGE. */
+MUST_CHECK int follow_parse_cursor(struct slice after, uint64_t *position,
+				   uint64_t *history);
+
 /* Has one KV_CHANGE_NONE reported as soon as the stream has reached both
  * `position` and all that is committed here now. A store that is alone does not
  * wait for a position beyond its log. */

@@ -252,8 +252,9 @@ struct job_options {
 	enum job_end end; /* unlock */
 	uint8_t status;
 	/* Set by the coordinator: */
-	bool durable; /* job state may be written */
-	bool stays;   /* the move has failed: back off instead */
+	bool durable;	/* job state may be written */
+	bool stays;	/* the move has failed: back off instead */
+	uint64_t stamp; /* unlock in Ceph: only if the lock has it; 0: any */
 };
 
 /* What a push, take or unlock has left of a job, for the coordinator. */

@@ -102,6 +102,8 @@ struct txn_ops {
 	 * this also counts without a scan. */
 	bool (*prefix_tombstone)(struct txn *t, struct slice prefix,
 				 uint64_t keys, struct slice *tombstone);
+	/* See txn_renew(). */
+	void (*renew)(struct txn *t, struct slice key);
 	/* A faster way to pick a key; false: there is none now. */
 	bool (*pick)(struct txn *t, struct slice *key);
 	int (*snapshot)(struct txn *t, const struct range *range,
@@ -374,6 +376,14 @@ static inline uint64_t txn_mark(struct txn *t, struct slice key)
 {
 	return t->rights == NULL || txn_may_get(t, key) ? t->ops->mark(t, key)
 							: 0;
+}
+
+/* The holder of the lock with this system key, which was read, has its full
+ * time again. A back end without a central clock has to store that. */
+static inline void txn_renew(struct txn *t, struct slice key)
+{
+	if (t->ops->renew != NULL)
+		t->ops->renew(t, key);
 }
 
 /* 0 if such a pair can be stored, else KV_EUSAGE (a key without a byte) or

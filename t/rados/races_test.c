@@ -392,7 +392,7 @@ static void the_bytes_of_layout_1_do_not_change(void)
 	}
 	buf_printf(&out, "%" PRIx64,
 		   layout_hash(&(struct layout){.seed = 1}, slice_str("tag")));
-	CHECK(LAYOUT_FORMAT == 1);
+	CHECK(LAYOUT_FORMAT_NO_LOG == 1);
 	CHECK(XXH3_64bits(out.data, out.len) == 0x22281b4255a7d8df);
 	buf_release(&out);
 }

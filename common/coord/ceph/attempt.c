@@ -5,6 +5,8 @@
 
 #include "base/clock.h"
 #include "coord/ceph/rados.h"
+#include "ops/floor.h"
+#include "ops/job.h"
 #include "ops/ops.h"
 
 #include <inttypes.h>
@@ -31,7 +33,16 @@ int attempt_refuse_tags(const struct request *req)
 {
 	const char *way = "; use --per-tag to write each hash tag separately";
 
-	if (req->op == OP_COMMAND)
+	if (req->op == OP_TAKE)
+		return err_set(KV_EUSAGE,
+			       "in Ceph mode, a queue must lie within one hash "
+			       "tag%s: use a prefix such as '{mail}:jobs:'",
+			       req->job.dead.len != 0
+				       ? ", with its dead-letter prefix"
+				       : "");
+	if (req->lock.len != 0)
+		way = ", and so must the name of the lock that fences it";
+	else if (req->op == OP_COMMAND)
 		way = "; send the commands one by one, without MULTI, or use "
 		      "kv-del --per-tag or kv-del --chunk";
 	else if (req->op == OP_DELETE && req->has_range)
@@ -114,7 +125,8 @@ static struct item item_of(struct attempt *a, struct slice key,
 		.version = e->version,
 		.expires_ms = e->expires_ms,
 		.found = true,
-		.damaged = e->kind != ENTRY_VALUE && e->kind != ENTRY_LARGE,
+		.damaged = e->kind != ENTRY_VALUE && e->kind != ENTRY_LARGE &&
+			   e->kind != ENTRY_SYSTEM,
 	};
 
 	if (e->kind == ENTRY_LARGE && with_value)
@@ -133,16 +145,82 @@ static struct entry entry_of(const struct change *c, uint64_t version)
 			      .value = c->value};
 }
 
+static struct cell *want_system(struct view *v, const char *prefix,
+				struct slice name)
+{
+	size_t len = strlen(prefix);
+	char *key = view_alloc(v, len + name.len);
+
+	if (key == NULL)
+		return NULL;
+	memcpy(mempcpy(key, prefix, len), name.data, name.len);
+	return view_key(v, slice_of(key, len + name.len));
+}
+
+struct cell *attempt_want_lock(struct view *v, struct slice name)
+{
+	return want_system(v, LOCK_KEY_PREFIX, name);
+}
+
+/* These operations look up each name that they have listed. One read then
+ * fetches all, instead of one name for each attempt. */
+static void want_listed(struct attempt *a)
+{
+	for (const struct listing *l = *a->listings; l != NULL; l = l->next) {
+		for (size_t i = 0; i < l->ready; i++) {
+			struct slice name = l->items[i]->key;
+
+			if (l->query.is_system)
+				name = system_key_subject(name);
+			(void)attempt_want_lock(a->view, name);
+			if (a->req->op == OP_TAKE)
+				continue;
+			(void)want_system(a->view, JOB_KEY_PREFIX, name);
+			if (l->query.is_system && key_can_exist(name))
+				(void)view_key(a->view, name);
+		}
+	}
+}
+
+/* The token floor is not a key here: see token_floor.h. */
+static bool is_stored(const struct txn *t, struct slice key)
+{
+	return t->own ? key_is_system(key) && system_key_subject(key).len != 0
+		      : key_can_exist(key);
+}
+
+/* NULL: there is no such key, or it has not been read yet. */
+static struct cell *look_up(struct attempt *a, struct slice key)
+{
+	bool was_complete = a->outcome == ATTEMPT_DONE;
+	struct cell *cell;
+
+	if (!is_stored(&a->txn, key))
+		return NULL;
+	cell = view_key(a->view, key);
+	if (depend_on(a, cell))
+		return cell;
+	if (was_complete && a->req->op == OP_TAKE && !a->txn.own)
+		(void)want_system(a->view, JOB_KEY_PREFIX, key);
+	else if (was_complete &&
+		 (a->req->op == OP_TAKE || a->req->op == OP_LOCKS))
+		want_listed(a);
+	return NULL;
+}
+
+static void do_renew(struct txn *t, struct slice key)
+{
+	attempt_of(t)->renewed = view_key(attempt_of(t)->view, key);
+}
+
 static bool do_get(struct txn *t, struct slice key, struct item *item)
 {
 	struct attempt *a = attempt_of(t);
 	char text[KEY_TEXT_MAX];
-	struct cell *cell;
+	const struct cell *cell = look_up(a, key);
 	struct item found;
 
-	if (!key_can_exist(key) || !depend_on(a, cell = view_key(a->view, key)))
-		return false;
-	if (!entry_is_live(&cell->entry, txn_now(t)))
+	if (cell == NULL || !entry_is_live(&cell->entry, txn_now(t)))
 		return false;
 	found = item_of(a, cell->rest, &cell->entry, !t->only_tells);
 	if (a->outcome != ATTEMPT_DONE)
@@ -160,10 +238,9 @@ static bool do_get(struct txn *t, struct slice key, struct item *item)
 /* Of a key that is not there: a version that is at least that of its end. */
 static uint64_t do_mark(struct txn *t, struct slice key)
 {
-	struct attempt *a = attempt_of(t);
-	struct cell *cell;
+	const struct cell *cell = look_up(attempt_of(t), key);
 
-	if (!key_can_exist(key) || !depend_on(a, cell = view_key(a->view, key)))
+	if (cell == NULL)
 		return UINT64_MAX;
 	if (entry_is_live(&cell->entry, txn_now(t)))
 		return cell->entry.version;
@@ -196,7 +273,8 @@ static struct listing *find_listing(struct attempt *a,
 		.range = *range,
 		.after = after,
 		.kind = kind,
-		.stale_ok = a->req->stale_ok,
+		.is_system = a->txn.own,
+		.stale_ok = a->req->stale_ok || a->view->is_lax,
 		.bytes_max = a->req->op == OP_SCAN ? a->req->reply_max : 0,
 	};
 	struct listing *l;
@@ -219,7 +297,8 @@ static struct listing *find_listing(struct attempt *a,
 
 static bool lists_values(const struct attempt *a)
 {
-	return a->req->op == OP_SCAN && !a->req->range.keys_only;
+	return a->txn.own ||
+	       (a->req->op == OP_SCAN && !a->req->range.keys_only);
 }
 
 static void settle(struct attempt *a)
@@ -307,12 +386,15 @@ static int find_cells(struct attempt *a, struct cell **cells)
 {
 	for (size_t i = 0; i < a->txn.writes.n; i++) {
 		const struct change *c = &a->txn.writes.list[i];
+		struct slice subject = c->key;
 		struct cell *cell;
 
 		cells[i] = NULL;
-		if (!key_can_exist(c->key))
+		if (key_is_system(subject))
+			subject = system_key_subject(subject);
+		else if (!key_can_exist(subject))
 			continue;
-		a->crosses_tags = !slice_eq(key_tag(c->key), a->tag);
+		a->crosses_tags = !slice_eq(key_tag(subject), a->tag);
 		if (a->crosses_tags)
 			return KV_EUSAGE;
 		cells[i] = cell = view_key(a->view, c->key);
@@ -341,7 +423,7 @@ static int check_changes(struct attempt *a, struct cell *const *cells)
 		if (sets && a->full != NULL)
 			return err_set(KV_EFULL, "%s", a->full);
 		a->weight += weight_of(c, change->value.len);
-		if (c->guard == c)
+		if (c->guard == c || c->kind != NAME_KEY)
 			continue;
 		keys = c->guard->entry.tag.keys;
 		more += sets - view_has(a->view, c);
@@ -379,8 +461,13 @@ static void apply_changes(struct attempt *a, struct cell *const *cells,
 		view_put(a->view, cells[i], &e);
 		reply->wrote = true;
 	}
-	if (reply->wrote)
-		reply->version = ++a->view->version;
+	if (!reply->wrote)
+		return;
+	a->view->version++;
+	/* A renewed lock keeps its token. */
+	if (a->renewed == NULL)
+		reply->version = a->view->version;
+	a->view->issues |= a->req->op == OP_PUSH || op_may_wait(a->req->op);
 }
 
 static int do_commit(struct txn *t, const struct request *req,
@@ -409,6 +496,7 @@ static const struct txn_ops ops = {
 	.capabilities = &rados_capabilities,
 	.get = do_get,
 	.mark = do_mark,
+	.renew = do_renew,
 	.seek = do_seek,
 	.count = do_count,
 	.commit = do_commit,
@@ -446,12 +534,27 @@ static void remember(struct attempt *a, struct cell *client,
 	view_put(a->view, client, &e);
 }
 
+static bool has_stamp(struct attempt *a, const struct request *req)
+{
+	struct cell *lock = attempt_want_lock(a->view, req->changes[0].key);
+
+	return depend_on(a, lock) && lock->entry.kind == ENTRY_SYSTEM &&
+	       lock->entry.system.stamp == req->job.stamp;
+}
+
 static int run(struct attempt *a, const struct request *req,
 	       struct reply *reply)
 {
 	struct cell *client = NULL;
 	int r;
 
+	if (req->op == OP_UNLOCK && req->job.stamp != 0 && !has_stamp(a, req))
+		return a->txn.failed;
+	/* A purge compares versions only. */
+	a->txn.only_tells =
+		req->op == OP_UNLOCK && req->job.action == JOB_PURGE;
+	if (key_is_system(req->once.client))
+		return err_set(KV_EUSAGE, "this client ID is reserved");
 	if (req->once.client.len != 0 && a->view->writes) {
 		client = view_cell(a->view, NAME_CLIENT, req->once.client);
 		if (!depend_on(a, client))
@@ -466,6 +569,8 @@ static int run(struct attempt *a, const struct request *req,
 		return KV_EUNAVAILABLE;
 	if (a->crosses_tags)
 		return attempt_refuse_tags(req);
+	if (r == 0 && a->renewed != NULL)
+		view_renew(a->view, a->renewed);
 	/* The first try may still wait at a front end that hangs. It must not
 	 * happen after the client was told that nothing did. */
 	if (client != NULL && (reply->wrote || req->once.again))

@@ -45,10 +45,14 @@ struct attempt {
 	struct listing *listing; /* the cursor is at this item of it */
 	size_t at;
 	bool crosses_tags;
+	struct cell *renewed; /* a lock that its holder has asked for again */
 };
 
 void attempt_run(struct attempt *a, const struct request *req,
 		 struct reply *reply);
+
+/* Has the view read the lock of that name. NULL: the view has failed. */
+struct cell *attempt_want_lock(struct view *v, struct slice name);
 
 /* KV_EUSAGE, with the text. */
 int attempt_refuse_tags(const struct request *req);

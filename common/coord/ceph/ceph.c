@@ -19,6 +19,7 @@
 #include <errno.h>
 #include <pthread.h>
 #include <rados/librados.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -38,7 +39,8 @@
 	F(set_pool_full_try) F(shutdown) F(unlock) F(write_op_append)          \
 	F(write_op_assert_exists) F(write_op_create) F(write_op_exec)          \
 	F(write_op_omap_clear) F(write_op_omap_cmp2) F(write_op_omap_rm_keys2) \
-	F(write_op_omap_set2) F(write_op_remove)
+	F(write_op_omap_set2) F(write_op_remove) F(aio_get_version)            \
+	F(aio_notify) F(aio_unwatch) F(aio_watch2) F(notify_ack)
 /* clang-format on */
 
 /* librados.connect(...) is rados_connect(...). */
@@ -49,8 +51,21 @@ static struct librados {
 
 STAILQ_HEAD(calls, ceph_call);
 
+enum watch_state { WATCH_NONE, WATCH_PENDING, WATCH_ACTIVE, WATCH_BROKEN };
+
+struct watch {
+	_Atomic(enum watch_state) state;
+	uint64_t cookie, retry_ms;
+	const char *object; /* NULL: there has never been one */
+	ceph_hear_fn *fn;
+	void *arg;
+};
+
 struct ceph {
-	rados_t cluster; /* NULL: the connection is another's */
+	rados_t cluster;    /* NULL: the connection is another's */
+	struct ceph *owner; /* of the connection */
+	struct watch watch;
+	atomic_uint notifying; /* for the owner: messages under way */
 	rados_ioctx_t io;
 	uint64_t timeout_ms;
 	struct omap_size omap_limit;
@@ -91,6 +106,7 @@ static struct ceph *ceph_new(void)
 	pthread_mutex_init(&c->lock, NULL);
 	pthread_cond_init(&c->has_ended, NULL);
 	STAILQ_INIT(&c->ended);
+	c->owner = c;
 	return c;
 }
 
@@ -305,6 +321,7 @@ struct ceph *ceph_share(struct ceph *c)
 
 	if (other == NULL)
 		return NULL;
+	other->owner = c->owner;
 	other->io = c->io;
 	other->timeout_ms = c->timeout_ms;
 	other->omap_limit = c->omap_limit;
@@ -315,7 +332,10 @@ void ceph_close(struct ceph *c)
 {
 	if (c == NULL)
 		return;
-	if (c->cluster != NULL && c->io != NULL)
+	/* Hints have no timeout, so they are not waited for, and may use the
+	 * context until the shutdown. */
+	if (c->cluster != NULL && c->io != NULL && c->watch.object == NULL &&
+	    c->notifying == 0)
 		librados.ioctx_destroy(c->io);
 	if (c->cluster != NULL)
 		librados.shutdown(c->cluster);
@@ -594,6 +614,9 @@ static void end(struct ceph_call *call)
 		e = -ETIMEDOUT;
 	if (e < 0)
 		call->error = -e;
+	else if (call->error == 0)
+		call->object_version =
+			librados.aio_get_version(call->completion);
 	take_pairs(call, call->found_iterator, &call->found);
 	take_pairs(call, call->listed_iterator, &call->listed);
 	call->more = call->has_more != 0;
@@ -690,6 +713,94 @@ void ceph_call_release(struct ceph_call *call)
 	if (call->completion != NULL)
 		librados.aio_release(call->completion);
 	arena_release(&call->memory);
+}
+
+/* ---- hints ---- */
+
+/* The OSD forgets a silent watcher after this long. Until then, each message
+ * stays under way for NOTIFY_MS; the other watchers get it at once. */
+#define WATCH_S 15u
+#define WATCH_RETRY_MS 1000u
+#define NOTIFY_MS 1000u
+#define NOTIFYING_MAX 1024u
+
+static void on_message(void *arg, uint64_t id, uint64_t cookie, uint64_t from,
+		       void *data, size_t len)
+{
+	struct ceph *c = arg;
+
+	(void)from;
+	c->watch.fn(c->watch.arg, slice_of(data, len));
+	librados.notify_ack(c->io, c->watch.object, id, cookie, NULL, 0);
+}
+
+static void on_watch_error(void *arg, uint64_t cookie, int error)
+{
+	(void)cookie;
+	(void)error;
+	((struct ceph *)arg)->watch.state = WATCH_BROKEN;
+}
+
+static void on_watching(rados_completion_t completion, void *arg)
+{
+	struct watch *w = arg;
+	enum watch_state pending = WATCH_PENDING;
+
+	if (librados.aio_get_return_value(completion) < 0)
+		w->state = WATCH_NONE;
+	else
+		atomic_compare_exchange_strong(&w->state, &pending,
+					       WATCH_ACTIVE);
+}
+
+void ceph_watch(struct ceph *c, const char *object, ceph_hear_fn *fn, void *arg)
+{
+	struct watch *w = &c->watch;
+	enum watch_state state = w->state;
+	uint64_t now = clock_monotonic_ms();
+	rados_completion_t done;
+
+	if (state == WATCH_PENDING || state == WATCH_ACTIVE ||
+	    now < w->retry_ms)
+		return;
+	if (w->object == NULL)
+		*w = (struct watch){.object = object, .fn = fn, .arg = arg};
+	if (librados.aio_create_completion2(
+		    w, state == WATCH_NONE ? on_watching : NULL, &done) != 0)
+		return;
+	if (state == WATCH_BROKEN) {
+		librados.aio_unwatch(c->io, w->cookie, done);
+		w->state = WATCH_NONE;
+	} else {
+		w->state = WATCH_PENDING;
+		w->retry_ms = now + WATCH_RETRY_MS;
+		if (librados.aio_watch2(c->io, object, done, &w->cookie,
+					on_message, on_watch_error, WATCH_S,
+					c) != 0)
+			w->state = WATCH_NONE;
+	}
+	librados.aio_release(done);
+}
+
+static void on_notified(rados_completion_t completion, void *owner)
+{
+	(void)completion;
+	((struct ceph *)owner)->notifying--;
+}
+
+void ceph_notify(struct ceph *c, const char *object, struct slice message)
+{
+	struct ceph *owner = c->owner;
+	rados_completion_t done;
+
+	if (owner->notifying >= NOTIFYING_MAX ||
+	    librados.aio_create_completion2(owner, on_notified, &done) != 0)
+		return;
+	owner->notifying++;
+	if (librados.aio_notify(c->io, object, done, message.data,
+				(int)message.len, NOTIFY_MS, NULL, NULL) != 0)
+		owner->notifying--;
+	librados.aio_release(done);
 }
 
 /* ---- calls that wait ---- */

@@ -107,7 +107,8 @@ struct ceph_call {
 
 	/* What was read, ordered by name. */
 	struct pairs found, listed;
-	bool more; /* there is more to list */
+	bool more;		 /* there is more to list */
+	uint64_t object_version; /* that a read saw; each write raises it */
 
 	/* For ceph.c */
 	STAILQ_ENTRY(ceph_call) next;
@@ -167,6 +168,19 @@ void ceph_drain(struct ceph *c);
 int ceph_result(const struct ceph_call *call);
 
 void ceph_call_release(struct ceph_call *call);
+
+/* ---- hints: these never wait, and a message may be lost ---- */
+
+/* Called on a thread of librados, until ceph_close() returns. */
+typedef void ceph_hear_fn(void *arg, struct slice message);
+
+/* Watches an object, unless it does already. A watch can break, so call it
+ * regularly with the same arguments, on a connection from ceph_open(). */
+void ceph_watch(struct ceph *c, const char *object, ceph_hear_fn *fn,
+		void *arg);
+
+/* Sends a message to all that watch the object, this connection included. */
+void ceph_notify(struct ceph *c, const char *object, struct slice message);
 
 /* ---- these wait ---- */
 

@@ -5,13 +5,16 @@
  * head of each bucket is changed, and its entries are read. A writer reads the
  * head before it stores a value, so it cannot refer to a listed value after
  * that change. What was listed and not met is garbage, if all could be read.
+ * Logged changes move from the buckets to the journal, so that is read last.
  */
 #include "coord/ceph/keeper.h"
 
 #include "base/clock.h"
+#include "coord/ceph/attempt.h"
 #include "coord/ceph/census.h"
+#include "coord/ceph/publisher.h"
 #include "coord/ceph/split.h"
-#include "coord/ceph/view.h"
+#include "ops/job.h"
 
 #include <inttypes.h>
 #include <pthread.h>
@@ -41,6 +44,7 @@ struct large_tag {
 struct keeper {
 	struct keeper_options options;
 	struct layout layout;
+	struct publisher publisher;
 	pthread_t thread;
 	_Atomic uint64_t splits, sweeps, swept;
 	atomic_bool stops;
@@ -179,6 +183,74 @@ static int remove_dead(struct keeper *k, const struct pairs *names)
 	return 0;
 }
 
+/* Deletes the state of those jobs that were deleted or written again. */
+static int purge_jobs(struct keeper *k, const struct pairs *names)
+{
+	struct view v = {
+		.layout = &k->layout, .bucket = k->work.bucket, .writes = true};
+	struct listing *listings = NULL;
+	struct arena memory = {0};
+	bool lacks = true;
+
+	while (lacks && v.failed == 0) {
+		lacks = false;
+		for (size_t i = 0; i < pairs_count(names); i++) {
+			struct change job = {.key = pairs_at(names, i).name};
+			struct attempt a = {.view = &v,
+					    .listings = &listings,
+					    .memory = &memory,
+					    .tag = key_tag(job.key)};
+
+			attempt_run(&a,
+				    &(struct request){.op = OP_UNLOCK,
+						      .changes = &job,
+						      .nchanges = 1,
+						      .job.action = JOB_PURGE},
+				    &(struct reply){0});
+			lacks |= a.outcome != ATTEMPT_DONE;
+			arena_empty(&memory);
+		}
+		while (view_fetch(&v))
+			ceph_drain(k->layout.ceph);
+		if (v.head.head.state != BUCKET_OPEN)
+			view_fail(&v, KV_ELOCKED);
+	}
+	while (view_commit(&v))
+		ceph_drain(k->layout.ceph);
+	view_release(&v);
+	arena_release(&memory);
+	return v.failed == 0 || v.failed == KV_ECONDITION
+		       ? 0
+		       : err_set(v.failed, "%s", v.why);
+}
+
+/* Nobody reads or writes a stray, so its removal needs no guard. */
+static int sweep_system(struct keeper *k, const struct pairs *page)
+{
+	struct ceph_call strays = bucket_call(k->work.bucket, CEPH_UPDATE);
+	struct pairs jobs = {0};
+	int r;
+
+	for (size_t i = 0; i < pairs_count(page); i++) {
+		struct slice name = pairs_at(page, i).name;
+
+		if (layout_is_stray(&k->layout, k->work.bucket, name))
+			pairs_add_name(&strays.unset, name);
+		else if (name_is_system(name) &&
+			 slice_has_prefix(name_rest(name),
+					  slice_str(JOB_KEY_PREFIX)))
+			pairs_add_name(&jobs,
+				       system_key_subject(name_rest(name)));
+	}
+	r = pairs_count(&strays.unset) != 0 ? ceph_run(k->layout.ceph, &strays)
+					    : 0;
+	if (r == 0)
+		r = purge_jobs(k, &jobs);
+	ceph_call_release(&strays);
+	buf_release(&jobs.buf);
+	return r;
+}
+
 static int sweep_page(void *arg, const struct pairs *page)
 {
 	struct keeper *k = arg;
@@ -186,6 +258,8 @@ static int sweep_page(void *arg, const struct pairs *page)
 	uint64_t now = clock_wall_ms();
 	int r = goes_on(k);
 
+	if (r == 0)
+		r = sweep_system(k, page);
 	while (i < n && r == 0) {
 		struct pairs dead = {0};
 
@@ -193,7 +267,8 @@ static int sweep_page(void *arg, const struct pairs *page)
 			struct pair p = pairs_at(page, i);
 			struct entry e = entry_decode(p.name, p.value);
 
-			if (p.name.data[0] == NAME_KEY)
+			if (p.name.data[0] == NAME_KEY ||
+			    p.name.data[0] == NAME_CHANGES)
 				mark(k, &e);
 			if (is_dead(p.name, &e, now))
 				pairs_add_name(&dead, p.name);
@@ -274,6 +349,14 @@ static void note_large_tag(struct keeper *k, struct bucket *b)
 	*known = (struct large_tag){level, clock_monotonic_ms()};
 }
 
+static int publish(void *arg)
+{
+	struct keeper *k = arg;
+
+	bucket_queue_add(&k->publisher.queue, k->work.bucket);
+	return publisher_run(&k->publisher);
+}
+
 /* With its lock. What is dead goes first: that may spare a split. */
 static int work_on(struct keeper *k, struct bucket *b)
 {
@@ -285,6 +368,9 @@ static int work_on(struct keeper *k, struct bucket *b)
 	if (r == 0)
 		r = bucket_each_page(k->layout.ceph, b, slice_of(NULL, 0),
 				     sweep_page, k);
+	/* Keys have expired, and a writer may have died unnoticed. */
+	if (r == 0 && head_logs(&k->work.head))
+		complain(k, publish(k));
 	if (r == 0)
 		r = read_head(k, b);
 	if (r != 0 || k->work.head.head.family != 0)
@@ -403,6 +489,14 @@ static size_t sort_unique(struct large *list, size_t n)
 	return kept;
 }
 
+static int mark_piece(void *arg, const struct entry *piece)
+{
+	struct keeper *k = arg;
+
+	mark(k, piece);
+	return k->stops ? KV_ELOCKED : 0;
+}
+
 static int sweep(struct keeper *k)
 {
 	struct large *list;
@@ -419,6 +513,8 @@ static int sweep(struct keeper *k)
 	for (size_t i = 0; i < k->layout.nbuckets && r == 0; i++)
 		tend(k, &k->layout.buckets[i], true);
 	k->is_sweeping = false;
+	if (r == 0 && n != 0)
+		r = journal_each_piece(k->layout.ceph, mark_piece, k);
 	if (r == 0 && !k->has_gaps)
 		remove_unused(k, list, n);
 	k->sweeps += r == 0;
@@ -447,6 +543,7 @@ static void *run(void *arg)
 
 static void keeper_free(struct keeper *k)
 {
+	publisher_release(&k->publisher);
 	layout_close(&k->layout);
 	ceph_close(k->layout.ceph);
 	pthread_cond_destroy(&k->wake);
@@ -466,8 +563,11 @@ int keeper_start(struct keeper **out, struct ceph *ceph,
 		return err_set(KV_ENOMEM, "out of memory");
 	}
 	k->options = *options;
-	k->work = (struct split){
-		.layout = &k->layout, .goes_on = goes_on, .arg = k};
+	k->work = (struct split){.layout = &k->layout,
+				 .goes_on = goes_on,
+				 .publish = publish,
+				 .arg = k};
+	k->publisher.layout = &k->layout;
 	pthread_mutex_init(&k->lock, NULL);
 	pthread_cond_init(&k->wake, NULL);
 	r = layout_open(&k->layout, own, 0, 0);

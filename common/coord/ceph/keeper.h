@@ -1,6 +1,7 @@
 /*
  * keeper.h - a front end's background work: it splits buckets, and sweeps out
- * expired keys, tombstones and large values that nothing refers to.
+ * expired keys, tombstones, the state of deleted jobs, and large values that
+ * nothing refers to.
  *
  * Locks of librados see to it that one front end at a time sweeps, and one
  * works on a bucket. They only save work: two at once would do no harm.

@@ -33,6 +33,13 @@ static size_t value_at(enum entry_kind kind)
 	return kind >= ENTRY_LARGE ? ENTRY_OVERHEAD : WORDS_AT;
 }
 
+/* A logged change has a key and a header beside its value. */
+static uint64_t large_max(struct slice name)
+{
+	return KV_VALUE_MAX +
+	       (name.data[0] == NAME_CHANGES ? 2 * KV_KEY_MAX : 0);
+}
+
 struct slice entry_encode(const struct entry *e, struct slice name, char *room)
 {
 	size_t at = value_at(e->kind);
@@ -68,8 +75,18 @@ struct entry entry_decode(struct slice name, struct slice bytes)
 	for (size_t i = 0; WORDS_AT + 8 * i < at; i++)
 		e.words[i] = get_le64(bytes.data + WORDS_AT + 8 * i);
 	e.value = slice_of(bytes.data + at, bytes.len - at);
-	return e.kind == ENTRY_LARGE && e.large.len > KV_VALUE_MAX ? damaged
-								   : e;
+	return e.kind == ENTRY_LARGE && e.large.len > large_max(name) ? damaged
+								      : e;
+}
+
+struct slice system_key_subject(struct slice key)
+{
+	const char *from = key.data + strlen(KEY_SYSTEM_PREFIX);
+	const char *end = key.data + key.len;
+	const char *colon = memchr(from, ':', (size_t)(end - from));
+
+	return colon != NULL ? slice_of(colon + 1, (size_t)(end - colon - 1))
+			     : slice_of(end, 0);
 }
 
 uint64_t layout_new_id(void)
@@ -146,9 +163,10 @@ int bucket_result(struct bucket *b, const struct ceph_call *call,
 		return r == KV_ENOTFOUND ? refuse_damaged(b->object, "missing")
 					 : r;
 	*head = entry_decode(HEAD_NAME, pairs_find(&call->found, HEAD_NAME));
-	if (head->kind != ENTRY_HEAD || head->value.len != 0 ||
-	    b->depth > DEPTH_MAX)
+	if (head->kind != ENTRY_HEAD || b->depth > DEPTH_MAX ||
+	    (head_logs(head) && !slice_eq(head->value, HEAD_LOGS)))
 		return refuse_damaged(b->object, "damaged");
+	head->value = head_logs(head) ? HEAD_LOGS : slice_of(NULL, 0);
 	if (head->head.state != BUCKET_SPLIT || b->halves != NULL)
 		return 0;
 	b->halves = calloc(2, sizeof(*b->halves));
@@ -168,15 +186,24 @@ uint64_t bucket_count(const struct ceph_call *call)
 		       : 0;
 }
 
+void call_add_entry(struct ceph_call *call, struct pairs *to, struct slice name,
+		    const struct entry *e)
+{
+	char *room = arena_alloc(&call->memory, 1,
+				 name.len + ENTRY_OVERHEAD + e->value.len);
+
+	if (room == NULL) {
+		to->buf.failed = true;
+		return;
+	}
+	name.data = memcpy(room, name.data, name.len);
+	pairs_add(to, name, entry_encode(e, name, room + name.len));
+}
+
 static void add_head(struct ceph_call *call, struct pairs *to,
 		     const struct entry *head)
 {
-	char *room = arena_alloc(&call->memory, 1, ENTRY_OVERHEAD);
-
-	if (room == NULL)
-		to->buf.failed = true;
-	else
-		pairs_add(to, HEAD_NAME, entry_encode(head, HEAD_NAME, room));
+	call_add_entry(call, to, HEAD_NAME, head);
 }
 
 void bucket_guard(struct ceph_call *call, const struct entry *head,
@@ -201,10 +228,13 @@ static int put_head(struct ceph *ceph, const struct bucket *b,
 	return r == KV_ECONDITION ? 0 : r;
 }
 
-int bucket_create(struct ceph *ceph, const struct bucket *b, uint64_t floor)
+int bucket_create(struct ceph *ceph, const struct bucket *b,
+		  const struct entry *like)
 {
 	return put_head(ceph, b, CEPH_CREATE,
-			&(struct entry){.kind = ENTRY_HEAD, .version = floor});
+			&(struct entry){.kind = ENTRY_HEAD,
+					.version = like->version,
+					.value = like->value});
 }
 
 int bucket_each_page(struct ceph *ceph, struct bucket *b, struct slice prefix,
@@ -292,8 +322,8 @@ static int make_buckets(struct layout *l, struct entry *root)
 	int r = 0;
 
 	for (size_t i = 0; i < l->nbuckets && r == 0; i++)
-		r = bucket_create(l->ceph, &l->buckets[i], 0);
-	root->version = LAYOUT_FORMAT;
+		r = bucket_create(l->ceph, &l->buckets[i], &(struct entry){0});
+	root->version = LAYOUT_FORMAT_NO_LOG;
 	return r != 0 ? r : put_head(l->ceph, &root_object, CEPH_UPDATE, root);
 }
 
@@ -330,6 +360,17 @@ int layout_open(struct layout *l, struct ceph *ceph, uint64_t buckets,
 	return l->is_new ? make_buckets(l, &root) : 0;
 }
 
+int layout_upgrade(struct layout *l)
+{
+	struct entry root;
+	int r = get_head(l->ceph, &root_object, &root);
+
+	if (r != 0 || root.version >= LAYOUT_FORMAT)
+		return r;
+	root.version = LAYOUT_FORMAT;
+	return put_head(l->ceph, &root_object, CEPH_UPDATE, &root);
+}
+
 static void free_buckets(struct bucket *list, size_t n)
 {
 	for (size_t i = 0; list != NULL && i < n; i++) {
@@ -356,4 +397,21 @@ struct bucket *layout_find(const struct layout *l, uint64_t hash)
 	while (b->halves != NULL)
 		b = &b->halves[bucket_side(b, hash)];
 	return b;
+}
+
+bool layout_leads_to(const struct layout *l, uint64_t hash,
+		     const struct bucket *b)
+{
+	const struct bucket *at = &l->buckets[hash % l->nbuckets];
+
+	while (at != b && at->halves != NULL)
+		at = &at->halves[bucket_side(at, hash)];
+	return at == b;
+}
+
+bool layout_is_stray(const struct layout *l, const struct bucket *b,
+		     struct slice name)
+{
+	return name_is_system(name) && name_tag(name).len != 0 &&
+	       !layout_leads_to(l, layout_hash(l, name_tag(name)), b);
 }

@@ -4,6 +4,7 @@
  *	kv		the root: what was chosen when the store was made
  *	kv.FAMILY.N	a bucket: keys, in its omap
  *	kv.value.ID	a value of more than LAYOUT_INLINE_MAX bytes
+ *	kv.journal	the change log, if there is one: see journal.h
  *
  * The hash of a key's tag chooses one of the first buckets. A bucket that has
  * grown too large is split in two by the next bit of the hash (extendible
@@ -17,9 +18,10 @@
 #define RADOS_LAYOUT_H
 
 #include "coord/ceph/ceph.h"
-#include "txn/request.h"
+#include "ops/floor.h"
 
-#define LAYOUT_FORMAT 1u
+#define LAYOUT_FORMAT 2u
+#define LAYOUT_FORMAT_NO_LOG 1u /* release 0.2.0 can serve such a store */
 #define LAYOUT_ROOT "kv"
 #define LAYOUT_INLINE_MAX (64u << 10)
 #define LAYOUT_BUCKETS 8u
@@ -29,15 +31,20 @@
 /* The first byte of a name in an omap. */
 enum name_kind {
 	NAME_CLIENT = 'c', /* and a client's name: its last write */
-	NAME_DIRTY = 'd',  /* and a name that was written during a split */
+	/* And a system key, such as a lock. Release 0.2.0 does not list names
+	 * of this kind, and its splits copy them to both halves. */
+	NAME_SYSTEM = NAME_CLIENT,
+	NAME_DIRTY = 'd', /* and a name that was written during a split */
 	NAME_HEAD = 'h',
-	NAME_KEY = 'k',	  /* and the key */
-	NAME_COUNT = 'n', /* of keys and tags; decimal, not an entry */
-	NAME_TAG = 't',	  /* and what stands in the braces of some keys */
+	NAME_KEY = 'k',	    /* and the key */
+	NAME_CHANGES = 'l', /* and its place in the order: see changes.h */
+	NAME_COUNT = 'n',   /* of keys and tags; decimal, not an entry */
+	NAME_TAG = 't',	    /* and what stands in the braces of some keys */
 };
 
 #define HEAD_NAME slice_of("h", 1)
 #define COUNT_NAME slice_of("n", 1)
+#define FLOOR_NAME slice_str("c" FLOOR_KEY) /* see token_floor.h */
 
 static inline struct slice name_rest(struct slice name)
 {
@@ -49,9 +56,20 @@ static inline bool name_is_counted(struct slice name)
 	return name.data[0] == NAME_KEY || name.data[0] == NAME_TAG;
 }
 
-/* Of a name that is counted. */
+static inline bool name_is_system(struct slice name)
+{
+	return name.data[0] == NAME_SYSTEM && key_is_system(name_rest(name));
+}
+
+/* What follows the prefix of a system key, such as the name of a lock. Empty:
+ * the key describes its whole bucket. */
+struct slice system_key_subject(struct slice key);
+
+/* Of a name that is counted, or of a system key. */
 static inline struct slice name_tag(struct slice name)
 {
+	if (name_is_system(name))
+		return key_tag(system_key_subject(name_rest(name)));
 	return name.data[0] == NAME_KEY ? key_tag(name_rest(name))
 					: name_rest(name);
 }
@@ -68,6 +86,7 @@ enum entry_kind {
 	ENTRY_CLIENT,
 	ENTRY_HEAD,
 	ENTRY_ROOT,
+	ENTRY_SYSTEM, /* the value of a system key */
 	ENTRY_DAMAGED,
 };
 
@@ -106,10 +125,23 @@ struct entry {
 		struct {
 			uint64_t seed, buckets, keys_max;
 		} root;
+		struct {
+			/* A version that also grows when a lock is renewed. */
+			uint64_t stamp;
+		} system;
 	};
-	/* Of a client: reply.made, or reply.message. Of a tag: see view.c. */
+	/* Of a client: reply.made, or reply.message. Of a tag: see view.c. Of a
+	 * head: HEAD_LOGS, or nothing. */
 	struct slice value;
 };
+
+/* Writers must log their changes. Release 0.2.0 refuses a head with a value. */
+#define HEAD_LOGS slice_of("log", 3)
+
+static inline bool head_logs(const struct entry *head)
+{
+	return head->value.len != 0;
+}
 
 /* Bytes of an entry besides its value, at most. */
 #define ENTRY_OVERHEAD 45u
@@ -145,6 +177,7 @@ struct bucket {
 	char object[CEPH_OBJECT_MAX];
 	unsigned depth;	       /* how many splits have led to it */
 	struct bucket *halves; /* two; NULL: not split, as far as is known */
+	bool is_queued;	       /* see bucket_queue.h */
 	void *user;	       /* is given to free() in the end */
 };
 
@@ -168,6 +201,19 @@ uint64_t layout_hash(const struct layout *l, struct slice tag);
 
 /* Where a tag with this hash lies, as far as is known. */
 struct bucket *layout_find(const struct layout *l, uint64_t hash);
+
+/* Whether the hash leads to this bucket, or through it. */
+bool layout_leads_to(const struct layout *l, uint64_t hash,
+		     const struct bucket *b);
+
+/* Whether a split by release 0.2.0 has left a copy of this name in the wrong
+ * bucket. */
+bool layout_is_stray(const struct layout *l, const struct bucket *b,
+		     struct slice name);
+
+/* Raises the store's format, so that older releases no longer start. It waits.
+ */
+int layout_upgrade(struct layout *l);
 
 /* A tag that is as large as it may be, with its own entry, is not too much. */
 static inline bool layout_is_overfull(const struct layout *l, uint64_t count)
@@ -200,8 +246,13 @@ uint64_t bucket_count(const struct ceph_call *call);
 void bucket_guard(struct ceph_call *call, const struct entry *head,
 		  struct entry *next);
 
-/* Makes an empty one whose versions lie above `floor`. It waits. */
-int bucket_create(struct ceph *ceph, const struct bucket *b, uint64_t floor);
+/* Adds an entry to one of the call's lists, and copies it and its name. */
+void call_add_entry(struct ceph_call *call, struct pairs *to, struct slice name,
+		    const struct entry *e);
+
+/* Makes an empty one with the version and value of that head. It waits. */
+int bucket_create(struct ceph *ceph, const struct bucket *b,
+		  const struct entry *like);
 
 /* Tells the pairs of a bucket whose names have the prefix, a page at a time
  * (call.listed). It waits. A result of `fn` other than 0 ends it;

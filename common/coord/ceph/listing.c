@@ -44,6 +44,12 @@ static bool is_reverse(const struct listing *l)
 	return l->query.range.reverse && l->query.kind != LIST_COUNT;
 }
 
+static struct slice name_of(struct listing *l, struct slice key)
+{
+	return view_name(l->view, l->query.is_system ? NAME_SYSTEM : NAME_KEY,
+			 key);
+}
+
 static void no_memory(struct listing *l)
 {
 	view_fail(l->view, err_set(KV_ENOMEM, "out of memory for a scan"));
@@ -95,7 +101,7 @@ static void open_cursors(struct listing *l)
 
 	if (!is_reverse(l) && q->after.len != 0 &&
 	    slice_cmp(q->after, q->range.from) >= 0)
-		last = view_name(l->view, NAME_KEY, q->after);
+		last = name_of(l, q->after);
 	if (l->view->bucket != NULL)
 		add_cursors(l, l->view->bucket, last);
 	else if (key_has_braces(q->range.prefix))
@@ -270,6 +276,8 @@ static void on_page(struct view_call *read)
 			break;
 		}
 		bytes += p.name.len + p.value.len;
+		if (layout_is_stray(l->view->layout, c->bucket, p.name))
+			continue;
 		if (l->query.kind == LIST_COUNT)
 			l->ready += entry_is_live(&e, now);
 		else if (entry_is_live(&e, now))
@@ -405,8 +413,8 @@ struct listing *listing_new(struct view *v, const struct listing_query *query)
 		return NULL;
 	*l = (struct listing){.view = v, .query = *query};
 	q = &l->query;
-	l->prefix = view_name(v, NAME_KEY, q->range.prefix);
-	l->from = view_name(v, NAME_KEY, q->range.from);
+	l->prefix = name_of(l, q->range.prefix);
+	l->from = name_of(l, q->range.from);
 	l->to = q->range.to = view_copy(v, q->range.to);
 	q->after = view_copy(v, q->after);
 	if (v->failed != 0)
@@ -463,8 +471,9 @@ bool listing_answers(const struct listing *l, const struct listing_query *query)
 {
 	const struct range *a = &l->query.range, *b = &query->range;
 
-	return l->query.kind == query->kind && a->reverse == b->reverse &&
-	       a->to_write == b->to_write && slice_eq(a->prefix, b->prefix) &&
-	       slice_eq(a->from, b->from) && slice_eq(a->to, b->to) &&
-	       has_position(l, query->after);
+	return l->query.kind == query->kind &&
+	       l->query.is_system == query->is_system &&
+	       a->reverse == b->reverse && a->to_write == b->to_write &&
+	       slice_eq(a->prefix, b->prefix) && slice_eq(a->from, b->from) &&
+	       slice_eq(a->to, b->to) && has_position(l, query->after);
 }

@@ -28,6 +28,7 @@ struct listing_query {
 	struct range range;
 	struct slice after; /* as of txn_scan() */
 	enum listing_kind kind;
+	bool is_system;	  /* the range is one of system keys */
 	bool stale_ok;	  /* a tag need not be of one moment */
 	size_t bytes_max; /* no more is of use; 0: not known */
 };

@@ -1,745 +1,53 @@
 /*
- * rados.c - see rados.h. Requests become jobs, which wait in lanes and are
- * carried out in rounds: one read for all jobs of a round, their operations one
- * after the other, one write.
- *
- * A bucket has a lane for reads and one for writes, with one round at a time in
- * each. What arrives meanwhile joins the next. That is group commit, and it
- * keeps a front end's writers from failing each other. If another front end was
- * faster, the jobs go back into the lane, for as long as one call may take.
+ * rados.c - see rados.h. It owns the parts of a front end, and passes each
+ * request to the one that answers it.
  */
 #include "coord/ceph/rados.h"
 
-#include "base/clock.h"
-#include "coord/ceph/attempt.h"
-#include "coord/ceph/census.h"
-#include "coord/ceph/keeper.h"
-#include "coord/ceph/probe.h"
+#include "coord/ceph/contenders.h"
+#include "coord/ceph/stream.h"
 #include "coord/info_lines.h"
+#include "ops/floor.h"
 #include "ops/ops.h"
 
-#include <assert.h>
-#include <bsd/stdlib.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/param.h>
 #include <unistd.h>
 
-/* A request until it is answered. */
-struct job {
-	struct task task;
-	STAILQ_ENTRY(job) next;
-	enum op op;
-	/* Instead of a request: one tag's part of a request.per_tag. */
-	struct change *changes;
-	size_t nchanges;
-	size_t nkeys;	  /* that the request names, and that are read first */
-	struct slice tag; /* of all its keys; empty: several, or not known */
-	uint64_t hash;	  /* of the tag */
-	bool writes, is_alone;
-	uint64_t retried_ms; /* when it first had to begin anew; 0: never */
-	uint64_t arrived_ms; /* of a request.once; else 0 */
-	struct buf missed;   /* see struct attempt */
-	size_t size;
-	/* While it is in a round */
-	struct round *round;
-	struct reply *reply; /* waits for the round's write */
-};
-
-STAILQ_HEAD(jobs, job);
-
-/* Jobs that wait for a round. */
-struct lane {
-	STAILQ_ENTRY(lane) next;
-	bool is_listed; /* among those that are due, or paused */
-	bool is_paused;
-	struct jobs jobs;
-	struct bucket *bucket; /* NULL: for jobs without a tag */
-	unsigned rounds, rounds_max;
-	/* Since when the bucket has been frozen with this epoch */
-	uint64_t frozen_ms, frozen_epoch;
-	struct growth growth;
-	bool owes_alert;
-	uint64_t alerted_ms, ticket; /* of its last alert */
-};
-
-STAILQ_HEAD(lanes, lane);
+#define SWEEP_MS ((uint64_t)10 * 60 * 1000)
 
 struct rados {
 	struct coord coord;
-	struct rados_options options;
-	struct rados_events events;
+	const char *pool;
 	struct layout layout;
-	struct keeper *keeper;
 	struct probe probe;
-	/* Besides those of the buckets: for keys of several tags; for ranges
-	 * and whatever else needs a round of its own. */
-	struct lane spread, lone;
-	struct lanes due, paused;
-	STAILQ_HEAD(rounds, round) yielded; /* until the next turn */
-	struct jobs parked; /* reads whose clients have no room for the reply */
-	size_t nparked;
-	struct arena memory; /* of the attempt that runs */
-	uint64_t version;    /* the highest that was given out here */
-	size_t waiting_bytes;
-	uint64_t rounds, retries, failures;
-	bool is_closing;
+	struct hints hints;
+	struct keeper *keeper;
+	struct relay *relay;
+	struct scheduler *scheduler;
+	struct contenders contenders;
+	struct streams streams;
 };
 
-/* Rounds at once of jobs without a bucket; each may take much memory. */
-#define SPREAD_ROUNDS 4u
-#define LONE_ROUNDS 8u
-
-/* So many parked jobs are looked at in each turn; more, with each tick. */
-#define PARKED_FEW 1024u
-
-static void round_begin(struct rados *r, struct lane *lane);
-
-/* ---- jobs end ---- */
-
-/* It is answered. */
-static void job_free(struct rados *r, struct job *job)
+static void add_log_info(struct info_lines *l, struct rados *r)
 {
-	assert(r->waiting_bytes >= job->size);
-	r->waiting_bytes -= job->size;
-	task_release(&job->task);
-	buf_release(&job->missed);
-	free(job);
-}
+	struct relay_status status = relay_status(r->relay);
 
-static void job_fail(struct rados *r, struct job *job, int code,
-		     const char *why)
-{
-	char text[ERR_TEXT_MAX + 64];
-
-	r->failures++;
-	snprintf(text, sizeof(text), "%s%s", why,
-		 code == KV_EUNKNOWN
-			 ? "; the write may or may not have been applied"
-			 : "");
-	task_reply(
-		&job->task,
-		&(struct reply){.op = job->op, .code = code, .message = text});
-	job_free(r, job);
-}
-
-/* The first; NULL: none. */
-static struct job *jobs_take(struct jobs *jobs)
-{
-	struct job *job = STAILQ_FIRST(jobs);
-
-	if (job != NULL)
-		STAILQ_REMOVE_HEAD(jobs, next);
-	return job;
-}
-
-static void jobs_fail(struct rados *r, struct jobs *jobs, int code,
-		      const char *why)
-{
-	struct job *job;
-
-	while ((job = jobs_take(jobs)) != NULL)
-		job_fail(r, job, code, why);
-}
-
-/* ---- lanes ---- */
-
-static void init_lane(struct lane *lane, struct bucket *b, unsigned rounds_max)
-{
-	*lane = (struct lane){.bucket = b, .rounds_max = rounds_max};
-	STAILQ_INIT(&lane->jobs);
-}
-
-static void rados_init_lanes(struct rados *r)
-{
-	init_lane(&r->spread, NULL, SPREAD_ROUNDS);
-	init_lane(&r->lone, NULL, LONE_ROUNDS);
-	STAILQ_INIT(&r->due);
-	STAILQ_INIT(&r->paused);
-	STAILQ_INIT(&r->yielded);
-	STAILQ_INIT(&r->parked);
-}
-
-/* A long read of a tag that writers have spoilt takes its turn among them.
- * NULL: no memory. */
-static struct lane *lane_of(struct rados *r, const struct job *job)
-{
-	bool with_writers =
-		job->writes || (job->is_alone && job->retried_ms != 0);
-	struct lane *lanes;
-	struct bucket *b;
-
-	if (job->tag.len == 0 || (job->is_alone && !with_writers))
-		return job->is_alone ? &r->lone : &r->spread;
-	b = layout_find(&r->layout, job->hash);
-	lanes = b->user;
-	if (lanes == NULL) {
-		b->user = lanes = calloc(2, sizeof(*lanes));
-		if (lanes == NULL)
-			return NULL;
-		init_lane(&lanes[0], b, 1);
-		init_lane(&lanes[1], b, 1);
-	}
-	return &lanes[with_writers];
-}
-
-/* It may be able to begin a round. */
-static void lane_make_due(struct rados *r, struct lane *lane)
-{
-	assert(lane->rounds <= lane->rounds_max);
-	if (lane->is_listed || lane->rounds == lane->rounds_max)
+	info_add_number(l, "change_log", status.journal.is_ready);
+	if (status.journal.id == 0)
 		return;
-	lane->is_listed = true;
-	STAILQ_INSERT_TAIL(lane->is_paused ? &r->paused : &r->due, lane, next);
-	lane->is_paused = false;
+	info_add_number(l, "log_position", hints_position(&r->hints));
+	info_add_number(l, "log_trimmed", status.journal.trimmed);
+	info_add_number(l, "log_bytes", status.journal.bytes);
+	info_add_number(l, "log_history", status.journal.history);
+	info_add_number(l, "log_backlog", status.backlog);
+	info_add_counter(l, "log_conflicts", status.conflicts);
 }
-
-/* Like job_park(), job_retry() and job_fail(), takes a job that is in no list.
- */
-static void job_queue(struct rados *r, struct job *job, bool in_front)
-{
-	struct lane *lane = lane_of(r, job);
-
-	if (lane == NULL) {
-		job_fail(r, job, KV_ENOMEM, "out of memory");
-		return;
-	}
-	if (in_front)
-		STAILQ_INSERT_HEAD(&lane->jobs, job, next);
-	else
-		STAILQ_INSERT_TAIL(&lane->jobs, job, next);
-	lane_make_due(r, lane);
-}
-
-/* Takes the job, which is from malloc(). */
-static void rados_enqueue(struct rados *r, struct job *job)
-{
-	job->hash = layout_hash(&r->layout, job->tag);
-	r->waiting_bytes += job->size;
-	job_queue(r, job, false);
-}
-
-static void job_park(struct rados *r, struct job *job)
-{
-	STAILQ_INSERT_TAIL(&r->parked, job, next);
-	r->nparked++;
-}
-
-static void unpark(struct rados *r)
-{
-	struct jobs jobs = STAILQ_HEAD_INITIALIZER(jobs);
-	struct job *job;
-
-	STAILQ_CONCAT(&jobs, &r->parked);
-	r->nparked = 0;
-	while ((job = jobs_take(&jobs)) != NULL) {
-		if (r->is_closing || r->events.has_room(job->task.arg, true))
-			job_queue(r, job, false);
-		else
-			job_park(r, job);
-	}
-}
-
-/* Lanes that were paused are due again, and parked jobs are looked at. */
-static void rados_resume(struct rados *r)
-{
-	STAILQ_CONCAT(&r->due, &r->paused);
-	unpark(r);
-}
-
-/* It fails with `why` if it has been tried for too long. */
-static void job_retry(struct rados *r, struct job *job, const char *why)
-{
-	uint64_t now = clock_monotonic_ms();
-	char text[ERR_TEXT_MAX + 64];
-
-	r->retries++;
-	if (job->retried_ms == 0)
-		job->retried_ms = now;
-	if (now - job->retried_ms <= ceph_timeout_ms(r->layout.ceph)) {
-		job_queue(r, job, true);
-		return;
-	}
-	snprintf(text, sizeof(text), "%s; the request had no effect: try again",
-		 why);
-	job_fail(r, job, KV_EUNAVAILABLE, text);
-}
-
-static void rados_begin_rounds(struct rados *r)
-{
-	struct lane *lane;
-
-	if (r->nparked <= PARKED_FEW)
-		unpark(r);
-	while ((lane = STAILQ_FIRST(&r->due)) != NULL) {
-		assert(lane->is_listed);
-		STAILQ_REMOVE_HEAD(&r->due, next);
-		while (!STAILQ_EMPTY(&lane->jobs) &&
-		       lane->rounds < lane->rounds_max) {
-			if (lane->bucket != NULL &&
-			    lane->bucket->halves != NULL)
-				job_queue(r, jobs_take(&lane->jobs), false);
-			else
-				round_begin(r, lane);
-		}
-		lane->is_listed = false;
-	}
-}
-
-/* ---- what a round holds ---- */
-
-#define BATCH_KEYS 16u
-#define ROUND_JOBS 512u
-#define ROUND_BYTES (1u << 20) /* of their requests */
-
-/* A split that has not moved for so long is ended by the next write. */
-#define THAW_MS 2000u
-#define ALERT_MS 1000u
-
-/* After a round that adds so many keys or bytes to a bucket that awaits the
- * keeper, its lane waits for the next tick. Else a load would run away from the
- * split. */
-#define GROWTH_FAST 128u
-#define GROWTH_FAST_BYTES (256 << 10)
-
-/* A reply of this size is sent whether its client has room or not. */
-#define REPLY_SMALL (16u << 10)
-
-/* A scan is of one moment within one reply, so that of a tag is large. */
-#define TAG_PAGE_BYTES ((size_t)32 << 20)
-
-struct round {
-	struct view view;
-	struct rados *r;
-	struct lane *lane;
-	struct jobs jobs; /* not done yet */
-	struct jobs done; /* their replies wait for the write */
-	struct listing *listings;
-	struct progress progress; /* of its one job, in these listings */
-	STAILQ_ENTRY(round) next;
-	bool yields;
-	size_t weight; /* about the bytes of its write, or of its memory */
-	uint64_t hash; /* of one of its tags */
-};
-
-/* ---- a request.per_tag becomes a job for each tag ---- */
-
-static void advance(struct view *v);
-
-static void on_part(void *arg, const struct request *req,
-		    const struct reply *reply)
-{
-	struct job *whole = arg;
-	struct view *v = &whole->round->view;
-
-	(void)req;
-	if (reply->code != 0)
-		view_fail(v,
-			  err_set(reply->code == KV_EUNAVAILABLE ? KV_EUNKNOWN
-								 : reply->code,
-				  "some hash tags were not completed: %s",
-				  reply->message));
-	if (whole->op == OP_DELETE)
-		whole->reply->count += reply->count;
-	whole->reply->version = MAX(whole->reply->version, reply->version);
-	task_progress(&whole->task, whole->reply->count, clock_monotonic_ms());
-	if (--v->busy == 0)
-		advance(v);
-}
-
-static void add_part(struct job *whole, struct change *changes, size_t n)
-{
-	struct view *v = &whole->round->view;
-	struct job *part =
-		view_charge(v, sizeof(*part)) ? malloc(sizeof(*part)) : NULL;
-
-	if (part == NULL) {
-		view_fail(v, err_set(KV_ENOMEM, "out of memory"));
-		return;
-	}
-	*part = (struct job){
-		.task = {.fn = on_part, .arg = whole},
-		.op = whole->op,
-		.changes = changes,
-		.nchanges = n,
-		.tag = key_tag(changes->key),
-		.writes = true,
-	};
-	for (size_t i = 0; i < n; i++)
-		part->size += changes[i].key.len + changes[i].value.len;
-	v->busy++;
-	rados_enqueue(whole->round->r, part);
-}
-
-static int by_tag(const void *a, const void *b)
-{
-	return slice_cmp(key_tag(((const struct change *)a)->key),
-			 key_tag(((const struct change *)b)->key));
-}
-
-static void add_parts(struct job *whole, const struct write_set *changes)
-{
-	struct view *v = &whole->round->view;
-	struct change *list = view_alloc(v, changes->n * sizeof(*list));
-	size_t n = 0, first = 0;
-
-	for (size_t i = 0; i < changes->n && v->failed == 0; i++) {
-		struct change c = changes->list[i];
-
-		if (!key_can_exist(c.key))
-			continue;
-		c.key = view_copy(v, c.key);
-		c.value = view_copy(v, c.value);
-		list[n++] = c;
-	}
-	/* Stable: of two changes of a key the later one counts. */
-	if (v->failed == 0 && mergesort(list, n, sizeof(*list), by_tag) != 0)
-		view_fail(v, err_set(KV_ENOMEM, "out of memory"));
-	if (v->failed == 0 && whole->op == OP_DELETE)
-		whole->reply->count = 0;
-	v->busy++; /* a part that fails at once does not end the round */
-	for (size_t i = 1; i <= n && v->failed == 0; i++) {
-		if (i < n && by_tag(&list[first], &list[i]) == 0)
-			continue;
-		add_part(whole, list + first, i - first);
-		first = i;
-	}
-	v->busy--;
-}
-
-/* ---- attempts ---- */
-
-/* The reply of a write waits for the round's commit; that of a read leaves now,
- * unless its client has no room for it. */
-static void finish(struct round *round, struct job *job,
-		   const struct reply *reply)
-{
-	struct view *v = &round->view;
-	size_t size = reply->raw.len + reply_size(reply);
-
-	if (job->writes) {
-		job->reply = view_alloc(v, sizeof(*reply));
-		if (job->reply != NULL && view_charge(v, size) &&
-		    !reply_clone(job->reply, reply, &v->memory))
-			view_fail(v, err_set(KV_ENOMEM, "out of memory"));
-		STAILQ_INSERT_TAIL(&round->done, job, next);
-	} else if (size > REPLY_SMALL &&
-		   !round->r->events.has_room(job->task.arg, false)) {
-		job_park(round->r, job);
-	} else {
-		task_reply(&job->task, reply);
-		job_free(round->r, job);
-	}
-}
-
-static void want_key(void *arg, struct slice key)
-{
-	if (key_can_exist(key))
-		(void)view_key(arg, key);
-}
-
-static void want_keys(struct view *v, const struct job *job)
-{
-	const struct request *req = job->task.req;
-
-	if (job->nkeys != 0)
-		(void)request_reach(req, want_key, v);
-	for (size_t i = 0;
-	     job->nkeys != 0 && req->has_range && i < req->nchanges; i++)
-		want_key(v, req->changes[i].key);
-	for (size_t i = 0; i < job->nchanges; i++)
-		want_key(v, job->changes[i].key);
-}
-
-static void run_job(struct round *round, struct job *job)
-{
-	struct rados *r = round->r;
-	struct attempt a = {
-		.view = &round->view,
-		.listings = &round->listings,
-		.memory = &r->memory,
-		.tag = job->tag,
-		.is_alone = job->is_alone,
-		.full = r->probe.code == KV_EFULL ? r->probe.why : NULL,
-		.missed = &job->missed,
-	};
-	struct request req = {.op = job->op,
-			      .changes = job->changes,
-			      .nchanges = job->nchanges};
-	size_t before = round->view.bytes;
-	struct reply reply;
-
-	if (job->task.req != NULL)
-		req = *task_request(&job->task);
-	if (req.op == OP_SCAN && job->tag.len != 0)
-		req.reply_max = TAG_PAGE_BYTES;
-	if (req.op == OP_COMMAND && round->listings != NULL && !job->writes)
-		a.progress = &round->progress;
-	attempt_run(&a, &req, &reply);
-	if (a.outcome == ATTEMPT_DONE) {
-		finish(round, job, &reply);
-	} else if (a.outcome == ATTEMPT_YIELDS) {
-		round->yields = true;
-		STAILQ_INSERT_TAIL(&round->jobs, job, next);
-	} else if (a.outcome == ATTEMPT_LACKS) {
-		want_keys(&round->view, job);
-		STAILQ_INSERT_TAIL(&round->jobs, job, next);
-	} else if (job->is_alone) {
-		job_retry(
-			r, job,
-			"a large value keeps being replaced by other clients");
-	} else {
-		job->is_alone = true;
-		job_queue(r, job, false);
-	}
-	round->weight += MAX(a.weight, round->view.bytes - before);
-	if (reply.code == 0 && a.is_per_tag)
-		add_parts(job, &a.txn.writes);
-	arena_empty(&r->memory);
-}
-
-static bool is_full(const struct round *round)
-{
-	return !STAILQ_EMPTY(&round->done) && round->weight > CEPH_WRITE_BYTES;
-}
-
-/* Another front end may have applied the request since it arrived here, and the
- * record of that expires. Ceph's timeout can be longer than the record lasts.
- */
-static bool is_too_old(const struct job *job)
-{
-	return job->arrived_ms != 0 && clock_monotonic_ms() - job->arrived_ms >
-					       REQUEST_CLIENT_MS / 3 * 2;
-}
-
-static void run_jobs(struct round *round)
-{
-	struct jobs jobs = STAILQ_HEAD_INITIALIZER(jobs);
-	struct job *job;
-
-	STAILQ_CONCAT(&jobs, &round->jobs);
-	while (round->view.failed == 0 && (job = jobs_take(&jobs)) != NULL) {
-		if (task_cancel_if_abandoned(&job->task))
-			job_free(round->r, job);
-		else if (is_too_old(job))
-			job_fail(round->r, job, KV_EUNAVAILABLE,
-				 "the request waited too long for Ceph; see "
-				 "'ceph status'");
-		else if (is_full(round))
-			job_queue(round->r, job, true);
-		else
-			run_job(round, job);
-	}
-	STAILQ_CONCAT(&round->jobs, &jobs);
-}
-
-/* ---- rounds ---- */
-
-static void wait_while_frozen(struct round *round)
-{
-	const struct entry *head = &round->view.head;
-	struct lane *lane = round->lane;
-	uint64_t now;
-
-	if (head->head.state != BUCKET_FROZEN || !round->view.is_changed ||
-	    round->view.commit_step != 0)
-		return;
-	now = clock_monotonic_ms();
-	if (lane->frozen_epoch != head->head.epoch) {
-		lane->frozen_epoch = head->head.epoch;
-		lane->frozen_ms = now;
-	}
-	lane->is_paused = now - lane->frozen_ms < THAW_MS;
-	if (lane->is_paused)
-		view_fail(&round->view,
-			  err_set(KV_ECONDITION, "the bucket is being split"));
-}
-
-static void mind_size(struct round *round)
-{
-	const struct view *v = &round->view;
-	struct lane *lane = round->lane;
-	struct rados *r = round->r;
-	uint64_t count = v->count + v->grown;
-	bool is_full = v->head.head.family != 0 ||
-		       layout_is_overfull(v->layout, count);
-
-	if (r->is_closing || v->head.kind == ENTRY_NONE)
-		return;
-	lane->owes_alert |= growth_add(&lane->growth, count, v->added,
-				       ceph_omap_limit(v->layout->ceph));
-	if (lane->owes_alert ||
-	    (is_full && clock_monotonic_ms() - lane->alerted_ms >= ALERT_MS)) {
-		lane->alerted_ms = clock_monotonic_ms();
-		lane->ticket = keeper_alert(r->keeper, round->hash);
-		lane->owes_alert &= lane->ticket == 0;
-	}
-	if (is_full || lane->owes_alert ||
-	    keeper_is_pending(r->keeper, lane->ticket))
-		lane->is_paused |= v->grown >= GROWTH_FAST ||
-				   v->added >= GROWTH_FAST_BYTES;
-}
-
-static void end_round(struct round *round)
-{
-	struct view *v = &round->view;
-	struct lane *lane = round->lane;
-	struct rados *r = round->r;
-	struct job *job;
-
-	r->version = MAX(r->version, v->version);
-	if (v->writes)
-		mind_size(round);
-	/* They would wait as long, one round after the other. */
-	if (v->failed == KV_EUNAVAILABLE ||
-	    (v->failed == KV_EUNKNOWN && v->writes))
-		jobs_fail(r, &lane->jobs, KV_EUNAVAILABLE, v->why);
-	STAILQ_CONCAT(&round->done, &round->jobs);
-	while ((job = jobs_take(&round->done)) != NULL) {
-		if (v->failed == KV_ECONDITION) {
-			job_retry(r, job, v->why);
-		} else if (v->failed != 0) {
-			job_fail(r, job, v->failed, v->why);
-		} else {
-			task_reply(&job->task, job->reply);
-			job_free(r, job);
-		}
-	}
-	for (struct listing *l = round->listings; l != NULL; l = l->next)
-		listing_release(l);
-	progress_release(&round->progress);
-	view_release(v);
-	free(round);
-	lane->rounds--;
-	lane_make_due(r, lane);
-}
-
-static bool fetch(struct round *round)
-{
-	bool waits = view_fetch(&round->view);
-
-	for (struct listing *l = round->listings; l != NULL && !waits;
-	     l = l->next)
-		waits = listing_fetch(l);
-	return waits;
-}
-
-/* A round with listings has one job. False: its client has gone. */
-static bool report_listings(struct round *round)
-{
-	struct job *job = STAILQ_FIRST(&round->jobs);
-	uint64_t keys = 0;
-
-	if (task_cancel_if_abandoned(&job->task)) {
-		job_free(round->r, jobs_take(&round->jobs));
-		return false;
-	}
-	for (const struct listing *l = round->listings; l != NULL; l = l->next)
-		keys += l->passed + l->ready;
-	task_progress(&job->task, keys, clock_monotonic_ms());
-	return true;
-}
-
-/* Goes on until it has to wait. */
-static void advance(struct view *v)
-{
-	struct round *round = (struct round *)v;
-
-	while (v->failed == 0 && !STAILQ_EMPTY(&round->jobs)) {
-		if (round->r->is_closing)
-			view_fail(v, err_set(KV_EUNAVAILABLE,
-					     "the server is stopping"));
-		if (round->yields && v->failed == 0) {
-			STAILQ_INSERT_TAIL(&round->r->yielded, round, next);
-			round->r->events.wake(round->r->events.arg);
-			return;
-		}
-		if (round->listings != NULL && !report_listings(round))
-			continue;
-		if (fetch(round))
-			return;
-		run_jobs(round);
-	}
-	wait_while_frozen(round);
-	if (!view_commit(v))
-		end_round(round);
-}
-
-static void rados_continue_rounds(struct rados *r)
-{
-	struct rounds due = STAILQ_HEAD_INITIALIZER(due);
-	struct round *round;
-
-	STAILQ_CONCAT(&due, &r->yielded);
-	while ((round = STAILQ_FIRST(&due)) != NULL) {
-		STAILQ_REMOVE_HEAD(&due, next);
-		round->yields = false;
-		advance(&round->view);
-	}
-}
-
-static void join_round(struct round *round, struct job *job)
-{
-	struct view *v = &round->view;
-
-	job->round = round;
-	STAILQ_INSERT_TAIL(&round->jobs, job, next);
-	/* For a batch its tag may tell enough. */
-	if (v->writes && job->nkeys + job->nchanges >= BATCH_KEYS)
-		(void)view_cell(v, NAME_TAG, job->tag);
-	else
-		want_keys(v, job);
-	if (job->task.req != NULL && job->task.req->once.client.len != 0 &&
-	    v->writes)
-		(void)view_cell(v, NAME_CLIENT, job->task.req->once.client);
-}
-
-/* With the first jobs of the lane, which has one at least. */
-static void round_begin(struct rados *r, struct lane *lane)
-{
-	struct round *round = calloc(1, sizeof(*round));
-	struct job *first = jobs_take(&lane->jobs), *job;
-	size_t bytes = first->size;
-
-	if (round == NULL) {
-		job_fail(r, first, KV_ENOMEM, "out of memory");
-		return;
-	}
-	round->view.layout = &r->layout;
-	round->view.bucket = lane->bucket;
-	round->view.writes = first->writes && lane->bucket != NULL;
-	round->view.on_idle = advance;
-	round->view.version = r->version;
-	round->r = r;
-	round->lane = lane;
-	round->hash = first->hash;
-	STAILQ_INIT(&round->jobs);
-	STAILQ_INIT(&round->done);
-	join_round(round, first);
-	for (unsigned n = 1; n < ROUND_JOBS && !first->is_alone; n++) {
-		job = STAILQ_FIRST(&lane->jobs);
-		if (job == NULL || job->is_alone ||
-		    (bytes += job->size) > ROUND_BYTES)
-			break;
-		join_round(round, jobs_take(&lane->jobs));
-	}
-	lane->rounds++;
-	r->rounds++;
-	advance(&round->view);
-}
-
-/* ---- requests come in ---- */
-
-#define SWEEP_MS (10u * 60u * 1000u)
-
-/* Of requests that wait for Ceph. Beyond it they are refused. */
-#define WAITING_MAX ((size_t)512 << 20)
-
-/* ---- what is answered here ---- */
 
 static void reply_info(struct rados *r, const struct request *req,
 		       coord_reply_fn *fn, void *arg)
 {
+	struct scheduler_stats work = scheduler_stats(r->scheduler);
 	struct keeper_stats stats = keeper_stats(r->keeper);
 	bool is_full = r->probe.code == KV_EFULL;
 	struct info_lines l = {0};
@@ -747,164 +55,85 @@ static void reply_info(struct rados *r, const struct request *req,
 	info_add_text(&l, "program_version", KV_VERSION);
 	info_add_number(&l, "pid", (uint64_t)getpid());
 	info_add_text(&l, "mode", "rados");
-	info_add_text(&l, "pool", "%s", r->options.ceph.pool);
+	info_add_text(&l, "pool", "%s", r->pool);
 	info_add_number(&l, "pool_failed", r->probe.code != 0 && !is_full);
 	info_add_text(&l, "pool_failed_reason", "%s",
 		      is_full ? "" : r->probe.why);
 	info_add_number(&l, "full", is_full);
 	info_add_text(&l, "full_reason", "%s", is_full ? r->probe.why : "");
-	info_add_number(&l, "waiting_bytes", r->waiting_bytes);
-	info_add_counter(&l, "rounds", r->rounds);
-	info_add_counter(&l, "retries", r->retries);
-	info_add_counter(&l, "failures", r->failures);
+	info_add_number(&l, "waiting_bytes", work.waiting_bytes);
+	info_add_counter(&l, "rounds", work.rounds);
+	info_add_counter(&l, "retries", work.retries);
+	info_add_counter(&l, "failures", work.failures);
 	info_add_counter(&l, "splits", stats.splits);
 	info_add_counter(&l, "sweeps", stats.sweeps);
 	info_add_counter(&l, "swept", stats.swept);
+	info_add_number(&l, "lock_waiters", r->contenders.waiters.count);
+	add_log_info(&l, r);
 	info_reply(&l, req, &(struct reply){.op = OP_INFO}, fn, arg);
 }
 
-/* It needs no key. */
-static void reply_local(struct rados *r, const struct request *req,
-			coord_reply_fn *fn, void *arg)
+/* Locks are not logged. */
+static int check(const struct rados *r, const struct request *req)
 {
-	struct view view = {.layout = &r->layout};
-	struct attempt a = {.view = &view, .memory = &r->memory};
-	struct reply reply;
-
-	attempt_run(&a, req, &reply);
-	fn(arg, req, &reply);
-	arena_empty(&r->memory);
-	view_release(&view);
+	if (req->op == OP_RAISE_FLOOR)
+		return floor_check_raise(req);
+	return request_traits(req)->reads_only || req->op == OP_LOCK
+		       ? 0
+		       : relay_check_backlog(r->relay);
 }
-
-/* ---- jobs ---- */
-
-/* What the keys of a request have in common. */
-struct survey {
-	size_t nkeys;
-	struct slice tag;
-	bool is_mixed;
-};
-
-static void note_tag(struct survey *s, struct slice tag)
-{
-	s->is_mixed |= s->tag.len != 0 && !slice_eq(s->tag, tag);
-	s->tag = tag;
-}
-
-static void note_key(void *arg, struct slice key)
-{
-	struct survey *s = arg;
-
-	if (!key_can_exist(key))
-		return;
-	note_tag(s, key_tag(key));
-	s->nkeys++;
-}
-
-static void note_prefix(struct survey *s, struct slice prefix)
-{
-	s->is_mixed |= !key_has_braces(prefix);
-	note_tag(s, key_tag(prefix));
-}
-
-/* Fills in what is known before the request runs. */
-static int survey(struct job *job, const struct request *req)
-{
-	struct survey s = {0};
-	enum reach reach = request_reach(req, note_key, &s);
-
-	job->writes = !request_traits(req)->reads_only;
-	if (req->op == OP_PUSH) {
-		note_prefix(&s, req->changes->key);
-	} else if (req->has_range || reach == REACH_RANGE) {
-		note_prefix(&s, req->range.prefix);
-		for (size_t i = 0; i < req->nchanges; i++)
-			note_key(&s, req->changes[i].key);
-	} else if (reach != REACH_KEYS && !job->writes) {
-		s.is_mixed = true;
-	}
-	job->nkeys = s.nkeys;
-	job->tag = s.is_mixed ? slice_of(NULL, 0) : s.tag;
-	job->is_alone =
-		reach != REACH_KEYS || (job->writes && job->tag.len == 0);
-	if (!s.is_mixed || !job->writes)
-		return 0;
-	if (!req->per_tag || request_has_conditions(req))
-		return attempt_refuse_tags(req);
-	if (req->once.again)
-		return err_set(KV_EUNKNOWN,
-			       "write outcome unknown: the first attempt may "
-			       "have changed some of the hash tags");
-	if (req->op == OP_BULK_SET)
-		job->nkeys = 0; /* its parts read them */
-	return 0;
-}
-
-static int make_job(struct rados *r, const struct request *req,
-		    coord_reply_fn *fn, void *arg)
-{
-	struct job *job;
-	int code;
-
-	if (r->waiting_bytes > WAITING_MAX)
-		return err_set(
-			KV_EUNAVAILABLE,
-			"too many requests are waiting for Ceph; try again");
-	job = malloc(sizeof(*job));
-	if (job == NULL)
-		return err_set(KV_ENOMEM, "out of memory for a request");
-	*job = (struct job){.task = {.fn = fn, .arg = arg}, .op = req->op};
-	code = task_keep(&job->task, req);
-	if (code == 0)
-		code = survey(job, job->task.req);
-	if (code != 0) {
-		job_free(r, job);
-		return code;
-	}
-	job->size = sizeof(*job) + job->task.size;
-	if (job->writes && req->once.client.len != 0)
-		job->arrived_ms = clock_monotonic_ms();
-	rados_enqueue(r, job);
-	return 0;
-}
-
-static void take(struct rados *r, const struct request *req, coord_reply_fn *fn,
-		 void *arg)
-{
-	int code = make_job(r, req, fn, arg);
-
-	r->failures += code != 0;
-	if (code != 0)
-		fn(arg, req,
-		   &(struct reply){.op = req->op,
-				   .code = code,
-				   .message = err_text(),
-				   .final = code == KV_EUNKNOWN});
-}
-
-/* ---- the coordinator ---- */
 
 static void rados_submit(struct coord *c, const struct request *req,
 			 coord_reply_fn *fn, void *arg)
 {
 	struct rados *r = (struct rados *)c;
+	int code = check(r, req);
 
-	if (req->op == OP_INFO)
+	if (code != 0)
+		fn(arg, req,
+		   &(struct reply){
+			   .op = req->op, .code = code, .message = err_text()});
+	else if (req->op == OP_INFO)
 		reply_info(r, req, fn, arg);
-	else if (request_traits(req)->local)
-		reply_local(r, req, fn, arg);
+	else if (req->op == OP_PING && req->wants_position)
+		relay_order(r->relay, RELAY_BARRIER, 0, fn, arg);
+	else if (req->op == OP_FLOOR)
+		relay_order(r->relay, RELAY_FLOOR, 0, fn, arg);
+	else if (req->op == OP_RAISE_FLOOR)
+		relay_order(r->relay, RELAY_RAISE_FLOOR, req->floor, fn, arg);
+	else if (req->op == OP_UNLOCK || op_may_wait(req->op))
+		contenders_submit(&r->contenders, req, fn, arg);
 	else
-		take(r, req, fn, arg);
+		scheduler_submit(r->scheduler, req, fn, arg);
+}
+
+static int rados_subscribe(struct coord *c, const struct request *req,
+			   const struct subscriber *who,
+			   struct subscription **out)
+{
+	return streams_open(&((struct rados *)c)->streams, req, who, out);
+}
+
+static void on_round(void *arg, struct view *v, const struct listing *listings,
+		     uint64_t hash)
+{
+	struct rados *r = arg;
+
+	if (v->changes.len != 0 && (v->failed == 0 || v->failed == KV_EUNKNOWN))
+		relay_note(r->relay, hash, v->failed != 0);
+	if (v->failed == 0)
+		contenders_observe(&r->contenders, v, listings);
 }
 
 static void rados_turn(struct coord *c)
 {
 	struct rados *r = (struct rados *)c;
 
-	rados_continue_rounds(r);
-	ceph_poll(r->layout.ceph);
-	rados_begin_rounds(r);
+	relay_turn(r->relay);
+	scheduler_turn(r->scheduler);
+	contenders_turn(&r->contenders);
+	streams_turn(&r->streams);
+	scheduler_start(r->scheduler);
 }
 
 static void rados_tick(struct coord *c, uint64_t now_ms)
@@ -912,25 +141,78 @@ static void rados_tick(struct coord *c, uint64_t now_ms)
 	struct rados *r = (struct rados *)c;
 
 	ceph_update_timeouts(r->layout.ceph);
+	hints_listen(&r->hints, r->layout.ceph);
 	probe_tick(&r->probe, now_ms);
-	rados_resume(r);
+	scheduler_resume(r->scheduler);
+	contenders_tick(&r->contenders, now_ms);
+	streams_tick(&r->streams, now_ms);
 }
 
+static void rados_end_waits(struct coord *c)
+{
+	contenders_end_waits(&((struct rados *)c)->contenders);
+}
+
+/* The relay publishes the last writes, so it stops after the scheduler. */
 static void rados_free(struct coord *c)
 {
 	struct rados *r = (struct rados *)c;
 
-	r->is_closing = true;
+	if (r->scheduler != NULL) {
+		contenders_end_waits(&r->contenders);
+		scheduler_free(r->scheduler);
+		contenders_release(&r->contenders);
+		streams_release(&r->streams);
+	}
 	keeper_stop(r->keeper);
-	rados_continue_rounds(r);
-	if (r->layout.ceph != NULL)
-		ceph_drain(r->layout.ceph);
-	rados_resume(r);
-	rados_begin_rounds(r);
+	relay_stop(r->relay);
 	layout_close(&r->layout);
 	ceph_close(r->layout.ceph);
-	arena_release(&r->memory);
+	hints_release(&r->hints);
 	free(r);
+}
+
+static int start_threads(struct rados *r, const struct rados_options *options,
+			 const struct rados_events *events)
+{
+	const struct keeper_options keeper = {
+		.sweep_ms =
+			options->sweep_ms != 0 ? options->sweep_ms : SWEEP_MS,
+		.log = events->log,
+		.log_arg = events->arg,
+	};
+	const struct journal_options journal = {
+		.creates = options->change_log,
+		.sets_history = options->sets_history,
+		.history = options->history,
+	};
+	int code = relay_start(&r->relay, r->layout.ceph, &r->hints, &journal,
+			       events);
+
+	return code != 0 ? code
+			 : keeper_start(&r->keeper, r->layout.ceph, &keeper);
+}
+
+static int start_scheduler(struct rados *r, const struct rados_events *events)
+{
+	struct ceph *ceph = r->layout.ceph;
+
+	r->probe = (struct probe){
+		.ceph = ceph, .log = events->log, .log_arg = events->arg};
+	r->scheduler = scheduler_new(&(struct scheduler_options){
+		.layout = &r->layout,
+		.keeper = r->keeper,
+		.probe = &r->probe,
+		.events = *events,
+		.round_ended = on_round,
+		.arg = r,
+	});
+	if (r->scheduler == NULL)
+		return err_set(KV_ENOMEM, "out of memory");
+	contenders_init(&r->contenders, r->scheduler, &r->hints);
+	streams_init(&r->streams, ceph, r->scheduler, r->relay, &r->hints);
+	hints_listen(&r->hints, ceph);
+	return 0;
 }
 
 int rados_new(struct coord **out, const struct rados_options *options,
@@ -941,13 +223,9 @@ int rados_new(struct coord **out, const struct rados_options *options,
 		.submit = rados_submit,
 		.turn = rados_turn,
 		.tick = rados_tick,
+		.end_waits = rados_end_waits,
+		.subscribe = rados_subscribe,
 		.free = rados_free,
-	};
-	struct keeper_options keeper = {
-		.sweep_ms =
-			options->sweep_ms != 0 ? options->sweep_ms : SWEEP_MS,
-		.log = events->log,
-		.log_arg = events->arg,
 	};
 	struct rados *r = calloc(1, sizeof(*r));
 	char line[ERR_TEXT_MAX];
@@ -957,25 +235,23 @@ int rados_new(struct coord **out, const struct rados_options *options,
 	if (r == NULL)
 		return err_set(KV_ENOMEM, "out of memory");
 	r->coord = (struct coord){.ops = &ops, .unordered = true};
-	r->options = *options;
-	r->events = *events;
-	r->memory.budget = events->memory;
-	rados_init_lanes(r);
+	r->pool = options->ceph.pool;
+	hints_init(&r->hints, events->wake, events->arg);
 	code = ceph_open(&ceph, &options->ceph, events->wake, events->arg);
 	if (code == 0)
 		code = layout_open(&r->layout, ceph, options->buckets,
 				   options->bucket_keys);
 	if (code == 0)
-		code = keeper_start(&r->keeper, ceph, &keeper);
+		code = start_threads(r, options, events);
+	if (code == 0)
+		code = start_scheduler(r, events);
 	if (code != 0) {
 		rados_free(&r->coord);
 		return code;
 	}
-	r->probe = (struct probe){
-		.ceph = ceph, .log = events->log, .log_arg = events->arg};
 	snprintf(line, sizeof(line), "%s store in Ceph pool '%s'",
 		 r->layout.is_new ? "created a new, empty" : "serving the",
-		 options->ceph.pool);
+		 r->pool);
 	events->log(events->arg, line);
 	*out = &r->coord;
 	return 0;

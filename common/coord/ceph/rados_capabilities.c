@@ -5,10 +5,6 @@
 
 /* NOLINTBEGIN(bugprone-suspicious-missing-comma): long messages */
 const struct capabilities rados_capabilities = {{
-	[CAN_LOCK] = "locks are not supported in Ceph mode; use a solo server "
-		     "or a Raft cluster (--mode primary)",
-	[CAN_FOLLOW] = "change streams are not supported in Ceph mode; use a "
-		       "solo server or a Raft cluster (--mode primary)",
 	[CAN_SEARCH] = "search is not supported in Ceph mode; search a copy "
 		       "made with kv-get --dump",
 	[CAN_VECTOR] = "vectors are not supported in Ceph mode; use a solo "

@@ -54,7 +54,8 @@ int split_cancel(struct split *s)
 /* A client's last write may have been to either half. */
 static bool belongs(const struct split *s, struct slice name, unsigned side)
 {
-	if (!name_is_counted(name))
+	if (!name_is_counted(name) &&
+	    !(name_is_system(name) && name_tag(name).len != 0))
 		return name.data[0] == NAME_CLIENT;
 	return bucket_side(s->bucket, layout_hash(s->layout, name_tag(name))) ==
 	       side;
@@ -166,7 +167,7 @@ int split_run(struct split *s)
 	for (unsigned side = 0; side < 2 && r == 0; side++) {
 		struct bucket half = bucket_half(s->bucket, family, side);
 
-		r = bucket_create(ceph, &half, s->head.version);
+		r = bucket_create(ceph, &half, &s->head);
 	}
 	if (r == 0)
 		r = bucket_each_page(ceph, s->bucket, slice_of(NULL, 0),
@@ -178,5 +179,7 @@ int split_run(struct split *s)
 		r = set_state(s, BUCKET_FROZEN, family);
 	if (r == 0)
 		r = catch_up(s);
+	if (r == 0 && head_logs(&s->head))
+		r = s->publish(s->arg);
 	return r != 0 ? r : set_state(s, BUCKET_SPLIT, family);
 }

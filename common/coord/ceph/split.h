@@ -4,7 +4,8 @@
  *	OPEN	 -> COPYING  The head names two new buckets. All is copied into
  *			     them. Writers mark what they change as dirty, and
  *			     that is copied again, until little is left.
- *	COPYING	 -> FROZEN   Writers wait while the rest is copied.
+ *	COPYING	 -> FROZEN   Writers wait while the rest is copied, and the
+ *			     bucket's logged changes go to the journal.
  *	FROZEN	 -> SPLIT    One write empties the bucket and sends everybody to
  *			     its halves.
  *
@@ -27,6 +28,8 @@ struct split {
 	struct entry head; /* as it was read, or written last */
 	/* Called for each page; a result other than 0 ends the work. */
 	int (*goes_on)(void *arg);
+	/* Publishes all of the bucket's changes; only if it logs them. */
+	int (*publish)(void *arg);
 	void *arg;
 	size_t copied; /* for split.c */
 };

@@ -13,6 +13,7 @@
 #include "coord/ceph/view.h"
 
 #include "base/bytes.h"
+#include "base/clock.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -41,6 +42,7 @@ RB_GENERATE_INTERNAL(cells, cell, tree, by_name, __attribute__((unused)) static)
 void view_release(struct view *v)
 {
 	assert(v->busy == 0);
+	buf_release(&v->changes);
 	arena_release(&v->memory);
 }
 
@@ -117,7 +119,10 @@ struct cell *view_cell(struct view *v, enum name_kind kind, struct slice rest)
 		return cell;
 	guard = cell = view_alloc(v, sizeof(*cell));
 	name = view_name(v, kind, rest);
-	if (kind == NAME_KEY && key_has_braces(rest))
+	if (v->failed != 0)
+		return NULL;
+	v->has_system |= name_is_system(name);
+	if ((kind == NAME_KEY || name_is_system(name)) && key_has_braces(rest))
 		guard = view_cell(v, NAME_TAG, key_tag(rest));
 	if (v->failed != 0)
 		return NULL;
@@ -130,6 +135,16 @@ struct cell *view_cell(struct view *v, enum name_kind kind, struct slice rest)
 	v->wanted = cell;
 	RB_INSERT(cells, &v->cells, cell);
 	return cell;
+}
+
+struct cell *view_first_cell(struct view *v)
+{
+	return RB_MIN(cells, &v->cells);
+}
+
+struct cell *view_next_cell(struct cell *cell)
+{
+	return RB_NEXT(cells, NULL, cell);
 }
 
 struct cell *view_large(struct view *v, const struct entry *large)
@@ -153,6 +168,8 @@ static void take_cell(struct view_call *c, struct cell *cell)
 	struct slice bytes = pairs_find(&c->call.found, cell_name(cell));
 	struct view *v = c->view;
 
+	if (cell->is_read && v->is_lax)
+		return;
 	if (cell->is_read) {
 		if (!slice_eq(bytes, cell->stored))
 			view_fail(v, err_set(KV_ECONDITION,
@@ -167,6 +184,8 @@ static void take_cell(struct view_call *c, struct cell *cell)
 	if (cell->entry.kind == ENTRY_LARGE)
 		cell->old_large = cell->entry.large.id;
 	v->version = MAX(v->version, MAX(cell->entry.version, cell->floor));
+	if (cell->entry.kind == ENTRY_SYSTEM)
+		v->version = MAX(v->version, cell->entry.system.stamp);
 }
 
 static void take_cells(struct view_call *c)
@@ -183,6 +202,7 @@ static void take_cells(struct view_call *c)
 					  "too many concurrent bucket splits"));
 		return;
 	}
+	v->object_version = MAX(v->object_version, c->call.object_version);
 	if (v->head.kind == ENTRY_NONE) {
 		v->head = c->head;
 		v->count = bucket_count(&c->call);
@@ -298,7 +318,8 @@ static void add_to_fetch(struct view *v, struct fetch *f,
 
 	if (b == NULL)
 		b = layout_find(v->layout,
-				layout_hash(v->layout, cell->guard->rest));
+				layout_hash(v->layout,
+					    name_tag(cell_name(cell->guard))));
 	while (i < f->n && f->calls[i]->bucket != b)
 		i++;
 	if (i == f->n) {
@@ -358,7 +379,8 @@ static size_t find_in_roster(const struct view *v, const struct cell *cell)
 bool view_can_set(const struct cell *cell)
 {
 	return cell->is_read ||
-	       (cell->guard->is_read && has_roster(&cell->guard->entry));
+	       (cell->kind == NAME_KEY && cell->guard->is_read &&
+		has_roster(&cell->guard->entry));
 }
 
 bool view_has(const struct view *v, const struct cell *cell)
@@ -415,6 +437,54 @@ static void count_in_tag(struct cell *tag, bool was, bool is, uint64_t version)
 	}
 }
 
+/* The changes of one atomic write have the same version. */
+static void log_change(struct view *v, const struct cell *cell,
+		       const struct entry *entry)
+{
+	struct logged_change c = {
+		.kind = entry->kind == ENTRY_VALUE  ? KV_CHANGE_SET
+			: entry->kind == ENTRY_NONE ? KV_CHANGE_EXPIRE
+						    : KV_CHANGE_DELETE,
+		.item = {.key = cell->rest,
+			 .value = entry->value,
+			 .version = entry->version,
+			 .expires_ms = entry->expires_ms},
+		.committed_ms = clock_wall_ms(),
+	};
+
+	if (c.kind == KV_CHANGE_EXPIRE && cell->entry.kind == ENTRY_TOMBSTONE)
+		return;
+	if (!view_charge(v, item_bytes(&c.item)))
+		return;
+	changes_append(&v->changes, &v->last_change, &c);
+	if (buf_failed(&v->changes))
+		view_fail(v, err_set(KV_ENOMEM, "out of memory"));
+}
+
+/* It is not among the keys of its tag. */
+static void put_system(struct view *v, struct cell *cell)
+{
+	struct entry *e = &cell->entry;
+	uint64_t stamp = MAX(e->version, v->version);
+
+	if (e->kind == ENTRY_VALUE || e->kind == ENTRY_SYSTEM) {
+		e->kind = ENTRY_SYSTEM;
+		e->system.stamp = stamp;
+	} else if (cell->guard != cell) {
+		*e = (struct entry){.kind = ENTRY_NONE};
+	}
+	if (cell->guard != cell)
+		count_in_tag(cell->guard, false, false, stamp);
+}
+
+void view_renew(struct view *v, struct cell *cell)
+{
+	struct entry same = cell->entry;
+
+	v->version++;
+	view_put(v, cell, &same);
+}
+
 void view_put(struct view *v, struct cell *cell, const struct entry *entry)
 {
 	bool was = cell->entry.kind != ENTRY_NONE;
@@ -422,13 +492,16 @@ void view_put(struct view *v, struct cell *cell, const struct entry *entry)
 
 	/* The write expects what was read, and has not begun. */
 	assert(cell->is_read && v->commit_step == 0);
+	if (cell->kind == NAME_KEY && head_logs(&v->head))
+		log_change(v, cell, entry);
 	cell->entry = *entry;
 	cell->entry.value = view_copy(v, entry->value);
 	v->is_changed = cell->is_changed = cell->guard->is_expected = true;
-	if (cell->guard == cell) {
-		v->changes_head |= entry->kind == ENTRY_NONE;
+	v->changes_head |= cell->guard == cell && entry->kind == ENTRY_NONE;
+	if (name_is_system(cell_name(cell)))
+		put_system(v, cell);
+	if (cell->guard == cell || cell->kind != NAME_KEY)
 		return;
-	}
 	if (!is)
 		cell->entry = (struct entry){.kind = ENTRY_NONE};
 	if (was != is)
@@ -463,12 +536,30 @@ static void store_large(struct view *v, struct entry *e)
 	view_start(c);
 }
 
+/* They are written like keys, but nothing is expected of their names. */
+static void add_pieces(struct view *v)
+{
+	struct slice rest = buf_slice(&v->changes);
+	uint64_t id = rest.len != 0 ? layout_new_id() : 0;
+	char room[OUTBOX_NAME_SIZE];
+
+	for (unsigned n = 0; rest.len != 0; n++) {
+		struct slice name = outbox_name(room, v->object_version, id, n);
+		struct cell *cell = view_cell(v, NAME_CHANGES, name_rest(name));
+
+		if (cell == NULL)
+			return;
+		cell->entry = changes_cut_piece(&rest);
+		cell->is_changed = true;
+	}
+}
+
 static void store_values(struct view *v)
 {
 	struct cell *cell;
 
 	RB_FOREACH (cell, cells, &v->cells)
-		if (cell->is_changed &&
+		if (cell->is_changed && cell->entry.kind == ENTRY_VALUE &&
 		    cell->entry.value.len > LAYOUT_INLINE_MAX)
 			store_large(v, &cell->entry);
 }
@@ -558,6 +649,13 @@ static void write_entries(struct view *v)
 		if (cell->is_changed)
 			add_change(v, &c->call, cell);
 	}
+	if (v->issues && v->head.head.state == BUCKET_COPYING)
+		pairs_add_name(&c->call.set,
+			       view_name(v, NAME_DIRTY, FLOOR_NAME));
+	if (v->issues)
+		call_add_entry(&c->call, &c->call.set, FLOOR_NAME,
+			       &(struct entry){.kind = ENTRY_SYSTEM,
+					       .version = v->version});
 	if (v->failed == 0) {
 		view_start(c);
 		return;
@@ -568,7 +666,7 @@ static void write_entries(struct view *v)
 
 bool view_commit(struct view *v)
 {
-	static void (*const steps[])(struct view *) = {store_values,
+	static void (*const steps[])(struct view *) = {add_pieces, store_values,
 						       write_entries, NULL};
 
 	while (v->is_changed && v->failed == 0 && v->busy == 0 &&

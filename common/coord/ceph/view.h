@@ -17,6 +17,8 @@
  *	view_put(v, cell, &entry);
  *	while (view_commit(v))		wait until v->busy is 0
  *
+ * If the bucket logs, each change of a key is recorded in the same write.
+ *
  * The first failure is kept in the view, and nothing is begun after it.
  *
  * Threads: that of the layout.
@@ -25,7 +27,7 @@
 #define RADOS_VIEW_H
 
 #include "base/err.h"
-#include "coord/ceph/layout.h"
+#include "coord/ceph/changes.h"
 
 #include <bsd/sys/tree.h>
 
@@ -50,12 +52,13 @@ static inline struct slice cell_name(const struct cell *cell)
 	return slice_of(cell->rest.data - 1, cell->rest.len + 1);
 }
 
-/* Made with the first four, and zeros. */
+/* Made with the first five, and zeros. */
 struct view {
 	struct layout *layout;
 	/* All entries lie in it. NULL: anywhere, and nothing is written. */
 	struct bucket *bucket;
 	bool writes;
+	bool is_lax; /* it only reads, and a tag need not be of one moment */
 	void (*on_idle)(struct view *v); /* `busy` is 0 again; may be NULL */
 
 	unsigned busy; /* calls under way */
@@ -71,6 +74,12 @@ struct view {
 	int64_t added;
 	uint64_t version; /* no entry that was read has a higher one */
 	size_t bytes;	  /* of memory */
+	bool has_system;  /* some cell is that of a system key */
+	bool issues; /* set by the owner: a version is used as a serial number
+		      */
+	struct buf changes;	 /* for the change log */
+	size_t last_change;	 /* where the last begins */
+	uint64_t object_version; /* the highest that a read saw */
 
 	RB_HEAD(cells, cell) cells;
 	struct cell *wanted;
@@ -98,12 +107,16 @@ struct cell *view_cell(struct view *v, enum name_kind kind, struct slice rest);
 
 static inline struct cell *view_key(struct view *v, struct slice key)
 {
-	return view_cell(v, NAME_KEY, key);
+	return view_cell(v, key_is_system(key) ? NAME_SYSTEM : NAME_KEY, key);
 }
 
 /* The same for the value that an ENTRY_LARGE refers to. It is read as
  * ENTRY_VALUE or ENTRY_DAMAGED; as ENTRY_NONE if its object is missing. */
 struct cell *view_large(struct view *v, const struct entry *large);
+
+/* All cells, in order. NULL: there are no more. */
+struct cell *view_first_cell(struct view *v);
+struct cell *view_next_cell(struct cell *cell);
 
 /* Begins to read new cells. False: there is nothing to wait for. */
 bool view_fetch(struct view *v);
@@ -121,6 +134,9 @@ void view_skip_read(const struct view *v, struct cell *cell);
 /* Changes a cell that was read, and its tag. The value is copied. ENTRY_NONE
  * leaves no trace of it, ENTRY_TOMBSTONE what has to be left. */
 void view_put(struct view *v, struct cell *cell, const struct entry *entry);
+
+/* Gives the entry of a system key, which was read, a new stamp. */
+void view_renew(struct view *v, struct cell *cell);
 
 /* Begins the next step of writing. False: there is nothing to wait for. A
  * bucket that is frozen is open afterwards. */

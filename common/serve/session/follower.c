@@ -29,7 +29,8 @@ struct follower {
 	TAILQ_ENTRY(follower) next;
 	struct session *session;
 	struct follow follow;
-	struct store_feed *feed; /* instead, if the stream is raw */
+	struct store_feed *feed;     /* instead, if the stream is raw */
+	struct subscription *source; /* instead, if the coordinator has it */
 	bool feed_has_more;
 	struct buf prefix, tag; /* of the request */
 	bool is_cut;
@@ -75,12 +76,30 @@ static int check_raw(const struct follower *f)
 		       : err_set(KV_EDATA, "a raw stream takes no prefix");
 }
 
+static void on_news(void *arg)
+{
+	((struct hub *)arg)->subscribers.due = true;
+}
+
+static int subscribe(struct hub *hub, struct follower *f,
+		     const struct request *req)
+{
+	bool only_changes = f->session->pipeline.protocol->only_changes;
+	const struct subscriber who = {on_news, hub, only_changes};
+	struct request own = *req;
+
+	own.past_damage |= only_changes;
+	return hub->coord->ops->subscribe(hub->coord, &own, &who, &f->source);
+}
+
 static int begin(struct hub *hub, struct follower *f, const struct request *req)
 {
 	uint64_t id = hub->node != NULL ? node_cluster_id(hub->node) : 0;
 
 	if (buf_failed(&f->prefix) || buf_failed(&f->tag))
 		return no_memory();
+	if (hub->coord->ops->subscribe != NULL)
+		return subscribe(hub, f, req);
 	if (hub->store == NULL ||
 	    (hub->node != NULL && !node_is_filled(hub->node)))
 		return err_set(KV_EUNAVAILABLE,
@@ -115,7 +134,7 @@ int follower_begin(struct session *s, const struct request *req,
 	buf_append_slice(&f->prefix, req->range.prefix);
 	buf_append_slice(&f->tag, tag);
 	r = begin(hub, f, req);
-	if (r == 0 && req->has_goal && !req->raw)
+	if (r == 0 && req->has_goal && !req->raw && f->source == NULL)
 		follow_set_goal(hub->store, &f->follow, req->goal);
 	f->follow.past_damage =
 		s->pipeline.protocol->only_changes || req->past_damage;
@@ -142,6 +161,8 @@ void follower_end(struct session *s)
 	s->follower = NULL;
 	TAILQ_REMOVE(&s->hub->subscribers.list, f, next);
 	atomic_fetch_sub(&s->hub->subscribers.count, 1);
+	if (f->source != NULL)
+		f->source->close(f->source);
 	follow_end(&f->follow);
 	feed_close(f->feed, s->hub->store);
 	buf_release(&f->prefix);
@@ -210,6 +231,8 @@ static int read_raw(struct hub *hub, struct follower *f,
 static int read_on(struct hub *hub, struct follower *f,
 		   struct follow_step *step)
 {
+	if (f->source != NULL)
+		return f->source->step(f->source, step);
 	if (hub->subscribers.leaderless >= LEADERLESS_TICKS)
 		return err_set(KV_EUNAVAILABLE,
 			       "this node has had no leader for %u s",

@@ -164,7 +164,8 @@ static void follow_reset(struct store *s, struct follow *f)
 	buf_clear(&f->listed);
 }
 
-static int parse_after(struct store *s, struct follow *f, struct slice after)
+int follow_parse_cursor(struct slice after, uint64_t *position,
+			uint64_t *history)
 {
 	unsigned long long version, origin = 0;
 	char text[FOLLOW_CURSOR_MAX], end;
@@ -179,6 +180,18 @@ static int parse_after(struct store *s, struct follow *f, struct slice after)
 			       "invalid change stream position '%s': expected "
 			       "a number, a cursor or 'now'",
 			       text);
+	*position = version;
+	*history = origin;
+	return 0;
+}
+
+static int parse_after(struct store *s, struct follow *f, struct slice after)
+{
+	uint64_t version = 0, origin = 0;
+	int r = follow_parse_cursor(after, &version, &origin);
+
+	if (r != 0)
+		return r;
 	f->pass_to = f->version = version < TO_END ? version : TO_END - 1;
 	f->origin = origin;
 	if (version != 0)
