@@ -21,7 +21,7 @@
  *   that had taken effect before the end of SWITCH is both. A victim that got
  *   an item back meanwhile (store_undo) stays for good.
  * - A tombstone is copied as long as any other segment that began before the
- *   deletion has an item of the key, as its index tells.
+ *   deletion has a value as its newest item of the key, as its index tells.
  *
  * A store that was opened on demand has no index to ask or to switch. There an
  * item is live if no other segment has a newer one, and nothing else runs from
@@ -342,8 +342,10 @@ static bool may_hide(const struct index_entry *tombstone,
 	struct slice prefix;
 	int r;
 
-	if (!is_prefix_tombstone(tombstone->key))
-		return segment_index_find(ix, tombstone->key, &e) != 0;
+	if (!is_prefix_tombstone(tombstone->key)) {
+		r = segment_index_find(ix, tombstone->key, &e);
+		return r < 0 || (r == 1 && !(e.flags & ITEM_TOMBSTONE));
+	}
 	prefix = tombstone_prefix(tombstone->key);
 	if (segment_index_seek(&reader, ix, prefix) != 0)
 		return true;

@@ -10,6 +10,9 @@
  * Where room is wanted (space.c) any segment will do that gives some back, and
  * what is copied has to fit into what there is.
  *
+ * A dead item in a segment that is mostly live keeps every later tombstone of
+ * its key. So when tombstones outweigh the live data, such segments go as well.
+ *
  * Small segments (left by short runs, failed syncs and earlier compactions)
  * are merged when there are many, so that their number stays in proportion.
  */
@@ -187,6 +190,30 @@ bool compact_wants_merge(const struct store *s)
 	return n >= SMALL_MANY;
 }
 
+/* Takes the segments with dead items, if too many tombstones are being kept.
+ */
+static size_t take_pinning(struct store *s, struct candidate *list, size_t n,
+			   struct segment **victims, size_t max)
+{
+	uint64_t tombstones = 0;
+	size_t pinning = 0;
+
+	for (size_t i = 0; i < n; i++)
+		tombstones += list[i].kept - list[i].seg->live;
+	if (s->demand != NULL || tombstones < s->options.segment_min ||
+	    tombstones <= segments_live_bytes(&s->segs))
+		return 0;
+	for (size_t i = 0; i < n; i++) {
+		struct candidate c = list[i];
+
+		if (c.used <= c.most + c.seg->records * RECORD_HEADER)
+			continue;
+		list[i] = list[pinning];
+		list[pinning++] = c;
+	}
+	return take(s, list, pinning, 0.0, UINT64_MAX, victims, max);
+}
+
 static size_t choose_indexed(struct store *s, struct segment **victims,
 			     size_t max)
 {
@@ -226,6 +253,8 @@ static size_t choose_indexed(struct store *s, struct segment **victims,
 		if (taken < SMALL_MANY / 2)
 			taken = 0; /* there is no room for more than that */
 	}
+	if (taken == 0)
+		taken = take_pinning(s, list, n, victims, max);
 	free(list);
 	return taken;
 }

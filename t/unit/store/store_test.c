@@ -363,6 +363,32 @@ static void deleted_space_comes_back_tombstones_too(void)
 	finish();
 }
 
+/* The first values of the keys lie in segments that stay almost all live. */
+static void tombstones_of_the_same_keys_do_not_pile_up(void)
+{
+	char key[32];
+
+	fresh();
+	for (int i = 0; i < 1000; i++) {
+		snprintf(key, sizeof(key), "k%d", i);
+		CHECK_INT(set(key, "a value of some bytes"), 0);
+	}
+	for (int round = 0; round < 400; round++) {
+		for (int i = 0; i < 1000; i += 10) {
+			snprintf(key, sizeof(key), "k%d", i);
+			CHECK_INT(set(key, "a value of some bytes"), 0);
+			CHECK_INT(del(key), 1);
+		}
+		CHECK_INT(store_maintain(s), 0);
+	}
+	if (info("used_bytes") > 250000)
+		test_fail(__FILE__, __LINE__, "used_bytes is %llu",
+			  (unsigned long long)info("used_bytes"));
+	reopen();
+	CHECK_INT(count_all(), 900);
+	finish();
+}
+
 static void a_failed_sync_is_survived(void)
 {
 	unsigned seed = 7;
@@ -887,6 +913,7 @@ TEST_MAIN(T(what_was_set_is_read_back), T(a_reply_waits_for_the_disk),
 	  T(alike_keys_are_told_apart_when_sealed),
 	  T(overwritten_space_comes_back),
 	  T(deleted_space_comes_back_tombstones_too),
+	  T(tombstones_of_the_same_keys_do_not_pile_up),
 	  T(a_failed_sync_is_survived), T(jobs_overlap_also_after_a_restart),
 	  T(a_batch_larger_than_a_segment_works), T(conditions_decide),
 	  T(the_expired_are_gone_and_stay_gone),
