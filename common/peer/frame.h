@@ -22,7 +22,8 @@
  *		client (FORWARD_STREAM_SHIFT, FORWARD_HANG_UP), and masterless
  *		nodes exchange their coverage (QUORUM_PROTOCOL_COVERAGE);
  *		entries have commit times (segment/format.h), and the log may
- *		hold job states and refused retries
+ *		hold job states and refused retries; the Raft group of a
+ *		masterless cluster serves locks
  */
 #ifndef BASE_FRAME_H
 #define BASE_FRAME_H
@@ -36,6 +37,7 @@
 #define PROTOCOL_PIECES 6u
 #define PROTOCOL_VECTORS 6u
 #define PROTOCOL_JOBS 6u
+#define PROTOCOL_MASTERLESS_LOCKS 6u
 
 enum frame_kind {
 	FRAME_RAFT = 1,	 /* body: a message (raft_wire.h), entries */

@@ -7,21 +7,37 @@
 
 int capability_check(const struct capabilities *c, enum capability which)
 {
-	return c == NULL || c->refusal[which] == NULL
+	if (c == NULL)
+		return 0;
+	if (c->refusal[which] == NULL &&
+	    (which == CAN_QUEUE || which == CAN_FENCE))
+		which = CAN_LOCK;
+	return c->refusal[which] == NULL
 		       ? 0
 		       : err_set(KV_EUSAGE, "%s", c->refusal[which]);
+}
+
+/* The unlock deletes a job, reports its failure or leaves a queue. */
+static bool ends_job(const struct request *req)
+{
+	return req->range.prefix.len != 0 || req->ttl_ms != 0 ||
+	       req->job.end != JOB_RELEASED ||
+	       req->changes[0].condition != KV_ALWAYS;
 }
 
 static int check_op(const struct capabilities *c, const struct request *req)
 {
 	switch (req->op) {
 	case OP_LOCK:
-	case OP_UNLOCK:
 	case OP_LOCKS:
-	case OP_TAKE:
 	case OP_FLOOR:
 	case OP_RAISE_FLOOR:
 		return capability_check(c, CAN_LOCK);
+	case OP_UNLOCK:
+		return capability_check(c,
+					ends_job(req) ? CAN_QUEUE : CAN_LOCK);
+	case OP_TAKE:
+		return capability_check(c, CAN_QUEUE);
 	case OP_TOUCH:
 		return capability_check(c, CAN_TOUCH);
 	case OP_ADD:
@@ -46,10 +62,10 @@ static int check_op(const struct capabilities *c, const struct request *req)
 int capability_check_request(const struct capabilities *c,
 			     const struct request *req)
 {
-	int r = req->lock.len != 0 || request_is_delayed(req)
-			? capability_check(c, CAN_LOCK)
-			: 0;
+	int r = req->lock.len != 0 ? capability_check(c, CAN_FENCE) : 0;
 
+	if (r == 0 && request_is_delayed(req))
+		r = capability_check(c, CAN_QUEUE);
 	if (r == 0)
 		r = check_op(c, req);
 	if (r == 0 && c->refusal[CAN_CONDITION] != NULL &&

@@ -10,7 +10,9 @@
 #include "txn/request.h"
 
 enum capability {
-	CAN_LOCK,	 /* locks, queues, fenced writes, the token floor */
+	CAN_LOCK,	 /* locks and the token floor */
+	CAN_QUEUE,	 /* job queues; requires CAN_LOCK */
+	CAN_FENCE,	 /* fenced writes; requires CAN_LOCK */
 	CAN_TOUCH,	 /* change a TTL without the value */
 	CAN_CONDITION,	 /* writes that depend on a stored value */
 	CAN_FOLLOW,	 /* change streams */

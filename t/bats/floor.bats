@@ -222,13 +222,19 @@ hold() {
 	((now > last && now < last + 1000))
 }
 
-@test "a masterless cluster takes a dump and warns that the floor is lost" {
+@test "a masterless cluster keeps a dump's floor, and passes it on" {
 	restored_source
 	start_cluster 3 --mode masterless
 	export KV_ADDR=${members//n[1-3]=/}
-	run -0 kv-set --bulk < <(kv-get -d first --dump)
-	assert_output ''
 	run -0 kv-set --bulk dump
-	assert_output --partial "does not keep the dump's token floor"
-	kv-get --dump --prefix b | cmp - <(kv-get -d first --dump --prefix b)
+	assert_output ''
+	kv-del awaited
+	for node in n1 n2 n3; do
+		kv-get -a "127.0.0.1:${ports[$node]}" --dump | cmp - dump
+	done
+	[ "$(token)" -gt "$last" ]
+	kill_node "$(node_info n1 lock_leader)"
+	last=$(token)
+	kv-get --dump | kv-set -d next --bulk
+	[ "$(serial -d next)" -gt "$last" ]
 }

@@ -116,15 +116,3 @@ await_waiters() {
 	assert_output --partial 'a majority of the nodes are unreachable'
 	[ ! -e never ]
 }
-
-@test "a masterless cluster says who has locks instead" {
-	plan_cluster 1
-	start_node n1 --mode masterless
-	await_leader n1
-	export KV_ADDR=127.0.0.1:${ports[n1]}
-	run -2 kv-lock a true
-	assert_output "kv-lock: a masterless cluster does not support locks; use a solo server or a Raft cluster (--mode primary)"
-	run -2 kv-lock --list
-	run -2 env KV_LOCK=a KV_LOCK_TOKEN=1 kv-set --fenced x 1
-	assert_output --partial 'does not support locks'
-}

@@ -244,14 +244,12 @@ dead:2 ready 0 0 null false'
 	[ ! -e never ]
 }
 
-@test "a masterless cluster refuses delays and job states" {
+@test "a masterless cluster refuses delays" {
 	plan_cluster 1
 	start_node n1 --mode masterless
 	await_leader n1
 	export KV_ADDR=127.0.0.1:${ports[n1]}
 	run -2 kv-set --unique --delay 1 job: x
-	assert_output --partial 'a Raft cluster (--mode primary)'
-	run -2 kv-lock --list --json job:
 	assert_output --partial 'a Raft cluster (--mode primary)'
 }
 

@@ -141,6 +141,39 @@ refuse_older() {
 	check_writes
 }
 
+@test "a masterless cluster refuses locks until its last node is upgraded" {
+	plan_cluster 3
+	start_node n1 --mode masterless
+	start_node n2 --mode masterless
+	start_older n3 --mode masterless
+	await_leader n1
+	await_leader n2
+	export KV_ADDR=127.0.0.1:${ports[n1]},127.0.0.1:${ports[n2]}
+	run -69 kv-lock name touch never
+	assert_output "kv-lock: cannot use locks in this masterless cluster: 'n3' runs an older release; upgrade every node"
+	run -2 kv-lock -a "127.0.0.1:${ports[n3]}" name touch never
+	assert_output --partial 'has no locks'
+	kv-get --dump >dump
+	run -0 kv-set --bulk dump
+	assert_output --partial 'warning: cannot raise the token floor'
+
+	# After a restart they cannot know what n3 runs.
+	for node in n3 n1 n2; do
+		stop_node $node
+	done
+	start_node n1 --mode masterless
+	start_node n2 --mode masterless
+	run -69 kv-lock name touch never
+	assert_output --partial 'a member may run an older release'
+	[ ! -e never ]
+
+	start_node n3 --mode masterless
+	for node in n1 n2 n3; do
+		await_info $node protocol 6
+	done
+	kv-lock name true
+}
+
 @test "the token floor is not raised while an older node could become leader" {
 	plan_cluster 3
 	start_node n1

@@ -514,7 +514,7 @@ int sim_load_begin(struct sim_run *run)
 		memset(c->name, 'A' + (int)i, sizeof(c->name));
 		c->next_us = sim_now_us(run->net) + sim_run_draw(run, PAUSE_US);
 	}
-	return run->masterless ? 0 : sim_locks_begin(run);
+	return sim_locks_begin(run);
 }
 
 /* One that is to be asked again, but was not yet, may have happened. */

@@ -12,6 +12,8 @@
  * their attempts only grow, none is taken during its delay or backoff or after
  * LIMIT failures, and one that has left the queue unfinished is among the dead
  * letters, which are taken last.
+ *
+ * In a masterless cluster they only take, renew and release locks.
  */
 #include "check/sim/sim_run_impl.h"
 
@@ -130,7 +132,7 @@ static void be_another(struct sim_run *run, struct worker *w)
 	w->ttl_ms = TTL_MIN_MS + sim_run_draw(run, TTL_MORE_MS);
 	w->lasts_us =
 		w->ttl_ms * (1000 - DRIFT + sim_run_draw(run, 2 * DRIFT + 1));
-	w->queues = sim_run_draw(run, 2) != 0;
+	w->queues = !run->masterless && sim_run_draw(run, 2) != 0;
 	snprintf(w->name, sizeof(w->name), "l%llu",
 		 (unsigned long long)sim_run_draw(run, LOCKS));
 }
@@ -143,6 +145,7 @@ static enum worker_task choose_last(struct sim_run *run, struct worker *w)
 	if (w->has != 0)
 		return w->queues ? END : LEAVE;
 	w->queues = number >= LOCKS || w->had_lock;
+	w->finished = w->queues && run->masterless;
 	snprintf(w->name, sizeof(w->name), "l%zu", number);
 	return TAKE;
 }
@@ -155,16 +158,19 @@ static enum worker_task choose(struct sim_run *run, struct worker *w)
 						DIE};
 	bool late = w->has != 0 && left_us(run, w) == 0;
 
-	if (late && sim_run_draw(run, 2) != 0)
+	if (late && !run->masterless && sim_run_draw(run, 2) != 0)
 		return WRITE;
 	if (late || (w->has != 0 && sim_run_draw(run, 16) == 0))
 		be_another(run, w);
 	if (run->load.locks->over)
 		return choose_last(run, w);
 	if (w->has == 0)
-		return sim_run_draw(run, 4) == 0 ? PUSH : TAKE;
+		return !run->masterless && sim_run_draw(run, 4) == 0 ? PUSH
+								     : TAKE;
 	if (left_us(run, w) < w->lasts_us / 3 * 2)
 		return RENEW;
+	if (run->masterless)
+		return sim_run_draw(run, 3) == 0 ? RENEW : LEAVE;
 	if (w->queues && sim_run_draw(run, 3) == 0)
 		return ends[sim_run_draw(run, 5)];
 	return usual[sim_run_draw(run, 5)];
@@ -387,7 +393,8 @@ static void serve(struct sim_run *run, struct worker *w)
 		return;
 	if (w->tries == 0)
 		w->task = choose(run, w);
-	ask(run, w);
+	if (!w->finished)
+		ask(run, w);
 }
 
 /* ---- a run ---- */
@@ -396,13 +403,13 @@ void sim_locks_step(struct sim_run *run)
 {
 	struct sim_locks *l = run->load.locks;
 
-	for (unsigned i = 1; l != NULL && i <= run->nodes; i++) {
+	for (unsigned i = 1; i <= run->nodes; i++) {
 		l->skew_min_ms =
 			MIN(l->skew_min_ms, run->net->nodes[i].skew_ms);
 		l->skew_max_ms =
 			MAX(l->skew_max_ms, run->net->nodes[i].skew_ms);
 	}
-	for (unsigned i = 0; l != NULL && i < WORKERS; i++)
+	for (unsigned i = 0; i < WORKERS; i++)
 		serve(run, &l->workers[i]);
 }
 
@@ -446,6 +453,8 @@ static const char *judge_attempt(const struct sim_locks *l,
 	uint64_t slack_ms =
 		(uint64_t)(l->skew_max_ms - l->skew_min_ms) + ROUNDING_MS;
 
+	if (b->attempt == 0 && b->token != 0 && a->token == b->token)
+		return "held by another client";
 	if (b->attempt == 0 || b->dead)
 		return NULL;
 	if (a->token == b->token)
@@ -488,7 +497,7 @@ void sim_locks_judge(struct sim_run *run)
 	struct sim_locks *l = run->load.locks;
 	struct hold *h;
 
-	if (l == NULL || l->nholds == 0)
+	if (l->nholds == 0)
 		return;
 	qsort(l->holds, l->nholds, sizeof(*l->holds), by_name_and_token);
 	for (h = l->holds; h < l->holds + l->nholds; h++) {

@@ -26,7 +26,7 @@
  *
  * and now and then (sim_audit()) what a node has applied is what comes of the
  * committed entries, one after the other. Of masterless nodes, whose log has
- * only the members:
+ * only the members and the locks:
  *
  *	a tag stands for one write, also after its node was restarted
  *	what a node says it has on disk is there, also after a crash
@@ -66,7 +66,10 @@ struct sim_options {
 	/* Of the stores, see store.h; 0: the default. Otherwise steps and jobs
 	 * take time. */
 	unsigned step;
-	size_t piece_bytes; /* as in primary.h */
+	bool jobs; /* jobs take time even without `step` */
+	/* As in primary.h: */
+	size_t piece_bytes, locks_max;
+	uint64_t group_log_bytes;
 	/* A line of a node's log, and what happens to links and nodes; NULL:
 	 * nobody listens. */
 	void (*log)(void *arg, const char *line);

@@ -219,7 +219,9 @@ static int open_replica(struct sim_node *n)
 		.lost = on_lost,
 		.members = on_members,
 		.replace_store = on_replace_store,
-		.start_job = net->options.step != 0 ? on_start_job : NULL,
+		.start_job = net->options.step != 0 || net->options.jobs
+				     ? on_start_job
+				     : NULL,
 		.wall_ms = sim_wall_ms,
 		.log = on_log,
 		.arg = n,
@@ -235,6 +237,8 @@ static int open_replica(struct sim_node *n)
 		.patience_ms = net->options.patience_ms,
 		.uncommitted_max = net->options.uncommitted_max,
 		.piece_bytes = net->options.piece_bytes,
+		.group_log_bytes = net->options.group_log_bytes,
+		.locks_max = net->options.locks_max,
 	};
 
 	int r;

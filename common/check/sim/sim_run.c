@@ -11,6 +11,7 @@
 
 #define PIECE_BYTES 8u
 #define SEGMENT_SIZE 16384u
+#define GROUP_LOG_BYTES 8192u
 #define FILE_MAX (256u << 10)
 #define PATIENCE_MS 1000u
 #define REST_MS 30000u
@@ -142,6 +143,10 @@ static int begin(struct sim_run *run, const struct sim_run_options *o)
 		options.step = 1;
 		options.piece_bytes = o->seed / 4 % 2 != 0 ? PIECE_BYTES : 0;
 	}
+	if (o->masterless) {
+		options.jobs = o->seed / 2 % 2 != 0;
+		options.group_log_bytes = GROUP_LOG_BYTES;
+	}
 	options.members = run->members;
 	options.nodes = run->nodes;
 	run->report->members = run->members;
@@ -178,9 +183,7 @@ static int come_to_rest(struct sim_run *run)
 	await(run, somebody_leads, "no leader was elected");
 	await(run, nothing_is_to_be_repaired, "a node was not repaired");
 	await(run, nothing_is_damaged, "a node still had damaged data");
-	if (!run->masterless)
-		await(run, locks_are_free,
-		      "locks and jobs were not all released");
+	await(run, locks_are_free, "locks and jobs were not all released");
 	await(run, all_agree, "the members did not agree");
 	if (run->masterless)
 		await(run, all_is_swept, "the members' data did not converge");

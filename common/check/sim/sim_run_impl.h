@@ -64,8 +64,8 @@ struct sim_load {
 	struct history *history;
 	struct sim_count *counts;
 	size_t ncounts, counts_cap;
-	uint64_t serial;	 /* of values: none is written twice */
-	struct sim_locks *locks; /* NULL: a masterless cluster has none */
+	uint64_t serial; /* of values: none is written twice */
+	struct sim_locks *locks;
 };
 
 #define SIM_RANGE_KEYS 8u

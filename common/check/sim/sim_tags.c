@@ -675,7 +675,7 @@ void sim_see(struct sim_net *net, const struct sim_op *op, struct slice key,
 {
 	bool reads = op->op == OP_GET || op->op == OP_MGET || op->op == OP_SCAN;
 
-	if (reply->code != 0 || reply->stale)
+	if (reply->code != 0 || reply->stale || op_is_about_locks(op->op))
 		return;
 	if (!reads && reply->version != 0)
 		check_written(net, op, reply->version);

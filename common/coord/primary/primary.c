@@ -696,9 +696,13 @@ static void flushed(struct coord *c, int failed)
 static void submit(struct coord *c, const struct request *req,
 		   coord_reply_fn *fn, void *arg)
 {
-	if (request_is_list(req) &&
-	    req->call->list(req->call).nwords > LIST_WORDS_MAX &&
-	    primary_members((struct primary *)c)->n > 1)
+	int r = primary_check_releases((struct primary *)c, req);
+
+	if (r != 0)
+		primary_refuse(req, fn, arg, r, "%s", err_text());
+	else if (request_is_list(req) &&
+		 req->call->list(req->call).nwords > LIST_WORDS_MAX &&
+		 primary_members((struct primary *)c)->n > 1)
 		primary_refuse(req, fn, arg, KV_ETOOBIG,
 			       "too many arguments for a cluster: the limit is "
 			       "%u; split the command, or use 'kv-set --chunk' "
@@ -877,6 +881,11 @@ uint64_t primary_id(const struct primary *p, uint64_t *dir_id)
 {
 	*dir_id = p->state.dir_id;
 	return p->state.id;
+}
+
+uint64_t primary_lock_waiters(const struct primary *p)
+{
+	return p->locks.waiters.count;
 }
 
 bool primary_is_lost(const struct primary *p)

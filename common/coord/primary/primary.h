@@ -77,8 +77,11 @@ struct primary_options {
 	 * KV_EUNAVAILABLE; 0: 64 MiB. */
 	size_t uncommitted_max;
 	size_t piece_bytes; /* of a large entry on its way; 0: 256 KiB */
-	/* It only agrees on the members of a masterless cluster: quorum.h. */
+	/* It keeps only the members and locks of a masterless cluster; see
+	 * quorum.h. Tests and simulations lower the next two; 0: default. */
 	bool masterless;
+	uint64_t group_log_bytes; /* of a segment, and of the retained log */
+	size_t locks_max;	  /* held at once */
 	/* Whether the members may be changed now, and that one may become a
 	 * voter; 0: none does. NULL: at any time. */
 	bool (*may_change)(void *arg, uint64_t id);
@@ -150,6 +153,8 @@ const struct members *primary_members(const struct primary *p);
  * was; 0: they are the first ones, who have not agreed on anything yet. */
 const struct members *primary_committed_members(const struct primary *p,
 						uint64_t *index);
+/* Whether the members in force are committed, and so cannot be rolled back. */
+bool primary_list_is_committed(const struct primary *p);
 uint64_t primary_cluster_id(const struct primary *p); /* 0: not known yet */
 /* What it writes for other nodes and in its files: peer/frame.h. */
 unsigned primary_protocol(const struct primary *p);
@@ -159,6 +164,15 @@ uint64_t primary_id(const struct primary *p, uint64_t *dir_id);
 /* What belongs to this node besides the log is lost: it neither votes nor leads
  * until the leader has put it in its own place as a new member. */
 void primary_give_up(struct primary *p);
+
+/* Requests that the Raft group of a masterless cluster serves. */
+static inline bool op_is_about_locks(enum op op)
+{
+	return op == OP_LOCK || op == OP_UNLOCK || op == OP_LOCKS ||
+	       op == OP_FLOOR || op == OP_RAISE_FLOOR;
+}
+
+uint64_t primary_lock_waiters(const struct primary *p);
 
 /* What the core says of itself, for tests and simulations. */
 const struct raft *primary_core(const struct primary *p);

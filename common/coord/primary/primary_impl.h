@@ -138,6 +138,14 @@ void primary_mind_locks(struct primary *p);
 void primary_mind_queues(struct primary *p);
 void primary_end_locks(struct primary *p);
 
+/* ---- primary_masterless.c ---- */
+
+/* Both return 0, or why the Raft group of a masterless cluster refuses the
+ * request, with err_text(). The first is for any node, the second for a leader
+ * that is about to run it. */
+int primary_check_releases(const struct primary *p, const struct request *req);
+int primary_admit_lock(struct primary *p, const struct request *req);
+
 /* ---- primary_room.c ---- */
 
 /* Something failed that may work later: the disk is full, there is no memory.

@@ -39,8 +39,6 @@ void members_at_encode(const struct members *list, uint64_t index,
 		       struct buf *out);
 int members_at_decode(struct slice value, struct members_at *at);
 
-/* The members in force are; or else they may be taken back. */
-bool primary_list_is_committed(const struct primary *p);
 void primary_to_raft(const struct members *list, uint64_t index,
 		     struct raft_members *out);
 /* Knows none. */

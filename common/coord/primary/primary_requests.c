@@ -261,7 +261,11 @@ static bool all_apply_floor(const struct primary *p)
 static void lead(struct primary *p, enum origin from, const struct request *req,
 		 coord_reply_fn *fn, void *arg)
 {
-	if (req->op == OP_CLUSTER)
+	int r = primary_admit_lock(p, req);
+
+	if (r != 0)
+		primary_refuse(req, fn, arg, r, "%s", err_text());
+	else if (req->op == OP_CLUSTER)
 		primary_admin(p, req, fn, arg);
 	else if (is_overloaded(p, req))
 		primary_refuse(req, fn, arg, KV_EUNAVAILABLE,

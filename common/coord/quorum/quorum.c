@@ -30,11 +30,7 @@
 /* Memory that a buffer keeps between turns. */
 #define KEEP_MAX ((size_t)1 << 20)
 
-static void quorum_adopt_members(struct quorum *q);
-
-__attribute__((format(printf, 2, 3))) static void quorum_say(struct quorum *q,
-							     const char *fmt,
-							     ...)
+void quorum_say(struct quorum *q, const char *fmt, ...)
 {
 	char line[ERR_TEXT_MAX + 64];
 	va_list ap;
@@ -394,138 +390,10 @@ void quorum_receive(struct quorum *q, const struct frame *f)
 /* ---- who takes part ---- */
 
 /*
- * That is agreed on by the coordinator of the other mode, which drives a small
- * replicated store in DIR/members that holds the list and nothing else. It is
- * written a few times in the life of a cluster, so it is synced in place.
- *
- * All answers that are awaited were asked of the members as of one entry of
- * that log. When the next one is committed, everything begins anew.
+ * The Raft group agrees on that (quorum_group.c). All answers that are awaited
+ * were asked of the members as of one entry of its log. When the next list is
+ * committed, everything begins anew.
  */
-
-#define SEGMENT_SIZE ((uint64_t)64 << 10)
-
-static uint64_t on_wall_ms(void *arg)
-{
-	struct quorum *q = arg;
-
-	return q->events.wall_ms(q->events.arg);
-}
-
-static struct store_options store_options(struct quorum *q)
-{
-	return (struct store_options){
-		.fs = q->options.fs,
-		.now_ms = on_wall_ms,
-		.now_arg = q,
-		.create = true,
-		.replicated = true,
-		.segment_min = SEGMENT_SIZE,
-		.segment_max = SEGMENT_SIZE,
-		.log_keep = SEGMENT_SIZE,
-	};
-}
-
-/* ---- what the inner coordinator wants ---- */
-
-static bool on_send(void *arg, const struct member *to, struct slice head,
-		    struct slice body)
-{
-	struct quorum *q = arg;
-
-	return q->events.send(q->events.arg, to, head, body);
-}
-
-/* No reply of its waits for these: admin commands are answered when they are
- * done. */
-static void on_nothing(void *arg)
-{
-	(void)arg;
-}
-
-static void on_members(void *arg, const struct members *members)
-{
-	struct quorum *q = arg;
-
-	q->events.members(q->events.arg, members);
-}
-
-static void on_replace_store(void *arg, int (*swap)(void *swap_arg),
-			     void *swap_arg)
-{
-	struct quorum *q = arg;
-	const struct store_options options = store_options(q);
-	int r;
-
-	/* What it could not write any more goes with it. */
-	(void)!store_close(q->group.store);
-	q->group.store = NULL;
-	r = swap(swap_arg);
-	if (r == 0)
-		r = store_open(&q->group.store, q->options.dir, &options);
-	if (r != 0)
-		quorum_say(q, "cannot replace the member list: %s", err_text());
-	replica_set_store(primary_replica(q->group.primary), q->group.store);
-}
-
-static void on_log(void *arg, const char *line)
-{
-	struct quorum *q = arg;
-
-	quorum_say(q, "members: %s", line);
-}
-
-/* ---- life of the inner coordinator ---- */
-
-static int quorum_open_members(struct quorum *q)
-{
-	const struct store_options options = store_options(q);
-	const struct replica_events events = {
-		.send = on_send,
-		.progress = on_nothing,
-		.lost = on_nothing,
-		.members = on_members,
-		.replace_store = on_replace_store,
-		.wall_ms = on_wall_ms,
-		.log = on_log,
-		.arg = q,
-	};
-	int r = store_open(&q->group.store, q->options.dir, &options);
-
-	if (r == 0)
-		r = primary_new(&q->group.primary, q->group.store, &q->options,
-				&events, q->now);
-	return r;
-}
-
-static void quorum_close_members(struct quorum_group *g)
-{
-	if (g->primary != NULL)
-		coord_free(&primary_replica(g->primary)->coord);
-	if (g->store != NULL)
-		(void)!store_close(g->store);
-}
-
-static void sync_members(struct quorum_group *g)
-{
-	struct coord *c = &primary_replica(g->primary)->coord;
-	int r;
-
-	while (g->store != NULL && store_waiting(g->store) != 0) {
-		r = store_sync(g->store);
-		coord_flushed(c, r == KV_EFULL ? 0 : r);
-		if (r != 0)
-			break;
-	}
-}
-
-static void quorum_turn_members(struct quorum *q)
-{
-	coord_turn(&primary_replica(q->group.primary)->coord);
-	sync_members(&q->group);
-	quorum_adopt_members(q);
-}
-
-/* ---- the list ---- */
 
 /* Its directory id is known, so that no other one can speak in its name. */
 static unsigned voters_of(const struct members *m)
@@ -538,12 +406,22 @@ static unsigned voters_of(const struct members *m)
 	return voters;
 }
 
+/* A node must never go back to an older list. So it uses a list only once that
+ * is on its disk. And after a start it knows only how far its log is sealed, so
+ * it uses none until it has learnt what became of the newest one. */
+static bool may_use(struct quorum_group *g, uint64_t index)
+{
+	g->caught_up = g->caught_up || primary_list_is_committed(g->primary);
+	return index == 0 || (g->caught_up && g->store != NULL &&
+			      index <= store_durable(g->store));
+}
+
 /* The list has changed, or what this node is in it: begins anew.
  *
  * A node that is given a new id knows no list until one is committed that names
  * it. It must not go on with the old list: a member that was removed meanwhile
  * may still have that, and would take it for the voter that it was. */
-static void quorum_adopt_members(struct quorum *q)
+void quorum_adopt_members(struct quorum *q)
 {
 	static const struct members none;
 	struct quorum_group *g = &q->group;
@@ -551,9 +429,12 @@ static void quorum_adopt_members(struct quorum *q)
 	const struct members *list =
 		primary_committed_members(g->primary, &index);
 	uint64_t id = primary_id(g->primary, &dir_id);
+	bool usable = may_use(g, index);
 
-	if (index == g->list && id == g->id && dir_id == g->dir_id)
+	if ((index == g->list || !usable) && id == g->id && dir_id == g->dir_id)
 		return;
+	if (!usable)
+		index = 0;
 	if (index == 0) /* those that the node was started with */
 		list = &none;
 	quorum_forget_peers(&q->links);
@@ -772,7 +653,7 @@ static void tick(struct replica *r, uint64_t now_ms)
 static uint64_t deadline(const struct replica *r)
 {
 	const struct quorum *q = (const struct quorum *)r;
-	uint64_t at = replica_deadline(primary_replica(q->group.primary));
+	uint64_t at = quorum_group_deadline(q);
 	bool busy = !TAILQ_EMPTY(&q->requests.rounds);
 
 	for (unsigned state = 0; state < OP_STATES; state++)
@@ -792,7 +673,7 @@ static void turn(struct coord *c)
 {
 	struct quorum *q = (struct quorum *)c;
 
-	quorum_turn_members(q);
+	quorum_group_turn(q);
 	quorum_check_searches(q);
 	fail_hopeless(q);
 	quorum_sweep_turn(q);
@@ -887,6 +768,11 @@ static bool resigns(const struct replica *r)
 	return replica_resigns(inner(r));
 }
 
+static void end_waits(struct coord *c)
+{
+	coord_end_waits(&inner((struct replica *)c)->coord);
+}
+
 static void hint(struct coord *c, const struct slice *keys, size_t n,
 		 bool values)
 {
@@ -915,7 +801,8 @@ static void release(struct quorum *q)
 {
 	quorum_forget_peers(&q->links);
 	quorum_drop_tails(&q->requests);
-	quorum_close_members(&q->group);
+	quorum_group_close(&q->group);
+	quorum_fail_lock_replies(q);
 	quorum_sweep_release(&q->sweep);
 	buf_release(&q->expiry.cursor);
 	buf_release(&q->stored.unsynced);
@@ -938,6 +825,7 @@ static const struct coord_ops coord_ops = {
 	.submit = quorum_submit,
 	.hint = hint,
 	.turn = turn,
+	.end_waits = end_waits,
 	.flushed = flushed,
 	.pauses = true, /* stale reads and searches, in the store */
 	.hang_up = quorum_hang_up,
@@ -1020,7 +908,8 @@ int quorum_new(struct quorum **out, struct store *store,
 	TAILQ_INIT(&q->links.held);
 	TAILQ_INIT(&q->links.deferred);
 	TAILQ_INIT(&q->requests.tails);
-	r = q->options.node != NULL ? quorum_open_members(q)
+	TAILQ_INIT(&q->lock_replies.list);
+	r = q->options.node != NULL ? quorum_group_open(q)
 				    : err_set(KV_ENOMEM, "out of memory");
 	if (r == 0) {
 		quorum_adopt_members(q);

@@ -24,6 +24,10 @@
  * directory ids, lost disks and admin commands are what they are in primary.h.
  * Reads and writes need no leader; they use the last committed members.
  *
+ * That store also holds the locks and the token floor, so lock requests need
+ * its leader. No write to a register can be atomic with a lock: fenced writes
+ * and job queues are KV_EUSAGE.
+ *
  * Threads: that of the store's owner.
  */
 #ifndef REPLICA_QUORUM_H
@@ -33,7 +37,7 @@
 
 struct quorum;
 
-/* Where a node keeps the list of members, below its directory. */
+/* Where a node keeps the members and the locks, below its directory. */
 #define QUORUM_MEMBERS_DIR "members"
 
 /* The store must be open with store_options.registers and stays the caller's;

@@ -2,6 +2,8 @@
  * quorum_impl.h - what the files of the masterless coordinator share.
  *
  *	quorum.c	 life and turns; who takes part; frames to and from them
+ *	quorum_group.c	 the Raft group that keeps the members and the locks
+ *	quorum_locks.c	 lock requests, and replies that wait for that group
  *	quorum_local.c	 what this node has of a key; tags
  *	quorum_ask.c	 rounds of questions, and what follows from the answers
  *	quorum_run.c	 requests: their transactions, stores and replies
@@ -179,12 +181,25 @@ struct peer {
 	uint64_t later_seq; /* up to here */
 };
 
+/* Disk work on the Raft group's store, one job at a time. */
+struct group_job {
+	struct store_flush *flush; /* under way; or NULL */
+	struct store_task *task;   /* the same */
+	uint64_t task_ms;	   /* when to look for the next task */
+	bool flushed_last;
+	/* Replaces the store once no job is under way; or NULL. */
+	int (*swap)(void *swap_arg);
+	void *swap_arg;
+};
+
 /* The committed list of members, and this node's place in it. */
 struct quorum_group {
-	struct primary *primary; /* replicates the list */
-	struct store *store;	 /* holds it */
-	struct members members;	 /* as of the entry `list`; 0: none yet */
+	struct primary *primary; /* replicates the list and the locks */
+	struct store *store;	 /* holds them */
+	struct group_job job;
+	struct members members; /* as of the entry `list`; 0: none yet */
 	uint64_t list;
+	bool caught_up;	     /* with the lists in its log, since the start */
 	uint64_t id, dir_id; /* of this node */
 	unsigned self;	     /* place in the list; MEMBERS_MAX: not in it */
 	unsigned voters;     /* members that count */
@@ -262,6 +277,12 @@ struct expiry {
 	unsigned in_vain;  /* operations that finished since a key expired */
 };
 
+/* Replies that wait for the Raft group; see quorum_locks.c. */
+struct lock_replies {
+	TAILQ_HEAD(lock_reply_list, lock_reply) list;
+	size_t bytes;
+};
+
 /* Tests and simulations lower these. */
 struct quorum_limits {
 	size_t page_bytes;
@@ -277,6 +298,7 @@ struct quorum {
 	uint64_t now, ticked_ms;
 
 	struct quorum_group group;
+	struct lock_replies lock_replies;
 	struct links links;
 	struct tag_clock tags;
 	struct watermarks marks;
@@ -317,6 +339,11 @@ static inline uint64_t quorum_new_id(struct quorum_requests *requests)
 }
 
 /* ---- quorum.c ---- */
+
+__attribute__((format(printf, 2, 3))) void quorum_say(struct quorum *q,
+						      const char *fmt, ...);
+/* Call whenever the Raft group may have committed something. */
+void quorum_adopt_members(struct quorum *q);
 
 /* Another member has said lately that it cannot read a key. */
 bool quorum_others_are_damaged(const struct quorum *q);
@@ -360,6 +387,27 @@ static inline bool quorum_leads(const struct quorum *q)
 	return primary_leads(q->group.primary) && quorum_counts(q) &&
 	       !q->health.failed;
 }
+
+/* ---- quorum_group.c ---- */
+
+/* Errors as of primary_new(); close it after one, too. */
+int quorum_group_open(struct quorum *q);
+void quorum_group_close(struct quorum_group *g);
+void quorum_group_turn(struct quorum *q);
+uint64_t quorum_group_deadline(const struct quorum *q);
+
+static inline struct coord *quorum_group_coord(const struct quorum_group *g)
+{
+	return &primary_replica(g->primary)->coord;
+}
+
+/* ---- quorum_locks.c ---- */
+
+void quorum_submit_lock(struct quorum *q, const struct request *req,
+			coord_reply_fn *fn, void *arg);
+/* For the Raft group's replica_events.progress and .lost. */
+void quorum_send_lock_replies(struct quorum *q);
+void quorum_fail_lock_replies(struct quorum *q);
 
 /* ---- quorum_local.c ---- */
 

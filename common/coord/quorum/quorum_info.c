@@ -46,6 +46,19 @@ static void add_reached(const struct quorum *q, struct info_lines *l)
 	info_add_since(l, "reaches", before);
 }
 
+static void add_locks(const struct quorum *q, struct info_lines *l)
+{
+	struct raft_status status;
+	const struct members *list =
+		replica_status(primary_replica(q->group.primary), &status);
+	const struct member *leader = members_find(list, status.leader);
+
+	info_add_text(l, "lock_leader", "%s",
+		      leader != NULL ? leader->name : "");
+	info_add_number(l, "lock_waiters",
+			primary_lock_waiters(q->group.primary));
+}
+
 void quorum_reply_info(struct quorum *q, const struct request *req,
 		       const struct reply *reply, coord_reply_fn *fn, void *arg)
 {
@@ -71,5 +84,6 @@ void quorum_reply_info(struct quorum *q, const struct request *req,
 	info_add_counter(&l, "purged", s.purged >> QUORUM_COUNTER_SHIFT);
 	add_reached(q, &l);
 	add_members(q, &l);
+	add_locks(q, &l);
 	info_reply(&l, req, reply, fn, arg);
 }

@@ -52,8 +52,11 @@ struct quorum_txn {
 	"(--mode primary) for such writes"
 
 const struct capabilities quorum_capabilities = {{
-	[CAN_LOCK] = "a masterless cluster does not support locks; use a solo "
-		     "server or a Raft cluster (--mode primary)",
+	[CAN_QUEUE] = "a masterless cluster does not support job queues; use a "
+		      "solo server or a Raft cluster (--mode primary)",
+	[CAN_FENCE] =
+		"a masterless cluster does not support fenced writes; use "
+		"a solo server or a Raft cluster (--mode primary)",
 	[CAN_TOUCH] =
 		NO_CONDITIONS(": set the value again, with or without a TTL"),
 	[CAN_CONDITION] = NO_CONDITIONS(""),
@@ -745,8 +748,9 @@ void quorum_submit(struct coord *c, const struct request *req,
 	if (req->op == OP_PING)
 		fn(arg, req, &(struct reply){.op = OP_PING});
 	else if (req->op == OP_CLUSTER)
-		coord_submit(&primary_replica(q->group.primary)->coord, req, fn,
-			     arg);
+		coord_submit(quorum_group_coord(&q->group), req, fn, arg);
+	else if (op_is_about_locks(req->op))
+		quorum_submit_lock(q, req, fn, arg);
 	else if (traits->local || (is_stale(req) && !needs_pages(q, req)))
 		answer_here(q, req, fn, arg);
 	else if (primary_is_lost(q->group.primary))

@@ -820,7 +820,11 @@ bool quorum_sweep_may_change(void *arg, uint64_t id)
 	const struct quorum *q = arg;
 	unsigned filled = q->sweep.filled;
 	bool is_filled = id == 0;
+	uint64_t committed;
 
+	(void)primary_committed_members(q->group.primary, &committed);
+	if (committed != q->group.list) /* the sweep was of an older list */
+		return false;
 	for (unsigned i = 0; i < q->group.members.n; i++)
 		is_filled = is_filled || (q->group.members.list[i].id == id &&
 					  (filled >> i & 1) != 0);

@@ -18,7 +18,9 @@ static const struct {
 	const char *name;
 	enum capability capability;
 } rows[] = {
-	{"locks and queues", CAN_LOCK},
+	{"locks", CAN_LOCK},
+	{"job queues", CAN_QUEUE},
+	{"fenced writes", CAN_FENCE},
 	{"changing a TTL", CAN_TOUCH},
 	{"conditional writes", CAN_CONDITION},
 	{"counters and append", CAN_CONDITION},
@@ -48,8 +50,9 @@ static void check_row(const char *name, enum capability capability)
 	if (!found)
 		test_fail(__FILE__, __LINE__, "no row '%s'", name);
 	for (size_t i = 0; i < 4; i++) {
-		const char *said =
-			columns[i]->refusal[capability] == NULL ? "yes" : "no";
+		const char *said = capability_check(columns[i], capability) == 0
+					   ? "yes"
+					   : "no";
 
 		cell = strstr(cell, " Ta ");
 		CHECK(cell != NULL);
