@@ -31,7 +31,8 @@ struct memory_budget;
 
 struct rados_events {
 	/* Whether whoever has submitted with `fn_arg` can take a large reply
-	 * now; with `is_next`, only if no other comes before it. */
+	 * now; with `is_next`, only if no other comes before it. It is asked
+	 * only about requests with a request_source.stream. */
 	bool (*has_room)(const void *fn_arg, bool is_next);
 	/* On any thread: coord_turn() has work. */
 	void (*wake)(void *arg);

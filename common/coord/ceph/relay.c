@@ -223,12 +223,12 @@ static void beat(struct relay *r)
 
 /* ---- orders ---- */
 
-static int find_position(struct relay *r, bool waits, struct reply *reply)
+static int barrier(struct relay *r, struct reply *reply)
 {
 	struct journal j;
 	int code = journal_read(r->layout.ceph, &j);
 
-	if (code == 0 && j.is_ready && waits && (code = publish_all(r)) == 0)
+	if (code == 0 && j.is_ready && (code = publish_all(r)) == 0)
 		code = journal_read(r->layout.ceph, &j);
 	if (code != 0)
 		return code;
@@ -246,8 +246,8 @@ static int carry_out(struct relay *r, struct order *o)
 {
 	int code;
 
-	if (o->kind == RELAY_POSITION || o->kind == RELAY_BARRIER)
-		return find_position(r, o->kind == RELAY_BARRIER, &o->reply);
+	if (o->kind == RELAY_BARRIER)
+		return barrier(r, &o->reply);
 	code = publish(r); /* the layout has one queue at a time */
 	if (code != 0)
 		return code;
@@ -462,8 +462,7 @@ int relay_check_backlog(const struct relay *r)
 void relay_order(struct relay *r, enum relay_order order, uint64_t floor,
 		 coord_reply_fn *fn, void *arg)
 {
-	static const enum op ops[] = {OP_PING, OP_PING, OP_FLOOR,
-				      OP_RAISE_FLOOR};
+	static const enum op ops[] = {OP_PING, OP_FLOOR, OP_RAISE_FLOOR};
 	struct order *o = malloc(sizeof(*o));
 
 	if (o == NULL) {

@@ -16,10 +16,9 @@
 struct relay;
 
 enum relay_order {
-	/* reply.version is the journal's position, and reply.count its ID; both
-	 * are 0 if the store has no change log. */
-	RELAY_POSITION,
-	/* The same, once all writes acknowledged so far are in the journal. */
+	/* Waits until all writes acknowledged so far are in the journal.
+	 * reply.version is its position, and reply.count its ID; both are 0 if
+	 * the store has no change log. */
 	RELAY_BARRIER,
 	RELAY_FLOOR, /* as OP_FLOOR */
 	RELAY_RAISE_FLOOR,

@@ -221,6 +221,14 @@ static void job_park(struct scheduler *r, struct job *job)
 	r->nparked++;
 }
 
+/* Requests that no connection has sent always have. */
+static bool has_room(const struct scheduler *r, const struct job *job,
+		     bool is_next)
+{
+	return job->task.req->source.stream == 0 ||
+	       r->events.has_room(job->task.arg, is_next);
+}
+
 static void unpark(struct scheduler *r)
 {
 	struct jobs jobs = STAILQ_HEAD_INITIALIZER(jobs);
@@ -229,7 +237,7 @@ static void unpark(struct scheduler *r)
 	STAILQ_CONCAT(&jobs, &r->parked);
 	r->nparked = 0;
 	while ((job = jobs_take(&jobs)) != NULL) {
-		if (r->is_closing || r->events.has_room(job->task.arg, true))
+		if (r->is_closing || has_room(r, job, true))
 			job_queue(r, job, false);
 		else
 			job_park(r, job);
@@ -418,8 +426,7 @@ static void finish(struct round *round, struct job *job,
 		    !reply_clone(job->reply, reply, &v->memory))
 			view_fail(v, err_set(KV_ENOMEM, "out of memory"));
 		STAILQ_INSERT_TAIL(&round->done, job, next);
-	} else if (size > REPLY_SMALL &&
-		   !round->r->events.has_room(job->task.arg, false)) {
+	} else if (size > REPLY_SMALL && !has_room(round->r, job, false)) {
 		job_park(round->r, job);
 	} else {
 		task_reply(&job->task, reply);

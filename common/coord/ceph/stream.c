@@ -122,12 +122,11 @@ static void seek(struct stream *f, uint64_t position)
 static void on_reply(void *arg, const struct request *req,
 		     const struct reply *reply);
 
-static void ask_relay(struct stream *f, enum phase phase,
-		      enum relay_order order)
+static void ask_barrier(struct stream *f, enum phase phase)
 {
 	f->phase = phase;
 	f->is_asking = true;
-	relay_order(f->streams->relay, order, 0, on_reply, f);
+	relay_order(f->streams->relay, RELAY_BARRIER, 0, on_reply, f);
 }
 
 static void scan(struct stream *f)
@@ -171,7 +170,7 @@ static void on_page(struct stream *f, const struct reply *reply)
 	arena_release(&f->memory);
 	f->listed = 0;
 	if (reply_clone(&f->page, reply, &f->memory))
-		ask_relay(f, SYNCING, RELAY_BARRIER);
+		ask_barrier(f, SYNCING);
 	else
 		fail(f, no_memory(), err_text());
 }
@@ -209,7 +208,7 @@ static int reset(struct stream *f)
 			       "damaged, or is trimmed faster than this "
 			       "subscriber reads; raise --history");
 	f->from = FROM_START;
-	ask_relay(f, STARTING, RELAY_BARRIER);
+	ask_barrier(f, STARTING);
 	return 0;
 }
 
@@ -566,10 +565,7 @@ int streams_open(struct streams *s, const struct request *req,
 	LIST_INSERT_HEAD(&s->all, f, next);
 	*out = &f->subscription;
 	if (!at_once)
-		ask_relay(f, STARTING,
-			  f->from == FROM_POSITION && !f->has_goal
-				  ? RELAY_POSITION
-				  : RELAY_BARRIER);
+		ask_barrier(f, STARTING);
 	return 0;
 }
 
