@@ -76,7 +76,8 @@
 	"(67108864)\n"                                                         \
 	"      --search WHAT        keys to index for search: all, none or a " \
 	"key\n"                                                                \
-	"                           prefix; may be repeated (all)\n"           \
+	"                           prefix; may be repeated (all; in Ceph, "   \
+	"none)\n"                                                              \
 	"      --stem LANGUAGE      match words by their stems\n"              \
 	"      --dims N             approximate similarity: 16 to 1024 "       \
 	"dimensions\n"                                                         \

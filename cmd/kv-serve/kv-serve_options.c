@@ -592,6 +592,22 @@ int serve_option_take(struct serve_options *o, int letter, const char *arg)
 	}
 }
 
+/* An index costs a front end a copy of the values, so it has to ask for one. */
+static int check_rados_search(struct serve_options *o)
+{
+	if (!o->search_given)
+		o->server.search = NULL;
+	if (o->server.search == NULL && !o->search.keeps_stem)
+		return err_set(KV_EUSAGE,
+			       "on a Ceph front end, --stem and --vectors "
+			       "require --search all or --search PREFIX");
+	if (o->server.search != NULL && o->server.dir == NULL)
+		return err_set(KV_EUSAGE,
+			       "on a Ceph front end, --search requires --dir "
+			       "DIR, where the index is kept");
+	return 0;
+}
+
 static int check_rados(struct serve_options *o)
 {
 	const struct server_options *s = &o->server;
@@ -609,22 +625,18 @@ static int check_rados(struct serve_options *o)
 	if (s->threads > 1 &&
 	    capability_check(&rados_capabilities, CAN_USE_THREADS) != 0)
 		return KV_EUSAGE;
-	if (((o->search_given && s->search != NULL) || !o->search.keeps_stem) &&
-	    capability_check(&rados_capabilities, CAN_SEARCH) != 0)
-		return KV_EUSAGE;
 	if (s->no_port && s->dir == NULL && s->socket == NULL)
 		return err_set(KV_EUSAGE, "a Ceph front end with --port none "
 					  "requires --socket or --dir");
-	o->server.search = NULL;
 	o->rados.history = s->history;
-	return 0;
+	return check_rados_search(o);
 }
 
 int serve_options_check(struct serve_options *o)
 {
 	int r;
 
-	/* A front end needs one only for its log. */
+	/* A front end needs one only for its log and its search index. */
 	if (o->server.dir == NULL && (o->server.rados == NULL || o->background))
 		o->server.dir = "kv-data";
 	if (o->server.rados != NULL && (r = check_rados(o)) != 0)

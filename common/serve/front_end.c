@@ -4,6 +4,8 @@
 #include "serve/front_end.h"
 
 #include "coord/ceph/rados.h"
+#include "coord/mirror/mirror.h"
+#include "search/search.h"
 #include "serve/session/session.h"
 
 #include <stdlib.h>
@@ -11,7 +13,10 @@
 struct front_end {
 	const struct server_options *options;
 	struct coord *coord;
+	struct hub *hub;
 	uv_async_t wake;
+	uv_timer_t delay; /* of the mirror */
+	unsigned nhandles;
 };
 
 /* A session stops taking requests when its replies pile up. But by then it may
@@ -41,8 +46,40 @@ static void on_log(void *arg, const char *line)
 	f->options->log(f->options->log_arg, line);
 }
 
+static void on_delay(uv_timer_t *timer)
+{
+	struct front_end *f = timer->data;
+
+	uv_async_send(&f->hub->mailbox.wake);
+}
+
+/* A hub that is woken calls coord_resume(), and then starts searches. */
+static void on_mirror_wake(void *arg, uint64_t delay_ms)
+{
+	struct front_end *f = arg;
+
+	if (delay_ms == 0)
+		uv_async_send(&f->hub->mailbox.wake);
+	else
+		uv_timer_start(&f->delay, on_delay, delay_ms, 0);
+}
+
+static int open_mirror(struct front_end *f, struct store *copy)
+{
+	const struct search_options *search = f->options->search;
+	struct mirror_options options = {
+		.store = copy,
+		.prefixes = search->prefixes,
+		.nprefixes = search->nprefixes,
+		.events = {on_mirror_wake, on_log, f},
+	};
+
+	return mirror_new(&f->coord, f->coord, &options);
+}
+
 int front_end_open(struct front_end **out, struct hub *hub,
-		   const struct server_options *options, struct coord **coord)
+		   const struct server_options *options, struct store *copy,
+		   struct coord **coord)
 {
 	struct front_end *f = calloc(1, sizeof(*f));
 	struct rados_events events = {has_room, on_wake, on_log, f,
@@ -56,20 +93,29 @@ int front_end_open(struct front_end **out, struct hub *hub,
 			       "cannot set up notifications between threads");
 	}
 	f->options = options;
-	f->wake.data = f;
+	f->hub = hub;
+	uv_timer_init(hub->loop, &f->delay);
+	f->wake.data = f->delay.data = f;
+	f->nhandles = 2;
 	*out = f;
 	r = rados_new(&f->coord, options->rados, &events);
+	if (r == 0 && copy != NULL)
+		r = open_mirror(f, copy);
 	*coord = f->coord;
 	return r;
 }
 
 static void on_closed(uv_handle_t *handle)
 {
-	free(handle->data);
+	struct front_end *f = handle->data;
+
+	if (--f->nhandles == 0)
+		free(f);
 }
 
 void front_end_close(struct front_end *f)
 {
 	coord_free(f->coord);
+	uv_close((uv_handle_t *)&f->delay, on_closed);
 	uv_close((uv_handle_t *)&f->wake, on_closed);
 }

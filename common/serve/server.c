@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/memory_budget.h"
+#include "coord/mirror/mirror.h"
 #include "coord/quorum/quorum.h"
 #include "proto/resp/resp.h"
 #include "search/search.h"
@@ -56,8 +57,8 @@ struct server {
 	struct server_info info;
 	struct memory_budget memory;
 	struct memory_guard guard;
-	struct fs *fs; /* the locked directory */
-	struct store *store;
+	struct fs *fs;	     /* the locked directory */
+	struct store *store; /* of a front end: its mirror's, or NULL */
 	struct store_options store_options;
 	char *store_address; /* for the store's lock file */
 	struct coord *coord;
@@ -102,9 +103,9 @@ static void on_committed(void *arg, struct hub *hub, int failed)
 		store_failed(server->store, &why);
 		hub_leave(hub);
 		say(server,
-		    "the store is now read-only: %s; fix the cause and restart "
+		    "the %s is now read-only: %s; fix the cause and restart "
 		    "the server",
-		    why);
+		    server->front_end != NULL ? "search index" : "store", why);
 	}
 	/* What this sets free, and what sessions write that were held back. */
 	hub_enter(hub);
@@ -291,7 +292,8 @@ static void fill_hub(struct server *server, struct hub *hub, size_t most)
 	const struct server_options *o = &server->options;
 	size_t share = memory_request_max(&server->memory);
 
-	hub->store = server->store;
+	/* Sessions must not wait for a mirror's store, or fail with it. */
+	hub->store = server->front_end == NULL ? server->store : NULL;
 	hub->coord = server->coord;
 	hub->committer = server->committer;
 	hub->users = hub->parser->users = server->users;
@@ -348,7 +350,7 @@ static int open_coordinator(struct server *server)
 		return open_cluster_node(server);
 	if (o->rados != NULL)
 		return front_end_open(&server->front_end, server->hub, o,
-				      &server->coord);
+				      server->store, &server->coord);
 	server->coord = solo_new(server->store, &solo);
 	return server->coord != NULL ? 0 : err_set(KV_ENOMEM, "out of memory");
 }
@@ -537,6 +539,21 @@ static void log_upgrade(void *server, unsigned format)
 	say(server, "upgrading the store from format %u", format);
 }
 
+static int open_mirror_store(struct server *server)
+{
+	const struct server_options *o = &server->options;
+	struct mirror_events events = {.log = o->log, .arg = o->log_arg};
+	struct store_options options = server->store_options;
+
+	options.front_end = false;
+	options.address = NULL;
+	options.log_keep = 0;
+	/* No client waits for its syncs, so none should be delayed by them. */
+	if (o->sync_mode == COMMITTER_AUTO)
+		server->options.sync_mode = COMMITTER_THREAD;
+	return mirror_open_store(&server->store, o->dir, &options, &events);
+}
+
 static int open_store(struct server *server)
 {
 	const struct node_options *node = server->options.node;
@@ -570,8 +587,12 @@ static int open_store(struct server *server)
 	if (r == 0)
 		r = store_lock(&server->fs, server->options.dir,
 			       &server->store_options);
-	if (r != 0 || server->store_options.front_end)
+	if (r != 0)
 		return r;
+	if (server->store_options.front_end)
+		return server->options.search != NULL
+			       ? open_mirror_store(server)
+			       : 0;
 	server->store_options.fs = server->fs;
 	r = store_open(&server->store, server->options.dir,
 		       &server->store_options);

@@ -68,7 +68,8 @@ struct server_options {
 	uint64_t debug_seed;		 /* see coord.h */
 	uint32_t debug_rate;		 /* millionths */
 	const struct node_options *node; /* NULL: it serves its store alone */
-	/* Not NULL: the keys are in Ceph. Then `dir` may be NULL. */
+	/* Not NULL: the keys are in Ceph. Then `dir` may be NULL, unless
+	 * there is a `search`. */
 	const struct rados_options *rados;
 	/* Told what an administrator should know, a short line at a time,
 	 * without a newline; perhaps on another thread, once server_run() was

@@ -282,6 +282,10 @@ bool store_free_unused(struct fs *fs, const char *dir, bool damaged);
 MUST_CHECK int store_quarantine(struct fs *fs, const char *dir,
 				const char *also, char *path, size_t size);
 
+/* Deletes the files of a store that is not open. What a crash leaves of it does
+ * not open, or is empty. */
+MUST_CHECK int store_destroy(struct fs *fs, const char *dir);
+
 /* Which server holds the store in dir: its address into *address (caller
  * frees; NULL if nobody with an address holds it). If DIR/lock is gone, that is
  * a guess. */

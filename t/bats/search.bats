@@ -4,6 +4,7 @@
 setup() {
 	load helper
 	cd "$BATS_TEST_TMPDIR" || exit
+	load search_helper
 }
 
 # The classic example, in the store s.
@@ -16,6 +17,12 @@ three_documents() {
 # found [OPTION...] WORD... - the keys in one line, in the order of kv-search.
 found() {
 	kv-search "$@" | paste -sd ' '
+}
+
+# The same for equal scores. Those come in the order of the writes, which hash
+# tags do not share in Ceph.
+found_tied() {
+	if in_ceph; then kv-search "$@" | sort | paste -sd ' '; else found "$@"; fi
 }
 
 # redis WORD... - redis-cli over TCP.
@@ -53,7 +60,7 @@ redis() {
 	[ "$(found -d s 'python -machine')" = doc1 ]
 	[ "$(found -d s '"machine learning"')" = doc3 ]
 	run -1 kv-search -d s '"learning machine"'
-	[ "$(found -d s 'prog*')" = 'doc1 doc2' ]
+	[ "$(found_tied -d s 'prog*')" = 'doc1 doc2' ]
 	[ "$(found -d s '(java OR machine) (tutorial OR learning)')" = 'doc2 doc3' ]
 	[ "$(found -d s -- -python)" = doc2 ]
 }
@@ -90,7 +97,7 @@ redis() {
 
 @test "--prefix looks at some keys only" {
 	printf '%s\t%s\n' a:1 word b:1 word b:2 word | kv-set -d s --bulk
-	[ "$(found -d s -p b: word)" = 'b:1 b:2' ]
+	[ "$(found_tied -d s -p b: word)" = 'b:1 b:2' ]
 	[ "$(kv-search -d s -p a: -c word)" = 1 ]
 	run -1 kv-search -d s --prefix c: word
 }
@@ -159,7 +166,7 @@ redis() {
 	run -2 kv-search -d s --similar --count word
 	run -2 kv-search -d s --limit 0 word
 	run -2 kv-search -d s --limit many word
-	[ ! -e s ]
+	in_ceph || [ ! -e s ]
 }
 
 @test "no punctuation is an error, and none finds anything" {
@@ -286,6 +293,11 @@ redis() {
 	redis kv.search | grep -q 'ERR wrong number'
 	redis kv.search a limit 1 | grep -q 'ERR syntax error'
 	redis kv.search a limit -1 2 | grep -q 'ERR LIMIT'
+}
+
+@test "RESP: a search inside MULTI" {
+	start_server
+	three_documents
 	printf 'multi\nkv.search python total\nget doc1\nexec\n' | redis |
 		tail -n 2 | paste -sd '|' >answer
 	[ "$(cat answer)" = '2|python programming language' ]
@@ -304,7 +316,7 @@ redis() {
 	kv-set doc1 word
 	kv-set text:1 word
 	kv-set other word
-	[ "$(found word)" = 'doc1 text:1' ]
+	[ "$(found_tied word)" = 'doc1 text:1' ]
 	[ "$(server_info search_values)" = 2 ]
 	stop_server
 	run -2 kv-serve -d s --search ''
@@ -321,7 +333,7 @@ redis() {
 	[ "$(found '"program computers"')" = a ]
 	[ "$(kv-search --snippet 'programs' | cut -f 2)" = 'She was [programming] computers' ]
 	stop_server
-	[ "$(kv-search -d s programs)" = a ]
+	in_ceph || [ "$(kv-search -d s programs)" = a ]
 	start_server
 	[ "$(found programs)" = a ]
 	stop_server
@@ -329,7 +341,7 @@ redis() {
 	[ "$(found programs)" = '' ]
 	[ "$(found programming)" = a ]
 	stop_server
-	[ "$(kv-search -d s programs)" = '' ]
+	in_ceph || [ "$(kv-search -d s programs)" = '' ]
 	run -2 kv-serve -d s --stem klingon
 	assert_output --partial 'english'
 }

@@ -4,6 +4,7 @@ setup() {
 	load helper
 	load cluster
 	cd "$BATS_TEST_TMPDIR" || exit
+	load search_helper
 }
 
 at() { echo "127.0.0.1:${ports[$1]}"; }

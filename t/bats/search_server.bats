@@ -6,6 +6,7 @@ setup() {
 	load helper
 	load cluster
 	cd "$BATS_TEST_TMPDIR" || exit
+	load search_helper
 }
 
 at() { echo "127.0.0.1:${ports[$1]}"; }
@@ -46,7 +47,7 @@ in_order() {
 }
 
 @test "the first searches of many clients wait for the index, and keep their order" {
-	start_server --threads 2
+	if in_ceph; then start_server; else start_server --threads 2; fi
 	many_values | kv-set --bulk
 	for i in 1 2 3 4 5 6; do
 		kv-search -c word >"count$i" 3>&- &

@@ -5,8 +5,8 @@
 
 /* NOLINTBEGIN(bugprone-suspicious-missing-comma): long messages */
 const struct capabilities rados_capabilities = {{
-	[CAN_SEARCH] = "search is not supported in Ceph mode; search a copy "
-		       "made with kv-get --dump",
+	[CAN_SEARCH] = "this front end has no search index; start one with "
+		       "--dir DIR and --search all, or --search PREFIX",
 	[CAN_VECTOR] = "vectors are not supported in Ceph mode; use a solo "
 		       "server or a Raft cluster (--mode primary)",
 	[CAN_PICK] = "random keys are not supported in Ceph mode; use a scan",

@@ -1,5 +1,6 @@
 /*
- * quarantine.c - the files of a store that does not open, moved out of the way.
+ * quarantine.c - the files of a store that does not open, moved out of the way
+ * or deleted.
  *
  * Those that make a store of them (kv.switch, kv.format) go first: what a crash
  * leaves behind does not open as a store, and is moved again.
@@ -22,13 +23,23 @@ static void note_name(void *arg, const char *name)
 		buf_append(arg, name, strlen(name) + 1);
 }
 
-static int move_all(struct fs *fs, const char *dir, const char *to)
+/* `to` is NULL to delete it. A missing file is no error. */
+static int remove_file(struct fs *fs, const char *dir, const char *to,
+		       const char *name)
+{
+	int r = to != NULL ? directory_move(fs, dir, to, name)
+			   : directory_unlink(fs, dir, name);
+
+	return to == NULL && r == -ENOENT ? 0 : r;
+}
+
+static int remove_all(struct fs *fs, const char *dir, const char *to)
 {
 	struct buf names = {0}; /* each with its NUL */
-	int r = directory_move(fs, dir, to, IMPORT_MARKER);
+	int r = remove_file(fs, dir, to, IMPORT_MARKER);
 
 	if (r == 0)
-		r = directory_move(fs, dir, to, "kv.format");
+		r = remove_file(fs, dir, to, "kv.format");
 	if (r == 0)
 		r = fs_sync_dir(fs, dir);
 	if (r == 0)
@@ -37,8 +48,8 @@ static int move_all(struct fs *fs, const char *dir, const char *to)
 		r = -ENOMEM;
 	for (size_t at = 0; r == 0 && at < names.len;
 	     at += strlen(names.data + at) + 1)
-		r = directory_move(fs, dir, to, names.data + at);
-	if (r == 0)
+		r = remove_file(fs, dir, to, names.data + at);
+	if (r == 0 && to != NULL)
 		r = fs_sync_dir(fs, to);
 	if (r == 0)
 		r = fs_sync_dir(fs, dir);
@@ -64,9 +75,16 @@ int store_quarantine(struct fs *fs, const char *dir, const char *also,
 	int r = make_place(fs, dir, path, size);
 
 	if (r == 0)
-		r = move_all(fs, dir, path);
+		r = remove_all(fs, dir, path);
 	if (r == 0 && also != NULL)
 		r = directory_move(fs, dir, path, also);
 	return r == 0 ? 0
 		      : err_sys(-r, "cannot quarantine the store in '%s'", dir);
+}
+
+int store_destroy(struct fs *fs, const char *dir)
+{
+	int r = remove_all(fs, dir, NULL);
+
+	return r == 0 ? 0 : err_sys(-r, "cannot delete the store in '%s'", dir);
 }
