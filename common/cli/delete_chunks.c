@@ -78,22 +78,30 @@ static int gather(struct deletion *d)
 
 /* Ceph needs per_tag, which older releases refuse: it is sent only to a server
  * that has refused a chunk without it. */
+static int ask(struct deletion *d, struct request *req, struct reply *reply)
+{
+	int r = client_ask(d->db, req, reply);
+
+	if (r != KV_EUSAGE || d->per_tag)
+		return r;
+	req->per_tag = d->per_tag = true;
+	return client_ask(d->db, req, reply);
+}
+
 static int delete_chunk(struct deletion *d)
 {
+	const struct delete_options *o = d->options;
 	struct request req = {
 		.op = OP_DELETE,
 		.changes = d->batch.changes,
 		.nchanges = d->batch.count,
 		.per_tag = d->per_tag,
-		.debug_unreliable = d->options->debug_unreliable,
+		.debug_unreliable = o->debug_unreliable,
 	};
 	struct reply reply;
-	int r = client_ask(d->db, &req, &reply);
+	int r = o->write != NULL ? o->write(o->arg, &req, &reply)
+				 : ask(d, &req, &reply);
 
-	if (r == KV_EUSAGE && !d->per_tag) {
-		req.per_tag = d->per_tag = true;
-		r = client_ask(d->db, &req, &reply);
-	}
 	if (r == 0)
 		d->deleted += reply.count;
 	return r;

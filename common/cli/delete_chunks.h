@@ -19,6 +19,8 @@ struct delete_options {
 	struct slice from, to; /* as in struct range */
 	/* Whether a key stays; called in key order. NULL: none does. */
 	bool (*keeps)(void *arg, struct slice key);
+	/* Used instead of client_ask() to delete a chunk; may be NULL. */
+	int (*write)(void *arg, struct request *req, struct reply *reply);
 	void *arg;
 	uint64_t chunk;	 /* keys in one write */
 	uint64_t total;	 /* keys expected, for the progress bar; 0: unknown */

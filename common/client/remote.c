@@ -22,8 +22,8 @@
  * may take to carry it out. A request that goes through a range asks for
  * interim replies, each of which restarts the timeout.
  *
- * A page of a scan is a read too, but its snapshot lives in the server that
- * began it: it is never asked for on another connection.
+ * A page of a scan is a read too. But if it continues a snapshot, which lives
+ * in the server that began it, it is never asked for on another connection.
  */
 #include "client/transport.h"
 
@@ -54,6 +54,10 @@
 /* A server that is slow and busy carries out so much of a request in a
  * millisecond: 8 MB a second. */
 #define BYTES_PER_MS 8000u
+
+/* A write by hash tags gets a millisecond for each. A front end that sends
+ * interim replies needs that only until the first. */
+#define FIRST_TAGS 2000u
 
 /* How often whoever watches is told how things stand. */
 #define WATCH_MS 100u
@@ -120,10 +124,17 @@ static uint64_t now_for(const struct request *req)
 	return req->exact_deadlines ? 0 : clock_wall_ms();
 }
 
+/* A scan's cursor that only names a key is valid anywhere; see ops/scan.c. */
+static bool needs_connection(const struct request *req)
+{
+	return req->cursor.len != 0 &&
+	       (req->op != OP_SCAN || req->cursor.data[0] != 'k');
+}
+
 /* Whether asking twice is no different from asking once. */
 static bool may_repeat(const struct request *req)
 {
-	if (req->cursor.len != 0 || req->op == OP_CLUSTER)
+	if (needs_connection(req) || req->op == OP_CLUSTER)
 		return false;
 	return !is_write(req) || req->once.client.len != 0;
 }
@@ -292,9 +303,11 @@ static int round_trip(struct remote *r, const struct request *req,
 		e = received == 0 || e == 0 ? received : e;
 	}
 	if (e != 0) {
-		*again = e != ENOMEM && req->cursor.len == 0 &&
+		*again = e != ENOMEM && !needs_connection(req) &&
 			 (sent == 0 || may_repeat(req)) &&
 			 (e != ETIMEDOUT || r->addresses.count > 1);
+		if (e == ETIMEDOUT && sent == r->out.len)
+			r->transport.hung = server_name(r);
 		code = no_reply(r, req, e, sent != 0);
 		leave_node(r);
 		return code;
@@ -325,6 +338,7 @@ static int exchange(struct remote *r, const struct request *req,
 	    r->socket.fd < 0 || !json_request_drop_progress(&r->out))
 		return code;
 	r->lacks_progress = true;
+	*deadline_ms += req->per_tag ? req->nchanges : 0;
 	return round_trip(r, req, deadline_ms, reply, again);
 }
 
@@ -377,12 +391,14 @@ static int exchange_marked(struct remote *r, const struct request *req,
 	return code;
 }
 
-/* How much longer than others it may take. Each tag is a write of its own. */
+/* How much longer than others it may take. */
 static uint64_t extra_ms(const struct remote *r, const struct request *req)
 {
+	size_t tags = req->per_tag ? req->nchanges : 0;
+
 	return r->out.len / BYTES_PER_MS +
 	       (op_may_wait(req->op) ? req->wait_ms : 0) +
-	       (req->per_tag ? req->nchanges : 0);
+	       (req->wants_progress ? MIN(tags, FIRST_TAGS) : tags);
 }
 
 static uint64_t share_of(const struct remote *r, uint64_t deadline_ms)
@@ -433,7 +449,7 @@ static int ask_one(struct remote *r, const struct request *req,
 		int code = ask_once(r, req, deadline_ms, reply);
 
 		if (code != 0 || reply->code != KV_EUNAVAILABLE ||
-		    reply->final || req->cursor.len != 0 ||
+		    reply->final || needs_connection(req) ||
 		    req->op == OP_CLUSTER ||
 		    clock_monotonic_ms() + pause + ANSWER_MS > deadline_ms)
 			return code;
@@ -524,6 +540,7 @@ static int remote_ask(struct transport *t, const struct request *req,
 		named.once.client = slice_of(r->client, sizeof(r->client));
 		named.once.number = ++r->number;
 	}
+	t->hung = NULL;
 	named.wants_progress = may_take_long(req) && !r->lacks_progress;
 	buf_clear(&r->in); /* the reply before lived in it until now */
 	buf_trim(&r->in, BUFFER_KEPT);
@@ -534,9 +551,9 @@ static int remote_ask(struct transport *t, const struct request *req,
 	/* Between requests a server says nothing. */
 	if (r->socket.fd >= 0 && socket_is_stale(&r->socket))
 		disconnect(r);
-	deadline_ms += extra_ms(r, req);
+	deadline_ms += extra_ms(r, &named);
 	r->timeout_ms = time_left(deadline_ms);
-	if (r->socket.fd < 0 && req->cursor.len != 0)
+	if (r->socket.fd < 0 && needs_connection(req))
 		return no_reply(r, req, ECONNRESET, false);
 	code = cluster ? ask_any(r, &named, deadline_ms, reply)
 		       : ask_one(r, &named, deadline_ms, reply);

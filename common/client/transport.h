@@ -45,6 +45,9 @@ struct transport {
 	 */
 	void (*progress)(void *arg, uint64_t keys);
 	void *progress_arg;
+	/* A server that got all of the last request and then was silent, so it
+	 * may still execute it; or NULL. */
+	const char *hung;
 	bool search_was_stale; /* the last one */
 	bool attached;	       /* the store has an index */
 };

@@ -28,7 +28,6 @@ struct load {
 	kv *db; /* NULL: not opened yet */
 	struct restore restore;
 	uint64_t stored, checked, expired;
-	bool per_tag;
 	/* Of a dump with --replace: */
 	bool in_pieces; /* it is too large for one write */
 	struct buf last_key;
@@ -136,20 +135,6 @@ static int condition_failed(struct load *l, uint64_t place)
 	return reader_blame(l->reader, number, KV_ECONDITION, err_text());
 }
 
-/* The pieces of a dump need not be atomic. Older releases refuse a request that
- * says so; therefore only a server that has refused a piece is told. */
-static int ask(struct load *l, struct request *req, struct reply *reply)
-{
-	int r;
-
-	req->per_tag = l->per_tag;
-	r = client_ask(l->db, req, reply);
-	if (r != KV_EUSAGE || l->per_tag || !is_dump(l))
-		return r;
-	req->per_tag = l->per_tag = true;
-	return client_ask(l->db, req, reply);
-}
-
 static int open_store(struct load *l)
 {
 	int r = kv_open(&l->db, l->where);
@@ -169,6 +154,7 @@ static int store_batch(struct load *l)
 		.op = OP_BULK_SET,
 		.changes = l->batch.changes,
 		.nchanges = l->batch.count,
+		.per_tag = l->options->per_tag,
 		.debug_unreliable = l->options->debug_unreliable,
 		.exact_deadlines = is_dump(l) && l->batch.count != 0,
 		.has_range = l->options->replace != NULL && !l->in_pieces,
@@ -197,7 +183,8 @@ static int store_batch(struct load *l)
 	if (req.has_range && l->batch.count == 0)
 		req.op = OP_DELETE;
 	if (r == 0 && (l->batch.count != 0 || req.has_range))
-		r = ask(l, &req, &reply);
+		r = is_dump(l) ? restore_write(&l->restore, &req, &reply)
+			       : client_ask(l->db, &req, &reply);
 	if (r == 0)
 		l->stored += l->batch.count;
 	return r == KV_ECONDITION ? condition_failed(l, reply.count) : r;
@@ -240,7 +227,7 @@ static int load_all(struct load *l)
 					reader_input_bytes(l->reader));
 	}
 	progress_end(&l->progress, l->stored, reader_input_bytes(l->reader));
-	return r != 0 ? explain(r, l) : 0;
+	return r != 0 ? explain(r, l) : restore_check_end(&l->restore);
 }
 
 /* A replacement in pieces relies on it. */
@@ -337,7 +324,6 @@ static int load_fd(const struct kv_options *where, int fd, const char *name,
 	struct load l = {
 		.where = where,
 		.options = options,
-		.per_tag = options->per_tag,
 	};
 	uint64_t size = input_bytes_left(fd);
 	int r = reader_open(&l.reader, fd, name, &options->input);

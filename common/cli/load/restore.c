@@ -4,12 +4,18 @@
  * A conflicting job is reported and not renamed, because a key that only looks
  * generated, such as an account number, must be overwritten like any other. The
  * floor is raised first, so no new job can take a key between check and write.
+ *
+ * Ceph does not deduplicate a write across hash tags, so the client library
+ * never repeats one: that could undo what another client wrote in between. A
+ * restore may, since it overwrites its keys at any time until it ends.
  */
 #include "cli/load/restore.h"
 
 #include "base/err.h"
 #include "cli/delete_chunks.h"
+#include "client/address.h"
 #include "client/client.h"
+#include "client/transport.h"
 #include "ops/floor.h"
 
 #include <ctype.h>
@@ -126,7 +132,55 @@ int restore_report_conflicts(struct restore *r, const struct batch *batch)
 	return code;
 }
 
+/* Once for each address. */
+static int write_per_tag(struct restore *r, const struct request *req,
+			 struct reply *reply)
+{
+	const struct transport *t = client_transport(r->db);
+	char why[ERR_TEXT_MAX];
+	int code = client_ask(r->db, req, reply);
+
+	for (size_t n = 1;
+	     code == KV_EUNKNOWN && n < remote_addresses(t)->count; n++) {
+		if (t->hung != NULL)
+			r->hung = t->hung;
+		snprintf(why, sizeof(why), "%s", err_text());
+		code = client_ask(r->db, req, reply);
+		/* These would claim that nothing was written. */
+		if (code == KV_EUNREACHABLE || code == KV_EUNAVAILABLE ||
+		    code == KV_ETIMEOUT)
+			return err_set(KV_EUNKNOWN, "%s", why);
+	}
+	return code;
+}
+
+/* Older releases refuse per_tag: it is sent only to a server that needs it. */
+int restore_write(struct restore *r, struct request *req, struct reply *reply)
+{
+	req->per_tag = false;
+	if (!r->per_tag) {
+		int code = client_ask(r->db, req, reply);
+
+		if (code != KV_EUSAGE || client_is_embedded(r->db))
+			return code;
+	}
+	req->per_tag = r->per_tag = true;
+	return write_per_tag(r, req, reply);
+}
+
+int restore_check_end(const struct restore *r)
+{
+	if (r->hung == NULL)
+		return 0;
+	return err_set(KV_EUNKNOWN,
+		       "all records were stored, but '%s' stopped responding "
+		       "and may still repeat a write: stop it before changing "
+		       "these keys",
+		       r->hung);
+}
+
 struct join {
+	struct restore *restore;
 	const struct batch *piece;
 	size_t next;
 	struct slice done;
@@ -144,14 +198,23 @@ static bool is_dumped(void *arg, struct slice key)
 					  slice_eq(changes[j->next].key, key));
 }
 
+static int write_chunk(void *arg, struct request *req, struct reply *reply)
+{
+	const struct join *j = arg;
+
+	return restore_write(j->restore, req, reply);
+}
+
 int restore_delete_others(struct restore *r, struct slice prefix,
 			  const struct batch *piece, bool last)
 {
-	struct join join = {.piece = piece, .done = buf_slice(&r->done)};
+	struct join join = {
+		.restore = r, .piece = piece, .done = buf_slice(&r->done)};
 	struct delete_options o = {
 		.prefix = prefix,
 		.from = join.done,
 		.keeps = is_dumped,
+		.write = write_chunk,
 		.arg = &join,
 		.chunk = DELETED_AT_ONCE,
 		.progress_fd = -1,

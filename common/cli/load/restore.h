@@ -13,6 +13,9 @@ struct restore {
 	void (*warn)(void); /* reports err_text(); the load continues */
 	bool warned_unreadable;
 	struct buf done; /* the last key of the previous piece */
+	bool per_tag;	 /* the store has refused a write without it */
+	const char
+		*hung; /* a front end that may still apply a write; or NULL */
 };
 
 /* Durably raises the store's token floor (ops/floor.h). A store that cannot
@@ -22,6 +25,13 @@ int restore_raise_floor(struct restore *r, uint64_t floor);
 /* Warns about each generated key of the batch that has another value in the
  * store: two stores can give the same key to different jobs. */
 int restore_report_conflicts(struct restore *r, const struct batch *batch);
+
+/* As client_ask(), for a write that need not be atomic. In Ceph it is made tag
+ * by tag, and repeated on the next address if its outcome is unknown. */
+int restore_write(struct restore *r, struct request *req, struct reply *reply);
+
+/* After the last write. KV_EUNKNOWN: one of them may yet be applied again. */
+int restore_check_end(const struct restore *r);
 
 /* For each piece of a sorted dump, in order: deletes the keys with the prefix
  * that lie between its keys or before them; and if it is the last, after them.

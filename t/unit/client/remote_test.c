@@ -526,6 +526,21 @@ static void a_scan_is_not_continued_on_another_connection(void)
 	CHECK_INT(server_stop(db), 1);
 }
 
+static void a_scan_without_a_snapshot_continues_on_another_connection(void)
+{
+	struct kv_range all = {0};
+	struct buf seen = {0};
+	kv *db;
+
+	SERVER(AND_CLOSE "{\"ok\":true,\"items\":[],\"cursor\":\"k61\"}\n",
+	       LAST_PAGE);
+	db = client(5000);
+	CHECK_INT(kv_scan(db, &all, append_record, &seen), 0);
+	buf_release(&seen);
+	CHECK_INT(server_stop(db), 2);
+	CHECK(strstr(server.last, "\"cursor\":\"k61\"") != NULL);
+}
+
 static void what_moves_may_take_longer_than_the_timeout(void)
 {
 	static char value[6 << 20];
@@ -638,6 +653,7 @@ TEST_MAIN(T(interim_replies_restart_the_timeout),
 	  T(where_waiting_is_of_no_use_each_node_is_asked_once),
 	  T(a_reply_that_is_no_reply_is_not_understood),
 	  T(a_scan_goes_on_with_the_cursor),
+	  T(a_scan_without_a_snapshot_continues_on_another_connection),
 	  T(a_scan_with_a_limit_asks_for_no_more),
 	  T(a_scan_ends_with_what_its_function_returns),
 	  T(a_scan_is_not_continued_on_another_connection))
