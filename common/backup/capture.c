@@ -4,12 +4,16 @@
  * Any node of a cluster serves a feed, but may lag. So a barrier first asks the
  * leader for its position, and the backup is current only when the feed has
  * reached that. The archive then covers the time at which the barrier was sent.
+ *
+ * A store in Ceph has no feed. Its change stream takes that place; see
+ * stream.h.
  */
 #include "backup/capture.h"
 
 #include "backup/full.h"
 #include "backup/moment.h"
 #include "backup/recorder.h"
+#include "backup/stream.h"
 #include "base/clock.h"
 #include "base/err.h"
 #include "client/client.h"
@@ -31,7 +35,7 @@ enum { DONE = 1, STOPPED };
 
 struct barrier {
 	uint64_t sent_ms; /* monotonic; 0: there is none */
-	uint64_t version; /* 0: the server is no cluster node */
+	uint64_t version; /* 0: the server is alone */
 };
 
 struct capture {
@@ -40,6 +44,7 @@ struct capture {
 	kv *db;
 	struct barrier barrier;
 	uint64_t floor;
+	bool streams; /* this connection reads a change stream */
 	bool follows; /* cleared for the last increment after a stop */
 	bool wants_base;
 	bool archive_failed; /* the error is not the store's */
@@ -73,18 +78,28 @@ static int ask_barrier(struct capture *c)
 	if (r != 0)
 		return r;
 	c->barrier = (struct barrier){now, reply.version};
-	r = client_ask(c->db, &(struct request){.op = OP_FLOOR}, &reply);
-	if (r == 0)
-		c->floor = reply.count;
-	return r;
+	return profile_floor(c->db, &c->floor);
+}
+
+/* Users can be reloaded while a stream runs. And a listing, unlike a feed's
+ * base, may have keys that were generated after the barrier. */
+static int confirm_stream(struct capture *c)
+{
+	int r = stream_check_rights(c->db);
+
+	c->archive_failed = r == KV_EPERM;
+	return r == 0 && c->recorder.in_base ? profile_floor(c->db, &c->floor)
+					     : r;
 }
 
 static int seal(struct capture *c, uint64_t until_ms)
 {
 	struct recorder *r = &c->recorder;
 	bool news = recorder_has_news(r);
-	int code;
+	int code = c->streams && news ? confirm_stream(c) : 0;
 
+	if (code != 0)
+		return code;
 	if (r->in_base)
 		progress_say(c->options->progress, "compressing the base");
 	code = recorder_seal(r, until_ms, c->floor);
@@ -166,17 +181,19 @@ static void show_progress(struct capture *c, size_t bytes)
 	progress_say(c->options->progress, text);
 }
 
-static int on_chunk(void *arg, const struct feed_header *h, struct slice bytes)
+/* `step` is NULL if the server only showed that it is alive. */
+static int take_step(struct capture *c, const struct recorder_step *step)
 {
-	struct capture *c = arg;
+	const struct feed_header *h;
 	struct recorder *rec = &c->recorder;
 	int r;
 
 	if (is_stopped(c))
 		return STOPPED;
-	if (h == NULL)
+	if (step == NULL)
 		return 0;
-	r = recorder_take(rec, h, bytes);
+	h = &step->header;
+	r = recorder_take(rec, step);
 	c->archive_failed = r != 0;
 	if (r == 0 && (h->flags & FEED_BASE_BEGINS))
 		r = on_base(c);
@@ -188,14 +205,34 @@ static int on_chunk(void *arg, const struct feed_header *h, struct slice bytes)
 	}
 	c->heard = c->has_run = true;
 	c->is_lost = false;
-	show_progress(c, bytes.len);
+	show_progress(c, recorder_step_size(step));
 	if (h->flags & FEED_CURRENT)
-		return on_current(c, h);
-	if ((h->flags & FEED_POSITION) &&
-	    (recorder_is_full(rec) ||
-	     (c->follows && recorder_has_news(rec) && file_is_due(c))))
+		r = on_current(c, h);
+	else if ((h->flags & FEED_POSITION) && c->follows &&
+		 recorder_has_news(rec) && file_is_due(c))
+		r = seal(c, 0);
+	if (r == 0 && (h->flags & FEED_POSITION) && recorder_is_full(rec))
 		r = seal(c, 0);
 	return r;
+}
+
+static int on_chunk(void *arg, const struct feed_header *h, struct slice bytes)
+{
+	if (h == NULL)
+		return take_step(arg, NULL);
+	return take_step(arg,
+			 &(struct recorder_step){.header = *h, .bytes = bytes});
+}
+
+/* Only the barrier shows that a change stream has caught up. */
+static int on_change(void *arg, struct recorder_step *step)
+{
+	struct capture *c = arg;
+
+	if (step != NULL && (step->header.flags & FEED_POSITION) &&
+	    step->header.at.version >= c->barrier.version)
+		step->header.flags |= FEED_CURRENT;
+	return take_step(c, step);
 }
 
 static int connect_store(struct capture *c)
@@ -209,36 +246,64 @@ static int connect_store(struct capture *c)
 			     : r;
 }
 
+static const struct feed_position *resume_point(const struct capture *c)
+{
+	const struct recorder *r = &c->recorder;
+
+	return r->continues && !c->wants_base ? &r->last.to : NULL;
+}
+
+static int read_stream(struct capture *c, uint64_t id)
+{
+	struct stream stream;
+	int r = stream_open(&stream, c->db, id, &c->recorder);
+
+	c->streams = r == 0;
+	if (r == 0)
+		r = stream_read(&stream, c->db, resume_point(c),
+				c->barrier.version, on_change, c);
+	c->streams = false;
+	return r;
+}
+
 /* The store has no feed, or not for this user; err_text() says why. */
 static int fall_back(struct capture *c, int code)
 {
-	char why[ERR_TEXT_MAX];
+	char refusal[ERR_TEXT_MAX];
+	struct profile profile;
+	const char *why;
+	int r;
 
-	snprintf(why, sizeof(why), "%s", err_text());
+	snprintf(refusal, sizeof(refusal), "%s", err_text());
+	r = profile_read(c->db, &profile);
+	if (r != 0)
+		return r;
+	if (profile.in_ceph && code != KV_EDATA) {
+		code = read_stream(c, profile.id);
+		if (code != KV_EUSAGE || c->heard)
+			return code;
+	}
+	why = profile.no_log != NULL ? profile.no_log : refusal;
+	c->archive_failed = true;
 	if (c->follows)
 		return err_set(code == KV_EPERM ? code : KV_EUSAGE,
-			       "cannot back up continuously: %s",
-			       full_reason(c->db, why));
-	return full_backup(&c->recorder, c->db, why, c->options->progress);
+			       "cannot back up continuously: %s", why);
+	r = full_backup(&c->recorder, c->db, &profile, why,
+			c->options->progress);
+	return r == 0 ? DONE : r;
 }
 
 /* One connection. 0: the store was read directly, to its end. */
 static int attempt(struct capture *c, size_t nth)
 {
-	struct recorder *rec = &c->recorder;
-	bool resumes = rec->continues && !c->wants_base;
 	int r = connect_store(c);
 
 	c->heard = c->archive_failed = false;
 	if (r == 0)
-		r = client_feed(c->db, resumes ? &rec->last.to : NULL, nth,
-				on_chunk, c);
+		r = client_feed(c->db, resume_point(c), nth, on_chunk, c);
 	if (c->db != NULL && !c->heard && !c->archive_failed &&
-	    (r == KV_EUSAGE || r == KV_EPERM || r == KV_EDATA)) {
+	    (r == KV_EUSAGE || r == KV_EPERM || r == KV_EDATA))
 		r = fall_back(c, r);
-		c->archive_failed = true;
-		r = r == 0 ? DONE : r;
-	}
 	kv_close(c->db);
 	c->db = NULL;
 	return r;

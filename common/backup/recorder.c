@@ -73,6 +73,11 @@ int recorder_check_store(const struct recorder *r, uint64_t id)
 {
 	if (id == 0 || r->last.id == 0 || id == r->last.id)
 		return 0;
+	return recorder_refuse_store(r);
+}
+
+int recorder_refuse_store(const struct recorder *r)
+{
 	return err_set(KV_EDATA,
 		       "'%s' is the archive of another store: use a new "
 		       "directory",
@@ -89,7 +94,7 @@ static void drop_file(struct recorder *r)
 	buf_clear(&r->sorter.bytes);
 	buf_clear(&r->sorter.refs);
 	r->has_position = r->in_base = false;
-	r->bytes = r->newest = 0;
+	r->bytes = r->newest = r->base_ms = 0;
 }
 
 void recorder_drop(struct recorder *r)
@@ -140,9 +145,25 @@ static int begin_file(struct recorder *r, const struct feed_header *h)
 	return code;
 }
 
-int recorder_take(struct recorder *r, const struct feed_header *h,
-		  struct slice bytes)
+static int add_step(struct recorder *r, const struct recorder_step *step)
 {
+	int code = step->entry != NULL
+			   ? on_entry(r, step->entry)
+			   : records_parse(&r->parser, step->header.seed,
+					   step->bytes);
+
+	r->bytes += recorder_step_size(step);
+	if (step->commit_ms != 0 && r->in_base)
+		r->base_ms = step->commit_ms;
+	else if (step->commit_ms != 0)
+		volume_add_commit(&r->volume, step->header.at.version,
+				  step->commit_ms / 1000);
+	return code;
+}
+
+int recorder_take(struct recorder *r, const struct recorder_step *step)
+{
+	const struct feed_header *h = &step->header;
 	int code = recorder_check_store(r, h->id);
 
 	if (code == 0 && (h->flags & FEED_BASE_BEGINS)) {
@@ -150,13 +171,12 @@ int recorder_take(struct recorder *r, const struct feed_header *h,
 			code = recorder_seal(r, 0, 0);
 		drop_file(r);
 	}
-	if (code != 0 || (h->flags == 0 && bytes.len == 0))
+	if (code != 0 || (h->flags == 0 && recorder_step_size(step) == 0))
 		return code;
 	if (r->volume.pack == NULL)
 		code = begin_file(r, h);
 	if (code == 0)
-		code = records_parse(&r->parser, h->seed, bytes);
-	r->bytes += bytes.len;
+		code = add_step(r, step);
 	if (code != 0 || !(h->flags & FEED_POSITION))
 		return code;
 	if (r->parser.in_record || r->parser.held.len != 0 ||
@@ -184,8 +204,10 @@ bool recorder_is_full(const struct recorder *r)
 static int finish_base(struct recorder *r)
 {
 	struct summary *s = &r->volume.summary;
-	uint64_t time = stamp_time(s->to.stamp);
+	uint64_t time =
+		r->base_ms != 0 ? r->base_ms / 1000 : stamp_time(s->to.stamp);
 
+	s->until_ms = MAX(s->until_ms, r->base_ms);
 	s->first =
 		time != 0 ? MIN(time, s->until_ms / 1000) : s->until_ms / 1000;
 	sorter_release(&r->sorter);

@@ -1,5 +1,6 @@
 /*
- * recorder.h - appends what a feed (store/feed.h) delivers to an archive.
+ * recorder.h - appends what a feed (store/feed.h) or a change stream (stream.h)
+ * delivers to an archive.
  *
  * Functions return 0 or KV_E... with err_text(). After a failure, call
  * recorder_drop(): the archive then ends with its last complete file.
@@ -12,6 +13,22 @@
 
 /* A commit has no time, or the archive has lost its end. */
 #define RECORDER_NEEDS_BASE KV_EFORMAT
+
+/* A chunk of a feed, which has bytes; or a change of a stream. */
+struct recorder_step {
+	struct feed_header header;
+	struct slice bytes;
+	const struct entry *entry; /* or NULL */
+	uint64_t
+		commit_ms; /* unless 0, a commit or a base ends, at this time */
+};
+
+static inline size_t recorder_step_size(const struct recorder_step *step)
+{
+	const struct entry *e = step->entry;
+
+	return e != NULL ? e->key.len + entry_payload(e) : step->bytes.len;
+}
 
 struct recorder {
 	struct archive *archive;
@@ -28,7 +45,8 @@ struct recorder {
 	uint64_t bytes;	      /* that it has received */
 	struct merger merger; /* a base's sorted pieces */
 	struct pack *spool;   /* their file */
-	bool has_position;    /* volume.summary.to is valid */
+	uint64_t base_ms;  /* when a stream's base ended; 0: it is a feed's */
+	bool has_position; /* volume.summary.to is valid */
 	bool in_base;
 };
 
@@ -38,9 +56,10 @@ MUST_CHECK int recorder_init(struct recorder *r, struct archive *a);
 
 /* KV_EDATA: the archive is another store's. An `id` of 0 is unknown. */
 MUST_CHECK int recorder_check_store(const struct recorder *r, uint64_t id);
+int recorder_refuse_store(const struct recorder *r);
 
-MUST_CHECK int recorder_take(struct recorder *r, const struct feed_header *h,
-			     struct slice bytes);
+MUST_CHECK int recorder_take(struct recorder *r,
+			     const struct recorder_step *step);
 
 /* Whether the file has a base or commits; and whether it should end. */
 bool recorder_has_news(const struct recorder *r);

@@ -56,6 +56,12 @@ int client_follow_all(kv *db, const struct kv_follow *what,
 int client_follow_once(kv *db, const struct kv_follow *what,
 		       client_change_fn *fn, void *arg);
 
+/* As client_follow_all(), for a copy of a whole store: changes have their
+ * commit times, and expiry times as they are stored. `goal`: see request.goal.
+ */
+int client_follow_exact(kv *db, const char *after, uint64_t goal,
+			client_change_fn *fn, void *arg);
+
 /* A search of any kind; otherwise as kv_search_full_text(). `near` and `field`
  * are as in txn/query.h, and absent if their data are NULL. */
 struct client_search {

@@ -39,6 +39,7 @@ struct following {
 	struct socket socket;
 	const uint64_t *goal; /* see request.goal; or NULL */
 	bool past_damage;     /* ask for KV_CHANGE_DAMAGED */
+	bool exact;	      /* see client_follow_exact() */
 	bool plain;	      /* but not on this connection */
 	bool heard;	      /* something has come on this connection */
 	bool ended;	      /* `fn` wants no more */
@@ -76,6 +77,7 @@ static int begin(struct following *f, uint64_t deadline_ms)
 		.range.prefix = f->prefix,
 		.cursor = buf_slice(&f->after),
 		.past_damage = f->past_damage && !f->plain,
+		.wants_times = f->exact,
 		.has_goal = f->goal != NULL,
 		.goal = f->goal != NULL ? *f->goal : 0,
 	};
@@ -102,8 +104,8 @@ static int take_line(struct following *f, struct slice line, bool last)
 		f->ended = r != 0;
 		return r;
 	}
-	r = json_reply_parse(f->arena, line, OP_FOLLOW, clock_wall_ms(),
-			     &reply);
+	r = json_reply_parse(f->arena, line, OP_FOLLOW,
+			     f->exact ? 0 : clock_wall_ms(), &reply);
 	if (r == 0 && reply.code != 0)
 		r = err_set(reply.code, "%s", reply.message);
 	if (r != 0)
@@ -204,23 +206,17 @@ static int follow_any(struct following *f)
 	}
 }
 
-static int follow(kv *db, const struct kv_follow *what, bool past_damage,
-		  const uint64_t *goal, client_change_fn *fn, void *arg)
+/* `f` has the callback and the options. */
+static int follow(kv *db, const struct kv_follow *what, struct following f)
 {
-	struct following f = {
-		.timeout_ms = client_timeout_ms(db),
-		.prefix = slice_of(what->prefix, what->prefix_len),
-		.goal = goal,
-		.past_damage = past_damage,
-		.fn = fn,
-		.arg = arg,
-	};
 	int r;
 
 	if (client_is_embedded(db))
 		return err_set(KV_EUNAVAILABLE,
 			       "change streams require a server: start one "
 			       "with 'kv-serve -d DIR'");
+	f.timeout_ms = client_timeout_ms(db);
+	f.prefix = slice_of(what->prefix, what->prefix_len);
 	f.addresses = remote_addresses(client_transport(db));
 	f.arena = arena_new();
 	if (f.arena == NULL)
@@ -238,7 +234,23 @@ static int follow(kv *db, const struct kv_follow *what, bool past_damage,
 int client_follow_all(kv *db, const struct kv_follow *what,
 		      client_change_fn *fn, void *arg)
 {
-	return follow(db, what, true, NULL, fn, arg);
+	return follow(
+		db, what,
+		(struct following){.fn = fn, .arg = arg, .past_damage = true});
+}
+
+int client_follow_exact(kv *db, const char *after, uint64_t goal,
+			client_change_fn *fn, void *arg)
+{
+	const struct following f = {
+		.fn = fn,
+		.arg = arg,
+		.goal = &goal,
+		.past_damage = true,
+		.exact = true,
+	};
+
+	return follow(db, &(struct kv_follow){.after = after}, f);
 }
 
 /* ---- catching up ---- */
@@ -303,9 +315,16 @@ int client_follow_once(kv *db, const struct kv_follow *what,
 
 		r = embedded_follow(client_transport(db), &req, until_goal, &c);
 	} else {
+		const struct following f = {
+			.fn = until_goal,
+			.arg = &c,
+			.goal = &c.goal,
+			.past_damage = true,
+		};
+
 		r = ask_goal(db, &c.goal);
 		if (r == 0)
-			r = follow(db, what, true, &c.goal, until_goal, &c);
+			r = follow(db, what, f);
 	}
 	return c.done ? 0 : r;
 }
@@ -354,9 +373,13 @@ static int follow_for(kv *db, const struct kv_follow *what, bool past_damage,
 		      struct caller caller)
 {
 	static const struct kv_follow all;
+	const struct following f = {
+		.fn = tell_caller,
+		.arg = &caller,
+		.past_damage = past_damage,
+	};
 
-	return follow(db, what != NULL ? what : &all, past_damage, NULL,
-		      tell_caller, &caller);
+	return follow(db, what != NULL ? what : &all, f);
 }
 
 int kv_follow(kv *db, const struct kv_follow *what, kv_change_fn *fn, void *arg)

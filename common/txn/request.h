@@ -291,7 +291,8 @@ struct request {
 		bool wants_position;
 		struct { /* OP_FOLLOW: see store/follow.h */
 			bool past_damage, has_goal;
-			bool raw; /* store/feed.h instead */
+			bool raw;	  /* store/feed.h instead */
+			bool wants_times; /* reply.committed_ms */
 			uint64_t goal;
 		};
 		uint64_t delay_ms; /* OP_PUSH: until the job may be taken */

@@ -1,14 +1,14 @@
 # failover.bats - long reads and restores outlive the front end that began them.
 # shellcheck disable=SC2154 # the helper sets variables
 
-# Clients use s first, then t. $server is s.
+# Clients use s first, then t. $server is s. The store has no change log.
 setup() {
 	load ../bats/helper
 	unset -f kv-set kv-del
 	cd "$BATS_TEST_TMPDIR" || exit
-	store=t start_server --rados "$pool-s"
+	KV_TEST_POOL='' store=t start_server --rados "$pool-s"
 	second=127.0.0.1:$port
-	start_server
+	KV_TEST_POOL='' start_server --rados "$pool-s"
 	first=127.0.0.1:$port
 	export KV_ADDR=$first,$second
 	# 24 pages of a scan, or pieces of a restore.

@@ -202,10 +202,10 @@ tagged() { seq "$1" "$2" | sed 's/.*/{t}&\tv/'; }
 }
 
 @test "kv-backup takes full backups, which replace a prefix" {
-	start_server
+	KV_TEST_POOL='' start_server --rados "$pool-s"
 	numbers 200 | sed 's/^/{t}/' | kv-set --bulk
 	run -0 kv-backup archive
-	assert_output --partial 'a store in Ceph has no single log'
+	assert_output --partial 'kv-serve --change-log'
 	kv-get --dump >before
 	kv-set '{t}key1' changed
 	kv-set '{t}key0' stray

@@ -3,6 +3,8 @@
  */
 #include "backup/file/entry.h"
 
+#include "txn/request.h"
+
 #include "kv.h"
 
 #define NUMBER_MAX 10u
@@ -114,4 +116,16 @@ bool entry_take(struct slice *in, struct entry *e, size_t *shared)
 	*shared = same;
 	return (flags & ENTRY_LARGE) || (bytes_take(in, value, &e->value) &&
 					 bytes_take(in, vector, &e->vector));
+}
+
+struct entry entry_from_item(const struct item *item)
+{
+	return (struct entry){
+		.key = item->key,
+		.value = item->value,
+		.vector = item->vector,
+		.expires_ms = item->expires_ms,
+		.flags = (item->expires_ms != 0 ? ENTRY_TTL : 0u) |
+			 (item->vector.len != 0 ? ENTRY_VECTOR : 0u),
+	};
 }

@@ -35,6 +35,11 @@ static inline size_t entry_payload(const struct entry *e)
 	return e->value.len + e->vector.len;
 }
 
+struct item;
+
+/* It borrows the item's bytes, and has no version. */
+struct entry entry_from_item(const struct item *item);
+
 /* By key; then prefixes first; then the newest first. */
 int entry_compare(const struct entry *a, const struct entry *b);
 

@@ -243,6 +243,8 @@ static void write_follow(struct buf *out, const struct request *req)
 		write_number(out, "to", req->goal);
 	if (req->raw)
 		LITERAL(out, ",\"raw\":true");
+	if (req->wants_times)
+		LITERAL(out, ",\"times\":true");
 }
 
 static void write_order(struct buf *out, const struct cluster_order *order)

@@ -296,6 +296,9 @@ static int read_change(const struct json_fields *f, uint64_t now_ms,
 	if (code == 0)
 		code = json_field_bytes(f, FIELD_CURSOR, SIZE_MAX,
 					&reply->cursor);
+	if (code == 0)
+		code = json_field_count(f, FIELD_COMMITTED_MS,
+					&reply->committed_ms);
 	if (code == 0 && json_field_given(f, FIELD_KEY))
 		code = read_change_item(f, now_ms, reply);
 	return code;

@@ -54,6 +54,7 @@ static const char *const names[FIELDS] = {
 	[FIELD_DEAD] = "dead",	     [FIELD_DELAY] = "delay_ms",
 	[FIELD_TRIES] = "tries",     [FIELD_STATUS] = "status",
 	[FIELD_DIED] = "died",	     [FIELD_JOBS] = "jobs",
+	[FIELD_TIMES] = "times",     [FIELD_COMMITTED_MS] = "committed_ms",
 };
 
 int json_refuse(const struct json_place *place, int code, const char *fmt, ...)

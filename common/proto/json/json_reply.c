@@ -129,6 +129,17 @@ static void write_deleted(struct buf *out, const struct reply *r)
 	}
 }
 
+static void write_change(struct buf *out, const struct reply *r,
+			 uint64_t now_ms)
+{
+	buf_append_char(out, ',');
+	json_change_write(out, r, now_ms);
+	if (r->committed_ms == 0)
+		return;
+	LITERAL(out, ",\"committed_ms\":");
+	buf_append_u64(out, r->committed_ms);
+}
+
 static void write_done(struct buf *out, const struct reply *r, uint64_t now_ms)
 {
 	LITERAL(out, "\"ok\":true");
@@ -190,8 +201,7 @@ static void write_done(struct buf *out, const struct reply *r, uint64_t now_ms)
 		json_write_version(out, "at", r->version);
 		break;
 	case OP_FOLLOW:
-		buf_append_char(out, ',');
-		json_change_write(out, r, now_ms);
+		write_change(out, r, now_ms);
 		break;
 	case OP_FLOOR:
 		buf_append_char(out, ',');

@@ -377,6 +377,9 @@ static int read_follow(struct parse *p)
 		code = json_field_version(&p->f, FIELD_TO, &p->req->goal);
 	if (code == 0)
 		code = json_field_bool(&p->f, FIELD_RAW, &p->req->raw);
+	if (code == 0)
+		code = json_field_bool(&p->f, FIELD_TIMES,
+				       &p->req->wants_times);
 	return code ? code
 		    : json_field_bytes(&p->f, FIELD_AFTER, SIZE_MAX,
 				       &p->req->cursor);
@@ -439,7 +442,8 @@ static const struct op_rule {
 	{OP("count"), RANGE | STALE | PROGRESS, 0, read_range, OP_COUNT, 0},
 	{OP("follow"),
 	 PREFIX | FIELD_BIT(FIELD_AFTER) | FIELD_BIT(FIELD_DAMAGED) |
-		 FIELD_BIT(FIELD_TO) | FIELD_BIT(FIELD_RAW),
+		 FIELD_BIT(FIELD_TO) | FIELD_BIT(FIELD_RAW) |
+		 FIELD_BIT(FIELD_TIMES),
 	 0, read_follow, OP_FOLLOW, 0},
 	{OP("search_full_text"),
 	 SEARCH | FIELD_BIT(FIELD_LIMIT) | FIELD_BIT(FIELD_OFFSET) |

@@ -200,9 +200,12 @@ static inline int back_up(unsigned writes, unsigned steps)
 		buf_clear(&chunk);
 		CHECK_INT(feed_step(feed, s, &chunk, &more), 0);
 		feed_header_decode(chunk.data, &h);
-		r = recorder_take(&rec, &h,
-				  slice_of(chunk.data + FEED_HEADER,
-					   chunk.len - FEED_HEADER));
+		r = recorder_take(
+			&rec,
+			&(struct recorder_step){
+				.header = h,
+				.bytes = slice_of(chunk.data + FEED_HEADER,
+						  chunk.len - FEED_HEADER)});
 		if (r == 0 && recorder_is_full(&rec))
 			r = recorder_seal(&rec, 0, 0);
 		if (writes != 0 && more) {

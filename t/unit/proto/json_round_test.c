@@ -149,6 +149,7 @@ static void random_request(struct request *r, struct change *changes,
 	case OP_FOLLOW:
 		r->range.prefix = random_bytes(0, 30);
 		r->cursor = slice_str(random_u64() % 2 ? "12.00ab" : "");
+		r->wants_times = random_u64() % 2;
 		break;
 	case OP_AUTH:
 	case OP_PING:
@@ -170,6 +171,7 @@ static void random_request(struct request *r, struct change *changes,
 static void check_same_request(const struct request *a, const struct request *b)
 {
 	CHECK_INT(a->op, b->op);
+	CHECK(a->op != OP_FOLLOW || a->wants_times == b->wants_times);
 	CHECK_INT(a->nkeys, b->nkeys);
 	for (size_t i = 0; i < a->nkeys; i++)
 		CHECK(slice_eq(a->keys[i], b->keys[i]));
@@ -320,6 +322,7 @@ static void changes_survive_writing_and_reading(void)
 		a.change = (enum kv_change_kind)(i % (KV_CHANGE_EXPIRE + 1));
 		a.nitems = a.change >= KV_CHANGE_SET;
 		a.version = random_u64();
+		a.committed_ms = random_u64() % 2 ? NOW - 7 : 0;
 		a.cursor = slice_str(random_u64() % 2 ? "12.00ab" : "");
 		if (a.change == KV_CHANGE_SET) {
 			item.value = random_bytes(0, 90);
@@ -332,6 +335,7 @@ static void changes_survive_writing_and_reading(void)
 					   OP_FOLLOW, NOW, &c),
 			  0);
 		CHECK_INT(c.change, a.change);
+		CHECK(c.committed_ms == a.committed_ms);
 		CHECK(c.version == a.version);
 		CHECK(slice_eq(c.cursor, a.cursor));
 		CHECK_INT(c.nitems, a.nitems);
