@@ -45,9 +45,8 @@ static int print_first_line(struct dump *d)
 
 	/* Damage fails the dump only after all readable records. */
 	d->floor_damaged = r == KV_EDAMAGED;
-	/* Older releases, masterless clusters and Ceph keep no floor. */
-	if (r != 0 && !d->floor_damaged && reply.code != KV_EDATA &&
-	    reply.code != KV_EUSAGE)
+	/* Older releases keep no floor. */
+	if (r != 0 && !d->floor_damaged && reply.code != KV_EDATA)
 		return r;
 	line = dump_first_line(text, r == 0 ? reply.count : FLOOR_DEFAULT);
 	dump_sum_add(d->sum, line);

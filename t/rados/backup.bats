@@ -28,6 +28,7 @@ is_current() {
 	cmp -s <(kv-backup --dump archive 2>/dev/null) <(kv-get -d t --dump)
 }
 
+is_absent() { ! kv-get "$1"; }
 kinds() { kv-backup --list archive | cut -f 1 | paste -s -d ' '; }
 
 back_up() {
@@ -192,8 +193,7 @@ churn() {
 	back_up
 	kv-set --ttl 2000 logged 2
 	kv-set --ttl 0.2 brief 3
-	has_expired() { ! kv-get brief; }
-	eventually has_expired
+	eventually is_absent brief
 	next_second
 	back_up
 	is_current

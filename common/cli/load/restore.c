@@ -40,16 +40,7 @@ int restore_raise_floor(struct restore *r, uint64_t floor)
 		r->warn();
 		return 0;
 	}
-	if (reply.code != KV_EUSAGE)
-		return code;
-	/* Masterless or Ceph. Their dumps imply the default floor. */
-	if (floor > FLOOR_DEFAULT) {
-		err_set(0, "warning: this store has no locks and does not keep "
-			   "the dump's token floor; see \"Restoring a dump\" "
-			   "in kv-set(1)");
-		r->warn();
-	}
-	return 0;
+	return code;
 }
 
 static bool looks_generated(struct slice key)

@@ -18,8 +18,8 @@ struct restore {
 		*hung; /* a front end that may still apply a write; or NULL */
 };
 
-/* Durably raises the store's token floor (ops/floor.h). A store that cannot
- * keep a floor causes at most a warning. */
+/* Durably raises the store's token floor (ops/floor.h). An older release,
+ * which keeps none, causes only a warning. */
 int restore_raise_floor(struct restore *r, uint64_t floor);
 
 /* Warns about each generated key of the batch that has another value in the
