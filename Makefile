@@ -74,7 +74,7 @@ BENCH_SRC := t/bench/ceiling.c t/bench/follow_load.c t/bench/growth_load.c
 BENCHES := $(BENCH_SRC:t/bench/%.c=$(BUILD)/t/%)
 # With a library that only it needs.
 ETCD_LOAD := t/bench/etcd_load.c
-RADOS_SRC := t/bench/rados_load.c t/rados/races_test.c
+RADOS_SRC := t/bench/rados_load.c t/rados/races_test.c t/rados/journal_test.c
 SEARCH_BENCH := t/bench/search_bench.c
 LOOPS_BENCH := t/bench/loops.c
 REDIS_SRC := $(wildcard t/redis/*.c)
@@ -181,10 +181,10 @@ check:
 
 check-rados:
 	@t/deps build check librados rados
-	$(SUB) -s CEPH=yes all $(BUILD)/t/races_test
+	$(SUB) -s CEPH=yes all $(BUILD)/t/races_test $(BUILD)/t/journal_test
 	@BUILD=$(BUILD) t/rados/run
 
-$(BUILD)/t/races_test: $(BUILD)/t/rados/races_test.o $(LIB)
+$(BUILD)/t/races_test $(BUILD)/t/journal_test: $(BUILD)/t/%: $(BUILD)/t/rados/%.o $(LIB)
 	$(CC) $(LDFLAGS_ALL) $^ $(LDLIBS_ALL) -o $@
 
 sanitize:

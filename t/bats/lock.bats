@@ -197,21 +197,21 @@ occupy() {
 
 @test "the token of an expired lease cannot write any more" {
 	start_server
-	kv-set x before
-	kv-lock --ttl 2 a sh -c 'kv-set --fenced x first || exit
+	kv-set "{a}" before
+	kv-lock --ttl 2 a sh -c 'kv-set --fenced "{a}" first || exit
 		echo "$KV_LOCK_TOKEN" >held; read -r _ <go' &
 	holder=$!
 	token=$(await_fifo held)
-	run -0 kv-get x
+	run -0 kv-get "{a}"
 	assert_output first
 	kill -STOP $holder
-	run -0 kv-lock -w 60 a kv-set --fenced x second
+	run -0 kv-lock -w 60 a kv-set --fenced "{a}" second
 	ended 137 $holder
 	export KV_LOCK=a KV_LOCK_TOKEN=$token
-	run -1 kv-set --fenced x late
-	run -1 kv-del --fenced x
-	run -1 kv-set --fenced --bulk <<<$'x\ty'
-	run -0 kv-get x
+	run -1 kv-set --fenced "{a}" late
+	run -1 kv-del --fenced "{a}"
+	run -1 kv-set --fenced --bulk <<<$'{a}\ty'
+	run -0 kv-get "{a}"
 	assert_output second
 }
 

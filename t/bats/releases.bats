@@ -3,26 +3,17 @@
 # clients write. The older release is built from the last commit of 0.2.0, which
 # needs the history of the repository.
 
-older=9ea31c7
-
-# Once: what was built stays in build/.
 setup_file() {
-	local root=$BATS_TEST_DIRNAME/../..
-
-	export OLDER=$root/build/release/$older
-	git -C "$root" cat-file -e "$older^{commit}" 2>/dev/null || return 0
-	mkdir -p "$OLDER"
-	git -C "$root" archive "$older" | tar -x -C "$OLDER"
-	env -u MAKEFLAGS -u MFLAGS -u MAKELEVEL make -s -j2 -C "$OLDER" \
-		BUILD=build CFLAGS=-O0 CFLAGS_EXTRA= build/kv-serve >&2
+	load older
+	build_older
 }
 
 setup() {
 	load helper
 	load cluster
 	cd "$BATS_TEST_TMPDIR" || exit
-	[ -x "$OLDER/build/kv-serve" ] ||
-		skip "the repository has no commit $older to build the older release from"
+	load older
+	need_older
 }
 
 # start_older NAME [OPTION...] - that member, of the older release.

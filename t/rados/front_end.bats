@@ -3,17 +3,10 @@
 
 setup() {
 	load ../bats/helper
-	unset -f kv-set kv-del
+	load front_ends
 	cd "$BATS_TEST_TMPDIR" || exit
 }
 
-# start_two [OPTION...] - front ends of one store, in the directories s and t.
-start_two() {
-	store=t start_server --rados "$pool-s" "$@"
-	start_server "$@"
-}
-
-objects() { rados -p kv -N "$namespace-s" "$@"; }
 large_values_are() { [ "$(objects ls | grep -c '^kv\.value\.')" -eq "$1" ]; }
 tagged() { seq "$1" "$2" | sed 's/.*/{t}&\tv/'; }
 
@@ -42,14 +35,10 @@ tagged() { seq "$1" "$2" | sed 's/.*/{t}&\tv/'; }
 	assert_equal "$(dump)" "$(numbers 2)"
 }
 
-@test "locks, following and searches are refused with a reason" {
+@test "a front end without --search refuses searches with a reason" {
 	start_server
-	for words in 'kv-lock name true' 'kv-get --follow' 'kv-search word' \
-		'kv-set --unique --delay 1 {jobs} x' 'kv-lock --list --json'; do
-		# shellcheck disable=SC2086 # words
-		run -2 $words
-		assert_output --partial 'not supported in Ceph mode'
-	done
+	run -2 kv-search word
+	assert_output --partial 'Ceph'
 }
 
 @test "a dump goes in, through buckets that are split, and comes back the same" {
@@ -202,7 +191,7 @@ tagged() { seq "$1" "$2" | sed 's/.*/{t}&\tv/'; }
 }
 
 @test "kv-backup takes full backups, which replace a prefix" {
-	KV_TEST_POOL='' start_server --rados "$pool-s"
+	without_log start_server
 	numbers 200 | sed 's/^/{t}/' | kv-set --bulk
 	run -0 kv-backup archive
 	assert_output --partial 'kv-serve --change-log'

@@ -1,0 +1,33 @@
+# front_ends.bash - for suites about several front ends of one store. Load it
+# after ../bats/helper.
+# shellcheck disable=SC2154 # the helper sets variables
+
+unset -f kv-set kv-del
+
+# start_two [OPTION...] - front ends in the directories t and s. Clients use s,
+# whose process is $server.
+start_two() {
+	store=t start_server --rados "$pool-s" "$@"
+	start_server "$@"
+}
+
+# without_log COMMAND... - the front ends that it starts get no --change-log.
+without_log() { no_change_log=1 "$@"; }
+
+objects() { rados -p kv -N "$namespace-s" "$@"; }
+large_objects() { objects ls | grep -c '^kv\.value\.' || true; }
+large_objects_are() { test "$(large_objects)" "$@"; }
+
+sweeps() {
+	local dir sum=0
+
+	for dir in s t; do
+		sum=$((sum + $(KV_ADDR=unix:$dir/kv.sock server_info sweeps)))
+	done
+	echo $sum
+}
+
+has_swept() { [ "$(sweeps)" -ge "$1" ]; }
+
+# await_sweeps - until a whole pass of garbage collection has run.
+await_sweeps() { eventually has_swept $(($(sweeps) + 2)); }

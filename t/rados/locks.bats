@@ -1,0 +1,184 @@
+#!/usr/bin/env bats
+# Locks and queues of a store in Ceph, through several front ends.
+# shellcheck disable=SC2016,SC2154 # other shells; the helper sets variables
+
+setup() {
+	load ../bats/helper
+	load ../bats/waits
+	load front_ends
+	cd "$BATS_TEST_TMPDIR" || exit
+	mkfifo go held
+}
+
+# lock NAME HOLDER TTL [MEMBER] - one request; prints the token or the error.
+lock() {
+	talk "{\"op\":\"lock\",\"key\":\"$1\",\"value\":\"$2\",\"ttl\":$3${4:+,$4}}" |
+		jq -r '.version // .error'
+}
+
+at_t() { KV_ADDR=unix:t/kv.sock "$@"; }
+has_split() { [ "$(server_info splits)$(at_t server_info splits)" != 00 ]; }
+system_names() { objects listomapkeys kv.0.0 | grep -ac 'kv:\(lock\|job\):' || true; }
+has_no_system_names() { [ "$(system_names)" = 0 ]; }
+
+@test "a lock needs no change log, and excludes clients of other front ends" {
+	without_log start_two
+	echo 0 >count
+	for dir in s t s t; do
+		for _ in $(seq 10); do
+			kv-lock -d $dir a sh -c 'mkdir inside &&
+				echo "$KV_LOCK_TOKEN" >>tokens && rmdir inside' || exit
+		done &
+		workers+=($!)
+	done
+	ended 0 "${workers[@]}"
+	[ "$(wc -l <tokens)" = 40 ]
+	sort -cnu tokens
+	run -1 kv-get --prefix ''
+}
+
+@test "a lease is renewed through any front end, and keeps its token" {
+	start_two
+	token=$(lock a me 600)
+	[ "$(at_t lock a me 600 "\"token\":\"$token\"")" = "$token" ]
+	[ "$(lock a me 600)" = "$token" ]
+	[ "$(at_t lock a you 600)" = CONDITION ]
+	run -0 kv-lock -d t --list
+	assert_output --regexp "^a	$token	me"
+}
+
+@test "a holder outlives its TTL while a contender watches" {
+	start_two
+	kv-lock --ttl 3 a sh -c 'echo >held; read -r _ <go' &
+	holder=$!
+	await_fifo held
+	run -1 kv-lock -d t -w 8 a true
+	notify_fifo go
+	ended 0 $holder
+}
+
+@test "a contender takes over when the holder and its front end are gone" {
+	start_two
+	token=$(lock '{a}x' me 1)
+	kill_server
+	run -0 kv-lock -d t -w 60 '{a}x' printenv KV_LOCK_TOKEN
+	[ "$output" -gt "$token" ]
+	[ "$(at_t lock '{a}x' me 1 "\"token\":\"$token\"")" = CONDITION ]
+}
+
+@test "a holder continues at another front end" {
+	start_two
+	kv-lock -a "unix:$PWD/s/kv.sock,unix:$PWD/t/kv.sock" --ttl 4 a sh -c '
+		echo >held; read -r _ <go; kv-set --fenced "x{a}" written' &
+	holder=$!
+	await_fifo held
+	kill_server
+	run -1 kv-lock -d t -w 6 a true
+	notify_fifo go
+	ended 0 $holder
+	[ "$(kv-get -d t 'x{a}')" = written ]
+}
+
+@test "locks and their tokens survive splits and garbage collection" {
+	start_two --buckets 1 --bucket-keys 24 --sweep 1
+	for name in a b c '{d}1' '{e}1'; do
+		kv-lock "free$name" printenv KV_LOCK_TOKEN >"free$name"
+		lock "$name" me 600 >"$name"
+	done
+	kv-lock --list >before
+	numbers 200 | kv-set --bulk --per-tag
+	eventually has_split
+	await_sweeps
+	kv-lock -d t --list | cmp - before
+	store=u start_server --rados "$pool-s"
+	for name in a b c '{d}1' '{e}1'; do
+		[ "$(lock "$name" you 600)" = CONDITION ]
+		[ "$(lock "free$name" you 600)" -gt "$(cat "free$name")" ]
+	done
+}
+
+@test "fenced writes and queues must stay within one hash tag" {
+	start_server
+	run -2 kv-lock a kv-set --fenced b 1
+	assert_output --partial 'and so must the name of the lock'
+	run -2 kv-lock --each jobs: true
+	assert_output --partial 'a queue must lie within one hash tag'
+	run -2 kv-lock --each '{q}jobs:' --tries 1 --dead dead: true
+	assert_output --partial 'with its dead-letter prefix'
+	kv-lock 'a{b}' kv-set --fenced b 1
+}
+
+@test "clients cannot read or write the entries of locks" {
+	start_server
+	lock a me 600
+	run -1 kv-get --prefix $'\xff\xffkv:'
+	run -1 kv-get $'\xff\xffkv:lock:a'
+	run -2 kv-del $'\xff\xffkv:lock:a'
+	run -0 talk '{"op":"set","key":"a","value":"1","number":1,"client":"ffff6b763a6c6f636b3a616161616161"}'
+	assert_output --partial 'this client ID is reserved'
+	[ "$(kv-get --follow --once --after 0 | grep -c set)" = 0 ]
+}
+
+@test "workers at two front ends do each job once" {
+	start_two
+	for dir in s t; do
+		kv-lock -d $dir -P 2 --wait --each '{q}:' sh -c 'cat >>log' 3>&- &
+		servers+=($!)
+	done
+	for i in $(seq 40); do
+		echo "$i" | kv-set --unique '{q}:' - >/dev/null
+	done
+	echo 41 | kv-set '{q}:plain' -
+	eventually sh -c '! kv-get --prefix "{q}:" --keys'
+	diff <(sort -n log) <(seq 41)
+}
+
+@test "a delay ends although the front end that set it is gone" {
+	start_two
+	kv-set --unique --delay 1 '{q}:' job
+	kill_server
+	run -0 timeout 60 kv-lock -d t --each '{q}:' cat
+	assert_output job
+}
+
+@test "a take passes many delayed jobs, and then finds one that is freed" {
+	start_server
+	seq 1500 | sed 's/.*/{"op":"push","prefix":"{q}:","value":"&","delay_ms":3600000}/' |
+		"$tests/../rados/lockstep" s/kv.sock
+	kv-set --unique '{q}:' last
+	run -0 kv-lock -t 60 -n --each '{q}:' cat
+	assert_output last
+	kv-set "$(kv-get --prefix '{q}:' --keys | sed -n 700p)" again
+	run -0 kv-lock -t 60 -n --each '{q}:' cat
+	assert_output again
+}
+
+@test "garbage collection removes what a deleted job has left" {
+	start_two --buckets 1 --sweep 1
+	kv-set --unique --delay 3600 '{q}:' job
+	await_sweeps
+	[ "$(system_names)" = 2 ]
+	kv-del --prefix '{q}:'
+	eventually has_no_system_names
+}
+
+@test "tokens and generated keys keep rising from a directory through two pools" {
+	kv-serve -b -d solo --port none
+	talk_to() { KV_ADDR=unix:$1/kv.sock talk "$2"; }
+	talk_to solo '{"op":"raise_floor","value":"5000000000000"}'
+	first=$(kv-lock -d solo a printenv KV_LOCK_TOKEN)
+	kv-set -d solo k v
+	kv-get -d solo --dump >one
+	kill "$(cat solo/kv-serve.pid)"
+	start_server
+	kv-set --bulk <one
+	kv-get --dump | cmp - one
+	second=$(kv-lock a printenv KV_LOCK_TOKEN)
+	[ "$second" -gt "$first" ]
+	key=$(kv-set --unique '{q}' job)
+	[ $((10#${key#'{q}'})) -gt "$first" ]
+	kv-get --dump >two
+	store=other start_server
+	kv-set --bulk <two
+	[ "$(kv-lock a printenv KV_LOCK_TOKEN)" -gt "$second" ]
+}
