@@ -20,6 +20,7 @@
 #	make bench-cluster  a cluster of three against three etcd; BENCH="write read"
 #	make bench-directory  a get and a set without a server against sqlite3
 #	make bench-rados    front ends against librados itself
+#	make bench-rados-changes  their change log, subscribers and locks
 #	make bench-growth   each command on large stores; see t/bench/growth
 #	make bench-backup   kv-backup on a large store; see t/bench/backup
 #	make mutants    bugs planted on purpose, which the tests must notice
@@ -266,6 +267,11 @@ bench-rados:
 	$(SUB) -s CEPH=yes all $(BUILD)/t/rados_load
 	@BUILD=$(BUILD) t/ceph run t/bench/rados
 
+bench-rados-changes:
+	@t/deps build librados rados
+	$(SUB) -s CEPH=yes all $(BUILD)/t/rados_load
+	@BUILD=$(BUILD) t/ceph run t/bench/rados_changes $(BENCH)
+
 $(BUILD)/t/rados_load: $(BUILD)/t/bench/rados_load.o
 	$(CC) $(LDFLAGS_ALL) $< -lrados -o $@
 
@@ -481,6 +487,6 @@ clean:
 -include $(OBJ:.o=.d)
 
 .PHONY: all unit objects deps deb demo check sanitize tsan bench bench-compaction bench-search bench-directory bench-cluster mutants coverage install uninstall \
-	check-long check-rados bench-rados bench-growth bench-backup bench-limits bench-loops bench-near fuzz lint $(LINTS:%=lint-%) clean FORCE
+	check-long check-rados bench-rados bench-rados-changes bench-growth bench-backup bench-limits bench-loops bench-near fuzz lint $(LINTS:%=lint-%) clean FORCE
 .SECONDARY:
 .DELETE_ON_ERROR:

@@ -65,7 +65,7 @@ is_packed() { [ "$(journal_names)" -lt 1100 ] && [ "$(large_objects)" -gt 0 ]; }
 }
 
 @test "a write of many pieces, and the largest value, arrive whole" {
-	start_two
+	start_two --history $((1 << 30))
 	catch_up
 	head -c $((64 << 20)) /dev/zero | tr '\0' x >largest
 	for i in $(seq 40); do
@@ -109,8 +109,9 @@ is_packed() { [ "$(journal_names)" -lt 1100 ] && [ "$(large_objects)" -gt 0 ]; }
 	start_two
 	seq 20000 | awk '{ printf "k%05d\t0%0200d\n", $1, 0 }' |
 		kv-set --bulk --per-tag
-	while [ ! -e stop ]; do
-		seq 1 500 20000 | awk -v n=$((++n)) '{ printf "k%05d\t%d\n", $1, n }' |
+	for ((n = 1; ; n++)); do
+		[ ! -e stop ] || break
+		seq 1 500 20000 | awk -v n=$n '{ printf "k%05d\t%d\n", $1, n }' |
 			kv-set --bulk --per-tag
 	done &
 	writer=$!
