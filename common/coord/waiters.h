@@ -30,7 +30,8 @@ struct wait_queue {
 	TAILQ_HEAD(, waiter) waiters;
 	enum wait_kind kind;
 	bool is_woken;
-	uint64_t number; /* older queues have lower ones */
+	bool serve_again; /* for the owner: woken while it was being served */
+	uint64_t number;  /* older queues have lower ones */
 	/* Of a prefix, or NULL. The queue owns it and marks changed keys in it.
 	 */
 	struct job_cursor *cursor;

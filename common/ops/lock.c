@@ -325,14 +325,16 @@ struct choice {
 	uint64_t passed, limit;
 };
 
-/* The job failed, and its key was set since: that is another job. */
-static bool is_renewed(struct txn *t, struct slice job, const struct item *lock)
+/* The job at the cursor failed, and its key was set since: that is another job.
+ */
+static bool is_renewed(struct txn *t, const struct item *lock)
 {
-	uint64_t failed_at = lock->version;
-	struct item item;
+	struct item job;
 
-	return lock_read(lock->value).holder.len == 0 &&
-	       txn_get(t, job, &item) && item.version > failed_at;
+	if (lock_read(lock->value).holder.len != 0)
+		return false;
+	txn_here(t, &job);
+	return !job.damaged && job.version > lock->version;
 }
 
 /* Whether to look further. */
@@ -351,7 +353,7 @@ static bool choose(void *arg, struct slice job)
 		return false;
 	mine = held && c->holder.len != 0 &&
 	       slice_eq(lock_read(item.value).holder, c->holder);
-	if (held && !mine && !is_renewed(t, job, &item))
+	if (held && !mine && !is_renewed(t, &item))
 		return ++c->passed != c->limit;
 	c->token = mine ? floor_token(t, item.version) : 0;
 	c->job = txn_copy(t, job);

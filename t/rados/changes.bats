@@ -137,7 +137,7 @@ is_packed() { [ "$(journal_names)" -lt 1100 ] && [ "$(large_objects)" -gt 0 ]; }
 
 @test "a subscriber continues at another front end" {
 	start_two
-	kv-get -a unix:s/kv.sock,unix:t/kv.sock --follow --after 0 -n 3 >lines &
+	kv-get -a "$both" --follow --after 0 -n 3 >lines &
 	subscriber=$!
 	kv-set k 1
 	eventually test -s lines

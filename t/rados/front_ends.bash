@@ -5,10 +5,12 @@
 unset -f kv-set kv-del
 
 # start_two [OPTION...] - front ends in the directories t and s. Clients use s,
-# whose process is $server.
+# whose process is $server; $both has the addresses of s and t.
 start_two() {
 	store=t start_server --rados "$pool-s" "$@"
+	both=127.0.0.1:$port
 	start_server "$@"
+	both=127.0.0.1:$port,$both
 }
 
 # without_log COMMAND... - the front ends that it starts get no --change-log.

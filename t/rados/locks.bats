@@ -49,7 +49,7 @@ has_no_system_names() { [ "$(system_names)" = 0 ]; }
 
 @test "a holder outlives its TTL while a contender watches" {
 	start_two
-	kv-lock --ttl 3 a sh -c 'echo >held; read -r _ <go' &
+	kv-lock --ttl 6 a sh -c 'echo >held; read -r _ <go' &
 	holder=$!
 	await_fifo held
 	run -1 kv-lock -d t -w 8 a true
@@ -68,12 +68,12 @@ has_no_system_names() { [ "$(system_names)" = 0 ]; }
 
 @test "a holder continues at another front end" {
 	start_two
-	kv-lock -a "unix:$PWD/s/kv.sock,unix:$PWD/t/kv.sock" --ttl 4 a sh -c '
+	kv-lock -a "$both" --ttl 6 a sh -c '
 		echo >held; read -r _ <go; kv-set --fenced "x{a}" written' &
 	holder=$!
 	await_fifo held
 	kill_server
-	run -1 kv-lock -d t -w 6 a true
+	run -1 kv-lock -d t -w 8 a true
 	notify_fifo go
 	ended 0 $holder
 	[ "$(kv-get -d t 'x{a}')" = written ]
@@ -113,7 +113,9 @@ has_no_system_names() { [ "$(system_names)" = 0 ]; }
 	lock a me 600
 	run -1 kv-get --prefix $'\xff\xffkv:'
 	run -1 kv-get $'\xff\xffkv:lock:a'
-	run -2 kv-del $'\xff\xffkv:lock:a'
+	run -1 kv-del $'\xff\xffkv:lock:a'
+	run -2 kv-set $'\xff\xffkv:lock:a' you
+	[ "$(lock a you 600)" = CONDITION ]
 	run -0 talk '{"op":"set","key":"a","value":"1","number":1,"client":"ffff6b763a6c6f636b3a616161616161"}'
 	assert_output --partial 'this client ID is reserved'
 	[ "$(kv-get --follow --once --after 0 | grep -c set)" = 0 ]

@@ -111,8 +111,9 @@ static void end_for_waiter(struct bid *b, const struct reply *reply)
 	}
 	if (is_empty(req, reply))
 		tell_empty(c, q, reply);
-	if (!is_refused || b->wakes != c->wakes)
+	if (!is_refused || q->serve_again)
 		waiters_wake_queue(&c->waiters, q);
+	q->serve_again = false;
 	waiters_prune(&c->waiters, q);
 }
 
@@ -338,7 +339,6 @@ static bool is_being_served(const struct wait_queue *q)
 	return false;
 }
 
-/* If one is being served, the end of its bid sees that c->wakes has changed. */
 static void serve(void *arg, struct wait_queue *q, uint64_t now_ms)
 {
 	struct waiter *w = TAILQ_FIRST(&q->waiters);
@@ -347,7 +347,8 @@ static void serve(void *arg, struct wait_queue *q, uint64_t now_ms)
 	(void)now_ms;
 	while (w != NULL && !lock_wait_is_open(w))
 		w = TAILQ_NEXT(w, next);
-	if (w == NULL || is_being_served(q))
+	q->serve_again = is_being_served(q);
+	if (w == NULL || q->serve_again)
 		return;
 	b = bid_new(arg, w->task.req, NULL, NULL);
 	if (b == NULL)

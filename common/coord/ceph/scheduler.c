@@ -479,7 +479,7 @@ static void run_job(struct round *round, struct job *job)
 
 	if (job->task.req != NULL)
 		req = *task_request(&job->task);
-	if (req.op == OP_SCAN && job->tag.len != 0)
+	if (req.op == OP_SCAN && job->tag.len != 0 && req.source.stream != 0)
 		req.reply_max = TAG_PAGE_BYTES;
 	if (req.op == OP_COMMAND && round->listings != NULL && !job->writes)
 		a.progress = &round->progress;
