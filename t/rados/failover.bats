@@ -18,6 +18,7 @@ setup() {
 }
 
 fill() { kv-set --bulk <whole; }
+is_idle() { [ "$(KV_ADDR=$first server_info waiting_bytes)" = 0 ]; }
 rounds() { KV_ADDR=unix:$PWD/s/kv.sock server_info rounds; }
 
 # read_through SIGNAL ARG... - prints what kv-get does. Its front end gets the
@@ -107,8 +108,20 @@ write_through() {
 	kv-get -d t --dump | cmp - whole
 }
 
-@test "a restore continues when its front end hangs, and names it" {
+@test "a front end that hung during a restore cannot undo later writes" {
 	write_through STOP whole
+	assert_equal "$status $(cat err)" '0 '
+	kv-get -d t --dump | cmp - whole
+	kv-del -d t --per-tag --prefix k:
+	kill -CONT "$server"
+	eventually is_idle
+	assert_equal "$(kv-get -d t --count)" 0
+}
+
+@test "a replacement in one write names a front end that hangs" {
+	head -n 7000 records | kv-set -d part --bulk
+	kv-get -d part --dump >whole
+	write_through STOP whole --replace k:
 	kv-get -d t --dump | cmp - whole
 	assert_equal $status 75
 	assert_regex "$(cat err)" "all records were stored.*$first.*stop it"
@@ -124,4 +137,17 @@ write_through() {
 	write_through KILL records --per-tag
 	assert_equal $status 75
 	assert_regex "$(cat err)" 'unknown|may or may not'
+}
+
+@test "a write across tags fences off the client's earlier one" {
+	# write ADDRESS NUMBER - sets two keys to the number.
+	write() {
+		jq -nc --argjson n "$2" '{op: "bulk_set", whole: false, number: $n,
+			client: ("ab" * 16), items: [["a", "\($n)"], ["b", "\($n)"]]}' |
+			KV_ADDR=$1 talk
+	}
+	write "$second" 2
+	run -0 write "$first" 1
+	assert_output --partial USAGE
+	assert_equal "$(dump)" $'a\t2\nb\t2'
 }

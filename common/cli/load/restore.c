@@ -133,7 +133,8 @@ static int write_per_tag(struct restore *r, const struct request *req,
 
 	for (size_t n = 1;
 	     code == KV_EUNKNOWN && n < remote_addresses(t)->count; n++) {
-		if (t->hung != NULL)
+		/* The repetition fences only the keys that it names. */
+		if (t->hung != NULL && req->has_range)
 			r->hung = t->hung;
 		snprintf(why, sizeof(why), "%s", err_text());
 		code = client_ask(r->db, req, reply);

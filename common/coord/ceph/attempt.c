@@ -559,7 +559,8 @@ static int run(struct attempt *a, const struct request *req,
 		client = view_cell(a->view, NAME_CLIENT, req->once.client);
 		if (!depend_on(a, client))
 			return a->txn.failed;
-		if (client->entry.client.number >= req->once.number)
+		if (client->entry.client.number >=
+		    req->once.number + a->is_part)
 			return recall(&client->entry, req, reply);
 	}
 	r = request_run(&a->txn, req, reply);
@@ -573,7 +574,9 @@ static int run(struct attempt *a, const struct request *req,
 		view_renew(a->view, a->renewed);
 	/* The first try may still wait at a front end that hangs. It must not
 	 * happen after the client was told that nothing did. */
-	if (client != NULL && (reply->wrote || req->once.again))
+	if (client != NULL &&
+	    (a->is_part ? client->entry.client.number != req->once.number
+			: reply->wrote || req->once.again))
 		remember(a, client, reply, r);
 	return r;
 }

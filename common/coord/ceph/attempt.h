@@ -28,6 +28,9 @@ struct attempt {
 	struct arena *memory;	   /* for the reply */
 	struct slice tag; /* of all that it may change; empty: several */
 	bool is_alone;
+	/* One tag of a request.per_tag. Its number is shared, so it cannot
+	 * deduplicate; it only fences off the client's earlier requests. */
+	bool is_part;
 	const char *full; /* why only deletions are taken; or NULL */
 	/* The large values that earlier attempts of the request have missed. */
 	struct buf *missed;

@@ -29,6 +29,7 @@ struct job {
 	/* Instead of a request: one tag's part of a request.per_tag. */
 	struct change *changes;
 	size_t nchanges;
+	struct request_once once; /* of that request */
 	size_t nkeys;	  /* that the request names, and that are read first */
 	struct slice tag; /* of all its keys; empty: several, or not known */
 	uint64_t hash;	  /* of the tag */
@@ -365,6 +366,8 @@ static void add_part(struct job *whole, struct change *changes, size_t n)
 		.op = whole->op,
 		.changes = changes,
 		.nchanges = n,
+		.once = whole->task.req->once,
+		.arrived_ms = whole->arrived_ms,
 		.tag = key_tag(changes->key),
 		.writes = true,
 	};
@@ -468,12 +471,14 @@ static void run_job(struct round *round, struct job *job)
 		.memory = &r->memory,
 		.tag = job->tag,
 		.is_alone = job->is_alone,
+		.is_part = job->task.req == NULL,
 		.full = r->probe->code == KV_EFULL ? r->probe->why : NULL,
 		.missed = &job->missed,
 	};
 	struct request req = {.op = job->op,
 			      .changes = job->changes,
-			      .nchanges = job->nchanges};
+			      .nchanges = job->nchanges,
+			      .once = job->once};
 	size_t before = round->view.bytes;
 	struct reply reply;
 
@@ -690,6 +695,8 @@ static void rados_continue_rounds(struct scheduler *r)
 static void join_round(struct round *round, struct job *job)
 {
 	struct view *v = &round->view;
+	struct slice client = job->task.req != NULL ? job->task.req->once.client
+						    : job->once.client;
 
 	job->round = round;
 	STAILQ_INSERT_TAIL(&round->jobs, job, next);
@@ -698,9 +705,8 @@ static void join_round(struct round *round, struct job *job)
 		(void)view_cell(v, NAME_TAG, job->tag);
 	else
 		want_keys(v, job);
-	if (job->task.req != NULL && job->task.req->once.client.len != 0 &&
-	    v->writes)
-		(void)view_cell(v, NAME_CLIENT, job->task.req->once.client);
+	if (client.len != 0 && v->writes)
+		(void)view_cell(v, NAME_CLIENT, client);
 }
 
 /* With the first jobs of the lane, which has one at least. */

@@ -52,7 +52,7 @@ struct stream {
 	struct streams *streams;
 	struct subscriber who;
 	struct buf prefix;
-	bool past_damage, has_goal;
+	bool past_damage, wants_times, has_goal;
 	enum { FROM_START, FROM_NOW, FROM_POSITION } from;
 	uint64_t goal;
 
@@ -235,7 +235,7 @@ static void tell(struct stream *f, struct follow_step *step,
 			return;
 	}
 	reply.change = c->kind;
-	reply.committed_ms = c->committed_ms;
+	reply.committed_ms = f->wants_times ? c->committed_ms : 0;
 	if (is_whole) {
 		snprintf(cursor, sizeof(cursor), "%" PRIu64 ".%016" PRIx64,
 			 position, f->id);
@@ -551,6 +551,7 @@ int streams_open(struct streams *s, const struct request *req,
 		.streams = s,
 		.who = *who,
 		.past_damage = req->past_damage,
+		.wants_times = req->wants_times,
 		.has_goal = req->has_goal,
 	};
 	buf_append_slice(&f->prefix, req->range.prefix);
