@@ -6,7 +6,7 @@
 #include "base/err.h"
 #include "base/memory_budget.h"
 #include "base/parse.h"
-#include "coord/ceph/layout.h"
+#include "coord/ceph/pool/layout.h"
 #include "coord/quorum/quorum.h"
 
 #include <bsd/stdlib.h>

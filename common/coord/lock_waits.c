@@ -6,14 +6,14 @@
 /* The place of a waiter that was told to ask again is kept for this long. */
 #define KEEP_MS 1000u
 
-#define REFUSAL(why) \
-	(&(struct reply){.op = OP_LOCK, .code = KV_ECONDITION, .message = (why)})
+#define REFUSAL(why)      \
+	(&(struct reply){ \
+		.op = OP_LOCK, .code = KV_ECONDITION, .message = (why)})
 
 static enum wait_kind kind_of(const struct request *req)
 {
-	return req->op == OP_TAKE ||
-			       (req->op == OP_UNLOCK &&
-				req->range.prefix.len != 0)
+	return req->op == OP_TAKE || (req->op == OP_UNLOCK &&
+				      req->range.prefix.len != 0)
 		       ? WAIT_PREFIX
 		       : WAIT_KEY;
 }
@@ -74,7 +74,8 @@ void lock_wait_cancel(struct waiters *t, const struct request *req)
 
 	if (w == NULL)
 		return;
-	waiters_remove(t, q, w, REFUSAL("lock request cancelled by its holder"));
+	waiters_remove(t, q, w,
+		       REFUSAL("lock request cancelled by its holder"));
 	waiters_prune(t, q);
 }
 

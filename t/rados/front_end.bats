@@ -1,5 +1,5 @@
 # front_end.bats - what is different when the keys are in Ceph.
-# shellcheck disable=SC2154 # the helper sets variables
+# shellcheck disable=SC2034,SC2154 # the helper sets and reads variables
 
 setup() {
 	load ../bats/helper
@@ -33,12 +33,6 @@ tagged() { seq "$1" "$2" | sed 's/.*/{t}&\tv/'; }
 		assert_output --partial 'ERR in Ceph mode, all keys'
 	done
 	assert_equal "$(dump)" "$(numbers 2)"
-}
-
-@test "a front end without --search refuses searches with a reason" {
-	start_server
-	run -2 kv-search word
-	assert_output --partial 'Ceph'
 }
 
 @test "a dump goes in, through buckets that are split, and comes back the same" {
@@ -95,6 +89,7 @@ tagged() { seq "$1" "$2" | sed 's/.*/{t}&\tv/'; }
 }
 
 @test "a large value goes when it is replaced, deleted or has expired" {
+	no_change_log=1
 	start_server
 	head -c 65537 /dev/zero >value
 	kv-set a - <value

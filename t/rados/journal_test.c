@@ -4,7 +4,7 @@
  */
 #include "../unit/test.h"
 
-#include "coord/ceph/publisher.h"
+#include "coord/ceph/pool/publisher.h"
 #include "coord/ceph/split.h"
 #include "coord/ceph/view.h"
 

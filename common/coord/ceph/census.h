@@ -11,7 +11,7 @@
 #ifndef RADOS_CENSUS_H
 #define RADOS_CENSUS_H
 
-#include "coord/ceph/layout.h"
+#include "coord/ceph/pool/layout.h"
 
 /* Entries or bytes. */
 struct tally {

@@ -15,7 +15,7 @@
 #ifndef RADOS_CONTENDERS_H
 #define RADOS_CONTENDERS_H
 
-#include "coord/ceph/hints.h"
+#include "coord/ceph/pool/hints.h"
 #include "coord/ceph/scheduler.h"
 #include "coord/leases.h"
 #include "coord/waiters.h"

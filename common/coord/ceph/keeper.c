@@ -12,7 +12,7 @@
 #include "base/clock.h"
 #include "coord/ceph/attempt.h"
 #include "coord/ceph/census.h"
-#include "coord/ceph/publisher.h"
+#include "coord/ceph/pool/publisher.h"
 #include "coord/ceph/split.h"
 #include "ops/job.h"
 

@@ -12,7 +12,7 @@
 #ifndef RADOS_KEEPER_H
 #define RADOS_KEEPER_H
 
-#include "coord/ceph/layout.h"
+#include "coord/ceph/pool/layout.h"
 
 struct keeper;
 

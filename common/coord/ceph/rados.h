@@ -3,7 +3,7 @@
  * any number of such front ends serve at once.
  *
  * It keeps nothing that it could not read again. Keys that share a tag
- * (coord/ceph/layout.h) are read and changed at one moment. A request that
+ * (coord/ceph/pool/layout.h) are read and changed at one moment. A request that
  * writes keys of several tags is refused, unless it says request.per_tag.
  *
  * Replies come in coord_turn(), and wait for nothing.
@@ -13,7 +13,7 @@
 #ifndef REPLICA_RADOS_H
 #define REPLICA_RADOS_H
 
-#include "coord/ceph/ceph.h"
+#include "coord/ceph/pool/ceph.h"
 #include "coord/coord.h"
 
 struct rados_options {

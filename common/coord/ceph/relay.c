@@ -12,8 +12,8 @@
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "base/err.h"
-#include "coord/ceph/publisher.h"
-#include "coord/ceph/token_floor.h"
+#include "coord/ceph/pool/publisher.h"
+#include "coord/ceph/pool/token_floor.h"
 
 #include <stdio.h>
 #include <stdlib.h>

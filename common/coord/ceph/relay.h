@@ -9,8 +9,8 @@
 #ifndef RADOS_RELAY_H
 #define RADOS_RELAY_H
 
-#include "coord/ceph/hints.h"
-#include "coord/ceph/journal.h"
+#include "coord/ceph/pool/hints.h"
+#include "coord/ceph/pool/journal.h"
 #include "coord/ceph/rados.h"
 
 struct relay;

@@ -10,7 +10,7 @@
 
 #include "coord/ceph/keeper.h"
 #include "coord/ceph/listing.h"
-#include "coord/ceph/probe.h"
+#include "coord/ceph/pool/probe.h"
 #include "coord/ceph/rados.h"
 
 struct scheduler;

@@ -20,7 +20,7 @@
 #ifndef RADOS_SPLIT_H
 #define RADOS_SPLIT_H
 
-#include "coord/ceph/layout.h"
+#include "coord/ceph/pool/layout.h"
 
 struct split {
 	struct layout *layout;

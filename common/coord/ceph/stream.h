@@ -6,7 +6,7 @@
 #ifndef RADOS_STREAM_H
 #define RADOS_STREAM_H
 
-#include "coord/ceph/journal_cache.h"
+#include "coord/ceph/pool/journal_cache.h"
 #include "coord/ceph/relay.h"
 #include "coord/ceph/scheduler.h"
 

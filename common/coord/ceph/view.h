@@ -27,7 +27,7 @@
 #define RADOS_VIEW_H
 
 #include "base/err.h"
-#include "coord/ceph/changes.h"
+#include "coord/ceph/pool/changes.h"
 
 #include <bsd/sys/tree.h>
 

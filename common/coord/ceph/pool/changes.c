@@ -5,7 +5,7 @@
  * time (8), commit time (8), the key and the value. Numbers are little-endian.
  * The kind has the bit LAST at the end of an atomic write.
  */
-#include "coord/ceph/changes.h"
+#include "coord/ceph/pool/changes.h"
 
 #include "base/bytes.h"
 

@@ -4,10 +4,10 @@
  *	POSITION	the position
  *	NAMES		the sender's ID; names, each after its length (4)
  */
-#include "coord/ceph/hints.h"
+#include "coord/ceph/pool/hints.h"
 
 #include "base/bytes.h"
-#include "coord/ceph/layout.h"
+#include "coord/ceph/pool/layout.h"
 
 enum { POSITION = 'p', NAMES = 'n' };
 

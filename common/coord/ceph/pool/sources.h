@@ -8,7 +8,7 @@
 #ifndef RADOS_SOURCES_H
 #define RADOS_SOURCES_H
 
-#include "coord/ceph/ceph.h"
+#include "coord/ceph/pool/ceph.h"
 
 struct ceph_sources {
 	const char *user;    /* without "client." */

@@ -1,7 +1,7 @@
 /*
  * bucket_queue.c - see bucket_queue.h.
  */
-#include "coord/ceph/bucket_queue.h"
+#include "coord/ceph/pool/bucket_queue.h"
 
 #include "base/err.h"
 

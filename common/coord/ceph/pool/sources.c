@@ -2,7 +2,7 @@
  * sources.c - see sources.h. As in Ceph, CEPH_ARGS is split at spaces, has no
  * quoting, and the last of repeated arguments wins.
  */
-#include "coord/ceph/sources.h"
+#include "coord/ceph/pool/sources.h"
 
 #include "base/err.h"
 

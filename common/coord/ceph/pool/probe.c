@@ -1,10 +1,10 @@
 /*
  * probe.c - see probe.h.
  */
-#include "coord/ceph/probe.h"
+#include "coord/ceph/pool/probe.h"
 
 #include "base/clock.h"
-#include "coord/ceph/layout.h"
+#include "coord/ceph/pool/layout.h"
 
 #include <stdio.h>
 

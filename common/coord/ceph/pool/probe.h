@@ -12,7 +12,7 @@
 #define RADOS_PROBE_H
 
 #include "base/err.h"
-#include "coord/ceph/ceph.h"
+#include "coord/ceph/pool/ceph.h"
 
 /* Made with the first three, and zeros. Drain the calls before it goes. */
 struct probe {

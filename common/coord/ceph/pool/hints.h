@@ -7,7 +7,7 @@
 #ifndef RADOS_HINTS_H
 #define RADOS_HINTS_H
 
-#include "coord/ceph/ceph.h"
+#include "coord/ceph/pool/ceph.h"
 
 #include <pthread.h>
 #include <stdatomic.h>

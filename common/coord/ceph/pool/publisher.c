@@ -4,12 +4,12 @@
  * The receipt has, for each bucket: its object's name (CEPH_OBJECT_MAX bytes),
  * a count (2), and as many names of pieces.
  */
-#include "coord/ceph/publisher.h"
+#include "coord/ceph/pool/publisher.h"
 
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "base/err.h"
-#include "coord/ceph/hints.h"
+#include "coord/ceph/pool/hints.h"
 
 #include <bsd/stdlib.h>
 #include <poll.h>

@@ -7,7 +7,7 @@
 #ifndef RADOS_BUCKET_QUEUE_H
 #define RADOS_BUCKET_QUEUE_H
 
-#include "coord/ceph/layout.h"
+#include "coord/ceph/pool/layout.h"
 
 #define BUCKET_BATCH 32u
 

@@ -17,7 +17,7 @@
 #ifndef RADOS_LAYOUT_H
 #define RADOS_LAYOUT_H
 
-#include "coord/ceph/ceph.h"
+#include "coord/ceph/pool/ceph.h"
 #include "ops/floor.h"
 
 #define LAYOUT_FORMAT 2u

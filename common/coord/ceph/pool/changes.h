@@ -14,7 +14,7 @@
 #ifndef RADOS_CHANGES_H
 #define RADOS_CHANGES_H
 
-#include "coord/ceph/layout.h"
+#include "coord/ceph/pool/layout.h"
 
 #define CHANGES_PREFIX slice_of("l", 1)
 #define OUTBOX_NAME_SIZE 19u

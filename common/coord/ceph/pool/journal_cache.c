@@ -2,7 +2,7 @@
  * journal_cache.c - see journal_cache.h. A page is a run of small pieces, or
  * one large piece.
  */
-#include "coord/ceph/journal_cache.h"
+#include "coord/ceph/pool/journal_cache.h"
 
 #include "base/clock.h"
 

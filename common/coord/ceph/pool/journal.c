@@ -1,11 +1,11 @@
 /*
  * journal.c - see journal.h.
  */
-#include "coord/ceph/journal.h"
+#include "coord/ceph/pool/journal.h"
 
 #include "base/bytes.h"
 #include "base/err.h"
-#include "coord/ceph/bucket_queue.h"
+#include "coord/ceph/pool/bucket_queue.h"
 
 #include <sys/param.h>
 

@@ -6,14 +6,14 @@
  * end: the bytes 0, 1 and 2 become ESCAPE and 1, 2 or 3. That keeps their
  * order, and a name without its mark sorts just before it.
  */
-#include "coord/ceph/ceph.h"
+#include "coord/ceph/pool/ceph.h"
 
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/library.h"
 #include "base/number.h"
-#include "coord/ceph/sources.h"
+#include "coord/ceph/pool/sources.h"
 
 #include <assert.h>
 #include <errno.h>

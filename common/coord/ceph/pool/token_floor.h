@@ -13,7 +13,7 @@
 #ifndef RADOS_TOKEN_FLOOR_H
 #define RADOS_TOKEN_FLOOR_H
 
-#include "coord/ceph/bucket_queue.h"
+#include "coord/ceph/pool/bucket_queue.h"
 
 /* The floor for a dump. */
 int token_floor_read(struct layout *l, uint64_t *floor);

@@ -2,7 +2,7 @@
  * token_floor.c - see token_floor.h. The root has the floor under FLOOR_KEY. It
  * is written before the heads, so that a dump never has too low a floor.
  */
-#include "coord/ceph/token_floor.h"
+#include "coord/ceph/pool/token_floor.h"
 
 #include "base/err.h"
 #include "ops/floor.h"

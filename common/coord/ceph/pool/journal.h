@@ -15,7 +15,7 @@
 #ifndef RADOS_JOURNAL_H
 #define RADOS_JOURNAL_H
 
-#include "coord/ceph/changes.h"
+#include "coord/ceph/pool/changes.h"
 
 #define JOURNAL_OBJECT LAYOUT_ROOT ".journal"
 #define JOURNAL_NAME_SIZE 11u

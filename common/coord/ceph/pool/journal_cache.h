@@ -8,7 +8,7 @@
 #define RADOS_JOURNAL_CACHE_H
 
 #include "base/err.h"
-#include "coord/ceph/journal.h"
+#include "coord/ceph/pool/journal.h"
 
 /* The changes of the pieces that follow a name. */
 struct journal_page {

@@ -4,7 +4,7 @@
  * An entry: checksum (4), kind (1), version (8), deadline (8), from ENTRY_LARGE
  * on three words (8 each), and the value. Numbers are little-endian.
  */
-#include "coord/ceph/layout.h"
+#include "coord/ceph/pool/layout.h"
 
 #include "base/bytes.h"
 #include "base/err.h"

@@ -16,8 +16,8 @@
 #ifndef RADOS_PUBLISHER_H
 #define RADOS_PUBLISHER_H
 
-#include "coord/ceph/bucket_queue.h"
-#include "coord/ceph/journal.h"
+#include "coord/ceph/pool/bucket_queue.h"
+#include "coord/ceph/pool/journal.h"
 
 /* Made with a layout, and zeros. */
 struct publisher {
