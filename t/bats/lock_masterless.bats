@@ -2,6 +2,8 @@
 # kv-lock with a masterless cluster, whose Raft group serves the locks.
 # shellcheck disable=SC2154 # cluster.bash sets variables
 
+declare -gA ports
+
 setup() {
 	load helper
 	load waits
@@ -17,9 +19,9 @@ find_leader() {
 	mapfile -t others < <(printf '%s\n' n1 n2 n3 | grep -vx "$leader")
 }
 
-# start_masterless [OPTION...] - three nodes, all in KV_ADDR.
+# start_masterless - three nodes, all in KV_ADDR.
 start_masterless() {
-	start_cluster 3 --mode masterless "$@"
+	start_cluster 3 --mode masterless
 	export KV_ADDR=${members//n[1-3]=/}
 	find_leader n1
 }
