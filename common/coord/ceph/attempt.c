@@ -571,7 +571,7 @@ static int run(struct attempt *a, const struct request *req,
 	if (a->crosses_tags)
 		return attempt_refuse_tags(req);
 	if (r == 0 && a->renewed != NULL)
-		view_renew(a->view, a->renewed);
+		view_renew(a->view, a->renewed, req->ttl_ms);
 	/* The first try may still wait at a front end that hangs. It must not
 	 * happen after the client was told that nothing did. */
 	if (client != NULL &&

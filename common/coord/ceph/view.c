@@ -477,10 +477,11 @@ static void put_system(struct view *v, struct cell *cell)
 		count_in_tag(cell->guard, false, false, stamp);
 }
 
-void view_renew(struct view *v, struct cell *cell)
+void view_renew(struct view *v, struct cell *cell, uint64_t ttl_ms)
 {
 	struct entry same = cell->entry;
 
+	same.system.ttl_ms = ttl_ms;
 	v->version++;
 	view_put(v, cell, &same);
 }

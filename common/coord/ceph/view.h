@@ -135,8 +135,8 @@ void view_skip_read(const struct view *v, struct cell *cell);
  * leaves no trace of it, ENTRY_TOMBSTONE what has to be left. */
 void view_put(struct view *v, struct cell *cell, const struct entry *entry);
 
-/* Gives the entry of a system key, which was read, a new stamp. */
-void view_renew(struct view *v, struct cell *cell);
+/* Gives the entry of a lock, which was read, a new stamp and that TTL. */
+void view_renew(struct view *v, struct cell *cell, uint64_t ttl_ms);
 
 /* Begins the next step of writing. False: there is nothing to wait for. A
  * bucket that is frozen is open afterwards. */

@@ -128,6 +128,7 @@ struct entry {
 		struct {
 			/* A version that also grows when a lock is renewed. */
 			uint64_t stamp;
+			uint64_t ttl_ms; /* of its last renewal, or 0 */
 		} system;
 	};
 	/* Of a client: reply.made, or reply.message. Of a tag: see view.c. Of a
