@@ -47,6 +47,13 @@ has_no_system_names() { [ "$(system_names)" = 0 ]; }
 	assert_output --regexp "^a	$token	me"
 }
 
+@test "the TTL of the last renewal counts" {
+	start_two
+	token=$(lock a me 4)
+	[ "$(lock a me 600)" = "$token" ]
+	run -1 kv-lock -d t -w 6 a true
+}
+
 @test "a holder outlives its TTL while a contender watches" {
 	start_two
 	kv-lock --ttl 6 a sh -c 'echo >held; read -r _ <go' &
@@ -80,10 +87,12 @@ has_no_system_names() { [ "$(system_names)" = 0 ]; }
 }
 
 @test "locks and their tokens survive splits and garbage collection" {
+	local -A tokens
+
 	start_two --buckets 1 --bucket-keys 24 --sweep 1
 	for name in a b c '{d}1' '{e}1'; do
-		kv-lock "free$name" printenv KV_LOCK_TOKEN >"free$name"
-		lock "$name" me 600 >"$name"
+		tokens[$name]=$(kv-lock "free$name" printenv KV_LOCK_TOKEN)
+		lock "$name" me 600
 	done
 	kv-lock --list >before
 	numbers 200 | kv-set --bulk --per-tag
@@ -93,7 +102,7 @@ has_no_system_names() { [ "$(system_names)" = 0 ]; }
 	store=u start_server --rados "$pool-s"
 	for name in a b c '{d}1' '{e}1'; do
 		[ "$(lock "$name" you 600)" = CONDITION ]
-		[ "$(lock "free$name" you 600)" -gt "$(cat "free$name")" ]
+		[ "$(lock "free$name" you 600)" -gt "${tokens[$name]}" ]
 	done
 }
 

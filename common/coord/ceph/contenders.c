@@ -399,6 +399,7 @@ static void see_held(struct contenders *c, struct slice name,
 {
 	struct lock_facts facts = lock_read(e->value);
 	bool has_holder = facts.holder.len != 0;
+	uint64_t left_ms = facts.ttl_ms + LOCK_SLACK_MS;
 	struct lease *lease = has_holder || c->leases.count < LEASES_MAX
 				      ? lease_get(&c->leases, name)
 				      : lease_find(&c->leases, name);
@@ -406,12 +407,11 @@ static void see_held(struct contenders *c, struct slice name,
 	if (lease == NULL || lease->granted >= e->system.stamp)
 		return;
 	lease->granted = e->system.stamp;
-	if (!lease_schedule(
-		    &c->leases, lease,
-		    clock_monotonic_ms() +
-			    (has_holder ? facts.ttl_ms + LOCK_SLACK_MS
-					: lock_wait_left_ms(&facts,
-							    clock_wall_ms()))))
+	if (!has_holder)
+		left_ms = lock_wait_left_ms(&facts, clock_wall_ms());
+	else if (e->system.ttl_ms != 0)
+		left_ms = e->system.ttl_ms + LOCK_SLACK_MS;
+	if (!lease_schedule(&c->leases, lease, clock_monotonic_ms() + left_ms))
 		lease_drop(&c->leases, lease);
 }
 

@@ -465,15 +465,13 @@ static int tail(struct stream *f, struct follow_step *step)
 {
 	uint64_t last = hints_position(f->streams->hints);
 
-	if (f->passed == 0 &&
-	    (f->owes_cursor || (f->has_goal && f->done >= f->goal))) {
+	if (f->passed == 0 && (f->owes_cursor || (step->mark && f->has_moved) ||
+			       (f->has_goal && f->done >= f->goal))) {
 		f->has_goal &= f->done < f->goal;
 		tell_position(f, step);
 	}
 	if (f->done < last)
 		return read_journal(f, step, f->has_goal ? f->goal : last);
-	if (step->mark && f->has_moved)
-		tell_position(f, step);
 	return relay_status(f->streams->relay).is_cut_off
 		       ? err_set(KV_EUNAVAILABLE,
 				 "this front end cannot read the change log; "
