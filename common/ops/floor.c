@@ -17,10 +17,6 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
-/* A dump's floor is rounded up by one to two steps. It rarely changes between
- * dumps, and there is space for four million successive restores. */
-#define FLOOR_STEP UINT64_C(1000000000)
-
 /* Users without the admin right cannot exhaust the serial numbers. */
 #define FLOOR_MAX_USER UINT64_C(1000000000000000)
 
@@ -145,11 +141,9 @@ static int begin_epoch(struct txn *t, const struct state *s, uint64_t version)
 	return state_write(t, &next, version);
 }
 
-/* A new base is at least the time in microseconds, so that a second restore of
- * one dump starts above what the first has issued. 0 if the clock is absurd. */
-static uint64_t clock_base(struct txn *t)
+uint64_t floor_clock_base(uint64_t wall_ms)
 {
-	uint64_t ms = txn_now(t) - CLOCK_ORIGIN_MS;
+	uint64_t ms = wall_ms - CLOCK_ORIGIN_MS;
 
 	return ms < FLOOR_MAX_USER / 1000 ? ms * 1000 : 0;
 }
@@ -166,7 +160,7 @@ int floor_issue(struct txn *t, uint64_t *serial)
 		return 0;
 	r = state_read(t, &s);
 	if (r == 0 && is_pending(&s)) {
-		s.floor = MAX(s.floor, clock_base(t));
+		s.floor = MAX(s.floor, floor_clock_base(txn_now(t)));
 		r = begin_epoch(t, &s, stats.version + 1);
 	}
 	*serial += s.floor;

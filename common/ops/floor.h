@@ -21,11 +21,19 @@
  * none: three years of 10,000 writes a second. */
 #define FLOOR_DEFAULT UINT64_C(1000000000000)
 
+/* A dump's floor is rounded up by one to two steps. It rarely changes between
+ * dumps, and there is space for four million successive restores. */
+#define FLOOR_STEP UINT64_C(1000000000)
+
 /* Leaves 7 * 10^12 serial numbers below 2^53, which a double holds exactly. */
 #define FLOOR_MAX UINT64_C(9000000000000000)
 
 /* The length of the serial number at the end of a generated key. */
 #define SERIAL_DIGITS 16u
+
+/* A new base is at least the time in microseconds, so that a second restore of
+ * one dump starts above what the first has issued. 0 if the clock is absurd. */
+uint64_t floor_clock_base(uint64_t wall_ms);
 
 /* Issues the serial number of this transaction, which must write. Not within a
  * scan. 0 or KV_E... */

@@ -4,6 +4,7 @@
 setup() {
 	load ../bats/helper
 	load front_ends
+	no_change_log=1 # these tests count the objects of large values
 	cd "$BATS_TEST_TMPDIR" || exit
 }
 
@@ -89,7 +90,6 @@ tagged() { seq "$1" "$2" | sed 's/.*/{t}&\tv/'; }
 }
 
 @test "a large value goes when it is replaced, deleted or has expired" {
-	no_change_log=1
 	start_server
 	head -c 65537 /dev/zero >value
 	kv-set a - <value
@@ -186,7 +186,7 @@ tagged() { seq "$1" "$2" | sed 's/.*/{t}&\tv/'; }
 }
 
 @test "kv-backup takes full backups, which replace a prefix" {
-	without_log start_server
+	start_server
 	numbers 200 | sed 's/^/{t}/' | kv-set --bulk
 	run -0 kv-backup archive
 	assert_output --partial 'kv-serve --change-log'

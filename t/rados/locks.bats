@@ -109,7 +109,7 @@ has_no_system_names() { [ "$(system_names)" = 0 ]; }
 @test "fenced writes and queues must stay within one hash tag" {
 	start_server
 	run -2 kv-lock a kv-set --fenced b 1
-	assert_output --partial 'and so must the name of the lock'
+	assert_output --partial 'put {a} in each key'
 	run -2 kv-lock --each jobs: true
 	assert_output --partial 'a queue must lie within one hash tag'
 	run -2 kv-lock --each '{q}jobs:' --tries 1 --dead dead: true
@@ -189,6 +189,9 @@ has_no_system_names() { [ "$(system_names)" = 0 ]; }
 	key=$(kv-set --unique '{q}' job)
 	[ $((10#${key#'{q}'})) -gt "$first" ]
 	kv-get --dump >two
+	store=again start_server
+	kv-set --bulk <one
+	[ "$(kv-lock a printenv KV_LOCK_TOKEN)" -gt "$second" ]
 	store=other start_server
 	kv-set --bulk <two
 	[ "$(kv-lock a printenv KV_LOCK_TOKEN)" -gt "$second" ]

@@ -32,6 +32,7 @@ static bool give_up(struct attempt *a, enum attempt_outcome outcome)
 int attempt_refuse_tags(const struct request *req)
 {
 	const char *way = "; use --per-tag to write each hash tag separately";
+	char text[KEY_TEXT_MAX];
 
 	if (req->op == OP_TAKE)
 		return err_set(KV_EUSAGE,
@@ -41,8 +42,11 @@ int attempt_refuse_tags(const struct request *req)
 				       ? ", with its dead-letter prefix"
 				       : "");
 	if (req->lock.len != 0)
-		way = ", and so must the name of the lock that fences it";
-	else if (req->op == OP_COMMAND)
+		return err_set(KV_EUSAGE,
+			       "in Ceph mode, a fenced write must stay within "
+			       "the hash tag of its lock: put {%s} in each key",
+			       key_text(key_tag(req->lock), text));
+	if (req->op == OP_COMMAND)
 		way = "; send the commands one by one, without MULTI, or use "
 		      "kv-del --per-tag or kv-del --chunk";
 	else if (req->op == OP_DELETE && req->has_range)

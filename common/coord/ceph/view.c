@@ -640,6 +640,8 @@ static void write_entries(struct view *v)
 	next.version = v->version;
 	next.head.state = BUCKET_OPEN;
 	v->changes_head |= v->head.head.state == BUCKET_FROZEN;
+	v->changes_head |=
+		v->issues && v->version >= v->head.version + FLOOR_STEP;
 	c->call = bucket_call(v->bucket, CEPH_UPDATE);
 	c->call.counter.name = COUNT_NAME;
 	bucket_guard(&c->call, &v->head, v->changes_head ? &next : NULL);

@@ -1,9 +1,10 @@
 /*
  * token_floor.c - see token_floor.h. The root has the floor under FLOOR_KEY. It
- * is written before the heads, so that a dump never has too low a floor.
+ * is written after the heads, so an interrupted raise is repeated.
  */
 #include "coord/ceph/pool/token_floor.h"
 
+#include "base/clock.h"
 #include "base/err.h"
 #include "ops/floor.h"
 
@@ -47,38 +48,46 @@ int token_floor_read(struct layout *l, uint64_t *floor)
 {
 	struct bucket_queue all = {0};
 	struct bucket_batch batch;
-	uint64_t issued = 0;
+	uint64_t issued = 0, highest = 0;
 	int r = 0;
 
 	bucket_queue_add_all(&all, l);
 	while (r == 0 && !bucket_queue_is_empty(&all)) {
 		r = bucket_queue_read(&all, l, want_floor, &batch);
-		for (size_t i = 0; i < batch.n; i++)
+		for (size_t i = 0; i < batch.n; i++) {
 			issued = MAX(issued,
 				     floor_of(&batch.reads[i].call).version);
+			highest = MAX(highest, batch.reads[i].head.version);
+		}
 		bucket_batch_release(&batch);
 	}
 	bucket_queue_release(&all);
 	*floor = 0;
 	if (r == 0)
 		r = merge_root(l->ceph, floor);
-	*floor = issued > *floor ? *floor + FLOOR_DEFAULT
-				 : MAX(*floor, FLOOR_DEFAULT);
+	if (issued > *floor)
+		*floor = (highest / FLOOR_STEP + 2) * FLOOR_STEP;
+	*floor = MAX(*floor, FLOOR_DEFAULT);
 	return r;
 }
 
 int token_floor_raise(struct layout *l, uint64_t floor)
 {
+	const struct entry like = {
+		.version = MAX(floor, floor_clock_base(clock_wall_ms()))};
 	struct bucket_queue all = {0};
-	int r;
+	uint64_t stored = 0;
+	int r = merge_root(l->ceph, &stored);
 
+	if (r != 0 || stored >= floor)
+		return r;
+	bucket_queue_add_all(&all, l);
+	r = bucket_queue_raise(&all, l, &like);
+	bucket_queue_release(&all);
+	if (r != 0)
+		return r;
 	do
 		r = merge_root(l->ceph, &floor);
 	while (r == KV_ECONDITION);
-	bucket_queue_add_all(&all, l);
-	if (r == 0)
-		r = bucket_queue_raise(&all, l,
-				       &(struct entry){.version = floor});
-	bucket_queue_release(&all);
 	return r;
 }

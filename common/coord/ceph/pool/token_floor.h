@@ -4,9 +4,9 @@
  * Tokens and generated keys are versions here, and a bucket's versions exceed
  * that of its head. So raising the floor raises all heads.
  *
- * No front end knows the highest version. A bucket only records that it has
- * issued a serial number, under FLOOR_KEY. If any has done so above the floor,
- * a dump gets a floor that is higher by FLOOR_DEFAULT.
+ * A write that issues a serial number moves its head up if that is FLOOR_STEP
+ * behind, so the heads also bound all serial numbers. It leaves a mark under
+ * FLOOR_KEY. Until a mark is above the loaded floor, dumps repeat that floor.
  *
  * Threads: that of the layout. These wait, and use a bucket queue.
  */
