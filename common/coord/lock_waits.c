@@ -3,6 +3,8 @@
  */
 #include "coord/lock_waits.h"
 
+#include "txn/rights.h"
+
 /* The place of a waiter that was told to ask again is kept for this long. */
 #define KEEP_MS 1000u
 
@@ -72,7 +74,8 @@ void lock_wait_cancel(struct waiters *t, const struct request *req)
 	struct wait_queue *q = lock_wait_queue(t, req);
 	struct waiter *w = lock_wait_find(q, req->changes[0].value);
 
-	if (w == NULL)
+	if (w == NULL || (req->rights != NULL &&
+			  !rights_allow(req->rights, RIGHT_WRITE, key_of(req))))
 		return;
 	waiters_remove(t, q, w,
 		       REFUSAL("lock request cancelled by its holder"));

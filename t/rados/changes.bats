@@ -237,3 +237,34 @@ is_packed() { [ "$(journal_names)" -lt 1100 ] && [ "$(large_objects)" -gt 0 ]; }
 	kv-set -d t k v
 	eventually grep -qx set lines
 }
+
+@test "a lost journal ends streams, until the front ends are restarted" {
+	start_two
+	kv-set k 1
+	catch_up
+	kv-get -d t -t 1 --follow --after now >lines 2>message 3>&- &
+	eventually test -s lines
+	objects rm kv.journal
+	ended 69 $!
+	kv-set k 2
+	run -69 catch_up -t 1
+	assert_output --partial "'kv.journal' was removed"
+	restart_server
+	run -69 catch_up -t 1
+	assert_output --partial "'kv.journal' was replaced"
+	run -0 kv-get --follow --once --state position
+	assert_output $'1+\treset\n1\tset\tk\t2'
+}
+
+@test "a missing bucket does not hold up the changes of the others" {
+	start_two --buckets 2
+	subscribe
+	objects rm kv.0.0
+	run -65 kv-get --follow --once
+	for i in $(seq 40); do
+		! kv-set "k$i" v || echo "k$i" >>written
+	done
+	has_no_backlog() { [ "$(server_info log_backlog)" = 0 ]; }
+	eventually has_no_backlog
+	eventually sh -c 'tail -n +2 lines | cut -f 3 | cmp -s - written'
+}

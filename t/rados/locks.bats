@@ -153,7 +153,7 @@ has_no_system_names() { [ "$(system_names)" = 0 ]; }
 }
 
 @test "a take passes many delayed jobs, and then finds one that is freed" {
-	start_server
+	start_two
 	seq 1500 | sed 's/.*/{"op":"push","prefix":"{q}:","value":"&","delay_ms":3600000}/' |
 		"$tests/../rados/lockstep" s/kv.sock
 	kv-set --unique '{q}:' last
@@ -162,6 +162,9 @@ has_no_system_names() { [ "$(system_names)" = 0 ]; }
 	kv-set "$(kv-get --prefix '{q}:' --keys | sed -n 700p)" again
 	run -0 kv-lock -t 60 -n --each '{q}:' cat
 	assert_output again
+	kv-set -d t '{q}:!' urgent
+	run -0 kv-lock -t 60 -n --each '{q}:' cat
+	assert_output urgent
 }
 
 @test "garbage collection removes what a deleted job has left" {
@@ -189,10 +192,31 @@ has_no_system_names() { [ "$(system_names)" = 0 ]; }
 	key=$(kv-set --unique '{q}' job)
 	[ $((10#${key#'{q}'})) -gt "$first" ]
 	kv-get --dump >two
-	store=again start_server
-	kv-set --bulk <one
-	[ "$(kv-lock a printenv KV_LOCK_TOKEN)" -gt "$second" ]
 	store=other start_server
 	kv-set --bulk <two
 	[ "$(kv-lock a printenv KV_LOCK_TOKEN)" -gt "$second" ]
+}
+
+@test "a second restore of one dump issues higher tokens than the first" {
+	kv-set -d solo k v
+	kv-get -d solo --dump >one
+	for name in first second; do
+		store=$name start_server
+		kv-set --bulk <one
+		kv-lock a printenv KV_LOCK_TOKEN >>tokens
+	done
+	sort -cnu tokens
+}
+
+@test "a holder that repeats its request does not queue behind a waiter" {
+	start_server
+	token=$(lock '{a}' me 600)
+	kv-lock '{a}' true &
+	servers+=($!)
+	eventually has_waiters 1
+	for _ in $(seq 50); do
+		echo '{"op":"set","key":"{a}","value":""}'
+		echo '{"op":"lock","key":"{a}","value":"me","ttl":600,"wait_ms":100}'
+	done | "$tests/../rados/lockstep" s/kv.sock
+	[ "$(lock '{a}' me 600)" = "$token" ]
 }

@@ -46,6 +46,7 @@ struct bid {
 	struct contenders *c;
 	uint64_t waiter_ms; /* until_ms of the waiter that it is for; or 0 */
 	uint64_t wakes;	    /* when it began */
+	bool looks_back;    /* the last round of a take: see pass_jobs() */
 	bool stays;	    /* see struct job_options */
 	struct buf from;    /* the first name of the next round */
 	/* Of a take: jobs that the round examines, and that were locked. Of an
@@ -176,7 +177,8 @@ static struct job_cursor *cursor_of(struct bid *b, bool wanted)
 	return q != NULL ? q->cursor : NULL;
 }
 
-/* True: the search continues. */
+/* True: the search continues. A cursor may have missed changes, so before it
+ * gives up, it looks at the head of the queue. */
 static bool pass_jobs(struct bid *b, const struct reply *reply)
 {
 	bool is_spent = reply->code == 0 &&
@@ -184,14 +186,17 @@ static bool pass_jobs(struct bid *b, const struct reply *reply)
 	struct job_cursor *cursor = cursor_of(b, false);
 	bool more = reply->code != 0 && reply->count == b->limit;
 
+	if (b->looks_back)
+		return is_spent;
 	b->count += reply->count;
 	if (cursor != NULL)
 		job_cursor_pass(cursor, buf_slice(&b->from), reply->cursor);
 	else if (b->count >= CURSOR_FROM && !b->c->closed &&
 		 (cursor = cursor_of(b, true)) != NULL)
 		job_cursor_pass(cursor, slice_of(NULL, 0), reply->cursor);
-	set_from(b, reply->cursor);
-	return is_spent || more;
+	b->looks_back = cursor != NULL && reply->code != 0 && !more;
+	set_from(b, b->looks_back ? slice_of(NULL, 0) : reply->cursor);
+	return is_spent || more || b->looks_back;
 }
 
 /* A full pool, for example, must not block the queue. */
@@ -288,7 +293,9 @@ static void run(struct bid *b)
 		const struct job_cursor *cursor = cursor_of(b, false);
 
 		b->limit = b->count < TAKE_FIRST ? TAKE_FIRST : TAKE_PAGE;
-		if (cursor != NULL && job_cursor_next(cursor, &b->from))
+		if (b->looks_back)
+			b->limit = TAKE_FIRST;
+		else if (cursor != NULL && job_cursor_next(cursor, &b->from))
 			b->limit = 1;
 		req.range.limit = b->limit;
 	} else if (is_departure(&req)) {
@@ -358,18 +365,6 @@ static void serve(void *arg, struct wait_queue *q, uint64_t now_ms)
 	run(b);
 }
 
-/* A lock that is being handed to a waiter is not for a newcomer. */
-static bool joins_queue(struct contenders *c, const struct request *req)
-{
-	const struct wait_queue *q = req->op == OP_LOCK && req->token == 0
-					     ? lock_wait_queue(&c->waiters, req)
-					     : NULL;
-
-	return q != NULL && (q->is_woken || is_being_served(q)) &&
-	       (req->rights == NULL ||
-		rights_allow(req->rights, RIGHT_WRITE, req->changes[0].key));
-}
-
 void contenders_submit(struct contenders *c, const struct request *req,
 		       coord_reply_fn *fn, void *arg)
 {
@@ -377,8 +372,6 @@ void contenders_submit(struct contenders *c, const struct request *req,
 
 	if (req->op == OP_UNLOCK)
 		lock_wait_cancel(&c->waiters, req);
-	if (joins_queue(c, req) && begin_wait(c, req, fn, arg))
-		return;
 	b = bid_new(c, req, fn, arg);
 	if (b != NULL)
 		run(b);

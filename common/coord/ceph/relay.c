@@ -89,9 +89,21 @@ static void complain(struct relay *r, int code)
 	if (code == 0)
 		return;
 	snprintf(line, sizeof(line),
-		 "cannot update the change log, and will retry: %s",
-		 err_text());
+		 "cannot use the change log, and will retry: %s", err_text());
 	r->events.log(r->events.arg, line);
+}
+
+/* Positions and cursors are those of the first journal that was seen. */
+static int check_same(const struct relay *r, const struct journal *j)
+{
+	uint64_t first = r->status.journal.id;
+
+	if (first == 0 || j->id == first)
+		return 0;
+	return err_set(KV_EUNAVAILABLE,
+		       "Ceph object '" JOURNAL_OBJECT "' was %s; restart this "
+		       "front end with --change-log",
+		       j->id == 0 ? "removed" : "replaced");
 }
 
 static void show(struct relay *r, const struct journal *j)
@@ -122,7 +134,7 @@ static int publish(struct relay *r)
 				      : MIN(REST_FACTOR * (now - began),
 					    REST_MAX_MS));
 	hints_note_position(r->hints, p->journal.last);
-	if (code == 0) {
+	if (code == 0 || !p->is_blocked) {
 		r->backlog -= r->taken;
 		r->taken = 0;
 	}
@@ -200,6 +212,10 @@ static void beat(struct relay *r)
 	read.list.max = ends_period ? CEPH_PAGE_MAX : 0;
 	(void)ceph_run(r->layout.ceph, &read);
 	code = journal_result(&read, &j);
+	if (code == 0)
+		code = check_same(r, &j);
+	if (code != 0 && !r->status.is_cut_off && r->status.journal.id != 0)
+		complain(r, code);
 	show(r, code == 0 ? &j : NULL);
 	if (code == 0 && j.id != 0) {
 		/* In a full pool this fails, and the rest must go on. */
@@ -230,6 +246,8 @@ static int barrier(struct relay *r, struct reply *reply)
 
 	if (code == 0 && j.is_ready && (code = publish_all(r)) == 0)
 		code = journal_read(r->layout.ceph, &j);
+	if (code == 0)
+		code = check_same(r, &j);
 	if (code != 0)
 		return code;
 	show(r, &j);

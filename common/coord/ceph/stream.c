@@ -18,6 +18,7 @@
 #include "store/follow.h"
 #include "txn/rights.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -100,6 +101,15 @@ static int refuse_no_log(void)
 	return err_set(KV_EUSAGE,
 		       "this store in Ceph has no change log: start one front "
 		       "end with --change-log");
+}
+
+static int check_reach(const struct streams *s)
+{
+	return relay_status(s->relay).is_cut_off
+		       ? err_set(KV_EUNAVAILABLE,
+				 "this front end cannot read the change log; "
+				 "see its log")
+		       : 0;
 }
 
 static void fail(struct stream *f, int code, const char *why)
@@ -273,6 +283,7 @@ static bool is_listed(const struct stream *f, struct slice key)
 {
 	const struct reply *page = &f->page;
 
+	assert(page->cursor.len == 0 || page->nitems != 0);
 	return page->cursor.len == 0 ||
 	       slice_cmp(key, page->items[page->nitems - 1].key) <= 0;
 }
@@ -472,11 +483,7 @@ static int tail(struct stream *f, struct follow_step *step)
 	}
 	if (f->done < last)
 		return read_journal(f, step, f->has_goal ? f->goal : last);
-	return relay_status(f->streams->relay).is_cut_off
-		       ? err_set(KV_EUNAVAILABLE,
-				 "this front end cannot read the change log; "
-				 "see 'ceph status'")
-		       : 0;
+	return check_reach(f->streams);
 }
 
 static int stream_step(struct subscription *s, struct follow_step *step)
@@ -554,6 +561,8 @@ int streams_open(struct streams *s, const struct request *req,
 	};
 	buf_append_slice(&f->prefix, req->range.prefix);
 	r = parse_start(f, req->cursor);
+	if (r == 0)
+		r = check_reach(s);
 	at_once = who->is_confirmed && f->from == FROM_NOW;
 	if (r == 0 && at_once)
 		r = start_at_once(f);

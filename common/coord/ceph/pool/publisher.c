@@ -256,18 +256,23 @@ static int publish(struct publisher *p, struct bucket_batch *batch)
 	return r;
 }
 
-/* A bucket that cannot be read does not hold up the others. */
+/* A bucket that cannot be read stays queued, and fails the run when no other
+ * is left in its batch. */
 static int run_batch(struct publisher *p)
 {
 	struct bucket_batch batch;
 	int unread, r = p->is_current ? 0 : catch_up(p);
 
+	p->is_blocked = r != 0;
 	if (r != 0)
 		return r;
 	unread = bucket_queue_read(&p->queue, p->layout, list_outbox, &batch);
 	r = publish(p, &batch);
+	p->is_blocked = r != 0;
+	if (batch.n == 0)
+		r = unread;
 	bucket_batch_release(&batch);
-	return r != 0 ? r : unread;
+	return r;
 }
 
 int publisher_run(struct publisher *p)

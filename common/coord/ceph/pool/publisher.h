@@ -29,6 +29,7 @@ struct publisher {
 	bool is_current;
 	uint64_t cleaned; /* position of the last receipt that was removed */
 	uint64_t conflicts;
+	bool is_blocked; /* the last failure was not that of one bucket */
 };
 
 /* Publishes all that the queued buckets had when it was called. After a
