@@ -120,6 +120,19 @@ static bool journal_is(const char *expected)
 	return is;
 }
 
+static size_t outbox_size(void)
+{
+	struct ceph_call read = bucket_call(layout.buckets, CEPH_READ);
+	size_t n;
+
+	read.list.prefix = CHANGES_PREFIX;
+	read.list.max = CEPH_PAGE_MAX;
+	CHECK_INT(ceph_run(layout.ceph, &read), 0);
+	n = pairs_count(&read.listed);
+	ceph_call_release(&read);
+	return n;
+}
+
 static void a_write_that_began_before_the_log_does_not_happen(void)
 {
 	struct view late;
@@ -156,6 +169,7 @@ static void the_writes_of_a_key_keep_their_order(void)
 	}
 	CHECK_INT(publish(&one), 0);
 	CHECK(journal_is(expected));
+	CHECK(outbox_size() < 24);
 	finish();
 }
 
@@ -174,28 +188,34 @@ static void publishers_take_turns_without_a_lock(void)
 	finish();
 }
 
-/* The pieces are put back, as if the publisher had died before removing them.
- */
 static void pieces_that_were_published_and_not_removed_come_once(void)
 {
-	struct ceph_call read, write;
-
 	begin();
 	set("k", "1");
-	read = bucket_call(layout.buckets, CEPH_READ);
-	read.list.prefix = CHANGES_PREFIX;
-	read.list.max = 2;
-	CHECK_INT(ceph_run(layout.ceph, &read), 0);
-	CHECK_INT(pairs_count(&read.listed), 1);
 	CHECK_INT(publish(&one), 0);
-	write = bucket_call(layout.buckets, CEPH_UPDATE);
-	pairs_add(&write.set, pairs_at(&read.listed, 0).name,
-		  pairs_at(&read.listed, 0).value);
-	CHECK_INT(ceph_write(layout.ceph, &write), 0);
-	ceph_call_release(&read);
+	CHECK_INT(outbox_size(), 1);
 	set("k", "2");
+	other.is_thorough = true;
 	CHECK_INT(publish(&other), 0);
+	CHECK_INT(outbox_size(), 0);
 	CHECK(journal_is("12"));
+	finish();
+}
+
+/* It is named by what its writer read, so it sorts before published ones. */
+static void a_piece_that_arrives_late_is_published(void)
+{
+	struct view late;
+
+	begin();
+	prepare(&late, "other", "3");
+	set("k", "1");
+	set("k", "2");
+	CHECK_INT(publish(&one), 0);
+	CHECK_INT(commit(&late), 0);
+	CHECK_INT(publish(&one), 0);
+	CHECK_INT(publish(&other), 0);
+	CHECK(journal_is("123"));
 	finish();
 }
 
@@ -294,6 +314,7 @@ TEST_MAIN(T(a_write_that_began_before_the_log_does_not_happen),
 	  T(the_writes_of_a_key_keep_their_order),
 	  T(publishers_take_turns_without_a_lock),
 	  T(pieces_that_were_published_and_not_removed_come_once),
+	  T(a_piece_that_arrives_late_is_published),
 	  T(a_split_leaves_no_change_behind_and_its_halves_log),
 	  T(a_truncated_change_is_not_read),
 	  T(the_bytes_of_layout_2_do_not_change))

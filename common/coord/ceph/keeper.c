@@ -567,7 +567,8 @@ int keeper_start(struct keeper **out, struct ceph *ceph,
 				 .goes_on = goes_on,
 				 .publish = publish,
 				 .arg = k};
-	k->publisher.layout = &k->layout;
+	k->publisher =
+		(struct publisher){.layout = &k->layout, .is_thorough = true};
 	pthread_mutex_init(&k->lock, NULL);
 	pthread_cond_init(&k->wake, NULL);
 	r = layout_open(&k->layout, own, 0, 0);

@@ -226,8 +226,6 @@ static void beat(struct relay *r)
 			r->period_last = j.last;
 		}
 		code = journal_tidy(r->layout.ceph, &j, r->trim_limit);
-		r->publisher.is_current &=
-			j.epoch == r->publisher.journal.epoch;
 		if (code != 0)
 			complain(r, code);
 	}

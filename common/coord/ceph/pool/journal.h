@@ -4,7 +4,7 @@
  *
  *	h		the head
  *	l LAST N	a piece; LAST is the position of its last write
- *	r		the receipt: see publisher.h
+ *	r BUCKET	a receipt: see publisher.h
  *	w ID		the heartbeat of a front end: see relay.c
  *
  * Each change of the pieces expects the head and replaces it, so any number of

@@ -1,8 +1,7 @@
 /*
  * publisher.c - see publisher.h.
  *
- * The receipt has, for each bucket: its object's name (CEPH_OBJECT_MAX bytes),
- * a count (2), and as many names of pieces.
+ * A receipt is the names of its pieces, in order.
  */
 #include "coord/ceph/pool/publisher.h"
 
@@ -13,20 +12,29 @@
 
 #include <bsd/stdlib.h>
 #include <poll.h>
+#include <stdio.h>
 #include <sys/param.h>
-
-#define RECEIPT_NAME slice_of("r", 1)
-#define RECEIPT_HEADER (CEPH_OBJECT_MAX + 2u)
 
 /* Pieces that are listed of one bucket at a time; a batch then takes at most
  * 128 MiB. */
 #define PAGE 64u
 #define BACKOFF_MAX_MS 32u
 
+/* An outbox is emptied at this size, for each listing reads all of it. */
+#define LINGER_PIECES 24u
+#define LINGER_BYTES ((uint64_t)64 << 10)
+
+/* The work on one bucket. */
+struct outbox {
+	char name[1 + CEPH_OBJECT_MAX]; /* of its receipt */
+	size_t taken; /* the first listed pieces: in the journal after step 4 */
+};
+
 struct append {
 	struct ceph_call call;
 	struct journal next;
-	struct buf receipt;
+	struct ceph_call receipts;
+	struct outbox outboxes[BUCKET_BATCH];
 	size_t bytes;
 	/* Small pieces are joined. These are not in the call yet. */
 	struct buf joined;
@@ -38,65 +46,57 @@ struct append {
 
 /* ---- receipts ---- */
 
-static int remove_pieces(struct ceph *ceph, struct slice receipt)
+static int check_head(int code, const struct journal *j)
 {
-	struct ceph_call calls[BUCKET_BATCH];
-	const char *at = receipt.data;
-	size_t left = receipt.len, n = 0;
-	int r = 0;
-
-	for (; n < BUCKET_BATCH && left >= RECEIPT_HEADER; n++) {
-		size_t count = get_le16(at + CEPH_OBJECT_MAX);
-
-		calls[n] = (struct ceph_call){.verb = CEPH_UPDATE};
-		memcpy(calls[n].object, at, CEPH_OBJECT_MAX - 1);
-		at += RECEIPT_HEADER;
-		left -= RECEIPT_HEADER;
-		for (; count != 0 && left >= OUTBOX_NAME_SIZE; count--) {
-			pairs_add_name(&calls[n].unset,
-				       slice_of(at, OUTBOX_NAME_SIZE));
-			at += OUTBOX_NAME_SIZE;
-			left -= OUTBOX_NAME_SIZE;
-		}
-		ceph_start(ceph, &calls[n]);
-	}
-	ceph_drain(ceph);
-	for (size_t i = 0; i < n; i++) {
-		if (r == 0 || r == KV_ENOTFOUND)
-			r = ceph_result(&calls[i]);
-		ceph_call_release(&calls[i]);
-	}
-	return r == KV_ENOTFOUND ? 0 : r;
+	return code != 0 || j->id != 0
+		       ? code
+		       : err_set(KV_EDAMAGED,
+				 "Ceph object '" JOURNAL_OBJECT "' is missing; "
+				 "restart the front ends with --change-log");
 }
 
-static int refuse_missing(void)
+/* Step 3. KV_ECONDITION: the listing may have pieces that no receipt names any
+ * more. */
+static int read_receipts(struct publisher *p, struct append *a,
+			 const struct bucket_batch *batch)
 {
-	return err_set(KV_EDAMAGED,
-		       "Ceph object '" JOURNAL_OBJECT "' is missing; restart "
-		       "the front ends with --change-log");
-}
-
-/* Step 1. */
-static int catch_up(struct publisher *p)
-{
-	struct ceph_call call = journal_call(CEPH_READ);
-	struct entry receipt;
 	int r;
 
-	pairs_add_name(&call.get, RECEIPT_NAME);
-	(void)ceph_run(p->layout->ceph, &call);
-	r = journal_result(&call, &p->journal);
-	receipt = entry_decode(RECEIPT_NAME,
-			       pairs_find(&call.found, RECEIPT_NAME));
-	if (r == 0 && p->journal.id == 0)
-		r = refuse_missing();
-	if (r == 0 && p->cleaned != p->journal.last)
-		r = remove_pieces(p->layout->ceph, receipt.value);
-	if (r == 0)
-		p->cleaned = p->journal.last;
-	p->is_current = r == 0;
-	ceph_call_release(&call);
+	for (size_t i = 0; i < batch->n; i++) {
+		char *name = a->outboxes[i].name;
+
+		snprintf(name, sizeof(a->outboxes[i].name), "r%s",
+			 batch->reads[i].bucket->object);
+		if (pairs_count(&batch->reads[i].call.listed) != 0)
+			pairs_add_name(&a->receipts.get, slice_str(name));
+	}
+	if (pairs_count(&a->receipts.get) == 1)
+		return 0;
+	(void)ceph_run(p->layout->ceph, &a->receipts);
+	r = check_head(journal_result(&a->receipts, &a->next), &a->next);
+	if (r == 0 &&
+	    (a->next.id != p->journal.id || a->next.last != p->journal.last))
+		r = err_set(KV_ECONDITION, "the journal keeps changing");
+	if (r == 0 || r == KV_ECONDITION)
+		p->journal = a->next;
+	else
+		p->is_current = false;
 	return r;
+}
+
+/* Removes the names up to this one from the receipt. True: it was there. */
+static bool strike(struct slice *receipt, struct slice name)
+{
+	int order = -1;
+
+	while (order < 0 && receipt->len >= OUTBOX_NAME_SIZE) {
+		order = memcmp(receipt->data, name.data, OUTBOX_NAME_SIZE);
+		if (order > 0)
+			break;
+		receipt->data += OUTBOX_NAME_SIZE;
+		receipt->len -= OUTBOX_NAME_SIZE;
+	}
+	return order == 0;
 }
 
 /* ---- appending ---- */
@@ -184,74 +184,137 @@ static int list_again(struct ceph *ceph, struct bucket_read *read)
 	return ceph_run(ceph, &read->call);
 }
 
-static int take_bucket(struct publisher *p, struct append *a,
-		       struct bucket_read *read)
+/* The new receipt keeps the names that the listing has not reached. */
+static int take_pieces(struct append *a, const struct bucket_read *read,
+		       const struct outbox *o)
 {
-	const struct pairs *page = &read->call.listed;
-	int r = read->call.more && count_whole(page) == 0
-			? list_again(p->layout->ceph, read)
-			: 0;
-	size_t n =
-		r == 0 && a->bytes < CEPH_WRITE_BYTES ? count_whole(page) : 0;
-	char count[2];
+	struct slice name = slice_str(o->name);
+	struct entry receipt =
+		entry_decode(name, pairs_find(&a->receipts.found, name));
+	/* Then nobody knows which pieces are new: they count as damaged. */
+	bool is_damaged = receipt.kind == ENTRY_DAMAGED;
+	bool has_news = false;
+	struct buf names = {0};
 
-	if (read->call.more || (n == 0 && a->bytes >= CEPH_WRITE_BYTES))
-		bucket_queue_add(&p->queue, read->bucket);
-	if (n == 0)
-		return r;
-	put_le16(count, (uint16_t)n);
-	buf_append(&a->receipt, read->bucket->object, CEPH_OBJECT_MAX);
-	buf_append(&a->receipt, count, sizeof(count));
-	for (size_t i = 0; i < n; i++) {
-		if (pairs_at(page, i).name.len != OUTBOX_NAME_SIZE)
+	for (size_t i = 0; i < o->taken; i++) {
+		struct pair p = pairs_at(&read->call.listed, i);
+
+		if (p.name.len != OUTBOX_NAME_SIZE) {
+			buf_release(&names);
 			return err_set(KV_EDAMAGED,
 				       "Ceph object '%s' has an invalid entry",
 				       read->bucket->object);
-		buf_append_slice(&a->receipt, pairs_at(page, i).name);
-		take_piece(a, pairs_at(page, i));
+		}
+		buf_append_slice(&names, p.name);
+		if (strike(&receipt.value, p.name))
+			continue;
+		take_piece(a, is_damaged ? (struct pair){p.name, slice_str("")}
+					 : p);
+		has_news = true;
 	}
+	buf_append_slice(&names, receipt.value);
+	a->call.set.buf.failed |= buf_failed(&names);
+	if (has_news)
+		call_add_entry(&a->call, &a->call.set, name,
+			       &(struct entry){.kind = ENTRY_VALUE,
+					       .value = buf_slice(&names)});
+	buf_release(&names);
 	return 0;
 }
 
-/* Steps 3 and 4. */
+static int take_bucket(struct publisher *p, struct append *a,
+		       struct bucket_read *read, struct outbox *o)
+{
+	bool is_full = a->bytes >= CEPH_WRITE_BYTES;
+	int r = read->call.more && count_whole(&read->call.listed) == 0
+			? list_again(p->layout->ceph, read)
+			: 0;
+
+	if (read->call.more || is_full)
+		bucket_queue_add(&p->queue, read->bucket);
+	if (r != 0 || is_full)
+		return r;
+	o->taken = count_whole(&read->call.listed);
+	return take_pieces(a, read, o);
+}
+
+/* Step 4. */
 static int commit(struct publisher *p, struct append *a)
 {
-	const struct entry receipt = {.kind = ENTRY_VALUE,
-				      .value = buf_slice(&a->receipt)};
-	struct ceph *ceph = p->layout->ceph;
 	int r;
 
 	add_joined(a);
-	call_add_entry(&a->call, &a->call.set, RECEIPT_NAME, &receipt);
+	if (a->next.last == p->journal.last && !buf_failed(&a->call.set.buf))
+		return 0;
 	journal_guard(&a->call, &p->journal, &a->next);
-	p->is_current = false;
-	r = ceph_run(ceph, &a->call);
+	r = ceph_run(p->layout->ceph, &a->call);
+	p->is_current = r == 0;
 	if (r != 0)
 		return r;
 	p->journal = a->next;
-	hints_send_position(ceph, a->next.last);
-	p->is_current = remove_pieces(ceph, receipt.value) == 0;
-	if (p->is_current)
-		p->cleaned = a->next.last;
+	hints_send_position(p->layout->ceph, a->next.last);
 	return 0;
+}
+
+static bool has_grown(const struct bucket_read *read, size_t taken)
+{
+	uint64_t bytes = 0;
+
+	for (size_t i = 0; i < taken; i++) {
+		struct pair p = pairs_at(&read->call.listed, i);
+		struct entry piece = entry_decode(p.name, p.value);
+
+		bytes += piece_bytes(&piece);
+	}
+	return read->call.more || taken >= LINGER_PIECES ||
+	       bytes >= LINGER_BYTES;
+}
+
+/* Step 5. */
+static int remove_pieces(struct publisher *p, const struct append *a,
+			 const struct bucket_batch *batch)
+{
+	struct ceph_call calls[BUCKET_BATCH];
+	size_t n = 0;
+	int r = 0;
+
+	for (size_t i = 0; i < batch->n; i++) {
+		const struct bucket_read *read = &batch->reads[i];
+		size_t taken = a->outboxes[i].taken;
+
+		if (taken == 0 || !(p->is_thorough || has_grown(read, taken)))
+			continue;
+		calls[n] = bucket_call(read->bucket, CEPH_UPDATE);
+		for (size_t j = 0; j < taken; j++)
+			pairs_add_name(&calls[n].unset,
+				       pairs_at(&read->call.listed, j).name);
+		ceph_start(p->layout->ceph, &calls[n++]);
+	}
+	ceph_drain(p->layout->ceph);
+	for (size_t i = 0; i < n; i++) {
+		r = r != 0 ? r : ceph_result(&calls[i]);
+		ceph_call_release(&calls[i]);
+	}
+	return r;
 }
 
 static int publish(struct publisher *p, struct bucket_batch *batch)
 {
 	struct append a = {.call = journal_call(CEPH_UPDATE),
+			   .receipts = journal_call(CEPH_READ),
 			   .next = p->journal};
-	int r = 0;
+	int r = read_receipts(p, &a, batch);
 
 	for (size_t i = 0; i < batch->n && r == 0; i++)
-		r = take_bucket(p, &a, &batch->reads[i]);
-	if (r == 0 && buf_failed(&a.receipt))
-		r = err_set(KV_ENOMEM, "out of memory");
-	if (r == 0 && a.receipt.len != 0)
+		r = take_bucket(p, &a, &batch->reads[i], &a.outboxes[i]);
+	if (r == 0)
 		r = commit(p, &a);
+	if (r == 0)
+		r = remove_pieces(p, &a, batch);
 	for (size_t i = 0; i < batch->n && r != 0; i++)
 		bucket_queue_add(&p->queue, batch->reads[i].bucket);
 	ceph_call_release(&a.call);
-	buf_release(&a.receipt);
+	ceph_call_release(&a.receipts);
 	buf_release(&a.joined);
 	return r;
 }
@@ -261,8 +324,12 @@ static int publish(struct publisher *p, struct bucket_batch *batch)
 static int run_batch(struct publisher *p)
 {
 	struct bucket_batch batch;
-	int unread, r = p->is_current ? 0 : catch_up(p);
+	int unread, r = 0;
 
+	if (!p->is_current)
+		r = check_head(journal_read(p->layout->ceph, &p->journal),
+			       &p->journal);
+	p->is_current = r == 0;
 	p->is_blocked = r != 0;
 	if (r != 0)
 		return r;

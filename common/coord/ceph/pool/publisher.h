@@ -2,14 +2,16 @@
  * publisher.h - moves logged changes from the outboxes of buckets to the
  * journal, exactly once: the transactional outbox pattern.
  *
- *	1. Read the journal's head and receipt, which names the pieces of the
- *	   last append. Remove those from their outboxes.
+ *	1. Read the journal's head.
  *	2. List the outboxes.
- *	3. Append the pieces and replace the receipt, if the head is unchanged.
- *	4. Remove the pieces, which spares the next append step 1.
+ *	3. Read their receipts from the journal, and skip the pieces that these
+ *	   name.
+ *	4. Append the others and replace the receipts, if the head is unchanged.
+ *	5. Empty the outboxes that have grown.
  *
- * A piece that step 2 finds has not been published before, or step 3 fails. So
- * publishers need no lock, and may stop at any point.
+ * A receipt names every published piece that may still be in its outbox. So
+ * publishers need no lock, may stop at any point, and can leave step 5, a write
+ * to each bucket, until it pays.
  *
  * Threads: that of the layout. It waits.
  */
@@ -24,10 +26,10 @@ struct publisher {
 	struct layout *layout;
 	struct bucket_queue queue; /* that may have pieces; the owner adds */
 	struct journal journal;	   /* as it was read or written last */
-	/* Step 1 has been done for that head. The owner clears it if it knows
-	 * of a later one, which saves a conflict. */
+	/* Step 1 can be skipped. The owner clears it if it knows of a later
+	 * head, which saves a conflict. */
 	bool is_current;
-	uint64_t cleaned; /* position of the last receipt that was removed */
+	bool is_thorough; /* set by the owner: step 5 empties all outboxes */
 	uint64_t conflicts;
 	bool is_blocked; /* the last failure was not that of one bucket */
 };
