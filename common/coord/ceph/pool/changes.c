@@ -16,6 +16,11 @@
 /* Unless one change is larger. A subscriber holds a piece in memory. */
 #define PIECE_MAX ((size_t)4 << 20)
 
+/* Up to this size, changes are cut to fit the omap. An object of their own
+ * costs two more writes: batches then ran at 0.64 of their rate, instead of
+ * 0.83. */
+#define SMALL_MAX ((size_t)512 << 10)
+
 _Static_assert(KV_CHANGE_SET == 2 && KV_CHANGE_DELETE == 3 &&
 		       KV_CHANGE_EXPIRE == 4,
 	       "the numbers are stored");
@@ -72,13 +77,15 @@ bool changes_next(struct slice *bytes, struct logged_change *c)
 struct entry changes_cut_piece(struct slice *bytes)
 {
 	const struct slice all = *bytes;
+	const size_t most =
+		all.len <= SMALL_MAX ? LAYOUT_INLINE_MAX : PIECE_MAX;
 	struct slice rest = all;
 	struct logged_change c;
 	uint64_t ends = 0;
 	bool is_open = false;
 
 	while (changes_next(&rest, &c) &&
-	       (bytes->len == all.len || all.len - rest.len <= PIECE_MAX)) {
+	       (bytes->len == all.len || all.len - rest.len <= most)) {
 		ends += c.is_last;
 		is_open = !c.is_last;
 		*bytes = rest;
