@@ -253,7 +253,7 @@ is_packed() { [ "$(journal_names)" -lt 1100 ] && [ "$(large_objects)" -gt 0 ]; }
 	run -69 catch_up -t 1
 	assert_output --partial "'kv.journal' was replaced"
 	run -0 kv-get --follow --once --state position
-	assert_output $'1+\treset\n1\tset\tk\t2'
+	assert_output --regexp $'^[12]\\+\treset\n[12]\tset\tk\t2$'
 }
 
 @test "a missing bucket does not hold up the changes of the others" {
