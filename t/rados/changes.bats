@@ -268,3 +268,18 @@ is_packed() { [ "$(journal_names)" -lt 1100 ] && [ "$(large_objects)" -gt 0 ]; }
 	eventually has_no_backlog
 	eventually sh -c 'tail -n +2 lines | cut -f 3 | cmp -s - written'
 }
+
+@test "a subscriber is shown only what its user may read" {
+	printf 'ada %s r:app:\n' "$(kv-serve --hash-token <<<0123456789abcdef0123)" >users
+	(umask 077 && echo 0123456789abcdef0123 >token)
+	store=t start_server --rados "$pool-s" --users users
+	as_ada() { KV_TOKEN_FILE=token kv-get -a "127.0.0.1:$1" --follow --once --state position; }
+	guarded=$port
+	start_server
+	printf '%s{t}\t1\n' app: secret: | kv-set --bulk
+	run -0 as_ada "$guarded"
+	assert_output $'1+\treset\n1\tset\tapp:{t}\t1'
+	printf '%s{t}\t2\n' app: secret: | kv-set --bulk
+	run -0 as_ada "$guarded"
+	assert_output $'2\tset\tapp:{t}\t2'
+}
