@@ -928,13 +928,33 @@ int cluster_add(struct cluster_job *job, struct out *out)
 	return r;
 }
 
+/* A removal is idempotent, so it is repeated after a leader change. */
+static int order_removal(struct cluster_job *job)
+{
+	uint64_t deadline = clock_monotonic_ms() + job->timeout_ms;
+	int r = order_node(job, CLUSTER_REMOVE);
+	char why[ERR_TEXT_MAX];
+
+	if (r != KV_EUNKNOWN)
+		return job->address == NULL
+			       ? is_there_already(job, job->operand, "", r)
+			       : r;
+	snprintf(why, sizeof(why), "%s", err_text());
+	while (r == KV_EUNKNOWN && clock_monotonic_ms() < deadline) {
+		poll(NULL, 0, AGAIN_MS);
+		r = order_node(job, CLUSTER_REMOVE);
+	}
+	/* Only a leader's refusal tells that the first try had no effect. */
+	return r == 0 || r == KV_ECONDITION
+		       ? is_there_already(job, job->operand, "", r)
+		       : err_set(KV_EUNKNOWN, "%s", why);
+}
+
 int cluster_remove(struct cluster_job *job, struct out *out)
 {
 	const struct member *node;
-	int r = order_node(job, CLUSTER_REMOVE);
+	int r = order_removal(job);
 
-	if (job->address == NULL)
-		r = is_there_already(job, job->operand, "", r);
 	if (r == 0 && job->address == NULL) {
 		r = local_find(&job->local, job->operand, &node);
 		if (r == 0)

@@ -61,6 +61,19 @@ has_failed() {
 	[ "$(<said)" = "$node removed" ]
 }
 
+@test "remove asks again when the leader is deposed meanwhile" {
+	kv-cluster down --isolate "$other"
+	in_background remove "$node"
+	eventually grep -q "remove.*$node" "cluster_data/$lead/kv-serve.log"
+	kv-cluster partition n1/n2/n3
+	eventually has_failed
+	kv_await '.leader == null'
+	# The node that is to go must not be elected.
+	kv-cluster partition "$lead,$other/$node"
+	finished
+	[ "$(<said)" = "$node removed" ]
+}
+
 @test "add waits for an election while a majority runs" {
 	kv-cluster partition n1/n2/n3
 	kv_await '.leader == null'
