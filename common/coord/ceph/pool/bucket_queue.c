@@ -34,7 +34,7 @@ static struct bucket *take(struct bucket_queue *q)
 
 	if (q->list.len == 0)
 		return NULL;
-	memcpy(&b, q->list.data + q->first, POINTER);
+	b = ((struct bucket **)q->list.data)[q->first / POINTER];
 	b->is_queued = false;
 	q->first += POINTER;
 	if (2 * q->first >= q->list.len) {

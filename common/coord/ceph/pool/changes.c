@@ -32,7 +32,8 @@ void changes_append(struct buf *out, size_t *last,
 
 	if (out->len != 0 && !buf_failed(out) &&
 	    get_le64(out->data + *last + VERSION_AT) == c->item.version)
-		out->data[*last] = (char)(out->data[*last] & (LAST - 1));
+		out->data[*last] =
+			(char)((unsigned char)out->data[*last] & (LAST - 1));
 	*last = out->len;
 	header[0] = (char)(c->kind | LAST);
 	put_le32(header + 1, (uint32_t)c->item.key.len);
