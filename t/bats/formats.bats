@@ -114,3 +114,12 @@ copy_and_compare() {
 	run -65 kv-get -d a -0 --prefix ''
 	assert_output --partial --json
 }
+
+@test "--key is not ignored after more blank lines than are searched for a header" {
+	{
+		printf '\n%.0s' $(seq 40)
+		printf 'id,name\n1,ada\n'
+	} >in.csv
+	run -65 kv-set -d s --bulk --format csv --key id <in.csv
+	assert_output --partial "no header with a column 'id'"
+}

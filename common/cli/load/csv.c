@@ -178,6 +178,12 @@ static int check_shape(struct source *s, const struct csv *c)
 	const struct csv_row *row = &c->rows.row;
 	size_t n = row->n < c->columns ? row->n : csv_width(row);
 
+	/* The lines that were searched for it were all blank. */
+	if (c->header.n == 0 && s->options->key_column != NULL)
+		return source_fail(s, KV_EDATA,
+				   "no header with a column '%s' at the start "
+				   "of the input: remove the blank lines",
+				   s->options->key_column);
 	if (c->header.n == 0 && n > c->columns)
 		return source_fail(s, KV_EDATA,
 				   "%zu columns instead of a key and a value: "
