@@ -117,7 +117,7 @@ copy_and_compare() {
 
 @test "--key is not ignored after more blank lines than are searched for a header" {
 	{
-		printf '\n%.0s' $(seq 40)
+		printf ' \n%.0s' $(seq 40)
 		printf 'id,name\n1,ada\n'
 	} >in.csv
 	run -65 kv-set -d s --bulk --format csv --key id <in.csv
