@@ -3,7 +3,7 @@
  *
  * A write is acknowledged before it is published, so a front end can die with
  * pieces in any bucket. Each front end therefore keeps a heartbeat in the
- * journal. Whoever sees one stand still visits all buckets, and then removes
+ * journal. Another that sees it stop visits all buckets, and then removes
  * it. An idle store thus costs the same whatever its size. What this misses,
  * the next barrier or sweep publishes.
  */

@@ -58,7 +58,7 @@ struct view {
 	/* All entries lie in it. NULL: anywhere, and nothing is written. */
 	struct bucket *bucket;
 	bool writes;
-	bool is_lax; /* it only reads, and a tag need not be of one moment */
+	bool is_lax; /* it only reads, and needs no snapshot of a tag */
 	void (*on_idle)(struct view *v); /* `busy` is 0 again; may be NULL */
 
 	unsigned busy; /* calls under way */

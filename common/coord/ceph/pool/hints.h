@@ -1,6 +1,6 @@
 /*
  * hints.h - messages between front ends, through RADOS watch/notify. They only
- * shorten waits: whoever relies on one also polls.
+ * shorten waits: every receiver also polls.
  *
  * Threads: any for hints_position(); that of the struct ceph for the others.
  */
