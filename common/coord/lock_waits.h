@@ -1,6 +1,6 @@
 /*
  * lock_waits.h - the rules by which OP_LOCK and OP_TAKE wait in a waiter table,
- * whoever grants the locks.
+ * in every coordinator that grants locks.
  *
  * A holder has at most one place in a queue. After wait_ms its request is
  * answered with KV_ECONDITION, and the place is kept for a moment, for the same
@@ -13,7 +13,7 @@
 
 #include "coord/waiters.h"
 
-/* A holder has a little more than its TTL: whoever counts it may have read the
+/* A holder has a little more than its TTL: the coordinator may have read the
  * clock a moment ago. */
 #define LOCK_SLACK_MS 250u
 
