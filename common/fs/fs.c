@@ -914,9 +914,18 @@ int fs_replace_begin(struct fs *fs, const char *path, struct file **f,
 
 static int write_whole(struct file *f, const void *data, size_t len)
 {
-	int r = file_pwrite(f, data, len, 0);
+	size_t at = 0;
+	int r;
 
-	return r == 0 ? file_sync(f) : r;
+	do {
+		size_t n = len - at < FS_SYNC_BYTES ? len - at : FS_SYNC_BYTES;
+
+		r = file_pwrite(f, (const char *)data + at, n, at);
+		if (r == 0)
+			r = file_sync(f);
+		at += n;
+	} while (r == 0 && at < len);
+	return r;
 }
 
 int fs_replace_end(struct fs *fs, const char *dir, const char *path,

@@ -425,6 +425,11 @@ static inline void file_close(struct file *f)
 		f->ops->close(f);
 }
 
+/* Background work syncs after this many bytes, because a commit may wait for
+ * one such sync: with 4 MiB, the 99th percentile of pipelined SET is 13 ms
+ * instead of 9. */
+#define FS_SYNC_BYTES (1u << 20)
+
 /*
  * Makes `path` hold exactly these bytes, durably and all at once: writes
  * path.tmp, syncs it, renames it over path and syncs the directory `dir`. On

@@ -9,9 +9,6 @@
 #include <errno.h>
 
 #define RECORD_BYTES (1u << 20)
-/* A commit may wait for one such sync: with 4 MiB, the 99th percentile of
- * pipelined SET is 13 ms instead of 9. */
-#define SYNC_BYTES (1u << 20)
 
 /* Zeros are synced in pieces, so that a group that is flushed meanwhile does
  * not wait for all of them. The page cache of Linux keeps what comes in one
@@ -33,7 +30,7 @@ int fill_zeros(struct file *f, uint64_t from, uint64_t to)
 		r = file_pwrite(f, zeros, n, from);
 		from += n;
 		unsynced += n;
-		if (r == 0 && (unsynced >= SYNC_BYTES || from == to)) {
+		if (r == 0 && (unsynced >= FS_SYNC_BYTES || from == to)) {
 			r = file_sync(f);
 			unsynced = 0;
 		}
@@ -99,7 +96,7 @@ int segment_writer_flush(struct segment_writer *w)
 	w->count = 0;
 	w->digest = 0;
 	buf_clear(&w->record);
-	if (w->unsynced < SYNC_BYTES)
+	if (w->unsynced < FS_SYNC_BYTES)
 		return 0;
 	w->unsynced = 0;
 	return file_sync(seg->file);

@@ -710,6 +710,27 @@ static void check_replaced(void *arg, const struct simfs *sim,
 	simfs_cut_release(&cut);
 }
 
+static void count_syncs(void *arg, const struct simfs *sim,
+			const struct simfs_step *step)
+{
+	(void)sim;
+	*(unsigned *)arg += step->op == SIMFS_SYNC;
+}
+
+static void fs_replace_syncs_a_large_file_in_pieces(void)
+{
+	static char large[2 * FS_SYNC_BYTES + 1];
+	struct simfs *sim = simfs_new(0);
+	unsigned syncs = 0;
+
+	CHECK_INT(fs_mkdir(simfs_fs(sim), "/d"), 0);
+	simfs_watch(sim, count_syncs, &syncs);
+	CHECK_INT(fs_replace(simfs_fs(sim), "/d", "/d/a", large, sizeof(large)),
+		  0);
+	CHECK_INT(syncs, 3);
+	simfs_free(sim);
+}
+
 static void fs_replace_leaves_the_old_or_the_new_at_every_cut(void)
 {
 	struct simfs *sim = simfs_new(0);
@@ -751,4 +772,5 @@ TEST_MAIN(T(what_was_written_is_read_back), T(names_obey_the_rules_of_open),
 	  T(a_walk_visits_every_state_when_they_are_few),
 	  T(a_walk_of_many_begins_with_the_families), T(a_step_explains_itself),
 	  T(a_choice_explains_itself),
+	  T(fs_replace_syncs_a_large_file_in_pieces),
 	  T(fs_replace_leaves_the_old_or_the_new_at_every_cut))
