@@ -230,6 +230,10 @@ MUST_CHECK int store_maintain(struct store *s);
  * and then: a tick of 100 ms is fine. */
 size_t store_expire(struct store *s, size_t max);
 
+/* The same as background work; true if more is due. A leader waits while two
+ * such batches are uncommitted, because clients' writes queue behind them. */
+bool store_expire_step(struct store *s, size_t max);
+
 /* For a store opened on_demand, before a reply is revealed: keys that have
  * expired without a tombstone stay expired, whatever the clock does. Where the
  * directory cannot be written, that holds only until the store is closed. */

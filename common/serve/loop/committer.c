@@ -438,7 +438,7 @@ static void on_tick(uv_timer_t *timer)
 		on_task_done(c, c);
 	gate_enter(c->gate);
 	if (!c->winding_down && !c->held)
-		more = store_expire(c->store, EXPIRE_MAX) == EXPIRE_MAX;
+		more = store_expire_step(c->store, EXPIRE_MAX);
 	if (!c->winding_down && c->home->coord != NULL) {
 		coord_tick(c->home->coord, clock_monotonic_ms());
 		more = more || c->home->coord->backlog;

@@ -194,3 +194,19 @@ size_t store_expire(struct store *s, size_t max)
 	commit_expired(s, to);
 	return stale == 0 && store_has_expired(s) ? max : n;
 }
+
+bool store_expire_step(struct store *s, size_t max)
+{
+	uint64_t *steps = s->log != NULL ? s->log->expiry_steps : NULL;
+	size_t n;
+
+	if (steps != NULL && commit_leads(s) &&
+	    MIN(steps[0], s->commit.appended) > s->commit.revealed)
+		return true;
+	n = store_expire(s, max);
+	if (steps != NULL) {
+		steps[0] = steps[1];
+		steps[1] = n == max ? s->commit.appended : 0;
+	}
+	return n == max;
+}

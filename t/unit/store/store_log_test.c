@@ -535,6 +535,28 @@ static void a_leader_says_that_a_key_expired_once_it_is_in_the_log(void)
 	finish();
 }
 
+static void background_expiry_waits_for_the_followers(void)
+{
+	char key[] = "k0";
+	uint64_t stored;
+
+	fresh();
+	CHECK_INT(store_log_lead(s, 1), 0);
+	for (; key[1] <= '9'; key[1]++)
+		CHECK_INT(set_ttl(key, slice_str("1"), now_ms + 1000), 0);
+	stored = store_appended(s);
+	now_ms += 2000;
+	for (int i = 0; i < 5; i++)
+		CHECK(store_expire_step(s, 3));
+	CHECK_INT(store_appended(s), stored + 6);
+	CHECK_INT(store_sync(s), 0);
+	CHECK_INT(store_log_commit(s, stored + 6), 0);
+	CHECK(store_expire_step(s, 3));
+	CHECK(!store_expire_step(s, 3));
+	CHECK_INT(store_appended(s), stored + 10);
+	finish();
+}
+
 static void the_two_kinds_of_store_are_not_mixed_up(void)
 {
 	struct store_options o;
@@ -609,5 +631,6 @@ TEST_MAIN(T(a_new_log_is_empty), T(a_follower_shows_what_is_committed),
 	  T(what_is_taken_back_during_compaction_is_still_there),
 	  T(a_failed_sync_ends_writing_and_hides_what_is_not_committed),
 	  T(a_leader_says_that_a_key_expired_once_it_is_in_the_log),
+	  T(background_expiry_waits_for_the_followers),
 	  T(the_two_kinds_of_store_are_not_mixed_up),
 	  T(what_was_synced_last_is_known))
