@@ -20,10 +20,10 @@ int op_refuse_values(size_t max)
 		       max);
 }
 
-/* As txn_get(), but a damaged value counts as found. */
+/* As txn_get_any(), but a damaged value counts as found. */
 static bool is_there(struct txn *t, struct slice key, struct item *item)
 {
-	bool found = txn_get(t, key, item);
+	bool found = txn_get_any(t, key, item);
 
 	if (t->failed != KV_EDAMAGED)
 		return found;
@@ -68,7 +68,7 @@ static int check_condition(struct txn *t, const struct change *c,
 	if (c->condition == KV_ALWAYS)
 		return 0;
 	if (c->condition == KV_IF_VERSION)
-		found = txn_get(t, c->key, &item);
+		found = txn_get_any(t, c->key, &item);
 	else
 		found = is_there(t, c->key, &item);
 	if (t->failed != 0)
@@ -238,7 +238,7 @@ static int touch(struct txn *t, const struct request *req, struct reply *reply)
 	struct item item;
 	int r = check_only(t, req);
 
-	if (r != 0 || !txn_get(t, c->key, &item))
+	if (r != 0 || !txn_get_any(t, c->key, &item))
 		return r;
 	reply->count = 1;
 	return txn_set_item(t, c->key, &item, c->expires_ms);

@@ -138,7 +138,7 @@ struct protocol {
 /* The name of a kind of request in one of these protocols, and of which one:
  * "resp" or "json"; empty: there is none such. It is an enum op, or above these
  * the number of a command. */
-#define REQUEST_KINDS 128u
+#define REQUEST_KINDS 256u
 struct slice request_kind_name(unsigned kind, const char **protocol);
 
 /* JSON lines, which any first byte may begin; and that of Redis, whose `own` is

@@ -23,8 +23,9 @@
 #include "base/bytes.h"
 #include "base/slice.h"
 
-/* Format 3 is format 2 plus prefix tombstones (prefix_tombstone.h), items with
- * vectors, and commit times. A store may have segments of both. */
+/* Format 3 is format 2 plus prefix tombstones (prefix_tombstone.h), typed
+ * items, items with vectors, and commit times. A store may have segments of
+ * both. */
 #define FORMAT_2 2u
 #define FORMAT_3 3u
 #define FORMAT_VERSION 3u
@@ -194,7 +195,8 @@ enum item_flags {
 	ITEM_EXPIRED = 4,   /* a tombstone: because its time had come */
 	ITEM_TAG = 8,	    /* has a tag: see register.h */
 	ITEM_VECTOR = 16,   /* has a vector: see txn/vector.h */
-	ITEM_FLAGS = 31,
+	ITEM_TYPED = 32,    /* the value is a head: see txn/typed.h */
+	ITEM_FLAGS = 63,
 };
 
 /* A register (register.h) that was deleted has a tag, no value, and this for

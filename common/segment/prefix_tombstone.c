@@ -20,7 +20,8 @@ struct prefix_entry {
 bool prefix_covers(struct slice prefix, struct slice key)
 {
 	return slice_has_prefix(key, prefix) &&
-	       !slice_has_prefix(key, slice_str(PREFIX_TOMBSTONE_SYSTEM));
+	       (!slice_has_prefix(key, slice_str(PREFIX_TOMBSTONE_SYSTEM)) ||
+		slice_has_prefix(key, slice_str(PREFIX_TOMBSTONE_SYSTEM "db")));
 }
 
 int prefix_set_add(struct prefix_set *set, struct slice key, uint64_t version)

@@ -308,6 +308,8 @@ static void fill_hub(struct server *server, struct hub *hub, size_t most)
 	hub->options.max_reply = share;
 	hub->options.max_waiting = MIN(share / 4, HUB_STORE_MAX);
 	resp_shared_set_max(hub->parser->resp, share);
+	resp_shared_set_capabilities(hub->parser->resp,
+				     server->coord->ops->capabilities);
 	hub->options.only_near = server->users == NULL && !o->allow_anyone;
 	hub->options.only_encrypted = !o->allow_plain;
 	hub->options.stall_ms = o->stall_ms ? o->stall_ms : STALL_MS;

@@ -18,6 +18,8 @@ enum capability {
 	CAN_FOLLOW,	 /* change streams */
 	CAN_SEARCH,	 /* full-text and similarity search */
 	CAN_VECTOR,	 /* a vector stored with a key */
+	CAN_TYPES,	 /* hashes, lists, sets, sorted sets and streams */
+	CAN_SELECT,	 /* databases other than 0 */
 	CAN_PICK,	 /* a random key */
 	CAN_ADMINISTER,	 /* cluster commands */
 	CAN_TRANSFER,	 /* transfer of the leadership */

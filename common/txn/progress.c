@@ -78,7 +78,8 @@ void txn_get_ahead(struct txn *t, const struct slice *keys, size_t n)
 	for (size_t i = 0; i < n; i++) {
 		if (t->ops->freeze != NULL && t->work >= PROGRESS_STEP)
 			break;
-		txn_charge(t, txn_get(t, keys[i], &item) ? item.value.len : 0);
+		txn_charge(t,
+			   txn_get_any(t, keys[i], &item) ? item.value.len : 0);
 	}
 	(void)txn_pause(t);
 }

@@ -96,14 +96,21 @@ static inline const char *change_name(enum kv_change_kind kind)
 }
 
 /* Keys that begin like this are the store's own: no client can write, read or
- * count them. */
+ * count them. The exception is DATABASE_PREFIX; see database.h. */
 #define KEY_SYSTEM_PREFIX "\xff\xffkv:"
+#define DATABASE_PREFIX KEY_SYSTEM_PREFIX "db"
+
+static inline bool key_has_database(struct slice key)
+{
+	return key.len != 0 && key.data[0] == DATABASE_PREFIX[0] &&
+	       slice_has_prefix(key, slice_str(DATABASE_PREFIX));
+}
 
 static inline bool key_is_system(struct slice key)
 {
 	return key.len != 0 && key.data[0] == KEY_SYSTEM_PREFIX[0] &&
-	       slice_has_prefix(key, slice_of(KEY_SYSTEM_PREFIX,
-					      sizeof(KEY_SYSTEM_PREFIX) - 1));
+	       slice_has_prefix(key, slice_str(KEY_SYSTEM_PREFIX)) &&
+	       !key_has_database(key);
 }
 
 /* Whether a client could have stored it. */
@@ -139,6 +146,7 @@ struct change {
 	uint64_t tag;	     /* see store/register.h; 0: none */
 	enum change_kind kind;
 	enum kv_condition condition;
+	bool typed; /* of CHANGE_SET: the value is a head, see typed.h */
 	uint64_t if_version;
 };
 
@@ -388,6 +396,7 @@ struct item {
 	uint64_t version;
 	uint64_t expires_ms; /* 0: never */
 	bool found;
+	bool typed;   /* the value is a head: see typed.h */
 	bool damaged; /* found, but what is on disk is not its value */
 };
 

@@ -4,6 +4,7 @@
 #include "txn/txn.h"
 
 #include "base/err.h"
+#include "txn/database.h"
 #include "txn/vector.h"
 
 #include <utf8proc.h>
@@ -54,6 +55,7 @@ bool txn_item_of(struct txn *t, const struct change *c, struct item *item)
 		.version = t->version,
 		.expires_ms = c->expires_ms,
 		.found = true,
+		.typed = c->typed,
 	};
 	return true;
 }
@@ -82,12 +84,44 @@ __attribute__((noinline)) static int check_vector_set(struct txn *t,
 	return r != 0 ? r : vector_check(c->vector);
 }
 
-static int check_change(struct txn *t, const struct change *c)
+bool txn_refuse_type(struct txn *t, struct slice key)
 {
+	char text[KEY_TEXT_MAX];
+
+	t->wrong_type = true;
+	t->failed = err_set(KV_EDATA,
+			    "'%s' holds the wrong type of value for this "
+			    "operation",
+			    key_text(key, text));
+	return false;
+}
+
+__attribute__((noinline)) static int check_types(struct txn *t,
+						 const struct change *c)
+{
+	struct slice name;
+	int r = c->typed ? capability_check(t->ops->capabilities, CAN_TYPES)
+			 : 0;
+
+	t->uses_types = true;
+	if (r != 0 || !key_has_database(c->key))
+		return r;
+	return key_database(c->key, &name) == 0
+		       ? key_refuse_system()
+		       : capability_check(t->ops->capabilities, CAN_SELECT);
+}
+
+int txn_check_change(struct txn *t, const struct change *c)
+{
+	int r;
+
 	if (t->rights != NULL && !rights_allow(t->rights, RIGHT_WRITE, c->key))
 		return rights_refuse(t->rights, RIGHT_WRITE, c->key);
 	if (t->own)
 		return 0;
+	if (c->kind == CHANGE_SET && (c->typed || key_has_database(c->key)) &&
+	    (r = check_types(t, c)) != 0)
+		return r;
 	if (c->kind == CHANGE_SET)
 		return c->vector.len == 0 ? txn_check(c->key, c->value)
 					  : check_vector_set(t, c);
@@ -98,15 +132,17 @@ int txn_change(struct txn *t, struct change *changes, size_t n)
 {
 	int r = 0;
 
+	if (t->wrong_type)
+		return KV_EDATA;
 	if (n == 1) {
-		r = check_change(t, changes);
+		r = txn_check_change(t, changes);
 		/* A deletion of a key that cannot exist is dropped. */
 		return r != 0 || changes->key.len - 1 >= KV_KEY_MAX
 			       ? r
 			       : write_set_put(&t->writes, changes);
 	}
 	for (size_t i = 0; i < n && r == 0; i++)
-		r = check_change(t, &changes[i]);
+		r = txn_check_change(t, &changes[i]);
 	return r != 0 ? r : write_set_put_all(&t->writes, changes, n);
 }
 

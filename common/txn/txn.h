@@ -143,6 +143,8 @@ struct txn {
 	bool clears;	  /* see txn_delete_prefix() */
 	bool paused;	  /* see txn_pause() */
 	bool has_vectors; /* a change with a vector was made */
+	bool uses_types;  /* ... a typed one, or one in a numbered database */
+	bool wrong_type;  /* see txn_refuse_type() */
 	/* It has several operations, so none of them can save its state. */
 	bool indivisible;
 	bool keys_only;		     /* txn_here() may leave the value out */
@@ -360,12 +362,30 @@ bool txn_item_of(struct txn *t, const struct change *c, struct item *item);
 /* txn_get() where the transaction has changes or limited rights. */
 bool txn_get_slow(struct txn *t, struct slice key, struct item *item);
 
-/* True and *item if the key is there. */
-static inline bool txn_get(struct txn *t, struct slice key, struct item *item)
+/* True and *item if the key is there, whatever its type. */
+static inline bool txn_get_any(struct txn *t, struct slice key,
+			       struct item *item)
 {
 	return t->rights == NULL && t->writes.n == 0
 		       ? t->ops->get(t, key, item)
 		       : txn_get_slow(t, key, item);
+}
+
+/* The key has the wrong type for the operation: sets txn.failed to KV_EDATA,
+ * and returns false. */
+bool txn_refuse_type(struct txn *t, struct slice key);
+
+/* txn_get_any() for an operation on strings. */
+static inline bool txn_get(struct txn *t, struct slice key, struct item *item)
+{
+	return txn_get_any(t, key, item) &&
+	       (!item->typed || txn_refuse_type(t, key));
+}
+
+static inline bool txn_has_types(const struct txn *t)
+{
+	return t->ops->capabilities == NULL ||
+	       t->ops->capabilities->refusal[CAN_TYPES] == NULL;
 }
 
 /* What to compare to learn whether the key was written or removed between two
@@ -390,6 +410,9 @@ static inline void txn_renew(struct txn *t, struct slice key)
  * KV_ETOOBIG, with err_text(). */
 int txn_check(struct slice key, struct slice value);
 
+/* What txn_change() would say to it, without making it. */
+int txn_check_change(struct txn *t, const struct change *c);
+
 /* As many changes, in this order. The list must live until the transaction's
  * end, and is not modified. KV_ENOMEM, KV_EPERM, or as txn_check() and
  * vector_check(); then nothing was changed. */
@@ -409,7 +432,8 @@ static inline int txn_set(struct txn *t, struct slice key, struct slice value,
 	return txn_change(t, &change, 1);
 }
 
-/* As txn_set(), with the value and the vector of an item that was read. */
+/* As txn_set(), with the value and the vector of an item that was read. A typed
+ * item must stay under its key; see item_move() in types/collection.h. */
 static inline int txn_set_item(struct txn *t, struct slice key,
 			       const struct item *item, uint64_t expires_ms)
 {
@@ -419,6 +443,7 @@ static inline int txn_set_item(struct txn *t, struct slice key,
 		.vector = item->vector,
 		.expires_ms = expires_ms,
 		.kind = CHANGE_SET,
+		.typed = item->typed,
 	};
 
 	return txn_change(t, &change, 1);
@@ -514,9 +539,9 @@ uint64_t txn_count(struct txn *t, const struct range *range);
 /* For back ends: the same by a scan, ignoring the rights. */
 uint64_t txn_count_by_scan(struct txn *t, const struct range *range);
 
-/* Any key, each about as likely as any other; empty if there is none. 0 or
- * KV_ENOMEM. */
-int txn_pick(struct txn *t, struct slice *key);
+/* Any key of the range, each about as likely as any other; empty if there is
+ * none. 0 or KV_ENOMEM. */
+int txn_pick(struct txn *t, const struct range *range, struct slice *key);
 
 static inline void txn_stats(struct txn *t, struct txn_stats *stats)
 {

@@ -261,16 +261,17 @@ static bool take_nth(void *arg, struct slice key)
 	return false;
 }
 
-/* By rank, in the part of all keys that holds it. */
-static bool find_nth(struct txn *t, uint64_t n, struct slice *key)
+/* By rank, in the part of the range that holds it. */
+static bool find_nth(struct txn *t, const struct range *range, uint64_t n,
+		     struct slice *key)
 {
-	static const struct range all;
-	struct range part = all;
+	struct range part = *range;
 
 	if (t->ops->nth == NULL || t->writes.n != 0)
 		return false;
 	for (size_t i = 0;
-	     t->rights != NULL && rights_part(t->rights, &all, i, &part); i++) {
+	     t->rights != NULL && rights_part(t->rights, range, i, &part);
+	     i++) {
 		uint64_t keys = count(t, &part);
 
 		if (n < keys)
@@ -281,9 +282,8 @@ static bool find_nth(struct txn *t, uint64_t n, struct slice *key)
 	       (t->rights == NULL || rights_allow(t->rights, RIGHT_READ, *key));
 }
 
-int txn_pick(struct txn *t, struct slice *key)
+int txn_pick(struct txn *t, const struct range *range, struct slice *key)
 {
-	static const struct range all;
 	struct nth nth = {.t = t};
 	uint64_t n;
 	int r = 0;
@@ -292,16 +292,17 @@ int txn_pick(struct txn *t, struct slice *key)
 	if (t->rights == NULL) {
 		r = capability_check(t->ops->capabilities, CAN_PICK);
 		if (r != 0 || (t->writes.n == 0 && t->ops->pick != NULL &&
-			       t->ops->pick(t, key)))
+			       t->ops->pick(t, key) &&
+			       (t->paused || range_contains(range, *key))))
 			return r;
 	}
-	n = txn_count(t, &all);
+	n = txn_count(t, range);
 	r = t->failed;
 	if (r == 0 && n != 0) {
 		arc4random_buf(&nth.left, sizeof(nth.left));
 		nth.left %= n;
-		if (!find_nth(t, nth.left, &nth.key))
-			r = txn_scan(t, &all, slice_of(NULL, 0), take_nth,
+		if (!find_nth(t, range, nth.left, &nth.key))
+			r = txn_scan(t, range, slice_of(NULL, 0), take_nth,
 				     &nth);
 	}
 	*key = nth.key;

@@ -113,6 +113,7 @@ int write_set_put(struct write_set *w, const struct change *change)
 	size_t at;
 	int r;
 
+	w->puts++;
 	if (w->n == 0) {
 		assert(w->cap != 0 && w->order == NULL);
 		w->list[w->n++] = *change;

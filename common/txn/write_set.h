@@ -22,6 +22,7 @@ struct write_set {
 	struct change *list; /* valid until `memory` is emptied */
 	size_t n;
 	size_t cap;	 /* 0: the list is adopted */
+	size_t puts;	 /* grows with every change */
 	bool may_repeat; /* a list was adopted */
 	struct arena *memory;
 	struct key_map map;  /* built by the first lookup among many */
@@ -34,7 +35,7 @@ static inline void write_set_init(struct write_set *w, struct arena *arena,
 				  uint64_t seed)
 {
 	w->list = w->few;
-	w->n = 0;
+	w->n = w->puts = 0;
 	w->cap = WRITE_SET_INLINE;
 	w->may_repeat = false;
 	w->memory = arena;

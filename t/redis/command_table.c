@@ -67,7 +67,7 @@ static void print_group(const struct absent_group *g)
 int main(void)
 {
 	printf(".Bl -column \"CONFIG RESETSTAT\" \"partial\" \"what\"\n");
-	for (const struct command *c = command_table; c->name != NULL; c++) {
+	for (const struct command *c = command_table(); c->name != NULL; c++) {
 		if (c->run != NULL)
 			print_row(c);
 		for (const struct command *s = c->subcommands;

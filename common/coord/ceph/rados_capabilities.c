@@ -9,6 +9,11 @@ const struct capabilities rados_capabilities = {{
 		       "--dir DIR and --search all, or --search PREFIX",
 	[CAN_VECTOR] = "vectors are not supported in Ceph mode; use a solo "
 		       "server or a Raft cluster (--mode primary)",
+	[CAN_TYPES] =
+		"Ceph mode supports only string values; use a solo server "
+		"or a Raft cluster (--mode primary)",
+	[CAN_SELECT] = "Ceph mode has only database 0; use a solo server or a "
+		       "Raft cluster (--mode primary)",
 	[CAN_PICK] = "random keys are not supported in Ceph mode; use a scan",
 	[CAN_ADMINISTER] = REFUSE_ADMINISTER,
 	[CAN_TRANSFER] = REFUSE_ADMINISTER,

@@ -62,6 +62,10 @@ const struct capabilities quorum_capabilities = {{
 	[CAN_CONDITION] = NO_CONDITIONS(""),
 	[CAN_FOLLOW] = "a masterless cluster does not support change streams; "
 		       "use a solo server or a Raft cluster (--mode primary)",
+	[CAN_TYPES] = "a masterless cluster supports only string values; use a "
+		      "solo server or a Raft cluster (--mode primary)",
+	[CAN_SELECT] = "a masterless cluster has only database 0; use a solo "
+		       "server or a Raft cluster (--mode primary)",
 	[CAN_PICK] =
 		"a masterless cluster does not support random keys; use a scan",
 	[CAN_TRANSFER] = "cannot transfer leadership: a masterless cluster has "

@@ -46,15 +46,44 @@ bool call_done(struct call *c, int r)
 	return r == 0;
 }
 
-bool call_get(struct call *c, struct slice key, struct item *item)
+bool call_get_any(struct call *c, struct slice key, struct item *item)
 {
-	bool found = txn_get(c->txn, key, item);
+	bool found = txn_get_any(c->txn, key, item);
 
 	if (found)
 		c->conn->shared->counts.hits++;
 	else
 		c->conn->shared->counts.misses++;
 	return found;
+}
+
+bool call_get(struct call *c, struct slice key, struct item *item)
+{
+	return call_get_any(c, key, item) &&
+	       (!item->typed || txn_refuse_type(c->txn, key));
+}
+
+#define MOVE_MIN ((size_t)256 << 10)
+
+void call_append_part(struct call *c, struct buf *part)
+{
+	struct buf *out = c->out, head = *out;
+
+	if (part->len < MOVE_MIN || out->len > MOVE_MIN || buf_failed(out) ||
+	    buf_reserve(part, out->len) == NULL) {
+		buf_append_slice(out, buf_slice(part));
+		out->failed |= buf_failed(part);
+		buf_release(part);
+		return;
+	}
+	if (head.len != 0) {
+		memmove(part->data + head.len, part->data, part->len);
+		memcpy(part->data, head.data, head.len);
+		buf_advance(part, head.len);
+	}
+	*out = *part;
+	buf_release(&head);
+	buf_init(part);
 }
 
 void resp_shared_set_max(struct resp_shared *shared, size_t bytes)
@@ -66,6 +95,8 @@ void resp_shared_trim(struct resp_shared *shared, size_t keep)
 {
 	if (shared->reply.cap > keep)
 		buf_release(&shared->reply);
+	if (shared->words.cap > keep)
+		buf_release(&shared->words);
 }
 
 size_t call_reply_max(const struct call *c)
@@ -156,28 +187,56 @@ static void note_use(struct call *c)
 			     strchr(flags, '|') == NULL;
 }
 
+/* A key or value was refused, which is the command's reply. */
+static void reply_refusal(struct call *c)
+{
+	c->failed = 0;
+	c->out->len = c->mark;
+	if (c->txn != NULL && c->txn->wrong_type)
+		resp_error(c->out, "WRONGTYPE Operation against a key holding "
+				   "the wrong kind of value");
+	else
+		resp_error(c->out, "ERR %s", err_text());
+}
+
 void resp_run(struct call *c)
 {
 	struct resp_shared *shared = c->conn->shared;
-	size_t mark = c->out->len;
+	struct txn *t = c->txn;
+	size_t puts = t != NULL ? t->writes.puts : 0;
 
+	c->mark = c->out->len;
+	c->wait.nkeys = 0;
 	shared->counts.calls++;
-	if (c->txn != NULL)
-		c->txn->instead = NULL;
-	if (c->txn != NULL && c->txn->rights != NULL)
+	if (t != NULL)
+		t->instead = NULL;
+	if (t != NULL && t->rights != NULL)
 		note_use(c);
 	c->command->run(c);
-	if (c->txn != NULL && c->txn->failed != 0) {
-		c->failed = c->txn->failed;
-		c->txn->failed = 0; /* others may be in the same transaction */
+	if (t != NULL && t->failed != 0) {
+		c->failed = t->failed;
+		t->failed = 0; /* others may be in the same transaction */
 	}
-	if (c->failed == KV_ETOOBIG || c->failed == KV_EUSAGE ||
-	    c->failed == KV_EDATA) {
-		/* A key or value was refused; nothing has changed by it. */
-		c->failed = 0;
-		c->out->len = mark;
-		resp_error(c->out, "ERR %s", err_text());
-	}
-	if (c->out->len > mark && c->out->data[mark] == '-')
+	/* After a change, a refusal fails the whole transaction instead. */
+	if ((c->failed == KV_ETOOBIG || c->failed == KV_EUSAGE ||
+	     c->failed == KV_EDATA) &&
+	    (t == NULL || t->writes.puts == puts))
+		reply_refusal(c);
+	if (t != NULL)
+		t->wrong_type = false;
+	if (c->out->len > c->mark && c->out->data[c->mark] == '-')
 		shared->counts.errors++;
+}
+
+void resp_run_nested(struct call *c)
+{
+	size_t size = call_qualified_size(c);
+	void *memory = size != 0 ? call_alloc(c, size) : NULL;
+
+	if (size != 0 && memory == NULL)
+		return;
+	if (size != 0)
+		call_qualify(c, memory);
+	c->nested = true;
+	resp_run(c);
 }

@@ -11,7 +11,7 @@
 #include <stdlib.h>
 
 #define NAME_MAX_LEN 16 /* longer than any name in the table */
-#define SLOTS 512	/* a power of two, several times the commands */
+#define SLOTS 1024	/* a power of two, several times the commands */
 
 /* A name in lower case, padded with NUL. */
 struct name {
@@ -70,7 +70,7 @@ static inline struct name fold_name(struct slice name)
 
 static inline size_t slot_of(struct name name)
 {
-	return ((name.first ^ name.last * 31) * 0x9e3779b97f4a7c15u) >> 55 &
+	return ((name.first ^ name.last * 31) * 0x9e3779b97f4a7c15u) >> 54 &
 	       (SLOTS - 1);
 }
 
@@ -142,18 +142,4 @@ size_t command_count(const struct command *table)
 	while (table[n].name != NULL)
 		n++;
 	return n;
-}
-
-bool command_keys(const struct command *command, size_t argc, size_t *first,
-		  size_t *last, size_t *step)
-{
-	if (command->first_key == 0 || argc < 2)
-		return false;
-	*first = (size_t)command->first_key;
-	*last = command->last_key >= 0 ? (size_t)command->last_key
-				       : argc - (size_t)-command->last_key;
-	*step = (size_t)command->key_step;
-	if (*last >= argc)
-		*last = argc - 1;
-	return true;
 }

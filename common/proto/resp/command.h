@@ -1,6 +1,6 @@
 /*
  * command.h - the commands: what each is called and takes, and the function
- * that does it. command_table.c has the table; cmd_*.c have the functions.
+ * that does it. families.h has the rows; cmd_*.c have the functions.
  *
  * A command function appends exactly one reply to call->out. It checks before
  * it changes: after an error reply the transaction is as it was. So it is when
@@ -42,7 +42,16 @@ enum command_flags {
 	CMD_CAT_ADMIN = 1 << 16,  /* category, without the flag */
 	CMD_SPREADS = 1 << 17,	  /* see struct request */
 	CMD_PUBSUB = 1 << 18,
+	CMD_BLOCKING = 1 << 19,	 /* may call call_block() */
+	CMD_OWN_KEYS = 1 << 20,	 /* its keys get no database prefix */
+	CMD_MAY_WRITE = 1 << 21, /* runs as a write, without that flag */
+	CMD_LOOKS_UP = 1 << 22,	 /* set in the table: see command_looks_up() */
+	CMD_SKIP_MONITOR = 1 << 23,
+	CMD_OPTIONAL_KEYS = 1 << 24,
 };
+
+/* For command.keys_counted_at: the first half of the words after STREAMS. */
+#define KEYS_AFTER_STREAMS (-1)
 
 struct command {
 	const char *name; /* lower case; a subcommand's is "config|get" */
@@ -62,13 +71,33 @@ struct command {
 	const char *partial; /* what differs from Redis; NULL: nothing */
 	const struct command *subcommands; /* up to one without a name */
 	const char *absent;		   /* subcommands that Redis has */
+	/* Not 0: this word is the number of further keys, which follow it. The
+	 * last part of key_flags is about them. */
+	int keys_counted_at;
+	/* Runs on the node that the client is connected to, before the command
+	 * is queued, run or forwarded. It may replace call.command, argv and
+	 * argc by what lasts until the loop's next command. False: it has
+	 * written the reply. May be NULL. */
+	bool (*prepare)(struct call *c);
+	unsigned char kind; /* see request_kind_name(); set in the table */
 };
 
-/* Reads that have keys do nothing but look at them. */
+/* A read that does nothing but look its keys up. Those of collections may also
+ * scan. */
 static inline bool command_looks_up(const struct command *command)
 {
-	return command->flags & CMD_READ && command->first_key != 0;
+	return command->flags & CMD_LOOKS_UP;
 }
+
+/* What a blocking command has found empty. */
+struct call_wait {
+	const struct slice *keys;
+	size_t nkeys;	     /* 0: it does not wait */
+	uint64_t timeout_ms; /* 0: none */
+	/* As many words to run instead from now on, in the transaction's
+	 * memory; NULL: the same. */
+	const struct slice *argv;
+};
 
 /* One execution of one command. */
 struct call {
@@ -78,20 +107,23 @@ struct call {
 	size_t argc;
 	const struct command *command;
 	struct resp_conn *conn;
+	size_t mark; /* where its reply begins in `out` */
+	unsigned db;
 	bool resp3;
+	bool nested; /* in a transaction or a script */
+	struct call_wait wait;
 	int failed; /* KV_E...: the transaction ends with it */
 };
 
 /* ---- command_table.c ---- */
 
 /* Up to one without a name, sorted by it. */
-extern const struct command command_table[];
+const struct command *command_table(void);
 
 /* What Redis has besides: names parted by blanks, a group each. */
 struct absent_group {
 	const char *group;
 	const char *names;
-	bool other_values; /* that are no strings */
 };
 extern const struct absent_group absent_groups[];
 
@@ -112,19 +144,47 @@ const struct command *command_find_sub(const struct command *command,
 /* "get" of "config|get". */
 const char *command_sub_name(const struct command *sub);
 
-/* See request_kind_name(); of a command of the table. */
-static inline unsigned char command_kind(const struct command *command)
-{
-	return (unsigned char)(OP_CLUSTER + 1 + (command - command_table));
-}
-
 bool command_takes(const struct command *command, size_t argc);
 size_t command_count(const struct command *table);
 
-/* The places of the keys among argc words: *first, *last, *step; false if it
- * has none. */
-bool command_keys(const struct command *command, size_t argc, size_t *first,
-		  size_t *last, size_t *step);
+/* ---- keys.c ---- */
+
+/* The place of the first key after word `after`; 0: there is none. */
+size_t command_next_key(const struct command *command, const struct slice *argv,
+			size_t argc, size_t after);
+
+static inline size_t call_next_key(const struct call *c, size_t after)
+{
+	return command_next_key(c->command, c->argv, c->argc, after);
+}
+
+/* Replaces call.argv by a copy whose keys have the prefix of call.db. It takes
+ * call_qualified_size() bytes; if that is 0, there is nothing to do. */
+size_t call_qualified_size(const struct call *c);
+void call_qualify(struct call *c, void *memory);
+
+/* One of the call's keys in another database; empty if the call has failed. */
+struct slice call_key_in(struct call *c, unsigned db, struct slice key);
+
+/* Appends a key as the clients of its database know it. */
+void resp_key(struct buf *out, struct slice key);
+
+/* ---- arguments.c; false: the error has been written ---- */
+
+struct scan_options {
+	uint64_t count;
+	struct slice pattern, type;
+	bool has_pattern, has_type;
+};
+
+bool call_cursor(struct call *c, size_t i, uint64_t *cursor);
+
+/* MATCH, COUNT and perhaps TYPE, from word i on. */
+bool call_scan_options(struct call *c, size_t i, bool takes_type,
+		       struct scan_options *o);
+
+/* The seconds that a blocking command may wait. */
+bool call_timeout(struct call *c, size_t i, uint64_t *timeout_ms);
 
 /* ---- call.c: what command functions share ---- */
 
@@ -154,8 +214,25 @@ bool call_done(struct call *c, int r);
 /* Runs the command. */
 void resp_run(struct call *c);
 
-/* Looks a key up on behalf of a reader; counts hits and misses. */
+/* Runs a command of a script in the script's transaction, with the keys of
+ * call.db. The words must last until the transaction ends. */
+void resp_run_nested(struct call *c);
+
+/* txn_get() and txn_get_any() for a reader; they count hits and misses. */
 bool call_get(struct call *c, struct slice key, struct item *item);
+bool call_get_any(struct call *c, struct slice key, struct item *item);
+
+/* A blocking command has found nothing, and has written the reply for a
+ * timeout. Unless it is nested, it runs again when one of the keys changes. */
+static inline void call_block(struct call *c, struct call_wait wait)
+{
+	if (!c->nested)
+		c->wait = wait;
+}
+
+/* Appends a part of the reply that was built in steps, and empties `part`. A
+ * large one is moved instead of copied where that is possible. */
+void call_append_part(struct call *c, struct buf *part);
 
 /* The reply to a command, and to a transaction as a whole, has at most about
  * this many bytes on top of the last part that was added. */
@@ -227,8 +304,8 @@ command_fn cmd_append, cmd_strlen, cmd_getrange, cmd_setrange;
 command_fn cmd_lcs;
 /* cmd_key.c */
 command_fn cmd_del, cmd_exists, cmd_type, cmd_rename, cmd_renamenx, cmd_copy,
-	cmd_randomkey, cmd_dbsize, cmd_flush, cmd_object_encoding,
-	cmd_memory_usage;
+	cmd_move, cmd_randomkey, cmd_dbsize, cmd_flushall, cmd_flushdb,
+	cmd_object_encoding, cmd_memory_usage;
 /* cmd_scan.c */
 command_fn cmd_keys, cmd_scan;
 /* cmd_search.c */

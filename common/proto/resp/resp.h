@@ -101,6 +101,9 @@ void resp_shared_join(struct resp_shared *shared, struct resp_shared *first);
 /* The server is a node of a cluster: what changes how replies are written
  * cannot be part of a transaction, which another node may have to run. */
 void resp_shared_set_clustered(struct resp_shared *shared, bool on);
+/* What the coordinator supports; NULL: everything. */
+void resp_shared_set_capabilities(struct resp_shared *shared,
+				  const struct capabilities *capabilities);
 /* Lowers the limits on a reply, and on what MULTI and WATCH keep, to so many
  * bytes each. */
 void resp_shared_set_max(struct resp_shared *shared, size_t bytes);

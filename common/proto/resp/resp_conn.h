@@ -54,9 +54,11 @@ struct resp_shared {
 	struct scan_cursors *cursors;
 	struct ahead ahead;
 	bool clustered;
-	size_t max; /* see resp_shared_set_max(); 0: none */
+	const char *no_databases; /* why there is only database 0, or NULL */
+	size_t max;		  /* see resp_shared_set_max(); 0: none */
 	const struct resp_host_ops *host_ops; /* NULL: nobody can be asked */
 	void *host;
+	struct buf words; /* see call_qualify() */
 	struct buf reply; /* of commands that need no store */
 	char error[ERR_TEXT_MAX];
 	struct resp_counts counts; /* of this loop */
@@ -65,6 +67,7 @@ struct resp_shared {
 /* A command that waits for EXEC, with its words behind it. */
 struct queued {
 	const struct command *command;
+	unsigned db;
 	size_t argc;
 	struct slice argv[];
 };
@@ -100,7 +103,10 @@ struct resp_conn {
 	bool is_clone; /* see resp_clone(): EXEC leaves its state, to run again
 			*/
 	bool readonly; /* reads may be out of date */
-	bool no_database; /* SELECT was refused: so is all else */
+	bool forwards; /* it stands for the clients of another node */
+	unsigned db;
+	unsigned queue_db; /* after the SELECTs that are queued */
+	bool no_database;  /* SELECT was refused: so is all else */
 	bool replies_off;
 	bool skip_reply; /* to the next command */
 	const struct command *last;
@@ -145,7 +151,7 @@ enum feed_result resp_dispatch(struct resp_conn *conn, struct feed *feed,
 static inline void resp_set_kind(struct resp_conn *conn, struct feed *feed,
 				 const struct command *row)
 {
-	conn->request.kinds[0] = command_kind(row);
+	conn->request.kinds[0] = row->kind;
 	feed->kinds = conn->request.kinds;
 }
 

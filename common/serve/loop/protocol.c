@@ -39,8 +39,8 @@ struct slice request_kind_name(unsigned kind, const char **protocol)
 	unsigned command = kind - OP_CLUSTER - 1;
 
 	*protocol = kind > OP_CLUSTER ? "resp" : "json";
-	if (kind > OP_CLUSTER && command < command_count(command_table))
-		return slice_str(command_table[command].name);
+	if (kind > OP_CLUSTER && command < command_count(command_table()))
+		return slice_str(command_table()[command].name);
 	if (kind > OP_CLUSTER || kind == OP_COMMAND)
 		return slice_of(NULL, 0);
 	if (kind == OP_CLUSTER) /* it has several names */

@@ -76,6 +76,7 @@ static inline void txn_stored_item(const struct stored_item *stored,
 		.version = stored->tag != 0 ? stored->tag : stored->version,
 		.expires_ms = stored->expires_ms,
 		.found = true,
+		.typed = (stored->flags & ITEM_TYPED) != 0,
 	};
 }
 

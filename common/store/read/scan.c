@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "store/fetch.h"
 #include "store/read/read.h"
+#include "txn/typed.h"
 
 #include <bsd/stdlib.h>
 #include <stdlib.h>
@@ -131,7 +132,8 @@ static int begin(struct store *s, struct snapshot *snap,
 
 	if (snap == NULL)
 		return err_set(KV_ENOMEM, "out of memory for a scan");
-	r = view_open(s, &snap->view, range, false, s->commit.applied);
+	r = view_open(s, &snap->view, range, key_is_subkey(range->prefix),
+		      s->commit.applied);
 	if (r != 0)
 		return r;
 	/* Random: a cursor of another scan, or of before a restart, must not

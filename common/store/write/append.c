@@ -114,6 +114,8 @@ void change_item(const struct change *c, uint64_t version,
 		item->value = c->value;
 		item->expires_ms = c->expires_ms;
 		item->flags = c->expires_ms != 0 ? ITEM_TTL : 0;
+		if (c->typed)
+			item->flags |= ITEM_TYPED;
 		if (c->vector.len != 0) {
 			item->vector = c->vector;
 			item->flags |= ITEM_VECTOR;
@@ -511,7 +513,7 @@ int store_place(struct store *s, const struct change *changes, size_t n,
 
 	return r != 0 ? r
 		      : store_reserve(s, size, n, use_of(s, changes, n),
-				      (flags & ITEM_VECTOR) ||
+				      (flags & (ITEM_VECTOR | ITEM_TYPED)) ||
 					      (n != 0 && is_prefix_tombstone(
 								 changes->key)),
 				      p);

@@ -28,6 +28,8 @@ static const struct {
 	{"change streams", CAN_FOLLOW},
 	{"search", CAN_SEARCH},
 	{"vectors", CAN_VECTOR},
+	{"collections", CAN_TYPES},
+	{"numbered databases", CAN_SELECT},
 	{"random keys", CAN_PICK},
 	{"cluster commands", CAN_ADMINISTER},
 	{"leadership transfer", CAN_TRANSFER},

@@ -101,7 +101,7 @@ static uint64_t checked_count(struct txn *t, const struct range *range)
 
 static bool checked_pick(struct txn *t, struct slice *key)
 {
-	return txn_pick(real_for_all(t), key) == 0;
+	return txn_pick(real_for_all(t), &(struct range){0}, key) == 0;
 }
 
 static void checked_stats(struct txn *t, struct txn_stats *stats)

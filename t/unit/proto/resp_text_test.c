@@ -4,7 +4,7 @@
 #include "base/buf.h"
 #include "base/number.h"
 #include "proto/resp/command.h"
-#include "proto/resp/commands/glob.h"
+#include "proto/resp/glob.h"
 #include "proto/resp/resp_write.h"
 #include "test.h"
 
@@ -174,10 +174,10 @@ static void replies_look_as_both_versions_have_them(void)
 
 static void commands_are_found_whatever_their_case(void)
 {
-	struct command_lookup *lookup = command_lookup_new(command_table);
+	struct command_lookup *lookup = command_lookup_new(command_table());
 
 	CHECK(lookup != NULL);
-	for (const struct command *c = command_table; c->name != NULL; c++) {
+	for (const struct command *c = command_table(); c->name != NULL; c++) {
 		char upper[32];
 		size_t n = strlen(c->name);
 
@@ -198,7 +198,7 @@ static void commands_are_found_whatever_their_case(void)
 
 static void the_table_of_commands_is_in_order(void)
 {
-	for (const struct command *c = command_table; c[1].name != NULL; c++)
+	for (const struct command *c = command_table(); c[1].name != NULL; c++)
 		CHECK(strcmp(c[0].name, c[1].name) < 0);
 }
 

@@ -215,7 +215,7 @@ static int run_clear(struct txn_call *call, struct txn *t, struct buf *out)
 	(void)call;
 	(void)out;
 	CHECK_INT(txn_count(t, &all), 1);
-	CHECK_INT(txn_pick(t, &key), 0);
+	CHECK_INT(txn_pick(t, &(struct range){0}, &key), 0);
 	CHECK(slice_eq(key, slice_str("a")));
 	CHECK_INT(op_delete_range(t, &all, &deleted), 0);
 	CHECK_INT(deleted, 1);

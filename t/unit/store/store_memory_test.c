@@ -344,7 +344,7 @@ static int change_much(struct txn_call *call, struct txn *t, struct buf *out)
 	if (r == 0)
 		r = txn_scan(t, &all, slice_of(NULL, 0), see, c);
 	if (r == 0)
-		r = txn_pick(t, &any);
+		r = txn_pick(t, &(struct range){0}, &any);
 	if (r != 0)
 		return r;
 	c->expected = (unsigned)txn_count(t, &(struct range){0});
@@ -379,7 +379,7 @@ static int pick_one(struct txn_call *call, struct txn *t, struct buf *out)
 {
 	struct call *c = (struct call *)call;
 	struct slice any;
-	int r = txn_pick(t, &any);
+	int r = txn_pick(t, &(struct range){0}, &any);
 
 	(void)out;
 	if (r != 0)

@@ -160,7 +160,8 @@ static void write_line(struct buf *out, const struct resp_client *cl,
 		   (unsigned long long)(cl->age_ms / 1000),
 		   (unsigned long long)(cl->idle_ms / 1000));
 	write_flags(out, cl);
-	buf_printf(out, " db=0 sub=0 psub=0 ssub=0 multi=%lld",
+	buf_printf(out, " db=%u sub=0 psub=0 ssub=0 multi=%lld",
+		   conn != NULL ? conn->db : 0,
 		   conn != NULL && conn->multi ? (long long)conn->nqueued
 					       : -1LL);
 	buf_printf(out,

@@ -1,7 +1,7 @@
 /*
  * cmd_command.c - COMMAND: the table of commands, told to clients.
  */
-#include "proto/resp/commands/glob.h"
+#include "proto/resp/glob.h"
 #include "proto/resp/resp_conn.h"
 
 /* A name for each bit of `bits` that has one. */
@@ -9,6 +9,8 @@ struct bit_name {
 	unsigned bit;
 	const char *name;
 };
+
+#define MOVABLE_KEYS (1u << 31)
 
 static const struct bit_name flag_names[] = {
 	{CMD_WRITE, "write"},
@@ -23,6 +25,10 @@ static const struct bit_name flag_names[] = {
 	{CMD_NO_AUTH, "no_auth"},
 	{CMD_BUSY, "allow_busy"},
 	{CMD_PUBSUB, "pubsub"},
+	{CMD_BLOCKING, "blocking"},
+	{CMD_SKIP_MONITOR, "skip_monitor"},
+	{CMD_OPTIONAL_KEYS, "no_mandatory_keys"},
+	{MOVABLE_KEYS, "movablekeys"},
 	{0, NULL},
 };
 
@@ -40,6 +46,12 @@ enum {
 	CAT_TRANSACTION = 1 << 9,
 	CAT_SCRIPTING = 1 << 10,
 	CAT_PUBSUB = 1 << 11,
+	CAT_HASH = 1 << 12,
+	CAT_LIST = 1 << 13,
+	CAT_SET = 1 << 14,
+	CAT_SORTEDSET = 1 << 15,
+	CAT_STREAM = 1 << 16,
+	CAT_BLOCKING = 1 << 17,
 };
 
 static const struct bit_name category_names[] = {
@@ -55,6 +67,24 @@ static const struct bit_name category_names[] = {
 	{CAT_TRANSACTION, "@transaction"},
 	{CAT_SCRIPTING, "@scripting"},
 	{CAT_PUBSUB, "@pubsub"},
+	{CAT_HASH, "@hash"},
+	{CAT_LIST, "@list"},
+	{CAT_SET, "@set"},
+	{CAT_SORTEDSET, "@sortedset"},
+	{CAT_STREAM, "@stream"},
+	{CAT_BLOCKING, "@blocking"},
+	{0, NULL},
+};
+
+static const struct bit_name group_categories[] = {
+	{CAT_STRING, "string"},
+	{CAT_TRANSACTION, "transactions"},
+	{CAT_SCRIPTING, "scripting"},
+	{CAT_HASH, "hash"},
+	{CAT_LIST, "list"},
+	{CAT_SET, "set"},
+	{CAT_SORTEDSET, "sorted_set"},
+	{CAT_STREAM, "stream"},
 	{0, NULL},
 };
 
@@ -64,7 +94,7 @@ static unsigned categories(const struct command *cmd)
 
 	if (cmd->run == NULL) /* its subcommands say more */
 		return bits;
-	if (cmd->flags & CMD_READ)
+	if (cmd->flags & CMD_READ && !(cmd->flags & CMD_OWN_KEYS))
 		bits |= CAT_READ;
 	if (cmd->flags & CMD_WRITE)
 		bits |= CAT_WRITE;
@@ -76,14 +106,13 @@ static unsigned categories(const struct command *cmd)
 		bits |= CAT_DANGEROUS;
 	if (cmd->flags & CMD_KEYSPACE)
 		bits |= CAT_KEYSPACE;
-	if (strcmp(cmd->group, "string") == 0)
-		bits |= CAT_STRING;
 	if (cmd->flags & CMD_CONNECTION)
 		bits |= CAT_CONNECTION;
-	if (strcmp(cmd->group, "transactions") == 0)
-		bits |= CAT_TRANSACTION;
-	if (strcmp(cmd->group, "scripting") == 0)
-		bits |= CAT_SCRIPTING;
+	if (cmd->flags & CMD_BLOCKING)
+		bits |= CAT_BLOCKING;
+	for (const struct bit_name *b = group_categories; b->name != NULL; b++)
+		if (strcmp(cmd->group, b->name) == 0)
+			bits |= b->bit;
 	if (cmd->flags & CMD_PUBSUB)
 		bits |= CAT_PUBSUB;
 	return bits;
@@ -147,53 +176,83 @@ static void write_words(struct call *c, struct slice list)
 	}
 }
 
+static void write_field(struct call *c, const char *name, int64_t value)
+{
+	resp_bulk_str(c->out, name);
+	resp_integer(c->out, value);
+}
+
+/* One step of a key specification; `fields` fields follow. */
+static void write_step(struct call *c, const char *step, const char *type,
+		       size_t fields)
+{
+	resp_bulk_str(c->out, step);
+	resp_map(c->out, 2, c->resp3);
+	resp_bulk_str(c->out, "type");
+	resp_bulk_str(c->out, type);
+	resp_bulk_str(c->out, "spec");
+	resp_map(c->out, fields, c->resp3);
+}
+
+static void begin_key_spec(struct call *c, struct slice flags, int index)
+{
+	resp_map(c->out, 3, c->resp3);
+	resp_bulk_str(c->out, "flags");
+	write_words(c, flags);
+	if (index != KEYS_AFTER_STREAMS) {
+		write_step(c, "begin_search", "index", 1);
+		write_field(c, "index", index);
+		return;
+	}
+	write_step(c, "begin_search", "keyword", 2);
+	resp_bulk_str(c->out, "keyword");
+	resp_bulk_str(c->out, "STREAMS");
+	write_field(c, "startfrom", 1);
+}
+
 /* Where the keys stand: from word `index` on, to word `last` behind it. */
 static void write_key_spec(struct call *c, struct slice flags, int index,
 			   int last, int step)
 {
-	struct buf *out = c->out;
-
-	resp_map(out, 3, c->resp3);
-	resp_bulk_str(out, "flags");
-	write_words(c, flags);
-	resp_bulk_str(out, "begin_search");
-	resp_map(out, 2, c->resp3);
-	resp_bulk_str(out, "type");
-	resp_bulk_str(out, "index");
-	resp_bulk_str(out, "spec");
-	resp_map(out, 1, c->resp3);
-	resp_bulk_str(out, "index");
-	resp_integer(out, index);
-	resp_bulk_str(out, "find_keys");
-	resp_map(out, 2, c->resp3);
-	resp_bulk_str(out, "type");
-	resp_bulk_str(out, "range");
-	resp_bulk_str(out, "spec");
-	resp_map(out, 3, c->resp3);
-	resp_bulk_str(out, "lastkey");
-	resp_integer(out, last);
-	resp_bulk_str(out, "keystep");
-	resp_integer(out, step);
-	resp_bulk_str(out, "limit");
-	resp_integer(out, 0);
+	begin_key_spec(c, flags, index);
+	write_step(c, "find_keys", "range", 3);
+	write_field(c, "lastkey", last);
+	write_field(c, "keystep", step);
+	write_field(c, "limit", index == KEYS_AFTER_STREAMS ? 2 : 0);
 }
 
+static void write_movable_spec(struct call *c, struct slice flags, int at)
+{
+	if (at == KEYS_AFTER_STREAMS) {
+		write_key_spec(c, flags, at, -1, 1);
+		return;
+	}
+	begin_key_spec(c, flags, at);
+	write_step(c, "find_keys", "keynum", 3);
+	write_field(c, "keynumidx", 0);
+	write_field(c, "firstkey", 1);
+	write_field(c, "keystep", 1);
+}
+
+/* Each part of key_flags is about one key, and the last about all the rest. */
 static void write_key_specs(struct call *c, const struct command *cmd)
 {
 	const char *list = cmd->key_flags;
-	size_t n = count_parts(list, '|');
 	int index = cmd->first_key;
 
-	resp_set(c->out, n, c->resp3);
-	if (n == 1) {
-		write_key_spec(c, slice_str(list), index,
-			       cmd->last_key < 0 ? cmd->last_key
-						 : cmd->last_key - index,
-			       cmd->key_step);
-		return;
+	resp_set(c->out, count_parts(list, '|'), c->resp3);
+	for (; *list != '\0'; index++) {
+		struct slice flags = next_part(&list, '|');
+		int last = cmd->last_key < 0 ? cmd->last_key
+					     : cmd->last_key - index;
+
+		if (*list != '\0')
+			write_key_spec(c, flags, index, 0, 1);
+		else if (cmd->keys_counted_at != 0)
+			write_movable_spec(c, flags, cmd->keys_counted_at);
+		else
+			write_key_spec(c, flags, index, last, cmd->key_step);
 	}
-	while (*list != '\0')
-		write_key_spec(c, next_part(&list, '|'), index++, 0, 1);
 }
 
 static void write_info(struct call *c, const struct command *cmd)
@@ -205,7 +264,9 @@ static void write_info(struct call *c, const struct command *cmd)
 	resp_array(out, 10);
 	resp_bulk_str(out, cmd->name);
 	resp_integer(out, cmd->arity);
-	write_bits(c, flag_names, cmd->run != NULL ? cmd->flags : 0);
+	write_bits(c, flag_names,
+		   (cmd->run != NULL ? cmd->flags : 0) |
+			   (cmd->keys_counted_at != 0 ? MOVABLE_KEYS : 0));
 	resp_integer(out, cmd->first_key);
 	resp_integer(out, cmd->last_key);
 	resp_integer(out, cmd->key_step);
@@ -383,10 +444,27 @@ void cmd_command_list(struct call *c)
 	buf_release(&names);
 }
 
+static void write_keys(struct call *c, const struct command *cmd,
+		       const struct slice *argv, size_t argc)
+{
+	size_t n = 0, i = 0;
+
+	while ((i = command_next_key(cmd, argv, argc, i)) != 0)
+		n++;
+	if (n == 0 && !(cmd->flags & CMD_OPTIONAL_KEYS)) {
+		resp_error(c->out,
+			   "ERR Invalid arguments specified for command");
+		return;
+	}
+	resp_array(c->out, n);
+	while ((i = command_next_key(cmd, argv, argc, i)) != 0)
+		resp_bulk(c->out, argv[i]);
+}
+
 void cmd_command_getkeys(struct call *c)
 {
 	const struct slice *argv = c->argv + 2;
-	size_t argc = c->argc - 2, first, last, step;
+	size_t argc = c->argc - 2;
 	const struct command *cmd =
 		command_find(c->conn->shared->lookup, argv[0]);
 
@@ -394,15 +472,12 @@ void cmd_command_getkeys(struct call *c)
 		cmd = command_find_sub(cmd, argv[1]);
 	if (cmd == NULL) {
 		resp_error(c->out, "ERR Invalid command specified");
-	} else if (cmd->first_key == 0) {
+	} else if (cmd->first_key == 0 && cmd->keys_counted_at == 0) {
 		resp_error(c->out, "ERR The command has no key arguments");
-	} else if (!command_takes(cmd, argc) ||
-		   !command_keys(cmd, argc, &first, &last, &step)) {
+	} else if (!command_takes(cmd, argc)) {
 		resp_error(c->out, "ERR Invalid number of arguments specified "
 				   "for command");
 	} else {
-		resp_array(c->out, (last - first) / step + 1);
-		for (size_t i = first; i <= last; i += step)
-			resp_bulk(c->out, argv[i]);
+		write_keys(c, cmd, argv, argc);
 	}
 }

@@ -5,7 +5,7 @@
  * holds anyway is fine; any other is refused by name, so that nobody believes
  * in a setting that has no effect.
  */
-#include "proto/resp/commands/glob.h"
+#include "proto/resp/glob.h"
 #include "proto/resp/resp_conn.h"
 
 #include "base/memory_budget.h"

@@ -3,6 +3,7 @@
  */
 #include "base/number.h"
 #include "proto/resp/resp_conn.h"
+#include "txn/database.h"
 
 #include <stdlib.h>
 
@@ -57,9 +58,17 @@ void cmd_quit(struct call *c)
  * does nothing until it asks for a database that there is. */
 static void refuse_database(struct call *c)
 {
+	const char *why = c->conn->shared->no_databases;
+
 	c->conn->no_database = true;
-	resp_error(c->out, "ERR DB index is out of range: there is only "
-			   "database 0; set the client's database to 0");
+	resp_error(c->out, "ERR DB index is out of range%s%s",
+		   why != NULL ? ": " : "", why != NULL ? why : "");
+}
+
+static bool has_database(const struct call *c, int64_t db)
+{
+	return db == 0 || (db > 0 && db < DATABASES &&
+			   c->conn->shared->no_databases == NULL);
 }
 
 void cmd_select(struct call *c)
@@ -68,11 +77,12 @@ void cmd_select(struct call *c)
 
 	if (!call_int(c, 1, &db))
 		return;
-	if (db != 0) {
+	if (!has_database(c, db)) {
 		refuse_database(c);
 		return;
 	}
 	c->conn->no_database = false;
+	c->conn->db = (unsigned)db;
 	call_ok(c);
 }
 
@@ -81,17 +91,19 @@ bool conn_has_database(struct call *c)
 	bool selects = c->command->run == cmd_select;
 	int64_t db;
 
-	/* What is queued behind a wrong one must not run in database 0. */
-	if (selects && c->conn->multi && int_from_text(c->argv[1], &db) &&
-	    db != 0) {
-		refuse_database(c);
-		return false;
+	/* What is queued behind a wrong one must not run in another database.
+	 */
+	if (selects && c->conn->multi && int_from_text(c->argv[1], &db)) {
+		if (!has_database(c, db)) {
+			refuse_database(c);
+			return false;
+		}
+		c->conn->queue_db = (unsigned)db;
 	}
 	if (!c->conn->no_database || selects || c->command->flags & CMD_NO_AUTH)
 		return true;
 	resp_error(c->out, "NOPERM this connection selected a database that "
-			   "does not exist; there is only database 0: set the "
-			   "client's database to 0");
+			   "does not exist; set the client's database to 0");
 	return false;
 }
 
@@ -279,6 +291,7 @@ void cmd_reset(struct call *c)
 	(void)login(c, slice_of(NULL, 0), slice_of(NULL, 0));
 	conn_set_text(&conn->name, slice_of(NULL, 0));
 	conn->resp3 = false;
+	conn->db = 0;
 	conn->replies_off = conn->skip_reply = false;
 	conn->no_evict = conn->readonly = conn->no_database = false;
 	resp_status(c->out, "RESET");

@@ -116,7 +116,7 @@ static void expire(struct call *c, enum time_unit unit)
 	if (!read_conditions(c, &o) || !call_moment(c, 2, unit, &moment))
 		return;
 	call_renews(c);
-	if (!txn_get(c->txn, c->argv[1], &item) ||
+	if (!txn_get_any(c->txn, c->argv[1], &item) ||
 	    !conditions_met(&o, item.expires_ms, moment)) {
 		resp_integer(c->out, 0);
 		return;
@@ -154,7 +154,7 @@ static int64_t end_of(struct call *c)
 {
 	struct item item;
 
-	if (!txn_get(c->txn, c->argv[1], &item))
+	if (!txn_get_any(c->txn, c->argv[1], &item))
 		return -2;
 	return item.expires_ms == 0 ? -1 : (int64_t)item.expires_ms;
 }
@@ -195,7 +195,7 @@ void cmd_persist(struct call *c)
 	struct item item;
 
 	call_renews(c);
-	if (!txn_get(c->txn, c->argv[1], &item) || item.expires_ms == 0)
+	if (!txn_get_any(c->txn, c->argv[1], &item) || item.expires_ms == 0)
 		resp_integer(c->out, 0);
 	else if (call_set_item(c, c->argv[1], &item, 0))
 		resp_integer(c->out, 1);

@@ -4,6 +4,9 @@
 #include "base/number.h"
 #include "ops/ops.h"
 #include "proto/resp/commands/cmd_lookup.h"
+#include "txn/database.h"
+#include "txn/typed.h"
+#include "types/collection.h"
 
 void cmd_del(struct call *c)
 {
@@ -25,7 +28,21 @@ void cmd_type(struct call *c)
 {
 	struct item item;
 
-	resp_status(c->out, call_get(c, c->argv[1], &item) ? "string" : "none");
+	resp_status(c->out, call_get_any(c, c->argv[1], &item)
+				    ? type_name(item_type(&item))
+				    : "none");
+}
+
+/* Both changes are checked first, so that a refusal leaves neither. */
+static bool move_item(struct call *c, const struct item *item,
+		      struct slice from, struct slice to)
+{
+	struct change removal = {.key = from, .kind = CHANGE_DELETE};
+
+	if (!call_done(c, txn_check_change(c->txn, &removal)))
+		return false;
+	item_move(c->txn, item, to);
+	return c->txn->failed == 0 && call_delete(c, from);
 }
 
 static void rename_key(struct call *c, bool replace)
@@ -34,16 +51,15 @@ static void rename_key(struct call *c, bool replace)
 	struct item item, there;
 	bool same = slice_eq(from, to);
 
-	if (!txn_get(c->txn, from, &item)) {
+	if (!txn_get_any(c->txn, from, &item)) {
 		resp_error(c->out, "ERR no such key");
 		return;
 	}
-	if (!replace && (same || txn_get(c->txn, to, &there))) {
+	if (!replace && (same || txn_get_any(c->txn, to, &there))) {
 		resp_integer(c->out, 0);
 		return;
 	}
-	if (!same && (!call_set_item(c, to, &item, item.expires_ms) ||
-		      !call_delete(c, from)))
+	if (!same && !move_item(c, &item, from, to))
 		return;
 	if (replace)
 		call_ok(c);
@@ -61,22 +77,29 @@ void cmd_renamenx(struct call *c)
 	rename_key(c, false);
 }
 
-static bool copy_options(struct call *c, bool *replace)
+static bool read_database(struct call *c, size_t i, unsigned *db)
 {
-	int64_t db;
+	int64_t number;
 
+	if (!call_int(c, i, &number))
+		return false;
+	*db = (unsigned)number;
+	if (number >= 0 && number < DATABASES)
+		return true;
+	resp_error(c->out, "ERR DB index is out of range");
+	return false;
+}
+
+static bool copy_options(struct call *c, bool *replace, unsigned *db)
+{
 	*replace = false;
+	*db = c->db;
 	for (size_t i = 3; i < c->argc; i++) {
 		if (word_is(c->argv[i], "replace")) {
 			*replace = true;
 		} else if (word_is(c->argv[i], "db") && i + 1 < c->argc) {
-			if (!call_int(c, ++i, &db))
+			if (!read_database(c, ++i, db))
 				return false;
-			if (db != 0) {
-				resp_error(c->out,
-					   "ERR DB index is out of range");
-				return false;
-			}
 		} else {
 			call_syntax_error(c);
 			return false;
@@ -85,46 +108,107 @@ static bool copy_options(struct call *c, bool *replace)
 	return true;
 }
 
+/* The target of COPY or MOVE; false: the call has ended. */
+static bool find_target(struct call *c, unsigned db, struct slice *key)
+{
+	if (db != 0 && !call_done(c, capability_check(c->txn->ops->capabilities,
+						      CAN_SELECT)))
+		return false;
+	if (db != c->db)
+		*key = call_key_in(c, db, *key);
+	if (c->failed != 0)
+		return false;
+	if (db != c->db || !slice_eq(*key, c->argv[1]))
+		return true;
+	resp_error(c->out, "ERR source and destination objects are the same");
+	return false;
+}
+
 void cmd_copy(struct call *c)
 {
+	struct slice to = c->argv[2];
 	struct item item, there;
-	bool replace;
+	bool replace, copies;
+	unsigned db;
 
-	if (!copy_options(c, &replace))
+	if (!copy_options(c, &replace, &db) || !find_target(c, db, &to))
 		return;
-	if (slice_eq(c->argv[1], c->argv[2])) {
-		resp_error(c->out, "ERR source and destination objects are "
-				   "the same");
+	copies = txn_get_any(c->txn, c->argv[1], &item) &&
+		 (replace || !txn_get_any(c->txn, to, &there));
+	if (copies)
+		item_copy(c->txn, &item, to);
+	resp_integer(c->out, copies);
+}
+
+void cmd_move(struct call *c)
+{
+	struct slice from = c->argv[1], to = from;
+	struct item item, there;
+	unsigned db;
+
+	if (read_database(c, 2, &db) && find_target(c, db, &to))
+		resp_integer(c->out, txn_get_any(c->txn, from, &item) &&
+					     !txn_get_any(c->txn, to, &there) &&
+					     move_item(c, &item, from, to));
+}
+
+/* The keys of the selected database. Those of database 0 lie before and after
+ * the others'. */
+struct selected {
+	struct range ranges[2];
+	size_t n;
+};
+
+static void find_selected(struct call *c, struct selected *s)
+{
+	const struct range others = {.prefix = slice_str(DATABASE_PREFIX)};
+	const struct capabilities *can = c->txn->ops->capabilities;
+	char room[DATABASE_PREFIX_BYTES];
+	struct txn_access before;
+
+	*s = (struct selected){.n = 1};
+	if (c->db != 0) {
+		s->ranges[0].prefix =
+			txn_copy(c->txn, database_prefix(room, c->db));
 		return;
 	}
-	if (!txn_get(c->txn, c->argv[1], &item) ||
-	    (!replace && txn_get(c->txn, c->argv[2], &there)))
-		resp_integer(c->out, 0);
-	else if (call_set_item(c, c->argv[2], &item, item.expires_ms))
-		resp_integer(c->out, 1);
+	if (can != NULL && can->refusal[CAN_SELECT] != NULL)
+		return;
+	before = txn_unrestrict(c->txn, false);
+	if (txn_count(c->txn, &others) != 0) {
+		s->ranges[0].to = others.prefix;
+		s->ranges[s->n++].from = slice_str(DATABASES_END);
+	}
+	txn_restrict(c->txn, before);
 }
 
 void cmd_randomkey(struct call *c)
 {
-	struct slice key;
+	struct slice key = {0};
+	struct selected s;
 
-	if (!call_done(c, txn_pick(c->txn, &key)))
-		return;
+	find_selected(c, &s);
+	for (size_t i = 0; i < s.n && key.len == 0; i++)
+		if (!call_done(c, txn_pick(c->txn, &s.ranges[i], &key)))
+			return;
 	if (key.len == 0)
 		call_null(c);
 	else
-		resp_bulk(c->out, key);
+		resp_key(c->out, key);
 }
-
-static const struct range all_keys;
 
 void cmd_dbsize(struct call *c)
 {
-	resp_integer(c->out, (int64_t)txn_count(c->txn, &all_keys));
+	struct selected s;
+	uint64_t n = 0;
+
+	find_selected(c, &s);
+	for (size_t i = 0; i < s.n; i++)
+		n += txn_count(c->txn, &s.ranges[i]);
+	resp_integer(c->out, (int64_t)n);
 }
 
-/* FLUSHDB and FLUSHALL: there is one database. */
-void cmd_flush(struct call *c)
+static void flush(struct call *c, const struct selected *s)
 {
 	uint64_t deleted;
 
@@ -133,12 +217,39 @@ void cmd_flush(struct call *c)
 		call_syntax_error(c);
 		return;
 	}
-	if (call_done(c, op_delete_range(c->txn, &all_keys, &deleted)))
-		call_ok(c);
+	for (size_t i = 0; i < s->n; i++)
+		if (!call_done(c, op_delete_range(c->txn, &s->ranges[i],
+						  &deleted)))
+			return;
+	call_ok(c);
+}
+
+void cmd_flushall(struct call *c)
+{
+	flush(c, &(struct selected){.n = 1});
+}
+
+void cmd_flushdb(struct call *c)
+{
+	struct selected s;
+
+	find_selected(c, &s);
+	flush(c, &s);
 }
 
 /* The longest value that Redis keeps in one piece with its header. */
 #define EMBEDDED_MAX 44
+
+static const char *collection_encoding(const struct item *head)
+{
+	enum value_type type = item_type(head);
+
+	if (type == TYPE_LIST || type == TYPE_STREAM)
+		return type == TYPE_LIST ? "quicklist" : "stream";
+	if (type != TYPE_SET && head_generation(head->value) == 0)
+		return "listpack";
+	return type == TYPE_ZSET ? "skiplist" : "hashtable";
+}
 
 /* Everything is kept in the same way here; this is what Redis would have made
  * of a value that arrived whole. */
@@ -147,8 +258,10 @@ void cmd_object_encoding(struct call *c)
 	struct item item;
 	int64_t number;
 
-	if (!call_get(c, c->argv[2], &item))
+	if (!call_get_any(c, c->argv[2], &item))
 		call_null(c);
+	else if (item.typed)
+		resp_bulk_str(c->out, collection_encoding(&item));
 	else if (int_from_text(item.value, &number))
 		resp_bulk_str(c->out, "int");
 	else if (item.value.len <= EMBEDDED_MAX)
@@ -162,6 +275,35 @@ void cmd_object_encoding(struct call *c)
 
 /* Header and padding of a record with one item. */
 #define RECORD_EXTRA 64
+
+#define SAMPLES 16u
+
+struct sample {
+	uint64_t entries, bytes;
+};
+
+static bool add_sample(void *arg, struct slice name, struct slice value)
+{
+	struct sample *s = arg;
+
+	s->bytes += 2 * name.len + value.len + INDEX_ENTRY + RECORD_EXTRA;
+	return ++s->entries < SAMPLES;
+}
+
+static uint64_t estimate_subkeys(struct txn *t, const struct item *head)
+{
+	const struct entries all = {0};
+	struct sample s = {0};
+	struct collection coll;
+
+	if (!head->typed || !collection_of(&coll, t, head) ||
+	    coll.generation == 0)
+		return 0;
+	collection_scan(&coll, &all, add_sample, &s);
+	return s.entries != 0
+		       ? s.bytes / s.entries * collection_count(&coll, &all)
+		       : 0;
+}
 
 void cmd_memory_usage(struct call *c)
 {
@@ -180,11 +322,12 @@ void cmd_memory_usage(struct call *c)
 			return;
 		}
 	}
-	if (!call_get(c, c->argv[2], &item))
+	if (!call_get_any(c, c->argv[2], &item))
 		call_null(c);
 	else
 		resp_integer(c->out,
 			     (int64_t)(2 * item.key.len + item.value.len +
 				       item.vector.len + INDEX_ENTRY +
-				       RECORD_EXTRA));
+				       RECORD_EXTRA +
+				       estimate_subkeys(c->txn, &item)));
 }

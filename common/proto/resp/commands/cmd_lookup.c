@@ -6,8 +6,6 @@
 #include "ops/ops.h"
 #include "proto/resp/resp_conn.h"
 
-#define MOVE_MIN ((size_t)256 << 10)
-
 struct lookup {
 	size_t next; /* in argv */
 	uint64_t found;
@@ -17,27 +15,6 @@ struct lookup {
 static void release(void *state)
 {
 	buf_release(&((struct lookup *)state)->reply);
-}
-
-void call_append_part(struct call *c, struct buf *part)
-{
-	struct buf *out = c->out, head = *out;
-
-	if (part->len < MOVE_MIN || out->len > MOVE_MIN || buf_failed(out) ||
-	    buf_reserve(part, out->len) == NULL) {
-		buf_append_slice(out, buf_slice(part));
-		out->failed |= buf_failed(part);
-		buf_release(part);
-		return;
-	}
-	if (head.len != 0) {
-		memmove(part->data + head.len, part->data, part->len);
-		memcpy(part->data, head.data, head.len);
-		buf_advance(part, head.len);
-	}
-	*out = *part;
-	buf_release(&head);
-	buf_init(part);
 }
 
 /* Writes to c->out, where the reply began at `mark`. */
@@ -53,7 +30,7 @@ static void step(struct call *c, struct lookup *l, bool values, size_t mark)
 			call_fail(c, op_refuse_values(call_reply_max(c)));
 			return;
 		}
-		found = txn_get(t, c->argv[l->next], &item);
+		found = txn_get_any(t, c->argv[l->next], &item);
 		if (t->paused) {
 			txn_get_ahead(t, c->argv + l->next + 1,
 				      c->argc - l->next - 1);
@@ -63,7 +40,7 @@ static void step(struct call *c, struct lookup *l, bool values, size_t mark)
 			return;
 		txn_charge(t, found ? item.value.len : 0);
 		l->found += found;
-		if (values && found)
+		if (values && found && !item.typed)
 			resp_bulk(c->out, item.value);
 		else if (values)
 			call_null(c);

@@ -10,8 +10,4 @@
  * exist. */
 void call_look_up(struct call *c, bool values);
 
-/* Appends a part of the reply that was built in steps, and empties `part`. A
- * large one is moved instead of copied where that is possible. */
-void call_append_part(struct call *c, struct buf *part);
-
 #endif

@@ -57,6 +57,7 @@ struct queued *queued_new(const struct call *c, size_t *size)
 	if (q == NULL)
 		return NULL;
 	q->command = c->command;
+	q->db = c->db;
 	q->argc = c->argc;
 	to = (char *)q + head;
 	for (size_t i = 0; i < c->argc; i++) {
@@ -148,6 +149,7 @@ void cmd_multi(struct call *c)
 		return;
 	}
 	c->conn->multi = true;
+	c->conn->queue_db = c->conn->db;
 	c->conn->executes = false;
 	c->conn->spoilt = c->conn->watch_failed;
 	call_ok(c);
@@ -279,10 +281,12 @@ static void run_queue(struct call *c)
 		one.command = conn->queue[i]->command;
 		one.argv = conn->queue[i]->argv;
 		one.argc = conn->queue[i]->argc;
+		one.db = conn->queue[i]->db;
+		one.nested = true;
 		one.resp3 = conn->resp3; /* HELLO may have changed it */
 		resp_run(&one);
 		c->failed = one.failed;
-		if (!call_has_room(c, mark))
+		if (c->failed == 0 && !call_has_room(c, mark))
 			call_fail(c, err_set(KV_ENOMEM,
 					     "the transaction's replies are "
 					     "over the limit of %zu bytes%s",

@@ -15,8 +15,10 @@
  * matching one key.
  */
 #include "proto/resp/commands/cmd_lookup.h"
-#include "proto/resp/commands/glob.h"
+#include "proto/resp/glob.h"
 #include "proto/resp/resp_conn.h"
+#include "txn/database.h"
+#include "types/collection.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -25,8 +27,6 @@
 
 #define CURSORS 4096u
 #define BUCKETS 4096u
-
-#define SCAN_COUNT 10 /* keys looked at if COUNT does not say */
 
 struct cursor {
 	LIST_ENTRY(cursor) bucket;
@@ -120,6 +120,9 @@ struct walk {
 	uint64_t visited;
 
 	bool has_pattern;
+	bool has_type;
+	enum value_type type;
+	bool skips;	 /* it has come to the other databases */
 	uint64_t sought; /* a forgotten cursor whose key is being looked for */
 	uint64_t left;	 /* keys that may still be looked at */
 	bool more;	 /* it ended for `left` or for the size */
@@ -171,12 +174,14 @@ static bool match(struct walk *w)
 	struct txn *t = w->call->txn;
 	enum glob_result result = GLOB_YES;
 	uint64_t cost = 0;
+	struct slice name;
 
+	(void)key_database(buf_slice(&w->last), &name);
 	if (w->has_pattern)
-		result = glob_step(
-			&w->glob, w->pattern, buf_slice(&w->last), false, &cost,
-			txn_may_suspend(t) ? PROGRESS_STEP * GLOB_UNIT
-					   : UINT64_MAX);
+		result =
+			glob_step(&w->glob, w->pattern, name, false, &cost,
+				  txn_may_suspend(t) ? PROGRESS_STEP * GLOB_UNIT
+						     : UINT64_MAX);
 	t->work += cost / GLOB_UNIT;
 	w->matching = result == GLOB_UNFINISHED;
 	if (w->matching) {
@@ -185,7 +190,7 @@ static bool match(struct walk *w)
 	}
 	w->glob = (struct glob){0};
 	if (result == GLOB_YES) {
-		resp_bulk(&w->found, buf_slice(&w->last));
+		resp_bulk(&w->found, name);
 		w->count++;
 	}
 	return !buf_failed(&w->found);
@@ -195,12 +200,18 @@ static bool take(void *arg, struct slice key)
 {
 	struct walk *w = arg;
 	struct call reply = {.conn = w->call->conn, .out = &w->found};
+	struct item item = {0};
 
-	w->more = w->left == 0 || !call_has_room(&reply, 0);
-	if (w->more || !visit(w, key))
+	w->skips = w->call->db == 0 && key_has_database(key);
+	w->more = !w->skips && (w->left == 0 || !call_has_room(&reply, 0));
+	if (w->more || w->skips)
+		return false;
+	if (w->has_type)
+		txn_here(w->call->txn, &item);
+	if (w->call->txn->paused || !visit(w, key))
 		return false;
 	w->left--;
-	return match(w);
+	return (w->has_type && item_type(&item) != w->type) || match(w);
 }
 
 static int scan_on(struct walk *w, const struct range *range, txn_scan_fn *fn)
@@ -209,6 +220,31 @@ static int scan_on(struct walk *w, const struct range *range, txn_scan_fn *fn)
 	struct slice after = txn_copy(t, buf_slice(&w->last));
 
 	return t->failed != 0 ? t->failed : txn_scan(t, range, after, fn, w);
+}
+
+static struct slice in_database(struct call *c, struct slice prefix)
+{
+	char *room = call_alloc(c, DATABASE_PREFIX_BYTES + prefix.len);
+
+	if (room == NULL)
+		return prefix;
+	(void)database_prefix(room, c->db);
+	if (prefix.len != 0)
+		memcpy(room + DATABASE_PREFIX_BYTES, prefix.data, prefix.len);
+	return slice_of(room, DATABASE_PREFIX_BYTES + prefix.len);
+}
+
+/* In database 0, the scan jumps over the other databases. */
+static int take_keys(struct walk *w, const struct range *range)
+{
+	struct range rest = *range;
+	int r = scan_on(w, range, take);
+
+	if (r != 0 || !w->skips)
+		return r;
+	w->skips = false;
+	rest.from = slice_str(DATABASES_END);
+	return scan_on(w, &rest, take);
 }
 
 /* Goes through the keys after `last` that the pattern can match. False: the
@@ -227,10 +263,12 @@ static bool walk(struct call *c, struct walk *w, struct slice pattern)
 		range.prefix = glob_prefix(
 			slice_of(pattern.data, MIN(pattern.len, KV_KEY_MAX)),
 			&exact);
+	if (c->db != 0)
+		range.prefix = in_database(c, range.prefix);
 	if (w->sought != 0)
 		r = scan_on(w, &all, look_at);
 	if (r == 0 && w->sought == 0 && (!w->matching || match(w)))
-		r = scan_on(w, &range, take);
+		r = take_keys(w, &range);
 	if (buf_failed(&w->found) || buf_failed(&w->last)) {
 		c->txn->paused = false;
 		r = c->txn->failed = txn_no_memory();
@@ -262,62 +300,7 @@ void cmd_keys(struct call *c)
 	walk_release(&w);
 }
 
-/* Digits only, 64 bits; Redis takes no digit for 0. */
-static bool read_cursor(struct slice word, uint64_t *number)
-{
-	uint64_t v = 0;
-
-	for (size_t i = 0; i < word.len; i++) {
-		unsigned digit = (unsigned)(word.data[i] - '0');
-
-		if (digit > 9 || __builtin_mul_overflow(v, 10, &v) ||
-		    __builtin_add_overflow(v, digit, &v))
-			return false;
-	}
-	*number = v;
-	return true;
-}
-
-struct options {
-	uint64_t count;
-	struct slice pattern;
-	bool has_pattern;
-	bool no_such_type;
-};
-
-static bool read_options(struct call *c, struct options *o)
-{
-	int64_t count;
-
-	*o = (struct options){.count = SCAN_COUNT};
-	for (size_t i = 2; i < c->argc; i += 2) {
-		if (i + 1 == c->argc) {
-			call_syntax_error(c);
-			return false;
-		}
-		if (word_is(c->argv[i], "count")) {
-			if (!call_int(c, i + 1, &count))
-				return false;
-			if (count < 1) {
-				call_syntax_error(c);
-				return false;
-			}
-			o->count = (uint64_t)count;
-		} else if (word_is(c->argv[i], "match")) {
-			o->pattern = c->argv[i + 1];
-			o->has_pattern =
-				!slice_eq(o->pattern, slice_of("*", 1));
-		} else if (word_is(c->argv[i], "type")) {
-			o->no_such_type = !word_is(c->argv[i + 1], "string");
-		} else {
-			call_syntax_error(c);
-			return false;
-		}
-	}
-	return true;
-}
-
-static void reply_page(struct call *c, struct walk *w, bool hide)
+static void reply_page(struct call *c, struct walk *w)
 {
 	uint64_t next = 0;
 	struct buf digits = {0};
@@ -327,19 +310,22 @@ static void reply_page(struct call *c, struct walk *w, bool hide)
 	buf_append_u64(&digits, next);
 	resp_array(c->out, 2);
 	resp_bulk(c->out, buf_slice(&digits));
-	resp_array(c->out, hide ? 0 : w->count);
-	if (!hide)
-		call_append_part(c, &w->found);
+	resp_array(c->out, w->count);
+	call_append_part(c, &w->found);
 	c->out->failed |= buf_failed(&digits);
 	buf_release(&digits);
 }
 
-static void begin_page(struct call *c, struct walk *w, const struct options *o,
-		       uint64_t number)
+static void begin_page(struct call *c, struct walk *w,
+		       const struct scan_options *o, uint64_t number)
 {
 	const struct cursor *cur = find(c->conn->shared->cursors, number);
 
-	*w = (struct walk){.has_pattern = o->has_pattern, .left = o->count};
+	*w = (struct walk){.has_pattern = o->has_pattern,
+			   .left = o->count,
+			   .has_type = o->has_type};
+	while (w->type != VALUE_TYPES && !word_is(o->type, type_name(w->type)))
+		w->type++;
 	if (cur != NULL)
 		buf_append(&w->last, cur->key, cur->len);
 	else
@@ -348,21 +334,17 @@ static void begin_page(struct call *c, struct walk *w, const struct options *o,
 
 void cmd_scan(struct call *c)
 {
-	struct options o;
+	struct scan_options o;
 	struct walk w;
 	uint64_t number;
 
-	if (!read_cursor(c->argv[1], &number)) {
-		resp_error(c->out, "ERR invalid cursor");
-		return;
-	}
-	if (!read_options(c, &o))
+	if (!call_cursor(c, 1, &number) || !call_scan_options(c, 2, true, &o))
 		return;
 	if (!txn_resume(c->txn, &w, sizeof(w)))
 		begin_page(c, &w, &o, number);
 	if (walk(c, &w, o.pattern)) {
 		if (w.sought == 0)
-			reply_page(c, &w, o.no_such_type);
+			reply_page(c, &w);
 		else
 			resp_error(c->out, "ERR invalid cursor: the scan's "
 					   "last key no longer exists; restart "

@@ -114,7 +114,8 @@ static void set_with_options(struct call *c)
 	if (o.keep_ttl && !o.get && !o.nx && !o.xx)
 		call_renews(c);
 	found = (o.get || o.nx || o.xx || o.keep_ttl) &&
-		txn_get(c->txn, key, &old);
+		(o.get ? txn_get(c->txn, key, &old)
+		       : txn_get_any(c->txn, key, &old));
 	if (o.get && found)
 		resp_bulk(c->out, old.value);
 	else if (o.get)
@@ -142,7 +143,7 @@ void cmd_setnx(struct call *c)
 {
 	struct item item;
 
-	if (txn_get(c->txn, c->argv[1], &item))
+	if (txn_get_any(c->txn, c->argv[1], &item))
 		resp_integer(c->out, 0);
 	else if (call_set(c, c->argv[1], c->argv[2], 0))
 		resp_integer(c->out, 1);
@@ -197,7 +198,7 @@ void cmd_msetnx(struct call *c)
 		return;
 	}
 	for (size_t i = 1; i < c->argc; i += 2) {
-		if (txn_get(c->txn, c->argv[i], &item)) {
+		if (txn_get_any(c->txn, c->argv[i], &item)) {
 			resp_integer(c->out, 0);
 			return;
 		}

@@ -6,7 +6,7 @@
  * does. The session keeps the list of what it is subscribed to as the tag of
  * its request, and gives it back with each change.
  */
-#include "proto/resp/commands/glob.h"
+#include "proto/resp/glob.h"
 #include "proto/resp/resp_conn.h"
 
 #define KEY_CHANNEL "__keyspace@0__:"

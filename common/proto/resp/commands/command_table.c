@@ -1,33 +1,15 @@
 /*
- * command_table.c - the commands, in alphabetical order; see command.h.
+ * command_table.c - the core commands, and the table of all; see command.h.
  *
  * The table of kv-redis(7) is checked against this one by t/redis/page.
  */
-#include "proto/resp/command.h"
+#include "proto/resp/families.h"
 
 #include "proto/protocol.h"
 
-/* What the rows have: name, function, words; flags; first and last key, step;
- * what is done with the keys; group, since; tips; summary; differences. */
-#define COMMAND(name, run, arity, flags, first, last, step, key_flags, group, \
-		since, tips, summary, partial)                                \
-	{                                                                     \
-		name, run, arity, flags, first, last, step, key_flags, group, \
-			since, tips, summary, partial, NULL, NULL             \
-	}
-
-/* A command that only has subcommands; and which of Redis's it has not. */
-#define CONTAINER(name, arity, group, since, summary, subcommands, absent)    \
-	{                                                                     \
-		name, NULL, arity, 0, 0, 0, 0, "", group, since, "", summary, \
-			NULL, subcommands, absent                             \
-	}
-
-#define LAST                                                                   \
-	{                                                                      \
-		NULL, NULL, 0, 0, 0, 0, 0, NULL, NULL, NULL, NULL, NULL, NULL, \
-			NULL, NULL                                             \
-	}
+#include <assert.h>
+#include <pthread.h>
+#include <stdlib.h>
 
 static const struct command client_commands[] = {
 	COMMAND("client|getname", cmd_client_getname, 2,
@@ -83,7 +65,7 @@ static const struct command client_commands[] = {
 			CMD_LOCAL,
 		0, 0, 0, "", "connection", "2.6.9", "",
 		"Set the connection's name", NULL),
-	LAST,
+	COMMANDS_END,
 };
 
 static const struct command command_commands[] = {
@@ -112,7 +94,7 @@ static const struct command command_commands[] = {
 		CMD_LOADING | CMD_STALE | CMD_CONNECTION | CMD_LOCAL, 0, 0, 0,
 		"", "server", "7.0.0", "nondeterministic_output_order",
 		"List the command names", NULL),
-	LAST,
+	COMMANDS_END,
 };
 
 static const struct command config_commands[] = {
@@ -134,7 +116,7 @@ static const struct command config_commands[] = {
 		"request_policy:all_nodes response_policy:all_succeeded",
 		"Change settings",
 		"accepts only the current values; use the options of kv-serve"),
-	LAST,
+	COMMANDS_END,
 };
 
 static const struct command function_commands[] = {
@@ -148,7 +130,7 @@ static const struct command function_commands[] = {
 		CMD_LOADING | CMD_STALE | CMD_LOCAL, 0, 0, 0, "", "scripting",
 		"7.0.0", "", "List the subcommands",
 		"the wording differs from Redis"),
-	LAST,
+	COMMANDS_END,
 };
 
 static const struct command memory_commands[] = {
@@ -159,7 +141,7 @@ static const struct command memory_commands[] = {
 		"server", "4.0.0", "",
 		"Return the size of a key and its value in bytes",
 		"an estimate of memory and disk use"),
-	LAST,
+	COMMANDS_END,
 };
 
 static const struct command object_commands[] = {
@@ -173,10 +155,10 @@ static const struct command object_commands[] = {
 		CMD_LOADING | CMD_STALE | CMD_KEYSPACE | CMD_LOCAL, 0, 0, 0, "",
 		"generic", "6.2.0", "", "List the subcommands",
 		"the wording differs from Redis"),
-	LAST,
+	COMMANDS_END,
 };
 
-const struct command command_table[] = {
+static const struct command core_commands[] = {
 	COMMAND("append", cmd_append, 3, CMD_WRITE | CMD_GROWS | CMD_FAST, 1, 1,
 		1, "RW insert", "string", "2.0.0", "",
 		"Append bytes to a value", NULL),
@@ -191,16 +173,16 @@ const struct command command_table[] = {
 		  client_commands,
 		  "caching getredir no-touch pause tracking trackinginfo "
 		  "unblock unpause"),
-	{"command", cmd_command, -1,
-	 CMD_LOADING | CMD_STALE | CMD_CONNECTION | CMD_LOCAL, 0, 0, 0, "",
-	 "server", "2.8.13", "nondeterministic_output_order",
-	 "Return details of all commands", "see COMMAND INFO", command_commands,
-	 "getkeysandflags"},
+	COMMAND("command", cmd_command, -1,
+		CMD_LOADING | CMD_STALE | CMD_CONNECTION | CMD_LOCAL, 0, 0, 0,
+		"", "server", "2.8.13", "nondeterministic_output_order",
+		"Return details of all commands", "see COMMAND INFO",
+		.subcommands = command_commands, .absent = "getkeysandflags"),
 	CONTAINER("config", -2, "server", "2.0.0", "Settings", config_commands,
 		  "rewrite"),
 	COMMAND("copy", cmd_copy, -3, CMD_WRITE | CMD_GROWS | CMD_KEYSPACE, 1,
 		2, 1, "RO access|OW update", "generic", "6.2.0", "",
-		"Copy a key with its value and TTL", "DB must be 0"),
+		"Copy a key with its value and TTL", NULL),
 	COMMAND("dbsize", cmd_dbsize, 1, CMD_READ | CMD_FAST | CMD_KEYSPACE, 0,
 		0, 0, "", "server", "1.0.0",
 		"request_policy:all_shards response_policy:agg_sum",
@@ -246,16 +228,17 @@ const struct command command_table[] = {
 		CMD_READ | CMD_FAST | CMD_KEYSPACE, 1, 1, 1, "RO access",
 		"generic", "7.0.0", "",
 		"Return a key's expiry time as a Unix time in seconds", NULL),
-	COMMAND("flushall", cmd_flush, -1,
+	COMMAND("flushall", cmd_flushall, -1,
 		CMD_WRITE | CMD_KEYSPACE | CMD_DANGEROUS, 0, 0, 0, "", "server",
 		"1.0.0",
 		"request_policy:all_shards response_policy:all_succeeded",
 		"Delete all keys atomically", "ASYNC has no effect"),
-	COMMAND("flushdb", cmd_flush, -1,
+	COMMAND("flushdb", cmd_flushdb, -1,
 		CMD_WRITE | CMD_KEYSPACE | CMD_DANGEROUS, 0, 0, 0, "", "server",
 		"1.0.0",
 		"request_policy:all_shards response_policy:all_succeeded",
-		"Delete all keys atomically", "ASYNC has no effect"),
+		"Delete the keys of the selected database atomically",
+		"ASYNC has no effect"),
 	CONTAINER("function", -2, "scripting", "7.0.0",
 		  "Manage server-side functions", function_commands,
 		  "delete dump kill list load restore stats"),
@@ -313,6 +296,9 @@ const struct command command_table[] = {
 	COMMAND("mget", cmd_mget, -2, CMD_READ | CMD_FAST, 1, -1, 1,
 		"RO access", "string", "1.0.0", "request_policy:multi_shard",
 		"Return the values of several keys", NULL),
+	COMMAND("move", cmd_move, 3, CMD_WRITE | CMD_FAST | CMD_KEYSPACE, 1, 1,
+		1, "RW access update", "generic", "1.0.0", "",
+		"Move a key to another database", NULL),
 	COMMAND("mset", cmd_mset, -3, CMD_WRITE | CMD_GROWS, 1, -1, 2,
 		"OW update", "string", "1.0.1",
 		"request_policy:multi_shard response_policy:all_succeeded",
@@ -412,7 +398,7 @@ const struct command command_table[] = {
 	COMMAND("select", cmd_select, 2,
 		CMD_LOADING | CMD_STALE | CMD_FAST | CMD_CONNECTION | CMD_LOCAL,
 		0, 0, 0, "", "connection", "1.0.0", "", "Select a database",
-		"there is only database 0"),
+		NULL),
 	COMMAND("set", cmd_set, -3, CMD_WRITE | CMD_GROWS, 1, 1, 1,
 		"RW access update variable_flags", "string", "1.0.0", "",
 		"Set a value", NULL),
@@ -448,8 +434,7 @@ const struct command command_table[] = {
 		"RO access", "generic", "1.0.0", "nondeterministic_output",
 		"Return a key's TTL in seconds", NULL),
 	COMMAND("type", cmd_type, 2, CMD_READ | CMD_FAST | CMD_KEYSPACE, 1, 1,
-		1, "RO", "generic", "1.0.0", "",
-		"Return a value's type: string or none", NULL),
+		1, "RO", "generic", "1.0.0", "", "Return a value's type", NULL),
 	COMMAND("unlink", cmd_del, -2, CMD_WRITE | CMD_FAST | CMD_KEYSPACE, 1,
 		-1, 1, "RM delete", "generic", "4.0.0",
 		"request_policy:multi_shard response_policy:agg_sum",
@@ -476,56 +461,73 @@ const struct command command_table[] = {
 			CMD_IN_MULTI,
 		1, -1, 1, "RO", "transactions", "2.2.0", "",
 		"Make EXEC depend on keys being unchanged", NULL),
-	LAST,
+	COMMANDS_END,
 };
 
-_Static_assert(OP_CLUSTER + sizeof(command_table) / sizeof(command_table[0]) <=
-		       REQUEST_KINDS,
-	       "raise REQUEST_KINDS: each command needs a histogram");
+static const struct command *const families[] = {
+	core_commands,
+	/* collections */
+	hash_commands,
+	/* lists and streams */
+	/* ---- */
+	/* sets and sorted sets */
+	/* ---- */
+	/* scripts */
+	/* ---- */
+	/* publishing and failover */
+	NULL,
+};
+
+/* Each command needs a kind, and with it a histogram. */
+static struct command table[REQUEST_KINDS - OP_CLUSTER];
+
+static int by_name(const void *a, const void *b)
+{
+	return strcmp(((const struct command *)a)->name,
+		      ((const struct command *)b)->name);
+}
+
+static void merge_families(void)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; families[i] != NULL; i++) {
+		for (const struct command *c = families[i]; c->name != NULL;
+		     c++) {
+			assert(n + 1 < sizeof(table) / sizeof(*table));
+			table[n] = *c;
+			if (i == 0 && c->flags & CMD_READ && c->first_key != 0)
+				table[n].flags |= CMD_LOOKS_UP;
+			n++;
+		}
+	}
+	qsort(table, n, sizeof(*table), by_name);
+	for (size_t i = 0; i < n; i++)
+		table[i].kind = (unsigned char)(OP_CLUSTER + 1 + i);
+}
+
+const struct command *command_table(void)
+{
+	static pthread_once_t once = PTHREAD_ONCE_INIT;
+
+	pthread_once(&once, merge_families);
+	return table;
+}
 
 const struct absent_group absent_groups[] = {
-	{"generic", "dump migrate move restore sort sort_ro", false},
-	{"bitmap", "bitcount bitfield bitfield_ro bitop bitpos getbit setbit",
-	 false},
-	{"hash",
-	 "hdel hexists hget hgetall hincrby hincrbyfloat hkeys hlen "
-	 "hmget hmset hrandfield hscan hset hsetnx hstrlen hvals",
-	 true},
-	{"list",
-	 "blmove blmpop blpop brpop brpoplpush lindex linsert llen "
-	 "lmove lmpop lpop lpos lpush lpushx lrange lrem lset ltrim "
-	 "rpop rpoplpush rpush rpushx",
-	 true},
-	{"set",
-	 "sadd scard sdiff sdiffstore sinter sintercard sinterstore "
-	 "sismember smembers smismember smove spop srandmember srem "
-	 "sscan sunion sunionstore",
-	 true},
-	{"sorted_set",
-	 "bzmpop bzpopmax bzpopmin zadd zcard zcount zdiff zdiffstore zincrby "
-	 "zinter zintercard zinterstore zlexcount zmpop zmscore zpopmax "
-	 "zpopmin zrandmember zrange zrangebylex zrangebyscore zrangestore "
-	 "zrank zrem zremrangebylex zremrangebyrank zremrangebyscore zrevrange "
-	 "zrevrangebylex zrevrangebyscore zrevrank zscan zscore zunion "
-	 "zunionstore",
-	 true},
-	{"stream",
-	 "xack xadd xautoclaim xclaim xdel xgroup xinfo xlen "
-	 "xpending xrange xread xreadgroup xrevrange xsetid xtrim",
-	 true},
-	{"geo",
-	 "geoadd geodist geohash geopos georadius georadius_ro "
-	 "georadiusbymember georadiusbymember_ro geosearch geosearchstore",
-	 true},
-	{"hyperloglog", "pfadd pfcount pfdebug pfmerge pfselftest", true},
-	{"pubsub", "publish pubsub spublish ssubscribe sunsubscribe", false},
-	{"scripting", "eval eval_ro evalsha evalsha_ro fcall fcall_ro script",
-	 false},
+	{"generic", "dump migrate restore sort sort_ro"},
+	{"bitmap", "bitcount bitfield bitfield_ro bitop bitpos getbit setbit"},
+	{"stream", "xack xautoclaim xclaim xgroup xpending xreadgroup"},
+	{"geo", "geoadd geodist geohash geopos georadius georadius_ro "
+		"georadiusbymember georadiusbymember_ro geosearch "
+		"geosearchstore"},
+	{"hyperloglog", "pfadd pfcount pfdebug pfmerge pfselftest"},
+	{"pubsub", "spublish ssubscribe sunsubscribe"},
+	{"scripting", "fcall fcall_ro"},
 	{"server",
 	 "acl bgrewriteaof bgsave debug failover lastsave latency lolwut "
 	 "module monitor psync replconf replicaof restore-asking save "
-	 "shutdown slaveof slowlog swapdb sync",
-	 false},
-	{"cluster", "asking cluster", false},
-	{NULL, NULL, false},
+	 "shutdown slaveof slowlog swapdb sync"},
+	{"cluster", "asking cluster"},
+	{NULL, NULL},
 };

@@ -278,38 +278,11 @@ static bool begins_as_http(const struct resp_conn *conn, struct slice input)
 	       (begins_with(input, "GET /") || begins_with(input, "HEAD /"));
 }
 
-/* Redis has such a command, for values that are no strings. */
-static bool is_for_other_values(struct slice name)
-{
-	for (const struct absent_group *g = absent_groups; g->group != NULL;
-	     g++) {
-		const char *at = g->names;
-
-		while (g->other_values && *at != '\0') {
-			size_t len = strcspn(at, " ");
-
-			if (len == name.len &&
-			    strncasecmp(at, name.data, len) == 0)
-				return true;
-			at += len + strspn(at + len, " ");
-		}
-	}
-	return false;
-}
-
 static void unknown_command(struct call *c)
 {
 	char args[160];
 	size_t at = 0;
 
-	if (is_for_other_values(c->argv[0])) {
-		resp_error(c->out,
-			   "ERR unknown command '%.*s': only string values are "
-			   "supported; see 'Lists, hashes and sets' in "
-			   "kv-scripts(7)",
-			   (int)c->argv[0].len, c->argv[0].data);
-		return;
-	}
 	args[0] = '\0';
 	for (size_t i = 1; i < c->argc && at < 128; i++)
 		at += (size_t)snprintf(args + at, sizeof(args) - at, "'%.*s' ",
@@ -391,6 +364,29 @@ static enum feed_result run_local(struct resp_conn *conn, struct feed *feed)
 	return FEED_REQUEST;
 }
 
+/* Puts the keys into their database. A forwarded command has been through this
+ * on its own node. False: the reply has been written. */
+static bool prepare(struct call *c)
+{
+	struct buf *words = &c->conn->shared->words;
+	size_t size;
+
+	if (c->conn->forwards)
+		return true;
+	if (c->command->prepare != NULL && !c->command->prepare(c))
+		return false;
+	size = call_qualified_size(c);
+	if (size == 0)
+		return true;
+	buf_clear(words);
+	if (buf_reserve(words, size) == NULL) {
+		resp_error(c->out, "OOM command not allowed: out of memory");
+		return false;
+	}
+	call_qualify(c, words->data);
+	return true;
+}
+
 enum feed_result resp_start(struct resp_conn *conn, struct feed *feed,
 			    const struct command *command,
 			    const struct slice *words, size_t nwords)
@@ -404,6 +400,8 @@ enum feed_result resp_start(struct resp_conn *conn, struct feed *feed,
 		.argv = words,
 		.argc = nwords,
 		.conn = conn,
+		.db = conn->multi && !conn->forwards ? conn->queue_db
+						     : conn->db,
 		.resp3 = conn->resp3,
 	};
 	buf_clear(c->out);
@@ -415,7 +413,8 @@ enum feed_result resp_start(struct resp_conn *conn, struct feed *feed,
 	if (!feed->follows)
 		buf_clear(&conn->subscribed);
 	if (!check_command(c) || !conn_may_run(c) || !conn_has_database(c) ||
-	    !conn_takes(c)) {
+	    !conn_takes(c) ||
+	    ((c->db != 0 || c->command->prepare != NULL) && !prepare(c))) {
 		conn->shared->counts.errors++;
 		conn->spoilt = conn->spoilt || conn->multi;
 		return local_reply(conn, feed);
@@ -434,12 +433,13 @@ enum feed_result resp_start(struct resp_conn *conn, struct feed *feed,
 		.reads_only = c->command->flags & CMD_READ,
 		.looks_up = command_looks_up(c->command),
 	};
-	request->base.list =
-		c->argc > LIST_MIN && is_list(c) ? command_list : NULL;
+	request->base.list = c->argc > LIST_MIN && c->db == 0 && is_list(c)
+				     ? command_list
+				     : NULL;
 	/* EXEC ends the transaction of the connection, come what may. */
 	request->base.again = c->command->run != cmd_exec;
 	conn->executes = !request->base.again;
-	if (!(c->command->flags & (CMD_READ | CMD_WRITE)))
+	if (!(c->command->flags & (CMD_READ | CMD_WRITE | CMD_MAY_WRITE)))
 		resp_classify(request);
 	feed->request.op = OP_COMMAND;
 	feed->request.call = &request->base;
@@ -476,13 +476,12 @@ static enum feed_result protocol_error(struct resp_conn *conn,
 static size_t note_keys(struct ahead *a, size_t n,
 			const struct ahead_command *c)
 {
-	size_t first, last, step;
+	size_t i = 0;
 
-	if (!command_keys(c->command, c->nwords, &first, &last, &step))
-		return n;
-	for (; first <= last && n < AHEAD_KEYS; first += step)
-		if (c->words[first].len - 1 < KV_KEY_MAX)
-			a->keys[n++] = c->words[first];
+	while (n < AHEAD_KEYS &&
+	       (i = command_next_key(c->command, c->words, c->nwords, i)) != 0)
+		if (c->words[i].len - 1 < KV_KEY_MAX)
+			a->keys[n++] = c->words[i];
 	return n;
 }
 
@@ -539,13 +538,13 @@ static void join_reads(struct resp_conn *conn, struct feed *feed)
 	struct ahead *a = &conn->shared->ahead;
 	const struct ahead_command *c = &a->list[a->next - 1];
 
-	if (conn->request.silent || !is_quick_read(c))
+	if (conn->request.silent || conn->db != 0 || !is_quick_read(c))
 		return;
 	while (a->next < a->n && is_quick_read(++c)) {
 		a->next++;
 		a->at += c->used;
 		feed->used += c->used;
-		conn->request.kinds[feed->count++] = command_kind(c->command);
+		conn->request.kinds[feed->count++] = c->command->kind;
 	}
 	conn->request.count = feed->count;
 }
@@ -674,8 +673,8 @@ struct resp_shared *resp_shared_new(void)
 	if (shared == NULL)
 		return NULL;
 	shared->first = shared;
-	shared->table = command_table;
-	shared->lookup = command_lookup_new(command_table);
+	shared->table = command_table();
+	shared->lookup = command_lookup_new(command_table());
 	shared->cursors = scan_cursors_new();
 	if (shared->lookup == NULL || shared->cursors == NULL) {
 		resp_shared_free(shared);
@@ -692,12 +691,20 @@ void resp_shared_free(struct resp_shared *shared)
 	if (shared->first == shared)
 		scan_cursors_free(shared->cursors);
 	buf_release(&shared->reply);
+	buf_release(&shared->words);
 	free(shared);
 }
 
 void resp_shared_set_clustered(struct resp_shared *shared, bool on)
 {
 	shared->clustered = on;
+}
+
+void resp_shared_set_capabilities(struct resp_shared *shared,
+				  const struct capabilities *capabilities)
+{
+	shared->no_databases =
+		capabilities != NULL ? capabilities->refusal[CAN_SELECT] : NULL;
 }
 
 void resp_shared_set_host(struct resp_shared *shared,

@@ -12,9 +12,13 @@
  *
  * What is about the connection itself, in a transaction, is done here; its
  * reply travels along as a command that answers with it: KV.REPLY reply.
+ *
+ * A command for a database other than 0 follows the words KV.DB number. Its
+ *keys have their prefix already.
  */
 #include "base/number.h"
 #include "proto/resp/resp_conn.h"
+#include "txn/database.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -23,6 +27,7 @@
 #define WATCH_WORD "KV.WATCH"
 #define EXEC_WORD "KV.EXEC"
 #define REPLY_WORD "KV.REPLY"
+#define DB_WORD "KV.DB"
 
 /* Tags: a letter each for what is to be known of a request when its reply is
  * there. */
@@ -75,12 +80,12 @@ static enum reach command_reach(const struct command *command,
 				const struct slice *words, size_t n,
 				reach_fn *fn, void *arg)
 {
-	size_t first, last, step;
+	size_t i = command_next_key(command, words, n, 0);
 
-	if (!command_keys(command, n, &first, &last, &step))
+	if (i == 0)
 		return REACH_ALL;
-	for (; first <= last; first += step)
-		fn(arg, words[first]);
+	for (; i != 0; i = command_next_key(command, words, n, i))
+		fn(arg, words[i]);
 	return REACH_KEYS;
 }
 
@@ -114,8 +119,18 @@ static void write_number(struct buf *out, uint64_t n)
 	resp_bulk(out, slice_of(text, (size_t)len));
 }
 
-static void write_words(struct buf *out, const struct slice *words, size_t n)
+static size_t count_words(unsigned db, size_t n)
 {
+	return db != 0 ? n + 2 : n;
+}
+
+static void write_words(struct buf *out, unsigned db, const struct slice *words,
+			size_t n)
+{
+	if (db != 0) {
+		resp_bulk_str(out, DB_WORD);
+		write_number(out, db);
+	}
 	for (size_t i = 0; i < n; i++)
 		resp_bulk(out, words[i]);
 }
@@ -136,12 +151,13 @@ static void encode(const struct txn_call *base, struct buf *out)
 	size_t words = 2 + 2 * conn->nwatched;
 
 	if (c->command->run != cmd_exec) {
-		resp_array(out, c->argc);
-		write_words(out, c->argv, c->argc);
+		resp_array(out, count_words(c->db, c->argc));
+		write_words(out, c->db, c->argv, c->argc);
 		return;
 	}
 	for (size_t i = 0; i < conn->nqueued; i++)
-		words += 1 + conn->queue[i]->argc;
+		words += 1 +
+			 count_words(conn->queue[i]->db, conn->queue[i]->argc);
 	resp_array(out, words);
 	resp_bulk_str(out, EXEC_WORD);
 	write_number(out, conn->nwatched);
@@ -150,8 +166,10 @@ static void encode(const struct txn_call *base, struct buf *out)
 		write_mark(out, conn->watched[i].mark);
 	}
 	for (size_t i = 0; i < conn->nqueued; i++) {
-		write_number(out, conn->queue[i]->argc);
-		write_words(out, conn->queue[i]->argv, conn->queue[i]->argc);
+		const struct queued *q = conn->queue[i];
+
+		write_number(out, count_words(q->db, q->argc));
+		write_words(out, q->db, q->argv, q->argc);
 	}
 }
 
@@ -333,6 +351,7 @@ struct txn_call *resp_clone(struct txn_call *base, size_t *size)
 	to->call.command = clone->words->command;
 	to->call.argv = clone->words->argv;
 	to->call.argc = clone->words->argc;
+	to->call.db = c->command->run != cmd_watch ? c->db : 0;
 	return &to->base;
 }
 
@@ -405,9 +424,24 @@ struct resp_conn *resp_open_forwarded(struct parser *parser, uint64_t id,
 {
 	struct resp_conn *conn = protocol_resp.open(parser, id);
 
-	if (conn != NULL)
+	if (conn != NULL) {
 		conn->resp3 = protocol == FORWARD_RESP3;
+		conn->forwards = true;
+	}
 	return conn;
+}
+
+/* Skips the words that name the database, and returns it. */
+static unsigned take_database(const struct slice **words, size_t *n)
+{
+	int64_t db;
+
+	if (*n < 3 || !slice_eq((*words)[0], slice_str(DB_WORD)) ||
+	    !int_from_text((*words)[1], &db) || db < 0 || db >= DATABASES)
+		return 0;
+	*words += 2;
+	*n -= 2;
+	return (unsigned)db;
 }
 
 /* The next word as a number of at most `max`. */
@@ -454,10 +488,11 @@ static bool take_queued(struct resp_conn *conn, size_t *at)
 	c.argv = p->words + *at;
 	c.argc = (size_t)argc;
 	*at += c.argc;
+	c.db = take_database(&c.argv, &c.argc);
 	c.command = slice_eq(c.argv[0], slice_str(REPLY_WORD))
 			    ? &forwarded_reply
 			    : command_find(conn->shared->lookup, c.argv[0]);
-	if (c.command != NULL && c.command->subcommands != NULL && argc > 1)
+	if (c.command != NULL && c.command->subcommands != NULL && c.argc > 1)
 		c.command = command_find_sub(c.command, c.argv[1]);
 	if (c.command == NULL || c.command->run == NULL ||
 	    !command_takes(c.command, c.argc) ||
@@ -492,7 +527,8 @@ enum feed_result resp_feed_forwarded(struct resp_conn *conn,
 				     struct slice command, struct feed *feed)
 {
 	struct resp_parser *p = &conn->parser;
-	size_t used;
+	const struct slice *words;
+	size_t used, nwords;
 
 	multi_discard(conn);
 	watch_forget(conn);
@@ -514,7 +550,10 @@ enum feed_result resp_feed_forwarded(struct resp_conn *conn,
 		return resp_start(conn, feed, &forwarded_watch, p->words,
 				  p->nwords);
 	}
+	words = p->words;
+	nwords = p->nwords;
+	conn->db = take_database(&words, &nwords);
 	return resp_dispatch(conn, feed,
-			     command_find(conn->shared->lookup, p->words[0]),
-			     p->words, p->nwords);
+			     command_find(conn->shared->lookup, words[0]),
+			     words, nwords);
 }

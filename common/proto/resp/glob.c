@@ -6,7 +6,7 @@
  * with as little as possible. So the time is at most the product of the two
  * lengths, whatever the pattern.
  */
-#include "proto/resp/commands/glob.h"
+#include "proto/resp/glob.h"
 
 #include <ctype.h>
 

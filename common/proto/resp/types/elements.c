@@ -1,0 +1,354 @@
+/*
+ * elements.c - see elements.h.
+ */
+#include "proto/resp/types/elements.h"
+
+#include "proto/resp/glob.h"
+#include "proto/resp/resp_conn.h"
+#include "txn/typed.h"
+#include "types/map.h"
+
+#include <bsd/stdlib.h>
+#include <sys/param.h>
+
+bool call_open(struct call *c, struct collection *coll, struct slice key,
+	       enum value_type type)
+{
+	struct resp_counts *counts = &c->conn->shared->counts;
+
+	if (!collection_open(coll, c->txn, key, type))
+		return false;
+	if (c->command->flags & CMD_READ)
+		++*(coll->exists ? &counts->hits : &counts->misses);
+	return true;
+}
+
+static bool has_room(struct call *c, const struct call *reply, size_t mark)
+{
+	if (call_has_room(reply, mark))
+		return true;
+	c->txn->failed =
+		err_set(KV_ETOOBIG,
+			"the elements exceed the reply limit of %zu "
+			"bytes; request a smaller range or use a cursor",
+			call_reply_max(c));
+	return false;
+}
+
+bool elements_have_room(struct call *c)
+{
+	return has_room(c, c, c->mark);
+}
+
+/* ---- long replies ---- */
+
+struct bound {
+	size_t len;
+	char bytes[ENTRY_NAME_MAX + 1];
+};
+
+struct listing {
+	struct call *call; /* of this run */
+	struct buf *out;
+	element_fn *write;
+	uint64_t left, generation;
+	bool reverse;
+	bool (*skips_value)(struct slice name);
+	struct buf reply; /* of the runs before */
+	struct bound prefix, from, to, last;
+};
+
+static void bound_set(struct bound *b, struct slice name)
+{
+	b->len = name.len;
+	if (name.len != 0)
+		memcpy(b->bytes, name.data, name.len);
+}
+
+static struct slice bound_slice(const struct bound *b)
+{
+	return slice_of(b->bytes, b->len);
+}
+
+static void release(void *state)
+{
+	buf_release(&((struct listing *)state)->reply);
+}
+
+static bool list_entry(void *arg, struct slice name, struct slice value)
+{
+	struct listing *l = arg;
+	struct call *c = l->call;
+	const struct call reply = {.conn = c->conn, .out = l->out};
+
+	if (!has_room(c, &reply, l->out == c->out ? c->mark : 0))
+		return false;
+	l->write(l->out, name, value, c->resp3);
+	bound_set(&l->last, name);
+	return --l->left != 0 && !txn_lookups_pause(c->txn);
+}
+
+/* Narrows the range to the entries after the last one listed. */
+static void advance(struct listing *l)
+{
+	if (l->last.len == 0)
+		return;
+	bound_set(l->reverse ? &l->to : &l->from, bound_slice(&l->last));
+	if (!l->reverse)
+		l->from.bytes[l->from.len++] = '\0';
+}
+
+static void list_step(struct call *c, struct collection *coll,
+		      struct listing *l)
+{
+	const struct entries which = {
+		bound_slice(&l->prefix), bound_slice(&l->from),
+		bound_slice(&l->to), l->reverse, l->skips_value};
+	char room[SUBKEY_HEAD];
+	const struct range all = {.prefix = subkey_prefix(room, l->generation)};
+	uint64_t left = l->left;
+
+	l->call = c;
+	collection_scan(coll, &which, list_entry, l);
+	if (c->txn->paused && l->generation != 0 && txn_may_freeze(c->txn)) {
+		advance(l);
+		if (l->out == c->out)
+			buf_append(&l->reply, c->out->data + c->mark,
+				   c->out->len - c->mark);
+		if (txn_suspend(c->txn,
+				&(struct suspension){l, sizeof(*l), release,
+						     l->reply.len, &all,
+						     left - l->left}))
+			return;
+	}
+	if (c->txn->failed == 0 && l->left != 0)
+		c->txn->failed = err_set(KV_EDAMAGED,
+					 "the collection lacks some elements");
+	if (c->txn->failed == 0)
+		call_append_part(c, &l->reply);
+	release(l);
+}
+
+struct short_listing {
+	struct call *call;
+	element_fn *write;
+	uint64_t left;
+};
+
+static bool list_packed(void *arg, struct slice name, struct slice value)
+{
+	struct short_listing *l = arg;
+
+	l->write(l->call->out, name, value, l->call->resp3);
+	return --l->left != 0;
+}
+
+void elements_reply(struct call *c, struct collection *coll,
+		    const struct entries *which, uint64_t count,
+		    element_fn *write)
+{
+	struct listing l;
+
+	if (count == 0 || c->txn->failed != 0)
+		return;
+	if (coll->generation == 0) {
+		collection_scan(coll, which, list_packed,
+				&(struct short_listing){c, write, count});
+		return;
+	}
+	l.out = c->out;
+	l.write = write;
+	l.left = count;
+	l.generation = coll->generation;
+	l.reverse = which->reverse;
+	l.skips_value = which->skips_value;
+	buf_init(&l.reply);
+	bound_set(&l.prefix, which->prefix);
+	bound_set(&l.from, which->from);
+	bound_set(&l.to, which->to);
+	l.last.len = 0;
+	list_step(c, coll, &l);
+}
+
+bool elements_resume(struct call *c)
+{
+	struct collection coll;
+	struct listing l;
+
+	if (!txn_resume(c->txn, &l, sizeof(l)))
+		return false;
+	coll = (struct collection){
+		.txn = c->txn, .key = c->argv[1], .generation = l.generation};
+	l.out = &l.reply;
+	list_step(c, &coll, &l);
+	return true;
+}
+
+/* ---- cursors ---- */
+
+struct page {
+	struct call *call;
+	const struct map_reply *how;
+	const struct scan_options *options;
+	struct buf found;
+	size_t count;
+};
+
+static bool add_to_page(void *arg, struct slice member, struct slice value)
+{
+	struct page *p = arg;
+
+	if (!p->options->has_pattern ||
+	    glob_match(p->options->pattern, member, false)) {
+		resp_bulk(&p->found, member);
+		if (p->how->value != NULL)
+			p->how->value(&p->found, value, false);
+		p->count += p->how->value != NULL ? 2 : 1;
+	}
+	return p->found.len < REQUEST_PAGE_MAX;
+}
+
+void elements_scan(struct call *c, enum value_type type,
+		   const struct map_reply *how)
+{
+	struct scan_options o = {0};
+	struct page p = {c, how, &o, {0}, 0};
+	struct collection coll;
+	char digits[DIGITS_MAX];
+	uint64_t cursor;
+
+	if (!call_cursor(c, 2, &cursor) ||
+	    !call_open(c, &coll, c->argv[1], type) ||
+	    (coll.exists && !call_scan_options(c, 3, false, &o)))
+		return;
+	cursor = map_scan(&coll, cursor, MIN(o.count, PROGRESS_TURN),
+			  how->value != NULL, add_to_page, &p);
+	resp_array(c->out, 2);
+	resp_bulk(c->out, u64_digits(cursor, digits));
+	resp_array(c->out, p.count);
+	call_append_part(c, &p.found);
+}
+
+/* ---- random picks ---- */
+
+uint64_t elements_pick(uint64_t n)
+{
+	uint64_t random;
+
+	if (n <= UINT32_MAX)
+		return arc4random_uniform((uint32_t)n);
+	arc4random_buf(&random, sizeof(random));
+	return random % n;
+}
+
+bool elements_random_count(struct call *c, size_t i, bool with_values,
+			   int64_t *count)
+{
+	if (!call_int(c, i, count))
+		return false;
+	if (*count == INT64_MIN) {
+		resp_error(c->out,
+			   "ERR value is out of range, value must between "
+			   "%lld and %lld",
+			   -(long long)INT64_MAX, (long long)INT64_MAX);
+		return false;
+	}
+	if (with_values &&
+	    (*count < -(INT64_MAX / 2) || *count > INT64_MAX / 2)) {
+		resp_error(c->out, "ERR value is out of range");
+		return false;
+	}
+	return true;
+}
+
+/* A negative count is not bounded by the collection, and each pick is a lookup
+ * in one event-loop iteration. */
+#define REPEATED_PICKS_MAX 1000000u
+
+struct sample {
+	struct call *call;
+	const struct map_reply *how;
+	uint64_t wanted, left; /* of the members still to be visited */
+};
+
+static bool write_pick(struct sample *s, struct pair pair)
+{
+	struct call *c = s->call;
+
+	if (s->how->value != NULL && c->resp3)
+		resp_array(c->out, 2);
+	resp_bulk(c->out, pair.name);
+	if (s->how->value != NULL)
+		s->how->value(c->out, pair.value, c->resp3);
+	return --s->wanted != 0 && elements_have_room(c);
+}
+
+/* Selection sampling: Knuth's algorithm S. */
+static bool sample_entry(void *arg, struct slice name, struct slice stored)
+{
+	struct sample *s = arg;
+	bool chosen =
+		s->wanted >= s->left || elements_pick(s->left) < s->wanted;
+
+	s->left -= s->left != 0;
+	return !chosen || write_pick(s, map_decode(name, stored));
+}
+
+static bool write_nth(struct sample *s, struct collection *coll, uint64_t n)
+{
+	struct pair pair;
+
+	return map_nth(coll, n, s->how->value != NULL, &pair) &&
+	       write_pick(s, pair);
+}
+
+/* Few of many: ranks are drawn until they differ from those in a hash table. */
+static void sample_ranks(struct sample *s, struct collection *coll)
+{
+	size_t slots = 2 * s->wanted;
+	uint64_t *seen = call_alloc(s->call, slots * sizeof(*seen));
+
+	if (seen == NULL)
+		return;
+	memset(seen, 0, slots * sizeof(*seen));
+	for (;;) {
+		uint64_t rank = elements_pick(coll->count) + 1;
+		size_t at = rank % slots;
+
+		while (seen[at] != 0 && seen[at] != rank)
+			at = (at + 1) % slots;
+		if (seen[at] == 0 && !write_nth(s, coll, rank - 1))
+			return;
+		seen[at] = rank;
+	}
+}
+
+void elements_random(struct call *c, struct collection *coll, int64_t count,
+		     const struct map_reply *how)
+{
+	struct entries all = map_entries(how->value != NULL);
+	struct sample s = {c, how, 0, coll->count};
+
+	if (coll->count != 0)
+		s.wanted = count < 0 ? (uint64_t)-count
+				     : MIN((uint64_t)count, coll->count);
+	if (count < 0 && s.wanted > REPEATED_PICKS_MAX) {
+		resp_error(
+			c->out,
+			"ERR value is out of range: the limit for a negative "
+			"count is %u",
+			REPEATED_PICKS_MAX);
+		return;
+	}
+	resp_array(c->out,
+		   how->value != NULL && !c->resp3 ? 2 * s.wanted : s.wanted);
+	if (s.wanted == 0)
+		return;
+	if (count < 0)
+		while (write_nth(&s, coll, elements_pick(coll->count)))
+			;
+	else if (s.wanted > coll->count / 8)
+		collection_scan(coll, &all, sample_entry, &s);
+	else
+		sample_ranks(&s, coll);
+}

@@ -1,0 +1,57 @@
+/*
+ * elements.h - what the commands of all collection types share: opening a
+ * collection, replies with many elements, cursors and random picks.
+ */
+#ifndef PROTO_RESP_ELEMENTS_H
+#define PROTO_RESP_ELEMENTS_H
+
+#include "proto/resp/command.h"
+#include "types/collection.h"
+
+/* collection_open(), which also counts a hit or a miss for a read. */
+bool call_open(struct call *c, struct collection *coll, struct slice key,
+	       enum value_type type);
+
+/* Appends one element of a reply. */
+typedef void element_fn(struct buf *out, struct slice name, struct slice value,
+			bool resp3);
+
+/*
+ * Ends the reply with the first `count` of these entries; the caller has
+ *written the array's header. A long reply is built in steps from a snapshot, so
+ *the command must begin with
+ *
+ *	if (elements_resume(c))
+ *		return;
+ */
+void elements_reply(struct call *c, struct collection *coll,
+		    const struct entries *which, uint64_t count,
+		    element_fn *write);
+bool elements_resume(struct call *c);
+
+/* False if the reply has reached its limit; the call has then failed. */
+bool elements_have_room(struct call *c);
+
+/* How a map's (types/map.h) members appear in a reply. */
+struct map_reply {
+	/* Appends the value after its member; NULL: members only. */
+	void (*value)(struct buf *out, struct slice value, bool resp3);
+};
+
+/* HSCAN, SSCAN and ZSCAN. */
+void elements_scan(struct call *c, enum value_type type,
+		   const struct map_reply *how);
+
+/* The count of HRANDFIELD and its like; false: the error has been written. */
+bool elements_random_count(struct call *c, size_t i, bool with_values,
+			   int64_t *count);
+
+/* Replies with `count` distinct random members, or with -count that may repeat.
+ */
+void elements_random(struct call *c, struct collection *coll, int64_t count,
+		     const struct map_reply *how);
+
+/* A uniform random number below n, which must not be 0. */
+uint64_t elements_pick(uint64_t n);
+
+#endif

@@ -1,0 +1,218 @@
+/*
+ * map.c - see map.h.
+ */
+#include "types/map.h"
+
+#include "base/bytes.h"
+#include "base/err.h"
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#define POSITION_END 5u /* after the tag and the position */
+#define NAME_HEAD (POSITION_END + 1u)
+#define NAME_BYTES (NAME_HEAD + MAP_MEMBER_INLINE)
+#define LENGTH_BYTES 4u
+
+static bool is_long(struct slice member)
+{
+	return member.len > MAP_MEMBER_INLINE;
+}
+
+static struct slice position_name(char *room, uint32_t position)
+{
+	position = htobe32(position);
+	room[0] = MAP_TAG[0];
+	memcpy(room + 1, &position, sizeof(position));
+	return slice_of(room, POSITION_END);
+}
+
+static uint32_t position_of(struct slice name)
+{
+	uint32_t position = 0;
+
+	if (name.len >= POSITION_END)
+		memcpy(&position, name.data + 1, sizeof(position));
+	return be32toh(position);
+}
+
+static struct slice name_of(struct slice member, char room[NAME_BYTES])
+{
+	XXH128_hash_t hash;
+
+	room[POSITION_END] = (char)is_long(member);
+	if (!is_long(member)) {
+		position_name(room,
+			      (uint32_t)XXH3_64bits(member.data, member.len));
+		if (member.len != 0)
+			memcpy(room + NAME_HEAD, member.data, member.len);
+		return slice_of(room, NAME_HEAD + member.len);
+	}
+	hash = XXH3_128bits(member.data, member.len);
+	position_name(room, (uint32_t)hash.low64);
+	put_le64(room + NAME_HEAD, hash.low64);
+	put_le64(room + NAME_HEAD + 8, hash.high64);
+	return slice_of(room, NAME_HEAD + 16);
+}
+
+static bool has_member_inline(struct slice name)
+{
+	return name.len >= NAME_HEAD && name.data[POSITION_END] == 0;
+}
+
+struct pair map_decode(struct slice name, struct slice stored)
+{
+	size_t len;
+
+	if (has_member_inline(name))
+		return (struct pair){
+			slice_of(name.data + NAME_HEAD, name.len - NAME_HEAD),
+			stored};
+	if (stored.len < LENGTH_BYTES ||
+	    (len = get_le32(stored.data)) > stored.len - LENGTH_BYTES)
+		return (struct pair){0};
+	return (struct pair){slice_of(stored.data + LENGTH_BYTES, len),
+			     slice_of(stored.data + LENGTH_BYTES + len,
+				      stored.len - LENGTH_BYTES - len)};
+}
+
+/* *collides: the entry is that of another long member with the same hash. */
+static bool look_up(struct collection *c, struct slice name,
+		    struct slice member, struct slice *value, bool *collides)
+{
+	struct slice stored;
+	struct pair found;
+
+	*collides = false;
+	if (value == NULL && !is_long(member))
+		return collection_has(c, name);
+	if (!collection_get(c, name, &stored))
+		return false;
+	found = map_decode(name, stored);
+	*collides = is_long(member) && !slice_eq(found.name, member);
+	if (value != NULL && !*collides)
+		*value = found.value;
+	return !*collides;
+}
+
+bool map_get(struct collection *c, struct slice member, struct slice *value)
+{
+	char room[NAME_BYTES];
+	bool collides;
+
+	return look_up(c, name_of(member, room), member, value, &collides);
+}
+
+bool map_has(struct collection *c, struct slice member)
+{
+	return map_get(c, member, NULL);
+}
+
+static void put_long(struct collection *c, struct slice name,
+		     struct slice member, struct slice value)
+{
+	struct buf stored = {0};
+	char len[LENGTH_BYTES];
+
+	put_le32(len, (uint32_t)member.len);
+	buf_append(&stored, len, sizeof(len));
+	buf_append_slice(&stored, member);
+	buf_append_slice(&stored, value);
+	if (!buf_failed(&stored))
+		collection_put(c, name, buf_slice(&stored));
+	else if (c->txn->failed == 0)
+		c->txn->failed = txn_no_memory();
+	buf_release(&stored);
+}
+
+bool map_put(struct collection *c, struct slice member, struct slice value)
+{
+	char room[NAME_BYTES];
+	struct slice name = name_of(member, room);
+	bool collides, is_new = !look_up(c, name, member, NULL, &collides);
+
+	if (collides)
+		c->txn->failed = err_set(
+			KV_EDATA, "another member has the same 128-bit hash");
+	if (is_long(member))
+		put_long(c, name, member, value);
+	else
+		collection_put(c, name, value);
+	c->count += is_new;
+	return is_new;
+}
+
+bool map_delete(struct collection *c, struct slice member)
+{
+	char room[NAME_BYTES];
+	struct slice name = name_of(member, room);
+	bool collides;
+
+	if (!look_up(c, name, member, NULL, &collides))
+		return false;
+	collection_delete(c, name);
+	c->count--;
+	return true;
+}
+
+struct entries map_entries(bool values)
+{
+	return (struct entries){
+		.prefix = slice_str(MAP_TAG),
+		.skips_value = values ? NULL : has_member_inline,
+	};
+}
+
+bool map_nth(struct collection *c, uint64_t n, bool values, struct pair *pair)
+{
+	struct entries all = map_entries(values);
+	struct slice name, stored = {0};
+
+	if (!collection_nth(c, &all, n, &name) ||
+	    ((values || !has_member_inline(name)) &&
+	     !collection_get(c, name, &stored)))
+		return false;
+	*pair = map_decode(name, stored);
+	return true;
+}
+
+struct page {
+	entry_fn *fn;
+	void *arg;
+	uint64_t left;
+	bool whole; /* a packed hash or set is not in the order of positions */
+	uint32_t last, next;
+};
+
+/* A page ends only between two positions. */
+static bool add_to_page(void *arg, struct slice name, struct slice stored)
+{
+	struct page *p = arg;
+	struct pair pair = map_decode(name, stored);
+
+	if (p->left == 0 && !p->whole && position_of(name) != p->last) {
+		p->next = position_of(name);
+		return false;
+	}
+	p->last = position_of(name);
+	p->left = p->fn(p->arg, pair.name, pair.value) && p->left != 0
+			  ? p->left - 1
+			  : 0;
+	return true;
+}
+
+uint64_t map_scan(struct collection *c, uint64_t cursor, uint64_t count,
+		  bool values, entry_fn *fn, void *arg)
+{
+	struct page p = {fn, arg, count != 0 ? count : 1,
+			 .whole = c->generation == 0};
+	struct entries rest = map_entries(values);
+	char room[POSITION_END];
+
+	if (!p.whole && cursor > UINT32_MAX)
+		return 0;
+	if (!p.whole)
+		rest.from = position_name(room, (uint32_t)cursor);
+	collection_scan(c, &rest, add_to_page, &p);
+	return p.next;
+}
