@@ -23,9 +23,8 @@ answers() {
 	[ "$(redis get greeting)" = 'hello world' ]
 	[ "$(redis-cli -s s/kv.sock strlen greeting)" = 11 ]
 	[ "$(redis-cli -3 -p "$port" get nothing)" = '' ]
-	run -1 redis-cli -e -p "$port" lpush list x
-	assert_output --partial \
-		"ERR unknown command 'lpush': only string values are supported"
+	run -1 redis-cli -e -p "$port" hget greeting x
+	assert_output --partial WRONGTYPE
 }
 
 @test "redis-cli finds its way around" {
@@ -42,21 +41,21 @@ answers() {
 	[ "$(redis get pipe)" = ok ]
 }
 
-@test "whoever selects another database than 0 reaches nothing" {
+@test "a client that selects a database out of range reaches nothing" {
 	refused='-NOPERM this connection selected a database that does not'
 	redis set kept 1 >/dev/null
-	run -0 answers 'SELECT 1' 'FLUSHDB' 'MULTI' 'FLUSHALL' 'EXEC' 'GET kept'
-	assert_output --partial '-ERR DB index is out of range: there is only'
+	run -0 answers 'SELECT 16' 'FLUSHDB' 'MULTI' 'FLUSHALL' 'EXEC' 'GET kept'
+	assert_output --partial '-ERR DB index is out of range'
 	assert_output --partial "$refused"
 	[ "$(tr '|' '\n' <<<"$output" | grep -c -e "$refused")" -eq 5 ]
-	run -0 answers MULTI 'SELECT 1' FLUSHDB EXEC
+	run -0 answers MULTI 'SELECT 16' FLUSHDB EXEC
 	refute_output --partial QUEUED
 	[ "$(redis dbsize)" = 1 ]
-	[ "$(answers 'SELECT 7' 'SELECT 0' 'GET kept' | cut -d'|' -f2-)" = \
+	[ "$(answers 'SELECT 17' 'SELECT 0' 'GET kept' | cut -d'|' -f2-)" = \
 		'+OK|$1|1|' ]
 }
 
-@test "phpredis, which reconnects by itself, does not flush database 0 for 1" {
+@test "phpredis, which reconnects by itself, does not flush database 0 for 16" {
 	php -r 'exit(class_exists("Redis") ? 0 : 1);' 2>/dev/null ||
 		skip "php-redis is not installed"
 	redis set kept 1 >/dev/null
@@ -64,7 +63,7 @@ answers() {
 		<?php
 		$r = new Redis();
 		$r->connect('127.0.0.1', (int)$argv[1]);
-		$r->select(1);
+		$r->select(16);
 		for ($i = 0; $i < 3; $i++)
 			try {
 				$r->flushDB();

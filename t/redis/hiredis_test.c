@@ -92,12 +92,11 @@ static void replies_have_their_types(void)
 		  "OK");
 	CHECK_STR(text_of(redisCommand(c, "GET a"), REDIS_REPLY_STRING), "1");
 	CHECK_INT(integer_of(redisCommand(c, "INCR a")), 2);
-	CHECK_STR(text_of(redisCommand(c, "LPUSH a x"), REDIS_REPLY_ERROR),
-		  "ERR unknown command 'LPUSH': only string values are "
-		  "supported; see "
-		  "'Lists, hashes and sets' in kv-scripts(7)");
-	CHECK_STR(text_of(redisCommand(c, "SORT a x"), REDIS_REPLY_ERROR),
-		  "ERR unknown command 'SORT', with args beginning with: 'a' "
+	CHECK_STR(text_of(redisCommand(c, "HSET a f x"), REDIS_REPLY_ERROR),
+		  "WRONGTYPE Operation against a key holding the wrong kind of "
+		  "value");
+	CHECK_STR(text_of(redisCommand(c, "PFADD a x"), REDIS_REPLY_ERROR),
+		  "ERR unknown command 'PFADD', with args beginning with: 'a' "
 		  "'x' ");
 	reply = redisCommand(c, "GET nosuch");
 	CHECK_INT(reply->type, REDIS_REPLY_NIL);

@@ -153,7 +153,7 @@ class RedisServer(Server):
         self.path = os.path.join(directory, 'redis.sock')
         self.process = subprocess.Popen(
             ['redis-server', '--port', '0', '--unixsocket', self.path,
-             '--databases', '1', '--save', '', '--dir', directory,
+             '--save', '', '--dir', directory,
              '--maxmemory', MAX_MEMORY],
             executable=shutil.which('redis-check-rdb'),
             stdout=subprocess.PIPE, text=True, preexec_fn=die_with_parent)
