@@ -71,6 +71,8 @@ int capability_check_request(const struct capabilities *c,
 	if (r == 0 && c->refusal[CAN_CONDITION] != NULL &&
 	    request_has_conditions(req))
 		r = capability_check(c, CAN_CONDITION);
+	if (r == 0 && c->refusal[CAN_TYPES] != NULL && request_has_parts(req))
+		r = capability_check(c, CAN_TYPES);
 	if (r == 0 && c->refusal[CAN_VECTOR] != NULL &&
 	    request_has_vectors(req))
 		r = capability_check(c, CAN_VECTOR);

@@ -147,6 +147,9 @@ struct change {
 	enum change_kind kind;
 	enum kv_condition condition;
 	bool typed; /* of CHANGE_SET: the value is a head, see typed.h */
+	/* Of CHANGE_SET in OP_BULK_SET: the value is a part of a collection,
+	 * see types/part.h. */
+	bool part;
 	uint64_t if_version;
 };
 
@@ -335,6 +338,8 @@ struct request {
 	/* Deadlines are given, and wanted, as the server's clock has them: for
 	 * copies of a store. Otherwise as the client's has them. */
 	bool exact_deadlines;
+	/* A get, mget or scan returns collections, as items with `part`. */
+	bool wants_parts;
 	/* The client accepts interim replies: see task_progress(). */
 	bool wants_progress;
 	/* A scan's first record is not let through either: KV_ETOOBIG, and
@@ -385,6 +390,15 @@ bool request_has_conditions(const struct request *req);
 /* Whether one of its changes has a vector. */
 bool request_has_vectors(const struct request *req);
 
+/* Whether one of its changes is a part of a collection. */
+static inline bool request_has_parts(const struct request *req)
+{
+	for (size_t i = 0; i < req->nchanges; i++)
+		if (req->changes[i].part)
+			return true;
+	return false;
+}
+
 /* KV_EUSAGE, with the text: its number is below the client's last one. */
 int request_refuse_number(const struct request *req, uint64_t last);
 
@@ -397,6 +411,7 @@ struct item {
 	uint64_t expires_ms; /* 0: never */
 	bool found;
 	bool typed;   /* the value is a head: see typed.h */
+	bool part;    /* ... a part of a collection: see types/part.h */
 	bool damaged; /* found, but what is on disk is not its value */
 };
 

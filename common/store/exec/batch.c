@@ -368,7 +368,7 @@ bool batch_is_long(const struct store *s, const struct request *req)
 	       req->nchanges != 0 &&
 	       (req->nchanges > s->options.step ||
 		req->source.raw.len > steps_bytes_large(s)) &&
-	       s->commit.stepped == NULL;
+	       s->commit.stepped == NULL && !request_has_parts(req);
 }
 
 static struct slice *copy_words(const struct slice *from, size_t n)
