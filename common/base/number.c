@@ -66,6 +66,42 @@ size_t float_to_text(char *text, long double value)
 	return len;
 }
 
+/* Sets errno as strtod() does. */
+bool double_from_lax_text(struct slice text, double *value)
+{
+	char copy[FLOAT_TEXT_MAX], *end;
+
+	if (text.len >= sizeof(copy))
+		return false;
+	if (text.len != 0)
+		memcpy(copy, text.data, text.len);
+	copy[text.len] = '\0';
+	*value = strtod(copy, &end);
+	return end == copy + text.len && !isnan(*value);
+}
+
+bool double_from_text(struct slice text, double *value)
+{
+	int64_t whole;
+
+	if (int_from_text(text, &whole)) {
+		*value = (double)whole;
+		return true;
+	}
+	errno = 0;
+	return text.len != 0 && !isspace((unsigned char)text.data[0]) &&
+	       double_from_lax_text(text, value) &&
+	       (errno != ERANGE || (!isinf(*value) && *value != 0));
+}
+
+size_t double_to_text(char text[DOUBLE_TEXT_MAX], double value)
+{
+	/* Most scores are whole numbers, which print several times faster. */
+	if (value != 0 && fabs(value) < 1e17 && value == (double)(int64_t)value)
+		return int_to_text(text, (int64_t)value);
+	return (size_t)snprintf(text, DOUBLE_TEXT_MAX, "%.17g", value);
+}
+
 size_t int_to_text(char *text, int64_t value)
 {
 	return (size_t)snprintf(text, INT_TEXT_MAX, "%lld", (long long)value);

@@ -175,6 +175,16 @@ bool zset_delete(struct collection *z, struct slice member)
 	return true;
 }
 
+void zset_delete_members(struct collection *z, struct members m)
+{
+	if (m.n != 0 && m.n == z->count) {
+		collection_clear(z);
+		return;
+	}
+	for (size_t i = 0; i < m.n && z->txn->failed == 0; i++)
+		delete_scored(z, m.list[i]);
+}
+
 bool zset_rank(struct collection *z, struct slice member, uint64_t *rank)
 {
 	struct entries before = zset_entries();
@@ -332,35 +342,32 @@ static bool read_entry(void *arg, struct slice name, struct slice value)
 	return --r->left != 0;
 }
 
-struct scored *zset_range_read(struct collection *z, const struct zset_range *r)
+struct members zset_range_read(struct collection *z, const struct zset_range *r)
 {
 	struct entries which = zset_range_entries(r);
 	struct reading reading = {z->txn, NULL, r->count};
-	struct scored *list;
+	struct members m = {0};
 
 	if (r->count == 0 || z->txn->failed != 0)
-		return NULL;
-	list = txn_alloc(z->txn, MIN(r->count, TXN_MEMORY_MAX) * sizeof(*list));
-	if (list == NULL) {
+		return m;
+	m.list = txn_alloc(z->txn,
+			   MIN(r->count, TXN_MEMORY_MAX) * sizeof(*m.list));
+	if (m.list == NULL) {
 		z->txn->failed = txn_no_memory();
-		return NULL;
+		return m;
 	}
-	reading.next = list;
+	reading.next = m.list;
 	collection_scan(z, &which, read_entry, &reading);
 	if (reading.left != 0)
 		report_missing(z);
-	return z->txn->failed == 0 ? list : NULL;
+	m.n = z->txn->failed == 0 ? r->count : 0;
+	return m;
 }
 
 void zset_range_delete(struct collection *z, const struct zset_range *r)
 {
-	const struct scored *list;
-
-	if (r->count != 0 && r->count == z->count) {
+	if (r->count != 0 && r->count == z->count)
 		collection_clear(z);
-		return;
-	}
-	list = zset_range_read(z, r);
-	for (uint64_t i = 0; list != NULL && i < r->count; i++)
-		delete_scored(z, list[i]);
+	else
+		zset_delete_members(z, zset_range_read(z, r));
 }

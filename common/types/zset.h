@@ -30,6 +30,11 @@ struct scored {
 	double score;
 };
 
+struct members {
+	struct scored *list;
+	size_t n;
+};
+
 bool zset_score(struct collection *z, struct slice member, double *score);
 
 /* Adds the member or changes its score. True if it is new. */
@@ -40,6 +45,9 @@ void zset_update(struct collection *z, struct scored e, const double *old);
 
 /* True if the member was there. */
 bool zset_delete(struct collection *z, struct slice member);
+
+/* Deletes distinct members that were read with their scores. */
+void zset_delete_members(struct collection *z, struct members m);
 
 /* The number of members before this one; false: it is absent. */
 bool zset_rank(struct collection *z, struct slice member, uint64_t *rank);
@@ -95,9 +103,8 @@ void zset_range_limit(struct collection *z, struct zset_range *r,
 /* The caller stops after range.count entries. They point into the range. */
 struct entries zset_range_entries(const struct zset_range *r);
 
-/* Its range.count members, in the transaction's memory. NULL: there are none,
- * or txn.failed. */
-struct scored *zset_range_read(struct collection *z,
+/* In the transaction's memory. Empty if it fails. */
+struct members zset_range_read(struct collection *z,
 			       const struct zset_range *r);
 
 /* O(1) if the range is the whole sorted set. */

@@ -3,6 +3,8 @@
  */
 #include "proto/resp/resp_write.h"
 
+#include "base/number.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -81,6 +83,20 @@ void resp_integer(struct buf *out, int64_t value)
 	uint64_t n = (uint64_t)value;
 
 	head(out, ':', value < 0 ? 0 - n : n, value < 0);
+}
+
+void resp_double(struct buf *out, double value, bool resp3)
+{
+	char room[DOUBLE_TEXT_MAX];
+	struct slice text = slice_of(room, double_to_text(room, value));
+
+	if (!resp3) {
+		resp_bulk(out, text);
+		return;
+	}
+	buf_append_char(out, ',');
+	buf_append_slice(out, text);
+	buf_append(out, "\r\n", 2);
 }
 
 void resp_status(struct buf *out, const char *text)

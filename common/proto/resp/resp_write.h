@@ -13,6 +13,9 @@ void resp_bulk(struct buf *out, struct slice bytes);
 void resp_bulk_str(struct buf *out, const char *text);
 void resp_integer(struct buf *out, int64_t value);
 
+/* A double, or in RESP2 a bulk string. */
+void resp_double(struct buf *out, double value, bool resp3);
+
 /* "+OK" and the like, without line ends. */
 void resp_status(struct buf *out, const char *text);
 
