@@ -76,7 +76,7 @@ int main(void)
 		print_absent_subcommands(c);
 	}
 	printf(".El\n.Pp\nAbsent altogether:\n.Bl -tag -width "
-	       "\"sorted_set\"\n");
+	       "\"sorted-set\"\n");
 	for (const struct absent_group *g = absent_groups; g->group != NULL;
 	     g++)
 		print_group(g);

@@ -83,7 +83,7 @@ static const struct bit_name group_categories[] = {
 	{CAT_HASH, "hash"},
 	{CAT_LIST, "list"},
 	{CAT_SET, "set"},
-	{CAT_SORTEDSET, "sorted_set"},
+	{CAT_SORTEDSET, "sorted-set"},
 	{CAT_STREAM, "stream"},
 	{0, NULL},
 };

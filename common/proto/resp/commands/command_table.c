@@ -471,6 +471,7 @@ static const struct command *const families[] = {
 	/* lists and streams */
 	/* ---- */
 	/* sets and sorted sets */
+	zset_commands,
 	/* ---- */
 	/* scripts */
 	/* ---- */

@@ -267,20 +267,15 @@ bool elements_random_count(struct call *c, size_t i, bool with_values,
 
 struct sample {
 	struct call *call;
-	const struct map_reply *how;
+	bool values;
+	entry_fn *fn;
+	void *arg;
 	uint64_t wanted, left; /* of the members still to be visited */
 };
 
-static bool write_pick(struct sample *s, struct pair pair)
+static bool take(struct sample *s, struct pair pair)
 {
-	struct call *c = s->call;
-
-	if (s->how->value != NULL && c->resp3)
-		resp_array(c->out, 2);
-	resp_bulk(c->out, pair.name);
-	if (s->how->value != NULL)
-		s->how->value(c->out, pair.value, c->resp3);
-	return --s->wanted != 0 && elements_have_room(c);
+	return s->fn(s->arg, pair.name, pair.value) && --s->wanted != 0;
 }
 
 /* Selection sampling: Knuth's algorithm S. */
@@ -291,15 +286,14 @@ static bool sample_entry(void *arg, struct slice name, struct slice stored)
 		s->wanted >= s->left || elements_pick(s->left) < s->wanted;
 
 	s->left -= s->left != 0;
-	return !chosen || write_pick(s, map_decode(name, stored));
+	return !chosen || take(s, map_decode(name, stored));
 }
 
-static bool write_nth(struct sample *s, struct collection *coll, uint64_t n)
+static bool take_nth(struct sample *s, struct collection *coll, uint64_t n)
 {
 	struct pair pair;
 
-	return map_nth(coll, n, s->how->value != NULL, &pair) &&
-	       write_pick(s, pair);
+	return map_nth(coll, n, s->values, &pair) && take(s, pair);
 }
 
 /* Few of many: ranks are drawn until they differ from those in a hash table. */
@@ -317,17 +311,47 @@ static void sample_ranks(struct sample *s, struct collection *coll)
 
 		while (seen[at] != 0 && seen[at] != rank)
 			at = (at + 1) % slots;
-		if (seen[at] == 0 && !write_nth(s, coll, rank - 1))
+		if (seen[at] == 0 && !take_nth(s, coll, rank - 1))
 			return;
 		seen[at] = rank;
 	}
 }
 
+void elements_sample(struct call *c, struct collection *coll, uint64_t count,
+		     bool values, entry_fn *fn, void *arg)
+{
+	struct entries all = map_entries(values);
+	struct sample s = {c, values, fn, arg, count, coll->count};
+
+	if (count > coll->count / 8)
+		collection_scan(coll, &all, sample_entry, &s);
+	else
+		sample_ranks(&s, coll);
+}
+
+struct picks_reply {
+	struct call *call;
+	const struct map_reply *how;
+};
+
+static bool write_pick(void *arg, struct slice member, struct slice value)
+{
+	const struct picks_reply *r = arg;
+	struct call *c = r->call;
+
+	if (r->how->value != NULL && c->resp3)
+		resp_array(c->out, 2);
+	resp_bulk(c->out, member);
+	if (r->how->value != NULL)
+		r->how->value(c->out, value, c->resp3);
+	return elements_have_room(c);
+}
+
 void elements_random(struct call *c, struct collection *coll, int64_t count,
 		     const struct map_reply *how)
 {
-	struct entries all = map_entries(how->value != NULL);
-	struct sample s = {c, how, 0, coll->count};
+	struct picks_reply reply = {c, how};
+	struct sample s = {c, how->value != NULL, write_pick, &reply, 0, 0};
 
 	if (coll->count != 0)
 		s.wanted = count < 0 ? (uint64_t)-count
@@ -345,10 +369,9 @@ void elements_random(struct call *c, struct collection *coll, int64_t count,
 	if (s.wanted == 0)
 		return;
 	if (count < 0)
-		while (write_nth(&s, coll, elements_pick(coll->count)))
+		while (take_nth(&s, coll, elements_pick(coll->count)))
 			;
-	else if (s.wanted > coll->count / 8)
-		collection_scan(coll, &all, sample_entry, &s);
 	else
-		sample_ranks(&s, coll);
+		elements_sample(c, coll, s.wanted, s.values, write_pick,
+				&reply);
 }

@@ -51,6 +51,11 @@ bool elements_random_count(struct call *c, size_t i, bool with_values,
 void elements_random(struct call *c, struct collection *coll, int64_t count,
 		     const struct map_reply *how);
 
+/* Passes `count` distinct random members of a map to `fn`, with their values if
+ * `values` is set. The count is from 1 to collection.count. */
+void elements_sample(struct call *c, struct collection *coll, uint64_t count,
+		     bool values, entry_fn *fn, void *arg);
+
 /* A uniform random number below n, which must not be 0. */
 uint64_t elements_pick(uint64_t n);
 
