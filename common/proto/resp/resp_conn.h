@@ -52,6 +52,7 @@ struct resp_shared {
 	const struct command *table;
 	struct command_lookup *lookup;
 	struct scan_cursors *cursors;
+	struct scripts *scripts; /* only in `first`; NULL until it is needed */
 	struct ahead ahead;
 	bool clustered;
 	const char *no_databases; /* why there is only database 0, or NULL */
