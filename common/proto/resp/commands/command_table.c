@@ -469,6 +469,7 @@ static const struct command *const families[] = {
 	/* collections */
 	hash_commands,
 	/* lists and streams */
+	list_commands,
 	/* ---- */
 	/* sets and sorted sets */
 	zset_commands,
