@@ -472,6 +472,7 @@ static const struct command *const families[] = {
 	list_commands,
 	/* ---- */
 	/* sets and sorted sets */
+	set_commands,
 	zset_commands,
 	/* ---- */
 	/* scripts */
