@@ -15,8 +15,10 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-/* Members that an intersection with a limit examines at a time. */
-#define LIMITED_BATCH 256u
+/* Members that an intersection looks up in the other operands at a time. */
+#define INTERSECTION_BATCH 256u
+
+_Static_assert(INTERSECTION_BATCH > PACKED_ENTRIES, "see walk_on()");
 
 static void *allocate(struct txn *t, uint64_t n, size_t size)
 {
@@ -38,7 +40,9 @@ struct walk {
 	const struct operand *operand;
 	member_fn *fn;
 	void *arg;
-	uint64_t left;
+	uint64_t visited; /* at most operand.count */
+	size_t from_len;
+	char from[ENTRY_NAME_MAX + 1]; /* where the next scan continues */
 };
 
 static bool visit(void *arg, struct slice name, struct slice value)
@@ -49,20 +53,33 @@ static bool visit(void *arg, struct slice name, struct slice value)
 			? zset_decode(name, value)
 			: (struct scored){map_decode(name, value).name, 1};
 
-	return w->fn(w->arg, e) && --w->left != 0;
+	w->visited++;
+	if (w->fn(w->arg, e))
+		return w->visited < w->operand->count;
+	w->from_len = MIN(name.len, ENTRY_NAME_MAX) + 1;
+	*(char *)mempcpy(w->from, name.data, w->from_len - 1) = '\0';
+	return false;
 }
 
-/* Visits at most operand.count members, however many entries there are. */
+/* False: it has visited nothing. A packed set cannot be continued. */
+static bool walk_on(struct txn *t, struct walk *w)
+{
+	const struct operand *o = w->operand;
+	struct entries rest =
+		o->type == TYPE_ZSET ? zset_entries() : map_entries(false);
+	uint64_t before = w->visited;
+	struct collection c;
+
+	rest.from = slice_of(w->from, w->from_len);
+	if (before < o->count && collection_open(&c, t, o->key, o->type))
+		collection_scan(&c, &rest, visit, w);
+	return w->visited != before;
+}
+
 static void walk(struct txn *t, const struct operand *o, member_fn *fn,
 		 void *arg)
 {
-	struct entries all =
-		o->type == TYPE_ZSET ? zset_entries() : map_entries(false);
-	struct collection c;
-
-	if (o->count != 0 && collection_open(&c, t, o->key, o->type))
-		collection_scan(&c, &all, visit,
-				&(struct walk){o, fn, arg, o->count});
+	(void)walk_on(t, &(struct walk){.operand = o, .fn = fn, .arg = arg});
 }
 
 static int compare_sizes(const void *left, const void *right)
@@ -256,27 +273,25 @@ static bool add_candidate(void *arg, struct scored e)
 	x->members.list[x->members.n++] = (struct scored){
 		txn_copy(x->txn, e.member),
 		zero_if_nan(e.score * x->how->operands[0].weight)};
-	if (x->how->limit == 0 || x->members.n - x->confirmed < LIMITED_BATCH)
-		return true;
-	confirm(x);
-	return x->confirmed < x->how->limit;
+	return x->members.n - x->confirmed < INTERSECTION_BATCH;
 }
 
 static struct members intersect(struct txn *t, const struct combination *how)
 {
 	struct intersection x = {.txn = t, .how = how};
-	uint64_t capacity = how->operands[0].count;
+	struct walk w = {
+		.operand = how->operands, .fn = add_candidate, .arg = &x};
+	uint64_t all = how->operands[0].count;
+	uint64_t limit = how->limit != 0 ? MIN(how->limit, all) : all;
+	uint64_t capacity = MIN(all, limit + INTERSECTION_BATCH);
 
-	if (how->limit != 0 && how->limit < capacity)
-		capacity = MIN(capacity, how->limit + LIMITED_BATCH);
 	if (capacity != 0)
 		x.members.list = allocate(t, capacity, sizeof(struct scored));
 	if (x.members.list == NULL)
 		return x.members;
-	walk(t, &how->operands[0], add_candidate, &x);
-	confirm(&x);
-	if (how->limit != 0)
-		x.members.n = MIN(x.members.n, how->limit);
+	while (x.confirmed < limit && walk_on(t, &w))
+		confirm(&x);
+	x.members.n = MIN(x.members.n, limit);
 	return x.members;
 }
 
