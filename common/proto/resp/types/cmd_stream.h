@@ -1,0 +1,24 @@
+/*
+ * cmd_stream.h - what the files of the stream commands share.
+ */
+#ifndef PROTO_RESP_CMD_STREAM_H
+#define PROTO_RESP_CMD_STREAM_H
+
+#include "proto/resp/types/elements.h"
+#include "types/stream.h"
+
+/* cmd_stream_read.c */
+command_fn cmd_xrange, cmd_xrevrange, cmd_xread, cmd_xinfo_stream,
+	cmd_xinfo_groups;
+
+/* "MS-SEQ", or "MS" with default_seq; false: the error has been written. */
+bool call_stream_id(struct call *c, struct slice word, uint64_t default_seq,
+		    struct stream_id *id);
+
+/* call_open() for a stream that must exist. */
+bool call_open_existing_stream(struct call *c, struct collection *s,
+			       struct slice key);
+
+void resp_stream_id(struct buf *out, struct stream_id id);
+
+#endif

@@ -1,0 +1,388 @@
+/*
+ * cmd_stream_read.c - the commands that return a stream's entries.
+ */
+#include "base/number.h"
+#include "proto/resp/types/cmd_stream.h"
+
+#include <sys/param.h>
+
+#define INFO_ENTRIES 10 /* of XINFO STREAM FULL without COUNT */
+
+static void write_entry(struct buf *out, struct slice name, struct slice value,
+			bool resp3)
+{
+	struct slice word;
+
+	(void)resp3;
+	resp_array(out, 2);
+	resp_stream_id(out, stream_entry_id(name));
+	resp_array(out, stream_entry_words(value));
+	while (stream_next_word(&value, &word))
+		resp_bulk(out, word);
+}
+
+struct inner_listing {
+	struct call *call;
+	uint64_t left;
+};
+
+static bool list_entry(void *arg, struct slice name, struct slice value)
+{
+	struct inner_listing *l = arg;
+
+	write_entry(l->call->out, name, value, l->call->resp3);
+	return --l->left != 0 && elements_have_room(l->call);
+}
+
+/* Appends an array of n entries. Only the end of a reply can be built in steps.
+ */
+static void write_entries(struct call *c, struct collection *s,
+			  const struct entries *which, uint64_t n, bool at_end)
+{
+	resp_array(c->out, n);
+	if (at_end)
+		elements_reply(c, s, which, n, write_entry);
+	else if (n != 0)
+		collection_scan(s, which, list_entry,
+				&(struct inner_listing){c, n});
+}
+
+/* ---- XRANGE ---- */
+
+static bool parse_bound(struct call *c, size_t i, bool is_start,
+			struct stream_id *id)
+{
+	struct slice word = c->argv[i];
+	bool excluded = word.len > 1 && word.data[0] == '(';
+
+	if (word_is(word, "-") || word_is(word, "+")) {
+		*id = word.data[0] == '-' ? STREAM_ID_MIN : STREAM_ID_MAX;
+		return true;
+	}
+	if (excluded)
+		word = slice_of(word.data + 1, word.len - 1);
+	if (!call_stream_id(c, word, is_start ? 0 : UINT64_MAX, id))
+		return false;
+	if (!excluded ||
+	    (is_start ? stream_id_next(id) : stream_id_previous(id)))
+		return true;
+	resp_error(c->out, "ERR invalid %s ID for the interval",
+		   is_start ? "start" : "end");
+	return false;
+}
+
+static bool parse_range_count(struct call *c, int64_t *count)
+{
+	*count = INT64_MAX;
+	for (size_t i = 4; i < c->argc; i += 2) {
+		if (i + 1 == c->argc || !word_is(c->argv[i], "count")) {
+			call_syntax_error(c);
+			return false;
+		}
+		if (!call_int(c, i + 1, count))
+			return false;
+	}
+	return true;
+}
+
+static void range(struct call *c, bool reverse)
+{
+	struct stream_id first, last;
+	struct stream_range r;
+	struct collection s;
+	int64_t count;
+	uint64_t n = 0;
+
+	if (elements_resume(c) ||
+	    !parse_bound(c, reverse ? 3 : 2, true, &first) ||
+	    !parse_bound(c, reverse ? 2 : 3, false, &last) ||
+	    !parse_range_count(c, &count) ||
+	    !call_open(c, &s, c->argv[1], TYPE_STREAM))
+		return;
+	if (s.exists && count <= 0) {
+		resp_null_array(c->out, c->resp3);
+		return;
+	}
+	stream_range(&r, first, last)->reverse = reverse;
+	if (stream_id_cmp(first, last) <= 0)
+		n = collection_count(&s, &r.entries);
+	write_entries(c, &s, &r.entries, MIN(n, (uint64_t)count), true);
+}
+
+void cmd_xrange(struct call *c)
+{
+	range(c, false);
+}
+
+void cmd_xrevrange(struct call *c)
+{
+	range(c, true);
+}
+
+/* ---- XREAD ---- */
+
+struct source {
+	struct stream_id after;
+	uint64_t n; /* entries to return */
+};
+
+struct reading {
+	int64_t count; /* 0 or less: all */
+	bool blocks;
+	struct call_wait wait; /* its keys are the streams; the IDs follow */
+	struct source *sources;
+};
+
+static bool parse_block(struct call *c, size_t i, struct reading *r)
+{
+	const char *problem = NULL;
+	int64_t ms = 0;
+
+	if (!int_from_text(c->argv[i], &ms))
+		problem = "not an integer or out of range";
+	else if (ms < 0)
+		problem = "negative";
+	if (problem != NULL)
+		resp_error(c->out, "ERR timeout is %s", problem);
+	r->blocks = true;
+	r->wait.timeout_ms = (uint64_t)ms;
+	return problem == NULL;
+}
+
+static bool parse_read_option(struct call *c, size_t i, struct reading *r)
+{
+	struct slice option = c->argv[i];
+	bool is_group = i + 2 < c->argc && word_is(option, "group");
+
+	if (i + 1 < c->argc && word_is(option, "block"))
+		return parse_block(c, i + 1, r);
+	if (i + 1 < c->argc && word_is(option, "count"))
+		return call_int(c, i + 1, &r->count);
+	if (is_group || word_is(option, "noack"))
+		resp_error(c->out,
+			   "ERR The %s option is only supported by XREADGROUP. "
+			   "You called XREAD instead.",
+			   is_group ? "GROUP" : "NOACK");
+	else
+		call_syntax_error(c);
+	return false;
+}
+
+static bool parse_reading(struct call *c, struct reading *r)
+{
+	size_t i = 1;
+
+	for (; i < c->argc && !word_is(c->argv[i], "streams"); i += 2)
+		if (!parse_read_option(c, i, r))
+			return false;
+	if (++i >= c->argc) {
+		call_syntax_error(c);
+		return false;
+	}
+	if ((c->argc - i) % 2 != 0) {
+		resp_error(c->out, "ERR Unbalanced XREAD list of streams: for "
+				   "each stream key an ID or '$' must be "
+				   "specified.");
+		return false;
+	}
+	r->wait.keys = c->argv + i;
+	r->wait.nkeys = (c->argc - i) / 2;
+	return true;
+}
+
+static const struct entries *entries_after(struct stream_range *room,
+					   struct stream_id id)
+{
+	(void)stream_id_next(&id);
+	return stream_range(room, id, STREAM_ID_MAX);
+}
+
+static bool examine_source(struct call *c, struct reading *r, size_t i)
+{
+	struct slice word = r->wait.keys[r->wait.nkeys + i];
+	struct source *source = &r->sources[i];
+	struct stream_range room;
+	struct collection s;
+	struct stream_id last;
+
+	if (!call_open(c, &s, r->wait.keys[i], TYPE_STREAM))
+		return false;
+	last = stream_state(&s).last;
+	*source = (struct source){.after = last};
+	if (word_is(word, ">")) {
+		resp_error(c->out, "ERR The > ID can be specified only when "
+				   "calling XREADGROUP using the GROUP <group> "
+				   "<consumer> option.");
+		return false;
+	}
+	if (!word_is(word, "$") && !call_stream_id(c, word, 0, &source->after))
+		return false;
+	if (stream_id_cmp(source->after, last) < 0)
+		source->n = collection_count(
+			&s, entries_after(&room, source->after));
+	if (r->count > 0)
+		source->n = MIN(source->n, (uint64_t)r->count);
+	return c->txn->failed == 0;
+}
+
+/* Waits with each "$" replaced by the ID that it means now. */
+static void wait_for_entries(struct call *c, struct reading *r)
+{
+	struct slice *argv = call_alloc(c, c->argc * sizeof(*argv));
+	char room[STREAM_ID_TEXT_MAX];
+
+	if (argv == NULL)
+		return;
+	memcpy(argv, c->argv, c->argc * sizeof(*argv));
+	for (size_t i = 0; i < r->wait.nkeys; i++) {
+		struct slice *id = &argv[c->argc - r->wait.nkeys + i];
+
+		if (!word_is(*id, "$"))
+			continue;
+		*id = txn_copy(c->txn,
+			       stream_id_text(r->sources[i].after, room));
+		r->wait.argv = argv;
+	}
+	call_block(c, r->wait);
+}
+
+static void write_sources(struct call *c, const struct reading *r, size_t ready)
+{
+	if (c->resp3)
+		resp_map(c->out, ready, true);
+	else
+		resp_array(c->out, ready);
+	for (size_t i = 0; ready != 0; i++) {
+		const struct source *source = &r->sources[i];
+		struct stream_range room;
+		struct collection s;
+
+		if (source->n == 0)
+			continue;
+		if (!collection_open(&s, c->txn, r->wait.keys[i], TYPE_STREAM))
+			return;
+		if (!c->resp3)
+			resp_array(c->out, 2);
+		resp_key(c->out, s.key);
+		write_entries(c, &s, entries_after(&room, source->after),
+			      source->n, --ready == 0);
+	}
+}
+
+void cmd_xread(struct call *c)
+{
+	struct reading r = {0};
+	size_t ready = 0;
+
+	if (elements_resume(c) || !parse_reading(c, &r))
+		return;
+	r.sources = call_alloc(c, r.wait.nkeys * sizeof(*r.sources));
+	if (r.sources == NULL)
+		return;
+	for (size_t i = 0; i < r.wait.nkeys; i++) {
+		if (!examine_source(c, &r, i))
+			return;
+		ready += r.sources[i].n != 0;
+	}
+	if (ready != 0) {
+		write_sources(c, &r, ready);
+		return;
+	}
+	resp_null_array(c->out, c->resp3);
+	if (r.blocks)
+		wait_for_entries(c, &r);
+}
+
+/* ---- XINFO ---- */
+
+static void write_number(struct call *c, const char *name, uint64_t value)
+{
+	resp_bulk_str(c->out, name);
+	resp_integer(c->out, (int64_t)value);
+}
+
+static void write_id(struct call *c, const char *name, struct stream_id id)
+{
+	resp_bulk_str(c->out, name);
+	resp_stream_id(c->out, id);
+}
+
+static void write_end(struct call *c, struct collection *s, bool newest)
+{
+	struct pair entry;
+
+	resp_bulk_str(c->out, newest ? "last-entry" : "first-entry");
+	if (stream_end(s, newest, &entry))
+		write_entry(c->out, entry.name, entry.value, c->resp3);
+	else
+		call_null(c);
+}
+
+static void write_counters(struct call *c, struct collection *s)
+{
+	struct stream_state state = stream_state(s);
+	struct pair first;
+
+	write_number(c, "length", s->count);
+	write_number(c, "radix-tree-keys", 0);
+	write_number(c, "radix-tree-nodes", 0);
+	write_id(c, "last-generated-id", state.last);
+	write_id(c, "max-deleted-entry-id", state.max_deleted);
+	write_number(c, "entries-added", state.added);
+	write_id(c, "recorded-first-entry-id",
+		 stream_end(s, false, &first) ? stream_entry_id(first.name)
+					      : STREAM_ID_MIN);
+}
+
+/* FULL [COUNT n]; *max is the number of entries to show. */
+static bool parse_full(struct call *c, uint64_t *max)
+{
+	int64_t count = INFO_ENTRIES;
+
+	if (!word_is(c->argv[3], "full") ||
+	    (c->argc != 4 && (c->argc != 6 || !word_is(c->argv[4], "count")))) {
+		resp_error(c->out,
+			   "ERR unknown subcommand or wrong number of "
+			   "arguments for '%.*s'. Try XINFO HELP.",
+			   (int)c->argv[1].len, c->argv[1].data);
+		return false;
+	}
+	if (c->argc == 6 && !call_int(c, 5, &count))
+		return false;
+	*max = count < 0 ? INFO_ENTRIES : (uint64_t)count;
+	if (count == 0)
+		*max = UINT64_MAX;
+	return true;
+}
+
+void cmd_xinfo_stream(struct call *c)
+{
+	bool full = c->argc > 3;
+	struct collection s;
+	uint64_t max = 0;
+
+	if (!call_open_existing_stream(c, &s, c->argv[2]) ||
+	    (full && !parse_full(c, &max)))
+		return;
+	resp_map(c->out, full ? 9 : 10, c->resp3);
+	write_counters(c, &s);
+	if (full) {
+		resp_bulk_str(c->out, "entries");
+		write_entries(c, &s, &(struct entries){0}, MIN(s.count, max),
+			      false);
+		resp_bulk_str(c->out, "groups");
+		resp_array(c->out, 0);
+		return;
+	}
+	write_number(c, "groups", 0);
+	write_end(c, &s, false);
+	write_end(c, &s, true);
+}
+
+void cmd_xinfo_groups(struct call *c)
+{
+	struct collection s;
+
+	if (call_open_existing_stream(c, &s, c->argv[2]))
+		resp_array(c->out, 0);
+}
