@@ -470,6 +470,7 @@ static const struct command *const families[] = {
 	hash_commands,
 	/* lists and streams */
 	list_commands,
+	stream_commands,
 	/* ---- */
 	/* sets and sorted sets */
 	set_commands,
