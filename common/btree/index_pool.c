@@ -7,10 +7,14 @@
  * kept in small pages that come as they are touched, so that a small index
  * stays small. A slab whose nodes are all free goes back to the system unless
  * there would be little left to serve the next insertions from.
+ *
+ * Transactions make small indexes that live for microseconds, and mapping a
+ * slab takes longer than that. So a few barely used first slabs are kept.
  */
 #include "btree/index_node.h"
 
 #include <assert.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 
@@ -44,6 +48,36 @@ static void *map_aligned(void)
 	return p + before;
 }
 
+#define IDLE_SLABS 4u
+#define IDLE_NODES_MAX 16u
+
+static struct slab *_Atomic idle[IDLE_SLABS];
+
+static struct slab *take_idle(void)
+{
+	struct slab *slab = NULL;
+
+	for (unsigned i = 0; i < IDLE_SLABS && slab == NULL; i++)
+		if (idle[i] != NULL)
+			slab = atomic_exchange(&idle[i], NULL);
+	if (slab != NULL)
+		*slab = (struct slab){0};
+	return slab;
+}
+
+static bool keep_idle(struct slab *slab)
+{
+	if (slab->huge || slab->carved > IDLE_NODES_MAX)
+		return false;
+	for (unsigned i = 0; i < IDLE_SLABS; i++) {
+		struct slab *none = NULL;
+
+		if (atomic_compare_exchange_strong(&idle[i], &none, slab))
+			return true;
+	}
+	return false;
+}
+
 static size_t slab_bytes(const struct slab *slab)
 {
 	return slab->huge ? SLAB_SIZE : (slab->carved + 1) * (size_t)NODE_SIZE;
@@ -51,13 +85,17 @@ static size_t slab_bytes(const struct slab *slab)
 
 static bool slab_add(struct pool *pool)
 {
-	struct slab *slab = map_aligned();
 	bool huge = !LIST_EMPTY(&pool->roomy) || !LIST_EMPTY(&pool->full);
+	struct slab *slab = huge ? NULL : take_idle();
 
-	if (slab == NULL)
-		return false;
-	/* Only advice: without it all works, but for speed. */
-	(void)madvise(slab, SLAB_SIZE, huge ? MADV_HUGEPAGE : MADV_NOHUGEPAGE);
+	if (slab == NULL) {
+		slab = map_aligned();
+		if (slab == NULL)
+			return false;
+		/* Only advice: without it all works, but for speed. */
+		(void)madvise(slab, SLAB_SIZE,
+			      huge ? MADV_HUGEPAGE : MADV_NOHUGEPAGE);
+	}
 	slab->huge = huge;
 	pool->slab_bytes += slab_bytes(slab);
 	pool->spare += SLAB_NODES;
@@ -73,7 +111,8 @@ static void slab_drop(struct pool *pool, struct slab *slab)
 		pool->spare -= SLAB_NODES - slab->used;
 	if (pool->stuck > pool->spare)
 		pool->stuck = pool->spare;
-	munmap(slab, SLAB_SIZE);
+	if (!keep_idle(slab))
+		munmap(slab, SLAB_SIZE);
 }
 
 void pool_init(struct pool *pool)

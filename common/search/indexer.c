@@ -25,7 +25,8 @@ void indexer_release(struct indexer *x)
 
 static bool is_wanted(const struct engine *e, const struct stored_item *item)
 {
-	if (item->flags & ITEM_TOMBSTONE || key_is_system(item->key) ||
+	if (item->flags & (ITEM_TOMBSTONE | ITEM_TYPED) ||
+	    key_is_system(item->key) ||
 	    item_is_deletion(item->flags, item->expires_ms))
 		return false;
 	for (size_t at = 0; at < e->prefixes.len;) {

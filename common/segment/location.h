@@ -5,7 +5,8 @@
  *	offset (29 bits) of the item, in units of 8 bytes
  *	ttl (1 bit)	 the item has an expiry
  *	size (16 bits)	 of the item, in units of 8 bytes, as a small float;
- *			 or with LOCATION_DELETED added: see register.h
+ *			 or with LOCATION_DELETED added: see register.h;
+ *			 or with LOCATION_TYPED added: see txn/typed.h
  *
  * The size is there so that overwriting a key can say how many bytes became
  * garbage without touching the old record, which may be cold. Above 16 KiB it
@@ -54,6 +55,16 @@ static inline bool location_is_deleted(location l)
 	return (l & LOCATION_DELETED) == LOCATION_DELETED;
 }
 
+/* Six exponents are left for typed items, which therefore have a limit. */
+#define LOCATION_TYPED (18u << LOCATION_MANTISSA)
+#define LOCATION_TYPED_MAX ((uint64_t)256 << 10)
+
+static inline bool location_is_typed(location l)
+{
+	return (l & 0xffff) - LOCATION_TYPED <
+	       LOCATION_DELETED - LOCATION_TYPED;
+}
+
 static inline unsigned location_slot(location l)
 {
 	return (unsigned)(l >> 46);
@@ -74,8 +85,9 @@ static inline uint64_t location_size(location l)
 {
 	unsigned code = l & 0xffff;
 
-	if (location_is_deleted(l))
-		code -= LOCATION_DELETED;
+	if (code >= LOCATION_TYPED)
+		code -= location_is_deleted(l) ? LOCATION_DELETED
+					       : LOCATION_TYPED;
 	return ((uint64_t)(code & ((1u << LOCATION_MANTISSA) - 1))
 		<< (code >> LOCATION_MANTISSA)) *
 	       8;

@@ -85,11 +85,15 @@ static inline location item_location(const struct segment *seg, uint64_t offset,
 				     unsigned flags, uint64_t expires_ms,
 				     uint64_t size)
 {
-	return item_is_deletion(flags, expires_ms)
-		       ? location_make(seg->slot, offset, false, size) |
-				 LOCATION_DELETED
-		       : location_make(seg->slot, offset, flags & ITEM_TTL,
-				       size);
+	location l;
+
+	if (item_is_deletion(flags, expires_ms))
+		return location_make(seg->slot, offset, false, size) |
+		       LOCATION_DELETED;
+	l = location_make(seg->slot, offset, flags & ITEM_TTL, size);
+	return (flags & ITEM_TYPED) && size <= LOCATION_TYPED_MAX
+		       ? l + LOCATION_TYPED
+		       : l;
 }
 
 /* ---- files.c: manifests; segment/manifest.h has the rules ---- */

@@ -115,6 +115,14 @@ uint64_t range_count(const struct index *ix, const struct range *range,
 	return n;
 }
 
+uint64_t range_rank(const struct index *ix, const struct range *range)
+{
+	struct slice from = greater(range->prefix, range->from);
+
+	return from.len != 0 ? index_count_range(ix, slice_of(NULL, 0), from)
+			     : 0;
+}
+
 void range_end(struct range_walk *w)
 {
 	buf_release(&w->key);

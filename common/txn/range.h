@@ -27,6 +27,9 @@ void range_resume(const struct index *ix, struct range_walk *w);
 uint64_t range_count(const struct index *ix, const struct range *range,
 		     bool *failed);
 
+/* The number of entries before the range. */
+uint64_t range_rank(const struct index *ix, const struct range *range);
+
 bool range_contains(const struct range *range, struct slice key);
 
 /* The first key after all those that begin with prefix, into b; false if there

@@ -1,35 +1,84 @@
 /*
  * subkeys.c - see subkeys.h.
+ *
+ * The subkeys that a transaction sees are the committed ones, plus
+ * write_set.added, minus write_set.removed. All three are counted B+trees, and
+ * `removed` is a subset of the committed ones. So a count is a sum, and a rank
+ * or the end of a run of deleted keys is a binary search over counts.
  */
 #include "txn/subkeys.h"
 
+#include "base/err.h"
+#include "txn/range.h"
+
+/* A scan steps over this many deleted keys in a row before it searches for the
+ * end of their run. */
+#define SKIPS_MAX 8u
+
+static void fail_memory(struct txn *t)
+{
+	if (t->failed == 0)
+		t->failed = txn_no_memory();
+}
+
+static bool can_get(struct txn *t)
+{
+	if (t->failed == 0 && t->ops->subkeys == NULL)
+		t->failed = err_set(KV_EUSAGE, "this mode has no collections");
+	return t->failed == 0;
+}
+
+/* NULL: there is none, or txn.failed. */
+static const struct change *own_change(struct txn *t, struct slice key)
+{
+	struct change *own = NULL;
+
+	if (t->writes.n != 0 && write_set_find(&t->writes, key, &own) != 0)
+		fail_memory(t);
+	return own;
+}
+
 bool txn_subkey_get(struct txn *t, struct slice key, struct slice *value)
 {
-	struct txn_access before = txn_unrestrict(t, true);
-	struct item item;
-	bool found = t->failed == 0 && txn_get(t, key, &item);
+	const struct change *own = can_get(t) ? own_change(t, key) : NULL;
 
-	txn_restrict(t, before);
-	if (found)
-		*value = item.value;
-	return found;
+	if (own == NULL)
+		return t->failed == 0 && t->ops->subkeys->get(t, key, value);
+	if (own->kind == CHANGE_SET && value != NULL)
+		*value = own->value;
+	return own->kind == CHANGE_SET;
 }
 
 bool txn_subkey_exists(struct txn *t, struct slice key)
 {
-	struct slice value;
+	return txn_subkey_get(t, key, NULL);
+}
 
-	return txn_subkey_get(t, key, &value);
+/* ---- changes ---- */
+
+static void track(struct txn *t, const struct change *c)
+{
+	bool committed = t->ops->subkeys->get(t, c->key, NULL), existed;
+	struct index *ix = committed ? t->writes.removed : t->writes.added;
+	uint64_t old;
+
+	if (committed == (c->kind == CHANGE_SET))
+		(void)index_delete(ix, c->key, &old);
+	else if (index_put(ix, c->key, 0, &existed, &old) != 0)
+		fail_memory(t);
 }
 
 static void change(struct txn *t, const struct change *c)
 {
 	if (t->failed == 0)
 		t->failed = write_set_put(&t->writes, c);
+	if (t->failed == 0 && t->writes.added != NULL)
+		track(t, c);
 }
 
 void txn_subkey_set(struct txn *t, struct slice key, struct slice value)
 {
+	t->uses_types = true;
 	change(t, &(struct change){
 			  .key = key, .value = value, .kind = CHANGE_SET});
 }
@@ -39,50 +88,251 @@ void txn_subkey_delete(struct txn *t, struct slice key)
 	change(t, &(struct change){.key = key, .kind = CHANGE_DELETE});
 }
 
-void txn_subkey_scan(struct txn *t, const struct range *range,
-		     struct slice after, txn_scan_fn *fn, void *arg)
+/* Prepares a read of a range. False: txn.failed. Afterwards write_set.added is
+ * NULL only if the transaction has no changes. */
+static bool begin_range(struct txn *t)
 {
-	struct txn_access before = txn_unrestrict(t, true);
-	int r = t->failed == 0 ? txn_scan(t, range, after, fn, arg) : 0;
+	struct write_set *w = &t->writes;
 
-	txn_restrict(t, before);
-	if (t->failed == 0)
-		t->failed = r;
+	if (can_get(t) && t->ops->subkeys->seek == NULL)
+		(void)txn_pause(t);
+	if (t->failed != 0 || w->n == 0 || w->added != NULL)
+		return t->failed == 0;
+	w->added = index_new();
+	w->removed = w->added != NULL ? index_new() : NULL;
+	if (w->removed == NULL)
+		fail_memory(t);
+	for (size_t i = 0; i < w->n && t->failed == 0; i++)
+		if (key_is_subkey(w->list[i].key))
+			track(t, &w->list[i]);
+	if (t->failed != 0)
+		write_set_release(w);
+	return t->failed == 0;
+}
+
+/* ---- counts and ranks ---- */
+
+static uint64_t count_in(struct txn *t, const struct index *ix,
+			 const struct range *range)
+{
+	bool failed = false;
+	uint64_t n = ix != NULL && index_count(ix) != 0
+			     ? range_count(ix, range, &failed)
+			     : 0;
+
+	if (failed)
+		fail_memory(t);
+	return n;
 }
 
 uint64_t txn_subkey_count(struct txn *t, const struct range *range)
 {
-	struct txn_access before = txn_unrestrict(t, true);
-	uint64_t n = t->failed == 0 ? txn_count(t, range) : 0;
+	uint64_t n;
 
-	txn_restrict(t, before);
-	return n;
+	if (!begin_range(t))
+		return 0;
+	n = t->ops->subkeys->count(t, range) +
+	    count_in(t, t->writes.added, range) -
+	    count_in(t, t->writes.removed, range);
+	return t->failed == 0 ? n : 0;
 }
 
-struct nth {
-	struct txn *t;
-	uint64_t left;
-	struct slice key;
+/* The entries of `added` or `removed` in a range, by position. */
+struct changed {
+	struct txn *txn;
+	const struct index *ix;
+	const struct range *range;
+	uint64_t first, n;
+	struct buf key;
 };
 
-static bool take_nth(void *arg, struct slice key)
+static struct changed changed_in(struct txn *t, const struct index *ix,
+				 const struct range *range)
 {
-	struct nth *nth = arg;
+	uint64_t n = count_in(t, ix, range);
 
-	if (nth->left-- != 0)
-		return true;
-	nth->key = txn_copy(nth->t, key);
-	return false;
+	return (struct changed){
+		t, ix, range, n != 0 ? range_rank(ix, range) : 0, n, {0}};
+}
+
+/* Valid until the next call. */
+static struct slice changed_key(struct changed *c, uint64_t i)
+{
+	struct index_cursor cursor;
+
+	index_seek_rank(c->ix, c->first + i, &cursor);
+	index_cursor_key(&cursor, &c->key);
+	if (buf_failed(&c->key))
+		fail_memory(c->txn);
+	return buf_slice(&c->key);
+}
+
+/* The committed keys of the range before entry i that are not deleted. */
+static uint64_t kept_before(struct changed *c, uint64_t i)
+{
+	struct txn *t = c->txn;
+	struct range front = *c->range;
+
+	front.to = changed_key(c, i);
+	if (t->failed != 0)
+		return 0;
+	return t->ops->subkeys->count(t, &front) -
+	       (c->ix == t->writes.removed
+			? i
+			: count_in(t, t->writes.removed, &front));
+}
+
+/* All visible keys of the range before entry i of `added`. */
+static uint64_t visible_before(struct changed *c, uint64_t i)
+{
+	return kept_before(c, i) + i;
+}
+
+/* The number of entries whose `rank`, which never decreases, is below `limit`.
+ * Queues change at their ends, so those are tried first. */
+static uint64_t changed_below(struct changed *c,
+			      uint64_t (*rank)(struct changed *c, uint64_t i),
+			      uint64_t limit)
+{
+	uint64_t low = 1, high = c->n - 1;
+
+	if (c->n == 0 || rank(c, 0) >= limit)
+		return 0;
+	if (c->n == 1 || rank(c, high) < limit)
+		return c->n;
+	while (low < high) {
+		uint64_t middle = low + (high - low) / 2;
+
+		if (rank(c, middle) < limit)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low;
+}
+
+/* The committed key that has n before it, not counting deleted ones. */
+static bool nth_kept(struct txn *t, const struct range *range, uint64_t n,
+		     struct slice *key)
+{
+	struct changed removed = changed_in(t, t->writes.removed, range);
+
+	n += changed_below(&removed, kept_before, n + 1);
+	buf_release(&removed.key);
+	return t->failed == 0 && t->ops->subkeys->nth(t, range, n, key);
 }
 
 bool txn_subkey_nth(struct txn *t, const struct range *range, uint64_t n,
 		    struct slice *key)
 {
 	struct range forwards = *range;
-	struct nth nth = {.t = t, .left = n};
+	struct changed added;
+	uint64_t before;
+	bool found;
 
+	*key = slice_of(NULL, 0);
+	if (n > INT64_MAX || !begin_range(t))
+		return false;
 	forwards.reverse = false;
-	txn_subkey_scan(t, &forwards, slice_of(NULL, 0), take_nth, &nth);
-	*key = nth.key;
-	return key->len != 0;
+	added = changed_in(t, t->writes.added, &forwards);
+	before = changed_below(&added, visible_before, n);
+	found = before < added.n && visible_before(&added, before) == n;
+	if (found)
+		*key = txn_copy(t, changed_key(&added, before));
+	else
+		found = nth_kept(t, &forwards, n - before, key);
+	buf_release(&added.key);
+	return found && t->failed == 0;
+}
+
+/* ---- scans ---- */
+
+/* Moves the cursor past the run of deleted keys in which it stands. The keys of
+ * a run all have the same number of kept keys before them. */
+static void skip_run(struct txn *t, const struct range *range)
+{
+	struct changed removed = changed_in(t, t->writes.removed, range);
+	struct range front = *range;
+	struct slice last;
+	uint64_t kept;
+
+	front.to = t->cursor.key;
+	kept = kept_before(&removed, count_in(t, removed.ix, &front));
+	last = changed_key(
+		&removed,
+		range->reverse
+			? changed_below(&removed, kept_before, kept)
+			: changed_below(&removed, kept_before, kept + 1) - 1);
+	if (t->failed == 0) {
+		t->cursor.ops->close(t);
+		t->ops->subkeys->seek(t, range, last);
+	}
+	buf_release(&removed.key);
+}
+
+static bool added_is_next(const struct txn_cursor *c,
+			  const struct range_walk *added)
+{
+	if (!c->valid || !added->inside)
+		return added->inside;
+	return (slice_cmp(buf_slice(&added->key), c->key) < 0) !=
+	       added->range->reverse;
+}
+
+static void merge(struct txn *t, const struct range *range,
+		  struct range_walk *added, txn_scan_fn *fn, void *arg)
+{
+	struct txn_cursor *c = &t->cursor;
+	unsigned skips = 0;
+
+	while (t->failed == 0 && c->failed == 0 &&
+	       (c->valid || added->inside)) {
+		bool is_added = added_is_next(c, added);
+		struct slice key = is_added ? buf_slice(&added->key) : c->key;
+
+		t->here = own_change(t, key);
+		if (t->here != NULL && t->here->kind != CHANGE_SET)
+			skips++;
+		else if (t->failed == 0 && fn(arg, key))
+			skips = 0;
+		else
+			break;
+		if (is_added)
+			range_next(added);
+		else if (skips > SKIPS_MAX)
+			skip_run(t, range);
+		else
+			c->ops->next(t);
+	}
+}
+
+void txn_subkey_scan(struct txn *t, const struct range *range,
+		     struct slice after, txn_scan_fn *fn, void *arg)
+{
+	const struct change *here = t->here;
+	struct txn_cursor outer = t->cursor;
+	struct range_walk added = {0};
+
+	if (!begin_range(t))
+		return;
+	if (t->writes.added != NULL)
+		range_first(t->writes.added, &added, range, after);
+	t->ops->subkeys->seek(t, range, after);
+	merge(t, range, &added, fn, arg);
+	t->cursor.ops->close(t);
+	range_end(&added);
+	if (added.failed)
+		fail_memory(t);
+	if (t->failed == 0)
+		t->failed = t->cursor.failed;
+	outer.checked = t->cursor.checked;
+	t->cursor = outer;
+	t->here = here;
+}
+
+bool txn_subkeys_from_snapshot(struct txn *t, uint64_t id)
+{
+	if (begin_range(t))
+		t->ops->subkeys->from_snapshot(t, id);
+	return t->failed == 0;
 }

@@ -32,6 +32,7 @@
 #include "txn/rights.h"
 #include "txn/write_set.h"
 
+struct subkey_ops;
 struct txn;
 
 /* Told a key of a scan; false ends the scan. It must not change anything. */
@@ -120,6 +121,7 @@ struct txn_ops {
 		    struct slice *key);
 	int (*search)(struct txn *t, const struct search_query *query,
 		      struct search_result *result);
+	const struct subkey_ops *subkeys; /* see subkeys.h */
 };
 
 struct txn {
@@ -156,7 +158,8 @@ struct txn {
 	uint64_t version;	     /* that reads of its own changes report */
 	/* During a scan: the position is at this change, else at the cursor. */
 	const struct change *here;
-	struct slice cleared; /* the prefix, if it clears */
+	/* If it clears: the keys with this prefix, up to that key if any. */
+	struct slice cleared, cleared_to;
 	struct txn_cursor cursor;
 	struct write_set writes;
 };
@@ -175,7 +178,8 @@ static inline void txn_begin(struct txn *t, const struct txn_ops *ops,
 
 static inline void txn_end(struct txn *t)
 {
-	if (t->writes.map.size != 0 || t->writes.order != NULL)
+	if (t->writes.map.size != 0 || t->writes.order != NULL ||
+	    t->writes.added != NULL)
 		write_set_release(&t->writes);
 }
 
@@ -457,15 +461,17 @@ static inline int txn_delete(struct txn *t, struct slice key)
 	return txn_change(t, &change, 1);
 }
 
-/* Deletes the `keys` keys of the range with one change, if it is a prefix and
- * the back end can. The caller has checked the rights, and the prefix must live
- * until the transaction's end. False: nothing was done, or txn.failed. */
+/* Deletes the `keys` keys of the range with one change, if the back end can and
+ * the range is a prefix or all keys before DATABASE_PREFIX. The caller has
+ * checked the rights, and the prefix must live until the transaction's end.
+ * False: nothing was done, or txn.failed. */
 bool txn_delete_prefix(struct txn *t, const struct range *range, uint64_t keys);
 
 /* Whether that has deleted the key's committed value. */
 static inline bool txn_has_cleared(const struct txn *t, struct slice key)
 {
-	return t->clears && !t->own && slice_has_prefix(key, t->cleared);
+	return t->clears && !t->own && slice_has_prefix(key, t->cleared) &&
+	       (t->cleared_to.len == 0 || slice_cmp(key, t->cleared_to) < 0);
 }
 
 /* KV_ENOMEM, with the text. */

@@ -144,9 +144,9 @@ bool txn_delete_prefix(struct txn *t, const struct range *range, uint64_t keys)
 	    t->ops->prefix_tombstone == NULL ||
 	    !t->ops->prefix_tombstone(t, range->prefix, keys, &tombstone.key))
 		return false;
-	t->failed =
-		write_set_replace_prefix(&t->writes, range->prefix, &tombstone);
+	t->failed = write_set_replace_range(&t->writes, range, &tombstone);
 	t->cleared = range->prefix;
+	t->cleared_to = range->to;
 	return t->clears = t->failed == 0;
 }
 

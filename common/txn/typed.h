@@ -21,6 +21,7 @@
 #define GENERATION_BYTES 8u
 
 #define SUBKEY_PREFIX KEY_SYSTEM_PREFIX "#"
+#define SUBKEYS_END KEY_SYSTEM_PREFIX "$" /* the first key after them */
 #define SUBKEY_HEAD (sizeof(SUBKEY_PREFIX) - 1 + GENERATION_BYTES)
 
 #define OWNER_PREFIX KEY_SYSTEM_PREFIX "owner:"
@@ -37,6 +38,22 @@ static inline uint64_t head_generation(struct slice head)
 static inline bool key_is_subkey(struct slice key)
 {
 	return slice_has_prefix(key, slice_str(SUBKEY_PREFIX));
+}
+
+static inline bool key_is_owner(struct slice key)
+{
+	return key.len == OWNER_KEY_BYTES &&
+	       slice_has_prefix(key, slice_str(OWNER_PREFIX));
+}
+
+/* The generation of a subkey or an owner record; 0 for any other key. */
+static inline uint64_t key_generation(struct slice key)
+{
+	if (key.len >= SUBKEY_HEAD && key_is_subkey(key))
+		return get_le64(key.data + SUBKEY_HEAD - GENERATION_BYTES);
+	return key_is_owner(key)
+		       ? get_le64(key.data + OWNER_KEY_BYTES - GENERATION_BYTES)
+		       : 0;
 }
 
 /* What all subkeys of the generation begin with; it lies in `room`. */

@@ -4,7 +4,7 @@
  */
 #include "txn/write_set.h"
 
-#include "btree/index.h"
+#include "txn/range.h"
 #include "txn/value_pool.h"
 
 #include <assert.h>
@@ -15,7 +15,9 @@ void write_set_release(struct write_set *w)
 {
 	key_map_release(&w->map);
 	index_free(w->order);
-	w->order = NULL;
+	index_free(w->added);
+	index_free(w->removed);
+	w->order = w->added = w->removed = NULL;
 }
 
 static int build_map(struct write_set *w)
@@ -168,8 +170,8 @@ int write_set_deduplicate(struct write_set *w)
 	return r != 0 ? r : put_each(w, list, n);
 }
 
-int write_set_replace_prefix(struct write_set *w, struct slice prefix,
-			     const struct change *first)
+int write_set_replace_range(struct write_set *w, const struct range *range,
+			    const struct change *first)
 {
 	struct change *list = arena_alloc(w->memory, w->n + 1, sizeof(*list));
 	size_t n = 0;
@@ -178,7 +180,7 @@ int write_set_replace_prefix(struct write_set *w, struct slice prefix,
 		return txn_no_memory();
 	list[n++] = *first;
 	for (size_t i = 0; i < w->n; i++)
-		if (!slice_has_prefix(w->list[i].key, prefix) ||
+		if (!range_contains(range, w->list[i].key) ||
 		    key_is_system(w->list[i].key))
 			list[n++] = w->list[i];
 		else

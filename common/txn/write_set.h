@@ -27,6 +27,9 @@ struct write_set {
 	struct arena *memory;
 	struct key_map map;  /* built by the first lookup among many */
 	struct index *order; /* key -> place in list; built by the first scan */
+	/* The subkeys that it creates and the committed ones that it deletes;
+	 * built by the first read of a range of subkeys. */
+	struct index *added, *removed;
 	struct value_pool *values; /* made by the first txn_write_at() */
 	struct change few[WRITE_SET_INLINE];
 };
@@ -40,7 +43,7 @@ static inline void write_set_init(struct write_set *w, struct arena *arena,
 	w->may_repeat = false;
 	w->memory = arena;
 	w->map = (struct key_map){.seed = seed};
-	w->order = NULL;
+	w->order = w->added = w->removed = NULL;
 	w->values = NULL;
 }
 
@@ -66,10 +69,10 @@ int write_set_own(struct write_set *w);
 /* Leaves only the last change of each key. */
 int write_set_deduplicate(struct write_set *w);
 
-/* Drops the changes of clients' keys with the prefix, and puts `first` in front
- * of the rest. */
-int write_set_replace_prefix(struct write_set *w, struct slice prefix,
-			     const struct change *first);
+/* Drops the changes of clients' keys in the range, and puts `first` in front of
+ * the rest. */
+int write_set_replace_range(struct write_set *w, const struct range *range,
+			    const struct change *first);
 
 /* Builds write_set.order. */
 int write_set_sort(struct write_set *w);

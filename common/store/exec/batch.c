@@ -35,7 +35,7 @@ struct batch {
 	/* Upper bounds for the record */
 	uint64_t size;
 	size_t n;
-	bool sets;
+	bool sets, uses_types;
 	struct vector_use vectors;
 	uint64_t touched; /* bytes of the record that have their pages */
 };
@@ -275,6 +275,9 @@ static int check_slice(struct store *s, struct batch *b, size_t n)
 		slice.changes[i] = change_at(b, b->next + i);
 	r = request_run(&x.txn, &slice, &reply);
 	txn_end(&x.txn);
+	b->uses_types = b->uses_types || x.txn.uses_types;
+	if (r == 0 && x.txn.uses_types)
+		r = store_admit_types(s);
 	if (r == 0)
 		r = measure(s, b, &slice);
 	if (reply.after > total->after)
@@ -319,7 +322,7 @@ static int place(struct store *s, struct batch *b)
 	return r != 0 ? r
 		      : steps_place(s, RECORD_HEADER + b->size, b->n,
 				    b->sets ? SPACE_GROWTH : SPACE_DELETIONS,
-				    b->front.txn.clears ||
+				    b->front.txn.clears || b->uses_types ||
 					    b->vectors.dims != 0);
 }
 

@@ -9,6 +9,7 @@
  *
  * What a request names is brought in before it is executed; then everything
  * goes as in any store. Ranges are read from the indexes directly (stream.c).
+ * The subkeys of a collection are brought in together, at their first use.
  * Who asks for much else, or for what cannot be named, gets the whole index.
  * So does a search, unless the saved liveness bitmaps serve (live_replay.c).
  * All that was written must be on disk when the next request comes.
@@ -18,6 +19,7 @@
 #include "store/exec/dimension.h"
 #include "store/exec/liveness.h"
 #include "txn/query.h"
+#include "txn/typed.h"
 
 #include <stdlib.h>
 
@@ -37,6 +39,7 @@ static void demand_release(struct demand *d)
 {
 	merge_end(&d->merge);
 	buf_release(&d->known);
+	index_free(d->generations);
 	free(d->stream);
 	free(d->segs);
 	*d = (struct demand){.garbage = d->garbage, .stale = true};
@@ -252,6 +255,9 @@ static int bring_next(struct store *s, struct slice *key, bool *live)
 	if (r != 1)
 		return r;
 	*key = e.key;
+	*live = false;
+	if (key_generation(e.key) != 0) /* see demand_generation() */
+		return 1;
 	if (!is_known(d, e.key)) {
 		r = store_learn(s, seg, &e, false);
 		if (r == 0)
@@ -275,11 +281,69 @@ static int bring_key(struct store *s, struct slice key)
 {
 	int r;
 
-	if (key.len == 0 || is_known(s->demand, key))
+	if (key.len == 0 || key_generation(key) != 0 ||
+	    is_known(s->demand, key))
 		return 0;
 	r = look_up(s, key);
 	/* Where there is none, there is none next time. */
 	return r == 0 ? note_known(s, key) : r;
+}
+
+/* Passes all items with the prefix to the key directory. */
+static int bring_prefix(struct store *s, struct slice prefix)
+{
+	struct merge *m = &s->demand->merge;
+	struct segment *seg;
+	struct index_entry e;
+	int r = merge_seek(m, prefix);
+
+	while (r == 0 && (r = merge_next(m, &seg, &e)) == 1)
+		r = slice_has_prefix(e.key, prefix)
+			    ? store_learn(s, seg, &e, false)
+			    : 1;
+	return r < 0 ? r : 0;
+}
+
+int demand_generation(struct store *s, uint64_t generation)
+{
+	struct demand *d = s->demand;
+	char prefix[SUBKEY_HEAD], room[OWNER_KEY_BYTES];
+	struct slice owner = owner_key(room, generation);
+	uint64_t old;
+	bool existed;
+	int r;
+
+	if (d->generations == NULL)
+		d->generations = index_new();
+	if (d->generations == NULL ||
+	    index_put(d->generations, owner, 0, &existed, &old) != 0)
+		return no_memory(s);
+	if (existed)
+		return 0;
+	stream_interrupt(d->stream);
+	r = bring_prefix(s, subkey_prefix(prefix, generation));
+	if (r == 0 && !s->options.read_only)
+		r = bring_prefix(s, owner);
+	d->stale = d->stale || r != 0;
+	return r;
+}
+
+void demand_trim_subkeys(struct store *s, uint64_t keep)
+{
+	struct demand *d = s->demand;
+	char room[OWNER_KEY_BYTES];
+	struct index *subkeys;
+	uint64_t value;
+
+	if (!s->options.read_only || d->generations == NULL ||
+	    index_count(s->keys.system) <= LOAD_MAX ||
+	    index_get(d->generations, owner_key(room, keep), &value) ||
+	    index_cut(s->keys.system, slice_str(SUBKEY_PREFIX),
+		      slice_str(SUBKEYS_END), &subkeys) != 0)
+		return;
+	index_free(subkeys);
+	index_free(d->generations);
+	d->generations = NULL;
 }
 
 /* Replaces the key directory by the keys that the request deletes. */

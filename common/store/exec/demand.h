@@ -19,6 +19,7 @@ struct demand {
 	 * looking at all is less than to make an index. */
 	struct buf known;
 	size_t nknown;
+	struct index *generations; /* that were brought in, by owner key */
 	/* Bytes of items that were brought in, and of records that were written
 	 * before that; garbage that was made before the merge began. */
 	uint64_t learned, written, garbage;
@@ -28,6 +29,13 @@ struct demand {
 
 /* Empties the key directory, and merges the segments as they are now. */
 MUST_CHECK int demand_restart(struct store *s);
+
+/* Brings in the generation's subkeys, unless it has done so before. */
+MUST_CHECK int demand_generation(struct store *s, uint64_t generation);
+
+/* Before that: a read-only store drops the subkeys that it has, if they are
+ * many and do not include those of `keep`. No scan of subkeys may be open. */
+void demand_trim_subkeys(struct store *s, uint64_t keep);
 
 /* About how many bytes this process has turned into garbage. */
 uint64_t demand_garbage(const struct store *s);

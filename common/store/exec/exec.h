@@ -15,6 +15,10 @@ MUST_CHECK int store_find_system(struct store *s, struct slice key, location *l,
 MUST_CHECK int store_look_up(struct store *s, struct slice key, location *l,
 			     struct stored_item *item, uint64_t *seq);
 
+/* execute.c: KV_EPROTO unless all members of the cluster can read typed items
+ * and keys of numbered databases. */
+MUST_CHECK int store_admit_types(const struct store *s);
+
 /* batch.c: whether the request, which may have steps, is a long list of changes
  * or has a large value. Then it is only begun: its reply is `unfinished`. */
 bool batch_is_long(const struct store *s, const struct request *req);

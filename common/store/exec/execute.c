@@ -13,6 +13,7 @@
 #include "store/exec/txn_internal.h"
 #include "store/log/log.h"
 #include "store/memory.h"
+#include "txn/typed.h"
 
 /* Makes the store ready for the request. */
 static int prepare(struct store *s, const struct request *req)
@@ -156,6 +157,28 @@ static int keep_values(struct store_txn *x)
 	return x->txn.failed;
 }
 
+int store_admit_types(const struct store *s)
+{
+	if (commit_is_local(s) || s->log->prefixes)
+		return 0;
+	return err_set(KV_EPROTO,
+		       "cannot store a collection or use a numbered database: "
+		       "a member may run an older release; upgrade and start "
+		       "every node");
+}
+
+/* drop_idle() and the accounts need the subkeys that are replaced. */
+static int bring_written(struct store *s, const struct write_set *w)
+{
+	int r = 0;
+
+	for (size_t i = 0; i < w->n && r == 0; i++)
+		if (key_generation(w->list[i].key) != 0)
+			r = demand_generation(s,
+					      key_generation(w->list[i].key));
+	return r;
+}
+
 int txn_do_commit(struct txn *t, const struct request *req, struct reply *reply)
 {
 	struct write_set *w = &t->writes;
@@ -166,7 +189,11 @@ int txn_do_commit(struct txn *t, const struct request *req, struct reply *reply)
 	if (s->keys.next_expiry_ms != UINT64_MAX && t->progress != NULL &&
 	    cold_check_writes(x))
 		return KV_EUNAVAILABLE;
-	r = drop_idle(x, req);
+	r = t->uses_types ? store_admit_types(s) : 0;
+	if (r == 0 && s->demand != NULL)
+		r = bring_written(s, w);
+	if (r == 0)
+		r = drop_idle(x, req);
 	if (r != 0 || w->n == 0)
 		return r;
 	if (t->has_vectors)
@@ -210,7 +237,7 @@ void store_execute(struct store *s, const struct request *req,
 	x.stream = req->source.stream;
 	x.backlog_ms = 0;
 	x.met = NULL;
-	x.frozen = NULL;
+	x.frozen = x.pinned = NULL;
 	x.first_cold = 0;
 	x.stops_at_miss = x.scans = false;
 	if (r == 0)

@@ -80,6 +80,7 @@ static void follow_tell(struct follow *f, struct follow_step *step,
 			.version = from->version,
 			.expires_ms = from->expires_ms,
 			.found = true,
+			.typed = (from->flags & ITEM_TYPED) != 0,
 		};
 		reply.items = &item;
 		reply.nitems = 1;

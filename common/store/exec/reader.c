@@ -6,6 +6,7 @@
 
 #include "ops/ops.h"
 #include "store/exec/txn_internal.h"
+#include "txn/subkeys.h"
 
 #include <stdlib.h>
 
@@ -66,27 +67,53 @@ static bool is_plain(struct store_reader *r, struct slice key, location l,
 	       (item->expires_ms == 0 || item->expires_ms > txn_now(&r->txn));
 }
 
-static bool get(struct txn *t, struct slice key, struct item *item)
+/* The key is at `l` if it is `found`. */
+static inline bool read_found(struct store_reader *r, struct slice key,
+			      bool found, location l, struct stored_item *item)
 {
-	struct store_reader *r = (struct store_reader *)t;
-	const struct store *s = r->s;
-	struct stored_item stored;
-	location l;
-
-	if (key.len == 0 || key.len > KV_KEY_MAX)
-		return false;
-	if (!hints_find(&r->hints, s, key, &l) &&
-	    !index_get(s->keys.index, key, &l)) {
-		if (s->commit.last_delete > s->commit.revealed)
-			(void)txn_pause(t);
+	if (!found) {
+		if (r->s->commit.last_delete > r->s->commit.revealed)
+			(void)txn_pause(&r->txn);
 		return false;
 	}
 	r->bytes += location_size(l);
-	if (r->bytes > BYTES_MAX || !is_plain(r, key, l, &stored)) {
-		(void)txn_pause(t);
+	if (r->bytes <= BYTES_MAX && is_plain(r, key, l, item))
+		return true;
+	(void)txn_pause(&r->txn);
+	return false;
+}
+
+static bool get(struct txn *t, struct slice key, struct item *item)
+{
+	struct store_reader *r = (struct store_reader *)t;
+	struct stored_item stored;
+	location l = 0;
+	bool found;
+
+	if (key.len == 0 || key.len > KV_KEY_MAX)
 		return false;
-	}
+	found = hints_find(&r->hints, r->s, key, &l) ||
+		index_get(r->s->keys.index, key, &l);
+	if (!read_found(r, key, found, l, &stored))
+		return false;
 	txn_stored_item(&stored, item);
+	return true;
+}
+
+static bool get_subkey(struct txn *t, struct slice key, struct slice *value)
+{
+	struct store_reader *r = (struct store_reader *)t;
+	struct stored_item stored;
+	location l = 0;
+	bool found = index_get(r->s->keys.system, key, &l);
+
+	if (found && value == NULL &&
+	    location_offset(l) < store_segment(r->s, l)->durable)
+		return true;
+	if (!read_found(r, key, found, l, &stored))
+		return false;
+	if (value != NULL)
+		*value = stored.value;
 	return true;
 }
 
@@ -112,7 +139,9 @@ bool store_reader_execute(struct store_reader *r, const struct store *s,
 			  const struct fetcher *f, const struct request *req,
 			  struct reply *reply)
 {
-	static const struct txn_ops ops = {.get = get, .now_ms = now_ms};
+	static const struct subkey_ops subkeys = {.get = get_subkey};
+	static const struct txn_ops ops = {
+		.get = get, .now_ms = now_ms, .subkeys = &subkeys};
 	const struct traits *traits = request_traits(req);
 	size_t mark = req->op == OP_COMMAND ? req->out->len : 0;
 	int code;

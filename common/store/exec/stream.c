@@ -31,6 +31,7 @@ struct stream {
 	size_t next, count;
 	struct slice passed; /* the key before batch[next]; empty: unknown */
 	bool ended;	     /* no batch follows */
+	bool interrupted;    /* the merge no longer stands after the batch */
 	unsigned cold;	     /* batches to prefetch without sampling */
 	uint64_t clock_ms;   /* for expiry: when the scan began */
 };
@@ -71,6 +72,24 @@ static void prefetch_batch(const struct store *s, struct stream *st)
 				 st->batch[i].size);
 }
 
+/* Moves the merge back to where the last batch ended. */
+static int resume(struct stream_txn *x)
+{
+	struct merge *m = &x->base.s->demand->merge;
+	struct stream *st = x->stream;
+	struct segment *seg;
+	struct index_entry e;
+	int r;
+
+	if (!st->interrupted)
+		return 0;
+	st->interrupted = false;
+	r = merge_seek(m, st->batch[st->count - 1].key);
+	if (r == 0)
+		r = merge_next(m, &seg, &e);
+	return r < 0 ? r : 0;
+}
+
 static int fill(struct stream_txn *x)
 {
 	struct stream *st = x->stream;
@@ -78,8 +97,11 @@ static int fill(struct stream_txn *x)
 	size_t max = limit != 0 && limit < BATCH ? limit + 1 : BATCH;
 	struct segment *seg;
 	struct index_entry e;
-	int r = 1;
+	int r = resume(x);
 
+	if (r != 0)
+		return r;
+	r = 1;
 	st->next = st->count = 0;
 	while (st->count < max && bytes < BATCH_BYTES &&
 	       (r = merge_next(&x->base.s->demand->merge, &seg, &e)) == 1) {
@@ -159,6 +181,7 @@ static bool continues(const struct stream *st, const struct range *range,
 		      struct slice after)
 {
 	return after.len != 0 && slice_eq(after, st->passed) && !st->ended &&
+	       !st->interrupted &&
 	       slice_cmp(after, demand_range_start(range)) >= 0 &&
 	       !demand_range_ends(range, st->batch[st->count - 1].key);
 }
@@ -178,7 +201,7 @@ static void do_seek(struct txn *t, const struct range *range,
 		st->clock_ms = store_expiry_clock(x->base.s);
 	if (!continues(st, range, after)) {
 		st->next = st->count = st->passed.len = 0;
-		st->ended = false;
+		st->ended = st->interrupted = false;
 		t->cursor.failed =
 			merge_seek(&x->base.s->demand->merge,
 				   slice_cmp(after, from) > 0 ? after : from);
@@ -189,7 +212,7 @@ static void do_seek(struct txn *t, const struct range *range,
 void stream_interrupt(struct stream *st)
 {
 	if (st != NULL)
-		st->passed = slice_of(NULL, 0);
+		st->interrupted = true;
 }
 
 static uint64_t do_now(struct txn *t)
@@ -235,6 +258,7 @@ static int run(struct store *s, const struct request *req, struct reply *reply)
 		.commit = do_commit,
 		.now_ms = do_now,
 		.prefix_tombstone = txn_do_prefix_tombstone,
+		.subkeys = &store_subkey_ops,
 	};
 	struct demand *d = s->demand;
 	struct stream_txn x = {.base = {.s = s, .reply = reply},

@@ -150,4 +150,5 @@ const struct txn_ops store_txn_ops = {
 	.seek_snapshot = txn_do_seek_snapshot,
 	.end_snapshot = txn_do_end_snapshot,
 	.search = txn_do_search,
+	.subkeys = &store_subkey_ops,
 };

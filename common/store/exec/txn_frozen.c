@@ -54,11 +54,7 @@ int frozen_look_up(struct store_txn *x, struct slice key,
 
 	if (v->failed)
 		return txn_no_memory();
-	if ((v->before == NULL || !index_get(v->before, key, &l)) &&
-	    history_get(&s->history, key, v->seq, UINT64_MAX, &l) == NULL &&
-	    !index_get(s->keys.index, key, &l))
-		return KV_ENOTFOUND;
-	if (l == UNDO_ABSENT || location_is_deleted(l))
+	if (key_is_system(key) || !view_get(s, v, key, &l))
 		return KV_ENOTFOUND;
 	if (cold_pauses(x, l))
 		return KV_EUNAVAILABLE;

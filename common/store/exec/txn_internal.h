@@ -17,6 +17,16 @@ struct met_key {
 	unsigned count; /* with those after it */
 };
 
+/* Where a scan of subkeys stands: in the index, or in a snapshot. */
+struct subkey_walk {
+	bool in_view;
+	location at;
+	uint64_t changes; /* of the index, when `live` last moved */
+	struct range_walk live;
+	struct view part;
+	struct view_walk view;
+};
+
 struct store_txn {
 	struct txn txn;
 	struct store *s;
@@ -28,12 +38,14 @@ struct store_txn {
 	uint64_t stream;	 /* of the request */
 	struct snapshot *frozen; /* that it reads; NULL: the store as it is */
 	struct view part;	 /* of that, for the cursor */
+	struct snapshot *pinned; /* see txn_subkeys_from_snapshot() */
 	bool stops_at_miss;	 /* a lookup has paused it */
 	bool scans;		 /* much of the store */
 	location first_cold;	 /* the item that paused it */
 	/* Where txn.cursor stands: in the index, or in a snapshot. */
 	location here;
 	bool any_expired; /* else a TTL need not be read */
+	struct subkey_walk subkeys;
 	union {
 		struct range_walk walk;
 		struct {
@@ -47,6 +59,7 @@ struct store_txn {
 };
 
 extern const struct txn_ops store_txn_ops;
+extern const struct subkey_ops store_subkey_ops;
 
 static inline struct store_txn *txn_of(struct txn *t)
 {
@@ -172,6 +185,10 @@ int txn_do_commit(struct txn *t, const struct request *req,
 		  struct reply *reply);
 void txn_do_seek(struct txn *t, const struct range *range, struct slice after);
 void txn_do_item(struct txn *t, struct item *item);
+/* The item of txn.cursor's key, which lies at `l`; it may pause. */
+void txn_item_at(struct store_txn *x, location l, struct item *item);
+/* KV_ETIMEOUT, with the text: the snapshot has ended. */
+int txn_refuse_snapshot(void);
 uint64_t txn_do_count(struct txn *t, const struct range *range);
 bool txn_do_prefix_tombstone(struct txn *t, struct slice prefix, uint64_t keys,
 			     struct slice *tombstone);

@@ -54,7 +54,8 @@ static void do_close(struct txn *t)
 }
 
 /* For an item that is being fetched: at most as large, so that the scan goes on
- * to the end of its page. The value has a length but no bytes. */
+ * to the end of its page. The value has a length but no bytes, so it is never
+ * typed. */
 static void stand_in(struct txn *t, location l, struct item *item)
 {
 	uint64_t size = location_size(l);
@@ -72,15 +73,16 @@ static void stand_in(struct txn *t, location l, struct item *item)
 #define INDEX_CHECKS 16u
 
 /* An item without its value, from its segment's index. Only for a large one:
- * the header of a small one is in the same page as the value. */
+ * the header of a small one is in the same page as the value. A head is always
+ * read, because it holds the type. */
 static bool item_from_index(struct store_txn *x, struct item *item)
 {
 	const struct segment *seg = store_segment(x->s, x->here);
 	struct txn_cursor *c = &x->txn.cursor;
 	struct index_entry e;
 
-	if (location_size(x->here) < COLD_LARGE || seg->index == NULL ||
-	    seg->damaged || seg->doubted ||
+	if (location_size(x->here) < COLD_LARGE || location_is_typed(x->here) ||
+	    seg->index == NULL || seg->damaged || seg->doubted ||
 	    segment_index_find(seg->index, c->key, &e) != 1 ||
 	    e.offset != location_offset(x->here))
 		return false;
@@ -94,28 +96,34 @@ static bool item_from_index(struct store_txn *x, struct item *item)
 	return true;
 }
 
-void txn_do_item(struct txn *t, struct item *item)
+void txn_item_at(struct store_txn *x, location l, struct item *item)
 {
-	struct store_txn *x = txn_of(t);
+	struct txn *t = &x->txn;
 	struct stored_item stored;
 	uint64_t seq;
 
-	if (t->keys_only && item_from_index(x, item))
-		return;
 	if (cold_is_likely(x))
 		t->cursor.checked++;
-	if (cold_pauses(x, x->here)) {
-		stand_in(t, x->here, item);
+	if (cold_pauses(x, l)) {
+		stand_in(t, l, item);
 		return;
 	}
-	if (store_item_of(x->s, t->cursor.key, x->here, &stored, &seq) == 0) {
+	if (store_item_of(x->s, t->cursor.key, l, &stored, &seq) == 0) {
 		txn_stored_item(&stored, item);
 		return;
 	}
-	(void)damage_at(x->s, x->here);
+	(void)damage_at(x->s, l);
 	*item = (struct item){.key = txn_copy(t, t->cursor.key),
 			      .found = true,
 			      .damaged = true};
+}
+
+void txn_do_item(struct txn *t, struct item *item)
+{
+	struct store_txn *x = txn_of(t);
+
+	if (!t->keys_only || !item_from_index(x, item))
+		txn_item_at(x, x->here, item);
 }
 
 void txn_do_seek(struct txn *t, const struct range *range, struct slice after)
@@ -288,7 +296,7 @@ static void close_snapshot(struct txn *t)
 		*x->at = snapshot_add_page(x->snapshot,
 					   buf_slice(&x->view.after), x->count);
 	/* A node asks for the page again when the damage has healed. */
-	else if (!x->met_damage && !t->paused)
+	else if (!x->met_damage && !t->paused && x->pinned != x->snapshot)
 		snapshot_end(x->s, x->snapshot);
 	view_end(&x->view);
 }
@@ -305,6 +313,15 @@ static bool is_long_scan(const struct store *s, const struct snapshot *snap,
 		       keys / 4;
 }
 
+/* The client did nothing wrong: what it reads from is gone with the time, or
+ * with the node that led. */
+int txn_refuse_snapshot(void)
+{
+	return err_set(KV_ETIMEOUT, "the scan cursor is no longer valid: it "
+				    "expired, or its server has stopped or is "
+				    "no longer the leader; restart the scan");
+}
+
 void txn_do_seek_snapshot(struct txn *t, uint64_t id, uint64_t *at)
 {
 	static const struct txn_cursor_ops none,
@@ -316,13 +333,8 @@ void txn_do_seek_snapshot(struct txn *t, uint64_t id, uint64_t *at)
 		snap != NULL ? snapshot_page(snap, *at) : NULL;
 
 	t->cursor = (struct txn_cursor){.ops = page != NULL ? &ops : &none};
-	/* The client did nothing wrong: what it reads from is gone with the
-	 * time, or with the node that led. */
 	if (page == NULL) {
-		t->cursor.failed = err_set(
-			KV_ETIMEOUT, "the scan cursor is no longer valid: it "
-				     "expired, or its server has stopped or is "
-				     "no longer the leader; restart the scan");
+		t->cursor.failed = txn_refuse_snapshot();
 		return;
 	}
 	txn_depends(x, s->commit.applied);
@@ -341,6 +353,8 @@ void txn_do_end_snapshot(struct txn *t, uint64_t id)
 {
 	struct snapshot *snap = snapshot_find(txn_of(t)->s, id);
 
+	if (snap == txn_of(t)->pinned)
+		txn_of(t)->pinned = NULL;
 	if (snap != NULL)
 		snapshot_end(txn_of(t)->s, snap);
 }

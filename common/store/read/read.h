@@ -63,6 +63,7 @@ struct snapshot {
 	bool has_expired;	   /* anything that was not removed */
 	uint64_t max;		   /* keys to return */
 	struct view view;
+	struct view subkeys; /* as of the same sequence number */
 	uint64_t npages;
 	struct snapshot_page {
 		uint64_t number;

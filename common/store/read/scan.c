@@ -1,10 +1,10 @@
 /*
  * scan.c - the snapshots that scan cursors name; see ops/scan.c.
  *
- * A snapshot is a view (view.h) and the keys at which its last few pages began,
- * so that a page can be requested again. It ends after SNAPSHOT_IDLE_MS without
- * a request, or soon after its client has disconnected. The least recently used
- * one ends when there are too many.
+ * A snapshot is a view (view.h) of keys, one of subkeys, and the keys at which
+ * its last few pages began, so that a page can be requested again. It ends
+ * after SNAPSHOT_IDLE_MS without a request, or soon after its client has
+ * disconnected. The least recently used one ends when there are too many.
  */
 #include "base/clock.h"
 #include "store/fetch.h"
@@ -29,6 +29,7 @@ void snapshot_end(struct store *s, struct snapshot *snap)
 	if (snap->id == 0)
 		return;
 	view_close(s, &snap->view);
+	view_close(s, &snap->subkeys);
 	if (snap->next.le_prev != NULL) {
 		LIST_REMOVE(snap, next);
 		free(snap);
@@ -93,7 +94,9 @@ static void drop_large(struct store *s)
 		struct snapshot *snap = &s->snapshots->all[i];
 
 		if (snap->id != 0 &&
-		    view_memory(s, &snap->view) > SNAPSHOT_LARGE)
+		    view_memory(s, &snap->view) +
+				    view_memory(s, &snap->subkeys) >
+			    SNAPSHOT_LARGE)
 			snapshot_end(s, snap);
 	}
 }
@@ -128,14 +131,21 @@ static struct snapshot *touch(struct snapshot *snap)
 static int begin(struct store *s, struct snapshot *snap,
 		 const struct range *range, uint64_t *id)
 {
+	const struct range subkeys = {.prefix = slice_str(SUBKEY_PREFIX)};
 	int r;
 
 	if (snap == NULL)
 		return err_set(KV_ENOMEM, "out of memory for a scan");
-	r = view_open(s, &snap->view, range, key_is_subkey(range->prefix),
-		      s->commit.applied);
+	r = view_open(s, &snap->view, range, false, s->commit.applied);
 	if (r != 0)
 		return r;
+	r = view_open(s, &snap->subkeys,
+		      key_is_subkey(range->prefix) ? range : &subkeys, true,
+		      s->commit.applied);
+	if (r != 0) {
+		view_close(s, &snap->view);
+		return r;
+	}
 	/* Random: a cursor of another scan, or of before a restart, must not
 	 * be taken for this one's. */
 	arc4random_buf(&snap->id, sizeof(snap->id));

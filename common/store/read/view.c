@@ -64,6 +64,16 @@ void view_record(struct store *s, struct view *v, struct slice key,
 		    index_put(v->before, key, before, &existed, &l) != 0;
 }
 
+bool view_get(const struct store *s, const struct view *v, struct slice key,
+	      location *l)
+{
+	if ((v->before == NULL || !index_get(v->before, key, l)) &&
+	    history_get(&s->history, key, v->seq, UINT64_MAX, l) == NULL &&
+	    !index_get(v->system ? s->keys.system : s->keys.index, key, l))
+		return false;
+	return *l != UNDO_ABSENT && !location_is_deleted(*l);
+}
+
 void view_pass(struct view *v, struct slice key)
 {
 	buf_clear(&v->passed);

@@ -43,6 +43,10 @@ static inline void views_record(struct store *s, struct slice key,
 		view_record(s, v, key, before, seq);
 }
 
+/* Where a key of the view's range was. False: it did not exist. */
+bool view_get(const struct store *s, const struct view *v, struct slice key,
+	      location *l);
+
 /* No walk will begin before this key any more. */
 void view_pass(struct view *v, struct slice key);
 

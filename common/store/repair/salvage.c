@@ -425,6 +425,7 @@ static void choose(struct salvage *v, const struct found_item *list, size_t n,
 		.value = list[i].item.value,
 		.vector = list[i].item.vector,
 		.expires_ms = list[i].item.expires_ms,
+		.typed = (list[i].item.flags & ITEM_TYPED) != 0,
 	};
 	v->report->kept += !key_is_system(list[i].item.key);
 }

@@ -150,7 +150,7 @@ static int item_add(struct store_import *im, const char *at,
 	uint64_t offset;
 	int r = 0;
 
-	if ((item->flags & ITEM_VECTOR) && im->format < FORMAT_3) {
+	if (item_needs_format_3(item) && im->format < FORMAT_3) {
 		r = segment_end(im);
 		if (r != 0)
 			return r;

@@ -4,8 +4,6 @@
  */
 #include "store/replica/replica.h"
 
-#include "segment/prefix_tombstone.h"
-
 #include <stdio.h>
 
 /* Puts the items at the end of the group, after room for a header, which is
@@ -42,7 +40,7 @@ static bool needs_format_3(const struct store *s,
 	if (entry->time != 0)
 		return true;
 	while (left.len != 0 && item_decode(left.data, left.len, &item)) {
-		if ((item.flags & ITEM_VECTOR) || is_prefix_tombstone(item.key))
+		if (item_needs_format_3(&item))
 			return true;
 		left = slice_of(left.data + item.size, left.len - item.size);
 	}

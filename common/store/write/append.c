@@ -148,9 +148,8 @@ static int refuse_size(void)
 		       RECORD_LENGTH_MAX);
 }
 
-/* *flags gets those that any of the items has. */
 static int record_bytes(const struct change *changes, size_t n, uint64_t *size,
-			unsigned *flags)
+			bool *format_3)
 {
 	uint64_t total = RECORD_HEADER;
 	struct stored_item item;
@@ -161,7 +160,7 @@ static int record_bytes(const struct change *changes, size_t n, uint64_t *size,
 		change_item(&changes[i], 0, &item);
 		one = item_size(&item);
 		total += one;
-		*flags |= item.flags;
+		*format_3 = *format_3 || item_needs_format_3(&item);
 		if (one == 0 || item.key.len == 0)
 			return err_set(KV_ETOOBIG, "key or value too large");
 		if (total > RECORD_LENGTH_MAX)
@@ -457,15 +456,30 @@ int store_may_append(const struct store *s)
 	return r;
 }
 
+/* Removing elements rewrites their head, and has to work on a full disk. */
+static bool removes_elements(const struct store *s, const struct change *head)
+{
+	struct stored_item item;
+	const char *why;
+	location l;
+
+	if (!head->typed || !store_is_full(s, &why) ||
+	    !index_get(s->keys.index, head->key, &l) || !location_is_typed(l))
+		return false;
+	change_item(head, 0, &item);
+	return head_generation(head->value) != 0 ||
+	       item_size(&item) <= location_size(l);
+}
+
 static enum space_use use_of(const struct store *s,
 			     const struct change *changes, size_t n)
 {
 	enum space_use use = SPACE_ENTRIES;
 
-	for (size_t i = 0; i < n; i++) {
-		if (key_is_system(changes[i].key))
+	for (const struct change *c = changes; c != changes + n; c++) {
+		if (key_is_system(c->key) && key_generation(c->key) == 0)
 			continue;
-		if (changes[i].kind == CHANGE_SET)
+		if (c->kind == CHANGE_SET && !removes_elements(s, c))
 			return SPACE_GROWTH;
 		use = SPACE_DELETIONS;
 	}
@@ -508,15 +522,12 @@ int store_place(struct store *s, const struct change *changes, size_t n,
 		struct placed *p)
 {
 	uint64_t size = 0;
-	unsigned flags = 0;
-	int r = record_bytes(changes, n, &size, &flags);
+	bool format_3 = false;
+	int r = record_bytes(changes, n, &size, &format_3);
 
 	return r != 0 ? r
 		      : store_reserve(s, size, n, use_of(s, changes, n),
-				      (flags & (ITEM_VECTOR | ITEM_TYPED)) ||
-					      (n != 0 && is_prefix_tombstone(
-								 changes->key)),
-				      p);
+				      format_3, p);
 }
 
 void store_withdraw(struct store *s, const struct placed *p, int code)

@@ -134,7 +134,7 @@ static bool find_deleted(const struct store *s, const struct hidden *h,
 bool hidden_find(const struct store *s, const struct hidden *h,
 		 struct slice key, location *l)
 {
-	if (!find_deleted(s, h, key, l) && !index_get(s->keys.index, key, l))
+	if (!find_deleted(s, h, key, l) && !keydir_get(&s->keys, key, l))
 		return false;
 	/* A key may come more than once in the record. */
 	while (h->applied != 0 && location_slot(*l) == h->seg->slot &&

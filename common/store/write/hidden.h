@@ -35,7 +35,7 @@ MUST_CHECK int hidden_apply(struct store *s, struct hidden *h,
 /* The record counts from now on: replies about absent keys depend on it. */
 void hidden_reveal(struct store *s, const struct hidden *h);
 
-/* The location that a client's key had before the record. False: none. */
+/* The location that a key had before the record. False: none. */
 bool hidden_find(const struct store *s, const struct hidden *h,
 		 struct slice key, location *l);
 

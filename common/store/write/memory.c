@@ -11,6 +11,7 @@
 #include "store/memory.h"
 
 #include "store/log/log.h"
+#include "txn/typed.h"
 
 #include <sys/param.h>
 
@@ -81,9 +82,18 @@ static size_t entry_bytes(struct slice key)
 	return key.len + key.len / 2 + ENTRY_BYTES;
 }
 
+/* Clients' keys and subkeys. Nearly all other system keys have a TTL. */
+static uint64_t data_keys(const struct store *s)
+{
+	uint64_t system = index_count(s->keys.system);
+
+	return keydir_count(&s->keys) + system -
+	       MIN(system, s->keys.system_expiries);
+}
+
 /* The effect of a write on the key directory. */
 struct growth {
-	int64_t keys; /* of clients */
+	int64_t keys; /* of clients, and subkeys */
 	int64_t bytes;
 };
 
@@ -99,7 +109,7 @@ static void add_change(const struct store *s, const struct change *c,
 	int has_ttl = has && c->expires_ms != 0;
 
 	g->bytes += (has - had + has_ttl - had_ttl) * bytes;
-	if (!key_is_system(c->key))
+	if (!key_is_system(c->key) || key_is_subkey(c->key))
 		g->keys += has - had;
 }
 
@@ -107,9 +117,8 @@ static bool has_room_for(struct store *s, const struct growth *g)
 {
 	struct memory_budget *m = s->options.memory;
 	bool adds_keys = g->keys > 0;
-	bool replaces =
-		!adds_keys ||
-		keydir_count(&s->keys) + (size_t)g->keys <= s->limit.most_keys;
+	bool replaces = !adds_keys ||
+			data_keys(s) + (size_t)g->keys <= s->limit.most_keys;
 
 	if (g->bytes <= 0)
 		return true;
@@ -167,7 +176,7 @@ int store_admit_record(struct store *s, size_t bytes)
 /* Far below the threshold, earlier keys say nothing about what fits. */
 static void note_keys(struct store *s, size_t used)
 {
-	uint64_t keys = keydir_count(&s->keys);
+	uint64_t keys = data_keys(s);
 
 	if (keys > s->limit.most_keys || used < s->options.memory->limit / 2)
 		s->limit.most_keys = keys;

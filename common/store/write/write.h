@@ -4,7 +4,9 @@
 #ifndef STORE_WRITE_H
 #define STORE_WRITE_H
 
+#include "segment/prefix_tombstone.h"
 #include "store/read/read.h"
+#include "txn/typed.h"
 
 /* The first key from `entry` on (empty: of all) whose end has come at `now`,
  * and where it lies; false: there is none, and the next one ends then. `entry`
@@ -29,6 +31,14 @@ MUST_CHECK int store_append(struct store *s, const struct change *changes,
 /* The item that a change becomes; it points into the change. */
 void change_item(const struct change *c, uint64_t version,
 		 struct stored_item *item);
+/* Whether older releases cannot read the item, or would misread it. */
+static inline bool item_needs_format_3(const struct stored_item *item)
+{
+	return (item->flags & (ITEM_VECTOR | ITEM_TYPED)) != 0 ||
+	       key_has_database(item->key) ||
+	       (key_is_system(item->key) && (is_prefix_tombstone(item->key) ||
+					     key_generation(item->key) != 0));
+}
 /* The same in parts. A record that has its place in the log. */
 struct placed {
 	struct group *group;
@@ -44,7 +54,7 @@ struct placed {
 MUST_CHECK int store_place(struct store *s, const struct change *changes,
 			   size_t n, struct placed *p);
 /* The same for at most n items in `size` bytes, the header included.
- * `format_3`: the first is a prefix tombstone, or one has a vector. */
+ * `format_3`: item_needs_format_3() holds for one of them. */
 MUST_CHECK int store_reserve(struct store *s, uint64_t size, size_t n,
 			     enum space_use use, bool format_3,
 			     struct placed *p);
@@ -92,8 +102,9 @@ bool steps_find_before(const struct store *s, struct slice key, location *l);
 static inline bool steps_find(const struct store *s, struct slice key,
 			      location *l)
 {
-	return s->commit.steps == NULL ? index_get(s->keys.index, key, l)
-				       : steps_find_before(s, key, l);
+	return s->commit.steps == NULL
+		       ? index_get(s->keys.index, key, l)
+		       : !key_is_system(key) && steps_find_before(s, key, l);
 }
 
 void steps_finish_now(struct store *s);

@@ -1,0 +1,438 @@
+/*
+ * subkeys_test.c - reads of subkeys: under a transaction's own changes, in
+ * snapshots, without a server, and what has to hold before they are written.
+ */
+#include "subkeys_ask.h"
+
+#include "base/random.h"
+#include "store/fetch.h"
+#include "txn/database.h"
+
+#define NAMES 300u
+#define GENERATION 0x0102030405060708u
+
+static uint64_t seed;
+static unsigned model[NAMES]; /* the value; 0: absent */
+
+static unsigned draw(unsigned n)
+{
+	return (unsigned)(random_next(&seed) % n);
+}
+
+static struct slice key_of(struct txn *t, unsigned i)
+{
+	char room[SUBKEY_HEAD + 16];
+
+	(void)subkey_prefix(room, GENERATION);
+	snprintf(room + SUBKEY_HEAD, 16, "%06u", i);
+	return txn_copy(t, slice_of(room, SUBKEY_HEAD + 6));
+}
+
+static struct range whole(struct txn *t)
+{
+	return (struct range){.prefix =
+				      slice_of(key_of(t, 0).data, SUBKEY_HEAD)};
+}
+
+static void put(struct txn *t, unsigned i, unsigned value)
+{
+	if (value != 0)
+		txn_subkey_set(t, key_of(t, i),
+			       txn_copy(t, slice_of(&value, sizeof(value))));
+	else
+		txn_subkey_delete(t, key_of(t, i));
+}
+
+struct expected {
+	struct txn *txn;
+	unsigned list[NAMES], n, seen;
+	bool reverse;
+};
+
+static bool expect_next(void *arg, struct slice key)
+{
+	struct expected *e = arg;
+	struct item item;
+	unsigned i;
+
+	CHECK(e->seen < e->n);
+	i = e->list[e->reverse ? e->n - 1 - e->seen : e->seen];
+	e->seen++;
+	CHECK(slice_eq(key, key_of(e->txn, i)));
+	txn_here(e->txn, &item);
+	CHECK(slice_eq(item.value, slice_of(&model[i], sizeof(model[i]))));
+	return true;
+}
+
+static void compare_range(struct txn *t)
+{
+	struct expected e = {.txn = t, .reverse = draw(2) == 0};
+	unsigned from = draw(2) * draw(NAMES), to = from + draw(2 * NAMES), n;
+	struct range range = whole(t);
+	struct slice key;
+
+	range.reverse = e.reverse;
+	if (from != 0)
+		range.from = key_of(t, from);
+	if (to < NAMES)
+		range.to = key_of(t, to);
+	for (unsigned i = from; i < to && i < NAMES; i++)
+		if (model[i] != 0)
+			e.list[e.n++] = i;
+	CHECK_INT(txn_subkey_count(t, &range), e.n);
+	n = draw(e.n + 1);
+	CHECK_INT(txn_subkey_nth(t, &range, n, &key), n < e.n);
+	CHECK(n == e.n || slice_eq(key, key_of(t, e.list[n])));
+	txn_subkey_scan(t, &range, slice_of(NULL, 0), expect_next, &e);
+	CHECK_INT(e.seen, e.n);
+	n = draw(NAMES);
+	CHECK_INT(txn_subkey_exists(t, key_of(t, n)), model[n] != 0);
+}
+
+static void change_runs(struct txn *t)
+{
+	for (unsigned round = draw(12); round != 0; round--) {
+		unsigned i = draw(NAMES), kind = draw(3);
+
+		for (unsigned n = 1 + draw(60); n != 0 && i < NAMES; n--, i++) {
+			model[i] = kind == 2 ? draw(2) : kind * (1 + draw(999));
+			put(t, i, model[i]);
+		}
+		if (draw(3) != 0)
+			compare_range(t);
+	}
+	compare_range(t);
+}
+
+static void ranges_include_the_transactions_own_changes(void)
+{
+	begin((struct store_options){0});
+	memset(model, 0, sizeof(model));
+	for (unsigned i = 0; i < 400; i++)
+		CHECK_INT(run(change_runs), 0);
+	end();
+}
+
+/* ---- work ---- */
+
+#define QUEUE 5000u
+
+static uint64_t moves;
+static const struct txn_cursor_ops *plain_cursor;
+static const struct subkey_ops *plain;
+
+static void counting_next(struct txn *t)
+{
+	moves++;
+	plain_cursor->next(t);
+}
+
+static void counting_seek(struct txn *t, const struct range *range,
+			  struct slice after)
+{
+	static struct txn_cursor_ops ops;
+
+	moves++;
+	plain->seek(t, range, after);
+	plain_cursor = t->cursor.ops;
+	ops = *plain_cursor;
+	ops.next = counting_next;
+	t->cursor.ops = &ops;
+}
+
+static void push_all(struct txn *t)
+{
+	for (unsigned i = 0; i < QUEUE; i++)
+		put(t, i, 1);
+}
+
+static bool take_first(void *arg, struct slice key)
+{
+	memcpy(arg, key.data, key.len);
+	return false;
+}
+
+static void pop_all(struct txn *t)
+{
+	const struct txn_ops *before = t->ops;
+	struct subkey_ops subkeys = *before->subkeys;
+	struct txn_ops ops = *before;
+	struct range range = whole(t);
+	char first[SUBKEY_HEAD + 6];
+
+	plain = before->subkeys;
+	subkeys.seek = counting_seek;
+	ops.subkeys = &subkeys;
+	t->ops = &ops;
+	for (unsigned i = 0; i < QUEUE; i++) {
+		unsigned at = i % 2 != 0 ? QUEUE - 1 - i / 2 : i / 2;
+
+		range.reverse = i % 2 != 0;
+		txn_subkey_scan(t, &range, slice_of(NULL, 0), take_first,
+				first);
+		CHECK(slice_eq(slice_of(first, sizeof(first)), key_of(t, at)));
+		put(t, at, 0);
+	}
+	t->ops = before;
+}
+
+static void popping_does_not_walk_over_earlier_pops(void)
+{
+	begin((struct store_options){0});
+	CHECK_INT(run(push_all), 0);
+	CHECK_INT(run(pop_all), 0);
+	CHECK(moves < (uint64_t)12 * QUEUE);
+	CHECK_INT(index_count(s->keys.system), 0);
+	end();
+}
+
+static void set_first(struct txn *t)
+{
+	put(t, 0, 1);
+}
+
+static void first_exists(struct txn *t)
+{
+	CHECK(txn_subkey_exists(t, key_of(t, 0)));
+}
+
+static void existence_waits_for_the_write_that_it_reveals(void)
+{
+	for (unsigned replicated = 0; replicated < 2; replicated++) {
+		begin((struct store_options){.replicated = replicated});
+		CHECK_INT(run(set_first), 0);
+		if (replicated)
+			CHECK_INT(store_sync(s), 0);
+		CHECK_INT(run_as(first_exists, true, NULL).after,
+			  store_appended(s));
+		commit();
+		CHECK_INT(set("other", "1"), 0);
+		CHECK_INT(run_as(first_exists, true, NULL).after, 0);
+		end();
+	}
+}
+
+/* ---- snapshots ---- */
+
+static uint64_t snapshot;
+
+static void take_snapshot(struct txn *t)
+{
+	CHECK_INT(txn_snapshot(t, &(struct range){0}, slice_of(NULL, 0),
+			       UINT64_MAX, &snapshot),
+		  0);
+}
+
+static void compare_snapshot(struct txn *t)
+{
+	if (!txn_subkeys_from_snapshot(t, snapshot))
+		return;
+	for (unsigned i = 0; i < 50; i++)
+		compare_range(t);
+}
+
+static void end_snapshot(struct txn *t)
+{
+	txn_snapshot_end(t, snapshot);
+}
+
+static void change_behind_the_model(void)
+{
+	unsigned kept[NAMES];
+
+	memcpy(kept, model, sizeof(kept));
+	for (unsigned i = 0; i < 5; i++)
+		CHECK_INT(run(change_runs), 0);
+	memcpy(model, kept, sizeof(kept));
+}
+
+static void begin_model(void)
+{
+	begin((struct store_options){0});
+	memset(model, 0, sizeof(model));
+	for (unsigned i = 0; i < 5; i++)
+		CHECK_INT(run(change_runs), 0);
+}
+
+static void a_scans_snapshot_preserves_subkeys(void)
+{
+	begin_model();
+	CHECK_INT(run(take_snapshot), 0);
+	change_behind_the_model();
+	CHECK_INT(run(compare_snapshot), 0);
+	CHECK_INT(run(end_snapshot), 0);
+	CHECK_INT(run(compare_snapshot), KV_ETIMEOUT);
+	end();
+}
+
+static void release_nothing(void *state)
+{
+	(void)state;
+}
+
+static void compare_after_a_pause(struct txn *t)
+{
+	struct range range = whole(t);
+	int state = 0;
+
+	if (txn_resume(t, &state, sizeof(state))) {
+		for (unsigned i = 0; i < 50; i++)
+			compare_range(t);
+		return;
+	}
+	t->work = PROGRESS_STEP;
+	(void)txn_pause(t);
+	CHECK(txn_suspend(t,
+			  &(struct suspension){&state, sizeof(state),
+					       release_nothing, 0, &range, 1}));
+}
+
+static void a_paused_read_goes_on_in_its_snapshot(void)
+{
+	struct progress progress = {0};
+	struct reply reply;
+
+	begin_model();
+	CHECK(run_as(compare_after_a_pause, true, &progress).paused);
+	change_behind_the_model();
+	reply = run_as(compare_after_a_pause, true, &progress);
+	CHECK(reply.code == 0 && !reply.paused);
+	store_progress_end(s, &progress);
+	end();
+}
+
+static bool see_collection(void *arg, struct slice key)
+{
+	const struct entries all = map_entries(true);
+	struct collection c;
+	struct item head, again;
+
+	txn_here(arg, &head);
+	CHECK(collection_of(&c, arg, &head));
+	collection_scan(&c, &all, see_member, NULL);
+	txn_here(arg, &again);
+	CHECK(slice_eq(again.key, key));
+	return true;
+}
+
+static void see_snapshot(struct txn *t)
+{
+	uint64_t at = 0;
+
+	members_seen = 0;
+	CHECK(txn_subkeys_from_snapshot(t, snapshot));
+	CHECK_INT(txn_scan_snapshot(t, snapshot, &at, see_collection, t), 0);
+	CHECK(at == SNAPSHOT_END);
+}
+
+static void subkeys_can_be_scanned_within_a_scan_of_keys(void)
+{
+	begin((struct store_options){0});
+	CHECK_INT(fill("a", 0, 100), 0);
+	CHECK_INT(fill("b", 0, 200), 0);
+	CHECK_INT(run(take_snapshot), 0);
+	CHECK_INT(fill("a", 100, 150), 0);
+	for (unsigned i = 0; i < 2; i++) { /* its end does not free it */
+		CHECK_INT(run(see_snapshot), 0);
+		CHECK_INT(members_seen, 300);
+	}
+	end();
+}
+
+/* ---- without a server ---- */
+
+static void a_store_opened_on_demand_reads_and_extends_collections(void)
+{
+	begin((struct store_options){0});
+	CHECK_INT(fill("a", 0, 100), 0);
+	CHECK_INT(fill("b", 0, 200), 0);
+	options.on_demand = true;
+	reopen();
+	CHECK_INT(fill("a", 50, 150), 0);
+	commit();
+	CHECK_INT(members("a"), 150);
+	CHECK(s->demand != NULL);
+	CHECK_INT(index_count(s->keys.system), 151);
+	options.read_only = true;
+	reopen();
+	CHECK_INT(members("b"), 200);
+	CHECK_INT(members("a"), 150);
+	end();
+}
+
+/* ---- older releases ---- */
+
+static int set_in_steps(const char *last_key)
+{
+	struct change c[3] = {{.key = slice_str("a")},
+			      {.key = slice_str("b")},
+			      {.key = slice_str(last_key)}};
+	struct reply reply = execute(&(struct request){.op = OP_BULK_SET,
+						       .changes = c,
+						       .nchanges = 3,
+						       .in_steps = true});
+
+	CHECK(reply.unfinished);
+	while (!store_step(s, &reply))
+		continue;
+	return reply.code;
+}
+
+static int write_new_kind(unsigned kind)
+{
+	if (kind == 0)
+		return fill("h", 0, 1);
+	return kind == 1 ? set(DATABASE_PREFIX "01:k", "v")
+			 : set_in_steps(DATABASE_PREFIX "01:k");
+}
+
+static void types_and_databases_need_format_3(void)
+{
+	for (unsigned kind = 0; kind < 3; kind++) {
+		begin((struct store_options){.step = 2});
+		/* As if a release had written it. */
+		s->segs.format = FORMAT_2;
+		if (s->segs.active != NULL)
+			segment_set_full(s->segs.active);
+		CHECK_INT(set("k", "v"), 0);
+		CHECK_INT(s->segs.active->format, FORMAT_2);
+		CHECK_INT(write_new_kind(kind), 0);
+		CHECK_INT(s->segs.active->format, FORMAT_3);
+		end();
+	}
+}
+
+static void types_and_databases_wait_for_all_members(void)
+{
+	begin((struct store_options){.step = 2, .replicated = true});
+	for (unsigned kind = 0; kind < 3; kind++) {
+		uint64_t before = store_appended(s);
+
+		s->log->prefixes = false;
+		CHECK_INT(write_new_kind(kind), KV_EPROTO);
+		CHECK_INT(store_appended(s), before);
+		store_log_allow_prefixes(s);
+		CHECK_INT(write_new_kind(kind), 0);
+		commit();
+	}
+	end();
+}
+
+static void a_long_write_refuses_a_malformed_database_key(void)
+{
+	begin((struct store_options){.step = 2});
+	CHECK_INT(set_in_steps(DATABASE_PREFIX "99:k"), KV_EUSAGE);
+	CHECK_INT(count_all(), 0);
+	end();
+}
+
+TEST_MAIN(T(ranges_include_the_transactions_own_changes),
+	  T(popping_does_not_walk_over_earlier_pops),
+	  T(existence_waits_for_the_write_that_it_reveals),
+	  T(a_scans_snapshot_preserves_subkeys),
+	  T(a_paused_read_goes_on_in_its_snapshot),
+	  T(subkeys_can_be_scanned_within_a_scan_of_keys),
+	  T(a_store_opened_on_demand_reads_and_extends_collections),
+	  T(types_and_databases_need_format_3),
+	  T(types_and_databases_wait_for_all_members),
+	  T(a_long_write_refuses_a_malformed_database_key))
