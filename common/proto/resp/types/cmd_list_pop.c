@@ -198,6 +198,14 @@ static void move_element(struct call *c, struct collection *source,
 		resp_bulk(c->out, element);
 }
 
+/* A user without the right is refused even if there is nothing to move. */
+static bool may_write(struct call *c, struct slice key)
+{
+	struct change change = {.key = key, .kind = CHANGE_DELETE};
+
+	return call_done(c, txn_check_change(c->txn, &change));
+}
+
 static void move(struct call *c, enum list_end from, enum list_end to,
 		 bool blocks)
 {
@@ -205,6 +213,7 @@ static void move(struct call *c, enum list_end from, enum list_end to,
 	struct collection source;
 
 	if ((blocks && !call_timeout(c, c->argc - 1, &wait.timeout_ms)) ||
+	    !may_write(c, c->argv[1]) || !may_write(c, c->argv[2]) ||
 	    !call_open(c, &source, c->argv[1], TYPE_LIST))
 		return;
 	if (source.exists) {
