@@ -4,12 +4,14 @@ import subprocess
 import time
 import typing
 
+from . import typed
 from .clients import Connection, Failed, Load, expect, records, resp, run
 from .servers import CHUNK, KV_MODES, wait_until
 
 ALL_MODES = (*KV_MODES, "valkey", "kvrocks")
 SHARDED = ("masterless", "ceph")
 SEARCHED = ("solo", "primary", "masterless")
+TYPED = ("solo", "primary", "valkey", "kvrocks")
 GLOB = "session:*-abcd-*"  # about three keys in 65,536
 JOBS = 500
 EXPIRY_SECONDS = 10
@@ -200,6 +202,12 @@ COMMANDS = [
     Command("queue-delayed",
             lambda s, n: work_queue(s, n, "later:", "delayed"),
             ("solo", "primary"), prepare_delayed_queue),
+    Command("types-load", typed.fill, TYPED),
+    Command("types-lookup", typed.look_up, TYPED),
+    Command("types-read", typed.read_whole, TYPED),
+    Command("types-lrem", typed.remove_one, TYPED),
+    Command("types-trim", typed.trim, TYPED),
+    Command("types-delete", typed.delete, TYPED),
     Command("search-first", search("member"), SEARCHED),
     Command("search", search("member", "active"), SEARCHED),
     Command("search-prefix", search("a*"), SEARCHED),
