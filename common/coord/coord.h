@@ -25,7 +25,7 @@
 #define REPLICA_COORD_H
 
 #include "base/err.h"
-#include "coord/task.h"
+#include "coord/waiters.h"
 #include "store/fetch.h"
 #include "txn/capability.h"
 
@@ -108,7 +108,16 @@ struct coord {
 	/* Requests that are under way at once may take effect in any order:
 	 * whoever wants one to come after another waits for its reply. */
 	bool unordered;
+	/* Woken by changes of the local store; set by whoever drives the loop.
+	 * May be NULL. */
+	struct waiters *watchers;
 };
+
+static inline void coord_key_changed(struct coord *c, struct slice key)
+{
+	if (c->watchers != NULL && !TAILQ_EMPTY(&c->watchers->all))
+		waiters_key_changed(c->watchers, key);
+}
 
 static inline bool coord_answers(const struct coord *c)
 {

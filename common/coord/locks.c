@@ -410,10 +410,7 @@ void locks_key_changed(void *arg, struct slice key)
 	/* A job is also free again when its lock goes. */
 	if (slice_has_prefix(key, slice_of(LOCK_KEY_PREFIX, skip)))
 		key = slice_of(key.data + skip, key.len - skip);
-	if (key.len != 0)
-		waiters_wake(&l->waiters, key);
-	else
-		waiters_wake_all(&l->waiters);
+	waiters_key_changed(&l->waiters, key);
 }
 
 static void take_one(struct locks *l, uint64_t now, const struct request *req,

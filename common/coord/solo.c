@@ -103,6 +103,14 @@ static void run_lock(void *arg, const struct request *req, struct reply *reply)
 	execute(arg, req, reply);
 }
 
+static void key_changed(void *arg, struct slice key)
+{
+	struct solo *solo = arg;
+
+	locks_key_changed(&solo->locks, key);
+	coord_key_changed(&solo->coord, key);
+}
+
 static void solo_tick(struct coord *c, uint64_t now_ms)
 {
 	struct locks *locks = &((struct solo *)c)->locks;
@@ -243,6 +251,6 @@ struct coord *solo_new(struct store *store, const struct solo_options *options)
 	STAILQ_INIT(&solo->coord.yielded);
 	locks_init(&solo->locks, run_lock, solo);
 	solo->locks.durable = true;
-	store_watch(store, locks_key_changed, &solo->locks);
+	store_watch(store, key_changed, solo);
 	return &solo->coord;
 }

@@ -160,9 +160,12 @@ void waiters_wake(struct waiters *t, struct slice key)
 {
 	const struct wait_queue *mark = TAILQ_LAST(&t->woken, wait_queues);
 	const struct slice changed = key;
+	struct wait_queue *exact = waiters_find(t, WAIT_KEY, key);
 	struct index_cursor before;
 
-	wake(t, waiters_find(t, WAIT_KEY, key), mark);
+	if (exact != NULL)
+		exact->changes++;
+	wake(t, exact, mark);
 	while (key.len != 0 && t->by_key[WAIT_PREFIX] != NULL) {
 		struct wait_queue *q = waiters_find(t, WAIT_PREFIX, key);
 		struct slice other;
@@ -193,8 +196,28 @@ void waiters_wake_all(struct waiters *t)
 	TAILQ_FOREACH (q, &t->all, all) {
 		if (q->cursor != NULL)
 			job_cursor_rewind(q->cursor, slice_of(NULL, 0));
+		q->changes++;
 		waiters_wake_queue(t, q);
 	}
+}
+
+void waiters_key_changed(struct waiters *t, struct slice key)
+{
+	if (key.len != 0)
+		waiters_wake(t, key);
+	else
+		waiters_wake_all(t);
+}
+
+struct wait_queue *waiters_take_woken(struct waiters *t)
+{
+	struct wait_queue *q = TAILQ_FIRST(&t->woken);
+
+	if (q != NULL) {
+		TAILQ_REMOVE(&t->woken, q, woken);
+		q->is_woken = false;
+	}
+	return q;
 }
 
 void waiters_serve(struct waiters *t, uint64_t now_ms, waiters_serve_fn *serve,
@@ -206,9 +229,6 @@ void waiters_serve(struct waiters *t, uint64_t now_ms, waiters_serve_fn *serve,
 	/* Serving changes keys, and so wakes queues for the next time. */
 	TAILQ_FOREACH (q, &t->woken, woken)
 		n++;
-	while (n-- > 0 && (q = TAILQ_FIRST(&t->woken)) != NULL) {
-		TAILQ_REMOVE(&t->woken, q, woken);
-		q->is_woken = false;
+	while (n-- > 0 && (q = waiters_take_woken(t)) != NULL)
 		serve(arg, q, now_ms);
-	}
 }

@@ -31,6 +31,7 @@ struct wait_queue {
 	enum wait_kind kind;
 	bool is_woken;
 	bool serve_again; /* for the owner: woken while it was being served */
+	uint64_t changes; /* how often a change has woken it */
 	uint64_t number;  /* older queues have lower ones */
 	/* Of a prefix, or NULL. The queue owns it and marks changed keys in it.
 	 */
@@ -83,11 +84,17 @@ void waiters_prune(struct waiters *t, struct wait_queue *q);
  */
 void waiters_wake(struct waiters *t, struct slice key);
 
+/* The same for store_watch(), where an empty key stands for any. */
+void waiters_key_changed(struct waiters *t, struct slice key);
+
 /* Any key may have changed. */
 void waiters_wake_all(struct waiters *t);
 
 /* The next waiters_serve() serves the queue. */
 void waiters_wake_queue(struct waiters *t, struct wait_queue *q);
+
+/* The queue that was woken first, which no longer is; NULL: there is none. */
+struct wait_queue *waiters_take_woken(struct waiters *t);
 
 /* Calls `serve` once for each queue that was woken. */
 void waiters_serve(struct waiters *t, uint64_t now_ms, waiters_serve_fn *serve,

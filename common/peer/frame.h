@@ -23,7 +23,8 @@
  *		nodes exchange their coverage (QUORUM_PROTOCOL_COVERAGE);
  *		entries have commit times (segment/format.h), and the log may
  *		hold job states and refused retries; the Raft group of a
- *		masterless cluster serves locks
+ *		masterless cluster serves locks; forwarded RESP commands may use
+ *		collections, scripts, channels and databases; there are notices
  */
 #ifndef BASE_FRAME_H
 #define BASE_FRAME_H
@@ -38,6 +39,7 @@
 #define PROTOCOL_VECTORS 6u
 #define PROTOCOL_JOBS 6u
 #define PROTOCOL_MASTERLESS_LOCKS 6u
+#define PROTOCOL_COMMANDS 6u
 
 enum frame_kind {
 	FRAME_RAFT = 1,	 /* body: a message (raft_wire.h), entries */
@@ -61,6 +63,12 @@ enum frame_kind {
 	/* Part of a large entry: see coord/primary/primary_pieces.h. */
 	FRAME_PIECE = 13,
 	FRAME_PIECE_ACK = 14,
+	/* Notices, which serve/ handles. The ticket of a blocked client: see
+	 * serve/session/blocked.h. */
+	FRAME_TICKET = 15,
+	/* body: messages; see proto/resp/channels.h. A node numbers these. */
+	FRAME_PUBLISH = 16,
+	FRAME_SENTINEL = 17, /* a client has asked the sender for the master */
 	/* Of the handshake */
 	FRAME_HELLO = 64,   /* body: struct peer_hello */
 	FRAME_PROOF = 65,   /* body: a keyed hash */
@@ -78,6 +86,12 @@ enum forward_protocol {
 	 * a protocol of its own; see frame_put_rights(). */
 	FORWARD_LIMITED = 5,
 };
+
+/* Added to that in txn_call.protocol, and not sent. */
+#define FORWARD_NEEDS_TYPES 0x100u  /* the leader must read PROTOCOL_COMMANDS \
+				     */
+#define FORWARD_IF_CONNECTED 0x200u /* dropped once its client has left */
+#define FORWARD_FLAGS (FORWARD_NEEDS_TYPES | FORWARD_IF_CONNECTED)
 
 enum chunk_flags {
 	CHUNK_DONE = 1,	   /* the last piece */
@@ -130,6 +144,10 @@ struct frame {
 		struct {
 			uint64_t node, transfer, offset; /* 0: start again */
 		} piece_ack;
+		uint64_t ticket;
+		struct {
+			uint64_t number;
+		} publish;
 		struct {
 			uint64_t code;
 		} refusal;

@@ -71,6 +71,7 @@ struct feed {
 	/* What each of them is, as request_kind_name() has it. NULL, as it is
 	 * at first: see request.op. */
 	const unsigned char *kinds;
+	bool may_block; /* see resp/resp_wait.h; false at first */
 	struct slice tag;
 	struct slice reply; /* of OP_FOLLOW: when it has begun */
 	int code;

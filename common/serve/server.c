@@ -24,6 +24,7 @@
 #include "serve/os/listener.h"
 #include "serve/os/memory.h"
 #include "serve/os/supervisor.h"
+#include "serve/session/blocked.h"
 #include "serve/session/hub_sessions.h"
 #include "serve/session/session.h"
 #include "store/store.h"
@@ -401,6 +402,9 @@ static int open_team(struct server *server)
 		r = open_coordinator(server);
 	if (r != 0)
 		return r;
+	threads->blocked = blocked_new(server->coord);
+	if (threads->blocked == NULL)
+		return err_set(KV_ENOMEM, "out of memory");
 	for (unsigned i = 0; i < threads->n; i++)
 		fill_hub(server, threads_hub(threads, i), most);
 	return 0;
@@ -720,6 +724,7 @@ int server_close(struct server *server)
 	threads_close(&server->threads);
 	if (server->options.node == NULL && server->options.rados == NULL)
 		coord_free(server->coord);
+	blocked_free(server->threads.blocked);
 	if (server->store != NULL)
 		r = store_close(server->store);
 	search_free(server->store_options.secondary);

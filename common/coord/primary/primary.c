@@ -852,7 +852,7 @@ int primary_new(struct primary **out, struct store *store,
 		release(p);
 		return r;
 	}
-	store_watch(store, locks_key_changed, &p->locks);
+	store_watch(store, primary_key_changed, p);
 	*out = p;
 	return 0;
 }

@@ -132,6 +132,8 @@ uint64_t primary_mix(uint64_t x);
 /* Carries a request about locks out, as locks.h wants it. */
 void primary_run_lock(void *arg, const struct request *req,
 		      struct reply *reply);
+/* For store_watch(), with the struct primary as its argument. */
+void primary_key_changed(void *arg, struct slice key);
 /* Whoever leads hands out the locks; a node that does not knows of none. */
 void primary_mind_locks(struct primary *p);
 /* The store has changed: whoever waits for a job may get one. */

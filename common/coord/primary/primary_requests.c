@@ -198,6 +198,14 @@ void primary_run_lock(void *arg, const struct request *req, struct reply *reply)
 	note_outcome(p, req, reply, before);
 }
 
+void primary_key_changed(void *arg, struct slice key)
+{
+	struct primary *p = arg;
+
+	locks_key_changed(&p->locks, key);
+	coord_key_changed(&p->replica.coord, key);
+}
+
 void primary_end_locks(struct primary *p)
 {
 	p->locks_term = 0;
@@ -565,8 +573,9 @@ static bool send_request(struct primary *p, const struct pending *w)
 
 	if (w->spreads)
 		return primary_send(p, w->leader, &frame);
-	frame.forward.protocol =
-		req->op == OP_COMMAND ? req->call->protocol : FORWARD_JSON;
+	frame.forward.protocol = req->op == OP_COMMAND
+					 ? req->call->protocol & ~FORWARD_FLAGS
+					 : FORWARD_JSON;
 	if (req->rights != NULL) {
 		frame_put_rights(&body, (unsigned)frame.forward.protocol,
 				 req->rights->text);
@@ -584,11 +593,43 @@ static bool send_request(struct primary *p, const struct pending *w)
 	return sent;
 }
 
+/* Why a command is not to be sent to that leader; NULL: it is. */
+static const struct reply *objection(struct primary *p, const struct pending *w,
+				     uint64_t leader)
+{
+	static const struct reply gone = {
+		.code = KV_EUNAVAILABLE,
+		.message = "the connection is closing",
+	};
+	static const struct reply too_old = {
+		.code = KV_EPROTO,
+		.message = "the leader runs an older release, which lacks this "
+			   "command or database; upgrade every node",
+	};
+	const struct request *req = w->task.req;
+	unsigned flags = req->op == OP_COMMAND ? req->call->protocol : 0;
+	const struct handshake *met;
+
+	if (flags & FORWARD_IF_CONNECTED &&
+	    request_presence(req) != CLIENT_CONNECTED)
+		return &gone;
+	if (!(flags & FORWARD_NEEDS_TYPES) || leader == p->state.id ||
+	    primary_protocol(p) >= PROTOCOL_COMMANDS)
+		return NULL;
+	met = primary_handshake_of(p, leader);
+	return met != NULL && met->protocol < PROTOCOL_COMMANDS ? &too_old
+								: NULL;
+}
+
 static void forward(struct primary *p, struct pending *w, uint64_t leader)
 {
+	const struct reply *refusal = objection(p, w, leader);
+
 	move(&p->requests, w, PENDING_SENT);
 	w->leader = leader != p->state.id ? leader : 0;
-	if (leader == p->state.id)
+	if (refusal != NULL)
+		finish(w, refusal);
+	else if (leader == p->state.id)
 		execute_pending(p, FROM_QUEUE, w);
 	else if (!send_request(p, w))
 		put_back(w);

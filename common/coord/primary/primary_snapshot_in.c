@@ -315,7 +315,7 @@ void primary_set_store(struct replica *r, struct store *store)
 		return;
 	}
 	p->phase = PRIMARY_ACTIVE;
-	store_watch(store, locks_key_changed, &p->locks);
+	store_watch(store, primary_key_changed, p);
 	store_log_follow(p->store);
 	if (p->state.emptying)
 		start_again(p);

@@ -26,7 +26,7 @@ struct resp_client {
 	uint64_t id;
 	const char *address, *local; /* "127.0.0.1:4711", "/path/kv.sock:0" */
 	int fd;
-	bool is_unix;
+	bool is_unix, is_blocked;
 	uint64_t age_ms, idle_ms;
 	size_t input, input_free;     /* bytes that wait to be understood */
 	size_t output;		      /* bytes that wait to be sent */
@@ -58,7 +58,7 @@ struct memory_budget;
 struct resp_server_facts {
 	struct resp_cluster_facts cluster;
 	uint64_t up_ms;
-	uint64_t clients, clients_max;
+	uint64_t clients, clients_max, blocked;
 	uint64_t accepted, refused, requests;
 	const struct memory_budget *memory; /* NULL: not known */
 	/* The longest event-loop iteration: ever, and in the last minute */
@@ -83,6 +83,9 @@ struct resp_host_ops {
 	void (*clients)(void *host, resp_client_fn *fn, void *arg);
 	/* Closes the connection soon; not that of the caller. */
 	void (*kill)(void *host, uint64_t id);
+	/* Ends its wait as a timeout does, or with an error. False: it is not
+	 * blocked. */
+	bool (*unblock)(void *host, uint64_t id, bool with_error);
 	void (*facts)(void *host, struct resp_server_facts *facts);
 	/* The connection's user from now on, and what that one may do. An empty
 	 * name is anybody's; without a token (NULL) it is nobody. */

@@ -9,6 +9,7 @@
 #include "proto/resp/command.h"
 #include "proto/resp/resp.h"
 #include "proto/resp/resp_parse.h"
+#include "proto/resp/resp_wait.h"
 
 /* What we are like, as far as clients care. */
 #define REDIS_VERSION "7.0.15"
@@ -129,6 +130,7 @@ struct resp_conn {
 	/* What it is subscribed to: see cmd_subscribe.c. */
 	struct buf subscribed;
 	bool subscribes; /* that has changed, and the session is to know */
+	struct wait_attempt attempt; /* of a clone, or a forwarded command */
 	struct resp_request request; /* under way */
 };
 
@@ -170,6 +172,9 @@ bool resp_tag_is_silent(struct slice tag); /* nobody wants the reply */
 struct slice resp_arrived(void *own, const struct reply *reply,
 			  struct slice tag);
 
+/* blocking.c: resp_run() for an attempt. True: it has written a wait report. */
+bool resp_run_attempt(struct call *c);
+
 /* cmd_multi.c */
 void multi_queue(struct call *c); /* writes QUEUED, or an error */
 /* A copy of the call's words, and its bytes; NULL: out of memory. */
@@ -201,7 +206,9 @@ bool conn_is_subscribed(const struct resp_conn *conn);
 void resp_write_change(struct buf *out, const struct reply *reply,
 		       struct slice list);
 
-/* cmd_client.c: false: the error has been written. */
+/* cmd_client.c */
+command_fn cmd_client_unblock;
+/* False: the error has been written. */
 bool client_name_is_valid(struct call *c, struct slice name);
 
 /* cmd_info.c: the host in "host:port" or "[::1]:port". */

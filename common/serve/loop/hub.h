@@ -156,6 +156,10 @@ struct hub_ops {
 			     const struct reply_failure *other);
 	/* Closes the connection with that number soon. */
 	void (*doom)(struct hub *hub, uint64_t id);
+	/* See blocked_ticket(). */
+	void (*ticket)(struct hub *hub, uint64_t connection, uint64_t ticket);
+	/* Another node leads, or none; or the link to the leader was lost. */
+	void (*leader_changed)(struct hub *hub);
 };
 
 struct hub {

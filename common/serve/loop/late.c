@@ -14,6 +14,7 @@ struct late {
 	struct hub *hub;
 	coord_reply_fn *fn;
 	void *arg;
+	bool at_once; /* delivered in place on the hub's own loop */
 	struct reply reply;
 	struct arena memory; /* of the reply */
 };
@@ -33,7 +34,7 @@ static void on_reply(void *arg, const struct request *req,
 {
 	struct late *l = arg;
 
-	if (req != NULL) {
+	if (req != NULL || (l->at_once && l->hub->view.inside)) {
 		l->fn(l->arg, req, reply);
 		free(l);
 		return;
@@ -60,6 +61,22 @@ void late_submit(struct hub *hub, const struct request *req, coord_reply_fn *fn,
 	}
 	*l = (struct late){.hub = hub, .fn = fn, .arg = slot};
 	coord_submit(hub->coord, req, on_reply, l);
+}
+
+bool late_redirect(struct hub *hub, struct task *task)
+{
+	struct late *l;
+
+	if (hub->threads->n == 1)
+		return true;
+	l = malloc(sizeof(*l));
+	if (l == NULL)
+		return false;
+	*l = (struct late){
+		.hub = hub, .fn = task->fn, .arg = task->arg, .at_once = true};
+	task->fn = on_reply;
+	task->arg = l;
+	return true;
 }
 
 void late_take(struct hub *hub)

@@ -19,6 +19,10 @@ struct reply_slot;
 void late_submit(struct hub *hub, const struct request *req, coord_reply_fn *fn,
 		 struct reply_slot *slot);
 
+/* Changes the task's callback so that any loop may call it, once. False: out of
+ * memory. */
+bool late_redirect(struct hub *hub, struct task *task);
+
 /* The hub was woken: tells the replies that have come for its sessions. */
 void late_take(struct hub *hub);
 

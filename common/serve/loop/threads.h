@@ -33,6 +33,7 @@ struct threads {
 	struct loop_thread *members;
 	unsigned n;
 	/* Inside the gate */
+	struct blocked *blocked; /* see session/blocked.h; not owned */
 	uint64_t next_id;
 	unsigned running; /* threads whose loops go on */
 	/* Called on each loop before it goes to sleep. */

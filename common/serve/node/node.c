@@ -50,8 +50,9 @@ struct node {
 	bool allow_faults, masterless;
 	bool loopback_only; /* see node_options; cleared by the warning */
 	uv_timer_t timer;
-	uint64_t armed_for; /* what the timer is set to; 0: it is not */
-	uint64_t woke_ms;   /* when input came last */
+	uint64_t armed_for;    /* what the timer is set to; 0: it is not */
+	uint64_t woke_ms;      /* when input came last */
+	uint64_t leader, term; /* as the hub knows them */
 	struct histogram replication;
 	/* An entry that is timed on its way to a majority; 0: none */
 	uint64_t timed_index, timed_ns;
@@ -98,7 +99,7 @@ static void on_frame(void *arg, struct peer_link *link, struct slice frame)
 	const struct member *to = peer_link_member(link);
 
 	if (!node_is_cut(node, to->name))
-		replica_receive(node->replica, clock_monotonic_ms(), frame);
+		node_receive(node, 0, frame);
 }
 
 static void close_bulk(struct node *node)
@@ -114,6 +115,8 @@ static void on_link_lost(void *arg, struct peer_link *link)
 
 	if (link == node->bulk)
 		close_bulk(node);
+	if (peer_link_member(link)->id == node->leader)
+		node->term = 0; /* see watch_leader() */
 	replica_link_lost(node->replica, clock_monotonic_ms(),
 			  peer_link_member(link)->id);
 }
@@ -721,6 +724,19 @@ static void time_replication(struct node *node)
 	node->timed_ns = now;
 }
 
+static void watch_leader(struct node *node)
+{
+	struct hub *hub = node->host.hub;
+	struct raft_status status;
+
+	(void)replica_status(node->replica, &status);
+	if (status.leader == node->leader && status.term == node->term)
+		return;
+	node->leader = status.leader;
+	node->term = status.term;
+	hub->ops->leader_changed(hub);
+}
+
 void node_turn(struct node *node)
 {
 	hear_links(node);
@@ -730,6 +746,8 @@ void node_turn(struct node *node)
 	    committer_is_quiet(node->host.hub->committer))
 		swap_store(node);
 	time_replication(node);
+	if (!node->masterless)
+		watch_leader(node);
 	node_flush(node);
 }
 
@@ -754,9 +772,27 @@ void node_wake(struct node *node)
 		flush_links(node);
 }
 
-void node_receive(struct node *node, struct slice frame)
+void node_receive(struct node *node, uint64_t connection, struct slice frame)
 {
-	replica_receive(node->replica, clock_monotonic_ms(), frame);
+	struct hub *hub = node->host.hub;
+	struct frame notice;
+
+	if (frame.len == 0 || frame.data[0] < FRAME_TICKET)
+		replica_receive(node->replica, clock_monotonic_ms(), frame);
+	else if (frame_read(frame, &notice) && notice.kind == FRAME_TICKET)
+		hub->ops->ticket(hub, connection, notice.ticket);
+}
+
+void node_send_ticket(struct node *node, uint64_t ticket)
+{
+	const struct frame frame = {.kind = FRAME_TICKET, .ticket = ticket};
+	const struct member *leader =
+		members_find(replica_peers(node->replica), node->leader);
+	char head[FRAME_HEAD_MAX];
+
+	if (leader != NULL)
+		(void)on_send(node, leader, frame_head(&frame, head),
+			      frame.body);
 }
 
 void node_hear(struct node *node, const struct peer_hello *from)

@@ -73,6 +73,9 @@ void node_wake(struct node *node);
 bool node_takes_command(struct node *node, const struct request *req,
 			coord_reply_fn *fn, void *arg);
 
+/* Tells the leader that the wait with this ticket has ended. */
+void node_send_ticket(struct node *node, uint64_t ticket);
+
 /* For what commands ask. */
 void node_facts(struct node *node, struct resp_cluster_facts *facts);
 
@@ -107,7 +110,8 @@ void node_refused(struct node *node, const struct peer_hello *who,
 /* Links to and from the node of that name are cut. */
 bool node_is_cut(const struct node *node, const char *name);
 
-void node_receive(struct node *node, struct slice frame);
+/* `connection` is 0 for a link that this node has dialled. */
+void node_receive(struct node *node, uint64_t connection, struct slice frame);
 /* A part of a frame has come from it. */
 void node_hear(struct node *node, const struct peer_hello *from);
 

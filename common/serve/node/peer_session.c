@@ -173,6 +173,14 @@ static void write_error(struct buf *out, int code, const char *message,
 		write_reply(out, &reply, tag, 0);
 }
 
+void peer_session_write_ticket(struct buf *out, uint64_t ticket)
+{
+	const struct frame frame = {.kind = FRAME_TICKET, .ticket = ticket};
+	char head[FRAME_HEAD_MAX];
+
+	peer_frame_write(out, frame_head(&frame, head), frame.body);
+}
+
 /* ---- forwarded requests ---- */
 
 static enum feed_result parse_resp(struct peer_session *p,
@@ -335,7 +343,7 @@ static enum feed_result feed_frame(struct peer_session *p, struct feed *feed)
 	if (node_is_cut(p->node, p->shake.other.name))
 		return FEED_NOTHING;
 	if (bytes.data[0] != FRAME_FORWARD)
-		node_receive(p->node, bytes);
+		node_receive(p->node, p->id, bytes);
 	else if (frame_read(bytes, &frame))
 		return feed_forward(p, &frame, feed);
 	return FEED_NOTHING;

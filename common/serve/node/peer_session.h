@@ -19,4 +19,7 @@
  * dials is told that this server is in no cluster. */
 extern const struct protocol protocol_peer;
 
+/* Appends the frame that gives a follower's blocked client its turn. */
+void peer_session_write_ticket(struct buf *out, uint64_t ticket);
+
 #endif

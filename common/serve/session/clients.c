@@ -7,7 +7,7 @@
 #include "serve/loop/threads.h"
 #include "serve/loop/users.h"
 #include "serve/node/node.h"
-#include "serve/session/session.h"
+#include "serve/session/blocked.h"
 
 #include <stdatomic.h>
 #include <string.h>
@@ -35,6 +35,7 @@ static void tell(struct session *s, uint64_t now, resp_client_fn *fn, void *arg)
 		.local = ends + strlen(ends) + 1,
 		.fd = t->fd,
 		.is_unix = t->origin == TRANSPORT_UNIX,
+		.is_blocked = blocked_is_waiting(s),
 		/* Each loop has a clock of its own. */
 		.age_ms = now > t->began_ms ? now - t->began_ms : 0,
 		.idle_ms = now > heard_ms ? now - heard_ms : 0,
@@ -93,6 +94,22 @@ static void kill_client(void *host, uint64_t id)
 	}
 }
 
+static bool unblock(void *host, uint64_t id, bool with_error)
+{
+	const struct threads *threads = ((struct hub *)host)->threads;
+	struct session *s;
+
+	for (unsigned i = 0; i < threads->n; i++)
+		TAILQ_FOREACH (s, &threads_hub(threads, i)->sessions.all, all)
+			if (s->id == id && blocked_is_waiting(s)) {
+				blocked_end_soon(s, with_error
+							    ? UNBLOCK_ERROR
+							    : UNBLOCK_TIMEOUT);
+				return true;
+			}
+	return false;
+}
+
 static void facts(void *host, struct resp_server_facts *out)
 {
 	const struct hub *hub = host;
@@ -103,6 +120,7 @@ static void facts(void *host, struct resp_server_facts *out)
 		.up_ms = clock_monotonic_ms() - place->started_ms,
 		.clients = counts.sessions,
 		.clients_max = hub->options.max_clients,
+		.blocked = blocked_count(hub->threads->blocked),
 		.accepted = counts.accepted,
 		.refused = counts.refused,
 		.requests = counts.requests,
@@ -137,6 +155,7 @@ void clients_init(struct hub *hub)
 	static const struct resp_host_ops ops = {
 		.clients = each_client,
 		.kill = kill_client,
+		.unblock = unblock,
 		.facts = facts,
 		.login = login,
 	};

@@ -6,6 +6,7 @@
 
 #include "serve/loop/late.h"
 #include "serve/loop/threads.h"
+#include "serve/session/blocked.h"
 #include "serve/session/excess.h"
 #include "serve/session/follower.h"
 #include "serve/session/paused.h"
@@ -108,6 +109,7 @@ static enum hub_order take_news(struct hub *hub, struct buf *arrivals)
 				session_doom(s);
 	mailbox->condemns = false;
 	late_take(hub);
+	blocked_refill(hub);
 	hub_leave(hub);
 	return order;
 }
@@ -163,9 +165,21 @@ static void doom(struct hub *hub, uint64_t id)
 			session_doom(s);
 }
 
+static bool serve_blocked(struct hub *hub)
+{
+	bool served;
+
+	if (!blocked_has_waits(hub->threads->blocked))
+		return false;
+	hub_enter(hub);
+	served = blocked_serve(hub);
+	hub_leave(hub);
+	return served;
+}
+
 bool hub_turn(struct hub *hub)
 {
-	bool work = hub->sessions.progress ||
+	bool work = serve_blocked(hub) || hub->sessions.progress ||
 		    !TAILQ_EMPTY(&hub->sessions.lists[SESSIONS_DIRTY]);
 
 	send_dirty(hub);
@@ -205,4 +219,11 @@ static void init(struct hub *hub)
 	hub->timings.slow_end = slow_end;
 }
 
-const struct hub_ops hub_session_ops = {init, on_wake, fail_waiting, doom};
+const struct hub_ops hub_session_ops = {
+	.init = init,
+	.woken = on_wake,
+	.fail_waiting = fail_waiting,
+	.doom = doom,
+	.ticket = blocked_ticket,
+	.leader_changed = blocked_start_over,
+};

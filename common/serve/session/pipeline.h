@@ -21,6 +21,7 @@ enum stall {
 	STALL_NONE,
 	STALL_PARSE, /* it is being parsed on another thread */
 	STALL_TASK,  /* the one before it is carried out in steps */
+	STALL_BLOCK, /* the one before it may block: see blocked.h */
 	/* With these it has been looked at, and is fed again. */
 	STALL_REPLY, /* it must not overtake an earlier one */
 	STALL_QUEUE, /* holds UNORDERED_MAX replies */
@@ -45,7 +46,7 @@ struct pipeline {
 	bool had_large;	     /* it has sent a large request to a node */
 	bool had_search;     /* a node may still owe the reply to one */
 	enum stall stall;
-	const struct reply_slot *yielded; /* with STALL_TASK: its slot */
+	const struct reply_slot *yielded; /* of STALL_TASK or STALL_BLOCK */
 };
 
 /* Whether it is another node's. */

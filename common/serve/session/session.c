@@ -16,10 +16,12 @@
 #include "ops/ops.h"
 #include "serve/loop/committer.h"
 #include "serve/loop/late.h"
+#include "serve/loop/threads.h"
 #include "serve/metrics/http_session.h"
 #include "serve/metrics/metrics.h"
 #include "serve/node/node.h"
 #include "serve/node/peer_session.h"
+#include "serve/session/blocked.h"
 #include "serve/session/excess.h"
 #include "serve/session/follower.h"
 #include "serve/session/large.h"
@@ -176,6 +178,14 @@ static void send_progress(struct session *s, struct reply_slot *slot,
 		session_enlist(s, SESSIONS_DIRTY);
 }
 
+/* A blocked session is in no list, so that commits need not visit it. */
+static void unblock(struct session *s)
+{
+	s->pipeline.stall = STALL_NONE;
+	if (!s->pipeline.pumping && s->state == SESSION_OPEN)
+		session_enlist(s, SESSIONS_STALLED);
+}
+
 static void on_reply(void *arg, const struct request *req,
 		     const struct reply *reply)
 {
@@ -192,7 +202,10 @@ static void on_reply(void *arg, const struct request *req,
 		reply_slot_drop(slot);
 		return;
 	}
-	reply = keep_arrival(s, req, reply, &refusal);
+	if (s->pipeline.stall == STALL_BLOCK && s->pipeline.yielded == slot)
+		unblock(s); /* its reply may be the only copy of an element */
+	else
+		reply = keep_arrival(s, req, reply, &refusal);
 	reply = note_arrival(s, req, reply, reply_slot_tag(slot), &seen);
 	if (reply->code != 0 && reply_slot_timed(slot)->kinds[0] == OP_CLUSTER)
 		admin_log_failed(s, reply);
@@ -359,6 +372,31 @@ static void after_pause(struct session *s, const struct feed *feed, bool noted)
 		paused_forget(s);
 }
 
+static void submit_blocking(struct session *s, struct feed *feed)
+{
+	struct reply_slot *slot;
+
+	feed->code =
+		capability_check(s->hub->coord->ops->capabilities, CAN_TYPES);
+	if (feed->code != 0) {
+		refuse(s, feed);
+		return;
+	}
+	slot = push_slot(s, feed->tag);
+	if (slot == NULL)
+		return;
+	note(s, feed, slot, NULL);
+	/* The time that it waits does not make it slow. */
+	reply_slot_timed(slot)->slow.session = NULL;
+	feed->request.source.presence = reply_slot_presence(slot);
+	if (!s->pipeline.protocol->framed) {
+		s->pipeline.stall = STALL_BLOCK;
+		s->pipeline.yielded = slot;
+	}
+	blocked_submit(s, &feed->request, on_reply, slot);
+	buf_clear(&s->hub->buffers.command);
+}
+
 static void submit(struct session *s, struct feed *feed)
 {
 	struct hub *hub = s->hub;
@@ -392,6 +430,10 @@ static void submit(struct session *s, struct feed *feed)
 	req->progress = hub->coord->ops->pauses ? &s->pipeline.progress : NULL;
 	req->source.stream =
 		s->id << STREAM_BITS | req->source.stream % (1u << STREAM_BITS);
+	if (feed->may_block) {
+		submit_blocking(s, feed);
+		return;
+	}
 	if (request_traits(req)->reads_only && !request_traits(req)->looks_up)
 		s->pipeline.scanned = true;
 	if (coord_answer(hub->coord, req, &reply)) {
@@ -702,6 +744,7 @@ static bool handle(struct session *s, struct feed *feed, struct slice *input,
 		feed->used = 0;
 		feed->hints = NULL;
 		feed->kinds = NULL;
+		feed->may_block = false;
 		feed->follows = s->follower != NULL;
 		result = s->pipeline.protocol->feed(s->pipeline.own, feed);
 		if (!feed->follows)
@@ -732,6 +775,10 @@ static bool handle(struct session *s, struct feed *feed, struct slice *input,
 		}
 		input->data += feed->used;
 		input->len -= feed->used;
+		if (!TAILQ_EMPTY(&s->hub->coord->watchers->woken) ||
+		    (result != FEED_REQUEST &&
+		     blocked_has_waits(s->hub->threads->blocked)))
+			(void)blocked_serve(s->hub);
 		if (only_ahead &&
 		    s->pipeline.protocol->ahead(s->pipeline.own) == AHEAD_NONE)
 			break;

@@ -55,8 +55,9 @@ struct session {
 	struct hub *hub;
 	uint64_t id;
 	enum session_state state;
-	bool doomed;		   /* somebody wants it closed */
-	struct follower *follower; /* it follows; or NULL */
+	bool doomed;		     /* somebody wants it closed */
+	struct follower *follower;   /* it follows; or NULL */
+	struct session_waits *waits; /* see blocked.c; inside the gate */
 	struct session_seen seen;
 	struct login login; /* inside the gate */
 	TAILQ_ENTRY(session) all;

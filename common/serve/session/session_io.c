@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "serve/loop/threads.h"
 #include "serve/node/node.h"
+#include "serve/session/blocked.h"
 #include "serve/session/excess.h"
 #include "serve/session/follower.h"
 #include "serve/session/paused.h"
@@ -133,6 +134,7 @@ static void on_closed(uv_handle_t *handle)
 	paused_forget(s);
 	paused_unpark(s);
 	paused_hang_up(s);
+	blocked_release(s);
 	hub_leave(hub);
 	if (s->pipeline.own != NULL)
 		s->pipeline.protocol->close(s->pipeline.own);
@@ -216,6 +218,10 @@ void session_send(struct session *s)
 	buffers_return(t->buffers, &t->out);
 	count_unsent(s);
 	s->hub->subscribers.due |= s->follower != NULL;
+	if (s->pipeline.queue.count == 1 && s->pipeline.stall == STALL_BLOCK) {
+		session_delist(s, SESSIONS_OWED);
+		return;
+	}
 	if (s->pipeline.queue.count != 0) {
 		session_enlist(s, SESSIONS_OWED);
 		return;
@@ -266,6 +272,12 @@ static void go_on(struct session *s, bool full)
 		return;
 	}
 	full = !may_grow(s) || full;
+	/* It reads on to see the client leave, until another request comes. */
+	if (s->pipeline.stall == STALL_BLOCK) {
+		session_delist(s, SESSIONS_STALLED);
+		set_reading(s, s->transport.in.len == 0);
+		return;
+	}
 	if (full)
 		session_enlist(s, SESSIONS_STALLED);
 	else
@@ -424,12 +436,28 @@ void session_release(struct session *s)
 	session_show(s);
 }
 
+static void end_block(struct session *s)
+{
+	struct hub *hub = s->hub;
+	bool inside = hub->view.inside;
+
+	if (!inside)
+		hub_enter(hub);
+	blocked_end(s, hub->draining ? UNBLOCK_STOPPING : UNBLOCK_TIMEOUT);
+	if (!inside)
+		hub_leave(hub);
+}
+
 void session_finish(struct session *s)
 {
 	if (session_is_closing(s))
 		return;
 	s->state = SESSION_FINISHING;
 	reply_queue_end(&s->pipeline.queue);
+	if (s->pipeline.stall == STALL_BLOCK)
+		end_block(s);
+	if (session_is_closing(s))
+		return;
 	session_delist(s, SESSIONS_STALLED);
 	set_reading(s, false);
 	if (!s->pipeline.pumping) /* else it is being read */

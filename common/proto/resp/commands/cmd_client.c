@@ -109,16 +109,19 @@ static const char *or_empty(const char *text)
 
 static void write_flags(struct buf *out, const struct resp_client *cl)
 {
-	bool multi = cl->conn != NULL && cl->conn->multi;
-	bool no_evict = cl->conn != NULL && cl->conn->no_evict;
+	size_t mark = out->len;
 
-	if (multi)
+	if (cl->conn != NULL && conn_is_subscribed(cl->conn))
+		buf_append_char(out, 'P');
+	if (cl->conn != NULL && cl->conn->multi)
 		buf_append_char(out, 'x');
+	if (cl->is_blocked)
+		buf_append_char(out, 'b');
 	if (cl->is_unix)
 		buf_append_char(out, 'U');
-	if (no_evict)
+	if (cl->conn != NULL && cl->conn->no_evict)
 		buf_append_char(out, 'e');
-	if (!multi && !cl->is_unix && !no_evict)
+	if (out->len == mark)
 		buf_append_char(out, 'N');
 }
 
@@ -289,6 +292,25 @@ void cmd_client_info(struct call *c)
 	resp_text(c->out, buf_slice(&f.text), c->resp3);
 	c->out->failed |= buf_failed(&f.text);
 	buf_release(&f.text);
+}
+
+void cmd_client_unblock(struct call *c)
+{
+	const struct resp_shared *shared = c->conn->shared;
+	bool with_error = c->argc == 4 && word_is(c->argv[3], "error");
+	int64_t id;
+
+	if (c->argc > 4)
+		resp_error(c->out, "ERR unknown subcommand or wrong number of "
+				   "arguments for 'unblock'. Try CLIENT HELP.");
+	else if (c->argc == 4 && !with_error && !word_is(c->argv[3], "timeout"))
+		resp_error(c->out, "ERR CLIENT UNBLOCK reason should be "
+				   "TIMEOUT or ERROR");
+	else if (call_int(c, 2, &id))
+		resp_integer(c->out, shared->host_ops != NULL &&
+					     shared->host_ops->unblock(
+						     shared->host, (uint64_t)id,
+						     with_error));
 }
 
 /* ---- KILL ---- */

@@ -59,7 +59,7 @@ static void write_clients(struct info *i)
 {
 	line(i, "connected_clients", i->facts.clients);
 	line(i, "maxclients", i->facts.clients_max);
-	line(i, "blocked_clients", 0);
+	line(i, "blocked_clients", i->facts.blocked);
 }
 
 /* Resident memory, in bytes; 0 if the system does not say. */

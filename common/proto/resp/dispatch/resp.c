@@ -151,18 +151,23 @@ int resp_run_request(struct txn_call *base, struct txn *t, struct buf *out)
 	struct call *c = &request->call;
 	struct resp_counts before = c->conn->shared->counts;
 	size_t mark = out->len;
+	bool waits = false;
 
-	t->indivisible = c->command->run == cmd_exec;
+	t->indivisible =
+		c->command->run == cmd_exec || c->conn->attempt.ticket != 0;
 	c->txn = t;
 	c->out = out;
 	c->failed = 0;
 	request->crowded = false;
-	resp_run(c);
+	if (c->conn->attempt.ticket == 0)
+		resp_run(c);
+	else
+		waits = resp_run_attempt(c);
 	if (t->paused) { /* the run that finishes is counted */
 		c->conn->shared->counts = before;
 		return KV_EUNAVAILABLE;
 	}
-	if (request->silent)
+	if (request->silent && !waits)
 		out->len = mark;
 	else if (request->count > 1 && c->failed == 0)
 		run_others(request, mark);
@@ -446,6 +451,10 @@ enum feed_result resp_start(struct resp_conn *conn, struct feed *feed,
 	feed->request.stale_ok =
 		conn->readonly && request->base.traits.reads_only;
 	feed->request.spreads = c->command->flags & CMD_SPREADS;
+	feed->may_block = c->command->flags & CMD_BLOCKING &&
+			  (!conn->forwards || conn->attempt.ticket != 0);
+	/* Only the leader knows whose turn it is. */
+	feed->request.stale_ok &= !feed->may_block;
 	feed->tag = resp_tag(request);
 	return FEED_REQUEST;
 }

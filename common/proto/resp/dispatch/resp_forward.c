@@ -14,7 +14,8 @@
  * reply travels along as a command that answers with it: KV.REPLY reply.
  *
  * A command for a database other than 0 follows the words KV.DB number. Its
- *keys have their prefix already.
+ * keys have their prefix already. An attempt of a blocking command begins with
+ * KV.WAIT ticket again; see resp_wait.h.
  */
 #include "base/number.h"
 #include "proto/resp/resp_conn.h"
@@ -28,6 +29,7 @@
 #define EXEC_WORD "KV.EXEC"
 #define REPLY_WORD "KV.REPLY"
 #define DB_WORD "KV.DB"
+#define WAIT_WORD "KV.WAIT"
 
 /* Tags: a letter each for what is to be known of a request when its reply is
  * there. */
@@ -151,7 +153,14 @@ static void encode(const struct txn_call *base, struct buf *out)
 	size_t words = 2 + 2 * conn->nwatched;
 
 	if (c->command->run != cmd_exec) {
-		resp_array(out, count_words(c->db, c->argc));
+		bool waits = conn->attempt.ticket != 0;
+
+		resp_array(out, count_words(c->db, c->argc) + (waits ? 3 : 0));
+		if (waits) {
+			resp_bulk_str(out, WAIT_WORD);
+			write_number(out, conn->attempt.ticket);
+			write_number(out, conn->attempt.again);
+		}
 		write_words(out, c->db, c->argv, c->argc);
 		return;
 	}
@@ -308,6 +317,38 @@ static void free_clone(struct txn_call *base)
 	free(clone);
 }
 
+/* Whether a leader before PROTOCOL_COMMANDS would misunderstand it. */
+static bool is_new(const struct command *command, unsigned db)
+{
+	static const char *const old_groups[] = {
+		"string",     "generic",      "server",
+		"connection", "transactions", "module",
+	};
+
+	if (db != 0 || command->run == cmd_move ||
+	    command->run == cmd_object_encoding ||
+	    command->run == cmd_memory_usage)
+		return true;
+	if (command->group == NULL)
+		return false;
+	for (size_t i = 0; i < sizeof(old_groups) / sizeof(*old_groups); i++)
+		if (strcmp(command->group, old_groups[i]) == 0)
+			return false;
+	return true;
+}
+
+static unsigned forward_flags(const struct call *c)
+{
+	bool needs_types =
+		is_new(c->command, c->command->run != cmd_exec ? c->db : 0);
+
+	for (size_t i = 0; i < c->conn->nqueued && !needs_types; i++)
+		needs_types = is_new(c->conn->queue[i]->command,
+				     c->conn->queue[i]->db);
+	return (needs_types ? FORWARD_NEEDS_TYPES : 0) |
+	       (c->command->flags & CMD_BLOCKING ? FORWARD_IF_CONNECTED : 0);
+}
+
 struct txn_call *resp_clone(struct txn_call *base, size_t *size)
 {
 	const struct call *c = &((struct resp_request *)base)->call;
@@ -322,6 +363,7 @@ struct txn_call *resp_clone(struct txn_call *base, size_t *size)
 	clone->conn.resp3 = c->resp3;
 	clone->conn.readonly = c->conn->readonly;
 	clone->conn.is_clone = true;
+	clone->conn.attempt = c->conn->attempt;
 	to = &clone->conn.request;
 	to->base = (struct txn_call){
 		.run = run_clone,
@@ -352,7 +394,39 @@ struct txn_call *resp_clone(struct txn_call *base, size_t *size)
 	to->call.argv = clone->words->argv;
 	to->call.argc = clone->words->argc;
 	to->call.db = c->command->run != cmd_watch ? c->db : 0;
+	to->base.protocol |= forward_flags(&to->call);
 	return &to->base;
+}
+
+struct wait_attempt *resp_call_attempt(struct txn_call *call)
+{
+	return &((struct resp_request *)call)->call.conn->attempt;
+}
+
+bool resp_call_set_words(struct txn_call *clone,
+			 const struct wait_report *report)
+{
+	struct call *c = &((struct resp_request *)clone)->call, next = *c;
+	struct slice *argv = calloc(report->nwords, sizeof(*argv));
+	struct slice rest = report->words;
+	struct queued *words;
+	size_t size;
+
+	if (argv == NULL)
+		return false;
+	for (size_t i = 0; i < report->nwords; i++)
+		argv[i] = wait_report_next(&rest);
+	next.argv = argv;
+	next.argc = report->nwords;
+	words = queued_new(&next, &size);
+	free(argv);
+	if (words == NULL)
+		return false;
+	free(((struct clone *)c->conn)->words);
+	((struct clone *)c->conn)->words = words;
+	c->argv = words->argv;
+	c->argc = words->argc;
+	return true;
 }
 
 /* ---- and back ---- */
@@ -444,6 +518,20 @@ static unsigned take_database(const struct slice **words, size_t *n)
 	return (unsigned)db;
 }
 
+/* The same for those that make it an attempt. */
+static struct wait_attempt take_attempt(const struct slice **words, size_t *n)
+{
+	int64_t ticket, again;
+
+	if (*n < 4 || !slice_eq((*words)[0], slice_str(WAIT_WORD)) ||
+	    !int_from_text((*words)[1], &ticket) ||
+	    !int_from_text((*words)[2], &again))
+		return (struct wait_attempt){0};
+	*words += 3;
+	*n -= 3;
+	return (struct wait_attempt){(uint64_t)ticket, again != 0, true};
+}
+
 /* The next word as a number of at most `max`. */
 static bool take_number(struct resp_parser *p, size_t *at, uint64_t max,
 			uint64_t *number)
@@ -532,6 +620,7 @@ enum feed_result resp_feed_forwarded(struct resp_conn *conn,
 
 	multi_discard(conn);
 	watch_forget(conn);
+	conn->attempt = (struct wait_attempt){0};
 	if (command.len == 0 || command.data[0] != '*' ||
 	    resp_parse(p, command, command.len, &used, conn->shared->error) !=
 		    RESP_PARSE_COMMAND ||
@@ -552,6 +641,7 @@ enum feed_result resp_feed_forwarded(struct resp_conn *conn,
 	}
 	words = p->words;
 	nwords = p->nwords;
+	conn->attempt = take_attempt(&words, &nwords);
 	conn->db = take_database(&words, &nwords);
 	return resp_dispatch(conn, feed,
 			     command_find(conn->shared->lookup, words[0]),

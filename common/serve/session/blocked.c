@@ -1,0 +1,666 @@
+/*
+ * blocked.c - see blocked.h. A struct wait is either a client's, or on a leader
+ * stands for that of a follower's client: then its session is the follower's.
+ */
+#include "serve/session/blocked.h"
+
+#include "base/clock.h"
+#include "coord/coord.h"
+#include "coord/waiters.h"
+#include "proto/resp/resp_wait.h"
+#include "serve/loop/late.h"
+#include "serve/loop/threads.h"
+#include "serve/node/node.h"
+#include "serve/node/peer_session.h"
+
+#include <poll.h>
+#include <search.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+/* Attempts between two polls of the sockets. */
+#define ATTEMPTS_MAX 512u
+
+/* A follower that does not use its turn within this time loses all its places.
+ */
+#define TURN_MS 500u
+
+/* How often a wait looks whether its client has gone, and whether the leader
+ * still has its place. */
+#define CHECK_MS 5000u
+
+enum wait_state {
+	WAIT_IDLE,
+	WAIT_DUE,    /* in blocked.due */
+	WAIT_CALLED, /* in blocked.called: its follower was sent the ticket */
+	WAIT_TRYING, /* an attempt is under way */
+};
+
+struct place {
+	struct waiter link;
+	struct wait_queue *queue;
+	struct wait *wait;
+	uint64_t seen; /* queue.changes at its last turn */
+};
+
+struct wait {
+	uint64_t connection; /* the follower's; 0: it is a client's */
+	uint64_t ticket;
+	struct blocked *table;
+	struct session *session; /* NULL: it has closed */
+	struct task task;	 /* only a client's has a request */
+	TAILQ_ENTRY(wait) all, turn;
+	enum wait_state state;
+	enum unblock ending; /* when its attempt has found nothing */
+	bool has_blocked;
+	bool is_remote;	   /* its places are on the leader */
+	bool is_woken;	   /* during its attempt */
+	bool in_use;	   /* by attempt(), which frees it */
+	uint64_t until_ms; /* of its timeout or its turn; UINT64_MAX: never */
+	struct buf timeout_reply;
+	struct place *places;
+	size_t nplaces;
+};
+
+TAILQ_HEAD(wait_list, wait);
+
+/* What a session has from its first blocking command on. */
+struct session_waits {
+	uv_timer_t timer;
+	struct wait *wait; /* a client's; or NULL */
+};
+
+struct blocked {
+	struct coord *coord;
+	struct waiters keys;
+	struct wait_queue *serving; /* it is not pruned meanwhile */
+	bool is_drained;	    /* an attempt has found that key absent */
+	void *by_ticket;	    /* tsearch(3) */
+	struct wait_list all, due, called;
+	_Atomic size_t nwaits;
+	size_t nblocked;
+	uint64_t last_ticket;
+	unsigned attempts; /* since blocked_refill() */
+};
+
+static int by_ticket(const void *left, const void *right)
+{
+	const struct wait *a = left, *b = right;
+
+	if (a->connection != b->connection)
+		return a->connection < b->connection ? -1 : 1;
+	return (a->ticket > b->ticket) - (a->ticket < b->ticket);
+}
+
+static struct wait *find(struct blocked *b, uint64_t connection,
+			 uint64_t ticket)
+{
+	const struct wait key = {.connection = connection, .ticket = ticket};
+	struct wait **found = tfind(&key, &b->by_ticket, by_ticket);
+
+	return found != NULL ? *found : NULL;
+}
+
+static void set_state(struct wait *w, enum wait_state state)
+{
+	struct blocked *b = w->table;
+
+	if (w->state == WAIT_DUE || w->state == WAIT_CALLED)
+		TAILQ_REMOVE(w->state == WAIT_DUE ? &b->due : &b->called, w,
+			     turn);
+	w->state = state;
+	if (state == WAIT_DUE || state == WAIT_CALLED)
+		TAILQ_INSERT_TAIL(state == WAIT_DUE ? &b->due : &b->called, w,
+				  turn);
+}
+
+/* ---- places ---- */
+
+/* False: out of memory. */
+static bool take_places(struct wait *w, const struct wait_report *report)
+{
+	struct slice keys = report->keys;
+
+	w->places = calloc(report->nkeys + 1, sizeof(*w->places));
+	for (size_t i = 0; w->places != NULL && i < report->nkeys; i++) {
+		struct slice key = wait_report_next(&keys);
+		struct place *p = &w->places[w->nplaces];
+
+		if (!key_can_exist(key))
+			continue;
+		p->queue = waiters_get(&w->table->keys, WAIT_KEY, key);
+		if (p->queue == NULL)
+			return false;
+		p->wait = w;
+		TAILQ_INSERT_TAIL(&p->queue->waiters, &p->link, next);
+		w->nplaces++;
+	}
+	return w->places != NULL;
+}
+
+/* Those after it may have been waiting for its turn to end. */
+static void pass_turn(struct wait *w)
+{
+	for (size_t i = 0; i < w->nplaces; i++)
+		if (w->places[i].queue != w->table->serving)
+			waiters_wake_queue(&w->table->keys, w->places[i].queue);
+}
+
+static void leave_places(struct wait *w)
+{
+	if (w->state != WAIT_IDLE)
+		pass_turn(w);
+	for (size_t i = 0; i < w->nplaces; i++) {
+		struct place *p = &w->places[i];
+
+		TAILQ_REMOVE(&p->queue->waiters, &p->link, next);
+		if (p->queue != w->table->serving)
+			waiters_prune(&w->table->keys, p->queue);
+	}
+	free(w->places);
+	w->places = NULL;
+	w->nplaces = 0;
+}
+
+/* ---- the life of a wait ---- */
+
+static void free_wait(struct wait *w)
+{
+	task_release(&w->task);
+	buf_release(&w->timeout_reply);
+	free(w);
+}
+
+/* Takes it out of the table. */
+static void withdraw(struct wait *w)
+{
+	struct blocked *b = w->table;
+
+	leave_places(w);
+	set_state(w, WAIT_IDLE);
+	tdelete(w, &b->by_ticket, by_ticket);
+	TAILQ_REMOVE(&b->all, w, all);
+	b->nwaits--;
+	b->nblocked -= w->has_blocked;
+	if (w->session != NULL && w->connection == 0)
+		w->session->waits->wait = NULL;
+}
+
+static void finish(struct wait *w, const struct reply *reply)
+{
+	withdraw(w);
+	task_reply(&w->task, reply);
+	if (!w->in_use)
+		free_wait(w);
+}
+
+static void send_ticket(struct wait *w)
+{
+	peer_session_write_ticket(&w->session->transport.out, w->ticket);
+	session_enlist(w->session, SESSIONS_DIRTY);
+}
+
+static void end(struct wait *w, enum unblock how)
+{
+	struct reply reply = {.encoded = slice_of("", 0)};
+
+	if (w->state == WAIT_TRYING) {
+		w->ending = how;
+		return;
+	}
+	if (w->is_remote && w->session != NULL)
+		node_send_ticket(w->session->hub->node, w->ticket);
+	if (how == UNBLOCK_STOPPING)
+		reply = (struct reply){.code = KV_EUNAVAILABLE,
+				       .message = "the server is stopping"};
+	else if (how == UNBLOCK_ERROR)
+		reply.encoded = slice_str("-UNBLOCKED client unblocked via "
+					  "CLIENT UNBLOCK\r\n");
+	else if (w->timeout_reply.len != 0)
+		reply.encoded = buf_slice(&w->timeout_reply);
+	finish(w, &reply);
+}
+
+/* Its loop may not have seen the end of the connection yet, or not be reading.
+ */
+static bool client_has_gone(const struct wait *w)
+{
+	struct pollfd p = {w->session->transport.fd, POLLRDHUP, 0};
+
+	return poll(&p, 1, 0) == 1 ||
+	       request_presence(w->task.req) != CLIENT_CONNECTED;
+}
+
+static void on_timer(uv_timer_t *timer);
+
+/* On the session's loop. */
+static void arm(struct session *s, uint64_t until_ms)
+{
+	uint64_t now = clock_monotonic_ms();
+
+	hub_note_wake(s->hub);
+	uv_update_time(s->hub->loop);
+	uv_timer_start(&s->waits->timer, on_timer,
+		       until_ms > now ? MIN(until_ms - now, CHECK_MS) : 0, 0);
+}
+
+/* A client's first attempt has found nothing. False: out of memory. */
+static bool block(struct wait *w, const struct wait_report *report)
+{
+	struct txn_call *call = w->task.req->call;
+
+	w->has_blocked = resp_call_attempt(call)->again = true;
+	w->table->nblocked++;
+	/* The clock has counted a part of this millisecond already. */
+	if (report->timeout_ms != 0)
+		w->until_ms = clock_monotonic_ms() +
+			      MIN(report->timeout_ms, INT64_MAX) + 1;
+	if (w->session != NULL)
+		arm(w->session, w->until_ms);
+	buf_append_slice(&w->timeout_reply, report->timeout_reply);
+	return !buf_failed(&w->timeout_reply) &&
+	       (report->nwords == 0 || resp_call_set_words(call, report));
+}
+
+/* An attempt has found nothing. False: out of memory. */
+static bool go_on_waiting(struct wait *w, const struct wait_report *report)
+{
+	bool had_places = w->places != NULL;
+
+	if (w->connection == 0 && !w->has_blocked && !block(w, report))
+		return false;
+	w->is_remote = w->connection == 0 && report->remote;
+	if (w->is_remote)
+		leave_places(w);
+	else if (w->places == NULL && !take_places(w, report))
+		return false;
+	else if (w->has_blocked && report->absent)
+		w->table->is_drained = true;
+	if (!report->absent && had_places)
+		pass_turn(w);
+	for (size_t i = 0; i < w->nplaces; i++)
+		w->places[i].seen = w->places[i].queue->changes;
+	set_state(w, w->is_woken && w->is_remote ? WAIT_DUE : WAIT_IDLE);
+	return true;
+}
+
+static bool read_report(const struct reply *reply, struct wait_report *report)
+{
+	return reply->code == 0 &&
+	       wait_report_read(reply->encoded.data != NULL ? reply->encoded
+							    : reply->raw,
+				report);
+}
+
+static const struct reply no_memory = {
+	.code = KV_ENOMEM,
+	.message = "out of memory for a blocked client",
+};
+
+static void on_attempt(void *arg, const struct request *req,
+		       const struct reply *reply)
+{
+	struct wait *w = arg;
+	struct wait_report report;
+
+	(void)req;
+	if (!read_report(reply, &report))
+		finish(w, reply);
+	else if (!go_on_waiting(w, &report))
+		finish(w, &no_memory);
+	else if (w->ending != UNBLOCK_NONE)
+		end(w, w->ending);
+}
+
+/* The follower gets the report at once: it reveals nothing to a client. */
+static void on_forwarded_attempt(void *arg, const struct request *req,
+				 const struct reply *reply)
+{
+	struct wait *w = arg;
+	struct task task = w->task;
+	struct wait_report report;
+	struct reply passed = *reply;
+	bool waits = read_report(reply, &report);
+
+	w->task.fn = NULL;
+	if (waits)
+		passed.after = passed.confirm = 0;
+	if (waits && !go_on_waiting(w, &report))
+		passed = no_memory;
+	if (!waits || passed.code != 0 || w->ending != UNBLOCK_NONE)
+		finish(w, reply);
+	task.fn(task.arg, req, &passed);
+}
+
+/* False: the wait is over. */
+static bool attempt(struct wait *w)
+{
+	struct coord *coord = w->table->coord;
+	const struct request *req = task_request(&w->task);
+	struct reply reply;
+
+	w->in_use = true;
+	w->is_woken = false;
+	w->table->attempts++;
+	if (w->ending != UNBLOCK_NONE) {
+		end(w, w->ending);
+	} else if (w->has_blocked && client_has_gone(w)) {
+		end(w, UNBLOCK_TIMEOUT);
+	} else {
+		set_state(w, WAIT_TRYING);
+		if (coord_answer(coord, req, &reply))
+			on_attempt(w, req, &reply);
+		else
+			coord_submit(coord, req, on_attempt, w);
+	}
+	w->in_use = false;
+	if (w->task.fn != NULL)
+		return true;
+	free_wait(w);
+	return false;
+}
+
+/* NULL: out of memory. */
+static struct wait *wait_new(struct session *s, uint64_t connection,
+			     uint64_t ticket)
+{
+	struct blocked *b = s->hub->threads->blocked;
+	struct wait *w = malloc(sizeof(*w));
+
+	if (s->waits == NULL &&
+	    (s->waits = calloc(1, sizeof(*s->waits))) != NULL) {
+		uv_timer_init(s->hub->loop, &s->waits->timer);
+		s->waits->timer.data = s;
+	}
+	if (w != NULL)
+		*w = (struct wait){connection, ticket, b, s,
+				   .until_ms = UINT64_MAX};
+	if (w == NULL || s->waits == NULL ||
+	    tsearch(w, &b->by_ticket, by_ticket) == NULL) {
+		free(w);
+		return NULL;
+	}
+	TAILQ_INSERT_TAIL(&b->all, w, all);
+	b->nwaits++;
+	return w;
+}
+
+static void submit_forwarded(struct session *s, const struct request *req,
+			     coord_reply_fn *fn, void *arg)
+{
+	uint64_t ticket = resp_call_attempt(req->call)->ticket;
+	struct wait *w = find(s->hub->threads->blocked, s->id, ticket);
+
+	if (w != NULL && w->state == WAIT_TRYING) {
+		fn(arg, req,
+		   &(struct reply){.code = KV_EUNAVAILABLE,
+				   .message = "the leader is busy; try again"});
+		return;
+	}
+	if (w == NULL)
+		w = wait_new(s, s->id, ticket);
+	if (w == NULL) {
+		fn(arg, req, &no_memory);
+		return;
+	}
+	w->task = (struct task){.fn = fn, .arg = arg};
+	set_state(w, WAIT_TRYING);
+	coord_submit(s->hub->coord, req, on_forwarded_attempt, w);
+}
+
+void blocked_submit(struct session *s, const struct request *req,
+		    coord_reply_fn *fn, struct reply_slot *slot)
+{
+	struct blocked *b = s->hub->threads->blocked;
+	struct task task = {.fn = fn, .arg = slot};
+	struct wait *w;
+
+	if (pipeline_is_peer(&s->pipeline)) {
+		submit_forwarded(s, req, fn, slot);
+		return;
+	}
+	if (!late_redirect(s->hub, &task) || task_keep(&task, req) != 0 ||
+	    (w = wait_new(s, 0, ++b->last_ticket)) == NULL) {
+		task_reply(&task, &no_memory);
+		task_release(&task);
+		return;
+	}
+	w->task = task;
+	s->waits->wait = w;
+	resp_call_attempt(task.req->call)->ticket = w->ticket;
+	(void)attempt(w);
+}
+
+/* ---- turns ---- */
+
+static void call_follower(struct wait *w)
+{
+	w->until_ms = clock_monotonic_ms() + TURN_MS;
+	set_state(w, WAIT_CALLED);
+	if (session_is_closing(w->session))
+		return; /* blocked_release() follows */
+	send_ticket(w);
+	if (!uv_is_active((uv_handle_t *)&w->session->waits->timer))
+		arm(w->session, w->until_ms);
+}
+
+/* Stops at a wait whose turn is not over; that wakes the queue again. */
+static void serve_queue(struct blocked *b, struct wait_queue *q)
+{
+	struct waiter *link = TAILQ_FIRST(&q->waiters);
+
+	b->serving = q;
+	b->is_drained = false;
+	while (link != NULL && !b->is_drained) {
+		struct place *p = (struct place *)link;
+
+		if (p->wait->state != WAIT_IDLE)
+			break;
+		if (p->seen == q->changes) {
+			link = TAILQ_NEXT(link, next);
+		} else if (p->wait->connection != 0) {
+			call_follower(p->wait);
+		} else if (b->attempts >= ATTEMPTS_MAX) {
+			waiters_wake_queue(&b->keys, q);
+			break;
+		} else if (!attempt(p->wait) || p->wait->places == NULL) {
+			link = TAILQ_FIRST(&q->waiters);
+		}
+	}
+	b->serving = NULL;
+	waiters_prune(&b->keys, q);
+}
+
+bool blocked_serve(struct hub *hub)
+{
+	struct blocked *b = hub->threads->blocked;
+	bool served = false;
+
+	while (!(TAILQ_EMPTY(&b->due) && TAILQ_EMPTY(&b->keys.woken)) &&
+	       !hub_is_busy(hub)) {
+		if (b->attempts >= ATTEMPTS_MAX) {
+			uv_async_send(&hub->mailbox.wake);
+			break;
+		}
+		if (!TAILQ_EMPTY(&b->due))
+			(void)attempt(TAILQ_FIRST(&b->due));
+		else
+			serve_queue(b, waiters_take_woken(&b->keys));
+		served = true;
+	}
+	return served;
+}
+
+void blocked_refill(struct hub *hub)
+{
+	hub->threads->blocked->attempts = 0;
+}
+
+static void retry(struct wait *w)
+{
+	w->is_woken = true;
+	if (w->state == WAIT_IDLE)
+		set_state(w, WAIT_DUE);
+}
+
+/* Its follower asks for a new one if it is still there. */
+static void drop_place(struct wait *w)
+{
+	if (w->state != WAIT_CALLED && w->session != NULL &&
+	    !session_is_closing(w->session))
+		send_ticket(w);
+	end(w, UNBLOCK_TIMEOUT);
+}
+
+static void check_follower(struct session *s)
+{
+	struct blocked *b = s->hub->threads->blocked;
+	struct wait *w = TAILQ_FIRST(&b->called), *after;
+
+	while (w != NULL && w->session != s)
+		w = TAILQ_NEXT(w, turn);
+	if (w == NULL)
+		return;
+	if (clock_monotonic_ms() < w->until_ms) {
+		arm(s, w->until_ms);
+		return;
+	}
+	for (w = TAILQ_FIRST(&b->all); w != NULL; w = after) {
+		after = TAILQ_NEXT(w, all);
+		if (w->session == s && w->state != WAIT_TRYING)
+			drop_place(w);
+	}
+}
+
+static void check_client(struct wait *w)
+{
+	if (clock_monotonic_ms() >= w->until_ms || client_has_gone(w)) {
+		end(w, UNBLOCK_TIMEOUT);
+		return;
+	}
+	if (w->is_remote && w->until_ms - clock_monotonic_ms() > TURN_MS)
+		retry(w);
+	arm(w->session, w->until_ms);
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+	struct session *s = timer->data;
+
+	hub_enter(s->hub);
+	if (pipeline_is_peer(&s->pipeline))
+		check_follower(s);
+	else if (blocked_is_waiting(s))
+		check_client(s->waits->wait);
+	hub_leave(s->hub);
+}
+
+void blocked_ticket(struct hub *hub, uint64_t connection, uint64_t ticket)
+{
+	struct wait *w = find(hub->threads->blocked, connection, ticket);
+
+	if (w != NULL && connection == 0)
+		retry(w);
+	else if (w != NULL)
+		end(w, UNBLOCK_TIMEOUT);
+	else if (connection == 0)
+		node_send_ticket(hub->node, ticket);
+}
+
+void blocked_start_over(struct hub *hub)
+{
+	struct wait *w, *after;
+
+	for (w = TAILQ_FIRST(&hub->threads->blocked->all); w != NULL;
+	     w = after) {
+		after = TAILQ_NEXT(w, all);
+		if (w->connection == 0)
+			retry(w);
+		else if (w->state != WAIT_TRYING)
+			drop_place(w);
+	}
+}
+
+/* ---- sessions ---- */
+
+bool blocked_has_waits(const struct blocked *b)
+{
+	return atomic_load_explicit(&b->nwaits, memory_order_relaxed) != 0;
+}
+
+size_t blocked_count(const struct blocked *b)
+{
+	return b->nblocked;
+}
+
+bool blocked_is_waiting(const struct session *s)
+{
+	return s->waits != NULL && s->waits->wait != NULL &&
+	       s->waits->wait->has_blocked;
+}
+
+void blocked_end(struct session *s, enum unblock how)
+{
+	if (s->waits != NULL && s->waits->wait != NULL)
+		end(s->waits->wait, how);
+}
+
+void blocked_end_soon(struct session *s, enum unblock how)
+{
+	s->waits->wait->ending = how;
+	retry(s->waits->wait);
+}
+
+/* The timer is the first member. */
+static void on_closed(uv_handle_t *timer)
+{
+	free(timer);
+}
+
+static void orphan(struct wait *w)
+{
+	if (w->state == WAIT_TRYING)
+		w->session = NULL;
+	end(w, UNBLOCK_TIMEOUT);
+}
+
+void blocked_release(struct session *s)
+{
+	struct wait *w, *after;
+
+	if (s->waits == NULL)
+		return;
+	if (s->waits->wait != NULL)
+		orphan(s->waits->wait);
+	for (w = TAILQ_FIRST(&s->hub->threads->blocked->all);
+	     w != NULL && pipeline_is_peer(&s->pipeline); w = after) {
+		after = TAILQ_NEXT(w, all);
+		if (w->session == s)
+			orphan(w);
+	}
+	uv_close((uv_handle_t *)&s->waits->timer, on_closed);
+	s->waits = NULL;
+}
+
+struct blocked *blocked_new(struct coord *coord)
+{
+	struct blocked *b = calloc(1, sizeof(*b));
+
+	if (b == NULL)
+		return NULL;
+	b->coord = coord;
+	waiters_init(&b->keys);
+	TAILQ_INIT(&b->all);
+	TAILQ_INIT(&b->due);
+	TAILQ_INIT(&b->called);
+	coord->watchers = &b->keys;
+	return b;
+}
+
+void blocked_free(struct blocked *b)
+{
+	if (b == NULL)
+		return;
+	waiters_end(&b->keys, NULL);
+	free(b);
+}
