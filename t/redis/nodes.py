@@ -1,0 +1,117 @@
+"""A local cluster, and what the tests of waiting clients share."""
+
+import contextlib
+import os
+import socket
+import subprocess
+import time
+
+import peers
+
+
+class Connection(peers.Connection):
+    """The same over TCP."""
+
+    def __init__(self, port):
+        self.socket = socket.create_connection(('127.0.0.1', port), 60)
+        self.file = self.socket.makefile('rb')
+
+
+def expect(actual, wanted):
+    if actual != wanted:
+        raise AssertionError('got %.300r, wanted %.300r' % (actual, wanted))
+
+
+def expect_error(reply, code):
+    if not isinstance(reply, peers.Error) or not reply.startswith(code):
+        raise AssertionError('got %.300r, wanted %s' % (reply, code))
+
+
+def until(condition, what):
+    """Polls for a state that no event announces, and returns it."""
+    end = time.monotonic() + 60
+    while not (result := condition()):
+        assert time.monotonic() < end, 'timed out waiting for ' + what
+        time.sleep(0.005)
+    return result
+
+
+def info(connection, name):
+    for line in connection.call('info').decode().splitlines():
+        if line.startswith(name + ':'):
+            return line.split(':', 1)[1]
+    return None
+
+
+class Cluster:
+    """Three nodes that end with this program."""
+
+    def __init__(self, directory, *options):
+        with contextlib.ExitStack() as stack:
+            self.ports = [
+                stack.enter_context(socket.create_server(('127.0.0.1', 0)))
+                .getsockname()[1] for _ in range(3)]
+        self.directory = directory
+        self.secret = os.path.join(directory, 'secret')
+        with open(os.open(self.secret, os.O_CREAT | os.O_WRONLY, 0o600),
+                  'w') as file:
+            file.write(os.urandom(16).hex())
+        self.options = options
+        self.nodes = [None] * 3
+        for i in range(3):
+            self.start(i)
+        self.leader()
+
+    def start(self, i):
+        own = os.path.join(self.directory, 'n%d' % i)
+        os.makedirs(own, exist_ok=True)
+        members = ','.join('n%d=127.0.0.1:%d' % each
+                           for each in enumerate(self.ports))
+        self.nodes[i] = peers.KvServer(
+            own, '--node', 'n%d' % i, '--members', members, '--secret-file',
+            self.secret, '--allow-faults', *self.options, port=None)
+
+    def kill(self, i):
+        self.nodes[i].process.kill()
+        self.nodes[i].process.wait()
+
+    def cut(self, i, others):
+        """Cuts exactly the links between node i and those."""
+        subprocess.run(['kv-cluster', '-a', self.addresses(), *(
+            ['partition', 'n%d/%s' % (i, ','.join('n%d' % n for n in others))]
+            if others else ['heal'])], check=True, capture_output=True)
+
+    def isolate(self, i):
+        self.cut(i, [n for n in range(3) if n != i])
+
+    def heal(self):
+        self.cut(0, [])
+
+    def addresses(self):
+        return ','.join('127.0.0.1:%d' % port for port in self.ports)
+
+    def connect(self, i):
+        return Connection(self.ports[i])
+
+    def role(self, i):
+        with contextlib.closing(self.connect(i)) as connection:
+            return connection.call('role')
+
+    def leader(self, among=range(3)):
+        """Waits until those nodes agree on one of them."""
+        def agreed():
+            roles = {i: self.role(i) for i in among}
+            masters = [i for i in among if roles[i][0] == b'master']
+            return len(masters) == 1 and all(
+                roles[i][2:4] == [self.ports[masters[0]], b'connected']
+                for i in among if i != masters[0]) and masters
+
+        return until(agreed, 'a leader')[0]
+
+    def followers(self):
+        leader = self.leader()
+        return [i for i in range(3) if i != leader]
+
+    def stop(self):
+        for i in range(3):
+            self.kill(i)
