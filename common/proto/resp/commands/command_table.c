@@ -4,6 +4,7 @@
  * The table of kv-redis(7) is checked against this one by t/redis/page.
  */
 #include "proto/resp/families.h"
+#include "proto/resp/resp_conn.h"
 
 #include "proto/protocol.h"
 
@@ -65,6 +66,11 @@ static const struct command client_commands[] = {
 			CMD_LOCAL,
 		0, 0, 0, "", "connection", "2.6.9", "",
 		"Set the connection's name", NULL),
+	COMMAND("client|unblock", cmd_client_unblock, -3,
+		CMD_ADMIN | CMD_NOSCRIPT | CMD_LOADING | CMD_STALE |
+			CMD_CONNECTION | CMD_LOCAL,
+		0, 0, 0, "", "connection", "5.0.0", "",
+		"End the wait of a blocked client", NULL),
 	COMMANDS_END,
 };
 
@@ -172,7 +178,7 @@ static const struct command core_commands[] = {
 	CONTAINER("client", -2, "connection", "2.4.0", "Connections",
 		  client_commands,
 		  "caching getredir no-touch pause tracking trackinginfo "
-		  "unblock unpause"),
+		  "unpause"),
 	COMMAND("command", cmd_command, -1,
 		CMD_LOADING | CMD_STALE | CMD_CONNECTION | CMD_LOCAL, 0, 0, 0,
 		"", "server", "2.8.13", "nondeterministic_output_order",
