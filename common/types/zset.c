@@ -364,10 +364,43 @@ struct members zset_range_read(struct collection *z, const struct zset_range *r)
 	return m;
 }
 
+static struct members read_ranks(struct collection *z, uint64_t first,
+				 uint64_t count)
+{
+	struct zset_range r;
+
+	zset_range_all(z, &r);
+	zset_range_limit(z, &r, first, count);
+	return zset_range_read(z, &r);
+}
+
+static void add_new(struct collection *z, struct members m)
+{
+	for (size_t i = 0; i < m.n && z->txn->failed == 0; i++)
+		zset_update(z, m.list[i], NULL);
+}
+
+/* Starts anew with the members outside the range. The store deletes the old
+ * entries in the background. */
+static void keep_others(struct collection *z, const struct zset_range *r)
+{
+	struct entries before = zset_entries();
+	struct members low, high;
+
+	before.to = name_slice(&r->from);
+	low = read_ranks(z, 0,
+			 before.to.len != 0 ? collection_count(z, &before) : 0);
+	high = read_ranks(z, low.n + r->count, z->count);
+	collection_clear(z);
+	add_new(z, low);
+	add_new(z, high);
+}
+
 void zset_range_delete(struct collection *z, const struct zset_range *r)
 {
-	if (r->count != 0 && r->count == z->count)
-		collection_clear(z);
+	assert(!r->reverse);
+	if (r->count > z->count / 2)
+		keep_others(z, r);
 	else
 		zset_delete_members(z, zset_range_read(z, r));
 }

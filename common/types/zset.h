@@ -107,7 +107,8 @@ struct entries zset_range_entries(const struct zset_range *r);
 struct members zset_range_read(struct collection *z,
 			       const struct zset_range *r);
 
-/* O(1) if the range is the whole sorted set. */
+/* The range is not reversed. Visits its members or the others, whichever are
+ * fewer. */
 void zset_range_delete(struct collection *z, const struct zset_range *r);
 
 #endif

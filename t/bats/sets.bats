@@ -34,7 +34,8 @@ fill_set() {
 @test "ranks and counts are right after a mass delete" {
 	start_server
 	fill_zset z 9000
-	[ "$(redis zremrangebyscore z 3 8000)" = 7998 ]
+	[ "$(redis zremrangebyscore z 3 3000)" = 2998 ]
+	[ "$(redis zremrangebyscore z 3 8000)" = 5000 ]
 	[ "$(redis zrank z 8001)" = 2 ]
 	[ "$(redis zcount z 2 '(8500')" = 500 ]
 	[ "$(redis zrange z 1 2)" = $'2\n8001' ]
