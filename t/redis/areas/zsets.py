@@ -19,7 +19,8 @@ def member(rng):
 
 def score(rng):
     if rng.random() < 0.03:
-        return rng.choice(['nan', 'x', '', ' 1', '1 ', '1e400', '1e-400', '(1'])
+        return rng.choice(['nan', 'x', '', ' 1', '1 ', '1e400', '1e-400',
+                           '(1'])
     return rng.choice([
         '0', '1', '1', '2', '-1', '0.1', '-2.5', '+3', '1e3', '0x10', 'inf',
         '-inf', '1e17', '-1e300', '5e-324', '9007199254740993',
@@ -58,7 +59,8 @@ def add_option(rng):
 
 
 def range_option(rng):
-    return rng.choice([['withscores'], ['limit', integer(rng), integer(rng)]] * 4
+    limit = ['limit', integer(rng), integer(rng)]
+    return rng.choice([['withscores'], limit] * 4
                       + [['rev'], ['byscore'], ['limit', '1'], ['foo']])
 
 
@@ -128,7 +130,8 @@ def single(rng, k):
         ['zincrby', k, score(rng), m], ['zrem', k, m, member(rng), m],
         ['zrem', k] + ['m%d' % i for i in range(80)], ['zcard', k],
         ['zscore', k, m], ['zmscore', k, m, member(rng)], ['zrank', k, m],
-        ['zrevrank', k, m], ['zadd', k, '1', m, 'odd'], ['zincrby', k, 'nx', m],
+        ['zrevrank', k, m], ['zadd', k, '1', m, 'odd'],
+        ['zincrby', k, 'nx', m],
         ['zrandmember', 'none', *rng.choice([[], ['-2'], ['1', 'foo']])],
         ['type', k], ['expireat', k, str(FAR)], ['expiretime', k]])
 
@@ -143,8 +146,8 @@ def command(rng):
 
 
 def other_types(rng):
-    return [['set', 'text', 'v'],
-            ['sadd', 'set', *(member(rng) for _ in range(rng.choice([3, 40])))]]
+    members = [member(rng) for _ in range(rng.choice([3, 40]))]
+    return [['set', 'text', 'v'], ['sadd', 'set', *members]]
 
 
 def zsets(rng):
@@ -169,7 +172,8 @@ def zset_members(rng):
 def blocking_pop(rng):
     timeout = rng.choice(['0', '0.5'] * 4 + ['-1', 'x'])
     return rng.choice([
-        [rng.choice(['bzpopmin', 'bzpopmax']), *counted(rng, KEYS)[1:], timeout],
+        [rng.choice(['bzpopmin', 'bzpopmax']), *counted(rng, KEYS)[1:],
+         timeout],
         ['bzmpop', timeout, *counted(rng, KEYS), rng.choice(['min', 'max']),
          *rng.choice([[], ['count', integer(rng)]])]])
 
