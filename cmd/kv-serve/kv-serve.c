@@ -39,6 +39,8 @@
 	"none: no TCP\n"                                                       \
 	"      --socket PATH        listen on this Unix socket "               \
 	"(DIR/kv.sock)\n"                                                      \
+	"      --master-name NAME   the name for Redis Sentinel clients "      \
+	"(mymaster)\n"                                                         \
 	"      --users FILE         users and their rights; reloaded on "      \
 	"SIGHUP\n"                                                             \
 	"      --hash-token         print the hash of the token on standard "  \

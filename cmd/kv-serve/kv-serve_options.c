@@ -226,6 +226,7 @@ enum {
 	OPT_TLS_CERT,
 	OPT_TLS_KEY,
 	OPT_ALLOW_PLAIN,
+	OPT_MASTER_NAME,
 	OPT_PID_FILE,
 	OPT_READY_FD,
 	OPT_MAX_MEMORY,
@@ -270,6 +271,7 @@ const struct option serve_options_long[] = {
 	{"tls-cert", required_argument, NULL, OPT_TLS_CERT},
 	{"tls-key", required_argument, NULL, OPT_TLS_KEY},
 	{"allow-plain", no_argument, NULL, OPT_ALLOW_PLAIN},
+	{"master-name", required_argument, NULL, OPT_MASTER_NAME},
 	{"background", no_argument, NULL, 'b'},
 	{"pid-file", required_argument, NULL, OPT_PID_FILE},
 	{"ready-fd", required_argument, NULL, OPT_READY_FD},
@@ -515,6 +517,15 @@ static int take_language(struct search_options *o, int letter, const char *arg)
 	return 0;
 }
 
+/* Sentinel's events separate their fields by spaces. */
+static int check_master_name(const char *name)
+{
+	if (name[0] != '\0' && strpbrk(name, " \t\r\n") == NULL)
+		return 0;
+	return err_set(KV_EUSAGE,
+		       "invalid --master-name '%s': expected one word", name);
+}
+
 int serve_option_take(struct serve_options *o, int letter, const char *arg)
 {
 	switch (letter) {
@@ -550,6 +561,9 @@ int serve_option_take(struct serve_options *o, int letter, const char *arg)
 	case OPT_ALLOW_PLAIN:
 		o->server.allow_plain = true;
 		return 0;
+	case OPT_MASTER_NAME:
+		o->server.master_name = arg;
+		return check_master_name(arg);
 	case OPT_PID_FILE:
 		o->pid_file = arg;
 		return 0;

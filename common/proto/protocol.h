@@ -61,6 +61,9 @@ struct feed {
 	/* It follows changes (OP_FOLLOW). The protocol may say that this ends:
 	 * false. */
 	bool follows;
+	/* The protocol sets it when the connection first subscribes to a
+	 * channel: see resp/channels.h. */
+	struct inbox *inbox;
 	/* out; the slices live until the parser is used again and as long as
 	 * the input does */
 	size_t used; /* 0 at first */

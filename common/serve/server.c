@@ -12,6 +12,7 @@
 #include "base/memory_budget.h"
 #include "coord/mirror/mirror.h"
 #include "coord/quorum/quorum.h"
+#include "proto/resp/channels.h"
 #include "proto/resp/resp.h"
 #include "search/search.h"
 #include "serve/front_end.h"
@@ -309,6 +310,9 @@ static void fill_hub(struct server *server, struct hub *hub, size_t most)
 	hub->options.max_reply = share;
 	hub->options.max_waiting = MIN(share / 4, HUB_STORE_MAX);
 	resp_shared_set_max(hub->parser->resp, share);
+	channels_set_max(resp_channels(hub->parser->resp), share);
+	if (o->master_name != NULL)
+		resp_shared_set_master_name(hub->parser->resp, o->master_name);
 	resp_shared_set_capabilities(hub->parser->resp,
 				     server->coord->ops->capabilities);
 	hub->options.only_near = server->users == NULL && !o->allow_anyone;

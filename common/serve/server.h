@@ -42,7 +42,8 @@ struct server_options {
 	 * machine only unless allow_plain. */
 	const char *tls_certificate, *tls_key;
 	bool allow_plain;
-	const char *socket; /* path; NULL: kv.sock in dir */
+	const char *master_name; /* for SENTINEL; NULL: RESP_MASTER_NAME */
+	const char *socket;	 /* path; NULL: kv.sock in dir */
 	/* That listen already, at these places; 0: none. See supervisor.h. */
 	int given_tcp, given_socket;
 	/* See base/memory_budget.h; 0: three quarters of what the system

@@ -1,9 +1,9 @@
 """A local cluster, and what the tests of waiting clients share."""
 
 import contextlib
+import json
 import os
 import socket
-import subprocess
 import time
 
 import peers
@@ -29,7 +29,7 @@ def expect_error(reply, code):
 
 def until(condition, what):
     """Polls for a state that no event announces, and returns it."""
-    end = time.monotonic() + 60
+    end = time.monotonic() + 30
     while not (result := condition()):
         assert time.monotonic() < end, 'timed out waiting for ' + what
         time.sleep(0.005)
@@ -43,19 +43,26 @@ def info(connection, name):
     return None
 
 
+def free_ports(n):
+    with contextlib.ExitStack() as stack:
+        return [stack.enter_context(socket.create_server(('127.0.0.1', 0)))
+                .getsockname()[1] for _ in range(n)]
+
+
+def make_secret(directory):
+    path = os.path.join(directory, 'secret')
+    with open(os.open(path, os.O_CREAT | os.O_WRONLY, 0o600), 'w') as file:
+        file.write(os.urandom(16).hex())
+    return path
+
+
 class Cluster:
     """Three nodes that end with this program."""
 
     def __init__(self, directory, *options):
-        with contextlib.ExitStack() as stack:
-            self.ports = [
-                stack.enter_context(socket.create_server(('127.0.0.1', 0)))
-                .getsockname()[1] for _ in range(3)]
+        self.ports = free_ports(3)
         self.directory = directory
-        self.secret = os.path.join(directory, 'secret')
-        with open(os.open(self.secret, os.O_CREAT | os.O_WRONLY, 0o600),
-                  'w') as file:
-            file.write(os.urandom(16).hex())
+        self.secret = make_secret(directory)
         self.options = options
         self.nodes = [None] * 3
         for i in range(3):
@@ -76,19 +83,19 @@ class Cluster:
         self.nodes[i].process.wait()
 
     def cut(self, i, others):
-        """Cuts exactly the links between node i and those."""
-        subprocess.run(['kv-cluster', '-a', self.addresses(), *(
-            ['partition', 'n%d/%s' % (i, ','.join('n%d' % n for n in others))]
-            if others else ['heal'])], check=True, capture_output=True)
+        """Cuts the links of node i to exactly those."""
+        request = {'op': 'cluster_cut',
+                   'nodes': ','.join('n%d' % n for n in others)}
+        with contextlib.closing(self.connect(i)) as connection:
+            connection.socket.sendall(json.dumps(request).encode() + b'\n')
+            expect(json.loads(connection.file.readline()).get('error'), None)
 
     def isolate(self, i):
         self.cut(i, [n for n in range(3) if n != i])
 
     def heal(self):
-        self.cut(0, [])
-
-    def addresses(self):
-        return ','.join('127.0.0.1:%d' % port for port in self.ports)
+        for i in range(3):
+            self.cut(i, [])
 
     def connect(self, i):
         return Connection(self.ports[i])

@@ -44,10 +44,12 @@ struct resp_cluster_facts {
 	char leader[MEMBER_ADDRESS_MAX + 1];
 	uint64_t offset;   /* last entry that has taken effect here */
 	unsigned majority; /* of the members that vote */
-	unsigned nothers;  /* of the leader: the other members */
+	uint64_t term;
+	char self[MEMBER_ADDRESS_MAX + 1]; /* this node's address */
+	unsigned nothers;		   /* the other members */
 	struct {
 		char address[MEMBER_ADDRESS_MAX + 1];
-		uint64_t offset; /* known to be on its disk */
+		uint64_t offset; /* on its disk, as a leader knows */
 		bool online;
 	} others[MEMBERS_MAX];
 };
@@ -87,6 +89,10 @@ struct resp_host_ops {
 	 * blocked. */
 	bool (*unblock)(void *host, uint64_t id, bool with_error);
 	void (*facts)(void *host, struct resp_server_facts *facts);
+	/* The TCP address at which that connection has reached the server. */
+	void (*local_address)(void *host, uint64_t id, char *text, size_t size);
+	/* A client has asked a cluster's node where the master is. */
+	void (*note_sentinel)(void *host);
 	/* The connection's user from now on, and what that one may do. An empty
 	 * name is anybody's; without a token (NULL) it is nobody. */
 	enum login_result (*login)(void *host, struct login *login,
@@ -110,6 +116,23 @@ void resp_shared_set_capabilities(struct resp_shared *shared,
 /* Lowers the limits on a reply, and on what MULTI and WATCH keep, to so many
  * bytes each. */
 void resp_shared_set_max(struct resp_shared *shared, size_t bytes);
+/* The name by which SENTINEL knows the master; it is not copied. */
+#define RESP_MASTER_NAME "mymaster"
+void resp_shared_set_master_name(struct resp_shared *shared, const char *name);
+
+/* See channels.h: the server's registry, this loop's inboxes, and the batch of
+ * the command that this loop has run last, which the caller empties. */
+struct channels *resp_channels(const struct resp_shared *shared);
+struct inbox_list *resp_inboxes(struct resp_shared *shared);
+struct buf *resp_published(struct resp_shared *shared);
+
+/* Publishes Sentinel's events for a new leader, here only. */
+void resp_announce_master(struct resp_shared *shared, const char *from,
+			  const char *to);
+
+/* Whether the connection has asked for stale reads, with READONLY. */
+bool resp_is_readonly(const struct resp_conn *conn);
+
 /* Between requests: frees what an unusually large reply has left. */
 void resp_shared_trim(struct resp_shared *shared, size_t keep);
 

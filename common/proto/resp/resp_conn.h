@@ -6,6 +6,7 @@
 #define PROTO_RESP_CONN_H
 
 #include "base/err.h"
+#include "proto/resp/channels.h"
 #include "proto/resp/command.h"
 #include "proto/resp/resp.h"
 #include "proto/resp/resp_parse.h"
@@ -54,6 +55,11 @@ struct resp_shared {
 	struct command_lookup *lookup;
 	struct scan_cursors *cursors;
 	struct scripts *scripts; /* only in `first`; NULL until it is needed */
+	struct channels *channels; /* the first one's serves all */
+	struct inbox_list inboxes;
+	struct buf published; /* by the transaction that runs, or ran last */
+	bool has_channels;    /* other than those of keyspace notifications */
+	const char *master_name; /* for SENTINEL */
 	struct ahead ahead;
 	bool clustered;
 	const char *no_databases; /* why there is only database 0, or NULL */
@@ -127,7 +133,8 @@ struct resp_conn {
 	/* WATCH is asked of another node: of the last of them. */
 	bool asked;
 	size_t nasked;
-	/* What it is subscribed to: see cmd_subscribe.c. */
+	struct inbox *inbox; /* NULL until it subscribes */
+	/* Its subscriptions to keyspace notifications: see cmd_subscribe.c. */
 	struct buf subscribed;
 	bool subscribes; /* that has changed, and the session is to know */
 	struct wait_attempt attempt; /* of a clone, or a forwarded command */
@@ -202,6 +209,18 @@ bool conn_has_users(struct call *c);
 
 /* cmd_subscribe.c: whether there is a channel that it is subscribed to. */
 bool conn_is_subscribed(const struct resp_conn *conn);
+/* Whether one of them may get keyspace notifications. */
+bool conn_follows(const struct resp_conn *conn);
+/* Ends those subscriptions; and all of them. */
+void conn_stop_following(struct resp_conn *conn);
+void conn_unsubscribe(struct resp_conn *conn);
+
+#define CHANNEL_NAME_MAX 65536u
+#define CHANNEL_TOO_LONG "ERR channel name too long: the limit is %u bytes"
+#define NO_CHANNEL_RIGHT                                                     \
+	"NOPERM this user has no permissions to access one of the channels " \
+	"used as arguments"
+
 /* Tells of a change to whoever is subscribed to what the list says. */
 void resp_write_change(struct buf *out, const struct reply *reply,
 		       struct slice list);

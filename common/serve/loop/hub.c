@@ -4,11 +4,20 @@
 #include "serve/loop/hub.h"
 
 #include "coord/coord.h"
+#include "proto/resp/channels.h"
+#include "proto/resp/resp.h"
 #include "serve/loop/threads.h"
 #include "store/reader.h"
 
 #include <assert.h>
 #include <stdlib.h>
+
+static void on_message(void *arg)
+{
+	struct hub *hub = arg;
+
+	uv_async_send(&hub->mailbox.wake);
+}
 
 int hub_init(struct hub *hub, struct threads *threads, uv_loop_t *loop,
 	     const struct hub_ops *ops)
@@ -42,6 +51,10 @@ int hub_init(struct hub *hub, struct threads *threads, uv_loop_t *loop,
 		hub_release(hub);
 		return err_set(KV_ENOMEM, "out of memory");
 	}
+	hub->published = resp_published(hub->parser->resp);
+	hub->inboxes = resp_inboxes(hub->parser->resp);
+	hub->inboxes->wake = on_message;
+	hub->inboxes->arg = hub;
 	ops->init(hub);
 	hub->mailbox.wake.data = hub;
 	r = uv_async_init(loop, &hub->mailbox.wake, ops->woken);
@@ -163,9 +176,18 @@ static const struct reply_failure lost_wrote = {
 static const struct reply_failure lost_other = {
 	KV_EUNAVAILABLE, "the leader was lost before it replied; try again"};
 
+struct hub *hub_of_slot(const struct reply_slot *slot)
+{
+	return (struct hub *)((char *)reply_slot_pool(slot) -
+			      offsetof(struct hub, pool));
+}
+
 void hub_lost(struct hub *hub)
 {
-	hub->ops->fail_waiting(hub, hub_reached(hub), &lost_wrote, &lost_other);
+	const struct reply_gate reached = hub_reached(hub);
+
+	outbox_drop(&hub->threads->outbox, &reached);
+	hub->ops->fail_waiting(hub, reached, &lost_wrote, &lost_other);
 	hub->sessions.progress = true;
 }
 

@@ -146,6 +146,12 @@ struct log_rate {
 	unsigned said;
 };
 
+enum isolation {
+	ISOLATE_SUBSCRIBERS,
+	ISOLATE_ACTIVE, /* also RESP clients that wait for a reply */
+	ISOLATE_ALL,	/* all RESP clients */
+};
+
 /* The calls from a hub up to its sessions; see session/hub_sessions.h. */
 struct hub_ops {
 	void (*init)(struct hub *hub);
@@ -160,6 +166,9 @@ struct hub_ops {
 	void (*ticket)(struct hub *hub, uint64_t connection, uint64_t ticket);
 	/* Another node leads, or none; or the link to the leader was lost. */
 	void (*leader_changed)(struct hub *hub);
+	/* The node has had no leader for a while: disconnects subscribers, and
+	 * more clients if the cluster has Sentinel clients. */
+	void (*isolated)(struct hub *hub, enum isolation whom);
 };
 
 struct hub {
@@ -188,6 +197,8 @@ struct hub {
 	uint64_t shared_reads, shared_by;
 	/* Shared by the sessions */
 	struct parser *parser;
+	struct buf *published;	    /* see resp_published() */
+	struct inbox_list *inboxes; /* see resp_inboxes() */
 	struct reply_pool pool;
 	struct timings timings;
 	uint64_t woke_ms; /* see hub_note_wake(); 0: not noted yet */
@@ -236,6 +247,9 @@ bool hub_is_busy(const struct hub *hub);
 
 /* The coordinator's numbers have moved: noted until hub_turn(). */
 void hub_progress(struct hub *hub);
+
+/* The hub that a slot's request came through, also after its session ended. */
+struct hub *hub_of_slot(const struct reply_slot *slot);
 
 /* What replies wait for now will not happen: they become errors. */
 void hub_lost(struct hub *hub);

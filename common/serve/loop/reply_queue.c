@@ -22,6 +22,7 @@
 struct reply_slot {
 	STAILQ_ENTRY(reply_slot) link;
 	struct reply_queue *queue; /* NULL: let go of */
+	struct reply_pool *pool;
 	struct reply_gate gate;
 	struct reply_scope scope;
 	struct timed timed;
@@ -151,6 +152,7 @@ struct reply_slot *reply_queue_push(struct reply_queue *q, struct slice tag)
 		return NULL;
 	}
 	slot->queue = q;
+	slot->pool = q->pool;
 	slot->gate = (struct reply_gate){0};
 	slot->scope = (struct reply_scope){0};
 	slot->timed.n = 0;
@@ -205,6 +207,11 @@ void *reply_slot_owner(const struct reply_slot *slot)
 const _Atomic(enum presence) *reply_slot_presence(const struct reply_slot *slot)
 {
 	return &slot->presence;
+}
+
+struct reply_pool *reply_slot_pool(const struct reply_slot *slot)
+{
+	return slot->pool;
 }
 
 struct slice reply_slot_tag(const struct reply_slot *slot)

@@ -104,6 +104,7 @@ bool reply_queue_conflicts(const struct reply_queue *q,
 struct timed *reply_slot_timed(struct reply_slot *slot);
 
 void *reply_slot_owner(const struct reply_slot *slot);
+struct reply_pool *reply_slot_pool(const struct reply_slot *slot);
 struct slice reply_slot_tag(const struct reply_slot *slot);
 
 /* True if nothing stands before it. */

@@ -236,6 +236,7 @@ void threads_order(struct threads *threads, enum hub_order order)
 void threads_take_back(struct threads *threads, uint64_t kept, int code,
 		       const char *why)
 {
+	outbox_drop(&threads->outbox, &(struct reply_gate){.after = kept});
 	for (unsigned i = 0; i < threads->n; i++) {
 		struct hub *hub = threads_hub(threads, i);
 
@@ -344,6 +345,7 @@ void threads_close(struct threads *threads)
 	for (unsigned i = threads->n; i-- > 0;)
 		if (threads->members[i].has_hub)
 			hub_release(&threads->members[i].hub);
+	outbox_drop(&threads->outbox, NULL);
 	free(threads->members);
 	budget_release(&threads->budget);
 	gate_release(&threads->gate);

@@ -15,6 +15,7 @@
 
 #include "serve/loop/budget.h"
 #include "serve/loop/hub.h"
+#include "serve/loop/outbox.h"
 #include "serve/os/gate.h"
 
 struct loop_thread {
@@ -34,6 +35,7 @@ struct threads {
 	unsigned n;
 	/* Inside the gate */
 	struct blocked *blocked; /* see session/blocked.h; not owned */
+	struct outbox outbox;
 	uint64_t next_id;
 	unsigned running; /* threads whose loops go on */
 	/* Called on each loop before it goes to sleep. */

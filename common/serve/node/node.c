@@ -10,6 +10,7 @@
 #include "peer/peer_secret.h"
 #include "serve/loop/committer.h"
 #include "serve/loop/hub.h"
+#include "serve/node/notices.h"
 #include "serve/node/peer_link.h"
 #include "store/store.h"
 #include "tls/tls.h"
@@ -50,9 +51,10 @@ struct node {
 	bool allow_faults, masterless;
 	bool loopback_only; /* see node_options; cleared by the warning */
 	uv_timer_t timer;
-	uint64_t armed_for;    /* what the timer is set to; 0: it is not */
-	uint64_t woke_ms;      /* when input came last */
-	uint64_t leader, term; /* as the hub knows them */
+	uint64_t armed_for;	 /* what the timer is set to; 0: it is not */
+	uint64_t woke_ms;	 /* when input came last */
+	struct primary *primary; /* NULL: it is masterless */
+	struct notices notices;
 	struct histogram replication;
 	/* An entry that is timed on its way to a majority; 0: none */
 	uint64_t timed_index, timed_ns;
@@ -115,8 +117,7 @@ static void on_link_lost(void *arg, struct peer_link *link)
 
 	if (link == node->bulk)
 		close_bulk(node);
-	if (peer_link_member(link)->id == node->leader)
-		node->term = 0; /* see watch_leader() */
+	notices_link_lost(&node->notices, peer_link_member(link)->id);
 	replica_link_lost(node->replica, clock_monotonic_ms(),
 			  peer_link_member(link)->id);
 }
@@ -433,6 +434,26 @@ static bool on_send_large(void *arg, const struct member *to, struct slice head,
 	       peer_link_send_large(node->bulk, head, body, owner);
 }
 
+/* To one member, or with 0 to all if they all read notices. */
+static void send_notice(void *arg, uint64_t to, const struct frame *frame)
+{
+	struct node *node = arg;
+	char head[FRAME_HEAD_MAX];
+
+	if (node->primary == NULL ||
+	    (to == 0 && primary_protocol(node->primary) < PROTOCOL_COMMANDS))
+		return;
+	for (unsigned i = 0; i < node->nlinks; i++) {
+		const struct member *m = peer_link_member(node->links[i]);
+
+		if (m->id == to ||
+		    (to == 0 &&
+		     peer_link_queued(node->links[i]) < NOTICES_QUEUE_MAX))
+			(void)on_send(node, m, frame_head(frame, head),
+				      frame->body);
+	}
+}
+
 static void on_progress(void *arg)
 {
 	struct node *node = arg;
@@ -525,15 +546,14 @@ static int start(struct node *node, const struct node_options *options)
 	};
 	struct store *store = *node->host.store;
 	uint64_t now = clock_monotonic_ms();
-	struct primary *primary;
 	int r;
 
 	arc4random_buf(&how.seed, sizeof(how.seed));
 	if (options->masterless)
 		return start_masterless(node, &how, &events, now);
-	r = primary_new(&primary, store, &how, &events, now);
+	r = primary_new(&node->primary, store, &how, &events, now);
 	if (r == 0)
-		node->replica = primary_replica(primary);
+		node->replica = primary_replica(node->primary);
 	return r;
 }
 
@@ -575,6 +595,7 @@ int node_open(struct node **out, const struct node_options *options,
 	snprintf(node->name, sizeof(node->name), "%s", options->name);
 	snprintf(node->address, sizeof(node->address), "%s", options->address);
 	TAILQ_INIT(&node->handshakes);
+	notices_init(&node->notices, host->hub, send_notice, node);
 	uv_timer_init(host->loop, &node->timer);
 	node->timer.data = node;
 	*out = node;
@@ -724,19 +745,6 @@ static void time_replication(struct node *node)
 	node->timed_ns = now;
 }
 
-static void watch_leader(struct node *node)
-{
-	struct hub *hub = node->host.hub;
-	struct raft_status status;
-
-	(void)replica_status(node->replica, &status);
-	if (status.leader == node->leader && status.term == node->term)
-		return;
-	node->leader = status.leader;
-	node->term = status.term;
-	hub->ops->leader_changed(hub);
-}
-
 void node_turn(struct node *node)
 {
 	hear_links(node);
@@ -747,7 +755,7 @@ void node_turn(struct node *node)
 		swap_store(node);
 	time_replication(node);
 	if (!node->masterless)
-		watch_leader(node);
+		notices_turn(&node->notices, node->replica);
 	node_flush(node);
 }
 
@@ -774,25 +782,23 @@ void node_wake(struct node *node)
 
 void node_receive(struct node *node, uint64_t connection, struct slice frame)
 {
-	struct hub *hub = node->host.hub;
-	struct frame notice;
-
-	if (frame.len == 0 || frame.data[0] < FRAME_TICKET)
+	if (!notices_receive(&node->notices, connection, frame))
 		replica_receive(node->replica, clock_monotonic_ms(), frame);
-	else if (frame_read(frame, &notice) && notice.kind == FRAME_TICKET)
-		hub->ops->ticket(hub, connection, notice.ticket);
 }
 
 void node_send_ticket(struct node *node, uint64_t ticket)
 {
-	const struct frame frame = {.kind = FRAME_TICKET, .ticket = ticket};
-	const struct member *leader =
-		members_find(replica_peers(node->replica), node->leader);
-	char head[FRAME_HEAD_MAX];
+	notices_send_ticket(&node->notices, ticket);
+}
 
-	if (leader != NULL)
-		(void)on_send(node, leader, frame_head(&frame, head),
-			      frame.body);
+void node_publish(struct node *node, struct slice batch)
+{
+	notices_publish(&node->notices, batch);
+}
+
+void node_note_sentinel(struct node *node)
+{
+	notices_note_sentinel(&node->notices);
 }
 
 void node_hear(struct node *node, const struct peer_hello *from)
@@ -895,19 +901,44 @@ static void list_others(const struct members *members,
 	}
 }
 
+static bool is_linked(struct node *node, const struct member *m)
+{
+	struct peer_link *link = node_find_link(node, m->name);
+
+	return link != NULL && peer_link_is_up(link) &&
+	       !node_is_cut(node, m->name);
+}
+
+/* A follower knows only whether it has a link to them. */
+static void list_linked(struct node *node, const struct members *members,
+			struct resp_cluster_facts *facts)
+{
+	for (unsigned i = 0; i < members->n; i++) {
+		const struct member *m = &members->list[i];
+
+		if (strcmp(m->name, node->name) == 0)
+			continue;
+		snprintf(facts->others[facts->nothers].address,
+			 sizeof(facts->others[0].address), "%s", m->address);
+		facts->others[facts->nothers++].online = is_linked(node, m);
+	}
+}
+
 void node_facts(struct node *node, struct resp_cluster_facts *facts)
 {
 	struct raft_status status;
 	const struct members *members = replica_status(node->replica, &status);
-	const struct member *leader;
-	struct peer_link *link;
+	const struct member *self = members_find(members, status.id), *leader;
 
 	*facts = (struct resp_cluster_facts){
 		.clustered = true,
 		.leads = status.role == RAFT_LEADER,
 		.offset = status.commit,
 		.majority = majority(members),
+		.term = status.term,
 	};
+	snprintf(facts->self, sizeof(facts->self), "%s",
+		 self != NULL ? self->address : node->address);
 	if (node->masterless) {
 		/* Who looks for a master may take any node. */
 		facts->leads = true;
@@ -918,13 +949,12 @@ void node_facts(struct node *node, struct resp_cluster_facts *facts)
 		list_others(members, &status, facts);
 		return;
 	}
+	list_linked(node, members, facts);
 	leader = members_find(members, status.leader);
 	if (leader == NULL)
 		return;
 	snprintf(facts->leader, sizeof(facts->leader), "%s", leader->address);
-	link = node_find_link(node, leader->name);
-	facts->linked = link != NULL && peer_link_is_up(link) &&
-			!node_is_cut(node, leader->name);
+	facts->linked = is_linked(node, leader);
 }
 
 uint64_t node_cluster_id(const struct node *node)

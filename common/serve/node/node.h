@@ -76,6 +76,13 @@ bool node_takes_command(struct node *node, const struct request *req,
 /* Tells the leader that the wait with this ticket has ended. */
 void node_send_ticket(struct node *node, uint64_t ticket);
 
+/* Sends a batch of published messages to the other members. */
+void node_publish(struct node *node, struct slice batch);
+
+/* A client uses Sentinel. From then on, each member closes its RESP connections
+ * while it has no leader, because nothing else makes such clients move. */
+void node_note_sentinel(struct node *node);
+
 /* For what commands ask. */
 void node_facts(struct node *node, struct resp_cluster_facts *facts);
 

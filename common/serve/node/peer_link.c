@@ -270,6 +270,13 @@ bool peer_link_is_up(const struct peer_link *link)
 	return link->conn != NULL && link->conn->up;
 }
 
+size_t peer_link_queued(const struct peer_link *link)
+{
+	const struct conn *conn = link->conn;
+
+	return conn != NULL ? conn->out.len + conn->sending.len : 0;
+}
+
 bool peer_link_send(struct peer_link *link, struct slice head,
 		    struct slice body)
 {

@@ -46,6 +46,7 @@ struct peer_link *peer_link_new(uv_loop_t *loop, const struct member *to,
 				const struct peer_link_events *events);
 
 const struct member *peer_link_member(const struct peer_link *link);
+size_t peer_link_queued(const struct peer_link *link); /* unsent bytes */
 bool peer_link_is_up(const struct peer_link *link);
 
 /* False: it is not up, or has too much to send. */

@@ -10,6 +10,7 @@
 #include "serve/session/blocked.h"
 
 #include <stdatomic.h>
+#include <stdio.h>
 #include <string.h>
 
 #define seen_of(s, field) \
@@ -136,6 +137,26 @@ static void facts(void *host, struct resp_server_facts *out)
 		node_facts(hub->node, &out->cluster);
 }
 
+static void local_address(void *host, uint64_t id, char *text, size_t size)
+{
+	const struct hub *hub = host;
+	const struct session *s;
+
+	snprintf(text, size, "127.0.0.1:%u", hub->place.port);
+	TAILQ_FOREACH (s, &hub->sessions.all, all) {
+		const char *ends = s->transport.ends;
+
+		if (s->id == id && ends != NULL &&
+		    s->transport.origin != TRANSPORT_UNIX)
+			snprintf(text, size, "%s", ends + strlen(ends) + 1);
+	}
+}
+
+static void note_sentinel(void *host)
+{
+	node_note_sentinel(((struct hub *)host)->node);
+}
+
 static enum login_result login(void *host, struct login *login,
 			       struct slice name, struct slice token,
 			       const struct rights **rights)
@@ -157,6 +178,8 @@ void clients_init(struct hub *hub)
 		.kill = kill_client,
 		.unblock = unblock,
 		.facts = facts,
+		.local_address = local_address,
+		.note_sentinel = note_sentinel,
 		.login = login,
 	};
 

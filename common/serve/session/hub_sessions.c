@@ -4,12 +4,15 @@
  */
 #include "serve/session/hub_sessions.h"
 
+#include "proto/resp/channels.h"
+#include "proto/resp/resp.h"
 #include "serve/loop/late.h"
 #include "serve/loop/threads.h"
 #include "serve/session/blocked.h"
 #include "serve/session/excess.h"
 #include "serve/session/follower.h"
 #include "serve/session/paused.h"
+#include "serve/session/pubsub.h"
 #include "serve/session/request_log.h"
 #include "serve/session/session.h"
 #include "store/store.h"
@@ -80,6 +83,9 @@ void hub_committed(struct hub *hub)
 	hub_enter(hub);
 	failed = hub->store != NULL && store_failed(hub->store, &why) != 0;
 	if (failed) {
+		const struct reply_gate reached = hub_reached(hub);
+
+		outbox_drop(&hub->threads->outbox, &reached);
 		snprintf(text, sizeof(text), "the store is read-only: %s", why);
 		/* Some of it may be on the disk. */
 		snprintf(unknown, sizeof(unknown),
@@ -182,6 +188,7 @@ bool hub_turn(struct hub *hub)
 	bool work = serve_blocked(hub) || hub->sessions.progress ||
 		    !TAILQ_EMPTY(&hub->sessions.lists[SESSIONS_DIRTY]);
 
+	pubsub_turn(hub);
 	send_dirty(hub);
 	if (hub->timings.nwhich != 0)
 		timings_tick(&hub->timings);
@@ -212,6 +219,30 @@ void hub_close_all(struct hub *hub)
 		session_close(s);
 }
 
+/* A connection that only reads stale data is served well enough. One that gets
+ * keyspace notifications has a longer patience: see follower.c. */
+static bool has_to_move(const struct session *s, enum isolation whom)
+{
+	bool subscribed = inbox_count(s->inbox) != 0;
+
+	if (s->pipeline.protocol != &protocol_resp || s->pipeline.own == NULL)
+		return false;
+	if (whom == ISOLATE_SUBSCRIBERS)
+		return subscribed && s->follower == NULL;
+	return subscribed ||
+	       (!resp_is_readonly(s->pipeline.own) &&
+		(whom == ISOLATE_ALL || s->pipeline.queue.count != 0));
+}
+
+static void isolated(struct hub *hub, enum isolation whom)
+{
+	struct session *s;
+
+	TAILQ_FOREACH (s, &hub->sessions.all, all)
+		if (s->state == SESSION_OPEN && has_to_move(s, whom))
+			session_finish(s);
+}
+
 static void init(struct hub *hub)
 {
 	clients_init(hub);
@@ -225,5 +256,6 @@ const struct hub_ops hub_session_ops = {
 	.fail_waiting = fail_waiting,
 	.doom = doom,
 	.ticket = blocked_ticket,
+	.isolated = isolated,
 	.leader_changed = blocked_start_over,
 };

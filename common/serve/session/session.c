@@ -14,6 +14,7 @@
 #include "base/err.h"
 #include "coord/coord.h"
 #include "ops/ops.h"
+#include "proto/resp/channels.h"
 #include "serve/loop/committer.h"
 #include "serve/loop/late.h"
 #include "serve/loop/threads.h"
@@ -26,6 +27,7 @@
 #include "serve/session/follower.h"
 #include "serve/session/large.h"
 #include "serve/session/paused.h"
+#include "serve/session/pubsub.h"
 #include "serve/session/request_log.h"
 #include "store/reader.h"
 
@@ -191,9 +193,12 @@ static void on_reply(void *arg, const struct request *req,
 {
 	struct reply_slot *slot = arg;
 	struct session *s = reply_slot_owner(slot);
-	struct reply refusal, seen;
+	struct hub *hub = hub_of_slot(slot);
+	struct reply refusal, seen, raised;
 	size_t mark;
 
+	if (hub->published->len != 0)
+		reply = pubsub_post(hub, reply, &raised);
 	if (reply->unfinished && reply->code == 0) {
 		send_progress(s, slot, reply);
 		return;
@@ -326,6 +331,20 @@ static bool is_refused(struct session *s, struct feed *feed)
 	return true;
 }
 
+void session_push(struct session *s)
+{
+	struct buf *pushed = &s->hub->buffers.scratch;
+	struct reply_slot *slot;
+
+	if (s->pipeline.queue.count == 0) {
+		buf_append_slice(&s->transport.out, buf_slice(pushed));
+		s->transport.out.failed |= pushed->failed;
+	} else if ((slot = push_slot(s, slice_of(NULL, 0))) != NULL) {
+		hold(s, slot, &(struct reply){0}, pushed);
+	}
+	buf_clear(pushed);
+}
+
 /* A reply that did not need the store keeps its place all the same. */
 static void reply_now(struct session *s, const struct feed *feed)
 {
@@ -437,6 +456,8 @@ static void submit(struct session *s, struct feed *feed)
 	if (request_traits(req)->reads_only && !request_traits(req)->looks_up)
 		s->pipeline.scanned = true;
 	if (coord_answer(hub->coord, req, &reply)) {
+		if (hub->published->len != 0)
+			(void)pubsub_post(hub, &reply, &reply);
 		if (!has_to_repeat(s, req, &reply)) {
 			slot = answer(s, feed, &reply);
 			settle(s, feed);
@@ -746,7 +767,13 @@ static bool handle(struct session *s, struct feed *feed, struct slice *input,
 		feed->kinds = NULL;
 		feed->may_block = false;
 		feed->follows = s->follower != NULL;
+		if (s->inbox != NULL && s->inbox->backlog != 0)
+			pubsub_flush(s);
 		result = s->pipeline.protocol->feed(s->pipeline.own, feed);
+		if (feed->inbox != NULL) {
+			s->inbox = feed->inbox;
+			s->inbox->owner = s;
+		}
 		if (!feed->follows)
 			follower_end(s);
 		if (result == FEED_MORE)

@@ -55,8 +55,9 @@ struct session {
 	struct hub *hub;
 	uint64_t id;
 	enum session_state state;
-	bool doomed;		     /* somebody wants it closed */
-	struct follower *follower;   /* it follows; or NULL */
+	bool doomed;		   /* somebody wants it closed */
+	struct follower *follower; /* it follows; or NULL */
+	struct inbox *inbox; /* the protocol's; NULL: it has never subscribed */
 	struct session_waits *waits; /* see blocked.c; inside the gate */
 	struct session_seen seen;
 	struct login login; /* inside the gate */
@@ -137,6 +138,9 @@ bool session_handle_shared(struct session *s, struct feed *feed,
 /* Takes what is in hub->buffers.scratch, to be sent when `after` is revealed.
  * Nothing else waits to be sent. Inside the gate. */
 void session_tell(struct session *s, uint64_t after);
+
+/* The same for what is to follow the replies that are owed. */
+void session_push(struct session *s);
 
 /* Whether the request is to be fed again later: when the store is less busy,
  * the index of a search has read enough, or what it must not overtake is done.

@@ -11,6 +11,7 @@
 #include "serve/session/session.h"
 
 #include "base/clock.h"
+#include "proto/resp/channels.h"
 #include "serve/loop/threads.h"
 #include "serve/node/node.h"
 #include "serve/session/blocked.h"
@@ -135,6 +136,8 @@ static void on_closed(uv_handle_t *handle)
 	paused_unpark(s);
 	paused_hang_up(s);
 	blocked_release(s);
+	if (s->inbox != NULL)
+		inbox_clear(s->inbox);
 	hub_leave(hub);
 	if (s->pipeline.own != NULL)
 		s->pipeline.protocol->close(s->pipeline.own);

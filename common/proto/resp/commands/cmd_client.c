@@ -125,6 +125,12 @@ static void write_flags(struct buf *out, const struct resp_client *cl)
 		buf_append_char(out, 'N');
 }
 
+static size_t subscriptions(const struct resp_conn *conn, enum topic_kind kind)
+{
+	return conn != NULL && conn->inbox != NULL ? conn->inbox->count[kind]
+						   : 0;
+}
+
 /* Of the command under way, as it came and as it is kept. */
 static void measure_command(const struct call *c, size_t *bytes, size_t *words)
 {
@@ -163,10 +169,11 @@ static void write_line(struct buf *out, const struct resp_client *cl,
 		   (unsigned long long)(cl->age_ms / 1000),
 		   (unsigned long long)(cl->idle_ms / 1000));
 	write_flags(out, cl);
-	buf_printf(out, " db=%u sub=0 psub=0 ssub=0 multi=%lld",
-		   conn != NULL ? conn->db : 0,
-		   conn != NULL && conn->multi ? (long long)conn->nqueued
-					       : -1LL);
+	buf_printf(
+		out, " db=%u sub=%zu psub=%zu ssub=0 multi=%lld",
+		conn != NULL ? conn->db : 0, subscriptions(conn, TOPIC_CHANNEL),
+		subscriptions(conn, TOPIC_PATTERN),
+		conn != NULL && conn->multi ? (long long)conn->nqueued : -1LL);
 	buf_printf(out,
 		   " qbuf=%zu qbuf-free=%zu argv-mem=%zu multi-mem=%zu"
 		   " rbs=0 rbp=0 obl=%zu oll=%zu omem=%zu tot-mem=%zu",
@@ -183,7 +190,7 @@ static void write_line(struct buf *out, const struct resp_client *cl,
 
 /* Which connections are meant. */
 struct filter {
-	bool nobody;
+	bool no_normal, no_pubsub;
 	bool has_id, has_address, has_local, skip_me;
 	const struct slice *ids; /* words that hold numbers */
 	size_t nids;
@@ -204,7 +211,10 @@ static bool matches(const struct filter *f, const struct resp_client *cl)
 	for (size_t i = 0; i < f->nids && !listed; i++)
 		listed =
 			int_from_text(f->ids[i], &id) && (uint64_t)id == cl->id;
-	if (!listed || f->nobody || (f->skip_me && cl->conn == f->me))
+	if (cl->conn != NULL && conn_is_subscribed(cl->conn) ? f->no_pubsub
+							     : f->no_normal)
+		return false;
+	if (!listed || (f->skip_me && cl->conn == f->me))
 		return false;
 	if (f->user.len != 0 && !slice_eq(slice_str(cl->user), f->user))
 		return false;
@@ -237,12 +247,14 @@ static void reply_list(struct call *c, struct filter *f)
 	buf_release(&f->text);
 }
 
-/* A kind of client: *ours if it is the kind that we have. */
-static bool read_type(struct call *c, struct slice word, bool *ours)
+/* Excludes the other kinds of client. */
+static bool read_type(struct call *c, struct slice word, struct filter *f)
 {
-	*ours = word_is(word, "normal");
-	if (*ours || word_is(word, "master") || word_is(word, "replica") ||
-	    word_is(word, "slave") || word_is(word, "pubsub"))
+	f->no_normal |= !word_is(word, "normal");
+	f->no_pubsub |= !word_is(word, "pubsub");
+	if (word_is(word, "normal") || word_is(word, "master") ||
+	    word_is(word, "replica") || word_is(word, "slave") ||
+	    word_is(word, "pubsub"))
 		return true;
 	resp_error(c->out, "ERR Unknown client type '%.*s'",
 		   (int)(word.len & 0xffff), word.data);
@@ -253,12 +265,10 @@ void cmd_client_list(struct call *c)
 {
 	struct filter f = {.me = c->conn, .call = c};
 	int64_t id;
-	bool ours;
 
 	if (c->argc == 4 && word_is(c->argv[2], "type")) {
-		if (!read_type(c, c->argv[3], &ours))
+		if (!read_type(c, c->argv[3], &f))
 			return;
-		f.nobody = !ours;
 	} else if (c->argc > 3 && word_is(c->argv[2], "id")) {
 		f.has_id = true;
 		f.ids = c->argv + 3;
@@ -351,7 +361,6 @@ static bool read_kill_filter(struct call *c, size_t i, struct filter *f)
 {
 	struct slice name = c->argv[i], value = c->argv[i + 1];
 	int64_t id;
-	bool ours = true;
 
 	if (word_is(name, "id")) {
 		if (!int_from_text(value, &id) || id < 1) {
@@ -363,9 +372,8 @@ static bool read_kill_filter(struct call *c, size_t i, struct filter *f)
 		f->ids = &c->argv[i + 1];
 		f->nids = 1;
 	} else if (word_is(name, "type")) {
-		if (!read_type(c, value, &ours))
+		if (!read_type(c, value, f))
 			return false;
-		f->nobody = f->nobody || !ours;
 	} else if (word_is(name, "addr")) {
 		f->has_address = true;
 		f->address = value;

@@ -127,11 +127,12 @@ bool conn_may_run(struct call *c)
 
 bool conn_takes(struct call *c)
 {
+	const unsigned subscribes = CMD_PUBSUB | CMD_IN_MULTI;
 	command_fn *run = c->command->run;
 
 	/* What it is told of keeps its form, so HELLO has to wait. */
 	if (!conn_is_subscribed(c->conn) || (c->resp3 && run != cmd_hello) ||
-	    c->command->flags & CMD_PUBSUB || run == cmd_ping ||
+	    (c->command->flags & subscribes) == subscribes || run == cmd_ping ||
 	    run == cmd_quit || run == cmd_reset)
 		return true;
 	resp_error(c->out,
@@ -287,7 +288,7 @@ void cmd_reset(struct call *c)
 
 	multi_discard(conn);
 	watch_forget(conn);
-	buf_clear(&conn->subscribed);
+	conn_unsubscribe(conn);
 	(void)login(c, slice_of(NULL, 0), slice_of(NULL, 0));
 	conn_set_text(&conn->name, slice_of(NULL, 0));
 	conn->resp3 = false;

@@ -6,7 +6,9 @@
 #include "proto/resp/resp_conn.h"
 
 #include "base/memory_budget.h"
+#include "txn/database.h"
 
+#include <sys/param.h>
 #include <sys/resource.h>
 #include <sys/utsname.h>
 #include <unistd.h>
@@ -15,6 +17,7 @@ struct info {
 	struct buf *out;
 	const struct resp_shared *shared;
 	struct resp_server_facts facts;
+	struct txn *txn;
 	struct txn_stats store;
 };
 
@@ -146,8 +149,10 @@ static void write_stats(struct info *i)
 	line(i, "evicted_keys", 0);
 	line(i, "keyspace_hits", counts.hits);
 	line(i, "keyspace_misses", counts.misses);
-	line(i, "pubsub_channels", 0);
-	line(i, "pubsub_patterns", 0);
+	line(i, "pubsub_channels",
+	     channels_count(resp_channels(i->shared), TOPIC_CHANNEL));
+	line(i, "pubsub_patterns",
+	     channels_count(resp_channels(i->shared), TOPIC_PATTERN));
 	line(i, "total_error_replies", counts.errors);
 	line(i, "written_bytes", i->store.written_bytes);
 	line(i, "loop_longest_ms", i->facts.loop_max_ms);
@@ -238,11 +243,39 @@ static void write_cluster(struct info *i)
 	line(i, "cluster_enabled", 0);
 }
 
+/* Database 0 has the keys that no other has. */
+static void count_keys(struct info *i, uint64_t keys[DATABASES])
+{
+	struct txn_access before = txn_unrestrict(i->txn, false);
+	char room[DATABASE_PREFIX_BYTES];
+
+	keys[0] = i->store.keys;
+	for (unsigned db = 1; db < DATABASES && i->shared->no_databases == NULL;
+	     db++) {
+		const struct range all = {.prefix = database_prefix(room, db)};
+
+		keys[db] = txn_count(i->txn, &all);
+		keys[0] -= MIN(keys[db], keys[0]);
+	}
+	txn_restrict(i->txn, before);
+}
+
+/* The store knows only the total of keys with a TTL. It is spread over the
+ * lines in order, so that their sum is right. */
 static void write_keyspace(struct info *i)
 {
-	if (i->store.keys != 0)
-		buf_printf(i->out, "db0:keys=%llu,expires=%llu,avg_ttl=0\r\n",
-			   (ull)i->store.keys, (ull)i->store.keys_with_ttl);
+	uint64_t keys[DATABASES] = {0}, with_ttl = i->store.keys_with_ttl;
+
+	count_keys(i, keys);
+	for (unsigned db = 0; db < DATABASES; db++) {
+		uint64_t expires = MIN(with_ttl, keys[db]);
+
+		with_ttl -= expires;
+		if (keys[db] != 0)
+			buf_printf(i->out,
+				   "db%u:keys=%llu,expires=%llu,avg_ttl=0\r\n",
+				   db, (ull)keys[db], (ull)expires);
+	}
 }
 
 static const struct section {
@@ -283,7 +316,7 @@ static bool is_asked(const struct call *c, const struct section *s)
 void cmd_info(struct call *c)
 {
 	struct buf all = {0};
-	struct info i = {.out = &all, .shared = c->conn->shared};
+	struct info i = {.out = &all, .txn = c->txn, .shared = c->conn->shared};
 
 	txn_stats(c->txn, &i.store);
 	if (i.shared->host_ops != NULL)

@@ -1,16 +1,25 @@
 /*
- * cmd_subscribe.c - Redis's keyspace notifications: what changes is told to
- * those who have subscribed to the channel of the key or of the event.
+ * cmd_subscribe.c - subscriptions, and Redis's keyspace notifications.
  *
- * Such a connection follows the store, as `op: follow` of the JSON protocol
- * does. The session keeps the list of what it is subscribed to as the tag of
- * its request, and gives it back with each change.
+ * Every subscription is in the registry of channels.h. Notifications do not go
+ * through that: a connection whose subscriptions could match one also follows
+ * the store, as `op: follow` of the JSON protocol does. The session keeps the
+ * list of those subscriptions as the tag of its request, and gives it back with
+ * each change.
  */
 #include "proto/resp/glob.h"
 #include "proto/resp/resp_conn.h"
+#include "txn/database.h"
 
-#define KEY_CHANNEL "__keyspace@0__:"
-#define EVENT_CHANNEL "__keyevent@0__:"
+#define KEY_CHANNEL "__keyspace@"
+#define EVENT_CHANNEL "__keyevent@"
+
+/* Memory of one connection's subscriptions; and the patterns of a server, with
+ * which each message is compared. */
+#define SUBSCRIBED_MAX ((size_t)64 << 20)
+#define SERVER_PATTERNS_MAX 10000u
+
+#define NO_MEMORY "OOM command not allowed: out of memory for a subscription"
 
 /* Bytes of the list, with which each change is compared; and how often one may
  * be told because of patterns. */
@@ -21,13 +30,11 @@
  * The list: RESP2 or RESP3, then what it is subscribed to: whether that is a
  * pattern, its length, and its bytes.
  */
-enum kind { CHANNEL = 'c', PATTERN = 'p' };
-
 #define LIST_ENTRIES_AT 1u
 #define ENTRY_HEAD (1u + sizeof(uint32_t))
 
 struct entry {
-	enum kind kind;
+	enum topic_kind kind;
 	struct slice name;
 };
 
@@ -38,7 +45,7 @@ static bool next_entry(struct slice list, size_t *at, struct entry *e)
 
 	if (*at >= list.len)
 		return false;
-	e->kind = list.data[*at] == PATTERN ? PATTERN : CHANNEL;
+	e->kind = (enum topic_kind)list.data[*at];
 	memcpy(&len, list.data + *at + 1, sizeof(len));
 	e->name = slice_of(list.data + *at + ENTRY_HEAD, len);
 	*at += ENTRY_HEAD + len;
@@ -46,7 +53,7 @@ static bool next_entry(struct slice list, size_t *at, struct entry *e)
 }
 
 /* Where the entry begins; the length of the list: it has none such. */
-static size_t find(struct slice list, enum kind kind, struct slice name)
+static size_t find(struct slice list, enum topic_kind kind, struct slice name)
 {
 	size_t at = LIST_ENTRIES_AT, begin = at;
 	struct entry e;
@@ -57,7 +64,7 @@ static size_t find(struct slice list, enum kind kind, struct slice name)
 	return list.len;
 }
 
-static size_t count_of(struct slice list, enum kind kind)
+static size_t count_of(struct slice list, enum topic_kind kind)
 {
 	size_t at = LIST_ENTRIES_AT, n = 0;
 	struct entry e;
@@ -67,27 +74,50 @@ static size_t count_of(struct slice list, enum kind kind)
 	return n;
 }
 
-static size_t count(struct slice list)
+bool conn_is_subscribed(const struct resp_conn *conn)
 {
-	return count_of(list, CHANNEL) + count_of(list, PATTERN);
+	return inbox_count(conn->inbox) != 0;
 }
 
-bool conn_is_subscribed(const struct resp_conn *conn)
+bool conn_follows(const struct resp_conn *conn)
 {
 	return conn->subscribed.len > LIST_ENTRIES_AT;
 }
 
+void conn_stop_following(struct resp_conn *conn)
+{
+	size_t at = LIST_ENTRIES_AT;
+	struct entry e;
+
+	while (next_entry(buf_slice(&conn->subscribed), &at, &e))
+		inbox_unsubscribe(conn->inbox, e.kind, e.name);
+	buf_clear(&conn->subscribed);
+}
+
+void conn_unsubscribe(struct resp_conn *conn)
+{
+	buf_clear(&conn->subscribed);
+	if (conn->inbox != NULL)
+		inbox_clear(conn->inbox);
+}
+
 /* ---- commands ---- */
 
-/* Whether something could ever be told there. */
-static bool is_possible(enum kind kind, struct slice name)
+/* Whether a keyspace notification could match it. */
+static bool may_notify(const struct call *c, enum topic_kind kind,
+		       struct slice name)
 {
-	static const char *const all[] = {KEY_CHANNEL, EVENT_CHANNEL};
+	static const char *const all[][2] = {
+		{KEY_CHANNEL, EVENT_CHANNEL},
+		{KEY_CHANNEL "0__:", EVENT_CHANNEL "0__:"},
+	};
 	bool exact = true;
-	struct slice begin = kind == PATTERN ? glob_prefix(name, &exact) : name;
+	struct slice begin =
+		kind == TOPIC_PATTERN ? glob_prefix(name, &exact) : name;
 
 	for (size_t i = 0; i < 2; i++) {
-		struct slice known = slice_str(all[i]);
+		struct slice known = slice_str(
+			all[c->conn->shared->no_databases != NULL][i]);
 
 		if (slice_has_prefix(begin, known) ||
 		    (!exact && slice_has_prefix(known, begin)))
@@ -96,40 +126,76 @@ static bool is_possible(enum kind kind, struct slice name)
 	return false;
 }
 
-static bool check_names(struct call *c, enum kind kind)
+/* What a pattern matches is filtered on delivery. Sentinel's events, whose
+ * names begin with a sign, are for every user. */
+static bool may_subscribe(const struct call *c, enum topic_kind kind,
+			  struct slice name)
 {
-	struct slice list = buf_slice(&c->conn->subscribed);
-	size_t size = list.len;
+	return c->conn->rights == NULL || kind == TOPIC_PATTERN ||
+	       slice_has_prefix(name, slice_str("+")) ||
+	       slice_has_prefix(name, slice_str("-")) ||
+	       rights_allow(c->conn->rights, RIGHT_READ, name);
+}
 
-	if (kind == PATTERN &&
-	    count_of(list, PATTERN) + c->argc - 1 > PATTERNS_MAX) {
+static bool check_ordinary(struct call *c, enum topic_kind kind,
+			   struct slice name)
+{
+	if (!c->conn->shared->has_channels)
 		resp_error(c->out,
-			   "ERR too many subscriptions: the limit is %u "
-			   "patterns per connection",
-			   PATTERNS_MAX);
-		return false;
-	}
+			   "ERR cannot subscribe to '%.*s': the only channels "
+			   "are " KEY_CHANNEL "0__:KEY and " EVENT_CHANNEL
+			   "0__:EVENT; others require solo or primary mode",
+			   (int)(name.len & 0xffff), name.data);
+	else if (name.len > CHANNEL_NAME_MAX)
+		resp_error(c->out, CHANNEL_TOO_LONG, CHANNEL_NAME_MAX);
+	else if (!may_subscribe(c, kind, name))
+		resp_error(c->out, NO_CHANNEL_RIGHT);
+	else
+		return true;
+	return false;
+}
+
+static bool is_within(struct call *c, size_t n, size_t max, const char *unit)
+{
+	if (n > max)
+		resp_error(c->out,
+			   "ERR too many subscriptions: the limit is %zu %s",
+			   max, unit);
+	return n <= max;
+}
+
+static bool check_names(struct call *c, enum topic_kind kind)
+{
+	const struct resp_shared *shared = c->conn->shared;
+	struct slice list = buf_slice(&c->conn->subscribed);
+	size_t listed = list.len, bytes = c->conn->inbox->name_bytes;
+	size_t patterns = count_of(list, TOPIC_PATTERN);
+	size_t all = channels_count(resp_channels(shared), TOPIC_PATTERN);
+	size_t max = shared->max != 0 && shared->max < SUBSCRIBED_MAX
+			     ? shared->max
+			     : SUBSCRIBED_MAX;
+
 	for (size_t i = 1; i < c->argc; i++) {
 		struct slice name = c->argv[i];
 
-		size += ENTRY_HEAD + name.len;
-		if (size > LIST_MAX) {
-			resp_error(
-				c->out,
-				"ERR too many subscriptions: the limit is %zu "
-				"bytes of names per connection; use a pattern",
-				LIST_MAX);
+		bytes += INBOX_ENTRY_BYTES + name.len;
+		if (may_notify(c, kind, name)) {
+			listed += ENTRY_HEAD + name.len;
+			patterns += kind == TOPIC_PATTERN;
+		} else if (!check_ordinary(c, kind, name)) {
 			return false;
 		}
-		if (is_possible(kind, name))
-			continue;
-		resp_error(c->out,
-			   "ERR cannot subscribe to '%.*s': the only channels "
-			   "are " KEY_CHANNEL "KEY and " EVENT_CHANNEL "EVENT",
-			   (int)name.len, name.data);
-		return false;
 	}
-	return true;
+	return is_within(c, patterns, PATTERNS_MAX,
+			 "patterns per connection that match keyspace "
+			 "notifications") &&
+	       is_within(c, listed, LIST_MAX,
+			 "bytes of names per connection for keyspace "
+			 "notifications; use a pattern") &&
+	       is_within(c, bytes, max, "bytes of memory per connection") &&
+	       (kind != TOPIC_PATTERN ||
+		is_within(c, all + c->argc - 1, SERVER_PATTERNS_MAX,
+			  "patterns per server"));
 }
 
 /* What has become of one of them, and how many there are then. */
@@ -144,7 +210,7 @@ static void write_result(struct call *c, const struct slice *name, size_t n)
 	resp_integer(c->out, (int64_t)n);
 }
 
-static void add(struct buf *list, enum kind kind, struct slice name)
+static void add(struct buf *list, enum topic_kind kind, struct slice name)
 {
 	uint32_t len = (uint32_t)name.len;
 
@@ -155,7 +221,7 @@ static void add(struct buf *list, enum kind kind, struct slice name)
 	buf_append_slice(list, name);
 }
 
-static void subscribe(struct call *c, enum kind kind)
+static void subscribe(struct call *c, enum topic_kind kind)
 {
 	struct resp_conn *conn = c->conn;
 	struct buf *list = &conn->subscribed;
@@ -166,15 +232,31 @@ static void subscribe(struct call *c, enum kind kind)
 				   "transaction");
 		return;
 	}
+	if (conn->inbox == NULL)
+		conn->inbox = inbox_new(resp_channels(conn->shared),
+					&conn->shared->inboxes);
+	if (conn->inbox == NULL) {
+		resp_error(c->out, NO_MEMORY);
+		return;
+	}
 	if (!check_names(c, kind))
 		return;
-	if (list->len == 0)
-		buf_append_char(list, c->resp3 ? '3' : '2');
+	conn->inbox->resp3 = c->resp3;
+	if (!conn_follows(conn))
+		buf_clear(list);
 	for (size_t i = 1; i < c->argc; i++) {
-		add(list, kind, c->argv[i]);
-		write_result(c, &c->argv[i], count(buf_slice(list)));
+		if (!inbox_subscribe(conn->inbox, kind, c->argv[i])) {
+			resp_error(c->out, NO_MEMORY);
+			break;
+		}
+		if (may_notify(c, kind, c->argv[i])) {
+			if (list->len == 0)
+				buf_append_char(list, c->resp3 ? '3' : '2');
+			add(list, kind, c->argv[i]);
+			conn->subscribes = true;
+		}
+		write_result(c, &c->argv[i], inbox_count(conn->inbox));
 	}
-	conn->subscribes = true;
 }
 
 /* Takes out what begins there. */
@@ -189,63 +271,60 @@ static void drop(struct buf *list, size_t begin)
 	list->len -= end - begin;
 }
 
-static void unsubscribe_all(struct call *c, enum kind kind)
+/* The name may be the subscription's own, which goes with it. */
+static void unsubscribe_one(struct call *c, enum topic_kind kind,
+			    struct slice name)
 {
-	struct buf *list = &c->conn->subscribed;
-	size_t at = LIST_ENTRIES_AT, next = at;
-	size_t n = count(buf_slice(list));
-	bool none = true;
-	struct entry e;
+	struct resp_conn *conn = c->conn;
+	struct buf *list = &conn->subscribed;
 
-	for (; next_entry(buf_slice(list), &next, &e); at = next) {
-		if (e.kind != kind)
-			continue;
-		write_result(c, &e.name, --n);
-		drop(list, at);
-		next = at;
-		none = false;
-	}
-	if (none)
-		write_result(c, NULL, n);
+	resp_push(c->out, 3, c->resp3);
+	resp_bulk_str(c->out, c->command->name);
+	resp_bulk(c->out, name);
+	if (may_notify(c, kind, name))
+		drop(list, find(buf_slice(list), kind, name));
+	if (conn->inbox != NULL)
+		inbox_unsubscribe(conn->inbox, kind, name);
+	resp_integer(c->out, (int64_t)inbox_count(conn->inbox));
 }
 
-static void unsubscribe(struct call *c, enum kind kind)
+static void unsubscribe(struct call *c, enum topic_kind kind)
 {
-	struct buf *list = &c->conn->subscribed;
+	const struct inbox *in = c->conn->inbox;
 
-	if (c->argc == 1)
-		unsubscribe_all(c, kind);
-	for (size_t i = 1; i < c->argc; i++) {
-		drop(list, find(buf_slice(list), kind, c->argv[i]));
-		write_result(c, &c->argv[i], count(buf_slice(list)));
-	}
-	c->conn->subscribes = conn_is_subscribed(c->conn);
+	if (c->argc == 1 && (in == NULL || in->count[kind] == 0))
+		write_result(c, NULL, inbox_count(in));
+	while (c->argc == 1 && in != NULL && in->count[kind] != 0)
+		unsubscribe_one(c, kind, inbox_first(in, kind));
+	for (size_t i = 1; i < c->argc; i++)
+		unsubscribe_one(c, kind, c->argv[i]);
+	c->conn->subscribes = conn_follows(c->conn);
 }
 
 void cmd_subscribe(struct call *c)
 {
-	subscribe(c, CHANNEL);
+	subscribe(c, TOPIC_CHANNEL);
 }
 
 void cmd_psubscribe(struct call *c)
 {
-	subscribe(c, PATTERN);
+	subscribe(c, TOPIC_PATTERN);
 }
 
 void cmd_unsubscribe(struct call *c)
 {
-	unsubscribe(c, CHANNEL);
+	unsubscribe(c, TOPIC_CHANNEL);
 }
 
 void cmd_punsubscribe(struct call *c)
 {
-	unsubscribe(c, PATTERN);
+	unsubscribe(c, TOPIC_PATTERN);
 }
 
 /* ---- what is told ---- */
 
 static void tell(struct buf *out, struct slice list, const char *prefix,
-		 struct slice subject, struct slice message)
+		 unsigned db, struct slice subject, struct slice message)
 {
 	bool resp3 = list.data[0] == '3';
 	size_t at = LIST_ENTRIES_AT;
@@ -253,21 +332,18 @@ static void tell(struct buf *out, struct slice list, const char *prefix,
 	struct entry e;
 
 	buf_init(&channel);
-	buf_append_slice(&channel, slice_str(prefix));
+	buf_printf(&channel, "%s%u__:", prefix, db);
 	buf_append_slice(&channel, subject);
 	out->failed |= channel.failed;
 	while (!channel.failed && next_entry(list, &at, &e)) {
 		struct slice name = buf_slice(&channel);
 
-		if (e.kind == PATTERN ? !glob_match(e.name, name, false)
-				      : !slice_eq(e.name, name))
+		if (e.kind == TOPIC_PATTERN ? !glob_match(e.name, name, false)
+					    : !slice_eq(e.name, name))
 			continue;
-		resp_push(out, e.kind == PATTERN ? 4 : 3, resp3);
-		resp_bulk_str(out, e.kind == PATTERN ? "pmessage" : "message");
-		if (e.kind == PATTERN)
-			resp_bulk(out, e.name);
-		resp_bulk(out, name);
-		resp_bulk(out, message);
+		resp_message(out, resp3,
+			     e.kind == TOPIC_PATTERN ? &e.name : NULL, name,
+			     message);
 	}
 	buf_release(&channel);
 }
@@ -276,11 +352,13 @@ void resp_write_change(struct buf *out, const struct reply *reply,
 		       struct slice list)
 {
 	struct slice event, key;
+	unsigned db;
 
 	switch (reply->change) {
 	case KV_CHANGE_SET:
 	case KV_CHANGE_DAMAGED: /* a notification has no value */
-		event = slice_str("set");
+		/* The log does not say which command changed a collection. */
+		event = slice_str(reply->items->typed ? "change" : "set");
 		break;
 	case KV_CHANGE_DELETE:
 		event = slice_str("del");
@@ -292,7 +370,7 @@ void resp_write_change(struct buf *out, const struct reply *reply,
 	case KV_CHANGE_RESET:
 		return;
 	}
-	key = reply->items->key;
-	tell(out, list, KEY_CHANNEL, key, event);
-	tell(out, list, EVENT_CHANNEL, event, key);
+	db = key_database(reply->items->key, &key);
+	tell(out, list, KEY_CHANNEL, db, key, event);
+	tell(out, list, EVENT_CHANNEL, db, event, key);
 }

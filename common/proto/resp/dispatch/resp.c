@@ -88,6 +88,8 @@ static void close_conn(void *own)
 	pause_conn(conn);
 	multi_discard(conn);
 	watch_forget(conn);
+	conn_unsubscribe(conn);
+	free(conn->inbox);
 	buf_release(&conn->subscribed);
 	resp_parser_release(&conn->parser);
 	free(conn->name);
@@ -145,6 +147,13 @@ static int refuse_long(const struct txn_call *base)
 		       base->reply_max);
 }
 
+/* A run that has failed or is repeated publishes nothing. */
+static void forget_published(struct resp_shared *shared)
+{
+	if (shared->published.len != 0 || buf_failed(&shared->published))
+		buf_clear(&shared->published);
+}
+
 int resp_run_request(struct txn_call *base, struct txn *t, struct buf *out)
 {
 	struct resp_request *request = (struct resp_request *)base;
@@ -159,6 +168,7 @@ int resp_run_request(struct txn_call *base, struct txn *t, struct buf *out)
 	c->out = out;
 	c->failed = 0;
 	request->crowded = false;
+	forget_published(c->conn->shared);
 	if (c->conn->attempt.ticket == 0)
 		resp_run(c);
 	else
@@ -359,7 +369,8 @@ static enum feed_result run_local(struct resp_conn *conn, struct feed *feed)
 
 	resp_run(&conn->request.call);
 	result = local_reply(conn, feed);
-	feed->follows = conn_is_subscribed(conn);
+	feed->follows = conn_follows(conn);
+	feed->inbox = conn->inbox;
 	if (!conn->subscribes)
 		return result;
 	conn->subscribes = false;
@@ -415,8 +426,8 @@ enum feed_result resp_start(struct resp_conn *conn, struct feed *feed,
 	conn->skip_reply = false;
 	conn->rights = feed->rights;
 	conn->login = feed->login;
-	if (!feed->follows)
-		buf_clear(&conn->subscribed);
+	if (!feed->follows && conn->subscribed.len != 0)
+		conn_stop_following(conn);
 	if (!check_command(c) || !conn_may_run(c) || !conn_has_database(c) ||
 	    !conn_takes(c) ||
 	    ((c->db != 0 || c->command->prepare != NULL) && !prepare(c))) {
@@ -685,7 +696,11 @@ struct resp_shared *resp_shared_new(void)
 	shared->table = command_table();
 	shared->lookup = command_lookup_new(command_table());
 	shared->cursors = scan_cursors_new();
-	if (shared->lookup == NULL || shared->cursors == NULL) {
+	shared->channels = channels_new();
+	shared->master_name = RESP_MASTER_NAME;
+	TAILQ_INIT(&shared->inboxes.ready);
+	if (shared->channels == NULL || shared->lookup == NULL ||
+	    shared->cursors == NULL) {
 		resp_shared_free(shared);
 		return NULL;
 	}
@@ -699,6 +714,8 @@ void resp_shared_free(struct resp_shared *shared)
 	command_lookup_free(shared->lookup);
 	if (shared->first == shared)
 		scan_cursors_free(shared->cursors);
+	channels_free(shared->channels);
+	buf_release(&shared->published);
 	buf_release(&shared->reply);
 	buf_release(&shared->words);
 	free(shared);
@@ -714,6 +731,33 @@ void resp_shared_set_capabilities(struct resp_shared *shared,
 {
 	shared->no_databases =
 		capabilities != NULL ? capabilities->refusal[CAN_SELECT] : NULL;
+	/* Only where one node runs all transactions. */
+	shared->has_channels = shared->no_databases == NULL;
+}
+
+void resp_shared_set_master_name(struct resp_shared *shared, const char *name)
+{
+	shared->master_name = name;
+}
+
+struct channels *resp_channels(const struct resp_shared *shared)
+{
+	return shared->first->channels;
+}
+
+struct inbox_list *resp_inboxes(struct resp_shared *shared)
+{
+	return &shared->inboxes;
+}
+
+struct buf *resp_published(struct resp_shared *shared)
+{
+	return &shared->published;
+}
+
+bool resp_is_readonly(const struct resp_conn *conn)
+{
+	return conn->readonly;
 }
 
 void resp_shared_set_host(struct resp_shared *shared,

@@ -1,0 +1,124 @@
+/*
+ * cmd_publish.c - PUBLISH and PUBSUB; see channels.h. For rights, the name of a
+ * channel counts as a key. Channels belong to no database.
+ */
+#include "proto/resp/families.h"
+#include "proto/resp/glob.h"
+#include "proto/resp/resp_conn.h"
+
+static void cmd_publish(struct call *c)
+{
+	struct resp_shared *shared = c->conn->shared;
+	struct slice channel = c->argv[1], text = c->argv[2];
+	struct buf *batch = &shared->published;
+
+	if (!shared->has_channels) {
+		resp_error(c->out, "ERR PUBLISH requires solo or primary mode");
+	} else if (c->txn->rights != NULL &&
+		   !rights_allow(c->txn->rights, RIGHT_WRITE, channel)) {
+		resp_error(c->out, NO_CHANNEL_RIGHT);
+	} else if (channel.len > CHANNEL_NAME_MAX) {
+		resp_error(c->out, CHANNEL_TOO_LONG, CHANNEL_NAME_MAX);
+	} else if (batch->len + channel.len + text.len > CHANNELS_BATCH_MAX) {
+		resp_error(c->out,
+			   "ERR message too large: a command or transaction "
+			   "may publish %zu bytes",
+			   CHANNELS_BATCH_MAX);
+	} else {
+		batch_append(batch, channel, text);
+		if (buf_failed(batch))
+			call_fail(c, txn_no_memory());
+		resp_integer(c->out, (int64_t)channels_receivers(
+					     resp_channels(shared), channel));
+	}
+}
+
+static bool may_see(const struct call *c, struct slice channel)
+{
+	return c->conn->rights == NULL ||
+	       rights_allow(c->conn->rights, RIGHT_READ, channel);
+}
+
+struct listing {
+	const struct call *call;
+	struct buf names;
+	size_t n;
+};
+
+static void list_channel(void *arg, struct slice channel)
+{
+	struct listing *l = arg;
+	const struct call *c = l->call;
+
+	if (!may_see(c, channel) ||
+	    (c->argc == 3 && !glob_match(c->argv[2], channel, false)))
+		return;
+	resp_bulk(&l->names, channel);
+	l->n++;
+}
+
+static void cmd_pubsub_channels(struct call *c)
+{
+	struct listing l = {.call = c};
+
+	if (c->argc > 3) {
+		resp_error(c->out,
+			   "ERR unknown subcommand or wrong number of "
+			   "arguments for 'channels'. Try PUBSUB HELP.");
+		return;
+	}
+	channels_each(resp_channels(c->conn->shared), list_channel, &l);
+	resp_array(c->out, l.n);
+	call_append_part(c, &l.names);
+}
+
+static void cmd_pubsub_numsub(struct call *c)
+{
+	const struct channels *ch = resp_channels(c->conn->shared);
+
+	resp_array(c->out, 2 * (c->argc - 2));
+	for (size_t i = 2; i < c->argc; i++) {
+		resp_bulk(c->out, c->argv[i]);
+		resp_integer(c->out, may_see(c, c->argv[i])
+					     ? (int64_t)channels_subscribers(
+						       ch, c->argv[i])
+					     : 0);
+	}
+}
+
+static void cmd_pubsub_numpat(struct call *c)
+{
+	resp_integer(c->out,
+		     (int64_t)channels_count(resp_channels(c->conn->shared),
+					     TOPIC_PATTERN));
+}
+
+#define INSPECTS (CMD_PUBSUB | CMD_LOADING | CMD_STALE | CMD_LOCAL)
+#define THIS_NODE "in a cluster, only this node's subscribers count"
+
+static const struct command pubsub_subcommands[] = {
+	COMMAND("pubsub|channels", cmd_pubsub_channels, -2, INSPECTS, 0, 0, 0,
+		"", "pubsub", "2.8.0", "",
+		"List the channels that have subscribers", THIS_NODE),
+	COMMAND("pubsub|help", cmd_help, 2, CMD_LOADING | CMD_STALE | CMD_LOCAL,
+		0, 0, 0, "", "pubsub", "6.2.0", "", "List the subcommands",
+		NULL),
+	COMMAND("pubsub|numpat", cmd_pubsub_numpat, 2, INSPECTS, 0, 0, 0, "",
+		"pubsub", "2.8.0", "",
+		"Count the patterns that have subscribers", THIS_NODE),
+	COMMAND("pubsub|numsub", cmd_pubsub_numsub, -2, INSPECTS, 0, 0, 0, "",
+		"pubsub", "2.8.0", "", "Count the subscribers of channels",
+		THIS_NODE),
+	COMMANDS_END,
+};
+
+const struct command pubsub_commands[] = {
+	COMMAND("publish", cmd_publish, 3,
+		CMD_PUBSUB | CMD_LOADING | CMD_STALE | CMD_FAST | CMD_MAY_WRITE,
+		0, 0, 0, "", "pubsub", "2.0.0", "",
+		"Send a message to a channel's subscribers",
+		"in a cluster, the reply counts only the leader's subscribers"),
+	CONTAINER("pubsub", -2, "pubsub", "2.8.0", "Subscriptions",
+		  pubsub_subcommands, "shardchannels shardnumsub"),
+	COMMANDS_END,
+};

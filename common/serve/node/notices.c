@@ -1,0 +1,129 @@
+/*
+ * notices.c - see notices.h.
+ */
+#include "serve/node/notices.h"
+
+#include "base/clock.h"
+#include "proto/resp/channels.h"
+#include "proto/resp/resp.h"
+#include "serve/loop/hub.h"
+
+#include <bsd/stdlib.h>
+#include <stdio.h>
+
+/* Longer than an election takes once it has begun. */
+#define ISOLATED_MS 400u
+
+void notices_init(struct notices *n, struct hub *hub, notices_send_fn *send,
+		  void *arg)
+{
+	*n = (struct notices){.hub = hub, .send = send, .arg = arg};
+	arc4random_buf(&n->sent, sizeof(n->sent));
+}
+
+void notices_note_sentinel(struct notices *n)
+{
+	n->has_sentinels = true;
+	n->send(n->arg, 0, &(struct frame){.kind = FRAME_SENTINEL});
+}
+
+static void announce(struct notices *n, const struct member *leader)
+{
+	if (leader == NULL || strcmp(leader->address, n->master) == 0)
+		return;
+	if (n->master[0] != '\0')
+		resp_announce_master(n->hub->parser->resp, n->master,
+				     leader->address);
+	snprintf(n->master, sizeof(n->master), "%s", leader->address);
+	if (n->has_sentinels) /* a node may have been restarted */
+		notices_note_sentinel(n);
+}
+
+static void watch_isolation(struct notices *n)
+{
+	uint64_t now = clock_monotonic_ms();
+
+	if (n->sweep_ms == 0) {
+		n->sweep_ms = now + ISOLATED_MS;
+		n->has_swept = false;
+	}
+	if (now < n->sweep_ms)
+		return;
+	n->hub->ops->isolated(n->hub, !n->has_sentinels ? ISOLATE_SUBSCRIBERS
+				      : n->has_swept	? ISOLATE_ACTIVE
+							: ISOLATE_ALL);
+	n->sweep_ms = now + ISOLATED_MS;
+	n->has_swept = true;
+}
+
+void notices_turn(struct notices *n, const struct replica *replica)
+{
+	struct raft_status status;
+	const struct members *members = replica_status(replica, &status);
+	uint64_t leader =
+		status.role == RAFT_LEADER ? status.id : status.leader;
+
+	if (leader != n->leader || status.term != n->term) {
+		n->leader = leader;
+		n->term = status.term;
+		n->hub->ops->leader_changed(n->hub);
+		announce(n, members_find(members, leader));
+	}
+	if (leader == 0)
+		watch_isolation(n);
+	else
+		n->sweep_ms = 0;
+}
+
+void notices_link_lost(struct notices *n, uint64_t member)
+{
+	if (member == n->leader)
+		n->term = 0; /* the next turn sees a change */
+}
+
+void notices_send_ticket(struct notices *n, uint64_t ticket)
+{
+	if (n->leader != 0)
+		n->send(n->arg, n->leader,
+			&(struct frame){.kind = FRAME_TICKET,
+					.ticket = ticket});
+}
+
+void notices_publish(struct notices *n, struct slice batch)
+{
+	n->send(n->arg, 0,
+		&(struct frame){.kind = FRAME_PUBLISH,
+				.publish = {++n->sent},
+				.body = batch});
+}
+
+/* Each node counts from a random number, so a small step is a gap in what one
+ * node has sent. */
+static void take_batch(struct notices *n, const struct frame *f)
+{
+	struct channels *channels = resp_channels(n->hub->parser->resp);
+	uint64_t step = f->publish.number - n->received;
+
+	if (step > 1 && step <= UINT32_MAX)
+		channels_break(channels);
+	n->received = f->publish.number;
+	(void)channels_deliver(channels, f->body);
+}
+
+bool notices_receive(struct notices *n, uint64_t connection, struct slice frame)
+{
+	struct frame f;
+
+	if (frame.len == 0 || frame.data[0] < FRAME_TICKET ||
+	    !frame_read(frame, &f))
+		return false;
+	if (f.kind == FRAME_TICKET)
+		n->hub->ops->ticket(n->hub, connection, f.ticket);
+	else if (f.kind == FRAME_PUBLISH)
+		take_batch(n, &f);
+	else if (f.kind == FRAME_SENTINEL)
+		n->has_sentinels = true;
+	else
+		return false;
+	return true;
+}
