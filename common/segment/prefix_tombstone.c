@@ -21,6 +21,7 @@ bool prefix_covers(struct slice prefix, struct slice key)
 {
 	return slice_has_prefix(key, prefix) &&
 	       (!slice_has_prefix(key, slice_str(PREFIX_TOMBSTONE_SYSTEM)) ||
+		prefix_is_of_subkeys(prefix) ||
 		slice_has_prefix(key, slice_str(PREFIX_TOMBSTONE_SYSTEM "db")));
 }
 
@@ -60,7 +61,8 @@ void prefix_set_sort(struct prefix_set *set)
 		struct prefix_entry *e = &list[i];
 
 		e->parent = longest_prefix(e - 1, e->prefix);
-		if (e->parent != NULL && e->parent->version > e->version)
+		if (e->parent != NULL && e->parent->version > e->version &&
+		    !prefix_is_of_subkeys(e->prefix))
 			e->version = e->parent->version;
 	}
 }

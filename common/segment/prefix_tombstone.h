@@ -3,8 +3,9 @@
  *
  * It is an ordinary tombstone of the system key PREFIX_TOMBSTONE followed by
  * the prefix. It deletes each client key with that prefix whose item has a
- * lower version. It is the first item of its record, so the record's other
- * items outlive it.
+ * lower version. It precedes the other items of its record, which outlive it.
+ * If the prefix is that of a generation (txn/typed.h), it deletes subkeys
+ * instead.
  */
 #ifndef SEGMENT_PREFIX_TOMBSTONE_H
 #define SEGMENT_PREFIX_TOMBSTONE_H
@@ -29,6 +30,11 @@ static inline struct slice tombstone_prefix(struct slice key)
 {
 	return slice_of(key.data + PREFIX_TOMBSTONE_LEN,
 			key.len - PREFIX_TOMBSTONE_LEN);
+}
+
+static inline bool prefix_is_of_subkeys(struct slice prefix)
+{
+	return slice_has_prefix(prefix, slice_str(PREFIX_TOMBSTONE_SYSTEM "#"));
 }
 
 /* Whether a tombstone for the prefix applies to older items of the key. */

@@ -3,6 +3,7 @@
  */
 #include "store/history.h"
 
+#include "segment/prefix_tombstone.h"
 #include "store/keydir.h"
 #include "txn/range.h"
 
@@ -22,7 +23,14 @@ static struct deleted_range *range_new(struct slice prefix)
 	if (prefix.len != 0)
 		memcpy(range + 1, prefix.data, prefix.len);
 	range->prefix = slice_of(range + 1, prefix.len);
+	range->subkeys = prefix_is_of_subkeys(prefix);
 	return range;
+}
+
+static struct index *index_of(const struct keydir *k,
+			      const struct deleted_range *range)
+{
+	return range->subkeys ? k->system : k->index;
 }
 
 struct deleted_range *history_cut(struct history *h, struct keydir *k,
@@ -33,7 +41,8 @@ struct deleted_range *history_cut(struct history *h, struct keydir *k,
 
 	(void)prefix_end(prefix, &end);
 	if (range != NULL && !buf_failed(&end) &&
-	    index_cut(k->index, prefix, buf_slice(&end), &range->keys) == 0) {
+	    index_cut(index_of(k, range), prefix, buf_slice(&end),
+		      &range->keys) == 0) {
 		range->bytes =
 			range->keys != NULL ? index_footprint(range->keys) : 0;
 		h->bytes += range->bytes;
@@ -51,19 +60,23 @@ int history_paste(struct history *h, struct keydir *k)
 	struct deleted_range *range = TAILQ_LAST(&h->ranges, deleted_ranges);
 
 	assert(range->state == RANGE_ACCOUNTS && range->done.len == 0);
-	if (range->keys != NULL && index_paste(k->index, range->keys) != 0)
+	if (range->keys != NULL &&
+	    index_paste(index_of(k, range), range->keys) != 0)
 		return KV_ENOMEM;
 	range->keys = NULL;
 	history_remove(h, range);
 	return 0;
 }
 
-struct deleted_range *history_find(const struct history *h, uint64_t version)
+struct deleted_range *history_find(const struct history *h, uint64_t version,
+				   struct slice prefix)
 {
 	struct deleted_range *range;
 
 	TAILQ_FOREACH (range, &h->ranges, next)
-		if (range->version == version && range->state != RANGE_FREEING)
+		if (range->version == version &&
+		    range->state != RANGE_FREEING &&
+		    slice_eq(range->prefix, prefix))
 			break;
 	return range;
 }

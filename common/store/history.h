@@ -40,6 +40,7 @@ struct deleted_range {
 	struct buf done;       /* the current state's last finished key */
 	size_t bytes;	       /* about what its keys take */
 	uint64_t ttls;	       /* keys with a TTL, counted with the accounts */
+	bool subkeys;	       /* it was cut from the system keys */
 	bool walks_expiries;   /* see compact/reclaim.c */
 	bool hidden;	       /* a search has cleared its live bits */
 	uint64_t made_ms;
@@ -70,8 +71,9 @@ struct deleted_range *history_cut(struct history *h, struct keydir *k,
 /* Undoes the last history_cut(). 0, or KV_ENOMEM and nothing changed. */
 MUST_CHECK int history_paste(struct history *h, struct keydir *k);
 
-/* The range of the record with that version, or NULL if it is gone. */
-struct deleted_range *history_find(const struct history *h, uint64_t version);
+/* The range of the tombstone with that version and prefix; NULL: it is gone. */
+struct deleted_range *history_find(const struct history *h, uint64_t version,
+				   struct slice prefix);
 
 /* The oldest range with after < seq <= upto that holds the key, and the key's
  * location there; or NULL. */

@@ -41,6 +41,7 @@ struct view_segment {
 struct log_view {
 	struct store *store; /* for log_view_close() only */
 	uint64_t changes;    /* store_live_changes() */
+	bool has_databases;  /* false: no key is in a numbered database */
 	unsigned n;
 	struct view_segment segments[]; /* by slot */
 };

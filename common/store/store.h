@@ -143,8 +143,8 @@ size_t store_history_memory(const struct store *s);
 void store_shed_history(struct store *s);
 
 /* `fn` is called with each key that is set, deleted, expired or rolled back,
- * system keys included. The keys of a prefix tombstone follow from background
- * work; when one is rolled back, an empty key stands for them all.
+ * system keys included. The clients' keys of a prefix tombstone follow from
+ * background work; when one is rolled back, an empty key stands for them all.
  * It must not use the store. NULL: no more calls. */
 typedef void store_watch_fn(void *arg, struct slice key);
 void store_watch(struct store *s, store_watch_fn *fn, void *arg);
@@ -230,8 +230,9 @@ MUST_CHECK int store_maintain(struct store *s);
  * and then: a tick of 100 ms is fine. */
 size_t store_expire(struct store *s, size_t max);
 
-/* The same as background work; true if more is due. A leader waits while two
- * such batches are uncommitted, because clients' writes queue behind them. */
+/* The same as background work, which also deletes the subkeys of collections
+ * that are gone; true if more is due. A leader waits while two such batches are
+ * uncommitted, because clients' writes queue behind them. */
 bool store_expire_step(struct store *s, size_t max);
 
 /* For a store opened on_demand, before a reply is revealed: keys that have

@@ -6,7 +6,7 @@
  *	./        the parts of a store, each with its header; its directory
  *	log/      a replicated log in memory; commit and retention policies
  *	read/     verified reads, damaged items, snapshots
- *	write/    append, rollback, flush, expiry
+ *	write/    append, rollback, flush, expiry, collection of subkeys
  *	replica/  commit, truncation, healing, snapshots for and from peers
  *	exec/     requests, transactions, subscribers, registers, search
  *	compact/  background work
@@ -75,6 +75,14 @@ struct background {
 	struct compaction *compaction;
 };
 
+/* See write/collect.h. */
+struct collector {
+	struct buf suspects; /* of generations */
+	bool swept;	     /* no further sweep has to begin */
+	uint64_t sweep_at;   /* the sweep's last generation; 0: none runs */
+	uint64_t retry_ms;   /* when to sweep again after damage; 0: never */
+};
+
 struct store {
 	struct segment_table segs; /* first: every write passes its address */
 	struct pipeline commit;
@@ -83,6 +91,7 @@ struct store {
 	struct space space;
 	struct health health;
 	struct background work;
+	struct collector collector;
 	struct identity ident;
 	struct scrub_state scrub;
 	struct store_stats stats;

@@ -461,7 +461,7 @@ static inline int txn_delete(struct txn *t, struct slice key)
 	return txn_change(t, &change, 1);
 }
 
-/* Deletes the `keys` keys of the range with one change, if the back end can and
+/* Deletes the `keys` keys of the range by prefix, if the back end can and
  * the range is a prefix or all keys before DATABASE_PREFIX. The caller has
  * checked the rights, and the prefix must live until the transaction's end.
  * False: nothing was done, or txn.failed. */

@@ -64,7 +64,8 @@ static int scan(struct txn *t, const struct range *range, struct slice after,
 			return r;
 		range_first(t->writes.order, &changed, range, after);
 	}
-	if (txn_has_cleared(t, range->prefix))
+	if (txn_has_cleared(t, range->prefix) &&
+	    (range->prefix.len != 0 || t->cleared_to.len == 0))
 		t->cursor = (struct txn_cursor){.ops = &nothing};
 	else
 		t->ops->seek(t, range, after);
@@ -136,18 +137,87 @@ static uint64_t count(struct txn *t, const struct range *range)
 		       : txn_count_by_scan(t, range);
 }
 
+static bool clear(struct txn *t, const struct range *range,
+		  const struct change *tombstones, size_t n)
+{
+	t->failed = write_set_replace_range(&t->writes, range, tombstones, n);
+	t->cleared = range->prefix;
+	t->cleared_to = range->to;
+	return t->clears = t->failed == 0;
+}
+
+struct deletions {
+	struct txn *txn;
+	struct change *list;
+	size_t n, max;
+};
+
+static bool add_deletion(void *arg, struct slice key)
+{
+	struct deletions *d = arg;
+
+	d->list[d->n++] = (struct change){.key = txn_copy(d->txn, key),
+					  .kind = CHANGE_DELETE};
+	return d->n < d->max && d->txn->failed == 0;
+}
+
+static void delete_each(struct txn *t, const struct range *range)
+{
+	struct deletions d = {.txn = t, .max = count(t, range)};
+	int r;
+
+	if (d.max == 0 || t->failed != 0)
+		return;
+	d.list = txn_alloc(t, d.max * sizeof(*d.list));
+	r = d.list != NULL ? scan(t, range, slice_of(NULL, 0), add_deletion, &d)
+			   : txn_no_memory();
+	if (t->failed == 0)
+		t->failed = r != 0 ? r : txn_change(t, d.list, d.n);
+}
+
+/* The keys before the numbered databases share no prefix. Each first byte in
+ * use gets a tombstone, except 0xff, with which the databases begin. */
+static bool delete_before_databases(struct txn *t, const struct range *range,
+				    uint64_t keys)
+{
+	const struct range front = {.to = slice_of(DATABASE_PREFIX, 1)};
+	struct change *tombstones =
+		txn_alloc(t, UINT8_MAX * sizeof(*tombstones));
+	size_t n = 0;
+
+	if (tombstones == NULL)
+		t->failed = txn_no_memory();
+	for (unsigned i = 0; i < UINT8_MAX && t->failed == 0; i++) {
+		const char byte = (char)i;
+		const struct range part = {.prefix = slice_of(&byte, 1)};
+
+		if (t->ops->count(t, &part) == 0)
+			continue;
+		tombstones[n] = (struct change){.kind = CHANGE_DELETE};
+		if (!t->ops->prefix_tombstone(t, part.prefix, keys,
+					      &tombstones[n++].key))
+			return false;
+	}
+	if (n == 0 || t->failed != 0)
+		return false;
+	delete_each(t, &(struct range){.from = front.to, .to = range->to});
+	return t->failed == 0 && clear(t, &front, tombstones, n);
+}
+
 bool txn_delete_prefix(struct txn *t, const struct range *range, uint64_t keys)
 {
 	struct change tombstone = {.kind = CHANGE_DELETE};
 
-	if (t->clears || t->own || range->from.len != 0 || range->to.len != 0 ||
-	    t->ops->prefix_tombstone == NULL ||
-	    !t->ops->prefix_tombstone(t, range->prefix, keys, &tombstone.key))
+	if (t->clears || t->own || range->from.len != 0 ||
+	    t->ops->prefix_tombstone == NULL)
 		return false;
-	t->failed = write_set_replace_range(&t->writes, range, &tombstone);
-	t->cleared = range->prefix;
-	t->cleared_to = range->to;
-	return t->clears = t->failed == 0;
+	if (range->to.len != 0)
+		return range->prefix.len == 0 &&
+		       slice_eq(range->to, slice_str(DATABASE_PREFIX)) &&
+		       delete_before_databases(t, range, keys);
+	return t->ops->prefix_tombstone(t, range->prefix, keys,
+					&tombstone.key) &&
+	       clear(t, range, &tombstone, 1);
 }
 
 /* ---- within the rights ---- */

@@ -171,14 +171,15 @@ int write_set_deduplicate(struct write_set *w)
 }
 
 int write_set_replace_range(struct write_set *w, const struct range *range,
-			    const struct change *first)
+			    const struct change *first, size_t nfirst)
 {
-	struct change *list = arena_alloc(w->memory, w->n + 1, sizeof(*list));
-	size_t n = 0;
+	struct change *list =
+		arena_alloc(w->memory, w->n + nfirst, sizeof(*list));
+	size_t n = nfirst;
 
 	if (list == NULL)
 		return txn_no_memory();
-	list[n++] = *first;
+	memcpy(list, first, nfirst * sizeof(*list));
 	for (size_t i = 0; i < w->n; i++)
 		if (!range_contains(range, w->list[i].key) ||
 		    key_is_system(w->list[i].key))
@@ -187,7 +188,7 @@ int write_set_replace_range(struct write_set *w, const struct range *range,
 			drop_value(w, &w->list[i]);
 	write_set_release(w);
 	w->list = list;
-	w->cap = w->n + 1;
+	w->cap = w->n + nfirst;
 	w->n = n;
 	return 0;
 }

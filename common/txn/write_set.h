@@ -69,10 +69,10 @@ int write_set_own(struct write_set *w);
 /* Leaves only the last change of each key. */
 int write_set_deduplicate(struct write_set *w);
 
-/* Drops the changes of clients' keys in the range, and puts `first` in front of
- * the rest. */
+/* Drops the changes of clients' keys in the range, and puts those of `first`
+ * in front of the rest. */
 int write_set_replace_range(struct write_set *w, const struct range *range,
-			    const struct change *first);
+			    const struct change *first, size_t nfirst);
 
 /* Builds write_set.order. */
 int write_set_sort(struct write_set *w);

@@ -6,7 +6,7 @@
 #define UNIT_SUBKEYS_ASK_H
 
 #include "check/simfs/simfs.h"
-#include "store/log/log.h"
+#include "store/read/read.h"
 #include "store_ask.h"
 #include "test.h"
 #include "txn/range.h"

@@ -28,7 +28,10 @@ bool filter_open(struct filter *f, const struct scope *s, unsigned part,
 {
 	const struct search_query *q = s->query;
 
-	f->query = q->prefix.len != 0 || q->rights != NULL ? q : NULL;
+	f->query = q->prefix.len != 0 || q->rights != NULL ||
+				   s->view->has_databases
+			   ? q
+			   : NULL;
 	return live_open(&f->live, s->parts[part], chunk, s->view,
 			 s->alive[part]);
 }
@@ -38,6 +41,7 @@ bool filter_has_key(const struct filter *f, uint32_t doc)
 	struct slice key = columns_key(&f->live.columns, doc);
 
 	return slice_has_prefix(key, f->query->prefix) &&
+	       (!key_has_database(key) || key_has_database(f->query->prefix)) &&
 	       (f->query->rights == NULL ||
 		rights_allow(f->query->rights, RIGHT_READ, key));
 }

@@ -43,7 +43,8 @@ static inline int scope_check(const struct scope *s)
 void *scope_reserve(const struct scope *s, struct buf *b, size_t more);
 
 /* The documents of one chunk that may be results: live, with the query's
- * prefix, and readable by its user. Ask for them in their order. */
+ * prefix, readable by its user, and in a numbered database only if the prefix
+ * is. Ask for them in their order. */
 struct filter {
 	struct live live;
 	const struct search_query *query; /* NULL: it asks for all keys */

@@ -12,7 +12,7 @@
 #include "store/compact/reclaim.h"
 
 #include "segment/prefix_tombstone.h"
-#include "store/read/read.h"
+#include "store/write/collect.h"
 
 #define STEP_KEYS 8u	    /* times options.step */
 #define READ_COST 128u	    /* of an item that may be on disk, in keys */
@@ -71,7 +71,10 @@ static int settle_accounts(struct store *s, struct deleted_range *range)
 
 		store_account(s, l, false);
 		range->ttls += location_has_ttl(l);
-		keydir_notify(&s->keys, buf_slice(&w.key));
+		if (location_is_typed(l))
+			collect_request_sweep(s);
+		if (!range->subkeys)
+			keydir_notify(&s->keys, buf_slice(&w.key));
 		if (--left == 0)
 			break;
 	}
@@ -184,6 +187,11 @@ static void end_unneeded(struct store *s, uint64_t now_ms)
 	{
 		if (range->state != RANGE_KEPT)
 			continue;
+		if (range->subkeys) { /* no subscriber reads it */
+			if (!views_need(s, range))
+				range->state = RANGE_FREEING;
+			continue;
+		}
 		bytes += sizeof(*range) + range->prefix.len + range->bytes;
 		if (bytes > kept_max(s, range, now_ms) &&
 		    range->lease_ms <= now_ms && !views_need(s, range))
@@ -196,6 +204,7 @@ bool reclaim_is_due(struct store *s, uint64_t now_ms)
 	snapshots_expire(s);
 	end_unneeded(s, now_ms);
 	return next_range(s) != NULL || index_is_fragmented(s->keys.index) ||
+	       index_is_fragmented(s->keys.system) ||
 	       index_is_fragmented(s->keys.expiries);
 }
 
@@ -205,6 +214,7 @@ int reclaim_step(struct store *s)
 
 	if (range == NULL) {
 		index_compact(s->keys.index, STEP_NODES);
+		index_compact(s->keys.system, STEP_NODES);
 		index_compact(s->keys.expiries, STEP_NODES);
 		return 0;
 	}

@@ -17,6 +17,7 @@
 #include "store/exec/demand.h"
 #include "store/exec/liveness.h"
 #include "store/secondary.h"
+#include "store/write/collect.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -425,6 +426,15 @@ int store_task_end(struct store *s, struct store_task *task)
 	return r;
 }
 
+/* True if it got on. A leader's entries are left to store_expire_step(). */
+static bool collect_in_place(struct store *s)
+{
+	uint64_t before = s->commit.appended;
+
+	return commit_is_local(s) && !space_is_awaited(s) &&
+	       (collect_step(s) || s->commit.appended != before);
+}
+
 static int run_tasks(struct store *s)
 {
 	struct store_task *task;
@@ -434,6 +444,8 @@ static int run_tasks(struct store *s)
 		r = store_sync(s); /* some work waits for what it replaces */
 		if (r != 0 && !space_is_awaited(s))
 			return r;
+		if (r == 0 && collect_in_place(s))
+			continue;
 		task = store_task_begin(s);
 		if (task == NULL)
 			return r;
@@ -450,6 +462,9 @@ int store_maintain(struct store *s)
 	if (s->demand == NULL || s->options.read_only ||
 	    s->health.failed != 0 || (r != 0 && r != KV_EFULL))
 		return r;
+	begun = demand_collect(s);
+	if (begun != 0 && begun != KV_EFULL)
+		return begun;
 	begun = survey_begin(s);
 	if (!s->demand->compacting)
 		return begun != 0 ? begun : r;

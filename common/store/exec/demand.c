@@ -173,6 +173,7 @@ static int begin_merge(struct store *s)
 int demand_begin(struct store *s)
 {
 	s->demand = calloc(1, sizeof(*s->demand));
+	s->collector.swept = true; /* a sweep reads more than was asked for */
 	return s->demand == NULL ? no_memory(s) : begin_merge(s);
 }
 

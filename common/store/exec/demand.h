@@ -37,6 +37,10 @@ MUST_CHECK int demand_generation(struct store *s, uint64_t generation);
  * many and do not include those of `keep`. No scan of subkeys may be open. */
 void demand_trim_subkeys(struct store *s, uint64_t keep);
 
+/* demand_collect.c: deletes the subkeys of the collections that this process
+ * has removed, and syncs. */
+MUST_CHECK int demand_collect(struct store *s);
+
 /* About how many bytes this process has turned into garbage. */
 uint64_t demand_garbage(const struct store *s);
 

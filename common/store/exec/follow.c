@@ -407,12 +407,13 @@ static enum found read_range(const struct store *s, struct follow *f,
 			     uint64_t *work)
 {
 	const struct deleted_range *range =
-		history_find(&s->history, rec->version);
+		history_find(&s->history, rec->version, prefix);
 	const struct range own = {.prefix = f->prefix};
 	struct range_walk w;
 
-	if (!slice_has_prefix(prefix, f->prefix) &&
-	    !slice_has_prefix(f->prefix, prefix))
+	if (prefix_is_of_subkeys(prefix) ||
+	    (!slice_has_prefix(prefix, f->prefix) &&
+	     !slice_has_prefix(f->prefix, prefix)))
 		return FOUND;
 	if (range == NULL || range->keys == NULL)
 		return range == NULL ? GAP : FOUND;

@@ -38,7 +38,8 @@ static int note_new(void *arg, const struct stored_item *item, uint64_t offset)
 	bool existed;
 
 	if (++p->items > (uint64_t)NEW_ITEMS_MAX * p->s->options.step ||
-	    is_prefix_tombstone(item->key))
+	    (is_prefix_tombstone(item->key) &&
+	     !prefix_is_of_subkeys(tombstone_prefix(item->key))))
 		return KV_EUNAVAILABLE;
 	if (key_is_system(item->key))
 		return 0;

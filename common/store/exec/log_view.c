@@ -4,6 +4,7 @@
 #include "store/log_view.h"
 #include "store/exec/liveness.h"
 #include "store/secondary.h"
+#include "txn/database.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -104,6 +105,14 @@ static int add_segment(struct store *s, struct view_segment *vs,
 							  : 0;
 }
 
+/* Without a key directory, the segments' indexes would have to be searched. */
+static bool may_have_databases(const struct store *s)
+{
+	return s->demand != NULL ||
+	       index_count_range(s->keys.index, slice_str(DATABASE_PREFIX),
+				 slice_str(DATABASES_END)) != 0;
+}
+
 int log_view_open(struct log_view **out, struct store *s, enum view_kind kind)
 {
 	struct liveness *live = &s->segs.live;
@@ -117,6 +126,7 @@ int log_view_open(struct log_view **out, struct store *s, enum view_kind kind)
 	if (v == NULL)
 		return no_memory();
 	v->store = s;
+	v->has_databases = may_have_databases(s);
 	v->n = s->segs.nslots;
 	v->changes = store_live_changes(s);
 	keeps = kind == VIEW_KEEP && liveness_keep_returning(s, true);

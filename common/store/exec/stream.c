@@ -245,6 +245,7 @@ static bool is_streamed(const struct store *s, const struct request *req)
 	/* An open snapshot needs the keys that are deleted. */
 	if (req->op == OP_DELETE)
 		return req->has_range && req->nchanges == 0 &&
+		       !key_has_database(req->range.to) &&
 		       !s->ident.registers && LIST_EMPTY(&s->history.views);
 	return req->op == OP_COUNT ||
 	       (req->op == OP_SCAN && s->options.read_only);

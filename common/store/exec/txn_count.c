@@ -70,7 +70,7 @@ bool txn_do_prefix_tombstone(struct txn *t, struct slice prefix, uint64_t keys,
 	const struct store *s = txn_of(t)->s;
 	char *key;
 
-	if (prefix.len > PREFIX_TOMBSTONE_MAX ||
+	if (prefix.len > PREFIX_TOMBSTONE_MAX || prefix_is_of_subkeys(prefix) ||
 	    (!commit_is_local(s) && !s->log->prefixes) ||
 	    (keys <= s->options.step &&
 	     (!s->space.tight || keys <= TIGHT_KEYS)))

@@ -482,6 +482,7 @@ static void store_free(struct store *s)
 	free(s->segs.slots);
 	history_clear(&s->history);
 	keydir_release(&s->keys);
+	buf_release(&s->collector.suspects);
 	log_free(s->log);
 	if (s->owns_lock)
 		fs_unlock(s->fs);

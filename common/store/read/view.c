@@ -94,7 +94,8 @@ bool views_reach(const struct store *s, uint64_t seq)
 
 static bool needs(const struct view *v, const struct deleted_range *range)
 {
-	return !v->system && range->seq > v->seq && range->keys != NULL &&
+	return v->system == range->subkeys && range->seq > v->seq &&
+	       range->keys != NULL &&
 	       (slice_has_prefix(range->prefix, v->range.prefix) ||
 		slice_has_prefix(v->range.prefix, range->prefix));
 }

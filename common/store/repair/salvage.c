@@ -8,9 +8,12 @@
  * ranges of bytes, and by key where the segment's index still tells them; where
  * it does not, a change or a deletion may be undone, and that is said.
  */
+#include "store/repair/salvage.h"
+
 #include "segment/prefix_tombstone.h"
 #include "segment/walk.h"
 #include "store/open/open.h"
+#include "store/write/collect.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -18,13 +21,6 @@
 #include <stdlib.h>
 
 #define BATCH 1000
-
-struct found_item {
-	struct stored_item item;
-	uint64_t prefix;
-	const struct segment *seg;
-	bool lost; /* only its index entry is left */
-};
 
 struct gap {
 	uint64_t from, to;
@@ -399,6 +395,25 @@ static bool is_deletion(const struct stored_item *item)
 	       item_is_deletion(item->flags, item->expires_ms);
 }
 
+/* Of a head with subkeys, which is `newest` or older: whether it is kept. */
+static bool keeps_collection(struct salvage *v, const struct found_item *newest)
+{
+	char text[KEY_TEXT_MAX];
+
+	key_text(newest->item.key, text);
+	if (!newest->complete) {
+		say(v, "key '%s': the collection is incomplete and is dropped",
+		    text);
+		v->report->lost_keys++;
+	} else if (v->report->unnamed) {
+		say(v,
+		    "key '%s': the collection is kept, but its elements may "
+		    "not match its length; verify or rebuild it",
+		    text);
+	}
+	return newest->complete;
+}
+
 /* Of the items of one key, list[0..n), newest first, the newest sound one; but
  * nothing from before a deletion, whether that can be read or not. */
 static void choose(struct salvage *v, const struct found_item *list, size_t n,
@@ -411,6 +426,11 @@ static void choose(struct salvage *v, const struct found_item *list, size_t n,
 	while (i < n && list[i].lost && !is_deletion(&list[i].item))
 		i++;
 	found = i < n && !is_deletion(&list[i].item);
+	if (key_generation(list->item.key) != 0 && !list->complete)
+		return;
+	if (found && stored_generation(&list[i].item) != 0 &&
+	    !keeps_collection(v, list))
+		return;
 	if (i != 0)
 		say_lost_key(v, &list[0].item, found ? &list[i].item : NULL);
 	if (!found || (list[i].item.expires_ms != 0 &&
@@ -462,8 +482,10 @@ static int write_all(struct salvage *v, struct store *to)
 		if (v->items[i].item.version > to->commit.version &&
 		    v->items[i].item.version < VERSION_MAX / 2)
 			to->commit.version = v->items[i].item.version;
-	if (v->nitems != 0)
+	if (v->nitems != 0) {
 		qsort(v->items, v->nitems, sizeof(*v->items), item_order);
+		salvage_mark_collections(v->items, v->nitems);
+	}
 	for (size_t i = 0, n; i < v->nitems && r == 0; i += n) {
 		n = 1;
 		while (i + n < v->nitems &&

@@ -7,6 +7,7 @@
  * items are applied while lookups see the state before it.
  */
 #include "store/replica/replica.h"
+#include "store/write/collect.h"
 #include "store/write/steps.h"
 
 #include <stdlib.h>
@@ -267,6 +268,7 @@ int store_log_lead_some(struct store *s, uint64_t term, size_t *work)
 	log->role = LOG_LEADING;
 	log->term = term;
 	log->expired_to = 0;
+	collect_request_sweep(s);
 	return 0;
 }
 

@@ -10,7 +10,7 @@
  * until the record is committed (log/commit.h).
  */
 #include "segment/prefix_tombstone.h"
-#include "store/write/write.h"
+#include "store/write/collect.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -236,6 +236,8 @@ int store_undo(struct store *s, const struct undo *u)
 		store_segment(s, u->before)->revived = true;
 	}
 	keydir_notify(&s->keys, item.key);
+	if (key_is_owner(item.key))
+		collect_request_sweep(s);
 	if (item.flags & ITEM_TOMBSTONE)
 		segment_add_tombstone(store_segment(s, u->now),
 				      -location_size(u->now), item.version);
@@ -274,9 +276,14 @@ static int apply_set(struct store *s, const struct stored_item *item,
 		keydir_note_created(&s->keys, item->key, item->version);
 	if (!existed) {
 		u->before = UNDO_ABSENT;
+		/* Its head may not outlive the transaction. */
+		if (key_is_owner(item->key))
+			collect_suspect(s, key_generation(item->key));
 		return 0;
 	}
 	store_account(s, u->before, false);
+	if (location_is_typed(u->before))
+		collect_note_replaced(s, u->before, item);
 	/* Of a damaged one the expiry stays, which does no harm. */
 	if (location_has_ttl(u->before) &&
 	    store_item(s, u->before, &old, &seq) == 0 &&
@@ -296,6 +303,8 @@ static void apply_delete(struct store *s, const struct stored_item *item,
 		u->before = UNDO_ABSENT;
 	} else {
 		store_account(s, u->before, false);
+		if (location_is_typed(u->before))
+			collect_note_replaced(s, u->before, item);
 		if (location_has_ttl(u->before) &&
 		    store_item(s, u->before, &old, &seq) == 0)
 			forget_expiry(s, item->key, old.expires_ms);
@@ -317,6 +326,9 @@ static int apply_prefix(struct store *s, const struct stored_item *item,
 	range->seq = seq;
 	range->version = item->version;
 	range->made_ms = store_now(s);
+	/* Otherwise reclaim.c finds out whether it had heads. */
+	if (s->demand != NULL && !range->subkeys)
+		collect_request_sweep(s);
 	if (s->history.subscribed)
 		range->lease_ms = range->made_ms + RANGE_FIRST_LEASE_MS;
 	return 0;

@@ -4,6 +4,8 @@
  */
 #include "store/write/expire.h"
 
+#include "store/write/collect.h"
+
 #include <sys/param.h>
 
 /* Stale entries that even the smallest batch removes. */
@@ -198,15 +200,17 @@ size_t store_expire(struct store *s, size_t max)
 bool store_expire_step(struct store *s, size_t max)
 {
 	uint64_t *steps = s->log != NULL ? s->log->expiry_steps : NULL;
-	size_t n;
+	bool more;
 
 	if (steps != NULL && commit_leads(s) &&
 	    MIN(steps[0], s->commit.appended) > s->commit.revealed)
 		return true;
-	n = store_expire(s, max);
+	more = store_expire(s, max) == max;
+	if (collect_step(s))
+		more = true;
 	if (steps != NULL) {
 		steps[0] = steps[1];
-		steps[1] = n == max ? s->commit.appended : 0;
+		steps[1] = more ? s->commit.appended : 0;
 	}
-	return n == max;
+	return more;
 }

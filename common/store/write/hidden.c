@@ -121,7 +121,7 @@ static bool find_deleted(const struct store *s, const struct hidden *h,
 
 	if (!h->deletes)
 		return false;
-	/* A prefix tombstone is the first item of its record. */
+	/* A prefix tombstone precedes the other items of its record. */
 	if (history_get(&s->history, key, h->seq - 1, h->seq, l) != NULL)
 		return true;
 	number = slot_of(s, h, key, &tag)->number;

@@ -1,0 +1,83 @@
+/*
+ * salvage_collections.c - which collections can be salvaged.
+ *
+ * A head counts its elements, and only its type could correct that. So a
+ * collection with subkeys is kept whole or not at all.
+ */
+#include "store/repair/salvage.h"
+
+#include "store/write/collect.h"
+
+struct found {
+	struct found_item *first, *end;
+};
+
+/* The newest item of the first key that is not before `key`. */
+static struct found_item *seek(struct found all, struct slice key)
+{
+	while (all.first < all.end) {
+		struct found_item *middle =
+			all.first + (all.end - all.first) / 2;
+
+		if (slice_cmp(middle->item.key, key) < 0)
+			all.first = middle + 1;
+		else
+			all.end = middle;
+	}
+	return all.first;
+}
+
+/* The newest item of the key, if that is a readable value; else NULL. */
+static struct found_item *find_sound(struct found all, struct slice key)
+{
+	struct found_item *f = seek(all, key);
+
+	return f != all.end && slice_eq(f->item.key, key) && !f->lost &&
+			       !(f->item.flags & ITEM_TOMBSTONE)
+		       ? f
+		       : NULL;
+}
+
+static struct found with_prefix(struct found all, struct slice prefix)
+{
+	struct found some = {seek(all, prefix), seek(all, prefix)};
+
+	while (some.end != all.end &&
+	       slice_has_prefix(some.end->item.key, prefix))
+		some.end++;
+	return some;
+}
+
+static bool is_newest(struct found some, const struct found_item *f)
+{
+	return f == some.first || !slice_eq(f[-1].item.key, f->item.key);
+}
+
+static void mark(struct found all, struct found_item *owner)
+{
+	uint64_t generation = key_generation(owner->item.key);
+	struct found_item *head = find_sound(all, owner->item.value);
+	char room[SUBKEY_HEAD];
+	struct found subkeys;
+
+	if (head == NULL || stored_generation(&head->item) != generation)
+		return;
+	subkeys = with_prefix(all, subkey_prefix(room, generation));
+	for (struct found_item *f = subkeys.first; f != subkeys.end; f++)
+		if (f->lost && !(f->item.flags & ITEM_TOMBSTONE) &&
+		    is_newest(subkeys, f))
+			return;
+	for (struct found_item *f = subkeys.first; f != subkeys.end; f++)
+		f->complete = is_newest(subkeys, f);
+	head->complete = owner->complete = true;
+}
+
+void salvage_mark_collections(struct found_item *items, size_t n)
+{
+	struct found all = {items, items + n};
+	struct found owners = with_prefix(all, slice_str(OWNER_PREFIX));
+
+	for (struct found_item *f = owners.first; f != owners.end; f++)
+		if (find_sound(owners, f->item.key) == f)
+			mark(all, f);
+}
