@@ -34,6 +34,8 @@
 	"      --at TIME          the state at an ISO 8601 time, @SECONDS,\n" \
 	"                         '10 minutes ago', or a position\n"          \
 	"  -p, --prefix P         only the keys that begin with P\n"          \
+	"      --db N             with --dump or --log: only Redis's "        \
+	"database N\n"                                                        \
 	"  -l, --list             print the times that can be restored\n"     \
 	"      --log KEY          print each value of KEY, with its time\n"   \
 	"  -j, --json             with --list or --log: print JSON lines\n"   \
@@ -48,6 +50,7 @@ enum {
 	OPT_PRUNE,
 	OPT_DUMP,
 	OPT_AT,
+	OPT_DB,
 	OPT_LOG,
 	OPT_VERIFY,
 };
@@ -60,6 +63,7 @@ static const struct option long_options[] = {
 	{"prune", no_argument, NULL, OPT_PRUNE},
 	{"dump", no_argument, NULL, OPT_DUMP},
 	{"at", required_argument, NULL, OPT_AT},
+	{"db", required_argument, NULL, OPT_DB},
 	{"prefix", required_argument, NULL, 'p'},
 	{"list", no_argument, NULL, 'l'},
 	{"log", required_argument, NULL, OPT_LOG},
@@ -103,6 +107,8 @@ static int take_option(struct job *job, int letter)
 		job->selects = true;
 		job->prefix = slice_str(optarg);
 		return 0;
+	case OPT_DB:
+		return database_choose(&job->database, optarg);
 	case 'l':
 		return take_action(job, LIST);
 	case OPT_LOG:
@@ -137,6 +143,9 @@ static int check_job(const struct job *job, int operands)
 		why = "--keep requires a backup or --prune";
 	else if (job->selects && job->action != DUMP)
 		why = "--at and --prefix require --dump";
+	else if (job->database.chosen && job->action != DUMP &&
+		 job->action != LOG)
+		why = "--db requires --dump or --log";
 	else if (job->json && job->action != LIST && job->action != LOG)
 		why = "--json requires --list or --log";
 	if (why != NULL)
@@ -197,6 +206,10 @@ int main(int argc, char **argv)
 	}
 	if (r == 0)
 		r = check_job(&job, argc - optind);
+	if (r == 0)
+		r = database_prefix_of(&job.database, job.action == LOG
+							      ? &job.key
+							      : &job.prefix);
 	if (r != 0)
 		return program_fail(r);
 	job.archive = argv[optind];
@@ -204,6 +217,7 @@ int main(int argc, char **argv)
 	r = job.action == BACK_UP || job.action == PRUNE
 		    ? write_archive(&job)
 		    : read_archive(&job, &out);
+	arena_release(&job.database.memory);
 	/* kv-set accepts empty input, but refuses a truncated dump. */
 	if (r != 0 && job.action == DUMP && out.buf.data == NULL)
 		buf_append_str(&out.buf, DUMP_FIRST_LINE);

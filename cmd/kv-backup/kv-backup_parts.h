@@ -6,6 +6,7 @@
 
 #include "backup/archive.h"
 #include "backup/moment.h"
+#include "cli/database.h"
 
 enum action { BACK_UP, PRUNE, DUMP, LIST, LOG, VERIFY };
 
@@ -13,6 +14,7 @@ struct job {
 	enum action action;
 	const char *archive;
 	struct kv_options where;
+	struct database database;
 	uint64_t interval_ms; /* 0: the default */
 	uint64_t keep;	      /* seconds, if it prunes */
 	struct moment at;

@@ -4,6 +4,7 @@
 #include "program.h"
 
 #include "base/parse.h"
+#include "cli/database.h"
 #include "cli/delete_chunks.h"
 #include "cli/options.h"
 #include "cli/progress.h"
@@ -30,13 +31,14 @@
 	"      --fenced           only if kv-lock's fencing token is still "   \
 	"valid\n"                                                              \
 	"      --debug-unreliable inject random sync failures into this "      \
-	"write\n" CLIENT_OPTIONS_HELP
+	"write\n" DATABASE_OPTION_HELP CLIENT_OPTIONS_HELP
 
 #define SHORT_OPTIONS "p:fc" CLIENT_OPTIONS_SHORT
 
 enum {
 	OPT_IF_VERSION = 256,
 	OPT_CHUNK,
+	OPT_DB,
 	OPT_PER_TAG,
 	OPT_FENCED,
 	OPT_DEBUG_UNRELIABLE
@@ -45,6 +47,7 @@ enum {
 static const struct option long_options[] = {
 	{"prefix", required_argument, NULL, 'p'},
 	{"chunk", required_argument, NULL, OPT_CHUNK},
+	{"db", required_argument, NULL, OPT_DB},
 	{"force", no_argument, NULL, 'f'},
 	{"count", no_argument, NULL, 'c'},
 	{"if-version", required_argument, NULL, OPT_IF_VERSION},
@@ -56,6 +59,7 @@ static const struct option long_options[] = {
 
 struct job {
 	struct kv_options where;
+	struct database database;
 	struct request req;
 	struct change each; /* what is done with a KEY */
 	uint64_t chunk;	    /* 0: one atomic write */
@@ -73,6 +77,8 @@ static int take_option(struct job *job, int letter)
 	case OPT_CHUNK:
 		return parse_number("--chunk", optarg, 1, DELETE_CHUNK_MAX,
 				    &job->chunk);
+	case OPT_DB:
+		return database_choose(&job->database, optarg);
 	case 'f':
 		job->force = true;
 		return 0;
@@ -122,6 +128,10 @@ static int take_keys(struct job *job, char **keys, size_t count)
 	if (job->req.changes == NULL)
 		return err_sys(ENOMEM, "cannot delete %zu keys", count);
 	job->req.nchanges = count;
+	if (job->req.has_range)
+		r = database_prefix_of(&job->database, &job->req.range.prefix);
+	for (size_t i = 0; r == 0 && i < count; i++)
+		r = database_key(&job->database, &keys[i]);
 	for (size_t i = 0; r == 0 && i < count; i++) {
 		job->req.changes[i] = job->each;
 		job->req.changes[i].key = slice_str(keys[i]);
@@ -163,6 +173,11 @@ static int ask_person(struct job *job, kv *db)
 		return KV_ENOTFOUND;
 	job->total = count;
 	buf_init(&shown);
+	if (job->database.number != 0) {
+		fprintf(stderr, "database %u: ", job->database.number);
+		prefix = slice_of(prefix.data + DATABASE_PREFIX_BYTES,
+				  prefix.len - DATABASE_PREFIX_BYTES);
+	}
 	record_escape(&shown, prefix);
 	if (prefix.len == 0)
 		fprintf(stderr, "delete ALL %" PRIu64 " keys? [y/N] ", count);
@@ -235,12 +250,9 @@ int main(int argc, char **argv)
 	}
 	if (r == 0)
 		r = take_keys(&job, argv + optind, (size_t)(argc - optind));
-	if (r != 0) {
-		free(job.req.changes);
-		return program_fail(r);
-	}
 	out_init(&out, STDOUT_FILENO, "standard output");
-	r = run(&job, &out);
+	r = r != 0 ? program_fail(r) : program_end(&out, run(&job, &out));
 	free(job.req.changes);
-	return program_end(&out, r);
+	arena_release(&job.database.memory);
+	return r;
 }

@@ -5,6 +5,7 @@
 #include "program.h"
 
 #include "base/parse.h"
+#include "cli/database.h"
 #include "cli/dump.h"
 #include "cli/environment.h"
 #include "cli/options.h"
@@ -25,6 +26,7 @@
 	"\n"                                                                   \
 	"Prints the exact value of one KEY, or one record per line for "       \
 	"several.\n"                                                           \
+	"A hash, list, set, sorted set or stream is printed as JSON.\n"        \
 	"\n"                                                                   \
 	"  -p, --prefix P         all keys that begin with P ('': all)\n"      \
 	"  -R, --range FROM TO    all keys with FROM <= key < TO\n"            \
@@ -38,6 +40,8 @@
 	"      --default VALUE    print VALUE if the single KEY is missing\n"  \
 	"      --dump             write a backup that kv-set --bulk "          \
 	"restores\n"                                                           \
+	"      --redis            with --dump: write commands for redis-cli "  \
+	"--pipe\n"                                                             \
 	"      --env              print the keys under P as shell variables\n" \
 	"      --allow NAME       with --env: let a key set a protected "      \
 	"variable\n"                                                           \
@@ -55,13 +59,15 @@
 	"      --print-version    print the version of one KEY instead\n"      \
 	"      --stale-ok         allow a stale read from any cluster node\n"  \
 	"      --print-lag        report the replication lag of a stale "      \
-	"read\n" CLIENT_OPTIONS_HELP
+	"read\n" DATABASE_OPTION_HELP CLIENT_OPTIONS_HELP
 
 enum {
 	OPT_PRINT_VERSION = 256,
 	OPT_PRINT_TTL,
 	OPT_DEFAULT,
 	OPT_DUMP,
+	OPT_REDIS,
+	OPT_DB,
 	OPT_ENV,
 	OPT_ALLOW,
 	OPT_FOLLOW,
@@ -79,7 +85,8 @@ struct job {
 	struct printer printer;
 	bool has_range, count, dump, print_version, print_ttl, print_lag;
 	bool formatted; /* a record even if it is one key's */
-	bool follow, once, env;
+	bool follow, once, env, redis;
+	struct database database;
 	struct environment environment;
 	const char *after, *state, *fallback;
 	char **command; /* ends with NULL */
@@ -102,6 +109,8 @@ static const struct option long_options[] = {
 	{"null", no_argument, NULL, '0'},
 	{"default", required_argument, NULL, OPT_DEFAULT},
 	{"dump", no_argument, NULL, OPT_DUMP},
+	{"redis", no_argument, NULL, OPT_REDIS},
+	{"db", required_argument, NULL, OPT_DB},
 	{"env", no_argument, NULL, OPT_ENV},
 	{"allow", required_argument, NULL, OPT_ALLOW},
 	{"follow", no_argument, NULL, OPT_FOLLOW},
@@ -183,6 +192,11 @@ static int take_option(struct job *job, int letter, int argc, char **argv)
 	case OPT_DUMP:
 		job->dump = true;
 		return 0;
+	case OPT_REDIS:
+		job->redis = true;
+		return 0;
+	case OPT_DB:
+		return database_choose(&job->database, optarg);
 	case OPT_ENV:
 		job->env = true;
 		return 0;
@@ -289,7 +303,21 @@ static int check_options(struct job *job)
 			       "option that changes the output");
 	if (job->print_lag && !job->where.stale_ok)
 		return err_set(KV_EUSAGE, "--print-lag requires --stale-ok");
+	if (job->redis && (!job->dump || job->formatted))
+		return err_set(KV_EUSAGE,
+			       "--redis requires --dump and no other format");
 	return check_follow(job);
+}
+
+static int select_database(struct job *job)
+{
+	int r = job->has_range ? database_range(&job->database, &job->range)
+			       : 0;
+
+	for (size_t i = 0; r == 0 && i < job->nkeys; i++)
+		r = database_key(&job->database, &job->keys[i]);
+	job->printer.hides_database = job->database.chosen;
+	return r;
 }
 
 static int follow(struct job *job)
@@ -301,6 +329,7 @@ static int follow(struct job *job)
 		.limit = job->range.limit,
 		.json = job->printer.format == RECORD_JSON,
 		.once = job->once,
+		.hides_database = job->database.chosen,
 		.state = job->state,
 		.command = job->command,
 	};
@@ -363,7 +392,7 @@ static int run(struct job *job)
 	if (r == 0)
 		r = kv_open(&p->db, &job->where);
 	/* kv-set accepts empty input, but refuses a dump that is cut off. */
-	if (r != 0 && job->dump)
+	if (r != 0 && job->dump && !job->redis)
 		buf_append_str(&p->out.buf, DUMP_FIRST_LINE);
 	if (r != 0)
 		return r;
@@ -378,6 +407,8 @@ static int run(struct job *job)
 				     job->range.prefix);
 	else if (job->count)
 		r = print_count(p, &job->range);
+	else if (job->redis)
+		r = print_commands(p, &job->range);
 	else if (job->dump)
 		r = print_dump(p, &job->range);
 	else if (job->has_range)
@@ -442,6 +473,8 @@ int main(int argc, char **argv)
 		r = check_env(&job);
 	if (r == 0)
 		r = check_options(&job);
+	if (r == 0)
+		r = select_database(&job);
 	out_init(&job.printer.out, STDOUT_FILENO, "standard output");
 	if (r != 0)
 		r = program_fail(r);
@@ -450,6 +483,7 @@ int main(int argc, char **argv)
 	else
 		r = program_end(&job.printer.out, run(&job));
 	environment_release(&job.environment);
+	arena_release(&job.database.memory);
 	free(job.command);
 	return job.status != 0 ? job.status : r;
 }

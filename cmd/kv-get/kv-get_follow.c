@@ -16,8 +16,11 @@
 #include "base/err.h"
 #include "client/client.h"
 #include "proto/json/json.h"
+#include "txn/database.h"
+#include "types/part.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <unistd.h>
 
 /* What the callback returns when there were enough, or the command has failed;
@@ -49,20 +52,32 @@ static void write_json(struct buf *out, const struct reply *change)
 	record_escape_json(out, from);
 }
 
-static void write_line(struct buf *out, const struct reply *change)
+static void write_line(struct buf *out, const struct reply *change,
+		       bool hides_database)
 {
 	const struct item *item = change->items;
+	struct part part;
+	bool is_collection =
+		change->change == KV_CHANGE_SET && item_part(item, &part);
 
 	buf_append_u64(out, change->version);
 	if (change->cursor.len == 0)
 		buf_append_char(out, '+');
 	buf_append_char(out, '\t');
-	buf_append_str(out, change_name(change->change));
+	buf_append_str(out, is_collection ? "collection"
+					  : change_name(change->change));
 	if (change->nitems != 0) {
+		struct slice key = item->key;
+
+		if (hides_database)
+			(void)key_database(item->key, &key);
 		buf_append_char(out, '\t');
-		record_escape(out, item->key);
+		record_escape(out, key);
 	}
-	if (change->change == KV_CHANGE_SET) {
+	if (is_collection) {
+		buf_printf(out, "\t%s\t%" PRIu64, type_name(part.type),
+			   part.count);
+	} else if (change->change == KV_CHANGE_SET) {
 		buf_append_char(out, '\t');
 		record_escape(out, item->value);
 	}
@@ -138,7 +153,7 @@ static int on_change(void *arg, const struct reply *change, bool last)
 		if (job->json)
 			write_json(&f->out->buf, change);
 		else
-			write_line(&f->out->buf, change);
+			write_line(&f->out->buf, change, job->hides_database);
 		f->news = true;
 	}
 	f->changes += change->nitems != 0;

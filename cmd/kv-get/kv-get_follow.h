@@ -16,6 +16,7 @@ struct follow_job {
 	bool json;
 	bool once; /* ends when it has caught up */
 	/* Where it is kept how far things are; NULL: nowhere. */
+	bool hides_database; /* as in struct printer */
 	const char *state;
 	/* Is run for the changes, which are its standard input; NULL: they are
 	 * printed. */

@@ -5,11 +5,13 @@
 
 #include "base/input.h"
 #include "base/parse.h"
+#include "cli/database.h"
 #include "cli/load/bulk.h"
 #include "cli/options.h"
 #include "cli/vector_file.h"
 #include "client/client.h"
 #include "client/lock.h"
+#include "client/open.h"
 #include "txn/vector.h"
 
 #include <getopt.h>
@@ -22,7 +24,7 @@
 	"       kv-set [options] --append KEY VALUE\n"                         \
 	"       kv-set [options] --touch KEY\n"                                \
 	"       kv-set [options] --unique PREFIX VALUE\n"                      \
-	"       kv-set [options] --bulk [FILE]\n"                              \
+	"       kv-set [options] --bulk [FILE | --from-redis ADDR]\n"          \
 	"\n"                                                                   \
 	"Stores VALUE, or standard input (-), under KEY. The argument after\n" \
 	"KEY is always VALUE, even if it begins with a dash.\n"                \
@@ -32,6 +34,10 @@
 	"                         atomically, except for a dump or with "      \
 	"--chunk\n"                                                            \
 	"                         or --per-tag\n"                              \
+	"      --from-redis ADDR  with --bulk: copy a running Redis, not "     \
+	"atomically\n"                                                         \
+	"                         (see $REDISCLI_AUTH, "                       \
+	"$KV_REDIS_PASSWORD_FILE)\n"                                           \
 	"      --replace P        with --bulk: delete other keys that begin "  \
 	"with P\n"                                                             \
 	"  -f, --force            with --replace: allow an empty P or "        \
@@ -74,12 +80,14 @@
 	"valid\n"                                                              \
 	"      --print-version    print the key's new version\n"               \
 	"      --debug-unreliable inject random sync failures into this "      \
-	"write\n" CLIENT_OPTIONS_HELP
+	"write\n" DATABASE_OPTION_HELP CLIENT_OPTIONS_HELP
 
 enum {
 	OPT_OPERAND = 1, /* how getopt_long() tells one that it met */
 	OPT_REPLACE = 256,
 	OPT_FORMAT,
+	OPT_FROM_REDIS,
+	OPT_DB,
 	OPT_KEY,
 	OPT_VALUE,
 	OPT_DELIMITER,
@@ -107,6 +115,7 @@ struct job {
 	enum mode mode;
 	struct kv_options where;
 	struct kv_write write;
+	struct database database;
 	struct reader_options input;
 	uint64_t chunk, delay_ms;
 	bool delayed;
@@ -131,6 +140,8 @@ static const struct option long_options[] = {
 	{"per-tag", no_argument, NULL, OPT_PER_TAG},
 	{"prefix", required_argument, NULL, 'p'},
 	{"format", required_argument, NULL, OPT_FORMAT},
+	{"from-redis", required_argument, NULL, OPT_FROM_REDIS},
+	{"db", required_argument, NULL, OPT_DB},
 	{"key", required_argument, NULL, OPT_KEY},
 	{"value", required_argument, NULL, OPT_VALUE},
 	{"delimiter", required_argument, NULL, OPT_DELIMITER},
@@ -262,6 +273,11 @@ static int take_option(struct job *job, int letter, int argc, char **argv)
 		return take_format(job, "nul");
 	case OPT_FORMAT:
 		return take_format(job, optarg);
+	case OPT_FROM_REDIS:
+		job->input.redis = optarg;
+		return 0;
+	case OPT_DB:
+		return database_choose(&job->database, optarg);
 	case 'p':
 		job->input.prefix = optarg;
 		return 0;
@@ -321,6 +337,12 @@ static int check_input(const struct job *job)
 
 	if (job->mode != BULK && o->prefix != NULL)
 		return err_set(KV_EUSAGE, "--prefix requires --bulk");
+	if (o->redis != NULL &&
+	    (job->mode != BULK || job->noperands != 0 || job->formatted ||
+	     job->replace != NULL || job->database.chosen))
+		return err_set(KV_EUSAGE,
+			       "--from-redis requires --bulk, without a FILE, "
+			       "a format, --replace or --db");
 	if (job->mode != UNIQUE && job->delayed)
 		return err_set(KV_EUSAGE, "--delay requires --unique");
 	if (job->write.ttl_ms != 0 && job->write.ttl_ms <= job->delay_ms)
@@ -391,6 +413,23 @@ static int check_options(const struct job *job)
 		       : client_check_key(slice_str(job->operands[0]));
 }
 
+static int select_database(struct job *job)
+{
+	struct slice replace;
+	int r;
+
+	job->input.has_database = job->database.chosen;
+	job->input.database = job->database.number;
+	if (job->mode != BULK)
+		return database_key(&job->database, &job->operands[0]);
+	if (job->replace == NULL)
+		return 0;
+	replace = slice_str(job->replace);
+	r = database_prefix_of(&job->database, &replace);
+	job->replace = replace.data;
+	return r;
+}
+
 static int push(const struct job *job, kv *db, struct slice value,
 		struct out *out)
 {
@@ -398,6 +437,8 @@ static int push(const struct job *job, kv *db, struct slice value,
 	int r = lock_push_job(db, slice_str(job->operands[0]), value,
 			      &job->write, job->delay_ms, &made.key);
 
+	if (r == 0 && job->database.chosen)
+		(void)key_database(made.key, &made.key);
 	return r != 0 ? r : record_write(&out->buf, RECORD_LINES, &made, true);
 }
 
@@ -492,8 +533,12 @@ static int set_bulk(const struct job *job)
 		.progress_fd = STDERR_FILENO,
 	};
 	uint64_t count = 0;
-	int r = bulk_load(&job->where, job->operands[0], &o, &count);
+	int r;
 
+	if (o.input.redis != NULL)
+		o.input.format = INPUT_REDIS;
+	o.input.timeout_ms = open_timeout_ms(&job->where);
+	r = bulk_load(&job->where, job->operands[0], &o, &count);
 	/* Not on standard output, which may be part of a pipeline. */
 	if (r == 0 && job->check_only)
 		fprintf(stderr, "%s: %" PRIu64 " record%s checked\n",
@@ -523,10 +568,13 @@ int main(int argc, char **argv)
 		r = check_input(&job);
 	if (r == 0)
 		r = check_options(&job);
+	if (r == 0)
+		r = select_database(&job);
 	if (r != 0)
 		return program_fail(r);
 	out_init(&out, STDOUT_FILENO, "standard output");
 	r = job.mode == BULK ? set_bulk(&job) : set_one(&job, &out);
+	arena_release(&job.database.memory);
 	/* Which of the records it was, the status does not tell. */
 	if (job.mode == BULK && r == KV_ECONDITION)
 		return program_fail(r);

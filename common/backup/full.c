@@ -3,6 +3,7 @@
  */
 #include "backup/full.h"
 
+#include "backup/collections.h"
 #include "base/clock.h"
 #include "base/err.h"
 #include "client/client.h"
@@ -12,6 +13,7 @@
 struct scan {
 	struct volume volume;
 	struct sorter sorter;
+	struct part_numbers parts;
 	struct progress_line *progress;
 };
 
@@ -22,7 +24,8 @@ static int add_item(void *arg, const struct item *item)
 
 	if (++s->volume.summary.entries % 4096 == 0)
 		progress_on_keys(s->progress, s->volume.summary.entries);
-	return sorter_add(&s->sorter, &e);
+	return item->part ? collections_add(&s->sorter, &s->parts, item)
+			  : sorter_add(&s->sorter, &e);
 }
 
 static int copy_all(struct archive *a, kv *db, struct scan *s)

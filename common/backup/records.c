@@ -6,7 +6,7 @@
 #include "backup/file/pack.h"
 #include "base/err.h"
 #include "segment/prefix_tombstone.h"
-#include "txn/request.h"
+#include "txn/typed.h"
 
 #define ITEM_MAX (KV_VALUE_MAX + 2 * KV_KEY_MAX)
 
@@ -24,7 +24,7 @@ static int take_item(struct record_parser *p, const char *at,
 	if (is_prefix_tombstone(item->key)) {
 		e.key = tombstone_prefix(item->key);
 		e.flags = ENTRY_DELETED | ENTRY_PREFIX;
-	} else if (key_is_system(item->key)) {
+	} else if (key_is_system(item->key) && !key_is_subkey(item->key)) {
 		return 0;
 	} else if (item->flags & ITEM_TOMBSTONE) {
 		e.flags = ENTRY_DELETED |
@@ -36,6 +36,7 @@ static int take_item(struct record_parser *p, const char *at,
 			e.value = item->value;
 			e.vector = item->vector;
 			e.flags |= e.vector.len != 0 ? ENTRY_VECTOR : 0;
+			e.flags |= item->flags & ITEM_TYPED ? ENTRY_TYPED : 0;
 		} else {
 			e.flags |= ENTRY_DAMAGED;
 		}

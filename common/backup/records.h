@@ -9,8 +9,8 @@
 #include "segment/format.h"
 
 struct record_parser {
-	/* Entries come before their record is verified. System keys are left
-	 * out. A result other than 0 is returned. */
+	/* Entries come before their record is verified. System keys other
+	 * than subkeys are left out. A result other than 0 is returned. */
 	int (*on_entry)(void *arg, const struct entry *e);
 	int (*on_record)(void *arg, const struct record *rec);
 	void *arg;

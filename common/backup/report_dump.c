@@ -3,26 +3,41 @@
  */
 #include "backup/report.h"
 
-#include "backup/timeline.h"
+#include "backup/collections.h"
 #include "base/err.h"
 #include "cli/dump.h"
 #include "cli/records.h"
+#include "txn/typed.h"
 
 #include <inttypes.h>
 
 struct dump {
 	struct out *out;
 	struct dump_sum *sum;
+	struct subkeys subkeys;
 	uint64_t time_ms;
 	uint64_t damaged;
 	char damaged_key[KEY_TEXT_MAX];
 };
 
-static int print_entry(void *arg, const struct entry *e)
+static int print_item(void *arg, const struct item *item)
 {
 	struct dump *d = arg;
 	struct buf *to = &d->out->buf;
 	size_t from = to->len;
+	int r = record_write(to, RECORD_DUMP, item, false);
+
+	if (r != 0)
+		return r;
+	if (buf_failed(to))
+		return backup_no_memory();
+	dump_sum_add(d->sum, slice_of(to->data + from, to->len - from));
+	return out_step(d->out);
+}
+
+static int print_entry(void *arg, const struct entry *e)
+{
+	struct dump *d = arg;
 	struct item item = {
 		.key = e->key,
 		.value = e->value,
@@ -30,22 +45,19 @@ static int print_entry(void *arg, const struct entry *e)
 		.expires_ms = e->expires_ms,
 		.found = true,
 	};
-	int r;
+	bool intact = !(e->flags & ENTRY_DAMAGED);
+	int r = 0;
 
-	if (e->expires_ms != 0 && e->expires_ms <= d->time_ms)
+	if ((e->expires_ms != 0 && e->expires_ms <= d->time_ms) ||
+	    key_is_subkey(e->key))
 		return 0;
-	if (e->flags & ENTRY_DAMAGED) {
-		if (d->damaged++ == 0)
-			key_text(e->key, d->damaged_key);
-		return 0;
-	}
-	r = record_write(to, RECORD_DUMP, &item, false);
-	if (r != 0)
-		return r;
-	if (buf_failed(to))
-		return backup_no_memory();
-	dump_sum_add(d->sum, slice_of(to->data + from, to->len - from));
-	return out_step(d->out);
+	if (e->flags & (ENTRY_TYPED | ENTRY_PARTS))
+		r = collections_read(&d->subkeys, e, print_item, d, &intact);
+	else if (intact)
+		r = print_item(d, &item);
+	if (!intact && d->damaged++ == 0)
+		key_text(e->key, d->damaged_key);
+	return r;
 }
 
 static int print_all(struct dump *d, struct merger *m, uint64_t floor)
@@ -84,9 +96,11 @@ int report_dump(struct archive *a, struct moment at, struct slice prefix,
 	if (r == 0)
 		r = timeline_merge(a, &p, &m);
 	d.time_ms = p.time_ms;
+	d.subkeys = (struct subkeys){.archive = a, .point = &p};
 	/* The newest floor: later tokens may still be in use. */
 	if (r == 0)
 		r = print_all(&d, &m, t.floor);
+	subkeys_release(&d.subkeys);
 	merger_release(&m);
 	timeline_release(&t);
 	dump_sum_free(d.sum);

@@ -6,7 +6,7 @@
  */
 #include "backup/report.h"
 
-#include "backup/timeline.h"
+#include "backup/collections.h"
 #include "base/err.h"
 #include "base/number.h"
 #include "cli/records.h"
@@ -109,6 +109,8 @@ static int print_line(struct history *h, uint64_t time, uint64_t position,
 	struct slice value = {0};
 	size_t from = out->len;
 	char text[TIME_TEXT_MAX], at[INT_TEXT_MAX] = "-";
+	struct part part;
+	bool is_collection;
 
 	if (c != NULL && c->frame.size != 0) {
 		int r = pack_get(h->spool, &c->frame, c->len, &h->payload);
@@ -119,6 +121,10 @@ static int print_line(struct history *h, uint64_t time, uint64_t position,
 	} else if (c != NULL && c->len != 0) {
 		value = slice_of(h->values.data + c->at, c->len);
 	}
+	is_collection =
+		c != NULL && collections_describe(c->flags, value, &part);
+	if (is_collection)
+		kind = "collection";
 	if (position != 0)
 		snprintf(at, sizeof(at), "%" PRIu64, position);
 	buf_printf(out, h->json ? "{\"time\":\"%s\"" : "%s",
@@ -126,16 +132,21 @@ static int print_line(struct history *h, uint64_t time, uint64_t position,
 	if (!h->json || position != 0)
 		buf_printf(out, h->json ? ",\"at\":\"%s\"" : "\t%s", at);
 	buf_printf(out, h->json ? ",\"change\":\"%s\"" : "\t%s", kind);
-	if (c != NULL && h->json) {
+	if (is_collection) {
+		buf_printf(out,
+			   h->json ? ",\"type\":\"%s\",\"count\":%" PRIu64
+				   : "\t%s\t%" PRIu64,
+			   type_name(part.type), part.count);
+	} else if (c != NULL && h->json) {
 		buf_append_char(out, ',');
 		json_write_bytes(out, "value", value);
-		if (c->expires_ms != 0)
-			json_write_deadline(out, c->expires_ms);
 		record_escape_json(out, from);
 	} else if (c != NULL) {
 		buf_append_char(out, '\t');
 		record_escape(out, value);
 	}
+	if (c != NULL && h->json && c->expires_ms != 0)
+		json_write_deadline(out, c->expires_ms);
 	buf_append_str(out, h->json ? "}\n" : "\n");
 	h->printed = true;
 	return out_step(h->out);

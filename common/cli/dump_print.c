@@ -6,12 +6,15 @@
  * buffered, and the floor is requested after the first.
  */
 #include "base/err.h"
+#include "cli/commands_write.h"
 #include "cli/dump.h"
 #include "cli/print.h"
 #include "client/client.h"
 #include "ops/floor.h"
+#include "types/part.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdlib.h>
 
 struct dump {
@@ -31,7 +34,8 @@ static int add_record(void *arg, const struct item *item)
 {
 	struct dump *d = arg;
 
-	print_count_record(d->p);
+	if (item_is_last(item))
+		print_count_record(d->p);
 	return record_write(&d->page, RECORD_DUMP, item, false);
 }
 
@@ -70,15 +74,22 @@ static int print_page(void *arg)
 	return out_step(&d->p->out);
 }
 
+/* Keys that the user may not read must fail the dump. Servers that predate
+ * users reject the flag. */
+static struct range whole_range(const struct range *range)
+{
+	struct range whole = *range;
+
+	whole.whole = getenv("KV_TOKEN_FILE") != NULL;
+	return whole;
+}
+
 int print_dump(struct printer *p, const struct range *range)
 {
 	struct dump d = {.p = p, .sum = dump_sum_new()};
-	struct range whole = *range;
+	struct range whole = whole_range(range);
 	int r;
 
-	/* Keys that the user may not read must fail the dump. Servers that
-	 * predate users reject the flag. */
-	whole.whole = getenv("KV_TOKEN_FILE") != NULL;
 	r = d.sum != NULL ? client_scan(p->db, &whole, true, add_record,
 					print_page, &d)
 			  : no_memory();
@@ -93,4 +104,35 @@ int print_dump(struct printer *p, const struct range *range)
 	buf_release(&d.page);
 	dump_sum_free(d.sum);
 	return r;
+}
+
+struct commands {
+	struct printer *p;
+	unsigned db;
+	uint64_t vectors;
+};
+
+static int print_command(void *arg, const struct item *item)
+{
+	struct commands *c = arg;
+
+	if (item_is_last(item))
+		print_count_record(c->p);
+	c->vectors += item->vector.len != 0;
+	commands_write(&c->p->out.buf, item, &c->db);
+	return out_step(&c->p->out);
+}
+
+int print_commands(struct printer *p, const struct range *range)
+{
+	struct commands c = {.p = p};
+	struct range whole = whole_range(range);
+	int r = client_scan(p->db, &whole, true, print_command, NULL, &c);
+
+	if (r != 0 || c.vectors == 0)
+		return r;
+	return err_set(KV_EDATA,
+		       "Redis has no vectors: %" PRIu64
+		       " keys were written without theirs",
+		       c.vectors);
 }

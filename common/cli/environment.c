@@ -94,6 +94,11 @@ static int check_item(const struct reading *r, const struct item *item)
 			       "key '%s' would set the protected variable "
 			       "%.60s: rename the key, or use --allow %.60s",
 			       key_text(item->key, key), name, name);
+	if (item->part)
+		return err_set(
+			KV_EDATA,
+			"'%s' holds a collection, which cannot be a variable",
+			key_text(item->key, key));
 	if (item->value.len != 0 &&
 	    memchr(item->value.data, '\0', item->value.len) != NULL)
 		return err_set(KV_EDATA,

@@ -3,10 +3,14 @@
  */
 #include "cli/print.h"
 
+#include "base/arena.h"
 #include "base/clock.h"
 #include "base/err.h"
 #include "client/client.h"
+#include "proto/json/json_part.h"
+#include "txn/database.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <unistd.h>
 
@@ -24,10 +28,39 @@ void print_count_record(struct printer *p)
 static int print_item(void *arg, const struct item *item)
 {
 	struct printer *p = arg;
-	int r = record_write(&p->out.buf, p->format, item, p->keys_only);
+	struct item shown = *item;
+	struct part part;
+	int r;
 
-	print_count_record(p);
+	/* The rest of the previous collection was damaged. */
+	if (p->in_record && !(item_part(item, &part) && part.continued))
+		buf_append_char(&p->out.buf,
+				p->format == RECORD_NUL ? '\0' : '\n');
+	p->in_record = !p->keys_only && !item_is_last(item);
+	if (p->hides_database && p->format != RECORD_JSON)
+		(void)key_database(item->key, &shown.key);
+	r = record_write(&p->out.buf, p->format, &shown, p->keys_only);
+	if (item_is_last(item))
+		print_count_record(p);
 	return r != 0 ? r : out_step(&p->out);
+}
+
+/* Only a scan reads a large collection from a snapshot. */
+static int scan_key(struct printer *p, struct slice key, client_item_fn *fn)
+{
+	struct range only = {.prefix = key};
+	uint64_t before = p->printed;
+	struct buf end = {0};
+	int r;
+
+	buf_append_slice(&end, key);
+	buf_append_char(&end, '\0');
+	if (key.len < KV_KEY_MAX)
+		only.to = buf_slice(&end);
+	r = buf_failed(&end) ? err_sys(ENOMEM, "cannot read a collection")
+			     : client_scan(p->db, &only, false, fn, NULL, p);
+	buf_release(&end);
+	return r == 0 && p->printed == before ? KV_ENOTFOUND : r;
 }
 
 int print_range(struct printer *p, const struct range *range)
@@ -60,11 +93,33 @@ int print_count(struct printer *p, const struct range *range)
 static int ask_one(struct printer *p, struct slice key, struct reply *reply)
 {
 	struct request req = {.op = OP_GET, .keys = &key, .nkeys = 1};
-	int r = client_ask(p->db, &req, reply);
+	int r = client_ask_any_type(p->db, &req, reply);
 
 	if (r != 0)
 		return r;
 	return reply->nitems == 1 && reply->items[0].found ? 0 : KV_ENOTFOUND;
+}
+
+static int print_bare(void *arg, const struct item *item)
+{
+	struct printer *p = arg;
+	struct buf *out = &p->out.buf;
+	size_t from = out->len;
+	struct part part;
+	int r;
+
+	p->printed++;
+	if (!item_part(item, &part)) {
+		r = out_put(&p->out, item->value.data, item->value.len);
+		if (isatty(p->out.fd))
+			buf_append_char(out, '\n');
+		return r;
+	}
+	json_elements_write(out, &part);
+	record_escape_json(out, from);
+	if (!part.more)
+		buf_append_char(out, '\n');
+	return out_step(&p->out);
 }
 
 int print_value(struct printer *p, struct slice key)
@@ -74,11 +129,8 @@ int print_value(struct printer *p, struct slice key)
 
 	if (r != 0)
 		return r;
-	r = out_put(&p->out, reply.items[0].value.data,
-		    reply.items[0].value.len);
-	if (isatty(p->out.fd))
-		buf_append_char(&p->out.buf, '\n');
-	return r;
+	return item_is_last(reply.items) ? print_bare(p, reply.items)
+					 : scan_key(p, key, print_bare);
 }
 
 int print_version(struct printer *p, struct slice key)
@@ -115,15 +167,34 @@ int print_ttl(struct printer *p, struct slice key)
 	return 0;
 }
 
-/* Asks for all at once; in halves if their values do not fit one reply. What of
- * those that are not printed is KV_ENOTFOUND, or worse, goes to *missed. */
+/* What of those that are not printed is KV_ENOTFOUND, or worse, goes to
+ * *missed. */
+static int print_found(struct printer *p, const struct item *item, int *missed)
+{
+	int r = 0;
+
+	if (item->damaged)
+		*missed = client_damaged(item);
+	else if (!item->found)
+		r = KV_ENOTFOUND;
+	else if (item_is_last(item) || p->keys_only)
+		r = print_item(p, item);
+	else
+		r = scan_key(p, item->key, print_item);
+	if (r == KV_ENOTFOUND && *missed == 0)
+		*missed = r;
+	return r == KV_ENOTFOUND ? 0 : r;
+}
+
+/* Asks for all at once; in halves if their values do not fit one reply. */
 static int print_some(struct printer *p, struct slice *keys, size_t count,
 		      int *missed)
 {
 	struct request req = {.op = OP_MGET, .keys = keys, .nkeys = count};
-	struct reply reply;
+	struct arena kept = {0};
+	struct reply reply, first;
 	size_t half = count / 2;
-	int r = client_ask(p->db, &req, &reply);
+	int r = client_ask_any_type(p->db, &req, &first);
 
 	if (r == KV_ETOOBIG && half > 0) {
 		r = print_some(p, keys, half, missed);
@@ -131,23 +202,19 @@ static int print_some(struct printer *p, struct slice *keys, size_t count,
 			      : print_some(p, keys + half, count - half,
 					   missed);
 	}
+	reply = first;
 	if (r == 0 && reply.nitems != count)
 		r = err_set(KV_EPROTO,
 			    "invalid reply: requested %zu keys, received %zu",
 			    count, reply.nitems);
+	/* A large collection takes further requests. */
+	if (r == 0 && req.wants_parts && !reply_clone(&reply, &first, &kept))
+		r = err_sys(ENOMEM, "cannot read a collection");
 	for (size_t i = 0; r == 0 && i < count; i++) {
 		reply.items[i].key = keys[i];
-		if (reply.items[i].damaged) {
-			*missed = client_damaged(&reply.items[i]);
-			continue;
-		}
-		if (!reply.items[i].found) {
-			if (*missed == 0)
-				*missed = KV_ENOTFOUND;
-			continue;
-		}
-		r = print_item(p, &reply.items[i]);
+		r = print_found(p, &reply.items[i], missed);
 	}
+	arena_release(&kept);
 	return r;
 }
 

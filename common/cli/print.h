@@ -19,14 +19,17 @@ struct printer {
 	struct out out;
 	enum record_format format;
 	bool keys_only;
-	uint64_t printed; /* records */
+	bool hides_database; /* lines show keys by their names in it */
+	bool in_record;	     /* the last part had `more` */
+	uint64_t printed;    /* records */
 	struct progress_line progress;
 };
 
 /* Counts a record that is printed, and shows the progress. */
 void print_count_record(struct printer *p);
 
-/* The exact bytes; a newline behind them only on a terminal. */
+/* The exact bytes, with a newline only on a terminal; or a collection as a line
+ * of JSON. */
 int print_value(struct printer *p, struct slice key);
 int print_version(struct printer *p, struct slice key);
 
@@ -40,6 +43,9 @@ int print_range(struct printer *p, const struct range *range);
 
 /* A dump: see dump.h. None is no failure. */
 int print_dump(struct printer *p, const struct range *range);
+
+/* The same keys as Redis commands. KV_EDATA at the end if one had a vector. */
+int print_commands(struct printer *p, const struct range *range);
 
 /* How many keys are in the range; none is a number too. */
 int print_count(struct printer *p, const struct range *range);

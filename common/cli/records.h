@@ -11,7 +11,10 @@
  *   RECORD_DUMP   as RECORD_JSON, but with the absolute expiry time, DEL and C1
  *                 controls unescaped, and a first and a last line: see dump.h.
  *
- * What is written in a format reads back as the same bytes.
+ * What is written in a format reads back as the same bytes. A collection's
+ * value is JSON (proto/json/json_part.h); only the JSON formats have its type,
+ * and the database as a number. In a dump each of its parts is a record. In the
+ * other formats its parts, written in order, make one record.
  */
 #ifndef CLIENT_RECORDS_H
 #define CLIENT_RECORDS_H

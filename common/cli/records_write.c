@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "proto/json/json.h"
 #include "proto/json/json_item.h"
+#include "proto/json/json_part.h"
 #include "proto/json/json_text.h"
 
 /* What each byte begins: text that stays, an escape, or a UTF-8 sequence of
@@ -188,8 +189,7 @@ void record_json_string(struct buf *out, const char *text)
 	record_escape_json(out, from);
 }
 
-static void write_line(struct buf *out, struct slice key,
-		       const struct slice *value)
+static void write_key(struct buf *out, struct slice key)
 {
 	/* A reader would drop it. */
 	if (slice_has_prefix(key, slice_str(TEXT_BOM))) {
@@ -197,6 +197,12 @@ static void write_line(struct buf *out, struct slice key,
 		key = text_without_bom(key);
 	}
 	record_escape(out, key);
+}
+
+static void write_line(struct buf *out, struct slice key,
+		       const struct slice *value)
+{
+	write_key(out, key);
 	if (value != NULL) {
 		buf_append_char(out, '\t');
 		record_escape(out, *value);
@@ -207,7 +213,7 @@ static void write_line(struct buf *out, struct slice key,
 static void write_json(struct buf *out, const struct item *item, bool keys_only)
 {
 	buf_append_char(out, '{');
-	json_write_bytes(out, "key", item->key);
+	json_key_write(out, item->key);
 	if (!keys_only)
 		json_write_value(out, item->value, item->vector);
 }
@@ -256,12 +262,65 @@ static int write_nul(struct buf *out, struct slice key,
 	return 0;
 }
 
+static void write_json_part(struct buf *out, enum record_format format,
+			    const struct item *item, const struct part *p)
+{
+	size_t from = out->len;
+
+	if (format == RECORD_DUMP) {
+		write_json(out, item, true);
+		json_part_write(out, p);
+		write_json_end(out, item, format);
+		return;
+	}
+	if (!p->continued) {
+		write_json(out, item, true);
+		json_type_write(out, p);
+		buf_append_str(out, ",\"value\":");
+	}
+	json_elements_write(out, p);
+	if (!p->more)
+		write_json_end(out, item, format);
+	record_escape_json(out, from);
+}
+
+static int write_part(struct buf *out, enum record_format format,
+		      const struct item *item, const struct part *p)
+{
+	struct buf json = {0};
+	int r = 0;
+
+	if (format == RECORD_JSON || format == RECORD_DUMP) {
+		write_json_part(out, format, item, p);
+		return 0;
+	}
+	if (!p->continued && format == RECORD_NUL) {
+		r = write_nul(out, item->key, NULL);
+	} else if (!p->continued) {
+		write_key(out, item->key);
+		buf_append_char(out, '\t');
+	}
+	if (r != 0)
+		return r;
+	json_elements_write(format == RECORD_NUL ? out : &json, p);
+	record_escape(out, buf_slice(&json));
+	if (!p->more)
+		buf_append_char(out, format == RECORD_NUL ? '\0' : '\n');
+	if (buf_failed(&json))
+		r = err_set(KV_ENOMEM, "out of memory for a collection");
+	buf_release(&json);
+	return r;
+}
+
 int record_write(struct buf *out, enum record_format format,
 		 const struct item *item, bool keys_only)
 {
 	const struct slice *value = keys_only ? NULL : &item->value;
 	size_t from = out->len;
+	struct part part;
 
+	if (item->part && !keys_only && item_part(item, &part))
+		return write_part(out, format, item, &part);
 	switch (format) {
 	case RECORD_LINES:
 		write_line(out, item->key, value);

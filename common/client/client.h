@@ -15,6 +15,10 @@
  */
 int client_ask(kv *db, const struct request *req, struct reply *reply);
 
+/* The same for a get, mget or scan that may meet collections. It sets
+ * req->wants_parts only once it has, since older releases refuse that. */
+int client_ask_any_type(kv *db, struct request *req, struct reply *reply);
+
 /* From now on each write happens only while the lock that kv-lock(1) holds for
  * this process is still held: $KV_LOCK, with $KV_LOCK_TOKEN; else it is
  * KV_ECONDITION. KV_EUSAGE: there is none. KV_EUNREACHABLE: no server, and so
@@ -32,6 +36,7 @@ bool client_is_embedded(kv *db);
 /* A scan, page by page to its end: fn gets each item. A result
  * of fn other than 0 ends it and is returned. fn must not use the kv. Items
  * that are damaged are left out, and the scan is KV_EDAMAGED in the end.
+ * A collection comes as its parts (types/part.h), one item each.
  * `exact`: see request.exact_deadlines. `after_page`, unless NULL, is called
  * after the items of each page; it may use the kv, and ends the scan like fn.
  */

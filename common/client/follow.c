@@ -366,6 +366,13 @@ static int tell_caller(void *arg, const struct reply *reply, bool last)
 						? item->expires_ms - now
 						: 1;
 	}
+	/* For a caller that knows only strings, the key holds none. */
+	if (change.kind == KV_CHANGE_SET && reply->nitems != 0 &&
+	    reply->items->part) {
+		change.kind = KV_CHANGE_DELETE;
+		change.value = NULL;
+		change.value_len = change.version = change.ttl_ms = 0;
+	}
 	return caller->fn(caller->arg, &change);
 }
 

@@ -6,9 +6,11 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "client/client.h"
+#include "types/part.h"
 
 #include <errno.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 static struct range range_of(const struct kv_range *r)
 {
@@ -42,6 +44,17 @@ int client_damaged(const struct item *item)
 		       key_text(item->key, text));
 }
 
+int client_ask_any_type(kv *db, struct request *req, struct reply *reply)
+{
+	int r = client_ask(db, req, reply);
+
+	if (r != KV_EDATA || req->wants_parts ||
+	    strstr(err_text(), "' holds ") == NULL)
+		return r;
+	req->wants_parts = true;
+	return client_ask(db, req, reply);
+}
+
 /* Hands out a page; the text of the last damaged item goes to `damage`. If
  * that is NULL, damaged items are handed out too. */
 static int each_item(const struct reply *reply, client_item_fn *fn, void *arg,
@@ -62,16 +75,32 @@ static int each_item(const struct reply *reply, client_item_fn *fn, void *arg,
 	return r;
 }
 
+/* The keys that the page completes. */
+static uint64_t count_keys(const struct reply *reply)
+{
+	uint64_t n = 0;
+
+	for (size_t i = 0; i < reply->nitems; i++)
+		n += item_is_last(&reply->items[i]);
+	return n;
+}
+
+struct scan {
+	bool exact, strings_only;
+	client_item_fn *fn;
+	int (*after_page)(void *arg);
+	void *arg;
+};
+
 /* A page may be empty and still have a cursor. */
-static int scan(kv *db, const struct range *range, bool exact,
-		client_item_fn *fn, int (*after_page)(void *arg), void *arg,
+static int scan(kv *db, const struct range *range, const struct scan *s,
 		char *damage)
 {
 	struct request req = {
 		.op = OP_SCAN,
 		.range = *range,
 		.has_range = true,
-		.exact_deadlines = exact,
+		.exact_deadlines = s->exact,
 	};
 	struct buf cursor;
 	struct reply reply;
@@ -81,34 +110,40 @@ static int scan(kv *db, const struct range *range, bool exact,
 	buf_init(&cursor);
 	while (r == 0 && more) {
 		req.cursor = buf_slice(&cursor);
-		r = client_ask(db, &req, &reply);
+		r = s->strings_only ? client_ask(db, &req, &reply)
+				    : client_ask_any_type(db, &req, &reply);
 		if (r == 0)
-			r = each_item(&reply, fn, arg, damage);
+			r = each_item(&reply, s->fn, s->arg, damage);
 		if (r != 0)
 			break;
 		more = reply.cursor.len != 0;
 		if (range->limit != 0) {
-			req.range.limit -= reply.nitems < req.range.limit
-						   ? reply.nitems
-						   : req.range.limit;
+			req.range.limit -=
+				MIN(count_keys(&reply), req.range.limit);
 			more = more && req.range.limit != 0;
 		}
 		r = keep_cursor(&cursor, reply.cursor);
-		if (r == 0 && after_page != NULL)
-			r = after_page(arg);
+		if (r == 0 && s->after_page != NULL)
+			r = s->after_page(s->arg);
 	}
 	buf_release(&cursor);
 	return r;
 }
 
-int client_scan(kv *db, const struct range *range, bool exact,
-		client_item_fn *fn, int (*after_page)(void *arg), void *arg)
+static int scan_intact(kv *db, const struct range *range, const struct scan *s)
 {
 	char damage[ERR_TEXT_MAX] = "";
-	int r = scan(db, range, exact, fn, after_page, arg, damage);
+	int r = scan(db, range, s, damage);
 
 	return r == 0 && damage[0] != '\0' ? err_set(KV_EDAMAGED, "%s", damage)
 					   : r;
+}
+
+int client_scan(kv *db, const struct range *range, bool exact,
+		client_item_fn *fn, int (*after_page)(void *arg), void *arg)
+{
+	return scan_intact(db, range,
+			   &(struct scan){exact, false, fn, after_page, arg});
 }
 
 int client_scan_keys(kv *db, const struct range *range, client_item_fn *fn,
@@ -117,7 +152,7 @@ int client_scan_keys(kv *db, const struct range *range, client_item_fn *fn,
 	struct range keys = *range;
 
 	keys.keys_only = true;
-	return scan(db, &keys, false, fn, NULL, arg, NULL);
+	return scan(db, &keys, &(struct scan){.fn = fn, .arg = arg}, NULL);
 }
 
 struct scan_call {
@@ -138,7 +173,10 @@ int kv_scan(kv *db, const struct kv_range *range, kv_scan_fn *fn, void *arg)
 	struct scan_call call = {.fn = fn, .arg = arg};
 	struct range r = range_of(range);
 
-	return client_scan(db, &r, false, call_scan_fn, NULL, &call);
+	return scan_intact(db, &r,
+			   &(struct scan){.strings_only = true,
+					  .fn = call_scan_fn,
+					  .arg = &call});
 }
 
 int kv_count(kv *db, const struct kv_range *range, uint64_t *count)

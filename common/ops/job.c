@@ -104,7 +104,7 @@ enum job_match job_find(struct txn *t, struct slice name,
 	if (t->failed != 0)
 		return JOB_DELETED;
 	before = txn_unrestrict(t, false);
-	found = txn_get(t, name, job);
+	found = txn_get_any(t, name, job) && !job->typed;
 	txn_restrict(t, before);
 	if (t->failed == KV_EDAMAGED) {
 		t->failed = 0;

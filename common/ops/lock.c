@@ -212,7 +212,8 @@ static int delete_done(struct txn *t, const struct change *c)
 	int r = 0;
 
 	t->own = false;
-	if (txn_get(t, c->key, &item) && item.version == c->if_version)
+	if (txn_get_any(t, c->key, &item) && !item.typed &&
+	    item.version == c->if_version)
 		r = txn_delete(t, c->key);
 	t->own = true;
 	return r != 0 ? r : t->failed;
@@ -323,7 +324,19 @@ struct choice {
 	struct slice lock; /* of the last job that was examined */
 	uint64_t token;	   /* 0: it was free */
 	uint64_t passed, limit;
+	uint64_t collections; /* among those passed */
 };
+
+/* The key at the cursor is no job. */
+static bool is_collection(struct txn *t)
+{
+	struct item item;
+
+	if (!txn_has_types(t))
+		return false;
+	txn_here(t, &item);
+	return item.typed;
+}
 
 /* The job at the cursor failed, and its key was set since: that is another job.
  */
@@ -355,6 +368,10 @@ static bool choose(void *arg, struct slice job)
 	       slice_eq(lock_read(item.value).holder, c->holder);
 	if (held && !mine && !is_renewed(t, &item))
 		return ++c->passed != c->limit;
+	if (is_collection(t)) {
+		c->collections++;
+		return ++c->passed != c->limit;
+	}
 	c->token = mine ? floor_token(t, item.version) : 0;
 	c->job = txn_copy(t, job);
 	return false;
@@ -374,25 +391,34 @@ static int check_queue(const struct request *req)
 	return 0;
 }
 
+struct probe {
+	struct txn *t;
+	bool any;
+};
+
 static bool note_job(void *arg, struct slice job)
 {
+	struct probe *p = arg;
+
 	(void)job;
-	*(bool *)arg = true;
-	return false;
+	p->any = !is_collection(p->t);
+	return !p->any;
 }
 
-/* The result of a take that passed only locked jobs, or none. */
+/* The result of a take that passed only locked jobs and collections, or none.
+ * One that has reached its limit may have more to examine. */
 static int refuse_take(struct txn *t, const struct range *range,
-		       uint64_t passed)
+		       const struct choice *c)
 {
 	const struct range queue = {.prefix = range->prefix};
+	struct probe p = {t, c->passed != c->collections ||
+				     (c->passed != 0 && c->passed == c->limit)};
 	char text[KEY_TEXT_MAX];
-	bool any = passed != 0;
 	int r = 0;
 
-	if (!any && range->from.len != 0)
-		r = txn_scan(t, &queue, slice_of(NULL, 0), note_job, &any);
-	if (r != 0 || !any)
+	if (!p.any && range->from.len != 0)
+		r = txn_scan(t, &queue, slice_of(NULL, 0), note_job, &p);
+	if (r != 0 || !p.any)
 		return r;
 	return err_set(KV_ECONDITION,
 		       "all jobs with prefix '%s' are held or in retry backoff",
@@ -474,7 +500,7 @@ int op_take(struct txn *t, const struct request *req, struct reply *reply)
 		reply->cursor = slice_of(c.lock.data + PREFIX_LEN,
 					 c.lock.len - PREFIX_LEN);
 	if (c.job.len == 0)
-		return refuse_take(t, &req->range, c.passed);
+		return refuse_take(t, &req->range, &c);
 	if (req->job.action == JOB_PEEK || !txn_get(t, c.job, item))
 		return t->failed;
 	/* It may lie where the lock is going to be written. */

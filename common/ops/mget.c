@@ -6,6 +6,7 @@
 
 #include "base/arena.h"
 #include "ops/ops.h"
+#include "ops/parts.h"
 
 struct mget {
 	struct item *items;
@@ -25,7 +26,7 @@ static int step(struct txn *t, const struct request *req, struct mget *m)
 		struct slice key = req->keys[m->next];
 		struct item *item = &m->items[m->next];
 
-		if (!txn_get(t, key, item))
+		if (!parts_get(t, req, key, item))
 			*item = (struct item){0};
 		if (t->paused) {
 			txn_get_ahead(t, req->keys + m->next + 1,

@@ -8,7 +8,9 @@
 #include "base/number.h"
 #include "ops/floor.h"
 #include "ops/mget.h"
+#include "ops/parts.h"
 #include "txn/value_pool.h"
+#include "types/export.h"
 
 #include <stdio.h>
 
@@ -46,7 +48,7 @@ static int get(struct txn *t, const struct request *req, struct reply *reply)
 
 	if (item == NULL)
 		return txn_no_memory();
-	if (!txn_get(t, req->keys[0], item))
+	if (!parts_get(t, req, req->keys[0], item))
 		*item = (struct item){0};
 	item->key = req->keys[0];
 	reply->items = item;
@@ -135,11 +137,15 @@ static int bulk_set(struct txn *t, const struct request *req,
 	while (c != end && r == 0) {
 		struct change *from = c;
 
-		while (c != end && c->kind != CHANGE_NOTHING)
+		while (c != end && c->kind != CHANGE_NOTHING && !c->part)
 			c++;
 		reply->count += (uint64_t)(c - from);
 		if (c != from)
 			r = txn_change(t, from, (size_t)(c - from));
+		for (; c != end && c->part && r == 0; c++) {
+			reply->count++;
+			r = import_part(t, c);
+		}
 		while (c != end && c->kind == CHANGE_NOTHING)
 			c++;
 	}

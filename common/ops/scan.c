@@ -9,10 +9,18 @@
  *	s ID.POS the page ended because the reply was full. The next page goes
  *		 on in a snapshot that was taken of the rest, so that a long
  *		 scan is one consistent picture, however many writes go on.
+ *
+ * A page may end within a collection. The next one then begins with the same
+ * key, and its cursor ends with ":" and the name of the next entry. If the
+ *range can have no snapshot, the collection gets its own, and the cursor begins
+ *with "o" instead of "s". A store that has none at all is not being written to.
  */
 #include "base/err.h"
 #include "base/memory_budget.h"
 #include "ops/ops.h"
+#include "ops/parts.h"
+#include "txn/subkeys.h"
+#include "types/export.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -20,6 +28,7 @@
 #define REPLY_MAX_DEFAULT (1u << 20)
 #define ITEMS_MIN 64u
 #define READ_MAX ((size_t)16 << 20)
+#define ELEMENTS_MAX 8000u
 
 /* "s", an id, a point, a place */
 #define SNAPSHOT_CURSOR_MAX 48
@@ -28,11 +37,18 @@ struct page {
 	struct txn *txn;
 	const struct request *req;
 	struct reply *reply;
+	struct slice cursor; /* the request's, without an entry */
 	size_t cap, bytes, max;
-	size_t read;	/* bytes of values, also of those left out */
-	uint64_t limit; /* of records; 0: none */
-	bool limited;	/* it has as many records */
-	bool full;	/* the next one did not fit */
+	size_t read;	 /* bytes of values, also of those left out */
+	size_t elements; /* of collections */
+	uint64_t limit;	 /* of keys; 0: none */
+	uint64_t keys;	 /* that are complete */
+	bool limited;	 /* it has as many keys */
+	bool full;	 /* the next record did not fit */
+	bool has_damage;
+	struct slice last;  /* the last key that is complete */
+	struct item head;   /* of the collection that is being read */
+	struct slice entry; /* at which that continues; empty: its start */
 	int failed;
 };
 
@@ -75,28 +91,22 @@ static bool is_costly(const struct page *p)
 	       (p->txn->cursor.checked >= PROGRESS_STEP || p->read > READ_MAX);
 }
 
-/* Adds the record where the scan stands; false: the page ends before it. */
-static bool add(void *arg, struct slice key)
+/* Makes room for one more item; false: the page ends before it. */
+static bool has_room(struct page *p)
 {
-	struct page *p = arg;
-	struct reply *reply = p->reply;
-	struct item *item;
-	size_t more;
+	if (!reserve(p))
+		return false;
+	p->full = p->reply->nitems != 0 &&
+		  (is_costly(p) || p->elements >= ELEMENTS_MAX);
+	return !p->full;
+}
 
-	(void)key;
-	p->limited = p->limit != 0 && reply->nitems == p->limit;
-	if (p->limited || !reserve(p))
-		return false;
-	item = &reply->items[reply->nitems];
-	p->full = reply->nitems != 0 && is_costly(p);
-	if (p->full)
-		return false;
-	txn_here(p->txn, item);
-	p->read += item->value.len + item->vector.len;
-	p->txn->work++;
-	if (p->req->range.keys_only)
-		item->value = item->vector = slice_of(NULL, 0);
-	more = item_bytes(item);
+/* Adds the item after the last one, if it fits. */
+static bool admit(struct page *p)
+{
+	struct reply *reply = p->reply;
+	size_t more = item_bytes(&reply->items[reply->nitems]);
+
 	p->full = reply->nitems != 0 && p->bytes + more > p->max;
 	if (p->full)
 		return false;
@@ -110,34 +120,114 @@ static bool add(void *arg, struct slice key)
 	return true;
 }
 
+static bool add_part(void *arg, struct slice bytes, struct slice next)
+{
+	struct page *p = arg;
+	struct item *item = &p->reply->items[p->reply->nitems];
+	struct part part;
+
+	*item = p->head;
+	item->value = bytes;
+	item->typed = false;
+	item->part = true;
+	if (!admit(p))
+		return false;
+	item->value = txn_copy(p->txn, bytes);
+	p->entry = next.len != 0 ? txn_copy(p->txn, next) : next;
+	if (part_open(&part, bytes))
+		p->elements += part_elements(&part);
+	return next.len == 0 || has_room(p);
+}
+
+/* A damaged element makes the rest of its collection one damaged item. */
+static bool add_collection(struct page *p, const struct item *head)
+{
+	struct txn *t = p->txn;
+	struct exporter x;
+
+	p->head = *head;
+	if (parts_are_wanted(t, p->req, head) &&
+	    export_begin(&x, t, &p->head, p->entry, add_part, p)) {
+		collection_scan(&x.collection, &x.entries, export_entry, &x);
+		(void)export_end(&x);
+	}
+	if (t->failed != KV_EDAMAGED || p->full)
+		return t->failed != 0 ? fail(p, t->failed)
+				      : !p->full && p->failed == 0;
+	t->failed = 0;
+	p->entry.len = 0;
+	p->has_damage = true;
+	p->reply->items[p->reply->nitems++] = (struct item){
+		.key = p->head.key, .found = true, .damaged = true};
+	return true;
+}
+
+/* Adds the record where the scan stands; false: the page ends before it, or
+ * within it. */
+static bool add(void *arg, struct slice key)
+{
+	struct page *p = arg;
+	struct reply *reply = p->reply;
+	struct item *item;
+
+	(void)key;
+	p->limited = p->limit != 0 && p->keys == p->limit;
+	if (p->limited || !has_room(p))
+		return false;
+	item = &reply->items[reply->nitems];
+	txn_here(p->txn, item);
+	p->read += item->value.len + item->vector.len;
+	p->txn->work++;
+	p->has_damage |= item->damaged;
+	if (p->req->range.keys_only) {
+		item->value = item->vector = slice_of(NULL, 0);
+		item->typed = false;
+	}
+	if (!(item->typed ? add_collection(p, item) : admit(p)))
+		return false;
+	p->entry.len = 0;
+	p->last = reply->items[reply->nitems - 1].key;
+	p->keys++;
+	return true;
+}
+
 /* ---- cursors ---- */
 
-static int write_snapshot_cursor(struct page *p, uint64_t id, uint64_t at)
+/* Hexadecimal: any bytes, any protocol. */
+static char *write_hex(char *to, struct slice bytes)
 {
-	char *text = txn_alloc(p->txn, SNAPSHOT_CURSOR_MAX);
+	static const char digits[] = "0123456789abcdef";
+
+	for (size_t i = 0; i < bytes.len; i++) {
+		*to++ = digits[bytes.data[i] >> 4 & 15];
+		*to++ = digits[bytes.data[i] & 15];
+	}
+	return to;
+}
+
+static int write_cursor(struct page *p, const char *start, struct slice key)
+{
+	char *text = txn_alloc(p->txn, strlen(start) + 1 +
+					       2 * (key.len + p->entry.len)),
+	     *to;
 
 	if (text == NULL)
 		return txn_no_memory();
-	snprintf(text, SNAPSHOT_CURSOR_MAX, "s%016" PRIx64 ".%" PRIu64, id, at);
-	p->reply->cursor = slice_str(text);
+	to = write_hex(mempcpy(text, start, strlen(start)), key);
+	if (p->entry.len != 0)
+		*to++ = ':';
+	to = write_hex(to, p->entry);
+	p->reply->cursor = slice_of(text, (size_t)(to - text));
 	return 0;
 }
 
-/* The cursor's key is written in hexadecimal: any bytes, any protocol. */
-static int write_key_cursor(struct page *p, struct slice key)
+static int write_snapshot_cursor(struct page *p, char kind, uint64_t id,
+				 uint64_t at)
 {
-	static const char digits[] = "0123456789abcdef";
-	char *text = txn_alloc(p->txn, 1 + 2 * key.len), *to = text;
+	char text[SNAPSHOT_CURSOR_MAX];
 
-	if (text == NULL)
-		return txn_no_memory();
-	*to++ = 'k';
-	for (size_t i = 0; i < key.len; i++) {
-		*to++ = digits[key.data[i] >> 4 & 15];
-		*to++ = digits[key.data[i] & 15];
-	}
-	p->reply->cursor = slice_of(text, (size_t)(to - text));
-	return 0;
+	snprintf(text, sizeof(text), "%c%016" PRIx64 ".%" PRIu64, kind, id, at);
+	return write_cursor(p, text, slice_of(NULL, 0));
 }
 
 static int digit_value(char c)
@@ -155,12 +245,13 @@ static int refuse_cursor(void)
 		"invalid scan cursor: use the cursor from the previous reply");
 }
 
-static int read_key_cursor(struct txn *t, struct slice cursor,
-			   struct slice *key)
+/* The bytes in hexadecimal after `mark`. */
+static int read_bytes(struct txn *t, struct slice cursor, char mark,
+		      struct slice *key)
 {
 	char *bytes;
 
-	if (cursor.len < 3 || cursor.len % 2 == 0 || cursor.data[0] != 'k')
+	if (cursor.len < 3 || cursor.len % 2 == 0 || cursor.data[0] != mark)
 		return refuse_cursor();
 	bytes = txn_alloc(t, cursor.len / 2);
 	if (bytes == NULL)
@@ -177,52 +268,93 @@ static int read_key_cursor(struct txn *t, struct slice cursor,
 	return 0;
 }
 
+/* Takes the name of an entry off the cursor's end, if it has one. */
+static int read_entry(struct page *p)
+{
+	struct slice *cursor = &p->cursor;
+	const char *mark = cursor->len != 0
+				   ? memchr(cursor->data, ':', cursor->len)
+				   : NULL;
+	size_t len = cursor->len;
+	int r;
+
+	if (mark == NULL)
+		return 0;
+	cursor->len = (size_t)(mark - cursor->data);
+	r = read_bytes(p->txn, slice_of(mark, len - cursor->len), ':',
+		       &p->entry);
+	return r == 0 && p->entry.len > ENTRY_NAME_MAX ? refuse_cursor() : r;
+}
+
 /* ---- pages ---- */
+
+/* The page has ended within a collection, and the range has no snapshots. */
+static int snapshot_collection(struct page *p)
+{
+	const struct range only = {.prefix = p->head.key};
+	uint64_t id;
+	int r = txn_snapshot(p->txn, &only, slice_of(NULL, 0), 1, &id);
+
+	return r != 0 ? r : write_snapshot_cursor(p, 'o', id, 0);
+}
 
 static int scan_live(struct page *p)
 {
 	const struct range *range = &p->req->range;
-	struct slice last = {0};
 	uint64_t id;
 	int r = 0;
 
 	p->limit = range->limit;
-	if (p->req->cursor.len != 0)
-		r = read_key_cursor(p->txn, p->req->cursor, &last);
+	/* A collection may be the range's first key. */
+	if (p->cursor.len > (p->entry.len != 0 ? 1 : 0))
+		r = read_bytes(p->txn, p->cursor, 'k', &p->last);
 	if (r == 0)
-		r = txn_scan(p->txn, range, last, add, p);
+		r = txn_scan(p->txn, range, p->last, add, p);
 	if (r == 0)
 		r = p->failed;
 	if (r != 0 || p->txn->paused)
 		return r;
 	if (!p->limited && !p->full)
 		return p->txn->cursor.stop.len != 0
-			       ? write_key_cursor(p, p->txn->cursor.stop)
+			       ? write_cursor(p, "k", p->txn->cursor.stop)
 			       : 0;
-	last = p->reply->items[p->reply->nitems - 1].key;
 	if (p->limited || !txn_has_snapshots(p->txn, range))
-		return write_key_cursor(p, last);
-	r = txn_snapshot(
-		p->txn, range, last,
-		p->limit != 0 ? p->limit - p->reply->nitems : UINT64_MAX, &id);
-	return r != 0 ? r : write_snapshot_cursor(p, id, 0);
+		return p->entry.len != 0 && p->txn->ops->snapshot != NULL
+			       ? snapshot_collection(p)
+			       : write_cursor(p, "k", p->last);
+	r = txn_snapshot(p->txn, range, p->last,
+			 p->limit != 0 ? p->limit - p->keys : UINT64_MAX, &id);
+	return r != 0 ? r : write_snapshot_cursor(p, 's', id, 0);
 }
 
 static int scan_snapshot(struct page *p)
 {
+	struct txn *t = p->txn;
+	char kind = p->req->cursor.data[0];
+	bool has_subkeys = p->req->wants_parts && txn_has_types(t);
 	char text[SNAPSHOT_CURSOR_MAX];
 	uint64_t id, at;
-	int r;
+	int r = 0;
 
-	snprintf(text, sizeof(text), "%.*s", (int)p->req->cursor.len,
-		 p->req->cursor.data);
-	if (sscanf(text, "s%16" SCNx64 ".%" SCNu64, &id, &at) != 2 || id == 0)
+	snprintf(text, sizeof(text), "%.*s", (int)p->cursor.len,
+		 p->cursor.data);
+	if (sscanf(text + 1, "%16" SCNx64 ".%" SCNu64, &id, &at) != 2 ||
+	    id == 0)
 		return refuse_cursor();
-	r = txn_scan_snapshot(p->txn, id, &at, add, p);
+	if (has_subkeys && !txn_subkeys_from_snapshot(t, id))
+		r = t->failed;
+	if (r == 0)
+		r = txn_scan_snapshot(t, id, &at, add, p);
 	if (r == 0)
 		r = p->failed;
-	return r != 0 || at == SNAPSHOT_END ? r
-					    : write_snapshot_cursor(p, id, at);
+	if (r != 0 || t->paused)
+		return r;
+	if (at != SNAPSHOT_END)
+		return write_snapshot_cursor(p, kind, id, at);
+	/* A node asks for the page again when the damage has healed. */
+	if (has_subkeys && !p->has_damage)
+		txn_snapshot_end(t, id);
+	return kind == 'o' && p->keys != 0 ? write_cursor(p, "k", p->last) : 0;
 }
 
 int op_scan(struct txn *t, const struct request *req, struct reply *reply)
@@ -231,11 +363,17 @@ int op_scan(struct txn *t, const struct request *req, struct reply *reply)
 		.txn = t,
 		.req = req,
 		.reply = reply,
+		.cursor = req->cursor,
 		.max = req->reply_max != 0 ? req->reply_max : REPLY_MAX_DEFAULT,
 	};
+	int r = read_entry(&p);
 
+	if (r != 0)
+		return r;
 	reply->keys_only = t->keys_only = req->range.keys_only;
-	return req->cursor.len != 0 && req->cursor.data[0] == 's' &&
+	return req->cursor.len != 0 &&
+			       (req->cursor.data[0] == 's' ||
+				req->cursor.data[0] == 'o') &&
 			       t->ops->snapshot != NULL
 		       ? scan_snapshot(&p)
 		       : scan_live(&p);

@@ -8,7 +8,10 @@
 #include "kv.h"
 
 #define NUMBER_MAX 10u
-#define ALL_FLAGS 127u
+#define ALL_FLAGS 511u
+
+/* A part may have one element of the largest size after others. */
+#define VALUE_MAX (2 * (uint64_t)KV_VALUE_MAX + (1u << 20))
 
 int entry_compare(const struct entry *a, const struct entry *b)
 {
@@ -106,7 +109,7 @@ bool entry_take(struct slice *in, struct entry *e, size_t *shared)
 				      !number_take(in, &e->large.sum)))
 		return false;
 	if (flags > ALL_FLAGS || same > KV_KEY_MAX ||
-	    rest > KV_KEY_MAX - same || value > KV_VALUE_MAX ||
+	    rest > KV_KEY_MAX - same || value > VALUE_MAX ||
 	    vector > KV_VECTOR_MAX * sizeof(float) ||
 	    vector % sizeof(float) != 0 || !bytes_take(in, rest, &e->key))
 		return false;

@@ -14,7 +14,9 @@ enum entry_flags {
 	ENTRY_DAMAGED = 8, /* it was set, but the store had lost the value */
 	ENTRY_TTL = 16,
 	ENTRY_VECTOR = 32,
-	ENTRY_LARGE = 64, /* value and vector have a frame of their own */
+	ENTRY_LARGE = 64,  /* value and vector have a frame of their own */
+	ENTRY_TYPED = 128, /* a collection: see backup/collections.h */
+	ENTRY_PARTS = 256,
 };
 
 /* Compressed bytes in a file. */

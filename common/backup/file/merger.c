@@ -7,6 +7,8 @@
  */
 #include "backup/file/merger.h"
 
+#include "txn/typed.h"
+
 #include <stdlib.h>
 
 struct input {
@@ -88,6 +90,15 @@ static struct cover top_cover(const struct pass *p)
 	return c;
 }
 
+/* A prefix of clients' keys does not cover subkeys. */
+static bool is_covered(const struct pass *p, const struct entry *e)
+{
+	struct cover c = top_cover(p);
+
+	return e->version < c.version &&
+	       (c.len >= strlen(SUBKEY_PREFIX) || !key_is_subkey(e->key));
+}
+
 /* Whether the entry decides about its key or prefix. */
 static bool is_newest(struct pass *p, const struct entry *e)
 {
@@ -104,7 +115,7 @@ static bool is_newest(struct pass *p, const struct entry *e)
 	if (*had)
 		return false;
 	*had = true;
-	if (e->version < top_cover(p).version)
+	if (is_covered(p, e))
 		return false;
 	if (e->flags & ENTRY_PREFIX)
 		buf_append(&p->covers, &(struct cover){e->key.len, e->version},

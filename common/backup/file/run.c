@@ -124,6 +124,39 @@ void run_reader_init(struct run_reader *r, const struct run *run,
 	}
 }
 
+/* For each block, the index from there on. */
+int run_list_blocks(const struct run *run, struct buf *list)
+{
+	struct slice rest = buf_slice(&run->index), here = rest, key;
+	struct frame_ref ref;
+
+	for (; take_block(&rest, &ref, &key); here = rest)
+		buf_append(list, &here, sizeof(here));
+	return buf_failed(list) ? backup_no_memory() : 0;
+}
+
+void run_reader_seek(struct run_reader *r, const struct run *run,
+		     const struct buf *list, struct slice from)
+{
+	const struct slice *blocks = (const void *)list->data;
+	size_t low = 0, high = list->len / sizeof(*blocks);
+
+	*r = (struct run_reader){.run = run, .blocks = buf_slice(&run->index)};
+	while (low < high) {
+		size_t middle = low + (high - low) / 2;
+		struct slice rest = blocks[middle], key;
+		struct frame_ref ref;
+
+		if (take_block(&rest, &ref, &key) &&
+		    slice_cmp(key, indexed_part(from)) < 0) {
+			r->blocks = blocks[middle];
+			low = middle + 1;
+		} else {
+			high = middle;
+		}
+	}
+}
+
 void run_reader_release(struct run_reader *r)
 {
 	buf_release(&r->block);

@@ -41,6 +41,11 @@ struct run_reader {
 /* Skips blocks that have only keys below `from`. */
 void run_reader_init(struct run_reader *r, const struct run *run,
 		     struct slice from);
+/* For many lookups in a run without ENTRY_PREFIX: list its blocks once, and the
+ * same takes O(log n). */
+MUST_CHECK int run_list_blocks(const struct run *run, struct buf *list);
+void run_reader_seek(struct run_reader *r, const struct run *run,
+		     const struct buf *list, struct slice from);
 /* 1 and r->entry; 0 at the end; or KV_E... */
 MUST_CHECK int run_reader_next(struct run_reader *r);
 /* Gives an entry of this run with ENTRY_LARGE its data, which go to `room`. */

@@ -11,6 +11,7 @@
 #include "cli/load/restore.h"
 #include "cli/progress.h"
 #include "client/client.h"
+#include "types/part.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -28,6 +29,8 @@ struct load {
 	kv *db; /* NULL: not opened yet */
 	struct restore restore;
 	uint64_t stored, checked, expired;
+	size_t bytes, elements; /* of the batch, and of its collections */
+	struct buf collection;	/* the key of the first in a dump */
 	/* Of a dump with --replace: */
 	bool in_pieces; /* it is too large for one write */
 	struct buf last_key;
@@ -41,6 +44,9 @@ struct load {
 /* Bytes of a dump that are one write. The smallest --max-memory allows it. */
 #define PIECE_BYTES (1u << 20)
 
+/* The server stores elements without a pause, so a write has fewer. */
+#define PIECE_ELEMENTS 4000u
+
 /* A larger dump replaces its prefix in pieces, which bounds the memory. */
 #define REPLACE_BYTES (16u << 20)
 
@@ -49,14 +55,22 @@ static bool is_dump(const struct load *l)
 	return reader_is_dump(l->reader);
 }
 
+static bool is_redis(const struct load *l)
+{
+	return l->options->input.format == INPUT_REDIS;
+}
+
 /* Whether the next write has all that it shall have, with the records from
  * `began` on in the input. */
 static bool is_full(const struct load *l, uint64_t began)
 {
 	if (l->options->chunk != 0)
 		return l->batch.count >= l->options->chunk;
+	if (is_redis(l))
+		return l->bytes >= PIECE_BYTES || l->elements >= PIECE_ELEMENTS;
 	return is_dump(l) && (l->options->replace == NULL || l->in_pieces) &&
-	       reader_text_bytes(l->reader) - began >= PIECE_BYTES;
+	       (reader_text_bytes(l->reader) - began >= PIECE_BYTES ||
+		l->elements >= PIECE_ELEMENTS);
 }
 
 /* What only makes sense in one write. */
@@ -86,14 +100,19 @@ static int gather(struct load *l)
 	uint64_t began = reader_text_bytes(l->reader);
 
 	batch_clear(&l->batch);
+	l->bytes = l->elements = 0;
 	while (!is_full(l, began)) {
 		struct change change;
+		struct part part;
 		int r = reader_next(l->reader, &change);
 
 		if (r != 1)
 			return r;
 		if (change.expires_ms == 0 && change.kind == CHANGE_SET)
 			change.expires_ms = expires_ms;
+		l->bytes += sizeof(change) + change_bytes(&change);
+		if (change.part && part_open(&part, change.value))
+			l->elements += part_elements(&part);
 		r = check_record(l, &change);
 		if (r == 0)
 			r = batch_add(&l->batch, &change);
@@ -145,7 +164,11 @@ static int open_store(struct load *l)
 		return r;
 	l->restore =
 		(struct restore){.db = l->db, .warn = l->options->input.warn};
-	return restore_raise_floor(&l->restore, reader_floor(l->reader));
+	if (l->collection.len != 0)
+		r = restore_check_types(&l->restore, buf_slice(&l->collection));
+	return r != 0 ? r
+		      : restore_raise_floor(&l->restore,
+					    reader_floor(l->reader));
 }
 
 static int store_batch(struct load *l)
@@ -171,10 +194,10 @@ static int store_batch(struct load *l)
 		r = open_store(l);
 	if (r == 0 && is_dump(l))
 		r = restore_report_conflicts(&l->restore, &l->batch);
-	if (l->options->chunk == 0 && l->stored == 0 &&
+	if (l->options->chunk == 0 && l->stored == 0 && !is_redis(l) &&
 	    reader_input_bytes(l->reader) < SHOWN_FROM)
 		l->progress.fd = -1;
-	if (r == 0 && l->options->chunk == 0 && !is_dump(l) &&
+	if (r == 0 && l->options->chunk == 0 && !is_dump(l) && !is_redis(l) &&
 	    l->progress.fd >= 0) {
 		l->progress.drawn_ms = 0; /* it may take long: at once */
 		show_sent(l, 0, 0);
@@ -197,11 +220,14 @@ static int explain(int code, const struct load *l)
 	char text[ERR_TEXT_MAX - 96];
 
 	snprintf(text, sizeof(text), "%s", err_text());
-	if (l->options->chunk != 0 || is_dump(l))
+	if (l->options->chunk != 0 || is_dump(l) ||
+	    (is_redis(l) && l->stored != 0))
 		return err_set(
 			code, "%s; the first %" PRIu64 " records were stored%s",
 			text, l->stored,
-			code == KV_EPERM || code == KV_ETOOBIG ? ""
+			code == KV_EPERM || code == KV_ETOOBIG ||
+					code == KV_EUSAGE
+				? ""
 			: code == KV_EDATA
 				? ": correct the input and run the command "
 				  "again"
@@ -231,9 +257,12 @@ static int load_all(struct load *l)
 }
 
 /* A replacement in pieces relies on it. */
-static int check_order(struct load *l, struct slice key)
+static int check_order(struct load *l, const struct change *c)
 {
-	if (slice_cmp(buf_slice(&l->last_key), key) >= 0)
+	struct slice key = c->key;
+
+	if (slice_cmp(buf_slice(&l->last_key), key) >=
+	    (change_is_continued(c) ? 1 : 0))
 		return reader_blame(l->reader, reader_line(l->reader), KV_EDATA,
 				    "--replace requires a dump in key order");
 	buf_clear(&l->last_key);
@@ -251,10 +280,13 @@ static int check_all(struct load *l)
 	while ((r = reader_next(l->reader, &change)) == 1) {
 		r = check_record(l, &change);
 		if (r == 0 && is_dump(l) && l->options->replace != NULL)
-			r = check_order(l, change.key);
+			r = check_order(l, &change);
 		if (r != 0)
 			break;
-		l->expired += change.expires_ms - 1 < now_ms;
+		if (change.part && l->collection.len == 0)
+			buf_append_slice(&l->collection, change.key);
+		l->expired += change.expires_ms - 1 < now_ms &&
+			      !change_is_continued(&change);
 		if (++l->checked % SHOWN_EACH == 0 && l->progress.fd >= 0) {
 			char text[64];
 
@@ -325,7 +357,7 @@ static int load_fd(const struct kv_options *where, int fd, const char *name,
 		.where = where,
 		.options = options,
 	};
-	uint64_t size = input_bytes_left(fd);
+	uint64_t size = fd >= 0 ? input_bytes_left(fd) : 0;
 	int r = reader_open(&l.reader, fd, name, &options->input);
 
 	if (r != 0)
@@ -339,11 +371,14 @@ static int load_fd(const struct kv_options *where, int fd, const char *name,
 	batch_init(&l.batch);
 	progress_begin(&l.progress, options->progress_fd, size);
 	r = load_checked(&l);
+	if (r == 0)
+		r = reader_result(l.reader);
 	*count = options->check_only ? l.checked : l.stored;
 	kv_close(l.db);
 	batch_release(&l.batch);
 	buf_release(&l.lines);
 	buf_release(&l.last_key);
+	buf_release(&l.collection);
 	restore_release(&l.restore);
 	reader_close(l.reader);
 	return r;
@@ -355,6 +390,8 @@ int bulk_load(const struct kv_options *where, const char *file,
 	char name[256];
 	int fd, r;
 
+	if (options->input.format == INPUT_REDIS)
+		return load_fd(where, -1, "Redis", options, count);
 	if (file == NULL || (file[0] == '-' && file[1] == '\0'))
 		return load_fd(where, STDIN_FILENO, "standard input", options,
 			       count);

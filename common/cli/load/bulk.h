@@ -34,6 +34,8 @@ struct bulk_options {
  * may be larger than one can be. Its token floor is stored first. With
  * `replace` it is one write if it fits.
  *
+ * The keys of a Redis are stored in several writes as they are read.
+ *
  * A change stream is replayed as it arrives: see replay.h.
  *
  * *count is the number of records that were stored or checked.

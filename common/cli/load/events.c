@@ -28,23 +28,19 @@ int events_recognise(struct source *s)
 		      strlen(CHANGE_MEMBER)) != NULL;
 }
 
-static int add_prefix(struct source *s, struct slice *key)
-{
-	struct slice prefix = slice_str(s->options->prefix);
-	char *whole = arena_alloc(&s->arena, 1, prefix.len + key->len);
-
-	if (whole == NULL)
-		return source_no_memory(s);
-	memcpy(mempcpy(whole, prefix.data, prefix.len), key->data, key->len);
-	*key = slice_of(whole, prefix.len + key->len);
-	return 0;
-}
-
 static int take_item(struct source *s, const struct item *item, struct event *e)
 {
 	struct change *c = &e->change;
-	int r = 0;
+	char text[KEY_TEXT_MAX];
+	int r;
 
+	if (item->part)
+		return err_set(
+			KV_EDATA,
+			"'%s' is a collection, whose elements a change stream "
+			"does not have: follow a prefix without collections, "
+			"or copy them with kv-get --dump or kv-backup",
+			key_text(item->key, text));
 	*c = (struct change){.kind = CHANGE_DELETE, .key = item->key};
 	if (e->kind == KV_CHANGE_SET) {
 		c->kind = CHANGE_SET;
@@ -54,8 +50,8 @@ static int take_item(struct source *s, const struct item *item, struct event *e)
 	}
 	if (c->key.len == 0)
 		return err_set(KV_EDATA, "the key is empty");
-	if (s->options->prefix != NULL)
-		r = add_prefix(s, &c->key);
+	r = source_place_key(s, &c->key);
+	s->records++;
 	if (r == 0)
 		r = client_check_key(c->key);
 	return r != 0 ? r : client_check_value(c->value);

@@ -7,6 +7,7 @@
 #include "cli/load/dumped.h"
 #include "cli/load/events.h"
 #include "cli/load/guess.h"
+#include "cli/load/redis.h"
 #include "client/client.h"
 
 #include <errno.h>
@@ -48,18 +49,18 @@ static const struct {
 		       "NUL-separated records, which need --null"},
 	[INPUT_DUMP] = {"dump", &format_dump, NULL},
 	[INPUT_CHANGES] = {"changes", &format_changes, NULL},
+	[INPUT_REDIS] = {NULL, &format_redis, NULL},
 };
 
 struct reader {
 	struct source source;
 	enum input_format format;
-	void *state;	/* of the parser */
-	struct buf key; /* with the prefix */
+	void *state; /* of the parser */
 };
 
 int input_format_parse(const char *name, enum input_format *out)
 {
-	for (enum input_format i = 0; i < INPUT_FORMATS; i++)
+	for (enum input_format i = 0; i < INPUT_REDIS; i++)
 		if (strcmp(name, formats[i].name) == 0) {
 			*out = i;
 			return 0;
@@ -110,7 +111,9 @@ static int recognise(struct reader *r)
 static int start(struct reader *r, int fd)
 {
 	off_t offset = lseek(fd, 0, SEEK_CUR);
-	int code = r->format != INPUT_NUL ? recognise(r) : 0;
+	int code = r->format != INPUT_NUL && r->format != INPUT_REDIS
+			   ? recognise(r)
+			   : 0;
 	size_t size = formats[r->format].parser->state_size;
 
 	if (code != 0 || size == 0)
@@ -152,7 +155,7 @@ void reader_close(struct reader *r)
 	free(r->state);
 	text_release(&r->source.in);
 	arena_release(&r->source.arena);
-	buf_release(&r->key);
+	buf_release(&r->source.key);
 	free(r);
 }
 
@@ -161,7 +164,8 @@ static int add_hint(const struct reader *r, int code)
 	enum input_format guess;
 	char text[ERR_TEXT_MAX];
 
-	if (code != KV_EDATA || r->source.records != 0 || reader_is_dump(r))
+	if (code != KV_EDATA || r->source.records != 0 || reader_is_dump(r) ||
+	    r->format == INPUT_REDIS)
 		return code;
 	guess = guess_format(text_start(&r->source.in));
 	snprintf(text, sizeof(text), "%s", err_text());
@@ -180,15 +184,6 @@ static int add_hint(const struct reader *r, int code)
 		       formats[guess].hint);
 }
 
-static int add_prefix(struct reader *r, struct slice *key)
-{
-	buf_clear(&r->key);
-	buf_append_str(&r->key, r->source.options->prefix);
-	buf_append_slice(&r->key, *key);
-	*key = buf_slice(&r->key);
-	return buf_failed(&r->key) ? source_no_memory(&r->source) : 0;
-}
-
 int reader_next(struct reader *r, struct change *out)
 {
 	struct source *s = &r->source;
@@ -198,15 +193,20 @@ int reader_next(struct reader *r, struct change *out)
 		code = source_fail(s, KV_EDATA, "the key is empty");
 	if (code != 1)
 		return add_hint(r, code);
-	code = s->options->prefix != NULL ? add_prefix(r, &out->key) : 0;
+	code = source_place_key(s, &out->key);
 	if (code == 0)
 		code = client_check_key(out->key);
-	if (code == 0)
+	if (code == 0 && !out->part)
 		code = client_check_value(out->value);
 	if (code != 0)
 		return source_fail(s, code, "%s", err_text());
 	s->records++;
 	return 1;
+}
+
+int reader_result(const struct reader *r)
+{
+	return r->format == INPUT_REDIS ? redis_result(r->state) : 0;
 }
 
 struct source *reader_changes(struct reader *r)

@@ -22,6 +22,7 @@ enum input_format {
 	INPUT_NUL,
 	INPUT_DUMP,
 	INPUT_CHANGES,
+	INPUT_REDIS, /* has no name for input_format_parse() */
 	INPUT_FORMATS,
 };
 
@@ -32,6 +33,10 @@ struct reader_options {
 	const char *prefix;		       /* for each key; or NULL */
 	const char *key_column, *value_column; /* of CSV and JSON; or NULL */
 	char delimiter;			       /* of CSV; or 0 */
+	const char *redis;		       /* the address for INPUT_REDIS */
+	unsigned timeout_ms;		       /* of that server */
+	bool has_database; /* keys go to that one instead of their own */
+	unsigned database;
 	bool must_be_whole; /* refuse an export that says it is partial */
 	void (*warn)(void); /* reports err_text(); or NULL */
 };
@@ -41,7 +46,7 @@ struct source;
 
 /* Reads the start of the input. A dump is recognised in every format but
  * INPUT_NUL, and is copied to a spool file if it cannot be read twice. `fd`,
- * `name` and the options must outlive the reader. */
+ * `name` and the options must outlive the reader. INPUT_REDIS uses no `fd`. */
 int reader_open(struct reader **out, int fd, const char *name,
 		const struct reader_options *options);
 void reader_close(struct reader *r); /* NULL is allowed */
@@ -49,6 +54,9 @@ void reader_close(struct reader *r); /* NULL is allowed */
 /* 1 and a record that is valid until the next call; 0 at the end; or KV_E...
  * A dump ends only if it is complete and its checksum matches. */
 int reader_next(struct reader *r, struct change *out);
+
+/* After the last record has been stored: KV_EDATA if some were left out. */
+int reader_result(const struct reader *r);
 
 /* The input if it is a change stream, which has events (events.h) instead of
  * records, so that reader_next() must not be called; otherwise NULL. */

@@ -17,6 +17,7 @@
 #include "client/client.h"
 #include "client/transport.h"
 #include "ops/floor.h"
+#include "types/part.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -41,6 +42,33 @@ int restore_raise_floor(struct restore *r, uint64_t floor)
 		return 0;
 	}
 	return code;
+}
+
+int restore_check_types(struct restore *r, struct slice key)
+{
+	/* No key has version 0. */
+	struct change never = {.key = key,
+			       .kind = CHANGE_SET,
+			       .condition = KV_IF_VERSION,
+			       .part = true};
+	struct request req = {
+		.op = OP_BULK_SET, .changes = &never, .nchanges = 1};
+	struct buf empty = {0};
+	struct reply reply;
+	int code;
+
+	part_begin(&empty, &(struct part){.type = TYPE_SET});
+	never.value = buf_slice(&empty);
+	code = buf_failed(&empty) ? err_sys(ENOMEM, "cannot load the dump")
+				  : client_ask(r->db, &req, &reply);
+	buf_release(&empty);
+	if (code == KV_EDATA || code == KV_EUSAGE)
+		return err_set(
+			KV_EUSAGE,
+			"the dump has collections, and this store supports "
+			"only string values: it is a masterless cluster, in "
+			"Ceph, or of an older release");
+	return code == KV_ECONDITION || code == KV_EDAMAGED ? 0 : code;
 }
 
 static bool looks_generated(struct slice key)
@@ -71,7 +99,7 @@ static int compare(struct restore *r, struct slice *keys,
 {
 	struct request req = {.op = OP_MGET, .keys = keys, .nkeys = n};
 	struct reply reply;
-	int code = client_ask(r->db, &req, &reply);
+	int code = client_ask_any_type(r->db, &req, &reply);
 	size_t half = n / 2;
 
 	if (code == KV_ETOOBIG && half != 0) {
@@ -89,7 +117,7 @@ static int compare(struct restore *r, struct slice *keys,
 		char key[KEY_TEXT_MAX], value[KEY_TEXT_MAX];
 		size_t prefix = keys[i].len - SERIAL_DIGITS;
 
-		if (!old->found || old->damaged ||
+		if (!old->found || old->damaged || old->part ||
 		    slice_eq(old->value, values[i]))
 			continue;
 		err_set(0,
@@ -115,7 +143,8 @@ int restore_report_conflicts(struct restore *r, const struct batch *batch)
 		for (; at < batch->count && n < KEYS_AT_ONCE; at++) {
 			keys[n] = batch->changes[at].key;
 			values[n] = batch->changes[at].value;
-			n += looks_generated(keys[n]);
+			n += !batch->changes[at].part &&
+			     looks_generated(keys[n]);
 		}
 		if (n != 0)
 			code = compare(r, keys, values, n);

@@ -22,6 +22,9 @@ struct restore {
  * which keeps none, causes only a warning. */
 int restore_raise_floor(struct restore *r, uint64_t floor);
 
+/* Fails if the store cannot hold a collection. It writes nothing to the key. */
+int restore_check_types(struct restore *r, struct slice key);
+
 /* Warns about each generated key of the batch that has another value in the
  * store: two stores can give the same key to different jobs. */
 int restore_report_conflicts(struct restore *r, const struct batch *batch);

@@ -5,6 +5,7 @@
 
 #include "cli/records.h"
 #include "proto/json/json.h"
+#include "txn/database.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -20,6 +21,8 @@ static int set_message(const struct source *s, const char *label, uint64_t line,
 	char text[ERR_TEXT_MAX];
 
 	snprintf(text, sizeof(text), "%s", what);
+	if (s->options->format == INPUT_REDIS)
+		return err_set(code, "%s%s", label, text);
 	return err_set(code, "%s%s %" PRIu64 " of %s: %s", label,
 		       s->options->format == INPUT_NUL ? "record" : "line",
 		       line, s->in.name, text);
@@ -180,4 +183,30 @@ static bool is_column_name(struct slice s)
 bool looks_like_header(const struct change *c)
 {
 	return is_column_name(c->key) && is_column_name(c->value);
+}
+
+int source_place_key(struct source *s, struct slice *key)
+{
+	const struct reader_options *o = s->options;
+	char room[DATABASE_PREFIX_BYTES];
+	struct slice name;
+	unsigned db;
+
+	if (o->prefix == NULL && !o->has_database)
+		return 0;
+	db = key_database(*key, &name);
+	if (o->has_database && s->records != 0 && db != s->database)
+		return err_set(
+			KV_EDATA,
+			"--db would merge databases %u and %u of the input",
+			s->database, db);
+	s->database = db;
+	buf_clear(&s->key);
+	buf_append_slice(
+		&s->key,
+		database_prefix(room, o->has_database ? o->database : db));
+	buf_append_str(&s->key, o->prefix != NULL ? o->prefix : "");
+	buf_append_slice(&s->key, name);
+	*key = buf_slice(&s->key);
+	return buf_failed(&s->key) ? source_no_memory(s) : 0;
 }

@@ -30,9 +30,11 @@ struct source {
 	struct text_input in;
 	const struct reader_options *options;
 	struct arena arena; /* for one record */
+	struct buf key;	    /* of source_place_key() */
 	uint64_t lines;	    /* consumed */
 	uint64_t line;	    /* the one that messages name */
 	uint64_t records;   /* returned */
+	unsigned database;  /* of the last one in the input */
 	unsigned warned;
 };
 
@@ -68,6 +70,10 @@ int source_line(struct source *s, struct slice *line);
 
 /* The same, but it skips lines of only spaces or only tabs. */
 int source_filled_line(struct source *s, struct slice *line);
+
+/* Applies the prefix and the database of the options. The key lasts until the
+ * next call. */
+int source_place_key(struct source *s, struct slice *key);
 
 /* Consumes n unread bytes, and counts their lines. */
 void source_skip(struct source *s, size_t n);

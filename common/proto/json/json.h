@@ -50,8 +50,14 @@ void json_reply_write(struct buf *out, const struct reply *reply,
 		      struct slice id, uint64_t now_ms);
 
 /* Appends the members of a change, which is a reply to OP_FOLLOW: "at",
- * "change", and what else it has. */
+ * "change", and what else it has. A collection that was written is a change
+ * "collection", with its type and count but without its elements. */
 void json_change_write(struct buf *out, const struct reply *reply,
+		       uint64_t now_ms);
+
+/* The same in a server's reply, which any release must be able to read: a key
+ * is the one that is stored, and a collection is a "del" with a "type". */
+void json_change_reply(struct buf *out, const struct reply *reply,
 		       uint64_t now_ms);
 
 /* Reads an object with those members, and ignores any others. Otherwise as
@@ -83,7 +89,8 @@ int json_reply_parse(struct arena *a, struct slice line, enum op op,
 
 /* Reads one record: an object with "key" or "key64", "value" or "value64", and
  * perhaps "ttl" or "expires_ms"; or "delete"; or a condition, with or without
- * them. Otherwise as json_request_parse(). */
+ * them. With "type" it is a part of a collection, and with "db" a key of that
+ * database: see json_part.h. Otherwise as json_request_parse(). */
 int json_record_parse(struct arena *a, struct slice line, uint64_t now_ms,
 		      struct change *out);
 

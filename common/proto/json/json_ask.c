@@ -3,6 +3,7 @@
  */
 #include "proto/json/json.h"
 #include "proto/json/json_item.h"
+#include "proto/json/json_part.h"
 #include "proto/json/json_search.h"
 #include "proto/json/json_text.h"
 
@@ -70,7 +71,9 @@ static void write_condition(struct buf *out, const struct change *c)
 
 static void write_item(struct buf *out, const struct change *c, uint64_t now_ms)
 {
-	if (c->kind == CHANGE_SET && c->condition == KV_ALWAYS &&
+	struct part part;
+
+	if (c->kind == CHANGE_SET && c->condition == KV_ALWAYS && !c->part &&
 	    c->expires_ms == 0 && c->vector.len == 0 && json_is_text(c->key) &&
 	    json_is_text(c->value)) {
 		buf_append_char(out, '[');
@@ -82,7 +85,9 @@ static void write_item(struct buf *out, const struct change *c, uint64_t now_ms)
 	}
 	buf_append_char(out, '{');
 	json_write_bytes(out, "key", c->key);
-	if (c->kind == CHANGE_SET)
+	if (c->part && part_open(&part, c->value))
+		json_part_write(out, &part);
+	else if (c->kind == CHANGE_SET)
 		json_write_value(out, c->value, c->vector);
 	else if (c->kind == CHANGE_DELETE)
 		LITERAL(out, ",\"delete\":true");
@@ -264,6 +269,8 @@ static void write_common(struct buf *out, const struct request *req)
 {
 	if (req->stale_ok)
 		LITERAL(out, ",\"stale\":true");
+	if (req->wants_parts)
+		LITERAL(out, ",\"collections\":true");
 	if (req->once.client.len != 0)
 		write_client(out, req);
 	if (req->lock.len != 0) {

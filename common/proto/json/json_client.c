@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "proto/json/json_field.h"
+#include "proto/json/json_part.h"
 #include "proto/json/json_search.h"
 #include "proto/json/json_text.h"
 #include "proto/json/json_vector.h"
@@ -63,6 +64,14 @@ static int read_expiry(const struct json_fields *f, uint64_t now_ms,
 	return json_field_ttl(f, now_ms, expires_ms);
 }
 
+static int read_value(const struct json_fields *f, struct item *item)
+{
+	item->part = json_field_given(f, FIELD_TYPE);
+	return item->part ? json_part_read(f, &item->value)
+			  : json_field_bytes(f, FIELD_VALUE, SIZE_MAX,
+					     &item->value);
+}
+
 /* Where there may be no such key, "found" says so. */
 static int read_item(struct answer *a, const struct json_fields *f,
 		     struct item *item)
@@ -86,7 +95,7 @@ static int read_item(struct answer *a, const struct json_fields *f,
 	code = demand(f, FIELD_BIT(FIELD_VERSION) |
 				 (scan ? 0 : FIELD_BIT(FIELD_VALUE)));
 	if (code == 0)
-		code = json_field_bytes(f, FIELD_VALUE, SIZE_MAX, &item->value);
+		code = read_value(f, item);
 	if (code == 0)
 		code = json_field_vector(f, &item->vector);
 	if (code == 0)
@@ -252,6 +261,9 @@ static int read_change_kind(const struct json_fields *f,
 
 	if (code != 0)
 		return code;
+	*kind = KV_CHANGE_SET;
+	if (json_field_given(f, FIELD_TYPE))
+		return 0;
 	for (int i = KV_CHANGE_NONE; i <= KV_CHANGE_DAMAGED; i++) {
 		*kind = (enum kv_change_kind)i;
 		if (slice_eq(name, slice_str(change_name(*kind))))
@@ -273,7 +285,9 @@ static int read_change_item(const struct json_fields *f, uint64_t now_ms,
 	reply->nitems = 1;
 	code = json_field_bytes(f, FIELD_KEY, SIZE_MAX, &item->key);
 	if (code == 0)
-		code = json_field_bytes(f, FIELD_VALUE, SIZE_MAX, &item->value);
+		code = json_database_read(f, &item->key);
+	if (code == 0)
+		code = read_value(f, item);
 	if (code == 0)
 		code = json_field_vector(f, &item->vector);
 	if (code == 0)
@@ -317,7 +331,8 @@ int json_change_parse(struct arena *a, struct slice line, uint64_t now_ms,
 	    change->change == KV_CHANGE_RESET)
 		return code;
 	code = demand(&f, FIELD_BIT(FIELD_KEY));
-	if (code == 0 && change->change == KV_CHANGE_SET)
+	if (code == 0 && change->change == KV_CHANGE_SET &&
+	    !json_field_given(&f, FIELD_TYPE))
 		code = demand(&f, FIELD_BIT(FIELD_VALUE));
 	return code;
 }

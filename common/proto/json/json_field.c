@@ -5,6 +5,7 @@
 
 #include "base/err.h"
 #include "base/number.h"
+#include "proto/json/json_part.h"
 #include "proto/json/json_text.h"
 #include "proto/json/json_vector.h"
 
@@ -17,44 +18,90 @@
 _Static_assert(FIELDS <= 128, "each field has a bit");
 
 static const char *const names[FIELDS] = {
-	[FIELD_OP] = "op",	     [FIELD_KEY] = "key",
-	[FIELD_VALUE] = "value",     [FIELD_PREFIX] = "prefix",
-	[FIELD_FROM] = "from",	     [FIELD_REPLACE] = "replace",
-	[FIELD_QUERY] = "query",     [FIELD_TO] = "to",
-	[FIELD_ID] = "id",	     [FIELD_VERSION] = "version",
-	[FIELD_KEYS] = "keys",	     [FIELD_ITEMS] = "items",
-	[FIELD_TTL] = "ttl",	     [FIELD_EXPIRES_MS] = "expires_ms",
-	[FIELD_IF] = "if",	     [FIELD_IF_VERSION] = "if_version",
-	[FIELD_DELETE] = "delete",   [FIELD_LIMIT] = "limit",
-	[FIELD_REVERSE] = "reverse", [FIELD_KEYS_ONLY] = "keys_only",
-	[FIELD_CURSOR] = "cursor",   [FIELD_DEBUG] = "debug_unreliable",
-	[FIELD_NODE] = "node",	     [FIELD_ADDRESS] = "address",
-	[FIELD_NODES] = "nodes",     [FIELD_CLIENT] = "client",
-	[FIELD_NUMBER] = "number",   [FIELD_AGAIN] = "again",
-	[FIELD_STALE] = "stale",     [FIELD_OFFSET] = "offset",
-	[FIELD_TOP_K] = "top_k",     [FIELD_ANY] = "any",
-	[FIELD_FUZZY] = "fuzzy",     [FIELD_HYBRID] = "hybrid",
-	[FIELD_VALUES] = "values",   [FIELD_SNIPPETS] = "snippets",
-	[FIELD_MARK] = "mark",	     [FIELD_UNMARK] = "unmark",
-	[FIELD_BY] = "by",	     [FIELD_OK] = "ok",
-	[FIELD_FOUND] = "found",     [FIELD_DAMAGED] = "damaged",
-	[FIELD_RAW] = "raw",	     [FIELD_RESULTS] = "results",
-	[FIELD_DELETED] = "deleted", [FIELD_STORED] = "stored",
-	[FIELD_COUNT] = "count",     [FIELD_TOTAL] = "total",
-	[FIELD_SCORE] = "score",     [FIELD_SNIPPET] = "snippet",
-	[FIELD_LENGTH] = "length",   [FIELD_INFO] = "info",
-	[FIELD_ERROR] = "error",     [FIELD_MESSAGE] = "message",
-	[FIELD_FINAL] = "final",     [FIELD_ITEM] = "item",
-	[FIELD_LAG] = "lag",	     [FIELD_TOKEN] = "token",
-	[FIELD_WHOLE] = "whole",     [FIELD_LOCK] = "lock",
-	[FIELD_WAIT] = "wait_ms",    [FIELD_LAG_MS] = "lag_ms",
-	[FIELD_AFTER] = "after",     [FIELD_AT] = "at",
-	[FIELD_CHANGE] = "change",   [FIELD_PROGRESS] = "progress",
-	[FIELD_VECTOR] = "vector",   [FIELD_FIELD] = "field",
-	[FIELD_DEAD] = "dead",	     [FIELD_DELAY] = "delay_ms",
-	[FIELD_TRIES] = "tries",     [FIELD_STATUS] = "status",
-	[FIELD_DIED] = "died",	     [FIELD_JOBS] = "jobs",
-	[FIELD_TIMES] = "times",     [FIELD_COMMITTED_MS] = "committed_ms",
+	[FIELD_OP] = "op",
+	[FIELD_KEY] = "key",
+	[FIELD_VALUE] = "value",
+	[FIELD_PREFIX] = "prefix",
+	[FIELD_FROM] = "from",
+	[FIELD_REPLACE] = "replace",
+	[FIELD_QUERY] = "query",
+	[FIELD_TO] = "to",
+	[FIELD_ID] = "id",
+	[FIELD_VERSION] = "version",
+	[FIELD_KEYS] = "keys",
+	[FIELD_ITEMS] = "items",
+	[FIELD_TTL] = "ttl",
+	[FIELD_EXPIRES_MS] = "expires_ms",
+	[FIELD_IF] = "if",
+	[FIELD_IF_VERSION] = "if_version",
+	[FIELD_DELETE] = "delete",
+	[FIELD_LIMIT] = "limit",
+	[FIELD_REVERSE] = "reverse",
+	[FIELD_KEYS_ONLY] = "keys_only",
+	[FIELD_CURSOR] = "cursor",
+	[FIELD_DEBUG] = "debug_unreliable",
+	[FIELD_NODE] = "node",
+	[FIELD_ADDRESS] = "address",
+	[FIELD_NODES] = "nodes",
+	[FIELD_CLIENT] = "client",
+	[FIELD_NUMBER] = "number",
+	[FIELD_AGAIN] = "again",
+	[FIELD_STALE] = "stale",
+	[FIELD_OFFSET] = "offset",
+	[FIELD_TOP_K] = "top_k",
+	[FIELD_ANY] = "any",
+	[FIELD_FUZZY] = "fuzzy",
+	[FIELD_HYBRID] = "hybrid",
+	[FIELD_VALUES] = "values",
+	[FIELD_SNIPPETS] = "snippets",
+	[FIELD_MARK] = "mark",
+	[FIELD_UNMARK] = "unmark",
+	[FIELD_BY] = "by",
+	[FIELD_OK] = "ok",
+	[FIELD_FOUND] = "found",
+	[FIELD_DAMAGED] = "damaged",
+	[FIELD_RAW] = "raw",
+	[FIELD_RESULTS] = "results",
+	[FIELD_DELETED] = "deleted",
+	[FIELD_STORED] = "stored",
+	[FIELD_COUNT] = "count",
+	[FIELD_TOTAL] = "total",
+	[FIELD_SCORE] = "score",
+	[FIELD_SNIPPET] = "snippet",
+	[FIELD_LENGTH] = "length",
+	[FIELD_INFO] = "info",
+	[FIELD_ERROR] = "error",
+	[FIELD_MESSAGE] = "message",
+	[FIELD_FINAL] = "final",
+	[FIELD_ITEM] = "item",
+	[FIELD_LAG] = "lag",
+	[FIELD_TOKEN] = "token",
+	[FIELD_WHOLE] = "whole",
+	[FIELD_LOCK] = "lock",
+	[FIELD_WAIT] = "wait_ms",
+	[FIELD_LAG_MS] = "lag_ms",
+	[FIELD_AFTER] = "after",
+	[FIELD_AT] = "at",
+	[FIELD_CHANGE] = "change",
+	[FIELD_PROGRESS] = "progress",
+	[FIELD_VECTOR] = "vector",
+	[FIELD_FIELD] = "field",
+	[FIELD_DEAD] = "dead",
+	[FIELD_DELAY] = "delay_ms",
+	[FIELD_TRIES] = "tries",
+	[FIELD_STATUS] = "status",
+	[FIELD_DIED] = "died",
+	[FIELD_JOBS] = "jobs",
+	[FIELD_TIMES] = "times",
+	[FIELD_COMMITTED_MS] = "committed_ms",
+	[FIELD_COLLECTIONS] = "collections",
+	[FIELD_TYPE] = "type",
+	[FIELD_CONTINUED] = "continued",
+	[FIELD_MORE] = "more",
+	[FIELD_LAST_ID] = "last_id",
+	[FIELD_MAX_DELETED_ID] = "max_deleted_id",
+	[FIELD_ENTRIES_ADDED] = "entries_added",
+	[FIELD_DB] = "db",
 };
 
 int json_refuse(const struct json_place *place, int code, const char *fmt, ...)
@@ -470,22 +517,33 @@ int json_record_read(const struct json_fields *f, uint64_t now_ms,
 		     struct change *out)
 {
 	const field_set usual = FIELD_BIT(FIELD_KEY) | FIELD_BIT(FIELD_VALUE);
-	int code = json_fields_only(f,
-				    usual | FIELD_DEADLINE | FIELD_CONDITION |
-					    FIELD_BIT(FIELD_DELETE) |
-					    FIELD_BIT(FIELD_VECTOR),
-				    FIELD_BIT(FIELD_KEY), "a record");
+	const field_set all =
+		usual | FIELD_DEADLINE | FIELD_CONDITION | FIELD_BIT(FIELD_DB);
+	int code;
 
-	*out = (struct change){.kind = CHANGE_SET};
+	*out = (struct change){.kind = CHANGE_SET,
+			       .part = json_field_given(f, FIELD_TYPE)};
+	code = out->part ? json_fields_only(f,
+					    all | FIELD_BIT(FIELD_TYPE) |
+						    FIELD_BIT(FIELD_CONTINUED) |
+						    FIELD_STREAM,
+					    usual, "a collection")
+			 : json_fields_only(f,
+					    all | FIELD_BIT(FIELD_DELETE) |
+						    FIELD_BIT(FIELD_VECTOR),
+					    FIELD_BIT(FIELD_KEY), "a record");
 	if (code == 0 && f->have != usual)
 		code = read_kind(f, out);
 	if (code == 0)
 		code = json_field_condition(f, out);
 	if (code == 0)
 		code = json_field_key(f, &out->key);
+	if (code == 0 && json_field_given(f, FIELD_DB))
+		code = json_database_read(f, &out->key);
 	if (code == 0)
-		code = json_field_bytes(f, FIELD_VALUE, KV_VALUE_MAX,
-					&out->value);
+		code = out->part ? json_part_read(f, &out->value)
+				 : json_field_bytes(f, FIELD_VALUE,
+						    KV_VALUE_MAX, &out->value);
 	if (code == 0 && json_field_given(f, FIELD_VECTOR))
 		code = json_field_vector(f, &out->vector);
 	return code != 0 ? code : json_field_ttl(f, now_ms, &out->expires_ms);

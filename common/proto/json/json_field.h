@@ -85,6 +85,15 @@ enum json_field {
 	FIELD_LAG_MS,
 	FIELD_AT,
 	FIELD_CHANGE,
+	/* Of collections and databases */
+	FIELD_COLLECTIONS,
+	FIELD_TYPE,
+	FIELD_CONTINUED,
+	FIELD_MORE,
+	FIELD_LAST_ID,
+	FIELD_MAX_DELETED_ID,
+	FIELD_ENTRIES_ADDED,
+	FIELD_DB,
 	FIELDS,
 };
 
@@ -93,6 +102,9 @@ typedef unsigned __int128 field_set;
 #define FIELD_BIT(field) ((field_set)1 << (field))
 #define FIELD_DEADLINE (FIELD_BIT(FIELD_TTL) | FIELD_BIT(FIELD_EXPIRES_MS))
 #define FIELD_CONDITION (FIELD_BIT(FIELD_IF) | FIELD_BIT(FIELD_IF_VERSION))
+#define FIELD_STREAM                                                  \
+	(FIELD_BIT(FIELD_LAST_ID) | FIELD_BIT(FIELD_MAX_DELETED_ID) | \
+	 FIELD_BIT(FIELD_ENTRIES_ADDED))
 
 /* Where in a line something is: the member `index` of the list `list`, or, with
  * list NULL, the outermost object. */

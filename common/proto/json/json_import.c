@@ -123,6 +123,7 @@ int json_import_record(struct arena *a, struct slice text, uint64_t now_ms,
 	int code = json_fields_read(&f, a, text, false);
 
 	if (code == 0 && json_field_given(&f, FIELD_VALUE) && v->type != '"' &&
+	    !json_field_given(&f, FIELD_TYPE) &&
 	    (f.base64 & FIELD_BIT(FIELD_VALUE)) == 0) {
 		code = value_text(a, v, &v->text);
 		v->type = '"';

@@ -5,20 +5,35 @@
 #include "base/err.h"
 #include "proto/json/json.h"
 #include "proto/json/json_item.h"
+#include "proto/json/json_part.h"
 #include "proto/json/json_search.h"
 #include "proto/json/json_text.h"
 
 #include <inttypes.h>
 
+/* A head is never shown: it is a part without elements. */
+static void write_part(struct buf *out, const struct part *p)
+{
+	json_part_write(out, p);
+	LITERAL(out, ",\"count\":");
+	buf_append_u64(out, p->count);
+	if (p->more)
+		LITERAL(out, ",\"more\":true");
+}
+
 /* ,"value":...,"version":...[,"ttl":...,"expires_ms":...] or ,"damaged":true */
 static void write_found(struct buf *out, const struct item *item,
 			bool keys_only, uint64_t now_ms)
 {
+	struct part part;
+
 	if (item->damaged) {
 		LITERAL(out, ",\"damaged\":true");
 		return;
 	}
-	if (!keys_only)
+	if (!keys_only && (item->part || item->typed) && item_part(item, &part))
+		write_part(out, &part);
+	else if (!keys_only)
 		json_write_value(out, item->value, item->vector);
 	buf_append_char(out, ',');
 	json_write_version(out, "version", item->version);
@@ -133,7 +148,7 @@ static void write_change(struct buf *out, const struct reply *r,
 			 uint64_t now_ms)
 {
 	buf_append_char(out, ',');
-	json_change_write(out, r, now_ms);
+	json_change_reply(out, r, now_ms);
 	if (r->committed_ms == 0)
 		return;
 	LITERAL(out, ",\"committed_ms\":");

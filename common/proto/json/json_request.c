@@ -24,6 +24,7 @@
 #define TOKEN FIELD_BIT(FIELD_TOKEN)
 #define WHOLE FIELD_BIT(FIELD_WHOLE)
 #define PROGRESS FIELD_BIT(FIELD_PROGRESS)
+#define COLLECTIONS FIELD_BIT(FIELD_COLLECTIONS)
 /* What goes with every write. */
 #define WRITE                                               \
 	(FIELD_BIT(FIELD_DEBUG) | FIELD_BIT(FIELD_CLIENT) | \
@@ -421,9 +422,9 @@ static const struct op_rule {
 	enum op op;
 	enum cluster_order_kind order;
 } rules[] = {
-	{OP("get"), KEY | STALE, KEY, read_get, OP_GET, 0},
+	{OP("get"), KEY | STALE | COLLECTIONS, KEY, read_get, OP_GET, 0},
 	{OP("set"), SET | VALUE | VECTOR, KEY | VALUE, read_set, OP_SET, 0},
-	{OP("mget"), KEYS | STALE, KEYS, read_keys, OP_MGET, 0},
+	{OP("mget"), KEYS | STALE | COLLECTIONS, KEYS, read_keys, OP_MGET, 0},
 	{OP("delete"),
 	 KEY | KEYS | PREFIX | FIELD_CONDITION | WRITE | WHOLE | PROGRESS, 0,
 	 read_delete, OP_DELETE, 0},
@@ -437,8 +438,8 @@ static const struct op_rule {
 	{OP("bulk_set"),
 	 ITEMS | FIELD_BIT(FIELD_REPLACE) | WRITE | WHOLE | PROGRESS, ITEMS,
 	 read_items, OP_BULK_SET, 0},
-	{OP("scan"), RANGE | PAGE | STALE | PROGRESS, 0, read_range, OP_SCAN,
-	 0},
+	{OP("scan"), RANGE | PAGE | STALE | COLLECTIONS | PROGRESS, 0,
+	 read_range, OP_SCAN, 0},
 	{OP("count"), RANGE | STALE | PROGRESS, 0, read_range, OP_COUNT, 0},
 	{OP("follow"),
 	 PREFIX | FIELD_BIT(FIELD_AFTER) | FIELD_BIT(FIELD_DAMAGED) |
@@ -550,6 +551,9 @@ static int read_extras(struct parse *p)
 	if (code == 0)
 		code = json_field_bool(&p->f, FIELD_PROGRESS,
 				       &req->wants_progress);
+	if (code == 0)
+		code = json_field_bool(&p->f, FIELD_COLLECTIONS,
+				       &req->wants_parts);
 	if (code == 0)
 		code = json_field_client(&p->f, &req->once.client);
 	if (code == 0)

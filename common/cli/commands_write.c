@@ -1,0 +1,119 @@
+/*
+ * commands_write.c - see commands_write.h.
+ */
+#include "cli/commands_write.h"
+
+#include "base/number.h"
+#include "txn/database.h"
+#include "types/part.h"
+
+static void word(struct buf *out, struct slice s)
+{
+	buf_append_char(out, '$');
+	buf_append_u64(out, s.len);
+	buf_append_str(out, "\r\n");
+	buf_append_slice(out, s);
+	buf_append_str(out, "\r\n");
+}
+
+static void number(struct buf *out, uint64_t n)
+{
+	char room[DIGITS_MAX];
+
+	word(out, u64_digits(n, room));
+}
+
+static void id(struct buf *out, struct stream_id value)
+{
+	char room[STREAM_ID_TEXT_MAX];
+
+	word(out, stream_id_text(value, room));
+}
+
+/* `more` words follow. */
+static void begin(struct buf *out, const char *name, struct slice first,
+		  size_t more)
+{
+	buf_printf(out, "*%zu\r\n", 2 + more);
+	word(out, slice_str(name));
+	word(out, first);
+}
+
+static void write_elements(struct buf *out, struct slice key, struct part p)
+{
+	static const char *const adds[VALUE_TYPES] = {
+		[TYPE_HASH] = "HSET",
+		[TYPE_LIST] = "RPUSH",
+		[TYPE_SET] = "SADD",
+		[TYPE_ZSET] = "ZADD",
+	};
+	size_t each = p.type == TYPE_HASH || p.type == TYPE_ZSET ? 2 : 1;
+	char score[DOUBLE_TEXT_MAX];
+	struct element e;
+
+	begin(out, adds[p.type], key, each * part_elements(&p));
+	while (part_next(&p, &e)) {
+		if (p.type == TYPE_ZSET)
+			word(out,
+			     slice_of(score, double_to_text(score, e.score)));
+		word(out, e.name);
+		if (p.type == TYPE_HASH)
+			word(out, e.value);
+	}
+}
+
+static void write_stream(struct buf *out, struct slice key, struct part p)
+{
+	struct element e;
+	struct slice s;
+
+	/* No command only creates a stream. */
+	if (p.count == 0) {
+		begin(out, "XADD", key, 5);
+		word(out, slice_str("MAXLEN"));
+		number(out, 0);
+		id(out, (struct stream_id){0, 1});
+		number(out, 0);
+		number(out, 0);
+	}
+	while (part_next(&p, &e)) {
+		begin(out, "XADD", key, 1 + stream_entry_words(e.value));
+		id(out, e.id);
+		while (stream_next_word(&e.value, &s))
+			word(out, s);
+	}
+	if (p.more)
+		return;
+	begin(out, "XSETID", key, 5);
+	id(out, p.stream.last);
+	word(out, slice_str("ENTRIESADDED"));
+	number(out, p.stream.added);
+	word(out, slice_str("MAXDELETEDID"));
+	id(out, p.stream.max_deleted);
+}
+
+void commands_write(struct buf *out, const struct item *item, unsigned *db)
+{
+	char room[DIGITS_MAX];
+	struct part p = {0};
+	struct slice key;
+	unsigned its = key_database(item->key, &key);
+
+	if (its != *db)
+		begin(out, "SELECT", u64_digits(its, room), 0);
+	*db = its;
+	if (!item_part(item, &p)) {
+		begin(out, "SET", key, 1);
+		word(out, item->value);
+	} else if (!p.continued) {
+		begin(out, "DEL", key, 0);
+	}
+	if (p.type == TYPE_STREAM)
+		write_stream(out, key, p);
+	else if (p.type != TYPE_STRING)
+		write_elements(out, key, p);
+	if (item->expires_ms != 0 && !p.more) {
+		begin(out, "PEXPIREAT", key, 1);
+		number(out, item->expires_ms);
+	}
+}

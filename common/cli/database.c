@@ -1,0 +1,77 @@
+/*
+ * database.c - see database.h.
+ */
+#include "cli/database.h"
+
+#include "base/err.h"
+#include "base/parse.h"
+
+#include <errno.h>
+
+int database_choose(struct database *db, const char *number)
+{
+	uint64_t n = 0;
+	int r = parse_number("--db", number, 0, DATABASES - 1, &n);
+
+	db->number = (unsigned)n;
+	db->chosen = true;
+	return r;
+}
+
+/* With a NUL after it. NULL: out of memory. */
+static char *join(struct database *db, struct slice name)
+{
+	char *key = arena_alloc(&db->memory, 1,
+				DATABASE_PREFIX_BYTES + name.len + 1);
+	size_t len;
+
+	if (key == NULL)
+		return NULL;
+	len = database_prefix(key, db->number).len;
+	if (name.len != 0)
+		memcpy(key + len, name.data, name.len);
+	key[len + name.len] = '\0';
+	return key;
+}
+
+static int no_memory(void)
+{
+	return err_sys(ENOMEM, "cannot select the database");
+}
+
+int database_key(struct database *db, char **name)
+{
+	if (db->number != 0 && **name != '\0')
+		*name = join(db, slice_str(*name));
+	return *name != NULL ? 0 : no_memory();
+}
+
+static int place(struct database *db, struct slice *name)
+{
+	const char *key = db->number != 0 ? join(db, *name) : "";
+
+	if (key == NULL)
+		return no_memory();
+	if (db->number != 0)
+		*name = slice_str(key);
+	return 0;
+}
+
+int database_prefix_of(struct database *db, struct slice *prefix)
+{
+	if (db->chosen && db->number == 0 && prefix->len == 0)
+		return err_set(KV_EUSAGE,
+			       "--db 0 requires a non-empty prefix; without "
+			       "--db, an empty one covers all databases");
+	return place(db, prefix);
+}
+
+int database_range(struct database *db, struct range *range)
+{
+	int r = range->from.len != 0 ? place(db, &range->from) : 0;
+
+	if (r != 0 || range->to.len == 0)
+		return r != 0 ? r : database_prefix_of(db, &range->prefix);
+	r = place(db, &range->to);
+	return r != 0 ? r : place(db, &range->prefix);
+}

@@ -1,0 +1,33 @@
+/*
+ * database.h - the option --db: keys of a numbered database (txn/database.h) by
+ * the names that Redis clients know. Functions return 0 or KV_E... with
+ * err_text().
+ */
+#ifndef CLI_DATABASE_H
+#define CLI_DATABASE_H
+
+#include "base/arena.h"
+#include "txn/database.h"
+
+#define DATABASE_OPTION_HELP                                               \
+	"      --db N             use database N of Redis's SELECT (0 to " \
+	"15)\n"
+
+/* Starts with zeros. */
+struct database {
+	unsigned number;
+	bool chosen;
+	struct arena memory; /* of the results; the caller releases it */
+};
+
+int database_choose(struct database *db, const char *number);
+
+/* Replaces a name by the key that is stored. An empty name stays empty. */
+int database_key(struct database *db, char **name);
+
+/* The same for a prefix, which still ends with a NUL. Database 0 has no prefix
+ * of its own, so an empty one is refused there: it would include the others. */
+int database_prefix_of(struct database *db, struct slice *prefix);
+int database_range(struct database *db, struct range *range);
+
+#endif

@@ -1,0 +1,15 @@
+/*
+ * redis.h - the keys of a running Redis as records, from all of its databases.
+ */
+#ifndef LOAD_REDIS_H
+#define LOAD_REDIS_H
+
+#include "cli/load/source.h"
+
+/* Its input is the server that the options name. */
+extern const struct format format_redis;
+
+/* After the last record: KV_EDATA if warnings have named what was left out. */
+int redis_result(const void *state);
+
+#endif
