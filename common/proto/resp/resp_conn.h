@@ -207,6 +207,12 @@ bool conn_takes(struct call *c);
 /* Whether there are users at all. */
 bool conn_has_users(struct call *c);
 
+/* SUBSCRIBE, UNSUBSCRIBE, and the same for patterns. */
+static inline bool command_subscribes(const struct command *command)
+{
+	return command->flags & CMD_PUBSUB && command->flags & CMD_IN_MULTI;
+}
+
 /* cmd_subscribe.c: whether there is a channel that it is subscribed to. */
 bool conn_is_subscribed(const struct resp_conn *conn);
 /* Whether one of them may get keyspace notifications. */

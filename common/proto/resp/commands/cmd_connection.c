@@ -127,12 +127,11 @@ bool conn_may_run(struct call *c)
 
 bool conn_takes(struct call *c)
 {
-	const unsigned subscribes = CMD_PUBSUB | CMD_IN_MULTI;
 	command_fn *run = c->command->run;
 
 	/* What it is told of keeps its form, so HELLO has to wait. */
 	if (!conn_is_subscribed(c->conn) || (c->resp3 && run != cmd_hello) ||
-	    (c->command->flags & subscribes) == subscribes || run == cmd_ping ||
+	    command_subscribes(c->command) || run == cmd_ping ||
 	    run == cmd_quit || run == cmd_reset)
 		return true;
 	resp_error(c->out,

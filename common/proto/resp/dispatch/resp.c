@@ -369,6 +369,11 @@ static enum feed_result run_local(struct resp_conn *conn, struct feed *feed)
 
 	resp_run(&conn->request.call);
 	result = local_reply(conn, feed);
+	/* Confirmations of subscriptions are pushes, not replies. */
+	if (command_subscribes(conn->request.call.command)) {
+		feed->reply = buf_slice(&conn->shared->reply);
+		result = FEED_REPLY;
+	}
 	feed->follows = conn_follows(conn);
 	feed->inbox = conn->inbox;
 	if (!conn->subscribes)
