@@ -29,6 +29,9 @@
  * still has its place. */
 #define CHECK_MS 5000u
 
+/* Bytes of a command that waits, which no budget counts. */
+#define COMMAND_MAX ((size_t)1 << 20)
+
 enum wait_state {
 	WAIT_IDLE,
 	WAIT_DUE,    /* in blocked.due */
@@ -180,7 +183,8 @@ static void withdraw(struct wait *w)
 	set_state(w, WAIT_IDLE);
 	tdelete(w, &b->by_ticket, by_ticket);
 	TAILQ_REMOVE(&b->all, w, all);
-	b->nwaits--;
+	if (--b->nwaits == 0)
+		b->attempts = 0;
 	b->nblocked -= w->has_blocked;
 	if (w->session != NULL && w->connection == 0)
 		w->session->waits->wait = NULL;
@@ -301,11 +305,18 @@ static void on_attempt(void *arg, const struct request *req,
 		       const struct reply *reply)
 {
 	struct wait *w = arg;
+	static const struct reply too_long = {
+		.code = KV_ETOOBIG,
+		.message = "a command that blocks may take at most 1 MiB; wait "
+			   "for fewer keys",
+	};
 	struct wait_report report;
 
 	(void)req;
 	if (!read_report(reply, &report))
 		finish(w, reply);
+	else if (w->task.size > COMMAND_MAX)
+		finish(w, &too_long);
 	else if (!go_on_waiting(w, &report))
 		finish(w, &no_memory);
 	else if (w->ending != UNBLOCK_NONE)
@@ -341,7 +352,7 @@ static bool attempt(struct wait *w)
 
 	w->in_use = true;
 	w->is_woken = false;
-	w->table->attempts++;
+	w->table->attempts += w->has_blocked;
 	if (w->ending != UNBLOCK_NONE) {
 		end(w, w->ending);
 	} else if (w->has_blocked && client_has_gone(w)) {
@@ -471,13 +482,17 @@ static void serve_queue(struct blocked *b, struct wait_queue *q)
 	waiters_prune(&b->keys, q);
 }
 
+static bool has_work(const struct blocked *b)
+{
+	return !TAILQ_EMPTY(&b->due) || !TAILQ_EMPTY(&b->keys.woken);
+}
+
 bool blocked_serve(struct hub *hub)
 {
 	struct blocked *b = hub->threads->blocked;
 	bool served = false;
 
-	while (!(TAILQ_EMPTY(&b->due) && TAILQ_EMPTY(&b->keys.woken)) &&
-	       !hub_is_busy(hub)) {
+	while (has_work(b) && !hub_is_busy(hub)) {
 		if (b->attempts >= ATTEMPTS_MAX) {
 			uv_async_send(&hub->mailbox.wake);
 			break;
@@ -488,6 +503,21 @@ bool blocked_serve(struct hub *hub)
 			serve_queue(b, waiters_take_woken(&b->keys));
 		served = true;
 	}
+	return served;
+}
+
+bool blocked_turn(struct hub *hub)
+{
+	struct blocked *b = hub->threads->blocked;
+	bool served;
+
+	if (!blocked_has_waits(b))
+		return false;
+	hub_enter(hub);
+	served = blocked_serve(hub);
+	if (!has_work(b))
+		b->attempts = 0;
+	hub_leave(hub);
 	return served;
 }
 

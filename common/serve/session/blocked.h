@@ -33,6 +33,9 @@ void blocked_submit(struct session *s, const struct request *req,
 /* Runs the attempts that are due, up to a limit. True if there were any. */
 bool blocked_serve(struct hub *hub);
 
+/* The same at the end of an iteration, outside the gate. */
+bool blocked_turn(struct hub *hub);
+
 /* The hub was woken: blocked_serve() may work up to its limit again. */
 void blocked_refill(struct hub *hub);
 

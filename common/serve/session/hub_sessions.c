@@ -171,21 +171,9 @@ static void doom(struct hub *hub, uint64_t id)
 			session_doom(s);
 }
 
-static bool serve_blocked(struct hub *hub)
-{
-	bool served;
-
-	if (!blocked_has_waits(hub->threads->blocked))
-		return false;
-	hub_enter(hub);
-	served = blocked_serve(hub);
-	hub_leave(hub);
-	return served;
-}
-
 bool hub_turn(struct hub *hub)
 {
-	bool work = serve_blocked(hub) || hub->sessions.progress ||
+	bool work = blocked_turn(hub) || hub->sessions.progress ||
 		    !TAILQ_EMPTY(&hub->sessions.lists[SESSIONS_DIRTY]);
 
 	pubsub_turn(hub);
