@@ -50,6 +50,9 @@ SHARED := libkv.so.$(VERSION)
 CFLAGS ?= -O2 -g -D_FORTIFY_SOURCE=2
 CPPFLAGS_ALL = -std=gnu17 -D_GNU_SOURCE -DKV_VERSION='"$(VERSION)"' -Icommon \
 	-iquote cmd -iquote t/unit -include common/base/banned.h $(CPPFLAGS)
+# A macro in Lua's header names sprintf, so the sources for scripts read that
+# header before banned.h.
+LUA_FIRST = -include lua5.1/luaconf.h
 WARNINGS = -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes \
 	-Wmissing-prototypes -Wpointer-arith -Wcast-qual -Wwrite-strings -Wvla
 HARDENING = -fstack-protector-strong -fno-common -ffunction-sections -fdata-sections
@@ -64,7 +67,8 @@ LDFLAGS_ALL = -Wl,--as-needed -Wl,--gc-sections $(LDFLAGS) $(CFLAGS_EXTRA)
 archive = $(filter /%,$(shell $(CC) -print-file-name=lib$(1).a 2>/dev/null || :))
 SMALL := -lc $(foreach l,bsd xxhash utf8proc,$(or $(call archive,$(l)),-l$(l))) \
 	$(call archive,md)
-LDLIBS_ALL = -luv -lcjson $(SMALL) -lstemmer -lzstd -lcrypto -lpthread -lm $(LDLIBS)
+LDLIBS_ALL = -luv -lcjson $(SMALL) -lstemmer -lzstd -lcrypto \
+	-llua5.1-bitop -llua5.1 -lpthread -lm $(LDLIBS)
 
 # Each folder cmd/kv-x is a program.
 CMD_SRC := $(wildcard cmd/kv-*/*.c)
@@ -125,7 +129,8 @@ $(LIB): $(LIB_OBJ) $(BUILD)/members
 
 $(BUILD)/%.o: %.c $(BUILD)/flags
 	@mkdir -p $(@D)
-	$(CC) $(CFLAGS_ALL) $(if $(filter common/%,$<),$(PIC)) -MMD -MP -c $< -o $@
+	$(CC) $(if $(findstring script,$<),$(LUA_FIRST)) $(CFLAGS_ALL) \
+		$(if $(filter common/%,$<),$(PIC)) -MMD -MP -c $< -o $@
 
 parts = $(patsubst %.c,$(BUILD)/%.o,$(filter cmd/$(1)/%,$(CMD_SRC)))
 unit_object = $(patsubst %.c,$(BUILD)/%.o,$(filter %/$(1).c,$(UNIT_SRC)))
@@ -320,7 +325,7 @@ FUZZ_TIME ?= 60
 FUZZERS ?= $(FUZZ_SRC:t/fuzz/%_fuzz.c=%)
 # The rooms that read what strangers send; the store stands behind them.
 FUZZED = $(filter $(addsuffix /%,$(addprefix common/,base fs tls btree raft peer txn ops segment \
-	store search proto coord check/simfs cli client)) common/serve/loop/protocol.c,$(LIB_SRC))
+	script store search proto coord check/simfs cli client)) common/serve/loop/protocol.c,$(LIB_SRC))
 
 fuzz:
 	@t/deps build fuzz
@@ -451,7 +456,7 @@ SHELL_SRC = $(sort $(filter %.bash %.bats,$(FILES)) $(call run_by,sh$$,$(FILES))
 lint-tidy:
 	@echo "lint: clang-tidy"
 	@printf '%s\n' $(TIDIED) | xargs -P $$(nproc) -I {} \
-		$(CLANG_TIDY) --quiet {} -- $(CPPFLAGS_ALL) -fno-caret-diagnostics
+		$(CLANG_TIDY) --quiet {} -- $(LUA_FIRST) $(CPPFLAGS_ALL) -fno-caret-diagnostics
 
 lint-python:
 	@echo "lint: flake8"

@@ -15,7 +15,7 @@ const struct rights rights_of_nobody = {.name = ""};
  * words, and what the prefixes stand for. */
 struct block {
 	struct rights rights;
-	char *words, *decoded;
+	char *text, *words, *decoded;
 	struct slice prefixes[];
 };
 
@@ -31,6 +31,7 @@ static struct block *block_new(struct slice text)
 	b->rights.keys[RIGHT_READ].prefixes = b->prefixes;
 	b->rights.keys[RIGHT_WRITE].prefixes = b->prefixes + nwords;
 	copy = (char *)(b->prefixes + 2 * nwords);
+	b->text = copy;
 	b->words = copy + len;
 	b->decoded = b->words + len;
 	memcpy(copy, text.data, text.len);
@@ -100,11 +101,16 @@ static int take_right(struct block *b, const char *word)
 		add_prefix(&b->rights.keys[RIGHT_READ], slice_str(""));
 		return 0;
 	}
+	if (strcmp(word, "script") == 0) {
+		b->rights.scripts = true;
+		memset(b->text + (word - b->words), ' ', strlen(word));
+		return 0;
+	}
 	if (kinds == 0 || kinds > 2 || strspn(word, "rw") != kinds ||
 	    (kinds == 2 && word[0] == word[1]))
 		return err_set(KV_EDATA,
 			       "invalid right '%s': expected r:PREFIX, "
-			       "w:PREFIX, rw:PREFIX or admin",
+			       "w:PREFIX, rw:PREFIX, script or admin",
 			       word);
 	end = decode(b->decoded, colon + 1);
 	if (end == NULL)

@@ -8,6 +8,9 @@
  * prefix, a backslash and three octal digits stand for a byte: a blank is \040,
  * a backslash \134. An empty one is all keys.
  *
+ * "script" allows Lua scripts. Only the node that the client is connected to
+ * checks it, and older nodes do not know the word, so rights.text lacks it.
+ *
  * A request has the rights of whoever asked for it, and its transaction checks
  * them: see txn.h.
  */
@@ -28,9 +31,9 @@ struct rights_keys {
 };
 
 struct rights {
-	struct slice text; /* all that is below, as text; empty: nobody's */
+	struct slice text; /* name, admin and keys; empty: nobody's */
 	const char *name;
-	bool admin;
+	bool admin, scripts;
 	struct rights_keys keys[2]; /* by enum right */
 };
 

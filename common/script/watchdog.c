@@ -1,0 +1,108 @@
+/*
+ * watchdog.c - see watchdog.h. The clock is the thread's CPU time, so that a
+ * short script does not fail because the machine is busy.
+ */
+#include "script/watchdog.h"
+
+#include "base/err.h"
+
+#include <errno.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdbool.h>
+#include <unistd.h>
+
+#define NS_PER_S 1000000000U
+
+/* glibc has this name only from 2.41 on. */
+#ifndef sigev_notify_thread_id
+#define sigev_notify_thread_id _sigev_un._tid
+#endif
+
+static _Thread_local struct {
+	timer_t timer;
+	bool has_timer;
+	watchdog_fn *volatile fn;
+	void *volatile arg;
+} watchdog;
+
+static pthread_key_t cleanup;
+static int install_error;
+
+static void on_signal(int number)
+{
+	(void)number;
+	if (watchdog.fn != NULL)
+		watchdog.fn(watchdog.arg);
+}
+
+static void delete_timer(void *timer)
+{
+	timer_delete(*(timer_t *)timer);
+}
+
+/* With SA_NODEFER, a jump out of the handler need not restore the mask. */
+static void install(void)
+{
+	struct sigaction action = {
+		.sa_handler = on_signal,
+		.sa_flags = SA_NODEFER | SA_RESTART,
+	};
+
+	install_error = sigaction(SIGVTALRM, &action, NULL) != 0
+				? errno
+				: pthread_key_create(&cleanup, delete_timer);
+}
+
+static int create_timer(void)
+{
+	static pthread_once_t once = PTHREAD_ONCE_INIT;
+	struct sigevent event = {
+		.sigev_notify = SIGEV_THREAD_ID,
+		.sigev_signo = SIGVTALRM,
+	};
+	sigset_t set;
+
+	pthread_once(&once, install);
+	event.sigev_notify_thread_id = gettid();
+	if (install_error != 0 ||
+	    timer_create(CLOCK_THREAD_CPUTIME_ID, &event, &watchdog.timer) != 0)
+		return err_set(
+			KV_ENOMEM, "cannot create a timer for scripts: %s",
+			strerror(install_error != 0 ? install_error : errno));
+	sigemptyset(&set);
+	sigaddset(&set, SIGVTALRM);
+	pthread_sigmask(SIG_UNBLOCK, &set, NULL);
+	pthread_setspecific(cleanup, &watchdog.timer);
+	watchdog.has_timer = true;
+	return 0;
+}
+
+int watchdog_start(uint64_t ns, watchdog_fn *fn, void *arg)
+{
+	struct itimerspec when = {0};
+	int r = watchdog.has_timer ? 0 : create_timer();
+
+	if (r != 0)
+		return r;
+	ns += ns == 0; /* 0 would disarm it */
+	when.it_value.tv_sec = (time_t)(ns / NS_PER_S);
+	when.it_value.tv_nsec = (long)(ns % NS_PER_S);
+	watchdog.arg = arg;
+	watchdog.fn = fn;
+	if (timer_settime(watchdog.timer, 0, &when, NULL) == 0)
+		return 0;
+	watchdog.fn = NULL;
+	return err_set(KV_ENOMEM, "cannot start the timer for scripts: %s",
+		       strerror(errno));
+}
+
+uint64_t watchdog_stop(void)
+{
+	struct itimerspec left = {0};
+
+	watchdog.fn = NULL;
+	timer_settime(watchdog.timer, 0, &(struct itimerspec){0}, &left);
+	return (uint64_t)left.it_value.tv_sec * NS_PER_S +
+	       (uint64_t)left.it_value.tv_nsec;
+}

@@ -1,0 +1,21 @@
+/*
+ * watchdog.h - interrupts the calling thread once it has used an amount of CPU
+ * time. It takes over SIGVTALRM.
+ *
+ * Threads: any; each has a timer of its own.
+ */
+#ifndef SCRIPT_WATCHDOG_H
+#define SCRIPT_WATCHDOG_H
+
+#include <stdint.h>
+
+/* Runs in a signal handler, which it may leave with siglongjmp(). */
+typedef void watchdog_fn(void *arg);
+
+/* 0, or KV_E... with err_text(). */
+int watchdog_start(uint64_t ns, watchdog_fn *fn, void *arg);
+
+/* Returns the nanoseconds that were left. */
+uint64_t watchdog_stop(void);
+
+#endif
