@@ -8,9 +8,7 @@
 
 #include <sys/param.h>
 
-/* Approximate trimming removes whole blocks of entries, by default at most
- * TRIM_LIMIT entries at once. These are Redis's defaults. */
-#define TRIM_BLOCK 100u
+/* Entries that approximate trimming removes at once without LIMIT. */
 #define TRIM_LIMIT 10000
 
 static bool refuse(struct call *c, const char *error)
@@ -115,7 +113,7 @@ static uint64_t whole_blocks(const struct collection *s, uint64_t n)
 {
 	uint64_t gone = stream_state(s).added - s->count;
 
-	return n == s->count ? n : n - MIN(n, (gone + n) % TRIM_BLOCK);
+	return n == s->count ? n : n - MIN(n, (gone + n) % STREAM_BLOCK);
 }
 
 /* Returns the number of entries removed. */
@@ -327,7 +325,8 @@ static const struct command xinfo_commands[] = {
 		"the wording differs from Redis"),
 	COMMAND("xinfo|stream", cmd_xinfo_stream, -3, CMD_READ, 2, 2, 1,
 		"RO access", "stream", "5.0.0", "", "Describe a stream",
-		"radix-tree-keys and radix-tree-nodes are 0"),
+		"radix-tree-keys and radix-tree-nodes count blocks of 100 "
+		"entries"),
 	COMMANDS_END,
 };
 

@@ -7,6 +7,10 @@
 #include "proto/resp/types/elements.h"
 #include "types/stream.h"
 
+/* Approximate trimming removes whole blocks of this many entries, which is the
+ * default size of a node of Redis's radix tree. */
+#define STREAM_BLOCK 100u
+
 /* cmd_stream_read.c */
 command_fn cmd_xrange, cmd_xrevrange, cmd_xread, cmd_xinfo_stream,
 	cmd_xinfo_groups;

@@ -321,11 +321,12 @@ static void write_end(struct call *c, struct collection *s, bool newest)
 static void write_counters(struct call *c, struct collection *s)
 {
 	struct stream_state state = stream_state(s);
+	uint64_t blocks = howmany(s->count, STREAM_BLOCK);
 	struct pair first;
 
 	write_number(c, "length", s->count);
-	write_number(c, "radix-tree-keys", 0);
-	write_number(c, "radix-tree-nodes", 0);
+	write_number(c, "radix-tree-keys", blocks);
+	write_number(c, "radix-tree-nodes", blocks);
 	write_id(c, "last-generated-id", state.last);
 	write_id(c, "max-deleted-entry-id", state.max_deleted);
 	write_number(c, "entries-added", state.added);
