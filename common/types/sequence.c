@@ -47,7 +47,8 @@ static struct pair *read_run(struct collection *c, const struct entries *which,
 
 	if (c->txn->failed != 0)
 		return NULL;
-	r.entries = txn_alloc(c->txn, (n + 1) * sizeof(*r.entries));
+	if (n < TXN_MEMORY_MAX / sizeof(*r.entries))
+		r.entries = txn_alloc(c->txn, (n + 1) * sizeof(*r.entries));
 	if (r.entries == NULL)
 		c->txn->failed = txn_no_memory();
 	else if (n != 0)

@@ -100,4 +100,18 @@ def list_transactions(rng):
     return [*before, ['multi'], *queued, ['exec'], *contents()]
 
 
-AREAS = [lists, list_transactions]
+def list_searches(rng):
+    """Some are long enough for LPOS to proceed in steps."""
+    n = rng.choice([100, 100, 2500, 7000])
+    commands = [['rpush', 'l'] + [str(i % 50) for i in range(n)],
+                ['linsert', 'l', 'after', '7', '7'], ['lrem', 'l', '-3', '8']]
+    for _ in range(5):
+        commands.append(
+            ['lpos', 'l', rng.choice(['7', '8', 'none']),
+             'rank', str(rng.choice([1, -1]) * rng.randint(1, n // 50)),
+             'maxlen', str(rng.choice([0, rng.randrange(n)]))]
+            + rng.choice([[], ['count', '0'], ['count', '60']]))
+    return commands
+
+
+AREAS = [lists, list_transactions, list_searches]

@@ -16,7 +16,7 @@ class Ids:
 
     def new(self):
         self.ms += self.rng.randint(0, 2)
-        return '%d%s' % (self.ms, self.rng.choice(['', '-*', '-*', '-1', '-5']))
+        return str(self.ms) + self.rng.choice(['', '-*', '-*', '-1', '-5'])
 
     def old(self):
         rng = self.rng
@@ -93,7 +93,7 @@ def command(rng, ids, block):
 def filling(rng, ids):
     return [['xadd', 's', '%d-1' % START, 'n', 'first']] + [
         ['xadd', 's', rng.choice(['*', ids.new(), ids.new()]), 'n', str(i)]
-        for i in range(rng.choice([0, 5, 80, 250]))]
+        for i in range(rng.choice([0, 5, 5, 80, 200]))]
 
 
 def contents():
