@@ -9,6 +9,9 @@
 
 #define SUBKEY_MAX (SUBKEY_HEAD + ENTRY_NAME_MAX + 1u)
 
+/* Each collection begins with a search through one block. */
+#define SPOOL_BLOCK_BYTES (8u << 10)
+
 int collections_add(struct sorter *s, struct part_numbers *n,
 		    const struct item *item)
 {
@@ -59,7 +62,12 @@ bool collections_describe(unsigned flags, struct slice value, struct part *p)
 
 static int add_subkey(void *writer, const struct entry *e)
 {
-	return run_writer_add(writer, e);
+	struct run_writer *w = writer;
+	int r = run_writer_add(w, e);
+
+	return r == 0 && w->block.len >= SPOOL_BLOCK_BYTES
+		       ? run_writer_finish(w)
+		       : r;
 }
 
 static int merge_subkeys(struct subkeys *s)

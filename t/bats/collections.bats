@@ -67,6 +67,16 @@ check_printing() {
 	cmp <(kv-get -d json -p '') <(kv-get -p '')
 }
 
+@test "a dump with many elements replaces its prefix in pieces" {
+	seq 100001 | jq -cs '{key: "p:b", type: "list", value: .}' |
+		kv-set -d source --bulk --json
+	kv-get -d source --dump >large
+	redis mset p:a 1 p:b 2 p:c 3
+	run -0 kv-set --bulk --replace p: large
+	assert_output --partial 'too large for one atomic write'
+	kv-get --dump | cmp - large
+}
+
 @test "a scan reads a large collection from its snapshot" {
 	local page cursor n
 

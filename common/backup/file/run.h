@@ -26,7 +26,7 @@ struct run_writer {
 void run_writer_init(struct run_writer *w, struct pack *pack);
 /* The entry has its data, and no ENTRY_LARGE. */
 MUST_CHECK int run_writer_add(struct run_writer *w, const struct entry *e);
-/* Writes the last block; w->run is then complete. */
+/* Ends the block; w->run is then complete, until more is added. */
 MUST_CHECK int run_writer_finish(struct run_writer *w);
 void run_writer_release(struct run_writer *w); /* with w->run */
 

@@ -29,8 +29,9 @@ struct load {
 	kv *db; /* NULL: not opened yet */
 	struct restore restore;
 	uint64_t stored, checked, expired;
-	size_t bytes, elements; /* of the batch, and of its collections */
-	struct buf collection;	/* the key of the first in a dump */
+	size_t bytes;	       /* of the batch */
+	size_t elements;       /* of its collections; after a check, of all */
+	struct buf collection; /* the key of the first in a dump */
 	/* Of a dump with --replace: */
 	bool in_pieces; /* it is too large for one write */
 	struct buf last_key;
@@ -49,6 +50,8 @@ struct load {
 
 /* A larger dump replaces its prefix in pieces, which bounds the memory. */
 #define REPLACE_BYTES (16u << 20)
+/* More would stop a leader for long enough to risk an election. */
+#define REPLACE_ELEMENTS 100000u
 
 static bool is_dump(const struct load *l)
 {
@@ -92,6 +95,13 @@ static int check_record(struct load *l, const struct change *c)
 	return 0;
 }
 
+static size_t count_elements(const struct change *c)
+{
+	struct part part;
+
+	return c->part && part_open(&part, c->value) ? part_elements(&part) : 0;
+}
+
 /* Gathers the records of the next write: 1 if more may follow, 0 at the end,
  * or a code. */
 static int gather(struct load *l)
@@ -103,7 +113,6 @@ static int gather(struct load *l)
 	l->bytes = l->elements = 0;
 	while (!is_full(l, began)) {
 		struct change change;
-		struct part part;
 		int r = reader_next(l->reader, &change);
 
 		if (r != 1)
@@ -111,8 +120,7 @@ static int gather(struct load *l)
 		if (change.expires_ms == 0 && change.kind == CHANGE_SET)
 			change.expires_ms = expires_ms;
 		l->bytes += sizeof(change) + change_bytes(&change);
-		if (change.part && part_open(&part, change.value))
-			l->elements += part_elements(&part);
+		l->elements += count_elements(&change);
 		r = check_record(l, &change);
 		if (r == 0)
 			r = batch_add(&l->batch, &change);
@@ -283,6 +291,7 @@ static int check_all(struct load *l)
 			r = check_order(l, &change);
 		if (r != 0)
 			break;
+		l->elements += count_elements(&change);
 		if (change.part && l->collection.len == 0)
 			buf_append_slice(&l->collection, change.key);
 		l->expired += change.expires_ms - 1 < now_ms &&
@@ -301,7 +310,8 @@ static int check_all(struct load *l)
 /* In one write, unless it is too large for us or for the store. */
 static int replace_by_dump(struct load *l)
 {
-	bool fits = reader_text_bytes(l->reader) <= REPLACE_BYTES;
+	bool fits = reader_text_bytes(l->reader) <= REPLACE_BYTES &&
+		    l->elements <= REPLACE_ELEMENTS;
 	int r;
 
 	if (l->checked == 0 && !l->options->force)
