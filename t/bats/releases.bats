@@ -126,6 +126,28 @@ refuse_older() {
 	check_writes
 }
 
+@test "a follower forwards no new command to an older leader" {
+	plan_cluster 2
+	start_node n1 --election-timeout 10000
+	start_older n2
+	await_leader n1
+	assert_equal "$(leader_of n1)" n2
+	run -0 redis-cli -p "${ports[n1]}" <<-'END'
+		hset h f v
+		blpop q 0
+		select 1
+		set k one
+		select 0
+		multi
+		set k queued
+		publish c m
+		exec
+		setnx k zero
+	END
+	assert_equal "$(grep -c 'the leader runs an older release' <<<"$output")" 4
+	assert_equal "$(redis-cli -p "${ports[n2]}" get k)" zero
+}
+
 @test "a masterless cluster is upgraded while it is written to" {
 	upgrade --mode masterless
 	refuse_older --mode masterless

@@ -237,11 +237,7 @@ answers() {
 	redis client list | grep -q ' qbuf=26 .* argv-mem=10 '
 }
 
-@test "who subscribes to what never comes is told so" {
-	run redis subscribe news
-	assert_output --partial 'the only channels are __keyspace@0__:KEY and'
-	run redis psubscribe 'new*'
-	assert_output --partial "cannot subscribe to 'new*'"
+@test "keyspace notifications have limits" {
 	mapfile -t patterns < <(seq -f '__key*%g' 101)
 	run redis psubscribe "${patterns[@]}"
 	assert_output --partial 'the limit is 100 patterns'

@@ -1,12 +1,10 @@
 /*
- * blocked.c - see blocked.h. A struct wait is either a client's, or on a leader
- * stands for that of a follower's client: then its session is the follower's.
+ * blocked.c - see blocked.h: the life of a wait, and its attempts.
  */
-#include "serve/session/blocked.h"
+#include "serve/session/blocked_wait.h"
 
 #include "base/clock.h"
 #include "coord/coord.h"
-#include "coord/waiters.h"
 #include "proto/resp/resp_wait.h"
 #include "serve/loop/late.h"
 #include "serve/loop/threads.h"
@@ -18,73 +16,12 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-/* Attempts between two polls of the sockets. */
-#define ATTEMPTS_MAX 512u
-
-/* A follower that does not use its turn within this time loses all its places.
- */
-#define TURN_MS 500u
-
 /* How often a wait looks whether its client has gone, and whether the leader
  * still has its place. */
 #define CHECK_MS 5000u
 
 /* Bytes of a command that waits, which no budget counts. */
 #define COMMAND_MAX ((size_t)1 << 20)
-
-enum wait_state {
-	WAIT_IDLE,
-	WAIT_DUE,    /* in blocked.due */
-	WAIT_CALLED, /* in blocked.called: its follower was sent the ticket */
-	WAIT_TRYING, /* an attempt is under way */
-};
-
-struct place {
-	struct waiter link;
-	struct wait_queue *queue;
-	struct wait *wait;
-	uint64_t seen; /* queue.changes at its last turn */
-};
-
-struct wait {
-	uint64_t connection; /* the follower's; 0: it is a client's */
-	uint64_t ticket;
-	struct blocked *table;
-	struct session *session; /* NULL: it has closed */
-	struct task task;	 /* only a client's has a request */
-	TAILQ_ENTRY(wait) all, turn;
-	enum wait_state state;
-	enum unblock ending; /* when its attempt has found nothing */
-	bool has_blocked;
-	bool is_remote;	   /* its places are on the leader */
-	bool is_woken;	   /* during its attempt */
-	bool in_use;	   /* by attempt(), which frees it */
-	uint64_t until_ms; /* of its timeout or its turn; UINT64_MAX: never */
-	struct buf timeout_reply;
-	struct place *places;
-	size_t nplaces;
-};
-
-TAILQ_HEAD(wait_list, wait);
-
-/* What a session has from its first blocking command on. */
-struct session_waits {
-	uv_timer_t timer;
-	struct wait *wait; /* a client's; or NULL */
-};
-
-struct blocked {
-	struct coord *coord;
-	struct waiters keys;
-	struct wait_queue *serving; /* it is not pruned meanwhile */
-	bool is_drained;	    /* an attempt has found that key absent */
-	void *by_ticket;	    /* tsearch(3) */
-	struct wait_list all, due, called;
-	_Atomic size_t nwaits;
-	size_t nblocked;
-	uint64_t last_ticket;
-	unsigned attempts; /* since blocked_refill() */
-};
 
 static int by_ticket(const void *left, const void *right)
 {
@@ -95,8 +32,7 @@ static int by_ticket(const void *left, const void *right)
 	return (a->ticket > b->ticket) - (a->ticket < b->ticket);
 }
 
-static struct wait *find(struct blocked *b, uint64_t connection,
-			 uint64_t ticket)
+struct wait *wait_find(struct blocked *b, uint64_t connection, uint64_t ticket)
 {
 	const struct wait key = {.connection = connection, .ticket = ticket};
 	struct wait **found = tfind(&key, &b->by_ticket, by_ticket);
@@ -104,7 +40,7 @@ static struct wait *find(struct blocked *b, uint64_t connection,
 	return found != NULL ? *found : NULL;
 }
 
-static void set_state(struct wait *w, enum wait_state state)
+void wait_set_state(struct wait *w, enum wait_state state)
 {
 	struct blocked *b = w->table;
 
@@ -180,7 +116,7 @@ static void withdraw(struct wait *w)
 	struct blocked *b = w->table;
 
 	leave_places(w);
-	set_state(w, WAIT_IDLE);
+	wait_set_state(w, WAIT_IDLE);
 	tdelete(w, &b->by_ticket, by_ticket);
 	TAILQ_REMOVE(&b->all, w, all);
 	if (--b->nwaits == 0)
@@ -198,13 +134,13 @@ static void finish(struct wait *w, const struct reply *reply)
 		free_wait(w);
 }
 
-static void send_ticket(struct wait *w)
+void wait_send_ticket(struct wait *w)
 {
 	peer_session_write_ticket(&w->session->transport.out, w->ticket);
 	session_enlist(w->session, SESSIONS_DIRTY);
 }
 
-static void end(struct wait *w, enum unblock how)
+void wait_end(struct wait *w, enum unblock how)
 {
 	struct reply reply = {.encoded = slice_of("", 0)};
 
@@ -225,9 +161,7 @@ static void end(struct wait *w, enum unblock how)
 	finish(w, &reply);
 }
 
-/* Its loop may not have seen the end of the connection yet, or not be reading.
- */
-static bool client_has_gone(const struct wait *w)
+bool wait_client_has_gone(const struct wait *w)
 {
 	struct pollfd p = {w->session->transport.fd, POLLRDHUP, 0};
 
@@ -235,16 +169,13 @@ static bool client_has_gone(const struct wait *w)
 	       request_presence(w->task.req) != CLIENT_CONNECTED;
 }
 
-static void on_timer(uv_timer_t *timer);
-
-/* On the session's loop. */
-static void arm(struct session *s, uint64_t until_ms)
+void wait_arm(struct session *s, uint64_t until_ms)
 {
 	uint64_t now = clock_monotonic_ms();
 
 	hub_note_wake(s->hub);
 	uv_update_time(s->hub->loop);
-	uv_timer_start(&s->waits->timer, on_timer,
+	uv_timer_start(&s->waits->timer, wait_on_timer,
 		       until_ms > now ? MIN(until_ms - now, CHECK_MS) : 0, 0);
 }
 
@@ -260,7 +191,7 @@ static bool block(struct wait *w, const struct wait_report *report)
 		w->until_ms = clock_monotonic_ms() +
 			      MIN(report->timeout_ms, INT64_MAX) + 1;
 	if (w->session != NULL)
-		arm(w->session, w->until_ms);
+		wait_arm(w->session, w->until_ms);
 	buf_append_slice(&w->timeout_reply, report->timeout_reply);
 	return !buf_failed(&w->timeout_reply) &&
 	       (report->nwords == 0 || resp_call_set_words(call, report));
@@ -284,7 +215,7 @@ static bool go_on_waiting(struct wait *w, const struct wait_report *report)
 		pass_turn(w);
 	for (size_t i = 0; i < w->nplaces; i++)
 		w->places[i].seen = w->places[i].queue->changes;
-	set_state(w, w->is_woken && w->is_remote ? WAIT_DUE : WAIT_IDLE);
+	wait_set_state(w, w->is_woken && w->is_remote ? WAIT_DUE : WAIT_IDLE);
 	return true;
 }
 
@@ -320,7 +251,7 @@ static void on_attempt(void *arg, const struct request *req,
 	else if (!go_on_waiting(w, &report))
 		finish(w, &no_memory);
 	else if (w->ending != UNBLOCK_NONE)
-		end(w, w->ending);
+		wait_end(w, w->ending);
 }
 
 /* The follower gets the report at once: it reveals nothing to a client. */
@@ -343,8 +274,7 @@ static void on_forwarded_attempt(void *arg, const struct request *req,
 	task.fn(task.arg, req, &passed);
 }
 
-/* False: the wait is over. */
-static bool attempt(struct wait *w)
+bool wait_attempt(struct wait *w)
 {
 	struct coord *coord = w->table->coord;
 	const struct request *req = task_request(&w->task);
@@ -354,11 +284,11 @@ static bool attempt(struct wait *w)
 	w->is_woken = false;
 	w->table->attempts += w->has_blocked;
 	if (w->ending != UNBLOCK_NONE) {
-		end(w, w->ending);
-	} else if (w->has_blocked && client_has_gone(w)) {
-		end(w, UNBLOCK_TIMEOUT);
+		wait_end(w, w->ending);
+	} else if (w->has_blocked && wait_client_has_gone(w)) {
+		wait_end(w, UNBLOCK_TIMEOUT);
 	} else {
-		set_state(w, WAIT_TRYING);
+		wait_set_state(w, WAIT_TRYING);
 		if (coord_answer(coord, req, &reply))
 			on_attempt(w, req, &reply);
 		else
@@ -400,7 +330,7 @@ static void submit_forwarded(struct session *s, const struct request *req,
 			     coord_reply_fn *fn, void *arg)
 {
 	uint64_t ticket = resp_call_attempt(req->call)->ticket;
-	struct wait *w = find(s->hub->threads->blocked, s->id, ticket);
+	struct wait *w = wait_find(s->hub->threads->blocked, s->id, ticket);
 
 	if (w != NULL && w->state == WAIT_TRYING) {
 		fn(arg, req,
@@ -415,7 +345,7 @@ static void submit_forwarded(struct session *s, const struct request *req,
 		return;
 	}
 	w->task = (struct task){.fn = fn, .arg = arg};
-	set_state(w, WAIT_TRYING);
+	wait_set_state(w, WAIT_TRYING);
 	coord_submit(s->hub->coord, req, on_forwarded_attempt, w);
 }
 
@@ -439,176 +369,7 @@ void blocked_submit(struct session *s, const struct request *req,
 	w->task = task;
 	s->waits->wait = w;
 	resp_call_attempt(task.req->call)->ticket = w->ticket;
-	(void)attempt(w);
-}
-
-/* ---- turns ---- */
-
-static void call_follower(struct wait *w)
-{
-	w->until_ms = clock_monotonic_ms() + TURN_MS;
-	set_state(w, WAIT_CALLED);
-	if (session_is_closing(w->session))
-		return; /* blocked_release() follows */
-	send_ticket(w);
-	if (!uv_is_active((uv_handle_t *)&w->session->waits->timer))
-		arm(w->session, w->until_ms);
-}
-
-/* Stops at a wait whose turn is not over; that wakes the queue again. */
-static void serve_queue(struct blocked *b, struct wait_queue *q)
-{
-	struct waiter *link = TAILQ_FIRST(&q->waiters);
-
-	b->serving = q;
-	b->is_drained = false;
-	while (link != NULL && !b->is_drained) {
-		struct place *p = (struct place *)link;
-
-		if (p->wait->state != WAIT_IDLE)
-			break;
-		if (p->seen == q->changes) {
-			link = TAILQ_NEXT(link, next);
-		} else if (p->wait->connection != 0) {
-			call_follower(p->wait);
-		} else if (b->attempts >= ATTEMPTS_MAX) {
-			waiters_wake_queue(&b->keys, q);
-			break;
-		} else if (!attempt(p->wait) || p->wait->places == NULL) {
-			link = TAILQ_FIRST(&q->waiters);
-		}
-	}
-	b->serving = NULL;
-	waiters_prune(&b->keys, q);
-}
-
-static bool has_work(const struct blocked *b)
-{
-	return !TAILQ_EMPTY(&b->due) || !TAILQ_EMPTY(&b->keys.woken);
-}
-
-bool blocked_serve(struct hub *hub)
-{
-	struct blocked *b = hub->threads->blocked;
-	bool served = false;
-
-	while (has_work(b) && !hub_is_busy(hub)) {
-		if (b->attempts >= ATTEMPTS_MAX) {
-			uv_async_send(&hub->mailbox.wake);
-			break;
-		}
-		if (!TAILQ_EMPTY(&b->due))
-			(void)attempt(TAILQ_FIRST(&b->due));
-		else
-			serve_queue(b, waiters_take_woken(&b->keys));
-		served = true;
-	}
-	return served;
-}
-
-bool blocked_turn(struct hub *hub)
-{
-	struct blocked *b = hub->threads->blocked;
-	bool served;
-
-	if (!blocked_has_waits(b))
-		return false;
-	hub_enter(hub);
-	served = blocked_serve(hub);
-	if (!has_work(b))
-		b->attempts = 0;
-	hub_leave(hub);
-	return served;
-}
-
-void blocked_refill(struct hub *hub)
-{
-	hub->threads->blocked->attempts = 0;
-}
-
-static void retry(struct wait *w)
-{
-	w->is_woken = true;
-	if (w->state == WAIT_IDLE)
-		set_state(w, WAIT_DUE);
-}
-
-/* Its follower asks for a new one if it is still there. */
-static void drop_place(struct wait *w)
-{
-	if (w->state != WAIT_CALLED && w->session != NULL &&
-	    !session_is_closing(w->session))
-		send_ticket(w);
-	end(w, UNBLOCK_TIMEOUT);
-}
-
-static void check_follower(struct session *s)
-{
-	struct blocked *b = s->hub->threads->blocked;
-	struct wait *w = TAILQ_FIRST(&b->called), *after;
-
-	while (w != NULL && w->session != s)
-		w = TAILQ_NEXT(w, turn);
-	if (w == NULL)
-		return;
-	if (clock_monotonic_ms() < w->until_ms) {
-		arm(s, w->until_ms);
-		return;
-	}
-	for (w = TAILQ_FIRST(&b->all); w != NULL; w = after) {
-		after = TAILQ_NEXT(w, all);
-		if (w->session == s && w->state != WAIT_TRYING)
-			drop_place(w);
-	}
-}
-
-static void check_client(struct wait *w)
-{
-	if (clock_monotonic_ms() >= w->until_ms || client_has_gone(w)) {
-		end(w, UNBLOCK_TIMEOUT);
-		return;
-	}
-	if (w->is_remote && w->until_ms - clock_monotonic_ms() > TURN_MS)
-		retry(w);
-	arm(w->session, w->until_ms);
-}
-
-static void on_timer(uv_timer_t *timer)
-{
-	struct session *s = timer->data;
-
-	hub_enter(s->hub);
-	if (pipeline_is_peer(&s->pipeline))
-		check_follower(s);
-	else if (blocked_is_waiting(s))
-		check_client(s->waits->wait);
-	hub_leave(s->hub);
-}
-
-void blocked_ticket(struct hub *hub, uint64_t connection, uint64_t ticket)
-{
-	struct wait *w = find(hub->threads->blocked, connection, ticket);
-
-	if (w != NULL && connection == 0)
-		retry(w);
-	else if (w != NULL)
-		end(w, UNBLOCK_TIMEOUT);
-	else if (connection == 0)
-		node_send_ticket(hub->node, ticket);
-}
-
-void blocked_start_over(struct hub *hub)
-{
-	struct wait *w, *after;
-
-	for (w = TAILQ_FIRST(&hub->threads->blocked->all); w != NULL;
-	     w = after) {
-		after = TAILQ_NEXT(w, all);
-		if (w->connection == 0)
-			retry(w);
-		else if (w->state != WAIT_TRYING)
-			drop_place(w);
-	}
+	(void)wait_attempt(w);
 }
 
 /* ---- sessions ---- */
@@ -632,13 +393,13 @@ bool blocked_is_waiting(const struct session *s)
 void blocked_end(struct session *s, enum unblock how)
 {
 	if (s->waits != NULL && s->waits->wait != NULL)
-		end(s->waits->wait, how);
+		wait_end(s->waits->wait, how);
 }
 
 void blocked_end_soon(struct session *s, enum unblock how)
 {
 	s->waits->wait->ending = how;
-	retry(s->waits->wait);
+	wait_retry(s->waits->wait);
 }
 
 /* The timer is the first member. */
@@ -651,7 +412,7 @@ static void orphan(struct wait *w)
 {
 	if (w->state == WAIT_TRYING)
 		w->session = NULL;
-	end(w, UNBLOCK_TIMEOUT);
+	wait_end(w, UNBLOCK_TIMEOUT);
 }
 
 void blocked_release(struct session *s)

@@ -58,7 +58,7 @@ struct session {
 	bool doomed;		   /* somebody wants it closed */
 	struct follower *follower; /* it follows; or NULL */
 	struct inbox *inbox; /* the protocol's; NULL: it has never subscribed */
-	struct session_waits *waits; /* see blocked.c; inside the gate */
+	struct session_waits *waits; /* see blocked.h; inside the gate */
 	struct session_seen seen;
 	struct login login; /* inside the gate */
 	TAILQ_ENTRY(session) all;
