@@ -310,6 +310,7 @@ static void run_script(struct explorer *ex, const struct simfs_fault *fault,
 	}
 	w->faulty = fault != NULL;
 	w->crowded = ex->options->crowded;
+	w->collections = ex->options->collections;
 	ex->acked = 0;
 	ex->changed = false;
 	ex->cuts_left = ex->kind->cuts_after_fault;

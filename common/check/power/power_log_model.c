@@ -76,14 +76,12 @@ uint64_t log_model_content(struct store *s, uint64_t index, uint64_t *term)
 int log_model_append(struct log_model *m, struct store *s, uint64_t term,
 		     const uint64_t *values)
 {
-	uint64_t index = store_appended(s);
+	uint64_t index = m->log.n;
 	struct log_state *state;
 
-	if (index != m->log.n)
-		return err_set(
-			KV_EDAMAGED,
-			"the appended entry has index %llu, expected %zu",
-			(unsigned long long)index, m->log.n);
+	if (index > store_appended(s))
+		return err_set(KV_EDAMAGED, "entry %llu was not appended",
+			       (unsigned long long)index);
 	state = add_state(&m->log);
 	if (state == NULL)
 		return err_set(KV_ENOMEM, "out of memory for a model");

@@ -38,8 +38,8 @@ struct log_model {
 MUST_CHECK int log_model_init(struct log_model *m);
 void log_model_release(struct log_model *m);
 
-/* The last entry was appended to s; `values` is what it led to. KV_EDAMAGED: it
- * is not the next one of this term. */
+/* The model's next entry was appended to s; `values` is what it led to.
+ * KV_EDAMAGED: s lacks it, or it is not of this term. */
 MUST_CHECK int log_model_append(struct log_model *m, struct store *s,
 				uint64_t term, const uint64_t *values);
 /* Its entries from index on are about to be others. */

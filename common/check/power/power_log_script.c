@@ -4,6 +4,7 @@
  */
 #include "check/power/power_log_script.h"
 
+#include "check/power/power_collection.h"
 #include "segment/format.h"
 
 #define BATCH_MAX 4u /* more than two changes take steps */
@@ -101,11 +102,18 @@ static struct slice new_value(struct log_script *sc, unsigned key)
 			      workload_lot(w, WORKLOAD_VALUE_MAX));
 }
 
-static bool note_entry(struct log_script *sc, const struct log_state *next)
+static bool note_next(struct log_script *sc, const struct log_state *next)
 {
 	return log_model_append(&sc->model, sc->work.store, sc->term,
 				next->value) == 0 ||
 	       workload_fail(&sc->work, "appending");
+}
+
+static bool note_entry(struct log_script *sc, const struct log_state *next)
+{
+	return note_next(sc, next) &&
+	       (sc->model.log.n == store_appended(sc->work.store) + 1 ||
+		workload_fail(&sc->work, "a write took several entries"));
 }
 
 static bool follow_write(struct log_script *sc)
@@ -200,12 +208,45 @@ static bool lead_delete_prefix(struct log_script *sc)
 	return store_appended(w->store) == before || note_entry(sc, &next);
 }
 
+static bool lead_collection(struct log_script *sc)
+{
+	struct workload *w = &sc->work;
+	struct log_state next = *log_model_last(&sc->model);
+	uint64_t before = store_appended(w->store);
+	struct collection_write write;
+	struct reply reply;
+
+	collection_write_init(&write, w, next.value);
+	store_log_allow_prefixes(w->store);
+	store_execute(w->store, &write.req, &reply);
+	if (reply.code != 0)
+		return workload_forgives(w, reply.code) ||
+		       workload_fail(w, "a write was refused");
+	return store_appended(w->store) == before || note_entry(sc, &next);
+}
+
+/* The entries that delete subkeys change no key. */
+static bool lead_collect(struct log_script *sc)
+{
+	struct log_state same = *log_model_last(&sc->model);
+	uint64_t n = store_appended(sc->work.store);
+	bool ok = true;
+
+	(void)store_expire_step(sc->work.store, 1);
+	for (; ok && n < store_appended(sc->work.store); n++)
+		ok = note_next(sc, &same);
+	return ok;
+}
+
 static bool write_any(struct workload *w)
 {
 	struct log_script *sc = script_of(w);
 
 	if (!sc->leading)
 		return follow_write(sc);
+	if (w->collections && workload_lot(w, 3) != 0)
+		return workload_lot(w, 2) == 0 ? lead_collection(sc)
+					       : lead_collect(sc);
 	return workload_lot(w, 12) == 0 ? lead_delete_prefix(sc)
 					: lead_write(sc);
 }

@@ -4,6 +4,7 @@
 #include "check/power/power_model.h"
 
 #include "base/err.h"
+#include "check/power/power_collection.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -76,42 +77,59 @@ void model_ack(struct model *m, uint64_t durable)
 		m->acked++;
 }
 
-static int read_item(const struct item *item, struct model_state *found)
+struct reading {
+	struct txn_call call; /* first */
+	struct txn *txn;
+	struct model_state *found;
+};
+
+static bool read_item(void *arg, struct slice name)
 {
+	struct reading *r = arg;
+	struct txn *t = r->txn;
+	const char *wrong = NULL;
+	struct item item;
 	unsigned key;
 
-	if (!key_number(item->key, &key))
-		return err_set(KV_EDAMAGED,
-			       "found a key that was never written: '%.*s'",
-			       (int)item->key.len, item->key.data);
-	if (found->value[key] != 0)
-		return err_set(KV_EDAMAGED, "duplicate key '%.*s'",
-			       (int)item->key.len, item->key.data);
-	found->value[key] = model_hash(item->value);
-	return 0;
+	txn_here(t, &item);
+	if (!key_number(name, &key))
+		wrong = "was never written";
+	else if (r->found->value[key] != 0)
+		wrong = "occurs twice";
+	else if (item.damaged)
+		wrong = "is damaged";
+	if (wrong != NULL)
+		t->failed = err_set(KV_EDAMAGED, "the key '%.*s' %s",
+				    (int)name.len, name.data, wrong);
+	else
+		r->found->value[key] = item.typed ? collection_hash(t, &item)
+						  : model_hash(item.value);
+	return t->failed == 0;
+}
+
+static int read_all(struct txn_call *call, struct txn *t, struct buf *out)
+{
+	struct reading *r = (struct reading *)call;
+
+	(void)out;
+	r->txn = t;
+	return txn_scan(t, &(struct range){0}, slice_of(NULL, 0), read_item, r);
 }
 
 int model_read(struct store *s, struct model_state *found)
 {
-	struct request req = {.op = OP_SCAN};
-	struct buf cursor = {0};
+	struct reading r = {
+		.call = {.run = read_all, .traits.reads_only = true},
+		.found = found};
+	struct buf out = {0};
 	struct reply reply;
-	int r = 0;
 
 	*found = (struct model_state){0};
-	do {
-		store_execute(s, &req, &reply);
-		if (reply.code != 0)
-			r = err_set(KV_EDAMAGED, "cannot scan: %s",
-				    reply.message);
-		for (size_t i = 0; r == 0 && i < reply.nitems; i++)
-			r = read_item(&reply.items[i], found);
-		buf_clear(&cursor);
-		buf_append_slice(&cursor, reply.cursor);
-		req.cursor = buf_slice(&cursor);
-	} while (r == 0 && req.cursor.len > 0);
-	buf_release(&cursor);
-	return r;
+	store_execute(s,
+		      &(struct request){
+			      .op = OP_COMMAND, .call = &r.call, .out = &out},
+		      &reply);
+	return reply.code == 0 ? 0 : KV_EDAMAGED;
 }
 
 static bool same(const struct model_state *a, const struct model_state *b)

@@ -8,6 +8,8 @@
  */
 #include "check/power/power_script.h"
 
+#include "check/power/power_collection.h"
+
 #include <limits.h>
 #include <string.h>
 
@@ -230,11 +232,22 @@ static bool do_bulk(struct script *sc)
 	return ok;
 }
 
+static bool do_collection(struct script *sc)
+{
+	struct model_state next = last_state(sc);
+	struct collection_write write;
+
+	collection_write_init(&write, &sc->work, next.value);
+	return write_and_note(sc, &write.req, &next);
+}
+
 static bool write_any(struct workload *w)
 {
 	struct script *sc = script_of(w);
 	unsigned l = workload_lot(w, 16);
 
+	if (l < 7 && w->collections)
+		return do_collection(sc);
 	if (l < 10)
 		return do_set(sc);
 	if (l < 12)
@@ -279,6 +292,16 @@ static bool do_visits(struct workload *w)
 	return ok && workload_reopen(w);
 }
 
+static bool do_maintain(struct workload *w)
+{
+	bool checks = w->collections && !w->faulty && !w->crowded;
+
+	if (checks)
+		take_steps(script_of(w), UINT_MAX);
+	return workload_maintain(w) &&
+	       (!checks || collection_check_collected(w));
+}
+
 static bool step(struct workload *w)
 {
 	unsigned l = workload_lot(w, 32);
@@ -296,7 +319,7 @@ static bool step(struct workload *w)
 	if (l < 29)
 		return do_task(w);
 	if (l < 31)
-		return workload_maintain(w);
+		return do_maintain(w);
 	return w->faulty || w->crowded || workload_lot(w, 2) == 0
 		       ? workload_reopen(w)
 		       : do_visits(w);

@@ -32,10 +32,11 @@ struct workload {
 	struct simfs *sim;   /* the caller's */
 	struct store *store; /* NULL: not open */
 	uint64_t random;
-	uint64_t writes; /* so far: what the values are made of */
-	bool faulty;	 /* operations fail: errors are no failure */
-	bool crowded;	 /* the disk fills and empties: KV_EFULL is none */
-	bool unknown;	 /* what was just rolled back may be on the disk */
+	uint64_t writes;  /* so far: what the values are made of */
+	bool faulty;	  /* operations fail: errors are no failure */
+	bool crowded;	  /* the disk fills and empties: KV_EFULL is none */
+	bool collections; /* see power_collection.h */
+	bool unknown;	  /* what was just rolled back may be on the disk */
 	struct buf value;
 	struct buf failure; /* empty: none */
 };

@@ -35,6 +35,8 @@ static int run(struct txn_call *call, struct txn *t, struct buf *out)
 	char text[NUMBER_MAX] = "", *kept = txn_alloc(t, NUMBER_MAX);
 	uint64_t n;
 
+	if (slice_has_prefix(c->key, slice_str(SIM_HASH_PREFIX)))
+		return sim_hash_command(t, c->key);
 	if (kept == NULL)
 		return err_set(KV_ENOMEM, "out of memory for counters");
 	if (txn_get(t, c->key, &item) && item.value.len < sizeof(text))

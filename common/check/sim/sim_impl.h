@@ -216,4 +216,8 @@ void sim_free_questions(struct sim_net *net);
 void sim_see(struct sim_net *net, const struct sim_op *op, struct slice key,
 	     const struct reply *reply);
 
+/* sim_collections.c: runs a command whose key has this prefix. */
+#define SIM_HASH_PREFIX "hash:"
+int sim_hash_command(struct txn *t, struct slice command);
+
 #endif

@@ -63,6 +63,7 @@ struct sim_options {
 	size_t file_max;       /* of simfs; 0: 4 MiB */
 	unsigned miss_every;   /* see sim_pause.h; 0: no request pauses */
 	bool unique_values;    /* no two writes of the clients write the same */
+	bool collections;      /* the leader collects garbage subkeys */
 	/* Of the stores, see store.h; 0: the default. Otherwise steps and jobs
 	 * take time. */
 	unsigned step;

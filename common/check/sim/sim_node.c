@@ -194,7 +194,10 @@ void sim_do_task(struct sim_node *n)
 	if (n->store == NULL || n->swap != NULL)
 		return;
 	replica_tick(n->replica, sim_node_ms(n));
-	(void)store_expire(n->store, EXPIRE_MAX);
+	if (n->net->options.collections)
+		(void)store_expire_step(n->store, EXPIRE_MAX);
+	else
+		(void)store_expire(n->store, EXPIRE_MAX);
 	task = store_task_begin(n->store);
 	/* A server tries again as soon as the long entry is applied. */
 	if (store_is_in_steps(n->store))

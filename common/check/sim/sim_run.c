@@ -55,6 +55,12 @@ static bool locks_are_free(struct sim_net *net, void *arg)
 	return sim_locks_finish(arg);
 }
 
+static bool subkeys_are_collected(struct sim_net *net, void *arg)
+{
+	(void)net;
+	return sim_collections_finish(arg);
+}
+
 static const struct member *find_member(const struct members *list,
 					unsigned node)
 {
@@ -131,6 +137,7 @@ static int begin(struct sim_run *run, const struct sim_run_options *o)
 		.file_max = FILE_MAX,
 		.miss_every = o->seed % 5 == 0 ? 3 : 0,
 		.unique_values = true,
+		.collections = !o->masterless && o->seed % 7 == 3,
 		.log = o->log,
 		.log_arg = o->log_arg,
 	};
@@ -169,6 +176,7 @@ static void storm(struct sim_run *run, uint64_t steps)
 		sim_faults_step(run);
 		sim_load_step(run);
 		sim_ranges_step(run);
+		sim_collections_step(run);
 		sim_run_ms(run->net, 1);
 		if (sim_steps(run->net) >= audit) {
 			sim_audit(run->net);
@@ -184,6 +192,7 @@ static int come_to_rest(struct sim_run *run)
 	await(run, nothing_is_to_be_repaired, "a node was not repaired");
 	await(run, nothing_is_damaged, "a node still had damaged data");
 	await(run, locks_are_free, "locks and jobs were not all released");
+	await(run, subkeys_are_collected, "subkeys were not deleted");
 	await(run, all_agree, "the members did not agree");
 	if (run->masterless)
 		await(run, all_is_swept, "the members' data did not converge");

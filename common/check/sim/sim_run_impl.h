@@ -7,6 +7,7 @@
  *	sim_load.c	the clients, and their history
  *	sim_locks.c	clients that need locks, and do jobs
  *	sim_ranges.c	a client that counts and deletes prefixes
+ *	sim_collections.c a client that uses a hash
  */
 #ifndef CHECK_SIM_RUN_IMPL_H
 #define CHECK_SIM_RUN_IMPL_H
@@ -102,6 +103,7 @@ struct sim_run {
 	bool masterless;
 	struct sim_load load;
 	struct sim_ranges ranges;
+	struct sim_op *hash_op; /* the last one of sim_collections.c */
 	struct sim_faults faults;
 	struct sim_run_report *report;
 };
@@ -133,6 +135,11 @@ void sim_locks_end(struct sim_run *run);
 
 /* sim_ranges.c */
 void sim_ranges_step(struct sim_run *run);
+
+/* sim_collections.c */
+void sim_collections_step(struct sim_run *run);
+/* To be called until it is true: the hash and all subkeys are deleted. */
+bool sim_collections_finish(struct sim_run *run);
 
 /* sim_faults.c */
 void sim_faults_begin(struct sim_run *run);

@@ -31,6 +31,25 @@ static void no_entry_is_lost_where_the_disk_fills_and_empties(void)
 				       .no_faults = true});
 }
 
-TEST_MAIN(T(no_entry_is_lost_at_any_cut_of_the_power),
+static void collections_stay_whole(void)
+{
+	struct power_options o = {.seed = 1,
+				  .states = states_wanted(2000, 1000),
+				  .limit = 2,
+				  .collections = true,
+				  .no_faults = true};
+
+	explore(power_explore_log, o);
+	o.crowded = true;
+	o.steps = 120;
+	explore(power_explore_log, o);
+	explore(power_explore_log, (struct power_options){.seed = 1,
+							  .steps = 50,
+							  .collections = true,
+							  .no_cuts = true});
+}
+
+TEST_MAIN(T(collections_stay_whole),
+	  T(no_entry_is_lost_at_any_cut_of_the_power),
 	  T(no_entry_is_lost_when_any_operation_fails),
 	  T(no_entry_is_lost_where_the_disk_fills_and_empties))

@@ -655,7 +655,33 @@ static void a_long_life_matches_the_model(void)
 	end();
 }
 
-TEST_MAIN(T(what_is_gone_is_not_found),
+static void heads_and_other_databases_are_not_found(void)
+{
+	struct change head = {.key = slice_str("head"),
+			      .value = slice_of("\1\0\0\0\0\0\0\0\0 word", 14),
+			      .typed = true};
+	struct search_query query = {.text = slice_str("word"),
+				     .prefix = slice_str(DATABASE_PREFIX "01:"),
+				     .limit = 10};
+
+	begin();
+	CHECK_INT(execute(&(struct request){.op = OP_SET,
+					    .changes = &head,
+					    .nchanges = 1})
+			  .code,
+		  0);
+	CHECK_INT(set("a", "word"), 0);
+	CHECK_INT(set(DATABASE_PREFIX "01:b", "word"), 0);
+	CHECK_INT(set(DATABASE_PREFIX "02:c", "word"), 0);
+	CHECK_STR(find("word"), "a");
+	CHECK_STR(found_by(&query), DATABASE_PREFIX "01:b");
+	query.prefix = slice_str("\xff");
+	CHECK_STR(found_by(&query), "");
+	end();
+}
+
+TEST_MAIN(T(heads_and_other_databases_are_not_found),
+	  T(what_is_gone_is_not_found),
 	  T(what_has_expired_is_not_found_in_a_store_to_be_read),
 	  T(what_a_failed_write_replaced_is_found_again),
 	  T(a_reply_waits_for_all_that_it_depends_on),
