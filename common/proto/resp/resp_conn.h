@@ -68,6 +68,7 @@ struct resp_shared {
 	void *host;
 	struct buf words; /* see call_qualify() */
 	struct buf reply; /* of commands that need no store */
+	char note[32];	  /* a tag or a reply, until the next request */
 	char error[ERR_TEXT_MAX];
 	struct resp_counts counts; /* of this loop */
 };
@@ -230,6 +231,9 @@ void conn_unsubscribe(struct resp_conn *conn);
 /* Tells of a change to whoever is subscribed to what the list says. */
 void resp_write_change(struct buf *out, const struct reply *reply,
 		       struct slice list);
+
+/* cmd_publish.c */
+command_fn cmd_publish;
 
 /* cmd_client.c */
 command_fn cmd_client_unblock;

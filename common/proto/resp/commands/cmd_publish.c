@@ -6,7 +6,7 @@
 #include "proto/resp/glob.h"
 #include "proto/resp/resp_conn.h"
 
-static void cmd_publish(struct call *c)
+void cmd_publish(struct call *c)
 {
 	struct resp_shared *shared = c->conn->shared;
 	struct slice channel = c->argv[1], text = c->argv[2];
@@ -117,7 +117,8 @@ const struct command pubsub_commands[] = {
 		CMD_PUBSUB | CMD_LOADING | CMD_STALE | CMD_FAST | CMD_MAY_WRITE,
 		0, 0, 0, "", "pubsub", "2.0.0", "",
 		"Send a message to a channel's subscribers",
-		"in a cluster, the reply counts only the leader's subscribers"),
+		"in a cluster, it counts the subscribers of this node and of "
+		"the leader"),
 	CONTAINER("pubsub", -2, "pubsub", "2.8.0", "Subscriptions",
 		  pubsub_subcommands, "shardchannels shardnumsub"),
 	COMMANDS_END,

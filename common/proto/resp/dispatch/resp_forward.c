@@ -36,6 +36,7 @@
 #define TAG_SILENT 's'
 #define TAG_WATCH 'w'
 #define TAG_EXEC 'x'
+#define TAG_PUBLISH 'p' /* and the number of receivers on this node */
 
 static bool has_tag(struct slice tag, char letter)
 {
@@ -48,6 +49,17 @@ bool resp_tag_is_silent(struct slice tag)
 	return has_tag(tag, TAG_SILENT) && tag.data[0] > '9';
 }
 
+static struct slice publish_tag(const struct resp_request *request)
+{
+	struct resp_shared *shared = request->call.conn->shared;
+	int len = snprintf(shared->note, sizeof(shared->note), "%c%zu",
+			   TAG_PUBLISH,
+			   channels_receivers(resp_channels(shared),
+					      request->call.argv[1]));
+
+	return slice_of(shared->note, (size_t)len);
+}
+
 struct slice resp_tag(const struct resp_request *request)
 {
 	command_fn *run = request->call.command->run;
@@ -57,6 +69,9 @@ struct slice resp_tag(const struct resp_request *request)
 		return slice_of("ws", 1 + silent);
 	if (run == cmd_exec)
 		return slice_of("xs", 1 + silent);
+	if (run == cmd_publish && !silent &&
+	    request->call.conn->shared->clustered)
+		return publish_tag(request);
 	return slice_of("s", silent);
 }
 
@@ -474,6 +489,23 @@ static struct slice watch_arrived(struct resp_conn *conn, int code,
 	return slice_str("-ERR the keys could not be watched\r\n");
 }
 
+/* The leader has counted only its own subscribers. */
+static struct slice add_receivers(struct resp_shared *shared,
+				  struct slice encoded, struct slice tag)
+{
+	struct slice text = encoded;
+	uint64_t there;
+	int64_t here;
+	int len;
+
+	if (!take_mark(&text, &there) ||
+	    !int_from_text(slice_of(tag.data + 1, tag.len - 1), &here))
+		return encoded;
+	len = snprintf(shared->note, sizeof(shared->note), ":%" PRIu64 "\r\n",
+		       there + (uint64_t)here);
+	return slice_of(shared->note, (size_t)len);
+}
+
 struct slice resp_arrived(void *own, const struct reply *reply,
 			  struct slice tag)
 {
@@ -481,6 +513,8 @@ struct slice resp_arrived(void *own, const struct reply *reply,
 
 	if (has_tag(tag, TAG_WATCH) && conn->asked)
 		return watch_arrived(conn, reply->code, reply->encoded);
+	if (has_tag(tag, TAG_PUBLISH) && reply->raw.len == 0)
+		return add_receivers(conn->shared, reply->encoded, tag);
 	/* It failed before it could even begin. The failure of an earlier one
 	 * is nothing to the transaction that is being queued. */
 	if (has_tag(tag, TAG_EXEC) && reply->code != 0 && conn->multi &&
