@@ -244,6 +244,35 @@ static int take_delimiter(struct job *job, const char *text)
 	return 0;
 }
 
+/* Those that say what the records are, and those of all clients. */
+static int take_input_option(struct job *job, int letter)
+{
+	switch (letter) {
+	case 'j':
+		return take_format(job, "json");
+	case '0':
+		return take_format(job, "nul");
+	case OPT_FORMAT:
+		return take_format(job, optarg);
+	case OPT_FROM_REDIS:
+		job->input.redis = optarg;
+		return 0;
+	case OPT_DB:
+		return database_choose(&job->database, optarg);
+	case 'p':
+		job->input.prefix = optarg;
+		return 0;
+	case OPT_KEY:
+		return take_column("--key", &job->input.key_column);
+	case OPT_VALUE:
+		return take_column("--value", &job->input.value_column);
+	case OPT_DELIMITER:
+		return take_delimiter(job, optarg);
+	default:
+		return client_option(&job->where, letter, optarg);
+	}
+}
+
 static int take_option(struct job *job, int letter, int argc, char **argv)
 {
 	int r;
@@ -267,26 +296,6 @@ static int take_option(struct job *job, int letter, int argc, char **argv)
 	case 'f':
 		job->force = true;
 		return 0;
-	case 'j':
-		return take_format(job, "json");
-	case '0':
-		return take_format(job, "nul");
-	case OPT_FORMAT:
-		return take_format(job, optarg);
-	case OPT_FROM_REDIS:
-		job->input.redis = optarg;
-		return 0;
-	case OPT_DB:
-		return database_choose(&job->database, optarg);
-	case 'p':
-		job->input.prefix = optarg;
-		return 0;
-	case OPT_KEY:
-		return take_column("--key", &job->input.key_column);
-	case OPT_VALUE:
-		return take_column("--value", &job->input.value_column);
-	case OPT_DELIMITER:
-		return take_delimiter(job, optarg);
 	case 'x':
 		return parse_seconds("--ttl", optarg, &job->write.ttl_ms);
 	case OPT_VECTOR:
@@ -327,7 +336,7 @@ static int take_option(struct job *job, int letter, int argc, char **argv)
 		job->write.debug_unreliable = true;
 		return 0;
 	default:
-		return client_option(&job->where, letter, optarg);
+		return take_input_option(job, letter);
 	}
 }
 

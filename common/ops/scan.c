@@ -12,8 +12,8 @@
  *
  * A page may end within a collection. The next one then begins with the same
  * key, and its cursor ends with ":" and the name of the next entry. If the
- *range can have no snapshot, the collection gets its own, and the cursor begins
- *with "o" instead of "s". A store that has none at all is not being written to.
+ * range can have no snapshot, the collection gets its own, and the cursor
+ * begins with "o" instead of "s". A store without any is not being written to.
  */
 #include "base/err.h"
 #include "base/memory_budget.h"

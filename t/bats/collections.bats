@@ -114,6 +114,8 @@ check_printing() {
 	[ "$(grep -c "BADREQUEST.*'h' holds a hash" <<<"$output")" = 3 ]
 	run -0 talk '{"op":"get","key":"h","collections":true}'
 	assert_output --regexp '"type":"hash","value":\{"f":"v"\},"count":1,"version"'
+	run -0 talk '{"op":"scan","keys_only":true}'
+	assert_output --regexp '"items":\[\{"key":"h","version":"[0-9]+"\}\]'
 	run -65 kv-get --env -p ''
 	assert_output --partial "'h' holds a collection"
 }
@@ -192,6 +194,31 @@ check_printing() {
 	stop_server
 	run -0 kv-get -d s --follow --once -p l
 	assert_line --regexp $'\tcollection\tl\tlist\t100$'
+}
+
+@test "on the wire, a write to a collection is a del with a type" {
+	local fd line=
+
+	redis sadd s a b
+	exec {fd}<>"/dev/tcp/127.0.0.1/$port"
+	echo '{"op":"follow","after":"0"}' >&"$fd"
+	until [[ $line = *key* ]]; do read -r -t 60 -u "$fd" line; done
+	[ "$(jq -c '[.change, .type, .count, .value]' <<<"$line")" = '["del","set",2,null]' ]
+}
+
+@test "a damaged element fails a dump, after the other keys" {
+	fill_large 1500
+	redis lset big:l 1200 fragile-element
+	kv-backup archive
+	stop_server
+	flip_text s fragile-element
+	run -65 --separate-stderr kv-get -d s -p big:
+	[[ $stderr = *"'big:l' is damaged"* ]]
+	[ "$(cut -f 1 <<<"$output" | xargs)" = 'big:h big:l big:s big:x big:z' ]
+	run -65 kv-get -d s --dump
+	refute_output --partial kv_dump_end
+	kv-backup --dump archive | kv-set -d copy --bulk
+	[ "$(kv-get -d copy big:l | jq -r '.[1200]')" = fragile-element ]
 }
 
 @test "a queue passes over collections" {

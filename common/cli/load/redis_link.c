@@ -81,6 +81,7 @@ int redis_receive(struct redis_link *l, struct resp_reply *reply)
 	struct buf *in = &l->client.in;
 	int e = flush(l);
 
+	*reply = (struct resp_reply){0};
 	while (e == 0) {
 		ssize_t n =
 			in->len == l->taken
