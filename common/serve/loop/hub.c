@@ -135,7 +135,8 @@ static size_t now_waiting(const struct hub *hub)
 
 static bool is_busy(const struct hub *hub, size_t waiting)
 {
-	return hub->coord->busy || waiting >= hub->options.max_waiting;
+	return hub->coord->busy || waiting >= hub->options.max_waiting ||
+	       hub->threads->outbox.bytes >= hub->options.max_waiting;
 }
 
 void hub_leave(struct hub *hub)
@@ -187,6 +188,7 @@ void hub_lost(struct hub *hub)
 	const struct reply_gate reached = hub_reached(hub);
 
 	outbox_drop(&hub->threads->outbox, &reached);
+	uv_async_send(&hub->mailbox.wake); /* it may have been full */
 	hub->ops->fail_waiting(hub, reached, &lost_wrote, &lost_other);
 	hub->sessions.progress = true;
 }

@@ -241,8 +241,8 @@ void hub_leave(struct hub *hub);
  * leave. */
 struct reply_gate hub_reached(const struct hub *hub);
 
-/* Whether writes had better wait: too much is not on disk yet, or a long one is
- * under way. */
+/* Whether writes had better wait: too much is not on disk yet or in the outbox,
+ * or a long one is under way. */
 bool hub_is_busy(const struct hub *hub);
 
 /* The coordinator's numbers have moved: noted until hub_turn(). */

@@ -4,7 +4,7 @@
  * A batch (proto/resp/channels.h) waits for the same watermarks as the reply to
  * its publisher, and is dropped when that reply turns into an error. Batches
  * leave in the order in which their transactions ran. A publisher's reply also
- * waits for the batches before its own, which is the backpressure.
+ * waits for the batches before its own. A full outbox makes the hubs busy.
  *
  * Threads: one for the server, inside the gate.
  */

@@ -60,6 +60,7 @@ static bool take_places(struct wait *w, const struct wait_report *report)
 {
 	struct slice keys = report->keys;
 
+	w->nplaces = 0;
 	w->places = calloc(report->nkeys + 1, sizeof(*w->places));
 	for (size_t i = 0; w->places != NULL && i < report->nkeys; i++) {
 		struct slice key = wait_report_next(&keys);
@@ -294,6 +295,7 @@ bool wait_attempt(struct wait *w)
 		else
 			coord_submit(coord, req, on_attempt, w);
 	}
+	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): in_use has kept it */
 	w->in_use = false;
 	if (w->task.fn != NULL)
 		return true;

@@ -19,6 +19,7 @@ static void release(struct hub *hub)
 {
 	struct outbox *outbox = &hub->threads->outbox;
 	const struct reply_gate reached = hub_reached(hub);
+	bool was_full = outbox->bytes >= hub->options.max_waiting;
 	struct slice batch;
 	size_t work = 0;
 
@@ -33,6 +34,8 @@ static void release(struct hub *hub)
 			node_publish(hub->node, batch);
 		outbox_pop(outbox);
 	}
+	if (was_full && work != 0)
+		threads_wake(hub->threads);
 }
 
 const struct reply *pubsub_post(struct hub *hub, const struct reply *reply,

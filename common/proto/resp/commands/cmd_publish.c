@@ -6,6 +6,11 @@
 #include "proto/resp/glob.h"
 #include "proto/resp/resp_conn.h"
 
+struct channels *resp_channels(const struct resp_shared *shared)
+{
+	return shared->first->channels;
+}
+
 void cmd_publish(struct call *c)
 {
 	struct resp_shared *shared = c->conn->shared;

@@ -745,11 +745,6 @@ void resp_shared_set_master_name(struct resp_shared *shared, const char *name)
 	shared->master_name = name;
 }
 
-struct channels *resp_channels(const struct resp_shared *shared)
-{
-	return shared->first->channels;
-}
-
 struct inbox_list *resp_inboxes(struct resp_shared *shared)
 {
 	return &shared->inboxes;
