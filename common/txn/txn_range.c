@@ -185,8 +185,10 @@ static bool delete_before_databases(struct txn *t, const struct range *range,
 		txn_alloc(t, UINT8_MAX * sizeof(*tombstones));
 	size_t n = 0;
 
-	if (tombstones == NULL)
+	if (tombstones == NULL) {
 		t->failed = txn_no_memory();
+		return false;
+	}
 	for (unsigned i = 0; i < UINT8_MAX && t->failed == 0; i++) {
 		const char byte = (char)i;
 		const struct range part = {.prefix = slice_of(&byte, 1)};

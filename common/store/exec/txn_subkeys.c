@@ -196,7 +196,7 @@ static void do_seek(struct txn *t, const struct range *range,
 static uint64_t walk_over(struct store_txn *x, const struct range *range,
 			  uint64_t n, struct slice *key)
 {
-	struct subkey_walk w;
+	struct subkey_walk w = {0};
 	struct txn_cursor c;
 	uint64_t done = 0;
 
