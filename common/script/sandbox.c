@@ -13,7 +13,6 @@
 #include "script/watchdog.h"
 
 #include <setjmp.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <sys/queue.h>
 
@@ -75,6 +74,8 @@ static void on_timeout(void *arg)
 	struct sandbox *s = arg;
 
 	s->expired = true;
+	if (s->run->alarm != NULL)
+		*s->run->alarm = true;
 	if (!s->shielded)
 		escape(s);
 }

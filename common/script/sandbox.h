@@ -16,6 +16,7 @@
 
 #include <lua5.1/lauxlib.h>
 #include <lua5.1/lua.h>
+#include <signal.h>
 #include <stdint.h>
 
 /* What error messages call a script. */
@@ -30,8 +31,9 @@ struct sandbox_run {
 	lua_CFunction fn;
 	void *arg;
 	uint64_t time_ns;
-	size_t memory;	  /* of the whole state, with its garbage */
-	uint64_t used_ns; /* the result; at most time_ns */
+	size_t memory;		      /* of the whole state, with its garbage */
+	volatile sig_atomic_t *alarm; /* set at the time limit; may be NULL */
+	uint64_t used_ns;	      /* the result; at most time_ns */
 };
 
 /* `open` may add globals to each new state, whose tables then become read-only;

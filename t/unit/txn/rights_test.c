@@ -287,9 +287,18 @@ static void a_batch_with_one_forbidden_key_changes_nothing(void)
 	end(sim);
 }
 
+static void the_script_right_does_not_travel(void)
+{
+	take("script script rw:script");
+	CHECK(rights->scripts);
+	CHECK_SLICE(rights->text, "script        rw:script");
+	take("u admin rw:");
+	CHECK(!rights->scripts);
+}
+
 TEST_MAIN(T(prefixes_say_what_may_be_read_and_written),
 	  T(what_is_no_right_is_refused_and_named),
-	  T(ranges_show_what_may_be_read),
+	  T(the_script_right_does_not_travel), T(ranges_show_what_may_be_read),
 	  T(whoever_may_only_write_learns_no_value),
 	  T(a_condition_takes_no_right_to_write_its_key),
 	  T(a_batch_with_one_forbidden_key_changes_nothing))

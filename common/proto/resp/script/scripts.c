@@ -8,6 +8,8 @@
  */
 #include "proto/resp/script/eval.h"
 
+#include "txn/interrupt.h"
+
 #include <sys/param.h>
 
 #define TIME_MAX_MS 1000U
@@ -110,6 +112,7 @@ int scripts_run(struct eval *e, lua_CFunction fn)
 	struct sandbox_run run = {
 		.fn = fn,
 		.arg = e,
+		.alarm = &txn_interrupt,
 		.memory = script_memory_max(e->call->conn->shared),
 	};
 	int r;
@@ -122,6 +125,7 @@ int scripts_run(struct eval *e, lua_CFunction fn)
 			       (unsigned long long)(budget / NS_PER_MS));
 	run.time_ns = MIN(time_max_ns(s), budget - iteration.spent_ns);
 	r = sandbox_run(s->sandbox, &run);
+	txn_interrupt = false;
 	if (iteration.counted)
 		iteration.spent_ns += run.used_ns;
 	buf_clear(&s->reply);
