@@ -240,7 +240,6 @@ static bool enter(struct sandbox *s)
 int sandbox_run(struct sandbox *s, struct sandbox_run *run)
 {
 	bool intact;
-	uint64_t left;
 
 	s->run = run;
 	s->run_id++;
@@ -250,8 +249,7 @@ int sandbox_run(struct sandbox *s, struct sandbox_run *run)
 	if (s->failed != 0)
 		return s->failed;
 	intact = enter(s);
-	left = watchdog_stop();
-	run->used_ns = left < run->time_ns ? run->time_ns - left : 0;
+	run->used_ns = watchdog_stop();
 	if (!intact && s->failed == 0)
 		s->failed = err_set(
 			KV_ETOOBIG,

@@ -2,7 +2,7 @@
  * sandbox.h - a Lua 5.1 state for scripts that are not trusted.
  *
  * A script has no files and no bytecode, and cannot change what a later one
- * sees. Its CPU time and memory are limited. At a limit the sandbox jumps out
+ * sees. Its run time and memory are limited. At a limit the sandbox jumps out
  * of whatever is running, even the middle of a library function, and discards
  * the state. So a C function that Lua calls must own no resource but Lua's
  * memory, and must be shielded while it uses anything else.
@@ -33,7 +33,7 @@ struct sandbox_run {
 	uint64_t time_ns;
 	size_t memory;		      /* of the whole state, with its garbage */
 	volatile sig_atomic_t *alarm; /* set at the time limit; may be NULL */
-	uint64_t used_ns;	      /* the result; at most time_ns */
+	uint64_t used_ns;	      /* the result */
 };
 
 /* `open` may add globals to each new state, whose tables then become read-only;

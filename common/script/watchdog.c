@@ -1,9 +1,10 @@
 /*
- * watchdog.c - see watchdog.h. The clock is the thread's CPU time, so that a
- * short script does not fail because the machine is busy.
+ * watchdog.c - see watchdog.h. The timer ticks in the thread's CPU time, and
+ * each tick compares the monotonic clock with the deadline.
  */
 #include "script/watchdog.h"
 
+#include "base/clock.h"
 #include "base/err.h"
 
 #include <errno.h>
@@ -12,7 +13,8 @@
 #include <stdbool.h>
 #include <unistd.h>
 
-#define NS_PER_S 1000000000U
+#define GRACE_NS 10000000L
+#define TICK_NS 2000000L
 
 /* glibc has this name only from 2.41 on. */
 #ifndef sigev_notify_thread_id
@@ -22,6 +24,8 @@
 static _Thread_local struct {
 	timer_t timer;
 	bool has_timer;
+	volatile uint64_t started_ns, limit_ns;
+	volatile sig_atomic_t ticked;
 	watchdog_fn *volatile fn;
 	void *volatile arg;
 } watchdog;
@@ -32,7 +36,9 @@ static int install_error;
 static void on_signal(int number)
 {
 	(void)number;
-	if (watchdog.fn != NULL)
+	watchdog.ticked = true;
+	if (watchdog.fn != NULL &&
+	    clock_monotonic_ns() - watchdog.started_ns >= watchdog.limit_ns)
 		watchdog.fn(watchdog.arg);
 }
 
@@ -80,14 +86,17 @@ static int create_timer(void)
 
 int watchdog_start(uint64_t ns, watchdog_fn *fn, void *arg)
 {
-	struct itimerspec when = {0};
+	static const struct itimerspec when = {
+		.it_value.tv_nsec = GRACE_NS,
+		.it_interval.tv_nsec = TICK_NS,
+	};
 	int r = watchdog.has_timer ? 0 : create_timer();
 
 	if (r != 0)
 		return r;
-	ns += ns == 0; /* 0 would disarm it */
-	when.it_value.tv_sec = (time_t)(ns / NS_PER_S);
-	when.it_value.tv_nsec = (long)(ns % NS_PER_S);
+	watchdog.started_ns = clock_monotonic_ns();
+	watchdog.limit_ns = ns;
+	watchdog.ticked = false;
 	watchdog.arg = arg;
 	watchdog.fn = fn;
 	if (timer_settime(watchdog.timer, 0, &when, NULL) == 0)
@@ -103,6 +112,6 @@ uint64_t watchdog_stop(void)
 
 	watchdog.fn = NULL;
 	timer_settime(watchdog.timer, 0, &(struct itimerspec){0}, &left);
-	return (uint64_t)left.it_value.tv_sec * NS_PER_S +
-	       (uint64_t)left.it_value.tv_nsec;
+	return watchdog.ticked ? clock_monotonic_ns() - watchdog.started_ns
+			       : (uint64_t)(GRACE_NS - left.it_value.tv_nsec);
 }

@@ -1,6 +1,7 @@
 /*
- * watchdog.h - interrupts the calling thread once it has used an amount of CPU
- * time. It takes over SIGVTALRM.
+ * watchdog.h - interrupts the calling thread after a time, but not before it
+ * has used 10 ms of CPU time: short work does not fail because the machine is
+ * busy. It takes over SIGVTALRM.
  *
  * Threads: any; each has a timer of its own.
  */
@@ -9,13 +10,14 @@
 
 #include <stdint.h>
 
-/* Runs in a signal handler, which it may leave with siglongjmp(). */
+/* Runs in a signal handler, which it may leave with siglongjmp(); perhaps
+ * repeatedly. */
 typedef void watchdog_fn(void *arg);
 
 /* 0, or KV_E... with err_text(). */
 int watchdog_start(uint64_t ns, watchdog_fn *fn, void *arg);
 
-/* Returns the nanoseconds that were left. */
+/* Returns the nanoseconds that have passed; of short work, its CPU time. */
 uint64_t watchdog_stop(void);
 
 #endif

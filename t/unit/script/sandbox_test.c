@@ -14,6 +14,7 @@
 static struct sandbox *sandbox;
 static char result[256];
 static int marks;
+static volatile sig_atomic_t alarm_flag;
 
 static int host_abort(lua_State *lua)
 {
@@ -29,8 +30,20 @@ static int host_mark(lua_State *lua)
 	return 0;
 }
 
+static int host_wait(lua_State *lua)
+{
+	sandbox_shield(lua);
+	while (!alarm_flag)
+		continue;
+	marks++;
+	sandbox_unshield(lua);
+	return 0;
+}
+
 static int open_host(lua_State *lua)
 {
+	lua_pushcfunction(lua, host_wait);
+	sandbox_set_global(lua, "wait");
 	lua_pushcfunction(lua, host_abort);
 	sandbox_set_global(lua, "abort");
 	lua_pushcfunction(lua, host_mark);
@@ -237,6 +250,23 @@ static void an_abort_cannot_be_caught(void)
 	CHECK_INT(marks, 1);
 }
 
+static void the_alarm_tells_shielded_code_of_the_time_limit(void)
+{
+	struct slice text = slice_str("wait() mark()");
+	struct sandbox_run r = {
+		.fn = call_script,
+		.arg = &text,
+		.time_ns = 1,
+		.memory = MEMORY,
+		.alarm = &alarm_flag,
+	};
+
+	eval("return 1");
+	marks = 0;
+	CHECK_INT(sandbox_run(sandbox, &r), KV_ETOOBIG);
+	CHECK_INT(marks, 1);
+}
+
 static void an_abort_keeps_the_compiled_scripts(void)
 {
 	CHECK_INT(run("abort()", AMPLE_MS), KV_EUNAVAILABLE);
@@ -250,4 +280,5 @@ TEST_MAIN(T(the_system_and_bytecode_are_out_of_reach),
 	  T(the_time_limit_reaches_into_libraries),
 	  T(the_memory_limit_reaches_into_libraries),
 	  T(recursion_ends_in_an_error), T(extreme_arguments_are_harmless),
+	  T(the_alarm_tells_shielded_code_of_the_time_limit),
 	  T(an_abort_cannot_be_caught), T(an_abort_keeps_the_compiled_scripts))

@@ -244,4 +244,8 @@ void script_eval(struct call *c, const struct script *script, size_t nkeys,
 	c->txn->indivisible = true;
 	if (call_done(c, scripts_run(&e, run)))
 		call_done(c, check_writes(c, first_write));
+	/* A limit fails all of MULTI, even if this script has not written;
+	 * resp_run() would make KV_ETOOBIG just one of its replies. */
+	if (c->nested && c->failed == KV_ETOOBIG)
+		c->failed = KV_ETIMEOUT;
 }
