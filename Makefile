@@ -110,12 +110,12 @@ UNIT := $(patsubst %.c,$(BUILD)/t/%,$(notdir $(UNIT_SRC)))
 # Redis's clients, and Redis itself, against ours.
 REDIS := $(REDIS_SRC:t/redis/%.c=$(BUILD)/t/%)
 REDIS_TESTS := $(filter %_test,$(REDIS)) t/redis/page t/redis/differential \
-	t/redis/python_client t/redis/rights t/redis/scripts
+	t/redis/python_client t/redis/rights
 # Suites whose servers are to have two event loops as well.
 THREADED := $(addsuffix @--threads=2,$(addprefix t/bats/,serve.bats concurrent.bats \
 	resp.bats budget.bats lock.bats each.bats follow.bats search.bats users.bats \
 	search_server.bats))
-TESTS ?= $(UNIT) $(REDIS_TESTS) $(SUITES) $(THREADED)
+TESTS ?= $(UNIT) $(REDIS_TESTS) t/redis/scripts $(SUITES) $(THREADED)
 
 # A make below this one: after the packages are there, or with other flags.
 # It uses every processor unless the caller gave -j.

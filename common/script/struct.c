@@ -91,7 +91,9 @@ static size_t padding(const struct format *f, size_t offset)
 {
 	size_t align = f->size < f->align_max ? f->size : f->align_max;
 
-	return align == 0 || f->kind == 'c' ? 0 : -offset & (align - 1);
+	if (align == 0 || f->kind == 'c')
+		return 0;
+	return (align - (offset & (align - 1))) & (align - 1);
 }
 
 /* Where byte i of a number is, counted from the least significant. */
