@@ -14,6 +14,7 @@
 
 #include <setjmp.h>
 #include <stdatomic.h>
+#include <stdlib.h>
 #include <sys/queue.h>
 
 /* A state that has more than this part of the memory limit after a run is

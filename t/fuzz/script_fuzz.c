@@ -4,6 +4,8 @@
  */
 #include "script/sandbox.h"
 
+#include <stdlib.h>
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static const char script[] =

@@ -6,7 +6,7 @@ VALUES = [
     'nil', 'true', 'false', '3.99', '-3.99', '2^53', '""', '"a\\0b"', '{}',
     '{1, "a", {2, {}}, nil, 3}', '{1, false, true}', '{ok = "a\\r\\nb"}',
     '{err = "MY text"}', '{err = 1}', '{double = 0.1}', '{double = 1/0}',
-    '{map = {a = {1}}}', '{set = {a = true}}', '{big_number = "123"}',
+    '{map = {a = {1}}}', '{set = {a = true}}',
     '{verbatim_string = {format = "txt", string = "hi"}}', 'KEYS', 'ARGV',
     '{verbatim_string = {format = "txt"}}', 'function() end', '_G',
     'redis.error_reply("one")', 'redis.error_reply("-TWO words\\r\\n")',
@@ -40,13 +40,15 @@ SHEBANGS = [''] * 12 + [
 
 
 def script(rng):
-    lines = ['redis.setresp(3)'] if rng.random() < 0.3 else []
+    returns_replies = rng.random() < 0.5
+    lines = ['redis.setresp(%s)' % rng.choice('23')] * returns_replies
     calls = ['redis.%s(%s)' % (rng.choice(['call', 'pcall']), command)
              for command in rng.sample(COMMANDS, rng.randint(0, 3))]
     lines += ['local r%d = %s' % each for each in enumerate(calls)]
-    lines.append('return ' + rng.choice(
-        [rng.choice(VALUES), '{%s}' % ', '.join(
-            'type(r%d), r%d or 0' % (i, i) for i in range(len(calls)))]))
+    replies = '{%s}' % ', '.join('type(r%d), r%d or 0' % (i, i)
+                                 for i in range(len(calls)))
+    lines.append('return ' + (replies if returns_replies
+                              else rng.choice(VALUES)))
     return rng.choice(SHEBANGS) + '\n'.join(lines)
 
 

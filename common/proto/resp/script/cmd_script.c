@@ -131,12 +131,12 @@ static void cmd_eval(struct call *c)
 				   "number of args");
 	else if (!script_parse(c, c->argv[1], &script))
 		return;
-	else if (read_only && script.has_shebang && !script.no_writes)
-		resp_error(c->out, "ERR Can not execute a script with write "
-				   "flag using *_ro command.");
-	else
+	else if (!read_only || !script.has_shebang || script.no_writes)
 		script_eval(c, &script, (size_t)nkeys,
 			    read_only || script.no_writes);
+	else if (script_compile(c, &script))
+		resp_error(c->out, "ERR Can not execute a script with write "
+				   "flag using *_ro command.");
 }
 
 static void cmd_script_load(struct call *c)
