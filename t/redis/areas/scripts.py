@@ -99,7 +99,8 @@ def library_script(rng):
     json = 'local j = cjson.new() ' + (setting and 'j.' + setting)
     data = rng.choice(DATA)
     layout, values = zip(*rng.sample(FIELDS, 3))
-    layout = '"%s"' % (rng.choice(['', '<', '>', '!', '>!2']) + ''.join(layout))
+    order = rng.choice(['', '<', '>', '!', '>!2'])
+    layout = '"%s"' % (order + ''.join(layout))
     record = 'struct.pack(%s, %s)' % (layout, ', '.join(values))
     return rng.choice([
         '%s return j.encode(%s)' % (json, data),

@@ -238,8 +238,7 @@ static void an_abort_cannot_be_caught(void)
 		"pcall(abort) mark()",
 		"pcall(abort) while true do end",
 		"xpcall(abort, mark) mark()",
-		"coroutine.resume(coroutine.create(function() abort() end)) "
-		"mark()",
+		"coroutine.wrap(function() pcall(abort) mark() end)() mark()",
 	};
 
 	marks = 0;

@@ -15,8 +15,9 @@ static struct slice take_part(struct slice *rest, const char *separators)
 	struct slice part = slice_of(rest->data, 0);
 	size_t skip;
 
-	while (part.len < rest->len && memchr(separators, part.data[part.len],
-					      strlen(separators)) == NULL)
+	while (part.len < rest->len &&
+	       (part.data[part.len] == '\0' ||
+		strchr(separators, part.data[part.len]) == NULL))
 		part.len++;
 	skip = MIN(part.len + 1, rest->len);
 	*rest = slice_of(rest->data + skip, rest->len - skip);
