@@ -111,6 +111,35 @@ static struct call make_call(lua_State *lua, struct eval *e)
 	return c;
 }
 
+static bool has_declared_tag(const struct eval *e, struct slice key)
+{
+	for (size_t i = 0; i < e->nkeys; i++)
+		if (slice_eq(key_tag(e->call->argv[3 + i]), key_tag(key)))
+			return true;
+	return false;
+}
+
+/* A transaction in Ceph sees only the buckets of the keys that its request
+ * names. Other keys would seem not to exist. */
+static bool is_out_of_reach(const struct eval *e, const struct call *c)
+{
+	struct txn_stats stats;
+	size_t i;
+
+	if (txn_has_types(c->txn) ||
+	    !(c->command->flags & (CMD_READ | CMD_WRITE)))
+		return false;
+	txn_stats(c->txn, &stats);
+	if (!stats.in_ceph)
+		return false;
+	i = call_next_key(c, 0);
+	if (i == 0)
+		return true;
+	while (i != 0 && has_declared_tag(e, c->argv[i]))
+		i = call_next_key(c, i);
+	return i != 0;
+}
+
 /* Why a script cannot run the command, or NULL. */
 static const char *refusal(const struct eval *e, const struct call *c)
 {
@@ -124,6 +153,9 @@ static const char *refusal(const struct eval *e, const struct call *c)
 		return "This Redis command is not allowed from script";
 	if (e->read_only && command->flags & (CMD_WRITE | CMD_MAY_WRITE))
 		return "Write commands are not allowed from read-only scripts.";
+	if (is_out_of_reach(e, c))
+		return "in Ceph mode, a script can use only the keys in KEYS "
+		       "and others with their hash tags";
 	return NULL;
 }
 
