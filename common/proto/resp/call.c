@@ -34,6 +34,33 @@ void call_arity_error(struct call *c)
 		   c->command->name);
 }
 
+void cmd_help(struct call *c)
+{
+	const struct command *parent =
+		command_find(c->conn->shared->lookup, c->argv[0]);
+	const struct command *sub;
+	char line[256], *p;
+	size_t n = 0;
+
+	for (sub = parent->subcommands; sub->name != NULL; sub++)
+		n++;
+	resp_array(c->out, 1 + 2 * n);
+	snprintf(line, sizeof(line),
+		 "%s <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
+		 parent->name);
+	for (p = line; *p != ' '; p++)
+		*p = (char)toupper((unsigned char)*p);
+	resp_status(c->out, line);
+	for (sub = parent->subcommands; sub->name != NULL; sub++) {
+		snprintf(line, sizeof(line), "%s", command_sub_name(sub));
+		for (p = line; *p != '\0'; p++)
+			*p = (char)toupper((unsigned char)*p);
+		resp_status(c->out, line);
+		snprintf(line, sizeof(line), "    %s.", sub->summary);
+		resp_status(c->out, line);
+	}
+}
+
 void call_fail(struct call *c, int code)
 {
 	c->failed = code;

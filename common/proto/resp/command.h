@@ -52,6 +52,8 @@ enum command_flags {
 
 /* For command.keys_counted_at: the first half of the words after STREAMS. */
 #define KEYS_AFTER_STREAMS (-1)
+/* The word after SORT's STORE. Its patterns may also read any other key. */
+#define KEYS_OF_SORT (-2)
 
 struct command {
 	const char *name; /* lower case; a subcommand's is "config|get" */
@@ -205,6 +207,9 @@ void call_ok(struct call *c);
 void call_syntax_error(struct call *c);
 void call_arity_error(struct call *c);
 
+/* The HELP subcommand of any container. */
+command_fn cmd_help;
+
 /* The transaction ends with this code; err_text() is set. */
 void call_fail(struct call *c, int code);
 
@@ -325,7 +330,7 @@ command_fn cmd_client_id, cmd_client_getname, cmd_client_setname,
 	cmd_client_setinfo, cmd_client_list, cmd_client_info,
 	cmd_client_no_evict, cmd_client_reply, cmd_client_kill;
 /* cmd_server.c */
-command_fn cmd_time, cmd_wait, cmd_function_flush, cmd_help;
+command_fn cmd_time, cmd_wait, cmd_function_flush;
 /* cmd_config.c */
 command_fn cmd_config_get, cmd_config_set, cmd_config_resetstat;
 /* cmd_info.c */

@@ -31,7 +31,7 @@
 
 extern const struct command hash_commands[];
 
-extern const struct command list_commands[], stream_commands[];
+extern const struct command list_commands[], stream_commands[], sort_commands[];
 
 extern const struct command set_commands[], zset_commands[];
 

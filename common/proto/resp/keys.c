@@ -9,6 +9,20 @@
 #include "proto/resp/command.h"
 #include "txn/database.h"
 
+/* The place of SORT's destination; 0: it has none. */
+static size_t sort_target(const struct slice *argv, size_t argc)
+{
+	size_t target = 0;
+
+	for (size_t i = 2; i + 1 < argc; i++) {
+		if (word_is(argv[i], "store"))
+			target = ++i;
+		else if (word_is(argv[i], "by") || word_is(argv[i], "get"))
+			i++;
+	}
+	return target;
+}
+
 /* The keys whose places depend on the arguments: *n from word *first on. */
 static void movable_keys(const struct command *command,
 			 const struct slice *argv, size_t argc, size_t *first,
@@ -18,6 +32,11 @@ static void movable_keys(const struct command *command,
 	int64_t count;
 
 	*first = *n = 0;
+	if (command->keys_counted_at == KEYS_OF_SORT) {
+		*first = sort_target(argv, argc);
+		*n = *first != 0 && command->flags & CMD_WRITE;
+		return;
+	}
 	if (command->keys_counted_at == KEYS_AFTER_STREAMS) {
 		while (at < argc && !word_is(argv[at], "streams"))
 			at++;

@@ -115,6 +115,8 @@ static unsigned categories(const struct command *cmd)
 			bits |= b->bit;
 	if (cmd->flags & CMD_PUBSUB)
 		bits |= CAT_PUBSUB;
+	if (cmd->keys_counted_at == KEYS_OF_SORT)
+		bits |= CAT_LIST | CAT_SET | CAT_SORTEDSET;
 	return bits;
 }
 
@@ -234,6 +236,15 @@ static void write_movable_spec(struct call *c, struct slice flags, int at)
 	write_field(c, "keystep", 1);
 }
 
+static void write_unknown_spec(struct call *c, struct slice flags)
+{
+	resp_map(c->out, 3, c->resp3);
+	resp_bulk_str(c->out, "flags");
+	write_words(c, flags);
+	write_step(c, "begin_search", "unknown", 0);
+	write_step(c, "find_keys", "unknown", 0);
+}
+
 /* Each part of key_flags is about one key, and the last about all the rest. */
 static void write_key_specs(struct call *c, const struct command *cmd)
 {
@@ -246,7 +257,9 @@ static void write_key_specs(struct call *c, const struct command *cmd)
 		int last = cmd->last_key < 0 ? cmd->last_key
 					     : cmd->last_key - index;
 
-		if (*list != '\0')
+		if (cmd->keys_counted_at == KEYS_OF_SORT && index > 1)
+			write_unknown_spec(c, flags);
+		else if (*list != '\0')
 			write_key_spec(c, flags, index, 0, 1);
 		else if (cmd->keys_counted_at != 0)
 			write_movable_spec(c, flags, cmd->keys_counted_at);

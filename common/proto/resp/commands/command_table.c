@@ -477,6 +477,7 @@ static const struct command *const families[] = {
 	/* lists and streams */
 	list_commands,
 	stream_commands,
+	sort_commands,
 	/* ---- */
 	/* sets and sorted sets */
 	set_commands,
@@ -525,7 +526,7 @@ const struct command *command_table(void)
 }
 
 const struct absent_group absent_groups[] = {
-	{"generic", "dump migrate restore sort sort_ro"},
+	{"generic", "dump migrate restore"},
 	{"bitmap", "bitcount bitfield bitfield_ro bitop bitpos getbit setbit"},
 	{"stream", "xack xautoclaim xclaim xgroup xpending xreadgroup"},
 	{"geo", "geoadd geodist geohash geopos georadius georadius_ro "

@@ -99,7 +99,7 @@ static enum reach command_reach(const struct command *command,
 {
 	size_t i = command_next_key(command, words, n, 0);
 
-	if (i == 0)
+	if (i == 0 || command->keys_counted_at == KEYS_OF_SORT)
 		return REACH_ALL;
 	for (; i != 0; i = command_next_key(command, words, n, i))
 		fn(arg, words[i]);
