@@ -14,6 +14,8 @@
 #include "coord/quorum/quorum.h"
 #include "proto/resp/channels.h"
 #include "proto/resp/resp.h"
+#include "proto/resp/script/scripts.h"
+#include "raft/raft.h"
 #include "search/search.h"
 #include "serve/front_end.h"
 #include "serve/loop/memory_guard.h"
@@ -381,6 +383,18 @@ static uint64_t indexed_bytes(void *engine)
 	return stats.read;
 }
 
+static int open_scripts(struct server *server)
+{
+	const struct server_options *o = &server->options;
+	struct script_options options = {.log = o->log, .log_arg = o->log_arg};
+
+	if (o->node != NULL)
+		options.election_ms = o->node->election_ms != 0
+					      ? o->node->election_ms
+					      : RAFT_ELECTION_MS;
+	return scripts_configure(server->hub->parser->resp, &options);
+}
+
 static int open_team(struct server *server)
 {
 	const struct server_options *o = &server->options;
@@ -402,6 +416,8 @@ static int open_team(struct server *server)
 	if (r == 0 && server->store_options.secondary != NULL)
 		r = committer_serve_searches(server->committer, indexed_bytes,
 					     server->store_options.secondary);
+	if (r == 0)
+		r = open_scripts(server);
 	if (r == 0)
 		r = open_coordinator(server);
 	if (r != 0)

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "proto/resp/resp.h"
+#include "proto/resp/script/scripts.h"
 #include "serve/loop/late.h"
 #include "serve/os/listener.h"
 #include "serve/os/worker.h"
@@ -47,6 +48,7 @@ static void on_prepare(uv_prepare_t *prepare)
 	timings_rest(&m->hub.timings);
 	buffers_trim(&m->hub.buffers);
 	resp_shared_trim(m->hub.parser->resp, BUFFERS_KEEP);
+	scripts_end_iteration();
 	end_iteration(m);
 	if (!m->hub.draining || !STAILQ_EMPTY(&m->hub.tasks) ||
 	    m == threads->members)

@@ -6,6 +6,7 @@
 #include "proto/resp/resp_conn.h"
 
 #include "base/memory_budget.h"
+#include "proto/resp/script/scripts.h"
 #include "txn/database.h"
 
 #include <sys/param.h>
@@ -84,6 +85,7 @@ static void write_memory(struct info *i)
 #define LINE(use, name) [use] = "used_memory_" name,
 	static const char *const names[] = {MEMORY_USE_LIST(LINE)};
 #undef LINE
+	struct script_stats scripts = scripts_stats(i->shared);
 	struct memory_report report = {
 		.total = i->store.index_bytes + i->store.waiting_bytes,
 	};
@@ -95,6 +97,9 @@ static void write_memory(struct info *i)
 	line(i, "used_memory_index", i->store.index_bytes);
 	for (size_t use = 0; use < MEMORY_USES; use++)
 		line(i, names[use], report.used[use]);
+	line(i, "used_memory_lua", scripts.lua_bytes);
+	line(i, "used_memory_scripts", scripts.cache_bytes);
+	line(i, "number_of_cached_scripts", scripts.cached);
 	line(i, "maxmemory", report.limit);
 	text(i, "maxmemory_policy", "noeviction");
 	text(i, "mem_allocator", "libc");

@@ -484,6 +484,7 @@ static const struct command *const families[] = {
 	zset_commands,
 	/* ---- */
 	/* scripts */
+	script_commands,
 	/* ---- */
 	/* publishing and failover */
 	NULL,

@@ -3,6 +3,7 @@
  * see resp.h.
  */
 #include "proto/resp/resp_conn.h"
+#include "proto/resp/script/scripts.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -721,6 +722,7 @@ void resp_shared_free(struct resp_shared *shared)
 		scan_cursors_free(shared->cursors);
 	channels_free(shared->channels);
 	buf_release(&shared->published);
+	scripts_free(shared->scripts);
 	buf_release(&shared->reply);
 	buf_release(&shared->words);
 	free(shared);

@@ -232,6 +232,7 @@ static const struct command forwarded_reply = {
 	.arity = 2,
 	.flags = CMD_LOCAL,
 	.key_flags = "",
+	.group = "",
 };
 
 /* Runs a queued command that is about the connection now, and leaves its reply
@@ -264,10 +265,17 @@ static bool run_ahead(struct resp_conn *conn, struct queued **q)
 	return done != NULL;
 }
 
+/* It is about the connection, or about this node's script cache. */
+static bool stays_here(const struct command *command)
+{
+	return command->flags & CMD_LOCAL &&
+	       (command->flags & CMD_CONNECTION ||
+		strcmp(command->group, "scripting") == 0);
+}
+
 static bool move_transaction(struct resp_conn *from, struct resp_conn *to,
 			     size_t *size)
 {
-	const unsigned about_connection = CMD_LOCAL | CMD_CONNECTION;
 	bool whole = true;
 
 	*size += from->queue_bytes + from->watched_bytes;
@@ -281,8 +289,7 @@ static bool move_transaction(struct resp_conn *from, struct resp_conn *to,
 	multi_discard(from);
 	watch_forget(from);
 	for (size_t i = 0; i < to->nqueued && whole; i++)
-		if ((to->queue[i]->command->flags & about_connection) ==
-		    about_connection)
+		if (stays_here(to->queue[i]->command))
 			whole = run_ahead(from, &to->queue[i]);
 	return whole;
 }
