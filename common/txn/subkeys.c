@@ -9,6 +9,7 @@
 #include "txn/subkeys.h"
 
 #include "base/err.h"
+#include "txn/interrupt.h"
 #include "txn/range.h"
 
 /* A scan steps over this many deleted keys in a row before it searches for the
@@ -285,7 +286,7 @@ static void merge(struct txn *t, const struct range *range,
 	struct txn_cursor *c = &t->cursor;
 	unsigned skips = 0;
 
-	while (t->failed == 0 && c->failed == 0 &&
+	while (t->failed == 0 && c->failed == 0 && !txn_is_interrupted(t) &&
 	       (c->valid || added->inside)) {
 		bool is_added = added_is_next(c, added);
 		struct slice key = is_added ? buf_slice(&added->key) : c->key;

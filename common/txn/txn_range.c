@@ -5,6 +5,7 @@
  * between them nothing is looked at, however many keys are there.
  */
 #include "base/err.h"
+#include "txn/interrupt.h"
 #include "txn/range.h"
 #include "txn/txn.h"
 
@@ -30,7 +31,8 @@ static int merge(struct txn *t, struct range_walk *changed, txn_scan_fn *fn,
 	struct txn_cursor *c = &t->cursor;
 	struct item item;
 
-	while (c->failed == 0 && (c->valid || changed->inside)) {
+	while (c->failed == 0 && (c->valid || changed->inside) &&
+	       !txn_is_interrupted(t)) {
 		int order = compare(c, changed);
 
 		t->here = order < 0 ? NULL
