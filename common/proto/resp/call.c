@@ -192,6 +192,24 @@ void call_cluster(const struct call *c, struct resp_cluster_facts *cluster)
 	*cluster = facts.cluster;
 }
 
+bool conn_may_run(struct call *c)
+{
+	const struct rights *rights = c->conn->rights;
+
+	if (rights == NULL || c->command->flags & CMD_NO_AUTH)
+		return true;
+	if (rights->text.len == 0)
+		resp_error(c->out, "NOAUTH Authentication required.");
+	else if (c->command->flags & CMD_ADMIN && !rights->admin)
+		resp_error(c->out,
+			   "NOPERM this user has no permissions to run the "
+			   "'%s' command",
+			   c->command->name);
+	else
+		return true;
+	return false;
+}
+
 bool call_check_length(struct call *c, uint64_t len)
 {
 	if (len <= KV_VALUE_MAX)

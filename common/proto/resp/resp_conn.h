@@ -196,13 +196,14 @@ bool watch_add(struct resp_conn *conn, struct slice key, uint64_t version);
 /* Forgets the last n. */
 void watch_drop(struct resp_conn *conn, size_t n);
 
+/* call.c: whether the user may run the command; the transaction checks the
+ * keys. False: the error has been written. */
+bool conn_may_run(struct call *c);
+
 /* cmd_connection.c: whether the command may run here, after SELECT; false: the
  * error has been written. */
 bool conn_has_database(struct call *c);
 
-/* ... and whether whoever sent it may have it run; the keys are seen to by the
- * transaction. */
-bool conn_may_run(struct call *c);
 /* ... and whether it may while the connection is subscribed. */
 bool conn_takes(struct call *c);
 /* Whether there are users at all. */

@@ -107,24 +107,6 @@ bool conn_has_database(struct call *c)
 	return false;
 }
 
-bool conn_may_run(struct call *c)
-{
-	const struct rights *rights = c->conn->rights;
-
-	if (rights == NULL || c->command->flags & CMD_NO_AUTH)
-		return true;
-	if (rights->text.len == 0)
-		resp_error(c->out, "NOAUTH Authentication required.");
-	else if (c->command->flags & CMD_ADMIN && !rights->admin)
-		resp_error(c->out,
-			   "NOPERM this user has no permissions to run the "
-			   "'%s' command",
-			   c->command->name);
-	else
-		return true;
-	return false;
-}
-
 bool conn_takes(struct call *c)
 {
 	command_fn *run = c->command->run;
