@@ -348,8 +348,7 @@ static const struct command core_commands[] = {
 			CMD_LOCAL | CMD_IN_MULTI,
 		0, 0, 0, "", "pubsub", "2.0.0", "",
 		"Subscribe to channels that match patterns",
-		"only keyspace notifications, which are always on: set, del "
-		"and expired"),
+		"not inside MULTI; keyspace notifications are always on"),
 	COMMAND("pttl", cmd_pttl, 2, CMD_READ | CMD_FAST | CMD_KEYSPACE, 1, 1,
 		1, "RO access", "generic", "2.6.0", "nondeterministic_output",
 		"Return a key's TTL in milliseconds", NULL),
@@ -423,8 +422,7 @@ static const struct command core_commands[] = {
 		CMD_PUBSUB | CMD_NOSCRIPT | CMD_LOADING | CMD_STALE |
 			CMD_LOCAL | CMD_IN_MULTI,
 		0, 0, 0, "", "pubsub", "2.0.0", "", "Subscribe to channels",
-		"only keyspace notifications, which are always on: set, del "
-		"and expired"),
+		"not inside MULTI; keyspace notifications are always on"),
 	COMMAND("substr", cmd_getrange, 4, CMD_READ, 1, 1, 1, "RO access",
 		"string", "1.0.0", "",
 		"Return part of a value (the old name of GETRANGE)", NULL),
@@ -487,6 +485,8 @@ static const struct command *const families[] = {
 	script_commands,
 	/* ---- */
 	/* publishing and failover */
+	pubsub_commands,
+	sentinel_commands,
 	NULL,
 };
 
