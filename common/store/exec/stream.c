@@ -11,6 +11,7 @@
 #include "ops/ops.h"
 #include "store/exec/demand.h"
 #include "store/exec/txn_internal.h"
+#include "txn/typed.h"
 
 #include <stdlib.h>
 
@@ -111,6 +112,14 @@ static int fill(struct stream_txn *x)
 		if (demand_range_ends(x->range, e.key)) {
 			r = 0;
 			break;
+		}
+		/* Else every page near the end would pass all subkeys. */
+		if (key_is_subkey(e.key)) {
+			r = merge_seek(&x->base.s->demand->merge,
+				       slice_str(SUBKEYS_END));
+			if (r != 0)
+				break;
+			continue;
 		}
 		if ((e.flags & ITEM_TOMBSTONE) || location_is_deleted(at) ||
 		    key_is_system(e.key))
