@@ -111,8 +111,8 @@ struct entries {
 /* For entries.skips_value. */
 bool entries_skip_values(struct slice name);
 
-/* False ends the scan. It may read other collections by name, but must not scan
- * or change any. */
+/* False ends the scan. It may read collections that are open by name, but must
+ * not scan or change any. */
 typedef bool entry_fn(void *arg, struct slice name, struct slice value);
 
 void collection_scan(struct collection *c, const struct entries *which,

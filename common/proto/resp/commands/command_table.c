@@ -469,25 +469,9 @@ static const struct command core_commands[] = {
 };
 
 static const struct command *const families[] = {
-	core_commands,
-	/* collections */
-	hash_commands,
-	/* lists and streams */
-	list_commands,
-	stream_commands,
-	sort_commands,
-	/* ---- */
-	/* sets and sorted sets */
-	set_commands,
-	zset_commands,
-	/* ---- */
-	/* scripts */
-	script_commands,
-	/* ---- */
-	/* publishing and failover */
-	pubsub_commands,
-	sentinel_commands,
-	NULL,
+	core_commands,	 hash_commands,	    list_commands, stream_commands,
+	sort_commands,	 set_commands,	    zset_commands, script_commands,
+	pubsub_commands, sentinel_commands, NULL,
 };
 
 /* Each command needs a kind, and with it a histogram. */
