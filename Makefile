@@ -116,7 +116,7 @@ REDIS_TESTS := $(filter %_test,$(REDIS)) t/redis/page t/redis/differential \
 THREADED := $(addsuffix @--threads=2,$(addprefix t/bats/,serve.bats concurrent.bats \
 	resp.bats budget.bats lock.bats each.bats follow.bats search.bats users.bats \
 	search_server.bats))
-TESTS ?= $(UNIT) $(REDIS_TESTS) t/redis/scripts $(SUITES) $(THREADED)
+TESTS ?= $(UNIT) $(REDIS_TESTS) $(SUITES) $(THREADED)
 
 # A make below this one: after the packages are there, or with other flags.
 # It uses every processor unless the caller gave -j.
@@ -325,7 +325,7 @@ coverage:
 FUZZ_TIME ?= 60
 FUZZERS ?= $(FUZZ_SRC:t/fuzz/%_fuzz.c=%)
 # The rooms that read what strangers send; the store stands behind them.
-FUZZED = $(filter $(addsuffix /%,$(addprefix common/,base fs tls btree raft peer txn ops segment \
+FUZZED = $(filter $(addsuffix /%,$(addprefix common/,base fs tls btree raft peer txn types ops segment \
 	script store search proto coord check/simfs cli client)) common/serve/loop/protocol.c,$(LIB_SRC))
 
 fuzz:

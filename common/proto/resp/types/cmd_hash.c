@@ -247,19 +247,6 @@ static void cmd_hscan(struct call *c)
 	elements_scan(c, TYPE_HASH, &(struct map_reply){write_bulk});
 }
 
-static void random_field(struct call *c)
-{
-	struct collection h;
-	struct pair pair;
-
-	if (!open_hash(c, &h))
-		return;
-	if (h.count != 0 && map_nth(&h, elements_pick(h.count), false, &pair))
-		resp_bulk(c->out, pair.name);
-	else
-		call_null(c);
-}
-
 static void cmd_hrandfield(struct call *c)
 {
 	bool with_values = c->argc == 4 && word_is(c->argv[3], "withvalues");
@@ -268,7 +255,7 @@ static void cmd_hrandfield(struct call *c)
 	int64_t count;
 
 	if (c->argc == 2)
-		random_field(c);
+		elements_random_one(c, TYPE_HASH);
 	else if (!elements_random_count(c, 2, with_values, &count))
 		return;
 	else if (c->argc != 3 && !with_values)

@@ -192,7 +192,7 @@ static void cmd_srandmember(struct call *c)
 	int64_t count;
 
 	if (c->argc == 2)
-		call_random_member(c, TYPE_SET);
+		elements_random_one(c, TYPE_SET);
 	else if (c->argc > 3)
 		call_syntax_error(c);
 	else if (elements_random_count(c, 2, false, &count) &&

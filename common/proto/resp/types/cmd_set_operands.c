@@ -64,17 +64,3 @@ void call_store_members(struct call *c, enum value_type type, struct members m)
 	if (members_store(c->txn, c->argv[1], type, m))
 		resp_integer(c->out, (int64_t)m.n);
 }
-
-void call_random_member(struct call *c, enum value_type type)
-{
-	struct collection set;
-	struct pair pair;
-
-	if (!call_open(c, &set, c->argv[1], type))
-		return;
-	if (set.count != 0 &&
-	    map_nth(&set, elements_pick(set.count), false, &pair))
-		resp_bulk(c->out, pair.name);
-	else
-		call_null(c);
-}

@@ -25,9 +25,6 @@ bool call_operands(struct call *c, size_t first, enum value_type type,
 /* Stores the members under word 1 and replies with their number. */
 void call_store_members(struct call *c, enum value_type type, struct members m);
 
-/* SRANDMEMBER and ZRANDMEMBER without a count. */
-void call_random_member(struct call *c, enum value_type type);
-
 /* Before a command reads a source. The rights of a call follow from its first
  * key, which for the STORE forms is only written. */
 static inline void call_reads_sources(struct call *c)

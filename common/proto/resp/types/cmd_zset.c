@@ -235,7 +235,7 @@ static void cmd_zrandmember(struct call *c)
 	int64_t count;
 
 	if (c->argc == 2)
-		call_random_member(c, TYPE_ZSET);
+		elements_random_one(c, TYPE_ZSET);
 	else if (!elements_random_count(c, 2, with_scores, &count))
 		return;
 	else if (c->argc != 3 && !with_scores)

@@ -241,6 +241,20 @@ uint64_t elements_pick(uint64_t n)
 	return random % n;
 }
 
+void elements_random_one(struct call *c, enum value_type type)
+{
+	struct collection coll;
+	struct pair pair;
+
+	if (!call_open(c, &coll, c->argv[1], type))
+		return;
+	if (coll.count != 0 &&
+	    map_nth(&coll, elements_pick(coll.count), false, &pair))
+		resp_bulk(c->out, pair.name);
+	else
+		call_null(c);
+}
+
 bool elements_random_count(struct call *c, size_t i, bool with_values,
 			   int64_t *count)
 {

@@ -42,6 +42,9 @@ struct map_reply {
 void elements_scan(struct call *c, enum value_type type,
 		   const struct map_reply *how);
 
+/* HRANDFIELD, SRANDMEMBER and ZRANDMEMBER without a count. */
+void elements_random_one(struct call *c, enum value_type type);
+
 /* The count of HRANDFIELD and its like; false: the error has been written. */
 bool elements_random_count(struct call *c, size_t i, bool with_values,
 			   int64_t *count);
