@@ -5,9 +5,11 @@
  * bytes order nothing. A ref's prefix is of the bytes behind what all of them
  * begin with: then two numbers nearly always decide, without a look at the
  * keys. The numbers are sorted byte by byte from the last on, which moves
- * nothing where all have the same byte; what is equal after that is compared
- * in full. Both halves of the work read the items in the order in which they
- * lie in the segment, and only ties are looked up elsewhere.
+ * nothing where all have the same byte. A long run that is equal after that,
+ * such as the subkeys of a collection, is sorted in the same way by its next
+ * bytes; a short one is compared in full. Both halves of the work read the
+ * items in the order in which they lie in the segment, and only ties are looked
+ * up elsewhere.
  */
 #include "segment/refs.h"
 
@@ -80,17 +82,17 @@ static int refs_add(void *arg, const struct stored_item *item, uint64_t offset)
 
 /* Makes the prefixes those of the keys behind their first bytes. Returns the
  * bits in which they differ. */
-static uint64_t set_prefixes(struct refs *refs, size_t skip)
+static uint64_t set_prefixes(const struct refs *refs, struct ref *run, size_t n,
+			     size_t skip)
 {
 	uint64_t differ = 0;
 
-	for (size_t i = 0; i < refs->count; i++) {
-		struct ref *ref = &refs->list[i];
-		struct slice key = ref_key(refs, ref);
+	for (size_t i = 0; i < n; i++) {
+		struct slice key = ref_key(refs, &run[i]);
 
-		ref->prefix =
+		run[i].prefix =
 			key_prefix(slice_of(key.data + skip, key.len - skip));
-		differ |= ref->prefix ^ refs->list[0].prefix;
+		differ |= run[i].prefix ^ run[0].prefix;
 	}
 	return differ;
 }
@@ -113,23 +115,21 @@ static void sort_by_byte(const struct ref *from, struct ref *to, size_t n,
 		to[at[from[i].prefix >> shift & 255]++] = from[i];
 }
 
-static int sort_by_prefix(struct refs *refs, uint64_t differ)
+static void sort_by_prefix(struct ref *run, struct ref *spare, size_t n,
+			   uint64_t differ)
 {
-	struct ref *other = malloc(refs->count * sizeof(*other)), *list;
+	struct ref *from = run, *to = spare, *other;
 
-	if (other == NULL)
-		return no_memory();
 	for (unsigned shift = 0; shift < 64; shift += 8) {
 		if ((differ >> shift & 255) == 0)
 			continue;
-		sort_by_byte(refs->list, other, refs->count, shift);
-		list = other;
-		other = refs->list;
-		refs->list = list;
+		sort_by_byte(from, to, n, shift);
+		other = from;
+		from = to;
+		to = other;
 	}
-	refs->cap = refs->count;
-	free(other);
-	return 0;
+	if (from != run)
+		memcpy(run, from, n * sizeof(*run));
 }
 
 /* Of equal prefixes: by key; of one key the newest first, which is the later in
@@ -163,15 +163,54 @@ static size_t keep_newest_of(struct refs *refs, struct ref *run, size_t n)
 	return kept;
 }
 
-static void refs_keep_newest(struct refs *refs)
+/* Ties are sorted by their next bytes if they are this many, this often. */
+#define RUN_MIN 64u
+#define DEPTH_MAX 4u
+
+struct sort {
+	struct refs *refs;
+	struct ref *spare; /* as long as the list */
+};
+
+static size_t sort_run(const struct sort *s, struct ref *list, size_t count,
+		       size_t shared, unsigned depth);
+
+static size_t sort_ties(const struct sort *s, struct ref *run, size_t n,
+			unsigned depth)
 {
-	struct ref *list = refs->list;
+	struct collect c = {.first = ref_key(s->refs, run)};
+	size_t longest = 0;
+
+	if (n < RUN_MIN || depth == DEPTH_MAX)
+		return keep_newest_of(s->refs, run, n);
+	c.shared = c.first.len;
+	for (size_t i = 0; i < n; i++) {
+		struct slice key = ref_key(s->refs, &run[i]);
+
+		note_shared(&c, key);
+		longest = key.len > longest ? key.len : longest;
+	}
+	if (longest != c.shared)
+		return sort_run(s, run, n, c.shared, depth + 1);
+	for (size_t i = 1; i < n; i++) /* they are all one key */
+		if (ref_order(&run[i], run, s->refs) < 0)
+			run[0] = run[i];
+	return 1;
+}
+
+/* Sorts keys that agree in their first `shared` bytes. The newest item of each
+ * comes to the front; returns their number. */
+static size_t sort_run(const struct sort *s, struct ref *list, size_t count,
+		       size_t shared, unsigned depth)
+{
 	size_t kept = 0, n;
 
-	for (size_t i = 0; i < refs->count; i += n) {
+	sort_by_prefix(list, s->spare, count,
+		       set_prefixes(s->refs, list, count, shared));
+	for (size_t i = 0; i < count; i += n) {
 		struct ref *run = &list[i];
 
-		for (n = 1; i + n < refs->count; n++)
+		for (n = 1; i + n < count; n++)
 			if (run[n].prefix != run->prefix)
 				break;
 		if (n == 1) {
@@ -179,9 +218,20 @@ static void refs_keep_newest(struct refs *refs)
 			continue;
 		}
 		memmove(&list[kept], run, n * sizeof(*run));
-		kept += keep_newest_of(refs, &list[kept], n);
+		kept += sort_ties(s, &list[kept], n, depth);
 	}
-	refs->count = kept;
+	return kept;
+}
+
+static int refs_sort(struct refs *refs, size_t shared)
+{
+	struct sort s = {refs, malloc(refs->count * sizeof(*s.spare))};
+
+	if (s.spare == NULL)
+		return no_memory();
+	refs->count = sort_run(&s, refs->list, refs->count, shared, 0);
+	free(s.spare);
+	return 0;
 }
 
 /* Every item up to the end of the segment. */
@@ -211,10 +261,8 @@ int refs_collect(struct refs *refs, const struct segment *seg, uint64_t from)
 	r = read_all(&c, from);
 	refs->items = refs->count;
 	if (r == 0 && refs->count != 0)
-		r = sort_by_prefix(refs, set_prefixes(refs, c.shared));
-	if (r == 0)
-		refs_keep_newest(refs);
-	else
+		r = refs_sort(refs, c.shared);
+	if (r != 0)
 		refs_release(refs);
 	return r;
 }

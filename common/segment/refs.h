@@ -8,7 +8,7 @@
 #include "segment/segment.h"
 
 struct ref {
-	uint64_t prefix; /* orders the keys, nearly; see refs.c */
+	uint64_t prefix; /* used while sorting; see refs.c */
 	const char *at;	 /* the item, in the segment's mapping */
 };
 
