@@ -4,6 +4,7 @@
  */
 #include "check/simfs/simfs.h"
 #include "store_ask.h"
+#include "test.h"
 
 #define KEYS 4096u
 
