@@ -16,7 +16,7 @@
  * Do not have one key open twice. An error is left in txn.failed, and from then
  * on these functions do nothing and find nothing. Names and values that are
  * passed in are copied. Those handed out last until the transaction ends,
- *except for the names in a scan.
+ * except for the names in a scan.
  */
 #ifndef TYPES_COLLECTION_H
 #define TYPES_COLLECTION_H

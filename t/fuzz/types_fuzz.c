@@ -2,7 +2,7 @@
  * types_fuzz.c - runs any sequence of collection commands on a real store. Each
  * reply must be complete, and afterwards each collection must have as many
  * entries as its head says, also when the store has been compacted and
- *reopened.
+ * reopened.
  *
  * An input is a series of commands: a byte for the command, one for the number
  * of arguments, and one for each argument.

@@ -1,5 +1,5 @@
-"""The growth benchmark's commands on collections. Each collection has a million
-elements, or as many as the store has keys if that is fewer."""
+"""The growth benchmark's commands on collections. Each collection has a
+million elements, or as many as the store has keys if that is fewer."""
 import subprocess
 import time
 import uuid
@@ -76,7 +76,8 @@ def read_whole(s: Service, n: int) -> None:
 
 def remove_one(s: Service, n: int) -> None:
     """It is in the middle, and must be searched for."""
-    expect("removed", resp(s.port, "LREM", "RPUSH", 1, member(size(n) // 2)), 1)
+    middle = member(size(n) // 2)
+    expect("removed", resp(s.port, "LREM", "RPUSH", 1, middle), 1)
 
 
 def trim(s: Service, n: int) -> None:

@@ -18,8 +18,8 @@ typedef void element_fn(struct buf *out, struct slice name, struct slice value,
 
 /*
  * Ends the reply with the first `count` of these entries; the caller has
- *written the array's header. A long reply is built in steps from a snapshot, so
- *the command must begin with
+ * written the array's header. A long reply is built in steps from a snapshot,
+ * so the command must begin with
  *
  *	if (elements_resume(c))
  *		return;
