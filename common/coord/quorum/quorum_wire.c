@@ -111,6 +111,7 @@ bool quorum_take_change(struct slice *from, struct change *c)
 	    !quorum_take_bytes(from, vlen, &c->value))
 		return false;
 	c->vector = slice_of(NULL, 0);
+	c->typed = c->part = false;
 	if (kind == KIND_VECTOR) {
 		if (!quorum_take_text(from, &c->vector) ||
 		    vector_check(c->vector) != 0)
