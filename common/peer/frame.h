@@ -88,8 +88,7 @@ enum forward_protocol {
 };
 
 /* Added to that in txn_call.protocol, and not sent. */
-#define FORWARD_NEEDS_TYPES 0x100u  /* the leader must read PROTOCOL_COMMANDS \
-				     */
+#define FORWARD_NEEDS_TYPES 0x100u  /* needs PROTOCOL_COMMANDS */
 #define FORWARD_IF_CONNECTED 0x200u /* dropped once its client has left */
 #define FORWARD_FLAGS (FORWARD_NEEDS_TYPES | FORWARD_IF_CONNECTED)
 

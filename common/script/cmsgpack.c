@@ -209,9 +209,10 @@ static double take_signed(struct reader *r, unsigned bytes)
 static double take_float(struct reader *r, bool wide)
 {
 	uint64_t bits = take_unsigned(r, wide ? 8 : 4);
+	union double_bits as_double = {.bits = bits};
+	union single_bits as_single = {.bits = (uint32_t)bits};
 
-	return wide ? (union double_bits){.bits = bits}.value
-		    : (union single_bits){.bits = (uint32_t)bits}.value;
+	return wide ? as_double.value : as_single.value;
 }
 
 static void take_string(struct reader *r, uint64_t len)

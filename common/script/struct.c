@@ -117,7 +117,8 @@ static uint64_t to_bits(const struct format *f, double n)
 		return (union number_bits){.wide = n}.bits;
 	if (n >= 0 && n < 0x1p64)
 		return (uint64_t)n;
-	return (uint64_t)(n < 0 && n > -0x1p63 ? (int64_t)n : INT64_MIN);
+	return (uint64_t)(n < 0 && n > (double)INT64_MIN ? (int64_t)n
+							 : INT64_MIN);
 }
 
 static double from_bits(const struct format *f, uint64_t bits)

@@ -256,8 +256,32 @@ static enum login_result do_login(void *host, struct login *login,
 	return name.len == 0 && token.len != 0 ? LOGIN_DONE : LOGIN_WRONG;
 }
 
-static const struct resp_host_ops host_ops = {tell_clients, do_kill, tell_facts,
-					      do_login};
+static bool do_unblock(void *host, uint64_t id, bool with_error)
+{
+	(void)host;
+	(void)with_error;
+	return id == 2;
+}
+
+static void tell_address(void *host, uint64_t id, char *text, size_t size)
+{
+	(void)host;
+	(void)id;
+	snprintf(text, size, "127.0.0.1:6379");
+}
+
+static void note_sentinel(void *host)
+{
+	demand(host != NULL);
+}
+
+static const struct resp_host_ops host_ops = {.note_sentinel = note_sentinel,
+					      .clients = tell_clients,
+					      .kill = do_kill,
+					      .unblock = do_unblock,
+					      .facts = tell_facts,
+					      .local_address = tell_address,
+					      .login = do_login};
 
 /* ---- a conversation ---- */
 

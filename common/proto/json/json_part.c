@@ -183,7 +183,7 @@ static int decode(const struct reading *r, struct slice text, struct slice *out)
 static int read_string(const struct reading *r, const struct json_value *v,
 		       struct slice *out)
 {
-	struct json_reader reader;
+	struct json_reader reader = {0};
 	struct json_member m;
 	int code;
 

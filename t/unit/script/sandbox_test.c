@@ -192,8 +192,8 @@ static void the_memory_limit_reaches_into_libraries(void)
 		"local t while true do t = {t} end",
 		SHARED_TREE "cjson.encode(t)",
 		SHARED_TREE "cmsgpack.pack(t)",
-		"local s, t = ('x'):rep(1e6), {} "
-		"for i = 1, 99 do t[i] = s end table.concat(t)",
+		("local s, t = ('x'):rep(1e6), {} "
+		 "for i = 1, 99 do t[i] = s end table.concat(t)"),
 		"cjson.decode('[' .. ('[],'):rep(1e6) .. '1]')",
 	};
 

@@ -3,6 +3,8 @@
  */
 #include "proto/resp/script/eval.h"
 
+#include <math.h>
+
 #define DEPTH_MAX 1000
 
 /* Stack slots for one level of nesting. */
@@ -274,7 +276,7 @@ static void write_boolean(struct writer *w, bool value)
 /* What does not fit is the lowest integer, as in Redis on x86-64. */
 static int64_t truncate_number(double n)
 {
-	return n > -0x1p63 && n < 0x1p63 ? (int64_t)n : INT64_MIN;
+	return fabs(n) < -(double)INT64_MIN ? (int64_t)n : INT64_MIN;
 }
 
 /* Tables may share their parts, so a small value can have a huge reply. */
