@@ -39,7 +39,8 @@ static int merge(struct txn *t, struct range_walk *changed, txn_scan_fn *fn,
 				    : &t->writes.list[index_cursor_location(
 					      &changed->cursor)];
 		if (order < 0 ? !txn_has_cleared(t, c->key) && !fn(arg, c->key)
-			      : txn_item_of(t, t->here, &item) &&
+			      : key_is_system(t->here->key) == t->own &&
+					txn_item_of(t, t->here, &item) &&
 					!fn(arg, item.key))
 			break;
 		if (order <= 0)

@@ -50,6 +50,7 @@ answers() {
 	[ "$(tr '|' '\n' <<<"$output" | grep -c -e "$refused")" -eq 5 ]
 	run -0 answers MULTI 'SELECT 16' FLUSHDB EXEC
 	refute_output --partial QUEUED
+	assert_output --partial EXECABORT
 	[ "$(redis dbsize)" = 1 ]
 	[ "$(answers 'SELECT 17' 'SELECT 0' 'GET kept' | cut -d'|' -f2-)" = \
 		'+OK|$1|1|' ]

@@ -17,7 +17,9 @@ static void print_row(const struct command *c)
 {
 	printf(".It ");
 	print_name(c->name, strlen(c->name));
-	if (c->since[0] == '\0')
+	if (strcmp(c->group, "sentinel") == 0)
+		printf(" Ta partial Ta see Sentinel\n");
+	else if (c->since[0] == '\0')
 		printf(" Ta own Ta see Searches\n");
 	else if (c->partial == NULL)
 		printf(" Ta full Ta \\&\n");
@@ -66,7 +68,8 @@ static void print_group(const struct absent_group *g)
 
 int main(void)
 {
-	printf(".Bl -column \"CONFIG RESETSTAT\" \"partial\" \"what\"\n");
+	printf(".Bl -column \"SENTINEL GET-MASTER-ADDR-BY-NAME\" \"partial\" "
+	       "\"what\"\n");
 	for (const struct command *c = command_table(); c->name != NULL; c++) {
 		if (c->run != NULL)
 			print_row(c);

@@ -131,7 +131,8 @@ struct resp_conn {
 	struct watched *watched;
 	size_t nwatched, watched_cap, watched_bytes;
 	bool watch_failed; /* a transaction may rely on it all the same */
-	/* WATCH is asked of another node: of the last of them. */
+	/* The connection waits for another node: for the marks of the last
+	 * `nasked` keys of WATCH, or for an EXEC with a SELECT. */
 	bool asked;
 	size_t nasked;
 	struct inbox *inbox; /* NULL until it subscribes */

@@ -154,6 +154,10 @@ void wait_end(struct wait *w, enum unblock how)
 	if (how == UNBLOCK_STOPPING)
 		reply = (struct reply){.code = KV_EUNAVAILABLE,
 				       .message = "the server is stopping"};
+	else if (how == UNBLOCK_RIGHTS)
+		reply = (struct reply){.code = KV_EPERM,
+				       .message = "the user's rights changed "
+						  "while the command waited"};
 	else if (how == UNBLOCK_ERROR)
 		reply.encoded = slice_str("-UNBLOCKED client unblocked via "
 					  "CLIENT UNBLOCK\r\n");
@@ -275,6 +279,16 @@ static void on_forwarded_attempt(void *arg, const struct request *req,
 	task.fn(task.arg, req, &passed);
 }
 
+static bool rights_have_changed(struct wait *w)
+{
+	struct session *s = w->session;
+	const struct rights *now = users_rights(s->hub->users, &s->login);
+	const struct rights *then = w->task.req->rights;
+
+	return now != NULL &&
+	       (then == NULL || !slice_eq(now->text, then->text));
+}
+
 bool wait_attempt(struct wait *w)
 {
 	struct coord *coord = w->table->coord;
@@ -288,6 +302,8 @@ bool wait_attempt(struct wait *w)
 		wait_end(w, w->ending);
 	} else if (w->has_blocked && wait_client_has_gone(w)) {
 		wait_end(w, UNBLOCK_TIMEOUT);
+	} else if (w->has_blocked && rights_have_changed(w)) {
+		wait_end(w, UNBLOCK_RIGHTS);
 	} else {
 		wait_set_state(w, WAIT_TRYING);
 		if (coord_answer(coord, req, &reply))

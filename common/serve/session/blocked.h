@@ -49,7 +49,8 @@ bool blocked_is_waiting(const struct session *s);
 enum unblock {
 	UNBLOCK_NONE,
 	UNBLOCK_TIMEOUT,
-	UNBLOCK_ERROR, /* CLIENT UNBLOCK ... ERROR */
+	UNBLOCK_ERROR,	/* CLIENT UNBLOCK ... ERROR */
+	UNBLOCK_RIGHTS, /* those of its user have changed */
 	UNBLOCK_STOPPING,
 };
 

@@ -86,6 +86,13 @@ void cmd_select(struct call *c)
 	call_ok(c);
 }
 
+/* The refused SELECT has spoilt it, so neither runs anything. */
+static bool ends_transaction(const struct call *c)
+{
+	return c->conn->multi && c->conn->spoilt &&
+	       (c->command->run == cmd_exec || c->command->run == cmd_discard);
+}
+
 bool conn_has_database(struct call *c)
 {
 	bool selects = c->command->run == cmd_select;
@@ -100,7 +107,8 @@ bool conn_has_database(struct call *c)
 		}
 		c->conn->queue_db = (unsigned)db;
 	}
-	if (!c->conn->no_database || selects || c->command->flags & CMD_NO_AUTH)
+	if (!c->conn->no_database || selects || ends_transaction(c) ||
+	    c->command->flags & CMD_NO_AUTH)
 		return true;
 	resp_error(c->out, "NOPERM this connection selected a database that "
 			   "does not exist; set the client's database to 0");

@@ -162,6 +162,10 @@ static void search(struct call *c, struct options *o)
 	struct search_result found;
 	int r;
 
+	if (c->db != 0) {
+		resp_error(c->out, "ERR only database 0 can be searched");
+		return;
+	}
 	if (!read_options(c, o))
 		return;
 	if (o->total)

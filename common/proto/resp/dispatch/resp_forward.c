@@ -36,6 +36,7 @@
 #define TAG_SILENT 's'
 #define TAG_WATCH 'w'
 #define TAG_EXEC 'x'
+#define TAG_SELECT 'd'	/* an EXEC that changes the database */
 #define TAG_PUBLISH 'p' /* and the number of receivers on this node */
 
 static bool has_tag(struct slice tag, char letter)
@@ -63,10 +64,13 @@ static struct slice publish_tag(const struct resp_request *request)
 struct slice resp_tag(const struct resp_request *request)
 {
 	command_fn *run = request->call.command->run;
+	const struct resp_conn *conn = request->call.conn;
 	size_t silent = request->silent;
 
 	if (run == cmd_watch)
 		return slice_of("ws", 1 + silent);
+	if (run == cmd_exec && conn->queue_db != conn->db)
+		return slice_of("xds", 2 + silent);
 	if (run == cmd_exec)
 		return slice_of("xs", 1 + silent);
 	if (run == cmd_publish && !silent &&
@@ -276,6 +280,7 @@ static bool stays_here(const struct command *command)
 static bool move_transaction(struct resp_conn *from, struct resp_conn *to,
 			     size_t *size)
 {
+	unsigned db = from->db;
 	bool whole = true;
 
 	*size += from->queue_bytes + from->watched_bytes;
@@ -291,6 +296,9 @@ static bool move_transaction(struct resp_conn *from, struct resp_conn *to,
 	for (size_t i = 0; i < to->nqueued && whole; i++)
 		if (stays_here(to->queue[i]->command))
 			whole = run_ahead(from, &to->queue[i]);
+	/* The next command waits until it is known whether a SELECT has run. */
+	from->asked = whole && from->db != db;
+	from->db = db;
 	return whole;
 }
 
@@ -513,6 +521,16 @@ static struct slice add_receivers(struct resp_shared *shared,
 	return slice_of(shared->note, (size_t)len);
 }
 
+static void select_arrived(struct resp_conn *conn, const struct reply *reply)
+{
+	struct slice text = reply->encoded;
+
+	conn->asked = false;
+	if (reply->code == 0 && !slice_has_prefix(text, slice_str("*-1")) &&
+	    (text.len == 0 || text.data[0] == '*'))
+		conn->db = conn->queue_db;
+}
+
 struct slice resp_arrived(void *own, const struct reply *reply,
 			  struct slice tag)
 {
@@ -520,6 +538,8 @@ struct slice resp_arrived(void *own, const struct reply *reply,
 
 	if (has_tag(tag, TAG_WATCH) && conn->asked)
 		return watch_arrived(conn, reply->code, reply->encoded);
+	if (has_tag(tag, TAG_SELECT) && conn->asked)
+		select_arrived(conn, reply);
 	if (has_tag(tag, TAG_PUBLISH) && reply->raw.len == 0)
 		return add_receivers(conn->shared, reply->encoded, tag);
 	/* It failed before it could even begin. The failure of an earlier one

@@ -114,6 +114,8 @@ static void add(struct call *c, struct add_options o)
 	size_t n;
 	struct scored *list = parse_add(c, &o, &n);
 
+	if (o.incr) /* the reply has the score */
+		c->txn->tells_nothing = false;
 	if (list == NULL || !open_zset(c, &z))
 		return;
 	for (size_t i = 0; i < n; i++) {

@@ -5,6 +5,7 @@
 
 #include "proto/resp/glob.h"
 #include "proto/resp/resp_conn.h"
+#include "txn/interrupt.h"
 #include "txn/typed.h"
 #include "types/map.h"
 
@@ -289,7 +290,8 @@ struct sample {
 
 static bool take(struct sample *s, struct pair pair)
 {
-	return s->fn(s->arg, pair.name, pair.value) && --s->wanted != 0;
+	return !txn_is_interrupted(s->call->txn) &&
+	       s->fn(s->arg, pair.name, pair.value) && --s->wanted != 0;
 }
 
 /* Selection sampling: Knuth's algorithm S. */
