@@ -158,11 +158,16 @@ static void do_next(struct txn *t)
 	t->cursor.valid = next.len != 0;
 }
 
+static void do_item(struct txn *t, struct item *item)
+{
+	demand(do_get(t, t->cursor.key, item));
+}
+
 /* Commands give a prefix at most. */
 static void do_seek(struct txn *t, const struct range *range,
 		    struct slice after)
 {
-	static const struct txn_cursor_ops cursor = {do_next, NULL, NULL};
+	static const struct txn_cursor_ops cursor = {do_next, do_item, NULL};
 
 	t->cursor = (struct txn_cursor){.ops = &cursor, .key = after};
 	of(t)->prefix = range->prefix;
@@ -189,7 +194,14 @@ static uint64_t do_now(struct txn *t)
 	return 1000000;
 }
 
+/* types_fuzz.c has the collections. */
+static const struct capabilities capabilities = {{
+	[CAN_TYPES] = "no collections",
+	[CAN_SELECT] = "no databases",
+}};
+
 static const struct txn_ops ops = {
+	.capabilities = &capabilities,
 	.get = do_get,
 	.mark = do_mark,
 	.seek = do_seek,

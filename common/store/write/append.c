@@ -488,7 +488,9 @@ static enum space_use use_of(const struct store *s,
 {
 	enum space_use use = SPACE_ENTRIES;
 
-	for (const struct change *c = changes; c != changes + n; c++) {
+	for (size_t i = 0; i < n; i++) {
+		const struct change *c = &changes[i];
+
 		if (key_is_system(c->key) && key_generation(c->key) == 0)
 			continue;
 		if (c->kind == CHANGE_SET && !removes_elements(s, c))
