@@ -23,8 +23,8 @@ answers() {
 	[ "$(redis get greeting)" = 'hello world' ]
 	[ "$(redis-cli -s s/kv.sock strlen greeting)" = 11 ]
 	[ "$(redis-cli -3 -p "$port" get nothing)" = '' ]
-	run -1 redis-cli -e -p "$port" hget greeting x
-	assert_output --partial WRONGTYPE
+	run -1 redis-cli -e -p "$port" pfadd visitors x
+	assert_output --partial "ERR unknown command 'pfadd'"
 }
 
 @test "redis-cli finds its way around" {
