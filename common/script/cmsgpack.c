@@ -73,7 +73,7 @@ static void put_integer(struct scratch *out, int64_t n)
 
 static void put_number(struct scratch *out, double n)
 {
-	if (n >= -0x1p63 && n < 0x1p63 && n == floor(n))
+	if (n >= (double)INT64_MIN && n < -(double)INT64_MIN && n == floor(n))
 		put_integer(out, (int64_t)n);
 	else if (isinf(n) || (fabs(n) <= FLT_MAX && (double)(float)n == n))
 		put(out, MP_FLOAT, (union single_bits){(float)n}.bits, 4);

@@ -245,7 +245,7 @@ static int read_scored(const struct reading *r, const struct json_value *v,
 static int read_entry(struct reading *r, const struct json_value *v,
 		      struct element *e)
 {
-	struct json_member pair[2], m;
+	struct json_member pair[2] = {0}, m;
 	const struct json_value *fields = &pair[1].value;
 	struct json_reader reader;
 	int code = 0;
