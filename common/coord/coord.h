@@ -108,7 +108,7 @@ struct coord {
 	/* Requests that are under way at once may take effect in any order:
 	 * whoever wants one to come after another waits for its reply. */
 	bool unordered;
-	/* Woken by changes of the local store; set by whoever drives the loop.
+	/* Woken by changes of the local store; set by the event loop.
 	 * May be NULL. */
 	struct waiters *watchers;
 };

@@ -380,7 +380,7 @@ static void add_new(struct collection *z, struct members m)
 		zset_update(z, m.list[i], NULL);
 }
 
-/* Starts anew with the members outside the range. The store deletes the old
+/* Starts over with the members outside the range. The store deletes the old
  * entries in the background. */
 static void keep_others(struct collection *z, const struct zset_range *r)
 {

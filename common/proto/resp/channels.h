@@ -42,7 +42,7 @@ struct inbox_list {
 };
 
 struct inbox {
-	void *owner;	 /* for whoever empties it */
+	void *owner;	 /* for its consumer */
 	bool overflowed; /* messages were dropped: disconnect it */
 	bool resp3;
 	size_t count[TOPIC_KINDS];
