@@ -132,7 +132,8 @@ def single(rng, k):
         ['zscore', k, m], ['zmscore', k, m, member(rng)], ['zrank', k, m],
         ['zrevrank', k, m], ['zadd', k, '1', m, 'odd'],
         ['zincrby', k, 'nx', m],
-        ['zrandmember', 'none', *rng.choice([[], ['-2'], ['1', 'foo']])],
+        ['zrandmember', 'never written',
+         *rng.choice([[], ['-2'], ['1', 'foo']])],
         ['type', k], ['expireat', k, str(FAR)], ['expiretime', k]])
 
 
