@@ -52,6 +52,7 @@ struct attempt {
 
 struct candidate {
 	const struct address *address;
+	const char *hint; /* see dial_options */
 	bool begun;
 	struct lookup *lookup; /* NULL: none is pending */
 	struct lookup_result found;
@@ -84,11 +85,13 @@ struct race {
 
 static int unreachable(const struct candidate *c, const char *why)
 {
-	return err_set(
-		KV_EUNREACHABLE,
-		"cannot connect to '%s': %s; is kv-serve running there? (use "
-		"-a for another server, or -d for a store directory)",
-		c->address->text, why);
+	return err_set(KV_EUNREACHABLE, "cannot connect to '%s': %s; %s",
+		       c->address->text, why,
+		       c->hint != NULL
+			       ? c->hint
+			       : "is kv-serve running there? (use -a for "
+				 "another server, or -d for a store "
+				 "directory)");
 }
 
 static int tls_failed(const struct candidate *c, int code)
@@ -494,9 +497,11 @@ static void race_run(struct race *r)
 {
 	const struct dial_options *o = r->o;
 
-	for (size_t i = 0; i < o->count; i++)
+	for (size_t i = 0; i < o->count; i++) {
 		r->candidates[i].address =
 			&o->servers[(o->first + i) % o->count];
+		r->candidates[i].hint = o->hint;
+	}
 	r->chosen = r->candidates;
 	r->retry_delay_ms = RETRY_MS;
 	r->retry_ms = clock_monotonic_ms() + RETRY_MS;

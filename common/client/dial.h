@@ -27,6 +27,8 @@ struct dial_options {
 	uint64_t deadline_ms; /* monotonic */
 	/* Used instead of resolving a host; NULL: none. */
 	const union inet_address *resolved;
+	/* Ends the message if nothing listens. NULL: it asks about kv-serve. */
+	const char *hint;
 };
 
 /*

@@ -50,13 +50,41 @@ copy() {
 	redis xgroup create x workers 0
 	redis set '' nameless
 	redis -n 17 set far away
+	redis function load $'#!lua name=l\nredis.register_function("f", function() end)'
 	redis set k v
 	run -65 copy
+	assert_line --partial 'libraries of FUNCTION LOAD are not copied'
 	assert_line --partial "'x' in database 0 is copied without its consumer groups"
 	assert_line --partial 'its name is empty'
 	assert_line --partial 'database 17 is not copied'
-	assert_line --partial '(3 cases)'
+	assert_line --partial '(4 cases)'
 	[ "$(kv-get -d s -k | xargs)" = 'k x' ]
+}
+
+@test "TTLs of hash fields and module types are reported" {
+	fill_large 1100
+	redis hset big:h volatile 1
+	redis hset plain f 1
+	redis hset small f 1 volatile 2
+	redis set doc '{}'
+	"$BATS_TEST_DIRNAME/newer_redis" newer.sock r.sock 3>&- &
+	servers+=("$!")
+	eventually test -S newer.sock
+	run -65 kv-set -d s --bulk --from-redis unix:newer.sock
+	assert_line --partial "'big:h' in database 0 is copied without the TTLs of its fields"
+	assert_line --partial "'small' in database 0 is copied without the TTLs of its fields"
+	assert_line --partial "'doc' in database 0 is not copied: kv has no type ReJSON-RL"
+	assert_line --partial "'big:x' in database 0 is copied without its idempotency IDs"
+	assert_line --partial '(4 cases)'
+	[ "$(kv-get -d s -j big:h big:l plain small | jq '.value | length' | xargs)" = '1101 1100 1 2' ]
+}
+
+@test "a Redis that is down is named as such, and options that do not apply are refused" {
+	run -69 kv-set -d s --bulk --from-redis unix:none.sock
+	assert_output --regexp 'none.sock.*; is Redis running there\?$'
+	run -2 copy --db 1
+	run -2 copy --replace p:
+	[ ! -e s ]
 }
 
 @test "a password comes from the environment or a file" {

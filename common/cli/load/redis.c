@@ -3,13 +3,15 @@
  *
  * Each page of SCAN takes three round trips: the names, their types and TTLs,
  * and the first page of every value. Collections that have more are then read
- * one at a time, so a part need not follow the previous part of its key.
+ * one at a time, so a part need not follow the previous part of its key. Where
+ * INFO reports fields with TTLs, HPTTL follows each page of a hash.
  */
 #include "cli/load/redis.h"
 
 #include "base/clock.h"
 #include "base/number.h"
-#include "cli/load/redis_link.h"
+#include "cli/load/redis_info.h"
+#include "proto/resp/resp_write.h"
 #include "txn/database.h"
 #include "types/part.h"
 
@@ -27,22 +29,23 @@ struct key {
 	enum value_type type; /* VALUE_TYPES: it is not copied */
 	uint64_t expires_ms;
 	bool begun, more;
-	char cursor[CURSOR_MAX]; /* of the next page: a number, or a stream ID
-				  */
-	uint64_t index;		 /* of a list's next page */
+	bool asked_ttls, has_ttls; /* of a hash's fields */
+	char cursor[CURSOR_MAX];   /* of the next page: a number, or a stream ID
+				    */
+	uint64_t index;		   /* of a list's next page */
 };
 
 struct redis {
 	struct source *source;
 	struct redis_link link;
 	bool is_open;
-	unsigned databases,
-		db; /* a bit for each that is left; the current one */
+	struct redis_info info; /* at the start; `databases` are those left */
+	unsigned db;
 	char cursor[CURSOR_MAX]; /* of SCAN; empty at the end of a database */
-	int64_t changes;	 /* Redis's count of them, at the start */
 	struct arena memory;	 /* of the keys */
 	struct key *keys;
 	size_t nkeys, firsts, rests; /* keys that have had each kind of page */
+	size_t ttls_asked;	     /* replies to HPTTL that are due */
 	struct buf elements, fields, part;
 	bool too_large; /* an element of the page */
 	uint64_t omissions;
@@ -95,73 +98,44 @@ static void keep_cursor(char cursor[CURSOR_MAX], struct slice text)
 
 /* ---- the server ---- */
 
-/* Whether the line is `name`, a number, and `end` or nothing. */
-static bool info_number(struct slice line, const char *name, char end,
-			int64_t *n)
+static int begin(struct redis *r)
 {
-	const char *stop;
+	const struct reader_options *o = r->source->options;
+	int code = redis_open(&r->link, o->redis, o->timeout_ms);
 
-	if (!slice_has_prefix(line, slice_str(name)))
-		return false;
-	line = slice_from(line, strlen(name));
-	stop = memchr(line.data, end, line.len);
-	return stop != NULL &&
-	       int_from_text(slice_of(line.data, (size_t)(stop - line.data)),
-			     n);
-}
-
-static void note_info(struct redis *r, struct slice line)
-{
-	int64_t n;
-
-	if (info_number(line, "cluster_enabled:", '\r', &n) && n != 0) {
+	if (code == 0)
+		code = redis_info_read(&r->link, &r->info);
+	if (r->info.is_cluster != 0) {
 		err_set(0, "warning: this is a node of a Redis Cluster; copy "
 			   "each of its masters");
 		warn(r);
 	}
-	if (!info_number(line, "db", ':', &n) || n < 0)
-		return;
-	if (n < DATABASES) {
-		r->databases |= 1u << n;
-		return;
+	if (r->info.beyond != 0) {
+		r->omissions++;
+		err_set(0,
+			"warning: database %" PRId64
+			" is not copied%s: kv has databases 0 to %u",
+			r->info.first_beyond,
+			r->info.beyond > 1 ? ", nor are higher ones" : "",
+			DATABASES - 1);
+		warn(r);
 	}
-	r->omissions++;
-	err_set(0,
-		"warning: database %" PRId64
-		" is not copied: kv has databases 0 to %u",
-		n, DATABASES - 1);
-	warn(r);
-}
-
-static int read_info(struct redis *r, bool is_first, int64_t *changes)
-{
-	struct resp_reply reply;
-	const char *end;
-	int code;
-
-	redis_send(&r->link, "INFO", NO_KEY, "");
-	code = redis_expect(&r->link, "INFO", '$', &reply);
-	while (code == 0 && reply.text.len != 0 &&
-	       (end = memchr(reply.text.data, '\n', reply.text.len)) != NULL) {
-		struct slice line = slice_of(reply.text.data,
-					     (size_t)(end - reply.text.data));
-
-		(void)info_number(line, "rdb_changes_since_last_save:", '\r',
-				  changes);
-		if (is_first)
-			note_info(r, line);
-		reply.text = slice_from(reply.text, line.len + 1);
+	if (r->info.libraries != 0) {
+		r->omissions++;
+		err_set(0, "warning: the libraries of FUNCTION LOAD are not "
+			   "copied: kv has no functions");
+		warn(r);
 	}
 	return code;
 }
 
 static int finish(struct redis *r)
 {
-	int64_t changes = r->changes;
-	int code = read_info(r, false, &changes);
+	struct redis_info now;
+	int code = redis_info_read(&r->link, &now);
 
 	/* A save resets the count. */
-	if (code != 0 || changes == r->changes || changes == 0)
+	if (code != 0 || now.changes == r->info.changes || now.changes == 0)
 		return code;
 	err_set(0, "warning: Redis was written to during the copy, which is "
 		   "not a snapshot; stop the writers and copy again");
@@ -172,10 +146,10 @@ static int finish(struct redis *r)
 static int select_next(struct redis *r)
 {
 	struct resp_reply reply;
-	unsigned db = (unsigned)__builtin_ctz(r->databases);
+	unsigned db = (unsigned)__builtin_ctz(r->info.databases);
 	char number[INT_TEXT_MAX];
 
-	r->databases &= ~(1u << db);
+	r->info.databases &= ~(1u << db);
 	keep_cursor(r->cursor, slice_str("0"));
 	if (db == r->db)
 		return 0;
@@ -389,6 +363,60 @@ static int read_stream_state(struct redis *r, const struct key *k,
 			 value.number != 0 && !k->begun)
 			omit(r, k, "is copied without its consumer groups",
 			     NO_KEY);
+		else if (slice_is_word(name.text, "iids-tracked") &&
+			 value.number != 0 && !k->begun)
+			omit(r, k, "is copied without its idempotency IDs",
+			     NO_KEY);
+	}
+	return 0;
+}
+
+/* For the fields in r->elements. */
+static void ask_field_ttls(struct redis *r, struct key *k)
+{
+	struct part p = {.type = TYPE_HASH,
+			 .elements = buf_slice(&r->elements)};
+	size_t n = part_elements(&p);
+	struct buf *out = &r->link.client.out;
+	char count[INT_TEXT_MAX];
+	struct element e;
+
+	if (n == 0)
+		return;
+	snprintf(count, sizeof(count), "%zu", n);
+	resp_array(out, 4 + n);
+	resp_bulk_str(out, "HPTTL");
+	resp_bulk(out, k->name);
+	resp_bulk_str(out, "FIELDS");
+	resp_bulk_str(out, count);
+	while (part_next(&p, &e))
+		resp_bulk(out, e.name);
+	k->asked_ttls = true;
+	r->ttls_asked++;
+}
+
+static int read_field_ttls(struct redis *r)
+{
+	for (struct key *k = &r->keys[r->rests]; r->ttls_asked != 0; k++) {
+		struct resp_reply ttls, ttl;
+		int code;
+
+		if (!k->asked_ttls)
+			continue;
+		k->asked_ttls = false;
+		r->ttls_asked--;
+		code = redis_receive(&r->link, &ttls);
+		if (code != 0)
+			return code;
+		while (redis_element(&ttls, &ttl))
+			k->has_ttls |= ttl.number >= 0;
+		if (k->has_ttls)
+			omit(r, k, "is copied without the TTLs of its fields",
+			     NO_KEY);
+		if (ttls.type != '-')
+			continue;
+		k->has_ttls = true;
+		omit(r, k, "may have lost the TTLs of its fields: ", ttls.text);
 	}
 	return 0;
 }
@@ -405,6 +433,9 @@ static int make_part(struct redis *r, struct key *k, bool exists,
 	k->more = k->more && exists;
 	if (code != 0 || !exists)
 		return code;
+	if (k->type == TYPE_HASH && !k->has_ttls &&
+	    (r->info.with_field_ttls >> r->db & 1) != 0)
+		ask_field_ttls(r, k);
 	buf_clear(&r->part);
 	part_begin(&r->part, &p);
 	buf_append_slice(&r->part, buf_slice(&r->elements));
@@ -451,10 +482,7 @@ static int next_redis(struct source *s, void *state, struct change *out)
 	if (!r->is_open) {
 		r->source = s;
 		r->is_open = true;
-		code = redis_open(&r->link, s->options->redis,
-				  s->options->timeout_ms);
-		if (code == 0)
-			code = read_info(r, true, &r->changes);
+		code = begin(r);
 	}
 	while (code == 0) {
 		if (r->firsts < r->nkeys) {
@@ -462,12 +490,14 @@ static int next_redis(struct source *s, void *state, struct change *out)
 
 			code = k->type != VALUE_TYPES ? read_page(r, k, out)
 						      : 0;
+		} else if (r->ttls_asked != 0) {
+			code = read_field_ttls(r);
 		} else if (r->rests < r->nkeys && !r->keys[r->rests].more) {
 			r->rests++;
 		} else if (r->rests < r->nkeys) {
 			ask_page(r, &r->keys[r->rests]);
 			code = read_page(r, &r->keys[r->rests], out);
-		} else if (r->cursor[0] != '\0' || r->databases != 0) {
+		} else if (r->cursor[0] != '\0' || r->info.databases != 0) {
 			code = read_keys(r);
 		} else {
 			return finish(r);

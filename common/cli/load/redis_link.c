@@ -183,11 +183,14 @@ static int connect_to(struct redis_link *l, const char *address)
 	if (r == 0 && list.count != 1)
 		r = err_set(KV_EUSAGE, "--from-redis takes one address");
 	if (r == 0)
-		r = dial(&(struct dial_options){.servers = list.items,
-						.count = 1,
-						.protocol = DIAL_RAW,
-						.deadline_ms = deadline(l)},
-			 &l->client.socket, &at);
+		r = dial(
+			&(struct dial_options){
+				.servers = list.items,
+				.count = 1,
+				.protocol = DIAL_RAW,
+				.hint = "is Redis running there?",
+				.deadline_ms = deadline(l)},
+			&l->client.socket, &at);
 	address_list_release(&list);
 	return r;
 }
