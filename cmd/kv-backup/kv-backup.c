@@ -176,7 +176,8 @@ static int read_archive(const struct job *job, struct out *out)
 	int lock = lock_for_reading(a.dir), r = archive_list_some(&a);
 
 	if (r == 0 && job->action == DUMP)
-		r = report_dump(&a, job->at, job->prefix, out);
+		r = report_dump(&a, job->at, job->prefix,
+				database_is_0(&job->database), out);
 	else if (r == 0 && job->action == LIST)
 		r = report_periods(&a, job->json, out);
 	else if (r == 0 && job->action == LOG)
@@ -206,7 +207,7 @@ int main(int argc, char **argv)
 	}
 	if (r == 0)
 		r = check_job(&job, argc - optind);
-	if (r == 0)
+	if (r == 0 && !database_is_0(&job.database))
 		r = database_prefix_of(&job.database, job.action == LOG
 							      ? &job.key
 							      : &job.prefix);

@@ -311,12 +311,17 @@ static int check_options(struct job *job)
 
 static int select_database(struct job *job)
 {
-	int r = job->has_range ? database_range(&job->database, &job->range)
-			       : 0;
+	int r = 0;
 
+	if (job->follow || job->env)
+		r = database_prefix_of(&job->database, &job->range.prefix);
+	else if (job->has_range)
+		r = database_range(&job->database, &job->range);
 	for (size_t i = 0; r == 0 && i < job->nkeys; i++)
 		r = database_key(&job->database, &job->keys[i]);
 	job->printer.hides_database = job->database.chosen;
+	if (database_is_0(&job->database))
+		job->printer.scan_flags = SCAN_DATABASE_0;
 	return r;
 }
 

@@ -39,7 +39,7 @@ static int copy_all(struct archive *a, kv *db, struct scan *s)
 		.fn = volume_add_run,
 		.arg = &s->volume,
 	};
-	r = client_scan(db, &all, true, add_item, NULL, s);
+	r = client_scan(db, &all, SCAN_EXACT, add_item, NULL, s);
 	if (r == 0)
 		r = sorter_flush(&s->sorter);
 	sorter_release(&s->sorter);

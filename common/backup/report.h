@@ -10,10 +10,12 @@
 #include "backup/moment.h"
 #include "cli/out.h"
 
-/* A dump (cli/dump.h) of the keys with the prefix. After a failure it lacks its
- * last line, and may lack its first. */
+/* A dump (cli/dump.h) of the keys with the prefix, in all databases or only in
+ * database 0. After a failure it lacks its last line, and may lack its first.
+ */
 MUST_CHECK int report_dump(struct archive *a, struct moment at,
-			   struct slice prefix, struct out *out);
+			   struct slice prefix, bool database_0,
+			   struct out *out);
 
 /* A line for each period and each gap. KV_EDAMAGED after all of them. */
 MUST_CHECK int report_periods(struct archive *a, bool json, struct out *out);

@@ -15,6 +15,7 @@ struct dump {
 	struct out *out;
 	struct dump_sum *sum;
 	struct subkeys subkeys;
+	bool database_0;
 	uint64_t time_ms;
 	uint64_t damaged;
 	char damaged_key[KEY_TEXT_MAX];
@@ -49,7 +50,8 @@ static int print_entry(void *arg, const struct entry *e)
 	int r = 0;
 
 	if ((e->expires_ms != 0 && e->expires_ms <= d->time_ms) ||
-	    key_is_subkey(e->key))
+	    key_is_subkey(e->key) ||
+	    (d->database_0 && key_has_database(e->key)))
 		return 0;
 	if (e->flags & (ENTRY_TYPED | ENTRY_PARTS))
 		r = collections_read(&d->subkeys, e, print_item, d, &intact);
@@ -82,9 +84,10 @@ static int print_all(struct dump *d, struct merger *m, uint64_t floor)
 }
 
 int report_dump(struct archive *a, struct moment at, struct slice prefix,
-		struct out *out)
+		bool database_0, struct out *out)
 {
-	struct dump d = {.out = out, .sum = dump_sum_new()};
+	struct dump d = {
+		.out = out, .database_0 = database_0, .sum = dump_sum_new()};
 	struct merger m = archive_merger(a, a->spool_dir);
 	struct timeline t = {0};
 	struct point p = {0};

@@ -59,7 +59,7 @@ static int place(struct database *db, struct slice *name)
 
 int database_prefix_of(struct database *db, struct slice *prefix)
 {
-	if (db->chosen && db->number == 0 && prefix->len == 0)
+	if (database_is_0(db) && prefix->len == 0)
 		return err_set(KV_EUSAGE,
 			       "--db 0 requires a non-empty prefix; without "
 			       "--db, an empty one covers all databases");
@@ -70,8 +70,7 @@ int database_range(struct database *db, struct range *range)
 {
 	int r = range->from.len != 0 ? place(db, &range->from) : 0;
 
-	if (r != 0 || range->to.len == 0)
-		return r != 0 ? r : database_prefix_of(db, &range->prefix);
-	r = place(db, &range->to);
+	if (r == 0 && range->to.len != 0)
+		r = place(db, &range->to);
 	return r != 0 ? r : place(db, &range->prefix);
 }

@@ -28,6 +28,14 @@ int database_key(struct database *db, char **name);
 /* The same for a prefix, which still ends with a NUL. Database 0 has no prefix
  * of its own, so an empty one is refused there: it would include the others. */
 int database_prefix_of(struct database *db, struct slice *prefix);
+
+/* The same for a range. That of database 0 may include keys of the others,
+ * which the caller leaves out. */
 int database_range(struct database *db, struct range *range);
+
+static inline bool database_is_0(const struct database *db)
+{
+	return db->chosen && db->number == 0;
+}
 
 #endif

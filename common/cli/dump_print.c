@@ -90,9 +90,10 @@ int print_dump(struct printer *p, const struct range *range)
 	struct range whole = whole_range(range);
 	int r;
 
-	r = d.sum != NULL ? client_scan(p->db, &whole, true, add_record,
-					print_page, &d)
-			  : no_memory();
+	r = d.sum != NULL
+		    ? client_scan(p->db, &whole, p->scan_flags | SCAN_EXACT,
+				  add_record, print_page, &d)
+		    : no_memory();
 	if (r == 0 && d.floor_damaged)
 		r = err_set(KV_EDAMAGED, "cannot dump the token floor: it is "
 					 "damaged; run 'kv-serve --check'");
@@ -127,7 +128,8 @@ int print_commands(struct printer *p, const struct range *range)
 {
 	struct commands c = {.p = p};
 	struct range whole = whole_range(range);
-	int r = client_scan(p->db, &whole, true, print_command, NULL, &c);
+	int r = client_scan(p->db, &whole, p->scan_flags | SCAN_EXACT,
+			    print_command, NULL, &c);
 
 	if (r != 0 || c.vectors == 0)
 		return r;

@@ -254,7 +254,7 @@ int environment_read(struct environment *e, kv *db, struct slice prefix)
 		.size_max = limit < TOTAL_MAX ? limit : TOTAL_MAX,
 	};
 	char text[KEY_TEXT_MAX];
-	int code = client_scan(db, &range, false, take_item, NULL, &r);
+	int code = client_scan(db, &range, 0, take_item, NULL, &r);
 
 	buf_release(&r.name);
 	if (code != 0)

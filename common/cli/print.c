@@ -58,31 +58,51 @@ static int scan_key(struct printer *p, struct slice key, client_item_fn *fn)
 	if (key.len < KV_KEY_MAX)
 		only.to = buf_slice(&end);
 	r = buf_failed(&end) ? err_sys(ENOMEM, "cannot read a collection")
-			     : client_scan(p->db, &only, false, fn, NULL, p);
+			     : client_scan(p->db, &only, 0, fn, NULL, p);
 	buf_release(&end);
 	return r == 0 && p->printed == before ? KV_ENOTFOUND : r;
 }
 
 int print_range(struct printer *p, const struct range *range)
 {
-	int r = client_scan(p->db, range, false, print_item, NULL, p);
+	int r = client_scan(p->db, range, p->scan_flags, print_item, NULL, p);
 
 	return r == 0 && p->printed == 0 ? KV_ENOTFOUND : r;
 }
 
-int print_count(struct printer *p, const struct range *range)
+/* Adds the keys of the range that lie from `from` up to `to`; an empty one is
+ * no bound. */
+static int count_between(struct printer *p, const struct range *range,
+			 const char *from, const char *to, uint64_t *count)
 {
 	struct request req = {
 		.op = OP_COUNT, .range = *range, .has_range = true};
 	struct reply reply;
-	uint64_t count;
+	int r;
+
+	if (slice_cmp(range->from, slice_str(from)) < 0)
+		req.range.from = slice_str(from);
+	if (*to != '\0' &&
+	    (range->to.len == 0 || slice_cmp(slice_str(to), range->to) < 0))
+		req.range.to = slice_str(to);
+	r = client_ask(p->db, &req, &reply);
+	if (r == 0)
+		*count += reply.count;
+	return r;
+}
+
+int print_count(struct printer *p, const struct range *range)
+{
+	bool has_gap = (p->scan_flags & SCAN_DATABASE_0) != 0;
+	uint64_t count = 0;
 	int r;
 
 	client_on_progress(p->db, progress_on_keys, &p->progress);
-	r = client_ask(p->db, &req, &reply);
+	r = count_between(p, range, "", has_gap ? DATABASE_PREFIX : "", &count);
+	if (r == 0 && has_gap)
+		r = count_between(p, range, DATABASES_END, "", &count);
 	if (r != 0)
 		return r;
-	count = reply.count;
 	if (range->limit != 0 && count > range->limit)
 		count = range->limit;
 	buf_append_u64(&p->out.buf, count);

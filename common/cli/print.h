@@ -18,6 +18,7 @@ struct printer {
 	kv *db;
 	struct out out;
 	enum record_format format;
+	unsigned scan_flags; /* 0 or SCAN_DATABASE_0, for ranges */
 	bool keys_only;
 	bool hides_database; /* lines show keys by their names in it */
 	bool in_record;	     /* the last part had `more` */

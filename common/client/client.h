@@ -37,11 +37,15 @@ bool client_is_embedded(kv *db);
  * of fn other than 0 ends it and is returned. fn must not use the kv. Items
  * that are damaged are left out, and the scan is KV_EDAMAGED in the end.
  * A collection comes as its parts (types/part.h), one item each.
- * `exact`: see request.exact_deadlines. `after_page`, unless NULL, is called
- * after the items of each page; it may use the kv, and ends the scan like fn.
+ * `after_page`, unless NULL, is called after the items of each page; it may use
+ * the kv, and ends the scan like fn.
  */
+enum scan_flag {
+	SCAN_EXACT = 1,	     /* see request.exact_deadlines */
+	SCAN_DATABASE_0 = 2, /* items of the other databases are left out */
+};
 typedef int client_item_fn(void *arg, const struct item *item);
-int client_scan(kv *db, const struct range *range, bool exact,
+int client_scan(kv *db, const struct range *range, unsigned flags,
 		client_item_fn *fn, int (*after_page)(void *arg), void *arg);
 
 /* The same for keys only, including those whose values are damaged. */

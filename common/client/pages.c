@@ -10,7 +10,6 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <sys/param.h>
 
 static struct range range_of(const struct kv_range *r)
 {
@@ -55,18 +54,38 @@ int client_ask_any_type(kv *db, struct request *req, struct reply *reply)
 	return client_ask(db, req, reply);
 }
 
+struct scan {
+	unsigned flags;
+	bool strings_only;
+	client_item_fn *fn;
+	int (*after_page)(void *arg);
+	void *arg;
+};
+
+/* The other databases lie between keys of database 0, so no range excludes
+ * them, and two scans would not share a snapshot. */
+static bool is_wanted(const struct scan *s, const struct item *item)
+{
+	return (s->flags & SCAN_DATABASE_0) == 0 ||
+	       !key_has_database(item->key);
+}
+
 /* Hands out a page; the text of the last damaged item goes to `damage`. If
- * that is NULL, damaged items are handed out too. */
-static int each_item(const struct reply *reply, client_item_fn *fn, void *arg,
-		     char *damage)
+ * that is NULL, damaged items are handed out too. *left counts down the keys
+ * that are still wanted. */
+static int each_item(const struct reply *reply, const struct scan *s,
+		     uint64_t *left, char *damage)
 {
 	int r = 0;
 
-	for (size_t i = 0; r == 0 && i < reply->nitems; i++) {
+	for (size_t i = 0; r == 0 && *left != 0 && i < reply->nitems; i++) {
 		const struct item *item = &reply->items[i];
 
+		if (!is_wanted(s, item))
+			continue;
+		*left -= item_is_last(item);
 		if (!item->damaged || damage == NULL) {
-			r = fn(arg, item);
+			r = s->fn(s->arg, item);
 			continue;
 		}
 		(void)client_damaged(item);
@@ -74,23 +93,6 @@ static int each_item(const struct reply *reply, client_item_fn *fn, void *arg,
 	}
 	return r;
 }
-
-/* The keys that the page completes. */
-static uint64_t count_keys(const struct reply *reply)
-{
-	uint64_t n = 0;
-
-	for (size_t i = 0; i < reply->nitems; i++)
-		n += item_is_last(&reply->items[i]);
-	return n;
-}
-
-struct scan {
-	bool exact, strings_only;
-	client_item_fn *fn;
-	int (*after_page)(void *arg);
-	void *arg;
-};
 
 /* A page may be empty and still have a cursor. */
 static int scan(kv *db, const struct range *range, const struct scan *s,
@@ -100,8 +102,12 @@ static int scan(kv *db, const struct range *range, const struct scan *s,
 		.op = OP_SCAN,
 		.range = *range,
 		.has_range = true,
-		.exact_deadlines = s->exact,
+		.exact_deadlines = (s->flags & SCAN_EXACT) != 0,
 	};
+	uint64_t left = range->limit != 0 ? range->limit : UINT64_MAX;
+	/* The server would count the items that are left out. */
+	bool sends_limit =
+		range->limit != 0 && (s->flags & SCAN_DATABASE_0) == 0;
 	struct buf cursor;
 	struct reply reply;
 	bool more = true;
@@ -110,18 +116,14 @@ static int scan(kv *db, const struct range *range, const struct scan *s,
 	buf_init(&cursor);
 	while (r == 0 && more) {
 		req.cursor = buf_slice(&cursor);
+		req.range.limit = sends_limit ? left : 0;
 		r = s->strings_only ? client_ask(db, &req, &reply)
 				    : client_ask_any_type(db, &req, &reply);
 		if (r == 0)
-			r = each_item(&reply, s->fn, s->arg, damage);
+			r = each_item(&reply, s, &left, damage);
 		if (r != 0)
 			break;
-		more = reply.cursor.len != 0;
-		if (range->limit != 0) {
-			req.range.limit -=
-				MIN(count_keys(&reply), req.range.limit);
-			more = more && req.range.limit != 0;
-		}
+		more = reply.cursor.len != 0 && left != 0;
 		r = keep_cursor(&cursor, reply.cursor);
 		if (r == 0 && s->after_page != NULL)
 			r = s->after_page(s->arg);
@@ -139,11 +141,11 @@ static int scan_intact(kv *db, const struct range *range, const struct scan *s)
 					   : r;
 }
 
-int client_scan(kv *db, const struct range *range, bool exact,
+int client_scan(kv *db, const struct range *range, unsigned flags,
 		client_item_fn *fn, int (*after_page)(void *arg), void *arg)
 {
 	return scan_intact(db, range,
-			   &(struct scan){exact, false, fn, after_page, arg});
+			   &(struct scan){flags, false, fn, after_page, arg});
 }
 
 int client_scan_keys(kv *db, const struct range *range, client_item_fn *fn,

@@ -178,6 +178,22 @@ check_printing() {
 	[ "$(redis dbsize) $(redis -n 4 dbsize) $(redis -n 5 dbsize)" = '7 3 0' ]
 }
 
+@test "--db 0 leaves out the other databases, which lie between its keys" {
+	fill_small
+	printf '\\377\\377\\377\tlast\n' | kv-set --bulk
+	kv-backup archive
+	is_current --db 0
+	kv-get --db 0 --dump >zero
+	kv-get --db 0 --dump --redis >commands
+	[ "$(kv-get --db 0 --count) $(kv-get --db 0 -c -R t '') $(kv-get --db 0 -c -p s)" = '8 3 2' ]
+	run -0 kv-get --db 0 -p '' -r -n 2
+	assert_output --regexp $'^[^\t]+\tlast\nz\t[^\n]*$'
+	run -2 kv-get --db 0 --follow
+	redis -n 3 flushdb
+	kv-get --dump | cmp - zero
+	kv-get --dump --redis | cmp - commands
+}
+
 @test "--follow reports a collection's type and size, and a replay stops there" {
 	kv-set a 1
 	seq 100 | xargs redis-cli -p "$port" rpush l
