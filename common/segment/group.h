@@ -27,6 +27,7 @@ struct spare {
 	struct file *file;
 	char *path; /* NULL: there is none */
 	uint64_t size;
+	bool adopted; /* from an earlier owner: its name may not be durable */
 };
 
 struct group {

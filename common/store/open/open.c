@@ -271,7 +271,9 @@ static int adopt_spares(struct store *s, const struct buf *names)
 	for (size_t at = 0; at < names->len;
 	     at += strlen(names->data + at) + 1) {
 		struct spare spare = {
-			.path = directory_path(s->dir, names->data + at)};
+			.path = directory_path(s->dir, names->data + at),
+			.adopted = true,
+		};
 		int r = spare.path == NULL ? -ENOMEM
 					   : fs_open(s->fs, spare.path,
 						     FS_WRITE, &spare.file);

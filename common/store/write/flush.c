@@ -114,6 +114,9 @@ static int make_file(struct store_flush *job)
 		seg->file = job->spare.file;
 		/* It may have been cut short since it was made. */
 		r = file_size(seg->file, &size);
+		/* A power cut must not give it the name of its old segment. */
+		if (r == 0 && job->spare.adopted)
+			r = fs_sync_dir(fs, job->store->dir);
 		return r == 0 ? fill_zeros(seg->file, size, seg->header.size)
 			      : r;
 	}

@@ -104,6 +104,50 @@ static void a_write_whose_file_may_lose_its_name_does_not_come_and_go(void)
 	simfs_free(sim);
 }
 
+static void expect_kept(void *arg, const struct simfs *sim,
+			const struct simfs_step *step)
+{
+	struct store *opened = s;
+
+	(void)arg;
+	(void)step;
+	expect_after_cuts(sim, "kept", true);
+	s = opened;
+}
+
+/* Compaction renames a segment to a spare, and fails to sync the directory. */
+static void a_spare_is_not_reused_while_it_may_get_its_old_name_back(void)
+{
+	struct simfs_fault fault = {.kind = SIMFS_FAIL,
+				    .only = SIMFS_ONLY(SIMFS_SYNC_DIR),
+				    .error = EIO};
+	/* It begins a segment, and leaves it too empty to prepare a spare. */
+	static const char little[3000];
+	bool fired = true;
+
+	for (fault.nth = 1; fired; fault.nth++) {
+		struct simfs *sim = simfs_new(0);
+
+		CHECK_INT(open_store(sim), 0);
+		for (int i = 0; i < 6; i++)
+			write_long("kept");
+		CHECK_INT(set_ttl("kept", slice_of(little, sizeof(little)), 0),
+			  0);
+		CHECK_INT(store_sync(s), 0);
+		simfs_inject(sim, &fault);
+		(void)!store_maintain(s);
+		fired = simfs_fired(sim) != 0;
+		simfs_clear_faults(sim);
+		(void)!store_close(s);
+		CHECK_INT(open_store(sim), 0);
+		simfs_watch(sim, expect_kept, NULL);
+		for (int i = 0; i < 3; i++)
+			write_long("other");
+		CHECK_INT(store_close(s), 0);
+		simfs_free(sim);
+	}
+}
+
 static void collections_stay_whole(void)
 {
 	struct power_options o = {.seed = 1,
@@ -125,4 +169,5 @@ static void collections_stay_whole(void)
 TEST_MAIN(T(collections_stay_whole), T(nothing_is_lost_at_any_cut_of_the_power),
 	  T(nothing_is_lost_when_any_operation_fails),
 	  T(nothing_is_lost_where_the_disk_fills_and_empties),
-	  T(a_write_whose_file_may_lose_its_name_does_not_come_and_go))
+	  T(a_write_whose_file_may_lose_its_name_does_not_come_and_go),
+	  T(a_spare_is_not_reused_while_it_may_get_its_old_name_back))
