@@ -40,19 +40,22 @@ static void print_json(const struct power_report *report, struct buf *out)
 	buf_printf(out,
 		   "{\"states\":%" PRIu64 ",\"cuts\":%" PRIu64
 		   ",\"exhaustive_cuts\":%" PRIu64 ",\"kills\":%" PRIu64
-		   ",\"recoveries\":%" PRIu64 ",\"faults\":%" PRIu64 "}",
+		   ",\"recoveries\":%" PRIu64 ",\"faults\":%" PRIu64
+		   ",\"hash_writes\":%" PRIu64 "}",
 		   report->states, report->cuts, report->exhaustive,
-		   report->kills, report->recoveries, report->faults);
+		   report->kills, report->recoveries, report->faults,
+		   report->hash_writes);
 }
 
 static void print_text(const struct power_report *report, struct buf *out)
 {
-	buf_printf(out,
-		   " states=%" PRIu64 " cuts=%" PRIu64
-		   " exhaustive_cuts=%" PRIu64 " kills=%" PRIu64
-		   " recoveries=%" PRIu64 " faults=%" PRIu64 "\n",
-		   report->states, report->cuts, report->exhaustive,
-		   report->kills, report->recoveries, report->faults);
+	buf_printf(
+		out,
+		" states=%" PRIu64 " cuts=%" PRIu64 " exhaustive_cuts=%" PRIu64
+		" kills=%" PRIu64 " recoveries=%" PRIu64 " faults=%" PRIu64
+		" hash_writes=%" PRIu64 "\n",
+		report->states, report->cuts, report->exhaustive, report->kills,
+		report->recoveries, report->faults, report->hash_writes);
 }
 
 static void print_reports(const struct crashtest *job,
@@ -90,6 +93,7 @@ int crashtest_power(const struct crashtest *job, struct out *out)
 		struct power_options options = {
 			.seed = job->seed,
 			.states = job->states,
+			.collections = true,
 			.progress = show_progress,
 			.arg = &w,
 		};

@@ -53,6 +53,7 @@ struct power_report {
 	uint64_t recoveries; /* cuts and failures during recovery, of states */
 	uint64_t faults;     /* runs with a failing operation */
 	uint64_t scripts;
+	uint64_t hash_writes; /* of all runs */
 	uint64_t allocations; /* segments that the scripts preallocated */
 	uint64_t exhaustive;  /* cuts of which every state was met */
 	struct buf failure;   /* empty: none; else what went wrong, to read */

@@ -106,6 +106,7 @@ void collection_write_init(struct collection_write *write, struct workload *w,
 		.work = w,
 	};
 	write->values = values;
+	w->hash_writes++;
 }
 
 /* ---- reading ---- */

@@ -331,6 +331,7 @@ static void run_script(struct explorer *ex, const struct simfs_fault *fault,
 	}
 	if (!explorer_failed(ex) && (*fired || !w->faulty))
 		check_cut(ex, sim);
+	ex->report->hash_writes += w->hash_writes;
 	workload_end(w);
 	simfs_free(sim);
 }

@@ -32,7 +32,8 @@ struct workload {
 	struct simfs *sim;   /* the caller's */
 	struct store *store; /* NULL: not open */
 	uint64_t random;
-	uint64_t writes;  /* so far: what the values are made of */
+	uint64_t writes; /* so far: what the values are made of */
+	uint64_t hash_writes;
 	bool faulty;	  /* operations fail: errors are no failure */
 	bool crowded;	  /* the disk fills and empties: KV_EFULL is none */
 	bool collections; /* see power_collection.h */
