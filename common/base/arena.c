@@ -7,6 +7,7 @@
  */
 #include "base/arena.h"
 
+#include "base/coroutine.h"
 #include "base/memory_budget.h"
 
 #include <stdint.h>
@@ -75,6 +76,7 @@ static void free_all(struct arena_block *block)
 	while (block != NULL) {
 		struct arena_block *older = block->older;
 
+		coroutine_spend(block->cap / COROUTINE_UNIT_BYTES);
 		block_free(block);
 		block = older;
 	}

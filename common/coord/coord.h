@@ -53,7 +53,7 @@ struct subscriber {
 struct coord_ops {
 	const struct capabilities *capabilities;
 	/* Answers in place, or is false: nothing was done, and the request is
-	 * to be submitted. It answers all commands but long lists. NULL: it
+	 * to be submitted. It answers all commands but long ones. NULL: it
 	 * never does. */
 	bool (*answer)(struct coord *c, const struct request *req,
 		       struct reply *reply);

@@ -88,14 +88,21 @@ static void injure(struct solo *solo, const struct reply *reply,
 		store_inject_sync_failure(solo->store);
 }
 
+/* `before`: the length of the log before the request. */
+static void note_outcome(struct solo *solo, const struct request *req,
+			 struct reply *reply, uint64_t before)
+{
+	reply->wrote = store_appended(solo->store) != before + reply->expired;
+	injure(solo, reply, req->debug_unreliable);
+}
+
 static void execute(struct solo *solo, const struct request *req,
 		    struct reply *reply)
 {
 	uint64_t before = store_appended(solo->store);
 
 	store_execute(solo->store, req, reply);
-	reply->wrote = store_appended(solo->store) != before + reply->expired;
-	injure(solo, reply, req->debug_unreliable);
+	note_outcome(solo, req, reply, before);
 }
 
 static void run_lock(void *arg, const struct request *req, struct reply *reply)
@@ -132,12 +139,17 @@ static void solo_end_waits(struct coord *c)
 static bool solo_answer(struct coord *c, const struct request *req,
 			struct reply *reply)
 {
+	struct solo *solo = (struct solo *)c;
+	uint64_t before = store_appended(solo->store);
+
 	/* The lines of info live in a frame of ours; a long write has steps. */
 	if (req->op == OP_INFO || req->op == OP_CLUSTER || locks_take(req) ||
 	    req->nchanges > STORE_STEP || req->source.owner != NULL ||
 	    request_is_list(req) || (req->op == OP_DELETE && req->has_range))
 		return false;
-	execute((struct solo *)c, req, reply);
+	if (!store_execute_short(solo->store, req, reply))
+		return false;
+	note_outcome(solo, req, reply, before);
 	return true;
 }
 
@@ -152,6 +164,7 @@ static bool step_write(struct task *t)
 	solo->coord.busy = false;
 	injure(solo, &reply, solo->unreliable);
 	task_reply(t, &reply);
+	store_step_forget(solo->store);
 	return true;
 }
 

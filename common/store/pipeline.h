@@ -19,7 +19,10 @@ struct pipeline {
 	struct steps *steps;	   /* a record that is being applied; or NULL */
 	struct steps_outcome *stepped;	  /* waits for store_step(); or NULL */
 	char encoded[TXN_LIST_REPLY_MAX]; /* what that returned of a command */
-	size_t waiting;			  /* bytes in groups */
+	struct buf output, messages;	  /* of a detached command */
+	uint64_t frozen_ms; /* the expiry clock during a long transaction, or 0
+			     */
+	size_t waiting;	    /* bytes in groups */
 	/* Sequence numbers; in a replicated store they are versions. */
 	uint64_t appended;
 	uint64_t durable;

@@ -122,11 +122,17 @@ int store_close(struct store *s);
 void store_execute(struct store *s, const struct request *req,
 		   struct reply *reply);
 
+/* The same for a request without `in_steps`. False: it has turned out to be a
+ * long transaction, and nothing was done. */
+bool store_execute_short(struct store *s, const struct request *req,
+			 struct reply *reply);
+
 /*
- * Long writes. One of very many changes or bytes that has `in_steps` is only
- * begun by store_execute(), which keeps a copy; its reply is `unfinished`.
- * store_step() carries out the next part of it, a millisecond or two; true when
- * it is over: then *reply says how it went.
+ * Long writes and transactions. One of very many changes or bytes, or of much
+ * work, that has `in_steps` is only begun by store_execute(), which keeps a
+ * copy; its reply is `unfinished`. store_step() carries out the next part of
+ * it, a millisecond or two; true when it is over: then *reply says how it went.
+ * Its slices last until store_step_forget() or the next long write.
  *
  * In between others may look keys up, and see what was there before. Whatever
  * else is asked of the store completes the write first, in one go; who can wait
@@ -134,6 +140,7 @@ void store_execute(struct store *s, const struct request *req,
  */
 #define STORE_STEP 2000u /* changes; a write of no more has no steps */
 bool store_step(struct store *s, struct reply *reply);
+void store_step_forget(struct store *s);
 bool store_is_in_steps(const struct store *s);
 
 /* Bytes that open snapshots hold besides the key directory's memory. Under

@@ -214,6 +214,8 @@ bool reply_clone(struct reply *to, const struct reply *from,
 		to->info = copy(&c, to->info, to->ninfo, sizeof(*to->info));
 		for (size_t i = 0; to->info != NULL && i < to->ninfo; i++)
 			own(&c, &to->info[i].text);
+	} else if (to->op == OP_COMMAND) {
+		own(&c, &to->messages);
 	} else {
 		own(&c, to->op == OP_PUSH ? &to->made : &to->cursor);
 	}

@@ -3,6 +3,7 @@
  */
 #include "txn/key_map.h"
 
+#include "base/coroutine.h"
 #include "base/err.h"
 
 #include <stdlib.h>
@@ -11,6 +12,7 @@
 #include <xxhash.h>
 
 #define SLOTS_MIN 32
+#define SLOTS_PER_UNIT 64 /* of work, when they are rehashed */
 
 static uint32_t hash_of(const struct key_map *map, struct slice key)
 {
@@ -55,9 +57,12 @@ int key_map_reserve(struct key_map *map, size_t more)
 	slots = calloc(size, sizeof(*slots));
 	if (slots == NULL)
 		return err_set(KV_ENOMEM, "out of memory for a key map");
-	for (size_t i = 0; i < map->size; i++)
+	for (size_t i = 0; i < map->size; i++) {
 		if (map->slots[i] != 0)
 			insert(slots, size, map->slots[i]);
+		if (i % SLOTS_PER_UNIT == 0)
+			coroutine_spend(1);
+	}
 	free(map->slots);
 	map->slots = slots;
 	map->size = size;

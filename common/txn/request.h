@@ -326,7 +326,7 @@ struct request {
 	/* Of OP_BULK_SET and OP_DELETE: it is enough that the keys of each tag
 	 * change at once. Only a store in Ceph makes use of that. */
 	bool per_tag;
-	/* Of a write: it may be carried out in steps, see store_step(). */
+	/* It may be carried out in steps, see store_step(). */
 	bool in_steps;
 
 	/* The answer may come from a node that lags behind: of reads. */
@@ -463,6 +463,8 @@ struct reply {
 		/* push: the key; unlock: the job's dead-letter key; empty for
 		 * other writes */
 		struct slice made;
+		/* a command that was detached: see txn_call.messages */
+		struct slice messages;
 		struct { /* get, mget, scan, follow */
 			struct slice
 				cursor; /* where to go on; empty at the end */
@@ -496,6 +498,7 @@ struct reply {
 	bool wrote;	  /* it appended to the log */
 	bool unfinished;  /* no reply yet: see coord/task.h */
 	bool paused;	  /* nor has it begun to write: see progress.h */
+	bool detached;	  /* a clone of the request runs in steps */
 	uint32_t expired; /* tombstones that were logged before it ran */
 	/* It may be out of date (stale_ok, and the node does not lead): by at
 	 * least so many entries of the log, and heard of the leader so long

@@ -10,6 +10,7 @@
 
 #include "base/err.h"
 #include "txn/interrupt.h"
+#include "txn/pace.h"
 #include "txn/range.h"
 
 /* A scan steps over this many deleted keys in a row before it searches for the
@@ -24,6 +25,7 @@ static void fail_memory(struct txn *t)
 
 static bool can_get(struct txn *t)
 {
+	(void)txn_pace(t);
 	if (t->failed == 0 && t->ops->subkeys == NULL)
 		t->failed = err_set(KV_EUSAGE, "this mode has no collections");
 	return t->failed == 0;
@@ -71,6 +73,7 @@ static void track(struct txn *t, const struct change *c)
 
 static void change(struct txn *t, const struct change *c)
 {
+	(void)txn_pace(t);
 	if (t->failed == 0)
 		t->failed = write_set_put(&t->writes, c);
 	if (t->failed == 0 && t->writes.added != NULL)
@@ -103,9 +106,11 @@ static bool begin_range(struct txn *t)
 	w->removed = w->added != NULL ? index_new() : NULL;
 	if (w->removed == NULL)
 		fail_memory(t);
-	for (size_t i = 0; i < w->n && t->failed == 0; i++)
+	for (size_t i = 0; i < w->n && t->failed == 0; i++) {
 		if (key_is_subkey(w->list[i].key))
 			track(t, &w->list[i]);
+		(void)txn_pace(t);
+	}
 	if (t->failed != 0)
 		write_set_release(w);
 	return t->failed == 0;
@@ -304,6 +309,7 @@ static void merge(struct txn *t, const struct range *range,
 			skip_run(t, range);
 		else
 			c->ops->next(t);
+		(void)txn_pace(t);
 	}
 }
 

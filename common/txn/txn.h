@@ -122,6 +122,7 @@ struct txn_ops {
 	int (*search)(struct txn *t, const struct search_query *query,
 		      struct search_result *result);
 	const struct subkey_ops *subkeys; /* see subkeys.h */
+	bool (*pace)(struct txn *t);	  /* see pace.h */
 };
 
 struct txn {
@@ -151,6 +152,7 @@ struct txn {
 	bool indivisible;
 	bool keys_only;		     /* txn_here() may leave the value out */
 	bool resumable;		     /* its operation has called txn_resume() */
+	uint32_t effort;	     /* see txn_pace() */
 	struct progress *progress;   /* set by the back end; may be NULL */
 	uint64_t work;		     /* of this run: see PROGRESS_STEP */
 	const struct rights *rights; /* NULL: all */
@@ -339,6 +341,12 @@ struct txn_call {
 			    void *arg);
 	/* NULL: it is no such command, or a short one. */
 	struct txn_list (*list)(const struct txn_call *call);
+	/* Whether a clone may replace a run that has paused half-way, and run
+	 * as a coroutine. NULL: no. */
+	bool (*may_detach)(const struct txn_call *call);
+	/* Where a run appends what it publishes; NULL: its event loop's buffer.
+	 */
+	struct buf *messages;
 	unsigned protocol; /* of what encode() writes: see frame.h */
 	struct traits traits;
 	bool again; /* it may run again after an error */

@@ -6,6 +6,7 @@
  */
 #include "base/err.h"
 #include "txn/interrupt.h"
+#include "txn/pace.h"
 #include "txn/range.h"
 #include "txn/txn.h"
 
@@ -47,6 +48,8 @@ static int merge(struct txn *t, struct range_walk *changed, txn_scan_fn *fn,
 			c->ops->next(t);
 		if (order >= 0)
 			range_next(changed);
+		if (txn_pace(t))
+			break;
 	}
 	if (c->ops->close != NULL)
 		c->ops->close(t);

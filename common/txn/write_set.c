@@ -4,12 +4,15 @@
  */
 #include "txn/write_set.h"
 
+#include "base/coroutine.h"
 #include "txn/range.h"
 #include "txn/value_pool.h"
 
 #include <assert.h>
+#include <sys/param.h>
 
-#define LINEAR_MAX 8 /* changes that are searched without a hash table */
+#define LINEAR_MAX 8	   /* changes that are searched without a hash table */
+#define COPY_CHANGES 1024u /* between two calls of coroutine_spend() */
 
 void write_set_release(struct write_set *w)
 {
@@ -56,7 +59,12 @@ static int resize(struct write_set *w, size_t cap)
 
 	if (list == NULL)
 		return txn_no_memory();
-	memcpy(list, w->list, w->n * sizeof(*list));
+	for (size_t i = 0; i < w->n; i += COPY_CHANGES) {
+		size_t bytes = MIN(w->n - i, COPY_CHANGES) * sizeof(*list);
+
+		memcpy(list + i, w->list + i, bytes);
+		coroutine_spend(bytes / COROUTINE_UNIT_BYTES);
+	}
 	w->list = list;
 	w->cap = cap;
 	return 0;
@@ -202,8 +210,10 @@ int write_set_sort(struct write_set *w)
 	w->order = index_new();
 	if (w->order == NULL)
 		return txn_no_memory();
-	for (size_t i = 0; i < w->n && r == 0; i++)
+	for (size_t i = 0; i < w->n && r == 0; i++) {
 		r = add_to_order(w, i);
+		coroutine_spend(1);
+	}
 	if (r != 0)
 		write_set_release(w);
 	return r;

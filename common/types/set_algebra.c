@@ -6,6 +6,8 @@
  */
 #include "types/set_algebra.h"
 
+#include "base/coroutine.h"
+#include "txn/pace.h"
 #include "types/map.h"
 
 #include <math.h>
@@ -40,6 +42,7 @@ struct walk {
 	const struct operand *operand;
 	member_fn *fn;
 	void *arg;
+	struct txn *txn;
 	uint64_t visited; /* at most operand.count */
 	size_t from_len;
 	char from[ENTRY_NAME_MAX + 1]; /* where the next scan continues */
@@ -54,6 +57,7 @@ static bool visit(void *arg, struct slice name, struct slice value)
 			: (struct scored){map_decode(name, value).name, 1};
 
 	w->visited++;
+	(void)txn_pace(w->txn);
 	if (w->fn(w->arg, e))
 		return w->visited < w->operand->count;
 	w->from_len = MIN(name.len, ENTRY_NAME_MAX) + 1;
@@ -70,6 +74,7 @@ static bool walk_on(struct txn *t, struct walk *w)
 	uint64_t before = w->visited;
 	struct collection c;
 
+	w->txn = t;
 	rest.from = slice_of(w->from, w->from_len);
 	if (before < o->count && collection_open(&c, t, o->key, o->type))
 		collection_scan(&c, &rest, visit, w);
@@ -309,6 +314,7 @@ static int compare_scored(const void *left, const void *right)
 {
 	const struct scored *a = left, *b = right;
 
+	coroutine_spend(1);
 	if (a->score != b->score)
 		return a->score < b->score ? -1 : 1;
 	return slice_cmp(a->member, b->member);

@@ -36,8 +36,10 @@ static void send_reply(struct primary *p)
 {
 	struct primary_steps *x = &p->steps;
 
-	if (!x->writes && x->write.fn != NULL && !store_log_hides(p->store))
-		task_reply(&x->write, &x->reply);
+	if (x->writes || x->write.fn == NULL || store_log_hides(p->store))
+		return;
+	task_reply(&x->write, &x->reply);
+	store_step_forget(p->store);
 }
 
 bool primary_execute(struct primary *p, const struct request *req,
@@ -46,7 +48,8 @@ bool primary_execute(struct primary *p, const struct request *req,
 	struct primary_steps *x = &p->steps;
 	struct request stepped;
 
-	if (request_traits(req)->reads_only) {
+	if (request_traits(req)->reads_only &&
+	    (req->op != OP_COMMAND || request_traits(req)->looks_up)) {
 		store_execute(p->store, req, reply);
 		return true;
 	}
@@ -61,7 +64,8 @@ bool primary_execute(struct primary *p, const struct request *req,
 	x->op = req->op;
 	x->once = req->once.client.len != 0;
 	x->appended = store_appended(p->store);
-	x->answered = req->op == OP_COMMAND && !request_is_list(req);
+	x->answered = req->op == OP_COMMAND && !request_is_list(req) &&
+		      !reply->detached;
 	if (!x->answered) {
 		x->write = (struct task){.fn = fn, .arg = arg};
 		return false;

@@ -150,6 +150,14 @@ static inline size_t resp_words_max(const struct resp_shared *shared)
 	return shared->max / 64;
 }
 
+/* Where the call appends what it publishes. */
+static inline struct buf *call_messages(const struct call *c)
+{
+	struct buf *own = c->conn->request.base.messages;
+
+	return own != NULL ? own : &c->conn->shared->published;
+}
+
 /* resp.c: txn_call.run. */
 int resp_run_request(struct txn_call *base, struct txn *t, struct buf *out);
 
@@ -175,6 +183,7 @@ enum feed_result resp_start(struct resp_conn *conn, struct feed *feed,
  * write by itself. */
 struct txn_call *resp_clone(struct txn_call *base, size_t *size);
 enum reach resp_reach(const struct txn_call *base, reach_fn *fn, void *arg);
+bool resp_may_detach(const struct txn_call *base);
 void resp_classify(struct resp_request *request);
 struct slice resp_tag(const struct resp_request *request);
 bool resp_tag_is_silent(struct slice tag); /* nobody wants the reply */

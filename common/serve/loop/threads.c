@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/err.h"
+#include "base/thread.h"
 #include "proto/resp/resp.h"
 #include "proto/resp/script/scripts.h"
 #include "serve/loop/late.h"

@@ -5,6 +5,7 @@
 #include "serve/os/supervisor.h"
 
 #include "base/err.h"
+#include "base/thread.h"
 #include "serve/os/worker.h"
 
 #include <bsd/stdlib.h>

@@ -5,10 +5,10 @@
 #include "serve/os/worker.h"
 
 #include "base/err.h"
+#include "base/thread.h"
 
 #include <assert.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdlib.h>
 
 struct worker {
@@ -64,20 +64,6 @@ static void on_async(uv_async_t *async)
 	pthread_mutex_unlock(&w->lock);
 	if (job != NULL)
 		w->on_done(w->arg, job);
-}
-
-int thread_start(pthread_t *thread, void *(*run)(void *arg), void *arg)
-{
-	sigset_t all, before;
-	int r;
-
-	sigfillset(&all);
-	/* It comes when a map cannot be read: see file_map(). */
-	sigdelset(&all, SIGBUS);
-	pthread_sigmask(SIG_SETMASK, &all, &before);
-	r = pthread_create(thread, NULL, run, arg);
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
-	return r;
 }
 
 static void on_closed(uv_handle_t *handle)

@@ -31,8 +31,4 @@ void worker_start(struct worker *w, void *job);
  * which has to run once more, has closed the handle. */
 void worker_free(struct worker *w);
 
-/* Starts a thread that leaves signals to the first loop's: here they would only
- * interrupt a sync. 0 or an errno. */
-int thread_start(pthread_t *thread, void *(*run)(void *arg), void *arg);
-
 #endif

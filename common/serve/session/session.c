@@ -197,6 +197,11 @@ static void on_reply(void *arg, const struct request *req,
 	struct reply refusal, seen, raised;
 	size_t mark;
 
+	if (reply->op == OP_COMMAND && reply->code == 0 &&
+	    reply->messages.len != 0) {
+		buf_clear(hub->published);
+		buf_append_slice(hub->published, reply->messages);
+	}
 	if (hub->published->len != 0)
 		reply = pubsub_post(hub, reply, &raised);
 	if (reply->unfinished && reply->code == 0) {

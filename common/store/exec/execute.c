@@ -10,7 +10,7 @@
 #include "segment/prefix_tombstone.h"
 #include "store/exec/demand.h"
 #include "store/exec/dimension.h"
-#include "store/exec/txn_internal.h"
+#include "store/exec/long_txn.h"
 #include "store/log/log.h"
 #include "store/memory.h"
 #include "txn/typed.h"
@@ -96,7 +96,7 @@ static void pause_request(struct store_txn *x, const struct request *req)
 	x->reply->unfinished = x->reply->paused = true;
 }
 
-static bool is_idle(const struct store *s, const struct change *c)
+bool change_is_idle(const struct store *s, const struct change *c)
 {
 	location l;
 
@@ -110,7 +110,7 @@ static bool may_undo_a_set(const struct store *s, const struct write_set *w)
 	bool after_set = false;
 
 	for (size_t i = 0; i < w->n; i++) {
-		if (after_set && is_idle(s, &w->list[i]))
+		if (after_set && change_is_idle(s, &w->list[i]))
 			return true;
 		after_set = after_set || w->list[i].kind == CHANGE_SET;
 	}
@@ -128,7 +128,7 @@ static int drop_idle(struct store_txn *x, const struct request *req)
 	    write_set_deduplicate(w) != 0)
 		return KV_ENOMEM;
 	for (size_t i = 0; i < w->n; i++) {
-		if (!is_idle(x->s, &w->list[i])) {
+		if (!change_is_idle(x->s, &w->list[i])) {
 			if (n++ != i)
 				w->list[n - 1] = w->list[i];
 		} else if (!req->in_steps && write_set_own(w) != 0) {
@@ -139,15 +139,13 @@ static int drop_idle(struct store_txn *x, const struct request *req)
 	return 0;
 }
 
-/* A value that was read just now may lie in the group that is about to grow,
- * and move, for the record that holds it again: such are copied first. */
-static int keep_values(struct store_txn *x)
+int txn_keep_values(struct store_txn *x, struct change *changes, size_t n)
 {
 	const struct group *g = TAILQ_LAST(&x->s->commit.groups, group_queue);
 	uintptr_t from = g != NULL ? (uintptr_t)g->bytes.data : 0;
 
-	for (size_t i = 0; i < x->txn.writes.n && from != 0; i++) {
-		struct change *c = &x->txn.writes.list[i];
+	for (size_t i = 0; i < n && from != 0; i++) {
+		struct change *c = &changes[i];
 
 		if ((uintptr_t)c->value.data - from < g->bytes.len)
 			c->value = txn_copy(&x->txn, c->value);
@@ -201,7 +199,7 @@ int txn_do_commit(struct txn *t, const struct request *req, struct reply *reply)
 	if (r == 0)
 		r = store_admit(s, w->list, w->n);
 	if (r == 0)
-		r = keep_values(x);
+		r = txn_keep_values(x, w->list, w->n);
 	if (r == 0 && req->once.client.len != 0)
 		r = dedup_remember(x, req);
 	if (r == 0 && steps_worth_it(s, req, w->n))
@@ -216,8 +214,19 @@ int txn_do_commit(struct txn *t, const struct request *req, struct reply *reply)
 	return 0;
 }
 
-void store_execute(struct store *s, const struct request *req,
-		   struct reply *reply)
+/* Discards the run of a transaction that has turned out to be long. */
+static int detach(struct store *s, const struct request *req,
+		  struct reply *reply)
+{
+	if (reply->raw.len != 0)
+		req->out->len -= reply->raw.len;
+	*reply = (struct reply){
+		.op = req->op, .expired = reply->expired, .unfinished = true};
+	return req->in_steps ? long_txn_begin(s, req, reply) : 0;
+}
+
+static void execute(struct store *s, const struct request *req,
+		    struct reply *reply, bool may_be_long)
 {
 	struct store_txn x;
 	bool answered = false;
@@ -239,7 +248,8 @@ void store_execute(struct store *s, const struct request *req,
 	x.met = NULL;
 	x.frozen = x.pinned = NULL;
 	x.first_cold = 0;
-	x.stops_at_miss = x.scans = false;
+	x.stops_at_miss = x.scans = x.is_long = false;
+	x.detachable = may_be_long ? req : NULL;
 	if (r == 0)
 		look_ahead(&x, req);
 	if (x.txn.paused)
@@ -255,12 +265,27 @@ void store_execute(struct store *s, const struct request *req,
 	txn_end(&x.txn);
 	if (x.txn.work != 0 && req->progress != NULL)
 		req->progress->spent += x.txn.work;
-	if (x.txn.paused)
+	if (x.txn.paused && !x.is_long)
 		pause_request(&x, req);
+	else if (x.txn.paused)
+		reply->unfinished = (r = detach(s, req, reply)) == 0;
 	if (s->log != NULL)
 		s->log->no_clock = false;
 	if (r != 0)
 		request_fail(req, reply, r);
 	if (req->op == OP_COMMAND && x.txn.allocated > ARENA_KEEP)
 		arena_empty(&s->memory); /* its reply is elsewhere */
+}
+
+void store_execute(struct store *s, const struct request *req,
+		   struct reply *reply)
+{
+	execute(s, req, reply, req->in_steps);
+}
+
+bool store_execute_short(struct store *s, const struct request *req,
+			 struct reply *reply)
+{
+	execute(s, req, reply, true);
+	return !reply->unfinished || reply->paused;
 }

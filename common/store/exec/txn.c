@@ -1,7 +1,7 @@
 /*
  * txn.c - the store as the back end of a transaction; see txn/txn.h.
  */
-#include "store/exec/txn_internal.h"
+#include "store/exec/long_txn.h"
 
 static bool get_frozen(struct store_txn *x, struct slice key, struct item *item)
 {
@@ -151,4 +151,5 @@ const struct txn_ops store_txn_ops = {
 	.end_snapshot = txn_do_end_snapshot,
 	.search = txn_do_search,
 	.subkeys = &store_subkey_ops,
+	.pace = long_txn_detect,
 };

@@ -42,6 +42,10 @@ struct store_txn {
 	bool stops_at_miss;	 /* a lookup has paused it */
 	bool scans;		 /* much of the store */
 	location first_cold;	 /* the item that paused it */
+	/* See long_txn.h. The request, if it may be detached. */
+	const struct request *detachable;
+	bool is_long;
+	uint64_t paced_ms; /* when the run or the step began */
 	/* Where txn.cursor stands: in the index, or in a snapshot. */
 	location here;
 	bool any_expired; /* else a TTL need not be read */
@@ -183,6 +187,11 @@ int dedup_remember_retry(struct store_txn *x, const struct request *req,
 
 int txn_do_commit(struct txn *t, const struct request *req,
 		  struct reply *reply);
+/* Copies the values that lie in the last group, which may move when it grows.
+ * Returns txn.failed. */
+int txn_keep_values(struct store_txn *x, struct change *changes, size_t n);
+/* A deletion of what is not there. */
+bool change_is_idle(const struct store *s, const struct change *c);
 void txn_do_seek(struct txn *t, const struct range *range, struct slice after);
 void txn_do_item(struct txn *t, struct item *item);
 /* The item of txn.cursor's key, which lies at `l`; it may pause. */

@@ -103,7 +103,8 @@ static inline uint64_t commit_wait_for(const struct store *s,
 static inline uint64_t store_expired_to(const struct store *s)
 {
 	if (s->log == NULL)
-		return store_expiry_clock(s);
+		return s->commit.frozen_ms != 0 ? s->commit.frozen_ms
+						: store_expiry_clock(s);
 	if (s->log->role == LOG_LEADING)
 		return s->log->expired_to;
 	return s->log->no_clock ? 0 : store_now(s);

@@ -490,6 +490,8 @@ static void store_free(struct store *s)
 		fs_unlock(s->fs);
 	free(s->snapshots);
 	free(s->commit.stepped);
+	buf_release(&s->commit.output);
+	buf_release(&s->commit.messages);
 	arena_release(&s->memory);
 	free(s->dir);
 	free(s);

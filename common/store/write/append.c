@@ -483,8 +483,8 @@ static bool removes_elements(const struct store *s, const struct change *head)
 	       item_size(&item) <= location_size(l);
 }
 
-static enum space_use use_of(const struct store *s,
-			     const struct change *changes, size_t n)
+enum space_use store_space_use(const struct store *s,
+			       const struct change *changes, size_t n)
 {
 	enum space_use use = SPACE_ENTRIES;
 
@@ -540,8 +540,9 @@ int store_place(struct store *s, const struct change *changes, size_t n,
 	int r = record_bytes(changes, n, &size, &format_3);
 
 	return r != 0 ? r
-		      : store_reserve(s, size, n, use_of(s, changes, n),
-				      format_3, p);
+		      : store_reserve(s, size, n,
+				      store_space_use(s, changes, n), format_3,
+				      p);
 }
 
 void store_withdraw(struct store *s, const struct placed *p, int code)

@@ -275,7 +275,8 @@ void store_flush_run(struct store_flush *job)
 
 void *store_flush_take_memory(struct store_flush *job)
 {
-	job->taken = job->group->bytes.cap >= TAKEN_MIN && job->result == 0;
+	job->taken = job->group->bytes.cap >= TAKEN_MIN && job->result == 0 &&
+		     !steps_keep_groups(job->store);
 	return job->taken ? job->group->bytes.data : NULL;
 }
 
@@ -296,7 +297,7 @@ static void flush_succeeded(struct store *s, const struct store_flush *job)
 	TAILQ_REMOVE(&s->commit.groups, g, next);
 	if (job->taken)
 		buf_init(&g->bytes);
-	group_retire(g, &s->commit.retired);
+	steps_retire_group(s, g);
 }
 
 /* Removes the file of a segment that did not come to be. */

@@ -64,12 +64,17 @@ void steps_fail(struct store *s, int code)
 	x->step = undo_some;
 }
 
+int steps_refuse_leader(void)
+{
+	return err_set(
+		KV_EUNAVAILABLE,
+		"the leader changed before the write was applied; try again");
+}
+
 static void abandon(struct store *s)
 {
 	if (s->commit.steps->step != undo_some)
-		steps_fail(s, err_set(KV_EUNAVAILABLE,
-				      "the leader changed before the write "
-				      "was applied; try again"));
+		steps_fail(s, steps_refuse_leader());
 }
 
 static void reveal(struct store *s)
@@ -119,6 +124,7 @@ int steps_open(struct store *s, void (*step)(struct store *s), enum op op)
 	struct steps_outcome *outcome = malloc(sizeof(*outcome));
 
 	assert(s->commit.steps == NULL && s->commit.stepped == NULL);
+	store_step_forget(s);
 	if (x == NULL || outcome == NULL) {
 		free(x);
 		free(outcome);
@@ -267,10 +273,34 @@ bool store_step(struct store *s, struct reply *reply)
 	if (reply->code != 0) {
 		err_set(reply->code, "%s", x->why);
 		reply->message = err_text();
+		reply->raw.len = 0;
 	} else if (x->encode != NULL) {
 		reply->encoded = x->encode(reply->count, s->commit.encoded);
+	} else if (reply->op == OP_COMMAND) {
+		reply->messages = buf_slice(&s->commit.messages);
 	}
 	s->commit.stepped = NULL;
 	free(x);
 	return true;
+}
+
+void store_step_forget(struct store *s)
+{
+	if (s->commit.steps != NULL || s->commit.stepped != NULL)
+		return;
+	buf_release(&s->commit.output);
+	buf_release(&s->commit.messages);
+}
+
+bool steps_keep_groups(const struct store *s)
+{
+	return s->commit.steps != NULL && s->commit.steps->flushed != NULL;
+}
+
+void steps_retire_group(struct store *s, struct group *g)
+{
+	if (steps_keep_groups(s))
+		TAILQ_INSERT_TAIL(s->commit.steps->flushed, g, next);
+	else
+		group_retire(g, &s->commit.retired);
 }

@@ -1,6 +1,6 @@
 /*
  * steps.h - a long record, applied in steps; for steps.c and those who supply
- * such records: exec/batch.c and replica/replay.c.
+ * such records: exec/batch.c, exec/long_txn.c and replica/replay.c.
  *
  * A store has at most one, in s->commit.steps. Until it ends, lookups see the
  * state before it (hidden.h). Whatever else uses the index or the groups calls
@@ -30,6 +30,9 @@ struct steps {
 	struct placed placed; /* group NULL: it has no place yet */
 	void *source;	      /* where its changes come from; or NULL */
 	void (*free_source)(void *source);
+	/* Takes flushed groups, whose bytes the source may point to; or NULL.
+	 */
+	struct group_queue *flushed;
 };
 
 /* Begins a client's write, which `step` continues. 0 or KV_ENOMEM. */
@@ -44,6 +47,8 @@ MUST_CHECK int steps_add(struct store *s, const struct change *c);
 void steps_complete(struct store *s);
 /* It is refused, with err_text(). What was applied is rolled back in steps. */
 void steps_fail(struct store *s, int code);
+/* The error of a write that is abandoned. */
+int steps_refuse_leader(void);
 
 /* Frees s->commit.steps. */
 void steps_close(struct store *s);

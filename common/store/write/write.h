@@ -39,7 +39,10 @@ static inline bool item_needs_format_3(const struct stored_item *item)
 	       (key_is_system(item->key) && (is_prefix_tombstone(item->key) ||
 					     key_generation(item->key) != 0));
 }
-/* The same in parts. A record that has its place in the log. */
+/* What a record of these changes may take its space from. */
+enum space_use store_space_use(const struct store *s,
+			       const struct change *changes, size_t n);
+/* store_append() in parts. A record that has its place in the log. */
 struct placed {
 	struct group *group;
 	char *items;
@@ -110,6 +113,10 @@ static inline bool steps_find(const struct store *s, struct slice key,
 void steps_finish_now(struct store *s);
 /* The log was cut: of a write that is complete nobody has been told yet. */
 void steps_taken_back(struct store *s, int code, const char *why);
+/* Whether the bytes of flushed groups are still in use. */
+bool steps_keep_groups(const struct store *s);
+/* Disposes of a group that was flushed. */
+void steps_retire_group(struct store *s, struct group *g);
 /* It is in this group, which is not to be flushed yet. */
 bool steps_are_in(const struct store *s, const struct group *g);
 

@@ -206,6 +206,8 @@ COMMANDS = [
     Command("types-lookup", typed.look_up, TYPED),
     Command("types-read", typed.read_whole, TYPED),
     Command("types-lrem", typed.remove_one, TYPED),
+    Command("types-combine", typed.combine, TYPED),
+    Command("types-thin", typed.thin_out, TYPED),
     Command("types-trim", typed.trim, TYPED),
     Command("types-delete", typed.delete, TYPED),
     Command("search-first", search("member"), SEARCHED),

@@ -80,6 +80,27 @@ def remove_one(s: Service, n: int) -> None:
     expect("removed", resp(s.port, "LREM", "RPUSH", 1, middle), 1)
 
 
+def combine(s: Service, n: int) -> None:
+    with Connection(s.port) as c:
+        for words in (["ZUNIONSTORE", "result", 2, "ZADD", "SADD"],
+                      ["SINTERSTORE", "result", "SADD", "SADD"],
+                      ["SORT", "RPUSH", "ALPHA", "STORE", "result"]):
+            expect(str(words[0]), c.resp(*words), size(n))
+        expect("copied", c.resp("COPY", "HSET", "result", "REPLACE"), 1)
+        c.resp("DEL", "result")
+
+
+def thin_out(s: Service, n: int) -> None:
+    """Removes a third: too few for the rest to be rewritten instead."""
+    third = size(n) // 3
+    with Connection(s.port) as c:
+        expect("removed", c.resp("ZREMRANGEBYRANK", "ZADD", 1, third), third)
+        expect("trimmed", c.resp("XTRIM", "XADD", "MINID", third + 1), third)
+        c.resp("LTRIM", "RPUSH", third, -1)
+    run(["redis-cli", "-e", "-p", str(s.port), "SPOP", "SADD", str(third)],
+        output=subprocess.DEVNULL)
+
+
 def trim(s: Service, n: int) -> None:
     with Connection(s.port) as c:
         c.resp("LTRIM", "RPUSH", 0, 99)

@@ -2,6 +2,7 @@
  * fs_test.c - the real file system: maps that outlive what they map, reads past
  * the cache, and a directory that is locked.
  */
+#include "base/thread.h"
 #include "fs/fs.h"
 #include "serve/os/worker.h"
 #include "test.h"

@@ -9,6 +9,7 @@
 #include "proto/resp/resp_conn.h"
 
 #include "base/number.h"
+#include "txn/pace.h"
 
 #include <stdlib.h>
 
@@ -286,6 +287,8 @@ static void run_queue(struct call *c)
 		one.resp3 = conn->resp3; /* HELLO may have changed it */
 		resp_run(&one);
 		c->failed = one.failed;
+		if (c->failed == 0 && txn_pace(c->txn))
+			c->failed = c->txn->failed;
 		if (c->failed == 0 && !call_has_room(c, mark))
 			call_fail(c, err_set(KV_ENOMEM,
 					     "the transaction's replies are "
@@ -300,6 +303,7 @@ static void run_queue(struct call *c)
 void cmd_exec(struct call *c)
 {
 	struct resp_conn *conn = c->conn;
+	unsigned db = conn->db;
 
 	if (!conn->multi) {
 		resp_error(c->out, "ERR EXEC without MULTI");
@@ -312,6 +316,10 @@ void cmd_exec(struct call *c)
 		resp_null_array(c->out, c->resp3);
 	else
 		run_queue(c);
+	if (c->txn->paused) { /* it will run again, or a clone of it */
+		conn->db = db;
+		return;
+	}
 	conn->multi = conn->spoilt = false;
 	watch_forget(conn);
 }

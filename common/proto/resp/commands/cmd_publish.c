@@ -15,7 +15,7 @@ void cmd_publish(struct call *c)
 {
 	struct resp_shared *shared = c->conn->shared;
 	struct slice channel = c->argv[1], text = c->argv[2];
-	struct buf *batch = &shared->published;
+	struct buf *batch = call_messages(c);
 
 	if (!shared->has_channels) {
 		resp_error(c->out, "ERR PUBLISH requires solo or primary mode");

@@ -59,7 +59,8 @@ static void *open_conn(struct parser *parser, uint64_t id)
 	conn->id = id;
 	conn->parser.words_max = resp_words_max(conn->shared);
 	conn->request.base = (struct txn_call){
-		resp_run_request, .clone = resp_clone, .reach = resp_reach};
+		resp_run_request, .clone = resp_clone, .reach = resp_reach,
+		.may_detach = resp_may_detach};
 	return conn;
 }
 
@@ -176,6 +177,7 @@ int resp_run_request(struct txn_call *base, struct txn *t, struct buf *out)
 		waits = resp_run_attempt(c);
 	if (t->paused) { /* the run that finishes is counted */
 		c->conn->shared->counts = before;
+		forget_published(c->conn->shared);
 		return KV_EUNAVAILABLE;
 	}
 	if (request->silent && !waits)

@@ -277,6 +277,56 @@ static bool stays_here(const struct command *command)
 		strcmp(command->group, "scripting") == 0);
 }
 
+/* Whether it can be repeated, and uses only the transaction. The interpreter of
+ * scripts and the results of a search belong to the event loop. */
+static bool is_detachable(const struct command *command)
+{
+	if (command->flags & CMD_LOCAL)
+		return command->run == cmd_select || command->run == cmd_ping ||
+		       command->run == cmd_echo || command->run == run_reply;
+	return !(command->flags & CMD_SPREADS) && command->group != NULL &&
+	       strcmp(command->group, "scripting") != 0;
+}
+
+bool resp_may_detach(const struct txn_call *base)
+{
+	const struct call *c = &((const struct resp_request *)base)->call;
+	const struct resp_conn *conn = c->conn;
+
+	if (c->command->run != cmd_exec)
+		return conn->attempt.ticket == 0 && is_detachable(c->command);
+	for (size_t i = 0; i < conn->nqueued; i++)
+		if (!is_detachable(conn->queue[i]->command))
+			return false;
+	return true;
+}
+
+/* For a clone of a clone, which may itself run again. */
+static bool copy_transaction(const struct resp_conn *from, struct resp_conn *to,
+			     size_t *size)
+{
+	to->queue = calloc(from->nqueued + 1, sizeof(struct queued *));
+	if (to->queue == NULL)
+		return false;
+	for (; to->nqueued < from->nqueued; to->nqueued++) {
+		const struct queued *q = from->queue[to->nqueued];
+		const struct call c = {.command = q->command,
+				       .argv = q->argv,
+				       .argc = q->argc,
+				       .db = q->db};
+		size_t bytes;
+
+		to->queue[to->nqueued] = queued_new(&c, &bytes);
+		if (to->queue[to->nqueued] == NULL)
+			return false;
+		*size += bytes;
+	}
+	for (size_t i = 0; i < from->nwatched; i++)
+		if (!watch_add(to, from->watched[i].key, from->watched[i].mark))
+			return false;
+	return true;
+}
+
 static bool move_transaction(struct resp_conn *from, struct resp_conn *to,
 			     size_t *size)
 {
@@ -402,6 +452,7 @@ struct txn_call *resp_clone(struct txn_call *base, size_t *size)
 		.free = free_clone,
 		.reach = resp_reach,
 		.list = base->list,
+		.may_detach = resp_may_detach,
 		.protocol = base->protocol,
 		.traits = base->traits,
 		.again = true,
@@ -413,7 +464,9 @@ struct txn_call *resp_clone(struct txn_call *base, size_t *size)
 	*size += sizeof(*clone) + bytes;
 	whole = clone->words != NULL;
 	if (whole && c->command->run == cmd_exec)
-		whole = move_transaction(c->conn, &clone->conn, size);
+		whole = c->conn->is_clone
+				? copy_transaction(c->conn, &clone->conn, size)
+				: move_transaction(c->conn, &clone->conn, size);
 	else if (whole && c->command->run == cmd_watch)
 		whole = ask_for_marks(c->conn, clone->words);
 	if (!whole) {

@@ -1,9 +1,11 @@
 /*
  * cmd_sort.c - SORT and SORT_RO, over a list, a set or a sorted set.
  */
+#include "base/coroutine.h"
 #include "proto/resp/families.h"
 #include "proto/resp/types/elements.h"
 #include "txn/database.h"
+#include "txn/pace.h"
 #include "types/list.h"
 #include "types/map.h"
 #include "types/sequence.h"
@@ -93,6 +95,7 @@ static bool look_up(struct call *c, struct slice pattern, struct slice element,
 	struct item item;
 
 	*value = element;
+	(void)txn_pace(c->txn);
 	if (star == NULL)
 		return word_is(pattern, "#");
 	end = pattern.data + pattern.len;
@@ -147,6 +150,7 @@ static bool read_rows(struct sort *s, struct collection *source, uint64_t first,
 	for (size_t i = 0; i < n; i++) {
 		struct slice element = e[i].value;
 
+		coroutine_spend(1);
 		if (type == TYPE_SET)
 			element = map_decode(e[i].name, e[i].value).name;
 		if (type == TYPE_ZSET)
@@ -184,6 +188,7 @@ static int compare_rows(const void *left, const void *right, void *arg)
 	const struct row *b = s->descending ? left : right;
 	int order = (a->number > b->number) - (a->number < b->number);
 
+	coroutine_spend(1);
 	if (s->alpha)
 		order = a->has_text && b->has_text ? slice_cmp(a->text, b->text)
 						   : a->has_text - b->has_text;
@@ -198,6 +203,7 @@ static bool sort_rows(struct sort *s)
 		struct row *row = &s->rows[i];
 
 		row->text = row->element;
+		coroutine_spend(1);
 		row->has_text = s->by == NULL ||
 				look_up(c, *s->by, row->element, &row->text);
 		if (c->failed != 0 || c->txn->failed != 0 ||

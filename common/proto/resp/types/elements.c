@@ -3,6 +3,7 @@
  */
 #include "proto/resp/types/elements.h"
 
+#include "base/coroutine.h"
 #include "proto/resp/glob.h"
 #include "proto/resp/resp_conn.h"
 #include "txn/interrupt.h"
@@ -38,6 +39,7 @@ static bool has_room(struct call *c, const struct call *reply, size_t mark)
 
 bool elements_have_room(struct call *c)
 {
+	coroutine_spend(1);
 	return has_room(c, c, c->mark);
 }
 
