@@ -55,8 +55,11 @@
 
 struct follow {
 	struct slice prefix; /* of the keys; the caller's */
-	uint64_t id;	     /* of the history */
-	uint64_t run;	     /* of the store when it began */
+	/* System keys with it are reported too, from the log only; empty: none.
+	 */
+	struct slice system_prefix;
+	uint64_t id;  /* of the history */
+	uint64_t run; /* of the store when it began */
 	/* When a position that a node has not reached yet is taken for one that
 	 * it never will. */
 	uint64_t patience_ms;

@@ -188,12 +188,16 @@ int write_set_replace_range(struct write_set *w, const struct range *range,
 	if (list == NULL)
 		return txn_no_memory();
 	memcpy(list, first, nfirst * sizeof(*list));
-	for (size_t i = 0; i < w->n; i++)
+	for (size_t i = 0; i < w->n; i++) {
+		if (i % COPY_CHANGES == 0)
+			coroutine_spend(COPY_CHANGES * sizeof(*list) /
+					COROUTINE_UNIT_BYTES);
 		if (!range_contains(range, w->list[i].key) ||
 		    key_is_system(w->list[i].key))
 			list[n++] = w->list[i];
 		else
 			drop_value(w, &w->list[i]);
+	}
 	write_set_release(w);
 	w->list = list;
 	w->cap = w->n + nfirst;

@@ -98,7 +98,10 @@ static void follow_tell(struct follow *f, struct follow_step *step,
 static bool follow_sees(const struct follow *f, const struct follow_step *step,
 			struct slice key)
 {
-	return !key_is_system(key) && slice_has_prefix(key, f->prefix) &&
+	if (key_is_system(key))
+		return f->system_prefix.len != 0 &&
+		       slice_has_prefix(key, f->system_prefix);
+	return slice_has_prefix(key, f->prefix) &&
 	       (step->rights == NULL ||
 		rights_allow(step->rights, RIGHT_READ, key));
 }
