@@ -146,6 +146,10 @@ refuse_older() {
 	END
 	assert_equal "$(grep -c 'the leader runs an older release' <<<"$output")" 4
 	assert_equal "$(redis-cli -p "${ports[n2]}" get k)" zero
+	run -0 redis-cli -p "${ports[n1]}" config set notify-keyspace-events Ex
+	assert_output OK
+	run -0 redis-cli -p "${ports[n1]}" config get notify-keyspace-events
+	assert_line AKE
 }
 
 @test "a masterless cluster is upgraded while it is written to" {

@@ -219,6 +219,18 @@ bool call_check_length(struct call *c, uint64_t len)
 	return false;
 }
 
+void call_count_error(const struct call *c)
+{
+	struct resp_shared *shared = c->conn->shared;
+
+	shared->counts.errors++;
+	/* Otherwise the reply is dropped, and the command may run again. */
+	if (c->failed == 0)
+		error_stats_note(&shared->error_stats,
+				 slice_of(c->out->data + c->mark,
+					  c->out->len - c->mark));
+}
+
 /* As Redis has it: what is done with the keys decides which rights it takes.
  * "access", if anywhere, stands behind "RO " or "RW ". Of keys that differ
  * (parted by '|'), the transaction sees which are written. */
@@ -270,7 +282,7 @@ void resp_run(struct call *c)
 	if (t != NULL)
 		t->wrong_type = false;
 	if (c->out->len > c->mark && c->out->data[c->mark] == '-')
-		shared->counts.errors++;
+		call_count_error(c);
 }
 
 void resp_run_nested(struct call *c)

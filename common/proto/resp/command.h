@@ -17,6 +17,7 @@
 #include <stdint.h>
 
 struct call;
+struct events;
 struct resp_conn;
 
 typedef void command_fn(struct call *c);
@@ -109,7 +110,8 @@ struct call {
 	size_t argc;
 	const struct command *command;
 	struct resp_conn *conn;
-	size_t mark; /* where its reply begins in `out` */
+	struct events *events; /* of the transaction; NULL: none are recorded */
+	size_t mark;	       /* where its reply begins in `out` */
 	unsigned db;
 	bool resp3;
 	bool nested; /* in a transaction or a script */
@@ -298,6 +300,13 @@ bool call_expiry(struct call *c, size_t i, enum time_unit unit,
 bool call_moment(struct call *c, size_t i, enum time_unit unit,
 		 int64_t *moment_ms);
 
+/* Rewrite an item that was read with a new expiry time, or with none. A time
+ * that has passed deletes it. False: the call has failed. */
+bool call_expire_item(struct call *c, struct slice key, const struct item *item,
+		      int64_t moment_ms);
+bool call_persist_item(struct call *c, struct slice key,
+		       const struct item *item);
+
 /* ---- the functions of the table, by file ---- */
 
 /* cmd_string.c */
@@ -333,6 +342,8 @@ command_fn cmd_client_id, cmd_client_getname, cmd_client_setname,
 command_fn cmd_time, cmd_wait, cmd_function_flush;
 /* cmd_config.c */
 command_fn cmd_config_get, cmd_config_set, cmd_config_resetstat;
+bool config_prepare_get(struct call *c);
+bool config_prepare_set(struct call *c);
 /* cmd_info.c */
 command_fn cmd_info;
 /* cmd_cluster.c */

@@ -45,6 +45,7 @@ struct resp_cluster_facts {
 	uint64_t offset;   /* last entry that has taken effect here */
 	unsigned majority; /* of the members that vote */
 	uint64_t term;
+	bool has_old_members;		   /* that may lack PROTOCOL_COMMANDS */
 	char self[MEMBER_ADDRESS_MAX + 1]; /* this node's address */
 	unsigned nothers;		   /* the other members */
 	struct {
@@ -129,6 +130,21 @@ struct buf *resp_published(struct resp_shared *shared);
 /* Publishes Sentinel's events for a new leader, here only. */
 void resp_announce_master(struct resp_shared *shared, const char *from,
 			  const char *to);
+
+/* Another node may have run writes since this one last did. */
+void resp_leader_changed(struct resp_shared *shared);
+
+/* Turns a change stream into a connection's keyspace notifications. The stream
+ * must include the system keys with NOTIFY_PREFIX; see events.h. */
+struct notifier {
+	unsigned classes;   /* the setting, at the stream's position */
+	uint64_t described; /* the version of the last record with events */
+};
+
+/* `list` is the tag of the connection's OP_FOLLOW. False: events were lost. */
+bool resp_notify(struct notifier *n, const struct reply *change,
+		 struct slice list, const struct rights *rights,
+		 struct buf *out);
 
 /* Whether the connection has asked for stale reads, with READONLY. */
 bool resp_is_readonly(const struct resp_conn *conn);

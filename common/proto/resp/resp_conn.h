@@ -8,6 +8,7 @@
 #include "base/err.h"
 #include "proto/resp/channels.h"
 #include "proto/resp/command.h"
+#include "proto/resp/error_stats.h"
 #include "proto/resp/resp.h"
 #include "proto/resp/resp_parse.h"
 #include "proto/resp/resp_wait.h"
@@ -47,6 +48,13 @@ struct resp_counts {
 	uint64_t hits, misses; /* keys that reads found, or did not */
 };
 
+/* Whether writes have to look notify-keyspace-events up; see events.h. */
+enum notify_state {
+	NOTIFY_UNKNOWN,
+	NOTIFY_UNSET, /* as long as this node runs all writes */
+	NOTIFY_IN_USE,
+};
+
 /* What the connections of a loop share. */
 struct resp_shared {
 	struct resp_shared *first; /* of those that were joined: itself? */
@@ -59,7 +67,8 @@ struct resp_shared {
 	struct inbox_list inboxes;
 	struct buf published; /* by the transaction that runs, or ran last */
 	bool has_channels;    /* other than those of keyspace notifications */
-	const char *master_name; /* for SENTINEL */
+	enum notify_state notify; /* only in `first` */
+	const char *master_name;  /* for SENTINEL */
 	struct ahead ahead;
 	bool clustered;
 	const char *no_databases; /* why there is only database 0, or NULL */
@@ -71,6 +80,7 @@ struct resp_shared {
 	char note[32];	  /* a tag or a reply, until the next request */
 	char error[ERR_TEXT_MAX];
 	struct resp_counts counts; /* of this loop */
+	struct error_stats error_stats;
 };
 
 /* A command that waits for EXEC, with its words behind it. */
@@ -210,6 +220,9 @@ void watch_drop(struct resp_conn *conn, size_t n);
  * keys. False: the error has been written. */
 bool conn_may_run(struct call *c);
 
+/* Counts the call's reply, which is an error. */
+void call_count_error(const struct call *c);
+
 /* cmd_connection.c: whether the command may run here, after SELECT; false: the
  * error has been written. */
 bool conn_has_database(struct call *c);
@@ -238,10 +251,6 @@ void conn_unsubscribe(struct resp_conn *conn);
 #define NO_CHANNEL_RIGHT                                                     \
 	"NOPERM this user has no permissions to access one of the channels " \
 	"used as arguments"
-
-/* Tells of a change to whoever is subscribed to what the list says. */
-void resp_write_change(struct buf *out, const struct reply *reply,
-		       struct slice list);
 
 /* cmd_publish.c */
 command_fn cmd_publish;

@@ -4,10 +4,13 @@
 #include "serve/session/follower.h"
 
 #include "base/clock.h"
+#include "proto/resp/events.h"
+#include "proto/resp/resp.h"
 #include "serve/node/node.h"
 #include "serve/session/session.h"
 #include "store/feed.h"
 #include "store/follow.h"
+#include "store/log/store_log.h"
 #include "txn/rights.h"
 
 #include <stdlib.h>
@@ -32,7 +35,10 @@ struct follower {
 	struct store_feed *feed;     /* instead, if the stream is raw */
 	struct subscription *source; /* instead, if the coordinator has it */
 	bool feed_has_more;
-	struct buf prefix, tag; /* of the request */
+	struct buf prefix, tag;	     /* of the request */
+	struct notifier notifier;    /* of a RESP connection */
+	const struct rights *rights; /* during a step */
+	bool is_placed; /* the stream has reached the position it began at */
 	bool is_cut;
 	bool waits;	/* until large replies may be made */
 	bool has_begun; /* it was sent something */
@@ -138,6 +144,9 @@ int follower_begin(struct session *s, const struct request *req,
 		follow_set_goal(hub->store, &f->follow, req->goal);
 	f->follow.past_damage =
 		s->pipeline.protocol->only_changes || req->past_damage;
+	if (s->pipeline.protocol->only_changes)
+		f->follow.system_prefix = slice_str(NOTIFY_PREFIX);
+	f->notifier = (struct notifier){CLASSES_DEFAULT, UINT64_MAX};
 	TAILQ_INSERT_TAIL(&hub->subscribers.list, f, next);
 	atomic_fetch_add(&hub->subscribers.count, 1);
 	s->follower = f;
@@ -184,10 +193,18 @@ static size_t on_change(void *arg, const struct reply *reply)
 	size_t mark = out->len;
 	bool expires;
 
-	f->is_cut = f->is_cut || (reply->change == KV_CHANGE_RESET &&
-				  s->pipeline.protocol->only_changes);
+	f->is_placed = true;
 	if (f->is_cut)
 		return 0;
+	if (s->pipeline.protocol->only_changes) {
+		f->is_cut = !resp_notify(&f->notifier, reply,
+					 buf_slice(&f->tag), f->rights, out);
+		/* Reading events is work, even if none is sent. */
+		return out->len - mark +
+		       (reply->nitems != 0 && key_is_system(reply->items->key)
+				? reply->items->value.len
+				: 0);
+	}
 	/* The clock is needed to say how long something has to live. */
 	expires = reply->nitems != 0 && reply->items->expires_ms != 0;
 	s->pipeline.protocol->write_reply(out, reply, buf_slice(&f->tag),
@@ -228,6 +245,17 @@ static int read_raw(struct hub *hub, struct follower *f,
 	return r;
 }
 
+/* From its first position on, the stream brings the setting's changes. */
+static void read_notify_setting(struct hub *hub, struct follower *f)
+{
+	struct slice value;
+
+	f->notifier.classes = CLASSES_DEFAULT;
+	if (store_system_get(hub->store, slice_str(NOTIFY_SETTING_KEY),
+			     &value) == 0)
+		(void)classes_parse(value, &f->notifier.classes);
+}
+
 static int read_on(struct hub *hub, struct follower *f,
 		   struct follow_step *step)
 {
@@ -240,6 +268,8 @@ static int read_on(struct hub *hub, struct follower *f,
 	if (hub->store == NULL)
 		return err_set(KV_EUNAVAILABLE,
 			       "the node is being resynchronised");
+	if (!f->is_placed && f->session->pipeline.protocol->only_changes)
+		read_notify_setting(hub, f);
 	return f->feed != NULL ? read_raw(hub, f, step)
 			       : follow_step(hub->store, &f->follow, step);
 }
@@ -275,7 +305,7 @@ static size_t step(struct follower *f, bool *more)
 		return 0;
 	}
 	hub_enter(hub);
-	step.rights = users_rights(hub->users, &s->login);
+	step.rights = f->rights = users_rights(hub->users, &s->login);
 	if (!f->waits || session_may_reply(s))
 		r = read_on(hub, f, &step);
 	/* Clients of Redis connect again when they are disconnected. */

@@ -231,6 +231,12 @@ static void isolated(struct hub *hub, enum isolation whom)
 			session_finish(s);
 }
 
+static void leader_changed(struct hub *hub)
+{
+	blocked_start_over(hub);
+	resp_leader_changed(hub->parser->resp);
+}
+
 static void init(struct hub *hub)
 {
 	clients_init(hub);
@@ -245,5 +251,5 @@ const struct hub_ops hub_session_ops = {
 	.doom = doom,
 	.ticket = blocked_ticket,
 	.isolated = isolated,
-	.leader_changed = blocked_start_over,
+	.leader_changed = leader_changed,
 };

@@ -1,26 +1,28 @@
 /*
  * cmd_config.c - CONFIG: what is asked for most, answered as it is here.
  *
- * Nothing can be changed: the server's options decide. Setting a value that
- * holds anyway is fine; any other is refused by name, so that nobody believes
- * in a setting that has no effect.
+ * Only notify-keyspace-events can be changed, and it is stored (events.h). The
+ * server's options decide the rest. Setting a value that holds anyway is fine;
+ * any other is refused by name, so that nobody believes in a setting that has
+ * no effect.
  */
+#include "proto/resp/events.h"
+#include "proto/resp/families.h"
 #include "proto/resp/glob.h"
 #include "proto/resp/resp_conn.h"
 
 #include "base/memory_budget.h"
 #include "kv.h"
+#include "txn/database.h"
 
 #include <stdlib.h>
 
-/* Whoever subscribes is told of changes, and nobody else pays for it: so any
- * choice of them holds. */
 #define NOTIFY "notify-keyspace-events"
-#define NOTIFY_CLASSES "AKEg$lshzxetd"
+#define IMMUTABLE "can't set immutable config"
 
 struct setting {
 	const char *name;
-	const char *value; /* NULL: see dynamic_value() */
+	const char *value; /* NULL: see value_of() */
 };
 
 /* In alphabetical order. */
@@ -32,7 +34,7 @@ static const struct setting settings[] = {
 	{"appendonly", "yes"},
 	{"bind", NULL},
 	{"cluster-enabled", "no"},
-	{"databases", "1"},
+	{"databases", NULL},
 	{"dir", NULL},
 	{"io-threads", NULL},
 	{"lazyfree-lazy-user-del", "no"},
@@ -41,7 +43,7 @@ static const struct setting settings[] = {
 	{"maxclients", NULL},
 	{"maxmemory", NULL},
 	{"maxmemory-policy", "noeviction"},
-	{NOTIFY, "AKE"},
+	{NOTIFY, NULL},
 	{"port", NULL},
 	{"proto-max-bulk-len", "67108864"},
 	{"replica-read-only", "yes"},
@@ -58,7 +60,8 @@ _Static_assert(KV_VALUE_MAX == 67108864, "proto-max-bulk-len says so");
 
 struct values {
 	struct resp_server_facts facts;
-	char number[32];
+	unsigned databases, classes;
+	char text[32];
 };
 
 static const char *value_of(const struct setting *s, struct values *v)
@@ -74,7 +77,11 @@ static const char *value_of(const struct setting *s, struct values *v)
 		return f->host != NULL ? f->host : "";
 	if (strcmp(s->name, "unixsocket") == 0)
 		return f->socket != NULL ? f->socket : "";
-	if (strcmp(s->name, "port") == 0)
+	if (strcmp(s->name, NOTIFY) == 0)
+		return classes_text(v->classes, v->text);
+	if (strcmp(s->name, "databases") == 0)
+		n = v->databases;
+	else if (strcmp(s->name, "port") == 0)
 		n = f->port;
 	else if (strcmp(s->name, "io-threads") == 0)
 		n = f->threads;
@@ -82,25 +89,34 @@ static const char *value_of(const struct setting *s, struct values *v)
 		n = f->memory != NULL ? f->memory->limit : 0;
 	else
 		n = f->clients_max;
-	snprintf(v->number, sizeof(v->number), "%llu", n);
-	return v->number;
+	snprintf(v->text, sizeof(v->text), "%llu", n);
+	return v->text;
 }
 
 static void learn(struct call *c, struct values *v)
 {
 	const struct resp_shared *shared = c->conn->shared;
 
-	*v = (struct values){.facts.threads = 1};
+	*v = (struct values){
+		.facts.threads = 1,
+		.databases = shared->no_databases == NULL ? DATABASES : 1,
+		.classes = CLASSES_DEFAULT,
+	};
 	if (shared->host_ops != NULL)
 		shared->host_ops->facts(shared->host, &v->facts);
 }
 
-static bool is_asked(const struct call *c, const struct setting *s)
+static bool is_asked(const struct call *c, const char *name)
 {
 	for (size_t i = 2; i < c->argc; i++)
-		if (glob_match(c->argv[i], slice_str(s->name), true))
+		if (glob_match(c->argv[i], slice_str(name), true))
 			return true;
 	return false;
+}
+
+static bool reads_store(const struct call *c)
+{
+	return c->conn->shared->has_channels && is_asked(c, NOTIFY);
 }
 
 void cmd_config_get(struct call *c)
@@ -109,11 +125,13 @@ void cmd_config_get(struct call *c)
 	size_t n = 0;
 
 	learn(c, &v);
+	if (reads_store(c))
+		(void)notify_setting_get(c->txn, &v.classes);
 	for (size_t i = 0; i < NSETTINGS; i++)
-		n += is_asked(c, &settings[i]);
+		n += is_asked(c, settings[i].name);
 	resp_map(c->out, n, c->resp3);
 	for (size_t i = 0; i < NSETTINGS; i++) {
-		if (!is_asked(c, &settings[i]))
+		if (!is_asked(c, settings[i].name))
 			continue;
 		resp_bulk_str(c->out, settings[i].name);
 		resp_bulk_str(c->out, value_of(&settings[i], &v));
@@ -128,19 +146,64 @@ static const struct setting *find_setting(struct slice name)
 	return NULL;
 }
 
-static bool holds(const struct setting *s, struct values *v, struct slice value)
+/* Why the value is refused, or NULL. */
+static const char *refusal(const struct setting *s, struct values *v,
+			   struct slice value)
 {
+	unsigned classes;
+
 	if (strcmp(s->name, NOTIFY) != 0)
-		return slice_eq(value, slice_str(value_of(s, v)));
-	for (size_t i = 0; i < value.len; i++)
-		if (memchr(NOTIFY_CLASSES, value.data[i],
-			   sizeof(NOTIFY_CLASSES) - 1) == NULL)
+		return slice_eq(value, slice_str(value_of(s, v))) ? NULL
+								  : IMMUTABLE;
+	if (word_is(value, "default") || classes_parse(value, &classes))
+		return NULL;
+	if (memchr(value.data, 'm', value.len) != NULL)
+		return IMMUTABLE ": there are no keymiss events";
+	return "Invalid event class character. Use 'Ag$lshzxeKEtdn'.";
+}
+
+static bool check_settings(struct call *c, struct values *v)
+{
+	for (size_t i = 2; i < c->argc; i += 2) {
+		const struct setting *s = find_setting(c->argv[i]);
+		int len = (int)(c->argv[i].len & 0xffff);
+		const char *why;
+
+		if (s == NULL) {
+			resp_error(c->out,
+				   "ERR Unknown option or number of arguments "
+				   "for CONFIG SET - '%.*s'",
+				   len, c->argv[i].data);
 			return false;
+		}
+		why = refusal(s, v, c->argv[i + 1]);
+		if (why != NULL) {
+			resp_error(c->out,
+				   "ERR CONFIG SET failed (possibly related to "
+				   "argument '%.*s') - %s",
+				   len, c->argv[i].data, why);
+			return false;
+		}
+	}
 	return true;
+}
+
+/* The word that CONFIG SET has to store; 0: none. Where the setting is not
+ * supported it is accepted without effect, as by earlier releases. */
+static size_t value_to_store(const struct call *c)
+{
+	size_t at = 0;
+
+	for (size_t i = 2; i + 1 < c->argc; i += 2)
+		if (word_is(c->argv[i], NOTIFY))
+			at = i + 1;
+	return c->conn->shared->has_channels ? at : 0;
 }
 
 void cmd_config_set(struct call *c)
 {
+	size_t at = value_to_store(c);
+	unsigned classes;
 	struct values v;
 
 	if (c->argc % 2 != 0) {
@@ -148,33 +211,53 @@ void cmd_config_set(struct call *c)
 		return;
 	}
 	learn(c, &v);
-	for (size_t i = 2; i < c->argc; i += 2) {
-		const struct setting *s = find_setting(c->argv[i]);
-		int len = (int)(c->argv[i].len & 0xffff);
+	if (!check_settings(c, &v))
+		return;
+	/* The only value that is not made of classes is "default". */
+	if (at == 0 || v.facts.cluster.has_old_members ||
+	    notify_setting_set(
+		    c, classes_parse(c->argv[at], &classes) ? &classes : NULL))
+		call_ok(c);
+}
 
-		if (s == NULL) {
-			resp_error(c->out,
-				   "ERR Unknown option or number of arguments "
-				   "for CONFIG SET - '%.*s'",
-				   len, c->argv[i].data);
-			return;
-		}
-		if (!holds(s, &v, c->argv[i + 1])) {
-			resp_error(c->out,
-				   "ERR CONFIG SET failed (possibly related to "
-				   "argument '%.*s') - can't set immutable "
-				   "config",
-				   len, c->argv[i].data);
-			return;
-		}
-	}
-	call_ok(c);
+/* ---- where they run ---- */
+
+#define VARIANT(name, run, arity, flags)                                      \
+	COMMAND(name, run, arity, CMD_ADMIN | (flags), 0, 0, 0, "", "server", \
+		"", "", "", NULL)
+
+/* Most settings are this node's. Asked for by itself, the stored one is read
+ * like a key, so that a follower cannot return an old value. */
+bool config_prepare_get(struct call *c)
+{
+	static const struct command local =
+		VARIANT("config|get", cmd_config_get, -3, CMD_LOCAL);
+	static const struct command read =
+		VARIANT("config|get", cmd_config_get, -3, CMD_READ);
+
+	if (!reads_store(c))
+		c->command = &local;
+	else if (c->argc == 3 && word_is(c->argv[2], NOTIFY))
+		c->command = &read;
+	return true;
+}
+
+bool config_prepare_set(struct call *c)
+{
+	static const struct command local =
+		VARIANT("config|set", cmd_config_set, -4, CMD_LOCAL);
+
+	if (value_to_store(c) == 0)
+		c->command = &local;
+	return true;
 }
 
 void cmd_config_resetstat(struct call *c)
 {
 	for (struct resp_shared *s = c->conn->shared->first; s != NULL;
-	     s = s->next)
+	     s = s->next) {
 		s->counts = (struct resp_counts){0};
+		s->error_stats.n = 0;
+	}
 	call_ok(c);
 }

@@ -4,7 +4,7 @@
  *
  * The end is part of the record: changing it writes the value once more.
  */
-#include "proto/resp/command.h"
+#include "proto/resp/events.h"
 
 static void invalid_expire_time(struct call *c)
 {
@@ -56,6 +56,34 @@ bool call_expiry(struct call *c, size_t i, enum time_unit unit,
 	}
 	*expires_ms = (uint64_t)value;
 	return true;
+}
+
+static bool rewrite(struct call *c, struct slice key, const struct item *item,
+		    uint64_t expires_ms, const char *event)
+{
+	if (!call_set_item(c, key, item, expires_ms))
+		return false;
+	call_event(c, EVENT_GENERIC, event, key);
+	if (!item->typed)
+		call_string_written(c, key);
+	return true;
+}
+
+bool call_expire_item(struct call *c, struct slice key, const struct item *item,
+		      int64_t moment_ms)
+{
+	if (moment_ms > (int64_t)txn_now(c->txn))
+		return rewrite(c, key, item, (uint64_t)moment_ms, "expire");
+	if (!call_delete(c, key))
+		return false;
+	call_deleted(c, key);
+	return true;
+}
+
+bool call_persist_item(struct call *c, struct slice key,
+		       const struct item *item)
+{
+	return rewrite(c, key, item, 0, "persist");
 }
 
 struct conditions {
@@ -111,7 +139,6 @@ static void expire(struct call *c, enum time_unit unit)
 	struct conditions o;
 	struct item item;
 	int64_t moment;
-	bool ok;
 
 	if (!read_conditions(c, &o) || !call_moment(c, 2, unit, &moment))
 		return;
@@ -121,11 +148,7 @@ static void expire(struct call *c, enum time_unit unit)
 		resp_integer(c->out, 0);
 		return;
 	}
-	if (moment <= (int64_t)txn_now(c->txn))
-		ok = call_delete(c, c->argv[1]);
-	else
-		ok = call_set_item(c, c->argv[1], &item, (uint64_t)moment);
-	if (ok)
+	if (call_expire_item(c, c->argv[1], &item, moment))
 		resp_integer(c->out, 1);
 }
 
@@ -197,6 +220,6 @@ void cmd_persist(struct call *c)
 	call_renews(c);
 	if (!txn_get_any(c->txn, c->argv[1], &item) || item.expires_ms == 0)
 		resp_integer(c->out, 0);
-	else if (call_set_item(c, c->argv[1], &item, 0))
+	else if (call_persist_item(c, c->argv[1], &item))
 		resp_integer(c->out, 1);
 }

@@ -9,6 +9,7 @@
 #include "proto/resp/script/scripts.h"
 #include "txn/database.h"
 
+#include <stdlib.h>
 #include <sys/param.h>
 #include <sys/resource.h>
 #include <sys/utsname.h>
@@ -238,6 +239,26 @@ static void write_cpu(struct info *i)
 	write_time(i, "used_cpu_user", use.ru_utime);
 }
 
+static int by_code(const void *left, const void *right)
+{
+	const struct error_count *a = left, *b = right;
+
+	return strcmp(a->code, b->code);
+}
+
+static void write_errors(struct info *i)
+{
+	struct error_stats sum = {0};
+
+	for (const struct resp_shared *s = i->shared->first; s != NULL;
+	     s = s->next)
+		error_stats_merge(&sum, &s->error_stats);
+	qsort(sum.list, sum.n, sizeof(*sum.list), by_code);
+	for (size_t n = 0; n < sum.n; n++)
+		buf_printf(i->out, "errorstat_%s:count=%llu\r\n",
+			   sum.list[n].code, (ull)sum.list[n].count);
+}
+
 static void write_nothing(struct info *i)
 {
 	(void)i;
@@ -297,7 +318,7 @@ static const struct section {
 	{"cpu", "CPU", write_cpu, true},
 	{"modules", "Modules", write_nothing, true},
 	{"commandstats", "Commandstats", write_nothing, false},
-	{"errorstats", "Errorstats", write_nothing, true},
+	{"errorstats", "Errorstats", write_errors, true},
 	{"latencystats", "Latencystats", write_nothing, false},
 	{"cluster", "Cluster", write_cluster, true},
 	{"keyspace", "Keyspace", write_keyspace, true},

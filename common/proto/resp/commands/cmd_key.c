@@ -4,6 +4,7 @@
 #include "base/number.h"
 #include "ops/ops.h"
 #include "proto/resp/commands/cmd_lookup.h"
+#include "proto/resp/events.h"
 #include "txn/database.h"
 #include "txn/typed.h"
 #include "types/collection.h"
@@ -12,9 +13,14 @@ void cmd_del(struct call *c)
 {
 	uint64_t deleted = 0;
 
-	for (size_t i = 1; i < c->argc; i++)
+	for (size_t i = 1; i < c->argc; i++) {
+		uint64_t before = deleted;
+
 		if (!call_done(c, op_delete(c->txn, c->argv[i], &deleted)))
 			return;
+		if (deleted != before)
+			call_deleted(c, c->argv[i]);
+	}
 	resp_integer(c->out, (int64_t)deleted);
 }
 
@@ -37,12 +43,23 @@ void cmd_type(struct call *c)
 static bool move_item(struct call *c, const struct item *item,
 		      struct slice from, struct slice to)
 {
+	bool renames = c->command->run != cmd_move;
 	struct change removal = {.key = from, .kind = CHANGE_DELETE};
 
 	if (!call_done(c, txn_check_change(c->txn, &removal)))
 		return false;
 	item_move(c->txn, item, to);
-	return c->txn->failed == 0 && call_delete(c, from);
+	if (c->txn->failed != 0 || !call_delete(c, from))
+		return false;
+	call_created(c, to);
+	call_event(c, EVENT_GENERIC, renames ? "rename_from" : "move_from",
+		   from);
+	call_event(c, EVENT_GENERIC, renames ? "rename_to" : "move_to", to);
+	if (!item->typed) {
+		call_string_written(c, to);
+		call_deleted(c, from);
+	}
+	return true;
 }
 
 static void rename_key(struct call *c, bool replace)
@@ -124,6 +141,17 @@ static bool find_target(struct call *c, unsigned db, struct slice *key)
 	return false;
 }
 
+static void copy_item(struct call *c, const struct item *item, struct slice to)
+{
+	item_copy(c->txn, item, to);
+	if (c->txn->failed != 0)
+		return;
+	call_created(c, to);
+	call_event(c, EVENT_GENERIC, "copy_to", to);
+	if (!item->typed)
+		call_string_written(c, to);
+}
+
 void cmd_copy(struct call *c)
 {
 	struct slice to = c->argv[2];
@@ -136,7 +164,7 @@ void cmd_copy(struct call *c)
 	copies = txn_get_any(c->txn, c->argv[1], &item) &&
 		 (replace || !txn_get_any(c->txn, to, &there));
 	if (copies)
-		item_copy(c->txn, &item, to);
+		copy_item(c, &item, to);
 	resp_integer(c->out, copies);
 }
 
@@ -217,6 +245,7 @@ static void flush(struct call *c, const struct selected *s)
 		call_syntax_error(c);
 		return;
 	}
+	call_drop_events(c); /* only the log knows all the keys */
 	for (size_t i = 0; i < s->n; i++)
 		if (!call_done(c, op_delete_range(c->txn, &s->ranges[i],
 						  &deleted)))

@@ -5,6 +5,7 @@
 #include "base/number.h"
 #include "ops/ops.h"
 #include "proto/resp/commands/cmd_lookup.h"
+#include "proto/resp/events.h"
 #include "txn/value_pool.h"
 
 #include <math.h>
@@ -89,13 +90,46 @@ static bool read_options(struct call *c, size_t from, bool is_set,
 	return true;
 }
 
+static bool set_string(struct call *c, struct slice key, struct slice value,
+		       uint64_t expires_ms)
+{
+	bool creates = call_creates(c, key);
+
+	if (!call_set(c, key, value, expires_ms))
+		return false;
+	if (creates)
+		call_created(c, key);
+	call_string_written(c, key);
+	return true;
+}
+
+/* Reports a change to a part of the value of the first key. */
+static void note_edit(struct call *c, bool created, const char *event)
+{
+	if (created)
+		call_created(c, c->argv[1]);
+	call_event(c, EVENT_STRING, event, c->argv[1]);
+	call_string_written(c, c->argv[1]);
+}
+
 /* Stores a value whose end has perhaps come already. */
 static bool set_until(struct call *c, struct slice key, struct slice value,
-		      uint64_t expires_ms)
+		      uint64_t expires_ms, bool sets_ttl)
 {
-	if (expires_ms != 0 && expires_ms <= txn_now(c->txn))
-		return call_delete(c, key);
-	return call_set(c, key, value, expires_ms);
+	if (expires_ms != 0 && expires_ms <= txn_now(c->txn)) {
+		bool existed = call_key_existed(c, key);
+
+		if (!call_delete(c, key))
+			return false;
+		if (existed)
+			call_deleted(c, key);
+		return true;
+	}
+	if (!set_string(c, key, value, expires_ms))
+		return false;
+	if (sets_ttl)
+		call_event(c, EVENT_GENERIC, "expire", key);
+	return true;
 }
 
 static void set_with_options(struct call *c)
@@ -127,7 +161,8 @@ static void set_with_options(struct call *c)
 	}
 	if (o.keep_ttl && found)
 		expires = old.expires_ms;
-	if (set_until(c, key, c->argv[2], expires) && !o.get)
+	if (set_until(c, key, c->argv[2], expires, o.unit != TIME_NONE) &&
+	    !o.get)
 		call_ok(c);
 }
 
@@ -135,7 +170,7 @@ void cmd_set(struct call *c)
 {
 	if (c->argc > 3)
 		set_with_options(c);
-	else if (call_set(c, c->argv[1], c->argv[2], 0))
+	else if (set_string(c, c->argv[1], c->argv[2], 0))
 		call_ok(c);
 }
 
@@ -145,7 +180,7 @@ void cmd_setnx(struct call *c)
 
 	if (txn_get_any(c->txn, c->argv[1], &item))
 		resp_integer(c->out, 0);
-	else if (call_set(c, c->argv[1], c->argv[2], 0))
+	else if (set_string(c, c->argv[1], c->argv[2], 0))
 		resp_integer(c->out, 1);
 }
 
@@ -154,7 +189,7 @@ static void set_for(struct call *c, enum time_unit unit)
 	uint64_t expires;
 
 	if (call_expiry(c, 2, unit, &expires) &&
-	    set_until(c, c->argv[1], c->argv[3], expires))
+	    set_until(c, c->argv[1], c->argv[3], expires, true))
 		call_ok(c);
 }
 
@@ -176,7 +211,7 @@ static bool set_pairs(struct call *c)
 		if (!call_check(c, c->argv[i], c->argv[i + 1]))
 			return false;
 	for (size_t i = 1; i < c->argc; i += 2)
-		if (!call_set(c, c->argv[i], c->argv[i + 1], 0))
+		if (!set_string(c, c->argv[i], c->argv[i + 1], 0))
 			return false;
 	return true;
 }
@@ -210,7 +245,7 @@ void cmd_msetnx(struct call *c)
 void cmd_getset(struct call *c)
 {
 	cmd_get(c);
-	call_set(c, c->argv[1], c->argv[2], 0);
+	set_string(c, c->argv[1], c->argv[2], 0);
 }
 
 void cmd_getdel(struct call *c)
@@ -218,7 +253,9 @@ void cmd_getdel(struct call *c)
 	uint64_t deleted = 0;
 
 	cmd_get(c);
-	call_done(c, op_delete(c->txn, c->argv[1], &deleted));
+	if (call_done(c, op_delete(c->txn, c->argv[1], &deleted)) &&
+	    deleted != 0)
+		call_deleted(c, c->argv[1]);
 }
 
 void cmd_getex(struct call *c)
@@ -238,10 +275,10 @@ void cmd_getex(struct call *c)
 	if (o.unit != TIME_NONE && !call_expiry(c, o.when, o.unit, &expires))
 		return;
 	resp_bulk(c->out, item.value);
-	if (expires != 0 && expires <= txn_now(c->txn))
-		call_delete(c, key);
-	else if (o.unit != TIME_NONE || (o.persist && item.expires_ms != 0))
-		call_set_item(c, key, &item, expires);
+	if (o.unit != TIME_NONE)
+		(void)call_expire_item(c, key, &item, (int64_t)expires);
+	else if (o.persist && item.expires_ms != 0)
+		(void)call_persist_item(c, key, &item);
 }
 
 void cmd_strlen(struct call *c)
@@ -254,11 +291,14 @@ void cmd_strlen(struct call *c)
 
 void cmd_append(struct call *c)
 {
+	bool creates = call_creates(c, c->argv[1]);
 	uint64_t len = 0;
 	int r = op_append(c->txn, c->argv[1], c->argv[2], 0, &len);
 
-	if (call_check_length(c, len) && call_done(c, r))
-		resp_integer(c->out, (int64_t)len);
+	if (!call_check_length(c, len) || !call_done(c, r))
+		return;
+	note_edit(c, creates, "append");
+	resp_integer(c->out, (int64_t)len);
 }
 
 void cmd_setrange(struct call *c)
@@ -284,9 +324,11 @@ void cmd_setrange(struct call *c)
 	len = (size_t)offset + bytes.len;
 	if (len < old.value.len)
 		len = old.value.len;
-	if (call_done(c, txn_write_at(c->txn, c->argv[1], &old, (size_t)offset,
-				      bytes)))
-		resp_integer(c->out, (int64_t)len);
+	if (!call_done(c, txn_write_at(c->txn, c->argv[1], &old, (size_t)offset,
+				       bytes)))
+		return;
+	note_edit(c, !old.found, "setrange");
+	resp_integer(c->out, (int64_t)len);
 }
 
 void cmd_getrange(struct call *c)
@@ -315,10 +357,13 @@ void cmd_getrange(struct call *c)
 
 static void add(struct call *c, int64_t by)
 {
+	bool creates = call_creates(c, c->argv[1]);
 	int64_t sum;
 
-	if (call_done(c, op_add(c->txn, c->argv[1], by, 0, &sum)))
-		resp_integer(c->out, sum);
+	if (!call_done(c, op_add(c->txn, c->argv[1], by, 0, &sum)))
+		return;
+	note_edit(c, creates, "incrby");
+	resp_integer(c->out, sum);
 }
 
 void cmd_incr(struct call *c)
@@ -371,6 +416,8 @@ void cmd_incrbyfloat(struct call *c)
 		return;
 	}
 	sum = txn_copy(c->txn, slice_of(text, float_to_text(text, value)));
-	if (sum.len != 0 && call_set(c, c->argv[1], sum, item.expires_ms))
-		resp_bulk(c->out, sum);
+	if (sum.len == 0 || !call_set(c, c->argv[1], sum, item.expires_ms))
+		return;
+	note_edit(c, !item.found, "incrbyfloat");
+	resp_bulk(c->out, sum);
 }

@@ -7,6 +7,7 @@
  * list of those subscriptions as the tag of its request, and gives it back with
  * each change.
  */
+#include "proto/resp/events.h"
 #include "proto/resp/glob.h"
 #include "proto/resp/resp_conn.h"
 #include "txn/database.h"
@@ -348,29 +349,64 @@ static void tell(struct buf *out, struct slice list, const char *prefix,
 	buf_release(&channel);
 }
 
-void resp_write_change(struct buf *out, const struct reply *reply,
-		       struct slice list)
+static void tell_event(const struct notifier *n, const struct event *e,
+		       struct slice list, struct buf *out)
 {
-	struct slice event, key;
-	unsigned db;
+	struct slice key;
+	unsigned db = key_database(e->key, &key);
 
-	switch (reply->change) {
-	case KV_CHANGE_SET:
-	case KV_CHANGE_DAMAGED: /* a notification has no value */
-		/* The log does not say which command changed a collection. */
-		event = slice_str(reply->items->typed ? "change" : "set");
-		break;
-	case KV_CHANGE_DELETE:
-		event = slice_str("del");
-		break;
-	case KV_CHANGE_EXPIRE:
-		event = slice_str("expired");
-		break;
-	case KV_CHANGE_NONE:
-	case KV_CHANGE_RESET:
+	if (!(n->classes & CLASS_BIT(e->class)))
 		return;
+	if (n->classes & CLASS_BIT(EVENT_KEYSPACE))
+		tell(out, list, KEY_CHANNEL, db, key, e->name);
+	if (n->classes & CLASS_BIT(EVENT_KEYEVENT))
+		tell(out, list, EVENT_CHANNEL, db, e->name, key);
+}
+
+/* The event for an item whose record does not say which commands ran. */
+static struct event event_of(const struct notifier *n,
+			     const struct reply *change)
+{
+	struct slice key = change->items->key;
+	unsigned types = n->classes & CLASSES_COLLECTIONS;
+
+	if (change->change == KV_CHANGE_DELETE)
+		return (struct event){EVENT_GENERIC, slice_str("del"), key};
+	if (change->change == KV_CHANGE_EXPIRE)
+		return (struct event){EVENT_EXPIRED, slice_str("expired"), key};
+	if (!change->items->typed)
+		return (struct event){EVENT_STRING, slice_str("set"), key};
+	/* It belongs to the class of every type. */
+	return (struct event){types != 0 ? __builtin_ctz(types) : EVENT_LIST,
+			      slice_str("change"), key};
+}
+
+bool resp_notify(struct notifier *n, const struct reply *change,
+		 struct slice list, const struct rights *rights,
+		 struct buf *out)
+{
+	const struct item *item = change->items;
+	struct event e;
+
+	if (change->nitems == 0)
+		return change->change != KV_CHANGE_RESET;
+	if (!key_is_system(item->key)) {
+		e = event_of(n, change);
+		if (change->version != n->described ||
+		    change->change == KV_CHANGE_EXPIRE)
+			tell_event(n, &e, list, out);
+	} else if (slice_eq(item->key, slice_str(NOTIFY_SETTING_KEY))) {
+		n->classes = CLASSES_DEFAULT;
+		if (change->change == KV_CHANGE_SET)
+			(void)classes_parse(item->value, &n->classes);
+	} else if (change->change == KV_CHANGE_SET) {
+		n->described = change->version;
+		for (struct slice rest = item->value; event_next(&rest, &e);)
+			if (rights == NULL ||
+			    rights_allow(rights, RIGHT_READ, e.key))
+				tell_event(n, &e, list, out);
+	} else {
+		return change->change != KV_CHANGE_DAMAGED;
 	}
-	db = key_database(reply->items->key, &key);
-	tell(out, list, KEY_CHANNEL, db, key, event);
-	tell(out, list, EVENT_CHANNEL, db, event, key);
+	return true;
 }

@@ -105,23 +105,27 @@ static const struct command command_commands[] = {
 
 static const struct command config_commands[] = {
 	COMMAND("config|get", cmd_config_get, -3,
-		CMD_ADMIN | CMD_NOSCRIPT | CMD_LOADING | CMD_STALE | CMD_LOCAL,
-		0, 0, 0, "", "server", "2.0.0", "",
+		CMD_ADMIN | CMD_NOSCRIPT | CMD_LOADING | CMD_STALE, 0, 0, 0, "",
+		"server", "2.0.0", "",
 		"Return the settings that match a pattern",
-		"returns only the settings that apply to kv"),
+		"returns only the settings that apply to kv",
+		.prepare = config_prepare_get),
 	COMMAND("config|help", cmd_help, 2, CMD_LOADING | CMD_STALE | CMD_LOCAL,
 		0, 0, 0, "", "server", "5.0.0", "", "List the subcommands",
 		"the wording differs from Redis"),
 	COMMAND("config|resetstat", cmd_config_resetstat, 2,
 		CMD_ADMIN | CMD_NOSCRIPT | CMD_LOADING | CMD_STALE | CMD_LOCAL,
 		0, 0, 0, "", "server", "2.0.0", "",
-		"Reset the hit, miss and command counters", NULL),
+		"Reset the hit, miss, command and error counters", NULL),
 	COMMAND("config|set", cmd_config_set, -4,
-		CMD_ADMIN | CMD_NOSCRIPT | CMD_LOADING | CMD_STALE | CMD_LOCAL,
+		CMD_ADMIN | CMD_NOSCRIPT | CMD_LOADING | CMD_STALE |
+			CMD_MAY_WRITE,
 		0, 0, 0, "", "server", "2.0.0",
 		"request_policy:all_nodes response_policy:all_succeeded",
 		"Change settings",
-		"accepts only the current values; use the options of kv-serve"),
+		"changes only notify-keyspace-events; other settings accept "
+		"their current values",
+		.prepare = config_prepare_set),
 	COMMANDS_END,
 };
 
@@ -281,8 +285,8 @@ static const struct command core_commands[] = {
 		"nondeterministic_output request_policy:all_shards "
 		"response_policy:special",
 		"Return server information and statistics",
-		"returns only the fields that apply to kv; commandstats, "
-		"errorstats and latencystats are empty"),
+		"returns only the fields that apply to kv; commandstats and "
+		"latencystats are empty"),
 	COMMAND("keys", cmd_keys, 2, CMD_READ | CMD_KEYSPACE | CMD_DANGEROUS, 0,
 		0, 0, "", "generic", "1.0.0",
 		"request_policy:all_shards nondeterministic_output_order",
@@ -348,7 +352,7 @@ static const struct command core_commands[] = {
 			CMD_LOCAL | CMD_IN_MULTI,
 		0, 0, 0, "", "pubsub", "2.0.0", "",
 		"Subscribe to channels that match patterns",
-		"not inside MULTI; keyspace notifications are always on"),
+		"not inside MULTI"),
 	COMMAND("pttl", cmd_pttl, 2, CMD_READ | CMD_FAST | CMD_KEYSPACE, 1, 1,
 		1, "RO access", "generic", "2.6.0", "nondeterministic_output",
 		"Return a key's TTL in milliseconds", NULL),
@@ -422,7 +426,7 @@ static const struct command core_commands[] = {
 		CMD_PUBSUB | CMD_NOSCRIPT | CMD_LOADING | CMD_STALE |
 			CMD_LOCAL | CMD_IN_MULTI,
 		0, 0, 0, "", "pubsub", "2.0.0", "", "Subscribe to channels",
-		"not inside MULTI; keyspace notifications are always on"),
+		"not inside MULTI"),
 	COMMAND("substr", cmd_getrange, 4, CMD_READ, 1, 1, 1, "RO access",
 		"string", "1.0.0", "",
 		"Return part of a value (the old name of GETRANGE)", NULL),

@@ -2,6 +2,7 @@
  * resp.c - a connection that speaks RESP: from its bytes to commands that run;
  * see resp.h.
  */
+#include "proto/resp/events.h"
 #include "proto/resp/resp_conn.h"
 #include "proto/resp/script/scripts.h"
 
@@ -171,6 +172,10 @@ int resp_run_request(struct txn_call *base, struct txn *t, struct buf *out)
 	c->failed = 0;
 	request->crowded = false;
 	forget_published(c->conn->shared);
+	c->events = NULL;
+	if (!base->traits.reads_only &&
+	    c->conn->shared->first->notify != NOTIFY_UNSET && !events_begin(c))
+		return c->failed;
 	if (c->conn->attempt.ticket == 0)
 		resp_run(c);
 	else
@@ -180,6 +185,8 @@ int resp_run_request(struct txn_call *base, struct txn *t, struct buf *out)
 		forget_published(c->conn->shared);
 		return KV_EUNAVAILABLE;
 	}
+	if (c->events != NULL && c->failed == 0)
+		events_end(c);
 	if (request->silent && !waits)
 		out->len = mark;
 	else if (request->count > 1 && c->failed == 0)
@@ -256,9 +263,7 @@ static void write_reply(struct buf *out, const struct reply *reply,
 			struct slice tag, uint64_t now_ms)
 {
 	(void)now_ms;
-	if (reply->op == OP_FOLLOW)
-		resp_write_change(out, reply, tag);
-	else if (reply->code != 0)
+	if (reply->code != 0)
 		write_error(out, reply->code, reply->message, tag);
 	else if (reply->encoded.data == NULL)
 		buf_append_slice(out, reply->raw);
@@ -439,7 +444,7 @@ enum feed_result resp_start(struct resp_conn *conn, struct feed *feed,
 	if (!check_command(c) || !conn_may_run(c) || !conn_has_database(c) ||
 	    !conn_takes(c) ||
 	    ((c->db != 0 || c->command->prepare != NULL) && !prepare(c))) {
-		conn->shared->counts.errors++;
+		call_count_error(c);
 		conn->spoilt = conn->spoilt || conn->multi;
 		return local_reply(conn, feed);
 	}

@@ -100,6 +100,7 @@ static struct call make_call(lua_State *lua, struct eval *e)
 		.out = &e->scripts->reply,
 		.argc = (size_t)lua_gettop(lua),
 		.conn = e->call->conn,
+		.events = e->call->events,
 		.db = e->db,
 		.resp3 = e->resp3,
 	};

@@ -30,7 +30,7 @@ static bool set_fields(struct call *c, int64_t *added)
 		return false;
 	for (size_t i = 2; i < c->argc; i += 2)
 		*added += map_put(&h, c->argv[i], c->argv[i + 1]);
-	return collection_save(&h);
+	return call_save(c, &h, "hset");
 }
 
 static void cmd_hset(struct call *c)
@@ -57,7 +57,7 @@ static void cmd_hsetnx(struct call *c)
 	if (!open_hash(c, &h))
 		return;
 	added = !map_has(&h, c->argv[2]) && map_put(&h, c->argv[2], c->argv[3]);
-	if (collection_save(&h))
+	if (call_save(c, &h, "hset"))
 		resp_integer(c->out, added);
 }
 
@@ -100,7 +100,7 @@ static void cmd_hdel(struct call *c)
 		return;
 	for (size_t i = 2; i < c->argc; i++)
 		deleted += map_delete(&h, c->argv[i]);
-	if (collection_save(&h))
+	if (call_save(c, &h, "hdel"))
 		resp_integer(c->out, deleted);
 }
 
@@ -149,7 +149,7 @@ static void cmd_hincrby(struct call *c)
 		return;
 	}
 	(void)map_put(&h, c->argv[2], slice_of(text, int_to_text(text, value)));
-	if (collection_save(&h))
+	if (call_save(c, &h, "hincrby"))
 		resp_integer(c->out, value);
 }
 
@@ -182,7 +182,7 @@ static void cmd_hincrbyfloat(struct call *c)
 	}
 	sum = slice_of(text, float_to_text(text, value));
 	(void)map_put(&h, c->argv[2], sum);
-	if (collection_save(&h))
+	if (call_save(c, &h, "hincrbyfloat"))
 		resp_bulk(c->out, sum);
 }
 

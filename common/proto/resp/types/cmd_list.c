@@ -23,7 +23,7 @@ static void push(struct call *c, enum list_end end, bool creates)
 		return;
 	for (size_t i = 2; i < c->argc && (creates || l.exists); i++)
 		list_push(&l, end, c->argv[i]);
-	if (collection_save(&l))
+	if (call_save(c, &l, end == LIST_LEFT ? "lpush" : "rpush"))
 		resp_integer(c->out, (int64_t)l.count);
 }
 
@@ -97,7 +97,7 @@ static void cmd_lset(struct call *c)
 		return;
 	}
 	list_set(&l, index, c->argv[3]);
-	if (collection_save(&l))
+	if (call_save(c, &l, "lset"))
 		call_ok(c);
 }
 
@@ -147,8 +147,11 @@ static void cmd_ltrim(struct call *c)
 
 	if (!open_range(c, &l, &index, &n))
 		return;
-	list_trim(&l, index, n);
-	if (collection_save(&l))
+	if (l.exists && n == l.count) /* Redis reports it all the same */
+		call_event(c, EVENT_LIST, "ltrim", l.key);
+	else
+		list_trim(&l, index, n);
+	if (call_save(c, &l, "ltrim"))
 		call_ok(c);
 }
 
@@ -163,7 +166,7 @@ static void cmd_lrem(struct call *c)
 	max = count < 0 ? -(uint64_t)count : (uint64_t)count;
 	removed = list_remove(&l, count < 0 ? LIST_RIGHT : LIST_LEFT,
 			      c->argv[3], max != 0 ? max : UINT64_MAX);
-	if (collection_save(&l))
+	if (call_save(c, &l, "lrem"))
 		resp_integer(c->out, (int64_t)removed);
 }
 
@@ -180,7 +183,7 @@ static void cmd_linsert(struct call *c)
 		return;
 	found = list_insert(&l, c->argv[3], before ? LIST_LEFT : LIST_RIGHT,
 			    c->argv[4]);
-	if (collection_save(&l))
+	if (call_save(c, &l, "linsert"))
 		resp_integer(c->out,
 			     found || !l.exists ? (int64_t)l.count : -1);
 }

@@ -28,11 +28,16 @@ static bool parse_end(struct call *c, size_t i, enum list_end *end)
 	return false;
 }
 
+static const char *pop_event(enum list_end end)
+{
+	return end == LIST_LEFT ? "lpop" : "rpop";
+}
+
 static void pop_one(struct call *c, struct collection *l, enum list_end end)
 {
 	struct slice element;
 
-	if (list_pop(l, end, &element) && collection_save(l))
+	if (list_pop(l, end, &element) && call_save(c, l, pop_event(end)))
 		resp_bulk(c->out, element);
 	else
 		call_null(c);
@@ -49,7 +54,7 @@ static void pop_many(struct call *c, struct collection *l, enum list_end end,
 	resp_array(c->out, n);
 	for (uint64_t i = 0; i < n && elements_have_room(c); i++)
 		resp_bulk(c->out, popped[i].value);
-	(void)collection_save(l);
+	(void)call_save(c, l, pop_event(end));
 }
 
 static void pop(struct call *c, enum list_end end)
@@ -194,7 +199,11 @@ static void move_element(struct call *c, struct collection *source,
 	if (!list_pop(source, from, &element))
 		return;
 	list_push(target, to, element);
-	if (collection_save(source) && collection_save(target))
+	if (!call_save(c, target, to == LIST_LEFT ? "lpush" : "rpush"))
+		return;
+	if (target == source)
+		call_event(c, EVENT_LIST, pop_event(from), source->key);
+	if (call_save(c, source, pop_event(from)))
 		resp_bulk(c->out, element);
 }
 

@@ -31,7 +31,7 @@ static void cmd_sadd(struct call *c)
 		return;
 	for (size_t i = 2; i < c->argc; i++)
 		added += add_member(&set, c->argv[i]);
-	if (collection_save(&set))
+	if (call_save(c, &set, "sadd"))
 		resp_integer(c->out, added);
 }
 
@@ -44,7 +44,7 @@ static void cmd_srem(struct call *c)
 		return;
 	for (size_t i = 2; i < c->argc; i++)
 		deleted += map_delete(&set, c->argv[i]);
-	if (collection_save(&set))
+	if (call_save(c, &set, "srem"))
 		resp_integer(c->out, deleted);
 }
 
@@ -93,7 +93,7 @@ static void cmd_smove(struct call *c)
 		/* The destination comes first: its key may be refused. */
 		(void)add_member(&to, member);
 		(void)map_delete(&from, member);
-		if (!collection_save(&to) || !collection_save(&from))
+		if (!call_save(c, &from, "srem") || !call_save(c, &to, "sadd"))
 			return;
 	}
 	resp_integer(c->out, found);
@@ -264,7 +264,7 @@ static void cmd_spop(struct call *c)
 		pop_one(c, &set);
 	else
 		pop_many(c, &set, MIN(count, set.count));
-	(void)collection_save(&set);
+	(void)call_save(c, &set, "spop");
 }
 
 /* ---- several sets ---- */

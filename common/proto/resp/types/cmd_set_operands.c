@@ -61,6 +61,10 @@ bool call_operands(struct call *c, size_t first, enum value_type type,
 
 void call_store_members(struct call *c, enum value_type type, struct members m)
 {
-	if (members_store(c->txn, c->argv[1], type, m))
-		resp_integer(c->out, (int64_t)m.n);
+	bool existed = call_key_existed(c, c->argv[1]);
+
+	if (!members_store(c->txn, c->argv[1], type, m))
+		return;
+	call_stored(c, c->argv[1], type, existed, m.n, c->command->name);
+	resp_integer(c->out, (int64_t)m.n);
 }

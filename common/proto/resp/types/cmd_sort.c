@@ -268,6 +268,7 @@ static void store(struct call *c, const struct sort *s)
 {
 	size_t n = s->nrows * s->ncolumns;
 	struct slice *values = call_alloc(c, (n + 1) * sizeof(*values));
+	bool existed = call_key_existed(c, *s->target);
 	struct collection list;
 
 	if (values == NULL)
@@ -278,8 +279,10 @@ static void store(struct call *c, const struct sort *s)
 	collection_replace(&list, c->txn, *s->target, TYPE_LIST);
 	for (size_t i = 0; i < n && c->txn->failed == 0; i++)
 		list_push(&list, LIST_RIGHT, values[i]);
-	if (collection_save(&list))
-		resp_integer(c->out, (int64_t)n);
+	if (!collection_save(&list))
+		return;
+	call_stored(c, list.key, TYPE_LIST, existed, n, "sortstore");
+	resp_integer(c->out, (int64_t)n);
 }
 
 static void cmd_sort(struct call *c)

@@ -149,7 +149,7 @@ static void cmd_xtrim(struct call *c)
 	if (!check_trim(c, &t, true) || !open_stream(c, &s))
 		return;
 	removed = trim(&s, &t);
-	if (collection_save(&s))
+	if (call_save(c, &s, "xtrim"))
 		resp_integer(c->out, (int64_t)removed);
 }
 
@@ -222,6 +222,7 @@ static void cmd_xadd(struct call *c)
 {
 	struct addition a = {0};
 	struct collection s;
+	uint64_t trimmed;
 
 	if (!parse_addition(c, &a) || !open_stream(c, &s))
 		return;
@@ -232,9 +233,12 @@ static void cmd_xadd(struct call *c)
 	if (!complete_id(c, &a, stream_state(&s).last))
 		return;
 	stream_append(&s, a.id, c->argv + a.fields_at, c->argc - a.fields_at);
-	(void)trim(&s, &a.trim);
-	if (collection_save(&s))
-		resp_stream_id(c->out, a.id);
+	trimmed = trim(&s, &a.trim);
+	if (!call_save(c, &s, "xadd"))
+		return;
+	if (trimmed != 0)
+		call_event(c, EVENT_STREAM, "xtrim", s.key);
+	resp_stream_id(c->out, a.id);
 }
 
 /* ---- XDEL and XSETID ---- */
@@ -253,7 +257,7 @@ static void cmd_xdel(struct call *c)
 	for (size_t i = 2; i < c->argc && s.exists; i++)
 		deleted += stream_id_parse(c->argv[i], 0, &id) &&
 			   stream_delete(&s, id);
-	if (collection_save(&s))
+	if (call_save(c, &s, "xdel"))
 		resp_integer(c->out, deleted);
 }
 
@@ -312,7 +316,7 @@ static void cmd_xsetid(struct call *c)
 	if (stream_id_cmp(n.max_deleted, STREAM_ID_MIN) != 0)
 		state.max_deleted = n.max_deleted;
 	stream_set_state(&s, state);
-	if (collection_save(&s))
+	if (call_save(c, &s, "xsetid"))
 		call_ok(c);
 }
 

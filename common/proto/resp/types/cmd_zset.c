@@ -122,7 +122,7 @@ static void add(struct call *c, struct add_options o)
 		last = add_member(&z, &o, &list[i]);
 		counted += last == ADD_NEW || (o.ch && last == ADD_CHANGED);
 	}
-	if (!collection_save(&z))
+	if (!call_save(c, &z, o.incr ? "zincr" : "zadd"))
 		return;
 	if (!o.incr)
 		resp_integer(c->out, counted);
@@ -153,7 +153,7 @@ static void cmd_zrem(struct call *c)
 		return;
 	for (size_t i = 2; i < c->argc; i++)
 		deleted += zset_delete(&z, c->argv[i]);
-	if (collection_save(&z))
+	if (call_save(c, &z, "zrem"))
 		resp_integer(c->out, deleted);
 }
 

@@ -17,10 +17,11 @@ static struct members peek(struct collection *z, bool highest, uint64_t count)
 	return zset_range_read(z, &range);
 }
 
-static void take(struct collection *z, struct members m)
+static void take(struct call *c, struct collection *z, bool highest,
+		 struct members m)
 {
 	zset_delete_members(z, m);
-	(void)collection_save(z);
+	(void)call_save(c, z, highest ? "zpopmax" : "zpopmin");
 }
 
 static void pop(struct call *c, bool highest)
@@ -39,7 +40,7 @@ static void pop(struct call *c, bool highest)
 	m = peek(&z, highest, count);
 	if (scored_reply(c, m,
 			 c->argc == 3 ? scored_form_of(c, true) : SCORED_FLAT))
-		take(&z, m);
+		take(c, &z, highest, m);
 }
 
 void cmd_zpopmin(struct call *c)
@@ -86,7 +87,7 @@ static void blocking_pop(struct call *c, bool highest)
 	resp_bulk(c->out, m.list->member);
 	resp_double(c->out, m.list->score, c->resp3);
 	if (elements_have_room(c))
-		take(&z, m);
+		take(c, &z, highest, m);
 }
 
 void cmd_bzpopmin(struct call *c)
@@ -140,7 +141,7 @@ static void pop_first(struct call *c, bool blocks)
 	resp_array(c->out, 2);
 	resp_key(c->out, z.key);
 	if (scored_reply(c, m, SCORED_PAIRS))
-		take(&z, m);
+		take(c, &z, highest, m);
 }
 
 void cmd_zmpop(struct call *c)

@@ -288,7 +288,7 @@ static void delete_range(struct call *c, enum range_kind kind)
 	    !open_range(c, c->argv[1], &s, &z, &range))
 		return;
 	zset_range_delete(&z, &range);
-	if (collection_save(&z))
+	if (call_save(c, &z, c->command->name))
 		resp_integer(c->out, (int64_t)range.count);
 }
 

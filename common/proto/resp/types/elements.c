@@ -25,6 +25,38 @@ bool call_open(struct call *c, struct collection *coll, struct slice key,
 	return true;
 }
 
+static const enum event_class event_classes[VALUE_TYPES] = {
+	[TYPE_STRING] = EVENT_STRING, [TYPE_HASH] = EVENT_HASH,
+	[TYPE_LIST] = EVENT_LIST,     [TYPE_SET] = EVENT_SET,
+	[TYPE_ZSET] = EVENT_ZSET,     [TYPE_STREAM] = EVENT_STREAM,
+};
+
+bool elements_save(struct call *c, struct collection *coll, const char *event)
+{
+	bool existed = coll->exists, changed = coll->changed;
+
+	if (!collection_save(coll))
+		return false;
+	if (!existed && coll->exists)
+		call_created(c, coll->key);
+	if (changed && (existed || coll->exists))
+		call_event(c, event_classes[coll->type], event, coll->key);
+	if (existed && !coll->exists)
+		call_deleted(c, coll->key);
+	return true;
+}
+
+void call_stored(struct call *c, struct slice key, enum value_type type,
+		 bool existed, uint64_t count, const char *event)
+{
+	if (count != 0 && !existed)
+		call_created(c, key);
+	if (count != 0)
+		call_event(c, event_classes[type], event, key);
+	else if (existed)
+		call_deleted(c, key);
+}
+
 static bool has_room(struct call *c, const struct call *reply, size_t mark)
 {
 	if (call_has_room(reply, mark))

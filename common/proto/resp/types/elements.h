@@ -5,12 +5,29 @@
 #ifndef PROTO_RESP_ELEMENTS_H
 #define PROTO_RESP_ELEMENTS_H
 
-#include "proto/resp/command.h"
+#include "proto/resp/events.h"
 #include "types/collection.h"
 
 /* collection_open(), which also counts a hit or a miss for a read. */
 bool call_open(struct call *c, struct collection *coll, struct slice key,
 	       enum value_type type);
+
+/* For call_save(). */
+bool elements_save(struct call *c, struct collection *coll, const char *event);
+
+/* collection_save(), which also reports the event if anything has changed, and
+ * that the key was created or deleted. */
+static inline bool call_save(struct call *c, struct collection *coll,
+			     const char *event)
+{
+	return c->events == NULL ? collection_save(coll)
+				 : elements_save(c, coll, event);
+}
+
+/* Reports that a key was replaced by a collection of `count` elements.
+ * `existed` is from call_key_existed(). */
+void call_stored(struct call *c, struct slice key, enum value_type type,
+		 bool existed, uint64_t count, const char *event);
 
 /* Appends one element of a reply. */
 typedef void element_fn(struct buf *out, struct slice name, struct slice value,
