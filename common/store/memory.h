@@ -36,6 +36,16 @@ void store_trim_memory(struct store *s);
 MUST_CHECK int store_admit(struct store *s, const struct change *changes,
 			   size_t n);
 
+/* Whether the changes give a collection new subkeys in place of all its old
+ * ones, as a trim that keeps few elements does. The new ones are admitted like
+ * keys that replace deleted ones. */
+bool store_frees_subkeys(struct store *s, const struct change *changes,
+			 size_t n);
+
+/* store_admit() for one change of a write; `frees_subkeys` is of the whole. */
+MUST_CHECK int store_admit_part(struct store *s, const struct change *c,
+				bool frees_subkeys);
+
 /* The check of the record alone, for a write that is admitted in parts. */
 MUST_CHECK int store_admit_record(struct store *s, size_t bytes);
 

@@ -32,6 +32,7 @@ struct long_txn {
 	struct arena memory;
 	struct group_queue flushed;
 	struct coroutine *coroutine;
+	bool frees_subkeys;
 	int failed;
 	char why[ERR_TEXT_MAX];
 };
@@ -109,6 +110,7 @@ static int plan_changes(struct long_txn *l, struct plan *p,
 	}
 	if (store_space_use(l->x.s, changes, n) == SPACE_GROWTH)
 		p->use = SPACE_GROWTH;
+	l->frees_subkeys |= store_frees_subkeys(l->x.s, changes, n);
 	if (txn_keep_values(&l->x, changes, n) != 0)
 		return l->x.txn.failed;
 	return vector_use_add(&p->vectors, changes, n);
@@ -167,7 +169,8 @@ static int commit(struct txn *t, const struct request *req, struct reply *reply)
 	for (size_t i = 0; i < w->n && r == 0; i++) {
 		const struct change *c = &w->list[i];
 
-		if (!change_is_idle(s, c) && (r = store_admit(s, c, 1)) == 0)
+		if (!change_is_idle(s, c) &&
+		    (r = store_admit_part(s, c, l->frees_subkeys)) == 0)
 			r = steps_add(s, c);
 		if (r == 0)
 			r = spend(l, steps_cost(change_bytes(c)));

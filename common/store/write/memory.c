@@ -11,7 +11,7 @@
 #include "store/memory.h"
 
 #include "store/log/log.h"
-#include "txn/typed.h"
+#include "store/write/collect.h"
 
 #include <sys/param.h>
 
@@ -95,7 +95,27 @@ static uint64_t data_keys(const struct store *s)
 struct growth {
 	int64_t keys; /* of clients, and subkeys */
 	int64_t bytes;
+	bool frees_subkeys; /* see store_frees_subkeys() */
 };
+
+bool store_frees_subkeys(struct store *s, const struct change *changes,
+			 size_t n)
+{
+	for (const struct change *c = changes; c != changes + n; c++) {
+		uint64_t generation = c->typed ? head_generation(c->value) : 0;
+		struct stored_item old;
+		uint64_t seq;
+		location l;
+
+		if (generation != 0 && keydir_get(&s->keys, c->key, &l) &&
+		    !location_is_deleted(l) &&
+		    store_item(s, l, &old, &seq) == 0 &&
+		    stored_generation(&old) != 0 &&
+		    stored_generation(&old) != generation)
+			return true;
+	}
+	return false;
+}
 
 static void add_change(const struct store *s, const struct change *c,
 		       struct growth *g)
@@ -116,7 +136,7 @@ static void add_change(const struct store *s, const struct change *c,
 static bool has_room_for(struct store *s, const struct growth *g)
 {
 	struct memory_budget *m = s->options.memory;
-	bool adds_keys = g->keys > 0;
+	bool adds_keys = g->keys > 0 && !g->frees_subkeys;
 	bool replaces = !adds_keys ||
 			data_keys(s) + (size_t)g->keys <= s->limit.most_keys;
 
@@ -149,9 +169,10 @@ static int refuse_growth(struct store *s)
 		       memory_mib(report.limit));
 }
 
-static int admit_growth(struct store *s, const struct change *changes, size_t n)
+static int admit_growth(struct store *s, const struct change *changes, size_t n,
+			bool frees_subkeys)
 {
-	struct growth g = {0};
+	struct growth g = {.frees_subkeys = frees_subkeys};
 
 	for (size_t i = 0; i < n; i++)
 		add_change(s, &changes[i], &g);
@@ -205,7 +226,8 @@ __attribute__((noinline)) static int admit_slow(struct store *s,
 	if (r == 0 && most != 0 &&
 	    (used + most > memory_data_max(m) ||
 	     atomic_load_explicit(&m->exceeded, memory_order_relaxed)))
-		r = admit_growth(s, changes, n);
+		r = admit_growth(s, changes, n,
+				 store_frees_subkeys(s, changes, n));
 	return r;
 }
 
@@ -222,6 +244,14 @@ int store_admit(struct store *s, const struct change *changes, size_t n)
 		return admit_slow(s, changes, n);
 	s->limit.credit -= bytes;
 	return 0;
+}
+
+int store_admit_part(struct store *s, const struct change *c,
+		     bool frees_subkeys)
+{
+	int r = store_admit(s, c, 1);
+
+	return r != 0 && frees_subkeys ? admit_growth(s, c, 1, true) : r;
 }
 
 bool store_refuses_keys(struct store *s)
