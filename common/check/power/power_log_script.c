@@ -407,8 +407,12 @@ static bool do_import(struct log_script *sc)
 {
 	struct workload *w = &sc->work;
 	uint64_t index = 0;
-	int r = lay_snapshot(w, &index);
+	int r;
 
+	/* A leader takes no snapshot until its long write is committed. */
+	if (store_log_hides(w->store))
+		return true;
+	r = lay_snapshot(w, &index);
 	if (r != 0 || index == 0)
 		return r == 0 || workload_forgives(w, r) ||
 		       workload_fail(w, "importing failed");

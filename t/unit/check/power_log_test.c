@@ -49,7 +49,16 @@ static void collections_stay_whole(void)
 							  .no_cuts = true});
 }
 
-TEST_MAIN(T(collections_stay_whole),
+/* This script comes to an import while a long write is not yet committed. */
+static void a_snapshot_that_must_wait_is_no_failure(void)
+{
+	explore(power_explore_log, (struct power_options){.seed = 4,
+							  .limit = 1,
+							  .collections = true,
+							  .no_faults = true});
+}
+
+TEST_MAIN(T(collections_stay_whole), T(a_snapshot_that_must_wait_is_no_failure),
 	  T(no_entry_is_lost_at_any_cut_of_the_power),
 	  T(no_entry_is_lost_when_any_operation_fails),
 	  T(no_entry_is_lost_where_the_disk_fills_and_empties))
