@@ -84,7 +84,7 @@ def combine(s: Service, n: int) -> None:
     with Connection(s.port) as c:
         for words in (["ZUNIONSTORE", "result", 2, "ZADD", "SADD"],
                       ["SINTERSTORE", "result", "SADD", "SADD"],
-                      ["SORT", "RPUSH", "ALPHA", "STORE", "result"]):
+                      ["SORT", "SADD", "ALPHA", "STORE", "result"]):
             expect(str(words[0]), c.resp(*words), size(n))
         expect("copied", c.resp("COPY", "HSET", "result", "REPLACE"), 1)
         c.resp("DEL", "result")
