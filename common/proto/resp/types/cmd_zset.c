@@ -7,6 +7,7 @@
 #include "base/number.h"
 #include "proto/resp/families.h"
 #include "proto/resp/types/cmd_set_operands.h"
+#include "txn/pace.h"
 
 #include <math.h>
 
@@ -71,6 +72,8 @@ static struct scored *parse_add(struct call *c, struct add_options *o,
 	*n = (c->argc - at) / 2;
 	list = call_alloc(c, *n * sizeof(*list));
 	for (size_t i = 0; list != NULL && i < *n; i++, at += 2) {
+		if (txn_pace(c->txn))
+			return NULL;
 		list[i].member = c->argv[at + 1];
 		if (!double_from_text(c->argv[at], &list[i].score)) {
 			resp_error(c->out, "ERR value is not a valid float");
