@@ -32,6 +32,7 @@
 #include "client/dial.h"
 #include "ops/ops.h"
 #include "proto/json/json.h"
+#include "types/part.h"
 
 #include <bsd/stdlib.h>
 #include <errno.h>
@@ -54,6 +55,7 @@
 /* A server that is slow and busy carries out so much of a request in a
  * millisecond: 8 MB a second. */
 #define BYTES_PER_MS 8000u
+#define ELEMENTS_PER_MS 40u /* of collections, however small they are */
 
 /* A write by hash tags gets a millisecond for each. A front end that sends
  * interim replies needs that only until the first. */
@@ -394,9 +396,11 @@ static int exchange_marked(struct remote *r, const struct request *req,
 /* How much longer than others it may take. */
 static uint64_t extra_ms(const struct remote *r, const struct request *req)
 {
-	size_t tags = req->per_tag ? req->nchanges : 0;
+	size_t tags = req->per_tag ? req->nchanges : 0, elements = 0;
 
-	return r->out.len / BYTES_PER_MS +
+	for (size_t i = 0; i < req->nchanges; i++)
+		elements += change_elements(&req->changes[i]);
+	return r->out.len / BYTES_PER_MS + elements / ELEMENTS_PER_MS +
 	       (op_may_wait(req->op) ? req->wait_ms : 0) +
 	       (req->wants_progress ? MIN(tags, FIRST_TAGS) : tags);
 }

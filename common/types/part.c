@@ -168,6 +168,13 @@ bool change_is_continued(const struct change *c)
 	return c->part && part_open(&p, c->value) && p.continued;
 }
 
+size_t change_elements(const struct change *c)
+{
+	struct part part;
+
+	return c->part && part_open(&part, c->value) ? part_elements(&part) : 0;
+}
+
 enum value_type type_from_name(struct slice name)
 {
 	enum value_type type = TYPE_STRING;

@@ -70,6 +70,9 @@ bool item_is_last(const struct item *item);
 /* Whether the change adds to an earlier one of its key. */
 bool change_is_continued(const struct change *c);
 
+/* How many elements it stores; 0 unless it has `part`. */
+size_t change_elements(const struct change *c);
+
 /* The reverse of type_name(); VALUE_TYPES if there is no such type. */
 enum value_type type_from_name(struct slice name);
 

@@ -77,6 +77,25 @@ check_printing() {
 	kv-get --dump | cmp - large
 }
 
+@test "a large collection is one write, or several with --chunk" {
+	local records
+
+	fill_large 9000
+	kv-get --dump >first
+	kv-get --json -p '' | jq -c 'del(.ttl)' >records
+	for records in 'records' '--chunk 2 records' '--chunk 100 first'; do
+		redis flushall
+		kv-get --follow --once --state position >/dev/null
+		# shellcheck disable=SC2086 # options and a file
+		kv-set --bulk --json $records
+		kv-get --dump | sed 's/,"expires_ms":[0-9]*//; $d' >"loaded $records"
+		kv-get --follow --once --state position | awk '$3 == "big:x" { print $5 }' | xargs >>sizes
+	done
+	assert_equal "$(cat sizes)" $'9000\n4000 8000 9000\n1000 5000 9000'
+	sed 's/,"expires_ms":[0-9]*//; $d' first >wanted
+	for records in loaded*; do cmp wanted "$records"; done
+}
+
 @test "a scan reads a large collection from its snapshot" {
 	local page cursor n
 
@@ -139,6 +158,8 @@ check_printing() {
 		"type":"list","value":["a"]}{"key":"k","type":"set","continued":true,"value":["a"]|wrong type
 		"db":16,"value":"v"|'db' must be
 	END
+	run -65 kv-set --bulk --json <<<'{"key":"k","type":"list","value":[null]}'
+	refute_output --partial "with --key"
 	[ "$(kv-get --count)" = 0 ]
 }
 

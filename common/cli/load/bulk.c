@@ -32,6 +32,10 @@ struct load {
 	size_t bytes;	       /* of the batch */
 	size_t elements;       /* of its collections; after a check, of all */
 	struct buf collection; /* the key of the first in a dump */
+	/* With a chunk, a large collection takes several writes: */
+	struct change divided;
+	struct part rest; /* its elements that are left */
+	struct buf piece;
 	/* Of a dump with --replace: */
 	bool in_pieces; /* it is too large for one write */
 	struct buf last_key;
@@ -45,12 +49,12 @@ struct load {
 /* Bytes of a dump that are one write. The smallest --max-memory allows it. */
 #define PIECE_BYTES (1u << 20)
 
-/* The server stores elements without a pause, so a write has fewer. */
+/* Other writes wait while the server stores elements, so a write has few. */
 #define PIECE_ELEMENTS 4000u
 
 /* A larger dump replaces its prefix in pieces, which bounds the memory. */
 #define REPLACE_BYTES (16u << 20)
-/* More would stop a leader for long enough to risk an election. */
+/* More would keep other writes waiting for seconds. */
 #define REPLACE_ELEMENTS 100000u
 
 static bool is_dump(const struct load *l)
@@ -63,12 +67,19 @@ static bool is_redis(const struct load *l)
 	return l->options->input.format == INPUT_REDIS;
 }
 
+static bool is_dividing(const struct load *l)
+{
+	return l->rest.elements.len != 0;
+}
+
 /* Whether the next write has all that it shall have, with the records from
  * `began` on in the input. */
 static bool is_full(const struct load *l, uint64_t began)
 {
 	if (l->options->chunk != 0)
-		return l->batch.count >= l->options->chunk;
+		return l->batch.count >= l->options->chunk ||
+		       (l->elements >= PIECE_ELEMENTS &&
+			(is_dividing(l) || is_dump(l) || is_redis(l)));
 	if (is_redis(l))
 		return l->bytes >= PIECE_BYTES || l->elements >= PIECE_ELEMENTS;
 	return is_dump(l) && (l->options->replace == NULL || l->in_pieces) &&
@@ -95,11 +106,38 @@ static int check_record(struct load *l, const struct change *c)
 	return 0;
 }
 
-static size_t count_elements(const struct change *c)
+static int next_piece(struct load *l, struct change *c)
 {
-	struct part part;
+	struct slice elements = l->rest.elements;
+	struct element e;
 
-	return c->part && part_open(&part, c->value) ? part_elements(&part) : 0;
+	for (size_t n = 0; n < PIECE_ELEMENTS && part_next(&l->rest, &e); n++)
+		;
+	elements.len -= l->rest.elements.len;
+	buf_clear(&l->piece);
+	part_begin(&l->piece, &l->rest);
+	buf_append_slice(&l->piece, elements);
+	l->rest.continued = true;
+	*c = l->divided;
+	c->value = buf_slice(&l->piece);
+	return buf_failed(&l->piece)
+		       ? err_sys(ENOMEM, "cannot divide a collection")
+		       : 1;
+}
+
+/* As reader_next(), or the next piece of the record that it returned last. */
+static int next_change(struct load *l, struct change *c)
+{
+	if (!is_dividing(l)) {
+		int r = reader_next(l->reader, c);
+
+		if (r != 1 || l->options->chunk == 0 ||
+		    change_elements(c) <= PIECE_ELEMENTS)
+			return r;
+		l->divided = *c;
+		(void)part_open(&l->rest, c->value);
+	}
+	return next_piece(l, c);
 }
 
 /* Gathers the records of the next write: 1 if more may follow, 0 at the end,
@@ -113,14 +151,14 @@ static int gather(struct load *l)
 	l->bytes = l->elements = 0;
 	while (!is_full(l, began)) {
 		struct change change;
-		int r = reader_next(l->reader, &change);
+		int r = next_change(l, &change);
 
 		if (r != 1)
 			return r;
 		if (change.expires_ms == 0 && change.kind == CHANGE_SET)
 			change.expires_ms = expires_ms;
 		l->bytes += sizeof(change) + change_bytes(&change);
-		l->elements += count_elements(&change);
+		l->elements += change_elements(&change);
 		r = check_record(l, &change);
 		if (r == 0)
 			r = batch_add(&l->batch, &change);
@@ -217,7 +255,7 @@ static int store_batch(struct load *l)
 		r = is_dump(l) ? restore_write(&l->restore, &req, &reply)
 			       : client_ask(l->db, &req, &reply);
 	if (r == 0)
-		l->stored += l->batch.count;
+		l->stored += l->batch.count - is_dividing(l);
 	return r == KV_ECONDITION ? condition_failed(l, reply.count) : r;
 }
 
@@ -291,7 +329,7 @@ static int check_all(struct load *l)
 			r = check_order(l, &change);
 		if (r != 0)
 			break;
-		l->elements += count_elements(&change);
+		l->elements += change_elements(&change);
 		if (change.part && l->collection.len == 0)
 			buf_append_slice(&l->collection, change.key);
 		l->expired += change.expires_ms - 1 < now_ms &&
@@ -387,6 +425,7 @@ static int load_fd(const struct kv_options *where, int fd, const char *name,
 	kv_close(l.db);
 	batch_release(&l.batch);
 	buf_release(&l.lines);
+	buf_release(&l.piece);
 	buf_release(&l.last_key);
 	buf_release(&l.collection);
 	restore_release(&l.restore);

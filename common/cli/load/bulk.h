@@ -29,6 +29,8 @@ struct bulk_options {
  * belongs to is stored, and with a chunk err_text() tells how many records of
  * earlier ones are. 0 or a code; KV_ECONDITION: that of a record is not met.
  *
+ * With a chunk, a large collection is divided among several writes.
+ *
  * A dump is known by its first line, whatever the format. It is checked to its
  * end before any of it is stored, and then stored in several writes, since it
  * may be larger than one can be. Its token floor is stored first. With

@@ -171,7 +171,8 @@ static int add_hint(const struct reader *r, int code)
 	snprintf(text, sizeof(text), "%s", err_text());
 	if (guess == INPUT_JSON && r->format == INPUT_JSON &&
 	    r->source.options->key_column == NULL &&
-	    strstr(text, "not valid JSON") == NULL)
+	    strstr(text, "not valid JSON") == NULL &&
+	    strstr(text, ": element ") == NULL)
 		return err_set(code,
 			       "%s; for other objects, name the key's member "
 			       "with --key",

@@ -8,8 +8,10 @@
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/err.h"
+#include "client/client.h"
 #include "kv.h"
 #include "test.h"
+#include "types/part.h"
 
 #include <netinet/in.h>
 #include <pthread.h>
@@ -26,6 +28,8 @@
 #define AND_CLOSE "+"	  /* before a line: close after it */
 
 #define SLOWLY "~" /* before lines: a moment passes before each */
+#define LATE "@"   /* before a line: LATE_MS pass before it */
+#define LATE_MS 700
 
 #define STEPS_MAX 8
 
@@ -113,6 +117,10 @@ static void *serve(void *arg)
 			break;
 		if (!read_request(fd))
 			break;
+		if (step[0] == LATE[0]) {
+			usleep(LATE_MS * 1000);
+			step++;
+		}
 		if (step[0] == SLOWLY[0])
 			say_slowly(fd, step + 1);
 		if (strcmp(step, SILENCE) == 0 || step[0] == SLOWLY[0])
@@ -553,6 +561,25 @@ static void what_moves_may_take_longer_than_the_timeout(void)
 	CHECK_INT(server_stop(db), 1);
 }
 
+static void many_elements_may_take_longer_than_the_timeout(void)
+{
+	struct change c = {.key = slice_str("k"), .part = true};
+	struct request req = {.op = OP_BULK_SET, .changes = &c, .nchanges = 1};
+	struct buf part = {0};
+	struct reply reply;
+	kv *db;
+
+	part_begin(&part, &(struct part){.type = TYPE_LIST});
+	for (int i = 0; i < 400000; i++)
+		part_add_string(&part, slice_str(""));
+	c.value = buf_slice(&part);
+	SERVER(LATE "{\"ok\":true,\"stored\":1,\"version\":\"7\"}\n");
+	db = client(LATE_MS / 2);
+	CHECK_INT(client_ask(db, &req, &reply), 0);
+	CHECK_INT(server_stop(db), 1);
+	buf_release(&part);
+}
+
 #define PROGRESS "{\"progress\":5}\n"
 #define FIVE_TIMES(text) text text text text text
 #define COUNTED "{\"ok\":true,\"count\":7}\n"
@@ -637,6 +664,7 @@ TEST_MAIN(T(interim_replies_restart_the_timeout),
 	  T(an_older_server_is_asked_for_progress_once),
 	  T(a_scan_goes_on_after_an_empty_page),
 	  T(what_moves_may_take_longer_than_the_timeout),
+	  T(many_elements_may_take_longer_than_the_timeout),
 	  T(a_value_comes_with_its_version), T(a_missing_key_is_not_found),
 	  T(an_error_of_the_server_keeps_its_words),
 	  T(a_read_without_a_reply_times_out),
