@@ -77,4 +77,18 @@ static inline bool bytes_equal(const char *a, const char *b, size_t n)
 	return get_le64(a + n - 8) == get_le64(b + n - 8);
 }
 
+/* memcpy() for a few words. Where gcc knows a bound on the length, it emits a
+ * string instruction, which takes long to start. */
+static inline void bytes_copy(char *to, const char *from, size_t n)
+{
+	if (n < 8) {
+		for (size_t i = 0; i < n; i++)
+			to[i] = from[i];
+		return;
+	}
+	for (size_t i = 0; i + 8 < n; i += 8)
+		put_le64(to + i, get_le64(from + i));
+	put_le64(to + n - 8, get_le64(from + n - 8));
+}
+
 #endif

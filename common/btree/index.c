@@ -77,12 +77,47 @@ struct node *index_leaf(const struct index *ix, struct slice key)
 	return nd;
 }
 
-/* The same with the way to it; there must be a leaf. */
-static struct node *index_path(const struct index *ix, struct slice key,
-			       struct path *path)
+/* ---- finger search ---- */
+
+/* Whether a key below all keys of the finger's leaf belongs into that leaf. */
+static bool is_above_left_fence(const struct index *ix, struct slice key)
 {
+	const struct path *p = &ix->finger;
+
+	for (unsigned level = 1; level < ix->height; level++)
+		if (p->slot[level] >= 0)
+			return node_compare(p->node[level],
+					    (unsigned)p->slot[level], key) >= 0;
+	return true;
+}
+
+static bool is_below_right_fence(const struct index *ix, struct slice key)
+{
+	const struct path *p = &ix->finger;
+
+	for (unsigned level = 1; level < ix->height; level++)
+		if (p->slot[level] + 1 < p->node[level]->n)
+			return node_compare(p->node[level],
+					    (unsigned)(p->slot[level] + 1),
+					    key) < 0;
+	return true;
+}
+
+/* Moves the finger to the key's leaf, and returns node_search() of that leaf.
+ * The index must not be empty. */
+static unsigned finger_search(struct index *ix, struct slice key, bool *found)
+{
+	struct path *path = &ix->finger;
 	struct node *nd = ix->root;
 
+	if (ix->has_finger) {
+		unsigned at = node_search(path->node[0], key, found);
+
+		if (*found || (at == 0 ? is_above_left_fence(ix, key)
+				       : at < path->node[0]->n ||
+						 is_below_right_fence(ix, key)))
+			return at;
+	}
 	for (unsigned level = ix->height - 1; level > 0; level--) {
 		path->node[level] = nd;
 		path->slot[level] = node_descend(nd, key);
@@ -90,8 +125,24 @@ static struct node *index_path(const struct index *ix, struct slice key,
 		node_prefetch(nd);
 	}
 	path->node[0] = nd;
-	return nd;
+	ix->has_finger = true;
+	return node_search(nd, key, found);
 }
+
+bool index_get_near(struct index *ix, struct slice key, uint64_t *loc)
+{
+	bool found;
+	unsigned at;
+
+	if (ix->root == NULL)
+		return false;
+	at = finger_search(ix, key, &found);
+	if (found)
+		*loc = node_values(ix->finger.node[0])[at];
+	return found;
+}
+
+/* ---- single keys ---- */
 
 bool index_get(const struct index *ix, struct slice key, uint64_t *loc)
 {
@@ -116,7 +167,6 @@ int index_put(struct index *ix, struct slice key, uint64_t loc, bool *existed,
 	      uint64_t *old)
 {
 	struct node *leaf;
-	struct path path;
 	unsigned at;
 
 	assert(!ix->loading && ix->parent == NULL);
@@ -124,10 +174,10 @@ int index_put(struct index *ix, struct slice key, uint64_t loc, bool *existed,
 	*existed = false;
 	if (ix->root == NULL)
 		return index_insert_first(ix, key, loc);
-	leaf = index_path(ix, key, &path);
-	at = node_search(leaf, key, existed);
+	at = finger_search(ix, key, existed);
 	if (!*existed)
-		return index_insert(ix, &path, at, key, loc);
+		return index_insert(ix, &ix->finger, at, key, loc);
+	leaf = ix->finger.node[0];
 	*old = node_values(leaf)[at];
 	node_values(leaf)[at] = loc;
 	return 0;
@@ -177,6 +227,14 @@ static void get_in_leaves(const struct index *ix, struct node *const *leaf,
 	}
 }
 
+static inline struct node *step_down(const struct node *nd, struct slice key)
+{
+	struct node *child = node_child(nd, node_descend(nd, key));
+
+	node_prefetch(child);
+	return child;
+}
+
 static void get_group(const struct index *ix, const struct slice *keys,
 		      size_t n, struct index_place *places)
 {
@@ -185,10 +243,8 @@ static void get_group(const struct index *ix, const struct slice *keys,
 	for (size_t i = 0; i < n; i++)
 		nd[i] = ix->root;
 	for (unsigned level = ix->height - 1; level > 0; level--) {
-		for (size_t i = 0; i < n; i++) {
-			nd[i] = node_child(nd[i], node_descend(nd[i], keys[i]));
-			node_prefetch(nd[i]);
-		}
+		for (size_t i = 0; i < n; i++)
+			nd[i] = step_down(nd[i], keys[i]);
 	}
 	get_in_leaves(ix, nd, keys, n, places);
 }
@@ -205,6 +261,55 @@ void index_get_many(const struct index *ix, const struct slice *keys, size_t n,
 		size_t some = n - done < GROUP ? n - done : GROUP;
 
 		get_group(ix, keys + done, some, places + done);
+	}
+}
+
+/* The keys between two that reach the same node reach it too. nd[low] and
+ * nd[high] have taken the step down already. */
+static void descend_between(struct node **nd, const struct slice *keys,
+			    size_t low, size_t high)
+{
+	while (high - low > 1 && nd[low] != nd[high]) {
+		size_t mid = low + (high - low) / 2;
+
+		nd[mid] = step_down(nd[mid], keys[mid]);
+		descend_between(nd, keys, low, mid);
+		low = mid;
+	}
+	for (size_t i = low + 1; i < high; i++)
+		nd[i] = nd[low];
+}
+
+/* The keys ascend, and there are 2 to GROUP of them. */
+static void get_run(const struct index *ix, const struct slice *keys, size_t n,
+		    struct index_place *places)
+{
+	struct node *nd[GROUP];
+
+	for (size_t i = 0; i < GROUP; i++)
+		nd[i] = ix->root;
+	for (unsigned level = ix->height - 1; level > 0; level--) {
+		nd[0] = step_down(nd[0], keys[0]);
+		nd[n - 1] = step_down(nd[n - 1], keys[n - 1]);
+		descend_between(nd, keys, 0, n - 1);
+	}
+	get_in_leaves(ix, nd, keys, n, places);
+}
+
+void index_get_sorted(const struct index *ix, const struct slice *keys,
+		      size_t n, struct index_place *places)
+{
+	for (size_t done = 0, run; done < n; done += run) {
+		const struct slice *k = keys + done;
+
+		run = 1;
+		while (run < GROUP && done + run < n &&
+		       slice_cmp(k[run - 1], k[run]) <= 0)
+			run++;
+		if (run == 1 || ix->root == NULL)
+			index_get_many(ix, k, run, places + done);
+		else
+			get_run(ix, k, run, places + done);
 	}
 }
 
@@ -345,6 +450,7 @@ void index_lower_root(struct index *ix)
 	while (ix->height > 1 && ix->root->n == 0) {
 		struct node *root = ix->root;
 
+		ix->has_finger = false;
 		ix->root = root->first;
 		ix->height--;
 		node_free(&ix->pool, root);
@@ -363,8 +469,9 @@ static bool merge_into_left(struct index *ix, struct node *parent, int slot)
 	struct held sep;
 	unsigned total;
 
-	/* A shorter prefix can only make it more. */
-	if (node_live(left) + node_live(right) > NODE_SIZE + NODE_PREFIX_MAX)
+	/* Merging saves one header and one prefix, and rarely more. */
+	if (node_live(left) + node_live(right) >
+	    MERGED_MAX + heads_at(right->prefix_len))
 		return false;
 	node_entry(parent, (unsigned)slot, &sep);
 	if (right->level > 0) {
@@ -376,6 +483,7 @@ static bool merge_into_left(struct index *ix, struct node *parent, int slot)
 	total = source_count(&src);
 	if (source_bytes(&src, 0, total) > MERGED_MAX)
 		return false;
+	ix->has_finger = false;
 	old_left = *left;
 	old_right = *right;
 	src.left = &old_left;
@@ -421,6 +529,7 @@ static void merge_up(struct index *ix, struct path *path, unsigned level)
  * tree, and what is empty above it as well. */
 static void drop_up(struct index *ix, struct path *path, unsigned level)
 {
+	ix->has_finger = false;
 	for (;; level++) {
 		struct node *parent;
 		int slot;
@@ -447,29 +556,29 @@ static void drop_up(struct index *ix, struct path *path, unsigned level)
 
 bool index_delete(struct index *ix, struct slice key, uint64_t *old)
 {
+	struct path *path = &ix->finger;
 	bool found = false;
 	struct node *leaf;
-	struct path path;
 	unsigned at;
 
 	assert(!ix->loading && ix->parent == NULL);
 	ix->changes++;
 	if (ix->root == NULL)
 		return false;
-	leaf = index_path(ix, key, &path);
-	at = node_search(leaf, key, &found);
+	at = finger_search(ix, key, &found);
 	if (!found)
 		return false;
+	leaf = path->node[0];
 	ix->shape++;
 	*old = node_values(leaf)[at];
 	long_key_free(&ix->pool, node_remove(leaf, at));
 	ix->count--;
-	path_count(ix, &path, -1);
+	path_count(ix, path, -1);
 	if (leaf->n > 0) {
-		merge_up(ix, &path, 0);
+		merge_up(ix, path, 0);
 	} else {
 		unlink_leaf(leaf);
-		drop_up(ix, &path, 0);
+		drop_up(ix, path, 0);
 	}
 	return true;
 }

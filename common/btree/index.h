@@ -41,6 +41,11 @@ size_t index_memory_used(const struct index *ix);
 /* True and *loc if the key is there. */
 bool index_get(const struct index *ix, struct slice key, uint64_t *loc);
 
+/* The same for the thread that may change the index. This function, index_put()
+ * and index_delete() first try the leaf that the last of them used, so a run of
+ * them on one key or on neighbouring keys descends the tree once. */
+bool index_get_near(struct index *ix, struct slice key, uint64_t *loc);
+
 /* Where a key was when it was looked up, for those who come back to it. */
 struct index_place {
 	void *leaf;	   /* NULL: the key is not there */
@@ -58,6 +63,10 @@ struct index_place {
  */
 void index_get_many(const struct index *ix, const struct slice *keys, size_t n,
 		    struct index_place *places);
+
+/* The same results, sooner if most keys are in ascending order. */
+void index_get_sorted(const struct index *ix, const struct slice *keys,
+		      size_t n, struct index_place *places);
 
 /* The location at the place now; false if keys came or went since, or none was
  * there. */

@@ -67,6 +67,7 @@ void index_compact(struct index *ix, size_t nodes)
 	}
 	ix->changes++;
 	ix->shape++;
+	ix->has_finger = false;
 	for (size_t done = 0; done < nodes && ix->compacted < ix->count;)
 		done += compact_step(ix);
 	if (ix->compacted >= ix->count) {

@@ -199,6 +199,7 @@ static void install(struct index *ix, struct node *root)
 	ix->count = root != NULL ? node_keys(root) : 0;
 	ix->changes++;
 	ix->shape++;
+	ix->has_finger = false;
 }
 
 int index_cut(struct index *ix, struct slice from, struct slice to,
@@ -302,6 +303,7 @@ bool index_drain(struct index *ix, size_t nodes)
 
 	ix->changes++;
 	ix->shape++;
+	ix->has_finger = false;
 	if (ix->root != NULL && drain_node(pool, ix->root, &nodes))
 		install(ix, NULL);
 	return ix->root == NULL;

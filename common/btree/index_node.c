@@ -43,7 +43,34 @@ static inline uint32_t head_of(struct slice key, size_t at)
 	return (uint32_t)((uint64_t)head << 8 * lacking);
 }
 
-static struct rest node_rest(const struct node *nd, unsigned i)
+/* The sign of memcmp(), without a call for the short runs that most keys have.
+ */
+static inline int compare_bytes(const char *a, const char *b, size_t n)
+{
+	uint64_t x, y;
+
+	if (n > 32)
+		return memcmp(a, b, n);
+	if (n < 8) {
+		for (size_t i = 0; i < n; i++)
+			if (a[i] != b[i])
+				return (unsigned char)a[i] -
+				       (unsigned char)b[i];
+		return 0;
+	}
+	for (size_t i = 0; i + 8 < n; i += 8) {
+		x = get_le64(a + i);
+		y = get_le64(b + i);
+		if (x != y)
+			return __builtin_bswap64(x) < __builtin_bswap64(y) ? -1
+									   : 1;
+	}
+	x = __builtin_bswap64(get_le64(a + n - 8));
+	y = __builtin_bswap64(get_le64(b + n - 8));
+	return (x > y) - (x < y);
+}
+
+static inline struct rest node_rest(const struct node *nd, unsigned i)
 {
 	size_t slot = node_slots(nd)[i];
 	struct rest r = {.suffix_len = slot};
@@ -69,16 +96,18 @@ static struct rest node_rest(const struct node *nd, unsigned i)
  * the head, the other one has zeros there, so that the shorter is a prefix of
  * the longer.
  */
-static int compare_rest(struct slice suffix, const struct node *nd, unsigned i)
+__attribute__((always_inline)) static inline int compare_rest(
+	struct slice suffix, const struct node *nd, unsigned i)
 {
 	struct rest r = node_rest(nd, i);
+	size_t n = suffix.len < r.suffix_len ? suffix.len : r.suffix_len;
+	int c = n > HEAD_BYTES ? compare_bytes(suffix.data + HEAD_BYTES, r.data,
+					       n - HEAD_BYTES)
+			       : 0;
 
-	if (suffix.len <= HEAD_BYTES || r.suffix_len <= HEAD_BYTES)
-		return (suffix.len > r.suffix_len) -
-		       (suffix.len < r.suffix_len);
-	return slice_cmp(
-		slice_of(suffix.data + HEAD_BYTES, suffix.len - HEAD_BYTES),
-		slice_of(r.data, r.suffix_len - HEAD_BYTES));
+	return c != 0 ? c
+		      : (suffix.len > r.suffix_len) -
+				(suffix.len < r.suffix_len);
 }
 
 /* The first of n heads that is not below `head`, without a branch that the
@@ -115,7 +144,7 @@ static unsigned search_ties(const struct node *nd, unsigned low, uint32_t head,
 	unsigned high = low + 1;
 
 	if (high < nd->n && heads[high] == head)
-		high = head == UINT32_MAX
+		high = heads[nd->n - 1] == head
 			       ? nd->n
 			       : low + lower_bound(heads + low, nd->n - low,
 						   head + 1);
@@ -157,9 +186,21 @@ static inline int compare_prefix(const struct node *nd, struct slice key,
 		return c != 0 ? c : -1;
 	}
 	*suffix = slice_of(key.data + n, key.len - n);
-	if (bytes_equal(key.data, node_prefix(nd), n))
-		return 0;
-	return memcmp(key.data, node_prefix(nd), n);
+	return compare_bytes(key.data, node_prefix(nd), n);
+}
+
+int node_compare(const struct node *nd, unsigned i, struct slice key)
+{
+	struct slice suffix;
+	int c = compare_prefix(nd, key, &suffix);
+	uint32_t head;
+
+	if (c != 0)
+		return c;
+	head = head_of(key, nd->prefix_len);
+	if (head != node_heads(nd)[i])
+		return head < node_heads(nd)[i] ? -1 : 1;
+	return compare_rest(suffix, nd, i);
 }
 
 unsigned node_search(const struct node *nd, struct slice key, bool *found)
@@ -212,13 +253,13 @@ void node_entry(const struct node *nd, unsigned i, struct held *out)
 		out->e.key = slice_of(r.block->data, r.block->len);
 		return;
 	}
-	memcpy(out->space, node_prefix(nd), prefix_len);
+	bytes_copy(out->space, node_prefix(nd), prefix_len);
 	head = htobe32(node_heads(nd)[i]);
 	memcpy(out->space + prefix_len, &head,
 	       r.suffix_len < HEAD_BYTES ? r.suffix_len : HEAD_BYTES);
 	if (r.suffix_len > HEAD_BYTES)
-		memcpy(out->space + prefix_len + HEAD_BYTES, r.data,
-		       r.suffix_len - HEAD_BYTES);
+		bytes_copy(out->space + prefix_len + HEAD_BYTES, r.data,
+			   r.suffix_len - HEAD_BYTES);
 	out->e.key = slice_of(out->space, prefix_len + r.suffix_len);
 }
 
@@ -316,7 +357,7 @@ static void node_copy(struct node *nd, unsigned i, const struct node *from,
 
 		slot = nd->heap - need;
 		nd->heap = (uint16_t)slot;
-		memcpy(node_at(nd, slot), p, need);
+		bytes_copy(node_at(nd, slot), p, need);
 	}
 	node_slots(nd)[i] = (uint16_t)slot;
 }
@@ -455,20 +496,18 @@ static size_t shared_len(struct slice a, struct slice b)
 }
 
 /* Heap bytes of entry i in a node with that prefix. */
-static size_t entry_heap(const struct source *src, unsigned i,
-			 size_t prefix_len)
+static inline size_t entry_heap(const struct source *src, unsigned i,
+				size_t prefix_len)
 {
 	const struct node *nd = locate(src, &i);
-	bool outside;
-	size_t len;
+	struct rest r;
 
-	if (nd == NULL) {
-		outside = src->extra->block != NULL;
-		len = src->extra->key.len;
-	} else {
-		len = node_key_len(nd, i, &outside);
-	}
-	return heap_bytes(len, outside, prefix_len);
+	if (nd == NULL)
+		return heap_bytes(src->extra->key.len,
+				  src->extra->block != NULL, prefix_len);
+	r = node_rest(nd, i);
+	return heap_bytes(nd->prefix_len + r.suffix_len, r.block != NULL,
+			  prefix_len);
 }
 
 static size_t bytes_with(const struct source *src, unsigned from, unsigned to,

@@ -113,6 +113,13 @@ struct pool {
 	size_t long_keys;
 };
 
+/* The way from a leaf, node[0], to the root. slot[i] says which child of
+ * node[i] it takes: -1 is the first. */
+struct path {
+	struct node *node[INDEX_HEIGHT_MAX];
+	int slot[INDEX_HEIGHT_MAX];
+};
+
 struct index {
 	struct node *root; /* NULL: no key at all */
 	unsigned height;   /* levels; 0: no root */
@@ -127,13 +134,10 @@ struct index {
 	size_t piece_count;
 	bool compacting;    /* index_compact() is in a pass, */
 	uint64_t compacted; /* at this rank */
-};
-
-/* The way from a leaf, node[0], to the root. slot[i] says which child of
- * node[i] it takes: -1 is the first. */
-struct path {
-	struct node *node[INDEX_HEIGHT_MAX];
-	int slot[INDEX_HEIGHT_MAX];
+	/* The path of the last put, delete or index_get_near(). Whatever moves,
+	 * adds or removes a node clears has_finger. */
+	bool has_finger;
+	struct path finger;
 };
 
 /* ---- index_pool.c: memory ---- */
@@ -165,6 +169,8 @@ unsigned node_guess(const struct node *nd, struct slice key);
 unsigned node_search(const struct node *nd, struct slice key, bool *found);
 /* Whether the key is there, and where, given *at from node_guess(). */
 bool node_find(const struct node *nd, struct slice key, unsigned *at);
+/* The order of the key and key i: negative if the key comes first. */
+int node_compare(const struct node *nd, unsigned i, struct slice key);
 void node_entry(const struct node *nd, unsigned i, struct held *out);
 /* The length of key i, and whether it is kept outside. */
 size_t node_key_len(const struct node *nd, unsigned i, bool *outside);

@@ -292,6 +292,7 @@ static int insert_full(struct index *ix, struct path *path, unsigned at,
 	bool done = false;
 	int r;
 
+	ix->has_finger = false;
 	/* One leaf, one node on each level above, and a new root. */
 	if (ix->height == INDEX_HEIGHT_MAX ||
 	    !pool_reserve(&ix->pool, ix->height + 1))

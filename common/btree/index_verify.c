@@ -137,6 +137,18 @@ static void tally(struct walk *walk, const struct node *nd)
 		tally(walk, node_child(nd, i));
 }
 
+static bool finger_is_a_path(const struct index *ix)
+{
+	const struct path *p = &ix->finger;
+	const struct node *nd = ix->root;
+
+	for (; nd != NULL && nd->level > 0;
+	     nd = node_child(nd, p->slot[nd->level]))
+		if (p->node[nd->level] != nd || p->slot[nd->level] >= nd->n)
+			return false;
+	return nd != NULL && p->node[0] == nd;
+}
+
 const char *index_verify(const struct index *ix)
 {
 	struct walk walk = {0};
@@ -157,6 +169,8 @@ const char *index_verify(const struct index *ix)
 	}
 	if (walk.keys != ix->count)
 		return "the key count is wrong";
+	if (ix->has_finger && !finger_is_a_path(ix))
+		return "the finger does not lead to a leaf";
 	if (ix->parent != NULL)
 		return NULL;
 	LIST_FOREACH (piece, &ix->pieces, sibling)

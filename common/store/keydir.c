@@ -52,6 +52,8 @@ int keydir_put(struct keydir *k, struct slice key, location l, bool *existed,
 	struct hints *h = &k->hints;
 	unsigned end = h->n - h->next < TRIES ? h->n : h->next + TRIES;
 
+	if (key_is_system(key))
+		return index_put(k->system, key, l, existed, old);
 	for (unsigned i = h->next; i < end; i++) {
 		if (!index_replace(k->index, &h->places[i], key, l, old))
 			continue;
@@ -59,7 +61,7 @@ int keydir_put(struct keydir *k, struct slice key, location l, bool *existed,
 		*existed = true;
 		return 0;
 	}
-	return index_put(keydir_index(k, key), key, l, existed, old);
+	return index_put(k->index, key, l, existed, old);
 }
 
 /* Keys of the expiry index: when, then which. */

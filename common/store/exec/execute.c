@@ -100,7 +100,8 @@ bool change_is_idle(const struct store *s, const struct change *c)
 {
 	location l;
 
-	return c->kind != CHANGE_SET && !keydir_get(&s->keys, c->key, &l) &&
+	return c->kind != CHANGE_SET &&
+	       !index_get_near(keydir_index(&s->keys, c->key), c->key, &l) &&
 	       !is_prefix_tombstone(c->key);
 }
 

@@ -57,7 +57,7 @@ static bool find(const struct store_txn *x, struct slice key, location *l)
 
 	if (view_of(x) != NULL)
 		return view_get(s, view_of(x), key, l);
-	return s->commit.steps == NULL ? index_get(s->keys.system, key, l)
+	return s->commit.steps == NULL ? index_get_near(s->keys.system, key, l)
 				       : steps_find_before(s, key, l);
 }
 

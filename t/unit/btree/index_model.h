@@ -322,6 +322,9 @@ static inline void probe(const struct world *w, struct slice key,
 
 	CHECK(index_get(w->ix, key, &loc) == known);
 	CHECK(!known || loc == w->pairs[at].loc);
+	loc = 0;
+	CHECK(index_get_near(w->ix, key, &loc) == known);
+	CHECK(!known || loc == w->pairs[at].loc);
 	index_seek(w->ix, key, &cur);
 	check_cursor(w, &cur, at, space);
 	if (cur.valid) {

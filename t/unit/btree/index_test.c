@@ -181,6 +181,71 @@ static void a_batch_of_lookups_says_what_single_ones_say(void)
 	world_close(&w);
 }
 
+/* Ascending runs of any length and density, with absent and repeated keys. */
+static void sorted_lookups_agree_with_single_ones(void)
+{
+	enum { N = 200 };
+	static struct world w;
+	static char keys[N][32];
+	struct slice slices[N];
+	struct index_place places[N];
+	uint64_t loc;
+
+	world_open(&w, decimal, 7);
+	for (unsigned round = 0; round < 300; round++) {
+		size_t number = 0, stride = (size_t)2 << round % 12;
+
+		for (size_t i = 0; i < N; i++) {
+			number = below(&w.state, 20) == 0
+					 ? below(&w.state, 100000)
+					 : number + below(&w.state, stride);
+			snprintf(keys[i], sizeof(keys[i]), "key:%012zu",
+				 number);
+			slices[i] = slice_str(keys[i]);
+		}
+		index_get_sorted(w.ix, slices, N, places);
+		for (size_t i = 0; i < N; i++) {
+			bool there = index_get(w.ix, slices[i], &loc);
+
+			CHECK((places[i].leaf != NULL) == there);
+			CHECK(!there || places[i].location == loc);
+		}
+		for (size_t i = 0; i < N; i++)
+			put_both(&w, slices[i]);
+	}
+	CHECK(w.ix->height > 2);
+	world_close(&w);
+}
+
+/* Each change is next to the last, also across the borders of leaves. */
+static void a_wandering_finger_agrees_with_a_sorted_array(void)
+{
+	static struct world w;
+	size_t number = 50000;
+	struct buf space;
+	char key[32];
+
+	buf_init(&space);
+	world_open(&w, decimal, 11);
+	churn(&w, 20000, 100);
+	for (unsigned i = 0; i < 60000; i++) {
+		number = (number + below(&w.state, 6) +
+			  (i / 7000 % 2 != 0 ? 99996 : 99999)) %
+			 100000;
+		snprintf(key, sizeof(key), "key:%012zu", number);
+		probe(&w, slice_str(key), &space);
+		if (below(&w.state, 10) < (i / 3000 % 2 != 0 ? 9u : 1u))
+			put_both(&w, slice_str(key));
+		else
+			delete_both(&w, slice_str(key));
+		if (i % 10000 == 0)
+			compare_all(&w);
+	}
+	compare_all(&w);
+	buf_release(&space);
+	world_close(&w);
+}
+
 static uint64_t look_up(struct index *ix, const char *key)
 {
 	uint64_t loc;
@@ -285,5 +350,7 @@ TEST_MAIN(T(one_byte_agree_with_a_sorted_array),
 	  T(loading_no_key_leaves_an_empty_index),
 	  T(loading_refuses_a_key_out_of_order),
 	  T(a_batch_of_lookups_says_what_single_ones_say),
+	  T(sorted_lookups_agree_with_single_ones),
+	  T(a_wandering_finger_agrees_with_a_sorted_array),
 	  T(a_place_serves_its_key_until_keys_come_or_go),
 	  T(a_root_knows_what_its_keys_begin_with), T(verify_notices_damage))
