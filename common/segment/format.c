@@ -196,6 +196,9 @@ bool record_values_sound(const char *at)
 
 #define VECTOR_LENGTH_MAX (KV_VECTOR_MAX * sizeof(float))
 
+/* The flags that add no field to the header. */
+#define PLAIN_FLAGS (ITEM_FLAGS & ~(ITEM_TTL | ITEM_TAG | ITEM_VECTOR))
+
 static size_t padded(size_t n)
 {
 	return (n + RECORD_ALIGN - 1) & ~(size_t)(RECORD_ALIGN - 1);
@@ -263,32 +266,42 @@ __attribute__((noinline)) static bool decode_vector(const char *at,
 	return true;
 }
 
-bool item_decode(const char *at, uint64_t room, struct stored_item *item)
+/* The fields that every item has. Its header has `head` bytes. */
+static inline bool decode_plain(const char *at, uint64_t room, size_t head,
+				struct stored_item *item)
 {
-	uint32_t klen, vlen;
-	size_t head, size;
+	uint32_t vlen = get_le32(at + 8), klen = get_le32(at + 12) & 0xffffff;
+	size_t size = padded(head + klen + vlen);
 
-	if (room < ITEM_HEAD)
-		return false;
-	vlen = get_le32(at + 8);
-	klen = get_le32(at + 12);
-	item->flags = klen >> 24;
-	klen &= 0xffffff;
-	head = item_header_size(item->flags);
-	size = padded(head + klen + vlen);
 	if (klen == 0 || klen > KV_KEY_MAX || vlen > KV_VALUE_MAX ||
-	    size > room || (item->flags & ~(unsigned)ITEM_FLAGS) != 0)
+	    size > room)
 		return false;
 	item->version = get_le64(at + 16);
-	item->expires_ms = item->flags & ITEM_TTL ? get_le64(at + 24) : 0;
-	item->tag = item->flags & ITEM_TAG
-			    ? get_le64(at + (item->flags & ITEM_TTL ? 32 : 24))
-			    : 0;
+	item->expires_ms = item->tag = 0;
 	item->key = slice_of(at + head, klen);
 	item->value = slice_of(at + head + klen, vlen);
 	item->vector = slice_of(NULL, 0);
 	item->size = (uint32_t)size;
-	return !(item->flags & ITEM_VECTOR) || decode_vector(at, room, item);
+	return true;
+}
+
+bool item_decode(const char *at, uint64_t room, struct stored_item *item)
+{
+	unsigned flags;
+
+	if (room < ITEM_HEAD)
+		return false;
+	item->flags = flags = get_le32(at + 12) >> 24;
+	if ((flags & ~(unsigned)PLAIN_FLAGS) == 0)
+		return decode_plain(at, room, ITEM_HEAD, item);
+	if ((flags & ~(unsigned)ITEM_FLAGS) != 0 ||
+	    !decode_plain(at, room, item_header_size(flags), item))
+		return false;
+	if (flags & ITEM_TTL)
+		item->expires_ms = get_le64(at + 24);
+	if (flags & ITEM_TAG)
+		item->tag = get_le64(at + (flags & ITEM_TTL ? 32 : 24));
+	return !(flags & ITEM_VECTOR) || decode_vector(at, room, item);
 }
 
 bool item_sound(const char *at, const struct stored_item *item)

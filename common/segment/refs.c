@@ -18,19 +18,28 @@
 
 #include <stdlib.h>
 
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
 uint64_t key_prefix(struct slice key)
 {
 	uint64_t v = 0;
 
-	memcpy(&v, key.data, key.len < 8 ? key.len : 8);
-	return be64toh(v);
+	if (key.len >= sizeof(v))
+		return __builtin_bswap64(get_le64(key.data));
+	for (size_t i = 0; i < key.len; i++)
+		v |= (uint64_t)(unsigned char)key.data[i] << (56 - 8 * i);
+	return v;
 }
+
+#define RECENT_HEADS 256u
 
 struct collect {
 	struct refs *refs;
 	const struct segment *seg;
 	struct slice first; /* key of all */
 	size_t shared;	    /* bytes of it that all keys begin with */
+	size_t *heads; /* by hash of the key: a place in the list, plus 1 */
 };
 
 static bool refs_grow(struct refs *refs)
@@ -50,7 +59,7 @@ static int no_memory(void)
 	return err_set(KV_ENOMEM, "cannot sort a segment: out of memory");
 }
 
-static void note_shared(struct collect *c, struct slice key)
+static inline void note_shared(struct collect *c, struct slice key)
 {
 	size_t n = key.len < c->shared ? key.len : c->shared, same = 0;
 
@@ -61,6 +70,30 @@ static void note_shared(struct collect *c, struct slice key)
 	}
 }
 
+/* Each write to a collection rewrites its head, so half of all items may be
+ * versions of a few keys. True: the item has replaced an earlier version in the
+ * list. False: it must be appended. */
+static bool replace_head(struct collect *c, const struct stored_item *item,
+			 const char *at)
+{
+	size_t *slot = &c->heads[XXH3_64bits(item->key.data, item->key.len) %
+				 RECENT_HEADS];
+	struct stored_item old;
+
+	if (*slot != 0) {
+		struct ref *ref = &c->refs->list[*slot - 1];
+
+		ref_item(c->refs, ref, &old);
+		if (old.version <= item->version &&
+		    slice_eq(old.key, item->key)) {
+			ref->at = at;
+			return true;
+		}
+	}
+	*slot = c->refs->count + 1;
+	return false;
+}
+
 static int refs_add(void *arg, const struct stored_item *item, uint64_t offset)
 {
 	struct collect *c = arg;
@@ -68,33 +101,32 @@ static int refs_add(void *arg, const struct stored_item *item, uint64_t offset)
 
 	if (refs->count == refs->cap && !refs_grow(refs))
 		return no_memory();
+	refs->items++;
+	if (item->version > refs->version)
+		refs->version = item->version;
+	if (item->flags & ITEM_TYPED &&
+	    replace_head(c, item, c->seg->base + offset))
+		return 0;
 	if (refs->count == 0) {
 		c->first = item->key;
 		c->shared = item->key.len;
 	} else {
 		note_shared(c, item->key);
 	}
-	if (item->version > refs->version)
-		refs->version = item->version;
 	refs->list[refs->count++].at = c->seg->base + offset;
 	return 0;
 }
 
-/* Makes the prefixes those of the keys behind their first bytes. Returns the
- * bits in which they differ. */
-static uint64_t set_prefixes(const struct refs *refs, struct ref *run, size_t n,
-			     size_t skip)
+/* Makes the prefixes those of the keys behind their first bytes. */
+static void set_prefixes(const struct refs *refs, struct ref *run, size_t n,
+			 size_t skip)
 {
-	uint64_t differ = 0;
-
 	for (size_t i = 0; i < n; i++) {
 		struct slice key = ref_key(refs, &run[i]);
 
 		run[i].prefix =
 			key_prefix(slice_of(key.data + skip, key.len - skip));
-		differ |= run[i].prefix ^ run[0].prefix;
 	}
-	return differ;
 }
 
 /* Orders n refs by one byte of their prefixes and otherwise as they are. */
@@ -115,11 +147,13 @@ static void sort_by_byte(const struct ref *from, struct ref *to, size_t n,
 		to[at[from[i].prefix >> shift & 255]++] = from[i];
 }
 
-static void sort_by_prefix(struct ref *run, struct ref *spare, size_t n,
-			   uint64_t differ)
+static void radix_sort(struct ref *run, struct ref *spare, size_t n)
 {
 	struct ref *from = run, *to = spare, *other;
+	uint64_t differ = 0;
 
+	for (size_t i = 0; i < n; i++)
+		differ |= run[i].prefix ^ run[0].prefix;
 	for (unsigned shift = 0; shift < 64; shift += 8) {
 		if ((differ >> shift & 255) == 0)
 			continue;
@@ -130,6 +164,32 @@ static void sort_by_prefix(struct ref *run, struct ref *spare, size_t n,
 	}
 	if (from != run)
 		memcpy(run, from, n * sizeof(*run));
+}
+
+/* A few other keys among the subkeys of a collection would cost them all eight
+ * passes. So a prefix that most refs have is set apart first. */
+static void sort_by_prefix(struct ref *run, struct ref *spare, size_t n)
+{
+	uint64_t common = run[n / 2].prefix;
+	size_t below = 0, same = 0, at[3];
+
+	for (size_t i = 0; i < n; i++) {
+		below += run[i].prefix < common;
+		same += run[i].prefix == common;
+	}
+	if (same <= n / 2) {
+		radix_sort(run, spare, n);
+		return;
+	}
+	at[0] = 0;
+	at[1] = below;
+	at[2] = below + same;
+	for (size_t i = 0; i < n; i++)
+		spare[at[(run[i].prefix >= common) +
+			 (run[i].prefix > common)]++] = run[i];
+	memcpy(run, spare, n * sizeof(*run));
+	radix_sort(run, spare, below);
+	radix_sort(run + below + same, spare, n - below - same);
 }
 
 /* Of equal prefixes: by key; of one key the newest first, which is the later in
@@ -205,8 +265,8 @@ static size_t sort_run(const struct sort *s, struct ref *list, size_t count,
 {
 	size_t kept = 0, n;
 
-	sort_by_prefix(list, s->spare, count,
-		       set_prefixes(s->refs, list, count, shared));
+	set_prefixes(s->refs, list, count, shared);
+	sort_by_prefix(list, s->spare, count);
 	for (size_t i = 0; i < count; i += n) {
 		struct ref *run = &list[i];
 
@@ -254,12 +314,12 @@ static int read_all(struct collect *c, uint64_t from)
 
 int refs_collect(struct refs *refs, const struct segment *seg, uint64_t from)
 {
-	struct collect c = {.refs = refs, .seg = seg};
+	size_t heads[RECENT_HEADS] = {0};
+	struct collect c = {.refs = refs, .seg = seg, .heads = heads};
 	int r;
 
 	*refs = (struct refs){.format = seg->format};
 	r = read_all(&c, from);
-	refs->items = refs->count;
 	if (r == 0 && refs->count != 0)
 		r = refs_sort(refs, c.shared);
 	if (r != 0)

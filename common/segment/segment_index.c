@@ -233,13 +233,20 @@ static const char *block_at(const struct segment_index *ix, size_t i)
 	return ix->base + 8 * (uint64_t)get_le32(ix->rows + ROW * i);
 }
 
+/* The bytes of an entry before its key. */
+static size_t entry_head(unsigned flags)
+{
+	return ENTRY + (flags & ITEM_TTL ? 8u : 0) +
+	       (flags & ITEM_TAG ? 8u : 0);
+}
+
 /* Reads one entry, which must end before `end`; its length, or 0 if the segment
  * can have no such item. */
 static size_t index_entry_decode(const char *p, const char *end,
 				 const struct segment_index *ix,
 				 struct index_entry *e)
 {
-	size_t room = (size_t)(end - p), head = ENTRY;
+	size_t room = (size_t)(end - p), head;
 	uint64_t size;
 	uint32_t klen;
 
@@ -248,7 +255,7 @@ static size_t index_entry_decode(const char *p, const char *end,
 	klen = get_le32(p);
 	e->flags = klen >> 24;
 	klen &= 0xffffff;
-	head += (e->flags & ITEM_TTL ? 8u : 0) + (e->flags & ITEM_TAG ? 8u : 0);
+	head = entry_head(e->flags);
 	if (klen == 0 || head + klen > room)
 		return 0;
 	size = (uint64_t)get_le32(p + 4) * RECORD_ALIGN;
@@ -459,19 +466,48 @@ bool segment_index_filter_is_sound(const struct segment_index *ix)
 	return true;
 }
 
+/* Whether reading on is the short way to the key. A wrong answer costs only
+ * time, so the next block need not be verified. */
+static bool is_near(const struct index_reader *r, struct slice key)
+{
+	return r->ix != NULL &&
+	       (r->block == r->ix->nblocks ||
+		slice_cmp(key, first_key(r->ix, r->block)) < 0);
+}
+
+int segment_index_find_next(struct index_reader *finger,
+			    const struct segment_index *ix, struct slice key,
+			    struct index_entry *e)
+{
+	struct index_reader r;
+	int found, order;
+
+	if (is_near(finger, key))
+		r = *finger;
+	else if (!segment_index_may_have(ix, key))
+		return 0;
+	else if (segment_index_seek(&r, ix, key) != 0)
+		return KV_EDAMAGED;
+	do {
+		*finger = r;
+		found = segment_index_next(&r, e);
+		if (found != 1)
+			return found;
+		order = slice_cmp(e->key, key);
+	} while (order < 0);
+	/* A block that was entered for this entry stays entered. */
+	*finger = r;
+	finger->at = e->key.data - entry_head(e->flags);
+	finger->left++;
+	return order == 0;
+}
+
 int segment_index_find(const struct segment_index *ix, struct slice key,
 		       struct index_entry *e)
 {
-	struct index_reader r;
-	int found;
+	struct index_reader finger = {.ix = NULL};
 
-	if (!segment_index_may_have(ix, key))
-		return 0;
-	found = segment_index_seek(&r, ix, key);
-
-	if (found == 0)
-		found = segment_index_next(&r, e);
-	return found == 1 ? slice_eq(e->key, key) : found;
+	return segment_index_find_next(&finger, ix, key, e);
 }
 
 /* ---- from the file ---- */

@@ -83,7 +83,8 @@ struct compaction {
 	size_t nvictims;
 	struct segment **others; /* all segments when it began */
 	size_t nothers;
-	struct merge merge; /* of them, in place of a key directory */
+	struct index_reader *fingers; /* in their indexes, during one chunk */
+	struct merge merge;	      /* of them, in place of a key directory */
 
 	/* Where reading stands. */
 	size_t victim;
@@ -132,6 +133,7 @@ static void compaction_free(struct store *s, struct compaction *c)
 	s->space.lent = false;
 	space_made(&s->space);
 	free(c->others);
+	free(c->fingers);
 	free(c->out_tmp);
 	free(c->out_path);
 	free(c->spare.path);
@@ -240,7 +242,8 @@ static bool compaction_start(struct store *s)
 	c->nvictims = n;
 	space_lend(&s->space, &c->lent);
 	c->others = calloc(s->segs.nslots + 1, sizeof(struct segment *));
-	if (c->others == NULL)
+	c->fingers = calloc(s->segs.nslots + 1, sizeof(*c->fingers));
+	if (c->others == NULL || c->fingers == NULL)
 		goto none;
 	SEGMENTS_FOREACH (seg, &s->segs)
 		if (!may_vanish(s, seg))
@@ -335,7 +338,8 @@ bool compact_begin(struct store *s)
 
 /* An index that cannot tell does not say no. */
 static bool may_hide(const struct index_entry *tombstone,
-		     const struct segment_index *ix)
+		     const struct segment_index *ix,
+		     struct index_reader *finger)
 {
 	struct index_reader reader;
 	struct index_entry e;
@@ -343,7 +347,7 @@ static bool may_hide(const struct index_entry *tombstone,
 	int r;
 
 	if (!is_prefix_tombstone(tombstone->key)) {
-		r = segment_index_find(ix, tombstone->key, &e);
+		r = segment_index_find_next(finger, ix, tombstone->key, &e);
 		return r < 0 || (r == 1 && !(e.flags & ITEM_TOMBSTONE));
 	}
 	prefix = tombstone_prefix(tombstone->key);
@@ -370,7 +374,8 @@ static bool tombstone_needed(struct compaction *c, const struct index_entry *e)
 		if (seg == c->victims[c->victim] || seg == c->out ||
 		    seg->header.base_version >= e->version)
 			continue;
-		if (seg->index != NULL && !may_hide(e, seg->index))
+		if (seg->index != NULL &&
+		    !may_hide(e, seg->index, &c->fingers[i]))
 			continue;
 		needed = true;
 		if (!seg->victim)
@@ -401,6 +406,8 @@ static int read_chunk(struct compaction *c)
 
 	c->nchunk = 0;
 	c->chunk_victim = c->victim;
+	for (size_t i = 0; i < c->nothers; i++)
+		c->fingers[i].ix = NULL;
 	while (c->nchunk < CHUNK_ITEMS && bytes < CHUNK_BYTES) {
 		struct chunk_item *ci = &c->chunk[c->nchunk];
 
@@ -637,10 +644,14 @@ static int compact_copy(struct store *s, struct compaction *c)
 static void find_keys(struct store *s, const struct slice *keys, size_t n,
 		      struct index_place *places)
 {
-	index_get_many(s->keys.index, keys, n, places);
-	for (size_t i = 0; i < n; i++)
-		if (key_is_system(keys[i]))
-			index_get_many(s->keys.system, &keys[i], 1, &places[i]);
+	for (size_t i = 0, end; i < n; i = end) {
+		const struct index *ix = keydir_index(&s->keys, keys[i]);
+
+		end = i + 1;
+		while (end < n && keydir_index(&s->keys, keys[end]) == ix)
+			end++;
+		index_get_sorted(ix, keys + i, end - i, places + i);
+	}
 }
 
 static bool is_at(const struct index_place *place, location l)
@@ -652,18 +663,20 @@ static void copy_end(struct store *s, struct compaction *c)
 {
 	struct index_place places[CHUNK_ITEMS];
 	struct slice keys[CHUNK_ITEMS];
+	struct chunk_item *values[CHUNK_ITEMS];
+	size_t n = 0;
 
 	if (c->source == SEARCH_INDEX || c->source == SEARCH_SYSTEM)
 		compact_find_live(s, c);
-	for (size_t i = 0; i < c->nchunk; i++)
-		keys[i] = c->chunk[i].entry.key;
-	find_keys(s, keys, c->nchunk, places);
 	for (size_t i = 0; i < c->nchunk && s->demand == NULL; i++) {
-		struct chunk_item *ci = &c->chunk[i];
-
-		if (!(ci->entry.flags & ITEM_TOMBSTONE))
-			ci->wanted = is_at(&places[i], ci->at);
+		if (c->chunk[i].entry.flags & ITEM_TOMBSTONE)
+			continue;
+		values[n] = &c->chunk[i];
+		keys[n++] = c->chunk[i].entry.key;
 	}
+	find_keys(s, keys, n, places);
+	for (size_t i = 0; i < n; i++)
+		values[i]->wanted = is_at(&places[i], values[i]->at);
 	if (c->source != ALL_READ || c->nchunk != 0)
 		return;
 	/* They keep what could not be copied. */

@@ -74,6 +74,7 @@ static unsigned find_some(unsigned step)
 {
 	unsigned there = (unsigned)segment_index_count(seg->index);
 	unsigned damaged = 0;
+	struct index_reader finger = {.ix = NULL};
 	struct index_entry e;
 	char text[6000];
 
@@ -88,6 +89,11 @@ static unsigned find_some(unsigned step)
 		if (unmapped == 1)
 			CHECK(slice_eq(e.key, key) && e.version == i / 2 + 1);
 		unsure += unmapped == KV_EDAMAGED;
+		r = segment_index_find_next(&finger, seg->index, key, &e);
+		CHECK(r == KV_EDAMAGED || r == (i % 2 == 0 && i < 2 * there));
+		CHECK(r != 1 ||
+		      (slice_eq(e.key, key) && e.version == i / 2 + 1));
+		damaged += r == KV_EDAMAGED;
 		r = segment_index_find(seg->index, key, &e);
 		if (r == KV_EDAMAGED) {
 			damaged++;
@@ -110,6 +116,7 @@ static void every_key_is_found_and_no_other(void)
 	CHECK_INT(find_some(1), 0);
 	/* The long key, and one in a hundred that lies between two blocks. */
 	CHECK(unsure < 10);
+	CHECK_INT(find_some(7) + find_some(301), 0);
 	end();
 }
 
