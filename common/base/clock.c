@@ -18,6 +18,18 @@ uint64_t clock_wall_ms(void)
 	return read_ns(CLOCK_REALTIME) / 1000000u;
 }
 
+/* The coarse clock lags by a few timer ticks at most, which matters only near
+ * the end of a second. */
+uint64_t clock_wall_seconds(void)
+{
+	struct timespec t;
+
+	clock_gettime(CLOCK_REALTIME_COARSE, &t);
+	if (t.tv_nsec >= 800000000)
+		clock_gettime(CLOCK_REALTIME, &t);
+	return (uint64_t)t.tv_sec;
+}
+
 uint64_t clock_monotonic_ms(void)
 {
 	return read_ns(CLOCK_MONOTONIC) / 1000000u;

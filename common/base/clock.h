@@ -8,6 +8,7 @@
 #include <stdint.h>
 
 uint64_t clock_wall_ms(void);	   /* since 1970 */
+uint64_t clock_wall_seconds(void); /* the same, and cheaper */
 uint64_t clock_monotonic_ms(void); /* since some fixed point */
 uint64_t clock_monotonic_ns(void);
 

@@ -50,10 +50,13 @@ enum value_type item_type(const struct item *item)
 static void begin(struct collection *c, struct txn *t, struct slice key,
 		  enum value_type type)
 {
-	memset(c, 0, offsetof(struct collection, packed));
 	c->txn = t;
 	c->key = key;
 	c->type = type;
+	c->exists = c->changed = false;
+	c->expires_ms = c->count = c->generation = 0;
+	c->npacked = c->packed_bytes = 0;
+	memset(c->state, 0, sizeof(c->state));
 }
 
 static bool decode_entries(struct collection *c, const char *at, size_t left)
@@ -83,24 +86,37 @@ static bool decode(struct collection *c, struct slice head)
 		return false;
 	c->generation = head_generation(head);
 	c->count = get_le64(head.data + COUNT_AT);
-	memcpy(c->state, head.data + STATE_AT, state);
+	bytes_copy(c->state, head.data + STATE_AT, state);
 	return decode_entries(c, head.data + STATE_AT + state,
 			      head.len - STATE_AT - state);
 }
 
-bool collection_of(struct collection *c, struct txn *t, const struct item *head)
+__attribute__((cold, noinline)) static bool refuse_malformed(
+	struct collection *c)
 {
 	char text[KEY_TEXT_MAX];
 
-	begin(c, t, head->key, item_type(head));
+	begin(c, c->txn, c->key, c->type);
+	c->txn->failed =
+		err_set(KV_EDAMAGED, "the collection '%s' is malformed",
+			key_text(c->key, text));
+	return false;
+}
+
+/* After begin(). */
+static bool load(struct collection *c, const struct item *head)
+{
 	c->exists = true;
 	c->expires_ms = head->expires_ms;
-	if (head->typed && c->type != VALUE_TYPES && decode(c, head->value))
-		return true;
-	begin(c, t, head->key, c->type);
-	t->failed = err_set(KV_EDAMAGED, "the collection '%s' is malformed",
-			    key_text(head->key, text));
-	return false;
+	return (head->typed && c->type != VALUE_TYPES &&
+		decode(c, head->value)) ||
+	       refuse_malformed(c);
+}
+
+bool collection_of(struct collection *c, struct txn *t, const struct item *head)
+{
+	begin(c, t, head->key, item_type(head));
+	return load(c, head);
 }
 
 bool collection_open(struct collection *c, struct txn *t, struct slice key,
@@ -113,10 +129,10 @@ bool collection_open(struct collection *c, struct txn *t, struct slice key,
 		t->failed = capability_check(t->ops->capabilities, CAN_TYPES);
 	if (t->failed != 0 || !txn_get_any(t, key, &head))
 		return t->failed == 0;
-	head.key = key;
-	if (item_type(&head) != type && item_type(&head) != VALUE_TYPES)
-		return txn_refuse_type(t, key);
-	return collection_of(c, t, &head);
+	if (item_type(&head) == type)
+		return load(c, &head);
+	return item_type(&head) == VALUE_TYPES ? refuse_malformed(c)
+					       : txn_refuse_type(t, key);
 }
 
 void collection_replace(struct collection *c, struct txn *t, struct slice key,
@@ -169,7 +185,8 @@ static void write_head(struct collection *c)
 	put_le64(head + 1, c->generation);
 	put_le64(head + COUNT_AT, c->count);
 	head[STATE_AT - 1] = (char)state;
-	at = mempcpy(head + STATE_AT, c->state, state);
+	bytes_copy(head + STATE_AT, c->state, state);
+	at = head + STATE_AT + state;
 	for (size_t i = 0; i < c->npacked; i++) {
 		const struct pair *e = &c->packed[i];
 

@@ -57,6 +57,14 @@ void reply_pool_release(struct reply_pool *pool)
 	pool->nfree = 0;
 }
 
+/* Deep pipelines use more slots than stay in the cache between two commits.
+ * NULL is allowed. */
+static void slot_prefetch(const struct reply_slot *slot)
+{
+	for (size_t at = 0; slot != NULL && at < sizeof(*slot) + 63; at += 64)
+		__builtin_prefetch((const void *)((uintptr_t)slot + at));
+}
+
 static struct reply_slot *pool_get(struct reply_pool *pool)
 {
 	struct reply_slot *slot = STAILQ_FIRST(&pool->free);
@@ -65,6 +73,7 @@ static struct reply_slot *pool_get(struct reply_pool *pool)
 		return calloc(1, sizeof(*slot));
 	STAILQ_REMOVE_HEAD(&pool->free, link);
 	pool->nfree--;
+	slot_prefetch(STAILQ_FIRST(&pool->free));
 	return slot;
 }
 
@@ -151,6 +160,7 @@ struct reply_slot *reply_queue_push(struct reply_queue *q, struct slice tag)
 		pool_put(q->pool, slot);
 		return NULL;
 	}
+	__builtin_prefetch(slot->reply.data);
 	slot->queue = q;
 	slot->pool = q->pool;
 	slot->gate = (struct reply_gate){0};
@@ -279,6 +289,7 @@ size_t reply_queue_take(struct reply_queue *q, const struct reply_gate *reached,
 
 	for (slot = STAILQ_FIRST(&q->slots); slot != NULL; slot = next) {
 		next = STAILQ_NEXT(slot, link);
+		slot_prefetch(next);
 		if (!slot->complete && q->unordered)
 			continue;
 		if (!slot->complete || !reply_gate_open(&slot->gate, reached))

@@ -32,19 +32,34 @@ static void prefetch_item(const struct store *s, location l)
 		__builtin_prefetch(seg->base + at);
 }
 
+/* As in a pipeline that fills or drains a collection. */
+static bool are_one_key(const struct slice *keys, size_t n)
+{
+	for (size_t i = 1; i < n; i++)
+		if (keys[i].len != keys[0].len ||
+		    !bytes_equal(keys[i].data, keys[0].data, keys[0].len))
+			return false;
+	return true;
+}
+
 void hints_fill(struct hints *h, const struct store *s,
 		const struct slice *keys, size_t n, bool values)
 {
+	size_t distinct;
+
 	h->next = h->n = 0;
 	if (n == 0)
 		return;
 	if (n > STORE_HINTS_MAX)
 		n = STORE_HINTS_MAX;
-	index_get_many(s->keys.index, keys, n, h->places);
+	distinct = are_one_key(keys, n) ? 1 : n;
+	index_get_many(s->keys.index, keys, distinct, h->places);
+	for (size_t i = distinct; i < n; i++)
+		h->places[i] = h->places[0];
 	memcpy(h->keys, keys, n * sizeof(*keys));
 	h->changes = index_changes(s->keys.index);
 	h->n = (unsigned)n;
-	for (size_t i = 0; i < n && values; i++)
+	for (size_t i = 0; i < distinct && values; i++)
 		if (h->places[i].leaf != NULL)
 			prefetch_item(s, h->places[i].location);
 }

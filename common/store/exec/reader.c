@@ -42,7 +42,7 @@ void store_reader_hint(struct store_reader *r, const struct store *s,
 	hints_fill(&r->hints, s, keys, n, values);
 }
 
-static bool is_cold(struct store_reader *r, location l)
+static inline bool is_cold(struct store_reader *r, location l)
 {
 	const struct segment *seg = store_segment(r->s, l);
 	uint64_t at = location_offset(l), size = location_size(l);
@@ -55,8 +55,8 @@ static bool is_cold(struct store_reader *r, location l)
 	return r->met_cold;
 }
 
-static bool is_plain(struct store_reader *r, struct slice key, location l,
-		     struct stored_item *item)
+static inline bool is_plain(struct store_reader *r, struct slice key,
+			    location l, struct stored_item *item)
 {
 	const struct segment *seg = store_segment(r->s, l);
 
@@ -68,8 +68,9 @@ static bool is_plain(struct store_reader *r, struct slice key, location l,
 }
 
 /* The key is at `l` if it is `found`. */
-static inline bool read_found(struct store_reader *r, struct slice key,
-			      bool found, location l, struct stored_item *item)
+__attribute__((always_inline)) static inline bool read_found(
+	struct store_reader *r, struct slice key, bool found, location l,
+	struct stored_item *item)
 {
 	if (!found) {
 		if (r->s->commit.last_delete > r->s->commit.revealed)

@@ -9,6 +9,7 @@
  * can move the waiting records elsewhere. A replicated log keeps these entries
  * until the record is committed (log/commit.h).
  */
+#include "base/clock.h"
 #include "segment/prefix_tombstone.h"
 #include "store/write/collect.h"
 
@@ -423,6 +424,12 @@ void store_encode_items(const struct store *s, struct placed *p,
 	p->encoded += n;
 }
 
+static uint64_t now_seconds(const struct store *s)
+{
+	return s->options.now_ms != NULL ? store_now(s) / 1000
+					 : clock_wall_seconds();
+}
+
 static void encode_header(const struct store *s, const struct placed *p)
 {
 	struct record record = {
@@ -430,7 +437,7 @@ static void encode_header(const struct store *s, const struct placed *p)
 		.count = (uint32_t)p->n,
 		.version = s->commit.version + 1,
 		.term = commit_term(s),
-		.time = commit_is_timed(s) ? store_now(s) / 1000 : 0,
+		.time = commit_is_timed(s) ? now_seconds(s) : 0,
 	};
 
 	record_encode(p->items - RECORD_HEADER, &record, p->digest);

@@ -509,10 +509,18 @@ static enum feed_result protocol_error(struct resp_conn *conn,
 static size_t note_keys(struct ahead *a, size_t n,
 			const struct ahead_command *c)
 {
+	const struct command *command = c->command;
 	size_t i = 0;
 
+	/* Most commands have one key, after their name. */
+	if (command->last_key == 1 && command->keys_counted_at == 0) {
+		if (n < AHEAD_KEYS && c->nwords > 1 &&
+		    c->words[1].len - 1 < KV_KEY_MAX)
+			a->keys[n++] = c->words[1];
+		return n;
+	}
 	while (n < AHEAD_KEYS &&
-	       (i = command_next_key(c->command, c->words, c->nwords, i)) != 0)
+	       (i = command_next_key(command, c->words, c->nwords, i)) != 0)
 		if (c->words[i].len - 1 < KV_KEY_MAX)
 			a->keys[n++] = c->words[i];
 	return n;
