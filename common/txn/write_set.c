@@ -75,6 +75,12 @@ int write_set_own(struct write_set *w)
 	return w->cap != 0 ? 0 : resize(w, w->n + 1);
 }
 
+int write_set_reserve(struct write_set *w, size_t more)
+{
+	return w->n + more <= w->cap ? 0
+				     : resize(w, w->n + MAX(more, w->n / 2));
+}
+
 static int add_to_order(struct write_set *w, size_t at)
 {
 	uint64_t old;

@@ -63,6 +63,10 @@ int write_set_put_all(struct write_set *w, struct change *changes, size_t n);
 /* Adds a change whose key is known not to be in the set. */
 int write_set_append(struct write_set *w, const struct change *change);
 
+/* Makes room for `more` changes at once. Growing to many takes three times the
+ * memory, because the arena keeps each earlier list. */
+int write_set_reserve(struct write_set *w, size_t more);
+
 /* Copies an adopted list, so that the caller may modify it. */
 int write_set_own(struct write_set *w);
 

@@ -234,6 +234,16 @@ void collection_clear(struct collection *c)
 	c->npacked = c->packed_bytes = 0;
 }
 
+void collection_expect(struct collection *c, uint64_t elements)
+{
+	uint64_t entries = c->type == TYPE_ZSET ? 2 * elements : elements;
+
+	/* The rest is for the head, the owner record and the like. */
+	if (entries > PACKED_ENTRIES && c->txn->failed == 0)
+		c->txn->failed = write_set_reserve(&c->txn->writes,
+						   entries + PACKED_ENTRIES);
+}
+
 /* ---- single entries ---- */
 
 static struct slice subkey(const struct collection *c, struct slice name,
@@ -557,6 +567,7 @@ void item_copy(struct txn *t, const struct item *from, struct slice to)
 	copy.expires_ms = source.expires_ms;
 	copy.count = source.count;
 	memcpy(copy.state, source.state, sizeof(copy.state));
+	collection_expect(&copy, source.count);
 	begin_generation(&copy);
 	do {
 		b.n = 0;

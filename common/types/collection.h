@@ -90,6 +90,9 @@ void collection_touch(struct collection *c);
 /* Removes all entries in O(1); the count becomes 0. */
 void collection_clear(struct collection *c);
 
+/* About so many elements are going to be put or deleted. */
+void collection_expect(struct collection *c, uint64_t elements);
+
 /* A name has 1 to ENTRY_NAME_MAX bytes. */
 bool collection_get(struct collection *c, struct slice name,
 		    struct slice *value);

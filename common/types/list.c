@@ -191,6 +191,7 @@ static const struct pair *take(struct collection *c, enum list_end end,
 	taken = sequence_read(c, which, n);
 	if (taken == NULL || n == 0)
 		return taken;
+	collection_expect(c, n);
 	for (uint64_t i = 0; i < n; i++)
 		erase(c, taken[i].name);
 	move_end(c, end, label_of(taken[n - 1].name));

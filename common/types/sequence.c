@@ -87,6 +87,7 @@ bool sequence_keep_few(struct collection *c, const struct entries *which,
 	if (kept == NULL)
 		return false;
 	collection_clear(c);
+	collection_expect(c, n);
 	for (uint64_t i = 0; i < n; i++)
 		collection_put(c, kept[i].name, kept[i].value);
 	c->count = n;

@@ -332,6 +332,7 @@ bool members_store(struct txn *t, struct slice key, enum value_type type,
 	struct collection c;
 
 	collection_replace(&c, t, key, type);
+	collection_expect(&c, m.n);
 	for (size_t i = 0; i < m.n && t->failed == 0; i++)
 		if (type == TYPE_ZSET)
 			zset_update(&c, m.list[i], NULL);

@@ -222,6 +222,7 @@ void stream_trim(struct collection *c, uint64_t n)
 	removed = sequence_read(c, &oldest, n);
 	if (removed == NULL)
 		return;
+	collection_expect(c, n);
 	for (uint64_t i = 0; i < n; i++)
 		collection_delete(c, removed[i].name);
 	c->count -= n;

@@ -181,6 +181,7 @@ void zset_delete_members(struct collection *z, struct members m)
 		collection_clear(z);
 		return;
 	}
+	collection_expect(z, m.n);
 	for (size_t i = 0; i < m.n && z->txn->failed == 0; i++)
 		delete_scored(z, m.list[i]);
 }
@@ -392,6 +393,7 @@ static void keep_others(struct collection *z, const struct zset_range *r)
 			 before.to.len != 0 ? collection_count(z, &before) : 0);
 	high = read_ranks(z, low.n + r->count, z->count);
 	collection_clear(z);
+	collection_expect(z, low.n + high.n);
 	add_new(z, low);
 	add_new(z, high);
 }

@@ -277,6 +277,7 @@ static void store(struct call *c, const struct sort *s)
 		if (!result_at(s, i, &values[i]))
 			values[i] = slice_of(NULL, 0);
 	collection_replace(&list, c->txn, *s->target, TYPE_LIST);
+	collection_expect(&list, n);
 	for (size_t i = 0; i < n && c->txn->failed == 0; i++)
 		list_push(&list, LIST_RIGHT, values[i]);
 	if (!collection_save(&list))
