@@ -7,7 +7,6 @@
  */
 #include "base/arena.h"
 
-#include "base/coroutine.h"
 #include "base/memory_budget.h"
 
 #include <stdint.h>
@@ -76,7 +75,6 @@ static void free_all(struct arena_block *block)
 	while (block != NULL) {
 		struct arena_block *older = block->older;
 
-		coroutine_spend(block->cap / COROUTINE_UNIT_BYTES);
 		block_free(block);
 		block = older;
 	}
@@ -106,6 +104,20 @@ void arena_release(struct arena *a)
 	free_all(a->newest);
 	a->newest = NULL;
 	set_bytes(a, 0);
+}
+
+size_t arena_release_part(struct arena *a)
+{
+	struct arena_block *block = a->newest;
+	size_t cap;
+
+	if (block == NULL)
+		return 0;
+	cap = block->cap;
+	a->newest = block->older;
+	block_free(block);
+	set_bytes(a, a->bytes - cap);
+	return cap;
 }
 
 void arena_free(struct arena *a)

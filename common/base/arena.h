@@ -47,6 +47,9 @@ void arena_free(struct arena *a); /* NULL is allowed */
 /* Gives back all memory. */
 void arena_release(struct arena *a);
 
+/* The same for one block. Returns its size; 0: none was left. */
+size_t arena_release_part(struct arena *a);
+
 /* In a fresh block; NULL: out of memory. */
 void *arena_alloc_slow(struct arena *a, size_t size);
 

@@ -3,8 +3,8 @@
  */
 #include "txn/key_map.h"
 
-#include "base/coroutine.h"
 #include "base/err.h"
+#include "txn/coroutine.h"
 
 #include <stdlib.h>
 

@@ -3,7 +3,7 @@
  * own position (txn_suspend()), such as a write of many elements.
  *
  * The back end may pause the transaction to run it again as a coroutine, yield
- * if it is one (base/coroutine.h), or fail it. Whatever the transaction has
+ * if it is one (coroutine.h), or fail it. Whatever the transaction has
  * read stays valid and current across a yield.
  */
 #ifndef TXN_PACE_H

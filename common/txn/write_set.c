@@ -4,7 +4,7 @@
  */
 #include "txn/write_set.h"
 
-#include "base/coroutine.h"
+#include "txn/coroutine.h"
 #include "txn/range.h"
 #include "txn/value_pool.h"
 

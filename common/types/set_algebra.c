@@ -6,7 +6,7 @@
  */
 #include "types/set_algebra.h"
 
-#include "base/coroutine.h"
+#include "txn/coroutine.h"
 #include "txn/pace.h"
 #include "types/map.h"
 

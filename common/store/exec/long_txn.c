@@ -7,11 +7,11 @@
  */
 #include "store/exec/long_txn.h"
 
-#include "base/coroutine.h"
 #include "ops/ops.h"
 #include "store/exec/dimension.h"
 #include "store/memory.h"
 #include "store/write/steps.h"
+#include "txn/coroutine.h"
 #include "txn/pace.h"
 
 #include <stdio.h>
@@ -194,7 +194,8 @@ static void run(void *arg)
 	if (r != 0)
 		fail(l, r);
 	txn_end(&l->x.txn);
-	arena_release(&l->memory);
+	for (size_t bytes; (bytes = arena_release_part(&l->memory)) != 0;)
+		coroutine_spend(bytes / COROUTINE_UNIT_BYTES);
 }
 
 /* ---- steps ---- */

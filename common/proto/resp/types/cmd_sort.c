@@ -1,9 +1,9 @@
 /*
  * cmd_sort.c - SORT and SORT_RO, over a list, a set or a sorted set.
  */
-#include "base/coroutine.h"
 #include "proto/resp/families.h"
 #include "proto/resp/types/elements.h"
+#include "txn/coroutine.h"
 #include "txn/database.h"
 #include "txn/pace.h"
 #include "types/list.h"

@@ -3,9 +3,9 @@
  */
 #include "proto/resp/types/elements.h"
 
-#include "base/coroutine.h"
 #include "proto/resp/glob.h"
 #include "proto/resp/resp_conn.h"
+#include "txn/coroutine.h"
 #include "txn/interrupt.h"
 #include "txn/typed.h"
 #include "types/map.h"
