@@ -13,9 +13,9 @@
 /* cJSON reads no longer numbers. */
 #define NUMBER_MAX 63
 
-#define NOT_UTF8                                        \
-	"contains invalid UTF-8: send it as base64 in " \
-	"'key64' or 'value64'"
+#define AS_BASE64 \
+	"send it as base64 in 'key64' or 'value64', or an element in 'base64'"
+#define NOT_UTF8 "contains invalid UTF-8: " AS_BASE64
 
 /* Both return NULL. */
 static const char *refuse(struct json_reader *r, const char *at,
@@ -94,10 +94,9 @@ static const char *skip_unicode(struct json_reader *r, const char *at)
 			      "four hexadecimal digits must follow "
 			      "'\\u'");
 	if (v == 0)
-		return refuse_text(
-			r, at,
-			"contains \\u0000, which is not allowed in text: send "
-			"it as base64 in 'key64' or 'value64'");
+		return refuse_text(r, at,
+				   "contains \\u0000, which is not allowed in "
+				   "text: " AS_BASE64);
 	if (v >> 10 == FIRST_HALF) {
 		at += 6;
 		whole = r->end - at >= 2 && memcmp(at, "\\u", 2) == 0 &&

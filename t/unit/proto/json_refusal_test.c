@@ -128,7 +128,8 @@ static void text_that_is_no_text_is_refused_by_name(void)
 		{"{\"key\":\"a\\u0000b\"}", KV_EDATA,
 		 "'key' contains \\u0000, which is not allowed in text: send "
 		 "it as base64 "
-		 "in 'key64' or 'value64' (byte 10)"},
+		 "in 'key64' or 'value64', or an element in 'base64' (byte "
+		 "10)"},
 		{"{\"value\":\"\x80\"}", KV_EDATA, "'value' " NO_UTF8("11")},
 		{"{\"value\":\"\xc0\x80\"}", KV_EDATA,
 		 "'value' " NO_UTF8("11")},
