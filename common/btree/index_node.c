@@ -115,17 +115,16 @@ __attribute__((always_inline)) static inline int compare_rest(
 static inline unsigned lower_bound(const head_t *heads, unsigned n,
 				   uint32_t head)
 {
-	const head_t *base = heads;
+	size_t step, at;
 
 	if (n == 0)
 		return 0;
-	while (n > 1) {
-		unsigned half = n / 2;
-
-		base += half & (0 - (size_t)(base[half - 1] < head));
-		n -= half;
-	}
-	return (unsigned)(base - heads) + (*base < head);
+	/* The first probe leaves a range whose length is a power of two. */
+	step = (size_t)1 << (31 - __builtin_clz(n));
+	at = (n - step) & (0 - (size_t)(heads[step - 1] < head));
+	while ((step /= 2) != 0)
+		at += step & (0 - (size_t)(heads[at + step - 1] < head));
+	return (unsigned)at + (heads[at] < head);
 }
 
 /* Whether entry i, whose head is the suffix's, is that suffix and all of it is
@@ -224,21 +223,28 @@ unsigned node_search(const struct node *nd, struct slice key, bool *found)
 	return search_ties(nd, at, head, suffix, found);
 }
 
-bool node_find(const struct node *nd, struct slice key, unsigned *at)
+__attribute__((noinline)) static bool find_among_ties(const struct node *nd,
+						      struct slice key,
+						      unsigned *at)
 {
 	struct slice suffix;
 	bool found = false;
-	uint32_t head;
 
-	if (*at == nd->n || compare_prefix(nd, key, &suffix) != 0)
-		return false;
-	head = head_of(key, nd->prefix_len);
-	if (node_heads(nd)[*at] != head)
-		return false;
-	found = is_whole(nd, *at, suffix);
-	if (!found)
-		*at = search_ties(nd, *at, head, suffix, &found);
+	if (compare_prefix(nd, key, &suffix) == 0)
+		*at = search_ties(nd, *at, node_heads(nd)[*at], suffix, &found);
 	return found;
+}
+
+bool node_find(const struct node *nd, struct slice key, unsigned *at)
+{
+	size_t n = nd->prefix_len;
+
+	if (*at == nd->n || key.len < n ||
+	    node_heads(nd)[*at] != head_of(key, n))
+		return false;
+	if (!is_whole(nd, *at, slice_of(key.data + n, key.len - n)))
+		return find_among_ties(nd, key, at);
+	return bytes_equal(key.data, node_prefix(nd), n);
 }
 
 void node_entry(const struct node *nd, unsigned i, struct held *out)

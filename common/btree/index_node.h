@@ -350,6 +350,7 @@ static inline uint64_t child_value(const struct node *child)
  * all at once instead of line after line. */
 static inline void node_prefetch(const struct node *nd)
 {
+#pragma GCC unroll 6
 	for (size_t line = 0; line < 6; line++)
 		__builtin_prefetch(node_at(nd, line * CACHE_LINE));
 }

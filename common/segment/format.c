@@ -218,10 +218,13 @@ static uint64_t item_sum(const char *at, size_t size)
 	return XXH3_64bits(at + 8, size - 8);
 }
 
-void item_encode(char *at, const struct stored_item *item)
+size_t item_encode(char *at, const struct stored_item *item)
 {
+	size_t size = padded(item_header_size(item->flags) + item->key.len +
+			     item_payload(item));
 	char *p = at + ITEM_HEAD;
 
+	put_le64(at + size - RECORD_ALIGN, 0); /* the padding */
 	put_le32(at + 8, (uint32_t)item->value.len);
 	put_le32(at + 12, (uint32_t)item->key.len | item->flags << 24);
 	put_le64(at + 16, item->version);
@@ -243,10 +246,8 @@ void item_encode(char *at, const struct stored_item *item)
 	p += item->key.len;
 	if (item->value.len != 0)
 		memcpy(p, item->value.data, item->value.len);
-	p += item_payload(item);
-	while ((p - at) % RECORD_ALIGN != 0)
-		*p++ = 0;
-	put_le64(at, item_sum(at, (size_t)(p - at)));
+	put_le64(at, item_sum(at, size));
+	return size;
 }
 
 /* Completes an item that was decoded as if it had no vector. */

@@ -243,7 +243,8 @@ static inline struct slice item_key(const char *at)
 
 /* Bytes that an item takes; 0 if that is over what a record may hold. */
 size_t item_size(const struct stored_item *item);
-void item_encode(char *at, const struct stored_item *item);
+/* Writes an item that has a size, and returns that. */
+size_t item_encode(char *at, const struct stored_item *item);
 
 /* Reads the item at `at`; false if it is none, or does not fit in `room` bytes.
  * Its checksum is another matter. */

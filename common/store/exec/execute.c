@@ -140,7 +140,8 @@ static int drop_idle(struct store_txn *x, const struct request *req)
 	return 0;
 }
 
-int txn_keep_values(struct store_txn *x, struct change *changes, size_t n)
+inline int txn_keep_values(struct store_txn *x, struct change *changes,
+			   size_t n)
 {
 	const struct group *g = TAILQ_LAST(&x->s->commit.groups, group_queue);
 	uintptr_t from = g != NULL ? (uintptr_t)g->bytes.data : 0;

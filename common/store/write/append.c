@@ -21,7 +21,8 @@
 #define GROUP_FULL (8u << 20)
 
 /* Plans the next segment; its file is made by the flush of its first group. */
-static int roll(struct store *s, uint64_t need, enum space_use use)
+__attribute__((noinline)) static int roll(struct store *s, uint64_t need,
+					  enum space_use use)
 {
 	struct segment_header header = {
 		.store_id = s->ident.id,
@@ -172,7 +173,9 @@ static int record_bytes(const struct change *changes, size_t n, uint64_t *size,
 }
 
 /* The entry stays if a rollback could bring back an item that shares it. */
-static void forget_expiry(struct store *s, struct slice key, uint64_t ms)
+__attribute__((noinline)) static void forget_expiry(struct store *s,
+						    struct slice key,
+						    uint64_t ms)
 {
 	const struct deleted_range *range = NULL;
 	struct stored_item old;
@@ -316,8 +319,8 @@ static void apply_delete(struct store *s, const struct stored_item *item,
 			      item->version);
 }
 
-static int apply_prefix(struct store *s, const struct stored_item *item,
-			uint64_t seq)
+__attribute__((noinline)) static int apply_prefix(
+	struct store *s, const struct stored_item *item, uint64_t seq)
 {
 	struct deleted_range *range =
 		history_cut(&s->history, &s->keys, tombstone_prefix(item->key));
@@ -335,7 +338,8 @@ static int apply_prefix(struct store *s, const struct stored_item *item,
 	return 0;
 }
 
-void store_undo_or_lose(struct store *s, const struct undo *u)
+__attribute__((noinline)) void store_undo_or_lose(struct store *s,
+						  const struct undo *u)
 {
 	struct stored_item item;
 	uint64_t seq;
@@ -395,7 +399,8 @@ static void group_cut(struct group *g, uint64_t size, uint64_t seq_before)
 	g->seg->records--;
 }
 
-void store_drop_empty(struct store *s, struct group *g)
+__attribute__((noinline)) void store_drop_empty(struct store *s,
+						struct group *g)
 {
 	if (g->records != 0)
 		return;
@@ -415,11 +420,11 @@ void store_encode_items(const struct store *s, struct placed *p,
 {
 	for (size_t i = 0; i < n; i++) {
 		struct stored_item item;
+		char *at = p->end;
 
 		change_item(&changes[i], s->commit.version + 1, &item);
-		item_encode(p->end, &item);
-		p->digest = item_digest(p->end, p->digest);
-		p->end += item_size(&item);
+		p->end += item_encode(at, &item);
+		p->digest = item_digest(at, p->digest);
 	}
 	p->encoded += n;
 }
@@ -476,13 +481,14 @@ int store_may_append(const struct store *s)
 }
 
 /* Removing elements rewrites their head, and has to work on a full disk. */
-static bool removes_elements(const struct store *s, const struct change *head)
+__attribute__((noinline)) static bool removes_elements(
+	const struct store *s, const struct change *head)
 {
 	struct stored_item item;
 	const char *why;
 	location l;
 
-	if (!head->typed || !store_is_full(s, &why) ||
+	if (!store_is_full(s, &why) ||
 	    !index_get(s->keys.index, head->key, &l) || !location_is_typed(l))
 		return false;
 	change_item(head, 0, &item);
@@ -500,7 +506,8 @@ enum space_use store_space_use(const struct store *s,
 
 		if (key_is_system(c->key) && key_generation(c->key) == 0)
 			continue;
-		if (c->kind == CHANGE_SET && !removes_elements(s, c))
+		if (c->kind == CHANGE_SET &&
+		    (!c->typed || !removes_elements(s, c)))
 			return SPACE_GROWTH;
 		use = SPACE_DELETIONS;
 	}
@@ -513,6 +520,7 @@ int store_reserve(struct store *s, uint64_t size, size_t n, enum space_use use,
 	char *record;
 	int r = size > RECORD_LENGTH_MAX ? refuse_size() : store_may_append(s);
 
+	p->group = NULL;
 	p->n = n;
 	p->size = size;
 	if (r == 0 && use == SPACE_GROWTH)
@@ -552,7 +560,8 @@ int store_place(struct store *s, const struct change *changes, size_t n,
 				      p);
 }
 
-void store_withdraw(struct store *s, const struct placed *p, int code)
+__attribute__((noinline)) void store_withdraw(struct store *s,
+					      const struct placed *p, int code)
 {
 	group_cut(p->group, p->size, s->commit.appended);
 	store_drop_empty(s, p->group);
@@ -571,7 +580,11 @@ void store_complete(struct store *s, const struct placed *p)
 	s->stats.written_bytes += p->size;
 }
 
-int store_append(struct store *s, const struct change *changes, size_t n)
+/* Long writes call the parts one by one. Here they are inlined, except for the
+ * rare ones. */
+__attribute__((flatten)) int store_append(struct store *s,
+					  const struct change *changes,
+					  size_t n)
 {
 	struct placed p;
 	int r = store_place(s, changes, n, &p);

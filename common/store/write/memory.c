@@ -239,7 +239,9 @@ int store_admit(struct store *s, const struct change *changes, size_t n)
 	if (m == NULL || n == 0)
 		return 0;
 	bytes = change_bytes(changes) + ITEM_BYTES;
-	if (n != 1 || bytes > s->limit.credit ||
+	if (n == 2) /* as an element with its head */
+		bytes += change_bytes(changes + 1) + ITEM_BYTES;
+	if (n > 2 || bytes > s->limit.credit ||
 	    atomic_load_explicit(&m->exceeded, memory_order_relaxed))
 		return admit_slow(s, changes, n);
 	s->limit.credit -= bytes;
