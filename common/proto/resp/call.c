@@ -223,6 +223,8 @@ void call_count_error(const struct call *c)
 {
 	struct resp_shared *shared = c->conn->shared;
 
+	if (c->counted)
+		return;
 	shared->counts.errors++;
 	/* Otherwise the reply is dropped, and the command may run again. */
 	if (c->failed == 0)

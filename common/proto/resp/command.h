@@ -114,7 +114,8 @@ struct call {
 	size_t mark;	       /* where its reply begins in `out` */
 	unsigned db;
 	bool resp3;
-	bool nested; /* in a transaction or a script */
+	bool nested;  /* in a transaction or a script */
+	bool counted; /* its error is that of a nested call */
 	struct call_wait wait;
 	int failed; /* KV_E...: the transaction ends with it */
 };

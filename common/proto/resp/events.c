@@ -174,7 +174,9 @@ void events_add(struct call *c, enum event_class class, const char *name,
 	struct events *events = c->events;
 	struct recorded *r;
 
-	if (class == EVENT_NEW && !events_want_new(events))
+	/* One event is enough to stand in for the record's other items. */
+	if (!(events->classes & CLASS_BIT(class)) &&
+	    (class == EVENT_NEW || events->count != 0))
 		return;
 	events->bytes += event_size(&e);
 	if (++events->count > EVENTS_MAX || events->bytes > EVENT_BYTES_MAX)

@@ -122,7 +122,7 @@ static void text_that_is_no_text_is_refused_by_name(void)
 {
 #define NO_UTF8(n)                                                 \
 	"contains invalid UTF-8: send it as base64 in 'key64' or " \
-	"'value64' (byte " n ")"
+	"'value64', or an element in 'base64' (byte " n ")"
 #define LONE(n) "contains an unpaired surrogate (byte " n ")"
 	static const struct refusal table[] = {
 		{"{\"key\":\"a\\u0000b\"}", KV_EDATA,

@@ -156,10 +156,19 @@ static int on_error(lua_State *lua)
 	return 1;
 }
 
+static bool is_error_of_last_command(const struct eval *e, struct slice error)
+{
+	const struct buf *reply = &e->scripts->reply;
+
+	return e->ran && reply->len > 3 && reply->data[0] == '-' &&
+	       slice_eq(error, slice_of(reply->data + 1, reply->len - 3));
+}
+
 static void write_error(lua_State *lua, const struct eval *e)
 {
 	struct script_sha sha = script_sha_of(e->script->text);
 
+	e->call->counted = is_error_of_last_command(e, script_string(lua, -1));
 	lua_pushfstring(lua, " script: %s, on @" SANDBOX_CHUNK ":%d.", sha.hex,
 			e->error_line);
 	lua_concat(lua, 2);

@@ -35,6 +35,7 @@ struct eval {
 	bool resp3;	   /* see redis.setresp() */
 	size_t word_bytes; /* that its commands have taken */
 	bool aborted;
+	bool ran; /* scripts.reply is from a command, not a refusal */
 	int error_line;
 };
 

@@ -182,11 +182,12 @@ static void run_command(lua_State *lua, struct eval *e)
 	struct call c = make_call(lua, e);
 	const char *why = refusal(e, &c);
 
+	e->ran = false;
 	if (why != NULL)
 		resp_error(c.out, "ERR %s", why);
 	else if (strcmp(c.command->name, "select") == 0)
 		select_database(e, &c);
-	else if (conn_may_run(&c))
+	else if ((e->ran = conn_may_run(&c)))
 		resp_run_nested(&c);
 	if (c.txn->paused)
 		c.failed = KV_EUNAVAILABLE;
