@@ -20,6 +20,8 @@ struct pipeline {
 	struct steps_outcome *stepped;	  /* waits for store_step(); or NULL */
 	char encoded[TXN_LIST_REPLY_MAX]; /* what that returned of a command */
 	struct buf output, messages;	  /* of a detached command */
+	uint64_t steps_ended_ms;
+	uint64_t long_txn_ms; /* how long the last one took */
 	uint64_t frozen_ms; /* the expiry clock during a long transaction, or 0
 			     */
 	size_t waiting;	    /* bytes in groups */

@@ -40,6 +40,7 @@ struct progress {
 	/* The rest belongs to one request. */
 	bool paused;	  /* at least once */
 	bool catches_up;  /* it waits until expired keys have been removed */
+	bool is_long;	  /* it waits to run as a coroutine: see pace.h */
 	unsigned fetches; /* runs in a row that waited for the disk */
 	struct fetch *fetch;
 	struct search_job *search; /* see store/search_job.h */

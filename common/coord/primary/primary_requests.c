@@ -858,11 +858,27 @@ static struct pending *next_ready(struct requests *r, unsigned list)
 	return w;
 }
 
+/* Moves a stream's requests to the end of their list. */
+static void requeue(struct pending_list *list, uint64_t stream)
+{
+	struct pending_list moved = TAILQ_HEAD_INITIALIZER(moved);
+	struct pending *w, *after;
+
+	for (w = next_of_stream(TAILQ_FIRST(list), stream); w != NULL;
+	     w = after) {
+		after = next_of_stream(TAILQ_NEXT(w, next), stream);
+		TAILQ_REMOVE(list, w, next);
+		TAILQ_INSERT_TAIL(&moved, w, next);
+	}
+	TAILQ_CONCAT(list, &moved, next);
+}
+
 void primary_resume_paused(struct coord *c)
 {
 	const unsigned lists = PENDING_STATES - PENDING_PAUSED;
 	struct primary *p = (struct primary *)c;
 	struct requests *r = &p->requests;
+	bool had_write = p->steps.writes;
 	struct pending *w;
 
 	r->round++;
@@ -880,6 +896,12 @@ void primary_resume_paused(struct coord *c)
 			w->progress.spent = 0;
 			r->work += RUN_WORK;
 			resume_one(p, w);
+			if (had_write || !p->steps.writes)
+				continue;
+			/* After this long write, all others go first. */
+			requeue(&r->lists[list], p->steps.stream);
+			c->due = true;
+			return;
 		}
 	}
 }

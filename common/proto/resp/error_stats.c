@@ -32,8 +32,22 @@ void error_stats_note(struct error_stats *stats, struct slice reply)
 		e.code[n - 1] = c;
 	}
 	if (n == reply.len || n == ERROR_CODE_BYTES || reply.data[n] != ' ')
-		e = (struct error_count){"ERR", 1};
+		e = (struct error_count){.code = "ERR", .count = 1};
 	add(stats, &e);
+}
+
+void error_stats_mark(struct error_stats *stats)
+{
+	stats->marked = stats->n;
+	for (size_t i = 0; i < stats->n; i++)
+		stats->list[i].marked = stats->list[i].count;
+}
+
+void error_stats_rewind(struct error_stats *stats)
+{
+	stats->n = stats->marked;
+	for (size_t i = 0; i < stats->n; i++)
+		stats->list[i].count = stats->list[i].marked;
 }
 
 void error_stats_merge(struct error_stats *into, const struct error_stats *from)

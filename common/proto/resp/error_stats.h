@@ -14,15 +14,19 @@
 
 /* Empty if zeroed. */
 struct error_stats {
-	size_t n;
+	size_t n, marked;
 	struct error_count {
 		char code[ERROR_CODE_BYTES];
-		uint64_t count;
+		uint64_t count, marked;
 	} list[ERROR_CODES_MAX];
 };
 
 /* `reply` begins with its '-'. */
 void error_stats_note(struct error_stats *stats, struct slice reply);
+
+/* Rewinding returns to the counts at the mark: the run is to be repeated. */
+void error_stats_mark(struct error_stats *stats);
+void error_stats_rewind(struct error_stats *stats);
 
 void error_stats_merge(struct error_stats *into,
 		       const struct error_stats *from);

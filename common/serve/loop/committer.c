@@ -336,27 +336,32 @@ static bool begin_flush(struct committer *c, bool may_stay)
 	return false;
 }
 
-/* On a cluster node, only one iteration may lie between two long writes. The
- * tick would miss it, and background work would starve. A node has one loop, so
- * the gate is open. */
+static void on_tick(uv_timer_t *timer);
+
+/* Only one iteration may lie between two long writes. The tick would miss it,
+ * and background work would starve. */
 static void run_between_writes(struct committer *c)
 {
-	bool was = c->put_off;
+	bool was = c->put_off, ended;
 
-	c->put_off = store_is_in_steps(c->store);
+	gate_enter(c->gate);
+	c->put_off = c->store != NULL && store_is_in_steps(c->store);
+	ended = c->ended;
+	if (was && !c->put_off && !ended)
+		start_task(c);
+	gate_leave(c->gate);
 	if (!was || c->put_off)
 		return;
-	if (c->ended)
+	if (ended)
 		on_task_done(c, c);
-	else
-		start_task(c);
+	uv_timer_start(&c->tick, on_tick, 0, 0);
 }
 
 void committer_run(struct committer *c, struct hub *hub)
 {
 	bool may_stay = true, stays;
 
-	if (c->home->node != NULL && c->store != NULL)
+	if (hub == c->home)
 		run_between_writes(c);
 	/* Again while in place: the replies that a group sets free can let
 	 * requests in that were held back, and the loop must not go to sleep

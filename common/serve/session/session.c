@@ -188,6 +188,14 @@ static void unblock(struct session *s)
 		session_enlist(s, SESSIONS_STALLED);
 }
 
+static void requeue(struct session *s)
+{
+	if (s->pipeline.pumping || s->state != SESSION_OPEN)
+		return;
+	session_delist(s, SESSIONS_STALLED);
+	session_enlist(s, SESSIONS_STALLED);
+}
+
 static void on_reply(void *arg, const struct request *req,
 		     const struct reply *reply)
 {
@@ -229,9 +237,14 @@ static void on_reply(void *arg, const struct request *req,
 	} else {
 		hold_reply(s, slot, req, reply);
 	}
-	if (s->pipeline.stall == STALL_REPLY ||
-	    (s->pipeline.stall == STALL_TASK && s->pipeline.yielded == slot))
+	if (s->pipeline.stall == STALL_REPLY) {
 		s->pipeline.stall = STALL_NONE;
+	} else if (s->pipeline.stall == STALL_TASK &&
+		   s->pipeline.yielded == slot) {
+		s->pipeline.stall = STALL_NONE;
+		if (!hub->coord->unordered) /* those who waited go first */
+			requeue(s);
+	}
 	settle(s, NULL);
 	if (!s->pipeline.pumping && !session_is_closing(s))
 		session_enlist(s, SESSIONS_DIRTY);

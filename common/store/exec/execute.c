@@ -217,14 +217,34 @@ int txn_do_commit(struct txn *t, const struct request *req, struct reply *reply)
 }
 
 /* Discards the run of a transaction that has turned out to be long. */
-static int detach(struct store *s, const struct request *req,
-		  struct reply *reply)
+static int detach(struct store_txn *x, const struct request *req)
 {
+	struct reply *reply = x->reply;
+	int r = 0;
+
 	if (reply->raw.len != 0)
 		req->out->len -= reply->raw.len;
-	*reply = (struct reply){
-		.op = req->op, .expired = reply->expired, .unfinished = true};
-	return req->in_steps ? long_txn_begin(s, req, reply) : 0;
+	*reply = (struct reply){.op = req->op, .expired = reply->expired};
+	if (req->progress != NULL && long_txn_waits(x->s, req->progress)) {
+		pause_request(x, req);
+		return KV_EUNAVAILABLE;
+	}
+	if (req->in_steps)
+		r = long_txn_begin(x->s, req, reply);
+	reply->unfinished = r == 0;
+	return r;
+}
+
+static inline int run(struct store_txn *x, const struct request *req)
+{
+	if (req->in_steps && batch_is_long(x->s, req))
+		return batch_begin(x->s, req, x->reply);
+	if (req->progress != NULL && req->progress->is_long &&
+	    long_txn_is_known(x)) {
+		x->is_long = true;
+		return txn_pause(&x->txn);
+	}
+	return request_run(&x->txn, req, x->reply);
 }
 
 static void execute(struct store *s, const struct request *req,
@@ -259,9 +279,7 @@ static void execute(struct store *s, const struct request *req,
 	if (r == 0 && req->once.client.len != 0)
 		r = dedup_answered(&x, req, &answered);
 	if (r == 0 && !answered)
-		r = req->in_steps && batch_is_long(s, req)
-			    ? batch_begin(s, req, reply)
-			    : request_run(&x.txn, req, reply);
+		r = run(&x, req);
 	if (req->once.again && !answered)
 		r = dedup_remember_retry(&x, req, r);
 	txn_end(&x.txn);
@@ -270,7 +288,7 @@ static void execute(struct store *s, const struct request *req,
 	if (x.txn.paused && !x.is_long)
 		pause_request(&x, req);
 	else if (x.txn.paused)
-		reply->unfinished = (r = detach(s, req, reply)) == 0;
+		r = detach(&x, req);
 	if (s->log != NULL)
 		s->log->no_clock = false;
 	if (r != 0)

@@ -10,6 +10,7 @@
 #include "ops/ops.h"
 #include "store/exec/dimension.h"
 #include "store/memory.h"
+#include "store/write/collect.h"
 #include "store/write/steps.h"
 #include "txn/coroutine.h"
 #include "txn/pace.h"
@@ -24,6 +25,9 @@
 /* Time limits, for values that are large or on disk. */
 #define IN_PLACE_MS 10u
 #define STEP_MS 2u
+
+/* Between two of them, for other writers and for background work. */
+#define GAP_MS 2u
 
 struct long_txn {
 	struct store_txn x;
@@ -68,6 +72,24 @@ bool long_txn_detect(struct txn *t)
 	x->is_long = may_detach(x);
 	x->detachable = NULL;
 	return x->is_long && txn_pause(t) != 0;
+}
+
+bool long_txn_is_known(const struct store_txn *x)
+{
+	return x->detachable != NULL && may_detach(x);
+}
+
+/* A series of them must not make garbage faster than it is freed. That gets as
+ * much time as the last one took. */
+bool long_txn_waits(const struct store *s, struct progress *p)
+{
+	uint64_t gap = store_now(s) - s->commit.steps_ended_ms;
+	bool has_waited = p->is_long;
+
+	p->is_long = true;
+	return !has_waited || gap < GAP_MS ||
+	       (gap < s->commit.long_txn_ms &&
+		(collect_is_due(s) || s->history.bytes != 0));
 }
 
 /* ---- in the coroutine ---- */
@@ -209,6 +231,8 @@ static void step(struct store *s)
 		return;
 	s->commit.steps->flushed = NULL;
 	s->commit.frozen_ms = 0;
+	s->commit.long_txn_ms =
+		l->x.paced_ms - MIN(l->x.txn.now_ms, l->x.paced_ms);
 	if (l->failed != 0)
 		steps_fail(s, err_set(l->failed, "%s", l->why));
 	else

@@ -16,6 +16,12 @@
 /* txn_ops.pace of a transaction in place; it may set store_txn.is_long. */
 bool long_txn_detect(struct txn *t);
 
+/* For a request with progress.is_long: whether it may skip the run in place. */
+bool long_txn_is_known(const struct store_txn *x);
+
+/* Whether a request that is long has to pause before it begins. */
+bool long_txn_waits(const struct store *s, struct progress *p);
+
 /* The reply is `unfinished` and `detached`; store_step() returns the result. */
 MUST_CHECK int long_txn_begin(struct store *s, const struct request *req,
 			      struct reply *reply);

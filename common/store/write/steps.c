@@ -20,6 +20,7 @@ void steps_close(struct store *s)
 	hidden_release(&s->commit.steps->hidden);
 	free(s->commit.steps);
 	s->commit.steps = NULL;
+	s->commit.steps_ended_ms = store_now(s);
 }
 
 static void drop_source(struct steps *x)

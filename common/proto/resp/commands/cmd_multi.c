@@ -309,6 +309,7 @@ void cmd_exec(struct call *c)
 		resp_error(c->out, "ERR EXEC without MULTI");
 		return;
 	}
+	error_stats_mark(&conn->shared->error_stats);
 	if (conn->spoilt)
 		resp_error(c->out, "EXECABORT Transaction discarded because of "
 				   "previous errors.");
@@ -318,6 +319,7 @@ void cmd_exec(struct call *c)
 		run_queue(c);
 	if (c->txn->paused) { /* it will run again, or a clone of it */
 		conn->db = db;
+		error_stats_rewind(&conn->shared->error_stats);
 		return;
 	}
 	conn->multi = conn->spoilt = false;

@@ -377,7 +377,9 @@ static struct event event_of(const struct notifier *n,
 	if (!change->items->typed)
 		return (struct event){EVENT_STRING, slice_str("set"), key};
 	/* It belongs to the class of every type. */
-	return (struct event){types != 0 ? __builtin_ctz(types) : EVENT_LIST,
+	if (types == 0)
+		types = CLASSES_COLLECTIONS;
+	return (struct event){(enum event_class)__builtin_ctz(types),
 			      slice_str("change"), key};
 }
 
