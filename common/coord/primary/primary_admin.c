@@ -39,6 +39,8 @@ static void answer(struct primary *p, int code, const char *message)
 		.op = OP_CLUSTER, .code = code, .message = message};
 
 	p->admin.command.phase = ADMIN_IDLE;
+	if (p->store != NULL)
+		store_log_hold(p->store, false);
 	c->fn(c->arg, NULL, &reply);
 }
 
@@ -375,6 +377,10 @@ static void step_transfer(struct primary *p)
 {
 	struct admin_command *c = &p->admin.command;
 
+	/* With an entry less than the others, the heir would lose the election.
+	 */
+	if (p->store != NULL)
+		store_log_hold(p->store, true);
 	if (p->core.leader == c->member.id)
 		answer(p, 0, NULL);
 	else if (p->core.leads && c->phase == ADMIN_BEGUN)

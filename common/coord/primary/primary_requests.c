@@ -233,7 +233,7 @@ void primary_mind_locks(struct primary *p)
 	p->locks_term = term;
 	p->locks.durable = all_keep_job_state(p);
 	if (term != 0 && p->store != NULL && primary_takes_part(p) &&
-	    !primary_is_busy(p))
+	    !primary_is_busy(p) && !admin_hands_over(&p->admin))
 		locks_tick(&p->locks, p->now);
 }
 

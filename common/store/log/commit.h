@@ -97,6 +97,11 @@ static inline uint64_t commit_wait_for(const struct store *s,
 	return version > s->commit.agreed ? version : 0;
 }
 
+static inline bool commit_is_held(const struct store *s)
+{
+	return s->log != NULL && s->log->held;
+}
+
 /* What ends then, or earlier, is gone for whoever asks.
  * Another node's clock may be slower, and it may lead soon: what has expired is
  * for the log to say. It does not while there is no room to say it. */

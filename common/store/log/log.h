@@ -54,6 +54,7 @@ struct store_log {
 	 * that is carried out says so; else the clock decides. */
 	bool no_clock;
 	uint64_t expiry_steps[2]; /* where the last two ended, oldest first */
+	bool held;		  /* see store_log_hold() */
 	bool prefixes;		  /* see store_log_allow_prefixes() */
 
 	/* Entries agreed+1 .. appended are pending[pending_head..+npending);

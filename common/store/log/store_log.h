@@ -201,6 +201,9 @@ int store_log_propose(struct store *s, const struct change *changes, size_t n);
  * prefix tombstones. */
 void store_log_allow_prefixes(struct store *s);
 
+/* While it is held, a leader logs neither expiry nor garbage collection. */
+void store_log_hold(struct store *s, bool held);
+
 /* While the others have no room for more: what would grow the store is refused
  * with KV_EFULL and this text. NULL: no longer. */
 void store_log_refuse(struct store *s, const char *why);

@@ -101,6 +101,11 @@ void store_log_refuse(struct store *s, const char *why)
 		 why != NULL ? why : "");
 }
 
+void store_log_hold(struct store *s, bool held)
+{
+	s->log->held = held;
+}
+
 void store_log_allow_prefixes(struct store *s)
 {
 	s->log->prefixes = true;

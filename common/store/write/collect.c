@@ -215,7 +215,7 @@ bool collect_is_due(const struct store *s)
 	return (s->collector.suspects.len != 0 || sweep_is_due(s)) &&
 	       commit_leads(s) && s->health.failed == 0 &&
 	       !s->health.incomplete && !s->options.read_only &&
-	       s->commit.steps == NULL;
+	       s->commit.steps == NULL && !commit_is_held(s);
 }
 
 /* Suspects and the sweep take turns, so that neither starves. */

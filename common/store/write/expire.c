@@ -172,7 +172,7 @@ size_t store_expire(struct store *s, size_t max)
 		follow_expiry(s);
 	if (s->keys.next_expiry_ms == UINT64_MAX || s->health.failed ||
 	    s->options.read_only || s->commit.steps != NULL ||
-	    !commit_leads(s) || s->ident.registers)
+	    !commit_leads(s) || commit_is_held(s) || s->ident.registers)
 		return 0;
 	now = to = store_expiry_clock(s);
 	if (now < s->keys.next_expiry_ms) {
