@@ -30,7 +30,9 @@ struct sort {
 	const struct slice *by, *target; /* may be NULL */
 	struct slice *columns;		 /* the patterns of GET */
 	size_t ncolumns;
-	struct row *rows;
+	/* Pointers are sorted: qsort() would move larger elements into place in
+	 * one pass, without a comparison at which to yield. */
+	struct row **rows;
 	size_t nrows;
 };
 
@@ -136,15 +138,18 @@ static bool read_rows(struct sort *s, struct collection *source, uint64_t first,
 {
 	enum value_type type = source->type;
 	struct entries which = {0};
+	struct row *rows = call_alloc(s->call, (n + 1) * sizeof(*rows));
 	const struct pair *e;
 
-	s->rows = call_alloc(s->call, (n + 1) * sizeof(*s->rows));
+	if (rows != NULL)
+		s->rows = call_alloc(s->call, (n + 1) * sizeof(struct row *));
 	if (type != TYPE_LIST)
 		which = type == TYPE_SET ? map_entries(false) : zset_entries();
 	if (first != 0 && n != 0 &&
 	    !collection_nth(source, &which, first, &which.from))
 		return sequence_damaged(source);
-	e = s->rows != NULL ? sequence_read(source, &which, n) : NULL;
+	e = rows != NULL && s->rows != NULL ? sequence_read(source, &which, n)
+					    : NULL;
 	if (e == NULL)
 		return false;
 	for (size_t i = 0; i < n; i++) {
@@ -155,8 +160,9 @@ static bool read_rows(struct sort *s, struct collection *source, uint64_t first,
 			element = map_decode(e[i].name, e[i].value).name;
 		if (type == TYPE_ZSET)
 			element = zset_decode(e[i].name, e[i].value).member;
+		rows[i] = (struct row){.element = element};
 		s->rows[s->unsorted && s->descending ? n - 1 - i : i] =
-			(struct row){.element = element};
+			&rows[i];
 	}
 	s->nrows = n;
 	return true;
@@ -184,8 +190,10 @@ static bool parse_number(struct call *c, struct slice text, double *number)
 static int compare_rows(const void *left, const void *right, void *arg)
 {
 	const struct sort *s = arg;
-	const struct row *a = s->descending ? right : left;
-	const struct row *b = s->descending ? left : right;
+	const struct row *a =
+		*(struct row *const *)(s->descending ? right : left);
+	const struct row *b =
+		*(struct row *const *)(s->descending ? left : right);
 	int order = (a->number > b->number) - (a->number < b->number);
 
 	coroutine_spend(1);
@@ -200,7 +208,7 @@ static bool sort_rows(struct sort *s)
 	struct call *c = s->call;
 
 	for (size_t i = 0; i < s->nrows; i++) {
-		struct row *row = &s->rows[i];
+		struct row *row = s->rows[i];
 
 		row->text = row->element;
 		coroutine_spend(1);
@@ -211,7 +219,7 @@ static bool sort_rows(struct sort *s)
 		     !parse_number(c, row->text, &row->number)))
 			return false;
 	}
-	qsort_r(s->rows, s->nrows, sizeof(*s->rows), compare_rows, s);
+	qsort_r(s->rows, s->nrows, sizeof(struct row *), compare_rows, s);
 	return true;
 }
 
@@ -245,7 +253,7 @@ static bool select_rows(struct sort *s, struct collection *source)
 static bool result_at(const struct sort *s, size_t i, struct slice *value)
 {
 	return look_up(s->call, s->columns[i % s->ncolumns],
-		       s->rows[i / s->ncolumns].element, value);
+		       s->rows[i / s->ncolumns]->element, value);
 }
 
 static void reply(struct call *c, const struct sort *s)
