@@ -60,7 +60,8 @@ static bool needs_all(const struct store_txn *x, const struct request *req,
 		return false;
 	if (p == NULL)
 		return reach > REACH_KEYS;
-	return p->catches_up ||
+	/* A long transaction cannot pause for the keys that it meets. */
+	return p->catches_up || (p->is_long && reach > REACH_KEYS) ||
 	       (request_traits(req)->reads_only && keys > PROGRESS_STEP) ||
 	       (reach > REACH_KEYS && !request_may_rerun(req));
 }

@@ -4,6 +4,7 @@
  */
 #include "base/err.h"
 #include "check/simfs/simfs.h"
+#include "store/fetch.h"
 #include "store/log/store_log.h"
 #include "store/write/flush.h"
 #include "store_ask.h"
@@ -18,6 +19,7 @@
 
 static struct simfs *sim;
 static uint64_t now;
+static struct progress *progress; /* of the requests; NULL: they cannot pause */
 
 static uint64_t read_now(void *arg)
 {
@@ -85,12 +87,14 @@ static struct reply submit(command_fn *fn, enum how how)
 	struct command command = {{.run = run_command,
 				   .clone = clone_command,
 				   .free = free_command,
-				   .may_detach = always},
+				   .may_detach = always,
+				   .again = true},
 				  fn};
 	struct buf out = {0};
 	struct request req = {.op = OP_COMMAND,
 			      .call = &command.call,
 			      .out = &out,
+			      .progress = progress,
 			      .in_steps = how == IN_STEPS};
 	struct reply reply;
 
@@ -123,7 +127,7 @@ static void copy(struct txn *t, struct buf *out)
 	buf_append_str(out, "copied");
 	if (txn_get_any(t, slice_str("from"), &item))
 		item_copy(t, &item, slice_str("to"));
-	if (txn_get(t, slice_str("brief"), &item) && t->failed == 0)
+	if (t->failed == 0 && txn_get(t, slice_str("brief"), &item))
 		t->failed = txn_set_item(t, slice_str("brief"), &item, 0);
 	if (t->failed == 0)
 		t->failed = txn_set(t, slice_str("done"), slice_str("yes"), 0);
@@ -291,6 +295,32 @@ static void no_key_expires_meanwhile(void)
 	end();
 }
 
+/* It could meet them, and would take them for alive. */
+static void on_a_leader_it_waits_for_a_mass_expiry(void)
+{
+	struct progress own = {0};
+	struct reply reply;
+	char key[16];
+
+	begin(true);
+	for (unsigned i = 0; i < 1000; i++) {
+		snprintf(key, sizeof(key), "k%u", i);
+		CHECK_INT(set_ttl(key, slice_str("v"), NOW + 5), 0);
+	}
+	CHECK_INT(set_ttl("brief", slice_str("v"), NOW + 10), 0);
+	now += 1000;
+	progress = &own;
+	while ((reply = submit(copy, IN_STEPS)).paused)
+		continue;
+	progress = NULL;
+	store_progress_end(s, &own);
+	CHECK(reply.detached);
+	CHECK_INT(finish().code, 0);
+	CHECK_INT(store_log_commit(s, store_appended(s)), 0);
+	CHECK(has("done", "yes") && missing("brief"));
+	end();
+}
+
 static void a_leader_may_step_down_at_any_step(void)
 {
 	bool running = true;
@@ -330,5 +360,7 @@ TEST_MAIN(T(it_takes_steps_and_then_shows_at_once),
 	  T(a_failure_changes_and_publishes_nothing),
 	  T(what_it_has_read_survives_a_flush),
 	  T(what_it_has_read_survives_a_failed_sync),
-	  T(no_key_expires_meanwhile), T(a_leader_may_step_down_at_any_step),
+	  T(no_key_expires_meanwhile),
+	  T(on_a_leader_it_waits_for_a_mass_expiry),
+	  T(a_leader_may_step_down_at_any_step),
 	  T(closing_the_store_completes_it))
