@@ -40,7 +40,7 @@ struct store_txn {
 	struct view part;	 /* of that, for the cursor */
 	struct snapshot *pinned; /* see txn_subkeys_from_snapshot() */
 	bool stops_at_miss;	 /* a lookup has paused it */
-	bool scans;		 /* much of the store */
+	bool scans;		 /* it fetches large parts of segments */
 	location first_cold;	 /* the item that paused it */
 	/* See long_txn.h. The request, if it may be detached. */
 	const struct request *detachable;

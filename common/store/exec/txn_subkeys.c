@@ -80,6 +80,8 @@ static bool do_get(struct txn *t, struct slice key, struct slice *value)
 			txn_depends(x, s->commit.applied);
 		return true;
 	}
+	/* Its neighbours in the log tend to be read next, as in a queue. */
+	x->scans = true;
 	if (cold_pauses(x, l)) {
 		x->stops_at_miss = true;
 		(void)txn_pause(t);

@@ -2,6 +2,7 @@
  * Requests that pause and resume: the work of each run, what it reads from
  * disk, and what it sees of writes between runs.
  */
+#include "base/memory_budget.h"
 #include "check/simfs/simfs.h"
 #include "proto/resp/resp_conn.h"
 #include "store/fetch.h"
@@ -359,6 +360,28 @@ static void exec_waits_before_it_begins(void)
 	finish();
 }
 
+static void a_queue_on_disk_is_fetched_in_large_parts(void)
+{
+	static struct memory_budget memory;
+	unsigned pauses = 0;
+
+	begin(0);
+	memory_budget_init(&memory, (size_t)1 << 30);
+	s->options.memory = &memory;
+	for (int i = 0; i < 1000; i++) {
+		buf_printf(&input, "LPUSH q %0400d\r\n", i);
+		run_input();
+	}
+	CHECK_INT(store_sync(s), 0);
+	evict();
+	for (int i = 0; i < 1000; i++) {
+		CHECK(begins(say("LPOP q"), "$400"));
+		pauses += runs - 1;
+	}
+	CHECK(pauses > 0 && pauses < 20); /* it has over 100 pages */
+	finish();
+}
+
 static void eviction_does_not_starve_a_read(void)
 {
 	begin(0);
@@ -528,6 +551,7 @@ TEST_MAIN(T(keys_is_of_one_moment), T(keys_starts_over_without_its_snapshot),
 	  T(many_lookups_are_atomic), T(a_long_mget_is_fetched_in_steps),
 	  T(requests_fetch_their_values_at_once),
 	  T(exec_waits_before_it_begins), T(eviction_does_not_starve_a_read),
+	  T(a_queue_on_disk_is_fetched_in_large_parts),
 	  T(misses_are_noticed_after_a_long_calm),
 	  T(pages_of_a_scan_are_fetched_whole),
 	  T(a_scan_of_keys_reads_no_large_value),
