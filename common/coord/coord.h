@@ -87,6 +87,10 @@ struct coord_ops {
 	int (*subscribe)(struct coord *c, const struct request *req,
 			 const struct subscriber *who,
 			 struct subscription **out);
+	/* Sends a batch of published messages to the other servers. False: not
+	 * now; the loop is woken later. NULL: serve/node/ does that, if anyone.
+	 */
+	bool (*publish)(struct coord *c, struct slice batch);
 	void (*free)(struct coord *c);
 };
 
@@ -186,6 +190,11 @@ static inline void coord_hang_up(struct coord *c, uint64_t stream)
 {
 	if (c->ops->hang_up != NULL)
 		c->ops->hang_up(c, stream);
+}
+
+static inline bool coord_publish(struct coord *c, struct slice batch)
+{
+	return c->ops->publish == NULL || c->ops->publish(c, batch);
 }
 
 static inline void coord_free(struct coord *c)

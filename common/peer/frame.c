@@ -25,7 +25,7 @@ static const struct form {
 	[FRAME_PIECE] = {{8, 8, 4, 4}, true, true},
 	[FRAME_PIECE_ACK] = {{8, 4, 4}, true, false},
 	[FRAME_TICKET] = {{8}, true, false},
-	[FRAME_PUBLISH] = {{8}, true, true},
+	[FRAME_PUBLISH] = {{8, 8}, true, true},
 	[FRAME_SENTINEL] = {{0}, true, false},
 	[FRAME_HELLO] = {{0}, true, true},
 	[FRAME_PROOF] = {{0}, true, true},

@@ -66,7 +66,7 @@ enum frame_kind {
 	/* Notices, which serve/ handles. The ticket of a blocked client: see
 	 * serve/session/blocked.h. */
 	FRAME_TICKET = 15,
-	/* body: messages; see proto/resp/channels.h. A node numbers these. */
+	/* body: a batch; see channels_receive() in proto/resp/channels.h. */
 	FRAME_PUBLISH = 16,
 	FRAME_SENTINEL = 17, /* a client has asked the sender for the master */
 	/* Of the handshake */
@@ -145,7 +145,7 @@ struct frame {
 		} piece_ack;
 		uint64_t ticket;
 		struct {
-			uint64_t number;
+			uint64_t sender, number;
 		} publish;
 		struct {
 			uint64_t code;

@@ -5,6 +5,8 @@
 
 #include "coord/ceph/rados.h"
 #include "coord/mirror/mirror.h"
+#include "proto/resp/channels.h"
+#include "proto/resp/resp.h"
 #include "search/search.h"
 #include "serve/session/session.h"
 
@@ -46,6 +48,15 @@ static void on_log(void *arg, const char *line)
 	f->options->log(f->options->log_arg, line);
 }
 
+static void on_published(void *arg, uint64_t sender, uint64_t number,
+			 struct slice batch)
+{
+	struct front_end *f = arg;
+
+	channels_receive(resp_channels(f->hub->parser->resp), sender, number,
+			 batch);
+}
+
 static void on_delay(uv_timer_t *timer)
 {
 	struct front_end *f = timer->data;
@@ -82,8 +93,8 @@ int front_end_open(struct front_end **out, struct hub *hub,
 		   struct coord **coord)
 {
 	struct front_end *f = calloc(1, sizeof(*f));
-	struct rados_events events = {has_room, on_wake, on_log, f,
-				      hub->memory};
+	struct rados_events events = {has_room, on_wake,     on_log,
+				      f,	hub->memory, on_published};
 	int r = f != NULL ? uv_async_init(hub->loop, &f->wake, NULL)
 			  : UV_ENOMEM;
 

@@ -19,7 +19,7 @@ enum capability {
 	CAN_SEARCH,	 /* full-text and similarity search */
 	CAN_VECTOR,	 /* a vector stored with a key */
 	CAN_TYPES,	 /* hashes, lists, sets, sorted sets and streams */
-	CAN_SELECT,	 /* databases other than 0 */
+	CAN_NOTIFY,	 /* a keyspace event for each command */
 	CAN_PICK,	 /* a random key */
 	CAN_ADMINISTER,	 /* cluster commands */
 	CAN_TRANSFER,	 /* transfer of the leadership */
@@ -35,13 +35,21 @@ struct capabilities {
 
 #define REFUSE_ADMINISTER "this server is not a cluster node"
 #define REFUSE_INJECT "debug_unreliable requires a solo server"
+#define REFUSE_NOTIFY "per-command keyspace events require solo or primary mode"
 #define REFUSE_NODE_THREADS \
 	"a cluster node has one event loop: --threads requires --mode solo"
 
 /* 0, or KV_EUSAGE with err_text(). A NULL table supports everything. */
 int capability_check(const struct capabilities *c, enum capability which);
 
-/* The same for all that the request is known to need before it runs. */
+static inline bool capability_has(const struct capabilities *c,
+				  enum capability which)
+{
+	return c == NULL || c->refusal[which] == NULL;
+}
+
+/* capability_check() for all that the request is known to need before it runs.
+ */
 int capability_check_request(const struct capabilities *c,
 			     const struct request *req);
 

@@ -463,7 +463,7 @@ struct reply {
 		/* push: the key; unlock: the job's dead-letter key; empty for
 		 * other writes */
 		struct slice made;
-		/* a command that was detached: see txn_call.messages */
+		/* of a command: see txn.messages */
 		struct slice messages;
 		struct { /* get, mget, scan, follow */
 			struct slice

@@ -106,9 +106,7 @@ __attribute__((noinline)) static int check_types(struct txn *t,
 	t->uses_types = true;
 	if (r != 0 || !key_has_database(c->key))
 		return r;
-	return key_database(c->key, &name) == 0
-		       ? key_refuse_system()
-		       : capability_check(t->ops->capabilities, CAN_SELECT);
+	return key_database(c->key, &name) == 0 ? key_refuse_system() : 0;
 }
 
 int txn_check_change(struct txn *t, const struct change *c)

@@ -156,8 +156,11 @@ struct txn {
 	struct progress *progress;   /* set by the back end; may be NULL */
 	uint64_t work;		     /* of this run: see PROGRESS_STEP */
 	const struct rights *rights; /* NULL: all */
-	size_t allocated;	     /* by txn_alloc() */
-	uint64_t version;	     /* that reads of its own changes report */
+	/* Where a command appends what it publishes, if the back end replies
+	 * later; it then sets reply.messages. NULL: the event loop's buffer. */
+	struct buf *messages;
+	size_t allocated; /* by txn_alloc() */
+	uint64_t version; /* that reads of its own changes report */
 	/* During a scan: the position is at this change, else at the cursor. */
 	const struct change *here;
 	/* If it clears: the keys with this prefix, up to that key if any. */
@@ -285,10 +288,11 @@ int txn_keep(struct txn *t, const struct suspension *s);
 
 /* What is known of a request before it runs. */
 struct traits {
-	bool reads_only; /* it changes nothing */
-	bool looks_up;	 /* of the functions below it uses txn_get() only */
-	bool local;	 /* it asks a node about itself */
-	bool repeats;	 /* it may be asked for again, as what only reads may */
+	bool reads_only;     /* it changes nothing */
+	bool looks_up;	     /* of the functions below it uses txn_get() only */
+	bool local;	     /* it asks a node about itself */
+	bool only_publishes; /* it uses no key */
+	bool repeats; /* it may be asked for again, as what only reads may */
 	bool queues_search; /* one of its several operations is a search */
 	bool tells_nothing, writes_all; /* see struct txn; not of commands */
 };
@@ -344,9 +348,6 @@ struct txn_call {
 	/* Whether a clone may replace a run that has paused half-way, and run
 	 * as a coroutine. NULL: no. */
 	bool (*may_detach)(const struct txn_call *call);
-	/* Where a run appends what it publishes; NULL: its event loop's buffer.
-	 */
-	struct buf *messages;
 	unsigned protocol; /* of what encode() writes: see frame.h */
 	struct traits traits;
 	bool again; /* it may run again after an error */
@@ -396,8 +397,7 @@ static inline bool txn_get(struct txn *t, struct slice key, struct item *item)
 
 static inline bool txn_has_types(const struct txn *t)
 {
-	return t->ops->capabilities == NULL ||
-	       t->ops->capabilities->refusal[CAN_TYPES] == NULL;
+	return capability_has(t->ops->capabilities, CAN_TYPES);
 }
 
 /* What to compare to learn whether the key was written or removed between two
@@ -550,7 +550,13 @@ static inline void txn_snapshot_end(struct txn *t, uint64_t id)
 /* How many keys the range has. 0 and txn.failed: as txn_scan(). */
 uint64_t txn_count(struct txn *t, const struct range *range);
 
-/* For back ends: the same by a scan, ignoring the rights. */
+/* Whether that needs no scan. */
+static inline bool txn_counts_at_once(const struct txn *t)
+{
+	return t->ops->prefix_tombstone != NULL;
+}
+
+/* For back ends: txn_count() by a scan, ignoring the rights. */
 uint64_t txn_count_by_scan(struct txn *t, const struct range *range);
 
 /* Any key of the range, each about as likely as any other; empty if there is

@@ -191,6 +191,33 @@ refuse_older() {
 	kv-lock name true
 }
 
+@test "a masterless cluster refuses databases and messages until it is upgraded" {
+	plan_cluster 3
+	start_node n1 --mode masterless
+	start_node n2 --mode masterless
+	start_older n3 --mode masterless
+	await_leader n1
+	export KV_ADDR=127.0.0.1:${ports[n1]}
+	kv-set k 0
+	for words in 'set k 1' 'publish c text'; do
+		# shellcheck disable=SC2086 # several words
+		run redis-cli -p "${ports[n1]}" -n 1 $words
+		assert_output --partial 'a member may run an older release'
+	done
+	stop_node n2
+	run -1 kv-get --db 1 k
+	[ "$(redis-cli -p "${ports[n1]}" dbsize)" = 1 ]
+
+	start_node n2 --mode masterless
+	stop_node n3
+	start_node n3 --mode masterless
+	for node in n1 n2 n3; do
+		await_info $node protocol 6
+	done
+	kv-set --db 1 k 1
+	[ "$(redis-cli -p "${ports[n3]}" -n 1 get k)" = 1 ]
+}
+
 @test "the token floor is not raised while an older node could become leader" {
 	plan_cluster 3
 	start_node n1

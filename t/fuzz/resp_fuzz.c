@@ -197,7 +197,7 @@ static uint64_t do_now(struct txn *t)
 /* types_fuzz.c has the collections. */
 static const struct capabilities capabilities = {{
 	[CAN_TYPES] = "no collections",
-	[CAN_SELECT] = "no databases",
+	[CAN_NOTIFY] = "no events",
 }};
 
 static const struct txn_ops ops = {

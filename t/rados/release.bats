@@ -56,6 +56,16 @@ has_no_strays() { [ "$(copies)" = 8 ]; }
 	assert_output --partial 'needs a newer release'
 }
 
+@test "numbered databases stay whole while an older front end splits the buckets" {
+	start_older --buckets 1 --bucket-keys 24
+	without_log start_server
+	numbers 20 | kv-set --db 3 --bulk --per-tag
+	numbers 200 | kv-set -d old --bulk --per-tag
+	eventually has_split
+	[ "$(kv-get --db 3 --count)" = 20 ]
+	[ "$(redis-cli -p "$port" dbsize)" = 200 ]
+}
+
 @test "locks hold while an older front end splits the buckets" {
 	start_older --buckets 1 --bucket-keys 24
 	without_log start_server

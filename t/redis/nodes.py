@@ -67,6 +67,9 @@ class Cluster:
         self.nodes = [None] * 3
         for i in range(3):
             self.start(i)
+        self.await_start()
+
+    def await_start(self):
         self.leader()
 
     def start(self, i):
@@ -122,3 +125,25 @@ class Cluster:
     def stop(self):
         for i in range(3):
             self.kill(i)
+
+
+class MasterlessCluster(Cluster):
+    def __init__(self, directory):
+        super().__init__(directory, '--mode', 'masterless')
+
+    def await_start(self):
+        """Until each node takes what an older release would not."""
+        for i in range(3):
+            with contextlib.closing(self.connect(i)) as connection:
+                until(lambda: connection.call('publish', 'start', '') == 0 and
+                      connection.call('del', 'start') == 0, 'a quorum')
+
+
+@contextlib.contextmanager
+def front_ends(name):
+    """How to connect to each of two, under "t/ceph run"."""
+    pool = 'kv/%s%d' % (name, os.getpid())
+    with peers.scratch() as a, peers.scratch() as b:
+        servers = [peers.KvServer(each, '--rados', pool) for each in (a, b)]
+        yield [server.connect for server in servers]
+        expect([server.stop() for server in servers], [0, 0])

@@ -595,6 +595,7 @@ void attempt_run(struct attempt *a, const struct request *req,
 		  a->view->version + 1);
 	a->req = req;
 	a->txn.progress = a->progress;
+	a->txn.messages = a->messages;
 	r = run(a, req, reply);
 	txn_end(&a->txn);
 	if (a->view->failed != 0) {
@@ -603,4 +604,6 @@ void attempt_run(struct attempt *a, const struct request *req,
 	}
 	if (r != 0)
 		request_fail(req, reply, r);
+	else if (req->op == OP_COMMAND && a->messages != NULL)
+		reply->messages = buf_slice(a->messages);
 }

@@ -34,6 +34,7 @@ struct attempt {
 	const char *full; /* why only deletions are taken; or NULL */
 	/* The large values that earlier attempts of the request have missed. */
 	struct buf *missed;
+	struct buf *messages;	   /* for the reply, too: see txn.messages */
 	struct progress *progress; /* kept with the view; may be NULL */
 
 	/* Results */

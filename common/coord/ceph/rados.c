@@ -22,6 +22,8 @@ struct rados {
 	struct layout layout;
 	struct probe probe;
 	struct hints hints;
+	struct broadcast broadcast;
+	struct rados_events events;
 	struct keeper *keeper;
 	struct relay *relay;
 	struct scheduler *scheduler;
@@ -114,6 +116,11 @@ static int rados_subscribe(struct coord *c, const struct request *req,
 	return streams_open(&((struct rados *)c)->streams, req, who, out);
 }
 
+static bool rados_publish(struct coord *c, struct slice batch)
+{
+	return broadcast_add(&((struct rados *)c)->broadcast, batch);
+}
+
 static void on_round(void *arg, struct view *v, const struct listing *listings,
 		     uint64_t hash)
 {
@@ -134,6 +141,8 @@ static void rados_turn(struct coord *c)
 	contenders_turn(&r->contenders);
 	streams_turn(&r->streams);
 	scheduler_start(r->scheduler);
+	broadcast_send(&r->broadcast, r->layout.ceph);
+	broadcast_receive(&r->broadcast, r->events.published, r->events.arg);
 }
 
 static void rados_tick(struct coord *c, uint64_t now_ms)
@@ -163,12 +172,14 @@ static void rados_free(struct coord *c)
 		scheduler_free(r->scheduler);
 		contenders_release(&r->contenders);
 		streams_release(&r->streams);
+		broadcast_send(&r->broadcast, r->layout.ceph);
 	}
 	keeper_stop(r->keeper);
 	relay_stop(r->relay);
 	layout_close(&r->layout);
 	ceph_close(r->layout.ceph);
 	hints_release(&r->hints);
+	broadcast_release(&r->broadcast);
 	free(r);
 }
 
@@ -225,6 +236,7 @@ int rados_new(struct coord **out, const struct rados_options *options,
 		.tick = rados_tick,
 		.end_waits = rados_end_waits,
 		.subscribe = rados_subscribe,
+		.publish = rados_publish,
 		.free = rados_free,
 	};
 	struct rados *r = calloc(1, sizeof(*r));
@@ -236,7 +248,10 @@ int rados_new(struct coord **out, const struct rados_options *options,
 		return err_set(KV_ENOMEM, "out of memory");
 	r->coord = (struct coord){.ops = &ops, .unordered = true};
 	r->pool = options->ceph.pool;
+	r->events = *events;
+	broadcast_init(&r->broadcast, events->wake, events->arg);
 	hints_init(&r->hints, events->wake, events->arg);
+	r->hints.broadcast = &r->broadcast;
 	code = ceph_open(&ceph, &options->ceph, events->wake, events->arg);
 	if (code == 0)
 		code = layout_open(&r->layout, ceph, options->buckets,

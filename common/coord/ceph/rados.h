@@ -13,7 +13,7 @@
 #ifndef REPLICA_RADOS_H
 #define REPLICA_RADOS_H
 
-#include "coord/ceph/pool/ceph.h"
+#include "coord/ceph/pool/broadcast.h"
 #include "coord/coord.h"
 
 struct rados_options {
@@ -39,6 +39,8 @@ struct rados_events {
 	void (*log)(void *arg, const char *line);
 	void *arg;
 	struct memory_budget *memory; /* for transactions; NULL: no limit */
+	/* From coord_turn(): another front end has published. May be NULL. */
+	broadcast_fn *published;
 };
 
 /* Connects, and makes a store if the pool has none; it waits for that, as

@@ -12,8 +12,7 @@ const struct capabilities rados_capabilities = {{
 	[CAN_TYPES] =
 		"Ceph mode supports only string values; use a solo server "
 		"or a Raft cluster (--mode primary)",
-	[CAN_SELECT] = "Ceph mode has only database 0; use a solo server or a "
-		       "Raft cluster (--mode primary)",
+	[CAN_NOTIFY] = REFUSE_NOTIFY,
 	[CAN_PICK] = "random keys are not supported in Ceph mode; use a scan",
 	[CAN_ADMINISTER] = REFUSE_ADMINISTER,
 	[CAN_TRANSFER] = REFUSE_ADMINISTER,

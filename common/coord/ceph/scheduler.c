@@ -465,6 +465,7 @@ static void want_keys(struct view *v, const struct job *job)
 static void run_job(struct round *round, struct job *job)
 {
 	struct scheduler *r = round->r;
+	struct buf messages = {0};
 	struct attempt a = {
 		.view = &round->view,
 		.listings = &round->listings,
@@ -474,6 +475,7 @@ static void run_job(struct round *round, struct job *job)
 		.is_part = job->task.req == NULL,
 		.full = r->probe->code == KV_EFULL ? r->probe->why : NULL,
 		.missed = &job->missed,
+		.messages = &messages,
 	};
 	struct request req = {.op = job->op,
 			      .changes = job->changes,
@@ -508,6 +510,7 @@ static void run_job(struct round *round, struct job *job)
 	round->weight += MAX(a.weight, round->view.bytes - before);
 	if (reply.code == 0 && a.is_per_tag)
 		add_parts(job, &a.txn.writes);
+	buf_release(&messages);
 	arena_empty(&r->memory);
 }
 
@@ -884,7 +887,7 @@ static void take(struct scheduler *r, const struct request *req,
 void scheduler_submit(struct scheduler *r, const struct request *req,
 		      coord_reply_fn *fn, void *arg)
 {
-	if (request_traits(req)->local)
+	if (request_traits(req)->local || request_traits(req)->only_publishes)
 		reply_local(r, req, fn, arg);
 	else
 		take(r, req, fn, arg);

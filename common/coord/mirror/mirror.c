@@ -115,6 +115,11 @@ static void mirror_submit(struct coord *c, const struct request *req,
 		m->upstream->ops->submit(m->upstream, req, fn, arg);
 }
 
+static bool mirror_publish(struct coord *c, struct slice batch)
+{
+	return coord_publish(mirror_of(c)->upstream, batch);
+}
+
 static int mirror_subscribe(struct coord *c, const struct request *req,
 			    const struct subscriber *who,
 			    struct subscription **out)
@@ -200,6 +205,7 @@ int mirror_new(struct coord **out, struct coord *upstream,
 		.resume = mirror_resume,
 		.hang_up = mirror_hang_up,
 		.subscribe = mirror_subscribe,
+		.publish = mirror_publish,
 		.free = mirror_free,
 	};
 	struct mirror *m = calloc(1, sizeof(*m));

@@ -76,7 +76,7 @@ void quorum_status(const struct quorum *q, struct quorum_status *status);
 /* It counts for nothing until it is repaired. */
 bool quorum_is_lost(const struct quorum *q);
 
-/* The members' own coordinator, for tests and simulations. */
+/* The members' own coordinator. */
 struct primary *quorum_members(struct quorum *q);
 
 extern const struct capabilities quorum_capabilities;

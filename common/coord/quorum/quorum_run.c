@@ -42,6 +42,7 @@ struct quorum_txn {
 	struct range range;
 	struct slice after;
 	struct buf pack; /* what it has committed, for a majority to store */
+	struct buf messages; /* what it has published */
 	/* That of the transaction when it began to depend. */
 	const char *instead;
 };
@@ -64,8 +65,7 @@ const struct capabilities quorum_capabilities = {{
 		       "use a solo server or a Raft cluster (--mode primary)",
 	[CAN_TYPES] = "a masterless cluster supports only string values; use a "
 		      "solo server or a Raft cluster (--mode primary)",
-	[CAN_SELECT] = "a masterless cluster has only database 0; use a solo "
-		       "server or a Raft cluster (--mode primary)",
+	[CAN_NOTIFY] = REFUSE_NOTIFY,
 	[CAN_PICK] =
 		"a masterless cluster does not support random keys; use a scan",
 	[CAN_TRANSFER] = "cannot transfer leadership: a masterless cluster has "
@@ -198,6 +198,23 @@ static int check_batch(const struct write_set *w)
 				 "too many keys: a masterless cluster writes "
 				 "at most %u MiB of keys atomically",
 				 KV_VALUE_MAX >> 20);
+}
+
+/* Release 0.2.0 has neither numbered databases nor channels. */
+static int check_members(const struct quorum_txn *x)
+{
+	const struct write_set *w = &x->txn.writes;
+	bool is_new = x->messages.len != 0;
+
+	if (primary_protocol(x->q->group.primary) >= PROTOCOL_COMMANDS)
+		return 0;
+	for (size_t i = 0; i < w->n && !is_new; i++)
+		is_new = key_has_database(w->list[i].key);
+	return !is_new ? 0
+		       : err_set(KV_EPROTO,
+				 "cannot publish or use a numbered database: a "
+				 "member may run an older release; upgrade and "
+				 "start every node");
 }
 
 static int do_commit(struct txn *t, const struct request *req,
@@ -339,6 +356,7 @@ static void quorum_txn_begin(struct quorum_txn *x, struct quorum *q,
 	if (q->store != NULL && q->requests.memory.newest == NULL)
 		q->requests.memory.budget = store_memory_budget(q->store);
 	txn_begin(&x->txn, &ops, &q->requests.memory, q->group.dir_id, 0);
+	x->txn.messages = &x->messages;
 }
 
 /* ---- operations on their way ---- */
@@ -597,6 +615,7 @@ static void write_changes(struct quorum *q, struct quorum_op *op,
 		return;
 	/* It is sent when the write is done. */
 	buf_append_slice(&op->encoded, reply->raw);
+	buf_append_slice(&op->encoded, buf_slice(&x->messages));
 	if (reply->raw.len != 0)
 		req->out->len -= reply->raw.len;
 	buf_release(&op->pack); /* what it has read */
@@ -609,9 +628,12 @@ static void write_changes(struct quorum *q, struct quorum_op *op,
 	op->reply = (struct reply){
 		.op = reply->op,
 		.count = reply->count,
-		.raw = buf_slice(&op->encoded),
+		.raw = slice_of(op->encoded.data, reply->raw.len),
 		.wrote = true,
 	};
+	if (r == 0 && x->messages.len != 0)
+		op->reply.messages = slice_of(op->encoded.data + reply->raw.len,
+					      x->messages.len);
 	arena_empty(&q->requests.memory); /* the pack has it all */
 	op->writes = true;
 	op->nreadings = 0;
@@ -634,9 +656,13 @@ static void run(struct quorum *q, struct quorum_op *op,
 	if (op != NULL && op->pages != NULL && req->op == OP_COMMAND)
 		x.txn.progress = &op->progress;
 	r = request_run(&x.txn, req, &reply);
+	if (r == 0)
+		r = check_members(&x);
 	txn_end(&x.txn);
 	if (r != 0)
 		request_fail(req, &reply, r);
+	else if (req->op == OP_COMMAND)
+		reply.messages = buf_slice(&x.messages);
 	if (is_stale(req)) {
 		reply.stale = true;
 		reply.lag_ms = UINT64_MAX;
@@ -657,6 +683,7 @@ static void run(struct quorum *q, struct quorum_op *op,
 	else
 		write_changes(q, op, req, &x, &reply, fn, arg);
 	buf_release(&x.pack);
+	buf_release(&x.messages);
 }
 
 void quorum_resume(struct quorum *q, struct quorum_op *op)

@@ -42,11 +42,21 @@ struct delivery {
 	const struct topic *topic;
 };
 
+/* Beyond this many servers, the one that was met first is forgotten. */
+#define SENDERS_MAX 256u
+
+struct sender {
+	uint64_t id;
+	uint64_t number; /* of its last batch; 0: none */
+};
+
 struct channels {
 	void *by_name[TOPIC_KINDS]; /* tsearch(3) */
 	TAILQ_HEAD(, topic) topics[TOPIC_KINDS];
 	size_t count[TOPIC_KINDS];
 	size_t held, held_max; /* bytes of messages and deliveries */
+	struct sender senders[SENDERS_MAX];
+	size_t met; /* senders so far */
 };
 
 struct channels *channels_new(void)
@@ -463,6 +473,31 @@ size_t channels_deliver(struct channels *ch, struct slice batch)
 		batch = slice_of(at + channel + text, rest - channel - text);
 	}
 	return work;
+}
+
+static struct sender *find_sender(struct channels *ch, uint64_t id)
+{
+	struct sender *s;
+
+	for (size_t i = 0; i < ch->met && i < SENDERS_MAX; i++)
+		if (ch->senders[i].id == id)
+			return &ch->senders[i];
+	s = &ch->senders[ch->met++ % SENDERS_MAX];
+	*s = (struct sender){.id = id};
+	return s;
+}
+
+void channels_receive(struct channels *ch, uint64_t sender, uint64_t number,
+		      struct slice batch)
+{
+	struct sender *s = find_sender(ch, sender);
+
+	if (number <= s->number)
+		return;
+	if (s->number != 0 && number != s->number + 1)
+		channels_break(ch);
+	s->number = number;
+	(void)channels_deliver(ch, batch);
 }
 
 void channels_announce(struct channels *ch, const char *channel,

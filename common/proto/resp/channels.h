@@ -117,6 +117,11 @@ void batch_append(struct buf *batch, struct slice channel, struct slice text);
 /* Returns the work done, in subscribers and patterns visited. */
 size_t channels_deliver(struct channels *ch, struct slice batch);
 
+/* Delivers a batch of another server, which has a random ID and numbers its
+ * batches from 1. A gap causes channels_break(); a repeat is dropped. */
+void channels_receive(struct channels *ch, uint64_t sender, uint64_t number,
+		      struct slice batch);
+
 /* Delivers a message of the server's own, which needs no right. */
 void channels_announce(struct channels *ch, const char *channel,
 		       struct slice text);

@@ -145,8 +145,8 @@ bool events_begin(struct call *c)
 {
 	struct resp_shared *server = c->conn->shared->first;
 	unsigned classes = 0;
-	bool stored =
-		server->has_channels && notify_setting_get(c->txn, &classes);
+	bool stored = capability_has(server->can, CAN_NOTIFY) &&
+		      notify_setting_get(c->txn, &classes);
 
 	if (!call_done(c, c->txn->failed))
 		return false;

@@ -66,13 +66,12 @@ struct resp_shared {
 	struct channels *channels; /* the first one's serves all */
 	struct inbox_list inboxes;
 	struct buf published; /* by the transaction that runs, or ran last */
-	bool has_channels;    /* other than those of keyspace notifications */
 	enum notify_state notify; /* only in `first` */
 	const char *master_name;  /* for SENTINEL */
 	struct ahead ahead;
 	bool clustered;
-	const char *no_databases; /* why there is only database 0, or NULL */
-	size_t max;		  /* see resp_shared_set_max(); 0: none */
+	const struct capabilities *can; /* of the coordinator; may be NULL */
+	size_t max;			/* see resp_shared_set_max(); 0: none */
 	const struct resp_host_ops *host_ops; /* NULL: nobody can be asked */
 	void *host;
 	struct buf words; /* see call_qualify() */
@@ -163,7 +162,7 @@ static inline size_t resp_words_max(const struct resp_shared *shared)
 /* Where the call appends what it publishes. */
 static inline struct buf *call_messages(const struct call *c)
 {
-	struct buf *own = c->conn->request.base.messages;
+	struct buf *own = c->txn->messages;
 
 	return own != NULL ? own : &c->conn->shared->published;
 }

@@ -53,7 +53,7 @@ struct node {
 	uv_timer_t timer;
 	uint64_t armed_for;	 /* what the timer is set to; 0: it is not */
 	uint64_t woke_ms;	 /* when input came last */
-	struct primary *primary; /* NULL: it is masterless */
+	struct primary *primary; /* if it is masterless, that of the members */
 	struct notices notices;
 	struct histogram replication;
 	/* An entry that is timed on its way to a majority; 0: none */
@@ -440,8 +440,7 @@ static void send_notice(void *arg, uint64_t to, const struct frame *frame)
 	struct node *node = arg;
 	char head[FRAME_HEAD_MAX];
 
-	if (node->primary == NULL ||
-	    (to == 0 && primary_protocol(node->primary) < PROTOCOL_COMMANDS))
+	if (to == 0 && primary_protocol(node->primary) < PROTOCOL_COMMANDS)
 		return;
 	for (unsigned i = 0; i < node->nlinks; i++) {
 		const struct member *m = peer_link_member(node->links[i]);
@@ -516,9 +515,11 @@ static int start_masterless(struct node *node,
 			 path);
 		r = quorum_new(&quorum, store, how, events, now);
 	}
-	if (r == 0)
-		node->replica = quorum_replica(quorum);
-	return r;
+	if (r != 0)
+		return r;
+	node->replica = quorum_replica(quorum);
+	node->primary = quorum_members(quorum);
+	return 0;
 }
 
 static int start(struct node *node, const struct node_options *options)

@@ -18,7 +18,7 @@ void notices_init(struct notices *n, struct hub *hub, notices_send_fn *send,
 		  void *arg)
 {
 	*n = (struct notices){.hub = hub, .send = send, .arg = arg};
-	arc4random_buf(&n->sent, sizeof(n->sent));
+	arc4random_buf(&n->sender, sizeof(n->sender));
 }
 
 void notices_note_sentinel(struct notices *n)
@@ -93,21 +93,8 @@ void notices_publish(struct notices *n, struct slice batch)
 {
 	n->send(n->arg, 0,
 		&(struct frame){.kind = FRAME_PUBLISH,
-				.publish = {++n->sent},
+				.publish = {n->sender, ++n->sent},
 				.body = batch});
-}
-
-/* Each node counts from a random number, so a small step is a gap in what one
- * node has sent. */
-static void take_batch(struct notices *n, const struct frame *f)
-{
-	struct channels *channels = resp_channels(n->hub->parser->resp);
-	uint64_t step = f->publish.number - n->received;
-
-	if (step > 1 && step <= UINT32_MAX)
-		channels_break(channels);
-	n->received = f->publish.number;
-	(void)channels_deliver(channels, f->body);
 }
 
 bool notices_receive(struct notices *n, uint64_t connection, struct slice frame)
@@ -120,7 +107,8 @@ bool notices_receive(struct notices *n, uint64_t connection, struct slice frame)
 	if (f.kind == FRAME_TICKET)
 		n->hub->ops->ticket(n->hub, connection, f.ticket);
 	else if (f.kind == FRAME_PUBLISH)
-		take_batch(n, &f);
+		channels_receive(resp_channels(n->hub->parser->resp),
+				 f.publish.sender, f.publish.number, f.body);
 	else if (f.kind == FRAME_SENTINEL)
 		n->has_sentinels = true;
 	else

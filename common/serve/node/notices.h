@@ -1,8 +1,8 @@
 /*
- * notices.h - what the nodes of a Raft cluster tell each other for their RESP
- * clients, outside the log: the turns of blocked clients, published messages,
- * and that Sentinel is in use. It also tells the hub when the leader changes or
- * stays away.
+ * notices.h - what the nodes of a cluster tell each other for their RESP
+ * clients, outside the log: published messages and, in a Raft cluster, the
+ * turns of blocked clients and that Sentinel is in use. It also tells the hub
+ * when the leader changes or stays away.
  *
  * Threads: that of the node's loop.
  */
@@ -28,14 +28,14 @@ struct notices {
 	char master[MEMBER_ADDRESS_MAX + 1]; /* the last leader; "": none yet */
 	uint64_t sweep_ms; /* when the hub hears of the isolation; 0: led */
 	bool has_swept;
-	bool has_sentinels;	 /* clients that use Sentinel, at any node */
-	uint64_t sent, received; /* the numbers of the last batches */
+	bool has_sentinels;    /* clients that use Sentinel, at any node */
+	uint64_t sender, sent; /* see channels_receive() */
 };
 
 void notices_init(struct notices *n, struct hub *hub, notices_send_fn *send,
 		  void *arg);
 
-/* Once per iteration. */
+/* Once per iteration, in a Raft cluster. */
 void notices_turn(struct notices *n, const struct replica *replica);
 void notices_link_lost(struct notices *n, uint64_t member);
 

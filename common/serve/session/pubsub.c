@@ -28,6 +28,8 @@ static void release(struct hub *hub)
 			uv_async_send(&hub->mailbox.wake);
 			break;
 		}
+		if (!coord_publish(hub->coord, batch))
+			break;
 		work += channels_deliver(resp_channels(hub->parser->resp),
 					 batch);
 		if (hub->node != NULL)

@@ -274,7 +274,7 @@ static void attach(struct store *s, struct long_txn *l)
 	l->x.txn.now_ms = store_now(s);
 	if (l->req->op == OP_COMMAND) {
 		l->req->out = &s->commit.output;
-		l->req->call->messages = &s->commit.messages;
+		l->x.txn.messages = &s->commit.messages;
 	}
 	s->commit.frozen_ms = store_expiry_clock(s);
 	x->abandon = abandon;

@@ -29,7 +29,7 @@ static const struct {
 	{"search", CAN_SEARCH},
 	{"vectors", CAN_VECTOR},
 	{"collections", CAN_TYPES},
-	{"numbered databases", CAN_SELECT},
+	{"per-command events", CAN_NOTIFY},
 	{"random keys", CAN_PICK},
 	{"cluster commands", CAN_ADMINISTER},
 	{"leadership transfer", CAN_TRANSFER},

@@ -65,7 +65,11 @@ struct ceph {
 	rados_t cluster;    /* NULL: the connection is another's */
 	struct ceph *owner; /* of the connection */
 	struct watch watch;
-	atomic_uint notifying; /* for the owner: messages under way */
+	/* For the owner: the messages under way, their weight, and whether
+	 * somebody waits for that to fall. */
+	atomic_uint notifying;
+	atomic_size_t notify_weight;
+	atomic_bool notify_awaited;
 	rados_ioctx_t io;
 	uint64_t timeout_ms;
 	struct omap_size omap_limit;
@@ -724,6 +728,11 @@ void ceph_call_release(struct ceph_call *call)
 #define NOTIFY_MS 1000u
 #define NOTIFYING_MAX 1024u
 
+/* A message weighs its bytes and a fixed amount: half of NOTIFYING_MAX small
+ * messages make the connection busy. */
+#define NOTIFY_BUSY_WEIGHT ((size_t)16 << 20)
+#define NOTIFY_WEIGHT (NOTIFY_BUSY_WEIGHT / (NOTIFYING_MAX / 2))
+
 static void on_message(void *arg, uint64_t id, uint64_t cookie, uint64_t from,
 		       void *data, size_t len)
 {
@@ -782,25 +791,49 @@ void ceph_watch(struct ceph *c, const char *object, ceph_hear_fn *fn, void *arg)
 	librados.aio_release(done);
 }
 
-static void on_notified(rados_completion_t completion, void *owner)
+struct notification {
+	struct ceph *owner;
+	size_t weight;
+};
+
+static void on_notified(rados_completion_t completion, void *arg)
 {
+	struct notification n = *(struct notification *)arg;
+
 	(void)completion;
-	((struct ceph *)owner)->notifying--;
+	free(arg);
+	n.owner->notify_weight -= n.weight;
+	if (atomic_exchange(&n.owner->notify_awaited, false))
+		n.owner->wake(n.owner->arg);
+	n.owner->notifying--;
 }
 
 void ceph_notify(struct ceph *c, const char *object, struct slice message)
 {
 	struct ceph *owner = c->owner;
+	struct notification *n = malloc(sizeof(*n));
 	rados_completion_t done;
 
-	if (owner->notifying >= NOTIFYING_MAX ||
-	    librados.aio_create_completion2(owner, on_notified, &done) != 0)
+	if (n == NULL || owner->notifying >= NOTIFYING_MAX ||
+	    librados.aio_create_completion2(n, on_notified, &done) != 0) {
+		free(n);
 		return;
+	}
+	*n = (struct notification){owner, NOTIFY_WEIGHT + message.len};
 	owner->notifying++;
+	owner->notify_weight += n->weight;
 	if (librados.aio_notify(c->io, object, done, message.data,
 				(int)message.len, NOTIFY_MS, NULL, NULL) != 0)
-		owner->notifying--;
+		on_notified(done, n);
 	librados.aio_release(done);
+}
+
+bool ceph_notify_is_busy(struct ceph *c)
+{
+	if (c->owner->notify_weight < NOTIFY_BUSY_WEIGHT)
+		return false;
+	c->owner->notify_awaited = true;
+	return c->owner->notify_weight >= NOTIFY_BUSY_WEIGHT;
 }
 
 /* ---- calls that wait ---- */

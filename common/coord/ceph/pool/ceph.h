@@ -182,6 +182,10 @@ void ceph_watch(struct ceph *c, const char *object, ceph_hear_fn *fn,
 /* Sends a message to all that watch the object, this connection included. */
 void ceph_notify(struct ceph *c, const char *object, struct slice message);
 
+/* Whether so much is under way that only hints should be added. If so, `wake`
+ * is called when that has changed. */
+bool ceph_notify_is_busy(struct ceph *c);
+
 /* ---- these wait ---- */
 
 /* ceph_start(), ceph_drain(), ceph_result(). */

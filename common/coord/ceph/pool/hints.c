@@ -58,6 +58,8 @@ static void hear(void *arg, struct slice message)
 {
 	struct hints *h = arg;
 
+	if (h->broadcast != NULL)
+		broadcast_hear(h->broadcast, message);
 	if (message.len < HEADER)
 		return;
 	if (message.data[0] == POSITION)

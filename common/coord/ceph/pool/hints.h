@@ -7,13 +7,15 @@
 #ifndef RADOS_HINTS_H
 #define RADOS_HINTS_H
 
-#include "coord/ceph/pool/ceph.h"
+#include "coord/ceph/pool/broadcast.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
 
-/* For hints.c */
 struct hints {
+	/* It shares the watch, and gets the other messages. May be NULL. */
+	struct broadcast *broadcast;
+	/* For hints.c */
 	struct ceph *ceph;
 	void (*wake)(void *arg);
 	void *arg;

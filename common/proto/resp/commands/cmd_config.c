@@ -60,7 +60,7 @@ _Static_assert(KV_VALUE_MAX == 67108864, "proto-max-bulk-len says so");
 
 struct values {
 	struct resp_server_facts facts;
-	unsigned databases, classes;
+	unsigned classes;
 	char text[32];
 };
 
@@ -80,7 +80,7 @@ static const char *value_of(const struct setting *s, struct values *v)
 	if (strcmp(s->name, NOTIFY) == 0)
 		return classes_text(v->classes, v->text);
 	if (strcmp(s->name, "databases") == 0)
-		n = v->databases;
+		n = DATABASES;
 	else if (strcmp(s->name, "port") == 0)
 		n = f->port;
 	else if (strcmp(s->name, "io-threads") == 0)
@@ -99,7 +99,6 @@ static void learn(struct call *c, struct values *v)
 
 	*v = (struct values){
 		.facts.threads = 1,
-		.databases = shared->no_databases == NULL ? DATABASES : 1,
 		.classes = CLASSES_DEFAULT,
 	};
 	if (shared->host_ops != NULL)
@@ -116,7 +115,8 @@ static bool is_asked(const struct call *c, const char *name)
 
 static bool reads_store(const struct call *c)
 {
-	return c->conn->shared->has_channels && is_asked(c, NOTIFY);
+	return capability_has(c->conn->shared->can, CAN_NOTIFY) &&
+	       is_asked(c, NOTIFY);
 }
 
 void cmd_config_get(struct call *c)
@@ -197,7 +197,7 @@ static size_t value_to_store(const struct call *c)
 	for (size_t i = 2; i + 1 < c->argc; i += 2)
 		if (word_is(c->argv[i], NOTIFY))
 			at = i + 1;
-	return c->conn->shared->has_channels ? at : 0;
+	return capability_has(c->conn->shared->can, CAN_NOTIFY) ? at : 0;
 }
 
 void cmd_config_set(struct call *c)

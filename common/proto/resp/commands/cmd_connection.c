@@ -58,17 +58,13 @@ void cmd_quit(struct call *c)
  * does nothing until it asks for a database that there is. */
 static void refuse_database(struct call *c)
 {
-	const char *why = c->conn->shared->no_databases;
-
 	c->conn->no_database = true;
-	resp_error(c->out, "ERR DB index is out of range%s%s",
-		   why != NULL ? ": " : "", why != NULL ? why : "");
+	resp_error(c->out, "ERR DB index is out of range");
 }
 
-static bool has_database(const struct call *c, int64_t db)
+static bool is_database(int64_t db)
 {
-	return db == 0 || (db > 0 && db < DATABASES &&
-			   c->conn->shared->no_databases == NULL);
+	return db >= 0 && db < DATABASES;
 }
 
 void cmd_select(struct call *c)
@@ -77,7 +73,7 @@ void cmd_select(struct call *c)
 
 	if (!call_int(c, 1, &db))
 		return;
-	if (!has_database(c, db)) {
+	if (!is_database(db)) {
 		refuse_database(c);
 		return;
 	}
@@ -101,7 +97,7 @@ bool conn_has_database(struct call *c)
 	/* What is queued behind a wrong one must not run in another database.
 	 */
 	if (selects && c->conn->multi && int_from_text(c->argv[1], &db)) {
-		if (!has_database(c, db)) {
+		if (!is_database(db)) {
 			refuse_database(c);
 			return false;
 		}

@@ -276,8 +276,7 @@ static void count_keys(struct info *i, uint64_t keys[DATABASES])
 	char room[DATABASE_PREFIX_BYTES];
 
 	keys[0] = i->store.keys;
-	for (unsigned db = 1; db < DATABASES && i->shared->no_databases == NULL;
-	     db++) {
+	for (unsigned db = 1; db < DATABASES && i->store.keys != 0; db++) {
 		const struct range all = {.prefix = database_prefix(room, db)};
 
 		keys[db] = txn_count(i->txn, &all);

@@ -128,8 +128,9 @@ static bool copy_options(struct call *c, bool *replace, unsigned *db)
 /* The target of COPY or MOVE; false: the call has ended. */
 static bool find_target(struct call *c, unsigned db, struct slice *key)
 {
-	if (db != 0 && !call_done(c, capability_check(c->txn->ops->capabilities,
-						      CAN_SELECT)))
+	if (db != c->db &&
+	    !call_done(c, capability_check(c->txn->ops->capabilities,
+					   CAN_CONDITION)))
 		return false;
 	if (db != c->db)
 		*key = call_key_in(c, db, *key);
@@ -190,7 +191,6 @@ struct selected {
 static void find_selected(struct call *c, struct selected *s)
 {
 	const struct range others = {.prefix = slice_str(DATABASE_PREFIX)};
-	const struct capabilities *can = c->txn->ops->capabilities;
 	char room[DATABASE_PREFIX_BYTES];
 	struct txn_access before;
 
@@ -200,10 +200,8 @@ static void find_selected(struct call *c, struct selected *s)
 			txn_copy(c->txn, database_prefix(room, c->db));
 		return;
 	}
-	if (can != NULL && can->refusal[CAN_SELECT] != NULL)
-		return;
 	before = txn_unrestrict(c->txn, false);
-	if (txn_count(c->txn, &others) != 0) {
+	if (!txn_counts_at_once(c->txn) || txn_count(c->txn, &others) != 0) {
 		s->ranges[0].to = others.prefix;
 		s->ranges[s->n++].from = slice_str(DATABASES_END);
 	}
@@ -231,7 +229,7 @@ void cmd_dbsize(struct call *c)
 	uint64_t n = 0;
 
 	find_selected(c, &s);
-	for (size_t i = 0; i < s.n; i++)
+	for (size_t i = 0; i < s.n && c->txn->failed == 0; i++)
 		n += txn_count(c->txn, &s.ranges[i]);
 	resp_integer(c->out, (int64_t)n);
 }

@@ -17,10 +17,8 @@ void cmd_publish(struct call *c)
 	struct slice channel = c->argv[1], text = c->argv[2];
 	struct buf *batch = call_messages(c);
 
-	if (!shared->has_channels) {
-		resp_error(c->out, "ERR PUBLISH requires solo or primary mode");
-	} else if (c->txn->rights != NULL &&
-		   !rights_allow(c->txn->rights, RIGHT_WRITE, channel)) {
+	if (c->txn->rights != NULL &&
+	    !rights_allow(c->txn->rights, RIGHT_WRITE, channel)) {
 		resp_error(c->out, NO_CHANNEL_RIGHT);
 	} else if (channel.len > CHANNEL_NAME_MAX) {
 		resp_error(c->out, CHANNEL_TOO_LONG, CHANNEL_NAME_MAX);
@@ -122,8 +120,8 @@ const struct command pubsub_commands[] = {
 		CMD_PUBSUB | CMD_LOADING | CMD_STALE | CMD_FAST | CMD_MAY_WRITE,
 		0, 0, 0, "", "pubsub", "2.0.0", "",
 		"Send a message to a channel's subscribers",
-		"in a cluster, it counts the subscribers of this node and of "
-		"the leader"),
+		"it counts the subscribers of this server and of a Raft "
+		"leader"),
 	CONTAINER("pubsub", -2, "pubsub", "2.8.0", "Subscriptions",
 		  pubsub_subcommands, "shardchannels shardnumsub"),
 	COMMANDS_END,

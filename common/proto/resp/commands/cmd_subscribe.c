@@ -104,24 +104,22 @@ void conn_unsubscribe(struct resp_conn *conn)
 
 /* ---- commands ---- */
 
-/* Whether a keyspace notification could match it. */
+/* Whether a keyspace notification could match it. In a mode without them, a
+ * pattern such as * is an ordinary one. */
 static bool may_notify(const struct call *c, enum topic_kind kind,
 		       struct slice name)
 {
-	static const char *const all[][2] = {
-		{KEY_CHANNEL, EVENT_CHANNEL},
-		{KEY_CHANNEL "0__:", EVENT_CHANNEL "0__:"},
-	};
+	static const char *const all[] = {KEY_CHANNEL, EVENT_CHANNEL};
+	bool follows = capability_has(c->conn->shared->can, CAN_FOLLOW);
 	bool exact = true;
 	struct slice begin =
 		kind == TOPIC_PATTERN ? glob_prefix(name, &exact) : name;
 
 	for (size_t i = 0; i < 2; i++) {
-		struct slice known = slice_str(
-			all[c->conn->shared->no_databases != NULL][i]);
+		struct slice known = slice_str(all[i]);
 
 		if (slice_has_prefix(begin, known) ||
-		    (!exact && slice_has_prefix(known, begin)))
+		    (follows && !exact && slice_has_prefix(known, begin)))
 			return true;
 	}
 	return false;
@@ -141,13 +139,7 @@ static bool may_subscribe(const struct call *c, enum topic_kind kind,
 static bool check_ordinary(struct call *c, enum topic_kind kind,
 			   struct slice name)
 {
-	if (!c->conn->shared->has_channels)
-		resp_error(c->out,
-			   "ERR cannot subscribe to '%.*s': the only channels "
-			   "are " KEY_CHANNEL "0__:KEY and " EVENT_CHANNEL
-			   "0__:EVENT; others require solo or primary mode",
-			   (int)(name.len & 0xffff), name.data);
-	else if (name.len > CHANNEL_NAME_MAX)
+	if (name.len > CHANNEL_NAME_MAX)
 		resp_error(c->out, CHANNEL_TOO_LONG, CHANNEL_NAME_MAX);
 	else if (!may_subscribe(c, kind, name))
 		resp_error(c->out, NO_CHANNEL_RIGHT);

@@ -461,6 +461,7 @@ enum feed_result resp_start(struct resp_conn *conn, struct feed *feed,
 	request->base.traits = (struct traits){
 		.reads_only = c->command->flags & CMD_READ,
 		.looks_up = command_looks_up(c->command),
+		.only_publishes = c->command->run == cmd_publish,
 	};
 	request->base.list = c->argc > LIST_MIN && c->db == 0 && is_list(c)
 				     ? command_list
@@ -751,10 +752,7 @@ void resp_shared_set_clustered(struct resp_shared *shared, bool on)
 void resp_shared_set_capabilities(struct resp_shared *shared,
 				  const struct capabilities *capabilities)
 {
-	shared->no_databases =
-		capabilities != NULL ? capabilities->refusal[CAN_SELECT] : NULL;
-	/* Only where one node runs all transactions. */
-	shared->has_channels = shared->no_databases == NULL;
+	shared->can = capabilities;
 }
 
 void resp_shared_set_master_name(struct resp_shared *shared, const char *name)

@@ -110,6 +110,19 @@ static enum reach command_reach(const struct command *command,
 	return REACH_KEYS;
 }
 
+static void run_reply(struct call *c)
+{
+	buf_append_slice(c->out, c->argv[1]);
+}
+
+/* It has no keys, and reads nothing else of the store either. */
+static bool reaches_nothing(const struct command *command)
+{
+	return command->run == cmd_select || command->run == cmd_ping ||
+	       command->run == cmd_echo || command->run == cmd_publish ||
+	       command->run == run_reply;
+}
+
 enum reach resp_reach(const struct txn_call *base, reach_fn *fn, void *arg)
 {
 	const struct call *c = &((const struct resp_request *)base)->call;
@@ -123,8 +136,9 @@ enum reach resp_reach(const struct txn_call *base, reach_fn *fn, void *arg)
 	for (size_t i = 0; i < conn->nqueued; i++) {
 		const struct queued *q = conn->queue[i];
 
-		if (command_reach(q->command, q->argv, q->argc, fn, arg) ==
-		    REACH_ALL)
+		if (!reaches_nothing(q->command) &&
+		    command_reach(q->command, q->argv, q->argc, fn, arg) ==
+			    REACH_ALL)
 			reach = REACH_ALL;
 	}
 	return reach;
@@ -225,11 +239,6 @@ static const struct command forwarded_watch = {
 	.key_flags = "RO",
 };
 
-static void run_reply(struct call *c)
-{
-	buf_append_slice(c->out, c->argv[1]);
-}
-
 static const struct command forwarded_reply = {
 	.name = "reply",
 	.run = run_reply,
@@ -282,8 +291,7 @@ static bool stays_here(const struct command *command)
 static bool is_detachable(const struct command *command)
 {
 	if (command->flags & CMD_LOCAL)
-		return command->run == cmd_select || command->run == cmd_ping ||
-		       command->run == cmd_echo || command->run == run_reply;
+		return reaches_nothing(command);
 	return !(command->flags & CMD_SPREADS) && command->group != NULL &&
 	       strcmp(command->group, "scripting") != 0;
 }

@@ -168,8 +168,7 @@ static void select_database(struct eval *e, struct call *c)
 
 	if (!call_int(c, 1, &db))
 		return;
-	if (db < 0 || db >= DATABASES ||
-	    (db != 0 && c->conn->shared->no_databases != NULL)) {
+	if (db < 0 || db >= DATABASES) {
 		resp_error(c->out, "ERR DB index is out of range");
 		return;
 	}
