@@ -160,6 +160,15 @@ struct reply_gate hub_reached(const struct hub *hub)
 							   : hub->view.reached;
 }
 
+bool hub_adopt_tasks(struct hub *hub)
+{
+	if (STAILQ_EMPTY(&hub->coord->yielded))
+		return false;
+	STAILQ_CONCAT(&hub->tasks, &hub->coord->yielded);
+	uv_async_send(&hub->mailbox.wake);
+	return true;
+}
+
 bool hub_is_busy(const struct hub *hub)
 {
 	return hub->view.inside ? is_busy(hub, now_waiting(hub))

@@ -245,6 +245,9 @@ struct reply_gate hub_reached(const struct hub *hub);
  * or a long one is under way. */
 bool hub_is_busy(const struct hub *hub);
 
+/* After a submit: takes over coord.yielded. False: it is empty. */
+bool hub_adopt_tasks(struct hub *hub);
+
 /* The coordinator's numbers have moved: noted until hub_turn(). */
 void hub_progress(struct hub *hub);
 

@@ -289,7 +289,7 @@ static bool rights_have_changed(struct wait *w)
 	       (then == NULL || !slice_eq(now->text, then->text));
 }
 
-bool wait_attempt(struct wait *w)
+bool wait_attempt(struct wait *w, struct hub *hub)
 {
 	struct coord *coord = w->table->coord;
 	const struct request *req = task_request(&w->task);
@@ -310,6 +310,7 @@ bool wait_attempt(struct wait *w)
 			on_attempt(w, req, &reply);
 		else
 			coord_submit(coord, req, on_attempt, w);
+		(void)hub_adopt_tasks(hub);
 	}
 	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): in_use has kept it */
 	w->in_use = false;
@@ -387,7 +388,7 @@ void blocked_submit(struct session *s, const struct request *req,
 	w->task = task;
 	s->waits->wait = w;
 	resp_call_attempt(task.req->call)->ticket = w->ticket;
-	(void)wait_attempt(w);
+	(void)wait_attempt(w, s->hub);
 }
 
 /* ---- sessions ---- */

@@ -27,8 +27,9 @@ static void call_follower(struct wait *w)
 }
 
 /* Stops at a wait whose turn is not over; that wakes the queue again. */
-static void serve_queue(struct blocked *b, struct wait_queue *q)
+static void serve_queue(struct hub *hub, struct wait_queue *q)
 {
+	struct blocked *b = hub->threads->blocked;
 	struct waiter *link = TAILQ_FIRST(&q->waiters);
 
 	b->serving = q;
@@ -45,7 +46,8 @@ static void serve_queue(struct blocked *b, struct wait_queue *q)
 		} else if (b->attempts >= ATTEMPTS_MAX) {
 			waiters_wake_queue(&b->keys, q);
 			break;
-		} else if (!wait_attempt(p->wait) || p->wait->places == NULL) {
+		} else if (!wait_attempt(p->wait, hub) ||
+			   p->wait->places == NULL) {
 			link = TAILQ_FIRST(&q->waiters);
 		}
 	}
@@ -69,9 +71,9 @@ bool blocked_serve(struct hub *hub)
 			break;
 		}
 		if (!TAILQ_EMPTY(&b->due))
-			(void)wait_attempt(TAILQ_FIRST(&b->due));
+			(void)wait_attempt(TAILQ_FIRST(&b->due), hub);
 		else
-			serve_queue(b, waiters_take_woken(&b->keys));
+			serve_queue(hub, waiters_take_woken(&b->keys));
 		served = true;
 	}
 	return served;

@@ -70,7 +70,7 @@ struct wait *wait_find(struct blocked *b, uint64_t connection, uint64_t ticket);
 void wait_set_state(struct wait *w, enum wait_state state);
 
 /* Submits a client's command. False: the wait is over, and freed. */
-bool wait_attempt(struct wait *w);
+bool wait_attempt(struct wait *w, struct hub *hub);
 
 /* Answers and frees it, or does so after the attempt that is under way. */
 void wait_end(struct wait *w, enum unblock how);

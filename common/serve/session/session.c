@@ -494,11 +494,9 @@ static void submit(struct session *s, struct feed *feed)
 	if (req->op != OP_CLUSTER || hub->node == NULL ||
 	    !node_takes_command(hub->node, req, on_reply, slot))
 		late_submit(hub, req, on_reply, slot);
-	if (!STAILQ_EMPTY(&hub->coord->yielded)) {
-		STAILQ_CONCAT(&hub->tasks, &hub->coord->yielded);
+	if (hub_adopt_tasks(hub)) {
 		s->pipeline.stall = STALL_TASK;
 		s->pipeline.yielded = slot;
-		uv_async_send(&hub->mailbox.wake);
 	}
 	if (s->pipeline.progress.paused)
 		after_pause(s, feed, true);

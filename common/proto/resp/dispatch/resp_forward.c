@@ -302,7 +302,7 @@ bool resp_may_detach(const struct txn_call *base)
 	const struct resp_conn *conn = c->conn;
 
 	if (c->command->run != cmd_exec)
-		return conn->attempt.ticket == 0 && is_detachable(c->command);
+		return is_detachable(c->command);
 	for (size_t i = 0; i < conn->nqueued; i++)
 		if (!is_detachable(conn->queue[i]->command))
 			return false;
