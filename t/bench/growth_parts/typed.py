@@ -97,8 +97,10 @@ def thin_out(s: Service, n: int) -> None:
         expect("removed", c.resp("ZREMRANGEBYRANK", "ZADD", 1, third), third)
         expect("trimmed", c.resp("XTRIM", "XADD", "MINID", third + 1), third)
         c.resp("LTRIM", "RPUSH", third, -1)
-    run(["redis-cli", "-e", "-p", str(s.port), "SPOP", "SADD", str(third)],
-        output=subprocess.DEVNULL)
+    for words in (["SPOP", "SADD"],
+                  ["BLMPOP", "0", "1", "RPUSH", "RIGHT", "COUNT"]):
+        run(["redis-cli", "-e", "-p", str(s.port), *words, str(third)],
+            output=subprocess.DEVNULL)
 
 
 def trim(s: Service, n: int) -> None:
