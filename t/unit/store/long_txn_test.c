@@ -54,8 +54,8 @@ struct command {
 static int run_command(struct txn_call *call, struct txn *t, struct buf *out)
 {
 	((struct command *)call)->fn(t, out);
-	if (call->messages != NULL)
-		buf_append_str(call->messages, "news");
+	if (t->messages != NULL)
+		buf_append_str(t->messages, "news");
 	return 0;
 }
 

@@ -40,7 +40,8 @@
 	F(write_op_assert_exists) F(write_op_create) F(write_op_exec)          \
 	F(write_op_omap_clear) F(write_op_omap_cmp2) F(write_op_omap_rm_keys2) \
 	F(write_op_omap_set2) F(write_op_remove) F(aio_get_version)            \
-	F(aio_notify) F(aio_unwatch) F(aio_watch2) F(notify_ack)
+	F(aio_notify) F(aio_unwatch) F(aio_watch2) F(notify_ack)               \
+	F(watch_flush)
 /* clang-format on */
 
 /* librados.connect(...) is rados_connect(...). */
@@ -65,8 +66,8 @@ struct ceph {
 	rados_t cluster;    /* NULL: the connection is another's */
 	struct ceph *owner; /* of the connection */
 	struct watch watch;
-	/* For the owner: the messages under way, their weight, and whether
-	 * somebody waits for that to fall. */
+	/* For the owner: watch and notify operations under way, the weight of
+	 * their messages, and whether somebody waits for that to fall. */
 	atomic_uint notifying;
 	atomic_size_t notify_weight;
 	atomic_bool notify_awaited;
@@ -332,14 +333,14 @@ struct ceph *ceph_share(struct ceph *c)
 	return other;
 }
 
+static bool end_hints(struct ceph *c);
+
 void ceph_close(struct ceph *c)
 {
 	if (c == NULL)
 		return;
-	/* Hints have no timeout, so they are not waited for, and may use the
-	 * context until the shutdown. */
-	if (c->cluster != NULL && c->io != NULL && c->watch.object == NULL &&
-	    c->notifying == 0)
+	/* Hints that are left may use the context until the shutdown. */
+	if (c->cluster != NULL && c->io != NULL && end_hints(c))
 		librados.ioctx_destroy(c->io);
 	if (c->cluster != NULL)
 		librados.shutdown(c->cluster);
@@ -728,6 +729,9 @@ void ceph_call_release(struct ceph_call *call)
 #define NOTIFY_MS 1000u
 #define NOTIFYING_MAX 1024u
 
+/* These operations have no timeout: while Ceph is away, they never end. */
+#define CLOSE_WAIT_S 2
+
 /* A message weighs its bytes and a fixed amount: half of NOTIFYING_MAX small
  * messages make the connection busy. */
 #define NOTIFY_BUSY_WEIGHT ((size_t)16 << 20)
@@ -750,16 +754,44 @@ static void on_watch_error(void *arg, uint64_t cookie, int error)
 	((struct ceph *)arg)->watch.state = WATCH_BROKEN;
 }
 
+static void count_ended(struct ceph *owner)
+{
+	pthread_mutex_lock(&owner->lock);
+	if (--owner->notifying == 0)
+		pthread_cond_broadcast(&owner->has_ended);
+	pthread_mutex_unlock(&owner->lock);
+}
+
 static void on_watching(rados_completion_t completion, void *arg)
 {
-	struct watch *w = arg;
+	struct ceph *c = arg;
 	enum watch_state pending = WATCH_PENDING;
 
 	if (librados.aio_get_return_value(completion) < 0)
-		w->state = WATCH_NONE;
+		c->watch.state = WATCH_NONE;
 	else
-		atomic_compare_exchange_strong(&w->state, &pending,
+		atomic_compare_exchange_strong(&c->watch.state, &pending,
 					       WATCH_ACTIVE);
+	count_ended(c);
+}
+
+static void on_unwatched(rados_completion_t completion, void *owner)
+{
+	(void)completion;
+	count_ended(owner);
+}
+
+static void unwatch(struct ceph *c)
+{
+	rados_completion_t done;
+
+	if (librados.aio_create_completion2(c, on_unwatched, &done) != 0)
+		return;
+	c->notifying++;
+	if (librados.aio_unwatch(c->io, c->watch.cookie, done) != 0)
+		c->notifying--;
+	c->watch.state = WATCH_NONE;
+	librados.aio_release(done);
 }
 
 void ceph_watch(struct ceph *c, const char *object, ceph_hear_fn *fn, void *arg)
@@ -772,23 +804,52 @@ void ceph_watch(struct ceph *c, const char *object, ceph_hear_fn *fn, void *arg)
 	if (state == WATCH_PENDING || state == WATCH_ACTIVE ||
 	    now < w->retry_ms)
 		return;
+	if (state == WATCH_BROKEN) {
+		unwatch(c);
+		return;
+	}
 	if (w->object == NULL)
 		*w = (struct watch){.object = object, .fn = fn, .arg = arg};
-	if (librados.aio_create_completion2(
-		    w, state == WATCH_NONE ? on_watching : NULL, &done) != 0)
+	if (librados.aio_create_completion2(c, on_watching, &done) != 0)
 		return;
-	if (state == WATCH_BROKEN) {
-		librados.aio_unwatch(c->io, w->cookie, done);
+	w->state = WATCH_PENDING;
+	w->retry_ms = now + WATCH_RETRY_MS;
+	c->notifying++;
+	if (librados.aio_watch2(c->io, object, done, &w->cookie, on_message,
+				on_watch_error, WATCH_S, c) != 0) {
 		w->state = WATCH_NONE;
-	} else {
-		w->state = WATCH_PENDING;
-		w->retry_ms = now + WATCH_RETRY_MS;
-		if (librados.aio_watch2(c->io, object, done, &w->cookie,
-					on_message, on_watch_error, WATCH_S,
-					c) != 0)
-			w->state = WATCH_NONE;
+		c->notifying--;
 	}
 	librados.aio_release(done);
+}
+
+static bool await_hints(struct ceph *c)
+{
+	struct timespec until;
+
+	clock_gettime(CLOCK_MONOTONIC, &until);
+	until.tv_sec += CLOSE_WAIT_S;
+	pthread_mutex_lock(&c->lock);
+	while (c->notifying != 0 &&
+	       pthread_cond_clockwait(&c->has_ended, &c->lock, CLOCK_MONOTONIC,
+				      &until) == 0)
+		continue;
+	pthread_mutex_unlock(&c->lock);
+	return c->notifying == 0;
+}
+
+/* librados crashes if a message arrives, or a watch or notify operation ends,
+ * during its shutdown. False: some have not ended. */
+static bool end_hints(struct ceph *c)
+{
+	bool have_ended = await_hints(c);
+
+	if (c->watch.state == WATCH_ACTIVE || c->watch.state == WATCH_BROKEN) {
+		unwatch(c);
+		have_ended = await_hints(c);
+	}
+	librados.watch_flush(c->cluster);
+	return have_ended;
 }
 
 struct notification {
@@ -805,7 +866,7 @@ static void on_notified(rados_completion_t completion, void *arg)
 	n.owner->notify_weight -= n.weight;
 	if (atomic_exchange(&n.owner->notify_awaited, false))
 		n.owner->wake(n.owner->arg);
-	n.owner->notifying--;
+	count_ended(n.owner);
 }
 
 void ceph_notify(struct ceph *c, const char *object, struct slice message)

@@ -128,7 +128,8 @@ int ceph_open(struct ceph **out, const struct ceph_options *options,
 /* The same connection for another thread; close it first. NULL: no memory. */
 struct ceph *ceph_share(struct ceph *c);
 
-/* No call may be under way. NULL is allowed. */
+/* No call may be under way. It waits a few seconds at most for hints. NULL is
+ * allowed. */
 void ceph_close(struct ceph *c);
 
 /* No call takes longer. */
