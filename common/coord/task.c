@@ -34,6 +34,8 @@ void task_reply(struct task *t, const struct reply *reply)
 
 	if (reply->op == OP_COMMAND && reply->raw.len != 0)
 		late.encoded = reply->raw;
+	if (t->req != NULL && t->req->op == OP_COMMAND && late.holder == NULL)
+		late.holder = t->req->out;
 	t->fn = NULL;
 	if (t->req != NULL)
 		t->req->source.presence = NULL;

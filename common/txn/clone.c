@@ -197,6 +197,7 @@ bool reply_clone(struct reply *to, const struct reply *from,
 	*to = *from;
 	if (to->message != NULL)
 		to->message = copy(&c, to->message, strlen(to->message) + 1, 1);
+	to->holder = NULL;
 	own(&c, &to->raw);
 	own(&c, &to->encoded);
 	to->items = copy(&c, to->items, to->nitems, sizeof(*to->items));

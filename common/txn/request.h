@@ -490,6 +490,9 @@ struct reply {
 	/* The whole reply in the protocol of the one who asked, when another
 	 * node has made it, or a command that had paused. */
 	struct slice encoded;
+	/* The buffer of `raw`, if the receiver may swap it for an empty one
+	 * rather than copy a large reply. May be NULL. */
+	struct buf *holder;
 	/* Nobody may be told this reply before coord->revealed has reached
 	 * this: what it reveals could still be undone. 0: at once. */
 	uint64_t after;

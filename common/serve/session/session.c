@@ -50,23 +50,32 @@ static void write_reply(struct session *s, struct buf *out,
 	s->pipeline.protocol->write_reply(out, reply, tag, now);
 }
 
+/* Appends a large reply without a copy, if it is all that `from` holds. */
+static bool take_buffer(struct buf *out, struct buf *from, struct slice reply)
+{
+	struct buf empty = *out;
+
+	if (reply.len <= BUDGET_REPLY_SMALL || from == NULL ||
+	    reply.data != from->data || reply.len != from->len ||
+	    out->len != 0 || buf_failed(out))
+		return false;
+	*out = *from;
+	*from = empty;
+	return true;
+}
+
 /* Appends the reply to `out`. A command has written it already, to the end of
  * req->out: if that is not `out`, it moves. */
 static void put_reply(struct session *s, struct buf *out,
 		      const struct request *req, const struct reply *reply,
 		      struct slice tag)
 {
-	if (req == NULL || req->op != OP_COMMAND || reply->code != 0 ||
-	    s->pipeline.protocol->framed) {
+	if (reply->code != 0 || s->pipeline.protocol->framed) {
 		write_reply(s, out, reply, tag);
-	} else if (req->out != out && out->len == 0 && !buf_failed(out) &&
-		   reply->raw.len == req->out->len &&
-		   reply->raw.len > BUDGET_REPLY_SMALL) {
-		struct buf empty = *out;
-
-		*out = *req->out;
-		*req->out = empty;
-	} else if (req->out != out) {
+	} else if (req == NULL || req->op != OP_COMMAND) {
+		if (!take_buffer(out, reply->holder, reply->encoded))
+			write_reply(s, out, reply, tag);
+	} else if (req->out != out && !take_buffer(out, req->out, reply->raw)) {
 		buf_append_slice(out, reply->raw);
 		out->failed |= req->out->failed; /* all after it would shift */
 		req->out->len -= reply->raw.len;

@@ -279,6 +279,7 @@ bool store_step(struct store *s, struct reply *reply)
 		reply->encoded = x->encode(reply->count, s->commit.encoded);
 	} else if (reply->op == OP_COMMAND) {
 		reply->messages = buf_slice(&s->commit.messages);
+		reply->holder = &s->commit.output;
 	}
 	s->commit.stepped = NULL;
 	free(x);
