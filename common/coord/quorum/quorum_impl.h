@@ -6,7 +6,8 @@
  *	quorum_locks.c	 lock requests, and replies that wait for that group
  *	quorum_local.c	 what this node has of a key; tags
  *	quorum_ask.c	 rounds of questions, and what follows from the answers
- *	quorum_run.c	 requests: their transactions, stores and replies
+ *	quorum_run.c	 requests: their runs, stores and replies
+ *	quorum_txn.h	 what one run sees and changes
  *	quorum_pages.c	 ranges
  *	quorum_search.c	 searches, on a node that has all acknowledged writes
  *	quorum_sweep.h	 nodes are compared, and deletions forgotten

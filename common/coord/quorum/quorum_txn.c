@@ -1,0 +1,346 @@
+/*
+ * quorum_txn.c - see quorum_txn.h.
+ */
+#include "coord/quorum/quorum_txn.h"
+
+#include "coord/quorum/quorum_pages.h"
+#include "coord/quorum/quorum_vectors.h"
+#include "ops/ops.h"
+#include "store/memory.h"
+
+#define NO_CONDITIONS(instead)                                           \
+	"a masterless cluster does not support writes that depend on a " \
+	"key's current value" instead "; use a Raft cluster "            \
+	"(--mode primary) for such writes"
+
+/* NOLINTBEGIN(bugprone-suspicious-missing-comma): long messages */
+const struct capabilities quorum_capabilities = {{
+	[CAN_QUEUE] = "a masterless cluster does not support job queues; use a "
+		      "solo server or a Raft cluster (--mode primary)",
+	[CAN_FENCE] =
+		"a masterless cluster does not support fenced writes; use "
+		"a solo server or a Raft cluster (--mode primary)",
+	[CAN_TOUCH] =
+		NO_CONDITIONS(": set the value again, with or without a TTL"),
+	[CAN_CONDITION] = NO_CONDITIONS(""),
+	[CAN_FOLLOW] = "a masterless cluster does not support change streams; "
+		       "use a solo server or a Raft cluster (--mode primary)",
+	[CAN_TYPES] = "a masterless cluster supports only string values; use a "
+		      "solo server or a Raft cluster (--mode primary)",
+	[CAN_NOTIFY] = REFUSE_NOTIFY,
+	[CAN_PICK] =
+		"a masterless cluster does not support random keys; use a scan",
+	[CAN_TRANSFER] = "cannot transfer leadership: a masterless cluster has "
+			 "no leader",
+	[CAN_INJECT] = REFUSE_INJECT,
+	[CAN_USE_THREADS] = REFUSE_NODE_THREADS,
+}};
+/* NOLINTEND(bugprone-suspicious-missing-comma) */
+
+static struct quorum_txn *txn_of(struct txn *t)
+{
+	return (struct quorum_txn *)t;
+}
+
+/* Keys are fetched before ranges. */
+static int pause_for(struct quorum_txn *x, unsigned what)
+{
+	if (x->lacks != LACKS_KEYS)
+		x->lacks = what;
+	return txn_pause(&x->txn);
+}
+
+static struct reading *find_reading(struct quorum_txn *x, struct slice key)
+{
+	struct quorum_op *op = x->op;
+
+	for (size_t i = 0; op != NULL && i < op->nreadings; i++) {
+		size_t at = (x->hint + i) % op->nreadings;
+
+		if (slice_eq(reading_key(op, &op->readings[at]), key)) {
+			x->hint = at + 1;
+			return &op->readings[at];
+		}
+	}
+	return NULL;
+}
+
+static bool item_of_change(const struct change *c, struct item *item)
+{
+	if (c->kind != CHANGE_SET)
+		return false;
+	*item = (struct item){
+		.key = c->key,
+		.value = c->value,
+		.vector = c->vector,
+		.version = c->tag,
+		.expires_ms = c->expires_ms,
+		.found = true,
+	};
+	return true;
+}
+
+static bool do_get(struct txn *t, struct slice key, struct item *item)
+{
+	struct quorum_txn *x = txn_of(t);
+	char text[KEY_TEXT_MAX];
+	struct register_item here;
+	struct reading *rd;
+	struct change c;
+	struct slice at;
+	int r;
+
+	if (!key_can_exist(key))
+		return false;
+	rd = find_reading(x, key);
+	if (rd == NULL) {
+		(void)pause_for(x, LACKS_KEYS);
+		return false;
+	}
+	if (!x->depends && !t->only_tells) {
+		x->depends = true;
+		x->instead = t->instead;
+	}
+	if (rd->is_lost) {
+		t->failed = err_set(KV_EDAMAGED,
+				    "the value of '%s' is damaged on too many "
+				    "nodes: set or delete the key",
+				    key_text(key, text));
+		return false;
+	}
+	if (x->op->is_read) {
+		at = slice_of(x->op->pack.data + rd->value_at,
+			      x->op->pack.len - rd->value_at);
+		/* Of a key without any item there is none, but others may
+		 * follow. */
+		return quorum_take_change(&at, &c) && slice_eq(c.key, key) &&
+		       item_of_change(&c, item);
+	}
+	r = quorum_look(x->q, key, &here);
+	if (r != 0)
+		t->failed = r;
+	if (r != 0 || here.deleted)
+		return false;
+	*item = (struct item){
+		.key = here.key,
+		.value = here.value,
+		.vector = here.vector,
+		.version = here.tag,
+		.expires_ms = here.expires_ms,
+		.found = true,
+	};
+	return true;
+}
+
+static int refuse_reading(const char *instead)
+{
+	return instead != NULL
+		       ? err_set(KV_EUSAGE, NO_CONDITIONS(": %s"), instead)
+		       : capability_check(&quorum_capabilities, CAN_CONDITION);
+}
+
+static uint64_t do_mark(struct txn *t, struct slice key)
+{
+	(void)key;
+	t->failed = refuse_reading(NULL);
+	return 0;
+}
+
+/* The list of a batch's keys is stored as one value. */
+static int check_batch(const struct write_set *w)
+{
+	size_t bytes = 0;
+
+	for (size_t i = 0; i < w->n; i++)
+		bytes += 4 + w->list[i].key.len;
+	return bytes <= KV_VALUE_MAX
+		       ? 0
+		       : err_set(KV_ETOOBIG,
+				 "too many keys: a masterless cluster writes "
+				 "at most %u MiB of keys atomically",
+				 KV_VALUE_MAX >> 20);
+}
+
+/* Release 0.2.0 has neither numbered databases nor channels. */
+static int check_members(const struct quorum_txn *x)
+{
+	const struct write_set *w = &x->txn.writes;
+	bool is_new = x->messages.len != 0;
+
+	if (primary_protocol(x->q->group.primary) >= PROTOCOL_COMMANDS)
+		return 0;
+	for (size_t i = 0; i < w->n && !is_new; i++)
+		is_new = key_has_database(w->list[i].key);
+	return !is_new ? 0
+		       : err_set(KV_EPROTO,
+				 "cannot publish or use a numbered database: a "
+				 "member may run an older release; upgrade and "
+				 "start every node");
+}
+
+static int do_commit(struct txn *t, const struct request *req,
+		     struct reply *reply)
+{
+	struct quorum_txn *x = txn_of(t);
+	int r = x->depends ? refuse_reading(x->instead)
+			   : write_set_deduplicate(&t->writes);
+
+	(void)reply;
+	if (r == 0 && t->has_vectors)
+		r = quorum_admit_vectors(x->q, req, &t->writes);
+	/* Only the coordinator refuses new keys; a replica never does. */
+	if (r == 0 && x->q->store != NULL)
+		r = store_admit(x->q->store, t->writes.list, t->writes.n);
+	if (r == 0 && t->writes.n > 1)
+		r = check_batch(&t->writes);
+	for (size_t i = t->writes.n; i-- > 0 && r == 0;) {
+		struct change c = t->writes.list[i];
+
+		c.tag = 1; /* until it gets one */
+		if (key_can_exist(c.key))
+			quorum_put_change(&x->pack, &c);
+	}
+	return r == 0 && buf_failed(&x->pack)
+		       ? err_set(KV_ENOMEM, "out of memory for a write")
+		       : r;
+}
+
+static uint64_t do_now(struct txn *t)
+{
+	struct quorum *q = txn_of(t)->q;
+
+	return q->events.wall_ms(q->events.arg);
+}
+
+/* These are about a node, not the keys of the cluster. */
+
+static void do_stats(struct txn *t, struct txn_stats *stats)
+{
+	(void)t;
+	*stats = (struct txn_stats){0};
+}
+
+static int do_search(struct txn *t, const struct search_query *query,
+		     struct search_result *result)
+{
+	(void)t;
+	(void)query;
+	(void)result;
+	return refuse_reading(NULL);
+}
+
+/* ---- ranges ---- */
+
+static void do_next(struct txn *t)
+{
+	struct quorum_txn *x = txn_of(t);
+	struct txn_cursor *c = &t->cursor;
+
+	c->valid = x->rest.len != 0 && quorum_take_change(&x->rest, &x->here);
+	c->key = x->here.key;
+	if (c->valid || x->op->pages->complete)
+		return;
+	if (pages_are_used_up(x->op->pages))
+		c->stop = buf_slice(&x->op->pages->last);
+	else
+		c->failed = pause_for(x, LACKS_NEXT_PAGE);
+}
+
+static void do_item(struct txn *t, struct item *item)
+{
+	const struct change *c = &txn_of(t)->here;
+
+	if (c->tag == STORE_TAG_LOST)
+		*item = (struct item){
+			.key = c->key, .found = true, .damaged = true};
+	else
+		(void)item_of_change(c, item);
+}
+
+/* NULL: the transaction pauses until they are fetched. */
+static struct pages *need_pages(struct quorum_txn *x, const struct range *range,
+				struct slice after, bool counts)
+{
+	struct pages *p =
+		x->op != NULL ? pages_find(x->op, range, after, counts) : NULL;
+
+	if (p != NULL)
+		return p;
+	x->range = *range;
+	x->after = txn_copy(&x->txn, after);
+	if (x->after.len == after.len)
+		(void)pause_for(x, counts ? LACKS_COUNT : LACKS_FIRST_PAGE);
+	return NULL;
+}
+
+static void do_seek(struct txn *t, const struct range *range,
+		    struct slice after)
+{
+	static const struct txn_cursor_ops ops = {do_next, do_item, NULL};
+	struct pages *p = need_pages(txn_of(t), range, after, false);
+
+	t->cursor = (struct txn_cursor){.ops = &ops,
+					.failed = p == NULL ? t->failed : 0};
+	if (p == NULL)
+		return;
+	txn_of(t)->rest = pages_seek(p, after);
+	do_next(t);
+}
+
+/* Keys that are counted to be deleted are scanned next: one listing serves
+ * both. */
+static uint64_t do_count(struct txn *t, const struct range *range)
+{
+	const struct pages *p = need_pages(txn_of(t), range, slice_of(NULL, 0),
+					   !range->to_write);
+
+	return p != NULL ? p->count : 0;
+}
+
+static void begin(struct quorum_txn *x, struct quorum *q, struct quorum_op *op)
+{
+	static const struct txn_ops ops = {
+		.capabilities = &quorum_capabilities,
+		.get = do_get,
+		.mark = do_mark,
+		.seek = do_seek,
+		.count = do_count,
+		.commit = do_commit,
+		.stats = do_stats,
+		.now_ms = do_now,
+		.search = do_search,
+	};
+
+	*x = (struct quorum_txn){.q = q, .op = op};
+	arena_empty(&q->requests.memory);
+	if (q->store != NULL && q->requests.memory.newest == NULL)
+		q->requests.memory.budget = store_memory_budget(q->store);
+	txn_begin(&x->txn, &ops, &q->requests.memory, q->group.dir_id, 0);
+	x->txn.messages = &x->messages;
+}
+
+void quorum_txn_run(struct quorum_txn *x, struct quorum *q,
+		    struct quorum_op *op, const struct request *req,
+		    struct reply *reply)
+{
+	int r;
+
+	*reply = (struct reply){.op = req->op};
+	begin(x, q, op);
+	if (op != NULL && op->pages != NULL && req->op == OP_COMMAND)
+		x->txn.progress = &op->progress;
+	r = request_run(&x->txn, req, reply);
+	if (r == 0)
+		r = check_members(x);
+	txn_end(&x->txn);
+	if (r != 0)
+		request_fail(req, reply, r);
+	else if (req->op == OP_COMMAND)
+		reply->messages = buf_slice(&x->messages);
+}
+
+void quorum_txn_release(struct quorum_txn *x)
+{
+	buf_release(&x->pack);
+	buf_release(&x->messages);
+}
