@@ -135,6 +135,8 @@ static void step_tasks(struct hub *hub)
 {
 	hub_enter(hub);
 	tasks_step(&hub->tasks);
+	if (STAILQ_EMPTY(&hub->tasks)) /* before any other command */
+		(void)blocked_serve(hub);
 	hub_leave(hub);
 	if (STAILQ_EMPTY(&hub->tasks))
 		threads_wake(hub->threads);
