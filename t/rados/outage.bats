@@ -38,6 +38,14 @@ unready() { curl -s "127.0.0.1:$port/readyz" | grep -F "$1"; }
 	run -0 talk '{"op":"get","key":"k"}' '{"op":"set","key":"a","value":""}'
 	assert_line --index 0 --regexp "UNAVAILABLE.*see 'ceph status'"
 	assert_line --index 1 --partial UNAVAILABLE
+	# Messages that Ceph does not take keep none from this front end.
+	exec {subscriber}<>"/dev/tcp/127.0.0.1/$port"
+	printf 'SUBSCRIBE last\r\n' >&"$subscriber"
+	timeout 60 grep -qm 1 '^:1' <&"$subscriber"
+	head -c 1000000 /dev/zero | redis-cli -p "$port" -r 40 -x publish flood
+	redis-cli -p "$port" publish last arrived
+	timeout 60 grep -qm 1 arrived <&"$subscriber"
+	exec {subscriber}>&-
 	# Then no OSD is left that could tell where the others are.
 	"$tests/../ceph" kill 0
 	talk '{"op":"count"}'

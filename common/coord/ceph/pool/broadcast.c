@@ -5,6 +5,7 @@
 #include "coord/ceph/pool/broadcast.h"
 
 #include "base/bytes.h"
+#include "base/clock.h"
 #include "coord/ceph/pool/layout.h"
 
 #define KIND 'm'
@@ -12,6 +13,9 @@
 
 #define UNSENT_MAX ((size_t)1 << 20)
 #define HEARD_MAX ((size_t)32 << 20)
+
+/* A dead front end holds a message up for a second. Longer is an outage. */
+#define BUSY_MAX_MS 3000u
 
 void broadcast_init(struct broadcast *b, void (*wake)(void *arg), void *arg)
 {
@@ -45,9 +49,15 @@ bool broadcast_add(struct broadcast *b, struct slice batch)
 
 void broadcast_send(struct broadcast *b, struct ceph *ceph)
 {
-	if (b->unsent.len != 0 && ceph_notify_is_busy(ceph))
+	if (b->unsent.len == 0 && !buf_failed(&b->unsent))
 		return;
-	if (b->unsent.len != 0 && !buf_failed(&b->unsent))
+	if (!ceph_notify_is_busy(ceph))
+		b->busy_ms = 0;
+	else if (b->busy_ms == 0)
+		b->busy_ms = clock_monotonic_ms();
+	if (b->busy_ms != 0 && clock_monotonic_ms() - b->busy_ms < BUSY_MAX_MS)
+		return;
+	if (b->busy_ms == 0 && !buf_failed(&b->unsent))
 		ceph_notify(ceph, LAYOUT_ROOT, buf_slice(&b->unsent));
 	if (b->unsent.len >= UNSENT_MAX)
 		b->wake(b->arg);

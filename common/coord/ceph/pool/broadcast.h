@@ -4,7 +4,7 @@
  *
  * Batches (proto/resp/channels.h) that are added in one event-loop iteration,
  * or while Ceph is busy, travel as one. Those are numbered, so that a receiver
- * notices a loss.
+ * notices a loss. While Ceph is away, they are dropped.
  *
  * Threads: that of the struct ceph, except for broadcast_hear().
  */
@@ -21,6 +21,7 @@ struct broadcast {
 	void *arg;
 	uint64_t id, sent;
 	struct buf unsent;
+	uint64_t busy_ms; /* since when Ceph has taken nothing; 0: it has */
 	pthread_mutex_t lock;
 	struct buf heard; /* messages, each after its length (4) */
 };
