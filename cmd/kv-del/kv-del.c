@@ -103,6 +103,19 @@ static int take_option(struct job *job, int letter)
 	}
 }
 
+/* It has no prefix, so that takes a listing. */
+static bool empties_database_0(const struct job *job)
+{
+	return database_is_0(&job->database) && job->chunk != 0 &&
+	       job->req.range.prefix.len == 0;
+}
+
+static bool is_in_other_database(void *arg, struct slice key)
+{
+	(void)arg;
+	return key_has_database(key);
+}
+
 static int take_keys(struct job *job, char **keys, size_t count)
 {
 	int r = 0;
@@ -128,7 +141,7 @@ static int take_keys(struct job *job, char **keys, size_t count)
 	if (job->req.changes == NULL)
 		return err_sys(ENOMEM, "cannot delete %zu keys", count);
 	job->req.nchanges = count;
-	if (job->req.has_range)
+	if (job->req.has_range && !empties_database_0(job))
 		r = database_prefix_of(&job->database, &job->req.range.prefix);
 	for (size_t i = 0; r == 0 && i < count; i++)
 		r = database_key(&job->database, &keys[i]);
@@ -164,20 +177,24 @@ static int ask_person(struct job *job, kv *db)
 		.op = OP_COUNT, .range.prefix = prefix, .has_range = true};
 	char answer[16] = "";
 	struct buf shown;
-	uint64_t count;
+	uint64_t count, others = 0;
 	int r = ask_server(db, &req, &count);
 
+	req.range.prefix = slice_str(DATABASE_PREFIX);
+	if (r == 0 && empties_database_0(job))
+		r = ask_server(db, &req, &others);
 	if (r != 0)
 		return r;
+	count -= others < count ? others : count;
 	if (count == 0)
 		return KV_ENOTFOUND;
 	job->total = count;
 	buf_init(&shown);
-	if (job->database.number != 0) {
+	if (job->database.chosen)
 		fprintf(stderr, "database %u: ", job->database.number);
+	if (job->database.number != 0)
 		prefix = slice_of(prefix.data + DATABASE_PREFIX_BYTES,
 				  prefix.len - DATABASE_PREFIX_BYTES);
-	}
 	record_escape(&shown, prefix);
 	if (prefix.len == 0)
 		fprintf(stderr, "delete ALL %" PRIu64 " keys? [y/N] ", count);
@@ -217,6 +234,9 @@ static int run(struct job *job, struct out *out)
 			db,
 			&(struct delete_options){
 				.prefix = job->req.range.prefix,
+				.keeps = database_is_0(&job->database)
+						 ? is_in_other_database
+						 : NULL,
 				.chunk = job->chunk,
 				.total = job->total,
 				.progress_fd = STDERR_FILENO,

@@ -212,6 +212,11 @@ check_printing() {
 	run -2 kv-get --db 0 --follow
 	redis -n 3 flushdb
 	kv-get --dump | cmp - zero
+	kv-set --db 3 stays 1
+	[ "$(kv-del --db 0 --count --force --chunk 2 --prefix '')" = 8 ]
+	[ "$(redis dbsize) $(redis -n 3 dbsize)" = '0 1' ]
+	kv-del --db 3 stays
+	kv-set --bulk zero
 	kv-get --dump --redis | cmp - commands
 }
 

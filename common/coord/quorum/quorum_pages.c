@@ -434,7 +434,8 @@ static void refuse_deletion(struct quorum *q, struct quorum_op *op)
 		    "too many keys: a masterless cluster deletes at most "
 		    "%" PRIu64 " keys, or %zu MiB of keys, atomically; nothing "
 		    "was changed: use 'kv-del --chunk 5000 --prefix PREFIX' "
-		    "(for all keys, with --force and an empty PREFIX)",
+		    "(for a whole database, with --db N, --force and an empty "
+		    "PREFIX)",
 		    q->limits.delete_keys, QUORUM_DELETE_BYTES >> 20);
 }
 
