@@ -369,8 +369,7 @@ static void answer_here(struct quorum *q, const struct request *req,
 
 static void count_key(void *arg, struct slice key)
 {
-	(void)key;
-	++*(size_t *)arg;
+	*(size_t *)arg += key_can_exist(key);
 }
 
 /* It names all that it may need. */

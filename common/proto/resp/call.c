@@ -124,6 +124,8 @@ void resp_shared_trim(struct resp_shared *shared, size_t keep)
 		buf_release(&shared->reply);
 	if (shared->words.cap > keep)
 		buf_release(&shared->words);
+	if (shared->prepared.cap > keep)
+		buf_release(&shared->prepared);
 }
 
 size_t call_reply_max(const struct call *c)

@@ -44,7 +44,6 @@ enum command_flags {
 	CMD_SPREADS = 1 << 17,	  /* see struct request */
 	CMD_PUBSUB = 1 << 18,
 	CMD_BLOCKING = 1 << 19,	 /* may call call_block() */
-	CMD_OWN_KEYS = 1 << 20,	 /* its keys get no database prefix */
 	CMD_MAY_WRITE = 1 << 21, /* runs as a write, without that flag */
 	CMD_LOOKS_UP = 1 << 22,	 /* set in the table: see command_looks_up() */
 	CMD_SKIP_MONITOR = 1 << 23,

@@ -78,7 +78,7 @@ size_t call_qualified_size(const struct call *c)
 {
 	size_t size = 0;
 
-	if (c->db == 0 || c->command->flags & CMD_OWN_KEYS)
+	if (c->db == 0)
 		return 0;
 	for (size_t i = 0; (i = call_next_key(c, i)) != 0;)
 		size += DATABASE_PREFIX_BYTES + c->argv[i].len;

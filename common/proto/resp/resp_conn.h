@@ -74,9 +74,10 @@ struct resp_shared {
 	size_t max;			/* see resp_shared_set_max(); 0: none */
 	const struct resp_host_ops *host_ops; /* NULL: nobody can be asked */
 	void *host;
-	struct buf words; /* see call_qualify() */
-	struct buf reply; /* of commands that need no store */
-	char note[32];	  /* a tag or a reply, until the next request */
+	struct buf prepared; /* words that command.prepare has replaced */
+	struct buf words;    /* see call_qualify() */
+	struct buf reply;    /* of commands that need no store */
+	char note[32];	     /* a tag or a reply, until the next request */
 	char error[ERR_TEXT_MAX];
 	struct resp_counts counts; /* of this loop */
 	struct error_stats error_stats;

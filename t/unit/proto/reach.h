@@ -37,7 +37,7 @@ static void note_key(void *arg, struct slice key)
 static struct txn *real_for_key(struct txn *t, struct slice key)
 {
 	struct checked_call *c = checked_of(t);
-	bool named = c->reach == REACH_ALL;
+	bool named = c->reach == REACH_ALL || key_is_system(key);
 
 	for (size_t i = 0; i < c->n && !named; i++)
 		named = c->keys[i] == XXH3_64bits(key.data, key.len);

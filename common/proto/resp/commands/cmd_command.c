@@ -94,7 +94,7 @@ static unsigned categories(const struct command *cmd)
 
 	if (cmd->run == NULL) /* its subcommands say more */
 		return bits;
-	if (cmd->flags & CMD_READ && !(cmd->flags & CMD_OWN_KEYS))
+	if (cmd->flags & CMD_READ && strcmp(cmd->group, "scripting") != 0)
 		bits |= CAT_READ;
 	if (cmd->flags & CMD_WRITE)
 		bits |= CAT_WRITE;

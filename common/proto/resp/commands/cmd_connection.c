@@ -107,7 +107,8 @@ bool conn_has_database(struct call *c)
 	    c->command->flags & CMD_NO_AUTH)
 		return true;
 	resp_error(c->out, "NOPERM this connection selected a database that "
-			   "does not exist; set the client's database to 0");
+			   "does not exist; set the client's database to 0, or "
+			   "another up to 15");
 	return false;
 }
 

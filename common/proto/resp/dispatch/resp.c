@@ -740,6 +740,7 @@ void resp_shared_free(struct resp_shared *shared)
 	buf_release(&shared->published);
 	scripts_free(shared->scripts);
 	buf_release(&shared->reply);
+	buf_release(&shared->prepared);
 	buf_release(&shared->words);
 	free(shared);
 }

@@ -97,6 +97,16 @@ void resp_classify(struct resp_request *request)
 	}
 }
 
+/* Its target is a key of another database, which the words do not spell out. */
+static bool leaves_database(const struct command *command,
+			    const struct slice *words, size_t n)
+{
+	for (size_t i = 3; command->run == cmd_copy && i < n; i++)
+		if (word_is(words[i], "db"))
+			return true;
+	return command->run == cmd_move;
+}
+
 static enum reach command_reach(const struct command *command,
 				const struct slice *words, size_t n,
 				reach_fn *fn, void *arg)
@@ -107,7 +117,7 @@ static enum reach command_reach(const struct command *command,
 		return REACH_ALL;
 	for (; i != 0; i = command_next_key(command, words, n, i))
 		fn(arg, words[i]);
-	return REACH_KEYS;
+	return leaves_database(command, words, n) ? REACH_ALL : REACH_KEYS;
 }
 
 static void run_reply(struct call *c)

@@ -90,13 +90,13 @@ static bool prepare_evalsha(struct call *c)
 			refuse_unknown(c);
 		return c->conn->multi; /* EXEC reports it */
 	}
-	buf_clear(&shared->words);
-	buf_append(&shared->words, c->argv, c->argc * sizeof(*c->argv));
-	if (buf_failed(&shared->words)) {
+	buf_clear(&shared->prepared);
+	buf_append(&shared->prepared, c->argv, c->argc * sizeof(*c->argv));
+	if (buf_failed(&shared->prepared)) {
 		resp_error(c->out, "OOM command not allowed: out of memory");
 		return false;
 	}
-	words = (struct slice *)shared->words.data;
+	words = (struct slice *)shared->prepared.data;
 	words[0] = slice_str(c->command->flags & CMD_READ ? "eval_ro" : "eval");
 	words[1] = text;
 	c->argv = words;
@@ -215,7 +215,7 @@ static const struct command script_subcommands[] = {
 #define EVAL(name, run, prepare_, flags, key_flags, since, summary)        \
 	COMMAND(name, run, -3,                                             \
 		(flags) | CMD_NOSCRIPT | CMD_STALE | CMD_SKIP_MONITOR |    \
-			CMD_OPTIONAL_KEYS | CMD_OWN_KEYS,                  \
+			CMD_OPTIONAL_KEYS,                                 \
 		0, 0, 0, key_flags, "scripting", since, "", summary, NULL, \
 		.keys_counted_at = 2, .prepare = (prepare_))
 

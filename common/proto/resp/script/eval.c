@@ -2,6 +2,7 @@
  * eval.c - compiles and runs a script, and reports its errors as Redis does.
  */
 #include "proto/resp/script/eval.h"
+#include "txn/database.h"
 
 #include <sys/param.h>
 
@@ -118,12 +119,17 @@ static int compile(lua_State *lua)
 	return 0;
 }
 
+/* With `qualified`, they are keys that lose their database prefix. */
 static void set_words(lua_State *lua, const char *name,
-		      const struct slice *words, size_t n)
+		      const struct slice *words, size_t n, bool qualified)
 {
 	lua_createtable(lua, (int)n, 0);
 	for (size_t i = 0; i < n; i++) {
-		lua_pushlstring(lua, words[i].data, words[i].len);
+		struct slice word = words[i];
+
+		if (qualified)
+			(void)key_database(word, &word);
+		lua_pushlstring(lua, word.data, word.len);
 		lua_rawseti(lua, -2, (int)i + 1);
 	}
 	sandbox_set_global(lua, name);
@@ -186,8 +192,9 @@ static int run(lua_State *lua)
 	lua_pushcfunction(lua, on_error);
 	if (!load(lua, e))
 		return 0;
-	set_words(lua, "KEYS", c->argv + 3, e->nkeys);
-	set_words(lua, "ARGV", c->argv + 3 + e->nkeys, c->argc - 3 - e->nkeys);
+	set_words(lua, "KEYS", c->argv + 3, e->nkeys, c->db != 0);
+	set_words(lua, "ARGV", c->argv + 3 + e->nkeys, c->argc - 3 - e->nkeys,
+		  false);
 	status = lua_pcall(lua, 0, 1, -2);
 	if (e->aborted)
 		return 0;

@@ -113,8 +113,13 @@ static struct call make_call(lua_State *lua, struct eval *e)
 	return c;
 }
 
+/* The declared keys have the prefix of their database, and `key` gets its own.
+ */
 static bool has_declared_tag(const struct eval *e, struct slice key)
 {
+	if (e->db != 0)
+		key = call_key_in(&(struct call){.txn = e->call->txn}, e->db,
+				  key);
 	for (size_t i = 0; i < e->nkeys; i++)
 		if (slice_eq(key_tag(e->call->argv[3 + i]), key_tag(key)))
 			return true;
