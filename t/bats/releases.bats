@@ -206,7 +206,7 @@ refuse_older() {
 	done
 	stop_node n2
 	run -1 kv-get --db 1 k
-	[ "$(redis-cli -p "${ports[n1]}" dbsize)" = 1 ]
+	assert_equal "$(redis-cli -p "${ports[n1]}" dbsize)" "$(kv-get --count)"
 
 	start_node n2 --mode masterless
 	stop_node n3

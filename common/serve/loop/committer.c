@@ -291,7 +291,7 @@ static bool runs_in_place(struct committer *c, size_t waiting)
 	writing = c->reads * WRITES_PER_READ <= c->writes && c->task == NULL;
 	return (lone ? waiting <= INPLACE_MAX
 		     : writing && waiting <= INPLACE_SHARED_MAX) &&
-	       c->sync_ns < INPLACE_NS;
+	       c->sync_ns < INPLACE_NS && !store_flush_opens_file(c->flush);
 }
 
 static void on_awake(uv_idle_t *idle)

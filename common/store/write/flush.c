@@ -102,6 +102,11 @@ struct store_flush *store_flush_begin(struct store *s)
 	return job;
 }
 
+bool store_flush_opens_file(const struct store_flush *job)
+{
+	return job->group->opens;
+}
+
 /* The file that the segment begins in, under a name that recovery ignores. */
 static int make_file(struct store_flush *job)
 {
