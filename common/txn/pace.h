@@ -17,8 +17,8 @@
  * transaction, with txn.failed. */
 static inline bool txn_pace(struct txn *t)
 {
-	return ++t->effort % PACE_UNITS == 0 && t->ops->pace != NULL &&
-	       t->ops->pace(t);
+	return (++t->effort % PACE_UNITS == 0 || t->paces_each) &&
+	       t->ops->pace != NULL && t->ops->pace(t);
 }
 
 #endif

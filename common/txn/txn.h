@@ -150,9 +150,10 @@ struct txn {
 	bool wrong_type;  /* see txn_refuse_type() */
 	/* It has several operations, so none of them can save its state. */
 	bool indivisible;
-	bool keys_only;		     /* txn_here() may leave the value out */
-	bool resumable;		     /* its operation has called txn_resume() */
-	uint32_t effort;	     /* see txn_pace() */
+	bool keys_only;	 /* txn_here() may leave the value out */
+	bool resumable;	 /* its operation has called txn_resume() */
+	bool paces_each; /* txn_ops.pace is called for each unit of effort */
+	uint32_t effort; /* see txn_pace() */
 	struct progress *progress;   /* set by the back end; may be NULL */
 	uint64_t work;		     /* of this run: see PROGRESS_STEP */
 	const struct rights *rights; /* NULL: all */

@@ -105,7 +105,7 @@ static bool pace(struct txn *t)
 {
 	struct long_txn *l = (struct long_txn *)t;
 	bool is_late = store_now(l->x.s) > l->x.paced_ms + STEP_MS;
-	int r = spend(l, is_late ? SIZE_MAX : PACE_UNITS);
+	int r = spend(l, is_late ? SIZE_MAX : 1);
 
 	if (r != 0)
 		t->failed = r;
@@ -269,6 +269,8 @@ static void attach(struct store *s, struct long_txn *l)
 	l->memory.budget = s->memory.budget;
 	txn_begin(&l->x.txn, &l->ops, &l->memory, s->ident.id,
 		  s->commit.version + 1);
+	/* Any value may have to be read from disk. */
+	l->x.txn.paces_each = true;
 	l->x.s = s;
 	l->x.reply = &x->outcome->reply;
 	l->x.txn.now_ms = store_now(s);
