@@ -1,16 +1,19 @@
 # Makefile of the kv toolkit, for GNU make.
 #
 #	make demo       install what is missing, build, and watch it work
-#	make check      install what is missing, build, and run the tests
+#	make check      install what is missing, build, and run the quick tests
 #
-#	make            build the programs into build/
+#	make deps       install what the build, the demo and the quick tests need
+#	make            build the programs into build/; V=1 shows the commands
 #	make install    PREFIX=/usr/local, DESTDIR for packagers; uninstall undoes
 #	make deb        a Debian package in build/, for apt
-#	make sanitize   the same tests under the address and UB sanitizers
+#	make check-full all tests that need no other build and no Ceph
+#	make sanitize   the quick tests under the address and UB sanitizers
 #	make tsan       servers with several event loops under the thread sanitizer
 #	make lint       warnings as errors, static checks, scripts, pages
 #	make fuzz       feed anything to the parsers, a minute each
 #	make check-long the tests that take longer the more they look for
+#	make check-releases  clusters that mix this release with earlier ones
 #	make check-rados  front ends over a throw-away Ceph cluster
 #	make bench      speed against Redis and Valkey; BENCH="get set" for a part
 #	make bench-limits   against a server that does nothing, and the disk
@@ -23,9 +26,9 @@
 #	make bench-rados-changes  their change log, subscribers and locks
 #	make bench-growth   each command on large stores; see t/bench/growth
 #	make bench-backup   kv-backup on a large store; see t/bench/backup
+#	make bench-replace  replacing a node of a cluster, idle and under load
 #	make mutants    bugs planted on purpose, which the tests must notice
 #	make coverage   the tests' line and branch coverage of the store
-#	make deps       only install what all of these need
 #	make clean
 #
 # Everything built lies below build/, so that the flavours (plain, sanitized,
@@ -43,7 +46,7 @@ ifeq ($(origin CC),default)
 CC := gcc
 endif
 
-VERSION := 0.3.0
+VERSION := 0.4.0
 # Changes only if kv.h breaks programs that are already linked.
 SONAME := libkv.so.0
 SHARED := libkv.so.$(VERSION)
@@ -112,26 +115,48 @@ REDIS := $(REDIS_SRC:t/redis/%.c=$(BUILD)/t/%)
 REDIS_TESTS := $(filter %_test,$(REDIS)) t/redis/page t/redis/differential \
 	t/redis/python_client t/redis/rights t/redis/blocking t/redis/pubsub \
 	t/redis/sentinel t/redis/collections t/redis/scripts \
-	t/redis/long_commands t/redis/notifications t/redis/databases
+	t/redis/long_commands t/redis/notifications t/redis/databases \
+	t/redis/revocation t/redis/write_only
 # Suites whose servers are to have two event loops as well.
 THREADED := $(addsuffix @--threads=2,$(addprefix t/bats/,serve.bats concurrent.bats \
 	resp.bats budget.bats lock.bats each.bats follow.bats search.bats users.bats \
 	search_server.bats))
-TESTS ?= $(UNIT) $(REDIS_TESTS) $(SUITES) $(THREADED)
+# Files that the quick tier leaves out; t/run says how single tests are.
+FULL_ONLY := $(filter-out t/bats/serve.bats@%,$(THREADED)) t/redis/long_commands \
+	$(BUILD)/t/search_fts_test $(filter %_memory_test,$(UNIT))
+# A first run starts these first; later ones know the times.
+LONGEST := $(addprefix $(BUILD)/t/,sim_test power_log_test sim_masterless_test) \
+	$(addprefix t/bats/,crashtest.bats examples_admin.bats bench.bats cluster.bats \
+	masterless.bats lock_masterless.bats replace.bats steer.bats node.bats)
+ifdef TESTS
+TIER ?= full
+endif
+TIER ?= quick
+ifeq ($(filter quick full rest,$(TIER)),)
+$(error TIER must be quick, full or rest, not '$(TIER)')
+endif
+TESTS ?= $(filter-out $(if $(filter quick,$(TIER)),$(FULL_ONLY)),$(LONGEST) \
+	$(filter-out $(LONGEST),$(SUITES) $(THREADED) $(REDIS_TESTS) $(UNIT)))
 
 # A make below this one: after the packages are there, or with other flags.
 # It uses every processor unless the caller gave -j.
 SUB = +@$(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc))
+ifneq ($(V),1)
+SILENT = -s
+# $(call brief,CC,FILE) in front of a command prints only that.
+brief = @$(if $(findstring s,$(firstword -$(MAKEFLAGS))),,printf '  %-3s %s\n' $(1) $(2);)
+endif
+LINK = $(call brief,LD,$@)$(CC) $(LDFLAGS_ALL)
 
 all: $(LIB) $(PROGRAMS:%=$(BUILD)/%)
 
 $(LIB): $(LIB_OBJ) $(BUILD)/members
 	@rm -f $@
-	$(AR) rcs $@ $(LIB_OBJ)
+	$(call brief,AR,$@)$(AR) rcs $@ $(LIB_OBJ)
 
 $(BUILD)/%.o: %.c $(BUILD)/flags
 	@mkdir -p $(@D)
-	$(CC) $(if $(findstring script,$<),$(LUA_FIRST)) $(CFLAGS_ALL) \
+	$(call brief,CC,$<)$(CC) $(if $(findstring script,$<),$(LUA_FIRST)) $(CFLAGS_ALL) \
 		$(if $(filter common/%,$<),$(PIC)) -MMD -MP -c $< -o $@
 
 parts = $(patsubst %.c,$(BUILD)/%.o,$(filter cmd/$(1)/%,$(CMD_SRC)))
@@ -139,33 +164,41 @@ unit_object = $(patsubst %.c,$(BUILD)/%.o,$(filter %/$(1).c,$(UNIT_SRC)))
 
 .SECONDEXPANSION:
 $(PROGRAMS:%=$(BUILD)/%): $(BUILD)/%: $$(call parts,$$*) $(LIB)
-	$(CC) $(LDFLAGS_ALL) $^ $(LDLIBS_ALL) -o $@
+	$(LINK) $(LDFLAGS_WRAP) $^ $(LDLIBS_ALL) -o $@
 
 # Tests that run out of memory on purpose; see t/unit/memory.h.
 MEMORY_WRAPPED = malloc calloc realloc reallocarray strdup strndup asprintf \
 	__asprintf_chk mmap pool_reserve free
-$(BUILD)/t/%_memory_test: private LDFLAGS_TEST = $(MEMORY_WRAPPED:%=-Wl,--wrap=%)
+$(BUILD)/t/%_memory_test: private LDFLAGS_WRAP = $(MEMORY_WRAPPED:%=-Wl,--wrap=%)
+
+# Programs with simulated servers; see common/check/sim/sim_wrap.h.
+SIM_WRAPPED = $(shell sed -n 's/^WRAP([^,]*, \([a-z0-9_]*\),.*)*/\1/p' common/check/sim/*.c)
+$(BUILD)/kv-crashtest $(filter $(addprefix $(BUILD)/t/,sim_% primary_% quorum_%),$(UNIT)): \
+	private LDFLAGS_WRAP = $(SIM_WRAPPED:%=-Wl,--wrap=%)
 
 # Compares with SQLite's full text search.
 $(BUILD)/t/search_fts_test: private LDLIBS = -lsqlite3
 
 $(UNIT): $(BUILD)/t/%: $$(call unit_object,$$*) $(LIB)
-	$(CC) $(LDFLAGS_ALL) $(LDFLAGS_TEST) $< $(LIB) $(LDLIBS_ALL) -o $@
+	$(LINK) $(LDFLAGS_WRAP) $< $(LIB) $(LDLIBS_ALL) -o $@
 
 $(REDIS): $(BUILD)/t/%: $(BUILD)/t/redis/%.o $(LIB)
-	$(CC) $(LDFLAGS_ALL) $< $(LIB) $(LDLIBS_ALL) -lhiredis -o $@
+	$(LINK) $< $(LIB) $(LDLIBS_ALL) -lhiredis -o $@
 
 # Each file changes when its text does, and only then.
 $(BUILD)/flags: export FLAGS = $(CC) $(CFLAGS_ALL) $(PIC) $(LDFLAGS_ALL)
 $(BUILD)/members: export FLAGS = $(LIB_SRC)
-$(BUILD)/flags $(BUILD)/members: FORCE
-	@mkdir -p $(@D)
+$(BUILD)/flags $(BUILD)/members: FORCE | $(BUILD)/has-libraries
 	@echo "$$FLAGS" | cmp -s - $@ || echo "$$FLAGS" >$@
+
+$(BUILD)/has-libraries: cmd/install/libraries
+	@$< $(CC) $(CPPFLAGS)
+	@mkdir -p $(@D) && touch $@
 
 # What each release wrote, unpacked; see t/releases/record.
 $(BUILD)/t/releases/%: t/releases/%.tar.gz
 	@rm -rf $@ && mkdir -p $@
-	tar -xmf $< -C $@
+	$(call brief,TAR,$<)tar -xmf $< -C $@
 
 $(BUILD)/t/upgrade_test: | $(BUILD)/t/releases/ae979d9
 
@@ -175,119 +208,142 @@ objects: $(OBJ)
 # The demonstration and the tests.
 
 deps:
-	@t/deps build demo check librados lint
+	@t/deps build librados demo check
 
 demo:
 	@t/deps build demo
-	$(SUB) -s all
+	$(SUB) $(SILENT) all
 	@BUILD=$(BUILD) t/demo
 
-check:
-	@t/deps build check
-	$(SUB) -s all unit
-	@BUILD=$(BUILD) t/run $(TESTS)
+check-build:
+	@t/deps build check $(if $(filter quick,$(TIER)),,check-full)
+	$(SUB) $(SILENT) all $(REDIS) $(filter $(UNIT),$(TESTS))
+
+check: check-build
+	@BUILD=$(BUILD) KV_TEST_TIER=$(TIER) t/run $(TESTS)
+
+check-full:
+	$(SUB) check TIER=full
+
+# Builds earlier releases from the repository's history; 0.2.0 needs librados.
+check-releases:
+	@t/deps build check librados
+	$(SUB) $(SILENT) all
+	@BUILD=$(BUILD) t/run $(wildcard t/releases/*.bats)
 
 check-rados:
-	@t/deps build check librados rados
-	$(SUB) -s CEPH=yes all $(BUILD)/t/races_test $(BUILD)/t/journal_test
+	@t/deps build check check-full librados rados
+	$(SUB) $(SILENT) rados-build
 	@BUILD=$(BUILD) t/rados/run
 
-$(BUILD)/t/races_test $(BUILD)/t/journal_test: $(BUILD)/t/%: $(BUILD)/t/rados/%.o $(LIB)
-	$(CC) $(LDFLAGS_ALL) $^ $(LDLIBS_ALL) -o $@
+rados-build: all $(if $(filter yes,$(CEPH)),$(BUILD)/t/races_test $(BUILD)/t/journal_test)
 
-sanitize:
-	$(SUB) check BUILD=build/sanitize CFLAGS='-O1 -g -fno-omit-frame-pointer' \
-		CFLAGS_EXTRA='-fsanitize=address,undefined -fno-sanitize-recover=all'
+$(BUILD)/t/races_test $(BUILD)/t/journal_test: $(BUILD)/t/%: $(BUILD)/t/rados/%.o $(LIB)
+	$(LINK) $^ $(LDLIBS_ALL) -o $@
+
+# The fuzzers share this build. Clang does not define the macro by itself, and its
+# pointer-overflow check rejects NULL + 0, which empty slices rely on.
+ASAN = BUILD=build/sanitize CC=clang CFLAGS='-O1 -g1 -fno-omit-frame-pointer \
+	-D__SANITIZE_ADDRESS__' CFLAGS_EXTRA='-fno-sanitize-recover=all \
+	-fsanitize=address,undefined,fuzzer-no-link -fno-sanitize=pointer-overflow'
+
+sanitize sanitize-build:
+	@t/deps build sanitize
+	$(SUB) $(@:sanitize%=check%) $(ASAN)
 
 # concurrent.bats is about many processes, which the sanitizer slows down most.
 TSAN_TESTS ?= t/bats/threads.bats $(filter-out %/concurrent.bats@--threads=2,$(THREADED))
 
-tsan:
-	$(SUB) check BUILD=build/tsan CFLAGS='-O1 -g -fno-omit-frame-pointer' \
-		CFLAGS_EXTRA=-fsanitize=thread \
-		TESTS='$(TSAN_TESTS)'
+tsan tsan-build:
+	$(SUB) $(@:tsan%=check%) BUILD=build/tsan CFLAGS='-Og -g1' \
+		CFLAGS_EXTRA=-fsanitize=thread TESTS='$(TSAN_TESTS)'
 
 # The head of each script in t/bench lists its parts and variables.
 BENCH ?=
 
 bench:
 	@t/deps build bench-growth
-	$(SUB) -s all
+	$(SUB) $(SILENT) all
 	@BUILD=$(BUILD) t/bench/versus $(BENCH)
 
 bench-limits:
 	@t/deps build bench
-	$(SUB) -s all $(BENCHES)
+	$(SUB) $(SILENT) all $(BENCHES)
 	@BUILD=$(BUILD) t/bench/speed $(BENCH)
 
 bench-loops:
 	@t/deps build
-	$(SUB) -s $(BUILD)/t/loops
+	$(SUB) $(SILENT) $(BUILD)/t/loops
 	@$(BUILD)/t/loops
 
 $(BUILD)/t/loops: $(BUILD)/t/bench/loops.o $(LIB)
-	$(CC) $(LDFLAGS_ALL) $^ $(LDLIBS_ALL) -o $@
+	$(LINK) $^ $(LDLIBS_ALL) -o $@
 
 bench-near:
 	@t/deps build bench-near
-	$(SUB) -s all
+	$(SUB) $(SILENT) all
 	@BUILD=$(BUILD) t/bench/near $(BENCH)
 
 bench-search:
 	@t/deps build bench-search
-	$(SUB) -s $(BUILD)/t/search_bench
+	$(SUB) $(SILENT) $(BUILD)/t/search_bench
 	@BUILD=$(BUILD) t/bench/search
 
 $(BUILD)/t/search_bench: $(BUILD)/t/bench/search_bench.o $(LIB)
-	$(CC) $(LDFLAGS_ALL) $^ $(LDLIBS_ALL) -lsqlite3 -o $@
+	$(LINK) $^ $(LDLIBS_ALL) -lsqlite3 -o $@
 
 bench-compaction:
 	@t/deps build bench
-	$(SUB) -s all
+	$(SUB) $(SILENT) all
 	@BUILD=$(BUILD) t/bench/compaction $(ROUNDS)
 
 bench-directory:
 	@t/deps build bench-directory
-	$(SUB) -s all
+	$(SUB) $(SILENT) all
 	@BUILD=$(BUILD) t/bench/directory
 
 bench-growth:
 	@t/deps build bench-growth
-	$(SUB) -s all $(BUILD)/t/growth_load
+	$(SUB) $(SILENT) all $(BUILD)/t/growth_load
 	@BUILD=$(BUILD) t/bench/growth $(BENCH)
 
 bench-backup:
 	@t/deps build bench-growth
-	$(SUB) -s all $(BUILD)/t/growth_load
+	$(SUB) $(SILENT) all $(BUILD)/t/growth_load
 	@BUILD=$(BUILD) t/bench/backup $(BENCH)
+
+bench-replace:
+	@t/deps build bench-replace
+	$(SUB) $(SILENT) all
+	@BUILD=$(BUILD) t/bench/replace $(BENCH)
 
 bench-cluster:
 	@t/deps build bench bench-cluster
-	$(SUB) -s all $(BUILD)/t/etcd_load $(BUILD)/t/follow_load
+	$(SUB) $(SILENT) all $(BUILD)/t/etcd_load $(BUILD)/t/follow_load
 	@BUILD=$(BUILD) t/bench/cluster $(BENCH)
 
 $(BUILD)/t/etcd_load: $(BUILD)/t/bench/etcd_load.o
-	$(CC) $(LDFLAGS_ALL) $< -lnghttp2 -o $@
+	$(LINK) $< -lnghttp2 -o $@
 
 bench-rados:
 	@t/deps build librados rados
-	$(SUB) -s CEPH=yes all $(BUILD)/t/rados_load
+	$(SUB) $(SILENT) CEPH=yes all $(BUILD)/t/rados_load
 	@BUILD=$(BUILD) t/ceph run t/bench/rados
 
 bench-rados-changes:
 	@t/deps build librados rados
-	$(SUB) -s CEPH=yes all $(BUILD)/t/rados_load
+	$(SUB) $(SILENT) CEPH=yes all $(BUILD)/t/rados_load
 	@BUILD=$(BUILD) t/ceph run t/bench/rados_changes $(BENCH)
 
 $(BUILD)/t/rados_load: $(BUILD)/t/bench/rados_load.o
-	$(CC) $(LDFLAGS_ALL) $< -lrados -o $@
+	$(LINK) $< -lrados -o $@
 
 $(BENCHES): $(BUILD)/t/%: $(BUILD)/t/bench/%.o
-	$(CC) $(LDFLAGS_ALL) $^ -o $@
+	$(LINK) $^ -o $@
 
 check-long:
-	@t/deps build check
-	$(SUB) -s all unit
+	@t/deps build check check-full
+	$(SUB) $(SILENT) all unit
 	@KV_POWER_STATES=2000000 TEST_TIMEOUT=7200 BUILD=$(BUILD) \
 		t/run $(BUILD)/t/power_test
 	@KV_RAFT_SEEDS=100000 TEST_TIMEOUT=7200 BUILD=$(BUILD) \
@@ -318,30 +374,23 @@ coverage:
 		CFLAGS_EXTRA='--coverage -fprofile-update=atomic' \
 		TESTS='$(COVERAGE_TESTS)'
 	@t/coverage build/coverage common/btree common/segment \
-		$(shell find common/store -type d)
+		common/exec common/salvage $(shell find common/store -type d)
 
 # Each t/fuzz/x_fuzz.c begins with what t/fuzz/corpus/x has; what it learns
-# stays in build/fuzz/corpus, and an input that fails is left in build/fuzz.
+# stays in build/sanitize/corpus, and an input that fails in build/sanitize.
 # make fuzz FUZZERS=json is one of them.
 FUZZ_TIME ?= 60
 FUZZERS ?= $(FUZZ_SRC:t/fuzz/%_fuzz.c=%)
-# The rooms that read what strangers send; the store stands behind them.
-FUZZED = $(filter $(addsuffix /%,$(addprefix common/,base fs tls btree raft peer txn types ops segment \
-	script store search proto coord check/simfs cli client)) common/serve/loop/protocol.c,$(LIB_SRC))
 
-fuzz:
-	@t/deps build fuzz
-	$(SUB) -s $(FUZZERS:%=build/fuzz/%_fuzz) BUILD=build/fuzz CC=clang \
-		CFLAGS='-O1 -g -fno-omit-frame-pointer' \
-		CFLAGS_EXTRA='-fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all'
-	@FUZZ_TIME=$(FUZZ_TIME) t/fuzz/run build/fuzz $(FUZZERS)
+fuzz-build:
+	@t/deps build sanitize
+	$(SUB) $(SILENT) $(FUZZERS:%=build/sanitize/%_fuzz) $(ASAN)
 
-$(BUILD)/libfuzzed.a: $(FUZZED:%.c=$(BUILD)/%.o)
-	@rm -f $@
-	$(AR) rcs $@ $^
+fuzz: fuzz-build
+	@FUZZ_TIME=$(FUZZ_TIME) t/fuzz/run build/sanitize $(FUZZERS)
 
-$(BUILD)/%_fuzz: $(BUILD)/t/fuzz/%_fuzz.o $(BUILD)/libfuzzed.a
-	$(CC) $(LDFLAGS_ALL) -fsanitize=fuzzer $^ $(LDLIBS_ALL) -o $@
+$(BUILD)/%_fuzz: $(BUILD)/t/fuzz/%_fuzz.o $(LIB)
+	$(LINK) -fsanitize=fuzzer $^ $(LDLIBS_ALL) -o $@
 
 # The installed libraries. There is no unversioned libkv.so: -lkv would prefer
 # it, and the program would not start unless the loader searches PREFIX.
@@ -354,7 +403,7 @@ $(BUILD)/public/libkv.a: $(LIB) cmd/install/archive
 	@AR='$(AR)' LD='$(LD)' cmd/install/archive $@ '$(API)' $(LIB_OBJ)
 
 $(BUILD)/public/$(SHARED): $(BUILD)/public/libkv.a
-	$(CC) -shared -Wl,-soname,$(SONAME) $(LDFLAGS_ALL) \
+	$(LINK) -shared -Wl,-soname,$(SONAME) \
 		$(API:%=-u %) $< $(API_LIBS) -o $@
 
 # What a service needs: units, and a user for them.
@@ -421,19 +470,23 @@ deb:
 
 # The linters. Each is a target of its own: "make lint-cppcheck".
 
-LINTS = gcc clang cppcheck tidy python scripts pages format layers length linkage options \
+LINTS = gcc clang cppcheck tidy python scripts assertions pages format layers length linkage options \
 	mutants
 
 lint:
 	@t/deps build librados lint
-	$(SUB) -s -k $(LINTS:%=lint-%)
+	$(SUB) $(SILENT) -k $(LINTS:%=lint-%)
 	@echo "lint: clean"
 
-# Clang warns before it optimizes; gcc sees some things only then.
-lint-clang: private UNOPTIMIZED = CFLAGS=-O0
-lint-gcc lint-clang: lint-%:
-	@echo "lint: warnings of $*"
-	$(SUB) objects BUILD=build/lint-$* CC=$* CFLAGS_EXTRA=-Werror $(UNOPTIMIZED)
+# Gcc sees some things only when it optimizes. A build with -Werror is reused.
+lint-gcc:
+	@echo "lint: warnings of gcc"
+	$(SUB) objects CC=gcc \
+		$(if $(filter -Werror,$(CFLAGS_EXTRA)),,BUILD=build/lint-gcc CFLAGS_EXTRA=-Werror)
+
+lint-clang:
+	@echo "lint: warnings of clang"
+	$(SUB) objects BUILD=build/lint-clang CC=clang CFLAGS=-O0 CFLAGS_EXTRA=-Werror
 
 lint-cppcheck:
 	@echo "lint: cppcheck"
@@ -449,6 +502,9 @@ run_by = $(shell awk '/^.!\/.*$(1)/ { print FILENAME } { nextfile }' $(2))
 
 # clang-tidy and flake8 check every file that t/lint/exempt.txt does not list.
 CLANG_TIDY ?= clang-tidy
+# How far the static analyzer explores each function. Clang's default, 225000,
+# takes three times as long.
+TIDY_NODES ?= 25000
 LINTED = $(filter-out $(shell grep '^[a-z]' t/lint/exempt.txt),$(FILES))
 TIDIED = $(filter %.c %.h,$(LINTED))
 PYTHON_SRC = $(sort $(filter %.py,$(LINTED)) $(call run_by,python,$(LINTED)))
@@ -458,7 +514,8 @@ SHELL_SRC = $(sort $(filter %.bash %.bats,$(FILES)) $(call run_by,sh$$,$(FILES))
 lint-tidy:
 	@echo "lint: clang-tidy"
 	@printf '%s\n' $(TIDIED) | xargs -P $$(nproc) -I {} \
-		$(CLANG_TIDY) --quiet {} -- $(LUA_FIRST) $(CPPFLAGS_ALL) -fno-caret-diagnostics
+		$(CLANG_TIDY) --quiet {} -- $(LUA_FIRST) $(CPPFLAGS_ALL) -fno-caret-diagnostics \
+		-Xclang -analyzer-config -Xclang max-nodes=$(TIDY_NODES)
 
 lint-python:
 	@echo "lint: flake8"
@@ -467,6 +524,10 @@ lint-python:
 lint-scripts:
 	@echo "lint: shellcheck"
 	@shellcheck -x $(SHELL_SRC)
+
+lint-assertions:
+	@echo "lint: assertions"
+	@t/lint/assertions $(filter-out t/bench/%,$(filter %.bash %.bats,$(FILES)))
 
 lint-pages:
 	@echo "lint: mandoc"
@@ -493,7 +554,8 @@ clean:
 
 -include $(OBJ:.o=.d)
 
-.PHONY: all unit objects deps deb demo check sanitize tsan bench bench-compaction bench-search bench-directory bench-cluster mutants coverage install uninstall \
-	check-long check-rados bench-rados bench-rados-changes bench-growth bench-backup bench-limits bench-loops bench-near fuzz lint $(LINTS:%=lint-%) clean FORCE
+.PHONY: all unit objects deps deb demo check check-build check-full sanitize tsan \
+	sanitize-build tsan-build fuzz-build rados-build bench bench-compaction bench-search bench-directory bench-cluster mutants coverage install uninstall \
+	check-long check-releases check-rados bench-replace bench-rados bench-rados-changes bench-growth bench-backup bench-limits bench-loops bench-near fuzz lint $(LINTS:%=lint-%) clean FORCE
 .SECONDARY:
 .DELETE_ON_ERROR:

@@ -6,6 +6,8 @@
 #define CMD_PROGRAM_H
 
 #include "base/err.h"
+#include "cli/init.h"
+#include "cli/options.h"
 #include "cli/out.h"
 #include "cli/records.h"
 
@@ -24,7 +26,7 @@
  * file of the store must not get the number of standard output. What stands
  * in for it cannot be written to, so that writing still fails. And a file that
  * may not get larger is an error like others. */
-static inline void program_begin(void)
+static inline void program_prepare(void)
 {
 	int fd;
 
@@ -34,6 +36,13 @@ static inline void program_begin(void)
 	while (fd >= 0 && fd <= STDERR_FILENO);
 	if (fd >= 0)
 		close(fd);
+}
+
+/* The first call of a client program. */
+static inline void program_begin(void)
+{
+	init_fork();
+	program_prepare();
 }
 
 /* Prints one line on standard error, after `stamp` and `name`. The
@@ -52,6 +61,21 @@ static inline void program_complain(void)
 {
 	if (err_text()[0] != '\0')
 		program_log("", program_invocation_short_name, err_text());
+}
+
+/* As getopt_long(), but warns if an option that selects data is repeated. */
+static inline int program_option(int argc, char **argv, const char *shorts,
+				 const struct option *longs)
+{
+	static struct selections seen;
+	int letter = getopt_long(argc, argv, shorts, longs, NULL);
+
+	if (selections_replace(&seen, longs, letter, optarg,
+			       optind < argc ? argv[optind] : NULL)) {
+		program_complain();
+		err_set(0, "%s", "");
+	}
+	return letter;
 }
 
 /* The end of a program that did nothing: why, and the exit status. */

@@ -2,7 +2,7 @@
  * kv.h - client library of the kv toolkit.
  *
  * A `kv` is a connection to a server, or a store directory opened in this
- * process; the calls are the same. See kv(3) for a worked example. kv(7) lists
+ * process; the calls are the same. libkv(3) has a worked example. kv(7) lists
  * the features of each server mode; an unsupported call returns KV_EUSAGE.
  *
  * Writes: each is atomic, and durable once it has returned 0. After KV_EUNKNOWN

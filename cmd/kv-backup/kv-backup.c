@@ -12,7 +12,9 @@
 #include "cli/options.h"
 #include "client/client.h"
 
+#include <stdio.h>
 #include <stdlib.h>
+#include <xxhash.h>
 
 #define HELP                                                                  \
 	"usage: kv-backup [options] [--follow] [--keep DURATION] ARCHIVE\n"   \
@@ -153,6 +155,19 @@ static int check_job(const struct job *job, int operands)
 	return job->action == LOG ? client_check_key(job->key) : 0;
 }
 
+/* A hash of the kernel's boot ID; 0 if it is not available. */
+static uint64_t boot_id(void)
+{
+	char id[37] = "";
+	FILE *f = fopen("/proc/sys/kernel/random/boot_id", "re");
+
+	if (f == NULL)
+		return 0;
+	(void)!fread(id, 1, sizeof(id) - 1, f);
+	(void)fclose(f);
+	return id[0] == '\0' ? 0 : XXH3_64bits(id, strlen(id));
+}
+
 struct archive job_archive(const struct job *job)
 {
 	const char *spool_dir = getenv("TMPDIR");
@@ -165,6 +180,8 @@ struct archive job_archive(const struct job *job)
 				     : "/var/tmp",
 		.sort_bytes = SORTER_BYTES,
 		.fan_in = MERGER_FAN_IN,
+		.now_ms = clock_wall_ms,
+		.boot = boot_id(),
 		.warn = program_complain,
 		.is_read = has_readers,
 	};
@@ -173,7 +190,8 @@ struct archive job_archive(const struct job *job)
 static int read_archive(const struct job *job, struct out *out)
 {
 	struct archive a = job_archive(job);
-	int lock = lock_for_reading(a.dir), r = archive_list_some(&a);
+	struct archive_lock lock = lock_for_reading(a.dir);
+	int r = archive_list_some(&a);
 
 	if (r == 0 && job->action == DUMP)
 		r = report_dump(&a, job->at, job->prefix,
@@ -184,8 +202,7 @@ static int read_archive(const struct job *job, struct out *out)
 		r = report_key(&a, job->key, job->json, out);
 	else if (r == 0)
 		r = verify_archive(&a);
-	if (lock >= 0)
-		close(lock);
+	unlock(&lock);
 	archive_release(&a);
 	return r;
 }
@@ -197,8 +214,8 @@ int main(int argc, char **argv)
 	int letter, r = 0;
 
 	program_begin();
-	while (r == 0 && (letter = getopt_long(argc, argv, SHORT_OPTIONS,
-					       long_options, NULL)) != -1) {
+	while (r == 0 && (letter = program_option(argc, argv, SHORT_OPTIONS,
+						  long_options)) != -1) {
 		if (letter == 'h')
 			return program_print(HELP);
 		if (letter == 'V')

@@ -25,10 +25,18 @@ struct job {
 /* For archive_release(). */
 struct archive job_archive(const struct job *job);
 
-/* A descriptor that holds the lock of the only writer, or KV_E... */
-int lock_for_writing(const char *dir);
-/* A descriptor that keeps pruning from removing files; -1 if that cannot be. */
-int lock_for_reading(const char *dir);
+/* Descriptors, or -1. */
+struct archive_lock {
+	int dir, file;
+};
+
+/* Makes this the only writer. 0 or KV_E...; unlock() it in either case. */
+int lock_for_writing(struct archive_lock *lock, const char *dir);
+/* Keeps pruning from removing files, where that is possible. */
+struct archive_lock lock_for_reading(const char *dir);
+void unlock(struct archive_lock *lock);
+/* For the writer: removes the directory, unless it has a backup. */
+void remove_unused(const struct archive_lock *lock, struct archive *a);
 bool has_readers(const struct archive *a);
 
 /* Takes a backup, prunes, or both. 0 or KV_E... with err_text(). */

@@ -4,15 +4,17 @@
  * A continuous backup prunes on a thread: rewriting a base takes longer than
  * the store may keep its log.
  */
+#include "base/thread.h"
 #include "kv-backup_parts.h"
 #include "program.h"
 
 #include "backup/capture.h"
 #include "backup/prune.h"
-#include "base/clock.h"
+#include "backup/staging.h"
 
 #include <pthread.h>
 #include <semaphore.h>
+#include <stdio.h>
 #include <sys/param.h>
 #include <time.h>
 
@@ -50,10 +52,10 @@ static void catch_signals(void)
 static int prune_now(const struct job *job)
 {
 	struct archive a = job_archive(job);
-	uint64_t now = clock_wall_ms() / 1000;
-	int r = prune(&a, now - MIN(now, job->keep),
-		      now - MIN(now, 2 * job->keep));
+	int r = staging_resume(&a);
 
+	if (r == 0)
+		r = prune(&a, job->keep);
 	archive_release(&a);
 	return r;
 }
@@ -80,7 +82,7 @@ static int capture_and_prune(const struct job *job, struct archive *a,
 	int r;
 
 	sem_init(&p.ends, 0, 0);
-	r = pthread_create(&p.thread, NULL, keep_pruning, &p);
+	r = thread_start(&p.thread, keep_pruning, &p);
 	if (r != 0)
 		return err_sys(r, "cannot start a thread");
 	r = capture(a, o);
@@ -105,13 +107,56 @@ static int back_up(const struct job *job, struct archive *a)
 	int r;
 
 	progress_begin_quietly(&progress, STDERR_FILENO);
+	r = archive_list(a);
+	if (r == 0)
+		r = job->follow && job->prunes ? capture_and_prune(job, a, &o)
+					       : capture(a, &o);
+	archive_release(a);
+	return r;
+}
+
+/* Whether it has removed anything. It leaves err_text() as it is. */
+static bool prune_after_failure(const struct job *job, struct archive *a)
+{
+	char why[ERR_TEXT_MAX];
+	uint64_t before;
+	bool removed;
+
+	snprintf(why, sizeof(why), "%s", err_text());
+	before = archive_list(a) == 0 ? a->pruned : UINT64_MAX;
+	if (prune_now(job) != 0)
+		program_complain();
+	removed = archive_list(a) == 0 && a->pruned > before;
+	err_set(0, "%s", why);
+	return removed;
+}
+
+/* Neither a full disk nor a damaged value may keep it from pruning. */
+static int back_up_and_prune(const struct job *job, struct archive *a)
+{
+	int r;
+
+	do
+		r = back_up(job, a);
+	while (r == KV_EFULL && prune_after_failure(job, a));
+	if (r == KV_EDAMAGED)
+		(void)prune_after_failure(job, a);
+	return r == 0 && !job->follow ? prune_now(job) : r;
+}
+
+static int write_locked(const struct job *job, struct archive *a)
+{
+	int r = archive_clean(a);
+
+	if (r == 0)
+		r = staging_resume(a);
+	if (r != 0)
+		return r;
+	if (job->action == PRUNE)
+		return prune_now(job);
 	if (job->follow)
 		catch_signals();
-	if (job->follow && job->prunes)
-		return capture_and_prune(job, a, &o);
-	r = capture(a, &o);
-	archive_release(a);
-	return r == 0 && job->prunes ? prune_now(job) : r;
+	return job->prunes ? back_up_and_prune(job, a) : back_up(job, a);
 }
 
 int write_archive(const struct job *job)
@@ -120,17 +165,16 @@ int write_archive(const struct job *job)
 	bool is_new = access(a.dir, F_OK) != 0;
 	int r = job->action == PRUNE ? archive_list_some(&a)
 				     : archive_create(&a);
-	int lock = r == 0 ? lock_for_writing(a.dir) : r;
+	struct archive_lock lock = {-1, -1};
 
-	r = lock < 0 ? lock : archive_clean(&a);
 	if (r == 0)
-		r = archive_list(&a);
-	if (r == 0)
-		r = job->action == PRUNE ? prune_now(job) : back_up(job, &a);
-	if (r != 0 && is_new && lock >= 0)
-		(void)rmdir(a.dir); /* if it is empty */
-	if (lock >= 0)
-		close(lock);
+		r = lock_for_writing(&lock, a.dir);
+	if (r == 0) {
+		r = write_locked(job, &a);
+		if (r != 0 && is_new)
+			remove_unused(&lock, &a);
+	}
+	unlock(&lock);
 	archive_release(&a);
 	return r;
 }

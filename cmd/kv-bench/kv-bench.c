@@ -423,8 +423,8 @@ int main(int argc, char **argv)
 	r = find_command(argc, argv, &command);
 	optind = command == &tour ? 1 : 2;
 	while (r == 0 &&
-	       (letter = getopt_long(argc, argv, BENCH_OPTIONS_SHORT,
-				     bench_options_long, NULL)) != -1) {
+	       (letter = program_option(argc, argv, BENCH_OPTIONS_SHORT,
+					bench_options_long)) != -1) {
 		if (letter == 'h')
 			return program_print(HELP);
 		if (letter == 'V')

@@ -384,18 +384,17 @@ static int measure(const struct bench *b, struct load_plan *plan, uint64_t size,
 /* An empty store at first, whatever an earlier run has left behind. */
 static int prepare(struct bench *b)
 {
-	struct target again;
+	uint64_t keys;
 	int r = bench_clear(b, most_keys(b));
 
 	if (r != 0)
 		return r;
-	r = target_open(&again, &b->where);
-	if (r == 0 && again.keys > 0)
+	r = target_count_keys(&b->target, &keys);
+	if (r == 0 && keys > 0)
 		fprintf(stderr,
 			"%s: the store already holds %" PRIu64
 			" other keys, which add to its size\n",
-			program_invocation_short_name, again.keys);
-	target_release(&again);
+			program_invocation_short_name, keys);
 	return r;
 }
 

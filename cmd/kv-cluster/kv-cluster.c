@@ -319,8 +319,8 @@ int main(int argc, char **argv)
 	/* The options of a command to run are its own. */
 	if (command != NULL && command->operand == OPERAND_COMMAND)
 		options = "+" SHORT_OPTIONS;
-	while (r == 0 && (letter = getopt_long(argc, argv, options,
-					       long_options, NULL)) != -1) {
+	while (r == 0 && (letter = program_option(argc, argv, options,
+						  long_options)) != -1) {
 		if (letter == 'h')
 			return program_print(HELP);
 		if (letter == 'V')

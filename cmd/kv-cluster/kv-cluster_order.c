@@ -17,152 +17,12 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <poll.h>
-#include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 #include <unistd.h>
-
-/*
- * Waiting: for a leader, for a node that is being filled, for the end of an
- * order; with a progress line where there is a terminal.
- */
-
-#define AWAIT_MS 50
-
-/* Waits until the cluster answers a read, and so would take a write. */
-static int cluster_await_leader(const struct cluster_job *job)
-{
-	struct kv_options o = {.address = job->addresses,
-			       .timeout_ms = job->timeout_ms};
-	void *value = NULL;
-	size_t len;
-	kv *db;
-	int r = kv_open(&db, &o);
-
-	if (r != 0)
-		return r;
-	r = kv_get(db, "ready?", 6, &value, &len, NULL);
-	kv_free(value);
-	kv_close(db);
-	return r == KV_ENOTFOUND ? 0 : r;
-}
-
-/* A node that follows and has all, or leads; a masterless one takes part before
- * it has all. */
-static bool has_caught_up(const struct cluster_status *status,
-			  const struct node_status *node)
-{
-	if (status->masterless || status->solo)
-		return node != NULL && node->state == NODE_UP && node->quorum &&
-		       strcmp(node->condition, "ok") == 0;
-	return status->leader != NULL && node != NULL &&
-	       node->state == NODE_UP && node->term == status->leader->term &&
-	       strcmp(node->role, "learner") != 0 &&
-	       status_lag(status, node) == 0;
-}
-
-/* False: there was nothing to show. */
-static bool show_lag(const struct cluster_status *status,
-		     const struct node_status *node)
-{
-	if (status->leader == NULL || node == NULL || node->state != NODE_UP)
-		return false;
-	fprintf(stderr,
-		"\r%s: %" PRIu64 " of %" PRIu64 " entries remaining\033[K",
-		node->name, status_lag(status, node),
-		status->leader->committed);
-	return true;
-}
-
-static void hide_lag(bool shown)
-{
-	if (shown)
-		fputs("\r\033[K", stderr);
-}
-
-/* Waits until the node has applied all that the leader has committed, with a
- * progress line on a terminal. */
-static int cluster_await_node(const struct cluster_job *job, const char *name)
-{
-	uint64_t deadline = clock_monotonic_ms() + job->timeout_ms;
-	bool terminal = isatty(STDERR_FILENO), shown = false;
-	struct cluster_status status;
-	const struct node_status *node;
-	int r = 0;
-
-	for (;;) {
-		status_gather(&status, &job->members, cluster_local(job),
-			      CLUSTER_ASK_MS);
-		node = status_find(&status, name);
-		if (has_caught_up(&status, node))
-			break;
-		if (clock_monotonic_ms() > deadline) {
-			r = err_set(KV_ETIMEOUT,
-				    "node '%s' has not caught up after %u "
-				    "seconds; it continues in the background: "
-				    "see 'kv-cluster status', and the node's "
-				    "log for a wrong secret or address",
-				    name, job->timeout_ms / 1000);
-			break;
-		}
-		if (terminal && show_lag(&status, node))
-			shown = true;
-		poll(NULL, 0, AWAIT_MS);
-	}
-	hide_lag(shown);
-	return r;
-}
-
-/* An order on its way: it is answered when all is done. */
-struct sending {
-	const char *addresses;
-	unsigned timeout_ms;
-	const struct cluster_order *order;
-	int result;
-	char why[ERR_TEXT_MAX];
-};
-
-static void *send_it(void *arg)
-{
-	struct sending *s = arg;
-
-	s->result = order_send(s->addresses, s->timeout_ms, s->order);
-	snprintf(s->why, sizeof(s->why), "%s", err_text());
-	return NULL;
-}
-
-/* As order_send(); if the order has a node filled (not NULL), with a progress
- * line on a terminal. */
-static int cluster_send_order(const struct cluster_job *job,
-			      const char *addresses,
-			      const struct cluster_order *order,
-			      const struct member *filled)
-{
-	struct sending s = {addresses, job->timeout_ms, order, 0, ""};
-	struct members members = job->members;
-	struct cluster_status status;
-	bool shown = false;
-	pthread_t thread;
-
-	if (filled == NULL || !isatty(STDERR_FILENO) ||
-	    pthread_create(&thread, NULL, send_it, &s) != 0)
-		return order_send(addresses, job->timeout_ms, order);
-	if (members_find_name(&members, filled->name) == NULL &&
-	    members.n < MEMBERS_MAX)
-		members.list[members.n++] = *filled;
-	while (pthread_tryjoin_np(thread, NULL) != 0) {
-		status_gather(&status, &members, cluster_local(job),
-			      CLUSTER_ASK_MS);
-		if (show_lag(&status, status_find(&status, filled->name)))
-			shown = true;
-		poll(NULL, 0, AWAIT_MS);
-	}
-	hide_lag(shown);
-	return s.result == 0 ? 0 : err_set(s.result, "%s", s.why);
-}
 
 /* ---- the commands that start and end processes ---- */
 
@@ -270,36 +130,6 @@ static int start_all(struct cluster_job *job)
 	return r;
 }
 
-static bool is_complete(const struct cluster_job *job)
-{
-	struct cluster_status status;
-	bool complete;
-
-	status_gather(&status, &job->members, &job->local, job->timeout_ms);
-	complete = status.quorum;
-	for (unsigned i = 0; complete && i < status.n; i++)
-		complete = has_caught_up(&status, &status.nodes[i]);
-	return complete;
-}
-
-/* A new cluster tolerates the loss of a node only once all have joined. */
-static int await_all(const struct cluster_job *job)
-{
-	uint64_t began = clock_monotonic_ms();
-
-	while (!is_complete(job)) {
-		uint64_t waited = clock_monotonic_ms() - began;
-
-		if (waited >= job->timeout_ms)
-			return err_set(KV_EUNAVAILABLE,
-				       "the cluster is not ready after %g "
-				       "seconds: try a longer --timeout",
-				       job->timeout_ms / 1000.0);
-		poll(NULL, 0, (int)MIN(2 + waited / 8, AWAIT_MS));
-	}
-	return cluster_await_leader(job);
-}
-
 /* Prints the table after a failed wait too, because it shows the cause. */
 static int report_start(const struct cluster_job *job, int r, struct out *out)
 {
@@ -336,6 +166,7 @@ int cluster_create(struct cluster_job *job, struct ports *ports,
 
 	ports_lock(ports, job->timeout_ms);
 	r = local_create(job->dir, job->mode, ports);
+	made_dir = made_dir && r != KV_EUSAGE; /* else another start has it */
 	if (r == 0)
 		r = local_open(&job->local, job->dir);
 	if (r == 0)
@@ -343,7 +174,7 @@ int cluster_create(struct cluster_job *job, struct ports *ports,
 	ports_release(ports);
 	if (r != 0)
 		return undo_create(job, made_dir, r);
-	r = await_all(job);
+	r = cluster_await_all(job);
 	if (out != NULL)
 		r = report_start(job, r, out);
 	return r == 0 ? 0 : undo_create(job, made_dir, r);
@@ -888,9 +719,11 @@ static int start_local(struct cluster_job *job, const struct member *node)
 	return err_set(r, "%s", why);
 }
 
-/* The other members have to know the node by its plain address. */
+/* The other members have to know the node by its plain address. The order is
+ * repeated after a leader change, and refused then if it had taken effect. */
 static int order_add(const struct cluster_job *job, const struct member *node)
 {
+	uint64_t deadline = clock_monotonic_ms() + job->timeout_ms;
 	size_t prefix = sizeof(ADDRESS_TLS) - 1;
 	const char *address = node->address;
 	struct cluster_order order = {
@@ -903,6 +736,12 @@ static int order_add(const struct cluster_job *job, const struct member *node)
 		address += prefix;
 	order.address = slice_str(address);
 	r = give_order(job, &order, node);
+	while ((r == KV_EUNKNOWN || r == KV_EUNREACHABLE) &&
+	       clock_monotonic_ms() < deadline &&
+	       look_for_majority(job, r) == 0) {
+		poll(NULL, 0, AGAIN_MS);
+		r = give_order(job, &order, node);
+	}
 	return is_there_already(job, node->name, address, r);
 }
 

@@ -64,6 +64,20 @@ cluster_command cluster_partition, cluster_heal, cluster_add, cluster_remove,
 int cluster_create(struct cluster_job *job, struct ports *ports,
 		   struct out *out);
 
+/* kv-cluster_wait.c */
+
+/* Waits until the cluster answers a read, and so would take a write. */
+int cluster_await_leader(const struct cluster_job *job);
+/* A new cluster tolerates the loss of a node only once all have joined. */
+int cluster_await_all(const struct cluster_job *job);
+/* Waits until the node has caught up, with a progress line on a terminal. */
+int cluster_await_node(const struct cluster_job *job, const char *name);
+/* As order_send(). If `filled` is a node to be synchronised, with a progress
+ * line on a terminal. */
+int cluster_send_order(const struct cluster_job *job, const char *addresses,
+		       const struct cluster_order *order,
+		       const struct member *filled);
+
 /* kv-cluster_run.c. Returns an exit status, or dies of the command's signal. */
 int cluster_run(struct cluster_job *job);
 

@@ -260,8 +260,8 @@ int main(int argc, char **argv)
 	if (argc > 1 && argv[1][0] != '-')
 		optind = 2;
 	r = optind == 2 ? find_command(argc, argv, &command) : 0;
-	while (r == 0 && (letter = getopt_long(argc, argv, SHORT_OPTIONS,
-					       long_options, NULL)) != -1) {
+	while (r == 0 && (letter = program_option(argc, argv, SHORT_OPTIONS,
+						  long_options)) != -1) {
 		if (letter == 'h')
 			return program_print(HELP);
 		if (letter == 'V')

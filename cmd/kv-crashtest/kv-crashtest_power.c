@@ -22,6 +22,9 @@ static const struct part {
 };
 #define PARTS (sizeof(parts) / sizeof(*parts))
 
+/* A script has at least this many states. Fewer are a sample of them. */
+#define SCRIPT_STATES 100000u
+
 struct watch {
 	struct progress_line bar;
 	uint64_t before; /* states of the parts that are done */
@@ -93,6 +96,7 @@ int crashtest_power(const struct crashtest *job, struct out *out)
 		struct power_options options = {
 			.seed = job->seed,
 			.states = job->states,
+			.skip = (unsigned)((SCRIPT_STATES - 1) / job->states),
 			.collections = true,
 			.progress = show_progress,
 			.arg = &w,

@@ -370,8 +370,8 @@ int main(int argc, char **argv)
 	int letter, r = 0;
 
 	program_begin();
-	while (r == 0 && (letter = getopt_long(argc, argv, SHORT_OPTIONS,
-					       long_options, NULL)) != -1) {
+	while (r == 0 && (letter = program_option(argc, argv, SHORT_OPTIONS,
+						  long_options)) != -1) {
 		if (letter == 'h')
 			return program_print(HELP);
 		if (letter == 'V')

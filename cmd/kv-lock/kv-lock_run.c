@@ -11,6 +11,7 @@
  */
 #include "program.h"
 
+#include "base/thread.h"
 #include "cli/reaper.h"
 #include "kv-lock_parts.h"
 
@@ -147,7 +148,7 @@ static int try_to_renew(struct run *run)
 	n->from_ms = lock->from_ms;
 	n->stopped = run->stopped;
 	n->guard = *run->guard;
-	e = pthread_create(&thread, NULL, renew, n);
+	e = thread_start(&thread, renew, n);
 	if (e != 0) {
 		free(n);
 		return e;

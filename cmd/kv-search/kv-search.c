@@ -320,8 +320,8 @@ int main(int argc, char **argv)
 	size_t nwords;
 
 	program_begin();
-	while (r == 0 && (letter = getopt_long(argc, argv, SHORT_OPTIONS,
-					       long_options, NULL)) != -1) {
+	while (r == 0 && (letter = program_option(argc, argv, SHORT_OPTIONS,
+						  long_options)) != -1) {
 		if (letter == 'h')
 			return program_print(HELP);
 		if (letter == 'V')

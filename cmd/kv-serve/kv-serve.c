@@ -353,14 +353,16 @@ int main(int argc, char **argv)
 	struct serve_options *options = &job.options;
 	int letter, r = 0, status;
 
-	program_begin();
+	/* No fork: a service manager knows the server by its process ID. */
+	init_without_children();
+	program_prepare();
 	serve_options_init(options);
 	options->server.log = print_log;
 	options->server.log_arg = &job;
 	options->server.reopen_log = reopen_log;
 	while (r == 0 &&
-	       (letter = getopt_long(argc, argv, SERVE_OPTIONS_SHORT,
-				     serve_options_long, NULL)) != -1) {
+	       (letter = program_option(argc, argv, SERVE_OPTIONS_SHORT,
+					serve_options_long)) != -1) {
 		if (letter == 'h')
 			return program_print(HELP);
 		if (letter == 'V')

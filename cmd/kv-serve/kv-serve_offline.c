@@ -5,6 +5,8 @@
 #include "program.h"
 
 #include "coord/quorum/quorum.h"
+#include "salvage/salvage.h"
+#include "search/search.h"
 #include "store/register.h"
 
 #include <inttypes.h>
@@ -32,6 +34,20 @@ static int check_members(const char *dir, struct store_check_report *report)
 	return r;
 }
 
+/* Damage to the store itself stays the one that the message names. */
+static int check_search(const char *dir, struct store_check_report *report,
+			struct buf *lines)
+{
+	size_t before = lines->len;
+	int r = search_check(fs_posix(), dir, lines);
+
+	if (r == 0 && lines->len != before && report->damage[0] == '\0')
+		snprintf(report->damage, sizeof(report->damage),
+			 "the search index is damaged, but no data: delete the "
+			 "files named, or let a server rebuild them");
+	return r;
+}
+
 int offline_check(const char *dir)
 {
 	struct store_check_report report = {0};
@@ -43,6 +59,8 @@ int offline_check(const char *dir)
 	r = store_check_all(dir, NULL, &report, &out.buf);
 	if (r == 0)
 		r = check_members(dir, &report);
+	if (r == 0 || r == KV_EDAMAGED)
+		r = check_search(dir, &report, &out.buf);
 	damaged = report.damage[0] != '\0';
 	if (r != 0 && !damaged)
 		return program_end(&out, r);
@@ -57,6 +75,21 @@ int offline_check(const char *dir)
 	if (damaged)
 		err_set(KV_EDAMAGED, "%s", report.damage);
 	return program_end(&out, damaged ? KV_EDAMAGED : 0);
+}
+
+static void warn_if_unsynced(const char *dir, struct fs *fs)
+{
+	char *members = NULL;
+
+	(void)!quorum_members_dir(dir, fs, &members);
+	if (primary_was_unsynced(members != NULL ? members : dir, fs)) {
+		err_set(0,
+			"warning: '%s' was still being synchronised and may "
+			"lack data; prefer another node's directory",
+			dir);
+		program_complain();
+	}
+	free(members);
 }
 
 static void print_lost(void *arg, const char *line)
@@ -76,6 +109,7 @@ int offline_salvage(const char *dir, const char *to)
 	r = store_salvage(dir, to, NULL, print_lost, &out, &report);
 	if (r != 0)
 		return program_end(&out, r);
+	warn_if_unsynced(dir, fs_posix());
 	buf_printf(&out.buf,
 		   "segments %" PRIu64 "\nrecords %" PRIu64 "\nkept %" PRIu64
 		   " keys, %" PRIu64 " with an older value\nlost %" PRIu64
@@ -121,6 +155,8 @@ static int tell(const char *dir, int (*say)(const char *dir, struct fs *fs),
 				 store_appended(store));
 		r = store_close(store);
 	}
+	if (r == 0 && as_it_is)
+		warn_if_unsynced(dir, options.fs);
 	if (r == 0)
 		r = say(members != NULL ? members : dir, options.fs);
 	free(members);

@@ -541,11 +541,12 @@ static int set_bulk(const struct job *job)
 		.debug_unreliable = job->write.debug_unreliable,
 		.progress_fd = STDERR_FILENO,
 	};
-	uint64_t count = 0;
+	uint64_t count = 0, keys = UINT64_MAX;
 	int r;
 
 	if (o.input.redis != NULL)
 		o.input.format = INPUT_REDIS;
+	o.input.redis_keys = &keys;
 	o.input.timeout_ms = open_timeout_ms(&job->where);
 	r = bulk_load(&job->where, job->operands[0], &o, &count);
 	/* Not on standard output, which may be part of a pipeline. */
@@ -553,6 +554,10 @@ static int set_bulk(const struct job *job)
 		fprintf(stderr, "%s: %" PRIu64 " record%s checked\n",
 			program_invocation_short_name, count,
 			count == 1 ? "" : "s");
+	if (keys != UINT64_MAX && !job->check_only)
+		fprintf(stderr, "%s: %" PRIu64 " key%s copied\n",
+			program_invocation_short_name, keys,
+			keys == 1 ? "" : "s");
 	return r;
 }
 
@@ -563,8 +568,8 @@ int main(int argc, char **argv)
 	int letter, r = 0;
 
 	program_begin();
-	while (r == 0 && (letter = getopt_long(argc, argv, SHORT_OPTIONS,
-					       long_options, NULL)) != -1) {
+	while (r == 0 && (letter = program_option(argc, argv, SHORT_OPTIONS,
+						  long_options)) != -1) {
 		if (letter == 'h')
 			return program_print(HELP);
 		if (letter == 'V')

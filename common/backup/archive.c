@@ -24,8 +24,7 @@ struct listing {
 	bool has_store;
 };
 
-static char *member_path(const struct archive *a, struct member m,
-			 const char *extra)
+char *archive_path(const struct archive *a, struct member m, const char *extra)
 {
 	char *path;
 
@@ -190,7 +189,7 @@ bool archive_has(const struct archive *a, uint64_t number)
 	bool found = false;
 
 	for (unsigned kind = 0; kind <= MEMBER_BASE && !found; kind++) {
-		char *path = member_path(a, (struct member){number, kind}, "");
+		char *path = archive_path(a, (struct member){number, kind}, "");
 		struct fs_identity id;
 
 		found = path == NULL ||
@@ -213,15 +212,26 @@ static struct member member_of(const struct summary *s)
 						  : MEMBER_BASE};
 }
 
+/* The file layer follows no links, and a base may be one: see staging.h. */
+static int open_pack(struct archive *a, const char *path, struct pack **out)
+{
+	int r = pack_open(out, &a->packer, a->fs, path);
+	char *target = r == KV_EIO ? realpath(path, NULL) : NULL;
+
+	if (target != NULL)
+		r = pack_open(out, &a->packer, a->fs, target);
+	free(target);
+	return r;
+}
+
 int archive_open(struct archive *a, struct member m, struct volume *v)
 {
-	char *path = member_path(a, m, "");
+	char *path = archive_path(a, m, "");
 	struct member named;
 	int r;
 
 	*v = (struct volume){0};
-	r = path != NULL ? pack_open(&v->pack, &a->packer, a->fs, path)
-			 : backup_no_memory();
+	r = path != NULL ? open_pack(a, path, &v->pack) : backup_no_memory();
 	if (r == 0)
 		r = volume_read_summary(v);
 	named = member_of(&v->summary);
@@ -252,7 +262,7 @@ int archive_read(struct archive *a, struct member m, struct volume *v)
 
 int archive_begin(struct archive *a, const struct summary *s, struct volume *v)
 {
-	char *path = member_path(a, member_of(s), TEMPORARY);
+	char *path = archive_path(a, member_of(s), TEMPORARY);
 	int r;
 
 	*v = (struct volume){.summary = *s};
@@ -271,10 +281,11 @@ void archive_abort(struct archive *a, struct volume *v)
 	volume_release(v);
 }
 
-int archive_commit(struct archive *a, struct volume *v)
+/* Names a file that is complete and synced, or aborts it. */
+static int publish(struct archive *a, struct volume *v, struct member m)
 {
-	char *path = member_path(a, member_of(&v->summary), "");
-	int r = path != NULL ? volume_finish(v) : backup_no_memory();
+	char *path = archive_path(a, m, "");
+	int r = path != NULL ? 0 : backup_no_memory();
 
 	if (r == 0) {
 		r = fs_rename(a->fs, v->pack->path, path);
@@ -288,6 +299,38 @@ int archive_commit(struct archive *a, struct volume *v)
 	}
 	volume_release(v);
 	return sync_names(a);
+}
+
+int archive_commit(struct archive *a, struct volume *v)
+{
+	int r = volume_finish(v);
+
+	if (r == 0)
+		return publish(a, v, member_of(&v->summary));
+	archive_abort(a, v);
+	return r;
+}
+
+int archive_import(struct archive *a, struct member m, const char *source)
+{
+	char *path = archive_path(a, m, TEMPORARY);
+	struct pack *from = NULL;
+	struct volume v = {0};
+	int r = path != NULL ? pack_open(&from, &a->packer, a->fs, source)
+			     : backup_no_memory();
+
+	if (r == 0)
+		r = pack_create(&v.pack, &a->packer, a->fs, path, PACK_FAST);
+	if (r == 0)
+		r = pack_copy(v.pack, from);
+	if (r == 0)
+		r = pack_sync(v.pack);
+	if (r == 0)
+		r = publish(a, &v, m);
+	archive_abort(a, &v);
+	pack_drop(from);
+	free(path);
+	return r;
 }
 
 struct merger archive_merger(struct archive *a, const char *spool_dir)
@@ -315,7 +358,7 @@ static int fill(void *arg, const struct entry *e)
 	return run_writer_add(&f->writer, e);
 }
 
-int archive_fill_base(struct volume *v, struct merger *m, uint64_t *damaged)
+int archive_fill_base(struct volume *v, struct merger *m)
 {
 	struct filling f = {0};
 	int r;
@@ -328,13 +371,14 @@ int archive_fill_base(struct volume *v, struct merger *m, uint64_t *damaged)
 		r = volume_add_run(v, &f.writer.run);
 	run_writer_release(&f.writer);
 	v->summary.entries = f.entries;
-	*damaged += f.damaged;
+	v->summary.lost = f.damaged;
 	return r;
 }
 
 static int mark_pruned(const struct archive *a, uint64_t number)
 {
-	char *path = member_path(a, (struct member){number, MEMBER_PRUNED}, "");
+	char *path =
+		archive_path(a, (struct member){number, MEMBER_PRUNED}, "");
 	struct file *f = NULL;
 	int r = path != NULL ? fs_open(a->fs, path, FS_WRITE | FS_CREATE, &f)
 			     : -ENOMEM;
@@ -347,13 +391,14 @@ static int mark_pruned(const struct archive *a, uint64_t number)
 }
 
 /* The marker comes first, so that the rest of an interrupted removal does not
- * look like a loss, and a reader that starts now ignores the files. */
+ * look like a loss, and a reader that starts now ignores the files. Only a disk
+ * that is too full for it gives up files before. */
 int archive_remove_before(struct archive *a, uint64_t number)
 {
 	const struct member kept = {number, MEMBER_BASE}, *members;
 	struct listing l = {0};
 	int r = list(a, &l);
-	size_t n = 0;
+	size_t n = 0, removed = 0;
 
 	members = (const void *)l.members.data;
 	while (r == 0 && n < l.members.len / sizeof(*members) &&
@@ -363,8 +408,14 @@ int archive_remove_before(struct archive *a, uint64_t number)
 		r = mark_pruned(a, number);
 	if (a->is_read != NULL && a->is_read(a))
 		n = 0;
-	for (size_t i = 0; r == 0 && i < n; i++)
-		r = remove_file(a, member_path(a, members[i], ""));
+	while (r == KV_EFULL && removed < n) {
+		r = remove_file(a, archive_path(a, members[removed++], ""));
+		if (r != 0)
+			break;
+		r = mark_pruned(a, number);
+	}
+	while (r == 0 && removed < n)
+		r = remove_file(a, archive_path(a, members[removed++], ""));
 	listing_release(&l);
 	return r != 0 || n == 0 ? r : sync_names(a);
 }

@@ -24,7 +24,9 @@ struct archive {
 	const char *dir;
 	const char *spool_dir;
 	size_t sort_bytes, fan_in; /* SORTER_BYTES, MERGER_FAN_IN */
-	void (*warn)(void);	   /* reports err_text() */
+	uint64_t (*now_ms)(void);  /* the host's wall clock */
+	uint64_t boot;	    /* identifies its monotonic clock; 0: unknown */
+	void (*warn)(void); /* reports err_text() */
 	/* Whether a reader that has listed the archive is at work; or NULL. */
 	bool (*is_read)(const struct archive *a);
 
@@ -63,14 +65,22 @@ MUST_CHECK int archive_begin(struct archive *a, const struct summary *s,
 MUST_CHECK int archive_commit(struct archive *a, struct volume *v);
 void archive_abort(struct archive *a, struct volume *v);
 
-/* Writes what the merger has into a base that was begun. */
-MUST_CHECK int archive_fill_base(struct volume *v, struct merger *m,
-				 uint64_t *damaged);
+/* Writes what the merger has into a base that was begun, and counts its
+ * entries and lost values in the summary. */
+MUST_CHECK int archive_fill_base(struct volume *v, struct merger *m);
 struct merger archive_merger(struct archive *a, const char *spool_dir);
 
 /* Durably prunes all files before the base of that number, and removes them
  * unless the archive is being read. */
 MUST_CHECK int archive_remove_before(struct archive *a, uint64_t number);
+
+/* The file's path, followed by `extra`; the caller frees it. NULL: no memory.
+ */
+char *archive_path(const struct archive *a, struct member m, const char *extra);
+
+/* Durably replaces the member by a copy of the file at `source`. */
+MUST_CHECK int archive_import(struct archive *a, struct member m,
+			      const char *source);
 
 bool archive_has(const struct archive *a, uint64_t number);
 

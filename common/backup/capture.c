@@ -7,12 +7,18 @@
  *
  * A store in Ceph has no feed. Its change stream takes that place; see
  * stream.h.
+ *
+ * Damage in one node's log makes it read that part again from the next nodes.
+ * Values that are still damaged, or are so in a base, are left to repair.h. A
+ * scan replaces a base whose records cannot be parsed; a continuous backup then
+ * tries a base again, less and less often.
  */
 #include "backup/capture.h"
 
 #include "backup/full.h"
 #include "backup/moment.h"
 #include "backup/recorder.h"
+#include "backup/repair.h"
 #include "backup/stream.h"
 #include "base/clock.h"
 #include "base/err.h"
@@ -32,6 +38,13 @@ enum { DONE = 1, STOPPED };
  */
 #define IDLE_MAX_MS 60000u
 #define RESTARTS_MAX 3u
+/* After damage each address is tried, and then this many more, by when a node
+ * has usually healed. */
+#define DETOURS_EXTRA 4u
+#define HEAL_MS 2000u
+#define REPAIR_PAUSE_MIN_MS 1000u
+#define REPAIR_PAUSE_MAX_MS 600000u
+#define SCAN_PAUSE_MAX_MS 3600000u
 
 struct barrier {
 	uint64_t sent_ms; /* monotonic; 0: there is none */
@@ -47,13 +60,20 @@ struct capture {
 	bool streams; /* this connection reads a change stream */
 	bool follows; /* cleared for the last increment after a stop */
 	bool wants_base;
+	bool must_scan;
 	bool archive_failed; /* the error is not the store's */
 	bool heard;	     /* on this connection */
 	bool is_lost;	     /* a warning has said so */
 	bool connected;	     /* ever */
 	bool has_run;	     /* some connection has worked */
 	unsigned bases;	     /* begun since the last file */
-	uint64_t sealed_ms, idle_ms;
+	size_t detours;	     /* taken around damage since then */
+	bool may_detour;     /* on this connection */
+	uint64_t sealed_ms, idle_ms, scan_pause_ms;
+	struct {
+		uint64_t due_ms, pause_ms;
+		uint64_t lost; /* values that the last attempt left */
+	} repair;
 	uint64_t bytes;
 };
 
@@ -92,12 +112,24 @@ static int confirm_stream(struct capture *c)
 					     : r;
 }
 
+/* A change stream has only our own clock. */
+static int read_store_clock(struct capture *c)
+{
+	struct profile profile;
+	int r = profile_read(c->db, &profile);
+
+	c->recorder.store_ms = profile.clock_ms;
+	return r;
+}
+
 static int seal(struct capture *c, uint64_t until_ms)
 {
 	struct recorder *r = &c->recorder;
 	bool news = recorder_has_news(r);
 	int code = c->streams && news ? confirm_stream(c) : 0;
 
+	if (code == 0 && c->streams)
+		code = read_store_clock(c);
 	if (code != 0)
 		return code;
 	if (r->in_base)
@@ -106,6 +138,7 @@ static int seal(struct capture *c, uint64_t until_ms)
 	c->archive_failed = code != 0;
 	c->wants_base = c->wants_base && !(news && code == 0);
 	c->bases = 0;
+	c->detours = news && code == 0 ? 0 : c->detours;
 	c->sealed_ms = clock_monotonic_ms();
 	c->idle_ms = news ? c->options->interval_ms
 			  : MIN(2 * c->idle_ms, IDLE_MAX_MS);
@@ -123,6 +156,69 @@ static bool file_is_due(const struct capture *c)
 	return age + RETRY_MS >= (recorder_has_news(&c->recorder)
 					  ? interval
 					  : MAX(interval, c->idle_ms));
+}
+
+static void warn_because(const struct capture *c, const char *consequence)
+{
+	char why[ERR_TEXT_MAX];
+
+	snprintf(why, sizeof(why), "%s", err_text());
+	err_set(0, "warning: %s; %s", why, consequence);
+	warn(c);
+}
+
+static bool is_replicated(const struct capture *c)
+{
+	return c->barrier.version != 0 && !c->streams;
+}
+
+static int report_lost(uint64_t count)
+{
+	return err_set(KV_EDAMAGED,
+		       "the backup lacks damaged values (%" PRIu64
+		       "); run 'kv-serve --check' for details",
+		       count);
+}
+
+static bool repair_is_due(const struct capture *c)
+{
+	uint64_t lost = c->recorder.last.lost;
+
+	return lost != 0 && (!c->follows || lost != c->repair.lost ||
+			     clock_monotonic_ms() >= c->repair.due_ms);
+}
+
+/* Each attempt reads the whole archive, so a continuous backup backs off. */
+static int repair(struct capture *c)
+{
+	const struct repair_options o = {
+		.db = c->streams ? NULL : c->db,
+		.patience_ms = is_replicated(c) ? HEAL_MS : 0,
+		.stop = c->follows ? c->options->stop : NULL,
+	};
+	struct recorder *rec = &c->recorder;
+	int r;
+
+	recorder_drop(rec);
+	r = repair_archive(rec, &o);
+	if (!c->follows || is_stopped(c)) {
+		c->archive_failed = r != 0;
+		c->may_detour = false;
+		return r;
+	}
+	if (r != 0) {
+		warn_because(c, "cannot look for missing values");
+	} else if (rec->last.lost != 0 && rec->last.lost != c->repair.lost) {
+		(void)report_lost(rec->last.lost);
+		warn_because(c, "they are added if the store recovers them");
+	}
+	c->repair.pause_ms =
+		rec->last.lost != c->repair.lost
+			? REPAIR_PAUSE_MIN_MS
+			: MIN(2 * c->repair.pause_ms + 1, REPAIR_PAUSE_MAX_MS);
+	c->repair.due_ms = clock_monotonic_ms() + c->repair.pause_ms;
+	c->repair.lost = rec->last.lost;
+	return 0;
 }
 
 /* The feed has sent all that its node has. */
@@ -144,6 +240,8 @@ static int on_current(struct capture *c, const struct feed_header *h)
 	if (recorder_has_news(&c->recorder) ||
 	    until_ms / 1000 != c->recorder.last.until_ms / 1000)
 		r = seal(c, until_ms);
+	if (r == 0 && repair_is_due(c))
+		r = repair(c);
 	return r != 0 || c->follows ? r : DONE;
 }
 
@@ -152,7 +250,7 @@ static int on_base(struct capture *c)
 	const struct recorder *r = &c->recorder;
 	char text[TIME_TEXT_MAX];
 
-	if (c->bases++ == RESTARTS_MAX && !c->follows)
+	if (c->bases++ == RESTARTS_MAX + c->detours && !c->follows)
 		return err_set(KV_EIO,
 			       "giving up: the base was interrupted %u "
 			       "times",
@@ -193,6 +291,11 @@ static int take_step(struct capture *c, const struct recorder_step *step)
 	if (step == NULL)
 		return 0;
 	h = &step->header;
+	if (!c->streams)
+		rec->store_ms = h->now_ms;
+	c->may_detour = is_replicated(c) &&
+			c->detours < client_feed_sources(c->db) + DETOURS_EXTRA;
+	rec->is_strict = c->may_detour;
 	r = recorder_take(rec, step);
 	c->archive_failed = r != 0;
 	if (r == 0 && (h->flags & FEED_BASE_BEGINS))
@@ -293,14 +396,32 @@ static int fall_back(struct capture *c, int code)
 	return r == 0 ? DONE : r;
 }
 
+static int scan_past_damage(struct capture *c)
+{
+	struct profile profile;
+	int r = profile_read(c->db, &profile);
+
+	c->archive_failed = true;
+	if (r == 0)
+		r = full_backup(&c->recorder, c->db, &profile,
+				"a record of the store is damaged",
+				c->options->progress);
+	return r == 0 ? DONE : r;
+}
+
 /* One connection. 0: the store was read directly, to its end. */
 static int attempt(struct capture *c, size_t nth)
 {
+	char cursor[FEED_CURSOR_MAX] = "";
 	int r = connect_store(c);
 
-	c->heard = c->archive_failed = false;
+	c->heard = c->archive_failed = c->may_detour = false;
+	if (resume_point(c) != NULL)
+		feed_cursor(resume_point(c), cursor);
 	if (r == 0)
-		r = client_feed(c->db, resume_point(c), nth, on_chunk, c);
+		r = c->must_scan ? scan_past_damage(c)
+				 : client_feed(c->db, slice_str(cursor), nth,
+					       on_chunk, c);
 	if (c->db != NULL && !c->heard && !c->archive_failed &&
 	    (r == KV_EUSAGE || r == KV_EPERM || r == KV_EDATA))
 		r = fall_back(c, r);
@@ -329,19 +450,19 @@ static bool is_transient(const struct capture *c, int code)
 		code == KV_ETIMEOUT || code == KV_ELOCKED);
 }
 
-static void warn_because(const struct capture *c, const char *consequence)
-{
-	char why[ERR_TEXT_MAX];
-
-	snprintf(why, sizeof(why), "%s", err_text());
-	err_set(0, "warning: %s; %s", why, consequence);
-	warn(c);
-}
-
 static void pause_for(const struct capture *c, uint64_t ms)
 {
 	for (; ms != 0 && !is_stopped(c); ms -= MIN(ms, RETRY_MS))
 		poll(NULL, 0, (int)MIN(ms, RETRY_MS));
+}
+
+static void pause_after_scan(struct capture *c)
+{
+	c->must_scan = false;
+	c->bases = 0;
+	c->scan_pause_ms = MAX(MIN(4 * c->scan_pause_ms, SCAN_PAUSE_MAX_MS),
+			       c->options->interval_ms);
+	pause_for(c, c->scan_pause_ms);
 }
 
 static int run(struct capture *c)
@@ -359,7 +480,7 @@ static int run(struct capture *c)
 		r = end_attempt(c, r);
 		if (c->heard)
 			deadline_ms = clock_monotonic_ms() + patience_ms;
-		if (r == DONE)
+		if (r == DONE && !c->follows)
 			return 0;
 		if (r == STOPPED && c->bases != 0)
 			return err_set(KV_ETIMEOUT,
@@ -367,13 +488,19 @@ static int run(struct capture *c)
 				       "discarded");
 		if (r == STOPPED) {
 			c->follows = false;
+		} else if (r == DONE) {
+			pause_after_scan(c);
 		} else if (r == 0) {
 			pause_for(c, o->interval_ms);
+		} else if (r == KV_EDAMAGED && c->may_detour) {
+			pause_for(c, RETRY_MS * c->detours++);
 		} else if ((r == RECORDER_NEEDS_BASE || r == KV_EDAMAGED) &&
 			   in_log && (c->heard || r == RECORDER_NEEDS_BASE)) {
 			warn_because(c,
 				     "taking a new base, which leaves a gap");
 			c->wants_base = true;
+		} else if (r == KV_EDAMAGED && !in_log && !c->must_scan) {
+			c->must_scan = true;
 		} else if (!is_transient(c, r) || !c->connected ||
 			   is_stopped(c) ||
 			   (!(c->follows && c->has_run) &&
@@ -398,15 +525,15 @@ int capture(struct archive *a, const struct capture_options *o)
 		.wants_base = o->new_base,
 		.idle_ms = o->interval_ms,
 	};
+	const struct recorder *rec = &c.recorder;
 	int r = recorder_init(&c.recorder, a);
+	uint64_t lost;
 
 	if (r == 0)
 		r = run(&c);
 	progress_erase(o->progress);
-	if (r != 0 || c.recorder.damaged == 0)
-		return r;
-	return err_set(KV_EDAMAGED,
-		       "the backup lacks damaged values (%" PRIu64
-		       "); run 'kv-serve --check' for details",
-		       c.recorder.damaged);
+	/* The latest state may be whole while an earlier one is not. */
+	lost = MAX(rec->last.lost,
+		   rec->damaged - MIN(rec->damaged, rec->repaired));
+	return r == 0 && lost != 0 ? report_lost(lost) : r;
 }

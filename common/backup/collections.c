@@ -131,13 +131,15 @@ static int each_subkey(struct reading *r, uint64_t generation, struct slice tag,
 			continue;
 		if (!slice_has_prefix(e->key, prefix))
 			break;
-		r->damaged = (e->flags & ENTRY_DAMAGED) != 0;
+		if (e->flags & ENTRY_DAMAGED) {
+			r->damaged = true;
+			continue;
+		}
 		code = run_load(reader.run, e, &s->payload);
-		if (code != 0 || r->damaged ||
-		    !fn(arg,
-			slice_of(e->key.data + SUBKEY_HEAD,
-				 e->key.len - SUBKEY_HEAD),
-			e->value))
+		if (code != 0 || !fn(arg,
+				     slice_of(e->key.data + SUBKEY_HEAD,
+					      e->key.len - SUBKEY_HEAD),
+				     e->value))
 			break;
 	}
 	run_reader_release(&reader);
@@ -187,7 +189,7 @@ static int read_typed(struct reading *r, struct slice value)
 	else
 		code = each_subkey(r, x.collection.generation, x.entries.prefix,
 				   export_entry, &x);
-	if (code != 0 || r->damaged || x.total != x.collection.count)
+	if (code != 0)
 		x.stopped = true;
 	(void)export_end(&x);
 	return code != 0 ? code : t.failed;
@@ -208,6 +210,6 @@ int collections_read(struct subkeys *s, const struct entry *head,
 	int code = head->flags & ENTRY_PARTS ? read_parts(&r, head->value)
 					     : read_typed(&r, head->value);
 
-	*intact = r.ended;
+	*intact = r.ended && !r.damaged;
 	return code != 0 ? code : r.result;
 }

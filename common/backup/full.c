@@ -4,7 +4,6 @@
 #include "backup/full.h"
 
 #include "backup/collections.h"
-#include "base/clock.h"
 #include "base/err.h"
 #include "client/client.h"
 
@@ -15,17 +14,53 @@ struct scan {
 	struct sorter sorter;
 	struct part_numbers parts;
 	struct progress_line *progress;
+	struct buf damaged;    /* the key of the last damaged item */
+	struct buf collection; /* and of the last part */
 };
+
+/* A collection that lacks an element is stored as unfinished, so that a restore
+ * reports it. */
+static int add_part(struct scan *s, const struct item *item)
+{
+	struct item unfinished = *item;
+	struct buf part = {0};
+	int r;
+
+	buf_clear(&s->collection);
+	buf_append_slice(&s->collection, item->key);
+	if (!slice_eq(item->key, buf_slice(&s->damaged)))
+		return collections_add(&s->sorter, &s->parts, item);
+	buf_append_slice(&part, item->value);
+	if (buf_failed(&part))
+		return backup_no_memory();
+	part_set_more(part.data);
+	unfinished.value = buf_slice(&part);
+	r = collections_add(&s->sorter, &s->parts, &unfinished);
+	buf_release(&part);
+	return r;
+}
 
 static int add_item(void *arg, const struct item *item)
 {
 	struct scan *s = arg;
 	struct entry e = entry_from_item(item);
 
+	if (item->damaged) {
+		s->volume.summary.lost +=
+			!slice_eq(item->key, buf_slice(&s->damaged));
+		e = (struct entry){.key = item->key, .flags = ENTRY_DAMAGED};
+		buf_clear(&s->damaged);
+		buf_append_slice(&s->damaged, item->key);
+	}
+	if (buf_failed(&s->damaged) || buf_failed(&s->collection))
+		return backup_no_memory();
+	/* The entry would replace the collection's first part. */
+	if (item->damaged && slice_eq(item->key, buf_slice(&s->collection)))
+		return 0;
 	if (++s->volume.summary.entries % 4096 == 0)
 		progress_on_keys(s->progress, s->volume.summary.entries);
-	return item->part ? collections_add(&s->sorter, &s->parts, item)
-			  : sorter_add(&s->sorter, &e);
+	return item->part && !item->damaged ? add_part(s, item)
+					    : sorter_add(&s->sorter, &e);
 }
 
 static int copy_all(struct archive *a, kv *db, struct scan *s)
@@ -39,10 +74,12 @@ static int copy_all(struct archive *a, kv *db, struct scan *s)
 		.fn = volume_add_run,
 		.arg = &s->volume,
 	};
-	r = client_scan(db, &all, SCAN_EXACT, add_item, NULL, s);
+	r = client_scan(db, &all, SCAN_EXACT | SCAN_DAMAGED, add_item, NULL, s);
 	if (r == 0)
 		r = sorter_flush(&s->sorter);
 	sorter_release(&s->sorter);
+	buf_release(&s->damaged);
+	buf_release(&s->collection);
 	/* After the scan, so that it covers every generated key. */
 	return r != 0 ? r : profile_floor(db, &s->volume.summary.floor);
 }
@@ -56,22 +93,26 @@ int full_backup(struct recorder *r, kv *db, const struct profile *profile,
 		.kind = VOLUME_FULL,
 		.number = r->last.number + 1,
 		.id = profile->id,
-		.until_ms = clock_wall_ms(),
+		.until_ms = a->now_ms(),
 	};
 	int code = recorder_check_store(r, summary.id);
 
 	if (summary.id == 0)
 		summary.id = r->last.id;
 	summary.first = summary.until_ms / 1000;
+	r->store_ms = profile->clock_ms;
+	recorder_read_clocks(r, &summary);
 	if (code == 0)
 		code = archive_begin(a, &summary, &s.volume);
 	if (code == 0)
 		code = copy_all(a, db, &s);
+	summary = s.volume.summary;
 	if (code == 0)
 		code = archive_commit(a, &s.volume);
 	archive_abort(a, &s.volume);
 	if (code != 0)
 		return code;
+	r->last = summary;
 	progress_erase(progress);
 	err_set(0, "took a full backup (%s): %s", why, profile->guarantee);
 	a->warn();

@@ -6,11 +6,13 @@
 #include "base/err.h"
 
 #include <ctype.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
 #include <time.h>
 
+#define HOUR 3600u
 #define DAY 86400u
 #define DURATION_MAX (UINT64_C(365000) * DAY)
 
@@ -63,7 +65,7 @@ static uint64_t take_unit(const char **at)
 		unsigned seconds;
 	} units[] = {
 		{"s", 1},    {"sec", 1},     {"second", 1},  {"m", 60},
-		{"min", 60}, {"minute", 60}, {"h", 3600},    {"hour", 3600},
+		{"min", 60}, {"minute", 60}, {"h", HOUR},    {"hour", HOUR},
 		{"d", DAY},  {"day", DAY},   {"w", 7 * DAY}, {"week", 7 * DAY},
 	};
 	const char *word = *at;
@@ -81,17 +83,28 @@ static uint64_t take_unit(const char **at)
 	return 0;
 }
 
-/* One or more numbers with units. */
-static bool take_duration(const char **at, uint64_t *seconds)
+/* One or more numbers with units. *ambiguous is set to the number of a capital
+ * M, which many programs read as months, unless hours or seconds adjoin it. */
+static bool take_duration(const char **at, uint64_t *seconds,
+			  const char **ambiguous)
 {
-	uint64_t n, unit;
+	uint64_t n, unit = 0;
 
 	*seconds = 0;
 	do {
+		const char *number = *at;
+		uint64_t previous = unit;
+		bool is_capital_m;
+
 		if (!digits(at, 1, 12, &n))
 			return false;
 		skip_blanks(at);
+		is_capital_m = **at == 'M' && !isalpha((unsigned char)(*at)[1]);
 		unit = take_unit(at);
+		if (is_capital_m && previous != HOUR)
+			*ambiguous = number;
+		else if (unit == 1 && previous == 60)
+			*ambiguous = NULL;
 		*seconds += n * unit;
 		skip_blanks(at);
 		if (unit == 0 || *seconds > DURATION_MAX)
@@ -100,16 +113,30 @@ static bool take_duration(const char **at, uint64_t *seconds)
 	return true;
 }
 
+static int refuse_capital_m(const char *what, const char *text,
+			    const char *number)
+{
+	uint64_t n;
+
+	(void)digits(&number, 1, 12, &n);
+	return err_set(KV_EUSAGE,
+		       "ambiguous %s '%s': instead of %" PRIu64
+		       "M, write %" PRIu64 "min for minutes or %" PRIu64
+		       "d for months",
+		       what, text, n, n, n * 31);
+}
+
 int duration_parse(const char *what, const char *text, uint64_t *seconds)
 {
-	const char *at = text;
+	const char *at = text, *ambiguous = NULL;
 
-	if (take_duration(&at, seconds) && *at == '\0')
-		return 0;
-	return err_set(KV_EUSAGE,
-		       "invalid %s '%s': expected a duration with a unit, such "
-		       "as 90s, 12h or '7 days'",
-		       what, text);
+	if (!take_duration(&at, seconds, &ambiguous) || *at != '\0')
+		return err_set(
+			KV_EUSAGE,
+			"invalid %s '%s': expected a duration in s, min, "
+			"h, d or w, such as 12h or '180 days'",
+			what, text);
+	return ambiguous != NULL ? refuse_capital_m(what, text, ambiguous) : 0;
 }
 
 static bool take_field(const char **at, unsigned width, int min, int max,
@@ -196,13 +223,14 @@ static bool parse_epoch(const char *at, uint64_t *seconds)
 	return *at == '\0';
 }
 
-static bool parse_relative(const char *at, uint64_t now, uint64_t *seconds)
+static bool parse_relative(const char *at, uint64_t now, uint64_t *seconds,
+			   const char **ambiguous)
 {
 	bool minus = skip(&at, "-");
 	uint64_t ago = DAY;
 
 	if (strcasecmp(at, "yesterday") != 0 &&
-	    (!take_duration(&at, &ago) ||
+	    (!take_duration(&at, &ago, ambiguous) ||
 	     strcasecmp(at, minus ? "" : "ago") != 0))
 		return false;
 	*seconds = ago < now ? now - ago : 0;
@@ -221,13 +249,18 @@ static bool parse_position(const char *at, uint64_t *version)
 int moment_parse(const char *what, const char *text, uint64_t now,
 		 struct moment *out)
 {
+	const char *ambiguous = NULL;
+
 	*out = (struct moment){.kind = MOMENT_TIME};
 	if (strcasecmp(text, "now") == 0)
 		out->kind = MOMENT_LATEST;
 	else if (parse_position(text, &out->value))
 		out->kind = MOMENT_POSITION;
+	else if (parse_relative(text, now, &out->value, &ambiguous))
+		return ambiguous != NULL
+			       ? refuse_capital_m(what, text, ambiguous)
+			       : 0;
 	else if (!parse_epoch(text, &out->value) &&
-		 !parse_relative(text, now, &out->value) &&
 		 !parse_iso(text, &out->value))
 		return err_set(KV_EUSAGE,
 			       "invalid %s '%s': expected a time such as "

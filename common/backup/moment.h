@@ -16,7 +16,8 @@ struct moment {
 int moment_parse(const char *what, const char *text, uint64_t now,
 		 struct moment *out);
 
-/* "90s", "10m", "1 hour 30 minutes", "7 days": in seconds. */
+/* "90s", "10m", "1 hour 30 minutes", "7 days": in seconds. Both functions
+ * refuse "6M", which may mean months. */
 int duration_parse(const char *what, const char *text, uint64_t *seconds);
 
 /* ISO 8601 in UTC. Returns `text`. */

@@ -36,6 +36,7 @@ int profile_read(kv *db, struct profile *out)
 	if (r != 0)
 		return r == KV_EPERM ? 0 : r;
 	out->id = strtoull(field(&info, "cluster_id", value), NULL, 16);
+	out->clock_ms = strtoull(field(&info, "clock_ms", value), NULL, 10);
 	if (strcmp(field(&info, "mode", value), "masterless") == 0) {
 		out->no_log = "a masterless cluster has no single log";
 		out->guarantee =

@@ -8,7 +8,8 @@
 #include "kv.h"
 
 struct profile {
-	uint64_t id; /* 0: unknown */
+	uint64_t id;	   /* 0: unknown */
+	uint64_t clock_ms; /* the server's; 0: unknown */
 	bool in_ceph;
 	const char *no_log;    /* why its mode may lack a log; or NULL */
 	const char *guarantee; /* of a full backup */

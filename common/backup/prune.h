@@ -7,12 +7,14 @@
 #include "backup/archive.h"
 
 /*
- * Keeps all states from the time `cutoff` on, and the last one before it. Old
- * changes are merged into a new base, but in a large archive only once that is
- * worth rewriting it, or the old base is from before `overdue`.
+ * Keeps all states of the last `keep` seconds, and the last one before them.
+ * Ages count by the store's clock and by the host's up to the last backup, and
+ * by the monotonic clock since, so one wrong clock only keeps more. Old changes
+ * are merged into a new base, but in a large archive only once that is worth
+ * rewriting it.
  *
  * It may run beside capture(), with a struct archive of its own. 0 or KV_E...
  */
-int prune(struct archive *a, uint64_t cutoff, uint64_t overdue);
+int prune(struct archive *a, uint64_t keep);
 
 #endif

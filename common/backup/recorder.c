@@ -8,6 +8,7 @@
 #include "backup/recorder.h"
 
 #include "backup/timeline.h"
+#include "base/clock.h"
 #include "base/err.h"
 
 #include <sys/param.h>
@@ -20,9 +21,14 @@ static int on_entry(void *arg, const struct entry *e)
 {
 	struct recorder *r = arg;
 
+	if (!r->in_base && (e->flags & ENTRY_DAMAGED)) {
+		if (r->is_strict)
+			return err_set(KV_EDAMAGED,
+				       "a value in the store's log is damaged");
+		r->volume.summary.lost++;
+	}
 	r->volume.summary.entries++;
 	r->newest = MAX(r->newest, e->version);
-	r->damaged += !r->in_base && (e->flags & ENTRY_DAMAGED);
 	return sorter_add(&r->sorter, e);
 }
 
@@ -210,14 +216,24 @@ static int finish_base(struct recorder *r)
 	s->until_ms = MAX(s->until_ms, r->base_ms);
 	s->first =
 		time != 0 ? MIN(time, s->until_ms / 1000) : s->until_ms / 1000;
+	s->first = timeline_base_start(s, &r->last);
 	sorter_release(&r->sorter);
-	return archive_fill_base(&r->volume, &r->merger, &r->damaged);
+	return archive_fill_base(&r->volume, &r->merger);
+}
+
+void recorder_read_clocks(const struct recorder *r, struct summary *s)
+{
+	s->written.store_ms = r->store_ms != 0 ? r->store_ms : s->until_ms;
+	s->written.host_ms = r->archive->now_ms();
+	s->boot = r->archive->boot;
+	s->uptime_ms = clock_monotonic_ms();
 }
 
 int recorder_seal(struct recorder *r, uint64_t until_ms, uint64_t floor)
 {
 	struct summary *s = &r->volume.summary, sealed;
 	const struct span *spans;
+	uint64_t damaged;
 	size_t n;
 	int code;
 
@@ -233,11 +249,15 @@ int recorder_seal(struct recorder *r, uint64_t until_ms, uint64_t floor)
 	code = sorter_flush(&r->sorter);
 	if (code == 0 && r->in_base)
 		code = finish_base(r);
+	damaged = s->lost;
+	s->lost += r->in_base ? 0 : r->last.lost;
+	recorder_read_clocks(r, s);
 	sealed = *s;
 	if (code == 0)
 		code = archive_commit(r->archive, &r->volume);
 	if (code == 0) {
 		r->last = sealed;
+		r->damaged += damaged;
 		r->base = r->in_base ? sealed.number : r->base;
 		r->continues = true;
 	}

@@ -35,7 +35,13 @@ struct recorder {
 	struct summary last; /* of the newest file; its number is 0 if none */
 	uint64_t base;	     /* the number of the base before it */
 	bool continues;	     /* changes can follow that file */
-	uint64_t damaged;    /* values that the store could not supply */
+	/* Values that the store could not supply, and that it has supplied
+	 * later. */
+	uint64_t damaged, repaired;
+
+	/* The caller's. */
+	uint64_t store_ms; /* the store's clock, lately; 0: unknown */
+	bool is_strict;	   /* a damaged value in a commit is KV_EDAMAGED */
 
 	/* The file that is being written, if volume.pack is set. */
 	struct volume volume;
@@ -69,6 +75,9 @@ bool recorder_is_full(const struct recorder *r);
  * there at `until_ms`, which may be 0. */
 MUST_CHECK int recorder_seal(struct recorder *r, uint64_t until_ms,
 			     uint64_t floor);
+
+/* Enters the clocks' readings into a summary that has its until_ms. */
+void recorder_read_clocks(const struct recorder *r, struct summary *s);
 
 /* Discards the file. It also releases the recorder. */
 void recorder_drop(struct recorder *r);

@@ -8,16 +8,14 @@
 #include "segment/prefix_tombstone.h"
 #include "txn/typed.h"
 
-#define ITEM_MAX (KV_VALUE_MAX + 2 * KV_KEY_MAX)
-
 static int damaged(void)
 {
 	return err_set(KV_EDAMAGED, "a record of the store is damaged; run "
 				    "'kv-serve --check' for details");
 }
 
-static int take_item(struct record_parser *p, const char *at,
-		     const struct stored_item *item)
+bool records_entry(const char *at, const struct stored_item *item,
+		   struct entry *out)
 {
 	struct entry e = {.key = item->key, .version = item->version};
 
@@ -25,7 +23,7 @@ static int take_item(struct record_parser *p, const char *at,
 		e.key = tombstone_prefix(item->key);
 		e.flags = ENTRY_DELETED | ENTRY_PREFIX;
 	} else if (key_is_system(item->key) && !key_is_subkey(item->key)) {
-		return 0;
+		return false;
 	} else if (item->flags & ITEM_TOMBSTONE) {
 		e.flags = ENTRY_DELETED |
 			  (item->flags & ITEM_EXPIRED ? ENTRY_EXPIRED : 0);
@@ -41,7 +39,8 @@ static int take_item(struct record_parser *p, const char *at,
 			e.flags |= ENTRY_DAMAGED;
 		}
 	}
-	return p->on_entry(p->arg, &e);
+	*out = e;
+	return true;
 }
 
 /* Takes a header or an item off `in`. 1, 0 if it is incomplete, or KV_E... */
@@ -49,6 +48,7 @@ static int take_one(struct record_parser *p, uint64_t seed, struct slice *in)
 {
 	struct stored_item item;
 	struct slice bytes;
+	struct entry e;
 	int r = 0;
 
 	if (!p->in_record) {
@@ -65,10 +65,12 @@ static int take_one(struct record_parser *p, uint64_t seed, struct slice *in)
 		size_t room = in->len < p->bytes ? in->len : p->bytes;
 
 		if (!item_decode(in->data, room, &item))
-			return room == p->bytes || room > ITEM_MAX ? damaged()
-								   : 0;
+			return room == p->bytes || room > RECORDS_ITEM_MAX
+				       ? damaged()
+				       : 0;
 		p->digest = item_digest(in->data, p->digest);
-		r = take_item(p, in->data, &item);
+		if (records_entry(in->data, &item, &e))
+			r = p->on_entry(p->arg, &e);
 		*in = slice_of(in->data + item.size, in->len - item.size);
 		p->items--;
 		p->bytes -= item.size;

@@ -8,6 +8,8 @@
 #include "backup/file/entry.h"
 #include "segment/format.h"
 
+#define RECORDS_ITEM_MAX (KV_VALUE_MAX + 2 * KV_KEY_MAX)
+
 struct record_parser {
 	/* Entries come before their record is verified. System keys other
 	 * than subkeys are left out. A result other than 0 is returned. */
@@ -26,6 +28,11 @@ struct record_parser {
 
 /* 0, KV_EDAMAGED or KV_ENOMEM, with err_text(). */
 int records_parse(struct record_parser *p, uint64_t seed, struct slice bytes);
+
+/* The entry of the item that was decoded at `at`; it borrows those bytes.
+ * False: an archive leaves that key out. */
+bool records_entry(const char *at, const struct stored_item *item,
+		   struct entry *out);
 
 /* Forgets an incomplete record, and frees its memory. */
 void records_reset(struct record_parser *p);

@@ -64,12 +64,11 @@ static int print_entry(void *arg, const struct entry *e)
 
 static int print_all(struct dump *d, struct merger *m, uint64_t floor)
 {
-	char text[DUMP_FIRST_LINE_MAX];
-	struct slice first = dump_first_line(text, floor);
+	const struct dump_header header = {
+		floor, {.prefix = m->prefix, .database_0 = d->database_0}};
 	int r;
 
-	dump_sum_add(d->sum, first);
-	buf_append_slice(&d->out->buf, first);
+	dump_write_header(&d->out->buf, d->sum, &header);
 	r = out_flush(d->out);
 	if (r == 0)
 		r = merger_run(m, print_entry, d);

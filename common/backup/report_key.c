@@ -34,7 +34,8 @@ struct history {
 	struct buf changes, values, payload; /* of one file */
 	struct pack *spool;
 	bool exists, printed;
-	uint64_t version; /* of the last line */
+	bool seeks_repairs; /* of the changes so far, in later files */
+	uint64_t version;   /* of the last line */
 };
 
 static int keep_change(struct history *h, const struct entry *e)
@@ -65,6 +66,18 @@ static int keep_change(struct history *h, const struct entry *e)
 		       : r;
 }
 
+/* Whether a change of that version is damaged; 0 stands for any. */
+static bool has_damaged(const struct history *h, uint64_t version)
+{
+	const struct change_ref *changes = (const void *)h->changes.data;
+
+	for (size_t i = 0; i < h->changes.len / sizeof(*changes); i++)
+		if ((changes[i].flags & ENTRY_DAMAGED) &&
+		    (version == 0 || changes[i].version == version))
+			return true;
+	return false;
+}
+
 static int search_run(void *arg, struct run *run)
 {
 	struct history *h = arg;
@@ -77,6 +90,8 @@ static int search_run(void *arg, struct run *run)
 	       slice_cmp(e->key, h->key) <= 0) {
 		if (e->flags & ENTRY_PREFIX ? !slice_has_prefix(h->key, e->key)
 					    : !slice_eq(h->key, e->key))
+			continue;
+		if (h->seeks_repairs && !has_damaged(h, e->version))
 			continue;
 		r = run_load(run, e, &h->payload);
 		if (r == 0)
@@ -176,8 +191,30 @@ static int print_change(struct history *h, const struct volume *v,
 			  deletes || (c->flags & ENTRY_DAMAGED) ? NULL : c);
 }
 
-static int print_member(struct history *h, struct member m)
+static int search_repairs(struct history *h, const struct timeline *t,
+			  size_t from, size_t end)
 {
+	int r = 0;
+
+	h->seeks_repairs = true;
+	for (size_t i = from; r == 0 && i < end; i++) {
+		struct volume v;
+
+		if (!timeline_member(t, i)->has_repairs)
+			continue;
+		r = archive_read(h->archive, h->archive->members[i], &v);
+		if (r == 0)
+			r = volume_each_run(&v, search_run, h);
+		volume_release(&v);
+	}
+	h->seeks_repairs = false;
+	return r;
+}
+
+static int print_member(struct history *h, const struct timeline *t,
+			const struct period *p, size_t index)
+{
+	struct member m = h->archive->members[index];
 	struct change_ref *changes;
 	struct volume v;
 	size_t n;
@@ -187,6 +224,8 @@ static int print_member(struct history *h, struct member m)
 	buf_clear(&h->values);
 	if (r == 0)
 		r = volume_each_run(&v, search_run, h);
+	if (r == 0 && has_damaged(h, 0))
+		r = search_repairs(h, t, index + 1, p->end);
 	changes = (void *)h->changes.data;
 	n = h->changes.len / sizeof(*changes);
 	if (n != 0)
@@ -223,7 +262,8 @@ int report_key(struct archive *a, struct slice key, bool json, struct out *out)
 			r = print_line(&h, t.periods[i - 1].until_ms / 1000,
 				       t.periods[i - 1].to, "gap", NULL);
 		for (size_t m = p->base; r == 0 && m < p->end; m++)
-			r = print_member(&h, a->members[m]);
+			if (!timeline_member(&t, m)->has_repairs)
+				r = print_member(&h, &t, p, m);
 	}
 	if (r == 0 && broken[0] != '\0')
 		r = err_set(KV_EDAMAGED, "the history is incomplete: %s",

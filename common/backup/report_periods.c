@@ -23,7 +23,7 @@ static void print_times(struct buf *out, bool json, const char *kind,
 static void print_period(struct buf *out, bool json, const struct period *p)
 {
 	print_times(out, json, p->is_full ? "full" : "range", p->first,
-		    p->until_ms / 1000);
+		    p->last);
 	if (!p->is_full)
 		buf_printf(out,
 			   json ? ",\"from_position\":\"%" PRIu64
@@ -41,8 +41,8 @@ static void print_gap(struct buf *out, bool json, const struct period *before,
 {
 	if (before->is_full && after->is_full)
 		return;
-	print_times(out, json, "gap", before->until_ms / 1000,
-		    MAX(after->first, before->until_ms / 1000));
+	print_times(out, json, "gap", before->last,
+		    MAX(after->first, before->last));
 	buf_append_str(out, json ? "}\n" : "\t-\t-\t-\n");
 }
 
@@ -60,7 +60,7 @@ int report_periods(struct archive *a, bool json, struct out *out)
 		if (i != 0)
 			print_gap(&out->buf, json, &t.periods[i - 1], &p);
 		for (; i + 1 < t.count && t.periods[i + 1].adjoins; i++) {
-			p.until_ms = t.periods[i + 1].until_ms;
+			p.last = MAX(p.last, t.periods[i + 1].last);
 			p.to = t.periods[i + 1].to;
 			p.bytes += t.periods[i + 1].bytes;
 		}

@@ -1,12 +1,17 @@
 /*
  * timeline.c - see timeline.h.
  *
- * The state at a time is that after the last commit with no later time. If the
- * store's clock was set back there are several candidates, and a warning.
+ * The state at a time is that after the last commit with no later time, among
+ * the files up to the first that reaches the time. Files never change, so
+ * neither does that state. There is one exception: a file does not settle a
+ * time that one of the two clocks had not reached when it was written.
+ * Otherwise a clock that ran a year ahead would hide the following year. For
+ * the same reason, a file settles no more than the host's uptime accounts for.
  */
 #include "backup/timeline.h"
 
 #include "base/err.h"
+#include "segment/format.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -27,6 +32,9 @@ struct reading {
 	bool open;	     /* `period` may go on */
 	struct summary last; /* of its last member */
 	uint64_t number;     /* of the previous member */
+	struct clocks peak;
+	uint64_t boot;	    /* of the host, at the previous member */
+	uint64_t booted_ms; /* by its clock at the first member of that boot */
 };
 
 const struct member_info *timeline_member(const struct timeline *t, size_t i)
@@ -42,6 +50,7 @@ void timeline_release(struct timeline *t)
 
 static void close_period(struct reading *r)
 {
+	r->period.last = MAX(r->period.last, r->period.until_ms / 1000);
 	if (r->open)
 		buf_append(&r->periods, &r->period, sizeof(r->period));
 	r->open = false;
@@ -62,18 +71,36 @@ static bool same_store(const struct summary *a, const struct summary *b)
 	return a->id == b->id || a->id == 0 || b->id == 0;
 }
 
+static bool same_position(const struct summary *a, const struct summary *b)
+{
+	return a->to.version == b->to.version && a->to.stamp == b->to.stamp;
+}
+
+uint64_t timeline_base_start(const struct summary *base,
+			     const struct summary *before)
+{
+	uint64_t end = before->until_ms / 1000;
+	bool overlaps =
+		base->first < end ||
+		(base->first == end && base->to.version <= before->to.version);
+
+	return overlaps && before->kind != VOLUME_FULL &&
+			       !same_position(base, before)
+		       ? base->until_ms / 1000
+		       : base->first;
+}
+
 static void begin_period(struct reading *r, size_t i, const struct summary *s)
 {
 	bool adjoins = r->open && s->kind == VOLUME_BASE &&
 		       r->last.kind != VOLUME_FULL &&
-		       s->to.version == r->last.to.version &&
-		       s->to.stamp == r->last.to.stamp;
+		       same_position(s, &r->last);
 
 	close_period(r);
 	r->period = (struct period){
 		.base = i,
 		.is_full = s->kind == VOLUME_FULL,
-		.first = s->first,
+		.first = timeline_base_start(s, &r->last),
 		.from = s->to.version,
 		.adjoins = adjoins,
 	};
@@ -82,7 +109,60 @@ static void begin_period(struct reading *r, size_t i, const struct summary *s)
 	r->open = true;
 }
 
-static void place(struct reading *r, size_t i, const struct volume *v)
+/* The last second that both clocks had reached. */
+static uint64_t settled_until(const struct member_info *m)
+{
+	return MIN(m->until_ms, MIN(m->written.store_ms, m->written.host_ms)) /
+	       1000;
+}
+
+/* What the host's clock would have read, had nobody set it during this boot. */
+static uint64_t steady_ms(struct reading *r, const struct summary *s)
+{
+	if (s->boot == 0)
+		return s->written.host_ms;
+	if (s->boot != r->boot)
+		r->booted_ms = s->written.host_ms - s->uptime_ms;
+	r->boot = s->boot;
+	return r->booted_ms + s->uptime_ms;
+}
+
+static struct member_info extend_period(struct reading *r, size_t i,
+					const struct volume *v)
+{
+	const struct summary *s = &v->summary;
+	struct period *p = &r->period;
+	struct member_info info;
+
+	r->last = *s;
+	r->peak.store_ms = MAX(r->peak.store_ms, s->written.store_ms);
+	r->peak.host_ms = MAX(r->peak.host_ms, s->written.host_ms);
+	r->timeline->floor = MAX(r->timeline->floor, s->floor);
+	p->end = i + 1;
+	p->to = s->to.version;
+	p->until_ms = s->until_ms;
+	p->bytes += v->pack->size;
+	/* The clock was ahead at the base, and has been corrected. */
+	if (s->first != 0 && s->until_ms / 1000 < p->first)
+		p->first = s->first;
+	info = (struct member_info){
+		.first = s->first,
+		.until_ms = s->until_ms,
+		.to = s->to.version,
+		.bytes = v->pack->size,
+		.committed = stamp_time(s->to.stamp),
+		.since = p->first,
+		.written = s->written,
+		.steady_ms = steady_ms(r, s),
+		.peak = r->peak,
+		.has_repairs = s->repairs != 0,
+	};
+	p->last = MAX(p->last, settled_until(&info));
+	return info;
+}
+
+/* Whether the file belongs to a period. */
+static bool place(struct reading *r, size_t i, const struct volume *v)
 {
 	const struct summary *s = &v->summary;
 	const struct archive *a = r->archive;
@@ -97,23 +177,14 @@ static void place(struct reading *r, size_t i, const struct volume *v)
 	} else if (!r->open) {
 		(void)archive_missing(a, s->number - 1);
 		note_break(r);
-		return;
+		return false;
 	} else if (s->id != r->last.id || s->from != r->last.to.version ||
 		   s->from_stamp != r->last.to.stamp) {
 		err_set(0, "'%s' belongs to another archive", v->pack->path);
 		note_break(r);
-		return;
+		return false;
 	}
-	r->last = *s;
-	r->period.end = i + 1;
-	r->period.to = s->to.version;
-	r->period.until_ms = s->until_ms;
-	r->period.bytes += v->pack->size;
-	/* The clock was ahead at the base, and has been corrected. */
-	if (s->first != 0 && s->until_ms / 1000 < r->period.first)
-		r->period.first = s->first;
-	if (s->floor > r->timeline->floor)
-		r->timeline->floor = s->floor;
+	return true;
 }
 
 static int read_member(struct reading *r, size_t i)
@@ -131,10 +202,8 @@ static int read_member(struct reading *r, size_t i)
 	}
 	r->number = m.number;
 	code = archive_open(a, m, &v);
-	if (code == 0) {
-		place(r, i, &v);
-		info = (struct member_info){v.summary.first, v.summary.until_ms,
-					    v.summary.to.version, v.pack->size};
+	if (code == 0 && place(r, i, &v)) {
+		info = extend_period(r, i, &v);
 	} else if (code == KV_EDAMAGED || code == KV_EIO) {
 		note_break(r);
 		code = 0;
@@ -224,98 +293,199 @@ static int refuse(const struct timeline *t, const struct archive *a,
 		       wanted, a->dir, end, start);
 }
 
-static int find_time(const struct timeline *t, struct archive *a,
-		     const struct period *p, uint64_t time, struct point *out)
+/* Sets the period and member that answer for the time. */
+static bool find_claim(const struct timeline *t, uint64_t time,
+		       struct point *out)
 {
-	const struct span *spans;
-	uint64_t latest = 0;
-	struct volume v;
-	size_t n;
-	int r;
+	for (const struct period *p = t->periods; p < t->periods + t->count;
+	     p++) {
+		for (size_t i = p->base; i < p->end; i++) {
+			const struct member_info *m = timeline_member(t, i);
+			bool settles = time <= settled_until(m) &&
+				       time <= m->steady_ms / 1000 + LAG_MAX;
 
-	while (out->last > p->base &&
-	       (timeline_member(t, out->last)->first == 0 ||
-		timeline_member(t, out->last)->first > time))
-		out->last--;
-	if (time < p->until_ms / 1000)
-		out->time_ms = time * 1000 + 999;
-	if (out->last == p->base)
-		return 0;
-	r = archive_read(a, a->members[out->last], &v);
-	spans = volume_spans(&v, &n);
+			if (time < m->since || time > m->until_ms / 1000)
+				continue;
+			if (settles || out->period == NULL) {
+				out->period = p;
+				out->last = i;
+			}
+			if (settles)
+				return true;
+		}
+	}
+	return out->period != NULL;
+}
+
+/* A file that ends within the second leaves the rest of it to the next ones. */
+static void finish_second(const struct timeline *t, uint64_t time,
+			  struct point *p)
+{
+	while (timeline_member(t, p->last)->until_ms / 1000 == time) {
+		const struct period *period = p->period;
+		const struct member_info *next;
+
+		if (p->last + 1 == period->end &&
+		    (++period == t->periods + t->count || !period->adjoins))
+			return;
+		next = timeline_member(t, p->last + 1);
+		if (next->until_ms / 1000 < time ||
+		    (period == p->period && next->first != 0 &&
+		     next->first + LAG_MAX < time))
+			return;
+		p->period = period;
+		p->last++;
+	}
+}
+
+/* Whether the clock went back across that time, between two files. */
+static bool is_repeated(const struct timeline *t, uint64_t time)
+{
+	bool passed = false;
+
+	for (const struct period *p = t->periods; p < t->periods + t->count;
+	     p++) {
+		for (size_t i = p->base; i < p->end; i++) {
+			const struct member_info *m = timeline_member(t, i);
+			uint64_t until = m->until_ms / 1000;
+			bool has_commits = i != p->base && m->first != 0;
+
+			if (passed && (has_commits ? m->first : until) <= time)
+				return true;
+			passed |= until > time + LAG_MAX;
+		}
+	}
+	return false;
+}
+
+/* Finds the version within out->last. *repeated: the clock went back across
+ * the time there. */
+static int find_commit(struct archive *a, uint64_t time, struct point *out,
+		       bool *repeated)
+{
+	struct volume v;
+	int r = archive_read(a, a->members[out->last], &v);
+	size_t n;
+	const struct span *spans = volume_spans(&v, &n);
+
 	while (n > 0 && spans[n - 1].time > time)
 		n--;
 	out->version = n > 0 ? spans[n - 1].last : v.summary.from;
 	for (size_t i = 0; i < n; i++)
-		latest = MAX(latest, spans[i].time);
-	for (size_t i = p->base; i < out->last; i++)
-		latest = MAX(latest, timeline_member(t, i)->until_ms / 1000);
+		*repeated |= spans[i].time > time + LAG_MAX;
 	volume_release(&v);
-	if (r == 0 && latest > time + LAG_MAX) {
+	return r;
+}
+
+static int find_time(const struct timeline *t, struct archive *a,
+		     struct moment at, struct point *out)
+{
+	uint64_t time = at.value;
+	bool repeated = is_repeated(t, time);
+	int r = 0;
+
+	if (!find_claim(t, time, out))
+		return refuse(t, a, at);
+	finish_second(t, time, out);
+	out->time_ms =
+		MIN(time * 1000 + 999, timeline_member(t, out->last)->until_ms);
+	while (out->last > out->period->base &&
+	       (timeline_member(t, out->last)->first == 0 ||
+		timeline_member(t, out->last)->first > time))
+		out->last--;
+	if (out->last != out->period->base)
+		r = find_commit(a, time, out, &repeated);
+	if (r == 0 && repeated && !out->period->is_full) {
 		err_set(0,
 			"warning: the store's clock was set back, so this time "
 			"is ambiguous; restoring position %" PRIu64,
-			out->version);
+			MIN(out->version, timeline_member(t, out->last)->to));
 		a->warn();
 	}
 	return r;
 }
 
-static int find_position(const struct timeline *t, struct archive *a,
-			 const struct period *p, uint64_t version,
-			 struct point *out)
+/* Whether a period after `p` has the position too, in another history. */
+static bool is_reused(const struct timeline *t, const struct period *p,
+		      struct moment at)
 {
-	const struct span *span;
-	struct volume v;
-	int r;
+	bool diverged = false;
 
-	while (out->last > p->base &&
-	       timeline_member(t, out->last - 1)->to >= version)
-		out->last--;
-	out->version = version;
+	while (++p < t->periods + t->count) {
+		diverged |= !p->adjoins;
+		if (diverged && compare(at, p) == 0)
+			return true;
+	}
+	return false;
+}
+
+static int find_position(const struct timeline *t, struct archive *a,
+			 struct moment at, struct point *out)
+{
+	const struct period *p = t->periods;
+	char text[TIME_TEXT_MAX];
+	int r = 0;
+
+	while (compare(at, p) != 0)
+		if (++p == t->periods + t->count)
+			return refuse(t, a, at);
+	out->period = p;
+	out->last = p->base;
+	while (timeline_member(t, out->last)->to < at.value)
+		out->last++;
+	out->version = at.value;
 	out->time_ms = timeline_member(t, out->last)->first * 1000;
-	if (out->last == p->base)
-		return 0;
-	r = archive_read(a, a->members[out->last], &v);
-	span = volume_span(&v, version);
-	out->time_ms = span != NULL ? span->time * 1000 : v.summary.until_ms;
-	volume_release(&v);
+	if (out->last != p->base) {
+		const struct span *span;
+		struct volume v;
+
+		r = archive_read(a, a->members[out->last], &v);
+		span = volume_span(&v, at.value);
+		out->time_ms =
+			span != NULL ? span->time * 1000 : v.summary.until_ms;
+		volume_release(&v);
+	}
+	if (r == 0 && is_reused(t, p, at)) {
+		err_set(0,
+			"warning: the store has had position %" PRIu64
+			" more than once; restoring that of %s; for a later "
+			"one, give its time",
+			at.value, time_text(out->time_ms / 1000, text));
+		a->warn();
+	}
 	return r;
 }
 
 int timeline_find(const struct timeline *t, struct archive *a, struct moment at,
 		  struct point *out)
 {
-	const struct period *p;
-	size_t n = t->count;
-
-	if (n == 0 || (at.kind == MOMENT_LATEST && t->broken[0] != '\0'))
+	if (t->count == 0 || (at.kind == MOMENT_LATEST && t->broken[0] != '\0'))
 		return err_set(
 			KV_EDAMAGED, "cannot restore the latest state: %s",
 			t->broken[0] != '\0' ? t->broken : "there is no base");
-	while (at.kind != MOMENT_LATEST && n > 0 &&
-	       compare(at, &t->periods[n - 1]) != 0)
-		n--;
-	if (n == 0)
-		return refuse(t, a, at);
-	p = &t->periods[n - 1];
-	*out = (struct point){p->base, p->end - 1, UINT64_MAX, p->until_ms};
-	if (at.kind == MOMENT_LATEST || p->is_full)
-		return 0;
-	return at.kind == MOMENT_TIME ? find_time(t, a, p, at.value, out)
-				      : find_position(t, a, p, at.value, out);
+	*out = (struct point){.timeline = t, .version = UINT64_MAX};
+	if (at.kind == MOMENT_TIME)
+		return find_time(t, a, at, out);
+	if (at.kind == MOMENT_POSITION)
+		return find_position(t, a, at, out);
+	out->period = &t->periods[t->count - 1];
+	out->last = out->period->end - 1;
+	out->time_ms = out->period->until_ms;
+	return 0;
 }
 
 int timeline_merge(struct archive *a, const struct point *p, struct merger *m)
 {
-	struct summary last;
-	int r = archive_summary(a, a->members[p->last], &last);
+	int r = 0;
 
 	/* A file may end with part of a commit, which the next one repeats. */
-	m->limit = p->version < last.to.version ? p->version : last.to.version;
-	for (size_t i = p->base; i <= p->last && r == 0; i++) {
+	m->limit = MIN(p->version, timeline_member(p->timeline, p->last)->to);
+	for (size_t i = p->period->base; i < p->period->end && r == 0; i++) {
 		struct volume v;
 
+		if (i > p->last &&
+		    !timeline_member(p->timeline, i)->has_repairs)
+			continue;
 		r = archive_read(a, a->members[i], &v);
 		if (r == 0)
 			r = volume_each_run(&v, merger_add, m);

@@ -2,7 +2,9 @@
  * timeline.h - which states an archive can restore, and from which files.
  *
  * A period is a base and the unbroken sequence of changes after it. Every
- * second and position of a period can be restored, and no other.
+ * second and position of a period can be restored, and no other. If a store or
+ * its clock went back, several files claim the same one. The first counts, so a
+ * later backup never changes a result.
  * Functions need archive_list(), and return 0 or KV_E... with err_text().
  */
 #ifndef BACKUP_TIMELINE_H
@@ -15,6 +17,7 @@ struct period {
 	size_t base, end; /* its members; `end` is the first after them */
 	bool is_full;	  /* a VOLUME_FULL alone */
 	uint64_t first, until_ms;
+	uint64_t last; /* second; after until_ms if the clock was set back */
 	uint64_t from, to; /* positions */
 	uint64_t bytes;
 	/* It goes on where the previous one ends, so there is no gap. */
@@ -37,13 +40,26 @@ void timeline_release(struct timeline *t);
 /* What timeline_read() found of a member of a period. */
 struct member_info {
 	uint64_t first, until_ms, to, bytes;
+	uint64_t committed; /* the second of position `to`, if that is known */
+	uint64_t since;	    /* the period's first second, as of this member */
+	struct clocks written;
+	uint64_t steady_ms; /* written.host_ms without the jumps of this boot */
+	struct clocks peak; /* the highest readings up to this member */
+	bool has_repairs;
 };
 
 const struct member_info *timeline_member(const struct timeline *t, size_t i);
 
-/* A state: that of members base..last, up to a version. */
+/* The first second of a base that follows the file `before`. It is later than
+ * base->first if the store was rolled back, at some unknown time. */
+uint64_t timeline_base_start(const struct summary *base,
+			     const struct summary *before);
+
+/* A state: that of a period's members up to `last`, and up to a version. */
 struct point {
-	size_t base, last;
+	const struct timeline *timeline;
+	const struct period *period;
+	size_t last;
 	uint64_t version;
 	uint64_t time_ms; /* keys that expire until then are gone */
 };

@@ -11,11 +11,12 @@
  */
 #include "base/lookup.h"
 
+#include "base/thread.h"
+
 #include <dlfcn.h>
 #include <link.h>
 #include <netdb.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
@@ -110,19 +111,6 @@ static void *run(void *arg)
 	return NULL;
 }
 
-/* The program's signals must not be delivered to this thread. */
-static bool start_thread(struct lookup *l)
-{
-	sigset_t all, before;
-	int e;
-
-	sigfillset(&all);
-	pthread_sigmask(SIG_SETMASK, &all, &before);
-	e = pthread_create(&l->thread, NULL, run, l);
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
-	return e == 0;
-}
-
 static struct lookup *fail(struct lookup_result *result, const char *why)
 {
 	result->status = LOOKUP_FAILED;
@@ -144,7 +132,7 @@ struct lookup *lookup_begin(const char *host, struct lookup_result *result)
 		return fail(result, "out of memory");
 	memcpy(l->host, host, size);
 	l->done = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-	if (l->done >= 0 && start_thread(l))
+	if (l->done >= 0 && thread_start(&l->thread, run, l) == 0)
 		return l;
 	lookup_free(l);
 	return fail(result, "cannot start a thread to resolve the name");

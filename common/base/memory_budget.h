@@ -19,6 +19,7 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #define MEMORY_LIMIT_MIN ((size_t)16 << 20)
 
@@ -87,6 +88,14 @@ static inline size_t memory_data_max(const struct memory_budget *m)
 static inline size_t memory_request_max(const struct memory_budget *m)
 {
 	return m->limit / 8;
+}
+
+/* The share of each of the two lists that background work keeps per item: the
+ * sort for a segment's index, and what a compaction has copied. `m` may be
+ * NULL: no limit. */
+static inline size_t memory_background_max(const struct memory_budget *m)
+{
+	return m != NULL ? m->limit / 32 : SIZE_MAX;
 }
 
 /* The functions below make a system call. */

@@ -20,7 +20,7 @@
 
 static bool starts(struct slice s, const char *bytes, size_t len)
 {
-	return slice_has_prefix(s, slice_of(bytes, len));
+	return s.data != NULL && slice_has_prefix(s, slice_of(bytes, len));
 }
 
 #define STARTS(s, literal) starts(s, literal, sizeof(literal) - 1)
@@ -74,6 +74,8 @@ static const char *wide_encoding(struct slice s)
 {
 	const signed char *p = (const signed char *)s.data;
 
+	if (p == NULL)
+		return NULL;
 	if (STARTS(s, "\xff\xfe\0\0"))
 		return "UTF-32LE";
 	if (STARTS(s, "\0\0\xfe\xff"))
@@ -334,7 +336,7 @@ int text_convert(struct buf *b, const char *name)
 		.name = name, .data = *b, .read = b->len, .ended = true};
 	int r;
 
-	if (encoding == NULL || b->data == NULL)
+	if (encoding == NULL)
 		return 0;
 	r = open_converter(&t, encoding);
 	if (r != 0)

@@ -5,7 +5,10 @@
 #define BASE_THREAD_H
 
 #include <pthread.h>
+#include <semaphore.h>
 #include <signal.h>
+#include <stdbool.h>
+#include <time.h>
 
 /* Starts a thread that leaves signals to the first loop's: here they would only
  * interrupt a sync. 0 or an errno. */
@@ -22,6 +25,19 @@ static inline int thread_start(pthread_t *thread, void *(*run)(void *arg),
 	r = pthread_create(thread, NULL, run, arg);
 	pthread_sigmask(SIG_SETMASK, &before, NULL);
 	return r;
+}
+
+/* The pause of a thread that polls. True: `quit` was posted. */
+static inline bool thread_await(sem_t *quit, unsigned ms)
+{
+	struct timespec until;
+	long long ns;
+
+	clock_gettime(CLOCK_MONOTONIC, &until);
+	ns = until.tv_nsec + ms * 1000000LL;
+	until.tv_sec += ns / 1000000000;
+	until.tv_nsec = ns % 1000000000;
+	return sem_clockwait(quit, CLOCK_MONOTONIC, &until) == 0;
 }
 
 #endif

@@ -4,6 +4,7 @@
 #include "bench/load.h"
 
 #include "base/clock.h"
+#include "base/thread.h"
 #include "bench/worker.h"
 
 #include <errno.h>
@@ -109,8 +110,8 @@ static int run_threads(struct worker *workers, unsigned n)
 	int e = 0;
 
 	while (started < n && e == 0) {
-		e = pthread_create(&workers[started].thread, NULL, thread_body,
-				   &workers[started]);
+		e = thread_start(&workers[started].thread, thread_body,
+				 &workers[started]);
 		started += e == 0;
 	}
 	for (unsigned i = 0; i < started; i++)

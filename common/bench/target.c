@@ -155,13 +155,21 @@ static int ask_durability(struct target *t, struct resp_client *c)
 	return 0;
 }
 
-static int ask_keys(struct target *t, struct resp_client *c)
+int target_count_keys(const struct target *t, uint64_t *keys)
 {
+	struct target again = *t;
+	struct resp_client c = {.socket = SOCKET_NONE};
 	struct resp_reply reply;
-	int r = ask(t, c, "DBSIZE", &reply);
+	int r = t->in_ceph ? 0 : connect_first(&again, &c.socket);
 
+	*keys = 0;
+	if (r != 0 || t->in_ceph)
+		return r;
+	c.name = target_address(&again);
+	r = ask(t, &c, "DBSIZE", &reply);
 	if (r == 0 && reply.type == ':' && reply.number > 0)
-		t->keys = (uint64_t)reply.number;
+		*keys = (uint64_t)reply.number;
+	resp_client_close(&c);
 	return r;
 }
 
@@ -185,8 +193,6 @@ static int describe(struct target *t)
 		r = ask_durability(t, &c);
 	if (r == 0)
 		r = ask_setting(t, &c, "dir", t->dir, sizeof(t->dir));
-	if (r == 0 && !t->in_ceph)
-		r = ask_keys(t, &c);
 	if (t->in_ceph)
 		strlcpy(t->file_system, "a pool of Ceph",
 			sizeof(t->file_system));

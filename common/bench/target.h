@@ -29,7 +29,6 @@ struct target {
 	char durability[MACHINE_TEXT_MAX];
 	char dir[1024]; /* its data; "" if it does not say */
 	char file_system[MACHINE_TEXT_MAX];
-	uint64_t keys; /* that it held when it was opened */
 };
 
 /*
@@ -39,6 +38,9 @@ struct target {
  */
 int target_open(struct target *t, const struct kv_options *options);
 void target_release(struct target *t);
+
+/* 0 keys in Ceph. A large masterless cluster takes long to count. */
+int target_count_keys(const struct target *t, uint64_t *keys);
 
 /* A new connection to it, which will speak that protocol. */
 struct wire;

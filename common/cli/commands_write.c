@@ -1,11 +1,17 @@
 /*
  * commands_write.c - see commands_write.h.
+ *
+ * A pipe gives no feedback, and Redis goes on after a failed SELECT, even in
+ * MULTI. So a key outside database 0 is built under a temporary name, and gets
+ * its own from COPY, which names the database and fails if there is none.
  */
 #include "cli/commands_write.h"
 
 #include "base/number.h"
 #include "txn/database.h"
 #include "types/part.h"
+
+#define TEMPORARY_SUFFIX ".kv-get-tmp"
 
 static void word(struct buf *out, struct slice s)
 {
@@ -92,16 +98,11 @@ static void write_stream(struct buf *out, struct slice key, struct part p)
 	id(out, p.stream.max_deleted);
 }
 
-void commands_write(struct buf *out, const struct item *item, unsigned *db)
+static void write_item(struct buf *out, struct slice key,
+		       const struct item *item)
 {
-	char room[DIGITS_MAX];
 	struct part p = {0};
-	struct slice key;
-	unsigned its = key_database(item->key, &key);
 
-	if (its != *db)
-		begin(out, "SELECT", u64_digits(its, room), 0);
-	*db = its;
 	if (!item_part(item, &p)) {
 		begin(out, "SET", key, 1);
 		word(out, item->value);
@@ -116,4 +117,40 @@ void commands_write(struct buf *out, const struct item *item, unsigned *db)
 		begin(out, "PEXPIREAT", key, 1);
 		number(out, item->expires_ms);
 	}
+}
+
+static void write_through_copy(struct buf *out, struct slice key, unsigned db,
+			       const struct item *item)
+{
+	struct buf temporary = {0};
+
+	buf_append_slice(&temporary, key);
+	buf_append_str(&temporary, TEMPORARY_SUFFIX);
+	if (buf_failed(&temporary))
+		out->failed = true;
+	write_item(out, buf_slice(&temporary), item);
+	if (item_is_last(item)) {
+		begin(out, "COPY", buf_slice(&temporary), 4);
+		word(out, key);
+		word(out, slice_str("DB"));
+		number(out, db);
+		word(out, slice_str("REPLACE"));
+		begin(out, "DEL", buf_slice(&temporary), 0);
+	}
+	buf_release(&temporary);
+}
+
+void commands_write(struct buf *out, const struct item *item, unsigned *db)
+{
+	char room[DIGITS_MAX];
+	struct slice key;
+	unsigned its = key_database(item->key, &key);
+
+	if (its != *db)
+		begin(out, "SELECT", u64_digits(its, room), 0);
+	*db = its;
+	if (its == 0)
+		write_item(out, key, item);
+	else
+		write_through_copy(out, key, its, item);
 }

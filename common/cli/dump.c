@@ -10,43 +10,66 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <xxhash.h>
 
 #define DUMP_END "{\"kv_dump_end\":"
-#define BEFORE_FLOOR DUMP_BEGIN "2,\"floor\":\""
-#define AFTER_FLOOR "\"}\n"
+#define BEFORE_FLOOR(version) DUMP_BEGIN #version ",\"floor\":\""
 
-struct slice dump_first_line(char text[DUMP_FIRST_LINE_MAX], uint64_t floor)
+void dump_write_header(struct buf *out, struct dump_sum *sum,
+		       const struct dump_header *h)
 {
-	if (floor <= FLOOR_DEFAULT)
-		return slice_str(DUMP_FIRST_LINE);
-	snprintf(text, DUMP_FIRST_LINE_MAX, BEFORE_FLOOR "%" PRIu64 AFTER_FLOOR,
-		 floor);
-	return slice_str(text);
+	bool is_whole = key_range_is_all(&h->range);
+	size_t from = out->len;
+
+	if (is_whole && h->floor <= FLOOR_DEFAULT) {
+		buf_append_str(out, DUMP_FIRST_LINE);
+	} else {
+		buf_printf(out, "%s%" PRIu64 "\"",
+			   is_whole ? BEFORE_FLOOR(2) : BEFORE_FLOOR(3),
+			   MAX(h->floor, FLOOR_DEFAULT));
+		json_range_write(out, &h->range);
+		buf_append_str(out, "}\n");
+	}
+	if (!buf_failed(out))
+		dump_sum_add(sum, slice_of(out->data + from, out->len - from));
 }
 
-int dump_read_floor(struct slice line, uint64_t *floor)
+/* `text` follows the opening quote. */
+static bool read_floor(struct slice text, uint64_t *floor)
 {
-	const size_t before = strlen(BEFORE_FLOOR), after = strlen(AFTER_FLOOR);
+	const char *quote = memchr(text.data, '"', text.len);
 	int64_t n;
 
-	*floor = FLOOR_DEFAULT;
+	if (quote == NULL ||
+	    !int_from_text(slice_of(text.data, (size_t)(quote - text.data)),
+			   &n))
+		return false;
+	*floor = (uint64_t)n;
+	return *floor <= FLOOR_MAX;
+}
+
+int dump_read_header(struct arena *a, struct slice line, struct dump_header *h)
+{
+	const size_t before = strlen(BEFORE_FLOOR(2));
+
+	*h = (struct dump_header){.floor = FLOOR_DEFAULT};
 	if (slice_eq(line, slice_str(DUMP_FIRST_LINE)))
 		return 0;
-	if (!slice_has_prefix(line, slice_str(BEFORE_FLOOR)))
+	if (!slice_has_prefix(line, slice_str(BEFORE_FLOOR(2))) &&
+	    !slice_has_prefix(line, slice_str(BEFORE_FLOOR(3))))
 		return err_set(KV_EDATA, "unsupported dump version");
-	if (line.len < before + after ||
-	    memcmp(line.data + line.len - after, AFTER_FLOOR, after) != 0 ||
-	    !int_from_text(
-		    slice_of(line.data + before, line.len - before - after),
-		    &n) ||
-	    (uint64_t)n > FLOOR_MAX)
+	if (line.data[line.len - 1] != '\n')
+		return err_set(KV_EDATA,
+			       "the dump is truncated in its first line");
+	if (!read_floor(slice_of(line.data + before, line.len - before),
+			&h->floor))
 		return err_set(KV_EDATA,
 			       "the dump's token floor is not a number from 0 "
 			       "to %" PRIu64,
 			       FLOOR_MAX);
-	*floor = (uint64_t)n;
-	return 0;
+	return json_range_parse(a, slice_of(line.data, line.len - 1),
+				&h->range);
 }
 
 struct dump_sum {

@@ -15,24 +15,30 @@
  * floor, and differs only in its first line:
  *
  *	{"kv_dump":2,"floor":"1002000000000"}
+ *
+ * Version 3 is written only for part of a store, and adds its range:
+ *
+ *	{"kv_dump":3,"floor":"1000000000000","prefix":"web:"}
  */
 #ifndef CLIENT_DUMP_H
 #define CLIENT_DUMP_H
 
-#include "base/buf.h"
+#include "proto/json/json_range.h"
 
 #include <stdbool.h>
 #include <stdint.h>
 
 #define DUMP_BEGIN "{\"kv_dump\":"
 #define DUMP_FIRST_LINE DUMP_BEGIN "1}\n"
-#define DUMP_FIRST_LINE_MAX 64u
 
-/* Formats the first line, with its newline, in `text`. */
-struct slice dump_first_line(char text[DUMP_FIRST_LINE_MAX], uint64_t floor);
+struct dump_header {
+	uint64_t floor;
+	struct key_range range;
+};
 
-/* The reverse. 0, or KV_EDATA with err_text(). */
-int dump_read_floor(struct slice line, uint64_t *floor);
+/* Reads the first line, with its newline. The range lives as long as the line
+ * and the arena's memory. 0, or KV_E... with err_text(). */
+int dump_read_header(struct arena *a, struct slice line, struct dump_header *h);
 
 struct dump_sum;
 
@@ -42,6 +48,10 @@ void dump_sum_reset(struct dump_sum *sum);
 
 /* Adds whole lines, with their newlines: the first line, then records. */
 void dump_sum_add(struct dump_sum *sum, struct slice lines);
+
+/* Appends the first line, and adds it. */
+void dump_write_header(struct buf *out, struct dump_sum *sum,
+		       const struct dump_header *h);
 
 /* Appends the last line, for what was added. */
 void dump_write_end(struct buf *out, struct dump_sum *sum);

@@ -20,6 +20,7 @@
 struct dump {
 	struct printer *p;
 	struct dump_sum *sum;
+	struct dump_header header;
 	struct buf page;
 	bool begun; /* the first line is printed */
 	bool floor_damaged;
@@ -43,18 +44,15 @@ static int print_first_line(struct dump *d)
 {
 	struct request req = {.op = OP_FLOOR};
 	struct reply reply;
-	char text[DUMP_FIRST_LINE_MAX];
 	int r = client_ask(d->p->db, &req, &reply);
-	struct slice line;
 
 	/* Damage fails the dump only after all readable records. */
 	d->floor_damaged = r == KV_EDAMAGED;
 	/* Older releases keep no floor. */
 	if (r != 0 && !d->floor_damaged && reply.code != KV_EDATA)
 		return r;
-	line = dump_first_line(text, r == 0 ? reply.count : FLOOR_DEFAULT);
-	dump_sum_add(d->sum, line);
-	buf_append_slice(&d->p->out.buf, line);
+	d->header.floor = r == 0 ? reply.count : FLOOR_DEFAULT;
+	dump_write_header(&d->p->out.buf, d->sum, &d->header);
 	d->begun = true;
 	return 0;
 }
@@ -86,7 +84,12 @@ static struct range whole_range(const struct range *range)
 
 int print_dump(struct printer *p, const struct range *range)
 {
-	struct dump d = {.p = p, .sum = dump_sum_new()};
+	struct dump d = {
+		.p = p,
+		.sum = dump_sum_new(),
+		.header.range = {range->prefix, range->from, range->to,
+				 (p->scan_flags & SCAN_DATABASE_0) != 0},
+	};
 	struct range whole = whole_range(range);
 	int r;
 

@@ -8,6 +8,9 @@
 
 #include "kv.h"
 
+#include <getopt.h>
+#include <stdbool.h>
+
 #define CLIENT_OPTIONS_SHORT "a:d:t:hV"
 
 /* clang-format off */
@@ -44,5 +47,20 @@
  * err_text() if getopt_long() itself has complained ('?').
  */
 int client_option(struct kv_options *o, int letter, const char *arg);
+
+#define SELECTING_OPTIONS 23
+
+/* The latest arguments of the options that select data. Starts as zeros. */
+struct selections {
+	const char *arguments[SELECTING_OPTIONS][2];
+};
+
+/*
+ * Records the option that getopt_long() has just returned. `next` is the word
+ * after its argument, or NULL. Returns true, with a warning in err_text(), if
+ * the option selects data and replaces a different value.
+ */
+bool selections_replace(struct selections *s, const struct option *longs,
+			int letter, const char *arg, const char *next);
 
 #endif

@@ -5,6 +5,7 @@
 #include "cli/out.h"
 
 #include "base/err.h"
+#include "fs/tmpfile.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -37,9 +38,9 @@ int spool_open(const char *what)
 
 	if (dir == NULL || dir[0] == '\0')
 		dir = "/var/tmp";
-	fd = open(dir, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+	fd = tmpfile_open(AT_FDCWD, dir, 0);
 	return fd >= 0 ? fd
-		       : err_sys(errno,
+		       : err_sys(-fd,
 				 "cannot buffer %s in '%s'; set TMPDIR to "
 				 "another directory",
 				 what, dir);

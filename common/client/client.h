@@ -43,6 +43,7 @@ bool client_is_embedded(kv *db);
 enum scan_flag {
 	SCAN_EXACT = 1,	     /* see request.exact_deadlines */
 	SCAN_DATABASE_0 = 2, /* items of the other databases are left out */
+	SCAN_DAMAGED = 4,    /* damaged items are passed on, and are no error */
 };
 typedef int client_item_fn(void *arg, const struct item *item);
 int client_scan(kv *db, const struct range *range, unsigned flags,

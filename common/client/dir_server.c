@@ -43,6 +43,7 @@ bool dir_server_rules_out(const char *dir, pid_t pid)
 	if (fds == NULL)
 		return false;
 	while (!may_hold && (entry = readdir(fds)) != NULL) {
+		/* NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions) */
 		if (fstatat(dirfd(fds), entry->d_name, &st, 0) != 0)
 			may_hold = errno != ENOENT;
 		else

@@ -5,6 +5,7 @@
 #include "client/transport.h"
 
 #include "base/err.h"
+#include "exec/exec.h"
 #include "ops/ops.h"
 #include "store/follow.h"
 #include "store/store.h"

@@ -171,19 +171,23 @@ static int read_server(struct reader *r, kv *db, size_t first,
 	return code;
 }
 
-int client_feed(kv *db, const struct feed_position *after, size_t first,
-		client_chunk_fn *fn, void *arg)
+int client_feed(kv *db, struct slice cursor, size_t first, client_chunk_fn *fn,
+		void *arg)
 {
 	struct reader r = {.fn = fn, .arg = arg};
-	char cursor[FEED_CURSOR_MAX] = "";
-	int code;
+	int code =
+		client_is_embedded(db)
+			? read_store(&r, embedded_store(client_transport(db)),
+				     cursor)
+			: read_server(&r, db, first, cursor);
 
-	if (after != NULL)
-		feed_cursor(after, cursor);
-	code = client_is_embedded(db)
-		       ? read_store(&r, embedded_store(client_transport(db)),
-				    slice_str(cursor))
-		       : read_server(&r, db, first, slice_str(cursor));
 	buf_release(&r.in);
 	return code;
+}
+
+size_t client_feed_sources(kv *db)
+{
+	return client_is_embedded(db)
+		       ? 1
+		       : remote_addresses(client_transport(db))->count;
 }

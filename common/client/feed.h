@@ -12,11 +12,15 @@ typedef int client_chunk_fn(void *arg, const struct feed_header *h,
 			    struct slice bytes);
 
 /*
- * `after` is NULL for a base. One connection is made, to the first server from
- * number `first` on that answers. A store in this process ends with 0 after
- * FEED_CURRENT. KV_EUSAGE: the store or server has no feed.
+ * `cursor` is empty for a base. One connection is made, to the first server
+ * from number `first` on that answers. A store in this process ends with 0
+ * after FEED_CURRENT or FEED_ITEM_ENDS. KV_EUSAGE: the store or server has no
+ * feed.
  */
-int client_feed(kv *db, const struct feed_position *after, size_t first,
-		client_chunk_fn *fn, void *arg);
+int client_feed(kv *db, struct slice cursor, size_t first, client_chunk_fn *fn,
+		void *arg);
+
+/* The number of servers to choose from; 1 for a store in this process. */
+size_t client_feed_sources(kv *db);
 
 #endif

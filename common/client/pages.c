@@ -33,14 +33,20 @@ static int keep_cursor(struct buf *kept, struct slice cursor)
 	return 0;
 }
 
+static int report_damage(const char *key, const char *others)
+{
+	return err_set(
+		KV_EDAMAGED,
+		"the value of '%s' is damaged%s%s; run 'kv-serve --check' "
+		"for details",
+		key, others[0] != '\0' ? ", and so are those of" : "", others);
+}
+
 int client_damaged(const struct item *item)
 {
 	char text[KEY_TEXT_MAX];
 
-	return err_set(KV_EDAMAGED,
-		       "the value of '%s' is damaged; run 'kv-serve --check' "
-		       "for details",
-		       key_text(item->key, text));
+	return report_damage(key_text(item->key, text), "");
 }
 
 int client_ask_any_type(kv *db, struct request *req, struct reply *reply)
@@ -70,11 +76,32 @@ static bool is_wanted(const struct scan *s, const struct item *item)
 	       !key_has_database(item->key);
 }
 
-/* Hands out a page; the text of the last damaged item goes to `damage`. If
+/* The damaged keys that a scan has met. */
+struct damage {
+	char last[KEY_TEXT_MAX]; /* "": none */
+	char others[ERR_TEXT_MAX / 2];
+};
+
+static void note_damage(struct damage *d, const struct item *item)
+{
+	size_t used = strlen(d->others), room = sizeof(d->others) - used;
+	char text[KEY_TEXT_MAX];
+
+	if (strcmp(key_text(item->key, text), d->last) == 0)
+		return;
+	if (d->last[0] != '\0' && strlen(d->last) + sizeof(" '' ...") <= room)
+		snprintf(d->others + used, room, " '%s'", d->last);
+	else if (d->last[0] != '\0' &&
+		 (used == 0 || d->others[used - 1] != '.'))
+		snprintf(d->others + used, room, " ...");
+	snprintf(d->last, sizeof(d->last), "%s", text);
+}
+
+/* Hands out a page; damaged items are noted in `damage`. If
  * that is NULL, damaged items are handed out too. *left counts down the keys
  * that are still wanted. */
 static int each_item(const struct reply *reply, const struct scan *s,
-		     uint64_t *left, char *damage)
+		     uint64_t *left, struct damage *damage)
 {
 	int r = 0;
 
@@ -88,15 +115,14 @@ static int each_item(const struct reply *reply, const struct scan *s,
 			r = s->fn(s->arg, item);
 			continue;
 		}
-		(void)client_damaged(item);
-		snprintf(damage, ERR_TEXT_MAX, "%s", err_text());
+		note_damage(damage, item);
 	}
 	return r;
 }
 
 /* A page may be empty and still have a cursor. */
 static int scan(kv *db, const struct range *range, const struct scan *s,
-		char *damage)
+		struct damage *damage)
 {
 	struct request req = {
 		.op = OP_SCAN,
@@ -134,10 +160,10 @@ static int scan(kv *db, const struct range *range, const struct scan *s,
 
 static int scan_intact(kv *db, const struct range *range, const struct scan *s)
 {
-	char damage[ERR_TEXT_MAX] = "";
-	int r = scan(db, range, s, damage);
+	struct damage d = {0};
+	int r = scan(db, range, s, s->flags & SCAN_DAMAGED ? NULL : &d);
 
-	return r == 0 && damage[0] != '\0' ? err_set(KV_EDAMAGED, "%s", damage)
+	return r == 0 && d.last[0] != '\0' ? report_damage(d.last, d.others)
 					   : r;
 }
 

@@ -561,6 +561,9 @@ static int remote_ask(struct transport *t, const struct request *req,
 		return no_reply(r, req, ECONNRESET, false);
 	code = cluster ? ask_any(r, &named, deadline_ms, reply)
 		       : ask_one(r, &named, deadline_ms, reply);
+	/* It may be the record of this client's last write that is damaged. */
+	if (code == 0 && reply->code == KV_EDAMAGED)
+		arc4random_buf(r->client, sizeof(r->client));
 	buf_clear(&r->out);
 	buf_trim(&r->out, BUFFER_KEPT);
 	return code;

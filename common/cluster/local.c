@@ -28,7 +28,6 @@
 #include <unistd.h>
 
 #define SECRET_BYTES 32
-#define LOCK_RETRY_MS 10
 
 static const char *const mode_names[] = {
 	[LOCAL_PRIMARY] = "primary",
@@ -170,7 +169,7 @@ static int make_dir(const char *dir)
 			       r != 0 ? "" : "'");
 	/* It will hold the secret. A mount point cannot be replaced, and may
 	 * belong to somebody else. */
-	if (rmdir(dir) == 0 && mkdir(dir, 0700) != 0)
+	if (rmdir(dir) == 0 && mkdir(dir, 0700) != 0 && errno != EEXIST)
 		return err_sys(errno, "cannot create '%s'", dir);
 	return 0;
 }
@@ -186,7 +185,7 @@ static int claim_dir(const char *dir)
 	fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	if (fd >= 0)
 		close(fd);
-	else if (errno == EEXIST)
+	else if (errno == EEXIST || errno == ENOENT) /* see make_dir() */
 		r = err_set(KV_EUSAGE,
 			    "another process is creating a cluster in '%s'",
 			    dir);

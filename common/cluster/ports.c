@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/inet.h"
+#include "fs/fs.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -21,8 +22,6 @@
 #include <string.h>
 #include <sys/un.h>
 #include <unistd.h>
-
-#define LOCK_RETRY_MS 10
 
 /* Returns a socket bound to *port, which is set if it is 0, or -errno. */
 static int bind_port(uint16_t *port)

@@ -111,6 +111,8 @@ static void take_line(struct node_status *node, const struct info_line *line,
 		take_clock(node, line->text);
 	else if (strcmp(line->name, "quorum") == 0)
 		node->quorum = take_number(line->text) != 0;
+	else if (strcmp(line->name, "disk_stalled") == 0)
+		node->disk_stalled = take_number(line->text) != 0;
 	else if (strcmp(line->name, "node") == 0)
 		*is_node = slice_eq(line->text, slice_str(node->name));
 	else if (strcmp(line->name, "mode") == 0 &&
@@ -218,6 +220,9 @@ void status_gather(struct cluster_status *status, const struct members *members,
 			strlcpy(node->condition, "ok", sizeof(node->condition));
 			status->quorum = node->quorum = true;
 		}
+		if (node->disk_stalled && strcmp(node->condition, "ok") == 0)
+			strlcpy(node->condition, "disk stalled",
+				sizeof(node->condition));
 		/* One that was deposed may not know it yet. */
 		if (strcmp(node->role, "leader") == 0 &&
 		    (leader == NULL || node->term > leader->term)) {

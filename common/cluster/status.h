@@ -37,6 +37,7 @@ struct node_status {
 	uint64_t uptime_seconds, disk_bytes, keys;
 	/* A majority is there and answers it; where one leads: and it does. */
 	bool quorum;
+	bool disk_stalled;
 	/* By how much its clock is ahead of the leader's, if it knows. */
 	bool has_clock;
 	int64_t clock_ahead_ms;

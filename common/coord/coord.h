@@ -26,7 +26,7 @@
 
 #include "base/err.h"
 #include "coord/waiters.h"
-#include "store/fetch.h"
+#include "exec/executor.h"
 #include "txn/capability.h"
 
 struct coord;
@@ -53,8 +53,8 @@ struct subscriber {
 struct coord_ops {
 	const struct capabilities *capabilities;
 	/* Answers in place, or is false: nothing was done, and the request is
-	 * to be submitted. It answers all commands but long ones. NULL: it
-	 * never does. */
+	 * to be submitted. It answers all commands but long ones, and writes
+	 * to their keys. NULL: it never does. */
 	bool (*answer)(struct coord *c, const struct request *req,
 		       struct reply *reply);
 	void (*submit)(struct coord *c, const struct request *req,
@@ -76,7 +76,7 @@ struct coord_ops {
 	 * the call only, and the caller submits the request again. */
 	bool pauses;
 	/* Runs the paused requests that it keeps, as far as they are ready.
-	 * Called once per iteration after coord->due was set or a fetch has
+	 * Called once per iteration after exec.due was set or a fetch has
 	 * ended. NULL: it keeps none. */
 	void (*resume)(struct coord *c);
 	/* A client has disconnected: see request_source.stream. Its paused
@@ -98,15 +98,11 @@ struct coord {
 	const struct coord_ops *ops;
 	uint64_t revealed;
 	uint64_t confirmed;
-	/* Tasks that have just yielded. Whoever submitted them takes them over,
-	 * and calls tasks_step() until they are finished. Empty if zeroed. */
-	struct task_list yielded;
-	struct fetcher fetcher; /* whoever drives the loop runs its jobs */
-	/* A request that it keeps has paused. The loop is to clear this, call
-	 * coord_resume() and start the fetches. */
-	bool due;
+	struct executor exec;
 	/* A long write is being applied: only lookups may run meanwhile. */
 	bool busy;
+	/* Writes go to another node, and must not wait for this one's disk. */
+	bool forwards;
 	/* The last tick left work: the next one should follow at once. */
 	bool backlog;
 	/* Requests that are under way at once may take effect in any order:
@@ -201,7 +197,7 @@ static inline void coord_free(struct coord *c)
 {
 	if (c == NULL)
 		return;
-	fetcher_release(&c->fetcher);
+	fetcher_release(&c->exec.fetcher);
 	c->ops->free(c);
 }
 

@@ -23,6 +23,9 @@ struct job_cursor {
 	struct index *marks;
 	uint64_t marks_max; /* set by the owner */
 	uint64_t used_ms;   /* for the owner */
+	/* For the owner: when to look at damaged jobs again; 0: it has passed
+	 * none. */
+	uint64_t rewind_ms;
 };
 
 struct job_cursor *job_cursor_new(void);    /* NULL: out of memory */

@@ -9,6 +9,7 @@
 #include "ops/ops.h"
 
 #include <stdlib.h>
+#include <xxhash.h>
 
 /* Between two looks at the waiters. */
 #define LOOK_MS 50u
@@ -59,7 +60,61 @@ static void spend(struct locks *l, uint64_t work)
 	l->budget -= work < l->budget ? (size_t)work : l->budget;
 }
 
-static void execute(struct locks *l, const struct request *req,
+/* ---- damage ---- */
+
+static bool is_held(const struct locks *l, struct slice name)
+{
+	const struct lease *lock = lease_find(&l->leases, name);
+
+	return lock != NULL && lock->held;
+}
+
+static uint32_t hash_claim(const struct change *c)
+{
+	return (uint32_t)XXH3_64bits_withSeed(
+		c->value.data, c->value.len,
+		XXH3_64bits(c->key.data, c->key.len));
+}
+
+/* Whether the holder that an unlock names may have the lock. */
+static bool may_hold(const struct locks *l, const struct change *c)
+{
+	uint32_t hash = hash_claim(c);
+	struct lease *first;
+
+	if (c->value.len == 0)
+		return true;
+	if (is_held(l, c->key))
+		return leases_next(&l->leases, c->value, c->key, NOBODY,
+				   &first) &&
+		       first != NULL && slice_eq(first->name, c->key);
+	for (size_t i = 0; i < LOCKS_REFUSED_MAX && i < l->refusals; i++)
+		if (l->refused[i] == hash)
+			return false;
+	return true;
+}
+
+/* The owner's `run` reports only damage that it cannot repair. A damaged lock
+ * whose lease is known is like any other that is held. */
+static void meet_damage(struct locks *l, struct request *req,
+			struct reply *reply)
+{
+	if (req->op == OP_LOCK && req->token == 0) {
+		l->refused[l->refusals++ % LOCKS_REFUSED_MAX] =
+			hash_claim(req->changes);
+		if (is_held(l, req->changes[0].key))
+			reply->code = KV_ECONDITION;
+	} else if (req->op == OP_TAKE ||
+		   (req->op == OP_UNLOCK && may_hold(l, req->changes))) {
+		req->job.lenient = true;
+		l->run(l->arg, req, reply);
+		if (reply->code == KV_EDAMAGED && is_held(l, reply->made))
+			reply->code = KV_ECONDITION;
+	}
+}
+
+/* True if it had to pass over damage. */
+static bool execute(struct locks *l, const struct request *req,
 		    struct reply *reply)
 {
 	struct request own = *req;
@@ -69,11 +124,14 @@ static void execute(struct locks *l, const struct request *req,
 		own.job.durable = l->durable;
 	spend(l, RUN_COST);
 	l->run(l->arg, &own, reply);
-	if (reply->code == 0 || !reply->job.moved)
-		return;
+	if (reply->code == KV_EDAMAGED)
+		meet_damage(l, &own, reply);
 	/* A full disk, for example. The job must not block its queue. */
-	own.job.stays = true;
-	l->run(l->arg, &own, reply);
+	if (reply->code != 0 && reply->job.moved) {
+		own.job.stays = true;
+		l->run(l->arg, &own, reply);
+	}
+	return req->op != OP_PUSH && own.job.lenient;
 }
 
 /* ---- leases ---- */
@@ -204,8 +262,7 @@ static bool begin_wait(struct locks *l, uint64_t now, const struct request *req,
 static void pass_on(struct locks *l, struct slice name, uint64_t now)
 {
 	struct wait_queue *q = waiters_find(&l->waiters, WAIT_KEY, name);
-	const struct lease *lock = lease_find(&l->leases, name);
-	bool held = lock != NULL && lock->held;
+	bool held = is_held(l, name);
 	struct waiter *w, *after;
 	struct reply reply;
 
@@ -273,7 +330,7 @@ static bool search_step(struct locks *l, uint64_t now,
 {
 	struct job_cursor *c = cursor_of(l, req->range.prefix, now, false);
 	struct request part = *req;
-	bool more, spent;
+	bool more, spent, lenient;
 
 	part.range.limit =
 		c != NULL && job_cursor_next(c, from) ? 1 : TAKE_PAGE;
@@ -282,7 +339,8 @@ static bool search_step(struct locks *l, uint64_t now,
 		*reply = *NO_MEMORY;
 		return true;
 	}
-	execute(l, &part, reply);
+	part.job.lenient = c != NULL && c->rewind_ms != 0;
+	lenient = execute(l, &part, reply);
 	if (reply->code != 0 && reply->code != KV_ECONDITION)
 		return true;
 	spend(l, reply->count);
@@ -295,6 +353,8 @@ static bool search_step(struct locks *l, uint64_t now,
 	more = reply->code != 0 && reply->count == part.range.limit;
 	if (c == NULL && reply->count >= CURSOR_FROM)
 		c = cursor_of(l, req->range.prefix, now, true);
+	if (c != NULL && lenient && c->rewind_ms == 0)
+		c->rewind_ms = now + CURSOR_KEEP_MS;
 	if (c != NULL)
 		job_cursor_pass(c, part.range.from, reply->cursor);
 	else if (more)
@@ -620,7 +680,8 @@ void locks_submit(struct locks *l, uint64_t now_ms, const struct request *req,
 {
 	l->budget = BUDGET;
 	l->requests++;
-	if (!l->loading) /* else the ticks continue it */
+	/* The ticks continue that. A renewal may run during a long write. */
+	if (!l->loading && !request_renews(req))
 		learn(l, now_ms);
 	if (req->op == OP_LOCK)
 		lock_one(l, now_ms, req, fn, arg);
@@ -753,6 +814,12 @@ static bool needs_cursor(const struct locks *l, const struct wait_queue *q)
 static void look_at_waiters(struct locks *l, struct wait_queue *q, uint64_t now)
 {
 	lock_waits_time_out(&l->waiters, q, now);
+	/* A repair changes no key, so it marks no job. */
+	if (q->cursor != NULL && q->cursor->rewind_ms != 0 &&
+	    now >= q->cursor->rewind_ms) {
+		q->cursor->rewind_ms = 0;
+		job_cursor_rewind(q->cursor, q->key);
+	}
 	if (q->cursor != NULL && now >= q->cursor->used_ms + CURSOR_KEEP_MS) {
 		q->cursor->used_ms = now;
 		if (!needs_cursor(l, q)) {

@@ -18,6 +18,10 @@
  * in the table even while it is free: when its key changes, the state is
  * checked, and deleted if it is stale. A new leader checks all state once.
  *
+ * A damaged lock cannot be renewed, and ends with its lease. If the table does
+ * not know that, only an unlock ends it, whichever holder it names. But clients
+ * also unlock what they have asked for in vain, so those do not count.
+ *
  * Each call does a bounded amount of work. What is left (loading the store's
  * locks, expiring leases, searching for a job, releasing a holder's locks)
  * continues in locks_tick(), and its request is answered from there.
@@ -29,6 +33,8 @@
 
 #include "coord/leases.h"
 #include "coord/waiters.h"
+
+#define LOCKS_REFUSED_MAX 1024u
 
 struct locks {
 	/* Carries a request out on the store, at once. */
@@ -53,6 +59,9 @@ struct locks {
 	uint64_t requests;	     /* so far */
 	size_t budget;		     /* work that this call may still do */
 	uint64_t look_ms;
+	/* Hashes of the last holders that were refused a damaged lock. */
+	uint32_t refused[LOCKS_REFUSED_MAX];
+	uint64_t refusals;
 };
 
 void locks_init(struct locks *l,

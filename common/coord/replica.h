@@ -49,6 +49,9 @@ struct replica_events {
 	 * thread. */
 	void (*start_job)(void *arg, void (*run)(void *job),
 			  void (*done)(void *job), void *job);
+	/* The same for one more job, which may run beside that. */
+	void (*start_side_job)(void *arg, void (*run)(void *job),
+			       void (*done)(void *job), void *job);
 	/* The wall clock, in ms since 1970. */
 	uint64_t (*wall_ms)(void *arg);
 	/* A sentence for the server's log. */

@@ -9,6 +9,8 @@
 
 #include "base/clock.h"
 #include "coord/locks.h"
+#include "exec/exec.h"
+#include "ops/ops.h"
 #include "store/store.h"
 #include "txn/txn.h"
 
@@ -25,8 +27,8 @@ struct solo {
 	struct solo_options options;
 	uint64_t random; /* never 0 */
 	struct locks locks;
-	struct task write; /* that is applied in steps, while coord.busy */
-	bool unreliable;
+	bool unreliable; /* the write that is applied in steps */
+	bool is_long;	 /* the request that solo_answer() has just declined */
 };
 
 /* xorshift64* by Marsaglia and Vigna: few states, but a seed replays it. */
@@ -52,8 +54,8 @@ static void reply_info(struct solo *solo, const struct request *req,
 {
 	struct reply extended = *reply;
 	struct info_line lines[INFO_MAX];
-	char seed[24], rate[24], waiting[24];
-	size_t n = reply->ninfo < INFO_MAX - 4 ? reply->ninfo : INFO_MAX - 4;
+	char seed[24], rate[24], waiting[24], running[24];
+	size_t n = reply->ninfo < INFO_MAX - 5 ? reply->ninfo : INFO_MAX - 5;
 
 	if (n != 0)
 		memcpy(lines, reply->info, n * sizeof(*lines));
@@ -73,6 +75,11 @@ static void reply_info(struct solo *solo, const struct request *req,
 		 (unsigned long long)solo->locks.waiters.count);
 	lines[n++] = (struct info_line){.name = "lock_waiters",
 					.text = slice_str(waiting),
+					.is_number = true};
+	snprintf(running, sizeof(running), "%zu",
+		 solo->coord.exec.long_txns.count);
+	lines[n++] = (struct info_line){.name = "long_transactions",
+					.text = slice_str(running),
 					.is_number = true};
 	extended.info = lines;
 	extended.ninfo = n;
@@ -96,18 +103,13 @@ static void note_outcome(struct solo *solo, const struct request *req,
 	injure(solo, reply, req->debug_unreliable);
 }
 
-static void execute(struct solo *solo, const struct request *req,
-		    struct reply *reply)
+static void run_lock(void *arg, const struct request *req, struct reply *reply)
 {
+	struct solo *solo = arg;
 	uint64_t before = store_appended(solo->store);
 
 	store_execute(solo->store, req, reply);
 	note_outcome(solo, req, reply, before);
-}
-
-static void run_lock(void *arg, const struct request *req, struct reply *reply)
-{
-	execute(arg, req, reply);
 }
 
 static void key_changed(void *arg, struct slice key)
@@ -136,64 +138,173 @@ static void solo_end_waits(struct coord *c)
 	locks_end(locks);
 }
 
+static void execute(struct solo *solo, const struct request *req,
+		    struct reply *reply)
+{
+	uint64_t before = store_appended(solo->store);
+
+	if (store_execute_short(solo->store, req, reply))
+		note_outcome(solo, req, reply, before);
+}
+
+static bool may_take_steps(const struct request *req)
+{
+	return req->nchanges > STORE_STEP || req->source.owner != NULL ||
+	       request_is_list(req) || (req->op == OP_DELETE && req->has_range);
+}
+
 static bool solo_answer(struct coord *c, const struct request *req,
 			struct reply *reply)
 {
 	struct solo *solo = (struct solo *)c;
-	uint64_t before = store_appended(solo->store);
 
-	/* The lines of info live in a frame of ours; a long write has steps. */
+	/* The lines of info live in a frame of ours. */
 	if (req->op == OP_INFO || req->op == OP_CLUSTER || locks_take(req) ||
-	    req->nchanges > STORE_STEP || req->source.owner != NULL ||
-	    request_is_list(req) || (req->op == OP_DELETE && req->has_range))
+	    may_take_steps(req) || long_txns_block(&c->exec.long_txns, req))
 		return false;
-	if (!store_execute_short(solo->store, req, reply))
+	execute(solo, req, reply);
+	solo->is_long = reply->detached;
+	return !solo->is_long;
+}
+
+/* ---- a record that is applied in steps ---- */
+
+static void mark_busy(struct solo *solo, const struct request *req)
+{
+	assert(!solo->coord.busy);
+	solo->coord.busy = solo->coord.exec.due = true;
+	solo->unreliable = req->debug_unreliable;
+}
+
+/* False: it needs more steps. */
+static bool step_write(struct solo *solo, struct reply *reply)
+{
+	if (!store_step(solo->store, reply))
 		return false;
-	note_outcome(solo, req, reply, before);
+	solo->coord.busy = false;
+	injure(solo, reply, solo->unreliable);
+	executor_unblock(&solo->coord.exec);
 	return true;
 }
 
-static bool step_write(struct task *t)
+static void begin_write(struct solo *solo, const struct request *req,
+			coord_reply_fn *fn, void *arg)
 {
-	struct solo *solo =
-		(struct solo *)((char *)t - offsetof(struct solo, write));
+	struct pending *w = pending_of_call(fn, arg);
 	struct reply reply;
 
-	if (!store_step(solo->store, &reply))
-		return false;
-	solo->coord.busy = false;
-	injure(solo, &reply, solo->unreliable);
-	task_reply(t, &reply);
-	store_step_forget(solo->store);
-	return true;
+	mark_busy(solo, req);
+	if (w != NULL) {
+		pending_move(w, PENDING_APPLIES);
+	} else if (pending_new(&solo->coord.exec, sizeof(*w), req,
+			       PENDING_APPLIES, fn, arg) == NULL) {
+		while (!step_write(solo, &reply))
+			continue;
+		fn(arg, NULL, &reply);
+	}
 }
 
 static void solo_submit(struct coord *c, const struct request *req,
 			coord_reply_fn *fn, void *arg)
 {
 	struct solo *solo = (struct solo *)c;
-	struct task task = {.fn = fn, .arg = arg};
+	struct reply reply = {.detached = solo->is_long};
 	struct request stepped = *req;
-	struct reply reply;
 
+	solo->is_long = false;
+	if (long_txns_block(&c->exec.long_txns, req) ||
+	    (c->busy && pending_of_call(fn, arg) != NULL)) {
+		executor_block(&c->exec, req, fn, arg);
+		return;
+	}
 	if (locks_take(req)) {
 		locks_submit(&solo->locks, clock_monotonic_ms(), req, fn, arg);
 		return;
 	}
-	stepped.in_steps = true;
-	execute(solo, &stepped, &reply);
-	if (reply.unfinished && !reply.paused) {
-		assert(!c->busy);
-		c->busy = true;
-		solo->write = task;
-		solo->unreliable = req->debug_unreliable;
-		task_yield(&c->yielded, &solo->write, step_write);
+	stepped.in_steps = may_take_steps(req);
+	if (!reply.detached)
+		execute(solo, &stepped, &reply);
+	if (executor_takes(&c->exec, req, &reply, fn, arg))
 		return;
-	}
-	if (req->op == OP_INFO && reply.code == 0)
+	if (reply.unfinished)
+		begin_write(solo, req, fn, arg);
+	else if (req->op == OP_INFO && reply.code == 0)
 		reply_info(solo, req, &reply, fn, arg);
 	else
 		fn(arg, req, &reply);
+}
+
+/* ---- pending requests ---- */
+
+static struct solo *solo_of(const struct pending *w)
+{
+	return (struct solo *)((char *)w->executor -
+			       offsetof(struct coord, exec));
+}
+
+static struct pending *keep(struct executor *e, const struct request *req,
+			    coord_reply_fn *fn, void *arg)
+{
+	struct pending *w = pending_of_call(fn, arg);
+
+	if (w == NULL)
+		w = pending_new(e, sizeof(*w), req, PENDING_RUNS, fn, arg);
+	if (w == NULL)
+		fn(arg, req,
+		   &(struct reply){.code = KV_ENOMEM,
+				   .message = "out of memory"});
+	return w;
+}
+
+static void start(struct pending *w)
+{
+	struct solo *solo = solo_of(w);
+	const struct request *req;
+
+	pending_move(w, PENDING_RUNS);
+	req = pending_enter(w, true);
+	if (req != NULL)
+		solo_submit(&solo->coord, req, pending_on_reply, w);
+	(void)pending_leave(w);
+	solo->coord.exec.wakes_all = true;
+}
+
+static struct store *may_step(struct pending *w)
+{
+	return solo_of(w)->store;
+}
+
+static void conclude(struct pending *w, struct reply *reply)
+{
+	injure(solo_of(w), reply, w->task.req->debug_unreliable);
+	pending_finish(w, reply);
+}
+
+static void apply(struct pending *w)
+{
+	mark_busy(solo_of(w), w->task.req);
+}
+
+/* Whatever ends a long write comes last, so that the clients that are blocked
+ * on its keys are served before any other request. */
+static void solo_resume(struct coord *c)
+{
+	struct solo *solo = (struct solo *)c;
+	struct executor *e = &c->exec;
+	uint64_t now = clock_monotonic_ms();
+	struct reply reply;
+	struct pending *w;
+
+	executor_resume(e, now);
+	e->due |= executor_step(e, now);
+	e->polls = executor_first(e, PENDING_LONG) != NULL;
+	w = executor_first(e, PENDING_APPLIES);
+	if (w != NULL && step_write(solo, &reply)) {
+		pending_finish(w, &reply);
+		store_step_forget(solo->store);
+	} else if (w != NULL) {
+		e->due = true;
+	}
 }
 
 static void solo_hint(struct coord *c, const struct slice *keys, size_t n,
@@ -218,12 +329,19 @@ static void solo_flushed(struct coord *c, int failed)
 
 static void solo_free(struct coord *c)
 {
+	static const struct reply stopping = {
+		.code = KV_EUNKNOWN, .message = "the server is stopping"};
 	struct solo *solo = (struct solo *)c;
+	struct reply reply;
+	struct pending *w;
 
-	solo->write.fn = NULL;
 	while (c->busy)
-		(void)step_write(&solo->write);
+		(void)step_write(solo, &reply);
 	solo_end_waits(c);
+	for (unsigned i = 0; i < PENDING_STATES; i++)
+		while ((w = TAILQ_FIRST(&c->exec.lists[i])) != NULL)
+			/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc) */
+			pending_finish(w, &stopping);
 	store_watch(solo->store, NULL, NULL);
 	free(c);
 }
@@ -244,8 +362,12 @@ struct coord *solo_new(struct store *store, const struct solo_options *options)
 		.end_waits = solo_end_waits,
 		.flushed = solo_flushed,
 		.pauses = true,
+		.resume = solo_resume,
 		.hang_up = solo_hang_up,
 		.free = solo_free,
+	};
+	static const struct executor_ops executor_ops = {
+		keep, start, pending_finish, may_step, conclude, apply,
 	};
 	struct solo *solo = malloc(sizeof(*solo));
 
@@ -261,7 +383,7 @@ struct coord *solo_new(struct store *store, const struct solo_options *options)
 	};
 	if (solo->random == 0)
 		solo->random = 1;
-	STAILQ_INIT(&solo->coord.yielded);
+	executor_init(&solo->coord.exec, &executor_ops);
 	locks_init(&solo->locks, run_lock, solo);
 	solo->locks.durable = true;
 	store_watch(store, key_changed, solo);

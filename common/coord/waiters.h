@@ -11,7 +11,7 @@
 #define COORD_WAITERS_H
 
 #include "coord/job_cursor.h"
-#include "coord/task.h"
+#include "exec/task.h"
 
 enum wait_kind { WAIT_KEY, WAIT_PREFIX, WAIT_KINDS };
 

@@ -9,6 +9,7 @@
 #include "fs/fs.h"
 
 #include "fs/fs_impl.h"
+#include "fs/io_wait.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -81,9 +82,11 @@ static int posix_pwrite(struct file *f, const void *buf, size_t len,
 {
 	int fd = take(f), r = 0;
 	size_t put = 0;
+	unsigned wait;
 
 	if (fd < 0)
 		return fd;
+	wait = io_wait_begin();
 	while (put < len && r == 0) {
 		ssize_t n = pwrite(fd, (const char *)buf + put, len - put,
 				   (off_t)(off + put));
@@ -92,7 +95,18 @@ static int posix_pwrite(struct file *f, const void *buf, size_t len,
 		if (n > 0)
 			put += (size_t)n;
 	}
+	io_wait_end(wait);
 	descriptor_return(descriptor_of(f), true, 0);
+	return r;
+}
+
+/* With fsync() or fdatasync(). 0 or -errno. */
+static int timed_sync(int (*call)(int fd), int fd)
+{
+	unsigned wait = io_wait_begin();
+	int r = call(fd) == 0 ? 0 : -errno;
+
+	io_wait_end(wait);
 	return r;
 }
 
@@ -104,7 +118,7 @@ static int posix_sync(struct file *f)
 	if (fd < 0)
 		return fd;
 	/* EINTR too is reported: whether the flush ended is not known. */
-	r = fdatasync(fd) == 0 ? 0 : -errno;
+	r = timed_sync(fdatasync, fd);
 	descriptor_return(descriptor_of(f), false, writes);
 	return r;
 }
@@ -504,8 +518,10 @@ static int open_once(struct fs *fs, const char *path, int flags,
 static int posix_open(struct fs *fs, const char *path, int flags,
 		      struct file **out)
 {
+	unsigned wait = io_wait_begin();
 	int r = open_once(fs, path, flags, out);
 
+	io_wait_end(wait);
 	if ((r == -EMFILE || r == -ENFILE) && fs_pool_drain(pool_of(fs)))
 		r = open_once(fs, path, flags, out);
 	return r;
@@ -527,12 +543,15 @@ static int posix_rename(struct fs *fs, const char *from, const char *to)
 {
 	struct place old, new;
 	int r = find(fs, from, &old);
+	unsigned wait;
 
 	if (r != 0)
 		return r;
 	r = find(fs, to, &new);
+	wait = io_wait_begin();
 	if (r == 0 && renameat(old.dir, old.name, new.dir, new.name) != 0)
 		r = -errno;
+	io_wait_end(wait);
 	leave(&new);
 	leave(&old);
 	return r;
@@ -542,9 +561,11 @@ static int posix_unlink(struct fs *fs, const char *path)
 {
 	struct place at;
 	int r = find(fs, path, &at);
+	unsigned wait = io_wait_begin();
 
 	if (r == 0 && unlinkat(at.dir, at.name, 0) != 0)
 		r = -errno;
+	io_wait_end(wait);
 	leave(&at);
 	return r;
 }
@@ -587,7 +608,7 @@ static int posix_sync_dir(struct fs *fs, const char *path)
 	/* The locked directory needs no further descriptor, for there may be
 	 * none left. */
 	if (at.dir != AT_FDCWD && strcmp(at.name, ".") == 0)
-		return fsync(at.dir) == 0 ? 0 : -errno;
+		return timed_sync(fsync, at.dir);
 	fd = open_dir(&at);
 	/* We may write to it but not read it. */
 	r = fd == -EACCES ? sync_volume(fs_volume_unnamed(at.dir, at.name, 0))
@@ -595,7 +616,7 @@ static int posix_sync_dir(struct fs *fs, const char *path)
 	leave(&at);
 	if (fd < 0)
 		return r;
-	r = fsync(fd) == 0 ? 0 : -errno;
+	r = timed_sync(fsync, fd);
 	close(fd);
 	return r;
 }
@@ -945,6 +966,17 @@ int fs_replace_end(struct fs *fs, const char *dir, const char *path,
 		(void)!fs_unlink(fs, tmp);
 	free(tmp);
 	return r;
+}
+
+void fs_replace_abort(struct fs *fs, const char *path, struct file *f)
+{
+	char *tmp;
+
+	file_close(f);
+	if (asprintf(&tmp, "%s.tmp", path) < 0)
+		return;
+	(void)!fs_unlink(fs, tmp);
+	free(tmp);
 }
 
 int fs_replace(struct fs *fs, const char *dir, const char *path,

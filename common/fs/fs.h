@@ -254,6 +254,7 @@ static inline bool fs_same(const struct fs_identity *a,
  * with one that is locked.
  */
 #define FS_OWNER_MAX 512u
+#define LOCK_RETRY_MS 10 /* between attempts at a lock of another process */
 
 static inline MUST_CHECK int fs_lock(struct fs *fs, const char *dir,
 				     const char *owner, struct fs **out)
@@ -444,5 +445,7 @@ MUST_CHECK int fs_replace_begin(struct fs *fs, const char *path,
 				struct file **f, struct fs_identity *self);
 MUST_CHECK int fs_replace_end(struct fs *fs, const char *dir, const char *path,
 			      struct file *f, const void *data, size_t len);
+/* In place of the second half: closes and removes path.tmp. */
+void fs_replace_abort(struct fs *fs, const char *path, struct file *f);
 
 #endif

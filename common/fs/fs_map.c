@@ -47,6 +47,8 @@
 
 #define PROBE_PAGES 256u /* per call of mincore() */
 
+#define PAGEMAP_PRESENT (UINT64_C(1) << 63) /* see proc(5) */
+
 #define FIRST_SLOTS 1024u /* a power of two */
 #define TRIES 16u	  /* slots where a map may stand, in each table */
 
@@ -245,10 +247,47 @@ static char *page_of(const void *at)
 	return (char *)((uintptr_t)at & ~(uintptr_t)(page_size - 1));
 }
 
+static int pagemap = -1;
+
+static void open_pagemap(void)
+{
+	pagemap = open("/proc/self/pagemap", O_RDONLY | O_CLOEXEC);
+}
+
+/* For sandboxes that refuse mincore(): whether the pages are in our page
+ * tables, as they are after file_fetch(). If that is unknown too, a needless
+ * fetch does less harm than a blocked event loop. */
+static bool are_present(const char *first_page, size_t pages)
+{
+	static pthread_once_t once = PTHREAD_ONCE_INIT;
+	uint64_t entries[PROBE_PAGES];
+	size_t size = pages * sizeof(*entries);
+	size_t at = (uintptr_t)first_page / page_size * sizeof(*entries);
+
+	pthread_once(&once, open_pagemap);
+	if (pread(pagemap, entries, size, (off_t)at) != (ssize_t)size)
+		return false;
+	for (size_t i = 0; i < pages; i++)
+		if (!(entries[i] & PAGEMAP_PRESENT))
+			return false;
+	return true;
+}
+
+static bool are_resident(char *first_page, size_t pages)
+{
+	unsigned char resident[PROBE_PAGES];
+
+	if (mincore(first_page, pages * page_size, resident) != 0)
+		return are_present(first_page, pages);
+	for (size_t i = 0; i < pages; i++)
+		if (!(resident[i] & 1))
+			return false;
+	return true;
+}
+
 bool fs_map_is_resident(struct file *f, const void *at, size_t len)
 {
 	const char *end = (const char *)at + len;
-	unsigned char resident[PROBE_PAGES];
 
 	(void)f;
 	for (char *p = page_of(at); len > 0 && p < end;) {
@@ -256,12 +295,8 @@ bool fs_map_is_resident(struct file *f, const void *at, size_t len)
 
 		if (pages > PROBE_PAGES)
 			pages = PROBE_PAGES;
-		/* Without an answer, fetching first would not help either. */
-		if (mincore(p, pages * page_size, resident) != 0)
-			return true;
-		for (size_t i = 0; i < pages; i++)
-			if (!(resident[i] & 1))
-				return false;
+		if (!are_resident(p, pages))
+			return false;
 		p += pages * page_size;
 	}
 	return true;

@@ -4,6 +4,7 @@
  */
 #include "fs/fs.h"
 #include "fs/fs_impl.h"
+#include "fs/tmpfile.h"
 
 #include <fcntl.h>
 #include <fnmatch.h>
@@ -71,10 +72,10 @@ bool fs_volume_needs_reserve(int dir)
 
 int fs_volume_unnamed(int dir, const char *name, uint64_t size)
 {
-	int fd = openat(dir, name, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600), r;
+	int fd = tmpfile_open(dir, name, 0), r;
 
 	if (fd < 0)
-		return -errno;
+		return fd;
 	if (size == 0 || fallocate(fd, 0, 0, (off_t)size) == 0)
 		return fd;
 	r = -errno;

@@ -8,6 +8,10 @@
  * starts an epoch with that base. While it is pending, dumps repeat it, so a
  * restored store dumps the bytes it was loaded from. Earlier epochs are kept
  * while a lock from them is held, because its token must not change.
+ *
+ * Nothing else tells how high the serial numbers were, so a store without
+ * replicas writes the state twice. Release 0.3.0 updates only the first copy;
+ * floors never fall, so the higher one counts.
  */
 #include "ops/floor.h"
 
@@ -30,33 +34,70 @@ struct state {
 	uint64_t floor;
 	const char *epochs; /* oldest first */
 	size_t count;
+	bool copies_differ; /* or one is missing or damaged */
 };
+
+/* *item is zeroed if there is none. 0, or why it cannot be read. */
+static int copy_read(struct txn *t, const char *key, struct item *item)
+{
+	struct txn_access before = txn_unrestrict(t, true);
+	bool found = t->failed == 0 && txn_get(t, slice_str(key), item);
+	int r = t->failed;
+
+	txn_restrict(t, before);
+	if (found && item->value.len >= HEADER_BYTES)
+		return 0;
+	*item = (struct item){0};
+	return found ? KV_EDAMAGED : r;
+}
+
+static struct state state_of(const struct item *item)
+{
+	struct state s = {.epochs = ""};
+
+	if (item->value.len == 0)
+		return s;
+	s.floor = get_le64(item->value.data + 8);
+	if (get_le64(item->value.data) == item->version) {
+		s.epochs = item->value.data + HEADER_BYTES;
+		s.count = (item->value.len - HEADER_BYTES) / EPOCH_BYTES;
+	} else {
+		/* Salvage has renumbered the versions; skip the old ones. */
+		s.floor += FLOOR_DEFAULT;
+	}
+	return s;
+}
 
 static int state_read(struct txn *t, struct state *s)
 {
-	struct txn_access before = txn_unrestrict(t, true);
-	struct item item;
-	bool found = txn_get(t, slice_str(FLOOR_KEY), &item);
+	static const char *const keys[] = {FLOOR_KEY, FLOOR_SPARE_KEY};
+	struct item copies[2];
+	bool damaged = false;
 
-	txn_restrict(t, before);
 	*s = (struct state){.epochs = ""};
-	if (!found)
+	if (t->failed != 0)
 		return t->failed;
-	if (item.value.len < HEADER_BYTES)
-		return err_set(KV_EDAMAGED, "cannot read the token floor: its "
-					    "record is truncated");
-	s->floor = get_le64(item.value.data + 8);
-	if (get_le64(item.value.data) == item.version) {
-		s->epochs = item.value.data + HEADER_BYTES;
-		s->count = (item.value.len - HEADER_BYTES) / EPOCH_BYTES;
-	} else {
-		/* Salvage has renumbered the versions; skip the old ones. */
-		s->floor += FLOOR_DEFAULT;
+	for (size_t i = 0; i < 2; i++) {
+		int r = copy_read(t, keys[i], &copies[i]);
+		struct state copy = state_of(&copies[i]);
+
+		if (r != 0 && r != KV_EDAMAGED)
+			return r;
+		t->failed = 0;
+		damaged = damaged || r != 0;
+		if (copy.floor > s->floor)
+			*s = copy;
 	}
+	s->copies_differ = !slice_eq(copies[0].value, copies[1].value);
+	if (damaged && !s->copies_differ)
+		return err_set(KV_EDAMAGED,
+			       "the token floor is damaged: load a dump or "
+			       "send raise_floor; see kv-upgrade(7)");
 	return 0;
 }
 
-static int state_write(struct txn *t, const struct state *s, uint64_t version)
+static int state_write(struct txn *t, const struct state *s,
+		       const struct txn_stats *stats)
 {
 	size_t len = HEADER_BYTES + s->count * EPOCH_BYTES;
 	char *value = txn_alloc(t, len);
@@ -65,11 +106,14 @@ static int state_write(struct txn *t, const struct state *s, uint64_t version)
 
 	if (value == NULL)
 		return txn_no_memory();
-	put_le64(value, version);
+	put_le64(value, stats->version + 1);
 	put_le64(value + 8, s->floor);
 	memcpy(value + HEADER_BYTES, s->epochs, len - HEADER_BYTES);
 	before = txn_unrestrict(t, true);
 	r = txn_set(t, slice_str(FLOOR_KEY), slice_of(value, len), 0);
+	if (r == 0 && !stats->replicated)
+		r = txn_set(t, slice_str(FLOOR_SPARE_KEY), slice_of(value, len),
+			    0);
 	txn_restrict(t, before);
 	return r;
 }
@@ -113,7 +157,8 @@ static bool note_lock(void *arg, struct slice key)
 	return !u->unknown;
 }
 
-static int begin_epoch(struct txn *t, const struct state *s, uint64_t version)
+static int begin_epoch(struct txn *t, const struct state *s,
+		       const struct txn_stats *stats)
 {
 	const struct range locks = {.prefix = slice_str(LOCK_KEY_PREFIX)};
 	size_t most = s->count + 1;
@@ -135,10 +180,10 @@ static int begin_epoch(struct txn *t, const struct state *s, uint64_t version)
 		if (u.unknown || u.held[i + 1])
 			memcpy(epochs + next.count++ * EPOCH_BYTES,
 			       s->epochs + i * EPOCH_BYTES, EPOCH_BYTES);
-	put_le64(epochs + next.count * EPOCH_BYTES, version);
+	put_le64(epochs + next.count * EPOCH_BYTES, stats->version + 1);
 	put_le64(epochs + next.count * EPOCH_BYTES + 8, s->floor);
 	next.count++;
-	return state_write(t, &next, version);
+	return state_write(t, &next, stats);
 }
 
 uint64_t floor_clock_base(uint64_t wall_ms)
@@ -146,6 +191,11 @@ uint64_t floor_clock_base(uint64_t wall_ms)
 	uint64_t ms = wall_ms - CLOCK_ORIGIN_MS;
 
 	return ms < FLOOR_MAX_USER / 1000 ? ms * 1000 : 0;
+}
+
+uint64_t floor_after_loss(uint64_t wall_ms)
+{
+	return floor_clock_base(wall_ms) + FLOOR_DEFAULT;
 }
 
 int floor_issue(struct txn *t, uint64_t *serial)
@@ -161,7 +211,9 @@ int floor_issue(struct txn *t, uint64_t *serial)
 	r = state_read(t, &s);
 	if (r == 0 && is_pending(&s)) {
 		s.floor = MAX(s.floor, floor_clock_base(txn_now(t)));
-		r = begin_epoch(t, &s, stats.version + 1);
+		r = begin_epoch(t, &s, &stats);
+	} else if (r == 0 && s.copies_differ && !stats.replicated) {
+		r = state_write(t, &s, &stats);
 	}
 	*serial += s.floor;
 	return r;
@@ -215,6 +267,21 @@ int floor_check_raise(const struct request *req)
 	return 0;
 }
 
+/* One epoch covers all versions, so the tokens of held locks rise too. */
+static int replace_lost(struct txn *t, uint64_t floor,
+			const struct txn_stats *stats)
+{
+	char epoch[EPOCH_BYTES] = {0};
+	const struct state s = {
+		.floor = MAX(floor, floor_after_loss(txn_now(t))),
+		.epochs = epoch,
+		.count = 1,
+	};
+
+	put_le64(epoch + 8, s.floor);
+	return state_write(t, &s, stats);
+}
+
 int op_raise_floor(struct txn *t, const struct request *req,
 		   struct reply *reply)
 {
@@ -223,15 +290,16 @@ int op_raise_floor(struct txn *t, const struct request *req,
 	int r = floor_check_raise(req);
 
 	(void)reply;
-	if (r == 0)
-		r = state_read(t, &s);
 	if (r != 0)
 		return r;
+	r = state_read(t, &s);
 	txn_stats(t, &stats);
-	if (req->floor <= s.floor)
-		return 0;
+	if (r == KV_EDAMAGED && !stats.replicated)
+		return replace_lost(t, req->floor, &stats);
+	if (r != 0 || req->floor <= s.floor)
+		return r;
 	/* Dumps repeat a pending floor, so it must cover this store too. */
 	s.floor = is_pending(&s) ? req->floor
 				 : MAX(req->floor, s.floor + stats.version);
-	return state_write(t, &s, stats.version + 1);
+	return state_write(t, &s, &stats);
 }

@@ -15,6 +15,7 @@
 #include "txn/txn.h"
 
 #define FLOOR_KEY KEY_SYSTEM_PREFIX "floor"
+#define FLOOR_SPARE_KEY KEY_SYSTEM_PREFIX "spare-floor"
 #define LOCK_KEY_PREFIX KEY_SYSTEM_PREFIX "lock:"
 
 /* The lowest floor of any store, assumed for dumps and servers that report
@@ -35,6 +36,10 @@
  * one dump starts above what the first has issued. 0 if the clock is absurd. */
 uint64_t floor_clock_base(uint64_t wall_ms);
 
+/* Stands in for a floor that is lost. It is above any that came from the clock
+ * or from a dump, unless a client had raised it days ahead of the clock. */
+uint64_t floor_after_loss(uint64_t wall_ms);
+
 /* Issues the serial number of this transaction, which must write. Not within a
  * scan. 0 or KV_E... */
 int floor_issue(struct txn *t, uint64_t *serial);
@@ -49,8 +54,8 @@ int op_floor(struct txn *t, const struct request *req, struct reply *reply);
 /* Whether the client may raise the floor that far. KV_ETOOBIG, KV_EPERM. */
 int floor_check_raise(const struct request *req);
 
-/* Later serial numbers exceed request.floor. Idempotent. KV_ETOOBIG, KV_EPERM.
- */
+/* Later serial numbers exceed request.floor. Idempotent. It replaces a damaged
+ * floor that has no other copy. KV_ETOOBIG, KV_EPERM. */
 int op_raise_floor(struct txn *t, const struct request *req,
 		   struct reply *reply);
 

@@ -14,6 +14,11 @@
  * locked with nobody as the holder; job.h has its attempts. A take examines at
  * most range.limit jobs from range.from on, and reply.cursor is the last of
  * them; the coordinator knows where to look (coord/job_cursor.h).
+ *
+ * Damage fails a request, so that a cluster can repair it first. If it lasts,
+ * the coordinator repeats the request as job.lenient. Then a take passes jobs
+ * whose value or lock is damaged, an unlock releases a damaged lock, and
+ * damaged job state is discarded.
  */
 #include "base/err.h"
 #include "base/number.h"
@@ -156,13 +161,46 @@ static int write_lock(struct txn *t, struct slice key, struct slice holder,
 	return txn_set(t, key, slice_of(value, holder.len + (size_t)n), 0);
 }
 
-/* As txn_get(), but item.version is the lock's token. */
+/* Whether the last read has met damage that is to be passed over. */
+static bool pass_damage(struct txn *t, bool lenient)
+{
+	if (t->failed != KV_EDAMAGED || !lenient)
+		return false;
+	t->failed = 0;
+	return true;
+}
+
+static int refuse_damaged_lock(struct slice key)
+{
+	char text[KEY_TEXT_MAX];
+
+	return err_set(
+		KV_EDAMAGED,
+		"the lock '%s' is damaged: once its holder has stopped, "
+		"release it as kv-lock(1) describes",
+		key_text(slice_of(key.data + PREFIX_LEN, key.len - PREFIX_LEN),
+			 text));
+}
+
+/* As txn_get(), but item.version is the lock's token. item.damaged tells
+ * whether it is the lock that has failed the transaction. */
 static bool get_lock(struct txn *t, struct slice key, struct item *item)
 {
-	if (!txn_get(t, key, item))
-		return false;
-	item->version = floor_token(t, item->version);
-	return t->failed == 0;
+	if (txn_get(t, key, item)) {
+		item->version = floor_token(t, item->version);
+		return t->failed == 0;
+	}
+	*item = (struct item){.damaged = t->failed == KV_EDAMAGED};
+	if (item->damaged)
+		(void)refuse_damaged_lock(key);
+	return false;
+}
+
+/* As job_state_read(). Discarded state describes no version of the job. */
+static bool get_state(struct txn *t, const struct request *req,
+		      struct slice name, struct job_state *s)
+{
+	return job_state_read(t, name, s) || pass_damage(t, req->job.lenient);
 }
 
 static int grant(struct txn *t, struct slice key, const struct request *req,
@@ -205,9 +243,10 @@ int op_lock(struct txn *t, const struct request *req, struct reply *reply)
 }
 
 /* The job that was locked under this name is done. If somebody has set its key
- * again meanwhile, that is another one. */
-static int delete_done(struct txn *t, const struct change *c)
+ * again meanwhile, that is another one, and so may a damaged one be. */
+static int delete_done(struct txn *t, const struct request *req)
 {
+	const struct change *c = req->changes;
 	struct item item;
 	int r = 0;
 
@@ -215,6 +254,7 @@ static int delete_done(struct txn *t, const struct change *c)
 	if (txn_get_any(t, c->key, &item) && !item.typed &&
 	    item.version == c->if_version)
 		r = txn_delete(t, c->key);
+	(void)pass_damage(t, req->job.lenient);
 	t->own = true;
 	return r != 0 ? r : t->failed;
 }
@@ -230,7 +270,7 @@ static int end_attempt(struct txn *t, const struct request *req,
 	struct job_state s;
 	struct item job;
 
-	if (!job_state_read(t, name, &s))
+	if (!get_state(t, req, name, &s))
 		return t->failed;
 	match = job_find(t, name, &s, &job);
 	if (match == JOB_DELETED || match == JOB_REPLACED || s.attempts == 0) {
@@ -259,17 +299,24 @@ static int end_attempt(struct txn *t, const struct request *req,
 /* Deletes the state of a job that was deleted or written again, with its delay
  * or backoff. `lock` may be NULL. The state of a running job stays until the
  * attempt ends. */
-static int purge(struct txn *t, struct slice name, struct slice key,
+static int purge(struct txn *t, const struct request *req, struct slice key,
 		 const struct item *lock, struct reply *reply)
 {
-	bool waits = lock != NULL && lock_read(lock->value).holder.len == 0;
+	struct slice name = req->changes[0].key;
 	struct job_state s;
 	struct item job;
 	enum job_match match;
+	bool waits;
 	int r;
 
+	/* Without its state, a delay must run its course. */
 	if (!job_state_read(t, name, &s))
-		return t->failed;
+		return pass_damage(t, req->job.lenient)
+			       ? job_state_delete(t, name)
+			       : t->failed;
+	waits = lock != NULL &&
+		(lock->damaged ? !s.running
+			       : lock_read(lock->value).holder.len == 0);
 	match = lock != NULL && !waits && s.running
 			? JOB_SAME
 			: job_find(t, name, &s, &job);
@@ -281,31 +328,15 @@ static int purge(struct txn *t, struct slice name, struct slice key,
 	return r != 0 || !waits ? r : txn_delete(t, key);
 }
 
-int op_unlock(struct txn *t, const struct request *req, struct reply *reply)
+static int release(struct txn *t, const struct request *req, struct slice key,
+		   struct reply *reply)
 {
-	const struct change *c = req->changes;
-	bool done = c->condition == KV_IF_VERSION;
-	struct item item;
-	struct slice key;
-	int r = enter_one(t, req, &key);
-	bool found = r == 0 && get_lock(t, key, &item);
+	int r = 0;
 
-	if (r != 0 || t->failed != 0)
-		return r != 0 ? r : t->failed;
-	if (req->job.action == JOB_PURGE)
-		return purge(t, c->key, key, found ? &item : NULL, reply);
-	/* The report is late, but nobody is running that job again. */
-	if (!found || (done && req->ttl_ms == 0 && c->value.len != 0 &&
-		       lock_read(item.value).holder.len == 0))
-		return done ? delete_done(t, c) : 0;
-	if ((c->value.len != 0 &&
-	     !slice_eq(lock_read(item.value).holder, c->value)) ||
-	    (req->token != 0 && req->token != item.version))
-		return 0;
 	reply->count = 1;
 	reply->job.wait_ms = req->ttl_ms;
-	if (done && req->ttl_ms == 0)
-		r = delete_done(t, c);
+	if (req->changes[0].condition == KV_IF_VERSION && req->ttl_ms == 0)
+		r = delete_done(t, req);
 	if (r == 0 && req->job.durable)
 		r = end_attempt(t, req, reply);
 	if (r != 0)
@@ -313,6 +344,35 @@ int op_unlock(struct txn *t, const struct request *req, struct reply *reply)
 	return reply->job.wait_ms != 0 ? write_lock(t, key, slice_of(NULL, 0),
 						    reply->job.wait_ms)
 				       : txn_delete(t, key);
+}
+
+int op_unlock(struct txn *t, const struct request *req, struct reply *reply)
+{
+	const struct change *c = req->changes;
+	bool done = c->condition == KV_IF_VERSION, found;
+	struct item item;
+	struct slice key;
+	int r = enter_one(t, req, &key);
+
+	if (r != 0)
+		return r;
+	found = get_lock(t, key, &item) ||
+		(item.damaged && pass_damage(t, req->job.lenient));
+	if (t->failed != 0)
+		return t->failed;
+	if (req->job.action == JOB_PURGE)
+		return purge(t, req, key, found ? &item : NULL, reply);
+	if (item.damaged)
+		return release(t, req, key, reply);
+	/* The report is late, but nobody is running that job again. */
+	if (!found || (done && req->ttl_ms == 0 && c->value.len != 0 &&
+		       lock_read(item.value).holder.len == 0))
+		return done ? delete_done(t, req) : 0;
+	if ((c->value.len != 0 &&
+	     !slice_eq(lock_read(item.value).holder, c->value)) ||
+	    (req->token != 0 && req->token != item.version))
+		return 0;
+	return release(t, req, key, reply);
 }
 
 /* ---- queues ---- */
@@ -324,7 +384,10 @@ struct choice {
 	struct slice lock; /* of the last job that was examined */
 	uint64_t token;	   /* 0: it was free */
 	uint64_t passed, limit;
-	uint64_t collections; /* among those passed */
+	uint64_t unusable; /* among those passed: collections, damaged jobs */
+	bool lenient;
+	struct slice damaged; /* the lock's key of the first damaged job */
+	bool lock_is_damaged;
 };
 
 /* The key at the cursor is no job. */
@@ -350,6 +413,29 @@ static bool is_renewed(struct txn *t, const struct item *lock)
 	return !job.damaged && job.version > lock->version;
 }
 
+static bool is_damaged(struct txn *t)
+{
+	struct item job;
+
+	txn_here(t, &job);
+	return job.damaged;
+}
+
+static bool pass_unusable(struct choice *c)
+{
+	c->unusable++;
+	return ++c->passed != c->limit;
+}
+
+static bool pass_damaged(struct choice *c, bool lock_is_damaged)
+{
+	if (c->damaged.len == 0) {
+		c->damaged = c->lock;
+		c->lock_is_damaged = lock_is_damaged;
+	}
+	return pass_unusable(c);
+}
+
 /* Whether to look further. */
 static bool choose(void *arg, struct slice job)
 {
@@ -362,16 +448,18 @@ static bool choose(void *arg, struct slice job)
 	t->own = false;
 	if (r != 0)
 		t->failed = r;
+	if (pass_damage(t, c->lenient))
+		return pass_damaged(c, true);
 	if (t->failed != 0)
 		return false;
 	mine = held && c->holder.len != 0 &&
 	       slice_eq(lock_read(item.value).holder, c->holder);
 	if (held && !mine && !is_renewed(t, &item))
 		return ++c->passed != c->limit;
-	if (is_collection(t)) {
-		c->collections++;
-		return ++c->passed != c->limit;
-	}
+	if (is_collection(t))
+		return pass_unusable(c);
+	if (c->lenient && is_damaged(t))
+		return pass_damaged(c, false);
 	c->token = mine ? floor_token(t, item.version) : 0;
 	c->job = txn_copy(t, job);
 	return false;
@@ -391,38 +479,64 @@ static int check_queue(const struct request *req)
 	return 0;
 }
 
-struct probe {
-	struct txn *t;
-	bool any;
-};
-
-static bool note_job(void *arg, struct slice job)
+static bool has_seen_job(const struct choice *c)
 {
-	struct probe *p = arg;
-
-	(void)job;
-	p->any = !is_collection(p->t);
-	return !p->any;
+	return c->job.len != 0 || c->passed != c->unusable;
 }
 
-/* The result of a take that passed only locked jobs and collections, or none.
- * One that has reached its limit may have more to examine. */
-static int refuse_take(struct txn *t, const struct range *range,
-		       const struct choice *c)
+/* Looks for any job that is free or will be. */
+static bool probe(void *arg, struct slice job)
 {
-	const struct range queue = {.prefix = range->prefix};
-	struct probe p = {t, c->passed != c->collections ||
-				     (c->passed != 0 && c->passed == c->limit)};
-	char text[KEY_TEXT_MAX];
-	int r = 0;
+	struct choice *c = arg;
 
-	if (!p.any && range->from.len != 0)
-		r = txn_scan(t, &queue, slice_of(NULL, 0), note_job, &p);
-	if (r != 0 || !p.any)
-		return r;
+	if (c->lenient)
+		return choose(c, job) && !has_seen_job(c);
+	c->passed += !is_collection(c->t);
+	return !has_seen_job(c);
+}
+
+/* A worker that is to empty the queue cannot; any other may go on waiting. */
+static int refuse_damaged_job(const struct request *req, const struct choice *c,
+			      struct reply *reply)
+{
+	char text[KEY_TEXT_MAX];
+
+	reply->made = slice_of(c->damaged.data + PREFIX_LEN,
+			       c->damaged.len - PREFIX_LEN);
+	if (c->lock_is_damaged)
+		(void)refuse_damaged_lock(c->damaged);
+	else
+		(void)err_set(KV_EDAMAGED,
+			      "the job '%s' is damaged: set or delete its key",
+			      key_text(reply->made, text));
+	return req->changes[0].condition == KV_IF_PRESENT ? KV_EDAMAGED
+							  : KV_ECONDITION;
+}
+
+/* The result of a take that has found no free job. One that has reached its
+ * limit may have more to examine. */
+static int refuse_take(struct txn *t, const struct request *req,
+		       const struct choice *c, struct reply *reply)
+{
+	const struct range queue = {.prefix = req->range.prefix};
+	struct choice whole = {.t = t, .lenient = c->lenient};
+	bool any = has_seen_job(c) || (c->passed != 0 && c->passed == c->limit);
+	char text[KEY_TEXT_MAX];
+
+	if (!any && req->range.from.len != 0) {
+		int r = txn_scan(t, &queue, slice_of(NULL, 0), probe, &whole);
+
+		if (r != 0 || t->failed != 0)
+			return r != 0 ? r : t->failed;
+		c = &whole;
+		any = has_seen_job(c);
+	}
+	if (!any)
+		return c->damaged.len != 0 ? refuse_damaged_job(req, c, reply)
+					   : 0;
 	return err_set(KV_ECONDITION,
 		       "all jobs with prefix '%s' are held or in retry backoff",
-		       key_text(range->prefix, text));
+		       key_text(queue.prefix, text));
 }
 
 int op_delay_job(struct txn *t, struct slice name, uint64_t delay_ms,
@@ -453,7 +567,7 @@ static int begin_attempt(struct txn *t, const struct request *req,
 	const struct item *job = reply->items;
 	struct job_state s;
 
-	if (!job_state_read(t, c->job, &s) || s.version != job->version)
+	if (!get_state(t, req, c->job, &s) || s.version != job->version)
 		s = (struct job_state){.version = job->version};
 	reply->job.has_state = true;
 	reply->job.attempts = s.attempts;
@@ -484,6 +598,7 @@ int op_take(struct txn *t, const struct request *req, struct reply *reply)
 		.t = t,
 		.holder = req->changes[0].value,
 		.limit = req->range.limit,
+		.lenient = req->job.lenient,
 	};
 	struct item *item = txn_alloc(t, sizeof(*item));
 	int r = item != NULL ? check_queue(req) : txn_no_memory();
@@ -500,7 +615,7 @@ int op_take(struct txn *t, const struct request *req, struct reply *reply)
 		reply->cursor = slice_of(c.lock.data + PREFIX_LEN,
 					 c.lock.len - PREFIX_LEN);
 	if (c.job.len == 0)
-		return refuse_take(t, &req->range, &c);
+		return refuse_take(t, req, &c, reply);
 	if (req->job.action == JOB_PEEK || !txn_get(t, c.job, item))
 		return t->failed;
 	/* It may lie where the lock is going to be written. */

@@ -7,8 +7,8 @@
 #include "base/err.h"
 #include "base/number.h"
 #include "ops/floor.h"
-#include "ops/mget.h"
 #include "ops/parts.h"
+#include "txn/pace.h"
 #include "txn/value_pool.h"
 #include "types/export.h"
 
@@ -57,6 +57,35 @@ static int get(struct txn *t, const struct request *req, struct reply *reply)
 	    item_bytes(item) > req->reply_max)
 		return op_refuse_values(req->reply_max);
 	return t->failed;
+}
+
+static int mget(struct txn *t, const struct request *req, struct reply *reply)
+{
+	struct item *items = txn_alloc(t, req->nkeys * sizeof(*items));
+	size_t bytes = 0;
+
+	if (items == NULL)
+		return txn_no_memory();
+	for (size_t i = 0; i < req->nkeys; i++) {
+		struct item *item = &items[i];
+
+		if (!parts_get(t, req, req->keys[i], item))
+			*item = (struct item){0};
+		item->key = req->keys[i];
+		if (t->failed == KV_EDAMAGED) {
+			t->failed = 0;
+			item->found = item->damaged = true;
+		}
+		if (t->failed != 0 ||
+		    txn_pace(t, 1 + item_bytes(item) / PACE_UNIT_BYTES))
+			return t->failed;
+		bytes += item_bytes(item);
+		if (req->reply_max != 0 && bytes > req->reply_max)
+			return op_refuse_values(req->reply_max);
+	}
+	reply->items = items;
+	reply->nitems = req->nkeys;
+	return 0;
 }
 
 /* Whether the change may happen: 0, or KV_ECONDITION and why not, which begins
@@ -328,9 +357,7 @@ static int command(struct txn *t, const struct request *req,
 const struct operation operations[] = {
 	[OP_PING] = {ping, REACH_NOTHING, {true, true, .local = true}},
 	[OP_GET] = {get, REACH_KEYS, {.reads_only = true, .looks_up = true}},
-	[OP_MGET] = {op_mget,
-		     REACH_KEYS,
-		     {.reads_only = true, .looks_up = true}},
+	[OP_MGET] = {mget, REACH_KEYS, {.reads_only = true, .looks_up = true}},
 	[OP_SET] = {set, REACH_KEYS, WRITES_BLINDLY},
 	[OP_DELETE] = {del, REACH_KEYS, WRITES_BLINDLY},
 	[OP_BULK_SET] = {bulk_set, REACH_KEYS, {.tells_nothing = true}},
@@ -355,6 +382,8 @@ const struct operation operations[] = {
 	[OP_CLUSTER] = {refuse, REACH_NOTHING, {0}},
 };
 
+const struct traits renewal_traits = {.looks_up = true, .repeats = true};
+
 enum reach request_reach(const struct request *req, reach_fn *fn, void *arg)
 {
 	if (req->op == OP_COMMAND)
@@ -363,8 +392,10 @@ enum reach request_reach(const struct request *req, reach_fn *fn, void *arg)
 			       : REACH_ALL;
 	if (req->has_range)
 		return req->nchanges == 0 ? REACH_RANGE : REACH_ALL;
-	if (req->op == OP_FLOOR || req->op == OP_RAISE_FLOOR)
+	if (req->op == OP_FLOOR || req->op == OP_RAISE_FLOOR) {
 		fn(arg, slice_str(FLOOR_KEY));
+		fn(arg, slice_str(FLOOR_SPARE_KEY));
+	}
 	for (size_t i = 0; i < req->nkeys; i++)
 		fn(arg, req->keys[i]);
 	for (size_t i = 0; i < req->nchanges; i++)

@@ -29,11 +29,21 @@ struct operation {
 /* By enum op. The entry of OP_COMMAND stands for what its call says. */
 extern const struct operation operations[];
 
+/* A holder asks for its lock again; a store changes nothing for that. */
+static inline bool request_renews(const struct request *req)
+{
+	return req->op == OP_LOCK && req->token != 0;
+}
+
+extern const struct traits renewal_traits;
+
 /* What is known of the request before it runs. */
 static inline const struct traits *request_traits(const struct request *req)
 {
-	return req->op == OP_COMMAND ? &req->call->traits
-				     : &operations[req->op].traits;
+	if (req->op == OP_COMMAND)
+		return &req->call->traits;
+	return request_renews(req) ? &renewal_traits
+				   : &operations[req->op].traits;
 }
 
 /* Which keys the request may read or write; with REACH_KEYS, `fn` is told each
@@ -108,7 +118,8 @@ int op_unlock(struct txn *t, const struct request *req, struct reply *reply);
  * the key, reply.version is the token. None: there is no key at all.
  * KV_ECONDITION: all are locked; reply.count says how many. If the first free
  * job has used up its tries, it is moved or put into backoff instead of taken;
- * reply.job says which, and reply.cursor is its key. */
+ * reply.job says which, and reply.cursor is its key. If only damaged jobs are
+ * left, it fails, and reply.made is the first. */
 int op_take(struct txn *t, const struct request *req, struct reply *reply);
 int op_locks(struct txn *t, const struct request *req, struct reply *reply);
 /* Keeps a job that this transaction has stored from being taken for so long. */

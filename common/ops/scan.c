@@ -46,6 +46,7 @@ struct page {
 	bool limited;	 /* it has as many keys */
 	bool full;	 /* the next record did not fit */
 	bool has_damage;
+	bool lacks_element; /* the collection that is being read */
 	struct slice last;  /* the last key that is complete */
 	struct item head;   /* of the collection that is being read */
 	struct slice entry; /* at which that continues; empty: its start */
@@ -87,7 +88,7 @@ static bool reserve(struct page *p)
  * that reads values only to verify them. */
 static bool is_costly(const struct page *p)
 {
-	return txn_may_suspend(p->txn) &&
+	return p->txn->progress != NULL &&
 	       (p->txn->cursor.checked >= PROGRESS_STEP || p->read > READ_MAX);
 }
 
@@ -107,7 +108,7 @@ static bool admit(struct page *p)
 	struct reply *reply = p->reply;
 	size_t more = item_bytes(&reply->items[reply->nitems]);
 
-	p->full = reply->nitems != 0 && p->bytes + more > p->max;
+	p->full = p->bytes != 0 && p->bytes + more > p->max;
 	if (p->full)
 		return false;
 	if (p->req->reply_strict && more > p->max)
@@ -139,15 +140,38 @@ static bool add_part(void *arg, struct slice bytes, struct slice next)
 	return next.len == 0 || has_room(p);
 }
 
-/* A damaged element makes the rest of its collection one damaged item. */
+static void add_damaged(struct page *p)
+{
+	p->has_damage = p->lacks_element = true;
+	p->reply->items[p->reply->nitems++] = (struct item){
+		.key = p->head.key, .found = true, .damaged = true};
+}
+
+/* A damaged item precedes the part that lacks the element. */
+static bool skip_element(void *exporter, struct slice name, struct slice value)
+{
+	struct exporter *x = exporter;
+	struct page *p = x->arg;
+
+	(void)name;
+	(void)value;
+	if (p->lacks_element)
+		return true;
+	add_damaged(p);
+	x->stopped = !reserve(p);
+	return !x->stopped;
+}
+
 static bool add_collection(struct page *p, const struct item *head)
 {
 	struct txn *t = p->txn;
 	struct exporter x;
 
 	p->head = *head;
+	p->lacks_element = false;
 	if (parts_are_wanted(t, p->req, head) &&
 	    export_begin(&x, t, &p->head, p->entry, add_part, p)) {
+		x.entries.on_damage = skip_element;
 		collection_scan(&x.collection, &x.entries, export_entry, &x);
 		(void)export_end(&x);
 	}
@@ -156,9 +180,7 @@ static bool add_collection(struct page *p, const struct item *head)
 				      : !p->full && p->failed == 0;
 	t->failed = 0;
 	p->entry.len = 0;
-	p->has_damage = true;
-	p->reply->items[p->reply->nitems++] = (struct item){
-		.key = p->head.key, .found = true, .damaged = true};
+	add_damaged(p);
 	return true;
 }
 
@@ -177,7 +199,6 @@ static bool add(void *arg, struct slice key)
 	item = &reply->items[reply->nitems];
 	txn_here(p->txn, item);
 	p->read += item->value.len + item->vector.len;
-	p->txn->work++;
 	p->has_damage |= item->damaged;
 	if (p->req->range.keys_only) {
 		item->value = item->vector = slice_of(NULL, 0);

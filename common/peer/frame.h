@@ -25,6 +25,8 @@
  *		hold job states and refused retries; the Raft group of a
  *		masterless cluster serves locks; forwarded RESP commands may use
  *		collections, scripts, channels and databases; there are notices
+ *	7	forwarded requests carry a fencing token (FORWARD_FENCED);
+ *		a leader refuses a removed node with KV_ENOTFOUND
  */
 #ifndef BASE_FRAME_H
 #define BASE_FRAME_H
@@ -32,7 +34,7 @@
 #include "peer/members.h"
 
 #define PROTOCOL_LOWEST 3u
-#define PROTOCOL_HIGHEST 6u
+#define PROTOCOL_HIGHEST 7u
 #define PROTOCOL_TOKEN_FLOOR 5u
 #define PROTOCOL_PREFIXES 6u
 #define PROTOCOL_PIECES 6u

@@ -348,8 +348,11 @@ static int step(struct peer_shake *shake, struct slice bytes, struct buf *out)
 	}
 	if (f.kind == FRAME_PROOF && shake->has_hello)
 		return take_proof(shake, f.body, out);
-	if (f.kind == FRAME_REFUSAL && shake->dials)
+	if (f.kind == FRAME_REFUSAL && shake->dials) {
+		shake->removed = shake->has_hello &&
+				 (int32_t)f.refusal.code == KV_ENOTFOUND;
 		return take_refusal(f.body);
+	}
 	return err_set(KV_EDATA, "the peer does not use the kv peer protocol");
 }
 

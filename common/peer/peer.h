@@ -84,6 +84,7 @@ struct peer_shake {
 	bool dials;
 	bool has_magic; /* seen, by the one who listens */
 	bool has_hello; /* `other` is filled */
+	bool removed;	/* refused, because this node is no member */
 	struct peer_hello own, other;
 	struct buf mine, theirs; /* the hellos as they were sent */
 };

@@ -381,6 +381,14 @@ void raft_retire(struct raft *r, uint64_t now_ms)
 	r->vote_reply.to = 0;
 }
 
+void raft_rejoin(struct raft *r, uint64_t now_ms)
+{
+	assert(r->role == RAFT_FOLLOWER);
+	raft_clock(r, now_ms);
+	r->retired = false;
+	election_rearm(r);
+}
+
 /* ---- actions ---- */
 
 void begin_message(struct raft *r, enum raft_kind kind, uint64_t to,
@@ -519,6 +527,8 @@ static void peer_status(const struct raft *r, const struct peer *p,
 	s->active = self || (p->id == r->leader && leader_is_live(r)) ||
 		    (r->role == RAFT_LEADER && is_active(r, p));
 	s->match = 0;
+	s->current = r->role == RAFT_LEADER && is_current(r, p);
+	s->needs_snapshot = r->role == RAFT_LEADER && p->mode == PEER_OFFER;
 	s->full = self && r->full;
 	if (r->role != RAFT_LEADER)
 		return;

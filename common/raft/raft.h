@@ -132,7 +132,8 @@ enum raft_action_kind {
 	RAFT_ROLE,
 	/* The `leader` offers a snapshot: what it has up to at least `index`.
 	 * Fetch it, then raft_installed(); nothing depends on when. Comes again
-	 * with each heartbeat, also while it is being fetched. */
+	 * with each heartbeat, also while it is being fetched, and then with a
+	 * higher index: a transfer that is under way is still of use. */
 	RAFT_FETCH,
 	/* `members` is in force now (appended, or an older one again after a
 	 * truncation). */
@@ -236,6 +237,10 @@ void raft_name(struct raft *r, uint64_t id);
 void raft_appended(struct raft *r, uint64_t now_ms, uint64_t last,
 		   const struct raft_members *members);
 
+/* RAFT_SAVE took that long. An election then gets more time: without it, none
+ * could end where disks are slower than the election timeout. */
+void raft_saved(struct raft *r, uint64_t took_ms);
+
 /* The log is on disk up to `index` (of what is in it now). */
 void raft_persisted(struct raft *r, uint64_t now_ms, uint64_t index);
 
@@ -299,6 +304,10 @@ void raft_yield(struct raft *r, uint64_t now_ms);
  * from now on, and asks for nothing to be saved or stored. It still learns who
  * leads and what of its log is committed. */
 void raft_retire(struct raft *r, uint64_t now_ms);
+/* Ends that, if the disk has lost nothing. To the others it is as if their
+ * messages had been lost. A term that it has learnt meanwhile is saved first.
+ */
+void raft_rejoin(struct raft *r, uint64_t now_ms);
 
 /* ---- actions ---- */
 
@@ -312,6 +321,9 @@ struct raft_peer_status {
 	bool active;	/* heard from within an election timeout */
 	bool full;	/* its disk has no room, as it said last; leader only */
 	uint64_t match; /* known to be on its disk; leader only */
+	/* It has all that was committed an election timeout ago; leader only */
+	bool current;
+	bool needs_snapshot; /* leader only */
 };
 
 struct raft_status {

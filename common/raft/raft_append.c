@@ -216,6 +216,7 @@ void peer_start(struct raft *r, struct peer *p)
 		.dir_id = p->dir_id,
 		.heard_ms = r->now,
 		.match = 0,
+		.goal = r->commit,
 		.due = true,
 		.round_sent = r->round,
 		.round_acked = r->confirmed,
@@ -226,6 +227,13 @@ void peer_start(struct raft *r, struct peer *p)
 bool is_active(const struct raft *r, const struct peer *p)
 {
 	return p->heard && r->now - p->heard_ms <= r->options.election_ms;
+}
+
+/* The first round does not count: a new leader's commit index may be old. */
+bool is_current(const struct raft *r, const struct peer *p)
+{
+	return p->catch_ups > 1 &&
+	       r->now - p->synced_ms <= r->options.election_ms;
 }
 
 /* Every peer gets something now, and those from whom nothing comes back get
@@ -275,6 +283,12 @@ static void on_accepted(struct raft *r, struct peer *p, uint64_t index)
 {
 	if (index > p->match)
 		p->match = index;
+	if (p->match >= p->goal) {
+		p->catch_ups++;
+		p->synced_ms = p->goal_ms;
+		p->goal = r->commit;
+		p->goal_ms = r->now;
+	}
 	switch (p->mode) {
 	case PEER_STREAM:
 		window_free(p, p->match);

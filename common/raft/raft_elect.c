@@ -42,6 +42,12 @@ void election_rearm(struct raft *r)
 			 draw(r, (uint64_t)r->options.election_ms + 1);
 }
 
+/* A candidate's own save is followed by the voters', which may be slower. */
+void raft_saved(struct raft *r, uint64_t took_ms)
+{
+	r->election_ms += 3 * took_ms;
+}
+
 /* A leader that was heard so lately that nobody's patience can have ended. */
 bool leader_is_live(const struct raft *r)
 {

@@ -31,8 +31,8 @@
  * for a century. But a peer may say so. */
 #define NUMBER_MAX (UINT64_C(1) << 62)
 
-/* A learner that lacks no more than this may be promoted: what is sent and
- * synced in some milliseconds. */
+/* A learner that has all from before its addition and lacks no more entries
+ * than this may be promoted, even if its disk is too slow for is_current(). */
 #define PROMOTE_LAG 1000u
 
 /* runs[0] is the entry before the first of the log, with its term; each run
@@ -116,6 +116,11 @@ struct peer {
 	bool probed;	/* PROBE: a question is on its way */
 	bool held;	/* its next entry is not ready to be sent */
 	uint64_t round_sent, round_acked, commit_sent;
+	/* Catch-up rounds (Ongaro, 4.2.1). This one ends when `match` reaches
+	 * `goal`, the commit index at `goal_ms`. */
+	uint64_t goal, goal_ms;
+	uint64_t catch_ups; /* rounds completed */
+	uint64_t synced_ms; /* when the last of those began */
 	/* The last entries of messages on their way, oldest first. */
 	uint64_t window[INFLIGHT_MAX];
 	unsigned window_at, window_n;
@@ -235,6 +240,8 @@ bool next_vote_reply(struct raft *r, struct raft_action *action);
 void peer_start(struct raft *r, struct peer *p);
 /* Heard from within an election timeout. */
 bool is_active(const struct raft *r, const struct peer *p);
+/* It has all that was committed an election timeout ago. */
+bool is_current(const struct raft *r, const struct peer *p);
 void heartbeat(struct raft *r);
 void leader_commit(struct raft *r);
 void on_append_reply(struct raft *r, struct peer *p,

@@ -205,7 +205,8 @@ static int promote_member(const struct raft *r, struct raft_members *m,
 		return err_set(KV_ECONDITION,
 			       "node %" PRIu64 " is not a learner", id);
 	if (p->mode != PEER_STREAM || p->match == 0 ||
-	    r->log.last - p->match > PROMOTE_LAG)
+	    p->match + 1 < raft_membership(r)->index ||
+	    (r->log.last - p->match > PROMOTE_LAG && !is_current(r, p)))
 		return err_set(KV_EUNAVAILABLE,
 			       "node %" PRIu64 " has not caught up yet", id);
 	for (unsigned i = 0; i < m->n; i++)

@@ -7,6 +7,7 @@
  *	indexer.c   reads gaps of the log into new parts
  *	plan.c	    which parts to merge
  *	jobs.c	    background work
+ *	verify.c    finds damage in the files
  *	searching.c the life of one search; find.c: its answer
  *	text/	    words, stems, queries and snippets
  *	index/	    the format of a part: reading, building, merging
@@ -58,6 +59,9 @@ struct engine {
 	unsigned catching_up; /* searches that index much themselves */
 	uint64_t lost_pages; /* fs_lost_pages(), when parts were last trusted */
 	unsigned repeats;    /* searches in a row that met damage */
+	uint64_t trusted_ns; /* since then, verified blocks have been trusted */
+	uint64_t scrub_id;   /* of the file that is next; 0: the settings */
+	uint64_t scrub_at;   /* in that file */
 
 	/* Searches and their hits since store_live_changes() was `changes`. */
 	uint64_t changes, quiet_searches, quiet_hits;
@@ -109,6 +113,15 @@ void jobs_wind_up(struct engine *e);
 struct job *load_begin(struct engine *e);
 /* Writes STORE_SEARCH_FILE, if that is possible. Any thread. */
 void load_note_settings(const struct engine *e);
+/* Whether that file can be read, and is not what was written. Any thread. */
+bool load_settings_are_damaged(const struct secondary_home *home);
+
+/* ---- verify.c ---- */
+
+/* Before a search: makes it verify what it reads, if that is affordable. */
+void verify_again(struct engine *e);
+/* See secondary_ops.scrub_begin. */
+struct job *verify_next(struct engine *e, uint64_t *bytes);
 
 /* ---- indexer.c ---- */
 

@@ -17,12 +17,14 @@
 #include "search/engine.h"
 #include "store/directory.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <xxhash.h>
 
 #define SETTINGS_HEADER 32u
 #define SETTINGS_WITH_INDEX 3u
 #define LANGUAGE_MAX 63u
+#define SETTINGS_MAX (SETTINGS_HEADER + 1 + LANGUAGE_MAX)
 
 struct load_job {
 	struct job job;
@@ -50,7 +52,7 @@ void load_note_settings(const struct engine *e)
 {
 	struct slice language =
 		slice_str(e->language != NULL ? e->language : "");
-	char bytes[SETTINGS_HEADER + 1 + LANGUAGE_MAX] = PART_MAGIC;
+	char bytes[SETTINGS_MAX] = PART_MAGIC;
 	const struct secondary_home *home = &e->setup.home;
 
 	if (!home->writable || language.len > LANGUAGE_MAX)
@@ -65,21 +67,49 @@ void load_note_settings(const struct engine *e)
 				 SETTINGS_HEADER + 1 + language.len);
 }
 
+enum settings { SETTINGS_NONE, SETTINGS_OLD, SETTINGS_SOUND, SETTINGS_DAMAGED };
+
+/* `bytes` is zeroed. */
+static enum settings fetch_settings(const struct secondary_home *home,
+				    char bytes[SETTINGS_MAX])
+{
+	int r = directory_read(home->fs, home->dir, STORE_SEARCH_FILE, bytes,
+			       SETTINGS_MAX);
+	size_t len = (unsigned char)bytes[SETTINGS_HEADER];
+	uint64_t version = get_le64(bytes + 8);
+
+	if (r < 0)
+		return r == -EIO ? SETTINGS_DAMAGED : SETTINGS_NONE;
+	if (memcmp(bytes, PART_MAGIC, 8) != 0)
+		return SETTINGS_DAMAGED;
+	if (version == SETTINGS_WITH_INDEX && len <= LANGUAGE_MAX)
+		return SETTINGS_OLD;
+	if (version != 0 && version < PART_VERSION)
+		return SETTINGS_NONE;
+	return version == PART_VERSION && len <= LANGUAGE_MAX &&
+			       get_le64(bytes + 24) ==
+				       XXH3_64bits(bytes + SETTINGS_HEADER,
+						   1 + len)
+		       ? SETTINGS_SOUND
+		       : SETTINGS_DAMAGED;
+}
+
+bool load_settings_are_damaged(const struct secondary_home *home)
+{
+	char bytes[SETTINGS_MAX] = {0};
+
+	return fetch_settings(home, bytes) == SETTINGS_DAMAGED;
+}
+
 static void read_settings(struct load_job *j)
 {
-	char bytes[SETTINGS_HEADER + 1 + LANGUAGE_MAX] = {0};
+	char bytes[SETTINGS_MAX] = {0};
+	enum settings found = fetch_settings(&j->home, bytes);
+	size_t len = (unsigned char)bytes[SETTINGS_HEADER];
 	struct stemmer *stemmer = NULL;
-	size_t len;
 
-	(void)directory_read(j->home.fs, j->home.dir, STORE_SEARCH_FILE, bytes,
-			     sizeof(bytes));
-	len = (unsigned char)bytes[SETTINGS_HEADER];
-	if (memcmp(bytes, PART_MAGIC, 8) != 0 || len > LANGUAGE_MAX)
-		return;
-	j->searched = get_le64(bytes + 8) == PART_VERSION &&
-		      get_le64(bytes + 24) ==
-			      XXH3_64bits(bytes + SETTINGS_HEADER, 1 + len);
-	if (!j->searched && get_le64(bytes + 8) != SETTINGS_WITH_INDEX)
+	j->searched = found == SETTINGS_SOUND;
+	if (!j->searched && found != SETTINGS_OLD)
 		return;
 	memcpy(j->noted, bytes + SETTINGS_HEADER + 1, len);
 	if (j->engine->keeps_stem &&

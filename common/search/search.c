@@ -96,6 +96,15 @@ static void *job_begin(struct secondary *x, bool busy)
 	return job;
 }
 
+static void *scrub_begin(struct secondary *x, uint64_t *bytes)
+{
+	struct engine *e = engine_of(x);
+	struct job *job = verify_next(e, bytes);
+
+	e->working = e->working || job != NULL;
+	return job;
+}
+
 static void job_run(struct secondary *x, void *arg)
 {
 	struct job *job = arg;
@@ -185,6 +194,7 @@ int search_new(struct secondary **out, const struct search_options *options)
 		.job_begin = job_begin,
 		.job_run = job_run,
 		.job_end = job_end,
+		.scrub_begin = scrub_begin,
 		.lags = searching_lags,
 		.search_begin = searching_begin,
 		.search_run = searching_run,

@@ -137,6 +137,7 @@ static int prepare(struct engine *e)
 		jobs_merge_in_place(e);
 	}
 	engine_distrust(e);
+	verify_again(e);
 	e->awaited = 0;
 	return 0;
 }

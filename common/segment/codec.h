@@ -44,9 +44,6 @@ static inline bool codec_item(unsigned format, const char *at, uint64_t room,
 				    : item_decode(at, room, item);
 }
 
-/* Reads no further into the item than this. */
-#define ITEM_LENGTHS_END 16u
-
 static inline struct slice codec_item_key(unsigned format, const char *at)
 {
 	return codec_is_old(format) ? format1_item_key(at) : item_key(at);

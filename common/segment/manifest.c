@@ -9,6 +9,7 @@
  */
 #include "segment/manifest.h"
 
+#include "base/algo/varint.h"
 #include "base/bytes.h"
 
 #include <stdlib.h>
@@ -17,7 +18,6 @@
 #include <xxhash.h>
 
 #define MANIFEST_HEAD 32u
-#define NUMBER_MAX 10u /* bytes */
 
 static int highest_first(const void *a, const void *b)
 {
@@ -36,12 +36,8 @@ static uint32_t put_numbers(char **at, const char *end, uint64_t *list,
 
 	if (n != 0)
 		qsort(list, n, sizeof(*list), highest_first);
-	for (; i < n && end - p >= (ptrdiff_t)NUMBER_MAX; i++) {
-		uint64_t v = i == 0 ? list[0] : last - list[i];
-
-		for (; v > 127; v >>= 7)
-			*p++ = (char)(v | 128);
-		*p++ = (char)v;
+	for (; i < n && end - p >= (ptrdiff_t)VARINT_MAX; i++) {
+		p = varint_put(p, i == 0 ? list[0] : last - list[i]);
 		last = list[i];
 	}
 	*at = p;
@@ -61,22 +57,16 @@ void manifest_encode(char *at, struct manifest *m, uint64_t seed)
 	put_le64(at, XXH3_64bits_withSeed(at + 8, MANIFEST_SIZE - 8, seed));
 }
 
-static bool get_numbers(const char **at, const char *end, uint32_t n,
-			struct buf *out)
+static bool get_numbers(struct slice *in, uint32_t n, struct buf *out)
 {
 	uint64_t last = 0;
 
 	for (uint32_t i = 0; i < n; i++) {
-		uint64_t v = 0;
-		unsigned shift = 0;
+		uint64_t v;
 		char bytes[8];
 
-		do {
-			if (*at == end || shift > 63)
-				return false;
-			v |= (uint64_t)(**at & 127) << shift;
-			shift += 7;
-		} while (*(*at)++ & 128);
+		if (!varint_take(in, &v))
+			return false;
 		last = i == 0 ? v : last - v;
 		put_le64(bytes, last);
 		if (out != NULL)
@@ -88,12 +78,13 @@ static bool get_numbers(const char **at, const char *end, uint32_t n,
 bool manifest_decode(const char *at, uint64_t seed, struct manifest *m,
 		     struct buf *others, struct buf *replaced)
 {
-	const char *p = at + MANIFEST_HEAD, *end = at + MANIFEST_SIZE;
+	struct slice in =
+		slice_of(at + MANIFEST_HEAD, MANIFEST_SIZE - MANIFEST_HEAD);
 
 	*m = (struct manifest){.number = get_le64(at + 8),
 			       .settled = get_le64(at + 16)};
 	return get_le64(at) ==
 		       XXH3_64bits_withSeed(at + 8, MANIFEST_SIZE - 8, seed) &&
-	       get_numbers(&p, end, get_le32(at + 24), replaced) &&
-	       get_numbers(&p, end, get_le32(at + 28), others);
+	       get_numbers(&in, get_le32(at + 24), replaced) &&
+	       get_numbers(&in, get_le32(at + 28), others);
 }

@@ -4,6 +4,7 @@
  */
 #include "segment/merge.h"
 
+#include "base/algo/heap.h"
 #include "base/err.h"
 #include "segment/walk.h"
 
@@ -148,24 +149,9 @@ static int run_order(const struct run *a, const struct run *b)
 	return a->seg->header.number > b->seg->header.number ? -1 : 1;
 }
 
-static void heap_sink(struct merge *m, size_t i)
+static bool comes_first(const void *a, const void *b)
 {
-	struct run *run = m->heap[i];
-
-	for (;;) {
-		size_t child = 2 * i + 1;
-
-		if (child >= m->nheap)
-			break;
-		if (child + 1 < m->nheap &&
-		    run_order(m->heap[child + 1], m->heap[child]) < 0)
-			child++;
-		if (run_order(run, m->heap[child]) <= 0)
-			break;
-		m->heap[i] = m->heap[child];
-		i = child;
-	}
-	m->heap[i] = run;
+	return run_order(*(struct run *const *)a, *(struct run *const *)b) < 0;
 }
 
 /* Moves the first run on to its next entry. */
@@ -175,8 +161,9 @@ static int heap_advance(struct merge *m)
 
 	if (r == 0)
 		m->heap[0] = m->heap[--m->nheap];
-	if (m->nheap != 0)
-		heap_sink(m, 0);
+	if (m->nheap > 1)
+		heap_sift_down(m->heap, m->nheap, sizeof(struct run *), 0,
+			       comes_first);
 	return r < 0 ? r : 0;
 }
 
@@ -313,8 +300,7 @@ int merge_seek(struct merge *m, struct slice key)
 		if (r == 1)
 			m->heap[m->nheap++] = run;
 	}
-	for (size_t i = m->nheap / 2; i-- > 0;)
-		heap_sink(m, i);
+	heap_build(m->heap, m->nheap, sizeof(struct run *), comes_first);
 	m->mapped = true;
 	return 0;
 }

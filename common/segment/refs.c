@@ -13,6 +13,7 @@
  */
 #include "segment/refs.h"
 
+#include "base/algo/radix_sort.h"
 #include "base/err.h"
 #include "segment/walk.h"
 
@@ -33,6 +34,7 @@ uint64_t key_prefix(struct slice key)
 }
 
 #define RECENT_HEADS 256u
+#define REFS_MIN 1024u
 
 struct collect {
 	struct refs *refs;
@@ -40,11 +42,14 @@ struct collect {
 	struct slice first; /* key of all */
 	size_t shared;	    /* bytes of it that all keys begin with */
 	size_t *heads; /* by hash of the key: a place in the list, plus 1 */
+	size_t most;   /* refs in the list */
+	/* The keys to collect are in (after, until]; empty: no bound. */
+	struct slice after, until;
 };
 
 static bool refs_grow(struct refs *refs)
 {
-	size_t cap = refs->cap ? 2 * refs->cap : 1024;
+	size_t cap = refs->cap ? 2 * refs->cap : REFS_MIN;
 	struct ref *list = realloc(refs->list, cap * sizeof(*list));
 
 	if (list == NULL)
@@ -94,16 +99,40 @@ static bool replace_head(struct collect *c, const struct stored_item *item,
 	return false;
 }
 
+static int refs_sort(struct refs *refs, size_t shared);
+
+/* The list is full: frees a quarter of it, by dropping old versions and, if
+ * that is not enough, the highest keys. */
+static int narrow(struct collect *c)
+{
+	struct refs *refs = c->refs;
+	size_t keep = c->most / 4 * 3;
+	int r = refs_sort(refs, c->shared);
+
+	memset(c->heads, 0, RECENT_HEADS * sizeof(*c->heads));
+	if (r != 0 || refs->count <= keep)
+		return r;
+	refs->count = keep;
+	refs->more = true;
+	c->until = ref_key(refs, &refs->list[keep - 1]);
+	return 0;
+}
+
 static int refs_add(void *arg, const struct stored_item *item, uint64_t offset)
 {
 	struct collect *c = arg;
 	struct refs *refs = c->refs;
 
-	if (refs->count == refs->cap && !refs_grow(refs))
-		return no_memory();
 	refs->items++;
 	if (item->version > refs->version)
 		refs->version = item->version;
+	if (refs->count == c->most && narrow(c) != 0)
+		return KV_ENOMEM;
+	if ((c->until.len != 0 && slice_cmp(item->key, c->until) > 0) ||
+	    (c->after.len != 0 && slice_cmp(item->key, c->after) <= 0))
+		return 0;
+	if (refs->count == refs->cap && !refs_grow(refs))
+		return no_memory();
 	if (item->flags & ITEM_TYPED &&
 	    replace_head(c, item, c->seg->base + offset))
 		return 0;
@@ -129,41 +158,14 @@ static void set_prefixes(const struct refs *refs, struct ref *run, size_t n,
 	}
 }
 
-/* Orders n refs by one byte of their prefixes and otherwise as they are. */
-static void sort_by_byte(const struct ref *from, struct ref *to, size_t n,
-			 unsigned shift)
+static uint64_t prefix_of(const void *ref)
 {
-	size_t at[256] = {0}, sum = 0;
-
-	for (size_t i = 0; i < n; i++)
-		at[from[i].prefix >> shift & 255]++;
-	for (unsigned b = 0; b < 256; b++) {
-		size_t count = at[b];
-
-		at[b] = sum;
-		sum += count;
-	}
-	for (size_t i = 0; i < n; i++)
-		to[at[from[i].prefix >> shift & 255]++] = from[i];
+	return ((const struct ref *)ref)->prefix;
 }
 
-static void radix_sort(struct ref *run, struct ref *spare, size_t n)
+static void sort_refs(struct ref *run, struct ref *spare, size_t n)
 {
-	struct ref *from = run, *to = spare, *other;
-	uint64_t differ = 0;
-
-	for (size_t i = 0; i < n; i++)
-		differ |= run[i].prefix ^ run[0].prefix;
-	for (unsigned shift = 0; shift < 64; shift += 8) {
-		if ((differ >> shift & 255) == 0)
-			continue;
-		sort_by_byte(from, to, n, shift);
-		other = from;
-		from = to;
-		to = other;
-	}
-	if (from != run)
-		memcpy(run, from, n * sizeof(*run));
+	radix_sort(run, spare, n, sizeof(*run), prefix_of);
 }
 
 /* A few other keys among the subkeys of a collection would cost them all eight
@@ -178,7 +180,7 @@ static void sort_by_prefix(struct ref *run, struct ref *spare, size_t n)
 		same += run[i].prefix == common;
 	}
 	if (same <= n / 2) {
-		radix_sort(run, spare, n);
+		sort_refs(run, spare, n);
 		return;
 	}
 	at[0] = 0;
@@ -188,8 +190,8 @@ static void sort_by_prefix(struct ref *run, struct ref *spare, size_t n)
 		spare[at[(run[i].prefix >= common) +
 			 (run[i].prefix > common)]++] = run[i];
 	memcpy(run, spare, n * sizeof(*run));
-	radix_sort(run, spare, below);
-	radix_sort(run + below + same, spare, n - below - same);
+	sort_refs(run, spare, below);
+	sort_refs(run + below + same, spare, n - below - same);
 }
 
 /* Of equal prefixes: by key; of one key the newest first, which is the later in
@@ -312,10 +314,15 @@ static int read_all(struct collect *c, uint64_t from)
 	return r;
 }
 
-int refs_collect(struct refs *refs, const struct segment *seg, uint64_t from)
+static int collect(struct refs *refs, const struct segment *seg, uint64_t from,
+		   struct slice after, size_t most)
 {
 	size_t heads[RECENT_HEADS] = {0};
-	struct collect c = {.refs = refs, .seg = seg, .heads = heads};
+	struct collect c = {.refs = refs,
+			    .seg = seg,
+			    .heads = heads,
+			    .most = most,
+			    .after = after};
 	int r;
 
 	*refs = (struct refs){.format = seg->format};
@@ -325,6 +332,21 @@ int refs_collect(struct refs *refs, const struct segment *seg, uint64_t from)
 	if (r != 0)
 		refs_release(refs);
 	return r;
+}
+
+int refs_collect(struct refs *refs, const struct segment *seg, uint64_t from)
+{
+	return collect(refs, seg, from, slice_of(NULL, 0), SIZE_MAX);
+}
+
+int refs_collect_some(struct refs *refs, const struct segment *seg,
+		      struct slice after, size_t memory)
+{
+	/* The sort needs a second list. */
+	size_t most = memory / (2 * sizeof(struct ref));
+
+	return collect(refs, seg, SEGMENT_RECORDS_AT, after,
+		       most > REFS_MIN ? most : REFS_MIN);
 }
 
 void refs_release(struct refs *refs)

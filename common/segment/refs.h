@@ -20,6 +20,7 @@ struct refs {
 	uint64_t items;	  /* before only the newest of each key were kept */
 	uint64_t version; /* the highest of them */
 	uint64_t last;	  /* offset of the last record; 0: there is none */
+	bool more; /* later keys were left out: see refs_collect_some() */
 };
 
 /* First 8 bytes of a key, zero-filled: compares like the key, if different. */
@@ -32,6 +33,11 @@ uint64_t key_prefix(struct slice key);
  */
 MUST_CHECK int refs_collect(struct refs *refs, const struct segment *seg,
 			    uint64_t from);
+/* The same for the whole segment, but only for the first keys that follow
+ * `after` (empty: all) and can be sorted in about `memory` bytes. The numbers
+ * other than `count` still describe all of the segment. */
+MUST_CHECK int refs_collect_some(struct refs *refs, const struct segment *seg,
+				 struct slice after, size_t memory);
 void refs_release(struct refs *refs);
 
 /* The item behind a ref; it was checked when it was collected. */

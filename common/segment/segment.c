@@ -120,6 +120,7 @@ void segment_free(struct segment *seg)
 	if (seg->base != NULL)
 		file_unmap(seg->file, seg->base, seg->mapped);
 	file_close(seg->file);
+	file_close(seg->former_file);
 	free(seg);
 }
 

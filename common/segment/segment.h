@@ -11,6 +11,7 @@
 #define STORE_SEGMENT_H
 
 #include "fs/fs.h"
+#include "segment/format.h"
 #include "segment/live_bits.h"
 
 struct segment_index;
@@ -30,6 +31,8 @@ struct segment {
 	unsigned slot;	 /* in the store's table; see location.h */
 	enum segment_state state;
 	struct file *file;
+	struct file *former_file; /* a copy has replaced it, but other threads
+				     may still use it; or NULL */
 	const char *base; /* mapping of the whole file; NULL while planned, and
 			     before segment_need_map() */
 	uint64_t mapped;  /* bytes */
@@ -38,11 +41,12 @@ struct segment {
 	uint64_t records;
 	uint64_t least_end; /* its records go at least up to here; 0: not known
 			     */
-	bool unvouched; /* no record says yet that the last group is synced */
-	bool failed;	/* a sync failed: never write to this file again */
-	bool victim;	/* compaction is at work on it */
-	bool revived;	/* a victim got items back: it is not to go */
-	bool damaged;	/* has live items that cannot be read: it stays */
+	bool unvouched;	 /* no record says yet that the last group is synced */
+	bool failed;	 /* a sync failed: never write to this file again */
+	bool needs_copy; /* a sync found no space: see segment_seal_copy() */
+	bool victim;	 /* compaction is at work on it */
+	bool revived;	 /* a victim got items back: it is not to go */
+	bool damaged;	 /* has live items that cannot be read: it stays */
 	bool doubted; /* damage was seen: reads compare items with its index */
 	bool mended;  /* something was put back, and is not synced yet */
 	uint64_t asked; /* parts that were read a second time; see damage.c */
@@ -226,5 +230,17 @@ MUST_CHECK int segment_write_seal(const struct segment *seg,
 				  bool *written);
 /* Writes the seal that was read once more, and syncs it. 0 or -errno. */
 MUST_CHECK int segment_repeat_seal(const struct segment *seg);
+
+/* The key of the item at that offset, unverified. Empty if its length is so
+ * damaged that it would end after the segment. */
+static inline struct slice segment_item_key(const struct segment *seg,
+					    uint64_t at)
+{
+	struct slice key = item_key(seg->base + at);
+
+	return (uint64_t)(key.data - seg->base) + key.len <= seg->tail
+		       ? key
+		       : slice_of(seg->base + at, 0);
+}
 
 #endif

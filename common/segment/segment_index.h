@@ -49,10 +49,12 @@ struct index_entry {
 	unsigned flags;
 };
 
-/* Writes it durably. */
+/* Writes it durably. If sorting all keys at once would take more than `memory`
+ * bytes, it reads the segment several times. Besides that it needs 1 MiB and
+ * the filter. *records: those of the segment. */
 MUST_CHECK int segment_index_write(struct fs *fs, const char *dir,
-				   const struct segment *seg,
-				   const struct refs *refs);
+				   const struct segment *seg, size_t memory,
+				   uint64_t *records);
 
 /* Reads the header and, if the segment is mapped, maps the index as well.
  * KV_ENOTFOUND if there is none; KV_EDAMAGED if it is not whole or not that

@@ -7,6 +7,8 @@
 #include "segment/segment_index.h"
 
 #include <errno.h>
+#include <stdlib.h>
+#include <sys/param.h>
 
 #define RECORD_BYTES (1u << 20)
 
@@ -153,17 +155,75 @@ int segment_writer_seal(struct segment_writer *w, const char *manifest,
 	return r == 0 ? segment_map(seg) : r;
 }
 
+static int write_copy(const struct segment *seg,
+		      const struct segment_seal *seal, struct file *f)
+{
+	const struct segment copy = {.seed = seg->seed, .file = f};
+	bool written;
+	int r = 0;
+
+	for (uint64_t at = 0; at < seg->tail && r == 0; at += FS_SYNC_BYTES) {
+		r = file_pwrite(f, seg->base + at,
+				MIN(seg->tail - at, FS_SYNC_BYTES), at);
+		if (r == 0)
+			r = file_sync(f);
+	}
+	if (r == 0)
+		r = segment_file_prepare(f, seg->tail, seg->mapped, true);
+	return r == 0 ? segment_write_seal(&copy, seal, &written) : r;
+}
+
+static int replace_by_copy(struct fs *fs, const char *dir, const char *path,
+			   const struct segment *seg,
+			   const struct segment_seal *seal)
+{
+	uint64_t lost = fs_lost_pages();
+	struct file *f;
+	int r = fs_replace_begin(fs, path, &f, NULL);
+
+	if (r != 0)
+		return r;
+	r = write_copy(seg, seal, f);
+	if (r == 0 && fs_lost_pages() != lost)
+		r = -EIO;
+	if (r == 0)
+		return fs_replace_end(fs, dir, path, f, "", 0);
+	fs_replace_abort(fs, path, f);
+	return r;
+}
+
+int segment_seal_copy(struct fs *fs, const char *dir, const struct segment *seg,
+		      const struct segment_seal *seal, struct file **out)
+{
+	char *path = segment_path(dir, seg->header.number, SEGMENT_LOG);
+	int r = path != NULL ? replace_by_copy(fs, dir, path, seg, seal)
+			     : -ENOMEM;
+
+	if (r == 0)
+		r = fs_open(fs, path, FS_WRITE, out);
+	free(path);
+	if (r != 0)
+		return r;
+	r = file_remap(*out, seg->base, 0, seg->mapped);
+	if (r != 0) {
+		file_close(*out);
+		*out = NULL;
+	}
+	return r;
+}
+
+int segment_make_index_within(struct fs *fs, const char *dir,
+			      const struct segment *seg, size_t memory,
+			      uint64_t *records, struct segment_index **out)
+{
+	int r = segment_index_write(fs, dir, seg, memory, records);
+
+	return r == 0 ? segment_index_open(fs, dir, seg, out) : r;
+}
+
 int segment_make_index(struct fs *fs, const char *dir,
 		       const struct segment *seg, uint64_t *records,
 		       struct segment_index **out)
 {
-	struct refs refs;
-	int r = refs_collect(&refs, seg, SEGMENT_RECORDS_AT);
-
-	if (r != 0)
-		return r;
-	*records = refs.records;
-	r = segment_index_write(fs, dir, seg, &refs);
-	refs_release(&refs);
-	return r == 0 ? segment_index_open(fs, dir, seg, out) : r;
+	return segment_make_index_within(fs, dir, seg, SIZE_MAX, records, out);
 }

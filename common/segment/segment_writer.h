@@ -48,10 +48,24 @@ MUST_CHECK int segment_writer_flush(struct segment_writer *w);
 MUST_CHECK int segment_writer_seal(struct segment_writer *w,
 				   const char *manifest, uint64_t now_ms);
 
+/* Seals a segment whose file must not be synced again: a sealed copy takes its
+ * name, and the mapping shows that. *out is to replace seg->file. After a
+ * failure the name has the old file or the copy, and the call may be repeated.
+ */
+MUST_CHECK int segment_seal_copy(struct fs *fs, const char *dir,
+				 const struct segment *seg,
+				 const struct segment_seal *seal,
+				 struct file **out);
+
 /* Makes the index of a segment that is sealed, or about to be, and opens it.
  * 0 or KV_E... */
 MUST_CHECK int segment_make_index(struct fs *fs, const char *dir,
 				  const struct segment *seg, uint64_t *records,
 				  struct segment_index **out);
+/* The same with a limit for the sort: see segment_index_write(). */
+MUST_CHECK int segment_make_index_within(struct fs *fs, const char *dir,
+					 const struct segment *seg,
+					 size_t memory, uint64_t *records,
+					 struct segment_index **out);
 
 #endif

@@ -661,6 +661,9 @@ static int open_all(struct server *server)
 	/* The lock of the store is held: a socket file that is still there is
 	 * a dead server's. */
 	r = open_listeners(server);
+	if (r == 0)
+		r = disk_watch_start(&server->info.disk, server->options.log,
+				     server->options.log_arg);
 	return r == 0 ? threads_start(&server->threads) : r;
 }
 
@@ -679,20 +682,23 @@ void server_options_complete(struct server_options *options)
 			MIN(SERVER_MAX_LINE, memory_request_max(&shares));
 }
 
-int server_open(struct server **out, const struct server_options *options)
+static struct server *server_new(const struct server_options *options)
 {
 	struct server *server = calloc(1, sizeof(*server));
-	char text[ERR_TEXT_MAX];
-	int r;
 
 	if (server == NULL)
-		return err_set(KV_ENOMEM, "out of memory");
+		return NULL;
 	server->options = *options;
 	server_options_complete(&server->options);
 	memory_budget_init(&server->memory, server->options.max_memory);
-	memory_budget_measure(&server->memory);
-	allocator_tune(server->memory.limit);
-	r = open_all(server);
+	return server;
+}
+
+/* Closes the server if `r` is an error. */
+static int finish_open(struct server **out, struct server *server, int r)
+{
+	char text[ERR_TEXT_MAX];
+
 	if (r != 0) {
 		snprintf(text, sizeof(text), "%s", err_text());
 		server_close(server);
@@ -702,6 +708,37 @@ int server_open(struct server **out, const struct server_options *options)
 	return 0;
 }
 
+int server_open(struct server **out, const struct server_options *options)
+{
+	struct server *server = server_new(options);
+
+	if (server == NULL)
+		return err_set(KV_ENOMEM, "out of memory");
+	memory_budget_measure(&server->memory);
+	allocator_tune(server->memory.limit);
+	return finish_open(out, server, open_all(server));
+}
+
+int server_open_embedded(struct server **out,
+			 const struct server_options *options,
+			 const struct store_options *store)
+{
+	struct server *server = server_new(options);
+	int r;
+
+	if (server == NULL)
+		return err_set(KV_ENOMEM, "out of memory");
+	server->store_options = *store;
+	server_info_init(&server->info, "", "", NULL);
+	r = store_open(&server->store, options->dir, store);
+	return finish_open(out, server, r == 0 ? open_team(server) : r);
+}
+
+struct hub *server_hub(const struct server *server)
+{
+	return server->hub;
+}
+
 const char *server_address(const struct server *server)
 {
 	return server->address.data;
@@ -709,10 +746,10 @@ const char *server_address(const struct server *server)
 
 int server_run(struct server *server)
 {
-	int r = uv_run(server->hub->loop, UV_RUN_DEFAULT);
 	const char *why;
+	int r;
 
-	(void)r; /* handles are still open: uv_stop() ended it */
+	threads_run(&server->threads);
 	r = server->store != NULL ? store_failed(server->store, &why) : 0;
 	return r != 0 ? err_set(r, "%s", why) : 0;
 }
@@ -747,6 +784,7 @@ int server_close(struct server *server)
 	blocked_free(server->threads.blocked);
 	if (server->store != NULL)
 		r = store_close(server->store);
+	disk_watch_stop(&server->info.disk);
 	search_free(server->store_options.secondary);
 	fs_unlock(server->fs);
 	users_close(server->users);

@@ -23,6 +23,7 @@ struct node_options;
 struct rados_options;
 struct search_options;
 struct server;
+struct store_options;
 
 #define SERVER_MAX_LINE ((size_t)256 << 20)
 #define SERVER_MAX_BUFFERS ((size_t)512 << 20)
@@ -86,6 +87,14 @@ struct server_options {
 void server_options_complete(struct server_options *options);
 
 int server_open(struct server **out, const struct server_options *options);
+
+/* For the simulator: a server without listeners, signal handlers or a memory
+ * guard, whose store is opened with `store`. The caller runs the hub's loop,
+ * and passes connections to session_adopt(). */
+int server_open_embedded(struct server **out,
+			 const struct server_options *options,
+			 const struct store_options *store);
+struct hub *server_hub(const struct server *server);
 
 /* "127.0.0.1:65432, [::1]:65432 and /path/kv.sock" */
 const char *server_address(const struct server *server);

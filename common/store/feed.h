@@ -10,6 +10,9 @@
  * Compaction releases no segment during a base, unless the disk is nearly full
  * or the reader stalls; the feed then fails. Afterwards it holds nothing.
  *
+ * A cursor may also name one key. The feed then sends only its current item,
+ * with which a backup replaces a value that it received damaged.
+ *
  * Threads and errors: as in store.h.
  */
 #ifndef STORE_FEED_H
@@ -27,11 +30,16 @@ struct feed_position {
 #define FEED_CURSOR_MAX 72u
 void feed_cursor(const struct feed_position *p, char text[FEED_CURSOR_MAX]);
 
+/* Appends the cursor of a key: this prefix, and the key in hexadecimal. */
+#define FEED_KEY_CURSOR "key:"
+void feed_key_cursor(struct slice key, struct buf *out);
+
 enum feed_flags {
 	FEED_BASE_BEGINS = 1,
 	FEED_BASE_ENDS = 2,
 	FEED_POSITION = 4, /* all records up to `at` are sent, and no others */
 	FEED_CURRENT = 8,  /* and the store has committed no more */
+	FEED_ITEM_ENDS = 16, /* all of the key's item is sent, if it has one */
 };
 
 /* In front of each chunk. The bytes after it continue the records of one

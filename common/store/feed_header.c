@@ -14,6 +14,13 @@ void feed_cursor(const struct feed_position *p, char text[FEED_CURSOR_MAX])
 		 p->stamp, p->segment, p->offset);
 }
 
+void feed_key_cursor(struct slice key, struct buf *out)
+{
+	buf_append_str(out, FEED_KEY_CURSOR);
+	for (size_t i = 0; i < key.len; i++)
+		buf_printf(out, "%02x", (unsigned char)key.data[i]);
+}
+
 void feed_header_encode(char *to, const struct feed_header *h)
 {
 	put_le64(to, h->flags);

@@ -1,9 +1,9 @@
 /*
  * liveness.h - the state of the segments' liveness bitmaps (secondary.h).
  *
- * With a key directory, exec/liveness.c builds them and store_account() keeps
+ * With a key directory, access/liveness.c builds them and store_account() keeps
  * them up to date. A store opened on demand reads them from a file instead
- * (exec/live_file.c), and replays the log after them (exec/live_replay.c).
+ * (access/live_file.c), and replays the log after them (access/live_replay.c).
  */
 #ifndef STORE_LIVENESS_H
 #define STORE_LIVENESS_H

@@ -16,8 +16,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#define LOCK_RETRY_MS 10
-
 /* What the last writer has left in DIR/lock; "" if there is no such file. */
 static void read_owner(struct fs *fs, const char *dir, char *text)
 {

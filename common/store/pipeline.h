@@ -16,15 +16,14 @@ struct pipeline {
 	struct group *retired;	   /* its memory is for the next; or NULL */
 	struct store_flush *flush; /* under way */
 	struct file *mark_file;	   /* DIR/kv.mark, or NULL; the flush's */
-	struct steps *steps;	   /* a record that is being applied; or NULL */
+	char *stray; /* the flush's: a rolled-back segment's file, or NULL */
+	struct steps *steps; /* a record that is being applied; or NULL */
 	struct steps_outcome *stepped;	  /* waits for store_step(); or NULL */
 	char encoded[TXN_LIST_REPLY_MAX]; /* what that returned of a command */
-	struct buf output, messages;	  /* of a detached command */
-	uint64_t steps_ended_ms;
-	uint64_t long_txn_ms; /* how long the last one took */
-	uint64_t frozen_ms; /* the expiry clock during a long transaction, or 0
-			     */
-	size_t waiting;	    /* bytes in groups */
+	struct buf messages; /* that a long command has published */
+	uint64_t frozen_ms;  /* the expiry clock stands at this time; 0: it runs
+			      */
+	size_t waiting;	     /* bytes in groups */
 	/* Sequence numbers; in a replicated store they are versions. */
 	uint64_t appended;
 	uint64_t durable;

@@ -66,13 +66,6 @@ MUST_CHECK int store_register_walk(struct store *s, const struct range *range,
 				   struct slice after, store_register_fn *fn,
 				   void *arg);
 
-/* Calls store_fetch_key() (fetch.h) for the items that such a walk would read,
- * up to so many keys or stored bytes. While the store is in memory, it checks a
- * few only. */
-void store_register_fetch(struct store *s, const struct range *range,
-			  struct slice after, size_t keys, size_t bytes,
-			  struct progress *p);
-
 /* Whether such a walk of that prefix would find a key. No item is read. */
 bool store_register_any(struct store *s, struct slice prefix);
 

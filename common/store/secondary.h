@@ -36,6 +36,11 @@ struct secondary_ops {
 	void (*job_run)(struct secondary *x, void *job);
 	int (*job_end)(struct secondary *x, void *job);
 
+	/* The next piece of a pass over the index's files, as a job; NULL: the
+	 * pass has ended. It reads about *bytes past the page cache. Its end is
+	 * KV_EDAMAGED if it has found something, which is then rebuilt. */
+	void *(*scrub_begin)(struct secondary *x, uint64_t *bytes);
+
 	/* Whether a search should wait for background work first. */
 	bool (*lags)(struct secondary *x);
 

@@ -14,6 +14,8 @@ uint64_t store_expiry_clock(const struct store *s)
 {
 	uint64_t now = store_now(s);
 
+	if (s->commit.frozen_ms != 0)
+		return s->commit.frozen_ms;
 	return now > s->keys.expiry_floor ? now : s->keys.expiry_floor;
 }
 

@@ -116,23 +116,12 @@ bool store_search_lags(struct store *s);
  * The result is that of the last write; the store is gone either way. */
 int store_close(struct store *s);
 
-/* Carries out one request, in a transaction of its own. The reply's slices live
- * until the next call on this store. Writes are applied at once and durable
- * later: see reply.after. */
-void store_execute(struct store *s, const struct request *req,
-		   struct reply *reply);
-
-/* The same for a request without `in_steps`. False: it has turned out to be a
- * long transaction, and nothing was done. */
-bool store_execute_short(struct store *s, const struct request *req,
-			 struct reply *reply);
-
 /*
- * Long writes and transactions. One of very many changes or bytes, or of much
- * work, that has `in_steps` is only begun by store_execute(), which keeps a
- * copy; its reply is `unfinished`. store_step() carries out the next part of
- * it, a millisecond or two; true when it is over: then *reply says how it went.
- * Its slices last until store_step_forget() or the next long write.
+ * Long writes. One of very many changes or bytes that has `in_steps` is only
+ * begun by store_execute(), which keeps a copy; its reply is `unfinished`.
+ * store_step() carries out the next part of it, a millisecond or two; true when
+ * it is over: then *reply says how it went. Its slices last until
+ * store_step_forget() or the next long write.
  *
  * In between others may look keys up, and see what was there before. Whatever
  * else is asked of the store completes the write first, in one go; who can wait
@@ -142,6 +131,10 @@ bool store_execute_short(struct store *s, const struct request *req,
 bool store_step(struct store *s, struct reply *reply);
 void store_step_forget(struct store *s);
 bool store_is_in_steps(const struct store *s);
+
+/* The client of that stream (txn/request.h) has disconnected. Its snapshots end
+ * in a few seconds, unless it reconnects and continues. */
+void store_hang_up(struct store *s, uint64_t stream);
 
 /* Bytes that open snapshots hold besides the key directory's memory. Under
  * memory pressure, store_shed_history() ends the large snapshots of scans, and
@@ -318,24 +311,5 @@ MUST_CHECK int store_check(const char *dir, struct fs *fs,
 MUST_CHECK int store_check_all(const char *dir, struct fs *fs,
 			       struct store_check_report *report,
 			       struct buf *all);
-
-/*
- * Copies everything that is sound in a damaged store into a new one, of each
- * key the newest item, and calls `lost` with a line of text for each file, each
- * range of bytes and each key that could not be read. 0 even if much is lost:
- * the report tells.
- */
-typedef void store_lost_fn(void *arg, const char *line);
-struct store_salvage_report {
-	uint64_t segments, records;
-	uint64_t kept;	     /* keys in the new store */
-	uint64_t older_keys; /* of them, those whose newest value is lost */
-	uint64_t lost_bytes, lost_keys;
-	bool unnamed;	 /* more keys may be lost, or older */
-	uint64_t losses; /* calls of `lost` */
-};
-MUST_CHECK int store_salvage(const char *dir, const char *to_dir, struct fs *fs,
-			     store_lost_fn *lost, void *arg,
-			     struct store_salvage_report *report);
 
 #endif

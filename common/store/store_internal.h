@@ -8,10 +8,10 @@
  *	read/     verified reads, damaged items, snapshots
  *	write/    append, rollback, flush, expiry, collection of subkeys
  *	replica/  commit, truncation, healing, snapshots for and from peers
- *	exec/     requests, transactions, subscribers, registers, search
+ *	access/   lookups, subscribers, registers, liveness, opening on demand
  *	compact/  background work
  *	open/     opening, recovery, upgrade, closing
- *	repair/   check, scrub, salvage, quarantine
+ *	repair/   check, scrub, quarantine
  */
 #ifndef STORE_STORE_INTERNAL_H
 #define STORE_STORE_INTERNAL_H
@@ -77,10 +77,23 @@ struct background {
 
 /* See write/collect.h. */
 struct collector {
+	LIST_HEAD(, builder) builders;
 	struct buf suspects; /* of generations */
 	bool swept;	     /* no further sweep has to begin */
 	uint64_t sweep_at;   /* the sweep's last generation; 0: none runs */
 	uint64_t retry_ms;   /* when to sweep again after damage; 0: never */
+};
+
+/* The search of write/derived.c, for one damaged system key. */
+struct derivation {
+	bool running;
+	location at;	     /* of the damaged item */
+	uint64_t generation; /* of an owner record; 0: it is the dimension */
+	uint64_t rollbacks;  /* store.rollbacks when it began */
+	struct buf after;    /* the last key examined */
+	bool met_damage;
+	size_t turn;	   /* in the list of damaged items */
+	uint64_t retry_ms; /* for owner records: not before */
 };
 
 struct store {
@@ -92,6 +105,7 @@ struct store {
 	struct health health;
 	struct background work;
 	struct collector collector;
+	struct derivation derivation;
 	struct identity ident;
 	struct scrub_state scrub;
 	struct store_stats stats;

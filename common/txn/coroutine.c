@@ -10,13 +10,16 @@
 
 #include <assert.h>
 #include <semaphore.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 struct coroutine {
-	void (*run)(void *arg);
+	int (*run)(void *arg);
 	void *arg;
-	size_t quantum, left;
-	bool returned;
+	size_t left; /* of the quantum */
+	bool cancelled, held;
+	int result;
+	char why[ERR_TEXT_MAX];
 	pthread_t thread;
 	sem_t resumed, yielded;
 };
@@ -35,8 +38,9 @@ static void *thread_main(void *arg)
 
 	await(&c->resumed);
 	coroutine_running = c;
-	c->run(c->arg);
-	c->returned = true;
+	c->result = c->run(c->arg);
+	assert(c->result <= 0);
+	snprintf(c->why, sizeof(c->why), "%s", err_text());
 	sem_post(&c->yielded);
 	return NULL;
 }
@@ -48,15 +52,15 @@ static void destroy(struct coroutine *c)
 	free(c);
 }
 
-int coroutine_new(struct coroutine **out, void (*run)(void *arg), void *arg,
-		  size_t quantum)
+int coroutine_new(struct coroutine **out, int (*run)(void *arg), void *arg)
 {
 	struct coroutine *c = malloc(sizeof(*c));
 	int r;
 
 	if (c == NULL)
 		return err_set(KV_ENOMEM, "out of memory for a thread");
-	*c = (struct coroutine){.run = run, .arg = arg, .quantum = quantum};
+	*c = (struct coroutine){
+		.run = run, .arg = arg, .result = COROUTINE_YIELDED};
 	sem_init(&c->resumed, 0, 0);
 	sem_init(&c->yielded, 0, 0);
 	r = thread_start(&c->thread, thread_main, c);
@@ -69,27 +73,65 @@ int coroutine_new(struct coroutine **out, void (*run)(void *arg), void *arg,
 	return 0;
 }
 
-bool coroutine_resume(struct coroutine *c)
+static int switch_to(struct coroutine *c)
 {
 	assert(coroutine_running != c);
-	c->left = c->quantum;
 	sem_post(&c->resumed);
 	await(&c->yielded);
-	if (!c->returned)
-		return false;
-	pthread_join(c->thread, NULL);
-	destroy(c);
-	return true;
+	if (c->result != COROUTINE_YIELDED)
+		pthread_join(c->thread, NULL);
+	return c->result;
 }
 
-void coroutine_spend_slow(size_t units)
+int coroutine_resume(struct coroutine **c, size_t quantum)
+{
+	int r;
+
+	(*c)->left = quantum;
+	r = switch_to(*c);
+	if (r == COROUTINE_YIELDED)
+		return r;
+	if (r != 0)
+		(void)err_set(r, "%s", (*c)->why);
+	destroy(*c);
+	*c = NULL;
+	return r;
+}
+
+void coroutine_cancel(struct coroutine **c)
+{
+	if (*c == NULL)
+		return;
+	(*c)->cancelled = true;
+	(*c)->left = 0;
+	(void)switch_to(*c);
+	destroy(*c);
+	*c = NULL;
+}
+
+int coroutine_yield(void)
 {
 	struct coroutine *c = coroutine_running;
 
-	if (units < c->left) {
-		c->left -= units;
-		return;
+	if (!c->cancelled && !c->held) {
+		sem_post(&c->yielded);
+		await(&c->resumed);
 	}
-	sem_post(&c->yielded);
-	await(&c->resumed);
+	return c->cancelled ? KV_EUNAVAILABLE : 0;
+}
+
+void coroutine_hold(bool held)
+{
+	if (coroutine_running != NULL)
+		coroutine_running->held = held;
+}
+
+int coroutine_spend_slow(size_t units)
+{
+	struct coroutine *c = coroutine_running;
+
+	if (units >= c->left)
+		return coroutine_yield();
+	c->left -= units;
+	return 0;
 }

@@ -15,26 +15,38 @@
 /* Bytes that take about one unit of work to copy or unmap. */
 #define COROUTINE_UNIT_BYTES 1024u
 
+#define COROUTINE_YIELDED 1
+
 struct coroutine;
 
-/* `run` starts with the first resume. 0, or KV_E... with err_text(). */
-int coroutine_new(struct coroutine **out, void (*run)(void *arg), void *arg,
-		  size_t quantum);
+/* `run` starts with the first resume. Both return 0, or KV_E... with
+ * err_text(). */
+int coroutine_new(struct coroutine **out, int (*run)(void *arg), void *arg);
 
-/* Runs it until it yields. True: it has returned, and has been freed. */
-bool coroutine_resume(struct coroutine *c);
+/* Runs *c for that many units of work. COROUTINE_YIELDED, or the result of
+ * `run`: then it has been freed, and *c is NULL. */
+int coroutine_resume(struct coroutine **c, size_t quantum);
+
+/* Runs *c to its end without further yields, and frees it. *c may be NULL. */
+void coroutine_cancel(struct coroutine **c);
 
 /* The one that this thread runs, or NULL. */
 extern _Thread_local struct coroutine *coroutine_running;
 
-void coroutine_spend_slow(size_t units);
+/* Within a coroutine. Data that others use must be consistent at this point.
+ * 0, or KV_EUNAVAILABLE if it is cancelled. */
+int coroutine_yield(void);
+
+/* While it is held, the running coroutine, if any, does not yield. */
+void coroutine_hold(bool held);
+
+int coroutine_spend_slow(size_t units);
 
 /* Counts work, and yields when the quantum is used up. Outside a coroutine it
- * does nothing. Data that others use must be consistent at this point. */
-static inline void coroutine_spend(size_t units)
+ * does nothing. */
+static inline int coroutine_spend(size_t units)
 {
-	if (coroutine_running != NULL)
-		coroutine_spend_slow(units);
+	return coroutine_running != NULL ? coroutine_spend_slow(units) : 0;
 }
 
 #endif

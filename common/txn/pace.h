@@ -1,24 +1,55 @@
 /*
- * pace.h - lets a back end bound the work of an operation that cannot keep its
- * own position (txn_suspend()), such as a write of many elements.
+ * pace.h - lets a back end bound the work that an operation does in one
+ * iteration of the event loop.
  *
  * The back end may pause the transaction to run it again as a coroutine, yield
- * if it is one (coroutine.h), or fail it. Whatever the transaction has
- * read stays valid and current across a yield.
+ * if it is one (coroutine.h), or fail it. What the transaction has read stays
+ * valid across a yield.
  */
 #ifndef TXN_PACE_H
 #define TXN_PACE_H
 
+#include "txn/coroutine.h"
 #include "txn/txn.h"
 
+/* A unit is the work of visiting or changing one key, or this many bytes. */
+#define PACE_UNIT_BYTES 512u
 #define PACE_UNITS 64u /* between two calls of txn_ops.pace */
 
-/* Counts the work of visiting or changing one key. True: it has ended the
- * transaction, with txn.failed. */
-static inline bool txn_pace(struct txn *t)
+bool txn_pace_slow(struct txn *t);
+
+/* Counts work. True: it has ended the transaction, with txn.failed. */
+static inline bool txn_pace(struct txn *t, uint64_t units)
 {
-	return (++t->effort % PACE_UNITS == 0 || t->paces_each) &&
-	       t->ops->pace != NULL && t->ops->pace(t);
+	t->work += units;
+	return t->work - t->paced >= PACE_UNITS && txn_pace_slow(t);
 }
+
+/* ---- for back ends that fetch ranges from elsewhere, page by page ---- */
+
+/* So many of their reads run as coroutines at a time. */
+#define PAGED_READS_MAX 32u
+
+/* Their txn_ops.pace. With txn.may_detach, a long run in place pauses with
+ * txn.detached, and is to run again as a coroutine. */
+int txn_pace_paged(struct txn *t, uint64_t units);
+
+static inline bool request_may_page(const struct request *req)
+{
+	return req->op == OP_COMMAND && req->call->traits.reads_only &&
+	       req->call->may_detach != NULL &&
+	       req->call->may_detach(req->call);
+}
+
+/* Several operations may have to run again for a key, so they keep all pages.
+ */
+static inline bool txn_may_await(const struct txn *t)
+{
+	return coroutine_running != NULL && !t->indivisible;
+}
+
+/* After txn_pause(): a coroutine yields, and goes on when its driver has
+ * fetched what was missing. False: the transaction has to end. */
+bool txn_await(struct txn *t);
 
 #endif

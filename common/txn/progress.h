@@ -6,9 +6,7 @@
  *
  * A paused run has changed nothing, and its reply has `paused` set. The request
  * waits for values to be read from disk (`fetch`), for a search (`search`), or
- * only for the next iteration of the event loop. Most operations then start
- * over. A long read saves its position with txn_suspend(), and continues in a
- * snapshot.
+ * only for the next iteration of the event loop. It then starts over.
  *
  * Threads: inside the coordinator's.
  */
@@ -19,11 +17,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Work in one run, in units of about one visited key. */
+/* Work in one run, in the units of txn_pace(). */
 #define PROGRESS_STEP ((uint64_t)2048)
-#define PROGRESS_UNIT_BYTES 512u
 
-/* Work of one connection's long reads in one iteration. */
+/* Work of one connection's requests in one iteration. */
 #define PROGRESS_TURN (4 * PROGRESS_STEP)
 
 struct fetch;
@@ -31,7 +28,7 @@ struct fetcher;
 struct search_job;
 
 struct progress {
-	struct fetcher *fetcher; /* see store/fetch.h; NULL: block instead */
+	struct fetcher *fetcher; /* see exec/fetch.h; NULL: block instead */
 	/* The caller will not run the request again: the coordinator keeps it,
 	 * with progress_move(), and replies later. */
 	bool hand_over;
@@ -40,22 +37,27 @@ struct progress {
 	/* The rest belongs to one request. */
 	bool paused;	  /* at least once */
 	bool catches_up;  /* it waits until expired keys have been removed */
-	bool is_long;	  /* it waits to run as a coroutine: see pace.h */
 	unsigned fetches; /* runs in a row that waited for the disk */
 	struct fetch *fetch;
-	struct search_job *search; /* see store/search_job.h */
-	uint64_t snapshot;	   /* that it reads; 0: none */
+	struct search_job *search; /* see exec/search_job.h */
 	uint64_t done; /* keys or bytes so far, for interim replies */
-	void *state;   /* the operation's; see txn_suspend() */
-	void (*release)(void *state);
-	size_t held; /* bytes that the state holds */
 };
 
-/* Frees the operation's state. A store's requests end with
- * store_progress_end() instead. */
-void progress_release(struct progress *p);
+/* Clears the request's part. A store's requests end with progress_release(). */
+static inline void progress_reset(struct progress *p)
+{
+	*p = (struct progress){
+		.fetcher = p->fetcher,
+		.hand_over = p->hand_over,
+		.spent = p->spent,
+	};
+}
 
 /* Moves the request's part. */
-void progress_move(struct progress *to, struct progress *from);
+static inline void progress_move(struct progress *to, struct progress *from)
+{
+	*to = *from;
+	progress_reset(from);
+}
 
 #endif

@@ -69,7 +69,6 @@ struct cluster_order {
 };
 
 struct buf;
-struct hub;
 struct progress;
 struct rights;
 struct txn_call;
@@ -213,6 +212,12 @@ struct request_once {
 	bool again;
 };
 
+/* The fencing token of a forwarded request: coord/forward/fence.h. */
+struct request_fence {
+	uint64_t sender; /* 0: there is none */
+	uint32_t term, epoch;
+};
+
 /* Where a request came from. */
 struct request_source {
 	/* The request as it came, where its protocol has it as bytes. */
@@ -223,6 +228,7 @@ struct request_source {
 	/* Another node has forwarded it: it is carried out here or not at all.
 	 */
 	bool from_peer;
+	struct request_fence fence;
 	/* The client's connection: the ID of the session, shifted left by
 	 * STREAM_BITS. If it is a peer's, the low bits tell its clients apart.
 	 * Requests of one stream run in order. */
@@ -265,6 +271,7 @@ struct job_options {
 	/* Set by the coordinator: */
 	bool durable;	/* job state may be written */
 	bool stays;	/* the move has failed: back off instead */
+	bool lenient;	/* it met damage that does not heal; see ops/lock.c */
 	uint64_t stamp; /* unlock in Ceph: only if the lock has it; 0: any */
 };
 
@@ -482,7 +489,6 @@ struct reply {
 		struct { /* info */
 			struct info_line *info;
 			size_t ninfo;
-			const struct hub *hub; /* that was asked; or NULL */
 		};
 	};
 	struct job_outcome job;
@@ -499,9 +505,9 @@ struct reply {
 	/* Nor before coord->confirmed has reached this: see coord.h. */
 	uint64_t confirm;
 	bool wrote;	  /* it appended to the log */
-	bool unfinished;  /* no reply yet: see coord/task.h */
+	bool unfinished;  /* no reply yet: see exec/task.h */
 	bool paused;	  /* nor has it begun to write: see progress.h */
-	bool detached;	  /* a clone of the request runs in steps */
+	bool detached;	  /* it is long: see exec/long_txn.h */
 	uint32_t expired; /* tombstones that were logged before it ran */
 	/* It may be out of date (stale_ok, and the node does not lead): by at
 	 * least so many entries of the log, and heard of the leader so long

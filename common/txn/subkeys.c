@@ -25,7 +25,7 @@ static void fail_memory(struct txn *t)
 
 static bool can_get(struct txn *t)
 {
-	(void)txn_pace(t);
+	(void)txn_pace(t, 1);
 	if (t->failed == 0 && t->ops->subkeys == NULL)
 		t->failed = err_set(KV_EUSAGE, "this mode has no collections");
 	return t->failed == 0;
@@ -73,7 +73,7 @@ static void track(struct txn *t, const struct change *c)
 
 static void change(struct txn *t, const struct change *c)
 {
-	(void)txn_pace(t);
+	(void)txn_pace(t, 1);
 	if (t->failed == 0)
 		t->failed = write_set_put(&t->writes, c);
 	if (t->failed == 0 && t->writes.added != NULL)
@@ -109,7 +109,7 @@ static bool begin_range(struct txn *t)
 	for (size_t i = 0; i < w->n && t->failed == 0; i++) {
 		if (key_is_subkey(w->list[i].key))
 			track(t, &w->list[i]);
-		(void)txn_pace(t);
+		(void)txn_pace(t, 1);
 	}
 	if (t->failed != 0)
 		write_set_release(w);
@@ -309,7 +309,7 @@ static void merge(struct txn *t, const struct range *range,
 			skip_run(t, range);
 		else
 			c->ops->next(t);
-		(void)txn_pace(t);
+		(void)txn_pace(t, 1);
 	}
 }
 

@@ -27,7 +27,7 @@ void txn_subkey_scan(struct txn *t, const struct range *range,
 		     struct slice after, txn_scan_fn *fn, void *arg);
 
 /* This and the next take O(log n), times the logarithm of the transaction's
- * changes in the range. In a snapshot they scan. */
+ * changes in the range. */
 uint64_t txn_subkey_count(struct txn *t, const struct range *range);
 
 /* The range's key with `n` keys before it, in the transaction's memory; false:

@@ -40,7 +40,8 @@ typedef bool txn_scan_fn(void *arg, struct slice key);
 
 struct txn_stats {
 	const char *dir;
-	bool in_ceph; /* then nothing else is known */
+	bool in_ceph;	 /* then nothing else is known */
+	bool replicated; /* other nodes can repair a damaged item */
 	uint64_t keys, keys_with_ttl;
 	uint64_t version;     /* of the last write */
 	uint64_t index_bytes; /* memory */
@@ -112,9 +113,6 @@ struct txn_ops {
 	/* As seek; the cursor keeps its position in *at. */
 	void (*seek_snapshot)(struct txn *t, uint64_t id, uint64_t *at);
 	void (*end_snapshot)(struct txn *t, uint64_t id);
-	/* Makes later runs read the range as it is now. False: the operation is
-	 * to start over, or txn.failed if it is no longer paused. */
-	bool (*freeze)(struct txn *t, const struct range *range);
 	/* The range's key with `n` keys before it, without a scan; false: it
 	 * cannot tell. */
 	bool (*nth)(struct txn *t, const struct range *range, uint64_t n,
@@ -122,7 +120,8 @@ struct txn_ops {
 	int (*search)(struct txn *t, const struct search_query *query,
 		      struct search_result *result);
 	const struct subkey_ops *subkeys; /* see subkeys.h */
-	bool (*pace)(struct txn *t);	  /* see pace.h */
+	/* See pace.h: 0, or the error that ends the transaction. */
+	int (*pace)(struct txn *t, uint64_t units);
 };
 
 struct txn {
@@ -148,14 +147,13 @@ struct txn {
 	bool has_vectors; /* a change with a vector was made */
 	bool uses_types;  /* ... a typed one, or one in a numbered database */
 	bool wrong_type;  /* see txn_refuse_type() */
-	/* It has several operations, so none of them can save its state. */
-	bool indivisible;
-	bool keys_only;	 /* txn_here() may leave the value out */
-	bool resumable;	 /* its operation has called txn_resume() */
-	bool paces_each; /* txn_ops.pace is called for each unit of effort */
-	uint32_t effort; /* see txn_pace() */
+	bool indivisible; /* it has several operations */
+	bool keys_only;	  /* txn_here() may leave the value out */
+	/* Its result is void if what it has read changes before the reply. */
+	bool must_be_current;
+	bool may_detach, detached;   /* see txn_pace_paged() */
+	uint64_t work, paced;	     /* see txn_pace() */
 	struct progress *progress;   /* set by the back end; may be NULL */
-	uint64_t work;		     /* of this run: see PROGRESS_STEP */
 	const struct rights *rights; /* NULL: all */
 	/* Where a command appends what it publishes, if the back end replies
 	 * later; it then sets reply.messages. NULL: the event loop's buffer. */
@@ -214,78 +212,12 @@ static inline void txn_restrict(struct txn *t, struct txn_access before)
 
 /* For a back end that has to fetch something first. The operation ends without
  * effect, as after an error; its reply is `unfinished`, and it is run again
- * later (coord/task.h). Returns that error. */
+ * later (exec/task.h). Returns that error. */
 static inline int txn_pause(struct txn *t)
 {
 	t->paused = true;
 	return t->failed = KV_EUNAVAILABLE;
 }
-
-/*
- * A long read keeps its state across a pause, whoever caused the pause:
- *
- *	if (!txn_resume(t, &state, sizeof(state)))
- *		begin(&state);
- *	work, adding to txn.work, and txn_pause() if txn_step_is_over()
- *	if (txn_suspend(t, &suspension))
- *		return;
- *	reply unless it has paused, and release(&state);
- */
-struct suspension {
-	/* Is moved, and may point into neither the request nor the store. */
-	const void *state;
-	size_t size;
-	void (*release)(void *state);
-	size_t held; /* bytes that the state owns */
-	/* The keys that later runs read; NULL: none. They scan forwards, and
-	 * never go back. */
-	const struct range *range;
-	uint64_t advance; /* keys that this run has dealt with */
-};
-
-static inline bool txn_may_suspend(const struct txn *t)
-{
-	return t->progress != NULL && !t->indivisible;
-}
-
-/* Whether later runs would also see the same data as this one. */
-static inline bool txn_may_freeze(const struct txn *t)
-{
-	return txn_may_suspend(t) && t->ops->freeze != NULL;
-}
-
-/* Adds the work of visiting one key, and that many bytes. */
-static inline void txn_charge(struct txn *t, size_t bytes)
-{
-	t->work += 1 + bytes / PROGRESS_UNIT_BYTES;
-}
-
-static inline bool txn_step_is_over(const struct txn *t)
-{
-	return t->work >= PROGRESS_STEP && txn_may_suspend(t);
-}
-
-/* For a series of lookups, which must be atomic: pauses if it can and the step
- * is over. */
-static inline bool txn_lookups_pause(struct txn *t)
-{
-	return t->work >= PROGRESS_STEP && txn_may_freeze(t) &&
-	       txn_pause(t) != 0;
-}
-
-/* After a lookup has paused: shows the back end the keys that follow, so that
- * it fetches them together. */
-void txn_get_ahead(struct txn *t, const struct slice *keys, size_t n);
-
-/* False: this is the first run, or the operation has to start over. */
-bool txn_resume(struct txn *t, void *state, size_t size);
-
-/* False if the transaction has not paused, or the state is not kept. */
-bool txn_suspend(struct txn *t, const struct suspension *s);
-
-/* Keeps the state of a resumed operation until its reply has been taken. 0 or
- * KV_ENOMEM. */
-int txn_keep(struct txn *t, const struct suspension *s);
 
 /* What is known of a request before it runs. */
 struct traits {

@@ -48,7 +48,7 @@ static int merge(struct txn *t, struct range_walk *changed, txn_scan_fn *fn,
 			c->ops->next(t);
 		if (order >= 0)
 			range_next(changed);
-		if (txn_pace(t))
+		if (txn_pace(t, 1))
 			break;
 	}
 	if (c->ops->close != NULL)

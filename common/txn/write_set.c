@@ -16,7 +16,7 @@
 
 void write_set_release(struct write_set *w)
 {
-	key_map_release(&w->map);
+	hash_index_release(&w->map);
 	index_free(w->order);
 	index_free(w->added);
 	index_free(w->removed);

@@ -25,7 +25,7 @@ struct write_set {
 	size_t puts;	 /* grows with every change */
 	bool may_repeat; /* a list was adopted */
 	struct arena *memory;
-	struct key_map map;  /* built by the first lookup among many */
+	struct hash_index map; /* built by the first lookup among many */
 	struct index *order; /* key -> place in list; built by the first scan */
 	/* The subkeys that it creates and the committed ones that it deletes;
 	 * built by the first read of a range of subkeys. */
@@ -42,7 +42,7 @@ static inline void write_set_init(struct write_set *w, struct arena *arena,
 	w->cap = WRITE_SET_INLINE;
 	w->may_repeat = false;
 	w->memory = arena;
-	w->map = (struct key_map){.seed = seed};
+	w->map = (struct hash_index){.seed = seed};
 	w->order = w->added = w->removed = NULL;
 	w->values = NULL;
 }

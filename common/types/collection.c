@@ -7,6 +7,7 @@
 #include "types/collection.h"
 
 #include "base/err.h"
+#include "txn/pace.h"
 #include "txn/range.h"
 #include "txn/subkeys.h"
 
@@ -86,6 +87,8 @@ static bool decode(struct collection *c, struct slice head)
 		return false;
 	c->generation = head_generation(head);
 	c->count = get_le64(head.data + COUNT_AT);
+	if (c->count > INT64_MAX) /* it was too low, and has wrapped around */
+		c->count = 1;
 	bytes_copy(c->state, head.data + STATE_AT, state);
 	return decode_entries(c, head.data + STATE_AT + state,
 			      head.len - STATE_AT - state);
@@ -205,13 +208,25 @@ static struct slice new_owner_key(struct txn *t, uint64_t generation)
 	return txn_copy(t, owner_key(room, generation));
 }
 
+/* A count that was too low must not take the remaining elements with it. A list
+ * has no elements beyond its ends. */
+static void confirm_empty(struct collection *c)
+{
+	if (c->generation != 0 && (int64_t)c->count <= 0 &&
+	    c->type != TYPE_LIST)
+		c->count = collection_count(c, &(struct entries){0}) /
+			   (c->type == TYPE_ZSET ? 2 : 1);
+}
+
 bool collection_save(struct collection *c)
 {
 	struct txn *t = c->txn;
-	bool stays = c->count != 0 || c->type == TYPE_STREAM;
+	bool stays;
 
 	if (!c->changed || t->failed != 0)
 		return t->failed == 0;
+	confirm_empty(c);
+	stays = c->count != 0 || c->type == TYPE_STREAM;
 	/* Its subkeys were deleted one by one, so nothing is left to collect.
 	 */
 	if (c->count == 0 && c->generation != 0) {
@@ -458,11 +473,13 @@ static bool visit(void *arg, struct slice key)
 		txn_here(t, &item);
 	if (t->paused)
 		return ++s->ahead < FETCH_AHEAD;
+	if (item.damaged && s->which->on_damage != NULL)
+		return s->which->on_damage(s->arg, name, slice_of(NULL, 0));
 	if (item.damaged)
 		t->failed =
 			err_set(KV_EDAMAGED, "an element of '%s' is damaged",
 				key_text(s->c->key, text));
-	txn_charge(t, item.value.len);
+	(void)txn_pace(t, item.value.len / PACE_UNIT_BYTES);
 	return t->failed == 0 && s->fn(s->arg, name, item.value) &&
 	       t->failed == 0;
 }
@@ -517,6 +534,19 @@ bool collection_nth(struct collection *c, const struct entries *which,
 		if (includes(which, *name) && n-- == 0)
 			return true;
 	}
+	return false;
+}
+
+bool collection_lacks(struct collection *c)
+{
+	char text[KEY_TEXT_MAX];
+
+	if (c->txn->failed == 0)
+		c->txn->failed = err_set(
+			KV_EDAMAGED,
+			"an element of '%s' is missing: dump and reload the "
+			"key, or run 'kv-serve --salvage'",
+			key_text(c->key, text));
 	return false;
 }
 

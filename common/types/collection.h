@@ -101,6 +101,10 @@ void collection_put(struct collection *c, struct slice name,
 		    struct slice value);
 void collection_delete(struct collection *c, struct slice name);
 
+/* False ends the scan. It may read collections that are open by name, but must
+ * not scan or change any. */
+typedef bool entry_fn(void *arg, struct slice name, struct slice value);
+
 /* Which entries to visit. Empty slices are no bounds; each has at most
  * ENTRY_NAME_MAX + 1 bytes. */
 struct entries {
@@ -109,14 +113,12 @@ struct entries {
 	/* True: the value is not read, and may be reported as empty. NULL: all
 	 * are read. */
 	bool (*skips_value)(struct slice name);
+	/* Gets the damaged entries; NULL: one fails the scan. */
+	entry_fn *on_damage;
 };
 
 /* For entries.skips_value. */
 bool entries_skip_values(struct slice name);
-
-/* False ends the scan. It may read collections that are open by name, but must
- * not scan or change any. */
-typedef bool entry_fn(void *arg, struct slice name, struct slice value);
 
 void collection_scan(struct collection *c, const struct entries *which,
 		     entry_fn *fn, void *arg);
@@ -126,6 +128,10 @@ uint64_t collection_count(struct collection *c, const struct entries *which);
 /* The name of the entry that has `n` of those before it, in ascending order. */
 bool collection_nth(struct collection *c, const struct entries *which,
 		    uint64_t n, struct slice *name);
+
+/* Fails the transaction because an entry that the head counts is missing, as in
+ * a store that release 0.3.0 has salvaged. Returns false. */
+bool collection_lacks(struct collection *c);
 
 /* Gives `to` the value and the vector of an item of any type. After a move the
  * caller deletes the source; it takes O(1), whereas a copy visits each entry.

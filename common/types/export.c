@@ -36,7 +36,6 @@ bool export_begin(struct exporter *x, struct txn *t, const struct item *head,
 		.type = c->type, .continued = from.len != 0, .count = c->count};
 	if (c->type == TYPE_STREAM)
 		x->part.stream = stream_state(c);
-	x->total = 0;
 	x->stopped = false;
 	buf_init(&x->bytes);
 	begin_part(x);
@@ -87,7 +86,6 @@ bool export_entry(void *exporter, struct slice name, struct slice value)
 	}
 	part_add(&x->bytes, x->part.type, &e);
 	x->elements++;
-	x->total++;
 	return true;
 }
 

@@ -21,7 +21,6 @@ struct exporter {
 	struct part part;
 	struct buf bytes;
 	size_t elements; /* of this part */
-	uint64_t total;
 	bool stopped;
 };
 

@@ -173,7 +173,7 @@ bool list_pop(struct collection *c, enum list_end end, struct slice *element)
 		found = sequence_first(c, seen_from(c, end, &s), &entry);
 	}
 	if (!found)
-		return sequence_damaged(c);
+		return collection_lacks(c);
 	erase(c, entry.name);
 	move_end(c, end, label_of(entry.name));
 	*element = entry.value;
@@ -215,7 +215,7 @@ static struct label label_at(struct collection *c, uint64_t index)
 		return (struct label){ends_of(c).low + (int64_t)index, 0};
 	if (collection_nth(c, seen_from(c, LIST_LEFT, &s), index, &name))
 		return label_of(name);
-	(void)sequence_damaged(c);
+	(void)collection_lacks(c);
 	return (struct label){0};
 }
 
@@ -224,7 +224,7 @@ bool list_get(struct collection *c, uint64_t index, struct slice *element)
 	char room[LIST_NAME_MAX];
 
 	return collection_get(c, name_of(label_at(c, index), room), element) ||
-	       sequence_damaged(c);
+	       collection_lacks(c);
 }
 
 void list_set(struct collection *c, uint64_t index, struct slice element)
@@ -248,6 +248,23 @@ static bool note_label(void *arg, struct slice name, struct slice value)
 	e->high = label_of(name).whole + 1;
 	e->fractions += name.len > WHOLE_BYTES;
 	return true;
+}
+
+void list_mend(struct collection *c)
+{
+	const struct entries all = {.skips_value = entries_skip_values};
+	struct ends stored = ends_of(c), e = {0};
+	struct pair first;
+
+	if (!sequence_first(c, &all, &first))
+		return;
+	e.low = label_of(first.name).whole;
+	collection_scan(c, &all, note_label, &e);
+	if (stored.low <= e.low && e.high <= stored.high &&
+	    stored.fractions == e.fractions)
+		return;
+	collection_touch(c);
+	set_ends(c, e);
 }
 
 static bool keep_few(struct collection *c, uint64_t index, uint64_t n)

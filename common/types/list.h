@@ -46,4 +46,7 @@ uint64_t list_remove(struct collection *c, enum list_end from,
 bool list_insert(struct collection *c, struct slice pivot, enum list_end side,
 		 struct slice element);
 
+/* For collection_mend(), once the count is right. */
+void list_mend(struct collection *c);
+
 #endif

@@ -171,7 +171,7 @@ bool map_nth(struct collection *c, uint64_t n, bool values, struct pair *pair)
 	if (!collection_nth(c, &all, n, &name) ||
 	    ((values || !has_member_inline(name)) &&
 	     !collection_get(c, name, &stored)))
-		return false;
+		return collection_lacks(c);
 	*pair = map_decode(name, stored);
 	return true;
 }

@@ -33,7 +33,7 @@ struct entries map_entries(bool values);
 /* The member and the value of an entry. A short member points into `name`. */
 struct pair map_decode(struct slice name, struct slice stored);
 
-/* The member and value with `n` others before it; false: there is none. */
+/* The member and value with n < count others before it; false: txn.failed. */
 bool map_nth(struct collection *c, uint64_t n, bool values, struct pair *pair);
 
 /* Passes about `count` members and their values to `fn`, from the cursor on,

@@ -3,25 +3,11 @@
  */
 #include "types/sequence.h"
 
-#include "base/err.h"
-
 /* A new generation has a fixed cost, which fewer deletions do not repay. */
 #define CLEAR_MIN 64u
 
 /* Copying this many bytes costs about as much as one deletion. */
 #define DELETION_BYTES 256u
-
-bool sequence_damaged(struct collection *c)
-{
-	char text[KEY_TEXT_MAX];
-
-	if (c->txn->failed == 0)
-		c->txn->failed =
-			err_set(KV_EDAMAGED,
-				"an element of '%s' is missing or malformed",
-				key_text(c->key, text));
-	return false;
-}
 
 struct run {
 	struct txn *txn;
@@ -56,7 +42,7 @@ static struct pair *read_run(struct collection *c, const struct entries *which,
 	if (r.bytes > bytes_max)
 		return NULL;
 	if (r.n != n)
-		(void)sequence_damaged(c);
+		(void)collection_lacks(c);
 	return c->txn->failed == 0 ? r.entries : NULL;
 }
 

@@ -21,8 +21,4 @@ bool sequence_first(struct collection *c, const struct entries *which,
 bool sequence_keep_few(struct collection *c, const struct entries *which,
 		       uint64_t n);
 
-/* Fails the transaction because an entry that the head counts is missing or
- * malformed. Returns false. */
-bool sequence_damaged(struct collection *c);
-
 #endif

@@ -6,7 +6,6 @@
  */
 #include "types/set_algebra.h"
 
-#include "txn/coroutine.h"
 #include "txn/pace.h"
 #include "types/map.h"
 
@@ -57,7 +56,7 @@ static bool visit(void *arg, struct slice name, struct slice value)
 			: (struct scored){map_decode(name, value).name, 1};
 
 	w->visited++;
-	(void)txn_pace(w->txn);
+	(void)txn_pace(w->txn, 1);
 	if (w->fn(w->arg, e))
 		return w->visited < w->operand->count;
 	w->from_len = MIN(name.len, ENTRY_NAME_MAX) + 1;
@@ -310,20 +309,21 @@ struct members set_combine(struct txn *t, const struct combination *how)
 
 /* ---- results ---- */
 
-static int compare_scored(const void *left, const void *right)
+static int compare_scored(const void *left, const void *right, void *txn)
 {
 	const struct scored *a = left, *b = right;
 
-	coroutine_spend(1);
+	if (txn_pace(txn, 1))
+		return 0;
 	if (a->score != b->score)
 		return a->score < b->score ? -1 : 1;
 	return slice_cmp(a->member, b->member);
 }
 
-void members_sort(struct members m)
+void members_sort(struct txn *t, struct members m)
 {
 	if (m.n != 0)
-		qsort(m.list, m.n, sizeof(*m.list), compare_scored);
+		qsort_r(m.list, m.n, sizeof(*m.list), compare_scored, t);
 }
 
 bool members_store(struct txn *t, struct slice key, enum value_type type,

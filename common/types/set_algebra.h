@@ -37,7 +37,7 @@ struct combination {
 struct members set_combine(struct txn *t, const struct combination *how);
 
 /* By score, then by member. */
-void members_sort(struct members m);
+void members_sort(struct txn *t, struct members m);
 
 /* Replaces the key's value by a set or a sorted set. False: txn.failed. */
 bool members_store(struct txn *t, struct slice key, enum value_type type,

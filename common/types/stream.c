@@ -249,5 +249,5 @@ bool stream_end(struct collection *c, bool newest, struct pair *entry)
 	return c->count != 0 &&
 	       (sequence_first(c, &(struct entries){.reverse = newest},
 			       entry) ||
-		sequence_damaged(c));
+		collection_lacks(c));
 }

@@ -4,7 +4,6 @@
 #include "types/zset.h"
 
 #include "base/bytes.h"
-#include "base/err.h"
 #include "types/map.h"
 
 #include <assert.h>
@@ -131,6 +130,13 @@ bool zset_score(struct collection *z, struct slice member, double *score)
 	return true;
 }
 
+static void put_order(struct collection *z, struct slice name,
+		      struct slice member)
+{
+	collection_put(z, name,
+		       has_member_inline(name) ? slice_of(NULL, 0) : member);
+}
+
 void zset_update(struct collection *z, struct scored e, const double *old)
 {
 	struct zset_name room;
@@ -144,8 +150,7 @@ void zset_update(struct collection *z, struct scored e, const double *old)
 			z, name_of((struct scored){e.member, *old}, &room));
 	name = name_of(e, &room);
 	(void)map_put(z, e.member, score_part(name));
-	collection_put(z, name,
-		       has_member_inline(name) ? slice_of(NULL, 0) : e.member);
+	put_order(z, name, e.member);
 }
 
 bool zset_put(struct collection *z, struct slice member, double score)
@@ -236,16 +241,6 @@ void zset_range_by_score(struct collection *z, struct score_bound min,
 	count_range(z, r);
 }
 
-static void report_missing(struct collection *z)
-{
-	char text[KEY_TEXT_MAX];
-
-	if (z->txn->failed == 0)
-		z->txn->failed = err_set(
-			KV_EDAMAGED, "the sorted set '%s' lacks some members",
-			key_text(z->key, text));
-}
-
 /* The entry must exist; otherwise the transaction fails. */
 static struct slice nth_name(struct collection *z, struct entries which,
 			     uint64_t n)
@@ -254,7 +249,7 @@ static struct slice nth_name(struct collection *z, struct entries which,
 
 	if (collection_nth(z, &which, n, &name))
 		return name;
-	report_missing(z);
+	(void)collection_lacks(z);
 	return slice_str(ZSET_TAG);
 }
 
@@ -360,7 +355,7 @@ struct members zset_range_read(struct collection *z, const struct zset_range *r)
 	reading.next = m.list;
 	collection_scan(z, &which, read_entry, &reading);
 	if (reading.left != 0)
-		report_missing(z);
+		(void)collection_lacks(z);
 	m.n = z->txn->failed == 0 ? r->count : 0;
 	return m;
 }
@@ -405,4 +400,64 @@ void zset_range_delete(struct collection *z, const struct zset_range *r)
 		keep_others(z, r);
 	else
 		zset_delete_members(z, zset_range_read(z, r));
+}
+
+/* ---- mending ---- */
+
+/* Members that the order and the map disagree about. */
+struct mismatches {
+	struct collection *z;
+	struct buf list; /* of struct scored */
+};
+
+static bool add_mismatch(struct mismatches *m, struct scored e)
+{
+	e.member = txn_copy(m->z->txn, e.member);
+	buf_append(&m->list, &e, sizeof(e));
+	if (buf_failed(&m->list))
+		m->z->txn->failed = txn_no_memory();
+	return m->z->txn->failed == 0;
+}
+
+static bool check_order_entry(void *arg, struct slice name, struct slice value)
+{
+	struct mismatches *m = arg;
+	struct scored e = zset_decode(name, value);
+	double score;
+
+	return (zset_score(m->z, e.member, &score) && score == e.score) ||
+	       add_mismatch(m, e);
+}
+
+static bool check_map_entry(void *arg, struct slice name, struct slice value)
+{
+	struct mismatches *m = arg;
+	struct pair pair = map_decode(name, value);
+	struct scored e = {pair.name, zset_decode_score(pair.value)};
+	struct zset_name room;
+
+	return collection_has(m->z, name_of(e, &room)) || add_mismatch(m, e);
+}
+
+void zset_mend(struct collection *z)
+{
+	const struct entries order = zset_entries(), map = map_entries(true);
+	struct mismatches m = {.z = z};
+	size_t surplus;
+
+	collection_scan(z, &order, check_order_entry, &m);
+	surplus = m.list.len;
+	collection_scan(z, &map, check_map_entry, &m);
+	for (size_t at = 0; at < m.list.len && z->txn->failed == 0;
+	     at += sizeof(struct scored)) {
+		struct zset_name room;
+		struct scored e;
+
+		memcpy(&e, m.list.data + at, sizeof(e));
+		if (at < surplus)
+			collection_delete(z, name_of(e, &room));
+		else
+			put_order(z, name_of(e, &room), e.member);
+	}
+	buf_release(&m.list);
 }

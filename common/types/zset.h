@@ -111,4 +111,7 @@ struct members zset_range_read(struct collection *z,
  * fewer. */
 void zset_range_delete(struct collection *z, const struct zset_range *r);
 
+/* For collection_mend(): makes the order list exactly the map's members. */
+void zset_mend(struct collection *z);
+
 #endif

@@ -20,7 +20,7 @@ load_generation() {
 microseconds() {
 	local begin=${EPOCHREALTIME/./}
 
-	"$@"
+	"$@" || return
 	echo $((${EPOCHREALTIME/./} - begin))
 }
 
@@ -32,9 +32,11 @@ until_after() {
 	while [ "${EPOCHREALTIME/./}" -lt $end ]; do :; done
 }
 
+# bats test_tags=full
 @test "a kill at any moment of a bulk leaves all or nothing" {
 	start_server
-	delay=$(($(microseconds load_generation 20000 0) / 3))
+	whole=$(microseconds load_generation 20000 0)
+	delay=$((whole / 3))
 	before=0
 	acked=0
 	lost=0
@@ -68,6 +70,7 @@ until_after() {
 	[ $lost -gt 0 ]
 }
 
+# bats test_tags=full
 @test "a bulk without a server that is killed leaves all or nothing" {
 	numbers 20000 >records
 	whole=$(microseconds kv-set -d s0 --bulk records)
@@ -101,6 +104,7 @@ until_after() {
 	[ $((count % 1000)) -eq 0 ]
 }
 
+# bats test_tags=full
 @test "a prefix is deleted as a whole or not at all" {
 	start_server
 	numbers 20000 | kv-set --bulk

@@ -54,6 +54,7 @@ undo_a_mistake() {
 	assert_output $'other\t2\nweb:host\tb\nweb:port\t80'
 }
 
+# bats test_tags=full
 @test "a prefix delete is undone without a server" {
 	undo_a_mistake -d s
 }
@@ -85,6 +86,7 @@ undo_a_mistake() {
 	assert_output ''
 }
 
+# bats test_tags=full
 @test "programs without a server keep the log for the next backup" {
 	seq 40000 | awk '{ printf "k%d\t%0200d\n", $1, $1 }' >input
 	kv-set -d s --bulk --chunk 2000 input
@@ -220,6 +222,17 @@ undo_a_mistake() {
 	kv-backup --verify archive
 }
 
+@test "--prune counts the time since the last backup" {
+	kv-set -d s k 1
+	kv-backup -d s archive
+	kv-set -d s k 2
+	kv-backup -d s archive
+	next_second
+	next_second
+	kv-backup --prune --keep 1s archive
+	run -65 kv-backup --dump --at 1 archive
+}
+
 @test "--follow outlives a killed server, and SIGTERM takes the last writes" {
 	start_server
 	follow --keep 1h
@@ -235,6 +248,7 @@ undo_a_mistake() {
 	[ "$(kv-backup --list archive | wc -l)" -eq 1 ]
 }
 
+# bats test_tags=full
 @test "--follow has no gap after leader changes and kill -9" {
 	kv_setup
 	follow
@@ -296,6 +310,7 @@ undo_a_mistake() {
 	KV_TOKEN_FILE=app.token run -77 kv-backup -a "127.0.0.1:$port" none
 }
 
+# bats test_tags=full
 @test "stores of both releases are backed up" {
 	for release in ae979d9 9ea31c7; do
 		mkdir $release
@@ -325,6 +340,7 @@ undo_a_mistake() {
 	is_current -d s
 }
 
+# bats test_tags=full
 @test "a large dump replaces a prefix in pieces, with a warning" {
 	start_server
 	seq 2 2 8000 | awk '{ printf "k%05d\t%05000d\n", $1, $1 }' | kv-set --bulk
@@ -356,6 +372,7 @@ undo_a_mistake() {
 	is_current
 }
 
+# bats test_tags=full
 @test "a backup does not build on a truncated or removed file" {
 	start_server
 	for i in 1 2 3; do

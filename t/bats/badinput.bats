@@ -15,9 +15,8 @@ refuses() {
 
 	shift
 	talk "$@" '{"id":"after","op":"get","key":"here"}' >answers
-	assert_equal "$(head -n 1 answers | jq -r '"\(.ok) \(.error)"')" "false $code"
-	[ "$(head -n 1 answers | jq -r '.message | length > 0')" = true ]
-	assert_equal "$(sed -n 2p answers | jq -r '"\(.id) \(.value)"')" "after before"
+	assert_equal "$(jq -rs '"\(.[0] | "\(.ok) \(.error) \(.message | length > 0)") " +
+		(.[1] | "\(.id) \(.value)")' answers)" "false $code true after before"
 	assert_equal "$(wc -l <answers)" 2
 	assert_equal "$(kv-get --count)" 1
 }
@@ -73,6 +72,7 @@ refuses() {
 	refuses BADREQUEST '{"op":"bulk_set","items":[{"key":"a"}]}'
 }
 
+# bats test_tags=full
 @test "unknown operations and fields are refused" {
 	refuses BADREQUEST '{"op":"frobnicate"}'
 	refuses BADREQUEST '{"op":"GET","key":"a"}'
@@ -90,6 +90,7 @@ refuses() {
 	refuses BADREQUEST '{"op":"set","key":"a","value":"1","ttl":1e300}'
 }
 
+# bats test_tags=full
 @test "a NUL escape is refused, naming the field for bytes" {
 	refuses BADREQUEST '{"op":"set","key":"a","value":"x\u0000y"}'
 	assert_equal "$(head -n 1 answers | grep -c value64)" 1
@@ -105,6 +106,7 @@ refuses() {
 	refuses BADREQUEST $'{"op":"set","key":"\xe2\x82","value":"1"}'
 }
 
+# bats test_tags=full
 @test "bad base64 is refused" {
 	refuses BADREQUEST '{"op":"get","key64":"YQ"}'
 	refuses BADREQUEST '{"op":"get","key64":"Y?=="}'
@@ -117,6 +119,7 @@ refuses() {
 	refuses BADREQUEST $'{"op":"set","key":"a","value":"x\x01y"}'
 }
 
+# bats test_tags=full
 @test "deep nesting is refused" {
 	deep=$(head -c 100000 /dev/zero | tr '\0' '[')
 	refuses BADREQUEST "{\"op\":$deep"
@@ -152,6 +155,7 @@ refuses() {
 	[ "$(jq -rc '.error // .count' answers | xargs)" = 'TOOBIG 1' ]
 }
 
+# bats test_tags=full
 @test "an over-long line is skipped, and the connection goes on" {
 	restart_server --max-line 4096
 	line=$(head -c 100000 /dev/zero | tr '\0' 1)
@@ -198,6 +202,7 @@ refuses() {
 	reap $holder || true
 }
 
+# bats test_tags=full
 @test "a client that never reads is held back, not buffered for" {
 	! sanitized || skip "a sanitizer needs memory of its own"
 	head -c 1000000 /dev/zero | tr '\0' v | kv-set big -
@@ -219,6 +224,7 @@ refuses() {
 	[ "$(tail -n 1 flooded)" -eq "$asked" ]
 }
 
+# bats test_tags=full
 @test "a client that only sends comes to a halt, others do not" {
 	printf '{"op":"get","key":"here"}\n' |
 		"$tests/socket" flood "$KV_ADDR" 200000000 >flooded 3>&- &
@@ -234,6 +240,7 @@ refuses() {
 	[ "$(tail -n 1 flooded)" -eq "$(head -n 1 flooded | cut -d ' ' -f 2)" ]
 }
 
+# bats test_tags=full
 @test "10,000 connections opened and dropped leave nothing behind" {
 	files=(/proc/"$server"/fd/*)
 	before=${#files[@]}
@@ -249,6 +256,7 @@ refuses() {
 	[ "$(server_info connections)" -eq 1 ]
 }
 
+# bats test_tags=full
 @test "one connection too many is told so" {
 	restart_server --max-clients 2
 	mkfifo held1 held2
@@ -274,6 +282,7 @@ refuses() {
 	run -1 kv-get a
 }
 
+# bats test_tags=full
 @test "random bytes are answered or dropped, and harm nothing" {
 	for seed in 1 2 3 4 5 6 7 8; do
 		python3 -c "

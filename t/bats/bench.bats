@@ -54,6 +54,7 @@ await_requests() {
 # The facts that each report must state, as a pattern for each.
 facts=(server durability CPU kernel 'file system' seed)
 
+# bats test_tags=full
 @test "a tour shows each kind of work with one client and with many" {
 	start_server
 	run -0 kv-bench --duration 0.05 --keys 500
@@ -67,6 +68,7 @@ facts=(server durability CPU kernel 'file system' seed)
 	[ "$(kv-get --count)" -eq 0 ]
 }
 
+# bats test_tags=full
 @test "a tour draws sparklines on a terminal only" {
 	start_server
 	run -0 script -qec 'kv-bench --duration 0.05 --keys 500' /dev/null 3>&-
@@ -75,6 +77,7 @@ facts=(server durability CPU kernel 'file system' seed)
 	run -1 grep '[▁▂▃▄▅▆▇█]' plain
 }
 
+# bats test_tags=full
 @test "throughput has exactly its form" {
 	start_server
 	kv-bench throughput --prepopulate 0,100,1000 --writes 300 >out 2>facts
@@ -102,6 +105,7 @@ facts=(server durability CPU kernel 'file system' seed)
 	[ "$(kv-get mine)" = 1 ]
 }
 
+# bats test_tags=full
 @test "a load is measured over both protocols and both kinds of socket" {
 	start_server
 	for address in "$KV_ADDR" "127.0.0.1:$port"; do
@@ -128,6 +132,7 @@ facts=(server durability CPU kernel 'file system' seed)
 	[ "$(kv-get --count)" -lt 50 ]
 }
 
+# bats test_tags=full
 @test "Redis is measured the same way" {
 	start_redis
 	run -0 quick -a unix:redis.sock --verify --workload F
@@ -135,6 +140,8 @@ facts=(server durability CPU kernel 'file system' seed)
 	assert_line --partial 'appendonly no'
 	assert_line --regexp '\(2000 in .* s\), 0 errors$'
 	run -0 kv-bench -a unix:redis.sock --duration 0.05 --keys 500
+	run -0 redis info commandstats
+	refute_output --partial dbsize
 	run -0 kv-bench throughput -a unix:redis.sock --prepopulate 0,100 \
 		--writes 100
 	[ "$(redis dbsize)" = 0 ]
@@ -235,6 +242,7 @@ facts=(server durability CPU kernel 'file system' seed)
 	run -1 cmp run1 run3
 }
 
+# bats test_tags=full
 @test "JSON and CSV have all that was measured" {
 	start_server
 	quick --json --runs 2 --clients 1,4 >report
@@ -260,6 +268,7 @@ facts=(server durability CPU kernel 'file system' seed)
 	grep -Eq '^#\[Mean +=' report
 }
 
+# bats test_tags=full
 @test "the picture is SVG with axes, units and a legend" {
 	start_server
 	quick --rate 20000,40000 --svg curve.svg >/dev/null
@@ -274,6 +283,7 @@ facts=(server durability CPU kernel 'file system' seed)
 	run -74 quick --svg nowhere/curve.svg
 }
 
+# bats test_tags=full
 @test "in the picture a colour means one thing, and reads and writes stand apart" {
 	start_server
 	quick --rate 500,4000 -n 500 --svg curve.svg >/dev/null
@@ -293,6 +303,7 @@ facts=(server durability CPU kernel 'file system' seed)
 	grep -qF 'dashed: service time' curve.svg
 }
 
+# bats test_tags=full
 @test "each of the workloads of YCSB runs" {
 	start_server
 	for workload in A B C D F; do
@@ -302,6 +313,7 @@ facts=(server durability CPU kernel 'file system' seed)
 	run -2 quick --workload E
 }
 
+# bats test_tags=full
 @test "threads share the clients and the requests" {
 	start_server
 	run -0 kv-bench load --keys 100 -n 1001 --clients 5 -T 3 --mix get --json
@@ -310,6 +322,7 @@ facts=(server durability CPU kernel 'file system' seed)
 	jq -e '.results[0].operations == 1001' <<<"$output"
 }
 
+# bats test_tags=full
 @test "a server that dies is told, with what was measured, and exits 69" {
 	start_server
 	kv-bench load --keys 100 --duration 60 --warmup 0 >out 2>err &

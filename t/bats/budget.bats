@@ -1,5 +1,6 @@
 # budget.bats - memory that clients take for what they do not finish: half of a
 # request, a reply that is not fetched.
+# bats file_tags=full
 
 setup() {
 	load helper
@@ -65,6 +66,7 @@ small_server() {
 	[ "$answer" = $'+PONG\r' ]
 }
 
+# bats test_tags=quick
 @test "a transaction that is never ended counts as a request" {
 	small_server --stall-timeout 0.3
 	exec {idle}<>"/dev/tcp/127.0.0.1/$port"
@@ -106,6 +108,7 @@ clients_with() {
 		grep -c " $1=[1-9]" || true
 }
 
+# bats test_tags=quick
 @test "who waits for room is told again when another has taken it" {
 	# Only the waiters of one event loop get the room in order of arrival.
 	start_server --max-line 1100000 --max-buffers 1100000 --threads 1
@@ -131,6 +134,7 @@ clients_with() {
 	[ "$(wc -c <got)" -eq 1000000 ]
 }
 
+# bats test_tags=quick
 @test "slow readers are closed while others wait for the room, and only then" {
 	start_server --max-line 1100000 --max-buffers 1100000 \
 		--stall-timeout 2
@@ -169,6 +173,7 @@ clients_with() {
 	[ "$(server_info unread_bytes)" -gt 1100000 ]
 }
 
+# bats test_tags=quick
 @test "a budget below --max-line is refused" {
 	run -2 kv-serve -d s --max-line 5000 --max-buffers 4999
 	assert_output --partial 'must be at least --max-line'

@@ -12,6 +12,7 @@ numbers() {
 	seq 1 "$1" | sed 's/.*/key&\tvalue &/'
 }
 
+# bats test_tags=full
 @test "KV_ADDR names the server" {
 	start_server
 	kv-set k v
@@ -117,6 +118,7 @@ numbers() {
 	[ "$(kv-get k)" = w ]
 }
 
+# bats test_tags=full
 @test "the formats go through a server unchanged" {
 	start_server
 	for i in $(seq 1 30); do
@@ -133,6 +135,7 @@ numbers() {
 	[ "$(kv-get --count)" -eq 30 ]
 }
 
+# bats test_tags=full
 @test "a long scan through a server comes in pages, in order and whole" {
 	start_server
 	seq -f 'key%06.0f' 1 60000 | sed 's/.*/&\tthe value of & is long/' >records
@@ -143,6 +146,7 @@ numbers() {
 	[ "$(kv-get --count --prefix key05)" -eq 10000 ]
 }
 
+# bats test_tags=full
 @test "a scan shows one moment, whatever is written meanwhile" {
 	start_server
 	seq -f 'key%06.0f' 1 60000 | sed 's/.*/&\told/' | kv-set --bulk
@@ -161,6 +165,7 @@ numbers() {
 	run ! grep -c new rest
 }
 
+# bats test_tags=full
 @test "a large value goes through a server" {
 	start_server
 	head -c 20000000 /dev/urandom >value
@@ -170,6 +175,7 @@ numbers() {
 	[ "$(kv-get text | wc -c)" -eq 100000 ]
 }
 
+# bats test_tags=full
 @test "a command line of large values comes in several replies" {
 	start_server
 	head -c 3000000 /dev/zero | tr '\0' v >value
@@ -198,6 +204,7 @@ numbers() {
 	run -1 kv-get --keys
 }
 
+# bats test_tags=full
 @test "one key is read in one send and one receive" {
 	command -v strace >/dev/null || skip "no strace here"
 	sanitized && skip "a sanitizer does not go with strace"

@@ -10,6 +10,7 @@
 # shellcheck disable=SC2034,SC2154 # suites and bats use and set them
 
 declare -gA ports pids # load is a function
+protocol=7             # the highest that this release has
 
 # plan_cluster N - ports and the list of members for n1 to nN, and a secret.
 plan_cluster() {
@@ -72,6 +73,7 @@ await_leader() {
 	until ask "$1" '{"op":"set","key":"awaited","value":"1"}' |
 		grep -q '"ok":true'; do
 		[ $SECONDS -lt $end ] || fail "nobody leads: $(cat ./*.log)"
+		sleep 0.02
 	done
 }
 
@@ -89,7 +91,7 @@ ask() {
 	local name=$1
 
 	shift
-	printf '%s\n' "$@" | "$tests/socket" talk "127.0.0.1:${ports[$name]}"
+	send_lines "127.0.0.1:${ports[$name]}" "$@"
 }
 
 # redis NAME WORD... - a command of Redis to a node.
@@ -102,7 +104,7 @@ redis() {
 
 # node_info NAME MEMBER - what a node says of itself.
 node_info() {
-	ask "$1" '{"op":"info"}' | jq -r ".info.$2"
+	info_member "$2" "$(ask "$1" '{"op":"info"}')"
 }
 
 # leader - the name of the node that leads, as one of those given sees it.
@@ -117,6 +119,7 @@ await_info() {
 	until [ "$(node_info "$1" "$2")" = "$3" ]; do
 		[ $SECONDS -lt $end ] ||
 			fail "$1: $2 is not $3 but $(node_info "$1" "$2")"
+		sleep 0.02
 	done
 }
 

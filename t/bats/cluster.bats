@@ -63,6 +63,7 @@ setup() {
 	assert_output v
 }
 
+# bats test_tags=full
 @test "the minority of a partition answers 69, the majority goes on" {
 	kv_setup
 	kv-set k old
@@ -82,6 +83,7 @@ setup() {
 	assert_output new
 }
 
+# bats test_tags=full
 @test "without a majority writes and reads are refused with 69 in time" {
 	start_local_cluster
 	kv-set k v
@@ -153,6 +155,7 @@ setup() {
 	assert_output --partial '--stale-ok'
 }
 
+# bats test_tags=full
 @test "a damaged node says so, and is filled anew" {
 	start_local_cluster
 	numbers 1000 | kv-set --bulk
@@ -187,6 +190,7 @@ setup() {
 	assert_line --partial '3 of 3 nodes up'
 }
 
+# bats test_tags=full
 @test "a node that may not write larger files gives way, and goes on when it may" {
 	start_local_cluster
 	kv-set k v

@@ -28,6 +28,7 @@ in_background() {
 	run ! nothing_is_left
 }
 
+# bats test_tags=full
 @test "every program finds the cluster, in every mode" {
 	for mode in primary masterless solo; do
 		KV_DIR=other KV_ADDR=127.0.0.1:1 KV_TOKEN_FILE=missing \
@@ -121,6 +122,7 @@ print(subprocess.call("kv-cluster run -m solo sh -c".split() + ["kill -USR1 $$"]
 	nothing_is_left
 }
 
+# bats test_tags=full
 @test "clusters run in parallel and share nothing" {
 	for i in 1 2 3 4 5 6; do
 		kv-cluster run -- sh -ec "kv-set k$i v; kv-get --count" >count$i 3>&- &

@@ -40,6 +40,7 @@ fake_server() {
 	chmod +x bin/kv-serve
 }
 
+# bats test_tags=full
 @test "--port 0 chooses ports, which the cluster keeps" {
 	run -0 kv-cluster start --port 0
 	addresses=${lines[-1]}
@@ -51,6 +52,7 @@ fake_server() {
 	kv_assert_value k v
 }
 
+# bats test_tags=full
 @test "of two starts on the same ports, one succeeds and one leaves nothing" {
 	read -r port _ <<<"$("$tests/socket" free 3)"
 	for _ in 1 2 3; do
@@ -75,6 +77,15 @@ fake_server() {
 	assert_equal "$(nodes)" 3
 }
 
+# bats test_tags=full
+@test "a start whose empty directory another start replaces gives way" {
+	strace -o /dev/null true || skip 'strace cannot trace here'
+	run -2 strace -o /dev/null -P "$PWD/c/secret" -e inject=openat:error=ENOENT \
+		kv-cluster start -d "$PWD/c" --port 0
+	assert_output --partial 'another process is creating a cluster'
+}
+
+# bats test_tags=full
 @test "a failed start stops its nodes, and removes only a new cluster" {
 	fake_server '[[ $* != *"--node n2"* ]] || { echo broken >&2; exit 1; }'
 	run -74 bin/kv-cluster start --port 0 -d "$PWD/c"
@@ -105,6 +116,7 @@ fake_server() {
 	assert_equal "$(nodes)" 0
 }
 
+# bats test_tags=full
 @test "a node with a raised election timeout is not the first leader" {
 	# shellcheck disable=SC2016 # for the fake server
 	fake_server 'case "$*" in *"/n1 "* | *" n1 "*) ;; *) set -- "$@" --election-timeout 60000 ;; esac'

@@ -45,6 +45,7 @@ check_printing() {
 	kv-get -d s --dump | cmp - served
 }
 
+# bats test_tags=full
 @test "a dump and --json restore every type, TTL and database" {
 	fill_small
 	fill_large 2500
@@ -67,6 +68,7 @@ check_printing() {
 	cmp <(kv-get -d json -p '') <(kv-get -p '')
 }
 
+# bats test_tags=full
 @test "a dump with many elements replaces its prefix in pieces" {
 	seq 100001 | jq -cs '{key: "p:b", type: "list", value: .}' |
 		kv-set -d source --bulk --json
@@ -77,6 +79,7 @@ check_printing() {
 	kv-get --dump | cmp - large
 }
 
+# bats test_tags=full
 @test "a large collection is one write, or several with --chunk" {
 	local records
 
@@ -96,6 +99,7 @@ check_printing() {
 	for records in loaded*; do cmp wanted "$records"; done
 }
 
+# bats test_tags=full
 @test "a scan reads a large collection from its snapshot" {
 	local page cursor n
 
@@ -113,6 +117,7 @@ check_printing() {
 	assert_equal "$cursor $n" 'null 200010000'
 }
 
+# bats test_tags=full
 @test "rights apply to collections, also where a scan has no snapshot" {
 	fill_small
 	fill_large 9000
@@ -211,7 +216,8 @@ check_printing() {
 	assert_output --regexp $'^[^\t]+\tlast\nz\t[^\n]*$'
 	run -2 kv-get --db 0 --follow
 	redis -n 3 flushdb
-	kv-get --dump | cmp - zero
+	kv-get --db 0 --dump | cmp - zero
+	kv-get --dump | sed '1d;$d' | cmp - <(sed '1d;$d' zero)
 	kv-set --db 3 stays 1
 	[ "$(kv-del --db 0 --count --force --chunk 2 --prefix '')" = 8 ]
 	[ "$(redis dbsize) $(redis -n 3 dbsize)" = '0 1' ]
@@ -322,6 +328,7 @@ check_printing() {
 	is_current --prefix big:x
 }
 
+# bats test_tags=full
 @test "a follower dumps and loads collections; a masterless cluster refuses them" {
 	fill_small
 	fill_large 1500

@@ -1,5 +1,6 @@
 # completion.bats - what shells offer when somebody presses the tab key.
 # shellcheck disable=SC2016 # keys that look like commands
+# bats file_tags=full
 
 setup() {
 	load helper

@@ -13,6 +13,7 @@ write_hundred() {
 	done
 }
 
+# bats test_tags=full
 @test "10 writers x 100 keys: all there, also after SIGKILL" {
 	start_server
 	pids=()
@@ -31,6 +32,7 @@ write_hundred() {
 	done
 }
 
+# bats test_tags=full
 @test "10 writers x 100 keys without a server: all there" {
 	write_directory() {
 		seq 1 100 | while read -r i; do
@@ -80,6 +82,7 @@ write_hundred() {
 	[ "$(kv-get lock)" = "$(cat winners)" ]
 }
 
+# bats test_tags=full
 @test "10 that count up together with --if-version lose no count" {
 	start_server
 	kv-set counter 0

@@ -23,6 +23,7 @@ line() {
 	refute_output
 }
 
+# bats test_tags=full
 @test "one with several event loops loses nothing either" {
 	run -0 kv-crashtest kill --rounds 6 --threads 3 --clients 9 --keys 300 -d .
 	assert_line --index -1 \
@@ -62,12 +63,23 @@ line() {
 	assert_output --partial 'kv-serve.log'
 }
 
-@test "power cuts leave the store whole" {
-	run -0 kv-crashtest power --states 1000 --seed 3
+# power_cuts [OPTION...]
+power_cuts() {
+	run -0 kv-crashtest power --seed 3 "$@"
 	assert_line --index 0 --regexp '^store=alone seed=3 states=[0-9]{4,} cuts=.* hash_writes=[1-9]'
 	assert_line --index 1 \
 		--regexp '^store=replicated seed=3 states=[0-9]{4,} cuts=.* hash_writes=[1-9]'
 	assert_line --index 2 'Result: PASS'
+}
+
+# bats test_tags=full
+@test "power cuts leave the store whole" {
+	power_cuts
+}
+
+@test "a small number of crash states is a sample of about that size" {
+	power_cuts --states 1000
+	refute_output --regexp 'states=[0-9]{6}'
 }
 
 @test "a sound history is linearizable" {
@@ -116,6 +128,7 @@ line() {
 	assert_output --partial "cannot open 'nothing'"
 }
 
+# bats test_tags=full
 @test "the disk is measured in each way" {
 	run -0 kv-crashtest disk -d .
 	assert_line --regexp '^appending +[0-9]+ '
@@ -195,10 +208,12 @@ storm() {
 	assert_output ''
 }
 
+# bats test_tags=full
 @test "a cluster in a storm loses nothing that it acknowledged" {
 	storm primary
 }
 
+# bats test_tags=full
 @test "nor does a masterless one" {
 	storm masterless
 }

@@ -52,6 +52,7 @@ setup() {
 	kv-get big | cmp - value
 }
 
+# bats test_tags=full
 @test "the largest key and the largest value are stored; one byte more is not" {
 	key=$(head -c 65536 /dev/zero | tr '\0' k)
 	kv-set "$key" 1
@@ -142,6 +143,7 @@ setup() {
 	[ "$(wc -l <versions)" -eq 4 ]
 }
 
+# bats test_tags=full
 @test "an id comes back with its answer, and answers keep the order" {
 	for i in $(seq 1 500); do
 		echo "{\"id\":$i,\"op\":\"set\",\"key\":\"k$i\",\"value\":\"$i\"}"
@@ -153,6 +155,7 @@ setup() {
 	done | cmp - ids
 }
 
+# bats test_tags=full
 @test "a scan goes on where its cursor says, until there is none" {
 	numbers 250 | kv-set --bulk
 	cursor=

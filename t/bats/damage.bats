@@ -180,6 +180,7 @@ three_records() {
 	run -0 kv-serve --check -d s
 }
 
+# bats test_tags=full
 @test "a flipped bit anywhere in the records is found" {
 	three_records
 	segment=$(segment_with 'second value')
@@ -190,7 +191,7 @@ three_records() {
 		flip "$segment" $at
 		if ! kv-serve --check -d s >report 2>&1; then
 			found=$((found + 1))
-			kv-get -d s first >value 2>err && [ "$(cat value)" != 'the first value' ] &&
+			! kv-get -d s first >value 2>err || [ "$(cat value)" = 'the first value' ] ||
 				fail "offset $at: a wrong value was handed out"
 		else
 			kv-get -d s --prefix '' >left

@@ -51,12 +51,28 @@ setup() {
 	assert_output --partial '1000 records'
 }
 
-@test "a masterless cluster lists many keys, and deletes them only in chunks" {
+# bats test_tags=full
+@test "a masterless cluster lists many keys, and deletes them in one request" {
 	start_local_cluster --mode masterless
 	numbers 100001 | kv-set --bulk --chunk 5000 --timeout 30
 	[ "$(redis-cli -p "$port" keys 'key*' | sort -u | wc -l)" -eq 100001 ]
 	[ "$(kv-get --dump | wc -l)" -eq 100003 ]
+	run -0 kv-del --count --prefix key --timeout 30
+	assert_output 100001
+	run -0 kv-get --count
+	assert_output 0
+}
 
+# long_keys N - stores N keys of 60,000 bytes.
+long_keys() {
+	seq "$1" | sed "s/.*/key&-$(printf %060000d 0)\t1/" |
+		kv-set --bulk --chunk 50 --timeout 30
+}
+
+# bats test_tags=full
+@test "a masterless cluster deletes over 64 MiB of keys only in chunks" {
+	start_local_cluster --mode masterless --nodes 1
+	long_keys 1130
 	run -65 kv-del --prefix key
 	assert_output --partial 'kv-del --chunk'
 	run -65 kv-set --bulk --replace key <<<$'key1\t1'
@@ -64,10 +80,13 @@ setup() {
 	run -0 redis-cli -p "$port" flushall
 	assert_output --regexp '^ERR too many keys.*kv-del --chunk'
 	run -0 redis-cli -p "$port" dbsize
-	assert_output 100001
+	assert_output 1130
 
-	run -0 kv-del --count --chunk 5000 --prefix key
-	assert_output 100001
+	run -0 kv-del --count --chunk 5000 --prefix key1
+	assert_output 242
+	run -0 kv-set --bulk --replace key2 --timeout 30 <<<$'key2\t1'
+	run -0 redis-cli -p "$port" flushdb
+	assert_output OK
 	run -0 kv-get --count
 	assert_output 0
 }

@@ -62,6 +62,7 @@ daemons_live() {
 	run -1 flock -n far true
 }
 
+# bats test_tags=full
 @test "descendants end before the next holder, whichever signal ends kv-lock" {
 	ulimit -c 0
 	for signal in TERM INT HUP QUIT USR1 ALRM KILL; do
@@ -92,6 +93,7 @@ daemons_live() {
 	ended 0 "$holder"
 }
 
+# bats test_tags=full
 @test "descendants that ignore SIGTERM are killed, with the lease renewed meanwhile" {
 	launch kv-lock --ttl 4 a sh tree ''
 	kill "$holder"
@@ -106,6 +108,7 @@ daemons_live() {
 	flock -n work true
 }
 
+# bats test_tags=full
 @test "descendants end in time when all processes of kv-lock are stopped" {
 	launch kv-lock --ttl 3 a sh tree ''
 	mapfile -t children < <(pgrep -P "$holder")
@@ -161,6 +164,7 @@ daemons_live() {
 	daemons_live
 }
 
+# bats test_tags=full
 @test "the daemons of an earlier job survive when a later job is ended" {
 	for how in 'TERM holder' 'KILL holder' 'KILL reaper'; do
 		rm -f near far
@@ -174,6 +178,7 @@ daemons_live() {
 	done
 }
 
+# bats test_tags=full
 @test "descendants of kv-get --exec end before the state file is used again" {
 	for how in 'TERM ' 'HUP ' 'KILL ' 'KILL -'; do
 		rm -f pos

@@ -52,6 +52,7 @@ jobs:00003=3 jobs:00003'
 	kv-get job
 }
 
+# bats test_tags=full
 @test "a job that fails is tried again after a pause" {
 	start_server
 	jobs_of 1
@@ -240,6 +241,7 @@ kv-lock: job 'jobs:00001' failed with status 1: retrying in 2 s"
 	assert_output 500
 }
 
+# bats test_tags=full
 @test "jobs are done, and none by two at once, while leaders and workers are killed" {
 	local n=1200 left worker killed=0
 
@@ -291,6 +293,7 @@ kv-lock: job 'jobs:00001' failed with status 1: retrying in 2 s"
 	run -2 kv-set -d s --unique '' 1
 }
 
+# bats test_tags=full
 @test "many add jobs while leaders are killed: each is there once" {
 	start_cluster 3 --election-timeout 500
 	KV_ADDR=127.0.0.1:${ports[n1]},127.0.0.1:${ports[n2]},127.0.0.1:${ports[n3]}

@@ -94,6 +94,7 @@ export LOG_LEVEL_2='it'\\''s'"
 	refused 1 "no key begins with 'app:'"
 }
 
+# bats test_tags=full
 @test "a protected name needs --allow" {
 	for key in path ld/preload ld-audit bash.env env ifs ps4 shellopts \
 		prompt_command gconv/path pythonpath node/options perl5opt \
@@ -116,6 +117,7 @@ export LOG_LEVEL_2='it'\\''s'"
 	assert_equal ${#lines[@]} 8
 }
 
+# bats test_tags=full
 @test "no variable of bash's own runs a stored command or changes a value" {
 	value='a[$(touch ran)]'
 	for name in $(env -i bash -c 'true | true; compgen -v'); do
@@ -168,6 +170,7 @@ export LOG_LEVEL_2='it'\\''s'"
 	assert_equal "$(kv-get app:v)" 2
 }
 
+# bats test_tags=full
 @test "variables of several pages come from one snapshot" {
 	unset KV_DIR
 	start_server
@@ -177,7 +180,8 @@ export LOG_LEVEL_2='it'\\''s'"
 	done
 	kv-set --bulk round1
 	until [ -e stop ]; do
-		kv-set --bulk round2 && kv-set --bulk round1 || break
+		kv-set --bulk round2
+		kv-set --bulk round1
 	done 3>&- &
 	writer=$!
 	for _ in {1..10}; do

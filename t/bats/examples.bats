@@ -63,8 +63,8 @@ blocks() {
 	assert_line --regexp $'^doc1\t0\\.[0-9]+$'
 }
 
-@test "the program of kv(3) compiles with its flags and runs" {
-	blocks kv.3 >example.c
+@test "the program of libkv(3) compiles with its flags and runs" {
+	blocks libkv.3 >example.c
 	sed -n 's/^Libs: -L[^ ]* -lkv//p' "$source_dir/cmd/install/kv.pc.in" >libs
 	# What the library was instrumented with has to come along.
 	! grep -q __asan_init "$BUILD/libkv.a" ||
@@ -91,6 +91,7 @@ lines() {
 	sed -n 's/^\.Dl \$ //p' "$source_dir/man/$1" | sed 's/\\e/\\/g; s/\\&//g'
 }
 
+# bats test_tags=full
 @test "the examples of kv-bench(1) run" {
 	lines kv-bench.1 >script
 	[ "$(wc -l <script)" -eq 3 ]

@@ -21,9 +21,9 @@ unescape() {
 	sed "s/\\\\(aq/'/g; s/\\\\&//g; s/\\\\e/\\\\/g"
 }
 
-# block PAGE N - the Nth displayed block of the page's EXAMPLES.
+# block PAGE N [SECTION] - the Nth displayed block of the page's EXAMPLES.
 block() {
-	awk -v n="$2" '/^\.Sh/ { in_examples = /EXAMPLES/ }
+	awk -v n="$2" -v name="${3:-EXAMPLES}" '/^\.Sh/ { in_examples = $2 == name }
 		/^\.Ed/ { on = 0 } on && seen == n { print }
 		/^\.Bd -literal/ && in_examples { on = 1; seen++ }' \
 		"$source_dir/man/$1" | unescape
@@ -41,27 +41,45 @@ await_exit() {
 	flock -w 60 "$1/lock" true
 }
 
-@test "the tour of the README prints what it says" {
-	sed -n '/^Tour$/,/^Clusters$/s/^    //p' "$source_dir/README" >tour
-	sed -n 's/^\$ //p' tour >commands
+# readme FROM TO - the displayed lines between two headings of the README.
+readme() {
+	sed -n "/^$1/,/^$2/s/^    //p" "$source_dir/README"
+}
+
+# What follows a prompt, with its continuation lines.
+typed() {
+	sed -n 's/^\$ //p; t; /^ /p'
+}
+
+@test "the examples of the README print what it says" {
+	{ readme Debian Clusters; readme Servers Limits; } >tour
+	typed <tour >commands
 	[ "$(wc -l <commands)" -gt 10 ]
 	# On a terminal, where a value is followed by a newline.
 	run -0 script -qec 'stty -opost; bash -uo pipefail commands' /dev/null 3>&-
-	grep -v -e '^\$' -e '^kv-serve: ' tour >promised
-	grep -v '^kv-serve: ' <<<"$output" | diff promised -
+	grep -v -e '^[$ ]' -e '^kv-serve: ' tour >promised
+	# A slow step draws a progress line, and erases it.
+	sed 's/\r[^\r]*\x1b\[K//g; /^kv-serve: /d' <<<"$output" | diff promised -
 	await_exit things
 }
 
-@test "the cluster of the README survives the loss of a node" {
+@test "the clusters of the README survive the loss of a node" {
 	read -r port _ <<<"$("$tests/socket" free 3)"
-	run_script < <(sed -n '/^Clusters$/,/^Limits$/s/^    \$ //p' \
-		"$source_dir/README" | sed "s/^kv-cluster start/& --port $port/")
+	run_script < <(readme Clusters 'Test it' | typed |
+		sed "s/^kv-cluster start/& --port $port/")
 	assert_line $'key1\tvalue1'
 	assert_line $'key2\tvalue2'
+	assert_line --partial value3
+}
+
+@test "the crash test and the benchmark of the README run" {
+	run_script < <(readme 'Test it' Servers | typed)
+	assert_line --partial 'Result: PASS'
+	assert_line --regexp '^run 1: .* 0 errors$'
 }
 
 @test "the example of kv(7) runs" {
-	run_script < <(block kv.7 1)
+	run_script < <(block kv.7 1 DESCRIPTION)
 	assert_line $'colour\tblue'
 	assert_line 'exit status 1'
 	await_exit things
@@ -116,11 +134,11 @@ cluster_example() {
 # In the tests of kv-admin(7), machine N is the address 127.0.0.N and the
 # directory of that name, which stands for its root.
 
-# example NAME - the block of kv-admin(7) after the comment "example: NAME".
+# example NAME - the block after the comment "example: NAME".
 example() {
 	awk -v name="$1" '/^\.\\" example: / { here = $3 == name }
 		/^\.Ed/ { on = here = 0 } on { print }
-		here && /^\.Bd -literal/ { on = 1 }' "$source_dir/man/kv-admin.7" |
+		here && /^\.Bd -literal/ { on = 1 }' "$source_dir"/man/kv-{admin,upgrade}.7 |
 		unescape | sed "s/10\.0\.0\./127.0.0./g; s/65432/$port/g"
 }
 

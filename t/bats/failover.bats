@@ -2,6 +2,7 @@
 # What clients of a cluster count on when its leader is lost: times to live,
 # transactions, conditions and scans hold across it.
 # shellcheck disable=SC2016 # RESP has lengths that begin with a dollar
+# bats file_tags=full
 
 setup() {
 	load helper
@@ -151,6 +152,7 @@ transact() {
 	done
 }
 
+# bats test_tags=quick
 @test "a transaction through a follower is whole when the leader is killed" {
 	start_three
 	transact "$near" >answers 3>&- &
@@ -179,6 +181,7 @@ transact() {
 	[ "${lines[0]}" -le $((done + unknown)) ]
 }
 
+# bats test_tags=quick
 @test "what was watched and queued before a failover holds after it" {
 	start_three
 	redis "$near" mset same 1 changed 1 >/dev/null
@@ -210,6 +213,7 @@ transact() {
 	done
 }
 
+# bats test_tags=quick
 @test "who watches an absent key is told of it by a node that was not there" {
 	start_three
 	dial 5 "$near"

@@ -111,6 +111,7 @@ hold() {
 	[[ $(kv-set -d new --unique job: 5) > $key ]]
 }
 
+# bats test_tags=full
 @test "held locks keep their tokens while dumps are loaded" {
 	start_server
 	for i in 0 1 2 3; do
@@ -170,7 +171,7 @@ hold() {
 	KV_TOKEN_FILE=writer run -77 kv-set -a "$tcp" --bulk --chunk 1 dump
 	assert_output --partial 'the first 1 records were stored'
 	KV_TOKEN_FILE=writer run -0 kv-get -a "$tcp" --dump --prefix a
-	assert_line "$(head -n 1 dump)"
+	assert_line "$(head -n 1 dump | jq -c '.kv_dump = 3 | .prefix = "a"')"
 	[ "$(token)" -gt "$last" ]
 	kv-set -d old --unique q: x
 	KV_TOKEN_FILE=blind run -0 kv-set -a "$tcp" --bulk < <(kv-get -d old --dump)
@@ -192,6 +193,7 @@ hold() {
 	assert_output ''
 }
 
+# bats test_tags=full
 @test "a cluster keeps the floor across a failover and a snapshot" {
 	restored_source
 	start_cluster 3 --history 1
@@ -222,6 +224,7 @@ hold() {
 	((now > last && now < last + 1000))
 }
 
+# bats test_tags=full
 @test "a masterless cluster keeps a dump's floor, and passes it on" {
 	restored_source
 	start_cluster 3 --mode masterless

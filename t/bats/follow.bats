@@ -82,6 +82,7 @@ clean_up() {
 	expect $'1\tset\ta\t1'
 }
 
+# bats test_tags=full
 @test "a follower that begins while others write gets all of it" {
 	start_server
 	numbers 3000 | kv-set --bulk
@@ -173,6 +174,7 @@ clean_up() {
 	grep -q $'set\ta\t1' changes
 }
 
+# bats test_tags=full
 @test "a server that hangs is given up, and the status says so" {
 	start_server
 	follow --timeout 1
@@ -230,6 +232,7 @@ clean_up() {
 	fail "the server still knows everything"
 }
 
+# bats test_tags=full
 @test "a history of so many bytes is kept" {
 	start_server --history 100000000
 	kv-set first 1
@@ -252,6 +255,7 @@ clean_up() {
 	dump | sort | cmp - followed
 }
 
+# bats test_tags=full
 @test "a slow follower costs the server no memory, and misses nothing" {
 	sanitized && skip "the sanitizer needs memory"
 	start_server --history 1000000000 --search none
@@ -291,6 +295,7 @@ clean_up() {
 	KV_ADDR=127.0.0.1:$port run -77 kv-get --follow
 }
 
+# bats test_tags=full
 @test "a follower hears now and then how far things are" {
 	start_server
 	follow --prefix app:
@@ -306,6 +311,7 @@ clean_up() {
 	[ "$(jq -r .error answer)" = USAGE ]
 }
 
+# bats test_tags=full
 @test "a client of Redis that has missed changes is disconnected" {
 	start_server --history 0
 	coproc nc -U s/kv.sock
@@ -408,6 +414,7 @@ clean_up() {
 	assert_output --partial 'not a regular file'
 }
 
+# bats test_tags=full
 @test "the state file stays locked while it is replaced" {
 	sanitized && skip "a sanitizer does not work under strace"
 	strace -o /dev/null true || skip "strace cannot trace here"
@@ -464,6 +471,7 @@ clean_up() {
 	run -0 timeout 60 cat <&8
 }
 
+# bats test_tags=full
 @test "a command handles each change once at least, whoever is killed" {
 	start_server
 	cat >handler <<-'END'

@@ -73,6 +73,7 @@ address() {
 	tail -n +2 events | cmp - <(seq 0 150 | sed 's/^/set\tk\t/')
 }
 
+# bats test_tags=full
 @test "a node that was just started tells nothing old as new" {
 	start_cluster 3
 	for i in $(seq 20); do
@@ -98,6 +99,7 @@ address() {
 	grep -q new changes
 }
 
+# bats test_tags=full
 @test "a follower leaves a node that hangs" {
 	start_cluster 3
 	node=$(leader_of n1)
@@ -117,12 +119,13 @@ address() {
 	kill -CONT "${pids[${others[0]}]}"
 }
 
+# bats test_tags=full
 @test "a node without a leader ends what it shows after 3 seconds" {
 	start_cluster 3
 	kv-set -a "$(address n1)" k 1
 	kill_node n2
 	kill_node n3
-	run -69 timeout 60 kv-get -a "$(address n1)" --timeout 1 --follow --after now
+	run -69 timeout 60 kv-get -a "$(address n1)" --timeout 3 --follow --after now
 	assert_output --partial 'has had no leader for 3 s'
 }
 

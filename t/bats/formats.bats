@@ -36,6 +36,7 @@ copy_and_compare() {
 	dump -d b --json | cmp - a.json
 }
 
+# bats test_tags=full
 @test "any bytes survive the default format" {
 	random_records 2000 any | kv-set -d a --bulk --json
 	copy_and_compare
@@ -58,6 +59,7 @@ copy_and_compare() {
 	copy_and_compare --json
 }
 
+# bats test_tags=full
 @test "every single byte survives as key and as value, in both formats" {
 	for i in $(seq 0 255); do
 		byte=$(printf '%b' "\\0$(printf %o "$i")" | base64)

@@ -10,10 +10,19 @@ setup() {
 	unset REDISCLI_AUTH KV_REDIS_PASSWORD_FILE KV_REDIS_USER
 	# One program with redis-check-rdb; the name that it is called by decides.
 	ln -s "$(command -v redis-check-rdb)" redis-server
-	setpriv --pdeathsig KILL ./redis-server --port 0 --unixsocket r.sock \
-		--save '' --databases 20 --enable-debug-command yes >r.log 3>&- &
+	start_redis r --save '' --databases 20 --enable-debug-command yes
+}
+
+# start_redis NAME [OPTION...] - a Redis on NAME.sock, which may still load.
+start_redis() {
+	local name=$1
+
+	shift
+	touch "$name.conf"
+	setpriv --pdeathsig KILL ./redis-server "$name.conf" --port 0 \
+		--unixsocket "$PWD/$name.sock" "$@" >"$name.log" 3>&- &
 	servers+=("$!")
-	eventually redis -e ping
+	eventually redis-cli -s "$name.sock" -e info server >/dev/null
 }
 
 redis() {
@@ -24,6 +33,30 @@ copy() {
 	kv-set -d s --bulk --from-redis unix:r.sock "$@"
 }
 
+# copy_through QUIRK [ARGUMENT...] - copies through a new redis_proxy.
+copy_through() {
+	local proxy status=0
+
+	rm -f proxy.sock
+	"$BATS_TEST_DIRNAME/redis_proxy" proxy.sock r.sock "$@" 3>&- &
+	proxy=$!
+	eventually test -S proxy.sock || return
+	kv-set -d s -t 60 --bulk --from-redis unix:proxy.sock || status=$?
+	kill "$proxy"
+	return $status
+}
+
+# The store holds what Redis holds. It then replaces the contents of Redis.
+assert_copied() {
+	local digest
+
+	digest=$(redis debug digest)
+	redis flushall
+	kv-get -d s --dump --redis | redis --pipe
+	assert_equal "$(redis debug digest)" "$digest"
+}
+
+# bats test_tags=full
 @test "all types and databases go from Redis to kv and back" {
 	local digest stream expiry
 
@@ -33,7 +66,7 @@ copy() {
 	digest=$(redis debug digest)
 	stream=$(redis xinfo stream x | sed -n 7,12p)
 	run -0 copy
-	assert_output ''
+	assert_output 'kv-set: 1014 keys copied'
 	[ "$(kv-get -d s --count)" = 1014 ]
 	[ "$(kv-get -d s --db 3 h)" = '{"in":"three"}' ]
 	redis flushall
@@ -57,20 +90,19 @@ copy() {
 	assert_line --partial "'x' in database 0 is copied without its consumer groups"
 	assert_line --partial 'its name is empty'
 	assert_line --partial 'database 17 is not copied'
+	assert_line 'kv-set: 2 keys copied'
 	assert_line --partial '(4 cases)'
 	[ "$(kv-get -d s -k | xargs)" = 'k x' ]
 }
 
+# bats test_tags=full
 @test "TTLs of hash fields and module types are reported" {
 	fill_large 1100
 	redis hset big:h volatile 1
 	redis hset plain f 1
 	redis hset small f 1 volatile 2
 	redis set doc '{}'
-	"$BATS_TEST_DIRNAME/newer_redis" newer.sock r.sock 3>&- &
-	servers+=("$!")
-	eventually test -S newer.sock
-	run -65 kv-set -d s --bulk --from-redis unix:newer.sock
+	run -65 copy_through newer
 	assert_line --partial "'big:h' in database 0 is copied without the TTLs of its fields"
 	assert_line --partial "'small' in database 0 is copied without the TTLs of its fields"
 	assert_line --partial "'doc' in database 0 is not copied: kv has no type ReJSON-RL"
@@ -100,4 +132,154 @@ copy() {
 	[ "$(kv-get -d s -k | xargs)" = 'a:k b:k' ]
 	run -2 kv-set -d s --bulk --from-redis redis://:secret@localhost
 	refute_output --partial secret
+}
+
+# bats test_tags=full
+@test "databases that INFO does not list are found" {
+	fill_small
+	run -0 copy_through unlisted
+	assert_output 'kv-set: 9 keys copied'
+	assert_copied
+	redis -n 17 set far away
+	run -65 copy_through unlisted
+	assert_line --partial 'database 17 is not copied'
+	redis acl setuser default -select
+	run -77 copy_through unlisted
+}
+
+@test "Kvrocks is copied once, whatever its cursors hold" {
+	seq -f 'set "a key with spaces and a name longer than any number %g" v' 300 |
+		redis >/dev/null
+	# The last member of each first page becomes the cursor.
+	redis sadd zero $(seq -255 5)
+	redis sadd underscore $(seq 255) _z a b
+	run -0 copy_through kvrocks
+	assert_output 'kv-set: 302 keys copied'
+	assert_copied
+}
+
+@test "empty pages and duplicates of a scan change neither the copy nor the count" {
+	fill_small
+	fill_large 600
+	run -0 copy_through repeating
+	assert_output 'kv-set: 14 keys copied'
+	assert_copied
+}
+
+@test "temporary errors and lost connections are retried" {
+	fill_small
+	fill_large 300
+	run -0 copy_through flaky
+	assert_output 'kv-set: 14 keys copied'
+	assert_copied
+}
+
+@test "replies that exceed the output buffer limit together are read one by one" {
+	redis debug populate 40 key 100000
+	redis config set client-output-buffer-limit 'normal 1mb 0 0'
+	run -0 copy -t 60
+	assert_output 'kv-set: 40 keys copied'
+	grep -q 'output buffer limits' r.log
+}
+
+@test "a copy does not continue on a restarted server" {
+	redis set k v
+	run -69 copy_through restarting
+	assert_output --partial 'was restarted or replaced during the copy'
+}
+
+@test "a Sentinel and a replica that has not synchronised are refused" {
+	start_redis sentinel --sentinel
+	run -69 kv-set -d s --bulk --from-redis unix:sentinel.sock
+	assert_output --partial 'is a Sentinel'
+	start_redis replica --replicaof 127.0.0.1 0
+	run -69 kv-set -d s -t 1 --bulk --from-redis unix:replica.sock
+	assert_output --partial 'is a replica that has not synchronised'
+	[ ! -e s ]
+}
+
+@test "a server that is loading is waited for" {
+	redis debug populate 100 key 1000
+	redis config set rdbcompression no
+	redis save
+	start_redis loading --save '' --key-load-delay 5000 \
+		--loading-process-events-interval-bytes 1024
+	run -0 kv-set -d s -t 60 --bulk --from-redis unix:loading.sock
+	assert_output 'kv-set: 100 keys copied'
+}
+
+@test "keys that may not be read fail the copy, and the rest is copied" {
+	redis mset mine 1 theirs 2
+	redis acl setuser default resetkeys '~mine'
+	run -77 copy
+	assert_line --partial "'theirs' in database 0 could not be read: NOPERM"
+	assert_line 'kv-set: 1 key copied'
+	assert_line --partial 'the copy is incomplete'
+}
+
+# bats test_tags=full
+@test "writes are noticed across a save, and a save is not taken for one" {
+	redis set k v
+	redis save
+	run -0 copy_through writing GET 1 save
+	assert_output 'kv-set: 1 key copied'
+	run -0 copy_through writing GET 1 'set other v' save
+	assert_line --partial 'may have been written to during the copy'
+	run -0 copy_through writing GET 1 'del other'
+	assert_line --partial 'was written to during the copy'
+}
+
+# bats test_tags=full
+@test "a key is read again if its list shifts or its type changes" {
+	redis rpush list $(seq 1000)
+	run -0 copy_through writing LRANGE 2 'lpop list 100'
+	assert_line 'kv-set: 1 key copied'
+	assert_copied
+	run -0 copy_through writing LRANGE 1 'del list' 'hset list f v'
+	assert_copied
+}
+
+# bats test_tags=full
+@test "a long list that keeps shifting fails the copy" {
+	redis eval "for i = 1, 300 do
+		redis.call('rpush', 'list', string.rep('x', 30000) .. i) end" 0
+	run -69 copy_through writing LRANGE 0 'lmove list list left right'
+	assert_line --partial "'list' in database 0 could not be read: it keeps changing"
+}
+
+# bats test_tags=full
+@test "large elements are stored in small writes" {
+	redis eval "for i = 1, 40 do
+		local large = string.rep('x', 100000) .. i
+		redis.call('rpush', 'list', large)
+		redis.call('sadd', 'set', large)
+		redis.call('zadd', 'zset', i, large)
+		redis.call('hset', 'hash', large, large)
+		redis.call('xadd', 'stream', i, 'f', large) end" 0
+	kv-serve -d s --port none --socket kv.sock --max-line 2000000 3>&- &
+	servers+=("$!")
+	eventually redis-cli -s kv.sock -e ping
+	copy --chunk 1000
+	run -0 copy
+	assert_output 'kv-set: 5 keys copied'
+	assert_copied
+}
+
+@test "the latest expiry time is accepted" {
+	redis set k v pxat 9223372036854775807
+	run -0 copy
+	kv-get -d s --dump | kv-set -d restored --bulk
+	[ "$(kv-get -d restored k)" = v ]
+}
+
+@test "a dump writes nothing to another database if its own is missing" {
+	start_redis two --save '' --databases 2
+	kv-set -d s k zero
+	kv-set -d s --db 1 k one
+	kv-set -d s --db 5 --ttl 1000 k five
+	kv-set -d s --db 5 other five
+	kv-get -d s --dump --redis >commands
+	run -1 redis-cli -s two.sock --pipe <commands
+	assert_equal "$(printf '%s\n' 'keys *' 'get k' 'select 1' 'keys *' 'get k' 'ttl k' |
+		redis-cli -s two.sock | xargs)" 'k zero OK k one -1'
 }

@@ -2,6 +2,7 @@
 # full.bats - disks that are full, and other things that there may be too little
 # of: what needs more is refused, everything else goes on, and it passes.
 # shellcheck disable=SC2030,SC2031,SC2154 # each test is a subshell
+# bats file_tags=full
 
 setup() {
 	load helper

@@ -18,6 +18,7 @@ stop_node() {
 	[ $status -eq 0 ] || fail "$1 ended with $status: $(cat "$1.log")"
 }
 
+# bats test_tags=full
 @test "a leader that is told to stop hands over, and nobody misses it" {
 	# Whoever had to wait for an election would fail.
 	start_cluster 3 --election-timeout 5000

@@ -3,6 +3,7 @@
 # right, and the nodes make each other whole. t/unit/coord/primary_heal_test.c and the
 # simulated clusters have the finer points.
 # shellcheck disable=SC2154 # the helpers set variables
+# bats file_tags=full
 
 setup() {
 	load helper
@@ -31,6 +32,7 @@ all_have_all() {
 	done
 }
 
+# bats test_tags=quick
 @test "a value that the leader's disk has damaged is right through every node" {
 	start_three --scrub-rate 0
 	kv-set -a "$all" key 'the right value'
@@ -101,7 +103,7 @@ await_replaced() {
 
 	while [ -e "$1" ]; do
 		[ $SECONDS -lt $end ] || fail "'$1' is still there"
-		node_info "${1%%/*}" state >/dev/null
+		sleep 0.05
 	done
 }
 
@@ -111,6 +113,7 @@ await_sound() {
 
 	until kv-serve --check -d "$1" >check.out 2>&1; do
 		[ $SECONDS -lt $end ] || fail "$1: $(cat check.out)"
+		sleep 0.2
 	done
 }
 

@@ -11,28 +11,44 @@
 # the test expects.
 # shellcheck disable=SC2034,SC2154 # bats reads and sets them
 
-bats_require_minimum_version 1.5.0
-bats_load_library bats-support
-bats_load_library bats-assert
+# Bats runs a trap before every command, to know the line of a failure. Limiting
+# that to the suite's functions and bats's traps saves a quarter of the time.
+set +T
+# shellcheck disable=SC2046 # names of functions
+declare -ft $(shopt -s extglob; compgen -A function -X '@(bats_!(*_trap)|run|load)')
 
-tests=$BATS_TEST_DIRNAME/../bats
-BUILD=$(realpath "${BUILD:-$tests/../../build}")
-export PATH=$BUILD:$PATH LC_ALL=C.UTF-8
-unset KV_ADDR KV_CLUSTER
+# A function, so that the trap does not run for its commands either.
+load_libraries() {
+	local directory file
 
-# The library of this tree, not an installed one.
-export BATS_LIB_PATH=$tests/../../cmd/install/bats:$BATS_LIB_PATH
-bats_load_library kv
+	bats_require_minimum_version 1.8.0
+	# Their load.bash forks twice for each of these files, in every test.
+	for directory in ${BATS_LIB_PATH//:/ }; do
+		for file in "$directory"/bats-{support,assert}/src/*.bash; do
+			# shellcheck disable=SC1090 # not ours
+			[ ! -e "$file" ] || source "$file"
+		done
+	done
+
+	tests=$BATS_TEST_DIRNAME/../bats
+	[[ ${BUILD:-} == /* ]] || BUILD=$(realpath "${BUILD:-$tests/../../build}")
+	export PATH=$BUILD:$PATH LC_ALL=C.UTF-8
+	unset KV_ADDR KV_CLUSTER
+
+	# The library of this tree, not an installed one.
+	export BATS_LIB_PATH=$tests/../../cmd/install/bats:$BATS_LIB_PATH
+	bats_load_library kv
+}
+load_libraries
 
 servers=() # process numbers of all that were started
 server=    # of the last one
 store=s    # the directory that start_server serves
 
 # Under t/ceph every server is a front end, and each test has a namespace.
-namespace=$(cksum <<<"$BATS_TEST_TMPDIR" | tr -d ' ')
-pool=${KV_TEST_POOL:-}/$namespace
-
 if [ -n "${KV_TEST_POOL:-}" ]; then
+	namespace=$(cksum <<<"$BATS_TEST_TMPDIR" | tr -d ' ')
+	pool=$KV_TEST_POOL/$namespace
 	! grep -qxF -- "$BATS_TEST_DESCRIPTION" "$tests/../rados/refused" ||
 		skip 'not over Ceph'
 	# What suites fill their stores with has no tags.
@@ -98,11 +114,21 @@ restart_server() {
 	start_server "$@"
 }
 
+# send_lines ADDRESS LINE... - as "socket talk", which takes 30 times as long to
+# start as nc.
+send_lines() {
+	case ${KV_FROM:+from:}$1 in
+	unix:*) printf '%s\n' "${@:2}" | nc -N -w 120 -U "${1#unix:}" ;;
+	127.*) printf '%s\n' "${@:2}" | nc -N -w 120 "${1%:*}" "${1##*:}" ;;
+	*) printf '%s\n' "${@:2}" | "$tests/socket" talk "$1" ;;
+	esac
+}
+
 # talk [LINE...] - sends the lines, or else standard input as it is, to the
 # server, and prints what it answers until it closes.
 talk() {
 	if [ $# -gt 0 ]; then
-		printf '%s\n' "$@" | "$tests/socket" talk "$KV_ADDR"
+		send_lines "$KV_ADDR" "$@"
 	else
 		"$tests/socket" talk "$KV_ADDR"
 	fi
@@ -121,7 +147,16 @@ http_get() {
 
 # server_info NAME - one value of what the server tells about itself.
 server_info() {
-	talk '{"op":"info"}' | jq -r ".info.$1"
+	info_member "$1" "$(talk '{"op":"info"}')"
+}
+
+# info_member NAME REPLY - avoids jq, which is slow to start, for a plain value.
+info_member() {
+	if [[ $2 =~ \"$1\":(\"([^\"\\]*)\"|([0-9]+))[,}] ]]; then
+		echo "${BASH_REMATCH[2]}${BASH_REMATCH[3]}"
+	else
+		jq -r ".info.$1" <<<"$2"
+	fi
 }
 
 # anonymous_memory - the server's memory that is not file pages, in KiB.
@@ -177,17 +212,20 @@ check_deadline() {
 		fail "timed out in the loop at line $(caller)" || exit
 }
 
-# reap PID... - like wait, but fails the test if a process is still running after
-# three minutes, even where the caller ignores the status.
+# reap PID... - waits, and returns the last status other than 0. Fails the test if a
+# process still runs after three minutes, even where the caller ignores the status.
 reap() {
-	local pid
+	local pid result=0
 
 	for pid; do
 		timeout 180 tail --pid="$pid" -s 0.01 -f /dev/null && continue
 		kill -KILL "$pid"
 		fail "timed out waiting for process $pid at line $(caller)" || exit
 	done
-	wait "$@"
+	for pid; do
+		wait "$pid" || result=$?
+	done
+	return "$result"
 }
 
 # need_own_network - skips the test unless "unshare $own_network" works. Root

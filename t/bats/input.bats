@@ -139,6 +139,7 @@ large() {
 	}'
 }
 
+# bats test_tags=full
 @test "with --chunk every format streams in bounded memory" {
 	if sanitized; then
 		skip "a sanitizer needs more address space"
@@ -153,6 +154,7 @@ large() {
 	[ "$(kv-get -d s k | wc -c)" -eq 4000 ]
 }
 
+# bats test_tags=full
 @test "users files, member lists and vectors are read however they were saved" {
 	local hash
 	hash=$(head -c 32 /dev/urandom | base64 | kv-serve --hash-token)

@@ -38,6 +38,7 @@ setup() {
 	KV_DIR=s kv_assert_value k v
 }
 
+# bats test_tags=full
 @test "the units give the server no more rights than it needs" {
 	for unit in "$root"/opt/kv/lib/systemd/system/*.service; do
 		run -0 systemd-analyze security --offline=yes --threshold=20 "$unit"
@@ -46,12 +47,13 @@ setup() {
 	run ! grep -rE '@[A-Z]+@' "$root/opt/kv/lib/systemd" "$root/opt/kv/lib/sysusers.d"
 }
 
+# bats test_tags=full
 @test "systemd takes the units and the user from any prefix, as the page says" {
 	mkdir system
 	cp -r "$root/opt" system
 	sed -n 's/^systemctl enable --now \(.*\)/\1/p; s/^systemd-sysusers \(.*\)/\1/p' \
 		"$tree/man/kv-admin.7" | grep '^/opt' >paths
-	{ read -r user && read -r unit; } <paths
+	{ read -r user; read -r unit; } <paths
 	run -0 systemd-sysusers --root="$PWD/system" --dry-run - <"system$user"
 	assert_output --partial "Creating user 'kv-serve'"
 	systemctl --root="$PWD/system" enable "$unit"
@@ -85,10 +87,10 @@ instrumentation() {
 	fi
 }
 
-# run_example FLAG... - builds the example of kv(3) with these flags and runs it.
+# run_example FLAG... - builds the example of libkv(3) with these flags and runs it.
 run_example() {
 	awk '/^\.Ed/ { on = 0 } on; /^\.Bd -literal/ { on = 1 }' \
-		"$root/opt/kv/share/man/man3/kv.3" | sed 's/\\e/\\/g' >example.c
+		"$root/opt/kv/share/man/man3/libkv.3" | sed 's/\\e/\\/g' >example.c
 	# shellcheck disable=SC2046 # several flags
 	gcc -Wall -Wextra -Werror example.c -o example "$@" $(instrumentation)
 	run -0 env -u LD_LIBRARY_PATH ./example
@@ -102,20 +104,21 @@ flags_of() {
 		pkg-config --define-variable=prefix="$root/opt/kv" --cflags --libs "$1")
 }
 
-@test "the example of kv(3) links statically with pkg-config kv, and runs" {
+@test "the example of libkv(3) links statically with pkg-config kv, and runs" {
 	flags_of kv
 	run_example "${flags[@]}"
 	run -0 readelf -d example
 	refute_output --partial libkv
 }
 
-@test "the example of kv(3) links dynamically with pkg-config kv-shared, and runs" {
+@test "the example of libkv(3) links dynamically with pkg-config kv-shared, and runs" {
 	flags_of kv-shared
 	run_example "${flags[@]}"
 	run -0 readelf -d example
 	assert_output --partial 'Shared library: [libkv.so.0]'
 }
 
+# bats test_tags=full
 @test "the link line of each earlier release works" {
 	flags=(-I"$root/opt/kv/include" -L"$root/opt/kv/lib")
 	run_example "${flags[@]}" -lkv -lcjson -lbsd -lxxhash -lutf8proc -lpthread
@@ -123,6 +126,7 @@ flags_of() {
 		-lkv -lcjson -lbsd -lxxhash -lutf8proc -lstemmer -lpthread -lm
 }
 
+# bats test_tags=full
 @test "all of libkv.a can be linked into a shared object" {
 	flags_of kv
 	# shellcheck disable=SC2046 # several flags
@@ -151,6 +155,7 @@ flags_of() {
 	run -0 grep -c 'extern "C"' "$root/opt/kv/include/kv.h"
 }
 
+# bats test_tags=full
 @test "without the headers of librados make builds, and --rados says what to install" {
 	mkdir -p include/rados objects
 	echo '#error not installed' >include/rados/librados.h
@@ -160,6 +165,28 @@ flags_of() {
 		--eval 'override undefine CEPH' "$PWD/objects/kv-serve"
 	run -69 timeout 60 objects/kv-serve --rados pool --port 0
 	assert_output --partial 'install librados-dev'
+}
+
+# bats test_tags=full
+@test "without a library, make and make install name its package and make deps" {
+	mkdir include
+	echo '#error not installed' | tee include/uv.h >include/zstd.h
+	for target in all install; do
+		CPATH=$PWD/include run -2 make -C "$tree" -j1 BUILD="$PWD/objects" \
+			DESTDIR="$PWD/root" $target
+		assert_line '  libuv1-dev libzstd-dev'
+		assert_line --partial 'make deps'
+	done
+}
+
+@test "compile lines are short unless V=1" {
+	local object=$PWD/objects/common/base/buf.o
+
+	run -0 env -u MAKEFLAGS make -C "$tree" BUILD="$PWD/objects" "$object"
+	assert_line '  CC  common/base/buf.c'
+	refute_output --partial -Wall
+	run -0 env -u MAKEFLAGS make -C "$tree" BUILD="$PWD/objects" -B V=1 "$object"
+	assert_output --partial -Wall
 }
 
 @test "uninstall leaves nothing behind" {

@@ -34,6 +34,7 @@ load_generations() {
 	[ "$(sort -u distinct | wc -l)" -gt 2 ]
 }
 
+# bats test_tags=full
 @test "an mget in the middle of bulks sees one generation" {
 	# So many are applied in steps.
 	seq 1 9000 | sed 's/.*/{key}&\t1/' | kv-set --bulk
@@ -79,6 +80,7 @@ load_generations() {
 	run -1 grep -vxE '0|20000' counts
 }
 
+# bats test_tags=full
 @test "many pages of a scan belong to one moment" {
 	head -c 1500 /dev/zero | tr '\0' x >long
 	seq 1 5000 | sed "s/.*/{key}&\t1 $(cat long)/" | kv-set --bulk

@@ -6,10 +6,22 @@ setup() {
 	load helper
 	load local_cluster
 	cd "$BATS_TEST_TMPDIR" || exit
+	avoid_elections
 	plan_local_cluster
 	start_local_cluster
 	lead=$(kv_leader)
 	read -r node other < <(kv_status '[.nodes[] | select(.role != "leader").node] | join(" ")')
+}
+
+# With one node isolated, a short stall of another would start an election, and
+# the node to be removed could win it. kv-cluster runs the kv-serve beside it.
+avoid_elections() {
+	mkdir bin
+	cp "$(command -v kv-cluster)" bin
+	printf '#!/bin/sh\nexec "%s" "$@" --election-timeout 2000\n' \
+		"$(command -v kv-serve)" >bin/kv-serve
+	chmod +x bin/kv-serve
+	PATH=$PWD/bin:$PATH
 }
 
 # in_background ARGUMENT... - runs kv-cluster; finished waits for its success.
@@ -40,6 +52,7 @@ has_failed() {
 	[ "$(kv_leader)" = "$node" ]
 }
 
+# bats test_tags=full
 @test "transfer does not stop writes while it waits for the node" {
 	kv-cluster down --isolate "$node"
 	kv-set -a "$(kv_address "$lead")" k v
@@ -61,6 +74,7 @@ has_failed() {
 	[ "$(<said)" = "$node removed" ]
 }
 
+# bats test_tags=full
 @test "remove asks again when the leader is deposed meanwhile" {
 	kv-cluster down --isolate "$other"
 	in_background remove "$node"
@@ -74,6 +88,7 @@ has_failed() {
 	[ "$(<said)" = "$node removed" ]
 }
 
+# bats test_tags=full
 @test "add waits for an election while a majority runs" {
 	kv-cluster partition n1/n2/n3
 	kv_await '.leader == null'

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # Large writes in a Raft cluster: they travel in pieces and are applied in
 # steps, and keep their place among the requests of their connection.
+# bats file_tags=full
 
 setup() {
 	load helper
@@ -9,7 +10,7 @@ setup() {
 	start_cluster 3 --election-timeout 800
 	leader=$(leader_of n1)
 	follower=$(printf '%s\n' n1 n2 n3 | grep -vx "$leader" | head -n 1)
-	await_info "$follower" protocol 6
+	await_info "$follower" protocol "$protocol"
 }
 
 # records - 6 MB: more than one frame or one step takes.
@@ -27,6 +28,7 @@ records() {
 	done
 }
 
+# bats test_tags=quick
 @test "requests before and after a large one keep their order" {
 	head -c 6000000 /dev/zero | tr '\0' v >value
 	for node in "$follower" "$leader"; do

@@ -1,4 +1,5 @@
 # layers.bats - t/lint/layers, on a small tree of its own.
+# bats file_tags=full
 
 setup() {
 	load helper

@@ -74,6 +74,7 @@ let_go() {
 	cut -f 1 list | cmp - names
 }
 
+# bats test_tags=full
 @test "those who wait are served in their order" {
 	start_server
 	hold
@@ -148,7 +149,8 @@ let_go() {
 	kill -KILL $holder
 	# Well within the 100 s after which it would be free in any case.
 	run -0 kv-lock -w 60 a true
-	run -0 read -r -t 0 <&5
+	# The end of the file: a killed process may take a moment to close it.
+	run -1 read -r -t 60 <&5
 	exec 5<&-
 }
 
@@ -162,6 +164,7 @@ occupy() {
 	group=$(pgrep -P "$(pgrep -P $holder -x kv-reaper)" -x flock)
 }
 
+# bats test_tags=full
 @test "a command ends before another has its lock, whoever of kv-lock is stopped" {
 	start_server
 	for others in '' guard 'guard -group'; do
@@ -259,6 +262,7 @@ occupy() {
 	kill -CONT "$server"
 }
 
+# bats test_tags=full
 @test "a server that hangs is given up after the time for an answer, not later" {
 	local began
 

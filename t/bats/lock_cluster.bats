@@ -65,6 +65,7 @@ await_waiters() {
 	ended 0 $waiter
 }
 
+# bats test_tags=full
 @test "who waits for a lock is handed from leader to leader" {
 	start_cluster 3
 	export KV_ADDR=127.0.0.1:${ports[n1]}
@@ -87,6 +88,7 @@ await_waiters() {
 	done
 }
 
+# bats test_tags=full
 @test "a node that hangs costs no lock, old or new" {
 	start_cluster 3
 	leader=$(leader_of n1)
@@ -103,6 +105,7 @@ await_waiters() {
 	kill -CONT "${pids[$hung]}"
 }
 
+# bats test_tags=full
 @test "without a majority no lock is given, and the reason is told" {
 	start_cluster 3 --election-timeout 500
 	KV_ADDR=127.0.0.1:${ports[n1]},127.0.0.1:${ports[n2]},127.0.0.1:${ports[n3]}

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # kv-lock with a masterless cluster, whose Raft group serves the locks.
 # shellcheck disable=SC2154 # cluster.bash sets variables
+# bats file_tags=full
 
 declare -gA ports
 
@@ -44,6 +45,7 @@ rises() {
 	last=$next
 }
 
+# bats test_tags=quick
 @test "clients of all nodes exclude each other" {
 	start_masterless
 	kv-set count 0
@@ -96,10 +98,10 @@ rises() {
 }
 
 @test "keys are read and written while locks wait for a leader" {
-	# n1 and n2 stand for election only after a minute.
+	# n1 and n2 stand for election only after 15 seconds.
 	plan_cluster 3
-	start_node n1 --mode masterless --election-timeout 60000
-	start_node n2 --mode masterless --election-timeout 60000
+	start_node n1 --mode masterless --election-timeout 15000
+	start_node n2 --mode masterless --election-timeout 15000
 	start_node n3 --mode masterless
 	await_leader n1
 	await_leader n2
@@ -192,6 +194,7 @@ is_compacted() {
 	assert_equal "$(kv-lock --list l | wc -l)" 100
 }
 
+# bats test_tags=quick
 @test "rights apply through every node" {
 	umask 077
 	head -c 32 /dev/urandom | base64 >deploy.token
@@ -239,6 +242,7 @@ is_compacted() {
 	[ ! -e never ]
 }
 
+# bats test_tags=quick
 @test "a lock name has at most 1024 bytes" {
 	start_masterless
 	name=$(printf 'x%.0s' {1..1024})

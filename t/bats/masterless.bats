@@ -62,6 +62,7 @@ repaired() {
 	assert_output $'n1 stopped\nn2 stopped\nn3 stopped'
 }
 
+# bats test_tags=full
 @test "a node that missed many keys is repaired to the last one" {
 	kv_setup --mode masterless
 	kv-set old 1
@@ -80,6 +81,7 @@ repaired() {
 	run -1 --separate-stderr kv-get -a "$(kv_address n2)" --stale-ok old
 }
 
+# bats test_tags=full
 @test "what was deleted is forgotten once all nodes know, and stays deleted" {
 	kv_setup --mode masterless
 	numbers 100 | kv-set --bulk
@@ -92,6 +94,7 @@ repaired() {
 	assert_output 0
 }
 
+# bats test_tags=full
 @test "any node takes any request, in both protocols" {
 	start_local_cluster --mode masterless
 	for node in n1 n2 n3; do
@@ -225,6 +228,7 @@ repaired() {
 		'the first 0 records were stored: run the command again to store the rest'
 }
 
+# bats test_tags=full
 @test "a node whose list of members is damaged is filled anew" {
 	start_local_cluster --mode masterless
 	kv-set k 1
@@ -254,6 +258,7 @@ repaired() {
 	assert_output new
 }
 
+# bats test_tags=full
 @test "a write without an answer is unknown, and not repeated elsewhere" {
 	start_local_cluster --mode masterless
 	kv-set k old
@@ -293,6 +298,7 @@ repaired() {
 	assert_output 'value 1000'
 }
 
+# bats test_tags=full
 @test "a node whose disk has damaged its store is filled anew" {
 	start_local_cluster --mode masterless
 	numbers 1000 | kv-set --bulk
@@ -325,6 +331,7 @@ repaired() {
 	repaired 1
 }
 
+# bats test_tags=full
 @test "a cluster that has lost its majority begins anew with what is left" {
 	start_local_cluster --mode masterless
 	numbers 100 | kv-set --bulk
@@ -341,6 +348,7 @@ repaired() {
 	repaired 101
 }
 
+# bats test_tags=full
 @test "nodes with data of their own are repaired after a new beginning" {
 	start_local_cluster --mode masterless
 	assert_line "export KV_ADDR=$KV_ADDR"
@@ -357,6 +365,7 @@ repaired() {
 	repaired 101
 }
 
+# bats test_tags=full
 @test "a stopped cluster goes on at another address" {
 	start_local_cluster --mode masterless
 	kv-set k v
@@ -401,6 +410,7 @@ repaired() {
 	assert_output --partial 'is a solo store'
 }
 
+# bats test_tags=full
 @test "a node that is repaired brings nothing of its own into the cluster" {
 	start_local_cluster --mode masterless
 	kv-set a old
@@ -439,6 +449,7 @@ repaired() {
 	assert_output --partial 'in members/: '
 }
 
+# bats test_tags=full
 @test "a value that no node has whole keeps no other out of a scan" {
 	start_local_cluster --mode masterless
 	printf 'a\t1\nk\tprecious\nz\t2\n' | kv-set --bulk
@@ -462,6 +473,7 @@ repaired() {
 	kv-cluster repair n1
 }
 
+# bats test_tags=full
 @test "a large batch with a lost value does not hold up the nodes that have it" {
 	start_local_cluster --mode masterless
 	kv-cluster down n3

@@ -1,6 +1,7 @@
 # max_clients.bats - a connection past --max-clients gets an error in its own
 # protocol.
 # shellcheck disable=SC2154 # the helpers set variables
+# bats file_tags=full
 
 setup() {
 	load helper
@@ -59,6 +60,7 @@ info() {
 	done
 }
 
+# bats test_tags=quick
 @test "a client that sends nothing gets the error in JSON" {
 	start_full
 	[ "$(talk </dev/null | jq -r .error)" = UNAVAILABLE ]
@@ -66,6 +68,7 @@ info() {
 	[ "$(timeout 60 jq -r .error <&"$silent")" = UNAVAILABLE ]
 }
 
+# bats test_tags=quick
 @test "a handshake that is left half-done is closed" {
 	start_full
 	exec {half}<>"/dev/tcp/127.0.0.1/$port"

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # Nodes that come, go, lead when they are told to, and are filled anew.
+# bats file_tags=full
 
 setup() {
 	load helper
@@ -31,6 +32,7 @@ order() {
 	assert_output '{"ok":true,"count":5000}'
 }
 
+# bats test_tags=quick
 @test "a node that is removed is asked no more" {
 	start_cluster 3
 	leader=$(leader_of n1)

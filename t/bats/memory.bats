@@ -1,6 +1,7 @@
 # memory.bats - --max-memory: what is refused near the limit, what goes on, and
 # what the server reports.
 # shellcheck disable=SC2154 # helper.bash and cluster.bash set variables
+# bats file_tags=full
 
 setup() {
 	load helper
@@ -70,6 +71,7 @@ holds_less_than() {
 	assert_line --regexp '^kv_loop_longest_recent_ms [1-9]'
 }
 
+# bats test_tags=quick
 @test "the default limit is below the machine's memory, and a bad one is refused" {
 	start_server
 	[ "$(server_info memory_max)" -ge 16777216 ]
@@ -175,6 +177,7 @@ holds_less_than() {
 	[ "$(server_info memory_search_bytes)" -le $((4 << 20)) ]
 }
 
+# bats test_tags=quick
 @test "a transaction of many edits takes memory for its result only" {
 	start_server --search none
 	{
@@ -203,6 +206,7 @@ holds_less_than() {
 	peak_below 60000
 }
 
+# bats test_tags=quick
 @test "requests and replies of very many parts are refused" {
 	start_server --max-memory 32M --search none
 	head -c 100000 /dev/zero | tr '\0' v | kv-set k -

@@ -34,6 +34,7 @@ fill() {
 	done
 }
 
+# bats test_tags=full
 @test "a full store refuses new elements, loses none, and takes more after a delete" {
 	fill
 	[ "$added" -gt 3000 ]

@@ -36,6 +36,7 @@ value() {
 	[ "$(comm -23 wanted families)" = '' ]
 }
 
+# bats test_tags=full
 @test "requests and syncs are timed" {
 	start_server
 	kv-set a 1
@@ -114,6 +115,7 @@ status_for() {
 	done
 }
 
+# bats test_tags=full
 @test "other requests over HTTP get no answer" {
 	start_server
 	for first in 'GET / HTTP/1.1' 'GET /metrics/ HTTP/1.1' 'GET /metrics' \
@@ -145,6 +147,7 @@ status_for() {
 		"$tests/socket" drip "127.0.0.1:$port" 0.3)" = 'HTTP/1.1 200 OK' ]
 }
 
+# bats test_tags=full
 @test "a node without a majority is alive, but not ready" {
 	load cluster
 	start_cluster 3
@@ -209,6 +212,7 @@ slow_disk() {
 	refute_output --partial ' get '
 }
 
+# bats test_tags=full
 @test "a slow request in a cluster waits for a majority, or for the leader" {
 	load cluster
 	start_cluster 3 --slow-ms 0

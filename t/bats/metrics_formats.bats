@@ -43,6 +43,7 @@ print(*sorted({f.type for f in text_string_to_metric_families(sys.stdin.read())}
 	check_formats
 }
 
+# bats test_tags=full
 @test "so it has on a Raft node and on a masterless one" {
 	for mode in primary masterless; do
 		start_cluster 1 --mode $mode

@@ -1,5 +1,6 @@
 # names_client.bats - clients and host names: several addresses, silent ones, and
 # a resolver that does not answer.
+# bats file_tags=full
 
 setup() {
 	load helper

@@ -1,5 +1,6 @@
 # names_server.bats - kv-serve and host names: DNS at startup, several hosts, and
 # the addresses of peers.
+# bats file_tags=full
 
 setup() {
 	load helper

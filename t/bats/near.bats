@@ -60,9 +60,9 @@ circle() {
 
 @test "every node of a Raft cluster ranks vectors" {
 	start_cluster 3
-	await_info n1 protocol 6
-	await_info n2 protocol 6
-	await_info n3 protocol 6
+	await_info n1 protocol "$protocol"
+	await_info n2 protocol "$protocol"
+	await_info n3 protocol "$protocol"
 	compass -d n1
 	for node in n1 n2 n3; do
 		ranks_the_compass -d $node
@@ -71,7 +71,7 @@ circle() {
 
 @test "a masterless cluster ranks vectors" {
 	start_cluster 3 --mode masterless
-	await_info n1 protocol 6
+	await_info n1 protocol "$protocol"
 	compass -d n1
 	ranks_the_compass -d n2
 }

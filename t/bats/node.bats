@@ -83,6 +83,7 @@ setup() {
 	assert_output --partial '"value":"it"'
 }
 
+# bats test_tags=full
 @test "killed again and again, the cluster keeps every write that it confirmed" {
 	start_cluster 3
 	acknowledged=0
@@ -110,6 +111,7 @@ setup() {
 	done <confirmed
 }
 
+# bats test_tags=full
 @test "a minority says that it cannot answer, in both protocols" {
 	start_cluster 3
 	kill_node n2
@@ -194,6 +196,7 @@ setup() {
 	assert_output "$(printf '%s\r\n' +OK '$1' 1 +OK '$1' 1)"
 }
 
+# bats test_tags=full
 @test "a leader that is cut off gives way; healed, it follows" {
 	start_cluster 3 --allow-faults
 	first=$(leader_of n1)
@@ -233,6 +236,7 @@ setup() {
 	assert_output --partial 'not a cluster node'
 }
 
+# bats test_tags=full
 @test "a leader that is told to stop answers what it has taken" {
 	# It must not lose the others only because the machine is busy.
 	start_cluster 3 --election-timeout 2000

@@ -2,6 +2,7 @@
 # Nodes that come, go, lose their data and hand leadership over, as real
 # processes. The finer points are tested in simulated clusters.
 # shellcheck disable=SC2154 # the helpers set variables
+# bats file_tags=full
 
 setup() {
 	load helper
@@ -40,6 +41,7 @@ follower_of() {
 	refute_output --partial "$gone="
 }
 
+# bats test_tags=quick
 @test "leadership is handed over without a request that fails" {
 	start_cluster 3
 	first=$(leader_of n1)
@@ -68,4 +70,29 @@ follower_of() {
 	assert_equal "$(node_info "$hurt" state)" ok
 	run -0 ask "$hurt" '{"op":"get","key":"key2000","stale":true}'
 	assert_output --partial '"value":"value 2000"'
+}
+
+@test "a removed node learns it, serves no stale read, and can be added again" {
+	local mode gone leader
+
+	for mode in primary masterless; do
+		mkdir $mode
+		cd $mode || exit
+		start_cluster 3 --mode $mode
+		gone=n3
+		[ "$(leader_of n1)" != n3 ] || gone=n2
+		leader=127.0.0.1:${ports[n1]}
+		eventually kv-cluster remove -a "$leader" $gone
+		await_info $gone state removed
+		run -69 kv-get -a "127.0.0.1:${ports[$gone]}" -t 1 --stale-ok awaited
+		assert_output --partial 'this node was removed from the cluster'
+		kill_node $gone
+		start_node $gone --mode $mode
+		await_info $gone state removed
+		kv-set -a "$leader" later 2
+		kv-cluster add -a "$leader" "$gone=127.0.0.1:${ports[$gone]}"
+		await_info $gone state ok
+		[ "$(kv-get -a "127.0.0.1:${ports[$gone]}" later)" = 2 ]
+		cd .. || exit
+	done
 }

@@ -130,6 +130,7 @@ setup() {
 	await_log n2 "expected node 'n3' at this address but reached 'n1'"
 }
 
+# bats test_tags=full
 @test "garbage and half frames on the port of nodes harm nobody" {
 	start_cluster 1
 	address=127.0.0.1:${ports[n1]}
@@ -153,6 +154,7 @@ setup() {
 	kill -0 "${pids[n1]}"
 }
 
+# bats test_tags=full
 @test "a greeting that is never finished ends after a while" {
 	start_cluster 1
 	address=127.0.0.1:${ports[n1]}
@@ -173,6 +175,7 @@ setup() {
 	await_log n1 'this server is not a cluster node'
 }
 
+# bats test_tags=full
 @test "another cluster's nodes do not join this one, nor disturb it" {
 	start_cluster 1
 	term=$(node_info n1 term)
@@ -191,7 +194,7 @@ setup() {
 		await_log $other "no link to 'n1' at $address: the peer rejected the connection"
 		await_log $other 'check its --members and its directory'
 		run -69 kv-set -a "127.0.0.1:${ports[$other]}" --timeout 3 theirs 1
-		run -1 kv-get -a "127.0.0.1:${ports[$other]}" --stale-ok ours
+		assert_equal "$(node_info $other keys)" 0
 	done
 	assert_equal "$(node_info n1 term)" "$term"
 	assert_equal "$(node_info n1 members)" "n1=$address"

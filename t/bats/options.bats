@@ -144,3 +144,57 @@ setup() {
 	run -69 kv-set -d empty a 1
 	assert_output --partial 'contains other files'
 }
+
+@test "a repeated option that selects data warns about the ignored value" {
+	printf 'a:1\tx\nb:1\ty\n' | kv-set -d s --bulk
+	run -0 --separate-stderr kv-get -d s -k -p a: --pref=b:
+	assert_output b:1
+	assert_equal "$stderr" \
+		"kv-get: warning: ignoring --prefix 'a:': only the last --prefix is used"
+	run -0 kv-get -d s -k -R a b -R a c
+	assert_line --partial "ignoring --range 'a' 'b':"
+	run -0 kv-set -d other -d s --db 1 --db 2 --db 0 k v
+	assert_line --partial "ignoring --dir 'other'"
+	assert_line --partial "ignoring --db '1'"
+	assert_line --partial "ignoring --db '2'"
+	run -0 kv-del -d s -p a: -p b:
+	assert_line --partial "ignoring --prefix 'a:'"
+	[ "$(kv-get -d s -k | xargs)" = 'a:1 k' ]
+	run -0 kv-search --like a --like b --help
+	assert_line --partial "ignoring --like 'a'"
+	run -0 kv-backup --dump -p a -p b --help
+	assert_line --partial "ignoring --prefix 'a'"
+	run -0 kv-serve -d a -d b --help
+	assert_line --partial "ignoring --dir 'a'"
+	run -0 kv-lock --each a --each b --help
+	assert_line --partial "ignoring --each 'a'"
+	run -0 kv-cluster status -d a -d b --help
+	assert_line --partial "ignoring --dir 'a'"
+	run -0 kv-set --from-redis redis://:secret@a --from-redis b --help
+	assert_line --partial "ignoring --from-redis '@a'"
+}
+
+@test "an option that is repeated without loss gives no warning" {
+	kv-set -d s a:1 x
+	run -0 kv-get -d s -d s -t 5 -t 9 -k -p a: -p a: -R a b -R a b
+	assert_output a:1
+}
+
+# Runs a command for which the directory "spool" lacks O_TMPFILE.
+without_o_tmpfile() {
+	ASAN_OPTIONS=detect_leaks=0 TMPDIR=$PWD/spool strace -o trace \
+		-P "$PWD/spool" -e inject=openat:error=EOPNOTSUPP "$@"
+}
+
+# bats test_tags=full
+@test "pipes are buffered in a directory without O_TMPFILE" {
+	strace -o /dev/null true || skip "strace may not trace here"
+	mkdir spool
+	numbers 20000 | kv-set -d s --bulk
+	without_o_tmpfile kv-get -d s --dump | cat >dump
+	grep -q 'O_TMPFILE.*INJECTED' trace
+	without_o_tmpfile kv-set -d new --bulk < <(cat dump)
+	grep -q 'O_TMPFILE.*INJECTED' trace
+	[ "$(kv-get -d new --count)" = 20000 ]
+	[ -z "$(ls -A spool)" ]
+}

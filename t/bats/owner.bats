@@ -25,6 +25,7 @@ as() {
 	setpriv --reuid "$1" --regid "$1" --groups 7000 -- "${@:2}"
 }
 
+# bats test_tags=full
 @test "without the file 'lock' a second server is refused all the same" {
 	start_server
 	rm s/lock
@@ -77,6 +78,7 @@ as() {
 	kv-serve --check -d moved
 }
 
+# bats test_tags=full
 @test "a server whose directory was replaced by a copy leaves the copy alone" {
 	start_server
 	numbers 30000 | kv-set --bulk
@@ -100,6 +102,7 @@ as() {
 	[ "$(kv-get -d old --count)" -eq 30000 ]
 }
 
+# bats test_tags=full
 @test "what root writes into somebody's store stays theirs" {
 	others_exist
 	install -d -o 7001 -g 7001 -m 700 s
@@ -122,6 +125,7 @@ as() {
 	flock s true
 }
 
+# bats test_tags=full
 @test "a group shares a store" {
 	others_exist
 	install -d -o 7001 -g 7000 -m 770 s
@@ -151,6 +155,7 @@ as() {
 	[ -z "$(find made -type f ! -perm 600)" ]
 }
 
+# bats test_tags=full
 @test "root is led to no other file by what a store's owner has put there" {
 	others_exist
 	for name in lock kv.format.tmp 0000000000000001.log kv-serve.log \

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # paused.bats - requests that pause, for the disk or because they are long, keep
 # their place among the requests of their connection.
+# bats file_tags=full
 
 setup() {
 	load helper
@@ -26,6 +27,7 @@ evict() {
 	done
 }
 
+# bats test_tags=quick
 @test "so they do on a leader, through a follower, and as stale reads" {
 	start_cluster 3 --search none
 	run -0 "$tests/pipelines" load "${ports[n1]}"

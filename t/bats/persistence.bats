@@ -54,6 +54,7 @@ count_up() {
 	echo $i >"$1.acked"
 }
 
+# bats test_tags=full
 @test "writers that are cut off find at least what was acknowledged" {
 	for round in 1 2 3 4 5; do
 		start_server
@@ -124,6 +125,7 @@ count_up() {
 	[ "$(wc -l <first)" -eq $((2000 - 1111)) ]
 }
 
+# bats test_tags=full
 @test "writes with failing syncs are as durable as others" {
 	start_server --debug-seed 1 --debug-rate 50
 	for i in $(seq 1 40); do
@@ -189,6 +191,7 @@ failing_disk() {
 	assert_output --regexp '^(blue|green|red)$'
 }
 
+# bats test_tags=full
 @test "without a server an expired key stays gone when the clock steps back" {
 	! sanitized || skip 'libfaketime cannot be loaded before a sanitizer'
 	kv-set -d clock --ttl 3600 session secret

@@ -61,9 +61,10 @@ setup() {
 	} | cmp - long
 }
 
+# bats test_tags=full
 @test "each node of a cluster deletes them, also one that was down" {
 	start_cluster 3
-	await_info n1 protocol 6
+	await_info n1 protocol "$protocol"
 	export KV_ADDR=${members//n[1-3]=/}
 	kv-set --bulk sessions
 	kill_node n3

@@ -76,6 +76,7 @@ start_gated() {
 	assert_output $'1\n1'
 }
 
+# bats test_tags=full
 @test "attempts and delays survive a restart, and are listed" {
 	start_server
 	kv-set job:1 x
@@ -98,11 +99,12 @@ $late delayed 0 0 null false"
 	assert_output --partial 'waiting for its delay of 3600 s'
 }
 
+# bats test_tags=full
 @test "attempts, limits and delays survive the loss of the leader" {
 	start_cluster 3 --election-timeout 500
 	export KV_ADDR=${members//n[1-3]=/}
 	for node in n1 n2 n3; do
-		await_info $node protocol 6
+		await_info $node protocol "$protocol"
 	done
 	kv-set job:0 x
 	late=$(kv-set --unique --delay 3600 job: later)

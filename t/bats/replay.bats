@@ -60,6 +60,7 @@ is_mirrored() {
 	copy_has a=1
 }
 
+# bats test_tags=full
 @test "input that is cut off anywhere leaves a state that the source had" {
 	{
 		event 1+ set a 1
@@ -143,6 +144,7 @@ is_mirrored() {
 	copy_has 'm:a=good m:b=1 m:c=1'
 }
 
+# bats test_tags=full
 @test "a large listing is written in pieces, and only when it is complete" {
 	value=$(head -c 1000000 /dev/zero | tr '\0' x)
 	printf "m:%s\\t$value\\n" {1..20} | kv-set -d s --bulk

@@ -56,6 +56,7 @@ answers() {
 		'+OK|$1|1|' ]
 }
 
+# bats test_tags=full
 @test "phpredis, which reconnects by itself, does not flush database 0 for 16" {
 	php -r 'exit(class_exists("Redis") ? 0 : 1);' 2>/dev/null ||
 		skip "php-redis is not installed"
@@ -85,6 +86,7 @@ answers() {
 	[ "$(redis dbsize)" -gt 500 ]
 }
 
+# bats test_tags=full
 @test "the first byte chooses the protocol" {
 	[ "$(answers 'SET a 1' 'GET a')" = '+OK|$1|1|' ]
 	[ "$(talk '{"op":"get","key":"a"}' | jq -r .value)" = 1 ]
@@ -116,9 +118,7 @@ answers() {
 }
 
 @test "a transaction is there as a whole or not at all after a kill" {
-	for i in $(seq 20000); do
-		printf 'MULTI\nINCR a\nINCR b\nINCR c\nINCR d\nEXEC\n'
-	done >commands
+	printf 'MULTI\nINCR a\nINCR b\nINCR c\nINCR d\nEXEC\n%.0s' {1..20000} >commands
 	for round in 1 2 3 4 5; do
 		from=$((round * 100000))
 		redis mset a $from b $from c $from d $from >/dev/null
@@ -154,15 +154,12 @@ answers() {
 @test "replies keep the order of the commands, whatever they wait for" {
 	n=5000
 	[ -z "${KV_TEST_POOL:-}" ] || n=300 # each is a round trip there
-	for i in $(seq $n); do
-		printf 'SET k %s\r\nGET k\r\nECHO %s\r\nNOSUCH\r\n' "$i" "$i"
-	done >commands
+	seq $n | sed 's/.*/SET k &\r\nGET k\r\nECHO &\r\nNOSUCH\r/' >commands
 	"$tests/socket" talk "$KV_ADDR" <commands | tr -d '\r' >answer
 	for i in $(seq $n); do
 		printf '+OK\n$%s\n%s\n$%s\n%s\n' ${#i} "$i" ${#i} "$i"
 		printf -- "-ERR unknown command 'NOSUCH', with args beginning with: \n"
-	done >expected
-	cmp answer expected
+	done | cmp answer -
 }
 
 @test "broken framing is told and ends the connection" {
@@ -206,6 +203,7 @@ answers() {
 	redis client list | grep -q " laddr=127.0.0.1:$port .* cmd=client|list "
 }
 
+# bats test_tags=full
 @test "limits are answered by errors" {
 	head -c 65537 /dev/zero | tr '\0' k >key
 	head -c 67108865 /dev/zero | tr '\0' v >value

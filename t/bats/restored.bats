@@ -1,6 +1,7 @@
 # restored.bats - nodes whose files were put back, copied or moved: no write is
 # lost in silence, the cluster says what is wrong, and is repaired.
 # shellcheck disable=SC2154 # the helpers set variables
+# bats file_tags=full
 
 setup() {
 	load helper
@@ -123,6 +124,7 @@ others() { kv_status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 	[ "$(kv-get a)" = 1 ]
 }
 
+# bats test_tags=quick
 @test "a copy of a node that ran is not taken for one that was moved" {
 	start_local_cluster
 	node=$(kv_follower)
@@ -134,6 +136,7 @@ others() { kv_status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 	run -0 kv-cluster repair "$node"
 }
 
+# bats test_tags=quick
 @test "a damaged copy in kv.raft is restored from the other, and the log says so" {
 	start_local_cluster
 	node=$(kv_follower)
@@ -235,6 +238,7 @@ others() { kv_status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 	assert_equal "$(kv-get -a "$(kv_address "$b")" big5 | wc -c)" 600000
 }
 
+# bats test_tags=quick
 @test "a clock that differs from the leader's is told" {
 	cat >clock.c <<-'END'
 		#include <sys/syscall.h>

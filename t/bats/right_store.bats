@@ -70,10 +70,12 @@ copy_live() {
 	for node in n1 n2 n3; do kv-cluster up -d live $node; done
 }
 
+# bats test_tags=full
 @test "a stopped or copied cluster does not lead to the one on its ports" {
 	check_mode primary
 }
 
+# bats test_tags=full
 @test "nor does a masterless one" {
 	check_mode masterless
 }
@@ -98,6 +100,7 @@ copy_live() {
 	assert_output --partial 'do not belong to this cluster'
 }
 
+# bats test_tags=full
 @test "a subscriber does not reconnect to another cluster" {
 	start_cluster old --nodes 1
 	kv-get -d old --timeout 2 --follow --prefix k >seen 3>&- &
@@ -115,6 +118,7 @@ copy_live() {
 	run -1 grep live seen
 }
 
+# bats test_tags=full
 @test "a copy that was just locked does not lead to the original's process" {
 	start_cluster live
 	copy_live -a
@@ -148,6 +152,7 @@ copy_live() {
 	for dir in s one two; do kv-serve --check -d $dir; done
 }
 
+# bats test_tags=full
 @test "a store that was moved does not lead to the server at its old path" {
 	start_server
 	kv-set k moved

@@ -42,6 +42,7 @@ damaged_store() {
 	done
 }
 
+# bats test_tags=full
 @test "a key that was reported as expired is not salvaged" {
 	sanitized && skip 'faketime and a sanitizer both want to be loaded first'
 	kv-set -d s --ttl 1000 x secret

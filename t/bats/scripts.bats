@@ -132,7 +132,7 @@ recipe() {
 
 	timeout 60 "${1:-sh}" script 3>&- || result=$?
 	for dir in ./*.kv; do
-		[ ! -d "$dir" ] || flock -w 60 "$dir" true
+		[ ! -d "$dir" ] || flock -w 60 "$dir" true || return
 	done
 	return "$result"
 }

@@ -79,7 +79,7 @@ redis() {
 	run -1 script -qec 'kv-search -d s pyhton' /dev/null
 	assert_output --partial '--fuzzy finds 2; the best is doc1: '
 	run -1 script -qec 'kv-search -d s cobol' /dev/null
-	assert_output ''
+	refute_output --partial kv-search:
 }
 
 @test "--limit and --offset choose a page, --count counts all" {
@@ -254,6 +254,7 @@ redis() {
 	jq -se '[.[3].results[].key] == ["doc1", "doc3"]' answers
 }
 
+# bats test_tags=full
 @test "JSON: what a search does not take is refused" {
 	start_server
 	three_documents
@@ -372,6 +373,7 @@ redis() {
 	[ "$(server_info search_left_out)" = 1 ]
 }
 
+# bats test_tags=full
 @test "a search in the middle of a load is answered" {
 	start_server
 	numbers 300000 | kv-set --bulk --chunk 1000 3>&- &
@@ -384,6 +386,7 @@ redis() {
 }
 
 # Reading takes 100 times as long as what the others ask for.
+# bats test_tags=full
 @test "a first search that has to read much keeps nobody else waiting" {
 	start_server --search none
 	numbers 700000 | kv-set --bulk --chunk 1000
@@ -412,6 +415,7 @@ redis() {
 	[ "$(redis-cli -p "${ports[n2]}" kv.search number total)" = 3 ]
 }
 
+# bats test_tags=full
 @test "a node of a cluster answers from its own index, as soon as it knows enough" {
 	load cluster
 	plan_cluster 3

@@ -53,6 +53,7 @@ refused() {
 	assert_output "$both"
 }
 
+# bats test_tags=full
 @test "an isolated masterless node refuses, and the client tries the next" {
 	start_cluster 3 --mode masterless --allow-faults
 	kv-set -a "$(at n1)" k apple

@@ -28,6 +28,7 @@ in_order() {
 	assert_equal "$(cat replies)" ':2000 +OK :2001 :1'
 }
 
+# bats test_tags=full
 @test "only a search or a search option makes an index" {
 	start_server
 	many_values | kv-set --bulk
@@ -46,6 +47,7 @@ in_order() {
 	http_get /metrics | grep -q 'kv_search_parts [1-9]'
 }
 
+# bats test_tags=full
 @test "the first searches of many clients wait for the index, and keep their order" {
 	if in_ceph; then start_server; else start_server --threads 2; fi
 	many_values | kv-set --bulk
@@ -74,6 +76,7 @@ in_order() {
 		paste - - - | cut -f 1,3 | cmp - <(cut -f 1,3 expected)
 }
 
+# bats test_tags=full
 @test "the server stops while searches wait, and clients may leave before" {
 	start_server
 	many_values | kv-set --bulk
@@ -97,6 +100,7 @@ in_order() {
 	done
 }
 
+# bats test_tags=full
 @test "so does a masterless node, also for a stale read" {
 	start_cluster 3 --mode masterless
 	many_values | kv-set -a "$(at n1)" --bulk

@@ -207,11 +207,11 @@ long_line() {
 	start_server
 	for _ in 1 2 3 4; do
 		exec {long}<>"/dev/tcp/127.0.0.1/$port"
-		{ long_line && echo; } >&"$long"
+		{ long_line; echo; } >&"$long"
 		exec {long}>&-
 	done
 	exec {long}<>"/dev/tcp/127.0.0.1/$port"
-	{ long_line && echo; } >&"$long"
+	{ long_line; echo; } >&"$long"
 	stop_server
 }
 

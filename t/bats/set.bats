@@ -167,7 +167,8 @@ value_of() {
 	kv-set -d s --add 1 n
 	kv-set -d s --ttl 5000 --append n 0
 	ttl=$(kv-get -d s --print-ttl n)
-	[ "$ttl" -gt 0 ] && [ "$ttl" -le 1000 ]
+	[ "$ttl" -gt 0 ]
+	[ "$ttl" -le 1000 ]
 	[ "$(value_of n)" = 20 ]
 }
 
@@ -176,7 +177,8 @@ value_of() {
 	head -c 100000 /dev/urandom >value
 	kv-set -d s --ttl 10 k - <value
 	ttl=$(kv-get -d s --print-ttl k)
-	[ "$ttl" -gt 0 ] && [ "$ttl" -le 10 ]
+	[ "$ttl" -gt 0 ]
+	[ "$ttl" -le 10 ]
 	kv-set -d s --ttl 1000 --touch k
 	[ "$(kv-get -d s --print-ttl k)" -gt 10 ]
 	kv-set -d s --touch k

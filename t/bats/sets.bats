@@ -79,6 +79,7 @@ fill_set() {
 	[ "$(redis zrangebylex z "[${prefix}b" "[${prefix}b")" = "${prefix}b" ]
 }
 
+# bats test_tags=full
 @test "a pop whose reply would be too large loses nothing" {
 	start_server --max-memory 256M
 	for i in {1..40}; do

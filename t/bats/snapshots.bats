@@ -1,6 +1,7 @@
 # snapshots.bats - copies of a node that keep its inode numbers, on real file
 # systems.
 # shellcheck disable=SC2154 # the helper sets variables
+# bats file_tags=full
 
 setup() {
 	load helper

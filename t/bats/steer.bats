@@ -2,6 +2,7 @@
 # What kv-cluster says and does for those who repeat themselves, interrupt it,
 # look at it on a terminal, or read its state with a program.
 # shellcheck disable=SC2154 # the helpers set variables
+# bats file_tags=full
 
 setup() {
 	load helper
@@ -57,6 +58,7 @@ finish_repair() {
 	assert_output 1000
 }
 
+# bats test_tags=quick
 @test "a node that runs is not said to be brought up" {
 	kv_setup
 	run -0 kv-cluster up n1
@@ -69,6 +71,7 @@ finish_repair() {
 	assert_output 'n1 up'
 }
 
+# bats test_tags=quick
 @test "a node that cannot start leaves nothing behind" {
 	start_local_cluster
 	run -2 kv-cluster add "n4=127.0.0.1:$port"
@@ -87,6 +90,7 @@ finish_repair() {
 	assert_output --partial "'n4' already exists at 127.0.0.1:$((port + 4))"
 }
 
+# bats test_tags=quick
 @test "a node that was removed by address is no member, and forgotten in the end" {
 	start_local_cluster
 	gone=$(kv_follower)
@@ -107,6 +111,7 @@ finish_repair() {
 	assert_output --partial 'transfer leadership first'
 }
 
+# bats test_tags=quick
 @test "a node that is filled shows how far it is, on a terminal" {
 	start_local_cluster
 	numbers 1000 | kv-set --bulk --chunk 10
@@ -118,6 +123,7 @@ finish_repair() {
 	assert_output 'n5 added'
 }
 
+# bats test_tags=quick
 @test "an order that needs a node which is down says so" {
 	kv_setup
 	node=$(kv_follower)
@@ -134,7 +140,7 @@ finish_repair() {
 @test "links are not said to be healed where nobody answers" {
 	kv_setup
 	kv-cluster down n1 --pause
-	kv-cluster heal
+	kv-cluster heal --timeout 3
 	kv-cluster stop
 	run -69 kv-cluster heal
 	assert_output --partial 'no node of the cluster is running'
@@ -209,6 +215,7 @@ finish_repair() {
 	done
 }
 
+# bats test_tags=quick
 @test "a node that was killed a moment ago is started again" {
 	start_local_cluster
 	# The signal waits, and ends it as soon as it is told to go on.
@@ -256,6 +263,7 @@ finish_repair() {
 	done
 }
 
+# bats test_tags=quick
 @test "a terminal that is too small is not written beyond" {
 	kv_setup
 	run -0 "$tests/terminal" 3 20 ADDRESS q kv-cluster status --watch

@@ -37,6 +37,7 @@ two_loops() {
 	connect b
 }
 
+# bats test_tags=full
 @test "connections are dealt out evenly, TCP and Unix together" {
 	start_server --threads 3
 	for i in 1 2 3 4; do
@@ -142,6 +143,7 @@ two_loops() {
 	[ "$(redis-cli -p "$port" config get io-threads | tail -n 1)" = 2 ]
 }
 
+# bats test_tags=full
 @test "every way to sync serves several loops, and loses nothing" {
 	for mode in never always auto; do
 		start_server --threads 3 --sync-thread $mode
@@ -157,6 +159,7 @@ two_loops() {
 	done
 }
 
+# bats test_tags=full
 @test "syncs that fail under several loops lose nothing" {
 	start_server --threads 3 --debug-rate 50 --debug-seed 7
 	for i in 1 2 3 4 5 6; do
@@ -184,6 +187,7 @@ two_loops() {
 		$(($(kv-get -d s --prefix b: --count) - 1)) ]
 }
 
+# bats test_tags=full
 @test "a peer on another loop that takes no replies does not keep the server" {
 	two_loops
 	head -c 1000000 /dev/zero | tr '\0' x | kv-set --timeout 120 big -
@@ -228,6 +232,7 @@ warm_up() {
 	"$tests/lookups" "$port"
 }
 
+# bats test_tags=full
 @test "one loop answers the same lookups" {
 	start_server --threads 1
 	warm_up

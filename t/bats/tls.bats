@@ -19,6 +19,7 @@ await_log() {
 	eventually grep -q "$1" s.log
 }
 
+# bats test_tags=full
 @test "every program works over TLS, by a number and by a name" {
 	start_encrypted
 	kv-set colour blue
@@ -42,6 +43,7 @@ await_log() {
 	[ "$(kv-get colour)" = blue ]
 }
 
+# bats test_tags=full
 @test "large values come through whole, in both directions" {
 	start_encrypted
 	head -c 40000000 /dev/urandom | base64 -w 0 >large
@@ -127,6 +129,7 @@ await_log() {
 	run -2 kv-get -a tls:a colour
 }
 
+# bats test_tags=full
 @test "other machines have to encrypt, unless --allow-plain" {
 	need_own_network
 	"$tests/certificate" far ca IP:10.0.0.1
@@ -236,6 +239,7 @@ await_log() {
 	KV_CA=server.key run ! kv-cluster status -a "tls:127.0.0.1:${ports[n1]}"
 }
 
+# bats test_tags=full
 @test "kv-cluster add speaks TLS with the new node as well" {
 	load cluster
 	plan_cluster 2
@@ -256,6 +260,7 @@ await_log() {
 	assert_output 'n2 added'
 }
 
+# bats test_tags=full
 @test "nodes on different machines encrypt what they say to each other" {
 	need_own_network
 	load cluster

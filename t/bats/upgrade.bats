@@ -4,6 +4,7 @@
 
 format1=ae979d9
 format2=9ea31c7
+format3=6b95993c
 
 setup() {
 	load helper
@@ -86,6 +87,7 @@ declare_moved() {
 	done
 }
 
+# bats test_tags=full
 @test "format 1 is read, searched, dumped and checked without a change to it" {
 	unpack $format1
 	before=$(files solo && files primary)
@@ -107,6 +109,7 @@ declare_moved() {
 	kv-serve --check -d solo
 }
 
+# bats test_tags=full
 @test "a server upgrades format 1, and logs it" {
 	unpack $format1
 	serve_solo
@@ -164,6 +167,7 @@ declare_moved() {
 	assert_equal "$(head -n 1 primary/n1/kv.format)" 'kv-store 1'
 }
 
+# bats test_tags=full
 @test "a killed Raft cluster of format 1 starts with all its data and votes" {
 	unpack $format1
 	serve_cluster primary
@@ -190,14 +194,62 @@ declare_moved() {
 	is_whole solo copy
 }
 
+# bats test_tags=full
 @test "a Raft cluster of format 2 starts with all its data" {
 	unpack $format2
 	declare_moved primary
 	serve_cluster primary
 }
 
+# bats test_tags=full
 @test "a masterless cluster of format 2 starts with all its data" {
 	unpack $format2
 	declare_moved masterless
 	serve_cluster masterless
+}
+
+# has_types NAME SOCKET - Redis's commands read the fixture's collections.
+has_types() {
+	"$tests/../releases/types" "$2" | cmp - "$1.types"
+}
+
+@test "a store and a dump of format 3 are whole" {
+	unpack $format3
+	is_whole solo
+	kv-get -d solo --dump | cmp - dump
+	serve_solo
+	store=solo start_server
+	has_types solo solo/kv.sock
+	assert_equal "$(kv-get --db 1 counter)" one
+	kv-set -d copy --bulk dump
+	is_whole solo copy
+}
+
+@test "an archive of format 1 is restored to each time, and continued" {
+	unpack $format3
+	kv-backup --verify archive
+	kv-backup --dump archive | kv-set -d latest --bulk
+	is_whole solo latest
+	kv-backup --dump --at "$(jq -r .to_position archive.listed)" archive |
+		kv-set -d base --bulk
+	assert_equal "$(kv-get -d base archived)" base
+	kv-set -d solo archived later
+	kv-backup -d solo archive
+	run -0 kv-backup --log archived --json archive
+	assert_equal "$(jq -r .value <<<"$output" | xargs)" 'base increment later'
+}
+
+@test "a Raft cluster of format 3 starts with all its data" {
+	unpack $format3
+	declare_moved primary
+	serve_cluster primary
+	has_types primary primary/n1/kv.sock
+}
+
+# bats test_tags=full
+@test "a masterless cluster of format 3 starts with all its data" {
+	unpack $format3
+	declare_moved masterless
+	serve_cluster masterless
+	assert_equal "$(kv-get -d masterless --db 1 counter)" one
 }

@@ -140,6 +140,7 @@ kv-set: permission denied: 'deploy' may not write 'secret'"
 	assert_output --partial 'chmod 600'
 }
 
+# bats test_tags=full
 @test "wrong tokens are counted and logged, but not what they are" {
 	start_guarded
 	head -c 32 /dev/urandom | base64 >wrong.token
@@ -286,6 +287,7 @@ kv-set: permission denied: 'deploy' may not write 'secret'"
 	run ! grep warning c.log d.log
 }
 
+# bats test_tags=full
 @test "other machines are refused without --users or --allow-anyone" {
 	need_own_network
 	cat >script <<-'EOT'
@@ -306,6 +308,7 @@ kv-set: permission denied: 'deploy' may not write 'secret'"
 	assert_line '{"ok":true}'
 }
 
+# bats test_tags=full
 @test "without a token nobody holds up the requests of others" {
 	add_user deploy rw:
 	"$tests/certificate" ca
@@ -338,6 +341,7 @@ kv-set: permission denied: 'deploy' may not write 'secret'"
 		"$tests/socket" talk "127.0.0.1:$port" | grep -q '^-ERR Protocol error'
 }
 
+# bats test_tags=full
 @test "a connection that does not log in is closed, and one that did may be silent" {
 	add_user deploy rw:
 	start_server --users users --stall-timeout 1
@@ -358,6 +362,7 @@ kv-set: permission denied: 'deploy' may not write 'secret'"
 	[ "$answer" = '{"ok":true}' ]
 }
 
+# bats test_tags=full
 @test "a token goes to another machine only encrypted" {
 	need_own_network
 	add_user deploy rw:
@@ -388,6 +393,7 @@ kv-set: permission denied: 'deploy' may not write 'secret'"
 	assert_line 'encrypted 0'
 }
 
+# bats test_tags=full
 @test "kv-bench gives its token as well" {
 	add_user bench rw: admin
 	start_server --users users
@@ -396,6 +402,7 @@ kv-set: permission denied: 'deploy' may not write 'secret'"
 	[ "$(kv-get --count)" -gt 0 ]
 }
 
+# bats test_tags=full
 @test "what a node hands on, or waits with, has the same rights: in both modes" {
 	load cluster
 	add_user deploy rw:app: r:config:
@@ -425,4 +432,17 @@ kv-set: permission denied: 'deploy' may not write 'secret'"
 		kill_node n1
 		kill_node n2
 	done
+}
+
+@test "--from-redis fails if the user may not read some keys of a kv server" {
+	start_guarded
+	kv-set app:x 1
+	# Over Ceph, INFO has no key count to show that nothing is hidden.
+	[ -n "${KV_TEST_POOL:-}" ] ||
+		REDISCLI_AUTH=$(<deploy.token) kv-set -d copy --bulk --from-redis "127.0.0.1:$port"
+	kv-set secret 2
+	REDISCLI_AUTH=$(<deploy.token) run -77 kv-set -d copy --bulk --from-redis "127.0.0.1:$port"
+	assert_output --partial 'may not read all keys'
+	REDISCLI_AUTH=$(<root.token) kv-set -d copy --bulk --from-redis "127.0.0.1:$port"
+	[ "$(kv-get -d copy secret)" = 2 ]
 }

@@ -76,7 +76,7 @@ replicates() {
 
 	start_cluster 3 "$@"
 	for node in n1 n2 n3; do
-		await_info "$node" protocol 6
+		await_info "$node" protocol "$protocol"
 	done
 	for node in n1 n2 n3; do
 		echo '[1,2]' | kv-set -d "$node" --vector - "$node" x
@@ -88,10 +88,12 @@ replicates() {
 	ask n3 '{"op":"get","key":"n1"}' | grep -F '"vector":[1,2]'
 }
 
+# bats test_tags=full
 @test "a Raft cluster replicates vectors" {
 	replicates
 }
 
+# bats test_tags=full
 @test "a masterless cluster replicates vectors" {
 	replicates --mode masterless
 }

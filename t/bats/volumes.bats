@@ -2,6 +2,7 @@
 # volumes.bats - stores on volumes of their own: fresh ones, ones under a parent
 # that cannot be read, full copy-on-write ones, and full ones with damage.
 # shellcheck disable=SC2030,SC2031,SC2154 # each test is a subshell
+# bats file_tags=full
 
 setup() {
 	load helper

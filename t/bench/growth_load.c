@@ -8,11 +8,13 @@
  * depends only on its number. Even numbers are in PREFIXeu:, odd ones in
  * PREFIXus:.
  *
- *	growth_load hot|write|random|expiring PORT CONNECTIONS PAUSE-US KEYS
+ *	growth_load hot|write|random|expiring|field|renew PORT CONNECTIONS
+ *		PAUSE-US KEYS
  *
  * This asks the server on 127.0.0.1 until standard input ends: GET of one key,
- * SET of another, GET of any of the first KEYS sessions, or SET of new keys
- * with a TTL of one second. It prints an empty line once connected, and at the
+ * SET of another, GET of any of the first KEYS sessions, SET of new keys with a
+ * TTL of one second, HGET of one field, or the renewal of the lock "lease",
+ * whose token is KEYS. It prints an empty line once connected, and at the
  * end the replies, errors, nil replies, seconds, and the 99th percentile and
  * maximum of the latency in ms.
  */
@@ -184,6 +186,13 @@ static void ask(struct load *l, struct connection *c, int fd)
 				: "*2\r\n$3\r\nGET",
 		       strlen(key), key, sets ? "$1\r\nx\r\n" : "",
 		       expiring ? "$2\r\nEX\r\n$1\r\n1\r\n" : "");
+	if (strcmp(l->kind, "field") == 0)
+		len = snprintf(text, sizeof(text), "HGET hot-hash field\r\n");
+	else if (strcmp(l->kind, "renew") == 0)
+		len = snprintf(text, sizeof(text),
+			       "{\"op\":\"lock\",\"key\":\"lease\",\"value\":"
+			       "\"holder\",\"ttl\":60,\"token\":\"%llu\"}\n",
+			       (unsigned long long)l->keys);
 	l->sent++;
 	c->sent = now();
 	if (send(fd, text, (size_t)len, MSG_NOSIGNAL) != len)
@@ -217,7 +226,8 @@ static void receive(struct load *l, struct connection *c, int fd)
 			err(1, "cannot record a latency");
 	}
 	l->waits[l->replies++] = (float)(at - c->sent) * 1000;
-	l->errors += c->in[0] == '-';
+	l->errors += c->in[0] == '-' ||
+		     memmem(c->in, c->len, "\"ok\":false", 10) != NULL;
 	l->nils += c->in[0] == '$' && c->in[1] == '-';
 	c->len = 0;
 	c->sent = 0;
@@ -289,8 +299,8 @@ static int run_clients(const char *kind, char **arg)
 
 int main(int argc, char **argv)
 {
-	static const char *const kinds[] = {"hot", "write", "random",
-					    "expiring"};
+	static const char *const kinds[] = {"hot",	"write", "random",
+					    "expiring", "field", "renew"};
 
 	if (argc == 6 && strcmp(argv[1], "tsv") == 0)
 		return write_records(false, argv + 2);

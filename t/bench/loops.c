@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/random.h"
 #include "coord/coord.h"
+#include "exec/exec.h"
 #include "serve/loop/committer.h"
 #include "serve/loop/threads.h"
 #include "serve/session/hub_sessions.h"

@@ -12,6 +12,7 @@
  * LuceneBench.java asks.
  */
 #include "base/err.h"
+#include "exec/exec.h"
 #include "search/search.h"
 #include "search/text/words.h"
 #include "txn/txn.h"

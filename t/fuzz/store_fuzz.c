@@ -13,6 +13,7 @@
 #include "items.h"
 
 #include "check/simfs/simfs.h"
+#include "exec/exec.h"
 #include "segment/key_filter.h"
 #include "segment/manifest.h"
 #include "segment/segment.h"

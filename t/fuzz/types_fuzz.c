@@ -11,6 +11,7 @@
  */
 #include "base/number.h"
 #include "check/simfs/simfs.h"
+#include "exec/exec.h"
 #include "proto/resp/resp_conn.h"
 #include "proto/resp/resp_reply.h"
 #include "store/store.h"
@@ -96,12 +97,11 @@ static bool is_wanted(const struct command *c)
 {
 	static const char others[] = "|multi|exec|del|rename|copy|move|set|"
 				     "persist|flushdb|sort|";
-	static const char groups[] = "|hash|list|set|sorted_set|stream|";
-	char name[40], group[40];
+	char name[40];
 
 	snprintf(name, sizeof(name), "|%s|", c->name);
-	snprintf(group, sizeof(group), "|%s|", c->group);
-	return strstr(others, name) != NULL || strstr(groups, group) != NULL;
+	return strstr(others, name) != NULL ||
+	       (c->group >= GROUP_HASH && c->group <= GROUP_STREAM);
 }
 
 static const char *command_name(uint8_t byte)

@@ -171,16 +171,20 @@ tagged() { seq "$1" "$2" | sed 's/.*/{t}&\tv/'; }
 	[ "$(head -c $((200 * 1000012)) <&"$fd" | tr -d '\0' | grep -c 1000000)" -eq 200 ]
 }
 
-@test "more keys than one request may delete go in chunks" {
+@test "a large prefix is deleted tag by tag, or in chunks" {
 	start_server
 	numbers 100001 | kv-set --bulk --per-tag --chunk 5000
 	[ "$(redis-cli -p "$port" keys 'key*' | sort -u | wc -l)" -eq 100001 ]
 	run -2 kv-del --prefix key
 	assert_output --partial 'kv-del --chunk'
-	run -65 kv-del --per-tag --prefix key
-	assert_output --partial 'kv-del --chunk'
-	run -0 kv-del --count --chunk 5000 --prefix key
-	assert_output 100001
+	printf '%s\t1\n' 'k{t}' 'key{t}1' 'key9{t}' | kv-set --bulk
+	run -0 kv-del --count --per-tag --prefix key
+	assert_output 100003
+	numbers 20000 | kv-set --bulk --per-tag
+	printf '%s\tnew\n' key7 'key{t}' | kv-set --bulk --per-tag --replace key
+	[ "$(dump | xargs)" = 'key7 new key{t} new k{t} 1' ]
+	run -0 kv-del --count --chunk 2 --prefix k
+	assert_output 3
 	run -0 kv-get --count
 	assert_output 0
 }

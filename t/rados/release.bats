@@ -3,13 +3,13 @@
 # shellcheck disable=SC2154 # the helper sets variables
 
 setup_file() {
-	load ../bats/older
-	build_older
+	load ../releases/older
+	build_older 9ea31c7
 }
 
 setup() {
 	load ../bats/helper
-	load ../bats/older
+	load ../releases/older
 	load front_ends
 	cd "$BATS_TEST_TMPDIR" || exit
 	need_older

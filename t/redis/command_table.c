@@ -17,7 +17,7 @@ static void print_row(const struct command *c)
 {
 	printf(".It ");
 	print_name(c->name, strlen(c->name));
-	if (strcmp(c->group, "sentinel") == 0)
+	if (c->group == GROUP_SENTINEL)
 		printf(" Ta partial Ta see Sentinel\n");
 	else if (c->since[0] == '\0')
 		printf(" Ta own Ta see Searches\n");

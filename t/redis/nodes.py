@@ -127,6 +127,15 @@ class Cluster:
             self.kill(i)
 
 
+class SteadyCluster(Cluster):
+    """Only n0 campaigns in time. On a busy machine, a long script or a burst
+    of large writes can outlast the default election timeout."""
+
+    def start(self, i):
+        self.options = ('--election-timeout', '1900' if i == 0 else '10000')
+        super().start(i)
+
+
 class MasterlessCluster(Cluster):
     def __init__(self, directory):
         super().__init__(directory, '--mode', 'masterless')

@@ -12,6 +12,7 @@ import signal
 import socket
 import subprocess
 import tempfile
+import traceback
 
 PR_SET_PDEATHSIG = 1
 MAX_MEMORY = str(8 << 30)  # the same for both, so that CONFIG GET agrees
@@ -180,7 +181,7 @@ class Tap:
             function(*arguments)
         except Exception as e:  # whatever it is, the test has failed
             self.failed += 1
-            for line in (type(e).__name__ + ': ' + str(e)).splitlines():
+            for line in ''.join(traceback.format_exception(e)).splitlines():
                 print('# ' + line)
             print('not ok %d %s' % (self.count, name), flush=True)
             return

@@ -4,6 +4,7 @@
 #ifndef UNIT_STORE_ASK_H
 #define UNIT_STORE_ASK_H
 
+#include "exec/exec.h"
 #include "store/store.h"
 
 static struct store *s; /* the one that the test is about */

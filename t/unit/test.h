@@ -6,7 +6,8 @@
  *	static void a_missing_key_is_not_found(void) { CHECK(...); }
  *	TEST_MAIN(T(a_missing_key_is_not_found), T(...))
  *
- * With arguments, only the tests whose names contain one of them run.
+ * With arguments, only the tests whose names contain one of them run. In the
+ * quick tier (see t/run), those listed with T_FULL() do not.
  */
 #ifndef UNIT_TEST_H
 #define UNIT_TEST_H
@@ -21,7 +22,21 @@
 struct test {
 	const char *name;
 	void (*run)(void);
+	bool full_only;
 };
+
+static inline bool test_is_quick(void)
+{
+	const char *tier = getenv("KV_TEST_TIER");
+
+	return tier != NULL && strcmp(tier, "quick") == 0;
+}
+
+/* How many of n seeds or random rounds this tier runs. */
+static inline unsigned test_rounds(unsigned n)
+{
+	return test_is_quick() ? (n + 3) / 4 : n;
+}
 
 static jmp_buf test_failed;
 
@@ -83,7 +98,8 @@ static int test_main(const struct test *tests, int n, int argc, char **argv)
 
 	setvbuf(stdout, NULL, _IOLBF, 0);
 	for (volatile int i = 0; i < n; i++) {
-		if (!test_wanted(tests[i].name, argc, argv))
+		if (!test_wanted(tests[i].name, argc, argv) ||
+		    (tests[i].full_only && test_is_quick()))
 			continue;
 		number++;
 		if (setjmp(test_failed) == 0) {
@@ -98,12 +114,16 @@ static int test_main(const struct test *tests, int n, int argc, char **argv)
 		}
 	}
 	printf("1..%d\n", number);
-	return failed != 0;
+	return failed != 0 || (argc > 1 && number == 0);
 }
 
-#define T(function)                 \
-	{                           \
-#function, function \
+#define T(function)                                \
+	{                                          \
+		.name = #function, .run = function \
+	}
+#define T_FULL(function)                                              \
+	{                                                             \
+		.name = #function, .run = function, .full_only = true \
 	}
 
 #define TEST_MAIN(...)                                                         \

@@ -3,11 +3,11 @@
  */
 #include "backup/file/entry.h"
 
+#include "base/algo/varint.h"
 #include "txn/request.h"
 
 #include "kv.h"
 
-#define NUMBER_MAX 10u
 #define ALL_FLAGS 511u
 
 /* A part may have one element of the largest size after others. */
@@ -22,33 +22,6 @@ int entry_compare(const struct entry *a, const struct entry *b)
 	if ((a->flags ^ b->flags) & ENTRY_PREFIX)
 		return a->flags & ENTRY_PREFIX ? -1 : 1;
 	return (a->version < b->version) - (a->version > b->version);
-}
-
-void number_put(struct buf *out, uint64_t n)
-{
-	char *start = buf_reserve(out, NUMBER_MAX), *to = start;
-
-	if (to == NULL)
-		return;
-	for (; n > 127; n >>= 7)
-		*to++ = (char)(n | 128);
-	*to++ = (char)n;
-	buf_advance(out, (size_t)(to - start));
-}
-
-bool number_take(struct slice *in, uint64_t *n)
-{
-	*n = 0;
-	for (size_t i = 0; i < in->len && i < NUMBER_MAX; i++) {
-		uint64_t byte = (unsigned char)in->data[i];
-
-		*n |= (byte & 127) << 7 * i;
-		if (byte < 128) {
-			*in = slice_of(in->data + i + 1, in->len - i - 1);
-			return true;
-		}
-	}
-	return false;
 }
 
 bool bytes_take(struct slice *in, uint64_t len, struct slice *out)
@@ -71,19 +44,19 @@ size_t keys_shared(struct slice a, struct slice b)
 
 void entry_append(struct buf *out, const struct entry *e, size_t shared)
 {
-	number_put(out, e->flags);
-	number_put(out, shared);
-	number_put(out, e->key.len - shared);
-	number_put(out, e->value.len);
-	number_put(out, e->version);
+	varint_append(out, e->flags);
+	varint_append(out, shared);
+	varint_append(out, e->key.len - shared);
+	varint_append(out, e->value.len);
+	varint_append(out, e->version);
 	if (e->flags & ENTRY_TTL)
-		number_put(out, e->expires_ms);
+		varint_append(out, e->expires_ms);
 	if (e->flags & ENTRY_VECTOR)
-		number_put(out, e->vector.len);
+		varint_append(out, e->vector.len);
 	if (e->flags & ENTRY_LARGE) {
-		number_put(out, e->large.offset);
-		number_put(out, e->large.size);
-		number_put(out, e->large.sum);
+		varint_append(out, e->large.offset);
+		varint_append(out, e->large.size);
+		varint_append(out, e->large.sum);
 	}
 	if (e->key.len != shared)
 		buf_append(out, e->key.data + shared, e->key.len - shared);
@@ -98,15 +71,15 @@ bool entry_take(struct slice *in, struct entry *e, size_t *shared)
 	uint64_t flags, same, rest, value, vector = 0;
 
 	*e = (struct entry){0};
-	if (!number_take(in, &flags) || !number_take(in, &same) ||
-	    !number_take(in, &rest) || !number_take(in, &value) ||
-	    !number_take(in, &e->version) ||
-	    ((flags & ENTRY_TTL) && !number_take(in, &e->expires_ms)) ||
-	    ((flags & ENTRY_VECTOR) && !number_take(in, &vector)))
+	if (!varint_take(in, &flags) || !varint_take(in, &same) ||
+	    !varint_take(in, &rest) || !varint_take(in, &value) ||
+	    !varint_take(in, &e->version) ||
+	    ((flags & ENTRY_TTL) && !varint_take(in, &e->expires_ms)) ||
+	    ((flags & ENTRY_VECTOR) && !varint_take(in, &vector)))
 		return false;
-	if ((flags & ENTRY_LARGE) && (!number_take(in, &e->large.offset) ||
-				      !number_take(in, &e->large.size) ||
-				      !number_take(in, &e->large.sum)))
+	if ((flags & ENTRY_LARGE) && (!varint_take(in, &e->large.offset) ||
+				      !varint_take(in, &e->large.size) ||
+				      !varint_take(in, &e->large.sum)))
 		return false;
 	if (flags > ALL_FLAGS || same > KV_KEY_MAX ||
 	    rest > KV_KEY_MAX - same || value > VALUE_MAX ||

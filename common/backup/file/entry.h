@@ -52,9 +52,6 @@ void entry_append(struct buf *out, const struct entry *e, size_t shared);
  * is invalid. */
 bool entry_take(struct slice *in, struct entry *e, size_t *shared);
 
-/* LEB128. */
-void number_put(struct buf *out, uint64_t n);
-bool number_take(struct slice *in, uint64_t *n);
 bool bytes_take(struct slice *in, uint64_t len, struct slice *out);
 
 /* The length of their common prefix. */

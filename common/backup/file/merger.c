@@ -7,6 +7,7 @@
  */
 #include "backup/file/merger.h"
 
+#include "base/algo/heap.h"
 #include "txn/typed.h"
 
 #include <stdlib.h>
@@ -39,26 +40,13 @@ static struct input *inputs_of(const struct merger *m, size_t *n)
 }
 
 /* Of equal entries, that of the later run. */
-static bool comes_first(const struct run_reader *a, const struct run_reader *b)
+static bool comes_first(const void *x, const void *y)
 {
+	const struct run_reader *a = *(struct run_reader *const *)x;
+	const struct run_reader *b = *(struct run_reader *const *)y;
 	int order = entry_compare(&a->entry, &b->entry);
 
 	return order != 0 ? order < 0 : a > b;
-}
-
-static void sift_down(struct pass *p, size_t i)
-{
-	struct run_reader *moved = p->heap[i];
-
-	for (size_t child; (child = 2 * i + 1) < p->count; i = child) {
-		if (child + 1 < p->count &&
-		    comes_first(p->heap[child + 1], p->heap[child]))
-			child++;
-		if (!comes_first(p->heap[child], moved))
-			break;
-		p->heap[i] = p->heap[child];
-	}
-	p->heap[i] = moved;
 }
 
 /* To the next entry that concerns the merge: 1, 0 at the end, or KV_E... */
@@ -143,7 +131,8 @@ static int take_first(struct pass *p, merger_entry_fn *fn, void *arg)
 	if (r == 0)
 		p->heap[0] = p->heap[--p->count];
 	if (r >= 0 && p->count > 1)
-		sift_down(p, 0);
+		heap_sift_down(p->heap, p->count, sizeof(struct run_reader *),
+			       0, comes_first);
 	return r < 0 ? r : 0;
 }
 
@@ -167,8 +156,7 @@ static int merge(struct pass *p, const struct input *inputs, size_t n,
 			p->heap[p->count++] = &p->readers[i];
 	}
 	r = r < 0 ? r : 0;
-	for (size_t i = p->count / 2; i > 0; i--)
-		sift_down(p, i - 1);
+	heap_build(p->heap, p->count, sizeof(struct run_reader *), comes_first);
 	while (r == 0 && p->count != 0)
 		r = take_first(p, fn, arg);
 	for (size_t i = 0; i < n; i++)

@@ -9,6 +9,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <xxhash.h>
 #include <zstd.h>
 
@@ -179,4 +180,26 @@ int pack_get(struct pack *p, const struct frame_ref *ref, uint64_t max,
 	buf_advance(out, len);
 	buf_trim(&z->frame, FRAME_KEPT);
 	return 0;
+}
+
+int pack_copy(struct pack *p, struct pack *from)
+{
+	char bytes[64u << 10];
+	int r = 0;
+
+	for (uint64_t at = 0; r == 0 && at < from->size; at += sizeof(bytes)) {
+		size_t len = MIN(from->size - at, sizeof(bytes));
+
+		r = pack_get_plain(from, at, bytes, len);
+		if (r == 0)
+			r = pack_put_plain(p, slice_of(bytes, len));
+	}
+	return r;
+}
+
+int pack_sync(struct pack *p)
+{
+	int r = file_sync(p->file);
+
+	return r == 0 ? 0 : err_sys(-r, "cannot sync '%s'", p->path);
 }

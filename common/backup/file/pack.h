@@ -51,6 +51,10 @@ MUST_CHECK int pack_put(struct pack *p, struct slice bytes,
 			struct frame_ref *ref);
 MUST_CHECK int pack_put_plain(struct pack *p, struct slice bytes);
 
+/* Appends all bytes of another pack. */
+MUST_CHECK int pack_copy(struct pack *p, struct pack *from);
+MUST_CHECK int pack_sync(struct pack *p);
+
 /* Replaces the contents of `out` by those of a frame, at most `max` bytes. */
 MUST_CHECK int pack_get(struct pack *p, const struct frame_ref *ref,
 			uint64_t max, struct buf *out);

@@ -6,6 +6,7 @@
  */
 #include "backup/file/run.h"
 
+#include "base/algo/varint.h"
 #include "kv.h"
 
 #define BLOCK_BYTES (60u << 10)
@@ -53,10 +54,10 @@ int run_writer_finish(struct run_writer *w)
 	r = pack_put(w->run.pack, buf_slice(&w->block), &ref);
 	if (r != 0)
 		return r;
-	number_put(index, ref.offset);
-	number_put(index, ref.size);
-	number_put(index, ref.sum);
-	number_put(index, w->first_key.len);
+	varint_append(index, ref.offset);
+	varint_append(index, ref.size);
+	varint_append(index, ref.sum);
+	varint_append(index, w->first_key.len);
 	buf_append_slice(index, buf_slice(&w->first_key));
 	buf_clear(&w->block);
 	buf_clear(&w->first_key);
@@ -104,9 +105,9 @@ static bool take_block(struct slice *index, struct frame_ref *ref,
 {
 	uint64_t len;
 
-	return number_take(index, &ref->offset) &&
-	       number_take(index, &ref->size) &&
-	       number_take(index, &ref->sum) && number_take(index, &len) &&
+	return varint_take(index, &ref->offset) &&
+	       varint_take(index, &ref->size) &&
+	       varint_take(index, &ref->sum) && varint_take(index, &len) &&
 	       bytes_take(index, len, first_key);
 }
 

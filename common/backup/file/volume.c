@@ -1,10 +1,12 @@
 /*
  * volume.c - see volume.h.
  *
- * The summary is a skippable frame, so zstd(1) accepts the whole file.
+ * The summary and its extension are skippable frames, so zstd(1) accepts the
+ * whole file.
  */
 #include "backup/file/volume.h"
 
+#include "base/algo/varint.h"
 #include "base/bytes.h"
 #include "base/err.h"
 
@@ -15,6 +17,8 @@
 #define FIELDS 16u
 #define TAIL 24u /* format, magic, checksum: the same in every format */
 #define SUMMARY_BYTES (8u + 8u * FIELDS + TAIL)
+#define EXTENSION_BYTES 64u
+#define EXTENSION_HEAD ((uint64_t)(EXTENSION_BYTES - 8) << 32 | 0x184d2a5cu)
 #define DIRECTORY_MAX ((uint64_t)4 << 30)
 
 static uint64_t *field(struct summary *s, size_t i)
@@ -59,8 +63,8 @@ int volume_add_run(void *volume, struct run *run)
 {
 	struct volume *v = volume;
 
-	number_put(&v->directory, run->has_prefixes);
-	number_put(&v->directory, run->index.len);
+	varint_append(&v->directory, run->has_prefixes);
+	varint_append(&v->directory, run->index.len);
 	buf_append_slice(&v->directory, buf_slice(&run->index));
 	run_release(run);
 	return buf_failed(&v->directory) ? backup_no_memory() : 0;
@@ -80,6 +84,54 @@ void volume_add_commit(struct volume *v, uint64_t version, uint64_t time)
 		v->summary.first = time;
 }
 
+static uint64_t extension_sum(const char *bytes)
+{
+	return XXH3_64bits(bytes + 8, EXTENSION_BYTES - 16);
+}
+
+static int write_extension(struct volume *v)
+{
+	const struct summary *s = &v->summary;
+	char bytes[EXTENSION_BYTES];
+
+	put_le64(bytes, EXTENSION_HEAD);
+	put_le64(bytes + 8, s->written.store_ms);
+	put_le64(bytes + 16, s->written.host_ms);
+	put_le64(bytes + 24, s->boot);
+	put_le64(bytes + 32, s->uptime_ms);
+	put_le64(bytes + 40, s->lost);
+	put_le64(bytes + 48, s->repairs);
+	put_le64(bytes + 56, extension_sum(bytes));
+	return pack_put_plain(v->pack, slice_of(bytes, sizeof(bytes)));
+}
+
+static int read_extension(struct volume *v, uint64_t format)
+{
+	struct summary *s = &v->summary;
+	uint64_t at = s->directory.offset - EXTENSION_BYTES;
+	char bytes[EXTENSION_BYTES];
+	int r;
+
+	s->written = (struct clocks){s->until_ms, s->until_ms};
+	s->lost = 1;
+	if (format == 1)
+		return 0;
+	if (s->directory.offset < EXTENSION_BYTES)
+		return pack_damaged(v->pack, 0);
+	r = pack_get_plain(v->pack, at, bytes, sizeof(bytes));
+	if (r != 0)
+		return r;
+	if (get_le64(bytes) != EXTENSION_HEAD ||
+	    get_le64(bytes + 56) != extension_sum(bytes))
+		return pack_damaged(v->pack, at);
+	s->written = (struct clocks){get_le64(bytes + 8), get_le64(bytes + 16)};
+	s->boot = get_le64(bytes + 24);
+	s->uptime_ms = get_le64(bytes + 32);
+	s->lost = get_le64(bytes + 40);
+	s->repairs = get_le64(bytes + 48);
+	return 0;
+}
+
 static int write_directory(struct volume *v)
 {
 	struct buf all = {0};
@@ -87,10 +139,10 @@ static int write_directory(struct volume *v)
 	const struct span *spans = volume_spans(v, &n);
 	int r;
 
-	number_put(&all, n);
+	varint_append(&all, n);
 	for (size_t i = 0; i < n; i++) {
-		number_put(&all, spans[i].last);
-		number_put(&all, spans[i].time);
+		varint_append(&all, spans[i].last);
+		varint_append(&all, spans[i].time);
 	}
 	buf_append_slice(&all, buf_slice(&v->directory));
 	r = buf_failed(&all) || buf_failed(&v->spans)
@@ -103,8 +155,10 @@ static int write_directory(struct volume *v)
 int volume_finish(struct volume *v)
 {
 	char bytes[SUMMARY_BYTES], *tail = bytes + SUMMARY_BYTES - TAIL;
-	int r = write_directory(v);
+	int r = write_extension(v);
 
+	if (r == 0)
+		r = write_directory(v);
 	if (r != 0)
 		return r;
 	put_le32(bytes, SKIPPABLE_MAGIC);
@@ -115,10 +169,7 @@ int volume_finish(struct volume *v)
 	put_le64(tail + 8, get_le64(MAGIC));
 	put_le64(tail + 16, XXH3_64bits(bytes, SUMMARY_BYTES - 8));
 	r = pack_put_plain(v->pack, slice_of(bytes, sizeof(bytes)));
-	if (r != 0)
-		return r;
-	r = file_sync(v->pack->file);
-	return r == 0 ? 0 : err_sys(-r, "cannot sync '%s'", v->pack->path);
+	return r != 0 ? r : pack_sync(v->pack);
 }
 
 int volume_read_summary(struct volume *v)
@@ -138,7 +189,7 @@ int volume_read_summary(struct volume *v)
 		return r;
 	if (get_le64(tail + 16) != XXH3_64bits(bytes, SUMMARY_BYTES - 8))
 		return pack_damaged(p, at);
-	if (get_le64(tail) != ARCHIVE_FORMAT)
+	if (get_le64(tail) == 0 || get_le64(tail) > ARCHIVE_FORMAT)
 		return err_set(KV_EFORMAT,
 			       "'%s' was written by a later release of kv",
 			       p->path);
@@ -146,7 +197,7 @@ int volume_read_summary(struct volume *v)
 		*field(&v->summary, i) = get_le64(bytes + 8 + 8 * i);
 	return s->directory.offset + s->directory.size == at &&
 			       s->kind >= VOLUME_BASE && s->kind <= VOLUME_FULL
-		       ? 0
+		       ? read_extension(v, get_le64(tail))
 		       : pack_damaged(p, at);
 }
 
@@ -159,13 +210,13 @@ int volume_read_directory(struct volume *v)
 	if (r != 0)
 		return r;
 	v->runs = buf_slice(&v->directory);
-	if (!number_take(&v->runs, &n))
+	if (!varint_take(&v->runs, &n))
 		return pack_damaged(v->pack, ref->offset);
 	for (; n != 0; n--) {
 		struct span span;
 
-		if (!number_take(&v->runs, &span.last) ||
-		    !number_take(&v->runs, &span.time))
+		if (!varint_take(&v->runs, &span.last) ||
+		    !varint_take(&v->runs, &span.time))
 			return pack_damaged(v->pack, ref->offset);
 		buf_append(&v->spans, &span, sizeof(span));
 	}
@@ -181,8 +232,8 @@ int volume_each_run(struct volume *v, sorter_run_fn *fn, void *arg)
 		struct run run = {0};
 		uint64_t has_prefixes, len;
 
-		if (!number_take(&rest, &has_prefixes) ||
-		    !number_take(&rest, &len) ||
+		if (!varint_take(&rest, &has_prefixes) ||
+		    !varint_take(&rest, &len) ||
 		    !bytes_take(&rest, len, &index))
 			return pack_damaged(v->pack,
 					    v->summary.directory.offset);

@@ -10,12 +10,18 @@
 #include "backup/file/sorter.h"
 #include "store/feed.h"
 
-#define ARCHIVE_FORMAT 1u
+#define ARCHIVE_FORMAT 2u
 
 enum volume_kind {
 	VOLUME_BASE = 1,    /* all keys at position `to` */
 	VOLUME_CHANGES = 2, /* the commits after `from`, up to `to` */
 	VOLUME_FULL = 3,    /* all keys from a scan; it has no position */
+};
+
+/* Readings of the store's clock and of the backup host's. Either may be wrong.
+ */
+struct clocks {
+	uint64_t store_ms, host_ms;
 };
 
 struct summary {
@@ -29,6 +35,13 @@ struct summary {
 	uint64_t floor;	   /* see ops/floor.h */
 	uint64_t entries;
 	struct frame_ref directory;
+
+	/* The extension. In a file of format 1, which has none, both
+	 * clocks read until_ms and `lost` is 1. */
+	struct clocks written;
+	uint64_t boot, uptime_ms; /* of the host then; 0: unknown */
+	uint64_t lost;	  /* unless 0, the state at `to` may lack values */
+	uint64_t repairs; /* values that earlier files lack; see repair.h */
 };
 
 /* The commits after the previous span, up to `last`, were made in one second.

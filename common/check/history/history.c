@@ -4,13 +4,13 @@
  */
 #include "check/history/history.h"
 
+#include "base/algo/hash_index.h"
 #include "check/history/register.h"
 
 #include <ctype.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <xxhash.h>
 
 /* One operation on one key. Values are numbers of h->values; 0: missing. */
 struct history_event {
@@ -31,8 +31,7 @@ struct history_key {
 struct history_intern {
 	struct slice *v; /* v[number - 1] */
 	size_t n, cap;
-	uint32_t *table; /* numbers; 0: free */
-	size_t slots;
+	struct hash_index index;
 };
 
 struct history {
@@ -164,38 +163,18 @@ static void history_explain(const struct history *h,
 
 /* ---- bytes to numbers ---- */
 
-static bool intern_rehash(struct history_intern *in)
-{
-	size_t slots = in->slots ? in->slots * 2 : 1024;
-	uint32_t *table = calloc(slots, sizeof(*table));
-
-	if (table == NULL)
-		return false;
-	for (size_t i = 0; i < in->n; i++) {
-		size_t at =
-			XXH3_64bits(in->v[i].data, in->v[i].len) & (slots - 1);
-		while (table[at] != 0)
-			at = (at + 1) & (slots - 1);
-		table[at] = (uint32_t)i + 1;
-	}
-	free(in->table);
-	in->table = table;
-	in->slots = slots;
-	return true;
-}
-
 /* The number of these bytes, which get one if they have none; 0: no memory. */
 static uint32_t intern(struct history_intern *in, struct slice s)
 {
-	size_t at;
+	uint32_t hash = hash_index_hash(&in->index, s);
 	char *copy;
 
-	if (in->n * 2 >= in->slots && !intern_rehash(in))
+	for (size_t probe = 0, i;
+	     hash_index_next(&in->index, hash, &probe, &i);)
+		if (slice_eq(in->v[i], s))
+			return (uint32_t)i + 1;
+	if (hash_index_reserve(&in->index, 1, NULL) != 0)
 		return 0;
-	for (at = XXH3_64bits(s.data, s.len) & (in->slots - 1);
-	     in->table[at] != 0; at = (at + 1) & (in->slots - 1))
-		if (slice_eq(in->v[in->table[at] - 1], s))
-			return in->table[at];
 	if (in->n == in->cap) {
 		size_t cap = in->cap ? in->cap * 2 : 256;
 		void *v = reallocarray(in->v, cap, sizeof(*in->v));
@@ -209,8 +188,8 @@ static uint32_t intern(struct history_intern *in, struct slice s)
 		return 0;
 	if (s.len > 0)
 		memcpy(copy, s.data, s.len);
+	hash_index_add(&in->index, hash, in->n);
 	in->v[in->n++] = slice_of(copy, s.len);
-	in->table[at] = (uint32_t)in->n;
 	return (uint32_t)in->n;
 }
 
@@ -219,7 +198,7 @@ static void intern_release(struct history_intern *in)
 	for (size_t i = 0; i < in->n; i++)
 		free((void *)(uintptr_t)in->v[i].data);
 	free(in->v);
-	free(in->table);
+	hash_index_release(&in->index);
 }
 
 /* ---- adding ---- */

@@ -5,6 +5,7 @@
 #include "check/live/disk.h"
 
 #include "base/clock.h"
+#include "fs/tmpfile.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -31,26 +32,6 @@ const char *disk_way_name(enum disk_way way)
 	};
 
 	return names[way];
-}
-
-/* A file without a name, so that not even SIGKILL leaves it behind. */
-static int open_file(const char *dir, bool direct, int *fd)
-{
-	int flags = O_RDWR | O_CLOEXEC | (direct ? O_DIRECT : 0);
-	char *path;
-
-	*fd = open(dir, flags | O_TMPFILE, 0600);
-	if (*fd >= 0)
-		return 0;
-	if (errno != EOPNOTSUPP && errno != EISDIR && errno != EINVAL)
-		return -errno;
-	if (asprintf(&path, "%s/kv-crashtest.XXXXXX", dir) < 0)
-		return -ENOMEM;
-	*fd = mkostemp(path, flags & ~O_RDWR);
-	if (*fd >= 0)
-		unlink(path);
-	free(path);
-	return *fd >= 0 ? 0 : -errno;
 }
 
 static int write_all(int fd, const char *data, size_t len, off_t off)
@@ -133,12 +114,12 @@ static int measure_way(const char *dir, enum disk_way way, uint64_t ms,
 {
 	bool direct = way == DISK_DIRECT;
 	size_t n = 0;
-	int fd, r = open_file(dir, direct, &fd);
+	int fd = tmpfile_open(AT_FDCWD, dir, direct ? O_DIRECT : 0), r = 0;
 
-	if (r != 0 && direct)
+	if (fd < 0 && direct)
 		return 0; /* not possible here */
-	if (r != 0)
-		return err_sys(-r, "cannot create a file in '%s'", dir);
+	if (fd < 0)
+		return err_sys(-fd, "cannot create a file in '%s'", dir);
 	if (way != DISK_APPENDING)
 		r = fill_zeros(fd, block);
 	if (r == 0)

@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/random.h"
+#include "base/thread.h"
 #include "check/history/history.h"
 #include "cluster/kill_server.h"
 #include "kv.h"
@@ -681,7 +682,7 @@ static int work_and_kill(struct kill_test *t)
 	atomic_store(&t->stop, false);
 	while (started < t->options->clients) {
 		struct kill_client *c = &t->clients[started + 1];
-		int e = pthread_create(&c->thread, NULL, kill_client_thread, c);
+		int e = thread_start(&c->thread, kill_client_thread, c);
 		if (e != 0) {
 			r = err_sys(e, "cannot start a client");
 			break;

@@ -4,6 +4,7 @@
 #include "check/live/storm.h"
 #include "base/clock.h"
 #include "base/random.h"
+#include "base/thread.h"
 #include "client/dial.h"
 #include "client/resp_client.h"
 #include "cluster/local.h"
@@ -760,6 +761,7 @@ static int blow(struct storm *s)
 {
 	unsigned started = 0, n = s->options->clients;
 	pthread_t weather;
+	/* Not thread_start(): its servers would inherit the signal mask. */
 	int e = pthread_create(&weather, NULL, storm_weather_thread, s);
 
 	if (e != 0)
@@ -773,7 +775,7 @@ static int blow(struct storm *s)
 			.resp = started % 2 != 0,
 			.random = s->options->seed + started * UINT64_C(7919),
 		};
-		e = pthread_create(&c->thread, NULL, storm_client_thread, c);
+		e = thread_start(&c->thread, storm_client_thread, c);
 		started += e == 0;
 	}
 	if (e == 0)

@@ -33,13 +33,14 @@
 #include <stdint.h>
 
 struct power_options {
-	uint64_t seed;	  /* of the scripts and the random choices */
-	uint64_t states;  /* go on to further scripts until so many were met */
-	unsigned steps;	  /* of a script; 0: as suits the workload */
-	unsigned limit;	  /* states at one cut; 0: the same */
-	bool no_cuts;	  /* failing operations only */
-	bool no_faults;	  /* power cuts only */
-	bool crowded;	  /* and the disk fills and empties all the time */
+	uint64_t seed;	 /* of the scripts and the random choices */
+	uint64_t states; /* go on to further scripts until so many were met */
+	unsigned steps;	 /* of a script; 0: as suits the workload */
+	unsigned limit;	 /* states at one cut; 0: the same */
+	unsigned skip;	/* cuts and faults to skip for each one that is tried */
+	bool no_cuts;	/* failing operations only */
+	bool no_faults; /* power cuts only */
+	bool crowded;	/* and the disk fills and empties all the time */
 	bool collections; /* the scripts also write hashes */
 	/* Called now and then; may be NULL. */
 	void (*progress)(void *arg, uint64_t states, uint64_t wanted);

@@ -4,6 +4,7 @@
 #include "check/power/power_collection.h"
 
 #include "check/power/power_model.h"
+#include "exec/exec.h"
 #include "txn/subkeys.h"
 #include "types/map.h"
 

@@ -281,7 +281,8 @@ static void watch_script(void *arg, const struct simfs *sim,
 		return;
 	ex->cuts_left -= ex->work->faulty;
 	ex->step = step;
-	check_cut(ex, sim);
+	if (ex->work->faulty || ex->cuts_seen++ % (ex->options->skip + 1) == 0)
+		check_cut(ex, sim);
 	ex->step = NULL;
 	ex->acked = acked;
 	ex->changed = changes(step);
@@ -363,14 +364,19 @@ static void run_faults(struct explorer *ex)
 		  .sticky = true,
 		  .only = SIMFS_ONLY(SIMFS_SYNC) | SIMFS_ONLY(SIMFS_SYNC_DIR)},
 		 "all syncs fail after some point (EIO)"},
+		{{.kind = SIMFS_FAIL,
+		  .error = ENOSPC,
+		  .only = SIMFS_ONLY(SIMFS_SYNC)},
+		 "one sync fails (ENOSPC)"},
 	};
+	unsigned stride = ex->options->skip + 1;
 
 	for (size_t k = 0; k < sizeof(kinds) / sizeof(*kinds); k++) {
 		struct simfs_fault fault = kinds[k].fault;
 		bool fired = true;
 
-		for (fault.nth = 1; fired && !explorer_failed(ex);
-		     fault.nth++) {
+		for (fault.nth = 1 + (ex->seed + k) % stride;
+		     fired && !explorer_failed(ex); fault.nth += stride) {
 			snprintf(ex->during, sizeof(ex->during),
 				 "%s, at matching operation %llu",
 				 kinds[k].name, (unsigned long long)fault.nth);

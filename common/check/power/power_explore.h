@@ -18,6 +18,7 @@ struct explorer {
 	uint64_t limit;
 	uint64_t acked;	    /* at the last cut */
 	bool changed;	    /* since the last cut */
+	uint64_t cuts_seen; /* in scripts without a fault */
 	unsigned cuts_left; /* after a fault */
 	uint64_t tried;	    /* states after cuts of scripts */
 	char during[128];   /* for the report */

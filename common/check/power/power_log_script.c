@@ -5,6 +5,7 @@
 #include "check/power/power_log_script.h"
 
 #include "check/power/power_collection.h"
+#include "exec/exec.h"
 #include "segment/format.h"
 
 #define BATCH_MAX 4u /* more than two changes take steps */

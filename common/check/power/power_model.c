@@ -5,6 +5,7 @@
 
 #include "base/err.h"
 #include "check/power/power_collection.h"
+#include "exec/exec.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -36,12 +37,13 @@ static bool key_number(struct slice name, unsigned *key)
 {
 	char text[MODEL_KEY_MAX];
 
-	for (*key = 0; *key < MODEL_KEYS; (*key)++) {
-		model_key(*key, text);
-		if (slice_eq(name, slice_str(text)))
-			return true;
-	}
-	return false;
+	if (name.len != 4)
+		return false;
+	*key = (unsigned)((name.data[2] - '0') * 10 + name.data[3] - '0');
+	if (*key >= MODEL_KEYS)
+		return false;
+	model_key(*key, text);
+	return slice_eq(name, slice_str(text));
 }
 
 uint64_t model_hash(struct slice value)

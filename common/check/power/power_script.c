@@ -9,6 +9,7 @@
 #include "check/power/power_script.h"
 
 #include "check/power/power_collection.h"
+#include "exec/exec.h"
 
 #include <limits.h>
 #include <string.h>

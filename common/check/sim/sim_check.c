@@ -8,6 +8,7 @@
 #include "check/sim/sim_impl.h"
 
 #include "base/err.h"
+#include "exec/exec.h"
 #include "raft/raft_wire.h"
 #include "segment/format.h"
 #include "segment/prefix_tombstone.h"
@@ -128,7 +129,8 @@ static void apply_item(struct sim_net *net, uint64_t index,
 		gone ? 0 : state_hash(item->value, index, item->expires_ms);
 	if (key_is_system(item->key))
 		return;
-	if (net->options.unique_values && !gone)
+	/* The head of a collection may return to an earlier state. */
+	if (net->options.unique_values && !gone && !(item->flags & ITEM_TYPED))
 		check_once(net, &fact, item);
 	sim_model_add(m, &fact);
 }
@@ -228,6 +230,7 @@ static void audit(struct sim_node *n)
 	struct buf items;
 	int r = 0;
 
+	sim_current = n;
 	/* Others may be reading as many as there can be. */
 	if (store_snapshot_begin(sim_log_of(n), &snap, &index, &term) != 0)
 		return;
@@ -252,7 +255,7 @@ void sim_audit(struct sim_net *net)
 	for (unsigned i = 1; i <= net->options.nodes; i++) {
 		struct sim_node *n = &net->nodes[i];
 
-		if (n->up && sim_log_of(n) != NULL && n->swap == NULL &&
+		if (n->up && sim_log_of(n) != NULL &&
 		    !store_is_in_steps(sim_log_of(n)) && !net->model.unknown &&
 		    net->model.index != 0 &&
 		    store_log_committed(sim_log_of(n)) == net->model.index)
@@ -289,6 +292,15 @@ void *sim_grow(void *list, size_t *cap, size_t need, size_t size)
 	if (list == NULL)
 		abort(); /* a simulation without memory says nothing */
 	return list;
+}
+
+void *sim_new(size_t size)
+{
+	void *memory = calloc(1, size);
+
+	if (memory == NULL)
+		abort();
+	return memory;
 }
 
 /* ---- leaders ---- */
@@ -450,16 +462,22 @@ void sim_check(struct sim_net *net)
 
 uint64_t sim_digest(struct sim_net *net, unsigned node)
 {
+	return sim_digest_of(net, node, "");
+}
+
+uint64_t sim_digest_of(struct sim_net *net, unsigned node, const char *prefix)
+{
 	struct sim_node *n = &net->nodes[node];
 	struct buf cursor;
 	struct reply reply;
-	struct request req = {.op = OP_SCAN};
+	struct request req = {.op = OP_SCAN, .range.prefix = slice_str(prefix)};
 	XXH64_hash_t hash = 0;
 
+	sim_current = n;
 	buf_init(&cursor);
 	do {
 		req.cursor = buf_slice(&cursor);
-		store_execute(n->store, &req, &reply);
+		store_execute(n->hub->store, &req, &reply);
 		for (size_t i = 0; i < reply.nitems; i++) {
 			const struct item *item = &reply.items[i];
 

@@ -2,7 +2,8 @@
  * sim_collections.c - a client of a Raft cluster that grows, shrinks, replaces
  * and deletes a hash, in one seed of seven.
  *
- * Each command first checks the hash against its length, wherever it runs. The
+ * Most of its commands are scripts that first check the hash against its
+ * length. The others are long transactions in a run with short steps. The
  * audit compares the subkeys of all nodes with the log. At the end the hash is
  * deleted, and no subkey may remain.
  */
@@ -10,71 +11,60 @@
 
 #include "check/sim/sim_impl.h"
 #include "txn/typed.h"
-#include "types/map.h"
 
-#define KEY SIM_HASH_PREFIX "0"
-#define FIELDS 8u
-#define VALUE_BYTES 700u /* two fit in a packed collection */
+#include <stdio.h>
 
-/* The command's last byte. */
-enum { GROW = '+', SHRINK = '-', REPLACE = '=', DELETE = 'x' };
+#define KEY "hash:0"
+#define COPY "hash:1"
+#define FIELDS 70u /* more than a packed hash has */
 
-static bool count_element(void *arg, struct slice name, struct slice value)
+/* Two values of 700 bytes fit in a packed collection. */
+static const char script[] =
+	"local key, what, n = KEYS[1], ARGV[1], tonumber(ARGV[2])\n"
+	"if #redis.call('hvals', key) ~= redis.call('hlen', key) then\n"
+	"  return redis.error_reply('the hash has lost elements')\n"
+	"end\n"
+	"if what == 'replace' or what == 'delete' then\n"
+	"  redis.call('del', key, KEYS[2])\n"
+	"end\n"
+	"for i = n, what == 'delete' and 0 or n + 2 do\n"
+	"  if what == 'shrink' then redis.call('hdel', key, i % 8)\n"
+	"  else redis.call('hset', key, i % 8, n .. ('.'):rep(700)) end\n"
+	"end";
+
+static void ask(struct sim_run *run, const char *what)
 {
-	(void)name;
-	*(uint64_t *)arg += value.len == VALUE_BYTES;
-	return true;
-}
-
-static void check_length(struct collection *c)
-{
-	const struct entries all = map_entries(true);
-	uint64_t n = 0;
-
-	collection_scan(c, &all, count_element, &n);
-	if (c->txn->failed == 0 && n != c->count)
-		c->txn->failed = err_set(
-			KV_EDATA, "the hash has %llu of %llu elements",
-			(unsigned long long)n, (unsigned long long)c->count);
-}
-
-int sim_hash_command(struct txn *t, struct slice command)
-{
-	char what = command.data[command.len - 1], value[VALUE_BYTES] = {0};
-	struct collection c;
-
-	if (collection_open(&c, t, slice_str(KEY), TYPE_HASH))
-		check_length(&c);
-	if (what == REPLACE || what == DELETE)
-		collection_clear(&c);
-	/* No two writes may store the same head. */
-	put_le64(c.state, t->version);
-	put_le64(value, t->version);
-	for (unsigned i = 0; i < 3 && what != DELETE; i++) {
-		char field = (char)('a' + (t->version + i) % FIELDS);
-
-		if (what == SHRINK)
-			(void)map_delete(&c, slice_of(&field, 1));
-		else
-			(void)map_put(&c, slice_of(&field, 1),
-				      slice_of(value, sizeof(value)));
-	}
-	(void)collection_save(&c);
-	return t->failed;
-}
-
-static void ask(struct sim_run *run, char what)
-{
-	char text[] = KEY "?";
-	struct slice command = slice_str(text);
+	char serial[SIM_NAME_MAX];
 	unsigned node = sim_any_node(run);
 
-	text[command.len - 1] = what;
-	sim_log(run->net, "hash client asks n%u: %s", node, text);
-	run->hash_op = sim_submit(run->net, node,
-				  &(struct request){.op = OP_COMMAND,
-						    .keys = &command,
-						    .nkeys = 1});
+	snprintf(serial, sizeof(serial), "%llu",
+		 (unsigned long long)++run->load.serial);
+	sim_log(run->net, "hash client asks n%u: %s", node, what);
+	run->hash_op = sim_command(run->net, node, 0,
+				   (const char *[]){"EVAL", script, "2", KEY,
+						    COPY, what, serial, NULL});
+}
+
+static void ask_long(struct sim_run *run)
+{
+	char names[FIELDS][SIM_NAME_MAX];
+	const char *fill[2 + 2 * FIELDS + 1] = {"HSET", KEY};
+	const char *const *commands[] = {
+		fill,
+		(const char *[]){"COPY", KEY, COPY, "REPLACE", NULL},
+		(const char *[]){"COPY", COPY, KEY, "REPLACE", NULL},
+		(const char *[]){"HVALS", KEY, NULL},
+	};
+	uint64_t which =
+		sim_run_draw(run, sizeof(commands) / sizeof(*commands));
+	unsigned node = sim_any_node(run);
+
+	for (unsigned i = 0; i < FIELDS; i++) {
+		snprintf(names[i], sizeof(names[i]), "%u", i);
+		fill[2 + 2 * i] = fill[3 + 2 * i] = names[i];
+	}
+	sim_log(run->net, "hash client asks n%u: %s", node, commands[which][0]);
+	run->hash_op = sim_command(run->net, node, 0, commands[which]);
 }
 
 static bool is_idle(struct sim_run *run)
@@ -88,11 +78,17 @@ static bool is_idle(struct sim_run *run)
 
 void sim_collections_step(struct sim_run *run)
 {
-	static const char choices[] = {GROW, GROW, SHRINK, REPLACE, DELETE};
+	static const char *const choices[] = {"grow", "grow", "shrink",
+					      "replace", "delete"};
 
-	if (run->net->options.collections && is_idle(run) &&
-	    sim_run_draw(run, 20) == 0)
-		ask(run, choices[sim_run_draw(run, sizeof(choices))]);
+	if (!run->net->options.collections || !is_idle(run) ||
+	    sim_run_draw(run, 20) != 0)
+		return;
+	if (sim_run_draw(run, 2) == 0)
+		ask_long(run);
+	else
+		ask(run, choices[sim_run_draw(run, sizeof(choices) /
+							   sizeof(*choices))]);
 }
 
 bool sim_collections_finish(struct sim_run *run)
@@ -109,10 +105,11 @@ bool sim_collections_finish(struct sim_run *run)
 
 		if (m->live[i].hash == 0)
 			continue;
-		has_head = has_head || slice_eq(key, slice_str(KEY));
+		has_head =
+			has_head || slice_has_prefix(key, slice_str("hash:"));
 		has_subkeys = has_subkeys || key_generation(key) != 0;
 	}
 	if (has_head && sim_run_draw(run, 20) == 0)
-		ask(run, DELETE);
+		ask(run, "delete");
 	return !has_head && !has_subkeys;
 }

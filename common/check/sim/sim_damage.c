@@ -137,20 +137,33 @@ static void cut_short(struct sim_run *run, unsigned node, const char *path)
 
 /* ---- a node ---- */
 
-void sim_damage(struct sim_run *run, unsigned node)
+static bool may_hurt(const struct sim_faults *f, unsigned node)
+{
+	return f->wiped == 0 && (f->hurt == 0 || f->hurt == node);
+}
+
+bool sim_hurt(struct sim_run *run, unsigned node)
 {
 	struct sim_faults *f = &run->faults;
-	struct victim v = {.run = run};
 
-	if (f->wiped != 0 || (f->hurt != 0 && f->hurt != node))
-		return;
-	v.logs_only = sim_run_draw(run, 5) == 0;
-	if (!choose_file(run, node, &v))
-		return;
+	if (!may_hurt(f, node))
+		return false;
 	f->hurt = node;
 	f->touched |= 1u << node;
 	sim_trust(run->net, node, false);
 	f->look_us = sim_now_us(run->net) + LOOK_US;
+	return true;
+}
+
+void sim_damage(struct sim_run *run, unsigned node)
+{
+	struct victim v = {.run = run};
+
+	if (!may_hurt(&run->faults, node))
+		return;
+	v.logs_only = sim_run_draw(run, 5) == 0;
+	if (!choose_file(run, node, &v) || !sim_hurt(run, node))
+		return;
 	run->report->damages++;
 	if (!v.logs_only) {
 		sim_log(run->net, "n%u's disk damages '%s'", node, v.path);
@@ -183,12 +196,14 @@ int sim_start_hurt(struct sim_run *run, unsigned node)
 
 /* ---- whole again? ---- */
 
-/* Reads all files again, whatever the real clock says; false: not now. */
+/* Reads all files again, ahead of the server's schedule; false: not now. */
 static bool scrub(struct store *s)
 {
 	struct store_scrub *job;
 	unsigned pieces = 0;
 
+	if (s->scrub.running)
+		return false;
 	s->scrub.next_ms = s->scrub.number = s->scrub.at = 0;
 	while (pieces++ < PIECES_MAX && (job = store_scrub_begin(s)) != NULL) {
 		store_scrub_run(job);
@@ -298,14 +313,12 @@ static bool has_its_place(struct sim_run *run, unsigned node, bool *member)
 	unsigned leader = sim_leader(run->net);
 	const struct primary *p = sim_primary(run->net, leader);
 	const struct member *m;
-	char name[8];
 
 	if (leader == 0 ||
 	    raft_membership(primary_core(p))->index >
 		    store_log_committed(sim_log_store(run->net, leader)))
 		return false;
-	snprintf(name, sizeof(name), "n%u", node);
-	m = members_find_name(primary_members(p), name);
+	m = sim_member(run->net, leader, node);
 	*member = m != NULL;
 	return m == NULL || m->voter;
 }
@@ -366,8 +379,9 @@ static bool look(struct sim_run *run, unsigned node)
 	bool member;
 	int r;
 
-	/* While its disk fails, what it mends may not last. */
+	/* While its disk fails or is full, what it mends may not last. */
 	if (run->faults.restart_us[node] != 0 ||
+	    run->faults.room_us[node] != 0 ||
 	    !has_its_place(run, node, &member))
 		return false;
 	if (!member && !run->masterless)

@@ -21,11 +21,12 @@
 #define DOWN_US 700000u
 #define STOP_US 1500000u
 #define PAUSE_US 900000u
+#define HUNG_US 4000000u
 #define CROWDED_US 2000000u
 #define CROWDED_MAX (64u << 10) /* bytes that others leave at most */
 #define SKEW_MS 4000u
-/* Links are made again within some milliseconds. */
-#define NOTICE_US 100000u
+/* A handshake is four messages, of up to 20 ms each, between busy nodes. */
+#define NOTICE_US 200000u
 
 /* ---- the weather ---- */
 
@@ -42,6 +43,7 @@ static const struct sim_weather weathers[] = {
 	 .flush_max = 6000,
 	 .drop = 100,
 	 .duplicate = 100,
+	 .split = true,
 	 .reorder = true},
 	{/* a bad line: much is lost, doubled and overtaken */
 	 .delay_min = 100,
@@ -57,6 +59,7 @@ static const struct sim_weather weathers[] = {
 	 .flush_min = 1000,
 	 .flush_max = 60000,
 	 .drop = 50,
+	 .split = true,
 	 .reorder = true},
 };
 
@@ -114,6 +117,11 @@ static bool start_fails(struct sim_run *run, unsigned node)
 	};
 	int r;
 
+	/* A failed read is damage: a masterless server quarantines its member
+	 * list for it. */
+	if (run->masterless &&
+	    (sim_run_draw(run, 4) != 0 || !sim_hurt(run, node)))
+		fault.only = ~SIMFS_ONLY(SIMFS_PREAD);
 	run->faults.sound[node] = false;
 	simfs_inject(sim_disk(run->net, node), &fault);
 	r = sim_start(run->net, node);
@@ -170,6 +178,15 @@ static bool is_remembered(struct sim_run *run, unsigned node, bool kept)
 	return false;
 }
 
+/* A Raft node notices only at a handshake, and no longer once a leader who does
+ * not remember has brought it into a later term or up to date. */
+static void cut_off_the_unaware(struct sim_run *run, unsigned node)
+{
+	for (unsigned i = 1; i <= run->nodes; i++)
+		if (!sim_knows_better(run->net, i, node))
+			sim_cut(run->net, i, node);
+}
+
 /* The files are those that they were, or most of them, so perhaps only the
  * others can tell. If one of them can, it is given the time to: after a second
  * failure there might be nobody who knows. If none can, the disk is lost
@@ -201,6 +218,8 @@ static void roll_back(struct sim_run *run, unsigned node)
 		/* Of what is lost on the way it is not told in time. */
 		if (run->masterless)
 			sim_weather(run->net, &weathers[0]);
+		else
+			cut_off_the_unaware(run, node);
 		run->report->restores++;
 		return;
 	}
@@ -226,13 +245,15 @@ static bool awaits_notice(struct sim_run *run)
 		return false;
 	/* Or a repair that was under way has emptied it first. */
 	if (primary_is_lost(sim_primary(run->net, f->wiped)) ||
-	    id_of(run, f->wiped) != f->notice_id)
+	    id_of(run, f->wiped) != f->notice_id) {
 		f->notice_us = 0;
-	else if (is_late(run))
+		sim_heal(run->net);
+	} else if (is_late(run)) {
 		sim_break(run->net,
 			  "n%u's disk was restored to an older state, and this "
 			  "was not detected",
 			  f->wiped);
+	}
 	return true;
 }
 
@@ -324,6 +345,16 @@ static void fail_disk(struct sim_run *run, unsigned node)
 	run->report->disk_faults++;
 }
 
+static void hang_disk(struct sim_run *run, unsigned node)
+{
+	uint64_t us = sim_run_draw(run, HUNG_US);
+
+	sim_log(run->net, "n%u's disk hangs for %llu ms", node,
+		(unsigned long long)us / 1000);
+	sim_hang_disk(run->net, node, sim_now_us(run->net) + us);
+	run->report->disk_faults++;
+}
+
 /* Others fill the disk. That passes, and harms nobody but who wants more. */
 static void crowd(struct sim_run *run, unsigned node)
 {
@@ -334,6 +365,7 @@ static void crowd(struct sim_run *run, unsigned node)
 		return;
 	sim_log(run->net, "n%u's disk has %llu bytes left", node,
 		(unsigned long long)left);
+	simfs_copy_on_write(disk, (enum simfs_cow)sim_run_draw(run, 3));
 	simfs_limit(disk, UINT64_MAX);
 	simfs_limit(disk, UINT64_MAX - fs_room(simfs_fs(disk), "/") + left);
 	run->faults.room_us[node] =
@@ -418,14 +450,10 @@ static void cut(struct sim_run *run, unsigned node, unsigned other)
 static struct sim_op *order_repair(struct sim_run *run, unsigned leader,
 				   unsigned node)
 {
-	const struct members *list =
-		primary_members(sim_primary(run->net, leader));
-	char name[8];
-
-	snprintf(name, sizeof(name), "n%u", node);
 	return sim_order(run->net, leader,
-			 members_find_name(list, name) != NULL ? CLUSTER_REPAIR
-							       : CLUSTER_ADD,
+			 sim_member(run->net, leader, node) != NULL
+				 ? CLUSTER_REPAIR
+				 : CLUSTER_ADD,
 			 node);
 }
 
@@ -471,7 +499,7 @@ static void strike(struct sim_run *run)
 	unsigned node = sim_any_node(run), other = sim_any_node(run);
 	unsigned leader = sim_leader(run->net);
 
-	switch (sim_run_draw(run, 29)) {
+	switch (sim_run_draw(run, 30)) {
 	case 0:
 	case 1:
 		crash(run, node);
@@ -539,6 +567,9 @@ static void strike(struct sim_run *run)
 	case 25:
 		write_much(run, leader != 0 ? leader : node);
 		break;
+	case 26:
+		hang_disk(run, leader != 0 && node == other ? leader : node);
+		break;
 	default:
 		order(run, leader != 0 ? leader : node, other);
 		break;
@@ -583,8 +614,10 @@ void sim_faults_end(struct sim_run *run)
 	sim_log(run->net, "the storm is over");
 	sim_weather(run->net, &weathers[0]);
 	sim_heal(run->net);
-	for (unsigned i = 1; i <= run->nodes; i++)
+	for (unsigned i = 1; i <= run->nodes; i++) {
 		sim_slow_down(run->net, i, 0);
+		sim_hang_disk(run->net, i, 0);
+	}
 	make_room_where_due(run, true);
 	resume_what_is_due(run, true);
 	restart_what_is_due(run, true);

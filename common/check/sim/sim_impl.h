@@ -1,10 +1,9 @@
 /*
  * sim_impl.h - what the files of the simulated cluster share.
  *
- *	sim_net.c	time, and what happens when; frames between nodes
- *	sim_node.c	a node: its store, its coordinator, its flushes
- *	sim_client.c	requests, how they travel, and the gates that replies
- *			wait at
+ *	sim_net.c	time, and what happens when
+ *	sim_node.c	a node: a server on a simulated disk; see sim_wrap.h
+ *	sim_client.c	clients' connections, requests and replies
  *	sim_check.c	what must hold of leaders, votes, entries and stores
  *	sim_tags.c	what must hold of what masterless nodes tell each other
  *			and their clients
@@ -14,30 +13,47 @@
 
 #include "check/sim/sim_net.h"
 #include "coord/quorum/quorum.h"
+#include "serve/loop/hub.h"
+#include "serve/node/node.h"
 #include "store/log/store_log.h"
 #include "txn/txn.h"
 
+#include <sys/param.h>
+
 struct arena;
 
-/* A frame on its way. */
-struct sim_frame {
+/* One end of a connection. It is freed with the net. */
+struct sim_socket {
+	struct sim_net *net;
+	unsigned node; /* 0: a client's */
+	int fd;
+	union {
+		uv_stream_t *stream;
+		struct sim_connection *connection; /* of a client */
+	};
+	struct buf input; /* has arrived, and was not read yet */
+	int error;	  /* follows the input: UV_EOF, UV_ECONNRESET; or 0 */
+	/* Arrival of the last bytes that keep order, and of the handshake. */
+	uint64_t last_us, handshake_us;
+	bool closed, is_ready, is_bulk;
+	TAILQ_ENTRY(sim_socket) open, ready;
+};
+
+/* Bytes on their way; none: the end of the stream. */
+struct sim_packet {
 	uint64_t at_us, serial;
-	unsigned from, to;
-	uint64_t link; /* the link's number: of a broken one it is gone */
+	struct sim_socket *to;
 	struct buf bytes;
 };
 
-/* A reply that may not leave yet. */
-struct sim_held {
-	uint64_t after, confirm;
-	bool wrote;
-	unsigned origin; /* node that forwarded it; 0: a client of ours */
-	uint64_t id;	 /* of the forwarded request */
-	uint64_t link;	 /* that it came on */
-	struct sim_op *op;
-	int code;
-	struct buf bytes;
-	struct sim_held *next;
+struct sim_loop {
+	uv_handle_t **events; /* timers and async handles */
+	size_t nevents, events_cap;
+	uv_prepare_t *prepare;
+	uv_handle_t *closing; /* a list */
+	TAILQ_HEAD(, sim_job) jobs;
+	unsigned nworkers;
+	uint64_t due_us; /* of the next iteration, unless input comes */
 };
 
 /* What an entry did to a key; or what a tag stands for. */
@@ -70,31 +86,24 @@ struct sim_node {
 	bool up, paused;
 	struct simfs *disk, *backup;
 	bool touched; /* not to be trusted, see sim_trust() */
-	struct store *store;
+	struct node_options options;
+	struct server *server;
+	struct hub *hub;
 	struct quorum *quorum;	 /* masterless; else NULL */
 	struct primary *primary; /* of its members, then */
 	struct replica *replica; /* the one that requests go to */
+	uint64_t clock_us;	 /* its monotonic clock is this far ahead */
 	int64_t skew_ms;
 	uint64_t wall_ms; /* the latest that its clock showed before it was set
 			   */
 	uint64_t slow_us; /* longer a flush takes */
-	struct store_flush *flush;
-	uint64_t flush_end_us;
-	bool flush_has_run;
-	uint64_t task_us; /* when background work is done next */
-	struct members members;
-	struct sim_held *held, **held_tail;
-	/* The store is to be replaced when the flush has ended. */
-	int (*swap)(void *arg);
-	void *swap_arg;
-	uint64_t turn_us; /* no turn before: a step takes its time; or 0 */
-	/* On another thread, until the next turn; NULL: nothing is. */
-	void (*job_run)(void *job), (*job_done)(void *job);
-	void *job;
-	bool dirty; /* it had input: a turn is due */
+	uint64_t hung_us; /* see sim_hang_disk() */
+	struct sim_loop loop;
+	TAILQ_HEAD(, sim_socket) sockets, ready; /* open; with input */
+	uint64_t busy_us; /* no iteration before: a step takes its time */
+	bool dirty;	  /* it had input: an iteration is due */
 	/* Checks */
 	uint64_t committed, log_id;
-	unsigned starts;
 	/* The highest term it told others, and its vote in it (0: none seen),
 	 * under which id. */
 	uint64_t told_id, told_term, told_vote;
@@ -103,11 +112,10 @@ struct sim_node {
 	uint64_t told_as;      /* its id then */
 };
 
+/* One direction between two nodes. */
 struct sim_link {
-	uint64_t number; /* of the one that stands; 0: none */
-	bool cut;	 /* this direction */
+	bool cut;
 	uint64_t cut_us;
-	uint64_t last_us; /* arrival of the last frame that keeps order */
 };
 
 /* A committed entry, as the first node had it that committed it. */
@@ -135,16 +143,19 @@ struct sim_question {
 struct sim_net {
 	struct sim_options options;
 	struct sim_weather weather;
-	uint64_t now_us, random, serial, links_made;
-	struct sim_node nodes[SIM_NODES_MAX + 1]; /* [0] is not used */
+	uint64_t now_us, random, serial;
+	struct sim_node nodes[SIM_NODES_MAX + 1]; /* [0]: the clients */
 	struct sim_link links[SIM_NODES_MAX + 1][SIM_NODES_MAX + 1];
-	struct sim_frame *frames; /* a heap: the earliest is first */
-	size_t nframes, frames_cap;
+	struct sim_packet *packets; /* a heap: the earliest is first */
+	size_t npackets, packets_cap;
+	struct sim_socket **sockets; /* by descriptor */
+	size_t nsockets, sockets_cap;
+	TAILQ_HEAD(, peer_dial) dials;
 	uint64_t connect_us;
 	struct members first;
 	struct sim_op *ops;
 	struct arena *arena;
-	uint64_t steps, hash;
+	uint64_t steps, hash, bytes_sent;
 	/* Checks */
 	struct sim_entry *committed; /* [index - 1] */
 	size_t ncommitted, committed_cap;
@@ -163,35 +174,53 @@ struct sim_net {
 	char broken[200];
 };
 
+/* The node whose code runs, or ran last; NULL: there is no net. */
+extern struct sim_node *sim_current;
+
+/* Before a call into a node from outside its loop. */
+static inline void sim_enter(struct sim_node *n)
+{
+	sim_current = n;
+	n->dirty = true;
+}
+
 /* sim_net.c */
 uint64_t sim_between(struct sim_net *net, uint64_t from, uint64_t to);
+bool sim_chance(struct sim_net *net, uint32_t of_ten_thousand);
+uint64_t sim_node_us(const struct sim_node *n); /* its monotonic clock */
 uint64_t sim_node_ms(const struct sim_node *n);
 struct sim_node *sim_find(struct sim_net *net, const char *name);
 uint64_t sim_wall_ms(void *node);
 /* What happens becomes part of the trace's hash. */
 void sim_mark(struct sim_net *net, uint64_t a, uint64_t b);
-bool sim_send(struct sim_node *from, struct sim_node *to, struct slice head,
-	      struct slice body);
-void sim_lose_link(struct sim_net *net, unsigned a, unsigned b);
+void sim_deliver_at(struct sim_socket *to, struct slice bytes, uint64_t at_us);
+
+/* sim_loop.c: one iteration of the node's event loop. */
+void sim_loop_iterate(struct sim_node *n);
+
+/* sim_socket.c */
+/* `to` is up. Returns the end that `from` has. */
+struct sim_socket *sim_socket_connect(struct sim_node *from,
+				      struct sim_node *to);
+void sim_socket_send(struct sim_socket *s, struct slice bytes); /* a client's */
+void sim_socket_receive(struct sim_socket *s, struct slice bytes);
+/* Takes a socket that has input or an error from the node's list; or NULL. */
+struct sim_socket *sim_socket_next_ready(struct sim_node *n);
+void sim_socket_close(struct sim_socket *s);
+/* Connects nodes that dial, and breaks links that were cut for too long. */
+void sim_sockets_tick(struct sim_net *net);
 
 /* sim_node.c */
 /* The store whose entries are agreed on; NULL: it is being replaced. */
 struct store *sim_log_of(const struct sim_node *n);
 void sim_turn(struct sim_node *n);
-void sim_end_flush(struct sim_node *n);
-void sim_do_task(struct sim_node *n);
 
 /* sim_client.c */
-/* Submits a request that another node has forwarded; one that was kept. */
-void sim_carry_out(struct sim_node *n, unsigned origin, struct slice forward);
-void sim_progress(struct sim_node *n);
-void sim_lost(struct sim_node *n);
-/* Its disk was full: of what waited for it nothing is left. */
-void sim_take_back(struct sim_node *n);
-void sim_drop_held(struct sim_node *n);
-void sim_free_ops(struct sim_net *net);
+void sim_read_replies(struct sim_net *net);
+void sim_free_clients(struct sim_net *net);
 
 /* sim_check.c */
+void *sim_new(size_t size); /* zeroed; aborts without memory */
 void sim_check(struct sim_net *net);
 void sim_promise(struct sim_node *from, struct slice frame);
 void sim_check_promises(struct sim_node *n); /* it has just started */
@@ -205,19 +234,13 @@ const struct sim_fact *sim_model_fact(const struct sim_model *m, uint64_t index,
 void sim_model_release(struct sim_model *m);
 
 /* sim_tags.c */
-/* A frame is sent; it has arrived. */
+/* A frame is sent. */
 void sim_check_tags(struct sim_node *from, const struct sim_node *to,
 		    struct slice head, struct slice body);
-void sim_tags_told(const struct sim_node *from, const struct sim_node *to,
-		   struct slice frame);
 void sim_check_told(struct sim_node *n); /* it has just started */
 void sim_free_questions(struct sim_net *net);
 /* A client of a masterless cluster has an answer; key: of a get. */
 void sim_see(struct sim_net *net, const struct sim_op *op, struct slice key,
 	     const struct reply *reply);
-
-/* sim_collections.c: runs a command whose key has this prefix. */
-#define SIM_HASH_PREFIX "hash:"
-int sim_hash_command(struct txn *t, struct slice command);
 
 #endif

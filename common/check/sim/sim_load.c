@@ -8,6 +8,7 @@
  *	b0, b1	written together only
  *	t0, t1	written with a lifetime
  *	c0	counted up
+ *	s0	only read, and that may be stale
  */
 #include "check/sim/sim_run_impl.h"
 
@@ -177,6 +178,8 @@ static void choose_key(struct sim_run *run, struct sim_client *c)
 		key = read[sim_run_draw(run, 3)];
 		break;
 	}
+	if (c->what == SIM_GET_STALE && sim_run_draw(run, 2) == 0)
+		key = SIM_CONSTANT_KEY;
 	if (c->what == SIM_SET_IF_VERSION)
 		key = c->seen_key;
 	snprintf(c->key, sizeof(c->key), "%s", key);
@@ -373,6 +376,10 @@ static void record_read(struct sim_run *run, struct sim_client *c)
 	    (op->found != op->found_2 ||
 	     !slice_eq(buf_slice(&op->value), buf_slice(&op->value_2))))
 		sim_break(run->net, "n%u returned part of an atomic bulk write",
+			  op->node);
+	if (!op->found && strcmp(c->key, SIM_CONSTANT_KEY) == 0)
+		sim_break(run->net,
+			  "n%u served a stale read from an empty store",
 			  op->node);
 	if (c->stale)
 		return;

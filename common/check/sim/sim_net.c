@@ -1,11 +1,11 @@
 /*
  * sim_net.c - see sim_net.h: time, and what happens when. Each step does the
- * earliest thing that is due: a frame arrives, a flush ends, a coordinator's
- * deadline or a node's background work comes up. Then the nodes that had input
- * have their turn.
+ * earliest thing that is due: a packet arrives, or a timer or job of a node
+ * ends. Then the nodes that had input run an iteration of their loops.
  */
 #include "check/sim/sim_impl.h"
 
+#include "base/algo/heap.h"
 #include "base/err.h"
 #include "proto/json/json.h"
 
@@ -14,223 +14,47 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
-static bool sim_chance(struct sim_net *net, uint32_t of_ten_thousand)
+bool sim_chance(struct sim_net *net, uint32_t of_ten_thousand)
 {
 	return of_ten_thousand != 0 && sim_draw(net, 10000) < of_ten_thousand;
 }
 
-/*
- * The links of a simulated cluster: frames on their way, hellos.
- *
- * A pair of nodes has one link for both directions, with a number; when it
- * breaks, its frames are gone, and both ends are told. The frames on their way
- * are a heap ordered by arrival.
- */
-
-/* A cut link breaks after this long. */
-#define CUT_BREAKS_US 1500000u
-/* What a cut link holds back, or one to a node that stands still, is tried
- * again so much later. */
-#define HELD_US 10000u
-
 /* ---- the heap ---- */
 
-static bool is_before(const struct sim_frame *a, const struct sim_frame *b)
+static bool is_before(const void *x, const void *y)
 {
+	const struct sim_packet *a = x, *b = y;
+
 	return a->at_us != b->at_us ? a->at_us < b->at_us
 				    : a->serial < b->serial;
 }
 
-static void swap(struct sim_frame *a, struct sim_frame *b)
+static void push(struct sim_net *net, const struct sim_packet *f)
 {
-	struct sim_frame c = *a;
-
-	*a = *b;
-	*b = c;
+	net->packets = sim_grow(net->packets, &net->packets_cap,
+				net->npackets + 1, sizeof(*net->packets));
+	heap_push(net->packets, net->npackets++, sizeof(*f), f, is_before);
 }
 
-static void push(struct sim_net *net, const struct sim_frame *f)
+static void pop(struct sim_net *net, struct sim_packet *out)
 {
-	size_t at = net->nframes;
-
-	net->frames = sim_grow(net->frames, &net->frames_cap, net->nframes + 1,
-			       sizeof(*net->frames));
-	net->frames[net->nframes++] = *f;
-	for (; at != 0; at = (at - 1) / 2) {
-		if (!is_before(&net->frames[at], &net->frames[(at - 1) / 2]))
-			break;
-		swap(&net->frames[at], &net->frames[(at - 1) / 2]);
-	}
+	*out = net->packets[0];
+	net->packets[0] = net->packets[--net->npackets];
+	heap_sift_down(net->packets, net->npackets, sizeof(*out), 0, is_before);
 }
 
-static struct sim_frame *sim_next_frame(struct sim_net *net)
+void sim_deliver_at(struct sim_socket *to, struct slice bytes, uint64_t at_us)
 {
-	return net->nframes != 0 ? &net->frames[0] : NULL;
-}
+	struct sim_packet p = {
+		.at_us = at_us, .serial = ++to->net->serial, .to = to};
 
-static void sim_pop_frame(struct sim_net *net, struct sim_frame *out)
-{
-	size_t at = 0, child;
-
-	*out = net->frames[0];
-	net->frames[0] = net->frames[--net->nframes];
-	while ((child = 2 * at + 1) < net->nframes) {
-		if (child + 1 < net->nframes &&
-		    is_before(&net->frames[child + 1], &net->frames[child]))
-			child++;
-		if (!is_before(&net->frames[child], &net->frames[at]))
-			break;
-		swap(&net->frames[child], &net->frames[at]);
-		at = child;
-	}
-}
-
-/* ---- frames ---- */
-
-static bool may_suffer(char kind)
-{
-	return kind == FRAME_RAFT || kind == FRAME_FETCH ||
-	       kind == FRAME_CHUNK || kind == FRAME_QUORUM;
-}
-
-static void send_one(struct sim_net *net, struct sim_node *from,
-		     struct sim_node *to, struct slice head, struct slice body)
-{
-	struct sim_link *l = &net->links[from->number][to->number];
-	const struct sim_weather *w = &net->weather;
-	struct sim_frame f = {
-		.from = from->number,
-		.to = to->number,
-		.link = l->number,
-		.serial = ++net->serial,
-	};
-
-	f.at_us = net->now_us + sim_between(net, w->delay_min, w->delay_max);
-	if (!may_suffer(head.data[0]) || !w->reorder) {
-		if (f.at_us < l->last_us)
-			f.at_us = l->last_us;
-		l->last_us = f.at_us;
-	}
-	buf_append_slice(&f.bytes, head);
-	buf_append_slice(&f.bytes, body);
-	if (buf_failed(&f.bytes))
+	buf_append_slice(&p.bytes, bytes);
+	if (buf_failed(&p.bytes))
 		abort();
-	push(net, &f);
-}
-
-bool sim_send(struct sim_node *from, struct sim_node *to, struct slice head,
-	      struct slice body)
-{
-	struct sim_net *net = from->net;
-	const struct sim_weather *w = &net->weather;
-
-	sim_promise(from, head);
-	sim_check_tags(from, to, head, body);
-	if (net->links[from->number][to->number].number == 0)
-		return false;
-	if (may_suffer(head.data[0])) {
-		if (sim_chance(net, w->drop))
-			return true;
-		if (sim_chance(net, w->duplicate))
-			send_one(net, from, to, head, body);
-	}
-	send_one(net, from, to, head, body);
-	return true;
-}
-
-static void sim_deliver(struct sim_net *net, struct sim_frame *f)
-{
-	struct sim_node *to = &net->nodes[f->to];
-	struct sim_link *l = &net->links[f->from][f->to];
-
-	if (l->number != f->link || !to->up)
-		return;
-	if (l->cut || to->paused) {
-		/* Held back, in order. */
-		f->at_us = net->now_us + HELD_US;
-		if (l->last_us < f->at_us)
-			l->last_us = f->at_us;
-		push(net, f);
-		buf_init(&f->bytes);
-		return;
-	}
-	to->dirty = true;
-	sim_tags_told(&net->nodes[f->from], to, buf_slice(&f->bytes));
-	if (f->bytes.data[0] == FRAME_FORWARD) {
-		replica_tick(to->replica, sim_node_ms(to));
-		sim_carry_out(to, f->from, buf_slice(&f->bytes));
-		return;
-	}
-	replica_receive(to->replica, sim_node_ms(to), buf_slice(&f->bytes));
+	push(to->net, &p);
 }
 
 /* ---- links ---- */
-
-static void tell_lost(struct sim_node *n, const struct sim_node *other)
-{
-	const struct member *m;
-
-	if (!n->up)
-		return;
-	m = members_find_name(replica_peers(n->replica), other->name);
-	n->dirty = true;
-	if (m != NULL)
-		replica_link_lost(n->replica, sim_node_ms(n), m->id);
-}
-
-void sim_lose_link(struct sim_net *net, unsigned a, unsigned b)
-{
-	if (net->links[a][b].number == 0)
-		return;
-	net->links[a][b].number = net->links[b][a].number = 0;
-	net->links[a][b].last_us = net->links[b][a].last_us = 0;
-	tell_lost(&net->nodes[a], &net->nodes[b]);
-	tell_lost(&net->nodes[b], &net->nodes[a]);
-}
-
-static bool wants(const struct sim_node *n, const struct sim_node *other)
-{
-	return members_find_name(&n->members, other->name) != NULL;
-}
-
-static void greet(struct sim_net *net, struct sim_node *a, struct sim_node *b)
-{
-	struct peer_hello of_a, of_b;
-
-	replica_hello(a->replica, b->name, &of_a);
-	replica_hello(b->replica, a->name, &of_b);
-	a->dirty = b->dirty = true;
-	if (replica_accept(a->replica, &of_b) != 0 ||
-	    replica_accept(b->replica, &of_a) != 0)
-		return;
-	net->links[a->number][b->number].number = ++net->links_made;
-	net->links[b->number][a->number].number = net->links_made;
-}
-
-static void look_after(struct sim_net *net, unsigned a, unsigned b)
-{
-	struct sim_link *there = &net->links[a][b], *back = &net->links[b][a];
-	struct sim_node *one = &net->nodes[a], *other = &net->nodes[b];
-	bool cut = there->cut || back->cut;
-
-	if (there->number != 0) {
-		if ((there->cut &&
-		     there->cut_us + CUT_BREAKS_US <= net->now_us) ||
-		    (back->cut && back->cut_us + CUT_BREAKS_US <= net->now_us))
-			sim_lose_link(net, a, b);
-		return;
-	}
-	if (one->up && other->up && !one->paused && !other->paused && !cut &&
-	    (wants(one, other) || wants(other, one)))
-		greet(net, one, other);
-}
-
-static void sim_connect(struct sim_net *net)
-{
-	for (unsigned a = 1; a <= net->options.nodes; a++)
-		for (unsigned b = a + 1; b <= net->options.nodes; b++)
-			look_after(net, a, b);
-}
 
 void sim_cut(struct sim_net *net, unsigned from, unsigned to)
 {
@@ -247,18 +71,6 @@ void sim_partition(struct sim_net *net, unsigned set)
 		for (unsigned b = 1; b <= net->options.nodes; b++)
 			if (((set >> (a - 1)) & 1) != ((set >> (b - 1)) & 1))
 				sim_cut(net, a, b);
-}
-
-void sim_heal(struct sim_net *net)
-{
-	for (unsigned a = 1; a <= net->options.nodes; a++)
-		for (unsigned b = 1; b <= net->options.nodes; b++)
-			net->links[a][b].cut = false;
-}
-
-void sim_break_link(struct sim_net *net, unsigned a, unsigned b)
-{
-	sim_lose_link(net, a, b);
 }
 
 /* ---- time and chance ---- */
@@ -286,9 +98,14 @@ uint64_t sim_now_us(const struct sim_net *net)
 }
 
 /* Monotonic clocks begin anywhere. */
+uint64_t sim_node_us(const struct sim_node *n)
+{
+	return n->net->now_us + n->clock_us;
+}
+
 uint64_t sim_node_ms(const struct sim_node *n)
 {
-	return n->net->now_us / 1000 + 1000 * n->number;
+	return sim_node_us(n) / 1000;
 }
 
 uint64_t sim_wall_ms(void *node)
@@ -302,6 +119,11 @@ uint64_t sim_wall_ms(void *node)
 uint64_t sim_steps(const struct sim_net *net)
 {
 	return net->steps;
+}
+
+uint64_t sim_bytes_sent(const struct sim_net *net)
+{
+	return net->bytes_sent;
 }
 
 uint64_t sim_trace_hash(const struct sim_net *net)
@@ -341,116 +163,74 @@ struct sim_node *sim_find(struct sim_net *net, const char *name)
 
 /* ---- steps ---- */
 
-enum what { DUE_NOTHING, DUE_FRAME, DUE_FLUSH, DUE_TICK, DUE_TASK };
-
-struct due {
-	uint64_t at_us;
-	enum what what;
-	struct sim_node *node;
-};
-
-static void offer(struct due *due, uint64_t at_us, enum what what,
-		  struct sim_node *node)
+/* The time of the next step, and its node; NULL: a packet arrives. */
+static uint64_t next_due(struct sim_net *net, struct sim_node **node)
 {
-	if (at_us < due->at_us)
-		*due = (struct due){.at_us = at_us, .what = what, .node = node};
-}
+	uint64_t due = net->npackets != 0 ? net->packets->at_us : UINT64_MAX;
 
-static uint64_t tick_us(const struct sim_node *n)
-{
-	uint64_t ms = replica_deadline(n->replica);
-	uint64_t base = 1000 * n->number;
-
-	if (n->turn_us != 0)
-		return n->turn_us;
-	if (ms == UINT64_MAX)
-		return UINT64_MAX;
-	return ms <= base ? 0 : (ms - base) * 1000;
-}
-
-static struct due next_due(struct sim_net *net)
-{
-	struct due due = {.at_us = UINT64_MAX};
-	struct sim_frame *f = sim_next_frame(net);
-
-	if (f != NULL)
-		offer(&due, f->at_us, DUE_FRAME, NULL);
+	*node = NULL;
 	for (unsigned i = 1; i <= net->options.nodes; i++) {
 		struct sim_node *n = &net->nodes[i];
+		uint64_t at_us = MAX(n->dirty ? 0 : n->loop.due_us, n->busy_us);
 
-		if (!n->up || n->paused)
-			continue;
-		if (n->flush != NULL)
-			offer(&due, n->flush_end_us, DUE_FLUSH, n);
-		offer(&due, tick_us(n), DUE_TICK, n);
-		offer(&due, n->task_us, DUE_TASK, n);
+		if (n->up && !n->paused && at_us < due) {
+			due = at_us;
+			*node = n;
+		}
 	}
-	if (due.at_us < net->now_us)
-		due.at_us = net->now_us;
-	return due;
+	return MAX(due, net->now_us);
 }
 
-static void do_frame(struct sim_net *net)
+static void deliver(struct sim_net *net)
 {
-	struct sim_frame f;
+	struct sim_packet p;
 
-	sim_pop_frame(net, &f);
-	sim_mark(net, f.from << 8 | f.to,
-		 XXH64(f.bytes.data, f.bytes.len, f.link));
-	sim_deliver(net, &f);
-	buf_release(&f.bytes);
+	pop(net, &p);
+	sim_mark(net, (uint64_t)p.to->fd,
+		 XXH3_64bits(p.bytes.data, p.bytes.len));
+	sim_socket_receive(p.to, buf_slice(&p.bytes));
+	buf_release(&p.bytes);
 }
 
 static void take_turns(struct sim_net *net)
 {
+	bool changed = false;
+
 	for (unsigned i = 1; i <= net->options.nodes; i++) {
 		struct sim_node *n = &net->nodes[i];
 
-		if (n->up && !n->paused && n->dirty)
+		if (n->up && !n->paused && n->dirty &&
+		    n->busy_us <= net->now_us) {
 			sim_turn(n);
+			changed = true;
+		}
 	}
-	sim_check(net);
+	if (changed)
+		sim_check(net);
+	sim_read_replies(net);
 }
 
 /* The next thing, if it is due by then; else only time passes. */
 static void step(struct sim_net *net, uint64_t until_us)
 {
-	struct due due = next_due(net);
+	struct sim_node *node;
+	uint64_t due_us = next_due(net, &node);
 
-	if (net->connect_us <= due.at_us && net->connect_us <= until_us) {
-		if (net->now_us < net->connect_us)
-			net->now_us = net->connect_us;
+	if (net->connect_us <= MIN(due_us, until_us)) {
+		net->now_us = MAX(net->now_us, net->connect_us);
 		net->connect_us = net->now_us + CONNECT_US;
-		sim_connect(net);
-		take_turns(net);
-		return;
-	}
-	if (due.what == DUE_NOTHING || due.at_us > until_us) {
+		sim_sockets_tick(net);
+	} else if (due_us > until_us) {
 		net->now_us = until_us;
-		return;
-	}
-	net->now_us = due.at_us;
-	net->steps++;
-	sim_mark(net, due.what, due.node != NULL ? due.node->number : 0);
-	switch (due.what) {
-	case DUE_FRAME:
-		do_frame(net);
-		break;
-	case DUE_FLUSH:
-		sim_end_flush(due.node);
-		break;
-	case DUE_TICK:
-		replica_tick(due.node->replica, sim_node_ms(due.node));
-		due.node->dirty = true;
-		/* A deadline that stays where it is must not stop time. */
-		if (tick_us(due.node) <= net->now_us)
-			net->now_us++;
-		break;
-	case DUE_TASK:
-		sim_do_task(due.node);
-		break;
-	case DUE_NOTHING:
-		break;
+	} else {
+		net->now_us = due_us;
+		net->steps++;
+		if (node != NULL) {
+			sim_mark(net, 0, node->number);
+			node->dirty = true;
+		} else {
+			deliver(net);
+		}
 	}
 	take_turns(net);
 }
@@ -464,6 +244,7 @@ bool sim_run_until(struct sim_net *net, sim_condition *condition, void *arg,
 	while (net->now_us < until_us && net->broken[0] == '\0') {
 		if (condition != NULL && condition(net, arg))
 			return true;
+		take_turns(net); /* the condition may have sent a request */
 		step(net, until_us);
 	}
 	return condition != NULL && condition(net, arg);
@@ -483,13 +264,16 @@ void sim_weather(struct sim_net *net, const struct sim_weather *weather)
 
 static bool name_nodes(struct sim_net *net)
 {
+	for (unsigned i = 0; i <= net->options.nodes; i++) {
+		net->nodes[i].net = net;
+		TAILQ_INIT(&net->nodes[i].sockets);
+		TAILQ_INIT(&net->nodes[i].ready);
+	}
 	for (unsigned i = 1; i <= net->options.nodes; i++) {
 		struct sim_node *n = &net->nodes[i];
 		struct member m = {.voter = true};
 
-		n->net = net;
 		n->number = i;
-		n->held_tail = &n->held;
 		snprintf(n->name, sizeof(n->name), "n%u", i);
 		snprintf(n->address, sizeof(n->address), "127.0.0.1:%u",
 			 10000 + i);
@@ -525,7 +309,8 @@ struct sim_net *sim_net_new(const struct sim_options *options)
 	if (net->options.nodes < options->members)
 		net->options.nodes = options->members;
 	net->arena = arena_new();
-	ok = net->arena != NULL && name_nodes(net);
+	TAILQ_INIT(&net->dials);
+	ok = name_nodes(net) && net->arena != NULL;
 	for (unsigned i = 1; ok && i <= options->members; i++)
 		ok = sim_start(net, i) == 0;
 	if (!ok) {
@@ -537,8 +322,6 @@ struct sim_net *sim_net_new(const struct sim_options *options)
 
 void sim_net_free(struct sim_net *net)
 {
-	struct sim_frame f;
-
 	if (net == NULL)
 		return;
 	for (unsigned i = 1; i <= net->options.nodes; i++) {
@@ -548,12 +331,14 @@ void sim_net_free(struct sim_net *net)
 		simfs_free(net->nodes[i].backup);
 		sim_model_release(&net->nodes[i].told);
 	}
-	while (net->nframes != 0) {
-		sim_pop_frame(net, &f);
-		buf_release(&f.bytes);
-	}
-	sim_free_ops(net);
-	free(net->frames);
+	sim_free_clients(net);
+	sim_current = NULL;
+	for (size_t i = 0; i < net->npackets; i++)
+		buf_release(&net->packets[i].bytes);
+	free(net->packets);
+	for (size_t i = 0; i < net->nsockets; i++)
+		free(net->sockets[i]);
+	free(net->sockets);
 	free(net->committed);
 	free(net->leaders);
 	free(net->votes);

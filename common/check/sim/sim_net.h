@@ -1,8 +1,8 @@
 /*
  * sim_net.h - a whole cluster in one process, determined by one seed: nodes
- * (the coordinator of either kind of cluster, the consensus core and a real
- * store on a simulated file system), the links between them, clocks that
- * disagree, and clients.
+ * (real servers of either kind of cluster, on a simulated file system and event
+ * loop; see sim_wrap.h), the connections between them, clocks that disagree,
+ * and clients that speak JSON and RESP.
  *
  * Time is virtual and passes only in sim_run_*(). Frames take their time. What
  * belongs to the core, to snapshots or to masterless nodes may also be lost,
@@ -10,9 +10,8 @@
  * their link, as on TCP, and are lost only together with it. Cut links hold
  * frames back, and break after a while.
  *
- * A node's turn is a server's: what came in is handled, coord_turn(), then a
- * flush is begun if none is under way; it ends some time later. A crash takes
- * with it what no sync covered, in any combination (simfs.h).
+ * A sync ends some time after it began. A crash takes with it what no sync
+ * covered, in any combination (simfs.h).
  *
  * After each step the cluster is checked:
  *
@@ -35,7 +34,7 @@
  *
  * sim_broken() tells.
  *
- * Threads: one at a time; different nets are independent.
+ * Threads: one in the process.
  */
 #ifndef CHECK_SIM_NET_H
 #define CHECK_SIM_NET_H
@@ -61,9 +60,9 @@ struct sim_options {
 	uint64_t segment_size; /* of the stores; 0: 64 KiB */
 	uint64_t log_keep;     /* bytes; 0: one segment */
 	size_t file_max;       /* of simfs; 0: 4 MiB */
-	unsigned miss_every;   /* see sim_pause.h; 0: no request pauses */
+	unsigned miss_every;   /* see struct fetcher; of Raft nodes */
 	bool unique_values;    /* no two writes of the clients write the same */
-	bool collections;      /* the leader collects garbage subkeys */
+	bool collections;      /* a client changes a large hash */
 	/* Of the stores, see store.h; 0: the default. Otherwise steps and jobs
 	 * take time. */
 	unsigned step;
@@ -83,6 +82,7 @@ struct sim_weather {
 	uint32_t flush_min, flush_max;
 	uint32_t drop, duplicate;
 	bool reorder; /* frames of the core overtake each other */
+	bool split;   /* servers read requests in parts, or several at once */
 };
 
 enum sim_crash {
@@ -103,14 +103,14 @@ struct sim_op {
 	struct buf value;   /* get: of the first item */
 	struct buf value_2; /* mget: of the second, if there is one */
 	bool found_2;
+	float vector_first; /* get: the first number of its vector; or 0 */
 	uint64_t version, count;
-	struct buf key;	 /* push, take: of the job */
-	uint64_t token;	 /* take: it is held under this one */
-	struct buf text; /* the reply as a line of JSON; ends in NUL */
+	struct buf key; /* push, take: of the job */
+	uint64_t token; /* take: it is held under this one */
+	/* The reply as it came, with a NUL. Of follow, which is done when its
+	 * connection ends: the stream so far, without one. */
+	struct buf text;
 	uint64_t began_us, ended_us;
-	/* Called when it is done, if not NULL. */
-	void (*on_done)(void *arg, struct sim_op *op);
-	void *arg;
 	struct sim_op *next;
 };
 
@@ -128,6 +128,7 @@ uint64_t sim_draw(struct sim_net *net, uint64_t n);
 uint64_t sim_now_us(const struct sim_net *net);
 /* Steps taken: frames that arrived, flushes that ended, deadlines that came. */
 uint64_t sim_steps(const struct sim_net *net);
+uint64_t sim_bytes_sent(const struct sim_net *net); /* between nodes */
 /* Of all that happened so far: two runs that did the same have the same. */
 uint64_t sim_trace_hash(const struct sim_net *net);
 /* A line for options.log, with the time in front. */
@@ -171,6 +172,8 @@ void sim_pause(struct sim_net *net, unsigned node);
 void sim_resume(struct sim_net *net, unsigned node);
 /* Each flush takes that much longer. */
 void sim_slow_down(struct sim_net *net, unsigned node, uint64_t us);
+/* No sync or other job of the node ends before that time. */
+void sim_hang_disk(struct sim_net *net, unsigned node, uint64_t until_us);
 /* The wall clock runs so far ahead (or behind). */
 void sim_skew(struct sim_net *net, unsigned node, int64_t ms);
 
@@ -182,6 +185,9 @@ struct store *sim_store(const struct sim_net *net, unsigned node);
 /* The one with the log that is agreed on: masterless nodes have another. */
 struct store *sim_log_store(const struct sim_net *net, unsigned node);
 struct simfs *sim_disk(const struct sim_net *net, unsigned node);
+/* The node in the member list that `known_to` has; or NULL. */
+const struct member *sim_member(const struct sim_net *net, unsigned known_to,
+				unsigned node);
 /* The node that leads with the highest term; 0: none. */
 unsigned sim_leader(const struct sim_net *net);
 
@@ -197,19 +203,25 @@ void sim_break_link(struct sim_net *net, unsigned a, unsigned b);
 
 /* ---- clients ---- */
 
-/* The op belongs to the net and lives as long. `req` needs op, keys, changes,
- * condition and so on; client, number and stream are passed on too. */
+/* Sends the request as JSON. The op belongs to the net and lives as long.
+ * Requests with the same source.stream share a connection to the node, until
+ * that breaks; with 0, it takes one that is idle. */
 struct sim_op *sim_submit(struct sim_net *net, unsigned node,
 			  const struct request *req);
-/* The same, and runs until it is done, at most so long. */
+/* The same for a Redis command, whose words end with NULL. A string or number
+ * in reply is the op's value; a number is its count too. */
+struct sim_op *sim_command(struct sim_net *net, unsigned node, uint64_t stream,
+			   const char *const *words);
+bool sim_is_connected(struct sim_net *net, unsigned node, uint64_t stream);
+void sim_disconnect(struct sim_net *net, unsigned node, uint64_t stream);
+/* As sim_submit(), and runs until it is done, at most so long. */
 struct sim_op *sim_call(struct sim_net *net, unsigned node,
 			const struct request *req, uint64_t ms);
 struct sim_op *sim_set(struct sim_net *net, unsigned node, const char *key,
 		       const char *value);
 struct sim_op *sim_get(struct sim_net *net, unsigned node, const char *key);
 
-/* Adds one to the number at the key, as a command of a protocol would; the op's
- * count is what came of it. Not waited for. */
+/* INCR; not waited for. */
 struct sim_op *sim_increment(struct sim_net *net, unsigned node,
 			     const char *key);
 
@@ -232,6 +244,7 @@ __attribute__((format(printf, 2, 3))) void sim_break(struct sim_net *net,
 						     const char *fmt, ...);
 /* Of all keys and values that are committed on the node. */
 uint64_t sim_digest(struct sim_net *net, unsigned node);
+uint64_t sim_digest_of(struct sim_net *net, unsigned node, const char *prefix);
 
 /* Room for one more of `size` bytes each. */
 void *sim_grow(void *list, size_t *cap, size_t need, size_t size);

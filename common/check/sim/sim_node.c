@@ -1,62 +1,45 @@
 /*
- * sim_node.c - one node of a simulated cluster: what a server's loop is around
- * a coordinator, without a server.
+ * sim_node.c - one node of a simulated cluster: a server with one event loop,
+ * on a simulated disk. It is started, crashed and restored here.
  */
 #include "check/sim/sim_impl.h"
 
-#include "base/err.h"
-#include "check/sim/sim_pause.h"
 #include "coord/primary/primary_impl.h"
-#include "coord/quorum/quorum.h"
+#include "serve/server.h"
+#include "serve/session/hub_sessions.h"
 
-#include <stdio.h>
-#include <stdlib.h>
+#include <assert.h>
 
 #define DIR_NAME "/d"
 #define SEGMENT_SIZE 65536u
-#define TASK_US 100000u
-#define EXPIRE_MAX 1000u
+#define MEMORY_MAX ((size_t)2 << 30)
 #define STEP_MAX_US 8000u
-
-/* ---- what the coordinator tells ---- */
-
-static bool on_send(void *arg, const struct member *to, struct slice head,
-		    struct slice body)
-{
-	struct sim_node *n = arg, *other = sim_find(n->net, to->name);
-
-	return other != NULL && sim_send(n, other, head, body);
-}
-
-static void on_progress(void *arg)
-{
-	sim_progress(arg);
-}
-
-static void on_lost(void *arg)
-{
-	sim_lost(arg);
-}
-
-static void on_members(void *arg, const struct members *members)
-{
-	struct sim_node *n = arg;
-
-	n->members = *members;
-}
+#define CLOSE_ITERATIONS_MAX 100000u
 
 static void on_log(void *arg, const char *line)
 {
 	const struct sim_node *n = arg;
 
-	sim_log(n->net, "%s: %s", n->name, line);
+	if (n->up || n->server == NULL)
+		sim_log(n->net, "%s: %s", n->name, line);
 }
 
-static int open_store(struct sim_node *n)
+void sim_turn(struct sim_node *n)
+{
+	struct sim_net *net = n->net;
+
+	n->dirty = false;
+	sim_loop_iterate(n);
+	if (n->replica->coord.exec.due ||
+	    (net->options.step != 0 && primary_has_steps(n->primary)))
+		n->busy_us = net->now_us + 1 + sim_draw(net, STEP_MAX_US);
+}
+
+static int open_server(struct sim_node *n)
 {
 	const struct sim_options *o = &n->net->options;
 	uint64_t size = o->segment_size != 0 ? o->segment_size : SEGMENT_SIZE;
-	struct store_options options = {
+	const struct store_options store = {
 		.fs = simfs_fs(n->disk),
 		.now_ms = sim_wall_ms,
 		.now_arg = n,
@@ -66,225 +49,91 @@ static int open_store(struct sim_node *n)
 		.replicated = !o->masterless,
 		.registers = o->masterless,
 		.log_keep = o->log_keep != 0 ? o->log_keep : size,
-		.scrub_rate = UINT64_MAX,
+		.scrub_rate = 1, /* sim_damage.c starts the scrubs */
 		.step = o->step,
 	};
-
-	return store_open(&n->store, DIR_NAME, &options);
-}
-
-static void do_swap(struct sim_node *n)
-{
-	int (*swap)(void *) = n->swap;
-
-	n->swap = NULL;
-	(void)!store_close(n->store);
-	n->store = NULL;
-	if (swap(n->swap_arg) != 0 || open_store(n) != 0) {
-		on_log(n, err_text());
-		n->store = NULL;
-	}
-	replica_set_store(n->replica, n->store);
-	n->dirty = true;
-}
-
-static void on_replace_store(void *arg, int (*swap)(void *), void *swap_arg)
-{
-	struct sim_node *n = arg;
-
-	n->swap = swap;
-	n->swap_arg = swap_arg;
-	if (n->flush == NULL)
-		do_swap(n);
-}
-
-static void take_time(struct sim_node *n)
-{
-	n->turn_us = n->net->now_us + 1 + sim_draw(n->net, STEP_MAX_US);
-}
-
-static void on_start_job(void *arg, void (*run)(void *), void (*done)(void *),
-			 void *job)
-{
-	struct sim_node *n = arg;
-
-	n->job_run = run;
-	n->job_done = done;
-	n->job = job;
-	take_time(n);
-}
-
-static void end_job(struct sim_node *n)
-{
-	void *job = n->job;
-
-	if (job == NULL)
-		return;
-	n->job = NULL;
-	n->job_run(job);
-	n->job_done(job);
-}
-
-/* ---- a turn ---- */
-
-static void begin_flush(struct sim_node *n)
-{
-	struct sim_net *net = n->net;
-	const struct sim_weather *w = &net->weather;
-
-	if (n->flush != NULL || n->store == NULL || n->swap != NULL)
-		return;
-	n->flush = store_flush_begin(n->store);
-	if (n->flush == NULL)
-		return;
-	n->flush_end_us = net->now_us +
-			  sim_between(net, w->flush_min, w->flush_max) +
-			  n->slow_us;
-	/* A crash before the end finds it done, or not begun. */
-	n->flush_has_run = sim_draw(net, 2) == 0;
-	if (n->flush_has_run)
-		store_flush_run(n->flush);
-}
-
-void sim_turn(struct sim_node *n)
-{
-	n->dirty = false;
-	if (n->net->now_us < n->turn_us)
-		return;
-	n->turn_us = 0;
-	replica_tick(n->replica, sim_node_ms(n));
-	end_job(n);
-	if (n->replica->coord.due) {
-		n->replica->coord.due = false;
-		coord_resume(&n->replica->coord);
-	}
-	sim_pause_turn(n);
-	coord_turn(&n->replica->coord);
-	if (n->replica->coord.due ||
-	    (n->net->options.step != 0 && primary_has_steps(n->primary)))
-		take_time(n);
-	begin_flush(n);
-}
-
-void sim_end_flush(struct sim_node *n)
-{
-	const char *why;
-	int r, failed;
-
-	if (!n->flush_has_run)
-		store_flush_run(n->flush);
-	r = store_flush_end(n->store, n->flush);
-	n->flush = NULL;
-	failed = store_failed(n->store, &why);
-	if (r != 0 && failed == 0)
-		sim_take_back(n);
-	coord_flushed(&n->replica->coord, failed);
-	n->dirty = true;
-	if (n->swap != NULL)
-		do_swap(n);
-}
-
-/* A failing disk fails here too; what became of it shows elsewhere. */
-void sim_do_task(struct sim_node *n)
-{
-	struct store_task *task;
-
-	n->task_us = n->net->now_us + TASK_US;
-	n->dirty = true;
-	if (n->store == NULL || n->swap != NULL)
-		return;
-	replica_tick(n->replica, sim_node_ms(n));
-	if (n->net->options.collections)
-		(void)store_expire_step(n->store, EXPIRE_MAX);
-	else
-		(void)store_expire(n->store, EXPIRE_MAX);
-	task = store_task_begin(n->store);
-	/* A server tries again as soon as the long entry is applied. */
-	if (store_is_in_steps(n->store))
-		n->task_us = n->net->now_us + STEP_MAX_US / 4;
-	if (task == NULL)
-		return;
-	/* Each prefix delete takes several tasks. */
-	if (n->net->options.step != 0)
-		n->task_us = n->net->now_us + TASK_US / 20;
-	store_task_run(task);
-	(void)!store_task_end(n->store, task);
-}
-
-/* ---- life ---- */
-
-static int open_replica(struct sim_node *n)
-{
-	struct sim_net *net = n->net;
-	const struct replica_events events = {
-		.send = on_send,
-		.progress = on_progress,
-		.lost = on_lost,
-		.members = on_members,
-		.replace_store = on_replace_store,
-		.start_job = net->options.step != 0 || net->options.jobs
-				     ? on_start_job
-				     : NULL,
-		.wall_ms = sim_wall_ms,
-		.log = on_log,
-		.arg = n,
+	const struct primary_options limits = {
+		.patience_ms = o->patience_ms,
+		.uncommitted_max = o->uncommitted_max,
+		.piece_bytes = o->piece_bytes,
+		.group_log_bytes = o->group_log_bytes,
+		.locks_max = o->locks_max,
 	};
-	struct primary_options options = {
-		.fs = simfs_fs(n->disk),
+	const struct server_options server = {
 		.dir = DIR_NAME,
-		.node = n->name,
-		.address = n->address,
-		.members =
-			n->number <= net->options.members ? &net->first : NULL,
-		.seed = sim_draw(net, UINT64_MAX),
-		.patience_ms = net->options.patience_ms,
-		.uncommitted_max = net->options.uncommitted_max,
-		.piece_bytes = net->options.piece_bytes,
-		.group_log_bytes = net->options.group_log_bytes,
-		.locks_max = net->options.locks_max,
+		.max_memory = MEMORY_MAX,
+		.sync_mode = COMMITTER_THREAD,
+		.node = &n->options,
+		.log = on_log,
+		.log_arg = n,
 	};
 
-	int r;
-
-	if (net->options.masterless) {
-		r = quorum_new(&n->quorum, n->store, &options, &events,
-			       sim_node_ms(n));
-		if (r != 0)
-			return r;
-		n->replica = quorum_replica(n->quorum);
-		n->primary = quorum_members(n->quorum);
-		return 0;
-	}
-	r = primary_new(&n->primary, n->store, &options, &events,
-			sim_node_ms(n));
-	if (r == 0)
-		n->replica = primary_replica(n->primary);
-	return r;
+	n->options = (struct node_options){
+		.name = n->name,
+		.address = n->address,
+		.members = n->number <= o->members ? &n->net->first : NULL,
+		.masterless = o->masterless,
+		.limits = limits,
+	};
+	return server_open_embedded(&n->server, &server, &store);
 }
 
 int sim_start(struct sim_net *net, unsigned node)
 {
 	struct sim_node *n = &net->nodes[node];
-	int r = open_store(n);
+	int r;
 
+	assert(!n->up);
+	sim_enter(n);
+	n->clock_us = (uint64_t)1000000 * node;
+	r = open_server(n);
 	if (r != 0)
 		return r;
-	n->starts++;
-	r = open_replica(n);
-	if (r != 0) {
-		(void)!store_close(n->store);
-		n->store = NULL;
-		return r;
+	n->hub = server_hub(n->server);
+	n->replica = node_replica(n->hub->node);
+	/* Either coordinator begins with its replica. */
+	if (net->options.masterless) {
+		n->quorum = (struct quorum *)n->replica;
+		n->primary = quorum_members(n->quorum);
+	} else {
+		n->primary = (struct primary *)n->replica;
+		n->replica->coord.exec.fetcher.miss_every =
+			net->options.miss_every;
 	}
 	n->up = true;
 	n->paused = false;
-	n->dirty = true;
-	n->log_id = 0;
-	n->task_us = net->now_us + sim_draw(net, TASK_US);
+	n->busy_us = n->hung_us = n->log_id = 0;
 	sim_check_promises(n);
 	if (n->quorum != NULL)
 		sim_check_told(n);
 	return 0;
+}
+
+/* Frees the server without the wait for replies and syncs of an orderly stop.
+ * The jobs of a node that is down end at once, and its time passes. */
+static void close_server(struct sim_node *n)
+{
+	struct hub *hub = n->hub;
+	unsigned iterations = 0;
+
+	sim_enter(n);
+	hub_close_all(hub);
+	committer_wind_down(hub->committer);
+	do {
+		iterations++;
+		assert(iterations < CLOSE_ITERATIONS_MAX);
+		committer_hold(hub->committer, true);
+		sim_loop_iterate(n);
+		n->clock_us += STEP_MAX_US;
+	} while (hub->counts.sessions != 0 || !TAILQ_EMPTY(&n->loop.jobs) ||
+		 !committer_is_quiet(hub->committer));
+	committer_set_store(hub->committer, NULL);
+	(void)server_close(n->server);
+	n->server = NULL;
+	n->hub = NULL;
+	n->replica = NULL;
+	n->primary = NULL;
+	n->quorum = NULL;
 }
 
 static unsigned last_version(void *arg, const struct simfs_piece *piece)
@@ -313,27 +162,12 @@ void sim_crash(struct sim_net *net, unsigned node, enum sim_crash kind)
 			abort();
 	}
 	n->up = false;
-	for (unsigned other = 1; other <= net->options.nodes; other++)
-		sim_lose_link(net, node, other);
-	sim_drop_held(n);
+	for (unsigned other = 0; other <= net->options.nodes; other++)
+		sim_break_link(net, node, other);
+	sim_read_replies(net);
 	/* What is left of the process is taken apart on the old disk, where it
 	 * can do no harm. */
-	end_job(n);
-	n->turn_us = 0;
-	coord_free(&n->replica->coord);
-	n->replica = NULL;
-	n->primary = NULL;
-	n->quorum = NULL;
-	n->swap = NULL;
-	if (n->flush != NULL) {
-		if (!n->flush_has_run)
-			store_flush_run(n->flush);
-		(void)!store_flush_end(n->store, n->flush);
-		n->flush = NULL;
-	}
-	if (n->store != NULL)
-		(void)!store_close(n->store);
-	n->store = NULL;
+	close_server(n);
 	if (after == NULL)
 		return;
 	simfs_free(n->disk);
@@ -391,9 +225,9 @@ void sim_resign(struct sim_net *net, unsigned node)
 {
 	struct sim_node *n = &net->nodes[node];
 
+	sim_enter(n);
 	replica_tick(n->replica, sim_node_ms(n));
 	replica_resign(n->replica);
-	n->dirty = true;
 }
 
 void sim_pause(struct sim_net *net, unsigned node)
@@ -410,6 +244,12 @@ void sim_resume(struct sim_net *net, unsigned node)
 void sim_slow_down(struct sim_net *net, unsigned node, uint64_t us)
 {
 	net->nodes[node].slow_us = us;
+}
+
+void sim_hang_disk(struct sim_net *net, unsigned node, uint64_t until_us)
+{
+	net->nodes[node].hung_us = until_us;
+	net->nodes[node].dirty = true;
 }
 
 void sim_skew(struct sim_net *net, unsigned node, int64_t ms)
@@ -443,7 +283,7 @@ struct replica *sim_replica(const struct sim_net *net, unsigned node)
 
 struct store *sim_store(const struct sim_net *net, unsigned node)
 {
-	return net->nodes[node].store;
+	return net->nodes[node].up ? net->nodes[node].hub->store : NULL;
 }
 
 struct store *sim_log_of(const struct sim_node *n)
@@ -459,4 +299,11 @@ struct store *sim_log_store(const struct sim_net *net, unsigned node)
 struct simfs *sim_disk(const struct sim_net *net, unsigned node)
 {
 	return net->nodes[node].disk;
+}
+
+const struct member *sim_member(const struct sim_net *net, unsigned known_to,
+				unsigned node)
+{
+	return members_find_name(primary_members(net->nodes[known_to].primary),
+				 net->nodes[node].name);
 }

@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #define PIECE_BYTES 8u
+#define SNAPSHOT_PIECE_BYTES 256u /* a transfer takes many round trips */
 #define SEGMENT_SIZE 16384u
 #define GROUP_LOG_BYTES 8192u
 #define FILE_MAX (256u << 10)
@@ -35,6 +36,7 @@ static bool somebody_leads(struct sim_net *net, void *arg)
 static bool nothing_is_to_be_repaired(struct sim_net *net, void *arg)
 {
 	(void)net;
+	sim_progress_write(arg);
 	return sim_faults_repair(arg);
 }
 
@@ -43,6 +45,7 @@ static bool nothing_is_to_be_repaired(struct sim_net *net, void *arg)
 static bool nothing_is_damaged(struct sim_net *net, void *arg)
 {
 	(void)net;
+	sim_progress_write(arg);
 	if (sim_faults_mend(arg))
 		return true;
 	sim_load_step(arg);
@@ -55,19 +58,37 @@ static bool locks_are_free(struct sim_net *net, void *arg)
 	return sim_locks_finish(arg);
 }
 
+static bool all_catch_up(struct sim_net *net, void *arg)
+{
+	(void)net;
+	sim_progress_write(arg);
+	return sim_progress_caught_up(arg);
+}
+
+static bool hung_leader_is_replaced(struct sim_net *net, void *arg)
+{
+	struct sim_run *run = arg;
+
+	sim_progress_write(run);
+	return somebody_leads(net, NULL) && sim_leader(net) != run->faults.hung;
+}
+
+static bool pipelines_are_answered(struct sim_net *net, void *arg)
+{
+	(void)net;
+	return sim_pipelines_check(arg);
+}
+
+static bool backup_is_current(struct sim_net *net, void *arg)
+{
+	(void)net;
+	return sim_backup_finish(arg);
+}
+
 static bool subkeys_are_collected(struct sim_net *net, void *arg)
 {
 	(void)net;
 	return sim_collections_finish(arg);
-}
-
-static const struct member *find_member(const struct members *list,
-					unsigned node)
-{
-	char name[8];
-
-	snprintf(name, sizeof(name), "n%u", node);
-	return members_find_name(list, name);
 }
 
 /* All members hold all of the leader's log, and have applied it. */
@@ -75,15 +96,13 @@ static bool all_agree(struct sim_net *net, void *arg)
 {
 	struct sim_run *run = arg;
 	unsigned leader = sim_leader(net);
-	const struct members *list;
 	uint64_t last;
 
 	if (leader == 0)
 		return false;
-	list = primary_members(sim_primary(net, leader));
 	last = store_appended(sim_log_store(net, leader));
 	for (unsigned i = 1; i <= run->nodes; i++) {
-		const struct member *m = find_member(list, i);
+		const struct member *m = sim_member(net, leader, i);
 
 		if (m != NULL &&
 		    (!m->voter || sim_log_store(net, i) == NULL ||
@@ -99,18 +118,28 @@ static bool all_is_swept(struct sim_net *net, void *arg)
 {
 	struct sim_run *run = arg;
 	unsigned leader = sim_leader(net);
-	const struct members *list;
 
 	if (leader == 0)
 		return false;
-	list = primary_members(sim_primary(net, leader));
 	for (unsigned i = 1; i <= run->nodes; i++)
-		if (find_member(list, i) != NULL &&
+		if (sim_member(net, leader, i) != NULL &&
 		    store_register_deleted(sim_store(net, i)) != 0)
 			return false;
 	for (unsigned i = 1; i <= run->nodes; i++)
-		if (find_member(list, i) != NULL &&
+		if (sim_member(net, leader, i) != NULL &&
 		    sim_digest(net, i) != sim_digest(net, leader))
+			return false;
+	return true;
+}
+
+static bool all_have_constant(struct sim_net *net, void *arg)
+{
+	const struct sim_run *run = arg;
+
+	for (unsigned i = 1; i <= run->members; i++)
+		if (sim_digest(net, i) == 0 ||
+		    store_durable(sim_store(net, i)) !=
+			    store_appended(sim_store(net, i)))
 			return false;
 	return true;
 }
@@ -150,6 +179,9 @@ static int begin(struct sim_run *run, const struct sim_run_options *o)
 		options.step = 1;
 		options.piece_bytes = o->seed / 4 % 2 != 0 ? PIECE_BYTES : 0;
 	}
+	run->progress.is_fast = !o->masterless && o->seed / 8 % 4 == 0;
+	if (run->progress.is_fast)
+		options.piece_bytes = SNAPSHOT_PIECE_BYTES;
 	if (o->masterless) {
 		options.jobs = o->seed / 2 % 2 != 0;
 		options.group_log_bytes = GROUP_LOG_BYTES;
@@ -164,6 +196,8 @@ static int begin(struct sim_run *run, const struct sim_run_options *o)
 		if (sim_start(run->net, i) != 0)
 			return KV_ENOMEM;
 	await(run, somebody_leads, "no leader was elected");
+	(void)sim_set(run->net, 1, SIM_CONSTANT_KEY, "constant");
+	await(run, all_have_constant, "the first write was not replicated");
 	return sim_load_begin(run);
 }
 
@@ -175,6 +209,8 @@ static void storm(struct sim_run *run, uint64_t steps)
 	while (sim_steps(run->net) < end && sim_broken(run->net) == NULL) {
 		sim_faults_step(run);
 		sim_load_step(run);
+		sim_pipelines_step(run);
+		sim_backup_step(run);
 		sim_ranges_step(run);
 		sim_collections_step(run);
 		sim_run_ms(run->net, 1);
@@ -185,14 +221,37 @@ static void storm(struct sim_run *run, uint64_t steps)
 	}
 }
 
+/* With all else in order, a leader whose disk hangs must hand over. */
+static void hang_leader(struct sim_run *run)
+{
+	unsigned leader = sim_leader(run->net);
+
+	if (sim_broken(run->net) != NULL)
+		return;
+	sim_log(run->net, "n%u's disk hangs", leader);
+	run->faults.hung = leader;
+	sim_hang_disk(run->net, leader, UINT64_MAX);
+	await(run, hung_leader_is_replaced,
+	      "a leader with a hung disk was not replaced");
+	sim_hang_disk(run->net, leader, 0);
+	run->progress.round_end_us = 0;
+	await(run, all_catch_up, "a node did not catch up after a hung disk");
+}
+
 static int come_to_rest(struct sim_run *run)
 {
 	sim_faults_end(run);
+	sim_progress_begin(run);
 	await(run, somebody_leads, "no leader was elected");
 	await(run, nothing_is_to_be_repaired, "a node was not repaired");
 	await(run, nothing_is_damaged, "a node still had damaged data");
+	await(run, all_catch_up, "a node did not catch up under load");
+	if (!run->masterless && sim_run_draw(run, 16) == 0)
+		hang_leader(run);
+	await(run, pipelines_are_answered, "a request was not answered");
 	await(run, locks_are_free, "locks and jobs were not all released");
 	await(run, subkeys_are_collected, "subkeys were not deleted");
+	await(run, backup_is_current, "the change stream did not catch up");
 	await(run, all_agree, "the members did not agree");
 	if (run->masterless)
 		await(run, all_is_swept, "the members' data did not converge");

@@ -6,18 +6,21 @@
  * clients ask. While the storm lasts, frames are late, lost, doubled and
  * overtaken; links break or are cut, also one way; nodes are paused, killed,
  * told to stop, lose their power or their whole disk, or get an old copy of it
- * back; disks are slow, fail, flip bits, lose files, or are full; clocks jump;
- * members come and go, are repaired, and hand over leadership. Clients on all
- * nodes meanwhile read (also what may be stale), write, delete, write in bulk,
- * on conditions, with a lifetime, once only with retries, and count. Then the
- * weather clears, everything is started again, and the cluster must come to
- * rest.
+ * back; disks are slow, hang, fail, flip bits, lose files, or are full; clocks
+ * jump; members come and go, are repaired, and hand over leadership. Clients on
+ * all nodes meanwhile read (also what may be stale), write, delete, write in
+ * bulk, on conditions, with a lifetime, once only with retries, and count;
+ * others pipeline. Then the weather clears, everything is started again, and
+ * the cluster must come to rest.
  *
  * What must hold is in sim_net.h; besides
  *
  *	what the clients saw is linearizable (history.h)
+ *	a connection's requests take effect in order, and all are answered
  *	what may be stale was committed once
+ *	the change stream matches the log
  *	a bulk is seen whole or not at all
+ *	all members catch up while a client writes
  *	at last somebody leads, all members hold the same, and nothing on their
  *	disks is damaged
  *
@@ -26,7 +29,7 @@
  *
  * The same options give the same run, step by step, on every machine.
  *
- * Threads: one at a time; different runs are independent.
+ * Threads: one in the process.
  */
 #ifndef CHECK_SIM_RUN_H
 #define CHECK_SIM_RUN_H

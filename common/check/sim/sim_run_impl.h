@@ -6,6 +6,9 @@
  *	sim_damage.c	disks that damage what is on them
  *	sim_load.c	the clients, and their history
  *	sim_locks.c	clients that need locks, and do jobs
+ *	sim_pipelines.c	clients that pipeline, in both protocols
+ *	sim_backup.c	a client that follows the change stream
+ *	sim_progress.c	a client that writes while the cluster recovers
  *	sim_ranges.c	a client that counts and deletes prefixes
  *	sim_collections.c a client that uses a hash
  */
@@ -18,6 +21,8 @@
 
 #define SIM_CLIENTS 6u
 #define SIM_NAME_MAX 24u
+/* On every member before the first fault, and never written again. */
+#define SIM_CONSTANT_KEY "s0"
 
 enum sim_ask {
 	SIM_GET,
@@ -69,6 +74,28 @@ struct sim_load {
 	struct sim_locks *locks;
 };
 
+#define SIM_PIPELINES 2u
+/* Requests of one connection. They may time out one by one, in a second each,
+ * and all must be answered within the time for recovery. */
+#define SIM_PIPELINE_MAX 24u
+#define SIM_PIPELINE_PREFIX "p"
+
+/* Starts as zeros. Requests are numbered from 1. */
+struct sim_pipeline {
+	uint64_t id; /* the stream of its connection */
+	unsigned node;
+	const struct sim_key_kind *kind;
+	char key[SIM_NAME_MAX];
+	struct {
+		struct sim_op *op;
+		bool writes;
+	} requests[SIM_PIPELINE_MAX + 1];
+	unsigned sent, checked;
+	uint64_t applied; /* the last write known to have taken effect; or 0 */
+	uint64_t version; /* of the last acknowledged write */
+	uint64_t next_us;
+};
+
 #define SIM_RANGE_KEYS 8u
 
 /* Starts as zeros. */
@@ -78,6 +105,26 @@ struct sim_ranges {
 	unsigned generation; /* in its prefix */
 	unsigned keys;	     /* that the prefix has, or is about to get */
 	bool expire;
+};
+
+#define SIM_BACKUP_KEYS 3u
+
+/* Starts as zeros. */
+struct sim_backup {
+	struct sim_op *op;
+	uint64_t next_us;
+	char cursor[64];
+	/* Hashes of the values at the cursor, and with the changes since. */
+	uint64_t values[SIM_BACKUP_KEYS], next[SIM_BACKUP_KEYS];
+};
+
+struct sim_progress {
+	struct sim_op *op;
+	uint64_t next_us;
+	/* In this round, members are to commit `goal` in these stores. */
+	uint64_t round_end_us, goal, log_ids[SIM_NODES_MAX + 1];
+	unsigned acked;
+	bool is_fast;
 };
 
 struct sim_faults {
@@ -94,6 +141,7 @@ struct sim_faults {
 	struct sim_op *repair;
 	unsigned hurt;	  /* the node whose disk has damaged something; or 0 */
 	uint64_t look_us; /* whether it still lacks that: not before */
+	unsigned hung;	  /* the leader whose disk hangs at the end; or 0 */
 	unsigned touched; /* bits of nodes that may have damage of old */
 };
 
@@ -102,8 +150,11 @@ struct sim_run {
 	unsigned members, nodes;
 	bool masterless;
 	struct sim_load load;
+	struct sim_pipeline pipelines[SIM_PIPELINES];
 	struct sim_ranges ranges;
 	struct sim_op *hash_op; /* the last one of sim_collections.c */
+	struct sim_backup backup;
+	struct sim_progress progress;
 	struct sim_faults faults;
 	struct sim_run_report *report;
 };
@@ -133,6 +184,22 @@ bool sim_locks_finish(struct sim_run *run);
 void sim_locks_judge(struct sim_run *run);
 void sim_locks_end(struct sim_run *run);
 
+/* sim_pipelines.c */
+void sim_pipelines_step(struct sim_run *run);
+/* Checks the replies that have come. True: none is outstanding. */
+bool sim_pipelines_check(struct sim_run *run);
+
+/* sim_backup.c */
+void sim_backup_step(struct sim_run *run);
+/* To be called until it is true: the copy is current. */
+bool sim_backup_finish(struct sim_run *run);
+
+/* sim_progress.c */
+void sim_progress_begin(struct sim_run *run);
+void sim_progress_write(struct sim_run *run);
+/* To be called until it is true: writes succeed, and all members keep up. */
+bool sim_progress_caught_up(struct sim_run *run);
+
 /* sim_ranges.c */
 void sim_ranges_step(struct sim_run *run);
 
@@ -153,6 +220,8 @@ bool sim_faults_repair(struct sim_run *run);
 bool sim_faults_mend(struct sim_run *run);
 
 /* sim_damage.c */
+/* The node counts as damaged from now on. False: another one is not whole. */
+bool sim_hurt(struct sim_run *run, unsigned node);
 /* The node's disk damages or loses a file, unless another one is not whole. */
 void sim_damage(struct sim_run *run, unsigned node);
 /* The node did not start: KV_EDAMAGED. Does what a server does then: 0, or why

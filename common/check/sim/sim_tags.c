@@ -108,7 +108,8 @@ static void sim_note_end(struct sim_node *n, struct slice key)
 {
 	struct register_item item;
 
-	if (n->store != NULL && store_register_get(n->store, key, &item) == 0 &&
+	if (n->hub->store != NULL &&
+	    store_register_get(n->hub->store, key, &item) == 0 &&
 	    item.tag & QUORUM_ENDED)
 		note_item(n, &(struct change){.key = key,
 					      .tag = item.tag,
@@ -131,7 +132,7 @@ static bool look(const struct sim_node *n, struct slice key,
 		 struct register_item *item, uint64_t *tag)
 {
 	struct quorum_status status;
-	int r = store_register_get(n->store, key, item);
+	int r = store_register_get(n->hub->store, key, item);
 
 	if (r != 0 && r != KV_ENOTFOUND)
 		return false;
@@ -165,7 +166,7 @@ static void check_told(struct sim_node *n, struct slice key, uint64_t tag)
 	if (key_is_system(key) || !look(n, key, &item, &has))
 		return;
 	if (has < tag ||
-	    (item.tag == tag && item.seq > store_durable(n->store)))
+	    (item.tag == tag && item.seq > store_durable(n->hub->store)))
 		sim_break(n->net,
 			  "%s reported %.*s with timestamp %s as durable, but "
 			  "it is not on disk",
@@ -452,8 +453,8 @@ static bool open_frame(struct slice bytes, struct slice *messages)
 	return quorum_take_head(messages, &head) && messages->len != 0;
 }
 
-void sim_tags_told(const struct sim_node *from, const struct sim_node *to,
-		   struct slice frame)
+static void log_messages(const struct sim_node *from, const struct sim_node *to,
+			 struct slice frame)
 {
 	struct slice messages, payload;
 	enum quorum_message kind;
@@ -485,6 +486,7 @@ void sim_check_tags(struct sim_node *from, const struct sim_node *to,
 	buf_append_slice(&frame, body);
 	if (buf_failed(&frame))
 		abort();
+	log_messages(from, to, buf_slice(&frame));
 	if (open_frame(buf_slice(&frame), &messages))
 		while (quorum_take_message(&messages, &kind, &id, &payload))
 			check_message(from, to, kind, id, payload);

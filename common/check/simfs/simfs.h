@@ -27,7 +27,7 @@
  * The paths "/" and "." stand for the root, which is there from the start.
  * Files do not grow above file_max, nor all of them above a limit, if there is
  * one. Maps never move and outlive close and unlink; under ASan, reading one
- * beyond the end of the file is reported.
+ * just beyond the end of the file is reported.
  *
  * Threads: one at a time. Errors: as fs/fs.h, -errno.
  */

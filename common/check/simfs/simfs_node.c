@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 
 #if defined(__SANITIZE_ADDRESS__)
 #define HAVE_ASAN 1
@@ -26,6 +27,7 @@
 /* A buffer that held more than this goes back to the system rather than being
  * zeroed for the next file. */
 #define POOL_KEEP_MAX (256u << 10)
+#define GUARD_BYTES (64u << 10)
 
 bool simfs_grow(void **v, size_t n, size_t *cap, size_t size)
 {
@@ -57,11 +59,8 @@ void simfs_pool_unref(struct simfs_pool *pool)
 {
 	if (--pool->refs > 0)
 		return;
-	for (size_t i = 0; i < pool->nidle; i++) {
-		/* Whoever is given these addresses next starts afresh. */
-		ASAN_UNPOISON_MEMORY_REGION(pool->idle[i], pool->file_max);
+	for (size_t i = 0; i < pool->nidle; i++)
 		munmap(pool->idle[i], pool->file_max);
-	}
 	free(pool->idle);
 	free(pool);
 }
@@ -76,7 +75,6 @@ static char *pool_get(struct simfs_pool *pool)
 		 MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
 	if (p == MAP_FAILED)
 		return NULL;
-	ASAN_POISON_MEMORY_REGION(p, pool->file_max);
 	return p;
 }
 
@@ -85,13 +83,38 @@ static void pool_put(struct simfs_pool *pool, char *data, uint64_t used)
 	if (used > POOL_KEEP_MAX ||
 	    !simfs_grow((void **)&pool->idle, pool->nidle, &pool->cap,
 			sizeof(*pool->idle))) {
-		ASAN_UNPOISON_MEMORY_REGION(data, pool->file_max);
 		munmap(data, pool->file_max);
 		return;
 	}
 	memset(data, 0, used);
-	ASAN_POISON_MEMORY_REGION(data, pool->file_max);
 	pool->idle[pool->nidle++] = data;
+}
+
+/* Makes ASan report reads just after the file's last sector, or stop that. To
+ * poison all of the buffer would cost megabytes of shadow memory a file. */
+static void guard_end(const struct simfs_node *node, bool on)
+{
+	uint64_t end = roundup(node->size, SIMFS_SECTOR);
+	size_t len = MIN(GUARD_BYTES, node->pool->file_max - end);
+
+	if (on)
+		ASAN_POISON_MEMORY_REGION(node->data + end, len);
+	else
+		ASAN_UNPOISON_MEMORY_REGION(node->data + end, len);
+}
+
+void simfs_node_resize(struct simfs_node *node, uint64_t size)
+{
+	guard_end(node, false);
+	if (size < node->size)
+		memset(node->data + size, 0, node->size - size);
+	node->size = size;
+}
+
+static void set_size(struct simfs_node *node, uint64_t size)
+{
+	simfs_node_resize(node, size);
+	guard_end(node, !node->was_cut);
 }
 
 struct simfs_node *simfs_node_new(struct simfs_pool *pool, uint64_t number,
@@ -120,6 +143,7 @@ void simfs_node_free(struct simfs_node *node)
 	free(node->past);
 	free(node->old_sizes);
 	simfs_cache_release(node);
+	guard_end(node, false);
 	pool_put(node->pool, node->data, node->size);
 	simfs_pool_unref(node->pool);
 	free(node);
@@ -188,16 +212,12 @@ static int write_sector(struct simfs_node *node, const void *buf, size_t len,
 
 static int resize(struct simfs_node *node, uint64_t size)
 {
-	uint64_t sectors = (size + SIMFS_SECTOR - 1) / SIMFS_SECTOR;
-
 	if (!simfs_grow((void **)&node->old_sizes, node->nold_sizes,
 			&node->cap_sizes, sizeof(*node->old_sizes)))
 		return -ENOMEM;
 	node->old_sizes[node->nold_sizes++] = node->size;
 	node->size_queued = true;
-	node->size = size;
-	/* Whole sectors: versions are copied sector by sector. */
-	ASAN_UNPOISON_MEMORY_REGION(node->data, sectors * SIMFS_SECTOR);
+	set_size(node, size);
 	return 0;
 }
 
@@ -234,7 +254,7 @@ int simfs_node_extend(struct simfs_node *node, uint64_t size)
 
 int simfs_node_truncate(struct simfs_node *node, uint64_t size)
 {
-	uint64_t was = node->size, sectors;
+	uint64_t was = node->size;
 	int r;
 
 	if (size > was)
@@ -243,11 +263,6 @@ int simfs_node_truncate(struct simfs_node *node, uint64_t size)
 	if (r != 0)
 		return r;
 	simfs_cache_load(node, size, was - size);
-	memset(node->data + size, 0, was - size);
-	sectors = (size + SIMFS_SECTOR - 1) / SIMFS_SECTOR;
-	ASAN_POISON_MEMORY_REGION(node->data + sectors * SIMFS_SECTOR,
-				  node->pool->file_max -
-					  sectors * SIMFS_SECTOR);
 	return 0;
 }
 
@@ -300,13 +315,11 @@ static int copy_past(struct simfs_node *to, const struct simfs_node *from)
 void simfs_node_load(struct simfs_node *node, const struct simfs_node *from,
 		     uint64_t size)
 {
-	uint64_t sectors = (size + SIMFS_SECTOR - 1) / SIMFS_SECTOR;
 	uint64_t there = size < from->size ? size : from->size;
 
-	ASAN_UNPOISON_MEMORY_REGION(node->data, sectors * SIMFS_SECTOR);
+	set_size(node, size);
 	if (there > 0)
 		memcpy(node->data, from->data, there);
-	node->size = size;
 }
 
 struct simfs_node *simfs_node_copy(const struct simfs_node *node)

@@ -48,6 +48,7 @@ struct simfs_node {
 	uint64_t *old_sizes; /* oldest first, without the newest */
 	size_t nold_sizes, cap_sizes;
 	bool size_queued;
+	bool was_cut;	       /* by a fault: its owner may read past its end */
 	bool overdrawn;	       /* the next sync finds no space */
 	_Atomic bool *evicted; /* by page; NULL: all are resident */
 	size_t nevicted;
@@ -64,6 +65,8 @@ int simfs_node_truncate(struct simfs_node *node, uint64_t size);
 /* Fills a new node of that size with what `from` has; there is no past. */
 void simfs_node_load(struct simfs_node *node, const struct simfs_node *from,
 		     uint64_t size);
+/* No power cut undoes it, and maps show zeros after the new end. */
+void simfs_node_resize(struct simfs_node *node, uint64_t size);
 void simfs_node_sync(struct simfs_node *node);
 void simfs_node_sync_failed(struct simfs_node *node);
 /* A copy with its past, or NULL. */

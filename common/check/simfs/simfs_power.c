@@ -407,8 +407,8 @@ int simfs_cut_short(struct simfs *sim, const char *name, uint64_t size)
 		return r;
 	if (size >= node->size)
 		return -EINVAL;
-	memset(node->data + size, 0, node->size - size);
-	node->size = size;
+	simfs_node_resize(node, size);
+	node->was_cut = true;
 	for (size_t i = 0; i < node->nold_sizes; i++)
 		if (node->old_sizes[i] > size)
 			node->old_sizes[i] = size;

@@ -76,12 +76,14 @@ static bool is_dividing(const struct load *l)
  * `began` on in the input. */
 static bool is_full(const struct load *l, uint64_t began)
 {
+	if (is_redis(l) && l->bytes >= PIECE_BYTES)
+		return true;
 	if (l->options->chunk != 0)
 		return l->batch.count >= l->options->chunk ||
 		       (l->elements >= PIECE_ELEMENTS &&
 			(is_dividing(l) || is_dump(l) || is_redis(l)));
 	if (is_redis(l))
-		return l->bytes >= PIECE_BYTES || l->elements >= PIECE_ELEMENTS;
+		return l->elements >= PIECE_ELEMENTS;
 	return is_dump(l) && (l->options->replace == NULL || l->in_pieces) &&
 	       (reader_text_bytes(l->reader) - began >= PIECE_BYTES ||
 		l->elements >= PIECE_ELEMENTS);
@@ -379,6 +381,10 @@ static int load_checked(struct load *l)
 
 	if (l->options->check_only || is_dump(l))
 		r = check_all(l);
+	if (r == 0 && is_dump(l) && l->options->replace != NULL) {
+		progress_erase(&l->progress);
+		reader_check_range(l->reader, l->options->replace);
+	}
 	if (r != 0 || l->options->check_only) {
 		progress_erase(&l->progress);
 		return r;

@@ -7,7 +7,7 @@
 #include "base/clock.h"
 #include "cli/dump.h"
 #include "cli/out.h"
-#include "proto/json/json.h"
+#include "txn/database.h"
 
 #include <errno.h>
 #include <unistd.h>
@@ -122,6 +122,32 @@ static int end_dump(struct source *s, struct dumped *d, struct slice line)
 				"unexpected data after the end of the dump");
 }
 
+/* `to` has space for it, and so does not move. */
+static struct slice copy_bound(struct buf *to, struct slice key)
+{
+	buf_append_slice(to, key);
+	return slice_of(to->data + to->len - key.len, key.len);
+}
+
+static int read_header(struct source *s, struct dumped *d, struct slice line)
+{
+	struct dump_header h;
+	int r = dump_read_header(&s->arena, line, &h);
+
+	if (r != 0)
+		return source_fail(s, r, "%s", err_text());
+	dump_sum_add(d->sum, line);
+	buf_clear(&d->bounds);
+	if (buf_reserve(&d->bounds, line.len) == NULL)
+		return source_no_memory(s);
+	d->floor = h.floor;
+	d->range.prefix = copy_bound(&d->bounds, h.range.prefix);
+	d->range.from = copy_bound(&d->bounds, h.range.from);
+	d->range.to = copy_bound(&d->bounds, h.range.to);
+	d->range.database_0 = h.range.database_0;
+	return 0;
+}
+
 static int next_dumped(struct source *s, void *state, struct change *out)
 {
 	struct dumped *d = state;
@@ -130,10 +156,9 @@ static int next_dumped(struct source *s, void *state, struct change *out)
 
 	if (r == 1 && !d->begun) {
 		d->begun = true;
-		if (dump_read_floor(with_newline(s, line), &d->floor) != 0)
-			return source_fail(s, KV_EDATA, "%s", err_text());
-		dump_sum_add(d->sum, with_newline(s, line));
-		r = next_line(s, &line);
+		r = read_header(s, d, with_newline(s, line));
+		if (r == 0)
+			r = next_line(s, &line);
 	}
 	if (r < 0)
 		return r;
@@ -148,6 +173,84 @@ static int next_dumped(struct source *s, void *state, struct change *out)
 	return r != 0 ? source_fail(s, r, "%s", err_text()) : 1;
 }
 
+/* As key_database(), but the name may be empty. */
+static unsigned prefix_database(struct slice prefix, struct slice *name)
+{
+	char room[DATABASE_PREFIX_BYTES];
+
+	for (unsigned db = 1; db < DATABASES; db++) {
+		if (slice_has_prefix(prefix, database_prefix(room, db))) {
+			*name = slice_of(prefix.data + sizeof(room),
+					 prefix.len - sizeof(room));
+			return db;
+		}
+	}
+	*name = prefix;
+	return 0;
+}
+
+static bool range_includes(const struct key_range *r, struct slice prefix)
+{
+	return slice_has_prefix(prefix, r->prefix) &&
+	       slice_cmp(r->from, prefix) <= 0 &&
+	       (r->to.len == 0 || (slice_cmp(prefix, r->to) < 0 &&
+				   !slice_has_prefix(r->to, prefix)));
+}
+
+/* Undoes source_place_key() for the prefix, to compare it with the range. */
+static bool covers(struct source *s, const struct key_range *r,
+		   struct slice prefix)
+{
+	const struct reader_options *o = s->options;
+	struct slice added = slice_str(o->prefix != NULL ? o->prefix : "");
+	char room[DATABASE_PREFIX_BYTES];
+	struct slice name, unused;
+	unsigned db = prefix_database(prefix, &name);
+
+	if (o->has_database)
+		db = prefix_database(r->prefix, &unused);
+	else if (r->database_0 && (db != 0 || prefix.len == 0))
+		return false;
+	if (!slice_has_prefix(name, added))
+		return false;
+	buf_clear(&s->key);
+	buf_append_slice(&s->key, database_prefix(room, db));
+	buf_append(&s->key, name.data + added.len, name.len - added.len);
+	return range_includes(r, buf_slice(&s->key));
+}
+
+static void describe_bound(struct buf *out, const char *what, struct slice key)
+{
+	char text[KEY_TEXT_MAX];
+
+	(void)prefix_database(key, &key);
+	if (key.len != 0)
+		buf_printf(out, " %s '%s'", what, key_text(key, text));
+}
+
+void dumped_check_range(struct source *s, const struct dumped *d,
+			struct slice prefix)
+{
+	const struct key_range *r = &d->range;
+	struct buf text = {0};
+	struct slice name;
+	unsigned db = prefix_database(r->prefix, &name);
+
+	if (key_range_is_all(r) || covers(s, r, prefix))
+		return;
+	if (db != 0 || r->database_0)
+		buf_printf(&text, " of database %u", db);
+	describe_bound(&text, "with the prefix", r->prefix);
+	describe_bound(&text, "from", r->from);
+	describe_bound(&text, "before", r->to);
+	err_set(0,
+		"warning: the dump has only the keys%.*s, and --replace covers "
+		"more: it deletes the others",
+		(int)text.len, text.len != 0 ? text.data : "");
+	buf_release(&text);
+	s->options->warn();
+}
+
 static void release(void *state)
 {
 	struct dumped *d = state;
@@ -155,6 +258,7 @@ static void release(void *state)
 	if (d->spool >= 0)
 		close(d->spool);
 	dump_sum_free(d->sum);
+	buf_release(&d->bounds);
 }
 
 const struct format format_dump = {sizeof(struct dumped), next_dumped, release};

@@ -5,6 +5,7 @@
 #define LOAD_DUMPED_H
 
 #include "cli/load/source.h"
+#include "proto/json/json_range.h"
 
 #include <sys/types.h>
 
@@ -14,6 +15,8 @@ struct dumped {
 	int spool;   /* a copy of such input, decoded */
 	uint64_t lines_before; /* blank ones that the copy lacks */
 	uint64_t floor;
+	struct key_range range; /* in `bounds` */
+	struct buf bounds;
 	bool begun;
 };
 
@@ -25,5 +28,11 @@ int dumped_recognise(struct source *s);
 /* After that. `start` is the input's file offset before any read, or -1. */
 int dumped_open(struct source *s, struct dumped *d, off_t start);
 int dumped_rewind(struct source *s, struct dumped *d);
+
+/* After its first record: warns if the dump is of a range that does not include
+ * all keys with that prefix. The prefix is of keys as they are stored, after
+ * source_place_key(). */
+void dumped_check_range(struct source *s, const struct dumped *d,
+			struct slice prefix);
 
 #endif

@@ -227,6 +227,11 @@ uint64_t reader_floor(const struct reader *r)
 	return d->floor;
 }
 
+void reader_check_range(struct reader *r, const char *replace)
+{
+	dumped_check_range(&r->source, r->state, slice_str(replace));
+}
+
 int reader_rewind(struct reader *r)
 {
 	return dumped_rewind(&r->source, r->state);

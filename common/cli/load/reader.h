@@ -35,7 +35,8 @@ struct reader_options {
 	char delimiter;			       /* of CSV; or 0 */
 	const char *redis;		       /* the address for INPUT_REDIS */
 	unsigned timeout_ms;		       /* of that server */
-	bool has_database; /* keys go to that one instead of their own */
+	uint64_t *redis_keys; /* reader_result() stores their number there */
+	bool has_database;    /* keys go to that one instead of their own */
 	unsigned database;
 	bool must_be_whole; /* refuse an export that says it is partial */
 	void (*warn)(void); /* reports err_text(); or NULL */
@@ -55,7 +56,7 @@ void reader_close(struct reader *r); /* NULL is allowed */
  * A dump ends only if it is complete and its checksum matches. */
 int reader_next(struct reader *r, struct change *out);
 
-/* After the last record has been stored: KV_EDATA if some were left out. */
+/* After the last record has been stored: an error if some were left out. */
 int reader_result(const struct reader *r);
 
 /* The input if it is a change stream, which has events (events.h) instead of
@@ -65,6 +66,8 @@ struct source *reader_changes(struct reader *r);
 bool reader_is_dump(const struct reader *r);
 /* A dump's token floor, after the first reader_next(). */
 uint64_t reader_floor(const struct reader *r);
+/* After that too: warns if the dump's range lacks keys with that prefix. */
+void reader_check_range(struct reader *r, const char *replace);
 /* Starts a dump again. */
 int reader_rewind(struct reader *r);
 

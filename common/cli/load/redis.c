@@ -4,35 +4,38 @@
  * Each page of SCAN takes three round trips: the names, their types and TTLs,
  * and the first page of every value. Collections that have more are then read
  * one at a time, so a part need not follow the previous part of its key. Where
- * INFO reports fields with TTLs, HPTTL follows each page of a hash.
+ * a hash may have fields with TTLs, HPTTL follows each of its pages.
+ *
+ * A key's first record replaces the key, so it is safe to read one again: when
+ * SCAN repeats it, when its type changes, or when a list shifts.
  */
 #include "cli/load/redis.h"
 
 #include "base/clock.h"
-#include "base/number.h"
 #include "cli/load/redis_info.h"
+#include "cli/load/redis_value.h"
 #include "proto/resp/resp_write.h"
 #include "txn/database.h"
-#include "types/part.h"
 
+#include <assert.h>
 #include <inttypes.h>
-#include <stdio.h>
+#include <stdlib.h>
+#include <sys/param.h>
+#include <xxhash.h>
 
-#define PAGE 256
-#define PAGE_TEXT "256"
-#define CURSOR_MAX STREAM_ID_TEXT_MAX
+#define SCAN_COUNT 256u
+#define REREADS_MAX 3u
 #define WARNINGS_MAX 20u
-#define NO_KEY slice_of(NULL, 0)
+/* The count recognises a key that SCAN repeats among this many: 16 MiB. */
+#define HASHES_MAX ((size_t)2 << 20)
 
 struct key {
-	struct slice stored, name;
-	enum value_type type; /* VALUE_TYPES: it is not copied */
+	struct slice stored;
+	struct redis_value value; /* `more` is false when the key is done */
 	uint64_t expires_ms;
-	bool begun, more;
+	bool must_reread;
+	unsigned rereads;
 	bool asked_ttls, has_ttls; /* of a hash's fields */
-	char cursor[CURSOR_MAX];   /* of the next page: a number, or a stream ID
-				    */
-	uint64_t index;		   /* of a list's next page */
 };
 
 struct redis {
@@ -40,16 +43,25 @@ struct redis {
 	struct redis_link link;
 	bool is_open;
 	struct redis_info info; /* at the start; `databases` are those left */
-	unsigned db;
-	char cursor[CURSOR_MAX]; /* of SCAN; empty at the end of a database */
-	struct arena memory;	 /* of the keys */
+	struct buf cursor;	/* of SCAN; empty at the end of a database */
+
+	struct arena memory; /* of the keys */
 	struct key *keys;
 	size_t nkeys, firsts, rests; /* keys that have had each kind of page */
 	size_t ttls_asked;	     /* replies to HPTTL that are due */
-	struct buf elements, fields, part;
-	bool too_large; /* an element of the page */
-	uint64_t omissions;
+
+	struct key *paged;	    /* the key of the last page */
+	struct resp_reply elements; /* what is left of that page */
+	struct buf part;
+
+	uint64_t copied;    /* keys, without those in `hashes` */
+	struct buf hashes;  /* a uint64_t for each key that was copied lately */
+	uint64_t omissions; /* what kv cannot hold */
+	uint64_t failures;  /* keys that could not be read */
+	int failure;	    /* the code for the last of them */
 };
+
+/* ---- the report ---- */
 
 static void warn(const struct redis *r)
 {
@@ -57,23 +69,48 @@ static void warn(const struct redis *r)
 		r->source->options->warn();
 }
 
-static void omit(struct redis *r, const struct key *k, const char *what,
-		 struct slice why)
+static void warn_about(const struct redis *r, const struct key *k,
+		       const char *what, struct slice why)
 {
 	char text[KEY_TEXT_MAX];
 
-	if (r->omissions++ >= WARNINGS_MAX)
-		return;
 	err_set(0, "warning: '%s' in database %u %s%.*s",
-		key_text(k->name, text), r->db, what, (int)why.len,
+		key_text(k->value.name, text), r->link.db, what, (int)why.len,
 		why.len != 0 ? why.data : "");
 	warn(r);
+}
+
+static void omit(struct redis *r, const struct key *k, const char *what,
+		 struct slice why)
+{
+	if (r->omissions++ < WARNINGS_MAX)
+		warn_about(r, k, what, why);
+}
+
+static void fail_key(struct redis *r, const struct key *k, int code,
+		     struct slice why)
+{
+	r->failure = code;
+	if (r->failures++ < WARNINGS_MAX)
+		warn_about(r, k, "could not be read: ", why);
 }
 
 int redis_result(const void *state)
 {
 	const struct redis *r = state;
 
+	if (r->source->options->redis_keys != NULL)
+		*r->source->options->redis_keys = r->copied;
+	if (r->failures != 0)
+		return err_set(r->failure,
+			       "the copy is incomplete: %" PRIu64
+			       " key%s could not be read; copy again",
+			       r->failures, r->failures == 1 ? "" : "s");
+	/* Over Ceph, INFO counts no keys. */
+	if (r->info.hides_keys &&
+	    (r->copied != r->info.keys || r->info.keys == 0))
+		return err_set(KV_EPERM, "the copy may be incomplete: the user "
+					 "may not read all keys");
 	if (r->omissions == 0)
 		return 0;
 	return err_set(KV_EDATA,
@@ -85,29 +122,48 @@ int redis_result(const void *state)
 			       : "");
 }
 
-static int invalid(const struct redis *r)
+static int by_hash(const void *left, const void *right)
 {
-	return err_set(KV_EPROTO, "unexpected reply from '%s'",
-		       r->link.client.name);
+	const uint64_t *a = left, *b = right;
+
+	return (*a > *b) - (*a < *b);
 }
 
-static void keep_cursor(char cursor[CURSOR_MAX], struct slice text)
+static int count_hashes(struct redis *r)
 {
-	snprintf(cursor, CURSOR_MAX, "%.*s", (int)text.len, text.data);
+	uint64_t *hashes = (void *)r->hashes.data;
+	size_t n = r->hashes.len / sizeof(*hashes);
+
+	if (buf_failed(&r->hashes))
+		return source_no_memory(r->source);
+	if (n != 0)
+		qsort(hashes, n, sizeof(*hashes), by_hash);
+	for (size_t i = 0; i < n; i++)
+		r->copied += i == 0 || hashes[i] != hashes[i - 1];
+	buf_clear(&r->hashes);
+	return 0;
+}
+
+static void count_key(struct redis *r, const struct key *k)
+{
+	uint64_t hash = XXH3_64bits(k->stored.data, k->stored.len);
+
+	buf_append(&r->hashes, &hash, sizeof(hash));
 }
 
 /* ---- the server ---- */
 
-static int begin(struct redis *r)
+static void report_server(struct redis *r)
 {
-	const struct reader_options *o = r->source->options;
-	int code = redis_open(&r->link, o->redis, o->timeout_ms);
-
-	if (code == 0)
-		code = redis_info_read(&r->link, &r->info);
-	if (r->info.is_cluster != 0) {
-		err_set(0, "warning: this is a node of a Redis Cluster; copy "
-			   "each of its masters");
+	if (r->info.is_cluster) {
+		err_set(0,
+			"warning: this is a node of a Redis Cluster, with "
+			"only the keys of its slots; copy each of its masters");
+		warn(r);
+	}
+	if (r->info.is_stale) {
+		err_set(0, "warning: this replica has lost its master, and may "
+			   "lack the latest writes");
 		warn(r);
 	}
 	if (r->info.beyond != 0) {
@@ -126,40 +182,75 @@ static int begin(struct redis *r)
 			   "copied: kv has no functions");
 		warn(r);
 	}
+}
+
+static int begin(struct redis *r)
+{
+	const struct reader_options *o = r->source->options;
+	struct resp_reply reply;
+	int code = redis_open(&r->link, o->redis, o->timeout_ms);
+
+	if (code == 0)
+		code = redis_info_read(&r->link, &r->info);
+	/* If it is refused, so are the keys. */
+	if (code == 0 && r->info.is_cluster && r->info.is_replica) {
+		redis_send(&r->link, "READONLY", REDIS_NO_KEY, "");
+		code = redis_receive(&r->link, &reply);
+		r->link.readonly = true;
+	}
+	if (code == 0)
+		code = redis_info_probe(&r->link, &r->info);
+	if (code == 0)
+		report_server(r);
 	return code;
 }
 
 static int finish(struct redis *r)
 {
 	struct redis_info now;
+	enum redis_writes writes;
 	int code = redis_info_read(&r->link, &now);
 
-	/* A save resets the count. */
-	if (code != 0 || now.changes == r->info.changes || now.changes == 0)
+	if (code == 0)
+		code = count_hashes(r);
+	if (code != 0)
 		return code;
-	err_set(0, "warning: Redis was written to during the copy, which is "
-		   "not a snapshot; stop the writers and copy again");
+	r->info.hides_keys |= now.hides_keys;
+	writes = redis_info_writes(&r->info, &now);
+	if (writes == REDIS_NOT_WRITTEN)
+		return 0;
+	err_set(0,
+		"warning: Redis %s written to during the copy, which is not a "
+		"snapshot; stop the writers and copy again",
+		writes == REDIS_WRITTEN ? "was" : "may have been");
 	warn(r);
 	return 0;
 }
 
 static int select_next(struct redis *r)
 {
-	struct resp_reply reply;
 	unsigned db = (unsigned)__builtin_ctz(r->info.databases);
-	char number[INT_TEXT_MAX];
+	struct resp_reply reply;
+	int code;
 
-	r->info.databases &= ~(1u << db);
-	keep_cursor(r->cursor, slice_str("0"));
-	if (db == r->db)
+	r->info.databases &= ~(1U << db);
+	if (db == r->link.db)
 		return 0;
-	r->db = db;
-	snprintf(number, sizeof(number), "%u", db);
-	redis_send(&r->link, "SELECT", NO_KEY, number);
-	return redis_expect(&r->link, "SELECT", '+', &reply);
+	code = redis_select(&r->link, db, &reply);
+	return code != 0 || db == r->link.db
+		       ? code
+		       : redis_fail(&r->link, "SELECT", &reply);
 }
 
 /* ---- a page of keys ---- */
+
+static void drop_keys(struct redis *r)
+{
+	for (size_t i = 0; i < r->nkeys; i++)
+		buf_release(&r->keys[i].value.cursor);
+	arena_empty(&r->memory);
+	r->nkeys = r->firsts = r->rests = 0;
+}
 
 static int add_key(struct redis *r, struct slice name)
 {
@@ -169,188 +260,200 @@ static int add_key(struct redis *r, struct slice name)
 
 	if (bytes == NULL)
 		return source_no_memory(r->source);
-	len = database_prefix(bytes, r->db).len;
+	len = database_prefix(bytes, r->link.db).len;
 	if (name.len != 0)
 		memcpy(bytes + len, name.data, name.len);
 	r->keys[r->nkeys++] = (struct key){
 		.stored = slice_of(bytes, len + name.len),
-		.name = slice_of(bytes + len, name.len),
-		.cursor = "0",
+		.value.name = slice_of(bytes + len, name.len),
 	};
 	return 0;
 }
 
+static int by_name(const void *left, const void *right)
+{
+	const struct key *a = left, *b = right;
+
+	return slice_cmp(a->stored, b->stored);
+}
+
+/* The pages of two readings of one key would be interleaved. */
+static void drop_duplicates(struct redis *r)
+{
+	size_t n = 0;
+
+	qsort(r->keys, r->nkeys, sizeof(*r->keys), by_name);
+	for (size_t i = 0; i < r->nkeys; i++)
+		if (n == 0 || by_name(&r->keys[n - 1], &r->keys[i]) != 0)
+			r->keys[n++] = r->keys[i];
+	r->nkeys = n;
+}
+
 static int read_names(struct redis *r)
 {
-	struct resp_reply reply, cursor, names, name;
+	struct resp_reply reply, names, name;
+	struct slice cursor;
 	int code;
 
-	redis_send(&r->link, "SCAN", slice_str(r->cursor), "COUNT " PAGE_TEXT);
-	code = redis_expect(&r->link, "SCAN", '*', &reply);
+	redis_send_scan(&r->link, "SCAN", REDIS_NO_KEY, buf_slice(&r->cursor),
+			SCAN_COUNT);
+	code = redis_receive(&r->link, &reply);
 	if (code != 0)
 		return code;
-	if (!redis_element(&reply, &cursor) || !redis_element(&reply, &names) ||
-	    names.type != '*' || names.null)
-		return invalid(r);
-	keep_cursor(r->cursor, cursor.text);
-	if (strcmp(r->cursor, "0") == 0)
-		r->cursor[0] = '\0';
-	arena_empty(&r->memory);
-	r->nkeys = r->firsts = r->rests = 0;
+	if (!redis_split_scan(reply, &cursor, &names))
+		return redis_fail(&r->link, "SCAN", &reply);
+	buf_clear(&r->cursor);
+	buf_append_slice(&r->cursor, cursor);
+	drop_keys(r);
 	r->keys = arena_alloc(&r->memory, (size_t)names.number + 1,
 			      sizeof(*r->keys));
-	if (r->keys == NULL)
+	if (r->keys == NULL || buf_failed(&r->cursor))
 		return source_no_memory(r->source);
 	while (code == 0 && redis_element(&names, &name))
 		code = add_key(r, name.text);
+	drop_duplicates(r);
 	return code;
 }
 
 static const char *name_problem(const struct key *k)
 {
-	if (k->name.len == 0)
+	if (k->value.name.len == 0)
 		return "its name is empty";
 	if (k->stored.len > KV_KEY_MAX)
 		return "its name is too long";
 	return slice_has_prefix(k->stored, slice_str(KEY_SYSTEM_PREFIX)) &&
-			       k->stored.len == k->name.len
+			       k->stored.len == k->value.name.len
 		       ? "its name has a reserved prefix"
 		       : NULL;
 }
 
-static int read_type(struct redis *r, struct key *k)
+/* Reads the key again later, unless that has been tried too often. */
+static void reread(struct redis *r, struct key *k)
+{
+	k->must_reread = k->rereads < REREADS_MAX;
+	if (k->rereads++ == REREADS_MAX)
+		fail_key(r, k, KV_EUNAVAILABLE,
+			 slice_str("it keeps changing; stop the writers"));
+}
+
+/* Ends this reading of the key after an error. */
+static void refuse_key(struct redis *r, struct key *k,
+		       const struct resp_reply *error)
+{
+	k->value.more = false;
+	if (redis_is_error(error, "WRONGTYPE"))
+		reread(r, k);
+	else if (!redis_is_error(error, "ERR no such key"))
+		fail_key(r, k,
+			 redis_is_error(error, "NOPERM") ? KV_EPERM
+							 : KV_EUNAVAILABLE,
+			 error->text);
+}
+
+static void ask_type(struct redis *r, const struct key *k)
+{
+	redis_send(&r->link, "TYPE", k->value.name, "");
+	redis_send(&r->link, "PTTL", k->value.name, "");
+}
+
+/* VALUE_TYPES: the key is not copied. */
+static enum value_type take_type(struct redis *r, struct key *k,
+				 const struct resp_reply *reply)
 {
 	const char *problem = name_problem(k);
+	/* In Kvrocks that is a type of its own, which GET reads. */
+	enum value_type type = slice_eq(reply->text, slice_str("bitmap"))
+				       ? TYPE_STRING
+				       : type_from_name(reply->text);
+
+	if (problem != NULL) {
+		omit(r, k, "is not copied: ", slice_str(problem));
+		return VALUE_TYPES;
+	}
+	if (reply->type == '-')
+		refuse_key(r, k, reply);
+	else if (type == VALUE_TYPES &&
+		 !slice_eq(reply->text, slice_str("none")))
+		omit(r, k, "is not copied: kv has no type ", reply->text);
+	return type;
+}
+
+static int read_type(struct redis *r, struct key *k)
+{
 	struct resp_reply reply;
+	enum value_type type;
 	int code = redis_receive(&r->link, &reply);
 
+	k->value.more = k->must_reread = false;
 	if (code != 0)
 		return code;
-	k->type = problem == NULL ? type_from_name(reply.text) : VALUE_TYPES;
-	if (problem != NULL)
-		omit(r, k, "is not copied: ", slice_str(problem));
-	else if (reply.type == '-')
-		omit(r, k, "is not copied: ", reply.text);
-	else if (k->type == VALUE_TYPES &&
-		 !slice_eq(reply.text, slice_str("none")))
-		omit(r, k, "is not copied: kv has no type ", reply.text);
-	if (k->type == VALUE_TYPES)
-		return redis_receive(&r->link, &reply);
-	code = redis_expect(&r->link, "PTTL", ':', &reply);
-	if (code == 0 && reply.number >= 0)
-		k->expires_ms = clock_wall_ms() + (uint64_t)reply.number;
-	else if (code == 0 && reply.number != -1)
-		k->type = VALUE_TYPES;
-	return code;
+	type = take_type(r, k, &reply);
+	code = redis_receive(&r->link, &reply);
+	if (code != 0 || type == VALUE_TYPES)
+		return code;
+	if (reply.type == '-') {
+		refuse_key(r, k, &reply);
+		return 0;
+	}
+	if (reply.type != ':')
+		return redis_fail(&r->link, "PTTL", &reply);
+	k->expires_ms = reply.number < 0
+				? 0
+				: MIN(clock_wall_ms() + (uint64_t)reply.number,
+				      (uint64_t)INT64_MAX);
+	/* -2: the key is gone. */
+	if (reply.number >= -1)
+		redis_value_rewind(&k->value, type);
+	return 0;
+}
+
+static bool needs_stream_state(const struct key *k)
+{
+	return k->value.type == TYPE_STREAM && !k->value.begun;
 }
 
 static void ask_page(struct redis *r, const struct key *k)
 {
-	static const char *const commands[VALUE_TYPES] = {
-		[TYPE_STRING] = "GET",	[TYPE_HASH] = "HSCAN",
-		[TYPE_LIST] = "LRANGE", [TYPE_SET] = "SSCAN",
-		[TYPE_ZSET] = "ZSCAN",	[TYPE_STREAM] = "XRANGE",
-	};
-	char rest[2 * CURSOR_MAX] = "";
-
-	if (k->type == TYPE_LIST)
-		snprintf(rest, sizeof(rest), "%" PRIu64 " %" PRIu64, k->index,
-			 k->index + PAGE - 1);
-	else if (k->type != TYPE_STRING)
-		snprintf(rest, sizeof(rest), "%s%s COUNT " PAGE_TEXT, k->cursor,
-			 k->type == TYPE_STREAM ? " +" : "");
-	redis_send(&r->link, commands[k->type], k->name, rest);
-	if (k->type == TYPE_STREAM)
-		redis_send(&r->link, "XINFO STREAM", k->name, "");
+	if (needs_stream_state(k))
+		redis_send(&r->link, "XINFO STREAM", k->value.name, "");
+	redis_value_ask(&k->value, &r->link);
 }
 
 static int read_keys(struct redis *r)
 {
-	int code = r->cursor[0] == '\0' ? select_next(r) : 0;
+	int code = r->hashes.len >= HASHES_MAX * sizeof(uint64_t)
+			   ? count_hashes(r)
+			   : 0;
 
+	if (code == 0 && r->cursor.len == 0)
+		code = select_next(r);
 	if (code == 0)
 		code = read_names(r);
-	for (size_t i = 0; code == 0 && i < r->nkeys; i++) {
-		redis_send(&r->link, "TYPE", r->keys[i].name, "");
-		redis_send(&r->link, "PTTL", r->keys[i].name, "");
-	}
+	for (size_t i = 0; code == 0 && i < r->nkeys; i++)
+		ask_type(r, &r->keys[i]);
 	for (size_t i = 0; code == 0 && i < r->nkeys; i++)
 		code = read_type(r, &r->keys[i]);
 	for (size_t i = 0; code == 0 && i < r->nkeys; i++)
-		if (r->keys[i].type != VALUE_TYPES)
+		if (r->keys[i].value.more)
 			ask_page(r, &r->keys[i]);
 	return code;
 }
 
-/* ---- a page of a value ---- */
+/* ---- what kv cannot hold of a value ---- */
 
-static bool take_entry(struct redis *r, struct resp_reply entry,
-		       struct element *e)
+/* Servers before Redis 7 report only the last ID. */
+static int read_stream_state(struct redis *r, struct key *k)
 {
-	struct resp_reply id, words, word;
-
-	if (!redis_element(&entry, &id) || !redis_element(&entry, &words) ||
-	    !stream_id_parse(id.text, 0, &e->id))
-		return false;
-	buf_clear(&r->fields);
-	while (redis_element(&words, &word))
-		part_add_string(&r->fields, word.text);
-	e->value = buf_slice(&r->fields);
-	return !buf_failed(&r->fields);
-}
-
-/* Fills r->elements, and moves the key's cursor. False: it is no such reply. */
-static bool take_elements(struct redis *r, struct key *k,
-			  struct resp_reply page)
-{
-	struct resp_reply list = page, first, second;
-	char room[STREAM_ID_TEXT_MAX];
-	struct element e = {0};
-
-	k->more = list.number == PAGE;
-	k->index += PAGE;
-	if (k->type != TYPE_LIST && k->type != TYPE_STREAM) {
-		if (!redis_element(&page, &first) ||
-		    !redis_element(&page, &list))
-			return false;
-		keep_cursor(k->cursor, first.text);
-		k->more = strcmp(k->cursor, "0") != 0;
-	}
-	while (redis_element(&list, &first)) {
-		e.name = first.text;
-		if (k->type == TYPE_HASH || k->type == TYPE_ZSET) {
-			if (!redis_element(&list, &second))
-				return false;
-			e.value = second.text;
-		}
-		if (k->type == TYPE_ZSET &&
-		    !double_from_text(e.value, &e.score))
-			return false;
-		if (k->type == TYPE_STREAM && !take_entry(r, first, &e))
-			return false;
-		r->too_large |= e.name.len + e.value.len > KV_VALUE_MAX;
-		part_add(&r->elements, k->type, &e);
-	}
-	if (k->type == TYPE_STREAM) {
-		k->more = k->more && stream_id_next(&e.id);
-		keep_cursor(k->cursor, stream_id_text(e.id, room));
-	}
-	return list.type == '*';
-}
-
-/* Servers before Redis 7 report only the last ID. *exists is false if the
- * stream is gone. */
-static int read_stream_state(struct redis *r, const struct key *k,
-			     struct stream_state *state, bool *exists)
-{
+	struct stream_state *state = &k->value.stream;
 	struct resp_reply info, name, value;
 	int code = redis_receive(&r->link, &info);
 
-	if (code != 0 || !*exists)
+	if (code != 0)
 		return code;
-	*exists = info.type == '*';
-	if (!*exists)
-		omit(r, k, "is not copied whole: ", info.text);
+	if (info.type == '-')
+		refuse_key(r, k, &info);
+	else if (info.type != '*')
+		return redis_fail(&r->link, "XINFO", &info);
 	while (redis_element(&info, &name) && redis_element(&info, &value)) {
 		if (slice_is_word(name.text, "last-generated-id"))
 			(void)stream_id_parse(value.text, 0, &state->last);
@@ -360,13 +463,13 @@ static int read_stream_state(struct redis *r, const struct key *k,
 		else if (slice_is_word(name.text, "entries-added"))
 			state->added = (uint64_t)value.number;
 		else if (slice_is_word(name.text, "groups") &&
-			 value.number != 0 && !k->begun)
+			 value.number != 0)
 			omit(r, k, "is copied without its consumer groups",
-			     NO_KEY);
+			     slice_str(""));
 		else if (slice_is_word(name.text, "iids-tracked") &&
-			 value.number != 0 && !k->begun)
+			 value.number != 0)
 			omit(r, k, "is copied without its idempotency IDs",
-			     NO_KEY);
+			     slice_str(""));
 	}
 	return 0;
 }
@@ -374,23 +477,21 @@ static int read_stream_state(struct redis *r, const struct key *k,
 /* For the fields in r->elements. */
 static void ask_field_ttls(struct redis *r, struct key *k)
 {
-	struct part p = {.type = TYPE_HASH,
-			 .elements = buf_slice(&r->elements)};
-	size_t n = part_elements(&p);
-	struct buf *out = &r->link.client.out;
-	char count[INT_TEXT_MAX];
-	struct element e;
+	struct resp_reply page = r->elements, field, value;
+	size_t n = (size_t)page.number / 2;
+	struct buf *out = &r->link.queue;
+	char room[DIGITS_MAX];
 
-	if (n == 0)
+	if (n == 0 || k->has_ttls ||
+	    (r->info.with_field_ttls >> r->link.db & 1) == 0)
 		return;
-	snprintf(count, sizeof(count), "%zu", n);
 	resp_array(out, 4 + n);
 	resp_bulk_str(out, "HPTTL");
-	resp_bulk(out, k->name);
+	resp_bulk(out, k->value.name);
 	resp_bulk_str(out, "FIELDS");
-	resp_bulk_str(out, count);
-	while (part_next(&p, &e))
-		resp_bulk(out, e.name);
+	resp_bulk(out, u64_digits(n, room));
+	while (redis_element(&page, &field) && redis_element(&page, &value))
+		resp_bulk(out, field.text);
 	k->asked_ttls = true;
 	r->ttls_asked++;
 }
@@ -412,8 +513,11 @@ static int read_field_ttls(struct redis *r)
 			k->has_ttls |= ttl.number >= 0;
 		if (k->has_ttls)
 			omit(r, k, "is copied without the TTLs of its fields",
-			     NO_KEY);
-		if (ttls.type != '-')
+			     slice_str(""));
+		/* A server without the command has no such TTLs. */
+		if (redis_is_error(&ttls, "ERR unknown command"))
+			r->info.with_field_ttls = 0;
+		if (ttls.type != '-' || r->info.with_field_ttls == 0)
 			continue;
 		k->has_ttls = true;
 		omit(r, k, "may have lost the TTLs of its fields: ", ttls.text);
@@ -421,57 +525,120 @@ static int read_field_ttls(struct redis *r)
 	return 0;
 }
 
-static int make_part(struct redis *r, struct key *k, bool exists,
-		     struct change *out)
-{
-	struct part p = {.type = k->type, .continued = k->begun};
-	int code = k->type == TYPE_STREAM
-			   ? read_stream_state(r, k, &p.stream, &exists)
-			   : 0;
+/* ---- a page of a value ---- */
 
-	k->begun = true;
-	k->more = k->more && exists;
-	if (code != 0 || !exists)
-		return code;
-	if (k->type == TYPE_HASH && !k->has_ttls &&
-	    (r->info.with_field_ttls >> r->db & 1) != 0)
-		ask_field_ttls(r, k);
-	buf_clear(&r->part);
-	part_begin(&r->part, &p);
-	buf_append_slice(&r->part, buf_slice(&r->elements));
-	if (buf_failed(&r->part) || buf_failed(&r->elements))
-		return source_no_memory(r->source);
-	out->value = buf_slice(&r->part);
-	out->part = true;
+/* These return 1 and a record, 0 if they make none, or KV_E... */
+
+static int make_record(const struct key *k, struct slice value,
+		       struct change *out)
+{
+	*out = (struct change){.kind = CHANGE_SET,
+			       .key = k->stored,
+			       .value = value,
+			       .part = k->value.type != TYPE_STRING,
+			       .expires_ms = k->expires_ms};
 	return 1;
 }
 
-/* 1 and a record, 0 if the reply makes none, or KV_E... */
+static int take_string(struct redis *r, struct key *k,
+		       const struct resp_reply *reply, struct change *out)
+{
+	k->value.more = false;
+	if (reply->null)
+		return 0;
+	if (reply->type != '$' && reply->type != '+')
+		return redis_fail(&r->link, "GET", reply);
+	if (reply->text.len > KV_VALUE_MAX) {
+		omit(r, k, "is not copied: ", slice_str("it exceeds 64 MiB"));
+		return 0;
+	}
+	count_key(r, k);
+	return make_record(k, reply->text, out);
+}
+
+static int invalid_page(const struct redis *r, const struct key *k)
+{
+	char text[KEY_TEXT_MAX];
+
+	return err_set(KV_EPROTO, "unexpected reply from '%s' for the %s '%s'",
+		       r->link.client.name, type_name(k->value.type),
+		       key_text(k->value.name, text));
+}
+
+static int make_part(struct redis *r, struct change *out)
+{
+	struct key *k = r->paged;
+	bool too_large = false;
+
+	if (!k->value.begun)
+		count_key(r, k);
+	if (!redis_value_part(&k->value, &r->elements, &r->part, &too_large))
+		return invalid_page(r, k);
+	if (buf_failed(&r->part))
+		return source_no_memory(r->source);
+	if (too_large)
+		omit(r, k, "is not copied whole: ",
+		     slice_str("an element exceeds 64 MiB"));
+	return make_record(k, buf_slice(&r->part), out);
+}
+
+static int take_collection(struct redis *r, struct key *k,
+			   const struct resp_reply *reply, struct change *out)
+{
+	struct resp_reply elements;
+	enum redis_page page = redis_value_take(&k->value, *reply,
+						r->info.is_kvrocks, &elements);
+
+	if (page == REDIS_PAGE_INVALID)
+		return invalid_page(r, k);
+	if (buf_failed(&k->value.cursor))
+		return source_no_memory(r->source);
+	if (page == REDIS_PAGE_SHIFTED)
+		reread(r, k);
+	/* Only a stream exists without elements. */
+	if (k->must_reread || (elements.number == 0 && !needs_stream_state(k)))
+		return 0;
+	r->paged = k;
+	r->elements = elements;
+	if (k->value.type == TYPE_HASH)
+		ask_field_ttls(r, k);
+	return make_part(r, out);
+}
+
 static int read_page(struct redis *r, struct key *k, struct change *out)
 {
-	const char *lost =
-		k->begun ? "is not copied whole: " : "is not copied: ";
 	struct resp_reply reply;
-	int code = redis_receive(&r->link, &reply);
-	bool exists;
+	int code = needs_stream_state(k) ? read_stream_state(r, k) : 0;
 
-	if (code != 0)
+	if (code == 0)
+		code = redis_receive(&r->link, &reply);
+	if (code != 0 || !k->value.more)
 		return code;
-	exists = reply.type != '-' && !reply.null;
-	if (reply.type == '-')
-		omit(r, k, lost, reply.text);
-	buf_clear(&r->elements);
-	r->too_large = k->type == TYPE_STRING && reply.text.len > KV_VALUE_MAX;
-	if (exists && k->type != TYPE_STRING && !take_elements(r, k, reply))
-		return invalid(r);
-	if (r->too_large)
-		omit(r, k, lost, slice_str("a value exceeds 64 MiB"));
-	exists = exists && !r->too_large;
-	*out = (struct change){.kind = CHANGE_SET,
-			       .key = k->stored,
-			       .value = reply.text,
-			       .expires_ms = k->expires_ms};
-	return k->type == TYPE_STRING ? exists : make_part(r, k, exists, out);
+	if (reply.type == '-') {
+		refuse_key(r, k, &reply);
+		return 0;
+	}
+	return k->value.type == TYPE_STRING
+		       ? take_string(r, k, &reply, out)
+		       : take_collection(r, k, &reply, out);
+}
+
+/* One step for the first key that may need more than its first page. */
+static int read_rest(struct redis *r, struct change *out)
+{
+	struct key *k = &r->keys[r->rests];
+
+	assert(r->link.queue.len == 0);
+	if (k->must_reread) {
+		ask_type(r, k);
+		return read_type(r, k);
+	}
+	if (!k->value.more) {
+		r->rests++;
+		return 0;
+	}
+	ask_page(r, k);
+	return read_page(r, k, out);
 }
 
 static int next_redis(struct source *s, void *state, struct change *out)
@@ -485,19 +652,19 @@ static int next_redis(struct source *s, void *state, struct change *out)
 		code = begin(r);
 	}
 	while (code == 0) {
-		if (r->firsts < r->nkeys) {
+		/* The elements point into the last reply, so they come first.
+		 */
+		if (r->elements.text.len != 0) {
+			code = make_part(r, out);
+		} else if (r->firsts < r->nkeys) {
 			struct key *k = &r->keys[r->firsts++];
 
-			code = k->type != VALUE_TYPES ? read_page(r, k, out)
-						      : 0;
+			code = k->value.more ? read_page(r, k, out) : 0;
 		} else if (r->ttls_asked != 0) {
 			code = read_field_ttls(r);
-		} else if (r->rests < r->nkeys && !r->keys[r->rests].more) {
-			r->rests++;
 		} else if (r->rests < r->nkeys) {
-			ask_page(r, &r->keys[r->rests]);
-			code = read_page(r, &r->keys[r->rests], out);
-		} else if (r->cursor[0] != '\0' || r->info.databases != 0) {
+			code = read_rest(r, out);
+		} else if (r->cursor.len != 0 || r->info.databases != 0) {
 			code = read_keys(r);
 		} else {
 			return finish(r);
@@ -512,10 +679,11 @@ static void release(void *state)
 
 	if (r->is_open)
 		redis_close(&r->link);
+	drop_keys(r);
 	arena_release(&r->memory);
-	buf_release(&r->elements);
-	buf_release(&r->fields);
+	buf_release(&r->cursor);
 	buf_release(&r->part);
+	buf_release(&r->hashes);
 }
 
 const struct format format_redis = {sizeof(struct redis), next_redis, release};

@@ -9,7 +9,9 @@
 /* Its input is the server that the options name. */
 extern const struct format format_redis;
 
-/* After the last record: KV_EDATA if warnings have named what was left out. */
+/* After the last record. Warnings have named what is missing: KV_EPERM or
+ * KV_EUNAVAILABLE if keys could not be read, else KV_EDATA if kv cannot hold
+ * something. */
 int redis_result(const void *state);
 
 #endif

@@ -8,6 +8,7 @@
 #include "ops/floor.h"
 #include "ops/job.h"
 #include "ops/ops.h"
+#include "txn/pace.h"
 
 #include <inttypes.h>
 #include <sys/param.h>
@@ -27,6 +28,15 @@ static bool give_up(struct attempt *a, enum attempt_outcome outcome)
 	a->txn.failed =
 		outcome != ATTEMPT_DONE ? txn_pause(&a->txn) : KV_EUNAVAILABLE;
 	return false;
+}
+
+/* After give_up(). True: the view has fetched what was lacking. */
+static bool await(struct attempt *a)
+{
+	if (a->outcome != ATTEMPT_LACKS || !txn_await(&a->txn))
+		return false;
+	a->outcome = ATTEMPT_DONE;
+	return true;
 }
 
 int attempt_refuse_tags(const struct request *req)
@@ -310,16 +320,23 @@ static void settle(struct attempt *a)
 	struct txn_cursor *c = &a->txn.cursor;
 	struct listing *l = a->listing;
 
-	c->valid = l != NULL && a->at < l->ready;
-	if (c->valid) {
-		c->key = l->items[a->at]->key;
-		return;
-	}
-	if (l != NULL && !l->is_complete) {
+	while (l != NULL && a->at >= l->ready && !l->is_complete) {
+		uint64_t position = l->passed + a->at;
+
+		if (txn_may_await(&a->txn))
+			l->unused = a->at;
 		listing_want_more(l);
 		give_up(a, ATTEMPT_LACKS);
+		if (!await(a))
+			l = NULL;
+		else
+			a->at = position - l->passed;
 	}
-	c->failed = a->txn.failed;
+	c->valid = l != NULL && a->at < l->ready;
+	if (c->valid)
+		c->key = l->items[a->at]->key;
+	else
+		c->failed = a->txn.failed;
 }
 
 static void do_next(struct txn *t)
@@ -345,27 +362,30 @@ static void do_seek(struct txn *t, const struct range *range,
 	struct attempt *a = attempt_of(t);
 
 	t->cursor = (struct txn_cursor){.ops = &ops};
-	a->listing = find_listing(a, range, after,
-				  lists_values(a) ? LIST_VALUES : LIST_KEYS);
+	do
+		a->listing =
+			find_listing(a, range, after,
+				     lists_values(a) ? LIST_VALUES : LIST_KEYS);
+	while (a->listing == NULL && await(a));
 	a->at = a->listing != NULL ? listing_seek(a->listing, after) : 0;
 	settle(a);
 }
 
-/* What is counted to be deleted is scanned next, and must be the same then. */
+/* What is counted to be deleted is scanned next, and must be the same then.
+ * Across hash tags the caller deletes it instead, in steps. */
 static uint64_t do_count(struct txn *t, const struct range *range)
 {
+	struct attempt *a = attempt_of(t);
 	struct listing *l =
-		find_listing(attempt_of(t), range, slice_of(NULL, 0),
+		find_listing(a, range, slice_of(NULL, 0),
 			     range->to_write ? LIST_KEYS : LIST_COUNT);
 
-	if (l == NULL || !listing_is_too_long(l))
-		return l != NULL ? l->ready : 0;
-	t->failed = err_set(
-		KV_ETOOBIG,
-		"too many keys: in Ceph mode, one request deletes at most %u "
-		"keys, or %zu MiB of keys, across hash tags; nothing was "
-		"changed: use 'kv-del --chunk 5000 --prefix PREFIX'",
-		LISTING_DELETE_KEYS, LISTING_DELETE_BYTES >> 20);
+	if (l == NULL)
+		return 0;
+	if (!range->to_write || a->tag.len != 0 || !a->req->per_tag)
+		return l->ready;
+	a->is_per_tag = true;
+	a->deletions = l;
 	return 0;
 }
 
@@ -506,6 +526,7 @@ static const struct txn_ops ops = {
 	.commit = do_commit,
 	.stats = do_stats,
 	.now_ms = do_now,
+	.pace = txn_pace_paged,
 };
 
 /* ---- writes that are done once: see request.once ---- */
@@ -594,7 +615,7 @@ void attempt_run(struct attempt *a, const struct request *req,
 	txn_begin(&a->txn, &ops, a->memory, a->view->layout->seed,
 		  a->view->version + 1);
 	a->req = req;
-	a->txn.progress = a->progress;
+	a->txn.may_detach = a->may_detach;
 	a->txn.messages = a->messages;
 	r = run(a, req, reply);
 	txn_end(&a->txn);

@@ -34,15 +34,16 @@ struct attempt {
 	const char *full; /* why only deletions are taken; or NULL */
 	/* The large values that earlier attempts of the request have missed. */
 	struct buf *missed;
-	struct buf *messages;	   /* for the reply, too: see txn.messages */
-	struct progress *progress; /* kept with the view; may be NULL */
+	struct buf *messages; /* for the reply, too: see txn.messages */
+	bool may_detach;      /* see txn_pace_paged() */
 
 	/* Results */
 	enum attempt_outcome outcome;
 	size_t weight; /* bytes that it has added to the view's write */
-	/* Of a request.per_tag without a tag: txn.writes is left for the caller
-	 * to carry out. */
+	/* Of a request.per_tag without a tag: the caller is to delete these
+	 * keys, if any, and then carry out txn.writes. */
 	bool is_per_tag;
+	const struct listing *deletions;
 
 	/* For attempt.c */
 	const struct request *req;

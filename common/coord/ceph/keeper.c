@@ -10,6 +10,7 @@
 #include "coord/ceph/keeper.h"
 
 #include "base/clock.h"
+#include "base/thread.h"
 #include "coord/ceph/attempt.h"
 #include "coord/ceph/census.h"
 #include "coord/ceph/pool/publisher.h"
@@ -572,7 +573,7 @@ int keeper_start(struct keeper **out, struct ceph *ceph,
 	pthread_mutex_init(&k->lock, NULL);
 	pthread_cond_init(&k->wake, NULL);
 	r = layout_open(&k->layout, own, 0, 0);
-	if (r == 0 && (e = pthread_create(&k->thread, NULL, run, k)) != 0)
+	if (r == 0 && (e = thread_start(&k->thread, run, k)) != 0)
 		r = err_sys(e, "cannot start a thread");
 	if (r != 0)
 		keeper_free(k);

@@ -307,18 +307,9 @@ static void read_page(struct listing_cursor *c)
 	view_start(read);
 }
 
-bool listing_is_too_long(const struct listing *l)
-{
-	return l->query.range.to_write &&
-	       !key_has_braces(l->query.range.prefix) &&
-	       (l->ready > LISTING_DELETE_KEYS ||
-		l->ready_bytes > LISTING_DELETE_BYTES);
-}
-
 static bool is_enough(const struct listing *l)
 {
-	return l->is_complete || l->ready >= l->wanted ||
-	       listing_is_too_long(l);
+	return l->is_complete || l->ready >= l->wanted;
 }
 
 static bool has_moved(const struct listing *l)

@@ -7,8 +7,8 @@
  * omap can only be listed forwards: in reverse, all of the range is read to
  * find its end.
  *
- * An operation that keeps its progress seeks ever later keys. The listing then
- * is a window that moves, and its size does not depend on the range.
+ * For an operation that runs as a coroutine, the listing is a window that
+ * moves, and its size does not depend on the range.
  *
  * Threads: that of the view. Failures are the view's.
  */
@@ -17,10 +17,6 @@
 
 #include "coord/ceph/view.h"
 #include "txn/request.h"
-
-/* Of a range that is deleted across hash tags: each becomes a job at once. */
-#define LISTING_DELETE_KEYS 100000u
-#define LISTING_DELETE_BYTES ((size_t)8 << 20)
 
 enum listing_kind { LIST_COUNT, LIST_KEYS, LIST_VALUES };
 
@@ -73,9 +69,6 @@ bool listing_answers(const struct listing *l,
 
 /* The index of the first item after that key, for a query that it answers. */
 size_t listing_seek(struct listing *l, struct slice after);
-
-/* It is to be deleted, and is over the limits above. */
-bool listing_is_too_long(const struct listing *l);
 
 /* What is ready is not enough. */
 void listing_want_more(struct listing *l);

@@ -12,6 +12,7 @@
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "base/err.h"
+#include "base/thread.h"
 #include "coord/ceph/pool/publisher.h"
 #include "coord/ceph/pool/token_floor.h"
 
@@ -425,7 +426,7 @@ int relay_start(struct relay **out, struct ceph *ceph, struct hints *hints,
 	code = layout_open(&r->layout, own, 0, 0);
 	if (code == 0)
 		code = open_journal(r, options);
-	if (code == 0 && (e = pthread_create(&r->thread, NULL, run, r)) != 0)
+	if (code == 0 && (e = thread_start(&r->thread, run, r)) != 0)
 		code = err_sys(e, "cannot start a thread");
 	if (code != 0)
 		relay_free(r);

@@ -13,10 +13,11 @@
 #include "base/clock.h"
 #include "coord/ceph/attempt.h"
 #include "coord/ceph/census.h"
+#include "coord/ceph/tag_groups.h"
 #include "ops/ops.h"
+#include "txn/pace.h"
 
 #include <assert.h>
-#include <bsd/stdlib.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -76,6 +77,7 @@ struct scheduler {
 	STAILQ_HEAD(rounds, round) yielded; /* until the next turn */
 	struct jobs parked; /* reads whose clients have no room for the reply */
 	size_t nparked;
+	unsigned long_reads; /* coroutines */
 	struct arena memory; /* of the attempt that runs */
 	uint64_t version;    /* the highest that was given out here */
 	size_t waiting_bytes;
@@ -312,6 +314,16 @@ void scheduler_start(struct scheduler *r)
 /* A scan is of one moment within one reply, so that of a tag is large. */
 #define TAG_PAGE_BYTES ((size_t)32 << 20)
 
+/* An attempt at a job. A long read keeps it between iterations. */
+struct run {
+	struct attempt a;
+	struct request req;
+	struct reply reply;
+	struct buf messages;
+	struct arena memory;
+	struct coroutine *coroutine;
+};
+
 struct round {
 	struct view view;
 	struct scheduler *r;
@@ -319,16 +331,29 @@ struct round {
 	struct jobs jobs; /* not done yet */
 	struct jobs done; /* their replies wait for the write */
 	struct listing *listings;
-	struct progress progress; /* of its one job, in these listings */
+	bool is_long; /* its one job reads these as a coroutine: */
+	struct run *run;
+	struct tag_groups *parts; /* of its one job, if that is per_tag */
 	STAILQ_ENTRY(round) next;
 	bool yields;
+	bool is_paced; /* its cursor is in the middle of a listing */
 	size_t weight; /* about the bytes of its write, or of its memory */
 	uint64_t hash; /* of one of its tags */
 };
 
 /* ---- a request.per_tag becomes a job for each tag ---- */
 
+/* So many changes are grouped in one event-loop iteration, and about so many
+ * are under way at once. */
+#define PARTS_STEP 16384u
+
 static void advance(struct view *v);
+
+static void yield(struct round *round)
+{
+	STAILQ_INSERT_TAIL(&round->r->yielded, round, next);
+	round->r->events.wake(round->r->events.arg);
+}
 
 static void on_part(void *arg, const struct request *req,
 		    const struct reply *reply)
@@ -354,8 +379,7 @@ static void on_part(void *arg, const struct request *req,
 static void add_part(struct job *whole, struct change *changes, size_t n)
 {
 	struct view *v = &whole->round->view;
-	struct job *part =
-		view_charge(v, sizeof(*part)) ? malloc(sizeof(*part)) : NULL;
+	struct job *part = malloc(sizeof(*part));
 
 	if (part == NULL) {
 		view_fail(v, err_set(KV_ENOMEM, "out of memory"));
@@ -377,40 +401,31 @@ static void add_part(struct job *whole, struct change *changes, size_t n)
 	rados_enqueue(whole->round->r, part);
 }
 
-static int by_tag(const void *a, const void *b)
+/* Does the next step, after the parts of the previous one have ended. True:
+ * advance() will be called again. */
+static bool start_parts(struct round *round)
 {
-	return slice_cmp(key_tag(((const struct change *)a)->key),
-			 key_tag(((const struct change *)b)->key));
-}
+	struct job *whole = STAILQ_FIRST(&round->done);
+	struct view *v = &round->view;
+	struct change *changes;
+	size_t started = 0, n;
 
-static void add_parts(struct job *whole, const struct write_set *changes)
-{
-	struct view *v = &whole->round->view;
-	struct change *list = view_alloc(v, changes->n * sizeof(*list));
-	size_t n = 0, first = 0;
-
-	for (size_t i = 0; i < changes->n && v->failed == 0; i++) {
-		struct change c = changes->list[i];
-
-		if (!key_can_exist(c.key))
-			continue;
-		c.key = view_copy(v, c.key);
-		c.value = view_copy(v, c.value);
-		list[n++] = c;
+	assert(v->busy == 0);
+	if (round->r->is_closing) {
+		view_fail(v, err_set(KV_EUNKNOWN, "the server is stopping"));
+		return false;
 	}
-	/* Stable: of two changes of a key the later one counts. */
-	if (v->failed == 0 && mergesort(list, n, sizeof(*list), by_tag) != 0)
-		view_fail(v, err_set(KV_ENOMEM, "out of memory"));
-	if (v->failed == 0 && whole->op == OP_DELETE)
-		whole->reply->count = 0;
+	if (!tag_groups_build(round->parts, PARTS_STEP)) {
+		yield(round);
+		return true;
+	}
 	v->busy++; /* a part that fails at once does not end the round */
-	for (size_t i = 1; i <= n && v->failed == 0; i++) {
-		if (i < n && by_tag(&list[first], &list[i]) == 0)
-			continue;
-		add_part(whole, list + first, i - first);
-		first = i;
+	while (started < PARTS_STEP && v->failed == 0 &&
+	       (n = tag_groups_next(round->parts, &changes)) != 0) {
+		add_part(whole, changes, n);
+		started += n;
 	}
-	v->busy--;
+	return --v->busy != 0;
 }
 
 /* ---- attempts ---- */
@@ -447,56 +462,61 @@ static void want_keys(struct view *v, const struct job *job)
 {
 	const struct request *req = job->task.req;
 
+	for (size_t i = 0; i < job->nchanges; i++)
+		want_key(v, job->changes[i].key);
+	if (job->op == OP_PUSH) /* its key depends on the tag's version */
+		(void)view_cell(v, NAME_TAG, job->tag);
+	if (req == NULL) /* a part of a request.per_tag */
+		return;
 	if (job->nkeys != 0)
 		(void)request_reach(req, want_key, v);
 	for (size_t i = 0;
 	     job->nkeys != 0 && req->has_range && i < req->nchanges; i++)
 		want_key(v, req->changes[i].key);
-	for (size_t i = 0; i < job->nchanges; i++)
-		want_key(v, job->changes[i].key);
-	if (job->op == OP_PUSH) /* its key depends on the tag's version */
-		(void)view_cell(v, NAME_TAG, job->tag);
 	if (job->op == OP_LOCK || job->op == OP_UNLOCK)
 		(void)attempt_want_lock(v, req->changes[0].key);
-	else if (req != NULL && req->lock.len != 0)
+	else if (req->lock.len != 0)
 		(void)attempt_want_lock(v, req->lock);
 }
 
-static void run_job(struct round *round, struct job *job)
+static void prepare(struct round *round, struct job *job, struct run *run,
+		    struct arena *memory)
 {
 	struct scheduler *r = round->r;
-	struct buf messages = {0};
-	struct attempt a = {
+	struct request *req = &run->req;
+
+	run->a = (struct attempt){
 		.view = &round->view,
 		.listings = &round->listings,
-		.memory = &r->memory,
+		.memory = memory,
 		.tag = job->tag,
 		.is_alone = job->is_alone,
 		.is_part = job->task.req == NULL,
 		.full = r->probe->code == KV_EFULL ? r->probe->why : NULL,
 		.missed = &job->missed,
-		.messages = &messages,
+		.messages = &run->messages,
 	};
-	struct request req = {.op = job->op,
-			      .changes = job->changes,
-			      .nchanges = job->nchanges,
-			      .once = job->once};
-	size_t before = round->view.bytes;
-	struct reply reply;
-
+	*req = (struct request){.op = job->op,
+				.changes = job->changes,
+				.nchanges = job->nchanges,
+				.once = job->once};
 	if (job->task.req != NULL)
-		req = *task_request(&job->task);
-	if (req.op == OP_SCAN && job->tag.len != 0 && req.source.stream != 0)
-		req.reply_max = TAG_PAGE_BYTES;
-	if (req.op == OP_COMMAND && round->listings != NULL && !job->writes)
-		a.progress = &round->progress;
-	attempt_run(&a, &req, &reply);
-	if (a.outcome == ATTEMPT_DONE) {
-		finish(round, job, &reply);
-	} else if (a.outcome == ATTEMPT_YIELDS) {
+		*req = *task_request(&job->task);
+	if (req->op == OP_SCAN && job->tag.len != 0 && req->source.stream != 0)
+		req->reply_max = TAG_PAGE_BYTES;
+	run->a.may_detach = round->listings != NULL && !job->writes &&
+			    request_may_page(req);
+}
+
+static void try_again(struct round *round, struct job *job,
+		      enum attempt_outcome outcome)
+{
+	struct scheduler *r = round->r;
+
+	if (outcome == ATTEMPT_YIELDS) {
 		round->yields = true;
 		STAILQ_INSERT_TAIL(&round->jobs, job, next);
-	} else if (a.outcome == ATTEMPT_LACKS) {
+	} else if (outcome == ATTEMPT_LACKS) {
 		want_keys(&round->view, job);
 		STAILQ_INSERT_TAIL(&round->jobs, job, next);
 	} else if (job->is_alone) {
@@ -507,12 +527,96 @@ static void run_job(struct round *round, struct job *job)
 		job->is_alone = true;
 		job_queue(r, job, false);
 	}
-	round->weight += MAX(a.weight, round->view.bytes - before);
-	if (reply.code == 0 && a.is_per_tag)
-		add_parts(job, &a.txn.writes);
-	buf_release(&messages);
-	arena_empty(&r->memory);
 }
+
+static void conclude(struct round *round, struct job *job,
+		     const struct run *run)
+{
+	if (run->a.outcome == ATTEMPT_DONE)
+		finish(round, job, &run->reply);
+	else
+		try_again(round, job, run->a.outcome);
+}
+
+static void run_job(struct round *round, struct job *job)
+{
+	size_t before = round->view.bytes;
+	struct run run = {0};
+	struct attempt *a = &run.a;
+
+	prepare(round, job, &run, &round->r->memory);
+	attempt_run(a, &run.req, &run.reply);
+	round->is_long = a->txn.detached;
+	if (a->is_per_tag && job->op == OP_DELETE)
+		run.reply.count = 0; /* the parts add theirs */
+	conclude(round, job, &run);
+	round->weight += MAX(a->weight, round->view.bytes - before);
+	if (run.reply.code == 0 && a->is_per_tag)
+		round->parts = tag_groups_new(&round->view, a->deletions,
+					      &a->txn.writes);
+	buf_release(&run.messages);
+	arena_empty(&round->r->memory);
+}
+
+/* ---- long reads ---- */
+
+static int run_coroutine(void *arg)
+{
+	struct run *run = arg;
+
+	attempt_run(&run->a, &run->req, &run->reply);
+	return 0;
+}
+
+static void end_long(struct round *round)
+{
+	struct run *run = round->run;
+
+	if (run == NULL)
+		return;
+	coroutine_cancel(&run->coroutine);
+	buf_release(&run->messages);
+	arena_release(&run->memory);
+	free(run);
+	round->run = NULL;
+	round->r->long_reads--;
+}
+
+static void begin_long(struct round *round, struct job *job)
+{
+	struct run *run = calloc(1, sizeof(*run));
+
+	if (run == NULL) {
+		view_fail(&round->view, txn_no_memory());
+		return;
+	}
+	round->run = run;
+	round->r->long_reads++;
+	prepare(round, job, run, &run->memory);
+	if (coroutine_new(&run->coroutine, run_coroutine, run) != 0)
+		view_fail(&round->view, KV_ENOMEM);
+}
+
+static void step_long(struct round *round, struct job *job)
+{
+	struct run *run;
+
+	if (round->run == NULL && round->r->long_reads < PAGED_READS_MAX)
+		begin_long(round, job);
+	run = round->run;
+	if (run == NULL || round->view.failed != 0) {
+		try_again(round, job, ATTEMPT_YIELDS);
+	} else if (coroutine_resume(&run->coroutine, PROGRESS_STEP) ==
+		   COROUTINE_YIELDED) {
+		try_again(round, job, MAX(run->a.outcome, ATTEMPT_YIELDS));
+	} else {
+		conclude(round, job, run);
+		end_long(round);
+	}
+	round->is_paced = round->yields;
+}
+
+/* ---- the jobs of a round ---- */
 
 static bool is_full(const struct round *round)
 {
@@ -535,7 +639,9 @@ static void run_jobs(struct round *round)
 
 	STAILQ_CONCAT(&jobs, &round->jobs);
 	while (round->view.failed == 0 && (job = jobs_take(&jobs)) != NULL) {
-		if (task_cancel_if_abandoned(&job->task))
+		if (round->is_long)
+			step_long(round, job);
+		else if (task_cancel_if_abandoned(&job->task))
 			job_free(round->r, job);
 		else if (is_too_old(job))
 			job_fail(round->r, job, KV_EUNAVAILABLE,
@@ -603,6 +709,7 @@ static void end_round(struct round *round)
 	struct scheduler *r = round->r;
 	struct job *job;
 
+	end_long(round);
 	r->version = MAX(r->version, v->version);
 	if (v->writes)
 		mind_size(round);
@@ -624,7 +731,7 @@ static void end_round(struct round *round)
 	}
 	for (struct listing *l = round->listings; l != NULL; l = l->next)
 		listing_release(l);
-	progress_release(&round->progress);
+	tag_groups_release(round->parts);
 	view_release(v);
 	free(round);
 	lane->rounds--;
@@ -648,6 +755,7 @@ static bool report_listings(struct round *round)
 	uint64_t keys = 0;
 
 	if (task_cancel_if_abandoned(&job->task)) {
+		end_long(round);
 		job_free(round->r, jobs_take(&round->jobs));
 		return false;
 	}
@@ -667,16 +775,17 @@ static void advance(struct view *v)
 			view_fail(v, err_set(KV_EUNAVAILABLE,
 					     "the server is stopping"));
 		if (round->yields && v->failed == 0) {
-			STAILQ_INSERT_TAIL(&round->r->yielded, round, next);
-			round->r->events.wake(round->r->events.arg);
+			yield(round);
 			return;
 		}
 		if (round->listings != NULL && !report_listings(round))
 			continue;
-		if (fetch(round))
+		if (!round->is_paced && fetch(round))
 			return;
 		run_jobs(round);
 	}
+	if (round->parts != NULL && v->failed == 0 && start_parts(round))
+		return;
 	wait_while_frozen(round);
 	if (!view_commit(v))
 		end_round(round);

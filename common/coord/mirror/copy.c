@@ -3,6 +3,7 @@
  */
 #include "coord/mirror/copy.h"
 
+#include "exec/exec.h"
 #include "ops/ops.h"
 
 #include <stdio.h>
@@ -63,7 +64,7 @@ int copy_init(struct copy *c, const struct mirror_options *options)
 
 void copy_release(struct copy *c)
 {
-	store_progress_end(c->options->store, &c->progress);
+	progress_release(&c->progress);
 	buf_release(&c->state);
 	buf_release(&c->changes);
 	arena_release(&c->memory);
@@ -111,7 +112,7 @@ static void set_cursor(struct copy *c, struct slice cursor)
 
 static void drop_batch(struct copy *c)
 {
-	store_progress_end(c->options->store, &c->progress);
+	progress_release(&c->progress);
 	buf_clear(&c->changes);
 	arena_empty(&c->memory);
 	c->clears = c->moved = c->failed = false;

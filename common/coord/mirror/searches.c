@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "coord/mirror/hit_check.h"
+#include "exec/exec.h"
 #include "ops/ops.h"
 
 #include <stdio.h>
@@ -173,7 +174,7 @@ static void end_work(struct search *s)
 {
 	if (s->work == NULL)
 		return;
-	store_progress_end(store_of(s), &s->work->progress);
+	progress_release(&s->work->progress);
 	hit_check_release(&s->work->check);
 	buf_release(&s->work->like);
 	free(s->work);
@@ -356,7 +357,7 @@ static void search_again(struct search *s)
 	struct work *w = s->work;
 
 	hit_check_release(&w->check);
-	store_progress_end(store_of(s), &w->progress);
+	progress_release(&w->progress);
 	w->limit = 2 * w->limit + SPARE_HITS;
 	s->state = STATE_RUNS;
 	wake(s->all);

@@ -444,21 +444,30 @@ void primary_die(struct primary *p, const char *reason)
 	primary_fail_pending(p, KV_EIO, why);
 }
 
-int primary_save(struct primary *p)
+static int save_state(struct primary *p)
 {
 	int r = primary_state_save(&p->state, p->fs, p->options.dir);
-	char why[ERR_TEXT_MAX];
 
 	/* What the store keeps back is worth less than a promise. */
 	if (r == KV_EFULL && store_give_room(p->store))
 		r = primary_state_save(&p->state, p->fs, p->options.dir);
+	return r;
+}
+
+int primary_save(struct primary *p)
+{
+	int r = primary_is_stalled(p)
+			? err_set(KV_EUNAVAILABLE, "its disk is stalled")
+			: save_state(p);
+	char why[ERR_TEXT_MAX];
+
 	if (r == 0) {
 		if (p->phase == PRIMARY_SILENT)
 			p->phase = PRIMARY_ACTIVE;
 		return 0;
 	}
 	snprintf(why, sizeof(why), "%s", err_text());
-	if (!primary_passes(r)) {
+	if (!primary_passes(r) && !primary_is_stalled(p)) {
 		primary_die(p, why);
 	} else if (p->phase != PRIMARY_DEAD) {
 		if (p->phase != PRIMARY_SILENT) {
@@ -501,7 +510,10 @@ static void tick(struct replica *r, uint64_t now_ms)
 	struct primary *p = (struct primary *)r;
 
 	p->now = now_ms;
+	primary_mind_disk(p);
 	if (is_ticked(p) && raft_deadline(p->core.raft) <= now_ms) {
+		if (!p->core.leads)
+			primary_suspend(p);
 		primary_note_growth(p);
 		primary_pump(p);
 		raft_tick(p->core.raft, now_ms);
@@ -509,7 +521,7 @@ static void tick(struct replica *r, uint64_t now_ms)
 	}
 	primary_mind_room(p);
 	primary_expire_pending(p);
-	primary_readers_expire(p);
+	primary_readers_tick(p);
 	primary_expire_stage(p);
 	primary_fetch_retry(p);
 	primary_heal(p);
@@ -532,12 +544,13 @@ static uint64_t deadline(const struct replica *r)
 	const struct primary *p = (const struct primary *)r;
 	uint64_t at = UINT64_MAX;
 
-	if (primary_has_steps(p) || primary_has_to_send(p))
+	if (primary_has_steps(p) || primary_has_to_send(p) ||
+	    p->requests.long_has_more)
 		return p->now;
 	if (is_ticked(p))
 		at = raft_deadline(p->core.raft);
-	if (requests_wait(&p->requests) ||
-	    !TAILQ_EMPTY(&p->requests.lists[PENDING_ORPHANED]))
+	if (primary_has_pending(p, PENDING_WAITS) ||
+	    primary_has_pending(p, PENDING_ORPHANED))
 		take_earlier(&at, p->now + PRIMARY_RETRY_MS);
 	if (p->fetch.phase != FETCH_NONE ||
 	    p->admin.command.phase != ADMIN_IDLE ||
@@ -545,7 +558,8 @@ static uint64_t deadline(const struct replica *r)
 		take_earlier(&at, p->now + PRIMARY_RETRY_MS);
 	if (p->heal.busy && primary_takes_part(p) && !p->store_failed)
 		take_earlier(&at, p->heal.next_ms);
-	if (locks_have_work(&p->locks) && primary_takes_part(p))
+	if ((locks_have_work(&p->locks) && primary_takes_part(p)) ||
+	    primary_has_pending(p, PENDING_LONG))
 		take_earlier(&at, p->now + 1);
 	return at;
 }
@@ -587,6 +601,7 @@ static void hear(struct replica *r, uint64_t now_ms, uint64_t id)
 	p->now = now_ms;
 	if (primary_takes_part(p))
 		raft_hear(p->core.raft, now_ms, id);
+	primary_pieces_hear(p, id);
 	primary_fetch_hear(p, id);
 	primary_heal_hear(p, id);
 }
@@ -601,21 +616,39 @@ static void link_lost(struct replica *r, uint64_t now_ms, uint64_t id)
 	primary_admin_link_lost(p, id);
 }
 
+/* On another thread, because a hung disk blocks it. */
+static void run_pulse(void *arg)
+{
+	const struct primary *p = arg;
+
+	primary_state_pulse(p->fs, p->options.dir, &p->pulse_held);
+}
+
+static void end_pulse(void *arg)
+{
+	((struct primary *)arg)->pulsing = false;
+}
+
 /* Soon after each write, so that no copy from before it names the same file. */
 static void pulse(struct primary *p)
 {
 	struct primary_holdings held;
 
-	if (p->now < p->pulse_ms)
+	if (p->now < p->pulse_ms || p->pulsing)
 		return;
 	held = primary_holdings(p);
 	if (store_appended(p->store) == p->pulse_index &&
 	    held.version == p->state.held.version)
 		return;
-	p->state.held = held;
+	p->state.held = p->pulse_held = held;
 	p->pulse_ms = p->now + PULSE_MS;
 	p->pulse_index = store_appended(p->store);
-	primary_state_pulse(p->fs, p->options.dir, &held);
+	p->pulsing = p->events.start_side_job != NULL;
+	if (p->pulsing)
+		p->events.start_side_job(p->events.arg, run_pulse, end_pulse,
+					 p);
+	else
+		run_pulse(p);
 	/* Somebody has deleted it, or put another in its place. */
 	if (!primary_state_stands(&p->state, p->fs, p->options.dir))
 		(void)!primary_save(p);
@@ -678,6 +711,7 @@ static void flushed(struct coord *c, int failed)
 
 	if (p->phase == PRIMARY_DEAD || p->phase == PRIMARY_SWAPPING)
 		return;
+	primary_mind_disk(p);
 	if (failed != 0 && !p->store_failed) {
 		store_failed(p->store, &why);
 		primary_retire(p, true, why);
@@ -842,7 +876,7 @@ int primary_new(struct primary **out, struct store *store,
 	p->fs = options->fs != NULL ? options->fs : fs_posix();
 	p->store = store;
 	p->now = p->started_ms = now_ms;
-	requests_init(&p->requests);
+	executor_init(&p->replica.coord.exec, &primary_executor_ops);
 	locks_init(&p->locks, primary_run_lock, p);
 	r = copy_options(p, options) ? primary_open_state(p)
 				     : err_set(KV_ENOMEM, "out of memory");

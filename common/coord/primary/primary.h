@@ -76,7 +76,8 @@ struct primary_options {
 	/* Bytes proposed but not committed, above which writes are refused as
 	 * KV_EUNAVAILABLE; 0: 64 MiB. */
 	size_t uncommitted_max;
-	size_t piece_bytes; /* of a large entry on its way; 0: 256 KiB */
+	/* Of a large entry or a snapshot on its way; 0: 256 KiB and 1 MiB. */
+	size_t piece_bytes;
 	/* It keeps only the members and locks of a masterless cluster; see
 	 * quorum.h. Tests and simulations lower the next two; 0: default. */
 	bool masterless;
@@ -132,6 +133,10 @@ int primary_quarantine(const char *dir, struct fs *fs, char *path, size_t size);
 int primary_moved(const char *dir, struct fs *fs);
 int primary_survived(const char *dir, struct fs *fs);
 
+/* Whether the node was stopped before it had been added or repaired completely.
+ * False also if that cannot be read. */
+bool primary_was_unsynced(const char *dir, struct fs *fs);
+
 /* ---- questions ---- */
 
 bool primary_leads(const struct primary *p);
@@ -142,6 +147,15 @@ bool primary_is_damaged(const struct primary *p);
 /* It neither votes nor leads until it is repaired: its disk is not the one that
  * made its promises, or has forgotten some. */
 bool primary_is_lost(const struct primary *p);
+/* 0 if its store is a copy of the cluster's, if perhaps an old one: it has
+ * applied the entry that made it a voter, and knows of no removal. Otherwise
+ * KV_EUNAVAILABLE with err_text(). */
+int primary_check_copy(const struct primary *p);
+/* It leads, and the committed members do not include that node. */
+bool primary_has_removed(const struct primary *p, const char *name);
+/* A leader has refused it as no member. That holds until it follows one. */
+void primary_note_removal(struct primary *p);
+bool primary_is_removed(const struct primary *p);
 
 /* What info has as its state: "ok", or what keeps it from taking part fully. */
 const char *primary_state_text(const struct primary *p);

@@ -197,7 +197,9 @@ void primary_promote(struct primary *p)
 {
 	const struct members *list = primary_members(p);
 
-	if (!p->core.leads || p->now < p->admin.promote_ms)
+	/* Between long writes there may be only one iteration to do it in. */
+	if (!p->core.leads || p->now < p->admin.promote_ms ||
+	    primary_is_busy(p))
 		return;
 	p->admin.promote_ms = p->now + PROMOTE_MS;
 	for (unsigned i = 0; i < list->n; i++)
@@ -483,7 +485,7 @@ void primary_resign(struct replica *r)
 		transfer(p, heir, true);
 }
 
-void primary_yield(struct primary *p)
+void primary_yield(struct primary *p, const char *trouble)
 {
 	const struct member *heir =
 		members_find(primary_members(p), primary_heir(p, true));
@@ -491,8 +493,8 @@ void primary_yield(struct primary *p)
 	if (heir == NULL || p->admin.command.phase != ADMIN_IDLE)
 		return;
 	primary_say(p,
-		    "this node's disk is full: transferring leadership to '%s'",
-		    heir->name);
+		    "this node's disk is %s: transferring leadership to '%s'",
+		    trouble, heir->name);
 	transfer(p, heir, false);
 }
 

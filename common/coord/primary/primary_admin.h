@@ -64,8 +64,8 @@ void primary_promote(struct primary *p);
  * KV_ECONDITION, KV_EUNAVAILABLE: not now. */
 int primary_replace(struct primary *p, struct member *m);
 /* Hands over to a node whose disk has room, unless a command is being carried
- * out. */
-void primary_yield(struct primary *p);
+ * out. `trouble` is for the log: "full", "stalled". */
+void primary_yield(struct primary *p, const char *trouble);
 /* Once its list of one member is committed, it is a cluster like any other. */
 void primary_end_alone(struct primary *p);
 

@@ -10,6 +10,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#define SAVE_MAX_MS 30000u
+
 void primary_tell_progress(struct primary *p)
 {
 	if (p->replica.coord.revealed == p->core.told_revealed &&
@@ -201,6 +203,8 @@ static void change_role(struct primary *p, const struct raft_action *action)
 	p->core.role = action->role;
 	p->core.term = action->term;
 	p->core.leader = action->leader;
+	if (action->leader != 0)
+		p->members.removed = false;
 	if (action->role == RAFT_LEADER && !p->core.leads && !p->store_failed)
 		step_up(p);
 	if (p->core.leader != before) {
@@ -347,11 +351,17 @@ static void store_entries(struct primary *p, uint64_t first, uint64_t count)
 
 static void save(struct primary *p, const struct raft_action *action)
 {
+	/* p->now stands still during an event, and the wall clock may jump. */
+	uint64_t began = p->events.wall_ms(p->events.arg), took;
+
 	p->state.term = action->term;
 	p->state.vote = action->vote;
 	p->state.vote_dir_id = action->vote_dir_id;
 	(void)primary_save(
 		p); /* or it takes no part, for a while or for good */
+	took = p->events.wall_ms(p->events.arg) - began;
+	if (took <= SAVE_MAX_MS)
+		raft_saved(p->core.raft, took);
 }
 
 /* Who is right is for people to say: both go on with what they have, and
@@ -400,7 +410,7 @@ static void perform(struct primary *p, const struct raft_action *action)
 		change_role(p, action);
 		break;
 	case RAFT_FETCH:
-		primary_fetch_begin(p, action->leader, action->index);
+		primary_fetch_begin(p, action->leader);
 		break;
 	case RAFT_MEMBERS:
 		primary_adopt(p, action->members->index);
@@ -425,6 +435,9 @@ void primary_pump(struct primary *p)
 /* What could make this node vote, for itself or another, who may not. */
 static bool asks_too_much(const struct primary *p, const struct raft_message *m)
 {
+	if (primary_is_stalled(p))
+		return m->kind != RAFT_APPEND && m->kind != RAFT_APPEND_REPLY &&
+		       m->kind != RAFT_SNAPSHOT;
 	if (m->kind == RAFT_PREVOTE || m->kind == RAFT_VOTE)
 		return !primary_may_vote_for(p, m) || primary_hears_out(p);
 	return m->kind == RAFT_TIMEOUT_NOW && !primary_may_stand(p);
@@ -461,6 +474,7 @@ void primary_receive_message(struct primary *p, struct slice frame)
 	if (m->term > p->core.term) {
 		primary_note_growth(p);
 		primary_pump(p);
+		primary_suspend(p);
 	}
 	if (m->kind == RAFT_APPEND && m->term >= p->core.term) {
 		p->core.heard_ms = p->now;

@@ -262,10 +262,12 @@ static int check_member(const struct primary *p, const struct peer_hello *hello)
 {
 	const struct member *m =
 		members_find_name(primary_members(p), hello->name);
+	bool was_member = member_id_is_of(hello->id, hello->name) &&
+			  primary_has_removed(p, hello->name);
 
 	if (m == NULL && (p->core.leads || hello->cluster_id == 0) &&
 	    p->state.id != 0)
-		return err_set(KV_EPERM,
+		return err_set(was_member ? KV_ENOTFOUND : KV_EPERM,
 			       "'%s' is not a member of the cluster; add it "
 			       "with 'kv-cluster add'",
 			       hello->name);

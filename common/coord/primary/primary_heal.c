@@ -234,6 +234,10 @@ void primary_heal(struct primary *p)
 	struct heal *h = &p->heal;
 	const struct member *to;
 
+	if (h->repair.kind == FRAME_REPAIR && !primary_is_busy(p)) {
+		primary_serve_repair(p, &h->repair);
+		h->repair = (struct frame){0};
+	}
 	if (!primary_takes_part(p) || p->store_failed || p->state.loss != 0) {
 		h->busy = false;
 		return;
@@ -557,6 +561,10 @@ void primary_serve_repair(struct primary *p, const struct frame *f)
 
 	if (!p->core.leads || !primary_takes_part(p))
 		return;
+	if (primary_is_busy(p)) { /* it may be so each time that it is asked */
+		p->heal.repair = *f;
+		return;
+	}
 	m = members_find(primary_members(p), f->repair.node);
 	if (m == NULL || m->id == p->state.id ||
 	    (m->voter && m->dir_id != f->repair.dir_id) ||

@@ -33,9 +33,10 @@ struct heal {
 	/* Damage that there was when this round began; and one that ended. */
 	uint64_t round_items, round_entry;
 	uint64_t vain_items, vain_entry;
-	struct buf answer; /* waits until it can be taken */
-	uint64_t first;	   /* entry that its sender may have */
-	uint64_t asked_ms; /* when it asked to be filled anew */
+	struct buf answer;   /* waits until it can be taken */
+	uint64_t first;	     /* entry that its sender may have */
+	uint64_t asked_ms;   /* when it asked to be repaired */
+	struct frame repair; /* a peer's request that met a long write */
 };
 
 /* Asks for what is damaged, if it is time to; at least at its deadline. */

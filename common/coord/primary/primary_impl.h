@@ -60,6 +60,24 @@ enum primary_phase {
 	PRIMARY_DEAD,	  /* it takes no part until the server is restarted */
 };
 
+/* See primary_disk.c. Each state leads to the next, or back to the first. */
+enum disk_state { DISK_OK, DISK_STALLED, DISK_SUSPENDED };
+
+/* An empty entry by which a stalled leader times the others' disks. */
+struct disk_probe {
+	uint64_t index; /* 0: not appended yet */
+	uint64_t began_ms;
+	uint64_t yield_ms; /* when to hand over; 0: not committed yet */
+};
+
+struct primary_disk {
+	enum disk_state state;
+	bool waits;	   /* for a sync, at the last check; */
+	uint64_t durable;  /* the log has been durable up to here */
+	uint64_t since_ms; /* since then */
+	struct disk_probe probe;
+};
+
 struct primary {
 	struct replica replica; /* first: calls come with a pointer to it */
 	struct primary_options options; /* texts are ours */
@@ -70,6 +88,8 @@ struct primary {
 	uint64_t now;
 	uint64_t started_ms;
 	uint64_t pulse_ms, pulse_index; /* kv.pulse: when next; as of when */
+	bool pulsing;			/* a job is writing it, */
+	struct primary_holdings pulse_held; /* with these */
 
 	enum primary_phase phase;
 	uint64_t save_ms;  /* silent: when saving is tried again, */
@@ -93,6 +113,7 @@ struct primary {
 		uint64_t short_ms; /* since when too few seem to have any; 0:
 				    * they do */
 	} room;
+	struct primary_disk disk;
 	struct clock clock;
 	struct locks locks;  /* of a leader, */
 	uint64_t locks_term; /* in that term; 0: none */
@@ -161,6 +182,18 @@ static inline bool primary_passes(int r)
 void primary_mind_room(struct primary *p);
 /* The reply says that the disk is full, and a node with room may lead soon. */
 bool primary_seeks_room(struct primary *p, const struct reply *reply);
+
+/* ---- primary_disk.c ---- */
+
+static inline bool primary_is_stalled(const struct primary *p)
+{
+	return p->disk.state != DISK_OK;
+}
+/* Detects a stall or its end, and makes a stalled leader hand over. */
+void primary_mind_disk(struct primary *p);
+/* To be called before an event that would make the core save a new term. Does
+ * nothing unless the disk is stalled. */
+void primary_suspend(struct primary *p);
 
 /* ---- primary_clock.c ---- */
 

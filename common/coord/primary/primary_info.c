@@ -50,8 +50,12 @@ const char *primary_state_text(const struct primary *p)
 		return "store failed";
 	if (p->phase == PRIMARY_SWAPPING || p->state.emptying)
 		return "replacing its store";
+	if (p->members.removed)
+		return "removed";
 	if (p->state.loss != 0)
 		return primary_loss_text(p->state.loss);
+	if (p->disk.state == DISK_SUSPENDED)
+		return "disk stalled";
 	if (p->members.nknown == 0)
 		return "waiting to be added";
 	if (p->fetch.phase != FETCH_NONE)
@@ -180,6 +184,8 @@ static void add_lines(struct primary *p, struct info_lines *l)
 	add_log(p, l);
 	add_members(p, l);
 	info_add_number(l, "lock_waiters", p->locks.waiters.count);
+	info_add_number(l, "long_transactions",
+			p->replica.coord.exec.long_txns.count);
 }
 
 void primary_reply_info(struct primary *p, const struct request *req,

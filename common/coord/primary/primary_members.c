@@ -154,6 +154,47 @@ bool primary_is_voter(const struct primary *p)
 	return self != NULL && self->voter && self->dir_id == p->state.dir_id;
 }
 
+int primary_check_copy(const struct primary *p)
+{
+	uint64_t index;
+	const struct member *self =
+		members_find(primary_committed_members(p, &index), p->state.id);
+
+	if (p->members.removed)
+		return err_set(KV_EUNAVAILABLE,
+			       "this node was removed from "
+			       "the cluster: use another node");
+	if (p->state.loss != 0 || p->state.emptying || index == 0 ||
+	    self == NULL || !self->voter || self->dir_id != p->state.dir_id)
+		return err_set(KV_EUNAVAILABLE,
+			       "this node is being synchronised: try again, or "
+			       "use another node");
+	return 0;
+}
+
+/* A repair removes its node for a moment. */
+bool primary_has_removed(const struct primary *p, const char *name)
+{
+	return p->core.leads && p->admin.command.phase == ADMIN_IDLE &&
+	       members_find_name(primary_members(p), name) == NULL &&
+	       primary_list_is_committed(p);
+}
+
+bool primary_is_removed(const struct primary *p)
+{
+	return p->members.removed;
+}
+
+/* A deposed leader may not know a new member, which then has another leader. */
+void primary_note_removal(struct primary *p)
+{
+	if (p->members.removed || p->core.leader != 0 || !is_from_the_log(p))
+		return;
+	p->members.removed = true;
+	primary_say(p, "this node was removed from the cluster: stop it, or "
+		       "add it again with 'kv-cluster add'");
+}
+
 void primary_lose(struct primary *p, enum primary_loss loss, const char *fmt,
 		  ...)
 {

@@ -31,6 +31,7 @@ struct membership {
 	uint64_t strangers[MEMBERS_MAX];
 	unsigned nstrangers;
 	struct members peers; /* all that it may have to talk to */
+	bool removed;	      /* see primary_note_removal() */
 	bool moved;	      /* the owner is to be told them */
 };
 

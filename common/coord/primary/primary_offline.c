@@ -91,6 +91,27 @@ int primary_survived(const char *dir, struct fs *fs)
 	return r == 0 ? save_with_pulse(&state, fs, dir) : r;
 }
 
+bool primary_was_unsynced(const char *dir, struct fs *fs)
+{
+	const struct store_options options = {
+		.fs = fs, .read_only = true, .replicated = true};
+	const struct member *self = NULL;
+	struct primary_state state;
+	struct members_at known;
+	struct store *store;
+	struct slice value;
+
+	if (primary_state_load(&state, fs, dir) != 0 || state.began ||
+	    store_open(&store, dir, &options) != 0)
+		return false;
+	if (store_system_get(store, slice_str(PRIMARY_MEMBERS_KEY), &value) ==
+		    0 &&
+	    members_at_decode(value, &known) == 0)
+		self = members_find(&known.list, state.id);
+	(void)!store_close(store);
+	return self == NULL || !self->voter;
+}
+
 int primary_quarantine(const char *dir, struct fs *fs, char *path, size_t size)
 {
 	struct primary_state state = {0};

@@ -14,6 +14,7 @@
 #define ITERATION_BYTES ((size_t)4 << 20)
 
 #define PROBE_MS 200u
+#define SIGN_OF_LIFE_MS 50u
 #define STAGE_IDLE_MS 30000u
 
 static size_t piece_bytes(const struct primary *p)
@@ -205,6 +206,18 @@ void primary_send_sign_of_life(struct primary *p)
 {
 	if (primary_protocol(p) >= PROTOCOL_PIECES && p->core.leader != 0)
 		acknowledge(p, p->core.leader, 0, 0);
+}
+
+/* A leader that hears nothing for an election timeout sends its entries again,
+ * which on a slow link would queue them faster than they arrive. */
+void primary_pieces_hear(struct primary *p, uint64_t id)
+{
+	if (id != p->core.leader || p->now < p->pieces.sign_ms ||
+	    !primary_takes_part(p) || primary_is_stalled(p) ||
+	    p->store_failed || p->state.loss != 0)
+		return;
+	p->pieces.sign_ms = p->now + SIGN_OF_LIFE_MS;
+	primary_send_sign_of_life(p);
 }
 
 void primary_expire_stage(struct primary *p)

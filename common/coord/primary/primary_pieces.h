@@ -34,6 +34,7 @@ struct pieces {
 	struct store_log_stage stage;
 	uint64_t from, number;
 	uint64_t staged_ms; /* when the last piece came */
+	uint64_t sign_ms;   /* no sign of life for a partial frame before */
 };
 
 /* Entries of more bytes than this are sent in pieces, and alone. */
@@ -53,6 +54,8 @@ void primary_take_piece(struct primary *p, const struct frame *f);
 void primary_take_piece_ack(struct primary *p, const struct frame *f);
 /* Tells the leader that this node is alive, though it cannot answer now. */
 void primary_send_sign_of_life(struct primary *p);
+/* Part of a frame from that node has arrived. */
+void primary_pieces_hear(struct primary *p, uint64_t id);
 /* Frees an entry that nobody has continued or appended for a while. */
 void primary_expire_stage(struct primary *p);
 

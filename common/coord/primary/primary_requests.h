@@ -1,23 +1,22 @@
 /*
- * primary_requests.h - requests that wait for a leader, or for its answer.
+ * primary_requests.h - where and when a request runs. primary_requests.c runs
+ * it at once if it can. Otherwise primary_pending.c keeps it: it waits for a
+ * leader, for its answer, for the store or for earlier requests.
  *
- * They are tasks (coord/task.h), encoded only to be forwarded. Those that wait
- * stand in the order in which they came, and nothing overtakes them. A leader's
- * answer that it does not lead, or cannot now, puts a request back into its
- * place; so does the loss of the leader with what can be asked again: reads,
- * and writes that are done once. Of any other write nobody knows then what
- * became of it.
+ * Pending requests (exec/executor.h) are encoded only to be forwarded. Each is
+ * in the stream of its connection, which decides when it may start
+ * (exec/order.h). The ID of a forwarded request names that stream, so
+ * the leader keeps the order as well.
  *
- * Requests that spread are answered here, by a node that does
- * not lead, too. It asks the leader only how long its log is, which the leader
- * tells once it knows that it still led; and when this node has applied as
- * much, it knows all that was acknowledged before the request came.
+ * A request is retried if the leader answers that it does not lead, or cannot
+ * now. After the loss of the leader, reads and idempotent writes are retried
+ * too. The outcome of any other write is unknown then, and it is fenced off
+ * (coord/forward/fence.h).
  *
- * A request that the store pauses is kept here if its caller cannot keep it
- * (txn/progress.h). Later requests of its stream wait for it; others do not.
- * The ID of a forwarded request names the stream: see FORWARD_STREAM_SHIFT.
- *
- * So is one that has to wait for a long write or a rollback (primary_steps.h).
+ * Requests that spread are answered here, by a node that does not lead, too. It
+ * asks the leader only how long its log is, which the leader tells once it
+ * knows that it still led; and when this node has applied as much, it knows all
+ * that was acknowledged before the request came.
  *
  * Scans that may be stale stay here, too, when they meet damage: their cursors
  * name snapshots of this node's store, which no other node knows.
@@ -25,6 +24,7 @@
 #ifndef REPLICA_PRIMARY_REQUESTS_H
 #define REPLICA_PRIMARY_REQUESTS_H
 
+#include "coord/forward/fence.h"
 #include "coord/primary/primary.h"
 
 #include <sys/queue.h>
@@ -38,34 +38,17 @@
 #define FORWARD_HANG_UP 6u
 #define PROTOCOL_HANG_UP 6u
 
-struct pending;
-TAILQ_HEAD(pending_list, pending);
-
-enum pending_state {
-	PENDING_WAITS,	  /* in order of ids */
-	PENDING_SENT,	  /* to the leader */
-	PENDING_ORPHANED, /* to one that leads no more; it may still answer */
-	PENDING_BEHIND,	  /* until this node has applied enough to answer it */
-	PENDING_MENDS,	  /* until the damage that it met here has healed */
-	/* The store has paused it, or an earlier request of its stream. These
-	 * lists are a hash table by stream, each in order of arrival. */
-	PENDING_PAUSED,
-	PENDING_STATES = PENDING_PAUSED + 61
-};
-
 struct requests {
-	struct pending_list lists[PENDING_STATES];
-	uint64_t next_id;
-	size_t bytes;	   /* of all of them */
-	size_t largest;	   /* of one of them, which does not count */
-	bool blocked;	   /* a paused one waits while the store is busy */
-	uint64_t retry_ms; /* when those that wait are tried again, */
-	bool at_once;	   /* if not in this turn */
-	size_t paused;	   /* in all lists from PENDING_PAUSED on */
-	/* Of primary_resume_paused(), which takes the lists in turn. */
-	uint64_t round, work;
-	unsigned last_list;
+	struct fences fences; /* of the requests that peers forward */
+	uint32_t epoch;	      /* of those that this node forwards */
+	uint64_t last_attempt;
+	bool blocked;	    /* one waits while the store is busy */
+	bool long_has_more; /* a long one's next step is due at once */
+	uint64_t retry_ms;  /* when those that wait are tried again, */
+	bool at_once;	    /* if not in this turn */
 };
+
+extern const struct executor_ops primary_executor_ops;
 
 /* Where a request comes from decides whether it may wait here. */
 enum origin {
@@ -77,25 +60,51 @@ enum origin {
 /* Carries the request out, has it carried out, or keeps it. */
 void primary_submit(struct coord *c, const struct request *req,
 		    coord_reply_fn *fn, void *arg);
+void primary_dispatch(struct primary *p, enum origin from,
+		      const struct request *req, coord_reply_fn *fn, void *arg);
 void primary_refuse(const struct request *req, coord_reply_fn *fn, void *arg,
 		    int code, const char *fmt, ...)
 	__attribute__((format(printf, 5, 6)));
+
+/* Delivers the reply of a long transaction, as if it had run at once. */
+void primary_conclude(struct primary *p, enum origin from,
+		      const struct request *req, struct reply *reply,
+		      coord_reply_fn *fn, void *arg);
+
+/* Whether this node answers it, even as a follower. */
+bool request_is_stale_read(const struct request *req);
 
 static inline bool request_stays(const struct request *req)
 {
 	return req->op == OP_SCAN && req->stale_ok;
 }
 
-void requests_init(struct requests *r);
-static inline bool requests_wait(const struct requests *r)
-{
-	return !TAILQ_EMPTY(&r->lists[PENDING_WAITS]);
-}
+/* Whether a request is in that state. */
+bool primary_has_pending(const struct primary *p, enum pending_state state);
 /* Something has changed: those that wait are tried again in this turn. */
 static inline void requests_retry(struct requests *r)
 {
 	r->at_once = true;
 }
+
+/* ---- for primary_dispatch() ---- */
+
+/* Whether the request has to queue after others of its stream. */
+bool primary_must_queue(const struct primary *p, const struct request *req,
+			coord_reply_fn *fn);
+void primary_queue(struct primary *p, const struct request *req,
+		   coord_reply_fn *fn, void *arg);
+/* Keeps a client's request until it can be forwarded, or run here. */
+void primary_wait(struct primary *p, const struct request *req,
+		  coord_reply_fn *fn, void *arg);
+/* Keeps a forwarded request that the leader cannot run for the moment: were it
+ * refused, the next one of its stream would overtake it. False: it is no such
+ * request, or has waited long enough. */
+bool primary_defer(struct primary *p, const struct request *req,
+		   coord_reply_fn *fn, void *arg);
+
+/* ---- events ---- */
+
 void primary_drain(struct primary *p);
 /* Carries out those that were behind and are not any more. */
 void primary_catch_up(struct primary *p);

@@ -123,7 +123,7 @@ static void lead_with_room(struct primary *p, bool full)
 	    !is_majority(&rooms, rooms.with_room))
 		return;
 	p->room.yield_ms = p->now + YIELD_MS;
-	primary_yield(p);
+	primary_yield(p, "full");
 }
 
 void primary_mind_room(struct primary *p)

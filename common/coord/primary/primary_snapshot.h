@@ -23,7 +23,7 @@ struct snapshot_in {
 	struct import_job *job; /* under way: it has the import; or NULL */
 };
 
-void primary_fetch_begin(struct primary *p, uint64_t source, uint64_t index);
+void primary_fetch_begin(struct primary *p, uint64_t source);
 void primary_fetch_chunk(struct primary *p, const struct frame *f);
 /* The source cannot answer any more: it is asked again with the next tick. */
 void snapshot_in_link_lost(struct snapshot_in *s, uint64_t source);
@@ -36,7 +36,8 @@ void primary_swap(struct primary *p);
 /* See replica_set_store(). */
 void primary_set_store(struct replica *r, struct store *store);
 
-/* A snapshot that another node reads from this one. */
+/* A snapshot that another node reads from this one, and then the log after it.
+ */
 struct snapshot_reader {
 	uint64_t snapshot; /* 0: free */
 	uint64_t id;	   /* of the node */
@@ -45,6 +46,7 @@ struct snapshot_reader {
 	bool done;
 	bool lacking; /* that piece cannot be read yet: something is damaged */
 	uint64_t used_ms;
+	uint64_t least_lag; /* in entries, since it installed the snapshot */
 	struct store_snapshot *snap;
 	struct buf last;
 };
@@ -59,7 +61,8 @@ struct snapshots_out {
 };
 
 void primary_serve_fetch(struct primary *p, const struct frame *f);
-void primary_readers_expire(struct primary *p);
+/* Ends the readers that are done or gone, and retains the log for the rest. */
+void primary_readers_tick(struct primary *p);
 /* All of them: the store goes. */
 void primary_readers_end(struct primary *p);
 /* Something has healed. */

@@ -10,6 +10,7 @@
 #include "coord/primary/primary_impl.h"
 
 #include "base/err.h"
+#include "store/memory.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,6 +24,7 @@ struct import_job {
 	struct primary *primary; /* not for the other thread */
 	bool wanted;		 /* the fetch has not ended since */
 	struct fs *fs;
+	struct memory_budget *memory; /* or NULL */
 	const char *dir;
 	struct store_import *import; /* NULL: it is the first piece */
 	struct buf items;
@@ -59,18 +61,16 @@ void snapshot_in_link_lost(struct snapshot_in *s, uint64_t source)
 		s->asked_ms = s->repeats = 0;
 }
 
-void primary_fetch_begin(struct primary *p, uint64_t source, uint64_t index)
+void primary_fetch_begin(struct primary *p, uint64_t source)
 {
 	struct snapshot_in *f = &p->fetch;
 
 	if (p->store_failed || p->core.leads || p->now < f->pause_ms ||
 	    f->job != NULL)
 		return;
-	/* One that is under way, or about to be put in place, will do, unless
-	 * it ends too early. */
+	/* The source retains the log after a snapshot that is under way. */
 	if (f->phase == FETCH_COMPLETE ||
-	    (f->phase == FETCH_ASKS && f->source == source &&
-	     (f->snapshot == 0 || f->index >= index)))
+	    (f->phase == FETCH_ASKS && f->source == source))
 		return;
 	snapshot_in_end(f);
 	f->phase = FETCH_ASKS;
@@ -89,7 +89,7 @@ static void give_up(struct primary *p)
 static void run_job(void *arg)
 {
 	struct import_job *job = arg;
-	struct store_options options = {.fs = job->fs};
+	struct store_options options = {.fs = job->fs, .memory = job->memory};
 	int r = 0;
 
 	if (buf_failed(&job->items))
@@ -141,6 +141,7 @@ static void take_piece(struct primary *p, const struct frame *chunk)
 		.primary = p,
 		.wanted = true,
 		.fs = p->fs,
+		.memory = store_memory_budget(p->store),
 		.dir = p->options.dir,
 		.import = f->import,
 		.last = chunk->chunk.flags & CHUNK_DONE,

@@ -2,14 +2,18 @@
  * primary_snapshot_out.c - a snapshot goes out, piece by piece.
  *
  * The reader asks for one piece after the other. The last one is kept, so that
- * it can be asked for again when a link was lost. Nobody has to say that he is
- * done: a snapshot that nobody asked about for a while ends. But with the last
- * piece the store is free to remove what it had kept for it.
+ * it can be asked for again when a link was lost.
+ *
+ * The log after the snapshot is retained until the reader has caught up, or it
+ * would need another snapshot as soon as it had this one. Retention ends early
+ * if for IDLE_MS the reader is silent or does not gain on the writers.
  *
  * What is damaged is not sent. The piece then waits until it has healed, and
  * goes out by itself.
  */
 #include "coord/primary/primary_impl.h"
+
+#include <sys/param.h>
 
 /* One piece of a snapshot. */
 #define PIECE_MAX ((size_t)1 << 20)
@@ -32,11 +36,54 @@ void primary_readers_end(struct primary *p)
 		end(p, &p->snapshots.readers[i]);
 }
 
-void primary_readers_expire(struct primary *p)
+static const struct raft_peer_status *find_peer(const struct raft_status *s,
+						uint64_t id)
 {
-	for (unsigned i = 0; i < SNAPSHOT_READERS; i++)
-		if (p->snapshots.readers[i].used_ms + IDLE_MS <= p->now)
-			end(p, &p->snapshots.readers[i]);
+	for (unsigned i = 0; i < s->npeers; i++)
+		if (s->peers[i].id == id)
+			return &s->peers[i];
+	return NULL;
+}
+
+/* The first entry that the reader still needs; 0: it needs nothing more. */
+static uint64_t track(struct primary *p, struct snapshot_reader *r)
+{
+	const struct raft_peer_status *peer;
+	struct raft_status status;
+	uint64_t lag;
+
+	raft_status(p->core.raft, &status);
+	peer = find_peer(&status, r->id);
+	if (peer == NULL || peer->current)
+		return 0;
+	lag = status.last - peer->match;
+	if (peer->match < r->index) {
+		if (p->core.leads && peer->active && !peer->full)
+			r->used_ms = p->now;
+	} else if (lag < r->least_lag) {
+		r->least_lag = lag;
+		r->used_ms = p->now;
+	}
+	return p->now < r->used_ms + IDLE_MS ? MAX(r->index, peer->match) + 1
+					     : 0;
+}
+
+void primary_readers_tick(struct primary *p)
+{
+	uint64_t first = 0;
+
+	if (p->store == NULL || p->phase == PRIMARY_DEAD)
+		return;
+	for (unsigned i = 0; i < SNAPSHOT_READERS; i++) {
+		struct snapshot_reader *r = &p->snapshots.readers[i];
+		uint64_t needs = r->snapshot != 0 ? track(p, r) : 0;
+
+		if (needs == 0)
+			end(p, r);
+		else if (first == 0 || needs < first)
+			first = needs;
+	}
+	store_log_retain(p->store, first);
 }
 
 static struct snapshot_reader *find(struct primary *p, uint64_t snapshot)
@@ -47,11 +94,24 @@ static struct snapshot_reader *find(struct primary *p, uint64_t snapshot)
 	return NULL;
 }
 
+/* An offer may reach a node after it has installed an earlier snapshot. */
+static bool log_suffices(const struct primary *p, uint64_t id)
+{
+	const struct raft_peer_status *peer;
+	struct raft_status status;
+
+	raft_status(p->core.raft, &status);
+	peer = find_peer(&status, id);
+	return p->core.leads && peer != NULL && !peer->needs_snapshot;
+}
+
 /* What the reader had before is of no use to it any more. */
 static struct snapshot_reader *begin(struct primary *p, uint64_t id)
 {
 	struct snapshot_reader *r;
 
+	if (log_suffices(p, id))
+		return NULL;
 	for (unsigned i = 0; i < SNAPSHOT_READERS; i++)
 		if (p->snapshots.readers[i].id == id)
 			end(p, &p->snapshots.readers[i]);
@@ -64,6 +124,7 @@ static struct snapshot_reader *begin(struct primary *p, uint64_t id)
 	r->snapshot = primary_mix(p->options.seed + ++p->snapshots.begun) | 1;
 	r->id = id;
 	r->piece = 0;
+	r->least_lag = UINT64_MAX;
 	r->done = false;
 	r->lacking = true;
 	return r;
@@ -74,11 +135,13 @@ static struct snapshot_reader *begin(struct primary *p, uint64_t id)
 static bool make_piece(struct primary *p, struct snapshot_reader **r)
 {
 	struct snapshot_reader *reader = *r;
+	size_t max = p->options.piece_bytes != 0 ? p->options.piece_bytes
+						 : PIECE_MAX;
 	int e;
 
 	buf_clear(&reader->last);
-	e = store_snapshot_next(p->store, reader->snap, PIECE_MAX,
-				&reader->last, &reader->done);
+	e = store_snapshot_next(p->store, reader->snap, max, &reader->last,
+				&reader->done);
 	/* Damage that has no name cannot heal before its segment has a new
 	 * index, and that may be waiting for the snapshot to end. */
 	reader->lacking =

@@ -3,7 +3,10 @@
  */
 #include "coord/primary/primary_impl.h"
 
+#include "exec/exec.h"
 #include "ops/ops.h"
+
+#include <assert.h>
 
 /* A long write that gets no nearer to its commit for this long is hidden no
  * more: on full disks, the commit may need the work that it holds up. */
@@ -18,7 +21,7 @@ bool primary_is_busy(const struct primary *p)
 bool primary_blocks(const struct primary *p, const struct request *req)
 {
 	if (!primary_is_busy(p))
-		return false;
+		return long_txns_block(&p->replica.coord.exec.long_txns, req);
 	return !request_traits(req)->looks_up || p->core.rising ||
 	       !store_log_is_settled(p->store) ||
 	       (p->core.leads && req->source.stream == p->steps.stream);
@@ -42,34 +45,42 @@ static void send_reply(struct primary *p)
 	store_step_forget(p->store);
 }
 
+void primary_begin_write(struct primary *p, const struct request *req,
+			 coord_reply_fn *fn, void *arg)
+{
+	struct primary_steps *x = &p->steps;
+
+	assert(!x->writes && x->write.fn == NULL);
+	x->writes = true;
+	x->stream = req->source.stream;
+	x->op = req->op;
+	x->once = req->once.client.len != 0;
+	x->appended = store_appended(p->store);
+	x->answered = fn == NULL;
+	x->write = (struct task){.fn = fn, .arg = arg};
+}
+
 bool primary_execute(struct primary *p, const struct request *req,
 		     struct reply *reply, coord_reply_fn *fn, void *arg)
 {
 	struct primary_steps *x = &p->steps;
 	struct request stepped;
 
-	if (request_traits(req)->reads_only &&
-	    (req->op != OP_COMMAND || request_traits(req)->looks_up)) {
-		store_execute(p->store, req, reply);
+	if (request_traits(req)->reads_only) {
+		(void)store_execute_short(p->store, req, reply);
 		return true;
 	}
 	send_reply(p);
 	stepped = *req;
 	stepped.in_steps = true;
-	store_execute(p->store, &stepped, reply);
-	if (!reply->unfinished || reply->paused)
+	if (!store_execute_short(p->store, &stepped, reply) ||
+	    !reply->unfinished || reply->paused)
 		return true;
-	x->writes = true;
-	x->stream = req->source.stream;
-	x->op = req->op;
-	x->once = req->once.client.len != 0;
-	x->appended = store_appended(p->store);
-	x->answered = req->op == OP_COMMAND && !request_is_list(req) &&
-		      !reply->detached;
-	if (!x->answered) {
-		x->write = (struct task){.fn = fn, .arg = arg};
+	if (req->op != OP_COMMAND || request_is_list(req)) {
+		primary_begin_write(p, req, fn, arg);
 		return false;
 	}
+	primary_begin_write(p, req, NULL, NULL);
 	/* A command has written its reply, which belongs to its connection. */
 	reply->unfinished = false;
 	reply->wrote = true;
@@ -150,11 +161,23 @@ static void unwind(struct primary *p)
 		primary_give_up(p);
 }
 
+static void step_long(struct primary *p)
+{
+	struct executor *e = &p->replica.coord.exec;
+	size_t waiting = store_waiting(p->store);
+
+	p->requests.long_has_more = executor_step(e, p->now);
+	if (store_waiting(p->store) > waiting && !p->steps.writes)
+		p->core.new_bytes += store_waiting(p->store) - waiting;
+	e->due |= e->fetcher.first != NULL;
+}
+
 void primary_step(struct primary *p)
 {
 	struct primary_steps *x = &p->steps;
 	bool busy;
 
+	p->requests.long_has_more = false;
 	if (p->store == NULL || p->phase == PRIMARY_DEAD)
 		return;
 	x->work = store_step_work(p->store);
@@ -167,6 +190,7 @@ void primary_step(struct primary *p)
 	if (store_log_hides(p->store) && p->now >= x->moved_ms + HIDE_MS)
 		store_log_reveal(p->store);
 	send_reply(p);
+	step_long(p);
 	if (p->core.rising)
 		primary_rise(p);
 	/* Also while the node is silent, an entry is not left half applied. */
@@ -182,7 +206,7 @@ void primary_step(struct primary *p)
 	primary_readers_begin(p);
 	if (p->requests.blocked && !busy) {
 		p->requests.blocked = false;
-		p->replica.coord.due = true;
+		executor_unblock(&p->replica.coord.exec);
 		/* Before the next long entry; a leader's would be among them.
 		 */
 		if (!p->core.leads)

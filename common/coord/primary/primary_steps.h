@@ -30,8 +30,12 @@ struct primary_steps {
 	uint64_t appended; /* the length of the log before it */
 };
 
-/* As store_execute(), on a leader. False: the request is a long write, and `fn`
- * gets its reply later. */
+/* The store applies the request's record in steps; `fn` gets the result. */
+void primary_begin_write(struct primary *p, const struct request *req,
+			 coord_reply_fn *fn, void *arg);
+
+/* As store_execute_short(), on a leader. False: the request is a long write,
+ * and `fn` gets its reply later. */
 bool primary_execute(struct primary *p, const struct request *req,
 		     struct reply *reply, coord_reply_fn *fn, void *arg);
 
@@ -42,7 +46,7 @@ bool primary_has_steps(const struct primary *p);
 
 /* Only lookups may use the store now, if anything. */
 bool primary_is_busy(const struct primary *p);
-/* Whether the request has to wait for that to end. */
+/* Whether the request has to wait for that to end, or for reserved keys. */
 bool primary_blocks(const struct primary *p, const struct request *req);
 /* Whether long work has made progress lately: nobody should give up on it. */
 bool primary_advances(const struct primary *p);

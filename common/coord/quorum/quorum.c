@@ -722,10 +722,13 @@ static void link_lost(struct replica *r, uint64_t now_ms, uint64_t id)
 {
 	struct quorum *q = (struct quorum *)r;
 
-	for (unsigned i = 0; i < q->group.members.n; i++)
-		if (q->group.members.list[i].id == id)
-			q->links.peers[i].up = false;
 	q->now = now_ms;
+	for (unsigned i = 0; i < q->group.members.n; i++) {
+		if (q->group.members.list[i].id != id)
+			continue;
+		q->links.peers[i].up = false;
+		quorum_sweep_link_lost(q, i);
+	}
 	replica_link_lost(inner(r), now_ms, id);
 	/* What was asked of it is asked of others. */
 	quorum_restart_rounds(q);

@@ -3,14 +3,14 @@
  * event loop.
  *
  * Before an operation, a message or a range of anti-entropy reads items, those
- * that are on disk only are given to the fetcher (store/fetch.h). The work
+ * that are on disk only are given to the fetcher (exec/fetch.h). The work
  * waits until they have been read, once; what was evicted again meanwhile
  * blocks. Setting a message aside is safe, because messages may be late or lost
  * anyway.
  */
 #include "coord/quorum/quorum_impl.h"
 
-#include "store/fetch.h"
+#include "exec/fetch.h"
 
 #include <stdlib.h>
 
@@ -31,7 +31,7 @@ struct deferred {
 
 static void use_fetcher(struct quorum *q, struct progress *p)
 {
-	p->fetcher = &q->replica.coord.fetcher;
+	p->fetcher = &q->replica.coord.exec.fetcher;
 }
 
 /* False: nothing has to be fetched. */
@@ -40,7 +40,7 @@ static bool start(struct quorum *q, struct progress *p)
 	if (p->fetch == NULL)
 		return false;
 	store_fetch_start(p);
-	q->replica.coord.due = true;
+	q->replica.coord.exec.due = true;
 	return true;
 }
 
@@ -70,8 +70,8 @@ bool quorum_fetch_range(struct quorum *q, const struct quorum_span *span,
 			struct progress *p)
 {
 	use_fetcher(q, p);
-	store_register_fetch(q->store, &span->range, span->after, span->keys,
-			     span->bytes, p);
+	store_fetch_range(q->store, &span->range, span->after, span->keys,
+			  span->bytes, p);
 	return start(q, p);
 }
 
@@ -102,7 +102,7 @@ static void resume_ops(struct quorum *q)
 		after = TAILQ_NEXT(op, next);
 		if (!progress_is_ready(&op->cold))
 			continue;
-		store_progress_end(NULL, &op->cold);
+		progress_release(&op->cold);
 		op->began_ms = q->now;
 		quorum_move(q, op,
 			    op->pages != NULL ? OP_NEXT_PAGE : OP_IS_NEW);
@@ -145,7 +145,7 @@ bool quorum_defer(struct quorum *q, unsigned from, enum quorum_message kind,
 		return false;
 	d = malloc(size);
 	if (d == NULL) {
-		store_progress_end(NULL, &p);
+		progress_release(&p);
 		return false;
 	}
 	*d = (struct deferred){.progress = p,
@@ -163,7 +163,7 @@ static void drop(struct links *links, struct deferred *d)
 {
 	TAILQ_REMOVE(&links->deferred, d, next);
 	links->deferred_bytes -= sizeof(*d) + d->len;
-	store_progress_end(NULL, &d->progress);
+	progress_release(&d->progress);
 	free(d);
 }
 

@@ -129,8 +129,8 @@ void quorum_group_turn(struct quorum *q)
 	struct quorum_group *g = &q->group;
 	struct coord *c = quorum_group_coord(g);
 
-	if (c->due) {
-		c->due = false;
+	if (c->exec.due) {
+		c->exec.due = false;
 		coord_resume(c);
 	}
 	coord_turn(c);
@@ -146,7 +146,7 @@ uint64_t quorum_group_deadline(const struct quorum *q)
 {
 	const struct replica *r = primary_replica(q->group.primary);
 
-	return r->coord.due ? q->now : replica_deadline(r);
+	return r->coord.exec.due ? q->now : replica_deadline(r);
 }
 
 /* ---- events of the group ---- */
@@ -185,6 +185,14 @@ static void on_replace_store(void *arg, int (*swap)(void *swap_arg),
 	q->group.job.swap_arg = swap_arg;
 }
 
+static void on_start_side_job(void *arg, void (*run)(void *job),
+			      void (*done)(void *job), void *job)
+{
+	struct quorum *q = arg;
+
+	q->events.start_side_job(q->events.arg, run, done, job);
+}
+
 static void on_log(void *arg, const char *line)
 {
 	quorum_say(arg, "members: %s", line);
@@ -200,6 +208,9 @@ int quorum_group_open(struct quorum *q)
 		.lost = on_lost,
 		.members = on_members,
 		.replace_store = on_replace_store,
+		.start_side_job = q->events.start_side_job != NULL
+					  ? on_start_side_job
+					  : NULL,
 		.wall_ms = on_wall_ms,
 		.log = on_log,
 		.arg = q,

@@ -48,9 +48,9 @@ static inline uint64_t quorum_takes_ms(size_t bytes)
 }
 
 /* An atomic range delete is one batch, which each node applies in one
- * event-loop iteration. */
-#define QUORUM_DELETE_KEYS 100000u
-#define QUORUM_DELETE_BYTES ((size_t)8 << 20)
+ * event-loop iteration, and whose list of keys is stored as one value. */
+#define QUORUM_DELETE_KEYS 2000000u
+#define QUORUM_DELETE_BYTES ((size_t)KV_VALUE_MAX)
 #define QUORUM_PAGE_BYTES ((size_t)256 << 10)
 #define QUORUM_EXPIRY_KEYS 1024u
 
@@ -113,10 +113,12 @@ struct quorum_op {
 	bool ask_all;	   /* a majority could not tell */
 	bool is_read; /* op.pack has all values: a majority has them, too */
 	struct pages *pages;
-	struct progress progress; /* of a search, or a command with pages */
-	bool yields;		  /* it runs again without a new page */
-	uint64_t listed;	  /* live keys in all pages so far */
-	unsigned checked;	  /* members whose coverage is in op.kept */
+	struct progress progress; /* of a search */
+	bool is_long;		  /* it reads its pages as a coroutine: */
+	struct quorum_long *long_read;
+	bool yields;	  /* it runs again without a new page */
+	uint64_t listed;  /* live keys in all pages so far */
+	unsigned checked; /* members whose coverage is in op.kept */
 	/* What it writes, and then replies */
 	bool writes;
 	uint64_t seen; /* a majority had no higher tag; 0: not asked yet */
@@ -267,6 +269,7 @@ struct quorum_requests {
 	struct round_list rounds;
 	struct tail_list tails;
 	struct arena memory; /* of the operation that runs */
+	unsigned long_reads; /* coroutines */
 };
 
 /* Deletion of expired keys, on the node that leads; see quorum_expiry.c. */

@@ -10,7 +10,8 @@ static const char *state_text(const struct quorum *q)
 
 	if (q->health.failed)
 		return "store failed";
-	if (primary_is_lost(q->group.primary))
+	if (primary_is_lost(q->group.primary) ||
+	    primary_is_removed(q->group.primary))
 		return primary_state_text(q->group.primary);
 	if (q->group.self == MEMBERS_MAX)
 		return "waiting for the other members";

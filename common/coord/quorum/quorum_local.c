@@ -15,6 +15,7 @@
 
 #include "base/bytes.h"
 #include "store/log/store_log.h"
+#include "store/memory.h"
 #include "txn/key_map.h"
 
 #include <assert.h>
@@ -432,7 +433,7 @@ struct taking {
 	uint64_t *seq;
 	struct change *list;
 	size_t n, cap;
-	struct key_map map;
+	struct hash_index map;
 	bool any; /* of clients' keys */
 };
 
@@ -530,6 +531,15 @@ static int take_one(struct taking *t, const struct change *c)
 	return add_change(t, c);
 }
 
+/* The others go on writing while this node's disk hangs. What it refuses then
+ * is repaired by anti-entropy. */
+static bool is_backlogged(const struct quorum *q)
+{
+	const struct memory_budget *m = store_memory_budget(q->store);
+
+	return m != NULL && store_waiting(q->store) > m->limit / 2;
+}
+
 int quorum_take(struct quorum *q, struct slice pack, unsigned flags,
 		uint64_t *seq)
 {
@@ -542,6 +552,8 @@ int quorum_take(struct quorum *q, struct slice pack, unsigned flags,
 
 	while (r == 0 && pack.len != 0)
 		r = quorum_take_change(&pack, &c) ? take_one(&t, &c) : KV_EDATA;
+	if (r == 0 && t.any && is_backlogged(q))
+		r = err_set(KV_ENOMEM, "too many writes wait for the disk");
 	if (r == 0 && t.any) {
 		r = raise_high(q);
 		if (r == 0)
@@ -553,7 +565,7 @@ int quorum_take(struct quorum *q, struct slice pack, unsigned flags,
 		q->disk.written_seq = *seq;
 	}
 	free(t.list);
-	key_map_release(&t.map);
+	hash_index_release(&t.map);
 	return r == 0 || r == QUORUM_IS_CLOSED || r == KV_EDATA
 		       ? r
 		       : QUORUM_IS_FULL;

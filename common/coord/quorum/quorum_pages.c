@@ -441,7 +441,8 @@ static void refuse_deletion(struct quorum *q, struct quorum_op *op)
 
 static void resume(struct quorum *q, struct quorum_op *op)
 {
-	op->pages->unused = SIZE_MAX;
+	if (!op->yields)
+		op->pages->unused = SIZE_MAX;
 	op->yields = false;
 	quorum_resume(q, op);
 }
@@ -521,7 +522,7 @@ void quorum_fetch_pages(struct quorum *q, struct quorum_op *op)
 void quorum_yield(struct quorum *q, struct quorum_op *op)
 {
 	op->yields = true;
-	quorum_fetch_pages(q, op);
+	quorum_move(q, op, OP_NEXT_PAGE);
 }
 
 static bool is_cold(struct quorum *q, struct quorum_op *op)

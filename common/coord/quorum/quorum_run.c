@@ -11,8 +11,10 @@
 #include "base/bytes.h"
 #include "coord/quorum/quorum_pages.h"
 #include "coord/quorum/quorum_txn.h"
+#include "exec/exec.h"
+#include "exec/fetch.h"
 #include "ops/ops.h"
-#include "store/fetch.h"
+#include "txn/pace.h"
 
 #include <assert.h>
 #include <stdarg.h>
@@ -39,10 +41,11 @@ void quorum_op_free(struct quorum *q, struct quorum_op *op)
 {
 	if (op->state != OP_STATES)
 		TAILQ_REMOVE(&q->requests.ops[op->state], op, next);
+	quorum_long_free(op);
 	pages_free(op->pages);
-	store_progress_end(q->store, &op->progress);
+	progress_release(&op->progress);
 	if (op->cold.fetch != NULL)
-		store_progress_end(NULL, &op->cold);
+		progress_release(&op->cold);
 	task_release(&op->task);
 	buf_release(&op->text);
 	buf_release(&op->encoded);
@@ -215,7 +218,7 @@ static bool is_stale(const struct request *req)
 #define SCAN_PAGES 256u
 
 /* A scan needs one key more than its reply holds, to know that it goes on. A
- * command keeps its own progress and takes each page as it comes. */
+ * command takes each page as it comes. */
 static struct page_goal goal_of(const struct quorum *q,
 				const struct request *req,
 				const struct quorum_txn *x)
@@ -307,6 +310,31 @@ static void write_changes(struct quorum *q, struct quorum_op *op,
 
 /* ---- running ---- */
 
+static void after_run(struct quorum *q, struct quorum_op *op,
+		      const struct request *req, struct quorum_txn *x,
+		      struct reply *reply, coord_reply_fn *fn, void *arg)
+{
+	if (is_stale(req)) {
+		reply->stale = true;
+		reply->lag_ms = UINT64_MAX;
+	}
+	if (reply->unfinished && fn != NULL && req->op == OP_COMMAND &&
+	    !req->call->again)
+		refuse(req, fn, arg, KV_EUSAGE,
+		       "a masterless cluster does not support transactions "
+		       "over key ranges; use a Raft cluster (--mode primary)");
+	else if (x->lacks == LACKS_KEYS)
+		read_keys(q, op, req, fn, arg);
+	else if (reply->unfinished && x->lacks == LACKS_NOTHING && op != NULL)
+		quorum_yield(q, op);
+	else if (reply->unfinished)
+		read_page(q, op, req, x, fn, arg);
+	else if (reply->code != 0 || x->pack.len == 0)
+		answer(q, op, req, reply, fn, arg);
+	else
+		write_changes(q, op, req, x, reply, fn, arg);
+}
+
 static void run(struct quorum *q, struct quorum_op *op,
 		const struct request *req, coord_reply_fn *fn, void *arg)
 {
@@ -314,26 +342,23 @@ static void run(struct quorum *q, struct quorum_op *op,
 	struct reply reply;
 
 	quorum_txn_run(&x, q, op, req, &reply);
-	if (is_stale(req)) {
-		reply.stale = true;
-		reply.lag_ms = UINT64_MAX;
-	}
-	if (reply.unfinished && fn != NULL && req->op == OP_COMMAND &&
-	    !req->call->again)
-		refuse(req, fn, arg, KV_EUSAGE,
-		       "a masterless cluster does not support transactions "
-		       "over key ranges; use a Raft cluster (--mode primary)");
-	else if (x.lacks == LACKS_KEYS)
-		read_keys(q, op, req, fn, arg);
-	else if (reply.unfinished && x.lacks == LACKS_NOTHING && op != NULL)
-		quorum_yield(q, op);
-	else if (reply.unfinished)
-		read_page(q, op, req, &x, fn, arg);
-	else if (reply.code != 0 || x.pack.len == 0)
-		answer(q, op, req, &reply, fn, arg);
-	else
-		write_changes(q, op, req, &x, &reply, fn, arg);
+	if (x.txn.detached)
+		op->is_long = true;
+	after_run(q, op, req, &x, &reply, fn, arg);
 	quorum_txn_release(&x);
+}
+
+static void run_long(struct quorum *q, struct quorum_op *op)
+{
+	struct quorum_txn *x;
+	struct reply reply;
+
+	if (op->long_read == NULL && q->requests.long_reads == PAGED_READS_MAX)
+		quorum_yield(q, op);
+	else if ((x = quorum_long_step(op, &reply)) == NULL)
+		quorum_fail(q, op, KV_ENOMEM, "%s", err_text());
+	else
+		after_run(q, op, op->task.req, x, &reply, NULL, NULL);
 }
 
 void quorum_resume(struct quorum *q, struct quorum_op *op)
@@ -343,6 +368,8 @@ void quorum_resume(struct quorum *q, struct quorum_op *op)
 		quorum_reply(q, op, &(struct reply){0});
 	else if (op->task.req->spreads)
 		quorum_run_search(q, op);
+	else if (op->is_long)
+		run_long(q, op);
 	else
 		run(q, op, task_request(&op->task), NULL, NULL);
 }
@@ -431,12 +458,17 @@ void quorum_submit(struct coord *c, const struct request *req,
 		coord_submit(quorum_group_coord(&q->group), req, fn, arg);
 	else if (op_is_about_locks(req->op))
 		quorum_submit_lock(q, req, fn, arg);
-	else if (traits->local || (is_stale(req) && !needs_pages(q, req)))
+	else if (traits->local)
 		answer_here(q, req, fn, arg);
 	else if (primary_is_lost(q->group.primary))
 		refuse(req, fn, arg, KV_EUNAVAILABLE,
 		       "this node has lost its data and needs repair: use "
 		       "another node");
+	else if ((is_stale(req) || primary_is_removed(q->group.primary)) &&
+		 primary_check_copy(q->group.primary) != 0)
+		refuse(req, fn, arg, KV_EUNAVAILABLE, err_text());
+	else if (is_stale(req) && !needs_pages(q, req))
+		answer_here(q, req, fn, arg);
 	else if (req->once.again && !traits->reads_only)
 		refuse(req, fn, arg, KV_EUNKNOWN,
 		       "the first attempt of this write may or may not have "
@@ -783,6 +815,9 @@ void quorum_tick_stores(struct quorum *q)
 	TAILQ_FOREACH (op, &q->requests.ops[OP_STORES], next) {
 		unsigned rest = q->group.voters & ~op->stored & ~op->refused;
 
+		/* A large range delete may outlast its client's timeout. */
+		if (op->listed != 0)
+			task_progress(&op->task, op->listed, q->now);
 		if (q->now < op->sent_ms + QUORUM_STORE_MS +
 				     quorum_takes_ms(op->store_len))
 			continue;

@@ -12,7 +12,8 @@
  */
 #include "coord/quorum/quorum_impl.h"
 
-#include "store/fetch.h"
+#include "exec/exec.h"
+#include "exec/fetch.h"
 
 #include <sys/param.h>
 
@@ -179,7 +180,7 @@ static uint64_t run_search(struct quorum *q, struct quorum_op *op)
 	work = op->progress.spent;
 	if (reply.paused) {
 		quorum_move(q, op, OP_SEARCHES);
-		q->replica.coord.due = true;
+		q->replica.coord.exec.due = true;
 		if (op->progress.done != 0)
 			task_progress(&op->task, op->progress.done, q->now);
 		return work;
@@ -208,7 +209,7 @@ void quorum_resume_searches(struct quorum *q)
 		if (!progress_is_ready(&op->progress))
 			continue;
 		if (work >= RESUME_WORK) {
-			q->replica.coord.due = true;
+			q->replica.coord.exec.due = true;
 			return;
 		}
 		work += RUN_WORK + run_search(q, op);
@@ -341,7 +342,7 @@ void quorum_submit_search(struct quorum *q, struct quorum_op *op,
 		quorum_fail(q, op, KV_ENOMEM, "%s", err_text());
 		return;
 	}
-	op->progress.fetcher = &q->replica.coord.fetcher;
+	op->progress.fetcher = &q->replica.coord.exec.fetcher;
 	if (req->progress != NULL)
 		op->task.req->progress = &op->progress;
 	begin_check(q, op);

@@ -5,7 +5,7 @@
  */
 #include "coord/quorum/quorum_impl.h"
 
-#include "store/fetch.h"
+#include "exec/fetch.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -36,6 +36,9 @@
 /* A question may take so long, and all together before a pass begins. */
 #define QUESTION_MS 1000u
 #define CLOSE_MS 5000u
+/* An awaited pass waits this long for a stalled member, rather than start
+ * again from the first key. Less than TRIES_MAX questions take. */
+#define STALLED_MS 15000u
 /* What is still not the same after so many exchanges stays so for now. */
 #define TRIES_MAX 24u
 /* Passes take longer ranges and do not rest while there are more tombstones
@@ -202,7 +205,7 @@ static bool note_any(void *arg, const struct register_item *item)
 
 	quorum_put_text(&r->old, item->key);
 	r->bytes -= MIN(r->bytes, item->value.len);
-	return ++r->nold < RANGE_KEYS && r->old.len < KV_KEY_MAX &&
+	return ++r->nold < BACKLOG_RANGE_KEYS && r->old.len < RANGE_BYTES / 4 &&
 	       r->bytes != 0;
 }
 
@@ -240,9 +243,21 @@ static bool has_backlog(const struct quorum *q)
 			       store_register_live(q->store) / BACKLOG_SHARE;
 }
 
+/* A membership change, such as a learner's promotion, waits for a pass. */
+static bool is_awaited(const struct quorum *q)
+{
+	return q->now < q->sweep.awaited_ms;
+}
+
+/* Then passes take longer ranges, and do not pause. */
+static bool is_urgent(const struct quorum *q)
+{
+	return has_backlog(q) || is_awaited(q);
+}
+
 static size_t range_keys(const struct quorum *q)
 {
-	return has_backlog(q) ? BACKLOG_RANGE_KEYS : RANGE_KEYS;
+	return is_urgent(q) ? BACKLOG_RANGE_KEYS : RANGE_KEYS;
 }
 
 /* Puts the question of what is in s->after..s->to, which becomes shorter if
@@ -509,7 +524,7 @@ static void rest(struct quorum *q, uint64_t for_ms)
 	struct sweep *s = &q->sweep;
 
 	s->phase = SWEEP_RESTS;
-	s->rest_ms = q->now + for_ms;
+	s->rest_ms = s->soonest_ms = q->now + for_ms;
 }
 
 static void give_up(struct quorum *q)
@@ -627,7 +642,8 @@ static void end_pass(struct quorum *q)
 		quorum_note_purged(q, s->sealed);
 	}
 	s->passes++;
-	rest(q, wait > least ? wait : least);
+	rest(q, least);
+	s->rest_ms = q->now + MAX(wait, least);
 }
 
 /* ---- ranges ---- */
@@ -667,7 +683,7 @@ static void next_range(struct quorum *q)
 	if (s->tries == 0) {
 		s->differs = false;
 		/* Others have work to do. */
-		s->next_ms = q->now + (has_backlog(q) ? 0 : 1 + took);
+		s->next_ms = q->now + (is_urgent(q) ? 0 : 1 + took);
 	}
 	s->tries = 0;
 	s->same = s->answered = 0;
@@ -698,7 +714,7 @@ static bool is_cold(struct quorum *q)
 		return quorum_fetch_range(q, &span, &s->cold);
 	if (!progress_is_ready(&s->cold))
 		return true;
-	store_progress_end(NULL, &s->cold);
+	progress_release(&s->cold);
 	return false;
 }
 
@@ -720,6 +736,28 @@ static void step_range(struct quorum *q)
 
 /* ---- turns ---- */
 
+/* One of its members is gone, or a learner has come that it leaves out. */
+static bool is_futile(const struct quorum *q)
+{
+	const struct sweep *s = &q->sweep;
+	unsigned up = quorum_who_is_up(q), down = s->members & ~up;
+
+	if ((up & s->heard[1] & ~q->group.voters & ~s->members) != 0)
+		return true;
+	for (unsigned i = 0; i < q->group.members.n; i++)
+		if (down >> i & 1 &&
+		    (!is_awaited(q) ||
+		     q->now > q->links.peers[i].heard_ms + STALLED_MS))
+			return true;
+	return false;
+}
+
+void quorum_sweep_link_lost(struct quorum *q, unsigned member)
+{
+	if (q->sweep.phase != SWEEP_RESTS && q->sweep.members >> member & 1)
+		give_up(q);
+}
+
 static void step(struct quorum *q)
 {
 	struct sweep *s = &q->sweep;
@@ -727,10 +765,10 @@ static void step(struct quorum *q)
 	bool on_disk = s->own_seq <= store_durable(q->store);
 
 	if (s->phase == SWEEP_RESTS) {
-		if (q->now >= s->rest_ms &&
+		if (q->now >= (is_awaited(q) ? s->soonest_ms : s->rest_ms) &&
 		    (s->wanted || has_work(q) || q->now > s->rest_ms + IDLE_MS))
 			begin_pass(q);
-	} else if (s->members & ~quorum_who_is_up(q)) {
+	} else if (is_futile(q)) {
 		give_up(q);
 	} else if (s->phase == SWEEP_COMPARES) {
 		step_range(q);
@@ -805,7 +843,7 @@ void quorum_sweep_restart(struct quorum *q)
 
 void quorum_sweep_release(struct sweep *s)
 {
-	store_progress_end(NULL, &s->cold);
+	progress_release(&s->cold);
 	buf_release(&s->after);
 	buf_release(&s->to);
 	for (unsigned i = 0; i < MEMBERS_MAX; i++)
@@ -817,7 +855,7 @@ void quorum_sweep_release(struct sweep *s)
  * change must be everywhere before the next. */
 bool quorum_sweep_may_change(void *arg, uint64_t id)
 {
-	const struct quorum *q = arg;
+	struct quorum *q = arg;
 	unsigned filled = q->sweep.filled;
 	bool is_filled = id == 0;
 	uint64_t committed;
@@ -828,7 +866,10 @@ bool quorum_sweep_may_change(void *arg, uint64_t id)
 	for (unsigned i = 0; i < q->group.members.n; i++)
 		is_filled = is_filled || (q->group.members.list[i].id == id &&
 					  (filled >> i & 1) != 0);
-	return is_filled && quorum_is_majority(&q->group, filled);
+	if (is_filled && quorum_is_majority(&q->group, filled))
+		return true;
+	q->sweep.awaited_ms = q->now + REST_MS;
+	return false;
 }
 
 /* ---- messages ---- */

@@ -47,8 +47,11 @@ struct sweep {
 	uint64_t next_ms;  /* no step before */
 	uint64_t began_ms; /* the pass */
 	uint64_t rest_ms;  /* when it can begin again */
-	uint64_t marks[2]; /* the highest tag lately, and some time ago */
-	unsigned heard[2]; /* members that had been heard then */
+	uint64_t
+		soonest_ms; /* the same, if a membership change waits for it, */
+	uint64_t awaited_ms; /* as one does until then */
+	uint64_t marks[2];   /* the highest tag lately, and some time ago */
+	unsigned heard[2];   /* members that had been heard then */
 	uint64_t marked_ms;
 	uint64_t last_pass;
 	uint64_t passes; /* that were ended */
@@ -78,6 +81,8 @@ void quorum_sweep_flushed(struct quorum *q);
 uint64_t quorum_sweep_deadline(const struct quorum *q);
 /* The next passes reach all that was written so far. */
 void quorum_sweep_want(struct sweep *s);
+/* That member may have restarted, and then knows nothing of the pass. */
+void quorum_sweep_link_lost(struct quorum *q, unsigned member);
 /* The members have changed. */
 void quorum_sweep_restart(struct quorum *q);
 void quorum_sweep_release(struct sweep *s);

@@ -7,6 +7,9 @@
 #include "coord/quorum/quorum_vectors.h"
 #include "ops/ops.h"
 #include "store/memory.h"
+#include "txn/pace.h"
+
+#include <stdlib.h>
 
 #define NO_CONDITIONS(instead)                                           \
 	"a masterless cluster does not support writes that depend on a " \
@@ -231,19 +234,35 @@ static int do_search(struct txn *t, const struct search_query *query,
 
 /* ---- ranges ---- */
 
+/* False: the transaction has paused, and runs again when that is there. */
+static bool await(struct quorum_txn *x, unsigned what)
+{
+	(void)pause_for(x, what);
+	if (!txn_await(&x->txn))
+		return false;
+	x->lacks = LACKS_NOTHING;
+	return true;
+}
+
 static void do_next(struct txn *t)
 {
 	struct quorum_txn *x = txn_of(t);
 	struct txn_cursor *c = &t->cursor;
+	struct pages *p = x->op->pages;
 
+	while (x->rest.len == 0 && !p->complete && !pages_are_used_up(p)) {
+		if (txn_may_await(t))
+			p->unused = p->items.len;
+		if (!await(x, LACKS_NEXT_PAGE)) {
+			c->failed = t->failed;
+			break;
+		}
+		x->rest = buf_slice(&p->items);
+	}
 	c->valid = x->rest.len != 0 && quorum_take_change(&x->rest, &x->here);
 	c->key = x->here.key;
-	if (c->valid || x->op->pages->complete)
-		return;
-	if (pages_are_used_up(x->op->pages))
-		c->stop = buf_slice(&x->op->pages->last);
-	else
-		c->failed = pause_for(x, LACKS_NEXT_PAGE);
+	if (!c->valid && !p->complete && pages_are_used_up(p))
+		c->stop = buf_slice(&p->last);
 }
 
 static void do_item(struct txn *t, struct item *item)
@@ -268,8 +287,9 @@ static struct pages *need_pages(struct quorum_txn *x, const struct range *range,
 		return p;
 	x->range = *range;
 	x->after = txn_copy(&x->txn, after);
-	if (x->after.len == after.len)
-		(void)pause_for(x, counts ? LACKS_COUNT : LACKS_FIRST_PAGE);
+	if (x->after.len == after.len &&
+	    await(x, counts ? LACKS_COUNT : LACKS_FIRST_PAGE))
+		return x->op->pages;
 	return NULL;
 }
 
@@ -297,7 +317,8 @@ static uint64_t do_count(struct txn *t, const struct range *range)
 	return p != NULL ? p->count : 0;
 }
 
-static void begin(struct quorum_txn *x, struct quorum *q, struct quorum_op *op)
+static void begin(struct quorum_txn *x, struct quorum *q, struct quorum_op *op,
+		  struct arena *memory)
 {
 	static const struct txn_ops ops = {
 		.capabilities = &quorum_capabilities,
@@ -309,26 +330,23 @@ static void begin(struct quorum_txn *x, struct quorum *q, struct quorum_op *op)
 		.stats = do_stats,
 		.now_ms = do_now,
 		.search = do_search,
+		.pace = txn_pace_paged,
 	};
 
 	*x = (struct quorum_txn){.q = q, .op = op};
-	arena_empty(&q->requests.memory);
-	if (q->store != NULL && q->requests.memory.newest == NULL)
-		q->requests.memory.budget = store_memory_budget(q->store);
-	txn_begin(&x->txn, &ops, &q->requests.memory, q->group.dir_id, 0);
+	arena_empty(memory);
+	if (q->store != NULL && memory->newest == NULL)
+		memory->budget = store_memory_budget(q->store);
+	txn_begin(&x->txn, &ops, memory, q->group.dir_id, 0);
 	x->txn.messages = &x->messages;
 }
 
-void quorum_txn_run(struct quorum_txn *x, struct quorum *q,
-		    struct quorum_op *op, const struct request *req,
-		    struct reply *reply)
+static void run(struct quorum_txn *x, const struct request *req,
+		struct reply *reply)
 {
 	int r;
 
 	*reply = (struct reply){.op = req->op};
-	begin(x, q, op);
-	if (op != NULL && op->pages != NULL && req->op == OP_COMMAND)
-		x->txn.progress = &op->progress;
 	r = request_run(&x->txn, req, reply);
 	if (r == 0)
 		r = check_members(x);
@@ -339,8 +357,73 @@ void quorum_txn_run(struct quorum_txn *x, struct quorum *q,
 		reply->messages = buf_slice(&x->messages);
 }
 
+void quorum_txn_run(struct quorum_txn *x, struct quorum *q,
+		    struct quorum_op *op, const struct request *req,
+		    struct reply *reply)
+{
+	begin(x, q, op, &q->requests.memory);
+	x->txn.may_detach =
+		op != NULL && op->pages != NULL && request_may_page(req);
+	run(x, req, reply);
+}
+
 void quorum_txn_release(struct quorum_txn *x)
 {
 	buf_release(&x->pack);
 	buf_release(&x->messages);
+}
+
+/* ---- long reads ---- */
+
+struct quorum_long {
+	struct quorum_txn x;
+	struct coroutine *coroutine;
+	struct arena memory;
+	struct reply reply;
+};
+
+static int run_long(void *arg)
+{
+	struct quorum_long *l = arg;
+
+	run(&l->x, task_request(&l->x.op->task), &l->reply);
+	return 0;
+}
+
+struct quorum_txn *quorum_long_step(struct quorum_op *op, struct reply *reply)
+{
+	struct quorum_long *l = op->long_read;
+
+	if (l == NULL) {
+		op->long_read = l = calloc(1, sizeof(*l));
+		if (l == NULL) {
+			(void)txn_no_memory();
+			return NULL;
+		}
+		op->q->requests.long_reads++;
+	}
+	if (l->coroutine == NULL) {
+		quorum_txn_release(&l->x);
+		begin(&l->x, op->q, op, &l->memory);
+		if (coroutine_new(&l->coroutine, run_long, l) != 0)
+			return NULL;
+	}
+	if (coroutine_resume(&l->coroutine, PROGRESS_STEP) == COROUTINE_YIELDED)
+		*reply = (struct reply){.op = OP_COMMAND, .unfinished = true};
+	else
+		*reply = l->reply;
+	return &l->x;
+}
+
+void quorum_long_free(struct quorum_op *op)
+{
+	struct quorum_long *l = op->long_read;
+
+	if (l == NULL)
+		return;
+	coroutine_cancel(&l->coroutine);
+	quorum_txn_release(&l->x);
+	arena_release(&l->memory);
+	free(l);
+	op->q->requests.long_reads--;
 }

@@ -44,4 +44,9 @@ void quorum_txn_run(struct quorum_txn *x, struct quorum *q,
 		    struct reply *reply);
 void quorum_txn_release(struct quorum_txn *x);
 
+/* One step of a read that was detached. The result says what it lacks, if the
+ * reply is unfinished; NULL: out of memory, with err_text(). */
+struct quorum_txn *quorum_long_step(struct quorum_op *op, struct reply *reply);
+void quorum_long_free(struct quorum_op *op);
+
 #endif

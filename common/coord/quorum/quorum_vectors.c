@@ -4,7 +4,7 @@
 #include "coord/quorum/quorum_vectors.h"
 
 #include "coord/quorum/quorum_impl.h"
-#include "store/exec/dimension.h"
+#include "store/access/dimension.h"
 
 int quorum_admit_vectors(struct quorum *q, const struct request *req,
 			 const struct write_set *writes)

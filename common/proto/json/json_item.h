@@ -4,6 +4,7 @@
 #ifndef PROTO_JSON_ITEM_H
 #define PROTO_JSON_ITEM_H
 
+#include "proto/json/json.h"
 #include "proto/json/json_text.h"
 #include "proto/json/json_vector.h"
 

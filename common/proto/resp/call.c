@@ -90,27 +90,19 @@ bool call_get(struct call *c, struct slice key, struct item *item)
 	       (!item->typed || txn_refuse_type(c->txn, key));
 }
 
-#define MOVE_MIN ((size_t)256 << 10)
-
-void call_append_part(struct call *c, struct buf *part)
+void call_prepend(struct call *c, struct buf *head)
 {
-	struct buf *out = c->out, head = *out;
+	struct buf *out = c->out;
 
-	if (part->len < MOVE_MIN || out->len > MOVE_MIN || buf_failed(out) ||
-	    buf_reserve(part, out->len) == NULL) {
-		buf_append_slice(out, buf_slice(part));
-		out->failed |= buf_failed(part);
-		buf_release(part);
-		return;
+	out->failed |= buf_failed(head);
+	if (buf_reserve(out, head->len) != NULL) {
+		char *at = out->data + c->mark;
+
+		memmove(at + head->len, at, out->len - c->mark);
+		memcpy(at, head->data, head->len);
+		buf_advance(out, head->len);
 	}
-	if (head.len != 0) {
-		memmove(part->data + head.len, part->data, part->len);
-		memcpy(part->data, head.data, head.len);
-		buf_advance(part, head.len);
-	}
-	*out = *part;
-	buf_release(&head);
-	buf_init(part);
+	buf_release(head);
 }
 
 void resp_shared_set_max(struct resp_shared *shared, size_t bytes)
@@ -194,6 +186,12 @@ void call_cluster(const struct call *c, struct resp_cluster_facts *cluster)
 	*cluster = facts.cluster;
 }
 
+/* Only the client's own connection knows this right: see rights.h. */
+static bool may_run_scripts(const struct resp_conn *conn)
+{
+	return conn->rights->scripts || conn->forwards || conn->is_clone;
+}
+
 bool conn_may_run(struct call *c)
 {
 	const struct rights *rights = c->conn->rights;
@@ -206,6 +204,11 @@ bool conn_may_run(struct call *c)
 		resp_error(c->out,
 			   "NOPERM this user has no permissions to run the "
 			   "'%s' command",
+			   c->command->name);
+	else if (c->command->flags & CMD_SCRIPTING && !may_run_scripts(c->conn))
+		resp_error(c->out,
+			   "NOPERM this user has no permissions to run the "
+			   "'%s' command; it needs the right 'script'",
 			   c->command->name);
 	else
 		return true;
@@ -236,16 +239,18 @@ void call_count_error(const struct call *c)
 }
 
 /* As Redis has it: what is done with the keys decides which rights it takes.
- * "access", if anywhere, stands behind "RO " or "RW ". Of keys that differ
- * (parted by '|'), the transaction sees which are written. */
+ * Of keys that differ, the transaction sees which are written. Unlike Redis,
+ * reads such as STRLEN and SISMEMBER need the right to read too. */
 static void note_use(struct call *c)
 {
-	const char *flags = c->command->key_flags;
+	const struct command *command = c->command;
 
-	c->txn->tells_nothing =
-		flags[0] == '\0' || flags[2] != ' ' || flags[3] != 'a';
-	c->txn->writes_all = (c->command->flags & CMD_WRITE) != 0 &&
-			     strchr(flags, '|') == NULL;
+	if (command->flags & CMD_READ)
+		c->txn->tells_nothing = command->flags & CMD_EXISTENCE;
+	else
+		c->txn->tells_nothing = !(command->key_flags & KEY_ACCESS);
+	c->txn->writes_all =
+		command->flags & CMD_WRITE && !command_keys_differ(command);
 }
 
 /* A key or value was refused, which is the command's reply. */

@@ -44,10 +44,62 @@ enum command_flags {
 	CMD_SPREADS = 1 << 17,	  /* see struct request */
 	CMD_PUBSUB = 1 << 18,
 	CMD_BLOCKING = 1 << 19,	 /* may call call_block() */
+	CMD_SCRIPTING = 1 << 20, /* needs the right "script" */
 	CMD_MAY_WRITE = 1 << 21, /* runs as a write, without that flag */
-	CMD_LOOKS_UP = 1 << 22,	 /* set in the table: see command_looks_up() */
+	CMD_LOOKS_UP = 1 << 22,	 /* see command_looks_up() */
 	CMD_SKIP_MONITOR = 1 << 23,
 	CMD_OPTIONAL_KEYS = 1 << 24,
+	CMD_EXISTENCE = 1 << 25, /* a read that is open to write-only users */
+	CMD_EXEC = 1 << 26,	 /* runs the queued commands */
+	CMD_ENDS_MULTI = 1 << 27,
+	CMD_WATCH = 1 << 28,	  /* needs the marks of its keys */
+	CMD_SELECTS = 1 << 29,	  /* word 1 is the connection's new database */
+	CMD_SUBSCRIBED = 1 << 30, /* also allowed to a RESP2 subscriber */
+	CMD_SETS_PROTOCOL = 1ULL << 31, /* word 1 is the new RESP version */
+	CMD_SETS_REPLIES = 1ULL << 32,	/* turns replies on or off */
+	CMD_NO_DATA = 1ULL << 33,	/* uses no stored data; may run again */
+	CMD_OTHER_DB = 1ULL << 34, /* its target may be in another database */
+	CMD_BULK = 1ULL << 35,	   /* only sets or deletes its keys: txn_list */
+	CMD_NEEDS_TYPES = 1ULL << 36, /* see GROUP_FIRST_WITH_TYPES */
+};
+
+/* The flags of one of Redis's key specifications. */
+enum key_flags {
+	KEY_RO = 1 << 0,
+	KEY_RW = 1 << 1,
+	KEY_OW = 1 << 2,
+	KEY_RM = 1 << 3,
+	KEY_ACCESS = 1 << 4, /* reveals the value: needs the right to read */
+	KEY_UPDATE = 1 << 5,
+	KEY_INSERT = 1 << 6,
+	KEY_DELETE = 1 << 7,
+	KEY_VARIABLE = 1 << 8,
+};
+
+/* The flags of the first key, then those of the others: up to three in all. */
+#define KEY_FLAG_BITS 9
+#define KEY_SPECS(first, rest) ((first) | (rest) << KEY_FLAG_BITS)
+
+/* Redis's kinds of command. */
+enum command_group {
+	GROUP_STRING,
+	GROUP_GENERIC,
+	GROUP_SERVER,
+	GROUP_CONNECTION,
+	GROUP_TRANSACTIONS,
+	GROUP_MODULE,
+	/* A leader before PROTOCOL_COMMANDS knows neither the groups from here
+	 * on nor the commands with CMD_NEEDS_TYPES. */
+	GROUP_FIRST_WITH_TYPES,
+	GROUP_SCRIPTING = GROUP_FIRST_WITH_TYPES,
+	GROUP_HASH,
+	GROUP_LIST,
+	GROUP_SET,
+	GROUP_SORTED_SET,
+	GROUP_STREAM,
+	GROUP_PUBSUB,
+	GROUP_CLUSTER,
+	GROUP_SENTINEL,
 };
 
 /* For command.keys_counted_at: the first half of the words after STREAMS. */
@@ -60,13 +112,11 @@ struct command {
 	command_fn *run;  /* NULL: it only has subcommands */
 	/* Words, the name included; negative: at least so many. */
 	int arity;
-	unsigned flags; /* CMD_... */
+	uint64_t flags; /* CMD_... */
 	/* Which words are keys: from, to (negative: from the end), step. */
 	int first_key, last_key, key_step;
-	/* What is done with them: "RW access update", parted by '|' if keys
-	 * differ. */
-	const char *key_flags;
-	const char *group; /* Redis's name for the kind of command */
+	unsigned key_flags; /* KEY_..., or KEY_SPECS() if keys differ */
+	enum command_group group;
 	const char *since; /* of Redis; "": it has none such */
 	const char *tips;  /* for clients, parted by blanks; "" */
 	const char *summary;
@@ -84,11 +134,28 @@ struct command {
 	unsigned char kind; /* see request_kind_name(); set in the table */
 };
 
-/* A read that does nothing but look its keys up. Those of collections may also
- * scan. */
+/* A read that does nothing but look up its keys, or elements by name. */
 static inline bool command_looks_up(const struct command *command)
 {
 	return command->flags & CMD_LOOKS_UP;
+}
+
+/* It is about the connection, or about this node's script cache. */
+static inline bool command_stays_here(const struct command *command)
+{
+	return command->flags & CMD_LOCAL &&
+	       (command->flags & CMD_CONNECTION ||
+		command->group == GROUP_SCRIPTING);
+}
+
+static inline bool command_keys_differ(const struct command *command)
+{
+	return command->key_flags >> KEY_FLAG_BITS != 0;
+}
+
+static inline bool command_publishes(const struct command *command)
+{
+	return command->flags & CMD_PUBSUB && command->flags & CMD_MAY_WRITE;
 }
 
 /* What a blocking command has found empty. */
@@ -237,9 +304,9 @@ static inline void call_block(struct call *c, struct call_wait wait)
 		c->wait = wait;
 }
 
-/* Appends a part of the reply that was built in steps, and empties `part`. A
- * large one is moved instead of copied where that is possible. */
-void call_append_part(struct call *c, struct buf *part);
+/* Puts `head`, such as an array's length, before the reply so far, and releases
+ * it. */
+void call_prepend(struct call *c, struct buf *head);
 
 /* The reply to a command, and to a transaction as a whole, has at most about
  * this many bytes on top of the last part that was added. */
@@ -329,6 +396,7 @@ command_fn cmd_expire, cmd_pexpire, cmd_expireat, cmd_pexpireat, cmd_ttl,
 	cmd_pttl, cmd_expiretime, cmd_pexpiretime, cmd_persist;
 /* cmd_multi.c */
 command_fn cmd_multi, cmd_exec, cmd_discard, cmd_watch, cmd_unwatch;
+bool multi_prepare_exec(struct call *c);
 /* cmd_connection.c */
 command_fn cmd_ping, cmd_echo, cmd_quit, cmd_select, cmd_auth, cmd_hello,
 	cmd_reset;

@@ -7,6 +7,18 @@
 
 #include "proto/resp/command.h"
 
+#define LOOKUP (CMD_READ | CMD_FAST | CMD_LOOKS_UP)
+
+#define RO_ACCESS (KEY_RO | KEY_ACCESS)
+#define RW_UPDATE (KEY_RW | KEY_UPDATE)
+#define RW_INSERT (KEY_RW | KEY_INSERT)
+#define RW_DELETE (KEY_RW | KEY_DELETE)
+#define RW_ACCESS_UPDATE (RW_UPDATE | KEY_ACCESS)
+#define RW_ACCESS_DELETE (RW_DELETE | KEY_ACCESS)
+#define OW_UPDATE (KEY_OW | KEY_UPDATE)
+#define OW_INSERT (KEY_OW | KEY_INSERT)
+#define RM_DELETE (KEY_RM | KEY_DELETE)
+
 /* The first members of struct command, in order. Any other may follow as a
  * designated initializer. */
 #define COMMAND(name_, run_, arity_, flags_, first, last, step, key_flags_,  \
@@ -19,9 +31,12 @@
 		.summary = (summary_), .partial = (partial_), __VA_ARGS__    \
 	}
 
+#define KEYLESS(name, run, arity, flags, ...) \
+	COMMAND(name, run, arity, flags, 0, 0, 0, 0, __VA_ARGS__)
+
 /* A command that only has subcommands; and which of Redis's it lacks. */
-#define CONTAINER(name, arity, group, since, summary, list, lacks)            \
-	COMMAND(name, NULL, arity, 0, 0, 0, 0, "", group, since, "", summary, \
+#define CONTAINER(name, arity, group, since, summary, list, lacks)           \
+	COMMAND(name, NULL, arity, 0, 0, 0, 0, 0, group, since, "", summary, \
 		NULL, .subcommands = (list), .absent = (lacks))
 
 #define COMMANDS_END         \

@@ -40,6 +40,7 @@ struct resp_cluster_facts {
 	bool clustered; /* if not, nothing else means anything */
 	bool leads;
 	bool linked; /* to the leader */
+	bool synced; /* linked, and it serves stale reads and subscribers */
 	/* Where the leader is, if it is known and another: "" if not. */
 	char leader[MEMBER_ADDRESS_MAX + 1];
 	uint64_t offset;   /* last entry that has taken effect here */
@@ -135,7 +136,7 @@ void resp_announce_master(struct resp_shared *shared, const char *from,
 void resp_leader_changed(struct resp_shared *shared);
 
 /* Turns a change stream into a connection's keyspace notifications. The stream
- * must include the system keys with NOTIFY_PREFIX; see events.h. */
+ * must include the system keys with NOTIFY_PREFIX; see txn/notify.h. */
 struct notifier {
 	unsigned classes;   /* the setting, at the stream's position */
 	uint64_t described; /* the version of the last record with events */

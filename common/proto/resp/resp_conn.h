@@ -48,7 +48,7 @@ struct resp_counts {
 	uint64_t hits, misses; /* keys that reads found, or did not */
 };
 
-/* Whether writes have to look notify-keyspace-events up; see events.h. */
+/* Whether writes have to look notify-keyspace-events up; see notify.h. */
 enum notify_state {
 	NOTIFY_UNKNOWN,
 	NOTIFY_UNSET, /* as long as this node runs all writes */
@@ -207,6 +207,11 @@ bool resp_run_attempt(struct call *c);
 void multi_queue(struct call *c); /* writes QUEUED, or an error */
 /* A copy of the call's words, and its bytes; NULL: out of memory. */
 struct queued *queued_new(const struct call *c, size_t *size);
+/* Replaces a queued command by KV.REPLY, which only replies with those bytes.
+ * False: out of memory. */
+#define REPLY_WORD "KV.REPLY"
+extern const struct command forwarded_reply;
+bool queued_answer(struct queued **q, struct slice reply);
 void multi_discard(struct resp_conn *conn);
 void multi_refuse_exec(struct call *c); /* EXEC takes no arguments */
 void watch_forget(struct resp_conn *conn);
@@ -251,9 +256,6 @@ void conn_unsubscribe(struct resp_conn *conn);
 #define NO_CHANNEL_RIGHT                                                     \
 	"NOPERM this user has no permissions to access one of the channels " \
 	"used as arguments"
-
-/* cmd_publish.c */
-command_fn cmd_publish;
 
 /* cmd_client.c */
 command_fn cmd_client_unblock;

@@ -6,6 +6,7 @@
 #include "proto/resp/resp_reply.h"
 
 #include "base/err.h"
+#include "base/number.h"
 
 #define DEPTH_MAX 8
 #define LINE_MAX 65536u /* of a line: what is longer is no reply */
@@ -67,40 +68,25 @@ static ssize_t take_bulk(struct slice in, size_t head, struct slice count,
 	return (ssize_t)(head + (size_t)n + 2);
 }
 
-static ssize_t take(struct slice in, struct resp_reply *reply, int depth);
-
-/* Walks over the elements; of a map there are two for each of its count. */
-static ssize_t take_aggregate(struct slice in, size_t head, struct slice count,
-			      struct resp_reply *reply, int depth)
+/* The first line of an aggregate. A map has two elements for each entry. */
+static ssize_t take_count(size_t head, struct resp_reply *reply)
 {
-	struct resp_reply element;
-	size_t at = head;
 	int64_t n;
 
-	if (!parse_count(count, &n) || n < -1)
+	if (!parse_count(reply->text, &n) || n < -1)
 		return bad_reply("an element count is not a number");
-	if (depth == DEPTH_MAX)
-		return bad_reply("nested too deeply");
-	if (n == -1) {
-		reply->null = true;
-		return (ssize_t)head;
-	}
-	if (reply->type == '%')
-		n *= 2;
-	reply->number = n;
-	for (; n > 0; n--) {
-		ssize_t len = take(slice_of(in.data + at, in.len - at),
-				   &element, depth + 1);
-
-		if (len <= 0)
-			return len;
-		at += (size_t)len;
-	}
-	reply->text = slice_of(in.data + head, at - head);
-	return (ssize_t)at;
+	reply->null = n == -1;
+	if (!reply->null)
+		reply->number = reply->type == '%' ? 2 * n : n;
+	return (ssize_t)head;
 }
 
-static ssize_t take(struct slice in, struct resp_reply *reply, int depth)
+static bool is_aggregate(char type)
+{
+	return type == '*' || type == '%' || type == '~' || type == '>';
+}
+
+ssize_t resp_reply_take_head(struct slice in, struct resp_reply *reply)
 {
 	struct slice line = {0};
 	ssize_t head;
@@ -125,22 +111,42 @@ static ssize_t take(struct slice in, struct resp_reply *reply, int depth)
 		reply->null = true;
 		return head;
 	case ':':
-		return parse_count(reply->text, &reply->number)
+		return parse_count(reply->text, &reply->number) ||
+				       int_from_text(reply->text,
+						     &reply->number)
 			       ? head
 			       : bad_reply("an integer is not a number");
 	case '$':
 	case '!':
 	case '=':
 		return take_bulk(in, (size_t)head, reply->text, reply);
-	case '*':
-	case '%':
-	case '~':
-	case '>':
-		return take_aggregate(in, (size_t)head, reply->text, reply,
-				      depth);
 	default:
-		return bad_reply("unknown type byte");
+		return is_aggregate(reply->type)
+			       ? take_count((size_t)head, reply)
+			       : bad_reply("unknown type byte");
 	}
+}
+
+static ssize_t take(struct slice in, struct resp_reply *reply, int depth)
+{
+	ssize_t head = resp_reply_take_head(in, reply);
+	size_t at = (size_t)head;
+
+	if (head <= 0 || !is_aggregate(reply->type) || reply->null)
+		return head;
+	if (depth == DEPTH_MAX)
+		return bad_reply("nested too deeply");
+	for (int64_t n = reply->number; n > 0; n--) {
+		struct resp_reply element;
+		ssize_t len = take(slice_of(in.data + at, in.len - at),
+				   &element, depth + 1);
+
+		if (len <= 0)
+			return len;
+		at += (size_t)len;
+	}
+	reply->text = slice_of(in.data + head, at - (size_t)head);
+	return (ssize_t)at;
 }
 
 ssize_t resp_reply_take(struct slice in, struct resp_reply *reply)

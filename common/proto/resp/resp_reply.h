@@ -29,4 +29,8 @@ struct resp_reply {
  * KV_EPROTO with err_text(). */
 ssize_t resp_reply_take(struct slice in, struct resp_reply *reply);
 
+/* The same, but of an aggregate it takes only the first line and sets `number`.
+ * The caller takes the elements, to any depth. */
+ssize_t resp_reply_take_head(struct slice in, struct resp_reply *reply);
+
 #endif

@@ -7,13 +7,15 @@
  */
 #include "search/index/builder.h"
 
+#include "base/algo/hash_index.h"
+#include "base/algo/radix_sort.h"
+
 #include <math.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
 /* From this many terms on, a radix sort is faster than qsort(). */
 #define RADIX_MIN 512u
-#define RADIX_BITS 11u
 
 /* Arrays of this size grow only with the consent of the memory budget. */
 #define LARGE_BYTES (4u << 20)
@@ -23,11 +25,6 @@ struct word {
 	uint32_t count;
 	uint16_t frequency; /* in the current document */
 	uint8_t len;
-};
-
-struct slot {
-	uint32_t hash;
-	uint32_t word; /* its number + 1; 0: free */
 };
 
 struct token {
@@ -43,8 +40,7 @@ struct builder {
 	uint32_t ndocs, extent_first;
 	uint64_t weight, left_out;
 
-	struct slot *slots;
-	uint32_t mask;
+	struct hash_index index; /* of `words` */
 	struct word *words;
 	uint32_t nwords;
 	struct buf text;
@@ -79,7 +75,7 @@ void builder_free(struct builder *b)
 	buf_release(&b->extents);
 	buf_release(&b->docs);
 	buf_release(&b->text);
-	free(b->slots);
+	hash_index_release(&b->index);
 	free(b->words);
 	free(b->tokens);
 	free(b);
@@ -99,35 +95,18 @@ static bool may_grow(const struct builder *b, size_t bytes)
 	       2 * bytes <= memory_room(b->setup->budget);
 }
 
-/* At most half of the slots are used. */
 static bool grow_words(struct builder *b)
 {
-	size_t n = b->slots != NULL ? 2 * (b->mask + 1ull) : 64;
-	size_t bytes = n * sizeof(*b->slots) + n / 2 * sizeof(*b->words);
-	struct slot *slots =
-		may_grow(b, bytes) ? calloc(n, sizeof(*slots)) : NULL;
-	struct word *words =
-		slots != NULL ? reallocarray(b->words, n / 2, sizeof(*words))
-			      : NULL;
+	size_t n = b->nwords != 0 ? 2 * (size_t)b->nwords : 32;
+	size_t bytes = n * (2 * sizeof(*b->index.slots) + sizeof(*b->words));
+	struct word *words = may_grow(b, bytes)
+				     ? reallocarray(b->words, n, sizeof(*words))
+				     : NULL;
 
-	if (words == NULL) {
-		free(slots);
+	if (words == NULL)
 		return false;
-	}
-	for (size_t i = 0; b->slots != NULL && i <= b->mask; i++) {
-		size_t at = b->slots[i].hash & (n - 1);
-
-		if (b->slots[i].word == 0)
-			continue;
-		while (slots[at].word != 0)
-			at = (at + 1) & (n - 1);
-		slots[at] = b->slots[i];
-	}
-	free(b->slots);
-	b->slots = slots;
 	b->words = words;
-	b->mask = (uint32_t)(n - 1);
-	return true;
+	return hash_index_reserve(&b->index, n - b->nwords, NULL) == 0;
 }
 
 static struct slice text_of(const struct builder *b, uint32_t word)
@@ -138,26 +117,24 @@ static struct slice text_of(const struct builder *b, uint32_t word)
 /* NULL: out of memory. */
 static struct word *find_word(struct builder *b, const struct words *w)
 {
-	uint32_t at;
+	for (size_t probe = 0, i;
+	     hash_index_next(&b->index, w->hash, &probe, &i);) {
+		struct word *word = &b->words[i];
 
-	if (b->nwords == (b->mask + 1) / 2 && !grow_words(b))
-		return NULL;
-	for (at = w->hash & b->mask; b->slots[at].word != 0;
-	     at = (at + 1) & b->mask) {
-		struct word *word = &b->words[b->slots[at].word - 1];
-
-		if (b->slots[at].hash == w->hash && word->len == w->word.len &&
+		if (word->len == w->word.len &&
 		    bytes_equal(b->text.data + word->text, w->word.data,
 				word->len))
 			return word;
 	}
+	if (b->nwords == b->index.size / 2 && !grow_words(b))
+		return NULL;
 	b->words[b->nwords] = (struct word){.text = (uint32_t)b->text.len,
 					    .len = (uint8_t)w->word.len};
 	buf_append_slice(&b->text, w->word);
 	if (buf_failed(&b->text))
 		return NULL;
-	b->slots[at] = (struct slot){w->hash, ++b->nwords};
-	return &b->words[b->nwords - 1];
+	hash_index_add(&b->index, w->hash, b->nwords);
+	return &b->words[b->nwords++];
 }
 
 static bool grow_tokens(struct builder *b)
@@ -296,26 +273,9 @@ static int compare_words(const void *x, const void *y, void *arg)
 	return slice_cmp(text_of(arg, a->word), text_of(arg, b->word));
 }
 
-/* An even number of passes, so the result is in `list`. */
-static void sort_keys(struct sorted *list, struct sorted *other, uint32_t n)
+static uint64_t key_of(const void *sorted)
 {
-	const uint32_t mask = (1u << RADIX_BITS) - 1;
-
-	for (unsigned shift = 0; shift < 64; shift += RADIX_BITS) {
-		uint32_t starts[1u << RADIX_BITS] = {0}, at = 0;
-		struct sorted *from = list;
-
-		for (uint32_t i = 0; i < n; i++)
-			starts[from[i].key >> shift & mask]++;
-		for (uint32_t i = 0; i <= mask; i++) {
-			at += starts[i];
-			starts[i] = at - starts[i];
-		}
-		for (uint32_t i = 0; i < n; i++)
-			other[starts[from[i].key >> shift & mask]++] = from[i];
-		list = other;
-		other = from;
-	}
+	return ((const struct sorted *)sorted)->key;
 }
 
 /* NULL: out of memory. */
@@ -332,7 +292,7 @@ static struct sorted *sort_words(struct builder *b)
 		qsort_r(list, n, sizeof(*list), compare_words, b);
 		return list;
 	}
-	sort_keys(list, list + n, n);
+	radix_sort(list, list + n, n, sizeof(*list), key_of);
 	for (uint32_t from = 0, to; from < n; from = to) {
 		for (to = from + 1; to < n && list[to].key == list[from].key;)
 			to++;
@@ -394,8 +354,7 @@ int builder_finish(struct builder *b, uint64_t order, struct part **out)
 	struct writer w;
 	int r;
 
-	free(b->slots);
-	b->slots = NULL;
+	hash_index_release(&b->index);
 	sorted = sort_words(b);
 	occurrences =
 		reallocarray(NULL, b->ntokens + 1ull, sizeof(*occurrences));

@@ -4,42 +4,9 @@
 #ifndef SEARCH_CODING_H
 #define SEARCH_CODING_H
 
+#include "base/algo/varint.h"
 #include "base/buf.h"
 #include "base/bytes.h"
-
-#define VARINT_MAX 5u
-
-/* Seven bits per byte, the lowest first. Returns the end. */
-static inline char *varint_put(char *to, uint32_t n)
-{
-	for (; n >= 128; n >>= 7)
-		*to++ = (char)(n | 128);
-	*to++ = (char)n;
-	return to;
-}
-
-static inline void varint_append(struct buf *out, uint32_t n)
-{
-	char *to = buf_reserve(out, VARINT_MAX);
-
-	if (to != NULL)
-		buf_advance(out, (size_t)(varint_put(to, n) - to));
-}
-
-/* Reads at most VARINT_MAX bytes. */
-static inline uint32_t varint_take(const char **at)
-{
-	uint32_t n = 0;
-
-	for (unsigned shift = 0; shift < 7 * VARINT_MAX; shift += 7) {
-		unsigned char byte = (unsigned char)*(*at)++;
-
-		n |= (uint32_t)(byte & 127) << shift;
-		if (byte < 128)
-			break;
-	}
-	return n;
-}
 
 static inline unsigned bits_of(uint32_t n)
 {

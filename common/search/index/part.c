@@ -127,13 +127,14 @@ static int take_directory(struct part *p, struct source *s)
 		       : 0;
 }
 
-static int read_directory(struct part *p)
+/* False: it is damaged. */
+static bool find_directory(const struct part *p, struct source *directory)
 {
 	const char *trailer;
 	uint32_t size;
 
 	if (p->size < PART_TRAILER)
-		return KV_EDAMAGED;
+		return false;
 	trailer = p->bytes + p->size - PART_TRAILER;
 	size = get_le32(trailer);
 	if (memcmp(trailer + 16, PART_MAGIC, 8) != 0 ||
@@ -141,9 +142,17 @@ static int read_directory(struct part *p)
 	    size > p->size - PART_TRAILER ||
 	    get_le64(trailer + 8) !=
 		    part_directory_checksum(trailer - size, size, p->id))
-		return KV_EDAMAGED;
-	return take_directory(p,
-			      &(struct source){trailer - size, trailer, false});
+		return false;
+	*directory = (struct source){trailer - size, trailer, false};
+	return true;
+}
+
+static int read_directory(struct part *p)
+{
+	struct source directory;
+
+	return find_directory(p, &directory) ? take_directory(p, &directory)
+					     : KV_EDAMAGED;
 }
 
 /* ---- opening ---- */
@@ -262,14 +271,20 @@ bool part_fail(struct part *p)
 	return false;
 }
 
+static bool block_is_intact(const struct part *p, const char *bytes,
+			    uint64_t block)
+{
+	size_t size = MIN(PART_BLOCK, p->data_size - block * PART_BLOCK);
+
+	return part_block_checksum(bytes, size, p->id, block) ==
+	       get_le32(p->bytes + p->data_size + 4 * block);
+}
+
 static bool check_block(struct part *p, uint64_t block)
 {
-	uint64_t at = block * PART_BLOCK;
-
-	if (part_block_checksum(
-		    p->bytes + at, MIN(PART_BLOCK, p->data_size - at), p->id,
-		    block) != get_le32(p->bytes + p->data_size + 4 * block))
+	if (!block_is_intact(p, p->bytes + block * PART_BLOCK, block))
 		return part_fail(p);
+	atomic_fetch_add_explicit(&p->nchecked, 1, memory_order_relaxed);
 	atomic_fetch_or_explicit(&p->checked[block / 64], 1ull << block % 64,
 				 memory_order_relaxed);
 	return true;
@@ -307,9 +322,29 @@ bool part_check(struct part *p, uint64_t at, uint64_t size)
 
 void part_distrust(struct part *p)
 {
+	atomic_store(&p->nchecked, 0);
 	for (uint64_t i = 0; p->checked != NULL && i <= block_count(p) / 64;
 	     i++)
-		atomic_store(&p->checked[i], 0);
+		atomic_store_explicit(&p->checked[i], 0, memory_order_relaxed);
+}
+
+/* What follows the data is verified in the map, and compared with that. */
+bool part_is_intact(const struct part *p, const char *bytes, uint64_t at,
+		    uint64_t size)
+{
+	static const char slack[PART_SLACK];
+	uint64_t end = at + size, rest = MAX(at, p->data_size);
+	struct source directory;
+
+	for (uint64_t i = at; i < MIN(end, p->data_size); i += PART_BLOCK)
+		if (!block_is_intact(p, bytes + (i - at), i / PART_BLOCK))
+			return false;
+	if (rest < end &&
+	    memcmp(bytes + (rest - at), p->bytes + rest, end - rest) != 0)
+		return false;
+	return end < p->size ||
+	       (find_directory(p, &directory) &&
+		memcmp(directory.at - PART_SLACK, slack, PART_SLACK) == 0);
 }
 
 void part_prefetch(struct part *p, uint64_t at, uint64_t size)

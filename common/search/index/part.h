@@ -89,6 +89,7 @@ struct part {
 	char *allocated; /* the bytes, if they are in memory */
 	struct file *file;
 	_Atomic uint64_t *checked; /* a bit for each verified block */
+	_Atomic uint64_t nchecked; /* about as many as are set */
 	atomic_bool damaged;
 	struct memory_budget *budget; /* that counts its bytes; or NULL */
 
@@ -146,6 +147,11 @@ static inline bool part_need(struct part *p, uint64_t at, uint64_t size)
 
 /* Every block is verified again at its next use. */
 void part_distrust(struct part *p);
+
+/* Whether `size` bytes that were read from the part's file are intact. `at` is
+ * a multiple of PART_BLOCK, and so is `size` unless they reach the end. */
+bool part_is_intact(const struct part *p, const char *bytes, uint64_t at,
+		    uint64_t size);
 
 /* Starts reading these bytes from the disk. */
 void part_prefetch(struct part *p, uint64_t at, uint64_t size);

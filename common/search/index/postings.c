@@ -29,10 +29,10 @@ static bool read_header(struct postings *p, uint32_t least_chunk)
 
 	if (!part_need(part, p->next, HEADER_MIN))
 		return false;
-	p->chunk = varint_take(&at);
-	p->docs = varint_take(&at);
-	occurrences = (uint64_t)p->docs + varint_take(&at);
-	p->body_size = varint_take(&at);
+	p->chunk = varint_take32(&at);
+	p->docs = varint_take32(&at);
+	occurrences = (uint64_t)p->docs + varint_take32(&at);
+	p->body_size = varint_take32(&at);
 	p->position_bits = (unsigned char)*at++;
 	p->body = (uint32_t)(at - part->bytes);
 	end = (uint64_t)p->body + p->body_size +

@@ -38,8 +38,8 @@ static bool enter_block(struct term_cursor *c)
 	if (!part_need(p, at, 2))
 		return false;
 	c->at = p->bytes + at;
-	size = varint_take(&c->at);
-	c->postings = at - varint_take(&c->at);
+	size = varint_take32(&c->at);
+	c->postings = at - varint_take32(&c->at);
 	if (!part_need(p, at, (uint64_t)(c->at - p->bytes - at) + size))
 		return false;
 	c->end = c->at + size;
@@ -65,12 +65,12 @@ static bool read_entry(struct term_cursor *c)
 	at += suffix;
 	c->shared = shared;
 	c->text = slice_of(c->room, shared + suffix);
-	c->term.docs = varint_take(&at);
+	c->term.docs = varint_take32(&at);
 	if (c->term.docs == 0) {
-		c->term = (struct term){.docs = 1, .doc = varint_take(&at)};
-		c->term.position = varint_take(&at);
+		c->term = (struct term){.docs = 1, .doc = varint_take32(&at)};
+		c->term.position = varint_take32(&at);
 	} else {
-		c->term.size = varint_take(&at);
+		c->term.size = varint_take32(&at);
 		c->term.at = c->postings;
 		c->postings += c->term.size;
 	}

@@ -1,11 +1,9 @@
 /*
- * bag.c - see bag.h. A hash table with linear probing, at most half full.
+ * bag.c - see bag.h.
  */
 #include "search/query/bag.h"
 
 #include "search/index/postings.h"
-
-#include <stdlib.h>
 
 struct spelling spelling_of(struct slice word)
 {
@@ -16,54 +14,42 @@ struct spelling spelling_of(struct slice word)
 	return w;
 }
 
-static uint32_t *slot_of(const struct bag *b, const struct spelling *word)
+static struct bag_word *find(const struct bag *b, const struct spelling *word)
 {
-	uint32_t at = word->hash & (b->nslots - 1);
-
-	while (b->slots[at] != 0 &&
-	       !spelling_eq(&b->words[b->slots[at] - 1].spelling, word))
-		at = (at + 1) & (b->nslots - 1);
-	return &b->slots[at];
+	for (size_t probe = 0, i;
+	     hash_index_next(&b->index, word->hash, &probe, &i);)
+		if (spelling_eq(&b->words[i].spelling, word))
+			return &b->words[i];
+	return NULL;
 }
 
+/* Makes space for four times as many words. */
 static int grow(struct bag *b)
 {
-	uint32_t n = b->nslots != 0 ? 4 * b->nslots : 32;
-	uint32_t *slots;
+	size_t more = b->n != 0 ? 3 * (size_t)b->n : 16;
 
 	b->memory.len = b->n * sizeof(*b->words);
-	if (scope_reserve(b->scope, &b->memory,
-			  (n / 2 - b->n) * sizeof(*b->words)) == NULL)
+	if (scope_reserve(b->scope, &b->memory, more * sizeof(*b->words)) ==
+	    NULL)
 		return KV_ENOMEM;
 	b->words = (void *)b->memory.data;
-	slots = calloc(n, sizeof(*slots));
-	if (slots == NULL)
-		return no_memory();
-	free(b->slots);
-	b->slots = slots;
-	b->nslots = n;
-	for (uint32_t i = 0; i < b->n; i++)
-		*slot_of(b, &b->words[i].spelling) = i + 1;
-	return 0;
+	return hash_index_reserve(&b->index, more, NULL);
 }
 
 int bag_add(struct bag *b, const struct spelling *word, struct bag_word **out)
 {
-	uint32_t *slot;
-
-	*out = NULL;
-	if (b->n == b->nslots / 2 && b->n < BAG_MAX && grow(b) != 0)
-		return KV_ENOMEM;
-	slot = slot_of(b, word);
-	if (*slot == 0 && b->n == BAG_MAX) {
+	*out = find(b, word);
+	if (*out == NULL && b->n == BAG_MAX) {
 		b->partial = true;
 		return 0;
 	}
-	if (*slot == 0) {
-		b->words[b->n] = (struct bag_word){.spelling = *word};
-		*slot = ++b->n;
+	if (*out == NULL) {
+		if (b->n == b->index.size / 2 && grow(b) != 0)
+			return KV_ENOMEM;
+		hash_index_add(&b->index, word->hash, b->n);
+		*out = &b->words[b->n++];
+		**out = (struct bag_word){.spelling = *word};
 	}
-	*out = &b->words[*slot - 1];
 	(*out)->count += (*out)->count < FREQUENCY_MAX;
 	return 0;
 }
@@ -93,9 +79,9 @@ int bag_read(struct bag *b, struct slice value, size_t bytes)
 
 uint32_t bag_count(const struct bag *b, const struct spelling *word)
 {
-	uint32_t slot = b->n != 0 ? *slot_of(b, word) : 0;
+	const struct bag_word *found = find(b, word);
 
-	return slot != 0 ? b->words[slot - 1].count : 0;
+	return found != NULL ? found->count : 0;
 }
 
 uint32_t bag_heaviest(const struct bag *b, const struct bag_word **best,
@@ -121,6 +107,6 @@ uint32_t bag_heaviest(const struct bag *b, const struct bag_word **best,
 void bag_release(struct bag *b)
 {
 	buf_release(&b->memory);
-	free(b->slots);
+	hash_index_release(&b->index);
 	*b = (struct bag){.scope = b->scope};
 }

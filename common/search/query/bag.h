@@ -4,6 +4,7 @@
 #ifndef SEARCH_BAG_H
 #define SEARCH_BAG_H
 
+#include "base/algo/hash_index.h"
 #include "search/query/scope.h"
 #include "search/text/words.h"
 
@@ -46,8 +47,7 @@ struct bag {
 	bool partial;	 /* some of the text was ignored */
 
 	struct buf memory;
-	uint32_t *slots; /* index + 1; 0: free */
-	uint32_t nslots;
+	struct hash_index index;
 };
 
 /* Adds the words that begin in the first `bytes` of a value. KV_ENOMEM, or the

@@ -139,7 +139,6 @@ static bool place_groups(struct every *x)
 	uint32_t n = x->ngroups, at = 0;
 	struct digits *digits =
 		reallocarray(NULL, 2ull * n + 1, sizeof(*digits));
-	struct digits *sorted;
 
 	if (digits == NULL)
 		return false;
@@ -148,15 +147,16 @@ static bool place_groups(struct every *x)
 			.score = digits_of(x->groups[i].score),
 			.index = i,
 		};
-	sorted = n < DIGITS_MIN ? digits : sort_digits(digits, digits + n, n);
+	if (n >= DIGITS_MIN)
+		sort_digits(digits, n);
 	for (uint32_t i = 1; i < n; i++)
-		if (x->groups[sorted[i - 1].index].score <
-		    x->groups[sorted[i].index].score) {
-			qsort_r(sorted, n, sizeof(*sorted), compare, x->groups);
+		if (x->groups[digits[i - 1].index].score <
+		    x->groups[digits[i].index].score) {
+			qsort_r(digits, n, sizeof(*digits), compare, x->groups);
 			break;
 		}
 	for (uint32_t i = 0; i < n; i++) {
-		struct score_group *g = &x->groups[sorted[i].index];
+		struct score_group *g = &x->groups[digits[i].index];
 
 		g->at = at;
 		at += g->n;

@@ -3,28 +3,19 @@
  */
 #include "search/query/top.h"
 
+#include "base/algo/heap.h"
+#include "base/algo/radix_sort.h"
+
 #include <stdlib.h>
 
 /* From so many on, hits are sorted by the digits of their scores. */
 #define SORT_DIGITS 256u
 
-static bool is_worse(const struct ranked *a, const struct ranked *b)
+static bool is_worse(const void *x, const void *y)
 {
+	const struct ranked *a = x, *b = y;
+
 	return a->score != b->score ? a->score < b->score : a->hit > b->hit;
-}
-
-static void sink(struct ranked *list, size_t n, size_t i)
-{
-	struct ranked it = list[i];
-
-	for (size_t child; (child = 2 * i + 1) < n; i = child) {
-		if (child + 1 < n && is_worse(&list[child + 1], &list[child]))
-			child++;
-		if (!is_worse(&list[child], &it))
-			break;
-		list[i] = list[child];
-	}
-	list[i] = it;
 }
 
 /* Only a list longer than this is worth a look at its keys. */
@@ -53,7 +44,7 @@ void top_add(struct top *top, double score, uint64_t hit)
 
 	if (top->n == top->max) {
 		top->list[0] = r;
-		sink(top->list, top->n, 0);
+		heap_sift_down(top->list, top->n, sizeof(r), 0, is_worse);
 		return;
 	}
 	if (top->result == 0)
@@ -61,8 +52,8 @@ void top_add(struct top *top, double score, uint64_t hit)
 	if (top->result != 0)
 		return;
 	top->list[top->n++] = r;
-	for (size_t i = top->n / 2; top->n == top->max && i-- > 0;)
-		sink(top->list, top->n, i);
+	if (top->n == top->max)
+		heap_build(top->list, top->n, sizeof(r), is_worse);
 }
 
 void top_release(struct top *top)
@@ -87,27 +78,14 @@ uint32_t digits_of(double score)
 	return ~u.bits;
 }
 
-/* By one byte after the other, the lowest first. */
-struct digits *sort_digits(struct digits *list, struct digits *other, size_t n)
+static uint64_t score_of(const void *digits)
 {
-	for (unsigned shift = 0; shift < 32; shift += 8) {
-		uint32_t count[256] = {0}, at = 0;
-		struct digits *swap = list;
+	return ((const struct digits *)digits)->score;
+}
 
-		for (size_t i = 0; i < n; i++)
-			count[list[i].score >> shift & 255]++;
-		for (unsigned i = 0; i < 256; i++) {
-			uint32_t here = count[i];
-
-			count[i] = at;
-			at += here;
-		}
-		for (size_t i = 0; i < n; i++)
-			other[count[list[i].score >> shift & 255]++] = list[i];
-		list = other;
-		other = swap;
-	}
-	return list;
+void sort_digits(struct digits *list, size_t n)
+{
+	radix_sort(list, list + n, n, sizeof(*list), score_of);
 }
 
 /* Those that are the same as floats may still be in the wrong order. */
@@ -145,7 +123,7 @@ static bool sort_by_digits(struct top *top)
 				.score = digits_of(top->list[i].score),
 				.index = (uint32_t)i,
 			};
-		digits = sort_digits(digits, digits + top->n, top->n);
+		sort_digits(digits, top->n);
 		for (size_t i = 0; i < top->n; i++)
 			list[i] = top->list[digits[i].index];
 		sort_runs(list, digits, top->n);

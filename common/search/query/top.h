@@ -41,8 +41,7 @@ struct digits {
 };
 
 uint32_t digits_of(double score);
-/* A stable sort by score; `other` is as long. Returns the one with the result.
- */
-struct digits *sort_digits(struct digits *list, struct digits *other, size_t n);
+/* A stable sort by score. The list has space for 2 * n. */
+void sort_digits(struct digits *list, size_t n);
 
 #endif

@@ -7,6 +7,7 @@
  */
 #include "search/text/word_vectors.h"
 
+#include "base/algo/hash_index.h"
 #include "base/err.h"
 #include "search/text/limits.h"
 #include "search/text/word_file.h"
@@ -17,13 +18,9 @@
 #include <xxhash.h>
 
 struct word_vectors {
-	struct buf words; /* each after its length (1) */
-	/* A hash table, at most half full. */
-	struct entry {
-		uint32_t word; /* offset of its text; 0: free */
-		uint32_t number;
-	} * table;
-	size_t mask;
+	struct buf words;  /* each after its length (1) */
+	struct buf starts; /* uint32_t: where each word's text is in `words` */
+	struct hash_index index;
 	uint32_t n;
 	unsigned dims;	  /* a multiple of 16 */
 	unsigned given;	  /* in the file */
@@ -37,7 +34,8 @@ void word_vectors_free(struct word_vectors *v)
 	if (v == NULL)
 		return;
 	buf_release(&v->words);
-	free(v->table);
+	buf_release(&v->starts);
+	hash_index_release(&v->index);
 	buf_release(&v->bytes);
 	free(v);
 }
@@ -52,54 +50,35 @@ uint64_t word_vectors_checksum(const struct word_vectors *v)
 	return v->checksum;
 }
 
-static struct slice word_at(const struct word_vectors *v, uint32_t at)
+static struct slice word_at(const struct word_vectors *v, size_t number)
 {
-	return slice_of(v->words.data + at,
-			(unsigned char)v->words.data[at - 1]);
+	const uint32_t *starts = (const void *)v->starts.data;
+	const char *text = v->words.data + starts[number];
+
+	return slice_of(text, (unsigned char)text[-1]);
 }
 
-/* The word's entry, or the free one where it belongs. */
-static struct entry *find(const struct word_vectors *v, struct slice word,
-			  uint32_t hash)
+static bool find(const struct word_vectors *v, struct slice word, uint32_t hash,
+		 size_t *number)
 {
-	size_t at = hash & v->mask;
-
-	while (v->table[at].word != 0 &&
-	       !slice_eq(word_at(v, v->table[at].word), word))
-		at = (at + 1) & v->mask;
-	return &v->table[at];
+	for (size_t probe = 0;
+	     hash_index_next(&v->index, hash, &probe, number);)
+		if (slice_eq(word_at(v, *number), word))
+			return true;
+	return false;
 }
 
-static bool grow_table(struct word_vectors *v)
-{
-	size_t had = v->table != NULL ? v->mask + 1 : 0,
-	       n = had != 0 ? 2 * had : 64;
-	struct entry *old = v->table, *table = calloc(n, sizeof(*table));
-
-	if (table == NULL)
-		return false;
-	v->table = table;
-	v->mask = n - 1;
-	for (size_t i = 0; i < had; i++)
-		if (old[i].word != 0) {
-			struct slice word = word_at(v, old[i].word);
-
-			*find(v, word, word_hash(word)) = old[i];
-		}
-	free(old);
-	return true;
-}
-
-/* word_hash() reads up to 7 bytes after a word. */
 static bool add_word(struct word_vectors *v, const struct words *w)
 {
-	if ((v->n == (v->mask + 1) / 2 && !grow_table(v)) ||
-	    buf_reserve(&v->words, 1 + w->word.len + 8) == NULL)
-		return false;
+	uint32_t start = (uint32_t)v->words.len + 1;
+
+	buf_append(&v->starts, &start, sizeof(start));
 	buf_append_char(&v->words, (char)w->word.len);
-	*find(v, w->word, w->hash) =
-		(struct entry){(uint32_t)v->words.len, v->n++};
 	buf_append_slice(&v->words, w->word);
+	if (buf_failed(&v->starts) || buf_failed(&v->words) ||
+	    hash_index_reserve(&v->index, 1, NULL) != 0)
+		return false;
+	hash_index_add(&v->index, w->hash, v->n++);
 	return true;
 }
 
@@ -131,12 +110,13 @@ static int add_entry(void *arg, struct slice word, const float *numbers,
 	const struct loading *l = arg;
 	struct word_vectors *v = l->vectors;
 	struct words w;
+	size_t known;
 
 	v->given = n;
 	v->dims = (n + 15) / 16 * 16;
 	words_begin(&w, word, l->stemmer);
 	if (!words_next(&w) || w.from != word.data ||
-	    w.at != word.data + word.len || find(v, w.word, w.hash)->word != 0)
+	    w.at != word.data + word.len || find(v, w.word, w.hash, &known))
 		return 0;
 	if (!add_word(v, &w))
 		return err_set(KV_ENOMEM, "out of memory for word vectors");
@@ -172,10 +152,8 @@ int word_vectors_read(struct word_vectors **out, const char *path,
 	struct loading loading = {v, stemmer};
 	int r;
 
-	if (v == NULL || !grow_table(v)) {
-		word_vectors_free(v);
+	if (v == NULL)
 		return err_set(KV_ENOMEM, "out of memory for word vectors");
-	}
 	r = word_file_read(path, add_entry, &loading);
 	if (r == 0 && v->n != 0)
 		learn_mean(v);
@@ -193,11 +171,11 @@ int word_vectors_read(struct word_vectors **out, const char *path,
 bool word_vectors_get(const struct word_vectors *v, struct slice word,
 		      uint32_t hash, float *to)
 {
-	const struct entry *entry = find(v, word, hash);
+	size_t number;
 	float square = 0;
 
 	memset(to, 0, v->dims * sizeof(*to));
-	if (entry->word == 0 || !add_unit(v, entry->number, to))
+	if (!find(v, word, hash, &number) || !add_unit(v, number, to))
 		return false;
 	for (unsigned i = 0; i < v->dims; i++) {
 		to[i] -= v->mean[i];

@@ -314,26 +314,42 @@ static bool waits_for_more(struct committer *c, size_t waiting)
 	return waits;
 }
 
-/* Begins the next group, and has it synced unless that is to be done in place:
- * then this is true. */
-static bool begin_flush(struct committer *c, bool may_stay)
+static void on_synced_in_place(void *arg, struct hub *hub);
+
+/* Begins the next group. `hub` may sync it in place, unless it is NULL. */
+static void begin_flush(struct committer *c, struct hub *hub)
 {
+	const struct blocking_call in_place = {run_flush, on_synced_in_place,
+					       c};
 	size_t waiting = c->held ? 0 : store_waiting(c->store);
 	struct store_flush *flush;
 
 	if (waits_for_more(c, waiting) || waiting == 0)
-		return false;
+		return;
 	flush = store_flush_begin(c->store);
 	if (flush == NULL) /* one is under way: its end goes on */
-		return false;
+		return;
 	c->flush = flush;
 	c->syncing = true;
 	commit_delay_next(&c->delay);
 	observe_group(c);
-	if (may_stay && runs_in_place(c, waiting))
-		return true;
-	worker_start(c->syncer, c);
-	return false;
+	if (hub != NULL && runs_in_place(c, waiting))
+		threads_block(hub, &in_place);
+	else
+		worker_start(c->syncer, c);
+}
+
+static void on_synced_in_place(void *arg, struct hub *hub)
+{
+	struct committer *c = arg;
+
+	end_flush(c, hub);
+	if (c->gate->open)
+		return;
+	/* What other loops wrote meanwhile must not keep this one syncing. */
+	gate_enter(c->gate);
+	begin_flush(c, NULL);
+	gate_leave(c->gate);
 }
 
 static void on_tick(uv_timer_t *timer);
@@ -359,24 +375,11 @@ static void run_between_writes(struct committer *c)
 
 void committer_run(struct committer *c, struct hub *hub)
 {
-	bool may_stay = true, stays;
-
 	if (hub == c->home)
 		run_between_writes(c);
-	/* Again while in place: the replies that a group sets free can let
-	 * requests in that were held back, and the loop must not go to sleep
-	 * on what those wrote. But if others write as well, it would never come
-	 * back from here. */
-	for (;;) {
-		gate_enter(c->gate);
-		stays = begin_flush(c, may_stay);
-		gate_leave(c->gate);
-		if (!stays)
-			break;
-		run_flush(c);
-		end_flush(c, hub);
-		may_stay = c->gate->open;
-	}
+	gate_enter(c->gate);
+	begin_flush(c, hub);
+	gate_leave(c->gate);
 	tell_failure(c, hub);
 }
 

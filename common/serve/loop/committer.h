@@ -10,7 +10,8 @@
  * is just one client, a small group is synced in place, which saves two thread
  * switches a group. That thread then is the one whose turn has ended; the gate
  * is open meanwhile, and what other loops write joins the next group, which
- * goes to the sync thread.
+ * goes to the sync thread. If such a sync hangs, the loop does not: see
+ * threads_block().
  *
  * A server with one loop, and not of a cluster, lets a group wait a moment for
  * the clients that are about to join it; see commit_delay.h. The loop looks for

@@ -4,10 +4,10 @@
 #include "serve/loop/hub.h"
 
 #include "coord/coord.h"
+#include "exec/reader.h"
 #include "proto/resp/channels.h"
 #include "proto/resp/resp.h"
 #include "serve/loop/threads.h"
-#include "store/reader.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -40,7 +40,6 @@ int hub_init(struct hub *hub, struct threads *threads, uv_loop_t *loop,
 	for (unsigned i = 0; i < SESSION_LISTS; i++)
 		TAILQ_INIT(&hub->sessions.lists[i]);
 	TAILQ_INIT(&hub->larges);
-	STAILQ_INIT(&hub->tasks);
 	STAILQ_INIT(&hub->mailbox.late);
 	TAILQ_INIT(&hub->subscribers.list);
 	hub->parser = parser_new();
@@ -69,6 +68,8 @@ int hub_init(struct hub *hub, struct threads *threads, uv_loop_t *loop,
 	hub->sessions.excess.data = hub;
 	uv_timer_init(loop, &hub->subscribers.timer);
 	hub->subscribers.timer.data = hub;
+	uv_timer_init(loop, &hub->poll);
+	hub->poll.data = hub;
 	return 0;
 }
 
@@ -78,6 +79,7 @@ void hub_detach(struct hub *hub)
 	uv_close((uv_handle_t *)&hub->sessions.patience, NULL);
 	uv_close((uv_handle_t *)&hub->sessions.excess, NULL);
 	uv_close((uv_handle_t *)&hub->subscribers.timer, NULL);
+	uv_close((uv_handle_t *)&hub->poll, NULL);
 }
 
 void hub_release(struct hub *hub)
@@ -115,6 +117,7 @@ void hub_enter(struct hub *hub)
 {
 	gate_enter(&hub->threads->gate);
 	hub->view.inside = true;
+	hub->coord->exec.loop = hub;
 	if (hub->mailbox.kept != UINT64_MAX)
 		fail_lost(hub);
 }
@@ -135,12 +138,35 @@ static size_t now_waiting(const struct hub *hub)
 
 static bool is_busy(const struct hub *hub, size_t waiting)
 {
-	return hub->coord->busy || waiting >= hub->options.max_waiting ||
+	return hub->coord->busy ||
+	       (waiting >= hub->options.max_waiting && !hub->coord->forwards) ||
 	       hub->threads->outbox.bytes >= hub->options.max_waiting;
+}
+
+/* The replies that long reads are building count towards the budget. */
+static void count_long_replies(struct hub *hub)
+{
+	struct budget_claim *claim = &hub->threads->long_replies;
+	struct long_txns *all = &hub->coord->exec.long_txns;
+	struct budget *b = hub->budget;
+	size_t others;
+
+	budget_hold_replies(b, claim, long_txns_held(all));
+	others = budget_replies(b) - claim->replies;
+	all->room = others < b->max ? b->max - others : 0;
+	if (!budget_has_room(b))
+		budget_await(b);
 }
 
 void hub_leave(struct hub *hub)
 {
+	if (hub->coord->exec.due && hub->node == NULL) { /* see hub_turn() */
+		hub->coord->exec.due = false;
+		uv_async_send(&hub->mailbox.wake);
+	}
+	if (!TAILQ_EMPTY(&hub->coord->exec.long_txns.reads) ||
+	    hub->threads->long_replies.replies != 0)
+		count_long_replies(hub);
 	hub->view.reached = now_reached(hub);
 	hub->view.waiting = now_waiting(hub);
 	hub->view.busy = is_busy(hub, hub->view.waiting);
@@ -160,13 +186,15 @@ struct reply_gate hub_reached(const struct hub *hub)
 							   : hub->view.reached;
 }
 
-bool hub_adopt_tasks(struct hub *hub)
+static void on_poll(uv_timer_t *timer)
 {
-	if (STAILQ_EMPTY(&hub->coord->yielded))
-		return false;
-	STAILQ_CONCAT(&hub->tasks, &hub->coord->yielded);
-	uv_async_send(&hub->mailbox.wake);
-	return true;
+	on_message(timer->data);
+}
+
+void hub_poll(struct hub *hub)
+{
+	if (!uv_is_active((uv_handle_t *)&hub->poll))
+		uv_timer_start(&hub->poll, on_poll, 1, 0);
 }
 
 bool hub_is_busy(const struct hub *hub)

@@ -12,8 +12,9 @@
 #define SERVE_HUB_H
 
 #include "base/err.h"
-#include "coord/task.h"
+#include "exec/task.h"
 #include "proto/protocol.h"
+#include "serve/loop/audit.h"
 #include "serve/loop/buffers.h"
 #include "serve/loop/reply_queue.h"
 #include "serve/loop/timings.h"
@@ -140,12 +141,6 @@ struct subscribers {
 	uv_timer_t timer;
 };
 
-/* How many lines were logged in this second; see request_log.h. */
-struct log_rate {
-	uint64_t second;
-	unsigned said;
-};
-
 enum isolation {
 	ISOLATE_SUBSCRIBERS,
 	ISOLATE_ACTIVE, /* also RESP clients that wait for a reply */
@@ -203,15 +198,14 @@ struct hub {
 	struct timings timings;
 	uint64_t woke_ms; /* see hub_note_wake(); 0: not noted yet */
 	struct slow slow;
-	struct {
-		struct log_rate dumps, denials, failures;
-	} admin_log;
+	struct audit audit;  /* the first hub's serves all; inside the gate */
+	uint64_t users_seen; /* see revocation.h */
 	struct buffers buffers;
 	struct session_lists sessions;
 	struct subscribers subscribers;
 	bool draining;
-	bool tight; /* the request at hand may have a small reply only */
-	struct task_list tasks;	    /* that it steps: see coord/task.h */
+	bool tight;	 /* the request at hand may have a small reply only */
+	uv_timer_t poll; /* see hub_poll() */
 	TAILQ_HEAD(, large) larges; /* see large.h */
 };
 
@@ -245,8 +239,8 @@ struct reply_gate hub_reached(const struct hub *hub);
  * or a long one is under way. */
 bool hub_is_busy(const struct hub *hub);
 
-/* After a submit: takes over coord.yielded. False: it is empty. */
-bool hub_adopt_tasks(struct hub *hub);
+/* Wakes the hub within a millisecond. On its loop. */
+void hub_poll(struct hub *hub);
 
 /* The coordinator's numbers have moved: noted until hub_turn(). */
 void hub_progress(struct hub *hub);

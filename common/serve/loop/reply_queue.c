@@ -24,7 +24,7 @@ struct reply_slot {
 	struct reply_queue *queue; /* NULL: let go of */
 	struct reply_pool *pool;
 	struct reply_gate gate;
-	struct reply_scope scope;
+	struct claim claim;
 	struct timed timed;
 	bool complete;
 	_Atomic(enum presence) presence;
@@ -135,6 +135,7 @@ void reply_queue_release(struct reply_queue *q)
 		}
 		STAILQ_REMOVE_HEAD(&q->slots, link);
 		q->count--;
+		claim_end(&slot->claim);
 		slot->queue = NULL;
 		slot->presence = CLIENT_GONE;
 	}
@@ -164,7 +165,6 @@ struct reply_slot *reply_queue_push(struct reply_queue *q, struct slice tag)
 	slot->queue = q;
 	slot->pool = q->pool;
 	slot->gate = (struct reply_gate){0};
-	slot->scope = (struct reply_scope){0};
 	slot->timed.n = 0;
 	slot->timed.slow.session = NULL;
 	slot->complete = false;
@@ -176,31 +176,20 @@ struct reply_slot *reply_queue_push(struct reply_queue *q, struct slice tag)
 	return slot;
 }
 
-void reply_slot_about(struct reply_slot *slot, const struct reply_scope *scope)
+void reply_slot_claim(struct reply_slot *slot, const struct claim *claim)
 {
-	slot->scope = *scope;
+	slot->claim = *claim;
+	claim_add(&slot->queue->claims, &slot->claim);
 }
 
-static bool may_be_same(uint64_t a, uint64_t b)
-{
-	return a == b || a == UINT64_MAX || b == UINT64_MAX;
-}
-
-bool reply_queue_conflicts(const struct reply_queue *q,
-			   const struct reply_scope *scope)
+bool reply_queue_awaits(const struct reply_queue *q, enum op op)
 {
 	const struct reply_slot *slot;
 
-	STAILQ_FOREACH (slot, &q->slots, link) {
-		const struct reply_scope *other = &slot->scope;
-
-		if (slot->complete || other->key == 0 || scope->key == 0 ||
-		    !(scope->writes || other->writes))
-			continue;
-		if (may_be_same(scope->key, other->key) &&
-		    may_be_same(scope->tag, other->tag))
+	STAILQ_FOREACH (slot, &q->slots, link)
+		if (!slot->complete && slot->timed.n != 0 &&
+		    slot->timed.kinds[0] == op)
 			return true;
-	}
 	return false;
 }
 
@@ -254,12 +243,14 @@ bool reply_slot_hold(struct reply_slot *slot, const struct reply_gate *gate,
 	}
 	slot->gate = *gate;
 	slot->complete = true;
+	claim_end(&slot->claim);
 	slot->queue->bytes += slot->reply.len;
 	return true;
 }
 
 void reply_slot_drop(struct reply_slot *slot)
 {
+	claim_end(&slot->claim);
 	if (slot->queue != NULL)
 		pop(slot->queue, slot);
 	else

@@ -23,7 +23,7 @@
 #define SERVE_REPLY_QUEUE_H
 
 #include "base/buf.h"
-#include "txn/request.h"
+#include "exec/claims.h"
 
 #include <stdint.h>
 #include <sys/queue.h>
@@ -52,19 +52,13 @@ static inline bool reply_gate_open(const struct reply_gate *gate,
 	       gate->confirm <= reached->confirm;
 }
 
-/* What a request is about, as far as its order matters. */
-struct reply_scope {
-	uint64_t key; /* a hash; 0: none, UINT64_MAX: many, or any */
-	uint64_t tag; /* the same of their key_tag() */
-	bool writes;
-};
-
 struct reply_queue {
 	struct reply_slots slots;
 	size_t count; /* slots in the queue */
 	size_t bytes; /* of encoded replies held */
 	bool unordered;
-	bool ended; /* see reply_queue_end() */
+	bool ended;	      /* see reply_queue_end() */
+	struct claims claims; /* of the slots that have no reply yet */
 	struct reply_pool *pool;
 	void *owner;
 };
@@ -92,13 +86,11 @@ const _Atomic(enum presence) *reply_slot_presence(
  * answer this request; for JSON the raw id). NULL: out of memory. */
 struct reply_slot *reply_queue_push(struct reply_queue *q, struct slice tag);
 
-/* Notes what the slot's request is about. */
-void reply_slot_about(struct reply_slot *slot, const struct reply_scope *scope);
+/* The claim is in force until the slot has its reply. */
+void reply_slot_claim(struct reply_slot *slot, const struct claim *claim);
 
-/* Whether a request would be about what another one writes, or write what
- * another one is about, that has no reply yet. */
-bool reply_queue_conflicts(const struct reply_queue *q,
-			   const struct reply_scope *scope);
+/* Whether a request of that kind has no reply yet. */
+bool reply_queue_awaits(const struct reply_queue *q, enum op op);
 
 /* What it answers, for the caller to fill: nothing at first. */
 struct timed *reply_slot_timed(struct reply_slot *slot);

@@ -5,10 +5,10 @@
 #include "serve/loop/searcher.h"
 
 #include "base/clock.h"
+#include "exec/search_job.h"
 #include "serve/loop/hub.h"
 #include "serve/loop/threads.h"
 #include "serve/os/worker.h"
-#include "store/search_job.h"
 
 #include <stdlib.h>
 

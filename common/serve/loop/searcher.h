@@ -1,5 +1,5 @@
 /*
- * searcher.h - the threads that run a store's searches (store/search_job.h).
+ * searcher.h - the threads that run a store's searches (exec/search_job.h).
  *
  * They do nothing else, so a long search delays no sync, indexing or disk read.
  *

@@ -11,12 +11,15 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/thread.h"
+#include "coord/coord.h"
 #include "proto/resp/resp.h"
 #include "proto/resp/script/scripts.h"
 #include "serve/loop/late.h"
 #include "serve/os/listener.h"
+#include "serve/os/standby.h"
 #include "serve/os/worker.h"
 
+#include <assert.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -51,11 +54,12 @@ static void on_prepare(uv_prepare_t *prepare)
 	resp_shared_trim(m->hub.parser->resp, BUFFERS_KEEP);
 	scripts_end_iteration();
 	end_iteration(m);
-	if (!m->hub.draining || !STAILQ_EMPTY(&m->hub.tasks) ||
-	    m == threads->members)
+	if (!m->hub.draining || m == threads->members || m->call.run != NULL)
 		return;
 	gate_enter(&threads->gate);
-	done = m->hub.counts.sessions == 0;
+	done = m->hub.counts.sessions == 0 &&
+	       (m->hub.mailbox.order == HUB_CLOSE ||
+		!executor_serves(&m->hub.coord->exec, &m->hub));
 	if (done)
 		threads->running--;
 	gate_leave(&threads->gate);
@@ -122,18 +126,50 @@ struct hub *threads_hub(const struct threads *threads, unsigned i)
 	return &threads->members[i].hub;
 }
 
+void threads_block(struct hub *hub, const struct blocking_call *call)
+{
+	struct loop_thread *m =
+		(void *)((char *)hub - offsetof(struct loop_thread, hub));
+
+	assert(m->call.run == NULL);
+	m->call = *call;
+	uv_stop(&m->loop);
+}
+
+/* uv_run() is not reentrant, so blocking calls are made outside it. */
+static void run_loop(struct loop_thread *m)
+{
+	for (;;) {
+		struct blocking_call call;
+
+		uv_run(&m->loop, UV_RUN_DEFAULT);
+		call = m->call;
+		if (call.run == NULL)
+			return;
+		standby_call(m->hub.threads->standby, &m->hub.mailbox.wake,
+			     call.run, call.arg);
+		m->call.run = NULL;
+		call.done(call.arg, &m->hub);
+	}
+}
+
+void threads_run(struct threads *threads)
+{
+	run_loop(threads->members);
+}
+
 static void *thread_main(void *arg)
 {
-	struct loop_thread *m = arg;
-
-	uv_run(&m->loop, UV_RUN_DEFAULT);
+	run_loop(arg);
 	return NULL;
 }
 
 int threads_start(struct threads *threads)
 {
-	int r = 0;
+	int r = standby_new(&threads->standby);
 
+	if (r != 0)
+		return r;
 	for (unsigned i = 1; i < threads->n && r == 0; i++) {
 		struct loop_thread *m = &threads->members[i];
 
@@ -323,6 +359,8 @@ void threads_stop(struct threads *threads)
 		pthread_join(m->thread, NULL);
 		m->has_thread = false;
 	}
+	standby_free(threads->standby);
+	threads->standby = NULL;
 }
 
 static void close_member(struct loop_thread *m)

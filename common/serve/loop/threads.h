@@ -18,13 +18,21 @@
 #include "serve/loop/outbox.h"
 #include "serve/os/gate.h"
 
+/* See threads_block(). */
+struct blocking_call {
+	void (*run)(void *arg);
+	void (*done)(void *arg, struct hub *hub);
+	void *arg;
+};
+
 struct loop_thread {
 	uv_loop_t loop;
 	struct hub hub;
 	uv_prepare_t prepare;
 	uv_check_t check;
 	struct iterations iterations;
-	pthread_t thread; /* not of the first */
+	struct blocking_call call; /* `run` is NULL: there is none */
+	pthread_t thread;	   /* not of the first */
 	bool has_loop, has_hub, has_thread;
 };
 
@@ -33,9 +41,11 @@ struct threads {
 	struct budget budget; /* its limits are the caller's to set */
 	struct loop_thread *members;
 	unsigned n;
+	struct standby *standby;
 	/* Inside the gate */
 	struct blocked *blocked; /* see session/blocked.h; not owned */
 	struct outbox outbox;
+	struct budget_claim long_replies;
 	uint64_t next_id;
 	unsigned running; /* threads whose loops go on */
 	/* Called on each loop before it goes to sleep. */
@@ -53,6 +63,15 @@ struct hub *threads_hub(const struct threads *threads, unsigned i);
 /* Starts the threads; the first loop is run by the caller. 0 or KV_E... with
  * err_text(). */
 int threads_start(struct threads *threads);
+
+/* Runs the first loop until uv_stop(). */
+void threads_run(struct threads *threads);
+
+/* Has the hub's own thread make a call that may block, when this iteration of
+ * its loop has ended. If `run` takes long, the loop goes on meanwhile on
+ * another thread: see standby.h. Called on the hub's loop, as `done` is. All
+ * loops together may have one such call. */
+void threads_block(struct hub *hub, const struct blocking_call *call);
 
 /* A connection waits on `listener`. True: it is counted for the first hub, and
  * the caller accepts it. False: it was passed to another loop. */

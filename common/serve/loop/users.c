@@ -6,9 +6,9 @@
  */
 #include "serve/loop/users.h"
 
-#include "base/clock.h"
 #include "base/err.h"
 #include "base/text.h"
+#include "serve/loop/audit.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -17,6 +17,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include <xxhash.h>
 
 #define USERS_FILE_MAX ((size_t)64 << 20)
 #define HASH_BEGINS "sha256:"
@@ -26,19 +27,16 @@ struct user {
 	struct rights *rights;
 };
 
-#define WRONG_LINES_MAX 5u /* in a second */
-
 struct wrong_tokens {
 	uint64_t count;
-	uint64_t second; /* of the last lines, */
-	unsigned said;	 /* and how many they were */
+	struct audit audit;
 	void (*log)(void *arg, const char *line);
 	void *log_arg;
 };
 
 struct users {
 	struct wrong_tokens wrong;
-	uint64_t reading; /* 1: the first */
+	_Atomic uint64_t reading; /* 1: the first */
 	struct user *list;
 	size_t n;
 };
@@ -265,13 +263,25 @@ void users_close(struct users *users)
 
 void users_replace(struct users *users, struct users *again)
 {
-	struct users old = *users;
+	struct user *list = users->list;
+	size_t n = users->n;
 
-	*users = *again;
-	users->reading = old.reading + 1;
-	users->wrong = old.wrong;
-	*again = old;
+	users->list = again->list;
+	users->n = again->n;
+	users->reading++;
+	again->list = list;
+	again->n = n;
 	users_close(again);
+}
+
+uint64_t users_reading(const struct users *users)
+{
+	return users->reading;
+}
+
+struct audit *users_audit(struct users *users)
+{
+	return &users->wrong.audit;
 }
 
 /* ---- connections ---- */
@@ -298,7 +308,7 @@ static bool is_known(const struct users *users, struct slice name,
 	       find_rights(users, digest, name) != NULL;
 }
 
-static void renew(struct users *users, struct login *login)
+static void look_up(struct users *users, struct login *login)
 {
 	login->rights = NULL;
 	if (login->has_token)
@@ -307,6 +317,19 @@ static void renew(struct users *users, struct login *login)
 	if (login->rights == NULL && (login->has_token || !login->is_trusted))
 		login->rights = &rights_of_nobody;
 	login->seen = users->reading;
+	login->rights_hash = login->rights != NULL
+				     ? XXH3_64bits(login->rights->text.data,
+						   login->rights->text.len)
+				     : 0;
+}
+
+/* After a reload. The previous rights have been freed. */
+static void renew(struct users *users, struct login *login)
+{
+	uint64_t before = login->rights_hash;
+
+	look_up(users, login);
+	login->has_changed |= before != 0 && login->rights_hash != before;
 }
 
 uint64_t users_refused(const struct users *users)
@@ -318,23 +341,18 @@ uint64_t users_refused(const struct users *users)
 static void note_wrong(struct wrong_tokens *w, const struct login *login,
 		       const char *protocol)
 {
-	uint64_t second = clock_monotonic_ms() / 1000;
+	const char *from = login->is_trusted || login->from == NULL
+				   ? "the Unix socket"
+				   : login->from;
 	char line[256];
 
 	w->count++;
-	if (w->second != second) {
-		w->second = second;
-		w->said = 0;
-	}
-	if (w->said == WRONG_LINES_MAX)
+	if (!audit_admit(&w->audit, "failed authentications", NULL, from))
 		return;
-	w->said++;
 	snprintf(line, sizeof(line),
 		 "authentication failed: invalid token from %s (%s); %llu "
 		 "since startup",
-		 login->is_trusted || login->from == NULL ? "the Unix socket"
-							  : login->from,
-		 protocol, (unsigned long long)w->count);
+		 from, protocol, (unsigned long long)w->count);
 	w->log(w->log_arg, line);
 }
 
@@ -356,7 +374,7 @@ bool users_login(struct users *users, struct login *login, const char *protocol,
 	login->has_token = token.data != NULL;
 	if (login->has_token)
 		memcpy(login->digest, digest, sizeof(digest));
-	renew(users, login);
+	look_up(users, login);
 	return true;
 }
 

@@ -21,12 +21,14 @@
 #define TOKEN_DIGEST 32u
 #define TOKEN_HASH_MAX 72u /* as text, with its NUL */
 
+struct audit;
 struct users;
 
 /* What a connection remembers: who it is, as long as that is a user. */
 struct login {
 	uint64_t seen; /* the reading of the file that `rights` is from */
 	const struct rights *rights;
+	uint64_t rights_hash; /* 0: none yet, or all rights */
 	unsigned char digest[TOKEN_DIGEST];
 	const char *from; /* the address, for the log; NULL: not known */
 	/* Whoever gave no token may do everything. */
@@ -34,6 +36,7 @@ struct login {
 	bool is_near; /* on this machine: may see metrics without one */
 	bool is_encrypted;
 	bool has_token;
+	bool has_changed; /* its rights, by a reload; see revocation.h */
 };
 
 /* `log` is told what the file surely does not mean, and later who sends wrong
@@ -46,6 +49,12 @@ void users_close(struct users *users); /* NULL is allowed */
 /* A file that was read again, outside the gate, takes the place of the one
  * before; whoever is not in it any more loses its rights. */
 void users_replace(struct users *users, struct users *again);
+
+/* Increases with each users_replace(). Any thread. */
+uint64_t users_reading(const struct users *users);
+
+/* Limits the lines about wrong tokens; the caller flushes it. */
+struct audit *users_audit(struct users *users);
 
 /* How many wrong tokens there were. */
 uint64_t users_refused(const struct users *users);

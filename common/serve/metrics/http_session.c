@@ -8,10 +8,10 @@
 
 #include "serve/loop/users.h"
 #include "serve/metrics/field.h"
-#include "serve/metrics/metrics.h"
 #include "txn/rights.h"
 
 #include <arpa/inet.h>
+#include <assert.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -159,7 +159,11 @@ static void write_ready(struct buf *out, const struct reply *reply,
 	const char *what = NULL, *why = "";
 	size_t body;
 
-	if (clustered && !line_is(reply, "quorum", "1")) {
+	if (line_is(reply, "disk_stalled", "1")) {
+		what = "the disk is stalled: a sync or write is hanging; "
+		       "milliseconds so far:";
+		why = "disk_wait_ms";
+	} else if (clustered && !line_is(reply, "quorum", "1")) {
 		what = "no quorum: a majority of the nodes is unreachable; "
 		       "this node:";
 		why = "state";
@@ -184,23 +188,28 @@ static void write_ready(struct buf *out, const struct reply *reply,
 	end_reply(out, body, ask);
 }
 
-static void write_reply(struct buf *out, const struct reply *reply,
-			struct slice tag, uint64_t now_ms)
+void http_write_info(struct buf *out, const struct hub *hub,
+		     const struct reply *reply, struct slice tag)
 {
 	struct ask ask = asked(tag);
 	size_t body;
 
-	(void)now_ms;
-	if (reply->code != 0) {
-		write_error(out, reply->code, reply->message, tag);
-	} else if (ask.page == PAGE_READY) {
+	if (ask.page == PAGE_READY) {
 		write_ready(out, reply, &ask);
 	} else {
 		body = begin_reply(out, "200 OK",
 				   metrics_content_type(ask.format), &ask);
-		metrics_write(out, reply, ask.format);
+		metrics_write(out, hub, reply, ask.format);
 		end_reply(out, body, &ask);
 	}
+}
+
+static void write_reply(struct buf *out, const struct reply *reply,
+			struct slice tag, uint64_t now_ms)
+{
+	(void)now_ms;
+	assert(reply->code != 0);
+	write_error(out, reply->code, reply->message, tag);
 }
 
 /* ---- requests ---- */

@@ -13,8 +13,12 @@
 #define SERVE_HTTP_SESSION_H
 
 #include "proto/protocol.h"
+#include "serve/metrics/metrics.h"
 
+/* Its write_reply() takes only errors; http_write_info() writes the rest. */
 extern const struct protocol protocol_http;
+void http_write_info(struct buf *out, const struct hub *hub,
+		     const struct reply *reply, struct slice tag);
 
 /* Whether a connection that begins with these bytes sends a GET or HEAD. */
 enum http_start { HTTP_NO, HTTP_UNDECIDED, HTTP_YES };

@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/memory_budget.h"
+#include "fs/io_wait.h"
 #include "proto/json/json_text.h"
 #include "search/search.h"
 #include "serve/loop/committer.h"
@@ -113,6 +114,13 @@ static size_t add_loop(const struct hub *hub, size_t at)
 	return add_number(hub->info, at, "loop_longest_recent_ms", recent_ms);
 }
 
+static size_t add_disk(struct server_info *info, size_t at)
+{
+	at = add_number(info, at, "disk_stalled", info->disk.stalled);
+	at = add_counter(info, at, "disk_stalls", info->disk.stalls);
+	return add_number(info, at, "disk_wait_ms", io_wait_longest_ms());
+}
+
 void server_info_extend(const struct hub *hub, struct info_line **lines,
 			size_t *n)
 {
@@ -124,6 +132,7 @@ void server_info_extend(const struct hub *hub, struct info_line **lines,
 	struct hub_counts counts = threads_counts(hub->threads);
 
 	at = add_number(info, at, "uptime_seconds", up_ms / 1000);
+	at = add_number(info, at, "clock_ms", clock_wall_ms());
 	at = add_text(info, at, "tcp_address", info->tcp);
 	at = add_text(info, at, "unix_socket", info->socket);
 	at = add_number(info, at, "threads", hub->threads->n);
@@ -147,6 +156,7 @@ void server_info_extend(const struct hub *hub, struct info_line **lines,
 	at = add_search(info, at);
 	at = add_memory(hub, at);
 	at = add_loop(hub, at);
+	at = add_disk(info, at);
 	assert(at <= sizeof(info->texts) / sizeof(*info->texts));
 	more = *n < SERVER_INFO_LINES_MAX - at ? *n
 					       : SERVER_INFO_LINES_MAX - at;
@@ -351,8 +361,8 @@ static void write_one(struct buf *out, enum metrics_format format,
 	write_histogram(out, name, "", &sum);
 }
 
-void metrics_write(struct buf *out, const struct reply *reply,
-		   enum metrics_format format)
+void metrics_write(struct buf *out, const struct hub *hub,
+		   const struct reply *reply, enum metrics_format format)
 {
 	for (size_t i = 0; i < reply->ninfo; i++) {
 		const struct info_line *line = &reply->info[i];
@@ -364,13 +374,12 @@ void metrics_write(struct buf *out, const struct reply *reply,
 		else
 			write_text(out, format, line);
 	}
-	write_requests(out, format, reply->hub->threads);
+	write_requests(out, format, hub->threads);
 	write_one(out, format, "kv_sync_duration_seconds", "Sync latency.",
-		  committer_syncs(reply->hub->committer));
-	if (reply->hub->node != NULL)
+		  committer_syncs(hub->committer));
+	if (hub->node != NULL)
 		write_one(out, format, "kv_replication_duration_seconds",
-			  "Replication latency.",
-			  node_replication(reply->hub->node));
+			  "Replication latency.", node_replication(hub->node));
 	if (format == METRICS_OPEN)
 		buf_append_str(out, "# EOF\n");
 }

@@ -12,7 +12,10 @@
 
 #include "base/buf.h"
 #include "serve/metrics/accept.h"
+#include "serve/metrics/disk_watch.h"
 #include "txn/request.h"
+
+struct hub;
 
 #define SERVER_INFO_LINES_MAX 128u
 #define SERVER_INFO_TEXT_MAX 24u
@@ -24,9 +27,10 @@ struct server_info {
 	const char *socket;	  /* not owned */
 	struct secondary *search; /* NULL: values are not indexed */
 	uint64_t started_ms;
+	struct disk_watch disk;
 	/* Where the lines of one reply are put together. */
 	struct info_line lines[SERVER_INFO_LINES_MAX];
-	char texts[42][SERVER_INFO_TEXT_MAX];
+	char texts[46][SERVER_INFO_TEXT_MAX];
 	char spread[512]; /* connections of each loop */
 };
 
@@ -39,7 +43,7 @@ void server_info_extend(const struct hub *hub, struct info_line **lines,
 			size_t *n);
 
 /* Of a reply to info that the hub has extended. */
-void metrics_write(struct buf *out, const struct reply *reply,
-		   enum metrics_format format);
+void metrics_write(struct buf *out, const struct hub *hub,
+		   const struct reply *reply, enum metrics_format format);
 
 #endif

@@ -10,6 +10,7 @@
 #include "peer/peer_secret.h"
 #include "serve/loop/committer.h"
 #include "serve/loop/hub.h"
+#include "serve/node/node_job.h"
 #include "serve/node/notices.h"
 #include "serve/node/peer_link.h"
 #include "store/store.h"
@@ -30,15 +31,6 @@
 
 struct complaint {
 	uint64_t hash, at_ms;
-};
-
-/* Work for another thread. It frees itself when the loop has seen its end. */
-struct job {
-	uv_work_t work;
-	uv_sem_t ran;
-	struct node *node; /* NULL: it has been ended */
-	void (*run)(void *arg), (*done)(void *arg);
-	void *arg;
 };
 
 struct node {
@@ -63,6 +55,7 @@ struct node {
 	/* A second link to the leader, dialled for the first large request, so
 	 * that nothing queues behind those; or NULL. */
 	struct peer_link *bulk;
+	struct buf dropped; /* ids: see report_dropped_links() */
 	TAILQ_HEAD(, node_handshake) handshakes; /* the oldest first */
 	struct complaint complaints[NODE_COMPLAINTS];
 	unsigned next_complaint;
@@ -71,7 +64,7 @@ struct node {
 	void *swap_arg;
 	struct store *swapped; /* the job's: the old store, then the new one */
 	char close_error[ERR_TEXT_MAX], open_error[ERR_TEXT_MAX];
-	struct job *job; /* under way; or NULL */
+	struct node_job *job, *side_job; /* under way; or NULL */
 	/* Names that are cut off, parted and ended by commas; "": none. */
 	char cut[MEMBERS_MAX * (MEMBER_NAME_MAX + 1) + 2];
 };
@@ -122,6 +115,11 @@ static void on_link_lost(void *arg, struct peer_link *link)
 			  peer_link_member(link)->id);
 }
 
+static void on_removed(void *arg)
+{
+	primary_note_removal(((struct node *)arg)->primary);
+}
+
 static struct peer_link *node_find_link(struct node *node, const char *name)
 {
 	for (unsigned i = 0; i < node->nlinks; i++)
@@ -140,6 +138,30 @@ static bool is_wanted(const struct node *node, const struct member *m,
 	       strcmp(now->name, node->name) != 0;
 }
 
+/* The coordinator may have used the link under the name's new id already. */
+static void note_dropped(struct node *node, const struct member *m,
+			 const struct members *members)
+{
+	const struct member *now = members_find_name(members, m->name);
+
+	buf_append(&node->dropped, &m->id, sizeof(m->id));
+	if (now != NULL)
+		buf_append(&node->dropped, &now->id, sizeof(now->id));
+}
+
+/* What was in flight on them is lost. They are dropped during a call from the
+ * coordinator, which is not reentrant. */
+static void report_dropped_links(struct node *node)
+{
+	const uint64_t *ids = (const void *)node->dropped.data;
+
+	if (ids == NULL)
+		return;
+	for (size_t i = 0; i < node->dropped.len / sizeof(*ids); i++)
+		replica_link_lost(node->replica, clock_monotonic_ms(), ids[i]);
+	buf_release(&node->dropped);
+}
+
 static void drop_links(struct node *node, const struct members *members)
 {
 	struct peer_link *link;
@@ -151,6 +173,7 @@ static void drop_links(struct node *node, const struct members *members)
 			continue;
 		}
 		node->links[i] = node->links[--node->nlinks];
+		note_dropped(node, peer_link_member(link), members);
 		peer_link_close(link);
 	}
 }
@@ -185,6 +208,7 @@ static struct peer_link *new_link(struct node *node, const struct member *to)
 		.secret = node->link_secret,
 		.frame = on_frame,
 		.lost = on_link_lost,
+		.removed = on_removed,
 		.resolved = on_link_resolved,
 		.log = node_log,
 		.arg = node,
@@ -218,6 +242,7 @@ static void node_close_links(struct node *node)
 {
 	drop_links(node, &(struct members){0});
 	close_bulk(node);
+	buf_release(&node->dropped);
 }
 
 /* Nodes that are listed here can only be on this machine. */
@@ -349,54 +374,20 @@ static uint64_t node_expire_handshakes(struct node *node, uint64_t now)
 
 /* ---- jobs ---- */
 
-static void on_job(uv_work_t *work)
-{
-	struct job *job = work->data;
-
-	job->run(job->arg);
-	uv_sem_post(&job->ran);
-}
-
-/* Waits for it, if it has not run yet. */
-static void end_job(struct job *job)
-{
-	uv_sem_wait(&job->ran);
-	job->node->job = NULL;
-	job->node = NULL;
-	job->done(job->arg);
-}
-
-static void after_job(uv_work_t *work, int status)
-{
-	struct job *job = work->data;
-
-	(void)status; /* nobody cancels it */
-	if (job->node != NULL)
-		end_job(job);
-	uv_sem_destroy(&job->ran);
-	free(job);
-}
-
 static void start_job(void *arg, void (*run)(void *job),
-		      void (*done)(void *job), void *job_arg)
+		      void (*done)(void *job), void *job)
 {
 	struct node *node = arg;
-	struct job *job = node->job == NULL ? malloc(sizeof(*job)) : NULL;
 
-	if (job != NULL)
-		*job = (struct job){.work.data = job,
-				    .node = node,
-				    .run = run,
-				    .done = done,
-				    .arg = job_arg};
-	if (job == NULL || uv_sem_init(&job->ran, 0) != 0) {
-		free(job);
-		run(job_arg);
-		done(job_arg);
-		return;
-	}
-	node->job = job;
-	uv_queue_work(node->host.loop, &job->work, on_job, after_job);
+	node_job_start(node->host.loop, &node->job, run, done, job);
+}
+
+static void start_side_job(void *arg, void (*run)(void *job),
+			   void (*done)(void *job), void *job)
+{
+	struct node *node = arg;
+
+	node_job_start(node->host.loop, &node->side_job, run, done, job);
 }
 
 /* ---- what the coordinator wants ---- */
@@ -524,15 +515,7 @@ static int start_masterless(struct node *node,
 
 static int start(struct node *node, const struct node_options *options)
 {
-	struct primary_options how = {
-		.fs = node->host.store_options->fs,
-		.dir = node->host.dir,
-		.node = node->name,
-		.address = node->address,
-		.members = options->members,
-		.heartbeat_ms = options->heartbeat_ms,
-		.election_ms = options->election_ms,
-	};
+	struct primary_options how = options->limits;
 	struct replica_events events = {
 		.send = on_send,
 		.send_large = on_send_large,
@@ -541,6 +524,7 @@ static int start(struct node *node, const struct node_options *options)
 		.members = on_members,
 		.replace_store = on_replace_store,
 		.start_job = start_job,
+		.start_side_job = start_side_job,
 		.wall_ms = on_wall_ms,
 		.log = node_log,
 		.arg = node,
@@ -549,6 +533,13 @@ static int start(struct node *node, const struct node_options *options)
 	uint64_t now = clock_monotonic_ms();
 	int r;
 
+	how.fs = node->host.store_options->fs;
+	how.dir = node->host.dir;
+	how.node = node->name;
+	how.address = node->address;
+	how.members = options->members;
+	how.heartbeat_ms = options->heartbeat_ms;
+	how.election_ms = options->election_ms;
 	arc4random_buf(&how.seed, sizeof(how.seed));
 	if (options->masterless)
 		return start_masterless(node, &how, &events, now);
@@ -613,8 +604,8 @@ static void on_closed(uv_handle_t *handle)
 
 void node_close(struct node *node)
 {
-	if (node->job != NULL)
-		end_job(node->job);
+	node_job_finish(&node->job);
+	node_job_finish(&node->side_job);
 	if (node->replica != NULL)
 		coord_free(&node->replica->coord);
 	node_close_links(node);
@@ -751,6 +742,7 @@ void node_turn(struct node *node)
 	hear_links(node);
 	replica_tick(node->replica, clock_monotonic_ms());
 	coord_turn(&node->replica->coord);
+	report_dropped_links(node);
 	if (node->swap != NULL && node->job == NULL &&
 	    committer_is_quiet(node->host.hub->committer))
 		swap_store(node);
@@ -958,6 +950,7 @@ void node_facts(struct node *node, struct resp_cluster_facts *facts)
 		return;
 	snprintf(facts->leader, sizeof(facts->leader), "%s", leader->address);
 	facts->linked = is_linked(node, leader);
+	facts->synced = facts->linked && node_check_copy(node) == 0;
 }
 
 uint64_t node_cluster_id(const struct node *node)
@@ -976,11 +969,12 @@ bool node_is_led(const struct node *node)
 	return status.role == RAFT_LEADER || status.leader != 0;
 }
 
-bool node_is_filled(const struct node *node)
+int node_check_copy(const struct node *node)
 {
-	struct raft_status status;
-	const struct members *members = replica_status(node->replica, &status);
-	const struct member *self = members_find(members, status.id);
+	return primary_check_copy(node->primary);
+}
 
-	return node->masterless || (self != NULL && self->voter);
+bool node_has_removed(const struct node *node, const char *name)
+{
+	return primary_has_removed(node->primary, name);
 }

@@ -11,6 +11,7 @@
 #ifndef SERVE_NODE_H
 #define SERVE_NODE_H
 
+#include "coord/primary/primary.h"
 #include "coord/replica.h"
 #include "peer/members.h"
 #include "peer/peer.h"
@@ -37,6 +38,8 @@ struct node_options {
 	/* It listens on the host of `address`, which is only loopback. */
 	bool loopback_only;
 	unsigned heartbeat_ms, election_ms; /* 0: as primary.h has it */
+	/* Zeros, unless a simulation lowers the coordinator's limits. */
+	struct primary_options limits;
 };
 
 /* What a node works with, all of it the server's. */
@@ -87,16 +90,18 @@ void node_note_sentinel(struct node *node);
 void node_facts(struct node *node, struct resp_cluster_facts *facts);
 
 /* For those who follow changes: what the nodes of its cluster have in common;
- * whether it leads or knows who does; and whether it has been given all that
- * the others have. Inside the gate. */
+ * whether it leads or knows who does; and primary_check_copy(). Inside the
+ * gate. */
 uint64_t node_cluster_id(const struct node *node);
 bool node_is_led(const struct node *node);
-bool node_is_filled(const struct node *node);
+int node_check_copy(const struct node *node);
 
 /* How long it took a majority to have what was written while this node led. */
 const struct histogram *node_replication(const struct node *node);
 
 /* ---- for peer_session.c ---- */
+
+bool node_has_removed(const struct node *node, const char *name);
 
 const struct peer_shake_ops *node_shake_ops(void); /* their arg is the node */
 

@@ -316,12 +316,16 @@ bool peer_link_send_large(struct peer_link *link, struct slice head,
 static void handshake(struct peer_link *link, struct slice *input)
 {
 	struct conn *conn = link->conn;
+	bool removed;
 
 	switch (peer_shake_feed(&conn->shake, input, &conn->out)) {
 	case SHAKE_MORE:
 		break;
 	case SHAKE_FAILED:
+		removed = conn->shake.removed;
 		give_up(link, err_text());
+		if (removed)
+			link->events.removed(link->events.arg);
 		return;
 	case SHAKE_DONE:
 		conn->shaking = false;

@@ -233,6 +233,7 @@ static enum feed_result parse_forwarded(struct peer_session *p,
 	feed->code = limited ? take_rights(p, &bytes, protocol) : 0;
 	feed->rights = limited ? p->rights : NULL;
 	feed->request = (struct request){0};
+	feed->tag = slice_of(NULL, 0);
 	feed->count = 1;
 	if (feed->code != 0)
 		return FEED_ERROR;
@@ -246,7 +247,6 @@ static enum feed_result parse_forwarded(struct peer_session *p,
 		feed->code = err_set(
 			KV_EDATA, "forwarded request uses an unknown protocol");
 	} else if (bytes.len > AT_ONCE_MAX) {
-		feed->tag = slice_of(NULL, 0);
 		result = FEED_LARGE;
 	} else {
 		feed->code =
@@ -263,6 +263,7 @@ static enum feed_result feed_forward(struct peer_session *p,
 {
 	uint64_t stream = p->id << STREAM_BITS |
 			  asked->forward.id >> FORWARD_STREAM_SHIFT;
+	const struct request_fence fence = fence_unwrap(asked);
 	enum feed_result result;
 	char head[FRAME_HEAD_MAX];
 
@@ -273,6 +274,7 @@ static enum feed_result feed_forward(struct peer_session *p,
 	result =
 		parse_forwarded(p, &asked->forward.protocol, asked->body, feed);
 	feed->request.source.stream = stream;
+	feed->request.source.fence = fence;
 	buf_clear(&p->tag);
 	buf_append_slice(&p->tag, frame_head(asked, head));
 	buf_append_slice(&p->tag, feed->tag);
@@ -301,6 +303,7 @@ static enum feed_result read_large(struct arena *a, struct feed *feed)
 
 	(void)peer_next(&input, PEER_FRAME_MAX, &bytes);
 	(void)frame_read(bytes, &asked);
+	(void)fence_unwrap(&asked);
 	if (asked.forward.protocol == FORWARD_LIMITED)
 		(void)frame_take_rights(&asked.body, &asked.forward.protocol,
 					&rights);
@@ -308,6 +311,7 @@ static enum feed_result read_large(struct arena *a, struct feed *feed)
 					&feed->request, &id);
 	feed->request.source.from_peer = true;
 	feed->request.source.stream = source.stream;
+	feed->request.source.fence = source.fence;
 	len = frame_head(&asked, head).len;
 	tag = arena_alloc(a, len + id.len, 1);
 	if (tag == NULL)
@@ -342,6 +346,10 @@ static enum feed_result feed_frame(struct peer_session *p, struct feed *feed)
 	feed->used = feed->input.len - input.len;
 	if (node_is_cut(p->node, p->shake.other.name))
 		return FEED_NOTHING;
+	/* It dials again, and the refusal tells it. */
+	if (bytes.data[0] == FRAME_RAFT &&
+	    node_has_removed(p->node, p->shake.other.name))
+		return FEED_CLOSE;
 	if (bytes.data[0] != FRAME_FORWARD)
 		node_receive(p->node, p->id, bytes);
 	else if (frame_read(bytes, &frame))

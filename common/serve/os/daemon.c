@@ -9,6 +9,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/wait.h>
@@ -70,6 +71,7 @@ int daemon_split(struct daemon *d, int keep_fd, bool *is_parent, int *status)
 
 	if (pipe2(fds, O_CLOEXEC) != 0)
 		return err_sys(errno, "cannot open a pipe");
+	(void)signal(SIGCHLD, SIG_DFL); /* SIG_IGN discards exit statuses */
 	child = fork();
 	if (child < 0) {
 		close(fds[0]);

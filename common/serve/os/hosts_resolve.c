@@ -1,9 +1,9 @@
 /*
  * hosts_resolve.c - see hosts.h.
  *
- * Signals are read from a signalfd(2), because their default action does not
- * apply to the first process of a container. The supervisor's start timeout is
- * not extended: a name that never resolves must not hold up the boot for ever.
+ * Signals are read from a signalfd(2), so that they stop the server in order.
+ * The supervisor's start timeout is not extended: a name that never resolves
+ * must not hold up the boot for ever.
  */
 #include "serve/os/hosts.h"
 

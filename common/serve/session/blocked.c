@@ -47,6 +47,7 @@ void wait_set_state(struct wait *w, enum wait_state state)
 	if (w->state == WAIT_DUE || w->state == WAIT_CALLED)
 		TAILQ_REMOVE(w->state == WAIT_DUE ? &b->due : &b->called, w,
 			     turn);
+	b->ntrying += (state == WAIT_TRYING) - (w->state == WAIT_TRYING);
 	w->state = state;
 	if (state == WAIT_DUE || state == WAIT_CALLED)
 		TAILQ_INSERT_TAIL(state == WAIT_DUE ? &b->due : &b->called, w,
@@ -289,7 +290,7 @@ static bool rights_have_changed(struct wait *w)
 	       (then == NULL || !slice_eq(now->text, then->text));
 }
 
-bool wait_attempt(struct wait *w, struct hub *hub)
+bool wait_attempt(struct wait *w)
 {
 	struct coord *coord = w->table->coord;
 	const struct request *req = task_request(&w->task);
@@ -310,7 +311,6 @@ bool wait_attempt(struct wait *w, struct hub *hub)
 			on_attempt(w, req, &reply);
 		else
 			coord_submit(coord, req, on_attempt, w);
-		(void)hub_adopt_tasks(hub);
 	}
 	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): in_use has kept it */
 	w->in_use = false;
@@ -388,7 +388,7 @@ void blocked_submit(struct session *s, const struct request *req,
 	w->task = task;
 	s->waits->wait = w;
 	resp_call_attempt(task.req->call)->ticket = w->ticket;
-	(void)wait_attempt(w, s->hub);
+	(void)wait_attempt(w);
 }
 
 /* ---- sessions ---- */

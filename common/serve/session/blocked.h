@@ -39,6 +39,11 @@ bool blocked_turn(struct hub *hub);
 /* The hub was woken: blocked_serve() may work up to its limit again. */
 void blocked_refill(struct hub *hub);
 
+/* Whether an attempt is under way; one that is long takes several iterations.
+ * The second: whether the request would overtake it. */
+bool blocked_is_trying(const struct blocked *b);
+bool blocked_goes_first(const struct blocked *b, const struct request *req);
+
 /* Whether there is any wait. Any thread, also outside the gate. */
 bool blocked_has_waits(const struct blocked *b);
 

@@ -5,6 +5,7 @@
 #include "serve/session/blocked_wait.h"
 
 #include "base/clock.h"
+#include "ops/ops.h"
 #include "serve/loop/threads.h"
 #include "serve/node/node.h"
 
@@ -27,9 +28,8 @@ static void call_follower(struct wait *w)
 }
 
 /* Stops at a wait whose turn is not over; that wakes the queue again. */
-static void serve_queue(struct hub *hub, struct wait_queue *q)
+static void serve_queue(struct blocked *b, struct wait_queue *q)
 {
-	struct blocked *b = hub->threads->blocked;
 	struct waiter *link = TAILQ_FIRST(&q->waiters);
 
 	b->serving = q;
@@ -46,8 +46,7 @@ static void serve_queue(struct hub *hub, struct wait_queue *q)
 		} else if (b->attempts >= ATTEMPTS_MAX) {
 			waiters_wake_queue(&b->keys, q);
 			break;
-		} else if (!wait_attempt(p->wait, hub) ||
-			   p->wait->places == NULL) {
+		} else if (!wait_attempt(p->wait) || p->wait->places == NULL) {
 			link = TAILQ_FIRST(&q->waiters);
 		}
 	}
@@ -71,9 +70,9 @@ bool blocked_serve(struct hub *hub)
 			break;
 		}
 		if (!TAILQ_EMPTY(&b->due))
-			(void)wait_attempt(TAILQ_FIRST(&b->due), hub);
+			(void)wait_attempt(TAILQ_FIRST(&b->due));
 		else
-			serve_queue(hub, waiters_take_woken(&b->keys));
+			serve_queue(b, waiters_take_woken(&b->keys));
 		served = true;
 	}
 	return served;
@@ -92,6 +91,36 @@ bool blocked_turn(struct hub *hub)
 		b->attempts = 0;
 	hub_leave(hub);
 	return served;
+}
+
+bool blocked_is_trying(const struct blocked *b)
+{
+	return b->ntrying != 0;
+}
+
+struct turn_search {
+	const struct blocked *table;
+	bool found;
+};
+
+static void find_turn(void *arg, struct slice key)
+{
+	struct turn_search *s = arg;
+	const struct wait_queue *q =
+		waiters_find(&s->table->keys, WAIT_KEY, key);
+	const struct place *first =
+		q != NULL ? (struct place *)TAILQ_FIRST(&q->waiters) : NULL;
+
+	s->found |= first != NULL && first->wait->state == WAIT_TRYING;
+}
+
+bool blocked_goes_first(const struct blocked *b, const struct request *req)
+{
+	struct turn_search s = {.table = b};
+
+	if (b->ntrying != 0)
+		(void)request_reach(req, find_turn, &s);
+	return s.found;
 }
 
 void blocked_refill(struct hub *hub)

@@ -60,6 +60,7 @@ struct blocked {
 	struct wait_list all, due, called;
 	_Atomic size_t nwaits;
 	size_t nblocked;
+	int ntrying; /* attempts under way */
 	uint64_t last_ticket;
 	unsigned attempts; /* since blocked_refill() */
 };
@@ -70,7 +71,7 @@ struct wait *wait_find(struct blocked *b, uint64_t connection, uint64_t ticket);
 void wait_set_state(struct wait *w, enum wait_state state);
 
 /* Submits a client's command. False: the wait is over, and freed. */
-bool wait_attempt(struct wait *w, struct hub *hub);
+bool wait_attempt(struct wait *w);
 
 /* Answers and frees it, or does so after the attempt that is under way. */
 void wait_end(struct wait *w, enum unblock how);

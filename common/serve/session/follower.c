@@ -4,13 +4,14 @@
 #include "serve/session/follower.h"
 
 #include "base/clock.h"
-#include "proto/resp/events.h"
 #include "proto/resp/resp.h"
 #include "serve/node/node.h"
+#include "serve/session/request_log.h"
 #include "serve/session/session.h"
 #include "store/feed.h"
 #include "store/follow.h"
 #include "store/log/store_log.h"
+#include "txn/notify.h"
 #include "txn/rights.h"
 
 #include <stdlib.h>
@@ -40,8 +41,9 @@ struct follower {
 	const struct rights *rights; /* during a step */
 	bool is_placed; /* the stream has reached the position it began at */
 	bool is_cut;
-	bool waits;	/* until large replies may be made */
-	bool has_begun; /* it was sent something */
+	bool waits;	 /* until large replies may be made */
+	bool has_begun;	 /* it was sent something */
+	bool could_read; /* any key of the stream, when it began */
 };
 
 static void on_tick(uv_timer_t *timer)
@@ -82,6 +84,24 @@ static int check_raw(const struct follower *f)
 		       : err_set(KV_EDATA, "a raw stream takes no prefix");
 }
 
+static bool may_read_any(const struct follower *f, const struct rights *rights)
+{
+	const struct range range = {.prefix = buf_slice(&f->prefix)};
+	struct range part;
+
+	return rights == NULL || rights_part(rights, &range, 0, &part);
+}
+
+/* Without an error, the subscriber would take its copy to be up to date. */
+static int check_revoked(const struct follower *f)
+{
+	if (f->rights == NULL || (f->could_read ? may_read_any(f, f->rights)
+						: f->rights->text.len != 0))
+		return 0;
+	return err_set(KV_EPERM, "permission denied: the user's right to read "
+				 "these keys was revoked");
+}
+
 static void on_news(void *arg)
 {
 	((struct hub *)arg)->subscribers.due = true;
@@ -106,8 +126,9 @@ static int begin(struct hub *hub, struct follower *f, const struct request *req)
 		return no_memory();
 	if (hub->coord->ops->subscribe != NULL)
 		return subscribe(hub, f, req);
-	if (hub->store == NULL ||
-	    (hub->node != NULL && !node_is_filled(hub->node)))
+	if (hub->node != NULL && node_check_copy(hub->node) != 0)
+		return KV_EUNAVAILABLE;
+	if (hub->store == NULL)
 		return err_set(KV_EUNAVAILABLE,
 			       "the node is being resynchronised");
 	if (req->raw) {
@@ -140,6 +161,9 @@ int follower_begin(struct session *s, const struct request *req,
 	buf_append_slice(&f->prefix, req->range.prefix);
 	buf_append_slice(&f->tag, tag);
 	r = begin(hub, f, req);
+	if (r == 0 || r == KV_EPERM)
+		admin_log_follow(s, req, r != 0);
+	f->could_read = may_read_any(f, req->rights);
 	if (r == 0 && req->has_goal && !req->raw && f->source == NULL)
 		follow_set_goal(hub->store, &f->follow, req->goal);
 	f->follow.past_damage =
@@ -290,7 +314,7 @@ static size_t step(struct follower *f, bool *more)
 		.arg = f,
 		.waits = f->waits,
 	};
-	int r = 0;
+	int r;
 
 	if (s->state != SESSION_OPEN || s->pipeline.queue.count != 0 ||
 	    transport_unsent(&s->transport) != 0)
@@ -306,7 +330,8 @@ static size_t step(struct follower *f, bool *more)
 	}
 	hub_enter(hub);
 	step.rights = f->rights = users_rights(hub->users, &s->login);
-	if (!f->waits || session_may_reply(s))
+	r = check_revoked(f);
+	if (r == 0 && (!f->waits || session_may_reply(s)))
 		r = read_on(hub, f, &step);
 	/* Clients of Redis connect again when they are disconnected. */
 	if (r != 0 && !protocol->only_changes)

@@ -14,6 +14,7 @@
 #include "serve/session/paused.h"
 #include "serve/session/pubsub.h"
 #include "serve/session/request_log.h"
+#include "serve/session/revocation.h"
 #include "serve/session/session.h"
 #include "store/store.h"
 
@@ -130,20 +131,6 @@ static void drain(struct hub *hub)
 			session_finish(s);
 }
 
-/* One step of each task; the loop must not sleep before the last. */
-static void step_tasks(struct hub *hub)
-{
-	hub_enter(hub);
-	tasks_step(&hub->tasks);
-	if (STAILQ_EMPTY(&hub->tasks)) /* before any other command */
-		(void)blocked_serve(hub);
-	hub_leave(hub);
-	if (STAILQ_EMPTY(&hub->tasks))
-		threads_wake(hub->threads);
-	else
-		uv_async_send(&hub->mailbox.wake);
-}
-
 static void on_wake(uv_async_t *async)
 {
 	struct hub *hub = async->data;
@@ -154,8 +141,6 @@ static void on_wake(uv_async_t *async)
 	for (size_t i = 0; i < news.len / sizeof(*arrivals); i++)
 		session_adopt(hub, arrivals[i]);
 	buf_release(&news);
-	if (!STAILQ_EMPTY(&hub->tasks))
-		step_tasks(hub);
 	paused_resume(hub);
 	hub_committed(hub);
 	if (order >= HUB_DRAIN && !hub->draining)
@@ -175,9 +160,12 @@ static void doom(struct hub *hub, uint64_t id)
 
 bool hub_turn(struct hub *hub)
 {
-	bool work = blocked_turn(hub) || hub->sessions.progress ||
-		    !TAILQ_EMPTY(&hub->sessions.lists[SESSIONS_DIRTY]);
+	bool work;
 
+	revocation_turn(hub);
+	admin_log_turn(hub);
+	work = blocked_turn(hub) || hub->sessions.progress ||
+	       !TAILQ_EMPTY(&hub->sessions.lists[SESSIONS_DIRTY]);
 	pubsub_turn(hub);
 	send_dirty(hub);
 	if (hub->timings.nwhich != 0)
@@ -185,7 +173,7 @@ bool hub_turn(struct hub *hub)
 	if (hub->sessions.progress)
 		advance(hub);
 	followers_turn(hub);
-	if (hub->node != NULL && hub->coord->due)
+	if (hub->node != NULL && hub->coord->exec.due)
 		uv_async_send(&hub->mailbox.wake);
 	return work;
 }

@@ -125,6 +125,11 @@ bool large_begin(struct session *s, const struct feed *feed,
 
 struct feed *large_feed(struct large *l, enum feed_result *result)
 {
+	struct session *s = l->session;
+
+	/* A reload of the users file frees the rights that it arrived with. */
+	if (!pipeline_is_peer(&s->pipeline))
+		l->feed.rights = users_rights(s->hub->users, &s->login);
 	if (l->result == FEED_ERROR)
 		err_set(l->feed.code, "%s", l->why);
 	*result = l->result;

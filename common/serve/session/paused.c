@@ -8,6 +8,7 @@
 #include "coord/coord.h"
 #include "serve/loop/committer.h"
 #include "serve/loop/threads.h"
+#include "serve/session/blocked.h"
 #include "txn/txn.h"
 
 #include <poll.h>
@@ -37,7 +38,7 @@ static void on_fetched(uv_work_t *work, int status)
 		fetch_end(NULL, job->fetch);
 	} else {
 		hub_enter(hub);
-		fetch_end(&hub->coord->fetcher, job->fetch);
+		fetch_end(&hub->coord->exec.fetcher, job->fetch);
 		hub_leave(hub);
 		threads_wake(hub->threads);
 	}
@@ -46,7 +47,7 @@ static void on_fetched(uv_work_t *work, int status)
 
 static void start_fetches(struct hub *hub)
 {
-	struct fetcher *f = &hub->coord->fetcher;
+	struct fetcher *f = &hub->coord->exec.fetcher;
 	struct fetch *fetch;
 
 	while (f->running < JOBS_MAX && (fetch = fetch_begin(f)) != NULL) {
@@ -72,25 +73,35 @@ bool paused_client_is_gone(const struct session *s)
 
 void paused_resume(struct hub *hub)
 {
+	struct executor *e;
 	struct session *s;
 
 	if (hub->coord == NULL)
 		return;
+	e = &hub->coord->exec;
 	hub_enter(hub);
 	TAILQ_FOREACH (s, &hub->sessions.lists[SESSIONS_STALLED],
 		       links[SESSIONS_STALLED]) {
-		const struct progress *p = &s->pipeline.progress;
+		struct pipeline *p = &s->pipeline;
+		bool resumes = p->stall == STALL_PAUSE &&
+			       progress_is_ready(&p->progress);
 
-		if (s->pipeline.stall != STALL_PAUSE || !progress_is_ready(p))
-			continue;
-		if ((s->pipeline.parked != NULL || p->search != NULL) &&
+		if ((resumes ? p->progress.search != NULL
+			     : p->stall == STALL_TASK && p->task_reads) &&
 		    paused_client_is_gone(s))
 			session_doom(s);
-		else
-			s->pipeline.stall = STALL_NONE;
+		else if (resumes || p->stall == STALL_POLL)
+			p->stall = STALL_NONE;
 	}
-	hub->coord->due = false;
+	e->due = e->polls = false;
 	coord_resume(hub->coord);
+	if (e->polls)
+		hub_poll(hub);
+	if (e->wakes_all) {
+		e->wakes_all = false;
+		(void)blocked_serve(hub); /* before any other command */
+		threads_wake(hub->threads);
+	}
 	start_fetches(hub);
 	committer_start_searches(hub->committer);
 	hub_leave(hub);
@@ -102,9 +113,6 @@ void paused_stall(struct session *s, const struct feed *feed)
 	struct pipeline *p = &s->pipeline;
 
 	uv_async_send(&s->hub->mailbox.wake);
-	if (p->parked != NULL)
-		budget_hold_replies(s->hub->budget, &p->parked->claim,
-				    p->progress.held);
 	if (req->wants_progress && p->progress.done != 0 &&
 	    p->queue.count == 0 && transport_unsent(&s->transport) == 0 &&
 	    progress_is_due(&p->progress_ms, clock_monotonic_ms()))
@@ -117,65 +125,12 @@ void paused_stall(struct session *s, const struct feed *feed)
 					 feed->tag, 0);
 }
 
-bool paused_park(struct session *s, struct feed *feed)
-{
-	struct pipeline *p = &s->pipeline;
-	bool searches =
-		p->progress.search != NULL && request_may_rerun(&feed->request);
-	struct parked *parked;
-
-	if (p->stall != STALL_PAUSE || (p->progress.state == NULL && !searches))
-		return false;
-	parked = calloc(1, sizeof(*parked));
-	if (parked == NULL) {
-		session_close(s);
-		return false;
-	}
-	p->parked = parked;
-	buf_append_slice(&parked->tag, feed->tag);
-	parked->clone = request_clone(&feed->request, &parked->size);
-	if (parked->clone == NULL || buf_failed(&parked->tag)) {
-		session_close(s); /* out of memory */
-		return false;
-	}
-	/* Separates it from the requests that were joined to it. */
-	if (p->protocol->settle != NULL)
-		(void)p->protocol->settle(p->own, feed);
-	parked->feed = *feed;
-	parked->feed.request = *parked->clone;
-	parked->feed.rights = parked->clone->rights;
-	parked->feed.tag = buf_slice(&parked->tag);
-	return true;
-}
-
-bool paused_may_reply(const struct session *s)
-{
-	const struct budget *b = s->hub->budget;
-
-	return budget_replies(b) - s->pipeline.parked->claim.replies < b->max;
-}
-
 void paused_forget(struct session *s)
 {
 	struct pipeline *p = &s->pipeline;
 
-	store_progress_end(s->hub->store, &p->progress);
+	progress_release(&p->progress);
 	p->progress_ms = 0;
-	if (p->parked != NULL)
-		budget_hold_replies(s->hub->budget, &p->parked->claim, 0);
-}
-
-void paused_unpark(struct session *s)
-{
-	struct parked *parked = s->pipeline.parked;
-
-	if (parked == NULL)
-		return;
-	budget_hold_replies(s->hub->budget, &parked->claim, 0);
-	request_free(parked->clone);
-	buf_release(&parked->tag);
-	free(parked);
-	s->pipeline.parked = NULL;
 }
 
 void paused_hang_up(struct session *s)

@@ -2,9 +2,8 @@
  * paused.h - requests that the store has paused (txn/progress.h).
  *
  * The session stalls, so its later requests keep their order. The request stays
- * in the input and is parsed again, unless it is a long read with a state: that
- * is parked, as a clone in front of the input. A peer's session must not stall,
- * so it hands its requests over to the coordinator.
+ * in the input and is parsed again. A peer's session must not stall, so it
+ * hands its requests over to the coordinator.
  *
  * Threads: the hub's loop, inside the gate unless noted.
  */
@@ -13,27 +12,11 @@
 
 #include "serve/session/session.h"
 
-struct parked {
-	struct feed feed;
-	struct request *clone;
-	size_t size;
-	struct buf tag;
-	struct budget_claim claim; /* the reply so far */
-};
-
 /* The request that was fed last has paused. */
 void paused_stall(struct session *s, const struct feed *feed);
 
-/* Parks it if that is worthwhile; true: its input is used up. */
-bool paused_park(struct session *s, struct feed *feed);
-
-/* Whether other replies leave room for the one that it is building. */
-bool paused_may_reply(const struct session *s);
-
 /* Discards the progress of the request, which is over or starts again. */
 void paused_forget(struct session *s);
-
-void paused_unpark(struct session *s);
 
 /* The client has gone: cancels its reads and releases its snapshots. */
 void paused_hang_up(struct session *s);

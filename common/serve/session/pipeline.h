@@ -27,6 +27,7 @@ enum stall {
 	STALL_QUEUE, /* holds UNORDERED_MAX replies */
 	STALL_ROOM,  /* for its reply */
 	STALL_STORE, /* is busy */
+	STALL_POLL,  /* a blocked client goes first; until the hub wakes */
 	STALL_PAUSE, /* the store has paused it: see paused.h */
 };
 
@@ -34,7 +35,6 @@ struct pipeline {
 	const struct protocol *protocol; /* NULL until the first byte */
 	void *own;			 /* the protocol's */
 	struct large *large;	  /* what stood before the input; or NULL */
-	struct parked *parked;	  /* the same, of a long read */
 	struct progress progress; /* of the next request; inside the gate */
 	uint64_t progress_ms;	  /* see progress_is_due() */
 	bool noted;		  /* the paused request has been counted */
@@ -43,8 +43,7 @@ struct pipeline {
 	uint64_t group; /* the last that it waited for; see commit_delay.h */
 	uint64_t put_off_ns; /* since when the next request waits: slow log */
 	bool pumping;	     /* handling input: the end of it sends */
-	bool had_large;	     /* it has sent a large request to a node */
-	bool had_search;     /* a node may still owe the reply to one */
+	bool task_reads;     /* that of STALL_TASK only reads */
 	enum stall stall;
 	const struct reply_slot *yielded; /* of STALL_TASK or STALL_BLOCK */
 };

@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "coord/coord.h"
+#include "serve/loop/threads.h"
 #include "serve/node/node.h"
 #include "txn/rights.h"
 
@@ -141,9 +142,25 @@ void slow_answered(struct session *s, const struct feed *feed)
 	slow_end(&timed, len > mark ? len - mark : 0); /* it may be sent */
 }
 
-/* ---- the admin log ---- */
+/* ---- the audit log ---- */
 
-#define ADMIN_LINES_MAX 5u
+static struct audit *audit_of(const struct hub *hub)
+{
+	return &threads_hub(hub->threads, 0)->audit;
+}
+
+/* NULL: the client has not authenticated. */
+static const char *user_of(const struct rights *rights)
+{
+	return rights != NULL && rights->text.len != 0 ? rights->name : NULL;
+}
+
+static bool admit(const struct session *s, const struct rights *rights,
+		  const char *kind)
+{
+	return audit_admit(audit_of(s->hub), kind, user_of(rights),
+			   transport_name(&s->transport));
+}
 
 /* What was sent may hold anything, and must not look like other lines: `whom`
  * is printable. */
@@ -151,7 +168,7 @@ static void say(const struct session *s, const struct rights *rights,
 		const char *what, const char *whom, const char *how)
 {
 	const struct slow *log = &s->hub->slow;
-	bool named = rights != NULL && rights->text.len != 0;
+	bool named = user_of(rights) != NULL;
 	char line[4 * ERR_TEXT_MAX + 512];
 
 	snprintf(line, sizeof(line), "%s%s: %s %s%s%s%s", what, whom, how,
@@ -181,28 +198,25 @@ static void note_command(const struct session *s, const struct request *req,
 		    key_text(cuts ? order->nodes : order->node, text), how);
 }
 
-/* Of what anybody can do at any rate. */
-static bool may_say(struct log_rate *log)
+static const char *outcome(bool is_denied)
 {
-	uint64_t second = clock_monotonic_ms() / 1000;
-
-	if (log->second != second)
-		*log = (struct log_rate){.second = second};
-	return log->said++ < ADMIN_LINES_MAX;
+	return is_denied ? "denied to" : "requested by";
 }
 
-static bool begins_to_read_all(const struct request *req)
+/* Only the first page counts. A scan with a limit samples the store. */
+static void note_scan(const struct session *s, const struct request *req)
 {
 	const struct range *r = &req->range;
+	bool is_denied = req->rights != NULL && r->whole &&
+			 !rights_cover(req->rights, RIGHT_READ, r);
 
-	return !r->keys_only && r->limit == 0 &&
-	       (r->prefix.len | r->from.len | r->to.len | req->cursor.len) == 0;
-}
-
-static bool is_denied(const struct request *req)
-{
-	return req->rights != NULL && req->range.whole &&
-	       !rights_cover(req->rights, RIGHT_READ, &req->range);
+	if (r->keys_only || r->limit != 0 ||
+	    (r->prefix.len | r->from.len | r->to.len | req->cursor.len) != 0)
+		return;
+	if (admit(s, req->rights,
+		  is_denied ? "denied reads of all keys" : "reads of all keys"))
+		say(s, req->rights, "read all keys and values", "",
+		    outcome(is_denied));
 }
 
 void admin_log_note(const struct session *s, const struct request *req)
@@ -211,15 +225,13 @@ void admin_log_note(const struct session *s, const struct request *req)
 		return;
 	if (req->op == OP_CLUSTER)
 		note_command(s, req, "requested by");
-	if (req->op == OP_SCAN && begins_to_read_all(req) &&
-	    may_say(&s->hub->admin_log.dumps))
-		say(s, req->rights, "read all keys and values", "",
-		    is_denied(req) ? "denied to" : "requested by");
+	if (req->op == OP_SCAN)
+		note_scan(s, req);
 }
 
 void admin_log_denied(const struct session *s, const struct request *req)
 {
-	if (may_say(&s->hub->admin_log.denials))
+	if (admit(s, req->rights, "denied admin commands"))
 		note_command(s, req, "denied to");
 }
 
@@ -227,12 +239,61 @@ void admin_log_failed(struct session *s, const struct reply *reply)
 {
 	const char *why = reply->message != NULL ? reply->message
 						 : kv_strerror(reply->code);
+	const struct rights *rights;
 	char text[4 * ERR_TEXT_MAX];
 
-	if (pipeline_is_peer(&s->pipeline) ||
-	    !may_say(&s->hub->admin_log.failures))
+	if (pipeline_is_peer(&s->pipeline))
+		return;
+	rights = users_rights(s->hub->users, &s->login);
+	if (!admit(s, rights, "failed admin commands"))
 		return;
 	strvisx(text, why, strnlen(why, ERR_TEXT_MAX - 1), VIS_CSTYLE | VIS_NL);
-	say(s, users_rights(s->hub->users, &s->login),
-	    "admin command failed: ", text, "requested by");
+	say(s, rights, "admin command failed: ", text, "requested by");
+}
+
+void admin_log_follow(const struct session *s, const struct request *req,
+		      bool is_denied)
+{
+	const char *kind = "subscriptions to all keys";
+	const char *what = "subscribe to all keys and values";
+	char key[KEY_TEXT_MAX], prefix[KEY_TEXT_MAX + 2] = "";
+
+	if (s->pipeline.protocol->only_changes) {
+		kind = "subscriptions to keyspace notifications";
+		what = "subscribe to keyspace notifications";
+	} else if (req->raw) {
+		kind = is_denied ? "denied backups" : "backups";
+		what = "back up all keys and values";
+	} else if (req->range.prefix.len != 0) {
+		kind = "subscriptions to a prefix";
+		what = "subscribe to keys and values with prefix ";
+		(void)snprintf(prefix, sizeof(prefix), "'%s'",
+			       key_text(req->range.prefix, key));
+	}
+	if (admit(s, req->rights, kind))
+		say(s, req->rights, what, prefix, outcome(is_denied));
+}
+
+/* An idle server stops before its first hub has begun to drain. That hub's
+ * orders come from its own thread. */
+static bool is_stopping(const struct hub *hub)
+{
+	return hub->draining || (hub == threads_hub(hub->threads, 0) &&
+				 hub->mailbox.order != HUB_SERVE);
+}
+
+static void flush(struct hub *hub, struct audit *audit)
+{
+	if (!audit_is_due(audit, is_stopping(hub)))
+		return;
+	hub_enter(hub);
+	audit_flush(audit, hub->slow.log, hub->slow.log_arg);
+	hub_leave(hub);
+}
+
+void admin_log_turn(struct hub *hub)
+{
+	flush(hub, audit_of(hub));
+	if (hub->users != NULL)
+		flush(hub, users_audit(hub->users));
 }

@@ -13,15 +13,15 @@
  *	slow_hold()	the reply is there, and waits
  *	slow_end()	it leaves
  *
- * Admin log: who changed the cluster, and who took all that there is: a line
- * in the server's log for each admin command, another one if it fails, and one
- * for each scan that begins to read everything, as a dump does. Also for admin
- * commands of those who may not give any. At most five a second of each kind,
- * but all commands that are carried out.
+ * Audit log: the user and address of each admin command, including failed and
+ * denied ones, of each scan that begins to read everything, and of each backup
+ * and subscriber. Admin commands that run are always logged in full; see
+ * audit.h for the other entries.
  *
  * A command that another node hands on stands in that one's log.
  *
- * Threads: that of the session's loop; the admin log inside the gate.
+ * Threads: that of the session's loop; the audit log inside the gate, except
+ * for admin_log_turn().
  */
 #ifndef SERVE_REQUEST_LOG_H
 #define SERVE_REQUEST_LOG_H
@@ -42,5 +42,10 @@ void admin_log_note(const struct session *s, const struct request *req);
 void admin_log_denied(const struct session *s, const struct request *req);
 /* An admin command that was noted has failed. */
 void admin_log_failed(struct session *s, const struct reply *reply);
+/* An OP_FOLLOW has begun, or was denied. */
+void admin_log_follow(const struct session *s, const struct request *req,
+		      bool is_denied);
+/* Logs the counts that are due. Call it in every event-loop iteration. */
+void admin_log_turn(struct hub *hub);
 
 #endif

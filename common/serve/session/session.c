@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "coord/coord.h"
+#include "exec/reader.h"
 #include "ops/ops.h"
 #include "proto/resp/channels.h"
 #include "serve/loop/committer.h"
@@ -29,7 +30,6 @@
 #include "serve/session/paused.h"
 #include "serve/session/pubsub.h"
 #include "serve/session/request_log.h"
-#include "store/reader.h"
 
 /* Enough for any token. */
 #define STRANGER_MAX BUDGET_FREE
@@ -37,15 +37,17 @@
 static void write_reply(struct session *s, struct buf *out,
 			const struct reply *reply, struct slice tag)
 {
-	struct hub *hub = s->hub;
 	struct reply longer;
 	uint64_t now = reply->nitems != 0 ? clock_wall_ms() : 0;
 
 	if (reply->op == OP_INFO && reply->code == 0) {
 		longer = *reply;
-		server_info_extend(hub, &longer.info, &longer.ninfo);
-		longer.hub = hub;
+		server_info_extend(s->hub, &longer.info, &longer.ninfo);
 		reply = &longer;
+		if (s->pipeline.protocol == &protocol_http) {
+			http_write_info(out, s->hub, reply, tag);
+			return;
+		}
 	}
 	s->pipeline.protocol->write_reply(out, reply, tag, now);
 }
@@ -164,7 +166,7 @@ static const struct reply *keep_arrival(const struct session *s,
 					const struct reply *reply,
 					struct reply *refusal)
 {
-	if (req != NULL || s->pipeline.protocol->framed ||
+	if (req != NULL || reply->detached || s->pipeline.protocol->framed ||
 	    budget_has_room(s->hub->budget) ||
 	    reply_size(reply) <= BUDGET_REPLY_SMALL)
 		return reply;
@@ -447,7 +449,7 @@ static void submit(struct session *s, struct feed *feed)
 {
 	struct hub *hub = s->hub;
 	struct request *req = &feed->request;
-	struct reply_scope scope = {0};
+	struct claim claim = {0};
 	struct reply_slot *slot;
 	struct reply reply;
 
@@ -460,7 +462,7 @@ static void submit(struct session *s, struct feed *feed)
 		follow(s, feed);
 		return;
 	}
-	if (session_puts_off(s, req, &scope))
+	if (session_puts_off(s, req, &claim))
 		return;
 	req->reply_max = hub->tight ? budget_reply_small(hub->budget)
 				    : hub_reply_max(hub, req->op);
@@ -494,17 +496,21 @@ static void submit(struct session *s, struct feed *feed)
 			after_pause(s, feed, false);
 		return;
 	}
+	if (feed->count > 1) /* the reads that were joined to it come later */
+		settle(s, feed);
 	slot = push_slot(s, feed->tag);
 	if (slot == NULL)
 		return;
 	note(s, feed, slot, NULL);
-	reply_slot_about(slot, &scope);
+	reply_slot_claim(slot, &claim);
 	req->source.presence = reply_slot_presence(slot);
 	if (req->op != OP_CLUSTER || hub->node == NULL ||
 	    !node_takes_command(hub->node, req, on_reply, slot))
 		late_submit(hub, req, on_reply, slot);
-	if (hub_adopt_tasks(hub)) {
+	if (coord_answers(hub->coord) &&
+	    order_last(&hub->coord->exec.order, req->source.stream) != NULL) {
 		s->pipeline.stall = STALL_TASK;
+		s->pipeline.task_reads = request_traits(req)->reads_only;
 		s->pipeline.yielded = slot;
 	}
 	if (s->pipeline.progress.paused)
@@ -741,22 +747,6 @@ static bool handle_large(struct session *s)
 	return true;
 }
 
-/* False: it has to wait. */
-static bool handle_parked(struct session *s)
-{
-	if (s->state != SESSION_OPEN)
-		return true;
-	if (session_is_full(s))
-		return false;
-	s->hub->tight = !paused_may_reply(s);
-	s->pipeline.stall = STALL_NONE;
-	submit(s, &s->pipeline.parked->feed);
-	if (is_fed_again(&s->pipeline))
-		return false;
-	paused_unpark(s);
-	return true;
-}
-
 /* Whether the next requests can be parsed outside the gate. A coordinator that
  * answers in place has the store to itself. */
 static bool may_read_ahead(const struct session *s)
@@ -765,9 +755,8 @@ static bool may_read_ahead(const struct session *s)
 
 	return coord_answers(s->hub->coord) && p->protocol != NULL &&
 	       p->protocol->read_ahead != NULL && p->large == NULL &&
-	       p->parked == NULL && s->follower == NULL &&
-	       !s->quota.is_stranger && s->state == SESSION_OPEN &&
-	       !session_is_full(s);
+	       s->follower == NULL && !s->quota.is_stranger &&
+	       s->state == SESSION_OPEN && !session_is_full(s);
 }
 
 /* `only_ahead`: it ends with the requests that were read ahead. */
@@ -820,7 +809,7 @@ static bool handle(struct session *s, struct feed *feed, struct slice *input,
 			coord_hint(s->hub->coord, feed->hints, feed->nhints,
 				   feed->hint_values);
 		act(s, feed, result);
-		if (is_fed_again(&s->pipeline) && !paused_park(s, feed)) {
+		if (is_fed_again(&s->pipeline)) {
 			if (s->pipeline.protocol->repeat != NULL)
 				s->pipeline.protocol->repeat(s->pipeline.own);
 			return false;
@@ -845,20 +834,17 @@ static bool handle_alone(struct session *s, struct feed *feed,
 	bool used_up;
 
 	hub_enter(hub);
-	store_reader_hand_over(hub->reader, &hub->coord->fetcher);
+	store_reader_hand_over(hub->reader, &hub->coord->exec.fetcher);
 	if (hub->shared_reads != 0)
 		committer_note(hub->committer, hub->shared_by,
 			       hub->shared_reads);
 	hub->shared_reads = 0;
 	used_up = (s->pipeline.large == NULL || handle_large(s)) &&
-		  (s->pipeline.parked == NULL || handle_parked(s)) &&
 		  handle(s, feed, input, only_ahead);
 	if (s->pipeline.own != NULL)
 		s->quota.kept = s->pipeline.protocol->pause(s->pipeline.own);
 	if (s->pipeline.large != NULL)
 		s->quota.kept += large_size(s->pipeline.large);
-	if (s->pipeline.parked != NULL)
-		s->quota.kept += s->pipeline.parked->size;
 	session_note_login(s);
 	hub_leave(s->hub);
 	return used_up;

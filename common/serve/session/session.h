@@ -146,7 +146,7 @@ void session_push(struct session *s);
  * the index of a search has read enough, or what it must not overtake is done.
  * *scope is what it is about. */
 bool session_puts_off(struct session *s, const struct request *req,
-		      struct reply_scope *scope);
+		      struct claim *claim);
 
 /* Sends as much of the output as the kernel takes, in one call; the rest goes
  * when it can. Closes the session if it is finished and nothing is left. */

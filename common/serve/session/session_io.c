@@ -133,7 +133,6 @@ static void on_closed(uv_handle_t *handle)
 	hub->counts.sessions--;
 	hub->counts.excess -= s->seen.is_excess;
 	paused_forget(s);
-	paused_unpark(s);
 	paused_hang_up(s);
 	blocked_release(s);
 	if (s->inbox != NULL)
@@ -482,7 +481,7 @@ static struct session *session_new(struct hub *hub, bool is_unix)
 		return NULL;
 	}
 	s->hub = hub;
-	s->pipeline.progress.fetcher = &hub->coord->fetcher;
+	s->pipeline.progress.fetcher = &hub->coord->exec.fetcher;
 	s->login.is_trusted = is_unix;
 	s->transport.io.handle.data = s;
 	reply_queue_init(&s->pipeline.queue, &hub->pool, s);

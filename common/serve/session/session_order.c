@@ -6,99 +6,55 @@
 
 #include "coord/coord.h"
 #include "ops/ops.h"
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
+#include "serve/loop/threads.h"
+#include "serve/session/blocked.h"
 
 /* What others ask for goes in front of a long write that is under way, and of
  * writes that wait for the disk; more writes do not. */
 static bool has_to_wait_for_store(const struct session *s,
 				  const struct request *req)
 {
-	return hub_is_busy(s->hub) && !s->pipeline.protocol->framed &&
-	       !request_traits(req)->looks_up;
-}
-
-/* Several count as any. */
-static void add_hash(uint64_t *to, struct slice bytes)
-{
-	uint64_t hash = XXH3_64bits(bytes.data, bytes.len) | 1;
-
-	*to = *to == 0 || *to == hash ? hash : UINT64_MAX;
-}
-
-static void add_key(void *arg, struct slice key)
-{
-	struct reply_scope *scope = arg;
-
-	add_hash(&scope->key, key);
-	add_hash(&scope->tag, key_tag(key));
-}
-
-/* Where requests that are under way take effect in any order, one that others
- * of this connection matter for waits until they are done. */
-static bool has_to_wait_for_others(struct session *s, const struct request *req,
-				   struct reply_scope *scope)
-{
-	enum reach reach;
-
-	if (!s->hub->coord->unordered || s->pipeline.protocol->framed)
+	if (!hub_is_busy(s->hub))
 		return false;
-	scope->writes = !request_traits(req)->reads_only;
-	reach = request_reach(req, add_key, scope);
-	/* Writes with numbers must not overtake each other. */
-	if (reach == REACH_RANGE || reach == REACH_ALL ||
-	    req->once.client.len != 0)
-		scope->key = scope->tag = UINT64_MAX;
-	return s->pipeline.queue.count >= UNORDERED_MAX ||
-	       reply_queue_conflicts(&s->pipeline.queue, scope);
+	/* Monitoring must work while the disk hangs. A ping waits, so that a
+	 * client with several addresses chooses another node. */
+	if (request_traits(req)->local)
+		return req->op == OP_PING && !s->hub->coord->busy;
+	return !request_traits(req)->looks_up;
 }
 
-/* A node forwards a large request on a link of its own, in no order with the
- * requests before and after it. */
-static bool has_to_wait_for_large(struct session *s, const struct request *req,
-				  struct reply_scope *scope)
+static bool has_to_wait_for_blocked(const struct session *s,
+				    const struct request *req)
 {
-	if (s->hub->node == NULL || s->hub->coord->unordered ||
-	    s->pipeline.protocol->framed)
-		return false;
-	scope->key = scope->tag = UINT64_MAX;
-	scope->writes = req->source.owner != NULL;
-	s->pipeline.had_large |= scope->writes;
-	return s->pipeline.had_large &&
-	       reply_queue_conflicts(&s->pipeline.queue, scope);
+	return !TAILQ_EMPTY(&s->hub->coord->watchers->all) &&
+	       blocked_goes_first(s->hub->threads->blocked, req);
 }
 
-/* A Raft follower searches its own store, perhaps much later. It must not see
- * the effect of requests that came after it, which go to the leader at once. */
-static bool has_to_wait_for_search(struct session *s, const struct request *req)
+static enum claim_mode mode_of(const struct hub *hub)
 {
-	static const struct reply_scope all = {
-		.key = UINT64_MAX, .tag = UINT64_MAX, .writes = true};
-	struct pipeline *p = &s->pipeline;
-
-	if (req->spreads) {
-		p->had_search = s->hub->node != NULL &&
-				!s->hub->coord->unordered &&
-				!p->protocol->framed;
-		return false;
-	}
-	if (p->had_search)
-		p->had_search = reply_queue_conflicts(&p->queue, &all);
-	return p->had_search;
+	if (hub->coord->unordered)
+		return CLAIMS_UNORDERED;
+	return hub->node != NULL ? CLAIMS_FORWARDED : CLAIMS_LOCAL;
 }
 
 bool session_puts_off(struct session *s, const struct request *req,
-		      struct reply_scope *scope)
+		      struct claim *claim)
 {
-	if (has_to_wait_for_store(s, req))
-		s->pipeline.stall = STALL_STORE;
-	else if (has_to_wait_for_large(s, req, scope) ||
-		 has_to_wait_for_search(s, req))
-		s->pipeline.stall = STALL_REPLY;
-	else if (has_to_wait_for_others(s, req, scope))
-		s->pipeline.stall = s->pipeline.queue.count >= UNORDERED_MAX
-					    ? STALL_QUEUE
-					    : STALL_REPLY;
-	return s->pipeline.stall != STALL_NONE;
+	struct pipeline *p = &s->pipeline;
+
+	if (p->protocol->framed) /* its requests are those of many clients */
+		return false;
+	if (has_to_wait_for_store(s, req)) {
+		p->stall = STALL_STORE;
+	} else if (has_to_wait_for_blocked(s, req)) {
+		p->stall = STALL_POLL;
+		hub_poll(s->hub);
+	} else if (s->hub->coord->unordered &&
+		   p->queue.count >= UNORDERED_MAX) {
+		p->stall = STALL_QUEUE;
+	} else if (!claims_admit(&p->queue.claims, mode_of(s->hub), req,
+				 claim)) {
+		p->stall = STALL_REPLY;
+	}
+	return p->stall != STALL_NONE;
 }

@@ -9,8 +9,9 @@
 #include "serve/session/session.h"
 
 #include "coord/coord.h"
+#include "exec/reader.h"
 #include "serve/loop/threads.h"
-#include "store/reader.h"
+#include "serve/session/blocked.h"
 #include "txn/txn.h"
 
 static bool may_share(const struct session *s)
@@ -43,8 +44,8 @@ static bool answer(struct session *s, struct feed *feed)
 		req->call->reply_max = 0;
 		req->out = &s->transport.out;
 	}
-	if (!store_reader_execute(hub->reader, hub->store, &hub->coord->fetcher,
-				  req, &reply))
+	if (!store_reader_execute(hub->reader, hub->store,
+				  &hub->coord->exec.fetcher, req, &reply))
 		return false;
 	if (req->op != OP_COMMAND || reply.code != 0)
 		protocol->write_reply(&s->transport.out, &reply, feed->tag,
@@ -92,6 +93,7 @@ bool session_handle_shared(struct session *s, struct feed *feed,
 		return false;
 	gate_enter_shared(&hub->threads->gate, &hub->gate_reader);
 	may = hub->mailbox.kept == UINT64_MAX &&
+	      !blocked_is_trying(hub->threads->blocked) &&
 	      users_rights_known(hub->users, &s->login, &feed->rights) &&
 	      (feed->rights == NULL || feed->rights->text.len != 0);
 	if (may)

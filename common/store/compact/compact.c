@@ -35,6 +35,7 @@
  * applies them at once.
  */
 #include "store/compact/compact.h"
+#include "base/memory_budget.h"
 #include "segment/merge.h"
 #include "segment/prefix_tombstone.h"
 #include "segment/segment_writer.h"
@@ -751,8 +752,10 @@ static int finish_run(struct store *s, struct compaction *c)
 	if (r != 0) {
 		r = err_sys(-r, "cannot finish '%s'", c->out_path);
 	} else {
-		r = segment_make_index(s->fs, s->dir, c->out, &c->out->records,
-				       &c->out->index);
+		r = segment_make_index_within(
+			s->fs, s->dir, c->out,
+			memory_background_max(s->options.memory),
+			&c->out->records, &c->out->index);
 		/* It will be made when the victims have made room. */
 		if (r == KV_EFULL || r == KV_ENOMEM)
 			r = 0;
@@ -819,7 +822,7 @@ static void switch_run(const struct compaction *c)
 		segment_prefetch(c->out, from, span);
 	for (size_t i = c->switched; i < end; i++) {
 		uint64_t at = location_offset(moves[i].to);
-		struct slice key = item_key(c->out->base + at);
+		struct slice key = segment_item_key(c->out, at);
 		uint64_t last = (uint64_t)(key.data - c->out->base) + key.len;
 
 		if (at / FS_DIRECT_ALIGN != last / FS_DIRECT_ALIGN)
@@ -835,7 +838,7 @@ static void switch_some(struct store *s, const struct move *moves, size_t n)
 	location old;
 
 	for (size_t i = 0; i < n; i++)
-		keys[i] = item_key(out->base + location_offset(moves[i].to));
+		keys[i] = segment_item_key(out, location_offset(moves[i].to));
 	find_keys(s, keys, n, places);
 	for (size_t i = 0; i < n; i++) {
 		const struct move *m = &moves[i];

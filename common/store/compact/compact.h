@@ -4,7 +4,7 @@
 #ifndef STORE_COMPACT_H
 #define STORE_COMPACT_H
 
-#include "store/exec/exec.h"
+#include "store/access/access.h"
 
 /* compact.c: one step of compaction. _begin says whether there is one now;
  * _run does it, on any thread; _end (after a _run that succeeded) brings the

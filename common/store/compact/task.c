@@ -11,11 +11,12 @@
  * A piece that fails is left as it was and tried again after a while; other
  * kinds go on, for they may make what it lacks.
  */
+#include "base/memory_budget.h"
 #include "segment/segment_writer.h"
+#include "store/access/demand.h"
+#include "store/access/liveness.h"
 #include "store/compact/compact.h"
 #include "store/compact/reclaim.h"
-#include "store/exec/demand.h"
-#include "store/exec/liveness.h"
 #include "store/secondary.h"
 #include "store/write/collect.h"
 
@@ -33,12 +34,13 @@ struct store_task {
 	struct segment_index *index; /* TASK_SEAL: the outcome */
 	uint64_t records;	     /* TASK_SEAL: the outcome */
 	bool sealed;		     /* TASK_SEAL: the seal is on disk */
+	struct file *copy;	     /* TASK_SEAL: see segment_seal_copy() */
+	bool needs_copy;    /* TASK_SEAL: the next try is to make one */
 	struct spare spare; /* TASK_SPARE; TASK_RESERVE: it has no path */
-	bool unwritten; /* TASK_SEAL: no space for the seal; no sync was tried
-			 */
-	void *job;	/* TASK_SECONDARY: the index's, or NULL */
-	int short_of;	/* TASK_SPARE: -errno of what may pass */
-	bool allocates; /* TASK_SPARE: see space_allocates() */
+	bool unwritten;	    /* TASK_SEAL: no space for the seal; try again */
+	void *job;	    /* TASK_SECONDARY: the index's, or NULL */
+	int short_of;	    /* TASK_SPARE: -errno of what may pass */
+	bool allocates;	    /* TASK_SPARE: see space_allocates() */
 	uint64_t now_ms;
 	int result;
 	char why[ERR_TEXT_MAX];
@@ -154,21 +156,45 @@ static struct segment *seal_wanted(struct store *s, struct segment_seal *seal)
 static int make_index(struct store_task *task)
 {
 	const struct segment *seg = task->seg;
+	const struct store *s = task->store;
 
 	if (seg->front == NULL || seg->bad_index ||
 	    segment_index_end(seg->front) != seg->tail)
-		return segment_make_index(task->store->fs, task->store->dir,
-					  seg, &task->records, &task->index);
+		return segment_make_index_within(
+			s->fs, s->dir, seg,
+			memory_background_max(s->options.memory),
+			&task->records, &task->index);
 	task->index = seg->front;
 	task->records = segment_index_records(seg->front);
 	return 0;
+}
+
+/* A replicated log is sealed in order, so it cannot do without a seal whose
+ * sync found no space. 0 or -errno. */
+static int write_seal(struct store_task *task)
+{
+	const struct store *s = task->store;
+	const struct segment *seg = task->seg;
+	bool written;
+	int r;
+
+	if (seg->needs_copy) {
+		r = segment_seal_copy(s->fs, s->dir, seg, &task->seal,
+				      &task->copy);
+		task->unwritten = space_is_short(r);
+		return r;
+	}
+	r = segment_write_seal(seg, &task->seal, &written);
+	task->needs_copy = written && space_is_out(r) && retention_replays(s);
+	task->unwritten = task->needs_copy || (!written && space_is_out(r));
+	return r;
 }
 
 static int seal_run(struct store_task *task)
 {
 	struct store *s = task->store;
 	struct segment *seg = task->seg;
-	bool seals = !segment_sealed(seg) && !seg->failed, written;
+	bool seals = !segment_sealed(seg) && !seg->failed;
 	/* First, so that lack of a descriptor is not taken for a failed write.
 	 */
 	int r = seals ? file_pin(seg->file) : 0;
@@ -180,8 +206,7 @@ static int seal_run(struct store_task *task)
 	if (r != 0 || !seals || seg->failed)
 		return r;
 	task->seal.records = task->records;
-	r = segment_write_seal(seg, &task->seal, &written);
-	task->unwritten = !written && space_is_out(r);
+	r = write_seal(task);
 	if (r != 0)
 		return err_sys(-r, "cannot seal segment %llu of '%s'",
 			       (unsigned long long)seg->header.number, s->dir);
@@ -193,6 +218,12 @@ static void seal_end(struct store *s, struct store_task *task)
 {
 	struct segment *seg = task->seg;
 
+	seg->needs_copy = seg->needs_copy || task->needs_copy;
+	if (task->copy != NULL) {
+		segment_unpin(seg, s->dir);
+		seg->former_file = seg->file;
+		seg->file = task->copy;
+	}
 	/* A damaged one is better than none. */
 	if (task->index != NULL && !task->unwritten) {
 		if (task->index == seg->front)

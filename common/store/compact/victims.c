@@ -18,7 +18,10 @@
  */
 #include "store/compact/compact.h"
 
+#include "base/memory_budget.h"
+
 #include <stdlib.h>
+#include <sys/param.h>
 
 #define GARBAGE_PART 0.4
 #define SMALL_MANY 8
@@ -108,13 +111,21 @@ static bool is_empty(const struct segment *seg)
 	       seg->tail == SEGMENT_RECORDS_AT;
 }
 
-/* Takes candidates from the front while they qualify and fit in one segment.
+/* Compaction keeps two locations for each live item. This is an upper bound. */
+static uint64_t memory_for(const struct segment *seg)
+{
+	return 2 * sizeof(location) *
+	       MIN(segment_index_count(seg->index), seg->live / ITEM_HEAD);
+}
+
+/* Takes candidates from the front while they qualify and fit in one segment,
+ * and in the memory for background work.
  * One alone may be larger if there is much room; or some, and it has to go. */
 static size_t take(struct store *s, const struct candidate *list, size_t n,
 		   double garbage, uint64_t used, struct segment **victims,
 		   size_t max)
 {
-	uint64_t room = space_for_copy(s), bytes = 0;
+	uint64_t room = space_for_copy(s), bytes = 0, memory = 0;
 	size_t taken = 0;
 
 	for (size_t i = 0; i < n && taken < max; i++) {
@@ -124,6 +135,11 @@ static size_t take(struct store *s, const struct candidate *list, size_t n,
 		    (bytes != 0 || (s->space.tight && (!list[i].seg->spoiled ||
 						       space_is_wanted(s)))))
 			continue;
+		if (memory != 0 &&
+		    memory + memory_for(list[i].seg) >
+			    memory_background_max(s->options.memory))
+			continue;
+		memory += memory_for(list[i].seg);
 		bytes += list[i].most;
 		victims[taken++] = list[i].seg;
 	}

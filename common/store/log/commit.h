@@ -5,7 +5,7 @@
  * committed       once durable            once the coordinator says so
  * appended by     the owner               the leader
  * undo entries    in the record's group   in the log, until committed
- * failed flush    relocate or roll back   keep waiting, or fail
+ * failed flush    relocate or roll back   wait or relocate if full, else fail
  * keys expire     by the clock            by the leader's tombstones
  * empty record    marks a clean close     is an entry
  *
@@ -108,8 +108,7 @@ static inline bool commit_is_held(const struct store *s)
 static inline uint64_t store_expired_to(const struct store *s)
 {
 	if (s->log == NULL)
-		return s->commit.frozen_ms != 0 ? s->commit.frozen_ms
-						: store_expiry_clock(s);
+		return store_expiry_clock(s);
 	if (s->log->role == LOG_LEADING)
 		return s->log->expired_to;
 	return s->log->no_clock ? 0 : store_now(s);

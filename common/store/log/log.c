@@ -70,12 +70,12 @@ int log_reserve_undo(struct store_log *log, size_t n)
 	return 0;
 }
 
-static int log_chain_reserve(struct store_log *log)
+int log_chain_reserve(struct store_log *log, size_t n)
 {
-	size_t more = log->parts_cap ? 2 * log->parts_cap : 16;
+	size_t more = 2 * (log->nparts + n);
 	struct log_part **parts;
 
-	if (log->nparts < log->parts_cap)
+	if (log->nparts + n <= log->parts_cap)
 		return 0;
 	parts = reallocarray(log->parts, more, sizeof(struct log_part *));
 	if (parts == NULL)
@@ -85,7 +85,7 @@ static int log_chain_reserve(struct store_log *log)
 	return 0;
 }
 
-static void log_chain_add(struct store_log *log, struct log_part *p)
+void log_chain_add(struct store_log *log, struct log_part *p)
 {
 	if (log->nparts == 0)
 		log->before_term = p->seg->header.base_term;
@@ -112,7 +112,7 @@ int log_reserve(struct store *s, struct segment *seg, size_t n)
 			return err_set(KV_ENOMEM,
 				       "out of memory for a segment");
 	}
-	r = log_chain_reserve(log);
+	r = log_chain_reserve(log, 1);
 	return r == 0 ? log_part_reserve(seg->part) : r;
 }
 

@@ -77,6 +77,7 @@ struct store_log {
 	uint64_t skipped; /* up to here it does not matter any more */
 
 	unsigned snapshots; /* under way */
+	uint64_t retained;  /* see store_log_retain() */
 };
 
 /* Gives a replicated store its log. 0 or KV_ENOMEM. */
@@ -111,6 +112,9 @@ void log_add(struct store *s, struct segment *seg, uint64_t at, uint64_t term,
 MUST_CHECK int log_item_head(const struct store *s, location l,
 			     struct stored_item *item);
 
+/* Room for n more parts in the chain, and one of them. */
+MUST_CHECK int log_chain_reserve(struct store_log *log, size_t n);
+void log_chain_add(struct store_log *log, struct log_part *p);
 /* Drops the parts up to that of `seg` from the chain, if it is in there. */
 void log_chain_trim(struct store_log *log, const struct segment *seg);
 /* Takes the last part out. */

@@ -31,8 +31,14 @@ bool retention_may_seal(const struct store *s, const struct segment *seg)
 	       log->parts[i + 1]->seg->durable != SEGMENT_RECORDS_AT;
 }
 
-/* Segments of the log with a base version from here on stay: the last one, and
- * sealed ones up to log_keep bytes; without room, just one of them. */
+void store_log_retain(struct store *s, uint64_t index)
+{
+	s->log->retained = index;
+}
+
+/* Segments of the log with a base version from here on stay: the last one,
+ * sealed ones up to log_keep bytes, and those that are retained; without disk
+ * space, just one sealed segment. */
 uint64_t retention_keep_from(const struct store *s)
 {
 	const struct store_log *log = s->log;
@@ -49,6 +55,9 @@ uint64_t retention_keep_from(const struct store *s)
 		if (segment_sealed(seg) && i + 1 != log->nparts)
 			kept += seg->tail - SEGMENT_RECORDS_AT;
 	}
+	if (log->retained != 0 && !space_is_wanted(s))
+		while (i > 0 && log->parts[i]->first > log->retained)
+			i--;
 	return i < log->nparts ? log->parts[i]->seg->header.base_version : 0;
 }
 

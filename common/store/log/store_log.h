@@ -38,6 +38,10 @@
 uint64_t store_log_first(const struct store *s);
 uint64_t store_log_committed(const struct store *s);
 
+/* Compaction leaves the entries from `index` on in the log, unless disk space
+ * is short. 0: no longer. */
+void store_log_retain(struct store *s, uint64_t index);
+
 /* The term of an entry in first-1 .. last. KV_ENOTFOUND: not in the log. */
 int store_log_term(const struct store *s, uint64_t index, uint64_t *term);
 

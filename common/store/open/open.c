@@ -17,10 +17,11 @@
  * that never reached the disk.
  */
 #include "store/open/open.h"
+#include "base/memory_budget.h"
 #include "segment/segment_writer.h"
 #include "segment/walk.h"
+#include "store/access/liveness.h"
 #include "store/compact/reclaim.h"
-#include "store/exec/liveness.h"
 #include "store/replica/replica.h"
 #include "store/secondary.h"
 
@@ -354,7 +355,8 @@ static int recover_found(struct store *s, struct found *found)
 			    s->dir, (unsigned long long)s->commit.version);
 	if (r == 0 && !s->options.read_only)
 		r = adopt_spares(s, &found->spares);
-	if (r == 0 && !s->options.read_only && !found->was_closed) {
+	if (r == 0 && !s->options.read_only &&
+	    (!found->was_closed || found->leftovers.len != 0)) {
 		r = fs_sync_dir(s->fs, s->dir);
 		if (r != 0)
 			r = err_sys(-r, "cannot sync '%s'", s->dir);
@@ -473,6 +475,7 @@ static void store_free(struct store *s)
 	}
 	group_free(s->commit.retired);
 	file_close(s->commit.mark_file);
+	free(s->commit.stray);
 	damage_forget_all(&s->health);
 	demand_end(s);
 	liveness_forget(s);
@@ -485,12 +488,12 @@ static void store_free(struct store *s)
 	history_clear(&s->history);
 	keydir_release(&s->keys);
 	buf_release(&s->collector.suspects);
+	buf_release(&s->derivation.after);
 	log_free(s->log);
 	if (s->owns_lock)
 		fs_unlock(s->fs);
 	free(s->snapshots);
 	free(s->commit.stepped);
-	buf_release(&s->commit.output);
 	buf_release(&s->commit.messages);
 	arena_release(&s->memory);
 	free(s->dir);
@@ -659,7 +662,9 @@ static void index_active(struct store *s)
 					    : SEGMENT_RECORDS_AT) <
 		    UNINDEXED_MAX)
 		return;
-	(void)!segment_make_index(s->fs, s->dir, seg, &records, &ix);
+	(void)!segment_make_index_within(
+		s->fs, s->dir, seg, memory_background_max(s->options.memory),
+		&records, &ix);
 	segment_index_close(ix);
 }
 

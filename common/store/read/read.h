@@ -58,10 +58,12 @@ struct snapshot {
 	uint64_t id;		   /* 0: free */
 	uint64_t ends_ms;	   /* monotonic, unless it is used again */
 	uint64_t stream;	   /* of the client that read it last */
-	LIST_ENTRY(snapshot) next; /* if it is private */
-	uint64_t taken_ms;	   /* wall clock: what had expired then */
-	bool has_expired;	   /* anything that was not removed */
-	uint64_t max;		   /* keys to return */
+	LIST_ENTRY(snapshot) next; /* if it is private, with these: */
+	void (*lose)(void *arg);
+	void *arg;
+	uint64_t taken_ms; /* wall clock: what had expired then */
+	bool has_expired;  /* anything that was not removed */
+	uint64_t max;	   /* keys to return */
 	struct view view;
 	struct view subkeys; /* as of the same sequence number */
 	uint64_t npages;
@@ -74,10 +76,14 @@ struct snapshot {
 
 MUST_CHECK int snapshot_take(struct store *s, const struct range *range,
 			     struct slice after, uint64_t max, uint64_t *id);
-/* One without pages, for a single request. It displaces no other, and none
- * displaces it. */
-MUST_CHECK int snapshot_take_private(struct store *s, const struct range *range,
-				     uint64_t *id);
+/* One of all keys and without pages, for a single request. Before the store
+ * rolls back or closes it calls `lose`, which has to end the snapshot. */
+MUST_CHECK int snapshot_take_private(struct store *s, void (*lose)(void *arg),
+				     void *arg, struct snapshot **out);
+/* Whether a key that a walk has found at `l` existed, and had not expired, when
+ * the snapshot was taken. */
+bool snapshot_shows(const struct store *s, const struct snapshot *snap,
+		    struct slice key, location l);
 struct snapshot *snapshot_find(struct store *s, uint64_t id); /* or NULL */
 void snapshot_end(struct store *s, struct snapshot *snap);
 

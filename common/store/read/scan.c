@@ -7,7 +7,6 @@
  * disconnected. The least recently used one ends when there are too many.
  */
 #include "base/clock.h"
-#include "store/fetch.h"
 #include "store/read/read.h"
 #include "txn/typed.h"
 
@@ -40,24 +39,14 @@ void snapshot_end(struct store *s, struct snapshot *snap)
 	*snap = (struct snapshot){0};
 }
 
-/* Those that end before that time. */
-static void end_private(struct store *s, uint64_t before_ms)
-{
-	struct snapshot *snap, *next;
-
-	for (snap = LIST_FIRST(&s->snapshots->private); snap != NULL;
-	     snap = next) {
-		next = LIST_NEXT(snap, next);
-		if (snap->ends_ms < before_ms)
-			snapshot_end(s, snap);
-	}
-}
-
 void snapshots_drop(struct store *s)
 {
+	struct snapshot *snap;
+
 	s->rollbacks++;
-	if (s->snapshots != NULL)
-		end_private(s, UINT64_MAX);
+	while (s->snapshots != NULL &&
+	       (snap = LIST_FIRST(&s->snapshots->private)) != NULL)
+		snap->lose(snap->arg);
 	for (int i = 0; s->snapshots != NULL && i < SNAPSHOTS; i++)
 		snapshot_end(s, &s->snapshots->all[i]);
 }
@@ -72,7 +61,6 @@ void snapshots_expire(struct store *s)
 	for (int i = 0; i < SNAPSHOTS; i++)
 		if (s->snapshots->all[i].ends_ms < now)
 			snapshot_end(s, &s->snapshots->all[i]);
-	end_private(s, now);
 }
 
 void store_hang_up(struct store *s, uint64_t stream)
@@ -139,13 +127,12 @@ static int begin(struct store *s, struct snapshot *snap,
 	r = view_open(s, &snap->view, range, false, s->commit.applied);
 	if (r != 0)
 		return r;
-	r = view_open(s, &snap->subkeys,
-		      key_is_subkey(range->prefix) ? range : &subkeys, true,
-		      s->commit.applied);
+	r = view_open(s, &snap->subkeys, &subkeys, true, s->commit.applied);
 	if (r != 0) {
 		view_close(s, &snap->view);
 		return r;
 	}
+	snap->subkeys.ranks = true;
 	/* Random: a cursor of another scan, or of before a restart, must not
 	 * be taken for this one's. */
 	arc4random_buf(&snap->id, sizeof(snap->id));
@@ -168,31 +155,46 @@ int snapshot_take(struct store *s, const struct range *range,
 	return 0;
 }
 
-int snapshot_take_private(struct store *s, const struct range *range,
-			  uint64_t *id)
+int snapshot_take_private(struct store *s, void (*lose)(void *arg), void *arg,
+			  struct snapshot **out)
 {
+	static const struct range all;
 	struct snapshot *snap = has_table(s) ? calloc(1, sizeof(*snap)) : NULL;
-	int r = begin(s, snap, range, id);
+	uint64_t id;
+	int r = begin(s, snap, &all, &id);
 
-	if (r != 0)
+	if (r != 0) {
 		free(snap);
-	else
-		LIST_INSERT_HEAD(&s->snapshots->private, snap, next);
-	return r;
+		return r;
+	}
+	snap->taken_ms = store_expired_to(s);
+	snap->lose = lose;
+	snap->arg = arg;
+	LIST_INSERT_HEAD(&s->snapshots->private, snap, next);
+	*out = snap;
+	return 0;
+}
+
+bool snapshot_shows(const struct store *s, const struct snapshot *snap,
+		    struct slice key, location l)
+{
+	struct stored_item item;
+	uint64_t seq;
+
+	if (l == UNDO_ABSENT || location_is_deleted(l))
+		return false;
+	return !location_has_ttl(l) || !snap->has_expired ||
+	       store_item_of(s, key, l, &item, &seq) != 0 ||
+	       item.expires_ms > snap->taken_ms;
 }
 
 struct snapshot *snapshot_find(struct store *s, uint64_t id)
 {
-	struct snapshot *snap;
-
 	if (s->snapshots == NULL)
 		return NULL;
 	for (int i = 0; i < SNAPSHOTS; i++)
 		if (s->snapshots->all[i].id == id)
 			return touch(&s->snapshots->all[i]);
-	LIST_FOREACH (snap, &s->snapshots->private, next)
-		if (snap->id == id)
-			return touch(snap);
 	return NULL;
 }
 
@@ -228,7 +230,7 @@ size_t store_history_memory(const struct store *s)
 	size_t bytes = 0;
 
 	LIST_FOREACH (v, &s->history.views, next)
-		bytes += v->before != NULL ? index_memory(v->before) : 0;
+		bytes += view_own_memory(v);
 	return bytes;
 }
 

@@ -7,6 +7,7 @@
  */
 #include "store/read/view.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 int view_open(struct store *s, struct view *v, const struct range *range,
@@ -33,6 +34,8 @@ void view_close(struct store *s, struct view *v)
 {
 	LIST_REMOVE(v, next);
 	history_discard(&s->history, v->before);
+	history_discard(&s->history, v->created);
+	history_discard(&s->history, v->deleted);
 	buf_release(&v->bounds);
 	buf_release(&v->passed);
 }
@@ -40,6 +43,33 @@ void view_close(struct store *s, struct view *v)
 static int order(const struct range *range, struct slice a, struct slice b)
 {
 	return range->reverse ? slice_cmp(b, a) : slice_cmp(a, b);
+}
+
+/* False: out of memory. */
+static bool set_member(struct index **set, struct slice key, bool is_member)
+{
+	location unused;
+	bool existed;
+
+	if (!is_member) {
+		if (*set != NULL)
+			(void)index_delete(*set, key, &unused);
+		return true;
+	}
+	if (*set == NULL)
+		*set = index_new();
+	return *set != NULL && index_put(*set, key, 0, &existed, &unused) == 0;
+}
+
+static void note_rank(const struct store *s, struct view *v, struct slice key,
+		      location then)
+{
+	location l;
+	bool exists = index_get(s->keys.system, key, &l);
+
+	v->failed |= then == UNDO_ABSENT
+			     ? !set_member(&v->created, key, exists)
+			     : !set_member(&v->deleted, key, !exists);
 }
 
 void view_record(struct store *s, struct view *v, struct slice key,
@@ -53,15 +83,33 @@ void view_record(struct store *s, struct view *v, struct slice key,
 	    (v->passed.len != 0 &&
 	     order(&v->range, key, buf_slice(&v->passed)) <= 0))
 		return;
+	if (v->watched != NULL && index_get(v->watched, key, &l))
+		v->has_changed = true;
 	if (v->before == NULL)
 		v->before = index_new();
-	if (v->before != NULL && index_get(v->before, key, &l))
-		return;
-	if (before == UNDO_ABSENT &&
-	    history_get(&s->history, key, v->seq, seq, &l) != NULL)
+	if (v->before != NULL && index_get(v->before, key, &l)) {
 		before = l;
-	v->failed = v->before == NULL ||
-		    index_put(v->before, key, before, &existed, &l) != 0;
+	} else {
+		if (before == UNDO_ABSENT &&
+		    history_get(&s->history, key, v->seq, seq, &l) != NULL)
+			before = l;
+		v->failed =
+			v->before == NULL ||
+			index_put(v->before, key, before, &existed, &l) != 0;
+	}
+	if (v->ranks)
+		note_rank(s, v, key, before);
+}
+
+void views_undo(struct store *s, struct slice key)
+{
+	struct view *v;
+	location then;
+
+	LIST_FOREACH (v, &s->history.views, next)
+		if (v->ranks && v->before != NULL &&
+		    index_get(v->before, key, &then))
+			note_rank(s, v, key, then);
 }
 
 bool view_get(const struct store *s, const struct view *v, struct slice key,
@@ -100,9 +148,16 @@ static bool needs(const struct view *v, const struct deleted_range *range)
 		slice_has_prefix(v->range.prefix, range->prefix));
 }
 
+size_t view_own_memory(const struct view *v)
+{
+	return (v->before != NULL ? index_memory(v->before) : 0) +
+	       (v->created != NULL ? index_memory(v->created) : 0) +
+	       (v->deleted != NULL ? index_memory(v->deleted) : 0);
+}
+
 size_t view_memory(const struct store *s, const struct view *v)
 {
-	size_t bytes = v->before != NULL ? index_memory(v->before) : 0;
+	size_t bytes = view_own_memory(v);
 	const struct deleted_range *range;
 
 	TAILQ_FOREACH (range, &s->history.ranges, next)
@@ -118,6 +173,135 @@ bool views_need(const struct store *s, const struct deleted_range *range)
 		if (needs(v, range))
 			return true;
 	return false;
+}
+
+/* ---- changes since it was opened ---- */
+
+bool view_is_current(const struct store *s, const struct view *v)
+{
+	const struct deleted_range *range;
+
+	TAILQ_FOREACH (range, &s->history.ranges, next)
+		if (needs(v, range))
+			return false;
+	return v->before == NULL && !v->failed && !v->has_changed;
+}
+
+void view_watch(struct view *v, const struct index *keys, struct slice key)
+{
+	location l;
+
+	v->watched = keys;
+	v->has_changed |= v->before != NULL && index_get(v->before, key, &l);
+}
+
+static uint64_t count_in(const struct index *ix, const struct range *range,
+			 bool *failed)
+{
+	bool fails = false;
+	uint64_t n = ix != NULL ? range_count(ix, range, &fails) : 0;
+
+	*failed |= fails;
+	return n;
+}
+
+bool view_watch_has_changed(const struct store *s, const struct view *v)
+{
+	const struct deleted_range *range;
+	bool failed = v->failed;
+
+	TAILQ_FOREACH (range, &s->history.ranges, next)
+		if (needs(v, range) &&
+		    count_in(v->watched,
+			     &(struct range){.prefix = range->prefix},
+			     &failed) != 0)
+			return true;
+	return v->has_changed || failed;
+}
+
+/* ---- counts and ranks ---- */
+
+/* A generation is deleted as a whole, so it lies in one index. */
+static const struct index *index_of(const struct store *s, const struct view *v,
+				    struct slice prefix)
+{
+	const struct deleted_range *range;
+
+	TAILQ_FOREACH (range, &s->history.ranges, next)
+		if (needs(v, range) && slice_has_prefix(prefix, range->prefix))
+			return range->keys;
+	return s->keys.system;
+}
+
+bool view_count(const struct store *s, const struct view *v,
+		const struct range *range, uint64_t *n)
+{
+	bool failed = v->failed;
+
+	assert(v->ranks);
+	*n = count_in(index_of(s, v, range->prefix), range, &failed) +
+	     count_in(v->deleted, range, &failed) -
+	     count_in(v->created, range, &failed);
+	return !failed;
+}
+
+static bool key_at(const struct index *ix, uint64_t rank, struct buf *key)
+{
+	struct index_cursor cursor;
+
+	index_seek_rank(ix, rank, &cursor);
+	index_cursor_key(&cursor, key);
+	return !buf_failed(key);
+}
+
+/* Searches the range's keys in `ix` for the last one that has at most n keys of
+ * the view before it. True: it has exactly n, and is in the view. */
+static bool search_rank(const struct store *s, const struct view *v,
+			const struct index *ix, const struct range *range,
+			uint64_t n, struct buf *key, bool *failed)
+{
+	uint64_t low = 0, high = count_in(ix, range, failed), rank = 0;
+	uint64_t first = high != 0 ? range_rank(ix, range) : 0;
+	struct range front = *range;
+	location l;
+
+	while (low < high && !*failed) {
+		uint64_t middle = low + (high - low) / 2, before = 0;
+
+		*failed = !key_at(ix, first + middle, key);
+		front.to = buf_slice(key);
+		*failed = *failed || !view_count(s, v, &front, &before);
+		if (before <= n) {
+			low = middle + 1;
+			rank = before;
+		} else {
+			high = middle;
+		}
+	}
+	if (low == 0 || rank != n || *failed)
+		return false;
+	*failed = !key_at(ix, first + low - 1, key);
+	return !*failed && view_get(s, v, buf_slice(key), &l);
+}
+
+bool view_nth(const struct store *s, const struct view *v,
+	      const struct range *range, uint64_t n, struct buf *key)
+{
+	const struct index *ix = index_of(s, v, range->prefix);
+	bool failed = v->failed, found;
+
+	assert(v->ranks && !range->reverse);
+	if (count_in(v->created, range, &failed) == 0 &&
+	    count_in(v->deleted, range, &failed) == 0) {
+		found = n < count_in(ix, range, &failed);
+		failed |= found && !key_at(ix, range_rank(ix, range) + n, key);
+	} else {
+		found = search_rank(s, v, ix, range, n, key, &failed) ||
+			search_rank(s, v, v->deleted, range, n, key, &failed);
+	}
+	if (!found)
+		buf_clear(key);
+	return !failed;
 }
 
 /* ---- walking ---- */

@@ -22,6 +22,11 @@ struct view {
 	struct buf bounds;    /* holds the range's slices */
 	struct buf passed;    /* keys up to this one are not read again */
 	struct index *before; /* key -> old location, or UNDO_ABSENT */
+	/* If it `ranks`: those of them that exist only now, and only then. */
+	bool ranks;
+	struct index *created, *deleted;
+	const struct index *watched; /* see view_watch(); or NULL */
+	bool has_changed;	     /* one of those has */
 };
 
 /* With a `seq` below commit.applied, the caller must pass the changes since
@@ -43,6 +48,24 @@ static inline void views_record(struct store *s, struct slice key,
 		view_record(s, v, key, before, seq);
 }
 
+/* A change of the key has been undone. */
+void views_undo(struct store *s, struct slice key);
+
+/* Whether no key of the view has changed. */
+bool view_is_current(const struct store *s, const struct view *v);
+
+/* The key has been added to the set of those whose changes the view notes. */
+void view_watch(struct view *v, const struct index *keys, struct slice key);
+bool view_watch_has_changed(const struct store *s, const struct view *v);
+
+/* For a view that `ranks`, and a range within one generation of subkeys: the
+ * number of keys, and the key with `n` before it (empty: none). The range is a
+ * forward one for that. False: out of memory. */
+bool view_count(const struct store *s, const struct view *v,
+		const struct range *range, uint64_t *n);
+bool view_nth(const struct store *s, const struct view *v,
+	      const struct range *range, uint64_t n, struct buf *key);
+
 /* Where a key of the view's range was. False: it did not exist. */
 bool view_get(const struct store *s, const struct view *v, struct slice key,
 	      location *l);
@@ -53,7 +76,8 @@ void view_pass(struct view *v, struct slice key);
 /* Whether an open view may read locations that were replaced up to `seq`. */
 bool views_reach(const struct store *s, uint64_t seq);
 
-/* Bytes that it keeps from being freed, with deleted ranges. */
+/* Bytes of its own indexes; and with the deleted ranges that it keeps. */
+size_t view_own_memory(const struct view *v);
 size_t view_memory(const struct store *s, const struct view *v);
 
 /* Whether an open view may read that range. */

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "segment/walk.h"
 #include "store/read/read.h"
+#include "store/secondary.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -17,6 +18,10 @@
 #define EMPTY_MS 1000u
 
 struct store_scrub {
+	/* If set, this is a job of that index, of `size` bytes. */
+	struct secondary *index;
+	void *index_job;
+
 	struct fs *fs;
 	const char *dir; /* the store's */
 	char *path;
@@ -69,6 +74,23 @@ static void pass_ended(struct store *s)
 	s->scrub.at = 0;
 }
 
+static struct store_scrub *begin_index(struct store *s)
+{
+	struct secondary *x = s->secondary;
+	struct store_scrub *job = x != NULL ? calloc(1, sizeof(*job)) : NULL;
+
+	if (job == NULL)
+		return NULL;
+	job->index = x;
+	job->index_job = x->ops->scrub_begin(x, &job->size);
+	if (job->index_job == NULL) {
+		free(job);
+		return NULL;
+	}
+	s->scrub.running = true;
+	return job;
+}
+
 struct store_scrub *store_scrub_begin(struct store *s)
 {
 	const struct segment *seg;
@@ -79,6 +101,9 @@ struct store_scrub *store_scrub_begin(struct store *s)
 		return NULL;
 	seg = next_segment(s);
 	if (seg == NULL) {
+		job = begin_index(s);
+		if (job != NULL)
+			return job;
 		if (!s->scrub.any) /* there is nothing to read yet */
 			s->scrub.next_ms = clock_monotonic_ms() + EMPTY_MS;
 		pass_ended(s);
@@ -213,7 +238,7 @@ static void load_file(const struct store_scrub *job, const char *path,
 	file_close(f);
 }
 
-void store_scrub_run(struct store_scrub *job)
+static void read_piece(struct store_scrub *job)
 {
 	int r = fs_open(job->fs, job->path, FS_READ | FS_DIRECT, &job->file);
 	uint64_t size;
@@ -241,6 +266,14 @@ void store_scrub_run(struct store_scrub *job)
 		load_file(job, index, UINT64_MAX);
 		free(index);
 	}
+}
+
+void store_scrub_run(struct store_scrub *job)
+{
+	if (job->index != NULL)
+		job->index->ops->job_run(job->index, job->index_job);
+	else
+		read_piece(job);
 }
 
 /* ---- what was found ---- */
@@ -366,17 +399,20 @@ static void file_is_cut(struct store *s, struct segment *seg)
 	s->health.any_cut = s->health.any_cut || seg->cut;
 }
 
-bool store_scrub_end(struct store *s, struct store_scrub *job)
+static void pace(struct store *s, uint64_t bytes)
+{
+	s->scrub.next_ms =
+		clock_monotonic_ms() + 1000 * bytes / s->options.scrub_rate;
+}
+
+static bool end_piece(struct store *s, struct store_scrub *job)
 {
 	struct segment *seg = segments_numbered(&s->segs, job->number);
 	uint64_t read = job->to - job->from, mended = s->scrub.mended;
 	bool was_spoiled = seg == NULL || seg->spoiled, news;
 
-	s->scrub.running = false;
 	if (job->exhausted) {
 		s->scrub.next_ms = clock_monotonic_ms() + EMPTY_MS;
-		free(job->path);
-		free(job);
 		return false;
 	}
 	s->scrub.any = true;
@@ -401,13 +437,30 @@ bool store_scrub_end(struct store *s, struct store_scrub *job)
 		s->scrub.number = job->number + 1;
 		s->scrub.at = 0;
 	}
-	s->scrub.next_ms =
-		clock_monotonic_ms() + 1000 * read / s->options.scrub_rate;
+	pace(s, read);
 	news = s->scrub.mended != mended || (!was_spoiled && seg->spoiled);
 	if (news)
 		err_set(KV_EDAMAGED,
 			"'%s' is %s: rewriting the data that is still readable",
 			job->path, job->gone ? "missing" : "damaged");
+	return news;
+}
+
+static bool end_index(struct store *s, struct store_scrub *job)
+{
+	struct secondary *x = job->index;
+	bool found = x->ops->job_end(x, job->index_job) == KV_EDAMAGED;
+
+	s->scrub.finding += found;
+	pace(s, job->size);
+	return found;
+}
+
+bool store_scrub_end(struct store *s, struct store_scrub *job)
+{
+	bool news = job->index != NULL ? end_index(s, job) : end_piece(s, job);
+
+	s->scrub.running = false;
 	free(job->path);
 	free(job);
 	return news;

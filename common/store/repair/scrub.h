@@ -11,6 +11,7 @@
  * somebody had asked for them: see store_damaged().
  *
  * Segments are read one after the other, up to what is on disk of the newest.
+ * The files of the secondary index follow.
  */
 #ifndef STORE_SCRUB_H
 #define STORE_SCRUB_H
@@ -22,7 +23,7 @@ struct store_scrub;
 /* NULL: nothing is due (store_options.scrub_rate), or one is under way. */
 struct store_scrub *store_scrub_begin(struct store *s);
 void store_scrub_run(struct store_scrub *job);
-/* True: it has saved what the disk lost, as err_text() says. */
+/* True: it saves or rebuilds what the disk lost, as err_text() says. */
 bool store_scrub_end(struct store *s, struct store_scrub *job);
 
 #endif

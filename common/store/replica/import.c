@@ -7,6 +7,7 @@
  * place.
  */
 #include "base/clock.h"
+#include "base/memory_budget.h"
 #include "segment/segment_writer.h"
 #include "store/replica/replica.h"
 
@@ -21,6 +22,7 @@ struct store_import {
 	struct fs *fs;
 	char *dir; /* DIR/incoming */
 	uint64_t segment_bytes;
+	size_t sort_bytes; /* for a segment's index */
 	uint64_t id;
 	uint64_t number; /* of the last segment */
 	uint64_t now_ms;
@@ -64,6 +66,7 @@ int store_import_begin(struct store_import **out, const char *dir,
 	im->fs = options->fs != NULL ? options->fs : fs_posix();
 	im->segment_bytes = options->segment_max != 0 ? options->segment_max
 						      : SEGMENT_BYTES_DEFAULT;
+	im->sort_bytes = memory_background_max(options->memory);
 	im->now_ms = options->now_ms != NULL ? options->now_ms(options->now_arg)
 					     : clock_wall_ms();
 	arc4random_buf(&im->id, sizeof(im->id));
@@ -136,8 +139,8 @@ static int segment_end(struct store_import *im)
 		r = segment_writer_seal(&im->writer, manifest, im->now_ms);
 	if (r != 0)
 		return failed(im, r);
-	r = segment_make_index(im->fs, im->dir, im->seg, &records,
-			       &im->seg->index);
+	r = segment_make_index_within(im->fs, im->dir, im->seg, im->sort_bytes,
+				      &records, &im->seg->index);
 	im->failed = r != 0;
 	segment_end_writing(im);
 	return r;

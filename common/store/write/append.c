@@ -240,6 +240,7 @@ int store_undo(struct store *s, const struct undo *u)
 		store_segment(s, u->before)->revived = true;
 	}
 	keydir_notify(&s->keys, item.key);
+	views_undo(s, item.key);
 	if (key_is_owner(item.key))
 		collect_request_sweep(s);
 	if (item.flags & ITEM_TOMBSTONE)

@@ -62,6 +62,54 @@ int collect_is_garbage(struct store *s, uint64_t generation,
 	return stored_generation(&head) != generation;
 }
 
+/* ---- generations under construction ---- */
+
+int collect_build(struct store *s, struct builder *b, uint64_t generation)
+{
+	uint64_t old;
+	bool existed;
+
+	if (b->generations == NULL && (b->generations = index_new()) != NULL)
+		LIST_INSERT_HEAD(&s->collector.builders, b, next);
+	if (b->generations == NULL ||
+	    index_put(b->generations, slice_of(&generation, sizeof(generation)),
+		      generation, &existed, &old) != 0)
+		return err_set(KV_ENOMEM, "out of memory for a write");
+	return 0;
+}
+
+bool collect_builds(const struct builder *b, uint64_t generation)
+{
+	uint64_t value;
+
+	return b->generations != NULL &&
+	       index_get(b->generations,
+			 slice_of(&generation, sizeof(generation)), &value);
+}
+
+void collect_end_build(struct store *s, struct builder *b)
+{
+	struct index_cursor c;
+
+	if (b->generations == NULL)
+		return;
+	for (index_seek_rank(b->generations, 0, &c); c.valid; index_next(&c))
+		collect_suspect(s, index_cursor_location(&c));
+	LIST_REMOVE(b, next);
+	index_free(b->generations);
+	b->generations = NULL;
+}
+
+static bool is_being_built(const struct store *s, uint64_t generation)
+{
+	const struct builder *b;
+
+	LIST_FOREACH (b, &s->collector.builders, next)
+		if (collect_builds(b, generation))
+			return true;
+	return false;
+}
+
 /* ---- deleting ---- */
 
 int collect_drop_range(struct store *s, uint64_t generation)
@@ -133,8 +181,8 @@ static int drop(struct store *s, uint64_t generation, size_t *work)
 
 /* ---- steps ---- */
 
-static int read_live(struct store *s, void *arg, struct slice key,
-		     struct stored_item *item)
+int collect_read(struct store *s, void *arg, struct slice key,
+		 struct stored_item *item)
 {
 	const struct segment *seg;
 	size_t *work = arg;
@@ -156,7 +204,9 @@ static int read_live(struct store *s, void *arg, struct slice key,
 /* False: the deletion could not be written. */
 static bool examine(struct store *s, uint64_t generation, size_t *work)
 {
-	int r = collect_is_garbage(s, generation, read_live, work);
+	int r = is_being_built(s, generation)
+			? 0
+			: collect_is_garbage(s, generation, collect_read, work);
 
 	++*work;
 	if (r < 0 && s->collector.retry_ms == 0)
@@ -210,12 +260,17 @@ static bool sweep_is_due(const struct store *s)
 	       (c->retry_ms != 0 && c->retry_ms <= store_now(s));
 }
 
+bool collect_may_write(const struct store *s)
+{
+	return commit_leads(s) && s->health.failed == 0 &&
+	       !s->health.incomplete && !s->options.read_only &&
+	       s->commit.steps == NULL && !commit_is_held(s);
+}
+
 bool collect_is_due(const struct store *s)
 {
 	return (s->collector.suspects.len != 0 || sweep_is_due(s)) &&
-	       commit_leads(s) && s->health.failed == 0 &&
-	       !s->health.incomplete && !s->options.read_only &&
-	       s->commit.steps == NULL && !commit_is_held(s);
+	       collect_may_write(s);
 }
 
 /* Suspects and the sweep take turns, so that neither starves. */

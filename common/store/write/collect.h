@@ -33,6 +33,21 @@ void collect_suspect(struct store *s, uint64_t generation);
 void collect_note_replaced(struct store *s, location before,
 			   const struct stored_item *item);
 
+/* A write that stores subkeys ahead of their heads. Zeroed at first. */
+struct builder {
+	LIST_ENTRY(builder) next;
+	struct index *generations;
+};
+
+/* The generation is not garbage until collect_end_build(). 0 or KV_ENOMEM. */
+MUST_CHECK int collect_build(struct store *s, struct builder *b,
+			     uint64_t generation);
+bool collect_builds(const struct builder *b, uint64_t generation);
+void collect_end_build(struct store *s, struct builder *b);
+
+/* Whether background work may append a record now. */
+bool collect_may_write(const struct store *s);
+
 /* Whether collect_step() has work that this store may do now. */
 bool collect_is_due(const struct store *s);
 
@@ -45,6 +60,10 @@ bool collect_step(struct store *s);
 /* The live item of the key: 0, KV_ENOTFOUND, or why it cannot be read. */
 typedef int collect_read_fn(struct store *s, void *arg, struct slice key,
 			    struct stored_item *item);
+
+/* The one for a store with a key directory. It adds its work to the size_t at
+ * `arg`. */
+collect_read_fn collect_read;
 
 /* 1: it is garbage; 0: it is in use or gone; or the error of `read`. */
 int collect_is_garbage(struct store *s, uint64_t generation,

@@ -5,6 +5,7 @@
 #include "store/write/expire.h"
 
 #include "store/write/collect.h"
+#include "store/write/derived.h"
 
 #include <sys/param.h>
 
@@ -50,11 +51,16 @@ static bool next_due(struct store *s, uint64_t now, struct buf *entry,
 	for (; expiry_due(s, now, entry, expires_ms) && *stale != 0; --*stale) {
 		*key = slice_of(entry->data + 8, entry->len - 8);
 		if (keydir_get(&s->keys, *key, l)) {
-			/* It comes back to this when it has healed. */
-			if (store_item_of(s, *key, *l, &item, &old) != 0)
-				(void)damage_note(s, *key, *l);
-			else if (item.expires_ms == *expires_ms)
+			/* A damaged item comes back to this when it has healed,
+			 * but nobody could delete a damaged system key. */
+			if (store_item_of(s, *key, *l, &item, &old) == 0) {
+				if (item.expires_ms == *expires_ms)
+					return true;
+			} else if (key_is_system(*key) && !s->ident.registers) {
 				return true;
+			} else {
+				(void)damage_note(s, *key, *l);
+			}
 		} else if (history_get(&s->history, *key, s->commit.revealed,
 				       UINT64_MAX, l) != NULL) {
 			return false; /* a rollback may bring the key back */
@@ -207,6 +213,8 @@ bool store_expire_step(struct store *s, size_t max)
 		return true;
 	more = store_expire(s, max) == max;
 	if (collect_step(s))
+		more = true;
+	if (derived_step(s))
 		more = true;
 	if (steps != NULL) {
 		steps[0] = steps[1];

@@ -20,6 +20,11 @@
  * A failed sync ends the file, like any other (relocate.c). If records have to
  * be rolled back that a restart might still find, their segment ends before
  * them, and their outcome is unknown until the next segment's header says so.
+ *
+ * If there is no space to sync a new segment's name, nor to sync its removal, a
+ * power cut could bring that segment back. So nothing more is written until a
+ * sync of the directory succeeds. The file stays under a temporary name until
+ * then, which makes the next owner sync the directory too.
  */
 #include "store/write/flush.h"
 #include "segment/segment_writer.h"
@@ -34,11 +39,13 @@
 #define TAKEN_MIN ((size_t)16 << 20)
 
 struct store_flush {
-	struct store *store; /* _run reads only fs and dir of it */
+	/* _run uses only its fs, its dir, and what is marked as the flush's. */
+	struct store *store;
 	struct group *group;
 	struct spare spare; /* taken from the group */
 	char *path;	    /* of the segment that is to be made, or NULL */
 	char manifest[MANIFEST_SIZE]; /* of it */
+	char *temporary;	      /* its name while it is no segment */
 	uint64_t *doomed; /* segments that it replaces: see log_cut.c */
 	size_t ndoomed;
 	int result;
@@ -47,6 +54,7 @@ struct store_flush {
 	bool starved;	  /* an overwrite or its sync found no space */
 	bool sync_failed; /* of the group's bytes */
 	bool named; /* the file has the segment's name, perhaps not for good */
+	bool stray; /* it has lost that name, perhaps not for good */
 	bool taken; /* the caller frees the group's bytes */
 	char why[ERR_TEXT_MAX];
 };
@@ -77,8 +85,12 @@ struct store_flush *store_flush_begin(struct store *s)
 		job->path = segment_path(s->dir, g->seg->header.number,
 					 SEGMENT_LOG);
 		if (job->path == NULL ||
+		    asprintf(&job->temporary, "%s.tmp", job->path) < 0)
+			job->temporary = NULL;
+		if (job->temporary == NULL ||
 		    segments_make_manifest(&s->segs, g->seg, job->manifest,
 					   &g->seg->manifest) != 0) {
+			free(job->temporary);
 			free(job->path);
 			free(job);
 			return NULL;
@@ -125,15 +137,11 @@ static int make_file(struct store_flush *job)
 		return r == 0 ? fill_zeros(seg->file, size, seg->header.size)
 			      : r;
 	}
-	if (asprintf(&job->spare.path, "%s.tmp", job->path) < 0) {
-		job->spare.path = NULL;
-		return -ENOMEM;
-	}
-	r = fs_open(fs, job->spare.path, FS_WRITE | FS_CREATE, &seg->file);
+	r = fs_open(fs, job->temporary, FS_WRITE | FS_CREATE, &seg->file);
 	if (r == -EEXIST) { /* an earlier try could not remove it */
-		r = fs_unlink(fs, job->spare.path);
+		r = fs_unlink(fs, job->temporary);
 		if (r == 0)
-			r = fs_open(fs, job->spare.path, FS_WRITE | FS_CREATE,
+			r = fs_open(fs, job->temporary, FS_WRITE | FS_CREATE,
 				    &seg->file);
 	}
 	if (r != 0)
@@ -203,27 +211,49 @@ static int write_group(struct store_flush *job)
 	return r;
 }
 
-/* Gives the new file its name, or back the one that it had. Where neither can
- * be made to last, the next owner finds the file and makes sure of it. */
+/* After the sync of the segment's name has failed with `error`. If the disk
+ * fails again, the next owner finds the segment and makes sure of it. */
+static void unname_file(struct store_flush *job, int error)
+{
+	struct fs *fs = job->store->fs;
+	int r = fs_rename(fs, job->path, job->temporary);
+
+	if (r == 0) {
+		r = fs_sync_dir(fs, job->store->dir);
+		job->stray = space_is_out(error) && space_is_out(r);
+		if (r != 0 && !job->stray)
+			(void)!fs_rename(fs, job->temporary, job->path);
+	}
+	job->named = r != 0 && !job->stray;
+}
+
 static int name_file(struct store_flush *job)
 {
-	const char *was = job->spare.path, *dir = job->store->dir;
-	struct fs *fs = job->store->fs;
-	int r = fs_rename(fs, was, job->path);
+	const char *was = job->spare.path ? job->spare.path : job->temporary;
+	int r = fs_rename(job->store->fs, was, job->path);
 
 	if (r == 0) {
 		job->named = true;
-		r = fs_sync_dir(fs, dir);
-		if (r == 0)
-			return 0;
-		job->named = fs_rename(fs, job->path, was) != 0 ||
-			     fs_sync_dir(fs, dir) != 0;
-		if (job->named)
-			(void)!fs_rename(fs, was, job->path);
+		r = fs_sync_dir(job->store->fs, job->store->dir);
+		if (r != 0)
+			unname_file(job, r);
 	}
-	if (!job->named && space_is_short(r))
+	job->starved = job->stray;
+	if (!job->named && !job->stray && space_is_short(r))
 		job->short_of = r;
 	return r;
+}
+
+static int remove_stray(struct store *s)
+{
+	int r = fs_sync_dir(s->fs, s->dir);
+
+	if (r != 0)
+		return r;
+	(void)!fs_unlink(s->fs, s->commit.stray);
+	free(s->commit.stray);
+	s->commit.stray = NULL;
+	return 0;
 }
 
 /* Without room for that file the next new segment tries again. */
@@ -248,9 +278,9 @@ static int remove_doomed(const struct store_flush *job)
 void store_flush_run(struct store_flush *job)
 {
 	struct group *g = job->group;
-	int r = 0;
+	int r = job->store->commit.stray ? remove_stray(job->store) : 0;
 
-	if (g->opens)
+	if (r == 0 && g->opens)
 		r = begin_file(job);
 	if (r == 0)
 		r = write_group(job);
@@ -280,8 +310,7 @@ void store_flush_run(struct store_flush *job)
 
 void *store_flush_take_memory(struct store_flush *job)
 {
-	job->taken = job->group->bytes.cap >= TAKEN_MIN && job->result == 0 &&
-		     !steps_keep_groups(job->store);
+	job->taken = job->group->bytes.cap >= TAKEN_MIN && job->result == 0;
 	return job->taken ? job->group->bytes.data : NULL;
 }
 
@@ -302,7 +331,7 @@ static void flush_succeeded(struct store *s, const struct store_flush *job)
 	TAILQ_REMOVE(&s->commit.groups, g, next);
 	if (job->taken)
 		buf_init(&g->bytes);
-	steps_retire_group(s, g);
+	group_retire(g, &s->commit.retired);
 }
 
 /* Removes the file of a segment that did not come to be. */
@@ -313,10 +342,17 @@ static void discard_file(struct store *s, struct store_flush *job)
 	if (seg->base != NULL)
 		file_unmap(seg->file, seg->base, seg->mapped);
 	seg->base = NULL;
-	file_close(seg->file);
+	file_close(seg->file != NULL ? seg->file : job->spare.file);
 	seg->file = NULL;
 	if (job->spare.path != NULL)
 		(void)!fs_unlink(s->fs, job->spare.path);
+	if (job->stray) {
+		job->group->landed = true;
+		s->commit.stray = job->temporary;
+		job->temporary = NULL;
+	} else if (s->commit.stray == NULL) {
+		(void)!fs_unlink(s->fs, job->temporary);
+	}
 }
 
 static int flush_failed(struct store *s, struct store_flush *job)
@@ -344,7 +380,7 @@ static int flush_failed(struct store *s, struct store_flush *job)
 static bool may_refuse(const struct store *s, const struct store_flush *job)
 {
 	return job->short_of != 0 && job->group->attempts == 0 &&
-	       s->health.failed == 0;
+	       !job->group->landed && s->health.failed == 0;
 }
 
 /* The group stays in the queue, to be written once more. */
@@ -400,15 +436,25 @@ static int flush_short(struct store *s, struct store_flush *job)
 	return flush_refused(s, job);
 }
 
-/* Whether the store can outlast the failure although bytes were written. A
- * replicated log cannot go on past a file whose sync failed. */
+/* Whether the store can outlast the failure although bytes were written. */
 static bool may_starve(const struct store *s, const struct store_flush *job)
 {
-	const struct group *g = job->group;
-
 	return (job->starved || space_is_out(job->short_of)) &&
-	       s->health.failed == 0 &&
-	       (commit_is_local(s) || g->opens || !job->sync_failed);
+	       s->health.failed == 0;
+}
+
+/* Others may have a replicated log's entries, so they cannot be refused: they
+ * move to a new segment, and wait there until it can be made. */
+static int relocate_entries(struct store *s, struct store_flush *job)
+{
+	steps_finish(s);
+	if (log_settle(s) != 0)
+		return flush_failed(s, job);
+	snapshots_drop(s);
+	if (store_relocate(s) != 0)
+		return flush_failed(s, job);
+	s->stats.sync_failures++;
+	return 0;
 }
 
 static int flush_starved(struct store *s, struct store_flush *job)
@@ -418,6 +464,8 @@ static int flush_starved(struct store *s, struct store_flush *job)
 	char why[ERR_TEXT_MAX];
 
 	space_starve(s, job->why);
+	if (ended && !commit_is_local(s))
+		return relocate_entries(s, job);
 	if (g->opens)
 		discard_file(s, job);
 	else
@@ -465,6 +513,7 @@ int store_flush_end(struct store *s, struct store_flush *job)
 			r = flush_failed(s, job);
 	}
 	free(job->spare.path);
+	free(job->temporary);
 	free(job->path);
 	free(job->doomed);
 	free(job);

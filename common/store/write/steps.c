@@ -20,7 +20,6 @@ void steps_close(struct store *s)
 	hidden_release(&s->commit.steps->hidden);
 	free(s->commit.steps);
 	s->commit.steps = NULL;
-	s->commit.steps_ended_ms = store_now(s);
 }
 
 static void drop_source(struct steps *x)
@@ -279,7 +278,6 @@ bool store_step(struct store *s, struct reply *reply)
 		reply->encoded = x->encode(reply->count, s->commit.encoded);
 	} else if (reply->op == OP_COMMAND) {
 		reply->messages = buf_slice(&s->commit.messages);
-		reply->holder = &s->commit.output;
 	}
 	s->commit.stepped = NULL;
 	free(x);
@@ -290,19 +288,5 @@ void store_step_forget(struct store *s)
 {
 	if (s->commit.steps != NULL || s->commit.stepped != NULL)
 		return;
-	buf_release(&s->commit.output);
 	buf_release(&s->commit.messages);
-}
-
-bool steps_keep_groups(const struct store *s)
-{
-	return s->commit.steps != NULL && s->commit.steps->flushed != NULL;
-}
-
-void steps_retire_group(struct store *s, struct group *g)
-{
-	if (steps_keep_groups(s))
-		TAILQ_INSERT_TAIL(s->commit.steps->flushed, g, next);
-	else
-		group_retire(g, &s->commit.retired);
 }

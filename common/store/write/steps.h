@@ -1,6 +1,6 @@
 /*
  * steps.h - a long record, applied in steps; for steps.c and those who supply
- * such records: exec/batch.c, exec/long_txn.c and replica/replay.c.
+ * such records: exec/batch.c, exec/long_commit.c and replica/replay.c.
  *
  * A store has at most one, in s->commit.steps. Until it ends, lookups see the
  * state before it (hidden.h). Whatever else uses the index or the groups calls
@@ -15,7 +15,7 @@
 
 /* The result of a client's write, until store_step() returns it. */
 struct steps_outcome {
-	struct reply reply;	   /* without slices */
+	struct reply reply;	   /* only `raw` is a slice: in its request */
 	txn_list_reply_fn *encode; /* of a command; else NULL */
 	char why[ERR_TEXT_MAX];
 };
@@ -30,9 +30,6 @@ struct steps {
 	struct placed placed; /* group NULL: it has no place yet */
 	void *source;	      /* where its changes come from; or NULL */
 	void (*free_source)(void *source);
-	/* Takes flushed groups, whose bytes the source may point to; or NULL.
-	 */
-	struct group_queue *flushed;
 };
 
 /* Begins a client's write, which `step` continues. 0 or KV_ENOMEM. */

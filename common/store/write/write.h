@@ -113,10 +113,6 @@ static inline bool steps_find(const struct store *s, struct slice key,
 void steps_finish_now(struct store *s);
 /* The log was cut: of a write that is complete nobody has been told yet. */
 void steps_taken_back(struct store *s, int code, const char *why);
-/* Whether the bytes of flushed groups are still in use. */
-bool steps_keep_groups(const struct store *s);
-/* Disposes of a group that was flushed. */
-void steps_retire_group(struct store *s, struct group *g);
 /* It is in this group, which is not to be flushed yet. */
 bool steps_are_in(const struct store *s, const struct group *g);
 

@@ -1,6 +1,7 @@
 """The bars that the growth benchmark's rows are held to, as (text, met,
 details); `met` is None if nothing was measured."""
 from .commands import COMMANDS
+from .measure import WAITS
 from .servers import KV_MODES
 
 
@@ -20,6 +21,15 @@ def tenfold(results, column):
             if (a.mode, a.command, 10 * a.size) == (b.mode, b.command, b.size)]
 
 
+def short_waits(results, column):
+    """Only a GET is held to this in every mode."""
+    return bar(f"longest wait of a {WAITS[column]}: 50 ms",
+               [r for r in results if getattr(r, column) is not None
+                and (column == "wait_ms" or r.mode in ("solo", "primary"))],
+               lambda r: getattr(r, column) <= 50,
+               lambda r: f"{getattr(r, column):.1f} ms")
+
+
 def judge(results):
     results = [r for r in results if r.mode in KV_MODES]
     frugal = {c.name for c in COMMANDS if c.memory_bar}
@@ -28,9 +38,7 @@ def judge(results):
     return [
         bar("every command succeeds, or is refused where its mode lacks it",
             results, lambda r: r.ok, lambda r: f"status {r.status}"),
-        bar("longest wait of a GET: 50 ms",
-            [r for r in results if r.wait_ms is not None],
-            lambda r: r.wait_ms <= 50, lambda r: f"{r.wait_ms:.1f} ms"),
+        *(short_waits(results, column) for column in WAITS),
         bar("longest wait of a GET at ten times the keys: at most twice",
             tenfold(results, "wait_ms"),
             lambda a, b: b.wait_ms <= 2 * a.wait_ms,

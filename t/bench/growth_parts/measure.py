@@ -6,7 +6,7 @@ import os
 import threading
 import time
 
-from .clients import Failed, Load, resp
+from .clients import Connection, Failed, Load, resp
 
 SETTLE = float(os.environ.get("SETTLE") or 30)
 # A server that uses less of a core than this is serving only the bystanders.
@@ -103,7 +103,10 @@ class Result:
     cpu: float = None
     extra_mib: float = None
     read_mib: float = None
-    wait_ms: float = None
+    wait_ms: float = None  # of a GET
+    set_ms: float = None
+    hget_ms: float = None
+    renew_ms: float = None
     elections: int = None
 
     def remark(self, text):
@@ -117,9 +120,13 @@ class Result:
         self.remark(error.message[:200])
 
 
-ROW = "{:<10} {:>8} {:<15} {:>8} {:>8} {:>9} {:>8} {:>8} {:>9} {:>6}  {}"
+WAITS = {"wait_ms": "GET", "set_ms": "SET", "hget_ms": "HGET",
+         "renew_ms": "renewal"}
+ROW = ("{:<10} {:>8} {:<15} {:>8} {:>8} {:>9} {:>8}" + " {:>10}" * len(WAITS)
+       + " {:>9} {:>6}  {}")
 HEADER = ROW.format("mode", "keys", "command", "seconds", "CPU s", "extra MiB",
-                    "read MiB", "GET ms", "elections", "status", "").rstrip()
+                    "read MiB", *(f"{name} ms" for name in WAITS.values()),
+                    "elections", "status", "").rstrip()
 
 
 def row(r):
@@ -128,16 +135,35 @@ def row(r):
 
     return ROW.format(
         r.mode, r.size, r.command, cell(r.seconds, 2), cell(r.cpu, 2),
-        cell(r.extra_mib, 0), cell(r.read_mib, 0), cell(r.wait_ms, 1),
+        cell(r.extra_mib, 0), cell(r.read_mib, 0),
+        *(cell(getattr(r, column), 1) for column in WAITS),
         cell(r.elections, 0), r.status, r.note).rstrip()
 
 
-def note_bystanders(result, reader, writer):
-    if reader.figures is None or writer.figures is None:
+def bystanders(service):
+    """By the column of their longest wait."""
+    port = service.port
+    resp(port, "SET", "hot", "x")
+    loads = {"wait_ms": Load("hot", port, pause_us=900),
+             "set_ms": Load("write", port, pause_us=9900)}
+    if service.mode not in ("masterless", "ceph"):
+        resp(port, "HSET", "hot-hash", "field", "x")
+        loads["hget_ms"] = Load("field", port, pause_us=4900)
+    if service.is_kv:
+        with Connection(port) as c:
+            token = c.json({"op": "lock", "key": "lease", "value": "holder",
+                            "ttl": 60})["version"]
+        loads["renew_ms"] = Load("renew", port, pause_us=9900, keys=token)
+    return loads
+
+
+def note_bystanders(result, loads):
+    if any(load.figures is None for load in loads.values()):
         result.fail(Failed("lost", "a bystander lost the server"))
         return
-    result.wait_ms = reader.figures.max_ms
-    errors = reader.figures.errors + writer.figures.errors
+    for column, load in loads.items():
+        setattr(result, column, load.figures.max_ms)
+    errors = sum(load.figures.errors for load in loads.values())
     if errors:
         result.ok = False
         result.remark(f"the bystanders got {errors:.0f} errors")
@@ -145,14 +171,11 @@ def note_bystanders(result, reader, writer):
 
 def measure(service, result, action, may_refuse, watched):
     """Fills the result. `action` may return a remark."""
-    resp(service.port, "SET", "hot", "x")
+    loads = bystanders(service) if watched else {}
     term = service.term()
-    reader = Load("hot", service.port, pause_us=900)
-    writer = Load("write", service.port, pause_us=19900)
     with contextlib.ExitStack() as stack:
-        if watched:
-            stack.enter_context(reader)
-            stack.enter_context(writer)
+        for load in loads.values():
+            stack.enter_context(load)
         meter = stack.enter_context(Meter(service.nodes))
         began = time.monotonic()
         try:
@@ -167,8 +190,7 @@ def measure(service, result, action, may_refuse, watched):
     result.cpu = meter.total(0)
     result.read_mib = meter.total(1) / MIB
     result.extra_mib = meter.extra_memory() / MIB
-    if watched:
-        note_bystanders(result, reader, writer)
+    note_bystanders(result, loads)
     if term is not None:
         result.elections = service.term() - term
         service.find_leader()

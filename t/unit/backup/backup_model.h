@@ -27,6 +27,8 @@ struct state {
 static struct state states[STATES_MAX];
 static size_t nstates, warnings;
 static uint64_t seed, now_ms, history_bytes;
+/* How far the store's clock, now_ms, is ahead of the backup host's. */
+static int64_t skew_ms;
 static struct simfs *store_disk, *archive_disk;
 static struct archive archive;
 
@@ -64,6 +66,11 @@ static inline uint64_t model_clock(void *arg)
 	return now_ms;
 }
 
+static inline uint64_t host_clock(void)
+{
+	return now_ms - (uint64_t)skew_ms;
+}
+
 static inline void open_store(void)
 {
 	struct store_options o = {
@@ -92,6 +99,7 @@ static inline void use_archive(struct simfs *disk)
 		.spool_dir = ".",
 		.sort_bytes = 12000,
 		.fan_in = 5,
+		.now_ms = host_clock,
 		.warn = count_warning,
 	};
 }
@@ -101,6 +109,7 @@ static inline void model_begin(uint64_t first_seed, uint64_t history)
 	seed = first_seed;
 	history_bytes = history;
 	now_ms = START_MS;
+	skew_ms = 0;
 	states[0] = (struct state){0};
 	nstates = 1;
 	warnings = 0;
@@ -200,6 +209,7 @@ static inline int back_up(unsigned writes, unsigned steps)
 		buf_clear(&chunk);
 		CHECK_INT(feed_step(feed, s, &chunk, &more), 0);
 		feed_header_decode(chunk.data, &h);
+		rec.store_ms = h.now_ms;
 		r = recorder_take(
 			&rec,
 			&(struct recorder_step){

@@ -39,7 +39,7 @@ static void make_history(unsigned commits)
 
 static void every_point_is_restored_while_the_log_is_kept(void)
 {
-	for (uint64_t n = 1; n <= 12; n++) {
+	for (uint64_t n = 1; n <= test_rounds(12); n++) {
 		model_begin(n, MUCH);
 		CHECK_INT(back_up(0, ALL), 0);
 		make_history(200);
@@ -82,7 +82,7 @@ static void pruning_keeps_every_state_from_the_cutoff_on(void)
 
 		make_history(100);
 		cutoff = now_ms / 1000 - 20;
-		CHECK_INT(prune(&archive, cutoff, 0), 0);
+		CHECK_INT(prune(&archive, 20), 0);
 		for (uint64_t t = cutoff; t <= now_ms / 1000; t++)
 			CHECK_INT(check_restore((struct moment){MOMENT_TIME, t},
 						slice_str("")),
@@ -118,7 +118,7 @@ static void strike(struct simfs_fault fault)
 		use_archive(disk);
 		simfs_inject(disk, &fault);
 		r = back_up(0, ALL);
-		pruned = r == 0 ? prune(&archive, now_ms / 1000, 0) : r;
+		pruned = r == 0 ? prune(&archive, 0) : r;
 		struck = simfs_fired(disk) != 0;
 		CHECK(struck || pruned == 0);
 		after = simfs_power_cycle(disk, choose_version, NULL);
@@ -213,12 +213,14 @@ static void a_clock_that_was_far_ahead_hides_no_later_state(void)
 	model_begin(9, MUCH);
 	CHECK_INT(back_up(0, ALL), 0);
 	real = now_ms;
-	now_ms += UINT64_C(86400000);
+	skew_ms = 86400000;
+	now_ms += (uint64_t)skew_ms;
 	CHECK_INT(set("early", "1"), 0);
 	CHECK_INT(del("early"), 1);
 	CHECK_INT(store_sync(s), 0);
 	CHECK_INT(back_up(0, ALL), 0);
 	now_ms = real + 1000;
+	skew_ms = 0;
 	make_history(50);
 	for (size_t i = 1; i < nstates; i++)
 		CHECK_INT(check_restore(
@@ -272,6 +274,33 @@ static void times_are_read_in_their_usual_forms(void)
 		CHECK_INT(moment_parse("--at", bad[i], 0, &m), KV_EUSAGE);
 }
 
+static void a_capital_m_is_refused_where_it_may_mean_months(void)
+{
+	static const char *const ambiguous[] = {"6M", "6 M", "1d6M", "6M1d"};
+	static const struct {
+		const char *text;
+		uint64_t seconds;
+	} clear[] = {
+		{"6m", 360},	 {"6MIN", 360},	 {"6 Minutes", 360},
+		{"1H30M", 5400}, {"2M30S", 150}, {"1W1D", 691200},
+	};
+	struct moment m;
+	uint64_t seconds;
+
+	for (size_t i = 0; i < sizeof(ambiguous) / sizeof(*ambiguous); i++) {
+		CHECK_INT(duration_parse("--keep", ambiguous[i], &seconds),
+			  KV_EUSAGE);
+		CHECK(strstr(err_text(), "6min for minutes or 186d") != NULL);
+	}
+	CHECK_INT(moment_parse("--at", "6M ago", 0, &m), KV_EUSAGE);
+	CHECK_INT(moment_parse("--at", "-6M", 0, &m), KV_EUSAGE);
+	CHECK(strstr(err_text(), "6min") != NULL);
+	for (size_t i = 0; i < sizeof(clear) / sizeof(*clear); i++) {
+		CHECK_INT(duration_parse("--keep", clear[i].text, &seconds), 0);
+		CHECK_INT(seconds, clear[i].seconds);
+	}
+}
+
 TEST_MAIN(T(every_point_is_restored_while_the_log_is_kept),
 	  T(a_gap_is_refused_and_the_rest_is_right),
 	  T(pruning_keeps_every_state_from_the_cutoff_on),
@@ -280,4 +309,5 @@ TEST_MAIN(T(every_point_is_restored_while_the_log_is_kept),
 	  T(verification_notices_a_change_in_any_byte),
 	  T(an_increment_reads_only_the_changes),
 	  T(a_clock_that_was_far_ahead_hides_no_later_state),
-	  T(times_are_read_in_their_usual_forms))
+	  T(times_are_read_in_their_usual_forms),
+	  T(a_capital_m_is_refused_where_it_may_mean_months))

@@ -84,7 +84,7 @@ static void percentiles_are_those_of_the_sorted_list(void)
 	}
 	qsort(all, N, sizeof(*all), by_value);
 	for (size_t i = 0; i < sizeof(percents) / sizeof(*percents); i++) {
-		double rank = ceil(N * percents[i] / 100 - 1e-9);
+		double rank = ceil((int)N * percents[i] / 100 - 1e-9);
 		uint64_t exact = all[(size_t)rank - 1];
 		uint64_t told = hist_percentile(h, percents[i]);
 
@@ -132,7 +132,7 @@ static void popularity_falls_as_zipf_says(void)
 		counts[rank]++;
 	}
 	for (size_t i = 0; i < sizeof(ranks) / sizeof(*ranks); i++) {
-		double expected = DRAWS * pow(ranks[i] + 1, -0.99) / sum;
+		double expected = (int)DRAWS * pow(ranks[i] + 1, -0.99) / sum;
 
 		/* Six standard deviations. */
 		CHECK(fabs(counts[ranks[i]] - expected) < 6 * sqrt(expected));

@@ -9,7 +9,7 @@ static void agrees_with_a_sorted_array(key_fn *make, size_t operations)
 {
 	static struct world w;
 
-	for (uint64_t seed = 1; seed <= 3; seed++) {
+	for (uint64_t seed = 1; seed <= test_rounds(3); seed++) {
 		world_open(&w, make, seed);
 		churn(&w, operations, 95);
 		churn(&w, operations, 50);
@@ -334,8 +334,8 @@ TEST_MAIN(T(one_byte_agree_with_a_sorted_array),
 	  T(prefixes_of_each_other_agree_with_a_sorted_array),
 	  T(zeros_of_any_length_agree_with_a_sorted_array),
 	  T(nul_and_ff_agree_with_a_sorted_array),
-	  T(long_shared_prefix_agree_with_a_sorted_array),
-	  T(longest_agree_with_a_sorted_array),
+	  T_FULL(long_shared_prefix_agree_with_a_sorted_array),
+	  T_FULL(longest_agree_with_a_sorted_array),
 	  T(around_the_inline_limit_agree_with_a_sorted_array),
 	  T(prefix_breakers_agree_with_a_sorted_array),
 	  T(mixed_lengths_agree_with_a_sorted_array),
@@ -344,7 +344,7 @@ TEST_MAIN(T(one_byte_agree_with_a_sorted_array),
 	  T(ascending_agree_with_a_sorted_array),
 	  T(descending_agree_with_a_sorted_array),
 	  T(ascending_rows_agree_with_a_sorted_array),
-	  T(growing_numbers_agree_with_a_sorted_array),
+	  T_FULL(growing_numbers_agree_with_a_sorted_array),
 	  T(a_prefix_that_could_grow_never_overflows_its_node),
 	  T(a_loaded_index_equals_one_of_puts),
 	  T(loading_no_key_leaves_an_empty_index),

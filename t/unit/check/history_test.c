@@ -575,7 +575,7 @@ static enum history_verdict check_simulated(struct simulation sim,
 
 static void what_a_true_register_shows_is_linearizable(void)
 {
-	for (unsigned i = 0; i < 300; i++) {
+	for (unsigned i = 0; i < test_rounds(300); i++) {
 		struct simulation sim = {.seed = i + 1,
 					 .clients = 2 + i % 30,
 					 .keys = 1 + i % 3,
@@ -589,7 +589,7 @@ static void what_a_true_register_shows_is_linearizable(void)
 
 static void one_lie_in_a_true_history_is_found(void)
 {
-	for (unsigned i = 0; i < 100; i++) {
+	for (unsigned i = 0; i < test_rounds(100); i++) {
 		struct simulation sim = {.seed = i + 1,
 					 .clients = 2 + i % 30,
 					 .keys = 1 + i % 3,

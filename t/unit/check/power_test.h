@@ -17,8 +17,13 @@ static void explore(int (*explorer)(const struct power_options *options,
 		    struct power_options options)
 {
 	struct power_report report;
-	int r = explorer(&options, &report);
+	int r;
 
+	if (test_is_quick()) {
+		options.skip = 28;
+		options.states /= options.skip + 1;
+	}
+	r = explorer(&options, &report);
 	printf("# seed %llu: %llu crash states at %llu cuts of %llu scripts "
 	       "(%llu of them in every state), %llu of them during recovery; "
 	       "%llu runs with a failing operation\n",

@@ -13,9 +13,9 @@
 #include <stdlib.h>
 
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-#define SEEDS 100u
+#define SEEDS (test_is_quick() ? 20u : 100u)
 #else
-#define SEEDS 2000u
+#define SEEDS (test_is_quick() ? 60u : 2000u)
 #endif
 
 static uint64_t number_from(const char *name, uint64_t otherwise)
@@ -46,15 +46,19 @@ static void check_seeds(struct sim_run_options options)
 	uint64_t first = number_from("KV_SIM_FIRST", 1);
 	uint64_t n = number_from("KV_SIM_SEEDS", SEEDS), broken = 0;
 
-	for (options.seed = first; options.seed < first + n; options.seed++)
+	for (options.seed = first; options.seed < first + n; options.seed++) {
 		broken += breaks(&options);
+		if (broken != 0 && getenv("KV_FAIL_FAST") != NULL)
+			break;
+	}
 	CHECK_INT(broken, 0);
 }
 
 /* The same seed gives the same run. */
 static void check_repeats(struct sim_run_options options)
 {
-	for (options.seed = 1; options.seed <= 12; options.seed++) {
+	for (options.seed = 1; options.seed <= test_rounds(12);
+	     options.seed++) {
 		struct sim_run_report once, again;
 
 		CHECK_INT(sim_run(&options, &once), 0);

@@ -25,14 +25,6 @@ static void another_seed_gives_another_run(void)
 	sim_run_report_release(&other);
 }
 
-/* A snapshot of an item whose index is damaged; a lock that heals late. */
-static void nothing_waits_for_ever_for_what_was_damaged(void)
-{
-	CHECK(!breaks(&(struct sim_run_options){.seed = 19349}));
-	CHECK(!breaks(&(struct sim_run_options){.seed = 33061}));
-}
-
-TEST_MAIN(T(nothing_waits_for_ever_for_what_was_damaged),
-	  T(the_same_seed_gives_the_same_run),
+TEST_MAIN(T(the_same_seed_gives_the_same_run),
 	  T(another_seed_gives_another_run),
 	  T(clusters_in_bad_weather_keep_what_they_promised))

@@ -155,19 +155,19 @@ static void round_trip(enum record_format format, unsigned char mask,
 
 static void any_bytes_round_trip_as_lines(void)
 {
-	for (unsigned seed = 1; seed <= 20; seed++)
+	for (unsigned seed = 1; seed <= test_rounds(20); seed++)
 		round_trip(RECORD_LINES, seed % 2 ? 0xff : 0x7f, seed);
 }
 
 static void any_bytes_round_trip_as_json(void)
 {
-	for (unsigned seed = 1; seed <= 20; seed++)
+	for (unsigned seed = 1; seed <= test_rounds(20); seed++)
 		round_trip(RECORD_JSON, seed % 2 ? 0xff : 0x7f, seed);
 }
 
 static void bytes_without_nul_round_trip_between_nuls(void)
 {
-	for (unsigned seed = 1; seed <= 20; seed++)
+	for (unsigned seed = 1; seed <= test_rounds(20); seed++)
 		round_trip(RECORD_NUL, 0xff, seed);
 }
 

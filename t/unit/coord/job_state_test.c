@@ -4,6 +4,7 @@
  */
 #include "check/simfs/simfs.h"
 #include "coord/locks.h"
+#include "exec/exec.h"
 #include "ops/job.h"
 #include "store/store.h"
 #include "test.h"
@@ -328,6 +329,17 @@ static void a_job_that_cannot_be_moved_backs_off_and_never_runs_again(void)
 	end();
 }
 
+static void a_delayed_job_waits_for_its_whole_delay(void)
+{
+	begin(0);
+	delay(HOUR, 0);
+	pass(HOUR - 100);
+	CHECK_STR(take("a"), "");
+	pass(200);
+	CHECK(take("a")[0] == 'j');
+	end();
+}
+
 static void a_delay_continues_under_a_new_leader(void)
 {
 	begin(0);
@@ -442,7 +454,8 @@ TEST_MAIN(T(an_attempt_is_counted_once_and_a_new_leader_knows_it),
 	  T(a_late_success_ends_the_backoff),
 	  T(a_job_that_is_written_again_starts_over),
 	  T(a_job_that_cannot_be_moved_backs_off_and_never_runs_again),
+	  T(a_delayed_job_waits_for_its_whole_delay),
 	  T(a_delay_continues_under_a_new_leader),
 	  T(a_clock_that_went_back_does_not_extend_a_delay),
 	  T(no_state_outlives_its_job),
-	  T(waiting_jobs_do_not_make_a_take_cost_more))
+	  T_FULL(waiting_jobs_do_not_make_a_take_cost_more))

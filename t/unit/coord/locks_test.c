@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "check/simfs/simfs.h"
 #include "coord/locks.h"
+#include "exec/exec.h"
 #include "store/store.h"
 #include "test.h"
 

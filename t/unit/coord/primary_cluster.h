@@ -166,16 +166,22 @@ static inline void check_same(unsigned nodes)
 			CHECK(sim_digest(net, i) == sim_digest(net, lead));
 }
 
-/* Many small entries. */
+/* Many small entries, pipelined. */
 static inline void set_many(const char *prefix, unsigned n)
 {
 	char key[32];
+	struct change c = {0};
+	struct request req = {.op = OP_SET,
+			      .changes = &c,
+			      .nchanges = 1,
+			      .source.stream = UINT64_MAX};
 	struct sim_op *op = NULL;
 	unsigned at = leader();
 
 	for (unsigned i = 0; i < n; i++) {
 		snprintf(key, sizeof(key), "%s%u", prefix, i);
-		op = begin_set(at, key, key);
+		c.key = c.value = slice_str(key);
+		op = sim_submit(net, at, &req);
 	}
 	CHECK_INT(outcome(op), 0);
 }
@@ -237,15 +243,23 @@ static inline void damage(unsigned node, const char *what)
 	CHECK(search.found != 0);
 }
 
+static inline bool has_store(struct sim_net *n, void *node)
+{
+	return sim_store(n, *(unsigned *)node) != NULL;
+}
+
 /* The line of info with that name: its text, till the next call. */
 static inline const char *info(unsigned node, const char *name)
 {
 	static char text[256];
 	struct request req = {.op = OP_INFO};
-	struct sim_op *op = sim_call(net, node, &req, 1000);
+	struct sim_op *op;
 	char field[64];
 	const char *at, *end;
 
+	/* A node refuses it while a snapshot replaces its store. */
+	CHECK(sim_run_until(net, has_store, &node, 1000));
+	op = sim_call(net, node, &req, 1000);
 	CHECK_INT(op->code, 0);
 	snprintf(field, sizeof(field), "\"%s\":", name);
 	at = strstr(op->text.data, field);

@@ -153,7 +153,7 @@ static void a_leader_repeats_a_read_only_when_a_peer_has_answered(void)
 	sim_run_ms(net, 80);
 	retry_ms = p->requests.retry_ms;
 	sim_run_ms(net, 100);
-	CHECK(requests_wait(&p->requests));
+	CHECK(primary_has_pending(p, PENDING_WAITS));
 	CHECK_INT(p->requests.retry_ms, retry_ms);
 	sim_resume(net, other);
 	sim_resume(net, 6 - lead - other);
@@ -350,7 +350,7 @@ static void scrub(struct store *s)
 {
 	struct store_scrub *job;
 
-	s->scrub.next_ms = 0;
+	s->scrub.next_ms = s->scrub.number = s->scrub.at = 0;
 	while ((job = store_scrub_begin(s)) != NULL) {
 		store_scrub_run(job);
 		store_scrub_end(s, job);
@@ -559,6 +559,7 @@ static void what_no_majority_can_read_is_not_committed(void)
 	op = begin_set(lead, "b", "the value of b");
 	lose_entry(has_it, last, "the value of b");
 	lose_entry(lead, last, "the value of b");
+	sim_run_ms(net, 50); /* the leader reacts before the acknowledgement */
 	sim_heal(net);
 	for (unsigned i = 0; i < 300; i++) {
 		sim_run_ms(net, 10);

@@ -558,7 +558,30 @@ static void hellos_of_strangers_are_refused(void)
 	finish();
 }
 
-TEST_MAIN(T(a_node_that_was_away_too_long_gets_a_snapshot),
+/* The returning node knows the leader under its old id, and replaces its link
+ * to it just after it has forwarded the write. */
+static void a_write_is_answered_when_its_link_is_replaced(void)
+{
+	unsigned repaired, absent;
+	struct sim_op *op;
+
+	begin(5);
+	repaired = leader() % 5 + 1;
+	absent = repaired % 5 + 1;
+	check_same(5);
+	sim_crash(net, absent, SIM_KILL);
+	CHECK_INT(outcome(sim_order(net, leader(), CLUSTER_REPAIR, repaired)),
+		  0);
+	CHECK_INT(outcome(sim_order(net, leader(), CLUSTER_TRANSFER, repaired)),
+		  0);
+	CHECK_INT(sim_start(net, absent), 0);
+	op = begin_set(absent, "a", "1");
+	CHECK(outcome(op) == 0 || op->code == KV_EUNKNOWN);
+	finish();
+}
+
+TEST_MAIN(T(a_write_is_answered_when_its_link_is_replaced),
+	  T(a_node_that_was_away_too_long_gets_a_snapshot),
 	  T(a_snapshot_survives_lost_links),
 	  T(a_node_killed_while_it_fetches_starts_again),
 	  T(a_node_is_added_and_votes),

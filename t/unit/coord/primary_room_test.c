@@ -30,18 +30,22 @@ static int write_at(unsigned node, unsigned number)
 
 static void a_full_leader_refuses_nothing_that_others_have_room_for(void)
 {
+	/* A store keeps spare files back only once space is low. */
+	const uint64_t low = 512u << 20;
 	unsigned lead;
 
 	begin(3);
+	for (unsigned node = 1; node <= 3; node++)
+		fill(node, low);
 	set_many("before", 2000); /* something is kept back by then */
 	sim_run_ms(net, 1000);
 	for (unsigned round = 0; round < 20; round++) {
 		lead = leader();
 		fill(lead, round * 4000);
 		for (unsigned i = 0; i < 40; i++)
-			CHECK_INT(write_at(lead, i), 0);
+			CHECK_INT(write_at(lead, round * 40 + i), 0);
 		CHECK(other_leader(lead) != lead);
-		simfs_limit(sim_disk(net, lead), 0);
+		fill(lead, low);
 		sim_run_ms(net, 2000); /* it looks once a second */
 		check_same(3);
 	}
@@ -91,7 +95,7 @@ static void a_leader_that_cannot_write_its_promises_leads_no_more(void)
 }
 
 /* Entries that were written in part wait, or give way to the next leader's. */
-static void a_full_copy_on_write_disk_fails_no_node(void)
+static void copy_on_write_fails_no_node(enum simfs_cow mode)
 {
 	begin(3);
 	set_many("before", 2000);
@@ -100,7 +104,7 @@ static void a_full_copy_on_write_disk_fails_no_node(void)
 		unsigned lead = leader();
 		unsigned full = round % 2 ? lead : lead % 3 + 1;
 
-		simfs_copy_on_write(sim_disk(net, full), SIMFS_COW_AT_WRITE);
+		simfs_copy_on_write(sim_disk(net, full), mode);
 		fill(full, round * 3000);
 		for (unsigned i = 0; i < 40; i++)
 			(void)write_at(lead, i);
@@ -112,7 +116,18 @@ static void a_full_copy_on_write_disk_fails_no_node(void)
 	finish();
 }
 
+static void a_full_copy_on_write_disk_fails_no_node(void)
+{
+	copy_on_write_fails_no_node(SIMFS_COW_AT_WRITE);
+}
+
+static void a_sync_that_finds_no_space_fails_no_node(void)
+{
+	copy_on_write_fails_no_node(SIMFS_COW_AT_SYNC);
+}
+
 TEST_MAIN(T(a_full_copy_on_write_disk_fails_no_node),
+	  T(a_sync_that_finds_no_space_fails_no_node),
 	  T(a_full_leader_refuses_nothing_that_others_have_room_for),
 	  T(without_room_on_a_majority_it_is_refused_at_once),
 	  T(a_leader_that_cannot_write_its_promises_leads_no_more))

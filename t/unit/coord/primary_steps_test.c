@@ -9,7 +9,7 @@
 #include "coord/primary/primary_impl.h"
 
 #define STEP 8u
-#define MANY 2000u
+#define MANY 2400u
 #define LOOKUP_MAX_US 50000u
 
 static char names[MANY][8];
@@ -259,7 +259,57 @@ static void a_snapshot_begins_between_two_long_writes(void)
 	finish();
 }
 
-TEST_MAIN(T(a_snapshot_begins_between_two_long_writes),
+static struct sim_op *last_write;
+
+static void keep_writing(void)
+{
+	if (last_write == NULL || last_write->done)
+		last_write = begin_bulk(sim_leader(net), "new");
+}
+
+static bool adds_between_writes(struct sim_net *n, void *order)
+{
+	keep_writing();
+	return op_is_done(n, order);
+}
+
+static bool recovers_between_writes(struct sim_net *n, void *node)
+{
+	keep_writing();
+	return !primary_is_lost(sim_primary(n, *(unsigned *)node));
+}
+
+static void a_damaged_node_is_replaced_between_long_writes(void)
+{
+	unsigned node;
+
+	begin_with((struct sim_options){.members = 3, .step = STEP * 32});
+	last_write = NULL;
+	node = follower();
+	sim_trust(net, node, false);
+	keep_writing();
+	primary_give_up(sim_primary(net, node));
+	CHECK(sim_run_until(net, recovers_between_writes, &node, 3000));
+	finish();
+}
+
+static void a_learner_is_promoted_between_long_writes(void)
+{
+	struct sim_op *order;
+
+	begin_with((struct sim_options){
+		.members = 3, .nodes = 4, .step = STEP * 32});
+	last_write = NULL;
+	CHECK_INT(sim_start(net, 4), 0);
+	order = sim_order(net, leader(), CLUSTER_ADD, 4);
+	CHECK(sim_run_until(net, adds_between_writes, order, 3000));
+	CHECK_INT(order->code, 0);
+	finish();
+}
+
+TEST_MAIN(T(a_damaged_node_is_replaced_between_long_writes),
+	  T(a_learner_is_promoted_between_long_writes),
+	  T(a_snapshot_begins_between_two_long_writes),
 	  T(lookups_go_on_and_nobody_is_elected),
 	  T(what_follows_on_a_connection_sees_the_write),
 	  T(a_leader_that_is_cut_off_at_any_time_applies_all_or_nothing),

@@ -370,6 +370,7 @@ static void a_stale_read_needs_no_majority_and_says_how_old_it_is(void)
 	sim_partition(net, 1u << (other - 1));
 	sim_run_ms(net, 1000);
 	op = begin_get(other, "a", true);
+	sim_run_ms(net, 0);
 	CHECK(op->done);
 	CHECK_INT(op->code, 0);
 	CHECK(op->found);
@@ -459,6 +460,7 @@ static void too_much_that_waits_is_refused(void)
 	sim_partition(net, 1u << (lead - 1));
 	for (unsigned i = 0; i < 100; i++)
 		ops[i] = begin_set(lead, "a", "0123456789012345678901234567");
+	sim_run_ms(net, 0);
 	for (unsigned i = 0; i < 100; i++)
 		refused += ops[i]->done && ops[i]->code == KV_EUNAVAILABLE;
 	CHECK(refused > 20 && refused < 80);
@@ -604,7 +606,28 @@ static void entries_wait_for_the_term_that_they_came_with(void)
 	}
 }
 
-TEST_MAIN(T(entries_wait_for_the_term_that_they_came_with),
+/* The followers commit the write before the leader's log has it on disk. */
+static void a_listing_ends_at_the_position_that_it_shows(void)
+{
+	struct sim_op *write, *stream;
+	char cursor[64];
+	const char *first;
+
+	begin(3);
+	sim_slow_down(net, leader(), 200000);
+	write = sim_set(net, leader(), "a", "1");
+	stream = sim_submit(net, leader(), &(struct request){.op = OP_FOLLOW});
+	sim_run_ms(net, 500);
+	buf_append_char(&stream->text, '\0');
+	first = strstr(stream->text.data, "\"cursor\":");
+	snprintf(cursor, sizeof(cursor), "\"cursor\":\"%llu.",
+		 (unsigned long long)write->version);
+	CHECK(first != NULL && strncmp(first, cursor, strlen(cursor)) == 0);
+	finish();
+}
+
+TEST_MAIN(T(a_listing_ends_at_the_position_that_it_shows),
+	  T(entries_wait_for_the_term_that_they_came_with),
 	  T(a_clock_that_differs_from_the_leaders_is_noticed),
 	  T(a_new_cluster_elects_one_of_its_members),
 	  T(a_new_cluster_does_not_wait_for_an_election_timeout),

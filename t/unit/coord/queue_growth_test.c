@@ -6,6 +6,7 @@
 #include "btree/index.h"
 #include "check/simfs/simfs.h"
 #include "coord/locks.h"
+#include "exec/exec.h"
 #include "store/store.h"
 #include "test.h"
 

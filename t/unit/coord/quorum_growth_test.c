@@ -5,7 +5,7 @@
 #include "primary_cluster.h"
 
 #include "coord/quorum/quorum_pages.h"
-#include "store/fetch.h"
+#include "exec/fetch.h"
 
 #define PAGE_BYTES 512u
 /* An item of a page takes 25 bytes besides its key. */
@@ -338,10 +338,10 @@ static void a_range_of_anti_entropy_is_bounded_in_bytes(void)
 	struct change c = {.value = slice_of(value, sizeof(value))};
 	struct sweep *s;
 
-	begin_masterless(1);
+	begin_masterless(3);
 	for (unsigned i = 0; i < 12; i++)
 		plant(i, i + 1, c);
-	s = &sim_quorum(net, 1)->sweep;
+	s = &sim_quorum(net, leader())->sweep;
 	quorum_sweep_want(s);
 	CHECK(sim_run_until(net, compares, NULL, 10000));
 	CHECK(slice_eq(buf_slice(&s->to), slice_str("k00007")));
@@ -388,9 +388,9 @@ static bool fetch_until_done(struct sim_net *n, void *arg)
 		struct coord *c = &sim_replica(n, i)->coord;
 		struct fetch *job;
 
-		while ((job = fetch_begin(&c->fetcher)) != NULL) {
+		while ((job = fetch_begin(&c->exec.fetcher)) != NULL) {
 			fetch_run(job);
-			fetch_end(&c->fetcher, job);
+			fetch_end(&c->exec.fetcher, job);
 		}
 		coord_resume(c);
 	}
@@ -471,7 +471,38 @@ static void cold_items_are_fetched_before_they_are_read(void)
 			run_cold(node, &requests[i]);
 }
 
-TEST_MAIN(T(a_stale_count_crosses_tombstones_a_page_at_a_time),
+static bool is_mid_pass(struct sim_net *n, void *arg)
+{
+	const struct quorum *q = sim_quorum(n, *(unsigned *)arg);
+
+	return q->sweep.phase == SWEEP_COMPARES && q->sweep.after.len != 0 &&
+	       (q->sweep.members & ~q->group.voters) != 0;
+}
+
+static void a_repair_goes_on_after_a_member_has_stalled(void)
+{
+	unsigned lead, node;
+	struct sim_op *repair;
+	uint64_t pass;
+
+	begin_masterless(3);
+	plant(0, 20000, (struct change){.value = slice_str("v")});
+	lead = leader();
+	node = follower();
+	repair = sim_order(net, lead, CLUSTER_REPAIR, node);
+	CHECK(sim_run_until(net, is_mid_pass, &lead, 20000));
+	pass = sim_quorum(net, lead)->sweep.last_pass;
+	sim_pause(net, node);
+	sim_run_ms(net, 3000);
+	sim_resume(net, node);
+	CHECK_INT(outcome(repair), 0);
+	CHECK_INT(sim_quorum(net, lead)->sweep.last_pass, pass);
+	CHECK_INT(store_register_live(sim_store(net, node)), 20000);
+	finish();
+}
+
+TEST_MAIN(T(a_repair_goes_on_after_a_member_has_stalled),
+	  T(a_stale_count_crosses_tombstones_a_page_at_a_time),
 	  T(a_scan_over_very_many_tombstones_replies_with_a_cursor),
 	  T(a_cold_key_holds_up_no_other),
 	  T(cold_items_are_fetched_before_they_are_read),

@@ -260,7 +260,7 @@ static void at_the_limit_only_new_locks_are_refused(void)
 TEST_MAIN(T(a_lock_is_granted_only_once_a_majority_has_it),
 	  T(a_deposed_leader_renews_no_lock),
 	  T(keys_are_written_while_locks_wait_for_an_election),
-	  T(the_log_stays_bounded),
+	  T_FULL(the_log_stays_bounded),
 	  T(locks_and_tokens_survive_a_snapshot_and_a_power_cut),
 	  T(a_restarted_node_does_not_go_back_to_an_older_member_list),
 	  T(a_node_that_joined_while_one_was_down_serves_locks),

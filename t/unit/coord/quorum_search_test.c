@@ -139,7 +139,7 @@ static unsigned search_through_faults(uint64_t seed, unsigned members)
 
 static void no_fault_brings_an_overwritten_value_back(void)
 {
-	for (uint64_t seed = 1; seed <= 20; seed++)
+	for (uint64_t seed = 1; seed <= test_rounds(20); seed++)
 		CHECK(search_through_faults(seed, seed % 2 ? 3 : 5) != 0);
 }
 

@@ -255,6 +255,29 @@ static void repair_goes_on_behind_a_value_that_is_lost(void)
 	}
 }
 
+static void anti_entropy_does_not_loop_on_a_value_that_it_rejects(void)
+{
+	static char older[1 << 16];
+
+	memset(older, 'o', sizeof(older) - 1);
+	for (unsigned behind = 1; behind <= 3; behind++) {
+		unsigned one = behind % 3 + 1, other = one % 3 + 1;
+		uint64_t before;
+
+		begin_masterless();
+		plant(behind, "a", older, 1);
+		plant(one, "a", "newest", 2);
+		plant(other, "a", "newest", 2);
+		damage(one, "newest");
+		damage(other, "newest");
+		before = sim_bytes_sent(net);
+		sim_run_ms(net, 15000);
+		/* It is offered a few times in each pass. */
+		CHECK(sim_bytes_sent(net) - before < 200 * sizeof(older));
+		finish();
+	}
+}
+
 /* Nothing vouches for their tags any more. */
 static void keys_that_are_damaged_on_two_nodes_heal_at_once(void)
 {
@@ -432,6 +455,7 @@ TEST_MAIN(T(only_who_has_the_same_list_of_members_is_heard),
 	  T(what_only_a_repaired_node_had_is_not_damaged_for_ever),
 	  T(a_scan_shows_no_older_value_for_a_damaged_one),
 	  T(repair_goes_on_behind_a_value_that_is_lost),
+	  T(anti_entropy_does_not_loop_on_a_value_that_it_rejects),
 	  T(keys_that_are_damaged_on_two_nodes_heal_at_once),
 	  T(two_nodes_that_are_to_be_filled_anew_leave_a_majority),
 	  T(a_write_over_a_lost_tag_is_stored_or_not_acknowledged),

@@ -4,6 +4,7 @@
  * is compared with Redis in t/redis.
  */
 #include "base/err.h"
+#include "exec/exec.h"
 #include "proto/resp/resp.h"
 #include "proto/resp/resp_conn.h"
 #include "reach.h"
@@ -920,7 +921,7 @@ static void joining_reads_changes_no_answer(void)
 	struct buf in = {0}, joined = {0}, alone = {0};
 	unsigned seed = 7;
 
-	for (int round = 0; round < 40; round++) {
+	for (unsigned round = 0; round < test_rounds(40); round++) {
 		buf_clear(&in);
 		for (int i = 0; i < 200; i++)
 			pick_command(&seed, &in);

@@ -33,6 +33,8 @@ static void a_line_is_a_status_an_error_or_a_number(void)
 	CHECK_TEXT(r.text, "ERR no such thing");
 	CHECK_TAKEN(":-42\r\n", &r);
 	CHECK_INT(r.number, -42);
+	CHECK_TAKEN(":9223372036854775807\r\n", &r);
+	CHECK(r.number == INT64_MAX);
 	CHECK_TAKEN(",3.5\r\n", &r);
 	CHECK_TEXT(r.text, "3.5");
 }
@@ -85,6 +87,7 @@ static void what_is_no_reply_is_refused(void)
 		"$-2\r\n",
 		"$\r\n",
 		":1x\r\n",
+		":9223372036854775808\r\n",
 		"*x\r\n",
 		"$2\r\nabcd\r\n",
 		"{\"ok\":true}\r\n",

@@ -183,6 +183,41 @@ static void a_learner_is_promoted_when_it_has_caught_up(void)
 	net_free(net);
 }
 
+static void commit_more(struct net *net, unsigned entries, uint64_t last)
+{
+	for (unsigned i = 0; i < entries; i++)
+		net_append(net, one(net), ++net->payload, NULL);
+	net_drain(net, one(net));
+	hand_flush(net);
+	hand_store_and_ack(net, 2, last);
+}
+
+static void a_learner_that_keeps_up_with_fast_writers_is_promoted(void)
+{
+	struct net *net = hand_leading(2);
+
+	hand_add_learner(net);
+	commit_more(net, 1500, 1503);
+	hand_store_and_ack(net, 3, 400);
+	commit_more(net, 1500, 3003);
+	hand_store_and_ack(net, 3, 1503);
+	CHECK_INT(may(net, RAFT_PROMOTE, 3), 0);
+	CHECK_NET(net);
+	net_free(net);
+}
+
+static void a_learner_that_lacks_a_few_old_entries_is_not_promoted(void)
+{
+	struct net *net = hand_leading(2);
+
+	hand_add_learner(net);
+	commit_more(net, 10, 13);
+	hand_store_and_ack(net, 3, 1);
+	CHECK_INT(may(net, RAFT_PROMOTE, 3), KV_EUNAVAILABLE);
+	CHECK_NET(net);
+	net_free(net);
+}
+
 static void a_removed_voter_is_asked_no_more(void)
 {
 	struct net *net = hand_leading(3);
@@ -323,6 +358,8 @@ TEST_MAIN(T(no_change_before_the_first_commit_of_the_term),
 	  T(a_learner_neither_counts_nor_confirms),
 	  T(a_learner_gets_what_is_committed_only),
 	  T(a_learner_is_promoted_when_it_has_caught_up),
+	  T(a_learner_that_keeps_up_with_fast_writers_is_promoted),
+	  T(a_learner_that_lacks_a_few_old_entries_is_not_promoted),
 	  T(a_removed_voter_is_asked_no_more),
 	  T(a_new_node_is_filled_and_takes_over),
 	  T(a_removed_node_disturbs_nobody),

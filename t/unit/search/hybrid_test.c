@@ -75,7 +75,7 @@ static void scores_are_those_of_the_model(void)
 
 	CHECK_INT(rights_new(&rights, slice_str("ann r:a: r:b:")), 0);
 	begin_corpus();
-	for (unsigned i = 0; i < 15; i++) {
+	for (unsigned i = 0; i < test_rounds(15); i++) {
 		struct text query = random_text(words, 1 + i);
 		struct search_query q = {
 			.kind = SEARCH_BOTH,

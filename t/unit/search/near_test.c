@@ -347,7 +347,7 @@ static void a_truncated_group_is_refused(void)
 }
 
 TEST_MAIN(T(a_small_store_is_searched_exactly), T(codes_work_in_any_dimension),
-	  T(recall_holds_for_each_shape_of_data),
+	  T_FULL(recall_holds_for_each_shape_of_data),
 	  T(a_large_limit_ranks_more_than_one_list_of_candidates),
 	  T(replaced_vectors_are_not_found),
 	  T(a_cold_search_announces_its_few_reads),

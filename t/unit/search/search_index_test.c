@@ -382,7 +382,7 @@ static void words_beyond_the_last_position_are_found(void)
 	end();
 }
 
-TEST_MAIN(T(many_chunks_and_files_match_the_model),
+TEST_MAIN(T_FULL(many_chunks_and_files_match_the_model),
 	  T(only_a_store_that_was_searched_has_an_index),
 	  T(a_search_sees_the_store_as_it_was_when_it_began),
 	  T(a_cancelled_search_indexes_nothing),

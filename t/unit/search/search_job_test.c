@@ -1,10 +1,10 @@
 /*
  * search_job_test.c - searches that pause their requests, and run as jobs.
  */
+#include "exec/fetch.h"
+#include "exec/search_job.h"
 #include "search_store.h"
-#include "store/fetch.h"
 #include "store/log/store_log.h"
-#include "store/search_job.h"
 
 static struct search_queue *queue;
 
@@ -73,7 +73,7 @@ static uint64_t total_of(struct client *c)
 	CHECK(progress_is_ready(&c->progress));
 	CHECK(!pauses(c));
 	CHECK_INT(c->reply.code, 0);
-	store_progress_end(s, &c->progress);
+	progress_release(&c->progress);
 	return c->reply.count;
 }
 
@@ -189,7 +189,7 @@ static void a_running_job_outlives_its_request(void)
 	begin_indexed();
 	CHECK(pauses(&c));
 	job = search_queue_next(queue);
-	store_progress_end(s, &c.progress);
+	progress_release(&c.progress);
 	CHECK(!search_queue_is_empty(queue));
 	search_job_run(job);
 	search_job_end(job);
@@ -229,10 +229,10 @@ static void a_closed_queue_refuses_and_its_requests_may_end_later(void)
 	CHECK(progress_is_ready(&c.progress));
 	CHECK(!pauses(&c));
 	CHECK_INT(c.reply.code, KV_EUNAVAILABLE);
-	store_progress_end(s, &c.progress);
+	progress_release(&c.progress);
 	search_queue_free(queue);
 	end();
-	store_progress_end(NULL, &late.progress);
+	progress_release(&late.progress);
 }
 
 static void begin_leading(void)
@@ -330,7 +330,7 @@ static void many_hits_are_encoded_by_the_job(void)
 	CHECK(!pauses(&c));
 	CHECK_INT(c.reply.encoded_hits->len, 2000);
 	CHECK(memcmp(c.reply.encoded_hits->data, "!..", 3) == 0);
-	store_progress_end(s, &c.progress);
+	progress_release(&c.progress);
 	finish();
 }
 

@@ -3,7 +3,7 @@
  */
 #include "check/simfs/simfs.h"
 #include "search/search.h"
-#include "store/exec/liveness.h"
+#include "store/access/liveness.h"
 #include "store/log_view.h"
 #include "store/secondary.h"
 #include "store_ask.h"

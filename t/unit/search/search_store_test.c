@@ -2,6 +2,8 @@
  * search_store_test.c - the search and the life of a store: what is gone, taken
  * back, moved, kept and damaged.
  */
+#include "store/log_view.h"
+
 #include "search_store.h"
 #include "store/log/store_log.h"
 
@@ -89,6 +91,42 @@ static void what_a_failed_write_replaced_is_found_again(void)
 	CHECK_STR(find("old"), "k0 k1 k2 k3 k4 k5 k6");
 	CHECK(store_close(s) != 0);
 	open_store();
+	end();
+}
+
+static unsigned live_items(enum view_kind kind, const char *value)
+{
+	struct log_view *v;
+	unsigned n = 0;
+
+	CHECK_INT(log_view_open(&v, s, kind), 0);
+	for (unsigned i = 0; i < v->n; i++) {
+		const struct view_segment *vs = &v->segments[i];
+		struct stored_item item;
+		struct view_reader r;
+		uint64_t at;
+
+		if (vs->seg == NULL)
+			continue;
+		view_reader_begin(&r, vs, SEGMENT_RECORDS_AT, 0, vs->durable);
+		while (view_reader_next(&r, &item, &at))
+			n += view_is_live(vs, at) &&
+			     slice_eq(item.value, slice_str(value));
+	}
+	log_view_close(v);
+	return n;
+}
+
+static void the_indexer_keeps_an_item_until_its_replacement_is_durable(void)
+{
+	begin();
+	set("k", "old");
+	CHECK_INT(store_sync(s), 0);
+	set("k", "new");
+	CHECK_INT(live_items(VIEW_KEEP, "old"), 1);
+	CHECK_INT(live_items(VIEW_NOW, "old"), 0);
+	CHECK_INT(store_sync(s), 0);
+	CHECK_INT(live_items(VIEW_KEEP, "old"), 0);
 	end();
 }
 
@@ -684,11 +722,12 @@ TEST_MAIN(T(heads_and_other_databases_are_not_found),
 	  T(what_is_gone_is_not_found),
 	  T(what_has_expired_is_not_found_in_a_store_to_be_read),
 	  T(what_a_failed_write_replaced_is_found_again),
+	  T(the_indexer_keeps_an_item_until_its_replacement_is_durable),
 	  T(a_reply_waits_for_all_that_it_depends_on),
 	  T(a_store_is_searched_after_it_was_opened),
 	  T(what_was_read_is_not_read_again),
 	  T(another_language_reads_all_again),
-	  T(a_few_large_values_that_died_take_no_space),
+	  T_FULL(a_few_large_values_that_died_take_no_space),
 	  T(what_was_read_of_another_log_does_not_count),
 	  T(what_has_healed_is_found_once), T(a_damaged_file_is_made_anew),
 	  T(a_power_cut_leaves_nothing_that_misleads),

@@ -57,7 +57,7 @@ static void scores_are_those_of_the_model(void)
 
 	CHECK_INT(rights_new(&rights, slice_str("ann r:a: r:c:1")), 0);
 	begin_corpus();
-	for (unsigned i = 0; i < 42; i++) {
+	for (unsigned i = 0; i < 42; i += test_is_quick() ? 4 : 1) {
 		struct search_query q = {
 			.kind = SEARCH_SIMILAR,
 			.limit = limits[i % 5],

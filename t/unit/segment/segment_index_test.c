@@ -253,7 +253,50 @@ static void a_line_of_a_filter_hides_no_key_of_another_line(void)
 	CHECK(key_filter_is_sound(filter, 0, 7));
 }
 
-TEST_MAIN(T(a_line_of_a_filter_hides_no_key_of_another_line),
+static void write_index(size_t memory, struct buf *out)
+{
+	char *path = segment_path(DIR, seg->header.number, SEGMENT_INDEX);
+	struct fs *fs = simfs_fs(sim);
+	uint64_t records, size;
+	struct file *f;
+
+	CHECK_INT(segment_index_write(fs, DIR, seg, memory, &records), 0);
+	CHECK_INT(records, seg->records);
+	CHECK_INT(fs_open(fs, path, FS_READ, &f), 0);
+	CHECK_INT(file_size(f, &size), 0);
+	CHECK_INT(file_pread(f, buf_reserve(out, size), size, 0), size);
+	buf_advance(out, size);
+	file_close(f);
+	free(path);
+}
+
+/* Scattered keys, most of them overwritten, for an index of over 1 MiB. */
+static void the_index_is_the_same_however_little_memory_it_gets(void)
+{
+	struct store_options o = {.create = true, .segment_min = 8 << 20};
+	struct buf at_once = {0}, in_passes = {0};
+	char key[256];
+
+	sim = simfs_new(o.segment_min);
+	o.fs = simfs_fs(sim);
+	CHECK_INT(store_open(&s, DIR, &o), 0);
+	for (unsigned i = 0; i < 20000; i++) {
+		snprintf(key, sizeof(key), "%0200u", i * 7919 % 7000);
+		CHECK_INT(set(key, "v"), 0);
+	}
+	CHECK_INT(store_sync(s), 0);
+	seg = s->segs.slots[0];
+	write_index(SIZE_MAX, &at_once);
+	write_index(0, &in_passes);
+	CHECK(at_once.len > FS_SYNC_BYTES);
+	CHECK(slice_eq(buf_slice(&at_once), buf_slice(&in_passes)));
+	buf_release(&at_once);
+	buf_release(&in_passes);
+	end();
+}
+
+TEST_MAIN(T(the_index_is_the_same_however_little_memory_it_gets),
+	  T(a_line_of_a_filter_hides_no_key_of_another_line),
 	  T(every_key_is_found_and_no_other),
 	  T(the_filter_knows_most_that_are_not_there),
 	  T(a_damaged_block_says_so_and_misleads_nobody),

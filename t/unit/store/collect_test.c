@@ -5,6 +5,7 @@
 #include "subkeys_ask.h"
 
 #include "ops/ops.h"
+#include "salvage/salvage.h"
 #include "store/follow.h"
 #include "txn/database.h"
 

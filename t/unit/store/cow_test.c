@@ -302,8 +302,41 @@ static void refused_writes_never_return_and_others_stay(void)
 	CHECK(refused != 0 && unknown != 0);
 }
 
+static void a_segment_whose_name_cannot_be_synced_does_not_fail_the_store(void)
+{
+	uint64_t seed = 1;
+	unsigned n;
+	int r = 0;
+
+	begin(SIMFS_IN_PLACE);
+	for (unsigned key = 0; key < KEYS; key++)
+		allowed[key] = 2;
+	simfs_inject(sim, &(struct simfs_fault){
+				  .kind = SIMFS_FAIL,
+				  .only = SIMFS_ONLY(SIMFS_SYNC_DIR),
+				  .nth = 1,
+				  .sticky = true,
+				  .error = ENOSPC,
+			  });
+	for (n = 2; r == 0 && n < 60; n++)
+		r = write_group(0, 1, n);
+	CHECK_INT(r, KV_EUNKNOWN);
+	/* It would fit in the segment before. */
+	CHECK_INT(write_group(1, 1, 0), KV_EFULL);
+	for (unsigned i = 0; i < 20; i++)
+		check_restart(&seed, i == 0);
+	simfs_clear_faults(sim);
+	pass(3 * SECOND);
+	CHECK_INT(write_group(1, 1, 0), 0);
+	CHECK_INT(write_group(0, 1, n), 0);
+	for (unsigned i = 0; i < 20; i++)
+		check_restart(&seed, i == 0);
+	end();
+}
+
 TEST_MAIN(T(a_failed_overwrite_is_a_full_disk),
 	  T(a_deletion_is_not_refused_for_a_set_in_its_group),
 	  T(a_file_whose_sync_found_no_space_is_left_alone),
 	  T(without_a_reserve_a_spare_makes_space_for_deletions),
-	  T(refused_writes_never_return_and_others_stay))
+	  T(refused_writes_never_return_and_others_stay),
+	  T(a_segment_whose_name_cannot_be_synced_does_not_fail_the_store))

@@ -2,6 +2,8 @@
  * A store's open files do not grow with its segments, and lack of descriptors
  * is never taken for damage. On the real file system.
  */
+#include "exec/exec.h"
+#include "salvage/salvage.h"
 #include "store/store.h"
 #include "test.h"
 

@@ -340,10 +340,10 @@ static void run(uint64_t seed, uint64_t keep)
 static void nothing_is_missed_while_the_log_is_kept(void)
 {
 	resets = events = 0;
-	for (uint64_t seed = 1; seed <= 10; seed++)
+	for (uint64_t seed = 1; seed <= test_rounds(10); seed++)
 		run(seed, 1 << 30);
 	CHECK_INT(resets, 0);
-	CHECK(events > 10000);
+	CHECK(events > 1000 * test_rounds(10));
 }
 
 static void what_is_no_longer_in_the_log_is_listed_anew(void)
@@ -359,10 +359,10 @@ static void what_a_node_shows_is_committed(void)
 {
 	replicated = true;
 	resets = events = 0;
-	for (uint64_t seed = 1; seed <= 10; seed++)
+	for (uint64_t seed = 1; seed <= test_rounds(10); seed++)
 		run(seed, 1 << 30);
 	CHECK_INT(resets, 0);
-	CHECK(events > 10000);
+	CHECK(events > 1000 * test_rounds(10));
 	for (uint64_t seed = 1; seed <= 10; seed++)
 		run(seed, 1);
 	CHECK(resets > 20);
@@ -371,4 +371,4 @@ static void what_a_node_shows_is_committed(void)
 
 TEST_MAIN(T(nothing_is_missed_while_the_log_is_kept),
 	  T(what_is_no_longer_in_the_log_is_listed_anew),
-	  T(what_a_node_shows_is_committed))
+	  T_FULL(what_a_node_shows_is_committed))

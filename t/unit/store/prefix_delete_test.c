@@ -5,6 +5,7 @@
  */
 #include "check/simfs/simfs.h"
 #include "ops/ops.h"
+#include "salvage/salvage.h"
 #include "store/follow.h"
 #include "store/log/log.h"
 #include "store_ask.h"
@@ -723,8 +724,9 @@ static void a_leader_writes_no_prefix_tombstone_until_all_nodes_read_it(void)
 	end();
 }
 
-TEST_MAIN(T(a_solo_store_matches_the_model), T(a_raft_store_matches_the_model),
-	  T(a_subscriber_within_the_history_is_never_reset),
+TEST_MAIN(T(a_solo_store_matches_the_model),
+	  T_FULL(a_raft_store_matches_the_model),
+	  T_FULL(a_subscriber_within_the_history_is_never_reset),
 	  T(a_large_delete_is_one_small_record_and_is_reclaimed_in_steps),
 	  T(constant_prefix_deletes_do_not_starve_compaction),
 	  T(a_few_ttls_among_many_are_found_by_their_items),

@@ -3,6 +3,8 @@
  * that goes through a file in order large requests in place of page faults.
  */
 #include "check/simfs/simfs.h"
+#include "exec/exec.h"
+#include "salvage/salvage.h"
 #include "store/repair/scrub.h"
 #include "store/store.h"
 #include "test.h"

@@ -4,8 +4,8 @@
  */
 #include "base/err.h"
 #include "check/simfs/simfs.h"
-#include "store/fetch.h"
-#include "store/reader.h"
+#include "exec/fetch.h"
+#include "exec/reader.h"
 #include "store_ask.h"
 #include "test.h"
 

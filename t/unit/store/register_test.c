@@ -6,6 +6,7 @@
 
 #include "base/err.h"
 #include "check/simfs/simfs.h"
+#include "salvage/salvage.h"
 #include "search/search.h"
 #include "search_ask.h"
 #include "test.h"

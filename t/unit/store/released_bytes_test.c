@@ -12,6 +12,7 @@
 #include "check/simfs/simfs.h"
 #include "coord/primary/primary_state.h"
 #include "coord/quorum/quorum_wire.h"
+#include "exec/exec.h"
 #include "peer/peer.h"
 #include "raft/raft_wire.h"
 #include "segment/format.h"
@@ -43,6 +44,9 @@ static const struct {
 	{"messages", 6, 0xecd79fc171548464},
 	{"vector change", 6, 0x1aba7fc9cedcfc00},
 	{"vector", 3, 0x4860df62556532a0},
+	{"kv.raft", 7, 0x40631d722646029d},
+	{"messages", 7, 0xecd79fc171548464},
+	{"vector change", 7, 0x1aba7fc9cedcfc00},
 };
 
 static struct buf out;

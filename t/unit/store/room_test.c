@@ -288,6 +288,35 @@ static void what_was_not_foreseen_is_taken_back(void)
 	end();
 }
 
+/* The file whose sync failed may hold the write: the store has to stop. */
+static void a_write_that_cannot_move_after_a_failed_sync_is_not_refused(void)
+{
+	struct simfs_fault sync = {.kind = SIMFS_FAIL,
+				   .only = SIMFS_ONLY(SIMFS_SYNC),
+				   .nth = 1,
+				   .error = EIO};
+	struct simfs_fault create = {.kind = SIMFS_FAIL,
+				     .only = SIMFS_ONLY(SIMFS_CREATE),
+				     .nth = 1,
+				     .sticky = true,
+				     .error = EMFILE};
+	const char *why;
+
+	begin(0);
+	CHECK_INT(set("first", "1"), 0);
+	CHECK_INT(store_sync(s), 0);
+	CHECK_INT(set("second", "2"), 0);
+	simfs_inject(sim, &sync);
+	simfs_inject(sim, &create);
+	CHECK(store_sync(s) != 0);
+	CHECK(store_failed(s, &why) != 0);
+	simfs_clear_faults(sim);
+	(void)!store_close(s);
+	open_store();
+	CHECK(has("first", "1"));
+	end();
+}
+
 static void a_store_opens_on_a_full_disk(void)
 {
 	struct simfs *next;
@@ -336,4 +365,5 @@ TEST_MAIN(T(a_full_segment_that_is_lost_is_replaced_on_a_small_disk),
 	  T(room_that_others_make_is_noticed),
 	  T(a_value_that_is_too_large_is_refused_alone),
 	  T(too_many_open_files_pass), T(what_was_not_foreseen_is_taken_back),
+	  T(a_write_that_cannot_move_after_a_failed_sync_is_not_refused),
 	  T(a_store_opens_on_a_full_disk))

@@ -198,10 +198,10 @@ static void it_is_not_flushed_before_it_is_complete(void)
 
 	begin();
 	begin_bulk("one", MANY);
-	CHECK(store_flush_begin(s) == NULL);
-	CHECK(store_task_begin(s) == NULL);
-	while (!store_step(s, &reply))
-		;
+	do {
+		CHECK(store_flush_begin(s) == NULL);
+		CHECK(store_task_begin(s) == NULL);
+	} while (!store_step(s, &reply));
 	job = store_flush_begin(s);
 	CHECK(job != NULL);
 	store_flush_run(job);

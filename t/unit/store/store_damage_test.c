@@ -7,7 +7,7 @@
 #include "base/err.h"
 #include "check/simfs/simfs.h"
 #include "segment/format.h"
-#include "store/exec/exec.h"
+#include "store/access/access.h"
 #include "store/repair/scrub.h"
 #include "store_ask.h"
 #include "test.h"

@@ -4,6 +4,7 @@
  */
 #include "base/err.h"
 #include "check/simfs/simfs.h"
+#include "exec/exec.h"
 #include "segment/segment.h"
 #include "store/log/store_log.h"
 #include "test.h"

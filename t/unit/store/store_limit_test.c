@@ -123,4 +123,4 @@ static void a_store_filled_with_expiring_keys_opens_in_no_more_memory(void)
 TEST_MAIN(T(other_uses_hold_back_new_keys_only_while_they_last),
 	  T(the_search_index_does_not_displace_keys),
 	  T(each_key_keeps_its_expiry_time_when_loaded),
-	  T(a_store_filled_with_expiring_keys_opens_in_no_more_memory))
+	  T_FULL(a_store_filled_with_expiring_keys_opens_in_no_more_memory))

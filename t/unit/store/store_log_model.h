@@ -9,6 +9,7 @@
 #include "base/err.h"
 #include "check/power/power_log_script.h"
 #include "check/simfs/simfs.h"
+#include "exec/exec.h"
 #include "memory.h"
 #include "segment/format.h"
 #include "store/log/store_log.h"

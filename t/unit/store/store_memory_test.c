@@ -7,8 +7,10 @@
  */
 #include "base/err.h"
 #include "check/simfs/simfs.h"
+#include "exec/exec.h"
 #include "memory.h"
 #include "ops/ops.h"
+#include "salvage/salvage.h"
 #include "store/store.h"
 #include "test.h"
 

@@ -2,6 +2,7 @@
  * store_test.c - the store by itself, on the real file system.
  */
 #include "base/err.h"
+#include "salvage/salvage.h"
 #include "store_ask.h"
 #include "test.h"
 
@@ -909,11 +910,11 @@ static void counting_a_range_leaves_the_expired_out(void)
 TEST_MAIN(T(what_was_set_is_read_back), T(a_reply_waits_for_the_disk),
 	  T(synced_writes_survive_a_kill), T(versions_only_grow),
 	  T(a_long_life_matches_the_model),
-	  T(jobs_side_by_side_match_the_model),
+	  T_FULL(jobs_side_by_side_match_the_model),
 	  T(alike_keys_are_told_apart_when_sealed),
-	  T(overwritten_space_comes_back),
+	  T_FULL(overwritten_space_comes_back),
 	  T(deleted_space_comes_back_tombstones_too),
-	  T(tombstones_of_the_same_keys_do_not_pile_up),
+	  T_FULL(tombstones_of_the_same_keys_do_not_pile_up),
 	  T(a_failed_sync_is_survived), T(jobs_overlap_also_after_a_restart),
 	  T(a_batch_larger_than_a_segment_works), T(conditions_decide),
 	  T(the_expired_are_gone_and_stay_gone),

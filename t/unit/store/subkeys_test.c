@@ -5,7 +5,8 @@
 #include "subkeys_ask.h"
 
 #include "base/random.h"
-#include "store/fetch.h"
+#include "exec/long_txn.h"
+#include "txn/coroutine.h"
 #include "txn/database.h"
 
 #define NAMES 300u
@@ -236,13 +237,17 @@ static void end_snapshot(struct txn *t)
 	txn_snapshot_end(t, snapshot);
 }
 
+static unsigned stored[NAMES];
+
 static void change_behind_the_model(void)
 {
 	unsigned kept[NAMES];
 
 	memcpy(kept, model, sizeof(kept));
+	memcpy(model, stored, sizeof(kept));
 	for (unsigned i = 0; i < 5; i++)
 		CHECK_INT(run(change_runs), 0);
+	memcpy(stored, model, sizeof(kept));
 	memcpy(model, kept, sizeof(kept));
 }
 
@@ -252,6 +257,7 @@ static void begin_model(void)
 	memset(model, 0, sizeof(model));
 	for (unsigned i = 0; i < 5; i++)
 		CHECK_INT(run(change_runs), 0);
+	memcpy(stored, model, sizeof(model));
 }
 
 static void a_scans_snapshot_preserves_subkeys(void)
@@ -265,39 +271,32 @@ static void a_scans_snapshot_preserves_subkeys(void)
 	end();
 }
 
-static void release_nothing(void *state)
+static void compare_in_steps(struct txn *t)
 {
-	(void)state;
-}
-
-static void compare_after_a_pause(struct txn *t)
-{
-	struct range range = whole(t);
-	int state = 0;
-
-	if (txn_resume(t, &state, sizeof(state))) {
-		for (unsigned i = 0; i < 50; i++)
-			compare_range(t);
-		return;
+	for (unsigned i = 0; i < 50; i++) {
+		compare_range(t);
+		CHECK_INT(coroutine_yield(), 0);
 	}
-	t->work = PROGRESS_STEP;
-	(void)txn_pause(t);
-	CHECK(txn_suspend(t,
-			  &(struct suspension){&state, sizeof(state),
-					       release_nothing, 0, &range, 1}));
 }
 
-static void a_paused_read_goes_on_in_its_snapshot(void)
+static void a_long_read_goes_on_in_its_snapshot(void)
 {
-	struct progress progress = {0};
+	struct work w = {{.run = run_work, .traits.reads_only = true},
+			 compare_in_steps};
+	struct buf out = {0};
+	struct request req = {.op = OP_COMMAND, .call = &w.call, .out = &out};
+	struct long_txns all;
+	struct long_txn *l;
 	struct reply reply;
 
 	begin_model();
-	CHECK(run_as(compare_after_a_pause, true, &progress).paused);
-	change_behind_the_model();
-	reply = run_as(compare_after_a_pause, true, &progress);
-	CHECK(reply.code == 0 && !reply.paused);
-	store_progress_end(s, &progress);
+	long_txns_init(&all);
+	l = long_txn_new(&all, &req, NULL);
+	for (unsigned i = 0; long_txn_step(l, s, &reply) != LONG_STEP_DONE; i++)
+		if (i % 16 == 0)
+			change_behind_the_model();
+	CHECK_INT(reply.code, 0);
+	long_txn_free(l);
 	end();
 }
 
@@ -430,7 +429,7 @@ TEST_MAIN(T(ranges_include_the_transactions_own_changes),
 	  T(popping_does_not_walk_over_earlier_pops),
 	  T(existence_waits_for_the_write_that_it_reveals),
 	  T(a_scans_snapshot_preserves_subkeys),
-	  T(a_paused_read_goes_on_in_its_snapshot),
+	  T(a_long_read_goes_on_in_its_snapshot),
 	  T(subkeys_can_be_scanned_within_a_scan_of_keys),
 	  T(a_store_opened_on_demand_reads_and_extends_collections),
 	  T(types_and_databases_need_format_3),

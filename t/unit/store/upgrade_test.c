@@ -7,6 +7,7 @@
 
 #include "base/err.h"
 #include "check/simfs/simfs.h"
+#include "exec/exec.h"
 #include "segment/format.h"
 #include "store/log/store_log.h"
 
@@ -270,9 +271,9 @@ static void a_damaged_value_is_refused_before_any_change(void)
 	CHECK(simfs_digest(fixture.disk) == before);
 }
 
-TEST_MAIN(T(a_store_survives_a_power_cut_at_each_step),
-	  T(a_node_survives_a_power_cut_at_each_step),
+TEST_MAIN(T_FULL(a_store_survives_a_power_cut_at_each_step),
+	  T_FULL(a_node_survives_a_power_cut_at_each_step),
 	  T(a_store_survives_running_out_of_space_at_each_step),
-	  T(a_node_survives_an_io_error_at_each_step),
+	  T_FULL(a_node_survives_an_io_error_at_each_step),
 	  T(too_little_space_is_refused_before_any_change),
 	  T(a_damaged_value_is_refused_before_any_change))

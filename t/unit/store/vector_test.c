@@ -5,7 +5,7 @@
 
 #include "base/err.h"
 #include "check/simfs/simfs.h"
-#include "store/exec/dimension.h"
+#include "store/access/dimension.h"
 #include "store/log/store_log.h"
 #include "store_ask.h"
 #include "txn/vector.h"

@@ -211,7 +211,7 @@ static void garbage_is_refused_and_answered(void)
 	char bytes[600];
 	unsigned refused = 0;
 
-	for (int round = 0; round < 300; round++) {
+	for (unsigned round = 0; round < test_rounds(300); round++) {
 		size_t len = 6 + random_below(&random, sizeof(bytes) - 6);
 		struct ends e;
 
@@ -232,7 +232,7 @@ static void garbage_is_refused_and_answered(void)
 		CHECK_INT(e.to_server.len, 0);
 		ends_close(&e);
 	}
-	CHECK(refused > 200);
+	CHECK(refused > test_rounds(200));
 }
 
 static void a_name_that_the_certificate_does_not_have_is_refused(void)
@@ -385,7 +385,7 @@ static void a_dot_alone_does_not_switch_the_name_check_off(void)
 	ends_close(&e);
 }
 
-TEST_MAIN(T(a_handshake_and_records_may_be_cut_at_any_byte),
+TEST_MAIN(T_FULL(a_handshake_and_records_may_be_cut_at_any_byte),
 	  T(one_can_tell_that_something_is_unfinished_at_each_byte),
 	  T(much_is_as_good_as_little), T(a_changed_byte_ends_the_connection),
 	  T(garbage_is_refused_and_answered),

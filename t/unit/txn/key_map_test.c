@@ -23,17 +23,17 @@ static void make_list(void)
 
 static void an_empty_map_finds_nothing_and_has_no_memory(void)
 {
-	struct key_map map = {0};
+	struct hash_index map = {0};
 	size_t place;
 
 	CHECK(!key_map_find(&map, list, slice_str("k"), &place));
 	CHECK(map.slots == NULL);
-	key_map_release(&map);
+	hash_index_release(&map);
 }
 
 static void each_key_is_found_in_its_place_and_no_other_is(void)
 {
-	struct key_map map = {.seed = 7};
+	struct hash_index map = {.seed = 7};
 	size_t place;
 
 	make_list();
@@ -49,13 +49,13 @@ static void each_key_is_found_in_its_place_and_no_other_is(void)
 	CHECK(!key_map_find(&map, list, slice_str("k3000"), &place));
 	CHECK(!key_map_find(&map, list, slice_str(""), &place));
 	CHECK(!key_map_find(&map, list, slice_str("k0k0"), &place));
-	key_map_release(&map);
+	hash_index_release(&map);
 }
 
 static void the_list_may_move(void)
 {
 	struct change *moved = malloc(sizeof(list));
-	struct key_map map = {0};
+	struct hash_index map = {0};
 	size_t place;
 
 	make_list();
@@ -67,25 +67,25 @@ static void the_list_may_move(void)
 	memset(list, 0, sizeof(list));
 	CHECK(key_map_find(&map, moved, slice_str("k99"), &place));
 	CHECK_INT(place, 99);
-	key_map_release(&map);
+	hash_index_release(&map);
 	free(moved);
 }
 
 static void a_released_map_begins_anew(void)
 {
-	struct key_map map = {.seed = 1};
+	struct hash_index map = {.seed = 1};
 	size_t place;
 
 	make_list();
 	CHECK_INT(key_map_reserve(&map, 1), 0);
 	key_map_add(&map, list, 5);
-	key_map_release(&map);
+	hash_index_release(&map);
 	CHECK(!key_map_find(&map, list, list[5].key, &place));
 	CHECK_INT(key_map_reserve(&map, 1), 0);
 	key_map_add(&map, list, 6);
 	CHECK(key_map_find(&map, list, list[6].key, &place));
 	CHECK_INT(place, 6);
-	key_map_release(&map);
+	hash_index_release(&map);
 }
 
 TEST_MAIN(T(an_empty_map_finds_nothing_and_has_no_memory),

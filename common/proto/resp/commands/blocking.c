@@ -55,7 +55,7 @@ bool wait_report_read(struct slice bytes, struct wait_report *report)
  * has a source and a destination. */
 static size_t next_source(const struct call *c, size_t after)
 {
-	return after != 0 && strchr(c->command->key_flags, '|') != NULL
+	return after != 0 && command_keys_differ(c->command)
 		       ? 0
 		       : call_next_key(c, after);
 }
@@ -98,10 +98,12 @@ static void write_report(struct call *c, size_t mark, bool absent)
 
 static bool has_wanted_type(const struct call *c, const struct item *item)
 {
-	const char *group = c->command->group;
+	enum command_group group = c->command->group;
 
-	return strcmp(type_name(item_type(item)),
-		      strcmp(group, "sorted-set") == 0 ? "zset" : group) == 0;
+	if (group == GROUP_LIST)
+		return item_type(item) == TYPE_LIST;
+	return item_type(item) ==
+	       (group == GROUP_STREAM ? TYPE_STREAM : TYPE_ZSET);
 }
 
 /* What has become of the keys since the command blocked. */
@@ -187,6 +189,7 @@ bool resp_run_attempt(struct call *c)
 	}
 	if (!waits || c->failed != 0)
 		return false;
+	c->txn->must_be_current = true; /* or a wakeup would be lost */
 	write_report(c, mark, absent);
 	return true;
 }

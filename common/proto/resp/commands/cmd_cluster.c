@@ -51,7 +51,9 @@ void cmd_role(struct call *c)
 	resp_array(c->out, 5);
 	resp_bulk_str(c->out, "slave");
 	write_address(c, f.leader, false);
-	resp_bulk_str(c->out, f.linked ? "connected" : "connect");
+	resp_bulk_str(c->out, f.synced	 ? "connected"
+			      : f.linked ? "sync"
+					 : "connect");
 	resp_integer(c->out, (int64_t)f.offset);
 }
 

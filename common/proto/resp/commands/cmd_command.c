@@ -6,11 +6,11 @@
 
 /* A name for each bit of `bits` that has one. */
 struct bit_name {
-	unsigned bit;
+	uint64_t bit;
 	const char *name;
 };
 
-#define MOVABLE_KEYS (1u << 31)
+#define MOVABLE_KEYS (1ULL << 63)
 
 static const struct bit_name flag_names[] = {
 	{CMD_WRITE, "write"},
@@ -76,25 +76,44 @@ static const struct bit_name category_names[] = {
 	{0, NULL},
 };
 
-static const struct bit_name group_categories[] = {
-	{CAT_STRING, "string"},
-	{CAT_TRANSACTION, "transactions"},
-	{CAT_SCRIPTING, "scripting"},
-	{CAT_HASH, "hash"},
-	{CAT_LIST, "list"},
-	{CAT_SET, "set"},
-	{CAT_SORTEDSET, "sorted-set"},
-	{CAT_STREAM, "stream"},
+static const struct bit_name key_flag_names[] = {
+	{KEY_RO, "RO"},
+	{KEY_RW, "RW"},
+	{KEY_OW, "OW"},
+	{KEY_RM, "RM"},
+	{KEY_ACCESS, "access"},
+	{KEY_UPDATE, "update"},
+	{KEY_INSERT, "insert"},
+	{KEY_DELETE, "delete"},
+	{KEY_VARIABLE, "variable_flags"},
 	{0, NULL},
 };
 
-static unsigned categories(const struct command *cmd)
+static const struct bit_name groups[] = {
+	[GROUP_STRING] = {CAT_STRING, "string"},
+	[GROUP_GENERIC] = {0, "generic"},
+	[GROUP_SERVER] = {0, "server"},
+	[GROUP_CONNECTION] = {0, "connection"},
+	[GROUP_TRANSACTIONS] = {CAT_TRANSACTION, "transactions"},
+	[GROUP_MODULE] = {0, "module"},
+	[GROUP_SCRIPTING] = {CAT_SCRIPTING, "scripting"},
+	[GROUP_HASH] = {CAT_HASH, "hash"},
+	[GROUP_LIST] = {CAT_LIST, "list"},
+	[GROUP_SET] = {CAT_SET, "set"},
+	[GROUP_SORTED_SET] = {CAT_SORTEDSET, "sorted-set"},
+	[GROUP_STREAM] = {CAT_STREAM, "stream"},
+	[GROUP_PUBSUB] = {0, "pubsub"},
+	[GROUP_CLUSTER] = {0, "cluster"},
+	[GROUP_SENTINEL] = {0, "sentinel"},
+};
+
+static uint64_t categories(const struct command *cmd)
 {
-	unsigned bits = cmd->flags & CMD_FAST ? CAT_FAST : CAT_SLOW;
+	uint64_t bits = cmd->flags & CMD_FAST ? CAT_FAST : CAT_SLOW;
 
 	if (cmd->run == NULL) /* its subcommands say more */
 		return bits;
-	if (cmd->flags & CMD_READ && strcmp(cmd->group, "scripting") != 0)
+	if (cmd->flags & CMD_READ && cmd->group != GROUP_SCRIPTING)
 		bits |= CAT_READ;
 	if (cmd->flags & CMD_WRITE)
 		bits |= CAT_WRITE;
@@ -110,9 +129,7 @@ static unsigned categories(const struct command *cmd)
 		bits |= CAT_CONNECTION;
 	if (cmd->flags & CMD_BLOCKING)
 		bits |= CAT_BLOCKING;
-	for (const struct bit_name *b = group_categories; b->name != NULL; b++)
-		if (strcmp(cmd->group, b->name) == 0)
-			bits |= b->bit;
+	bits |= groups[cmd->group].bit;
 	if (cmd->flags & CMD_PUBSUB)
 		bits |= CAT_PUBSUB;
 	if (cmd->keys_counted_at == KEYS_OF_SORT)
@@ -121,7 +138,7 @@ static unsigned categories(const struct command *cmd)
 }
 
 static void write_bits(struct call *c, const struct bit_name *names,
-		       unsigned bits)
+		       uint64_t bits)
 {
 	size_t n = 0;
 
@@ -133,48 +150,16 @@ static void write_bits(struct call *c, const struct bit_name *names,
 			resp_status(c->out, b->name);
 }
 
-/* The part of the list in front of `stop`; moves *list behind it. */
-static struct slice next_part(const char **list, char stop)
+static void write_tips(struct call *c, const char *tips)
 {
-	size_t len = strcspn(*list, (char[]){stop, '\0'});
-	struct slice part = slice_of(*list, len);
+	size_t n = *tips != '\0';
 
-	*list += len + ((*list)[len] == stop);
-	return part;
-}
-
-static size_t count_parts(const char *list, char stop)
-{
-	size_t n = 0;
-
-	while (*list != '\0') {
-		next_part(&list, stop);
-		n++;
-	}
-	return n;
-}
-
-static void write_status_slice(struct buf *out, struct slice text)
-{
-	buf_append_char(out, '+');
-	buf_append_slice(out, text);
-	buf_append(out, "\r\n", 2);
-}
-
-static void write_words(struct call *c, struct slice list)
-{
-	size_t n = list.len != 0;
-
-	for (size_t i = 0; i < list.len; i++)
-		n += list.data[i] == ' ';
+	for (const char *at = tips; *at != '\0'; at++)
+		n += *at == ' ';
 	resp_set(c->out, n, c->resp3);
-	for (size_t at = 0; at < list.len;) {
-		const char *blank = memchr(list.data + at, ' ', list.len - at);
-		size_t end =
-			blank != NULL ? (size_t)(blank - list.data) : list.len;
-
-		write_status_slice(c->out, slice_of(list.data + at, end - at));
-		at = end + 1;
+	for (size_t len; n != 0; n--, tips += len + 1) {
+		len = strcspn(tips, " ");
+		resp_bulk(c->out, slice_of(tips, len));
 	}
 }
 
@@ -196,11 +181,11 @@ static void write_step(struct call *c, const char *step, const char *type,
 	resp_map(c->out, fields, c->resp3);
 }
 
-static void begin_key_spec(struct call *c, struct slice flags, int index)
+static void begin_key_spec(struct call *c, unsigned flags, int index)
 {
 	resp_map(c->out, 3, c->resp3);
 	resp_bulk_str(c->out, "flags");
-	write_words(c, flags);
+	write_bits(c, key_flag_names, flags);
 	if (index != KEYS_AFTER_STREAMS) {
 		write_step(c, "begin_search", "index", 1);
 		write_field(c, "index", index);
@@ -213,8 +198,8 @@ static void begin_key_spec(struct call *c, struct slice flags, int index)
 }
 
 /* Where the keys stand: from word `index` on, to word `last` behind it. */
-static void write_key_spec(struct call *c, struct slice flags, int index,
-			   int last, int step)
+static void write_key_spec(struct call *c, unsigned flags, int index, int last,
+			   int step)
 {
 	begin_key_spec(c, flags, index);
 	write_step(c, "find_keys", "range", 3);
@@ -223,7 +208,7 @@ static void write_key_spec(struct call *c, struct slice flags, int index,
 	write_field(c, "limit", index == KEYS_AFTER_STREAMS ? 2 : 0);
 }
 
-static void write_movable_spec(struct call *c, struct slice flags, int at)
+static void write_movable_spec(struct call *c, unsigned flags, int at)
 {
 	if (at == KEYS_AFTER_STREAMS) {
 		write_key_spec(c, flags, at, -1, 1);
@@ -236,11 +221,11 @@ static void write_movable_spec(struct call *c, struct slice flags, int at)
 	write_field(c, "keystep", 1);
 }
 
-static void write_unknown_spec(struct call *c, struct slice flags)
+static void write_unknown_spec(struct call *c, unsigned flags)
 {
 	resp_map(c->out, 3, c->resp3);
 	resp_bulk_str(c->out, "flags");
-	write_words(c, flags);
+	write_bits(c, key_flag_names, flags);
 	write_step(c, "begin_search", "unknown", 0);
 	write_step(c, "find_keys", "unknown", 0);
 }
@@ -248,18 +233,21 @@ static void write_unknown_spec(struct call *c, struct slice flags)
 /* Each part of key_flags is about one key, and the last about all the rest. */
 static void write_key_specs(struct call *c, const struct command *cmd)
 {
-	const char *list = cmd->key_flags;
-	int index = cmd->first_key;
+	unsigned rest = cmd->key_flags;
+	size_t n = 0;
 
-	resp_set(c->out, count_parts(list, '|'), c->resp3);
-	for (; *list != '\0'; index++) {
-		struct slice flags = next_part(&list, '|');
+	for (unsigned left = rest; left != 0; left >>= KEY_FLAG_BITS)
+		n++;
+	resp_set(c->out, n, c->resp3);
+	for (int index = cmd->first_key; rest != 0; index++) {
+		unsigned flags = rest;
 		int last = cmd->last_key < 0 ? cmd->last_key
 					     : cmd->last_key - index;
 
+		rest >>= KEY_FLAG_BITS;
 		if (cmd->keys_counted_at == KEYS_OF_SORT && index > 1)
 			write_unknown_spec(c, flags);
-		else if (*list != '\0')
+		else if (rest != 0)
 			write_key_spec(c, flags, index, 0, 1);
 		else if (cmd->keys_counted_at != 0)
 			write_movable_spec(c, flags, cmd->keys_counted_at);
@@ -271,7 +259,6 @@ static void write_key_specs(struct call *c, const struct command *cmd)
 static void write_info(struct call *c, const struct command *cmd)
 {
 	struct buf *out = c->out;
-	const char *tips = cmd->tips;
 	size_t n = 0;
 
 	resp_array(out, 10);
@@ -284,9 +271,7 @@ static void write_info(struct call *c, const struct command *cmd)
 	resp_integer(out, cmd->last_key);
 	resp_integer(out, cmd->key_step);
 	write_bits(c, category_names, categories(cmd));
-	resp_set(out, count_parts(tips, ' '), c->resp3);
-	while (*tips != '\0')
-		resp_bulk(out, next_part(&tips, ' '));
+	write_tips(c, cmd->tips);
 	write_key_specs(c, cmd);
 	for (const struct command *s = cmd->subcommands;
 	     s != NULL && s->name != NULL; s++)
@@ -363,7 +348,7 @@ static void write_docs(struct call *c, const struct command *cmd)
 	resp_bulk_str(out, "since");
 	resp_bulk_str(out, cmd->since);
 	resp_bulk_str(out, "group");
-	resp_bulk_str(out, cmd->group);
+	resp_bulk_str(out, groups[cmd->group].name);
 	if (n == 0)
 		return;
 	resp_bulk_str(out, "subcommands");

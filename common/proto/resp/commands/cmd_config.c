@@ -1,12 +1,11 @@
 /*
  * cmd_config.c - CONFIG: what is asked for most, answered as it is here.
  *
- * Only notify-keyspace-events can be changed, and it is stored (events.h). The
+ * Only notify-keyspace-events can be changed, and it is stored (notify.h). The
  * server's options decide the rest. Setting a value that holds anyway is fine;
  * any other is refused by name, so that nobody believes in a setting that has
  * no effect.
  */
-#include "proto/resp/events.h"
 #include "proto/resp/families.h"
 #include "proto/resp/glob.h"
 #include "proto/resp/resp_conn.h"
@@ -14,6 +13,7 @@
 #include "base/memory_budget.h"
 #include "kv.h"
 #include "txn/database.h"
+#include "txn/notify.h"
 
 #include <stdlib.h>
 
@@ -213,18 +213,23 @@ void cmd_config_set(struct call *c)
 	learn(c, &v);
 	if (!check_settings(c, &v))
 		return;
-	/* The only value that is not made of classes is "default". */
-	if (at == 0 || v.facts.cluster.has_old_members ||
-	    notify_setting_set(
-		    c, classes_parse(c->argv[at], &classes) ? &classes : NULL))
-		call_ok(c);
+	if (at != 0 && !v.facts.cluster.has_old_members) {
+		/* The only value that is not made of classes is "default". */
+		bool set = classes_parse(c->argv[at], &classes);
+
+		c->conn->shared->first->notify = NOTIFY_IN_USE;
+		if (!call_done(c, notify_setting_set(c->txn,
+						     set ? &classes : NULL)))
+			return;
+	}
+	call_ok(c);
 }
 
 /* ---- where they run ---- */
 
-#define VARIANT(name, run, arity, flags)                                      \
-	COMMAND(name, run, arity, CMD_ADMIN | (flags), 0, 0, 0, "", "server", \
-		"", "", "", NULL)
+#define VARIANT(name, run, arity, flags)                                     \
+	KEYLESS(name, run, arity, CMD_ADMIN | (flags), GROUP_SERVER, "", "", \
+		"", NULL)
 
 /* Most settings are this node's. Asked for by itself, the stored one is read
  * like a key, so that a follower cannot return an old value. */

@@ -86,12 +86,12 @@ void cmd_select(struct call *c)
 static bool ends_transaction(const struct call *c)
 {
 	return c->conn->multi && c->conn->spoilt &&
-	       (c->command->run == cmd_exec || c->command->run == cmd_discard);
+	       c->command->flags & CMD_ENDS_MULTI;
 }
 
 bool conn_has_database(struct call *c)
 {
-	bool selects = c->command->run == cmd_select;
+	bool selects = c->command->flags & CMD_SELECTS;
 	int64_t db;
 
 	/* What is queued behind a wrong one must not run in another database.
@@ -114,12 +114,12 @@ bool conn_has_database(struct call *c)
 
 bool conn_takes(struct call *c)
 {
-	command_fn *run = c->command->run;
+	uint64_t flags = c->command->flags;
 
 	/* What it is told of keeps its form, so HELLO has to wait. */
-	if (!conn_is_subscribed(c->conn) || (c->resp3 && run != cmd_hello) ||
-	    command_subscribes(c->command) || run == cmd_ping ||
-	    run == cmd_quit || run == cmd_reset)
+	if (!conn_is_subscribed(c->conn) ||
+	    (c->resp3 && !(flags & CMD_SETS_PROTOCOL)) ||
+	    command_subscribes(c->command) || flags & CMD_SUBSCRIBED)
 		return true;
 	resp_error(c->out,
 		   "ERR Can't execute '%s': only (P|S)SUBSCRIBE / "

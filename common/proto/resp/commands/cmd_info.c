@@ -8,6 +8,7 @@
 #include "base/memory_budget.h"
 #include "proto/resp/script/scripts.h"
 #include "txn/database.h"
+#include "txn/rights.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -46,6 +47,9 @@ static void write_server(struct info *i)
 	text(i, "redis_build_id", "0");
 	text(i, "server_name", "kv-serve");
 	text(i, "kv_version", KV_VERSION);
+	if (i->txn->rights != NULL &&
+	    !rights_cover(i->txn->rights, RIGHT_READ, &(struct range){0}))
+		line(i, "kv_user_restricted", 1);
 	if (i->store.in_ceph)
 		text(i, "kv_mode", "rados");
 	text(i, "redis_mode", "standalone");
@@ -200,7 +204,7 @@ static void write_slave(struct info *i)
 	text(i, "role", "slave");
 	buf_printf(i->out, "master_host:%.*s\r\n", (int)host.len, host.data);
 	text(i, "master_port", port != NULL ? port + 1 : "0");
-	text(i, "master_link_status", f->linked ? "up" : "down");
+	text(i, "master_link_status", f->synced ? "up" : "down");
 	line(i, "slave_repl_offset", f->offset);
 	line(i, "slave_read_only", 0); /* it hands writes on */
 	line(i, "connected_slaves", 0);

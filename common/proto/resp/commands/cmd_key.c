@@ -43,7 +43,7 @@ void cmd_type(struct call *c)
 static bool move_item(struct call *c, const struct item *item,
 		      struct slice from, struct slice to)
 {
-	bool renames = c->command->run != cmd_move;
+	bool renames = !(c->command->flags & CMD_OTHER_DB);
 	struct change removal = {.key = from, .kind = CHANGE_DELETE};
 
 	if (!call_done(c, txn_check_change(c->txn, &removal)))
@@ -243,7 +243,8 @@ static void flush(struct call *c, const struct selected *s)
 		call_syntax_error(c);
 		return;
 	}
-	call_drop_events(c); /* only the log knows all the keys */
+	if (c->events != NULL) /* only the log knows all the keys */
+		c->events->dropped = true;
 	for (size_t i = 0; i < s->n; i++)
 		if (!call_done(c, op_delete_range(c->txn, &s->ranges[i],
 						  &deleted)))

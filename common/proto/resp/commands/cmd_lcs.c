@@ -7,14 +7,16 @@
  */
 #include "base/number.h"
 #include "proto/resp/command.h"
+#include "txn/pace.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
 
 /* Cells of the table: what Redis takes with its defaults. It is half a second
- * of work, and is done in steps. */
+ * of work. */
 #define CELLS_MAX (UINT64_C(1) << 27)
 #define CELLS_PER_UNIT 128u
+#define CELLS_PER_STEP ((size_t)PACE_UNITS * CELLS_PER_UNIT)
 
 struct lcs {
 	struct slice a, b;
@@ -22,7 +24,6 @@ struct lcs {
 	uint8_t *up;	       /* a bit a cell: the way back goes up */
 	size_t i, j;	       /* the next cell */
 	size_t len;
-	char *copy; /* of a and b, once it has paused */
 };
 
 struct match {
@@ -186,14 +187,11 @@ static void write_result(struct call *c, struct lcs *l, const struct options *o)
 	buf_release(&matches);
 }
 
-static void release(void *state)
+static void release(struct lcs *l)
 {
-	struct lcs *l = state;
-
 	free(l->row);
 	free(l->above);
 	free(l->up);
-	free(l->copy);
 }
 
 static bool refuse_memory(struct call *c)
@@ -229,51 +227,25 @@ static bool begin(struct call *c, struct lcs *l, const struct options *o)
 	       refuse_memory(c);
 }
 
-static bool copy_values(struct lcs *l)
+/* False: the transaction has ended. */
+static bool fill_all(struct txn *t, struct lcs *l)
 {
-	l->copy = malloc(l->a.len + l->b.len);
-	if (l->copy == NULL)
-		return false;
-	l->a.data = memcpy(l->copy, l->a.data, l->a.len);
-	if (l->b.len != 0)
-		l->b.data = memcpy(l->copy + l->a.len, l->b.data, l->b.len);
+	while (l->i <= l->a.len)
+		if (txn_pace(t, fill(l, CELLS_PER_STEP) / CELLS_PER_UNIT))
+			return false;
 	return true;
-}
-
-/* True if the state has moved to the transaction. */
-static bool suspend(struct call *c, struct lcs *l)
-{
-	size_t held = l->a.len + l->b.len * (1 + 2 * sizeof(*l->row)) +
-		      (l->up != NULL ? l->a.len * l->b.len / 8 : 0);
-
-	if (l->copy == NULL && !copy_values(l))
-		return refuse_memory(c);
-	(void)txn_pause(c->txn);
-	return txn_suspend(c->txn, &(struct suspension){l, sizeof(*l), release,
-							.held = held});
 }
 
 void cmd_lcs(struct call *c)
 {
-	struct txn *t = c->txn;
 	struct lcs l = {0};
 	struct options o;
 
-	if (!read_options(c, &o))
-		return;
-	if (txn_resume(t, &l, sizeof(l)) || begin(c, &l, &o)) {
-		t->work += fill(&l, txn_may_freeze(t)
-					    ? PROGRESS_STEP * CELLS_PER_UNIT
-					    : SIZE_MAX) /
-			   CELLS_PER_UNIT;
-		if (l.i <= l.a.len) {
-			if (suspend(c, &l))
-				return;
-		} else if (o.len) {
+	if (read_options(c, &o) && begin(c, &l, &o) && fill_all(c->txn, &l)) {
+		if (o.len)
 			resp_integer(c->out, (int64_t)l.len);
-		} else {
+		else
 			write_result(c, &l, &o);
-		}
 	}
 	release(&l);
 }

@@ -4,76 +4,34 @@
 #include "proto/resp/commands/cmd_lookup.h"
 
 #include "ops/ops.h"
-#include "proto/resp/resp_conn.h"
+#include "txn/pace.h"
 
-struct lookup {
-	size_t next; /* in argv */
-	uint64_t found;
-	struct buf reply; /* of the runs before */
-};
-
-static void release(void *state)
-{
-	buf_release(&((struct lookup *)state)->reply);
-}
-
-/* Writes to c->out, where the reply began at `mark`. */
-static void step(struct call *c, struct lookup *l, bool values, size_t mark)
+void call_look_up(struct call *c, bool values)
 {
 	struct txn *t = c->txn;
+	int64_t count = 0;
 	struct item item;
 
-	for (; l->next < c->argc && !txn_lookups_pause(t); l->next++) {
+	if (values)
+		resp_array(c->out, c->argc - 1);
+	for (size_t i = 1; i < c->argc; i++) {
 		bool found;
 
-		if (values && !call_has_room(c, mark)) {
+		if (values && !call_has_room(c, c->mark)) {
 			call_fail(c, op_refuse_values(call_reply_max(c)));
 			return;
 		}
-		found = txn_get_any(t, c->argv[l->next], &item);
-		if (t->paused) {
-			txn_get_ahead(t, c->argv + l->next + 1,
-				      c->argc - l->next - 1);
+		found = call_get_any(c, c->argv[i], &item);
+		if (t->failed != 0 ||
+		    txn_pace(t, 1 + (found ? item.value.len : 0) /
+						PACE_UNIT_BYTES))
 			return;
-		}
-		if (t->failed != 0)
-			return;
-		txn_charge(t, found ? item.value.len : 0);
-		l->found += found;
+		count += found;
 		if (values && found && !item.typed)
 			resp_bulk(c->out, item.value);
 		else if (values)
 			call_null(c);
 	}
-}
-
-void call_look_up(struct call *c, bool values)
-{
-	static const struct range all;
-	struct resp_counts *counts = &c->conn->shared->counts;
-	struct lookup l = {.next = 1};
-	struct buf *out = c->out;
-	size_t mark = out->len, from;
-
-	if (txn_resume(c->txn, &l, sizeof(l)))
-		c->out = &l.reply;
-	else if (values)
-		resp_array(out, c->argc - 1);
-	from = l.next;
-	step(c, &l, values, c->out == out ? mark : 0);
-	c->out = out;
-	if (c->txn->paused && out->len != mark && txn_may_freeze(c->txn))
-		buf_append(&l.reply, out->data + mark, out->len - mark);
-	if (txn_may_freeze(c->txn) &&
-	    txn_suspend(c->txn,
-			&(struct suspension){&l, sizeof(l), release,
-					     l.reply.len, &all, l.next - from}))
-		return;
-	counts->hits += l.found;
-	counts->misses += l.next - 1 - l.found;
 	if (!values)
-		resp_integer(out, (int64_t)l.found);
-	else if (!c->txn->paused && c->failed == 0)
-		call_append_part(c, &l.reply);
-	release(&l);
+		resp_integer(c->out, count);
 }

@@ -93,9 +93,9 @@ static bool changes_replies(const struct call *c)
 {
 	int64_t version;
 
-	if (c->command->run == cmd_client_reply)
+	if (c->command->flags & CMD_SETS_REPLIES)
 		return true;
-	return c->command->run == cmd_hello && c->argc > 1 &&
+	return c->command->flags & CMD_SETS_PROTOCOL && c->argc > 1 &&
 	       int_from_text(c->argv[1], &version) &&
 	       version == (c->conn->resp3 ? 2 : 3);
 }
@@ -141,6 +141,22 @@ void multi_refuse_exec(struct call *c)
 	watch_forget(c->conn);
 	resp_error(c->out, "EXECABORT Transaction discarded because of: wrong "
 			   "number of arguments for 'exec' command");
+}
+
+/* The users file may have been reloaded since the commands were queued. */
+bool multi_prepare_exec(struct call *c)
+{
+	const struct resp_conn *conn = c->conn;
+	struct call one = *c;
+
+	if (conn->rights == NULL || !conn->multi || conn->spoilt)
+		return true;
+	for (size_t i = 0; i < conn->nqueued; i++) {
+		one.command = conn->queue[i]->command;
+		if (!conn_may_run(&one))
+			return false;
+	}
+	return true;
 }
 
 void cmd_multi(struct call *c)
@@ -270,6 +286,58 @@ static bool watched_unchanged(struct call *c)
 	return true;
 }
 
+static void run_reply(struct call *c)
+{
+	buf_append_slice(c->out, c->argv[1]);
+}
+
+const struct command forwarded_reply = {
+	.name = "reply",
+	.run = run_reply,
+	.arity = 2,
+	.flags = CMD_LOCAL | CMD_NO_DATA | CMD_NEEDS_TYPES,
+};
+
+bool queued_answer(struct queued **q, struct slice reply)
+{
+	const struct slice words[] = {slice_str(REPLY_WORD), reply};
+	size_t size;
+	struct queued *done = queued_new(
+		&(struct call){
+			.command = &forwarded_reply, .argv = words, .argc = 2},
+		&size);
+
+	if (done == NULL)
+		return false;
+	free(*q);
+	*q = done;
+	return true;
+}
+
+/* It uses state of the event loop, such as the interpreter of scripts, so a
+ * long transaction does not yield within it. If it changes the connection, it
+ * must not run again when the transaction does. */
+static void run_unpaced(struct call *c, struct queued **q)
+{
+	size_t mark = c->out->len;
+
+	coroutine_hold(true);
+	resp_run(c);
+	coroutine_hold(false);
+	if (coroutine_running != NULL)
+		c->txn->work += PACE_UNITS;
+	if (command_stays_here(c->command) && !buf_failed(c->out))
+		(void)queued_answer(
+			q, slice_of(c->out->data + mark, c->out->len - mark));
+}
+
+static bool is_paced(const struct command *command)
+{
+	return command->flags & CMD_NO_DATA ||
+	       (command->flags & (CMD_READ | CMD_WRITE) &&
+		!(command->flags & (CMD_SPREADS | CMD_SCRIPTING)));
+}
+
 static void run_queue(struct call *c)
 {
 	struct resp_conn *conn = c->conn;
@@ -285,9 +353,12 @@ static void run_queue(struct call *c)
 		one.db = conn->queue[i]->db;
 		one.nested = true;
 		one.resp3 = conn->resp3; /* HELLO may have changed it */
-		resp_run(&one);
+		if (is_paced(one.command))
+			resp_run(&one);
+		else
+			run_unpaced(&one, &conn->queue[i]);
 		c->failed = one.failed;
-		if (c->failed == 0 && txn_pace(c->txn))
+		if (c->failed == 0 && txn_pace(c->txn, 1))
 			c->failed = c->txn->failed;
 		if (c->failed == 0 && !call_has_room(c, mark))
 			call_fail(c, err_set(KV_ENOMEM,

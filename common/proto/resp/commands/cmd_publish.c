@@ -11,7 +11,7 @@ struct channels *resp_channels(const struct resp_shared *shared)
 	return shared->first->channels;
 }
 
-void cmd_publish(struct call *c)
+static void cmd_publish(struct call *c)
 {
 	struct resp_shared *shared = c->conn->shared;
 	struct slice channel = c->argv[1], text = c->argv[2];
@@ -44,7 +44,6 @@ static bool may_see(const struct call *c, struct slice channel)
 
 struct listing {
 	const struct call *call;
-	struct buf names;
 	size_t n;
 };
 
@@ -56,13 +55,14 @@ static void list_channel(void *arg, struct slice channel)
 	if (!may_see(c, channel) ||
 	    (c->argc == 3 && !glob_match(c->argv[2], channel, false)))
 		return;
-	resp_bulk(&l->names, channel);
+	resp_bulk(c->out, channel);
 	l->n++;
 }
 
 static void cmd_pubsub_channels(struct call *c)
 {
 	struct listing l = {.call = c};
+	struct buf head = {0};
 
 	if (c->argc > 3) {
 		resp_error(c->out,
@@ -71,8 +71,8 @@ static void cmd_pubsub_channels(struct call *c)
 		return;
 	}
 	channels_each(resp_channels(c->conn->shared), list_channel, &l);
-	resp_array(c->out, l.n);
-	call_append_part(c, &l.names);
+	resp_array(&head, l.n);
+	call_prepend(c, &head);
 }
 
 static void cmd_pubsub_numsub(struct call *c)
@@ -100,29 +100,28 @@ static void cmd_pubsub_numpat(struct call *c)
 #define THIS_NODE "in a cluster, only this node's subscribers count"
 
 static const struct command pubsub_subcommands[] = {
-	COMMAND("pubsub|channels", cmd_pubsub_channels, -2, INSPECTS, 0, 0, 0,
-		"", "pubsub", "2.8.0", "",
+	KEYLESS("pubsub|channels", cmd_pubsub_channels, -2, INSPECTS,
+		GROUP_PUBSUB, "2.8.0", "",
 		"List the channels that have subscribers", THIS_NODE),
-	COMMAND("pubsub|help", cmd_help, 2, CMD_LOADING | CMD_STALE | CMD_LOCAL,
-		0, 0, 0, "", "pubsub", "6.2.0", "", "List the subcommands",
-		NULL),
-	COMMAND("pubsub|numpat", cmd_pubsub_numpat, 2, INSPECTS, 0, 0, 0, "",
-		"pubsub", "2.8.0", "",
-		"Count the patterns that have subscribers", THIS_NODE),
-	COMMAND("pubsub|numsub", cmd_pubsub_numsub, -2, INSPECTS, 0, 0, 0, "",
-		"pubsub", "2.8.0", "", "Count the subscribers of channels",
+	KEYLESS("pubsub|help", cmd_help, 2, CMD_LOADING | CMD_STALE | CMD_LOCAL,
+		GROUP_PUBSUB, "6.2.0", "", "List the subcommands", NULL),
+	KEYLESS("pubsub|numpat", cmd_pubsub_numpat, 2, INSPECTS, GROUP_PUBSUB,
+		"2.8.0", "", "Count the patterns that have subscribers",
 		THIS_NODE),
+	KEYLESS("pubsub|numsub", cmd_pubsub_numsub, -2, INSPECTS, GROUP_PUBSUB,
+		"2.8.0", "", "Count the subscribers of channels", THIS_NODE),
 	COMMANDS_END,
 };
 
 const struct command pubsub_commands[] = {
-	COMMAND("publish", cmd_publish, 3,
-		CMD_PUBSUB | CMD_LOADING | CMD_STALE | CMD_FAST | CMD_MAY_WRITE,
-		0, 0, 0, "", "pubsub", "2.0.0", "",
+	KEYLESS("publish", cmd_publish, 3,
+		CMD_PUBSUB | CMD_LOADING | CMD_STALE | CMD_FAST |
+			CMD_MAY_WRITE | CMD_NO_DATA,
+		GROUP_PUBSUB, "2.0.0", "",
 		"Send a message to a channel's subscribers",
 		"it counts the subscribers of this server and of a Raft "
 		"leader"),
-	CONTAINER("pubsub", -2, "pubsub", "2.8.0", "Subscriptions",
+	CONTAINER("pubsub", -2, GROUP_PUBSUB, "2.8.0", "Subscriptions",
 		  pubsub_subcommands, "shardchannels shardnumsub"),
 	COMMANDS_END,
 };

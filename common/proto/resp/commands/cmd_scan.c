@@ -10,14 +10,12 @@
  *
  * So a scan meets every key that is there from its beginning to its end,
  * exactly once, whatever happens to the others.
- *
- * Both commands work in steps (txn/progress.h), and may pause in the middle of
- * matching one key.
  */
 #include "proto/resp/commands/cmd_lookup.h"
 #include "proto/resp/glob.h"
 #include "proto/resp/resp_conn.h"
 #include "txn/database.h"
+#include "txn/pace.h"
 #include "types/collection.h"
 
 #include <stdlib.h>
@@ -112,13 +110,10 @@ static uint64_t remember(struct scan_cursors *t, struct slice key)
 /* Pattern bytes that are examined in the time of visiting a key. */
 #define GLOB_UNIT 64u
 
-/* A scan under way. */
+/* A scan under way. It appends the keys to the call's output. */
 struct walk {
-	/* Of this run only. */
 	struct call *call;
 	struct slice pattern;
-	uint64_t visited;
-
 	bool has_pattern;
 	bool has_type;
 	enum value_type type;
@@ -126,32 +121,13 @@ struct walk {
 	uint64_t sought; /* a forgotten cursor whose key is being looked for */
 	uint64_t left;	 /* keys that may still be looked at */
 	bool more;	 /* it ended for `left` or for the size */
-	bool matching;	 /* `last` is, as far as `glob` says */
-	struct glob glob;
 	size_t count;
-	struct buf found; /* the keys, as bulk strings */
-	struct buf last;  /* the last key looked at */
+	struct buf last; /* the last key looked at */
 };
 
-static void walk_release(void *state)
-{
-	struct walk *w = state;
-
-	buf_release(&w->found);
-	buf_release(&w->last);
-}
-
-/* Moves on to the key; false: not in this run. */
+/* False: out of memory. */
 static bool visit(struct walk *w, struct slice key)
 {
-	struct txn *t = w->call->txn;
-
-	if (txn_step_is_over(t)) {
-		(void)txn_pause(t);
-		return false;
-	}
-	txn_charge(t, key.len);
-	w->visited++;
 	buf_clear(&w->last);
 	buf_append_slice(&w->last, key);
 	return !buf_failed(&w->last);
@@ -161,54 +137,49 @@ static bool look_at(void *arg, struct slice key)
 {
 	struct walk *w = arg;
 
-	if (!visit(w, key))
-		return false;
-	if (number_of(key) == w->sought)
-		w->sought = 0;
-	return w->sought != 0;
+	if (number_of(key) != w->sought)
+		return true;
+	w->sought = 0;
+	(void)visit(w, key);
+	return false;
 }
 
-/* Adds the last key if it matches; false: not in this run. */
+/* Adds the last key if it matches; false: the transaction has ended. */
 static bool match(struct walk *w)
 {
-	struct txn *t = w->call->txn;
-	enum glob_result result = GLOB_YES;
-	uint64_t cost = 0;
+	enum glob_result result = w->has_pattern ? GLOB_UNFINISHED : GLOB_YES;
+	struct glob glob = {0};
 	struct slice name;
 
 	(void)key_database(buf_slice(&w->last), &name);
-	if (w->has_pattern)
-		result =
-			glob_step(&w->glob, w->pattern, name, false, &cost,
-				  txn_may_suspend(t) ? PROGRESS_STEP * GLOB_UNIT
-						     : UINT64_MAX);
-	t->work += cost / GLOB_UNIT;
-	w->matching = result == GLOB_UNFINISHED;
-	if (w->matching) {
-		(void)txn_pause(t);
-		return false;
+	while (result == GLOB_UNFINISHED) {
+		uint64_t cost = 0;
+
+		result = glob_step(&glob, w->pattern, name, false, &cost,
+				   (uint64_t)PACE_UNITS * GLOB_UNIT);
+		if (txn_pace(w->call->txn, cost / GLOB_UNIT))
+			return false;
 	}
-	w->glob = (struct glob){0};
 	if (result == GLOB_YES) {
-		resp_bulk(&w->found, name);
+		resp_bulk(w->call->out, name);
 		w->count++;
 	}
-	return !buf_failed(&w->found);
+	return true;
 }
 
 static bool take(void *arg, struct slice key)
 {
 	struct walk *w = arg;
-	struct call reply = {.conn = w->call->conn, .out = &w->found};
+	struct call *c = w->call;
 	struct item item = {0};
 
-	w->skips = w->call->db == 0 && key_has_database(key);
-	w->more = !w->skips && (w->left == 0 || !call_has_room(&reply, 0));
+	w->skips = c->db == 0 && key_has_database(key);
+	w->more = !w->skips && (w->left == 0 || !call_has_room(c, c->mark));
 	if (w->more || w->skips)
 		return false;
 	if (w->has_type)
-		txn_here(w->call->txn, &item);
-	if (w->call->txn->paused || !visit(w, key))
+		txn_here(c->txn, &item);
+	if (c->txn->paused || !visit(w, key))
 		return false;
 	w->left--;
 	return (w->has_type && item_type(&item) != w->type) || match(w);
@@ -258,7 +229,6 @@ static bool walk(struct call *c, struct walk *w, struct slice pattern)
 
 	w->call = c;
 	w->pattern = pattern;
-	w->visited = 0;
 	if (w->has_pattern)
 		range.prefix = glob_prefix(
 			slice_of(pattern.data, MIN(pattern.len, KV_KEY_MAX)),
@@ -267,53 +237,47 @@ static bool walk(struct call *c, struct walk *w, struct slice pattern)
 		range.prefix = in_database(c, range.prefix);
 	if (w->sought != 0)
 		r = scan_on(w, &all, look_at);
-	if (r == 0 && w->sought == 0 && (!w->matching || match(w)))
+	if (r == 0 && w->sought == 0)
 		r = take_keys(w, &range);
-	if (buf_failed(&w->found) || buf_failed(&w->last)) {
+	if (buf_failed(&w->last)) {
 		c->txn->paused = false;
 		r = c->txn->failed = txn_no_memory();
 	}
-	if (txn_suspend(c->txn,
-			&(struct suspension){
-				w, sizeof(*w), walk_release, w->found.len,
-				w->sought != 0 ? &all : &range, w->visited}))
-		*w = (struct walk){0};
 	return call_done(c, r) && c->txn->failed == 0 && !c->txn->paused;
 }
 
 void cmd_keys(struct call *c)
 {
 	struct walk w = {.has_pattern = true, .left = UINT64_MAX};
+	struct buf head = {0};
+	bool done = walk(c, &w, c->argv[1]);
 
-	(void)txn_resume(c->txn, &w, sizeof(w));
-	if (walk(c, &w, c->argv[1])) {
-		if (w.more) {
-			resp_error(c->out,
-				   "ERR the keys are over the reply limit of "
-				   "%zu bytes; use SCAN",
-				   call_reply_max(c));
-		} else {
-			resp_array(c->out, w.count);
-			call_append_part(c, &w.found);
-		}
+	if (done && w.more) {
+		c->out->len = c->mark;
+		resp_error(
+			c->out,
+			"ERR the keys are over the reply limit of %zu bytes; "
+			"use SCAN",
+			call_reply_max(c));
+	} else if (done) {
+		resp_array(&head, w.count);
+		call_prepend(c, &head);
 	}
-	walk_release(&w);
+	buf_release(&w.last);
 }
 
 static void reply_page(struct call *c, struct walk *w)
 {
+	char digits[DIGITS_MAX];
+	struct buf head = {0};
 	uint64_t next = 0;
-	struct buf digits = {0};
 
 	if (w->more)
 		next = remember(c->conn->shared->cursors, buf_slice(&w->last));
-	buf_append_u64(&digits, next);
-	resp_array(c->out, 2);
-	resp_bulk(c->out, buf_slice(&digits));
-	resp_array(c->out, w->count);
-	call_append_part(c, &w->found);
-	c->out->failed |= buf_failed(&digits);
-	buf_release(&digits);
+	resp_array(&head, 2);
+	resp_bulk(&head, u64_digits(next, digits));
+	resp_array(&head, w->count);
+	call_prepend(c, &head);
 }
 
 static void begin_page(struct call *c, struct walk *w,
@@ -340,8 +304,7 @@ void cmd_scan(struct call *c)
 
 	if (!call_cursor(c, 1, &number) || !call_scan_options(c, 2, true, &o))
 		return;
-	if (!txn_resume(c->txn, &w, sizeof(w)))
-		begin_page(c, &w, &o, number);
+	begin_page(c, &w, &o, number);
 	if (walk(c, &w, o.pattern)) {
 		if (w.sought == 0)
 			reply_page(c, &w);
@@ -350,5 +313,5 @@ void cmd_scan(struct call *c)
 					   "last key no longer exists; restart "
 					   "the scan with cursor 0");
 	}
-	walk_release(&w);
+	buf_release(&w.last);
 }

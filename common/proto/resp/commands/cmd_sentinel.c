@@ -234,10 +234,10 @@ void resp_announce_master(struct resp_shared *shared, const char *from,
 /* Redis has these only in Sentinel mode. They are about the node that the
  * client is connected to, also in a transaction. */
 #define SENTINEL(name, run, arity, summary)                               \
-	COMMAND("sentinel|" name, run, arity,                             \
+	KEYLESS("sentinel|" name, run, arity,                             \
 		CMD_NOSCRIPT | CMD_LOADING | CMD_STALE | CMD_CONNECTION | \
 			CMD_LOCAL,                                        \
-		0, 0, 0, "", "sentinel", "", "", summary, NULL)
+		GROUP_SENTINEL, "", "", summary, NULL)
 
 static const struct command sentinel_subcommands[] = {
 	SENTINEL("get-master-addr-by-name", cmd_sentinel_address, 3,
@@ -255,7 +255,7 @@ static const struct command sentinel_subcommands[] = {
 };
 
 const struct command sentinel_commands[] = {
-	CONTAINER("sentinel", -2, "sentinel", "", "Leader discovery",
+	CONTAINER("sentinel", -2, GROUP_SENTINEL, "", "Leader discovery",
 		  sentinel_subcommands, ""),
 	COMMANDS_END,
 };

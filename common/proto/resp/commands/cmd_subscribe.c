@@ -7,10 +7,10 @@
  * list of those subscriptions as the tag of its request, and gives it back with
  * each change.
  */
-#include "proto/resp/events.h"
 #include "proto/resp/glob.h"
 #include "proto/resp/resp_conn.h"
 #include "txn/database.h"
+#include "txn/notify.h"
 
 #define KEY_CHANNEL "__keyspace@"
 #define EVENT_CHANNEL "__keyevent@"

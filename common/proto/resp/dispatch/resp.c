@@ -2,9 +2,9 @@
  * resp.c - a connection that speaks RESP: from its bytes to commands that run;
  * see resp.h.
  */
-#include "proto/resp/events.h"
 #include "proto/resp/resp_conn.h"
 #include "proto/resp/script/scripts.h"
+#include "txn/notify.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -19,8 +19,8 @@
 
 static bool is_list(const struct call *c)
 {
-	return c->command->run == cmd_del ||
-	       (c->command->run == cmd_mset && c->argc % 2 != 0);
+	return c->command->flags & CMD_BULK &&
+	       (c->argc - 1) % (size_t)c->command->key_step == 0;
 }
 
 static struct slice encode_ok(uint64_t count, char room[TXN_LIST_REPLY_MAX])
@@ -40,7 +40,7 @@ static struct slice encode_count(uint64_t count, char room[TXN_LIST_REPLY_MAX])
 static struct txn_list command_list(const struct txn_call *base)
 {
 	const struct call *c = &((const struct resp_request *)base)->call;
-	bool deletes = c->command->run == cmd_del;
+	bool deletes = c->command->key_flags & KEY_DELETE;
 
 	return (struct txn_list){
 		.op = deletes ? OP_DELETE : OP_BULK_SET,
@@ -118,7 +118,6 @@ static void run_others(struct resp_request *request, size_t start)
 	const struct ahead_command *next = &a->list[a->next - request->count];
 	struct buf *out = c->out;
 
-	c->txn->indivisible = true;
 	while (request->ran < request->count &&
 	       out->len - start < RUN_REPLY_MAX) {
 		struct resp_counts before = c->conn->shared->counts;
@@ -157,6 +156,29 @@ static void forget_published(struct resp_shared *shared)
 		buf_clear(&shared->published);
 }
 
+/* Before a transaction that may write: sets call.events if the setting asks for
+ * them. False: the call has failed or paused. */
+static bool begin_events(struct call *c)
+{
+	struct resp_shared *server = c->conn->shared->first;
+	unsigned classes = 0;
+	bool stored = capability_has(server->can, CAN_NOTIFY) &&
+		      notify_setting_get(c->txn, &classes);
+
+	if (!call_done(c, c->txn->failed))
+		return false;
+	if (server->notify == NOTIFY_UNKNOWN)
+		server->notify = stored ? NOTIFY_IN_USE : NOTIFY_UNSET;
+	return !stored ||
+	       call_done(c, events_begin(&c->events, c->txn, classes));
+}
+
+void resp_leader_changed(struct resp_shared *shared)
+{
+	if (shared->first->notify == NOTIFY_UNSET)
+		shared->first->notify = NOTIFY_UNKNOWN;
+}
+
 int resp_run_request(struct txn_call *base, struct txn *t, struct buf *out)
 {
 	struct resp_request *request = (struct resp_request *)base;
@@ -165,8 +187,7 @@ int resp_run_request(struct txn_call *base, struct txn *t, struct buf *out)
 	size_t mark = out->len;
 	bool waits = false;
 
-	t->indivisible =
-		c->command->run == cmd_exec || c->conn->attempt.ticket != 0;
+	t->indivisible = c->command->flags & CMD_EXEC;
 	c->txn = t;
 	c->out = out;
 	c->failed = 0;
@@ -174,7 +195,7 @@ int resp_run_request(struct txn_call *base, struct txn *t, struct buf *out)
 	forget_published(c->conn->shared);
 	c->events = NULL;
 	if (!base->traits.reads_only &&
-	    c->conn->shared->first->notify != NOTIFY_UNSET && !events_begin(c))
+	    c->conn->shared->first->notify != NOTIFY_UNSET && !begin_events(c))
 		return c->failed;
 	if (c->conn->attempt.ticket == 0)
 		resp_run(c);
@@ -186,7 +207,7 @@ int resp_run_request(struct txn_call *base, struct txn *t, struct buf *out)
 		return KV_EUNAVAILABLE;
 	}
 	if (c->events != NULL && c->failed == 0)
-		events_end(c);
+		call_done(c, events_end(c->events, t));
 	if (request->silent && !waits)
 		out->len = mark;
 	else if (request->count > 1 && c->failed == 0)
@@ -351,7 +372,7 @@ static bool check_command(struct call *c)
 	}
 	if (command_takes(c->command, c->argc) && c->command->run != NULL)
 		return true;
-	if (c->command->run == cmd_exec)
+	if (c->command->flags & CMD_EXEC)
 		multi_refuse_exec(c);
 	else
 		call_arity_error(c);
@@ -416,6 +437,20 @@ static bool prepare(struct call *c)
 	return true;
 }
 
+/* The error has been written. EXEC ends its transaction, even if refused. */
+static enum feed_result refuse(struct call *c, struct feed *feed)
+{
+	struct resp_conn *conn = c->conn;
+
+	call_count_error(c);
+	if (c->command != NULL && c->command->flags & CMD_EXEC && conn->multi) {
+		multi_discard(conn);
+		watch_forget(conn);
+	}
+	conn->spoilt = conn->spoilt || conn->multi;
+	return local_reply(conn, feed);
+}
+
 enum feed_result resp_start(struct resp_conn *conn, struct feed *feed,
 			    const struct command *command,
 			    const struct slice *words, size_t nwords)
@@ -443,11 +478,8 @@ enum feed_result resp_start(struct resp_conn *conn, struct feed *feed,
 		conn_stop_following(conn);
 	if (!check_command(c) || !conn_may_run(c) || !conn_has_database(c) ||
 	    !conn_takes(c) ||
-	    ((c->db != 0 || c->command->prepare != NULL) && !prepare(c))) {
-		call_count_error(c);
-		conn->spoilt = conn->spoilt || conn->multi;
-		return local_reply(conn, feed);
-	}
+	    ((c->db != 0 || c->command->prepare != NULL) && !prepare(c)))
+		return refuse(c, feed);
 	conn->last = c->command;
 	if (conn->multi && !(c->command->flags & CMD_IN_MULTI)) {
 		multi_queue(c);
@@ -461,13 +493,13 @@ enum feed_result resp_start(struct resp_conn *conn, struct feed *feed,
 	request->base.traits = (struct traits){
 		.reads_only = c->command->flags & CMD_READ,
 		.looks_up = command_looks_up(c->command),
-		.only_publishes = c->command->run == cmd_publish,
+		.only_publishes = command_publishes(c->command),
 	};
 	request->base.list = c->argc > LIST_MIN && c->db == 0 && is_list(c)
 				     ? command_list
 				     : NULL;
 	/* EXEC ends the transaction of the connection, come what may. */
-	request->base.again = c->command->run != cmd_exec;
+	request->base.again = !(c->command->flags & CMD_EXEC);
 	conn->executes = !request->base.again;
 	if (!(c->command->flags & (CMD_READ | CMD_WRITE | CMD_MAY_WRITE)))
 		resp_classify(request);
@@ -536,7 +568,7 @@ static void look_ahead(struct resp_conn *conn, const struct feed *feed)
 	struct ahead_command *c = a->list, *end = c + AHEAD_COMMANDS;
 	struct slice rest = feed->input, *words = a->words;
 	size_t room = AHEAD_WORDS, nkeys = 0;
-	unsigned flags = 0;
+	uint64_t flags = 0;
 
 	for (; c < end && rest.len != 0; c++) {
 		c->used = resp_parse_whole(rest, feed->max, words, room,

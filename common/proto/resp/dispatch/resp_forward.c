@@ -27,7 +27,6 @@
 
 #define WATCH_WORD "KV.WATCH"
 #define EXEC_WORD "KV.EXEC"
-#define REPLY_WORD "KV.REPLY"
 #define DB_WORD "KV.DB"
 #define WAIT_WORD "KV.WAIT"
 
@@ -63,17 +62,17 @@ static struct slice publish_tag(const struct resp_request *request)
 
 struct slice resp_tag(const struct resp_request *request)
 {
-	command_fn *run = request->call.command->run;
+	const struct command *command = request->call.command;
 	const struct resp_conn *conn = request->call.conn;
 	size_t silent = request->silent;
 
-	if (run == cmd_watch)
+	if (command->flags & CMD_WATCH)
 		return slice_of("ws", 1 + silent);
-	if (run == cmd_exec && conn->queue_db != conn->db)
+	if (command->flags & CMD_EXEC && conn->queue_db != conn->db)
 		return slice_of("xds", 2 + silent);
-	if (run == cmd_exec)
+	if (command->flags & CMD_EXEC)
 		return slice_of("xs", 1 + silent);
-	if (run == cmd_publish && !silent &&
+	if (command_publishes(command) && !silent &&
 	    request->call.conn->shared->clustered)
 		return publish_tag(request);
 	return slice_of("s", silent);
@@ -86,9 +85,9 @@ void resp_classify(struct resp_request *request)
 	struct traits *traits = &request->base.traits;
 
 	*traits = (struct traits){.reads_only = true};
-	if (c->command->run == cmd_watch) {
+	if (c->command->flags & CMD_WATCH) {
 		traits->local = conn->multi; /* an error */
-	} else if (c->command->run == cmd_exec) {
+	} else if (c->command->flags & CMD_EXEC) {
 		traits->reads_only = !conn->queue_writes || conn->spoilt;
 		traits->local = !conn->multi || conn->spoilt;
 		traits->queues_search = conn->queue_searches && !traits->local;
@@ -101,10 +100,12 @@ void resp_classify(struct resp_request *request)
 static bool leaves_database(const struct command *command,
 			    const struct slice *words, size_t n)
 {
-	for (size_t i = 3; command->run == cmd_copy && i < n; i++)
+	if (!(command->flags & CMD_OTHER_DB))
+		return false;
+	for (size_t i = 3; i < n; i++)
 		if (word_is(words[i], "db"))
 			return true;
-	return command->run == cmd_move;
+	return command->last_key == command->first_key; /* no target is named */
 }
 
 static enum reach command_reach(const struct command *command,
@@ -120,33 +121,20 @@ static enum reach command_reach(const struct command *command,
 	return leaves_database(command, words, n) ? REACH_ALL : REACH_KEYS;
 }
 
-static void run_reply(struct call *c)
-{
-	buf_append_slice(c->out, c->argv[1]);
-}
-
-/* It has no keys, and reads nothing else of the store either. */
-static bool reaches_nothing(const struct command *command)
-{
-	return command->run == cmd_select || command->run == cmd_ping ||
-	       command->run == cmd_echo || command->run == cmd_publish ||
-	       command->run == run_reply;
-}
-
 enum reach resp_reach(const struct txn_call *base, reach_fn *fn, void *arg)
 {
 	const struct call *c = &((const struct resp_request *)base)->call;
 	const struct resp_conn *conn = c->conn;
 	enum reach reach = REACH_KEYS;
 
-	if (c->command->run != cmd_exec)
+	if (!(c->command->flags & CMD_EXEC))
 		return command_reach(c->command, c->argv, c->argc, fn, arg);
 	for (size_t i = 0; i < conn->nwatched; i++)
 		fn(arg, conn->watched[i].key);
 	for (size_t i = 0; i < conn->nqueued; i++) {
 		const struct queued *q = conn->queue[i];
 
-		if (!reaches_nothing(q->command) &&
+		if (!(q->command->flags & CMD_NO_DATA) &&
 		    command_reach(q->command, q->argv, q->argc, fn, arg) ==
 			    REACH_ALL)
 			reach = REACH_ALL;
@@ -195,7 +183,7 @@ static void encode(const struct txn_call *base, struct buf *out)
 	const struct resp_conn *conn = c->conn;
 	size_t words = 2 + 2 * conn->nwatched;
 
-	if (c->command->run != cmd_exec) {
+	if (!(c->command->flags & CMD_EXEC)) {
 		bool waits = conn->attempt.ticket != 0;
 
 		resp_array(out, count_words(c->db, c->argc) + (waits ? 3 : 0));
@@ -242,20 +230,11 @@ static const struct command forwarded_watch = {
 	.name = "watch",
 	.run = run_watch,
 	.arity = -1,
-	.flags = CMD_READ,
+	.flags = CMD_READ | CMD_EXISTENCE,
 	.first_key = 1,
 	.last_key = -1,
 	.key_step = 1,
-	.key_flags = "RO",
-};
-
-static const struct command forwarded_reply = {
-	.name = "reply",
-	.run = run_reply,
-	.arity = 2,
-	.flags = CMD_LOCAL,
-	.key_flags = "",
-	.group = "",
+	.key_flags = KEY_RO,
 };
 
 /* Runs a queued command that is about the connection now, and leaves its reply
@@ -263,7 +242,6 @@ static const struct command forwarded_reply = {
 static bool run_ahead(struct resp_conn *conn, struct queued **q)
 {
 	struct buf reply = {0};
-	struct slice words[2] = {slice_str(REPLY_WORD)};
 	struct call c = {
 		.out = &reply,
 		.command = (*q)->command,
@@ -272,51 +250,22 @@ static bool run_ahead(struct resp_conn *conn, struct queued **q)
 		.conn = conn,
 		.resp3 = conn->resp3,
 	};
-	struct queued *done;
-	size_t size;
+	bool done;
 
 	resp_run(&c);
-	words[1] = buf_slice(&reply);
-	c = (struct call){
-		.command = &forwarded_reply, .argv = words, .argc = 2};
-	done = buf_failed(&reply) ? NULL : queued_new(&c, &size);
+	done = !buf_failed(&reply) && queued_answer(q, buf_slice(&reply));
 	buf_release(&reply);
-	if (done != NULL) {
-		free(*q);
-		*q = done;
-	}
-	return done != NULL;
+	return done;
 }
 
-/* It is about the connection, or about this node's script cache. */
-static bool stays_here(const struct command *command)
-{
-	return command->flags & CMD_LOCAL &&
-	       (command->flags & CMD_CONNECTION ||
-		strcmp(command->group, "scripting") == 0);
-}
-
-/* Whether it can be repeated, and uses only the transaction. The interpreter of
- * scripts and the results of a search belong to the event loop. */
-static bool is_detachable(const struct command *command)
-{
-	if (command->flags & CMD_LOCAL)
-		return reaches_nothing(command);
-	return !(command->flags & CMD_SPREADS) && command->group != NULL &&
-	       strcmp(command->group, "scripting") != 0;
-}
-
+/* A script or a search alone has limits of its own. */
 bool resp_may_detach(const struct txn_call *base)
 {
-	const struct call *c = &((const struct resp_request *)base)->call;
-	const struct resp_conn *conn = c->conn;
+	const struct command *command =
+		((const struct resp_request *)base)->call.command;
 
-	if (c->command->run != cmd_exec)
-		return is_detachable(c->command);
-	for (size_t i = 0; i < conn->nqueued; i++)
-		if (!is_detachable(conn->queue[i]->command))
-			return false;
-	return true;
+	return !(command->flags & (CMD_LOCAL | CMD_SPREADS | CMD_SCRIPTING)) &&
+	       command != &forwarded_watch;
 }
 
 /* For a clone of a clone, which may itself run again. */
@@ -362,7 +311,7 @@ static bool move_transaction(struct resp_conn *from, struct resp_conn *to,
 	multi_discard(from);
 	watch_forget(from);
 	for (size_t i = 0; i < to->nqueued && whole; i++)
-		if (stays_here(to->queue[i]->command))
+		if (command_stays_here(to->queue[i]->command))
 			whole = run_ahead(from, &to->queue[i]);
 	/* The next command waits until it is known whether a SELECT has run. */
 	from->asked = whole && from->db != db;
@@ -399,7 +348,7 @@ static int run_clone(struct txn_call *base, struct txn *t, struct buf *out)
 	const struct call *c = &((struct resp_request *)base)->call;
 
 	c->conn->rights = t->rights;
-	c->conn->multi = c->command->run == cmd_exec;
+	c->conn->multi = c->command->flags & CMD_EXEC;
 	return resp_run_request(base, t, out);
 }
 
@@ -418,27 +367,14 @@ static void free_clone(struct txn_call *base)
 /* Whether a leader before PROTOCOL_COMMANDS would misunderstand it. */
 static bool is_new(const struct command *command, unsigned db)
 {
-	static const char *const old_groups[] = {
-		"string",     "generic",      "server",
-		"connection", "transactions", "module",
-	};
-
-	if (db != 0 || command->run == cmd_move ||
-	    command->run == cmd_object_encoding ||
-	    command->run == cmd_memory_usage)
-		return true;
-	if (command->group == NULL)
-		return false;
-	for (size_t i = 0; i < sizeof(old_groups) / sizeof(*old_groups); i++)
-		if (strcmp(command->group, old_groups[i]) == 0)
-			return false;
-	return true;
+	return db != 0 || command->flags & CMD_NEEDS_TYPES ||
+	       command->group >= GROUP_FIRST_WITH_TYPES;
 }
 
 static unsigned forward_flags(const struct call *c)
 {
 	bool needs_types =
-		is_new(c->command, c->command->run != cmd_exec ? c->db : 0);
+		is_new(c->command, c->command->flags & CMD_EXEC ? 0 : c->db);
 
 	for (size_t i = 0; i < c->conn->nqueued && !needs_types; i++)
 		needs_types = is_new(c->conn->queue[i]->command,
@@ -477,15 +413,15 @@ struct txn_call *resp_clone(struct txn_call *base, size_t *size)
 	};
 	to->call = (struct call){.conn = &clone->conn, .resp3 = c->resp3};
 	to->silent = ((struct resp_request *)base)->silent &&
-		     c->command->run != cmd_watch;
+		     !(c->command->flags & CMD_WATCH);
 	clone->words = queued_new(c, &bytes);
 	*size += sizeof(*clone) + bytes;
 	whole = clone->words != NULL;
-	if (whole && c->command->run == cmd_exec)
+	if (whole && c->command->flags & CMD_EXEC)
 		whole = c->conn->is_clone
 				? copy_transaction(c->conn, &clone->conn, size)
 				: move_transaction(c->conn, &clone->conn, size);
-	else if (whole && c->command->run == cmd_watch)
+	else if (whole && c->command->flags & CMD_WATCH)
 		whole = ask_for_marks(c->conn, clone->words);
 	if (!whole) {
 		free_clone(&to->base);
@@ -494,7 +430,7 @@ struct txn_call *resp_clone(struct txn_call *base, size_t *size)
 	to->call.command = clone->words->command;
 	to->call.argv = clone->words->argv;
 	to->call.argc = clone->words->argc;
-	to->call.db = c->command->run != cmd_watch ? c->db : 0;
+	to->call.db = c->command->flags & CMD_WATCH ? 0 : c->db;
 	to->base.protocol |= forward_flags(&to->call);
 	return &to->base;
 }

@@ -40,19 +40,6 @@ static bool add_script(struct call *c, const struct script_sha *sha,
 
 /* ---- on the client's node ---- */
 
-static bool check_right(struct call *c)
-{
-	const struct rights *rights = c->conn->rights;
-
-	if (rights == NULL || rights->scripts)
-		return true;
-	resp_error(c->out,
-		   "NOPERM this user has no permissions to run the '%s' "
-		   "command; it needs the right 'script'",
-		   c->command->name);
-	return false;
-}
-
 /* Errors are left for the command to report when it runs. */
 static void try_to_add(struct call *c, struct slice text,
 		       enum script_origin origin)
@@ -72,8 +59,6 @@ static void try_to_add(struct call *c, struct slice text,
 
 static bool prepare_eval(struct call *c)
 {
-	if (!check_right(c))
-		return false;
 	try_to_add(c, c->argv[1], SCRIPT_EVALUATED);
 	return true;
 }
@@ -83,8 +68,6 @@ static bool prepare_evalsha(struct call *c)
 	struct resp_shared *shared = c->conn->shared;
 	struct slice text, *words;
 
-	if (!check_right(c))
-		return false;
 	if (!find_script(c, c->argv[1], &text)) {
 		if (!c->conn->multi)
 			refuse_unknown(c);
@@ -107,8 +90,6 @@ static bool prepare_evalsha(struct call *c)
 /* An EVALSHA that is queued after it needs the script now. */
 static bool prepare_load(struct call *c)
 {
-	if (!check_right(c))
-		return false;
 	if (c->conn->multi)
 		try_to_add(c, c->argv[2], SCRIPT_LOADED);
 	return true;
@@ -184,51 +165,50 @@ static void cmd_script_kill(struct call *c)
 }
 
 static const struct command script_subcommands[] = {
-	COMMAND("script|exists", cmd_script_exists, -3,
-		CMD_NOSCRIPT | CMD_LOCAL, 0, 0, 0, "", "scripting", "2.6.0",
-		"request_policy:all_shards response_policy:agg_logical_and",
-		"Return which scripts are in this node's cache", NULL,
-		.prepare = check_right),
-	COMMAND("script|flush", cmd_script_flush, -2, CMD_NOSCRIPT | CMD_LOCAL,
-		0, 0, 0, "", "scripting", "2.6.0",
-		"request_policy:all_nodes response_policy:all_succeeded",
-		"Empty this node's script cache", NULL, .prepare = check_right),
-	COMMAND("script|help", cmd_help, 2, CMD_LOADING | CMD_STALE | CMD_LOCAL,
-		0, 0, 0, "", "scripting", "5.0.0", "", "List the subcommands",
-		NULL),
-	COMMAND("script|kill", cmd_script_kill, 2,
-		CMD_NOSCRIPT | CMD_BUSY | CMD_LOCAL, 0, 0, 0, "", "scripting",
+	KEYLESS("script|exists", cmd_script_exists, -3,
+		CMD_NOSCRIPT | CMD_LOCAL | CMD_SCRIPTING, GROUP_SCRIPTING,
 		"2.6.0",
+		"request_policy:all_shards response_policy:agg_logical_and",
+		"Return which scripts are in this node's cache", NULL),
+	KEYLESS("script|flush", cmd_script_flush, -2,
+		CMD_NOSCRIPT | CMD_LOCAL | CMD_SCRIPTING, GROUP_SCRIPTING,
+		"2.6.0",
+		"request_policy:all_nodes response_policy:all_succeeded",
+		"Empty this node's script cache", NULL),
+	KEYLESS("script|help", cmd_help, 2, CMD_LOADING | CMD_STALE | CMD_LOCAL,
+		GROUP_SCRIPTING, "5.0.0", "", "List the subcommands", NULL),
+	KEYLESS("script|kill", cmd_script_kill, 2,
+		CMD_NOSCRIPT | CMD_BUSY | CMD_LOCAL | CMD_SCRIPTING,
+		GROUP_SCRIPTING, "2.6.0",
 		"request_policy:all_shards response_policy:one_succeeded",
 		"Stop the running script",
-		"always NOTBUSY, because the time limit stops a script",
-		.prepare = check_right),
-	COMMAND("script|load", cmd_script_load, 3,
-		CMD_NOSCRIPT | CMD_STALE | CMD_LOCAL, 0, 0, 0, "", "scripting",
-		"2.6.0",
+		"always NOTBUSY, because the time limit stops a script"),
+	KEYLESS("script|load", cmd_script_load, 3,
+		CMD_NOSCRIPT | CMD_STALE | CMD_LOCAL | CMD_SCRIPTING,
+		GROUP_SCRIPTING, "2.6.0",
 		"request_policy:all_nodes response_policy:all_succeeded",
 		"Add a script to this node's cache", NULL,
 		.prepare = prepare_load),
 	COMMANDS_END,
 };
 
-#define EVAL(name, run, prepare_, flags, key_flags, since, summary)        \
-	COMMAND(name, run, -3,                                             \
-		(flags) | CMD_NOSCRIPT | CMD_STALE | CMD_SKIP_MONITOR |    \
-			CMD_OPTIONAL_KEYS,                                 \
-		0, 0, 0, key_flags, "scripting", since, "", summary, NULL, \
+#define EVAL(name, run, prepare_, flags, key_flags, since, summary)            \
+	COMMAND(name, run, -3,                                                 \
+		(flags) | CMD_NOSCRIPT | CMD_STALE | CMD_SKIP_MONITOR |        \
+			CMD_OPTIONAL_KEYS | CMD_SCRIPTING,                     \
+		0, 0, 0, key_flags, GROUP_SCRIPTING, since, "", summary, NULL, \
 		.keys_counted_at = 2, .prepare = (prepare_))
 
 const struct command script_commands[] = {
-	EVAL("eval", cmd_eval, prepare_eval, CMD_MAY_WRITE, "RW access update",
+	EVAL("eval", cmd_eval, prepare_eval, CMD_MAY_WRITE, RW_ACCESS_UPDATE,
 	     "2.6.0", "Run a Lua script"),
-	EVAL("eval_ro", cmd_eval, prepare_eval, CMD_READ, "RO access", "7.0.0",
+	EVAL("eval_ro", cmd_eval, prepare_eval, CMD_READ, RO_ACCESS, "7.0.0",
 	     "Run a Lua script that only reads"),
 	EVAL("evalsha", refuse_unknown, prepare_evalsha, CMD_MAY_WRITE,
-	     "RW access update", "2.6.0", "Run a cached Lua script"),
-	EVAL("evalsha_ro", refuse_unknown, prepare_evalsha, CMD_READ,
-	     "RO access", "7.0.0", "Run a cached Lua script that only reads"),
-	CONTAINER("script", -2, "scripting", "2.6.0", "Manage the script cache",
-		  script_subcommands, "debug"),
+	     RW_ACCESS_UPDATE, "2.6.0", "Run a cached Lua script"),
+	EVAL("evalsha_ro", refuse_unknown, prepare_evalsha, CMD_READ, RO_ACCESS,
+	     "7.0.0", "Run a cached Lua script that only reads"),
+	CONTAINER("script", -2, GROUP_SCRIPTING, "2.6.0",
+		  "Manage the script cache", script_subcommands, "debug"),
 	COMMANDS_END,
 };

@@ -3,6 +3,8 @@
  */
 #include "proto/resp/script/eval.h"
 
+#include "proto/resp/resp_reply.h"
+
 #include <math.h>
 
 #define DEPTH_MAX 1000
@@ -46,15 +48,6 @@ bool script_get_field(lua_State *lua, const char *name, int type)
 
 static void push_value(lua_State *lua, struct slice *rest);
 
-/* Also skips the line end after the bytes. */
-static struct slice take_bytes(struct slice *rest, size_t len)
-{
-	struct slice bytes = slice_of(rest->data, len);
-
-	*rest = slice_of(rest->data + len + 2, rest->len - len - 2);
-	return bytes;
-}
-
 static void push_aggregate(lua_State *lua, struct slice *rest, char type, int n)
 {
 	luaL_checkstack(lua, LEVEL_SLOTS, "the reply is nested too deeply");
@@ -84,49 +77,34 @@ static void push_verbatim(lua_State *lua, struct slice text)
 	wrap(lua, "verbatim_string");
 }
 
-/* A reply whose first line is a number. */
-static void push_counted(lua_State *lua, struct slice *rest, char type,
-			 long long n)
-{
-	if (type == ':')
-		lua_pushnumber(lua, (double)n);
-	else if (n < 0)
-		lua_pushboolean(lua, false);
-	else if (type == '$')
-		lua_pushlstring(lua, take_bytes(rest, (size_t)n).data,
-				(size_t)n);
-	else if (type == '=')
-		push_verbatim(lua, take_bytes(rest, (size_t)n));
-	else
-		push_aggregate(lua, rest, type, (int)n);
-}
-
 static void push_value(lua_State *lua, struct slice *rest)
 {
-	const char *end = memchr(rest->data, '\r', rest->len);
-	struct slice line = take_bytes(rest, (size_t)(end - rest->data));
-	struct slice text = slice_of(line.data + 1, line.len - 1);
+	struct resp_reply r;
+	ssize_t len = resp_reply_take_head(*rest, &r);
 
-	switch (line.data[0]) {
-	case '+':
-		script_push_field(lua, "ok", text);
-		break;
-	case '-':
-		script_push_field(lua, "err", text);
-		break;
-	case '_':
+	if (len <= 0) {
+		luaL_error(lua, "the command's reply is not valid RESP");
+		return;
+	}
+	*rest = slice_of(rest->data + len, rest->len - (size_t)len);
+	if (r.type == '_') {
 		lua_pushnil(lua);
-		break;
-	case '#':
-		lua_pushboolean(lua, text.data[0] == 't');
-		break;
-	case ',':
-		lua_pushnumber(lua, strtod(text.data, NULL));
+	} else if (r.null || r.type == '#') {
+		lua_pushboolean(lua, !r.null && r.text.data[0] == 't');
+	} else if (r.type == '+' || r.type == '-') {
+		script_push_field(lua, r.type == '+' ? "ok" : "err", r.text);
+	} else if (r.type == ':') {
+		lua_pushnumber(lua, (double)r.number);
+	} else if (r.type == ',') {
+		lua_pushnumber(lua, strtod(r.text.data, NULL));
 		wrap(lua, "double");
-		break;
-	default:
-		push_counted(lua, rest, line.data[0],
-			     strtoll(text.data, NULL, 10));
+	} else if (r.type == '$') {
+		lua_pushlstring(lua, r.text.data, r.text.len);
+	} else if (r.type == '=') {
+		push_verbatim(lua, r.text);
+	} else {
+		push_aggregate(lua, rest, r.type,
+			       (int)(r.type == '%' ? r.number / 2 : r.number));
 	}
 }
 

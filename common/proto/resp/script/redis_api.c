@@ -189,7 +189,7 @@ static void run_command(lua_State *lua, struct eval *e)
 	e->ran = false;
 	if (why != NULL)
 		resp_error(c.out, "ERR %s", why);
-	else if (strcmp(c.command->name, "select") == 0)
+	else if (c.command->flags & CMD_SELECTS)
 		select_database(e, &c);
 	else if ((e->ran = conn_may_run(&c)))
 		resp_run_nested(&c);
@@ -235,7 +235,8 @@ static bool may_use_keys(struct call *c)
 {
 	const struct rights *rights = c->txn->rights;
 	bool writes = c->command->flags & CMD_WRITE;
-	bool reads = !writes || strstr(c->command->key_flags, "access") != NULL;
+	bool reads = !writes ||
+		     c->command->key_flags & KEY_SPECS(KEY_ACCESS, KEY_ACCESS);
 
 	for (size_t i = 0; rights != NULL && (i = call_next_key(c, i)) != 0;) {
 		struct slice key = c->argv[i];
@@ -376,9 +377,9 @@ static int redis_log(lua_State *lua)
 			lua,
 			"ERR First argument must be a number (log level).");
 	level = trunc(lua_tonumber(lua, 1));
-	if (!(level >= LOG_DEBUG && level <= LOG_WARNING))
+	if (!(level >= (int)LOG_DEBUG && level <= (int)LOG_WARNING))
 		return raise_error(lua, "ERR Invalid debug level.");
-	if (level < LOG_NOTICE)
+	if (level < (int)LOG_NOTICE)
 		return 0;
 	luaL_buffinit(lua, &text);
 	for (int i = 2; i <= n; i++) {
@@ -411,7 +412,7 @@ static int redis_set_repl(lua_State *lua)
 		return raise_error(
 			lua, "ERR redis.set_repl() requires two arguments.");
 	flags = trunc(lua_tonumber(lua, 1));
-	if (!(flags >= REPL_NONE && flags <= REPL_ALL))
+	if (!(flags >= (int)REPL_NONE && flags <= (int)REPL_ALL))
 		return raise_error(
 			lua, "ERR Invalid replication flags. Use REPL_AOF, "
 			     "REPL_REPLICA, REPL_ALL or REPL_NONE.");

@@ -8,6 +8,7 @@
  */
 #include "proto/resp/script/eval.h"
 
+#include "base/clock.h"
 #include "txn/interrupt.h"
 
 #include <sys/param.h>
@@ -20,7 +21,8 @@
 
 static _Thread_local struct {
 	bool counted;
-	uint64_t spent_ns;
+	uint64_t spent_ns; /* of short scripts, only their CPU time */
+	uint64_t elapsed_ns;
 } iteration;
 
 struct scripts *scripts_of(struct resp_shared *shared)
@@ -97,7 +99,7 @@ static uint64_t slice_ns(const struct scripts *s)
 void scripts_end_iteration(void)
 {
 	iteration.counted = true;
-	iteration.spent_ns = 0;
+	iteration.spent_ns = iteration.elapsed_ns = 0;
 }
 
 bool scripts_should_yield(const struct scripts *scripts)
@@ -105,10 +107,19 @@ bool scripts_should_yield(const struct scripts *scripts)
 	return iteration.spent_ns >= slice_ns(scripts);
 }
 
+/* On a busy machine, many short scripts could outlast the election timeout. */
+static uint64_t charged_ns(const struct scripts *s)
+{
+	return s->options.election_ms != 0 && scripts_should_yield(s)
+		       ? MAX(iteration.spent_ns, iteration.elapsed_ns)
+		       : iteration.spent_ns;
+}
+
 int scripts_run(struct eval *e, lua_CFunction fn)
 {
 	struct scripts *s = e->scripts;
 	uint64_t budget = time_max_ns(s) + slice_ns(s);
+	uint64_t charged = charged_ns(s), began = clock_monotonic_ns();
 	struct sandbox_run run = {
 		.fn = fn,
 		.arg = e,
@@ -117,17 +128,19 @@ int scripts_run(struct eval *e, lua_CFunction fn)
 	};
 	int r;
 
-	if (iteration.spent_ns >= budget)
+	if (charged >= budget)
 		return err_set(KV_ETOOBIG,
 			       "consecutive scripts ran for more than %llu ms, "
 			       "and this one was not started; try again with "
 			       "fewer in one transaction",
 			       (unsigned long long)(budget / NS_PER_MS));
-	run.time_ns = MIN(time_max_ns(s), budget - iteration.spent_ns);
+	run.time_ns = MIN(time_max_ns(s), budget - charged);
 	r = sandbox_run(s->sandbox, &run);
 	txn_interrupt = false;
-	if (iteration.counted)
+	if (iteration.counted) {
 		iteration.spent_ns += run.used_ns;
+		iteration.elapsed_ns += clock_monotonic_ns() - began;
+	}
 	buf_clear(&s->reply);
 	buf_trim(&s->reply, REPLY_KEEP);
 	return r;

@@ -212,7 +212,7 @@ static void list_fields(struct call *c, element_fn *write)
 	struct entries all = map_entries(write != write_name);
 	struct collection h;
 
-	if (elements_resume(c) || !open_hash(c, &h))
+	if (!open_hash(c, &h))
 		return;
 	if (write == write_both)
 		resp_map(c->out, h.count, c->resp3);
@@ -264,43 +264,43 @@ static void cmd_hrandfield(struct call *c)
 		elements_random(c, &h, count, &how);
 }
 
-#define READS (CMD_READ | CMD_FAST)
 #define ADDS (CMD_WRITE | CMD_GROWS | CMD_FAST)
-#define HASH(name, run, arity, flags, key_flags, since, tips, summary)      \
-	COMMAND(name, run, arity, flags, 1, 1, 1, key_flags, "hash", since, \
-		tips, summary, NULL)
+#define HASH(name, run, arity, flags, key_flags, since, tips, summary)   \
+	COMMAND(name, run, arity, flags, 1, 1, 1, key_flags, GROUP_HASH, \
+		since, tips, summary, NULL)
 
 const struct command hash_commands[] = {
-	HASH("hdel", cmd_hdel, -3, CMD_WRITE | CMD_FAST, "RW delete", "2.0.0",
-	     "", "Delete fields"),
-	HASH("hexists", cmd_hexists, 3, READS, "RO", "2.0.0", "",
+	HASH("hdel", cmd_hdel, -3, CMD_WRITE | CMD_FAST, RW_DELETE, "2.0.0", "",
+	     "Delete fields"),
+	HASH("hexists", cmd_hexists, 3, LOOKUP, KEY_RO, "2.0.0", "",
 	     "Test whether a field exists"),
-	HASH("hget", cmd_hget, 3, READS, "RO access", "2.0.0", "",
+	HASH("hget", cmd_hget, 3, LOOKUP, RO_ACCESS, "2.0.0", "",
 	     "Return a field's value"),
-	HASH("hgetall", cmd_hgetall, 2, CMD_READ, "RO access", "2.0.0",
+	HASH("hgetall", cmd_hgetall, 2, CMD_READ, RO_ACCESS, "2.0.0",
 	     "nondeterministic_output_order", "Return all fields and values"),
-	HASH("hincrby", cmd_hincrby, 4, ADDS, "RW access update", "2.0.0", "",
+	HASH("hincrby", cmd_hincrby, 4, ADDS, RW_ACCESS_UPDATE, "2.0.0", "",
 	     "Increment a field's integer"),
-	HASH("hincrbyfloat", cmd_hincrbyfloat, 4, ADDS, "RW access update",
+	HASH("hincrbyfloat", cmd_hincrbyfloat, 4, ADDS, RW_ACCESS_UPDATE,
 	     "2.6.0", "", "Increment a field's floating-point number"),
-	HASH("hkeys", cmd_hkeys, 2, CMD_READ, "RO access", "2.0.0",
+	HASH("hkeys", cmd_hkeys, 2, CMD_READ, RO_ACCESS, "2.0.0",
 	     "nondeterministic_output_order", "Return all fields"),
-	HASH("hlen", cmd_hlen, 2, READS, "RO", "2.0.0", "", "Count the fields"),
-	HASH("hmget", cmd_hmget, -3, READS, "RO access", "2.0.0", "",
+	HASH("hlen", cmd_hlen, 2, LOOKUP, KEY_RO, "2.0.0", "",
+	     "Count the fields"),
+	HASH("hmget", cmd_hmget, -3, LOOKUP, RO_ACCESS, "2.0.0", "",
 	     "Return the values of several fields"),
-	HASH("hmset", cmd_hmset, -4, ADDS, "RW update", "2.0.0", "",
+	HASH("hmset", cmd_hmset, -4, ADDS, RW_UPDATE, "2.0.0", "",
 	     "Set fields"),
-	HASH("hrandfield", cmd_hrandfield, -2, CMD_READ, "RO access", "6.2.0",
+	HASH("hrandfield", cmd_hrandfield, -2, CMD_READ, RO_ACCESS, "6.2.0",
 	     "nondeterministic_output", "Return random fields"),
-	HASH("hscan", cmd_hscan, -3, CMD_READ, "RO access", "2.8.0",
+	HASH("hscan", cmd_hscan, -3, CMD_READ, RO_ACCESS, "2.8.0",
 	     "nondeterministic_output", "Iterate over fields and values"),
-	HASH("hset", cmd_hset, -4, ADDS, "RW update", "2.0.0", "",
+	HASH("hset", cmd_hset, -4, ADDS, RW_UPDATE, "2.0.0", "",
 	     "Set fields and count the new ones"),
-	HASH("hsetnx", cmd_hsetnx, 4, ADDS, "RW insert", "2.0.0", "",
+	HASH("hsetnx", cmd_hsetnx, 4, ADDS, RW_INSERT, "2.0.0", "",
 	     "Set a field unless it exists"),
-	HASH("hstrlen", cmd_hstrlen, 3, READS, "RO", "3.2.0", "",
+	HASH("hstrlen", cmd_hstrlen, 3, LOOKUP, KEY_RO, "3.2.0", "",
 	     "Return the length of a field's value"),
-	HASH("hvals", cmd_hvals, 2, CMD_READ, "RO access", "2.0.0",
+	HASH("hvals", cmd_hvals, 2, CMD_READ, RO_ACCESS, "2.0.0",
 	     "nondeterministic_output_order", "Return all values"),
 	COMMANDS_END,
 };

@@ -132,7 +132,7 @@ static void cmd_lrange(struct call *c)
 	struct collection l;
 	uint64_t index, n;
 
-	if (elements_resume(c) || !open_range(c, &l, &index, &n))
+	if (!open_range(c, &l, &index, &n))
 		return;
 	if (index != 0)
 		which = list_from(&l, index, room);
@@ -190,19 +190,19 @@ static void cmd_linsert(struct call *c)
 
 #define ADDS (CMD_WRITE | CMD_GROWS)
 #define WAITS (CMD_WRITE | CMD_BLOCKING | CMD_NOSCRIPT)
-#define POPS "RW access delete"
-#define MOVES POPS "|RW insert"
+#define POPS RW_ACCESS_DELETE
+#define MOVES KEY_SPECS(POPS, RW_INSERT)
 
 /* The keys are words 1 to `last`. */
-#define LIST(name, run, arity, flags, last, key_flags, since, summary)         \
-	COMMAND(name, run, arity, flags, 1, last, 1, key_flags, "list", since, \
-		"", summary, NULL)
+#define LIST(name, run, arity, flags, last, key_flags, since, summary)      \
+	COMMAND(name, run, arity, flags, 1, last, 1, key_flags, GROUP_LIST, \
+		since, "", summary, NULL)
 
 const struct command list_commands[] = {
 	LIST("blmove", cmd_blmove, 6, WAITS | CMD_GROWS, 2, MOVES, "6.2.0",
 	     "Wait for an element and move it to another list"),
 	COMMAND("blmpop", cmd_blmpop, -5, CMD_WRITE | CMD_BLOCKING, 0, 0, 0,
-		POPS, "list", "7.0.0", "",
+		POPS, GROUP_LIST, "7.0.0", "",
 		"Wait for elements in any of several lists and pop them", NULL,
 		.keys_counted_at = 2),
 	LIST("blpop", cmd_blpop, -3, WAITS, -2, POPS, "2.0.0",
@@ -211,40 +211,40 @@ const struct command list_commands[] = {
 	     "Wait for an element and pop it from the tail"),
 	LIST("brpoplpush", cmd_brpoplpush, 4, WAITS | CMD_GROWS, 2, MOVES,
 	     "2.2.0", "Wait for an element and move it from a tail to a head"),
-	LIST("lindex", cmd_lindex, 3, CMD_READ, 1, "RO access", "1.0.0",
+	LIST("lindex", cmd_lindex, 3, CMD_READ, 1, RO_ACCESS, "1.0.0",
 	     "Return the element at an index"),
-	LIST("linsert", cmd_linsert, 5, ADDS, 1, "RW insert", "2.2.0",
+	LIST("linsert", cmd_linsert, 5, ADDS, 1, RW_INSERT, "2.2.0",
 	     "Insert an element before or after another"),
-	LIST("llen", cmd_llen, 2, CMD_READ | CMD_FAST, 1, "RO", "1.0.0",
+	LIST("llen", cmd_llen, 2, LOOKUP, 1, KEY_RO, "1.0.0",
 	     "Count the elements"),
 	LIST("lmove", cmd_lmove, 5, ADDS, 2, MOVES, "6.2.0",
 	     "Move an element to another list"),
-	COMMAND("lmpop", cmd_lmpop, -4, CMD_WRITE, 0, 0, 0, POPS, "list",
+	COMMAND("lmpop", cmd_lmpop, -4, CMD_WRITE, 0, 0, 0, POPS, GROUP_LIST,
 		"7.0.0", "", "Pop elements from the first non-empty list", NULL,
 		.keys_counted_at = 1),
 	LIST("lpop", cmd_lpop, -2, CMD_WRITE | CMD_FAST, 1, POPS, "1.0.0",
 	     "Pop elements from the head"),
-	LIST("lpos", cmd_lpos, -3, CMD_READ, 1, "RO access", "6.0.6",
+	LIST("lpos", cmd_lpos, -3, CMD_READ, 1, RO_ACCESS, "6.0.6",
 	     "Return the indexes of matching elements"),
-	LIST("lpush", cmd_lpush, -3, ADDS | CMD_FAST, 1, "RW insert", "1.0.0",
+	LIST("lpush", cmd_lpush, -3, ADDS | CMD_FAST, 1, RW_INSERT, "1.0.0",
 	     "Prepend elements"),
-	LIST("lpushx", cmd_lpushx, -3, ADDS | CMD_FAST, 1, "RW insert", "2.2.0",
+	LIST("lpushx", cmd_lpushx, -3, ADDS | CMD_FAST, 1, RW_INSERT, "2.2.0",
 	     "Prepend elements if the list exists"),
-	LIST("lrange", cmd_lrange, 4, CMD_READ, 1, "RO access", "1.0.0",
+	LIST("lrange", cmd_lrange, 4, CMD_READ, 1, RO_ACCESS, "1.0.0",
 	     "Return a range of elements"),
-	LIST("lrem", cmd_lrem, 4, CMD_WRITE, 1, "RW delete", "1.0.0",
+	LIST("lrem", cmd_lrem, 4, CMD_WRITE, 1, RW_DELETE, "1.0.0",
 	     "Remove matching elements"),
-	LIST("lset", cmd_lset, 4, ADDS, 1, "RW update", "1.0.0",
+	LIST("lset", cmd_lset, 4, ADDS, 1, RW_UPDATE, "1.0.0",
 	     "Replace the element at an index"),
-	LIST("ltrim", cmd_ltrim, 4, CMD_WRITE, 1, "RW delete", "1.0.0",
+	LIST("ltrim", cmd_ltrim, 4, CMD_WRITE, 1, RW_DELETE, "1.0.0",
 	     "Keep only a range of elements"),
 	LIST("rpop", cmd_rpop, -2, CMD_WRITE | CMD_FAST, 1, POPS, "1.0.0",
 	     "Pop elements from the tail"),
 	LIST("rpoplpush", cmd_rpoplpush, 3, ADDS, 2, MOVES, "1.2.0",
 	     "Move an element from a tail to a head"),
-	LIST("rpush", cmd_rpush, -3, ADDS | CMD_FAST, 1, "RW insert", "1.0.0",
+	LIST("rpush", cmd_rpush, -3, ADDS | CMD_FAST, 1, RW_INSERT, "1.0.0",
 	     "Append elements"),
-	LIST("rpushx", cmd_rpushx, -3, ADDS | CMD_FAST, 1, "RW insert", "2.2.0",
+	LIST("rpushx", cmd_rpushx, -3, ADDS | CMD_FAST, 1, RW_INSERT, "2.2.0",
 	     "Append elements if the list exists"),
 	COMMANDS_END,
 };

@@ -150,7 +150,7 @@ static void cmd_smembers(struct call *c)
 	struct collection set;
 	struct integers found;
 
-	if (elements_resume(c) || !open_set(c, &set))
+	if (!open_set(c, &set))
 		return;
 	found.n = 0;
 	if (set.count <= SORTED_INTEGERS_MAX)
@@ -339,49 +339,48 @@ static void cmd_sintercard(struct call *c)
 		resp_integer(c->out, (int64_t)set_combine(c->txn, &how).n);
 }
 
-#define READS (CMD_READ | CMD_FAST)
 #define REMOVES (CMD_WRITE | CMD_FAST)
 #define STORES (CMD_WRITE | CMD_GROWS)
 #define RANDOM "nondeterministic_output"
 #define UNORDERED "nondeterministic_output_order"
 
 /* Keys from word 1 to word `last`. */
-#define SET(name, arity, flags, last, key_flags, since, tips, summary)         \
-	COMMAND(#name, cmd_##name, arity, flags, 1, last, 1, key_flags, "set", \
-		since, tips, summary, NULL)
+#define SET(name, arity, flags, last, key_flags, since, tips, summary)  \
+	COMMAND(#name, cmd_##name, arity, flags, 1, last, 1, key_flags, \
+		GROUP_SET, since, tips, summary, NULL)
 
 const struct command set_commands[] = {
-	SET(sadd, -3, STORES | CMD_FAST, 1, "RW insert", "1.0.0", "",
+	SET(sadd, -3, STORES | CMD_FAST, 1, RW_INSERT, "1.0.0", "",
 	    "Add members"),
-	SET(scard, 2, READS, 1, "RO", "1.0.0", "", "Count the members"),
-	SET(sdiff, -2, CMD_READ, -1, "RO access", "1.0.0", UNORDERED,
+	SET(scard, 2, LOOKUP, 1, KEY_RO, "1.0.0", "", "Count the members"),
+	SET(sdiff, -2, CMD_READ, -1, RO_ACCESS, "1.0.0", UNORDERED,
 	    "Return the difference of sets"),
-	SET(sdiffstore, -3, STORES, -1, "OW update|RO access", "1.0.0", "",
-	    "Store the difference of sets"),
-	SET(sinter, -2, CMD_READ, -1, "RO access", "1.0.0", UNORDERED,
+	SET(sdiffstore, -3, STORES, -1, KEY_SPECS(OW_UPDATE, RO_ACCESS),
+	    "1.0.0", "", "Store the difference of sets"),
+	SET(sinter, -2, CMD_READ, -1, RO_ACCESS, "1.0.0", UNORDERED,
 	    "Return the intersection of sets"),
-	COMMAND("sintercard", cmd_sintercard, -3, CMD_READ, 0, 0, 0,
-		"RO access", "set", "7.0.0", "",
-		"Count the intersection of sets", NULL, .keys_counted_at = 1),
-	SET(sinterstore, -3, STORES, -1, "RW update|RO access", "1.0.0", "",
-	    "Store the intersection of sets"),
-	SET(sismember, 3, READS, 1, "RO", "1.0.0", "", "Test for a member"),
-	SET(smembers, 2, CMD_READ, 1, "RO access", "1.0.0", UNORDERED,
+	COMMAND("sintercard", cmd_sintercard, -3, CMD_READ, 0, 0, 0, RO_ACCESS,
+		GROUP_SET, "7.0.0", "", "Count the intersection of sets", NULL,
+		.keys_counted_at = 1),
+	SET(sinterstore, -3, STORES, -1, KEY_SPECS(RW_UPDATE, RO_ACCESS),
+	    "1.0.0", "", "Store the intersection of sets"),
+	SET(sismember, 3, LOOKUP, 1, KEY_RO, "1.0.0", "", "Test for a member"),
+	SET(smembers, 2, CMD_READ, 1, RO_ACCESS, "1.0.0", UNORDERED,
 	    "Return all members"),
-	SET(smismember, -3, READS, 1, "RO access", "6.2.0", "",
+	SET(smismember, -3, LOOKUP, 1, RO_ACCESS, "6.2.0", "",
 	    "Test for several members"),
-	SET(smove, 4, REMOVES, 2, "RW access delete|RW insert", "1.0.0", "",
-	    "Move a member to another set"),
-	SET(spop, -2, REMOVES, 1, "RW access delete", "1.0.0", RANDOM,
+	SET(smove, 4, REMOVES, 2, KEY_SPECS(RW_ACCESS_DELETE, RW_INSERT),
+	    "1.0.0", "", "Move a member to another set"),
+	SET(spop, -2, REMOVES, 1, RW_ACCESS_DELETE, "1.0.0", RANDOM,
 	    "Pop random members"),
-	SET(srandmember, -2, CMD_READ, 1, "RO access", "1.0.0", RANDOM,
+	SET(srandmember, -2, CMD_READ, 1, RO_ACCESS, "1.0.0", RANDOM,
 	    "Return random members"),
-	SET(srem, -3, REMOVES, 1, "RW delete", "1.0.0", "", "Delete members"),
-	SET(sscan, -3, CMD_READ, 1, "RO access", "2.8.0", RANDOM,
+	SET(srem, -3, REMOVES, 1, RW_DELETE, "1.0.0", "", "Delete members"),
+	SET(sscan, -3, CMD_READ, 1, RO_ACCESS, "2.8.0", RANDOM,
 	    "Iterate over members"),
-	SET(sunion, -2, CMD_READ, -1, "RO access", "1.0.0", UNORDERED,
+	SET(sunion, -2, CMD_READ, -1, RO_ACCESS, "1.0.0", UNORDERED,
 	    "Return the union of sets"),
-	SET(sunionstore, -3, STORES, -1, "OW update|RO access", "1.0.0", "",
-	    "Store the union of sets"),
+	SET(sunionstore, -3, STORES, -1, KEY_SPECS(OW_UPDATE, RO_ACCESS),
+	    "1.0.0", "", "Store the union of sets"),
 	COMMANDS_END,
 };

@@ -3,7 +3,6 @@
  */
 #include "proto/resp/families.h"
 #include "proto/resp/types/elements.h"
-#include "txn/coroutine.h"
 #include "txn/database.h"
 #include "txn/pace.h"
 #include "types/list.h"
@@ -97,7 +96,7 @@ static bool look_up(struct call *c, struct slice pattern, struct slice element,
 	struct item item;
 
 	*value = element;
-	(void)txn_pace(c->txn);
+	(void)txn_pace(c->txn, 1);
 	if (star == NULL)
 		return word_is(pattern, "#");
 	end = pattern.data + pattern.len;
@@ -147,7 +146,7 @@ static bool read_rows(struct sort *s, struct collection *source, uint64_t first,
 		which = type == TYPE_SET ? map_entries(false) : zset_entries();
 	if (first != 0 && n != 0 &&
 	    !collection_nth(source, &which, first, &which.from))
-		return sequence_damaged(source);
+		return collection_lacks(source);
 	e = rows != NULL && s->rows != NULL ? sequence_read(source, &which, n)
 					    : NULL;
 	if (e == NULL)
@@ -155,7 +154,7 @@ static bool read_rows(struct sort *s, struct collection *source, uint64_t first,
 	for (size_t i = 0; i < n; i++) {
 		struct slice element = e[i].value;
 
-		coroutine_spend(1);
+		(void)txn_pace(s->call->txn, 1);
 		if (type == TYPE_SET)
 			element = map_decode(e[i].name, e[i].value).name;
 		if (type == TYPE_ZSET)
@@ -196,7 +195,8 @@ static int compare_rows(const void *left, const void *right, void *arg)
 		*(struct row *const *)(s->descending ? left : right);
 	int order = (a->number > b->number) - (a->number < b->number);
 
-	coroutine_spend(1);
+	if (txn_pace(s->call->txn, 1))
+		return 0;
 	if (s->alpha)
 		order = a->has_text && b->has_text ? slice_cmp(a->text, b->text)
 						   : a->has_text - b->has_text;
@@ -211,7 +211,7 @@ static bool sort_rows(struct sort *s)
 		struct row *row = s->rows[i];
 
 		row->text = row->element;
-		coroutine_spend(1);
+		(void)txn_pace(s->call->txn, 1);
 		row->has_text = s->by == NULL ||
 				look_up(c, *s->by, row->element, &row->text);
 		if (c->failed != 0 || c->txn->failed != 0 ||
@@ -317,14 +317,15 @@ static void cmd_sort(struct call *c)
 
 #define SORT(name, flags, key_flags, since, summary)                  \
 	COMMAND(name, cmd_sort, -2, (flags) | CMD_DANGEROUS, 1, 1, 1, \
-		key_flags, "generic", since, "", summary,             \
+		key_flags, GROUP_GENERIC, since, "", summary,         \
 		"ALPHA compares bytes, whatever the locale",          \
 		.keys_counted_at = KEYS_OF_SORT)
 
 const struct command sort_commands[] = {
-	SORT("sort", CMD_WRITE | CMD_GROWS, "RO access|RO access|OW update",
-	     "1.0.0", "Sort a list, a set or a sorted set"),
-	SORT("sort_ro", CMD_READ, "RO access|RO access", "7.0.0",
+	SORT("sort", CMD_WRITE | CMD_GROWS,
+	     KEY_SPECS(RO_ACCESS, KEY_SPECS(RO_ACCESS, OW_UPDATE)), "1.0.0",
+	     "Sort a list, a set or a sorted set"),
+	SORT("sort_ro", CMD_READ, KEY_SPECS(RO_ACCESS, RO_ACCESS), "7.0.0",
 	     "Sort without storing the result"),
 	COMMANDS_END,
 };

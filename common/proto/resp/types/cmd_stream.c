@@ -322,13 +322,13 @@ static void cmd_xsetid(struct call *c)
 
 static const struct command xinfo_commands[] = {
 	COMMAND("xinfo|groups", cmd_xinfo_groups, 3, CMD_READ, 2, 2, 1,
-		"RO access", "stream", "5.0.0", "", "List the consumer groups",
-		"a stream has no consumer groups"),
-	COMMAND("xinfo|help", cmd_help, 2, CMD_LOADING | CMD_STALE | CMD_LOCAL,
-		0, 0, 0, "", "stream", "5.0.0", "", "List the subcommands",
+		RO_ACCESS, GROUP_STREAM, "5.0.0", "",
+		"List the consumer groups", "a stream has no consumer groups"),
+	KEYLESS("xinfo|help", cmd_help, 2, CMD_LOADING | CMD_STALE | CMD_LOCAL,
+		GROUP_STREAM, "5.0.0", "", "List the subcommands",
 		"the wording differs from Redis"),
 	COMMAND("xinfo|stream", cmd_xinfo_stream, -3, CMD_READ, 2, 2, 1,
-		"RO access", "stream", "5.0.0", "", "Describe a stream",
+		RO_ACCESS, GROUP_STREAM, "5.0.0", "", "Describe a stream",
 		"radix-tree-keys and radix-tree-nodes count blocks of 100 "
 		"entries"),
 	COMMANDS_END,
@@ -337,29 +337,29 @@ static const struct command xinfo_commands[] = {
 #define ADDS (CMD_WRITE | CMD_GROWS | CMD_FAST)
 #define IN_BLOCKS "with ~, trims in blocks of 100 entries whatever their size"
 #define STREAM(name, run, arity, flags, key_flags, tips, summary, partial) \
-	COMMAND(name, run, arity, flags, 1, 1, 1, key_flags, "stream",     \
+	COMMAND(name, run, arity, flags, 1, 1, 1, key_flags, GROUP_STREAM, \
 		"5.0.0", tips, summary, partial)
 
 const struct command stream_commands[] = {
-	STREAM("xadd", cmd_xadd, -5, ADDS, "RW update",
-	       "nondeterministic_output", "Append an entry", IN_BLOCKS),
-	STREAM("xdel", cmd_xdel, -3, CMD_WRITE | CMD_FAST, "RW delete", "",
+	STREAM("xadd", cmd_xadd, -5, ADDS, RW_UPDATE, "nondeterministic_output",
+	       "Append an entry", IN_BLOCKS),
+	STREAM("xdel", cmd_xdel, -3, CMD_WRITE | CMD_FAST, RW_DELETE, "",
 	       "Delete entries", NULL),
-	CONTAINER("xinfo", -2, "stream", "5.0.0", "Inspect a stream",
+	CONTAINER("xinfo", -2, GROUP_STREAM, "5.0.0", "Inspect a stream",
 		  xinfo_commands, "consumers"),
-	STREAM("xlen", cmd_xlen, 2, CMD_READ | CMD_FAST, "RO", "",
-	       "Count the entries", NULL),
-	STREAM("xrange", cmd_xrange, -4, CMD_READ, "RO access", "",
+	STREAM("xlen", cmd_xlen, 2, LOOKUP, KEY_RO, "", "Count the entries",
+	       NULL),
+	STREAM("xrange", cmd_xrange, -4, CMD_READ, RO_ACCESS, "",
 	       "Return a range of entries", NULL),
 	COMMAND("xread", cmd_xread, -4, CMD_READ | CMD_BLOCKING, 0, 0, 0,
-		"RO access", "stream", "5.0.0", "",
+		RO_ACCESS, GROUP_STREAM, "5.0.0", "",
 		"Return or wait for the entries after given IDs", NULL,
 		.keys_counted_at = KEYS_AFTER_STREAMS),
-	STREAM("xrevrange", cmd_xrevrange, -4, CMD_READ, "RO access", "",
+	STREAM("xrevrange", cmd_xrevrange, -4, CMD_READ, RO_ACCESS, "",
 	       "Return a range of entries, newest first", NULL),
-	STREAM("xsetid", cmd_xsetid, -3, ADDS, "RW update", "",
+	STREAM("xsetid", cmd_xsetid, -3, ADDS, RW_UPDATE, "",
 	       "Set the last ID and the counters", NULL),
-	STREAM("xtrim", cmd_xtrim, -4, CMD_WRITE, "RW delete",
+	STREAM("xtrim", cmd_xtrim, -4, CMD_WRITE, RW_DELETE,
 	       "nondeterministic_output", "Remove the oldest entries",
 	       IN_BLOCKS),
 	COMMANDS_END,

@@ -21,30 +21,12 @@ static void write_entry(struct buf *out, struct slice name, struct slice value,
 		resp_bulk(out, word);
 }
 
-struct inner_listing {
-	struct call *call;
-	uint64_t left;
-};
-
-static bool list_entry(void *arg, struct slice name, struct slice value)
-{
-	struct inner_listing *l = arg;
-
-	write_entry(l->call->out, name, value, l->call->resp3);
-	return --l->left != 0 && elements_have_room(l->call);
-}
-
-/* Appends an array of n entries. Only the end of a reply can be built in steps.
- */
+/* Appends an array of n entries. */
 static void write_entries(struct call *c, struct collection *s,
-			  const struct entries *which, uint64_t n, bool at_end)
+			  const struct entries *which, uint64_t n)
 {
 	resp_array(c->out, n);
-	if (at_end)
-		elements_reply(c, s, which, n, write_entry);
-	else if (n != 0)
-		collection_scan(s, which, list_entry,
-				&(struct inner_listing){c, n});
+	elements_reply(c, s, which, n, write_entry);
 }
 
 /* ---- XRANGE ---- */
@@ -93,8 +75,7 @@ static void range(struct call *c, bool reverse)
 	int64_t count;
 	uint64_t n = 0;
 
-	if (elements_resume(c) ||
-	    !parse_bound(c, reverse ? 3 : 2, true, &first) ||
+	if (!parse_bound(c, reverse ? 3 : 2, true, &first) ||
 	    !parse_bound(c, reverse ? 2 : 3, false, &last) ||
 	    !parse_range_count(c, &count) ||
 	    !call_open(c, &s, c->argv[1], TYPE_STREAM))
@@ -106,7 +87,7 @@ static void range(struct call *c, bool reverse)
 	stream_range(&r, first, last)->reverse = reverse;
 	if (stream_id_cmp(first, last) <= 0)
 		n = collection_count(&s, &r.entries);
-	write_entries(c, &s, &r.entries, MIN(n, (uint64_t)count), true);
+	write_entries(c, &s, &r.entries, MIN(n, (uint64_t)count));
 }
 
 void cmd_xrange(struct call *c)
@@ -265,7 +246,8 @@ static void write_sources(struct call *c, const struct reading *r, size_t ready)
 			resp_array(c->out, 2);
 		resp_key(c->out, s.key);
 		write_entries(c, &s, entries_after(&room, source->after),
-			      source->n, --ready == 0);
+			      source->n);
+		ready--;
 	}
 }
 
@@ -274,7 +256,7 @@ void cmd_xread(struct call *c)
 	struct reading r = {0};
 	size_t ready = 0;
 
-	if (elements_resume(c) || !parse_reading(c, &r))
+	if (!parse_reading(c, &r))
 		return;
 	r.sources = call_alloc(c, r.wait.nkeys * sizeof(*r.sources));
 	if (r.sources == NULL)
@@ -369,8 +351,7 @@ void cmd_xinfo_stream(struct call *c)
 	write_counters(c, &s);
 	if (full) {
 		resp_bulk_str(c->out, "entries");
-		write_entries(c, &s, &(struct entries){0}, MIN(s.count, max),
-			      false);
+		write_entries(c, &s, &(struct entries){0}, MIN(s.count, max));
 		resp_bulk_str(c->out, "groups");
 		resp_array(c->out, 0);
 		return;

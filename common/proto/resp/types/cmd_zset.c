@@ -72,7 +72,7 @@ static struct scored *parse_add(struct call *c, struct add_options *o,
 	*n = (c->argc - at) / 2;
 	list = call_alloc(c, *n * sizeof(*list));
 	for (size_t i = 0; list != NULL && i < *n; i++, at += 2) {
-		if (txn_pace(c->txn))
+		if (txn_pace(c->txn, 1))
 			return NULL;
 		list[i].member = c->argv[at + 1];
 		if (!double_from_text(c->argv[at], &list[i].score)) {
@@ -257,87 +257,87 @@ static void cmd_zrandmember(struct call *c)
 
 #define ZSET(name, arity, flags, key_flags, since, tips, summary)    \
 	COMMAND(#name, cmd_##name, arity, flags, 1, 1, 1, key_flags, \
-		"sorted-set", since, tips, summary, NULL)
+		GROUP_SORTED_SET, since, tips, summary, NULL)
 
 /* Keys from word 1 to word `last`. */
 #define KEYS(name, arity, flags, last, key_flags, since, summary)       \
 	COMMAND(#name, cmd_##name, arity, flags, 1, last, 1, key_flags, \
-		"sorted-set", since, "", summary, NULL)
+		GROUP_SORTED_SET, since, "", summary, NULL)
 
 /* Word `at` is the number of keys that follow. */
 #define COUNTED(name, arity, flags, at, key_flags, since, summary)   \
 	COMMAND(#name, cmd_##name, arity, flags, 0, 0, 0, key_flags, \
-		"sorted-set", since, "", summary, NULL,              \
+		GROUP_SORTED_SET, since, "", summary, NULL,          \
 		.keys_counted_at = (at))
 
-#define STORE(name, since, summary)                                            \
-	COMMAND(#name, cmd_##name, -4, STORES, 1, 1, 1, "OW update|RO access", \
-		"sorted-set", since, "", summary, NULL, .keys_counted_at = 2)
+#define STORE(name, since, summary)                                           \
+	COMMAND(#name, cmd_##name, -4, STORES, 1, 1, 1,                       \
+		KEY_SPECS(OW_UPDATE, RO_ACCESS), GROUP_SORTED_SET, since, "", \
+		summary, NULL, .keys_counted_at = 2)
 
 const struct command zset_commands[] = {
-	COUNTED(bzmpop, -5, CMD_WRITE | CMD_BLOCKING, 2, "RW access delete",
+	COUNTED(bzmpop, -5, CMD_WRITE | CMD_BLOCKING, 2, RW_ACCESS_DELETE,
 		"7.0.0", "Pop from the first non-empty sorted set, or wait"),
-	KEYS(bzpopmax, -3, WAITS, -2, "RW access delete", "5.0.0",
+	KEYS(bzpopmax, -3, WAITS, -2, RW_ACCESS_DELETE, "5.0.0",
 	     "Pop the highest member, or wait"),
-	KEYS(bzpopmin, -3, WAITS, -2, "RW access delete", "5.0.0",
+	KEYS(bzpopmin, -3, WAITS, -2, RW_ACCESS_DELETE, "5.0.0",
 	     "Pop the lowest member, or wait"),
-	ZSET(zadd, -4, ADDS, "RW update", "1.2.0", "",
+	ZSET(zadd, -4, ADDS, RW_UPDATE, "1.2.0", "",
 	     "Add members or update their scores"),
-	ZSET(zcard, 2, READS, "RO", "1.2.0", "", "Count the members"),
-	ZSET(zcount, 4, READS, "RO access", "2.0.0", "",
+	ZSET(zcard, 2, LOOKUP, KEY_RO, "1.2.0", "", "Count the members"),
+	ZSET(zcount, 4, READS, RO_ACCESS, "2.0.0", "",
 	     "Count the members in a range of scores"),
-	COUNTED(zdiff, -3, CMD_READ, 1, "RO access", "6.2.0",
+	COUNTED(zdiff, -3, CMD_READ, 1, RO_ACCESS, "6.2.0",
 		"Return the difference of sorted sets"),
 	STORE(zdiffstore, "6.2.0", "Store the difference of sorted sets"),
-	ZSET(zincrby, 4, ADDS, "RW access update", "1.2.0", "",
+	ZSET(zincrby, 4, ADDS, RW_ACCESS_UPDATE, "1.2.0", "",
 	     "Increment a member's score"),
-	COUNTED(zinter, -3, CMD_READ, 1, "RO access", "6.2.0",
+	COUNTED(zinter, -3, CMD_READ, 1, RO_ACCESS, "6.2.0",
 		"Return the intersection of sorted sets"),
-	COUNTED(zintercard, -3, CMD_READ, 1, "RO access", "7.0.0",
+	COUNTED(zintercard, -3, CMD_READ, 1, RO_ACCESS, "7.0.0",
 		"Count the intersection of sorted sets"),
 	STORE(zinterstore, "2.0.0", "Store the intersection of sorted sets"),
-	ZSET(zlexcount, 4, READS, "RO access", "2.8.9", "",
+	ZSET(zlexcount, 4, READS, RO_ACCESS, "2.8.9", "",
 	     "Count the members in a lexicographic range"),
-	COUNTED(zmpop, -4, CMD_WRITE, 1, "RW access delete", "7.0.0",
+	COUNTED(zmpop, -4, CMD_WRITE, 1, RW_ACCESS_DELETE, "7.0.0",
 		"Pop from the first non-empty sorted set"),
-	ZSET(zmscore, -3, READS, "RO access", "6.2.0", "",
+	ZSET(zmscore, -3, LOOKUP, RO_ACCESS, "6.2.0", "",
 	     "Return the scores of several members"),
-	ZSET(zpopmax, -2, REMOVES, "RW access delete", "5.0.0", "",
+	ZSET(zpopmax, -2, REMOVES, RW_ACCESS_DELETE, "5.0.0", "",
 	     "Pop the highest members"),
-	ZSET(zpopmin, -2, REMOVES, "RW access delete", "5.0.0", "",
+	ZSET(zpopmin, -2, REMOVES, RW_ACCESS_DELETE, "5.0.0", "",
 	     "Pop the lowest members"),
-	ZSET(zrandmember, -2, CMD_READ, "RO access", "6.2.0",
+	ZSET(zrandmember, -2, CMD_READ, RO_ACCESS, "6.2.0",
 	     "nondeterministic_output", "Return random members"),
-	ZSET(zrange, -4, CMD_READ, "RO access", "1.2.0", "",
+	ZSET(zrange, -4, CMD_READ, RO_ACCESS, "1.2.0", "",
 	     "Return a range of members"),
-	ZSET(zrangebylex, -4, CMD_READ, "RO access", "2.8.9", "",
+	ZSET(zrangebylex, -4, CMD_READ, RO_ACCESS, "2.8.9", "",
 	     "Return a lexicographic range"),
-	ZSET(zrangebyscore, -4, CMD_READ, "RO access", "1.0.5", "",
+	ZSET(zrangebyscore, -4, CMD_READ, RO_ACCESS, "1.0.5", "",
 	     "Return a range by score"),
-	KEYS(zrangestore, -5, STORES, 2, "OW update|RO access", "6.2.0",
-	     "Store a range of members"),
-	ZSET(zrank, 3, READS, "RO access", "2.0.0", "",
-	     "Return a member's rank"),
-	ZSET(zrem, -3, REMOVES, "RW delete", "1.2.0", "", "Delete members"),
-	ZSET(zremrangebylex, 4, CMD_WRITE, "RW delete", "2.8.9", "",
+	KEYS(zrangestore, -5, STORES, 2, KEY_SPECS(OW_UPDATE, RO_ACCESS),
+	     "6.2.0", "Store a range of members"),
+	ZSET(zrank, 3, READS, RO_ACCESS, "2.0.0", "", "Return a member's rank"),
+	ZSET(zrem, -3, REMOVES, RW_DELETE, "1.2.0", "", "Delete members"),
+	ZSET(zremrangebylex, 4, CMD_WRITE, RW_DELETE, "2.8.9", "",
 	     "Delete a lexicographic range"),
-	ZSET(zremrangebyrank, 4, CMD_WRITE, "RW delete", "2.0.0", "",
+	ZSET(zremrangebyrank, 4, CMD_WRITE, RW_DELETE, "2.0.0", "",
 	     "Delete a range by rank"),
-	ZSET(zremrangebyscore, 4, CMD_WRITE, "RW delete", "1.2.0", "",
+	ZSET(zremrangebyscore, 4, CMD_WRITE, RW_DELETE, "1.2.0", "",
 	     "Delete a range by score"),
-	ZSET(zrevrange, -4, CMD_READ, "RO access", "1.2.0", "",
+	ZSET(zrevrange, -4, CMD_READ, RO_ACCESS, "1.2.0", "",
 	     "Return a range by rank, highest first"),
-	ZSET(zrevrangebylex, -4, CMD_READ, "RO access", "2.8.9", "",
+	ZSET(zrevrangebylex, -4, CMD_READ, RO_ACCESS, "2.8.9", "",
 	     "Return a lexicographic range, highest first"),
-	ZSET(zrevrangebyscore, -4, CMD_READ, "RO access", "2.2.0", "",
+	ZSET(zrevrangebyscore, -4, CMD_READ, RO_ACCESS, "2.2.0", "",
 	     "Return a range by score, highest first"),
-	ZSET(zrevrank, 3, READS, "RO access", "2.0.0", "",
+	ZSET(zrevrank, 3, READS, RO_ACCESS, "2.0.0", "",
 	     "Return a member's rank from the highest"),
-	ZSET(zscan, -3, CMD_READ, "RO access", "2.8.0",
-	     "nondeterministic_output", "Iterate over members and scores"),
-	ZSET(zscore, 3, READS, "RO access", "1.2.0", "",
+	ZSET(zscan, -3, CMD_READ, RO_ACCESS, "2.8.0", "nondeterministic_output",
+	     "Iterate over members and scores"),
+	ZSET(zscore, 3, LOOKUP, RO_ACCESS, "1.2.0", "",
 	     "Return a member's score"),
-	COUNTED(zunion, -3, CMD_READ, 1, "RO access", "6.2.0",
+	COUNTED(zunion, -3, CMD_READ, 1, RO_ACCESS, "6.2.0",
 		"Return the union of sorted sets"),
 	STORE(zunionstore, "2.0.0", "Store the union of sorted sets"),
 	COMMANDS_END,

@@ -107,7 +107,7 @@ static void combine(struct call *c, enum set_operation operation,
 	} else if (outcome == OUTCOME_STORE) {
 		call_store_members(c, TYPE_ZSET, result);
 	} else {
-		members_sort(result);
+		members_sort(c->txn, result);
 		(void)scored_reply(c, result, scored_form_of(c, with_scores));
 	}
 }

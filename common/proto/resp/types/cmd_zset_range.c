@@ -205,8 +205,7 @@ static void list_range(struct call *c, enum range_kind kind, bool reverse,
 	struct entries which;
 	struct collection z;
 
-	if (elements_resume(c) ||
-	    !parse_selection(c, 2, takes | TAKES_WITHSCORES, &s) ||
+	if (!parse_selection(c, 2, takes | TAKES_WITHSCORES, &s) ||
 	    !open_range(c, c->argv[1], &s, &z, &range))
 		return;
 	which = zset_range_entries(&range);

@@ -5,9 +5,8 @@
 
 #include "proto/resp/glob.h"
 #include "proto/resp/resp_conn.h"
-#include "txn/coroutine.h"
 #include "txn/interrupt.h"
-#include "txn/typed.h"
+#include "txn/pace.h"
 #include "types/map.h"
 
 #include <bsd/stdlib.h>
@@ -57,9 +56,11 @@ void call_stored(struct call *c, struct slice key, enum value_type type,
 		call_deleted(c, key);
 }
 
-static bool has_room(struct call *c, const struct call *reply, size_t mark)
+bool elements_have_room(struct call *c)
 {
-	if (call_has_room(reply, mark))
+	if (txn_pace(c->txn, 1))
+		return false;
+	if (call_has_room(c, c->mark))
 		return true;
 	c->txn->failed =
 		err_set(KV_ETOOBIG,
@@ -69,154 +70,30 @@ static bool has_room(struct call *c, const struct call *reply, size_t mark)
 	return false;
 }
 
-bool elements_have_room(struct call *c)
-{
-	coroutine_spend(1);
-	return has_room(c, c, c->mark);
-}
-
-/* ---- long replies ---- */
-
-struct bound {
-	size_t len;
-	char bytes[ENTRY_NAME_MAX + 1];
-};
-
 struct listing {
-	struct call *call; /* of this run */
-	struct buf *out;
-	element_fn *write;
-	uint64_t left, generation;
-	bool reverse;
-	bool (*skips_value)(struct slice name);
-	struct buf reply; /* of the runs before */
-	struct bound prefix, from, to, last;
-};
-
-static void bound_set(struct bound *b, struct slice name)
-{
-	b->len = name.len;
-	if (name.len != 0)
-		memcpy(b->bytes, name.data, name.len);
-}
-
-static struct slice bound_slice(const struct bound *b)
-{
-	return slice_of(b->bytes, b->len);
-}
-
-static void release(void *state)
-{
-	buf_release(&((struct listing *)state)->reply);
-}
-
-static bool list_entry(void *arg, struct slice name, struct slice value)
-{
-	struct listing *l = arg;
-	struct call *c = l->call;
-	const struct call reply = {.conn = c->conn, .out = l->out};
-
-	if (!has_room(c, &reply, l->out == c->out ? c->mark : 0))
-		return false;
-	l->write(l->out, name, value, c->resp3);
-	bound_set(&l->last, name);
-	return --l->left != 0 && !txn_lookups_pause(c->txn);
-}
-
-/* Narrows the range to the entries after the last one listed. */
-static void advance(struct listing *l)
-{
-	if (l->last.len == 0)
-		return;
-	bound_set(l->reverse ? &l->to : &l->from, bound_slice(&l->last));
-	if (!l->reverse)
-		l->from.bytes[l->from.len++] = '\0';
-}
-
-static void list_step(struct call *c, struct collection *coll,
-		      struct listing *l)
-{
-	const struct entries which = {
-		bound_slice(&l->prefix), bound_slice(&l->from),
-		bound_slice(&l->to), l->reverse, l->skips_value};
-	char room[SUBKEY_HEAD];
-	const struct range all = {.prefix = subkey_prefix(room, l->generation)};
-	uint64_t left = l->left;
-
-	l->call = c;
-	collection_scan(coll, &which, list_entry, l);
-	if (c->txn->paused && l->generation != 0 && txn_may_freeze(c->txn)) {
-		advance(l);
-		if (l->out == c->out)
-			buf_append(&l->reply, c->out->data + c->mark,
-				   c->out->len - c->mark);
-		if (txn_suspend(c->txn,
-				&(struct suspension){l, sizeof(*l), release,
-						     l->reply.len, &all,
-						     left - l->left}))
-			return;
-	}
-	if (c->txn->failed == 0 && l->left != 0)
-		c->txn->failed = err_set(KV_EDAMAGED,
-					 "the collection lacks some elements");
-	if (c->txn->failed == 0)
-		call_append_part(c, &l->reply);
-	release(l);
-}
-
-struct short_listing {
 	struct call *call;
 	element_fn *write;
 	uint64_t left;
 };
 
-static bool list_packed(void *arg, struct slice name, struct slice value)
+static bool write_next(void *arg, struct slice name, struct slice value)
 {
-	struct short_listing *l = arg;
+	struct listing *l = arg;
 
 	l->write(l->call->out, name, value, l->call->resp3);
-	return --l->left != 0;
+	return --l->left != 0 && elements_have_room(l->call);
 }
 
 void elements_reply(struct call *c, struct collection *coll,
 		    const struct entries *which, uint64_t count,
 		    element_fn *write)
 {
-	struct listing l;
+	struct listing l = {c, write, count};
 
-	if (count == 0 || c->txn->failed != 0)
-		return;
-	if (coll->generation == 0) {
-		collection_scan(coll, which, list_packed,
-				&(struct short_listing){c, write, count});
-		return;
-	}
-	l.out = c->out;
-	l.write = write;
-	l.left = count;
-	l.generation = coll->generation;
-	l.reverse = which->reverse;
-	l.skips_value = which->skips_value;
-	buf_init(&l.reply);
-	bound_set(&l.prefix, which->prefix);
-	bound_set(&l.from, which->from);
-	bound_set(&l.to, which->to);
-	l.last.len = 0;
-	list_step(c, coll, &l);
-}
-
-bool elements_resume(struct call *c)
-{
-	struct collection coll;
-	struct listing l;
-
-	if (!txn_resume(c->txn, &l, sizeof(l)))
-		return false;
-	coll = (struct collection){
-		.txn = c->txn, .key = c->argv[1], .generation = l.generation};
-	l.out = &l.reply;
-	list_step(c, &coll, &l);
-	return true;
+	if (l.left != 0)
+		collection_scan(coll, which, write_next, &l);
+	if (l.left != 0)
+		(void)collection_lacks(coll);
 }
 
 /* ---- cursors ---- */
@@ -225,29 +102,30 @@ struct page {
 	struct call *call;
 	const struct map_reply *how;
 	const struct scan_options *options;
-	struct buf found;
 	size_t count;
 };
 
 static bool add_to_page(void *arg, struct slice member, struct slice value)
 {
 	struct page *p = arg;
+	struct buf *out = p->call->out;
 
 	if (!p->options->has_pattern ||
 	    glob_match(p->options->pattern, member, false)) {
-		resp_bulk(&p->found, member);
+		resp_bulk(out, member);
 		if (p->how->value != NULL)
-			p->how->value(&p->found, value, false);
+			p->how->value(out, value, false);
 		p->count += p->how->value != NULL ? 2 : 1;
 	}
-	return p->found.len < REQUEST_PAGE_MAX;
+	return out->len - p->call->mark < REQUEST_PAGE_MAX;
 }
 
 void elements_scan(struct call *c, enum value_type type,
 		   const struct map_reply *how)
 {
 	struct scan_options o = {0};
-	struct page p = {c, how, &o, {0}, 0};
+	struct page p = {c, how, &o, 0};
+	struct buf head = {0};
 	struct collection coll;
 	char digits[DIGITS_MAX];
 	uint64_t cursor;
@@ -258,10 +136,10 @@ void elements_scan(struct call *c, enum value_type type,
 		return;
 	cursor = map_scan(&coll, cursor, MIN(o.count, PROGRESS_TURN),
 			  how->value != NULL, add_to_page, &p);
-	resp_array(c->out, 2);
-	resp_bulk(c->out, u64_digits(cursor, digits));
-	resp_array(c->out, p.count);
-	call_append_part(c, &p.found);
+	resp_array(&head, 2);
+	resp_bulk(&head, u64_digits(cursor, digits));
+	resp_array(&head, p.count);
+	call_prepend(c, &head);
 }
 
 /* ---- random picks ---- */
@@ -324,8 +202,12 @@ struct sample {
 
 static bool take(struct sample *s, struct pair pair)
 {
-	return !txn_is_interrupted(s->call->txn) &&
-	       s->fn(s->arg, pair.name, pair.value) && --s->wanted != 0;
+	if (txn_is_interrupted(s->call->txn) ||
+	    !s->fn(s->arg, pair.name, pair.value))
+		s->wanted = 0;
+	else
+		s->wanted--;
+	return s->wanted != 0;
 }
 
 /* Selection sampling: Knuth's algorithm S. */
@@ -373,10 +255,13 @@ void elements_sample(struct call *c, struct collection *coll, uint64_t count,
 	struct entries all = map_entries(values);
 	struct sample s = {c, values, fn, arg, count, coll->count};
 
-	if (count > coll->count / 8)
-		collection_scan(coll, &all, sample_entry, &s);
-	else
+	if (count <= coll->count / 8) {
 		sample_ranks(&s, coll);
+		return;
+	}
+	collection_scan(coll, &all, sample_entry, &s);
+	if (s.wanted != 0)
+		(void)collection_lacks(coll);
 }
 
 struct picks_reply {

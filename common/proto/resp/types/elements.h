@@ -33,18 +33,11 @@ void call_stored(struct call *c, struct slice key, enum value_type type,
 typedef void element_fn(struct buf *out, struct slice name, struct slice value,
 			bool resp3);
 
-/*
- * Ends the reply with the first `count` of these entries; the caller has
- * written the array's header. A long reply is built in steps from a snapshot,
- * so the command must begin with
- *
- *	if (elements_resume(c))
- *		return;
- */
+/* Appends the first `count` of these entries; the caller has written the
+ * array's header. It fails the call rather than write fewer. */
 void elements_reply(struct call *c, struct collection *coll,
 		    const struct entries *which, uint64_t count,
 		    element_fn *write);
-bool elements_resume(struct call *c);
 
 /* False if the reply has reached its limit; the call has then failed. */
 bool elements_have_room(struct call *c);

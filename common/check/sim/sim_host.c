@@ -1,0 +1,66 @@
+/*
+ * sim_host.c - what a simulated server gets from its machine: time, random
+ * numbers and the cluster secret. See sim_wrap.h.
+ *
+ * Without a current node, clocks and random numbers are the real ones, for the
+ * rest of the program.
+ */
+#include "check/sim/sim_wrap.h"
+
+#include "peer/peer_secret.h"
+#include "script/watchdog.h"
+
+#include <bsd/stdlib.h>
+
+struct sim_node *sim_current;
+
+WRAP(int, clock_gettime, clockid_t id, struct timespec *t)
+{
+	bool wall = id == CLOCK_REALTIME || id == CLOCK_REALTIME_COARSE;
+	uint64_t us;
+
+	if (sim_current == NULL || (!wall && id != CLOCK_MONOTONIC))
+		return __real_clock_gettime(id, t);
+	us = wall ? sim_wall_ms(sim_current) * 1000 : sim_node_us(sim_current);
+	t->tv_sec = (time_t)(us / 1000000);
+	t->tv_nsec = (long)(us % 1000000 * 1000);
+	return 0;
+}
+
+WRAP(void, arc4random_buf, void *bytes, size_t n)
+{
+	if (sim_current == NULL) {
+		__real_arc4random_buf(bytes, n);
+		return;
+	}
+	for (unsigned char *at = bytes; n != 0; n--)
+		*at++ = (unsigned char)sim_draw(sim_current->net, 256);
+}
+
+WRAP(uint32_t, arc4random_uniform, uint32_t n)
+{
+	return sim_current != NULL ? (uint32_t)sim_draw(sim_current->net, n)
+				   : __real_arc4random_uniform(n);
+}
+
+/* Scripts take no time. */
+WRAP(int, watchdog_start, uint64_t ns, watchdog_fn *fn, void *arg)
+{
+	(void)ns;
+	(void)fn;
+	(void)arg;
+	return 0;
+}
+
+WRAP(uint64_t, watchdog_stop, void)
+{
+	return 0;
+}
+
+WRAP(int, peer_secret_read, struct peer_secret *secret, const char *path)
+{
+	if (sim_current == NULL)
+		return __real_peer_secret_read(secret, path);
+	*secret = (struct peer_secret){.len = PEER_SECRET_MIN};
+	return 0;
+}

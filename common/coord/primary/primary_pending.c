@@ -1,0 +1,712 @@
+/*
+ * primary_pending.c - see primary_requests.h.
+ */
+#include "coord/primary/primary_impl.h"
+
+#include "base/bytes.h"
+#include "base/err.h"
+#include "ops/ops.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+/* Bytes of requests that wait or are on their way. */
+#define PENDING_MAX ((size_t)256 << 20)
+#define HEALING_RETRY_MS 500u
+
+/* Where a pending request is to be answered. */
+struct route {
+	struct pending pending;
+	uint64_t attempt; /* names it to the leader; a new one for each retry */
+	uint64_t leader;  /* whom it was sent to; 0: it is carried out here */
+	uint64_t deadline_ms; /* unless it is sent */
+	bool repeats;	      /* it may be asked twice */
+	bool is_lock;	      /* the answer may take its time */
+	bool spreads;	      /* it is to be answered here, */
+	uint64_t index;	      /* PENDING_BEHIND: when this is applied */
+	/* Done once however often it is asked for; and it was asked for before,
+	 * so that nothing but an answer to it says what became of it. */
+	bool once, repeated;
+	bool caught_up; /* it was PENDING_BEHIND, and is answered here */
+	bool final;	/* it is not for this node to find another leader */
+	bool resumes;	/* when it is due it runs here, */
+	uint64_t term;	/* if this is still the term */
+};
+
+static struct route *route(struct pending *w)
+{
+	return (struct route *)w;
+}
+
+static struct primary *primary_of(struct executor *e)
+{
+	return (struct primary *)((char *)e - offsetof(struct coord, exec));
+}
+
+static struct pending *first_in(const struct primary *p, unsigned state)
+{
+	return TAILQ_FIRST(&p->replica.coord.exec.lists[state]);
+}
+
+bool primary_has_pending(const struct primary *p, enum pending_state state)
+{
+	return first_in(p, state) != NULL;
+}
+
+static uint64_t stream_of(struct pending *w)
+{
+	return w->task.req->source.stream;
+}
+
+/* Never 0, which is the forwarding node itself. */
+static uint64_t forward_stream(uint64_t stream)
+{
+	uint64_t tag = (stream >> STREAM_BITS) % ((1u << STREAM_BITS) - 1) + 1;
+
+	return tag << FORWARD_STREAM_SHIFT;
+}
+
+static uint64_t forward_id(struct pending *w)
+{
+	return forward_stream(stream_of(w)) |
+	       route(w)->attempt << STREAM_BITS >> STREAM_BITS;
+}
+
+static void fail(struct pending *w, int code, const char *message)
+{
+	struct reply reply = {.code = code, .message = message};
+
+	if (route(w)->repeated) {
+		reply.code = KV_EUNKNOWN;
+		reply.message =
+			"write outcome unknown: the leader was lost before it "
+			"replied, and no other leader could confirm the write";
+	}
+	pending_finish(w, &reply);
+}
+
+/* A leader that has asked a peer for damaged data retries when the answer comes
+ * or the round ends. Repeating a long read meanwhile would delay that answer
+ * until it timed out. */
+static uint64_t retry_delay_ms(const struct primary *p)
+{
+	return p->core.leads && p->heal.busy && !p->heal.rests
+		       ? HEALING_RETRY_MS
+		       : PRIMARY_RETRY_MS;
+}
+
+/* It is to be retried. Its stream restarts after a delay, once nothing else of
+ * it is under way. */
+static void put_back(struct pending *w)
+{
+	struct primary *p = primary_of(w->executor);
+
+	route(w)->caught_up = route(w)->resumes = false;
+	if (pending_put_back(w) != NULL)
+		p->requests.retry_ms = p->now + retry_delay_ms(p);
+}
+
+/* The one who was asked has answered. */
+static void take_reply(struct pending *w, const struct reply *reply)
+{
+	if (reply->code == KV_EUNAVAILABLE && !route(w)->final &&
+	    primary_of(w->executor)->now < route(w)->deadline_ms) {
+		progress_release(&w->progress);
+		if (w->state != PENDING_MENDS) /* else it waits for more */
+			put_back(w);
+	} else if (reply->code != 0 && route(w)->repeated) {
+		fail(w, reply->code, NULL);
+	} else {
+		pending_finish(w, reply);
+	}
+}
+
+/* ---- out ---- */
+
+/* Here, as this node leads now. Mostly, the reply comes during the call, while
+ * the request is still in use. */
+static void execute_pending(struct primary *p, enum origin from,
+			    struct pending *w)
+{
+	bool mends = w->state == PENDING_MENDS;
+	const struct request *req;
+
+	if (!mends)
+		pending_move(w, PENDING_RUNS);
+	route(w)->leader = 0;
+	req = pending_enter(w, !mends);
+	if (req != NULL)
+		primary_dispatch(p, from, req, pending_on_reply, w);
+	if (pending_leave(w) && w->state == PENDING_RUNS &&
+	    (route(w)->is_lock || w->task.req->op == OP_CLUSTER))
+		pending_move(
+			w, PENDING_SENT); /* later requests may end its wait */
+}
+
+static uint64_t whom_to_ask(const struct primary *p)
+{
+	if (p->core.leads)
+		return admin_hands_over(&p->admin) ? 0 : p->state.id;
+	return p->core.leader != p->state.id ? p->core.leader : 0;
+}
+
+/* Sends the request in its own protocol, after its fencing token and rights. */
+static bool send_request(struct primary *p, struct pending *w)
+{
+	struct frame frame = {.kind = FRAME_FORWARD,
+			      .forward = {forward_id(w), FORWARD_LENGTH}};
+	const struct request_fence fence = {
+		.sender = primary_mix(p->options.seed) | 1,
+		.term = (uint32_t)p->core.term,
+		.epoch = p->requests.epoch,
+	};
+	const struct request *req = w->task.req;
+	unsigned protocol = req->op == OP_COMMAND
+				    ? req->call->protocol & ~FORWARD_FLAGS
+				    : FORWARD_JSON;
+	struct buf body = {0};
+	bool sent;
+
+	if (route(w)->spreads)
+		return primary_send(p, route(w)->leader, &frame);
+	frame.forward.protocol =
+		req->rights != NULL ? FORWARD_LIMITED : protocol;
+	if (primary_protocol(p) >= PROTOCOL_FENCES)
+		fence_wrap(&frame, &fence, &body);
+	if (req->rights != NULL)
+		frame_put_rights(&body, protocol, req->rights->text);
+	if (req->op == OP_COMMAND)
+		req->call->encode(req->call, &body);
+	frame.body = buf_slice(&body);
+	sent = !buf_failed(&body) &&
+	       (req->op == OP_COMMAND
+			? primary_send(p, route(w)->leader, &frame)
+			: primary_send_request(p, route(w)->leader, &frame,
+					       &req->source));
+	buf_release(&body);
+	return sent;
+}
+
+/* Why a command is not to be sent to that leader; NULL: it is. */
+static const struct reply *objection(struct primary *p, struct pending *w,
+				     uint64_t leader)
+{
+	static const struct reply gone = {
+		.code = KV_EUNAVAILABLE,
+		.message = "the connection is closing",
+	};
+	static const struct reply too_old = {
+		.code = KV_EPROTO,
+		.message = "the leader runs an older release, which lacks this "
+			   "command or database; upgrade every node",
+	};
+	const struct request *req = w->task.req;
+	unsigned flags = req->op == OP_COMMAND ? req->call->protocol : 0;
+	const struct handshake *met;
+
+	if (flags & FORWARD_IF_CONNECTED &&
+	    request_presence(req) != CLIENT_CONNECTED)
+		return &gone;
+	if (!(flags & FORWARD_NEEDS_TYPES) || leader == p->state.id ||
+	    primary_protocol(p) >= PROTOCOL_COMMANDS)
+		return NULL;
+	met = primary_handshake_of(p, leader);
+	return met != NULL && met->protocol < PROTOCOL_COMMANDS ? &too_old
+								: NULL;
+}
+
+/* Every request that is not bound to this node starts here, each time. */
+static void forward(struct primary *p, struct pending *w, uint64_t leader)
+{
+	const struct reply *refusal = objection(p, w, leader);
+
+	route(w)->leader = leader;
+	route(w)->attempt = ++p->requests.last_attempt;
+	if (!order_may_start(&w->order))
+		pending_move(w, PENDING_HELD);
+	else if (order_is_overtaken(&w->order))
+		fail(w, KV_EUNAVAILABLE,
+		     "not retried, because a later request of this connection "
+		     "may have taken effect; try again");
+	else if (refusal != NULL)
+		pending_finish(w, refusal);
+	else if (leader == p->state.id)
+		execute_pending(p, FROM_QUEUE, w);
+	else if (send_request(p, w))
+		pending_move(w, PENDING_SENT);
+	else
+		put_back(w);
+}
+
+/* Something may have healed since. */
+static void go_on_here(struct primary *p)
+{
+	struct pending *w, *after;
+
+	for (w = first_in(p, PENDING_MENDS); w != NULL && !primary_is_busy(p);
+	     w = after) {
+		after = TAILQ_NEXT(w, next);
+		execute_pending(p, FROM_QUEUE, w);
+	}
+}
+
+void primary_drain(struct primary *p)
+{
+	struct requests *r = &p->requests;
+	struct pending *w;
+
+	r->at_once = false;
+	r->retry_ms = 0;
+	if (p->phase == PRIMARY_DEAD)
+		return;
+	go_on_here(p);
+	while ((w = first_in(p, PENDING_DEFERRED)) != NULL)
+		pending_make_due(w);
+	while ((w = first_in(p, PENDING_WAITS)) != NULL && r->retry_ms == 0) {
+		uint64_t leader = whom_to_ask(p);
+
+		if (leader != 0)
+			forward(p, w, leader); /* or it is put back */
+		else
+			r->retry_ms = p->now + PRIMARY_RETRY_MS;
+	}
+	if (w == NULL)
+		r->retry_ms = UINT64_MAX;
+}
+
+void primary_catch_up(struct primary *p)
+{
+	struct pending *w, *after;
+
+	for (w = first_in(p, PENDING_BEHIND);
+	     w != NULL && p->store != NULL && !primary_is_busy(p); w = after) {
+		after = TAILQ_NEXT(w, next);
+		if (route(w)->index > store_log_committed(p->store))
+			continue;
+		route(w)->spreads =
+			false; /* if it fails here, the leader may do it */
+		route(w)->caught_up = true;
+		execute_pending(p, FROM_CATCH_UP, w);
+	}
+}
+
+/* A write that changes nothing is not remembered, and would be done when an
+ * old leader comes to it late: so only what always writes. */
+static bool is_done_once(const struct request *req)
+{
+	return req->once.client.len != 0 && !request_has_conditions(req) &&
+	       (req->op == OP_SET || req->op == OP_PUSH ||
+		(req->op == OP_BULK_SET && req->nchanges != 0 &&
+		 req->changes[0].kind == CHANGE_SET));
+}
+
+/* NULL: it has been refused. */
+static struct pending *admit(struct primary *p, const struct request *req,
+			     enum pending_state state, coord_reply_fn *fn,
+			     void *arg)
+{
+	struct executor *e = &p->replica.coord.exec;
+	struct pending *w;
+
+	if (e->bytes - e->largest > PENDING_MAX) {
+		primary_refuse(req, fn, arg, KV_EUNAVAILABLE,
+			       "too many requests are waiting for a leader");
+		return NULL;
+	}
+	w = pending_new(e, sizeof(struct route), req, state, fn, arg);
+	if (w == NULL) {
+		primary_refuse(req, fn, arg, KV_ENOMEM, "out of memory");
+		return NULL;
+	}
+	route(w)->deadline_ms = p->now + p->options.patience_ms;
+	route(w)->repeats =
+		request_traits(req)->reads_only || request_traits(req)->repeats;
+	route(w)->is_lock = op_may_wait(req->op);
+	route(w)->spreads = req->spreads && p->state.loss == 0;
+	route(w)->once = is_done_once(req);
+	return w;
+}
+
+void primary_wait(struct primary *p, const struct request *req,
+		  coord_reply_fn *fn, void *arg)
+{
+	bool alone = !primary_has_pending(p, PENDING_WAITS);
+	struct pending *w = admit(
+		p, req, request_stays(req) ? PENDING_MENDS : PENDING_WAITS, fn,
+		arg);
+
+	if (w == NULL || w->state != PENDING_WAITS)
+		return;
+	if (!order_may_start(&w->order))
+		pending_move(w, PENDING_HELD);
+	else if (alone)
+		primary_drain(p);
+}
+
+/* ---- requests that go on here ---- */
+
+static bool is_bound_here(const struct request *req)
+{
+	return req->source.from_peer || request_is_stale_read(req);
+}
+
+static struct pending *keep(struct executor *e, const struct request *req,
+			    coord_reply_fn *fn, void *arg)
+{
+	struct primary *p = primary_of(e);
+	struct pending *w = pending_of_call(fn, arg);
+
+	if (w == NULL) {
+		w = admit(p, req, PENDING_RUNS, fn, arg);
+		if (w == NULL)
+			return NULL;
+		route(w)->final = is_bound_here(req);
+	}
+	route(w)->resumes = true;
+	route(w)->term = p->core.term;
+	return w;
+}
+
+static struct pending *keep_here(struct primary *p, const struct request *req,
+				 enum pending_state state, coord_reply_fn *fn,
+				 void *arg)
+{
+	struct pending *w = keep(&p->replica.coord.exec, req, fn, arg);
+
+	if (w != NULL)
+		pending_move(w, state);
+	return w;
+}
+
+bool primary_must_queue(const struct primary *p, const struct request *req,
+			coord_reply_fn *fn)
+{
+	const struct order_entry *last;
+
+	if (fn == pending_on_reply)
+		return false; /* it is in the queue, and this is its turn */
+	last = order_last(&p->replica.coord.exec.order, req->source.stream);
+	/* A stale read need not see writes that are in flight. */
+	return last != NULL &&
+	       !(request_is_stale_read(req) && order_may_follow(last));
+}
+
+void primary_queue(struct primary *p, const struct request *req,
+		   coord_reply_fn *fn, void *arg)
+{
+	if (is_bound_here(req))
+		(void)keep_here(p, req, PENDING_HELD, fn, arg);
+	else
+		primary_wait(p, req, fn, arg);
+}
+
+bool primary_defer(struct primary *p, const struct request *req,
+		   coord_reply_fn *fn, void *arg)
+{
+	struct requests *r = &p->requests;
+	struct pending *w = arg;
+
+	if (!req->source.from_peer || !p->core.leads ||
+	    (fn == pending_on_reply && route(w)->deadline_ms <= p->now))
+		return false;
+	w = keep_here(p, req, PENDING_DEFERRED, fn, arg);
+	if (w != NULL)
+		progress_release(&w->progress);
+	r->retry_ms = MIN(r->retry_ms, p->now + retry_delay_ms(p));
+	return true;
+}
+
+static const struct reply lost = {
+	.code = KV_EUNAVAILABLE,
+	.message = "the leader has changed; try again",
+};
+
+static enum origin origin_of(struct pending *w)
+{
+	return route(w)->caught_up ? FROM_CATCH_UP : FROM_QUEUE;
+}
+
+/* Whether only the leader of its term may answer it. */
+static bool needs_leader(struct pending *w)
+{
+	return !w->task.req->stale_ok && !route(w)->caught_up;
+}
+
+/* False: it cannot go on here, and has been answered or put back. */
+static bool may_go_on(struct primary *p, struct pending *w)
+{
+	const struct request_source *source = &w->task.req->source;
+
+	if (!source->from_peer)
+		route(w)->deadline_ms = p->now + p->options.patience_ms;
+	/* Without the link, the peer may have sent later requests elsewhere. */
+	if ((route(w)->term == p->core.term || !needs_leader(w)) &&
+	    (!source->from_peer ||
+	     request_presence(w->task.req) != CLIENT_GONE))
+		return true;
+	take_reply(w, &lost);
+	return false;
+}
+
+static void start(struct pending *w)
+{
+	struct primary *p = primary_of(w->executor);
+	struct requests *r = &p->requests;
+	uint64_t leader = whom_to_ask(p);
+
+	if (route(w)->resumes) {
+		if (may_go_on(p, w))
+			execute_pending(p, origin_of(w), w);
+	} else if (leader != 0) {
+		forward(p, w, leader);
+	} else {
+		pending_move(w, PENDING_WAITS);
+		r->retry_ms = MIN(r->retry_ms, p->now + PRIMARY_RETRY_MS);
+	}
+}
+
+/* Until it commits, a long transaction has had no effect. So a leader that
+ * hands over does not wait for it. */
+static struct store *may_step(struct pending *w)
+{
+	struct primary *p = primary_of(w->executor);
+
+	if (whom_to_ask(p) != p->state.id && !route(w)->caught_up &&
+	    !request_is_stale_read(w->task.req))
+		take_reply(w, &lost);
+	else if (may_go_on(p, w) && !p->core.rising &&
+		 store_log_is_settled(p->store))
+		return p->store;
+	return NULL;
+}
+
+static void conclude(struct pending *w, struct reply *reply)
+{
+	primary_conclude(primary_of(w->executor), origin_of(w), w->task.req,
+			 reply, pending_on_reply, w);
+}
+
+static void apply(struct pending *w)
+{
+	primary_of(w->executor)->requests.blocked =
+		true; /* those that wait for its keys */
+	primary_begin_write(primary_of(w->executor), w->task.req,
+			    pending_on_reply, w);
+}
+
+const struct executor_ops primary_executor_ops = {
+	keep, start, take_reply, may_step, conclude, apply,
+};
+
+void primary_resume_paused(struct coord *c)
+{
+	executor_resume(&c->exec, ((struct primary *)c)->now);
+}
+
+static void cancel_reads(struct primary *p, uint64_t stream)
+{
+	static const enum pending_state states[] = {
+		PENDING_HELD, PENDING_DUE, PENDING_PAUSED, PENDING_BLOCKED,
+		PENDING_LONG};
+	struct pending *w, *after;
+
+	for (size_t i = 0; i < sizeof(states) / sizeof(*states); i++)
+		for (w = first_in(p, states[i]); w != NULL; w = after) {
+			after = TAILQ_NEXT(w, next);
+			if (stream_is_within(stream_of(w), stream) &&
+			    request_traits(w->task.req)->reads_only)
+				fail(w, KV_ETIMEOUT,
+				     "the client has disconnected");
+		}
+}
+
+void primary_hang_up(struct coord *c, uint64_t stream)
+{
+	struct primary *p = (struct primary *)c;
+	struct frame gone = {
+		.kind = FRAME_FORWARD,
+		.forward = {forward_stream(stream), FORWARD_HANG_UP},
+	};
+
+	cancel_reads(p, stream);
+	if (p->store != NULL)
+		store_hang_up(p->store, stream);
+	if (!p->core.leads && p->core.leader != 0 &&
+	    stream % (1u << STREAM_BITS) == 0 &&
+	    primary_protocol(p) >= PROTOCOL_HANG_UP)
+		(void)primary_send(p, p->core.leader, &gone);
+}
+
+/* ---- what becomes of them ---- */
+
+static struct pending *find(struct primary *p, enum pending_state state,
+			    uint64_t id)
+{
+	struct pending *w;
+
+	/* Answers come about in the order of the questions. */
+	for (w = first_in(p, state); w != NULL; w = TAILQ_NEXT(w, next))
+		if (forward_id(w) == id)
+			break;
+	return w;
+}
+
+void primary_forwarded(struct primary *p, const struct frame *f)
+{
+	struct reply reply = {.code = (int)f->forwarded.code};
+	char text[ERR_TEXT_MAX];
+	struct pending *w = find(p, PENDING_SENT, f->forwarded.id);
+
+	if (w == NULL)
+		w = find(p, PENDING_ORPHANED, f->forwarded.id);
+	if (w == NULL || route(w)->leader == 0)
+		return;
+	if (route(w)->spreads && reply.code == 0) {
+		route(w)->index =
+			f->body.len == 8 ? get_le64(f->body.data) : UINT64_MAX;
+		route(w)->deadline_ms = p->now + p->options.patience_ms;
+		order_note_effect(&w->order);
+		pending_move(w, PENDING_BEHIND);
+		return;
+	}
+	if (reply.code == 0)
+		reply.encoded = f->body;
+	snprintf(text, sizeof(text), "%.*s",
+		 reply.code != 0 ? (int)f->body.len : 0, f->body.data);
+	reply.message = text;
+	take_reply(w, &reply);
+}
+
+/* Whether the store itself would refuse the previous request after this one: it
+ * has a lower number of the same client. */
+static bool continues_client(struct pending *w)
+{
+	struct pending *previous = pending_of_entry(order_previous(&w->order));
+
+	return previous != NULL && route(previous)->repeated &&
+	       route(w)->repeated &&
+	       previous->task.req->once.number < w->task.req->once.number &&
+	       slice_eq(previous->task.req->once.client,
+			w->task.req->once.client);
+}
+
+static void orphan(struct primary *p, struct pending *w)
+{
+	route(w)->deadline_ms = p->now + p->options.patience_ms;
+	route(w)->repeated = route(w)->once;
+	if (!route(w)->repeats && !route(w)->once) {
+		pending_move(w, PENDING_ORPHANED);
+		return;
+	}
+	/* It is retried without an answer, so it may have been applied. */
+	if (w->order.writes && !continues_client(w))
+		order_note_effect(&w->order);
+	put_back(w);
+}
+
+void primary_orphan(struct primary *p, uint64_t leader, bool link_lost)
+{
+	struct pending *w, *after;
+
+	p->requests.epoch++;
+	for (w = first_in(p, PENDING_SENT); w != NULL; w = after) {
+		after = TAILQ_NEXT(w, next);
+		if (route(w)->leader == leader)
+			orphan(p, w);
+	}
+	for (w = first_in(p, PENDING_ORPHANED); w != NULL && link_lost;
+	     w = after) {
+		after = TAILQ_NEXT(w, next);
+		if (route(w)->leader == leader)
+			fail(w, KV_EUNKNOWN,
+			     "the leader was lost before it replied: the write "
+			     "may or may not have been applied");
+	}
+}
+
+static void expire(struct primary *p, enum pending_state state, int code,
+		   const char *why)
+{
+	struct pending *w, *after;
+
+	for (w = first_in(p, state); w != NULL; w = after) {
+		after = TAILQ_NEXT(w, next);
+		if (route(w)->deadline_ms <= p->now)
+			fail(w, code, why);
+	}
+}
+
+/* Their last try says why they could not run. */
+static void expire_deferred(struct primary *p)
+{
+	struct pending *w, *after;
+
+	for (w = first_in(p, PENDING_DEFERRED); w != NULL; w = after) {
+		after = TAILQ_NEXT(w, next);
+		if (route(w)->deadline_ms <= p->now)
+			pending_make_due(w);
+	}
+}
+
+void primary_expire_pending(struct primary *p)
+{
+	expire_deferred(p);
+	if (!primary_advances(p))
+		expire(p, PENDING_BEHIND, KV_EUNAVAILABLE,
+		       "this node is too far behind the leader: try again or "
+		       "use another node");
+	expire(p, PENDING_MENDS, KV_EUNAVAILABLE,
+	       "this node is still restoring damaged data: try again or use "
+	       "another node");
+	/* A leader that hands over completes its long write first. */
+	if (!p->core.leads || !primary_advances(p))
+		expire(p, PENDING_WAITS, KV_EUNAVAILABLE,
+		       whom_to_ask(p) != 0
+			       ? "timed out waiting for the leader: try again"
+			       : "no leader was found in time: a majority of "
+				 "the nodes "
+				 "are unreachable or need repair, or a new "
+				 "cluster "
+				 "still waits for all its members");
+	expire(p, PENDING_ORPHANED, KV_EUNKNOWN,
+	       "the leader changed before it replied: the write may or may not "
+	       "have been applied");
+}
+
+static bool may_have_run(struct pending *w)
+{
+	return w->state == PENDING_SENT || w->state == PENDING_ORPHANED ||
+	       w->state == PENDING_RUNS || w->state == PENDING_APPLIES;
+}
+
+void primary_fail_pending(struct primary *p, int code, const char *why)
+{
+	struct pending *w;
+
+	for (unsigned i = 0; i < PENDING_STATES; i++)
+		while ((w = first_in(p, i)) != NULL)
+			/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc) */
+			fail(w, may_have_run(w) ? KV_EUNKNOWN : code, why);
+}
+
+/* Searches too: one that this node gave up would go to the leader. */
+static bool may_wait_long(struct pending *w)
+{
+	return (route(w)->is_lock && w->state == PENDING_SENT) ||
+	       w->task.req->spreads;
+}
+
+void primary_end_lock_waits(struct primary *p)
+{
+	struct pending *w, *after;
+
+	for (unsigned i = 0; i < PENDING_STATES; i++)
+		for (w = first_in(p, i); w != NULL; w = after) {
+			after = TAILQ_NEXT(w, next);
+			if (may_wait_long(w))
+				fail(w, KV_EUNAVAILABLE,
+				     "the server is stopping");
+		}
+}

@@ -1,0 +1,195 @@
+/*
+ * cold.c - pauses a request whose values are not in the page cache.
+ *
+ * A residency check is a system call, which costs as much as a whole GET. So
+ * while all checks succeed, only large items and a sample of the others are
+ * checked. One miss makes every read checked, until HITS_MAX in a row have
+ * succeeded. At any miss rate, about COLD_SAMPLE reads block before that.
+ */
+#include "exec/txn_internal.h"
+#include "ops/ops.h"
+#include "store/memory.h"
+
+#include <sys/param.h>
+
+#define HITS_MAX 16384u
+#define HITS_AT_START 1024u
+
+/* Pages may be evicted again, or be unreadable. After this many fetches the
+ * request blocks. */
+#define FETCHES_MAX 3u
+
+/* Limits of what is fetched because a request names it. */
+#define AHEAD_KEYS PROGRESS_STEP
+#define AHEAD_BYTES ((uint64_t)16 << 20)
+
+static bool is_injected(struct fetcher *f)
+{
+	return f->miss_every != 0 && ++f->checks % f->miss_every == 0;
+}
+
+/* A long scan meets every page of a segment several times, in no order. If the
+ * page cache can keep them all, it reads this much at once. */
+#define SCAN_WINDOW ((uint64_t)64 << 10)
+
+static bool fits_in_memory(const struct store *s)
+{
+	return s->options.memory != NULL &&
+	       segments_used_bytes(&s->segs) < s->options.memory->limit / 2;
+}
+
+/* True if the item is on disk and will be fetched. */
+static bool fetches(struct store_txn *x, location l)
+{
+	struct progress *p = x->txn.progress;
+	const struct segment *seg = store_segment(x->s, l);
+	uint64_t at = location_offset(l), size;
+
+	if (at >= seg->durable || seg->base == NULL)
+		return false;
+	size = MIN(location_size(l), seg->durable - at);
+	if (!is_injected(p->fetcher) && segment_is_resident(seg, at, size))
+		return false;
+	p->fetcher->missed = true;
+	p->fetcher->hits = 0;
+	p->fetcher->skip = 0;
+	/* Every read also checks the segment's header. */
+	if (!segment_is_resident(seg, 0, 1))
+		(void)fetch_add(p, seg, 0, 1);
+	if (x->scans && fits_in_memory(x->s)) {
+		size = MIN(roundup(at + size, SCAN_WINDOW), seg->durable);
+		at -= at % SCAN_WINDOW;
+		size -= at;
+	}
+	return fetch_add(p, seg, at, size);
+}
+
+bool cold_checks_all(const struct fetcher *f)
+{
+	return f->hits < (f->missed ? HITS_MAX : HITS_AT_START);
+}
+
+static void count_check(struct fetcher *f)
+{
+	bool watches = cold_checks_all(f);
+
+	f->skip = watches ? 0 : COLD_SAMPLE - 1;
+	f->hits += watches;
+}
+
+bool cold_check(struct store_txn *x, location l)
+{
+	struct progress *p = x->txn.progress;
+	struct fetcher *f = p->fetcher;
+
+	count_check(f);
+	if (p->fetches >= FETCHES_MAX || !fetches(x, l))
+		return false;
+	if (x->first_cold == 0)
+		x->first_cold = l;
+	x->txn.paused = true;
+	return true;
+}
+
+bool cold_is_likely(const struct store_txn *x)
+{
+	const struct progress *p = x->txn.progress;
+
+	return p != NULL && p->fetcher != NULL && p->fetcher->missed &&
+	       p->fetcher->hits < HITS_MAX;
+}
+
+struct ahead {
+	struct store_txn *x;
+	uint64_t keys, bytes;
+};
+
+static void check_key(void *arg, struct slice key)
+{
+	struct ahead *a = arg;
+	location l;
+
+	if (a->keys++ >= AHEAD_KEYS || a->bytes >= AHEAD_BYTES ||
+	    !key_can_exist(key) || !index_get(a->x->s->keys.index, key, &l))
+		return;
+	if (cold_pauses(a->x, l))
+		a->bytes += location_size(l);
+}
+
+void cold_check_request(struct store_txn *x, const struct request *req)
+{
+	(void)request_reach(req, check_key, &(struct ahead){.x = x});
+}
+
+bool cold_check_writes(struct store_txn *x)
+{
+	const struct write_set *w = &x->txn.writes;
+	struct fetcher *f = x->txn.progress->fetcher;
+	location l;
+
+	if (f == NULL || f->skip-- > 0)
+		return false;
+	count_check(f);
+	for (size_t i = 0; i < MIN(w->n, AHEAD_KEYS); i++)
+		if (keydir_get(&x->s->keys, w->list[i].key, &l) &&
+		    location_has_ttl(l))
+			(void)cold_check(x, l);
+	return x->txn.paused;
+}
+
+/* The requests after this one in a pipeline would each wait in turn. */
+static void fetch_pipeline(struct store_txn *x)
+{
+	const struct hints *h = &x->s->keys.hints;
+	uint64_t bytes = 0;
+	bool after = false;
+	location l;
+
+	for (unsigned i = 0; i < h->n && bytes < AHEAD_BYTES; i++) {
+		if (h->places[i].leaf == NULL ||
+		    !index_at(x->s->keys.index, &h->places[i], &l))
+			continue;
+		if (after && fetches(x, l))
+			bytes += location_size(l);
+		after = after || l == x->first_cold;
+	}
+}
+
+void cold_wait(struct store_txn *x, const struct request *req)
+{
+	if (x->stops_at_miss && req->op != OP_GET)
+		cold_check_request(x, req);
+	fetch_pipeline(x);
+	store_fetch_start(x->txn.progress);
+}
+
+bool store_fetch_key(struct store *s, struct slice key, struct progress *p)
+{
+	struct store_txn x = {.txn.progress = p, .s = s};
+	location l;
+
+	if (p->fetch != NULL && fetch_was_started(p))
+		fetch_drop(p);
+	return keydir_get(&s->keys, key, &l) && cold_pauses(&x, l);
+}
+
+/* A range counts as in memory if this many of its first keys are. */
+#define FETCH_SAMPLE 256u
+
+void store_fetch_range(struct store *s, const struct range *range,
+		       struct slice after, size_t keys, size_t bytes,
+		       struct progress *p)
+{
+	struct range_walk w;
+	size_t read = 0;
+
+	range_first(keydir_index(&s->keys, range->prefix), &w, range, after);
+	for (size_t n = 0; w.inside && n < keys && read < bytes; n++) {
+		if (n == FETCH_SAMPLE && p->fetch == NULL)
+			break;
+		(void)store_fetch_key(s, buf_slice(&w.key), p);
+		read += location_size(index_cursor_location(&w.cursor));
+		range_next(&w);
+	}
+	range_end(&w);
+}

@@ -1,0 +1,157 @@
+/*
+ * commit.c - the changes of a transaction become one record.
+ */
+#include "exec/txn_internal.h"
+#include "segment/prefix_tombstone.h"
+#include "store/access/demand.h"
+#include "store/log/log.h"
+#include "store/memory.h"
+#include "txn/typed.h"
+
+bool change_is_idle(const struct store *s, const struct change *c)
+{
+	location l;
+
+	return c->kind != CHANGE_SET &&
+	       !index_get_near(keydir_index(&s->keys, c->key), c->key, &l) &&
+	       !is_prefix_tombstone(c->key);
+}
+
+/* A deletion of an absent key may still undo an earlier set in the list. */
+static bool may_undo_a_set(const struct store *s, const struct write_set *w)
+{
+	bool after_set = false;
+
+	for (size_t i = 0; i < w->n; i++) {
+		if (after_set && change_is_idle(s, &w->list[i]))
+			return true;
+		after_set = after_set || w->list[i].kind == CHANGE_SET;
+	}
+	return false;
+}
+
+/* Drops deletions of what is not there. A request that may be carried out in
+ * steps is never run again, so its list need not be copied for that. */
+static int drop_idle(struct store_txn *x, const struct request *req)
+{
+	struct write_set *w = &x->txn.writes;
+	size_t n = 0;
+
+	if (w->may_repeat && may_undo_a_set(x->s, w) &&
+	    write_set_deduplicate(w) != 0)
+		return KV_ENOMEM;
+	for (size_t i = 0; i < w->n; i++) {
+		if (!change_is_idle(x->s, &w->list[i])) {
+			if (n++ != i)
+				w->list[n - 1] = w->list[i];
+		} else if (!req->in_steps && write_set_own(w) != 0) {
+			return KV_ENOMEM;
+		}
+	}
+	w->n = n;
+	return 0;
+}
+
+inline int txn_keep_values(struct store_txn *x, struct change *changes,
+			   size_t n)
+{
+	const struct group *g = TAILQ_LAST(&x->s->commit.groups, group_queue);
+	uintptr_t from = g != NULL ? (uintptr_t)g->bytes.data : 0;
+
+	for (size_t i = 0; i < n && from != 0; i++) {
+		struct change *c = &changes[i];
+
+		if ((uintptr_t)c->value.data - from < g->bytes.len)
+			c->value = txn_copy(&x->txn, c->value);
+		if ((uintptr_t)c->vector.data - from < g->bytes.len)
+			c->vector = txn_copy(&x->txn, c->vector);
+	}
+	return x->txn.failed;
+}
+
+int store_admit_types(const struct store *s)
+{
+	if (commit_is_local(s) || s->log->prefixes)
+		return 0;
+	return err_set(KV_EPROTO,
+		       "cannot store a collection or use a numbered database: "
+		       "a member may run an older release; upgrade and start "
+		       "every node");
+}
+
+int dimension_admit(struct store_txn *x, const struct request *req,
+		    struct vector_use use)
+{
+	char *value = txn_alloc(&x->txn, DIMENSION_VALUE_MAX);
+	struct change change;
+	int r;
+
+	if (value == NULL)
+		return txn_no_memory();
+	if (!commit_is_local(x->s) && !x->s->log->prefixes)
+		return dimension_refuse_old_member();
+	/* A refusal may be due to a write that is not durable yet. */
+	txn_depends(x, x->s->commit.applied);
+	r = dimension_check(x->s, req, use);
+	if (r != 0 || !dimension_update(x->s, use, value, &change))
+		return r;
+	return write_set_append(&x->txn.writes, &change);
+}
+
+static int dimension_admit_writes(struct store_txn *x,
+				  const struct request *req)
+{
+	struct vector_use use = {0};
+	int r = vector_use_add(&use, x->txn.writes.list, x->txn.writes.n);
+
+	return r != 0 || use.dims == 0 ? r : dimension_admit(x, req, use);
+}
+
+/* drop_idle() and the accounts need the subkeys that are replaced. */
+static int bring_written(struct store *s, const struct write_set *w)
+{
+	int r = 0;
+
+	for (size_t i = 0; i < w->n && r == 0; i++)
+		if (key_generation(w->list[i].key) != 0)
+			r = demand_generation(s,
+					      key_generation(w->list[i].key));
+	return r;
+}
+
+int txn_do_commit(struct txn *t, const struct request *req, struct reply *reply)
+{
+	struct write_set *w = &t->writes;
+	struct store_txn *x = txn_of(t);
+	struct store *s = x->s;
+	int r;
+
+	if (s->keys.next_expiry_ms != UINT64_MAX && t->progress != NULL &&
+	    cold_check_writes(x))
+		return KV_EUNAVAILABLE;
+	r = t->uses_types ? store_admit_types(s) : 0;
+	if (r == 0 && s->demand != NULL)
+		r = bring_written(s, w);
+	if (r == 0)
+		r = drop_idle(x, req);
+	if (r != 0 || w->n == 0)
+		return r;
+	if (t->has_vectors)
+		r = dimension_admit_writes(x, req);
+	if (r == 0)
+		r = store_admit(s, w->list, w->n);
+	if (r == 0)
+		r = txn_keep_values(x, w->list, w->n);
+	if (r == 0 && req->once.client.len != 0)
+		r = dedup_remember(x, req);
+	if (r == 0 && steps_worth_it(s, req, w->n))
+		return steps_append(s, w->list, w->n, reply);
+	if (r == 0)
+		r = store_append(s, w->list, w->n);
+	if (r != 0)
+		return r;
+	if (reply->version == 0) /* else a fencing token */
+		reply->version = s->commit.version;
+	txn_depends(x, s->commit.appended);
+	return 0;
+}

@@ -1,0 +1,20 @@
+/*
+ * exec.h - runs requests on a store.
+ */
+#ifndef EXEC_EXEC_H
+#define EXEC_EXEC_H
+
+#include "store/store.h"
+
+/* Carries out one request, in a transaction of its own. The reply's slices live
+ * until the next call on this store. Writes are applied at once and durable
+ * later: see reply.after. */
+void store_execute(struct store *s, const struct request *req,
+		   struct reply *reply);
+
+/* The same for a caller that can run a long transaction (long_txn.h). False: it
+ * has turned out to be one, and nothing was done. */
+bool store_execute_short(struct store *s, const struct request *req,
+			 struct reply *reply);
+
+#endif

@@ -1,0 +1,232 @@
+/*
+ * execute.c - a request is carried out: in one transaction, whose changes
+ * become one record.
+ *
+ * Everything happens at once and on one thread, so each request is atomic and
+ * sees all that came before it. What a reply reveals may not be on disk yet:
+ * reply.after says how far the disk must be before anybody may be told.
+ */
+#include "exec/txn_internal.h"
+#include "ops/ops.h"
+#include "store/log/log.h"
+#include "txn/pace.h"
+
+/* A transaction may take this many of the store's steps in place, and this much
+ * time, for values that are large or on disk. */
+#define IN_PLACE_STEPS 4u
+#define IN_PLACE_MS 10u
+
+int store_admit_request(struct store *s, const struct request *req)
+{
+	if (s->health.incomplete)
+		return err_set(KV_ENOMEM, "%s", s->health.why);
+	if (s->log == NULL)
+		return 0;
+	return request_traits(req)->reads_only ? 0 : store_may_append(s);
+}
+
+/* Makes the store ready for the request. */
+static int prepare(struct store *s, const struct request *req)
+{
+	const struct traits *traits = request_traits(req);
+	int r = 0;
+
+	if (!traits->looks_up && !traits->local)
+		steps_finish(s);
+	if (s->health.incomplete && !traits->local)
+		return err_set(KV_ENOMEM, "%s", s->health.why);
+	/* A replicated store may have to take back first what nobody agreed on;
+	 * and writes are the leader's. */
+	if (s->log != NULL) {
+		s->log->no_clock = req->spreads && !req->stale_ok;
+		r = traits->local ? 0 : log_settle(s);
+		if (r == 0 && !traits->reads_only)
+			r = store_may_append(s);
+	} else if (s->ident.registers && !traits->reads_only) {
+		r = err_set(KV_EUNAVAILABLE,
+			    "'%s' belongs to a masterless cluster node and "
+			    "accepts writes only through the cluster",
+			    s->dir);
+	}
+	if (s->keys.expiry_floor != 0 && r == 0 && !s->options.read_only &&
+	    s->keys.expiry_floor > store_now(s))
+		r = expiry_floor_apply(s);
+	if (r == 0 && s->demand != NULL)
+		r = demand_request(s, req);
+	return r;
+}
+
+/* What may pause the request before it runs. */
+static void look_ahead(struct store_txn *x, const struct request *req)
+{
+	struct progress *p = req->progress;
+	struct store *s = x->s;
+
+	x->txn.progress = p;
+	if (p != NULL && p->paused)
+		fetch_drop(p);
+	if (p != NULL && p->spent >= PROGRESS_TURN &&
+	    !request_traits(req)->local && !request_traits(req)->looks_up) {
+		(void)txn_pause(&x->txn);
+		return;
+	}
+	if (s->keys.next_expiry_ms != UINT64_MAX) {
+		uint64_t before = s->commit.appended;
+
+		backlog_prepare(x, req);
+		x->reply->expired = (uint32_t)(s->commit.appended - before);
+		x->txn.version = s->commit.version + 1;
+	}
+	if (p != NULL && req->op == OP_COMMAND &&
+	    req->call->traits.queues_search)
+		search_await_index(x);
+	if (p == NULL || request_may_rerun(req))
+		return;
+	if (!x->txn.paused)
+		cold_check_request(x, req);
+	if (!x->txn.paused)
+		x->txn.progress = NULL;
+}
+
+static void pause_request(struct store_txn *x, const struct request *req)
+{
+	struct progress *p = req->progress;
+
+	if (p->fetch != NULL)
+		cold_wait(x, req);
+	if (x->met != NULL) {
+		backlog_remove_met(x);
+		p->spent += PROGRESS_STEP;
+	}
+	p->paused = true;
+	x->reply->unfinished = x->reply->paused = true;
+}
+
+static bool may_detach(const struct store_txn *x)
+{
+	const struct request *req = x->detachable;
+
+	if (req == NULL || x->s->demand != NULL)
+		return false;
+	/* A follower cannot hold the leader's writes up for a search. */
+	if (req->stale_ok && request_traits(req)->queues_search)
+		return false;
+	if (req->op == OP_COMMAND)
+		return req->call->may_detach != NULL &&
+		       req->call->may_detach(req->call);
+	return (req->op == OP_MGET && !req->reply_strict) ||
+	       ((req->op == OP_SET || req->op == OP_BULK_SET) &&
+		request_has_parts(req));
+}
+
+int txn_do_pace(struct txn *t, uint64_t units)
+{
+	struct store_txn *x = txn_of(t);
+
+	(void)units;
+	if (x->detachable == NULL || t->paused)
+		return x->is_long && t->paused ? KV_EUNAVAILABLE : 0;
+	if (t->paced == 0)
+		x->paced_ms = store_now(x->s);
+	if (t->work < IN_PLACE_STEPS * x->s->options.step &&
+	    store_now(x->s) < x->paced_ms + IN_PLACE_MS)
+		return 0;
+	x->is_long = may_detach(x);
+	x->detachable = NULL;
+	return x->is_long ? txn_pause(t) : 0;
+}
+
+/* A read of many items that misses again would start over for each batch. */
+static bool is_long_and_cold(const struct store_txn *x)
+{
+	const struct progress *p = x->txn.progress;
+
+	return p != NULL && p->fetch != NULL && p->fetches != 0 &&
+	       x->txn.work >= PACE_UNITS && may_detach(x) &&
+	       request_traits(x->detachable)->reads_only;
+}
+
+/* Discards the run of a transaction that has turned out to be long. */
+static void detach(const struct request *req, struct reply *reply)
+{
+	if (reply->raw.len != 0)
+		req->out->len -= reply->raw.len;
+	if (req->progress != NULL)
+		fetch_drop(req->progress);
+	*reply = (struct reply){.op = req->op,
+				.expired = reply->expired,
+				.unfinished = true,
+				.detached = true};
+}
+
+static inline int run(struct store_txn *x, const struct request *req)
+{
+	if (req->in_steps && batch_is_long(x->s, req))
+		return batch_begin(x->s, req, x->reply);
+	return request_run(&x->txn, req, x->reply);
+}
+
+static void execute(struct store *s, const struct request *req,
+		    struct reply *reply, bool may_be_long)
+{
+	struct store_txn x;
+	bool answered = false;
+	int r;
+
+	*reply = (struct reply){.op = req->op};
+	arena_empty(&s->memory);
+	if (s->search != NULL)
+		store_forget_search(s);
+	if (s->demand != NULL && stream_execute(s, req, reply))
+		return;
+	r = prepare(s, req);
+	txn_begin(&x.txn, &store_txn_ops, &s->memory, s->ident.id,
+		  s->commit.version + 1);
+	x.s = s;
+	x.reply = reply;
+	x.stream = req->source.stream;
+	x.backlog_ms = 0;
+	x.met = NULL;
+	x.pinned = NULL;
+	x.first_cold = 0;
+	x.stops_at_miss = x.scans = x.is_long = false;
+	x.detachable = may_be_long ? req : NULL;
+	if (r == 0)
+		look_ahead(&x, req);
+	if (x.txn.paused)
+		r = KV_EUNAVAILABLE;
+	if (r == 0 && req->once.client.len != 0)
+		r = dedup_answered(&x, req, &answered);
+	if (r == 0 && !answered)
+		r = run(&x, req);
+	if (req->once.again && !answered)
+		r = dedup_remember_retry(&x, req, r);
+	txn_end(&x.txn);
+	if (x.txn.work != 0 && req->progress != NULL)
+		req->progress->spent += x.txn.work;
+	if (x.txn.paused && (x.is_long || is_long_and_cold(&x))) {
+		detach(req, reply);
+		r = 0;
+	} else if (x.txn.paused) {
+		pause_request(&x, req);
+	}
+	if (s->log != NULL)
+		s->log->no_clock = false;
+	if (r != 0)
+		request_fail(req, reply, r);
+	if (req->op == OP_COMMAND && x.txn.allocated > ARENA_KEEP)
+		arena_empty(&s->memory); /* its reply is elsewhere */
+}
+
+void store_execute(struct store *s, const struct request *req,
+		   struct reply *reply)
+{
+	execute(s, req, reply, false);
+}
+
+bool store_execute_short(struct store *s, const struct request *req,
+			 struct reply *reply)
+{
+	execute(s, req, reply, true);
+	return !reply->detached;
+}

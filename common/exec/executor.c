@@ -1,0 +1,371 @@
+/*
+ * executor.c - see executor.h.
+ */
+#include "exec/executor.h"
+
+#include "ops/ops.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+/* Work of all paused requests in one iteration, and the least that a run counts
+ * as. */
+#define RESUME_WORK (2 * PROGRESS_TURN)
+#define RUN_WORK 16u
+
+#define TO(state) (1u << PENDING_##state)
+#define TO_TURN (TO(PAUSED) | TO(DUE))
+#define TO_WAIT_HERE (TO(BLOCKED) | TO(LONG) | TO(APPLIES) | TO(DEFERRED))
+
+/* Besides, any can be put back as PENDING_HELD, or be finished. */
+static const unsigned transitions[PENDING_STATES] = {
+	[PENDING_RUNS] = TO(PAUSED) | TO_WAIT_HERE | TO(SENT),
+	[PENDING_HELD] = TO_TURN | TO(WAITS),
+	[PENDING_BLOCKED] = TO_TURN,
+	[PENDING_PAUSED] = TO(DUE),
+	[PENDING_DUE] = TO(RUNS) | TO(PAUSED) | TO(WAITS) | TO(SENT),
+	[PENDING_LONG] = TO(RUNS) | TO(APPLIES),
+	[PENDING_WAITS] = TO(RUNS) | TO(SENT),
+	[PENDING_SENT] = TO(ORPHANED) | TO(BEHIND),
+	[PENDING_ORPHANED] = TO(BEHIND),
+	[PENDING_BEHIND] = TO(RUNS),
+	[PENDING_MENDS] = TO_WAIT_HERE,
+	[PENDING_DEFERRED] = TO_TURN,
+};
+
+void executor_init(struct executor *e, const struct executor_ops *ops)
+{
+	e->ops = ops;
+	for (unsigned i = 0; i < PENDING_STATES; i++)
+		TAILQ_INIT(&e->lists[i]);
+	long_txns_init(&e->long_txns);
+}
+
+/* ---- states ---- */
+
+struct pending *pending_of_entry(struct order_entry *entry)
+{
+	if (entry == NULL)
+		return NULL;
+	return (struct pending *)((char *)entry -
+				  offsetof(struct pending, order));
+}
+
+static void end_long(struct executor *e, struct long_txn **txn)
+{
+	if (*txn == NULL)
+		return;
+	long_txn_free(*txn);
+	*txn = NULL;
+	executor_unblock(e);
+}
+
+static void relist(struct pending *w, enum pending_state to)
+{
+	struct executor *e = w->executor;
+	struct pending_list *list = &e->lists[to];
+	struct pending *before;
+
+	assert(to == PENDING_HELD || transitions[w->state] >> to & 1);
+	end_long(e, &w->txn);
+	TAILQ_REMOVE(&e->lists[w->state], w, next);
+	w->state = to;
+	before = TAILQ_LAST(list, pending_list);
+	while (to == PENDING_WAITS && before != NULL && before->id > w->id)
+		before = TAILQ_PREV(before, pending_list, next);
+	if (before != NULL)
+		TAILQ_INSERT_AFTER(list, before, w, next);
+	else
+		TAILQ_INSERT_HEAD(list, w, next);
+}
+
+void pending_make_due(struct pending *w)
+{
+	struct executor *e = w->executor;
+
+	assert(w->order.state == ORDER_ACTIVE);
+	relist(w, e->resuming ? PENDING_DUE : PENDING_PAUSED);
+	e->due |= !e->resuming;
+}
+
+static void release(struct order_entry *entry)
+{
+	if (entry != NULL)
+		pending_make_due(pending_of_entry(entry));
+}
+
+void pending_move(struct pending *w, enum pending_state to)
+{
+	enum order_state state = to == PENDING_HELD   ? ORDER_HELD
+				 : to == PENDING_SENT ? ORDER_SENT
+						      : ORDER_ACTIVE;
+
+	relist(w, to);
+	release(order_set(&w->order, state));
+}
+
+struct pending *pending_put_back(struct pending *w)
+{
+	struct pending *first;
+
+	relist(w, PENDING_HELD);
+	first = pending_of_entry(order_set(&w->order, ORDER_HELD));
+	if (first != NULL)
+		relist(first, PENDING_WAITS);
+	return first;
+}
+
+struct pending *pending_new(struct executor *e, size_t size,
+			    const struct request *req, enum pending_state state,
+			    coord_reply_fn *fn, void *arg)
+{
+	struct pending *w = calloc(1, size);
+
+	assert(size >= sizeof(*w));
+	if (w == NULL)
+		return NULL;
+	if ((state != PENDING_APPLIES && task_keep(&w->task, req) != 0) ||
+	    !order_append(&e->order, &w->order, req->source.stream,
+			  !request_traits(req)->reads_only)) {
+		task_release(&w->task);
+		free(w);
+		return NULL;
+	}
+	w->task.fn = fn;
+	w->task.arg = arg;
+	w->executor = e;
+	w->state = state;
+	w->id = ++e->last_id;
+	w->loop = e->loop;
+	w->may_pause = req->progress != NULL;
+	w->progress.fetcher = &e->fetcher;
+	w->progress.hand_over = true;
+	e->bytes += w->task.size;
+	if (e->largest < w->task.size)
+		e->largest = w->task.size;
+	TAILQ_INSERT_TAIL(&e->lists[state], w, next);
+	return w;
+}
+
+static void free_pending(struct pending *w)
+{
+	progress_release(&w->progress);
+	task_release(&w->task);
+	free(w);
+}
+
+void pending_finish(struct pending *w, const struct reply *reply)
+{
+	struct executor *e = w->executor;
+
+	end_long(e, &w->txn);
+	TAILQ_REMOVE(&e->lists[w->state], w, next);
+	if (reply->code != KV_EUNAVAILABLE)
+		order_note_effect(&w->order);
+	release(order_remove(&w->order));
+	e->bytes -= w->task.size;
+	if (e->largest <= w->task.size)
+		e->largest = 0;
+	task_reply(&w->task, reply);
+	if (!w->in_use)
+		free_pending(w);
+}
+
+struct pending *executor_first(const struct executor *e,
+			       enum pending_state state)
+{
+	struct pending *w = TAILQ_FIRST(&e->lists[state]);
+
+	while (w != NULL && w->loop != e->loop)
+		w = TAILQ_NEXT(w, next);
+	return w;
+}
+
+bool executor_serves(const struct executor *e, const void *loop)
+{
+	const struct pending *w;
+
+	for (unsigned i = 0; i < PENDING_STATES; i++)
+		TAILQ_FOREACH (w, &e->lists[i], next)
+			if (w->loop == loop)
+				return true;
+	return false;
+}
+
+/* ---- runs ---- */
+
+void pending_on_reply(void *arg, const struct request *req,
+		      const struct reply *reply)
+{
+	struct pending *w = arg;
+
+	(void)req;
+	w->executor->ops->replied(w, reply);
+}
+
+static bool is_cancelled(struct pending *w)
+{
+	if (!task_cancel_if_abandoned(&w->task))
+		return false;
+	pending_finish(w, &(struct reply){0});
+	return true;
+}
+
+const struct request *pending_enter(struct pending *w, bool may_pause)
+{
+	w->task.req->progress = may_pause && w->may_pause ? &w->progress : NULL;
+	w->in_use = true;
+	return is_cancelled(w) ? NULL : task_request(&w->task);
+}
+
+bool pending_leave(struct pending *w)
+{
+	w->in_use = false;
+	w->executor->work += w->progress.spent;
+	if (w->task.fn != NULL)
+		return true;
+	free_pending(w);
+	return false;
+}
+
+static struct pending *keep(struct executor *e, const struct request *req,
+			    enum pending_state state, coord_reply_fn *fn,
+			    void *arg)
+{
+	struct pending *w = e->ops->keep(e, req, fn, arg);
+
+	if (w != NULL)
+		pending_move(w, state);
+	return w;
+}
+
+void executor_block(struct executor *e, const struct request *req,
+		    coord_reply_fn *fn, void *arg)
+{
+	(void)keep(e, req, PENDING_BLOCKED, fn, arg);
+}
+
+void executor_unblock(struct executor *e)
+{
+	struct pending *w;
+
+	e->wakes_all = true;
+	while ((w = TAILQ_FIRST(&e->lists[PENDING_BLOCKED])) != NULL) {
+		relist(w, PENDING_PAUSED);
+		e->due = true;
+	}
+}
+
+static void keep_paused(struct executor *e, const struct request *req,
+			coord_reply_fn *fn, void *arg)
+{
+	struct pending *w = keep(e, req, PENDING_PAUSED, fn, arg);
+
+	if (w == NULL)
+		progress_release(req->progress);
+	else if (req->progress != &w->progress)
+		progress_move(&w->progress, req->progress);
+}
+
+static void keep_long(struct executor *e, const struct request *req,
+		      coord_reply_fn *fn, void *arg)
+{
+	struct pending *w = keep(e, req, PENDING_LONG, fn, arg);
+
+	if (w == NULL)
+		return;
+	progress_release(&w->progress);
+	w->txn = long_txn_new(&e->long_txns, task_request(&w->task),
+			      w->may_pause ? &e->fetcher : NULL);
+	if (w->txn == NULL)
+		e->ops->replied(w, &(struct reply){.code = KV_ENOMEM,
+						   .message = "out of memory"});
+}
+
+bool executor_takes(struct executor *e, const struct request *req,
+		    const struct reply *reply, coord_reply_fn *fn, void *arg)
+{
+	if (!reply->paused && !reply->detached)
+		return false;
+	if (reply->paused && !req->progress->hand_over) {
+		fn(arg, req, reply);
+		return true;
+	}
+	e->due = true;
+	if (reply->paused)
+		keep_paused(e, req, fn, arg);
+	else
+		keep_long(e, req, fn, arg);
+	return true;
+}
+
+/* ---- an iteration ---- */
+
+void executor_resume(struct executor *e, uint64_t now_ms)
+{
+	struct pending *w, *after;
+
+	for (w = TAILQ_FIRST(&e->lists[PENDING_PAUSED]); w != NULL; w = after) {
+		after = TAILQ_NEXT(w, next);
+		if (w->progress.done != 0)
+			task_progress(&w->task, w->progress.done, now_ms);
+		if (w->loop == e->loop && progress_is_ready(&w->progress))
+			relist(w, PENDING_DUE);
+	}
+	e->work = 0;
+	e->resuming = true;
+	while (e->work < RESUME_WORK &&
+	       (w = executor_first(e, PENDING_DUE)) != NULL) {
+		w->progress.spent = 0;
+		e->work += RUN_WORK;
+		e->ops->start(w);
+	}
+	e->resuming = false;
+	e->due |= executor_first(e, PENDING_DUE) != NULL;
+}
+
+static void conclude(struct pending *w, struct reply *reply)
+{
+	struct executor *e = w->executor;
+	struct long_txn *txn = w->txn; /* the reply points into it */
+
+	w->txn = NULL;
+	pending_move(w, PENDING_RUNS);
+	w->in_use = true;
+	e->ops->conclude(w, reply);
+	end_long(e, &txn);
+	(void)pending_leave(w);
+}
+
+static enum long_step step(struct pending *w, struct store *s, uint64_t now_ms)
+{
+	struct reply reply;
+	enum long_step next = long_txn_step(w->txn, s, &reply);
+
+	if (next == LONG_STEP_DONE) {
+		conclude(w, &reply);
+	} else if (next == LONG_STEP_APPLIES) {
+		w->txn = NULL;
+		pending_move(w, PENDING_APPLIES);
+		w->executor->ops->apply(w);
+	} else {
+		task_progress(&w->task, long_txn_work(w->txn), now_ms);
+	}
+	return next;
+}
+
+bool executor_step(struct executor *e, uint64_t now_ms)
+{
+	struct pending *w, *after;
+	bool more = false;
+
+	for (w = TAILQ_FIRST(&e->lists[PENDING_LONG]); w != NULL; w = after) {
+		struct store *s;
+
+		after = TAILQ_NEXT(w, next);
+		if (w->loop == e->loop && !is_cancelled(w) &&
+		    (s = e->ops->may_step(w)) != NULL)
+			more |= step(w, s, now_ms) == LONG_STEP_MORE;
+	}
+	return more;
+}

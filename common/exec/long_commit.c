@@ -1,0 +1,323 @@
+/*
+ * long_commit.c - the commit of a long transaction; see long_txn.h.
+ *
+ * A generation's owner record is written before its subkeys, so that the
+ * collector finds them after a crash. The last record repeats it, because only
+ * the rollback of an owner record makes the collector look again.
+ */
+#include "exec/long_txn_internal.h"
+
+#include "ops/ops.h"
+#include "store/memory.h"
+#include "store/write/steps.h"
+#include "txn/pace.h"
+
+#include <sys/param.h>
+
+/* Records that are written ahead and not committed yet. Other clients' writes
+ * queue behind them. */
+#define AHEAD_MAX 3u
+
+struct commit {
+	struct long_txn *l;
+	bool frees_subkeys;
+	/* What is written ahead: the next record, and the last few. */
+	struct change *part;
+	size_t npart, part_cost;
+	uint64_t written[AHEAD_MAX];
+	/* Upper bounds for the last record. */
+	size_t planned;
+	uint64_t size;
+	enum space_use use;
+	bool format_3;
+	struct vector_use vectors;
+};
+
+static bool may_append(const struct store *s)
+{
+	return !store_is_in_steps(s) && !commit_is_held(s);
+}
+
+static int admit(struct commit *c, const struct change *change)
+{
+	return store_admit_part(c->l->x.s, change, c->frees_subkeys);
+}
+
+/* Reserves the keys that are written without having been read. */
+static int survey(struct commit *c)
+{
+	const struct write_set *w = &c->l->x.txn.writes;
+	int r = 0;
+
+	for (size_t i = 0; i < w->n && r == 0; i++) {
+		const struct change *change = &w->list[i];
+
+		if (!key_is_system(change->key)) {
+			c->frees_subkeys |=
+				store_frees_subkeys(c->l->x.s, change, 1);
+			r = long_reserve(c->l, change->key);
+		}
+		if (r == 0)
+			r = coroutine_spend(!key_is_system(change->key) ||
+					    i % 8 == 0);
+	}
+	return r;
+}
+
+/* ---- subkeys that are written ahead ---- */
+
+static int write_part(struct commit *c)
+{
+	struct store *s = c->l->x.s;
+	int r = 0;
+
+	if (c->npart == 0)
+		return 0;
+	while (r == 0 && (!may_append(s) || c->written[0] > s->commit.revealed))
+		r = long_wait(c->l);
+	for (size_t i = 0; i < c->npart && r == 0; i++)
+		r = admit(c, &c->part[i]);
+	if (r == 0)
+		r = store_append(s, c->part, c->npart);
+	if (r != 0)
+		return r;
+	memmove(c->written, c->written + 1,
+		(AHEAD_MAX - 1) * sizeof(*c->written));
+	c->written[AHEAD_MAX - 1] = s->commit.appended;
+	c->npart = c->part_cost = 0;
+	return coroutine_yield();
+}
+
+static int write_ahead(struct commit *c, const struct change *change)
+{
+	c->part[c->npart++] = *change;
+	c->part_cost += steps_cost(change_bytes(change));
+	return c->part_cost >= c->l->x.s->options.step ? write_part(c) : 0;
+}
+
+static int write_owners(struct commit *c)
+{
+	struct long_txn *l = c->l;
+	const struct write_set *w = &l->x.txn.writes;
+	int r = 0;
+
+	for (size_t i = 0; i < w->n && r == 0; i++) {
+		const struct change *change = &w->list[i];
+		location unused;
+
+		if (change->kind != CHANGE_SET || !key_is_owner(change->key) ||
+		    keydir_get(&l->x.s->keys, change->key, &unused)) {
+			r = coroutine_spend(i % 8 == 0);
+			continue;
+		}
+		r = collect_build(l->x.s, &l->builder,
+				  key_generation(change->key));
+		if (r == 0)
+			r = write_ahead(c, change);
+	}
+	return r;
+}
+
+/* Leaves the other changes in the list. */
+static int write_subkeys(struct commit *c)
+{
+	struct write_set *w = &c->l->x.txn.writes;
+	size_t kept = 0;
+	int r = 0;
+
+	for (size_t i = 0; i < w->n && r == 0; i++) {
+		const struct change *change = &w->list[i];
+
+		if (!key_is_subkey(change->key) ||
+		    !collect_builds(&c->l->builder,
+				    key_generation(change->key)))
+			w->list[kept++] = *change;
+		else if (change->kind == CHANGE_SET)
+			r = write_ahead(c, change);
+		if (r == 0)
+			r = coroutine_spend(i % 8 == 0);
+	}
+	w->n = kept;
+	return r != 0 ? r : write_part(c);
+}
+
+static int write_new_collections(struct commit *c)
+{
+	struct long_txn *l = c->l;
+	struct txn *t = &l->x.txn;
+	int r;
+
+	c->part =
+		arena_alloc(&l->memory, l->x.s->options.step, sizeof(*c->part));
+	if (c->part == NULL)
+		return txn_no_memory();
+	write_set_release(&t->writes);
+	/* It reads no more subkeys, and need not see past its own. */
+	view_pass(&l->snapshot->subkeys, slice_str(SUBKEYS_END));
+	r = write_owners(c);
+	return r != 0 ? r : write_subkeys(c);
+}
+
+/* ---- the last record ---- */
+
+/* Adds the changes that are not planned yet. */
+static int plan(struct commit *c, bool may_yield)
+{
+	const struct write_set *w = &c->l->x.txn.writes;
+	int r = 0;
+
+	for (; c->planned < w->n && r == 0; c->planned++) {
+		const struct change *change = &w->list[c->planned];
+		struct stored_item item;
+
+		change_item(change, 0, &item);
+		c->size += item_size(&item);
+		c->format_3 = c->format_3 || item_needs_format_3(&item);
+		if (c->use != SPACE_GROWTH &&
+		    store_space_use(c->l->x.s, change, 1) == SPACE_GROWTH)
+			c->use = SPACE_GROWTH;
+		r = vector_use_add(&c->vectors, change, 1);
+		if (r == 0 && may_yield)
+			r = coroutine_spend(c->planned % 4 == 0);
+	}
+	return r;
+}
+
+/* The reply has to follow the commit within one step, and freeing the memory of
+ * the transaction may take several. So the changes are copied out of it. */
+static int free_memory(struct long_txn *l)
+{
+	struct txn *t = &l->x.txn;
+	size_t n = t->writes.n;
+	struct change *list = arena_alloc(&l->record, n + 1, sizeof(*list));
+	int r = 0;
+
+	if (list == NULL)
+		return txn_no_memory();
+	memcpy(list, t->writes.list, n * sizeof(*list));
+	txn_end(t);
+	write_set_init(&t->writes, &l->record, l->x.s->ident.id);
+	t->allocated = 0;
+	for (size_t i = 0; i < n; i++) {
+		list[i].key = txn_copy(t, list[i].key);
+		list[i].value = txn_copy(t, list[i].value);
+		list[i].vector = txn_copy(t, list[i].vector);
+	}
+	for (size_t bytes; r == 0 && (bytes = arena_release_part(&l->memory));)
+		r = coroutine_spend(bytes / COROUTINE_UNIT_BYTES);
+	if (r == 0)
+		r = t->failed;
+	return r != 0 ? r : write_set_put_all(&t->writes, list, n);
+}
+
+/* Other writes get at least one iteration between two records in steps. */
+static int await_turn(struct long_txn *l, bool in_steps)
+{
+	int r = in_steps && may_append(l->x.s) ? coroutine_yield() : 0;
+
+	while (r == 0 && !may_append(l->x.s)) {
+		r = long_wait(l);
+		if (r == 0 && in_steps && may_append(l->x.s))
+			r = coroutine_yield();
+	}
+	return r;
+}
+
+/* Whether what held when it began still does. */
+static int validate(struct long_txn *l, bool *answered)
+{
+	const struct request *req = l->req;
+	int r = long_is_outdated(l) ? KV_EUNAVAILABLE : 0;
+
+	if (r == 0 && req->once.client.len != 0)
+		r = dedup_answered(&l->x, req, answered);
+	if (r != 0 || *answered || req->lock.len == 0)
+		return r;
+	r = op_check_lock(&l->x.txn, req->lock, req->token);
+	if (r != 0)
+		l->reply.count = req->nchanges; /* it is about none of them */
+	return r;
+}
+
+static int place(struct commit *c)
+{
+	struct long_txn *l = c->l;
+	struct store *s = l->x.s;
+	int r = 0;
+
+	if (c->vectors.dims != 0)
+		r = dimension_admit(&l->x, l->req, c->vectors);
+	if (r == 0 && l->req->once.client.len != 0)
+		r = dedup_remember(&l->x, l->req);
+	if (r == 0)
+		r = plan(c, false);
+	if (r == 0 && c->use == SPACE_GROWTH)
+		r = store_admit_record(s, c->size);
+	return r != 0 ? r
+		      : steps_place(s, RECORD_HEADER + c->size, c->planned,
+				    c->use, c->format_3);
+}
+
+static int commit_in_steps(struct commit *c)
+{
+	const struct write_set *w = &c->l->x.txn.writes;
+	struct store *s = c->l->x.s;
+	int r = long_begin_steps(c->l);
+
+	if (r == 0)
+		r = place(c);
+	for (size_t i = 0; i < w->n && r == 0; i++) {
+		const struct change *change = &w->list[i];
+
+		if (!change_is_idle(s, change) && (r = admit(c, change)) == 0)
+			r = steps_add(s, change);
+		if (r == 0)
+			r = coroutine_spend(steps_cost(change_bytes(change)));
+	}
+	return r;
+}
+
+static int commit_at_once(struct long_txn *l)
+{
+	uint64_t before = l->x.s->commit.appended;
+	int r;
+
+	coroutine_hold(true); /* it has been validated for this step */
+	r = txn_do_commit(&l->x.txn, l->req, &l->reply);
+	coroutine_hold(false);
+
+	l->reply.wrote = l->x.s->commit.appended != before;
+	return r;
+}
+
+int long_commit(struct txn *t, const struct request *req, struct reply *reply)
+{
+	struct long_txn *l = long_txn_of(t);
+	struct commit c = {.l = l, .use = SPACE_DELETIONS};
+	struct store *s = l->x.s;
+	bool in_steps, answered = false;
+	int r = coroutine_spend(0);
+
+	(void)req;
+	(void)reply;
+	if (r == 0 && t->uses_types)
+		r = store_admit_types(s);
+	if (r == 0)
+		r = write_set_own(&t->writes);
+	if (r == 0)
+		r = survey(&c);
+	if (r == 0 && t->uses_types && t->writes.n > s->options.step)
+		r = write_new_collections(&c);
+	if (r == 0)
+		r = plan(&c, true);
+	in_steps = c.planned > s->options.step || c.size > steps_bytes_large(s);
+	if (r == 0 && !in_steps)
+		r = free_memory(l);
+	if (r == 0)
+		r = await_turn(l, in_steps);
+	if (r == 0)
+		r = validate(l, &answered);
+	if (r != 0 || answered)
+		return r;
+	return in_steps ? commit_in_steps(&c) : commit_at_once(l);
+}

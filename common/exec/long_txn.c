@@ -1,0 +1,497 @@
+/*
+ * long_txn.c - see long_txn.h.
+ *
+ * A write waits only for earlier ones, so there is no deadlock. One that starts
+ * over goes to the end of the list.
+ */
+#include "exec/long_txn_internal.h"
+
+#include "ops/ops.h"
+#include "store/write/steps.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+/* The transactions share this many of the store's steps in one iteration. */
+#define ITERATION_STEPS 4u
+#define STEP_MS 2u /* for values that are large or on disk */
+
+#define EXPIRY_BATCH 256u
+#define REPLY_SMALL ((size_t)64 << 10)
+/* Keys of a request that are compared with the reserved ones. */
+#define CHECKED_MAX 2048u
+
+static void move(struct long_txn *l, enum long_state to)
+{
+	assert(to == LONG_QUEUED ? l->state <= LONG_RUNS
+	       : to == LONG_DONE ? l->state != LONG_DONE
+				 : to == l->state + 1);
+	l->state = to;
+}
+
+static struct long_txn_list *list_of(const struct long_txn *l)
+{
+	return l->reserves ? &l->all->writes : &l->all->reads;
+}
+
+void long_txns_init(struct long_txns *all)
+{
+	*all = (struct long_txns){.room = SIZE_MAX};
+	TAILQ_INIT(&all->reads);
+	TAILQ_INIT(&all->writes);
+}
+
+/* ---- reserved keys ---- */
+
+static bool has_key(const struct long_txn *l, struct slice key)
+{
+	location unused;
+
+	return l->all_keys ||
+	       (l->keys != NULL && index_get(l->keys, key, &unused));
+}
+
+int long_reserve(struct long_txn *l, struct slice key)
+{
+	location unused;
+	bool existed;
+
+	if (!l->reserves || l->all_keys || !key_can_exist(key))
+		return 0;
+	if (index_put(l->keys, key, 0, &existed, &unused) != 0)
+		return txn_no_memory();
+	if (!existed && l->snapshot != NULL)
+		view_watch(&l->snapshot->view, l->keys, key);
+	return 0;
+}
+
+bool long_is_outdated(const struct long_txn *l)
+{
+	const struct store *s = l->x.s;
+
+	if (l->snapshot == NULL)
+		return true;
+	if (l->reserves && !l->all_keys)
+		return view_watch_has_changed(s, &l->snapshot->view);
+	return (l->reserves || l->x.txn.must_be_current) &&
+	       !view_is_current(s, &l->snapshot->view);
+}
+
+struct check {
+	const struct long_txn *holder;
+	unsigned keys;
+	bool found;
+};
+
+static void check_key(void *arg, struct slice key)
+{
+	struct check *c = arg;
+
+	if (!c->found && c->keys++ < CHECKED_MAX)
+		c->found = has_key(c->holder, key);
+}
+
+static bool may_write_keys(const struct request *req)
+{
+	const struct traits *traits = request_traits(req);
+
+	if (req->op == OP_UNLOCK)
+		return req->changes[0].condition == KV_IF_VERSION;
+	return !traits->reads_only && !traits->only_publishes &&
+	       !op_may_wait(req->op) && req->op != OP_CLUSTER;
+}
+
+bool long_txns_reserve(const struct long_txns *all, const struct request *req)
+{
+	const struct long_txn *l = TAILQ_FIRST(&all->writes);
+
+	if (!may_write_keys(req))
+		return false;
+	for (; l != NULL && l->state != LONG_QUEUED; l = TAILQ_NEXT(l, next)) {
+		struct check c = {.holder = l, .found = l->all_keys};
+
+		if (l->state != LONG_RUNS)
+			continue;
+		if (!c.found)
+			(void)request_reach(req, check_key, &c);
+		if (c.found)
+			return true;
+	}
+	return false;
+}
+
+static bool is_taken(const struct long_txn *l, struct slice key)
+{
+	for (const struct long_txn *e = TAILQ_FIRST(&l->all->writes); e != l;
+	     e = TAILQ_NEXT(e, next))
+		if (l->all_keys || e->state < LONG_WAITS || has_key(e, key))
+			return true;
+	return false;
+}
+
+/* ---- in the coroutine ---- */
+
+int long_wait(struct long_txn *l)
+{
+	l->waits = true;
+	return coroutine_yield();
+}
+
+int long_pace(struct txn *t, uint64_t units)
+{
+	const struct store_txn *x = txn_of(t);
+
+	return store_now(x->s) > x->paced_ms + STEP_MS ? coroutine_yield()
+						       : coroutine_spend(units);
+}
+
+static void gather_key(void *arg, struct slice key)
+{
+	struct long_txn *l = arg;
+	int *r = &l->x.txn.failed;
+
+	if (*r == 0)
+		*r = long_reserve(l, key);
+	if (*r == 0)
+		*r = coroutine_spend(1);
+}
+
+static int gather_keys(struct long_txn *l)
+{
+	l->all_keys = l->exclusive;
+	l->keys = index_new();
+	if (l->keys == NULL)
+		return txn_no_memory();
+	(void)request_reach(l->req, gather_key, l);
+	return l->x.txn.failed;
+}
+
+static int await_key(struct long_txn *l, struct slice key)
+{
+	int r = 0;
+
+	if (!is_taken(l, key))
+		return coroutine_spend(1);
+	while (r == 0 && is_taken(l, key))
+		r = long_wait(l);
+	/* The short writes that have waited too go first. */
+	return r != 0 ? r : coroutine_yield();
+}
+
+static int await_keys(struct long_txn *l)
+{
+	static const struct range all;
+	struct range_walk w;
+	int r = 0;
+
+	if (l->all_keys)
+		return await_key(l, all.prefix);
+	range_first(l->keys, &w, &all, all.prefix);
+	for (; w.inside && r == 0; range_next(&w))
+		r = await_key(l, buf_slice(&w.key));
+	range_end(&w);
+	return r == 0 && w.failed ? txn_no_memory() : r;
+}
+
+/* A snapshot needs a store without a half-applied record, and tombstones for
+ * the keys that have expired. The store may be replaced meanwhile. */
+static int await_store(struct long_txn *l)
+{
+	int r = 0;
+
+	while (r == 0) {
+		if (store_is_in_steps(l->x.s)) {
+			r = long_wait(l);
+		} else if (store_expire(l->x.s, EXPIRY_BATCH) == EXPIRY_BATCH) {
+			l->expired += EXPIRY_BATCH;
+			r = coroutine_yield();
+		} else {
+			break;
+		}
+	}
+	return r;
+}
+
+static void freeze_clock(struct long_txn *l)
+{
+	l->x.s->commit.frozen_ms = store_expiry_clock(l->x.s);
+	l->has_frozen = true;
+}
+
+static void lose_snapshot(void *arg);
+
+static int take_snapshot(struct long_txn *l)
+{
+	struct store *s = l->x.s;
+	int r = store_admit_request(s, l->req);
+
+	if (r == 0)
+		r = snapshot_take_private(s, lose_snapshot, l, &l->snapshot);
+	if (r != 0)
+		return r;
+	move(l, LONG_RUNS);
+	l->snapshot->view.watched = l->keys;
+	if (l->exclusive)
+		freeze_clock(l);
+	l->x.txn.version = s->commit.version + 1;
+	l->x.txn.now_ms = store_now(s);
+	l->probe.s = s;
+	txn_depends(&l->x, s->commit.applied);
+	return 0;
+}
+
+static int run(void *arg)
+{
+	struct long_txn *l = arg;
+	bool answered = false;
+	int r = l->reserves ? gather_keys(l) : 0;
+
+	move(l, LONG_WAITS);
+	if (r == 0 && l->reserves)
+		r = await_keys(l);
+	if (r == 0)
+		r = await_store(l);
+	if (r == 0)
+		r = take_snapshot(l);
+	if (r == 0 && l->req->once.client.len != 0)
+		r = dedup_answered(&l->x, l->req, &answered);
+	if (r == 0 && !answered)
+		r = request_run(&l->x.txn, l->req, &l->reply);
+	txn_end(&l->x.txn);
+	/* Only the reply of a command lies elsewhere. */
+	if (l->req->op == OP_COMMAND)
+		for (size_t n; (n = arena_release_part(&l->memory)) != 0;)
+			(void)coroutine_spend(n / COROUTINE_UNIT_BYTES);
+	return r;
+}
+
+/* ---- outside the coroutine ---- */
+
+static int resume(struct long_txn *l, size_t quantum)
+{
+	l->steps++;
+	l->waits = false;
+	l->x.paced_ms = store_now(l->x.s);
+	return coroutine_resume(&l->coroutine, quantum);
+}
+
+static void end_snapshot(struct long_txn *l)
+{
+	if (l->snapshot == NULL)
+		return;
+	collect_end_build(l->x.s, &l->builder);
+	snapshot_end(l->x.s, l->snapshot);
+	l->snapshot = NULL;
+}
+
+static void release(struct long_txn *l)
+{
+	coroutine_cancel(&l->coroutine);
+	end_snapshot(l);
+	if (l->has_frozen)
+		l->x.s->commit.frozen_ms = 0;
+	fetch_drop(&l->progress);
+	arena_release(&l->memory);
+	arena_release(&l->record);
+	buf_release(&l->messages);
+	index_free(l->keys);
+	l->keys = NULL;
+	l->all_keys = l->has_frozen = l->has_prefetched = false;
+	TAILQ_REMOVE(list_of(l), l, next);
+}
+
+static void start_over(struct long_txn *l, bool conflict)
+{
+	release(l);
+	if (l->req->op == OP_COMMAND)
+		buf_clear(l->req->out);
+	l->exclusive |= conflict && l->reserves;
+	l->reserves |= conflict;
+	TAILQ_INSERT_TAIL(list_of(l), l, next);
+	move(l, LONG_QUEUED);
+}
+
+/* The store is about to roll back or to close. A failed write of the coroutine
+ * itself can cause that; it then returns without reading anything. */
+static void lose_snapshot(void *arg)
+{
+	struct long_txn *l = arg;
+
+	if (l->state == LONG_DONE || l->coroutine == coroutine_running)
+		end_snapshot(l);
+	else
+		start_over(l, false);
+}
+
+struct long_txn *long_txn_new(struct long_txns *all, const struct request *req,
+			      struct fetcher *fetcher)
+{
+	struct long_txn *l = calloc(1, sizeof(*l));
+
+	if (l == NULL)
+		return NULL;
+	l->all = all;
+	all->count++;
+	l->req = req;
+	l->reserves = !request_traits(req)->reads_only;
+	l->progress.fetcher = fetcher;
+	l->probe.txn.progress = &l->progress;
+	TAILQ_INSERT_TAIL(list_of(l), l, next);
+	return l;
+}
+
+void long_txn_free(struct long_txn *l)
+{
+	if (l == NULL)
+		return;
+	release(l);
+	l->all->count--;
+	free(l);
+}
+
+uint64_t long_txn_work(const struct long_txn *l)
+{
+	return l->expired + l->x.txn.work;
+}
+
+static int begin(struct long_txn *l, struct store *s)
+{
+	l->reply = (struct reply){.op = l->req->op};
+	l->x = (struct store_txn){.s = s, .reply = &l->reply};
+	l->memory.budget = l->record.budget = s->memory.budget;
+	txn_begin(&l->x.txn, &long_txn_ops, &l->memory, s->ident.id, 0);
+	l->x.txn.messages = &l->messages;
+	move(l, LONG_GATHERS);
+	return coroutine_new(&l->coroutine, run, l);
+}
+
+static size_t reply_bytes(const struct long_txn *l)
+{
+	return l->req->op == OP_COMMAND ? l->req->out->len : 0;
+}
+
+size_t long_txns_held(const struct long_txns *all)
+{
+	const struct long_txn *l = TAILQ_FIRST(&all->reads);
+	size_t bytes = 0;
+
+	for (; l != NULL && l->state != LONG_QUEUED; l = TAILQ_NEXT(l, next))
+		bytes += reply_bytes(l);
+	return bytes;
+}
+
+/* Whether the earlier ones leave it a coroutine, and room for its reply. */
+static bool has_turn(const struct long_txn *l)
+{
+	const struct long_txn *e = TAILQ_FIRST(list_of(l));
+	size_t held = 0;
+
+	for (unsigned n = 1; e != l; e = TAILQ_NEXT(e, next), n++) {
+		if (n == LONG_TXNS_MAX || e->state == LONG_QUEUED)
+			return false;
+		held += reply_bytes(e);
+	}
+	return l->reserves || held < l->all->room ||
+	       (l->req->op == OP_COMMAND && reply_bytes(l) <= REPLY_SMALL);
+}
+
+static unsigned count_running(const struct long_txn_list *list)
+{
+	const struct long_txn *l = TAILQ_FIRST(list);
+	unsigned n = 0;
+
+	for (; l != NULL && l->state != LONG_QUEUED; l = TAILQ_NEXT(l, next))
+		n++;
+	return n;
+}
+
+static size_t quantum(const struct long_txn *l)
+{
+	unsigned n =
+		count_running(&l->all->reads) + count_running(&l->all->writes);
+
+	return 1 + ITERATION_STEPS * l->x.s->options.step / MAX(n, 1);
+}
+
+static bool has_conflict(const struct long_txn *l)
+{
+	return l->state == LONG_RUNS && !l->reply.wrote && long_is_outdated(l);
+}
+
+enum long_step long_txn_step(struct long_txn *l, struct store *s,
+			     struct reply *reply)
+{
+	int r = 0;
+
+	assert(l->state < LONG_APPLIES);
+	assert(l->state != LONG_RUNS || l->x.s == s);
+	l->x.s = s;
+	if (has_conflict(l))
+		start_over(l, true);
+	if (!has_turn(l) || !progress_is_ready(&l->progress))
+		return LONG_STEP_WAITS;
+	if (l->state == LONG_QUEUED)
+		r = begin(l, s);
+	if (r == 0)
+		r = resume(l, quantum(l));
+	if (l->state == LONG_APPLIES) {
+		assert(r == COROUTINE_YIELDED);
+		return LONG_STEP_APPLIES;
+	}
+	if (r == COROUTINE_YIELDED)
+		return l->waits ? LONG_STEP_WAITS : LONG_STEP_MORE;
+	if (has_conflict(l)) {
+		start_over(l, true);
+		return LONG_STEP_MORE;
+	}
+	move(l, LONG_DONE);
+	*reply = l->reply;
+	reply->detached = true; /* the budget has counted it */
+	if (r != 0)
+		request_fail(l->req, reply, r);
+	else if (l->req->op == OP_COMMAND)
+		reply->messages = buf_slice(&l->messages);
+	return LONG_STEP_DONE;
+}
+
+/* ---- in the store's steps ---- */
+
+static void apply_some(struct store *s)
+{
+	struct long_txn *l = s->commit.steps->source;
+	int r = resume(l, s->options.step);
+
+	if (r == COROUTINE_YIELDED)
+		return;
+	move(l, LONG_DONE);
+	s->commit.steps->outcome->reply = l->reply;
+	s->commit.messages = l->messages;
+	buf_init(&l->messages);
+	if (r != 0)
+		steps_fail(s, r);
+	else
+		steps_complete(s);
+}
+
+static void free_source(void *source)
+{
+	long_txn_free(source);
+}
+
+/* Until the steps end, nothing else is written and no segment is released.
+ * Lookups could not log an expiry, so they must not see one. */
+int long_begin_steps(struct long_txn *l)
+{
+	struct store *s = l->x.s;
+	int r = steps_open(s, apply_some, l->req->op);
+
+	if (r != 0)
+		return r;
+	s->commit.steps->source = l;
+	s->commit.steps->free_source = free_source;
+	move(l, LONG_APPLIES);
+	end_snapshot(l);
+	freeze_clock(l);
+	return coroutine_yield();
+}

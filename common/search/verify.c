@@ -1,0 +1,229 @@
+/*
+ * verify.c - finds damage in the index's files: during searches, in the store's
+ * scrub, and for kv-serve --check.
+ *
+ * A search verifies a block when it first reads it, but the mapped bytes can
+ * change later. So what was verified is forgotten before each search, unless
+ * searches come so fast that verifying would take a noticeable share of their
+ * time. The scrub covers the blocks that no search reads.
+ */
+#include "base/clock.h"
+#include "search/engine.h"
+#include "store/directory.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+/* Each verified block extends the trust by this long: about 100 times what its
+ * checksum takes. */
+#define TRUST_NS_PER_BLOCK 32000u
+
+#define PIECE_BYTES ((size_t)1 << 20)
+
+_Static_assert(PART_BLOCK % FS_DIRECT_ALIGN == 0, "blocks are read directly");
+
+void verify_again(struct engine *e)
+{
+	const struct catalog *c = &e->catalog;
+	uint64_t now = clock_monotonic_ns(), blocks = 0;
+
+	/* Forgetting a MiB takes less time than verifying a block. */
+	for (unsigned i = 0; i < c->n; i++)
+		blocks += atomic_load(&c->parts[i]->nchecked) +
+			  (c->parts[i]->size >> 20);
+	if (now - e->trusted_ns < blocks * TRUST_NS_PER_BLOCK)
+		return;
+	for (unsigned i = 0; i < c->n; i++)
+		part_distrust(c->parts[i]);
+	e->trusted_ns = now;
+}
+
+static size_t piece_size(const struct part *p, uint64_t at)
+{
+	return MIN(PIECE_BYTES, p->size - at);
+}
+
+/* Reads past the page cache. 0, -EIO if it is damaged, or another -errno. */
+static int verify_piece(struct fs *fs, const char *path, const struct part *p,
+			uint64_t at)
+{
+	size_t size = piece_size(p, at), room = roundup(size, FS_DIRECT_ALIGN);
+	char *bytes = aligned_alloc(FS_DIRECT_ALIGN, room);
+	struct file *file = NULL;
+	ssize_t got = bytes != NULL
+			      ? fs_open(fs, path, FS_READ | FS_DIRECT, &file)
+			      : -ENOMEM;
+
+	if (got == 0)
+		got = file_pread(file, bytes, room, at);
+	if (got >= 0)
+		got = (size_t)got == size && part_is_intact(p, bytes, at, size)
+			      ? 0
+			      : -EIO;
+	file_close(file);
+	free(bytes);
+	return (int)got;
+}
+
+/* ---- the scrub ---- */
+
+struct scrub_job {
+	struct job job;
+	struct secondary_home home;
+	struct part *part; /* NULL: the settings */
+	uint64_t at;
+	char *path;
+	bool damaged;
+};
+
+/* What fails for another reason is read again by the next pass. */
+static void scrub_run(struct job *job)
+{
+	struct scrub_job *j = (struct scrub_job *)job;
+
+	j->damaged = j->part == NULL ? load_settings_are_damaged(&j->home)
+				     : verify_piece(j->home.fs, j->path,
+						    j->part, j->at) == -EIO;
+}
+
+static int scrub_end(struct engine *e, struct job *job)
+{
+	struct scrub_job *j = (struct scrub_job *)job;
+	int r = 0;
+
+	if (j->damaged) {
+		r = err_set(KV_EDAMAGED, "'%s' is damaged: rebuilding it",
+			    j->path);
+		e->wanted = true;
+		if (j->part != NULL)
+			(void)part_fail(j->part);
+		else
+			e->noted = false;
+	}
+	if (j->part != NULL)
+		catalog_put(&e->catalog, j->part);
+	catalog_prune(&e->catalog);
+	free(j->path);
+	free(j);
+	return r;
+}
+
+/* The file with the lowest id from that one on; or NULL. */
+static struct part *next_file(const struct catalog *c, uint64_t id)
+{
+	struct part *next = NULL;
+
+	for (unsigned i = 0; i < c->n; i++)
+		if (c->parts[i]->id >= id &&
+		    (next == NULL || c->parts[i]->id < next->id))
+			next = c->parts[i];
+	return next;
+}
+
+/* Gives the job the piece at the scrub's position, and moves that on. */
+static uint64_t take_piece(struct engine *e, struct scrub_job *j)
+{
+	struct part *p = j->part;
+	size_t size;
+
+	if (p == NULL) {
+		e->scrub_id = 1;
+		return PART_BLOCK;
+	}
+	p->refs++;
+	j->at = p->id == e->scrub_id && e->scrub_at < p->size ? e->scrub_at : 0;
+	size = piece_size(p, j->at);
+	e->scrub_at = j->at + size < p->size ? j->at + size : 0;
+	e->scrub_id = p->id + (e->scrub_at == 0);
+	return size;
+}
+
+struct job *verify_next(struct engine *e, uint64_t *bytes)
+{
+	const struct secondary_home *home = &e->setup.home;
+	struct part *p =
+		e->scrub_id != 0 ? next_file(&e->catalog, e->scrub_id) : NULL;
+	struct scrub_job *j;
+
+	if (!e->loaded || (!e->wanted && e->catalog.n == 0) ||
+	    (e->scrub_id != 0 && p == NULL)) {
+		e->scrub_id = e->scrub_at = 0;
+		return NULL;
+	}
+	j = calloc(1, sizeof(*j));
+	if (j == NULL)
+		return NULL;
+	j->path = p != NULL ? part_path(home, p->id, "")
+			    : directory_path(home->dir, STORE_SEARCH_FILE);
+	if (j->path == NULL) {
+		free(j);
+		return NULL;
+	}
+	j->job.run = scrub_run;
+	j->job.end = scrub_end;
+	j->home = *home;
+	j->part = p;
+	*bytes = take_piece(e, j);
+	return &j->job;
+}
+
+/* ---- a directory ---- */
+
+struct check {
+	struct secondary_home home;
+	struct buf *damage;
+	int result;
+};
+
+/* A server may delete the file meanwhile. */
+static int check_part(struct fs *fs, const char *path, uint64_t id)
+{
+	struct part *p = NULL;
+	struct file *file;
+	int r = fs_open(fs, path, FS_READ, &file);
+
+	if (r == 0) {
+		int code = part_of_file(&p, file, id);
+
+		if (code != 0)
+			return code;
+	}
+	for (uint64_t at = 0; r == 0 && at < p->size; at += PIECE_BYTES)
+		r = verify_piece(fs, path, p, at);
+	part_free(p);
+	if (r == 0 || r == -ENOENT)
+		return 0;
+	return r == -EIO ? KV_EDAMAGED : err_sys(-r, "cannot read '%s'", path);
+}
+
+static void check_name(void *arg, const char *name)
+{
+	struct check *c = arg;
+	uint64_t id;
+	char *path;
+
+	if (c->result != 0 ||
+	    !numbered_name_parse(name, STORE_SEARCH_PREFIX, &id) || id == 0)
+		return;
+	path = part_path(&c->home, id, "");
+	c->result =
+		path != NULL ? check_part(c->home.fs, path, id) : no_memory();
+	free(path);
+	if (c->result == KV_EDAMAGED) {
+		buf_printf(c->damage, "'%s' is damaged\n", name);
+		c->result = 0;
+	}
+}
+
+int search_check(struct fs *fs, const char *dir, struct buf *damage)
+{
+	struct check c = {.home = {.fs = fs, .dir = dir}, .damage = damage};
+	int r = fs_list(fs, dir, check_name, &c);
+
+	if (r != 0)
+		return err_sys(-r, "cannot list '%s'", dir);
+	if (load_settings_are_damaged(&c.home))
+		buf_append_str(damage, "'" STORE_SEARCH_FILE "' is damaged\n");
+	return c.result == 0 && buf_failed(damage) ? no_memory() : c.result;
+}

@@ -1,0 +1,793 @@
+/*
+ * follow.c - reads the log for somebody who follows the store. See follow.h.
+ *
+ * A step that finds nothing to tell costs little: a follower that is at the end
+ * of the log looks whether the newest segment has grown. What must be passed by
+ * to find a position is at most one segment, and is read in steps like all
+ * else.
+ */
+#include "store/follow.h"
+#include "base/number.h"
+#include "segment/prefix_tombstone.h"
+#include "store/access/access.h"
+#include "store/log/chain.h"
+#include "txn/rights.h"
+
+#include <stdio.h>
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#define TO_END UINT64_MAX
+
+/* A node that is so far behind the others is not waited for. */
+#define PATIENCE_MS 3000u
+
+/* So often the log is tried anew before it counts as damaged. */
+#define FAILURES_MAX 8u
+
+/* What a step may cost, in bytes that are looked at: a millisecond or two. An
+ * item or a record costs at least this. */
+#define FOLLOW_WORK (1u << 20)
+#define FOLLOW_ITEM_WORK 128u
+
+struct follow_event {
+	enum kv_change_kind kind;
+	uint64_t at, term; /* the position */
+	const struct stored_item *item;
+	bool more;
+};
+
+/* ---- positions ---- */
+
+/* What a cursor has besides the version. Never 0. */
+static uint64_t origin_of(const struct follow *f, uint64_t term)
+{
+	return XXH3_64bits_withSeed(&term, sizeof(term), f->id) | 1;
+}
+
+/* "version.origin"; parse_after() reads it. */
+static struct slice write_cursor(struct follow *f, uint64_t version,
+				 uint64_t origin)
+{
+	char room[DIGITS_MAX], *p = f->cursor;
+	struct slice digits = u64_digits(version, room);
+
+	memcpy(p, digits.data, digits.len);
+	p += digits.len;
+	*p++ = '.';
+	for (int shift = 60; shift >= 0; shift -= 4)
+		*p++ = "0123456789abcdef"[origin >> shift & 15];
+	return slice_of(f->cursor, (size_t)(p - f->cursor));
+}
+
+static void follow_tell(struct follow *f, struct follow_step *step,
+			const struct follow_event *e)
+{
+	const struct stored_item *from = e->item;
+	struct item item;
+	struct reply reply = {
+		.op = OP_FOLLOW,
+		.change = e->kind,
+		.version = e->at,
+	};
+
+	if (from != NULL) {
+		item = (struct item){
+			.key = from->key,
+			.value = from->value,
+			.vector = from->vector,
+			.version = from->version,
+			.expires_ms = from->expires_ms,
+			.found = true,
+			.typed = (from->flags & ITEM_TYPED) != 0,
+		};
+		reply.items = &item;
+		reply.nitems = 1;
+	}
+	f->open = e->more;
+	f->failures = 0;
+	if (!e->more) {
+		reply.cursor = write_cursor(f, e->at, origin_of(f, e->term));
+		f->moved = false;
+	}
+	step->told += step->fn(step->arg, &reply);
+}
+
+/* Whether the follower is shown that key. */
+static bool follow_sees(const struct follow *f, const struct follow_step *step,
+			struct slice key)
+{
+	if (key_is_system(key))
+		return f->system_prefix.len != 0 &&
+		       slice_has_prefix(key, f->system_prefix);
+	return slice_has_prefix(key, f->prefix) &&
+	       (step->rights == NULL ||
+		rights_allow(step->rights, RIGHT_READ, key));
+}
+
+/* ---- places ---- */
+
+static void stand_at(struct follow *f, const struct segment *seg, uint64_t at)
+{
+	f->number = seg->header.number;
+	f->slot = seg->slot;
+	f->at = at;
+	f->item = f->held = 0;
+}
+
+/* Up to here changes can be told, or could when there is a log. */
+static uint64_t end_version(const struct store *s)
+{
+	if (commit_is_local(s))
+		return s->commit.found_version;
+	return s->commit.agreed < s->commit.durable ? s->commit.agreed
+						    : s->commit.durable;
+}
+
+/* In front of the last entry, which is then passed by. */
+static void to_last_entry(const struct store *s, struct follow *f)
+{
+	struct log_place p;
+
+	if (!log_has(s, f->version)) {
+		(void)!store_log_term(s, f->version, &f->term);
+		return;
+	}
+	f->pass_to = f->version;
+	if (log_seek(s, f->version, LOG_HEADER, &p) == 0)
+		stand_at(f, s->log->parts[p.part]->seg, p.at);
+}
+
+static void follow_to_end(struct store *s, struct follow *f)
+{
+	const struct segment *seg = chain_newest(s);
+
+	f->item = f->held = f->number = f->pass_to = f->origin = 0;
+	buf_release(&f->deleted);
+	buf_release(&f->held_key);
+	f->version = end_version(s);
+	f->term = 0;
+	if (!commit_is_local(s)) {
+		to_last_entry(s, f);
+	} else if (seg != NULL && s->commit.last_version != 0) {
+		f->version = s->commit.last_version;
+		f->term = s->commit.last_run;
+		stand_at(f, seg, seg->durable);
+	} else if (seg != NULL) {
+		stand_at(f, seg, SEGMENT_RECORDS_AT);
+		f->pass_to = TO_END;
+	}
+}
+
+/* Stands at the end of the log; and tells all that there is from now on. */
+static void follow_reset(struct store *s, struct follow *f)
+{
+	follow_to_end(s, f);
+	f->phase = FOLLOW_RESETS;
+	buf_clear(&f->listed);
+}
+
+int follow_parse_cursor(struct slice after, uint64_t *position,
+			uint64_t *history)
+{
+	unsigned long long version, origin = 0;
+	char text[FOLLOW_CURSOR_MAX], end;
+	int n;
+
+	snprintf(text, sizeof(text), "%.*s", (int)after.len, after.data);
+	n = strspn(text, "0123456789.abcdef") == after.len && after.len != 0
+		    ? sscanf(text, "%llu.%16llx%c", &version, &origin, &end)
+		    : 0;
+	if (n != 2 && (n != 1 || memchr(text, '.', after.len) != NULL))
+		return err_set(KV_EUSAGE,
+			       "invalid change stream position '%s': expected "
+			       "a number, a cursor or 'now'",
+			       text);
+	*position = version;
+	*history = origin;
+	return 0;
+}
+
+static int parse_after(struct store *s, struct follow *f, struct slice after)
+{
+	uint64_t version = 0, origin = 0;
+	int r = follow_parse_cursor(after, &version, &origin);
+
+	if (r != 0)
+		return r;
+	f->pass_to = f->version = version < TO_END ? version : TO_END - 1;
+	f->origin = origin;
+	if (version != 0)
+		return 0;
+	/* Before the first record there is none to be compared. */
+	f->origin = 0;
+	if (origin != 0 && origin != origin_of(f, 0))
+		follow_reset(s, f);
+	return 0;
+}
+
+/* A node that was just started does not know yet that what it has is old. So it
+ * waits until the last entry that it has now can be told, or has given way. */
+static void behind_log(const struct store *s, struct follow *f)
+{
+	uint64_t last = s->commit.appended, term;
+
+	if (last <= f->version || !log_has(s, last) ||
+	    store_log_term(s, last, &term) != 0)
+		return;
+	f->number = 0;
+	f->version = f->pass_to = last;
+	f->origin = origin_of(f, term);
+}
+
+int follow_begin(struct store *s, struct follow *f, uint64_t id,
+		 struct slice prefix, struct slice after)
+{
+	*f = (struct follow){
+		.prefix = prefix,
+		.id = id != 0 ? id : s->ident.id,
+		.run = s->commit.run,
+		.patience_ms = store_now(s) + PATIENCE_MS,
+	};
+	s->history.subscribed = true;
+	if (after.len == 0) {
+		follow_reset(s, f);
+	} else if (slice_eq(after, slice_str("now"))) {
+		follow_to_end(s, f);
+		behind_log(s, f);
+		f->open = true;
+	} else {
+		return parse_after(s, f, after);
+	}
+	return 0;
+}
+
+void follow_set_goal(const struct store *s, struct follow *f, uint64_t position)
+{
+	uint64_t committed = commit_is_local(s) && s->commit.last_version != 0
+				     ? s->commit.last_version
+				     : end_version(s);
+
+	f->has_goal = true;
+	f->goal = position > committed ? position : committed;
+}
+
+void follow_end(struct follow *f)
+{
+	buf_release(&f->listed);
+	buf_release(&f->deleted);
+	buf_release(&f->held_key);
+}
+
+/* The segment that a version is in, or that begins behind it. */
+static const struct segment *find(const struct store *s, const struct follow *f)
+{
+	/* To be compared, the record itself is needed. */
+	if (f->pass_to == 0)
+		return chain_find(s, f->version);
+	return f->version != 0 ? chain_find(s, f->version - 1) : NULL;
+}
+
+enum found { FOUND, AT_END, GAP };
+
+/* From nowhere: to the segment of the position. */
+static enum found seek(struct store *s, struct follow *f)
+{
+	const struct segment *seg = find(s, f);
+
+	if (seg == NULL) {
+		/* Nothing was written since, and nothing has to be compared. */
+		return chain_newest(s) == NULL && f->pass_to == 0 &&
+				       f->version == end_version(s)
+			       ? AT_END
+			       : GAP;
+	}
+	stand_at(f, seg, SEGMENT_RECORDS_AT);
+	if (seg->header.base_version != f->version && f->pass_to == 0)
+		f->pass_to = f->version;
+	return FOUND;
+}
+
+/* From the end of a segment, which may be gone, to the next one. */
+static enum found go_on(const struct store *s, struct follow *f)
+{
+	const struct segment *next = chain_next(s, f->number);
+
+	if (next == NULL)
+		return AT_END;
+	if (!chain_continues(next, f->version, f->number, f->at))
+		return GAP;
+	stand_at(f, next, SEGMENT_RECORDS_AT);
+	return FOUND;
+}
+
+/* The segment of the next record. */
+static enum found find_place(struct store *s, struct follow *f,
+			     const struct segment **out)
+{
+	enum found r = FOUND;
+
+	while (r == FOUND) {
+		struct segment *seg = f->slot < s->segs.nslots
+					      ? s->segs.slots[f->slot]
+					      : NULL;
+
+		if (f->number == 0) {
+			r = seek(s, f);
+			continue;
+		}
+		if (seg != NULL && seg->header.number == f->number &&
+		    f->at < seg->durable) {
+			/* A store that is opened on demand maps late. */
+			*out = seg;
+			return seg->base != NULL || segment_need_map(seg) == 0
+				       ? FOUND
+				       : GAP;
+		}
+		r = go_on(s, f);
+	}
+	return r;
+}
+
+/* ---- records ---- */
+
+/* The record is one to be passed by on the way to the position. */
+static enum found pass(struct follow *f, const struct record *rec)
+{
+	if (rec->version > f->pass_to ||
+	    (rec->version == f->pass_to && f->origin != 0 &&
+	     f->origin != origin_of(f, rec->term)))
+		return GAP;
+	f->version = rec->version;
+	f->term = rec->term;
+	if (rec->version == f->pass_to)
+		f->pass_to = f->origin = 0;
+	return FOUND;
+}
+
+static void tell_held(struct follow *f, struct follow_step *step,
+		      const struct segment *seg, const struct record *rec,
+		      bool more)
+{
+	struct follow_event e = {
+		.kind = KV_CHANGE_SET,
+		.at = rec->version,
+		.term = rec->term,
+		.more = more || f->phase != FOLLOW_TAILS,
+	};
+	struct stored_item item = {
+		.key = buf_slice(&f->held_key),
+		.version = rec->version,
+		.flags = ITEM_TOMBSTONE,
+	};
+
+	if (f->held != 0)
+		(void)item_decode(seg->base + f->held, seg->durable - f->held,
+				  &item);
+	else if (item.key.len == 0)
+		return;
+	if (item.flags & ITEM_TOMBSTONE)
+		e.kind = item.flags & ITEM_EXPIRED ? KV_CHANGE_EXPIRE
+						   : KV_CHANGE_DELETE;
+	else if (f->held_damaged) {
+		e.kind = KV_CHANGE_DAMAGED;
+		item = (struct stored_item){.key = item.key};
+	}
+	e.item = &item;
+	follow_tell(f, step, &e);
+	f->held = 0;
+	buf_clear(&f->held_key);
+}
+
+/* What is still to be listed will be told then. */
+static bool is_wanted(const struct follow *f, const struct follow_step *step,
+		      struct slice key)
+{
+	return follow_sees(f, step, key) &&
+	       (f->phase < FOLLOW_LISTS ||
+		(f->listed.len != 0 &&
+		 slice_cmp(key, buf_slice(&f->listed)) <= 0));
+}
+
+/* Whether the record at f->at also sets the key, as far as is still known. */
+static bool is_replaced(const struct store *s, const struct follow *f,
+			const struct record *rec, struct slice key)
+{
+	location l;
+
+	return rec->count > 1 && index_get(s->keys.index, key, &l) &&
+	       location_slot(l) == f->slot && location_offset(l) > f->at &&
+	       location_offset(l) < f->at + RECORD_HEADER + rec->length;
+}
+
+/* Reports the keys that a prefix tombstone deleted. FOUND with f->deleted not
+ * empty: there are more. */
+static enum found read_range(const struct store *s, struct follow *f,
+			     struct follow_step *step,
+			     const struct segment *seg,
+			     const struct record *rec, struct slice prefix,
+			     uint64_t *work)
+{
+	const struct deleted_range *range =
+		history_find(&s->history, rec->version, prefix);
+	const struct range own = {.prefix = f->prefix};
+	struct range_walk w;
+
+	if (prefix_is_of_subkeys(prefix) ||
+	    (!slice_has_prefix(prefix, f->prefix) &&
+	     !slice_has_prefix(f->prefix, prefix)))
+		return FOUND;
+	if (range == NULL || range->keys == NULL)
+		return range == NULL ? GAP : FOUND;
+	range_first(range->keys, &w, &own, buf_slice(&f->deleted));
+	for (; w.inside; range_next(&w)) {
+		struct slice key = buf_slice(&w.key);
+
+		if (is_wanted(f, step, key) && !is_replaced(s, f, rec, key)) {
+			tell_held(f, step, seg, rec, true);
+			buf_append_slice(&f->held_key, key);
+		}
+		*work += FOLLOW_ITEM_WORK + key.len;
+		if (step->told >= step->max || *work >= FOLLOW_WORK ||
+		    buf_failed(&f->held_key))
+			break;
+	}
+	buf_release(&f->deleted);
+	if (w.inside)
+		f->deleted = w.key;
+	else
+		range_end(&w);
+	return w.failed || buf_failed(&f->held_key) ? GAP : FOUND;
+}
+
+/* Whether only values are corrupt in the record at f->at. To check a record of
+ * more items would take longer than a step: the listing reports those. */
+static bool has_sound_keys(const struct follow *f, const struct segment *seg,
+			   const struct record *rec, uint64_t *work)
+{
+	uint64_t cost = (uint64_t)rec->count * FOLLOW_ITEM_WORK;
+	struct record checked;
+
+	*work += cost;
+	return cost <= FOLLOW_WORK &&
+	       record_decode(seg->base + f->at, seg->durable - f->at, seg->seed,
+			     true, &checked);
+}
+
+/* Tells of the items of a record, until there was enough for this step. */
+static enum found read_items(const struct store *s, struct follow *f,
+			     struct follow_step *step,
+			     const struct segment *seg,
+			     const struct record *rec, uint64_t *work)
+{
+	uint64_t end = f->at + RECORD_HEADER + rec->length;
+
+	while (f->left != 0 && step->told < step->max && *work < FOLLOW_WORK) {
+		const char *at = seg->base + f->item;
+		struct stored_item item;
+		bool wanted;
+
+		if (!item_decode(at, end - f->item, &item))
+			return GAP;
+		segment_read_ahead(seg, f->item, item.size);
+		if (is_prefix_tombstone(item.key)) {
+			if (!item_sound(at, &item) ||
+			    read_range(s, f, step, seg, rec,
+				       tombstone_prefix(item.key), work) == GAP)
+				return GAP;
+			if (f->deleted.len != 0)
+				return FOUND;
+		}
+		wanted = is_wanted(f, step, item.key);
+		step->waits = wanted && item_payload(&item) > step->value_max;
+		if (step->waits)
+			return FOUND;
+		f->digest = item_digest(at, f->digest);
+		if (wanted) {
+			bool damaged = !item_sound(at, &item);
+
+			if (damaged && !(f->past_damage &&
+					 has_sound_keys(f, seg, rec, work)))
+				return GAP;
+			tell_held(f, step, seg, rec, true);
+			f->held = f->item;
+			f->held_damaged = damaged;
+		}
+		f->item += item.size;
+		f->left--;
+		*work += FOLLOW_ITEM_WORK + item.key.len;
+	}
+	if (f->left != 0)
+		return FOUND;
+	if (f->item != end ||
+	    !record_head_sound(seg->base + f->at, seg->seed, f->digest))
+		return GAP;
+	f->version = rec->version;
+	f->term = rec->term;
+	f->moved = true;
+	tell_held(f, step, seg, rec, false);
+	return FOUND;
+}
+
+static enum found read_record(struct store *s, struct follow *f,
+			      struct follow_step *step,
+			      const struct segment *seg, uint64_t *work)
+{
+	enum found r = FOUND;
+	struct record rec;
+	bool counts;
+
+	if (!record_decode(seg->base + f->at, seg->durable - f->at, seg->seed,
+			   false, &rec))
+		return GAP;
+	if (rec.version > s->commit.agreed)
+		return AT_END;
+	*work += FOLLOW_ITEM_WORK;
+	/* What a store alone writes without items is no change. */
+	counts = commit_counts(s, rec.count);
+	if (f->pass_to != 0 && counts) {
+		if (rec.length < SEGMENT_STRIDE)
+			segment_read_ahead(seg, f->at,
+					   RECORD_HEADER + rec.length);
+		r = pass(f, &rec);
+	} else if (counts) {
+		if (f->item == 0) {
+			f->item = f->at + RECORD_HEADER;
+			f->left = rec.count;
+			f->digest = 0;
+		}
+		r = read_items(s, f, step, seg, &rec, work);
+		if (r == GAP || f->left != 0)
+			return r;
+	}
+	f->item = 0;
+	f->at += RECORD_HEADER + rec.length;
+	return r;
+}
+
+/*
+ * ---- the listing that a follower begins with, in pieces ----
+ *
+ * Whether something is the last of the listing shows when the next is looked
+ * for. So each is told one later than it is found.
+ */
+
+struct listing {
+	struct store *store;
+	struct follow *follow;
+	struct follow_step *step;
+	struct stored_item item; /* found, and not told yet */
+	bool found;
+	bool damaged;	/* its value is: the item has only a key, */
+	struct buf key; /* which is here */
+};
+
+/* Tells what was found last. */
+static void tell_found(struct listing *l, bool more)
+{
+	struct follow *f = l->follow;
+	bool resets = f->phase == FOLLOW_RESETS;
+	struct follow_event e = {
+		.kind = resets	     ? KV_CHANGE_RESET
+			: l->damaged ? KV_CHANGE_DAMAGED
+				     : KV_CHANGE_SET,
+		.at = f->version,
+		.term = f->term,
+		.item = resets ? NULL : &l->item,
+		.more = more,
+	};
+
+	if (!resets && !l->found)
+		return;
+	follow_tell(f, l->step, &e);
+	f->phase = FOLLOW_LISTS;
+	l->found = false;
+}
+
+/* Whether there is something there to be told. KV_EDAMAGED. */
+static int look(struct listing *l, struct slice key, location at,
+		struct stored_item *item)
+{
+	uint64_t seq;
+
+	if (location_is_deleted(at) || !follow_sees(l->follow, l->step, key))
+		return 0;
+	if (store_item_of(l->store, key, at, item, &seq) != 0)
+		return damage_note(l->store, key, at);
+	return item->expires_ms == 0 ||
+	       item->expires_ms > store_expired_to(l->store);
+}
+
+/* Tells what was found before, and keeps this in its place. NULL: only the key
+ * is known. */
+static void hold_found(struct listing *l, struct slice key,
+		       const struct stored_item *item)
+{
+	tell_found(l, true);
+	l->damaged = item == NULL;
+	if (l->damaged) {
+		buf_clear(&l->key);
+		buf_append_slice(&l->key, key);
+		l->item = (struct stored_item){.key = buf_slice(&l->key)};
+	} else {
+		l->item = *item;
+	}
+	l->found = !buf_failed(&l->key);
+}
+
+/* The sequence number up to which the log can be read. The other nodes may
+ * commit an entry before it is on this one's disk. */
+static uint64_t readable_to(const struct store *s)
+{
+	return s->commit.revealed < s->commit.durable ? s->commit.revealed
+						      : s->commit.durable;
+}
+
+/* There is no more. It is the state at this position if all that the index has
+ * can be told; else when that is so, and was read in the log. */
+static void end_listing(struct listing *l)
+{
+	struct store *s = l->store;
+	struct follow *f = l->follow;
+	bool settles = s->commit.applied > readable_to(s);
+
+	f->whole = s->commit.applied;
+	tell_found(l, settles);
+	f->phase = settles ? FOLLOW_SETTLES : FOLLOW_TAILS;
+	buf_release(&f->listed);
+}
+
+/* The walk ends for now behind this key; none: where it began. */
+static void pause_listing(struct listing *l, struct slice key)
+{
+	tell_found(l, true);
+	l->step->more = !l->step->waits;
+	if (key.len == 0)
+		return;
+	buf_clear(&l->follow->listed);
+	buf_append_slice(&l->follow->listed, key);
+}
+
+/* The next piece of the listing. The log was read to its end. */
+static int follow_list(struct store *s, struct follow *f,
+		       struct follow_step *step)
+{
+	const struct range range = {.prefix = f->prefix};
+	struct listing l = {.store = s, .follow = f, .step = step};
+	struct range_walk w;
+	uint64_t work = 0;
+	int r = s->demand != NULL ? demand_all(s) : 0;
+
+	if (r == 0)
+		r = log_settle(s);
+	if (r != 0)
+		return r;
+	step->after = s->commit.applied;
+	range_first(s->keys.index, &w, &range, buf_slice(&f->listed));
+	for (; w.inside && r >= 0 && !step->more; range_next(&w)) {
+		struct stored_item item = {0};
+
+		r = look(&l, buf_slice(&w.key),
+			 index_cursor_location(&w.cursor), &item);
+		if (r == KV_EDAMAGED && f->past_damage) {
+			hold_found(&l, buf_slice(&w.key), NULL);
+			/* Its checksum was computed all the same. */
+			work += location_size(index_cursor_location(&w.cursor));
+			r = buf_failed(&l.key) ? KV_ENOMEM : 0;
+		}
+		if (r == 1 && item_payload(&item) > step->value_max) {
+			step->waits = true;
+			pause_listing(&l, l.item.key);
+			break;
+		}
+		if (r == 1)
+			hold_found(&l, item.key, &item);
+		work += FOLLOW_ITEM_WORK + item.size;
+		if (step->told >= step->max || work >= FOLLOW_WORK)
+			pause_listing(&l, buf_slice(&w.key));
+	}
+	if (r >= 0 && !step->more && !step->waits && !w.failed)
+		end_listing(&l);
+	if (w.failed || buf_failed(&f->listed) || buf_failed(&l.key))
+		r = err_set(KV_ENOMEM, "cannot list the keys: out of memory");
+	range_end(&w);
+	buf_release(&l.key);
+	return r < 0 ? r : 0;
+}
+
+/* ---- steps ---- */
+
+/* Reports the position if that is the goal, between two atomic writes. */
+static void check_goal(struct follow *f, struct follow_step *step)
+{
+	if (!f->has_goal || f->version < f->goal || f->phase != FOLLOW_TAILS ||
+	    f->pass_to != 0 || f->item != 0)
+		return;
+	f->has_goal = false;
+	follow_tell(f, step,
+		    &(struct follow_event){.kind = KV_CHANGE_NONE,
+					   .at = f->version,
+					   .term = f->term});
+}
+
+/* All of the log was read. */
+static int at_end(struct store *s, struct follow *f, struct follow_step *step)
+{
+	struct follow_event at = {.kind = KV_CHANGE_NONE};
+
+	if (f->pass_to == TO_END) {
+		f->pass_to = 0;
+		s->commit.last_version = f->version;
+		s->commit.last_run = f->term;
+	}
+	if (f->phase >= FOLLOW_LISTS) {
+		int r = store_is_in_steps(s) ? 0 : follow_list(s, f, step);
+
+		step->more |= f->has_goal && f->phase == FOLLOW_TAILS;
+		return r;
+	}
+	if (f->phase == FOLLOW_SETTLES && readable_to(s) < f->whole)
+		return 0;
+	f->phase = FOLLOW_TAILS;
+	if (commit_is_local(s))
+		f->goal = 0;
+	check_goal(f, step);
+	at.at = f->version;
+	at.term = f->term;
+	if (f->open || (step->mark && f->moved))
+		follow_tell(f, step, &at);
+	return 0;
+}
+
+/* The log does not go on from where it stands. */
+static int begin_anew(struct store *s, struct follow *f)
+{
+	if (f->failures++ == FAILURES_MAX)
+		return err_set(KV_EDAMAGED,
+			       "cannot read the end of the log; run 'kv-serve "
+			       "--check' for details");
+	follow_reset(s, f);
+	return 0;
+}
+
+/* A position that is not in the log may be one that a node is about to get. */
+static bool is_awaited(const struct store *s, const struct follow *f)
+{
+	return !commit_is_local(s) && store_now(s) < f->patience_ms;
+}
+
+int follow_step(struct store *s, struct follow *f, struct follow_step *step)
+{
+	const struct segment *seg;
+	enum found r = FOUND;
+	uint64_t work = 0;
+	int code = 0;
+
+	step->told = 0;
+	step->after = 0;
+	step->more = step->waits = false;
+	if (f->run != s->commit.run)
+		return err_set(KV_EUNAVAILABLE,
+			       "the node was resynchronised from a snapshot");
+	if (!TAILQ_EMPTY(&s->history.ranges))
+		history_lease(&s->history, f->version, store_now(s));
+	while (code == 0 && !step->waits && step->told < step->max &&
+	       work < FOLLOW_WORK) {
+		check_goal(f, step);
+		r = find_place(s, f, &seg);
+		if (r == FOUND)
+			r = read_record(s, f, step, seg, &work);
+		if (r == AT_END && f->pass_to != 0 && f->pass_to != TO_END) {
+			if (is_awaited(s, f))
+				return 0;
+			r = GAP;
+		}
+		if (r == AT_END)
+			return at_end(s, f, step);
+		if (r == GAP)
+			code = begin_anew(s, f);
+	}
+	step->more = code == 0 && !step->waits;
+	return code;
+}

@@ -1,0 +1,214 @@
+/*
+ * live_replay.c - brings saved liveness bitmaps up to date, in a store opened
+ * on demand.
+ *
+ * The records after the saved extents are newer than all in them. Of each key
+ * there, the last item is live unless it is a tombstone, and every older item
+ * is dead. Those are found in the segments' indexes, or by reading what no
+ * index covers. Anything else that has happened takes the keys: a compaction, a
+ * prefix tombstone, an expiry, damage or many writes.
+ */
+#include "segment/prefix_tombstone.h"
+#include "segment/walk.h"
+#include "store/access/demand.h"
+#include "store/access/liveness.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+/* New items that are replayed at once, times options.step. */
+#define NEW_ITEMS_MAX 5u
+
+#define DELETED UINT64_MAX /* in place of a location */
+
+struct replay {
+	struct store *s;
+	struct segment *seg; /* being read */
+	struct index *keys;  /* of the new items -> location of the last one */
+	uint64_t items;
+};
+
+static int note_new(void *arg, const struct stored_item *item, uint64_t offset)
+{
+	struct replay *p = arg;
+	struct live_snapshot *snap = &p->s->segs.live.snapshot;
+	location l = item_location(p->seg, offset, item->flags,
+				   item->expires_ms, item->size),
+		 old;
+	bool existed;
+
+	if (++p->items > (uint64_t)NEW_ITEMS_MAX * p->s->options.step ||
+	    (is_prefix_tombstone(item->key) &&
+	     !prefix_is_of_subkeys(tombstone_prefix(item->key))))
+		return KV_EUNAVAILABLE;
+	if (key_is_system(item->key))
+		return 0;
+	if (item->flags & ITEM_TTL)
+		snap->next_expiry_ms =
+			MIN(snap->next_expiry_ms, item->expires_ms);
+	return index_put(p->keys, item->key,
+			 item->flags & ITEM_TOMBSTONE ? DELETED : l, &existed,
+			 &old);
+}
+
+static int hide_old(void *arg, const struct stored_item *item, uint64_t offset)
+{
+	struct replay *p = arg;
+	location l;
+
+	p->s->segs.live.snapshot.replayed++;
+	if (!segment_is_live(p->seg, offset) ||
+	    !index_get(p->keys, item->key, &l))
+		return 0;
+	return segment_set_live(p->seg, offset, false) ? 0 : KV_ENOMEM;
+}
+
+/* Reads p->seg in [from, to); *last gets the offset of the last record. */
+static bool read_records(struct replay *p, uint64_t from, uint64_t to,
+			 walk_item_fn *fn, uint64_t *last)
+{
+	struct walk w;
+	int r;
+
+	walk_begin(&w, p->seg, true);
+	w.at = from;
+	w.end = to;
+	while ((r = walk_next(&w)) == 1)
+		if (walk_items(&w, fn, p) != 0)
+			return false;
+	*last = w.here;
+	return r == 0;
+}
+
+/* Reads the records after the extents `old`, which are by slot, and makes the
+ * snapshot's extents those of the whole log. */
+static bool read_new(struct replay *p, const struct live_extent *old)
+{
+	struct buf *extents = &p->s->segs.live.snapshot.extents;
+	uint64_t number = 0;
+
+	buf_clear(extents);
+	SEGMENTS_FOREACH (seg, &p->s->segs) {
+		struct live_extent x = {seg->header.number, seg->tail,
+					old[seg->slot].last, seg->slot};
+		uint64_t from = MAX(old[seg->slot].end, SEGMENT_RECORDS_AT);
+
+		if (seg->tail == SEGMENT_RECORDS_AT)
+			continue;
+		p->seg = seg;
+		if (from != seg->tail) {
+			if (seg->header.compacted || x.number < number ||
+			    seg->durable != seg->tail ||
+			    segment_need_map(seg) != 0 ||
+			    !read_records(p, from, seg->tail, note_new,
+					  &x.last))
+				return false;
+			number = x.number;
+		}
+		buf_append(extents, &x, sizeof(x));
+	}
+	return !buf_failed(extents);
+}
+
+static bool hide_indexed(struct replay *p, struct segment_index *ix)
+{
+	struct index_cursor cur;
+	struct buf key = {0};
+	bool ok = segment_index_map(ix, p->seg) == 0;
+
+	index_seek(p->keys, slice_of(NULL, 0), &cur);
+	for (; ok && cur.valid; index_next(&cur)) {
+		struct index_entry e;
+		int r;
+
+		index_cursor_key(&cur, &key);
+		r = buf_failed(&key)
+			    ? KV_ENOMEM
+			    : segment_index_find(ix, buf_slice(&key), &e);
+		ok = r == 0 ||
+		     (r == 1 && segment_set_live(p->seg, e.offset, false));
+	}
+	buf_release(&key);
+	return ok;
+}
+
+/* An index that goes beyond the extent has new items in place of old ones. */
+static bool hide_replaced(struct replay *p, const struct live_extent *x)
+{
+	struct segment_index *ix;
+	uint64_t last;
+
+	p->seg = p->s->segs.slots[x->slot];
+	ix = live_index_of(p->seg);
+	if (ix == NULL || segment_index_end(ix) > x->end)
+		return read_records(p, SEGMENT_RECORDS_AT, x->end, hide_old,
+				    &last);
+	return hide_indexed(p, ix) &&
+	       read_records(p, segment_index_end(ix), x->end, hide_old, &last);
+}
+
+static bool apply(struct replay *p, const struct live_extent *old)
+{
+	struct store *s = p->s;
+	struct index_cursor cur;
+	bool ok = true;
+
+	s->segs.live.snapshot.saved = false;
+	s->segs.live.changes++;
+	for (unsigned slot = 0; slot < s->segs.nslots && ok; slot++)
+		ok = old[slot].end == 0 || hide_replaced(p, &old[slot]);
+	index_seek(p->keys, slice_of(NULL, 0), &cur);
+	for (; ok && cur.valid; index_next(&cur)) {
+		location l = index_cursor_location(&cur);
+
+		ok = l == DELETED || segment_set_live(store_segment(s, l),
+						      location_offset(l), true);
+	}
+	return ok;
+}
+
+/* Whether the bitmaps hold at this time. The floor must cover what they hide,
+ * because only the keys can raise it. */
+static bool is_current(const struct store *s)
+{
+	const struct live_snapshot *snap = &s->segs.live.snapshot;
+
+	return snap->last_expiry_ms <= s->keys.expiry_floor &&
+	       store_expiry_clock(s) < snap->next_expiry_ms;
+}
+
+/* Whether replaying has not yet cost this handle what loading the keys does. */
+static bool is_cheaper(const struct store *s)
+{
+	return s->segs.live.snapshot.replayed <=
+	       s->demand->entries + (uint64_t)NEW_ITEMS_MAX * s->options.step;
+}
+
+static bool replay(struct store *s, const struct live_extent *old)
+{
+	struct replay p = {.s = s, .keys = index_new()};
+	bool ok = p.keys != NULL && read_new(&p, old) && is_current(s) &&
+		  (p.items == 0 || (is_cheaper(s) && apply(&p, old)));
+
+	index_free(p.keys);
+	return ok;
+}
+
+bool liveness_restore(struct store *s)
+{
+	struct live_extent *old = calloc(s->segs.nslots + 1, sizeof(*old));
+	bool ok = old != NULL &&
+		  (s->segs.live.snapshot.valid || liveness_load(s));
+	size_t n;
+	const struct live_extent *extents = live_extents(s, &n);
+
+	for (size_t i = 0; i < n && ok; i++) {
+		ok = live_extent_segment(s, &extents[i]) != NULL;
+		old[extents[i].slot] = extents[i];
+	}
+	ok = ok && is_current(s) && replay(s, old);
+	free(old);
+	if (!ok)
+		liveness_forget(s);
+	return ok;
+}

@@ -1,0 +1,69 @@
+/*
+ * liveness.h - building, saving and restoring the liveness bitmaps.
+ */
+#ifndef STORE_EXEC_LIVENESS_H
+#define STORE_EXEC_LIVENESS_H
+
+#include "store/access/access.h"
+
+/* ---- liveness.c: with a key directory ---- */
+
+/* Whether store_know_live() would take more than a few steps. */
+bool liveness_lags(const struct store *s);
+/* Does a bounded part of that work. KV_ENOMEM. */
+MUST_CHECK int liveness_step(struct store *s);
+/* Frees the bitmaps. */
+void liveness_forget(struct store *s);
+/* Sets or clears the bits of the items that a rollback would restore. False:
+ * there are too many, and nothing was done. */
+bool liveness_keep_returning(struct store *s, bool keep);
+
+/* ---- live_file.c ---- */
+
+/* Replaces the bitmaps by the saved ones. False: there are none, or they do not
+ * describe a prefix of this log. */
+bool liveness_load(struct store *s);
+/* Saves them if they are known, all is durable and the file can be written. */
+void liveness_save(struct store *s);
+
+/* ---- live_replay.c ---- */
+
+/* For a store opened on demand: brings the bitmaps up to date without loading
+ * the keys. False: the keys have to be loaded. */
+bool liveness_restore(struct store *s);
+
+static inline struct live_extent *live_extents(const struct store *s, size_t *n)
+{
+	*n = s->segs.live.snapshot.extents.len / sizeof(struct live_extent);
+	return (void *)s->segs.live.snapshot.extents.data;
+}
+
+/* NULL: the segment is gone, or shorter. */
+static inline struct segment *live_extent_segment(const struct store *s,
+						  const struct live_extent *x)
+{
+	struct segment *seg = s->segs.slots[x->slot];
+
+	return seg != NULL && seg->header.number == x->number &&
+			       seg->durable >= x->end
+		       ? seg
+		       : NULL;
+}
+
+/* The index of a segment's first records, if there is one. */
+static inline struct segment_index *live_index_of(const struct segment *seg)
+{
+	if (seg->bad_index)
+		return NULL;
+	return seg->index != NULL ? seg->index : seg->front;
+}
+
+/* ---- log_view.c ---- */
+
+/* Whether a view would have to copy so many pending bytes that a search should
+ * wait for a flush. */
+bool views_lag(struct store *s);
+/* A deleted segment for the caller to free, on any thread; or NULL. */
+struct segment *views_take_orphan(struct store *s);
+
+#endif

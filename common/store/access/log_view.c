@@ -1,0 +1,299 @@
+/*
+ * log_view.c - see log_view.h.
+ */
+#include "store/log_view.h"
+#include "store/access/liveness.h"
+#include "store/secondary.h"
+#include "txn/database.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+/* Where a record's header has the length of its items. */
+#define RECORD_LENGTH_AT 12u
+
+/* Pending bytes that a search copies without waiting for a flush. */
+#define PENDING_MAX ((uint64_t)8 << 20)
+#define ROUNDS_MAX 8u
+
+static int no_memory(void)
+{
+	return err_set(KV_ENOMEM, "cannot search: out of memory");
+}
+
+/* A flush may be sealing the headers, so only their lengths are copied. */
+static void copy_records(char *to, const char *from, size_t size)
+{
+	for (size_t at = 0; at < size;) {
+		uint32_t length = get_le32(from + at + RECORD_LENGTH_AT);
+
+		put_le32(to + at + RECORD_LENGTH_AT, length);
+		at += RECORD_HEADER;
+		memcpy(to + at, from + at, length);
+		at += length;
+	}
+}
+
+static int copy_pending(const struct store *s, struct view_segment *vs)
+{
+	uint64_t at = vs->durable;
+
+	vs->pending = calloc(1, vs->tail - vs->durable);
+	if (vs->pending == NULL)
+		return no_memory();
+	while (at < vs->tail) {
+		const struct group *g = pipeline_find(&s->commit, vs->seg, at);
+
+		if (g == NULL)
+			break;
+		copy_records(vs->pending + (at - vs->durable),
+			     g->bytes.data + (at - g->base), group_end(g) - at);
+		at = group_end(g);
+	}
+	vs->tail = at;
+	return 0;
+}
+
+/* The limit doubles whenever all that was pending has become durable, so that
+ * constant large writes cannot starve searches. */
+bool views_lag(struct store *s)
+{
+	struct liveness *v = &s->segs.live;
+
+	if (s->commit.waiting <= PENDING_MAX << v->rounds || s->space.full)
+		return false;
+	if (s->commit.durable >= v->awaited) {
+		v->rounds += v->awaited != 0 && v->rounds < ROUNDS_MAX;
+		v->awaited = s->commit.appended;
+	}
+	return true;
+}
+
+static bool may_roll_back(const struct store *s)
+{
+	return !TAILQ_EMPTY(&s->commit.groups) ||
+	       (!commit_is_local(s) && s->log->nundo != 0) ||
+	       s->commit.applied > s->commit.revealed;
+}
+
+static int add_segment(struct store *s, struct view_segment *vs,
+		       struct segment *seg, enum view_kind kind, bool settled)
+{
+	/* Another thread is then mapping it. */
+	bool opens = pipeline_is_naming(&s->commit) &&
+		     pipeline_flushing(&s->commit)->seg == seg;
+	int r = seg->durable > SEGMENT_RECORDS_AT && seg->base == NULL
+			? segment_need_map(seg)
+			: 0;
+
+	if (r != 0)
+		return r;
+	*vs = (struct view_segment){
+		.seg = segment_hold(seg),
+		.number = seg->header.number,
+		.epoch = seg->replaced,
+		.format = seg->format,
+		.base = opens ? NULL : seg->base,
+		.durable = MIN(seg->durable, seg->tail),
+		.tail = seg->tail,
+	};
+	if (kind == VIEW_LOG)
+		return 0;
+	vs->live = live_bits_share(seg->live_bits);
+	vs->settled = settled && !store_awaits_items(s, seg);
+	return kind == VIEW_NOW && vs->durable < vs->tail ? copy_pending(s, vs)
+							  : 0;
+}
+
+/* Without a key directory, the segments' indexes would have to be searched. */
+static bool may_have_databases(const struct store *s)
+{
+	return s->demand != NULL ||
+	       index_count_range(s->keys.index, slice_str(DATABASE_PREFIX),
+				 slice_str(DATABASES_END)) != 0;
+}
+
+int log_view_open(struct log_view **out, struct store *s, enum view_kind kind)
+{
+	struct liveness *live = &s->segs.live;
+	struct log_view *v;
+	int r = kind != VIEW_LOG ? store_know_live(s) : 0;
+	bool keeps;
+
+	if (r != 0)
+		return r;
+	v = calloc(1, sizeof(*v) + s->segs.nslots * sizeof(v->segments[0]));
+	if (v == NULL)
+		return no_memory();
+	v->store = s;
+	v->has_databases = may_have_databases(s);
+	v->n = s->segs.nslots;
+	v->changes = store_live_changes(s);
+	keeps = kind == VIEW_KEEP && liveness_keep_returning(s, true);
+	SEGMENTS_FOREACH (seg, &s->segs)
+		if (r == 0 && seg->state != SEGMENT_FORMING)
+			r = add_segment(s, &v->segments[seg->slot], seg, kind,
+					keeps || !may_roll_back(s));
+	if (r == 0 && kind != VIEW_LOG && !live->tracked &&
+	    !live->snapshot.valid)
+		r = no_memory();
+	if (keeps)
+		(void)liveness_keep_returning(s, false);
+	if (kind == VIEW_NOW)
+		live->awaited = live->rounds = 0;
+	if (r != 0) {
+		log_view_close(v);
+		return r;
+	}
+	*out = v;
+	return 0;
+}
+
+/* Unmapping a deleted file frees its blocks, which takes long: that is left to
+ * background work, where there is any. */
+static void put_segment(struct store *s, struct segment *seg)
+{
+	struct buf *orphans = &s->segs.live.orphans;
+
+	if (atomic_fetch_sub(&seg->holds, 1) != 0)
+		return;
+	atomic_store(&seg->holds, 0);
+	if (s->options.on_demand || s->health.failed != 0 ||
+	    buf_reserve(orphans, sizeof(struct segment *)) == NULL)
+		segment_free(seg);
+	else
+		buf_append(orphans, &seg, sizeof(struct segment *));
+}
+
+struct segment *views_take_orphan(struct store *s)
+{
+	struct buf *orphans = &s->segs.live.orphans;
+	struct segment *seg = NULL;
+
+	if (orphans->len != 0) {
+		orphans->len -= sizeof(struct segment *);
+		seg = *(struct segment **)(void *)(orphans->data +
+						   orphans->len);
+	}
+	if (orphans->len == 0)
+		buf_release(orphans);
+	return seg;
+}
+
+void log_view_close(struct log_view *v)
+{
+	if (v == NULL)
+		return;
+	for (unsigned i = 0; i < v->n; i++) {
+		if (v->segments[i].seg == NULL)
+			continue;
+		live_bits_release(v->segments[i].live);
+		free(v->segments[i].pending);
+		put_segment(v->store, v->segments[i].seg);
+	}
+	free(v);
+}
+
+/* ---- reading ---- */
+
+static const char *bytes_at(const struct view_segment *vs, uint64_t offset)
+{
+	return offset < vs->durable ? vs->base + offset
+				    : vs->pending + (offset - vs->durable);
+}
+
+/* No record crosses the end of the durable bytes. */
+static uint64_t room_at(const struct view_segment *vs, uint64_t offset)
+{
+	return (offset < vs->durable ? vs->durable : vs->tail) - offset;
+}
+
+bool view_item(const struct view_segment *vs, uint64_t offset,
+	       struct stored_item *item)
+{
+	const char *at;
+
+	if (offset < SEGMENT_RECORDS_AT || offset >= view_readable(vs))
+		return false;
+	at = bytes_at(vs, offset);
+	if (!codec_item(vs->format, at, room_at(vs, offset), item))
+		return false;
+	if (offset < vs->durable && item->size > SEGMENT_STRIDE)
+		segment_prefetch(vs->seg, offset, item->size);
+	return codec_item_sound(vs->format, at, item);
+}
+
+/* Where the items of the record at that offset end; 0: there is no record. */
+static uint64_t record_end(const struct view_segment *vs, uint64_t offset)
+{
+	const char *at = bytes_at(vs, offset);
+	struct record record;
+
+	if (room_at(vs, offset) < RECORD_HEADER)
+		return 0;
+	if (offset >= vs->durable)
+		record.length = get_le32(at + RECORD_LENGTH_AT);
+	else if (!record_decode(at, room_at(vs, offset), vs->seg->seed, false,
+				&record))
+		return 0;
+	return offset + RECORD_HEADER + record.length;
+}
+
+void view_reader_begin(struct view_reader *r, const struct view_segment *vs,
+		       uint64_t at, uint64_t record, uint64_t to)
+{
+	*r = (struct view_reader){
+		.segment = vs,
+		.at = at,
+		.record = record,
+		.to = MIN(to, view_readable(vs)),
+	};
+	if (record != 0 && at < r->to)
+		r->items_end = record_end(vs, record);
+	if (at < vs->durable)
+		segment_prefetch_window(vs->seg, at, RECORD_HEADER);
+}
+
+/* After damage, the next record begins at some multiple of 8. */
+static void enter_record(struct view_reader *r)
+{
+	uint64_t end = record_end(r->segment, r->at);
+
+	if (end == 0) {
+		r->damaged = true;
+		r->at += RECORD_ALIGN;
+		return;
+	}
+	r->record = r->at;
+	r->items_end = end;
+	r->at += RECORD_HEADER;
+}
+
+bool view_reader_next(struct view_reader *r, struct stored_item *item,
+		      uint64_t *offset)
+{
+	const struct view_segment *vs = r->segment;
+
+	while (r->at < r->to) {
+		const char *at = bytes_at(vs, r->at);
+
+		if (r->at >= r->items_end) {
+			enter_record(r);
+			continue;
+		}
+		if (!codec_item(vs->format, at, r->items_end - r->at, item)) {
+			r->at = MIN(r->items_end, r->to);
+			r->damaged = true;
+			continue;
+		}
+		*offset = r->at;
+		r->at += item->size;
+		if (*offset >= vs->durable)
+			return true;
+		segment_read_ahead(vs->seg, *offset, item->size);
+		if (codec_item_sound(vs->format, at, item))
+			return true;
+		r->damaged = true;
+	}
+	return false;
+}

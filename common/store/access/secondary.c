@@ -1,0 +1,78 @@
+/*
+ * secondary.c - see secondary.h. The liveness bitmaps are in liveness.c.
+ */
+#include "store/secondary.h"
+#include "store/access/access.h"
+#include "store/access/liveness.h"
+
+struct segment *const *store_segments(const struct store *s, unsigned *n)
+{
+	*n = s->segs.nslots;
+	return s->segs.slots;
+}
+
+uint64_t store_live_changes(const struct store *s)
+{
+	return s->segs.live.changes;
+}
+
+bool store_awaits_items(const struct store *s, const struct segment *seg)
+{
+	return seg->has_copies ||
+	       (seg->part != NULL && seg->part->last > s->commit.applied);
+}
+
+bool store_search_lags(struct store *s)
+{
+	struct secondary *x = s->secondary;
+
+	return x != NULL && s->demand == NULL && s->health.failed == 0 &&
+	       !s->options.read_only &&
+	       s->work.task_failed_ms[TASK_SECONDARY] == 0 &&
+	       (history_is_unsettled(&s->history) || x->ops->lags(x) ||
+		!store_prepare_live(s) || views_lag(s));
+}
+
+int store_locate(struct store *s, struct slice key, unsigned *slot,
+		 uint64_t *offset)
+{
+	char text[KEY_TEXT_MAX];
+	struct stored_item item;
+	uint64_t seq;
+	location l;
+	int r = store_look_up(s, key, &l, &item, &seq);
+
+	if (r == 0 && !segment_is_live(store_segment(s, l), location_offset(l)))
+		r = KV_ENOTFOUND; /* it has expired */
+	if (r == KV_ENOTFOUND)
+		return err_set(r, "key '%s' not found", key_text(key, text));
+	if (r != 0)
+		return r;
+	*slot = location_slot(l);
+	*offset = location_offset(l);
+	return 0;
+}
+
+uint64_t store_id(const struct store *s)
+{
+	return s->ident.id;
+}
+
+struct secondary_home store_secondary_home(const struct store *s)
+{
+	return (struct secondary_home){
+		.fs = s->fs,
+		.dir = s->dir,
+		.store_id = s->ident.id,
+		.reserve = 2 * s->options.segment_max,
+		.writable =
+			!codec_is_old(s->ident.format) && !s->options.unlocked,
+	};
+}
+
+void store_forget_search(struct store *s)
+{
+	if (s->search != NULL)
+		s->secondary->ops->search_free(s->search);
+	s->search = NULL;
+}

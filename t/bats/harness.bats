@@ -1,0 +1,112 @@
+#!/usr/bin/env bats
+# harness.bats - t/run, and the linter for checks that cannot fail.
+
+setup() {
+	load helper
+	cd "$BATS_TEST_TMPDIR" || exit
+}
+
+# suite FILE - standard input, where "test" stands for bats's keyword.
+suite() {
+	sed 's/^test /@test /; s/^tags /# bats test_tags=/' >"$1"
+}
+
+# run_files TIER FILE... - without a timeout: after a test that ends at once, bats
+# may fail to stop its timer, and then waits for it.
+run_files() {
+	env -i PATH="${PATH//"$BATS_LIBEXEC:"/}" BUILD="$PWD" TMPDIR="$PWD" JOBS=1 \
+		BATS_TEST_TIMEOUT='' KV_TEST_TIER="$1" "$tests/../run" "${@:2}" 3>&-
+}
+
+# program NAME LINE - a test program that prints this result.
+program() {
+	printf '#!/bin/sh\necho 1..1; echo "%s"\n' "$2" >"$1"
+	chmod +x "$1"
+}
+
+@test "the quick tier and the rest are together the full tier" {
+	suite a.bats <<-'END'
+		test plain { true; }
+		tags full
+		test slow { true; }
+		tags full,quick
+		test exception { true; }
+	END
+	run -0 run_files quick ./a.bats
+	assert_line '2 passed, 0 failed'
+	refute_output --partial slow
+	run -0 run_files rest ./a.bats
+	assert_line --partial 'ok 1 slow'
+	assert_line '1 passed, 0 failed'
+	run -0 run_files full ./a.bats
+	assert_line '3 passed, 0 failed'
+}
+
+@test "the file that took longest starts first, and a skip has its reason" {
+	mkdir t
+	program t/short 'ok 1 a'
+	program t/long 'ok 1 b # skip no such device'
+	printf '%s\n' '1.0 0 0 t/short' '9.0 0 0 t/long' >t/times.full
+	run -0 run_files full t/short t/long
+	assert_line -n 0 --partial long:
+	assert_line --regexp '^ +[0-9.]+ s, CPU +[0-9.]+ s  t/short$'
+	assert_line 'SKIPPED 1: no such device'
+	assert_line '1 passed, 0 failed, 1 skipped'
+}
+
+@test "two files cannot share one result" {
+	mkdir -p a/t b/t
+	program a/t/x 'not ok 1'
+	program b/t/x 'ok 1'
+	run -2 run_files full a/t/x b/t/x
+	assert_output --partial 'several files'
+}
+
+@test "reap fails if any of the processes failed" {
+	false &
+	first=$!
+	true &
+	reap "$first" $! || status=$?
+	assert_equal "$status" 1
+}
+
+@test "a failure in a function is reported with its line" {
+	suite a.bats <<-END
+		setup() { load "$tests/helper"; }
+		inner() {
+			false
+			true
+		}
+		test fails { inner; }
+	END
+	ln -s "$tests/../../cmd" cmd
+	mkdir -p t/bats
+	mv a.bats t/bats
+	run -1 run_files full t/bats/a.bats
+	assert_output --regexp 'inner. in file .*a.bats, line 3'
+	assert_line '0 passed, 1 failed'
+}
+
+# bats test_tags=full
+@test "checks that errexit ignores are found" {
+	command -v shfmt >/dev/null || skip 'shfmt, which make lint installs, is missing'
+	suite a.bats <<-'END'
+		both() {
+			[ -e a ]
+			[ -e b ]
+		}
+		is_gone() { ! test -e a; }
+		test a {
+			[ -e a ] && [ -e b ]
+			! grep -q a b
+			eventually both
+			eventually is_gone
+			! sanitized || skip
+			if [ -e a ] && [ -e b ]; then true; fi
+			cmp a b | head
+			x=$(echo a | grep -F -q b; echo c)
+		}
+	END
+	run -1 "$tests/../lint/assertions" a.bats
+	assert_equal "$(cut -d : -f 2 <<<"$output" | xargs)" '2 7 8 13 14'
+}

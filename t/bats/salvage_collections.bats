@@ -1,0 +1,72 @@
+# salvage_collections.bats - collections are consistent after --salvage, even if
+# it cannot tell which of their writes were lost.
+# shellcheck disable=SC2154 # the helper sets variables
+
+setup() {
+	load helper
+	cd "$BATS_TEST_TMPDIR" || exit
+}
+
+redis() {
+	redis-cli -s "${KV_ADDR#unix:}" "$@"
+}
+
+# add FROM TO - the commands that add these elements to a key of each type.
+add() {
+	seq "$1" "$2" | sed 's/.*/SADD set &\nHSET hash & v\nZADD zset & m&\
+RPUSH list &\nXADD stream &-1 f v/'
+}
+
+# write MARKER - the commands on standard input, as one record.
+write() {
+	{ printf 'MULTI\nSET %s x\n' "$1" && cat && echo EXEC; } | redis >/dev/null
+}
+
+# has COUNT-COMMAND LIST-COMMAND N - both give N elements.
+has() {
+	assert_equal "$(redis <<<"$1")" "$3"
+	assert_equal "$(redis --json <<<"$2" | jq length)" "$3"
+}
+
+# bats test_tags=full
+@test "counts, orders and ends match the elements that remain" {
+	start_server
+	add 1 100 | write first
+	{
+		add 101 110
+		printf '%s\n' 'ZADD zset 1000 m1 2000 m2' 'SREM set 1 2 3' \
+			'LPOP list 2' 'LINSERT list BEFORE 50 x' 'XDEL stream 5-1'
+	} | write unidentified
+	{
+		add 111 200
+		printf '%s\n' 'ZADD zset 3000 m1' 'ZREM zset m2'
+	} | write last
+	kill_server
+	flip_text s unidentified
+	run -65 kv-serve --salvage -d s --to new
+	[ "$(grep -c 'it is rebuilt from the elements' <<<"$output")" -eq 5 ]
+
+	store=new start_server
+	has 'SCARD set' 'SRANDMEMBER set 195' 190
+	has 'HLEN hash' 'HKEYS hash' 190
+	has 'ZCARD zset' 'ZRANGEBYSCORE zset -inf +inf' 189
+	has 'LLEN list' 'LRANGE list 0 -1' 190
+	has 'XLEN stream' 'XRANGE stream - +' 190
+	assert_equal "$(redis ZRANGE zset 0 0) $(redis ZRANK zset m1)" 'm3 188'
+	assert_equal "$(redis LINDEX list 100) $(redis LPOP list)" '111 1'
+	kv-get --dump >dump
+	kv-backup archive
+	kv-backup --dump archive | cmp - dump
+	kv-set -d copy --bulk dump
+	kv-get -d copy --dump | cmp - dump
+}
+
+@test "a sound store's collections are salvaged unchanged" {
+	start_server
+	add 1 100 | write first
+	printf '%s\n' 'LINSERT list BEFORE 50 x' 'LREM list 0 7' 'LPOP list' \
+		'XDEL stream 100-1' | write second
+	stop_server
+	run -0 kv-serve --salvage -d s --to new
+	cmp <(kv-get -d s --dump) <(kv-get -d new --dump)
+}

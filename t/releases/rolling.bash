@@ -1,0 +1,107 @@
+# rolling.bash - for suites that upgrade the nodes of a cluster one after the
+# other, while clients write. They set $older_version and $older_protocol.
+# shellcheck disable=SC2154 # the suites and cluster.bash set variables
+
+# start_older NAME [OPTION...] - that member, of the older release.
+start_older() {
+	PATH=$OLDER/build:$PATH start_node "$@"
+}
+
+stop_node() {
+	local status=0
+
+	kill -TERM "${pids[$1]}"
+	reap "${pids[$1]}" || status=$?
+	assert_equal $status 0
+}
+
+# start_writer - sets k1, k2, ... one after the other until the file "enough" is
+# there; "written" has those that were acknowledged.
+start_writer() {
+	export KV_ADDR=${members//n[1-3]=/}
+	: >written
+	for ((i = 1; ; i++)); do
+		[ ! -e enough ] || break
+		! kv-set "k$i" "$i" 2>>writer.log || echo "k$i"
+	done >>written 3>&- &
+	writer=$!
+}
+
+clean_up() {
+	touch enough
+}
+
+# await_writes - until some more were acknowledged.
+await_writes() {
+	local end=$((SECONDS + 60)) before
+
+	before=$(wc -l <written)
+	until [ "$(wc -l <written)" -gt $((before + 5)) ]; do
+		[ $SECONDS -lt $end ] || fail "no writes: $(tail writer.log n?.log)"
+	done
+}
+
+# upgrade [OPTION...] - n1, n2 and n3, each of which begins with the older
+# release. In between a node is lost: the one that leads, if one does.
+upgrade() {
+	local node lost
+
+	plan_cluster 3
+	for node in n1 n2 n3; do
+		start_older $node "$@"
+	done
+	await_leader n1
+	await_info n1 protocol "$older_protocol"
+	start_writer
+	await_writes
+
+	stop_node n1
+	start_node n1 "$@"
+	await_writes
+	assert_equal "$(node_info n1 protocol)" "$older_protocol"
+	stop_node n1
+	start_older n1 "$@" # it can still be downgraded
+	await_writes
+	stop_node n1
+	start_node n1 "$@"
+	await_writes
+	run -0 kv-cluster status
+	assert_line "n2: runs release $older_version, others run $(kv-serve --version |
+		cut -d ' ' -f 2): upgrade and restart the node"
+
+	lost=$(leader_of n1)
+	[ "$lost" != null ] || lost=n2
+	kill_node "$lost"
+	await_writes
+	start_node "$lost" "$@"
+	for node in n2 n3; do
+		[ $node != "$lost" ] || continue
+		stop_node $node
+		start_node $node "$@"
+		await_writes
+	done
+	for node in n1 n2 n3; do
+		await_info $node protocol "$protocol"
+	done
+}
+
+# check_writes - each that was acknowledged is there.
+check_writes() {
+	touch enough
+	reap "$writer"
+	[ "$(wc -l <written)" -gt 20 ]
+	kv-get --keys --prefix k | sort >there
+	run -0 comm -23 <(sort written) there
+	assert_output ''
+}
+
+# refuse_older [OPTION...] - the older release leaves n1's directory alone.
+refuse_older() {
+	stop_node n1
+	run -65 env PATH="$OLDER/build:$PATH" kv-serve -d n1 --node n1 \
+		--members "$members" --secret-file secret "$@"
+	# 0.2.0 may refuse the store first, which has format 3 after a write.
+	assert_output --regexp "it (has|uses) protocol $protocol|has format version 3"
+	start_node n1 "$@"
+	await_writes
+}

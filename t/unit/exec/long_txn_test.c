@@ -1,0 +1,574 @@
+/*
+ * long_txn_test.c - transactions that run as coroutines: what others see and
+ * may do between their steps, and what becomes of them when something
+ * intervenes.
+ */
+#include "base/err.h"
+#include "check/simfs/simfs.h"
+#include "exec/long_txn.h"
+#include "store/log/store_log.h"
+#include "store/store_internal.h"
+#include "store/write/flush.h"
+#include "store_ask.h"
+#include "test.h"
+#include "types/map.h"
+
+#include <stdlib.h>
+
+#define STEP 16u
+#define FIELDS 200u
+#define NOW 1700000000000u
+
+static struct simfs *sim;
+static uint64_t now;
+static struct long_txns all;
+
+static uint64_t read_now(void *arg)
+{
+	(void)arg;
+	return now;
+}
+
+static void open_store(bool replicated)
+{
+	struct store_options o = {
+		.fs = simfs_fs(sim),
+		.now_ms = read_now,
+		.segment_min = 1 << 20,
+		.segment_max = 1 << 20,
+		.step = STEP,
+		.create = true,
+		.replicated = replicated,
+	};
+
+	CHECK_INT(store_open(&s, "/db", &o), 0);
+}
+
+/* ---- commands ---- */
+
+typedef void command_fn(struct txn *t, struct buf *out);
+
+struct command {
+	struct txn_call call;
+	command_fn *fn;
+};
+
+static int run_command(struct txn_call *call, struct txn *t, struct buf *out)
+{
+	((struct command *)call)->fn(t, out);
+	if (t->messages != NULL)
+		buf_append_str(t->messages, "news");
+	return 0;
+}
+
+static bool always(const struct txn_call *call)
+{
+	(void)call;
+	return true;
+}
+
+/* It also uses "brief" and "done", which it does not declare. */
+static enum reach reach(const struct txn_call *call, reach_fn *fn, void *arg)
+{
+	(void)call;
+	fn(arg, slice_str("from"));
+	fn(arg, slice_str("to"));
+	return REACH_KEYS;
+}
+
+struct run {
+	struct command command;
+	struct buf out;
+	struct request req;
+	struct long_txn *txn;
+	bool applies, done;
+	struct reply reply;
+};
+
+static void prepare(struct run *r, command_fn *fn, bool reads_only)
+{
+	*r = (struct run){.command = {{.run = run_command,
+				       .reach = reach,
+				       .may_detach = always,
+				       .traits.reads_only = reads_only,
+				       .again = true},
+				      fn}};
+	r->req = (struct request){
+		.op = OP_COMMAND, .call = &r->command.call, .out = &r->out};
+}
+
+static int at_once(command_fn *fn)
+{
+	struct run r;
+
+	prepare(&r, fn, false);
+	r.reply = execute(&r.req);
+	buf_release(&r.out);
+	return r.reply.code;
+}
+
+static void start(struct run *r, command_fn *fn, bool reads_only)
+{
+	prepare(r, fn, reads_only);
+	CHECK(!store_execute_short(s, &r->req, &r->reply));
+	CHECK_INT(r->out.len, 0);
+	r->txn = long_txn_new(&all, &r->req, NULL);
+	CHECK(r->txn != NULL);
+}
+
+static void commit(void)
+{
+	CHECK_INT(store_sync(s), 0);
+	if (s->log != NULL)
+		CHECK_INT(store_log_commit(s, store_appended(s)), 0);
+}
+
+static struct store_flush *flushing;
+
+/* False: it is done. */
+static bool step(struct run *r)
+{
+	enum long_step next;
+
+	if (r->applies && !r->done)
+		r->done = store_step(s, &r->reply);
+	if (r->applies || r->done)
+		return !r->done;
+	next = long_txn_step(r->txn, s, &r->reply);
+	r->applies = next == LONG_STEP_APPLIES;
+	r->done = next == LONG_STEP_DONE;
+	if (r->applies)
+		r->txn = NULL;
+	if (next == LONG_STEP_WAITS && flushing == NULL &&
+	    !store_is_in_steps(s))
+		commit();
+	return !r->done;
+}
+
+/* False: it has ended within that many steps. */
+static bool run_for(struct run *r, unsigned steps)
+{
+	while (steps-- != 0)
+		if (!step(r))
+			return false;
+	return true;
+}
+
+static void release(struct run *r)
+{
+	long_txn_free(r->txn);
+	buf_release(&r->out);
+}
+
+static int finish(struct run *r)
+{
+	CHECK(!run_for(r, 100000));
+	release(r);
+	return r->reply.code;
+}
+
+static void fill(struct txn *t, struct buf *out)
+{
+	struct collection c;
+
+	(void)out;
+	collection_replace(&c, t, slice_str("from"), TYPE_HASH);
+	for (unsigned i = 0; i < FIELDS; i++)
+		(void)map_put(&c, slice_of(&i, sizeof(i)),
+			      slice_of(&i, sizeof(i)));
+	(void)collection_save(&c);
+}
+
+/* Copies the hash, and makes a key that expires permanent. */
+static void copy(struct txn *t, struct buf *out)
+{
+	struct item item;
+
+	buf_append_str(out, "copied");
+	if (txn_get_any(t, slice_str("from"), &item))
+		item_copy(t, &item, slice_str("to"));
+	if (t->failed == 0 && txn_get(t, slice_str("brief"), &item))
+		t->failed = txn_set_item(t, slice_str("brief"), &item, 0);
+	if (t->failed == 0)
+		t->failed = txn_set(t, slice_str("done"), slice_str("yes"), 0);
+}
+
+static void copy_and_fail(struct txn *t, struct buf *out)
+{
+	copy(t, out);
+	if (t->failed == 0)
+		t->failed = err_set(KV_EDATA, "too late");
+}
+
+static unsigned found;
+
+static void count_copy(struct txn *t, struct buf *out)
+{
+	struct collection c;
+	struct slice value;
+
+	(void)out;
+	found = 0;
+	(void)collection_open(&c, t, slice_str("to"), TYPE_HASH);
+	for (unsigned i = 0; i < FIELDS; i++)
+		found += map_get(&c, slice_of(&i, sizeof(i)), &value) &&
+			 slice_eq(value, slice_of(&i, sizeof(i)));
+}
+
+static void count_source(struct txn *t, struct buf *out)
+{
+	struct collection c;
+	struct slice value;
+	unsigned n = 0;
+
+	(void)collection_open(&c, t, slice_str("from"), TYPE_HASH);
+	for (unsigned i = 0; i < FIELDS; i++)
+		n += map_get(&c, slice_of(&i, sizeof(i)), &value);
+	buf_printf(out, "%u", n);
+}
+
+/* In place, so that the changes cannot be written ahead. */
+static void overwrite(struct txn *t, struct buf *out)
+{
+	struct collection c;
+
+	(void)out;
+	(void)collection_open(&c, t, slice_str("from"), TYPE_HASH);
+	for (unsigned i = 0; i < FIELDS; i++)
+		(void)map_put(&c, slice_of(&i, sizeof(i)), slice_str("new"));
+	(void)collection_save(&c);
+	if (t->failed == 0)
+		t->failed = txn_set(t, slice_str("done"), slice_str("yes"), 0);
+}
+
+static void check_copied(bool copied)
+{
+	CHECK_INT(at_once(count_copy), 0);
+	CHECK_INT(found, copied ? FIELDS : 0);
+	CHECK(copied ? has("done", "yes") : missing("done"));
+}
+
+static void begin(bool replicated)
+{
+	now = NOW;
+	sim = simfs_new(64 << 20);
+	CHECK(sim != NULL);
+	open_store(replicated);
+	long_txns_init(&all);
+	if (replicated) {
+		store_log_allow_prefixes(s);
+		CHECK_INT(store_log_lead(s, 1), 0);
+	}
+	CHECK_INT(at_once(fill), 0);
+}
+
+static void end(void)
+{
+	CHECK(TAILQ_EMPTY(&all.reads) && TAILQ_EMPTY(&all.writes));
+	CHECK(LIST_EMPTY(&s->history.views));
+	CHECK_INT(store_close(s), 0);
+	simfs_free(sim);
+}
+
+static bool blocks_set(const char *key)
+{
+	struct change c = {.key = slice_str(key)};
+
+	return long_txns_block(
+		&all,
+		&(struct request){.op = OP_SET, .changes = &c, .nchanges = 1});
+}
+
+/* ---- tests ---- */
+
+static void it_takes_steps_and_then_shows_at_once(void)
+{
+	unsigned steps = 0;
+	struct run r;
+
+	begin(false);
+	start(&r, copy, false);
+	for (; step(&r); steps++)
+		CHECK(missing("done") && missing("to") && !r.applies);
+	CHECK(steps >= FIELDS / STEP);
+	CHECK(r.reply.code == 0 && r.reply.wrote);
+	CHECK_INT(r.reply.after, store_appended(s));
+	CHECK(slice_eq(r.reply.raw, slice_str("copied")));
+	CHECK(slice_eq(r.reply.messages, slice_str("news")));
+	release(&r);
+	check_copied(true);
+	end();
+}
+
+static void a_long_last_record_is_applied_in_steps(void)
+{
+	struct run r;
+
+	begin(false);
+	start(&r, overwrite, false);
+	while (step(&r))
+		CHECK(missing("done"));
+	CHECK(r.applies && r.reply.wrote);
+	CHECK(slice_eq(r.reply.messages, slice_str("news")));
+	CHECK(has("done", "yes"));
+	release(&r);
+	end();
+}
+
+static void a_failure_changes_and_publishes_nothing(void)
+{
+	struct run r;
+
+	begin(false);
+	start(&r, copy_and_fail, false);
+	CHECK(!run_for(&r, 1000));
+	CHECK_INT(r.reply.code, KV_EDATA);
+	CHECK(strcmp(r.reply.message, "too late") == 0);
+	CHECK_INT(r.reply.raw.len + r.reply.messages.len, 0);
+	release(&r);
+	check_copied(false);
+	end();
+}
+
+static void a_read_blocks_nobody_and_keeps_its_snapshot(void)
+{
+	struct run r;
+
+	begin(false);
+	start(&r, count_source, true);
+	CHECK(step(&r));
+	CHECK(!blocks_set("from") && !store_is_in_steps(s));
+	del("from");
+	do
+		CHECK_INT(store_sync(s) | store_maintain(s), 0);
+	while (step(&r));
+	CHECK(slice_eq(r.reply.raw, slice_str("200")));
+	release(&r);
+	end();
+}
+
+static void a_write_blocks_only_its_keys(void)
+{
+	struct run r;
+
+	begin(false);
+	start(&r, copy, false);
+	while (step(&r)) {
+		CHECK(blocks_set("from") && blocks_set("to"));
+		CHECK(!blocks_set("other"));
+		CHECK_INT(set("other", "v"), 0);
+	}
+	CHECK_INT(finish(&r), 0);
+	CHECK(!blocks_set("to"));
+	check_copied(true);
+	end();
+}
+
+/* The copy writes back what it has read of "brief". */
+static void a_write_that_it_has_not_blocked_is_not_lost(void)
+{
+	bool running = true;
+
+	for (unsigned steps = 0; running; steps++) {
+		struct run r;
+
+		begin(false);
+		CHECK_INT(set("brief", "old"), 0);
+		start(&r, copy, false);
+		running = run_for(&r, steps);
+		CHECK_INT(set("brief", "new"), 0);
+		CHECK_INT(finish(&r), 0);
+		CHECK(has("brief", "new"));
+		check_copied(true);
+		end();
+	}
+}
+
+static void a_key_that_has_expired_does_not_come_back(void)
+{
+	bool running = true;
+
+	for (unsigned steps = 0; running; steps++) {
+		struct run r;
+		bool was_gone;
+
+		begin(false);
+		CHECK_INT(set_ttl("brief", slice_str("v"), NOW + 10), 0);
+		start(&r, copy, false);
+		running = run_for(&r, steps);
+		now += 1000;
+		was_gone = missing("brief");
+		CHECK_INT(finish(&r), 0);
+		CHECK_INT(missing("brief"), was_gone);
+		end();
+	}
+}
+
+static void writes_to_the_same_keys_run_in_order(void)
+{
+	struct run r[LONG_TXNS_MAX + 2];
+	size_t n = sizeof(r) / sizeof(*r), done = 0;
+
+	begin(false);
+	for (size_t i = 0; i < n; i++)
+		start(&r[i], copy, false);
+	while (done < n) {
+		for (size_t i = n; i-- > done + 1;)
+			CHECK(step(&r[i]));
+		if (!step(&r[done]))
+			CHECK_INT(finish(&r[done++]), 0);
+	}
+	check_copied(true);
+	end();
+}
+
+/* The hash lies in the group that is flushed, or fails to be. */
+static void flush_between_any_two_steps(bool fails)
+{
+	bool running = true;
+
+	for (unsigned steps = 0; running && steps < 100; steps++) {
+		struct run r;
+		void *memory;
+
+		begin(false);
+		if (fails)
+			store_inject_sync_failure(s);
+		flushing = store_flush_begin(s);
+		CHECK(flushing != NULL);
+		start(&r, copy, false);
+		running = run_for(&r, steps);
+		store_flush_run(flushing);
+		memory = store_flush_take_memory(flushing);
+		CHECK_INT(store_flush_end(s, flushing), 0);
+		flushing = NULL;
+		free(memory);
+		CHECK_INT(finish(&r), 0);
+		CHECK_INT(store_close(s), 0);
+		open_store(false);
+		check_copied(true);
+		end();
+	}
+}
+
+static void what_it_has_read_survives_a_flush(void)
+{
+	flush_between_any_two_steps(false);
+}
+
+static void what_it_has_read_survives_a_failed_sync(void)
+{
+	flush_between_any_two_steps(true);
+}
+
+static void the_collector_spares_what_is_written_ahead(void)
+{
+	struct run r;
+
+	begin(false);
+	start(&r, copy, false);
+	while (step(&r))
+		CHECK_INT(store_sync(s) | store_maintain(s), 0);
+	CHECK_INT(finish(&r), 0);
+	CHECK_INT(store_sync(s) | store_maintain(s), 0);
+	check_copied(true);
+	end();
+}
+
+static void cancel_at_any_step(bool restarts)
+{
+	bool running = true, wrote_ahead = false;
+
+	for (unsigned steps = 0; running; steps++) {
+		uint64_t subkeys;
+		struct run r;
+
+		begin(false);
+		subkeys = index_count(s->keys.system);
+		start(&r, copy, false);
+		running = run_for(&r, steps);
+		wrote_ahead |= running && index_count(s->keys.system) > subkeys;
+		release(&r);
+		if (restarts) {
+			CHECK_INT(store_close(s), 0);
+			open_store(false);
+		}
+		CHECK_INT(store_sync(s) | store_maintain(s), 0);
+		check_copied(!running);
+		if (running)
+			CHECK_INT(index_count(s->keys.system), subkeys);
+		end();
+	}
+	CHECK(wrote_ahead);
+}
+
+static void a_cancelled_write_is_collected(void)
+{
+	cancel_at_any_step(false);
+}
+
+static void an_unfinished_write_is_collected_after_a_restart(void)
+{
+	cancel_at_any_step(true);
+}
+
+static void on_a_leader_it_waits_for_a_mass_expiry(void)
+{
+	struct run r;
+	char key[16];
+
+	begin(true);
+	for (unsigned i = 0; i < 1000; i++) {
+		snprintf(key, sizeof(key), "k%u", i);
+		CHECK_INT(set_ttl(key, slice_str("v"), NOW + 5), 0);
+	}
+	CHECK_INT(set_ttl("brief", slice_str("v"), NOW + 10), 0);
+	start(&r, copy, false);
+	now += 1000;
+	CHECK_INT(finish(&r), 0);
+	commit();
+	CHECK(has("done", "yes") && missing("brief"));
+	end();
+}
+
+static void step_down_at_any_step(command_fn *fn)
+{
+	bool running = true;
+
+	for (unsigned steps = 0; running; steps++) {
+		struct run r;
+
+		begin(true);
+		commit();
+		start(&r, fn, false);
+		running = run_for(&r, steps);
+		store_log_step_down(s);
+		while (!store_log_is_settled(s))
+			CHECK_INT(store_log_unwind(s), 0);
+		CHECK_INT(finish(&r), running ? KV_EUNAVAILABLE : 0);
+		CHECK(missing("done") && missing("to"));
+		end();
+	}
+}
+
+static void a_leader_may_step_down_at_any_step(void)
+{
+	step_down_at_any_step(copy);
+	step_down_at_any_step(overwrite);
+}
+
+TEST_MAIN(T(it_takes_steps_and_then_shows_at_once),
+	  T(a_long_last_record_is_applied_in_steps),
+	  T(a_failure_changes_and_publishes_nothing),
+	  T(a_read_blocks_nobody_and_keeps_its_snapshot),
+	  T(a_write_blocks_only_its_keys),
+	  T(a_write_that_it_has_not_blocked_is_not_lost),
+	  T(a_key_that_has_expired_does_not_come_back),
+	  T(writes_to_the_same_keys_run_in_order),
+	  T(what_it_has_read_survives_a_flush),
+	  T(what_it_has_read_survives_a_failed_sync),
+	  T(the_collector_spares_what_is_written_ahead),
+	  T(a_cancelled_write_is_collected),
+	  T(an_unfinished_write_is_collected_after_a_restart),
+	  T(on_a_leader_it_waits_for_a_mass_expiry),
+	  T(a_leader_may_step_down_at_any_step))
