@@ -53,7 +53,7 @@ start_node() {
 		fail "node $name does not start: $(cat "$name.log")"
 }
 
-# start_cluster N [OPTION...] - all of them, until one leads.
+# start_cluster N [OPTION...] - starts n1 to nN and waits for all of them.
 start_cluster() {
 	local n=$1 i
 
@@ -62,7 +62,26 @@ start_cluster() {
 	for i in $(seq 1 "$n"); do
 		start_node "n$i" "$@"
 	done
+	await_cluster
+}
+
+# await_cluster - a majority is enough for a write, so this also waits for each
+# member to have joined.
+await_cluster() {
+	local member
+
 	await_leader n1
+	for member in ${members//,/ }; do
+		eventually has_joined "${member%%=*}"
+	done
+}
+
+has_joined() {
+	local info commas=${members//[^,]/}
+
+	info=$(ask "$1" '{"op":"info"}')
+	[[ $info == *'"state":"ok"'* && $info != *'leader":""'* ]] || return
+	[[ $info != *'"reached":'* || $info == *'"reached":'$((${#commas} + 1)),* ]]
 }
 
 # await_leader NAME - returns when the cluster takes writes through that node.

@@ -110,5 +110,5 @@ start_faulty_cluster() {
 	for name in n1 n2 n3; do
 		on_disk $name start_node $name "$@"
 	done
-	await_leader n1
+	await_cluster
 }

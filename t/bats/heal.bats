@@ -143,7 +143,7 @@ await_sound() {
 	for node in n1 n2 n3; do
 		start_node "$node"
 	done
-	await_leader n1
+	await_cluster
 	kv-get -a "$all" --prefix '' | grep -v awaited | cmp - <(grep -v awaited before)
 }
 

@@ -103,8 +103,7 @@ rises() {
 	start_node n1 --mode masterless --election-timeout 15000
 	start_node n2 --mode masterless --election-timeout 15000
 	start_node n3 --mode masterless
-	await_leader n1
-	await_leader n2
+	await_cluster
 	export KV_ADDR=${members//n[1-3]=/}
 	rises
 	kill_node n3

@@ -252,7 +252,7 @@ holds_less_than() {
 	start_node n2 --max-memory 32M --search none
 	# It is too patient to become the leader.
 	start_node n3 --max-memory 16M --search none --election-timeout 60000
-	await_leader n1
+	await_cluster
 	export KV_ADDR=127.0.0.1:${ports[n3]}
 	fill
 	[ "$filled" -gt 15000 ]
@@ -268,7 +268,7 @@ holds_less_than() {
 	start_node n1 --mode masterless --max-memory 16M --search none
 	start_node n2 --mode masterless --search none
 	start_node n3 --mode masterless --search none
-	await_leader n1
+	await_cluster
 	long_keys 1 15000 | kv-set -a "127.0.0.1:${ports[n2]}" --bulk --chunk 500
 	await_info n1 keys 15001
 	export KV_ADDR=127.0.0.1:${ports[n1]}

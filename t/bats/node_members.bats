@@ -27,7 +27,7 @@ follower_of() {
 	for i in 1 2 3; do
 		start_node "n$i"
 	done
-	await_leader n1
+	await_cluster
 	numbers 2000 | kv-set -a "127.0.0.1:${ports[n1]}" --bulk
 	spawn_node n4 --join --secret-file secret --port "${ports[n4]}" ||
 		fail "$(cat n4.log)"

@@ -38,7 +38,7 @@ evict() {
 	for name in n1 n2 n3; do
 		start_node $name --search none
 	done
-	await_leader n1
+	await_cluster
 	run -0 "$tests/pipelines" check "${ports[n1]}" "${ports[n2]}" "${ports[n3]}"
 }
 

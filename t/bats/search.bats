@@ -422,7 +422,7 @@ redis() {
 	start_node n1 --search none
 	start_node n2
 	start_node n3
-	await_leader n1
+	await_cluster
 	if [ "$(leader_of n2)" != n1 ]; then
 		ask n1 '{"op":"cluster_transfer","node":"n1"}'
 	fi

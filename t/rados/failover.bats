@@ -36,7 +36,8 @@ read_through() {
 }
 
 # write_through SIGNAL FILE ARG... - runs kv-set --bulk, and sets $status. Its
-# front end gets the signal after the first record and before the last.
+# front end gets the signal after the first record and before the last. It is
+# paused during each check, which can take longer than the rest of the write.
 write_through() {
 	local signal=$1 file=$2 client
 
@@ -44,9 +45,13 @@ write_through() {
 	kv-set --bulk "$@" <"$file" 2>err 3>&- &
 	client=$!
 	set_deadline
+	kill -STOP "$server"
 	until kv-get -d t k:00001 >/dev/null; do
 		kill -0 $client || fail "$(cat err)"
 		check_deadline
+		kill -CONT "$server"
+		sleep 0.01
+		kill -STOP "$server"
 	done
 	kill "-$signal" "$server"
 	status=0

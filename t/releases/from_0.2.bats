@@ -62,8 +62,7 @@ setup() {
 	start_node n1 --mode masterless
 	start_node n2 --mode masterless
 	start_older n3 --mode masterless
-	await_leader n1
-	await_leader n2
+	await_cluster
 	export KV_ADDR=127.0.0.1:${ports[n1]},127.0.0.1:${ports[n2]}
 	run -69 kv-lock name touch never
 	assert_output "kv-lock: cannot use locks in this masterless cluster: 'n3' runs an older release; upgrade every node"
@@ -95,7 +94,7 @@ setup() {
 	start_node n1 --mode masterless
 	start_node n2 --mode masterless
 	start_older n3 --mode masterless
-	await_leader n1
+	await_cluster
 	export KV_ADDR=127.0.0.1:${ports[n1]}
 	kv-set k 0
 	for words in 'set k 1' 'publish c text'; do
@@ -122,7 +121,7 @@ setup() {
 	start_node n1
 	start_node n2
 	start_older n3
-	await_leader n1
+	await_cluster
 	export KV_ADDR=127.0.0.1:${ports[n1]}
 	last=0
 	for node in n1 n3; do
@@ -142,7 +141,7 @@ setup() {
 	start_node n1
 	start_node n2
 	start_older n3
-	await_leader n1
+	await_cluster
 	export KV_ADDR=127.0.0.1:${ports[n1]}
 	run -0 ask n1 '{"op":"cluster_transfer","node":"n1"}'
 	seq -f $'k%g\tv' 5000 | kv-set --bulk
@@ -176,7 +175,7 @@ setup() {
 	start_node n1
 	start_node n2
 	start_older n3
-	await_leader n1
+	await_cluster
 	export KV_ADDR=127.0.0.1:${ports[n1]}
 	for node in n3 n1; do
 		run -0 ask n1 "{\"op\":\"cluster_transfer\",\"node\":\"$node\"}"

@@ -36,7 +36,7 @@ setup() {
 	start_older n1 --history 1000000
 	start_older n2 --history 1000000
 	start_node n3 --election-timeout 10000
-	await_leader n1
+	await_cluster
 	start_writer
 	stop_node n3
 	for _ in $(seq 30); do
