@@ -72,11 +72,17 @@ in_zsh() {
 	kv-set 'user:$(touch harm)' 2
 	kv-set 'user;touch harm' 3
 	kv-set other 4
+	# Completion gives up after 0.3 s, which a busy machine can exceed.
+	mkdir bin
+	printf '#!/bin/sh\nshift\nexec "$@"\n' >bin/timeout
+	chmod +x bin/timeout
+	path=$PATH PATH=$PWD/bin:$PATH
 	[ "$(in_bash kv-get u)" = user:ada ]
 	[ "$(in_bash kv-del --prefix o)" = other ]
 	[ "$(in_fish kv-get o)" = other ]
 	[ "$(in_zsh kv-get oth)" = 'kv-get other' ]
 	[ ! -e harm ]
+	PATH=$path
 	stop_server
 	[ "$(in_bash kv-get -a 127.0.0.1:1 u)" = '' ]
 }

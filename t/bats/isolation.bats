@@ -15,14 +15,16 @@ load_generations() {
 		generation=$((generation + 1))
 		seq 1 "$1" | sed "s/.*/{key}&\t$generation/" | kv-set --bulk
 	done
-	echo $generation >generations
 }
 
 @test "a scan in the middle of bulks sees one generation" {
 	seq 1 5000 | sed 's/.*/{key}&\t1/' | kv-set --bulk
 	load_generations 5000 3>&- &
 	loader=$!
-	for _ in $(seq 1 30); do
+	touch distinct
+	set_deadline
+	until [ "$(wc -l <distinct)" -ge 30 ] && [ "$(sort -u distinct | wc -l)" -gt 2 ]; do
+		check_deadline
 		kv-get --prefix '{key}' >seen
 		[ "$(cut -f 2 seen | sort -u | wc -l)" -eq 1 ]
 		[ "$(wc -l <seen)" -eq 5000 ]
@@ -30,8 +32,6 @@ load_generations() {
 	done
 	touch enough
 	reap $loader
-	# The reader did meet the writer.
-	[ "$(sort -u distinct | wc -l)" -gt 2 ]
 }
 
 # bats test_tags=full
@@ -41,14 +41,16 @@ load_generations() {
 	load_generations 9000 3>&- &
 	loader=$!
 	mget='{"op":"mget","keys":["{key}1","{key}50","{key}5000","{key}9000"]}'
-	for _ in $(seq 1 30); do
+	touch lengths
+	set_deadline
+	until [ "$(wc -l <lengths)" -ge 30 ] && [ "$(kv-get '{key}1')" -gt 2 ]; do
+		check_deadline
 		yes "$mget" | head -n 50 | talk |
 			jq -r '[.results[].value] | unique | length' | sort -u >>lengths
 	done
 	touch enough
 	reap $loader
 	[ "$(sort -u lengths)" = 1 ]
-	[ "$(cat generations)" -gt 2 ]
 }
 
 @test "a reader finds all keys of a bulk from the moment that it finds one" {
@@ -61,7 +63,8 @@ load_generations() {
 		check_deadline
 		kv-get --count --prefix '{key}' >>counts
 	done
-	[ "$(kv-get --count --prefix '{key}')" -eq 20000 ]
+	kv-get --count --prefix '{key}' >>counts
+	[ "$(tail -n 1 counts)" -eq 20000 ]
 	reap $loader
 	run -1 grep -vxE '0|20000' counts
 }

@@ -46,7 +46,8 @@ write_through() {
 	client=$!
 	set_deadline
 	kill -STOP "$server"
-	until kv-get -d t k:00001 >/dev/null; do
+	# Hash tags are written in the order of their hashes.
+	until kv-get -d t k:000{01..40} 2>/dev/null | grep -q 0000000; do
 		kill -0 $client || fail "$(cat err)"
 		check_deadline
 		kill -CONT "$server"
