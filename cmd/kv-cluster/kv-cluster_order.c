@@ -3,6 +3,7 @@
  */
 #include "kv-cluster_parts.h"
 
+#include "base/algo/backoff.h"
 #include "base/clock.h"
 #include "base/err.h"
 #include "client/address.h"
@@ -393,8 +394,6 @@ int cluster_up(struct cluster_job *job, struct out *out)
 /* ---- the commands that change a running cluster ---- */
 
 #define AGAIN_MS 50
-#define TRANSFER_PAUSE_MIN_MS 500
-#define TRANSFER_PAUSE_MAX_MS 8000
 
 int cluster_encrypt(const struct cluster_job *job, struct member *node)
 {
@@ -869,7 +868,7 @@ static int transfer(const struct cluster_job *job)
 		.kind = CLUSTER_TRANSFER,
 		.node = slice_str(job->operand),
 	};
-	int pause_ms = TRANSFER_PAUSE_MIN_MS;
+	struct backoff pause = {.next_ms = 500, .max_ms = 8000};
 
 	for (;;) {
 		int r = await_heir(job, deadline);
@@ -878,10 +877,9 @@ static int transfer(const struct cluster_job *job)
 			return r;
 		r = give_order(job, &order, NULL);
 		if ((r != KV_EUNAVAILABLE && r != KV_EUNKNOWN) ||
-		    clock_monotonic_ms() + (uint64_t)pause_ms > deadline)
+		    clock_monotonic_ms() + pause.next_ms > deadline)
 			return r;
-		poll(NULL, 0, pause_ms);
-		pause_ms = MIN(2 * pause_ms, TRANSFER_PAUSE_MAX_MS);
+		poll(NULL, 0, (int)backoff_next(&pause));
 	}
 }
 

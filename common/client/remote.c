@@ -27,6 +27,7 @@
  */
 #include "client/transport.h"
 
+#include "base/algo/backoff.h"
 #include "base/clock.h"
 #include "base/err.h"
 #include "client/dial.h"
@@ -43,10 +44,8 @@
 /* Buffers larger than this are given back rather than kept for the next. */
 #define BUFFER_KEPT (4u << 20)
 
-/* Between two rounds of nodes that had no answer: so long, doubled each time,
- * at most so long. */
-#define PAUSE_MS 10u
-#define PAUSE_MAX_MS 160u
+/* Between two rounds of nodes that had no answer. */
+static const struct backoff pauses = {.next_ms = 10, .max_ms = 160};
 
 /* A node of several is given this long to answer, or its share of the time;
  * longer than it keeps a request that waits for a leader. */
@@ -447,7 +446,7 @@ static int ask_once(struct remote *r, const struct request *req,
 static int ask_one(struct remote *r, const struct request *req,
 		   uint64_t deadline_ms, struct reply *reply)
 {
-	uint64_t pause = PAUSE_MS;
+	struct backoff pause = pauses;
 
 	for (;;) {
 		int code = ask_once(r, req, deadline_ms, reply);
@@ -455,11 +454,11 @@ static int ask_one(struct remote *r, const struct request *req,
 		if (code != 0 || reply->code != KV_EUNAVAILABLE ||
 		    reply->final || needs_connection(req) ||
 		    req->op == OP_CLUSTER ||
-		    clock_monotonic_ms() + pause + ANSWER_MS > deadline_ms)
+		    clock_monotonic_ms() + pause.next_ms + ANSWER_MS >
+			    deadline_ms)
 			return code;
 		disconnect(r); /* it may have been refused as a whole */
-		pause_until(clock_monotonic_ms() + pause);
-		pause = pause < PAUSE_MAX_MS ? 2 * pause : pause;
+		pause_until(clock_monotonic_ms() + backoff_next(&pause));
 	}
 }
 
@@ -477,7 +476,7 @@ static int still_unknown(const struct remote *r)
 static int ask_any(struct remote *r, const struct request *req,
 		   uint64_t deadline_ms, struct reply *reply)
 {
-	uint64_t pause = PAUSE_MS;
+	struct backoff pause = pauses;
 	bool unsure = false;
 	int code;
 
@@ -510,7 +509,8 @@ static int ask_any(struct remote *r, const struct request *req,
 		/* A last try that is cut short would leave a write's outcome
 		 * unknown for nothing. */
 		if (!again || buf_failed(&r->out) ||
-		    clock_monotonic_ms() + pause + ANSWER_MS > deadline_ms)
+		    clock_monotonic_ms() + pause.next_ms + ANSWER_MS >
+			    deadline_ms)
 			return unsure && (code != 0 || passing)
 				       ? still_unknown(r)
 				       : code;
@@ -518,8 +518,7 @@ static int ask_any(struct remote *r, const struct request *req,
 			leave_node(r);
 		if (tries % r->addresses.count != 0)
 			continue;
-		pause_until(clock_monotonic_ms() + pause);
-		pause = pause < PAUSE_MAX_MS ? 2 * pause : pause;
+		pause_until(clock_monotonic_ms() + backoff_next(&pause));
 	}
 }
 

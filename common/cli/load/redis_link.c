@@ -20,8 +20,6 @@
 #include <xxhash.h>
 
 #define PASSWORD_MAX 16384u
-#define PAUSE_MIN_MS 5u
-#define PAUSE_MAX_MS 500u
 
 /* ---- commands ---- */
 
@@ -417,19 +415,19 @@ static int attempt(struct redis_link *l, struct resp_reply *reply)
 
 int redis_back_off(const struct redis_link *l, struct redis_retry *retry)
 {
-	uint64_t now_ms = clock_monotonic_ms();
+	uint64_t now_ms = clock_monotonic_ms(), pause_ms;
 	char text[ERR_TEXT_MAX];
 
-	if (retry->pause_ms == 0)
+	if (retry->deadline_ms == 0)
 		*retry = (struct redis_retry){now_ms + l->timeout_ms,
-					      PAUSE_MIN_MS};
+					      {.next_ms = 5, .max_ms = 500}};
 	if (now_ms >= retry->deadline_ms) {
 		snprintf(text, sizeof(text), "%s", err_text());
 		return err_set(KV_EUNAVAILABLE, "%s (retried until --timeout)",
 			       text);
 	}
-	poll(NULL, 0, (int)MIN(retry->pause_ms, retry->deadline_ms - now_ms));
-	retry->pause_ms = MIN(2 * retry->pause_ms, PAUSE_MAX_MS);
+	pause_ms = backoff_next(&retry->pause);
+	poll(NULL, 0, (int)MIN(pause_ms, retry->deadline_ms - now_ms));
 	return 0;
 }
 

@@ -10,6 +10,7 @@
 #ifndef LOAD_REDIS_LINK_H
 #define LOAD_REDIS_LINK_H
 
+#include "base/algo/backoff.h"
 #include "client/resp_client.h"
 
 #define REDIS_NO_KEY slice_of(NULL, 0)
@@ -71,7 +72,7 @@ int redis_fail(const struct redis_link *l, const char *command,
 /* Starts as zeros. */
 struct redis_retry {
 	uint64_t deadline_ms;
-	unsigned pause_ms;
+	struct backoff pause;
 };
 
 /* Pauses before another attempt. Once the timeout has passed, it instead adds

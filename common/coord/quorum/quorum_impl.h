@@ -26,6 +26,7 @@
 #ifndef REPLICA_QUORUM_IMPL_H
 #define REPLICA_QUORUM_IMPL_H
 
+#include "base/algo/hash_index.h"
 #include "base/arena.h"
 #include "base/err.h"
 #include "coord/quorum/quorum.h"
@@ -425,9 +426,8 @@ MUST_CHECK int quorum_look(struct quorum *q, struct slice key,
 /* The batches that a message has already. Begins as zeros. */
 struct packed {
 	uint64_t *batches; /* tags, in the order in which they were found */
-	size_t n;
-	uint64_t *slots;  /* the same as a hash set, at most half full */
-	size_t nslots;	  /* a power of two */
+	size_t n, cap;
+	struct hash_index index; /* may name places that were given up */
 	uint64_t damaged; /* the last that could not be read: not tried again */
 };
 void packed_release(struct packed *packed);

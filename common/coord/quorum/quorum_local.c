@@ -21,7 +21,6 @@
 #include <assert.h>
 #include <endian.h>
 #include <stdlib.h>
-#include <xxhash.h>
 
 /* So many tags are reserved at a time. */
 #define HIGH_STEP ((uint64_t)1000000 << QUORUM_COUNTER_SHIFT)
@@ -295,48 +294,44 @@ static int pack_key(struct packing *p, struct slice key, uint64_t *tag)
 	return 0;
 }
 
-/* Where the tag is in the set, or would be. */
-static uint64_t *slot_of(const struct packed *p, uint64_t tag)
+static uint32_t hash_of(const struct packed *p, uint64_t tag)
 {
-	size_t at = (size_t)XXH3_64bits(&tag, sizeof(tag));
-
-	for (;; at++) {
-		uint64_t *slot = &p->slots[at & (p->nslots - 1)];
-
-		if (*slot == 0 || *slot == tag)
-			return slot;
-	}
+	return hash_index_hash(&p->index, slice_of(&tag, sizeof(tag)));
 }
 
-static int grow_batches(struct packed *p)
+static bool has_batch(const struct packed *p, uint64_t tag)
 {
-	size_t nslots = p->nslots != 0 ? 2 * p->nslots : 16;
-	uint64_t *more = reallocarray(p->batches, nslots / 2, sizeof(*more));
-	uint64_t *slots = more != NULL ? calloc(nslots, sizeof(*slots)) : NULL;
+	size_t probe = 0, place;
 
-	if (more != NULL)
+	while (p->n != 0 &&
+	       hash_index_next(&p->index, hash_of(p, tag), &probe, &place))
+		if (place < p->n && p->batches[place] == tag)
+			return true;
+	return false;
+}
+
+static int add_batch(struct packed *p, uint64_t tag)
+{
+	if (p->n == p->cap) {
+		size_t cap = 2 * p->cap + 8;
+		uint64_t *more = reallocarray(p->batches, cap, sizeof(*more));
+
+		if (more == NULL)
+			return err_set(KV_ENOMEM, "out of memory for a batch");
 		p->batches = more;
-	if (slots == NULL)
-		return err_set(KV_ENOMEM, "out of memory for a batch");
-	free(p->slots);
-	p->slots = slots;
-	p->nslots = nslots;
-	for (size_t i = 0; i < p->n; i++)
-		*slot_of(p, p->batches[i]) = p->batches[i];
+		p->cap = cap;
+	}
+	if (hash_index_reserve(&p->index, 1, NULL) != 0)
+		return KV_ENOMEM;
+	hash_index_add(&p->index, hash_of(p, tag), p->n);
+	p->batches[p->n++] = tag;
 	return 0;
-}
-
-/* Removal in reverse order of insertion keeps the probe sequences whole. */
-static void keep_batches(struct packed *p, size_t n)
-{
-	for (; p->n > n; p->n--)
-		*slot_of(p, p->batches[p->n - 1]) = 0;
 }
 
 void packed_release(struct packed *packed)
 {
 	free(packed->batches);
-	free(packed->slots);
+	hash_index_release(&packed->index);
 }
 
 /* Queues the batch with that tag, if it is one and the message lacks it. */
@@ -348,17 +343,14 @@ static int find_batch(struct packing *p, uint64_t tag)
 	int r;
 
 	tag &= ~(uint64_t)QUORUM_ENDED;
-	if (tag == 0 || (packed->n != 0 && *slot_of(packed, tag) == tag))
+	if (tag == 0 || has_batch(packed, tag))
 		return 0;
 	if (tag == packed->damaged)
 		return KV_EDAMAGED;
 	r = store_register_get(p->q->store, quorum_batch_key(tag, room), &list);
-	if (r == 0 && 2 * packed->n == packed->nslots)
-		r = grow_batches(packed);
 	if (r != 0)
 		return r == KV_ENOTFOUND ? 0 : r;
-	*slot_of(packed, tag) = packed->batches[packed->n++] = tag;
-	return 0;
+	return add_batch(packed, tag);
 }
 
 /* The list of a queued batch and all its keys. */
@@ -411,7 +403,7 @@ int quorum_pack(struct quorum *q, struct slice key, struct packed *packed,
 		r = err_set(KV_ENOMEM, "out of memory for a batch");
 	if (r != 0) { /* no half ones */
 		out->len = before;
-		keep_batches(packed, batches);
+		packed->n = batches;
 	}
 	return r;
 }

@@ -7,6 +7,7 @@
  */
 #include "serve/node/peer_link.h"
 
+#include "base/algo/backoff.h"
 #include "base/bytes.h"
 #include "base/err.h"
 #include "serve/node/peer_dial.h"
@@ -66,7 +67,7 @@ struct peer_link {
 	struct peer_dial *dial;
 	struct conn *conn; /* NULL: none now */
 	STAILQ_HEAD(, large_frame) large;
-	unsigned backoff_ms;
+	struct backoff backoff;
 	char complaint[ERR_TEXT_MAX]; /* the last one */
 };
 
@@ -119,13 +120,10 @@ static void drop_large(struct peer_link *link)
  * do not come back all at once. */
 static void dial_later(struct peer_link *link)
 {
-	unsigned half = link->backoff_ms / 2;
+	unsigned half = backoff_next(&link->backoff) / 2;
 
 	uv_timer_stop(&link->timer);
 	peer_dial_start(link->dial, half + arc4random_uniform(half + 1));
-	link->backoff_ms *= 2;
-	if (link->backoff_ms > BACKOFF_MAX_MS)
-		link->backoff_ms = BACKOFF_MAX_MS;
 }
 
 /* The attempt, or what was up, has come to an end. */
@@ -330,7 +328,7 @@ static void handshake(struct peer_link *link, struct slice *input)
 	case SHAKE_DONE:
 		conn->shaking = false;
 		conn->up = true;
-		link->backoff_ms = BACKOFF_MIN_MS;
+		link->backoff.next_ms = BACKOFF_MIN_MS;
 		link->complaint[0] = '\0';
 		uv_timer_stop(&link->timer);
 		break;
@@ -498,7 +496,7 @@ struct peer_link *peer_link_new(uv_loop_t *loop, const struct member *to,
 	link->loop = loop;
 	link->to = *to;
 	link->events = *events;
-	link->backoff_ms = BACKOFF_FIRST_MS;
+	link->backoff = (struct backoff){BACKOFF_FIRST_MS, BACKOFF_MAX_MS};
 	STAILQ_INIT(&link->large);
 	uv_timer_init(loop, &link->timer);
 	link->timer.data = link;

@@ -7,6 +7,7 @@
  */
 #include "serve/os/hosts.h"
 
+#include "base/algo/backoff.h"
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/lookup.h"
@@ -21,10 +22,6 @@
 #include <sys/param.h>
 #include <sys/signalfd.h>
 #include <unistd.h>
-
-/* Between two lookups of a name; doubled each time. */
-#define RETRY_MIN_MS 100u
-#define RETRY_MAX_MS 2000u
 
 /* A lookup that takes this long is reported. */
 #define SLOW_MS 1000u
@@ -129,7 +126,7 @@ static bool is_final(const struct waiter *w, const struct lookup_result *result)
 static int resolve(struct waiter *w, struct inet_list *addresses)
 {
 	struct lookup_result result;
-	uint64_t pause = RETRY_MIN_MS;
+	struct backoff pause = {.next_ms = 100, .max_ms = 2000};
 
 	while (look_up(w, &result)) {
 		if (result.status == LOOKUP_FOUND) {
@@ -142,10 +139,9 @@ static int resolve(struct waiter *w, struct inet_list *addresses)
 			return err_set(KV_EUSAGE, "cannot resolve '%s': %s",
 				       w->name, result.error);
 		report(w, result.error);
-		(void)await(w, -1, pause);
+		(void)await(w, -1, backoff_next(&pause));
 		if (is_over(w))
 			break;
-		pause = MIN(2 * pause, RETRY_MAX_MS);
 	}
 	if (w->stopped)
 		return 0;

@@ -146,7 +146,8 @@ static int begin_steps(struct store *s, const struct log_entry *e, uint32_t n)
 	r = log_reserve_undo(s->log, n);
 	if (r == 0)
 		r = hidden_init(&x->steps.hidden, e->seg, e->at, n,
-				s->commit.applied + 1, log_undo(s->log));
+				s->commit.applied + 1, log_undo(s->log),
+				s->ident.id);
 	if (r != 0) {
 		free(x);
 		return r;

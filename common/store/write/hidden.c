@@ -3,45 +3,28 @@
  */
 #include "store/write/hidden.h"
 
-#include <stdlib.h>
-#include <xxhash.h>
-
-/* The first tombstone that removed a key. Open addressing, at most half full.
- */
-struct deletion {
-	uint32_t tag;	 /* the upper half of the key's hash */
-	uint32_t number; /* of its undo entry, from 1; 0: a free slot */
-};
-
 int hidden_init(struct hidden *h, const struct segment *seg, uint64_t at,
-		size_t n, uint64_t seq, struct undo *undo)
+		size_t n, uint64_t seq, struct undo *undo, uint64_t seed)
 {
-	size_t slots = 2;
-
-	while (slots < 2 * n)
-		slots *= 2;
 	*h = (struct hidden){
 		.seg = seg,
 		.seq = seq,
 		.from = at + RECORD_HEADER,
 		.to = at + RECORD_HEADER,
 		.undo = undo,
-		/* Pages that no deletion touches cost nothing. */
-		.deletions = calloc(slots, sizeof(*h->deletions)),
-		.mask = slots - 1,
+		.deletions.seed = seed,
 	};
-	return h->deletions != NULL
-		       ? 0
-		       : err_set(KV_ENOMEM, "out of memory for a write");
+	/* Pages that no deletion touches cost nothing. */
+	return hash_index_reserve(&h->deletions, n, NULL);
 }
 
 void hidden_release(struct hidden *h)
 {
-	free(h->deletions);
+	hash_index_release(&h->deletions);
 	*h = (struct hidden){0};
 }
 
-/* A tombstone that is damaged since it was applied is judged by its tag. */
+/* A tombstone that is damaged since it was applied is judged by its hash. */
 static bool has_key(const struct store *s, location l, struct slice key)
 {
 	struct stored_item item;
@@ -50,21 +33,17 @@ static bool has_key(const struct store *s, location l, struct slice key)
 	return store_item(s, l, &item, &seq) != 0 || slice_eq(item.key, key);
 }
 
-/* The slot of the key, or the free one for it, with its tag filled in. */
-static struct deletion *slot_of(const struct store *s, const struct hidden *h,
-				struct slice key, uint32_t *tag)
+/* The first tombstone that removed the key, unless it was rolled back. */
+static const struct undo *deletion_of(const struct store *s,
+				      const struct hidden *h, struct slice key)
 {
-	uint64_t hash = XXH3_64bits_withSeed(key.data, key.len, s->ident.id);
+	uint32_t hash = hash_index_hash(&h->deletions, key);
+	size_t probe = 0, place;
 
-	*tag = (uint32_t)(hash >> 32);
-	for (size_t i = hash & h->mask;; i = (i + 1) & h->mask) {
-		struct deletion *d = &h->deletions[i];
-
-		if (d->number == 0 ||
-		    (d->tag == *tag &&
-		     has_key(s, h->undo[d->number - 1].now, key)))
-			return d;
-	}
+	while (hash_index_next(&h->deletions, hash, &probe, &place))
+		if (place < h->applied && has_key(s, h->undo[place].now, key))
+			return &h->undo[place];
+	return NULL;
 }
 
 int hidden_apply(struct store *s, struct hidden *h, const char *bytes,
@@ -73,8 +52,6 @@ int hidden_apply(struct store *s, struct hidden *h, const char *bytes,
 	uint64_t last_delete = s->commit.last_delete;
 	struct undo *u = &h->undo[h->applied];
 	int r = store_apply(s, h->seg, bytes, h->to, 1, h->seq, u);
-	struct deletion *d;
-	uint32_t tag;
 
 	if (r != 0)
 		return r;
@@ -84,11 +61,10 @@ int hidden_apply(struct store *s, struct hidden *h, const char *bytes,
 	if (!(item->flags & ITEM_TOMBSTONE))
 		return 0;
 	h->deletes = true;
-	if (u->before == UNDO_ABSENT)
-		return 0;
-	d = slot_of(s, h, item->key, &tag);
-	if (d->number == 0)
-		*d = (struct deletion){tag, (uint32_t)h->applied};
+	if (u->before != UNDO_ABSENT && deletion_of(s, h, item->key) == NULL)
+		hash_index_add(&h->deletions,
+			       hash_index_hash(&h->deletions, item->key),
+			       h->applied - 1);
 	return 0;
 }
 
@@ -117,17 +93,17 @@ static const struct undo *undo_of(const struct hidden *h, location l)
 static bool find_deleted(const struct store *s, const struct hidden *h,
 			 struct slice key, location *l)
 {
-	uint32_t tag, number;
+	const struct undo *u;
 
 	if (!h->deletes)
 		return false;
 	/* A prefix tombstone precedes the other items of its record. */
 	if (history_get(&s->history, key, h->seq - 1, h->seq, l) != NULL)
 		return true;
-	number = slot_of(s, h, key, &tag)->number;
-	if (number == 0 || number > h->applied) /* or it was rolled back */
+	u = deletion_of(s, h, key);
+	if (u == NULL)
 		return false;
-	*l = h->undo[number - 1].before;
+	*l = u->before;
 	return true;
 }
 

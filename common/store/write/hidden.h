@@ -9,6 +9,7 @@
 #ifndef STORE_HIDDEN_H
 #define STORE_HIDDEN_H
 
+#include "base/algo/hash_index.h"
 #include "store/write/write.h"
 
 struct hidden {
@@ -17,15 +18,14 @@ struct hidden {
 	uint64_t from, to; /* offsets of the items that are applied */
 	struct undo *undo; /* one for each */
 	size_t applied;
-	struct deletion *deletions;
-	size_t mask;
+	struct hash_index deletions; /* undo entries that removed a key */
 	bool deletes;
 };
 
 /* For the record at offset `at`, of at most n items. 0 or KV_ENOMEM. */
 MUST_CHECK int hidden_init(struct hidden *h, const struct segment *seg,
 			   uint64_t at, size_t n, uint64_t seq,
-			   struct undo *undo);
+			   struct undo *undo, uint64_t seed);
 void hidden_release(struct hidden *h);
 
 /* Applies the next item, which is at `bytes` and decoded in *item. */

@@ -142,7 +142,7 @@ static int hide(struct store *s, struct steps *x, const struct placed *p)
 {
 	x->placed = *p;
 	return hidden_init(&x->hidden, p->group->seg, p->at, p->n,
-			   s->commit.appended + 1, p->undo);
+			   s->commit.appended + 1, p->undo, s->ident.id);
 }
 
 int steps_place(struct store *s, uint64_t size, size_t n, enum space_use use,

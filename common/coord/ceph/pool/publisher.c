@@ -5,6 +5,7 @@
  */
 #include "coord/ceph/pool/publisher.h"
 
+#include "base/algo/backoff.h"
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "base/err.h"
@@ -18,7 +19,6 @@
 /* Pieces that are listed of one bucket at a time; a batch then takes at most
  * 128 MiB. */
 #define PAGE 64u
-#define BACKOFF_MAX_MS 32u
 
 /* An outbox is emptied at this size, for each listing reads all of it. */
 #define LINGER_PIECES 24u
@@ -346,21 +346,20 @@ int publisher_run(struct publisher *p)
 {
 	uint64_t timeout_ms = ceph_timeout_ms(p->layout->ceph);
 	uint64_t until_ms = clock_monotonic_ms() + timeout_ms;
-	uint32_t backoff_ms = 1;
+	struct backoff pause = {.next_ms = 1, .max_ms = 32};
 
 	while (!bucket_queue_is_empty(&p->queue)) {
 		int r = run_batch(p);
 
 		if (r == 0) {
 			until_ms = clock_monotonic_ms() + timeout_ms;
-			backoff_ms = 1;
+			pause.next_ms = 1;
 			continue;
 		}
 		if (r != KV_ECONDITION || clock_monotonic_ms() >= until_ms)
 			return r;
 		p->conflicts++;
-		poll(NULL, 0, (int)arc4random_uniform(backoff_ms));
-		backoff_ms = MIN(2 * backoff_ms, BACKOFF_MAX_MS);
+		poll(NULL, 0, (int)arc4random_uniform(backoff_next(&pause)));
 	}
 	return 0;
 }
