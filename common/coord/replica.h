@@ -45,8 +45,8 @@ struct replica_events {
 	void (*replace_store)(void *arg, int (*swap)(void *swap_arg),
 			      void *swap_arg);
 	/* Calls `run` on another thread, and later `done` on this one, before
-	 * the coordinator is freed. One job at a time. NULL: there is no other
-	 * thread. */
+	 * the coordinator is freed. One job at a time. NULL for the Raft group
+	 * of a masterless cluster. */
 	void (*start_job)(void *arg, void (*run)(void *job),
 			  void (*done)(void *job), void *job);
 	/* The same for one more job, which may run beside that. */

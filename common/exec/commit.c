@@ -92,7 +92,7 @@ int dimension_admit(struct store_txn *x, const struct request *req,
 		return dimension_refuse_old_member();
 	/* A refusal may be due to a write that is not durable yet. */
 	txn_depends(x, x->s->commit.applied);
-	r = dimension_check(x->s, req, use);
+	r = dimension_check(x->s, req->has_range ? &req->range : NULL, use);
 	if (r != 0 || !dimension_update(x->s, use, value, &change))
 		return r;
 	return write_set_append(&x->txn.writes, &change);
@@ -117,6 +117,14 @@ static int bring_written(struct store *s, const struct write_set *w)
 			r = demand_generation(s,
 					      key_generation(w->list[i].key));
 	return r;
+}
+
+/* Whether a write of n changes is applied in steps. */
+static bool is_long(const struct store *s, const struct request *req, size_t n)
+{
+	return req->in_steps && n > s->options.step &&
+	       s->commit.stepped == NULL && req->op != OP_PUSH &&
+	       !op_may_wait(req->op);
 }
 
 int txn_do_commit(struct txn *t, const struct request *req, struct reply *reply)
@@ -144,7 +152,7 @@ int txn_do_commit(struct txn *t, const struct request *req, struct reply *reply)
 		r = txn_keep_values(x, w->list, w->n);
 	if (r == 0 && req->once.client.len != 0)
 		r = dedup_remember(x, req);
-	if (r == 0 && steps_worth_it(s, req, w->n))
+	if (r == 0 && is_long(s, req, w->n))
 		return steps_append(s, w->list, w->n, reply);
 	if (r == 0)
 		r = store_append(s, w->list, w->n);

@@ -55,7 +55,7 @@ static int bring(struct store *s, const struct request *req)
 	if (!all && (req->op == OP_TOUCH || req->op == OP_COMMAND ||
 		     request_has_vectors(req))) {
 		bring_named(&b, slice_str(DIMENSION_KEY));
-		all = dimension_differs(s, req);
+		all = dimension_differs(s, req->changes, req->nchanges);
 	}
 	/* A program that keeps writing needs compaction between its requests.
 	 */

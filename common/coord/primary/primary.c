@@ -643,12 +643,8 @@ static void pulse(struct primary *p)
 	p->state.held = p->pulse_held = held;
 	p->pulse_ms = p->now + PULSE_MS;
 	p->pulse_index = store_appended(p->store);
-	p->pulsing = p->events.start_side_job != NULL;
-	if (p->pulsing)
-		p->events.start_side_job(p->events.arg, run_pulse, end_pulse,
-					 p);
-	else
-		run_pulse(p);
+	p->pulsing = true;
+	p->events.start_side_job(p->events.arg, run_pulse, end_pulse, p);
 	/* Somebody has deleted it, or put another in its place. */
 	if (!primary_state_stands(&p->state, p->fs, p->options.dir))
 		(void)!primary_save(p);

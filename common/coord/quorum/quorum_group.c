@@ -78,16 +78,6 @@ static void end_job(void *arg)
 	quorum_adopt_members(q); /* before the next frame */
 }
 
-static void start_job(struct quorum *q)
-{
-	if (q->events.start_job != NULL) {
-		q->events.start_job(q->events.arg, run_job, end_job, q);
-		return;
-	}
-	run_job(q);
-	end_job(q);
-}
-
 /* False: there is nothing to do. A task goes first only if a flush came last,
  * so neither kind can starve the other. */
 static bool begin_job(struct quorum *q)
@@ -136,9 +126,8 @@ void quorum_group_turn(struct quorum *q)
 	coord_turn(c);
 	if (g->job.swap != NULL && !is_running(&g->job))
 		swap_store(q);
-	/* Without another thread, a job has ended when start_job() returns. */
-	while (g->store != NULL && !is_running(&g->job) && begin_job(q))
-		start_job(q);
+	if (g->store != NULL && !is_running(&g->job) && begin_job(q))
+		q->events.start_job(q->events.arg, run_job, end_job, q);
 	quorum_adopt_members(q);
 }
 
@@ -208,9 +197,7 @@ int quorum_group_open(struct quorum *q)
 		.lost = on_lost,
 		.members = on_members,
 		.replace_store = on_replace_store,
-		.start_side_job = q->events.start_side_job != NULL
-					  ? on_start_side_job
-					  : NULL,
+		.start_side_job = on_start_side_job,
 		.wall_ms = on_wall_ms,
 		.log = on_log,
 		.arg = q,

@@ -17,5 +17,6 @@ int quorum_admit_vectors(struct quorum *q, const struct request *req,
 	r = vector_use_add(&use, writes->list, writes->n);
 	if (r != 0 || use.dims == 0 || q->store == NULL)
 		return r;
-	return dimension_check(q->store, req, use);
+	return dimension_check(q->store, req->has_range ? &req->range : NULL,
+			       use);
 }

@@ -106,7 +106,7 @@ static int recover_state(struct store *s, struct vector_use *state)
 				    "damaged and is being rebuilt; try again");
 }
 
-int dimension_check(struct store *s, const struct request *req,
+int dimension_check(struct store *s, const struct range *replaced,
 		    struct vector_use use)
 {
 	struct vector_use state;
@@ -117,7 +117,8 @@ int dimension_check(struct store *s, const struct request *req,
 		r = recover_state(s, &state);
 	if (r != 0 || state.dims == 0 || state.dims == use.dims)
 		return r;
-	if (req->has_range && slice_has_prefix(state.prefix, req->range.prefix))
+	if (replaced != NULL &&
+	    slice_has_prefix(state.prefix, replaced->prefix))
 		return 0;
 	return may_have_vectors(s, state.prefix)
 		       ? vector_refuse_dims(use.dims, state.dims)
@@ -153,16 +154,15 @@ int dimension_refuse_old_member(void)
 		       "older release; upgrade and start every node");
 }
 
-bool dimension_differs(struct store *s, const struct request *req)
+bool dimension_differs(struct store *s, const struct change *changes, size_t n)
 {
 	struct vector_use state;
 	uint64_t seq;
 
 	if (read_state(s, &state, &seq) != 0)
 		return true;
-	for (size_t i = 0; i < req->nchanges && state.dims != 0; i++)
-		if (req->changes[i].vector.len != 0)
-			return vector_dims(req->changes[i].vector) !=
-			       state.dims;
+	for (size_t i = 0; i < n && state.dims != 0; i++)
+		if (changes[i].vector.len != 0)
+			return vector_dims(changes[i].vector) != state.dims;
 	return false;
 }

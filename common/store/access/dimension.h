@@ -28,8 +28,9 @@ struct vector_use {
 MUST_CHECK int vector_use_add(struct vector_use *use,
 			      const struct change *changes, size_t n);
 
-/* Whether the request may store such vectors. KV_EDATA, KV_EDAMAGED. */
-MUST_CHECK int dimension_check(struct store *s, const struct request *req,
+/* Whether a write may store such vectors. `replaced` is the range that it
+ * deletes first, or NULL. KV_EDATA, KV_EDAMAGED. */
+MUST_CHECK int dimension_check(struct store *s, const struct range *replaced,
 			       struct vector_use use);
 
 /* The change of the system key that is to be stored with them; false: none. */
@@ -39,7 +40,7 @@ bool dimension_update(struct store *s, struct vector_use use,
 /* KV_EPROTO, with the text: a cluster member may not read vectors. */
 int dimension_refuse_old_member(void);
 
-/* Whether admitting the request may examine keys that it does not name. */
-bool dimension_differs(struct store *s, const struct request *req);
+/* Whether admitting the changes may examine other keys. */
+bool dimension_differs(struct store *s, const struct change *changes, size_t n);
 
 #endif

@@ -192,13 +192,6 @@ static void apply_some(struct store *s)
 		steps_complete(s);
 }
 
-bool steps_worth_it(const struct store *s, const struct request *req, size_t n)
-{
-	return req->in_steps && n > s->options.step &&
-	       s->commit.stepped == NULL && req->op != OP_PUSH &&
-	       !op_may_wait(req->op);
-}
-
 int steps_append(struct store *s, const struct change *changes, size_t n,
 		 struct reply *reply)
 {

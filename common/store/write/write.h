@@ -93,8 +93,6 @@ static inline uint64_t steps_bytes_large(const struct store *s)
 	return 4 * steps_bytes(s);
 }
 
-/* Whether a write of n changes is long, and may be applied in steps. */
-bool steps_worth_it(const struct store *s, const struct request *req, size_t n);
 /* As store_append(), but only encodes them: the reply is `unfinished`, and
  * store_step() applies them. */
 MUST_CHECK int steps_append(struct store *s, const struct change *changes,
