@@ -8,82 +8,15 @@
  * keeps a front end's writers from failing each other. If another front end was
  * faster, the jobs go back into the lane, for as long as one call may take.
  */
-#include "coord/ceph/scheduler.h"
+#include "coord/ceph/scheduler_impl.h"
 
 #include "base/clock.h"
 #include "coord/ceph/attempt.h"
-#include "coord/ceph/census.h"
-#include "coord/ceph/tag_groups.h"
 #include "ops/ops.h"
-#include "txn/pace.h"
 
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/param.h>
-
-/* A request until it is answered. */
-struct job {
-	struct task task;
-	STAILQ_ENTRY(job) next;
-	enum op op;
-	/* Instead of a request: one tag's part of a request.per_tag. */
-	struct change *changes;
-	size_t nchanges;
-	struct request_once once; /* of that request */
-	size_t nkeys;	  /* that the request names, and that are read first */
-	struct slice tag; /* of all its keys; empty: several, or not known */
-	uint64_t hash;	  /* of the tag */
-	bool writes, is_alone;
-	uint64_t retried_ms; /* when it first had to begin anew; 0: never */
-	uint64_t arrived_ms; /* of a request.once; else 0 */
-	struct buf missed;   /* see struct attempt */
-	size_t size;
-	/* While it is in a round */
-	struct round *round;
-	struct reply *reply; /* waits for the round's write */
-};
-
-STAILQ_HEAD(jobs, job);
-
-/* Jobs that wait for a round. */
-struct lane {
-	STAILQ_ENTRY(lane) next;
-	bool is_listed; /* among those that are due, or paused */
-	bool is_paused;
-	struct jobs jobs;
-	struct bucket *bucket; /* NULL: for jobs without a tag */
-	unsigned rounds, rounds_max;
-	/* Since when the bucket has been frozen with this epoch */
-	uint64_t frozen_ms, frozen_epoch;
-	struct growth growth;
-	bool owes_alert;
-	uint64_t alerted_ms, ticket; /* of its last alert */
-};
-
-STAILQ_HEAD(lanes, lane);
-
-struct scheduler {
-	struct rados_events events;
-	struct layout *layout;
-	struct keeper *keeper;
-	const struct probe *probe;
-	scheduler_round_fn *round_ended;
-	void *arg;
-	/* Besides those of the buckets: for keys of several tags; for ranges
-	 * and whatever else needs a round of its own. */
-	struct lane spread, lone;
-	struct lanes due, paused;
-	STAILQ_HEAD(rounds, round) yielded; /* until the next turn */
-	struct jobs parked; /* reads whose clients have no room for the reply */
-	size_t nparked;
-	unsigned long_reads; /* coroutines */
-	struct arena memory; /* of the attempt that runs */
-	uint64_t version;    /* the highest that was given out here */
-	size_t waiting_bytes;
-	uint64_t rounds, retries, failures;
-	bool is_closing;
-};
 
 /* Rounds at once of jobs without a bucket; each may take much memory. */
 #define SPREAD_ROUNDS 4u
@@ -92,12 +25,9 @@ struct scheduler {
 /* So many parked jobs are looked at in each turn; more, with each tick. */
 #define PARKED_FEW 1024u
 
-static void round_begin(struct scheduler *r, struct lane *lane);
-
 /* ---- jobs end ---- */
 
-/* It is answered. */
-static void job_free(struct scheduler *r, struct job *job)
+void scheduler_free_job(struct scheduler *r, struct job *job)
 {
 	assert(r->waiting_bytes >= job->size);
 	r->waiting_bytes -= job->size;
@@ -106,8 +36,8 @@ static void job_free(struct scheduler *r, struct job *job)
 	free(job);
 }
 
-static void job_fail(struct scheduler *r, struct job *job, int code,
-		     const char *why)
+void scheduler_fail_job(struct scheduler *r, struct job *job, int code,
+			const char *why)
 {
 	char text[ERR_TEXT_MAX + 64];
 
@@ -119,26 +49,16 @@ static void job_fail(struct scheduler *r, struct job *job, int code,
 	task_reply(
 		&job->task,
 		&(struct reply){.op = job->op, .code = code, .message = text});
-	job_free(r, job);
+	scheduler_free_job(r, job);
 }
 
-/* The first; NULL: none. */
-static struct job *jobs_take(struct jobs *jobs)
-{
-	struct job *job = STAILQ_FIRST(jobs);
-
-	if (job != NULL)
-		STAILQ_REMOVE_HEAD(jobs, next);
-	return job;
-}
-
-static void jobs_fail(struct scheduler *r, struct jobs *jobs, int code,
-		      const char *why)
+void scheduler_fail_jobs(struct scheduler *r, struct jobs *jobs, int code,
+			 const char *why)
 {
 	struct job *job;
 
 	while ((job = jobs_take(jobs)) != NULL)
-		job_fail(r, job, code, why);
+		scheduler_fail_job(r, job, code, why);
 }
 
 /* ---- lanes ---- */
@@ -182,8 +102,7 @@ static struct lane *lane_of(struct scheduler *r, const struct job *job)
 	return &lanes[with_writers];
 }
 
-/* It may be able to begin a round. */
-static void lane_make_due(struct scheduler *r, struct lane *lane)
+void scheduler_make_due(struct scheduler *r, struct lane *lane)
 {
 	assert(lane->rounds <= lane->rounds_max);
 	if (lane->is_listed || lane->rounds == lane->rounds_max)
@@ -193,40 +112,36 @@ static void lane_make_due(struct scheduler *r, struct lane *lane)
 	lane->is_paused = false;
 }
 
-/* Like job_park(), job_retry() and job_fail(), takes a job that is in no list.
- */
-static void job_queue(struct scheduler *r, struct job *job, bool in_front)
+void scheduler_queue(struct scheduler *r, struct job *job, bool in_front)
 {
 	struct lane *lane = lane_of(r, job);
 
 	if (lane == NULL) {
-		job_fail(r, job, KV_ENOMEM, "out of memory");
+		scheduler_fail_job(r, job, KV_ENOMEM, "out of memory");
 		return;
 	}
 	if (in_front)
 		STAILQ_INSERT_HEAD(&lane->jobs, job, next);
 	else
 		STAILQ_INSERT_TAIL(&lane->jobs, job, next);
-	lane_make_due(r, lane);
+	scheduler_make_due(r, lane);
 }
 
-/* Takes the job, which is from malloc(). */
-static void rados_enqueue(struct scheduler *r, struct job *job)
+void scheduler_add_job(struct scheduler *r, struct job *job)
 {
 	job->hash = layout_hash(r->layout, job->tag);
 	r->waiting_bytes += job->size;
-	job_queue(r, job, false);
+	scheduler_queue(r, job, false);
 }
 
-static void job_park(struct scheduler *r, struct job *job)
+void scheduler_park(struct scheduler *r, struct job *job)
 {
 	STAILQ_INSERT_TAIL(&r->parked, job, next);
 	r->nparked++;
 }
 
-/* Requests that no connection has sent always have. */
-static bool has_room(const struct scheduler *r, const struct job *job,
-		     bool is_next)
+bool scheduler_has_room(const struct scheduler *r, const struct job *job,
+			bool is_next)
 {
 	return job->task.req->source.stream == 0 ||
 	       r->events.has_room(job->task.arg, is_next);
@@ -240,10 +155,10 @@ static void unpark(struct scheduler *r)
 	STAILQ_CONCAT(&jobs, &r->parked);
 	r->nparked = 0;
 	while ((job = jobs_take(&jobs)) != NULL) {
-		if (r->is_closing || has_room(r, job, true))
-			job_queue(r, job, false);
+		if (r->is_closing || scheduler_has_room(r, job, true))
+			scheduler_queue(r, job, false);
 		else
-			job_park(r, job);
+			scheduler_park(r, job);
 	}
 }
 
@@ -253,8 +168,7 @@ void scheduler_resume(struct scheduler *r)
 	unpark(r);
 }
 
-/* It fails with `why` if it has been tried for too long. */
-static void job_retry(struct scheduler *r, struct job *job, const char *why)
+void scheduler_retry(struct scheduler *r, struct job *job, const char *why)
 {
 	uint64_t now = clock_monotonic_ms();
 	char text[ERR_TEXT_MAX + 64];
@@ -263,12 +177,12 @@ static void job_retry(struct scheduler *r, struct job *job, const char *why)
 	if (job->retried_ms == 0)
 		job->retried_ms = now;
 	if (now - job->retried_ms <= ceph_timeout_ms(r->layout->ceph)) {
-		job_queue(r, job, true);
+		scheduler_queue(r, job, true);
 		return;
 	}
 	snprintf(text, sizeof(text), "%s; the request had no effect: try again",
 		 why);
-	job_fail(r, job, KV_EUNAVAILABLE, text);
+	scheduler_fail_job(r, job, KV_EUNAVAILABLE, text);
 }
 
 void scheduler_start(struct scheduler *r)
@@ -284,576 +198,13 @@ void scheduler_start(struct scheduler *r)
 		       lane->rounds < lane->rounds_max) {
 			if (lane->bucket != NULL &&
 			    lane->bucket->halves != NULL)
-				job_queue(r, jobs_take(&lane->jobs), false);
+				scheduler_queue(r, jobs_take(&lane->jobs),
+						false);
 			else
 				round_begin(r, lane);
 		}
 		lane->is_listed = false;
 	}
-}
-
-/* ---- what a round holds ---- */
-
-#define BATCH_KEYS 16u
-#define ROUND_JOBS 512u
-#define ROUND_BYTES (1u << 20) /* of their requests */
-
-/* A split that has not moved for so long is ended by the next write. */
-#define THAW_MS 2000u
-#define ALERT_MS 1000u
-
-/* After a round that adds so many keys or bytes to a bucket that awaits the
- * keeper, its lane waits for the next tick. Else a load would run away from the
- * split. */
-#define GROWTH_FAST 128u
-#define GROWTH_FAST_BYTES (256 << 10)
-
-/* A reply of this size is sent whether its client has room or not. */
-#define REPLY_SMALL (16u << 10)
-
-/* A scan is of one moment within one reply, so that of a tag is large. */
-#define TAG_PAGE_BYTES ((size_t)32 << 20)
-
-/* An attempt at a job. A long read keeps it between iterations. */
-struct run {
-	struct attempt a;
-	struct request req;
-	struct reply reply;
-	struct buf messages;
-	struct arena memory;
-	struct coroutine *coroutine;
-};
-
-struct round {
-	struct view view;
-	struct scheduler *r;
-	struct lane *lane;
-	struct jobs jobs; /* not done yet */
-	struct jobs done; /* their replies wait for the write */
-	struct listing *listings;
-	bool is_long; /* its one job reads these as a coroutine: */
-	struct run *run;
-	struct tag_groups *parts; /* of its one job, if that is per_tag */
-	STAILQ_ENTRY(round) next;
-	bool yields;
-	bool is_paced; /* its cursor is in the middle of a listing */
-	size_t weight; /* about the bytes of its write, or of its memory */
-	uint64_t hash; /* of one of its tags */
-};
-
-/* ---- a request.per_tag becomes a job for each tag ---- */
-
-/* So many changes are grouped in one event-loop iteration, and about so many
- * are under way at once. */
-#define PARTS_STEP 16384u
-
-static void advance(struct view *v);
-
-static void yield(struct round *round)
-{
-	STAILQ_INSERT_TAIL(&round->r->yielded, round, next);
-	round->r->events.wake(round->r->events.arg);
-}
-
-static void on_part(void *arg, const struct request *req,
-		    const struct reply *reply)
-{
-	struct job *whole = arg;
-	struct view *v = &whole->round->view;
-
-	(void)req;
-	if (reply->code != 0)
-		view_fail(v,
-			  err_set(reply->code == KV_EUNAVAILABLE ? KV_EUNKNOWN
-								 : reply->code,
-				  "some hash tags were not completed: %s",
-				  reply->message));
-	if (whole->op == OP_DELETE)
-		whole->reply->count += reply->count;
-	whole->reply->version = MAX(whole->reply->version, reply->version);
-	task_progress(&whole->task, whole->reply->count, clock_monotonic_ms());
-	if (--v->busy == 0)
-		advance(v);
-}
-
-static void add_part(struct job *whole, struct change *changes, size_t n)
-{
-	struct view *v = &whole->round->view;
-	struct job *part = malloc(sizeof(*part));
-
-	if (part == NULL) {
-		view_fail(v, err_set(KV_ENOMEM, "out of memory"));
-		return;
-	}
-	*part = (struct job){
-		.task = {.fn = on_part, .arg = whole},
-		.op = whole->op,
-		.changes = changes,
-		.nchanges = n,
-		.once = whole->task.req->once,
-		.arrived_ms = whole->arrived_ms,
-		.tag = key_tag(changes->key),
-		.writes = true,
-	};
-	for (size_t i = 0; i < n; i++)
-		part->size += changes[i].key.len + changes[i].value.len;
-	v->busy++;
-	rados_enqueue(whole->round->r, part);
-}
-
-/* Does the next step, after the parts of the previous one have ended. True:
- * advance() will be called again. */
-static bool start_parts(struct round *round)
-{
-	struct job *whole = STAILQ_FIRST(&round->done);
-	struct view *v = &round->view;
-	struct change *changes;
-	size_t started = 0, n;
-
-	assert(v->busy == 0);
-	if (round->r->is_closing) {
-		view_fail(v, err_set(KV_EUNKNOWN, "the server is stopping"));
-		return false;
-	}
-	if (!tag_groups_build(round->parts, PARTS_STEP)) {
-		yield(round);
-		return true;
-	}
-	v->busy++; /* a part that fails at once does not end the round */
-	while (started < PARTS_STEP && v->failed == 0 &&
-	       (n = tag_groups_next(round->parts, &changes)) != 0) {
-		add_part(whole, changes, n);
-		started += n;
-	}
-	return --v->busy != 0;
-}
-
-/* ---- attempts ---- */
-
-/* The reply of a write waits for the round's commit; that of a read leaves now,
- * unless its client has no room for it. */
-static void finish(struct round *round, struct job *job,
-		   const struct reply *reply)
-{
-	struct view *v = &round->view;
-	size_t size = reply->raw.len + reply_size(reply);
-
-	if (job->writes) {
-		job->reply = view_alloc(v, sizeof(*reply));
-		if (job->reply != NULL && view_charge(v, size) &&
-		    !reply_clone(job->reply, reply, &v->memory))
-			view_fail(v, err_set(KV_ENOMEM, "out of memory"));
-		STAILQ_INSERT_TAIL(&round->done, job, next);
-	} else if (size > REPLY_SMALL && !has_room(round->r, job, false)) {
-		job_park(round->r, job);
-	} else {
-		task_reply(&job->task, reply);
-		job_free(round->r, job);
-	}
-}
-
-static void want_key(void *arg, struct slice key)
-{
-	if (key_can_exist(key))
-		(void)view_key(arg, key);
-}
-
-static void want_keys(struct view *v, const struct job *job)
-{
-	const struct request *req = job->task.req;
-
-	for (size_t i = 0; i < job->nchanges; i++)
-		want_key(v, job->changes[i].key);
-	if (job->op == OP_PUSH) /* its key depends on the tag's version */
-		(void)view_cell(v, NAME_TAG, job->tag);
-	if (req == NULL) /* a part of a request.per_tag */
-		return;
-	if (job->nkeys != 0)
-		(void)request_reach(req, want_key, v);
-	for (size_t i = 0;
-	     job->nkeys != 0 && req->has_range && i < req->nchanges; i++)
-		want_key(v, req->changes[i].key);
-	if (job->op == OP_LOCK || job->op == OP_UNLOCK)
-		(void)attempt_want_lock(v, req->changes[0].key);
-	else if (req->lock.len != 0)
-		(void)attempt_want_lock(v, req->lock);
-}
-
-static void prepare(struct round *round, struct job *job, struct run *run,
-		    struct arena *memory)
-{
-	struct scheduler *r = round->r;
-	struct request *req = &run->req;
-
-	run->a = (struct attempt){
-		.view = &round->view,
-		.listings = &round->listings,
-		.memory = memory,
-		.tag = job->tag,
-		.is_alone = job->is_alone,
-		.is_part = job->task.req == NULL,
-		.full = r->probe->code == KV_EFULL ? r->probe->why : NULL,
-		.missed = &job->missed,
-		.messages = &run->messages,
-	};
-	*req = (struct request){.op = job->op,
-				.changes = job->changes,
-				.nchanges = job->nchanges,
-				.once = job->once};
-	if (job->task.req != NULL)
-		*req = *task_request(&job->task);
-	if (req->op == OP_SCAN && job->tag.len != 0 && req->source.stream != 0)
-		req->reply_max = TAG_PAGE_BYTES;
-	run->a.may_detach = round->listings != NULL && !job->writes &&
-			    request_may_page(req);
-}
-
-static void try_again(struct round *round, struct job *job,
-		      enum attempt_outcome outcome)
-{
-	struct scheduler *r = round->r;
-
-	if (outcome == ATTEMPT_YIELDS) {
-		round->yields = true;
-		STAILQ_INSERT_TAIL(&round->jobs, job, next);
-	} else if (outcome == ATTEMPT_LACKS) {
-		want_keys(&round->view, job);
-		STAILQ_INSERT_TAIL(&round->jobs, job, next);
-	} else if (job->is_alone) {
-		job_retry(
-			r, job,
-			"a large value keeps being replaced by other clients");
-	} else {
-		job->is_alone = true;
-		job_queue(r, job, false);
-	}
-}
-
-static void conclude(struct round *round, struct job *job,
-		     const struct run *run)
-{
-	if (run->a.outcome == ATTEMPT_DONE)
-		finish(round, job, &run->reply);
-	else
-		try_again(round, job, run->a.outcome);
-}
-
-static void run_job(struct round *round, struct job *job)
-{
-	size_t before = round->view.bytes;
-	struct run run = {0};
-	struct attempt *a = &run.a;
-
-	prepare(round, job, &run, &round->r->memory);
-	attempt_run(a, &run.req, &run.reply);
-	round->is_long = a->txn.detached;
-	if (a->is_per_tag && job->op == OP_DELETE)
-		run.reply.count = 0; /* the parts add theirs */
-	conclude(round, job, &run);
-	round->weight += MAX(a->weight, round->view.bytes - before);
-	if (run.reply.code == 0 && a->is_per_tag)
-		round->parts = tag_groups_new(&round->view, a->deletions,
-					      &a->txn.writes);
-	buf_release(&run.messages);
-	arena_empty(&round->r->memory);
-}
-
-/* ---- long reads ---- */
-
-static int run_coroutine(void *arg)
-{
-	struct run *run = arg;
-
-	attempt_run(&run->a, &run->req, &run->reply);
-	return 0;
-}
-
-static void end_long(struct round *round)
-{
-	struct run *run = round->run;
-
-	if (run == NULL)
-		return;
-	coroutine_cancel(&run->coroutine);
-	buf_release(&run->messages);
-	arena_release(&run->memory);
-	free(run);
-	round->run = NULL;
-	round->r->long_reads--;
-}
-
-static void begin_long(struct round *round, struct job *job)
-{
-	struct run *run = calloc(1, sizeof(*run));
-
-	if (run == NULL) {
-		view_fail(&round->view, txn_no_memory());
-		return;
-	}
-	round->run = run;
-	round->r->long_reads++;
-	prepare(round, job, run, &run->memory);
-	if (coroutine_new(&run->coroutine, run_coroutine, run) != 0)
-		view_fail(&round->view, KV_ENOMEM);
-}
-
-static void step_long(struct round *round, struct job *job)
-{
-	struct run *run;
-
-	if (round->run == NULL && round->r->long_reads < PAGED_READS_MAX)
-		begin_long(round, job);
-	run = round->run;
-	if (run == NULL || round->view.failed != 0) {
-		try_again(round, job, ATTEMPT_YIELDS);
-	} else if (coroutine_resume(&run->coroutine, PROGRESS_STEP) ==
-		   COROUTINE_YIELDED) {
-		try_again(round, job, MAX(run->a.outcome, ATTEMPT_YIELDS));
-	} else {
-		conclude(round, job, run);
-		end_long(round);
-	}
-	round->is_paced = round->yields;
-}
-
-/* ---- the jobs of a round ---- */
-
-static bool is_full(const struct round *round)
-{
-	return !STAILQ_EMPTY(&round->done) && round->weight > CEPH_WRITE_BYTES;
-}
-
-/* Another front end may have applied the request since it arrived here, and the
- * record of that expires. Ceph's timeout can be longer than the record lasts.
- */
-static bool is_too_old(const struct job *job)
-{
-	return job->arrived_ms != 0 && clock_monotonic_ms() - job->arrived_ms >
-					       REQUEST_CLIENT_MS / 3 * 2;
-}
-
-static void run_jobs(struct round *round)
-{
-	struct jobs jobs = STAILQ_HEAD_INITIALIZER(jobs);
-	struct job *job;
-
-	STAILQ_CONCAT(&jobs, &round->jobs);
-	while (round->view.failed == 0 && (job = jobs_take(&jobs)) != NULL) {
-		if (round->is_long)
-			step_long(round, job);
-		else if (task_cancel_if_abandoned(&job->task))
-			job_free(round->r, job);
-		else if (is_too_old(job))
-			job_fail(round->r, job, KV_EUNAVAILABLE,
-				 "the request waited too long for Ceph; see "
-				 "'ceph status'");
-		else if (is_full(round))
-			job_queue(round->r, job, true);
-		else
-			run_job(round, job);
-	}
-	STAILQ_CONCAT(&round->jobs, &jobs);
-}
-
-/* ---- rounds ---- */
-
-static void wait_while_frozen(struct round *round)
-{
-	const struct entry *head = &round->view.head;
-	struct lane *lane = round->lane;
-	uint64_t now;
-
-	if (head->head.state != BUCKET_FROZEN || !round->view.is_changed ||
-	    round->view.commit_step != 0)
-		return;
-	now = clock_monotonic_ms();
-	if (lane->frozen_epoch != head->head.epoch) {
-		lane->frozen_epoch = head->head.epoch;
-		lane->frozen_ms = now;
-	}
-	lane->is_paused = now - lane->frozen_ms < THAW_MS;
-	if (lane->is_paused)
-		view_fail(&round->view,
-			  err_set(KV_ECONDITION, "the bucket is being split"));
-}
-
-static void mind_size(struct round *round)
-{
-	const struct view *v = &round->view;
-	struct lane *lane = round->lane;
-	struct scheduler *r = round->r;
-	uint64_t count = v->count + v->grown;
-	bool is_full = v->head.head.family != 0 ||
-		       layout_is_overfull(v->layout, count);
-
-	if (r->is_closing || v->head.kind == ENTRY_NONE)
-		return;
-	lane->owes_alert |= growth_add(&lane->growth, count, v->added,
-				       ceph_omap_limit(v->layout->ceph));
-	if (lane->owes_alert ||
-	    (is_full && clock_monotonic_ms() - lane->alerted_ms >= ALERT_MS)) {
-		lane->alerted_ms = clock_monotonic_ms();
-		lane->ticket = keeper_alert(r->keeper, round->hash);
-		lane->owes_alert &= lane->ticket == 0;
-	}
-	if (is_full || lane->owes_alert ||
-	    keeper_is_pending(r->keeper, lane->ticket))
-		lane->is_paused |= v->grown >= GROWTH_FAST ||
-				   v->added >= GROWTH_FAST_BYTES;
-}
-
-static void end_round(struct round *round)
-{
-	struct view *v = &round->view;
-	struct lane *lane = round->lane;
-	struct scheduler *r = round->r;
-	struct job *job;
-
-	end_long(round);
-	r->version = MAX(r->version, v->version);
-	if (v->writes)
-		mind_size(round);
-	r->round_ended(r->arg, v, round->listings, round->hash);
-	/* They would wait as long, one round after the other. */
-	if (v->failed == KV_EUNAVAILABLE ||
-	    (v->failed == KV_EUNKNOWN && v->writes))
-		jobs_fail(r, &lane->jobs, KV_EUNAVAILABLE, v->why);
-	STAILQ_CONCAT(&round->done, &round->jobs);
-	while ((job = jobs_take(&round->done)) != NULL) {
-		if (v->failed == KV_ECONDITION) {
-			job_retry(r, job, v->why);
-		} else if (v->failed != 0) {
-			job_fail(r, job, v->failed, v->why);
-		} else {
-			task_reply(&job->task, job->reply);
-			job_free(r, job);
-		}
-	}
-	for (struct listing *l = round->listings; l != NULL; l = l->next)
-		listing_release(l);
-	tag_groups_release(round->parts);
-	view_release(v);
-	free(round);
-	lane->rounds--;
-	lane_make_due(r, lane);
-}
-
-static bool fetch(struct round *round)
-{
-	bool waits = view_fetch(&round->view);
-
-	for (struct listing *l = round->listings; l != NULL && !waits;
-	     l = l->next)
-		waits = listing_fetch(l);
-	return waits;
-}
-
-/* A round with listings has one job. False: its client has gone. */
-static bool report_listings(struct round *round)
-{
-	struct job *job = STAILQ_FIRST(&round->jobs);
-	uint64_t keys = 0;
-
-	if (task_cancel_if_abandoned(&job->task)) {
-		end_long(round);
-		job_free(round->r, jobs_take(&round->jobs));
-		return false;
-	}
-	for (const struct listing *l = round->listings; l != NULL; l = l->next)
-		keys += l->passed + l->ready;
-	task_progress(&job->task, keys, clock_monotonic_ms());
-	return true;
-}
-
-/* Goes on until it has to wait. */
-static void advance(struct view *v)
-{
-	struct round *round = (struct round *)v;
-
-	while (v->failed == 0 && !STAILQ_EMPTY(&round->jobs)) {
-		if (round->r->is_closing)
-			view_fail(v, err_set(KV_EUNAVAILABLE,
-					     "the server is stopping"));
-		if (round->yields && v->failed == 0) {
-			yield(round);
-			return;
-		}
-		if (round->listings != NULL && !report_listings(round))
-			continue;
-		if (!round->is_paced && fetch(round))
-			return;
-		run_jobs(round);
-	}
-	if (round->parts != NULL && v->failed == 0 && start_parts(round))
-		return;
-	wait_while_frozen(round);
-	if (!view_commit(v))
-		end_round(round);
-}
-
-static void rados_continue_rounds(struct scheduler *r)
-{
-	struct rounds due = STAILQ_HEAD_INITIALIZER(due);
-	struct round *round;
-
-	STAILQ_CONCAT(&due, &r->yielded);
-	while ((round = STAILQ_FIRST(&due)) != NULL) {
-		STAILQ_REMOVE_HEAD(&due, next);
-		round->yields = false;
-		advance(&round->view);
-	}
-}
-
-static void join_round(struct round *round, struct job *job)
-{
-	struct view *v = &round->view;
-	struct slice client = job->task.req != NULL ? job->task.req->once.client
-						    : job->once.client;
-
-	job->round = round;
-	STAILQ_INSERT_TAIL(&round->jobs, job, next);
-	/* For a batch its tag may tell enough. */
-	if (v->writes && job->nkeys + job->nchanges >= BATCH_KEYS)
-		(void)view_cell(v, NAME_TAG, job->tag);
-	else
-		want_keys(v, job);
-	if (client.len != 0 && v->writes)
-		(void)view_cell(v, NAME_CLIENT, client);
-}
-
-/* With the first jobs of the lane, which has one at least. */
-static void round_begin(struct scheduler *r, struct lane *lane)
-{
-	struct round *round = calloc(1, sizeof(*round));
-	struct job *first = jobs_take(&lane->jobs), *job;
-	size_t bytes = first->size;
-
-	if (round == NULL) {
-		job_fail(r, first, KV_ENOMEM, "out of memory");
-		return;
-	}
-	round->view.layout = r->layout;
-	round->view.bucket = lane->bucket;
-	round->view.writes = first->writes && lane->bucket != NULL;
-	round->view.is_lax = first->op == OP_LOCKS;
-	round->view.on_idle = advance;
-	round->view.version = r->version;
-	round->r = r;
-	round->lane = lane;
-	round->hash = first->hash;
-	STAILQ_INIT(&round->jobs);
-	STAILQ_INIT(&round->done);
-	join_round(round, first);
-	for (unsigned n = 1; n < ROUND_JOBS && !first->is_alone; n++) {
-		job = STAILQ_FIRST(&lane->jobs);
-		if (job == NULL || job->is_alone ||
-		    (bytes += job->size) > ROUND_BYTES)
-			break;
-		join_round(round, jobs_take(&lane->jobs));
-	}
-	lane->rounds++;
-	r->rounds++;
-	advance(&round->view);
 }
 
 /* ---- requests come in ---- */
@@ -967,13 +318,13 @@ static int make_job(struct scheduler *r, const struct request *req,
 	if (code == 0)
 		code = survey(job, job->task.req);
 	if (code != 0) {
-		job_free(r, job);
+		scheduler_free_job(r, job);
 		return code;
 	}
 	job->size = sizeof(*job) + job->task.size;
 	if (job->writes && req->once.client.len != 0)
 		job->arrived_ms = clock_monotonic_ms();
-	rados_enqueue(r, job);
+	scheduler_add_job(r, job);
 	return 0;
 }
 
@@ -1004,7 +355,7 @@ void scheduler_submit(struct scheduler *r, const struct request *req,
 
 void scheduler_turn(struct scheduler *r)
 {
-	rados_continue_rounds(r);
+	round_continue_all(r);
 	ceph_poll(r->layout->ceph);
 	scheduler_start(r);
 }
@@ -1020,7 +371,7 @@ void scheduler_free(struct scheduler *r)
 	if (r == NULL)
 		return;
 	r->is_closing = true;
-	rados_continue_rounds(r);
+	round_continue_all(r);
 	ceph_drain(r->layout->ceph);
 	scheduler_resume(r);
 	scheduler_start(r);
