@@ -407,10 +407,11 @@ undo_a_mistake() {
 }
 
 @test "kv-set warns that keys of a dump have expired" {
-	echo "{\"key\":\"k\",\"value\":\"v\",\"expires_ms\":$(((EPOCHSECONDS + 2) * 1000))}" |
+	expiry=$((EPOCHSECONDS + 4))
+	echo "{\"key\":\"k\",\"value\":\"v\",\"expires_ms\":${expiry}000}" |
 		kv-set -d s --bulk --json
 	kv-backup -d s archive
-	eventually is_after $((EPOCHSECONDS + 1))
+	eventually is_after $((expiry - 1))
 	kv-backup --dump --at 1 archive >old
 	run -0 kv-set -d t --bulk old
 	assert_output --partial 'have expired since it was made (1)'

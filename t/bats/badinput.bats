@@ -253,7 +253,8 @@ refuses() {
 	do
 		kv-get here >/dev/null
 	done
-	[ "$(server_info connections)" -eq 1 ]
+	set_deadline
+	until [ "$(server_info connections)" -eq 1 ]; do check_deadline; done
 }
 
 # bats test_tags=full

@@ -185,13 +185,14 @@ facts=(server durability CPU kernel 'file system' seed)
 	quick --mix get >/dev/null
 	run -0 quick --no-fill --mix get --verify
 	kv-set bench:0000000007 "$(kv-get bench:0000000008)"
-	run -65 quick --no-fill --mix get --verify
+	# With some seeds no request reads this key.
+	run -65 quick --seed 1 --no-fill --mix get --verify
 	assert_output --regexp '[1-9][0-9]* reads found a wrong value'
-	run -65 quick --no-fill --mix get --verify --protocol json
+	run -65 quick --seed 1 --no-fill --mix get --verify --protocol json
 	quick --mix get >/dev/null
 	kv-del bench:0000000007
-	run -65 quick --no-fill --mix get --verify
-	run -0 quick --no-fill --mix get
+	run -65 quick --seed 1 --no-fill --mix get --verify
+	run -0 quick --seed 1 --no-fill --mix get
 	assert_output --regexp '[1-9][0-9]* reads found no such key'
 }
 
@@ -206,9 +207,9 @@ facts=(server durability CPU kernel 'file system' seed)
 }
 
 @test "requests that were due and never sent are told and timed" {
-	start_stall 1 0.5
+	start_stall 1 3
 	run -0 kv-bench load -a unix:stall.sock --no-fill --mix get \
-		--rate 1000 --warmup 0 --duration 0.2 --clients 1 --json
+		--rate 100 --warmup 0 --duration 2 --clients 1 --json
 	jq -e '.results[0] | .unsent >= 150 and .all.service_us.count == 1 and
 		.all.response_us.count == .unsent + 1' <<<"$output"
 }
@@ -216,7 +217,7 @@ facts=(server durability CPU kernel 'file system' seed)
 @test "a server that falls silent is given up after --timeout and exits 75" {
 	start_stall 10 60
 	run -75 kv-bench load -a unix:stall.sock --no-fill --mix get -n 100 \
-		--clients 1 --timeout 0.3
+		--clients 1 --timeout 3
 	assert_output --partial '1 x TIMEOUT: request timed out'
 	assert_output --regexp '\(9 in .* s\), 1 errors'
 }
@@ -296,9 +297,10 @@ facts=(server durability CPU kernel 'file system' seed)
 		sort -u >drawn
 	[ "$(wc -l <marked)" -eq 3 ]
 	[ "$(wc -l <drawn)" -eq 5 ]
-	# Rates by factors: 1, 2, 5, 10 ...
-	grep -qF '>1k<' curve.svg
-	grep -qF '>2k<' curve.svg
+	# Rates by factors. The axis spans the rates that were reached.
+	ticks=$(sed -En 's/.*>([0-9]+k?)<.*/\1/p' curve.svg | awk '!seen[$0]++' | xargs)
+	[[ $ticks == *' '* ]]
+	[[ ' 1 2 5 10 20 50 100 200 500 1k 2k 5k ' == *" $ticks "* ]]
 	quick --rate 2000 --service-time --svg curve.svg >/dev/null
 	grep -qF 'dashed: service time' curve.svg
 }

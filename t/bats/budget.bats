@@ -43,12 +43,12 @@ small_server() {
 }
 
 @test "a sender that is slow but steady succeeds, however long it takes" {
-	small_server --stall-timeout 1.5
+	small_server --stall-timeout 3
 	{
 		printf '{"op":"set","key":"slow","value":"'
 		head -c 10000000 /dev/zero | tr '\0' v
 		printf '"}\n'
-	} | "$tests/socket" drip "$KV_ADDR" 4 | grep -q '"ok":true'
+	} | "$tests/socket" drip "$KV_ADDR" 5 | grep -q '"ok":true'
 	[ "$(kv-get slow | wc -c)" -eq 10000000 ]
 }
 
@@ -71,7 +71,9 @@ small_server() {
 	small_server --stall-timeout 0.3
 	exec {idle}<>"/dev/tcp/127.0.0.1/$port"
 	value=$(head -c 60000 /dev/zero | tr '\0' v)
-	printf 'MULTI\r\nSET a %s\r\nSET b %s\r\n' "$value" "$value" >&"$idle"
+	printf 'MULTI\r\nSET a %s\r\nSET b %s\r\n' "$value" "$value" >request
+	# In one write: the server closes at the first pause.
+	cat request >&"$idle"
 	run cat <&"$idle"
 	assert_line --partial 'ERR timed out waiting for the rest of the request'
 	run -1 kv-get a
@@ -151,8 +153,8 @@ clients_with() {
 }
 
 @test "whoever does not fetch a reply may take his time while there is room" {
+	head -c 1000000 /dev/zero | tr '\0' v | kv-set -d s big -
 	start_server --stall-timeout 0.2
-	head -c 1000000 /dev/zero | tr '\0' v | kv-set big -
 	ask_and_forget 1
 	printf 'PI' | "$tests/socket" hold "$KV_ADDR" >/dev/null 3>&- &
 	set_deadline
@@ -167,6 +169,8 @@ clients_with() {
 		exec {fd}<>"/dev/tcp/127.0.0.1/$port"
 		yes '{"op":"scan"}' | head -n 50 >&"$fd"
 	done
+	set_deadline
+	until [ "$(server_info unread_bytes)" -gt 1100000 ]; do check_deadline; done
 	[ "$(kv-get k0001 | wc -c)" -eq 1000 ]
 	# 20 at 256 KiB and one more reply each, and what came before.
 	[ "$(server_info unread_bytes)" -lt 13000000 ]

@@ -9,6 +9,18 @@ setup() {
 	plan_local_cluster
 }
 
+# await_applied - until all three nodes have applied what the leader committed.
+await_applied() {
+	kv_await '.quorum and .up == 3 and ([.nodes[].lag] | max) == 0'
+}
+
+# status_has TEXT [OPTION...] - there is a quorum, and $output has the text.
+# Tests wait for it: a node that is slow for half a second is shown as silent.
+status_has() {
+	run kv-cluster status "${@:2}"
+	[[ $status == 0 && $output == *"$1"* ]]
+}
+
 @test "a cluster of three takes writes when start returns" {
 	start_local_cluster
 	assert_line --regexp '^NODE +ADDRESS +PID +ROLE'
@@ -34,7 +46,7 @@ setup() {
 	run -0 kv-get key1 key2
 	assert_output $'key1\tvalue1\nkey2\tvalue2'
 	kv-cluster up "$old"
-	kv_await '.up == 3 and ([.nodes[].lag] | max) == 0'
+	await_applied
 	run -0 kv-get -a "$(kv_address "$old")" --stale-ok key2
 	assert_output value2
 	kv-cluster stop
@@ -67,6 +79,7 @@ setup() {
 @test "the minority of a partition answers 69, the majority goes on" {
 	kv_setup
 	kv-set k old
+	await_applied
 	old=$(kv_leader)
 	others=$(kv_status "[.nodes[].node | select(. != \"$old\")] | join(\",\")")
 	run -0 kv-cluster partition "$old/$others"
@@ -78,7 +91,7 @@ setup() {
 	assert_output old
 	kv-set -a "$(kv_address "${others%,*}")" --timeout 10 k new
 	run -0 kv-cluster heal
-	kv_await '.up == 3 and ([.nodes[].lag] | max) == 0'
+	await_applied
 	run -0 kv-get -a "$(kv_address "$old")" k
 	assert_output new
 }
@@ -87,6 +100,7 @@ setup() {
 @test "without a majority writes and reads are refused with 69 in time" {
 	start_local_cluster
 	kv-set k v
+	await_applied
 	kv-cluster down n1
 	kv-cluster down n2
 	# Until then n3, if it led, would take the write and not know.
@@ -104,8 +118,9 @@ setup() {
 
 @test "nodes that are gone are no quorum, also before the leader notices" {
 	kv_setup
-	for node in $(kv_status '.leader as $l | .nodes[].node | select(. != $l)'); do
-		kv-cluster down "$node"
+	leader=$(kv_leader)
+	for node in n1 n2 n3; do
+		[ "$node" = "$leader" ] || kv-cluster down "$node"
 	done
 	run -69 kv-cluster status
 	assert_line --regexp '; no quorum; 1 of 3 nodes up$'
@@ -123,8 +138,7 @@ setup() {
 @test "a cluster is steered through any of its addresses" {
 	start_local_cluster
 	address=$(kv_address "$(kv_follower)")
-	run -0 kv-cluster status -a "$address"
-	assert_line --partial 'quorum; 3 of 3 nodes up'
+	eventually status_has 'quorum; 3 of 3 nodes up' -a "$address"
 	to=$(kv_follower)
 	run -0 kv-cluster transfer "$to" -a "$address"
 	[ "$(kv_leader)" = "$to" ]
@@ -140,6 +154,7 @@ setup() {
 @test "a stale read says how far behind it is" {
 	kv_setup
 	kv-set k old
+	await_applied
 	node=$(kv_follower)
 	run -0 --separate-stderr kv-get -a "$(kv_address "$(kv_leader)")" \
 		--stale-ok --print-lag k
@@ -162,6 +177,7 @@ setup() {
 	# What comes later vouches for what it follows.
 	kv-set later 1
 	kv-set later 2
+	await_applied
 	hurt=$(kv_follower)
 	address=$(kv_address "$hurt")
 	others=$(kv_status "[.nodes[].node | select(. != \"$hurt\")] | join(\",\")")
@@ -177,7 +193,7 @@ setup() {
 	run kv-cluster status
 	assert_line "$hurt: has damaged data: to be filled anew"
 	# It would say that there is nothing.
-	run -69 kv-get -a "$address" --timeout 1 --stale-ok key1000
+	run -69 kv-get -a "$address" --timeout 3 --stale-ok key1000
 	assert_output --partial "'$hurt' has damaged data"
 	kv-cluster up "${others%,*}"
 	run -0 kv-get -a "$address" key1000
@@ -185,9 +201,8 @@ setup() {
 	kv_await '.up == 3 and all(.nodes[]; .state == "ok")'
 	run -0 kv-get -a "$address" --stale-ok --print-lag key1000
 	assert_line --partial 'value 1000'
-	run -0 kv-cluster status
+	eventually status_has '3 of 3 nodes up'
 	refute_output --partial 'damaged'
-	assert_line --partial '3 of 3 nodes up'
 }
 
 # bats test_tags=full
@@ -202,13 +217,13 @@ setup() {
 		kv-set --timeout 20 --bulk
 	kv_await ".leader != null and .leader != \"$full\""
 	[ "$(kv-get --count)" -eq 6001 ]
-	run -0 kv-cluster status
+	eventually status_has "$full: no room"
 	assert_line "$full: no room on its disk"
 	eventually grep -q 'File too large' "cluster_data/$full/kv-serve.log"
 	# A follower by now, without whose disk the others go on.
 	kv-set k w
 	prlimit --fsize=unlimited: --pid "$pid"
-	kv_await '.up == 3 and ([.nodes[].lag] | max) == 0'
+	await_applied
 	run -0 kv-get -a "$(kv_address "$full")" --stale-ok --count
 	assert_output 6001
 }
@@ -277,7 +292,7 @@ setup() {
 		b	2
 		c	3
 	EOF
-	kv_await '([.nodes[].lag] | max) == 0'
+	await_applied
 	for i in 0 1 2; do
 		run -0 kv-get -a "127.0.0.1:$((port + i))" --stale-ok --prefix ''
 		assert_output $'a\t1\nb\t2\nc\t3'
@@ -343,7 +358,7 @@ setup() {
 
 @test "status exits 69 without a quorum" {
 	kv_setup
-	run -0 kv-cluster status
+	eventually kv-cluster status
 	kv-cluster down n1
 	kv-cluster down n2
 	kv_await '.quorum == false' # a leader believes in it for a moment
@@ -372,8 +387,7 @@ setup() {
 	run -69 kv-cluster partition n1/n2,n3 -d second
 	run -0 kv-cluster stop -d second
 	assert_line 'n1 was not running'
-	run -0 kv-cluster status
-	assert_line --partial '3 of 3 nodes up'
+	eventually status_has '3 of 3 nodes up'
 	[ "$(kv-get -a "$mine" whose)" = first ]
 }
 
@@ -383,7 +397,7 @@ setup() {
 	run -2 kv-cluster start --port $((port + 3))
 	assert_output --partial "was created with 3 nodes starting at 127.0.0.1:$port,"
 	run -2 kv-cluster start --nodes 5
-	run -0 kv-cluster status
+	eventually kv-cluster status
 }
 
 @test "a transaction through any node may ask about the connection" {

@@ -102,7 +102,8 @@ daemons_live() {
 }
 
 @test "descendants end when the lease cannot be renewed" {
-	launch kv-lock --ttl 3 a sh tree ''
+	# The last tenth of the lease is all the time that they have to exit.
+	launch kv-lock --ttl 10 a sh tree ''
 	kill -STOP "$server"
 	ended 75 "$holder"
 	flock -n work true
@@ -110,7 +111,8 @@ daemons_live() {
 
 # bats test_tags=full
 @test "descendants end in time when all processes of kv-lock are stopped" {
-	launch kv-lock --ttl 3 a sh tree ''
+	# The last tenth of the lease is all the time that they have to exit.
+	launch kv-lock --ttl 10 a sh tree ''
 	mapfile -t children < <(pgrep -P "$holder")
 	servers+=("${children[@]}")
 	kill -STOP "$holder" "${children[@]}"

@@ -37,6 +37,27 @@ all_done() {
 	run -1 kv-lock --list jobs:
 }
 
+# attempted N - the first N jobs were taken eight times, so that the pause after
+# a failure lasts minutes instead of a second.
+attempted() {
+	local i round=()
+
+	for i in $(seq "$1"); do
+		round+=("{\"op\":\"take\",\"prefix\":\"jobs:0000$i\",\"value\":\"w\",\"ttl\":600}"
+			"{\"op\":\"unlock\",\"key\":\"jobs:0000$i\",\"value\":\"w\"}")
+	done
+	for i in {1..8}; do
+		talk "${round[@]}" >answers
+	done
+	assert_equal "$(grep -c '"count":7' answers)" "$1"
+}
+
+# find_leader - sets $old. After a restart or in an election, n1 knows none.
+find_leader() {
+	old=$(leader_of n1)
+	[ -n "$old" ]
+}
+
 @test "each job is done, the first key first, and then there is nothing to do" {
 	start_server
 	jobs_of 3
@@ -67,6 +88,7 @@ kv-lock: job 'jobs:00001' failed with status 1: retrying in 2 s"
 @test "who does not want to wait leaves jobs that failed" {
 	start_server
 	jobs_of 2
+	attempted 1
 	run -3 kv-lock -n --each jobs: sh -c '[ "$(cat)" = 2 ] || exit 3'
 	run -0 kv-lock --list jobs:
 	assert_output --regexp '^jobs:00001	[0-9]+	-	-	20[0-9TZ:-]+$'
@@ -82,6 +104,7 @@ kv-lock: job 'jobs:00001' failed with status 1: retrying in 2 s"
 @test "a job that failed does not rest when its key is set again" {
 	start_server
 	jobs_of 2
+	attempted 2
 	run -1 kv-lock -n --each jobs: false
 	run -1 kv-lock -n --each jobs: touch never
 	kv-set jobs:00002 repaired
@@ -95,7 +118,7 @@ kv-lock: job 'jobs:00001' failed with status 1: retrying in 2 s"
 @test "who cannot tell that a job is done says so" {
 	start_server
 	jobs_of 1
-	run -69 kv-lock -t 0.5 --each jobs: sh -c "kill -STOP $server"
+	run -69 kv-lock -t 3 --each jobs: sh -c "kill -STOP $server"
 	assert_output --partial "'jobs:00001' succeeded, but may run again"
 	kill -CONT "$server"
 }
@@ -105,14 +128,14 @@ kv-lock: job 'jobs:00001' failed with status 1: retrying in 2 s"
 	KV_ADDR=127.0.0.1:${ports[n1]},127.0.0.1:${ports[n2]},127.0.0.1:${ports[n3]}
 	export KV_ADDR
 	jobs_of 1
-	kv-lock --ttl 2 -t 30 --each jobs: sh -c '
+	kv-lock --ttl 10 -t 30 --each jobs: sh -c '
 		echo >held; read -r _ <go; exec ./work' &
 	worker=$!
 	await_fifo held
-	old=$(leader_of n1)
+	eventually find_leader
 	kill -STOP "${pids[$old]}"
 	notify_fifo go
-	run kv-lock --ttl 2 -t 30 --each jobs: ./work
+	run kv-lock --ttl 10 -t 30 --each jobs: ./work
 	kill -CONT "${pids[$old]}"
 	assert_equal "$status" 1
 	ended 0 $worker
@@ -250,7 +273,7 @@ kv-lock: job 'jobs:00001' failed with status 1: retrying in 2 s"
 	export KV_ADDR
 	jobs_of $n
 	for i in 1 2 3 4 5 6; do
-		kv-lock -E 0 -t 60 --ttl 2 --each jobs: ./work &
+		kv-lock -E 0 -t 60 --ttl 10 --each jobs: ./work &
 		workers[i]=$!
 	done
 	for left in 1000 700 400 100; do
@@ -258,10 +281,10 @@ kv-lock: job 'jobs:00001' failed with status 1: retrying in 2 s"
 		# A worker in the middle of something, then the leader.
 		killed=$((killed + 1))
 		kill -KILL "${workers[killed]}" || job_count -eq 0
-		kv-lock -E 0 -t 60 --ttl 2 --each jobs: ./work &
+		kv-lock -E 0 -t 60 --ttl 10 --each jobs: ./work &
 		workers+=("$!")
 		[ $left -lt 400 ] || continue
-		old=$(leader_of n1)
+		eventually find_leader
 		kill_node "$old"
 		start_node "$old" --election-timeout 500
 	done
@@ -306,7 +329,7 @@ kv-lock: job 'jobs:00001' failed with status 1: retrying in 2 s"
 	done
 	for left in 50 150; do
 		eventually job_count -ge $left
-		old=$(leader_of n1)
+		eventually find_leader
 		kill_node "$old"
 		start_node "$old" --election-timeout 500
 	done

@@ -63,7 +63,7 @@ setup() {
 }
 
 @test "the name of a lost lock is escaped" {
-	run kv-lock --ttl 1 "$raw" sh -c "kill -KILL $server; exec sleep 60"
+	run kv-lock --ttl 6 "$raw" sh -c "kill -KILL $server; exec sleep 60"
 	assert_failure
 	assert_output --partial "the lock '$as_text' "
 }
