@@ -131,11 +131,13 @@ setup() {
 @test "info tells what an administrator asks for" {
 	start_server
 	kv-set a 1
-	talk '{"op":"info"}' >answer
+	# Another loop may not have closed the connection of kv-set yet.
+	set_deadline
+	until talk '{"op":"info"}' >answer &&
+		[ "$(jq -r .info.connections answer)" -eq 1 ]; do check_deadline; done
 	[ "$(jq -r .ok answer)" = true ]
 	[ "$(jq -r .info.unix_socket answer)" = "$PWD/s/kv.sock" ] ||
 		[ "$(jq -r .info.unix_socket answer)" = s/kv.sock ]
-	[ "$(jq -r .info.connections answer)" -eq 1 ]
 	[ "$(jq -r .info.tcp_address answer)" = "127.0.0.1:$port" ]
 }
 

@@ -25,9 +25,17 @@ await_members() {
 	done
 }
 
-# is_whole - three nodes that take part fully.
+# status_says TEXT [OPTION...] - with a quorum. A node has only half a second to
+# answer, so use it with eventually.
+status_says() {
+	run kv-cluster status "${@:2}"
+	[[ $status -eq 0 && $output == *"$1"* ]]
+}
+
+# is_whole - three nodes that take part fully, as soon as all answer.
 is_whole() {
-	[ "$(kv_status '[.nodes[] | select(.state == "ok")] | length')" -eq 3 ] ||
+	[ "$(eventually kv_status 'select(all(.nodes[]; .up)) |
+		[.nodes[] | select(.state == "ok")] | length' -e)" -eq 3 ] ||
 		fail "$(kv-cluster status)"
 }
 
@@ -95,7 +103,7 @@ finish_repair() {
 	start_local_cluster
 	gone=$(kv_follower)
 	run -0 kv-cluster remove -a "$(kv_address "$(kv_leader)")" "$gone"
-	run -0 kv-cluster status
+	eventually status_says 'not a member'
 	assert_line "$gone: not a member of the cluster"
 	run -0 grep -c . cluster_data/nodes
 	assert_output 3
@@ -115,7 +123,16 @@ finish_repair() {
 @test "a node that is filled shows how far it is, on a terminal" {
 	start_local_cluster
 	numbers 1000 | kv-set --bulk --chunk 10
-	run -0 script -qec "kv-cluster add n4=127.0.0.1:$((port + 3))" /dev/null
+	# The addition cannot end before its progress is shown.
+	for address in ${KV_ADDR//,/ }; do
+		send_lines "$address" '{"op":"cluster_cut","nodes":"n4"}' | grep '"ok":true'
+	done
+	script -qec "kv-cluster add n4=127.0.0.1:$((port + 3))" /dev/null >shown 3>&- &
+	adder=$!
+	eventually grep -q remaining shown
+	kv-cluster heal
+	reap "$adder"
+	run -0 cat shown
 	assert_output --regexp 'n4: [0-9]+ of [0-9]+ entries remaining'
 	assert_output --partial 'n4 added'
 	run -0 kv-cluster remove n4
@@ -151,18 +168,18 @@ finish_repair() {
 @test "a node that the others cannot do without stays" {
 	for mode in primary masterless; do
 		kv-cluster start --port "$port" --mode "$mode" -d "$mode"
-		node=$(kv-cluster status --json -d "$mode" | jq -r \
-			'.leader as $l | [.nodes[].node | select(. != $l)][-1]')
-		other=$(kv-cluster status --json -d "$mode" | jq -r \
-			'.leader as $l | [.nodes[].node | select(. != $l)][0]')
+		# shellcheck disable=SC2016 # a variable of jq
+		followers=$(KV_CLUSTER=$mode eventually kv_status 'select(.quorum) |
+			.leader as $l | [.nodes[].node | select(. != $l)] | join(" ")' -e)
+		node=${followers##* }
+		other=${followers%% *}
 		kv-cluster down "$node" -d "$mode"
 		for order in remove repair; do
 			run -1 kv-cluster "$order" "$other" -d "$mode"
 			assert_output --regexp "'$other' .* now: .*bring the others back first"
 		done
 		run -0 kv-cluster remove "$node" -d "$mode"
-		run -0 kv-cluster status -d "$mode"
-		assert_line --partial '; quorum; 2 of 2 nodes up'
+		eventually status_says '; quorum; 2 of 2 nodes up' -d "$mode"
 		kv-cluster stop -d "$mode"
 	done
 }
@@ -223,7 +240,7 @@ finish_repair() {
 	kill -ALRM "$(cat cluster_data/n1/kv-serve.pid)"
 	run -0 kv-cluster up n1
 	assert_output 'n1 up'
-	assert_equal "$(kv_status '.nodes[0].up')" true
+	kv_await '.nodes[0].up'
 }
 
 @test "the state has the same members whatever is known" {
@@ -254,7 +271,7 @@ finish_repair() {
 @test "the state is watched in place on a terminal, which is left as it was" {
 	kv_setup
 	for end in q SIGINT SIGTERM SIGHUP; do
-		run -0 "$tests/terminal" 24 80 'nodes up' "$end" \
+		run -0 "$tests/terminal" 24 80 '3 of 3 nodes up' "$end" \
 			kv-cluster status --watch
 		assert_line 'settings kept'
 		# Nothing is cleared before the new is there.

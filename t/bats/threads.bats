@@ -50,9 +50,10 @@ two_loops() {
 		read -r -t 60 _ <"held$i"
 	done
 	# The ninth is the one that asks.
-	[ "$(server_info connections)" -eq 9 ]
-	[ "$(server_info connections_by_thread)" = '3 3 3' ]
-	[ "$(server_info threads)" -eq 3 ]
+	info=$(talk '{"op":"info"}')
+	[ "$(info_member connections "$info")" -eq 9 ]
+	[ "$(info_member connections_by_thread "$info")" = '3 3 3' ]
+	[ "$(info_member threads "$info")" -eq 3 ]
 }
 
 @test "what one loop writes all read" {

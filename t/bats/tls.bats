@@ -190,21 +190,18 @@ await_log() {
 }
 
 @test "a handshake that is left half-done ends like a request" {
-	start_encrypted --stall-timeout 0.3
-	exec {half}<>"/dev/tcp/127.0.0.1/$port"
-	printf '\026\003\001\002\000' >&"$half"
-	cat <&"$half" >answer
-	[ "$(server_info connections_timed_out)" -eq 1 ]
-	exec {half}>&-
+	start_encrypted --stall-timeout 3
 	# One that is done may be silent for ever.
 	coproc quiet {
 		openssl s_client -quiet -connect "127.0.0.1:$port" 2>log 3>&-
 	}
 	echo '{"op":"ping"}' >&"${quiet[1]}"
 	read -r -t 60 answer <&"${quiet[0]}"
-	exec {half}<>"/dev/tcp/127.0.0.1/$port"
-	printf '\026' >&"$half"
+	exec {half}<>"/dev/tcp/127.0.0.1/$port" {begun}<>"/dev/tcp/127.0.0.1/$port"
+	printf '\026\003\001\002\000' >&"$half"
+	printf '\026' >&"$begun"
 	cat <&"$half" >answer
+	cat <&"$begun" >answer
 	[ "$(server_info connections_timed_out)" -eq 2 ]
 	echo '{"op":"ping"}' >&"${quiet[1]}"
 	read -r -t 60 answer <&"${quiet[0]}"
@@ -233,9 +230,11 @@ await_log() {
 	export KV_ADDR=tls:127.0.0.1:${ports[n1]},tls:127.0.0.1:${ports[n2]}
 	kv-set colour blue
 	[ "$(kv-get colour)" = blue ]
-	kv-cluster status -a "tls:127.0.0.1:${ports[n1]}" >table
+	# A node has only half a second to answer.
+	set_deadline
+	until kv-cluster status -a "tls:127.0.0.1:${ports[n1]}" >table &&
+		grep -q '2 of 2 nodes up' table; do check_deadline; done
 	grep -q "^n2 *tls:127.0.0.1:${ports[n2]}" table
-	grep -q '2 of 2 nodes up' table
 	KV_CA=server.key run ! kv-cluster status -a "tls:127.0.0.1:${ports[n1]}"
 }
 

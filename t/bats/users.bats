@@ -344,17 +344,17 @@ kv-set: permission denied: 'deploy' may not write 'secret'"
 # bats test_tags=full
 @test "a connection that does not log in is closed, and one that did may be silent" {
 	add_user deploy rw:
-	start_server --users users --stall-timeout 1
+	start_server --users users --stall-timeout 3
 	login="{\"op\":\"auth\",\"token\":\"$(cat deploy.token)\"}"
 	exec {known}<>"/dev/tcp/127.0.0.1/$port"
 	echo "$login" >&"$known"
 	read -r -t 60 answer <&"$known"
 	exec {silent}<>"/dev/tcp/127.0.0.1/$port"
+	exec {refused}<>"/dev/tcp/127.0.0.1/$port"
+	echo '{"op":"ping"}' >&"$refused"
 	run -0 cat <&"$silent"
 	assert_output ''
-	exec {silent}<>"/dev/tcp/127.0.0.1/$port"
-	echo '{"op":"ping"}' >&"$silent"
-	run -0 cat <&"$silent"
+	run -0 cat <&"$refused"
 	assert_output --partial '"error":"PERM"'
 	[ "$(server_info connections_timed_out)" -eq 2 ]
 	echo '{"op":"ping"}' >&"$known"

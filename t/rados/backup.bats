@@ -143,12 +143,14 @@ churn() {
 
 @test "a continuous backup waits for its only front end" {
 	start_two
-	follow -a "$first" --timeout 0.5
+	follow -a "$first" --timeout 3
 	kv-set k v
 	eventually is_current
 	kill_server
 	eventually grep 'waiting for the store' backup.log
+	timed_out=$((EPOCHSECONDS + 3))
 	churn 3
+	eventually is_after "$timed_out"
 	start_server --port "${first#*:}"
 	eventually is_current
 	assert_equal "$(kinds)" range

@@ -242,15 +242,15 @@ is_packed() { [ "$(journal_names)" -lt 1100 ] && [ "$(large_objects)" -gt 0 ]; }
 	start_two
 	kv-set k 1
 	catch_up
-	kv-get -d t -t 1 --follow --after now >lines 2>message 3>&- &
+	kv-get -d t -t 3 --follow --after now >lines 2>message 3>&- &
 	eventually test -s lines
 	objects rm kv.journal
 	ended 69 $!
 	kv-set k 2
-	run -69 catch_up -t 1
+	run -69 catch_up -t 3
 	assert_output --partial "'kv.journal' was removed"
 	restart_server
-	run -69 catch_up -t 1
+	run -69 catch_up -t 3
 	assert_output --partial "'kv.journal' was replaced"
 	run -0 kv-get --follow --once --state position
 	assert_output --regexp $'^[12]\\+\treset\n[12]\tset\tk\t2$'

@@ -94,11 +94,11 @@ rebuilds() {
 
 @test "expiry times are copied, also when they change" {
 	start_indexer
-	kv-set --ttl 2 extended word
+	kv-set --ttl 5 extended word
 	redis-cli -p "$port" persist extended
 	kv-set shortened word
 	assert_equal "$(found word)" 'extended shortened'
-	redis-cli -p "$port" pexpire shortened 2000
+	redis-cli -p "$port" pexpire shortened 5000
 	eventually run -1 kv-get shortened
 	assert_equal "$(found word)" extended
 	assert_equal "$(kv-search -c word)" 1

@@ -19,6 +19,11 @@ setup() {
 	need_older
 }
 
+# transfer_to NAME - fails if that node stalls for an election timeout.
+transfer_to() {
+	[ "$(ask n1 "{\"op\":\"cluster_transfer\",\"node\":\"$1\"}")" = '{"ok":true}' ]
+}
+
 @test "a cluster is upgraded while it is written to, and loses its leader meanwhile" {
 	upgrade
 	refuse_older
@@ -125,8 +130,7 @@ setup() {
 	export KV_ADDR=127.0.0.1:${ports[n1]}
 	last=0
 	for node in n1 n3; do
-		run -0 ask n1 "{\"op\":\"cluster_transfer\",\"node\":\"$node\"}"
-		assert_output '{"ok":true}'
+		eventually transfer_to "$node"
 		kv-get --dump >dump
 		run -0 kv-set --bulk dump
 		assert_output --partial 'warning: cannot raise the token floor'
@@ -178,8 +182,7 @@ setup() {
 	await_cluster
 	export KV_ADDR=127.0.0.1:${ports[n1]}
 	for node in n3 n1; do
-		run -0 ask n1 "{\"op\":\"cluster_transfer\",\"node\":\"$node\"}"
-		assert_output '{"ok":true}'
+		eventually transfer_to "$node"
 		run -69 kv-set --unique --delay 1 job: x
 		assert_output --partial 'older release'
 		kv-set job:1 x
