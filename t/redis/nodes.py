@@ -4,9 +4,13 @@ import contextlib
 import json
 import os
 import socket
+import subprocess
 import time
 
 import peers
+
+# Options with which a leader outlasts a stall on a busy machine.
+PATIENT = '--election-timeout', '2000'
 
 
 class Connection(peers.Connection):
@@ -44,9 +48,10 @@ def info(connection, name):
 
 
 def free_ports(n):
-    with contextlib.ExitStack() as stack:
-        return [stack.enter_context(socket.create_server(('127.0.0.1', 0)))
-                .getsockname()[1] for _ in range(n)]
+    """Outside the range from which the kernel assigns ports to others."""
+    program = os.path.join(os.path.dirname(__file__), '../bats/socket')
+    return [int(port) for port in
+            subprocess.check_output([program, 'free', str(n)]).split()]
 
 
 def make_secret(directory):

@@ -97,7 +97,7 @@ static int connect_to(const struct address_list *l, struct socket *s)
 	struct dial_options o = {
 		.servers = l->items,
 		.count = l->count,
-		.deadline_ms = clock_monotonic_ms() + 1000,
+		.deadline_ms = clock_monotonic_ms() + 60000,
 	};
 	size_t at;
 

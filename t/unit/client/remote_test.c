@@ -551,11 +551,11 @@ static void a_scan_without_a_snapshot_continues_on_another_connection(void)
 
 static void what_moves_may_take_longer_than_the_timeout(void)
 {
-	static char value[6 << 20];
+	static char value[10 << 20];
 	kv *db;
 
 	SERVER("{\"ok\":true,\"version\":\"7\"}\n");
-	db = client(500);
+	db = client(800);
 	memset(value, 'v', sizeof(value));
 	CHECK_INT(kv_set(db, "k", 1, value, sizeof(value), NULL, NULL), 0);
 	CHECK_INT(server_stop(db), 1);
@@ -582,6 +582,7 @@ static void many_elements_may_take_longer_than_the_timeout(void)
 
 #define PROGRESS "{\"progress\":5}\n"
 #define FIVE_TIMES(text) text text text text text
+#define FOUR_TIMES(text) text text text text
 #define COUNTED "{\"ok\":true,\"count\":7}\n"
 
 static int count(kv *db)
@@ -596,10 +597,10 @@ static int count(kv *db)
 static void interim_replies_restart_the_timeout(void)
 {
 	char addresses[200];
-	struct kv_options o = {.address = addresses, .timeout_ms = 1000};
+	struct kv_options o = {.address = addresses, .timeout_ms = 4500};
 	kv *db = NULL;
 
-	SERVER(SLOWLY FIVE_TIMES(FIVE_TIMES(PROGRESS)) COUNTED);
+	SERVER(SLOWLY FOUR_TIMES(FIVE_TIMES(FIVE_TIMES(PROGRESS))) COUNTED);
 	snprintf(addresses, sizeof(addresses), "127.0.0.1:1,%s",
 		 server.address);
 	CHECK_INT(kv_open(&db, &o), 0);
