@@ -126,9 +126,13 @@ node_info() {
 	info_member "$2" "$(ask "$1" '{"op":"info"}')"
 }
 
-# leader - the name of the node that leads, as one of those given sees it.
+# leader_of NAME - the leader's name, as soon as that node knows one.
 leader_of() {
-	node_info "$1" leader
+	local leader loop_deadline
+
+	set_deadline
+	while leader=$(node_info "$1" leader) && [ -z "$leader" ]; do check_deadline; done
+	echo "$leader"
 }
 
 # await_info NAME MEMBER VALUE - asks until it is so.

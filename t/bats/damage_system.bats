@@ -147,9 +147,7 @@ work() {
 		await_info $node lag 0
 	done
 	for node in n1 n2 n3; do flip_text $node 'lost everywhere'; done
-	set_deadline
-	until leader=$(leader_of n1) && [ -n "$leader" ]; do check_deadline; done
-	flip_text "$leader" 'lost once'
+	flip_text "$(leader_of n1)" 'lost once'
 	run -65 --separate-stderr work
 	assert_output $'q:1\nq:3'
 }

@@ -52,12 +52,6 @@ attempted() {
 	assert_equal "$(grep -c '"count":7' answers)" "$1"
 }
 
-# find_leader - sets $old. After a restart or in an election, n1 knows none.
-find_leader() {
-	old=$(leader_of n1)
-	[ -n "$old" ]
-}
-
 @test "each job is done, the first key first, and then there is nothing to do" {
 	start_server
 	jobs_of 3
@@ -132,7 +126,7 @@ kv-lock: job 'jobs:00001' failed with status 1: retrying in 2 s"
 		echo >held; read -r _ <go; exec ./work' &
 	worker=$!
 	await_fifo held
-	eventually find_leader
+	old=$(leader_of n1)
 	kill -STOP "${pids[$old]}"
 	notify_fifo go
 	run kv-lock --ttl 10 -t 30 --each jobs: ./work
@@ -284,7 +278,7 @@ kv-lock: job 'jobs:00001' failed with status 1: retrying in 2 s"
 		kv-lock -E 0 -t 60 --ttl 10 --each jobs: ./work &
 		workers+=("$!")
 		[ $left -lt 400 ] || continue
-		eventually find_leader
+		old=$(leader_of n1)
 		kill_node "$old"
 		start_node "$old" --election-timeout 500
 	done
@@ -329,7 +323,7 @@ kv-lock: job 'jobs:00001' failed with status 1: retrying in 2 s"
 	done
 	for left in 50 150; do
 		eventually job_count -ge $left
-		eventually find_leader
+		old=$(leader_of n1)
 		kill_node "$old"
 		start_node "$old" --election-timeout 500
 	done

@@ -110,3 +110,12 @@ program() {
 	run -1 "$tests/../lint/assertions" a.bats
 	assert_equal "$(cut -d : -f 2 <<<"$output" | xargs)" '2 7 8 13 14'
 }
+
+@test "no two tests of a run are given the same port" {
+	export KV_TEST_PORTS=$BATS_TEST_TMPDIR/ports
+	truncate -s 30000 "$KV_TEST_PORTS"
+	for count in 8 2 1 3; do
+		"$tests/socket" free $count
+	done | xargs -n 1 >"$BATS_TEST_TMPDIR/given"
+	assert_equal "$(sort -u "$BATS_TEST_TMPDIR/given" | wc -l)" 14
+}

@@ -127,7 +127,8 @@ begin_slowly() {
 		kv-set "key$((i % 8))" - <blob
 	done
 	read -r "ports[n4]" port < <("$tests/socket" free 2)
-	spawn_node n4 --join --port "${ports[n4]}" --secret-file secret "$@"
+	spawn_node n4 --join --port "${ports[n4]}" --secret-file secret "$@" ||
+		fail "$(cat n4.log)"
 	setpriv --pdeathsig KILL "$tests/socket" relay \
 		"127.0.0.1:${ports[n4]}" "$port" "$rate" 3>&- &
 	servers+=("$!")
