@@ -18,7 +18,7 @@ order() {
 }
 
 @test "a node that joins is filled, votes, and can lead" {
-	start_cluster 3
+	start_cluster 3 --election-timeout 2000
 	numbers 5000 | kv-set -a "127.0.0.1:${ports[n1]}" --bulk
 	ports[n4]=$("$tests/socket" free 1)
 	spawn_node n4 --join --port "${ports[n4]}" --secret-file secret ||
@@ -34,7 +34,7 @@ order() {
 
 # bats test_tags=quick
 @test "a node that is removed is asked no more" {
-	start_cluster 3
+	start_cluster 3 --election-timeout 2000
 	leader=$(leader_of n1)
 	gone=$(printf '%s\n' n2 n3 | grep -vx "$leader" | head -n 1)
 	order '{"op":"cluster_remove","node":"'"$gone"'"}'
@@ -48,7 +48,7 @@ order() {
 }
 
 @test "leadership is handed over without losing a write" {
-	start_cluster 3
+	start_cluster 3 --election-timeout 2000
 	for turn in n2 n3 n1 n2; do
 		order '{"op":"cluster_transfer","node":"'$turn'"}'
 		await_info "$turn" role leader

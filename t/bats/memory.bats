@@ -248,8 +248,8 @@ holds_less_than() {
 
 @test "a leader refuses new keys, and followers store what is committed" {
 	plan_cluster 3
-	start_node n1 --max-memory 32M --search none
-	start_node n2 --max-memory 32M --search none
+	start_node n1 --max-memory 32M --search none --election-timeout 2000
+	start_node n2 --max-memory 32M --search none --election-timeout 2000
 	# It is too patient to become the leader.
 	start_node n3 --max-memory 16M --search none --election-timeout 60000
 	await_cluster

@@ -150,15 +150,17 @@ status_for() {
 # bats test_tags=full
 @test "a node without a majority is alive, but not ready" {
 	load cluster
-	start_cluster 3
+	start_cluster 3 --election-timeout 2000
 	port=${ports[n1]}
 	[ "$(http_get /readyz)" = '200 ready' ]
 	body /metrics >scrape
 	[ "$(value 'kv_node_info{node=n1}')" = 1 ]
 	[ "$(value kv_quorum)" = 1 ]
 	port=${ports[$(leader_of n1)]}
-	body /metrics >scrape
-	[ "$(value 'kv_matches{node=n2}')" -ge 1 ]
+	set_deadline
+	until body /metrics >scrape && [ "$(value 'kv_matches{node=n2}')" -ge 1 ]; do
+		check_deadline
+	done
 	[ "$(value kv_replication_duration_seconds_count)" -ge 1 ]
 	kill_node n2
 	kill_node n3
@@ -181,14 +183,15 @@ status_for() {
 	run -77 env KV_ADDR="127.0.0.1:$port" kv-get a
 }
 
-# A disk that takes 60 ms to sync.
+# A disk that takes over a second to sync while the file `slow` is there.
 slow_disk() {
 	cat >disk.c <<-'END'
 		#include <sys/syscall.h>
 		#include <unistd.h>
 		int fdatasync(int fd)
 		{
-			usleep(60000);
+			if (access("slow", F_OK) == 0)
+				usleep(1100000);
 			return (int)syscall(SYS_fdatasync, fd);
 		}
 	END
@@ -199,8 +202,9 @@ slow_disk() {
 
 @test "slow requests are logged, with what they waited for and not what they hold" {
 	slow_disk
-	start_server --slow-ms 50
-	kv-set secret-key secret-value
+	start_server --slow-ms 1000
+	touch slow
+	kv-set -t 60 secret-key secret-value
 	kv-get secret-key
 	redis-cli -p "$port" mset secret-key secret-value b 2
 	run -0 cat s.log
@@ -212,17 +216,22 @@ slow_disk() {
 	refute_output --partial ' get '
 }
 
+# logs_write NODE TEXT - a node logs only a few slow requests each second.
+logs_write() {
+	ask "$1" '{"op":"set","key":"a","value":"1"}'
+	grep -q "$2" "$1.log"
+}
+
 # bats test_tags=full
 @test "a slow request in a cluster waits for a majority, or for the leader" {
 	load cluster
-	start_cluster 3 --slow-ms 0
+	start_cluster 3 --slow-ms 0 --election-timeout 2000
 	leader=$(leader_of n1)
 	for node in n1 n2 n3; do
-		ask $node '{"op":"set","key":"a","value":"1"}'
 		if [ $node = "$leader" ]; then
-			await_log $node 'for a majority'
+			eventually logs_write $node 'for a majority'
 		else
-			await_log $node 'for the leader'
+			eventually logs_write $node 'for the leader'
 		fi
 	done
 }

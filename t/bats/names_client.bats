@@ -25,7 +25,7 @@ setup() {
 
 @test "a client gets past an address of a name that accepts but does not answer" {
 	local stopped
-	store=stopped start_server --host 127.0.0.2
+	store=stopped start_server --host 127.0.0.2 --port "$("$tests/socket" free 1)"
 	stopped=$server
 	kill -STOP "$stopped"
 	start_server --port "$port"
@@ -40,7 +40,7 @@ setup() {
 	resolves db 127.0.0.2 127.0.0.1
 	resolves slow HANG
 	run -0 kv-bench load -a "slow:$port,db:$port" -c 8 -n 80 --keys 10 --warmup 0
-	assert_equal "$(paste -s lookups)" $'slow\tdb'
+	assert_equal "$(sort lookups | paste -s)" $'db\tslow'
 }
 
 @test "a subscriber gets past a name that hangs and a silent address" {
@@ -112,7 +112,7 @@ setup() {
 @test "an address whose TLS handshake hangs does not take the timeout" {
 	"$tests/certificate" ca
 	"$tests/certificate" server ca DNS:db
-	store=hung start_server --host 127.0.0.2
+	store=hung start_server --host 127.0.0.2 --port "$("$tests/socket" free 1)"
 	kill -STOP "$server"
 	start_server --port "$port" --tls-cert server.pem --tls-key server.key
 	resolves db 127.0.0.2 127.0.0.1

@@ -34,7 +34,8 @@ plan_pair() {
 	eventually looked_up db 3
 	resolves db 127.0.0.2
 	logs 'listening on 127.0.0.2:'
-	run -0 grep waiting s.log
+	# A first lookup that takes a second is reported too.
+	run -0 grep waiting <(grep -v 'no answer from the resolver' s.log)
 	assert_output --regexp "^kv-serve: waiting for 'db' to resolve: Temporary[a-z ]*$"
 	kv-set -d s k v
 }
@@ -200,11 +201,11 @@ plan_pair() {
 	start_node n2
 	eventually kv-set -d n1 k 1
 	resolves db2 127.0.0.3
-	kill -KILL "${pids[n2]}"
+	kill_node n2
 	start_node n2
 	eventually kv-set -d n1 k 2
 	resolves db2 AGAIN
-	kill -KILL "${pids[n2]}"
+	kill_node n2
 	start_node n2 --host 127.0.0.3
 	eventually kv-set -d n1 k 3
 }

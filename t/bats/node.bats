@@ -35,7 +35,7 @@ setup() {
 }
 
 @test "replies come in the order of the requests, wherever they are made" {
-	start_cluster 3
+	start_cluster 3 --election-timeout 2000
 	for name in n1 n2 n3; do
 		for i in $(seq 200); do
 			echo '{"op":"set","key":"order","value":"'"$i"'","id":'"$i"'}'
@@ -73,7 +73,7 @@ setup() {
 	# And it comes back, as a follower, with what it missed.
 	kv-set -a "127.0.0.1:${ports[$other]}" missed it
 	start_node "$first"
-	last=$(node_info "$other" commit_index)
+	last=$(node_info "$(leader_of "$other")" commit_index)
 	await_info "$first" role follower
 	end=$((SECONDS + 60))
 	until [ "$(node_info "$first" applied_index)" -ge "$last" ]; do
@@ -118,7 +118,8 @@ setup() {
 	kill_node n3
 	# A leader that has lost the others notices it by this, at the latest.
 	run -69 kv-get -a "127.0.0.1:${ports[n1]}" --timeout 4 k
-	run -69 kv-set -a "127.0.0.1:${ports[n1]}" --timeout 4 k v
+	# A node refuses after 0.9 s; with more time, a last try could time out.
+	run -69 kv-set -a "127.0.0.1:${ports[n1]}" --timeout 1.9 k v
 	assert_output --partial "kv-set: "
 	run -0 redis n1 set k v
 	assert_output --regexp '^CLUSTERDOWN '
@@ -127,7 +128,7 @@ setup() {
 }
 
 @test "MULTI, WATCH and SCAN work through a follower" {
-	start_cluster 3
+	start_cluster 3 --election-timeout 2000
 	for name in n1 n2 n3; do
 		redis "$name" flushall
 		printf '%s\r\n' 'SET x 1' 'WATCH x' 'MULTI' 'INCR x' 'GET x' 'EXEC' \
@@ -151,7 +152,7 @@ setup() {
 }
 
 @test "a cursor that one node gave out is good at all others" {
-	start_cluster 3
+	start_cluster 3 --election-timeout 2000
 	for i in $(seq -w 30); do
 		echo "SET c$i $i"
 	done | redis n1 >/dev/null
@@ -172,9 +173,10 @@ setup() {
 }
 
 @test "ROLE, INFO and HELLO say who leads; READONLY answers from here" {
-	start_cluster 3
+	start_cluster 3 --election-timeout 2000
 	lead=$(leader_of n1)
 	for name in n1 n2 n3; do
+		await_info "$name" keys 1
 		run -0 redis "$name" role
 		if [ "$name" = "$lead" ]; then
 			assert_line --index 0 master

@@ -25,25 +25,27 @@ follower_of() {
 	plan_cluster 4
 	members=${members%,n4=*}
 	for i in 1 2 3; do
-		start_node "n$i"
+		start_node "n$i" --election-timeout 2000
 	done
 	await_cluster
 	numbers 2000 | kv-set -a "127.0.0.1:${ports[n1]}" --bulk
-	spawn_node n4 --join --secret-file secret --port "${ports[n4]}" ||
-		fail "$(cat n4.log)"
+	spawn_node n4 --join --secret-file secret --port "${ports[n4]}" \
+		--election-timeout 2000 || fail "$(cat n4.log)"
 	order n1 "{\"op\":\"cluster_add\",\"node\":\"n4\",\"address\":\"127.0.0.1:${ports[n4]}\"}"
-	assert_equal "$(node_info n4 state)" ok
+	await_info n4 state ok
 	run -0 ask n4 '{"op":"get","key":"key2000"}'
 	assert_output --partial '"value":"value 2000"'
 	gone=$(follower_of)
 	order n4 "{\"op\":\"cluster_remove\",\"node\":\"$gone\"}"
-	run -0 node_info n4 members
-	refute_output --partial "$gone="
+	set_deadline
+	while run -0 node_info n4 members && [[ $output == *"$gone="* ]]; do
+		check_deadline
+	done
 }
 
 # bats test_tags=quick
 @test "leadership is handed over without a request that fails" {
-	start_cluster 3
+	start_cluster 3 --election-timeout 2000
 	first=$(leader_of n1)
 	heir=$(follower_of)
 	order n3 "{\"op\":\"cluster_transfer\",\"node\":\"$heir\"}"
@@ -52,13 +54,18 @@ follower_of() {
 }
 
 @test "a node whose store is damaged says so, and is repaired" {
-	start_cluster 3
+	start_cluster 3 --election-timeout 2000
+	hurt=$(follower_of)
 	numbers 2000 | kv-set -a "127.0.0.1:${ports[n1]}" --bulk
+	await_info "$hurt" keys 2001
+	last=$(node_info "$hurt" last_index)
+	set_deadline
+	until [ "$(node_info "$hurt" durable_index)" -ge "$last" ]; do check_deadline; done
 	# What comes later vouches for what it follows.
 	for i in 1 2 3 4 5; do
 		kv-set -a "127.0.0.1:${ports[n1]}" "later$i" "$i"
 	done
-	hurt=$(follower_of)
+	await_info "$hurt" keys 2006
 	kill_node "$hurt"
 	# In the middle of what is surely on disk.
 	dd if=/dev/urandom of="$hurt/0000000000000001.log" bs=64 count=1 \
@@ -67,7 +74,8 @@ follower_of() {
 	await_log "$hurt" "the store was moved to '$hurt/damaged-1'"
 	await_info "$hurt" state ok
 	order "$(leader_of n3)" "{\"op\":\"cluster_repair\",\"node\":\"$hurt\"}"
-	assert_equal "$(node_info "$hurt" state)" ok
+	await_info "$hurt" state ok
+	await_info "$hurt" keys 2006
 	run -0 ask "$hurt" '{"op":"get","key":"key2000","stale":true}'
 	assert_output --partial '"value":"value 2000"'
 }

@@ -193,7 +193,8 @@ setup() {
 		await_log n1 "refused a peer claiming to be '$other'"
 		await_log $other "no link to 'n1' at $address: the peer rejected the connection"
 		await_log $other 'check its --members and its directory'
-		run -69 kv-set -a "127.0.0.1:${ports[$other]}" --timeout 3 theirs 1
+		# A node refuses after 0.9 s; with more time, a last try could time out.
+		run -69 kv-set -a "127.0.0.1:${ports[$other]}" --timeout 1.9 theirs 1
 		assert_equal "$(node_info $other keys)" 0
 	done
 	assert_equal "$(node_info n1 term)" "$term"

@@ -75,7 +75,7 @@ use_lock() {
 @test "requests wait for an earlier one that waits for a lock" {
 	start_server --search none --threads 2
 	use_lock "$port"
-	start_cluster 3 --search none
+	start_cluster 3 --search none --election-timeout 2000
 	for name in n1 n2 n3; do
 		use_lock "${ports[$name]}"
 	done

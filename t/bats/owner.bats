@@ -84,7 +84,10 @@ as() {
 	numbers 30000 | kv-set --bulk
 	first=$server first_port=$port
 	mv s old
+	# Paused, so that no file vanishes during the copy.
+	kill -STOP "$first"
 	cp -a old s
+	kill -CONT "$first"
 	start_server
 	kv-set whose second
 	for _ in 1 2 3 4 5 6; do

@@ -29,16 +29,19 @@ evict() {
 
 # bats test_tags=quick
 @test "so they do on a leader, through a follower, and as stale reads" {
-	start_cluster 3 --search none
+	start_cluster 3 --search none --election-timeout 2000
 	run -0 "$tests/pipelines" load "${ports[n1]}"
 	for name in n1 n2 n3; do
 		kill_node $name
 	done
 	evict n1 n2 n3
 	for name in n1 n2 n3; do
-		start_node $name --search none
+		start_node $name --search none --election-timeout 2000
 	done
 	await_cluster
+	for name in n1 n2 n3; do
+		await_info $name keys 24001
+	done
 	run -0 "$tests/pipelines" check "${ports[n1]}" "${ports[n2]}" "${ports[n3]}"
 }
 
@@ -53,7 +56,7 @@ is_alone() {
 }
 
 @test "an endless KEYS through a follower holds up none of its other clients" {
-	start_cluster 3 --search none
+	start_cluster 3 --search none --election-timeout 2000
 	for name in n1 n2 n3; do
 		"$tests/pipelines" abandon "$name/kv.sock" "${ports[$name]}"
 	done

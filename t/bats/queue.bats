@@ -21,7 +21,9 @@ has_states() {
 	[ "$(states "$1")" = "$2" ]
 }
 
+# running N - the commands of so many jobs of start_gated have started.
 running() {
+	[ "$(find . -name 'started?' | wc -l)" = "$1" ] || return
 	[ "$(states job: | grep -c running)" = "$1" ]
 }
 
@@ -43,7 +45,7 @@ start_gated() {
 		mkfifo "go$i"
 		kv-set "job:$i" "$i"
 	done
-	kv-lock "$@" --each job: sh -c 'read -r _ <"go$(cat)"' &
+	kv-lock "$@" --each job: sh -c 'n=$(cat); : >"started$n"; read -r _ <"go$n"' &
 	worker=$!
 	servers+=("$worker")
 }
@@ -53,8 +55,12 @@ start_gated() {
 	kv-set job:1 '{"an":"Zoë 李雷"}'
 	kv-set job:2 good
 	work='echo "$KV_KEY $KV_ATTEMPT" >>log; [ "$(cat)" = good ] || kill -9 $PPID'
+	began=${EPOCHREALTIME/./}
 	run -137 kv-lock --each job: --tries 2 --dead dead: sh -c "$work"
 	run -137 kv-lock --each job: --tries 2 --dead dead: sh -c "$work"
+	[ $((${EPOCHREALTIME/./} - began)) -ge 1000000 ]
+	# job:2 is left if the backoff ended before the second worker asked.
+	kv-lock -E 0 --each job:2 sh -c "$work"
 	eventually has_states job: ''
 	run -0 sort log
 	assert_output $'job:1 1\njob:1 2\njob:2 1'
@@ -108,7 +114,9 @@ $late delayed 0 0 null false"
 	done
 	kv-set job:0 x
 	late=$(kv-set --unique --delay 3600 job: later)
-	run -3 kv-lock -n --each job: sh -c 'exit 3'
+	# The worker is drained, or it could try again after the backoff of 1 s.
+	run -0 sh -c 'exec kv-lock -n --each job: sh -c "kill -URG $$; exit 3"'
+	assert_output --partial "job 'job:0' failed with status 3"
 	kill_node "$(leader_of n1)"
 	run -137 kv-lock -t 60 --each job: --tries 2 --dead dead: \
 		sh -c 'echo "$KV_KEY $KV_ATTEMPT"; kill -9 $PPID'

@@ -65,12 +65,22 @@ demote() {
 	[ "$(leader_of "$1")" != "$1" ] || kv-cluster transfer -t 120 "$2"
 }
 
+# as_follower COMMAND NODE HEIR - the node may be elected again in between.
+as_follower() {
+	demote "$2" "$3"
+	set_deadline
+	until kv-cluster "$1" -t 120 "$2"; do
+		check_deadline
+		[ "$(leader_of "$2")" = "$2" ]
+		demote "$2" "$3"
+	done
+}
+
 repair_each() {
 	local i
 
 	for i in 1 2 3; do
-		demote n$i n$((i % 3 + 1))
-		kv-cluster repair -t 120 n$i
+		as_follower repair n$i n$((i % 3 + 1))
 	done
 	check_writes n1 n2 n3
 }
@@ -84,8 +94,7 @@ swap_each() {
 		spawn_node "$new" --join --port "${ports[$new]}" \
 			--secret-file secret "${options[@]}"
 		kv-cluster add -t 120 "$new=127.0.0.1:${ports[$new]}"
-		demote n$i "$new"
-		kv-cluster remove -t 120 n$i
+		as_follower remove n$i "$new"
 		kill_node n$i
 		KV_ADDR+=,127.0.0.1:${ports[$new]}
 	done

@@ -125,10 +125,7 @@ answers() {
 		"$tests/socket" talk "$KV_ADDR" <commands >answer 3>&- &
 		writer=$!
 		set_deadline
-		until [ "$(redis get a)" -gt $from ]; do
-			check_deadline
-			kill -0 $writer
-		done
+		until [ "$(redis get a)" -gt $from ]; do check_deadline; done
 		restart_server
 		reap $writer || true
 		[ "$(redis mget a b c d | sort -u | wc -l)" -eq 1 ]

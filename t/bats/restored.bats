@@ -28,6 +28,30 @@ back_up() {
 	done
 }
 
+# copy_running NODE COPY - paused, so that no file vanishes during the copy.
+copy_running() {
+	kv-cluster down --pause "$1" >/dev/null
+	cp -a "cluster_data/$1" "$2"
+	kv-cluster up "$1" >/dev/null
+}
+
+# says STATUS PATTERN ARGUMENT... - of kv-cluster, to be repeated: it takes a node
+# that needs half a second to answer for silent.
+says() {
+	run kv-cluster "${@:3}"
+	[ "$status" -eq "$1" ] && grep -q -- "$2" <<<"$output"
+}
+
+# So that a short stall starts no election. kv-cluster runs the kv-serve beside it.
+avoid_elections() {
+	mkdir bin
+	cp "$(command -v kv-cluster)" bin
+	printf '#!/bin/sh\nexec "%s" "$@" --election-timeout 2000\n' \
+		"$(command -v kv-serve)" >bin/kv-serve
+	chmod +x bin/kv-serve
+	PATH=$PWD/bin:$PATH
+}
+
 others() { kv_status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 
 @test "a node that was restored has no vote until it is repaired" {
@@ -37,8 +61,7 @@ others() { kv_status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 	numbers 500 | kv-set --bulk --chunk 10
 	restore "$node"
 	kv-cluster up "$node"
-	run -0 kv-cluster status
-	assert_line "$node: was copied or restored: to be repaired"
+	eventually says 0 "^$node: was copied or restored: to be repaired$" status
 	run -0 grep -c 'restored from a backup' "cluster_data/$node/kv-serve.log"
 	# With it and one other there is no majority.
 	third=$(others "$(kv_leader)" | tr ' ' '\n' | grep -v "$node")
@@ -46,7 +69,7 @@ others() { kv_status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 	run ! kv-set --timeout 3 late 1
 	run -0 kv-cluster start
 	run -0 kv-cluster repair "$node"
-	run -0 kv-cluster status
+	eventually says 0 '3 of 3 nodes up' status
 	refute_output --partial 'to be repaired'
 	[ "$(kv-get -a "$(kv_address "$node")" --count --prefix key)" -eq 500 ]
 }
@@ -65,11 +88,12 @@ others() { kv_status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 	kv-cluster down "$left"
 	restore "$a"
 	restore "$b"
-	run -69 kv-cluster start --timeout 3
+	eventually says 69 '3 of 3 nodes up' start --timeout 3
 	assert_line "$a: was copied or restored: to be repaired"
 	assert_line "$b: was copied or restored: to be repaired"
 	assert_line --regexp '^no leader; no quorum; 3 of 3 nodes up'
-	run -69 kv-set --timeout 1 late 1
+	# A node refuses after 0.9 s; with more time, a last try could time out.
+	run -69 kv-set -a "${KV_ADDR%%,*}" --timeout 1.9 late 1
 	kv-cluster stop
 	run -0 kv-serve --survivor -d "cluster_data/$left"
 	assert_output --regexp "^the cluster restarts from 'cluster_data/$left', which ends with entry [0-9]+$"
@@ -80,8 +104,7 @@ others() { kv_status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 	kv-get --prefix key >all
 	assert_equal "$(wc -l <all)" 500
 	kv-cluster up "$left"
-	run -0 kv-cluster status
-	assert_line --regexp '; quorum; 3 of 3 nodes up'
+	eventually says 0 '; quorum; 3 of 3 nodes up' status
 }
 
 @test "where a majority of the directories is gone, the way out is named" {
@@ -92,10 +115,8 @@ others() { kv_status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 	kv-cluster stop
 	rm -r "cluster_data/$a" "cluster_data/$b"
 	run -69 kv-cluster start --timeout 2
-	run -69 kv-cluster status
-	assert_output --partial 'kv-serve --survivor -d DIR'
-	run -69 kv-cluster repair "$a" --timeout 2
-	assert_output --partial 'kv-serve --survivor -d DIR'
+	eventually says 69 'kv-serve --survivor -d DIR' status
+	eventually says 69 'kv-serve --survivor -d DIR' repair "$a" --timeout 2
 }
 
 @test "a node that was moved while it was stopped goes on, once that is said" {
@@ -111,10 +132,8 @@ others() { kv_status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 	cp -a copy cluster_data
 	run -69 kv-cluster start --timeout 5
 	run -0 grep -h -- --moved "cluster_data/$node/kv-serve.log"
-	run -69 kv-cluster status
-	assert_output --partial 'kv-serve --moved -d DIR'
-	run -69 kv-cluster repair "$node" --timeout 2
-	assert_output --partial 'kv-serve --moved -d DIR'
+	eventually says 69 'kv-serve --moved -d DIR' status
+	eventually says 69 'kv-serve --moved -d DIR' repair "$node" --timeout 2
 	kv-cluster stop
 	for dir in cluster_data/n?; do
 		run -0 kv-serve --moved -d "$dir"
@@ -128,7 +147,7 @@ others() { kv_status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 @test "a copy of a node that ran is not taken for one that was moved" {
 	start_local_cluster
 	node=$(kv_follower)
-	cp -a "cluster_data/$node" "$node.copy"
+	copy_running "$node" "$node.copy"
 	restore "$node"
 	run -1 kv-serve --moved -d "cluster_data/$node"
 	assert_output --partial 'copied from a running or crashed node'
@@ -142,8 +161,7 @@ others() { kv_status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 	node=$(kv_follower)
 	for at in 20 4116; do
 		kv-cluster down "$node"
-		printf '\377' | dd of="cluster_data/$node/kv.raft" bs=1 seek=$at \
-			conv=notrunc status=none
+		flip "cluster_data/$node/kv.raft" $at
 		kv-cluster up "$node"
 		run -0 grep -c "kv.raft' was damaged at offset $at: restoring" \
 			"cluster_data/$node/kv-serve.log"
@@ -154,9 +172,10 @@ others() { kv_status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 }
 
 @test "a copy that is written over the files of the same run is noticed" {
+	avoid_elections
 	start_local_cluster
 	node=$(kv_follower)
-	cp -a "cluster_data/$node" copy
+	copy_running "$node" copy
 	numbers 500 | kv-set --bulk --chunk 10
 	end=$((SECONDS + 60))
 	# Its number changes in place; what follows that names the file.
@@ -169,18 +188,19 @@ others() { kv_status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 	cmp "cluster_data/$node/kv.raft" copy/kv.raft
 	cp -a copy/. "cluster_data/$node"
 	kv-cluster up "$node"
-	run -0 kv-cluster status
-	assert_line "$node: was copied or restored: to be repaired"
+	eventually says 0 "^$node: was copied or restored: to be repaired$" status
 	run -0 kv-cluster repair "$node"
 }
 
 # As a snapshot of the disk would: the files stay what they are.
 @test "disks that went back below the file system are noticed by the others" {
+	avoid_elections
 	start_local_cluster
 	read -r a b <<<"$(others "$(kv_leader)")"
-	cp -a "cluster_data/$a" "$a.copy"
-	cp -a "cluster_data/$b" "$b.copy"
+	copy_running "$a" "$a.copy"
+	copy_running "$b" "$b.copy"
 	numbers 500 | kv-set --bulk --chunk 10
+	kv_await '[.nodes[].applied_index] | unique | length == 1'
 	for node in $a $b; do
 		kv-cluster down "$node"
 		cp -a "$node.copy/." "cluster_data/$node"
@@ -201,8 +221,8 @@ others() { kv_status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 	start_local_cluster
 	left=$(kv_follower)
 	read -r a b <<<"$(others "$left")"
-	cp -a "cluster_data/$a" "$a.copy"
-	cp -a "cluster_data/$b" "$b.copy"
+	copy_running "$a" "$a.copy"
+	copy_running "$b" "$b.copy"
 	# What is in a full segment is known to be committed.
 	for i in 1 2 3 4 5; do
 		head -c 600000 /dev/urandom | kv-set "big$i" -
@@ -255,7 +275,7 @@ others() { kv_status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 	gcc -shared -fPIC -o clock.so clock.c
 	start_local_cluster
 	node=$(kv_follower)
-	run -0 kv-cluster status
+	eventually says 0 '3 of 3 nodes up' status
 	refute_output --partial clock
 	kv-cluster down "$node"
 	sanitized && skip "a sanitizer has to be loaded first"
@@ -264,7 +284,9 @@ others() { kv_status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 	until kv-cluster status | grep "^$node: its clock is 100.0 s behind the leader's"; do
 		[ $SECONDS -lt $end ] || fail "$(kv-cluster status)"
 	done
-	run -0 grep -c "this node's clock is 100.0 s behind" "cluster_data/$node/kv-serve.log"
+	# The log has the first estimate, which a slow round trip reduces.
+	run -0 grep -cE "this node's clock is (9[5-9]\.[0-9]|100\.0) s behind" \
+		"cluster_data/$node/kv-serve.log"
 	assert_output 1
 }
 
@@ -278,6 +300,7 @@ others() { kv_status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 	kv-set small 1
 	kv-get -a "$(kv_address "$node")" --timeout 60 --follow -p small \
 		-n 2 >changes &
+	eventually grep -q small changes
 	kv-cluster repair "$node" --timeout 60
 	kv-set small 2
 	reap $!

@@ -419,9 +419,9 @@ redis() {
 @test "a node of a cluster answers from its own index, as soon as it knows enough" {
 	load cluster
 	plan_cluster 3
-	start_node n1 --search none
-	start_node n2
-	start_node n3
+	start_node n1 --search none --election-timeout 2000
+	start_node n2 --election-timeout 2000
+	start_node n3 --election-timeout 2000
 	await_cluster
 	if [ "$(leader_of n2)" != n1 ]; then
 		ask n1 '{"op":"cluster_transfer","node":"n1"}'

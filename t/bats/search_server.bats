@@ -92,7 +92,7 @@ in_order() {
 }
 
 @test "each Raft node builds its index at its first search, in order" {
-	start_cluster 3
+	start_cluster 3 --election-timeout 2000
 	many_values | kv-set -a "$(at n1)" --bulk
 	for name in n1 n2 n3; do
 		assert_equal "$(node_info $name search_parts)" 0
