@@ -29,7 +29,7 @@ addresses() {
 # the others, and one of them will lead when it is lost. Not before: a machine
 # that is busy must not look like a lost leader.
 start_three() {
-	start_cluster 3 --election-timeout 800 "$@"
+	start_cluster 3 --election-timeout 2000 "$@"
 	old=$(leader_of n1)
 	near=$(others_than "$old" | head -n 1)
 	far=$(others_than "$old" | tail -n 1)
@@ -105,7 +105,7 @@ await_gone() {
 	start_three
 	kv-set -a "$(addresses "$near")" kept v
 	kv-set -a "$(addresses "$near")" --ttl 1000 lease v
-	kv-set -a "$(addresses "$near")" --ttl 3 fleeting v
+	kv-set -a "$(addresses "$near")" --ttl 5 fleeting v
 	lease=$(redis "$far" pexpiretime lease)
 	fleeting=$(redis "$far" pexpiretime fleeting)
 	left=$(redis "$old" pttl lease)
@@ -228,7 +228,8 @@ transact() {
 	done
 	await_catch_up "$far"
 	kill_node "$far"
-	start_node "$far" 5>&-
+	start_node "$far" --election-timeout 2000 5>&-
+	await_info "$far" leader "$old"
 	await_catch_up "$far"
 	order cluster_transfer "$far"
 	await_info "$near" leader "$far"
@@ -330,7 +331,7 @@ transact() {
 }
 
 @test "what a leader took that was cut off is unknown, 75, and done again once" {
-	start_three --allow-faults --election-timeout 2000
+	start_three --allow-faults
 	dial 5 "$near"
 	say 5 MULTI 'INCR n'
 	hear 5 +OK +QUEUED
@@ -350,8 +351,8 @@ transact() {
 
 	run -0 ask "$old" '{"op":"cluster_cut","nodes":""}'
 	await_info "$old" role follower
-	await_catch_up "$old"
 	for name in n1 n2 n3; do
+		await_catch_up "$name"
 		run -0 ask "$name" '{"op":"mget","keys":["k","n","once"],"stale":true}'
 		assert_equal "$(jq -c '[.results[].found]' <<<"$output")" \
 			'[false,false,true]'

@@ -218,8 +218,7 @@ hold() {
 	run -0 ask "$other" "{\"op\":\"cluster_repair\",\"node\":\"$lost\"}"
 	assert_output '{"ok":true}'
 	await_log "$lost" 'fetching a snapshot'
-	run -0 ask "$other" "{\"op\":\"cluster_transfer\",\"node\":\"$lost\"}"
-	assert_output '{"ok":true}'
+	kv-cluster transfer "$lost" -a "$KV_ADDR"
 	now=$(token)
 	((now > last && now < last + 1000))
 }

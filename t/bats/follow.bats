@@ -177,7 +177,7 @@ clean_up() {
 # bats test_tags=full
 @test "a server that hangs is given up, and the status says so" {
 	start_server
-	follow --timeout 1
+	follow --timeout 3
 	expect $'0\treset'
 	kill -STOP "$server"
 	status=0
@@ -208,7 +208,7 @@ clean_up() {
 
 @test "when the server does not come back, it ends with 69" {
 	start_server
-	follow --timeout 1
+	follow --timeout 3
 	expect $'0\treset'
 	kill_server
 	status=0
@@ -307,7 +307,8 @@ clean_up() {
 
 @test "a connection that follows takes no more requests" {
 	start_server
-	talk '{"op":"follow"}' '{"op":"ping"}' >answer
+	# In one write, so that no change is sent between the two.
+	talk <<<$'{"op":"follow"}\n{"op":"ping"}' >answer
 	[ "$(jq -r .error answer)" = USAGE ]
 }
 

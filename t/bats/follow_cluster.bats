@@ -22,8 +22,9 @@ address() {
 	KV_ADDR=$(address n1 n2 n3)
 	export KV_ADDR
 	kv-set first 1
+	# A node that lags gives a cursor for its empty listing first.
 	cursor=$(timeout 60 kv-get --follow --json -p first -n 1 |
-		jq -r 'select(.cursor).cursor')
+		jq -r 'select(.cursor).cursor' | tail -n 1)
 	for i in $(seq 20); do
 		kv-set "k$i" "$i"
 	done
@@ -67,7 +68,8 @@ address() {
 	done
 	eventually grep -q $'\tset\tk\t150$' changes
 	kill "$follower"
-	cut -f 2- changes >events
+	# An election moves the position, which an "at" may report.
+	cut -f 2- changes | grep -vx at >events
 	[ "$(head -n 1 events)" = reset ]
 	[ "$(grep -c reset events)" -eq 1 ]
 	tail -n +2 events | cmp - <(seq 0 150 | sed 's/^/set\tk\t/')
@@ -93,7 +95,7 @@ address() {
 	await_leader n2
 	# Its first line shows that "now" has been fixed.
 	eventually test -s changes
-	ask n2 '{"op":"set","key":"k","value":"new"}' >answer
+	kv-set -a "$(address n2 n3)" --timeout 60 k new
 	ended 0 "$follower"
 	[ "$(grep -c old changes)" -eq 0 ]
 	grep -q new changes

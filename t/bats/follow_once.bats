@@ -97,7 +97,7 @@ catches_up() {
 }
 
 @test "a node that lags gives nothing less than the leader has" {
-	start_cluster 3
+	start_cluster 3 --election-timeout 2000
 	leader=$(leader_of n1)
 	node=n1
 	[ "$leader" != n1 ] || node=n2

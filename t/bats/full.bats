@@ -157,14 +157,21 @@ check_values() {
 	[ $set -gt 200 ]
 }
 
+server_sockets() {
+	find "/proc/$server/fd" -lname 'socket:*' | wc -l
+}
+
 @test "too many open files pass, too" {
 	start_server
+	idle=$(server_sockets)
 	head -c 100000 /dev/urandom | base64 -w 0 >value
 	for i in {1..40}; do
 		printf '{"op":"set","key":"k%d","value":"%s"}\n' "$i" \
 			"$(cat value)"
 	done >requests
 	kv-set before 1
+	set_deadline
+	until [ "$(server_sockets)" -eq "$idle" ]; do check_deadline; done
 	files=$(find "/proc/$server/fd" -mindepth 1 | wc -l)
 	prlimit --nofile=$((files + 1)): --pid "$server"
 	talk <requests >replies
@@ -199,7 +206,9 @@ check_values() {
 	kv-get k400 | cmp - value
 	mount -o remount,size=32m n1
 	await_info n1 state ok
-	await_info n1 applied_index "$(node_info "$(leader_of n2)" last_index)"
+	last=$(node_info "$(leader_of n2)" last_index)
+	set_deadline
+	until [ "$(node_info n1 applied_index)" -ge "$last" ]; do check_deadline; done
 	KV_ADDR=127.0.0.1:${ports[n1]} kv-get --stale-ok k400 | cmp - value
 }
 

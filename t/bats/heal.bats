@@ -23,12 +23,21 @@ await_whole() {
 	await_info "$1" damaged_items 0
 }
 
-# all_have_all - returns when no node lags.
+# all_have_all - until each node has applied and synced what is committed. A
+# node's own "lag" is 0 as long as it has not heard of a write.
 all_have_all() {
-	local node
+	local node index last
 
+	last=$(for node in n1 n2 n3; do
+		node_info "$node" commit_index
+	done | sort -n | tail -n 1)
+	set_deadline
 	for node in n1 n2 n3; do
-		await_info "$node" lag 0
+		for index in applied_index durable_index; do
+			until [ "$(node_info "$node" $index)" -ge "$last" ]; do
+				check_deadline
+			done
+		done
 	done
 }
 
@@ -66,7 +75,7 @@ all_have_all() {
 	numbers 20000 | sed 's/value/another/' | kv-set -a "$all" --bulk
 	kv-get -a "$all" --prefix '' >before
 	for node in n1 n2 n3; do
-		await_info "$node" lag 0
+		all_have_all
 		for file in "$node"/*.log; do
 			size=$(grep -abo 'key20000' "$file" | tail -n 1 | cut -d : -f 1)
 			for i in $(seq 1 20); do
@@ -85,7 +94,7 @@ all_have_all() {
 		head -c 900000 /dev/urandom | base64 -w 0 | kv-set -a "$all" "key$i" -
 	done
 	hurt=$([ "$(leader_of n1)" = n1 ] && echo n2 || echo n1)
-	await_info "$hurt" lag 0
+	all_have_all
 	kill_node "$hurt"
 	rm "$hurt/0000000000000001.log"
 	start_node "$hurt"

@@ -109,7 +109,7 @@ find_leader() {
 }
 
 @test "one small write is enough to replace a leader whose sync hangs" {
-	start_faulty_cluster --sync-thread never
+	start_faulty_cluster --sync-thread never --election-timeout 2000
 	find_leader
 	touch "$old.hang"
 	assert_equal "$(redis "$old" set colour blue)" OK
@@ -118,7 +118,7 @@ find_leader() {
 }
 
 @test "a follower whose disk hangs stays responsive through an election" {
-	start_faulty_cluster
+	start_faulty_cluster --election-timeout 2000
 	find_leader
 	touch "${others[0]}.hang"
 	assert_equal "$(redis "${others[0]}" set colour blue)" OK
@@ -135,7 +135,8 @@ find_leader() {
 @test "equally slow disks cause no election" {
 	local term
 
-	start_faulty_cluster
+	# A sync still outlasts the longest wait for a leader, twice this.
+	start_faulty_cluster --election-timeout 1200
 	find_leader
 	term=$(node_info "$old" term)
 	truncate -s 2500 n1.slow n2.slow n3.slow

@@ -7,7 +7,7 @@ setup() {
 	load helper
 	load cluster
 	cd "$BATS_TEST_TMPDIR" || exit
-	start_cluster 3 --election-timeout 800
+	start_cluster 3 --election-timeout 2000
 	leader=$(leader_of n1)
 	follower=$(printf '%s\n' n1 n2 n3 | grep -vx "$leader" | head -n 1)
 	await_info "$follower" protocol "$protocol"

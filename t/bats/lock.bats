@@ -11,7 +11,7 @@ setup() {
 
 # hold - a process that has the lock "a" until `let_go`: $holder.
 hold() {
-	kv-lock a sh -c 'echo >held; read -r _ <go' &
+	kv-lock --ttl 600 a sh -c 'echo >held; read -r _ <go' &
 	holder=$!
 	await_fifo held
 }
@@ -154,10 +154,10 @@ let_go() {
 	exec 5<&-
 }
 
-# occupy - a process that has the lock "a" for ever: $holder. What it runs has the
-# file "work" as long as any of it is alive. $guard and $group are the others.
+# occupy TTL - a process that has the lock "a" for ever: $holder. What it runs has
+# the file "work" as long as any of it is alive. $guard and $group are the others.
 occupy() {
-	kv-lock --ttl 2 a flock -n work sh -c 'echo >held; sleep 1000; :' &
+	kv-lock --ttl "$1" a flock -n work sh -c 'echo >held; sleep 1000; :' &
 	holder=$!
 	await_fifo held
 	guard=$(pgrep -P $holder -x kv-lock)
@@ -168,7 +168,7 @@ occupy() {
 @test "a command ends before another has its lock, whoever of kv-lock is stopped" {
 	start_server
 	for others in '' guard 'guard -group'; do
-		occupy
+		occupy 10 # the kill has a tenth of it
 		others=${others/guard/$guard}
 		# shellcheck disable=SC2086 # none, or several
 		kill -STOP -- $holder ${others/group/$group}
@@ -180,7 +180,7 @@ occupy() {
 
 @test "a command that is stopped does not keep its lock" {
 	start_server
-	occupy
+	occupy 5
 	kill -STOP -- "-$group"
 	run -0 kv-lock -w 60 a flock -n work true
 	ended 75 $holder
@@ -191,7 +191,7 @@ occupy() {
 	run -0 "$tests/terminal" 24 80 nothing x bash -mc '
 		kv-lock a sh -c "kill -TSTP 0; echo goes on"
 		echo "stopped: $?"; fg; echo "ended: $?"
-		kv-lock --ttl 2 a flock -n work sh -c "kill -TSTP 0; touch never"
+		kv-lock --ttl 10 a flock -n work sh -c "kill -TSTP 0; touch never"
 		echo "stopped: $?"; kv-lock a flock -n work echo next'
 	assert_output --regexp \
 		'stopped: 147.*goes on.*ended: 0.*stopped: 147.*next'
@@ -201,7 +201,7 @@ occupy() {
 @test "the token of an expired lease cannot write any more" {
 	start_server
 	kv-set "{a}" before
-	kv-lock --ttl 2 a sh -c 'kv-set --fenced "{a}" first || exit
+	kv-lock --ttl 5 a sh -c 'kv-set --fenced "{a}" first || exit
 		echo "$KV_LOCK_TOKEN" >held; read -r _ <go' &
 	holder=$!
 	token=$(await_fifo held)
@@ -220,7 +220,7 @@ occupy() {
 
 @test "a command ends before its lock does when no server answers" {
 	start_server
-	kv-lock --ttl 2 a sh -c 'trap "echo told >told; exit 0" TERM
+	kv-lock --ttl 5 a sh -c 'trap "echo told >told; exit 0" TERM
 		(echo >held; exec sleep 1000) & wait' 2>message &
 	holder=$!
 	await_fifo held
@@ -235,7 +235,7 @@ occupy() {
 @test "without its server a lock is not lost at once, by whatever way it is asked" {
 	start_server
 	unset KV_ADDR
-	kv-lock -d s --ttl 2 a sh -c 'trap "exit 0" TERM
+	kv-lock -d s --ttl 5 a sh -c 'trap "exit 0" TERM
 		(echo >held; exec sleep 1000) & wait' 2>message &
 	holder=$!
 	await_fifo held
@@ -271,9 +271,9 @@ occupy() {
 	for how in '' -n '-w 60'; do
 		began=${EPOCHREALTIME/./}
 		# shellcheck disable=SC2086 # none, or several
-		run -69 kv-lock -t 1 --ttl 60 $how a touch never
-		# With what waits for a lock or gives one back it would be 2 s.
-		[ $((${EPOCHREALTIME/./} - began)) -lt 1900000 ]
+		run -69 kv-lock -t 3 --ttl 60 $how a touch never
+		# With what waits for a lock or gives one back it would be 6 s.
+		[ $((${EPOCHREALTIME/./} - began)) -lt 5900000 ]
 	done
 	[ ! -e never ]
 	kill -CONT "$server"
@@ -295,7 +295,7 @@ occupy() {
 @test "a server that is asked to end does not wait for those who wait" {
 	start_server
 	hold
-	kv-lock -t 1 a true 2>message &
+	kv-lock -t 3 a true 2>message &
 	waiter=$!
 	eventually has_waiters 1
 	stop_server

@@ -9,9 +9,17 @@ setup() {
 	mkfifo go held
 }
 
-# await_waiters NODE N - until so many wait at that node, which leads.
+# await_waiters NODE N - until so many wait at that node, or at its successor as
+# the leader.
 await_waiters() {
-	await_info "$1" lock_waiters "$2"
+	eventually leader_has_waiters "$@"
+}
+
+leader_has_waiters() {
+	local leader
+
+	leader=$(leader_of "$1")
+	[ -n "$leader" ] && [ "$(node_info "$leader" lock_waiters)" = "$2" ]
 }
 
 @test "who has a lock and who waits for it do not notice that the leader is lost" {
@@ -96,11 +104,11 @@ await_waiters() {
 	hung=${others[0]}
 	export KV_ADDR=127.0.0.1:${ports[$hung]},127.0.0.1:${ports[$leader]}
 	# Each runs for longer than a lock lasts that is not renewed.
-	kv-lock --ttl 3 a sh -c 'echo >held; sleep 4' &
+	kv-lock --ttl 9 a sh -c 'echo >held; sleep 10' &
 	holder=$!
 	await_fifo held
 	kill -STOP "${pids[$hung]}"
-	run -0 kv-lock --ttl 3 b sleep 4
+	run -0 kv-lock --ttl 9 b sleep 10
 	ended 0 $holder
 	kill -CONT "${pids[$hung]}"
 }

@@ -20,9 +20,17 @@ find_leader() {
 	mapfile -t others < <(printf '%s\n' n1 n2 n3 | grep -vx "$leader")
 }
 
-# start_masterless - three nodes, all in KV_ADDR.
+# has_lock_waiters NODE N - so many wait at the leader that this node knows.
+has_lock_waiters() {
+	local name
+
+	name=$(node_info "$1" lock_leader)
+	[ -n "$name" ] && [ "$(node_info "$name" lock_waiters)" = "$2" ]
+}
+
+# start_masterless [OPTION...] - three nodes, all in KV_ADDR.
 start_masterless() {
-	start_cluster 3 --mode masterless
+	start_cluster 3 --mode masterless "$@"
 	export KV_ADDR=${members//n[1-3]=/}
 	find_leader n1
 }
@@ -79,10 +87,10 @@ rises() {
 		kv-lock -a "$address" a sh -c "echo \$KV_LOCK_TOKEN >>tokens" &
 		waiters+=($!)
 	done
-	await_info "$old" lock_waiters 3
+	eventually has_lock_waiters "$old" 3
 	kill_node "$old"
 	find_leader "${others[0]}"
-	await_info "$leader" lock_waiters 3
+	eventually has_lock_waiters "$leader" 3
 	run -1 kv-lock -n a true
 	assert_output --partial "has been held by $(hostname), process $holder,"
 	run -0 kv-lock --list
@@ -130,7 +138,7 @@ rises() {
 	await_fifo held
 	kv-lock a true &
 	waiter=$!
-	await_info "$leader" lock_waiters 1
+	eventually has_lock_waiters "$leader" 1
 	kill -TERM "${pids[$leader]}"
 	ended 0 "${pids[$leader]}"
 	run ! grep 'are not reading their replies' "$leader.log"
@@ -171,7 +179,7 @@ is_compacted() {
 }
 
 @test "the log is compacted, and a node that was away gets a snapshot" {
-	start_masterless
+	start_masterless --election-timeout 2000
 	away=${others[0]}
 	kill_node "$away"
 	# About 6 MB of log.
@@ -189,7 +197,7 @@ is_compacted() {
 	start_node "$away" --mode masterless
 	await_log "$away" 'fetching a snapshot'
 	kill_node "$leader"
-	rises
+	rises -t 60
 	assert_equal "$(kv-lock --list l | wc -l)" 100
 }
 

@@ -18,6 +18,11 @@ repaired() {
 		.keys_to_repair == 0 and .keys == '"$1"')'
 }
 
+# has_copy NODE KEY VALUE - on its own disk, which a stale read waits for.
+has_copy() {
+	[ "$(kv-get -a "$(kv_address "$1")" --stale-ok "$2" 2>/dev/null)" = "$3" ]
+}
+
 @test "one of three may be lost without a pause, two may not, and all come back" {
 	start_local_cluster --mode masterless
 	assert_line --regexp '^NODE +ADDRESS +PID +ROLE +REACHES +KEYS'
@@ -154,7 +159,7 @@ repaired() {
 	kv-cluster up n1
 	kv-cluster up n2
 	kv_await '.nodes[0].reaches == "n2" and .nodes[1].reaches == "n1"'
-	run -0 grep -h 'n3.* runs with --mode primary' cluster_data/n?/kv-serve.log
+	eventually grep -q 'n3.* runs with --mode primary' cluster_data/n?/kv-serve.log
 	kill "$(<other/kv-serve.pid)"
 }
 
@@ -249,6 +254,7 @@ repaired() {
 	run -69 kv-get -a "$(kv_address n1)" k
 	# It goes on to a node that can.
 	kv-set k new
+	kv_await '.nodes[1].reaches == "n3"'
 	run -0 kv-cluster status
 	assert_line --regexp '^n1 .* equal +none '
 	assert_line --regexp '^n2 .* equal +n3 '
@@ -302,9 +308,11 @@ repaired() {
 @test "a node whose disk has damaged its store is filled anew" {
 	start_local_cluster --mode masterless
 	numbers 1000 | kv-set --bulk
+	eventually has_copy n2 key1000 'value 1000'
 	# What comes later vouches for what it follows.
 	kv-set later 1
 	kv-set later 2
+	eventually has_copy n2 later 2
 	kv-cluster down n2
 	dd if=/dev/urandom of=cluster_data/n2/0000000000000001.log bs=64 \
 		count=1 seek=200 conv=notrunc status=none
@@ -353,6 +361,7 @@ repaired() {
 	start_local_cluster --mode masterless
 	assert_line "export KV_ADDR=$KV_ADDR"
 	numbers 100 | kv-set --bulk
+	repaired 100
 	kv-cluster stop
 	run -0 kv-serve --survivor -d cluster_data/n3
 	kv-cluster up n3
@@ -439,6 +448,7 @@ repaired() {
 	start_local_cluster --mode masterless
 	kv-set k precious
 	repaired 1
+	eventually grep -q precious cluster_data/n2/*.log
 	flip_text cluster_data/n2 precious
 	[ "$(kv-get -a "$(kv_address n2)" k)" = precious ]
 	[ "$(KV_ADDR=$(kv_address n2) server_info healed_items)" -ge 1 ]
@@ -455,6 +465,7 @@ repaired() {
 	printf 'a\t1\nk\tprecious\nz\t2\n' | kv-set --bulk
 	repaired 3
 	for node in n1 n2 n3; do
+		eventually grep -q precious cluster_data/$node/*.log
 		kv-cluster down $node --pause
 	done
 	for node in n1 n2 n3; do
