@@ -16,6 +16,7 @@
 #include "proto/json/json.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 /* Between two rounds of servers that did not answer. */
@@ -185,10 +186,13 @@ static bool is_passing(int code)
 	       code == KV_ETIMEOUT || code == KV_EREADONLY || code == KV_EFULL;
 }
 
+/* A refusal is reported even if the deadline cuts the next try short. */
 static int follow_any(struct following *f)
 {
 	size_t n = f->addresses->count;
 	uint64_t deadline_ms = 0;
+	char why[ERR_TEXT_MAX] = "";
+	bool refused = false;
 	int r;
 
 	for (size_t i = 0;; i++) {
@@ -199,6 +203,10 @@ static int follow_any(struct following *f)
 		f->at = (f->at + 1) % n;
 		if (f->ended || !is_passing(r) || buf_failed(&f->after))
 			return r;
+		if (!f->heard && r == KV_ETIMEOUT && refused)
+			r = err_set(KV_EUNAVAILABLE, "%s", why);
+		refused = !f->heard && r == KV_EUNAVAILABLE;
+		snprintf(why, sizeof(why), "%s", err_text());
 		if (!f->heard && clock_monotonic_ms() + PAUSE_MS >= deadline_ms)
 			return r;
 		if (i % n == n - 1)

@@ -305,6 +305,22 @@ clean_up() {
 	expect $'2\tat'
 }
 
+@test "a refusal is reported although the last try times out" {
+	run -69 python3 -c 'if True:
+		import select, socket, subprocess, sys
+		with socket.create_server(("127.0.0.1", 0)) as s:
+		    address = "127.0.0.1:%d" % s.getsockname()[1]
+		    client = subprocess.Popen(sys.argv[2:] + [address])
+		    waiting = [s]
+		    while (ready := select.select(waiting, [], [], 60)[0][0]) is s:
+		        waiting.append(s.accept()[0])
+		    ready.sendall(sys.argv[1].encode() + b"\n")
+		    sys.exit(client.wait())' \
+		'{"ok":false,"error":"UNAVAILABLE","message":"no leader"}' \
+		kv-get --follow -t 3 -a
+	assert_output --partial 'no leader'
+}
+
 @test "a connection that follows takes no more requests" {
 	start_server
 	# In one write, so that no change is sent between the two.
