@@ -6,22 +6,11 @@ setup() {
 	load helper
 	load local_cluster
 	cd "$BATS_TEST_TMPDIR" || exit
-	avoid_elections
+	avoid_elections # the node to be removed could win one
 	plan_local_cluster
 	start_local_cluster
 	lead=$(kv_leader)
 	read -r node other < <(kv_status '[.nodes[] | select(.role != "leader").node] | join(" ")')
-}
-
-# With one node isolated, a short stall of another would start an election, and
-# the node to be removed could win it. kv-cluster runs the kv-serve beside it.
-avoid_elections() {
-	mkdir bin
-	cp "$(command -v kv-cluster)" bin
-	printf '#!/bin/sh\nexec "%s" "$@" --election-timeout 2000\n' \
-		"$(command -v kv-serve)" >bin/kv-serve
-	chmod +x bin/kv-serve
-	PATH=$PWD/bin:$PATH
 }
 
 # in_background ARGUMENT... - runs kv-cluster; finished waits for its success.

@@ -16,10 +16,7 @@ await_waiters() {
 }
 
 leader_has_waiters() {
-	local leader
-
-	leader=$(leader_of "$1")
-	[ -n "$leader" ] && [ "$(node_info "$leader" lock_waiters)" = "$2" ]
+	[ "$(node_info "$(leader_of "$1")" lock_waiters)" = "$2" ]
 }
 
 @test "who has a lock and who waits for it do not notice that the leader is lost" {

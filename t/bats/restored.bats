@@ -42,16 +42,6 @@ says() {
 	[ "$status" -eq "$1" ] && grep -q -- "$2" <<<"$output"
 }
 
-# So that a short stall starts no election. kv-cluster runs the kv-serve beside it.
-avoid_elections() {
-	mkdir bin
-	cp "$(command -v kv-cluster)" bin
-	printf '#!/bin/sh\nexec "%s" "$@" --election-timeout 2000\n' \
-		"$(command -v kv-serve)" >bin/kv-serve
-	chmod +x bin/kv-serve
-	PATH=$PWD/bin:$PATH
-}
-
 others() { kv_status "[.nodes[].node | select(. != \"$1\")] | join(\" \")"; }
 
 @test "a node that was restored has no vote until it is repaired" {
