@@ -365,6 +365,15 @@ static void check_value(struct sim_run *run, const struct sim_client *c)
 			  op->node, c->key, (int)op->value.len, op->value.data);
 }
 
+/* After a restart, a node may not know that the first write is committed. */
+static bool has_yet_to_apply(const struct sim_run *run, unsigned node)
+{
+	const struct store *s = sim_store(run->net, node);
+
+	return !run->masterless && s != NULL &&
+	       store_appended(s) >= run->first_write;
+}
+
 static void record_read(struct sim_run *run, struct sim_client *c)
 {
 	const struct sim_op *op = c->op;
@@ -377,7 +386,8 @@ static void record_read(struct sim_run *run, struct sim_client *c)
 	     !slice_eq(buf_slice(&op->value), buf_slice(&op->value_2))))
 		sim_break(run->net, "n%u returned part of an atomic bulk write",
 			  op->node);
-	if (!op->found && strcmp(c->key, SIM_CONSTANT_KEY) == 0)
+	if (!op->found && strcmp(c->key, SIM_CONSTANT_KEY) == 0 &&
+	    !has_yet_to_apply(run, op->node))
 		sim_break(run->net,
 			  "n%u served a stale read from an empty store",
 			  op->node);

@@ -198,6 +198,7 @@ static int begin(struct sim_run *run, const struct sim_run_options *o)
 	await(run, somebody_leads, "no leader was elected");
 	(void)sim_set(run->net, 1, SIM_CONSTANT_KEY, "constant");
 	await(run, all_have_constant, "the first write was not replicated");
+	run->first_write = store_appended(sim_store(run->net, 1));
 	return sim_load_begin(run);
 }
 

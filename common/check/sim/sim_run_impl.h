@@ -149,6 +149,7 @@ struct sim_run {
 	struct sim_net *net;
 	unsigned members, nodes;
 	bool masterless;
+	uint64_t first_write; /* the log index of SIM_CONSTANT_KEY */
 	struct sim_load load;
 	struct sim_pipeline pipelines[SIM_PIPELINES];
 	struct sim_ranges ranges;
