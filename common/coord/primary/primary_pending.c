@@ -152,6 +152,17 @@ static uint64_t whom_to_ask(const struct primary *p)
 	return p->core.leader != p->state.id ? p->core.leader : 0;
 }
 
+/* This node may use an older protocol, until it has met all members. */
+static bool reads_fences(struct primary *p, uint64_t leader)
+{
+	const struct handshake *met;
+
+	if (primary_protocol(p) >= PROTOCOL_FENCES)
+		return true;
+	met = primary_handshake_of(p, leader);
+	return met != NULL && met->protocol >= PROTOCOL_FENCES;
+}
+
 /* Sends the request in its own protocol, after its fencing token and rights. */
 static bool send_request(struct primary *p, struct pending *w)
 {
@@ -173,7 +184,7 @@ static bool send_request(struct primary *p, struct pending *w)
 		return primary_send(p, route(w)->leader, &frame);
 	frame.forward.protocol =
 		req->rights != NULL ? FORWARD_LIMITED : protocol;
-	if (primary_protocol(p) >= PROTOCOL_FENCES)
+	if (reads_fences(p, route(w)->leader))
 		fence_wrap(&frame, &fence, &body);
 	if (req->rights != NULL)
 		frame_put_rights(&body, protocol, req->rights->text);
