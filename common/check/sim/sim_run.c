@@ -16,6 +16,8 @@
 #define FILE_MAX (256u << 10)
 #define PATIENCE_MS 1000u
 #define REST_MS 30000u
+/* The snapshot of an abandoned scan holds up compaction for this long. */
+#define SCAN_LEASE_MS 60000u
 /* Steps of a storm between looking at what the nodes have applied. */
 #define AUDIT_STEPS 400u
 
@@ -144,14 +146,20 @@ static bool all_have_constant(struct sim_net *net, void *arg)
 	return true;
 }
 
+static void await_within(struct sim_run *run, unsigned ms,
+			 sim_condition *condition, const char *what)
+{
+	if (sim_broken(run->net) == NULL &&
+	    !sim_run_until(run->net, condition, run, ms))
+		sim_break(run->net,
+			  "%s within %u s after fault injection ended", what,
+			  ms / 1000);
+}
+
 static void await(struct sim_run *run, sim_condition *condition,
 		  const char *what)
 {
-	if (sim_broken(run->net) == NULL &&
-	    !sim_run_until(run->net, condition, run, REST_MS))
-		sim_break(run->net,
-			  "%s within %u s after fault injection ended", what,
-			  REST_MS / 1000);
+	await_within(run, REST_MS, condition, what);
 }
 
 /* ---- a run ---- */
@@ -245,7 +253,8 @@ static int come_to_rest(struct sim_run *run)
 	sim_progress_begin(run);
 	await(run, somebody_leads, "no leader was elected");
 	await(run, nothing_is_to_be_repaired, "a node was not repaired");
-	await(run, nothing_is_damaged, "a node still had damaged data");
+	await_within(run, SCAN_LEASE_MS + REST_MS, nothing_is_damaged,
+		     "a node still had damaged data");
 	await(run, all_catch_up, "a node did not catch up under load");
 	if (!run->masterless && sim_run_draw(run, 16) == 0)
 		hang_leader(run);
