@@ -74,7 +74,9 @@ setup() {
 	[ "$(wc -l <api)" -ge 14 ]
 	nm -j --defined-only --extern-only "$root/opt/kv/lib/libkv.a" |
 		grep -v '^kv__' | sort | diff api -
-	nm -j --defined-only --dynamic "$root/opt/kv/lib/libkv.so.0" | sort | diff api -
+	# Some linkers export the bounds of the fuzzers' coverage sections.
+	nm -j --defined-only --dynamic "$root/opt/kv/lib/libkv.so.0" |
+		grep -Ev '^__(start|stop)___sancov_' | sort | diff api -
 }
 
 # instrumentation - what a sanitized or covered library drags along.
