@@ -26,7 +26,7 @@ enum { FIELD_PARENT = 4, FIELD_GROUP = 5, FIELD_START = 22 };
 struct process {
 	pid_t pid, parent, group;
 	long long start; /* in clock ticks since boot */
-	bool alive;
+	bool alive, stopped;
 };
 
 static bool read_process(pid_t pid, struct process *p)
@@ -47,6 +47,7 @@ static bool read_process(pid_t pid, struct process *p)
 	if (at == NULL || strlen(at) < 3)
 		return false;
 	p->alive = at[2] != 'Z' && at[2] != 'X';
+	p->stopped = process_is_stopped(at[2]);
 	at += 3;
 	for (int i = FIELD_PARENT; i <= FIELD_START; i++)
 		fields[i] = strtoll(at, &at, 10);
@@ -115,9 +116,8 @@ bool process_group_is_alive(pid_t group)
 void process_terminate_descendants(pid_t spared_group)
 {
 	DIR *proc = open_proc();
-	struct buf pids = {0};
+	struct buf list = {0};
 	struct process p;
-	pid_t pid;
 
 	if (proc == NULL)
 		return;
@@ -125,14 +125,15 @@ void process_terminate_descendants(pid_t spared_group)
 	while (next_process(proc, &p))
 		if ((spared_group == 0 || p.group != spared_group) &&
 		    is_descendant(p, NULL))
-			buf_append(&pids, &p.pid, sizeof(p.pid));
+			buf_append(&list, &p, sizeof(p));
 	closedir(proc);
-	for (size_t at = 0; at < pids.len; at += sizeof(pid)) {
-		memcpy(&pid, pids.data + at, sizeof(pid));
-		sigqueue(pid, SIGTERM, (union sigval){0});
-		kill(pid, SIGCONT);
+	for (size_t at = 0; at < list.len; at += sizeof(p)) {
+		memcpy(&p, list.data + at, sizeof(p));
+		sigqueue(p.pid, SIGTERM, (union sigval){0});
+		if (p.stopped)
+			kill(p.pid, SIGCONT);
 	}
-	buf_release(&pids);
+	buf_release(&list);
 }
 
 bool process_kill_descendants(pid_t oldest)

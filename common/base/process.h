@@ -14,8 +14,16 @@
 /* Unlike kill(2) with signal 0, this does not count zombies. */
 bool process_group_is_alive(pid_t group);
 
-/* Sends SIGTERM (with sigqueue(3)) and SIGCONT to the caller's descendants,
- * except members of spared_group (0: none). */
+/* Of a state in /proc/PID/stat. Only such a process is to be sent SIGCONT,
+ * which also discards the SIGSTOP of a tracer that is attaching. LeakSanitizer
+ * is one, at exit, and then waits for ever. */
+static inline bool process_is_stopped(char state)
+{
+	return state == 'T' || state == 't';
+}
+
+/* Sends SIGTERM (with sigqueue(3)) to the caller's descendants, except members
+ * of spared_group (0: none), and resumes those that are stopped. */
 void process_terminate_descendants(pid_t spared_group);
 
 /* Sends SIGKILL to the caller's descendants. Unless `oldest` is 0, children

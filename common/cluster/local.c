@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/input.h"
 #include "base/parse.h"
+#include "base/process.h"
 #include "cli/out.h"
 #include "client/dir_server.h"
 #include "client/transport.h"
@@ -707,6 +708,7 @@ struct stop {
 static int stop_signal(const struct local *l, struct stop *s, int sig)
 {
 	uint64_t deadline = clock_monotonic_ms() + IDENTIFY_MS;
+	bool is_stopped;
 	pid_t pid;
 
 	if (access(s->dir, R_OK | X_OK) != 0)
@@ -726,9 +728,11 @@ static int stop_signal(const struct local *l, struct stop *s, int sig)
 				s->node->name);
 		poll(NULL, 0, END_POLL_MS);
 	}
+	is_stopped = process_is_stopped(process_state(pid));
 	if (kill(pid, sig) != 0 && errno != ESRCH)
 		return err_sys(errno, "cannot signal node '%s'", s->node->name);
-	kill(pid, SIGCONT);
+	if (is_stopped)
+		kill(pid, SIGCONT);
 	s->pid = pid;
 	return 0;
 }

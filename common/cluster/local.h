@@ -84,8 +84,8 @@ int local_signal(const struct local *l, const struct member *node, int sig);
 int local_pause(const struct local *l, const struct member *node,
 		unsigned timeout_ms);
 
-/* Sends the signal, and SIGCONT, to the nodes of `which` that run, and waits
- * until their processes have exited. *stopped (may be NULL) is the set of
+/* Sends the signal to the nodes of `which` that run, resumes paused ones, and
+ * waits until their processes have exited. *stopped (may be NULL) is the set of
  * those. It fails if any other still runs: KV_ETIMEOUT, or why it was not
  * signalled. */
 int local_stop(const struct local *l, unsigned which, int sig,
