@@ -114,8 +114,8 @@ static void on_committed(void *arg, struct hub *hub, int failed)
 	/* What this sets free, and what sessions write that were held back. */
 	hub_enter(hub);
 	coord_flushed(server->coord, failed);
-	hub_leave(hub);
 	threads_committed(&server->threads, hub);
+	hub_leave(hub);
 	hub_committed(hub);
 	if (server->node != NULL)
 		coord_turn(server->coord);

@@ -290,7 +290,7 @@ void threads_take_back(struct threads *threads, uint64_t kept, int code,
 
 void threads_committed(struct threads *threads, struct hub *hub)
 {
-	gate_enter(&threads->gate);
+	assert(hub->view.inside);
 	for (unsigned i = 0; i < threads->n; i++) {
 		struct hub *other = threads_hub(threads, i);
 
@@ -299,7 +299,6 @@ void threads_committed(struct threads *threads, struct hub *hub)
 		     atomic_load(&other->subscribers.count) != 0))
 			uv_async_send(&other->mailbox.wake);
 	}
-	gate_leave(&threads->gate);
 }
 
 bool threads_is_done(struct threads *threads)

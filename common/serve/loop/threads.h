@@ -89,7 +89,9 @@ void threads_order(struct threads *threads, enum hub_order order);
 void threads_take_back(struct threads *threads, uint64_t kept, int code,
 		       const char *why);
 
-/* More is durable: wakes the hubs that wait for that, except the caller's. */
+/* More is durable: wakes the hubs that wait for that, except the caller's.
+ * Inside the gate, without having left it since coord_flushed(): a hub that
+ * passed through in between would clear mailbox.awaits and never be woken. */
 void threads_committed(struct threads *threads, struct hub *hub);
 
 /* All sessions are gone and all threads but the caller's have ended or will. */
