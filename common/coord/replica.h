@@ -23,7 +23,7 @@ struct replica_events {
 	 * The bytes are `head` followed by `body`, copied during the call. */
 	bool (*send)(void *arg, const struct member *to, struct slice head,
 		     struct slice body);
-	/* The same for a large forwarded request, whose body is not copied but
+	/* The same for a large frame, whose body is not copied but
 	 * kept through its owner. It travels apart from all other frames, in no
 	 * order with them. NULL: use `send`. */
 	bool (*send_large)(void *arg, const struct member *to,
@@ -68,7 +68,8 @@ struct replica {
 struct replica_ops {
 	void (*tick)(struct replica *r, uint64_t now_ms);
 	uint64_t (*deadline)(const struct replica *r);
-	void (*receive)(struct replica *r, uint64_t now_ms, struct slice frame);
+	void (*receive)(struct replica *r, uint64_t now_ms, struct slice frame,
+			struct request_owner *owner);
 	void (*hear)(struct replica *r, uint64_t now_ms, uint64_t id);
 	void (*link_lost)(struct replica *r, uint64_t now_ms, uint64_t id);
 	void (*set_store)(struct replica *r, struct store *store);
@@ -96,11 +97,13 @@ static inline uint64_t replica_deadline(const struct replica *r)
 	return r->ops->deadline(r);
 }
 
-/* A frame came over a link. Garbage is dropped. */
+/* A frame came over a link. Garbage is dropped. If it has an owner, it can be
+ * kept without a copy. */
 static inline void replica_receive(struct replica *r, uint64_t now_ms,
-				   struct slice frame)
+				   struct slice frame,
+				   struct request_owner *owner)
 {
-	r->ops->receive(r, now_ms, frame);
+	r->ops->receive(r, now_ms, frame, owner);
 }
 
 /* A part of a frame from that node came, or it took a part of one to it: so it

@@ -26,7 +26,8 @@
  *		masterless cluster serves locks; forwarded RESP commands may use
  *		collections, scripts, channels and databases; there are notices
  *	7	forwarded requests carry a fencing token (FORWARD_FENCED);
- *		a leader refuses a removed node with KV_ENOTFOUND
+ *		a leader refuses a removed node with KV_ENOTFOUND; masterless
+ *		nodes announce large batches (QUORUM_BUSY)
  */
 #ifndef BASE_FRAME_H
 #define BASE_FRAME_H

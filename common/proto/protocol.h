@@ -40,6 +40,7 @@ enum feed_result {
 	FEED_CLOSE,   /* nobody to talk to: close the connection */
 	FEED_WAIT,    /* again, when the request before it is answered */
 	FEED_LARGE,   /* `used` bytes that take long: see read_large() */
+	FEED_KEEP,    /* `used` bytes, too many to copy: see keep() */
 	FEED_HTTP,    /* from its first byte on, the connection speaks HTTP */
 };
 
@@ -133,6 +134,9 @@ struct protocol {
 	 * thread; what it fills lives as long as the arena and the input. NULL:
 	 * nothing is. */
 	enum feed_result (*read_large)(struct arena *a, struct feed *feed);
+	/* Takes what was FEED_KEEP, and may hold a reference to its owner. */
+	void (*keep)(void *own, struct slice input,
+		     struct request_owner *owner);
 	void (*write_reply)(struct buf *out, const struct reply *reply,
 			    struct slice tag, uint64_t now_ms);
 	void (*write_error)(struct buf *out, int code, const char *message,

@@ -45,6 +45,9 @@ MUST_CHECK int store_register_get(struct store *s, struct slice key,
  * tags, and CHANGE_DELETE leaves the deletion behind; without a tag it removes
  * what is left of the key. System keys have none. A key comes at
  * most once. KV_EFULL, KV_EREADONLY, KV_ETOOBIG, KV_ENOMEM.
+ *
+ * In a coroutine, many changes are applied in steps. Until it returns, nobody
+ * else may get, walk or put registers.
  */
 MUST_CHECK int store_register_put(struct store *s, const struct change *changes,
 				  size_t n);

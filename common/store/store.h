@@ -128,6 +128,7 @@ int store_close(struct store *s);
  * does so while store_is_in_steps().
  */
 #define STORE_STEP 2000u /* changes; a write of no more has no steps */
+size_t store_step_size(const struct store *s); /* that, or options.step */
 bool store_step(struct store *s, struct reply *reply);
 void store_step_forget(struct store *s);
 bool store_is_in_steps(const struct store *s);

@@ -222,3 +222,25 @@ bool reply_clone(struct reply *to, const struct reply *from,
 	}
 	return !c.failed;
 }
+
+struct buf_owner {
+	struct request_owner owner;
+	struct buf memory;
+};
+
+static void free_buf_owner(struct request_owner *owner)
+{
+	buf_release(&((struct buf_owner *)owner)->memory);
+	free(owner);
+}
+
+struct request_owner *request_owner_new(struct buf *memory)
+{
+	struct buf_owner *o = malloc(sizeof(*o));
+
+	if (o == NULL)
+		return NULL;
+	*o = (struct buf_owner){{1, free_buf_owner}, *memory};
+	*memory = (struct buf){0};
+	return &o->owner;
+}

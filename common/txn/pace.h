@@ -34,11 +34,20 @@ static inline bool txn_pace(struct txn *t, uint64_t units)
  * txn.detached, and is to run again as a coroutine. */
 int txn_pace_paged(struct txn *t, uint64_t units);
 
+/* Whether it can run again as a coroutine. */
+static inline bool request_may_detach(const struct request *req)
+{
+	const struct txn_call *call = req->call;
+
+	return req->op != OP_COMMAND ||
+	       (call->again && call->may_detach != NULL &&
+		call->may_detach(call));
+}
+
 static inline bool request_may_page(const struct request *req)
 {
 	return req->op == OP_COMMAND && req->call->traits.reads_only &&
-	       req->call->may_detach != NULL &&
-	       req->call->may_detach(req->call);
+	       request_may_detach(req);
 }
 
 /* Several operations may have to run again for a key, so they keep all pages.

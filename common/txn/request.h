@@ -194,6 +194,9 @@ struct request_owner {
 	void (*free)(struct request_owner *owner);
 };
 
+/* Takes the memory of the buffer over. NULL: out of memory. */
+struct request_owner *request_owner_new(struct buf *memory);
+
 static inline void request_owner_drop(struct request_owner *owner)
 {
 	if (--owner->refs == 0)

@@ -153,8 +153,10 @@ static int put_each(struct write_set *w, const struct change *changes, size_t n)
 {
 	int r = 0;
 
-	for (size_t i = 0; i < n && r == 0; i++)
+	for (size_t i = 0; i < n && r == 0; i++) {
 		r = write_set_put(w, &changes[i]);
+		coroutine_spend(1);
+	}
 	return r;
 }
 

@@ -193,7 +193,7 @@ static void choose_key(struct sim_run *run, struct sim_client *c)
 
 static bool has_steps(const struct sim_run *run)
 {
-	return run->net->options.step != 0;
+	return run->net->options.step != 0 && !run->masterless;
 }
 
 static void choose(struct sim_run *run, struct sim_client *c)

@@ -14,8 +14,10 @@
 
 #include <stdio.h>
 
-static const struct quorum_limits limits = {
-	.page_bytes = 64, .delete_keys = 5, .expiry_keys = 1};
+static const struct quorum_limits limits = {.page_bytes = 64,
+					    .parcel_bytes = 256,
+					    .delete_keys = 5,
+					    .expiry_keys = 1};
 
 /* Prefixes that are left behind make every scan longer. */
 #define GENERATIONS 12u

@@ -193,6 +193,7 @@ static int begin(struct sim_run *run, const struct sim_run_options *o)
 	if (o->masterless) {
 		options.jobs = o->seed / 2 % 2 != 0;
 		options.group_log_bytes = GROUP_LOG_BYTES;
+		options.step = o->seed / 4 % 2;
 	}
 	options.members = run->members;
 	options.nodes = run->nodes;

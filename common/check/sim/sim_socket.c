@@ -347,8 +347,8 @@ WRAP(int, uv_try_write, uv_stream_t *stream, const uv_buf_t bufs[], unsigned n)
 
 /* Frames are checked when the coordinator sends them, because its state may
  * change before they are written. */
-WRAP(bool, peer_link_send, struct peer_link *link, struct slice head,
-     struct slice body)
+static void check_frame(const struct peer_link *link, struct slice head,
+			struct slice body)
 {
 	struct sim_node *from = sim_current;
 	struct sim_node *to = sim_find(from->net, peer_link_member(link)->name);
@@ -357,7 +357,20 @@ WRAP(bool, peer_link_send, struct peer_link *link, struct slice head,
 		sim_promise(from, head);
 		sim_check_tags(from, to, head, body);
 	}
+}
+
+WRAP(bool, peer_link_send, struct peer_link *link, struct slice head,
+     struct slice body)
+{
+	check_frame(link, head, body);
 	return __real_peer_link_send(link, head, body);
+}
+
+WRAP(bool, peer_link_send_large, struct peer_link *link, struct slice head,
+     struct slice body, struct request_owner *owner)
+{
+	check_frame(link, head, body);
+	return __real_peer_link_send_large(link, head, body, owner);
 }
 
 /* ---- dialling: it waits until the other node can be reached ---- */

@@ -564,7 +564,8 @@ static uint64_t deadline(const struct replica *r)
 	return at;
 }
 
-static void receive(struct replica *r, uint64_t now_ms, struct slice frame)
+static void receive(struct replica *r, uint64_t now_ms, struct slice frame,
+		    struct request_owner *owner)
 {
 	static void (*const takers[])(struct primary * p,
 				      const struct frame *f) = {
@@ -583,6 +584,7 @@ static void receive(struct replica *r, uint64_t now_ms, struct slice frame)
 	struct primary *p = (struct primary *)r;
 	struct frame f;
 
+	(void)owner;
 	p->now = now_ms;
 	if (p->phase == PRIMARY_DEAD || !frame_read(frame, &f))
 		return;

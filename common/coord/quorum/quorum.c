@@ -1,9 +1,6 @@
 /*
  * quorum.c - see quorum.h and quorum_impl.h: the life of a coordinator, its
- * turns, who takes part, and the frames that go out and come in.
- *
- * What all requests of a turn need to say to a node leaves together at its end.
- * What answers another node waits until this one's disk bears it out.
+ * turns, who takes part, and the frames that come in.
  */
 #include "coord/quorum/quorum_impl.h"
 
@@ -17,9 +14,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
-#define PING_MS 250u
-/* So long it is waited for the others after the start: longer than PING_MS. */
+/* So long it is waited for the others after the start: over a heartbeat. */
 #define HEAR_OUT_MS 300u
 /* A member that was not heard for so long does not count as reached. */
 #define HEARD_MS 1000u
@@ -27,8 +24,6 @@
 #define START_MS 1000u
 /* One that left a question unanswered is asked again after so long. */
 #define SILENT_MS 1000u
-/* Memory that a buffer keeps between turns. */
-#define KEEP_MAX ((size_t)1 << 20)
 
 void quorum_say(struct quorum *q, const char *fmt, ...)
 {
@@ -73,6 +68,32 @@ void quorum_be_patient(struct quorum *q, size_t bytes)
 		q->links.busy_ms = q->now + more_ms;
 }
 
+void quorum_note_busy(struct quorum *q, unsigned member, uint64_t tag)
+{
+	q->links.peers[member].busy_until = q->now + 5 * QUORUM_PING_MS / 2;
+	q->links.peers[member].busy_tag = tag;
+}
+
+uint64_t quorum_grace_ms(const struct quorum *q)
+{
+	for (unsigned i = 0; i < q->group.members.n; i++)
+		if (q->now < q->links.peers[i].busy_until)
+			return QUORUM_BUSY_MS;
+	return 0;
+}
+
+bool quorum_is_writing(const struct quorum *q, uint64_t tag)
+{
+	for (unsigned i = 0; i < q->group.members.n; i++) {
+		const struct peer *peer = &q->links.peers[i];
+
+		if (q->now < peer->busy_until && peer->busy_tag != 0 &&
+		    peer->busy_tag <= tag)
+			return true;
+	}
+	return false;
+}
+
 /* Marks members as down that have been silent for too long. */
 static void quorum_tick_links(struct quorum *q)
 {
@@ -87,223 +108,7 @@ static void quorum_tick_links(struct quorum *q)
 	}
 }
 
-/* ---- out ---- */
-
-struct buf *quorum_to(struct quorum *q, unsigned member, uint64_t seq)
-{
-	struct peer *peer = &q->links.peers[member];
-
-	assert(member < q->group.members.n && member != q->group.self);
-	if (seq <= store_durable(q->store))
-		return &peer->out;
-	if (seq > peer->later_seq)
-		peer->later_seq = seq;
-	return &peer->later;
-}
-
-/* Sends a frame at once, if there is a link. Its messages are `first`, of at
- * most QUORUM_STORE_HEAD_MAX bytes, and `rest`. */
-static void quorum_send(struct quorum *q, unsigned member, struct slice first,
-			struct slice rest)
-{
-	const struct frame f = {
-		.kind = FRAME_QUORUM,
-		.quorum = {q->group.members.list[q->group.self].id,
-			   q->group.dir_id, q->group.list},
-	};
-	const struct quorum_head h = {
-		.wall_ms = q->events.wall_ms(q->events.arg),
-		.highest = q->tags.highest,
-		.equal = q->marks.equal,
-		.purged = q->marks.purged,
-		.missed = quorum_count_missed(q),
-		.deleted = store_register_deleted(q->store),
-		.durable = q->disk.on_disk,
-		.told = q->links.peers[member].durable,
-	};
-	struct peer *peer = &q->links.peers[member];
-	char head[FRAME_HEAD_MAX + QUORUM_HEAD + QUORUM_STORE_HEAD_MAX];
-	size_t len = frame_head(&f, head).len;
-
-	assert(q->group.self != MEMBERS_MAX && member != q->group.self);
-	quorum_head_put(head + len, &h);
-	len += QUORUM_HEAD;
-	if (first.len != 0)
-		memcpy(head + len, first.data, first.len);
-	/* It is up again when it is heard. */
-	if (!q->events.send(q->events.arg, &q->group.members.list[member],
-			    slice_of(head, len + first.len), rest))
-		peer->up = false;
-}
-
-void quorum_send_large(struct quorum *q, struct slice head, struct slice pack)
-{
-	if (q->group.self == MEMBERS_MAX || primary_is_lost(q->group.primary))
-		return;
-	for (unsigned i = 0; i < q->group.members.n; i++)
-		if (i != q->group.self)
-			quorum_send(q, i, head, pack);
-}
-
-/* What is written in a turn is on disk with the same sync. */
-static void hold(struct links *links, unsigned member)
-{
-	struct peer *peer = &links->peers[member];
-	struct held *h = calloc(1, sizeof(*h));
-
-	assert(peer->later_seq != 0);
-	if (h == NULL)
-		return; /* the next turn, or it is asked again */
-	*h = (struct held){
-		.seq = peer->later_seq, .to = member, .bytes = peer->later};
-	peer->later = (struct buf){0};
-	peer->later_seq = 0;
-	TAILQ_INSERT_TAIL(&links->held, h, next);
-}
-
-static void drop_held(struct links *links, struct held *h)
-{
-	TAILQ_REMOVE(&links->held, h, next);
-	buf_release(&h->bytes);
-	free(h);
-}
-
-/* All that waits for the end of a turn. */
-static void quorum_send_all(struct quorum *q)
-{
-	struct links *links = &q->links;
-	bool ping = q->now >= links->ping_ms;
-
-	if (ping)
-		links->ping_ms = q->now + PING_MS;
-	if (q->group.self == MEMBERS_MAX || primary_is_lost(q->group.primary))
-		return;
-	for (unsigned i = 0; i < q->group.members.n; i++) {
-		struct peer *peer = &links->peers[i];
-
-		if (i == q->group.self)
-			continue;
-		if (peer->later.len != 0)
-			hold(links, i);
-		if (links->broadcast.len != 0)
-			quorum_send(q, i, slice_of(NULL, 0),
-				    buf_slice(&links->broadcast));
-		if (peer->out.len != 0 || ping)
-			quorum_send(q, i, slice_of(NULL, 0),
-				    buf_slice(&peer->out));
-		buf_clear(&peer->out);
-		buf_trim(&peer->out, KEEP_MAX);
-	}
-	buf_clear(&links->broadcast);
-	buf_trim(&links->broadcast, KEEP_MAX);
-}
-
-/* The disk has got further; or what was not on it yet was taken back. */
-static void quorum_release_held(struct quorum *q)
-{
-	uint64_t durable = store_durable(q->store);
-	uint64_t last = store_appended(q->store);
-	struct held *h, *after;
-
-	for (unsigned i = 0; i < q->group.members.n; i++)
-		if (q->links.peers[i].later_seq > last) {
-			buf_clear(&q->links.peers[i].later);
-			q->links.peers[i].later_seq = 0;
-		}
-	for (h = TAILQ_FIRST(&q->links.held); h != NULL; h = after) {
-		after = TAILQ_NEXT(h, next);
-		if (h->seq > durable && h->seq <= last && !q->health.failed)
-			continue;
-		if (h->seq <= durable)
-			buf_append_slice(&q->links.peers[h->to].out,
-					 buf_slice(&h->bytes));
-		drop_held(&q->links, h);
-	}
-}
-
-/* All that waits to be sent, and what is known of the others. */
-static void quorum_forget_peers(struct links *links)
-{
-	quorum_drop_deferred(links);
-	while (!TAILQ_EMPTY(&links->held))
-		drop_held(links, TAILQ_FIRST(&links->held));
-	for (unsigned i = 0; i < MEMBERS_MAX; i++) {
-		buf_release(&links->peers[i].out);
-		buf_release(&links->peers[i].later);
-		links->peers[i] = (struct peer){0};
-	}
-	buf_release(&links->broadcast);
-}
-
 /* ---- in ---- */
-
-void quorum_take_request(struct quorum *q, unsigned from,
-			 enum quorum_message kind, uint64_t id,
-			 struct slice payload)
-{
-	if (kind == QUORUM_ASK)
-		quorum_asked(q, from, id, payload);
-	else if (kind == QUORUM_STORE)
-		quorum_store_asked(q, from, id, payload);
-	else if (kind == QUORUM_PAGE)
-		quorum_page_asked(q, from, id, payload);
-	else
-		quorum_compare_asked(q, from, id, payload);
-}
-
-static void take_message(struct quorum *q, unsigned from,
-			 const struct quorum_head *head,
-			 enum quorum_message kind, uint64_t id,
-			 struct slice payload)
-{
-	unsigned refusal = 0;
-
-	switch (kind) {
-	case QUORUM_ASK:
-	case QUORUM_STORE:
-	case QUORUM_PAGE:
-	case QUORUM_COMPARE:
-		if (!quorum_defer(q, from, kind, id, payload))
-			quorum_take_request(q, from, kind, id, payload);
-		break;
-	case QUORUM_ANSWER:
-		quorum_answered(q, from, id, head, payload);
-		break;
-	case QUORUM_REFUSED:
-		if (!quorum_take_u8(&payload, &refusal))
-			break;
-		/* fallthrough */
-	case QUORUM_STORED:
-		quorum_stored(q, from, id, refusal);
-		break;
-	case QUORUM_PAGED:
-		quorum_paged(q, from, id, head, payload);
-		break;
-	case QUORUM_CLOSE:
-		quorum_close_asked(q, from, id, payload);
-		break;
-	case QUORUM_CLOSED:
-		quorum_closed(&q->sweep, from, id);
-		break;
-	case QUORUM_COMPARED:
-		quorum_compared(q, from, id, payload);
-		break;
-	case QUORUM_CHECK:
-		quorum_check_asked(q, from, id);
-		break;
-	case QUORUM_CHECKED:
-		quorum_checked(q, from, id, payload);
-		break;
-	case QUORUM_BEHIND:
-		quorum_sweep_want(&q->sweep);
-		break;
-	case QUORUM_SWEPT:
-		quorum_swept(q, payload);
-		break;
-	case QUORUM_MESSAGES:
-		break;
-	}
-}
 
 /* Only who is in the list of members, and of the same list, says what counts.
  */
@@ -349,7 +154,7 @@ static bool take_head(struct quorum *q, unsigned from,
 	quorum_note_tag(&q->tags, head->highest);
 	quorum_note_equal(&q->marks, head->equal);
 	peer->purged = head->purged;
-	if (quorum_is_voter(&q->group))
+	if (quorum_is_voter(&q->group) && !quorum_is_busy(q))
 		quorum_note_purged(q, head->purged);
 	return true;
 }
@@ -368,23 +173,24 @@ static void quorum_hear_out(struct quorum *q)
 	q->links.heard_out = q->links.heard_out || all;
 }
 
-void quorum_receive(struct quorum *q, const struct frame *f)
+void quorum_receive(struct quorum *q, const struct frame *f,
+		    struct request_owner *owner)
 {
-	struct slice rest = f->body, payload;
-	enum quorum_message kind;
-	struct quorum_head head;
-	unsigned from;
-	uint64_t id;
+	struct slice rest = f->body;
+	struct inbound m = {.owner = owner};
 
 	if (q->group.self == MEMBERS_MAX || primary_is_lost(q->group.primary) ||
-	    !find_sender(&q->group, f, &from) ||
-	    !quorum_take_head(&rest, &head) || !take_head(q, from, &head))
+	    !find_sender(&q->group, f, &m.from) ||
+	    !quorum_take_head(&rest, &m.head) || !take_head(q, m.from, &m.head))
 		return;
 	quorum_hear_out(q);
 	if (!q->links.heard_out)
 		return; /* what it wants is asked again */
-	while (quorum_take_message(&rest, &kind, &id, &payload))
-		take_message(q, from, &head, kind, id, payload);
+	while (quorum_take_message(&rest, &m.kind, &m.id, &m.payload))
+		if (m.kind == QUORUM_BUSY)
+			quorum_note_busy(q, m.from, m.id);
+		else
+			quorum_inbox_add(q, &m);
 }
 
 /* ---- who takes part ---- */
@@ -437,6 +243,8 @@ void quorum_adopt_members(struct quorum *q)
 		index = 0;
 	if (index == 0) /* those that the node was started with */
 		list = &none;
+	quorum_job_cancel(q);
+	quorum_inbox_clear(&q->inbox);
 	quorum_forget_peers(&q->links);
 	quorum_drop_tails(&q->requests);
 	g->members = *list;
@@ -483,7 +291,8 @@ static bool has_store(const struct quorum *q)
 	return q->store != NULL && !q->health.failed;
 }
 
-static void receive(struct replica *r, uint64_t now_ms, struct slice frame)
+static void receive(struct replica *r, uint64_t now_ms, struct slice frame,
+		    struct request_owner *owner)
 {
 	struct quorum *q = (struct quorum *)r;
 	struct frame f;
@@ -491,10 +300,10 @@ static void receive(struct replica *r, uint64_t now_ms, struct slice frame)
 	q->now = now_ms;
 	if (frame.len == 0 || frame.data[0] != FRAME_QUORUM) {
 		replica_receive(primary_replica(q->group.primary), now_ms,
-				frame);
+				frame, owner);
 		quorum_adopt_members(q); /* before the next frame */
 	} else if (has_store(q) && frame_read(frame, &f)) {
-		quorum_receive(q, &f);
+		quorum_receive(q, &f, owner);
 	}
 }
 
@@ -506,7 +315,8 @@ static uint64_t patience(const struct quorum *q, const struct quorum_op *op,
 			 bool writes)
 {
 	return (writes ? 4 : 1) * (uint64_t)q->options.patience_ms +
-	       quorum_takes_ms(op->pack.len + op->text.len);
+	       quorum_takes_ms(op->pack.len + op->text.len) +
+	       quorum_grace_ms(q);
 }
 
 static void expire(struct quorum *q, enum op_state state)
@@ -515,8 +325,7 @@ static void expire(struct quorum *q, enum op_state state)
 
 	for (op = TAILQ_FIRST(&q->requests.ops[state]); op != NULL;
 	     op = after) {
-		bool writes =
-			state == OP_STORES && op->flags & QUORUM_FIRST_HAND;
+		bool writes = op->flags & QUORUM_FIRST_HAND;
 
 		after = TAILQ_NEXT(op, next);
 		if (q->now < op->began_ms + patience(q, op, writes))
@@ -616,17 +425,29 @@ static void mind_damage(struct quorum *q)
 		q->health.whole_ms = q->now;
 }
 
-/* Nobody could be heard meanwhile, and nothing could get on. */
-static void forgive_stall(struct quorum *q, uint64_t stall_ms)
+static void forgive(struct op_list *ops, uint64_t now, uint64_t stall_ms)
 {
 	struct quorum_op *op;
 
-	for (unsigned i = 0; i < q->group.members.n; i++)
-		if (q->links.peers[i].up)
-			q->links.peers[i].heard_ms += stall_ms;
+	TAILQ_FOREACH (op, ops, next)
+		op->began_ms = MIN(op->began_ms + stall_ms, now);
+}
+
+/* Nobody could be heard meanwhile, and nothing could get on. */
+static void forgive_stall(struct quorum *q, uint64_t stall_ms)
+{
+	struct round *r;
+
+	for (unsigned i = 0; i < q->group.members.n; i++) {
+		struct peer *peer = &q->links.peers[i];
+
+		if (peer->up)
+			peer->heard_ms = MIN(peer->heard_ms + stall_ms, q->now);
+	}
 	for (unsigned state = 0; state < OP_STATES; state++)
-		TAILQ_FOREACH (op, &q->requests.ops[state], next)
-			op->began_ms += stall_ms;
+		forgive(&q->requests.ops[state], q->now, stall_ms);
+	TAILQ_FOREACH (r, &q->requests.rounds, next)
+		forgive(&r->ops, q->now, stall_ms);
 }
 
 static void tick(struct replica *r, uint64_t now_ms)
@@ -634,9 +455,14 @@ static void tick(struct replica *r, uint64_t now_ms)
 	struct quorum *q = (struct quorum *)r;
 
 	replica_tick(primary_replica(q->group.primary), now_ms);
+	q->now = now_ms;
+	if (quorum_is_busy(q))
+		return;
 	if (now_ms > q->ticked_ms + STALL_MS)
 		forgive_stall(q, now_ms - q->ticked_ms);
-	q->now = q->ticked_ms = now_ms;
+	q->ticked_ms = now_ms;
+	if (quorum_grace_ms(q) == 0)
+		q->job.fresh = 0;
 	quorum_tick_links(q);
 	remember_peers(q);
 	mind_damage(q);
@@ -658,7 +484,8 @@ static uint64_t deadline(const struct replica *r)
 
 	for (unsigned state = 0; state < OP_STATES; state++)
 		busy = busy || !TAILQ_EMPTY(&q->requests.ops[state]);
-	if (!TAILQ_EMPTY(&q->requests.ops[OP_NEXT_PAGE]))
+	if (!TAILQ_EMPTY(&q->requests.ops[OP_NEXT_PAGE]) || quorum_is_busy(q) ||
+	    q->job.has_ended || q->inbox.backlog.bytes != 0)
 		return q->now;
 	if (quorum_expiry_deadline(q) < at)
 		at = quorum_expiry_deadline(q);
@@ -669,18 +496,30 @@ static uint64_t deadline(const struct replica *r)
 	return quorum_sweep_deadline(q) < at ? quorum_sweep_deadline(q) : at;
 }
 
+void quorum_end_wait(struct quorum *q)
+{
+	forgive_stall(q, q->now - q->ticked_ms);
+	q->ticked_ms = q->now;
+	q->replica.coord.exec.due = true;
+	q->events.progress(q->events.arg);
+}
+
 static void turn(struct coord *c)
 {
 	struct quorum *q = (struct quorum *)c;
 
 	quorum_group_turn(q);
-	quorum_check_searches(q);
-	fail_hopeless(q);
-	quorum_sweep_turn(q);
-	quorum_expiry_turn(q);
-	quorum_turn_pages(q);
-	quorum_begin_round(q);
-	quorum_give_tags(q);
+	if (!quorum_is_busy(q)) {
+		quorum_inbox_turn(q);
+		quorum_check_searches(q);
+		fail_hopeless(q);
+		quorum_sweep_turn(q);
+		quorum_expiry_turn(q);
+		quorum_turn_pages(q);
+		quorum_begin_round(q);
+		quorum_give_tags(q);
+	}
+	quorum_job_turn(q);
 	quorum_send_all(q);
 }
 
@@ -694,6 +533,9 @@ static void flushed(struct coord *c, int failed)
 			   "this node's store is read-only: the node will not "
 			   "participate in the cluster until it is restarted");
 	}
+	/* It may have relied on items that are rolled back. */
+	if (failed != 0 || store_appended(q->store) < q->job.appended)
+		quorum_job_cancel(q);
 	c->revealed = store_durable(q->store);
 	quorum_count_durable(&q->disk, q->store);
 	quorum_settle_stored(q);
@@ -701,8 +543,10 @@ static void flushed(struct coord *c, int failed)
 	quorum_tags_stored(&q->tags, q->store);
 	quorum_sweep_flushed(q);
 	quorum_stored_here(q);
-	quorum_check_searches(q);
-	quorum_give_tags(q);
+	if (!quorum_is_busy(q)) {
+		quorum_check_searches(q);
+		quorum_give_tags(q);
+	}
 	quorum_send_all(q);
 }
 
@@ -730,8 +574,9 @@ static void link_lost(struct replica *r, uint64_t now_ms, uint64_t id)
 		quorum_sweep_link_lost(q, i);
 	}
 	replica_link_lost(inner(r), now_ms, id);
-	/* What was asked of it is asked of others. */
-	quorum_restart_rounds(q);
+	/* What was asked of it is asked of others; after a job, on timeout. */
+	if (!quorum_is_busy(q))
+		quorum_restart_rounds(q);
 }
 
 static void set_store(struct replica *r, struct store *store)
@@ -791,17 +636,22 @@ static void end_all(struct quorum *q)
 {
 	struct quorum_op *op;
 
+	quorum_job_cancel(q);
 	quorum_restart_rounds(q);
 	for (unsigned state = 0; state < OP_STATES; state++)
 		while ((op = TAILQ_FIRST(&q->requests.ops[state])) != NULL)
 			quorum_fail(q, op,
-				    state == OP_STORES ? KV_EUNKNOWN
-						       : KV_EUNAVAILABLE,
+				    state == OP_STORES ||
+						    op->flags &
+							    QUORUM_FIRST_HAND
+					    ? KV_EUNKNOWN
+					    : KV_EUNAVAILABLE,
 				    "the server is stopping");
 }
 
 static void release(struct quorum *q)
 {
+	quorum_inbox_clear(&q->inbox);
 	quorum_forget_peers(&q->links);
 	quorum_drop_tails(&q->requests);
 	quorum_group_close(&q->group);
@@ -896,7 +746,8 @@ int quorum_new(struct quorum **out, struct store *store,
 	if (q->options.patience_ms == 0)
 		q->options.patience_ms = PATIENCE_MS;
 	q->limits = (struct quorum_limits){
-		QUORUM_PAGE_BYTES, QUORUM_DELETE_KEYS, QUORUM_EXPIRY_KEYS};
+		QUORUM_PAGE_BYTES, .parcel_bytes = QUORUM_PARCEL_BYTES,
+		QUORUM_DELETE_KEYS, QUORUM_EXPIRY_KEYS};
 	q->events = *events;
 	q->store = store;
 	q->disk.written = q->disk.half = q->disk.on_disk =
@@ -909,7 +760,7 @@ int quorum_new(struct quorum **out, struct store *store,
 		TAILQ_INIT(&q->requests.ops[state]);
 	TAILQ_INIT(&q->requests.rounds);
 	TAILQ_INIT(&q->links.held);
-	TAILQ_INIT(&q->links.deferred);
+	quorum_inbox_init(&q->inbox);
 	TAILQ_INIT(&q->requests.tails);
 	TAILQ_INIT(&q->lock_replies.list);
 	r = q->options.node != NULL ? quorum_group_open(q)

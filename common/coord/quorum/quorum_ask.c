@@ -19,6 +19,7 @@
 #include "coord/quorum/quorum_impl.h"
 
 #include "base/bytes.h"
+#include "txn/coroutine.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -77,56 +78,60 @@ static void free_round(struct quorum_requests *requests, struct round *r)
 
 /* ---- answers to others ---- */
 
-static bool answer_one(struct quorum *q, struct slice *questions,
-		       struct packed *packed, struct buf *out, uint64_t *seq)
+static int answer_one(struct quorum *q, struct slice *questions,
+		      struct packed *packed, struct buf *out, uint64_t *seq)
 {
 	struct register_item item;
 	struct slice key;
 	uint64_t asked;
 	size_t at;
+	int r;
 
 	if (!quorum_take_u64(questions, &asked) ||
 	    !quorum_take_text(questions, &key))
-		return false;
+		return KV_EDATA;
 	if (quorum_look(q, key, &item) != 0) {
 		quorum_put_u8(out, QUORUM_DAMAGED);
-		return true;
+		return 0;
 	}
 	if (item.seq > *seq)
 		*seq = item.seq;
 	if (item.tag == asked) {
 		quorum_put_u8(out, QUORUM_SAME);
-		return true;
+		return 0;
 	}
 	quorum_put_u8(out, item.tag < asked ? QUORUM_OLDER : QUORUM_NEWER);
 	quorum_put_u64(out, item.tag);
 	if (item.tag < asked)
-		return true;
+		return 0;
 	quorum_put_u32(out, 0);
 	at = out->len;
-	if (quorum_pack(q, key, packed, out, seq) != 0)
-		return false;
-	if (!buf_failed(out))
+	r = quorum_pack(q, key, packed, out, seq);
+	if (r == 0)
 		put_le32(out->data + at - 4, (uint32_t)(out->len - at));
-	return true;
+	return r;
 }
 
-void quorum_asked(struct quorum *q, unsigned from, uint64_t id,
+bool quorum_asked(struct quorum *q, unsigned from, uint64_t id,
 		  struct slice questions)
 {
 	struct packed packed = {0};
 	struct buf out = {0};
 	uint64_t seq = 0;
 	size_t begun = quorum_begin_message(&out, QUORUM_ANSWER, id);
-	bool ok = true;
+	int r = 0;
 
-	while (questions.len != 0 && ok)
-		ok = answer_one(q, &questions, &packed, &out, &seq);
+	while (questions.len != 0 && r == 0) {
+		r = answer_one(q, &questions, &packed, &out, &seq);
+		if (r == 0)
+			r = coroutine_spend(1);
+	}
 	quorum_end_message(&out, begun);
-	if (ok) /* else it asks another node */
-		buf_append_slice(quorum_to(q, from, seq), buf_slice(&out));
+	if (r == 0) /* else it asks another node */
+		quorum_post(quorum_to(q, from, seq), &out);
 	packed_release(&packed);
 	buf_release(&out);
+	return r != KV_ETOOBIG;
 }
 
 /* ---- answers from others ---- */
@@ -265,6 +270,7 @@ static enum verdict judge(struct quorum *q, const struct round *r,
 	unsigned past;
 
 	look(q, op, rd, &item);
+	rd->is_live = !item.deleted;
 	rd->is_bare = quorum_is_majority(&q->group, rd->agreed);
 	assert((rd->agreed & ~rd->answered) == 0);
 	rd->is_lost = !quorum_is_majority(&q->group, ~rd->damaged);
@@ -318,9 +324,7 @@ static int put_some_values(struct quorum *q, struct quorum_op *op,
 	return r;
 }
 
-/* All values into op.pack, to be read from; first those that are to be stored.
- */
-static int put_values(struct quorum *q, struct quorum_op *op)
+int quorum_put_values(struct quorum *q, struct quorum_op *op)
 {
 	int r;
 
@@ -339,16 +343,23 @@ static int put_values(struct quorum *q, struct quorum_op *op)
 /* For a majority to store. */
 static void write_back(struct quorum *q, struct quorum_op *op)
 {
-	int r = put_values(q, op);
+	int r = quorum_put_values(q, op);
 
-	if (r != 0) {
-		quorum_fail(q, op, r, "%s", err_text());
-		return;
-	}
 	/* What only this node has, and not on its disk yet, may come too late
 	 * for the others. But that a key has ended is true at any time. */
 	op->flags = 0;
-	quorum_begin_store(op, q);
+	op->sent_ms = q->now;
+	op->is_outdated = r == KV_ETOOBIG;
+	if (r != 0)
+		op->store_len = 0;
+	if (r == 0)
+		quorum_begin_store(op, q);
+	else if (op->is_outdated)
+		quorum_move(q, op, OP_IS_LARGE);
+	else if (r == KV_EUNAVAILABLE)
+		quorum_move(q, op, OP_BACKS_OFF);
+	else
+		quorum_fail(q, op, r, "%s", err_text());
 }
 
 static void decide(struct quorum *q, const struct round *r,
@@ -372,7 +383,7 @@ static void decide(struct quorum *q, const struct round *r,
 		write_back(q, op);
 	} else if (op->writes) {
 		quorum_move(q, op, OP_IS_READY);
-	} else if (op->kept.len != 0 && put_values(q, op) != 0) {
+	} else if (op->kept.len != 0 && quorum_put_values(q, op) != 0) {
 		quorum_fail(q, op, KV_ENOMEM, "%s", err_text());
 	} else {
 		quorum_resume(q, op);
@@ -408,6 +419,23 @@ static bool is_enough(const struct quorum *q, const struct round *r)
 	return quorum_is_majority(&q->group, from);
 }
 
+/* A large batch takes longer than its round, and would never arrive if late
+ * answers were ignored. */
+static void take_late(struct quorum *q, struct slice answers)
+{
+	struct slice pack;
+	uint64_t tag, seq = 0;
+	unsigned what;
+
+	while (quorum_take_u8(&answers, &what))
+		if ((what == QUORUM_OLDER || what == QUORUM_NEWER) &&
+		    (!quorum_take_u64(&answers, &tag) ||
+		     (what == QUORUM_NEWER &&
+		      (!quorum_take_text(&answers, &pack) ||
+		       quorum_take(q, pack, 0, &seq) != 0))))
+			return;
+}
+
 void quorum_answered(struct quorum *q, unsigned from, uint64_t id,
 		     const struct quorum_head *head, struct slice answers)
 {
@@ -418,19 +446,22 @@ void quorum_answered(struct quorum *q, unsigned from, uint64_t id,
 	TAILQ_FOREACH (r, &q->requests.rounds, next)
 		if (r->id == id)
 			break;
+	if (r == NULL && quorum_is_busy(q))
+		take_late(q, answers);
 	if (r == NULL || r->from >> from & 1)
 		return;
 	TAILQ_FOREACH (op, &r->ops, next)
 		for (size_t i = 0; i < op->nreadings; i++)
 			if (!take_answer(q, from, op, &op->readings[i],
-					 &answers, &full))
+					 &answers, &full) ||
+			    coroutine_spend(1) != 0)
 				return; /* asked anew in time */
 	q->links.peers[from].silent_ms = 0;
 	r->from |= 1u << from;
 	r->clocks[from] = head->wall_ms;
 	if (head->highest > r->seen)
 		r->seen = head->highest;
-	if (is_enough(q, r))
+	if (is_enough(q, r) && !quorum_is_busy(q)) /* else the next tick */
 		end_round(q, r);
 }
 
@@ -529,15 +560,19 @@ static void restart_if_overdue(struct quorum *q, struct round *r)
 void quorum_tick_rounds(struct quorum *q)
 {
 	struct round *r, *after;
+	struct quorum_op *op;
 
+	while ((op = TAILQ_FIRST(&q->requests.ops[OP_BACKS_OFF])) != NULL &&
+	       q->now >= op->sent_ms + QUORUM_ASK_MS)
+		quorum_move(q, op, OP_IS_NEW);
 	for (r = TAILQ_FIRST(&q->requests.rounds); r != NULL; r = after) {
 		after = TAILQ_NEXT(r, next);
-		if (q->now < r->sent_ms + QUORUM_ASK_MS)
-			continue;
 		if (is_enough(q, r)) {
 			end_round(q, r);
 			continue;
 		}
+		if (q->now < r->sent_ms + QUORUM_ASK_MS)
+			continue;
 		note_silent(q, r);
 		if ((r->asked | 1u << q->group.self) == q->group.voters) {
 			restart_if_overdue(q, r);

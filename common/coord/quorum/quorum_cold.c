@@ -5,29 +5,14 @@
  * Before an operation, a message or a range of anti-entropy reads items, those
  * that are on disk only are given to the fetcher (exec/fetch.h). The work
  * waits until they have been read, once; what was evicted again meanwhile
- * blocks. Setting a message aside is safe, because messages may be late or lost
- * anyway.
+ * blocks.
  */
 #include "coord/quorum/quorum_impl.h"
 
 #include "exec/fetch.h"
 
-#include <stdlib.h>
-
-/* Of messages that are set aside. Beyond it they block. */
-#define DEFERRED_MAX ((size_t)16 << 20)
 /* Keys that are checked for one operation or message. */
 #define KEYS_MAX 16384u
-
-struct deferred {
-	TAILQ_ENTRY(deferred) next;
-	struct progress progress;
-	unsigned from;
-	enum quorum_message kind;
-	uint64_t id;
-	size_t len;
-	char payload[];
-};
 
 static void use_fetcher(struct quorum *q, struct progress *p)
 {
@@ -111,86 +96,27 @@ static void resume_ops(struct quorum *q)
 
 /* ---- messages ---- */
 
-static bool is_cold(struct quorum *q, enum quorum_message kind,
-		    struct slice payload, struct progress *p)
+bool quorum_message_is_cold(struct quorum *q, const struct inbound *m,
+			    struct progress *p)
 {
+	struct slice payload = m->payload;
 	struct quorum_span span;
 	uint64_t previous;
 	unsigned flags;
 
-	if (kind == QUORUM_PAGE)
+	if (m->kind == QUORUM_PAGE)
 		return quorum_page_span(q, payload, &span) &&
 		       quorum_fetch_range(q, &span, p);
-	if (kind == QUORUM_COMPARE)
+	if (m->kind == QUORUM_COMPARE)
 		return quorum_compare_span(payload, &span) &&
 		       quorum_fetch_range(q, &span, p);
 	use_fetcher(q, p);
-	if (kind == QUORUM_ASK)
+	if (m->kind == QUORUM_ASK)
 		check_questions(q, payload, p);
-	else if (kind == QUORUM_STORE &&
+	else if (m->kind == QUORUM_STORE &&
 		 quorum_take_store(&payload, &flags, &previous))
 		check_pack(q, payload, p);
 	return start(q, p);
-}
-
-bool quorum_defer(struct quorum *q, unsigned from, enum quorum_message kind,
-		  uint64_t id, struct slice payload)
-{
-	size_t size = sizeof(struct deferred) + payload.len;
-	struct progress p = {0};
-	struct deferred *d;
-
-	if (q->links.deferred_bytes + size > DEFERRED_MAX ||
-	    !is_cold(q, kind, payload, &p))
-		return false;
-	d = malloc(size);
-	if (d == NULL) {
-		progress_release(&p);
-		return false;
-	}
-	*d = (struct deferred){.progress = p,
-			       .from = from,
-			       .kind = kind,
-			       .id = id,
-			       .len = payload.len};
-	memcpy(d->payload, payload.data, payload.len);
-	TAILQ_INSERT_TAIL(&q->links.deferred, d, next);
-	q->links.deferred_bytes += size;
-	return true;
-}
-
-static void drop(struct links *links, struct deferred *d)
-{
-	TAILQ_REMOVE(&links->deferred, d, next);
-	links->deferred_bytes -= sizeof(*d) + d->len;
-	progress_release(&d->progress);
-	free(d);
-}
-
-void quorum_drop_deferred(struct links *links)
-{
-	struct deferred *d, *after;
-
-	for (d = TAILQ_FIRST(&links->deferred); d != NULL; d = after) {
-		after = TAILQ_NEXT(d, next);
-		drop(links, d);
-	}
-}
-
-static void resume_messages(struct quorum *q)
-{
-	struct deferred *d, *after;
-
-	for (d = TAILQ_FIRST(&q->links.deferred); d != NULL; d = after) {
-		after = TAILQ_NEXT(d, next);
-		if (!progress_is_ready(&d->progress))
-			continue;
-		if (q->store != NULL && !q->health.failed &&
-		    !primary_is_lost(q->group.primary))
-			quorum_take_request(q, d->from, d->kind, d->id,
-					    slice_of(d->payload, d->len));
-		drop(&q->links, d);
-	}
 }
 
 void quorum_resume_cold(struct coord *c)
@@ -198,6 +124,7 @@ void quorum_resume_cold(struct coord *c)
 	struct quorum *q = (struct quorum *)c;
 
 	resume_ops(q);
-	resume_messages(q);
-	quorum_resume_searches(q);
+	quorum_inbox_resume(q);
+	if (!quorum_is_busy(q))
+		quorum_resume_searches(q);
 }

@@ -1,7 +1,10 @@
 /*
  * quorum_impl.h - what the files of the masterless coordinator share.
  *
- *	quorum.c	 life and turns; who takes part; frames to and from them
+ *	quorum.c	 life and turns; who takes part
+ *	quorum_outbox.c	 messages for other members
+ *	quorum_inbox.c	 received messages, and those that have to wait
+ *	quorum_job.c	 large batches, a step per event-loop iteration
  *	quorum_group.c	 the Raft group that keeps the members and the locks
  *	quorum_locks.c	 lock requests, and replies that wait for that group
  *	quorum_local.c	 what this node has of a key; tags
@@ -42,17 +45,21 @@
  * what is to be stored is sent again. */
 #define QUORUM_ASK_MS 30u
 #define QUORUM_STORE_MS 200u
+#define QUORUM_PING_MS 250u
+/* While members are busy (QUORUM_BUSY), timeouts are so much longer. */
+#define QUORUM_BUSY_MS 15000u
 /* A large write may take so much longer. */
 static inline uint64_t quorum_takes_ms(size_t bytes)
 {
 	return bytes / 4096;
 }
 
-/* An atomic range delete is one batch, which each node applies in one
- * event-loop iteration, and whose list of keys is stored as one value. */
+/* An atomic range delete is one batch, whose list of keys is stored as one
+ * value. */
 #define QUORUM_DELETE_KEYS 2000000u
 #define QUORUM_DELETE_BYTES ((size_t)KV_VALUE_MAX)
 #define QUORUM_PAGE_BYTES ((size_t)256 << 10)
+#define QUORUM_PARCEL_BYTES ((size_t)8 << 20)
 #define QUORUM_EXPIRY_KEYS 1024u
 
 #define QUORUM_COUNTER_SHIFT 11u
@@ -75,6 +82,7 @@ struct reading {
 	bool is_lost;		/* the others are no majority */
 	bool in_doubt;		/* a majority has yet to store the newest */
 	bool is_bare;		/* a majority has the rest of its batch */
+	bool is_live;		/* the newest is no deletion */
 	size_t value_at;	/* in op.pack, once that holds all readings */
 	/* What another one sent and this node has no room for: a pack in
 	 * op.kept. 0: nothing. */
@@ -86,6 +94,8 @@ enum op_state {
 	OP_IS_NEW,    /* for the next round of questions */
 	OP_ASKS,      /* in a round */
 	OP_IS_READY,  /* to be given a tag, when one can be given out */
+	OP_IS_LARGE,  /* op.pack is for a job: see quorum_begin_large() */
+	OP_BACKS_OFF, /* it asks again later: see batch_job.fresh */
 	OP_STORES,    /* a majority is to have op.pack */
 	OP_PAGES,     /* see quorum_pages.c */
 	OP_NEXT_PAGE, /* for quorum_turn_pages() */
@@ -107,15 +117,17 @@ struct quorum_op {
 	struct buf text;
 	struct reading *readings;
 	size_t nreadings;
+	size_t keys_read; /* in windows so far; 0: it reads all at once */
 	struct buf kept;
 	struct progress cold; /* in OP_FETCHES */
 	bool is_fetched; /* its keys, or its next page, were checked for that */
 	unsigned restarts; /* rounds that were not answered in time */
 	bool ask_all;	   /* a majority could not tell */
-	bool is_read; /* op.pack has all values: a majority has them, too */
+	bool is_read;	  /* op.pack has all values: a majority has them, too */
+	bool is_outdated; /* they were packed later than they were judged */
 	struct pages *pages;
 	struct progress progress; /* of a search */
-	bool is_long;		  /* it reads its pages as a coroutine: */
+	bool is_long;		  /* it runs as a coroutine: */
 	struct quorum_long *long_read;
 	bool yields;	  /* it runs again without a new page */
 	uint64_t listed;  /* live keys in all pages so far */
@@ -129,7 +141,8 @@ struct quorum_op {
 	struct buf encoded;
 	/* What is to be stored */
 	struct buf pack;
-	size_t store_len; /* of it; the rest is only read */
+	struct buf copy;  /* of its first part, to be sent; made by a job */
+	size_t store_len; /* of it; the rest is only read. 0: not known yet */
 	size_t items;	  /* in that part */
 	unsigned flags;
 	uint64_t own_seq; /* it is on this disk when this is durable; 0: not */
@@ -180,6 +193,7 @@ struct peer {
 	uint64_t durable;    /* the most that it said it has on disk */
 	uint64_t swept;	     /* this node has its writes up to this tag */
 	uint64_t missed, deleted, purged; /* see struct quorum_head */
+	uint64_t busy_until, busy_tag;	  /* see quorum_note_busy() */
 	struct buf out;			  /* messages for it, */
 	struct buf later;   /* and those that wait for the disk, */
 	uint64_t later_seq; /* up to here */
@@ -215,13 +229,49 @@ struct links {
 	struct peer peers[MEMBERS_MAX];
 	struct buf broadcast; /* messages for all */
 	struct held_list held;
-	TAILQ_HEAD(, deferred) deferred; /* received; see quorum_cold.c */
-	size_t deferred_bytes;
-	bool heard_out;	   /* see quorum_hear_out() */
-	uint64_t ping_ms;  /* when all are sent a sign of life */
+	struct request_owner *parcel; /* the last large message; or NULL */
+	bool heard_out;		      /* see quorum_hear_out() */
+	uint64_t ping_ms;	      /* when all are sent a sign of life */
 	uint64_t busy_ms;  /* with a large write, all may be until then */
 	uint64_t told_ms;  /* when peers' `durable` was last written down, */
 	uint64_t told_sum; /* and their sum then */
+};
+
+/* A message from another member. */
+struct inbound {
+	unsigned from;
+	enum quorum_message kind;
+	uint64_t id;
+	struct quorum_head head; /* of its frame */
+	struct slice payload;
+	struct request_owner *owner; /* of the payload; or NULL */
+};
+
+struct deferred_list {
+	TAILQ_HEAD(, deferred) all;
+	size_t bytes;
+};
+
+/* Messages that wait. */
+struct inbox_queues {
+	struct deferred_list cold;    /* for the disk */
+	struct deferred_list backlog; /* for a job, in order */
+};
+
+/* See quorum_job.c. */
+struct batch_job {
+	int (*work)(struct quorum *q, void *arg); /* NULL: there is none */
+	void (*done)(struct quorum *q, void *arg, int result);
+	void *arg;
+	struct coroutine *coroutine;
+	int result;
+	uint64_t appended; /* by the store, after its last step */
+	uint64_t batch;	   /* the large one that it takes or packs; or 0 */
+	/* That of the last job, until no member is busy. It is on its way to
+	 * whoever lacks it, and is not packed again. */
+	uint64_t fresh;
+	bool has_ended; /* so another turn is due */
+	bool was_own;	/* the last one was for an operation of this node */
 };
 
 /* The logical clock. Changed only by quorum_local.c. */
@@ -291,6 +341,7 @@ struct lock_replies {
 /* Tests and simulations lower these. */
 struct quorum_limits {
 	size_t page_bytes;
+	size_t parcel_bytes; /* a longer message is sent without a copy */
 	uint64_t delete_keys;
 	size_t expiry_keys; /* of one operation, if nothing is written */
 };
@@ -305,6 +356,8 @@ struct quorum {
 	struct quorum_group group;
 	struct lock_replies lock_replies;
 	struct links links;
+	struct inbox_queues inbox;
+	struct batch_job job;
 	struct tag_clock tags;
 	struct watermarks marks;
 	struct durability disk;
@@ -361,18 +414,17 @@ unsigned quorum_reached(const struct quorum *q);
 void quorum_be_patient(struct quorum *q, size_t bytes);
 /* It is known that they are too few. */
 bool quorum_is_hopeless(const struct quorum *q);
-/* Where a message for that member goes: at once, or when what is written so far
- * is on disk up to `seq`. */
-struct buf *quorum_to(struct quorum *q, unsigned member, uint64_t seq);
+/* A member is busy with a large batch; `tag` is that of QUORUM_BUSY. */
+void quorum_note_busy(struct quorum *q, unsigned member, uint64_t tag);
+/* What timeouts are extended by for that reason; mostly 0. */
+uint64_t quorum_grace_ms(const struct quorum *q);
+/* A large write up to that tag may not have reached a majority yet. */
+bool quorum_is_writing(const struct quorum *q, uint64_t tag);
 
-/* Sends a QUORUM_STORE to all at once, which saves a copy of the pack. */
-void quorum_send_large(struct quorum *q, struct slice head, struct slice pack);
-
-void quorum_receive(struct quorum *q, const struct frame *f);
-/* Handles a message that reads or writes items. */
-void quorum_take_request(struct quorum *q, unsigned from,
-			 enum quorum_message kind, uint64_t id,
-			 struct slice payload);
+void quorum_receive(struct quorum *q, const struct frame *f,
+		    struct request_owner *owner);
+/* A job has ended: what waited for it goes on, with later timeouts. */
+void quorum_end_wait(struct quorum *q);
 
 /* It is one of those that decide. */
 static inline bool quorum_is_voter(const struct quorum_group *g)
@@ -392,6 +444,58 @@ static inline bool quorum_leads(const struct quorum *q)
 	return primary_leads(q->group.primary) && quorum_counts(q) &&
 	       !q->health.failed;
 }
+
+/* ---- quorum_outbox.c ---- */
+
+/* Where a message for that member goes: at once, or when what is written so far
+ * is on disk up to `seq`. */
+struct buf *quorum_to(struct quorum *q, unsigned member, uint64_t seq);
+/* Adds a message to that buffer and releases it. A large one is moved, and may
+ * overtake the others. */
+void quorum_post(struct buf *to, struct buf *message);
+/* Sends a frame with `head`, of at most QUORUM_STORE_HEAD_MAX bytes, and
+ * `body`. If that is large and in `memory`, it takes the buffer over. */
+void quorum_send_now(struct quorum *q, unsigned members, struct slice head,
+		     struct slice body, struct buf *memory);
+/* All that waits for the end of a turn. */
+void quorum_send_all(struct quorum *q);
+/* The disk has got further; or what was not on it yet was taken back. */
+void quorum_release_held(struct quorum *q);
+/* All that waits to be sent, and what is known of the others. */
+void quorum_forget_peers(struct links *links);
+
+/* ---- quorum_inbox.c ---- */
+
+void quorum_inbox_init(struct inbox_queues *inbox);
+void quorum_inbox_clear(struct inbox_queues *inbox);
+/* Handles the message now, or keeps it for later. */
+void quorum_inbox_add(struct quorum *q, const struct inbound *m);
+/* Goes on with the messages whose items have been fetched. */
+void quorum_inbox_resume(struct quorum *q);
+/* Handles part of the backlog, up to a message that needs a job. */
+void quorum_inbox_turn(struct quorum *q);
+/* Starts that job. False: there is no such message. */
+bool quorum_inbox_begin_job(struct quorum *q);
+
+/* ---- quorum_job.c ---- */
+
+/* A job has the store to itself: only its own code may use it. */
+static inline bool quorum_is_busy(const struct quorum *q)
+{
+	return q->job.work != NULL;
+}
+
+/* Whether so many bytes of keys, or this pack, are work for a job. */
+bool quorum_keys_are_many(const struct quorum *q, size_t bytes);
+bool quorum_pack_is_large(const struct quorum *q, struct slice pack);
+/* `work` runs as a coroutine, and must not reply to clients or send frames.
+ * `done` gets its result on the event loop, and may start another job. */
+void quorum_job_start(struct quorum *q, int (*work)(struct quorum *, void *),
+		      void (*done)(struct quorum *, void *, int), void *arg);
+/* Starts a job if none runs and one is due; then does a step of it. */
+void quorum_job_turn(struct quorum *q);
+/* Ends it now: coroutine_spend() fails, but a record is not left half done. */
+void quorum_job_cancel(struct quorum *q);
 
 /* ---- quorum_group.c ---- */
 
@@ -429,11 +533,13 @@ struct packed {
 	size_t n, cap;
 	struct hash_index index; /* may name places that were given up */
 	uint64_t damaged; /* the last that could not be read: not tried again */
+	size_t key_bytes; /* of their lists */
 };
 void packed_release(struct packed *packed);
 /* Appends the key's item to `out`, if there is any, and all that must not be
  * seen apart from it and is not in the same message. Nobody may be told of it
- * before *seq is durable, which is raised. KV_EDAMAGED, KV_ENOMEM. */
+ * before *seq is durable, which is raised. KV_EDAMAGED, KV_ENOMEM; KV_ETOOBIG:
+ * that takes a job; KV_EUNAVAILABLE: see batch_job.fresh. */
 MUST_CHECK int quorum_pack(struct quorum *q, struct slice key,
 			   struct packed *packed, struct buf *out,
 			   uint64_t *seq);
@@ -478,8 +584,12 @@ struct slice quorum_batch_key(uint64_t tag, char room[QUORUM_BATCH_KEY_LEN]);
 
 /* Puts the questions of all new operations. */
 void quorum_begin_round(struct quorum *q);
-void quorum_asked(struct quorum *q, unsigned from, uint64_t id,
+/* False: nothing was done, because the answer takes a job. */
+bool quorum_asked(struct quorum *q, unsigned from, uint64_t id,
 		  struct slice payload);
+/* Puts the values of all readings into op.pack; first, up to op.store_len,
+ * those that a majority has yet to store. Errors as of quorum_pack(). */
+MUST_CHECK int quorum_put_values(struct quorum *q, struct quorum_op *op);
 void quorum_answered(struct quorum *q, unsigned from, uint64_t id,
 		     const struct quorum_head *head, struct slice payload);
 void quorum_tick_rounds(struct quorum *q);
@@ -491,6 +601,10 @@ void quorum_restart_rounds(struct quorum *q);
 void quorum_give_tags(struct quorum *q);
 /* Has a majority store op.pack; quorum_resume() or the reply follows. */
 void quorum_begin_store(struct quorum_op *op, struct quorum *q);
+/* Starts the job of the first OP_IS_LARGE. False: none can start now. */
+bool quorum_begin_large(struct quorum *q);
+/* The lowest tag of this node's unfinished large writes; or 0. */
+uint64_t quorum_large_write(const struct quorum *q);
 void quorum_store_asked(struct quorum *q, unsigned from, uint64_t id,
 			struct slice payload);
 void quorum_stored(struct quorum *q, unsigned from, uint64_t id,
@@ -564,10 +678,8 @@ struct quorum_span {
 bool quorum_fetch_range(struct quorum *q, const struct quorum_span *span,
 			struct progress *p);
 bool quorum_op_is_cold(struct quorum *q, struct quorum_op *op);
-/* The message is then handled later, by quorum_take_request(). */
-bool quorum_defer(struct quorum *q, unsigned from, enum quorum_message kind,
-		  uint64_t id, struct slice payload);
-void quorum_drop_deferred(struct links *links);
+bool quorum_message_is_cold(struct quorum *q, const struct inbound *m,
+			    struct progress *p);
 /* For coord_ops.resume. */
 void quorum_resume_cold(struct coord *c);
 

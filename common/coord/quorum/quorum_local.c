@@ -16,6 +16,7 @@
 #include "base/bytes.h"
 #include "store/log/store_log.h"
 #include "store/memory.h"
+#include "txn/coroutine.h"
 #include "txn/key_map.h"
 
 #include <assert.h>
@@ -350,6 +351,14 @@ static int find_batch(struct packing *p, uint64_t tag)
 	r = store_register_get(p->q->store, quorum_batch_key(tag, room), &list);
 	if (r != 0)
 		return r == KV_ENOTFOUND ? 0 : r;
+	packed->key_bytes += list.value.len;
+	if (tag == p->q->job.fresh)
+		return KV_EUNAVAILABLE;
+	if (!quorum_is_busy(p->q) &&
+	    quorum_keys_are_many(p->q, packed->key_bytes))
+		return KV_ETOOBIG;
+	if (quorum_keys_are_many(p->q, list.value.len))
+		p->q->job.batch = tag;
 	return add_batch(packed, tag);
 }
 
@@ -358,6 +367,7 @@ static int pack_members(struct packing *p, uint64_t tag)
 {
 	char room[QUORUM_BATCH_KEY_LEN];
 	struct register_item list;
+	struct buf copy = {0}; /* the store's moves between steps */
 	struct slice keys, key;
 	uint64_t next;
 	int r = store_register_get(p->q->store, quorum_batch_key(tag, room),
@@ -366,12 +376,20 @@ static int pack_members(struct packing *p, uint64_t tag)
 	if (r != 0)
 		return r;
 	quorum_put_batch(p->out, tag, list.value);
-	keys = list.value;
+	buf_append_slice(&copy, list.value);
+	p->out->failed |= copy.failed;
+	keys = buf_slice(&copy);
 	while (r == 0 && quorum_take_text(&keys, &key)) {
+		size_t before = p->out->len;
+
 		r = pack_key(p, key, &next);
 		if (r == 0)
 			r = find_batch(p, next);
+		if (r == 0)
+			r = coroutine_spend(1 + (p->out->len - before) /
+							COROUTINE_UNIT_BYTES);
 	}
+	buf_release(&copy);
 	return r;
 }
 
@@ -489,6 +507,19 @@ static uint64_t rank_damaged(struct quorum *q, const struct change *c,
 	return tag;
 }
 
+static int take_list(struct taking *t, const struct change *c)
+{
+	uint64_t be;
+
+	if (c->key.len != QUORUM_BATCH_KEY_LEN ||
+	    !slice_has_prefix(c->key, slice_str(QUORUM_BATCH_PREFIX)))
+		return KV_EDATA;
+	memcpy(&be, c->key.data + c->key.len - 8, 8);
+	if (quorum_is_busy(t->q) && quorum_keys_are_many(t->q, c->value.len))
+		t->q->job.batch = be64toh(be);
+	return add_change(t, c);
+}
+
 static int take_one(struct taking *t, const struct change *c)
 {
 	struct quorum *q = t->q;
@@ -496,9 +527,7 @@ static int take_one(struct taking *t, const struct change *c)
 	int r;
 
 	if (key_is_system(c->key))
-		return slice_has_prefix(c->key, slice_str(QUORUM_BATCH_PREFIX))
-			       ? add_change(t, c)
-			       : KV_EDATA;
+		return take_list(t, c);
 	quorum_note_tag(&q->tags, c->tag);
 	r = quorum_look(q, c->key, &have);
 	if (r == 0 && have.seq > *t->seq)
@@ -542,8 +571,11 @@ int quorum_take(struct quorum *q, struct slice pack, unsigned flags,
 	struct change c;
 	int r = 0;
 
-	while (r == 0 && pack.len != 0)
+	while (r == 0 && pack.len != 0) {
 		r = quorum_take_change(&pack, &c) ? take_one(&t, &c) : KV_EDATA;
+		if (r == 0)
+			r = coroutine_spend(1);
+	}
 	if (r == 0 && t.any && is_backlogged(q))
 		r = err_set(KV_ENOMEM, "too many writes wait for the disk");
 	if (r == 0 && t.any) {

@@ -20,6 +20,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 static void quorum_leave_tail(struct quorum *q, const struct quorum_op *op);
 
@@ -50,6 +51,7 @@ void quorum_op_free(struct quorum *q, struct quorum_op *op)
 	buf_release(&op->text);
 	buf_release(&op->encoded);
 	buf_release(&op->pack);
+	buf_release(&op->copy);
 	buf_release(&op->kept);
 	free(op->readings);
 	free(op);
@@ -157,13 +159,46 @@ static void refuse(const struct request *req, coord_reply_fn *fn, void *arg,
 
 /* ---- what an operation lacks ---- */
 
+/* The keys of a request, in order, from `first` up to `end`. */
+struct window {
+	struct quorum_op *op;
+	size_t at, first, end;
+};
+
 static void read_key(void *arg, struct slice key)
 {
-	struct quorum_op *op = arg;
+	struct window *w = arg;
 
 	/* Those that cannot be there, the operation refuses by itself. */
-	if (key_can_exist(key))
-		op->text.failed |= quorum_op_reads(op, key) != 0;
+	if (w->at >= w->first && w->at < w->end && key_can_exist(key))
+		w->op->text.failed |= quorum_op_reads(w->op, key) != 0;
+	w->at++;
+}
+
+/* A long list of keys to delete is read in at most so many rounds. */
+#define WINDOWS 64u
+
+/* False: there is none. */
+static bool next_window(struct quorum_op *op, const struct request *req,
+			bool may_split)
+{
+	struct window w = {.op = op};
+	size_t step = store_step_size(op->q->store);
+
+	if ((op->nreadings != 0 && op->keys_read == 0) ||
+	    request_reach(req, read_key, &w) != REACH_KEYS)
+		return false;
+	w = (struct window){.op = op, .first = op->keys_read, .end = w.at};
+	if (may_split && w.end > step) {
+		w.end = w.first + MAX(step, w.end / WINDOWS);
+		op->keys_read = w.end;
+	}
+	op->nreadings = 0;
+	op->is_fetched = false;
+	buf_clear(&op->text);
+	buf_clear(&op->kept);
+	(void)request_reach(req, read_key, &w);
+	return op->nreadings != 0 || (op->keys_read != 0 && w.first < w.at);
 }
 
 /* The one that it is already, or one for a request that has just come. NULL: it
@@ -183,24 +218,27 @@ static struct quorum_op *op_for(struct quorum *q, struct quorum_op *op,
 	return op;
 }
 
-/* Reads all keys that the request names. */
+/* Reads the keys that the request names. `may_split`: a window at a time. */
 static void read_keys(struct quorum *q, struct quorum_op *op,
-		      const struct request *req, coord_reply_fn *fn, void *arg)
+		      const struct request *req, bool may_split,
+		      coord_reply_fn *fn, void *arg)
 {
-	bool again = op != NULL && op->nreadings != 0;
 	int r;
 
 	op = op_for(q, op, req, fn, arg);
 	if (op == NULL)
 		return;
-	if (again || request_reach(req, read_key, op) != REACH_KEYS ||
-	    op->nreadings == 0) {
+	if (!next_window(op, req, may_split)) {
 		quorum_fail(q, op, KV_EUSAGE,
 			    "a masterless cluster cannot run a request whose "
 			    "keys are not known in advance; use a Raft cluster "
 			    "(--mode primary)");
 		return;
 	}
+	if (!request_traits(req)->reads_only)
+		op->is_long = op->keys_read != 0;
+	if (op->keys_read != 0)
+		op->began_ms = q->now;
 	r = buf_failed(&op->text) ? err_set(KV_ENOMEM, "out of memory")
 				  : task_keep(&op->task, req);
 	if (r != 0)
@@ -310,6 +348,20 @@ static void write_changes(struct quorum *q, struct quorum_op *op,
 
 /* ---- running ---- */
 
+/* It has too much to do for one iteration. */
+static void run_later(struct quorum *q, struct quorum_op *op,
+		      const struct request *req, coord_reply_fn *fn, void *arg)
+{
+	op = op_for(q, op, req, fn, arg);
+	if (op == NULL)
+		return;
+	op->is_long = true;
+	if (task_keep(&op->task, req) != 0)
+		quorum_fail(q, op, KV_ENOMEM, "%s", err_text());
+	else
+		quorum_yield(q, op);
+}
+
 static void after_run(struct quorum *q, struct quorum_op *op,
 		      const struct request *req, struct quorum_txn *x,
 		      struct reply *reply, coord_reply_fn *fn, void *arg)
@@ -324,9 +376,9 @@ static void after_run(struct quorum *q, struct quorum_op *op,
 		       "a masterless cluster does not support transactions "
 		       "over key ranges; use a Raft cluster (--mode primary)");
 	else if (x->lacks == LACKS_KEYS)
-		read_keys(q, op, req, fn, arg);
-	else if (reply->unfinished && x->lacks == LACKS_NOTHING && op != NULL)
-		quorum_yield(q, op);
+		read_keys(q, op, req, x->may_split, fn, arg);
+	else if (reply->unfinished && x->lacks == LACKS_NOTHING)
+		run_later(q, op, req, fn, arg);
 	else if (reply->unfinished)
 		read_page(q, op, req, x, fn, arg);
 	else if (reply->code != 0 || x->pack.len == 0)
@@ -342,8 +394,6 @@ static void run(struct quorum *q, struct quorum_op *op,
 	struct reply reply;
 
 	quorum_txn_run(&x, q, op, req, &reply);
-	if (x.txn.detached)
-		op->is_long = true;
 	after_run(q, op, req, &x, &reply, fn, arg);
 	quorum_txn_release(&x);
 }
@@ -424,7 +474,7 @@ static void start(struct quorum *q, const struct request *req,
 	if (req->op == OP_GET || req->op == OP_MGET ||
 	    (req->op == OP_COMMAND &&
 	     (traits->reads_only || !req->call->again) && names_keys(req)))
-		read_keys(q, NULL, req, fn, arg);
+		read_keys(q, NULL, req, false, fn, arg);
 	else
 		run(q, NULL, req, fn, arg);
 }
@@ -493,7 +543,7 @@ void quorum_submit(struct coord *c, const struct request *req,
 /* ---- tags ---- */
 
 /* With the list of its keys, if it is a batch. */
-static void tag_pack(struct quorum_op *op, uint64_t tag)
+static int tag_pack(struct quorum_op *op)
 {
 	struct slice rest = buf_slice(&op->pack);
 	struct buf keys = {0};
@@ -505,42 +555,52 @@ static void tag_pack(struct quorum_op *op, uint64_t tag)
 
 		if (!quorum_take_change(&rest, &c))
 			break;
-		quorum_set_tag(at, tag);
+		quorum_set_tag(at, op->tag);
 		quorum_put_text(&keys, c.key);
 		n++;
+		(void)coroutine_spend(n % 4 == 0);
 	}
 	if (n > 1)
-		quorum_put_batch(&op->pack, tag, buf_slice(&keys));
+		quorum_put_batch(&op->pack, op->tag, buf_slice(&keys));
 	op->items = n;
 	op->store_len = op->pack.len;
 	op->pack.failed = op->pack.failed || keys.failed;
 	buf_release(&keys);
+	return buf_failed(&op->pack)
+		       ? err_set(KV_ENOMEM, "out of memory for a write")
+		       : 0;
+}
+
+/* False: not before more tags are reserved. */
+static bool give_tag(struct quorum *q, struct quorum_op *op)
+{
+	op->tag = quorum_issue(q, op->seen);
+	if (op->tag == 0)
+		return false;
+	op->flags = QUORUM_FIRST_HAND;
+	op->previous = q->requests.last_tag;
+	q->requests.last_tag = op->tag;
+	return true;
 }
 
 void quorum_give_tags(struct quorum *q)
 {
 	struct quorum_op *op;
-	uint64_t tag;
 
 	while (quorum_counts(q) &&
 	       (op = TAILQ_FIRST(&q->requests.ops[OP_IS_READY])) != NULL) {
+		op->store_len = 0;
 		/* Begun so late it could not be said to have happened. */
 		if (q->now > op->began_ms + q->options.patience_ms / 2 +
-				     quorum_takes_ms(op->pack.len)) {
+				     quorum_takes_ms(op->pack.len) +
+				     quorum_grace_ms(q))
 			quorum_fail_reach(q, op);
-			continue;
-		}
-		tag = quorum_issue(q, op->seen);
-		if (tag == 0)
-			return; /* when more are reserved */
-		tag_pack(op, tag);
-		op->tag = tag;
-		op->flags = QUORUM_FIRST_HAND;
-		op->previous = q->requests.last_tag;
-		q->requests.last_tag = tag;
-		if (buf_failed(&op->pack))
-			quorum_fail(q, op, KV_ENOMEM,
-				    "out of memory for a write");
+		else if (quorum_pack_is_large(q, buf_slice(&op->pack)))
+			quorum_move(q, op, OP_IS_LARGE);
+		else if (!give_tag(q, op))
+			return;
+		else if (tag_pack(op) != 0)
+			quorum_fail(q, op, KV_ENOMEM, "%s", err_text());
 		else
 			quorum_begin_store(op, q);
 	}
@@ -576,6 +636,8 @@ static void finish(struct quorum *q, struct quorum_op *op)
 		assert(op->tag != 0);
 		op->reply.version = op->tag;
 		quorum_reply(q, op, &op->reply);
+	} else if (op->is_outdated) {
+		quorum_move(q, op, OP_IS_NEW);
 	} else {
 		quorum_resume(q, op);
 	}
@@ -605,33 +667,144 @@ static void check_end(struct quorum *q, struct quorum_op *op)
 		quorum_move(q, op, OP_IS_NEW); /* it reads again */
 }
 
-void quorum_begin_store(struct quorum_op *op, struct quorum *q)
+static struct slice pack_to_store(const struct quorum_op *op)
 {
-	const struct slice pack = slice_of(op->pack.data, op->store_len);
-	char head[QUORUM_STORE_HEAD_MAX];
-	int r;
+	return slice_of(op->pack.data, op->store_len);
+}
 
+static void send_apart(struct quorum *q, struct quorum_op *op, unsigned members)
+{
+	char head[QUORUM_STORE_HEAD_MAX];
+
+	if (op->copy.len == op->store_len)
+		quorum_send_now(q, members, head_of(op, head),
+				buf_slice(&op->copy), &op->copy);
+	else
+		quorum_send_now(q, members, head_of(op, head),
+				pack_to_store(op), NULL);
+	buf_release(&op->copy);
+}
+
+static void send_store(struct quorum *q, struct quorum_op *op)
+{
 	op->id = quorum_new_id(&q->requests);
 	op->sent_ms = q->now;
 	op->stored = op->refused = 0;
 	op->own_seq = 0;
 	quorum_be_patient(q, op->store_len);
-	r = quorum_take(q, pack, op->flags, &op->own_seq);
-	if (r == 0 && op->flags & QUORUM_FIRST_HAND)
-		quorum_note_stored(q, pack, op->previous, op->own_seq);
-	if (r == 0 && op->own_seq <= store_durable(q->store)) {
-		op->stored |= 1u << q->group.self;
-	} else if (r != 0) {
-		op->own_seq = UINT64_MAX;
-		op->refused |= 1u << q->group.self;
-		op->refusal = (unsigned)r;
-	}
-	if (op->store_len > LARGE_PACK)
-		quorum_send_large(q, head_of(op, head), pack);
+	if (op->store_len > LARGE_PACK || op->copy.len != 0)
+		send_apart(q, op, quorum_everyone(&q->group));
 	else
 		put_store(op, &q->links.broadcast);
+}
+
+static int take_own(struct quorum *q, void *arg)
+{
+	struct quorum_op *op = arg;
+	int r = quorum_take(q, pack_to_store(op), op->flags, &op->own_seq);
+
+	if (r == 0 && op->flags & QUORUM_FIRST_HAND)
+		quorum_note_stored(q, pack_to_store(op), op->previous,
+				   op->own_seq);
+	return r;
+}
+
+static void await_majority(struct quorum *q, void *arg, int taken)
+{
+	struct quorum_op *op = arg;
+
+	if (taken == 0 && op->own_seq <= store_durable(q->store)) {
+		op->stored |= 1u << q->group.self;
+	} else if (taken != 0) {
+		op->own_seq = UINT64_MAX;
+		op->refused |= 1u << q->group.self;
+		op->refusal = (unsigned)taken;
+	}
 	quorum_move(q, op, OP_STORES);
 	check_end(q, op);
+}
+
+void quorum_begin_store(struct quorum_op *op, struct quorum *q)
+{
+	if (quorum_pack_is_large(q, pack_to_store(op))) {
+		quorum_move(q, op, OP_IS_LARGE);
+		return;
+	}
+	send_store(q, op);
+	await_majority(q, op, take_own(q, op));
+}
+
+/* ---- the same in two jobs, between which the pack is sent ---- */
+
+static int prepare_large(struct quorum *q, void *arg)
+{
+	struct quorum_op *op = arg;
+	int r = 0;
+
+	if (op->store_len == 0)
+		r = op->writes ? tag_pack(op) : quorum_put_values(q, op);
+	if (r != 0) {
+		op->store_len = 0;
+		return r;
+	}
+	/* The links may need it for longer than the operation lasts. */
+	buf_clear(&op->copy);
+	while (op->store_len > q->limits.parcel_bytes && !op->copy.failed &&
+	       op->copy.len < op->store_len) {
+		size_t n = MIN(op->store_len - op->copy.len, LARGE_PACK / 4);
+
+		buf_append(&op->copy, op->pack.data + op->copy.len, n);
+		(void)coroutine_spend(n / COROUTINE_UNIT_BYTES * 4);
+	}
+	return coroutine_spend(0);
+}
+
+static void send_large(struct quorum *q, void *arg, int prepared)
+{
+	struct quorum_op *op = arg;
+
+	if (prepared == 0) {
+		send_store(q, op);
+		quorum_job_start(q, take_own, await_majority, op);
+		return;
+	}
+	buf_release(&op->copy);
+	if (prepared != KV_EUNAVAILABLE)
+		quorum_fail(q, op, prepared, "%s", err_text());
+	else if (!op->writes) /* a cancelled write begins again */
+		quorum_move(q, op, OP_BACKS_OFF);
+}
+
+static uint64_t lowest_large(const struct op_list *ops, uint64_t lowest)
+{
+	const struct quorum_op *op;
+
+	TAILQ_FOREACH (op, ops, next)
+		if (op->flags & QUORUM_FIRST_HAND &&
+		    op->pack.len >
+			    MIN(LARGE_PACK, op->q->limits.parcel_bytes) &&
+		    (lowest == 0 || op->tag < lowest))
+			lowest = op->tag;
+	return lowest;
+}
+
+uint64_t quorum_large_write(const struct quorum *q)
+{
+	return lowest_large(&q->requests.ops[OP_IS_LARGE],
+			    lowest_large(&q->requests.ops[OP_STORES], 0));
+}
+
+/* A write gets its tag only now: while it waited, anti-entropy might have
+ * closed an earlier one. */
+bool quorum_begin_large(struct quorum *q)
+{
+	struct quorum_op *op = TAILQ_FIRST(&q->requests.ops[OP_IS_LARGE]);
+
+	if (op == NULL || (op->writes && op->tag == 0 &&
+			   (!quorum_counts(q) || !give_tag(q, op))))
+		return false;
+	quorum_job_start(q, prepare_large, send_large, op);
+	return true;
 }
 
 /* ---- tails ---- */
@@ -822,6 +995,10 @@ void quorum_tick_stores(struct quorum *q)
 				     quorum_takes_ms(op->store_len))
 			continue;
 		op->sent_ms = q->now;
+		if (op->store_len > LARGE_PACK) {
+			send_apart(q, op, rest);
+			continue;
+		}
 		for (unsigned i = 0; i < q->group.members.n; i++)
 			if (rest >> i & 1 && i != q->group.self)
 				put_store(op, quorum_to(q, i, 0));

@@ -217,7 +217,7 @@ bool quorum_empty(void *arg)
 	struct reckoning r = {.q = q, .bytes = RANGE_BYTES};
 	int e = 0;
 
-	if (q->health.failed ||
+	if (q->health.failed || quorum_is_busy(q) ||
 	    store_durable(q->store) < store_appended(q->store))
 		return false;
 	q->marks.equal = 0;
@@ -457,9 +457,9 @@ void quorum_compare_asked(struct quorum *q, unsigned from, uint64_t id,
 		quorum_end_message(&out, begun);
 		/* It is on the disk, whoever wrote it. */
 		if (!buf_failed(&out) && out.len > begun)
-			buf_append_slice(
+			quorum_post(
 				quorum_to(q, from, store_appended(q->store)),
-				buf_slice(&out));
+				&out);
 	}
 	buf_release(&r.last);
 	buf_release(&list);
@@ -729,8 +729,9 @@ static void step_range(struct quorum *q)
 		return;
 	if (s->sent_ms == 0 && !is_cold(q))
 		quorum_compare(q); /* now: the next turn may be far away */
-	else if (s->sent_ms != 0 && ((s->answered & others) == others ||
-				     q->now > s->sent_ms + QUESTION_MS))
+	else if (s->sent_ms != 0 &&
+		 ((s->answered & others) == others ||
+		  q->now > s->sent_ms + QUESTION_MS + quorum_grace_ms(q)))
 		try_again(q);
 }
 
@@ -758,6 +759,17 @@ void quorum_sweep_link_lost(struct quorum *q, unsigned member)
 		give_up(q);
 }
 
+/* The fence of a pass would refuse a large write that is still in transit. */
+static bool is_due(struct quorum *q)
+{
+	const struct sweep *s = &q->sweep;
+
+	if (q->now < (is_awaited(q) ? s->soonest_ms : s->rest_ms) ||
+	    (quorum_is_writing(q, s->marks[1]) && !is_awaited(q)))
+		return false;
+	return s->wanted || has_work(q) || q->now > s->rest_ms + IDLE_MS;
+}
+
 static void step(struct quorum *q)
 {
 	struct sweep *s = &q->sweep;
@@ -765,8 +777,7 @@ static void step(struct quorum *q)
 	bool on_disk = s->own_seq <= store_durable(q->store);
 
 	if (s->phase == SWEEP_RESTS) {
-		if (q->now >= (is_awaited(q) ? s->soonest_ms : s->rest_ms) &&
-		    (s->wanted || has_work(q) || q->now > s->rest_ms + IDLE_MS))
+		if (is_due(q))
 			begin_pass(q);
 	} else if (is_futile(q)) {
 		give_up(q);

@@ -53,6 +53,16 @@ static int pause_for(struct quorum_txn *x, unsigned what)
 	return txn_pause(&x->txn);
 }
 
+/* False: the transaction has paused, and runs again when that is there. */
+static bool await(struct quorum_txn *x, unsigned what)
+{
+	(void)pause_for(x, what);
+	if (!txn_await(&x->txn))
+		return false;
+	x->lacks = LACKS_NOTHING;
+	return true;
+}
+
 static struct reading *find_reading(struct quorum_txn *x, struct slice key)
 {
 	struct quorum_op *op = x->op;
@@ -66,6 +76,27 @@ static struct reading *find_reading(struct quorum_txn *x, struct slice key)
 		}
 	}
 	return NULL;
+}
+
+/* NULL: the transaction pauses until the key is read. */
+static struct reading *need_reading(struct quorum_txn *x, struct slice key)
+{
+	const struct txn *t = &x->txn;
+	struct reading *rd;
+
+	while ((rd = find_reading(x, key)) == NULL) {
+		x->may_split = t->only_tells && !x->depends &&
+			       !t->indivisible &&
+			       (t->may_detach || txn_may_await(t));
+		if (!x->may_split || x->op == NULL || x->op->keys_read == 0) {
+			(void)pause_for(x, LACKS_KEYS);
+			break;
+		}
+		if (!await(x, LACKS_KEYS))
+			break;
+		x->hint = 0;
+	}
+	return rd;
 }
 
 static bool item_of_change(const struct change *c, struct item *item)
@@ -83,6 +114,13 @@ static bool item_of_change(const struct change *c, struct item *item)
 	return true;
 }
 
+static int refuse_reading(const char *instead)
+{
+	return instead != NULL
+		       ? err_set(KV_EUSAGE, NO_CONDITIONS(": %s"), instead)
+		       : capability_check(&quorum_capabilities, CAN_CONDITION);
+}
+
 static bool do_get(struct txn *t, struct slice key, struct item *item)
 {
 	struct quorum_txn *x = txn_of(t);
@@ -95,11 +133,9 @@ static bool do_get(struct txn *t, struct slice key, struct item *item)
 
 	if (!key_can_exist(key))
 		return false;
-	rd = find_reading(x, key);
-	if (rd == NULL) {
-		(void)pause_for(x, LACKS_KEYS);
+	rd = need_reading(x, key);
+	if (rd == NULL)
 		return false;
-	}
 	if (!x->depends && !t->only_tells) {
 		x->depends = true;
 		x->instead = t->instead;
@@ -119,6 +155,12 @@ static bool do_get(struct txn *t, struct slice key, struct item *item)
 		return quorum_take_change(&at, &c) && slice_eq(c.key, key) &&
 		       item_of_change(&c, item);
 	}
+	if (x->op->keys_read != 0) { /* the store may have changed since */
+		*item = (struct item){.key = key, .found = true};
+		if (x->depends)
+			t->failed = refuse_reading(x->instead);
+		return rd->is_live && !x->depends;
+	}
 	r = quorum_look(x->q, key, &here);
 	if (r != 0)
 		t->failed = r;
@@ -133,13 +175,6 @@ static bool do_get(struct txn *t, struct slice key, struct item *item)
 		.found = true,
 	};
 	return true;
-}
-
-static int refuse_reading(const char *instead)
-{
-	return instead != NULL
-		       ? err_set(KV_EUSAGE, NO_CONDITIONS(": %s"), instead)
-		       : capability_check(&quorum_capabilities, CAN_CONDITION);
 }
 
 static uint64_t do_mark(struct txn *t, struct slice key)
@@ -185,10 +220,14 @@ static int do_commit(struct txn *t, const struct request *req,
 		     struct reply *reply)
 {
 	struct quorum_txn *x = txn_of(t);
-	int r = x->depends ? refuse_reading(x->instead)
-			   : write_set_deduplicate(&t->writes);
+	int r;
 
 	(void)reply;
+	if (x->depends)
+		return refuse_reading(x->instead);
+	if (txn_pace(t, t->writes.n))
+		return t->failed;
+	r = write_set_deduplicate(&t->writes);
 	if (r == 0 && t->has_vectors)
 		r = quorum_admit_vectors(x->q, req, &t->writes);
 	/* Only the coordinator refuses new keys; a replica never does. */
@@ -202,6 +241,7 @@ static int do_commit(struct txn *t, const struct request *req,
 		c.tag = 1; /* until it gets one */
 		if (key_can_exist(c.key))
 			quorum_put_change(&x->pack, &c);
+		r = coroutine_spend(1 + change_bytes(&c) / PACE_UNIT_BYTES);
 	}
 	return r == 0 && buf_failed(&x->pack)
 		       ? err_set(KV_ENOMEM, "out of memory for a write")
@@ -233,16 +273,6 @@ static int do_search(struct txn *t, const struct search_query *query,
 }
 
 /* ---- ranges ---- */
-
-/* False: the transaction has paused, and runs again when that is there. */
-static bool await(struct quorum_txn *x, unsigned what)
-{
-	(void)pause_for(x, what);
-	if (!txn_await(&x->txn))
-		return false;
-	x->lacks = LACKS_NOTHING;
-	return true;
-}
 
 static void do_next(struct txn *t)
 {
@@ -362,8 +392,12 @@ void quorum_txn_run(struct quorum_txn *x, struct quorum *q,
 		    struct reply *reply)
 {
 	begin(x, q, op, &q->requests.memory);
-	x->txn.may_detach =
-		op != NULL && op->pages != NULL && request_may_page(req);
+	if (request_traits(req)->reads_only)
+		x->txn.may_detach = op != NULL && op->pages != NULL &&
+				    request_may_page(req);
+	else /* what it has read is current only in this iteration */
+		x->txn.may_detach = (op == NULL || op->nreadings == 0) &&
+				    request_may_detach(req);
 	run(x, req, reply);
 }
 
@@ -373,7 +407,7 @@ void quorum_txn_release(struct quorum_txn *x)
 	buf_release(&x->messages);
 }
 
-/* ---- long reads ---- */
+/* ---- long runs ---- */
 
 struct quorum_long {
 	struct quorum_txn x;

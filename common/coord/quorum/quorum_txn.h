@@ -18,6 +18,7 @@ struct quorum_txn {
 	struct quorum_op *op; /* what was read; NULL: nothing */
 	size_t hint;	      /* the reading that is asked for next */
 	bool depends;	      /* on what it has read, not only its reply */
+	bool may_split; /* it only asks whether keys exist, and can wait */
 	/* The cursor: its item, and the rest of op.pages. */
 	struct change here;
 	struct slice rest;

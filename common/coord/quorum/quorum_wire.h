@@ -40,10 +40,14 @@ enum quorum_message {
 	QUORUM_CHECKED,
 	QUORUM_BEHIND, /* the sender needs a pass of anti-entropy */
 	QUORUM_SWEPT,  /* a pass has ended: its members (4), its fence (8) */
+	/* From QUORUM_PROTOCOL_BUSY on, with each heartbeat: the sender packs,
+	 * sends or applies a large batch. The id is quorum_large_write(). */
+	QUORUM_BUSY,
 	QUORUM_MESSAGES
 };
 
 #define QUORUM_PROTOCOL_COVERAGE 6u
+#define QUORUM_PROTOCOL_BUSY 7u
 
 enum quorum_answer {
 	QUORUM_SAME,	/* the tag that the asker has */

@@ -52,9 +52,9 @@ struct node {
 	uint64_t timed_index, timed_ns;
 	struct peer_link *links[MEMBERS_MAX];
 	unsigned nlinks;
-	/* A second link to the leader, dialled for the first large request, so
-	 * that nothing queues behind those; or NULL. */
-	struct peer_link *bulk;
+	/* Beside each, a second link that is dialled for the first large frame,
+	 * so that nothing queues behind those; or NULL. */
+	struct peer_link *bulk[MEMBERS_MAX];
 	struct buf dropped; /* ids: see report_dropped_links() */
 	TAILQ_HEAD(, node_handshake) handshakes; /* the oldest first */
 	struct complaint complaints[NODE_COMPLAINTS];
@@ -94,25 +94,26 @@ static void on_frame(void *arg, struct peer_link *link, struct slice frame)
 	const struct member *to = peer_link_member(link);
 
 	if (!node_is_cut(node, to->name))
-		node_receive(node, 0, frame);
+		node_receive(node, 0, frame, NULL);
 }
 
-static void close_bulk(struct node *node)
+static void close_bulk(struct node *node, unsigned i)
 {
-	if (node->bulk != NULL)
-		peer_link_close(node->bulk);
-	node->bulk = NULL;
+	if (node->bulk[i] != NULL)
+		peer_link_close(node->bulk[i]);
+	node->bulk[i] = NULL;
 }
 
 static void on_link_lost(void *arg, struct peer_link *link)
 {
 	struct node *node = arg;
+	uint64_t id = peer_link_member(link)->id;
 
-	if (link == node->bulk)
-		close_bulk(node);
-	notices_link_lost(&node->notices, peer_link_member(link)->id);
-	replica_link_lost(node->replica, clock_monotonic_ms(),
-			  peer_link_member(link)->id);
+	for (unsigned i = 0; i < node->nlinks; i++)
+		if (link == node->bulk[i])
+			close_bulk(node, i);
+	notices_link_lost(&node->notices, id);
+	replica_link_lost(node->replica, clock_monotonic_ms(), id);
 }
 
 static void on_removed(void *arg)
@@ -172,7 +173,10 @@ static void drop_links(struct node *node, const struct members *members)
 			i++;
 			continue;
 		}
+		close_bulk(node, i);
 		node->links[i] = node->links[--node->nlinks];
+		node->bulk[i] = node->bulk[node->nlinks];
+		node->bulk[node->nlinks] = NULL;
 		note_dropped(node, peer_link_member(link), members);
 		peer_link_close(link);
 	}
@@ -241,7 +245,6 @@ static void node_keep_links(struct node *node, const struct members *members)
 static void node_close_links(struct node *node)
 {
 	drop_links(node, &(struct members){0});
-	close_bulk(node);
 	buf_release(&node->dropped);
 }
 
@@ -411,18 +414,21 @@ static bool on_send_large(void *arg, const struct member *to, struct slice head,
 {
 	struct node *node = arg;
 	struct peer_link *link = node_find_link(node, to->name);
+	struct peer_link **bulk = node->bulk;
 
 	if (link == NULL || !peer_link_is_up(link))
 		return false;
 	if (node_is_cut(node, to->name))
 		return true;
-	/* What was sent to an earlier leader is orphaned, and times out. */
-	if (node->bulk != NULL && peer_link_member(node->bulk)->id != to->id)
-		close_bulk(node);
-	if (node->bulk == NULL)
-		node->bulk = new_link(node, to);
-	return node->bulk != NULL &&
-	       peer_link_send_large(node->bulk, head, body, owner);
+	for (unsigned i = 0; node->links[i] != link; i++)
+		bulk++;
+	if (*bulk == NULL)
+		*bulk = new_link(node, to);
+	/* Sessions limit their requests; masterless messages may be lost. */
+	return *bulk != NULL &&
+	       !(node->masterless &&
+		 peer_link_queued(*bulk) > PEER_LINK_QUEUE_MAX) &&
+	       peer_link_send_large(*bulk, head, body, owner);
 }
 
 /* To one member, or with 0 to all if they all read notices. */
@@ -773,10 +779,12 @@ void node_wake(struct node *node)
 		flush_links(node);
 }
 
-void node_receive(struct node *node, uint64_t connection, struct slice frame)
+void node_receive(struct node *node, uint64_t connection, struct slice frame,
+		  struct request_owner *owner)
 {
 	if (!notices_receive(&node->notices, connection, frame))
-		replica_receive(node->replica, clock_monotonic_ms(), frame);
+		replica_receive(node->replica, clock_monotonic_ms(), frame,
+				owner);
 }
 
 void node_send_ticket(struct node *node, uint64_t ticket)

@@ -123,7 +123,8 @@ void node_refused(struct node *node, const struct peer_hello *who,
 bool node_is_cut(const struct node *node, const char *name);
 
 /* `connection` is 0 for a link that this node has dialled. */
-void node_receive(struct node *node, uint64_t connection, struct slice frame);
+void node_receive(struct node *node, uint64_t connection, struct slice frame,
+		  struct request_owner *owner);
 /* A part of a frame has come from it. */
 void node_hear(struct node *node, const struct peer_hello *from);
 

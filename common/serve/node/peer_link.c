@@ -271,8 +271,12 @@ bool peer_link_is_up(const struct peer_link *link)
 size_t peer_link_queued(const struct peer_link *link)
 {
 	const struct conn *conn = link->conn;
+	size_t n = conn != NULL ? conn->out.len + conn->sending.len : 0;
+	const struct large_frame *f;
 
-	return conn != NULL ? conn->out.len + conn->sending.len : 0;
+	STAILQ_FOREACH (f, &link->large, next)
+		n += f->body.len;
+	return n;
 }
 
 bool peer_link_send(struct peer_link *link, struct slice head,

@@ -17,7 +17,8 @@
 
 #include <stdlib.h>
 
-/* A longer JSON request is parsed on another thread. */
+/* A longer JSON request is parsed on another thread, and a longer masterless
+ * frame is not copied. */
 #define AT_ONCE_MAX ((size_t)4 << 20)
 
 struct peer_session {
@@ -350,11 +351,23 @@ static enum feed_result feed_frame(struct peer_session *p, struct feed *feed)
 	if (bytes.data[0] == FRAME_RAFT &&
 	    node_has_removed(p->node, p->shake.other.name))
 		return FEED_CLOSE;
+	if (bytes.data[0] == FRAME_QUORUM && bytes.len > AT_ONCE_MAX)
+		return FEED_KEEP;
 	if (bytes.data[0] != FRAME_FORWARD)
-		node_receive(p->node, p->id, bytes);
+		node_receive(p->node, p->id, bytes, NULL);
 	else if (frame_read(bytes, &frame))
 		return feed_forward(p, &frame, feed);
 	return FEED_NOTHING;
+}
+
+static void keep_frame(void *own, struct slice input,
+		       struct request_owner *owner)
+{
+	struct peer_session *p = own;
+	struct slice bytes;
+
+	(void)peer_next(&input, PEER_FRAME_MAX, &bytes);
+	node_receive(p->node, p->id, bytes, owner);
 }
 
 static enum feed_result feed_session(void *own, struct feed *feed)
@@ -384,6 +397,7 @@ const struct protocol protocol_peer = {
 	.pause = pause_session,
 	.feed = feed_session,
 	.read_large = read_large,
+	.keep = keep_frame,
 	.write_reply = write_reply,
 	.write_error = write_error,
 };

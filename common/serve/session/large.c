@@ -92,17 +92,47 @@ static void free_large(struct request_owner *owner)
 	free(l);
 }
 
-bool large_begin(struct session *s, const struct feed *feed,
-		 struct slice *input)
+/* Takes the session's input buffer, and leaves it what follows the request. */
+static bool take_input(struct session *s, const struct feed *feed,
+		       struct slice *input, struct buf *taken)
 {
-	struct large *l = calloc(1, sizeof(*l));
 	struct buf rest = {0};
 
 	assert(input->data + input->len ==
 	       s->transport.in.data + s->transport.in.len);
 	buf_append(&rest, input->data + feed->used, input->len - feed->used);
-	if (l == NULL || buf_failed(&rest)) {
+	if (buf_failed(&rest)) {
 		buf_release(&rest);
+		return false;
+	}
+	*taken = s->transport.in;
+	s->transport.in = rest;
+	*input = buf_slice(&s->transport.in);
+	return true;
+}
+
+bool large_hand_over(struct session *s, const struct feed *feed,
+		     struct slice *input)
+{
+	struct request_owner *owner;
+	struct buf memory;
+
+	if (!take_input(s, feed, input, &memory))
+		return false;
+	owner = request_owner_new(&memory);
+	s->pipeline.protocol->keep(s->pipeline.own, feed->input, owner);
+	if (owner != NULL)
+		request_owner_drop(owner);
+	buf_release(&memory);
+	return true;
+}
+
+bool large_begin(struct session *s, const struct feed *feed,
+		 struct slice *input)
+{
+	struct large *l = calloc(1, sizeof(*l));
+
+	if (l == NULL || !take_input(s, feed, input, &l->input)) {
 		free(l);
 		return false;
 	}
@@ -113,9 +143,6 @@ bool large_begin(struct session *s, const struct feed *feed,
 	l->protocol = s->pipeline.protocol;
 	l->feed = *feed;
 	l->feed.input.len = feed->used;
-	l->input = s->transport.in;
-	s->transport.in = rest;
-	*input = buf_slice(&s->transport.in);
 	s->pipeline.large = l;
 	s->pipeline.stall = STALL_PARSE;
 	TAILQ_INSERT_TAIL(&s->hub->larges, l, next);

@@ -24,6 +24,10 @@ struct session;
 bool large_begin(struct session *s, const struct feed *feed,
 		 struct slice *input);
 
+/* The same for FEED_KEEP: they go to protocol->keep() at once. */
+bool large_hand_over(struct session *s, const struct feed *feed,
+		     struct slice *input);
+
 /* What protocol->feed() would have said, and err_text(), when it is read. */
 struct feed *large_feed(struct large *l, enum feed_result *result);
 

@@ -705,6 +705,7 @@ static void act(struct session *s, struct feed *feed, enum feed_result result)
 	case FEED_MORE:
 	case FEED_WAIT:
 	case FEED_LARGE:
+	case FEED_KEEP:
 	case FEED_HTTP:
 		break;
 	}
@@ -799,6 +800,11 @@ static bool handle(struct session *s, struct feed *feed, struct slice *input,
 		if (result == FEED_WAIT) {
 			s->pipeline.stall = STALL_REPLY;
 			return false;
+		}
+		if (result == FEED_KEEP) {
+			if (!large_hand_over(s, feed, input))
+				session_close(s);
+			continue;
 		}
 		if (result == FEED_LARGE) {
 			if (!large_begin(s, feed, input))

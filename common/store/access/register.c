@@ -11,7 +11,9 @@
 #include "segment/walk.h"
 #include "store/access/access.h"
 #include "store/access/dimension.h"
+#include "txn/coroutine.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 struct wanted {
@@ -95,6 +97,22 @@ int store_register_get(struct store *s, struct slice key,
 	return read_register(s, key, l, item) == 0 ? 0 : damage_note(s, key, l);
 }
 
+static int append(struct store *s, const struct change *changes, size_t n)
+{
+	struct reply reply;
+	int r;
+
+	assert(!store_is_in_steps(s));
+	if (coroutine_running == NULL || n <= s->options.step)
+		return store_append(s, changes, n);
+	r = steps_begin(s, changes, n, OP_BULK_SET);
+	if (r != 0)
+		return r;
+	while (!store_step(s, &reply))
+		(void)coroutine_yield(); /* if it is cancelled, all at once */
+	return reply.code;
+}
+
 /* A replica takes any vector, and notes its dimension for later checks. */
 static int put_with_vectors(struct store *s, const struct change *changes,
 			    size_t n, struct vector_use use)
@@ -104,13 +122,13 @@ static int put_with_vectors(struct store *s, const struct change *changes,
 	int r;
 
 	if (!dimension_update(s, use, value, &dimension))
-		return store_append(s, changes, n);
+		return append(s, changes, n);
 	all = reallocarray(NULL, n + 1, sizeof(*all));
 	if (all == NULL)
 		return err_set(KV_ENOMEM, "out of memory for a write");
 	memcpy(all, changes, n * sizeof(*all));
 	all[n] = dimension;
-	r = store_append(s, all, n + 1);
+	r = append(s, all, n + 1);
 	free(all);
 	return r;
 }
@@ -122,7 +140,7 @@ int store_register_put(struct store *s, const struct change *changes, size_t n)
 	if (vector_use_add(&use, changes, n) != 0)
 		use.prefix.len = 0; /* not all keys were examined */
 	return use.dims != 0 ? put_with_vectors(s, changes, n, use)
-			     : store_append(s, changes, n);
+			     : append(s, changes, n);
 }
 
 /* Whether `left` is that item with damage in its checksum, or elsewhere. If

@@ -175,7 +175,7 @@ int steps_add(struct store *s, const struct change *c)
 	return apply_next(s, x, &work);
 }
 
-/* ---- a write whose changes do not outlive the call ---- */
+/* ---- a write whose changes are in one array ---- */
 
 static void apply_some(struct store *s)
 {
@@ -184,19 +184,23 @@ static void apply_some(struct store *s)
 	int r = 0;
 
 	while (r == 0 && work < s->options.step &&
-	       x->hidden.applied < x->placed.n)
+	       x->hidden.applied < x->placed.n) {
+		if (x->placed.encoded == x->hidden.applied)
+			store_encode_items(s, &x->placed,
+					   x->changes + x->placed.encoded, 1);
 		r = apply_next(s, x, &work);
+	}
 	if (r != 0)
 		steps_fail(s, r);
 	else if (x->hidden.applied == x->placed.n)
 		steps_complete(s);
 }
 
-int steps_append(struct store *s, const struct change *changes, size_t n,
-		 struct reply *reply)
+int steps_begin(struct store *s, const struct change *changes, size_t n,
+		enum op op)
 {
 	struct placed p;
-	int r = steps_open(s, apply_some, reply->op);
+	int r = steps_open(s, apply_some, op);
 
 	if (r != 0)
 		return r;
@@ -210,6 +214,17 @@ int steps_append(struct store *s, const struct change *changes, size_t n,
 		s->commit.stepped = NULL;
 		return r;
 	}
+	s->commit.steps->changes = changes;
+	return 0;
+}
+
+int steps_append(struct store *s, const struct change *changes, size_t n,
+		 struct reply *reply)
+{
+	int r = steps_begin(s, changes, n, reply->op);
+
+	if (r != 0)
+		return r;
 	store_encode_items(s, &s->commit.steps->placed, changes, n);
 	s->commit.steps->outcome->reply.count = reply->count;
 	s->commit.steps->outcome->reply.version = reply->version;
@@ -249,6 +264,11 @@ bool store_is_in_steps(const struct store *s)
 {
 	return s->commit.steps != NULL || s->commit.stepped != NULL ||
 	       (s->log != NULL && !store_log_is_settled(s) && !s->log->stuck);
+}
+
+size_t store_step_size(const struct store *s)
+{
+	return s->options.step;
 }
 
 bool store_step(struct store *s, struct reply *reply)

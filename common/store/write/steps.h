@@ -27,8 +27,9 @@ struct steps {
 	struct hidden hidden;
 	/* Of a client's write, until it is complete or rolled back: */
 	struct steps_outcome *outcome;
-	struct placed placed; /* group NULL: it has no place yet */
-	void *source;	      /* where its changes come from; or NULL */
+	struct placed placed;	      /* group NULL: it has no place yet */
+	const struct change *changes; /* of steps_begin() */
+	void *source;		      /* where its changes come from; or NULL */
 	void (*free_source)(void *source);
 };
 

@@ -93,8 +93,12 @@ static inline uint64_t steps_bytes_large(const struct store *s)
 	return 4 * steps_bytes(s);
 }
 
-/* As store_append(), but only encodes them: the reply is `unfinished`, and
- * store_step() applies them. */
+/* As store_append(), but store_step() encodes and applies the changes. They
+ * must last until it has returned true. */
+MUST_CHECK int steps_begin(struct store *s, const struct change *changes,
+			   size_t n, enum op op);
+/* The same for changes that do not outlive the call. The reply is `unfinished`.
+ */
 MUST_CHECK int steps_append(struct store *s, const struct change *changes,
 			    size_t n, struct reply *reply);
 bool steps_find_before(const struct store *s, struct slice key, location *l);

@@ -301,8 +301,23 @@ static void plant_chain(unsigned node, unsigned n)
 	buf_release(&keys);
 }
 
+static int idle(struct quorum *q, void *arg)
+{
+	(void)q;
+	(void)arg;
+	return 0;
+}
+
+static void idle_done(struct quorum *q, void *arg, int result)
+{
+	(void)result;
+	(void)idle(q, arg);
+}
+
 static void each_batch_of_a_chain_is_packed_once(void)
 {
+	const struct slice first = slice_str("k00000");
+	struct quorum *q;
 	struct packed packed = {0};
 	struct buf pack = {0};
 	size_t items = 0;
@@ -312,9 +327,10 @@ static void each_batch_of_a_chain_is_packed_once(void)
 
 	begin_masterless(1);
 	plant_chain(1, 10000);
-	CHECK_INT(quorum_pack(sim_quorum(net, 1), slice_str("k00000"), &packed,
-			      &pack, &seq),
-		  0);
+	q = sim_quorum(net, 1);
+	CHECK_INT(quorum_pack(q, first, &packed, &pack, &seq), KV_ETOOBIG);
+	quorum_job_start(q, idle, idle_done, NULL);
+	CHECK_INT(quorum_pack(q, first, &packed, &pack, &seq), 0);
 	for (rest = buf_slice(&pack); quorum_take_change(&rest, &c);)
 		items++;
 	CHECK_INT(packed.n, 10000);

@@ -432,7 +432,8 @@ static bool is_heard(uint64_t list)
 		       &(struct frame){.kind = FRAME_QUORUM,
 				       .quorum = {from->group.id,
 						  from->group.dir_id, list},
-				       .body = slice_of(bytes, sizeof(bytes))});
+				       .body = slice_of(bytes, sizeof(bytes))},
+		       NULL);
 	return q->tags.highest == head.highest;
 }
 

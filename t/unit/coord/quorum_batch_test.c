@@ -1,0 +1,201 @@
+/*
+ * quorum_batch_test.c - a masterless cluster packs, sends and applies a large
+ * batch in steps. Time here is virtual.
+ */
+#include "primary_cluster.h"
+
+#include "coord/quorum/quorum_impl.h"
+
+#define STEP 20u
+#define KEYS 1000u
+
+static char names[KEYS][16];
+static struct change changes[KEYS];
+
+static bool all_count(struct sim_net *n, void *arg)
+{
+	(void)arg;
+	for (unsigned i = 1; i <= 3; i++)
+		if (quorum_reached(sim_quorum(n, i)) != 3)
+			return false;
+	return true;
+}
+
+static void begin_masterless(void)
+{
+	begin_with((struct sim_options){.members = 3,
+					.masterless = true,
+					.step = STEP,
+					.segment_size = 2u << 20});
+	CHECK(sim_run_until(net, all_count, NULL, 5000));
+	(void)leader();
+	for (unsigned i = 1; i <= 3; i++)
+		sim_quorum(net, i)->limits.parcel_bytes = 4096;
+	for (unsigned i = 0; i < KEYS; i++) {
+		snprintf(names[i], sizeof(names[i]), "key%05u", i);
+		changes[i] = (struct change){.key = slice_str(names[i]),
+					     .value = slice_str("value")};
+	}
+}
+
+static struct sim_op *begin_batch(unsigned node, enum op op, size_t n)
+{
+	return sim_submit(
+		net, node,
+		&(struct request){.op = op, .changes = changes, .nchanges = n});
+}
+
+static bool is_busy(struct sim_net *n, void *arg)
+{
+	return quorum_is_busy(sim_quorum(n, *(unsigned *)arg));
+}
+
+static void await_job(unsigned node)
+{
+	CHECK(sim_run_until(net, is_busy, &node, 5000));
+}
+
+static void info_overtakes_a_large_batch_on_every_node(void)
+{
+	begin_masterless();
+	for (unsigned node = 1; node <= 3; node++) {
+		struct sim_op *batch = begin_batch(1, OP_BULK_SET, KEYS);
+		struct sim_op *info;
+
+		await_job(node);
+		info = sim_submit(net, node, &(struct request){.op = OP_INFO});
+		CHECK_INT(outcome(info), 0);
+		CHECK(is_busy(net, &node));
+		CHECK_INT(outcome(batch), 0);
+		sim_run_ms(net, 1000);
+	}
+	CHECK_INT(store_register_live(sim_store(net, 3)), KEYS);
+	finish();
+}
+
+static void a_read_during_a_large_batch_sees_all_of_it(void)
+{
+	struct sim_op *batch;
+
+	begin_masterless();
+	batch = begin_batch(1, OP_BULK_SET, KEYS);
+	await_job(2);
+	CHECK(has(2, names[KEYS - 1], "value"));
+	CHECK(has(3, names[0], "value"));
+	CHECK_INT(outcome(batch), 0);
+	finish();
+}
+
+struct packs {
+	bool is_packing[3];
+	unsigned count;
+};
+
+static bool node_3_has_all(struct sim_net *n, void *arg)
+{
+	struct packs *p = arg;
+
+	for (unsigned i = 1; i <= 2; i++) {
+		bool is_packing = sim_quorum(n, i)->job.batch != 0;
+
+		p->count += is_packing && !p->is_packing[i];
+		p->is_packing[i] = is_packing;
+	}
+	return store_register_live(sim_store(n, 3)) == KEYS;
+}
+
+static void many_readers_on_a_lagging_node_share_one_transfer(void)
+{
+	struct sim_op *reads[20];
+	struct packs packs = {0};
+
+	begin_masterless();
+	sim_crash(net, 3, SIM_KILL);
+	CHECK_INT(outcome(begin_batch(1, OP_BULK_SET, KEYS)), 0);
+	sim_run_ms(net, 2000);
+	CHECK_INT(sim_start(net, 3), 0);
+	CHECK(sim_run_until(net, all_count, NULL, 5000));
+	for (unsigned i = 0; i < 20; i++) {
+		reads[i] = begin_get(3, names[i], false);
+		sim_run_until(net, node_3_has_all, &packs, 1);
+	}
+	CHECK(sim_run_until(net, node_3_has_all, &packs, 5000));
+	for (unsigned i = 0; i < 20; i++) {
+		CHECK_INT(outcome(reads[i]), 0);
+		CHECK(reads[i]->found);
+	}
+	CHECK(packs.count <= 2); /* each of the others may have been asked */
+	finish();
+}
+
+static bool has_sent(struct sim_net *n, void *arg)
+{
+	return quorum_large_write(sim_quorum(n, *(unsigned *)arg)) != 0;
+}
+
+/* Slow disks keep the write unfinished. */
+static void anti_entropy_does_not_fence_a_large_write_in_transit(void)
+{
+	unsigned lead, writer;
+	struct sim_op *batch;
+	uint64_t tag;
+
+	begin_masterless();
+	lead = leader();
+	writer = follower();
+	batch = begin_batch(writer, OP_BULK_SET, KEYS);
+	CHECK(sim_run_until(net, has_sent, &writer, 5000));
+	sim_weather(net, &(struct sim_weather){.delay_min = 100,
+					       .delay_max = 100,
+					       .flush_min = 2500000,
+					       .flush_max = 2500000});
+	tag = quorum_large_write(sim_quorum(net, writer));
+	sim_run_ms(net, 1200);
+	quorum_sweep_restart(sim_quorum(net, lead));
+	sim_run_ms(net, 1200);
+	CHECK(!batch->done);
+	CHECK(sim_quorum(net, lead)->marks.closed < tag);
+	CHECK_INT(outcome(batch), 0);
+	finish();
+}
+
+struct windows {
+	struct sim_op *op;
+	size_t largest;
+};
+
+static bool watch_windows(struct sim_net *n, void *arg)
+{
+	const struct round *r = TAILQ_FIRST(&sim_quorum(n, 1)->requests.rounds);
+	struct windows *w = arg;
+
+	if (r != NULL && TAILQ_FIRST(&r->ops)->nreadings > w->largest)
+		w->largest = TAILQ_FIRST(&r->ops)->nreadings;
+	return w->op->done;
+}
+
+static void a_long_list_of_keys_is_deleted_a_window_at_a_time(void)
+{
+	struct windows w = {0};
+
+	begin_masterless();
+	CHECK_INT(outcome(begin_batch(2, OP_BULK_SET, KEYS / 2)), 0);
+	/* Whole windows repeat earlier keys, or name none that exists. */
+	for (unsigned i = 100; i < 200; i++)
+		changes[i].key = changes[0].key;
+	w.op = begin_batch(1, OP_DELETE, KEYS);
+	CHECK(sim_run_until(net, watch_windows, &w, 20000));
+	CHECK_INT(w.op->code, 0);
+	CHECK_INT(w.op->count, KEYS / 2 - 100);
+	CHECK_INT(w.largest, STEP);
+	CHECK(has(3, names[0], NULL));
+	CHECK(has(3, names[150], "value"));
+	CHECK(has(3, names[KEYS / 2 - 1], NULL));
+	finish();
+}
+
+TEST_MAIN(T(info_overtakes_a_large_batch_on_every_node),
+	  T(a_read_during_a_large_batch_sees_all_of_it),
+	  T(many_readers_on_a_lagging_node_share_one_transfer),
+	  T(anti_entropy_does_not_fence_a_large_write_in_transit),
+	  T(a_long_list_of_keys_is_deleted_a_window_at_a_time))
