@@ -165,8 +165,10 @@ static void check_told(struct sim_node *n, struct slice key, uint64_t tag)
 	follow_id(n);
 	if (key_is_system(key) || !look(n, key, &item, &has))
 		return;
+	/* A damaged item is written again, maybe while its answer waits. */
 	if (has < tag ||
-	    (item.tag == tag && item.seq > store_durable(n->hub->store)))
+	    (item.tag == tag && item.seq > store_durable(n->hub->store) &&
+	     store_damage_found(n->hub->store) == 0))
 		sim_break(n->net,
 			  "%s reported %.*s with timestamp %s as durable, but "
 			  "it is not on disk",
