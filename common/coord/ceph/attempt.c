@@ -33,10 +33,14 @@ static bool give_up(struct attempt *a, enum attempt_outcome outcome)
 /* After give_up(). True: the view has fetched what was lacking. */
 static bool await(struct attempt *a)
 {
-	if (a->outcome != ATTEMPT_LACKS || !txn_await(&a->txn))
-		return false;
-	a->outcome = ATTEMPT_DONE;
-	return true;
+	bool has_fetched;
+
+	a->awaits = a->outcome == ATTEMPT_LACKS;
+	has_fetched = a->awaits && txn_await(&a->txn);
+	a->awaits = false;
+	if (has_fetched)
+		a->outcome = ATTEMPT_DONE;
+	return has_fetched;
 }
 
 int attempt_refuse_tags(const struct request *req)
@@ -447,6 +451,7 @@ static int check_changes(struct attempt *a, struct cell *const *cells)
 		if (sets && a->full != NULL)
 			return err_set(KV_EFULL, "%s", a->full);
 		a->weight += weight_of(c, change->value.len);
+		(void)coroutine_spend(i % 8 == 0);
 		if (c->guard == c || c->kind != NAME_KEY)
 			continue;
 		keys = c->guard->entry.tag.keys;
@@ -504,6 +509,8 @@ static int do_commit(struct txn *t, const struct request *req,
 	a->is_per_tag = a->tag.len == 0 && req->per_tag;
 	if (a->is_per_tag || a->crosses_tags)
 		return 0;
+	if (txn_pace(t, t->writes.n))
+		return t->failed;
 	r = write_set_deduplicate(&t->writes);
 	if (r != 0)
 		return r;

@@ -39,6 +39,7 @@ struct attempt {
 
 	/* Results */
 	enum attempt_outcome outcome;
+	bool awaits;   /* its coroutine has yielded for the view to fetch */
 	size_t weight; /* bytes that it has added to the view's write */
 	/* Of a request.per_tag without a tag: the caller is to delete these
 	 * keys, if any, and then carry out txn.writes. */

@@ -34,8 +34,9 @@
 /* A scan is of one moment within one reply, so that of a tag is large. */
 #define TAG_PAGE_BYTES ((size_t)32 << 20)
 
-/* An attempt at a job. A long read keeps it between iterations. */
+/* An attempt at a job. A long one is kept between iterations. */
 struct run {
+	struct job *job;
 	struct attempt a;
 	struct request req;
 	struct reply reply;
@@ -51,12 +52,12 @@ struct round {
 	struct jobs jobs; /* not done yet */
 	struct jobs done; /* their replies wait for the write */
 	struct listing *listings;
-	bool is_long; /* its one job reads these as a coroutine: */
+	bool is_long; /* its one job runs as a coroutine: */
 	struct run *run;
 	struct tag_groups *parts; /* of its one job, if that is per_tag */
 	STAILQ_ENTRY(round) next;
 	bool yields;
-	bool is_paced; /* its cursor is in the middle of a listing */
+	bool is_paced; /* that has yielded, and needs nothing fetched */
 	size_t weight; /* about the bytes of its write, or of its memory */
 	uint64_t hash; /* of one of its tags */
 };
@@ -225,8 +226,23 @@ static void prepare(struct round *round, struct job *job, struct run *run,
 		*req = *task_request(&job->task);
 	if (req->op == OP_SCAN && job->tag.len != 0 && req->source.stream != 0)
 		req->reply_max = TAG_PAGE_BYTES;
-	run->a.may_detach = round->listings != NULL && !job->writes &&
-			    request_may_page(req);
+	run->job = job;
+	run->a.may_detach = round->listings != NULL &&
+			    (req->op == OP_DELETE || req->op == OP_BULK_SET ||
+			     request_may_page(req));
+}
+
+static void attempt(struct run *run)
+{
+	struct attempt *a = &run->a;
+	struct round *round = (struct round *)a->view;
+
+	attempt_run(a, &run->req, &run->reply);
+	if (a->outcome == ATTEMPT_LACKS)
+		want_keys(a->view, run->job);
+	if (run->reply.code == 0 && a->is_per_tag)
+		round->parts =
+			tag_groups_new(a->view, a->deletions, &a->txn.writes);
 }
 
 static void try_again(struct round *round, struct job *job,
@@ -238,7 +254,6 @@ static void try_again(struct round *round, struct job *job,
 		round->yields = true;
 		STAILQ_INSERT_TAIL(&round->jobs, job, next);
 	} else if (outcome == ATTEMPT_LACKS) {
-		want_keys(&round->view, job);
 		STAILQ_INSERT_TAIL(&round->jobs, job, next);
 	} else if (job->is_alone) {
 		scheduler_retry(
@@ -250,42 +265,37 @@ static void try_again(struct round *round, struct job *job,
 	}
 }
 
-static void conclude(struct round *round, struct job *job,
-		     const struct run *run)
+static void conclude(struct round *round, struct run *run)
 {
-	if (run->a.outcome == ATTEMPT_DONE)
-		finish(round, job, &run->reply);
+	struct attempt *a = &run->a;
+
+	if (a->is_per_tag && run->job->op == OP_DELETE)
+		run->reply.count = 0; /* the parts add theirs */
+	if (a->outcome == ATTEMPT_DONE)
+		finish(round, run->job, &run->reply);
 	else
-		try_again(round, job, run->a.outcome);
+		try_again(round, run->job, a->outcome);
 }
 
 static void run_job(struct round *round, struct job *job)
 {
 	size_t before = round->view.bytes;
 	struct run run = {0};
-	struct attempt *a = &run.a;
 
 	prepare(round, job, &run, &round->r->memory);
-	attempt_run(a, &run.req, &run.reply);
-	round->is_long = a->txn.detached;
-	if (a->is_per_tag && job->op == OP_DELETE)
-		run.reply.count = 0; /* the parts add theirs */
-	conclude(round, job, &run);
-	round->weight += MAX(a->weight, round->view.bytes - before);
-	if (run.reply.code == 0 && a->is_per_tag)
-		round->parts = tag_groups_new(&round->view, a->deletions,
-					      &a->txn.writes);
+	attempt(&run);
+	round->is_long = run.a.txn.detached;
+	conclude(round, &run);
+	round->weight += MAX(run.a.weight, round->view.bytes - before);
 	buf_release(&run.messages);
 	arena_empty(&round->r->memory);
 }
 
-/* ---- long reads ---- */
+/* ---- long jobs ---- */
 
 static int run_coroutine(void *arg)
 {
-	struct run *run = arg;
-
-	attempt_run(&run->a, &run->req, &run->reply);
+	attempt(arg);
 	return 0;
 }
 
@@ -329,9 +339,10 @@ static void step_long(struct round *round, struct job *job)
 		try_again(round, job, ATTEMPT_YIELDS);
 	} else if (coroutine_resume(&run->coroutine, PROGRESS_STEP) ==
 		   COROUTINE_YIELDED) {
-		try_again(round, job, MAX(run->a.outcome, ATTEMPT_YIELDS));
+		try_again(round, job,
+			  run->a.awaits ? ATTEMPT_LACKS : ATTEMPT_YIELDS);
 	} else {
-		conclude(round, job, run);
+		conclude(round, run);
 		end_long(round);
 	}
 	round->is_paced = round->yields;
@@ -360,7 +371,7 @@ static void run_jobs(struct round *round)
 
 	STAILQ_CONCAT(&jobs, &round->jobs);
 	while (round->view.failed == 0 && (job = jobs_take(&jobs)) != NULL) {
-		if (round->is_long)
+		if (round->run != NULL)
 			step_long(round, job);
 		else if (task_cancel_if_abandoned(&job->task))
 			scheduler_free_job(round->r, job);
@@ -371,6 +382,8 @@ static void run_jobs(struct round *round)
 				"'ceph status'");
 		else if (is_full(round))
 			scheduler_queue(round->r, job, true);
+		else if (round->is_long)
+			step_long(round, job);
 		else
 			run_job(round, job);
 	}
@@ -478,6 +491,8 @@ static bool report_listings(struct round *round)
 
 	if (task_cancel_if_abandoned(&job->task)) {
 		end_long(round);
+		tag_groups_release(round->parts);
+		round->parts = NULL;
 		scheduler_free_job(round->r, jobs_take(&round->jobs));
 		return false;
 	}
@@ -509,8 +524,14 @@ static void advance(struct view *v)
 	if (round->parts != NULL && v->failed == 0 && start_parts(round))
 		return;
 	wait_while_frozen(round);
-	if (!view_commit(v))
-		end_round(round);
+	while (view_commit(v)) {
+		if (v->busy == 0 && round->r->is_closing)
+			continue;
+		if (v->busy == 0)
+			yield(round);
+		return;
+	}
+	end_round(round);
 }
 
 void round_continue_all(struct scheduler *r)
@@ -526,6 +547,12 @@ void round_continue_all(struct scheduler *r)
 	}
 }
 
+static bool is_large(const struct job *job)
+{
+	return job->nkeys + job->nchanges > PROGRESS_STEP &&
+	       (job->task.req == NULL || request_may_detach(job->task.req));
+}
+
 static void join_round(struct round *round, struct job *job)
 {
 	struct view *v = &round->view;
@@ -537,7 +564,7 @@ static void join_round(struct round *round, struct job *job)
 	/* For a batch its tag may tell enough. */
 	if (v->writes && job->nkeys + job->nchanges >= BATCH_KEYS)
 		(void)view_cell(v, NAME_TAG, job->tag);
-	else
+	else if (!is_large(job))
 		want_keys(v, job);
 	if (client.len != 0 && v->writes)
 		(void)view_cell(v, NAME_CLIENT, client);
@@ -564,10 +591,12 @@ void round_begin(struct scheduler *r, struct lane *lane)
 	round->hash = first->hash;
 	STAILQ_INIT(&round->jobs);
 	STAILQ_INIT(&round->done);
+	round->is_long = is_large(first);
 	join_round(round, first);
-	for (unsigned n = 1; n < ROUND_JOBS && !first->is_alone; n++) {
+	for (unsigned n = 1;
+	     n < ROUND_JOBS && !first->is_alone && !round->is_long; n++) {
 		job = STAILQ_FIRST(&lane->jobs);
-		if (job == NULL || job->is_alone ||
+		if (job == NULL || job->is_alone || is_large(job) ||
 		    (bytes += job->size) > ROUND_BYTES)
 			break;
 		join_round(round, jobs_take(&lane->jobs));

@@ -8,6 +8,7 @@
 #include "coord/ceph/tag_groups.h"
 
 #include "base/err.h"
+#include "txn/coroutine.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -46,6 +47,7 @@ static void copy_changes(struct tag_groups *g, const struct write_set *changes)
 		c.key = view_copy(v, c.key);
 		c.value = view_copy(v, c.value);
 		g->changes[n++] = c;
+		(void)coroutine_spend(1 + c.value.len / COROUTINE_UNIT_BYTES);
 	}
 	g->left = g->ndeletions + n;
 }

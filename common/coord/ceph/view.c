@@ -14,6 +14,8 @@
 
 #include "base/bytes.h"
 #include "base/clock.h"
+#include "txn/coroutine.h"
+#include "txn/progress.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -42,6 +44,9 @@ RB_GENERATE_INTERNAL(cells, cell, tree, by_name, __attribute__((unused)) static)
 void view_release(struct view *v)
 {
 	assert(v->busy == 0);
+	if (v->write != NULL)
+		ceph_call_release(&v->write->call);
+	free(v->write);
 	buf_release(&v->changes);
 	arena_release(&v->memory);
 }
@@ -112,9 +117,11 @@ static struct cell *find(struct view *v, enum name_kind kind, struct slice rest)
 
 struct cell *view_cell(struct view *v, enum name_kind kind, struct slice rest)
 {
-	struct cell *cell = find(v, kind, rest), *guard;
+	struct cell *cell, *guard;
 	struct slice name;
 
+	(void)coroutine_spend(1);
+	cell = find(v, kind, rest);
 	if (cell != NULL)
 		return cell;
 	guard = cell = view_alloc(v, sizeof(*cell));
@@ -493,6 +500,7 @@ void view_put(struct view *v, struct cell *cell, const struct entry *entry)
 
 	/* The write expects what was read, and has not begun. */
 	assert(cell->is_read && v->commit_step == 0);
+	(void)coroutine_spend(1 + entry->value.len / COROUTINE_UNIT_BYTES);
 	if (cell->kind == NAME_KEY && head_logs(&v->head))
 		log_change(v, cell, entry);
 	cell->entry = *entry;
@@ -627,11 +635,10 @@ static void add_change(struct view *v, struct ceph_call *call,
 		pairs_add_name(&call->set, view_name(v, NAME_DIRTY, name));
 }
 
-static void write_entries(struct view *v)
+static void begin_write(struct view *v)
 {
 	struct view_call *c = new_call(v, on_written, NULL);
 	struct entry next = v->head;
-	struct cell *cell;
 
 	/* Large values are stored before the entries that refer to them. */
 	assert(v->bucket != NULL && v->busy == 0);
@@ -645,13 +652,29 @@ static void write_entries(struct view *v)
 	c->call = bucket_call(v->bucket, CEPH_UPDATE);
 	c->call.counter.name = COUNT_NAME;
 	bucket_guard(&c->call, &v->head, v->changes_head ? &next : NULL);
-	RB_FOREACH (cell, cells, &v->cells) {
+	v->write = c;
+	v->unwritten = view_first_cell(v);
+}
+
+static void add_entries(struct view *v)
+{
+	struct ceph_call *call = &v->write->call;
+
+	for (size_t n = 0; n < PROGRESS_STEP && v->unwritten != NULL; n++) {
+		const struct cell *cell = v->unwritten;
+
 		if (cell->is_expected)
-			pairs_add(&c->call.expect, cell_name(cell),
-				  cell->stored);
+			pairs_add(&call->expect, cell_name(cell), cell->stored);
 		if (cell->is_changed)
-			add_change(v, &c->call, cell);
+			add_change(v, call, cell);
+		v->unwritten = view_next_cell(v->unwritten);
 	}
+}
+
+static void send_write(struct view *v)
+{
+	struct view_call *c = v->write;
+
 	if (v->issues && v->head.head.state == BUCKET_COPYING)
 		pairs_add_name(&c->call.set,
 			       view_name(v, NAME_DIRTY, FLOOR_NAME));
@@ -660,20 +683,23 @@ static void write_entries(struct view *v)
 			       &(struct entry){.kind = ENTRY_SYSTEM,
 					       .version = v->version});
 	if (v->failed == 0) {
+		v->write = NULL;
 		view_start(c);
-		return;
 	}
-	ceph_call_release(&c->call);
-	free(c);
 }
 
 bool view_commit(struct view *v)
 {
-	static void (*const steps[])(struct view *) = {add_pieces, store_values,
-						       write_entries, NULL};
+	static void (*const steps[])(struct view *) = {
+		add_pieces, store_values, begin_write, send_write, NULL};
 
 	while (v->is_changed && v->failed == 0 && v->busy == 0 &&
-	       steps[v->commit_step] != NULL)
+	       steps[v->commit_step] != NULL) {
+		if (v->unwritten != NULL)
+			add_entries(v);
+		if (v->unwritten != NULL)
+			return true;
 		steps[v->commit_step++](v);
+	}
 	return v->busy != 0;
 }

@@ -86,6 +86,8 @@ struct view {
 	struct arena memory;
 	bool is_changed, changes_head;
 	unsigned commit_step;
+	struct view_call *write; /* is being built, */
+	struct cell *unwritten;	 /* and goes on with this cell */
 };
 
 /* No call may be under way. */
@@ -138,8 +140,9 @@ void view_put(struct view *v, struct cell *cell, const struct entry *entry);
 /* Gives the entry of a lock, which was read, a new stamp and that TTL. */
 void view_renew(struct view *v, struct cell *cell, uint64_t ttl_ms);
 
-/* Begins the next step of writing. False: there is nothing to wait for. A
- * bucket that is frozen is open afterwards. */
+/* Begins the next step of writing. False: it has ended. A large write is built
+ * in several steps, after which `busy` is 0. A bucket that is frozen is open
+ * afterwards. */
 bool view_commit(struct view *v);
 
 /* ---- reads of others that count as the view's ---- */

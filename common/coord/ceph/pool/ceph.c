@@ -13,6 +13,7 @@
 #include "base/err.h"
 #include "base/library.h"
 #include "base/number.h"
+#include "base/thread.h"
 #include "coord/ceph/pool/sources.h"
 
 #include <assert.h>
@@ -572,18 +573,34 @@ static void on_ended(rados_completion_t completion, void *arg)
 	pthread_mutex_unlock(&c->lock);
 }
 
-void ceph_start(struct ceph *c, struct ceph_call *call)
+static void *submit(void *arg)
 {
-	call->ceph = c;
-	c->under_way++;
-	call->error = -librados.aio_create_completion2(call, on_ended,
-						       &call->completion);
+	struct ceph_call *call = arg;
+
 	if (is_read(call))
 		start_read(call);
 	else
 		start_write(call);
 	if (call->error != 0)
 		on_ended(NULL, call);
+	return NULL;
+}
+
+/* librados takes several microseconds for each name of a write, so one with
+ * more is submitted by a thread of its own. */
+#define NAMES_IN_PLACE 2048u
+
+void ceph_start(struct ceph *c, struct ceph_call *call)
+{
+	call->ceph = c;
+	c->under_way++;
+	call->error = -librados.aio_create_completion2(call, on_ended,
+						       &call->completion);
+	call->has_thread = pairs_count(&call->set) + pairs_count(&call->unset) >
+				   NAMES_IN_PLACE &&
+			   thread_start(&call->thread, submit, call) == 0;
+	if (!call->has_thread)
+		(void)submit(call);
 }
 
 /* ---- and end ---- */
@@ -610,10 +627,12 @@ static void take_pairs(struct ceph_call *call, void *iterator, struct pairs *p)
 
 static void end(struct ceph_call *call)
 {
-	int e = call->error == 0
-			? librados.aio_get_return_value(call->completion)
-			: 0;
+	int e = 0;
 
+	if (call->has_thread)
+		pthread_join(call->thread, NULL);
+	if (call->error == 0)
+		e = librados.aio_get_return_value(call->completion);
 	if (e == -ECANCELED &&
 	    clock_monotonic_ms() - call->started_ms > LATE_MS)
 		e = -ETIMEDOUT;

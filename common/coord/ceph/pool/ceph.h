@@ -18,6 +18,7 @@
 #include "base/arena.h"
 #include "base/buf.h"
 
+#include <pthread.h>
 #include <sys/queue.h>
 
 #define CEPH_OBJECT_MAX 48  /* bytes of an object's name, with its NUL */
@@ -117,6 +118,8 @@ struct ceph_call {
 	void *completion, *found_iterator, *listed_iterator;
 	unsigned char has_more;
 	uint64_t started_ms;
+	pthread_t thread; /* submits a large write */
+	bool has_thread;
 	int error;
 };
 
