@@ -19,6 +19,7 @@
 
 #include "base/err.h"
 #include "check/sim/sim_impl.h"
+#include "coord/primary/primary_heal.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -89,7 +90,8 @@ struct sim_locks {
 	struct hold *holds;
 	size_t nholds, cap;
 	int64_t skew_min_ms, skew_max_ms; /* of any wall clock so far */
-	bool over;			  /* nothing new is begun */
+	bool lost_state;
+	bool over; /* nothing new is begun */
 };
 
 static struct hold *hold_of(const struct sim_run *run, const struct worker *w)
@@ -399,6 +401,13 @@ static void serve(struct sim_run *run, struct worker *w)
 
 /* ---- a run ---- */
 
+/* Such a leader discards damaged job state; see ops/lock.c. */
+static bool cannot_heal(const struct primary *p)
+{
+	return p != NULL && primary_leads(p) && primary_lacks_values(p) &&
+	       primary_heals_in_vain(p);
+}
+
 void sim_locks_step(struct sim_run *run)
 {
 	struct sim_locks *l = run->load.locks;
@@ -408,6 +417,7 @@ void sim_locks_step(struct sim_run *run)
 			MIN(l->skew_min_ms, run->net->nodes[i].skew_ms);
 		l->skew_max_ms =
 			MAX(l->skew_max_ms, run->net->nodes[i].skew_ms);
+		l->lost_state |= cannot_heal(sim_primary(run->net, i));
 	}
 	for (unsigned i = 0; i < WORKERS; i++)
 		serve(run, &l->workers[i]);
@@ -463,7 +473,7 @@ static const char *judge_attempt(const struct sim_locks *l,
 		return "dead";
 	if (a->failures >= LIMIT)
 		return "out of tries";
-	if (a->attempt >= b->attempt)
+	if (a->attempt >= b->attempt && !l->lost_state)
 		return "counted as often";
 	return b->from_us + slack_ms * 1000 < a->next_try_us ? "still waiting"
 							     : NULL;

@@ -361,7 +361,12 @@ static uint64_t mend(struct store *s, struct segment *seg,
 		return at;
 	s->scrub.finding++;
 	if (at == 0) {
-		s->scrub.mended += write_head(s, seg);
+		if (write_head(s, seg)) {
+			s->scrub.mended++;
+		} else { /* compaction replaces it */
+			seg->spoiled = true;
+			segment_set_full(seg);
+		}
 		return SEGMENT_RECORDS_AT;
 	}
 	len = job->disordered ? 0 : cached_record(seg, at);

@@ -292,6 +292,24 @@ static void keys_that_are_damaged_on_two_nodes_heal_at_once(void)
 	finish();
 }
 
+/* Else the node would give itself up after a while. */
+static void a_damaged_deletion_heals(void)
+{
+	struct change c = {.key = slice_str("deleted"), .kind = CHANGE_DELETE};
+	struct request del = {.op = OP_DELETE, .changes = &c, .nchanges = 1};
+
+	begin_masterless();
+	sim_crash(net, 3, SIM_KILL); /* so tombstones are kept */
+	set(1, "deleted", "1");
+	CHECK_INT(outcome(sim_submit(net, 1, &del)), 0);
+	damage(1, "deleted");
+	CHECK(has(1, "deleted", NULL));
+	sim_run_ms(net, 3000);
+	CHECK(store_damage_found(sim_store(net, 1)) != 0);
+	CHECK_INT(store_damaged(sim_store(net, 1)), 0);
+	finish();
+}
+
 /* Each may have had a newer one, as far as it can tell at first. */
 static void a_write_over_a_lost_tag_is_stored_or_not_acknowledged(void)
 {
@@ -458,6 +476,7 @@ TEST_MAIN(T(only_who_has_the_same_list_of_members_is_heard),
 	  T(repair_goes_on_behind_a_value_that_is_lost),
 	  T(anti_entropy_does_not_loop_on_a_value_that_it_rejects),
 	  T(keys_that_are_damaged_on_two_nodes_heal_at_once),
+	  T(a_damaged_deletion_heals),
 	  T(two_nodes_that_are_to_be_filled_anew_leave_a_majority),
 	  T(a_write_over_a_lost_tag_is_stored_or_not_acknowledged),
 	  T(a_lost_value_does_not_pass_for_a_deleted_one),

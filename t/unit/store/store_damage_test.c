@@ -788,6 +788,38 @@ static void the_head_of_an_empty_segment_is_mended(void)
 	end();
 }
 
+static void a_head_that_cannot_be_mended_is_left_to_compaction(void)
+{
+	struct simfs_fault full = {.kind = SIMFS_FAIL,
+				   .only = SIMFS_ONLY(SIMFS_PWRITE),
+				   .nth = 1,
+				   .error = ENOSPC};
+	struct store_check_report report;
+	struct names names;
+	bool for_good;
+
+	make_store();
+	CHECK_INT(open_in(sim, false, &s), 0);
+	for (unsigned i = 0; i < 1000 && empty_segment(&names) == NULL; i++) {
+		CHECK_INT(set("one", "a value that is soon replaced"), 0);
+		CHECK_INT(store_maintain(s), 0);
+	}
+	CHECK_INT(simfs_damage(sim, empty_segment(&names), 1024 + 100, 1), 0);
+	simfs_inject(sim, &full);
+	scrub_all();
+	CHECK_INT(info("scrub_mended"), 0);
+	CHECK(store_may_not_open(s, &for_good));
+	for (unsigned i = 0; i < 100 && store_may_not_open(s, &for_good); i++) {
+		CHECK_INT(set("one", "a value that is soon replaced"), 0);
+		CHECK_INT(store_maintain(s), 0);
+	}
+	CHECK(!store_may_not_open(s, &for_good));
+	CHECK_INT(store_close(s), 0);
+	s = NULL;
+	CHECK_INT(store_check(DIR, simfs_fs(sim), &report), 0);
+	end();
+}
+
 /* The disk hands out a wrong bit, of which the page cache knows nothing. */
 static void a_scrub_mends_what_the_page_cache_has_whole(void)
 {
@@ -1158,6 +1190,7 @@ TEST_MAIN(T(a_flipped_bit_is_found_and_never_served),
 	  T(what_was_overwritten_meanwhile_keeps_no_segment),
 	  T(a_copy_that_is_damaged_at_once_loses_no_key),
 	  T(the_head_of_an_empty_segment_is_mended),
+	  T(a_head_that_cannot_be_mended_is_left_to_compaction),
 	  T(a_scrub_mends_what_the_page_cache_has_whole),
 	  T(a_segment_without_any_index_is_replaced),
 	  T(an_item_of_another_key_is_neither_served_nor_copied),
