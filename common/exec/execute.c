@@ -182,6 +182,7 @@ static void execute(struct store *s, const struct request *req,
 	r = prepare(s, req);
 	txn_begin(&x.txn, &store_txn_ops, &s->memory, s->ident.id,
 		  s->commit.version + 1);
+	s->commit.txn_ms = &x.txn.now_ms;
 	x.s = s;
 	x.reply = reply;
 	x.stream = req->source.stream;
@@ -202,6 +203,7 @@ static void execute(struct store *s, const struct request *req,
 	if (req->once.again && !answered)
 		r = dedup_remember_retry(&x, req, r);
 	txn_end(&x.txn);
+	s->commit.txn_ms = NULL;
 	if (x.txn.work != 0 && req->progress != NULL)
 		req->progress->spent += x.txn.work;
 	if (x.txn.paused && (x.is_long || is_long_and_cold(&x))) {

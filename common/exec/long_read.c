@@ -292,7 +292,7 @@ static bool is_current(struct long_txn *l)
 {
 	l->all_keys = true;
 	return view_is_current(l->x.s, &l->snapshot->view) &&
-	       (l->exclusive || !store_has_expired(l->x.s));
+	       (l->has_frozen || !store_has_expired(l->x.s));
 }
 
 static int start_over(struct long_txn *l)

@@ -18,9 +18,12 @@
 #define STEP_MS 2u /* for values that are large or on disk */
 
 #define EXPIRY_BATCH 256u
+#define COLLECTOR_STEPS 1000u
 #define REPLY_SMALL ((size_t)64 << 10)
 /* Keys of a request that are compared with the reserved ones. */
 #define CHECKED_MAX 2048u
+/* After so many conflicts, a write reserves all keys. */
+#define CONFLICTS_MAX 2u
 
 static void move(struct long_txn *l, enum long_state to)
 {
@@ -102,22 +105,36 @@ static bool may_write_keys(const struct request *req)
 	       !op_may_wait(req->op) && req->op != OP_CLUSTER;
 }
 
+static bool has_key_in(const struct long_txn *l, const struct range *range)
+{
+	struct range_walk w;
+	bool found;
+
+	range_first(l->keys, &w, range, slice_of(NULL, 0));
+	found = w.inside;
+	range_end(&w);
+	return found;
+}
+
+static bool blocks(const struct long_txn *l, const struct request *req)
+{
+	struct check c = {.holder = l, .found = l->all_keys};
+	enum reach reach =
+		c.found ? REACH_ALL : request_reach(req, check_key, &c);
+
+	return c.found || (req->has_range && has_key_in(l, &req->range)) ||
+	       (reach == REACH_ALL && l->conflicts != 0);
+}
+
 bool long_txns_reserve(const struct long_txns *all, const struct request *req)
 {
 	const struct long_txn *l = TAILQ_FIRST(&all->writes);
 
 	if (!may_write_keys(req))
 		return false;
-	for (; l != NULL && l->state != LONG_QUEUED; l = TAILQ_NEXT(l, next)) {
-		struct check c = {.holder = l, .found = l->all_keys};
-
-		if (l->state != LONG_RUNS)
-			continue;
-		if (!c.found)
-			(void)request_reach(req, check_key, &c);
-		if (c.found)
+	for (; l != NULL && l->state != LONG_QUEUED; l = TAILQ_NEXT(l, next))
+		if (l->state == LONG_RUNS && blocks(l, req))
 			return true;
-	}
 	return false;
 }
 
@@ -159,7 +176,7 @@ static void gather_key(void *arg, struct slice key)
 
 static int gather_keys(struct long_txn *l)
 {
-	l->all_keys = l->exclusive;
+	l->all_keys = l->conflicts >= CONFLICTS_MAX;
 	l->keys = index_new();
 	if (l->keys == NULL)
 		return txn_no_memory();
@@ -213,6 +230,17 @@ static int await_store(struct long_txn *l)
 	return r;
 }
 
+/* What the failed attempts have written ahead takes memory until then. */
+static int await_collector(struct long_txn *l)
+{
+	int r = 0;
+
+	for (unsigned i = 0;
+	     r == 0 && i < COLLECTOR_STEPS && collect_is_due(l->x.s); i++)
+		r = coroutine_yield();
+	return r;
+}
+
 static void freeze_clock(struct long_txn *l)
 {
 	l->x.s->commit.frozen_ms = store_expiry_clock(l->x.s);
@@ -232,7 +260,7 @@ static int take_snapshot(struct long_txn *l)
 		return r;
 	move(l, LONG_RUNS);
 	l->snapshot->view.watched = l->keys;
-	if (l->exclusive)
+	if (l->all_keys)
 		freeze_clock(l);
 	l->x.txn.version = s->commit.version + 1;
 	l->x.txn.now_ms = store_now(s);
@@ -250,6 +278,8 @@ static int run(void *arg)
 	move(l, LONG_WAITS);
 	if (r == 0 && l->reserves)
 		r = await_keys(l);
+	if (r == 0 && l->runs_alone)
+		r = await_collector(l);
 	if (r == 0)
 		r = await_store(l);
 	if (r == 0)
@@ -306,7 +336,7 @@ static void start_over(struct long_txn *l, bool conflict)
 	release(l);
 	if (l->req->op == OP_COMMAND)
 		buf_clear(l->req->out);
-	l->exclusive |= conflict && l->reserves;
+	l->conflicts += conflict && l->reserves;
 	l->reserves |= conflict;
 	TAILQ_INSERT_TAIL(list_of(l), l, next);
 	move(l, LONG_QUEUED);
@@ -388,7 +418,8 @@ static bool has_turn(const struct long_txn *l)
 	size_t held = 0;
 
 	for (unsigned n = 1; e != l; e = TAILQ_NEXT(e, next), n++) {
-		if (n == LONG_TXNS_MAX || e->state == LONG_QUEUED)
+		if (n == LONG_TXNS_MAX || e->state == LONG_QUEUED ||
+		    e->runs_alone || l->runs_alone)
 			return false;
 		held += reply_bytes(e);
 	}
@@ -433,6 +464,7 @@ enum long_step long_txn_step(struct long_txn *l, struct store *s,
 		return LONG_STEP_WAITS;
 	if (l->state == LONG_QUEUED)
 		r = begin(l, s);
+	l->has_shared |= count_running(list_of(l)) > 1;
 	if (r == 0)
 		r = resume(l, quantum(l));
 	if (l->state == LONG_APPLIES) {
@@ -443,6 +475,12 @@ enum long_step long_txn_step(struct long_txn *l, struct store *s,
 		return l->waits ? LONG_STEP_WAITS : LONG_STEP_MORE;
 	if (has_conflict(l)) {
 		start_over(l, true);
+		return LONG_STEP_MORE;
+	}
+	if (r == KV_ENOMEM && l->has_shared && !l->runs_alone &&
+	    !l->reply.wrote) {
+		l->runs_alone = true;
+		start_over(l, false);
 		return LONG_STEP_MORE;
 	}
 	move(l, LONG_DONE);

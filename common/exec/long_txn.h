@@ -8,8 +8,10 @@
  *
  * A long read delays nobody. A long write reserves its keys, and other writes
  * to them wait. The reservation only avoids conflicts: a write commits if its
- * keys have not changed since the snapshot. Otherwise, as when a script writes
- * a key that it has not declared, it starts over and reserves all keys.
+ * keys have not changed since the snapshot. Otherwise it starts over, and also
+ * holds up the writes that do not name their keys. After a second conflict it
+ * reserves all keys. One that runs out of memory beside others starts over, and
+ * then runs alone.
  *
  * The subkeys of new collections are written ahead in small records, and stay
  * invisible until the last record stores their heads. If that record is long

@@ -34,8 +34,10 @@ struct long_txn {
 	struct long_txns *all;
 	enum long_state state;
 	const struct request *req;
-	bool reserves;	/* it is among the writes */
-	bool exclusive; /* it has met a conflict */
+	bool reserves;	    /* it is among the writes */
+	unsigned conflicts; /* that it has met as one of them */
+	bool has_shared;    /* the memory, with another of its list */
+	bool runs_alone;    /* it has run out of memory that way */
 	struct coroutine *coroutine;
 	uint64_t steps;
 	bool waits; /* the last step ended for an event */

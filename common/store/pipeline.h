@@ -21,9 +21,11 @@ struct pipeline {
 	struct steps_outcome *stepped;	  /* waits for store_step(); or NULL */
 	char encoded[TXN_LIST_REPLY_MAX]; /* what that returned of a command */
 	struct buf messages; /* that a long command has published */
-	uint64_t frozen_ms;  /* the expiry clock stands at this time; 0: it runs
-			      */
-	size_t waiting;	     /* bytes in groups */
+	uint64_t frozen_ms;  /* of the expiry clock; 0: it runs */
+	/* The time of the transaction that runs, 0 until it is read; or NULL.
+	 * No key expires within a transaction. */
+	uint64_t *txn_ms;
+	size_t waiting; /* bytes in groups */
 	/* Sequence numbers; in a replicated store they are versions. */
 	uint64_t appended;
 	uint64_t durable;

@@ -10,9 +10,20 @@ uint64_t store_now(const struct store *s)
 					 : clock_wall_ms();
 }
 
+uint64_t store_txn_now(const struct store *s)
+{
+	uint64_t *ms = s->commit.txn_ms;
+
+	if (ms == NULL)
+		return store_now(s);
+	if (*ms == 0)
+		*ms = store_now(s);
+	return *ms;
+}
+
 uint64_t store_expiry_clock(const struct store *s)
 {
-	uint64_t now = store_now(s);
+	uint64_t now = store_txn_now(s);
 
 	if (s->commit.frozen_ms != 0)
 		return s->commit.frozen_ms;

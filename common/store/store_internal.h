@@ -132,6 +132,8 @@ uint64_t store_now(const struct store *s);
 
 /* The same, but not before the expiry floor. */
 uint64_t store_expiry_clock(const struct store *s);
+/* store_now(), as the running transaction first read it. */
+uint64_t store_txn_now(const struct store *s);
 
 static inline struct segment *store_segment(const struct store *s, location l)
 {

@@ -111,7 +111,7 @@ static inline uint64_t store_expired_to(const struct store *s)
 		return store_expiry_clock(s);
 	if (s->log->role == LOG_LEADING)
 		return s->log->expired_to;
-	return s->log->no_clock ? 0 : store_now(s);
+	return s->log->no_clock ? 0 : store_txn_now(s);
 }
 
 /* All keys that expired up to that time have tombstones. */

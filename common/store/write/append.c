@@ -276,8 +276,9 @@ static int apply_set(struct store *s, const struct stored_item *item,
 	if (location_has_ttl(l))
 		segments_mark_expiry(&s->segs, l, item->expires_ms);
 	/* One with an end may be over, and not there for anybody. */
-	if (!existed || location_has_ttl(u->before) ||
-	    location_is_deleted(u->before))
+	if ((!existed || location_has_ttl(u->before) ||
+	     location_is_deleted(u->before)) &&
+	    !key_is_system(item->key))
 		keydir_note_created(&s->keys, item->key, item->version);
 	if (!existed) {
 		u->before = UNDO_ABSENT;

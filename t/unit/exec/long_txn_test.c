@@ -364,6 +364,132 @@ static void a_write_blocks_only_its_keys(void)
 	end();
 }
 
+static bool blocks_prefix_delete(const char *prefix)
+{
+	return long_txns_block(
+		&all, &(struct request){.op = OP_DELETE,
+					.has_range = true,
+					.range.prefix = slice_str(prefix)});
+}
+
+static void a_prefix_delete_waits_only_if_it_covers_a_key(void)
+{
+	struct run r;
+
+	begin(false);
+	start(&r, copy, false);
+	CHECK(run_for(&r, 2));
+	CHECK(blocks_prefix_delete("t") && blocks_prefix_delete(""));
+	CHECK(!blocks_prefix_delete("other"));
+	CHECK_INT(finish(&r), 0);
+	end();
+}
+
+static void only_a_second_conflict_blocks_all_writes(void)
+{
+	struct run r, script;
+
+	begin(false);
+	prepare(&script, copy, false);
+	script.command.call.reach = NULL;
+	start(&r, copy, false);
+	for (unsigned conflicts = 0; conflicts < 3; conflicts++) {
+		CHECK(run_for(&r, 2));
+		CHECK_INT(long_txns_block(&all, &script.req), conflicts >= 1);
+		CHECK_INT(blocks_set("other"), conflicts == 2);
+		CHECK_INT(set("to", "in its way"), 0);
+	}
+	CHECK_INT(finish(&r), 0);
+	check_copied(true);
+	end();
+}
+
+static unsigned copying;
+
+static void copy_with_memory_for_one(struct txn *t, struct buf *out)
+{
+	copying++;
+	copy(t, out);
+	if (copying > 1 && t->failed == 0)
+		t->failed = txn_no_memory();
+	copying--;
+}
+
+static enum reach reach_nothing(const struct txn_call *call, reach_fn *fn,
+				void *arg)
+{
+	(void)call;
+	(void)fn;
+	(void)arg;
+	return REACH_KEYS;
+}
+
+static void a_write_without_memory_beside_others_runs_alone(void)
+{
+	struct run r[3];
+
+	begin(false);
+	for (unsigned i = 0; i < 3; i++) {
+		start(&r[i], copy_with_memory_for_one, false);
+		r[i].command.call.reach = reach_nothing;
+	}
+	for (unsigned running = 3; running != 0;) {
+		running = 0;
+		for (unsigned i = 0; i < 3; i++) {
+			if (r[i].txn == NULL || step(&r[i])) {
+				running += r[i].txn != NULL;
+				continue;
+			}
+			CHECK_INT(finish(&r[i]), 0);
+			r[i].txn = NULL;
+		}
+	}
+	end();
+}
+
+static void outlast_a_key(struct txn *t, struct buf *out)
+{
+	struct item item;
+
+	(void)out;
+	CHECK(txn_get(t, slice_str("brief"), &item));
+	now += 1000;
+	CHECK(txn_get(t, slice_str("brief"), &item));
+}
+
+static void no_key_expires_within_a_transaction(void)
+{
+	begin(false);
+	CHECK_INT(set_ttl("brief", slice_str("v"), NOW + 10), 0);
+	CHECK_INT(at_once(outlast_a_key), 0);
+	CHECK(missing("brief"));
+	end();
+}
+
+static uint64_t marks;
+
+static void watch_absent_keys(struct txn *t, struct buf *out)
+{
+	(void)out;
+	marks = 0;
+	for (unsigned i = 0; i < 100; i++)
+		marks += txn_mark(t, slice_of(&i, sizeof(i)));
+}
+
+static void new_elements_do_not_touch_a_watched_key(void)
+{
+	uint64_t before;
+
+	begin(false);
+	CHECK_INT(at_once(watch_absent_keys), 0);
+	before = marks;
+	for (unsigned i = 0; i < 20; i++)
+		CHECK_INT(at_once(fill), 0);
+	CHECK_INT(at_once(watch_absent_keys), 0);
+	CHECK(marks == before);
+	end();
+}
+
 /* The copy writes back what it has read of "brief". */
 static void a_write_that_it_has_not_blocked_is_not_lost(void)
 {
@@ -562,6 +688,11 @@ TEST_MAIN(T(it_takes_steps_and_then_shows_at_once),
 	  T(a_failure_changes_and_publishes_nothing),
 	  T(a_read_blocks_nobody_and_keeps_its_snapshot),
 	  T(a_write_blocks_only_its_keys),
+	  T(a_prefix_delete_waits_only_if_it_covers_a_key),
+	  T(only_a_second_conflict_blocks_all_writes),
+	  T(a_write_without_memory_beside_others_runs_alone),
+	  T(no_key_expires_within_a_transaction),
+	  T(new_elements_do_not_touch_a_watched_key),
 	  T(a_write_that_it_has_not_blocked_is_not_lost),
 	  T(a_key_that_has_expired_does_not_come_back),
 	  T(writes_to_the_same_keys_run_in_order),
