@@ -517,9 +517,11 @@ bool primary_is_crippled(const struct primary *p)
 	       (o->is_crippled != NULL && o->is_crippled(o->arg));
 }
 
-/* That it has been heard shows when it is addressed by a new id. */
+/* That it has been heard shows when it is addressed by a new id. It knows no
+ * leader if its own term is higher, as after a failed election. */
 void primary_ask_repair(struct primary *p)
 {
+	const struct members *members = primary_peers(p);
 	struct frame frame = {
 		.kind = FRAME_REPAIR,
 		.repair = {p->state.id, p->state.dir_id},
@@ -530,11 +532,16 @@ void primary_ask_repair(struct primary *p)
 	p->heal.asked_ms = p->now;
 	if (p->state.loss != PRIMARY_DAMAGED && !primary_is_crippled(p))
 		return;
-	if (p->core.leads)
-		primary_resign(
-			&p->replica); /* it is for another leader to do */
-	else
+	if (p->core.leads) {
+		primary_resign(&p->replica); /* another leader has to do it */
+	} else if (p->core.leader != 0) {
 		(void)primary_send(p, p->core.leader, &frame);
+	} else {
+		for (unsigned i = 0; i < members->n; i++)
+			if (members->list[i].id != p->state.id)
+				(void)primary_send(p, members->list[i].id,
+						   &frame);
+	}
 }
 
 static bool can_go_on_without(const struct primary *p, uint64_t id)

@@ -246,7 +246,7 @@ void primary_mind_queues(struct primary *p)
 
 static bool is_overloaded(const struct primary *p, const struct request *req)
 {
-	return !request_traits(req)->reads_only &&
+	return !request_traits(req)->reads_only && !request_renews(req) &&
 	       p->core.old_bytes + p->core.new_bytes >=
 		       p->options.uncommitted_max;
 }

@@ -768,6 +768,28 @@ static void a_node_with_damaged_members_is_filled_anew(void)
 	finish();
 }
 
+/* It ignores the leader then, and is silent, so the leader stays. */
+static void a_damaged_node_with_a_higher_term_is_filled_anew(void)
+{
+	struct primary *p;
+	unsigned node;
+
+	begin(3);
+	set(leader(), "a", "1");
+	check_same(3);
+	node = follower();
+	p = sim_primary(net, node);
+	sim_trust(net, node, false);
+	p->state.term++;
+	p->state.vote = 0;
+	primary_give_up(p);
+	sim_crash(net, node, SIM_KILL);
+	CHECK_INT(sim_start(net, node), 0);
+	await_whole(3);
+	CHECK(has(node, "a", "1"));
+	finish();
+}
+
 /* What whoever opens the node's store next finds of a system key:
  * it begins with what is sealed. */
 static int read_as_next_owner(unsigned node, const char *key)
@@ -831,4 +853,5 @@ TEST_MAIN(T(a_node_whose_last_entry_is_damaged_elects_nobody),
 	  T(a_node_that_lacks_a_file_is_filled_anew),
 	  T(a_node_that_could_not_start_again_is_filled_anew),
 	  T(a_node_with_damaged_members_is_filled_anew),
+	  T(a_damaged_node_with_a_higher_term_is_filled_anew),
 	  T(an_older_list_of_members_heals_as_well))

@@ -231,6 +231,29 @@ static void an_overloaded_leader_delays_the_whole_pipeline(void)
 	finish();
 }
 
+static void an_overloaded_leader_renews_a_lease(void)
+{
+	struct change lock = {.key = slice_str("l"), .value = slice_str("me")};
+	struct request req = {
+		.op = OP_LOCK, .changes = &lock, .nchanges = 1, .ttl_ms = 5000};
+	struct sim_op *op, *write;
+	unsigned lead;
+
+	begin_settled((struct sim_options){.members = 3, .uncommitted_max = 1});
+	lead = leader();
+	op = sim_submit(net, lead, &req);
+	CHECK_INT(outcome(op), 0);
+	req.token = op->version;
+	for (unsigned node = 1; node <= 3; node++)
+		sim_hang_disk(net, node, sim_now_us(net) + 100000);
+	write = begin_set(lead, "overload", "1");
+	sim_run_ms(net, 2);
+	CHECK_INT(outcome(sim_submit(net, lead, &req)), 0);
+	CHECK(!write->done);
+	CHECK_INT(outcome(write), 0);
+	finish();
+}
+
 static void a_write_waits_for_a_read_whose_value_heals(void)
 {
 	for (unsigned n = 0; n < 3; n++) {
@@ -488,6 +511,7 @@ TEST_MAIN(T(a_pipeline_through_a_follower_is_not_serialised),
 	  T(other_connections_do_not_wait_for_it),
 	  T(a_transfer_of_leadership_keeps_the_order),
 	  T(an_overloaded_leader_delays_the_whole_pipeline),
+	  T(an_overloaded_leader_renews_a_lease),
 	  T(a_write_waits_for_a_read_whose_value_heals),
 	  T(a_read_is_not_retried_after_a_later_write),
 	  T(numbered_writes_of_one_client_are_all_retried),
