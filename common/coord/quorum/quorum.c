@@ -314,8 +314,11 @@ static void receive(struct replica *r, uint64_t now_ms, struct slice frame,
 static uint64_t patience(const struct quorum *q, const struct quorum_op *op,
 			 bool writes)
 {
-	return (writes ? 4 : 1) * (uint64_t)q->options.patience_ms +
-	       quorum_takes_ms(op->pack.len + op->text.len) +
+	uint64_t ms = (writes ? 4 : 1) * (uint64_t)q->options.patience_ms;
+
+	if (quorum_is_hopeless(q))
+		return ms;
+	return ms + quorum_takes_ms(op->pack.len + op->text.len) +
 	       quorum_grace_ms(q);
 }
 

@@ -28,6 +28,8 @@ bool quorum_pack_is_large(const struct quorum *q, struct slice pack)
 
 	if (pack.len <= left)
 		return false;
+	if (pack.len > q->limits.parcel_bytes)
+		return true;
 	while (quorum_take_change(&pack, &c))
 		if (left-- == 0)
 			return true;

@@ -352,7 +352,7 @@ static int find_batch(struct packing *p, uint64_t tag)
 	if (r != 0)
 		return r == KV_ENOTFOUND ? 0 : r;
 	packed->key_bytes += list.value.len;
-	if (tag == p->q->job.fresh)
+	if (tag == p->q->job.fresh && !packed->by_sweep)
 		return KV_EUNAVAILABLE;
 	if (!quorum_is_busy(p->q) &&
 	    quorum_keys_are_many(p->q, packed->key_bytes))

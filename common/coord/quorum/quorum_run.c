@@ -676,6 +676,8 @@ static void send_apart(struct quorum *q, struct quorum_op *op, unsigned members)
 {
 	char head[QUORUM_STORE_HEAD_MAX];
 
+	if (op->copy.len == 0 && op->store_len > q->limits.parcel_bytes)
+		buf_append_slice(&op->copy, pack_to_store(op)); /* a retry */
 	if (op->copy.len == op->store_len)
 		quorum_send_now(q, members, head_of(op, head),
 				buf_slice(&op->copy), &op->copy);

@@ -406,7 +406,7 @@ bool quorum_compare_span(struct slice payload, struct quorum_span *span)
 static void answer(struct quorum *q, unsigned from, const struct question *c,
 		   const struct reckoning *r, struct buf *out)
 {
-	struct matching m = {.q = q, .with = from};
+	struct matching m = {.q = q, .with = from, .packed.by_sweep = true};
 
 	if (r->more) {
 		quorum_put_u8(out, RANGE_IS_TOO_LONG);
@@ -474,7 +474,7 @@ static bool quorum_exchange(struct quorum *q, unsigned from,
 			    struct slice payload)
 {
 	struct buf *push = &q->sweep.pushes[from];
-	struct packed packed = {0};
+	struct packed packed = {.by_sweep = true};
 	struct slice lacks, key;
 	uint64_t seq = 0, before = store_appended(q->store);
 	bool any;

@@ -14,22 +14,23 @@ static struct change changes[KEYS];
 
 static bool all_count(struct sim_net *n, void *arg)
 {
-	(void)arg;
-	for (unsigned i = 1; i <= 3; i++)
-		if (quorum_reached(sim_quorum(n, i)) != 3)
+	unsigned members = *(unsigned *)arg;
+
+	for (unsigned i = 1; i <= members; i++)
+		if (quorum_reached(sim_quorum(n, i)) != members)
 			return false;
 	return true;
 }
 
-static void begin_masterless(void)
+static void begin_masterless(unsigned members)
 {
-	begin_with((struct sim_options){.members = 3,
+	begin_with((struct sim_options){.members = members,
 					.masterless = true,
 					.step = STEP,
 					.segment_size = 2u << 20});
-	CHECK(sim_run_until(net, all_count, NULL, 5000));
+	CHECK(sim_run_until(net, all_count, &members, 5000));
 	(void)leader();
-	for (unsigned i = 1; i <= 3; i++)
+	for (unsigned i = 1; i <= members; i++)
 		sim_quorum(net, i)->limits.parcel_bytes = 4096;
 	for (unsigned i = 0; i < KEYS; i++) {
 		snprintf(names[i], sizeof(names[i]), "key%05u", i);
@@ -57,7 +58,7 @@ static void await_job(unsigned node)
 
 static void info_overtakes_a_large_batch_on_every_node(void)
 {
-	begin_masterless();
+	begin_masterless(3);
 	for (unsigned node = 1; node <= 3; node++) {
 		struct sim_op *batch = begin_batch(1, OP_BULK_SET, KEYS);
 		struct sim_op *info;
@@ -77,11 +78,24 @@ static void a_read_during_a_large_batch_sees_all_of_it(void)
 {
 	struct sim_op *batch;
 
-	begin_masterless();
+	begin_masterless(3);
 	batch = begin_batch(1, OP_BULK_SET, KEYS);
 	await_job(2);
 	CHECK(has(2, names[KEYS - 1], "value"));
 	CHECK(has(3, names[0], "value"));
+	CHECK_INT(outcome(batch), 0);
+	finish();
+}
+
+static void a_few_large_values_are_a_large_batch(void)
+{
+	static const char value[4096];
+	struct sim_op *batch;
+
+	begin_masterless(3);
+	changes[0].value = changes[1].value = slice_of(value, sizeof(value));
+	batch = begin_batch(1, OP_BULK_SET, 2);
+	await_job(1);
 	CHECK_INT(outcome(batch), 0);
 	finish();
 }
@@ -109,12 +123,12 @@ static void many_readers_on_a_lagging_node_share_one_transfer(void)
 	struct sim_op *reads[20];
 	struct packs packs = {0};
 
-	begin_masterless();
+	begin_masterless(3);
 	sim_crash(net, 3, SIM_KILL);
 	CHECK_INT(outcome(begin_batch(1, OP_BULK_SET, KEYS)), 0);
 	sim_run_ms(net, 2000);
 	CHECK_INT(sim_start(net, 3), 0);
-	CHECK(sim_run_until(net, all_count, NULL, 5000));
+	CHECK(sim_run_until(net, all_count, &(unsigned){3}, 5000));
 	for (unsigned i = 0; i < 20; i++) {
 		reads[i] = begin_get(3, names[i], false);
 		sim_run_until(net, node_3_has_all, &packs, 1);
@@ -125,6 +139,30 @@ static void many_readers_on_a_lagging_node_share_one_transfer(void)
 		CHECK(reads[i]->found);
 	}
 	CHECK(packs.count <= 2); /* each of the others may have been asked */
+	finish();
+}
+
+static bool five_have_all(struct sim_net *n, void *arg)
+{
+	(void)arg;
+	for (unsigned i = 1; i <= 5; i++)
+		if (store_register_live(sim_store(n, i)) != KEYS / 10)
+			return false;
+	return true;
+}
+
+static void one_pass_brings_a_large_batch_to_two_nodes(void)
+{
+	unsigned lead;
+
+	begin_masterless(5);
+	lead = leader();
+	sim_partition(net, 1u << lead % 5 | 1u << (lead + 1) % 5);
+	CHECK_INT(outcome(begin_batch(lead, OP_BULK_SET, KEYS / 10)), 0);
+	sim_run_ms(net, 2000);
+	CHECK(!five_have_all(net, NULL));
+	sim_heal(net);
+	CHECK(sim_run_until(net, five_have_all, NULL, 5000));
 	finish();
 }
 
@@ -140,7 +178,7 @@ static void anti_entropy_does_not_fence_a_large_write_in_transit(void)
 	struct sim_op *batch;
 	uint64_t tag;
 
-	begin_masterless();
+	begin_masterless(3);
 	lead = leader();
 	writer = follower();
 	batch = begin_batch(writer, OP_BULK_SET, KEYS);
@@ -178,7 +216,7 @@ static void a_long_list_of_keys_is_deleted_a_window_at_a_time(void)
 {
 	struct windows w = {0};
 
-	begin_masterless();
+	begin_masterless(3);
 	CHECK_INT(outcome(begin_batch(2, OP_BULK_SET, KEYS / 2)), 0);
 	/* Whole windows repeat earlier keys, or name none that exists. */
 	for (unsigned i = 100; i < 200; i++)
@@ -196,6 +234,8 @@ static void a_long_list_of_keys_is_deleted_a_window_at_a_time(void)
 
 TEST_MAIN(T(info_overtakes_a_large_batch_on_every_node),
 	  T(a_read_during_a_large_batch_sees_all_of_it),
+	  T(a_few_large_values_are_a_large_batch),
+	  T(one_pass_brings_a_large_batch_to_two_nodes),
 	  T(many_readers_on_a_lagging_node_share_one_transfer),
 	  T(anti_entropy_does_not_fence_a_large_write_in_transit),
 	  T(a_long_list_of_keys_is_deleted_a_window_at_a_time))
