@@ -142,13 +142,13 @@ static void many_readers_on_a_lagging_node_share_one_transfer(void)
 	finish();
 }
 
-static bool five_have_all(struct sim_net *n, void *arg)
+static bool are_complete(struct sim_net *n, void *arg)
 {
-	(void)arg;
+	unsigned complete = 0;
+
 	for (unsigned i = 1; i <= 5; i++)
-		if (store_register_live(sim_store(n, i)) != KEYS / 10)
-			return false;
-	return true;
+		complete += store_register_live(sim_store(n, i)) == KEYS / 10;
+	return complete >= *(unsigned *)arg;
 }
 
 static void one_pass_brings_a_large_batch_to_two_nodes(void)
@@ -157,12 +157,17 @@ static void one_pass_brings_a_large_batch_to_two_nodes(void)
 
 	begin_masterless(5);
 	lead = leader();
-	sim_partition(net, 1u << lead % 5 | 1u << (lead + 1) % 5);
+	for (unsigned i = 0; i < 2; i++)
+		sim_crash(net, (lead + i) % 5 + 1, SIM_KILL);
 	CHECK_INT(outcome(begin_batch(lead, OP_BULK_SET, KEYS / 10)), 0);
 	sim_run_ms(net, 2000);
-	CHECK(!five_have_all(net, NULL));
-	sim_heal(net);
-	CHECK(sim_run_until(net, five_have_all, NULL, 5000));
+	for (unsigned i = 0; i < 2; i++)
+		CHECK_INT(sim_start(net, (lead + i) % 5 + 1), 0);
+	/* No pass begins until both have been heard. */
+	sim_quorum(net, lead)->sweep.rest_ms =
+		sim_quorum(net, lead)->now + 3000;
+	CHECK(sim_run_until(net, are_complete, &(unsigned){4}, 5000));
+	CHECK(sim_run_until(net, are_complete, &(unsigned){5}, 100));
 	finish();
 }
 
