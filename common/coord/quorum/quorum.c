@@ -761,6 +761,7 @@ int quorum_new(struct quorum **out, struct store *store,
 	q->requests.last_id = options->seed;
 	for (unsigned state = 0; state < OP_STATES; state++)
 		TAILQ_INIT(&q->requests.ops[state]);
+	TAILQ_INIT(&q->requests.reads);
 	TAILQ_INIT(&q->requests.rounds);
 	TAILQ_INIT(&q->links.held);
 	quorum_inbox_init(&q->inbox);

@@ -362,11 +362,55 @@ static void write_back(struct quorum *q, struct quorum_op *op)
 		quorum_fail(q, op, r, "%s", err_text());
 }
 
+void quorum_begin_read(struct quorum *q, struct quorum_op *op, uint64_t stream)
+{
+	op->stream = stream;
+	if (stream != 0)
+		TAILQ_INSERT_TAIL(&q->requests.reads, op, next_read);
+}
+
+static bool are_ordered(const struct quorum_op *a, const struct quorum_op *b)
+{
+	return a->stream == b->stream &&
+	       (a->nreadings != 1 || b->nreadings != 1 ||
+		slice_eq(reading_key(a, a->readings),
+			 reading_key(b, b->readings)));
+}
+
+/* Later reads find its values in the store, unless that had no room. */
+void quorum_end_read(struct quorum *q, struct quorum_op *op)
+{
+	struct quorum_op *later = op;
+
+	if (op->stream == 0)
+		return;
+	while (op->kept.len != 0 && (later = TAILQ_NEXT(later, next_read)))
+		later->asks_again |= are_ordered(op, later);
+	TAILQ_REMOVE(&q->requests.reads, op, next_read);
+}
+
+static bool would_overtake(const struct quorum *q, const struct quorum_op *op)
+{
+	const struct quorum_op *first = TAILQ_FIRST(&q->requests.reads);
+
+	if (op->stream == 0)
+		return false;
+	while (first != op && !are_ordered(first, op))
+		first = TAILQ_NEXT(first, next_read);
+	return first != op || op->asks_again;
+}
+
 static void decide(struct quorum *q, const struct round *r,
 		   struct quorum_op *op)
 {
 	enum verdict worst = KNOWN, v;
 
+	if (would_overtake(q, op)) {
+		op->asks_again = false;
+		op->began_ms = q->now;
+		quorum_move(q, op, OP_IS_NEW);
+		return;
+	}
 	for (size_t i = 0; i < op->nreadings; i++) {
 		v = judge(q, r, op, &op->readings[i]);
 		op->readings[i].in_doubt = v == IN_DOUBT;

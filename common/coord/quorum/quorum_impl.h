@@ -125,6 +125,9 @@ struct quorum_op {
 	bool ask_all;	   /* a majority could not tell */
 	bool is_read;	  /* op.pack has all values: a majority has them, too */
 	bool is_outdated; /* they were packed later than they were judged */
+	TAILQ_ENTRY(quorum_op) next_read; /* in requests.reads, ... */
+	uint64_t stream;		  /* ... unless this is 0 */
+	bool asks_again; /* an earlier read may have seen a newer value */
 	struct pages *pages;
 	struct progress progress; /* of a search */
 	bool is_long;		  /* it runs as a coroutine: */
@@ -317,6 +320,7 @@ struct quorum_requests {
 	uint64_t last_id;
 	uint64_t last_tag; /* of a write; 0: none since the members changed */
 	struct op_list ops[OP_STATES];
+	struct op_list reads; /* of keys, by clients, in order of arrival */
 	struct round_list rounds;
 	struct tail_list tails;
 	struct arena memory; /* of the operation that runs */
@@ -632,6 +636,11 @@ __attribute__((format(printf, 4, 5))) void quorum_fail(struct quorum *q,
 void quorum_fail_reach(struct quorum *q, struct quorum_op *op);
 /* A key for the operation to read. 0 or KV_ENOMEM. */
 MUST_CHECK int quorum_op_reads(struct quorum_op *op, struct slice key);
+
+/* A connection's reads of a key take effect in order, although their rounds may
+ * end in any. quorum_end_read() is for any operation that is freed. */
+void quorum_begin_read(struct quorum *q, struct quorum_op *op, uint64_t stream);
+void quorum_end_read(struct quorum *q, struct quorum_op *op);
 
 static inline struct slice reading_key(const struct quorum_op *op,
 				       const struct reading *rd)

@@ -42,6 +42,7 @@ void quorum_op_free(struct quorum *q, struct quorum_op *op)
 {
 	if (op->state != OP_STATES)
 		TAILQ_REMOVE(&q->requests.ops[op->state], op, next);
+	quorum_end_read(q, op);
 	quorum_long_free(op);
 	pages_free(op->pages);
 	progress_release(&op->progress);
@@ -237,6 +238,8 @@ static void read_keys(struct quorum *q, struct quorum_op *op,
 	}
 	if (!request_traits(req)->reads_only)
 		op->is_long = op->keys_read != 0;
+	else if (op->stream == 0)
+		quorum_begin_read(q, op, req->source.stream);
 	if (op->keys_read != 0)
 		op->began_ms = q->now;
 	r = buf_failed(&op->text) ? err_set(KV_ENOMEM, "out of memory")

@@ -34,6 +34,39 @@ static void begin_masterless(void)
 		await_node(i);
 }
 
+/* Node 1 asks another peer than this one. */
+static void avoid_only(unsigned node)
+{
+	struct quorum *q = sim_quorum(net, 1);
+
+	for (unsigned i = 0; i < 3; i++)
+		q->links.peers[i].silent_ms = i + 1 == node ? q->now : 0;
+}
+
+/* The first read gets no answer, and sees a later write when it asks again. */
+static void a_connection_never_reads_an_older_value_after_a_newer(void)
+{
+	const char *const get[] = {"get", "k", NULL};
+	struct sim_op *first, *second;
+
+	begin_masterless();
+	set(1, "k", "old");
+	CHECK_INT(outcome(sim_command(net, 1, 1, get)), 0);
+	sim_pause(net, 2);
+	avoid_only(3);
+	first = sim_command(net, 1, 1, get);
+	sim_run_ms(net, 2);
+	avoid_only(2);
+	second = sim_command(net, 1, 1, get);
+	sim_run_ms(net, 5);
+	set(1, "k", "new");
+	CHECK_INT(outcome(first), 0);
+	CHECK_INT(outcome(second), 0);
+	CHECK_SLICE(buf_slice(&first->value), "new");
+	CHECK_SLICE(buf_slice(&second->value), "new");
+	finish();
+}
+
 /* Else a crash could make it give them out again. */
 static void tags_are_reserved_on_disk_before_they_are_used(void)
 {
@@ -465,6 +498,7 @@ static void only_who_has_the_same_list_of_members_is_heard(void)
 }
 
 TEST_MAIN(T(only_who_has_the_same_list_of_members_is_heard),
+	  T(a_connection_never_reads_an_older_value_after_a_newer),
 	  T(tags_are_reserved_on_disk_before_they_are_used),
 	  T(what_others_gave_out_is_remembered),
 	  T(a_node_with_its_old_disk_is_not_counted),
