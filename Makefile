@@ -52,7 +52,7 @@ SONAME := libkv.so.0
 SHARED := libkv.so.$(VERSION)
 CFLAGS ?= -O2 -g -D_FORTIFY_SOURCE=2
 CPPFLAGS_ALL = -std=gnu17 -D_GNU_SOURCE -DKV_VERSION='"$(VERSION)"' -Icommon \
-	-iquote cmd -iquote t/unit -include common/base/banned.h $(CPPFLAGS)
+	-iquote t/unit -include common/base/banned.h $(CPPFLAGS)
 # A macro in Lua's header names sprintf, so the sources for scripts read that
 # header before banned.h.
 LUA_FIRST = -include lua5.1/luaconf.h
@@ -494,7 +494,7 @@ lint-cppcheck:
 	@cppcheck --quiet --std=c11 --enable=warning,performance,portability \
 		--inline-suppr --suppressions-list=t/lint/cppcheck.txt \
 		--library=t/lint/queue.cfg --cppcheck-build-dir=build/cppcheck --error-exitcode=1 \
-		-D_GNU_SOURCE -DKV_VERSION='""' -Icommon -Icmd common cmd
+		-D_GNU_SOURCE -DKV_VERSION='""' -Icommon common cmd
 
 FILES = $(shell find .ci cmd common t -name corpus -prune -o -name '*.gz' -o -type f -print)
 # Those of the files $(2) whose first line names the interpreter $(1).

@@ -1,8 +1,8 @@
 /*
  * kv-backup - incremental backups and point-in-time restore.
  */
+#include "cli/program.h"
 #include "kv-backup_parts.h"
-#include "program.h"
 
 #include "backup/report.h"
 #include "backup/verify.h"
@@ -16,117 +16,88 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
-#define HELP                                                                  \
-	"usage: kv-backup [options] [--follow] [--keep DURATION] ARCHIVE\n"   \
-	"       kv-backup --dump [--at TIME] [-p PREFIX] ARCHIVE\n"           \
-	"       kv-backup --list | --verify | --log KEY ARCHIVE\n"            \
-	"       kv-backup --prune --keep DURATION ARCHIVE\n"                  \
-	"\n"                                                                  \
-	"Backs a store up into the directory ARCHIVE: all of it the first "   \
-	"time,\n"                                                             \
-	"then only the changes. Restore with 'kv-backup --dump | kv-set "     \
-	"--bulk'.\n"                                                          \
-	"\n"                                                                  \
-	"  -f, --follow           back up continuously, until SIGTERM\n"      \
-	"      --interval SECONDS with --follow: time between files (1)\n"    \
-	"      --base             copy all of the store again\n"              \
-	"      --keep DURATION    then remove older states: 12h, '7 days'\n"  \
-	"      --prune            only remove them, without a backup\n"       \
-	"      --dump             print the latest state as a dump\n"         \
-	"      --at TIME          the state at an ISO 8601 time, @SECONDS,\n" \
-	"                         '10 minutes ago', or a position\n"          \
-	"  -p, --prefix P         only the keys that begin with P\n"          \
-	"      --db N             with --dump or --log: only Redis's "        \
-	"database N\n"                                                        \
-	"  -l, --list             print the times that can be restored\n"     \
-	"      --log KEY          print each value of KEY, with its time\n"   \
-	"  -j, --json             with --list or --log: print JSON lines\n"   \
-	"      --verify           check every file\n" CLIENT_OPTIONS_HELP
+#define USAGE                                                               \
+	"usage: kv-backup [options] [--follow] [--keep DURATION] ARCHIVE\n" \
+	"       kv-backup --dump [--at TIME] [-p PREFIX] ARCHIVE\n"         \
+	"       kv-backup --list | --verify | --log KEY ARCHIVE\n"          \
+	"       kv-backup --prune --keep DURATION ARCHIVE\n"                \
+	"\n"                                                                \
+	"Backs a store up into the directory ARCHIVE: all of it the first " \
+	"time,\n"                                                           \
+	"then only the changes. Restore with 'kv-backup --dump | kv-set "   \
+	"--bulk'.\n"
 
-#define SHORT_OPTIONS "flp:j" CLIENT_OPTIONS_SHORT
-
-enum {
-	OPT_INTERVAL = 256,
-	OPT_BASE,
-	OPT_KEEP,
-	OPT_PRUNE,
-	OPT_DUMP,
-	OPT_AT,
-	OPT_DB,
-	OPT_LOG,
-	OPT_VERIFY,
-};
-
-static const struct option long_options[] = {
-	{"follow", no_argument, NULL, 'f'},
-	{"interval", required_argument, NULL, OPT_INTERVAL},
-	{"base", no_argument, NULL, OPT_BASE},
-	{"keep", required_argument, NULL, OPT_KEEP},
-	{"prune", no_argument, NULL, OPT_PRUNE},
-	{"dump", no_argument, NULL, OPT_DUMP},
-	{"at", required_argument, NULL, OPT_AT},
-	{"db", required_argument, NULL, OPT_DB},
-	{"prefix", required_argument, NULL, 'p'},
-	{"list", no_argument, NULL, 'l'},
-	{"log", required_argument, NULL, OPT_LOG},
-	{"json", no_argument, NULL, 'j'},
-	{"verify", no_argument, NULL, OPT_VERIFY},
-	CLIENT_OPTIONS_LONG,
-};
-
-static int take_action(struct job *job, enum action action)
+/* A plain number could be meant as days. */
+static int take_keep(void *context, const char *text)
 {
-	if (job->action != BACK_UP)
-		return err_set(KV_EUSAGE, "give only one of --dump, --list, "
-					  "--log, --verify and --prune");
-	job->action = action;
+	struct job *job = context;
+	uint64_t ms;
+	int r = parse_duration("--keep", text, 0, 0, &ms);
+
+	job->keep = (ms + 999) / 1000;
+	return r;
+}
+
+static int take_moment(void *context, const char *text)
+{
+	struct job *job = context;
+
+	return moment_parse("--at", text, clock_wall_ms() / 1000, &job->at);
+}
+
+static int read_options(struct options *o, struct job *job, int argc,
+			char **argv)
+{
+	bool actions[VERIFY + 1] = {0};
+	const struct option_row rows[] = {
+		{"follow", 'f', NULL, "back up continuously, until SIGTERM",
+		 .given = &job->follow},
+		{"interval", 0, "SECONDS",
+		 "with --follow: time between files (1)",
+		 .number = &job->interval_ms, .unit = OPTION_SECONDS, .min = 1},
+		{"base", 0, NULL, "copy all of the store again",
+		 .given = &job->new_base},
+		{"keep", 0, "DURATION",
+		 "then remove older states: 12h, '7 days'",
+		 .given = &job->prunes, .take = take_keep, .selects = true},
+		{"prune", 0, NULL, "only remove them, without a backup",
+		 .given = &actions[PRUNE]},
+		{"dump", 0, NULL, "print the latest state as a dump",
+		 .given = &actions[DUMP]},
+		{"at", 0, "TIME",
+		 "the state at an ISO 8601 time, @SECONDS, '10 minutes ago', "
+		 "or a position",
+		 .given = &job->selects, .take = take_moment, .selects = true},
+		{"prefix", 'p', "P", "only the keys that begin with P",
+		 .given = &job->selects, .slice = &job->prefix,
+		 .selects = true},
+		{"list", 'l', NULL, "print the times that can be restored",
+		 .given = &actions[LIST]},
+		{"log", 0, "KEY", "print each value of KEY, with its time",
+		 .given = &actions[LOG], .slice = &job->key, .selects = true},
+		{"json", 'j', NULL, "with --list or --log: print JSON lines",
+		 .given = &job->json},
+		{"verify", 0, NULL, "check every file",
+		 .given = &actions[VERIFY]},
+		{0},
+	};
+
+	options_add(o, rows, job);
+	options_add_database(o, &job->database);
+	options_add_client(o, &job->where, NULL);
+	options_parse(o, argc, argv);
+	for (enum action action = PRUNE; action <= VERIFY; action++) {
+		if (actions[action] && job->action != BACK_UP)
+			return err_set(KV_EUSAGE,
+				       "give only one of --dump, --list, "
+				       "--log, --verify and --prune");
+		if (actions[action])
+			job->action = action;
+	}
 	return 0;
 }
 
-static int take_option(struct job *job, int letter)
-{
-	switch (letter) {
-	case 'f':
-		job->follow = true;
-		return 0;
-	case OPT_INTERVAL:
-		return parse_seconds("--interval", optarg, &job->interval_ms);
-	case OPT_BASE:
-		job->new_base = true;
-		return 0;
-	case OPT_KEEP:
-		job->prunes = true;
-		return duration_parse("--keep", optarg, &job->keep);
-	case OPT_PRUNE:
-		return take_action(job, PRUNE);
-	case OPT_DUMP:
-		return take_action(job, DUMP);
-	case OPT_AT:
-		job->selects = true;
-		return moment_parse("--at", optarg, clock_wall_ms() / 1000,
-				    &job->at);
-	case 'p':
-		job->selects = true;
-		job->prefix = slice_str(optarg);
-		return 0;
-	case OPT_DB:
-		return database_choose(&job->database, optarg);
-	case 'l':
-		return take_action(job, LIST);
-	case OPT_LOG:
-		job->key = slice_str(optarg);
-		return take_action(job, LOG);
-	case 'j':
-		job->json = true;
-		return 0;
-	case OPT_VERIFY:
-		return take_action(job, VERIFY);
-	default:
-		return client_option(&job->where, letter, optarg);
-	}
-}
-
-static int check_job(const struct job *job, int operands)
+static int check_job(const struct job *job, size_t operands)
 {
 	const char *why = NULL;
 
@@ -211,26 +182,20 @@ int main(int argc, char **argv)
 {
 	struct job job = {.where.read_only = true};
 	struct out out;
-	int letter, r = 0;
+	struct options o = {.usage = USAGE};
+	int r;
 
 	program_begin();
-	while (r == 0 && (letter = program_option(argc, argv, SHORT_OPTIONS,
-						  long_options)) != -1) {
-		if (letter == 'h')
-			return program_print(HELP);
-		if (letter == 'V')
-			return program_version();
-		r = take_option(&job, letter);
-	}
+	r = read_options(&o, &job, argc, argv);
 	if (r == 0)
-		r = check_job(&job, argc - optind);
+		r = check_job(&job, o.noperands);
 	if (r == 0 && !database_is_0(&job.database))
 		r = database_prefix_of(&job.database, job.action == LOG
 							      ? &job.key
 							      : &job.prefix);
 	if (r != 0)
 		return program_fail(r);
-	job.archive = argv[optind];
+	job.archive = o.operands[0];
 	out_init(&out, STDOUT_FILENO, "standard output");
 	r = job.action == BACK_UP || job.action == PRUNE
 		    ? write_archive(&job)

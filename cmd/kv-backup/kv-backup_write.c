@@ -5,8 +5,8 @@
  * the store may keep its log.
  */
 #include "base/thread.h"
+#include "cli/program.h"
 #include "kv-backup_parts.h"
-#include "program.h"
 
 #include "backup/capture.h"
 #include "backup/prune.h"

@@ -1,123 +1,36 @@
 /*
  * kv-bench - measure how fast a server is.
  */
+#include "cli/program.h"
 #include "kv-bench_parts.h"
-#include "program.h"
 
 #include "base/err.h"
 #include "base/parse.h"
 #include "cli/options.h"
 #include "client/open.h"
+#include "cluster/local.h"
 #include "cluster/server_path.h"
 
 #include <bsd/stdlib.h>
 #include <errno.h>
-#include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Letters that are not short options but stand for long ones. */
-enum bench_option {
-	OPT_KEYS = 'k',
-	OPT_VALUE_SIZE = 'z',
-	OPT_DURATION = 'D',
-	OPT_CSV = 'C',
-	OPT_MIX = 'm',
-	OPT_DIST = 'i',
-	OPT_WORKLOAD = 'w',
-	OPT_BATCH = 'b',
-	OPT_RATE = 'r',
-	OPT_WARMUP = 'W',
-	OPT_RUNS = 'R',
-	OPT_NO_FILL = 'F',
-	OPT_VERIFY = 'v',
-	OPT_HDR = 'H',
-	OPT_SVG = 'S',
-	OPT_SERVICE_TIME = 'e',
-	OPT_PREPOPULATE = 'o',
-	OPT_WRITES = 'x',
-};
-
-#define BENCH_OPTIONS_SHORT "p:c:P:T:s:jn:" CLIENT_OPTIONS_SHORT
-
-#define HELP                                                                   \
-	"usage: kv-bench [options]                run a short tour of "        \
-	"workloads\n"                                                          \
-	"       kv-bench load [options]           measure one workload in "    \
-	"detail\n"                                                             \
-	"       kv-bench throughput --prepopulate N[,N...] [options]\n"        \
-	"                                         measure writes against "     \
-	"store size\n"                                                         \
-	"\n"                                                                   \
-	"  -p, --protocol NAME    resp, or json (kv-serve only) (resp)\n"      \
-	"  -c, --clients N[,N...] connections (load 50, throughput 1)\n"       \
-	"  -P, --pipeline N       requests in flight per connection (1)\n"     \
-	"  -T, --threads N        client threads (1)\n"                        \
-	"      --keys N           size of the key space (10000)\n"             \
-	"      --value-size N     value size in bytes (100)\n"                 \
-	"      --duration SECONDS how long to measure (load 10, tour 1)\n"     \
-	"  -s, --seed N           random seed, to repeat a run\n"              \
-	"  -j, --json             print one JSON object\n"                     \
-	"      --csv              print a row for each measurement\n"          \
-	"\n"                                                                   \
-	"load:\n"                                                              \
-	"      --mix OP:N[,...]   weights of get, set, insert, rmw, delete,\n" \
-	"                         bulk and scan (get:90,set:10)\n"             \
-	"      --dist NAME        uniform, zipf or latest (uniform)\n"         \
-	"      --workload NAME    YCSB workload A, B, C, D or F\n"             \
-	"      --batch N          keys per bulk write or delete (10)\n"        \
-	"      --rate N[,N...]    open loop: N requests per second\n"          \
-	"  -n, --requests N       stop after N requests\n"                     \
-	"      --warmup SECONDS   unmeasured warm-up time (1)\n"               \
-	"      --runs N           measure N times (1)\n"                       \
-	"      --no-fill          do not preload the keys\n"                   \
-	"      --verify           verify each value that is read\n"            \
-	"      --hdr              print percentile tables\n"                   \
-	"      --svg FILE         plot latency and throughput\n"               \
-	"      --service-time     also plot service time, measured from "      \
-	"sending\n"                                                            \
-	"\n"                                                                   \
-	"throughput:\n"                                                        \
-	"      --prepopulate LIST numbers of keys to preload\n"                \
-	"      --writes N         writes to measure at each size (5000)\n"     \
-	"\n" CLIENT_OPTIONS_HELP
-
-/* Letters of the options that each command has; see enum bench_option. */
-#define COMMON_LETTERS "pPTsztad"
+#define USAGE                                                               \
+	"usage: kv-bench [options]                run a short tour of "     \
+	"workloads\n"                                                       \
+	"       kv-bench load [options]           measure one workload in " \
+	"detail\n"                                                          \
+	"       kv-bench throughput --prepopulate N[,N...] [options]\n"     \
+	"                                         measure writes against "  \
+	"store size\n"                                                      \
+	"\n"                                                                \
+	"If no store is named, it starts a temporary server.\n"
 
 /* ---- options ---- */
-
-static const struct option bench_options_long[] = {
-	{"protocol", required_argument, NULL, 'p'},
-	{"clients", required_argument, NULL, 'c'},
-	{"pipeline", required_argument, NULL, 'P'},
-	{"threads", required_argument, NULL, 'T'},
-	{"keys", required_argument, NULL, OPT_KEYS},
-	{"value-size", required_argument, NULL, OPT_VALUE_SIZE},
-	{"duration", required_argument, NULL, OPT_DURATION},
-	{"seed", required_argument, NULL, 's'},
-	{"json", no_argument, NULL, 'j'},
-	{"csv", no_argument, NULL, OPT_CSV},
-	{"mix", required_argument, NULL, OPT_MIX},
-	{"dist", required_argument, NULL, OPT_DIST},
-	{"workload", required_argument, NULL, OPT_WORKLOAD},
-	{"batch", required_argument, NULL, OPT_BATCH},
-	{"rate", required_argument, NULL, OPT_RATE},
-	{"requests", required_argument, NULL, 'n'},
-	{"warmup", required_argument, NULL, OPT_WARMUP},
-	{"runs", required_argument, NULL, OPT_RUNS},
-	{"no-fill", no_argument, NULL, OPT_NO_FILL},
-	{"verify", no_argument, NULL, OPT_VERIFY},
-	{"hdr", no_argument, NULL, OPT_HDR},
-	{"svg", required_argument, NULL, OPT_SVG},
-	{"service-time", no_argument, NULL, OPT_SERVICE_TIME},
-	{"prepopulate", required_argument, NULL, OPT_PREPOPULATE},
-	{"writes", required_argument, NULL, OPT_WRITES},
-	CLIENT_OPTIONS_LONG,
-};
 
 /* What holds unless options say otherwise. */
 static void bench_options_init(struct bench *b)
@@ -160,23 +73,13 @@ static int parse_list(const char *what, const char *text, int64_t min,
 	return r;
 }
 
-static int parse_unsigned(const char *what, const char *text, int64_t max,
-			  unsigned *to)
-{
-	uint64_t n = *to;
-	int r = parse_number(what, text, 1, max, &n);
-
-	*to = (unsigned)n;
-	return r;
-}
-
-static int take_protocol(struct bench *b, const char *name)
+static int take_protocol(void *b, const char *name)
 {
 	static const struct wire *const wires[] = {&wire_resp, &wire_json};
 
 	for (size_t i = 0; i < 2; i++) {
 		if (strcmp(name, wires[i]->name) == 0) {
-			b->plan.wire = wires[i];
+			((struct bench *)b)->plan.wire = wires[i];
 			return 0;
 		}
 	}
@@ -184,97 +87,143 @@ static int take_protocol(struct bench *b, const char *name)
 		       "unknown protocol '%s': expected resp or json", name);
 }
 
-/* What the load consists of. */
-static int take_load_option(struct bench *b, int letter, const char *arg)
+static int take_clients(void *b, const char *arg)
 {
-	struct load_plan *plan = &b->plan;
-
-	switch (letter) {
-	case OPT_MIX:
-		return mix_parse(&plan->mix, arg);
-	case OPT_DIST:
-		return bench_dist_parse(&plan->dist, arg);
-	case OPT_WORKLOAD:
-		return mix_workload(&plan->mix, &plan->dist, arg);
-	case OPT_BATCH:
-		return parse_unsigned("--batch", arg, LOAD_BATCH_MAX,
-				      &plan->batch);
-	case OPT_RATE:
-		return parse_list("--rate", arg, 1, 1000000000, &b->rates);
-	case 'n':
-		return parse_number("--requests", arg, 1, INT64_MAX,
-				    &plan->requests);
-	case OPT_WARMUP:
-		if (strcmp(arg, "0") == 0) {
-			plan->warmup_ms = 0;
-			return 0;
-		}
-		return parse_seconds("--warmup", arg, &plan->warmup_ms);
-	case OPT_RUNS:
-		return parse_number("--runs", arg, 1, 1000, &b->runs);
-	case OPT_NO_FILL:
-		b->no_fill = true;
-		return 0;
-	case OPT_VERIFY:
-		plan->verify = true;
-		return 0;
-	case OPT_PREPOPULATE:
-		return parse_list("--prepopulate", arg, 0, 1000000000,
-				  &b->sizes);
-	case OPT_WRITES:
-		return parse_number("--writes", arg, 1, 1000000000, &b->writes);
-	default:
-		return client_option(&b->where, letter, arg);
-	}
+	return parse_list("--clients", arg, 1, LOAD_CLIENTS_MAX,
+			  &((struct bench *)b)->clients);
 }
 
-/* One option as getopt_long() has it, but for help and version. KV_EUSAGE. */
-static int bench_option_take(struct bench *b, int letter, const char *arg)
+static int take_rates(void *b, const char *arg)
+{
+	return parse_list("--rate", arg, 1, 1000000000,
+			  &((struct bench *)b)->rates);
+}
+
+static int take_sizes(void *b, const char *arg)
+{
+	return parse_list("--prepopulate", arg, 0, 1000000000,
+			  &((struct bench *)b)->sizes);
+}
+
+static int take_mix(void *b, const char *arg)
+{
+	return mix_parse(&((struct bench *)b)->plan.mix, arg);
+}
+
+static int take_dist(void *b, const char *arg)
+{
+	return bench_dist_parse(&((struct bench *)b)->plan.dist, arg);
+}
+
+static int take_workload(void *b, const char *arg)
+{
+	struct load_plan *plan = &((struct bench *)b)->plan;
+
+	return mix_workload(&plan->mix, &plan->dist, arg);
+}
+
+static int take_json(void *b, const char *arg)
+{
+	(void)arg;
+	((struct bench *)b)->format = BENCH_JSON;
+	return 0;
+}
+
+static int take_csv(void *b, const char *arg)
+{
+	(void)arg;
+	((struct bench *)b)->format = BENCH_CSV;
+	return 0;
+}
+
+static int take_hdr(void *b, const char *arg)
+{
+	(void)arg;
+	((struct bench *)b)->format = BENCH_HDR;
+	return 0;
+}
+
+static void add_common_options(struct options *o, struct bench *b)
 {
 	struct load_plan *plan = &b->plan;
-	uint64_t n = 0;
-	int r;
+	const struct option_row rows[] = {
+		{"protocol", 'p', "NAME",
+		 "resp, or json (kv-serve only) (resp)", .take = take_protocol},
+		{"clients", 'c', "N[,N...]",
+		 "connections (load 50, throughput 1)", .take = take_clients,
+		 .commands = "load throughput"},
+		{"pipeline", 'P', "N", "requests in flight per connection (1)",
+		 .small = &plan->pipeline, .min = 1, .max = LOAD_PIPELINE_MAX},
+		{"threads", 'T', "N", "client threads (1)",
+		 .small = &plan->threads, .min = 1, .max = LOAD_THREADS_MAX},
+		{"keys", 0, "N", "size of the key space (10000)",
+		 .number = &plan->keys, .min = 1, .max = 1000000000,
+		 .commands = "load tour"},
+		{"value-size", 0, "BYTES", "size of a value (100)",
+		 .bytes = &b->values.size, .unit = OPTION_SIZE, .min = 1,
+		 .max = KV_VALUE_MAX},
+		{"duration", 0, "SECONDS",
+		 "how long to measure (load 10, tour 1)",
+		 .number = &plan->duration_ms, .unit = OPTION_SECONDS, .min = 1,
+		 .commands = "load tour"},
+		{"seed", 's', "N", "random seed, to repeat a run",
+		 .number = &plan->seed, .abbreviation = 2},
+		{"json", 'j', NULL, "print one JSON object", .take = take_json,
+		 .commands = "load tour"},
+		{"csv", 0, NULL, "print a row for each measurement",
+		 .take = take_csv, .commands = "load tour"},
+		{.help = "\nthroughput:"},
+		{"prepopulate", 0, "LIST", "numbers of keys to preload",
+		 .take = take_sizes, .commands = "throughput"},
+		{"writes", 0, "N", "writes to measure at each size (5000)",
+		 .number = &b->writes, .min = 1, .max = 1000000000,
+		 .commands = "throughput"},
+		{0},
+	};
 
-	switch (letter) {
-	case 'p':
-		return take_protocol(b, arg);
-	case 'c':
-		return parse_list("--clients", arg, 1, LOAD_CLIENTS_MAX,
-				  &b->clients);
-	case 'P':
-		return parse_unsigned("--pipeline", arg, LOAD_PIPELINE_MAX,
-				      &plan->pipeline);
-	case 'T':
-		return parse_unsigned("--threads", arg, LOAD_THREADS_MAX,
-				      &plan->threads);
-	case OPT_KEYS:
-		return parse_number("--keys", arg, 1, 1000000000, &plan->keys);
-	case OPT_VALUE_SIZE:
-		r = parse_number("--value-size", arg, 1, KV_VALUE_MAX, &n);
-		b->values.size = n;
-		return r;
-	case OPT_DURATION:
-		return parse_seconds("--duration", arg, &plan->duration_ms);
-	case 's':
-		return parse_number("--seed", arg, 0, INT64_MAX, &plan->seed);
-	case 'j':
-		b->format = BENCH_JSON;
-		return 0;
-	case OPT_CSV:
-		b->format = BENCH_CSV;
-		return 0;
-	case OPT_HDR:
-		b->format = BENCH_HDR;
-		return 0;
-	case OPT_SERVICE_TIME:
-		b->service_time = true;
-		return 0;
-	case OPT_SVG:
-		b->svg = arg;
-		return 0;
-	default:
-		return take_load_option(b, letter, arg);
-	}
+	options_add(o, rows, b);
+}
+
+static void add_load_options(struct options *o, struct bench *b)
+{
+	struct load_plan *plan = &b->plan;
+	struct option_row rows[] = {
+		{.help = "\nload:"},
+		{"mix", 0, "OP:N[,...]",
+		 "weights of get, set, insert, rmw, delete, bulk and scan "
+		 "(get:90,set:10)",
+		 .take = take_mix},
+		{"dist", 0, "NAME", "uniform, zipf or latest (uniform)",
+		 .take = take_dist},
+		{"workload", 0, "NAME", "YCSB workload A, B, C, D or F",
+		 .take = take_workload},
+		{"batch", 0, "N", "keys per bulk write or delete (10)",
+		 .small = &plan->batch, .min = 1, .max = LOAD_BATCH_MAX},
+		{"rate", 0, "N[,N...]", "open loop: N requests per second",
+		 .take = take_rates},
+		{"requests", 'n', "N", "stop after N requests",
+		 .number = &plan->requests, .min = 1},
+		{"warmup", 0, "SECONDS", "unmeasured warm-up time (1)",
+		 .number = &plan->warmup_ms, .unit = OPTION_SECONDS},
+		{"runs", 0, "N", "measure N times (1)", .number = &b->runs,
+		 .min = 1, .max = 1000},
+		{"no-fill", 0, NULL, "do not preload the keys",
+		 .given = &b->no_fill},
+		{"verify", 0, NULL, "verify each value that is read",
+		 .given = &plan->verify},
+		{"hdr", 0, NULL, "print percentile tables", .take = take_hdr},
+		{"svg", 0, "FILE", "plot latency and throughput",
+		 .text = &b->svg},
+		{"service-time", 0, NULL,
+		 "also plot service time, measured from sending",
+		 .given = &b->service_time},
+		{.help = ""},
+		{0},
+	};
+
+	for (struct option_row *row = rows; row->help != NULL; row++)
+		row->commands = "load";
+	options_add(o, rows, b);
 }
 
 /* ---- a server for the time of a run ---- */
@@ -298,6 +247,44 @@ static int start(struct bench *b)
 	return r;
 }
 
+static bool is_set(const char *variable)
+{
+	const char *value = getenv(variable);
+
+	return value != NULL && value[0] != '\0';
+}
+
+/* With options, a server at the default address still counts as named. */
+static bool names_store(const struct bench *b, bool is_bare)
+{
+	kv *db = NULL;
+	int r;
+
+	if (b->where.address != NULL || b->where.dir != NULL ||
+	    is_set("KV_ADDR") || is_set("KV_DIR"))
+		return true;
+	r = is_bare ? KV_EUNREACHABLE : kv_open(&db, &b->where);
+	kv_close(db);
+	return r != KV_EUNREACHABLE;
+}
+
+/* /tmp is often in memory, where a sync costs nothing. */
+static int make_temporary_dir(struct bench *b)
+{
+	const char *parent = is_set("TMPDIR") ? getenv("TMPDIR") : "/var/tmp";
+
+	if (asprintf(&b->temporary, "%s/kv-bench.XXXXXX", parent) < 0) {
+		b->temporary = NULL;
+		return err_set(KV_ENOMEM, "out of memory");
+	}
+	b->where.dir = mkdtemp(b->temporary);
+	return b->where.dir != NULL ? 0
+				    : err_sys(errno,
+					      "cannot create a temporary "
+					      "directory in '%s' (TMPDIR)",
+					      parent);
+}
+
 /* With -d and no server on the directory, the kv-serve
  * beside this program is started for the time of the run. */
 static int bench_server_start(struct bench *b)
@@ -315,10 +302,14 @@ static int bench_server_start(struct bench *b)
 
 static void bench_server_end(struct bench *b)
 {
-	if (b->server.pid == 0)
-		return;
-	kill_server_signal(&b->server, SIGTERM);
-	kill_server_wait(&b->server);
+	if (b->server.pid != 0) {
+		kill_server_signal(&b->server, SIGTERM);
+		kill_server_wait(&b->server);
+	}
+	if (b->temporary != NULL && b->where.dir != NULL &&
+	    local_remove_tree(b->temporary) != 0)
+		program_complain();
+	free(b->temporary);
 }
 
 /* ---- commands ---- */
@@ -326,16 +317,14 @@ static void bench_server_end(struct bench *b)
 static const struct command {
 	const char *name;
 	int (*run)(struct bench *b, struct out *out);
-	const char *letters;
 	uint64_t clients; /* if none are asked for; 0: the command decides */
 	uint64_t duration_ms;
 } commands[] = {
-	{"load", bench_load, COMMON_LETTERS "ckDjCmiwbrnWRFvHSe", 50, 10000},
-	{"throughput", bench_throughput, COMMON_LETTERS "cox", 1, 0},
+	{"load", bench_load, 50, 10000},
+	{"throughput", bench_throughput, 1, 0},
 };
 
-static const struct command tour = {"tour", bench_tour, COMMON_LETTERS "kDjC",
-				    0, 1000};
+static const struct command tour = {"tour", bench_tour, 0, 1000};
 
 /* The first word, if it is not an option. */
 static int find_command(int argc, char **argv, const struct command **command)
@@ -416,33 +405,27 @@ int main(int argc, char **argv)
 	struct bench b;
 	const struct command *command;
 	struct out out;
-	int letter, r;
+	struct options o = {.usage = USAGE};
+	int r;
 
 	program_begin();
 	bench_options_init(&b);
 	r = find_command(argc, argv, &command);
-	optind = command == &tour ? 1 : 2;
-	while (r == 0 &&
-	       (letter = program_option(argc, argv, BENCH_OPTIONS_SHORT,
-					bench_options_long)) != -1) {
-		if (letter == 'h')
-			return program_print(HELP);
-		if (letter == 'V')
-			return program_version();
-		if (letter == '?')
-			r = KV_EUSAGE; /* getopt_long() has said why */
-		else if (strchr(command->letters, letter) == NULL)
-			r = program_refuse_option(command->name, letter,
-						  BENCH_OPTIONS_SHORT,
-						  bench_options_long);
-		else
-			r = bench_option_take(&b, letter, optarg);
-	}
-	if (r == 0 && optind < argc)
+	if (r != 0)
+		return program_fail(r);
+	o.command = command->name;
+	o.has_command = command != &tour;
+	add_common_options(&o, &b);
+	add_load_options(&o, &b);
+	options_add_client(&o, &b.where, NULL);
+	options_parse(&o, argc, argv);
+	if (o.noperands != 0)
 		r = err_set(KV_EUSAGE, "unexpected argument '%s'",
-			    argv[optind]);
+			    o.operands[0]);
 	if (r == 0)
 		r = check_options(&b, command);
+	if (r == 0 && !names_store(&b, argc == 1))
+		r = make_temporary_dir(&b);
 	if (r != 0)
 		return program_fail(r);
 	out_init(&out, STDOUT_FILENO, "standard output");

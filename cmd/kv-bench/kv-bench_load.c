@@ -4,7 +4,7 @@
  */
 #include "kv-bench_parts.h"
 
-#include "program.h"
+#include "cli/program.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -21,6 +21,7 @@ enum bench_format { BENCH_TEXT, BENCH_JSON, BENCH_CSV, BENCH_HDR };
 struct bench {
 	struct kv_options where;
 	struct kill_server server; /* of our own, if pid is not 0 */
+	char *temporary;	   /* its directory, to be removed; or NULL */
 	struct target target;
 	struct values values;
 	struct load_plan plan; /* one step of it, as the options say */

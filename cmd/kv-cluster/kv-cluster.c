@@ -1,101 +1,62 @@
 /*
  * kv-cluster - start, inspect and steer a cluster.
  */
+#include "cli/program.h"
 #include "kv-cluster_parts.h"
-#include "program.h"
 
 #include "base/err.h"
-#include "base/parse.h"
+#include "cli/options.h"
 #include "client/address.h"
+#include "client/open.h"
 #include "cluster/order.h"
 #include "cluster/status.h"
 
-#include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
-#define HELP                                                                  \
-	"usage: kv-cluster start [--nodes N] [--port PORT] [-d DIR]\n"        \
-	"       kv-cluster run [--nodes N] [--mode MODE] -- COMMAND...\n"     \
-	"       kv-cluster stop | restart [NODE]\n"                           \
-	"       kv-cluster status [--json | --watch]\n"                       \
-	"       kv-cluster down NODE [--pause | --isolate]\n"                 \
-	"       kv-cluster up NODE\n"                                         \
-	"       kv-cluster partition NODE,.../NODE,... | heal\n"              \
-	"       kv-cluster add NODE=HOST:PORT | remove NODE\n"                \
-	"       kv-cluster transfer NODE | repair NODE\n"                     \
-	"\n"                                                                  \
-	"Runs a cluster of kv-serve processes on this machine, or (-a) "      \
-	"manages\n"                                                           \
-	"one that runs elsewhere. down, up, partition and heal inject and "   \
-	"end\n"                                                               \
-	"faults; transfer makes NODE the leader; repair erases NODE and\n"    \
-	"resynchronises it from the others. run runs COMMAND against a\n"     \
-	"temporary cluster, which KV_ADDR and KV_CLUSTER name.\n"             \
-	"\n"                                                                  \
-	"  -d, --dir DIR          the local cluster's directory ($KV_DIR,\n"  \
-	"                         $KV_CLUSTER or cluster_data)\n"             \
-	"  -a, --addr ADDR        cluster nodes: HOST:PORT[,HOST:PORT...]\n"  \
-	"                         ($KV_ADDR, if there is no local cluster)\n" \
-	"  -t, --timeout SECONDS  give up after this time (30)\n"             \
-	"  -m, --mode MODE        start, run: primary (Raft), masterless or " \
-	"solo\n"                                                              \
-	"  -n, --nodes N          start, run: number of nodes (3)\n"          \
-	"  -p, --port PORT        start, run: port of the first node, or 0 "  \
-	"for\n"                                                               \
-	"                         any free ports (start: 65431, run: 0)\n"    \
-	"  -j, --json             status: print one JSON object\n"            \
-	"  -w, --watch            status: refresh continuously\n"             \
-	"      --pause            down: SIGSTOP instead of SIGKILL\n"         \
-	"      --isolate          down: only cut its links to the other "     \
-	"nodes\n"                                                             \
-	"  -h, --help             print this text\n"                          \
-	"  -V, --version          print the version\n"
-
-enum { OPT_PAUSE = 256, OPT_ISOLATE };
-
-#define SHORT_OPTIONS "d:a:t:m:n:p:jwhV"
-
-static const struct option long_options[] = {
-	{"dir", required_argument, NULL, 'd'},
-	{"addr", required_argument, NULL, 'a'},
-	{"timeout", required_argument, NULL, 't'},
-	{"mode", required_argument, NULL, 'm'},
-	{"nodes", required_argument, NULL, 'n'},
-	{"port", required_argument, NULL, 'p'},
-	{"json", no_argument, NULL, 'j'},
-	{"watch", no_argument, NULL, 'w'},
-	{"pause", no_argument, NULL, OPT_PAUSE},
-	{"isolate", no_argument, NULL, OPT_ISOLATE},
-	{"help", no_argument, NULL, 'h'},
-	{"version", no_argument, NULL, 'V'},
-	{NULL, 0, NULL, 0},
-};
+#define USAGE                                                               \
+	"usage: kv-cluster start [--nodes N] [--port PORT] [-d DIR]\n"      \
+	"       kv-cluster run [--nodes N] [--mode MODE] -- COMMAND...\n"   \
+	"       kv-cluster stop | restart [NODE]\n"                         \
+	"       kv-cluster status [--json | --watch]\n"                     \
+	"       kv-cluster down NODE [--pause | --isolate]\n"               \
+	"       kv-cluster up NODE\n"                                       \
+	"       kv-cluster partition NODE,.../NODE,... | heal\n"            \
+	"       kv-cluster add NODE=HOST:PORT | remove NODE\n"              \
+	"       kv-cluster transfer NODE | repair NODE\n"                   \
+	"\n"                                                                \
+	"Runs a cluster of kv-serve processes on this machine, or (-a) "    \
+	"manages\n"                                                         \
+	"one that runs elsewhere. down, up, partition and heal inject and " \
+	"end\n"                                                             \
+	"faults; transfer makes NODE the leader; repair erases NODE and\n"  \
+	"resynchronises it from the others. run runs COMMAND against a\n"   \
+	"temporary cluster, which KV_ADDR and KV_CLUSTER name.\n"
 
 enum operand { OPERAND_NONE, OPERAND_MAYBE, OPERAND_ONE, OPERAND_COMMAND };
 
 static const struct command {
 	const char *name;
 	cluster_command *run; /* NULL: cluster_run() */
-	const char *letters;  /* of its options; capitals have no short form */
 	enum operand operand;
 	bool local;  /* only for a cluster on this machine */
 	bool begins; /* there may be none yet */
 } commands[] = {
-	{"start", cluster_start, "mnp", OPERAND_NONE, true, true},
-	{"run", NULL, "mnp", OPERAND_COMMAND, true, true},
-	{"stop", cluster_stop, "", OPERAND_NONE, true, false},
-	{"restart", cluster_restart, "", OPERAND_MAYBE, true, false},
-	{"status", cluster_show, "jw", OPERAND_NONE, false, false},
-	{"down", cluster_down, "PI", OPERAND_ONE, true, false},
-	{"up", cluster_up, "", OPERAND_ONE, true, false},
-	{"partition", cluster_partition, "", OPERAND_ONE, false, false},
-	{"heal", cluster_heal, "", OPERAND_NONE, false, false},
-	{"add", cluster_add, "", OPERAND_ONE, false, false},
-	{"remove", cluster_remove, "", OPERAND_ONE, false, false},
-	{"transfer", cluster_transfer, "", OPERAND_ONE, false, false},
-	{"repair", cluster_repair, "", OPERAND_ONE, false, false},
+	{"start", cluster_start, OPERAND_NONE, true, true},
+	{"run", NULL, OPERAND_COMMAND, true, true},
+	{"stop", cluster_stop, OPERAND_NONE, true, false},
+	{"restart", cluster_restart, OPERAND_MAYBE, true, false},
+	{"status", cluster_show, OPERAND_NONE, false, false},
+	{"down", cluster_down, OPERAND_ONE, true, false},
+	{"up", cluster_up, OPERAND_ONE, true, false},
+	{"partition", cluster_partition, OPERAND_ONE, false, false},
+	{"heal", cluster_heal, OPERAND_NONE, false, false},
+	{"add", cluster_add, OPERAND_ONE, false, false},
+	{"remove", cluster_remove, OPERAND_ONE, false, false},
+	{"transfer", cluster_transfer, OPERAND_ONE, false, false},
+	{"repair", cluster_repair, OPERAND_ONE, false, false},
 };
 
 #define NCOMMANDS (sizeof(commands) / sizeof(*commands))
@@ -115,70 +76,64 @@ static int find_command(int argc, char **argv, const struct command **command)
 	return err_set(KV_EUSAGE, "unknown command '%s'", argv[1]);
 }
 
-static int take_mode(struct cluster_job *job, const char *mode)
+static int take_mode(void *context, const char *mode)
 {
-	job->has_mode = true;
+	struct cluster_job *job = context;
+
 	if (local_mode_parse(mode, &job->mode))
 		return 0;
-	return err_set(
-		KV_EUSAGE,
-		"invalid --mode '%s': expected primary, masterless or solo",
-		mode);
+	return err_set(KV_EUSAGE,
+		       "invalid --mode '%s': expected raft, masterless or solo",
+		       mode);
 }
 
-static int take_timeout(struct cluster_job *job)
+static int take_server_option(void *context, const char *option)
 {
-	uint64_t ms;
-	int r = parse_seconds("--timeout", optarg, &ms);
-
-	job->timeout_ms = ms < INT32_MAX ? (unsigned)ms : INT32_MAX;
-	return r;
+	return local_add_option(
+		&((struct cluster_job *)context)->server_options, option);
 }
 
-static int take_option(struct cluster_job *job, const struct command *command,
-		       int letter)
+static void add_options(struct options *o, struct cluster_job *job)
 {
-	int plain = letter == OPT_PAUSE	    ? 'P'
-		    : letter == OPT_ISOLATE ? 'I'
-					    : letter;
+	const struct option_row rows[] = {
+		{"dir", 'd', "DIR",
+		 "the local cluster's directory ($KV_DIR, $KV_CLUSTER or "
+		 "cluster_data)",
+		 .text = &job->dir, .selects = true},
+		{"addr", 'a', "ADDR",
+		 "cluster nodes: HOST:PORT[,HOST:PORT...] ($KV_ADDR, if there "
+		 "is no local cluster)",
+		 .text = &job->address, .selects = true},
+		{"timeout", 't', "SECONDS", "give up after this time (30)",
+		 .small = &job->timeout_ms, .unit = OPTION_SECONDS, .min = 1},
+		{"mode", 'm', "MODE",
+		 "start, run: raft, masterless or solo (raft)",
+		 .given = &job->has_mode, .take = take_mode,
+		 .commands = "start run"},
+		{"nodes", 'n', "N", "start, run: number of nodes (3)",
+		 .number = &job->nodes, .min = 1, .max = MEMBERS_MAX,
+		 .commands = "start run"},
+		{"port", 'p', "PORT",
+		 "start, run: port of the first node, or 0 for any free ports "
+		 "(start: 65431, run: 0)",
+		 .given = &job->has_port, .number = &job->port,
+		 .max = UINT16_MAX, .commands = "start run"},
+		{"option", 'o', "OPTION",
+		 "start, run: pass OPTION to each kv-serve; may be repeated",
+		 .take = take_server_option, .commands = "start run"},
+		{"json", 'j', NULL, "status: print one JSON object",
+		 .given = &job->json, .commands = "status"},
+		{"watch", 'w', NULL, "status: refresh continuously",
+		 .given = &job->watch, .commands = "status"},
+		{"pause", 0, NULL, "down: SIGSTOP instead of SIGKILL",
+		 .given = &job->pause, .commands = "down"},
+		{"isolate", 0, NULL,
+		 "down: only cut its links to the other nodes",
+		 .given = &job->isolate, .commands = "down"},
+		{0},
+	};
 
-	if (letter == '?')
-		return KV_EUSAGE; /* getopt_long() has said what is wrong */
-	if (strchr("dat", plain) == NULL &&
-	    strchr(command->letters, plain) == NULL)
-		return program_refuse_option(command->name, letter,
-					     SHORT_OPTIONS, long_options);
-	switch (letter) {
-	case 'd':
-		job->dir = optarg;
-		return 0;
-	case 'a':
-		job->address = optarg;
-		return 0;
-	case 't':
-		return take_timeout(job);
-	case 'm':
-		return take_mode(job, optarg);
-	case 'n':
-		return parse_number("--nodes", optarg, 1, MEMBERS_MAX,
-				    &job->nodes);
-	case 'p':
-		job->has_port = true;
-		return parse_number("--port", optarg, 0, UINT16_MAX,
-				    &job->port);
-	case 'j':
-		job->json = true;
-		return 0;
-	case 'w':
-		job->watch = true;
-		return 0;
-	case OPT_PAUSE:
-		job->pause = true;
-		return 0;
-	default:
-		job->isolate = true;
-		return 0;
-	}
+	options_add(o, rows, job);
 }
 
 /* NULL if it is unset or empty. */
@@ -216,23 +171,23 @@ static int take_command(struct cluster_job *job, char **words)
 }
 
 static int check_options(struct cluster_job *job, const struct command *command,
-			 int argc, char **argv)
+			 const struct options *o)
 {
-	int left = argc - optind;
+	size_t left = o->noperands;
 
+	job->timeout_ms = MIN(job->timeout_ms, INT32_MAX);
 	if (job->mode == LOCAL_SOLO && job->nodes > 1)
 		return err_set(KV_EUSAGE,
 			       "--mode solo has only one node: omit --nodes");
 	if (command->operand == OPERAND_COMMAND)
-		return take_command(job, argv + optind);
+		return take_command(job, o->operands);
 	if (left > (command->operand == OPERAND_NONE ? 0 : 1))
-		return err_set(
-			KV_EUSAGE, "unexpected argument '%s'",
-			argv[optind + (command->operand != OPERAND_NONE)]);
+		return err_set(KV_EUSAGE, "unexpected argument '%s'",
+			       o->operands[command->operand != OPERAND_NONE]);
 	if (left == 0 && command->operand == OPERAND_ONE)
 		return err_set(KV_EUSAGE, "'%s' requires a node",
 			       command->name);
-	job->operand = left != 0 ? argv[optind] : NULL;
+	job->operand = o->operands[0];
 	if (job->address != NULL && job->dir != NULL)
 		return err_set(KV_EUSAGE, "-a and -d are mutually exclusive");
 	if (job->address != NULL && command->local)
@@ -274,9 +229,30 @@ static int check_solo(const struct cluster_job *job,
 	    (command->local && !job->isolate))
 		return 0;
 	return err_set(KV_EUSAGE,
-		       "'%s' requires --mode primary or masterless, but the "
+		       "'%s' requires --mode raft or masterless, but the "
 		       "server in '%s' runs with --mode solo",
 		       job->isolate ? "--isolate" : command->name, job->dir);
+}
+
+/* For the status of a server that is in no cluster. `code` is the result if
+ * there is none either. */
+static int find_server(struct cluster_job *job, int code)
+{
+	const struct kv_options where = {job->address,
+					 job->address == NULL ? job->dir : NULL,
+					 .timeout_ms = job->timeout_ms};
+	struct member *server = job->members.list;
+	char why[ERR_TEXT_MAX], *address = NULL;
+
+	snprintf(why, sizeof(why), "%s", err_text());
+	if (open_find_server(&where, &address) != 0 || address == NULL)
+		return err_set(code, "%s", why);
+	job->members.n = 1;
+	*server = (struct member){.name = STATUS_NO_NAME};
+	snprintf(server->address, sizeof(server->address), "%s", address);
+	job->address = server->address;
+	free(address);
+	return 0;
 }
 
 /* Which nodes there are. */
@@ -299,6 +275,9 @@ static int find_cluster(struct cluster_job *job, const struct command *command)
 		for (unsigned i = 0; i < job->members.n && r == 0; i++)
 			r = cluster_encrypt(job, &job->members.list[i]);
 	}
+	if ((r == KV_ENOTFOUND || r == KV_ECONDITION) &&
+	    command->run == cluster_show)
+		r = find_server(job, r);
 	if (r == 0 && job->members.n != 0)
 		job->addresses = members_addresses(&job->members);
 	return r != 0 ? r : job->addresses == NULL ? KV_ENOMEM : 0;
@@ -308,40 +287,34 @@ int main(int argc, char **argv)
 {
 	struct cluster_job job = {.timeout_ms = 30000};
 	const struct command *command = NULL;
-	const char *options = SHORT_OPTIONS;
+	struct options o = {.usage = USAGE};
 	struct out out;
-	int letter, r;
+	int r;
 
 	program_begin();
-	if (argc > 1 && argv[1][0] != '-')
-		optind = 2;
-	r = optind == 2 ? find_command(argc, argv, &command) : 0;
+	o.has_command = argc > 1 && argv[1][0] != '-';
+	if (o.has_command && (r = find_command(argc, argv, &command)) != 0)
+		return program_fail(r);
+	o.command = command != NULL ? command->name : NULL;
 	/* The options of a command to run are its own. */
-	if (command != NULL && command->operand == OPERAND_COMMAND)
-		options = "+" SHORT_OPTIONS;
-	while (r == 0 && (letter = program_option(argc, argv, options,
-						  long_options)) != -1) {
-		if (letter == 'h')
-			return program_print(HELP);
-		if (letter == 'V')
-			return program_version();
-		r = command == NULL && letter != '?'
-			    ? find_command(argc, argv, &command)
-			    : take_option(&job, command, letter);
-	}
-	if (r == 0 && command == NULL)
-		r = find_command(argc, argv, &command);
-	if (r == 0)
-		r = check_options(&job, command, argc, argv);
+	o.stops = command != NULL && command->operand == OPERAND_COMMAND;
+	add_options(&o, &job);
+	options_parse(&o, argc, argv);
+	r = command != NULL ? check_options(&job, command, &o)
+			    : find_command(argc, argv, &command);
 	if (r != 0)
 		return program_fail(r);
-	if (job.command != NULL)
-		return cluster_run(&job);
+	if (job.command != NULL) {
+		r = cluster_run(&job);
+		buf_release(&job.server_options);
+		return r;
+	}
 	out_init(&out, STDOUT_FILENO, "standard output");
 	r = find_cluster(&job, command);
 	if (r == 0)
 		r = command->run(&job, &out);
 	free(job.addresses);
+	buf_release(&job.server_options);
 	if (r == KV_ENOTFOUND || r == KV_ECONDITION)
 		program_fail(r); /* an answer, but one that needs its words */
 	return program_end(&out, r);

@@ -171,6 +171,8 @@ int cluster_create(struct cluster_job *job, struct ports *ports,
 	if (r == 0)
 		r = local_open(&job->local, job->dir);
 	if (r == 0)
+		r = local_save_options(&job->local, &job->server_options);
+	if (r == 0)
 		r = start_all(job);
 	ports_release(ports);
 	if (r != 0)
@@ -197,6 +199,8 @@ int cluster_start(struct cluster_job *job, struct out *out)
 	}
 	if (r == 0)
 		r = check_plan(job);
+	if (r == 0)
+		r = local_save_options(&job->local, &job->server_options);
 	if (r != 0)
 		return r;
 	ports_lock_members(&ports, &job->local.nodes, job->timeout_ms);

@@ -20,6 +20,7 @@ struct cluster_job {
 	uint64_t port;	/* 0: any free ports */
 	enum local_mode mode;
 	bool has_port, has_mode;
+	struct buf server_options; /* see local_add_option() */
 	bool json, watch, pause, isolate;
 	const char *operand; /* NULL: none */
 	char **command;	     /* of run */

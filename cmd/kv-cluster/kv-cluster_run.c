@@ -6,8 +6,8 @@
  * the reaper ends them and removes the directory even if this process is
  * killed. The ports stay reserved throughout, for nodes that are down.
  */
+#include "cli/program.h"
 #include "kv-cluster_parts.h"
-#include "program.h"
 
 #include "cli/reaper.h"
 

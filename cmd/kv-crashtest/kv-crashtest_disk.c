@@ -1,8 +1,8 @@
 /*
  * kv-crashtest_disk.c - kv-crashtest disk.
  */
+#include "cli/program.h"
 #include "kv-crashtest_parts.h"
-#include "program.h"
 
 #include "check/live/disk.h"
 

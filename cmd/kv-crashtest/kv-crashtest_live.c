@@ -3,8 +3,8 @@
  * and what they show while they run and at the end: a progress bar, a history
  * in a file, what was wrong.
  */
+#include "cli/program.h"
 #include "kv-crashtest_parts.h"
-#include "program.h"
 
 #include "base/err.h"
 #include "check/history/history.h"

@@ -2,8 +2,8 @@
  * kv-crashtest_power.c - kv-crashtest power: a store on its own, and one whose
  * log is replicated.
  */
+#include "cli/program.h"
 #include "kv-crashtest_parts.h"
-#include "program.h"
 
 #include "check/power/power.h"
 #include "check/power/power_log.h"

@@ -1,8 +1,8 @@
 /*
  * kv-crashtest_sim.c - kv-crashtest sim.
  */
+#include "cli/program.h"
 #include "kv-crashtest_parts.h"
-#include "program.h"
 
 #include "check/sim/sim_run.h"
 #include "cli/progress.h"

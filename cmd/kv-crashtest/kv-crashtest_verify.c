@@ -1,8 +1,8 @@
 /*
  * kv-crashtest_verify.c - kv-crashtest verify.
  */
+#include "cli/program.h"
 #include "kv-crashtest_parts.h"
-#include "program.h"
 
 #include "check/history/history.h"
 

@@ -1,9 +1,8 @@
 /*
  * kv-del - delete keys.
  */
-#include "program.h"
+#include "cli/program.h"
 
-#include "base/parse.h"
 #include "cli/database.h"
 #include "cli/delete_chunks.h"
 #include "cli/options.h"
@@ -11,51 +10,14 @@
 #include "cli/records.h"
 #include "client/client.h"
 
-#include <getopt.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define HELP                                                                   \
-	"usage: kv-del [options] KEY...\n"                                     \
-	"       kv-del [options] [-f] --prefix P [--chunk N]\n"                \
-	"\n"                                                                   \
-	"Deletes the KEYs atomically. Exits 1 if none of them existed.\n"      \
-	"\n"                                                                   \
-	"  -p, --prefix P         delete all keys that begin with P\n"         \
-	"      --chunk N          delete them N at a time, not atomically\n"   \
-	"  -f, --force            do not prompt, and allow an empty P (every " \
-	"key)\n"                                                               \
-	"  -c, --count            print the number of keys deleted\n"          \
-	"      --per-tag          in Ceph: atomic only within each hash tag\n" \
-	"      --if-version V     only if the single KEY has version V\n"      \
-	"      --fenced           only if kv-lock's fencing token is still "   \
-	"valid\n"                                                              \
-	"      --debug-unreliable inject random sync failures into this "      \
-	"write\n" DATABASE_OPTION_HELP CLIENT_OPTIONS_HELP
-
-#define SHORT_OPTIONS "p:fc" CLIENT_OPTIONS_SHORT
-
-enum {
-	OPT_IF_VERSION = 256,
-	OPT_CHUNK,
-	OPT_DB,
-	OPT_PER_TAG,
-	OPT_FENCED,
-	OPT_DEBUG_UNRELIABLE
-};
-
-static const struct option long_options[] = {
-	{"prefix", required_argument, NULL, 'p'},
-	{"chunk", required_argument, NULL, OPT_CHUNK},
-	{"db", required_argument, NULL, OPT_DB},
-	{"force", no_argument, NULL, 'f'},
-	{"count", no_argument, NULL, 'c'},
-	{"if-version", required_argument, NULL, OPT_IF_VERSION},
-	{"per-tag", no_argument, NULL, OPT_PER_TAG},
-	{"fenced", no_argument, NULL, OPT_FENCED},
-	{"debug-unreliable", no_argument, NULL, OPT_DEBUG_UNRELIABLE},
-	CLIENT_OPTIONS_LONG,
-};
+#define USAGE                                                   \
+	"usage: kv-del [options] KEY...\n"                      \
+	"       kv-del [options] [-f] --prefix P [--chunk N]\n" \
+	"\n"                                                    \
+	"Deletes the KEYs atomically. Exits 1 if none of them existed.\n"
 
 struct job {
 	struct kv_options where;
@@ -64,43 +26,40 @@ struct job {
 	struct change each; /* what is done with a KEY */
 	uint64_t chunk;	    /* 0: one atomic write */
 	uint64_t total;	    /* keys with the prefix, if they were counted */
-	bool force, count, fenced;
+	bool force, count, fenced, conditional;
 };
 
-static int take_option(struct job *job, int letter)
+static void add_options(struct options *o, struct job *job)
 {
-	switch (letter) {
-	case 'p':
-		job->req.range.prefix = slice_str(optarg);
-		job->req.has_range = true;
-		return 0;
-	case OPT_CHUNK:
-		return parse_number("--chunk", optarg, 1, DELETE_CHUNK_MAX,
-				    &job->chunk);
-	case OPT_DB:
-		return database_choose(&job->database, optarg);
-	case 'f':
-		job->force = true;
-		return 0;
-	case 'c':
-		job->count = true;
-		return 0;
-	case OPT_IF_VERSION:
-		job->each.condition = KV_IF_VERSION;
-		return parse_number("--if-version", optarg, 0, INT64_MAX,
-				    &job->each.if_version);
-	case OPT_PER_TAG:
-		job->req.per_tag = true;
-		return 0;
-	case OPT_FENCED:
-		job->fenced = true;
-		return 0;
-	case OPT_DEBUG_UNRELIABLE:
-		job->req.debug_unreliable = true;
-		return 0;
-	default:
-		return client_option(&job->where, letter, optarg);
-	}
+	const struct option_row rows[] = {
+		{"prefix", 'p', "P", "delete all keys that begin with P",
+		 .given = &job->req.has_range, .slice = &job->req.range.prefix,
+		 .selects = true, .abbreviation = 1},
+		{"chunk", 0, "N", "delete them N at a time, not atomically",
+		 .number = &job->chunk, .min = 1, .max = DELETE_CHUNK_MAX},
+		{"force", 'f', NULL,
+		 "do not prompt, and allow an empty P (every key)",
+		 .given = &job->force, .abbreviation = 1},
+		{"count", 'c', NULL, "print the number of keys deleted",
+		 .given = &job->count, .abbreviation = 1},
+		{"per-tag", 0, NULL,
+		 "in Ceph: atomic only within each hash tag",
+		 .given = &job->req.per_tag},
+		{"if-version", 0, "V", "only if the single KEY has version V",
+		 .given = &job->conditional, .number = &job->each.if_version,
+		 .selects = true},
+		{"fenced", 0, NULL,
+		 "only if kv-lock's fencing token is still valid",
+		 .given = &job->fenced},
+		{"debug-unreliable", 0, NULL,
+		 "inject random sync failures into this write",
+		 .given = &job->req.debug_unreliable},
+		{0},
+	};
+
+	options_add(o, rows, job);
+	options_add_database(o, &job->database);
+	options_add_client(o, &job->where, NULL);
 }
 
 /* It has no prefix, so that takes a listing. */
@@ -134,7 +93,8 @@ static int take_keys(struct job *job, char **keys, size_t count)
 		return err_set(KV_EUSAGE, "missing KEY or --prefix");
 	if (job->chunk != 0 && !job->req.has_range)
 		return err_set(KV_EUSAGE, "--chunk requires --prefix");
-	if (job->each.condition == KV_IF_VERSION && count != 1)
+	job->each.condition = job->conditional ? KV_IF_VERSION : KV_ALWAYS;
+	if (job->conditional && count != 1)
 		return err_set(KV_EUSAGE,
 			       "--if-version requires exactly one KEY");
 	job->req.changes = calloc(count + 1, sizeof(*job->req.changes));
@@ -257,19 +217,13 @@ int main(int argc, char **argv)
 {
 	struct job job = {.req.op = OP_DELETE, .each.kind = CHANGE_DELETE};
 	struct out out;
-	int letter, r = 0;
+	struct options o = {.usage = USAGE};
+	int r;
 
 	program_begin();
-	while (r == 0 && (letter = program_option(argc, argv, SHORT_OPTIONS,
-						  long_options)) != -1) {
-		if (letter == 'h')
-			return program_print(HELP);
-		if (letter == 'V')
-			return program_version();
-		r = take_option(&job, letter);
-	}
-	if (r == 0)
-		r = take_keys(&job, argv + optind, (size_t)(argc - optind));
+	add_options(&o, &job);
+	options_parse(&o, argc, argv);
+	r = take_keys(&job, o.operands, o.noperands);
 	out_init(&out, STDOUT_FILENO, "standard output");
 	r = r != 0 ? program_fail(r) : program_end(&out, run(&job, &out));
 	free(job.req.changes);

@@ -1,91 +1,40 @@
 /*
  * kv-get - print values.
  */
-#include "kv-get_follow.h"
-#include "program.h"
+#include "cli/program.h"
+#include "cli/watch/watch.h"
 
-#include "base/parse.h"
 #include "cli/database.h"
 #include "cli/dump.h"
-#include "cli/environment.h"
+#include "cli/env/environment.h"
 #include "cli/options.h"
 #include "cli/print.h"
 #include "client/client.h"
-#include "client/open.h"
 
-#include <getopt.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#define HELP                                                                   \
-	"usage: kv-get [options] KEY...\n"                                     \
-	"       kv-get [options] --prefix P | --range FROM TO\n"               \
-	"       kv-get [options] --prefix P --env [--exec COMMAND...]\n"       \
-	"\n"                                                                   \
-	"Prints the exact value of one KEY, or one record per line for "       \
-	"several.\n"                                                           \
-	"A hash, list, set, sorted set or stream is printed as JSON.\n"        \
-	"\n"                                                                   \
-	"  -p, --prefix P         all keys that begin with P ('': all)\n"      \
-	"  -R, --range FROM TO    all keys with FROM <= key < TO\n"            \
-	"  -k, --keys             print keys only\n"                           \
-	"  -c, --count            print the number of keys\n"                  \
-	"  -n, --limit N          at most N records\n"                         \
-	"  -r, --reverse          in descending key order\n"                   \
-	"  -H, --with-key         print a record even for a single KEY\n"      \
-	"  -j, --json             print one JSON object per line\n"            \
-	"  -0, --null             print KEY NUL VALUE NUL, unescaped\n"        \
-	"      --default VALUE    print VALUE if the single KEY is missing\n"  \
-	"      --dump             write a backup that kv-set --bulk "          \
-	"restores\n"                                                           \
-	"      --redis            with --dump: write commands for redis-cli "  \
-	"--pipe\n"                                                             \
-	"      --env              print the keys under P as shell variables\n" \
-	"      --allow NAME       with --env: let a key set a protected "      \
-	"variable\n"                                                           \
-	"      --follow           print the current records, then stream "     \
-	"changes\n"                                                            \
-	"      --once             with --follow: exit when caught up\n"        \
-	"      --after N          only changes after position N, or 'now'\n"   \
-	"      --state FILE       resume from the position in FILE, and "      \
-	"update it\n"                                                          \
-	"      --exec COMMAND...  run COMMAND for changes, or with the "       \
-	"variables;\n"                                                         \
-	"                         must be the last option\n"                   \
-	"      --print-ttl        print the remaining TTL of one KEY, in "     \
-	"seconds\n"                                                            \
-	"      --print-version    print the version of one KEY instead\n"      \
-	"      --stale-ok         allow a stale read from any cluster node\n"  \
-	"      --print-lag        report the replication lag of a stale "      \
-	"read\n" DATABASE_OPTION_HELP CLIENT_OPTIONS_HELP
-
-enum {
-	OPT_PRINT_VERSION = 256,
-	OPT_PRINT_TTL,
-	OPT_DEFAULT,
-	OPT_DUMP,
-	OPT_REDIS,
-	OPT_DB,
-	OPT_ENV,
-	OPT_ALLOW,
-	OPT_FOLLOW,
-	OPT_ONCE,
-	OPT_AFTER,
-	OPT_STATE,
-	OPT_EXEC,
-	OPT_STALE_OK,
-	OPT_PRINT_LAG
-};
+#define USAGE                                                             \
+	"usage: kv-get [options] KEY...\n"                                \
+	"       kv-get [options] --prefix P | --range FROM TO\n"          \
+	"       ... | kv-get [options] -\n"                               \
+	"\n"                                                              \
+	"Prints the exact value of one KEY, or one record per line for "  \
+	"several.\n"                                                      \
+	"'-' reads keys from a pipe or file. A collection is printed as " \
+	"JSON.\n"
 
 struct job {
 	struct kv_options where;
 	struct range range;
 	struct printer printer;
+	struct record_choice formats;
 	bool has_range, count, dump, print_version, print_ttl, print_lag;
 	bool formatted; /* a record even if it is one key's */
 	bool follow, once, env, redis;
+	bool reads_keys; /* from standard input */
 	struct database database;
 	struct environment environment;
 	const char *after, *state, *fallback;
@@ -95,134 +44,122 @@ struct job {
 	size_t nkeys;
 };
 
-#define SHORT_OPTIONS "p:R:kcn:rHj0" CLIENT_OPTIONS_SHORT
-
-static const struct option long_options[] = {
-	{"prefix", required_argument, NULL, 'p'},
-	{"range", required_argument, NULL, 'R'},
-	{"keys", no_argument, NULL, 'k'},
-	{"count", no_argument, NULL, 'c'},
-	{"limit", required_argument, NULL, 'n'},
-	{"reverse", no_argument, NULL, 'r'},
-	{"with-key", no_argument, NULL, 'H'},
-	{"json", no_argument, NULL, 'j'},
-	{"null", no_argument, NULL, '0'},
-	{"default", required_argument, NULL, OPT_DEFAULT},
-	{"dump", no_argument, NULL, OPT_DUMP},
-	{"redis", no_argument, NULL, OPT_REDIS},
-	{"db", required_argument, NULL, OPT_DB},
-	{"env", no_argument, NULL, OPT_ENV},
-	{"allow", required_argument, NULL, OPT_ALLOW},
-	{"follow", no_argument, NULL, OPT_FOLLOW},
-	{"once", no_argument, NULL, OPT_ONCE},
-	{"after", required_argument, NULL, OPT_AFTER},
-	{"state", required_argument, NULL, OPT_STATE},
-	{"exec", required_argument, NULL, OPT_EXEC},
-	{"print-version", no_argument, NULL, OPT_PRINT_VERSION},
-	{"print-ttl", no_argument, NULL, OPT_PRINT_TTL},
-	{"stale-ok", no_argument, NULL, OPT_STALE_OK},
-	{"print-lag", no_argument, NULL, OPT_PRINT_LAG},
-	CLIENT_OPTIONS_LONG,
-};
-
-/* All that is left belongs to the command. What stood before the options is
- * still to be looked at, so the rest is kept apart. */
-static int take_command(struct job *job, int *argc, char **argv)
+static int take_allowed(void *context, const char *name)
 {
-	int n;
-
-	if (strcmp(optarg, "--") == 0 && optind < *argc)
-		optarg = argv[optind++];
-	n = *argc - optind;
-	job->command = calloc((size_t)n + 2, sizeof(*job->command));
-	if (job->command == NULL)
-		return err_set(KV_ENOMEM, "out of memory for the command");
-	job->command[0] = optarg;
-	for (int i = 0; i < n; i++)
-		job->command[i + 1] = argv[optind + i];
-	*argc = optind;
-	return 0;
+	return environment_allow(&((struct job *)context)->environment, name);
 }
 
-static int take_option(struct job *job, int letter, int argc, char **argv)
+static void add_options(struct options *o, struct job *job)
 {
-	switch (letter) {
-	case 'p':
-		job->range.prefix = slice_str(optarg);
-		job->has_range = true;
-		return 0;
-	case 'R':
-		if (optind == argc)
-			return err_set(KV_EUSAGE,
-				       "--range requires FROM and TO");
-		job->range.from = slice_str(optarg);
-		job->range.to = slice_str(argv[optind++]);
-		job->has_range = true;
-		return 0;
-	case 'k':
-		job->formatted = true;
-		job->range.keys_only = true;
-		job->printer.keys_only = true;
-		return 0;
-	case 'c':
-		job->count = true;
-		return 0;
-	case 'n':
-		return parse_number("--limit", optarg, 1, INT64_MAX,
-				    &job->range.limit);
-	case 'r':
-		job->range.reverse = true;
-		return 0;
-	case 'H':
-		job->formatted = true;
-		return 0;
-	case 'j':
-	case '0':
-		job->formatted = true;
-		return record_choose_format(&job->printer.format, letter);
-	case OPT_STALE_OK:
-		job->where.stale_ok = true;
-		return 0;
-	case OPT_PRINT_LAG:
-		job->print_lag = true;
-		return 0;
-	case OPT_DEFAULT:
-		job->fallback = optarg;
-		return 0;
-	case OPT_DUMP:
-		job->dump = true;
-		return 0;
-	case OPT_REDIS:
-		job->redis = true;
-		return 0;
-	case OPT_DB:
-		return database_choose(&job->database, optarg);
-	case OPT_ENV:
-		job->env = true;
-		return 0;
-	case OPT_ALLOW:
-		return environment_allow(&job->environment, optarg);
-	case OPT_FOLLOW:
-		job->follow = true;
-		return 0;
-	case OPT_ONCE:
-		job->once = true;
-		return 0;
-	case OPT_AFTER:
-		job->after = optarg;
-		return 0;
-	case OPT_STATE:
-		job->state = optarg;
-		return 0;
-	case OPT_PRINT_TTL:
-		job->print_ttl = true;
-		return 0;
-	case OPT_PRINT_VERSION:
-		job->print_version = true;
-		return 0;
-	default:
-		return client_option(&job->where, letter, optarg);
-	}
+	const struct option_row rows[] = {
+		{"prefix", 'p', "P", "all keys that begin with P ('': all)",
+		 .given = &job->has_range, .slice = &job->range.prefix,
+		 .selects = true},
+		{"range", 'R', "FROM TO", "all keys with FROM <= key < TO",
+		 .given = &job->has_range, .slice = &job->range.from,
+		 .second = &job->range.to, .selects = true},
+		{"keys", 'k', NULL, "print keys only",
+		 .given = &job->range.keys_only},
+		{"values", 'v', NULL, "print values only, unescaped",
+		 .given = &job->printer.values_only},
+		{"count", 'c', NULL, "print the number of keys",
+		 .given = &job->count, .abbreviation = 1},
+		{"limit", 'n', "N", "at most N records",
+		 .number = &job->range.limit, .min = 1, .selects = true},
+		{"reverse", 'r', NULL, "in descending key order",
+		 .given = &job->range.reverse, .abbreviation = 2},
+		{"with-key", 'H', NULL, "print a record even for a single KEY",
+		 .given = &job->formatted},
+		{"json", 'j', NULL, "print one JSON object per line",
+		 .given = &job->formats.json},
+		{"null", '0', NULL, "print KEY NUL VALUE NUL, unescaped",
+		 .given = &job->formats.null},
+		{"csv", 0, NULL,
+		 "print CSV that is safe to open in a spreadsheet",
+		 .given = &job->formats.csv},
+		{"exact", 0, NULL,
+		 "with --csv: keep formulas and control characters",
+		 .given = &job->formats.exact},
+		{"default", 0, "VALUE",
+		 "print VALUE if the single KEY is missing",
+		 .text = &job->fallback},
+		{"dump", 0, NULL, "write a backup that kv-set --bulk restores",
+		 .given = &job->dump},
+		{"redis", 0, NULL,
+		 "with --dump: write commands for redis-cli --pipe",
+		 .given = &job->redis},
+		{"print-ttl", 0, NULL,
+		 "print the remaining TTL of one KEY, in seconds",
+		 .given = &job->print_ttl},
+		{"print-version", 0, NULL,
+		 "print the version of one KEY instead",
+		 .given = &job->print_version},
+		{"stale-ok", 0, NULL,
+		 "allow a stale read from any cluster node",
+		 .given = &job->where.stale_ok, .abbreviation = 1},
+		{"print-lag", 0, NULL,
+		 "report the replication lag of a stale read",
+		 .given = &job->print_lag},
+		{"env", 0, NULL,
+		 "print the keys under P as variables; see kv-env",
+		 .given = &job->env},
+		{"allow", 0, "NAME",
+		 "with --env: let a key set a protected variable",
+		 .take = take_allowed},
+		{"follow", 0, NULL,
+		 "print the records, then changes; see kv-watch",
+		 .given = &job->follow},
+		{"once", 0, NULL, "with --follow: exit when caught up",
+		 .given = &job->once},
+		{"after", 0, "N", "only changes after position N, or 'now'",
+		 .text = &job->after, .selects = true},
+		{"state", 0, "FILE",
+		 "resume from the position in FILE, and update it",
+		 .text = &job->state, .selects = true},
+		{"exec", 0, "COMMAND...",
+		 "run COMMAND for changes, or with the variables; must be the "
+		 "last option",
+		 .rest = &job->command, .abbreviation = 1},
+		{0},
+	};
+
+	options_add(o, rows, job);
+	options_add_database(o, &job->database);
+	options_add_client(o, &job->where, NULL);
+}
+
+/* "-" is a key after "--", and where no keys can come from. */
+static bool means_input(const struct options *o)
+{
+	struct stat st;
+
+	return o->noperands == 1 && strcmp(o->operands[0], "-") == 0 &&
+	       !o->has_dashes && fstat(STDIN_FILENO, &st) == 0 &&
+	       !S_ISCHR(st.st_mode);
+}
+
+static int choose_output(struct job *job, const struct options *o)
+{
+	struct printer *p = &job->printer;
+	const struct record_choice *f = &job->formats;
+
+	job->keys = o->operands;
+	job->nkeys = o->noperands;
+	job->reads_keys = means_input(o) && job->fallback == NULL &&
+			  !job->print_version && !job->print_ttl;
+	p->keys_only = job->range.keys_only;
+	job->formatted |=
+		p->keys_only || p->values_only || f->json || f->null || f->csv;
+	if (p->values_only && (p->keys_only || f->json || f->csv))
+		return err_set(KV_EUSAGE, "--values cannot be combined with "
+					  "--keys, --json or --csv");
+	if ((p->values_only || f->csv) &&
+	    (job->count || job->dump || job->follow || job->print_version ||
+	     job->print_ttl))
+		return err_set(KV_EUSAGE,
+			       "--values and --csv cannot be combined with "
+			       "--count, --dump, --follow or --print-...");
+	return record_choose_format(f, &p->format);
 }
 
 static int check_follow(const struct job *job)
@@ -338,11 +275,9 @@ static int follow(struct job *job)
 		.state = job->state,
 		.command = job->command,
 	};
-	int r = job->command != NULL ? open_tell_others(&job->where) : 0;
 
-	return r != 0 ? r
-		      : follow_changes(&job->printer.db, &changes,
-				       &job->printer.out, &job->status);
+	return follow_changes(&job->where, &changes, &job->printer.out,
+			      &job->status);
 }
 
 static void print_lag(struct client_lag lag)
@@ -379,7 +314,7 @@ static bool shows_progress(const struct job *job)
 {
 	struct stat st;
 
-	if (job->follow || job->env || !job->has_range)
+	if (job->env || !job->has_range)
 		return false;
 	if (job->count || job->dump)
 		return job->count || !isatty(STDOUT_FILENO);
@@ -393,23 +328,20 @@ static int run(struct job *job)
 
 	for (size_t i = 0; r == 0 && i < job->nkeys; i++)
 		r = client_check_key(slice_str(job->keys[i]));
-	job->where.server_only = job->follow && !job->once;
-	if (r == 0)
-		r = kv_open(&p->db, &job->where);
+	if (r == 0 && !job->reads_keys)
+		r = print_open(p, &job->where);
 	/* kv-set accepts empty input, but refuses a dump that is cut off. */
 	if (r != 0 && job->dump && !job->redis)
 		buf_append_str(&p->out.buf, DUMP_FIRST_LINE);
 	if (r != 0)
 		return r;
-	if (client_is_embedded(p->db))
-		out_hold(&p->out);
 	progress_begin_quietly(&p->progress,
 			       shows_progress(job) ? STDERR_FILENO : -1);
-	if (job->follow)
-		r = follow(job);
+	if (job->reads_keys)
+		r = print_listed(p, &job->where, job->database.number);
 	else if (job->env)
 		r = environment_read(&job->environment, p->db,
-				     job->range.prefix);
+				     &job->range.prefix, 1);
 	else if (job->count)
 		r = print_count(p, &job->range);
 	else if (job->redis)
@@ -434,61 +366,32 @@ static int run(struct job *job)
 	return r;
 }
 
-/* Prints the variables, or becomes the command. The store is closed by now, so
- * the command can open it. Returns the exit status. */
-static int run_with_env(struct job *job)
-{
-	struct out *out = &job->printer.out;
-	char **inherited = environ;
-	sigset_t mask;
-	int r = run(job);
-
-	if (r == KV_ENOTFOUND)
-		program_complain();
-	if (r == 0 && job->command == NULL)
-		r = environment_write(&job->environment, isatty(out->fd),
-				      &out->buf);
-	if (r != 0 || job->command == NULL)
-		return program_end(out, r);
-	sigprocmask(SIG_SETMASK, NULL, &mask);
-	environ = job->environment.merged;
-	r = program_become(job->command, -1, &mask);
-	environ = inherited;
-	return r;
-}
-
 int main(int argc, char **argv)
 {
 	struct job job = {.where.read_only = true};
-	int letter, r = 0;
+	struct options o = {.usage = USAGE};
+	struct out *out = &job.printer.out;
+	int r;
 
 	program_begin();
-	while (r == 0 && (letter = program_option(argc, argv, SHORT_OPTIONS,
-						  long_options)) != -1) {
-		if (letter == 'h')
-			return program_print(HELP);
-		if (letter == 'V')
-			return program_version();
-		r = letter == OPT_EXEC ? take_command(&job, &argc, argv)
-				       : take_option(&job, letter, argc, argv);
-	}
-	job.keys = argv + optind;
-	job.nkeys = (size_t)(argc - optind);
+	add_options(&o, &job);
+	options_parse(&o, argc, argv);
+	r = choose_output(&job, &o);
 	if (r == 0)
 		r = check_env(&job);
 	if (r == 0)
 		r = check_options(&job);
 	if (r == 0)
 		r = select_database(&job);
-	out_init(&job.printer.out, STDOUT_FILENO, "standard output");
+	out_init(out, STDOUT_FILENO, "standard output");
 	if (r != 0)
 		r = program_fail(r);
 	else if (job.env)
-		r = run_with_env(&job);
+		r = environment_use(&job.environment, run(&job), job.command,
+				    out);
 	else
-		r = program_end(&job.printer.out, run(&job));
+		r = program_end(out, job.follow ? follow(&job) : run(&job));
 	environment_release(&job.environment);
 	arena_release(&job.database.memory);
-	free(job.command);
 	return job.status != 0 ? job.status : r;
 }

@@ -1,9 +1,8 @@
 /*
  * kv-search - find values by what is in them.
  */
-#include "program.h"
+#include "cli/program.h"
 
-#include "base/parse.h"
 #include "base/text.h"
 #include "cli/hits.h"
 #include "cli/options.h"
@@ -12,11 +11,10 @@
 #include "client/client.h"
 #include "txn/query.h"
 
-#include <getopt.h>
 #include <inttypes.h>
 #include <stdio.h>
 
-#define HELP                                                                   \
+#define USAGE                                                                  \
 	"usage: kv-search [options] QUERY...\n"                                \
 	"       kv-search [options] --similar TEXT... | --like KEY | --near "  \
 	"FILE\n"                                                               \
@@ -25,65 +23,7 @@
 	"first.\n"                                                             \
 	"'-' reads the query from standard input.\n"                           \
 	"\n"                                                                   \
-	"  A OR B, A NOT B, -B, \"A PHRASE\", PRE*, ( )\n"                     \
-	"\n"                                                                   \
-	"      --any              match any of the words\n"                    \
-	"      --fuzzy            tolerate typos\n"                            \
-	"      --field NAME       search only this member of JSON values\n"    \
-	"      --similar          find the values most similar to TEXT\n"      \
-	"      --like KEY         find the values most similar to that of "    \
-	"KEY\n"                                                                \
-	"      --near FILE        find the vectors nearest to a JSON array\n"  \
-	"      --hybrid           combine full-text and similarity ranking\n"  \
-	"  -p, --prefix P         only keys that begin with P\n"               \
-	"  -n, --limit N          at most N results (all; 10 for "             \
-	"similarity)\n"                                                        \
-	"      --offset N         skip the first N results\n"                  \
-	"  -c, --count            print the number of matches\n"               \
-	"  -s, --scores           also print the scores\n"                     \
-	"  -v, --values           also print the values\n"                     \
-	"      --snippet          also print an excerpt with the matching "    \
-	"words\n"                                                              \
-	"  -j, --json             print one JSON object per line\n"            \
-	"  -0, --null             print KEY NUL, for xargs -0\n"               \
-	"      --stale-ok         allow a stale read from any cluster "        \
-	"node\n" CLIENT_OPTIONS_HELP
-
-#define SHORT_OPTIONS "p:n:csvj0" CLIENT_OPTIONS_SHORT
-
-enum {
-	OPT_ANY = 256,
-	OPT_FUZZY,
-	OPT_SIMILAR,
-	OPT_LIKE,
-	OPT_NEAR,
-	OPT_FIELD,
-	OPT_HYBRID,
-	OPT_OFFSET,
-	OPT_SNIPPET,
-	OPT_STALE_OK,
-};
-
-static const struct option long_options[] = {
-	{"any", no_argument, NULL, OPT_ANY},
-	{"fuzzy", no_argument, NULL, OPT_FUZZY},
-	{"similar", no_argument, NULL, OPT_SIMILAR},
-	{"like", required_argument, NULL, OPT_LIKE},
-	{"near", required_argument, NULL, OPT_NEAR},
-	{"field", required_argument, NULL, OPT_FIELD},
-	{"hybrid", no_argument, NULL, OPT_HYBRID},
-	{"prefix", required_argument, NULL, 'p'},
-	{"limit", required_argument, NULL, 'n'},
-	{"offset", required_argument, NULL, OPT_OFFSET},
-	{"count", no_argument, NULL, 'c'},
-	{"scores", no_argument, NULL, 's'},
-	{"values", no_argument, NULL, 'v'},
-	{"snippet", no_argument, NULL, OPT_SNIPPET},
-	{"json", no_argument, NULL, 'j'},
-	{"null", no_argument, NULL, '0'},
-	{"stale-ok", no_argument, NULL, OPT_STALE_OK},
-	CLIENT_OPTIONS_LONG,
-};
+	"  A OR B, A NOT B, -B, \"A PHRASE\", PRE*, ( )\n"
 
 /* By likeness something is always found: the best are wanted. */
 #define LIKE_LIMIT 10u
@@ -94,68 +34,58 @@ struct job {
 	struct hit_printer printer;
 	struct progress_line progress;
 	struct buf text, vector;
-	struct slice field;
+	struct slice field, prefix;
+	struct record_choice formats;
 	const char *like, *near;
 	bool similar, count;
 };
 
-static int take_option(struct job *job, int letter)
+static void add_options(struct options *o, struct job *job)
 {
 	struct kv_search *s = &job->search;
+	const struct option_row rows[] = {
+		{"any", 0, NULL, "match any of the words", .given = &s->any},
+		{"fuzzy", 0, NULL, "tolerate typos", .given = &s->fuzzy,
+		 .abbreviation = 1},
+		{"field", 0, "NAME", "search only this member of JSON values",
+		 .slice = &job->field, .selects = true},
+		{"similar", 0, NULL, "find the values most similar to TEXT",
+		 .given = &job->similar},
+		{"like", 0, "KEY",
+		 "find the values most similar to that of KEY",
+		 .given = &s->like_key, .text = &job->like, .selects = true},
+		{"near", 0, "FILE", "find the vectors nearest to a JSON array",
+		 .text = &job->near, .selects = true},
+		{"hybrid", 0, NULL, "combine full-text and similarity ranking",
+		 .given = &s->hybrid},
+		{"prefix", 'p', "P", "only keys that begin with P",
+		 .slice = &job->prefix, .selects = true},
+		{"limit", 'n', "N",
+		 "at most N results (all; 10 for similarity)",
+		 .number = &s->limit, .min = 1, .selects = true},
+		{"offset", 0, "N", "skip the first N results",
+		 .number = &s->offset, .selects = true},
+		{"count", 'c', NULL, "print the number of matches",
+		 .given = &job->count},
+		{"scores", 's', NULL, "also print the scores",
+		 .given = &job->printer.scores},
+		{"values", 'v', NULL, "also print the values",
+		 .given = &s->values},
+		{"snippet", 0, NULL,
+		 "also print an excerpt with the matching words",
+		 .given = &s->snippets},
+		{"json", 'j', NULL, "print one JSON object per line",
+		 .given = &job->formats.json},
+		{"null", '0', NULL, "print KEY NUL, for xargs -0",
+		 .given = &job->formats.null, .abbreviation = 1},
+		{"stale-ok", 0, NULL,
+		 "allow a stale read from any cluster node",
+		 .given = &job->where.stale_ok},
+		{0},
+	};
 
-	switch (letter) {
-	case OPT_ANY:
-		s->any = true;
-		return 0;
-	case OPT_FUZZY:
-		s->fuzzy = true;
-		return 0;
-	case OPT_SIMILAR:
-		job->similar = true;
-		return 0;
-	case OPT_LIKE:
-		job->like = optarg;
-		s->like_key = true;
-		return 0;
-	case OPT_NEAR:
-		job->near = optarg;
-		return 0;
-	case OPT_FIELD:
-		job->field = slice_str(optarg);
-		return 0;
-	case OPT_HYBRID:
-		s->hybrid = true;
-		return 0;
-	case 'p':
-		s->prefix = optarg;
-		s->prefix_len = strlen(optarg);
-		return 0;
-	case 'n':
-		return parse_number("--limit", optarg, 1, INT64_MAX, &s->limit);
-	case OPT_OFFSET:
-		return parse_number("--offset", optarg, 0, INT64_MAX,
-				    &s->offset);
-	case 'c':
-		job->count = true;
-		return 0;
-	case 's':
-		job->printer.scores = true;
-		return 0;
-	case 'v':
-		s->values = true;
-		return 0;
-	case OPT_SNIPPET:
-		s->snippets = true;
-		return 0;
-	case 'j':
-	case '0':
-		return record_choose_format(&job->printer.format, letter);
-	case OPT_STALE_OK:
-		job->where.stale_ok = true;
-		return 0;
-	default:
-		return client_option(&job->where, letter, optarg);
-	}
+	options_add(o, rows, job);
+	options_add_client(o, &job->where, NULL);
 }
 
 /* What goes with what. */
@@ -192,7 +122,9 @@ static int check_options(struct job *job, size_t nwords)
 		if (s->limit == 0)
 			s->limit = LIKE_LIMIT;
 	}
-	return 0;
+	s->prefix = job->prefix.data;
+	s->prefix_len = job->prefix.len;
+	return record_choose_format(&job->formats, &job->printer.format);
 }
 
 /* The words, with a blank between; or what standard input has. */
@@ -316,23 +248,15 @@ static int run(struct job *job)
 int main(int argc, char **argv)
 {
 	struct job job = {.where.read_only = true};
-	int letter, r = 0;
-	size_t nwords;
+	struct options o = {.usage = USAGE};
+	int r;
 
 	program_begin();
-	while (r == 0 && (letter = program_option(argc, argv, SHORT_OPTIONS,
-						  long_options)) != -1) {
-		if (letter == 'h')
-			return program_print(HELP);
-		if (letter == 'V')
-			return program_version();
-		r = take_option(&job, letter);
-	}
-	nwords = (size_t)(argc - optind);
+	add_options(&o, &job);
+	options_parse(&o, argc, argv);
+	r = check_options(&job, o.noperands);
 	if (r == 0)
-		r = check_options(&job, nwords);
-	if (r == 0)
-		r = take_text(&job, argv + optind, nwords);
+		r = take_text(&job, o.operands, o.noperands);
 	if (r == 0 && job.near != NULL)
 		r = vector_file_read(job.near, &job.vector);
 	if (r != 0) {

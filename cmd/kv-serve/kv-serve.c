@@ -1,9 +1,10 @@
 /*
  * kv-serve - serve a store.
  */
+#include "cli/program.h"
+#include "cluster/local.h"
 #include "kv-serve_offline.h"
 #include "kv-serve_options.h"
-#include "program.h"
 
 #include "base/buf.h"
 #include "base/input.h"
@@ -14,118 +15,10 @@
 #include "serve/server.h"
 
 #include <bsd/string.h>
-#include <getopt.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
-
-#define HELP                                                                   \
-	"usage: kv-serve [options]\n"                                          \
-	"       kv-serve --check [-d DIR]\n"                                   \
-	"       kv-serve --salvage [-d DIR] --to NEWDIR\n"                     \
-	"       kv-serve --check-users FILE\n"                                 \
-	"       kv-serve --moved [-d DIR]\n"                                   \
-	"       kv-serve --survivor [-d DIR]\n"                                \
-	"\n"                                                                   \
-	"Serves the store in DIR over TCP and a Unix socket.\n"                \
-	"\n"                                                                   \
-	"  -d, --dir DIR            store directory, created if missing "      \
-	"(kv-data)\n"                                                          \
-	"      --host HOST          listen on this address or name; may be "   \
-	"repeated\n"                                                           \
-	"                           (127.0.0.1)\n"                             \
-	"      --port PORT          TCP port (65432); 0: any free port, "      \
-	"none: no TCP\n"                                                       \
-	"      --socket PATH        listen on this Unix socket "               \
-	"(DIR/kv.sock)\n"                                                      \
-	"      --master-name NAME   the name for Redis Sentinel clients "      \
-	"(mymaster)\n"                                                         \
-	"      --users FILE         users and their rights; reloaded on "      \
-	"SIGHUP\n"                                                             \
-	"      --hash-token         print the hash of the token on standard "  \
-	"input\n"                                                              \
-	"      --check-users FILE   validate a users file and exit\n"          \
-	"      --allow-anyone       allow full access without "                \
-	"authentication\n"                                                     \
-	"      --tls-cert FILE      TLS certificate; reloaded on SIGHUP\n"     \
-	"      --tls-key FILE       TLS private key\n"                         \
-	"      --allow-plain        allow remote connections without TLS\n"    \
-	"  -b, --background         run in the background; return when "       \
-	"ready\n"                                                              \
-	"      --pid-file PATH      write the process ID to PATH (with -b:\n"  \
-	"                           DIR/kv-serve.pid)\n"                       \
-	"      --ready-fd N         write a newline to descriptor N when "     \
-	"ready\n"                                                              \
-	"      --max-memory SIZE    memory limit, such as 4G (3/4 of the "     \
-	"cgroup's or\n"                                                        \
-	"                           the machine's); may lower the next "       \
-	"defaults\n"                                                           \
-	"      --max-line BYTES     maximum request size (268435456)\n"        \
-	"      --max-clients N      maximum number of connections\n"           \
-	"      --max-buffers BYTES  memory for incomplete requests, and the "  \
-	"same for\n"                                                           \
-	"                           unread replies (536870912)\n"              \
-	"      --stall-timeout SECONDS  disconnect a client stalled "          \
-	"mid-request (60)\n"                                                   \
-	"      --slow-ms N          log requests that take more than N ms\n"   \
-	"      --threads N          event loops, in solo mode only (1)\n"      \
-	"      --sync-thread WHEN   sync on a separate thread: auto, never "   \
-	"or always\n"                                                          \
-	"      --scrub-rate BYTES   bytes per second to check for corruption " \
-	"(4194304)\n"                                                          \
-	"      --history BYTES      log retained for change streams "          \
-	"(67108864)\n"                                                         \
-	"      --search WHAT        keys to index for search: all, none or a " \
-	"key\n"                                                                \
-	"                           prefix; may be repeated (all; in Ceph, "   \
-	"none)\n"                                                              \
-	"      --stem LANGUAGE      match words by their stems\n"              \
-	"      --dims N             approximate similarity: 16 to 1024 "       \
-	"dimensions\n"                                                         \
-	"      --vectors FILE       word embeddings: word2vec, GloVe or "      \
-	"fastText\n"                                                           \
-	"      --check              verify the store instead of serving it\n"  \
-	"      --salvage            copy the intact data of a damaged store\n" \
-	"      --to NEWDIR          destination of --salvage\n"                \
-	"      --moved              declare that a stopped node was moved to " \
-	"DIR\n"                                                                \
-	"      --survivor           make the node in DIR its cluster's only "  \
-	"member\n"                                                             \
-	"      --debug-seed N       random seed for injected sync failures\n"  \
-	"      --debug-rate PERCENT rate of injected sync failures (1)\n"      \
-	"\n"                                                                   \
-	"Cluster options:\n"                                                   \
-	"\n"                                                                   \
-	"      --node NAME          this node's name\n"                        \
-	"      --mode MODE          solo, primary (Raft) or masterless\n"      \
-	"      --members LIST       initial members: NAME=HOST:PORT,...\n"     \
-	"      --cluster FILE       read the initial members from FILE, one "  \
-	"per line\n"                                                           \
-	"      --join               wait to be added to a cluster\n"           \
-	"      --secret-file FILE   the cluster's shared secret "              \
-	"(DIR/secret)\n"                                                       \
-	"      --heartbeat MS       the leader's heartbeat interval (50)\n"    \
-	"      --election-timeout MS  leader silence before an election "      \
-	"(400)\n"                                                              \
-	"      --allow-faults       accept admin commands that cut links, "    \
-	"for tests\n"                                                          \
-	"\n"                                                                   \
-	"Ceph options:\n"                                                      \
-	"\n"                                                                   \
-	"      --rados POOL         serve the keys in POOL or "                \
-	"POOL/NAMESPACE\n"                                                     \
-	"      --ceph-conf FILE     Ceph configuration file\n"                 \
-	"      --ceph-user NAME     authenticate as client.NAME (admin)\n"     \
-	"      --buckets N          initial number of buckets in a new store " \
-	"(8)\n"                                                                \
-	"      --bucket-keys N      most keys in one hash tag (200000)\n"      \
-	"      --change-log         record changes from now on, for "          \
-	"subscribers\n"                                                        \
-	"      --sweep SECONDS      garbage collection interval (600)\n"       \
-	"\n"                                                                   \
-	"  -h, --help               print this text\n"                         \
-	"  -V, --version            print the version\n"
 
 /* How long -b keeps its caller waiting for DNS. */
 #define BACKGROUND_RESOLVE_MS 30000u
@@ -347,11 +240,21 @@ static int check_users(struct job *job)
 	return 0;
 }
 
+/* A server that is not running is no failure, as with kv-cluster stop. */
+static int stop(const char *dir)
+{
+	int r = local_stop_server(dir);
+
+	if (r == KV_ENOTFOUND)
+		program_complain();
+	return r == 0 || r == KV_ENOTFOUND ? 0 : program_fail(r);
+}
+
 int main(int argc, char **argv)
 {
 	struct job job = {0};
 	struct serve_options *options = &job.options;
-	int letter, r = 0, status;
+	int r, status;
 
 	/* No fork: a service manager knows the server by its process ID. */
 	init_without_children();
@@ -360,20 +263,7 @@ int main(int argc, char **argv)
 	options->server.log = print_log;
 	options->server.log_arg = &job;
 	options->server.reopen_log = reopen_log;
-	while (r == 0 &&
-	       (letter = program_option(argc, argv, SERVE_OPTIONS_SHORT,
-					serve_options_long)) != -1) {
-		if (letter == 'h')
-			return program_print(HELP);
-		if (letter == 'V')
-			return program_version();
-		r = serve_option_take(options, letter, optarg);
-	}
-	if (r == 0 && optind < argc)
-		r = err_set(KV_EUSAGE, "unexpected argument '%s'",
-			    argv[optind]);
-	if (r == 0)
-		r = serve_options_check(options);
+	r = serve_options_read(options, argc, argv);
 	if (r == 0)
 		r = name_files(&job);
 	if (r != 0)
@@ -382,6 +272,8 @@ int main(int argc, char **argv)
 		status = print_hash();
 	else if (options->check_users != NULL)
 		status = check_users(&job);
+	else if (options->stop)
+		status = stop(options->server.dir);
 	else if (options->check)
 		status = offline_check(options->server.dir);
 	else if (options->salvage)

@@ -2,7 +2,7 @@
  * kv-serve_offline.c - kv-serve --check, --salvage, --moved and --survivor.
  */
 #include "kv-serve_offline.h"
-#include "program.h"
+#include "cli/program.h"
 
 #include "coord/quorum/quorum.h"
 #include "salvage/salvage.h"

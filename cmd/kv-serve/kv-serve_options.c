@@ -6,6 +6,8 @@
 #include "base/err.h"
 #include "base/memory_budget.h"
 #include "base/parse.h"
+#include "cli/options.h"
+#include "cluster/local.h"
 #include "coord/ceph/pool/layout.h"
 #include "coord/quorum/quorum.h"
 
@@ -17,18 +19,6 @@
 
 /* ---- the options of a node ---- */
 
-enum node_option {
-	OPT_NODE = 512,
-	OPT_MODE,
-	OPT_MEMBERS,
-	OPT_CLUSTER,
-	OPT_JOIN,
-	OPT_SECRET_FILE,
-	OPT_ALLOW_FAULTS,
-	OPT_HEARTBEAT,
-	OPT_ELECTION_TIMEOUT,
-};
-
 #define HEARTBEAT_MAX_MS 10000
 #define ELECTION_MIN_MS 20
 #define ELECTION_MAX_MS 60000
@@ -36,60 +26,79 @@ enum node_option {
 #define DEFAULT_HOST "127.0.0.1"
 #define DEFAULT_PORT 65432
 
-static int take_ms(const char *what, const char *text, int64_t min, int64_t max,
-		   unsigned *ms)
+static int take_name(void *context, const char *name)
 {
-	uint64_t n = 0;
-	int r = parse_number(what, text, min, max, &n);
-
-	*ms = (unsigned)n;
-	return r;
+	(void)context;
+	return member_check_name(name);
 }
 
-/* One of the options above. 0 or KV_EUSAGE. */
-static int node_option_take(struct node_choice *c, int option, const char *arg)
+static int take_mode(void *context, const char *name)
+{
+	struct node_choice *c = context;
+	enum local_mode mode;
+
+	if (!local_mode_parse(name, &mode))
+		return err_set(KV_EUSAGE,
+			       "invalid --mode '%s': expected solo, raft or "
+			       "masterless",
+			       name);
+	c->options.masterless = mode == LOCAL_MASTERLESS;
+	return 0;
+}
+
+static int take_members(void *context, const char *text)
+{
+	return members_parse(&((struct node_choice *)context)->list, text);
+}
+
+static int take_member_file(void *context, const char *path)
+{
+	return members_read(&((struct node_choice *)context)->list, path);
+}
+
+static int note_node(void *context, const char *arg)
+{
+	(void)arg;
+	((struct node_choice *)context)->given = true;
+	return 0;
+}
+
+static void add_node_options(struct options *options, struct node_choice *c)
 {
 	struct node_options *o = &c->options;
+	const struct option_row rows[] = {
+		{.help = "\nCluster options:"},
+		{"node", 0, "NAME", "this node's name", .given = &c->given,
+		 .text = &o->name, .take = take_name},
+		{"mode", 0, "MODE",
+		 "solo, raft (also called primary) or masterless",
+		 .text = &c->mode, .take = take_mode, .abbreviation = 2},
+		{"members", 0, "LIST", "initial members: NAME=HOST:PORT,...",
+		 .given = &c->given, .text = &c->members, .take = take_members},
+		{"cluster", 0, "FILE",
+		 "read the initial members from FILE, one per line",
+		 .given = &c->given, .text = &c->cluster,
+		 .take = take_member_file},
+		{"join", 0, NULL, "wait to be added to a cluster",
+		 .given = &c->join, .take = note_node},
+		{"secret-file", 0, "FILE",
+		 "the cluster's shared secret (DIR/secret)", .given = &c->given,
+		 .text = &o->secret_file, .abbreviation = 2},
+		{"heartbeat", 0, "MS", "the leader's heartbeat interval (50)",
+		 .given = &c->given, .small = &o->heartbeat_ms,
+		 .unit = OPTION_MS, .min = 1, .max = HEARTBEAT_MAX_MS},
+		{"election-timeout", 0, "MS",
+		 "leader silence before an election (400)", .given = &c->given,
+		 .small = &o->election_ms, .unit = OPTION_MS,
+		 .min = ELECTION_MIN_MS, .max = ELECTION_MAX_MS},
+		{"allow-faults", 0, NULL,
+		 "accept admin commands that cut links, for tests",
+		 .given = &o->allow_faults, .take = note_node,
+		 .abbreviation = 1},
+		{0},
+	};
 
-	c->given = c->given || option != OPT_MODE;
-	switch ((enum node_option)option) {
-	case OPT_NODE:
-		o->name = arg;
-		return member_check_name(arg);
-	case OPT_MODE:
-		c->mode = arg;
-		o->masterless = strcmp(arg, "masterless") == 0;
-		if (o->masterless || strcmp(arg, "solo") == 0 ||
-		    strcmp(arg, "primary") == 0)
-			return 0;
-		return err_set(
-			KV_EUSAGE,
-			"invalid --mode '%s': expected solo, primary (Raft) or "
-			"masterless",
-			arg);
-	case OPT_MEMBERS:
-		c->members = arg;
-		return members_parse(&c->list, arg);
-	case OPT_CLUSTER:
-		c->cluster = arg;
-		return members_read(&c->list, arg);
-	case OPT_JOIN:
-		c->join = true;
-		return 0;
-	case OPT_SECRET_FILE:
-		o->secret_file = arg;
-		return 0;
-	case OPT_ALLOW_FAULTS:
-		o->allow_faults = true;
-		return 0;
-	case OPT_HEARTBEAT:
-		return take_ms("--heartbeat", arg, 1, HEARTBEAT_MAX_MS,
-			       &o->heartbeat_ms);
-	case OPT_ELECTION_TIMEOUT:
-		return take_ms("--election-timeout", arg, ELECTION_MIN_MS,
-			       ELECTION_MAX_MS, &o->election_ms);
-	}
-	return KV_EUSAGE;
+	options_add(options, rows, c);
 }
 
 static int check_together(const struct node_choice *c)
@@ -215,107 +224,15 @@ static int node_options_apply(struct node_choice *c,
 
 /* ---- all options ---- */
 
-enum {
-	OPT_HOST = 256,
-	OPT_PORT,
-	OPT_SOCKET,
-	OPT_USERS,
-	OPT_HASH_TOKEN,
-	OPT_CHECK_USERS,
-	OPT_ALLOW_ANYONE,
-	OPT_TLS_CERT,
-	OPT_TLS_KEY,
-	OPT_ALLOW_PLAIN,
-	OPT_MASTER_NAME,
-	OPT_PID_FILE,
-	OPT_READY_FD,
-	OPT_MAX_MEMORY,
-	OPT_MAX_LINE,
-	OPT_MAX_CLIENTS,
-	OPT_MAX_BUFFERS,
-	OPT_STALL_TIMEOUT,
-	OPT_SLOW_MS,
-	OPT_THREADS,
-	OPT_SYNC_THREAD,
-	OPT_SCRUB_RATE,
-	OPT_HISTORY,
-	OPT_SEARCH,
-	OPT_STEM,
-	OPT_DIMS,
-	OPT_VECTORS,
-	OPT_CHECK,
-	OPT_SALVAGE,
-	OPT_TO,
-	OPT_MOVED,
-	OPT_SURVIVOR,
-	OPT_DEBUG_SEED,
-	OPT_DEBUG_RATE,
-	OPT_RADOS,
-	OPT_CEPH_CONF,
-	OPT_CEPH_USER,
-	OPT_BUCKETS,
-	OPT_BUCKET_KEYS,
-	OPT_CHANGE_LOG,
-	OPT_SWEEP,
-};
-
-const struct option serve_options_long[] = {
-	{"dir", required_argument, NULL, 'd'},
-	{"host", required_argument, NULL, OPT_HOST},
-	{"port", required_argument, NULL, OPT_PORT},
-	{"socket", required_argument, NULL, OPT_SOCKET},
-	{"users", required_argument, NULL, OPT_USERS},
-	{"hash-token", no_argument, NULL, OPT_HASH_TOKEN},
-	{"check-users", required_argument, NULL, OPT_CHECK_USERS},
-	{"allow-anyone", no_argument, NULL, OPT_ALLOW_ANYONE},
-	{"tls-cert", required_argument, NULL, OPT_TLS_CERT},
-	{"tls-key", required_argument, NULL, OPT_TLS_KEY},
-	{"allow-plain", no_argument, NULL, OPT_ALLOW_PLAIN},
-	{"master-name", required_argument, NULL, OPT_MASTER_NAME},
-	{"background", no_argument, NULL, 'b'},
-	{"pid-file", required_argument, NULL, OPT_PID_FILE},
-	{"ready-fd", required_argument, NULL, OPT_READY_FD},
-	{"max-memory", required_argument, NULL, OPT_MAX_MEMORY},
-	{"max-line", required_argument, NULL, OPT_MAX_LINE},
-	{"max-clients", required_argument, NULL, OPT_MAX_CLIENTS},
-	{"max-buffers", required_argument, NULL, OPT_MAX_BUFFERS},
-	{"stall-timeout", required_argument, NULL, OPT_STALL_TIMEOUT},
-	{"slow-ms", required_argument, NULL, OPT_SLOW_MS},
-	{"threads", required_argument, NULL, OPT_THREADS},
-	{"sync-thread", required_argument, NULL, OPT_SYNC_THREAD},
-	{"scrub-rate", required_argument, NULL, OPT_SCRUB_RATE},
-	{"history", required_argument, NULL, OPT_HISTORY},
-	{"search", required_argument, NULL, OPT_SEARCH},
-	{"stem", required_argument, NULL, OPT_STEM},
-	{"dims", required_argument, NULL, OPT_DIMS},
-	{"vectors", required_argument, NULL, OPT_VECTORS},
-	{"check", no_argument, NULL, OPT_CHECK},
-	{"salvage", no_argument, NULL, OPT_SALVAGE},
-	{"to", required_argument, NULL, OPT_TO},
-	{"moved", no_argument, NULL, OPT_MOVED},
-	{"survivor", no_argument, NULL, OPT_SURVIVOR},
-	{"debug-seed", required_argument, NULL, OPT_DEBUG_SEED},
-	{"debug-rate", required_argument, NULL, OPT_DEBUG_RATE},
-	{"rados", required_argument, NULL, OPT_RADOS},
-	{"ceph-conf", required_argument, NULL, OPT_CEPH_CONF},
-	{"ceph-user", required_argument, NULL, OPT_CEPH_USER},
-	{"buckets", required_argument, NULL, OPT_BUCKETS},
-	{"bucket-keys", required_argument, NULL, OPT_BUCKET_KEYS},
-	{"change-log", no_argument, NULL, OPT_CHANGE_LOG},
-	{"sweep", required_argument, NULL, OPT_SWEEP},
-	{"node", required_argument, NULL, OPT_NODE},
-	{"mode", required_argument, NULL, OPT_MODE},
-	{"members", required_argument, NULL, OPT_MEMBERS},
-	{"cluster", required_argument, NULL, OPT_CLUSTER},
-	{"join", no_argument, NULL, OPT_JOIN},
-	{"secret-file", required_argument, NULL, OPT_SECRET_FILE},
-	{"allow-faults", no_argument, NULL, OPT_ALLOW_FAULTS},
-	{"heartbeat", required_argument, NULL, OPT_HEARTBEAT},
-	{"election-timeout", required_argument, NULL, OPT_ELECTION_TIMEOUT},
-	{"help", no_argument, NULL, 'h'},
-	{"version", no_argument, NULL, 'V'},
-	{0},
-};
+#define USAGE                                              \
+	"usage: kv-serve [options]\n"                      \
+	"       kv-serve --stop [-d DIR]\n"                \
+	"       kv-serve --check [-d DIR]\n"               \
+	"       kv-serve --salvage [-d DIR] --to NEWDIR\n" \
+	"       kv-serve --check-users FILE\n"             \
+	"       kv-serve --moved | --survivor [-d DIR]\n"  \
+	"\n"                                               \
+	"Serves the store in DIR over TCP and a Unix socket.\n"
 
 #define MIN_LINE 1024
 #define MAX_LINE (INT64_C(1) << 32)
@@ -342,8 +259,9 @@ void serve_options_init(struct serve_options *o)
 	o->search.keeps_stem = true;
 }
 
-static int parse_rate(const char *text, uint32_t *millionths)
+static int take_debug_rate(void *context, const char *text)
 {
+	struct serve_options *o = context;
 	char *end;
 	double percent = strtod(text, &end);
 
@@ -352,12 +270,13 @@ static int parse_rate(const char *text, uint32_t *millionths)
 			       "invalid --debug-rate '%s': expected a "
 			       "percentage from 0 to 100",
 			       text);
-	*millionths = (uint32_t)(percent * 10000 + 0.5);
+	o->server.debug_rate = (uint32_t)(percent * 10000 + 0.5);
 	return 0;
 }
 
-static int parse_sync_thread(const char *text, enum committer_mode *mode)
+static int take_sync_thread(void *context, const char *text)
 {
+	struct serve_options *o = context;
 	static const struct {
 		const char *name;
 		enum committer_mode mode;
@@ -369,7 +288,7 @@ static int parse_sync_thread(const char *text, enum committer_mode *mode)
 
 	for (size_t i = 0; i < sizeof(modes) / sizeof(*modes); i++) {
 		if (strcmp(text, modes[i].name) == 0) {
-			*mode = modes[i].mode;
+			o->server.sync_mode = modes[i].mode;
 			return 0;
 		}
 	}
@@ -380,8 +299,9 @@ static int parse_sync_thread(const char *text, enum committer_mode *mode)
 }
 
 /* none, all, or how the keys begin; the latter may come several times. */
-static int take_search(struct serve_options *o, const char *what)
+static int take_search(void *context, const char *what)
 {
+	struct serve_options *o = context;
 	bool none = strcmp(what, "none") == 0;
 	bool whole = none || strcmp(what, "all") == 0;
 
@@ -403,8 +323,10 @@ static int take_search(struct serve_options *o, const char *what)
 	return 0;
 }
 
-static int take_host(struct hosts *hosts, const char *name)
+static int take_host(void *context, const char *name)
 {
+	struct hosts *hosts = &((struct serve_options *)context)->hosts;
+
 	if (hosts->count == HOSTS_MAX)
 		return err_set(KV_EUSAGE,
 			       "--host may be given at most %u times",
@@ -413,197 +335,229 @@ static int take_host(struct hosts *hosts, const char *name)
 	return 0;
 }
 
-static int take_number(struct serve_options *o, int letter, const char *text)
+static int take_port(void *context, const char *text)
 {
+	struct serve_options *o = context;
 	uint64_t n = 0;
-	int r = KV_EUSAGE;
+	int r;
 
-	switch (letter) {
-	case OPT_PORT:
-		o->server.no_port = strcmp(text, "none") == 0;
-		if (o->server.no_port)
-			return 0;
-		r = parse_number("--port", text, 0, 65535, &n);
-		o->port = (int)n;
-		break;
-	case OPT_READY_FD:
-		r = parse_number("--ready-fd", text, 0, INT32_MAX, &n);
-		o->ready_fd = (int)n;
-		break;
-	case OPT_MAX_MEMORY:
-		r = parse_size("--max-memory", text, MEMORY_LIMIT_MIN, &n);
-		o->server.max_memory = n;
-		break;
-	case OPT_MAX_LINE:
-		r = parse_number("--max-line", text, MIN_LINE, MAX_LINE, &n);
-		o->server.max_line = n;
-		break;
-	case OPT_SCRUB_RATE:
-		r = parse_number("--scrub-rate", text, 0, INT64_MAX, &n);
-		o->server.scrub_rate = n;
-		break;
-	case OPT_HISTORY:
-		r = parse_number("--history", text, 0, INT64_MAX, &n);
-		o->server.history = n;
-		o->rados.sets_history = true;
-		break;
-	case OPT_MAX_CLIENTS:
-		r = parse_number("--max-clients", text, 1, INT32_MAX, &n);
-		o->server.max_clients = n;
-		break;
-	case OPT_MAX_BUFFERS:
-		r = parse_number("--max-buffers", text, MIN_LINE, INT64_MAX,
-				 &n);
-		o->server.max_buffers = n;
-		break;
-	case OPT_SLOW_MS:
-		r = parse_number("--slow-ms", text, 0, INT32_MAX, &n);
-		o->server.slow_ns = n * 1000000 + 1; /* 0: all of them */
-		break;
-	case OPT_THREADS:
-		r = parse_number("--threads", text, 1, MAX_THREADS, &n);
-		o->server.threads = (unsigned)n;
-		break;
-	case OPT_DIMS:
-		r = parse_number("--dims", text, SEARCH_DIMS_MIN,
-				 SEARCH_DIMS_MAX, &n);
-		o->search.dims = (unsigned)n;
-		o->search.eager = true;
-		break;
-	case OPT_DEBUG_SEED:
-		r = parse_number("--debug-seed", text, 0, INT64_MAX, &n);
-		o->server.debug_seed = n;
-		break;
-	}
+	o->server.no_port = strcmp(text, "none") == 0;
+	if (o->server.no_port)
+		return 0;
+	r = parse_number("--port", text, 0, 65535, &n);
+	o->port = (int)n;
 	return r;
 }
 
-static int take_rados(struct rados_options *o, int letter, const char *arg)
+static int take_ready_fd(void *context, const char *text)
 {
-	switch (letter) {
-	case OPT_RADOS:
-		o->ceph.pool = arg;
-		return 0;
-	case OPT_CEPH_CONF:
-		o->ceph.conf = arg;
-		return 0;
-	case OPT_CEPH_USER:
-		o->ceph.user = arg;
-		return 0;
-	case OPT_CHANGE_LOG:
-		o->change_log = true;
-		return 0;
-	case OPT_BUCKETS:
-		return parse_number("--buckets", arg, 1, LAYOUT_BUCKETS_MAX,
-				    &o->buckets);
-	case OPT_BUCKET_KEYS:
-		return parse_number("--bucket-keys", arg, 8, LAYOUT_KEYS_MAX,
-				    &o->bucket_keys);
-	default:
-		return parse_seconds("--sweep", arg, &o->sweep_ms);
-	}
+	uint64_t n = 0;
+	int r = parse_number("--ready-fd", text, 0, INT32_MAX, &n);
+
+	((struct serve_options *)context)->ready_fd = (int)n;
+	return r;
+}
+
+static int take_slow(void *context, const char *text)
+{
+	struct server_options *s = &((struct serve_options *)context)->server;
+
+	(void)text;
+	s->slow_ns = s->slow_ns * 1000000 + 1; /* 0: all of them */
+	return 0;
 }
 
 /* Word vectors are read before the store is, so they cannot use its language.
  */
-static int take_language(struct search_options *o, int letter, const char *arg)
+static int take_language(void *context, const char *text)
 {
-	if (letter == OPT_VECTORS)
-		o->vectors = arg;
-	else
-		o->stem = strcmp(arg, "none") != 0 ? arg : NULL;
-	o->keeps_stem = false;
-	o->eager = true;
+	struct search_options *s = &((struct serve_options *)context)->search;
+
+	(void)text;
+	if (s->stem != NULL && strcmp(s->stem, "none") == 0)
+		s->stem = NULL;
+	s->keeps_stem = false;
 	return 0;
 }
 
 /* Sentinel's events separate their fields by spaces. */
-static int check_master_name(const char *name)
+static int check_master_name(void *context, const char *name)
 {
+	(void)context;
 	if (name[0] != '\0' && strpbrk(name, " \t\r\n") == NULL)
 		return 0;
 	return err_set(KV_EUSAGE,
 		       "invalid --master-name '%s': expected one word", name);
 }
 
-int serve_option_take(struct serve_options *o, int letter, const char *arg)
+static void add_server_options(struct options *options, struct serve_options *o)
 {
-	switch (letter) {
-	case 'd':
-		o->server.dir = arg;
-		return 0;
-	case 'b':
-		o->background = true;
-		return 0;
-	case OPT_HOST:
-		return take_host(&o->hosts, arg);
-	case OPT_SOCKET:
-		o->server.socket = arg;
-		return 0;
-	case OPT_USERS:
-		o->server.users_file = arg;
-		return 0;
-	case OPT_HASH_TOKEN:
-		o->hash_token = true;
-		return 0;
-	case OPT_CHECK_USERS:
-		o->check_users = arg;
-		return 0;
-	case OPT_ALLOW_ANYONE:
-		o->server.allow_anyone = true;
-		return 0;
-	case OPT_TLS_CERT:
-		o->server.tls_certificate = arg;
-		return 0;
-	case OPT_TLS_KEY:
-		o->server.tls_key = arg;
-		return 0;
-	case OPT_ALLOW_PLAIN:
-		o->server.allow_plain = true;
-		return 0;
-	case OPT_MASTER_NAME:
-		o->server.master_name = arg;
-		return check_master_name(arg);
-	case OPT_PID_FILE:
-		o->pid_file = arg;
-		return 0;
-	case OPT_CHECK:
-		o->check = true;
-		return 0;
-	case OPT_SALVAGE:
-		o->salvage = true;
-		return 0;
-	case OPT_TO:
-		o->salvage_to = arg;
-		return 0;
-	case OPT_STALL_TIMEOUT:
-		return parse_seconds("--stall-timeout", arg,
-				     &o->server.stall_ms);
-	case OPT_MOVED:
-		o->moved = true;
-		return 0;
-	case OPT_SURVIVOR:
-		o->survivor = true;
-		return 0;
-	case OPT_SEARCH:
-		return take_search(o, arg);
-	case OPT_STEM:
-	case OPT_VECTORS:
-		return take_language(&o->search, letter, arg);
-	case OPT_SYNC_THREAD:
-		return parse_sync_thread(arg, &o->server.sync_mode);
-	case OPT_DEBUG_RATE:
-		return parse_rate(arg, &o->server.debug_rate);
-	case '?':
-		return KV_EUSAGE; /* getopt_long() has said what is wrong */
-	case OPT_RADOS ... OPT_SWEEP:
-		o->server.rados = &o->rados;
-		return take_rados(&o->rados, letter, arg);
-	default:
-		return letter >= OPT_NODE
-			       ? node_option_take(&o->node, letter, arg)
-			       : take_number(o, letter, arg);
-	}
+	struct server_options *s = &o->server;
+	const struct option_row rows[] = {
+		{"dir", 'd', "DIR",
+		 "store directory, created if missing (kv-data)",
+		 .text = &s->dir, .selects = true, .abbreviation = 2},
+		{"host", 0, "HOST",
+		 "listen on this address or name; may be repeated (127.0.0.1)",
+		 .take = take_host},
+		{"port", 0, "PORT",
+		 "TCP port (65432); 0: any free port, none: no TCP",
+		 .take = take_port},
+		{"socket", 0, "PATH",
+		 "listen on this Unix socket (DIR/kv.sock)",
+		 .text = &s->socket},
+		{"master-name", 0, "NAME",
+		 "the name for Redis Sentinel clients (mymaster)",
+		 .text = &s->master_name, .take = check_master_name},
+		{"background", 'b', NULL,
+		 "run in the background; return when ready",
+		 .given = &o->background, .abbreviation = 1},
+		{"stop", 0, NULL,
+		 "stop the server in DIR; return when it has exited",
+		 .given = &o->stop},
+		{"pid-file", 0, "PATH",
+		 "write the process ID to PATH (with -b: DIR/kv-serve.pid)",
+		 .text = &o->pid_file},
+		{"ready-fd", 0, "N",
+		 "write a newline to descriptor N when ready",
+		 .take = take_ready_fd, .abbreviation = 1},
+		{.help = "\nSecurity:"},
+		{"users", 0, "FILE",
+		 "users and their rights; reloaded on SIGHUP",
+		 .text = &s->users_file},
+		{"hash-token", 0, NULL,
+		 "print the hash of the token on standard input",
+		 .given = &o->hash_token},
+		{"check-users", 0, "FILE", "validate a users file and exit",
+		 .text = &o->check_users},
+		{"allow-anyone", 0, NULL,
+		 "allow full access without authentication",
+		 .given = &s->allow_anyone},
+		{"tls-cert", 0, "FILE", "TLS certificate; reloaded on SIGHUP",
+		 .text = &s->tls_certificate},
+		{"tls-key", 0, "FILE", "TLS private key", .text = &s->tls_key},
+		{"allow-plain", 0, NULL, "allow remote connections without TLS",
+		 .given = &s->allow_plain},
+		{0},
+	};
+
+	options_add(options, rows, o);
+}
+
+static void add_tuning_options(struct options *options, struct serve_options *o)
+{
+	struct server_options *s = &o->server;
+	const struct option_row rows[] = {
+		{.help = "\nLimits and tuning:"},
+		{"max-memory", 0, "SIZE",
+		 "memory limit, such as 4G (3/4 of the cgroup's or the "
+		 "machine's); may lower the next defaults",
+		 .bytes = &s->max_memory, .unit = OPTION_SIZE,
+		 .min = MEMORY_LIMIT_MIN},
+		{"max-line", 0, "SIZE", "maximum request size (256M)",
+		 .bytes = &s->max_line, .unit = OPTION_SIZE, .min = MIN_LINE,
+		 .max = MAX_LINE},
+		{"max-clients", 0, "N", "maximum number of connections",
+		 .bytes = &s->max_clients, .min = 1, .max = INT32_MAX},
+		{"max-buffers", 0, "SIZE",
+		 "memory for incomplete requests, and the same for unread "
+		 "replies (512M)",
+		 .bytes = &s->max_buffers, .unit = OPTION_SIZE,
+		 .min = MIN_LINE},
+		{"stall-timeout", 0, "SECONDS",
+		 "disconnect a client stalled mid-request (60)",
+		 .number = &s->stall_ms, .unit = OPTION_SECONDS, .min = 1},
+		{"slow-ms", 0, "MS", "log requests that take longer",
+		 .number = &s->slow_ns, .take = take_slow, .unit = OPTION_MS,
+		 .max = INT32_MAX},
+		{"threads", 0, "N", "event loops, in solo mode only (1)",
+		 .small = &s->threads, .min = 1, .max = MAX_THREADS},
+		{"sync-thread", 0, "WHEN",
+		 "sync on a separate thread: auto, never or always",
+		 .take = take_sync_thread},
+		{"scrub-rate", 0, "SIZE",
+		 "how much to check for corruption each second (4M)",
+		 .number = &s->scrub_rate, .unit = OPTION_SIZE},
+		{"history", 0, "SIZE", "log retained for change streams (64M)",
+		 .given = &o->rados.sets_history, .number = &s->history,
+		 .unit = OPTION_SIZE},
+		{.help = "\nSearch:"},
+		{"search", 0, "WHAT",
+		 "keys to index: all, none or a key prefix; may be repeated "
+		 "(all; in Ceph, none)",
+		 .take = take_search},
+		{"stem", 0, "LANGUAGE", "match words by their stems",
+		 .given = &o->search.eager, .text = &o->search.stem,
+		 .take = take_language},
+		{"dims", 0, "N",
+		 "approximate similarity: 16 to 1024 dimensions",
+		 .given = &o->search.eager, .small = &o->search.dims,
+		 .min = SEARCH_DIMS_MIN, .max = SEARCH_DIMS_MAX},
+		{"vectors", 0, "FILE",
+		 "word embeddings: word2vec, GloVe or fastText",
+		 .given = &o->search.eager, .text = &o->search.vectors,
+		 .take = take_language},
+		{0},
+	};
+
+	options_add(options, rows, o);
+}
+
+static void add_repair_options(struct options *options, struct serve_options *o)
+{
+	const struct option_row rows[] = {
+		{.help = "\nChecks and repairs:"},
+		{"check", 0, NULL, "verify the store instead of serving it",
+		 .given = &o->check, .abbreviation = 2},
+		{"salvage", 0, NULL, "copy the intact data of a damaged store",
+		 .given = &o->salvage},
+		{"to", 0, "NEWDIR", "destination of --salvage",
+		 .text = &o->salvage_to, .selects = true},
+		{"moved", 0, NULL,
+		 "declare that a stopped node was moved to DIR",
+		 .given = &o->moved},
+		{"survivor", 0, NULL,
+		 "make the node in DIR its cluster's only member",
+		 .given = &o->survivor},
+		{"debug-seed", 0, "N", "random seed for injected sync failures",
+		 .number = &o->server.debug_seed},
+		{"debug-rate", 0, "PERCENT",
+		 "rate of injected sync failures (1)", .take = take_debug_rate},
+		{0},
+	};
+
+	options_add(options, rows, o);
+}
+
+static void add_ceph_options(struct options *options, struct serve_options *o)
+{
+	struct rados_options *r = &o->rados;
+	bool *given = &o->has_ceph_option;
+	const struct option_row rows[] = {
+		{.help = "\nCeph options:"},
+		{"rados", 0, "POOL", "serve the keys in POOL or POOL/NAMESPACE",
+		 .given = given, .text = &r->ceph.pool, .selects = true},
+		{"ceph-conf", 0, "FILE", "Ceph configuration file",
+		 .given = given, .text = &r->ceph.conf},
+		{"ceph-user", 0, "NAME", "authenticate as client.NAME (admin)",
+		 .given = given, .text = &r->ceph.user},
+		{"buckets", 0, "N",
+		 "initial number of buckets in a new store (8)", .given = given,
+		 .number = &r->buckets, .min = 1, .max = LAYOUT_BUCKETS_MAX},
+		{"bucket-keys", 0, "N", "most keys in one hash tag (200000)",
+		 .given = given, .number = &r->bucket_keys, .min = 8,
+		 .max = LAYOUT_KEYS_MAX},
+		{"change-log", 0, NULL,
+		 "record changes from now on, for subscribers",
+		 .given = &r->change_log},
+		{"sweep", 0, "SECONDS", "garbage collection interval (600)",
+		 .given = given, .number = &r->sweep_ms, .unit = OPTION_SECONDS,
+		 .min = 1},
+		{.help = ""},
+		{0},
+	};
+
+	options_add(options, rows, o);
 }
 
 /* An index costs a front end a copy of the values, so it has to ask for one. */
@@ -646,12 +600,15 @@ static int check_rados(struct serve_options *o)
 	return check_rados_search(o);
 }
 
-int serve_options_check(struct serve_options *o)
+static int check_options(struct serve_options *o)
 {
 	int r;
 
+	if (o->has_ceph_option || o->rados.change_log)
+		o->server.rados = &o->rados;
 	/* A front end needs one only for its log and its search index. */
-	if (o->server.dir == NULL && (o->server.rados == NULL || o->background))
+	if (o->server.dir == NULL &&
+	    (o->server.rados == NULL || o->background || o->stop))
 		o->server.dir = "kv-data";
 	if (o->server.rados != NULL && (r = check_rados(o)) != 0)
 		return r;
@@ -691,4 +648,20 @@ int serve_options_check(struct serve_options *o)
 		return err_set(KV_EUSAGE, "--ready-fd %d is not open",
 			       o->ready_fd);
 	return 0;
+}
+
+int serve_options_read(struct serve_options *o, int argc, char **argv)
+{
+	struct options options = {.usage = USAGE};
+
+	add_server_options(&options, o);
+	add_tuning_options(&options, o);
+	add_repair_options(&options, o);
+	add_node_options(&options, &o->node);
+	add_ceph_options(&options, o);
+	options_parse(&options, argc, argv);
+	if (options.noperands != 0)
+		return err_set(KV_EUSAGE, "unexpected argument '%s'",
+			       options.operands[0]);
+	return check_options(o);
 }

@@ -10,7 +10,6 @@
 #include "serve/os/hosts.h"
 #include "serve/server.h"
 
-#include <getopt.h>
 #include <stdbool.h>
 
 #define SEARCH_PREFIXES_MAX 64u
@@ -43,20 +42,15 @@ struct serve_options {
 	const char *pid_file;	 /* NULL: not given */
 	int ready_fd;		 /* -1: none */
 	const char *salvage_to;
-	bool background, check, salvage, moved, survivor;
+	bool has_ceph_option;
+	bool background, stop, check, salvage, moved, survivor;
 };
-
-#define SERVE_OPTIONS_SHORT "d:bhV"
-extern const struct option serve_options_long[];
 
 /* What holds unless options say otherwise. */
 void serve_options_init(struct serve_options *o);
 
-/* One option as getopt_long() has it, but for help and version. KV_EUSAGE. */
-int serve_option_take(struct serve_options *o, int letter, const char *arg);
-
-/* What can be told before going to the background, so that the caller is. What
- * is odd but allowed is said through o->server.log. KV_EUSAGE, KV_EIO. */
-int serve_options_check(struct serve_options *o);
+/* Reads and checks the command line, as far as that can be done before going to
+ * the background. Warnings go to o->server.log. KV_EUSAGE, KV_EIO. */
+int serve_options_read(struct serve_options *o, int argc, char **argv);
 
 #endif

@@ -1,10 +1,9 @@
 /*
  * kv-set - store values.
  */
-#include "program.h"
+#include "cli/program.h"
 
 #include "base/input.h"
-#include "base/parse.h"
 #include "cli/database.h"
 #include "cli/load/bulk.h"
 #include "cli/options.h"
@@ -14,10 +13,9 @@
 #include "client/open.h"
 #include "txn/vector.h"
 
-#include <getopt.h>
 #include <inttypes.h>
 
-#define HELP                                                                   \
+#define USAGE                                                                  \
 	"usage: kv-set [options] KEY VALUE\n"                                  \
 	"       kv-set [options] KEY -\n"                                      \
 	"       kv-set [options] --add N KEY\n"                                \
@@ -27,92 +25,15 @@
 	"       kv-set [options] --bulk [FILE | --from-redis ADDR]\n"          \
 	"\n"                                                                   \
 	"Stores VALUE, or standard input (-), under KEY. The argument after\n" \
-	"KEY is always VALUE, even if it begins with a dash.\n"                \
-	"\n"                                                                   \
-	"  -b, --bulk             store the records of FILE or standard "      \
-	"input,\n"                                                             \
-	"                         atomically, except for a dump or with "      \
-	"--chunk\n"                                                            \
-	"                         or --per-tag\n"                              \
-	"      --from-redis ADDR  with --bulk: copy a running Redis, not "     \
-	"atomically\n"                                                         \
-	"                         (see $REDISCLI_AUTH, "                       \
-	"$KV_REDIS_PASSWORD_FILE)\n"                                           \
-	"      --replace P        with --bulk: delete other keys that begin "  \
-	"with P\n"                                                             \
-	"  -f, --force            with --replace: allow an empty P or "        \
-	"dump\n"                                                               \
-	"  -c, --chunk N          with --bulk: write N records at a time\n"    \
-	"      --per-tag          with --bulk, in Ceph: atomic only per hash " \
-	"tag\n"                                                                \
-	"  -p, --prefix P         with --bulk: put P before each key\n"        \
-	"      --format F         with --bulk: tsv (the default), raw, csv, "  \
-	"env, json,\n"                                                         \
-	"                         object, consul, etcd, nul, dump or\n"        \
-	"                         changes (of kv-get --follow --json)\n"       \
-	"  -j, --json             --format json: objects with key and value\n" \
-	"  -0, --null             --format nul: KEY NUL VALUE NUL\n"           \
-	"      --key COLUMN       csv, json: the key's column; the value is "  \
-	"the "                                                                 \
-	"row as JSON\n"                                                        \
-	"      --value COLUMN     csv, json: the value's column instead\n"     \
-	"      --delimiter C      csv: the delimiter, or 'tab'\n"              \
-	"      --check-only       with --bulk: validate and count records, "   \
-	"store "                                                               \
-	"nothing\n"                                                            \
-	"  -x, --ttl SECONDS      expire the key after this time\n"            \
-	"      --vector FILE      store the JSON array in FILE as the key's "  \
-	"vector\n"                                                             \
-	"      --add N            add N to the number under KEY, and print "   \
-	"it\n"                                                                 \
-	"      --append           append VALUE to the value of KEY\n"          \
-	"      --touch            keep the value of KEY, and replace or "      \
-	"remove its TTL\n"                                                     \
-	"      --unique           store under a new key that sorts after all " \
-	"others\n"                                                             \
-	"                         with PREFIX, and print the key\n"            \
-	"      --delay SECONDS    with --unique: no worker gets the job "      \
-	"earlier\n"                                                            \
-	"      --if-absent        only if the key does not exist\n"            \
-	"      --if-present       only if the key exists\n"                    \
-	"      --if-version V     only if the key has version V\n"             \
-	"      --fenced           only if kv-lock's fencing token is still "   \
-	"valid\n"                                                              \
-	"      --print-version    print the key's new version\n"               \
-	"      --debug-unreliable inject random sync failures into this "      \
-	"write\n" DATABASE_OPTION_HELP CLIENT_OPTIONS_HELP
-
-enum {
-	OPT_OPERAND = 1, /* how getopt_long() tells one that it met */
-	OPT_REPLACE = 256,
-	OPT_FORMAT,
-	OPT_FROM_REDIS,
-	OPT_DB,
-	OPT_KEY,
-	OPT_VALUE,
-	OPT_DELIMITER,
-	OPT_PER_TAG,
-	OPT_VECTOR,
-	OPT_ADD,
-	OPT_APPEND,
-	OPT_TOUCH,
-	OPT_UNIQUE,
-	OPT_DELAY,
-	OPT_IF_ABSENT,
-	OPT_IF_PRESENT,
-	OPT_IF_VERSION,
-	OPT_FENCED,
-	OPT_PRINT_VERSION,
-	OPT_CHECK_ONLY,
-	OPT_DEBUG_UNRELIABLE,
-};
+	"KEY is always VALUE, even if it begins with a dash.\n"
 
 /* What is done, and how many operands it takes. */
 enum mode { SET, ADD, APPEND, TOUCH, UNIQUE, BULK };
 static const int operands_of[] = {2, 1, 2, 1, 2, 1};
 
 struct job {
-	enum mode mode;
+	struct options options;
+	bool modes[BULK + 1]; /* that were asked for */
 	struct kv_options where;
 	struct kv_write write;
 	struct database database;
@@ -121,82 +42,43 @@ struct job {
 	bool delayed;
 	const char *replace; /* a prefix, or NULL */
 	const char *vector;  /* a file, or NULL */
-	int64_t by;	     /* of ADD */
+	uint64_t by;	     /* of ADD; it is signed */
 	bool force; /* the prefix to replace, or the dump, may be empty */
-	bool check_only, formatted, conditional, fenced, per_tag, print_version;
+	bool dry_run, check_only, formatted, conditional, fenced, per_tag,
+		print_version;
 	char *operands[2]; /* KEY VALUE, or FILE */
 	int noperands;
 };
 
-/* In the order of the command line ("-"), so that VALUE can be taken as it is
- * and options may still stand behind it. */
-#define SHORT_OPTIONS "-bc:fj0p:x:" CLIENT_OPTIONS_SHORT
-
-static const struct option long_options[] = {
-	{"bulk", no_argument, NULL, 'b'},
-	{"chunk", required_argument, NULL, 'c'},
-	{"replace", required_argument, NULL, OPT_REPLACE},
-	{"force", no_argument, NULL, 'f'},
-	{"per-tag", no_argument, NULL, OPT_PER_TAG},
-	{"prefix", required_argument, NULL, 'p'},
-	{"format", required_argument, NULL, OPT_FORMAT},
-	{"from-redis", required_argument, NULL, OPT_FROM_REDIS},
-	{"db", required_argument, NULL, OPT_DB},
-	{"key", required_argument, NULL, OPT_KEY},
-	{"value", required_argument, NULL, OPT_VALUE},
-	{"delimiter", required_argument, NULL, OPT_DELIMITER},
-	{"json", no_argument, NULL, 'j'},
-	{"null", no_argument, NULL, '0'},
-	{"ttl", required_argument, NULL, 'x'},
-	{"vector", required_argument, NULL, OPT_VECTOR},
-	{"add", required_argument, NULL, OPT_ADD},
-	{"append", no_argument, NULL, OPT_APPEND},
-	{"touch", no_argument, NULL, OPT_TOUCH},
-	{"unique", no_argument, NULL, OPT_UNIQUE},
-	{"delay", required_argument, NULL, OPT_DELAY},
-	{"if-absent", no_argument, NULL, OPT_IF_ABSENT},
-	{"if-present", no_argument, NULL, OPT_IF_PRESENT},
-	{"if-version", required_argument, NULL, OPT_IF_VERSION},
-	{"fenced", no_argument, NULL, OPT_FENCED},
-	{"check-only", no_argument, NULL, OPT_CHECK_ONLY},
-	{"print-version", no_argument, NULL, OPT_PRINT_VERSION},
-	{"debug-unreliable", no_argument, NULL, OPT_DEBUG_UNRELIABLE},
-	CLIENT_OPTIONS_LONG,
-};
-
-static int take_operand(struct job *job, char *operand)
+/* The last, if several were asked for. */
+static enum mode mode_of(const struct job *job)
 {
-	if (job->noperands == operands_of[job->mode])
-		return err_set(KV_EUSAGE, "unexpected argument '%s'", operand);
-	job->operands[job->noperands++] = operand;
+	enum mode mode = BULK;
+
+	while (mode != SET && !job->modes[mode])
+		mode--;
+	return mode;
+}
+
+/* VALUE is taken as it is, and options may still follow it. */
+static int take_operand(void *context, char *word)
+{
+	struct job *job = context;
+	enum mode mode = mode_of(job);
+
+	if (job->noperands >= operands_of[mode])
+		return err_set(
+			KV_EUSAGE, "unexpected argument '%s'%s", word,
+			mode == SET ? ": for several keys, pipe KEY<tab>VALUE "
+				      "lines into 'kv-set --bulk'"
+				    : "");
+	while (word != NULL) {
+		job->operands[job->noperands++] = word;
+		word = job->noperands < operands_of[mode]
+			       ? options_next_word(&job->options)
+			       : NULL;
+	}
 	return 0;
-}
-
-static int take_mode(struct job *job, enum mode mode)
-{
-	if (job->mode != SET && job->mode != mode)
-		return err_set(KV_EUSAGE, "--add, --append, --touch, --unique "
-					  "and --bulk are mutually exclusive");
-	job->mode = mode;
-	return 0;
-}
-
-static int take_sum(struct job *job, const char *text)
-{
-	uint64_t by;
-	int r = parse_number("--add", text, INT64_MIN, INT64_MAX, &by);
-
-	job->by = (int64_t)by;
-	return r != 0 ? r : take_mode(job, ADD);
-}
-
-static int take_delay(struct job *job, const char *text)
-{
-	job->delayed = true;
-	job->delay_ms = 0;
-	return strcmp(text, "0") == 0
-		       ? 0
-		       : parse_seconds("--delay", text, &job->delay_ms);
 }
 
 static int take_condition(struct job *job, enum kv_condition condition)
@@ -210,28 +92,79 @@ static int take_condition(struct job *job, enum kv_condition condition)
 	return 0;
 }
 
-static int take_format(struct job *job, const char *name)
+static int take_if_absent(void *job, const char *arg)
 {
+	(void)arg;
+	return take_condition(job, KV_IF_ABSENT);
+}
+
+static int take_if_present(void *job, const char *arg)
+{
+	(void)arg;
+	return take_condition(job, KV_IF_PRESENT);
+}
+
+static int take_if_version(void *job, const char *arg)
+{
+	(void)arg;
+	return take_condition(job, KV_IF_VERSION);
+}
+
+static int take_format(void *context, const char *name)
+{
+	struct job *job = context;
 	enum input_format before = job->input.format;
 	int r = input_format_parse(name, &job->input.format);
 
 	if (r == 0 && job->formatted && job->input.format != before)
-		return err_set(KV_EUSAGE, "--format, --json and --null are "
-					  "mutually exclusive");
+		return err_set(KV_EUSAGE, "--format, --json, --null and "
+					  "--flatten are mutually exclusive");
 	job->formatted = true;
 	return r;
 }
 
-static int take_column(const char *option, const char **column)
+static int take_json(void *job, const char *arg)
+{
+	(void)arg;
+	return take_format(job, "json");
+}
+
+static int take_null(void *job, const char *arg)
+{
+	(void)arg;
+	return take_format(job, "nul");
+}
+
+static int take_flatten(void *job, const char *arg)
+{
+	(void)arg;
+	return take_format(job, "object");
+}
+
+static int take_column(const char *option, const char **column, const char *arg)
 {
 	if (*column != NULL)
 		return err_set(KV_EUSAGE, "%s may be given only once", option);
-	*column = optarg;
+	*column = arg;
 	return 0;
 }
 
-static int take_delimiter(struct job *job, const char *text)
+static int take_key_column(void *job, const char *arg)
 {
+	return take_column("--key", &((struct job *)job)->input.key_column,
+			   arg);
+}
+
+static int take_value_column(void *job, const char *arg)
+{
+	return take_column("--value", &((struct job *)job)->input.value_column,
+			   arg);
+}
+
+static int take_delimiter(void *context, const char *text)
+{
+	struct job *job = context;
+
 	if (strcmp(text, "tab") == 0 || strcmp(text, "\\t") == 0)
 		text = "\t";
 	if (strlen(text) != 1 || (unsigned char)text[0] >= 0x80 ||
@@ -244,123 +177,150 @@ static int take_delimiter(struct job *job, const char *text)
 	return 0;
 }
 
-/* Those that say what the records are, and those of all clients. */
-static int take_input_option(struct job *job, int letter)
+static void add_write_options(struct job *job)
 {
-	switch (letter) {
-	case 'j':
-		return take_format(job, "json");
-	case '0':
-		return take_format(job, "nul");
-	case OPT_FORMAT:
-		return take_format(job, optarg);
-	case OPT_FROM_REDIS:
-		job->input.redis = optarg;
-		return 0;
-	case OPT_DB:
-		return database_choose(&job->database, optarg);
-	case 'p':
-		job->input.prefix = optarg;
-		return 0;
-	case OPT_KEY:
-		return take_column("--key", &job->input.key_column);
-	case OPT_VALUE:
-		return take_column("--value", &job->input.value_column);
-	case OPT_DELIMITER:
-		return take_delimiter(job, optarg);
-	default:
-		return client_option(&job->where, letter, optarg);
-	}
+	const struct option_row rows[] = {
+		{"ttl", 'x', "SECONDS",
+		 "expire the key after this time, such as 90 or 1h",
+		 .number = &job->write.ttl_ms, .unit = OPTION_SECONDS,
+		 .min = 1},
+		{"vector", 0, "FILE",
+		 "store the JSON array in FILE as the key's vector",
+		 .text = &job->vector, .selects = true},
+		{"add", 0, "N", "add N to the number under KEY, and print it",
+		 .given = &job->modes[ADD], .number = &job->by,
+		 .min = INT64_MIN},
+		{"append", 0, NULL, "append VALUE to the value of KEY",
+		 .given = &job->modes[APPEND]},
+		{"touch", 0, NULL,
+		 "keep the value of KEY, and replace or remove its TTL",
+		 .given = &job->modes[TOUCH]},
+		{"unique", 0, NULL,
+		 "store under a new key that sorts after all others with "
+		 "PREFIX, and print it; see kv-queue",
+		 .given = &job->modes[UNIQUE]},
+		{"delay", 0, "SECONDS",
+		 "with --unique: no worker gets the job earlier",
+		 .given = &job->delayed, .number = &job->delay_ms,
+		 .unit = OPTION_SECONDS},
+		{"if-absent", 0, NULL, "only if the key does not exist",
+		 .take = take_if_absent},
+		{"if-present", 0, NULL, "only if the key exists",
+		 .take = take_if_present},
+		{"if-version", 0, "V", "only if the key has version V",
+		 .number = &job->write.version, .take = take_if_version,
+		 .selects = true},
+		{"fenced", 0, NULL,
+		 "only if kv-lock's fencing token is still valid",
+		 .given = &job->fenced, .abbreviation = 1},
+		{"print-version", 0, NULL, "print the key's new version",
+		 .given = &job->print_version, .abbreviation = 1},
+		{"debug-unreliable", 0, NULL,
+		 "inject random sync failures into this write",
+		 .given = &job->write.debug_unreliable, .abbreviation = 2},
+		{0},
+	};
+
+	options_add(&job->options, rows, job);
 }
 
-static int take_option(struct job *job, int letter, int argc, char **argv)
+static void add_bulk_options(struct job *job)
 {
-	int r;
+	struct reader_options *in = &job->input;
+	const struct option_row rows[] = {
+		{.help = ""},
+		{"bulk", 'b', NULL,
+		 "store the records of FILE or standard input, atomically, "
+		 "except for a dump or with --chunk or --per-tag. With it:",
+		 .given = &job->modes[BULK]},
+		{"format", 0, "F",
+		 "tsv (the default), raw, csv, env, json, object, consul, "
+		 "etcd, nul, dump or changes (of kv-watch --json)",
+		 .take = take_format},
+		{"json", 'j', NULL, "--format json: objects with key and value",
+		 .take = take_json},
+		{"null", '0', NULL, "--format nul: KEY NUL VALUE NUL",
+		 .take = take_null, .abbreviation = 1},
+		{"flatten", 0, NULL,
+		 "a key for each member of a nested JSON object",
+		 .given = &in->flattens, .take = take_flatten},
+		{"key", 0, "COLUMN",
+		 "csv, json: the key's column; the value is the row as JSON",
+		 .take = take_key_column},
+		{"value", 0, "COLUMN", "csv, json: the value's column instead",
+		 .take = take_value_column},
+		{"delimiter", 0, "C",
+		 "of csv, or between the names of --flatten (:); a character, "
+		 "or 'tab'",
+		 .take = take_delimiter},
+		{"no-quotes", 0, NULL, "csv: quotes are ordinary characters",
+		 .given = &in->unquoted},
+		{"from-redis", 0, "ADDR",
+		 "copy a running Redis, not atomically (see $REDISCLI_AUTH, "
+		 "$KV_REDIS_PASSWORD_FILE)",
+		 .text = &in->redis, .selects = true, .secret = true},
+		{"strip-prefix", 0, "P", "take P off each key",
+		 .text = &in->strip, .selects = true},
+		{"prefix", 'p', "P", "put P before each key",
+		 .text = &in->prefix, .selects = true},
+		{"replace", 0, "P", "delete other keys that begin with P",
+		 .given = &in->must_be_whole, .text = &job->replace,
+		 .selects = true},
+		{"force", 'f', NULL, "with --replace: allow an empty P or dump",
+		 .given = &job->force},
+		{"chunk", 'c', "N", "write N records at a time",
+		 .number = &job->chunk, .min = 1, .abbreviation = 1},
+		{"per-tag", 0, NULL, "in Ceph: atomic only per hash tag",
+		 .given = &job->per_tag},
+		{"check-only", 0, NULL,
+		 "validate and count records, store nothing",
+		 .given = &job->check_only},
+		{"dry-run", 0, NULL,
+		 "list the keys that would change; exit 1 if any",
+		 .given = &job->dry_run},
+		{.help = ""},
+		{0},
+	};
 
-	switch (letter) {
-	case OPT_OPERAND:
-		r = take_operand(job, optarg);
-		if (r == 0 && job->noperands < operands_of[job->mode] &&
-		    optind < argc)
-			r = take_operand(job, argv[optind++]);
-		return r;
-	case 'b':
-		return take_mode(job, BULK);
-	case 'c':
-		return parse_number("--chunk", optarg, 1, INT64_MAX,
-				    &job->chunk);
-	case OPT_REPLACE:
-		job->replace = optarg;
-		job->input.must_be_whole = true;
-		return 0;
-	case 'f':
-		job->force = true;
-		return 0;
-	case 'x':
-		return parse_seconds("--ttl", optarg, &job->write.ttl_ms);
-	case OPT_VECTOR:
-		job->vector = optarg;
-		return 0;
-	case OPT_ADD:
-		return take_sum(job, optarg);
-	case OPT_APPEND:
-		return take_mode(job, APPEND);
-	case OPT_TOUCH:
-		return take_mode(job, TOUCH);
-	case OPT_UNIQUE:
-		return take_mode(job, UNIQUE);
-	case OPT_DELAY:
-		return take_delay(job, optarg);
-	case OPT_IF_ABSENT:
-		return take_condition(job, KV_IF_ABSENT);
-	case OPT_IF_PRESENT:
-		return take_condition(job, KV_IF_PRESENT);
-	case OPT_IF_VERSION:
-		r = take_condition(job, KV_IF_VERSION);
-		return r != 0 ? r
-			      : parse_number("--if-version", optarg, 0,
-					     INT64_MAX, &job->write.version);
-	case OPT_CHECK_ONLY:
-		job->check_only = true;
-		return 0;
-	case OPT_PER_TAG:
-		job->per_tag = true;
-		return 0;
-	case OPT_FENCED:
-		job->fenced = true;
-		return 0;
-	case OPT_PRINT_VERSION:
-		job->print_version = true;
-		return 0;
-	case OPT_DEBUG_UNRELIABLE:
-		job->write.debug_unreliable = true;
-		return 0;
-	default:
-		return take_input_option(job, letter);
-	}
+	options_add(&job->options, rows, job);
 }
 
 static int check_input(const struct job *job)
 {
 	const struct reader_options *o = &job->input;
 
-	if (job->mode != BULK && o->prefix != NULL)
+	for (enum mode mode = ADD; mode < mode_of(job); mode++)
+		if (job->modes[mode])
+			return err_set(KV_EUSAGE,
+				       "--add, --append, --touch, --unique and "
+				       "--bulk are mutually exclusive");
+	if (mode_of(job) != BULK && o->prefix != NULL)
 		return err_set(KV_EUSAGE, "--prefix requires --bulk");
+	if (mode_of(job) != BULK && (o->strip != NULL || job->dry_run))
+		return err_set(KV_EUSAGE,
+			       "--strip-prefix and --dry-run require --bulk");
+	if (job->dry_run && job->check_only)
+		return err_set(
+			KV_EUSAGE,
+			"--dry-run and --check-only are mutually exclusive");
+	if (o->unquoted && o->format != INPUT_CSV)
+		return err_set(KV_EUSAGE,
+			       "--no-quotes requires --bulk --format csv");
 	if (o->redis != NULL &&
-	    (job->mode != BULK || job->noperands != 0 || job->formatted ||
+	    (mode_of(job) != BULK || job->noperands != 0 || job->formatted ||
 	     job->replace != NULL || job->database.chosen))
 		return err_set(KV_EUSAGE,
 			       "--from-redis requires --bulk, without a FILE, "
 			       "a format, --replace or --db");
-	if (job->mode != UNIQUE && job->delayed)
+	if (mode_of(job) != UNIQUE && job->delayed)
 		return err_set(KV_EUSAGE, "--delay requires --unique");
 	if (job->write.ttl_ms != 0 && job->write.ttl_ms <= job->delay_ms)
 		return err_set(KV_EUSAGE,
 			       "--ttl must be longer than --delay, or the job "
 			       "expires before it can run");
-	if (o->delimiter != '\0' && o->format != INPUT_CSV)
-		return err_set(KV_EUSAGE,
-			       "--delimiter requires --bulk --format csv");
+	if (o->delimiter != '\0' && o->format != INPUT_CSV && !o->flattens)
+		return err_set(KV_EUSAGE, "--delimiter requires --bulk "
+					  "--format csv, or --flatten");
 	if (o->key_column != NULL && o->format != INPUT_CSV &&
 	    o->format != INPUT_JSON)
 		return err_set(
@@ -373,7 +333,7 @@ static int check_input(const struct job *job)
 
 static int check_options(const struct job *job)
 {
-	if (job->mode != BULK &&
+	if (mode_of(job) != BULK &&
 	    (job->chunk != 0 || job->replace != NULL || job->per_tag ||
 	     job->formatted || job->check_only))
 		return err_set(KV_EUSAGE, "--format, --chunk, --replace, "
@@ -381,7 +341,8 @@ static int check_options(const struct job *job)
 					  "and --check-only require --bulk");
 	if (job->force && job->replace == NULL)
 		return err_set(KV_EUSAGE, "--force requires --replace");
-	if (job->replace != NULL && job->replace[0] == '\0' && !job->force)
+	if (job->replace != NULL && job->replace[0] == '\0' && !job->force &&
+	    !job->dry_run)
 		return err_set(KV_EUSAGE,
 			       "--replace requires a non-empty prefix, or "
 			       "--force to replace every key");
@@ -390,21 +351,21 @@ static int check_options(const struct job *job)
 		return err_set(KV_EUSAGE,
 			       "--replace is a single atomic write and cannot "
 			       "be combined with --chunk");
-	if (job->mode == BULK && (job->conditional || job->print_version))
+	if (mode_of(job) == BULK && (job->conditional || job->print_version))
 		return err_set(
 			KV_EUSAGE,
 			"--if-absent, --if-present, --if-version and "
 			"--print-version cannot be combined with --bulk");
-	if (job->mode == TOUCH && job->write.condition == KV_IF_ABSENT)
+	if (mode_of(job) == TOUCH && job->write.condition == KV_IF_ABSENT)
 		return err_set(KV_EUSAGE,
 			       "--touch cannot be combined with --if-absent");
-	if (job->mode == ADD && job->print_version)
+	if (mode_of(job) == ADD && job->print_version)
 		return err_set(KV_EUSAGE,
 			       "--add cannot be combined with --print-version");
-	if (job->mode == UNIQUE && (job->conditional || job->print_version))
+	if (mode_of(job) == UNIQUE && (job->conditional || job->print_version))
 		return err_set(KV_EUSAGE, "--unique cannot be combined with a "
 					  "condition or --print-version");
-	if (job->vector != NULL && job->mode != SET)
+	if (job->vector != NULL && mode_of(job) != SET)
 		return err_set(KV_EUSAGE,
 			       "--vector cannot be combined with --add, "
 			       "--append, --touch, --unique or --bulk");
@@ -413,11 +374,11 @@ static int check_options(const struct job *job)
 		return err_set(KV_EUSAGE,
 			       "the vector and the value cannot both "
 			       "come from standard input");
-	if (job->mode != BULK && job->noperands == 0)
+	if (mode_of(job) != BULK && job->noperands == 0)
 		return err_set(KV_EUSAGE, "missing KEY and VALUE, or --bulk");
-	if (job->mode != BULK && job->noperands < operands_of[job->mode])
+	if (mode_of(job) != BULK && job->noperands < operands_of[mode_of(job)])
 		return err_set(KV_EUSAGE, "missing VALUE");
-	return job->mode == BULK
+	return mode_of(job) == BULK
 		       ? 0
 		       : client_check_key(slice_str(job->operands[0]));
 }
@@ -429,7 +390,7 @@ static int select_database(struct job *job)
 
 	job->input.has_database = job->database.chosen;
 	job->input.database = job->database.number;
-	if (job->mode != BULK)
+	if (mode_of(job) != BULK)
 		return database_key(&job->database, &job->operands[0]);
 	if (job->replace == NULL)
 		return 0;
@@ -473,17 +434,18 @@ static int write_one(const struct job *job, kv *db, struct slice value,
 	int64_t sum;
 	int r;
 
-	if (job->mode == ADD) {
-		r = kv_add(db, key.data, key.len, job->by, &job->write, &sum);
+	if (mode_of(job) == ADD) {
+		r = kv_add(db, key.data, key.len, (int64_t)job->by, &job->write,
+			   &sum);
 		if (r == 0)
 			buf_printf(&out->buf, "%" PRId64 "\n", sum);
 		return r;
 	}
-	if (job->mode == UNIQUE)
+	if (mode_of(job) == UNIQUE)
 		return push(job, db, value, out);
-	if (job->mode == TOUCH)
+	if (mode_of(job) == TOUCH)
 		r = kv_touch(db, key.data, key.len, &job->write, &version);
-	else if (job->mode == APPEND)
+	else if (mode_of(job) == APPEND)
 		r = kv_append(db, key.data, key.len, value.data, value.len,
 			      &job->write, &version);
 	else if (vector.len != 0)
@@ -527,7 +489,8 @@ static int set_one(const struct job *job, struct out *out)
 	return r;
 }
 
-static int set_bulk(const struct job *job)
+/* KV_ENOTFOUND: a dry run has found differences. */
+static int set_bulk(const struct job *job, struct out *out)
 {
 	struct bulk_options o = {
 		.input = job->input,
@@ -535,6 +498,7 @@ static int set_bulk(const struct job *job)
 		.replace = job->replace,
 		.force = job->force,
 		.check_only = job->check_only,
+		.dry_run = job->dry_run ? out : NULL,
 		.per_tag = job->per_tag,
 		.fenced = job->fenced,
 		.ttl_ms = job->write.ttl_ms,
@@ -549,6 +513,8 @@ static int set_bulk(const struct job *job)
 	o.input.redis_keys = &keys;
 	o.input.timeout_ms = open_timeout_ms(&job->where);
 	r = bulk_load(&job->where, job->operands[0], &o, &count);
+	if (job->dry_run)
+		return r == 0 && count != 0 ? KV_ENOTFOUND : r;
 	/* Not on standard output, which may be part of a pipeline. */
 	if (r == 0 && job->check_only)
 		fprintf(stderr, "%s: %" PRIu64 " record%s checked\n",
@@ -563,23 +529,19 @@ static int set_bulk(const struct job *job)
 
 int main(int argc, char **argv)
 {
-	struct job job = {.where.create = true, .input.warn = program_complain};
+	struct job job = {.options = {.usage = USAGE, .operand = take_operand},
+			  .where.create = true,
+			  .input.warn = program_complain};
 	struct out out;
-	int letter, r = 0;
+	int r;
 
 	program_begin();
-	while (r == 0 && (letter = program_option(argc, argv, SHORT_OPTIONS,
-						  long_options)) != -1) {
-		if (letter == 'h')
-			return program_print(HELP);
-		if (letter == 'V')
-			return program_version();
-		r = take_option(&job, letter, argc, argv);
-	}
-	while (r == 0 && optind < argc) /* behind "--" */
-		r = take_operand(&job, argv[optind++]);
-	if (r == 0)
-		r = check_input(&job);
+	add_write_options(&job);
+	add_bulk_options(&job);
+	options_add_database(&job.options, &job.database);
+	options_add_client(&job.options, &job.where, NULL);
+	options_parse(&job.options, argc, argv);
+	r = check_input(&job);
 	if (r == 0)
 		r = check_options(&job);
 	if (r == 0)
@@ -587,10 +549,10 @@ int main(int argc, char **argv)
 	if (r != 0)
 		return program_fail(r);
 	out_init(&out, STDOUT_FILENO, "standard output");
-	r = job.mode == BULK ? set_bulk(&job) : set_one(&job, &out);
+	r = mode_of(&job) == BULK ? set_bulk(&job, &out) : set_one(&job, &out);
 	arena_release(&job.database.memory);
 	/* Which of the records it was, the status does not tell. */
-	if (job.mode == BULK && r == KV_ECONDITION)
+	if (mode_of(&job) == BULK && r == KV_ECONDITION)
 		return program_fail(r);
 	return program_end(&out, r);
 }

@@ -4,6 +4,7 @@
 #include "backup/moment.h"
 
 #include "base/err.h"
+#include "base/parse.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -14,7 +15,6 @@
 
 #define HOUR 3600u
 #define DAY 86400u
-#define DURATION_MAX (UINT64_C(365000) * DAY)
 
 const char *time_text(uint64_t seconds, char text[TIME_TEXT_MAX])
 {
@@ -55,88 +55,6 @@ static void skip_fraction(const char **at)
 {
 	if ((**at == '.' || **at == ',') && isdigit((unsigned char)(*at)[1]))
 		*at += 1 + strspn(*at + 1, "0123456789");
-}
-
-/* The seconds of the unit that the word names; 0: none. */
-static uint64_t take_unit(const char **at)
-{
-	static const struct {
-		const char *name;
-		unsigned seconds;
-	} units[] = {
-		{"s", 1},    {"sec", 1},     {"second", 1},  {"m", 60},
-		{"min", 60}, {"minute", 60}, {"h", HOUR},    {"hour", HOUR},
-		{"d", DAY},  {"day", DAY},   {"w", 7 * DAY}, {"week", 7 * DAY},
-	};
-	const char *word = *at;
-	size_t len;
-
-	while (isalpha((unsigned char)**at))
-		(*at)++;
-	len = (size_t)(*at - word);
-	if (len > 3 && tolower((unsigned char)word[len - 1]) == 's')
-		len--;
-	for (size_t i = 0; i < sizeof(units) / sizeof(*units); i++)
-		if (strlen(units[i].name) == len &&
-		    strncasecmp(word, units[i].name, len) == 0)
-			return units[i].seconds;
-	return 0;
-}
-
-/* One or more numbers with units. *ambiguous is set to the number of a capital
- * M, which many programs read as months, unless hours or seconds adjoin it. */
-static bool take_duration(const char **at, uint64_t *seconds,
-			  const char **ambiguous)
-{
-	uint64_t n, unit = 0;
-
-	*seconds = 0;
-	do {
-		const char *number = *at;
-		uint64_t previous = unit;
-		bool is_capital_m;
-
-		if (!digits(at, 1, 12, &n))
-			return false;
-		skip_blanks(at);
-		is_capital_m = **at == 'M' && !isalpha((unsigned char)(*at)[1]);
-		unit = take_unit(at);
-		if (is_capital_m && previous != HOUR)
-			*ambiguous = number;
-		else if (unit == 1 && previous == 60)
-			*ambiguous = NULL;
-		*seconds += n * unit;
-		skip_blanks(at);
-		if (unit == 0 || *seconds > DURATION_MAX)
-			return false;
-	} while (isdigit((unsigned char)**at));
-	return true;
-}
-
-static int refuse_capital_m(const char *what, const char *text,
-			    const char *number)
-{
-	uint64_t n;
-
-	(void)digits(&number, 1, 12, &n);
-	return err_set(KV_EUSAGE,
-		       "ambiguous %s '%s': instead of %" PRIu64
-		       "M, write %" PRIu64 "min for minutes or %" PRIu64
-		       "d for months",
-		       what, text, n, n, n * 31);
-}
-
-int duration_parse(const char *what, const char *text, uint64_t *seconds)
-{
-	const char *at = text, *ambiguous = NULL;
-
-	if (!take_duration(&at, seconds, &ambiguous) || *at != '\0')
-		return err_set(
-			KV_EUSAGE,
-			"invalid %s '%s': expected a duration in s, min, "
-			"h, d or w, such as 12h or '180 days'",
-			what, text);
-	return ambiguous != NULL ? refuse_capital_m(what, text, ambiguous) : 0;
 }
 
 static bool take_field(const char **at, unsigned width, int min, int max,
@@ -227,13 +145,13 @@ static bool parse_relative(const char *at, uint64_t now, uint64_t *seconds,
 			   const char **ambiguous)
 {
 	bool minus = skip(&at, "-");
-	uint64_t ago = DAY;
+	uint64_t ago = 1000 * (uint64_t)DAY;
 
 	if (strcasecmp(at, "yesterday") != 0 &&
-	    (!take_duration(&at, &ago, ambiguous) ||
+	    (!duration_take(&at, &ago, ambiguous) ||
 	     strcasecmp(at, minus ? "" : "ago") != 0))
 		return false;
-	*seconds = ago < now ? now - ago : 0;
+	*seconds = ago / 1000 < now ? now - ago / 1000 : 0;
 	return true;
 }
 
@@ -257,9 +175,9 @@ int moment_parse(const char *what, const char *text, uint64_t now,
 	else if (parse_position(text, &out->value))
 		out->kind = MOMENT_POSITION;
 	else if (parse_relative(text, now, &out->value, &ambiguous))
-		return ambiguous != NULL
-			       ? refuse_capital_m(what, text, ambiguous)
-			       : 0;
+		return ambiguous != NULL ? duration_refuse_capital_m(what, text,
+								     ambiguous)
+					 : 0;
 	else if (!parse_epoch(text, &out->value) &&
 		 !parse_iso(text, &out->value))
 		return err_set(KV_EUSAGE,

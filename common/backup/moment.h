@@ -16,10 +16,6 @@ struct moment {
 int moment_parse(const char *what, const char *text, uint64_t now,
 		 struct moment *out);
 
-/* "90s", "10m", "1 hour 30 minutes", "7 days": in seconds. Both functions
- * refuse "6M", which may mean months. */
-int duration_parse(const char *what, const char *text, uint64_t *seconds);
-
 /* ISO 8601 in UTC. Returns `text`. */
 #define TIME_TEXT_MAX 40u
 const char *time_text(uint64_t seconds, char text[TIME_TEXT_MAX]);

@@ -27,6 +27,12 @@ static inline struct slice slice_str(const char *s)
 	return slice_of(s, strlen(s));
 }
 
+/* Without its first n bytes, which it has. */
+static inline struct slice slice_from(struct slice s, size_t n)
+{
+	return n != 0 ? slice_of(s.data + n, s.len - n) : s;
+}
+
 static inline bool slice_eq(struct slice a, struct slice b)
 {
 	return a.len == b.len &&

@@ -8,15 +8,17 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#define SPARK_COLUMNS 8
+
 static double us(uint64_t ns)
 {
 	return (double)ns / 1000;
 }
 
-/* Microseconds in at most 9 columns, as precise as there is room for. */
-static void write_us(struct buf *out, double v)
+/* Microseconds in so many columns, as precise as there is room for. */
+static void write_us(struct buf *out, int width, double v)
 {
-	buf_printf(out, " %9.*f", v < 1000 ? 1 : 0, v);
+	buf_printf(out, " %*.*f", width, v < 1000 ? 1 : 0, v);
 }
 
 static void write_latency(struct buf *out, const char *op, const char *kind,
@@ -25,11 +27,11 @@ static void write_latency(struct buf *out, const char *op, const char *kind,
 	char name[32];
 
 	snprintf(name, sizeof(name), "%s %s", op, kind);
-	buf_printf(out, "  %-16s %10" PRIu64, name, h->count);
-	write_us(out, hist_mean(h) / 1000);
+	buf_printf(out, "  %-15s %8" PRIu64, name, h->count);
+	write_us(out, 8, hist_mean(h) / 1000);
 	for (int i = 0; i < REPORT_PERCENTILES; i++)
-		write_us(out, us(hist_percentile(h, report_percentiles[i])));
-	write_us(out, us(h->max));
+		write_us(out, 8, us(hist_percentile(h, report_percentiles[i])));
+	write_us(out, 8, us(h->max));
 	buf_append_char(out, '\n');
 }
 
@@ -48,10 +50,10 @@ static void write_latencies(struct buf *out, const struct load_result *r,
 	struct load_op *total;
 	int kinds = 0;
 
-	buf_printf(out, "  %-16s %10s %9s", "microseconds", "count", "mean");
+	buf_printf(out, "  %-15s %8s %8s", "microseconds", "count", "mean");
 	for (int i = 0; i < REPORT_PERCENTILES; i++)
-		buf_printf(out, " %9s", report_percentile_names[i]);
-	buf_printf(out, " %9s\n", "max");
+		buf_printf(out, " %8s", report_percentile_names[i]);
+	buf_printf(out, " %8s\n", "max");
 	for (enum bench_op op = 0; op < BENCH_OPS; op++) {
 		const struct load_op *o = &r->ops[op];
 
@@ -164,12 +166,14 @@ void report_write_text(struct buf *out, const struct report *r)
 /* Eight heights of a block, U+2581 to U+2588, the fullest part the highest. */
 static void write_spark(struct buf *out, const struct load_result *r)
 {
-	uint32_t top = 1;
+	uint64_t sums[SPARK_COLUMNS] = {0}, top = 1;
 
 	for (int i = 0; i < LOAD_TIMELINE; i++)
-		top = r->timeline[i] > top ? r->timeline[i] : top;
-	for (int i = 0; i < LOAD_TIMELINE; i++) {
-		uint64_t level = (uint64_t)r->timeline[i] * 7 / top;
+		sums[i * SPARK_COLUMNS / LOAD_TIMELINE] += r->timeline[i];
+	for (int i = 0; i < SPARK_COLUMNS; i++)
+		top = sums[i] > top ? sums[i] : top;
+	for (int i = 0; i < SPARK_COLUMNS; i++) {
+		uint64_t level = sums[i] * 7 / top;
 		char block[3] = {(char)0xe2, (char)0x96, (char)(0x81 + level)};
 
 		buf_append(out, block, sizeof(block));
@@ -186,9 +190,9 @@ void report_write_table(struct buf *out, const struct report *r, bool sparks)
 		   "closed loop\n",
 		   (unsigned long long)plan->keys, plan->values->size,
 		   plan->pipeline);
-	buf_printf(out, "\n%-20s %11s %9s %9s %9s %9s %7s%s\n", "", "a second",
+	buf_printf(out, "\n%-23s %8s %6s %6s %8s %7s %6s%s\n", "", "a second",
 		   "p50 us", "p99 us", "p99.9 us", "max us", "errors",
-		   sparks ? "  throughput over time" : "");
+		   sparks ? " over time" : "");
 	for (size_t i = 0; i < r->nsteps; i++) {
 		const struct report_step *step = &r->steps[i];
 		struct load_op *all = load_total(step->all, LOAD_ALL_OPS);
@@ -197,13 +201,13 @@ void report_write_table(struct buf *out, const struct report *r, bool sparks)
 			out->failed = true;
 			return;
 		}
-		buf_printf(out, "%-20s %11.0f", step->label,
+		buf_printf(out, "%-23s %8.0f", step->label,
 			   load_rate(step->all));
-		write_us(out, us(hist_percentile(&all->service, 50)));
-		write_us(out, us(hist_percentile(&all->service, 99)));
-		write_us(out, us(hist_percentile(&all->service, 99.9)));
-		write_us(out, us(all->service.max));
-		buf_printf(out, " %7" PRIu64, load_errors_total(step->all));
+		write_us(out, 6, us(hist_percentile(&all->service, 50)));
+		write_us(out, 6, us(hist_percentile(&all->service, 99)));
+		write_us(out, 8, us(hist_percentile(&all->service, 99.9)));
+		write_us(out, 7, us(all->service.max));
+		buf_printf(out, " %6" PRIu64, load_errors_total(step->all));
 		if (sparks) {
 			buf_append_str(out, "  ");
 			write_spark(out, step->all);

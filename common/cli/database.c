@@ -4,18 +4,20 @@
 #include "cli/database.h"
 
 #include "base/err.h"
-#include "base/parse.h"
+#include "cli/options.h"
 
 #include <errno.h>
 
-int database_choose(struct database *db, const char *number)
+void options_add_database(struct options *o, struct database *db)
 {
-	uint64_t n = 0;
-	int r = parse_number("--db", number, 0, DATABASES - 1, &n);
+	const struct option_row rows[] = {
+		{"db", 0, "N", "use database N of Redis's SELECT (0 to 15)",
+		 .given = &db->chosen, .small = &db->number,
+		 .max = DATABASES - 1, .selects = true},
+		{0},
+	};
 
-	db->number = (unsigned)n;
-	db->chosen = true;
-	return r;
+	options_add(o, rows, db);
 }
 
 /* With a NUL after it. NULL: out of memory. */
@@ -44,6 +46,16 @@ int database_key(struct database *db, char **name)
 	if (db->number != 0 && **name != '\0')
 		*name = join(db, slice_str(*name));
 	return *name != NULL ? 0 : no_memory();
+}
+
+int database_copy_key(struct database *db, struct slice *name)
+{
+	char room[DATABASE_PREFIX_BYTES];
+	const char *key = join(db, *name);
+
+	*name = slice_of(key,
+			 database_prefix(room, db->number).len + name->len);
+	return key != NULL ? 0 : no_memory();
 }
 
 static int place(struct database *db, struct slice *name)

@@ -9,10 +9,6 @@
 #include "base/arena.h"
 #include "txn/database.h"
 
-#define DATABASE_OPTION_HELP                                               \
-	"      --db N             use database N of Redis's SELECT (0 to " \
-	"15)\n"
-
 /* Starts with zeros. */
 struct database {
 	unsigned number;
@@ -20,10 +16,14 @@ struct database {
 	struct arena memory; /* of the results; the caller releases it */
 };
 
-int database_choose(struct database *db, const char *number);
+struct options;
+void options_add_database(struct options *o, struct database *db);
 
 /* Replaces a name by the key that is stored. An empty name stays empty. */
 int database_key(struct database *db, char **name);
+
+/* The same, but the result is always a copy. */
+int database_copy_key(struct database *db, struct slice *name);
 
 /* The same for a prefix, which still ends with a NUL. Database 0 has no prefix
  * of its own, so an empty one is refused there: it would include the others. */

@@ -1,96 +1,404 @@
 /*
- * options.c - see options.h.
+ * options.c - see options.h. getopt_long(3) does the parsing.
  */
 #include "cli/options.h"
 
-#include "base/err.h"
 #include "base/parse.h"
+#include "cli/program.h"
 
-#include <limits.h>
-#include <string.h>
+#include <assert.h>
+#include <getopt.h>
+#include <inttypes.h>
 
-int client_option(struct kv_options *o, int letter, const char *arg)
+/* Plus the exit status: what --help and --version return. */
+#define FINISHED 1
+
+#define HELP_COLUMN 25u
+#define HELP_WIDTH 79u
+
+/* getopt_long() returns this plus the index for a long option. */
+#define FIRST_LONG 256
+#define IN_ORDER 1 /* and this for an operand */
+
+#define ABBREVIATIONS_MAX 32u
+#define NAME_MAX_LEN 24u
+
+void options_add(struct options *o, const struct option_row *rows,
+		 void *context)
 {
-	uint64_t ms;
+	for (; rows->name != NULL || rows->help != NULL; rows++) {
+		assert(o->n < OPTIONS_MAX);
+		o->entries[o->n++] =
+			(struct option_entry){.row = *rows, .context = context};
+	}
+}
+
+/* ---- the options of all clients ---- */
+
+static int check_store(const struct kv_options *where, char letter,
+		       const char *arg)
+{
+	if (where->address != NULL && where->dir != NULL)
+		return err_set(KV_EUSAGE, "-a and -d are mutually exclusive");
+	return arg[0] != '\0'
+		       ? 0
+		       : err_set(KV_EUSAGE, "-%c requires a non-empty argument",
+				 letter);
+}
+
+static int take_address(void *where, const char *arg)
+{
+	return check_store(where, 'a', arg);
+}
+
+static int take_dir(void *where, const char *arg)
+{
+	return check_store(where, 'd', arg);
+}
+
+void options_add_client(struct options *o, struct kv_options *where,
+			const char *dir_help)
+{
+	const struct option_row rows[] = {
+		{"addr", 'a', "ADDR",
+		 "server: HOST:PORT[,HOST:PORT...], tls:HOST:PORT or unix:PATH "
+		 "(see also $KV_TOKEN_FILE, $KV_CA)",
+		 .text = &where->address, .take = take_address, .selects = true,
+		 .abbreviation = 1},
+		{"dir", 'd', "DIR",
+		 dir_help != NULL
+			 ? dir_help
+			 : "store directory: use its server if one is running, "
+			   "otherwise open it directly",
+		 .text = &where->dir, .take = take_dir, .selects = true,
+		 .abbreviation = 1},
+		{.help = "                         (neither: $KV_ADDR or "
+			 "$KV_DIR, then 127.0.0.1:65432)"},
+		{"timeout", 't', "SECONDS", "give up after this time (5)",
+		 .small = &where->timeout_ms, .unit = OPTION_SECONDS, .min = 1},
+		{0},
+	};
+
+	options_add(o, rows, where);
+}
+
+/* ---- help ---- */
+
+static void write_row(struct buf *out, const struct option_row *row)
+{
+	size_t line = out->len;
+
+	if (row->letter != 0)
+		buf_printf(out, "  -%c, --%s", row->letter, row->name);
+	else
+		buf_printf(out, "      --%s", row->name);
+	if (row->arg != NULL)
+		buf_printf(out, " %s", row->arg);
+	for (const char *word = row->help; *word != '\0';) {
+		size_t len = strcspn(word, " "), at = out->len - line;
+
+		if (word == row->help ? at >= HELP_COLUMN
+				      : at + 1 + len > HELP_WIDTH) {
+			buf_append_char(out, '\n');
+			line = out->len;
+			at = 0;
+		}
+		buf_printf(out, "%*s%.*s",
+			   at < HELP_COLUMN ? (int)(HELP_COLUMN - at) : 1, "",
+			   (int)len, word);
+		word += len + (word[len] != '\0');
+	}
+}
+
+static int take_help(void *context, const char *arg)
+{
+	const struct options *o = context;
+	struct out out;
+
+	(void)arg;
+	out_init(&out, STDOUT_FILENO, "standard output");
+	buf_printf(&out.buf, "%s\n", o->usage);
+	for (size_t i = 0; i < o->n; i++) {
+		const struct option_row *row = &o->entries[i].row;
+
+		if (row->help == NULL)
+			continue;
+		if (row->name != NULL)
+			write_row(&out.buf, row);
+		else
+			buf_append_str(&out.buf, row->help);
+		buf_append_char(&out.buf, '\n');
+	}
+	return FINISHED + program_end(&out, 0);
+}
+
+static int take_version(void *context, const char *arg)
+{
+	char line[128];
+
+	(void)context;
+	(void)arg;
+	snprintf(line, sizeof(line), "%s %s\n", program_invocation_short_name,
+		 KV_VERSION);
+	return FINISHED + program_print(line);
+}
+
+/* ---- one option ---- */
+
+char *options_next_word(struct options *o)
+{
+	return optind < o->argc ? o->argv[optind++] : NULL;
+}
+
+static int parse_in_range(const struct option_row *row, const char *what,
+			  const char *arg, uint64_t *n)
+{
+	int64_t max = row->max != 0 ? row->max : INT64_MAX;
 	int r;
 
-	switch (letter) {
-	case 'a':
-		o->address = arg;
-		break;
-	case 'd':
-		o->dir = arg;
-		break;
-	case 't':
-		r = parse_seconds("--timeout", arg, &ms);
-		if (r != 0)
-			return r;
-		o->timeout_ms = ms < UINT_MAX ? (unsigned)ms : UINT_MAX;
-		break;
-	default:
-		return err_set(KV_EUSAGE, "%s", "");
-	}
-	if (o->address != NULL && o->dir != NULL)
-		return err_set(KV_EUSAGE, "-a and -d are mutually exclusive");
-	if ((o->address != NULL && o->address[0] == '\0') ||
-	    (o->dir != NULL && o->dir[0] == '\0'))
-		return err_set(KV_EUSAGE, "-%c requires a non-empty argument",
-			       letter);
+	if (row->unit == OPTION_COUNT)
+		return parse_number(what, arg, row->min, max, n);
+	if (row->unit == OPTION_SIZE)
+		r = parse_size(what, arg, (uint64_t)row->min, n);
+	else
+		r = parse_duration(what, arg, row->unit == OPTION_MS ? 1 : 1000,
+				   (uint64_t)row->min, n);
+	if (r == 0 && *n > (uint64_t)max)
+		r = err_set(KV_EUSAGE,
+			    "%s '%s' is too large; the limit is %" PRId64 " %s",
+			    what, arg, max,
+			    row->unit == OPTION_SIZE ? "bytes" : "ms");
+	return r;
+}
+
+static int store_number(const struct option_row *row, const char *arg)
+{
+	char what[2 + NAME_MAX_LEN];
+	uint64_t n = 0;
+	int r;
+
+	snprintf(what, sizeof(what), "--%s", row->name);
+	r = parse_in_range(row, what, arg, &n);
+	if (row->number != NULL)
+		*row->number = n;
+	if (row->bytes != NULL)
+		*row->bytes = n < SIZE_MAX ? (size_t)n : SIZE_MAX;
+	if (row->small != NULL)
+		*row->small = n < UINT_MAX ? (unsigned)n : UINT_MAX;
+	return r;
+}
+
+/* The words after the argument are hidden from getopt_long(), which would move
+ * operands between them. Their list is kept until the program exits. */
+static int store_rest(struct options *o, char *arg, char ***rest)
+{
+	static char **words;
+
+	if (strcmp(arg, "--") == 0 && optind < o->argc)
+		arg = options_next_word(o);
+	words = calloc((size_t)(o->argc - optind) + 2, sizeof(*words));
+	if (words == NULL)
+		return err_set(KV_ENOMEM, "out of memory for the command");
+	words[0] = arg;
+	for (int i = optind; i < o->argc; i++)
+		words[1 + i - optind] = o->argv[i];
+	o->argc = optind;
+	o->argv[optind] = NULL;
+	*rest = words;
 	return 0;
 }
 
-/* By long name, which means the same in every program that has it. */
-static const char *const selecting[] = {
-	/* the store */
-	"addr", "dir", "rados", "from-redis", "to",
-	/* keys */
-	"db", "prefix", "range", "replace", "each", "dead", "log", "limit",
-	"offset",
-	/* a time, a position or a version */
-	"at", "keep", "after", "state", "if-version",
-	/* a search or a vector */
-	"like", "near", "field", "vector"};
-
-_Static_assert(sizeof(selecting) / sizeof(*selecting) == SELECTING_OPTIONS,
-	       "struct selections has a row for each");
-
-/* The index in selecting[], or SELECTING_OPTIONS. */
-static size_t find_selecting(const struct option *longs, int letter)
+static void warn_if_replaced(struct option_entry *e, const char *arg,
+			     const char *second)
 {
-	while (longs->name != NULL && longs->val != letter)
-		longs++;
-	for (size_t i = 0; longs->name != NULL && i < SELECTING_OPTIONS; i++)
-		if (strcmp(longs->name, selecting[i]) == 0)
-			return i;
-	return SELECTING_OPTIONS;
-}
+	const char *was = e->last[0], *was_second = e->last[1];
 
-bool selections_replace(struct selections *s, const struct option *longs,
-			int letter, const char *arg, const char *next)
-{
-	size_t i = find_selecting(longs, letter);
-	const char *first, *second;
-	bool is_pair;
-
-	if (i == SELECTING_OPTIONS || arg == NULL)
-		return false;
-	is_pair = strcmp(selecting[i], "range") == 0;
-	if (!is_pair || next == NULL)
-		next = "";
-	first = s->arguments[i][0];
-	second = s->arguments[i][1];
-	s->arguments[i][0] = arg;
-	s->arguments[i][1] = next;
-	if (first == NULL ||
-	    (strcmp(first, arg) == 0 && strcmp(second, next) == 0))
-		return false;
-	/* A URL may hold a password. */
-	if (strcmp(selecting[i], "from-redis") == 0 &&
-	    strchr(first, '@') != NULL)
-		first = strrchr(first, '@');
+	e->last[0] = arg;
+	e->last[1] = second;
+	if (was == NULL ||
+	    (strcmp(was, arg) == 0 && strcmp(was_second, second) == 0))
+		return;
+	if (e->row.secret && strchr(was, '@') != NULL)
+		was = strrchr(was, '@');
 	err_set(0,
 		"warning: ignoring --%s '%s%s%s': only the last --%s is used",
-		selecting[i], first, is_pair ? "' '" : "", second,
-		selecting[i]);
-	return true;
+		e->row.name, was, e->row.second != NULL ? "' '" : "",
+		was_second, e->row.name);
+	program_complain();
+	err_set(0, "%s", "");
+}
+
+static bool next_is_duration(const struct options *o)
+{
+	const char *word = optind < o->argc ? o->argv[optind] : "";
+	uint64_t ms;
+
+	return word[0] != '\0' && (word[strspn(word, "0123456789.")] == '\0' ||
+				   parse_duration("", word, 1, 0, &ms) == 0);
+}
+
+static int apply(struct options *o, struct option_entry *e, char *arg)
+{
+	const struct option_row *row = &e->row;
+	const char *second = row->second != NULL ? options_next_word(o) : "";
+	int r = 0;
+
+	if (second == NULL)
+		return err_set(KV_EUSAGE, "--%s requires two arguments: %s",
+			       row->name, row->arg);
+	if (row->optional && arg == NULL && next_is_duration(o))
+		arg = options_next_word(o);
+	if (row->given != NULL)
+		*row->given = true;
+	if (arg == NULL)
+		return row->take != NULL ? row->take(e->context, NULL) : 0;
+	if (row->selects)
+		warn_if_replaced(e, arg, second);
+	if (row->text != NULL)
+		*row->text = arg;
+	if (row->slice != NULL)
+		*row->slice = slice_str(arg);
+	if (row->second != NULL)
+		*row->second = slice_str(second);
+	if (row->rest != NULL)
+		r = store_rest(o, arg, row->rest);
+	if (row->number != NULL || row->bytes != NULL || row->small != NULL)
+		r = store_number(row, arg);
+	return r == 0 && row->take != NULL ? row->take(e->context, arg) : r;
+}
+
+/* ---- all of them ---- */
+
+static bool is_allowed(const struct options *o, const struct option_row *row)
+{
+	const char *at = row->commands;
+
+	if (at == NULL || o->command == NULL)
+		return true;
+	while (*at != '\0') {
+		size_t len = strcspn(at, " ");
+
+		if (slice_eq(slice_of(at, len), slice_str(o->command)))
+			return true;
+		at += len + (at[len] != '\0');
+	}
+	return false;
+}
+
+/* Subcommands may use one letter for different options. */
+static struct option_entry *find_letter(struct options *o, int letter)
+{
+	struct option_entry *found = NULL;
+
+	for (struct option_entry *e = o->entries; e < o->entries + o->n; e++)
+		if (e->row.letter == letter &&
+		    (found == NULL || is_allowed(o, &e->row)))
+			found = e;
+	assert(found != NULL);
+	return found;
+}
+
+static int take(struct options *o, int code)
+{
+	struct option_entry *e;
+
+	if (code == '?') /* getopt_long() has printed the error */
+		return err_set(KV_EUSAGE, "%s", "");
+	if (code == IN_ORDER)
+		return o->operand(o->entries[0].context, optarg);
+	e = code >= FIRST_LONG ? &o->entries[code - FIRST_LONG]
+			       : find_letter(o, code);
+	if (is_allowed(o, &e->row))
+		return apply(o, e, e->row.arg != NULL ? optarg : NULL);
+	if (code >= FIRST_LONG)
+		return err_set(KV_EUSAGE, "'%s' has no such option: --%s",
+			       o->command, e->row.name);
+	return err_set(KV_EUSAGE, "'%s' has no such option: -%c, --%s",
+		       o->command, code, e->row.name);
+}
+
+/* The arguments of getopt_long(). */
+struct syntax {
+	char shorts[2 + 3 * OPTIONS_MAX];
+	struct option longs[OPTIONS_MAX + ABBREVIATIONS_MAX + 1];
+	char abbreviations[ABBREVIATIONS_MAX][NAME_MAX_LEN];
+	size_t nlongs, nabbreviations;
+};
+
+/* An exact match wins, so an ambiguous abbreviation becomes a name. */
+static void add_abbreviations(struct syntax *s, const struct options *o,
+			      const struct option_row *row)
+{
+	const struct option whole = s->longs[s->nlongs - 1];
+	size_t shared = 0;
+
+	for (const struct option_entry *e = o->entries; e < o->entries + o->n;
+	     e++)
+		while (&e->row != row && e->row.name != NULL &&
+		       row->name[shared] != '\0' &&
+		       strncmp(e->row.name, row->name, shared + 1) == 0)
+			shared++;
+	for (size_t len = row->abbreviation; len <= shared; len++) {
+		char *name = s->abbreviations[s->nabbreviations++];
+
+		assert(s->nabbreviations <= ABBREVIATIONS_MAX);
+		snprintf(name, NAME_MAX_LEN, "%.*s", (int)len, row->name);
+		s->longs[s->nlongs] = whole;
+		s->longs[s->nlongs++].name = name;
+	}
+}
+
+static void describe(struct syntax *s, const struct options *o)
+{
+	char *at = s->shorts;
+
+	if (o->stops || o->operand != NULL)
+		*at++ = o->stops ? '+' : '-';
+	for (size_t i = 0; i < o->n; i++) {
+		const struct option_row *row = &o->entries[i].row;
+		int has_arg = row->arg == NULL ? no_argument
+			      : row->optional  ? optional_argument
+					       : required_argument;
+
+		if (row->letter != 0) {
+			*at++ = row->letter;
+			at = mempcpy(at, "::", (size_t)has_arg);
+		}
+		if (row->name == NULL || row->help == NULL)
+			continue;
+		s->longs[s->nlongs++] = (struct option){
+			row->name, has_arg, NULL, FIRST_LONG + (int)i};
+		if (row->abbreviation != 0)
+			add_abbreviations(s, o, row);
+	}
+}
+
+int options_apply(struct options *o, int argc, char **argv)
+{
+	const struct option_row rows[] = {
+		{"help", 'h', NULL, "print this text", .take = take_help,
+		 .abbreviation = 1},
+		{"version", 'V', NULL, "print the version",
+		 .take = take_version, .abbreviation = 1},
+		{0},
+	};
+	struct syntax s = {0};
+	int code, r = 0;
+
+	options_add(o, rows, o);
+	describe(&s, o);
+	o->argc = argc;
+	o->argv = argv;
+	optind = o->has_command ? 2 : 1;
+	while (r == 0 && (code = getopt_long(o->argc, argv, s.shorts, s.longs,
+					     NULL)) != -1)
+		r = take(o, code);
+	o->has_dashes = optind > 1 && strcmp(argv[optind - 1], "--") == 0;
+	while (r == 0 && o->operand != NULL && optind < o->argc)
+		r = o->operand(o->entries[0].context, options_next_word(o));
+	if (r != 0)
+		return r >= FINISHED ? r - FINISHED : program_fail(r);
+	o->operands = argv + optind;
+	o->noperands = (size_t)(o->argc - optind);
+	return -1;
 }

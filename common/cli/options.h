@@ -1,66 +1,110 @@
 /*
- * options.h - the options that every client program has, so that they read and
- * behave alike. A program puts the macros into its getopt_long(3) tables and
- * its help, and hands the letters it does not know to client_option().
+ * options.h - command-line options. One row defines an option: the parser and
+ * --help are made from the rows, and the shell completions from --help.
+ *
+ *	const struct option_row rows[] = {
+ *		{"limit", 'n', "N", "at most N records", .number = &job->limit,
+ *		 .min = 1},
+ *		{0},
+ *	};
+ *
+ *	options_add(&o, rows, job);
+ *	options_add_client(&o, &job->where, NULL);
+ *	options_parse(&o, argc, argv);
  */
-#ifndef CLIENT_OPTIONS_H
-#define CLIENT_OPTIONS_H
+#ifndef CLI_OPTIONS_H
+#define CLI_OPTIONS_H
 
+#include "base/slice.h"
 #include "kv.h"
 
-#include <getopt.h>
-#include <stdbool.h>
+#include <stdlib.h>
 
-#define CLIENT_OPTIONS_SHORT "a:d:t:hV"
-
-/* clang-format off */
-#define CLIENT_OPTIONS_LONG                             \
-	{"addr", required_argument, NULL, 'a'},         \
-	{"dir", required_argument, NULL, 'd'},          \
-	{"timeout", required_argument, NULL, 't'},      \
-	{"help", no_argument, NULL, 'h'},               \
-	{"version", no_argument, NULL, 'V'},            \
-	{NULL, 0, NULL, 0}
-/* clang-format on */
-
-#define CLIENT_OPTIONS_HELP                                            \
-	CLIENT_OPTIONS_HELP_DIR(                                       \
-		"store directory: use its server if one is running,\n" \
-		"                         otherwise open it directly\n")
-
-/* For a program to which a directory means something else. */
-#define CLIENT_OPTIONS_HELP_DIR(dir)                                       \
-	"  -a, --addr ADDR        server: HOST:PORT[,HOST:PORT...], "      \
-	"tls:HOST:PORT\n"                                                  \
-	"                         or unix:PATH (see also $KV_TOKEN_FILE, " \
-	"$KV_CA)\n"                                                        \
-	"  -d, --dir DIR          " dir                                    \
-	"                         (neither: $KV_ADDR or $KV_DIR, then\n"   \
-	"                         127.0.0.1:65432)\n"                      \
-	"  -t, --timeout SECONDS  give up after this time (5)\n"           \
-	"  -h, --help             print this text\n"                       \
-	"  -V, --version          print the version\n"
-
-/*
- * Takes the letter that getopt_long() returned and its argument, which must
- * live as long as *o. 0; KV_EUSAGE with err_text(); or KV_EUSAGE with an empty
- * err_text() if getopt_long() itself has complained ('?').
- */
-int client_option(struct kv_options *o, int letter, const char *arg);
-
-#define SELECTING_OPTIONS 23
-
-/* The latest arguments of the options that select data. Starts as zeros. */
-struct selections {
-	const char *arguments[SELECTING_OPTIONS][2];
+/* How a number is written; see base/parse.h. */
+enum option_unit {
+	OPTION_COUNT,
+	OPTION_SIZE,
+	OPTION_SECONDS, /* durations: the unit of a plain number. */
+	OPTION_MS,	/* Both are stored in milliseconds. */
 };
 
-/*
- * Records the option that getopt_long() has just returned. `next` is the word
- * after its argument, or NULL. Returns true, with a warning in err_text(), if
- * the option selects data and replaces a different value.
+struct option_row {
+	const char *name; /* NULL: `help` is printed as it is */
+	char letter;	  /* or 0 */
+	const char *arg;  /* its name in the help; NULL: it takes none */
+	const char *help; /* NULL: it is not shown */
+
+	/* What it does: any of these, in this order. */
+	bool *given;
+	const char **text;
+	struct slice *slice;
+	struct slice *second; /* it takes one more word */
+	char ***rest;	      /* the argument and all words after it */
+	uint64_t *number;
+	size_t *bytes;
+	unsigned *small;
+	/* With the argument, or NULL. 0, or KV_E... with err_text(). */
+	int (*take)(void *context, const char *arg);
+
+	enum option_unit unit;
+	int64_t min, max; /* of a number; a `max` of 0 is INT64_MAX */
+	bool optional; /* the next word is its argument if it is a duration */
+	bool selects;  /* data: warn if a value is replaced */
+	bool secret;   /* the value may have a password before an '@' */
+	/* A release accepted abbreviations of at least this length, which newer
+	 * options would make ambiguous. */
+	unsigned char abbreviation;
+	const char *commands; /* that have it, such as "start run"; NULL: all */
+};
+
+#define OPTIONS_MAX 80u
+
+struct options {
+	/* Set by the program: */
+	const char *usage;   /* the help before the options */
+	const char *command; /* the subcommand, or NULL */
+	bool has_command;    /* argv[1] is that, and is skipped */
+	bool stops;	     /* the first operand ends the options */
+	/* Takes operands as they come, with the context of the first row. */
+	int (*operand)(void *context, char *word);
+
+	/* After options_parse(), unless `operand` has taken them: */
+	char **operands; /* ends with NULL */
+	size_t noperands;
+	bool has_dashes; /* "--" came before them */
+
+	struct option_entry {
+		struct option_row row;
+		void *context;
+		const char *last[2]; /* arguments so far */
+	} entries[OPTIONS_MAX];
+	size_t n;
+	int argc;
+	char **argv;
+};
+
+/* Copies the rows up to one of zeros. */
+void options_add(struct options *o, const struct option_row *rows,
+		 void *context);
+
+/* Adds -a, -d and -t. `dir_help` may be NULL. */
+void options_add_client(struct options *o, struct kv_options *where,
+			const char *dir_help);
+
+/* Adds --help and --version, and applies the command line, which must outlive
+ * the results. Returns -1, or the exit status after those two or an error. */
+int options_apply(struct options *o, int argc, char **argv);
+
+static inline void options_parse(struct options *o, int argc, char **argv)
+{
+	int status = options_apply(o, argc, argv);
+
+	if (status >= 0)
+		exit(status);
+}
+
+/* For `operand`: consumes the next word, whatever it is. NULL: there is none.
  */
-bool selections_replace(struct selections *s, const struct option *longs,
-			int letter, const char *arg, const char *next);
+char *options_next_word(struct options *o);
 
 #endif

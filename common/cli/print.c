@@ -6,6 +6,8 @@
 #include "base/arena.h"
 #include "base/clock.h"
 #include "base/err.h"
+#include "base/text.h"
+#include "cli/database.h"
 #include "client/client.h"
 #include "proto/json/json_part.h"
 #include "txn/database.h"
@@ -16,13 +18,55 @@
 
 /* Keys asked for in one request; how many hardly matters beyond a few. */
 #define KEYS_AT_ONCE 1000
+/* A key and a value, each byte escaped. */
+#define LINE_MAX_BYTES (4 * ((size_t)KV_KEY_MAX + KV_VALUE_MAX) + 1024)
 /* Records between two looks at the clock. */
 #define SHOWN_EACH 64u
+
+int print_open(struct printer *p, const struct kv_options *where)
+{
+	int r = kv_open(&p->db, where);
+
+	if (r == 0 && client_is_embedded(p->db))
+		out_hold(&p->out);
+	if (r == 0 && p->format >= RECORD_CSV)
+		buf_append_str(&p->out.buf,
+			       p->keys_only ? "key\n" : "key,value\n");
+	return r;
+}
 
 void print_count_record(struct printer *p)
 {
 	if (++p->printed % SHOWN_EACH == 0)
 		progress_update(&p->progress, p->printed, 0);
+}
+
+static void end_record(struct printer *p, bool is_quoted)
+{
+	buf_append(&p->out.buf, "\"", is_quoted);
+	buf_append_char(&p->out.buf, p->format == RECORD_NUL ? '\0' : '\n');
+}
+
+/* Not escaped, so that jq can read JSON values. */
+static int write_value(struct printer *p, const struct item *item)
+{
+	char key[KEY_TEXT_MAX];
+	struct part part;
+
+	if (item_part(item, &part))
+		json_elements_write(&p->out.buf, &part);
+	else if (p->format != RECORD_NUL || item->value.len == 0 ||
+		 memchr(item->value.data, '\0', item->value.len) == NULL)
+		buf_append_slice(&p->out.buf, item->value);
+	else
+		return err_set(
+			KV_EDATA,
+			"the value of '%s' contains a NUL byte, which -0 "
+			"cannot represent: use --json",
+			key_text(item->key, key));
+	if (item_is_last(item))
+		end_record(p, false);
+	return 0;
 }
 
 static int print_item(void *arg, const struct item *item)
@@ -34,12 +78,13 @@ static int print_item(void *arg, const struct item *item)
 
 	/* The rest of the previous collection was damaged. */
 	if (p->in_record && !(item_part(item, &part) && part.continued))
-		buf_append_char(&p->out.buf,
-				p->format == RECORD_NUL ? '\0' : '\n');
+		end_record(p, p->format >= RECORD_CSV);
 	p->in_record = !p->keys_only && !item_is_last(item);
 	if (p->hides_database && p->format != RECORD_JSON)
 		(void)key_database(item->key, &shown.key);
-	r = record_write(&p->out.buf, p->format, &shown, p->keys_only);
+	r = p->values_only ? write_value(p, &shown)
+			   : record_write(&p->out.buf, p->format, &shown,
+					  p->keys_only);
 	if (item_is_last(item))
 		print_count_record(p);
 	return r != 0 ? r : out_step(&p->out);
@@ -48,18 +93,9 @@ static int print_item(void *arg, const struct item *item)
 /* Only a scan reads a large collection from a snapshot. */
 static int scan_key(struct printer *p, struct slice key, client_item_fn *fn)
 {
-	struct range only = {.prefix = key};
 	uint64_t before = p->printed;
-	struct buf end = {0};
-	int r;
+	int r = client_scan_key(p->db, key, fn, p);
 
-	buf_append_slice(&end, key);
-	buf_append_char(&end, '\0');
-	if (key.len < KV_KEY_MAX)
-		only.to = buf_slice(&end);
-	r = buf_failed(&end) ? err_sys(ENOMEM, "cannot read a collection")
-			     : client_scan(p->db, &only, 0, fn, NULL, p);
-	buf_release(&end);
 	return r == 0 && p->printed == before ? KV_ENOTFOUND : r;
 }
 
@@ -253,4 +289,79 @@ int print_keys(struct printer *p, char *const *keys, size_t count)
 		count -= n;
 	}
 	return r == 0 ? missed : r;
+}
+
+/* ---- keys from standard input ---- */
+
+/* 1 and a key, 0 at the end, or KV_E... A line may have more columns. */
+static int read_key(struct printer *p, struct text_input *in, struct slice *key)
+{
+	bool is_nul = p->format == RECORD_NUL;
+	size_t len;
+	int r = text_find(in, is_nul ? '\0' : '\n', 0, LINE_MAX_BYTES, &len);
+	char *text = text_writable(text_unread(in).data), *tab;
+
+	if (r < 0 || (r == 0 && len == 0))
+		return r;
+	if (len > LINE_MAX_BYTES)
+		return err_set(KV_ETOOBIG,
+			       "a line of standard input is too long");
+	text_skip(in, len + (size_t)r);
+	tab = is_nul ? NULL : memchr(text, '\t', len);
+	if (tab != NULL)
+		len = (size_t)(tab - text);
+	if (!is_nul && !record_unescape(text, &len))
+		return err_set(KV_EDATA,
+			       "a key on standard input has an invalid escape: "
+			       "write a backslash as \\\\, or use --null");
+	*key = slice_of(text, len);
+	return 1;
+}
+
+/* 1: more may follow. */
+static int read_keys(struct printer *p, struct text_input *in,
+		     struct database *db, struct slice *keys, size_t *n)
+{
+	int r = 1;
+
+	for (*n = 0;
+	     *n < KEYS_AT_ONCE && (r = read_key(p, in, &keys[*n])) == 1;) {
+		if (keys[*n].len == 0)
+			continue;
+		r = database_copy_key(db, &keys[*n]);
+		if (r == 0)
+			r = client_check_key(keys[(*n)++]);
+		if (r != 0)
+			return r;
+		r = 1;
+	}
+	return r;
+}
+
+int print_listed(struct printer *p, const struct kv_options *where,
+		 unsigned database)
+{
+	struct database db = {.number = database};
+	struct slice keys[KEYS_AT_ONCE];
+	struct text_input in;
+	int more = 1, r = 0, missed = 0;
+	size_t n;
+
+	text_init(&in, STDIN_FILENO, "standard input");
+	if (p->format != RECORD_NUL)
+		text_decode(&in);
+	while (r == 0 && more == 1) {
+		arena_empty(&db.memory);
+		more = read_keys(p, &in, &db, keys, &n);
+		r = more < 0 ? more : 0;
+		if (r == 0 && p->db == NULL)
+			r = print_open(p, where);
+		if (r == 0 && n != 0)
+			r = print_some(p, keys, n, &missed);
+	}
+	arena_release(&db.memory);
+	text_release(&in);
+	if (r == 0 && missed == 0 && p->printed == 0)
+		return KV_ENOTFOUND;
+	return r != 0 ? r : missed;
 }

@@ -19,12 +19,15 @@ struct printer {
 	struct out out;
 	enum record_format format;
 	unsigned scan_flags; /* 0 or SCAN_DATABASE_0, for ranges */
-	bool keys_only;
+	bool keys_only, values_only;
 	bool hides_database; /* lines show keys by their names in it */
 	bool in_record;	     /* the last part had `more` */
 	uint64_t printed;    /* records */
 	struct progress_line progress;
 };
+
+/* Opens p->db, and prints the header if the format has one. */
+int print_open(struct printer *p, const struct kv_options *where);
 
 /* Counts a record that is printed, and shows the progress. */
 void print_count_record(struct printer *p);
@@ -39,6 +42,11 @@ int print_ttl(struct printer *p, struct slice key);
 
 /* A record for each key that there is, in the order given. */
 int print_keys(struct printer *p, char *const *keys, size_t count);
+
+/* The same for the keys of that database on standard input. It opens the store
+ * when it has the first of them, since their producer may have it open. */
+int print_listed(struct printer *p, const struct kv_options *where,
+		 unsigned database);
 
 int print_range(struct printer *p, const struct range *range);
 

@@ -10,11 +10,14 @@
  *   RECORD_NUL    KEY<NUL>VALUE<NUL>, raw; neither may hold a NUL.
  *   RECORD_DUMP   as RECORD_JSON, but with the absolute expiry time, DEL and C1
  *                 controls unescaped, and a first and a last line: see dump.h.
+ *   RECORD_CSV    KEY,VALUE<LF> as in RFC 4180, safe for a spreadsheet: a cell
+ *                 that could be a formula gets a ' in front, and control
+ *                 characters are escaped. RECORD_CSV_EXACT changes nothing.
  *
- * What is written in a format reads back as the same bytes. A collection's
- * value is JSON (proto/json/json_part.h); only the JSON formats have its type,
- * and the database as a number. In a dump each of its parts is a record. In the
- * other formats its parts, written in order, make one record.
+ * Except in RECORD_CSV, what is written reads back as the same bytes. A
+ * collection's value is JSON (proto/json/json_part.h); only the JSON formats
+ * have its type, and the database as a number. In a dump each of its parts is a
+ * record. In the other formats its parts, written in order, make one record.
  */
 #ifndef CLIENT_RECORDS_H
 #define CLIENT_RECORDS_H
@@ -27,11 +30,18 @@ enum record_format {
 	RECORD_JSON,
 	RECORD_NUL,
 	RECORD_DUMP,
+	RECORD_CSV,
+	RECORD_CSV_EXACT,
 };
 
-/* Takes the option -j (RECORD_JSON) or -0 (RECORD_NUL); KV_EUSAGE if the other
- * was given before. */
-int record_choose_format(enum record_format *format, int letter);
+/* The options that were given. */
+struct record_choice {
+	bool json, null, csv, exact;
+};
+
+/* 0, or KV_EUSAGE if they conflict. */
+int record_choose_format(const struct record_choice *c,
+			 enum record_format *out);
 
 /* Appends a record: key, value and deadline of the item, or its key alone. 0,
  * or KV_EDATA with RECORD_NUL and a NUL in it: nothing is appended then. */
@@ -45,6 +55,9 @@ int record_write(struct buf *out, enum record_format format,
  * the rest stays. No locale has a say. strunvis(3) gives the bytes back.
  */
 void record_escape(struct buf *out, struct slice s);
+
+/* Decodes such text in place. False: it has an invalid escape. */
+bool record_unescape(char *text, size_t *len);
 
 /* JSON allows DEL and the C1 controls in a string, but a terminal may obey
  * them. Rewrites them as \u escapes in the JSON text from offset `from` on. */

@@ -113,6 +113,36 @@ void record_escape(struct buf *out, struct slice s)
 	buf_append(out, p + kept, at - kept);
 }
 
+bool record_unescape(char *text, size_t *len)
+{
+	static const char letters[] = "\\tnr", bytes[] = "\\\t\n\r";
+	size_t to = 0;
+
+	for (size_t at = 0; at < *len; at++) {
+		const unsigned char *p = (unsigned char *)text + at;
+		size_t left = *len - at;
+		const char *letter =
+			left > 1 ? memchr(letters, p[1], strlen(letters))
+				 : NULL;
+
+		if (*p != '\\') {
+			text[to++] = text[at];
+		} else if (letter != NULL) {
+			text[to++] = bytes[letter - letters];
+			at++;
+		} else if (left >= ESCAPE_MAX && (p[1] & ~3) == '0' &&
+			   (p[2] & ~7) == '0' && (p[3] & ~7) == '0') {
+			text[to++] = (char)((p[1] & 3) << 6 | (p[2] & 7) << 3 |
+					    (p[3] & 7));
+			at += ESCAPE_MAX - 1;
+		} else {
+			return false;
+		}
+	}
+	*len = to;
+	return true;
+}
+
 char *message_escape(char *to, size_t size, const char *message)
 {
 	const unsigned char *p = (const unsigned char *)message;
@@ -262,6 +292,82 @@ static int write_nul(struct buf *out, struct slice key,
 	return 0;
 }
 
+/* ---- CSV ---- */
+
+/* A spreadsheet evaluates a cell with one of these in front, unless it is a
+ * plain number. Some skip spaces first. */
+static bool may_be_formula(struct slice s)
+{
+	size_t at = 0;
+	bool is_number = true;
+
+	while (at < s.len && strchr(" \t\n", s.data[at]) != NULL)
+		at++;
+	if (at == s.len || strchr("=+-@", s.data[at]) == NULL)
+		return false;
+	for (size_t i = 1; i < s.len; i++)
+		is_number &= s.data[i] == '.' ||
+			     (s.data[i] >= '0' && s.data[i] <= '9');
+	return !is_number || s.data[0] != '-';
+}
+
+static void write_csv_text(struct buf *out, struct slice s, bool exact)
+{
+	const unsigned char *p = (const unsigned char *)s.data;
+
+	for (size_t at = 0, n; at < s.len; at += n) {
+		bool is_plain = exact || byte_class[p[at]] == PLAIN ||
+				p[at] == '\\' || p[at] == '\t' || p[at] == '\n';
+
+		n = is_plain ? 1 : text_sequence(p + at, s.len - at);
+		buf_append(out, p + at, n);
+		if (p[at] == '"')
+			buf_append_char(out, '"');
+		if (n == 0)
+			escape_byte(out, p[at++]);
+	}
+}
+
+/* Other locales split at semicolons or tabs, so these are quoted, too. */
+static void write_cell(struct buf *out, struct slice s, bool exact)
+{
+	bool quotes = s.len == 0;
+
+	for (size_t i = 0; i < s.len && !quotes; i++)
+		quotes = strchr("\",;\t\r\n", s.data[i]) != NULL ||
+			 (s.data[i] == ' ' && (i == 0 || i == s.len - 1));
+	buf_append(out, "\"", quotes);
+	if (!exact && may_be_formula(s))
+		buf_append_char(out, '\'');
+	write_csv_text(out, s, exact);
+	buf_append(out, "\"", quotes);
+}
+
+static void write_csv(struct buf *out, const struct item *item, bool keys_only,
+		      bool exact)
+{
+	struct buf json = {0};
+	struct part p = {0};
+	bool is_part = item->part && !keys_only && item_part(item, &p);
+
+	if (!p.continued) {
+		write_cell(out, item->key, exact);
+		buf_append_str(out, keys_only ? "" : is_part ? ",\"" : ",");
+	}
+	if (is_part) {
+		json_elements_write(&json, &p);
+		write_csv_text(out, buf_slice(&json), exact);
+		out->failed |= json.failed;
+		buf_release(&json);
+	} else if (!keys_only) {
+		write_cell(out, item->value, exact);
+	}
+	if (!p.more)
+		buf_append_str(out, is_part ? "\"\n" : "\n");
+}
+
+/* ---- collections ---- */
+
 static void write_json_part(struct buf *out, enum record_format format,
 			    const struct item *item, const struct part *p)
 {
@@ -319,7 +425,8 @@ int record_write(struct buf *out, enum record_format format,
 	size_t from = out->len;
 	struct part part;
 
-	if (item->part && !keys_only && item_part(item, &part))
+	if (format < RECORD_CSV && item->part && !keys_only &&
+	    item_part(item, &part))
 		return write_part(out, format, item, &part);
 	switch (format) {
 	case RECORD_LINES:
@@ -334,17 +441,28 @@ int record_write(struct buf *out, enum record_format format,
 		return 0;
 	case RECORD_NUL:
 		return write_nul(out, item->key, value);
+	case RECORD_CSV:
+	case RECORD_CSV_EXACT:
+		write_csv(out, item, keys_only, format == RECORD_CSV_EXACT);
+		return 0;
 	}
 	return err_set(KV_EUSAGE, "unknown record format");
 }
 
-int record_choose_format(enum record_format *format, int letter)
+int record_choose_format(const struct record_choice *c, enum record_format *out)
 {
-	enum record_format chosen = letter == 'j' ? RECORD_JSON : RECORD_NUL;
-
-	if (*format != RECORD_LINES && *format != chosen)
+	if (c->json + c->null + c->csv > 1)
 		return err_set(KV_EUSAGE,
-			       "--json and --null are mutually exclusive");
-	*format = chosen;
+			       c->csv ? "--csv cannot be combined with --json "
+					"or --null"
+				      : "--json and --null are mutually "
+					"exclusive");
+	if (c->exact && !c->csv)
+		return err_set(KV_EUSAGE, "--exact requires --csv");
+	*out = c->json	  ? RECORD_JSON
+	       : c->null  ? RECORD_NUL
+	       : c->exact ? RECORD_CSV_EXACT
+	       : c->csv	  ? RECORD_CSV
+			  : RECORD_LINES;
 	return 0;
 }

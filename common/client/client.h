@@ -49,6 +49,9 @@ typedef int client_item_fn(void *arg, const struct item *item);
 int client_scan(kv *db, const struct range *range, unsigned flags,
 		client_item_fn *fn, int (*after_page)(void *arg), void *arg);
 
+/* The same for one key: all parts of a collection, from a snapshot. */
+int client_scan_key(kv *db, struct slice key, client_item_fn *fn, void *arg);
+
 /* The same for keys only, including those whose values are damaged. */
 int client_scan_keys(kv *db, const struct range *range, client_item_fn *fn,
 		     void *arg);

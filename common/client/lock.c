@@ -260,6 +260,13 @@ static int insist(kv *db, const struct client_lock *lock, struct release *how)
 	return passes(r) ? KV_EUNREACHABLE : r; /* err_text() says more */
 }
 
+int lock_leave_after(kv *db, const struct client_lock *lock, uint64_t ms)
+{
+	struct release how = {.change.key = lock->name, .pause_ms = ms};
+
+	return insist(db, lock, &how);
+}
+
 int lock_end_job(kv *db, const struct client_lock *lock)
 {
 	struct release how = {

@@ -60,6 +60,9 @@ int lock_renew(kv *db, struct client_lock *lock);
  * this holder has of it. */
 int lock_leave(kv *db, const struct client_lock *lock);
 
+/* The same, but nobody gets the lock for so long. */
+int lock_leave_after(kv *db, const struct client_lock *lock, uint64_t ms);
+
 /* The same for a holder that has died: its jobs have failed. */
 int lock_report_death(kv *db, const struct client_lock *lock);
 

@@ -174,6 +174,22 @@ int client_scan(kv *db, const struct range *range, unsigned flags,
 			   &(struct scan){flags, false, fn, after_page, arg});
 }
 
+int client_scan_key(kv *db, struct slice key, client_item_fn *fn, void *arg)
+{
+	struct range only = {.prefix = key};
+	struct buf end = {0};
+	int r;
+
+	buf_append_slice(&end, key);
+	buf_append_char(&end, '\0');
+	if (key.len < KV_KEY_MAX)
+		only.to = buf_slice(&end);
+	r = buf_failed(&end) ? err_set(KV_ENOMEM, "out of memory")
+			     : client_scan(db, &only, 0, fn, NULL, arg);
+	buf_release(&end);
+	return r;
+}
+
 int client_scan_keys(kv *db, const struct range *range, client_item_fn *fn,
 		     void *arg)
 {

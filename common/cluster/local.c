@@ -10,6 +10,7 @@
 #include "base/process.h"
 #include "cli/out.h"
 #include "client/dir_server.h"
+#include "client/open.h"
 #include "client/transport.h"
 #include "fs/fs.h"
 #include "txn/request.h"
@@ -18,6 +19,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <limits.h>
 #include <poll.h>
 #include <signal.h>
 #include <spawn.h>
@@ -43,6 +45,8 @@ const char *local_mode_name(enum local_mode mode)
 
 bool local_mode_parse(const char *name, enum local_mode *mode)
 {
+	if (strcmp(name, "raft") == 0)
+		name = mode_names[LOCAL_PRIMARY];
 	for (size_t i = 0; i < sizeof(mode_names) / sizeof(*mode_names); i++) {
 		if (strcmp(name, mode_names[i]) == 0) {
 			*mode = (enum local_mode)i;
@@ -223,10 +227,31 @@ static int remove_named(const char *dir, const char *name)
 	return r;
 }
 
+int local_add_option(struct buf *options, const char *option)
+{
+	size_t name = strcspn(option, "= ");
+
+	if (strncmp(option, "--", 2) != 0 || name == 2 ||
+	    strchr(option, '\n') != NULL)
+		return err_set(KV_EUSAGE,
+			       "invalid --option '%s': expected one long "
+			       "option of kv-serve, such as --max-memory=1G",
+			       option);
+	buf_printf(options, "%.*s%s%s\n", (int)name, option,
+		   option[name] != '\0' ? "=" : "",
+		   option + name + (option[name] != '\0'));
+	return buf_failed(options) ? err_set(KV_ENOMEM, "out of memory") : 0;
+}
+
+int local_save_options(const struct local *l, const struct buf *options)
+{
+	return options->len != 0 ? write_file(l->dir, "options", options) : 0;
+}
+
 int local_destroy(const struct local *l)
 {
-	static const char *const files[] = {"cluster", "nodes", "mode",
-					    "new.tmp", "secret"};
+	static const char *const files[] = {"cluster", "nodes",	  "mode",
+					    "options", "new.tmp", "secret"};
 	int r = 0;
 
 	for (unsigned i = 0; r == 0 && i < l->nodes.n; i++)
@@ -502,6 +527,9 @@ bool local_is_paused(const struct local *l, const struct member *node)
 	return pid != 0 && process_state(pid) == 'T';
 }
 
+#define OPTIONS_BYTES 16384u
+#define ARGUMENTS_MAX 128u
+
 /* One node on its way up. */
 struct start {
 	const struct member *node;
@@ -509,7 +537,8 @@ struct start {
 	pid_t pid;
 	int said; /* what it says, if it fails */
 	char *dir, *cluster, *secret;
-	char *host, *port; /* of one that joins or is solo; else NULL */
+	char *host, *port;  /* of one that joins or is solo; else NULL */
+	struct buf options; /* DIR/options */
 };
 
 /* What it says goes to `said`. 0 or an errno. */
@@ -537,10 +566,18 @@ static int spawn_server(const char *server, struct start *s, int said)
 		s->port,
 		NULL,
 	};
-	const char **argv = s->mode == LOCAL_SOLO ? solo : member;
+	const char **own = s->mode == LOCAL_SOLO ? solo : member;
+	const char *argv[ARGUMENTS_MAX + 1] = {0};
 	posix_spawn_file_actions_t actions;
-	int e = posix_spawn_file_actions_init(&actions);
+	char *rest = s->options.data;
+	size_t n = 0;
+	int e;
 
+	while (*own != NULL)
+		argv[n++] = *own++;
+	while (rest != NULL && *rest != '\0' && n < ARGUMENTS_MAX)
+		argv[n++] = strsep(&rest, "\n");
+	e = n < ARGUMENTS_MAX ? posix_spawn_file_actions_init(&actions) : E2BIG;
 	if (e != 0)
 		return e;
 	e = posix_spawn_file_actions_adddup2(&actions, said, STDOUT_FILENO);
@@ -569,6 +606,24 @@ static int split_address(struct start *s)
 		       : err_set(KV_ENOMEM, "out of memory");
 }
 
+static int read_options(const struct local *l, struct buf *options)
+{
+	char *path = local_path(l, "options");
+	int fd = path != NULL ? open(path, O_RDONLY | O_CLOEXEC) : -1, r = 0;
+
+	if (fd >= 0) {
+		r = input_read_all(fd, path, OPTIONS_BYTES, options);
+		buf_append_char(options, '\0');
+		close(fd);
+	} else if (errno != ENOENT) {
+		r = err_sys(errno, "cannot read the options in '%s'", l->dir);
+	}
+	free(path);
+	return r == 0 && buf_failed(options)
+		       ? err_set(KV_ENOMEM, "out of memory")
+		       : r;
+}
+
 static int start_one(const struct local *l, const char *server, struct start *s)
 {
 	int fds[2], e;
@@ -582,6 +637,9 @@ static int start_one(const struct local *l, const char *server, struct start *s)
 	     members_find_name(&l->first, s->node->name) == NULL) &&
 	    split_address(s) != 0)
 		return KV_ENOMEM;
+	e = read_options(l, &s->options);
+	if (e != 0)
+		return e;
 	if (pipe2(fds, O_CLOEXEC) != 0)
 		return err_sys(errno, "cannot create a pipe");
 	e = spawn_server(server, s, fds[1]);
@@ -637,6 +695,7 @@ static void start_release(struct start *s)
 	free(s->secret);
 	free(s->host);
 	free(s->port);
+	buf_release(&s->options);
 }
 
 int local_start(const struct local *l, const char *server, unsigned which)
@@ -808,4 +867,32 @@ int local_stop(const struct local *l, unsigned which, int sig,
 	if (stopped != NULL)
 		*stopped = done;
 	return r == 0 ? 0 : err_set(r, "%s", why);
+}
+
+int local_stop_server(const char *dir)
+{
+	const struct local l = {.dir = dir,
+				.nodes = {.n = 1, .list[0].name = "."}};
+	pid_t pid = local_pid(&l, l.nodes.list);
+	char *address = NULL;
+	const struct kv_options where = {.dir = dir};
+	int r = open_find_server(&where, &address);
+
+	free(address);
+	if (r != 0)
+		return r;
+	if (address == NULL && pid != 0)
+		return err_set(
+			KV_ELOCKED,
+			"process %d has '%s' open, but does not serve it",
+			(int)pid, dir);
+	if (address == NULL)
+		return err_set(KV_ENOTFOUND, "no server is running in '%s'",
+			       dir);
+	if (pid == 0)
+		return err_set(KV_EUNREACHABLE,
+			       "cannot find the process that serves '%s': it "
+			       "may belong to another user or container",
+			       dir);
+	return local_stop(&l, LOCAL_ALL, SIGTERM, UINT_MAX, NULL);
 }

@@ -6,6 +6,7 @@
  *	DIR/nodes	the members now, also those that joined later
  *	DIR/secret	what the nodes know each other by (--secret-file)
  *	DIR/mode	how they decide (--mode); without it: primary
+ *	DIR/options	more arguments for kv-serve, one to a line; optional
  *	DIR/n1 ...	the stores
  *
  * The members of a node that runs are what the cluster says; these files only
@@ -14,6 +15,7 @@
 #ifndef CLUSTER_LOCAL_H
 #define CLUSTER_LOCAL_H
 
+#include "base/buf.h"
 #include "cluster/ports.h"
 #include "peer/members.h"
 
@@ -40,6 +42,12 @@ bool local_mode_parse(const char *name, enum local_mode *mode);
  * (KV_EUSAGE). After a failure, none of the files is left. */
 int local_create(const char *dir, enum local_mode mode,
 		 const struct ports *ports);
+
+/* Appends "--name", "--name=value" or "--name value" to the text of
+ * DIR/options. KV_EUSAGE. */
+int local_add_option(struct buf *options, const char *option);
+/* Replaces that file, unless the text is empty. */
+int local_save_options(const struct local *l, const struct buf *options);
 
 /* Removes those files and the stores of stopped nodes, but not `dir` itself. */
 int local_destroy(const struct local *l);
@@ -90,5 +98,9 @@ int local_pause(const struct local *l, const struct member *node,
  * signalled. */
 int local_stop(const struct local *l, unsigned which, int sig,
 	       unsigned timeout_ms, unsigned *stopped);
+
+/* Stops the server that holds a store directory, and waits until it has exited.
+ * KV_ENOTFOUND: none runs. */
+int local_stop_server(const char *dir);
 
 #endif

@@ -36,8 +36,7 @@ static void take_clock(struct node_status *node, struct slice text)
 	node->has_clock = true;
 }
 
-/* "n1=127.0.0.1:65431 n4=127.0.0.1:65434/learner", as info shows them. */
-static int take_members(struct members *members, struct slice text)
+int status_parse_members(struct members *members, struct slice text)
 {
 	char *list = strndup(text.data, text.len), *word, *rest = list;
 	int r = list != NULL ? 0 : err_set(KV_ENOMEM, "out of memory");
@@ -144,7 +143,8 @@ static void ask_node(struct node_status *node, unsigned timeout_ms, bool solo,
 		for (size_t i = 0; i < reply.ninfo; i++) {
 			take_line(node, &reply.info[i], &is_node, masterless);
 			if (strcmp(reply.info[i].name, "members") == 0)
-				(void)take_members(known, reply.info[i].text);
+				(void)status_parse_members(known,
+							   reply.info[i].text);
 		}
 		node->state = is_node ? NODE_UP : NODE_OTHER;
 	} else {
@@ -198,7 +198,10 @@ void status_gather(struct cluster_status *status, const struct members *members,
 	*status = (struct cluster_status){
 		.n = members->n,
 		.masterless = local != NULL && local->mode == LOCAL_MASTERLESS,
-		.solo = local != NULL && local->mode == LOCAL_SOLO,
+		.solo = local != NULL ? local->mode == LOCAL_SOLO
+				      : members->n == 1 &&
+						strcmp(members->list->name,
+						       STATUS_NO_NAME) == 0,
 	};
 	for (unsigned i = 0; i < members->n; i++) {
 		struct node_status *node = &status->nodes[i];
@@ -257,7 +260,7 @@ int status_members(const char *addresses, unsigned timeout_ms,
 			    "the server at '%s' is not a cluster node",
 			    addresses);
 	if (r == 0)
-		r = take_members(members, text);
+		r = status_parse_members(members, text);
 	kv_close(db);
 	return r;
 }

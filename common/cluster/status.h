@@ -18,6 +18,9 @@ enum node_state {
 	NODE_OTHER, /* what answers is not a node of this cluster */
 };
 
+/* For a member that stands for a server outside any cluster. */
+#define STATUS_NO_NAME "-"
+
 #define STATUS_ROLE_MAX 16
 #define STATUS_CONDITION_MAX 64
 #define STATUS_REACHES_MAX 128
@@ -51,7 +54,7 @@ struct cluster_status {
 	unsigned n;
 	struct node_status nodes[MEMBERS_MAX];
 	bool masterless;
-	bool solo; /* one server of a local cluster, without replication */
+	bool solo;			  /* one server, without replication */
 	const struct node_status *leader; /* NULL: none is known */
 	bool quorum;			  /* it takes writes */
 	unsigned up;
@@ -69,6 +72,9 @@ void status_gather(struct cluster_status *status, const struct members *members,
  * node of a cluster. */
 int status_members(const char *addresses, unsigned timeout_ms,
 		   struct members *members);
+
+/* "n1=127.0.0.1:65431 n4=127.0.0.1:65434/learner", as info shows them. */
+int status_parse_members(struct members *members, struct slice text);
 
 /* NULL: there is none of that name. */
 const struct node_status *status_find(const struct cluster_status *status,

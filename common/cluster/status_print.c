@@ -3,9 +3,9 @@
  */
 #include "cluster/status.h"
 
+#include "cli/human.h"
 #include "cli/records.h"
 
-#include <bsd/stdlib.h>
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -37,29 +37,6 @@ static const char *mode_name(const struct cluster_status *status)
 	return local_mode_name(status->solo	    ? LOCAL_SOLO
 			       : status->masterless ? LOCAL_MASTERLESS
 						    : LOCAL_PRIMARY);
-}
-
-static void write_uptime(char *cell, uint64_t s)
-{
-	if (s < 60)
-		snprintf(cell, CELL_MAX, "%" PRIu64 "s", s);
-	else if (s < 3600)
-		snprintf(cell, CELL_MAX, "%" PRIu64 "m%02" PRIu64 "s", s / 60,
-			 s % 60);
-	else if (s < 86400)
-		snprintf(cell, CELL_MAX, "%" PRIu64 "h%02" PRIu64 "m", s / 3600,
-			 s / 60 % 60);
-	else
-		snprintf(cell, CELL_MAX, "%" PRIu64 "d%02" PRIu64 "h",
-			 s / 86400, s / 3600 % 24);
-}
-
-static void write_size(char *cell, uint64_t bytes)
-{
-	int64_t n = bytes < INT64_MAX ? (int64_t)bytes : INT64_MAX;
-
-	humanize_number(cell, 6, n, "", HN_AUTOSCALE,
-			HN_DECIMAL | HN_NOSPACE | HN_B);
 }
 
 static void write_number(char *cell, uint64_t n)
@@ -142,10 +119,10 @@ static void write_said(char *cell, enum column column,
 		write_number(cell, node->deleted);
 		break;
 	case UP:
-		write_uptime(cell, node->uptime_seconds);
+		human_seconds(cell, node->uptime_seconds);
 		break;
 	case SIZE:
-		write_size(cell, node->disk_bytes);
+		human_bytes(cell, node->disk_bytes);
 		break;
 	default:
 		snprintf(cell, CELL_MAX, "%s",

@@ -113,6 +113,18 @@ static void meet_damage(struct locks *l, struct request *req,
 	}
 }
 
+/* Its state is to be deleted when the dead letter is. */
+static void note_dead_letter(struct locks *l, struct slice key)
+{
+	struct lease *job = lease_get(&l->leases, key);
+
+	if (job != NULL)
+		lease_set_state(&l->leases, job, true, job->suspect);
+	if (job == NULL ||
+	    (!job->held && !lease_schedule(&l->leases, job, UINT64_MAX)))
+		l->states_known = false;
+}
+
 /* True if it had to pass over damage. */
 static bool execute(struct locks *l, const struct request *req,
 		    struct reply *reply)
@@ -131,6 +143,8 @@ static bool execute(struct locks *l, const struct request *req,
 		own.job.stays = true;
 		l->run(l->arg, &own, reply);
 	}
+	if (reply->code == 0 && reply->job.moved)
+		note_dead_letter(l, reply->job.dead);
 	return req->op != OP_PUSH && own.job.lenient;
 }
 

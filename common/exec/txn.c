@@ -87,6 +87,7 @@ static void measure(const struct store *s, struct txn_stats *stats)
 	}
 	for (unsigned i = 0; i < s->space.nspares; i++)
 		stats->disk_bytes += s->space.spares[i].size;
+	stats->disk_free_bytes = fs_room(s->fs, s->dir);
 }
 
 void txn_do_stats(struct txn *t, struct txn_stats *stats)

@@ -61,6 +61,8 @@ int op_info(struct txn *t, const struct request *req, struct reply *reply)
 	NUMBER(tombstone_bytes);
 	NUMBER(used_bytes);
 	NUMBER(disk_bytes);
+	if (s.disk_free_bytes != UINT64_MAX)
+		NUMBER(disk_free_bytes);
 	NUMBER(segments);
 	NUMBER(spare_segments);
 	COUNTER(syncs);

@@ -193,6 +193,8 @@ int job_move(struct txn *t, struct slice name, const struct job_state *s,
 		.vector = job->vector,
 		.expires_ms = job->expires_ms,
 	};
+	const struct job_state end = {
+		.version = t->version, .last = s->last, .status = s->status};
 	int r = name_dead(t, name, s, &dead.key);
 
 	*moved = dead.key;
@@ -200,5 +202,7 @@ int job_move(struct txn *t, struct slice name, const struct job_state *s,
 		r = store(t, &dead, false);
 	if (r == 0)
 		r = store(t, &gone, false);
+	if (r == 0)
+		r = job_state_write(t, dead.key, &end);
 	return r != 0 ? r : job_state_delete(t, name);
 }

@@ -64,8 +64,8 @@ static inline bool job_is_spent(const struct job_state *s)
 	return s->tries != 0 && s->failures >= s->tries;
 }
 
-/* Moves the job below its dead-letter prefix, and deletes its state. No key is
- * overwritten: *moved is the new one. */
+/* Moves the job below its dead-letter prefix, where its state has only the last
+ * failure. No key is overwritten: *moved is the new one. */
 int job_move(struct txn *t, struct slice name, const struct job_state *s,
 	     const struct item *job, struct slice *moved);
 

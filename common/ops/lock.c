@@ -119,8 +119,14 @@ static int refuse_held(struct txn *t, struct slice name,
 	uint64_t now = txn_now(t);
 	uint64_t s = now > held->since_ms ? (now - held->since_ms) / 1000 : 0;
 
-	if (held->holder.len == 0 && job_state_read(t, name, &job) &&
-	    job.attempts == 0)
+	if (held->holder.len == 0 && !job_state_read(t, name, &job) &&
+	    job_find(t, name, &job, &(struct item){0}) == JOB_DELETED)
+		return err_set(KV_ECONDITION,
+			       "'%s' was released %" PRIu64
+			       " s ago, and is on hold for %" PRIu64 " s",
+			       key_text(name, lock), s,
+			       (held->ttl_ms + 999) / 1000);
+	if (held->holder.len == 0 && job.version != 0 && job.attempts == 0)
 		return err_set(KV_ECONDITION,
 			       "job '%s' is waiting for its delay of %" PRIu64
 			       " s",
@@ -288,8 +294,12 @@ static int end_attempt(struct txn *t, const struct request *req,
 	s.last = req->job.end;
 	s.status = req->job.status;
 	if (job_is_spent(&s) && match == JOB_SAME && !req->job.stays) {
+		int r;
+
 		*out = (struct job_outcome){.moved = true};
-		return job_move(t, name, &s, &job, &reply->made);
+		r = job_move(t, name, &s, &job, &out->dead);
+		reply->made = out->dead;
+		return r;
 	}
 	if (out->wait_ms == 0)
 		out->wait_ms = job_backoff_ms(s.failures);
@@ -589,7 +599,7 @@ static int begin_attempt(struct txn *t, const struct request *req,
 				  reply->job.wait_ms);
 	}
 	reply->job.moved = true;
-	return job_move(t, c->job, &s, job, &(struct slice){0});
+	return job_move(t, c->job, &s, job, &reply->job.dead);
 }
 
 int op_take(struct txn *t, const struct request *req, struct reply *reply)

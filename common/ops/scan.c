@@ -184,6 +184,58 @@ static bool add_collection(struct page *p, const struct item *head)
 	return true;
 }
 
+struct measure {
+	struct page *page;
+	struct value_summary summary;
+};
+
+static bool measure_part(void *arg, struct slice bytes, struct slice next)
+{
+	struct measure *m = arg;
+	struct value_summary *s = &m->summary;
+	struct element e;
+	struct part part;
+	uint64_t n = 0;
+
+	if (!part_open(&part, bytes))
+		return false;
+	for (; part_next(&part, &e); n++)
+		s->bytes += e.name.len + e.value.len;
+	m->page->elements += n;
+	s->estimated = next.len != 0 && n != 0;
+	if (s->estimated)
+		s->bytes = (uint64_t)((double)s->bytes / (double)n *
+				      (double)s->elements);
+	return false;
+}
+
+static bool add_summary(struct page *p, struct item *item)
+{
+	struct measure m = {p, {.bytes = item->value.len + item->vector.len}};
+	struct txn *t = p->txn;
+	struct exporter x;
+	struct part part;
+
+	if (item->typed && item_part(item, &part)) {
+		m.summary = (struct value_summary){part.type,
+						   .elements = part.count};
+		if (export_begin(&x, t, item, p->entry, measure_part, &m)) {
+			collection_scan(&x.collection, &x.entries, export_entry,
+					&x);
+			(void)export_end(&x);
+		}
+		item->damaged = t->failed == KV_EDAMAGED;
+		if (t->failed != 0 && !item->damaged)
+			return fail(p, t->failed);
+		t->failed = 0;
+	}
+	item->value = txn_copy(t, slice_of(&m.summary, sizeof(m.summary)));
+	item->vector = slice_of(NULL, 0);
+	item->summary = !item->damaged;
+	item->typed = false;
+	return t->failed != 0 ? fail(p, t->failed) : admit(p);
+}
+
 /* Adds the record where the scan stands; false: the page ends before it, or
  * within it. */
 static bool add(void *arg, struct slice key)
@@ -204,7 +256,9 @@ static bool add(void *arg, struct slice key)
 		item->value = item->vector = slice_of(NULL, 0);
 		item->typed = false;
 	}
-	if (!(item->typed ? add_collection(p, item) : admit(p)))
+	if (!(p->req->wants_sizes ? add_summary(p, item)
+	      : item->typed	  ? add_collection(p, item)
+				  : admit(p)))
 		return false;
 	p->entry.len = 0;
 	p->last = reply->items[reply->nitems - 1].key;
@@ -319,6 +373,39 @@ static int snapshot_collection(struct page *p)
 	return r != 0 ? r : write_snapshot_cursor(p, 'o', id, 0);
 }
 
+static bool add_one(void *arg, struct slice key)
+{
+	(void)add(arg, key);
+	return false;
+}
+
+/* One key from each stretch of the range, at an offset that varies: keys often
+ * repeat a pattern. False: the range is to be scanned. */
+static bool sample(struct page *p)
+{
+	struct range range = p->req->range;
+	struct txn *t = p->txn;
+	uint64_t stretch;
+
+	if (!txn_counts_at_once(t) || range.limit == 0 || range.reverse)
+		return false;
+	stretch = txn_count(t, &range) / range.limit;
+	if (stretch == 0)
+		return false;
+	for (uint64_t i = 0; i < range.limit && !p->full && !t->paused; i++) {
+		uint64_t offset = (i * 0x9e3779b97f4a7c15u >> 32) % stretch;
+
+		if (!txn_nth(t, &p->req->range, i * stretch + offset,
+			     &range.from))
+			return i != 0;
+		range.from = txn_copy(t, range.from);
+		if (txn_scan(t, &range, slice_of(NULL, 0), add_one, p) != 0 ||
+		    p->failed != 0)
+			break;
+	}
+	return true;
+}
+
 static int scan_live(struct page *p)
 {
 	const struct range *range = &p->req->range;
@@ -326,6 +413,8 @@ static int scan_live(struct page *p)
 	int r = 0;
 
 	p->limit = range->limit;
+	if (p->req->samples && sample(p))
+		return p->failed;
 	/* A collection may be the range's first key. */
 	if (p->cursor.len > (p->entry.len != 0 ? 1 : 0))
 		r = read_bytes(p->txn, p->cursor, 'k', &p->last);
@@ -339,7 +428,8 @@ static int scan_live(struct page *p)
 		return p->txn->cursor.stop.len != 0
 			       ? write_cursor(p, "k", p->txn->cursor.stop)
 			       : 0;
-	if (p->limited || !txn_has_snapshots(p->txn, range))
+	if (p->limited || p->req->wants_sizes ||
+	    !txn_has_snapshots(p->txn, range))
 		return p->entry.len != 0 && p->txn->ops->snapshot != NULL
 			       ? snapshot_collection(p)
 			       : write_cursor(p, "k", p->last);

@@ -284,6 +284,7 @@ struct job_outcome {
 	uint32_t attempts;
 	bool has_state;
 	bool moved; /* to its dead-letter key; with an error: that was tried */
+	struct slice dead; /* that key; only until the next request */
 };
 
 struct request {
@@ -350,6 +351,11 @@ struct request {
 	bool exact_deadlines;
 	/* A get, mget or scan returns collections, as items with `part`. */
 	bool wants_parts;
+	/* A scan returns items with `summary`; and spreads its limit evenly
+	 * over the range, where keys can be found by rank. */
+	bool wants_sizes, samples;
+	/* Info returns histograms and the slow log instead. */
+	bool wants_timings;
 	/* The client accepts interim replies: see task_progress(). */
 	bool wants_progress;
 	/* A scan's first record is not let through either: KV_ETOOBIG, and
@@ -422,6 +428,7 @@ struct item {
 	bool found;
 	bool typed;   /* the value is a head: see typed.h */
 	bool part;    /* ... a part of a collection: see types/part.h */
+	bool summary; /* ... a struct value_summary: see types/part.h */
 	bool damaged; /* found, but what is on disk is not its value */
 };
 
@@ -492,6 +499,7 @@ struct reply {
 		struct { /* info */
 			struct info_line *info;
 			size_t ninfo;
+			bool timings; /* see request.wants_timings */
 		};
 	};
 	struct job_outcome job;

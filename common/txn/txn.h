@@ -49,6 +49,7 @@ struct txn_stats {
 	uint64_t tombstone_bytes; /* of the log: deletions */
 	uint64_t used_bytes; /* of the log: with what compaction will free */
 	uint64_t disk_bytes; /* all files */
+	uint64_t disk_free_bytes; /* UINT64_MAX: unknown */
 	uint64_t segments, spare_segments;
 	uint64_t waiting_bytes; /* written, not yet on disk */
 	uint64_t syncs, sync_failures, injected_failures;
@@ -287,6 +288,7 @@ struct txn_call {
 	/* The reply is to have at most so many bytes, else KV_ETOOBIG; 0: the
 	 * call has a limit of its own. */
 	size_t reply_max;
+	struct slice key; /* its first, for the slow log; not of a clone */
 };
 
 static inline bool request_is_list(const struct request *req)
@@ -491,6 +493,10 @@ static inline bool txn_counts_at_once(const struct txn *t)
 
 /* For back ends: txn_count() by a scan, ignoring the rights. */
 uint64_t txn_count_by_scan(struct txn *t, const struct range *range);
+
+/* The key with `n` keys of the range before it; false: that takes a scan. */
+bool txn_nth(struct txn *t, const struct range *range, uint64_t n,
+	     struct slice *key);
 
 /* Any key of the range, each about as likely as any other; empty if there is
  * none. 0 or KV_ENOMEM. */

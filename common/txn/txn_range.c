@@ -340,8 +340,8 @@ static bool take_nth(void *arg, struct slice key)
 }
 
 /* By rank, in the part of the range that holds it. */
-static bool find_nth(struct txn *t, const struct range *range, uint64_t n,
-		     struct slice *key)
+bool txn_nth(struct txn *t, const struct range *range, uint64_t n,
+	     struct slice *key)
 {
 	struct range part = *range;
 
@@ -379,7 +379,7 @@ int txn_pick(struct txn *t, const struct range *range, struct slice *key)
 	if (r == 0 && n != 0) {
 		arc4random_buf(&nth.left, sizeof(nth.left));
 		nth.left %= n;
-		if (!find_nth(t, range, nth.left, &nth.key))
+		if (!txn_nth(t, range, nth.left, &nth.key))
 			r = txn_scan(t, range, slice_of(NULL, 0), take_nth,
 				     &nth);
 	}

@@ -42,6 +42,24 @@ struct element {
 	struct stream_id id;
 };
 
+/* What a value is like. The bytes of an item that has `summary`. */
+struct value_summary {
+	enum value_type type;
+	bool estimated;	   /* `bytes`, from the first part of a collection */
+	uint64_t bytes;	   /* of the value and its vector, or of the elements */
+	uint64_t elements; /* of a collection */
+};
+
+/* Zeros for any other item. */
+static inline struct value_summary item_summary(const struct item *item)
+{
+	struct value_summary s = {0};
+
+	if (item->summary)
+		memcpy(&s, item->value.data, sizeof(s));
+	return s;
+}
+
 /* Appends all but the elements, which part_add() then appends. */
 void part_begin(struct buf *out, const struct part *p);
 void part_add(struct buf *out, enum value_type type, const struct element *e);

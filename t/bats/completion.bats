@@ -66,6 +66,18 @@ in_zsh() {
 	[ "$(in_zsh kv-cluster trans)" = 'kv-cluster transfer' ]
 }
 
+@test "files are completed where an operand is one" {
+	touch people.csv
+	mkdir archive
+	[ "$(in_bash kv-set --bulk peo)" = people.csv ]
+	[ "$(in_bash kv-set -b peo)" = people.csv ]
+	[ "$(in_bash kv-set peo)" = '' ]
+	[ "$(in_bash kv-backup arch)" = archive ]
+	[ "$(in_fish kv-set --bulk peo)" = people.csv ]
+	[ "$(in_fish kv-backup arch)" = archive/ ]
+	[ "$(in_zsh kv-set --bulk peo)" = 'kv-set --bulk people.csv' ]
+}
+
 @test "keys are completed where a server answers, and those that could do harm are not" {
 	start_server
 	kv-set user:ada 1

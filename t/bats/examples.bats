@@ -54,6 +54,34 @@ blocks() {
 	assert_line --regexp "^deploy	[0-9]+	$(hostname)	[0-9]+	20.*Z$"
 }
 
+@test "the examples of kv-queue(1) run" {
+	blocks kv-queue.1 >script
+	run -0 bash -euo pipefail script 3>&-
+	assert_line --regexp '^mail:[0-9]+: to grace$'
+	assert_line failed
+	assert_line --regexp $'^dead:[0-9]+\tready\t0\t1'
+	[ "$(kv-get -d demo.kv --values -p mail:)" = 'to nobody' ]
+}
+
+@test "the examples of kv-ls(1), kv-edit(1), kv-env(1) and kv-watch(1) run" {
+	run -0 bash -euo pipefail <(blocks kv-ls.1)
+	assert_line $'2\t8\tuser:'
+	rm -r demo.kv
+	run -0 bash -euo pipefail <(blocks kv-edit.1)
+	assert_output $'{"visits":1}\n{"calls":1}'
+	run -0 bash -euo pipefail <(blocks kv-env.1)
+	assert_output $'localhost\n5432'
+	run -0 bash -euo pipefail <(blocks kv-watch.1)
+	assert_output --regexp $'^[0-9]+\tset\tuser:2\tgrace$'
+	[ "$(kv-get -d users.kv user:1)" = ada ]
+}
+
+@test "the example of kv-stat(1) runs" {
+	blocks kv-stat.1 >script
+	run -0 bash -euo pipefail script 3>&-
+	assert_line --regexp $'^n[123]\tleader\t0$'
+}
+
 @test "the examples of kv-search(1) run" {
 	blocks kv-search.1 >script
 	run -0 bash -euo pipefail script

@@ -22,18 +22,12 @@ clean_up() {
 
 # start_local_cluster [OPTION...] - with KV_ADDR naming all nodes.
 start_local_cluster() {
-	run -0 kv-cluster start --port "$port" "$@"
+	run -0 kv-cluster start --port "$port" "${cluster_options[@]}" "$@"
 	KV_ADDR=$(kv_status '[.nodes[].address] | join(",")')
 	export KV_ADDR
 }
 
 # avoid_elections - later clusters outlast a short stall without an election.
-# kv-cluster runs the kv-serve beside it.
 avoid_elections() {
-	mkdir bin
-	cp "$(command -v kv-cluster)" bin
-	printf '#!/bin/sh\nexec "%s" "$@" --election-timeout 2000\n' \
-		"$(command -v kv-serve)" >bin/kv-serve
-	chmod +x bin/kv-serve
-	PATH=$PWD/bin:$PATH
+	cluster_options=(--option --election-timeout=2s)
 }

@@ -26,7 +26,7 @@ setup() {
 	run -2 kv-serve -d a --node 'n 1' --members n1=127.0.0.1:7001
 	assert_output --partial "invalid node name"
 	run -2 kv-serve -d a --node n1 --mode masterful --members n1=127.0.0.1:7001
-	assert_output --partial 'solo, primary'
+	assert_output --partial 'solo, raft'
 	run -2 kv-serve -d a --node n1 --mode solo --members n1=127.0.0.1:7001
 	assert_output --partial '--mode solo'
 	run -2 kv-serve -d a --node n1 --join --secret-file secret

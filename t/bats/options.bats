@@ -3,7 +3,8 @@
 setup() {
 	load helper
 	cd "$BATS_TEST_TMPDIR" || exit
-	programs=(kv-serve kv-get kv-set kv-del kv-search kv-cluster kv-bench)
+	programs=(kv-serve kv-get kv-set kv-del kv-search kv-cluster kv-bench
+		kv-ls kv-edit kv-stat kv-watch kv-env kv-queue)
 }
 
 @test "--help prints a usage on standard output and exits 0" {
@@ -197,4 +198,63 @@ without_o_tmpfile() {
 	grep -q 'O_TMPFILE.*INJECTED' trace
 	[ "$(kv-get -d new --count)" = 20000 ]
 	[ -z "$(ls -A spool)" ]
+}
+
+# abbreviations NAME... - the shortest unambiguous form of each, and the name.
+abbreviations() {
+	printf '%s\n' "$@" | awk '{ names[NR] = $0 } END {
+		for (i in names)
+			for (n = 1; n <= length(names[i]); n++) {
+				short = substr(names[i], 1, n)
+				others = 0
+				for (j in names)
+					others += i != j && index(names[j], short) == 1
+				if (!others && short != names[i]) {
+					print short, names[i]
+					break
+				}
+			}
+	}'
+}
+
+# bats test_tags=full
+@test "every abbreviation that a release accepted still names its option" {
+	while read -r _ program names; do
+		# shellcheck disable=SC2086 # several words
+		while read -r short long; do
+			# An unknown option ends each run before it does anything.
+			"$program" "--$short" 1 1 --frobnicate >one 2>&1 || true
+			"$program" "--$long" 1 1 --frobnicate >two 2>&1 || true
+			cmp one two || fail "$program --$short: $(cat one)"
+		done < <(abbreviations $names)
+	done <"$tests/../releases/options.txt" 3>&-
+}
+
+@test "sizes and durations have units, and plain numbers keep their meaning" {
+	for ttl in 5400 90m 1.5h 1h30m; do
+		kv-set -d s --ttl "$ttl" a 1
+		left=$(kv-get -d s --print-ttl a)
+		((left > 5000 && left <= 5400))
+	done
+	start_server --history 1G --max-line 1K --slow-ms 1s
+	run -65 kv-set a "$(printf '%02000d' 0)"
+	kv-set a "$(printf '%0500d' 0)"
+}
+
+@test "kv-serve --stop returns when the server has exited" {
+	kv-serve -b -d s --port 0 3>&-
+	pid=$(cat s/kv-serve.pid)
+	kv-serve --stop -d s
+	[[ $(ps -o stat= -p "$pid") != [RSD]* ]]
+	[ ! -e s/kv.sock ]
+	kv-serve --stop -d s
+}
+
+@test "kv-cluster takes --mode raft, passes options on, and shows a single server" {
+	run -0 kv-cluster run --mode raft --nodes 1 -o --max-memory=1G -- \
+		kv-stat --json
+	[ "$(jq '.nodes[0].memory_max' <<<"$output")" = 1073741824 ]
+	start_server
+	run -0 kv-cluster status -a "127.0.0.1:$port"
+	assert_output --partial "127.0.0.1:$port"
 }

@@ -217,8 +217,8 @@ $late ready 0 0 null false"
 	start_gated -P 2 --tries 1 --dead dead:
 	eventually running 2
 	kill -KILL "$worker"
-	eventually has_states dead: 'dead:1 ready 0 0 null false
-dead:2 ready 0 0 null false'
+	eventually has_states dead: 'dead:1 ready 0 0 null true
+dead:2 ready 0 0 null true'
 }
 
 @test "with -P, a killed worker is replaced, and the status is that of one worker" {

@@ -118,7 +118,7 @@ not_numbers=('' - abc 010 '1 + 1' 'x[$(touch injected)]' 9223372036854775807)
 # unseeded TITLE - the recipe without the commands that store its sample data.
 unseeded() {
 	script "$1"
-	sed -i -E '/shop\./!{/^(printf .*\| )?kv-set /d}' script
+	sed -i -E '/shop\./!{/^(printf .*\| )?kv-(set|queue add) /d}' script
 }
 
 # store DIR KEY VALUE

@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/input.h"
 #include "cli/batch.h"
+#include "cli/load/compare.h"
 #include "cli/load/replay.h"
 #include "cli/load/restore.h"
 #include "cli/progress.h"
@@ -51,6 +52,8 @@ struct load {
 
 /* Other writes wait while the server stores elements, so a write has few. */
 #define PIECE_ELEMENTS 4000u
+
+#define COMPARED_AT_ONCE 10000u
 
 /* A larger dump replaces its prefix in pieces, which bounds the memory. */
 #define REPLACE_BYTES (16u << 20)
@@ -375,6 +378,32 @@ static int replace_by_dump(struct load *l)
 	return load_all(l);
 }
 
+/* A piece ends only between keys, and not within one atomic write. */
+static int compare_all(struct load *l)
+{
+	const struct bulk_options *o = l->options;
+	struct comparison c = {l->where, o->dry_run, .replace = o->replace};
+	bool has_pieces = is_dump(l) || is_redis(l) || o->chunk != 0;
+	struct change change;
+	int r = is_dump(l) ? reader_rewind(l->reader) : 0;
+
+	while (r == 0 && (r = reader_next(l->reader, &change)) == 1) {
+		if (change.expires_ms == 0)
+			change.expires_ms = client_expiry(o->ttl_ms);
+		r = check_record(l, &change);
+		if (r == 0 && has_pieces && c.n >= COMPARED_AT_ONCE &&
+		    !change_is_continued(&change))
+			r = comparison_end_piece(&c, false);
+		if (r == 0)
+			r = comparison_add(&c, &change);
+	}
+	if (r == 0)
+		r = comparison_end_piece(&c, true);
+	l->stored = c.differences;
+	comparison_release(&c);
+	return r;
+}
+
 static int load_checked(struct load *l)
 {
 	int r = 0;
@@ -388,6 +417,10 @@ static int load_checked(struct load *l)
 	if (r != 0 || l->options->check_only) {
 		progress_erase(&l->progress);
 		return r;
+	}
+	if (l->options->dry_run != NULL) {
+		progress_erase(&l->progress);
+		return compare_all(l);
 	}
 	if (l->expired != 0) {
 		progress_erase(&l->progress);
@@ -417,8 +450,12 @@ static int load_fd(const struct kv_options *where, int fd, const char *name,
 	if (r != 0)
 		return r;
 	if (reader_changes(l.reader) != NULL) {
-		r = replay_changes(where, reader_changes(l.reader), options,
-				   count);
+		r = options->dry_run != NULL || options->input.strip != NULL
+			    ? err_set(KV_EUSAGE,
+				      "--dry-run and --strip-prefix do not "
+				      "apply to a change stream")
+			    : replay_changes(where, reader_changes(l.reader),
+					     options, count);
 		reader_close(l.reader);
 		return r;
 	}

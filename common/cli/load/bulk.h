@@ -7,6 +7,8 @@
 #include "cli/load/reader.h"
 #include "kv.h"
 
+struct out;
+
 struct bulk_options {
 	struct reader_options input;
 	uint64_t chunk;	     /* records in one atomic write; 0: all of them */
@@ -17,6 +19,8 @@ struct bulk_options {
 	bool per_tag;	 /* see request.per_tag */
 	bool fenced;	 /* see client_fence() */
 	bool check_only; /* the records are read to their end, not stored */
+	/* Nor are they with this: it gets the differences from the store. */
+	struct out *dry_run;
 	int progress_fd; /* it is shown there if that is a terminal; -1 */
 };
 
@@ -40,7 +44,8 @@ struct bulk_options {
  *
  * A change stream is replayed as it arrives: see replay.h.
  *
- * *count is the number of records that were stored or checked.
+ * *count is the number of records that were stored or checked, or that of the
+ * differences.
  */
 int bulk_load(const struct kv_options *where, const char *file,
 	      const struct bulk_options *options, uint64_t *count);

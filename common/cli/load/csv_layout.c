@@ -15,6 +15,7 @@
 struct sample {
 	struct slice text;
 	bool is_whole; /* the input ends with it */
+	bool unquoted; /* see struct csv_dialect */
 };
 
 /* What one delimiter makes of the sample, up to a header. */
@@ -51,6 +52,7 @@ static int take_sample(struct source *s, struct sample *out)
 	}
 	out->text = slice_of(text_unread(&s->in).data,
 			     len < SAMPLE_BYTES ? len : SAMPLE_BYTES);
+	out->unquoted = s->options->unquoted;
 	out->is_whole = r == 0 && len <= SAMPLE_BYTES;
 	return r < 0 ? r : 0;
 }
@@ -113,7 +115,7 @@ static size_t next_line(struct slice text, size_t at)
 static int try_delimiter(struct trial *t, const struct sample *sample,
 			 const char *key_column)
 {
-	struct csv_dialect dialect = {t->delimiter, .padded = true};
+	struct csv_dialect dialect = {t->delimiter, true, sample->unquoted};
 	struct csv_rows rows;
 	int r = csv_rows_open(&rows, dialect);
 
@@ -211,8 +213,8 @@ static bool is_padded(const struct sample *sample, const struct trial *t)
 	size_t at = t->header;
 	bool padded = true;
 
-	if (csv_rows_open(&rows, (struct csv_dialect){t->delimiter, false}) ==
-		    0 &&
+	if (csv_rows_open(&rows, (struct csv_dialect){t->delimiter, false,
+						      sample->unquoted}) == 0 &&
 	    sample_row(&rows, sample, &at) == 1)
 		for (size_t i = 1; i < csv_width(&rows.row); i++)
 			padded &= slice_has_prefix(csv_cell(&rows.row, i),
@@ -282,6 +284,7 @@ int csv_layout_find(struct source *s, struct csv_layout *out)
 	if (r != 0)
 		return r;
 	*out = (struct csv_layout){.dialect.delimiter = best.delimiter,
+				   .dialect.unquoted = sample.unquoted,
 				   .has_header = best.header != NOWHERE};
 	if (!out->has_header && key_column != NULL && best.rows != 0)
 		return refuse_key(s, &sample, &best);

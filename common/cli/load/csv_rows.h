@@ -16,7 +16,8 @@
 
 struct csv_dialect {
 	char delimiter;
-	bool padded; /* spaces around cells are not part of them */
+	bool padded;   /* spaces around cells are not part of them */
+	bool unquoted; /* quotes are ordinary characters */
 };
 
 struct csv_row {

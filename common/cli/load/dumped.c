@@ -215,6 +215,7 @@ static bool covers(struct source *s, const struct key_range *r,
 		return false;
 	buf_clear(&s->key);
 	buf_append_slice(&s->key, database_prefix(room, db));
+	buf_append_str(&s->key, o->strip != NULL ? o->strip : "");
 	buf_append(&s->key, name.data + added.len, name.len - added.len);
 	return range_includes(r, buf_slice(&s->key));
 }

@@ -137,12 +137,29 @@ static bool is_quote(struct slice s, size_t at)
 	return at < s.len && (s.data[at] == '"' || s.data[at] == '\'');
 }
 
+/* Node's dotenv has them. In `a` or `b`, they are not around the value. */
+static bool has_backticks(struct slice rest)
+{
+	struct slice value = slice_trim(rest);
+	const char *end;
+
+	if (value.len == 0 || value.data[0] != '`')
+		return false;
+	value = slice_from(value, 1);
+	end = memchr(value.data, '`', value.len);
+	return end == NULL ||
+	       slice_trim(before_comment(slice_from(
+				  value, (size_t)(end + 1 - value.data))))
+			       .len == 0;
+}
+
 /* Quoted pieces may follow each other, as in the shell's 'it'\''s'. */
 static int read_value(struct source *s, struct buf *value, struct slice rest)
 {
 	uint64_t first = s->line;
+	bool in_backticks = has_backticks(rest);
 
-	if (!is_quote(rest, count_spaces(rest))) {
+	if (!in_backticks && !is_quote(rest, count_spaces(rest))) {
 		buf_append_slice(value, slice_trim(before_comment(rest)));
 		return memchr(rest.data, '\r', rest.len) == NULL
 			       ? 0
@@ -153,9 +170,10 @@ static int read_value(struct source *s, struct buf *value, struct slice rest)
 	}
 	rest = slice_from(rest, count_spaces(rest));
 	for (;;) {
-		if (is_quote(rest, 0)) {
+		if (in_backticks || is_quote(rest, 0)) {
 			int r = read_quoted(s, value, &rest);
 
+			in_backticks = false;
 			if (r != 0)
 				return r;
 		} else if (is_quote(rest, 1) && rest.data[0] == '\\') {
@@ -182,7 +200,7 @@ static bool has_second_assignment(struct slice rest)
 	struct slice value = slice_trim(before_comment(rest)), name;
 	const char *space = memchr(value.data, ' ', value.len);
 
-	return !is_quote(value, 0) && space != NULL &&
+	return !is_quote(value, 0) && !has_backticks(rest) && space != NULL &&
 	       env_split(slice_from(value, (size_t)(space - value.data)), &name,
 			 &rest);
 }

@@ -12,6 +12,8 @@
 /* Expiry times below this, in March 1973, were given in seconds. */
 #define SECONDS_BELOW UINT64_C(100000000000)
 
+#define NESTING_MAX 64u
+
 /* An array or object that is being streamed. */
 struct container {
 	char closer; /* 0: there is none */
@@ -24,6 +26,13 @@ struct document {
 	bool seen;		    /* an outer container */
 	bool has_header, has_value; /* etcd's */
 	struct buf name;	    /* of the current member */
+	/* With --flatten: the objects that are open within `outer`. */
+	struct {
+		struct container object;
+		size_t path_len; /* up to the names of its members */
+	} nested[NESTING_MAX];
+	unsigned depth;
+	struct buf path;
 };
 
 /* ---- the stream ---- */
@@ -239,7 +248,7 @@ static int next_json(struct source *s, void *state, struct change *out)
 	r = take_value(s, &text);
 	if (r != 0)
 		return r;
-	if (text.data[0] != '{')
+	if (text.len == 0 || text.data[0] != '{')
 		return source_fail(s, KV_EDATA,
 				   "a record must be an object with \"key\" "
 				   "and \"value\"");
@@ -257,6 +266,50 @@ static int next_json(struct source *s, void *state, struct change *out)
 
 /* ---- object ---- */
 
+/* As next_element(), in the innermost object that has not ended. */
+static int next_member(struct source *s, struct document *d)
+{
+	for (; d->depth != 0; d->depth--) {
+		int r = next_element(s, &d->nested[d->depth - 1].object);
+
+		d->path.len = d->nested[d->depth - 1].path_len;
+		if (r != 0)
+			return r;
+	}
+	d->path.len = 0;
+	return d->outer.closer != '\0' ? next_element(s, &d->outer) : 0;
+}
+
+/* Enters the objects that the member begins with. 1: the last is empty. */
+static int descend(struct source *s, struct document *d)
+{
+	for (;;) {
+		struct container object;
+		char c = '\0';
+		int r = take_name(s, &d->name);
+
+		buf_append_slice(&d->path, buf_slice(&d->name));
+		if (r == 0)
+			r = buf_failed(&d->path) ? source_no_memory(s)
+						 : peek_inside(s, &c);
+		if (r != 0 || c != '{' || !s->options->flattens)
+			return r;
+		if (d->depth == NESTING_MAX || d->path.len > KV_KEY_MAX)
+			return source_fail(
+				s, KV_ETOOBIG,
+				"objects are nested too deeply for a key");
+		enter(s, &object, c);
+		r = next_element(s, &object);
+		if (r != 1)
+			return r == 0 ? 1 : r;
+		buf_append_char(&d->path, s->options->delimiter != '\0'
+						  ? s->options->delimiter
+						  : ':');
+		d->nested[d->depth].object = object;
+		d->nested[d->depth++].path_len = d->path.len;
+	}
+}
+
 static int next_object(struct source *s, void *state, struct change *out)
 {
 	struct document *d = state;
@@ -273,17 +326,19 @@ static int next_object(struct source *s, void *state, struct change *out)
 		enter(s, &d->outer, c);
 		d->seen = true;
 	}
-	r = d->outer.closer != '\0' ? next_element(s, &d->outer) : 0;
+	r = next_member(s, d);
 	if (r == 0 && (r = peek(s, &c)) == 1)
 		return source_fail(s, KV_EDATA,
 				   "unexpected data after the JSON object; "
 				   "records need --json");
 	if (r != 1)
 		return r;
-	r = take_name(s, &d->name);
+	r = descend(s, d);
+	*out = (struct change){.kind = CHANGE_SET,
+			       .key = buf_slice(&d->path),
+			       .value = slice_str("{}")};
 	if (r == 0)
 		r = take_value(s, &text);
-	*out = (struct change){.kind = CHANGE_SET, .key = buf_slice(&d->name)};
 	if (r == 0)
 		r = parse_value(s, text, &out->value);
 	return r != 0 ? r : 1;
@@ -400,6 +455,7 @@ static void release(void *state)
 	struct document *d = state;
 
 	buf_release(&d->name);
+	buf_release(&d->path);
 }
 
 const struct format format_json = {sizeof(struct document), next_json, release};

@@ -4,16 +4,22 @@
  */
 #include "cli/load/reader.h"
 
+#include "base/algo/hash_index.h"
 #include "cli/load/dumped.h"
 #include "cli/load/events.h"
 #include "cli/load/guess.h"
 #include "cli/load/redis.h"
 #include "client/client.h"
+#include "types/part.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
+#include <xxhash.h>
+
+/* Duplicates are looked for among so many records at a time. */
+#define SEEN_MAX 500000u
 
 /* A change stream is read through reader_changes(). */
 static int next_of_changes(struct source *s, void *state, struct change *out)
@@ -55,7 +61,8 @@ static const struct {
 struct reader {
 	struct source source;
 	enum input_format format;
-	void *state; /* of the parser */
+	void *state;		/* of the parser */
+	struct hash_index seen; /* the halves of the hashes of recent keys */
 };
 
 int input_format_parse(const char *name, enum input_format *out)
@@ -153,6 +160,7 @@ void reader_close(struct reader *r)
 	if (r->state != NULL && formats[r->format].parser->release != NULL)
 		formats[r->format].parser->release(r->state);
 	free(r->state);
+	hash_index_release(&r->seen);
 	text_release(&r->source.in);
 	arena_release(&r->source.arena);
 	buf_release(&r->source.key);
@@ -185,6 +193,29 @@ static int add_hint(const struct reader *r, int code)
 		       formats[guess].hint);
 }
 
+/* A dump has no duplicates, and a scan of Redis may repeat keys. */
+static void check_duplicate(struct reader *r, const struct change *c)
+{
+	uint64_t hash = XXH3_64bits(c->key.data, c->key.len);
+	size_t probe = 0, place, rest = (size_t)(hash >> 33);
+	char key[KEY_TEXT_MAX];
+
+	if (reader_is_dump(r) || r->format == INPUT_REDIS ||
+	    c->kind != CHANGE_SET || change_is_continued(c) ||
+	    source_has_warned(&r->source, WARN_DUPLICATE))
+		return;
+	while (hash_index_next(&r->seen, (uint32_t)hash, &probe, &place))
+		if (place == rest)
+			source_warn(&r->source, WARN_DUPLICATE,
+				    "duplicate key '%s': the last record of a "
+				    "key wins",
+				    key_text(c->key, key));
+	if (r->seen.used == SEEN_MAX)
+		hash_index_release(&r->seen);
+	if (hash_index_reserve(&r->seen, 1, NULL) == 0)
+		hash_index_add(&r->seen, (uint32_t)hash, rest);
+}
+
 int reader_next(struct reader *r, struct change *out)
 {
 	struct source *s = &r->source;
@@ -201,6 +232,7 @@ int reader_next(struct reader *r, struct change *out)
 		code = client_check_value(out->value);
 	if (code != 0)
 		return source_fail(s, code, "%s", err_text());
+	check_duplicate(r, out);
 	s->records++;
 	return 1;
 }

@@ -30,11 +30,14 @@ int input_format_parse(const char *name, enum input_format *out);
 
 struct reader_options {
 	enum input_format format;
-	const char *prefix;		       /* for each key; or NULL */
+	const char *prefix; /* for each key; or NULL */
+	const char *strip;  /* taken off each key first; or NULL */
 	const char *key_column, *value_column; /* of CSV and JSON; or NULL */
-	char delimiter;			       /* of CSV; or 0 */
-	const char *redis;		       /* the address for INPUT_REDIS */
-	unsigned timeout_ms;		       /* of that server */
+	char delimiter;			       /* of CSV or `flattens`; or 0 */
+	bool unquoted;	      /* quotes in CSV are ordinary characters */
+	bool flattens;	      /* members of nested objects become keys */
+	const char *redis;    /* the address for INPUT_REDIS */
+	unsigned timeout_ms;  /* of that server */
 	uint64_t *redis_keys; /* reader_result() stores their number there */
 	bool has_database;    /* keys go to that one instead of their own */
 	unsigned database;

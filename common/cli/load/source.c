@@ -192,7 +192,7 @@ int source_place_key(struct source *s, struct slice *key)
 	struct slice name;
 	unsigned db;
 
-	if (o->prefix == NULL && !o->has_database)
+	if (o->prefix == NULL && o->strip == NULL && !o->has_database)
 		return 0;
 	db = key_database(*key, &name);
 	if (o->has_database && s->records != 0 && db != s->database)
@@ -201,6 +201,12 @@ int source_place_key(struct source *s, struct slice *key)
 			"--db would merge databases %u and %u of the input",
 			s->database, db);
 	s->database = db;
+	if (o->strip != NULL && !slice_has_prefix(name, slice_str(o->strip)))
+		return err_set(
+			KV_EDATA,
+			"the key does not begin with the --strip-prefix");
+	if (o->strip != NULL)
+		name = slice_from(name, strlen(o->strip));
 	buf_clear(&s->key);
 	buf_append_slice(
 		&s->key,

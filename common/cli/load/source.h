@@ -24,6 +24,7 @@ enum warning {
 	WARN_DROPPED,
 	WARN_PARTIAL,
 	WARN_EMPTY,
+	WARN_DUPLICATE,
 };
 
 struct source {
@@ -84,11 +85,6 @@ int source_require_text(const struct source *s, struct slice text);
 /* The start of the user's text, escaped for a message. */
 #define EXCERPT_MAX 168u
 const char *excerpt(struct slice text, char room[EXCERPT_MAX]);
-
-static inline struct slice slice_from(struct slice s, size_t at)
-{
-	return slice_of(s.data + at, s.len - at);
-}
 
 /* Whether a first record consists of words that usually name columns. */
 bool looks_like_header(const struct change *c);

@@ -164,6 +164,10 @@ static void write_range(struct buf *out, const struct request *req)
 		LITERAL(out, ",\"whole\":true");
 	if (r->keys_only)
 		LITERAL(out, ",\"keys_only\":true");
+	if (req->wants_sizes)
+		LITERAL(out, ",\"sizes\":true");
+	if (req->samples)
+		LITERAL(out, ",\"sample\":true");
 	if (req->cursor.len != 0) {
 		LITERAL(out, ",\"cursor\":");
 		json_write_string(out, req->cursor);
@@ -356,8 +360,11 @@ void json_request_write(struct buf *out, const struct request *req,
 		if (req->wants_position)
 			LITERAL(out, ",\"at\":true");
 		break;
-	case OP_FLOOR:
 	case OP_INFO:
+		if (req->wants_timings)
+			LITERAL(out, ",\"timings\":true");
+		break;
+	case OP_FLOOR:
 	case OP_COMMAND: /* not in JSON */
 		break;
 	}

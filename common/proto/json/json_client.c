@@ -64,8 +64,31 @@ static int read_expiry(const struct json_fields *f, uint64_t now_ms,
 	return json_field_ttl(f, now_ms, expires_ms);
 }
 
+static int read_summary(const struct json_fields *f, struct item *item)
+{
+	struct value_summary *s = arena_alloc(f->arena, 1, sizeof(*s));
+	struct slice type = {0};
+	int code;
+
+	if (s == NULL)
+		return json_no_memory();
+	code = json_field_bytes(f, FIELD_TYPE, SIZE_MAX, &type);
+	*s = (struct value_summary){.type = type_from_name(type)};
+	if (code == 0 && s->type == VALUE_TYPES)
+		code = err_set(KV_EDATA, "'type' is unknown");
+	if (code == 0)
+		code = json_field_count(f, FIELD_BYTES, &s->bytes);
+	if (code == 0)
+		code = json_field_count(f, FIELD_COUNT, &s->elements);
+	item->value = slice_of(s, sizeof(*s));
+	item->summary = true;
+	return code ? code : json_field_bool(f, FIELD_ESTIMATED, &s->estimated);
+}
+
 static int read_value(const struct json_fields *f, struct item *item)
 {
+	if (json_field_given(f, FIELD_BYTES))
+		return read_summary(f, item);
 	item->part = json_field_given(f, FIELD_TYPE);
 	return item->part ? json_part_read(f, &item->value)
 			  : json_field_bytes(f, FIELD_VALUE, SIZE_MAX,

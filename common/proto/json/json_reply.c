@@ -21,6 +21,16 @@ static void write_part(struct buf *out, const struct part *p)
 		LITERAL(out, ",\"more\":true");
 }
 
+static void write_summary(struct buf *out, struct value_summary s)
+{
+	buf_printf(out, ",\"type\":\"%s\",\"bytes\":%" PRIu64,
+		   type_name(s.type), s.bytes);
+	if (s.type != TYPE_STRING)
+		buf_printf(out, ",\"count\":%" PRIu64, s.elements);
+	if (s.estimated)
+		LITERAL(out, ",\"estimated\":true");
+}
+
 /* ,"value":...,"version":...[,"ttl":...,"expires_ms":...] or ,"damaged":true */
 static void write_found(struct buf *out, const struct item *item,
 			bool keys_only, uint64_t now_ms)
@@ -31,7 +41,10 @@ static void write_found(struct buf *out, const struct item *item,
 		LITERAL(out, ",\"damaged\":true");
 		return;
 	}
-	if (!keys_only && (item->part || item->typed) && item_part(item, &part))
+	if (item->summary)
+		write_summary(out, item_summary(item));
+	else if (!keys_only && (item->part || item->typed) &&
+		 item_part(item, &part))
 		write_part(out, &part);
 	else if (!keys_only)
 		json_write_value(out, item->value, item->vector);

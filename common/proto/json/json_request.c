@@ -351,6 +351,31 @@ static int read_range(struct parse *p)
 	return code;
 }
 
+static int read_scan(struct parse *p)
+{
+	struct request *req = p->req;
+	int code = read_range(p);
+
+	if (code == 0)
+		code = json_field_bool(&p->f, FIELD_SIZES, &req->wants_sizes);
+	if (code == 0)
+		code = json_field_bool(&p->f, FIELD_SAMPLE, &req->samples);
+	if (code == 0 && req->wants_sizes && req->range.keys_only)
+		code = err_set(KV_EDATA,
+			       "'sizes' cannot be combined with 'keys_only'");
+	if (code == 0 && req->samples &&
+	    (!req->wants_sizes || req->cursor.len != 0))
+		code = err_set(
+			KV_EDATA,
+			"'sample' requires 'sizes', and has no 'cursor'");
+	return code;
+}
+
+static int read_info(struct parse *p)
+{
+	return json_field_bool(&p->f, FIELD_TIMINGS, &p->req->wants_timings);
+}
+
 static int read_ping(struct parse *p)
 {
 	return json_field_bool(&p->f, FIELD_AT, &p->req->wants_position);
@@ -438,8 +463,10 @@ static const struct op_rule {
 	{OP("bulk_set"),
 	 ITEMS | FIELD_BIT(FIELD_REPLACE) | WRITE | WHOLE | PROGRESS, ITEMS,
 	 read_items, OP_BULK_SET, 0},
-	{OP("scan"), RANGE | PAGE | STALE | COLLECTIONS | PROGRESS, 0,
-	 read_range, OP_SCAN, 0},
+	{OP("scan"),
+	 RANGE | PAGE | STALE | COLLECTIONS | PROGRESS |
+		 FIELD_BIT(FIELD_SIZES) | FIELD_BIT(FIELD_SAMPLE),
+	 0, read_scan, OP_SCAN, 0},
 	{OP("count"), RANGE | STALE | PROGRESS, 0, read_range, OP_COUNT, 0},
 	{OP("follow"),
 	 PREFIX | FIELD_BIT(FIELD_AFTER) | FIELD_BIT(FIELD_DAMAGED) |
@@ -475,7 +502,7 @@ static const struct op_rule {
 	{OP("floor"), STALE, 0, NULL, OP_FLOOR, 0},
 	{OP("raise_floor"), VALUE | FIELD_BIT(FIELD_LOCK) | TOKEN, VALUE,
 	 read_floor, OP_RAISE_FLOOR, 0},
-	{OP("info"), 0, 0, NULL, OP_INFO, 0},
+	{OP("info"), FIELD_BIT(FIELD_TIMINGS), 0, read_info, OP_INFO, 0},
 	{OP("ping"), FIELD_BIT(FIELD_AT), 0, read_ping, OP_PING, 0},
 	{OP("auth"), FIELD_BIT(FIELD_TOKEN), FIELD_BIT(FIELD_TOKEN), read_auth,
 	 OP_AUTH, 0},

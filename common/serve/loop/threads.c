@@ -112,6 +112,7 @@ int threads_open(struct threads *threads, unsigned n, const struct hub_ops *ops,
 
 	*threads = (struct threads){.turn_ended = turn_ended, .arg = arg};
 	gate_init(&threads->gate, n == 1);
+	slowest_init(&threads->slowest);
 	budget_init(&threads->budget, on_budget_freed, threads);
 	threads->members = calloc(n, sizeof(*threads->members));
 	if (threads->members == NULL)

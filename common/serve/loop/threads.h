@@ -42,6 +42,7 @@ struct threads {
 	struct loop_thread *members;
 	unsigned n;
 	struct standby *standby;
+	struct slowest slowest;
 	/* Inside the gate */
 	struct blocked *blocked; /* see session/blocked.h; not owned */
 	struct outbox outbox;

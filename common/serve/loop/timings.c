@@ -34,6 +34,18 @@ void histogram_add(struct histogram *h, uint64_t ns, uint64_t n)
 	add(&h->sum_ns, ns * n);
 }
 
+void histogram_collect(struct histogram_sum *sum, const struct histogram *h)
+{
+	for (unsigned i = 0; i <= HISTOGRAM_BOUNDS; i++) {
+		uint64_t n = atomic_load_explicit(&h->counts[i],
+						  memory_order_relaxed);
+
+		sum->counts[i] += n;
+		sum->count += n;
+	}
+	sum->ns += atomic_load_explicit(&h->sum_ns, memory_order_relaxed);
+}
+
 static void raise_to(_Atomic uint64_t *max, uint64_t n)
 {
 	if (n > atomic_load_explicit(max, memory_order_relaxed))
@@ -111,6 +123,7 @@ void timings_begin(const struct timings *t, const struct feed *feed,
 		   struct timed *timed)
 {
 	timed->began_ns = t->now_ns;
+	timed->session = NULL;
 	timed->n = feed->kinds != NULL ? feed->count : 1;
 	if (feed->kinds != NULL)
 		memcpy(timed->kinds, feed->kinds, timed->n);
@@ -123,6 +136,9 @@ void timings_end(struct timings *t, const struct timed *timed, size_t told)
 	if (timed->slow.session != NULL)
 		t->slow_end(timed, told);
 	timings_wake(t);
+	if (t->now_ns - timed->began_ns >= SLOWEST_MIN_NS && timed->n != 0 &&
+	    timed->session != NULL)
+		t->slowest(timed, t->now_ns - timed->began_ns);
 	for (unsigned i = 0; i < timed->n; i++) {
 		if (timed->began_ns == t->now_ns)
 			note(t, timed->kinds[i]);

@@ -13,6 +13,7 @@
 #define SERVE_TIMINGS_H
 
 #include "proto/protocol.h"
+#include "serve/loop/slowest.h"
 
 #include <stdatomic.h>
 
@@ -28,6 +29,13 @@ extern const uint64_t histogram_bounds_ns[HISTOGRAM_BOUNDS];
 
 /* n things have taken so long. One thread at a time. */
 void histogram_add(struct histogram *h, uint64_t ns, uint64_t n);
+
+/* A copy of one or more. Starts with zeros. */
+struct histogram_sum {
+	uint64_t counts[HISTOGRAM_BOUNDS + 1], count, ns;
+};
+
+void histogram_collect(struct histogram_sum *sum, const struct histogram *h);
 
 /* The slow log of a hub; see session/request_log.h. */
 struct slow {
@@ -51,6 +59,8 @@ struct slow_request {
 /* The requests that one reply answers. */
 struct timed {
 	uint64_t began_ns;
+	struct session *session; /* for the slowest; NULL: it does not count */
+	struct key_start key;
 	unsigned n;
 	unsigned char kinds[FEED_JOINED];
 	struct slow_request slow; /* session is NULL: it is not looked at */
@@ -83,6 +93,8 @@ struct timings {
 	unsigned nwhich;
 	/* Called by timings_end() if timed->slow is in use. */
 	void (*slow_end)(const struct timed *timed, size_t told);
+	/* ... if it has a session, and has taken SLOWEST_MIN_NS. */
+	void (*slowest)(const struct timed *timed, uint64_t took_ns);
 };
 
 void timings_init(struct timings *t);

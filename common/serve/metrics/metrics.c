@@ -276,29 +276,9 @@ static void write_parts(struct buf *out, enum metrics_format format,
 
 /* ---- histograms ---- */
 
-static uint64_t get(const _Atomic uint64_t *n)
-{
-	return atomic_load_explicit(n, memory_order_relaxed);
-}
-
-struct sum {
-	uint64_t counts[HISTOGRAM_BOUNDS + 1], count, ns;
-};
-
-static void add(struct sum *sum, const struct histogram *h)
-{
-	for (unsigned i = 0; i <= HISTOGRAM_BOUNDS; i++) {
-		uint64_t n = get(&h->counts[i]);
-
-		sum->counts[i] += n;
-		sum->count += n;
-	}
-	sum->ns += get(&h->sum_ns);
-}
-
 /* `labels` end with a comma, or are empty. */
 static void write_histogram(struct buf *out, const char *name,
-			    const char *labels, const struct sum *sum)
+			    const char *labels, const struct histogram_sum *sum)
 {
 	int len = (int)strlen(labels);
 	uint64_t n = 0;
@@ -335,13 +315,14 @@ static void write_requests(struct buf *out, enum metrics_format format,
 
 	write_type(out, format, name, "Request latency.");
 	for (unsigned kind = 0; kind < REQUEST_KINDS; kind++) {
-		struct sum sum = {0};
+		struct histogram_sum sum = {0};
 		const char *protocol;
 		struct slice op = request_kind_name(kind, &protocol);
 
 		for (unsigned i = 0; i < threads->n; i++)
-			add(&sum,
-			    &threads_hub(threads, i)->timings.kinds[kind]);
+			histogram_collect(
+				&sum,
+				&threads_hub(threads, i)->timings.kinds[kind]);
 		if (sum.count == 0)
 			continue;
 		snprintf(labels, sizeof(labels), "protocol=\"%s\",op=\"%.*s\",",
@@ -354,9 +335,9 @@ static void write_one(struct buf *out, enum metrics_format format,
 		      const char *name, const char *help,
 		      const struct histogram *h)
 {
-	struct sum sum = {0};
+	struct histogram_sum sum = {0};
 
-	add(&sum, h);
+	histogram_collect(&sum, h);
 	write_type(out, format, name, help);
 	write_histogram(out, name, "", &sum);
 }

@@ -232,6 +232,7 @@ static void init(struct hub *hub)
 	clients_init(hub);
 	excess_init(hub);
 	hub->timings.slow_end = slow_end;
+	hub->timings.slowest = slowest_end;
 }
 
 const struct hub_ops hub_session_ops = {

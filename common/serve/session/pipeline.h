@@ -41,6 +41,7 @@ struct pipeline {
 	bool scanned;		  /* a snapshot may be kept for it */
 	struct reply_queue queue;
 	uint64_t group; /* the last that it waited for; see commit_delay.h */
+	uint64_t paused_ns;  /* when the next request first paused; or 0 */
 	uint64_t put_off_ns; /* since when the next request waits: slow log */
 	bool pumping;	     /* handling input: the end of it sends */
 	bool task_reads;     /* that of STALL_TASK only reads */

@@ -142,6 +142,58 @@ void slow_answered(struct session *s, const struct feed *feed)
 	slow_end(&timed, len > mark ? len - mark : 0); /* it may be sent */
 }
 
+/* ---- the slowest ---- */
+
+static struct slice first_key(const struct request *req)
+{
+	if (req->op == OP_COMMAND)
+		return req->call->key;
+	if (req->op == OP_AUTH)
+		return slice_of(NULL, 0); /* a token */
+	if (req->nchanges != 0)
+		return req->changes[0].key;
+	return req->nkeys != 0 ? req->keys[0] : req->range.prefix;
+}
+
+void slowest_begin(struct session *s, const struct feed *feed,
+		   struct timed *timed)
+{
+	if (s->pipeline.paused_ns != 0)
+		timed->began_ns = s->pipeline.paused_ns;
+	s->pipeline.paused_ns = 0;
+	if (op_may_wait(feed->request.op))
+		return;
+	timed->session = s;
+	key_start_set(&timed->key, first_key(&feed->request));
+}
+
+void slowest_end(const struct timed *timed, uint64_t took_ns)
+{
+	const struct session *s = timed->session;
+	struct slow_entry e = {.ended_ns = timed->began_ns + took_ns,
+			       .took_ns = took_ns,
+			       .kind = timed->kinds[0],
+			       .key = timed->key};
+
+	snprintf(e.client, sizeof(e.client), "%s",
+		 transport_name(&s->transport));
+	slowest_add(&s->hub->threads->slowest, &e);
+}
+
+void slowest_answered(struct session *s, const struct feed *feed)
+{
+	uint64_t now = clock_monotonic_ns();
+	struct timed timed;
+
+	if (s->pipeline.paused_ns == 0 &&
+	    now - s->hub->timings.now_ns < SLOWEST_MIN_NS)
+		return;
+	timings_begin(&s->hub->timings, feed, &timed);
+	slowest_begin(s, feed, &timed);
+	if (timed.session != NULL && now - timed.began_ns >= SLOWEST_MIN_NS)
+		slowest_end(&timed, now - timed.began_ns);
+}
+
 /* ---- the audit log ---- */
 
 static struct audit *audit_of(const struct hub *hub)

@@ -36,6 +36,13 @@ void slow_answered(struct session *s, const struct feed *feed);
 /* The reply has so many bytes. */
 void slow_end(const struct timed *timed, size_t told);
 
+/* The same for the list in loop/slowest.h, which is always kept. `timed` has
+ * just begun. */
+void slowest_begin(struct session *s, const struct feed *feed,
+		   struct timed *timed);
+void slowest_end(const struct timed *timed, uint64_t took_ns);
+void slowest_answered(struct session *s, const struct feed *feed);
+
 /* The request is about to be carried out, or was; whatever it is. */
 void admin_log_note(const struct session *s, const struct request *req);
 /* An admin command will not be: whoever asks may not give any. */

@@ -21,6 +21,7 @@
 #include "serve/loop/threads.h"
 #include "serve/metrics/http_session.h"
 #include "serve/metrics/metrics.h"
+#include "serve/metrics/timings_report.h"
 #include "serve/node/node.h"
 #include "serve/node/peer_session.h"
 #include "serve/session/blocked.h"
@@ -40,7 +41,7 @@ static void write_reply(struct session *s, struct buf *out,
 	struct reply longer;
 	uint64_t now = reply->nitems != 0 ? clock_wall_ms() : 0;
 
-	if (reply->op == OP_INFO && reply->code == 0) {
+	if (reply->op == OP_INFO && reply->code == 0 && !reply->timings) {
 		longer = *reply;
 		server_info_extend(s->hub, &longer.info, &longer.ninfo);
 		reply = &longer;
@@ -308,10 +309,14 @@ static void note(struct session *s, const struct feed *feed,
 	}
 	if (slot == NULL) {
 		timings_note(&hub->timings, feed);
+		if (s->pipeline.paused_ns != 0 ||
+		    !request_traits(&feed->request)->looks_up)
+			slowest_answered(s, feed);
 		if (looks)
 			slow_answered(s, feed);
 	} else if (!session_is_closing(s)) { /* else it is gone */
 		timings_begin(&hub->timings, feed, reply_slot_timed(slot));
+		slowest_begin(s, feed, reply_slot_timed(slot));
 		if (looks)
 			slow_note(s, feed, reply_slot_timed(slot));
 		if (looks && reply != NULL)
@@ -414,10 +419,24 @@ static void follow(struct session *s, struct feed *feed)
 static void after_pause(struct session *s, const struct feed *feed, bool noted)
 {
 	s->pipeline.noted = noted && s->pipeline.stall >= STALL_REPLY;
-	if (s->pipeline.stall == STALL_PAUSE)
-		paused_stall(s, feed);
-	else
+	if (s->pipeline.stall != STALL_PAUSE) {
 		paused_forget(s);
+		return;
+	}
+	if (s->pipeline.paused_ns == 0)
+		s->pipeline.paused_ns = s->hub->timings.now_ns;
+	paused_stall(s, feed);
+}
+
+static void answer_timings(struct session *s, const struct feed *feed)
+{
+	struct reply reply = {.op = OP_INFO, .timings = true};
+	struct arena memory = {0};
+
+	reply.code = timings_report(s->hub, feed->rights, &memory, &reply);
+	reply.message = err_text();
+	(void)answer(s, feed, &reply);
+	arena_release(&memory);
 }
 
 static void submit_blocking(struct session *s, struct feed *feed)
@@ -436,6 +455,7 @@ static void submit_blocking(struct session *s, struct feed *feed)
 	note(s, feed, slot, NULL);
 	/* The time that it waits does not make it slow. */
 	reply_slot_timed(slot)->slow.session = NULL;
+	reply_slot_timed(slot)->session = NULL;
 	feed->request.source.presence = reply_slot_presence(slot);
 	if (!s->pipeline.protocol->framed) {
 		s->pipeline.stall = STALL_BLOCK;
@@ -460,6 +480,10 @@ static void submit(struct session *s, struct feed *feed)
 		slow_begin(s);
 	if (req->op == OP_FOLLOW && !s->pipeline.protocol->framed) {
 		follow(s, feed);
+		return;
+	}
+	if (req->wants_timings) {
+		answer_timings(s, feed);
 		return;
 	}
 	if (session_puts_off(s, req, &claim))

@@ -6,6 +6,7 @@
 
 #include "backup/prune.h"
 #include "backup/verify.h"
+#include "base/parse.h"
 
 #define ALL UINT32_MAX
 #define MUCH (64u << 20)
@@ -285,10 +286,10 @@ static void a_capital_m_is_refused_where_it_may_mean_months(void)
 		{"1H30M", 5400}, {"2M30S", 150}, {"1W1D", 691200},
 	};
 	struct moment m;
-	uint64_t seconds;
+	uint64_t ms;
 
 	for (size_t i = 0; i < sizeof(ambiguous) / sizeof(*ambiguous); i++) {
-		CHECK_INT(duration_parse("--keep", ambiguous[i], &seconds),
+		CHECK_INT(parse_duration("--keep", ambiguous[i], 0, 0, &ms),
 			  KV_EUSAGE);
 		CHECK(strstr(err_text(), "6min for minutes or 186d") != NULL);
 	}
@@ -296,8 +297,9 @@ static void a_capital_m_is_refused_where_it_may_mean_months(void)
 	CHECK_INT(moment_parse("--at", "-6M", 0, &m), KV_EUSAGE);
 	CHECK(strstr(err_text(), "6min") != NULL);
 	for (size_t i = 0; i < sizeof(clear) / sizeof(*clear); i++) {
-		CHECK_INT(duration_parse("--keep", clear[i].text, &seconds), 0);
-		CHECK_INT(seconds, clear[i].seconds);
+		CHECK_INT(parse_duration("--keep", clear[i].text, 0, 0, &ms),
+			  0);
+		CHECK_INT(ms / 1000, clear[i].seconds);
 	}
 }
 

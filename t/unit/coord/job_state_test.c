@@ -241,6 +241,7 @@ static void an_expired_lease_is_a_failure_and_the_last_one_moves_the_job(void)
 	pass(OVER);
 	CHECK_INT(keys("j:"), 0);
 	CHECK_INT(keys("d:1"), 1);
+	delete_prefix("d:");
 	check_nothing_is_left();
 	end();
 }
@@ -325,6 +326,7 @@ static void a_job_that_cannot_be_moved_backs_off_and_never_runs_again(void)
 	CHECK_TAKES("a", "j:2", 1);
 	CHECK_INT(keys("d:1"), 1);
 	finish("j:2", answer.version);
+	delete_prefix("d:");
 	check_nothing_is_left();
 	end();
 }

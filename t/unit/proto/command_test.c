@@ -37,28 +37,31 @@ static void seconds_may_have_a_fraction(void)
 {
 	uint64_t ms;
 
-	CHECK_INT(parse_seconds("-t", "2", &ms), 0);
+	CHECK_INT(parse_duration("-t", "2", 1000, 1, &ms), 0);
 	CHECK_INT(ms, 2000);
-	CHECK_INT(parse_seconds("-t", "0.25", &ms), 0);
+	CHECK_INT(parse_duration("-t", "0.25", 1000, 1, &ms), 0);
 	CHECK_INT(ms, 250);
-	CHECK_INT(parse_seconds("-t", ".5", &ms), 0);
+	CHECK_INT(parse_duration("-t", ".5", 1000, 1, &ms), 0);
 	CHECK_INT(ms, 500);
-	CHECK_INT(parse_seconds("-t", "1.0001", &ms), 0);
+	CHECK_INT(parse_duration("-t", "1.0001", 1000, 1, &ms), 0);
 	CHECK_INT(ms, 1001);
-	CHECK_INT(parse_seconds("-t", "0.000000000000000000000001", &ms), 0);
+	CHECK_INT(parse_duration("-t", "0.000000000000000000000001", 1000, 1,
+				 &ms),
+		  0);
 	CHECK_INT(ms, 1);
 }
 
 static void what_is_no_time_is_refused(void)
 {
 	static const char *const wrong[] = {
-		"",   "0",     "0.0", ".",   "-1",	    "1e3",  "1s",
-		" 1", "1.2.3", "nan", "inf", "99999999999", "0x10",
+		"",    "0",  "0.0",   ".",   "-1",  "1e3",	   "1x",   "6M",
+		"1s2", " 1", "1.2.3", "nan", "inf", "99999999999", "0x10",
 	};
 	uint64_t ms;
 
 	for (size_t i = 0; i < sizeof(wrong) / sizeof(*wrong); i++)
-		CHECK_INT(parse_seconds("-t", wrong[i], &ms), KV_EUSAGE);
+		CHECK_INT(parse_duration("-t", wrong[i], 1000, 1, &ms),
+			  KV_EUSAGE);
 }
 
 static void output_that_finds_no_room_is_a_failure(void)

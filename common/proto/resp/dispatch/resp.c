@@ -505,6 +505,11 @@ enum feed_result resp_start(struct resp_conn *conn, struct feed *feed,
 		resp_classify(request);
 	feed->request.op = OP_COMMAND;
 	feed->request.call = &request->base;
+	request->base.key =
+		c->command->first_key > 0 &&
+				c->argc > (size_t)c->command->first_key
+			? c->argv[c->command->first_key]
+			: slice_of(NULL, 0);
 	feed->request.stale_ok =
 		conn->readonly && request->base.traits.reads_only;
 	feed->request.spreads = c->command->flags & CMD_SPREADS;

@@ -1,0 +1,137 @@
+/*
+ * kv-env_watch.c - see kv-env_watch.h.
+ *
+ * It polls, which works in every mode and outlasts any outage of the store.
+ * While the variables cannot be read, the command keeps those that it has.
+ */
+#include "kv-env_watch.h"
+
+#include "base/clock.h"
+#include "cli/program.h"
+#include "cli/reaper.h"
+
+#include <sys/wait.h>
+
+struct supervisor {
+	const struct supervision *s;
+	struct reaper reaper;
+	sigset_t signals, mask;
+	struct buf started; /* the variables of the running command */
+	char complaint[ERR_TEXT_MAX];
+	enum { RUNNING, RESTARTING, STOPPING } state;
+	uint64_t due_ms; /* of the next read, or of SIGKILL */
+};
+
+static int become(void *arg)
+{
+	const struct supervisor *v = arg;
+
+	return environment_become(v->s->environment, v->s->command, &v->mask);
+}
+
+static bool has_changed(struct supervisor *v)
+{
+	struct buf now = {0};
+	int r = v->s->read(v->s->arg);
+	bool differs;
+
+	if (r == 0)
+		r = environment_write(v->s->environment, false, &now);
+	if (r != 0 && strcmp(v->complaint, err_text()) != 0)
+		program_complain();
+	snprintf(v->complaint, sizeof(v->complaint), "%s",
+		 r != 0 ? err_text() : "");
+	differs = r == 0 && !slice_eq(buf_slice(&now), buf_slice(&v->started));
+	buf_release(&now);
+	return differs;
+}
+
+static void on_time(struct supervisor *v)
+{
+	unsigned wait_ms = v->s->interval_ms;
+
+	if (v->state == RESTARTING) {
+		reaper_kill(&v->reaper);
+	} else if (v->state == RUNNING && has_changed(v)) {
+		program_log(
+			"", program_invocation_short_name,
+			"the variables have changed: restarting the command");
+		reaper_terminate(&v->reaper);
+		v->state = RESTARTING;
+		wait_ms = v->s->grace_ms;
+	}
+	v->due_ms = clock_monotonic_ms() + wait_ms;
+}
+
+/* The terminal sends its signals to the command as well. */
+static void on_signal(struct supervisor *v, const siginfo_t *info)
+{
+	int sig = info->si_signo;
+
+	if (sig == SIGINT || sig == SIGQUIT || sig == SIGTERM ||
+	    (sig == SIGHUP && v->state == RESTARTING))
+		v->state = STOPPING;
+	if (info->si_code <= 0)
+		reaper_forward_signal(&v->reaper, sig);
+	else
+		reaper_note_signal(&v->reaper, sig);
+}
+
+static void await_event(struct supervisor *v)
+{
+	uint64_t now = clock_monotonic_ms();
+	uint64_t left = v->due_ms > now ? v->due_ms - now : 0;
+	const struct timespec t = {(time_t)(left / 1000),
+				   (long)(left % 1000) * 1000000};
+	siginfo_t info;
+	int sig = sigtimedwait(&v->signals, &info, &t);
+
+	if (sig < 0 && errno == EAGAIN)
+		on_time(v);
+	else if (sig > 0 && sig != SIGCHLD)
+		on_signal(v, &info);
+}
+
+/* False: it could not be started. */
+static bool run_once(struct supervisor *v)
+{
+	const struct reaper_command command = {
+		.name = v->s->command[0], .exec = become, .arg = v};
+	enum reaper_event event = REAPER_FAILED;
+
+	v->state = RUNNING;
+	v->due_ms = clock_monotonic_ms() + v->s->interval_ms;
+	buf_clear(&v->started);
+	if (environment_write(v->s->environment, false, &v->started) == 0 &&
+	    reaper_start(&v->reaper, &command) == 0)
+		event = REAPER_IDLE;
+	while (event == REAPER_IDLE || event == REAPER_CHANGED) {
+		event = reaper_poll(&v->reaper);
+		if (event == REAPER_IDLE)
+			await_event(v);
+	}
+	return event == REAPER_DONE;
+}
+
+int supervise(const struct supervision *s)
+{
+	static const int signals[] = {SIGCHLD, SIGHUP,	SIGINT, SIGQUIT,
+				      SIGTERM, SIGUSR1, SIGUSR2};
+	struct supervisor v = {.s = s};
+	bool ran;
+
+	sigemptyset(&v.signals);
+	for (size_t i = 0; i < sizeof(signals) / sizeof(*signals); i++)
+		sigaddset(&v.signals, signals[i]);
+	sigprocmask(SIG_BLOCK, &v.signals, &v.mask);
+	do
+		ran = run_once(&v);
+	while (ran && v.state == RESTARTING);
+	buf_release(&v.started);
+	if (!ran) {
+		program_complain();
+		return STATUS_CANNOT;
+	}
+	return WIFEXITED(v.reaper.status) ? WEXITSTATUS(v.reaper.status)
+					  : 128 + WTERMSIG(v.reaper.status);
+}

@@ -1,0 +1,198 @@
+/*
+ * kv-queue - add, run, list and retry jobs.
+ */
+#include "kv-queue_retry.h"
+
+#include "base/input.h"
+#include "cli/lock/holder.h"
+#include "cli/program.h"
+#include "client/client.h"
+#include "ops/job.h"
+
+#define USAGE                                                                 \
+	"usage: kv-queue add [options] PREFIX VALUE\n"                        \
+	"       kv-queue work [options] PREFIX COMMAND [ARGUMENT...]\n"       \
+	"       kv-queue list [options] PREFIX\n"                             \
+	"       kv-queue retry --dead PREFIX [options] PREFIX [KEY...]\n"     \
+	"\n"                                                                  \
+	"A queue is the keys that begin with PREFIX. add stores VALUE, or "   \
+	"standard\n"                                                          \
+	"input (-), as its last job. work runs COMMAND with each job as its " \
+	"input,\n"                                                            \
+	"and deletes the job if that succeeds. retry moves dead letters "     \
+	"back.\n"                                                             \
+	"Options come before PREFIX.\n"
+
+struct job {
+	struct holder holder;
+	struct kv_write write;
+	uint64_t delay_ms;
+	char **rest; /* the operands after PREFIX */
+	bool json;
+};
+
+static int add(const struct job *job, struct out *out)
+{
+	struct slice value = slice_str(job->rest[0]);
+	struct kv_options where = job->holder.where;
+	struct item made = {0};
+	struct buf input = {0};
+	kv *db = NULL;
+	int r = 0;
+
+	if (slice_eq(value, slice_str("-"))) {
+		r = input_read_all(STDIN_FILENO, "standard input", KV_VALUE_MAX,
+				   &input);
+		value = buf_slice(&input);
+	}
+	where.server_only = false;
+	where.create = true;
+	if (r == 0)
+		r = kv_open(&db, &where);
+	if (r == 0)
+		r = lock_push_job(db, job->holder.queue.prefix, value,
+				  &job->write, job->delay_ms, &made.key);
+	if (r == 0)
+		r = record_write(&out->buf, RECORD_LINES, &made, true);
+	kv_close(db);
+	buf_release(&input);
+	return r;
+}
+
+static int list(const struct job *job, struct out *out)
+{
+	kv *db = NULL;
+	int r = kv_open(&db, &job->holder.where);
+
+	if (r == 0)
+		r = lock_list_jobs(db, job->holder.queue.prefix, job->json,
+				   out);
+	kv_close(db);
+	return r;
+}
+
+static int retry(const struct job *job, struct out *out)
+{
+	const struct client_queue *q = &job->holder.queue;
+	const struct request take = {.range.prefix = q->prefix,
+				     .job = {.tries = 1, .dead = q->dead}};
+	kv *db = NULL;
+	int r = q->dead.len != 0
+			? job_check_limit(&take)
+			: err_set(KV_EUSAGE, "retry requires --dead PREFIX");
+
+	if (r == 0)
+		r = kv_open(&db, &job->holder.where);
+	if (r == 0)
+		r = retry_jobs(db, q, job->rest, out);
+	kv_close(db);
+	return r;
+}
+
+static const struct subcommand {
+	const char *name;
+	int (*run)(const struct job *job, struct out *out); /* NULL: a worker */
+	const char *needs; /* after PREFIX; or NULL */
+	size_t operands_max;
+} commands[] = {
+	{"add", add, "VALUE", 2},
+	{"work", NULL, "COMMAND", SIZE_MAX},
+	{"list", list, NULL, 1},
+	{"retry", retry, NULL, SIZE_MAX},
+};
+
+static const struct subcommand *find_command(const char *name)
+{
+	for (size_t i = 0;
+	     name != NULL && i < sizeof(commands) / sizeof(*commands); i++)
+		if (strcmp(name, commands[i].name) == 0)
+			return &commands[i];
+	return NULL;
+}
+
+static void add_options(struct options *o, struct job *job)
+{
+	struct holder *h = &job->holder;
+	const struct option_row rows[] = {
+		{"delay", 0, "SECONDS", "add: no worker gets the job earlier",
+		 .number = &job->delay_ms, .unit = OPTION_SECONDS,
+		 .commands = "add"},
+		{"ttl", 'x', "SECONDS", "add: the job expires after this time",
+		 .number = &job->write.ttl_ms, .unit = OPTION_SECONDS, .min = 1,
+		 .commands = "add"},
+		{"json", 'j', NULL, "list: print one JSON object per line",
+		 .given = &job->json, .commands = "list"},
+		{.help = "\nwork:"},
+		{"lease", 0, "SECONDS",
+		 "a job is free this long after its worker's last renewal (10)",
+		 .number = &h->lock.ttl_ms, .unit = OPTION_SECONDS, .min = 1000,
+		 .commands = "work"},
+		{"strict", 0, NULL, "exit 1 if a job was given up",
+		 .given = &h->each.strict, .commands = "work"},
+		{0},
+	};
+	const struct option_row gap[] = {{.help = ""}, {0}};
+
+	options_add(o, rows, job);
+	holder_add_options(o, h);
+	options_add(o, gap, job);
+	options_add_client(o, &h->where, "store directory of a running server");
+}
+
+static int check_options(struct job *job, const struct subcommand *command,
+			 const struct options *o)
+{
+	if (o->noperands == 0 || o->operands[0][0] == '\0')
+		return err_set(KV_EUSAGE, "missing PREFIX");
+	if (o->noperands == 1 && command->needs != NULL)
+		return err_set(KV_EUSAGE, "missing %s", command->needs);
+	if (o->noperands > command->operands_max)
+		return err_set(
+			KV_EUSAGE,
+			"unexpected argument '%s': options come before PREFIX",
+			o->operands[command->operands_max]);
+	if (job->write.ttl_ms != 0 && job->write.ttl_ms <= job->delay_ms)
+		return err_set(KV_EUSAGE,
+			       "--ttl must be longer than --delay, or the job "
+			       "expires before it can run");
+	job->holder.queue.prefix = slice_str(o->operands[0]);
+	job->rest = o->operands + 1;
+	if (command->run != NULL)
+		return 0;
+	job->rest += strcmp(job->rest[0], "--") == 0 && job->rest[1] != NULL;
+	if (job->rest[0][0] == '-')
+		return err_set(
+			KV_EUSAGE,
+			"'%s' is not a command: options come before PREFIX",
+			job->rest[0]);
+	return holder_check_options(&job->holder);
+}
+
+int main(int argc, char **argv)
+{
+	const struct subcommand *command = find_command(argv[argc > 0]);
+	struct options o = {.usage = USAGE, .stops = true};
+	struct job job = {0};
+	struct out out;
+	int r;
+
+	program_begin();
+	holder_init(&job.holder);
+	o.command = command != NULL ? command->name : NULL;
+	o.has_command = command != NULL;
+	add_options(&o, &job);
+	options_parse(&o, argc, argv);
+	if (command == NULL)
+		return program_fail(err_set(
+			KV_EUSAGE, "expected add, work, list or retry"));
+	r = check_options(&job, command, &o);
+	if (r != 0)
+		return program_fail(r);
+	if (command->run == NULL) {
+		job.holder.lock.queue = &job.holder.queue;
+		job.holder.argv = job.rest;
+		return holder_run(&job.holder);
+	}
+	out_init(&out, STDOUT_FILENO, "standard output");
+	return program_end(&out, command->run(&job, &out));
+}

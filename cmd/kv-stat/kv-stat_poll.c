@@ -1,0 +1,206 @@
+/*
+ * kv-stat_poll.c - finds the nodes and asks them; see kv-stat_parts.h.
+ */
+#include "kv-stat_parts.h"
+
+#include "base/clock.h"
+#include "client/open.h"
+#include "cluster/status.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+/* For each of several nodes, unless the user has chosen one. */
+#define NODE_TIMEOUT_MS 1000u
+
+struct slice line_text(const struct reply *reply, const char *name)
+{
+	for (size_t i = 0; i < reply->ninfo; i++)
+		if (strcmp(reply->info[i].name, name) == 0)
+			return reply->info[i].text;
+	return slice_str("");
+}
+
+uint64_t line_number(const struct reply *reply, const char *name)
+{
+	struct slice text = line_text(reply, name);
+	char digits[24];
+
+	snprintf(digits, sizeof(digits), "%.*s", (int)text.len, text.data);
+	return strtoull(digits, NULL, 10);
+}
+
+static void sample_release(struct sample *s)
+{
+	arena_release(&s->memory);
+	*s = (struct sample){0};
+}
+
+static void node_release(struct node *node)
+{
+	kv_close(node->db);
+	sample_release(&node->now);
+	sample_release(&node->before);
+}
+
+static int ask(struct node *node, bool timings, struct reply *kept)
+{
+	const struct request req = {.op = OP_INFO, .wants_timings = timings};
+	struct reply got, reply;
+	int r = client_ask(node->db, &req, &got);
+
+	if (r != 0)
+		return r;
+	if (!reply_clone(&reply, &got, &node->now.memory))
+		return err_set(KV_ENOMEM, "out of memory");
+	/* A server's own names are static, so they were not copied. */
+	for (size_t i = 0; i < reply.ninfo; i++) {
+		size_t size = strlen(got.info[i].name) + 1;
+		char *name = arena_alloc(&node->now.memory, size, 1);
+
+		if (name == NULL)
+			return err_set(KV_ENOMEM, "out of memory");
+		reply.info[i].name = memcpy(name, got.info[i].name, size);
+	}
+	*kept = reply;
+	return 0;
+}
+
+static int connect_to(const struct nodes *nodes, struct node *node)
+{
+	struct kv_options where = nodes->where;
+
+	if (node->address[0] != '\0') {
+		where.address = node->address;
+		where.dir = NULL;
+		if (where.timeout_ms == 0)
+			where.timeout_ms = NODE_TIMEOUT_MS;
+	}
+	return node->db != NULL ? 0 : kv_open(&node->db, &where);
+}
+
+static int poll_node(const struct nodes *nodes, struct node *node)
+{
+	struct sample *now = &node->now, *before = &node->before;
+	int r = connect_to(nodes, node);
+
+	sample_release(before);
+	*before = *now;
+	*now = (struct sample){.at_ms = clock_monotonic_ms()};
+	if (r == 0)
+		r = ask(node, false, &now->info);
+	/* An older release refuses that. */
+	if (r == 0 && !client_is_embedded(node->db))
+		(void)ask(node, true, &now->timings);
+	if (r != 0 || client_is_embedded(node->db)) {
+		kv_close(node->db);
+		node->db = NULL;
+	}
+	snprintf(node->error, sizeof(node->error), "%s", r ? err_text() : "");
+	if (line_number(&now->info, "pid") !=
+		    line_number(&before->info, "pid") ||
+	    line_number(&now->info, "uptime_seconds") <
+		    line_number(&before->info, "uptime_seconds"))
+		sample_release(before);
+	return r;
+}
+
+static struct node *add_node(struct nodes *nodes, const char *address)
+{
+	struct node *node = &nodes->list[nodes->n++];
+
+	*node = (struct node){0};
+	snprintf(node->address, sizeof(node->address), "%s%s",
+		 nodes->tls ? "tls:" : "", address);
+	return node;
+}
+
+/* Each address of a list is a node; "tls:" stands before the first. */
+static int add_addresses(struct nodes *nodes)
+{
+	char *list = NULL, *rest, *word;
+	int r = open_find_server(&nodes->where, &list);
+
+	if (r == KV_EUSAGE || r == KV_ENOMEM)
+		return r;
+	nodes->tls = list != NULL && strncmp(list, "tls:", 4) == 0;
+	if (list == NULL || strncmp(list, "unix:", 5) == 0 ||
+	    strchr(list, ',') == NULL) {
+		nodes->list[nodes->n++] = (struct node){0};
+		free(list);
+		return 0;
+	}
+	for (rest = list; (word = strsep(&rest, ",")) && nodes->n < NODES_MAX;)
+		add_node(nodes, word + (strncmp(word, "tls:", 4) ? 0 : 4));
+	free(list);
+	return word != NULL
+		       ? err_set(KV_EUSAGE, "at most %u addresses", NODES_MAX)
+		       : 0;
+}
+
+/* The leader knows best, and a removed node may not know. */
+static struct slice find_members(const struct nodes *nodes)
+{
+	struct slice members = {0};
+
+	for (size_t i = 0; i < nodes->n; i++) {
+		const struct reply *info = &nodes->list[i].now.info;
+
+		if (members.len == 0 ||
+		    slice_eq(line_text(info, "role"), slice_str("leader")))
+			members = line_text(info, "members");
+	}
+	return members;
+}
+
+static void follow_members(struct nodes *nodes)
+{
+	struct slice text = find_members(nodes);
+	struct members members;
+	size_t kept = 0;
+
+	if (text.len == 0 || status_parse_members(&members, text) != 0)
+		return;
+	for (size_t i = 0; i < nodes->n; i++)
+		if (members_find_name(&members, nodes->list[i].name) != NULL)
+			nodes->list[kept++] = nodes->list[i];
+		else
+			node_release(&nodes->list[i]);
+	nodes->n = kept;
+	for (unsigned i = 0; i < members.n; i++) {
+		const struct member *m = &members.list[i];
+		struct node *node;
+		size_t at = 0;
+
+		while (at < kept && strcmp(nodes->list[at].name, m->name) != 0)
+			at++;
+		if (at < kept)
+			continue;
+		node = add_node(nodes, m->address);
+		memcpy(node->name, m->name, sizeof(node->name));
+		(void)poll_node(nodes, node);
+	}
+}
+
+int nodes_poll(struct nodes *nodes)
+{
+	int r = nodes->n == 0 ? add_addresses(nodes) : 0;
+	bool any = false;
+
+	if (r != 0)
+		return r;
+	for (size_t i = 0; i < nodes->n; i++) {
+		r = poll_node(nodes, &nodes->list[i]);
+		any |= r == 0;
+	}
+	if (!any)
+		return r;
+	follow_members(nodes);
+	return 0;
+}
+
+void nodes_release(struct nodes *nodes)
+{
+	while (nodes->n != 0)
+		node_release(&nodes->list[--nodes->n]);
+}

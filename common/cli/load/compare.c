@@ -1,0 +1,254 @@
+/*
+ * compare.c - see compare.h.
+ */
+#include "cli/load/compare.h"
+
+#include "base/clock.h"
+#include "base/err.h"
+#include "cli/records.h"
+#include "client/client.h"
+#include "types/part.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/param.h>
+#include <xxhash.h>
+
+#define KEYS_AT_ONCE 256u
+/* Expiry times shift a little on their way through a server. */
+#define EXPIRY_SLACK_MS 1000u
+
+/* What a key holds. */
+struct digest {
+	bool exists;
+	uint64_t hash, elements, expires_ms;
+};
+
+struct record {
+	struct slice key;
+	size_t number; /* in the input */
+	struct digest digest;
+	const char *verdict; /* NULL: no difference */
+};
+
+static uint64_t hash_more(uint64_t seed, struct slice bytes)
+{
+	return XXH3_64bits_withSeed(bytes.data, bytes.len, seed);
+}
+
+/* A sum, because only the elements of a list have an order in the input. */
+static void digest_elements(struct digest *d, struct part *p)
+{
+	struct element e = {0};
+
+	while (part_next(p, &e)) {
+		uint64_t h = p->type == TYPE_LIST ? d->elements : 0;
+
+		h = hash_more(hash_more(h << 8 | p->type, e.name), e.value);
+		h = hash_more(h, slice_of(&e.score, sizeof(e.score)));
+		d->hash += hash_more(h, slice_of(&e.id, sizeof(e.id)));
+		d->elements++;
+	}
+}
+
+static void digest_item(struct digest *d, const struct item *item)
+{
+	struct part p = {0};
+	bool is_part = item->part && part_open(&p, item->value);
+
+	if (!p.continued)
+		*d = (struct digest){item->found,
+				     .expires_ms = item->expires_ms};
+	if (is_part)
+		digest_elements(d, &p);
+	else if (!item->damaged)
+		d->hash = hash_more(hash_more(1, item->value), item->vector);
+}
+
+static struct record *records_of(const struct comparison *c)
+{
+	return (struct record *)(void *)c->records.data;
+}
+
+int comparison_add(struct comparison *c, const struct change *change)
+{
+	const struct item item = {
+		.value = change->value,
+		.vector = change->vector,
+		.expires_ms = change->expires_ms,
+		.found = change->kind == CHANGE_SET &&
+			 change->expires_ms - 1 >= clock_wall_ms(),
+		.part = change->part,
+	};
+
+	if (change->kind == CHANGE_NOTHING)
+		return 0;
+	if (c->n == 0 || !change_is_continued(change)) {
+		char *key = arena_alloc(&c->keys, 1, change->key.len);
+		struct record r = {slice_of(key, change->key.len),
+				   .number = c->n};
+
+		buf_append(&c->records, &r, sizeof(r));
+		if (key == NULL || buf_failed(&c->records))
+			return err_sys(ENOMEM, "cannot compare the records");
+		memcpy(key, change->key.data, change->key.len);
+		c->n++;
+	}
+	digest_item(&records_of(c)[c->n - 1].digest, &item);
+	return 0;
+}
+
+/* ---- what the store has ---- */
+
+static const char *judge(const struct digest *old, const struct digest *new)
+{
+	uint64_t later = MAX(old->expires_ms, new->expires_ms);
+
+	if (!old->exists || !new->exists)
+		return old->exists ? "delete" : new->exists ? "add" : NULL;
+	return old->hash != new->hash ||
+			       later - MIN(old->expires_ms, new->expires_ms) >
+				       EXPIRY_SLACK_MS
+		       ? "change"
+		       : NULL;
+}
+
+static int take_part(void *digest, const struct item *item)
+{
+	digest_item(digest, item);
+	return 0;
+}
+
+static int judge_some(struct comparison *c, struct record *records, size_t n)
+{
+	struct slice keys[KEYS_AT_ONCE];
+	struct digest old[KEYS_AT_ONCE];
+	bool is_whole[KEYS_AT_ONCE];
+	struct request req = {.op = OP_MGET, .keys = keys, .nkeys = n};
+	struct reply reply;
+	int r;
+
+	for (size_t i = 0; i < n; i++)
+		keys[i] = records[i].key;
+	r = client_ask_any_type(c->db, &req, &reply);
+	if (r == KV_ETOOBIG && n > 1) {
+		r = judge_some(c, records, n / 2);
+		return r != 0 ? r : judge_some(c, records + n / 2, n - n / 2);
+	}
+	if (r != 0 || reply.nitems != n)
+		return r != 0 ? r : err_set(KV_EPROTO, "invalid reply to mget");
+	for (size_t i = 0; i < n; i++) {
+		old[i] = (struct digest){0};
+		digest_item(&old[i], &reply.items[i]);
+		is_whole[i] = item_is_last(&reply.items[i]);
+	}
+	for (size_t i = 0; i < n && r == 0; i++) {
+		if (!is_whole[i])
+			r = client_scan_key(c->db, keys[i], take_part, &old[i]);
+		records[i].verdict = judge(&old[i], &records[i].digest);
+	}
+	return r;
+}
+
+/* ---- output, in key order ---- */
+
+struct merge {
+	struct comparison *c;
+	const struct record *next, *end;
+};
+
+static int print(struct comparison *c, const char *verdict, struct slice key)
+{
+	if (verdict == NULL)
+		return 0;
+	c->differences++;
+	buf_printf(&c->out->buf, "%s\t", verdict);
+	record_escape(&c->out->buf, key);
+	buf_append_char(&c->out->buf, '\n');
+	return out_step(c->out);
+}
+
+static int take_stored_key(void *arg, const struct item *item)
+{
+	struct merge *m = arg;
+	int order = -1, r = 0;
+
+	for (; r == 0 && m->next != m->end &&
+	       (order = slice_cmp(m->next->key, item->key)) < 0;
+	     m->next++)
+		r = print(m->c, m->next->verdict, m->next->key);
+	if (r != 0 || order == 0 || slice_eq(item->key, buf_slice(&m->c->done)))
+		return r;
+	return print(m->c, "delete", item->key);
+}
+
+static int print_piece(struct comparison *c, bool is_last)
+{
+	struct merge m = {c, records_of(c), records_of(c) + c->n};
+	struct range range = {.from = buf_slice(&c->done), .keys_only = true};
+	int r = 0;
+
+	if (!is_last)
+		range.to = m.end[-1].key;
+	if (c->replace != NULL) {
+		range.prefix = slice_str(c->replace);
+		r = client_scan_keys(c->db, &range, take_stored_key, &m);
+	}
+	for (; r == 0 && m.next != m.end; m.next++)
+		r = print(c, m.next->verdict, m.next->key);
+	buf_clear(&c->done);
+	buf_append_slice(&c->done, range.to);
+	return r;
+}
+
+static int by_key_then_number(const void *a, const void *b)
+{
+	const struct record *x = a, *y = b;
+	int order = slice_cmp(x->key, y->key);
+
+	return order != 0 ? order : x->number < y->number ? -1 : 1;
+}
+
+static void keep_last_of_each_key(struct comparison *c)
+{
+	struct record *all = records_of(c);
+	size_t n = 0;
+
+	if (c->n != 0)
+		qsort(all, c->n, sizeof(*all), by_key_then_number);
+	for (size_t i = 0; i < c->n; i++) {
+		n -= n != 0 && slice_eq(all[n - 1].key, all[i].key);
+		all[n++] = all[i];
+	}
+	c->n = n;
+}
+
+int comparison_end_piece(struct comparison *c, bool is_last)
+{
+	struct kv_options where = *c->where;
+	int r = 0;
+
+	where.create = false;
+	where.read_only = true;
+	if (c->db == NULL && (r = kv_open(&c->db, &where)) == 0 &&
+	    client_is_embedded(c->db))
+		out_hold(c->out);
+	keep_last_of_each_key(c);
+	for (size_t i = 0; i < c->n && r == 0; i += KEYS_AT_ONCE)
+		r = judge_some(c, records_of(c) + i,
+			       MIN(c->n - i, KEYS_AT_ONCE));
+	if (r == 0 && (c->n != 0 || is_last))
+		r = print_piece(c, is_last);
+	c->n = 0;
+	buf_clear(&c->records);
+	arena_empty(&c->keys);
+	return r;
+}
+
+void comparison_release(struct comparison *c)
+{
+	kv_close(c->db);
+	buf_release(&c->records);
+	buf_release(&c->done);
+	arena_release(&c->keys);
+}

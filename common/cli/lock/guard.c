@@ -1,0 +1,120 @@
+/*
+ * guard.c - see parts.h.
+ *
+ * A killed process cannot release its lock, and a server cannot tell a dead
+ * client from a broken network. So the guard waits for a pipe to close, and
+ * then releases the lock; a job whose command was running has failed. The
+ * reaper (cli/reaper.h) holds that pipe open until it has ended the command's
+ * descendants. In case the reaper was killed too, the closing of the pipe kills
+ * the command's process group (F_SETOWN).
+ *
+ * A kernel timer kills kv-lock when the lease expires, even if it is stopped.
+ */
+#include "cli/program.h"
+
+#include "base/process.h"
+#include "cli/lock/parts.h"
+
+#include <poll.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+
+static void wait_a_moment(void)
+{
+	const struct timespec moment = {.tv_nsec = 1000000};
+
+	nanosleep(&moment, NULL);
+}
+
+/* Returns when nobody of the group is left, or the lock's time is over. */
+static void end_group(pid_t group, uint64_t ttl_ms)
+{
+	uint64_t until = lock_clock_ms() + ttl_ms;
+
+	while (kill(-group, SIGKILL) == 0 && process_group_is_alive(group) &&
+	       lock_clock_ms() < until)
+		wait_a_moment();
+}
+
+static void give_back(const struct kv_options *where,
+		      const struct client_lock *lock, bool was_running)
+{
+	kv *db;
+
+	if (kv_open(&db, where) != 0)
+		return;
+	(void)(was_running ? lock_report_death(db, lock)
+			   : lock_leave(db, lock));
+	kv_close(db);
+}
+
+static void watch(int fd, const struct board *board,
+		  const struct kv_options *where,
+		  const struct client_lock *lock)
+{
+	struct pollfd end = {.fd = fd};
+	pid_t last;
+
+	while (poll(&end, 1, -1) < 0 && errno == EINTR)
+		;
+	last = board->group;
+	if (last == GUARD_NOTHING)
+		return;
+	if (last != GUARD_LOCK)
+		end_group(last, lock->ttl_ms);
+	give_back(where, lock, last != GUARD_LOCK);
+}
+
+int guard_start(const struct kv_options *where, const struct client_lock *lock,
+		struct guard *guard)
+{
+	struct sigevent kill_us = {
+		.sigev_notify = SIGEV_SIGNAL,
+		.sigev_signo = SIGKILL,
+	};
+	int ends[2];
+	pid_t pid;
+
+	guard->board = mmap(NULL, sizeof(*guard->board), PROT_READ | PROT_WRITE,
+			    MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	if (guard->board == MAP_FAILED || pipe2(ends, O_CLOEXEC) != 0)
+		return err_sys(errno, "cannot start the lock watchdog");
+	if (timer_create(CLOCK_BOOTTIME, &kill_us, &guard->timer) != 0 ||
+	    fcntl(ends[0], F_SETSIG, SIGKILL) != 0 ||
+	    fcntl(ends[0], F_SETFL, O_ASYNC) != 0)
+		return err_sys(errno, "cannot start the lock watchdog");
+	guard->fd = ends[0];
+	guard->board->group = GUARD_LOCK;
+	pid = fork();
+	if (pid < 0)
+		return err_sys(errno, "cannot start the lock watchdog");
+	if (pid == 0) {
+		/* Nobody is to wait for this process, nor to end it with the
+		 * others. */
+		setsid();
+		signal(SIGTERM, SIG_IGN); /* from an outer kv-lock */
+		if (dup2(ends[0], STDIN_FILENO) < 0)
+			_exit(EXIT_FAILURE);
+		closefrom(STDOUT_FILENO);
+		program_begin();
+		watch(STDIN_FILENO, guard->board, where, lock);
+		_exit(EXIT_SUCCESS);
+	}
+	return 0;
+}
+
+void guard_tell(const struct guard *guard, pid_t what)
+{
+	fcntl(guard->fd, F_SETOWN, what > 0 ? -what : 0);
+	guard->board->group = what;
+}
+
+void guard_until(const struct guard *guard, uint64_t when_ms)
+{
+	const struct itimerspec when = {
+		.it_value.tv_sec = (time_t)(when_ms / 1000),
+		.it_value.tv_nsec = (long)(when_ms % 1000) * 1000000,
+	};
+
+	timer_settime(guard->timer, TIMER_ABSTIME, &when, NULL);
+}

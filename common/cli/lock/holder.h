@@ -1,0 +1,37 @@
+/*
+ * holder.h - runs a command under a lock, or for each job of a queue. It is the
+ * work of kv-lock and kv-queue.
+ */
+#ifndef CLI_LOCK_HOLDER_H
+#define CLI_LOCK_HOLDER_H
+
+#include "cli/lock/parts.h"
+#include "cli/options.h"
+
+struct holder {
+	struct kv_options where;
+	struct client_lock lock; /* with a name, or with `queue` */
+	struct client_queue queue;
+	struct each each;
+	char **argv; /* the command */
+	uint64_t wait_ms;
+	uint64_t hold_ms; /* nobody else gets the lock sooner after its grant */
+	uint64_t granted_ms; /* by lock_clock_ms(); 0: it was not */
+	unsigned refused;    /* the exit status if the lock was not acquired */
+	bool no_wait;
+	bool has_worker_option;
+};
+
+void holder_init(struct holder *h);
+
+/* Adds the options of a lock and of a worker. In kv-queue they are for "work".
+ */
+void holder_add_options(struct options *o, struct holder *h);
+
+/* 0 or KV_E... with err_text(). */
+int holder_check_options(struct holder *h);
+
+/* Returns the exit status. */
+int holder_run(struct holder *h);
+
+#endif

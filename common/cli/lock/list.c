@@ -1,0 +1,264 @@
+/*
+ * list.c - lists locks and jobs.
+ */
+#include "cli/lock/parts.h"
+
+#include "base/number.h"
+#include "cli/out.h"
+#include "cli/records.h"
+#include "client/client.h"
+#include "ops/ops.h"
+#include "proto/json/json.h"
+
+#include <inttypes.h>
+
+/* Locks in one reply; a request for all would delay other clients. */
+#define PAGE 1000u
+
+/* The host and the process ID. A client of the protocol may send any bytes, so
+ * only the first tab separates columns. */
+static void print_holder(struct buf *out, struct slice holder)
+{
+	const char *tab = memchr(holder.data, '\t', holder.len);
+
+	if (tab != NULL) {
+		size_t host = (size_t)(tab - holder.data);
+
+		record_escape(out, slice_of(holder.data, host));
+		buf_append_char(out, '\t');
+		holder = slice_of(tab + 1, holder.len - host - 1);
+	}
+	record_escape(out, holder);
+}
+
+static void print_lock(struct buf *out, const struct item *item)
+{
+	struct lock_facts facts = lock_read(item->value);
+	time_t since = (time_t)(facts.since_ms / 1000);
+	const char *last =
+		facts.holder.len != 0
+			? memrchr(facts.holder.data, '\t', facts.holder.len)
+			: NULL;
+	char text[sizeof("2026-12-17T06:01:25Z")];
+	struct tm tm;
+
+	if (last != NULL) /* what makes it unique is nobody's business */
+		facts.holder.len = (size_t)(last - facts.holder.data);
+	if (facts.holder.len == 0) /* a job that failed */
+		facts.holder = slice_str("-\t-");
+	gmtime_r(&since, &tm);
+	strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &tm);
+	record_escape(out, item->key);
+	buf_printf(out, "\t%" PRIu64 "\t", item->version);
+	print_holder(out, facts.holder);
+	buf_printf(out, "\t%s\n", text);
+}
+
+/* Prints the locks after `last`, which becomes the last name printed. Returns
+ * how many there were. */
+static size_t print_page(const struct reply *reply, struct buf *last,
+			 struct buf *out, int *damage)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < reply->nitems; i++) {
+		const struct item *item = &reply->items[i];
+
+		if (slice_cmp(item->key, buf_slice(last)) <= 0)
+			continue;
+		if (item->damaged)
+			*damage = client_damaged(item);
+		else
+			print_lock(out, item);
+		buf_clear(last);
+		buf_append_slice(last, item->key);
+		n++;
+	}
+	return n;
+}
+
+int lock_list(kv *db, struct slice prefix, struct buf *out)
+{
+	struct request req = {
+		.op = OP_LOCKS,
+		.range = {.prefix = prefix, .limit = PAGE},
+	};
+	struct reply reply;
+	struct buf last;
+	int damage = 0, r = client_ask(db, &req, &reply);
+
+	if (r == KV_EDATA) { /* an older server has no pages */
+		req.range.limit = 0;
+		r = client_ask(db, &req, &reply);
+	}
+	if (r == 0 && reply.nitems == 0)
+		return KV_ENOTFOUND;
+	buf_init(&last);
+	while (r == 0 && print_page(&reply, &last, out, &damage) != 0 &&
+	       reply.nitems == req.range.limit) {
+		req.range.from = buf_slice(&last);
+		r = buf_failed(&last) ? txn_no_memory()
+				      : client_ask(db, &req, &reply);
+	}
+	buf_release(&last);
+	return r != 0 ? r : damage;
+}
+
+/* ---- with the states of jobs ---- */
+
+/* Cuts off the text up to the first tab. */
+static struct slice next_column(struct slice *text)
+{
+	const char *tab =
+		text->len != 0 ? memchr(text->data, '\t', text->len) : NULL;
+	struct slice column = *text;
+
+	if (tab == NULL) {
+		text->len = 0;
+		return column;
+	}
+	column.len = (size_t)(tab - text->data);
+	*text = slice_of(tab + 1, text->len - column.len - 1);
+	return column;
+}
+
+static void print_number(struct buf *out, const char *name, struct slice text)
+{
+	int64_t n;
+
+	if (text.len != 0 && int_from_text(text, &n))
+		buf_printf(out, ",\"%s\":%" PRId64, name, n);
+	else
+		buf_printf(out, ",\"%s\":null", name);
+}
+
+/* In whole seconds, which jq's fromdate requires. 0 is null. */
+static void print_time(struct buf *out, const char *name, uint64_t ms)
+{
+	time_t seconds = (time_t)(ms / 1000);
+	char text[64];
+	struct tm tm;
+
+	if (ms != 0 && gmtime_r(&seconds, &tm) != NULL &&
+	    strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &tm) != 0)
+		buf_printf(out, ",\"%s\":\"%s\"", name, text);
+	else
+		buf_printf(out, ",\"%s\":null", name);
+}
+
+static void print_json_holder(struct buf *out, const struct item *item,
+			      struct lock_facts lock)
+{
+	buf_printf(out, ",\"token\":\"%" PRIu64 "\",", item->version);
+	json_write_bytes(out, "host", next_column(&lock.holder));
+	print_number(out, "pid", next_column(&lock.holder));
+	print_time(out, "since", lock.since_ms);
+}
+
+static void print_line(struct buf *out, const struct item *item)
+{
+	struct slice rest = item->value, columns[4];
+
+	for (size_t i = 0; i < 4; i++)
+		columns[i] = next_column(&rest);
+	columns[2] = columns[3].len != 0 ? columns[3] : slice_str("-");
+	record_escape(out, item->key);
+	for (size_t i = 0; i < 3; i++) {
+		buf_append_char(out, '\t');
+		record_escape(out, columns[i]);
+	}
+	buf_append_char(out, '\n');
+}
+
+/* Jobs that were never taken, such as dead letters, need a prefix. */
+static bool is_shown(const struct item *item, bool has_prefix)
+{
+	return !slice_has_prefix(item->value, slice_str("deleted\t")) &&
+	       (has_prefix ||
+		!slice_has_prefix(item->value, slice_str("ready\t0\t")));
+}
+
+static void print_json(struct buf *out, const struct item *item)
+{
+	struct slice rest = item->value, state = next_column(&rest), last;
+	struct lock_facts lock;
+	size_t from = out->len;
+	bool waits;
+
+	buf_append_char(out, '{');
+	json_write_bytes(out, "key", item->key);
+	buf_append_char(out, ',');
+	json_write_bytes(out, "state", state);
+	print_number(out, "attempts", next_column(&rest));
+	print_number(out, "failures", next_column(&rest));
+	last = next_column(&rest);
+	print_number(out, "exit_status", last);
+	buf_printf(out, ",\"worker_died\":%s",
+		   slice_eq(last, slice_str("died")) ? "true" : "false");
+	lock = lock_read(rest);
+	waits = rest.len != 0 && lock.holder.len == 0;
+	/* Rounded up: the job is available at that time. */
+	print_time(out, "next_try",
+		   waits ? lock.since_ms + lock.ttl_ms + 999 : 0);
+	if (lock.holder.len != 0)
+		print_json_holder(out, item, lock);
+	buf_append_str(out, "}\n");
+	record_escape_json(out, from);
+}
+
+struct job_listing {
+	void (*print)(struct buf *out, const struct item *item);
+	bool has_prefix;
+	int result; /* becomes 0 with the first line, or the damage */
+};
+
+/* As print_page(). */
+static size_t print_jobs(const struct reply *reply, struct buf *last,
+			 struct buf *out, struct job_listing *l)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < reply->nitems; i++) {
+		const struct item *item = &reply->items[i];
+
+		if (slice_cmp(item->key, buf_slice(last)) <= 0)
+			continue;
+		if (item->damaged) {
+			l->result = client_damaged(item);
+		} else if (is_shown(item, l->has_prefix)) {
+			l->print(out, item);
+			l->result = l->result == KV_ENOTFOUND ? 0 : l->result;
+		}
+		buf_clear(last);
+		buf_append_slice(last, item->key);
+		n++;
+	}
+	return n;
+}
+
+int lock_list_jobs(kv *db, struct slice prefix, bool json, struct out *out)
+{
+	struct request req = {
+		.op = OP_LOCKS,
+		.range.prefix = prefix,
+		.job.action = JOB_LIST,
+	};
+	struct job_listing l = {json ? print_json : print_line, prefix.len != 0,
+				KV_ENOTFOUND};
+	struct reply reply;
+	struct buf last;
+	int r;
+
+	buf_init(&last);
+	while ((r = client_ask(db, &req, &reply)) == 0 &&
+	       print_jobs(&reply, &last, &out->buf, &l) != 0) {
+		req.range.from = buf_slice(&last);
+		r = buf_failed(&last) ? txn_no_memory() : out_step(out);
+		if (r != 0)
+			break;
+	}
+	buf_release(&last);
+	if (r == KV_EDATA)
+		return lock_refuse_old_server("list the states of jobs");
+	return r != 0 ? r : l.result;
+}

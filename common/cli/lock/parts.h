@@ -1,0 +1,127 @@
+/*
+ * parts.h - the parts of kv-lock: who asks, who watches over that, and
+ * the command that runs meanwhile.
+ */
+#ifndef CLI_LOCK_PARTS_H
+#define CLI_LOCK_PARTS_H
+
+#include "base/err.h"
+#include "client/lock.h"
+
+#include <signal.h>
+#include <sys/types.h>
+#include <time.h>
+
+/* ---- guard.c ---- */
+
+/* What all processes of a kv-lock see. */
+struct board {
+	_Atomic pid_t group; /* that the guard has to end first, or GUARD_... */
+	_Atomic int error;   /* errno: why the command could not be run */
+	_Atomic uint64_t kill_ms; /* the deadline for the reaper */
+};
+
+struct guard {
+	int fd; /* a pipe that closes when kv-lock and its reaper are gone */
+	timer_t timer;
+	struct board *board;
+};
+
+/*
+ * A process that outlives kv-lock for as long as it takes to end what it
+ * started and then to give the lock back, in that order, should kv-lock be
+ * killed. Begun before the lock is asked for. 0 or KV_E... with err_text().
+ */
+int guard_start(const struct kv_options *where, const struct client_lock *lock,
+		struct guard *guard);
+/* What is left for it to do, should kv-lock end now: to give back the lock
+ * (GUARD_LOCK), nothing (GUARD_NOTHING), or to end that process group first. */
+#define GUARD_NOTHING 0
+#define GUARD_LOCK (-1)
+void guard_tell(const struct guard *guard, pid_t what);
+/* Unless this is called again before that time (lock_clock_ms()), the kernel
+ * kills kv-lock then, also one that is stopped; 0: never. */
+void guard_until(const struct guard *guard, uint64_t when_ms);
+
+/* ---- run.c ---- */
+
+#define STATUS_LOST 75 /* the lock, while the command ran */
+
+struct command {
+	char **argv;
+	int input;	  /* what it reads; -1: standard input */
+	int drain_signal; /* is not forwarded; 0: none */
+	bool background;  /* it does not get the terminal */
+	/* How it ended: */
+	bool never_ran;
+	bool lost;   /* it was ended because the lock may be another's */
+	int signal;  /* that ended it, if the terminal sent it; else 0 */
+	int asked;   /* the last one handed on that is to end programs; or 0 */
+	bool silent; /* no server answers: the guard gives back the lock */
+};
+
+/* The signals that kv-lock forwards, and SIGCHLD. */
+void run_signals(sigset_t *set);
+
+/* Tells the command which lock it has, and which job. 0 or KV_E... */
+int run_set_environment(const struct client_lock *lock);
+
+/* Runs the command while the lock is held, and renews it. Returns the exit
+ * status for kv-lock. Signals are blocked from then on. */
+int run_command(struct command *command, const struct kv_options *where,
+		const struct client_lock *lock, const struct guard *guard);
+
+/* ---- each.c ---- */
+
+#define WORKERS_MAX 1024u
+
+/* What the workers of one kv-lock share. */
+struct tally {
+	_Atomic bool draining; /* no more jobs are to start */
+	_Atomic bool ran;      /* a job has */
+	_Atomic int failed;    /* the status of the last one that failed */
+	_Atomic bool gave_up;  /* a job was moved to the dead letters */
+	_Atomic bool remain;   /* jobs, when the last worker gave up waiting */
+	_Atomic bool complained; /* about an error that each of them gets */
+	_Atomic bool told;	 /* `why` is set */
+	char why[ERR_TEXT_MAX];	 /* those jobs are not available */
+	_Atomic bool busy[WORKERS_MAX]; /* by worker: it has a job */
+};
+
+struct each {
+	const struct kv_options *where;
+	struct client_lock *lock; /* of a queue */
+	uint64_t wait_ms;
+	int idle;    /* the exit status if there was nothing to do */
+	bool strict; /* exit 1 if a job was given up */
+	int drain_signal;
+	unsigned workers, number; /* how many, and which one this is */
+	struct tally *tally;
+};
+
+/* Runs the command for one job after the other. Returns 0 if it has run out of
+ * jobs or was drained, else the exit status. */
+int each_run(const struct each *each, kv *db, const struct guard *guard,
+	     struct command *command);
+
+/* The exit status when all workers have returned 0. */
+int each_status(const struct each *each);
+
+/* ---- pool.c ---- */
+
+/* Runs `work` in each->workers processes, which differ in each->number and
+ * share a tally. Returns the first status other than 0, or each_status(). */
+int pool_run(struct each *each, int (*work)(void *arg), void *arg);
+
+/* ---- list.c ---- */
+
+/* Appends a line for each lock whose name begins with the prefix: name, token,
+ * host, process and since when, with tabs between. KV_ENOTFOUND: none. */
+int lock_list(kv *db, struct slice prefix, struct buf *out);
+
+/* Writes a JSON object for each such lock and job; or a line with its key,
+ * state, attempts and last exit status. Errors as above. */
+struct out;
+int lock_list_jobs(kv *db, struct slice prefix, bool json, struct out *out);
+
+#endif

@@ -1,0 +1,403 @@
+/*
+ * run.c - the command that runs while the lock is held.
+ *
+ * It runs below a reaper (cli/reaper.h), in its own process group, and gets
+ * the terminal if kv-lock has it. One thread renews the lease, since a server
+ * may be slow to answer. The main thread waits for the reaper, a signal to
+ * forward, or the time when the command has to end.
+ *
+ * While the command is stopped, the lock is not renewed: it would keep others
+ * waiting for ever.
+ */
+#include "cli/program.h"
+
+#include "base/thread.h"
+#include "cli/lock/parts.h"
+#include "cli/reaper.h"
+
+#include <inttypes.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <sys/wait.h>
+#include <time.h>
+
+/* What the thread shares with the other, of which the last one frees it. */
+struct renewal {
+	pthread_mutex_t mutex;	  /* held while it asks */
+	bool over;		  /* of the two, one has ended */
+	struct kv_options where;  /* the thread's, as the lock */
+	struct client_lock lock;  /* with a holder of its own */
+	_Atomic uint64_t from_ms; /* when the last good renewal was sent */
+	_Atomic bool lost;	  /* another may have the lock */
+	_Atomic bool stopped;	  /* the command is */
+	struct guard guard;
+	char names[];
+};
+
+struct run {
+	struct command *command;
+	const struct kv_options *where;
+	const struct client_lock *lock;
+	const struct guard *guard;
+	struct renewal *renewal; /* NULL: short commands need none */
+	struct reaper reaper;
+	sigset_t mask; /* for the command */
+	int terminal;  /* a descriptor of it; -1: kv-lock has none */
+	bool has_terminal;
+	bool renews;	   /* it was tried to begin with that */
+	bool stopped;	   /* the command is */
+	bool told, killed; /* SIGTERM was sent, and SIGKILL */
+};
+
+/* ---- renewing ---- */
+
+/* The last tenth of the lease is left for the killed processes to exit. */
+static void set_deadlines(const struct guard *guard,
+			  const struct client_lock *lock)
+{
+	guard->board->kill_ms = lock->from_ms + lock->ttl_ms / 10 * 9;
+	guard_until(guard, lock->from_ms + lock->ttl_ms);
+}
+
+static void sleep_until(uint64_t when_ms)
+{
+	const struct timespec t = {
+		.tv_sec = (time_t)(when_ms / 1000),
+		.tv_nsec = (long)(when_ms % 1000) * 1000000,
+	};
+
+	clock_nanosleep(CLOCK_BOOTTIME, TIMER_ABSTIME, &t, NULL);
+}
+
+/* Of the thread, or of the other. */
+static void end_renewal(struct renewal *r)
+{
+	bool last;
+
+	pthread_mutex_lock(&r->mutex);
+	last = r->over;
+	r->over = true;
+	pthread_mutex_unlock(&r->mutex);
+	if (last)
+		free(r);
+}
+
+/* False: nobody wants that any more. */
+static bool renew_once(struct renewal *n, kv **db, int *r)
+{
+	bool wanted;
+
+	pthread_mutex_lock(&n->mutex);
+	wanted = !n->over;
+	*r = wanted && !n->stopped ? 0 : KV_ETIMEOUT;
+	if (*r == 0 && *db == NULL)
+		*r = kv_open(db, &n->where);
+	if (*r == 0)
+		*r = lock_renew(*db, &n->lock);
+	if (*r == 0) {
+		n->from_ms = n->lock.from_ms;
+		set_deadlines(&n->guard, &n->lock);
+	}
+	pthread_mutex_unlock(&n->mutex);
+	return wanted;
+}
+
+static void *renew(void *arg)
+{
+	struct renewal *n = arg;
+	uint64_t third = n->lock.ttl_ms / 3;
+	bool wanted = true;
+	kv *db = NULL;
+	int r = 0;
+
+	while (wanted && r != KV_ECONDITION) {
+		/* After a failure at once, almost. */
+		sleep_until(r == 0 ? n->lock.from_ms + third
+				   : lock_clock_ms() + third / 10);
+		wanted = renew_once(n, &db, &r);
+	}
+	if (wanted) {
+		n->lost = true;
+		kill(getpid(), SIGCHLD); /* so that the other looks */
+	}
+	kv_close(db);
+	end_renewal(n);
+	return NULL;
+}
+
+static int try_to_renew(struct run *run)
+{
+	const struct client_lock *lock = run->lock;
+	size_t len = lock->name.len;
+	struct renewal *n = calloc(1, sizeof(*n) + len + lock->holder.len);
+	pthread_t thread;
+	int e;
+
+	if (n == NULL)
+		return ENOMEM;
+	pthread_mutex_init(&n->mutex, NULL);
+	memcpy(n->names, lock->name.data, len);
+	memcpy(n->names + len, lock->holder.data, lock->holder.len);
+	n->where = *run->where;
+	/* One that hangs is left in time to ask another. */
+	n->where.timeout_ms = (unsigned)(lock->ttl_ms / 6);
+	n->lock = *lock;
+	n->lock.name = slice_of(n->names, len);
+	n->lock.holder = slice_of(n->names + len, lock->holder.len);
+	n->from_ms = lock->from_ms;
+	n->stopped = run->stopped;
+	n->guard = *run->guard;
+	e = thread_start(&thread, renew, n);
+	if (e != 0) {
+		free(n);
+		return e;
+	}
+	pthread_detach(thread);
+	run->renewal = n;
+	return 0;
+}
+
+/* Without the thread the command has the time that the lock has. */
+static void begin_to_renew(struct run *run)
+{
+	int e = try_to_renew(run);
+
+	run->renews = true;
+	if (e == 0)
+		return;
+	err_sys(e, "cannot renew the lock");
+	program_complain();
+}
+
+/* ---- the command ---- */
+
+static void give_terminal(const struct run *run, pid_t group)
+{
+	sigset_t set, old;
+
+	/* Who is in the background would be stopped for it. */
+	sigemptyset(&set);
+	sigaddset(&set, SIGTTOU);
+	pthread_sigmask(SIG_BLOCK, &set, &old);
+	tcsetpgrp(run->terminal, group);
+	pthread_sigmask(SIG_SETMASK, &old, NULL);
+}
+
+static bool is_foreground(const struct run *run)
+{
+	return run->terminal >= 0 && tcgetpgrp(run->terminal) == getpgrp();
+}
+
+static int find_terminal(void)
+{
+	int fd = STDIN_FILENO;
+
+	while (fd <= STDERR_FILENO && !isatty(fd))
+		fd++;
+	return fd <= STDERR_FILENO ? fd : -1;
+}
+
+/* In the new process. */
+static int become(void *arg)
+{
+	const struct run *run = arg;
+	pid_t self = getpid();
+	int status;
+
+	if (run->has_terminal)
+		give_terminal(run, self);
+	/* From here on the guard knows whom to end. */
+	guard_tell(run->guard, self);
+	status = program_become(run->command->argv, run->command->input,
+				&run->mask);
+	run->guard->board->error = errno;
+	return status;
+}
+
+static int start(struct run *run)
+{
+	struct reaper_command command = {
+		.name = run->command->argv[0],
+		.exec = become,
+		.arg = run,
+		.own_group = true,
+		.deadline_ms = &run->guard->board->kill_ms,
+	};
+
+	run->terminal = run->command->background ? -1 : find_terminal();
+	run->has_terminal = is_foreground(run);
+	command.on_terminal = run->terminal >= 0;
+	return reaper_start(&run->reaper, &command);
+}
+
+/* ^Z: stops as the command did, for the shell to see, and goes on with it. */
+static void stop_too(struct run *run)
+{
+	if (run->has_terminal)
+		give_terminal(run, getpgrp());
+	kill(getpid(), SIGSTOP);
+	run->has_terminal = is_foreground(run);
+	if (run->has_terminal)
+		give_terminal(run, run->reaper.command);
+	reaper_forward_signal(&run->reaper, SIGCONT);
+}
+
+static enum reaper_event poll_command(struct run *run)
+{
+	enum reaper_event event;
+
+	while ((event = reaper_poll(&run->reaper)) == REAPER_CHANGED) {
+		run->stopped = WIFSTOPPED(run->reaper.status);
+		if (run->renewal != NULL)
+			run->renewal->stopped = run->stopped;
+		/* Not by somebody who will only continue the command. */
+		if (run->stopped && run->terminal >= 0 &&
+		    WSTOPSIG(run->reaper.status) != SIGSTOP)
+			stop_too(run);
+	}
+	return event;
+}
+
+static void report_loss(struct run *run, bool lost)
+{
+	char text[KEY_TEXT_MAX];
+
+	run->told = true;
+	fprintf(stderr, "%s: the lock '%s' %s: terminating the command\n",
+		program_invocation_short_name, key_text(run->lock->name, text),
+		lost ? "was lost" : "could not be renewed in time");
+}
+
+/* Ends the command when the lock's time runs out; returns when to look again.
+ */
+static uint64_t mind_time(struct run *run)
+{
+	const struct client_lock *lock = run->lock;
+	const struct renewal *n = run->renewal;
+	bool lost = n != NULL && n->lost;
+	uint64_t now = lock_clock_ms();
+	uint64_t from = n != NULL ? n->from_ms : lock->from_ms;
+	uint64_t term = lost ? 0 : from + lock->ttl_ms / 3 * 2;
+	uint64_t end = lost ? 0 : run->guard->board->kill_ms;
+	uint64_t third = from + lock->ttl_ms / 3;
+
+	if (!run->renews && now < third)
+		return third;
+	if (!run->renews)
+		begin_to_renew(run);
+	if (now >= term && !run->told) {
+		report_loss(run, lost);
+		if (now < end)
+			reaper_terminate(&run->reaper);
+	}
+	if (now >= end && run->told) {
+		run->killed = true;
+		reaper_kill(&run->reaper);
+		guard_until(run->guard, 0);
+	}
+	return run->killed ? now + 1000 : run->told ? end : term;
+}
+
+/* False, with err_text(): the command was not started. */
+static bool await(struct run *run, const sigset_t *set)
+{
+	enum reaper_event event;
+
+	while ((event = poll_command(run)) == REAPER_IDLE) {
+		uint64_t next = mind_time(run), now = lock_clock_ms();
+		uint64_t left = next > now ? next - now : 0;
+		const struct timespec t = {
+			.tv_sec = (time_t)(left / 1000),
+			.tv_nsec = (long)(left % 1000) * 1000000,
+		};
+		int sig = sigtimedwait(set, NULL, &t);
+
+		if (sig <= 0 || sig == SIGCHLD)
+			continue;
+		reaper_forward_signal(&run->reaper, sig);
+		if (sig != SIGUSR1 && sig != SIGUSR2)
+			run->command->asked = sig;
+	}
+	if (run->reaper.expired && !run->told)
+		report_loss(run, false);
+	return event == REAPER_DONE;
+}
+
+static int status_of(const struct run *run)
+{
+	int sig = WIFSIGNALED(run->reaper.status) ? WTERMSIG(run->reaper.status)
+						  : 0;
+
+	if (run->told)
+		return STATUS_LOST;
+	if (run->has_terminal && (sig == SIGINT || sig == SIGQUIT))
+		run->command->signal = sig;
+	return sig != 0 ? 128 + sig : WEXITSTATUS(run->reaper.status);
+}
+
+void run_signals(sigset_t *set)
+{
+	static const int signals[] = {SIGCHLD, SIGTERM, SIGINT, SIGHUP,
+				      SIGQUIT, SIGUSR1, SIGUSR2};
+
+	sigemptyset(set);
+	for (size_t i = 0; i < sizeof(signals) / sizeof(*signals); i++)
+		sigaddset(set, signals[i]);
+}
+
+int run_set_environment(const struct client_lock *lock)
+{
+	const char *name = lock->name.data;
+	char token[24], attempt[24];
+	bool failed;
+
+	if (strlen(name) != lock->name.len)
+		return err_set(KV_EDATA, "cannot pass a key that contains a "
+					 "NUL byte to the command");
+	snprintf(token, sizeof(token), "%" PRIu64, lock->token);
+	failed = setenv("KV_LOCK", name, 1) != 0 ||
+		 setenv("KV_LOCK_TOKEN", token, 1) != 0;
+	if (!failed && lock->queue != NULL) {
+		snprintf(attempt, sizeof(attempt), "%" PRIu64,
+			 lock->queue->tries + 1);
+		failed = setenv("KV_KEY", name, 1) != 0 ||
+			 setenv("KV_ATTEMPT", attempt, 1) != 0;
+	}
+	return failed ? err_sys(errno, "cannot set the lock's environment "
+				       "variables for the command")
+		      : 0;
+}
+
+int run_command(struct command *command, const struct kv_options *where,
+		const struct client_lock *lock, const struct guard *guard)
+{
+	struct run run = {
+		.command = command,
+		.where = where,
+		.lock = lock,
+		.guard = guard,
+	};
+	sigset_t set;
+	bool started;
+
+	run_signals(&set);
+	if (command->drain_signal != 0)
+		sigdelset(&set, command->drain_signal);
+	pthread_sigmask(SIG_BLOCK, &set, &run.mask);
+	guard->board->error = 0;
+	set_deadlines(guard, lock);
+	started = start(&run) == 0 && await(&run, &set);
+	if (!started)
+		program_complain();
+	command->never_ran = !started || guard->board->error != 0;
+	command->lost = run.told;
+	if (run.renewal != NULL && !run.told)
+		end_renewal(run.renewal);
+	guard_until(guard, 0);
+	if (run.has_terminal)
+		give_terminal(&run, getpgrp());
+	if (run.reaper.killed)
+		raise(SIGKILL); /* "kill -9 $PPID" is meant for kv-lock */
+	return started ? status_of(&run) : STATUS_CANNOT;
+}

@@ -1,0 +1,98 @@
+# edit.bats - kv-edit.
+# shellcheck disable=SC2016 # for the shells that it starts
+
+setup() {
+	load helper
+	cd "$BATS_TEST_TMPDIR" || exit
+	export KV_DIR=s TMPDIR=$PWD/tmp
+	unset VISUAL
+	mkdir tmp
+}
+
+@test "a filter changes the value, and the expiry time and the vector stay" {
+	echo '[1,2]' | kv-set --ttl 1h --vector - k old
+	before=$(kv-get --dump | sed -n 2p)
+	kv-edit k sed s/old/new/
+	assert_equal "$(kv-get --dump | sed -n 2p)" "${before/old/new}"
+}
+
+@test "a filter that fails, prints nothing or never ends changes nothing" {
+	kv-set k old
+	run -3 kv-edit k sh -c 'echo half; exit 3'
+	run -65 kv-edit k true
+	run -65 kv-edit k echo
+	run -65 kv-edit k yes
+	run -127 kv-edit k no-such-program
+	run -2 kv-edit k -x
+	kv-edit k cat
+	[ "$(kv-get k)" = old ]
+	[ "$(kv-get --print-version k)" = 1 ]
+}
+
+@test "a final newline stays only if the value had one, or with --exact" {
+	kv-set k a
+	kv-edit k echo b
+	kv-get k | cmp - <(printf b)
+	kv-edit --exact k echo c
+	kv-edit k echo d
+	kv-get k | cmp - <(echo d)
+}
+
+@test "a missing key needs --default, and a collection is refused" {
+	echo '{"key":"l","type":"list","value":["a"]}' | kv-set -b -j
+	run -1 kv-edit k cat
+	[ "$(kv-edit --default 1 --print k jq '. + 1')" = 2 ]
+	run -65 kv-edit l cat
+}
+
+@test "a filter runs again after a conflict, up to --tries" {
+	kv-set k 1
+	kv-edit k sh -c '[ -e ran ] || kv-set k 10; touch ran; jq ". + 1"'
+	[ "$(kv-get k)" = 11 ]
+	run -1 kv-edit --tries 2 k sh -c 'kv-set --add 1 k >/dev/null; echo 0'
+	[ "$(kv-get k)" = 13 ]
+}
+
+@test "an editor's text is stored, or else kept in its file" {
+	kv-set k old
+	EDITOR='sed -i s/old/new/' kv-edit k
+	[ "$(kv-get k)" = new ]
+	[ -z "$(ls tmp)" ]
+	EDITOR='sh -c "kv-set k other; echo mine >\$0"' run -1 kv-edit k
+	assert_output --partial "$(echo "$TMPDIR"/kv-edit.*)"
+	[ "$(cat tmp/*)" = mine ]
+	[ "$(stat -c %a tmp/*)" = 600 ]
+	rm tmp/*
+	EDITOR='sh -c "echo draft >\$0; exit 4"' run -4 kv-edit k
+	[ "$(cat tmp/*)" = draft ]
+	[ "$(kv-get k)" = other ]
+}
+
+# count_through_failover PROCESSES TIMES
+count_through_failover() {
+	cat >script <<-'END'
+		first=$(kv-set --print-version k '{"n":0}')
+		for _ in $(seq "$1"); do
+			for _ in $(seq "$2"); do
+				kv-edit -t 60 k awk -F '[:}]' \
+					'{ print "{\"n\":" $2 + 1 "}" }' || echo failed
+			done &
+		done
+		kv-watch k -t 60 -n 10 --after "$first" >/dev/null
+		kv-cluster down "$(kv-cluster status -j | jq -r .leader)" >/dev/null
+		wait
+		kv-get -t 60 k
+	END
+	unset KV_DIR
+	run -0 kv-cluster run -- bash script "$@" 3>&-
+	assert_output "{\"n\":$(($1 * $2))}"
+}
+
+@test "concurrent edits lose nothing in a failover" {
+	count_through_failover 4 20
+}
+
+# bats test_tags=full
+@test "20 processes count to 1,000 through a failover" {
+	count_through_failover 20 50
+}
