@@ -55,29 +55,22 @@ static void add_options(struct options *o, struct job *job)
 	options_add_client(o, &job->where, NULL);
 }
 
-static int ask(struct job *job, struct request *req, struct reply *reply)
+static int connect_once(struct job *job)
 {
-	int r = job->db == NULL ? kv_open(&job->db, &job->where) : 0;
-
-	req->exact_deadlines = true;
-	return r != 0 ? r : client_ask(job->db, req, reply);
+	return job->db == NULL ? kv_open(&job->db, &job->where) : 0;
 }
 
 static int read_value(struct job *job)
 {
-	struct request req = {.op = OP_GET, .keys = &job->key, .nkeys = 1};
 	char text[KEY_TEXT_MAX];
-	struct reply reply, kept;
-	int r = ask(job, &req, &reply);
+	int r = connect_once(job);
 
+	arena_empty(&job->memory);
+	if (r == 0)
+		r = client_get_string(job->db, job->key, &job->memory,
+				      &job->old);
 	if (r != 0)
 		return r;
-	arena_empty(&job->memory);
-	if (!reply_clone(&kept, &reply, &job->memory))
-		return err_set(KV_ENOMEM, "out of memory");
-	job->old = kept.items[0];
-	if (job->old.damaged)
-		return client_damaged(&(struct item){.key = job->key});
 	if (!job->old.found && !job->has_fallback)
 		return err_set(KV_ENOTFOUND,
 			       "there is no key '%s'; --default creates it",
@@ -127,12 +120,17 @@ static int write_value(struct job *job)
 		.condition = old->found ? KV_IF_VERSION : KV_IF_ABSENT,
 		.if_version = old->version,
 	};
-	struct request req = {.op = OP_SET, .changes = &c, .nchanges = 1};
+	struct request req = {.op = OP_SET,
+			      .changes = &c,
+			      .nchanges = 1,
+			      .exact_deadlines = true};
 	struct reply reply;
+	int r;
 
 	if (old->found ? slice_eq(c.value, old->value) : c.value.len == 0)
 		return 0;
-	return ask(job, &req, &reply);
+	r = connect_once(job);
+	return r != 0 ? r : client_ask(job->db, &req, &reply);
 }
 
 static int edit(struct job *job)

@@ -101,7 +101,7 @@ static int edit(char *path)
 {
 	static char script[] =
 		"e=${VISUAL:-${EDITOR:-$(command -v editor || echo vi)}}; "
-		"eval \"exec $e\" '\"$1\"'";
+		"trap : INT QUIT; eval \"$e\" '\"$1\"'";
 	char *const argv[] = {
 		(char[]){"/bin/sh"},	       (char[]){"-c"}, script,
 		program_invocation_short_name, path,	       NULL};
@@ -109,6 +109,7 @@ static int edit(char *path)
 	pid_t pid;
 
 	sigemptyset(&set);
+	sigaddset(&set, SIGHUP);
 	sigaddset(&set, SIGINT);
 	sigaddset(&set, SIGQUIT);
 	sigprocmask(SIG_BLOCK, &set, &before);

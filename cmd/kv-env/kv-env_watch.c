@@ -19,6 +19,7 @@ struct supervisor {
 	struct buf started; /* the variables of the running command */
 	char complaint[ERR_TEXT_MAX];
 	enum { RUNNING, RESTARTING, STOPPING } state;
+	bool terminated; /* for a restart, even if that is called off */
 	uint64_t due_ms; /* of the next read, or of SIGKILL */
 };
 
@@ -50,7 +51,7 @@ static void on_time(struct supervisor *v)
 {
 	unsigned wait_ms = v->s->interval_ms;
 
-	if (v->state == RESTARTING) {
+	if (v->terminated) {
 		reaper_kill(&v->reaper);
 	} else if (v->state == RUNNING && has_changed(v)) {
 		program_log(
@@ -58,6 +59,7 @@ static void on_time(struct supervisor *v)
 			"the variables have changed: restarting the command");
 		reaper_terminate(&v->reaper);
 		v->state = RESTARTING;
+		v->terminated = true;
 		wait_ms = v->s->grace_ms;
 	}
 	v->due_ms = clock_monotonic_ms() + wait_ms;
@@ -100,6 +102,7 @@ static bool run_once(struct supervisor *v)
 	enum reaper_event event = REAPER_FAILED;
 
 	v->state = RUNNING;
+	v->terminated = false;
 	v->due_ms = clock_monotonic_ms() + v->s->interval_ms;
 	buf_clear(&v->started);
 	if (environment_write(v->s->environment, false, &v->started) == 0 &&

@@ -59,11 +59,27 @@ static int add(const struct job *job, struct out *out)
 	return r;
 }
 
+/* It lists its locks, which are no jobs. */
+static int refuse_masterless(kv *db)
+{
+	struct reply reply;
+	int r = client_ask(db, &(struct request){.op = OP_INFO}, &reply);
+
+	for (size_t i = 0; r == 0 && i < reply.ninfo; i++)
+		if (strcmp(reply.info[i].name, "mode") == 0 &&
+		    slice_eq(reply.info[i].text, slice_str("masterless")))
+			return err_set(KV_EUSAGE, "a masterless cluster does "
+						  "not support job queues");
+	return r;
+}
+
 static int list(const struct job *job, struct out *out)
 {
 	kv *db = NULL;
 	int r = kv_open(&db, &job->holder.where);
 
+	if (r == 0)
+		r = refuse_masterless(db);
 	if (r == 0)
 		r = lock_list_jobs(db, job->holder.queue.prefix, job->json,
 				   out);

@@ -27,8 +27,10 @@ static int write_move(struct retry *t, struct slice key, const struct item *job)
 		{buf_slice(&t->name), job->value, job->vector, job->expires_ms,
 		 .condition = KV_IF_ABSENT},
 	};
-	const struct request req = {
-		.op = OP_BULK_SET, .changes = changes, .nchanges = 2};
+	const struct request req = {.op = OP_BULK_SET,
+				    .changes = changes,
+				    .nchanges = 2,
+				    .exact_deadlines = true};
 	struct reply reply;
 
 	return client_ask(t->db, &req, &reply);
@@ -36,9 +38,8 @@ static int write_move(struct retry *t, struct slice key, const struct item *job)
 
 static int move(struct retry *t, struct slice key)
 {
-	struct request req = {.op = OP_GET, .keys = &key, .nkeys = 1};
 	struct slice dead = t->queue->dead;
-	struct reply reply, kept;
+	struct item job = {0};
 	struct arena memory = {0};
 	int r;
 
@@ -48,16 +49,11 @@ static int move(struct retry *t, struct slice key)
 	buf_clear(&t->name);
 	buf_append_slice(&t->name, t->queue->prefix);
 	buf_append(&t->name, key.data + dead.len, key.len - dead.len);
-	r = client_ask(t->db, &req, &reply);
-	if (r != 0)
-		return r;
-	if (reply.nitems != 1 || !reply.items->found)
-		return err_set(KV_ENOTFOUND, "there is no such key");
-	if (reply.items->damaged)
-		return client_damaged(&(struct item){.key = key});
-	r = !buf_failed(&t->name) && reply_clone(&kept, &reply, &memory)
-		    ? write_move(t, key, kept.items)
-		    : err_set(KV_ENOMEM, "out of memory");
+	r = buf_failed(&t->name) ? err_set(KV_ENOMEM, "out of memory")
+				 : client_get_string(t->db, key, &memory, &job);
+	if (r == 0)
+		r = job.found ? write_move(t, key, &job)
+			      : err_set(KV_ENOTFOUND, "there is no such key");
 	arena_release(&memory);
 	return r;
 }
@@ -74,7 +70,8 @@ static int retry_one(struct retry *t, struct slice key)
 		buf_append_char(&t->out->buf, '\n');
 		return out_step(t->out);
 	}
-	if (r != KV_ENOTFOUND && r != KV_ECONDITION && r != KV_EDAMAGED)
+	if (r != KV_ENOTFOUND && r != KV_ECONDITION && r != KV_EDAMAGED &&
+	    r != KV_EDATA)
 		return r;
 	snprintf(why, sizeof(why), "%s", err_text());
 	err_set(0, "cannot retry '%s': %s", key_text(key, text), why);

@@ -243,7 +243,12 @@ static int check_users(struct job *job)
 /* A server that is not running is no failure, as with kv-cluster stop. */
 static int stop(const char *dir)
 {
-	int r = local_stop_server(dir);
+	struct local cluster;
+	int r = local_open(&cluster, dir) == 0
+			? err_set(KV_EUSAGE,
+				  "'%s' holds a cluster: use 'kv-cluster stop'",
+				  dir)
+			: local_stop_server(dir);
 
 	if (r == KV_ENOTFOUND)
 		program_complain();

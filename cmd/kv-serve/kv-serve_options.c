@@ -606,6 +606,9 @@ static int check_options(struct serve_options *o)
 
 	if (o->has_ceph_option || o->rados.change_log)
 		o->server.rados = &o->rados;
+	if (o->stop && o->server.dir == NULL && getenv("KV_ADDR") != NULL)
+		return err_set(KV_EUSAGE, "--stop does not use KV_ADDR: name "
+					  "the server's directory with -d");
 	/* A front end needs one only for its log and its search index. */
 	if (o->server.dir == NULL &&
 	    (o->server.rados == NULL || o->background || o->stop))

@@ -169,6 +169,9 @@ static void find_problems(struct digest *d, const struct node_digest *nd)
 				    line_text(nd->info, signs[i].detail));
 	if (state.len != 0 && !slice_eq(state, slice_str("ok")))
 		add_problem(d, nd, "", state);
+	else if (slice_eq(line_text(nd->info, "quorum"), slice_str("0")))
+		add_problem(d, nd, "not in contact with a quorum",
+			    slice_str(""));
 }
 
 static struct slice name_of(const struct nodes *nodes, const struct node *node)
@@ -228,7 +231,8 @@ static void add_node(struct digest *d, const struct nodes *nodes,
 	copy_text(nd->role, sizeof(nd->role), line_text(info, "role"));
 	copy_text(nd->release, sizeof(nd->release),
 		  line_text(info, "program_version"));
-	nd->has_lag = line_text(info, lag).len != 0;
+	nd->has_lag = line_text(info, lag).len != 0 &&
+		      line_number(info, "quorum") != 0;
 	nd->lag = line_number(info, lag);
 	find_problems(d, nd);
 	add_timings(d, nd, node);

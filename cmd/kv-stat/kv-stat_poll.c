@@ -153,14 +153,15 @@ static struct slice find_members(const struct nodes *nodes)
 	return members;
 }
 
-static void follow_members(struct nodes *nodes)
+/* KV_EPERM: a new member has refused the user. */
+static int follow_members(struct nodes *nodes)
 {
 	struct slice text = find_members(nodes);
 	struct members members;
 	size_t kept = 0;
 
 	if (text.len == 0 || status_parse_members(&members, text) != 0)
-		return;
+		return 0;
 	for (size_t i = 0; i < nodes->n; i++)
 		if (members_find_name(&members, nodes->list[i].name) != NULL)
 			nodes->list[kept++] = nodes->list[i];
@@ -178,8 +179,10 @@ static void follow_members(struct nodes *nodes)
 			continue;
 		node = add_node(nodes, m->address);
 		memcpy(node->name, m->name, sizeof(node->name));
-		(void)poll_node(nodes, node);
+		if (poll_node(nodes, node) == KV_EPERM)
+			return KV_EPERM;
 	}
+	return 0;
 }
 
 int nodes_poll(struct nodes *nodes)
@@ -193,10 +196,7 @@ int nodes_poll(struct nodes *nodes)
 		r = poll_node(nodes, &nodes->list[i]);
 		any |= r == 0;
 	}
-	if (!any)
-		return r;
-	follow_members(nodes);
-	return 0;
+	return any ? follow_members(nodes) : r;
 }
 
 void nodes_release(struct nodes *nodes)

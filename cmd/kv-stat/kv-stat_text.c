@@ -117,7 +117,8 @@ static void put_head(const struct page *p)
 	put(p, d->problems.len != 0 ? RED : GREEN,
 	    slice_str(d->problems.len != 0 ? "unhealthy" : "healthy"));
 	if (up != NULL && d->mode[0] == '\0')
-		buf_append_str(p->out, ": no server is running");
+		buf_append_str(p->out, ": no server is running; kv-serve "
+				       "--check looks for damage");
 	else if (up != NULL)
 		buf_printf(p->out, ": kv %s, %s, up %s", up->release, d->mode,
 			   human_seconds(text, line_number(up->info,

@@ -19,6 +19,12 @@ int client_ask(kv *db, const struct request *req, struct reply *reply);
  * req->wants_parts only once it has, since older releases refuse that. */
 int client_ask_any_type(kv *db, struct request *req, struct reply *reply);
 
+/* Gets a key as a copy in `memory`, with its expiry time as it is stored. It
+ * need not be found. KV_EDAMAGED; KV_EDATA: it holds a collection. */
+struct arena;
+int client_get_string(kv *db, struct slice key, struct arena *memory,
+		      struct item *item);
+
 /* From now on each write happens only while the lock that kv-lock(1) holds for
  * this process is still held: $KV_LOCK, with $KV_LOCK_TOKEN; else it is
  * KV_ECONDITION. KV_EUSAGE: there is none. KV_EUNREACHABLE: no server, and so

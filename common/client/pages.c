@@ -60,6 +60,29 @@ int client_ask_any_type(kv *db, struct request *req, struct reply *reply)
 	return client_ask(db, req, reply);
 }
 
+int client_get_string(kv *db, struct slice key, struct arena *memory,
+		      struct item *item)
+{
+	struct request req = {.op = OP_GET,
+			      .keys = &key,
+			      .nkeys = 1,
+			      .exact_deadlines = true};
+	char text[KEY_TEXT_MAX];
+	struct reply reply, kept;
+	int r = client_ask(db, &req, &reply);
+
+	if (r == KV_EDATA && strstr(err_text(), "' holds ") != NULL)
+		return err_set(r, "'%s' holds a collection, not a string",
+			       key_text(key, text));
+	if (r != 0)
+		return r;
+	if (!reply_clone(&kept, &reply, memory))
+		return err_set(KV_ENOMEM, "out of memory");
+	*item = kept.items[0];
+	item->key = key;
+	return item->damaged ? client_damaged(item) : 0;
+}
+
 struct scan {
 	unsigned flags;
 	bool strings_only;

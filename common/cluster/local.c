@@ -229,6 +229,9 @@ static int remove_named(const char *dir, const char *name)
 
 int local_add_option(struct buf *options, const char *option)
 {
+	static const char *const own[] = {
+		"dir",	"port", "node",	 "members", "cluster", "mode",
+		"join", "stop", "check", "help",    "version"};
 	size_t name = strcspn(option, "= ");
 
 	if (strncmp(option, "--", 2) != 0 || name == 2 ||
@@ -237,6 +240,16 @@ int local_add_option(struct buf *options, const char *option)
 			       "invalid --option '%s': expected one long "
 			       "option of kv-serve, such as --max-memory=1G",
 			       option);
+	for (size_t i = 0; i < sizeof(own) / sizeof(*own); i++)
+		if (slice_eq(slice_of(option + 2, name - 2), slice_str(own[i])))
+			return err_set(KV_EUSAGE,
+				       "--%s cannot be passed to the nodes",
+				       own[i]);
+	if (slice_eq(slice_of(option, name), slice_str("--users")) &&
+	    getenv("KV_TOKEN_FILE") == NULL)
+		return err_set(KV_EUSAGE,
+			       "with --users, authentication is required: set "
+			       "KV_TOKEN_FILE to an admin's token");
 	buf_printf(options, "%.*s%s%s\n", (int)name, option,
 		   option[name] != '\0' ? "=" : "",
 		   option + name + (option[name] != '\0'));

@@ -28,6 +28,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #define PREFIX_LEN (sizeof(LOCK_KEY_PREFIX) - 1)
 
@@ -122,10 +123,9 @@ static int refuse_held(struct txn *t, struct slice name,
 	if (held->holder.len == 0 && !job_state_read(t, name, &job) &&
 	    job_find(t, name, &job, &(struct item){0}) == JOB_DELETED)
 		return err_set(KV_ECONDITION,
-			       "'%s' was released %" PRIu64
-			       " s ago, and is on hold for %" PRIu64 " s",
-			       key_text(name, lock), s,
-			       (held->ttl_ms + 999) / 1000);
+			       "'%s' is on hold for another %" PRIu64 " s",
+			       key_text(name, lock),
+			       MAX((held->ttl_ms + 999) / 1000, s + 1) - s);
 	if (held->holder.len == 0 && job.version != 0 && job.attempts == 0)
 		return err_set(KV_ECONDITION,
 			       "job '%s' is waiting for its delay of %" PRIu64

@@ -20,8 +20,7 @@ int capability_check(const struct capabilities *c, enum capability which)
 /* The unlock deletes a job, reports its failure or leaves a queue. */
 static bool ends_job(const struct request *req)
 {
-	return req->range.prefix.len != 0 || req->ttl_ms != 0 ||
-	       req->job.end != JOB_RELEASED ||
+	return req->range.prefix.len != 0 || req->job.end != JOB_RELEASED ||
 	       req->changes[0].condition != KV_ALWAYS;
 }
 

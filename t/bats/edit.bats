@@ -55,7 +55,7 @@ setup() {
 
 @test "an editor's text is stored, or else kept in its file" {
 	kv-set k old
-	EDITOR='sed -i s/old/new/' kv-edit k
+	EDITOR='true; LC_ALL=C sed -i s/old/new/' kv-edit k
 	[ "$(kv-get k)" = new ]
 	[ -z "$(ls tmp)" ]
 	EDITOR='sh -c "kv-set k other; echo mine >\$0"' run -1 kv-edit k

@@ -239,7 +239,7 @@ is_compacted() {
 	done
 	run -2 kv-lock --each job: touch never
 	assert_output "kv-lock: a masterless cluster does not support job queues; $instead"
-	for members in '"prefix":"job:"' '"key":"job:1","ttl":5' \
+	for members in '"prefix":"job:"' \
 		'"key":"job:1","if_version":"1"' '"key":"job:1","died":true'; do
 		run -0 ask n1 "{\"op\":\"unlock\",\"value\":\"me\",$members}"
 		assert_output --partial "does not support job queues; $instead"

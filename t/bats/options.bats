@@ -254,6 +254,8 @@ abbreviations() {
 	run -0 kv-cluster run --mode raft --nodes 1 -o --max-memory=1G -- \
 		kv-stat --json
 	[ "$(jq '.nodes[0].memory_max' <<<"$output")" = 1073741824 ]
+	run -2 kv-cluster run -o --port=1 -- true
+	run -2 kv-cluster run -o --users=users -- true
 	start_server
 	run -0 kv-cluster status -a "127.0.0.1:$port"
 	assert_output --partial "127.0.0.1:$port"

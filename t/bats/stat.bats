@@ -16,7 +16,7 @@ slow_request() {
 @test "it reports on a directory without a server" {
 	kv-set -d s a 1
 	run -0 kv-stat -d s
-	assert_line 'healthy: no server is running'
+	assert_line --partial 'healthy: no server is running'
 	kv-stat -d s --json | jq -e '.nodes[0] | .keys == 1 and .disk_free_bytes > 0'
 	run -69 kv-stat -d nothing
 }
@@ -67,6 +67,8 @@ slow_request() {
 	for mode in raft masterless; do
 		kv-cluster run --mode $mode -- sh -ec '
 			kv-stat -t 60 -a "${KV_ADDR%%,*}" --json
+			kv-cluster down n2 --isolate >/dev/null
+			until kv-stat -t 60 | grep -q "^n2: .*quorum"; do :; done
 			kv-cluster down n2 >/dev/null
 			kv-stat -t 60 --json || echo $?
 			kv-cluster down n3 >/dev/null

@@ -70,6 +70,31 @@ serve() {
 	kv-lock -w 60 brief true
 }
 
+@test "a hold outlasts a killed kv-lock, and a masterless node" {
+	serve
+	run -137 kv-lock --hold 1h killed sh -c \
+		'kill -KILL "$(ps -o ppid= -p $PPID)"; exec tail -f /dev/null'
+	eventually sh -c 'kv-lock -n killed true 2>&1 | grep "on hold"'
+	run -1 kv-cluster run --mode masterless -- sh -ec '
+		kv-lock -t 60 --hold 1h nightly true
+		kv-cluster down n1 >/dev/null
+		kv-queue list job: || echo $?
+		kv-lock -t 60 -n nightly true' 3>&-
+	assert_line 2
+	assert_line --partial 'on hold'
+}
+
+@test "a collection among the dead letters does not hold up the others" {
+	serve
+	redis-cli -p "$port" hset dead:1 a 1
+	kv-set dead:2 x
+	run -1 kv-queue retry --dead dead: job:
+	assert_line --partial "'dead:1' holds a collection"
+	assert_line job:2
+	kv-queue add --delay 1h job: later
+	kv-queue list job: | grep -E $'\tdelayed\t0\t-\t20.*Z$'
+}
+
 @test "kv-get reads keys from a pipe, and prints values or CSV" {
 	printf 'a\\tb\tone word\nc\t=1+2\nd\tsay "x",\\n\n' | kv-set --bulk
 	[ "$(kv-search word | kv-get --values -)" = 'one word' ]

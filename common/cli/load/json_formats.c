@@ -339,6 +339,11 @@ static int next_object(struct source *s, void *state, struct change *out)
 			       .value = slice_str("{}")};
 	if (r == 0)
 		r = take_value(s, &text);
+	if (r == 0 && s->options->flattens && slice_eq(text, slice_str("null")))
+		return source_fail(
+			s, KV_EDATA,
+			"'%s' is null: write \"\" or \"null\", or leave it out",
+			key_text(out->key, (char[KEY_TEXT_MAX]){0}));
 	if (r == 0)
 		r = parse_value(s, text, &out->value);
 	return r != 0 ? r : 1;

@@ -36,15 +36,26 @@ static void end_group(pid_t group, uint64_t ttl_ms)
 		wait_a_moment();
 }
 
-static void give_back(const struct kv_options *where,
+int guard_leave(const struct board *board, kv *db,
+		const struct client_lock *lock)
+{
+	uint64_t now = lock_clock_ms(), until = board->hold_ms;
+
+	return now < until ? lock_leave_after(db, lock, until - now)
+			   : lock_leave(db, lock);
+}
+
+static void give_back(const struct board *board, const struct kv_options *where,
 		      const struct client_lock *lock, bool was_running)
 {
 	kv *db;
 
 	if (kv_open(&db, where) != 0)
 		return;
-	(void)(was_running ? lock_report_death(db, lock)
-			   : lock_leave(db, lock));
+	if (was_running && board->hold_ms == 0)
+		(void)lock_report_death(db, lock);
+	else if (guard_leave(board, db, lock) == KV_EUSAGE)
+		(void)lock_leave(db, lock); /* the server cannot hold it */
 	kv_close(db);
 }
 
@@ -62,7 +73,7 @@ static void watch(int fd, const struct board *board,
 		return;
 	if (last != GUARD_LOCK)
 		end_group(last, lock->ttl_ms);
-	give_back(where, lock, last != GUARD_LOCK);
+	give_back(board, where, lock, last != GUARD_LOCK);
 }
 
 int guard_start(const struct kv_options *where, const struct client_lock *lock,

@@ -75,14 +75,14 @@ void holder_add_options(struct options *o, struct holder *h)
 	bool *for_worker = &h->has_worker_option;
 	struct option_row rows[] = {
 		{"no-wait", 'n', NULL,
-		 "do not wait: exit 1 if there is nothing to take",
+		 "exit 1 at once if no lock or job is available",
 		 .given = &h->no_wait},
 		{"wait", 'w', "SECONDS",
-		 "wait at most this long; for jobs and without SECONDS, "
-		 "indefinitely",
+		 "wait at most this long; a worker without SECONDS waits for "
+		 "new jobs indefinitely",
 		 .given = &h->queue.endless, .take = take_wait,
 		 .optional = true},
-		{"status", 'E', "N", "exit with N if nothing was acquired (1)",
+		{"status", 'E', "N", "exit with N if no command was run (1)",
 		 .small = &h->refused, .max = 255},
 		{"parallel", 'P', "N", "run up to N jobs at once (1)",
 		 .given = for_worker, .small = &h->each.workers, .min = 1,
@@ -148,7 +148,8 @@ static int run_one(struct holder *h, kv *db, struct client_lock *lock,
 	int r = lock_take(db, lock, h->wait_ms, open_timeout_ms(&h->where));
 
 	if (r == 0) {
-		h->granted_ms = lock_clock_ms();
+		if (h->hold_ms != 0)
+			guard->board->hold_ms = lock_clock_ms() + h->hold_ms;
 		r = run_set_environment(lock);
 	}
 	if (r == 0)
@@ -156,16 +157,6 @@ static int run_one(struct holder *h, kv *db, struct client_lock *lock,
 	command->silent = r == KV_EUNREACHABLE;
 	program_complain();
 	return r == KV_ECONDITION ? (int)h->refused : err_exit_status(r);
-}
-
-/* The server keeps it for the rest of --hold, so nobody has to wait here. */
-static int leave(const struct holder *h, kv *db)
-{
-	uint64_t held_ms = lock_clock_ms() - h->granted_ms;
-
-	if (h->granted_ms == 0 || held_ms >= h->hold_ms)
-		return lock_leave(db, &h->lock);
-	return lock_leave_after(db, &h->lock, h->hold_ms - held_ms);
 }
 
 /* Holds the lock for the command, or is one worker of a queue. */
@@ -199,8 +190,14 @@ static int run(void *arg)
 	if (!command.lost) {
 		guard_tell(&guard, GUARD_LOCK);
 		/* What is not done here, the guard does. */
-		if (!command.silent && leave(h, db) == 0)
+		r = command.silent ? KV_EUNREACHABLE
+				   : guard_leave(guard.board, db, lock);
+		if (r == 0)
 			guard_tell(&guard, GUARD_NOTHING);
+		if (r != 0 && guard.board->hold_ms != 0 && status == 0) {
+			program_complain();
+			status = err_exit_status(r);
+		}
 	}
 	kv_close(db);
 	buf_release(&holder);

@@ -16,8 +16,7 @@ struct holder {
 	char **argv; /* the command */
 	uint64_t wait_ms;
 	uint64_t hold_ms; /* nobody else gets the lock sooner after its grant */
-	uint64_t granted_ms; /* by lock_clock_ms(); 0: it was not */
-	unsigned refused;    /* the exit status if the lock was not acquired */
+	unsigned refused; /* the exit status if the lock was not acquired */
 	bool no_wait;
 	bool has_worker_option;
 };

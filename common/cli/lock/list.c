@@ -132,18 +132,36 @@ static void print_number(struct buf *out, const char *name, struct slice text)
 		buf_printf(out, ",\"%s\":null", name);
 }
 
-/* In whole seconds, which jq's fromdate requires. 0 is null. */
-static void print_time(struct buf *out, const char *name, uint64_t ms)
+#define TIME_TEXT_MAX 64u
+
+/* In whole seconds, which jq's fromdate requires. False: 0, or no date. */
+static bool time_text(char text[TIME_TEXT_MAX], uint64_t ms)
 {
 	time_t seconds = (time_t)(ms / 1000);
-	char text[64];
 	struct tm tm;
 
-	if (ms != 0 && gmtime_r(&seconds, &tm) != NULL &&
-	    strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &tm) != 0)
+	return ms != 0 && gmtime_r(&seconds, &tm) != NULL &&
+	       strftime(text, TIME_TEXT_MAX, "%Y-%m-%dT%H:%M:%SZ", &tm) != 0;
+}
+
+static void print_time(struct buf *out, const char *name, uint64_t ms)
+{
+	char text[TIME_TEXT_MAX];
+
+	if (time_text(text, ms))
 		buf_printf(out, ",\"%s\":\"%s\"", name, text);
 	else
 		buf_printf(out, ",\"%s\":null", name);
+}
+
+/* Rounded up: the job is available at that time. 0: it does not wait. */
+static uint64_t next_try_ms(struct slice lock_text)
+{
+	struct lock_facts lock = lock_read(lock_text);
+
+	return lock_text.len != 0 && lock.holder.len == 0
+		       ? lock.since_ms + lock.ttl_ms + 999
+		       : 0;
 }
 
 static void print_json_holder(struct buf *out, const struct item *item,
@@ -158,6 +176,7 @@ static void print_json_holder(struct buf *out, const struct item *item,
 static void print_line(struct buf *out, const struct item *item)
 {
 	struct slice rest = item->value, columns[4];
+	char text[TIME_TEXT_MAX];
 
 	for (size_t i = 0; i < 4; i++)
 		columns[i] = next_column(&rest);
@@ -167,7 +186,8 @@ static void print_line(struct buf *out, const struct item *item)
 		buf_append_char(out, '\t');
 		record_escape(out, columns[i]);
 	}
-	buf_append_char(out, '\n');
+	buf_printf(out, "\t%s\n",
+		   time_text(text, next_try_ms(rest)) ? text : "-");
 }
 
 /* Jobs that were never taken, such as dead letters, need a prefix. */
@@ -183,7 +203,6 @@ static void print_json(struct buf *out, const struct item *item)
 	struct slice rest = item->value, state = next_column(&rest), last;
 	struct lock_facts lock;
 	size_t from = out->len;
-	bool waits;
 
 	buf_append_char(out, '{');
 	json_write_bytes(out, "key", item->key);
@@ -196,10 +215,7 @@ static void print_json(struct buf *out, const struct item *item)
 	buf_printf(out, ",\"worker_died\":%s",
 		   slice_eq(last, slice_str("died")) ? "true" : "false");
 	lock = lock_read(rest);
-	waits = rest.len != 0 && lock.holder.len == 0;
-	/* Rounded up: the job is available at that time. */
-	print_time(out, "next_try",
-		   waits ? lock.since_ms + lock.ttl_ms + 999 : 0);
+	print_time(out, "next_try", next_try_ms(rest));
 	if (lock.holder.len != 0)
 		print_json_holder(out, item, lock);
 	buf_append_str(out, "}\n");

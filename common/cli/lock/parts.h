@@ -19,6 +19,7 @@ struct board {
 	_Atomic pid_t group; /* that the guard has to end first, or GUARD_... */
 	_Atomic int error;   /* errno: why the command could not be run */
 	_Atomic uint64_t kill_ms; /* the deadline for the reaper */
+	_Atomic uint64_t hold_ms; /* when --hold ends; 0: there is none */
 };
 
 struct guard {
@@ -39,6 +40,9 @@ int guard_start(const struct kv_options *where, const struct client_lock *lock,
 #define GUARD_NOTHING 0
 #define GUARD_LOCK (-1)
 void guard_tell(const struct guard *guard, pid_t what);
+/* Releases the lock. The server keeps it for the rest of --hold. */
+int guard_leave(const struct board *board, kv *db,
+		const struct client_lock *lock);
 /* Unless this is called again before that time (lock_clock_ms()), the kernel
  * kills kv-lock then, also one that is stopped; 0: never. */
 void guard_until(const struct guard *guard, uint64_t when_ms);
