@@ -201,3 +201,20 @@ tagged() { seq "$1" "$2" | sed 's/.*/{t}&\tv/'; }
 	kv-get --dump | cmp - before
 	run -2 kv-backup --follow archive
 }
+
+@test "kv-ls, kv-edit, kv-queue, kv-env and kv-stat work through a front end" {
+	start_server
+	seq 1000 1999 | sed 's/.*/{u}:&\tvalue/' | kv-set --bulk
+	seq 600 | sed 's/.*/spread:&\tv/' | kv-set --bulk --per-tag
+	kv-edit --default 1 app:n jq '. + 1'
+	assert_equal "$(kv-ls)" $'1\t1\tapp:\n600\t~600\tspread:\n1000\t~5000\t{u}:'
+	[ "$(kv-env -p app: printenv N)" = 2 ]
+	job=$(kv-queue add '{q}:job:' x)
+	run -1 kv-queue work --strict --tries 1 --dead '{q}:dead:' '{q}:job:' false
+	[ "$(kv-queue list -j '{q}:dead:' | jq .exit_status)" = 1 ]
+	[ "$(kv-queue retry --dead '{q}:dead:' '{q}:job:')" = "$job" ]
+	kv-lock --hold 1h nightly true
+	run -1 kv-lock -n nightly true
+	kv-stat -t 60 -a "127.0.0.1:$port,127.0.0.1:$port" --json >report
+	jq -e '.healthy and .mode == "rados" and (.nodes | length) == 2' report
+}
