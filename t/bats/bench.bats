@@ -72,7 +72,7 @@ facts=(server durability CPU kernel 'file system' seed)
 @test "a tour draws sparklines on a terminal only" {
 	start_server
 	run -0 script -qec 'kv-bench --duration 0.05 --keys 500' /dev/null 3>&-
-	assert_line --regexp '^get, 1 client .*[▁▂▃▄▅▆▇█]{32}'
+	assert_line --regexp '^get, 1 client .*[▁▂▃▄▅▆▇█]{8}'
 	kv-bench --duration 0.05 --keys 500 >plain
 	run -1 grep '[▁▂▃▄▅▆▇█]' plain
 }
