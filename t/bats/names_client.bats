@@ -19,8 +19,7 @@ setup() {
 	assert_output v
 	kv-lock job true
 	kv-del k
-	run -1 kv-cluster status -a "$KV_ADDR"
-	assert_output --partial 'is not a cluster node'
+	kv-cluster status -a "$KV_ADDR" --json | jq -e '.mode == "solo"'
 }
 
 @test "a client gets past an address of a name that accepts but does not answer" {

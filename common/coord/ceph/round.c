@@ -371,18 +371,18 @@ static void run_jobs(struct round *round)
 
 	STAILQ_CONCAT(&jobs, &round->jobs);
 	while (round->view.failed == 0 && (job = jobs_take(&jobs)) != NULL) {
-		if (round->run != NULL)
-			step_long(round, job);
-		else if (task_cancel_if_abandoned(&job->task))
+		bool is_new = round->run == NULL;
+
+		if (is_new && task_cancel_if_abandoned(&job->task))
 			scheduler_free_job(round->r, job);
-		else if (is_too_old(job))
+		else if (is_new && is_too_old(job))
 			scheduler_fail_job(
 				round->r, job, KV_EUNAVAILABLE,
 				"the request waited too long for Ceph; see "
 				"'ceph status'");
-		else if (is_full(round))
+		else if (is_new && is_full(round))
 			scheduler_queue(round->r, job, true);
-		else if (round->is_long)
+		else if (!is_new || round->is_long)
 			step_long(round, job);
 		else
 			run_job(round, job);

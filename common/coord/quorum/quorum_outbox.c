@@ -193,8 +193,12 @@ void quorum_release_held(struct quorum *q)
 
 void quorum_forget_peers(struct links *links)
 {
-	while (!TAILQ_EMPTY(&links->held))
-		drop_held(links, TAILQ_FIRST(&links->held));
+	struct held *h, *after;
+
+	for (h = TAILQ_FIRST(&links->held); h != NULL; h = after) {
+		after = TAILQ_NEXT(h, next);
+		drop_held(links, h);
+	}
 	for (unsigned i = 0; i < MEMBERS_MAX; i++) {
 		buf_release(&links->peers[i].out);
 		buf_release(&links->peers[i].later);
