@@ -1,6 +1,6 @@
 /*
- * parts.h - the parts of kv-lock: who asks, who watches over that, and
- * the command that runs meanwhile.
+ * parts.h - the parts of kv-lock and kv-queue: the lock holder, its watchdog,
+ * and the command.
  */
 #ifndef CLI_LOCK_PARTS_H
 #define CLI_LOCK_PARTS_H

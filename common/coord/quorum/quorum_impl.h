@@ -270,8 +270,8 @@ struct batch_job {
 	int result;
 	uint64_t appended; /* by the store, after its last step */
 	uint64_t batch;	   /* the large one that it takes or packs; or 0 */
-	/* That of the last job, until no member is busy. It is on its way to
-	 * whoever lacks it, and is not packed again. */
+	/* The batch of the last job, until no member is busy. It is in transit,
+	 * so only anti-entropy packs it again. */
 	uint64_t fresh;
 	bool has_ended; /* so another turn is due */
 	bool was_own;	/* the last one was for an operation of this node */
@@ -463,7 +463,7 @@ void quorum_send_now(struct quorum *q, unsigned members, struct slice head,
 		     struct slice body, struct buf *memory);
 /* All that waits for the end of a turn. */
 void quorum_send_all(struct quorum *q);
-/* The disk has got further; or what was not on it yet was taken back. */
+/* Call it after a sync, or after a rollback of unsynced writes. */
 void quorum_release_held(struct quorum *q);
 /* All that waits to be sent, and what is known of the others. */
 void quorum_forget_peers(struct links *links);
