@@ -290,7 +290,11 @@ static int read_disk(struct sim_run *run, unsigned node)
 	o.fs = simfs_fs(copy);
 	r = store_open(&s, DIR_NAME, &o);
 	if (r == 0 && run->masterless) {
-		r = store_close(s);
+		/* The running node does not notice damage to a value whose
+		 * successor is still in its memory. */
+		r = read_registers(s, KEY_SYSTEM_PREFIX);
+		if (store_close(s) != 0)
+			r = KV_EDAMAGED;
 	} else if (r == 0) {
 		/* The one value that a node cannot start without, and all that
 		 * it may have been: how much is committed, a node may forget.
