@@ -9,7 +9,8 @@
  *	quorum_locks.c	 lock requests, and replies that wait for that group
  *	quorum_local.c	 what this node has of a key; tags
  *	quorum_ask.c	 rounds of questions, and what follows from the answers
- *	quorum_run.c	 requests: their runs, stores and replies
+ *	quorum_run.c	 requests: their runs and replies
+ *	quorum_store.c	 writes on their way to a majority
  *	quorum_txn.h	 what one run sees and changes
  *	quorum_pages.c	 ranges
  *	quorum_search.c	 searches, on a node that has all acknowledged writes
@@ -600,7 +601,7 @@ void quorum_answered(struct quorum *q, unsigned from, uint64_t id,
 void quorum_tick_rounds(struct quorum *q);
 void quorum_restart_rounds(struct quorum *q);
 
-/* ---- quorum_run.c ---- */
+/* ---- quorum_store.c ---- */
 
 /* Those that are ready get their tags. */
 void quorum_give_tags(struct quorum *q);
@@ -617,15 +618,22 @@ void quorum_stored(struct quorum *q, unsigned from, uint64_t id,
 /* This node's disk has got further. */
 void quorum_stored_here(struct quorum *q);
 void quorum_tick_stores(struct quorum *q);
+/* Keeps track of the members that have not acknowledged op's write yet. */
+void quorum_leave_tail(struct quorum *q, const struct quorum_op *op);
 void quorum_drop_tails(struct quorum_requests *requests);
 /* All that were under way begin anew. */
 void quorum_restart_stores(struct quorum *q);
+
+/* ---- quorum_run.c ---- */
 
 void quorum_submit(struct coord *c, const struct request *req,
 		   coord_reply_fn *fn, void *arg);
 struct quorum_op *quorum_op_new(struct quorum *q);
 void quorum_op_free(struct quorum *q, struct quorum_op *op);
 void quorum_move(struct quorum *q, struct quorum_op *op, enum op_state to);
+/* Replies, and frees op. */
+void quorum_reply(struct quorum *q, struct quorum_op *op,
+		  const struct reply *reply);
 /* What it was to read is there: it is carried out. */
 void quorum_resume(struct quorum *q, struct quorum_op *op);
 __attribute__((format(printf, 4, 5))) void quorum_fail(struct quorum *q,
