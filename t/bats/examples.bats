@@ -12,6 +12,19 @@ blocks() {
 		"$source_dir/man/$1" | sed 's/\\e/\\/g; s/\\&//g'
 }
 
+# Ends the servers of a session that failed.
+clean_up() {
+	find "$BATS_TEST_TMPDIR" -name kv-serve.pid -exec cat {} + |
+		xargs -r kill -KILL 2>/dev/null || true
+}
+
+# shown PAGE - its sessions print what it says.
+shown() {
+	run -0 "$source_dir/t/transcript" "$source_dir/man/$1" 3>&-
+}
+
+@test "kv-ls(1) shows what is printed" { shown kv-ls.1; }
+
 @test "the examples of kv-get(1) run" {
 	blocks kv-get.1 >script
 	run -0 bash -euo pipefail script
@@ -64,9 +77,6 @@ blocks() {
 }
 
 @test "the examples of kv-ls(1), kv-edit(1), kv-env(1) and kv-watch(1) run" {
-	run -0 bash -euo pipefail <(blocks kv-ls.1)
-	assert_line $'2\t8\tuser:'
-	rm -r demo.kv
 	run -0 bash -euo pipefail <(blocks kv-edit.1)
 	assert_output $'{"visits":1}\n{"calls":1}'
 	run -0 bash -euo pipefail <(blocks kv-env.1)

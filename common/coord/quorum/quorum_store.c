@@ -297,8 +297,12 @@ static void drop_tail(struct quorum_requests *requests, struct tail *t)
 
 void quorum_drop_tails(struct quorum_requests *requests)
 {
-	while (!TAILQ_EMPTY(&requests->tails))
-		drop_tail(requests, TAILQ_FIRST(&requests->tails));
+	struct tail *t = TAILQ_FIRST(&requests->tails), *after;
+
+	for (; t != NULL; t = after) {
+		after = TAILQ_NEXT(t, next);
+		drop_tail(requests, t);
+	}
 }
 
 /* The operation goes on without those who have not stored it yet. Whoever
