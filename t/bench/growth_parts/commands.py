@@ -21,6 +21,12 @@ def dump(s, n):
     run(s.client("kv-get", "--dump"), output=subprocess.DEVNULL)
 
 
+def list_level(s, n):
+    lines = run(s.client("kv-ls", "session:")).splitlines()
+    expect("keys", sum(int(line.split()[0]) for line in lines), n)
+    return f"{len(lines)} folders"
+
+
 def read_some(command, lines):
     """Kills the program after that many lines of output; returns how many."""
     with subprocess.Popen(command, stdout=subprocess.PIPE) as reader:
@@ -188,6 +194,7 @@ COMMANDS = [
     Command("prefix-count",
             lambda s, n: expect("keys", s.count("session:us:"), n // 2),
             memory_bar=True),
+    Command("ls", list_level, ("solo", "primary"), memory_bar=True),
     Command("keys", lambda s, n: f"{len(resp(s.port, 'KEYS', GLOB))} keys",
             ALL_MODES),
     Command("scan", scan, ALL_MODES),
