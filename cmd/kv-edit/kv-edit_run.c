@@ -7,6 +7,7 @@
 #include "cli/program.h"
 
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/wait.h>
 
 static int fill(int fd, const char *name, struct slice text)
@@ -26,7 +27,7 @@ static int fill(int fd, const char *name, struct slice text)
 static pid_t start(char *const *argv, int input, int output,
 		   const sigset_t *mask)
 {
-	pid_t pid;
+	pid_t parent = getpid(), pid;
 
 	signal(SIGCHLD, SIG_DFL);
 	pid = fork();
@@ -34,7 +35,10 @@ static pid_t start(char *const *argv, int input, int output,
 		return err_sys(errno, "cannot run '%s'", argv[0]);
 	if (pid != 0)
 		return pid;
-	if (output >= 0 && dup2(output, STDOUT_FILENO) < 0)
+	/* A filter ends with this process; an editor may have unsaved text. */
+	if (output >= 0 &&
+	    (prctl(PR_SET_PDEATHSIG, SIGTERM) != 0 || getppid() != parent ||
+	     dup2(output, STDOUT_FILENO) < 0))
 		_exit(STATUS_CANNOT);
 	_exit(program_become(argv, input, mask));
 }

@@ -82,7 +82,9 @@ static const char *state_name(const struct job_state *s, enum job_match match,
 	if (lock != NULL && lock->holder.len != 0 && !s->running)
 		return "held";
 	if (match == JOB_DELETED)
-		return "deleted";
+		return lock != NULL && lock->holder.len == 0 && s->version == 0
+			       ? "hold"
+			       : "deleted";
 	if (lock == NULL)
 		return "ready";
 	if (lock->holder.len != 0)
@@ -115,7 +117,7 @@ static size_t examine(struct txn *t, struct slice name, struct item *item)
 	(void)txn_unrestrict(t, true);
 	locked = txn_get(t, join(t, slice_str(LOCK_KEY_PREFIX), name), &lock);
 	facts = lock_read(lock.value);
-	if (known || (locked && facts.holder.len == 0))
+	if (known || !locked || facts.holder.len == 0)
 		match = job_find(t, name, &s, &job);
 	if (match == JOB_REPLACED && facts.holder.len == 0) {
 		s = (struct job_state){0};

@@ -88,13 +88,29 @@ static int mget(struct txn *t, const struct request *req, struct reply *reply)
 	return 0;
 }
 
-/* Whether the change may happen: 0, or KV_ECONDITION and why not, which begins
- * with `name`. */
+int condition_check(const struct change *c, bool found, uint64_t version,
+		    const char *name)
+{
+	bool met = c->condition == KV_IF_ABSENT ? !found
+		   : c->condition == KV_IF_PRESENT
+			   ? found
+			   : found && version == c->if_version;
+
+	if (met || c->condition == KV_ALWAYS)
+		return 0;
+	if (c->condition == KV_IF_VERSION && found)
+		return err_set(KV_ECONDITION, "%s has version %llu, not %llu",
+			       name, (unsigned long long)version,
+			       (unsigned long long)c->if_version);
+	return err_set(KV_ECONDITION, "%s %s", name,
+		       found ? "exists" : "does not exist");
+}
+
 static int check_condition(struct txn *t, const struct change *c,
 			   const char *name)
 {
-	struct item item;
-	bool met, found;
+	struct item item = {0};
+	bool found;
 
 	if (c->condition == KV_ALWAYS)
 		return 0;
@@ -102,22 +118,8 @@ static int check_condition(struct txn *t, const struct change *c,
 		found = txn_get_any(t, c->key, &item);
 	else
 		found = is_there(t, c->key, &item);
-	if (t->failed != 0)
-		return t->failed;
-	if (c->condition == KV_IF_ABSENT)
-		met = !found;
-	else if (c->condition == KV_IF_PRESENT)
-		met = found;
-	else
-		met = found && item.version == c->if_version;
-	if (met)
-		return 0;
-	if (c->condition == KV_IF_VERSION && found)
-		return err_set(KV_ECONDITION, "%s has version %llu, not %llu",
-			       name, (unsigned long long)item.version,
-			       (unsigned long long)c->if_version);
-	return err_set(KV_ECONDITION, "%s %s", name,
-		       found ? "exists" : "does not exist");
+	return t->failed != 0 ? t->failed
+			      : condition_check(c, found, item.version, name);
 }
 
 /* Of a request with one key. */

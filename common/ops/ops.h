@@ -134,4 +134,9 @@ int op_scan(struct txn *t, const struct request *req, struct reply *reply);
 int op_search(struct txn *t, const struct request *req, struct reply *reply);
 int op_info(struct txn *t, const struct request *req, struct reply *reply);
 
+/* Whether the change may happen to a key in that state: 0, or KV_ECONDITION and
+ * why not, which begins with `name`. */
+int condition_check(const struct change *c, bool found, uint64_t version,
+		    const char *name);
+
 #endif

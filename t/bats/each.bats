@@ -341,9 +341,9 @@ kv-lock: job 'jobs:00001' failed with status 1: retrying in 2 s"
 	start_node n1 --mode masterless
 	await_leader n1
 	run -2 kv-lock -a "127.0.0.1:${ports[n1]}" --each jobs: true
-	assert_output --partial 'a Raft cluster (--mode primary)'
+	assert_output --partial 'a Raft cluster (--mode raft)'
 	run -2 kv-set -a "127.0.0.1:${ports[n1]}" --unique jobs: 1
-	assert_output --partial 'a Raft cluster (--mode primary)'
+	assert_output --partial 'a Raft cluster (--mode raft)'
 }
 
 @test "what makes no sense is refused" {

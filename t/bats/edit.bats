@@ -96,3 +96,10 @@ count_through_failover() {
 @test "20 processes count to 1,000 through a failover" {
 	count_through_failover 20 50
 }
+
+@test "a filter ends when kv-edit is killed" {
+	kv-set k 1
+	run -143 kv-edit k sh -c 'exec 9>running; flock 9; kill $PPID; exec tail -f /dev/null'
+	flock -w 60 running true
+	[ "$(kv-get k)" = 1 ]
+}

@@ -98,7 +98,7 @@ example() {
 	assert_equal "$(kv_address n1)" "$KV_ADDR"
 	run -1 kv_address n2
 	run -1 kv_leader
-	assert_output --partial 'only --mode primary'
+	assert_output --partial 'only --mode raft'
 	KV_BATS_TIMEOUT=0 run -1 kv_await '.up == 2'
 	assert_output --partial 'no success within 0 seconds'
 	assert_line 'solo; quorum; 1 of 1 nodes up'

@@ -230,7 +230,7 @@ is_compacted() {
 
 @test "what needs a lock and a key in one transaction is refused" {
 	start_masterless
-	instead='use a solo server or a Raft cluster (--mode primary)'
+	instead='use a solo server or a Raft cluster (--mode raft)'
 	kv-set job:1 x
 	for command in 'kv-set --fenced job:1 y' 'kv-del --fenced job:1'; do
 		# shellcheck disable=SC2086 # several words

@@ -184,18 +184,18 @@ has_copy() {
 		'--add 1 k'; do
 		# shellcheck disable=SC2086 # words
 		run -2 kv-set $words
-		assert_line --partial 'use a Raft cluster (--mode primary)'
+		assert_line --partial 'use a Raft cluster (--mode raft)'
 	done
 	kv-set other 2
 	for command in 'incr k' 'append k 2' 'getset k 2' 'getdel k' \
 		'rename k other' 'rename k new' 'copy k new' 'watch k'; do
 		# shellcheck disable=SC2086 # words
 		run -0 redis n1 $command
-		assert_output --partial 'use a Raft cluster (--mode primary)'
+		assert_output --partial 'use a Raft cluster (--mode raft)'
 	done
 	# Here there is a way.
 	run -2 kv-set --touch --ttl 60 k
-	assert_output "kv-set: a masterless cluster does not support writes that depend on a key's current value: set the value again, with or without a TTL; use a Raft cluster (--mode primary) for such writes"
+	assert_output "kv-set: a masterless cluster does not support writes that depend on a key's current value: set the value again, with or without a TTL; use a Raft cluster (--mode raft) for such writes"
 	kv-set --ttl 60 timed 3
 	for command in 'expire k 60' 'getex k ex 60' 'set k 2 keepttl' \
 		'persist timed'; do
@@ -504,7 +504,7 @@ has_copy() {
 	start_local_cluster --mode masterless
 	run -0 nc -N 127.0.0.1 "$port" < <(printf '%s\r\n' \
 		multi 'get a' 'set a 2' exec multi 'set f 1' 'set g 1' exec)
-	assert_line --index 3 --partial 'use a Raft cluster (--mode primary)'
+	assert_line --index 3 --partial 'use a Raft cluster (--mode raft)'
 	assert_equal "$(dump)" $'f\t1\ng\t1'
 }
 

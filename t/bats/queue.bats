@@ -260,7 +260,7 @@ dead:2 ready 0 0 null true'
 	await_leader n1
 	export KV_ADDR=127.0.0.1:${ports[n1]}
 	run -2 kv-set --unique --delay 1 job: x
-	assert_output --partial 'a Raft cluster (--mode primary)'
+	assert_output --partial 'a Raft cluster (--mode raft)'
 }
 
 @test "options and members that make no sense are refused" {

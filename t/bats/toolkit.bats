@@ -66,6 +66,7 @@ serve() {
 	kv-lock --hold 1h nightly true
 	run -1 kv-lock -n nightly true
 	assert_output --partial 'on hold'
+	[ "$(kv-lock --list --json | jq -r '.state + .next_try[:2]')" = hold20 ]
 	kv-lock --hold 100ms brief true
 	kv-lock -w 60 brief true
 }
@@ -88,6 +89,7 @@ serve() {
 	serve
 	redis-cli -p "$port" hset dead:1 a 1
 	kv-set dead:2 x
+	[ "$(kv-queue list dead: | cut -f 1)" = dead:2 ]
 	run -1 kv-queue retry --dead dead: job:
 	assert_line --partial "'dead:1' holds a collection"
 	assert_line job:2
@@ -106,6 +108,14 @@ serve() {
 	[ "$(kv-get --csv c)" = $'key,value\nc,\'=1+2' ]
 	kv-get --csv --exact -p '' | kv-set -d copy --bulk --format csv
 	kv-get -p '' | cmp - <(kv-get -d copy -p '')
+}
+
+@test "kv-set --dry-run fails where a condition of the write would" {
+	kv-set a 1
+	run -1 kv-set --bulk --json --dry-run <<<'{"key":"a","value":"2","if":"absent"}'
+	assert_line --partial "condition not met: 'a' exists"
+	run -1 kv-set --bulk --json --dry-run <<<'{"key":"a","value":"2","if":"present"}'
+	assert_output $'change\ta'
 }
 
 @test "kv-set --dry-run lists the differences, and stores nothing" {

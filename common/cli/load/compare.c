@@ -7,9 +7,11 @@
 #include "base/err.h"
 #include "cli/records.h"
 #include "client/client.h"
+#include "ops/ops.h"
 #include "types/part.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
 #include <xxhash.h>
@@ -29,6 +31,9 @@ struct record {
 	size_t number; /* in the input */
 	struct digest digest;
 	const char *verdict; /* NULL: no difference */
+	enum kv_condition condition;
+	uint64_t if_version;
+	bool only_checks;
 };
 
 static uint64_t hash_more(uint64_t seed, struct slice bytes)
@@ -81,12 +86,13 @@ int comparison_add(struct comparison *c, const struct change *change)
 		.part = change->part,
 	};
 
-	if (change->kind == CHANGE_NOTHING)
-		return 0;
 	if (c->n == 0 || !change_is_continued(change)) {
 		char *key = arena_alloc(&c->keys, 1, change->key.len);
-		struct record r = {slice_of(key, change->key.len),
-				   .number = c->n};
+		struct record r = {
+			slice_of(key, change->key.len), .number = c->n,
+			.condition = change->condition,
+			.if_version = change->if_version,
+			.only_checks = change->kind == CHANGE_NOTHING};
 
 		buf_append(&c->records, &r, sizeof(r));
 		if (key == NULL || buf_failed(&c->records))
@@ -119,6 +125,19 @@ static int take_part(void *digest, const struct item *item)
 	return 0;
 }
 
+static int check_condition(const struct record *r, const struct item *stored)
+{
+	const struct change c = {.condition = r->condition,
+				 .if_version = r->if_version};
+	char text[KEY_TEXT_MAX], name[KEY_TEXT_MAX + 32];
+
+	if (r->condition == KV_ALWAYS)
+		return 0;
+	snprintf(name, sizeof(name), "condition not met: '%s'",
+		 key_text(r->key, text));
+	return condition_check(&c, stored->found, stored->version, name);
+}
+
 static int judge_some(struct comparison *c, struct record *records, size_t n)
 {
 	struct slice keys[KEYS_AT_ONCE];
@@ -137,7 +156,8 @@ static int judge_some(struct comparison *c, struct record *records, size_t n)
 	}
 	if (r != 0 || reply.nitems != n)
 		return r != 0 ? r : err_set(KV_EPROTO, "invalid reply to mget");
-	for (size_t i = 0; i < n; i++) {
+	for (size_t i = 0; i < n && r == 0; i++) {
+		r = check_condition(&records[i], &reply.items[i]);
 		old[i] = (struct digest){0};
 		digest_item(&old[i], &reply.items[i]);
 		is_whole[i] = item_is_last(&reply.items[i]);
@@ -217,6 +237,8 @@ static void keep_last_of_each_key(struct comparison *c)
 	if (c->n != 0)
 		qsort(all, c->n, sizeof(*all), by_key_then_number);
 	for (size_t i = 0; i < c->n; i++) {
+		if (all[i].only_checks)
+			continue;
 		n -= n != 0 && slice_eq(all[n - 1].key, all[i].key);
 		all[n++] = all[i];
 	}
@@ -233,10 +255,10 @@ int comparison_end_piece(struct comparison *c, bool is_last)
 	if (c->db == NULL && (r = kv_open(&c->db, &where)) == 0 &&
 	    client_is_embedded(c->db))
 		out_hold(c->out);
-	keep_last_of_each_key(c);
 	for (size_t i = 0; i < c->n && r == 0; i += KEYS_AT_ONCE)
 		r = judge_some(c, records_of(c) + i,
 			       MIN(c->n - i, KEYS_AT_ONCE));
+	keep_last_of_each_key(c);
 	if (r == 0 && (c->n != 0 || is_last))
 		r = print_piece(c, is_last);
 	c->n = 0;

@@ -31,7 +31,7 @@ struct comparison {
 int comparison_add(struct comparison *c, const struct change *change);
 
 /* Prints "add", "change" or "delete", a tab and the key, for each difference.
- */
+ * KV_ECONDITION: the write would fail. */
 int comparison_end_piece(struct comparison *c, bool is_last);
 
 void comparison_release(struct comparison *c);

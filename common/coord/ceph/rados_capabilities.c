@@ -8,10 +8,10 @@ const struct capabilities rados_capabilities = {{
 	[CAN_SEARCH] = "this front end has no search index; start one with "
 		       "--dir DIR and --search all, or --search PREFIX",
 	[CAN_VECTOR] = "vectors are not supported in Ceph mode; use a solo "
-		       "server or a Raft cluster (--mode primary)",
+		       "server or a Raft cluster (--mode raft)",
 	[CAN_TYPES] =
 		"Ceph mode supports only string values; use a solo server "
-		"or a Raft cluster (--mode primary)",
+		"or a Raft cluster (--mode raft)",
 	[CAN_NOTIFY] = REFUSE_NOTIFY,
 	[CAN_PICK] = "random keys are not supported in Ceph mode; use a scan",
 	[CAN_ADMINISTER] = REFUSE_ADMINISTER,

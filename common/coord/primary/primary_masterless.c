@@ -85,7 +85,7 @@ static int check_limits(const struct primary *p, const struct request *req)
 	return err_set(
 		KV_ENOMEM,
 		"too many locks: a masterless cluster holds at most %zu; "
-		"release some, or use a Raft cluster (--mode primary)",
+		"release some, or use a Raft cluster (--mode raft)",
 		max);
 }
 

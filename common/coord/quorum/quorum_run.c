@@ -231,7 +231,7 @@ static void read_keys(struct quorum *q, struct quorum_op *op,
 		quorum_fail(q, op, KV_EUSAGE,
 			    "a masterless cluster cannot run a request whose "
 			    "keys are not known in advance; use a Raft cluster "
-			    "(--mode primary)");
+			    "(--mode raft)");
 		return;
 	}
 	if (!request_traits(req)->reads_only)
@@ -375,7 +375,7 @@ static void after_run(struct quorum *q, struct quorum_op *op,
 	    !req->call->again)
 		refuse(req, fn, arg, KV_EUSAGE,
 		       "a masterless cluster does not support transactions "
-		       "over key ranges; use a Raft cluster (--mode primary)");
+		       "over key ranges; use a Raft cluster (--mode raft)");
 	else if (x->lacks == LACKS_KEYS)
 		read_keys(q, op, req, x->may_split, fn, arg);
 	else if (reply->unfinished && x->lacks == LACKS_NOTHING)

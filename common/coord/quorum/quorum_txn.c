@@ -14,22 +14,22 @@
 #define NO_CONDITIONS(instead)                                           \
 	"a masterless cluster does not support writes that depend on a " \
 	"key's current value" instead "; use a Raft cluster "            \
-	"(--mode primary) for such writes"
+	"(--mode raft) for such writes"
 
 /* NOLINTBEGIN(bugprone-suspicious-missing-comma): long messages */
 const struct capabilities quorum_capabilities = {{
 	[CAN_QUEUE] = "a masterless cluster does not support job queues; use a "
-		      "solo server or a Raft cluster (--mode primary)",
+		      "solo server or a Raft cluster (--mode raft)",
 	[CAN_FENCE] =
 		"a masterless cluster does not support fenced writes; use "
-		"a solo server or a Raft cluster (--mode primary)",
+		"a solo server or a Raft cluster (--mode raft)",
 	[CAN_TOUCH] =
 		NO_CONDITIONS(": set the value again, with or without a TTL"),
 	[CAN_CONDITION] = NO_CONDITIONS(""),
 	[CAN_FOLLOW] = "a masterless cluster does not support change streams; "
-		       "use a solo server or a Raft cluster (--mode primary)",
+		       "use a solo server or a Raft cluster (--mode raft)",
 	[CAN_TYPES] = "a masterless cluster supports only string values; use a "
-		      "solo server or a Raft cluster (--mode primary)",
+		      "solo server or a Raft cluster (--mode raft)",
 	[CAN_NOTIFY] = REFUSE_NOTIFY,
 	[CAN_PICK] =
 		"a masterless cluster does not support random keys; use a scan",

@@ -176,7 +176,7 @@ kv_await() {
 # _kv_node FILTER - prints a node's name as soon as the filter yields one.
 _kv_node() {
 	kv_status ".mode == \"primary\"" -e >/dev/null ||
-		_kv_fail 'only --mode primary has a leader and followers' || return
+		_kv_fail 'only --mode raft has a leader and followers' || return
 	kv_eventually kv_status "$1 // empty" -e
 }
 
