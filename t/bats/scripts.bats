@@ -26,6 +26,33 @@ script() {
 	[ -s script ]
 }
 
+@test "a JSON member is updated, and the others are kept" {
+	script 'Updating a JSON member'
+	run -0 timeout 60 sh script
+	assert_output '{"name":"Ada","city":"Paris"}'
+	assert_equal "$(kv-get -d users.kv user:1)" "$output"
+}
+
+@test "a renamed key keeps its TTL, and other keys stay" {
+	script 'Renaming a prefix'
+	kv-set -d names.kv older 1
+	run -0 timeout 60 sh script
+	run -0 dump -d names.kv
+	assert_output $'new:1\tada\nolder\t1'
+	[ "$(kv-get -d names.kv --print-ttl new:1)" -gt 3000 ]
+}
+
+@test "a comparison lists each difference, and changes nothing" {
+	script 'Comparing two stores'
+	kv-set -d a.kv first 1
+	kv-set -d b.kv second 2
+	run -1 timeout 60 sh script
+	assert_equal "$(sort <<<"$output")" \
+		$'add\tfirst\nchange\tcolour\ndelete\tsecond'
+	run -0 dump -d b.kv
+	assert_output $'colour\tred\nsecond\t2'
+}
+
 @test "the cache answers the second time with what was stored" {
 	script 'A cache'
 	run -0 timeout 60 sh script
@@ -39,12 +66,6 @@ script() {
 	assert_output --partial $'job:0000000000000001\njob:0000000000000002'
 	grep '^now: ' <<<"$output" | sort >done.txt
 	cmp done.txt <(printf 'now: %s\n' 'feed the cat' 'paint the fence')
-}
-
-@test "a process and the shell get the configuration" {
-	script 'Configuring a process'
-	run -0 timeout 60 sh script
-	assert_output $'db.example.org\nconnecting to db.example.org'
 }
 
 @test "the cart has what was put in, and is emptied" {
@@ -118,7 +139,7 @@ not_numbers=('' - abc 010 '1 + 1' 'x[$(touch injected)]' 9223372036854775807)
 # unseeded TITLE - the recipe without the commands that store its sample data.
 unseeded() {
 	script "$1"
-	sed -i -E '/shop\./!{/^(printf .*\| )?kv-(set|queue add) /d}' script
+	sed -i -E '/shop\.| records$|a\.dump/!{/^(printf .*\| )?kv-(set|queue add) /d}' script
 }
 
 # store DIR KEY VALUE
@@ -148,7 +169,8 @@ cut_off() {
 @test "without a server each recipe fails and prints no result" {
 	for title in 'A cache' 'A queue' 'Lists, hashes and sets' \
 		'A configuration' 'Reacting to changes' 'A counter' \
-		'A lock' 'A backup'; do
+		'A lock' 'A backup' 'Updating a JSON member' \
+		'Renaming a prefix'; do
 		for variant in script unseeded; do
 			$variant "$title"
 			sed -i -E '/^(kv-serve|trap) /d
@@ -169,6 +191,47 @@ cut_off() {
 	sed -i 's/kv-serve/false/; s/^tries=.*/tries=2/' script
 	cut_off kv-set
 	run -69 recipe
+}
+
+@test "a value that is not JSON is not updated" {
+	unseeded 'Updating a JSON member'
+	store users.kv user:1 '{"name":'
+	run ! recipe
+	assert_equal "$(kv-get -d users.kv user:1)" '{"name":'
+}
+
+@test "renaming keeps awkward values, types and vectors, and deletes nothing if the copy fails" {
+	unseeded 'Renaming a prefix'
+	for value in "${awkward[@]}"; do
+		store names.kv "old:$value" "$value"
+	done
+	kv-set -d names.kv --bulk --json <<-'END'
+		{"key":"old:hash","type":"hash","value":{"a":"1"}}
+		{"key":"old:vector","value":"v","vector":[1,2]}
+	END
+	dump -d names.kv | sed 's/^old:/new:/' >expected
+	cp script whole
+	cut_off kv-set
+	run -69 recipe
+	mv whole script
+	run -0 recipe
+	dump -d names.kv | cmp - expected
+	run -0 kv-get -d names.kv --json new:hash new:vector
+	assert_line -n 0 --partial '"type":"hash"'
+	assert_line -n 1 --partial '"vector":[1,2]'
+}
+
+@test "equal stores compare as equal, and an unreadable one is an error" {
+	unseeded 'Comparing two stores'
+	store b.kv k ''
+	run -69 recipe
+	store a.kv k ''
+	for value in "${awkward[@]}"; do
+		store a.kv "k$value" "$value"
+		store b.kv "k$value" "$value"
+	done
+	run -0 recipe
+	assert_output ''
 }
 
 @test "the cache keeps awkward values, and no output of a failed command" {
