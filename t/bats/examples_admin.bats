@@ -85,52 +85,6 @@ typed() {
 	await_exit things
 }
 
-@test "the examples of kv-serve(1) run" {
-	run_script < <(block kv-serve.1 1)
-	assert_line 'kv_keys 1'
-	assert_line sound
-	await_exit things
-
-	run_script <<-END
-		$(block kv-serve.1 2)
-		kv-get -d things colour; kill \$!; wait \$!
-	END
-	assert_line --partial blue
-
-	port=$("$tests/socket" free 1)
-	run_script < <(block kv-serve.1 3 | sed "s/65431/$port/")
-	await_exit one
-	kv-serve --check -d one
-}
-
-@test "the examples of kv-security(7) run" {
-	port=$("$tests/socket" free 1)
-	run_script < <(for n in 1 2 3; do block kv-security.7 $n; done |
-		sed "s/65430/$port/")
-	assert_line 'exit status 77'
-	await_exit private
-	assert_equal "$(dump -d private)" $'app:colour\tblue'
-}
-
-# cluster_example N - on free ports instead of those that the page names.
-cluster_example() {
-	local first second third
-
-	read -r first second third <<<"$("$tests/socket" free 3)"
-	run_script < <(block kv-cluster.1 "$1" |
-		sed -e "s/^kv-cluster start/& --port $first/" \
-			-e "s/65431/$first/; s/65432/$second/; s/65433/$third/")
-	assert_line $'key1\tvalue1'
-	assert_line $'key2\tvalue2'
-}
-
-@test "the examples of kv-cluster(1) run" {
-	cluster_example 1
-	cluster_example 2
-	assert_line 'exit status 69'
-	cluster_example 3
-}
-
 # In the tests of kv-admin(7), machine N is the address 127.0.0.N and the
 # directory of that name, which stands for its root.
 

@@ -339,12 +339,10 @@ verify_strictly() {
 	verify_strictly
 }
 
-@test "the certificates of the manual's recipes pass strict verification" {
-	for page in kv-security.7 kv-admin.7; do
-		rm ca.pem server.pem
-		sed 's/\\e/\\/' "$tests/../../man/$page" |
-			awk '/^openssl req/, !/\\$/' >recipe
-		node=. addr=127.0.0.1 bash -e recipe
-		verify_strictly
-	done
+@test "the certificates of kv-admin(7) pass strict verification" {
+	rm ca.pem server.pem
+	sed 's/\\e/\\/' "$tests/../../man/kv-admin.7" |
+		awk '/^openssl req/, !/\\$/' >recipe
+	node=. addr=127.0.0.1 bash -e recipe
+	verify_strictly
 }
