@@ -389,14 +389,12 @@ facts=(server durability CPU kernel 'file system' seed)
 }
 
 @test "the examples of kv-bench(1) run" {
-	start_redis
-	awk '/^\.Sh/ { on = /EXAMPLES/ } on && /^(\.Dl )?\$ /' \
-		"$tests/../../man/kv-bench.1" |
-		sed 's/^\.Dl //; s/^\$ //' >script
-	[ "$(wc -l <script)" -eq 5 ]
-	run -0 bash -euo pipefail script
-	assert_line --regexp '^set, 50 clients '
-	assert_line 'prepopulated_keys,writes_per_sec'
-	assert_line --partial 'Redis'
+	run -0 "$tests/../transcript" "$tests/../../man/kv-bench.1" 3>&-
+	grep -q '^set, 50 clients ' suite.txt
 	grep -q '</svg>' curve.svg
+
+	start_redis
+	sed -n 's/^\.Dl //p' "$tests/../../man/kv-bench.1" >script
+	run -0 bash -euo pipefail script
+	assert_line --partial 'Redis'
 }

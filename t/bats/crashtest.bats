@@ -160,13 +160,8 @@ power_cuts() {
 }
 
 @test "the examples of kv-crashtest(1) run" {
-	awk '/^\.Sh/ { on = /EXAMPLES/ } on && /^(\.Dl )?\$ /' \
-		"$tests/../../man/kv-crashtest.1" |
-		sed 's/^\.Dl //; s/^\$ //' >script
-	[ "$(wc -l <script)" -eq 3 ]
-	run -0 bash -euo pipefail script
-	assert_line --partial 'with 1 client'
-	assert_line 'Result: PASS (100% durability for acknowledged writes)'
+	run -0 "$tests/../transcript" "$tests/../../man/kv-crashtest.1" 3>&-
+	run -0 kv-crashtest verify seen.json
 	assert_line --partial 'linearizable: '
 }
 

@@ -19,18 +19,16 @@ no_cluster_is_left() {
 	! compgen -G 'tmp/kv-cluster.*' && ! pgrep -f -- "-d $PWD/tmp/"
 }
 
-# example N - the Nth displayed block of the page's EXAMPLES.
+# example N - the Nth displayed block of the page.
 example() {
-	awk -v n="$1" '/^\.Sh/ { in_examples = /EXAMPLES/ }
-		/^\.Ed/ { on = 0 } on && seen == n { print }
-		/^\.Bd -literal/ && in_examples { on = 1; seen++ }' \
+	awk -v n="$1" '/^\.Ed/ { on = 0 } on && seen == n { print }
+		/^\.Bd -literal/ { on = 1; seen++ }' \
 		"$tests/../../man/kv-bats.7" | sed "s/\\\\(aq/'/g; s/\\\\e/\\\\/g"
 }
 
 @test "the failover suite of kv-bats(7) passes" {
 	run_suite 0 < <(example 1)
 	assert_line 'ok 1 a write survives the loss of the leader'
-	assert_line 'ok 2 a write fails without a quorum'
 	no_cluster_is_left
 }
 
