@@ -79,8 +79,7 @@ struct kv_options {
 	 * and without them 127.0.0.1:65432. */
 	const char *dir;
 	/* Milliseconds to wait for an answer, while nothing moves; 0 means
-	 * 5000. A large request may take a second more for each 8 MB, and
-	 * resolving a host name can exceed the timeout. */
+	 * 5000. A large request may take a second more for each 8 MB. */
 	unsigned timeout_ms;
 	/* A directory opened in this process is opened for reading only. */
 	bool read_only;
@@ -314,7 +313,7 @@ int kv_follow_all(kv *db, const struct kv_follow *what, kv_change_fn *fn,
 		  void *arg);
 
 /*
- * The values that have all words of the query, whose language kv-search(1)
+ * The values that have all words of the query, whose language kv-query(7)
  * describes. *total gets how many there are, whatever the limit; it may be
  * NULL, and so may `fn` if nothing else is to be known. None at all is no
  * error.

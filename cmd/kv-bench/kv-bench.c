@@ -230,7 +230,8 @@ static void add_load_options(struct options *o, struct bench *b)
 
 static int start(struct bench *b)
 {
-	const char *dir = b->where.dir;
+	const char *dir =
+		b->where.dir != NULL ? b->where.dir : getenv("KV_DIR");
 	char *path = NULL, *log = NULL;
 	int r = server_path(&path);
 
@@ -285,8 +286,8 @@ static int make_temporary_dir(struct bench *b)
 					      parent);
 }
 
-/* With -d and no server on the directory, the kv-serve
- * beside this program is started for the time of the run. */
+/* If the directory has no server, the kv-serve beside this program is started
+ * for the time of the run. */
 static int bench_server_start(struct bench *b)
 {
 	char *address;

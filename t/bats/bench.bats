@@ -388,6 +388,11 @@ facts=(server durability CPU kernel 'file system' seed)
 	run -74 bash -c 'kv-bench load --keys 10 -n 10 >/dev/full'
 }
 
+@test "KV_DIR without a server gets one for the run" {
+	KV_DIR=own run -0 kv-bench load --keys 10 -n 10 3>&-
+	[ "$(kv-get -d own --count)" -eq 10 ]
+}
+
 @test "the examples of kv-bench(1) run" {
 	run -0 "$tests/../transcript" "$tests/../../man/kv-bench.1" 3>&-
 	grep -q '^set, 50 clients ' suite.txt

@@ -6,12 +6,6 @@ setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
 }
 
-# The displayed blocks of a page, as a reader would paste them.
-blocks() {
-	awk '/^\.Ed/ { on = 0 } on { print } /^\.Bd -literal/ { on = 1 }' \
-		"$source_dir/man/$1" | sed 's/\\e/\\/g; s/\\&//g'
-}
-
 # Ends the servers of a session that failed.
 clean_up() {
 	find "$BATS_TEST_TMPDIR" -name kv-serve.pid -exec cat {} + |
@@ -23,86 +17,46 @@ shown() {
 	run -0 "$source_dir/t/transcript" "$source_dir/man/$1" 3>&-
 }
 
-@test "kv-ls(1) shows what is printed" { shown kv-ls.1; }
+@test "the sessions of kv-backup(1)" { shown kv-backup.1; }
+@test "the sessions of kv-cluster(1)" { shown kv-cluster.1; }
+@test "the sessions of kv-del(1)" { shown kv-del.1; }
+@test "the sessions of kv-edit(1)" { shown kv-edit.1; }
+@test "the sessions of kv-env(1)" { shown kv-env.1; }
+@test "the sessions of kv-formats(5)" { shown kv-formats.5; }
+@test "the sessions of kv-get(1)" { shown kv-get.1; }
+@test "the sessions of kv-lock(1)" { shown kv-lock.1; }
+@test "the sessions of kv-ls(1)" { shown kv-ls.1; }
+@test "the sessions of kv-lua(7)" { shown kv-lua.7; }
+@test "the sessions of kv-protocol(7)" { shown kv-protocol.7; }
+@test "the sessions of kv-query(7)" { shown kv-query.7; }
+@test "the sessions of kv-queue(1)" { shown kv-queue.1; }
+@test "the sessions of kv-redis(7)" { shown kv-redis.7; }
+@test "the sessions of kv-search(1)" { shown kv-search.1; }
+@test "the sessions of kv-security(7)" { shown kv-security.7; }
+@test "the sessions of kv-serve(1)" { shown kv-serve.1; }
+@test "the sessions of kv-set(1)" { shown kv-set.1; }
+@test "the sessions of kv-stat(1)" { shown kv-stat.1; }
+@test "the sessions of kv-store(5)" { shown kv-store.5; }
+@test "the sessions of kv-watch(1)" { shown kv-watch.1; }
+@test "the sessions of kv(7)" { shown kv.7; }
 
-@test "the examples of kv-get(1) run" {
-	blocks kv-get.1 >script
-	run -0 bash -euo pipefail script
-	assert_output --partial 'Hello, world'
-	assert_output --partial $'user:2\tgrace'
-	assert_line "it says: Hello, world"
-	kv-get -d demo.kv --prefix '' >expected
-	kv-get -d copy.kv --prefix '' | cmp - expected
+@test "each page with a session has a test, and each program begins with one" {
+	for page in "$source_dir"/man/*; do
+		[[ $page != *.1 ]] || sed -n '/^\.Sh OPTIONS/q; p' "$page" | grep -q '^\$ '
+		grep -q '^\$ ' "$page" || continue
+		grep -qE "(shown |transcript.*/)${page##*/}" "$BATS_TEST_DIRNAME"/*.bats
+	done
 }
 
-@test "the examples of kv-set(1) run" {
-	blocks kv-set.1 >script
-	run -0 bash -euo pipefail script
-	assert_line 'we have the lock'
-	[ "$(kv-get -d demo.kv counter)" = 42 ]
-	[ "$(kv-get -d demo.kv user:2)" = grace ]
-	[ "$(kv-get -d demo.kv --count --prefix number:)" -eq 5000 ]
-	kv-get -d demo.kv hosts | cmp - /etc/hosts
-}
-
-@test "the examples of kv-del(1) run" {
-	blocks kv-del.1 >script
-	run -0 bash -euo pipefail script
-	assert_output $'2\n5000'
-	[ "$(kv-get -d demo.kv --count)" -eq 0 ]
-}
-
-@test "the examples of kv-backup(1) run" {
-	blocks kv-backup.1 >script
-	run -0 bash -euo pipefail script
-	assert_line --regexp $'\t3\tdel$'
-	[ "$(dump -d demo.kv)" = $'web:host\texample.org\nweb:port\t443' ]
-}
-
-@test "the examples of kv-lock(1) run" {
-	blocks kv-lock.1 >script
-	run -0 bash -euo pipefail script 3>&-
-	assert_line deploying
-	assert_line --regexp '20[0-9][0-9]'
-	assert_line --regexp "^deploy	[0-9]+	$(hostname)	[0-9]+	20.*Z$"
-}
-
-@test "the examples of kv-queue(1) run" {
-	blocks kv-queue.1 >script
-	run -0 bash -euo pipefail script 3>&-
-	assert_line --regexp '^mail:[0-9]+: to grace$'
-	assert_line failed
-	assert_line --regexp $'^dead:[0-9]+\tready\t0\t1'
-	[ "$(kv-get -d demo.kv --values -p mail:)" = 'to nobody' ]
-}
-
-@test "the examples of kv-ls(1), kv-edit(1), kv-env(1) and kv-watch(1) run" {
-	run -0 bash -euo pipefail <(blocks kv-edit.1)
-	assert_output $'{"visits":1}\n{"calls":1}'
-	run -0 bash -euo pipefail <(blocks kv-env.1)
-	assert_output $'localhost\n5432'
-	run -0 bash -euo pipefail <(blocks kv-watch.1)
-	assert_output --regexp $'^[0-9]+\tset\tuser:2\tgrace$'
-	[ "$(kv-get -d users.kv user:1)" = ada ]
-}
-
-@test "the example of kv-stat(1) runs" {
-	blocks kv-stat.1 >script
-	run -0 bash -euo pipefail script 3>&-
-	assert_line --regexp $'^n[123]\tleader\t0$'
-}
-
-@test "the examples of kv-search(1) run" {
-	blocks kv-search.1 >script
-	run -0 bash -euo pipefail script
-	assert_line doc1
-	assert_line $'doc1\t[python] programming language'
-	assert_line $'doc3\tmachine learning with python'
-	assert_line --regexp $'^doc1\t0\\.[0-9]+$'
+@test "a session that prints something else fails" {
+	sed 's/^blue$/green/' "$source_dir/man/kv.7" >kv.7
+	run -1 "$source_dir/t/transcript" kv.7 3>&-
+	assert_line green
 }
 
 @test "the program of libkv(3) compiles with its flags and runs" {
-	blocks libkv.3 >example.c
+	sed -n '/^\.Bd -literal/,/^\.Ed/{/^\./d; s/\\e/\\/g; p}' \
+		"$source_dir/man/libkv.3" >example.c
 	sed -n 's/^Libs: -L[^ ]* -lkv//p' "$source_dir/cmd/install/kv.pc.in" >libs
 	# What the library was instrumented with has to come along.
 	! grep -q __asan_init "$BUILD/libkv.a" ||
@@ -114,49 +68,4 @@ shown() {
 	run -0 ./example
 	assert_output $'ada = 1815\ngrace = 1906'
 	[ "$(kv-get -d example.kv grace)" = 1906 ]
-}
-
-# block PAGE N - the Nth displayed block of the page's EXAMPLES.
-block() {
-	awk -v n="$2" '/^\.Sh/ { in_examples = /EXAMPLES/ }
-		/^\.Ed/ { on = 0 } on && seen == n { print }
-		/^\.Bd -literal/ && in_examples { on = 1; seen++ }' \
-		"$source_dir/man/$1" | sed 's/\\e/\\/g; s/\\&//g; s/^\$ //'
-}
-
-# lines PAGE - the one-line displays of a page.
-lines() {
-	sed -n 's/^\.Dl \$ //p' "$source_dir/man/$1" | sed 's/\\e/\\/g; s/\\&//g'
-}
-
-# bats test_tags=full
-@test "the examples of kv-bench(1) run" {
-	lines kv-bench.1 >script
-	[ "$(wc -l <script)" -eq 3 ]
-	run -0 bash -euo pipefail script
-	grep -q '</svg>' curve.svg
-
-	# Whoever speaks the protocol stands for Redis.
-	start_server
-	ln -s s/kv.sock redis.sock
-	block kv-bench.1 1 >both
-	[ "$(wc -l <both)" -eq 2 ]
-	run -0 bash -euo pipefail both
-	assert_line --partial redis.sock
-}
-
-@test "the example of kv-store(5) runs" {
-	kv-set -d mystore a 1
-	block kv-store.5 1 >verify
-	run -0 bash -euo pipefail verify
-	assert_line sound
-}
-
-@test "the example of kv-protocol(7) runs" {
-	start_server
-	ln -s s/kv.sock kv.sock
-	block kv-protocol.7 1 >script
-	run -0 bash -euo pipefail script
-	assert_line -n 0 --regexp '"ok":true,"version":"[0-9]+"'
-	assert_line -n 1 --regexp '"value":"hello"'
 }

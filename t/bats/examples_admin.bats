@@ -21,14 +21,6 @@ unescape() {
 	sed "s/\\\\(aq/'/g; s/\\\\&//g; s/\\\\e/\\\\/g"
 }
 
-# block PAGE N [SECTION] - the Nth displayed block of the page's EXAMPLES.
-block() {
-	awk -v n="$2" -v name="${3:-EXAMPLES}" '/^\.Sh/ { in_examples = $2 == name }
-		/^\.Ed/ { on = 0 } on && seen == n { print }
-		/^\.Bd -literal/ && in_examples { on = 1; seen++ }' \
-		"$source_dir/man/$1" | unescape
-}
-
 # run_script - runs standard input, which must not be empty and must succeed.
 run_script() {
 	cat >"$BATS_TEST_TMPDIR/script"
@@ -76,13 +68,6 @@ typed() {
 	run_script < <(readme 'Test it' Servers | typed)
 	assert_line --partial 'Result: PASS'
 	assert_line --regexp '^run 1: .* 0 errors$'
-}
-
-@test "the example of kv(7) runs" {
-	run_script < <(block kv.7 1 DESCRIPTION)
-	assert_line $'colour\tblue'
-	assert_line 'exit status 1'
-	await_exit things
 }
 
 # In the tests of kv-admin(7), machine N is the address 127.0.0.N and the

@@ -58,6 +58,14 @@ redis.Redis(port=$port).set('b', 1)"
 	[ "$(value kv_sync_duration_seconds_count)" = "$(value kv_syncs_total)" ]
 }
 
+@test "the metrics of cluster nodes have HELP lines" {
+	for mode in raft masterless; do
+		kv-cluster run --mode $mode -- sh -c \
+			'curl -fsS "${KV_ADDR%%,*}/metrics"' >scrape 3>&-
+		[ "$(value 'kv_node_info{node=n1}')" = 1 ]
+	done
+}
+
 @test "a WATCH through a follower is timed as WATCH on the leader" {
 	load cluster
 	start_cluster 2

@@ -62,6 +62,8 @@ rebuilds() {
 	run -0 http_get /metrics
 	assert_output --partial 'kv_search_lag 0'
 	assert_output --partial 'kv_search_builds_total 1'
+	assert_equal "$(grep -o '# HELP' <<<"$output" | wc -l)" \
+		"$(grep -o '# TYPE' <<<"$output" | wc -l)"
 }
 
 @test "no search returns a deleted or overwritten value, however stale it is" {

@@ -15,7 +15,7 @@
 
 #include "base/err.h"
 #include "coord/primary/primary_impl.h"
-#include "coord/quorum/quorum.h"
+#include "coord/quorum/quorum_impl.h"
 #include "segment/format.h"
 #include "store/log/store_log.h"
 #include "store/register.h"
@@ -290,9 +290,9 @@ static int read_disk(struct sim_run *run, unsigned node)
 	o.fs = simfs_fs(copy);
 	r = store_open(&s, DIR_NAME, &o);
 	if (r == 0 && run->masterless) {
-		/* The running node does not notice damage to a value whose
-		 * successor is still in its memory. */
-		r = read_registers(s, KEY_SYSTEM_PREFIX);
+		/* It cannot start without its state, and does not notice the
+		 * damage while a newer one is in its memory. */
+		r = read_registers(s, QUORUM_STATE_KEY);
 		if (store_close(s) != 0)
 			r = KV_EDAMAGED;
 	} else if (r == 0) {

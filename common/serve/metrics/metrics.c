@@ -192,16 +192,16 @@ static void write_label(struct buf *out, const char *name, struct slice text)
 }
 
 /* In OpenMetrics a family's name lacks the suffix of its samples. Prometheus
- * text has the whole name there, and its linter expects a help text. */
+ * text has the whole name there. */
 static void write_family(struct buf *out, enum metrics_format format,
 			 const char *name, const char *suffix, const char *type)
 {
+	const char *help = metrics_help(name);
+
 	if (format == METRICS_OPEN)
 		suffix = "";
-	else
-		buf_printf(out,
-			   "# HELP kv_%s%s The field %s of the info request.\n",
-			   name, suffix, name);
+	if (help != NULL)
+		buf_printf(out, "# HELP kv_%s%s %s\n", name, suffix, help);
 	buf_printf(out, "# TYPE kv_%s%s %s\n", name, suffix, type);
 }
 
@@ -300,9 +300,8 @@ static void write_histogram(struct buf *out, const char *name,
 static void write_type(struct buf *out, enum metrics_format format,
 		       const char *name, const char *help)
 {
-	if (format == METRICS_PROMETHEUS)
-		buf_printf(out, "# HELP %s %s\n", name, help);
-	buf_printf(out, "# TYPE %s histogram\n", name);
+	buf_printf(out, "# HELP %s %s\n# TYPE %s histogram\n", name, help,
+		   name);
 	if (format == METRICS_OPEN)
 		buf_printf(out, "# UNIT %s seconds\n", name);
 }

@@ -46,4 +46,7 @@ void server_info_extend(const struct hub *hub, struct info_line **lines,
 void metrics_write(struct buf *out, const struct hub *hub,
 		   const struct reply *reply, enum metrics_format format);
 
+/* One sentence on a line of info; NULL if the table lacks it. */
+const char *metrics_help(const char *name);
+
 #endif
