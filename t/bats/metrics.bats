@@ -224,6 +224,15 @@ slow_disk() {
 	refute_output --partial ' get '
 }
 
+@test "waiting for a job is not logged as slow" {
+	start_server --slow-ms 0
+	talk '{"op":"take","prefix":"q:","value":"me","ttl":9,"wait_ms":5}'
+	run -1 kv-get missing
+	run -0 cat s.log
+	refute_output --regexp 'json take'
+	assert_output --partial 'slow: json '
+}
+
 # logs_write NODE TEXT - a node logs only a few slow requests each second.
 logs_write() {
 	ask "$1" '{"op":"set","key":"a","value":"1"}'

@@ -97,6 +97,15 @@ serve() {
 	kv-queue list job: | grep -E $'\tdelayed\t0\t-\t20.*Z$'
 }
 
+@test "a worker takes a lease, runs jobs in parallel, and has a status for none" {
+	serve
+	kv-queue add job: x
+	run -0 kv-queue work -n --lease 1m --parallel 2 job: sh -c \
+		'echo "{\"op\":\"locks\"}" | nc -NU s/kv.sock'
+	assert_output --partial '\t60000"'
+	run -7 kv-queue work --status 7 job: true
+}
+
 @test "kv-get reads keys from a pipe, and prints values or CSV" {
 	printf 'a\\tb\tone word\nc\t=1+2\nd\tsay "x",\\n\n' | kv-set --bulk
 	[ "$(kv-search word | kv-get --values -)" = 'one word' ]

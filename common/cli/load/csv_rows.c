@@ -124,8 +124,8 @@ int csv_rows_open(struct csv_rows *r, struct csv_dialect dialect)
 			       failure);
 	lib.csv_init(&r->parser, STRICT);
 	lib.csv_set_delim(&r->parser, (unsigned char)dialect.delimiter);
-	if (dialect.unquoted) /* no text has that byte */
-		lib.csv_set_quote(&r->parser, '\0');
+	if (dialect.unquoted) /* UTF-8 never has that byte */
+		lib.csv_set_quote(&r->parser, 0xff);
 	lib.csv_set_space_func(&r->parser,
 			       dialect.padded ? is_space : is_nothing);
 	lib.csv_set_blk_size(&r->parser, BLOCK_SIZE);

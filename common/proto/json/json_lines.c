@@ -96,7 +96,8 @@ static enum feed_result over_limit(struct feed *feed)
 	}
 	feed->code = err_set(KV_ETOOBIG,
 			     "line is over the limit of %zu bytes: "
-			     "send less at once, or raise --max-line",
+			     "send less at once, or raise --max-line, by "
+			     "default at most an eighth of --max-memory",
 			     feed->max);
 	return FEED_ERROR;
 }

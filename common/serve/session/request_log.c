@@ -31,8 +31,12 @@ void slow_begin(struct session *s)
 
 void slow_note(struct session *s, const struct feed *feed, struct timed *timed)
 {
+	const struct request *req = &feed->request;
+	bool waits = (req->op == OP_LOCK || req->op == OP_TAKE) &&
+		     req->wait_ms != 0; /* on purpose */
+
 	timed->slow = (struct slow_request){
-		.session = s,
+		.session = waits ? NULL : s,
 		.came_ns = s->pipeline.put_off_ns,
 		.begun_ns = s->hub->slow.now_ns,
 		.asked = feed->used,
@@ -43,8 +47,11 @@ void slow_note(struct session *s, const struct feed *feed, struct timed *timed)
 void slow_hold(struct timed *timed, const struct reply *reply)
 {
 	struct slow_request *r = &timed->slow;
-	const struct hub *hub = r->session->hub;
+	const struct hub *hub;
 
+	if (r->session == NULL)
+		return;
+	hub = r->session->hub;
 	r->done_ns = clock_monotonic_ns();
 	if (coord_may_tell(hub->coord, reply->after, reply->confirm))
 		r->waits = "waiting for earlier replies";
@@ -139,7 +146,8 @@ void slow_answered(struct session *s, const struct feed *feed)
 
 	timings_begin(&s->hub->timings, feed, &timed);
 	slow_note(s, feed, &timed);
-	slow_end(&timed, len > mark ? len - mark : 0); /* it may be sent */
+	if (timed.slow.session != NULL) /* the reply may be sent already */
+		slow_end(&timed, len > mark ? len - mark : 0);
 }
 
 /* ---- the slowest ---- */
