@@ -57,6 +57,10 @@ struct coord_ops {
 	 * to their keys. NULL: it never does. */
 	bool (*answer)(struct coord *c, const struct request *req,
 		       struct reply *reply);
+	/* Carries out a write in place if it succeeds at once. False: it has
+	 * had no effect. NULL: it never does. */
+	bool (*try_write)(struct coord *c, const struct request *req,
+			  struct reply *reply);
 	void (*submit)(struct coord *c, const struct request *req,
 		       coord_reply_fn *fn, void *arg);
 	/* Advice on what will be submitted next: see store_hint(). NULL: no

@@ -167,6 +167,15 @@ static bool solo_answer(struct coord *c, const struct request *req,
 	return !solo->is_long;
 }
 
+static bool solo_try_write(struct coord *c, const struct request *req,
+			   struct reply *reply)
+{
+	if (long_txns_block(&c->exec.long_txns, req))
+		return false;
+	execute((struct solo *)c, req, reply);
+	return reply->code == 0 && !reply->unfinished;
+}
+
 /* ---- a record that is applied in steps ---- */
 
 static void mark_busy(struct solo *solo, const struct request *req)
@@ -356,6 +365,7 @@ struct coord *solo_new(struct store *store, const struct solo_options *options)
 	static const struct coord_ops ops = {
 		.capabilities = &solo_capabilities,
 		.answer = solo_answer,
+		.try_write = solo_try_write,
 		.submit = solo_submit,
 		.hint = solo_hint,
 		.tick = solo_tick,

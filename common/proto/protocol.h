@@ -54,6 +54,8 @@ struct feed {
 	/* A request is answered before the next feed: it may hold several that
 	 * the protocol can do at once. */
 	bool at_once;
+	/* Writes may be joined; and whether any client is blocked on a key. */
+	bool joins_writes, has_blocked;
 	uint64_t now_ms;
 	/* What the one who asks may do; NULL: all. And where it is remembered
 	 * who that is: see struct resp_host_ops. */
@@ -75,7 +77,8 @@ struct feed {
 	/* What each of them is, as request_kind_name() has it. NULL, as it is
 	 * at first: see request.op. */
 	const unsigned char *kinds;
-	bool may_block; /* see resp/resp_wait.h; false at first */
+	bool may_block;	    /* see resp/resp_wait.h; false at first */
+	bool joined_writes; /* see protocol.split; false at first */
 	struct slice tag;
 	struct slice reply; /* of OP_FOLLOW: when it has begun */
 	int code;
@@ -120,6 +123,9 @@ struct protocol {
 	/* The request that was fed last was not carried out, and will be fed
 	 * again. NULL: no need to know. */
 	void (*repeat)(void *own);
+	/* Joined writes could not all be done at once, so none was. They stay
+	 * in the input (`used` becomes 0), and are fed again one by one. */
+	void (*split)(void *own, struct feed *feed);
 	/* The input may move or change before the next feed. Returns how many
 	 * bytes it keeps besides for what the client has not finished. */
 	size_t (*pause)(void *own);

@@ -225,6 +225,11 @@ void raft_receive(struct raft *r, uint64_t now_ms,
  * timeout, and what is sent meanwhile comes behind them. */
 void raft_hear(struct raft *r, uint64_t now_ms, uint64_t id);
 
+/* That member's process has ended, as far as this node can tell. If it led, the
+ * election starts now and not after the timeout. A false report is harmless:
+ * the others refuse their pre-votes while they hear the leader. */
+void raft_peer_gone(struct raft *r, uint64_t now_ms, uint64_t id);
+
 /* raft_options.ready may have another answer for some peer. */
 void raft_release(struct raft *r);
 

@@ -151,6 +151,27 @@ static bool may_stand(struct raft *r)
 	       r->log.last < NUMBER_MAX / 2 && raft_log_reserve(&r->log, 1);
 }
 
+/* Between the pre-votes of two nodes that know their leader to be gone: long
+ * enough for the first to stand, so that they do not split the vote. */
+static uint64_t stagger_ms(const struct raft *r)
+{
+	return 1 + r->options.heartbeat_ms / 5;
+}
+
+void raft_peer_gone(struct raft *r, uint64_t now_ms, uint64_t id)
+{
+	uint64_t rank = 0;
+
+	raft_clock(r, now_ms);
+	if (r->role != RAFT_FOLLOWER || id == 0 || id != r->leader)
+		return;
+	for (const struct peer *p = r->peers; p < r->peers + r->npeers; p++)
+		rank += p->voter && p->id != id && p->id < r->options.id;
+	forget_leader(r);
+	r->hurry_ms = r->now + r->options.election_ms;
+	r->election_ms = r->now + 1 + rank * stagger_ms(r);
+}
+
 /* Time to campaign has come: nothing was heard from a leader. */
 void election_tick(struct raft *r, bool excused)
 {
@@ -162,6 +183,9 @@ void election_tick(struct raft *r, bool excused)
 	forget_leader(r);
 	if (!may_stand(r))
 		return;
+	/* The others may not have noticed yet that the leader is gone. */
+	if (r->now < r->hurry_ms)
+		r->election_ms = r->now + (r->npeers - 1) * stagger_ms(r) + 1;
 	r->role = RAFT_CANDIDATE;
 	r->prevoting = true;
 	r->handover = false;

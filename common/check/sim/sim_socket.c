@@ -22,6 +22,7 @@
 struct peer_dial {
 	TAILQ_ENTRY(peer_dial) next;
 	struct peer_dial_events events;
+	bool may_be_refused;	    /* else it waits until the peer is up */
 	struct sim_node *from, *to; /* `to` is NULL if there is no such node */
 	uint64_t at_us;		    /* UINT64_MAX: not started */
 };
@@ -393,6 +394,7 @@ WRAP(struct peer_dial *, peer_dial_new, uv_loop_t *loop, const char *address,
 
 WRAP(void, peer_dial_start, struct peer_dial *d, uint64_t delay_ms)
 {
+	d->may_be_refused = delay_ms < 4;
 	d->at_us = d->from->net->now_us + delay_ms * 1000;
 }
 
@@ -407,10 +409,11 @@ WRAP(void, peer_dial_close, struct peer_dial *d)
 	free(d);
 }
 
-static bool can_connect(const struct sim_net *net, const struct peer_dial *d)
+static bool gets_answer(const struct sim_net *net, const struct peer_dial *d)
 {
-	return d->at_us <= net->now_us && d->to != NULL && d->to->up &&
-	       !d->to->paused && !d->from->paused &&
+	return d->at_us <= net->now_us && d->to != NULL &&
+	       (d->to->up ? !d->to->paused : d->may_be_refused) &&
+	       !d->from->paused &&
 	       !net->links[d->from->number][d->to->number].cut &&
 	       !net->links[d->to->number][d->from->number].cut;
 }
@@ -429,9 +432,15 @@ void sim_sockets_tick(struct sim_net *net)
 		union inet_address to = {.v4.sin_family = AF_INET};
 		int fd;
 
-		if (!can_connect(net, d))
+		if (!gets_answer(net, d))
 			continue;
 		d->at_us = UINT64_MAX;
+		if (!d->to->up) {
+			sim_enter(d->from);
+			d->events.failed(d->events.arg, "connection refused",
+					 true);
+			return; /* that may have closed dials */
+		}
 		fd = sim_socket_connect(d->from, d->to)->fd;
 		to.v4.sin_addr.s_addr = htonl(INADDR_LOOPBACK); /* no TLS */
 		sim_enter(d->from);

@@ -618,6 +618,12 @@ static void link_lost(struct replica *r, uint64_t now_ms, uint64_t id)
 	primary_admin_link_lost(p, id);
 }
 
+void primary_note_gone(struct primary *p, uint64_t now_ms, uint64_t id)
+{
+	if (primary_takes_part(p) && !p->core.held)
+		raft_peer_gone(p->core.raft, now_ms, id);
+}
+
 /* On another thread, because a hung disk blocks it. */
 static void run_pulse(void *arg)
 {
@@ -834,6 +840,7 @@ const struct capabilities primary_capabilities = {{
 
 static const struct coord_ops coord_ops = {
 	.capabilities = &primary_capabilities,
+	.try_write = primary_try_write,
 	.submit = submit,
 	.hint = hint,
 	.turn = turn,

@@ -155,6 +155,8 @@ int primary_check_copy(const struct primary *p);
 bool primary_has_removed(const struct primary *p, const char *name);
 /* A leader has refused it as no member. That holds until it follows one. */
 void primary_note_removal(struct primary *p);
+/* See raft_peer_gone(). */
+void primary_note_gone(struct primary *p, uint64_t now_ms, uint64_t id);
 bool primary_is_removed(const struct primary *p);
 
 /* What info has as its state: "ok", or what keeps it from taking part fully. */

@@ -211,6 +211,8 @@ static void change_role(struct primary *p, const struct raft_action *action)
 		requests_retry(&p->requests);
 		if (before != 0)
 			primary_orphan(p, before, false);
+		if (p->core.leader != 0)
+			primary_give_up_orphans(p);
 	}
 }
 

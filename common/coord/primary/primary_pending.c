@@ -29,6 +29,7 @@ struct route {
 	/* Done once however often it is asked for; and it was asked for before,
 	 * so that nothing but an answer to it says what became of it. */
 	bool once, repeated;
+	bool leader_was_silent; /* PENDING_ORPHANED: it did not hand over */
 	bool caught_up; /* it was PENDING_BEHIND, and is answered here */
 	bool final;	/* it is not for this node to find another leader */
 	bool resumes;	/* when it is due it runs here, */
@@ -608,6 +609,8 @@ static void orphan(struct primary *p, struct pending *w)
 	route(w)->deadline_ms = p->now + p->options.patience_ms;
 	route(w)->repeated = route(w)->once;
 	if (!route(w)->repeats && !route(w)->once) {
+		route(w)->leader_was_silent =
+			primary_lag_ms(p) >= p->options.election_ms / 2;
 		pending_move(w, PENDING_ORPHANED);
 		return;
 	}
@@ -634,6 +637,22 @@ void primary_orphan(struct primary *p, uint64_t leader, bool link_lost)
 			fail(w, KV_EUNKNOWN,
 			     "the leader was lost before it replied: the write "
 			     "may or may not have been applied");
+	}
+}
+
+static const char leader_changed[] =
+	"the leader changed before it replied: "
+	"the write may or may not have been applied";
+
+void primary_give_up_orphans(struct primary *p)
+{
+	struct pending *w, *after;
+
+	for (w = first_in(p, PENDING_ORPHANED); w != NULL; w = after) {
+		after = TAILQ_NEXT(w, next);
+		if (route(w)->leader_was_silent &&
+		    route(w)->leader != p->core.leader)
+			fail(w, KV_EUNKNOWN, leader_changed);
 	}
 }
 
@@ -681,9 +700,7 @@ void primary_expire_pending(struct primary *p)
 				 "are unreachable or need repair, or a new "
 				 "cluster "
 				 "still waits for all its members");
-	expire(p, PENDING_ORPHANED, KV_EUNKNOWN,
-	       "the leader changed before it replied: the write may or may not "
-	       "have been applied");
+	expire(p, PENDING_ORPHANED, KV_EUNKNOWN, leader_changed);
 }
 
 static bool may_have_run(struct pending *w)

@@ -313,6 +313,12 @@ static void block(struct primary *p, const struct request *req,
 	executor_block(&p->replica.coord.exec, req, fn, arg);
 }
 
+static bool takes_requests(const struct primary *p, enum origin from)
+{
+	return p->core.leads && !admin_hands_over(&p->admin) &&
+	       (from != FROM_CLIENT || !primary_has_pending(p, PENDING_WAITS));
+}
+
 void primary_dispatch(struct primary *p, enum origin from,
 		      const struct request *req, coord_reply_fn *fn, void *arg)
 {
@@ -320,9 +326,7 @@ void primary_dispatch(struct primary *p, enum origin from,
 	/* A forwarded ping asks for the length of the log: FORWARD_LENGTH. */
 	bool local = traits->local && req->op != OP_PING;
 	bool here = from == FROM_CATCH_UP || request_is_stale_read(req);
-	bool leads =
-		p->core.leads && !admin_hands_over(&p->admin) &&
-		(from != FROM_CLIENT || !primary_has_pending(p, PENDING_WAITS));
+	bool leads = takes_requests(p, from);
 
 	if (req->op == OP_PING && from == FROM_CLIENT && !req->wants_position)
 		fn(arg, req, &(struct reply){.op = OP_PING});
@@ -362,10 +366,34 @@ void primary_dispatch(struct primary *p, enum origin from,
 		primary_wait(p, req, fn, arg);
 }
 
+static enum origin origin_of(const struct request *req)
+{
+	return req->source.from_peer ? FROM_QUEUE : FROM_CLIENT;
+}
+
 void primary_submit(struct coord *c, const struct request *req,
 		    coord_reply_fn *fn, void *arg)
 {
-	primary_dispatch((struct primary *)c,
-			 req->source.from_peer ? FROM_QUEUE : FROM_CLIENT, req,
-			 fn, arg);
+	primary_dispatch((struct primary *)c, origin_of(req), req, fn, arg);
+}
+
+bool primary_try_write(struct coord *c, const struct request *req,
+		       struct reply *reply)
+{
+	struct primary *p = (struct primary *)c;
+	struct before before;
+
+	if (!takes_requests(p, origin_of(req)) || p->phase == PRIMARY_DEAD ||
+	    !fences_admit(&p->requests.fences, &req->source.fence,
+			  p->core.term) ||
+	    primary_must_queue(p, req, NULL) || primary_blocks(p, req) ||
+	    is_overloaded(p, req) || p->steps.write.fn != NULL)
+		return false;
+	before = begin(p);
+	(void)store_execute_short(p->store, req, reply);
+	if (reply->code != 0 || reply->unfinished)
+		return false;
+	before.appended += reply->expired;
+	note_outcome(p, req, reply, before);
+	return true;
 }

@@ -62,6 +62,8 @@ void primary_submit(struct coord *c, const struct request *req,
 		    coord_reply_fn *fn, void *arg);
 void primary_dispatch(struct primary *p, enum origin from,
 		      const struct request *req, coord_reply_fn *fn, void *arg);
+bool primary_try_write(struct coord *c, const struct request *req,
+		       struct reply *reply);
 void primary_refuse(const struct request *req, coord_reply_fn *fn, void *arg,
 		    int code, const char *fmt, ...)
 	__attribute__((format(printf, 5, 6)));
@@ -117,6 +119,8 @@ void primary_expire_pending(struct primary *p);
 void primary_forwarded(struct primary *p, const struct frame *f);
 /* Answers to requests sent to that node will not come. */
 void primary_orphan(struct primary *p, uint64_t leader, bool link_lost);
+/* There is a new leader: nobody waits for one that had fallen silent. */
+void primary_give_up_orphans(struct primary *p);
 /* At shutdown: searches, and those that wait for a lock at another node. */
 void primary_end_lock_waits(struct primary *p);
 /* All of them: with that code those that were sent to nobody. */

@@ -156,10 +156,8 @@ void resp_shared_trim(struct resp_shared *shared, size_t keep);
 /*
  * What the protocol's functions do here (protocol_resp in protocol.h).
  *
- * feed: with `at_once`, several quick reads that stand one behind the other may
- * become one request, with one reply that holds all of theirs. It ends early
- * when that gets long, or when a read fails that must say so by itself; settle
- * then says what was not done, and is still to be fed.
+ * feed: quick reads or writes that follow each other may become one request,
+ * with one reply that holds all of theirs; see dispatch/resp_join.h.
  *
  * A call that is cloned (resp_forward.c) has left the connection. It runs on a
  * stand-in, here or on the leader. What it would have done to the connection is
@@ -175,5 +173,13 @@ struct resp_conn *resp_open_forwarded(struct parser *parser, uint64_t id,
 				      enum forward_protocol protocol);
 enum feed_result resp_feed_forwarded(struct resp_conn *conn,
 				     struct slice command, struct feed *feed);
+
+/* After FEED_REQUEST: whether writes may join that request. Then the next
+ * forwarded command does, or false. */
+bool resp_begin_writes(struct resp_conn *conn, const struct feed *feed);
+bool resp_join_forwarded(struct resp_conn *conn, struct slice command,
+			 struct feed *feed);
+/* They were not carried out, and will not join again. */
+void resp_split_writes(struct resp_conn *conn);
 
 #endif

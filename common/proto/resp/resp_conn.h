@@ -96,8 +96,22 @@ struct watched {
 	uint64_t mark;	  /* txn_mark() then */
 };
 
-/* A command as the coordinator gets it; or the first of `count`, the others of
- * which follow it among those read ahead. */
+/* The commands that run with a request's first: see dispatch/resp_join.h. */
+struct join_group {
+	enum join_kind {
+		JOIN_READS,	 /* or none */
+		JOIN_KEYS,	 /* writes, each to another key */
+		JOIN_COLLECTION, /* one write command, all on the same key */
+	} kind;
+	const struct ahead_command *others;
+	/* Of writes: */
+	struct slice key; /* the first */
+	uint64_t keys;	  /* a Bloom filter of all */
+	size_t bytes;
+	struct resp_counts counts; /* before they ran */
+};
+
+/* A command as the coordinator gets it; or the first of `count`. */
 struct resp_request {
 	struct txn_call base;
 	struct call call;
@@ -106,6 +120,7 @@ struct resp_request {
 	unsigned count;
 	unsigned ran; /* of these; the first counts in any case */
 	unsigned char kinds[FEED_JOINED];
+	struct join_group group;
 };
 
 struct resp_conn {
@@ -128,6 +143,8 @@ struct resp_conn {
 	bool no_database;  /* SELECT was refused: so is all else */
 	bool replies_off;
 	bool skip_reply; /* to the next command */
+	unsigned
+		unjoined; /* commands of a failed group that are still to run */
 	const struct command *last;
 	char *name, *lib_name, *lib_version; /* NULL: none */
 	/* MULTI */

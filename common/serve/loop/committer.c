@@ -38,6 +38,8 @@
 #define INPLACE_NS 1000000u
 #define LONE_GROUPS 16u
 #define WRITES_PER_READ 8u
+/* So many bytes are synced before their event-loop iteration ends. */
+#define EARLY_BYTES ((size_t)24 << 10)
 
 /* A group weighs an eighth of all before; a storm of reads counts as this. */
 #define READS_MAX 64u
@@ -286,6 +288,8 @@ static bool runs_in_place(struct committer *c, size_t waiting)
 	case COMMITTER_AUTO:
 		break;
 	}
+	if (c->home->node != NULL) /* a slow sync would delay heartbeats */
+		return false;
 	lone = c->lone_groups == LONE_GROUPS;
 	/* A sync may queue behind what background work writes. */
 	writing = c->reads * WRITES_PER_READ <= c->writes && c->task == NULL;
@@ -317,16 +321,12 @@ static bool waits_for_more(struct committer *c, size_t waiting)
 static void on_synced_in_place(void *arg, struct hub *hub);
 
 /* Begins the next group. `hub` may sync it in place, unless it is NULL. */
-static void begin_flush(struct committer *c, struct hub *hub)
+static void flush_now(struct committer *c, struct hub *hub, size_t waiting)
 {
 	const struct blocking_call in_place = {run_flush, on_synced_in_place,
 					       c};
-	size_t waiting = c->held ? 0 : store_waiting(c->store);
-	struct store_flush *flush;
+	struct store_flush *flush = store_flush_begin(c->store);
 
-	if (waits_for_more(c, waiting) || waiting == 0)
-		return;
-	flush = store_flush_begin(c->store);
 	if (flush == NULL) /* one is under way: its end goes on */
 		return;
 	c->flush = flush;
@@ -337,6 +337,23 @@ static void begin_flush(struct committer *c, struct hub *hub)
 		threads_block(hub, &in_place);
 	else
 		worker_start(c->syncer, c);
+}
+
+static void begin_flush(struct committer *c, struct hub *hub)
+{
+	size_t waiting = c->held ? 0 : store_waiting(c->store);
+
+	if (!waits_for_more(c, waiting) && waiting != 0)
+		flush_now(c, hub, waiting);
+}
+
+void committer_start_early(struct committer *c)
+{
+	size_t waiting = c->held || c->syncing ? 0 : store_waiting(c->store);
+
+	if (waiting >= EARLY_BYTES && c->home->node == NULL &&
+	    c->mode != COMMITTER_INPLACE && c->lone_groups < LONE_GROUPS)
+		flush_now(c, NULL, waiting);
 }
 
 static void on_synced_in_place(void *arg, struct hub *hub)

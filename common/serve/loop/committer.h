@@ -7,11 +7,11 @@
  * group is being synced on the sync thread, what arrives joins the next one.
  *
  * Where nobody would gain by that, because all that comes are writes or there
- * is just one client, a small group is synced in place, which saves two thread
- * switches a group. That thread then is the one whose turn has ended; the gate
- * is open meanwhile, and what other loops write joins the next group, which
- * goes to the sync thread. If such a sync hangs, the loop does not: see
- * threads_block().
+ * is just one client, a solo server syncs a small group in place, which saves
+ * two thread switches a group. That thread then is the one whose turn has
+ * ended; the gate is open meanwhile, and what other loops write joins the next
+ * group, which goes to the sync thread. If such a sync hangs, the loop does
+ * not: see threads_block().
  *
  * A server with one loop, and not of a cluster, lets a group wait a moment for
  * the clients that are about to join it; see commit_delay.h. The loop looks for
@@ -78,6 +78,10 @@ void committer_start_searches(struct committer *c);
 
 /* How long syncs took, without what they had to wait for. */
 const struct histogram *committer_syncs(const struct committer *c);
+
+/* After a client's input, inside the gate: if much waits, a solo server syncs
+ * it while the other clients' input is handled. */
+void committer_start_early(struct committer *c);
 
 /* The turn of this hub's loop has ended. */
 void committer_run(struct committer *c, struct hub *hub);

@@ -308,8 +308,11 @@ void reply_queue_fail(struct reply_queue *q, const struct reply_gate *reached,
 		failure = slot->gate.wrote ? wrote : other;
 		q->bytes -= slot->reply.len;
 		buf_rest(&slot->reply);
-		fn(&slot->reply, failure->code, failure->message,
-		   buf_slice(&slot->tag));
+		/* Joined requests get an error each. A frame names them all. */
+		for (unsigned i = 0;
+		     i == 0 || (i < slot->timed.n && !q->unordered); i++)
+			fn(&slot->reply, failure->code, failure->message,
+			   buf_slice(&slot->tag));
 		q->bytes += slot->reply.len;
 		slot->gate = (struct reply_gate){0};
 	}

@@ -116,6 +116,12 @@ static void on_link_lost(void *arg, struct peer_link *link)
 	replica_link_lost(node->replica, clock_monotonic_ms(), id);
 }
 
+static void on_peer_gone(void *arg, struct peer_link *link)
+{
+	primary_note_gone(((struct node *)arg)->primary, clock_monotonic_ms(),
+			  peer_link_member(link)->id);
+}
+
 static void on_removed(void *arg)
 {
 	primary_note_removal(((struct node *)arg)->primary);
@@ -212,6 +218,7 @@ static struct peer_link *new_link(struct node *node, const struct member *to)
 		.secret = node->link_secret,
 		.frame = on_frame,
 		.lost = on_link_lost,
+		.gone = on_peer_gone,
 		.removed = on_removed,
 		.resolved = on_link_resolved,
 		.log = node_log,

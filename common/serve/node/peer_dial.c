@@ -86,15 +86,15 @@ static void end_attempts(struct peer_dial *d)
 			close(take_attempt(d, i));
 }
 
-static void fail(struct peer_dial *d, const char *why)
+static void fail(struct peer_dial *d, const char *why, bool refused)
 {
 	end_attempts(d);
-	d->events.failed(d->events.arg, why);
+	d->events.failed(d->events.arg, why, refused);
 }
 
 static void on_timeout(uv_timer_t *timer)
 {
-	fail(timer->data, "timed out");
+	fail(timer->data, "timed out", false);
 }
 
 static void start_next(struct peer_dial *d);
@@ -164,7 +164,7 @@ static void start_next(struct peer_dial *d)
 		d->error = r;
 	}
 	if (d->pending == 0)
-		fail(d, uv_strerror(d->error));
+		fail(d, uv_strerror(d->error), d->error == UV_ECONNREFUSED);
 	else
 		uv_timer_start(&d->timer, on_timeout, TIMEOUT_MS, 0);
 }
@@ -176,7 +176,7 @@ static void take_result(struct peer_dial *d, const struct lookup_result *result)
 	if (result->status != LOOKUP_FAILED)
 		*list = result->addresses;
 	if (list->count == 0) {
-		fail(d, result->error);
+		fail(d, result->error, false);
 		return;
 	}
 	d->first = d->started = 0;
@@ -219,7 +219,7 @@ static void on_start(uv_timer_t *timer)
 		return;
 	}
 	lookup_abandon(l);
-	fail(d, "out of memory");
+	fail(d, "out of memory", false);
 }
 
 struct peer_dial *peer_dial_new(uv_loop_t *loop, const char *address,

@@ -20,7 +20,8 @@ struct peer_dial_events {
 	void (*resolved)(void *arg, const struct inet_list *addresses);
 	/* Hands over the socket. */
 	void (*connected)(void *arg, int fd, const union inet_address *to);
-	void (*failed)(void *arg, const char *why);
+	/* `refused`: the host answered that nothing listens there. */
+	void (*failed)(void *arg, const char *why, bool refused);
 	void *arg;
 };
 

@@ -27,6 +27,9 @@
 #define BACKOFF_FIRST_MS 4u
 #define BACKOFF_MIN_MS 50u
 #define BACKOFF_MAX_MS 1000u
+/* A lost link is dialled again at once, to see whether the peer has died, but
+ * only once in this time. A refusal within it means that the peer has. */
+#define PROBE_MS 250u
 
 /* From connecting to the end of the handshake; and how long what was sent may
  * stay unacknowledged until the connection counts as lost. */
@@ -68,6 +71,7 @@ struct peer_link {
 	struct conn *conn; /* NULL: none now */
 	STAILQ_HEAD(, large_frame) large;
 	struct backoff backoff;
+	uint64_t probe_ends_ms;
 	char complaint[ERR_TEXT_MAX]; /* the last one */
 };
 
@@ -130,6 +134,8 @@ static void dial_later(struct peer_link *link)
 static void give_up(struct peer_link *link, const char *why)
 {
 	bool loses = peer_link_is_up(link) || !STAILQ_EMPTY(&link->large);
+	bool probes = peer_link_is_up(link) &&
+		      uv_now(link->loop) >= link->probe_ends_ms;
 
 	while (!STAILQ_EMPTY(&link->large))
 		drop_large(link);
@@ -137,6 +143,10 @@ static void give_up(struct peer_link *link, const char *why)
 		peer_dial_demote(link->dial);
 	drop_conn(link);
 	complain(link, why);
+	if (probes) {
+		link->probe_ends_ms = uv_now(link->loop) + PROBE_MS;
+		link->backoff.next_ms = 1;
+	}
 	dial_later(link);
 	if (loses)
 		link->events.lost(link->events.arg, link);
@@ -469,9 +479,13 @@ static void on_resolved(void *arg, const struct inet_list *addresses)
 	link->events.resolved(link->events.arg, link, addresses);
 }
 
-static void on_dial_failed(void *arg, const char *why)
+static void on_dial_failed(void *arg, const char *why, bool refused)
 {
-	give_up(arg, why);
+	struct peer_link *link = arg;
+
+	if (refused && uv_now(link->loop) < link->probe_ends_ms)
+		link->events.gone(link->events.arg, link);
+	give_up(link, why);
 }
 
 static void on_link_closed(uv_handle_t *handle)

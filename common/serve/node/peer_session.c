@@ -2,7 +2,8 @@
  * peer_session.c - see peer_session.h.
  *
  * The tag of a forwarded request is the head of the frame that it came in, and
- * behind it what its own protocol needs to answer.
+ * behind it what its own protocol needs to answer: of a JSON request its id,
+ * and of joined RESP writes the IDs of their other frames.
  */
 #include "serve/node/peer_session.h"
 
@@ -12,6 +13,7 @@
 #include "peer/peer.h"
 #include "proto/json/json.h"
 #include "proto/resp/resp.h"
+#include "proto/resp/resp_reply.h"
 #include "serve/node/node.h"
 #include "txn/rights.h"
 
@@ -30,6 +32,7 @@ struct peer_session {
 	bool trusted;	/* the handshake has succeeded */
 	size_t waiting; /* bytes of a frame that is not all there */
 	struct resp_conn *resp[FORWARD_RESP3 + 1]; /* NULL: not needed yet */
+	struct resp_conn *joins; /* the one whose writes were joined last */
 	struct buf tag, out;
 	struct rights *rights; /* of the last limited request; NULL: none yet */
 };
@@ -133,33 +136,62 @@ static void write_payload(struct buf *out, const struct reply *reply,
 		buf_append_slice(out, reply->raw);
 }
 
-static void write_error(struct buf *out, int code, const char *message,
-			struct slice tag);
+/* False: it is too large, and nothing was written. */
+static bool write_frame(struct buf *out, const struct reply *reply,
+			const struct frame *asked, uint64_t now_ms)
+{
+	struct frame answer = {.kind = FRAME_FORWARDED};
+	size_t mark = out->len, len;
+	char head[FRAME_HEAD_MAX];
+
+	answer.forwarded.id = asked->forward.id;
+	answer.forwarded.code = (uint64_t)reply->code;
+	peer_frame_write(out, frame_head(&answer, head), slice_of(NULL, 0));
+	write_payload(out, reply, asked, now_ms);
+	if (buf_failed(out))
+		return true;
+	len = out->len - mark - PEER_FRAME_HEAD;
+	if (len > PEER_FRAME_MAX)
+		out->len = mark;
+	else
+		put_le32(out->data + mark, (uint32_t)len);
+	return len <= PEER_FRAME_MAX;
+}
+
+/* A frame for each command: with its part of the reply, or with the error. */
+static void write_joined(struct buf *out, const struct reply *reply,
+			 struct frame *asked)
+{
+	struct slice ids = asked->body, rest = reply->raw;
+	struct reply one = {.code = reply->code, .message = reply->message};
+
+	for (;; ids = slice_from(ids, 8)) {
+		ssize_t len = resp_reply_take(rest, &(struct resp_reply){0});
+
+		out->failed |= reply->code == 0 && len <= 0; /* no memory */
+		one.raw = slice_of(rest.data, len > 0 ? (size_t)len : 0);
+		rest = slice_from(rest, one.raw.len);
+		(void)write_frame(out, &one, asked, 0);
+		if (ids.len == 0)
+			break;
+		asked->forward.id = get_le64(ids.data);
+	}
+}
 
 static void write_reply(struct buf *out, const struct reply *reply,
 			struct slice tag, uint64_t now_ms)
 {
-	struct frame asked = {0}, answer = {.kind = FRAME_FORWARDED};
-	size_t mark = out->len, len;
-	char head[FRAME_HEAD_MAX];
+	static const struct reply too_large = {
+		.code = KV_ETOOBIG,
+		.message = "the reply is too large to forward; request less "
+			   "data or connect to the leader"};
+	struct frame asked = {0};
 
 	(void)frame_read(tag, &asked);
-	answer.forwarded.id = asked.forward.id;
-	answer.forwarded.code = (uint64_t)reply->code;
-	peer_frame_write(out, frame_head(&answer, head), slice_of(NULL, 0));
-	write_payload(out, reply, &asked, now_ms);
-	if (buf_failed(out))
-		return;
-	len = out->len - mark - PEER_FRAME_HEAD;
-	if (len > PEER_FRAME_MAX) {
-		out->len = mark;
-		write_error(out, KV_ETOOBIG,
-			    "the reply is too large to forward; request less "
-			    "data or connect to the leader",
-			    tag);
-		return;
-	}
-	put_le32(out->data + mark, (uint32_t)len);
+	if (asked.forward.protocol != FORWARD_JSON && asked.body.len != 0)
+		write_joined(out, reply, &asked);
+	else if (!write_frame(out, reply, &asked, now_ms))
+		(void)write_frame(out, &too_large, &asked, 0);
 }
 
 static void write_error(struct buf *out, int code, const char *message,
@@ -224,14 +256,15 @@ static int take_rights(struct peer_session *p, struct slice *bytes,
 	return 0;
 }
 
+/* Takes the rights off `asked`. */
 static enum feed_result parse_forwarded(struct peer_session *p,
-					uint64_t *protocol, struct slice bytes,
-					struct feed *feed)
+					struct frame *asked, struct feed *feed)
 {
+	uint64_t *protocol = &asked->forward.protocol;
 	enum feed_result result = FEED_ERROR;
 	bool limited = *protocol == FORWARD_LIMITED;
 
-	feed->code = limited ? take_rights(p, &bytes, protocol) : 0;
+	feed->code = limited ? take_rights(p, &asked->body, protocol) : 0;
 	feed->rights = limited ? p->rights : NULL;
 	feed->request = (struct request){0};
 	feed->tag = slice_of(NULL, 0);
@@ -240,23 +273,49 @@ static enum feed_result parse_forwarded(struct peer_session *p,
 		return FEED_ERROR;
 	if (*protocol == FORWARD_RESP2 || *protocol == FORWARD_RESP3) {
 		result = parse_resp(p, (enum forward_protocol) * protocol,
-				    bytes, feed);
+				    asked->body, feed);
 	} else if (*protocol == FORWARD_LENGTH) {
 		feed->request.op = OP_PING;
 		result = FEED_REQUEST;
 	} else if (*protocol != FORWARD_JSON) {
 		feed->code = err_set(
 			KV_EDATA, "forwarded request uses an unknown protocol");
-	} else if (bytes.len > AT_ONCE_MAX) {
+	} else if (asked->body.len > AT_ONCE_MAX) {
 		result = FEED_LARGE;
 	} else {
-		feed->code =
-			json_request_parse(p->parser->json, bytes, feed->now_ms,
-					   &feed->request, &feed->tag);
+		feed->code = json_request_parse(p->parser->json, asked->body,
+						feed->now_ms, &feed->request,
+						&feed->tag);
 		result = feed->code == 0 ? FEED_REQUEST : FEED_ERROR;
 	}
 	feed->request.source.from_peer = true;
 	return result;
+}
+
+/* Joins the writes in the next frames to the request, while they are of the
+ * same client. `first` is its frame, with only the fence and rights as the
+ * body.
+ */
+static void join_frames(struct peer_session *p, const struct frame *first,
+			struct feed *feed)
+{
+	struct slice input = slice_from(feed->input, feed->used), bytes;
+	struct frame next;
+	char id[8];
+
+	while (peer_next(&input, PEER_FRAME_MAX, &bytes) == PEER_FRAME &&
+	       bytes.data[0] == FRAME_FORWARD && frame_read(bytes, &next) &&
+	       (next.forward.id ^ first->forward.id) >> FORWARD_STREAM_SHIFT ==
+		       0 &&
+	       next.forward.protocol == first->forward.protocol &&
+	       slice_has_prefix(next.body, first->body) &&
+	       resp_join_forwarded(p->joins,
+				   slice_from(next.body, first->body.len),
+				   feed)) {
+		put_le64(id, next.forward.id);
+		buf_append(&p->tag, id, sizeof(id));
+		feed->used = feed->input.len - input.len;
+	}
 }
 
 static enum feed_result feed_forward(struct peer_session *p,
@@ -264,6 +323,7 @@ static enum feed_result feed_forward(struct peer_session *p,
 {
 	uint64_t stream = p->id << STREAM_BITS |
 			  asked->forward.id >> FORWARD_STREAM_SHIFT;
+	struct frame wrapper = *asked;
 	const struct request_fence fence = fence_unwrap(asked);
 	enum feed_result result;
 	char head[FRAME_HEAD_MAX];
@@ -272,13 +332,18 @@ static enum feed_result feed_forward(struct peer_session *p,
 		coord_hang_up(&node_replica(p->node)->coord, stream);
 		return FEED_NOTHING;
 	}
-	result =
-		parse_forwarded(p, &asked->forward.protocol, asked->body, feed);
+	result = parse_forwarded(p, asked, feed);
 	feed->request.source.stream = stream;
 	feed->request.source.fence = fence;
 	buf_clear(&p->tag);
 	buf_append_slice(&p->tag, frame_head(asked, head));
 	buf_append_slice(&p->tag, feed->tag);
+	if (result == FEED_REQUEST && feed->request.op == OP_COMMAND) {
+		p->joins = p->resp[asked->forward.protocol];
+		wrapper.body.len -= asked->body.len;
+		if (resp_begin_writes(p->joins, feed))
+			join_frames(p, &wrapper, feed);
+	}
 	if (buf_failed(&p->tag))
 		return FEED_CLOSE;
 	feed->tag = buf_slice(&p->tag);
@@ -388,12 +453,19 @@ static bool settle(void *own, struct feed *feed)
 	return false;
 }
 
+static void split(void *own, struct feed *feed)
+{
+	resp_split_writes(((struct peer_session *)own)->joins);
+	feed->used = 0;
+}
+
 const struct protocol protocol_peer = {
 	.framed = true,
 	.sniff = peer_sniff,
 	.open = open_session,
 	.close = close_session,
 	.settle = settle,
+	.split = split,
 	.pause = pause_session,
 	.feed = feed_session,
 	.read_large = read_large,

@@ -465,6 +465,25 @@ static void submit_blocking(struct session *s, struct feed *feed)
 	buf_clear(&s->hub->buffers.command);
 }
 
+static void submit_joined(struct session *s, struct feed *feed)
+{
+	struct coord *coord = s->hub->coord;
+	struct reply reply;
+
+	if (coord->ops->try_write(coord, &feed->request, &reply)) {
+		struct reply_slot *slot = answer(s, feed, &reply);
+
+		settle(s, feed);
+		note(s, feed, slot, &reply);
+	} else {
+		s->pipeline.protocol->split(s->pipeline.own, feed);
+	}
+	if (s->pipeline.progress.paused || s->pipeline.progress.fetch)
+		paused_forget(s);
+	if (s->pipeline.protocol->framed)
+		buf_clear(&s->hub->buffers.command);
+}
+
 static void submit(struct session *s, struct feed *feed)
 {
 	struct hub *hub = s->hub;
@@ -504,6 +523,10 @@ static void submit(struct session *s, struct feed *feed)
 		s->id << STREAM_BITS | req->source.stream % (1u << STREAM_BITS);
 	if (feed->may_block) {
 		submit_blocking(s, feed);
+		return;
+	}
+	if (feed->joined_writes) {
+		submit_joined(s, feed);
 		return;
 	}
 	if (request_traits(req)->reads_only && !request_traits(req)->looks_up)
@@ -784,6 +807,16 @@ static bool may_read_ahead(const struct session *s)
 	       s->state == SESSION_OPEN && !session_is_full(s);
 }
 
+/* A request that has paused goes on alone. */
+static bool may_join_writes(const struct session *s)
+{
+	const struct hub *hub = s->hub;
+
+	return hub->coord->ops->try_write != NULL && !hub->tight &&
+	       !hub->draining && !s->pipeline.progress.paused &&
+	       !s->pipeline.noted;
+}
+
 /* `only_ahead`: it ends with the requests that were read ahead. */
 static bool handle(struct session *s, struct feed *feed, struct slice *input,
 		   bool only_ahead)
@@ -804,7 +837,9 @@ static bool handle(struct session *s, struct feed *feed, struct slice *input,
 		feed->used = 0;
 		feed->hints = NULL;
 		feed->kinds = NULL;
-		feed->may_block = false;
+		feed->may_block = feed->joined_writes = false;
+		feed->joins_writes = may_join_writes(s);
+		feed->has_blocked = blocked_has_waits(s->hub->threads->blocked);
 		feed->follows = s->follower != NULL;
 		if (s->inbox != NULL && s->inbox->backlog != 0)
 			pubsub_flush(s);
@@ -876,6 +911,7 @@ static bool handle_alone(struct session *s, struct feed *feed,
 	if (s->pipeline.large != NULL)
 		s->quota.kept += large_size(s->pipeline.large);
 	session_note_login(s);
+	committer_start_early(hub->committer);
 	hub_leave(s->hub);
 	return used_up;
 }

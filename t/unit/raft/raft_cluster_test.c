@@ -36,6 +36,51 @@ static void step_before(struct net *net, uint64_t end)
 	CHECK_NET(net);
 }
 
+static void report_gone(struct net *net, uint64_t to, uint64_t id)
+{
+	raft_peer_gone(net->nodes[to].raft, net->now, id);
+	net_drain(net, &net->nodes[to]);
+}
+
+static void a_dead_leader_is_replaced_before_the_election_timeout(void)
+{
+	for (uint64_t seed = 1; seed <= 100; seed++) {
+		unsigned n = seed % 2 != 0 ? 3 : 5;
+		struct net *net = net_new(n, n, seed);
+		uint64_t old = elect(net)->id;
+
+		CHECK(net_propose(net, net_leader(net)));
+		net_run(net, seed % 4);
+		net_crash(net, old);
+		net_run(net, 20); /* what it has sent arrives */
+		for (unsigned i = n; i != 0; i--) {
+			if (i != old)
+				report_gone(net, i, old);
+			net_run(net, seed % 3);
+		}
+		net_run(net, 150);
+		CHECK_NET(net);
+		CHECK(net_leader(net) != NULL);
+		net_free(net);
+	}
+}
+
+static void one_false_report_deposes_no_leader(void)
+{
+	struct net *net = net_new(3, 3, 1);
+	struct net_node *leader = elect(net);
+	uint64_t term = leader->term;
+
+	for (int i = 0; i < 100; i++) {
+		report_gone(net, leader->id % 3 + 1, leader->id);
+		net_run(net, 30);
+	}
+	CHECK(net_leader(net) == leader);
+	CHECK_INT(leader->term, term);
+	write_and_commit(net, leader);
+	net_free(net);
+}
+
 static void three_nodes_elect_one_and_agree(void)
 {
 	struct net *net = net_new(3, 3, 1);
@@ -321,6 +366,8 @@ static void catching_up_takes_few_round_trips(void)
 }
 
 TEST_MAIN(T(three_nodes_elect_one_and_agree),
+	  T(a_dead_leader_is_replaced_before_the_election_timeout),
+	  T(one_false_report_deposes_no_leader),
 	  T(an_idle_cluster_sends_heartbeats_only),
 	  T(two_voters_with_one_down_do_nothing_and_lose_nothing),
 	  T(five_nodes_that_fall_one_at_a_time_work_while_three_do),

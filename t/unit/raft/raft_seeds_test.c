@@ -31,7 +31,7 @@ static void shake_links(struct net *net)
 
 static void shake_node(struct net *net, struct net_node *node)
 {
-	switch (net_draw(net, 6)) {
+	switch (net_draw(net, 7)) {
 	case 0:
 		if (node->raft != NULL)
 			net_crash(net, node->id);
@@ -44,6 +44,13 @@ static void shake_node(struct net *net, struct net_node *node)
 			net_trim(net, node,
 				 node->log.base + 1 +
 					 net_draw(net, node->log.n + 1));
+		break;
+	case 3: /* true or not */
+		if (node->raft != NULL && !node->paused) {
+			raft_peer_gone(node->raft, net->now,
+				       1 + net_draw(net, net->n));
+			net_drain(net, node);
+		}
 		break;
 	default:
 		node->paused = false;

@@ -2,6 +2,7 @@
  * resp.c - a connection that speaks RESP: from its bytes to commands that run;
  * see resp.h.
  */
+#include "proto/resp/dispatch/resp_join.h"
 #include "proto/resp/resp_conn.h"
 #include "proto/resp/script/scripts.h"
 #include "txn/notify.h"
@@ -10,9 +11,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
-
-/* Replies to several reads at once: about so many bytes. */
-#define RUN_REPLY_MAX ((size_t)64 << 10)
 
 /* An MSET or DEL of more words may be carried out in steps. */
 #define LIST_MIN 1000u
@@ -110,36 +108,6 @@ static bool sniff(struct slice head)
 
 /* ---- running ---- */
 
-/* The reads behind the first, until the replies have RUN_REPLY_MAX bytes. */
-static void run_others(struct resp_request *request, size_t start)
-{
-	struct call *c = &request->call;
-	struct ahead *a = &c->conn->shared->ahead;
-	const struct ahead_command *next = &a->list[a->next - request->count];
-	struct buf *out = c->out;
-
-	while (request->ran < request->count &&
-	       out->len - start < RUN_REPLY_MAX) {
-		struct resp_counts before = c->conn->shared->counts;
-		size_t mark = out->len;
-
-		next++;
-		c->command = next->command;
-		c->argv = next->words;
-		c->argc = next->nwords;
-		resp_run(c);
-		if (c->failed != 0) { /* it shall fail or pause by itself */
-			c->conn->shared->counts = before;
-			c->txn->paused = false;
-			c->failed = 0;
-			out->len = mark;
-			break;
-		}
-		request->ran++;
-	}
-	c->conn->last = c->command;
-}
-
 /* What the command made of it does not matter: see txn_call.reply_max. */
 static int refuse_long(const struct txn_call *base)
 {
@@ -194,6 +162,8 @@ int resp_run_request(struct txn_call *base, struct txn *t, struct buf *out)
 	request->crowded = false;
 	forget_published(c->conn->shared);
 	c->events = NULL;
+	if (request->group.kind != JOIN_READS)
+		return join_run_writes(request);
 	if (!base->traits.reads_only &&
 	    c->conn->shared->first->notify != NOTIFY_UNSET && !begin_events(c))
 		return c->failed;
@@ -211,37 +181,28 @@ int resp_run_request(struct txn_call *base, struct txn *t, struct buf *out)
 	if (request->silent && !waits)
 		out->len = mark;
 	else if (request->count > 1 && c->failed == 0)
-		run_others(request, mark);
+		join_run_reads(request, mark);
 	if (base->reply_max != 0 &&
 	    (request->crowded || out->len - mark > base->reply_max))
 		return refuse_long(base);
 	return c->failed;
 }
 
-/* Of a request of many that has ended early. */
-static void take_back(struct resp_conn *conn, struct feed *feed)
-{
-	struct resp_request *request = &conn->request;
-	struct ahead *a = &conn->shared->ahead;
-
-	for (; request->ran < request->count; request->count--) {
-		size_t bytes = a->list[--a->next].used;
-
-		a->at -= bytes;
-		feed->used -= bytes;
-		feed->count--;
-	}
-}
-
 static bool settle(void *own, struct feed *feed)
 {
 	struct resp_conn *conn = own;
 
-	if (feed != NULL)
-		take_back(conn, feed);
+	if (feed != NULL && conn->request.ran < conn->request.count)
+		join_return_rest(conn, feed);
 	if (conn->nqueued != 0 && !conn->multi)
 		multi_discard(conn);
 	return conn->closing;
+}
+
+static void split(void *own, struct feed *feed)
+{
+	resp_split_writes(own);
+	join_return_rest(own, feed);
 }
 
 static void write_error(struct buf *out, int code, const char *message,
@@ -471,6 +432,7 @@ enum feed_result resp_start(struct resp_conn *conn, struct feed *feed,
 	buf_clear(c->out);
 	request->silent = conn->skip_reply;
 	request->count = request->ran = feed->count = 1;
+	request->group.kind = JOIN_READS;
 	conn->skip_reply = false;
 	conn->rights = feed->rights;
 	conn->login = feed->login;
@@ -599,35 +561,6 @@ static void look_ahead(struct resp_conn *conn, const struct feed *feed)
 	a->reads = flags & CMD_READ;
 }
 
-/* A read that takes little time and cannot go wrong before it runs. */
-static bool is_quick_read(const struct ahead_command *c)
-{
-	const unsigned wanted = CMD_READ | CMD_FAST;
-
-	return c->command != NULL && command_looks_up(c->command) &&
-	       (c->command->flags & (wanted | CMD_WRITE | CMD_LOCAL)) ==
-		       wanted &&
-	       command_takes(c->command, c->nwords);
-}
-
-/* The call under way is for the command before a->next: takes those into it
- * that follow, as long as they are quick reads as well. */
-static void join_reads(struct resp_conn *conn, struct feed *feed)
-{
-	struct ahead *a = &conn->shared->ahead;
-	const struct ahead_command *c = &a->list[a->next - 1];
-
-	if (conn->request.silent || conn->db != 0 || !is_quick_read(c))
-		return;
-	while (a->next < a->n && is_quick_read(++c)) {
-		a->next++;
-		a->at += c->used;
-		feed->used += c->used;
-		conn->request.kinds[feed->count++] = c->command->kind;
-	}
-	conn->request.count = feed->count;
-}
-
 /* The next command that was read ahead; false: there is none. */
 static bool take_ahead(struct resp_conn *conn, struct feed *feed,
 		       enum feed_result *next)
@@ -649,8 +582,8 @@ static bool take_ahead(struct resp_conn *conn, struct feed *feed,
 	a->at += c->used;
 	feed->used = c->used;
 	*next = resp_dispatch(conn, feed, c->command, c->words, c->nwords);
-	if (*next == FEED_REQUEST && feed->at_once)
-		join_reads(conn, feed);
+	if (*next == FEED_REQUEST && a->next != a->n)
+		join_ahead(conn, feed);
 	return true;
 }
 
@@ -709,7 +642,7 @@ static enum ahead_kind next_ahead(const void *own)
 
 	if (a->conn != conn || a->next == a->n)
 		return AHEAD_NONE;
-	return is_quick_read(&a->list[a->next]) && !conn->multi &&
+	return join_is_quick_read(&a->list[a->next]) && !conn->multi &&
 			       conn->nqueued == 0 && !conn->skip_reply &&
 			       !conn->replies_off && !conn->no_database
 		       ? AHEAD_LOOKUP
@@ -735,6 +668,7 @@ const struct protocol protocol_resp = {
 	.arrived = resp_arrived,
 	.settle = settle,
 	.repeat = repeat,
+	.split = split,
 	.pause = pause_conn,
 	.feed = feed_conn,
 	.read_ahead = read_ahead,

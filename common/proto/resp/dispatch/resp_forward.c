@@ -123,10 +123,17 @@ static enum reach command_reach(const struct command *command,
 
 enum reach resp_reach(const struct txn_call *base, reach_fn *fn, void *arg)
 {
-	const struct call *c = &((const struct resp_request *)base)->call;
+	const struct resp_request *request = (const struct resp_request *)base;
+	const struct call *c = &request->call;
 	const struct resp_conn *conn = c->conn;
 	enum reach reach = REACH_KEYS;
 
+	if (request->group.kind != JOIN_READS) {
+		fn(arg, request->group.key);
+		for (unsigned i = 1; i < request->count; i++)
+			fn(arg, request->group.others[i - 1].words[1]);
+		return REACH_KEYS;
+	}
 	if (!(c->command->flags & CMD_EXEC))
 		return command_reach(c->command, c->argv, c->argc, fn, arg);
 	for (size_t i = 0; i < conn->nwatched; i++)
