@@ -11,16 +11,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* A sanitizer's shadow memory and quarantine would count as the server's. */
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-#define SANITIZED true
-#elif defined(__has_feature)
-#define SANITIZED \
-	(__has_feature(address_sanitizer) || __has_feature(thread_sanitizer))
-#else
-#define SANITIZED false
-#endif
-
 void memory_budget_init(struct memory_budget *m, size_t limit)
 {
 	*m = (struct memory_budget){.limit = limit, .statm = -1};

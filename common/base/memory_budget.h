@@ -23,6 +23,17 @@
 
 #define MEMORY_LIMIT_MIN ((size_t)16 << 20)
 
+/* A sanitizer's shadow memory and quarantine would count as the server's, and
+ * it has to see memory being freed. */
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+#define SANITIZED true
+#elif defined(__has_feature)
+#define SANITIZED \
+	(__has_feature(address_sanitizer) || __has_feature(thread_sanitizer))
+#else
+#define SANITIZED false
+#endif
+
 /* X(symbol, name in info). MEMORY_OTHER is last; it is never reported. */
 #define MEMORY_USE_LIST(X)                                                    \
 	X(MEMORY_KEYS, "keys")	       /* key directory */                    \

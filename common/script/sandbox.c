@@ -9,12 +9,14 @@
 #include "script/sandbox.h"
 
 #include "base/err.h"
+#include "base/memory_budget.h"
 #include "script/libraries.h"
 #include "script/watchdog.h"
 
 #include <setjmp.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/queue.h>
 
 /* A state that has more than this part of the memory limit after a run is
@@ -23,6 +25,12 @@
 
 /* What a block costs beyond its bytes, with malloc's own header. */
 #define BLOCK_OVERHEAD 32U
+
+/* Freed blocks of up to SPARE_SIZES steps are kept for reuse, SPARE_BYTES in
+ * all. */
+#define SPARE_STEP 16u
+#define SPARE_SIZES 16u
+#define SPARE_BYTES ((size_t)512 << 10)
 
 struct block {
 	LIST_ENTRY(block) link;
@@ -33,6 +41,9 @@ struct sandbox {
 	lua_State *lua; /* NULL: the next run makes one */
 	LIST_HEAD(, block) blocks;
 	size_t memory;
+	/* Of `blocks`, by size. Each begins with a pointer to the next. */
+	void *spare[SPARE_SIZES + 1];
+	size_t spare_bytes;
 	struct scratch scratch;
 	int environment, compiled; /* references in the registry */
 	uint64_t run_id;
@@ -98,14 +109,16 @@ static size_t cost(size_t size)
 	return size != 0 ? size + BLOCK_OVERHEAD : 0;
 }
 
-static void *resize(struct sandbox *s, void *data, size_t old, size_t size)
+static size_t steps(size_t size)
+{
+	return (size + SPARE_STEP - 1) / SPARE_STEP;
+}
+
+static void *reallocate(struct sandbox *s, void *data, size_t size)
 {
 	struct block *b = data != NULL ? (struct block *)data - 1 : NULL;
 	struct block *moved = NULL;
-	size_t max = s->run->memory;
 
-	if (size > old && (size > max || s->memory + (size - old) > max))
-		refuse_memory(s);
 	if (b != NULL)
 		LIST_REMOVE(b, link);
 	if (size != 0)
@@ -114,11 +127,34 @@ static void *resize(struct sandbox *s, void *data, size_t old, size_t size)
 		free(b);
 	if (moved == NULL && size != 0)
 		refuse_memory(s);
-	s->memory += cost(size) - cost(old);
 	if (moved == NULL)
 		return NULL;
 	LIST_INSERT_HEAD(&s->blocks, moved, link);
 	return moved + 1;
+}
+
+static void *resize(struct sandbox *s, void *data, size_t old, size_t size)
+{
+	size_t max = s->run->memory, n;
+
+	if (size > old && (size > max || s->memory + (size - old) > max))
+		refuse_memory(s);
+	s->memory += cost(size) - cost(old);
+	n = steps(data != NULL ? old : size);
+	if (data == NULL && n <= SPARE_SIZES && s->spare[n] != NULL) {
+		data = s->spare[n];
+		s->spare[n] = *(void **)data;
+		s->spare_bytes -= cost(n * SPARE_STEP);
+		return data;
+	}
+	if (!SANITIZED && data != NULL && size == 0 && n <= SPARE_SIZES &&
+	    s->spare_bytes + cost(n * SPARE_STEP) <= SPARE_BYTES) {
+		*(void **)data = s->spare[n];
+		s->spare[n] = data;
+		s->spare_bytes += cost(n * SPARE_STEP);
+		return NULL;
+	}
+	return reallocate(s, data, SANITIZED ? size : steps(size) * SPARE_STEP);
 }
 
 /* It never fails, so a script cannot catch a lack of memory. */
@@ -146,7 +182,8 @@ void sandbox_reset(struct sandbox *s)
 	}
 	LIST_INIT(&s->blocks);
 	s->lua = NULL;
-	s->memory = 0;
+	s->memory = s->spare_bytes = 0;
+	memset(s->spare, 0, sizeof(s->spare));
 	s->scratch = (struct scratch){.owner = s};
 }
 

@@ -1,6 +1,8 @@
 /*
  * watchdog.c - see watchdog.h. The timer ticks in the thread's CPU time, and
- * each tick compares the monotonic clock with the deadline.
+ * each tick compares the monotonic clock with the deadline. It keeps running
+ * between two scripts, until a tick finds none: to start and stop it would cost
+ * a short script two system calls.
  */
 #include "script/watchdog.h"
 
@@ -16,6 +18,8 @@
 
 #define GRACE_NS 10000000L
 #define TICK_NS 2000000L
+/* Shorter work is charged its elapsed time, which needs no system call. */
+#define BRIEF_NS 100000L
 
 /* glibc has this name only from 2.41 on. */
 #ifndef sigev_notify_thread_id
@@ -26,7 +30,10 @@ static _Thread_local struct {
 	timer_t timer;
 	bool has_timer;
 	volatile uint64_t started_ns, limit_ns;
-	volatile sig_atomic_t ticked;
+	/* The thread's CPU time: as it was last read, before this work began,
+	 * and at its first tick, or 0. */
+	volatile uint64_t cpu_ns, cpu_before_ns, cpu_first_ns;
+	volatile sig_atomic_t is_armed;
 	watchdog_fn *volatile fn;
 	void *volatile arg;
 } watchdog;
@@ -34,13 +41,30 @@ static _Thread_local struct {
 static pthread_key_t cleanup;
 static int install_error;
 
+static uint64_t read_cpu(void)
+{
+	struct timespec t = {0};
+
+	clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
+	watchdog.cpu_ns = (uint64_t)t.tv_sec * 1000000000 + (uint64_t)t.tv_nsec;
+	return watchdog.cpu_ns;
+}
+
 static void on_signal(int number)
 {
 	(void)number;
-	watchdog.ticked = true;
-	if (watchdog.fn != NULL &&
-	    clock_monotonic_ns() - watchdog.started_ns >= watchdog.limit_ns)
+	if (watchdog.fn == NULL) {
+		if (watchdog.is_armed)
+			timer_settime(watchdog.timer, 0,
+				      &(struct itimerspec){0}, NULL);
+		watchdog.is_armed = false;
+	} else if (watchdog.cpu_first_ns == 0) {
+		watchdog.cpu_first_ns = read_cpu();
+	} else if (read_cpu() - watchdog.cpu_first_ns >= GRACE_NS &&
+		   clock_monotonic_ns() - watchdog.started_ns >=
+			   watchdog.limit_ns) {
 		watchdog.fn(watchdog.arg);
+	}
 }
 
 static void delete_timer(void *timer)
@@ -88,7 +112,7 @@ static int create_timer(void)
 int watchdog_start(uint64_t ns, watchdog_fn *fn, void *arg)
 {
 	static const struct itimerspec when = {
-		.it_value.tv_nsec = GRACE_NS,
+		.it_value.tv_nsec = TICK_NS,
 		.it_interval.tv_nsec = TICK_NS,
 	};
 	int r = watchdog.has_timer ? 0 : create_timer();
@@ -97,10 +121,15 @@ int watchdog_start(uint64_t ns, watchdog_fn *fn, void *arg)
 		return r;
 	watchdog.started_ns = clock_monotonic_ns();
 	watchdog.limit_ns = ns;
-	watchdog.ticked = false;
+	watchdog.cpu_first_ns = 0;
 	watchdog.arg = arg;
-	watchdog.fn = fn;
-	if (timer_settime(watchdog.timer, 0, &when, NULL) == 0)
+	watchdog.fn = fn; /* from here on no tick stops the timer */
+	watchdog.cpu_before_ns =
+		watchdog.is_armed ? watchdog.cpu_ns : read_cpu();
+	if (watchdog.is_armed)
+		return 0;
+	watchdog.is_armed = timer_settime(watchdog.timer, 0, &when, NULL) == 0;
+	if (watchdog.is_armed)
 		return 0;
 	watchdog.fn = NULL;
 	return err_set(KV_ENOMEM, "cannot start the timer for scripts: %s",
@@ -109,10 +138,12 @@ int watchdog_start(uint64_t ns, watchdog_fn *fn, void *arg)
 
 uint64_t watchdog_stop(void)
 {
-	struct itimerspec left = {0};
+	uint64_t elapsed, cpu;
 
 	watchdog.fn = NULL;
-	timer_settime(watchdog.timer, 0, &(struct itimerspec){0}, &left);
-	return watchdog.ticked ? clock_monotonic_ns() - watchdog.started_ns
-			       : (uint64_t)(GRACE_NS - left.it_value.tv_nsec);
+	elapsed = clock_monotonic_ns() - watchdog.started_ns;
+	if (elapsed < BRIEF_NS)
+		return elapsed;
+	cpu = read_cpu() - watchdog.cpu_before_ns;
+	return cpu < elapsed && cpu < GRACE_NS ? cpu : elapsed;
 }

@@ -17,7 +17,8 @@ typedef void watchdog_fn(void *arg);
 /* 0, or KV_E... with err_text(). */
 int watchdog_start(uint64_t ns, watchdog_fn *fn, void *arg);
 
-/* Returns the nanoseconds that have passed; of short work, its CPU time. */
+/* Returns the nanoseconds that have passed; of short work, about its CPU time.
+ */
 uint64_t watchdog_stop(void);
 
 #endif
