@@ -8,8 +8,8 @@ setup() {
 
 # Ends the servers of a session that failed.
 clean_up() {
-	find "$BATS_TEST_TMPDIR" -name kv-serve.pid -exec cat {} + |
-		xargs -r kill -KILL 2>/dev/null || true
+	find "$BATS_TEST_TMPDIR" -name kv-serve.pid \
+		-exec pkill -KILL --pidfile {} '^kv-serve$' ';'
 }
 
 # shown PAGE - its sessions print what it says.

@@ -58,6 +58,7 @@ redis.Redis(port=$port).set('b', 1)"
 	[ "$(value kv_sync_duration_seconds_count)" = "$(value kv_syncs_total)" ]
 }
 
+# shellcheck disable=SC2016 # for the shell that it starts
 @test "the metrics of cluster nodes have HELP lines" {
 	for mode in raft masterless; do
 		kv-cluster run --mode $mode -- sh -c \
