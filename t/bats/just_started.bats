@@ -89,8 +89,8 @@ has_failed() {
 }
 
 @test "nothing waits for a majority that is down" {
-	kv-cluster down "$lead"
 	kv-cluster down "$other"
+	kv-cluster down "$lead"
 	run -69 timeout 60 kv-cluster transfer "$node" --timeout 3600
 	run -69 timeout 60 kv-cluster remove "$other" --timeout 3600
 }

@@ -604,13 +604,19 @@ static bool continues_client(struct pending *w)
 			w->task.req->once.client);
 }
 
+static bool is_leader_silent(const struct primary *p)
+{
+	unsigned ms = p->options.election_ms;
+
+	return primary_lag_ms(p) >= (ms != 0 ? ms : RAFT_ELECTION_MS) / 2;
+}
+
 static void orphan(struct primary *p, struct pending *w)
 {
 	route(w)->deadline_ms = p->now + p->options.patience_ms;
 	route(w)->repeated = route(w)->once;
 	if (!route(w)->repeats && !route(w)->once) {
-		route(w)->leader_was_silent =
-			primary_lag_ms(p) >= p->options.election_ms / 2;
+		route(w)->leader_was_silent = is_leader_silent(p);
 		pending_move(w, PENDING_ORPHANED);
 		return;
 	}

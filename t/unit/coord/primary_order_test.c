@@ -147,7 +147,7 @@ static void a_pipeline_through_a_follower_is_not_serialised(void)
 }
 
 /* One of the two followers is the next leader. */
-static void writes_wait_for_one_that_a_deposed_leader_refuses(void)
+static void a_write_to_a_silent_leader_is_unknown_and_never_takes_effect(void)
 {
 	struct connection c[2];
 	unsigned old;
@@ -168,26 +168,28 @@ static void writes_wait_for_one_that_a_deposed_leader_refuses(void)
 	}
 	sim_run_ms(net, 20);
 	sim_heal(net);
-	for (unsigned i = 0; i < 2; i++)
-		CHECK_INT(check_order(&c[i]), 0);
+	for (unsigned i = 0; i < 2; i++) {
+		CHECK_INT(check_order(&c[i]), 1);
+		CHECK_INT(c[i].ops[0]->code, KV_EUNKNOWN);
+		CHECK(has(leader(), c[i].key, "1,"));
+	}
 	finish();
 }
 
-static void other_connections_do_not_wait_for_it(void)
+static void it_is_answered_as_soon_as_there_is_a_new_leader(void)
 {
-	struct connection stuck, other;
+	struct connection stuck;
 	unsigned old;
 
 	begin_settled((struct sim_options){.members = 3});
 	old = leader();
 	connect_to(&stuck, follower(), 1);
-	connect_to(&other, follower(), 2);
 	sim_pause(net, old);
 	send_write(&stuck);
 	(void)other_leader(old);
+	sim_run_ms(net, 50);
+	CHECK(stuck.ops[0]->done);
 	send_write(&stuck);
-	CHECK_INT(outcome(send_write(&other)), 0);
-	CHECK(!stuck.ops[0]->done && !stuck.ops[1]->done);
 	CHECK_INT(outcome(stuck.ops[0]), KV_EUNKNOWN);
 	CHECK_INT(outcome(stuck.ops[1]), 0);
 	sim_resume(net, old);
@@ -507,8 +509,8 @@ static void pipelines_keep_their_order_under_random_faults(void)
 }
 
 TEST_MAIN(T(a_pipeline_through_a_follower_is_not_serialised),
-	  T(writes_wait_for_one_that_a_deposed_leader_refuses),
-	  T(other_connections_do_not_wait_for_it),
+	  T(a_write_to_a_silent_leader_is_unknown_and_never_takes_effect),
+	  T(it_is_answered_as_soon_as_there_is_a_new_leader),
 	  T(a_transfer_of_leadership_keeps_the_order),
 	  T(an_overloaded_leader_delays_the_whole_pipeline),
 	  T(an_overloaded_leader_renews_a_lease),
