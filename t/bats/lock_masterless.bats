@@ -114,7 +114,7 @@ rises() {
 	await_cluster
 	export KV_ADDR=${members//n[1-3]=/}
 	rises
-	kill_node n3
+	kill -STOP "${pids[n3]}" # were it killed, they would not wait
 	kv-lock -t 120 name sh -c "echo \$KV_LOCK_TOKEN >token" &
 	waiter=$!
 	kv-set key value
@@ -124,7 +124,7 @@ rises() {
 	[ ! -e token ]
 	[ ! -e never ]
 
-	start_node n3 --mode masterless
+	kill -CONT "${pids[n3]}"
 	ended 0 $waiter
 	[ "$(cat token)" -gt "$last" ]
 }

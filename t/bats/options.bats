@@ -219,6 +219,8 @@ abbreviations() {
 
 # bats test_tags=full
 @test "every abbreviation that a release accepted still names its option" {
+	# kv-lock takes the rest for its command. This conflict stops it at once.
+	export KV_ADDR=unix:none KV_DIR=none
 	while read -r _ program names; do
 		# shellcheck disable=SC2086 # several words
 		while read -r short long; do
