@@ -12,6 +12,7 @@
 #include "exec/exec.h"
 #include "serve/loop/committer.h"
 #include "serve/loop/threads.h"
+#include "serve/session/blocked.h"
 #include "serve/session/hub_sessions.h"
 #include "serve/session/session.h"
 #include "store/store.h"
@@ -131,6 +132,9 @@ static double measure(struct store *store, unsigned loops, bool json)
 	if (coord == NULL)
 		errx(1, "out of memory");
 	must(threads_open(&threads, loops, &hub_session_ops, turn_ended, NULL));
+	threads.blocked = blocked_new(coord);
+	if (threads.blocked == NULL)
+		errx(1, "out of memory");
 	budget_set(&threads.budget, 512u << 20, 1u << 20);
 	must(committer_new(&committer, threads_hub(&threads, 0), store,
 			   COMMITTER_AUTO, &(struct committer_events){0}));
@@ -158,6 +162,7 @@ static double measure(struct store *store, unsigned loops, bool json)
 	}
 	committer_free(committer);
 	threads_close(&threads);
+	blocked_free(threads.blocked);
 	coord_free(coord);
 	return 1e9 * loops * PASSES * PIPELINES * DEPTH / (double)took;
 }
