@@ -10,32 +10,20 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#define RECORD_BYTES (1u << 20)
-
 /* Zeros are synced in pieces, so that a group that is flushed meanwhile does
  * not wait for all of them. The page cache of Linux keeps what comes in one
  * write in one piece (on ext4 since 6.16): larger pieces make random reads
  * faster, and each small write that follows slower. */
-#define ZEROS_PIECE (256u << 10)
-
 int fill_zeros(struct file *f, uint64_t from, uint64_t to)
 {
 	/* Not const: that would be as many bytes in the program's file. */
-	static char zeros[ZEROS_PIECE];
-	uint64_t unsynced = 0;
+	static char zeros[FS_SYNC_BYTES];
 	int r = 0;
 
-	while (from < to && r == 0) {
-		size_t n =
-			to - from < sizeof(zeros) ? to - from : sizeof(zeros);
-
-		r = file_pwrite(f, zeros, n, from);
-		from += n;
-		unsynced += n;
-		if (r == 0 && (unsynced >= FS_SYNC_BYTES || from == to)) {
+	for (; from < to && r == 0; from += sizeof(zeros)) {
+		r = file_pwrite(f, zeros, MIN(to - from, sizeof(zeros)), from);
+		if (r == 0)
 			r = file_sync(f);
-			unsynced = 0;
-		}
 	}
 	return r;
 }
@@ -98,7 +86,7 @@ int segment_writer_flush(struct segment_writer *w)
 	w->count = 0;
 	w->digest = 0;
 	buf_clear(&w->record);
-	if (w->unsynced < FS_SYNC_BYTES)
+	if (w->unsynced < FS_SYNC_BYTES / 2)
 		return 0;
 	w->unsynced = 0;
 	return file_sync(seg->file);
@@ -109,7 +97,7 @@ int segment_writer_add(struct segment_writer *w, const char *item,
 {
 	int r = 0;
 
-	if (w->record.len + decoded->size > RECORD_BYTES)
+	if (w->record.len + decoded->size > FS_SYNC_BYTES)
 		r = segment_writer_flush(w);
 	if (r != 0)
 		return r;
