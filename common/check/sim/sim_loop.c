@@ -243,6 +243,11 @@ WRAP(int, worker_new, struct worker **out, uv_loop_t *loop, worker_run_fn *run,
 	return 0;
 }
 
+WRAP(void, worker_set_background, struct worker *w)
+{
+	(void)w;
+}
+
 WRAP(void, worker_start, struct worker *w, void *job)
 {
 	start_job(w, job);

@@ -502,6 +502,7 @@ int committer_new(struct committer **out, struct hub *home, struct store *store,
 	r = worker_new(&c->tasker, loop, run_task, on_task_done, c);
 	if (r != 0)
 		goto err_after_syncer;
+	worker_set_background(c->tasker);
 	uv_timer_init(loop, &c->tick);
 	uv_idle_init(loop, &c->awake);
 	c->tick.data = c->awake.data = c;

@@ -10,6 +10,9 @@
 #include <assert.h>
 #include <pthread.h>
 #include <stdlib.h>
+#include <sys/resource.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 struct worker {
 	pthread_t thread;
@@ -23,8 +26,29 @@ struct worker {
 	void *result; /* done, waits for the loop */
 	bool busy;    /* from worker_start() until on_done */
 	bool quitting;
+	bool to_background;
 	uv_async_t done;
 };
+
+/* Since Linux 6.12 a thread that wakes up preempts one with a longer time
+ * slice; older kernels ignore the slice. See sched_setattr(2), whose structure
+ * glibc declares only since 2.41. A failure costs only latency. */
+static void lengthen_slice(void)
+{
+	const struct {
+		uint32_t size, policy;
+		uint64_t flags;
+		int32_t nice;
+		uint32_t priority;
+		uint64_t runtime_ns, deadline, period;
+	} attr = {.size = sizeof(attr),
+		  .policy = SCHED_BATCH,
+		  .nice = getpriority(PRIO_PROCESS, 0),
+		  .runtime_ns = 50000000};
+
+	if (sched_getscheduler(0) == SCHED_OTHER)
+		(void)syscall(SYS_sched_setattr, 0, &attr, 0);
+}
 
 static void *thread_main(void *arg)
 {
@@ -39,6 +63,9 @@ static void *thread_main(void *arg)
 			break;
 		job = w->handed;
 		w->handed = NULL;
+		if (w->to_background)
+			lengthen_slice();
+		w->to_background = false;
 		pthread_mutex_unlock(&w->lock);
 		w->run(job);
 		pthread_mutex_lock(&w->lock);
@@ -102,6 +129,13 @@ int worker_new(struct worker **out, uv_loop_t *loop, worker_run_fn *run,
 	}
 	*out = w;
 	return 0;
+}
+
+void worker_set_background(struct worker *w)
+{
+	pthread_mutex_lock(&w->lock);
+	w->to_background = true;
+	pthread_mutex_unlock(&w->lock);
 }
 
 void worker_start(struct worker *w, void *job)

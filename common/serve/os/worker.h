@@ -24,6 +24,10 @@ typedef void worker_done_fn(void *arg, void *job);
 int worker_new(struct worker **out, uv_loop_t *loop, worker_run_fn *run,
 	       worker_done_fn *on_done, void *arg);
 
+/* For long jobs: other threads preempt it when they wake up. It keeps its fair
+ * share of the processors. */
+void worker_set_background(struct worker *w);
+
 /* No job may be under way. */
 void worker_start(struct worker *w, void *job);
 
