@@ -41,10 +41,15 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
-/* Keys that are looked up together, and how often in one step. */
+/* Keys that are looked up together. */
 #define SWITCH_BATCH 64u
-#define SWITCH_BATCHES 16u
+
+/* Items that a step handles for each change that clients have made meanwhile.
+ * Compaction examines up to 2.5 items for each that is written, and shares its
+ * thread with the indexing of segments. */
+#define ITEMS_PER_CHANGE 6u
 
 /* A victim is read in order if at least this part of it is live. */
 #define DENSE_PART 16
@@ -150,6 +155,21 @@ static bool may_vanish(const struct store *s, const struct segment *seg)
 		seg->header.base_version >= s->commit.agreed);
 }
 
+static uint64_t count_changes(const struct store *s)
+{
+	return index_changes(s->keys.index) + index_changes(s->keys.system);
+}
+
+/* A busy owner gets to few steps. With a fixed size, compaction would fall
+ * behind its writes, and the log would grow without limit. */
+static size_t next_step(const struct store *s, const struct compaction *c)
+{
+	uint64_t changes = MIN(count_changes(s) - c->changes, CHUNK_ITEMS_MAX);
+
+	return MIN(MAX(changes * ITEMS_PER_CHANGE, CHUNK_ITEMS),
+		   CHUNK_ITEMS_MAX);
+}
+
 static bool compaction_start(struct store *s)
 {
 	struct segment *victims[VICTIMS_MAX];
@@ -165,6 +185,8 @@ static bool compaction_start(struct store *s)
 		return false;
 	s->work.compaction = c;
 	c->lost = fs_lost_pages();
+	c->step = CHUNK_ITEMS;
+	c->changes = count_changes(s);
 	memcpy(c->victims, victims, n * sizeof(struct segment *));
 	c->nvictims = n;
 	space_lend(&s->space, &c->lent);
@@ -181,6 +203,7 @@ static bool compaction_start(struct store *s)
 		c->victims[i]->victim = true;
 		c->victims[i]->revived = false;
 		c->dense[i] = victims[i]->live >= victims[i]->tail / DENSE_PART;
+		c->dead[i] = victims[i]->live == 0 && s->demand == NULL;
 		log_chain_trim(s->log, c->victims[i]);
 	}
 	if (!retention_heals(s) && n == 1 && segment_is_opaque(victims[0]))
@@ -340,16 +363,21 @@ static void finish_end(struct store *s, struct compaction *c)
 
 /* SWITCH */
 
+/* The moves of this step end there. */
+static size_t switch_until(const struct compaction *c)
+{
+	return MIN(c->moves.len / sizeof(struct move),
+		   c->switched + MAX(c->step, 1024));
+}
+
 /* Reads the keys that switch_end() is about to look up, so that the owner does
  * not wait for them. */
 static void switch_run(const struct compaction *c)
 {
 	const struct move *moves = (void *)c->moves.data;
-	size_t end = c->moves.len / sizeof(*moves);
+	size_t end = switch_until(c);
 	uint64_t from, span;
 
-	if (end > c->switched + (size_t)SWITCH_BATCH * SWITCH_BATCHES)
-		end = c->switched + (size_t)SWITCH_BATCH * SWITCH_BATCHES;
 	if (end == c->switched)
 		return;
 	from = location_offset(moves[c->switched].to);
@@ -399,12 +427,9 @@ static void switch_end(struct store *s, struct compaction *c)
 	const struct move *moves = (void *)c->moves.data;
 	size_t nmoves = c->moves.len / sizeof(*moves);
 
-	for (unsigned i = 0; i < SWITCH_BATCHES; i++) {
-		size_t left = nmoves - c->switched;
-		size_t n = left < SWITCH_BATCH ? left : SWITCH_BATCH;
+	for (size_t end = switch_until(c); c->switched < end;) {
+		size_t n = MIN(end - c->switched, SWITCH_BATCH);
 
-		if (n == 0)
-			break;
 		switch_some(s, moves + c->switched, n);
 		c->switched += n;
 	}
@@ -539,6 +564,7 @@ int compact_run(struct store *s)
 void compact_end(struct store *s)
 {
 	struct compaction *c = s->work.compaction;
+	size_t step = next_step(s, c);
 
 	switch (c->phase) {
 	case COPY:
@@ -555,6 +581,8 @@ void compact_end(struct store *s)
 		break;
 	case CLOSE:
 		compaction_free(s, c);
-		break;
+		return;
 	}
+	c->step = step;
+	c->changes = count_changes(s);
 }

@@ -11,9 +11,13 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <time.h>
 
 #define SEARCH_KEYS 16384u /* that compact_find_live() looks at in one step */
+
+/* Entries that are known to be superfluous take none of the owner's time. */
+#define SKIPS_PER_ITEM 8u
 
 /* So many items are on their way from memory while one is copied. */
 #define ITEMS_AHEAD 8u
@@ -92,16 +96,21 @@ static int read_chunk(struct compaction *c)
 	c->chunk_victim = c->victim;
 	for (size_t i = 0; i < c->nothers; i++)
 		c->fingers[i].ix = NULL;
-	while (c->nchunk < CHUNK_ITEMS && bytes < CHUNK_BYTES) {
+	for (size_t n = 0; n < SKIPS_PER_ITEM * c->step &&
+			   c->nchunk < c->step && bytes < CHUNK_BYTES;
+	     n++) {
 		struct chunk_item *ci = &c->chunk[c->nchunk];
 
 		r = segment_index_next(&c->reader, &ci->entry);
 		if (r != 1)
 			break;
+		if (ci->entry.flags & ITEM_TOMBSTONE
+			    ? !tombstone_needed(c, &ci->entry)
+			    : c->dead[c->victim])
+			continue;
 		ci->at = item_location(seg, ci->entry.offset, ci->entry.flags,
 				       ci->entry.expires_ms, ci->entry.size);
-		ci->wanted = !(ci->entry.flags & ITEM_TOMBSTONE) ||
-			     tombstone_needed(c, &ci->entry);
+		ci->wanted = true;
 		bytes += ci->entry.size;
 		c->nchunk++;
 	}
@@ -324,24 +333,31 @@ static int compact_copy(struct store *s, struct compaction *c)
 	return r == 0 && s->demand != NULL ? judge_chunk(c) : r;
 }
 
-void compact_copy_end(struct store *s, struct compaction *c)
+/* Asks the key directory which of at most CHUNK_ITEMS items are live. */
+static void judge_items(struct store *s, struct chunk_item *items, size_t count)
 {
 	struct index_place places[CHUNK_ITEMS];
 	struct slice keys[CHUNK_ITEMS];
 	struct chunk_item *values[CHUNK_ITEMS];
 	size_t n = 0;
 
-	if (c->source == SEARCH_INDEX || c->source == SEARCH_SYSTEM)
-		compact_find_live(s, c);
-	for (size_t i = 0; i < c->nchunk && s->demand == NULL; i++) {
-		if (c->chunk[i].entry.flags & ITEM_TOMBSTONE)
+	for (size_t i = 0; i < count; i++) {
+		if (items[i].entry.flags & ITEM_TOMBSTONE)
 			continue;
-		values[n] = &c->chunk[i];
-		keys[n++] = c->chunk[i].entry.key;
+		values[n] = &items[i];
+		keys[n++] = items[i].entry.key;
 	}
 	find_keys(s, keys, n, places);
 	for (size_t i = 0; i < n; i++)
 		values[i]->wanted = is_at(&places[i], values[i]->at);
+}
+
+void compact_copy_end(struct store *s, struct compaction *c)
+{
+	if (c->source == SEARCH_INDEX || c->source == SEARCH_SYSTEM)
+		compact_find_live(s, c);
+	for (size_t i = 0; i < c->nchunk && s->demand == NULL; i += CHUNK_ITEMS)
+		judge_items(s, c->chunk + i, MIN(c->nchunk - i, CHUNK_ITEMS));
 	if (c->source != ALL_READ || c->nchunk != 0)
 		return;
 	/* They keep what could not be copied. */

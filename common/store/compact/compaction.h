@@ -9,7 +9,8 @@
 #include "store/compact/compact.h"
 
 #define VICTIMS_MAX 64
-#define CHUNK_ITEMS 256
+#define CHUNK_ITEMS 256u /* more while clients write: see next_step() */
+#define CHUNK_ITEMS_MAX 4096u
 #define CHUNK_BYTES (1u << 20)
 
 enum phase {
@@ -44,12 +45,16 @@ struct compaction {
 	struct index_reader *fingers; /* in their indexes, during one chunk */
 	struct merge merge;	      /* of them, in place of a key directory */
 
+	size_t step;	  /* items that this step may handle */
+	uint64_t changes; /* of the store's indexes, after the last */
+
 	/* Where reading stands. */
 	size_t victim;
 	size_t loaded;		 /* victims that load_victim() has seen */
 	bool dense[VICTIMS_MAX]; /* worth reading from end to end */
+	bool dead[VICTIMS_MAX];	 /* had no live item when it was chosen */
 	struct index_reader reader;
-	struct chunk_item chunk[CHUNK_ITEMS];
+	struct chunk_item chunk[CHUNK_ITEMS_MAX];
 	size_t nchunk, chunk_victim;
 	enum source source;
 	uint64_t lost;		   /* fs_lost_pages() when it began */

@@ -24,6 +24,7 @@
 #include <sys/param.h>
 
 #define GARBAGE_PART 0.4
+#define NEARLY_FREE 0.9
 #define SMALL_MANY 8
 
 struct candidate {
@@ -230,6 +231,25 @@ static size_t take_pinning(struct store *s, struct candidate *list, size_t n,
 	return take(s, list, pinning, 0.0, UINT64_MAX, victims, max);
 }
 
+/* How many of the emptiest segments it takes to get below GARBAGE_PART. The
+ * others wait, unless they are nearly free: more of their items will die. */
+static size_t count_due(const struct candidate *list, size_t n, double used,
+			double garbage)
+{
+	size_t due = 0;
+
+	for (; due < n; due++) {
+		double freed = list[due].garbage * (double)list[due].used;
+
+		if (garbage <= GARBAGE_PART * used &&
+		    list[due].garbage < NEARLY_FREE)
+			break;
+		garbage -= freed;
+		used -= freed;
+	}
+	return due;
+}
+
 static size_t choose_indexed(struct store *s, struct segment **victims,
 			     size_t max)
 {
@@ -260,8 +280,10 @@ static size_t choose_indexed(struct store *s, struct segment **victims,
 		       (garbage > GARBAGE_PART * used &&
 			garbage >= (double)s->options.segment_min))) {
 		qsort(list, n, sizeof(*list), emptiest_first);
-		taken = take(s, list, n, waste != 0 ? waste : GARBAGE_PART,
-			     UINT64_MAX, victims, max);
+		taken = take(s, list,
+			     waste != 0 ? n : count_due(list, n, used, garbage),
+			     waste != 0 ? waste : GARBAGE_PART, UINT64_MAX,
+			     victims, max);
 	}
 	if (taken == 0 && nsmall >= SMALL_MANY) {
 		qsort(list, n, sizeof(*list), smallest_first);

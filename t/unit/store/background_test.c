@@ -4,9 +4,10 @@
  * others waiting.
  */
 #include "base/err.h"
+#include "base/random.h"
 #include "check/simfs/simfs.h"
 #include "exec/exec.h"
-#include "store/store.h"
+#include "store/store_internal.h"
 #include "test.h"
 
 #include <stdlib.h>
@@ -195,6 +196,40 @@ static void compaction_syncs_as_it_goes(void)
 	end();
 }
 
+/* Like a saturated server, which gets to one step in each iteration. */
+static void compaction_keeps_up_with_large_iterations(void)
+{
+	enum { KEYS = 30000, BATCH = 500 };
+	static struct change changes[BATCH];
+	static char keys[BATCH][16];
+	struct request req = {
+		.op = OP_BULK_SET, .changes = changes, .nchanges = BATCH};
+	struct store_task *task;
+	struct reply reply;
+	uint64_t random = 1;
+
+	begin((size_t)4 << 20, (uint64_t)256 << 10);
+	for (unsigned round = 0; round < 600; round++) {
+		for (unsigned i = 0; i < BATCH; i++) {
+			snprintf(keys[i], sizeof(*keys), "%08u",
+				 (unsigned)random_below(&random, KEYS));
+			changes[i] = (struct change){.key = slice_str(keys[i])};
+		}
+		store_execute(s, &req, &reply);
+		CHECK_INT(reply.code, 0);
+		CHECK_INT(store_sync(s), 0);
+		task = store_task_begin(s);
+		if (task == NULL)
+			continue;
+		store_task_run(task);
+		CHECK_INT(store_task_end(s, task), 0);
+	}
+	CHECK(segments_used_bytes(&s->segs) <
+	      3 * segments_live_bytes(&s->segs));
+	end();
+}
+
 TEST_MAIN(T(a_seal_is_on_disk_before_the_next_segment_goes),
 	  T(a_spare_is_on_disk_when_it_is_taken),
-	  T(compaction_syncs_as_it_goes))
+	  T(compaction_syncs_as_it_goes),
+	  T(compaction_keeps_up_with_large_iterations))

@@ -502,6 +502,12 @@ static void a_damaged_index_is_made_again_for_compaction(void)
 	refused = 0;
 	read_all();
 	CHECK_INT(refused, 0);
+	/* The segments that were too full to be compacted. */
+	for (unsigned key = 0; key < KEYS; key++)
+		put(key, 40, 0);
+	for (unsigned i = 0; i < 4; i++, now += 1000)
+		r = store_maintain(s);
+	CHECK_INT(r, 0);
 	CHECK_INT(store_close(s), 0);
 	s = NULL;
 	CHECK_INT(store_check(DIR, simfs_fs(sim), &report), 0);
@@ -1050,14 +1056,14 @@ static void a_segment_that_is_older_than_its_index_is_noticed(void)
 		/* If the last record still begins there, its items tell. */
 		r = open_in(copy, true, &s);
 		if (r == 0) {
-			refused = 0;
-			read_all();
-			CHECK(refused != 0);
+			struct store_check_report report;
+
+			read_all(); /* they may all be dead */
 			CHECK_INT(store_close(s), 0);
 			s = NULL;
-		} else {
-			CHECK_INT(r, KV_EDAMAGED);
+			r = store_check(DIR, simfs_fs(copy), &report);
 		}
+		CHECK_INT(r, KV_EDAMAGED);
 		simfs_free(copy);
 		tried++;
 	}
