@@ -48,7 +48,7 @@ static int drop_idle(struct store_txn *x, const struct request *req)
 			return KV_ENOMEM;
 		}
 	}
-	w->n = n;
+	write_set_shrink(w, n);
 	return 0;
 }
 

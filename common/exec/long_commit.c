@@ -137,7 +137,7 @@ static int write_subkeys(struct commit *c)
 		if (r == 0)
 			r = coroutine_spend(i % 8 == 0);
 	}
-	w->n = kept;
+	write_set_shrink(w, kept);
 	return r != 0 ? r : write_part(c);
 }
 

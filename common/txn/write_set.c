@@ -4,6 +4,8 @@
  */
 #include "txn/write_set.h"
 
+#include "base/bytes.h"
+#include "base/random.h"
 #include "txn/coroutine.h"
 #include "txn/range.h"
 #include "txn/value_pool.h"
@@ -11,7 +13,6 @@
 #include <assert.h>
 #include <sys/param.h>
 
-#define LINEAR_MAX 8	   /* changes that are searched without a hash table */
 #define COPY_CHANGES 1024u /* between two calls of coroutine_spend() */
 
 void write_set_release(struct write_set *w)
@@ -21,6 +22,7 @@ void write_set_release(struct write_set *w)
 	index_free(w->added);
 	index_free(w->removed);
 	w->order = w->added = w->removed = NULL;
+	w->ntags = 0;
 }
 
 static int build_map(struct write_set *w)
@@ -34,18 +36,41 @@ static int build_map(struct write_set *w)
 	return r;
 }
 
+/* A weak hash will do: a collision costs one comparison. */
+static unsigned char tag_of(struct slice key)
+{
+	uint64_t bits = key.len;
+
+	if (key.len >= 8)
+		bits += get_le64(key.data + key.len / 2 - 4) * 31 +
+			get_le64(key.data + key.len - 8);
+	for (size_t i = 0; key.len < 8 && i < key.len; i++)
+		bits = bits << 8 | (unsigned char)key.data[i];
+	return (unsigned char)((bits ^ bits >> 32) * RANDOM_STEP >> 56);
+}
+
+static struct change *find_among_few(struct write_set *w, struct slice key)
+{
+	const unsigned char *at = w->tags + w->n;
+	unsigned char tag = tag_of(key);
+
+	for (; w->ntags < w->n; w->ntags++)
+		w->tags[w->ntags] = tag_of(w->list[w->ntags].key);
+	while ((at = memrchr(w->tags, tag, (size_t)(at - w->tags))) != NULL)
+		if (slice_eq(w->list[at - w->tags].key, key))
+			return &w->list[at - w->tags];
+	return NULL;
+}
+
 int write_set_find(struct write_set *w, struct slice key, struct change **found)
 {
-	size_t at = w->n;
+	size_t at;
 	int r = 0;
 
-	*found = NULL;
-	if (w->n <= LINEAR_MAX) {
-		while (at-- > 0 && *found == NULL)
-			if (slice_eq(w->list[at].key, key))
-				*found = &w->list[at];
+	*found = w->n != 0 && w->n <= WRITE_SET_LINEAR ? find_among_few(w, key)
+						       : NULL;
+	if (w->n <= WRITE_SET_LINEAR)
 		return 0;
-	}
 	if (w->map.size == 0)
 		r = build_map(w);
 	if (r == 0 && key_map_find(&w->map, w->list, key, &at))

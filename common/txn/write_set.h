@@ -15,6 +15,8 @@
 #include "txn/key_map.h"
 
 #define WRITE_SET_INLINE 4
+/* Changes that are searched without a hash table. */
+#define WRITE_SET_LINEAR 64
 
 struct value_pool;
 
@@ -31,6 +33,8 @@ struct write_set {
 	 * built by the first read of a range of subkeys. */
 	struct index *added, *removed;
 	struct value_pool *values; /* made by the first txn_write_at() */
+	size_t ntags;
+	unsigned char tags[WRITE_SET_LINEAR]; /* hashes of the first keys */
 	struct change few[WRITE_SET_INLINE];
 };
 
@@ -38,7 +42,7 @@ static inline void write_set_init(struct write_set *w, struct arena *arena,
 				  uint64_t seed)
 {
 	w->list = w->few;
-	w->n = w->puts = 0;
+	w->n = w->puts = w->ntags = 0;
 	w->cap = WRITE_SET_INLINE;
 	w->may_repeat = false;
 	w->memory = arena;
@@ -49,6 +53,13 @@ static inline void write_set_init(struct write_set *w, struct arena *arena,
 
 /* Frees the indexes. The list stays valid. */
 void write_set_release(struct write_set *w);
+
+/* The caller has moved the n changes that remain to the front of the list. */
+static inline void write_set_shrink(struct write_set *w, size_t n)
+{
+	w->n = n;
+	w->ntags = 0;
+}
 
 /* *found is the key's change, or NULL. */
 int write_set_find(struct write_set *w, struct slice key,
