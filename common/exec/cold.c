@@ -29,8 +29,40 @@ static bool is_injected(struct fetcher *f)
 }
 
 /* A long scan meets every page of a segment several times, in no order. If the
- * page cache can keep them all, it reads this much at once. */
+ * page cache can keep them all, it reads this much at once, and more while each
+ * miss is next to the last, as in a queue. */
 #define SCAN_WINDOW ((uint64_t)64 << 10)
+#define SCAN_WINDOW_MAX ((uint64_t)2 << 20)
+
+static uint64_t window_for(struct fetcher *f, const struct segment *seg,
+			   uint64_t at)
+{
+	uintptr_t from = (uintptr_t)seg->base + at - f->window_at;
+
+	if (from + f->window >= 3 * f->window)
+		f->window = SCAN_WINDOW;
+	else if (from >= f->window && f->window < SCAN_WINDOW_MAX)
+		f->window *= 2;
+	f->window_at = (uintptr_t)seg->base + at - at % f->window;
+	return f->window;
+}
+
+/* Consecutive small items share a page, and so a check. */
+static bool scan_is_resident(struct fetcher *f, const struct segment *seg,
+			     uint64_t at, uint64_t size)
+{
+	uintptr_t first = ((uintptr_t)seg->base + at) / FS_DIRECT_ALIGN;
+	uintptr_t last =
+		((uintptr_t)seg->base + at + size - 1) / FS_DIRECT_ALIGN;
+
+	if (f->reuses != 0 && first == f->page && last == f->page) {
+		f->reuses--;
+		return true;
+	}
+	f->page = last;
+	f->reuses = segment_is_resident(seg, at, size) ? COLD_SAMPLE : 0;
+	return f->reuses != 0;
+}
 
 static bool fits_in_memory(const struct store *s)
 {
@@ -48,7 +80,9 @@ static bool fetches(struct store_txn *x, location l)
 	if (at >= seg->durable || seg->base == NULL)
 		return false;
 	size = MIN(location_size(l), seg->durable - at);
-	if (!is_injected(p->fetcher) && segment_is_resident(seg, at, size))
+	if (!is_injected(p->fetcher) &&
+	    (x->scans ? scan_is_resident(p->fetcher, seg, at, size)
+		      : segment_is_resident(seg, at, size)))
 		return false;
 	p->fetcher->missed = true;
 	p->fetcher->hits = 0;
@@ -57,8 +91,10 @@ static bool fetches(struct store_txn *x, location l)
 	if (!segment_is_resident(seg, 0, 1))
 		(void)fetch_add(p, seg, 0, 1);
 	if (x->scans && fits_in_memory(x->s)) {
-		size = MIN(roundup(at + size, SCAN_WINDOW), seg->durable);
-		at -= at % SCAN_WINDOW;
+		uint64_t window = window_for(p->fetcher, seg, at);
+
+		size = MIN(roundup(at + size, window), seg->durable);
+		at -= at % window;
 		size -= at;
 	}
 	return fetch_add(p, seg, at, size);

@@ -27,8 +27,12 @@ struct fetcher {
 	unsigned running;	    /* jobs */
 	/* Which reads get a residency check; see cold.c. */
 	int skip;
-	unsigned hits; /* in a row */
-	bool missed;   /* ever */
+	unsigned hits;	     /* in a row */
+	bool missed;	     /* ever */
+	uintptr_t page;	     /* was resident at the last check, */
+	unsigned reuses;     /* which may stand for so many more */
+	uintptr_t window_at; /* what a scan fetched last */
+	uint64_t window;
 	/* Fault injection: every Nth check reports a miss; 0: none does. */
 	unsigned miss_every, checks;
 };

@@ -108,6 +108,7 @@ struct join_group {
 	struct slice key; /* the first */
 	uint64_t keys;	  /* a Bloom filter of all */
 	size_t bytes;
+	unsigned tried; /* up to the first that failed; 0: none has run */
 	struct resp_counts counts; /* before they ran */
 };
 

@@ -140,6 +140,7 @@ bool resp_begin_writes(struct resp_conn *conn, const struct feed *feed)
 	request->group.key = c->argv[1];
 	request->group.keys = key_bit(c->argv[1]);
 	request->group.bytes = feed->used;
+	request->group.tried = 0;
 	request->group.counts = conn->shared->counts;
 	return true;
 }
@@ -234,7 +235,8 @@ void resp_split_writes(struct resp_conn *conn)
 
 	assert(request->group.kind != JOIN_READS);
 	conn->shared->counts = request->group.counts;
-	conn->unjoined = request->count;
+	conn->unjoined = request->group.tried != 0 ? request->group.tried
+						   : request->count;
 	request->ran = 0;
 }
 
@@ -253,7 +255,7 @@ static int record_event(struct events *events, struct txn *t, struct slice key)
 
 int join_run_writes(struct resp_request *request)
 {
-	const struct join_group *g = &request->group;
+	struct join_group *g = &request->group;
 	struct call *c = &request->call;
 	struct events *events = NULL;
 	size_t start = c->out->len;
@@ -264,6 +266,7 @@ int join_run_writes(struct resp_request *request)
 	for (unsigned i = 0; i < request->count && c->failed == 0; i++) {
 		size_t puts = t->writes.puts;
 
+		g->tried = i + 1;
 		if (i == 0)
 			resp_run(c);
 		else

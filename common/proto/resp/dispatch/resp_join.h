@@ -6,8 +6,8 @@
  *
  * Quick writes share a transaction and so a record, a version and a Raft entry.
  * That is optimistic: unless the whole group succeeds at once, it has no effect
- * and its commands run one by one (protocol.split). A command therefore never
- * fails, waits or is rolled back because of another one.
+ * and its commands run one by one, up to the one that failed (protocol.split).
+ * A command therefore never fails, waits or is rolled back because of another.
  *
  * Subscribers must see each write. So the keys of a group all differ, or it
  * repeats one command on one collection. Then the head is written once, and the
