@@ -23,7 +23,8 @@ struct sim_key_kind {
 	const char *name;
 	const char *write[WORDS_MAX], *read[WORDS_MAX]; /* empty: JSON */
 	bool has_vector;
-	unsigned in_multi; /* how often a transaction repeats the write */
+	bool has_companion; /* a write to another key, to be joined */
+	unsigned in_multi;  /* how often a transaction repeats the write */
 };
 
 /* A masterless cluster has the first few. */
@@ -32,7 +33,8 @@ struct sim_key_kind {
 static const struct sim_key_kind kinds[] = {
 	{.name = "JSON"},
 	{"vector", .has_vector = true},
-	{"string", .write = {"SET", "K", "V"}, .read = {"GET", "K"}},
+	{"string", .write = {"SET", "K", "V"}, .read = {"GET", "K"},
+	 .has_companion = true},
 	{"transaction", {"SET", "K", "V"}, {"GET", "K"}, .in_multi = 1},
 	{"long transaction", {"SET", "K", "V"}, {"GET", "K"}, .in_multi = 64},
 	{"hash", .write = {"HSET", "K", "f", "V"}, .read = {"HGET", "K", "f"}},
@@ -73,11 +75,17 @@ static struct sim_op *send_resp(struct sim_net *net,
 {
 	const char *const *form = value ? p->kind->write : p->kind->read;
 	const char *words[WORDS_MAX] = {0};
+	char companion[sizeof(p->key) + 1];
 
 	for (size_t i = 0; form[i] != NULL; i++)
 		words[i] = strcmp(form[i], "K") == 0   ? p->key
 			   : strcmp(form[i], "V") == 0 ? value
 						       : form[i];
+	snprintf(companion, sizeof(companion), "%s+", p->key);
+	if (value != NULL && p->kind->has_companion)
+		(void)sim_command(
+			net, p->node, p->id,
+			(const char *[]){"SET", companion, value, NULL});
 	if (value == NULL || p->kind->in_multi == 0)
 		return sim_command(net, p->node, p->id, words);
 	(void)sim_command(net, p->node, p->id, (const char *[]){"MULTI", NULL});

@@ -356,6 +356,29 @@ static void an_unknown_write_in_the_leaders_queue_is_fenced_off(void)
 	finish();
 }
 
+/* The old connection may still deliver it, in the same term. */
+static void a_write_on_a_lost_link_is_fenced_off_by_the_next(void)
+{
+	struct request_fence late;
+	struct connection c;
+	struct primary *sender;
+
+	begin_settled((struct sim_options){.members = 3});
+	connect_to(&c, follower(), 1);
+	sender = sim_primary(net, c.node);
+	late = (struct request_fence){primary_mix(sender->options.seed) | 1,
+				      (uint32_t)sender->core.term,
+				      sender->requests.epoch};
+	send_write(&c);
+	lose_replies(&c);
+	CHECK_INT(outcome(c.ops[0]), KV_EUNKNOWN);
+	CHECK_INT(outcome(send_write(&c)), 0);
+	CHECK_INT(sender->core.term, late.term);
+	CHECK(!fences_admit(&sim_primary(net, leader())->requests.fences, &late,
+			    late.term));
+	finish();
+}
+
 /* As one that joins, or whose cluster is being upgraded. */
 static void a_node_fences_before_it_has_met_all_members(void)
 {
@@ -519,6 +542,7 @@ TEST_MAIN(T(a_pipeline_through_a_follower_is_not_serialised),
 	  T(numbered_writes_of_one_client_are_all_retried),
 	  T(a_numbered_write_is_not_retried_after_another_clients),
 	  T(an_unknown_write_in_the_leaders_queue_is_fenced_off),
+	  T(a_write_on_a_lost_link_is_fenced_off_by_the_next),
 	  T(a_node_fences_before_it_has_met_all_members),
 	  T(an_unknown_write_from_an_earlier_term_is_fenced_off),
 	  T(many_restarts_do_not_evict_a_busy_senders_epoch),
