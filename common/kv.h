@@ -158,8 +158,9 @@ struct kv_search {
 	const char *mark;
 	const char *unmark;
 
-	/* Of kv_search_full_text(): */
 	uint64_t offset; /* leaves out so many of the best */
+
+	/* Of kv_search_full_text(): */
 	bool any;	 /* one word is enough */
 	bool fuzzy;	 /* words may have a typo, long ones two */
 

@@ -112,9 +112,9 @@ static int check_options(struct job *job, size_t nwords)
 			       "--like KEY cannot be combined with a query");
 	if (!s->like_key && !near_only && nwords == 0)
 		return err_set(KV_EUSAGE, "missing QUERY");
-	if (ways != 0 && (s->any || s->fuzzy || s->offset || job->count))
+	if (ways != 0 && (s->any || s->fuzzy || job->count))
 		return err_set(KV_EUSAGE,
-			       "--any, --fuzzy, --offset and --count apply "
+			       "--any, --fuzzy and --count apply "
 			       "only to full-text search");
 	if (ways != 0) {
 		job->similar = true;

@@ -53,6 +53,7 @@ static struct search_query query_of(const struct kv_search *search,
 		.prefix = slice_of(s->prefix, s->prefix_len),
 		.limit = s->limit != 0 && s->limit < NO_LIMIT ? s->limit
 							      : NO_LIMIT,
+		.offset = s->offset,
 		.values = s->values,
 		.snippets = s->snippets,
 		.mark = slice_str(s->mark != NULL ? s->mark : SEARCH_MARK),
@@ -156,7 +157,6 @@ int client_search(kv *db, const struct client_search *what, kv_hit_fn *fn,
 	q.near = what->near;
 	q.field = what->field;
 	if (!what->similar && s != NULL) {
-		q.offset = s->offset;
 		q.any = s->any;
 		q.fuzzy = s->fuzzy;
 	}

@@ -8,8 +8,11 @@
 #include "search/query/similar.h"
 #include "search/vector/near.h"
 
-/* Reciprocal rank fusion: how many hits of each list count, and its constant.
- */
+#include <stdlib.h>
+#include <sys/param.h>
+
+/* Reciprocal rank fusion: how many hits of each list add up, and its constant.
+ * The other hits follow by their better rank, whatever the page. */
 #define FUSED 100u
 #define FUSED_RANK 60
 
@@ -24,9 +27,12 @@ struct finding {
 static int parse(struct finding *f)
 {
 	const struct search_query *q = f->scope->query;
+	int r = expr_parse(&f->expr, q->text, q->any || q->kind == SEARCH_BOTH,
+			   q->fuzzy, f->scope->stemmer);
 
-	return expr_parse(&f->expr, q->text, q->any || q->kind == SEARCH_BOTH,
-			  q->fuzzy, f->scope->stemmer);
+	return r == 0 && q->fuzzy && q->kind == SEARCH_WORDS
+		       ? expr_add_exact(&f->expr)
+		       : r;
 }
 
 /* By the vector if there is one, else by the text. */
@@ -64,27 +70,50 @@ static int find_similar(struct finding *f, struct top *top)
 	return r != 0 ? r : rank_similar(f, text, vector, except, top);
 }
 
-static void fuse(struct top *into, struct top *from)
+static double rank_score(size_t i)
+{
+	return 1.0 / (double)(FUSED_RANK + 1 + i);
+}
+
+static int compare_hits(const void *x, const void *y)
+{
+	const struct ranked *a = x, *b = y;
+
+	return (a->hit > b->hit) - (a->hit < b->hit);
+}
+
+static void add_ranks(struct top *into, struct top *from)
 {
 	top_sort(from);
-	for (size_t i = 0; i < from->n; i++) {
-		double score = 1.0 / (double)(FUSED_RANK + 1 + i);
-		size_t j = 0;
+	for (size_t i = 0; i < from->n; i++)
+		top_add(into, rank_score(i), from->list[i].hit);
+}
 
-		while (j < into->n && into->list[j].hit != from->list[i].hit)
-			j++;
-		if (j < into->n)
-			into->list[j].score += score;
-		else
-			top_add(into, score, from->list[i].hit);
+/* A hit is in `ranks` once or twice. */
+static void fuse(struct top *top, struct top *ranks)
+{
+	const struct ranked *list = ranks->list;
+
+	if (ranks->n > 1)
+		qsort(ranks->list, ranks->n, sizeof(*list), compare_hits);
+	for (size_t i = 0; i < ranks->n; i++) {
+		bool twice = i + 1 < ranks->n && list[i + 1].hit == list[i].hit;
+		double first = list[i].score;
+		double second = twice ? list[++i].score : 0;
+		double score = MIN(first, second) > rank_score(FUSED)
+				       ? first + second
+				       : MAX(first, second);
+
+		if (top_wants(top, score))
+			top_add(top, score, list[i].hit);
 	}
 }
 
 static int find_both(struct finding *f, struct top *top)
 {
 	const struct scope *s = f->scope;
-	struct top words = {.scope = s, .max = FUSED}, similar = words;
-	struct top both = {.scope = s, .max = SIZE_MAX};
+	struct top words = {.scope = s, .max = MAX(FUSED, top->max)};
+	struct top similar = words, both = {.scope = s, .max = SIZE_MAX};
 	int r = parse(f);
 
 	if (r == 0 && f->embedder->dims == 0 && s->query->near.len == 0)
@@ -95,11 +124,9 @@ static int find_both(struct finding *f, struct top *top)
 		r = rank_similar(f, s->query->text, s->query->near, HIT_NONE,
 				 &similar);
 	if (r == 0) {
-		fuse(&both, &words);
-		fuse(&both, &similar);
-		top_sort(&both);
-		for (size_t i = 0; i < both.n && i < top->max; i++)
-			top_add(top, both.list[i].score, both.list[i].hit);
+		add_ranks(&both, &words);
+		add_ranks(&both, &similar);
+		fuse(top, &both);
 		r = similar.result != 0 ? similar.result : both.result;
 	}
 	top_release(&words);

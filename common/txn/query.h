@@ -121,9 +121,8 @@ struct search_text {
 
 struct search_hit {
 	struct slice key;
-	/* Greater is better: BM25 as SQLite's FTS5 has it (there it is
-	 * negative), the cosine, or where rankings are fused the sum of
-	 * 1 / (60 + rank). */
+	/* Greater is better: BM25, the cosine, or where rankings are fused the
+	 * sum of 1 / (60 + rank). */
 	double score;
 	const struct search_text *text; /* NULL: nothing was asked for */
 };

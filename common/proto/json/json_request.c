@@ -39,7 +39,7 @@
 #define SEARCH                                                       \
 	(FIELD_BIT(FIELD_QUERY) | PREFIX | FIELD_BIT(FIELD_VALUES) | \
 	 FIELD_BIT(FIELD_SNIPPETS) | FIELD_BIT(FIELD_MARK) |         \
-	 FIELD_BIT(FIELD_UNMARK) | STALE | PROGRESS)
+	 FIELD_BIT(FIELD_UNMARK) | FIELD_BIT(FIELD_OFFSET) | STALE | PROGRESS)
 
 struct parse {
 	struct json_fields f;
@@ -474,7 +474,7 @@ static const struct op_rule {
 		 FIELD_BIT(FIELD_TIMES),
 	 0, read_follow, OP_FOLLOW, 0},
 	{OP("search_full_text"),
-	 SEARCH | FIELD_BIT(FIELD_LIMIT) | FIELD_BIT(FIELD_OFFSET) |
+	 SEARCH | FIELD_BIT(FIELD_LIMIT) |
 		 FIELD_BIT(FIELD_ANY) | FIELD_BIT(FIELD_FUZZY) |
 		 FIELD_BIT(FIELD_FIELD),
 	 FIELD_BIT(FIELD_QUERY), read_search, OP_SEARCH_FULL_TEXT, 0},

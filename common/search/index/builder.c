@@ -115,25 +115,26 @@ static struct slice text_of(const struct builder *b, uint32_t word)
 }
 
 /* NULL: out of memory. */
-static struct word *find_word(struct builder *b, const struct words *w)
+static struct word *find_word(struct builder *b, struct slice text,
+			      uint32_t hash)
 {
 	for (size_t probe = 0, i;
-	     hash_index_next(&b->index, w->hash, &probe, &i);) {
+	     hash_index_next(&b->index, hash, &probe, &i);) {
 		struct word *word = &b->words[i];
 
-		if (word->len == w->word.len &&
-		    bytes_equal(b->text.data + word->text, w->word.data,
+		if (word->len == text.len &&
+		    bytes_equal(b->text.data + word->text, text.data,
 				word->len))
 			return word;
 	}
 	if (b->nwords == b->index.size / 2 && !grow_words(b))
 		return NULL;
 	b->words[b->nwords] = (struct word){.text = (uint32_t)b->text.len,
-					    .len = (uint8_t)w->word.len};
-	buf_append_slice(&b->text, w->word);
+					    .len = (uint8_t)text.len};
+	buf_append_slice(&b->text, text);
 	if (buf_failed(&b->text))
 		return NULL;
-	hash_index_add(&b->index, w->hash, b->nwords);
+	hash_index_add(&b->index, hash, b->nwords);
 	return &b->words[b->nwords++];
 }
 
@@ -167,20 +168,48 @@ static bool add_token(struct builder *b, struct word *word, uint32_t position)
 	return true;
 }
 
-/* A member's term occurs at the first and the last word of its value. */
-static bool add_term(struct builder *b, const struct words *w, uint32_t *words)
+/* A member's term occurs at the first and the last word of its value. One with
+ * no word that has a position occurs at 0, only to show that it exists. */
+static bool add_member(struct builder *b, struct word *word, uint32_t first,
+		       uint32_t last)
 {
-	uint32_t first = *words + 1 - w->member_words;
-	struct word *word;
+	if (first > last || first >= POSITION_LAST) {
+		if (word->frequency != 0)
+			return true;
+		first = last = 0;
+	}
+	return add_token(b, word, first) && add_token(b, word, last);
+}
 
-	if (w->member_words != 0 && first >= POSITION_LAST)
-		return true;
-	word = find_word(b, w);
-	if (word == NULL)
-		return false;
-	if (w->member_words == 0)
-		return add_token(b, word, w->alias ? *words : ++*words);
-	return add_token(b, word, first) && add_token(b, word, *words);
+static bool add_break(struct builder *b, uint32_t position)
+{
+	static const char text[8] = {BREAK_MARK};
+	struct word *word =
+		find_word(b, slice_of(text, 1), word_hash(slice_of(text, 1)));
+
+	return word != NULL && add_token(b, word, position);
+}
+
+/* Counts them in *n. False: out of memory. */
+static bool add_words(struct builder *b, struct words *w, uint32_t *n)
+{
+	for (const char *last = w->end; words_next(w);) {
+		struct word *word = find_word(b, w->word, w->hash);
+
+		if (word == NULL)
+			return false;
+		if (w->is_member) {
+			if (!add_member(b, word, *n + 1 - w->member_words, *n))
+				return false;
+			continue;
+		}
+		if (!add_token(b, word, w->alias ? *n : ++*n) ||
+		    (w->escaped && w->from - last > 1 &&
+		     json_scan_separates(last, w->from) && !add_break(b, *n)))
+			return false;
+		last = w->at;
+	}
+	return true;
 }
 
 /* Also resets the frequencies for the next document. */
@@ -192,10 +221,11 @@ static float end_doc(struct builder *b, uint32_t first_token)
 		struct word *word = &b->words[b->tokens[i].word];
 		float weight = word->frequency;
 
-		if (word->frequency > 1)
-			weight = b->text.data[word->text] != MEMBER_MARK
-					 ? 1 + logf(weight)
-					 : 0;
+		if (weight != 0 &&
+		    (unsigned char)b->text.data[word->text] <= VALUE_MARK)
+			weight = 0;
+		else if (weight > 1)
+			weight = 1 + logf(weight);
 		square += weight * weight;
 		word->frequency = 0;
 	}
@@ -235,9 +265,9 @@ int builder_add(struct builder *b, const struct stored_item *item,
 			return 0;
 		text.len = 0;
 	}
-	for (words_begin_value(&w, text, b->stemmer); words_next(&w);)
-		if (!add_term(b, &w, &doc.words))
-			return cannot_index(b, item);
+	words_begin_value(&w, text, b->stemmer);
+	if (!add_words(b, &w, &doc.words))
+		return cannot_index(b, item);
 	doc.scale = end_doc(b, first_token);
 	buf_append(&b->docs, &doc, sizeof(doc));
 	b->ndocs++;

@@ -64,7 +64,7 @@ int bag_read(struct bag *b, struct slice value, size_t bytes)
 		struct spelling word;
 		struct bag_word *added;
 
-		if (w.member_words != 0)
+		if (w.is_member)
 			continue;
 		if ((size_t)(w.from - value.data) >= bytes) {
 			b->partial = true;

@@ -43,13 +43,13 @@ static void skip_to(struct term_cursor *c, struct slice next)
 static int expand_typos(const struct scope *s, struct part *p,
 			const struct typos *typos, struct buf *terms)
 {
-	static const char after_members[] = {MEMBER_MARK + 1};
+	static const char first_word[] = {VALUE_MARK + 1};
 	char room[WORD_MAX + 4];
 	struct term_cursor c;
 	struct slice next;
 	int r = 0;
 
-	for (terms_seek(&c, p, slice_of(after_members, 1)); r == 0 && c.valid;
+	for (terms_seek(&c, p, slice_of(first_word, 1)); r == 0 && c.valid;
 	     skip_to(&c, next))
 		r = typos_match(typos, c.text, room, &next)
 			    ? add_term(s, terms, c.term)

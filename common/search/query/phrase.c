@@ -2,8 +2,8 @@
  * phrase.c - see phrase.h.
  *
  * In each chunk, the occurrences of the rarest word say where the phrase could
- * begin. The other words, and the member that it must be in, only filter that
- * list.
+ * begin. The other words, the breaks between JSON values, and the member that
+ * it must be in, only filter that list.
  */
 #include "search/query/phrase.h"
 
@@ -21,6 +21,7 @@ struct finder {
 	struct buf *words; /* for each, its array of struct term */
 	uint32_t nwords;
 	struct term member; /* docs is 0: any */
+	struct term breaks;
 	struct buf *out;
 	struct buf starts, other; /* occurrences */
 	uint32_t *room;		  /* SPARSE_MAX postings */
@@ -257,9 +258,18 @@ static bool has_span(const struct positions *w, uint32_t *at, uint32_t start,
 	return *at + 1 < w->n && positions_get(w, *at) <= start;
 }
 
+static bool has_break(const struct positions *w, uint32_t *at, uint32_t start,
+		      uint32_t shift)
+{
+	while (*at < w->n && positions_get(w, *at) <= start)
+		++*at;
+	return *at < w->n && positions_get(w, *at) <= start + shift;
+}
+
+/* Keeps those for which the test's result is `wanted`. */
 static inline uint32_t keep_by_term(struct finder *f, struct term term,
 				    uint32_t chunk, uint32_t n, uint32_t shift,
-				    position_test *test)
+				    position_test *test, bool wanted)
 {
 	uint32_t *starts = (void *)f->starts.data;
 	uint32_t kept = 0, doc = UINT32_MAX, at = 0;
@@ -268,7 +278,7 @@ static inline uint32_t keep_by_term(struct finder *f, struct term term,
 	bool has = false;
 
 	if (!open_at(&p, f, term, chunk))
-		return 0;
+		return wanted ? 0 : n;
 	positions_open(&w, &p, f->room);
 	for (uint32_t i = 0; i < n; i++) {
 		if (starts[i] >> 16 != doc) {
@@ -276,7 +286,7 @@ static inline uint32_t keep_by_term(struct finder *f, struct term term,
 			has = positions_seek(&w, doc);
 			at = 0;
 		}
-		if (has && test(&w, &at, starts[i] & 0xffff, shift))
+		if ((has && test(&w, &at, starts[i] & 0xffff, shift)) == wanted)
 			starts[kept++] = starts[i];
 	}
 	return kept;
@@ -303,13 +313,16 @@ static int find_starts(struct finder *f, uint32_t chunk, uint32_t *n)
 			continue;
 		if (term_count(word) == 1)
 			*n = keep_by_term(f, term_at(word, 0), chunk, *n, i,
-					  has_word);
+					  has_word, true);
 		else if ((r = gather(f, word, chunk, &f->other)) == 0)
 			*n = keep_in_list(starts, *n, i, &f->other);
 	}
 	if (f->member.docs != 0 && *n != 0)
 		*n = keep_by_term(f, f->member, chunk, *n, f->nwords - 1,
-				  has_span);
+				  has_span, true);
+	if (f->breaks.docs != 0 && *n != 0)
+		*n = keep_by_term(f, f->breaks, chunk, *n, f->nwords - 1,
+				  has_break, false);
 	return r != 0 ? r : scope_check(f->scope);
 }
 
@@ -363,7 +376,7 @@ static enum expansion expansion_of(const struct scope *s,
 {
 	if (node->prefix && i == node->nwords - 1)
 		return EXPAND_PREFIX;
-	return s->query->fuzzy ? EXPAND_TYPOS : EXPAND_EXACT;
+	return s->query->fuzzy && !node->exact ? EXPAND_TYPOS : EXPAND_EXACT;
 }
 
 static int find_words(struct finder *f, struct phrase *ph, const struct expr *e,
@@ -378,6 +391,8 @@ static int find_words(struct finder *f, struct phrase *ph, const struct expr *e,
 		if (r != 0 || f->words[i].len == 0)
 			return r;
 	}
+	if (f->nwords != 1)
+		f->breaks = terms_find(f->part, slice_of(&(char){BREAK_MARK}, 1));
 	if (f->nwords != 1 || term_count(f->words) != 1 || f->member.docs != 0)
 		return compute(f, ph);
 	ph->term = term_at(f->words, 0);

@@ -38,7 +38,7 @@ static int weigh_phrase(struct ranking *r, struct phrase *all, uint32_t node,
 			size_t *kept)
 {
 	const struct scope *s = r->scope;
-	double having = 0, idf;
+	uint64_t having = 0;
 
 	for (unsigned i = 0; i < s->nparts; i++) {
 		struct phrase *ph = &phrases_of(r, all, i)[node];
@@ -52,9 +52,28 @@ static int weigh_phrase(struct ranking *r, struct phrase *all, uint32_t node,
 			phrase_release(ph);
 		*kept += ph->computed.cap;
 	}
-	idf = log(((double)s->docs - having + 0.5) / (having + 0.5));
-	r->idf[node] = idf > 0 ? idf : 1e-6;
+	r->idf[node] = rank_idf(s, having);
 	return 0;
+}
+
+double rank_idf(const struct scope *s, uint64_t having)
+{
+	return log(((double)s->docs + 1) / ((double)having + 0.5));
+}
+
+/* A phrase without typos gains the most that it could score with them; if all
+ * phrases are required, the most that all of them could. */
+static void weigh_exact(struct ranking *r)
+{
+	const struct expr *e = r->expr;
+	double all = 0;
+
+	for (uint32_t i = 1; i < e->nnodes; i++)
+		all += e->nodes[i].exact ? r->idf[i - 1] : 0;
+	for (uint32_t i = 1; i < e->nnodes; i++)
+		if (e->nodes[i].exact && r->idf[i] != 0)
+			r->idf[i] = (e->needs_all ? all : r->idf[i - 1]) *
+				    (BM25_K1 + 1);
 }
 
 double rank_per_word(const struct scope *s)
@@ -76,11 +95,11 @@ static int weigh(struct ranking *r, struct phrase *all)
 
 	mark_scored(r->expr, r->expr->root, r->idf);
 	r->per_word = rank_per_word(s);
-	if (s->query->rights != NULL)
-		return 0;
 	for (uint32_t i = 0; i < r->expr->nnodes && result == 0; i++)
-		if (r->idf[i] != 0)
+		if (r->idf[i] != 0 && !r->expr->nodes[i].exact &&
+		    s->query->rights == NULL)
 			result = weigh_phrase(r, all, i, &kept);
+	weigh_exact(r);
 	return result;
 }
 

@@ -1,7 +1,6 @@
 /*
- * rank.h - word search, ranked by BM25 as SQLite's FTS5 computes it: k1 = 1.2,
- * b = 0.75, a phrase counts like a word, and one that more than half of all
- * documents have counts for next to nothing.
+ * rank.h - word search, ranked by BM25 with k1 = 1.2 and b = 0.75. A phrase
+ * counts like a word.
  *
  * Dead documents count in these statistics until a merge removes them.
  */
@@ -21,6 +20,9 @@ MUST_CHECK int rank_words(const struct scope *s, const struct expr *e,
 			  struct top *top, struct every *every,
 			  uint64_t *total);
 
+/* Of a term that so many documents have: Lucene's form, which is never 0. */
+double rank_idf(const struct scope *s, uint64_t having);
+
 /* k1 * b / the average number of words in a document. */
 double rank_per_word(const struct scope *s);
 
@@ -29,7 +31,7 @@ double rank_per_word(const struct scope *s);
 struct ranking {
 	const struct scope *scope;
 	const struct expr *expr;
-	double *idf;	 /* of expr->nodes; 0: not scored */
+	double *idf;	 /* of expr->nodes; 0: not scored; if exact, its score */
 	double per_word; /* k1 * b / the average number of words */
 	struct top *top; /* NULL: see `every` */
 	struct every *every;

@@ -38,27 +38,38 @@ static uint64_t *set_of(struct tree *t, uint32_t node)
 
 /* ---- documents ---- */
 
-static void set_all(const struct ranking *r, uint64_t *set)
+static void add_hits(const struct tree *t, struct hits h, uint64_t *set)
 {
-	uint32_t docs = r->filter.live.columns.docs;
-
-	memset(set, 0xff, docs / 64 * sizeof(*set));
-	if (docs % 64 != 0)
-		set[docs / 64] = (1ull << docs % 64) - 1;
+	for (uint32_t i = 0; h.list == NULL && i < t->words; i++)
+		set[i] |= dense_word(h.dense.docs, i);
+	for (uint32_t i = 0; h.list != NULL && i < h.n; i++)
+		set[h.list[i] >> 22] |= 1ull << (h.list[i] >> 16 & 63);
 }
 
 static void add_phrase(struct ranking *r, uint32_t node, uint64_t *set)
 {
 	struct tree *t = r->state;
-	struct hits h = phrase_hits(&r->cursors[node], r->chunk, t->room);
 
-	if (h.list == NULL) {
-		for (uint32_t i = 0; i < t->words; i++)
-			set[i] |= dense_word(h.dense.docs, i);
+	add_hits(t, phrase_hits(&r->cursors[node], r->chunk, t->room), set);
+}
+
+/* With a field, only the documents that have it. */
+static void set_all(const struct ranking *r, uint64_t *set)
+{
+	const struct columns *c = &r->filter.live.columns;
+	struct slice field = r->scope->query->field;
+	struct tree *t = r->state;
+	char room[WORD_MAX];
+	struct postings p;
+
+	memset(set, field.len == 0 ? 0xff : 0, t->words * sizeof(*set));
+	if (field.len == 0) {
+		set[t->words - 1] >>= -c->docs % 64;
 		return;
 	}
-	for (uint32_t i = 0; i < h.n; i++)
-		set[h.list[i] >> 22] |= 1ull << (h.list[i] >> 16 & 63);
+	postings_open(&p, c->part, terms_find(c->part, member_term(field, room)));
+	if (postings_seek(&p, r->chunk))
+		add_hits(t, postings_hits(&p, t->room), set);
 }
 
 static void combine(uint64_t *set, const uint64_t *child, uint32_t words,
@@ -112,8 +123,11 @@ static void add_score(struct ranking *r, uint32_t node, uint32_t doc, double n)
 {
 	struct tree *t = r->state;
 
-	t->scores[doc] +=
-		r->idf[node] * (n * (BM25_K1 + 1)) / (n + ranking_norm(r, doc));
+	if (r->expr->nodes[node].exact)
+		t->scores[doc] += r->idf[node];
+	else
+		t->scores[doc] += r->idf[node] * (n * (BM25_K1 + 1)) /
+				  (n + ranking_norm(r, doc));
 }
 
 static void score_phrase(struct ranking *r, uint32_t node, const uint64_t *docs)

@@ -3,6 +3,7 @@
  */
 #include "search/query/weighted.h"
 
+#include "search/query/rank.h"
 #include "search/query/related.h"
 
 #include <math.h>
@@ -36,7 +37,6 @@ static int append(struct weighted *q, struct weighted_term **out)
 	return 0;
 }
 
-/* The smoothed form of ln(N / n) that Lucene uses, which is never 0. */
 static void count_docs(const struct weighted *q, struct weighted_term *t)
 {
 	const struct scope *s = q->scope;
@@ -44,9 +44,7 @@ static void count_docs(const struct weighted *q, struct weighted_term *t)
 	for (unsigned i = 0; i < s->nparts; i++)
 		t->docs += weighted_phrase(q, t, i)->docs;
 	t->docs = MIN(t->docs, s->docs);
-	t->idf = s->query->rights == NULL ? (float)log(((double)s->docs + 1) /
-						       ((double)t->docs + 0.5))
-					  : 1;
+	t->idf = s->query->rights == NULL ? (float)rank_idf(s, t->docs) : 1;
 }
 
 int weighted_add_word(struct weighted *q, const struct spelling *word,

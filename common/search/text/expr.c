@@ -350,6 +350,29 @@ int expr_parse(struct expr *e, struct slice query, bool any, bool fuzzy,
 	return p.result;
 }
 
+int expr_add_exact(struct expr *e)
+{
+	struct parser p = {.e = e};
+	uint32_t n = e->nnodes;
+
+	e->needs_all = true;
+	for (uint32_t i = 0; i < n && p.result == 0; i++) {
+		struct expr_node node = e->nodes[i];
+
+		e->needs_all &= node.kind != EXPR_ANY;
+		if (node.kind != EXPR_PHRASE || node.excluded)
+			continue;
+		e->nodes[i].kind = EXPR_ANY;
+		e->nodes[i].child = e->nnodes;
+		node.next = e->nnodes + 1;
+		(void)add_node(&p, &node);
+		node.next = EXPR_NONE;
+		node.exact = true;
+		(void)add_node(&p, &node);
+	}
+	return p.result;
+}
+
 #define SHOWN_MAX 64u
 
 static bool has_word(const struct expr *e, const struct words *w)

@@ -14,8 +14,6 @@
 #include <utf8proc.h>
 
 #define HEAD (MEMBER_TERM_MAX - 1 - sizeof(uint64_t))
-#define FNV_BASIS 0xcbf29ce484222325u
-#define FNV_PRIME 0x100000001b3u
 #define REPLACEMENT 0xfffd
 
 /* ---- escapes ---- */
@@ -72,6 +70,25 @@ const char *json_scan_escape(const char *at, const char *end, int32_t *c)
 	}
 	*c = 0x10000 + ((*c - 0xd800) << 10) + (low - 0xdc00);
 	return at + 12;
+}
+
+struct slice json_scan_unescape(const char **at, const char *end, char room[4])
+{
+	int32_t c;
+
+	*at = json_scan_escape(*at, end, &c);
+	return slice_of(room, (size_t)utf8proc_encode_char(c, (void *)room));
+}
+
+bool json_scan_separates(const char *at, const char *end)
+{
+	bool quote = false, closes = false;
+
+	for (; at < end; at += *at == '\\' && end - at > 1 ? 2 : 1) {
+		quote |= *at == '"';
+		closes |= *at == ',' || *at == '}' || *at == ']';
+	}
+	return quote && closes;
 }
 
 /* ---- validation: each skip_ function returns NULL for invalid text ---- */
@@ -198,6 +215,13 @@ static const char *skip_container(const char *at, const char *end)
 	}
 }
 
+const char *json_scan_skip(const char *at, const char *end)
+{
+	if (*at == '{' || *at == '[')
+		return skip_container(at, end);
+	return *at == '"' ? skip_string(at, end) : skip_literal(at, end);
+}
+
 bool json_scan_valid(struct slice value)
 {
 	const char *at = value.data, *end = value.data + value.len;
@@ -227,7 +251,7 @@ static inline void extend(struct path_member *m, char *head, char byte)
 	if (m->len < HEAD)
 		head[m->len] = byte;
 	else
-		m->hash = (m->hash ^ (unsigned char)byte) * FNV_PRIME;
+		m->hash = fnv_add(m->hash, byte);
 	m->len++;
 }
 
@@ -264,17 +288,16 @@ struct path_member *json_path_push(struct json_path *p, struct slice name)
 		extend(&m, p->head, '.');
 	}
 	while (at < end) {
-		utf8proc_uint8_t bytes[4];
-		int32_t c;
+		struct slice bytes;
+		char room[4];
 
 		if (*at != '\\') {
 			extend(&m, p->head, *at++);
 			continue;
 		}
-		at = json_scan_escape(at, end, &c);
-		for (utf8proc_ssize_t i = 0, n = utf8proc_encode_char(c, bytes);
-		     i < n; i++)
-			extend(&m, p->head, (char)bytes[i]);
+		bytes = json_scan_unescape(&at, end, room);
+		for (size_t i = 0; i < bytes.len; i++)
+			extend(&m, p->head, bytes.data[i]);
 	}
 	p->members[p->n] = m;
 	return &p->members[p->n++];

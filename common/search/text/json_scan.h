@@ -14,8 +14,10 @@
 /* A member whose path has more names belongs to the member around it. */
 #define JSON_PATH_NAMES_MAX 32u
 
-/* The first byte of a member's term; no word begins with it. */
+/* The first bytes of the terms that are no words. */
 #define MEMBER_MARK '\001'
+#define BREAK_MARK '\002' /* alone: at each word that begins a new value */
+#define VALUE_MARK '\003' /* see index/values.h */
 #define MEMBER_TERM_MAX 64u
 
 /* Whether the value is a JSON string, or one or more objects or arrays. A byte
@@ -25,6 +27,23 @@ bool json_scan_valid(struct slice value);
 /* Decodes the escape at `at` and returns its end. A lone surrogate and an
  * invalid escape become U+FFFD. */
 const char *json_scan_escape(const char *at, const char *end, int32_t *c);
+
+/* The same as UTF-8 in `room`; advances *at. */
+struct slice json_scan_unescape(const char **at, const char *end, char room[4]);
+
+/* The end of the JSON value that begins at `at`; NULL: there is none. */
+const char *json_scan_skip(const char *at, const char *end);
+
+/* Whether the punctuation between two words of JSON ends a value and begins or
+ * ends a string. No phrase continues across it. */
+bool json_scan_separates(const char *at, const char *end);
+
+#define FNV_BASIS 0xcbf29ce484222325u
+
+static inline uint64_t fnv_add(uint64_t hash, char byte)
+{
+	return (hash ^ (unsigned char)byte) * 0x100000001b3u;
+}
 
 /* The term of the member with that dotted path, in `room`. */
 struct slice member_term(struct slice path, char room[MEMBER_TERM_MAX]);

@@ -1,15 +1,16 @@
 /*
  * snippet.c - a passage of a text that shows why it was found.
  *
- * The text is split into words again. The passage begins a little in front of
- * the WINDOW words that have the most different words of the query among them;
- * of equals, the first. A phrase is marked word by word, wherever its words
- * are.
+ * The text, or the query's field in it, is split into words again. The passage
+ * begins a little in front of the WINDOW words that have the most different
+ * phrases of the query among them; of equals, the first.
  */
 #include "search/text/snippet.h"
 
+#include "search/text/json_values.h"
 #include "search/text/typo.h"
 
+#include <sys/param.h>
 #include <utf8proc.h>
 
 #define WINDOW 20u
@@ -18,8 +19,11 @@
 /* Less punctuation than this at either end of the text is shown. */
 #define EDGE_BYTES 16
 
-/* No more of a long text is looked through. */
-#define TEXT_MAX (64u << 10)
+/* After the first match, so many bytes are searched for a better passage. */
+#define SEARCHED_MAX (64 << 10)
+
+/* Words that are remembered: more than a phrase and what is in front of it. */
+#define RECENT 128u
 
 /* Of a word that is another one than the text's. */
 static bool stands_for(struct slice word, struct slice text, bool prefix,
@@ -67,56 +71,149 @@ static bool next_match(struct words *w, const struct expr *e, bool fuzzy,
 	return false;
 }
 
-/* The last words that were read. */
-struct window {
-	const char *from[WINDOW + IN_FRONT];
-	uint64_t sets[WINDOW + IN_FRONT];
+/* Finds phrases by the shift-and method. Its sets are those of matching(). */
+struct matcher {
+	struct words words;
+	const struct expr *expr;
+	bool fuzzy;
+	uint64_t firsts, lasts; /* the words that begin and end a phrase */
+	uint64_t reached; /* the text ends with their phrases up to them */
 };
 
-/* How many words of the query are among the last WINDOW words up to the nth;
- * and where the passage would begin. */
-static int look(const struct window *win, uint32_t n, const char **from)
+static void matcher_init(struct matcher *m, const struct expr *e, bool fuzzy)
 {
-	uint32_t first = n < WINDOW ? 0 : n - WINDOW + 1;
-	uint64_t all = 0;
+	m->expr = e;
+	m->fuzzy = fuzzy;
+	m->firsts = m->lasts = 0;
+	for (uint32_t i = 0; i < e->nnodes; i++) {
+		const struct expr_node *n = &e->nodes[i];
 
-	for (uint32_t i = n + 1; i-- > first;) {
-		uint64_t set = win->sets[i % (WINDOW + IN_FRONT)];
-		uint32_t begin = i < IN_FRONT ? 0 : i - IN_FRONT;
-
-		all |= set;
-		if (set != 0)
-			*from = win->from[begin % (WINDOW + IN_FRONT)];
+		if (n->kind != EXPR_PHRASE || n->excluded || n->word >= 64)
+			continue;
+		m->firsts |= 1ull << n->word;
+		m->lasts |= 1ull << MIN(n->word + n->nwords - 1, 63);
 	}
-	return __builtin_popcountll(all);
 }
 
-static const char *choose(struct slice text, bool escaped, const struct expr *e,
-			  bool fuzzy)
+static void matcher_begin(struct matcher *m, struct slice text, bool escaped)
 {
-	struct window win = {0};
-	const char *best = text.data, *from = NULL;
-	struct words w;
-	uint32_t n = 0;
-	int most = 0;
+	words_begin_excerpt(&m->words, text, escaped, m->expr->stemmer);
+	m->reached = 0;
+}
 
-	words_begin_excerpt(&w, text, escaped, e->stemmer);
-	for (uint64_t set; next_match(&w, e, fuzzy, &set); n++) {
-		int found;
+static bool matcher_next(struct matcher *m)
+{
+	uint64_t partial = m->reached & ~m->lasts, set;
+	const char *before = m->words.at;
 
-		win.from[n % (WINDOW + IN_FRONT)] =
-			n == 0 && w.from - text.data < EDGE_BYTES ? text.data
-								  : w.from;
-		win.sets[n % (WINDOW + IN_FRONT)] = set;
-		if (set == 0)
+	if (!next_match(&m->words, m->expr, m->fuzzy, &set))
+		return false;
+	if (partial != 0 && m->words.escaped &&
+	    json_scan_separates(before, m->words.from))
+		partial = 0;
+	m->reached = (partial << 1 | m->firsts) & set;
+	return true;
+}
+
+/* In words, of the phrase that ends with the lowest word of the set. */
+static unsigned phrase_length(const struct matcher *m, uint64_t set)
+{
+	return 1 + (unsigned)__builtin_clzll(m->firsts
+					     << (63 - __builtin_ctzll(set)));
+}
+
+/* ---- choosing the passage ---- */
+
+struct passage {
+	struct slice text; /* that it is in */
+	const char *from;
+	const char *first_match; /* in the whole value; or NULL */
+	int phrases;
+};
+
+/* Of the phrases in `seen`, those that last began within WINDOW words up to the
+ * nth, or end there; and where the first of them began. */
+static int count_near(const struct matcher *m, const uint32_t *began,
+		      uint64_t seen, uint32_t n, uint32_t *first)
+{
+	int count = 0;
+
+	for (*first = n; seen != 0; seen &= seen - 1) {
+		uint32_t at = began[__builtin_ctzll(seen)];
+
+		if (at + WINDOW <= n && !(m->reached & seen & -seen))
 			continue;
-		found = look(&win, n, &from);
-		if (found > most) {
-			most = found;
-			best = from;
-		}
+		*first = MIN(*first, at);
+		count++;
 	}
-	return best;
+	return count;
+}
+
+static bool is_final(const struct passage *best, const struct matcher *m,
+		     const char *at)
+{
+	return best->phrases == __builtin_popcountll(m->lasts) ||
+	       (best->first_match != NULL &&
+		at - best->first_match > SEARCHED_MAX);
+}
+
+static void improve(struct passage *best, struct matcher *m, struct slice text,
+		    bool escaped)
+{
+	const struct words *w = &m->words;
+	const char *from[RECENT];
+	uint32_t began[64], first;
+	uint64_t seen = 0;
+
+	matcher_begin(m, text, escaped);
+	for (uint32_t n = 0; !is_final(best, m, w->at) && matcher_next(m);
+	     n++) {
+		uint64_t ended = m->reached & m->lasts;
+		int count;
+
+		from[n % RECENT] = n == 0 && w->from - text.data < EDGE_BYTES
+					   ? text.data
+					   : w->from;
+		if (ended == 0)
+			continue;
+		for (seen |= ended; ended != 0; ended &= ended - 1)
+			began[__builtin_ctzll(ended)] =
+				n + 1 - phrase_length(m, ended);
+		if (best->first_match == NULL)
+			best->first_match = w->from;
+		count = count_near(m, began, seen, n, &first);
+		if (count <= best->phrases)
+			continue;
+		best->text = text;
+		best->from = from[(first - MIN(first, IN_FRONT)) % RECENT];
+		best->phrases = count;
+	}
+}
+
+static struct slice without_quotes(struct slice text)
+{
+	return *text.data == '"' ? slice_of(text.data + 1, text.len - 2) : text;
+}
+
+static void choose_in_field(struct passage *best, struct matcher *m,
+			    struct slice value, struct slice field)
+{
+	uint64_t path = path_extend(PATH_ROOT, field, false);
+	struct json_values v;
+	bool is_first = true;
+
+	for (json_values_begin(&v, value);
+	     (is_first || !is_final(best, m, v.at)) && json_values_next(&v);) {
+		struct slice text;
+
+		if (v.path != path)
+			continue;
+		text = without_quotes(json_values_take(&v));
+		if (is_first)
+			*best = (struct passage){text, text.data, NULL, 0};
+		is_first = false;
+		improve(best, m, text, true);
+	}
 }
 
 /* ---- writing the passage ---- */
@@ -173,31 +270,68 @@ static void set_marked(struct line *l, const struct search_query *query,
 	l->marked = marked;
 }
 
+/* The matcher, reading ahead of the line for as long as a phrase may continue.
+ */
+struct marker {
+	struct matcher *matcher;
+	unsigned ahead;
+	uint64_t marks; /* of those words */
+};
+
+/* Whether the next word is part of a whole phrase. */
+static bool marker_next(struct marker *k)
+{
+	struct matcher *m = k->matcher;
+	bool marked;
+
+	while ((k->ahead == 0 || (k->ahead < 64 && m->reached & ~m->lasts)) &&
+	       matcher_next(m)) {
+		k->ahead++;
+		for (uint64_t set = m->reached & m->lasts; set != 0;
+		     set &= set - 1) {
+			unsigned n = MIN(phrase_length(m, set), k->ahead);
+
+			k->marks |= UINT64_MAX >> (64 - n) << (k->ahead - n);
+		}
+	}
+	marked = k->marks & 1;
+	k->marks >>= 1;
+	k->ahead -= k->ahead != 0;
+	return marked;
+}
+
 /* Words without anything between them, as in Thai, count as one and share their
  * marks. Returns whether words are left. */
-static bool append_words(struct line *l, struct words *w,
-			 const struct expr *expr,
+static bool append_words(struct line *l, struct matcher *m, const char *end,
 			 const struct search_query *query)
 {
 	/* Escapes have about three times the bytes of their characters. */
 	ptrdiff_t limit = l->escaped ? 3 * SNIPPET_BYTES : SNIPPET_BYTES;
-	const char *from = l->at;
+	struct slice text = slice_of(l->at, (size_t)(end - l->at));
+	struct marker marker = {.matcher = m};
 	size_t before = l->out->len;
+	struct words w;
 	uint32_t n = 0;
 
-	for (uint64_t set; next_match(w, expr, query->fuzzy, &set);) {
-		if (w->at - from >= limit ||
+	matcher_begin(m, text, l->escaped);
+	for (words_begin_excerpt(&w, text, l->escaped, NULL); words_next(&w);) {
+		bool marked;
+
+		if (w.alias)
+			continue;
+		if (w.at - text.data >= limit ||
 		    (l->escaped && l->out->len - before >= SNIPPET_BYTES))
 			return true;
-		if (n == 0 || w->from > l->at) {
+		if (n == 0 || w.from > l->at) {
 			if (n++ == WINDOW + IN_FRONT)
 				return true;
 			set_marked(l, query, false);
-			append_until(l, w->from);
+			append_until(l, w.from);
 		}
-		if (w->at > l->at)
-			set_marked(l, query, set != 0);
-		append_until(l, w->at);
+		marked = marker_next(&marker);
+		if (w.at > l->at)
+			set_marked(l, query, marked);
+		append_until(l, w.at);
 	}
 	return false;
 }
@@ -208,21 +342,24 @@ void snippet(struct buf *out, struct slice text, const struct expr *expr,
 	struct line l = {.out = out,
 			 .begun = out->len,
 			 .escaped = json_scan_valid(text)};
+	struct passage best;
+	struct matcher m;
 	const char *end;
-	struct words w;
 	bool more;
 
-	if (text.len > TEXT_MAX)
-		text.len = TEXT_MAX;
-	end = text.data + text.len;
 	while (text.len != 0 && (unsigned char)*text.data <= ' ')
-		text = slice_of(text.data + 1, text.len - 1);
-	l.at = choose(text, l.escaped, expr, query->fuzzy);
-	if (l.at != text.data)
+		text = slice_from(text, 1);
+	best = (struct passage){.text = text, .from = text.data};
+	matcher_init(&m, expr, query->fuzzy);
+	if (query->field.len != 0 && l.escaped)
+		choose_in_field(&best, &m, text, query->field);
+	else
+		improve(&best, &m, text, l.escaped);
+	l.at = best.from;
+	end = best.text.data + best.text.len;
+	if (l.at != best.text.data)
 		buf_append_str(out, "... ");
-	words_begin_excerpt(&w, slice_of(l.at, (size_t)(end - l.at)), l.escaped,
-			    expr->stemmer);
-	more = append_words(&l, &w, expr, query);
+	more = append_words(&l, &m, end, query);
 	set_marked(&l, query, false);
 	if (more)
 		buf_append_str(out, " ...");

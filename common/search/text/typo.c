@@ -48,10 +48,14 @@ static int mistakes_allowed(int letters)
 
 void typos_init(struct typos *t, struct slice word)
 {
+	bool is_number = true;
+
 	t->n = 0;
-	for (size_t at = 0; at < word.len && t->n < (int)WORD_MAX;)
+	for (size_t at = 0; at < word.len && t->n < (int)WORD_MAX;) {
+		is_number &= word.data[at] >= '0' && word.data[at] <= '9';
 		t->letters[t->n++] = take_letter(word, &at);
-	t->max = mistakes_allowed(t->n);
+	}
+	t->max = is_number ? 0 : mistakes_allowed(t->n);
 }
 
 /* Computes the row for one more letter; false: all of it exceeds the limit. */

@@ -4,7 +4,7 @@
  * code point.
  *
  * A word of 8 letters or more may have two such mistakes, one of 3 to 7 letters
- * one, and a shorter one none.
+ * one, and a shorter one or a number none.
  */
 #ifndef SEARCH_TYPO_H
 #define SEARCH_TYPO_H

@@ -13,7 +13,7 @@
 #include <utf8proc.h>
 
 /* Raise it with every change to the words of any text: indexes are rebuilt. */
-#define WORDS_VERSION 2
+#define WORDS_VERSION 3
 
 /* What an ASCII character becomes in a word; 0: it is in none. */
 static const unsigned char folded[256] = {
@@ -58,7 +58,7 @@ void words_begin_excerpt(struct words *w, struct slice text, bool escaped,
 	w->end = text.data + text.len;
 	w->word = slice_of(w->room, 0);
 	w->member_words = w->aliases = w->index = w->count = 0;
-	w->alias = false;
+	w->alias = w->is_member = false;
 	w->stops = escaped ? TEXT | ESCAPE : TEXT;
 	w->escaped = escaped;
 	w->stemmer = stemmer;
@@ -354,7 +354,7 @@ static void open_member(struct words *w)
 	m->start = w->count;
 }
 
-/* Whether a member ends here, and has words. */
+/* Whether a member ends here. */
 static bool close_member(struct words *w)
 {
 	const struct path_member *m;
@@ -365,12 +365,11 @@ static bool close_member(struct words *w)
 	if (m->depth != w->depth)
 		return false;
 	w->member_words = w->count - m->start;
-	if (w->member_words != 0) {
-		w->word = json_path_term(&w->path, w->room);
-		w->hash = word_hash(w->word);
-	}
+	w->word = json_path_term(&w->path, w->room);
+	w->hash = word_hash(w->word);
+	w->is_member = true;
 	w->path.n--;
-	return w->member_words != 0;
+	return true;
 }
 
 /* Returns whether the byte yields a member's term. */
@@ -403,8 +402,7 @@ bool words_next(struct words *w)
 		next_alias(w);
 		return true;
 	}
-	w->alias = false;
-	w->member_words = 0;
+	w->alias = w->is_member = false;
 	for (; at < end; at++) {
 		unsigned kind = classes[(unsigned char)*at] & w->stops;
 

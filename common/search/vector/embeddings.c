@@ -120,7 +120,7 @@ static void add_scaled(float *restrict to, const float *restrict v,
 static bool next_word(struct words *w, struct slice text)
 {
 	while (words_next(w))
-		if (w->member_words == 0)
+		if (!w->is_member)
 			return w->from - text.data < TEXT_MAX;
 	return false;
 }

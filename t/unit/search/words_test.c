@@ -317,7 +317,7 @@ static uint32_t members_when_nested(uint32_t depth)
 	for (uint32_t i = 0; i < depth; i++)
 		buf_append_char(&value, '}');
 	for (words_begin_value(&w, buf_slice(&value), NULL); words_next(&w);)
-		members += w.member_words != 0;
+		members += w.is_member;
 	buf_release(&value);
 	return members;
 }

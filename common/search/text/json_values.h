@@ -1,0 +1,40 @@
+/*
+ * json_values.h - the members of a JSON value, for filters and snippets.
+ *
+ * A path is known by a 64-bit hash of its names, joined by dots. The elements
+ * of an array have the path of the array.
+ */
+#ifndef SEARCH_JSON_VALUES_H
+#define SEARCH_JSON_VALUES_H
+
+#include "search/text/json_scan.h"
+
+#define PATH_ROOT 0
+
+/* The path of a member. `escaped`: the name has JSON escapes. It may have dots.
+ */
+uint64_t path_extend(uint64_t parent, struct slice name, bool escaped);
+
+struct json_values {
+	uint64_t path;
+	/* A scalar as it is written, or the bracket that opens a container. */
+	struct slice text;
+
+	const char *at, *end;
+	uint32_t depth;
+	uint64_t outer[JSON_SCAN_DEPTH_MAX]; /* paths of the open containers */
+};
+
+/* The value must pass json_scan_valid(). */
+void json_values_begin(struct json_values *v, struct slice value);
+/* To the next member or element, at any depth, that has a path. */
+bool json_values_next(struct json_values *v);
+/* All of the current one. What it contains is then skipped. */
+struct slice json_values_take(struct json_values *v);
+
+static inline bool json_is_container(struct slice text)
+{
+	return *text.data == '{' || *text.data == '[';
+}
+
+#endif
