@@ -18,7 +18,7 @@
 #	make bench      speed against Redis and Valkey; BENCH="get set" for a part
 #	make bench-limits   against a server that does nothing, and the disk
 #	make bench-loops    reads on two event loops against one, without sockets
-#	make bench-search   full text search against SQLite's FTS5 and Lucene
+#	make bench-search   words and filters against SQLite and Lucene
 #	make bench-near     vector search against Redis 8 and hnswlib
 #	make bench-cluster  a cluster of three against three etcd; BENCH="write read"
 #	make bench-directory  a get and a set without a server against sqlite3
@@ -83,7 +83,7 @@ BENCHES := $(BENCH_SRC:t/bench/%.c=$(BUILD)/t/%)
 # With a library that only it needs.
 ETCD_LOAD := t/bench/etcd_load.c
 RADOS_SRC := t/bench/rados_load.c t/rados/races_test.c t/rados/journal_test.c
-SEARCH_BENCH := t/bench/search_bench.c
+SEARCH_BENCH := t/bench/search_bench.c t/bench/where_bench.c
 LOOPS_BENCH := t/bench/loops.c
 REDIS_SRC := $(wildcard t/redis/*.c)
 FUZZ_SRC := $(wildcard t/fuzz/*_fuzz.c)
@@ -120,10 +120,10 @@ REDIS_TESTS := $(filter %_test,$(REDIS)) t/redis/page t/redis/differential \
 # Suites whose servers are to have two event loops as well.
 THREADED := $(addsuffix @--threads=2,$(addprefix t/bats/,serve.bats concurrent.bats \
 	resp.bats budget.bats lock.bats each.bats follow.bats search.bats users.bats \
-	search_server.bats))
+	search_server.bats search_where.bats))
 # Files that the quick tier leaves out; t/run says how single tests are.
 FULL_ONLY := $(filter-out t/bats/serve.bats@%,$(THREADED)) t/redis/long_commands \
-	$(BUILD)/t/search_fts_test $(filter %_memory_test,$(UNIT))
+	$(BUILD)/t/search_fts_test $(BUILD)/t/where_sqlite_test $(filter %_memory_test,$(UNIT))
 # A first run starts these first; later ones know the times.
 LONGEST := $(addprefix $(BUILD)/t/,sim_test power_log_test sim_masterless_test) \
 	$(addprefix t/bats/,crashtest.bats examples_admin.bats bench.bats cluster.bats \
@@ -176,8 +176,8 @@ SIM_WRAPPED = $(shell sed -n 's/^WRAP([^,]*, \([a-z0-9_]*\),.*)*/\1/p' common/ch
 $(BUILD)/kv-crashtest $(filter $(addprefix $(BUILD)/t/,sim_% primary_% quorum_%),$(UNIT)): \
 	private LDFLAGS_WRAP = $(SIM_WRAPPED:%=-Wl,--wrap=%)
 
-# Compares with SQLite's full text search.
-$(BUILD)/t/search_fts_test: private LDLIBS = -lsqlite3
+# These compare with SQLite.
+$(BUILD)/t/search_fts_test $(BUILD)/t/where_sqlite_test: private LDLIBS = -lsqlite3
 
 $(UNIT): $(BUILD)/t/%: $$(call unit_object,$$*) $(LIB)
 	$(LINK) $(LDFLAGS_WRAP) $< $(LIB) $(LDLIBS_ALL) -o $@
@@ -286,10 +286,10 @@ bench-near:
 
 bench-search:
 	@t/deps build bench-search
-	$(SUB) $(SILENT) $(BUILD)/t/search_bench
+	$(SUB) $(SILENT) $(BUILD)/t/search_bench $(BUILD)/t/where_bench
 	@BUILD=$(BUILD) t/bench/search
 
-$(BUILD)/t/search_bench: $(BUILD)/t/bench/search_bench.o $(LIB)
+$(BUILD)/t/search_bench $(BUILD)/t/where_bench: $(BUILD)/t/%: $(BUILD)/t/bench/%.o $(LIB)
 	$(LINK) $^ $(LDLIBS_ALL) -lsqlite3 -o $@
 
 bench-compaction:

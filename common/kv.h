@@ -161,13 +161,39 @@ struct kv_search {
 	uint64_t offset; /* leaves out so many of the best */
 
 	/* Of kv_search_full_text(): */
-	bool any;	 /* one word is enough */
-	bool fuzzy;	 /* words may have a typo, long ones two */
+	bool any;   /* one word is enough */
+	bool fuzzy; /* words may have a typo, long ones two */
 
 	/* Of kv_search_embedding(): */
 	bool like_key; /* the text is a key: its value is compared */
 	bool hybrid;   /* both rankings in one: by similarity, and by words */
 };
+
+/* A search of any kind, with conditions on the members of JSON values. Zero or
+ * NULL leaves a part out. kv-query(7) has the syntax. */
+struct kv_query {
+	const char *const *where; /* such as "total>100"; all must hold */
+	size_t nwhere;
+	const char *sort; /* a path; "-total" is descending */
+	/* Words; without any, every value matches, in the order of the keys. */
+	const void *text;
+	size_t text_len;
+	const char *field;   /* as in kv_search_field() */
+	bool similar;	     /* the text is as in kv_search_embedding() */
+	const float *vector; /* as in kv_search_near() */
+	size_t dims;
+};
+
+/* A value of a member, and how many matches have it. */
+struct kv_group {
+	const char *value; /* no NUL behind it */
+	size_t value_len;
+	bool is_string; /* else a number, true, false or null, as JSON */
+	uint64_t count;
+};
+
+/* As kv_hit_fn; the largest group comes first. */
+typedef int kv_group_fn(void *arg, const struct kv_group *group);
 
 struct kv_hit {
 	const void *key;
@@ -341,6 +367,18 @@ int kv_search_field(kv *db, const char *field, const void *query,
 int kv_search_near(kv *db, const float *vector, size_t dims, const void *text,
 		   size_t text_len, const struct kv_search *search,
 		   kv_hit_fn *fn, void *arg);
+
+/* The values that match the query. `fn` and `total` are as in
+ * kv_search_full_text(); a similarity search has no total. */
+int kv_search_where(kv *db, const struct kv_query *query,
+		    const struct kv_search *search, kv_hit_fn *fn, void *arg,
+		    uint64_t *total);
+
+/* Counts those values by their member at `path`. The limit and the offset apply
+ * to the groups. */
+int kv_count_by(kv *db, const char *path, const struct kv_query *query,
+		const struct kv_search *search, kv_group_fn *fn, void *arg,
+		uint64_t *total);
 
 /* Whether the last search on this kv was answered by a node that may lack
  * acknowledged writes; see kv_options.stale_ok. */

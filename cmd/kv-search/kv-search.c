@@ -10,12 +10,14 @@
 #include "cli/vector_file.h"
 #include "client/client.h"
 #include "txn/query.h"
+#include "txn/where.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 #define USAGE                                                                  \
 	"usage: kv-search [options] QUERY...\n"                                \
+	"       kv-search [options] --where CONDITION... [QUERY...]\n"         \
 	"       kv-search [options] --similar TEXT... | --like KEY | --near "  \
 	"FILE\n"                                                               \
 	"\n"                                                                   \
@@ -23,7 +25,11 @@
 	"first.\n"                                                             \
 	"'-' reads the query from standard input.\n"                           \
 	"\n"                                                                   \
-	"  A OR B, A NOT B, -B, \"A PHRASE\", PRE*, ( )\n"
+	"  A OR B, A NOT B, -B, \"A PHRASE\", PRE*, ( )\n"                     \
+	"\n"                                                                   \
+	"A CONDITION tests a member of JSON values:\n"                         \
+	"\n"                                                                   \
+	"  city=York, 'total>100', user.email, '!paid'; also != < <= >=\n"
 
 /* By likeness something is always found: the best are wanted. */
 #define LIKE_LIMIT 10u
@@ -34,11 +40,24 @@ struct job {
 	struct hit_printer printer;
 	struct progress_line progress;
 	struct buf text, vector;
-	struct slice field, prefix;
+	struct client_search what;
+	const char *conditions[SEARCH_WHERE_MAX];
+	struct slice prefix;
 	struct record_choice formats;
 	const char *like, *near;
 	bool similar, count;
 };
+
+static int take_condition(void *context, const char *arg)
+{
+	struct job *job = context;
+	struct where where;
+
+	if (job->what.nwhere == SEARCH_WHERE_MAX)
+		return search_refuse_conditions();
+	job->conditions[job->what.nwhere++] = arg;
+	return where_parse(slice_str(arg), &where);
+}
 
 static void add_options(struct options *o, struct job *job)
 {
@@ -48,7 +67,15 @@ static void add_options(struct options *o, struct job *job)
 		{"fuzzy", 0, NULL, "tolerate typos", .given = &s->fuzzy,
 		 .abbreviation = 1},
 		{"field", 0, "NAME", "search only this member of JSON values",
-		 .slice = &job->field, .selects = true},
+		 .slice = &job->what.field, .selects = true},
+		{"where", 'w', "CONDITION",
+		 "only JSON values that meet it; repeatable",
+		 .take = take_condition},
+		{"sort", 0, "[-]PATH", "order by this member; '-': descending",
+		 .slice = &job->what.sort, .selects = true},
+		{"count-by", 0, "PATH",
+		 "print each value of this member, and its count",
+		 .slice = &job->what.count_by, .selects = true},
 		{"similar", 0, NULL, "find the values most similar to TEXT",
 		 .given = &job->similar},
 		{"like", 0, "KEY",
@@ -66,7 +93,7 @@ static void add_options(struct options *o, struct job *job)
 		{"offset", 0, "N", "skip the first N results",
 		 .number = &s->offset, .selects = true},
 		{"count", 'c', NULL, "print the number of matches",
-		 .given = &job->count},
+		 .given = &job->count, .abbreviation = 1},
 		{"scores", 's', NULL, "also print the scores",
 		 .given = &job->printer.scores},
 		{"values", 'v', NULL, "also print the values",
@@ -88,6 +115,12 @@ static void add_options(struct options *o, struct job *job)
 	options_add_client(o, &job->where, NULL);
 }
 
+static bool has_filter(const struct job *job)
+{
+	return job->what.nwhere != 0 || job->what.sort.data != NULL ||
+	       job->what.count_by.data != NULL;
+}
+
 /* What goes with what. */
 static int check_options(struct job *job, size_t nwords)
 {
@@ -101,7 +134,7 @@ static int check_options(struct job *job, size_t nwords)
 	if (near_only && nwords != 0)
 		return err_set(KV_EUSAGE, "--near FILE takes a query only with "
 					  "--hybrid");
-	if (ways != 0 && job->field.data != NULL)
+	if (ways != 0 && job->what.field.data != NULL)
 		return err_set(KV_EUSAGE,
 			       "--field applies only to full-text search");
 	if (ways > 1)
@@ -110,14 +143,17 @@ static int check_options(struct job *job, size_t nwords)
 	if (s->like_key && nwords != 0)
 		return err_set(KV_EUSAGE,
 			       "--like KEY cannot be combined with a query");
-	if (!s->like_key && !near_only && nwords == 0)
+	if (!s->like_key && !near_only && nwords == 0 &&
+	    (ways != 0 || !has_filter(job) || job->what.field.data != NULL))
 		return err_set(KV_EUSAGE, "missing QUERY");
-	if (ways != 0 && (s->any || s->fuzzy || job->count))
+	if (job->count && job->what.count_by.data != NULL)
 		return err_set(KV_EUSAGE,
-			       "--any, --fuzzy and --count apply "
-			       "only to full-text search");
+			       "--count and --count-by are mutually exclusive");
+	if (ways != 0 && (s->any || s->fuzzy || job->count))
+		return err_set(KV_EUSAGE, "--any, --fuzzy and --count apply "
+					  "only to full-text search");
 	if (ways != 0) {
-		job->similar = true;
+		job->what.similar = true;
 		job->printer.scores = true;
 		if (s->limit == 0)
 			s->limit = LIKE_LIMIT;
@@ -160,12 +196,11 @@ static int take_snippet(void *arg, const struct kv_hit *hit)
 static void suggest(const struct job *job, kv *db)
 {
 	struct kv_search again = job->search;
-	const struct client_search what = {.options = &again,
-					   .text = buf_slice(&job->text),
-					   .field = job->field};
+	struct client_search what = job->what;
 	struct buf first = {0};
 	uint64_t total;
 
+	what.options = &again;
 	again.fuzzy = again.snippets = true;
 	again.limit = 1;
 	again.mark = HIT_MARK;
@@ -196,19 +231,29 @@ static int print_hit(void *arg, const struct kv_hit *hit)
 	return hit_print(&job->printer, hit);
 }
 
+static int print_group(void *arg, const struct kv_group *group)
+{
+	struct job *job = arg;
+
+	progress_erase(&job->progress);
+	return hit_print_group(&job->printer, group);
+}
+
 static int search(struct job *job, kv *db, uint64_t *total)
 {
-	struct client_search what = {.options = &job->search,
-				     .text = buf_slice(&job->text),
-				     .field = job->field,
-				     .similar = job->similar};
+	struct client_search *what = &job->what;
 	int r;
 
+	what->options = &job->search;
+	what->where = job->conditions;
+	what->text = buf_slice(&job->text);
 	if (job->near != NULL)
-		what.near = buf_slice(&job->vector);
+		what->near = buf_slice(&job->vector);
+	if (what->count_by.data != NULL)
+		what->on_group = print_group;
 	progress_begin(&job->progress, STDERR_FILENO, 0);
 	client_on_progress(db, show_progress, &job->progress);
-	r = client_search(db, &what, job->count ? NULL : print_hit, job, total);
+	r = client_search(db, what, job->count ? NULL : print_hit, job, total);
 	client_on_progress(db, NULL, NULL);
 	progress_erase(&job->progress);
 	if (kv_search_was_stale(db))
@@ -238,11 +283,26 @@ static int run(struct job *job)
 		buf_printf(&p->out.buf, "%" PRIu64 "\n", total);
 	else if (r == 0 && p->printed == 0)
 		r = KV_ENOTFOUND;
-	if (r == KV_ENOTFOUND && !job->similar && !s->fuzzy && total == 0 &&
+	if (r == KV_ENOTFOUND && !job->what.similar && job->text.len != 0 &&
+	    job->what.count_by.data == NULL && !s->fuzzy && total == 0 &&
 	    isatty(STDERR_FILENO))
 		suggest(job, db);
 	kv_close(db);
 	return r;
+}
+
+/* After --field NAME, getopt_long(3) would only call -5 an unknown option. */
+static int check_negative(int argc, char **argv)
+{
+	for (int i = 3; i < argc; i++) {
+		struct search_query q = {.field = slice_str(argv[i - 1]),
+					 .text = slice_str(argv[i])};
+
+		if (strcmp(argv[i - 2], "--field") == 0 && argv[i][0] == '-' &&
+		    strcmp(argv[i], "-0") != 0 && where_was_meant(q.text))
+			return search_check_query(&q);
+	}
+	return 0;
 }
 
 int main(int argc, char **argv)
@@ -252,6 +312,9 @@ int main(int argc, char **argv)
 	int r;
 
 	program_begin();
+	r = check_negative(argc, argv);
+	if (r != 0)
+		return program_fail(r);
 	add_options(&o, &job);
 	options_parse(&o, argc, argv);
 	r = check_options(&job, o.noperands);

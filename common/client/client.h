@@ -81,12 +81,15 @@ int client_follow_once(kv *db, const struct kv_follow *what,
 int client_follow_exact(kv *db, const char *after, uint64_t goal,
 			client_change_fn *fn, void *arg);
 
-/* A search of any kind; otherwise as kv_search_full_text(). `near` and `field`
- * are as in txn/query.h, and absent if their data are NULL. */
+/* A search of any kind; otherwise as kv_search_full_text(). The slices are as
+ * in txn/query.h, and absent if their data are NULL. */
 struct client_search {
 	const struct kv_search *options; /* may be NULL */
-	struct slice text, near, field;
+	struct slice text, near, field, sort, count_by;
+	const char *const *where;
+	size_t nwhere;
 	bool similar;
+	kv_group_fn *on_group; /* takes the place of `fn`, with `count_by` */
 };
 int client_search(kv *db, const struct client_search *what, kv_hit_fn *fn,
 		  void *arg, uint64_t *total);

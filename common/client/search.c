@@ -6,6 +6,7 @@
 #include "base/err.h"
 #include "client/client.h"
 #include "client/transport.h"
+#include "proto/json/json.h"
 #include "txn/query.h"
 #include "txn/vector.h"
 
@@ -98,39 +99,82 @@ static int tell_all(const struct reply *reply, kv_hit_fn *fn, void *arg)
 		       : client_damaged(&(struct item){.key = damaged->key});
 }
 
+static int tell_groups(const struct reply *reply, kv_group_fn *fn, void *arg)
+{
+	int r = 0;
+
+	for (size_t i = 0; r == 0 && i < reply->nhits; i++) {
+		const struct search_hit *hit = &reply->hits[i];
+
+		if (hit->text == NULL || hit->text->group == SEARCH_GROUP_NONE)
+			return err_set(KV_EPROTO, "the reply has no groups");
+		r = fn(arg, &(struct kv_group){
+				    .value = hit->key.data,
+				    .value_len = hit->key.len,
+				    .is_string = hit->text->group ==
+						 SEARCH_GROUP_STRING,
+				    .count = (uint64_t)hit->score,
+			    });
+	}
+	return r;
+}
+
 /* A released server refuses a member that it does not know. */
 static int explain_refusal(int r)
 {
-	bool field = strcmp(err_text(), "unknown field 'field'") == 0;
+	static const char *const refusals[][2] = {
+		{"unknown field 'field'", "search by field"},
+		{"unknown field 'vector'", "search by vector"},
+		{"unknown field 'where'", "filter"},
+		{"unknown field 'sort'", "sort"},
+		{"unknown field 'count_by'", "count by a member"},
+		{"'offset' is not allowed in 'search_embedding'",
+		 "skip similar results"},
+	};
 
-	if (r != KV_EDATA ||
-	    (!field && strcmp(err_text(), "unknown field 'vector'") != 0))
-		return r;
-	return err_set(KV_EUSAGE,
-		       "the server is too old to search by %s; upgrade it",
-		       field ? "field" : "vector");
+	for (size_t i = 0; i < sizeof(refusals) / sizeof(*refusals); i++)
+		if (r == KV_EDATA && strcmp(err_text(), refusals[i][0]) == 0)
+			return err_set(
+				KV_EUSAGE,
+				"the server is too old to %s; upgrade it",
+				refusals[i][1]);
+	return r;
 }
 
-static int ask(kv *db, const struct search_query *query, kv_hit_fn *fn,
-	       void *arg, uint64_t *total)
+static int ask(kv *db, const struct search_query *query, struct reply *reply)
 {
 	struct request req = {.op = query->kind == SEARCH_WORDS
 					    ? OP_SEARCH_FULL_TEXT
 					    : OP_SEARCH_EMBEDDING,
 			      .search = query};
-	struct reply reply;
 	int r = search_check_query(query);
 
 	if (r == 0)
 		r = attach(db);
 	if (r == 0)
-		r = client_ask(db, &req, &reply);
+		r = client_ask(db, &req, reply);
 	if (r != 0)
 		return explain_refusal(r);
-	client_transport(db)->search_was_stale = reply.stale;
-	if (total != NULL)
-		*total = reply.count;
-	return fn != NULL ? tell_all(&reply, fn, arg) : 0;
+	client_transport(db)->search_was_stale = reply->stale;
+	return 0;
+}
+
+static int take_filters(struct search_query *q,
+			const struct client_search *what)
+{
+	bool is_text = json_is_text(what->sort) && json_is_text(what->count_by);
+
+	if (what->nwhere > SEARCH_WHERE_MAX)
+		return search_refuse_conditions();
+	q->sort = what->sort;
+	q->count_by = what->count_by;
+	for (; q->nwhere < what->nwhere; q->nwhere++) {
+		q->where[q->nwhere] = slice_str(what->where[q->nwhere]);
+		is_text &= json_is_text(q->where[q->nwhere]);
+	}
+	return is_text ? 0
+		       : err_set(KV_EUSAGE,
+				 "conditions and paths must be UTF-8");
 }
 
 static int choose_similarity(struct search_query *q, const struct kv_search *s)
@@ -151,8 +195,11 @@ int client_search(kv *db, const struct client_search *what, kv_hit_fn *fn,
 {
 	const struct kv_search *s = what->options;
 	struct search_query q = query_of(s, what->text.data, what->text.len);
+	struct slice where[SEARCH_WHERE_MAX];
+	struct reply reply;
 	int r = what->similar ? choose_similarity(&q, s) : 0;
 
+	q.where = where;
 	client_transport(db)->search_was_stale = false;
 	q.near = what->near;
 	q.field = what->field;
@@ -160,9 +207,19 @@ int client_search(kv *db, const struct client_search *what, kv_hit_fn *fn,
 		q.any = s->any;
 		q.fuzzy = s->fuzzy;
 	}
-	if (fn == NULL)
+	if (fn == NULL && what->on_group == NULL)
 		q.limit = 0;
-	return r != 0 ? r : ask(db, &q, fn, arg, total);
+	if (r == 0)
+		r = take_filters(&q, what);
+	if (r == 0)
+		r = ask(db, &q, &reply);
+	if (r != 0)
+		return r;
+	if (total != NULL)
+		*total = reply.count;
+	if (what->on_group != NULL)
+		return tell_groups(&reply, what->on_group, arg);
+	return fn != NULL ? tell_all(&reply, fn, arg) : 0;
 }
 
 int kv_search_full_text(kv *db, const void *query, size_t query_len,
@@ -210,6 +267,56 @@ int kv_search_near(kv *db, const float *vector, size_t dims, const void *text,
 	int r = vector_from_floats(vector, dims, bytes, &what.near);
 
 	return r != 0 ? r : client_search(db, &what, fn, arg, NULL);
+}
+
+static struct slice optional(const char *text)
+{
+	return text != NULL ? slice_str(text) : slice_of(NULL, 0);
+}
+
+/* `what` has the options, and what only counting needs. */
+static int run_query(kv *db, const struct kv_query *query,
+		     struct client_search what, kv_hit_fn *fn, void *arg,
+		     uint64_t *total)
+{
+	static const struct kv_query all;
+	const struct kv_query *q = query != NULL ? query : &all;
+	char bytes[VECTOR_BYTES_MAX];
+	int r = q->vector != NULL ? vector_from_floats(q->vector, q->dims,
+						       bytes, &what.near)
+				  : 0;
+
+	what.text = slice_of(q->text, q->text_len);
+	what.field = optional(q->field);
+	what.sort = optional(q->sort);
+	what.where = q->where;
+	what.nwhere = q->nwhere;
+	what.similar = q->similar || q->vector != NULL;
+	if (r == 0 && !what.similar && q->text_len == 0 && q->nwhere == 0 &&
+	    q->sort == NULL && what.count_by.data == NULL)
+		r = err_set(KV_EUSAGE, "the query is empty");
+	return r != 0 ? r : client_search(db, &what, fn, arg, total);
+}
+
+int kv_search_where(kv *db, const struct kv_query *query,
+		    const struct kv_search *search, kv_hit_fn *fn, void *arg,
+		    uint64_t *total)
+{
+	return run_query(db, query, (struct client_search){.options = search},
+			 fn, arg, total);
+}
+
+int kv_count_by(kv *db, const char *path, const struct kv_query *query,
+		const struct kv_search *search, kv_group_fn *fn, void *arg,
+		uint64_t *total)
+{
+	const struct client_search what = {
+		.options = search,
+		.count_by = slice_str(path != NULL ? path : ""),
+		.on_group = fn,
+	};
+
+	return run_query(db, query, what, NULL, arg, total);
 }
 
 bool kv_search_was_stale(const kv *db)

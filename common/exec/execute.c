@@ -79,7 +79,7 @@ static void look_ahead(struct store_txn *x, const struct request *req)
 	}
 	if (p != NULL && req->op == OP_COMMAND &&
 	    req->call->traits.queues_search)
-		search_await_index(x);
+		search_await_index(x, req->call->traits.queues_filter);
 	if (p == NULL || request_may_rerun(req))
 		return;
 	if (!x->txn.paused)

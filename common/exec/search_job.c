@@ -443,11 +443,13 @@ static int search_paused(struct store_txn *x, const struct search_query *query,
 	return r;
 }
 
-void search_await_index(struct store_txn *x)
+void search_await_index(struct store_txn *x, bool filters)
 {
 	struct progress *p = x->txn.progress;
 	const struct search_queue *q = x->s->searches;
 
+	if (filters && x->s->secondary != NULL)
+		x->s->secondary->ops->expect_filter(x->s->secondary);
 	if (q != NULL && !q->closed && store_search_lags(x->s) &&
 	    job_of(x) != NULL) {
 		move(p->search, JOB_WAITS);
@@ -472,6 +474,8 @@ int txn_do_search(struct txn *t, const struct search_query *query,
 			KV_EUSAGE,
 			"cannot search after a write in the same transaction; "
 			"search before or after the transaction");
+	if (search_filters(query))
+		index->ops->expect_filter(index);
 	if (x->s->searches != NULL && t->progress != NULL && !t->indivisible)
 		return search_paused(x, query, result);
 	/* What is not among the hits may be missing for any write. */

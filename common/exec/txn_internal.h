@@ -232,7 +232,7 @@ int txn_do_search(struct txn *t, const struct search_query *query,
 
 /* For a transaction whose searches will run in place: pauses it while the index
  * lags. */
-void search_await_index(struct store_txn *x);
+void search_await_index(struct store_txn *x, bool filters);
 bool search_job_is_ready(const struct search_job *job);
 /* Cancels progress.search, which must not be NULL. */
 void search_job_drop(struct progress *p);

@@ -76,6 +76,7 @@ static void insert(struct catalog *c, struct part *p)
 		c->parts[i] = c->parts[i - 1];
 	c->parts[i] = p;
 	c->next_order = MAX(c->next_order, p->order + 1);
+	c->needs_values |= (p->flags & PART_HAS_VALUES) != 0;
 	p->refs++;
 }
 
@@ -135,6 +136,8 @@ void catalog_prune(struct catalog *c)
 {
 	for (unsigned i = c->n; i-- > 0;)
 		if (part_is_damaged(c->parts[i]) ||
+		    (c->needs_values &&
+		     c->parts[i]->flags & PART_LACKS_VALUES) ||
 		    (!c->parts[i]->merging &&
 		     catalog_holding(c, c->parts[i]) == 0))
 			remove_at(c, i);

@@ -18,6 +18,7 @@ struct catalog {
 	struct part **parts; /* by part.order */
 	unsigned n, cap;
 	uint64_t next_order;
+	bool needs_values;  /* the store has been filtered */
 	struct part *trash; /* files that wait to be deleted and unmapped */
 };
 
@@ -30,7 +31,8 @@ bool catalog_add(struct catalog *c, struct part *p);
  * has been removed meanwhile. */
 void catalog_replace(struct catalog *c, struct part *const *old, unsigned n,
 		     struct part *merged);
-/* Removes the parts that are damaged, or have no extent that holds. */
+/* Removes the parts that are damaged, lack the values that are needed, or have
+ * no extent that holds. */
 void catalog_prune(struct catalog *c);
 
 /* Drops a reference to a part, in the catalog or not. */

@@ -11,7 +11,7 @@
  *	searching.c the life of one search; find.c: its answer
  *	text/	    words, stems, queries and snippets
  *	index/	    the format of a part: reading, building, merging
- *	query/	    matching and ranking
+ *	query/	    filtering, matching and ranking
  *	vector/	    dense vectors
  *
  * Only the store's owner changes the engine. Jobs and searches take references
@@ -131,6 +131,7 @@ struct indexer {
 	struct buf gaps; /* from catalog_gaps(), at the time of the view */
 	size_t next;
 	uint64_t order;
+	bool wants_values;
 	uint64_t read;
 };
 
@@ -163,6 +164,7 @@ bool plan_save(const struct engine *e, struct plan *plan);
 
 /* ---- searching.c: see secondary_ops ---- */
 
+void searching_expect_filter(struct secondary *x);
 bool searching_lags(struct secondary *x);
 int searching_begin(struct secondary *x, const struct search_query *query,
 		    struct secondary_search **out);

@@ -3,8 +3,11 @@
  */
 #include "search/find.h"
 
+#include "search/query/group.h"
 #include "search/query/hybrid.h"
+#include "search/query/order.h"
 #include "search/query/rank.h"
+#include "search/query/select.h"
 #include "search/query/similar.h"
 #include "search/vector/near.h"
 
@@ -145,6 +148,49 @@ static size_t wanted(const struct search_query *q)
 	return __builtin_add_overflow(q->offset, q->limit, &n) ? SIZE_MAX : n;
 }
 
+/* Filters alone find all that they select. */
+static bool lacks_text(const struct search_query *q)
+{
+	return search_filters(q) &&
+	       (q->text.len == 0 || slice_eq(q->text, slice_str("*")));
+}
+
+static bool is_unranked(const struct search_query *q)
+{
+	return q->kind == SEARCH_WORDS &&
+	       (lacks_text(q) || q->sort.data != NULL ||
+		q->count_by.data != NULL);
+}
+
+/* Leaves only the results in the selection. */
+static int find_unranked(struct finding *f)
+{
+	const struct scope *s = f->scope;
+	int r;
+
+	if (lacks_text(s->query)) {
+		select_results(s);
+		f->total = select_count(s);
+		return 0;
+	}
+	r = parse(f);
+	return r != 0 ? r : rank_words(s, &f->expr, NULL, NULL, &f->total);
+}
+
+static int find_groups(struct finding *f, struct answer *a)
+{
+	int r = find_unranked(f);
+
+	return r != 0 ? r : group_selected(f->scope, a);
+}
+
+static int find_ordered(struct finding *f, struct top *top)
+{
+	int r = find_unranked(f);
+
+	return r != 0 ? r : order_selected(top);
+}
+
 static int find_best(struct finding *f, struct answer *a)
 {
 	const struct scope *s = f->scope;
@@ -155,6 +201,8 @@ static int find_best(struct finding *f, struct answer *a)
 		r = find_similar(f, &top);
 	else if (s->query->kind == SEARCH_BOTH)
 		r = find_both(f, &top);
+	else if (is_unranked(s->query))
+		r = find_ordered(f, &top);
 	else if ((r = parse(f)) == 0)
 		r = rank_words(s, &f->expr, &top, NULL, &f->total);
 	if (r == 0)
@@ -186,9 +234,12 @@ int find_answer(const struct scope *s, const struct embedder *embedder,
 			    .embedder = embedder,
 			    .like = like,
 			    .expr.root = EXPR_NONE};
-	bool wants_every = q->kind == SEARCH_WORDS && q->offset == 0 &&
-			   q->limit >= s->docs && !q->values && !q->snippets;
-	int r = wants_every ? find_every(&f, a) : find_best(&f, a);
+	bool wants_every = q->kind == SEARCH_WORDS && !is_unranked(q) &&
+			   q->offset == 0 && q->limit >= s->docs &&
+			   !q->values && !q->snippets;
+	int r = q->count_by.data != NULL ? find_groups(&f, a)
+		: wants_every		 ? find_every(&f, a)
+					 : find_best(&f, a);
 
 	a->result.total = f.total;
 	expr_release(&f.expr);

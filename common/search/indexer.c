@@ -13,8 +13,10 @@
 int indexer_init(struct indexer *x, struct engine *e,
 		 const struct log_view *view)
 {
-	*x = (struct indexer){
-		.engine = e, .view = view, .order = e->catalog.next_order++};
+	*x = (struct indexer){.engine = e,
+			      .view = view,
+			      .order = e->catalog.next_order++,
+			      .wants_values = e->catalog.needs_values};
 	return catalog_gaps(&e->catalog, &x->gaps);
 }
 
@@ -96,6 +98,8 @@ int indexer_next(struct indexer *x, struct part **out)
 	if (next_gap(x) == NULL)
 		return 0;
 	r = builder_new(&b, &x->engine->setup, x->view);
+	if (r == 0 && x->wants_values)
+		builder_want_values(b);
 	while (r == 0 && room != 0 && !builder_is_full(b) &&
 	       (gap = next_gap(x)) != NULL)
 		r = read_gap(x, b, gap, &room);

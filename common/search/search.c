@@ -79,9 +79,11 @@ static void attach(struct secondary *x, struct store *s)
 static void detach(struct secondary *x)
 {
 	struct engine *e = engine_of(x);
+	bool needs_values = e->catalog.needs_values;
 
 	jobs_wind_up(e);
 	catalog_release(&e->catalog);
+	e->catalog.needs_values = needs_values;
 	e->loaded = e->stalled = false;
 	e->awaited = e->quiet_searches = e->quiet_hits = 0;
 	atomic_store(&e->read, 0);
@@ -195,6 +197,7 @@ int search_new(struct secondary **out, const struct search_options *options)
 		.job_run = job_run,
 		.job_end = job_end,
 		.scrub_begin = scrub_begin,
+		.expect_filter = searching_expect_filter,
 		.lags = searching_lags,
 		.search_begin = searching_begin,
 		.search_run = searching_run,

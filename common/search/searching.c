@@ -8,6 +8,7 @@
  */
 #include "search/engine.h"
 #include "search/find.h"
+#include "search/query/select.h"
 
 #include <stdlib.h>
 
@@ -36,6 +37,17 @@ struct secondary_search {
 	bool learns_alive;
 	bool ended;
 };
+
+/* Until then, the index is spared the size and the time of the values. */
+void searching_expect_filter(struct secondary *x)
+{
+	struct catalog *c = &engine_of(x)->catalog;
+
+	c->needs_values = true;
+	for (unsigned i = 0; i < c->n; i++)
+		if (c->parts[i]->flags & PART_LACKS_VALUES)
+			catalog_prune(c);
+}
 
 /* The first search waits for as many bytes as there were when it came, however
  * much is written meanwhile. It indexes the rest itself. */
@@ -176,6 +188,8 @@ int searching_begin(struct secondary *x, const struct search_query *query,
 	r = prepare(e);
 	if (r != 0)
 		return r;
+	if (search_filters(query))
+		searching_expect_filter(x);
 	s = calloc(1, sizeof(*s));
 	if (s == NULL)
 		return no_memory();
@@ -299,9 +313,12 @@ void searching_run(struct secondary_search *s)
 	}
 	if (r == 0)
 		r = stemmer_new(&scope->stemmer, s->engine->setup.language);
+	if (r == 0 && search_filters(scope->query))
+		r = select_documents(scope);
 	if (r == 0)
 		r = find_answer(scope, &s->engine->embedder, s->like,
 				&s->answer);
+	select_release(scope);
 	stemmer_free(scope->stemmer);
 	job_note(&s->job, r);
 }

@@ -41,6 +41,9 @@ struct secondary_ops {
 	 * KV_EDAMAGED if it has found something, which is then rebuilt. */
 	void *(*scrub_begin)(struct secondary *x, uint64_t *bytes);
 
+	/* A search is coming that search_filters(); it may make the index lag.
+	 */
+	void (*expect_filter)(struct secondary *x);
 	/* Whether a search should wait for background work first. */
 	bool (*lags)(struct secondary *x);
 

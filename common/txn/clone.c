@@ -13,7 +13,7 @@ struct clone {
 	struct rights *rights;
 	struct buf out;
 	struct search_query search;
-	struct change rest[]; /* the changes, the keys, then all bytes */
+	struct change rest[]; /* changes, keys, conditions, then all bytes */
 };
 
 struct copier {
@@ -49,6 +49,7 @@ static void copy_slices(struct copier *c, struct clone *clone)
 		&clone->search.like, &clone->search.prefix,
 		&clone->search.mark, &clone->search.unmark,
 		&clone->search.near, &clone->search.field,
+		&clone->search.sort, &clone->search.count_by,
 	};
 
 	c->used = c->raw.len;
@@ -56,6 +57,8 @@ static void copy_slices(struct copier *c, struct clone *clone)
 		copy_bytes(c, all[i]);
 	for (size_t i = 0; i < req->nkeys; i++)
 		copy_bytes(c, &req->keys[i]);
+	for (size_t i = 0; i < clone->search.nwhere; i++)
+		copy_bytes(c, &clone->search.where[i]);
 	for (size_t i = 0; i < req->nchanges; i++) {
 		copy_bytes(c, &req->changes[i].key);
 		copy_bytes(c, &req->changes[i].value);
@@ -83,6 +86,8 @@ static struct clone *copy_request(const struct request *req, size_t *size)
 	bool searches = op_searches(req->op);
 	size_t changes = req->nchanges * sizeof(struct change);
 	size_t keys = req->nkeys * sizeof(struct slice);
+	size_t where =
+		searches ? req->search->nwhere * sizeof(struct slice) : 0;
 	struct clone head = {.req = *req}, *clone;
 	struct copier c = {.raw = req->source.raw};
 	char *at;
@@ -90,7 +95,7 @@ static struct clone *copy_request(const struct request *req, size_t *size)
 	if (searches)
 		head.search = *req->search;
 	copy_slices(&c, &head);
-	*size = sizeof(head) + changes + keys + c.used;
+	*size = sizeof(head) + changes + keys + where + c.used;
 	clone = malloc(req->source.owner != NULL ? sizeof(head) : *size);
 	if (clone == NULL)
 		return NULL;
@@ -102,6 +107,7 @@ static struct clone *copy_request(const struct request *req, size_t *size)
 	at = (char *)clone->rest;
 	clone->req.changes = append(&at, req->changes, changes);
 	clone->req.keys = append(&at, req->keys, keys);
+	clone->search.where = append(&at, head.search.where, where);
 	c.raw_copy = at;
 	(void)append(&at, req->source.raw.data, req->source.raw.len);
 	copy_slices(&c, clone);

@@ -40,6 +40,7 @@
 struct buf;
 struct rights;
 struct search_hit;
+struct where_word;
 
 /* Writes a hit in the protocol of a reply, as a function of its arguments only.
  * A search that runs on another thread calls it there, because a million hits
@@ -72,6 +73,16 @@ struct search_query {
 	/* SEARCH_WORDS: only this member of JSON values is searched. A dotted
 	 * path names a nested member. At most SEARCH_FIELD_MAX bytes. */
 	struct slice field;
+	/* Conditions on members of JSON values (where.h), which must all hold.
+	 */
+	struct slice *where;
+	size_t nwhere;
+	/* SEARCH_WORDS, one at most: the path of the member that orders the
+	 * hits, after a dash if descending; or of the one whose values are
+	 * counted, which makes the hits groups. With these or with conditions,
+	 * a text that is empty or "*" matches every value, in the order of the
+	 * keys. */
+	struct slice sort, count_by;
 	struct slice prefix;	     /* only keys that begin with it */
 	const struct rights *rights; /* only keys that may be read; NULL: all */
 	/* Hits from `offset` on, at most `limit`. 0: none, only `total`. */
@@ -92,12 +103,28 @@ struct search_query {
 
 #define SEARCH_TEXT_MAX (1u << 20)
 #define SEARCH_FIELD_MAX 1024u
+#define SEARCH_WHERE_MAX 32u
 
-/* Checks `field` and `near`, where their data are not NULL. 0, KV_EUSAGE,
- * KV_EDATA or KV_ETOOBIG, with err_text(). */
+static inline bool search_filters(const struct search_query *q)
+{
+	return q->nwhere != 0 || q->sort.data != NULL ||
+	       q->count_by.data != NULL;
+}
+
+/* Checks the conditions, and `field`, `near`, `sort` and `count_by` where their
+ * data are not NULL. 0, KV_EUSAGE, KV_EDATA or KV_ETOOBIG, with err_text(). */
 int search_check_query(const struct search_query *q);
+/* Parses `sort`, and fails as where_parse_path() does. */
+int search_sort_path(const struct search_query *q, struct where_word *path,
+		     bool *descending);
 
-/* KV_ETOOBIG, with err_text(). */
+/* Both are KV_ETOOBIG, with err_text(). */
+static inline int search_refuse_conditions(void)
+{
+	return err_set(KV_ETOOBIG, "too many conditions: the limit is %u",
+		       SEARCH_WHERE_MAX);
+}
+
 static inline int search_refuse_reply(size_t reply_max)
 {
 	return err_set(KV_ETOOBIG,
@@ -111,12 +138,20 @@ static inline int search_refuse_reply(size_t reply_max)
 #define SEARCH_UNMARK "]"
 #define SEARCH_MARK_MAX 64u
 
+/* The key of a group is its value, and its score is how many hits have it. */
+enum search_group {
+	SEARCH_GROUP_NONE,
+	SEARCH_GROUP_STRING,  /* without quotes or escapes */
+	SEARCH_GROUP_LITERAL, /* a number, true, false or null, as JSON */
+};
+
 /* What was asked for besides the key; else the data are NULL. */
 struct search_text {
 	struct slice value;
 	struct slice snippet; /* one line, without control characters */
 	/* The value on the disk is not what was written: there is neither. */
 	bool damaged;
+	enum search_group group;
 };
 
 struct search_hit {

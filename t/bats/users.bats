@@ -70,6 +70,14 @@ start_guarded() {
 	[ "$(kv-search --count apple)" -eq 5 ]
 }
 
+@test "filters, sorting and counting see only what one may read" {
+	start_guarded
+	printf '%s\t{"n":%s}\n' app:1 1 app:2 2 b 3 | kv-set --bulk
+	assert_equal "$(as deploy kv-search --where 'n>1')" app:2
+	assert_equal "$(as deploy kv-search --sort -n -n 1)" app:2
+	assert_equal "$(as deploy kv-search --count-by n | xargs)" '1 1 2 1'
+}
+
 @test "scores do not tell which words stand in what one may not read" {
 	start_guarded
 	kv-set app:1 'red apple'

@@ -11,16 +11,10 @@
  * column, for it is to return them, too. To the file `queries` goes what
  * LuceneBench.java asks.
  */
-#include "base/err.h"
-#include "exec/exec.h"
-#include "search/search.h"
-#include "search/text/words.h"
-#include "txn/txn.h"
+#include "search_bench.h"
 
-#include <sqlite3.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <time.h>
+#include "search/text/words.h"
+
 #include <unistd.h>
 
 #define QUERIES 2000u
@@ -37,25 +31,6 @@ struct line {
 static struct line *lines;
 static size_t nlines;
 static char queries[QUERIES][160];
-static char dir[] = "/tmp/search_bench.XXXXXX";
-static struct store *s;
-static struct secondary *engine;
-static sqlite3 *db;
-
-static void die(const char *what)
-{
-	fprintf(stderr, "search_bench: %s: %s\n", what, err_text());
-	exit(1);
-}
-
-/* Of this thread's processor time: others may use the machine, too. */
-static double seconds(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
-	return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
-}
 
 static void report(const char *engine_name, const char *what, double value,
 		   const char *unit)
@@ -136,28 +111,6 @@ static void draw_queries(void)
 
 /* ---- ours ---- */
 
-static void open_store(void)
-{
-	const char *dims = getenv("DIMS");
-	struct search_options so = {
-		.dims = dims != NULL ? (unsigned)strtoul(dims, NULL, 10) : 0,
-	};
-	struct store_options o = {.create = true};
-
-	if (search_new(&engine, &so) != 0)
-		die("cannot make an engine");
-	o.secondary = engine;
-	if (store_open(&s, dir, &o) != 0)
-		die("cannot open a store");
-}
-
-static void close_store(void)
-{
-	if (store_close(s) != 0)
-		die("cannot close the store");
-	search_free(engine);
-}
-
 static void load(void)
 {
 	double began = seconds();
@@ -181,36 +134,6 @@ static void load(void)
 		die("cannot sync");
 	report("kv", "texts stored", (double)nlines / (seconds() - began) / 1e3,
 	       "k/s");
-}
-
-struct search_call {
-	struct txn_call call;
-	struct search_query query;
-	struct search_result result;
-};
-
-static int run_search(struct txn_call *call, struct txn *t, struct buf *out)
-{
-	struct search_call *c = (struct search_call *)call;
-
-	(void)out;
-	return txn_search(t, &c->query, &c->result);
-}
-
-static struct search_result search(const struct search_query *query)
-{
-	struct buf out = {0};
-	struct search_call c = {
-		.call = {.run = run_search, .traits.reads_only = true},
-		.query = *query,
-	};
-	struct request req = {.op = OP_COMMAND, .call = &c.call, .out = &out};
-	struct reply reply;
-
-	store_execute(s, &req, &reply);
-	if (reply.code != 0)
-		die("cannot search");
-	return c.result;
 }
 
 /* Copies the keys, as whoever asked would. */
@@ -380,14 +303,6 @@ static void measure_reopening(void)
 
 /* ---- FTS5 ---- */
 
-static void sql(const char *text)
-{
-	if (sqlite3_exec(db, text, NULL, NULL, NULL) != SQLITE_OK) {
-		fprintf(stderr, "search_bench: %s\n", sqlite3_errmsg(db));
-		exit(1);
-	}
-}
-
 static double ask_fts5(const char *statement)
 {
 	sqlite3_stmt *select;
@@ -438,6 +353,7 @@ static void measure_fts5(void)
 
 int main(int argc, char **argv)
 {
+	static char template[] = "/tmp/search_bench.XXXXXX";
 	char command[64];
 
 	if (argc < 2) {
@@ -448,7 +364,8 @@ int main(int argc, char **argv)
 	read_lines(argv[1],
 		   argc > 2 ? (unsigned)strtoul(argv[2], NULL, 10) : 1);
 	draw_queries();
-	if (mkdtemp(dir) == NULL)
+	dir = mkdtemp(template);
+	if (dir == NULL)
 		die("cannot make a directory");
 	open_store();
 	load();

@@ -9,7 +9,10 @@
 #include "base/err.h"
 #include "search/index/builder.h"
 #include "search/query/answer.h"
+#include "search/query/group.h"
+#include "search/query/order.h"
 #include "search/query/rank.h"
+#include "search/query/select.h"
 #include "search/text/snippet.h"
 
 #include <stdint.h>
@@ -74,6 +77,8 @@ static void check_snippet(struct slice text, const struct expr *e)
 	struct buf out = {0};
 
 	snippet(&out, text, e, &q);
+	q.field = slice_str("a");
+	snippet(&out, text, e, &q);
 	for (size_t i = 0; i < out.len; i++)
 		demand((unsigned char)out.data[i] >= ' ');
 	buf_release(&out);
@@ -104,6 +109,7 @@ static struct part *build(const struct log_view *v, struct slice texts,
 	unsigned n = 0;
 
 	demand(builder_new(&b, &setup, v) == 0);
+	builder_want_values(b);
 	while (texts.len != 0 && n < TEXTS_MAX) {
 		struct stored_item item = {.key = slice_str("k"),
 					   .value = next_line(&texts)};
@@ -140,6 +146,31 @@ static void check_hits(const struct top *top, const struct expr *e,
 	}
 }
 
+/* The query as a condition. No value can be read, so a filter may fail. */
+static void filter(struct scope *s)
+{
+	const struct search_query *words = s->query;
+	struct slice condition = words->text;
+	struct search_query q = {.where = &condition, .nwhere = 1, .limit = 3};
+	struct top top = {.scope = s, .max = q.limit};
+	struct answer answer = {0};
+
+	s->query = &q;
+	if (words->fuzzy)
+		q.count_by = slice_str("a");
+	else
+		q.sort = slice_str(words->any ? "a" : "-a");
+	if (select_documents(s) == 0) {
+		select_results(s);
+		(void)!(words->fuzzy ? group_selected(s, &answer)
+				     : order_selected(&top));
+	}
+	answer_release(&answer);
+	top_release(&top);
+	select_release(s);
+	s->query = words;
+}
+
 /* Without `lines`, any result will do. */
 static void search(struct part *p, const struct log_view *v,
 		   const struct search_query *q, const struct slice *lines)
@@ -170,6 +201,8 @@ static void search(struct part *p, const struct log_view *v,
 			check_hits(&top, &e, lines);
 		}
 	}
+	filter(&s);
+	demand(lines == NULL || !part_is_damaged(p));
 	answer_release(&answer);
 	every_release(&every);
 	top_release(&top);

@@ -16,8 +16,12 @@ void hit_check_begin(struct hit_check *c, const struct search_query *query,
 		.result = {.hits = found->hits, .total = found->count},
 		.nfound = found->nhits,
 	};
-	if (query->encoder.write != NULL)
+	if (query->count_by.data != NULL) { /* groups are no keys */
+		c->next = c->result.nhits = found->nhits;
+		c->result.encoded = found->encoded_hits;
+	} else if (query->encoder.write != NULL) {
 		c->result.encoded = &c->encoded;
+	}
 }
 
 void hit_check_release(struct hit_check *c)

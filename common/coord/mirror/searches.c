@@ -304,9 +304,11 @@ static void execute(struct search *s, struct reply *reply)
 			      .rights = s->asked->rights,
 			      .progress = &w->progress};
 
-	query.rights = NULL; /* txn_search() sets them */
-	query.encoder.write = NULL;
-	query.values |= s->task.req->stale_ok;
+	query.rights = NULL;		   /* txn_search() sets them */
+	if (query.count_by.data == NULL) { /* its hits will be checked */
+		query.encoder.write = NULL;
+		query.values |= s->task.req->stale_ok;
+	}
 	/* Otherwise it has more than the reply will. */
 	if (w->limit == query.limit && query.values == s->asked->search->values)
 		req.reply_max = query.reply_max;

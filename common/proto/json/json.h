@@ -23,6 +23,7 @@
 /* Limits of one line, besides KV_KEY_MAX and KV_VALUE_MAX. */
 #define JSON_ID_MAX 256u	     /* bytes of the raw text of "id" */
 #define JSON_DEPTH_MAX 32u	     /* nested objects and lists */
+#define JSON_NUMBER_MAX 63	     /* characters */
 #define JSON_LIST_MAX 4000000u	     /* members of "keys" or "items" */
 #define JSON_TTL_MAX_S 31557600000.0 /* a thousand years */
 
@@ -93,6 +94,11 @@ int json_reply_parse(struct arena *a, struct slice line, enum op op,
  * database: see json_part.h. Otherwise as json_request_parse(). */
 int json_record_parse(struct arena *a, struct slice line, uint64_t now_ms,
 		      struct change *out);
+
+/* Appends a group of a search (txn/query.h) as an object. A number that is too
+ * long for the protocol becomes a string. */
+void json_group_write(struct buf *out, struct slice value, bool is_string,
+		      uint64_t count);
 
 /* Valid UTF-8 without NUL: fits "key" and "value". Empty is text. */
 bool json_is_text(struct slice s);

@@ -65,6 +65,9 @@ enum json_field {
 	FIELD_SIZES,
 	FIELD_SAMPLE,
 	FIELD_TIMINGS,
+	FIELD_WHERE,
+	FIELD_SORT,
+	FIELD_COUNT_BY,
 	/* Of replies */
 	FIELD_OK,
 	FIELD_FOUND,

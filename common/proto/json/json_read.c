@@ -11,7 +11,6 @@
 #include <cjson/cJSON.h>
 
 /* cJSON reads no longer numbers. */
-#define NUMBER_MAX 63
 
 #define AS_BASE64 \
 	"send it as base64 in 'key64' or 'value64', or an element in 'base64'"
@@ -178,7 +177,7 @@ static const char *skip_number(struct json_reader *r, const char *at)
 		at = skip_digits(r,
 				 at + (is_at(r, at, '+') || is_at(r, at, '-')));
 	}
-	if (at == NULL || at - first <= NUMBER_MAX)
+	if (at == NULL || at - first <= JSON_NUMBER_MAX)
 		return at;
 	return refuse(r, first, "a number has more than 63 characters");
 }

@@ -7,6 +7,7 @@
 #include "proto/json/json_text.h"
 #include "proto/json/json_vector.h"
 #include "txn/query.h"
+#include "txn/where.h"
 
 #include <math.h>
 
@@ -27,7 +28,9 @@ static int read_text(const struct json_fields *f, struct search_query *q)
 	if (has_vector && (has_key || has_query != (q->kind == SEARCH_BOTH)))
 		return err_set(KV_EDATA, "'vector' stands alone, or with both "
 					 "'query' and 'hybrid'");
-	if (!has_vector && has_query == has_key)
+	if (q->kind == SEARCH_WORDS && !has_query && !search_filters(q))
+		return err_set(KV_EDATA, "'query' is missing");
+	if (q->kind != SEARCH_WORDS && !has_vector && has_query == has_key)
 		return err_set(KV_EDATA, "a search takes exactly one of "
 					 "'query', 'key' and 'vector'");
 	if (has_key && q->kind == SEARCH_BOTH)
@@ -40,6 +43,41 @@ static int read_text(const struct json_fields *f, struct search_query *q)
 		code = json_field_bytes(f, FIELD_FIELD, SEARCH_FIELD_MAX,
 					&q->field);
 	return code ? code : json_field_key(f, &q->like);
+}
+
+static int read_where(const struct json_fields *f, struct search_query *q)
+{
+	struct json_value member;
+	struct json_list l;
+	int code = json_list_begin(&l, f, FIELD_WHERE);
+
+	if (code != 0)
+		return code;
+	if (l.n > SEARCH_WHERE_MAX)
+		return search_refuse_conditions();
+	q->where = arena_alloc(f->arena, l.n, sizeof(*q->where));
+	if (q->where == NULL)
+		return json_no_memory();
+	for (; code == 0 && q->nwhere < l.n; q->nwhere++) {
+		json_list_next(&l, &member);
+		if (member.type != '"')
+			return json_refuse(&l.place, KV_EDATA,
+					   "a condition must be a string");
+		code = json_text(f->arena, &member, &q->where[q->nwhere]);
+	}
+	return code;
+}
+
+static int read_filters(const struct json_fields *f, struct search_query *q)
+{
+	int code = json_field_given(f, FIELD_WHERE) ? read_where(f, q) : 0;
+
+	if (code == 0)
+		code = json_field_bytes(f, FIELD_SORT, WHERE_BYTES_MAX + 1,
+					&q->sort);
+	return code ? code
+		    : json_field_bytes(f, FIELD_COUNT_BY, WHERE_BYTES_MAX,
+				       &q->count_by);
 }
 
 /* Which hits. */
@@ -93,6 +131,8 @@ int json_search_read(const struct json_fields *f, struct request *req)
 	if (req->op == OP_SEARCH_EMBEDDING)
 		q->kind = hybrid ? SEARCH_BOTH : SEARCH_SIMILAR;
 	if (code == 0)
+		code = read_filters(f, q);
+	if (code == 0)
 		code = read_text(f, q);
 	if (code == 0)
 		code = read_choice(f, q);
@@ -109,6 +149,20 @@ static void write_count(struct buf *out, const char *name, uint64_t n)
 {
 	buf_printf(out, ",\"%s\":", name);
 	buf_append_u64(out, n);
+}
+
+static void write_filters(struct buf *out, const struct search_query *q)
+{
+	for (size_t i = 0; i < q->nwhere; i++) {
+		buf_append_str(out, i == 0 ? ",\"where\":[" : ",");
+		json_write_string(out, q->where[i]);
+	}
+	if (q->nwhere != 0)
+		buf_append_char(out, ']');
+	if (q->sort.data != NULL)
+		write_member(out, "sort", q->sort);
+	if (q->count_by.data != NULL)
+		write_member(out, "count_by", q->count_by);
 }
 
 void json_search_write(struct buf *out, const struct request *req)
@@ -128,6 +182,7 @@ void json_search_write(struct buf *out, const struct request *req)
 		LITERAL(out, ",\"field\":");
 		json_write_string(out, q->field);
 	}
+	write_filters(out, q);
 	write_count(out, words ? "limit" : "top_k", q->limit);
 	if (q->offset != 0)
 		write_count(out, "offset", q->offset);
@@ -160,12 +215,32 @@ static void write_text(struct buf *out, const struct search_text *text)
 		LITERAL(out, ",\"damaged\":true");
 }
 
+void json_group_write(struct buf *out, struct slice value, bool is_string,
+		      uint64_t count)
+{
+	buf_append_char(out, '{');
+	if (is_string || value.len > JSON_NUMBER_MAX) {
+		json_write_bytes(out, "value", value);
+	} else {
+		LITERAL(out, "\"value\":");
+		buf_append_slice(out, value);
+	}
+	write_count(out, "count", count);
+	buf_append_char(out, '}');
+}
+
 static void write_hit(struct buf *out, const struct search_hit *hit, bool first,
 		      unsigned flags)
 {
 	(void)flags;
 	if (!first)
 		buf_append_char(out, ',');
+	if (hit->text != NULL && hit->text->group != SEARCH_GROUP_NONE) {
+		json_group_write(out, hit->key,
+				 hit->text->group == SEARCH_GROUP_STRING,
+				 (uint64_t)hit->score);
+		return;
+	}
 	buf_append_char(out, '{');
 	json_write_bytes(out, "key", hit->key);
 	buf_printf(out, ",\"score\":%.6g", hit->score);
@@ -225,6 +300,27 @@ static int read_hit(const struct json_fields *f, struct search_hit *hit)
 	return code;
 }
 
+static int read_group(const struct json_fields *f, struct search_hit *hit)
+{
+	static const struct search_text string = {.group = SEARCH_GROUP_STRING};
+	static const struct search_text literal = {
+		.group = SEARCH_GROUP_LITERAL};
+	const struct json_value *value = &f->at[FIELD_VALUE];
+	int code =
+		json_fields_only(f, ~(field_set)0, FIELD_BIT(FIELD_VALUE), "");
+	uint64_t count = 0;
+
+	if (code == 0)
+		code = json_field_count(f, FIELD_COUNT, &count);
+	if (code != 0)
+		return code;
+	*hit = (struct search_hit){value->text, (double)count, &literal};
+	if (value->type != '"')
+		return 0;
+	hit->text = &string;
+	return json_field_bytes(f, FIELD_VALUE, SIZE_MAX, &hit->key);
+}
+
 int json_hits_read(const struct json_fields *f, struct reply *reply)
 {
 	struct json_value member;
@@ -245,7 +341,9 @@ int json_hits_read(const struct json_fields *f, struct reply *reply)
 	for (; code == 0 && reply->nhits < l.n; reply->nhits++) {
 		json_list_next(&l, &member);
 		code = json_list_fields(&l, &member, &hit);
-		if (code == 0)
+		if (code == 0 && json_field_given(&hit, FIELD_COUNT))
+			code = read_group(&hit, &reply->hits[reply->nhits]);
+		else if (code == 0)
 			code = read_hit(&hit, &reply->hits[reply->nhits]);
 	}
 	return code;

@@ -391,6 +391,8 @@ command_fn cmd_del, cmd_exists, cmd_type, cmd_rename, cmd_renamenx, cmd_copy,
 command_fn cmd_keys, cmd_scan;
 /* cmd_search.c */
 command_fn cmd_kv_search, cmd_kv_similar;
+/* Whether one of those has the name of a filter among its arguments. */
+bool search_may_filter(const struct call *c);
 /* cmd_expire.c */
 command_fn cmd_expire, cmd_pexpire, cmd_expireat, cmd_pexpireat, cmd_ttl,
 	cmd_pttl, cmd_expiretime, cmd_pexpiretime, cmd_persist;

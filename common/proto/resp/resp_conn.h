@@ -152,6 +152,7 @@ struct resp_conn {
 	bool multi, spoilt;  /* a command could not be queued */
 	bool queue_writes;   /* one of them may change something */
 	bool queue_searches; /* one of them is a search */
+	bool queue_filters;  /* see traits.queues_filter */
 	bool executes;	     /* its EXEC was submitted, and has not begun */
 	struct queued **queue;
 	size_t nqueued, queue_cap, queue_bytes;

@@ -9,6 +9,9 @@
 
 #include "base/algo/hash_index.h"
 #include "base/algo/radix_sort.h"
+#include "search/index/values.h"
+#include "search/text/json_values.h"
+#include "search/text/scalar.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -39,6 +42,8 @@ struct builder {
 	struct buf extents, docs; /* arrays of the structs */
 	uint32_t ndocs, extent_first;
 	uint64_t weight, left_out;
+	unsigned flags; /* of the part */
+	struct buf key; /* of a JSON scalar */
 
 	struct hash_index index; /* of `words` */
 	struct word *words;
@@ -75,10 +80,16 @@ void builder_free(struct builder *b)
 	buf_release(&b->extents);
 	buf_release(&b->docs);
 	buf_release(&b->text);
+	buf_release(&b->key);
 	hash_index_release(&b->index);
 	free(b->words);
 	free(b->tokens);
 	free(b);
+}
+
+void builder_want_values(struct builder *b)
+{
+	b->flags |= PART_HAS_VALUES;
 }
 
 bool builder_is_full(const struct builder *b)
@@ -212,6 +223,41 @@ static bool add_words(struct builder *b, struct words *w, uint32_t *n)
 	return true;
 }
 
+/* Unless the document has it `most` times. */
+static bool add_value(struct builder *b, uint64_t path, struct slice key,
+		      unsigned most)
+{
+	char room[WORD_MAX + 8] = {0};
+	struct slice term = value_term(path, key, room);
+	struct word *word = find_word(b, term, word_hash(term));
+
+	return word != NULL &&
+	       (word->frequency >= most || add_token(b, word, 1));
+}
+
+/* False: out of memory. */
+static bool add_values(struct builder *b, struct slice json)
+{
+	struct json_values v;
+
+	for (json_values_begin(&v, json); json_values_next(&v);) {
+		if (!(b->flags & PART_HAS_VALUES)) {
+			b->flags |= PART_LACKS_VALUES;
+			break;
+		}
+		if (!add_value(b, v.path, slice_str(""), 2))
+			return false;
+		if (json_is_container(v.text))
+			continue;
+		b->key.len = 0;
+		scalar_of_json(&b->key, v.text);
+		if (buf_failed(&b->key) ||
+		    !add_value(b, v.path, buf_slice(&b->key), 1))
+			return false;
+	}
+	return true;
+}
+
 /* Also resets the frequencies for the next document. */
 static float end_doc(struct builder *b, uint32_t first_token)
 {
@@ -266,7 +312,8 @@ int builder_add(struct builder *b, const struct stored_item *item,
 		text.len = 0;
 	}
 	words_begin_value(&w, text, b->stemmer);
-	if (!add_words(b, &w, &doc.words))
+	if (!add_words(b, &w, &doc.words) ||
+	    (w.escaped && !add_values(b, text)))
 		return cannot_index(b, item);
 	doc.scale = end_doc(b, first_token);
 	buf_append(&b->docs, &doc, sizeof(doc));
@@ -389,6 +436,7 @@ int builder_finish(struct builder *b, uint64_t order, struct part **out)
 	occurrences =
 		reallocarray(NULL, b->ntokens + 1ull, sizeof(*occurrences));
 	writer_init(&w, b->setup);
+	w.flags = b->flags;
 	if (sorted != NULL && occurrences != NULL) {
 		write_docs(b, &w);
 		write_terms(b, &w, sorted, occurrences);

@@ -15,6 +15,9 @@ MUST_CHECK int builder_new(struct builder **out, const struct part_setup *setup,
 			   const struct log_view *view);
 void builder_free(struct builder *b); /* NULL is allowed */
 
+/* Before the first item: also index what filters need. */
+void builder_want_values(struct builder *b);
+
 bool builder_is_full(const struct builder *b);
 
 /* Adds the item at that offset of the extent that is being read. KV_ENOMEM. */

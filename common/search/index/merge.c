@@ -51,6 +51,7 @@ int part_merge_new(struct part_merge **out, const struct part_setup *setup,
 	m->n = n;
 	for (unsigned i = 0; i < n; i++) {
 		m->inputs[i].part = inputs[i];
+		m->writer.flags |= inputs[i]->flags;
 		/* Damage since its first use must not get a new checksum. */
 		part_distrust(inputs[i]);
 	}

@@ -6,7 +6,7 @@
  *	terms        postings (postings.h) and dictionary blocks (terms.h)
  *	block index  of the dictionary
  *	checksums    4 bytes for each 4 KiB of the above; only in a file
- *	directory    counts, signatures, extents and chunks, 8 bytes a number
+ *	directory    counts, signatures, extents, chunks and flags, 8 bytes each
  *	trailer      the directory's size (4), version (4), checksum (8), magic
  *
  * A document is one value. Its number is its chunk in the upper 16 bits and its
@@ -68,6 +68,11 @@ struct chunk {
 	struct region attached[ATTACHMENTS];
 };
 
+enum part_flags {
+	PART_HAS_VALUES = 1,   /* some was indexed for filters: see values.h */
+	PART_LACKS_VALUES = 2, /* some JSON was not */
+};
+
 struct alive;
 
 struct part {
@@ -79,6 +84,7 @@ struct part {
 	uint64_t store_id;
 	struct slice signature;	    /* how values were turned into terms */
 	struct slice attached_with; /* how the attachments were made */
+	unsigned flags;
 	uint64_t docs, words, terms;
 	struct region blocks; /* the dictionary's block index */
 	struct extent *extents;

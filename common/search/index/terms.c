@@ -83,7 +83,7 @@ void terms_next(struct term_cursor *c)
 	c->valid = (c->at < c->end || enter_block(c)) && read_entry(c);
 }
 
-static void go_to_block(struct term_cursor *c, struct part *p, uint32_t block)
+void terms_seek_block(struct term_cursor *c, struct part *p, uint32_t block)
 {
 	c->part = p;
 	c->block = block;
@@ -99,7 +99,7 @@ static bool begins_after(struct term_cursor *c, struct part *p, uint32_t block,
 
 	if (entry == NULL || get_le64(entry) != key)
 		return entry == NULL || get_le64(entry) > key;
-	go_to_block(c, p, block);
+	terms_seek_block(c, p, block);
 	return !c->valid || slice_cmp(c->text, text) > 0;
 }
 
@@ -137,7 +137,7 @@ void terms_seek(struct term_cursor *c, struct part *p, struct slice text)
 		else
 			from = middle;
 	}
-	go_to_block(c, p, from);
+	terms_seek_block(c, p, from);
 	skip_lower(c, text);
 }
 

@@ -56,6 +56,8 @@ struct term_cursor {
 
 /* To the first term that is not below the text. */
 void terms_seek(struct term_cursor *c, struct part *p, struct slice text);
+/* To the first term of that block. */
+void terms_seek_block(struct term_cursor *c, struct part *p, uint32_t block);
 void terms_next(struct term_cursor *c);
 
 struct term terms_find(struct part *p, struct slice text);

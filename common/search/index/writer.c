@@ -311,6 +311,7 @@ static void append_directory(struct buf *b, const struct writer *w,
 		for (int j = 0; j < ATTACHMENTS; j++)
 			append_region(b, c->attached[j]);
 	}
+	append_64(b, w->flags);
 }
 
 int writer_finish(struct writer *w, uint64_t order, struct part **out)

@@ -16,7 +16,7 @@ void answer_release(struct answer *a)
 	buf_release(&a->snippets);
 }
 
-static int reserve_hits(struct answer *a, const struct scope *s, size_t n)
+int answer_reserve(struct answer *a, const struct scope *s, size_t n)
 {
 	a->result.hits =
 		scope_reserve(s, &a->hits, (n + 1) * sizeof(*a->result.hits));
@@ -119,7 +119,7 @@ int answer_best(struct answer *a, struct top *top, const struct expr *shown)
 	const struct scope *s = top->scope;
 	size_t n = top->n > s->query->offset ? top->n - s->query->offset : 0;
 	const struct ranked *list;
-	int r = top->result != 0 ? top->result : reserve_hits(a, s, n);
+	int r = top->result != 0 ? top->result : answer_reserve(a, s, n);
 
 	if (r != 0 || n == 0)
 		return r;
@@ -138,7 +138,7 @@ int answer_best(struct answer *a, struct top *top, const struct expr *shown)
 
 int answer_every(struct answer *a, struct every *every)
 {
-	int r = reserve_hits(a, every->scope, every->n);
+	int r = answer_reserve(a, every->scope, every->n);
 
 	if (r == 0)
 		r = every_sort(every, a->result.hits);

@@ -19,6 +19,9 @@ struct answer {
 MUST_CHECK int answer_best(struct answer *a, struct top *top,
 			   const struct expr *shown);
 MUST_CHECK int answer_every(struct answer *a, struct every *every);
+/* Makes space for n hits, which the caller fills. KV_ENOMEM. */
+MUST_CHECK int answer_reserve(struct answer *a, const struct scope *s,
+			      size_t n);
 void answer_release(struct answer *a);
 
 #endif

@@ -146,9 +146,13 @@ int rank_words(const struct scope *s, const struct expr *e, struct top *top,
 	struct ranking r = {.scope = s, .expr = e, .top = top, .every = every};
 	size_t n = (size_t)s->nparts * e->nnodes;
 	struct phrase *all;
+	bool selects = top == NULL && every == NULL;
 	int result;
 
 	*total = 0;
+	for (unsigned i = 0; selects && e->root == EXPR_NONE && i < s->nparts;
+	     i++)
+		doc_set_release(&s->selected[i]);
 	if (e->root == EXPR_NONE || n == 0)
 		return 0;
 	all = calloc(n, sizeof(*all));
@@ -159,7 +163,7 @@ int rank_words(const struct scope *s, const struct expr *e, struct top *top,
 	result = result == 0 ? weigh(&r, all) : no_memory();
 	for (; all != NULL && r.part < s->nparts && result == 0; r.part++)
 		result = rank_part(&r, phrases_of(&r, all, r.part),
-				   rank_is_all(e));
+				   !selects && rank_is_all(e));
 	for (size_t i = 0; all != NULL && result != 0 && i < n; i++)
 		phrase_release(&all[i]);
 	*total = r.total;

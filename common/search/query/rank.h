@@ -15,7 +15,8 @@
 #define BM25_B 0.75
 
 /* Adds the documents that match to `top` or else to `every`, and counts them.
- * KV_ENOMEM, KV_ETOOBIG, or the error of scope_check(). */
+ * Without either, it leaves only those in the scope's selection. KV_ENOMEM,
+ * KV_ETOOBIG, or the error of scope_check(). */
 MUST_CHECK int rank_words(const struct scope *s, const struct expr *e,
 			  struct top *top, struct every *every,
 			  uint64_t *total);
@@ -31,7 +32,7 @@ double rank_per_word(const struct scope *s);
 struct ranking {
 	const struct scope *scope;
 	const struct expr *expr;
-	double *idf;	 /* of expr->nodes; 0: not scored; if exact, its score */
+	double *idf; /* of expr->nodes; 0: not scored; if exact, its score */
 	double per_word; /* k1 * b / the average number of words */
 	struct top *top; /* NULL: see `every` */
 	struct every *every;

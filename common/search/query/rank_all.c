@@ -267,7 +267,8 @@ static void take_word(struct table *t, uint32_t word, uint64_t docs)
 static uint32_t intersect_dense(struct table *t, uint32_t nwords)
 {
 	struct filter *f = &t->ranking->filter;
-	const uint64_t *known = f->query == NULL ? f->live.known : NULL;
+	const uint64_t *known =
+		f->query == NULL && f->selected == NULL ? f->live.known : NULL;
 	const char *first = t->columns[0].hits.dense.docs;
 	const char *last = t->columns[t->n - 1].hits.dense.docs;
 	uint64_t *set = t->set;

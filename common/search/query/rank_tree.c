@@ -67,7 +67,8 @@ static void set_all(const struct ranking *r, uint64_t *set)
 		set[t->words - 1] >>= -c->docs % 64;
 		return;
 	}
-	postings_open(&p, c->part, terms_find(c->part, member_term(field, room)));
+	postings_open(&p, c->part,
+		      terms_find(c->part, member_term(field, room)));
 	if (postings_seek(&p, r->chunk))
 		add_hits(t, postings_hits(&p, t->room), set);
 }
@@ -217,6 +218,12 @@ int rank_tree(struct ranking *r)
 	docs = evaluate(r, r->expr->root);
 	n = apply_filter(r, docs);
 	r->total += n;
+	if (r->top == NULL && r->every == NULL) {
+		memcpy(doc_set_chunk(&r->scope->selected[r->part], r->chunk)
+			       .bits,
+		       docs, t->words * sizeof(*docs));
+		return 0;
+	}
 	if (n == 0 || (r->top != NULL && r->top->max == 0))
 		return 0;
 	if (r->top == NULL && every_begin_chunk(r->every, n) != 0)

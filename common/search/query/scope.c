@@ -28,6 +28,11 @@ bool filter_open(struct filter *f, const struct scope *s, unsigned part,
 {
 	const struct search_query *q = s->query;
 
+	if (scope_skips(s, part, chunk))
+		return false;
+	f->selected = s->selected != NULL
+			      ? doc_set_chunk(&s->selected[part], chunk).bits
+			      : NULL;
 	f->query = q->prefix.len != 0 || q->rights != NULL ||
 				   s->view->has_databases
 			   ? q

@@ -6,6 +6,7 @@
 #define SEARCH_SCOPE_H
 
 #include "search/index/live.h"
+#include "search/query/doc_set.h"
 #include "txn/query.h"
 
 struct stemmer;
@@ -14,7 +15,8 @@ struct scope {
 	const struct search_query *query;
 	const struct log_view *view;
 	struct part **parts;
-	struct alive **alive; /* for each part; or NULL there */
+	struct alive **alive;	  /* for each part; or NULL there */
+	struct doc_set *selected; /* for each part; NULL: all (select.h) */
 	unsigned nparts;
 	uint64_t docs, words; /* in all parts, dead documents included */
 	struct stemmer *stemmer;
@@ -42,22 +44,36 @@ static inline int scope_check(const struct scope *s)
 /* buf_reserve() within the memory budget; NULL comes with an error text. */
 void *scope_reserve(const struct scope *s, struct buf *b, size_t more);
 
-/* The documents of one chunk that may be results: live, with the query's
- * prefix, readable by its user, and in a numbered database only if the prefix
- * is. Ask for them in their order. */
+/* Whether no document of the chunk is selected. */
+static inline bool scope_skips(const struct scope *s, unsigned part,
+			       uint32_t chunk)
+{
+	return s->selected != NULL &&
+	       doc_set_chunk(&s->selected[part], chunk).bits == NULL;
+}
+
+/* The documents of one chunk that may be results: selected, live, with the
+ * query's prefix, readable by its user, and in a numbered database only if the
+ * prefix is. Ask for them in their order. */
 struct filter {
+	const uint64_t *selected; /* NULL: all are */
 	struct live live;
 	const struct search_query *query; /* NULL: it asks for all keys */
 };
 
-/* False: the chunk is damaged, and can be skipped. */
+/* False: the chunk can be skipped; it is damaged, or scope_skips() it. */
 bool filter_open(struct filter *f, const struct scope *s, unsigned part,
 		 uint32_t chunk);
 bool filter_has_key(const struct filter *f, uint32_t doc);
 
+static inline bool filter_selects(const struct filter *f, uint32_t doc)
+{
+	return f->selected == NULL || f->selected[doc / 64] >> doc % 64 & 1;
+}
+
 static inline bool filter_has(struct filter *f, uint32_t doc)
 {
-	return live_has(&f->live, doc) &&
+	return filter_selects(f, doc) && live_has(&f->live, doc) &&
 	       (f->query == NULL || filter_has_key(f, doc));
 }
 
@@ -67,6 +83,8 @@ static inline uint64_t filter_word(struct filter *f, uint32_t word,
 {
 	uint64_t kept = 0;
 
+	if (f->selected != NULL)
+		docs &= f->selected[word];
 	if (f->live.known != NULL && f->query == NULL)
 		return docs & f->live.known[word];
 	for (; docs != 0; docs &= docs - 1)

@@ -145,6 +145,8 @@ static bool has_negative(const struct top *top)
 
 void top_sort(struct top *top)
 {
+	if (top->is_ordered)
+		return;
 	if (top->n >= SORT_DIGITS && top->n < UINT32_MAX &&
 	    !has_negative(top) && sort_by_digits(top))
 		return;

@@ -16,7 +16,8 @@ struct top {
 	const struct scope *scope;
 	struct ranked *list;
 	size_t n, max;
-	int result; /* of the first hit that could not be added */
+	int result;	 /* of the first hit that could not be added */
+	bool is_ordered; /* not by score: top_sort() leaves it */
 	struct buf memory;
 	size_t key_bytes;
 };

@@ -8,6 +8,7 @@
  */
 #include "search/vector/near.h"
 
+#include "search/query/select.h"
 #include "search/vector/codes.h"
 #include "search/vector/cosine.h"
 #include "search/vector/rotation.h"
@@ -34,6 +35,9 @@
 /* From here on, the hardware prefetcher keeps up. */
 #define PREFETCH_MAX 2048u
 
+/* With a filter, the scan prefetches the selected block so far ahead. */
+#define BLOCKS_AHEAD 16u
+
 /* The bound of a vector without a code: above every cosine. */
 #define UNBOUNDED 2.0f
 
@@ -57,6 +61,7 @@ struct nearest {
 /* Start with {.scope}. */
 struct groups {
 	const struct scope *scope;
+	bool unfiltered; /* of the filter, only `live` is opened */
 	unsigned part;
 	uint32_t chunk, next_chunk;
 	struct slice rest;
@@ -69,13 +74,25 @@ static bool next_attachment(struct groups *c)
 	const struct scope *s = c->scope;
 
 	for (; c->part < s->nparts; c->part++, c->next_chunk = 0)
-		if (c->next_chunk < s->parts[c->part]->nchunks) {
+		while (c->next_chunk < s->parts[c->part]->nchunks) {
 			c->chunk = c->next_chunk++;
+			if (!c->unfiltered && scope_skips(s, c->part, c->chunk))
+				continue;
 			c->rest = part_attachment(s->parts[c->part], c->chunk,
 						  ATTACH_VECTORS);
 			return true;
 		}
 	return false;
+}
+
+static bool open_filter(struct groups *c)
+{
+	const struct scope *s = c->scope;
+
+	if (!c->unfiltered)
+		return filter_open(&c->filter, s, c->part, c->chunk);
+	return live_open(&c->filter.live, s->parts[c->part], c->chunk, s->view,
+			 s->alive[c->part]);
 }
 
 static bool next_group(struct groups *c)
@@ -86,7 +103,7 @@ static bool next_group(struct groups *c)
 		if (c->rest.len == 0)
 			continue;
 		if (codes_next(&c->rest, p->chunks[c->chunk].docs, &c->group) &&
-		    filter_open(&c->filter, c->scope, c->part, c->chunk))
+		    open_filter(c))
 			return true;
 		part_fail(p);
 		c->rest.len = 0;
@@ -116,7 +133,7 @@ static bool has_live(struct groups *c)
 /* The dimension of the live vectors, preferably `wanted`; 0: there are none. */
 static size_t live_dims(const struct scope *s, size_t wanted)
 {
-	struct groups c = {.scope = s};
+	struct groups c = {.scope = s, .unfiltered = true};
 	size_t dims = 0;
 
 	while (dims != wanted && scope_check(s) == 0 && next_group(&c))
@@ -265,24 +282,57 @@ static uint64_t hit_in(const struct nearest *x, const struct groups *c,
 	return hit != x->except ? hit : HIT_NONE;
 }
 
-static void take_block(struct nearest *x, struct groups *c, uint32_t first)
+/* A bit for each selected vector of the block. */
+static uint32_t selected_in(const struct groups *c, uint32_t first)
 {
-	for (uint32_t i = first; i < first + BLOCK_CODES; i++) {
-		uint64_t hit = hit_in(x, c, i);
+	uint32_t set = 0, doc;
+
+	if (c->filter.selected == NULL)
+		return UINT32_MAX;
+	if (c->group.docs == NULL)
+		return (uint32_t)(c->filter.selected[first / 64] >> first % 64);
+	for (uint32_t i = 0; i < BLOCK_CODES && first + i < c->group.n &&
+			     doc_at(c, first + i, &doc);
+	     i++)
+		set |= (uint32_t)filter_selects(&c->filter, doc) << i;
+	return set;
+}
+
+static void take_block(struct nearest *x, struct groups *c, uint32_t first,
+		       uint32_t selected)
+{
+	for (; selected != 0; selected &= selected - 1) {
+		uint64_t hit =
+			hit_in(x, c, first + (uint32_t)__builtin_ctz(selected));
 
 		if (hit != HIT_NONE && filter_has(&c->filter, hit & 0xffff))
 			top_add(&x->candidates, UNBOUNDED, hit);
 	}
 }
 
-/* Most candidates are pruned, so place_of() filters those that remain. */
-static void scan_block(struct nearest *x, struct groups *c, uint32_t first)
+static const char *block_at(const struct groups *c, uint32_t first)
 {
-	const char *block =
-		c->group.blocks +
-		first / BLOCK_CODES * block_size(rotated_dims(c->group.dims));
+	return c->group.blocks +
+	       first / BLOCK_CODES * block_size(rotated_dims(c->group.dims));
+}
+
+static void prefetch_selected(const struct groups *c, uint32_t first)
+{
+	if (c->filter.selected == NULL || first >= c->group.n ||
+	    selected_in(c, first) == 0)
+		return;
+	for (const char *at = block_at(c, first);
+	     at < block_at(c, first + BLOCK_CODES); at += CACHE_LINE)
+		__builtin_prefetch(at);
+}
+
+/* Most candidates are pruned, so place_of() filters those that remain. */
+static void scan_block(struct nearest *x, struct groups *c, uint32_t first,
+		       uint32_t selected)
+{
+	const char *block = block_at(c, first);
 	float bounds[BLOCK_CODES];
-	uint32_t found = x->scan(&x->probe, block, x->least, bounds);
+	uint32_t found = x->scan(&x->probe, block, x->least, bounds) & selected;
 
 	for (; found != 0; found &= found - 1) {
 		unsigned i = (unsigned)__builtin_ctz(found);
@@ -313,10 +363,14 @@ static int scan_group(struct nearest *x, struct groups *c)
 		return r;
 	}
 	for (uint32_t i = 0; i < c->group.n && r == 0; i += BLOCK_CODES) {
+		uint32_t selected = selected_in(c, i);
+
 		if (coded)
-			scan_block(x, c, i);
+			prefetch_selected(c, i + BLOCKS_AHEAD * BLOCK_CODES);
+		if (coded && selected != 0)
+			scan_block(x, c, i, selected);
 		else
-			take_block(x, c, i);
+			take_block(x, c, i, selected);
 		if (x->candidates.n < CANDIDATES_MAX)
 			continue;
 		prune(x);
@@ -330,7 +384,8 @@ static int prepare(struct nearest *x)
 {
 	unsigned dims = (unsigned)vector_dims(x->vector);
 	double scale = inverse_length(x->vector);
-	uint64_t docs = x->scope->docs;
+	uint64_t docs = x->scope->selected != NULL ? select_count(x->scope)
+						   : x->scope->docs;
 	struct rotation *rotation;
 	const lanes *rotated;
 

@@ -353,6 +353,7 @@ static void changes_survive_writing_and_reading(void)
 
 static struct search_query random_search(enum op op)
 {
+	static struct slice where[] = {{"a=\"\\\"\"", 6}, {"!b", 2}};
 	struct search_query q = {
 		.text = random_bytes(0, 90),
 		.prefix = random_bytes(0, 30),
@@ -362,6 +363,9 @@ static struct search_query random_search(enum op op)
 		.unmark = slice_str(SEARCH_UNMARK),
 	};
 
+	q.offset = random_u64() % (1ull << 53);
+	q.where = where;
+	q.nwhere = random_u64() % 3;
 	if (op == OP_SEARCH_EMBEDDING) {
 		q.kind = random_u64() % 2 ? SEARCH_BOTH : SEARCH_SIMILAR;
 		if (q.kind == SEARCH_BOTH || random_u64() % 2)
@@ -370,7 +374,8 @@ static struct search_query random_search(enum op op)
 		q.like = random_bytes(1, 40);
 		return q;
 	}
-	q.offset = random_u64() % (1ull << 53);
+	if (random_u64() % 2)
+		q.sort = slice_str("-a.b");
 	q.any = random_u64() % 2;
 	q.fuzzy = random_u64() % 2;
 	q.snippets = random_u64() % 2;
@@ -387,6 +392,10 @@ static void check_same_search(const struct search_query *a,
 	CHECK_INT(a->kind, b->kind);
 	CHECK(slice_eq(a->text, b->text));
 	CHECK(slice_eq(a->like, b->like));
+	CHECK(slice_eq(a->sort, b->sort));
+	CHECK_INT(a->nwhere, b->nwhere);
+	for (size_t i = 0; i < a->nwhere; i++)
+		CHECK(slice_eq(a->where[i], b->where[i]));
 	CHECK(slice_eq(a->prefix, b->prefix));
 	CHECK(a->limit == b->limit && a->offset == b->offset);
 	CHECK(a->any == b->any && a->fuzzy == b->fuzzy);

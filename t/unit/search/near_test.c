@@ -75,8 +75,9 @@ static void apply(struct change *c)
 /* NULL: a value without a vector. */
 static void put(unsigned i, shape_fn *shape)
 {
-	struct change c = {
-		.kind = CHANGE_SET, .key = key_of(i), .value = slice_str("v")};
+	struct change c = {.kind = CHANGE_SET,
+			   .key = key_of(i),
+			   .value = slice_str(i % 50 == 0 ? "{\"r\":1}" : "v")};
 	float *v = stored + (size_t)i * dims;
 
 	memset(v, 0, dims * sizeof(*v));
@@ -139,6 +140,7 @@ static double recall_of(const float *v, const char *prefix, size_t limit)
 				 .near = encoded(v),
 				 .prefix = slice_str(prefix),
 				 .limit = limit};
+	struct slice rare = slice_str("r=1");
 	struct search_result r;
 	size_t n = 0, right = 0;
 
@@ -147,12 +149,17 @@ static double recall_of(const float *v, const char *prefix, size_t limit)
 		n += !isnan(all[n]) && (*prefix == '\0' || i % 50 == 0);
 	}
 	qsort(all, n, sizeof(*all), descending);
+	if (*prefix == '=') { /* the same keys, by a condition */
+		q.prefix.len = 0;
+		q.where = &rare;
+		q.nwhere = 1;
+	}
 	CHECK_INT(ask(&q, &r).code, 0);
 	CHECK_INT(r.nhits, n < limit ? n : limit);
 	for (size_t i = 0; i < r.nhits; i++) {
 		double exact = cosine(v, number_of(r.hits[i].key));
 
-		CHECK(slice_has_prefix(r.hits[i].key, q.prefix));
+		CHECK(*prefix == '\0' || *r.hits[i].key.data == 'r');
 		CHECK(fabs(r.hits[i].score - exact) < 1e-12);
 		CHECK(i == 0 || r.hits[i].score <= r.hits[i - 1].score);
 		right += exact >= all[r.nhits - 1] - 1e-12;
@@ -206,6 +213,7 @@ static void recall_holds_for_each_shape_of_data(void)
 		fill(17000, 64, shapes[i], 1);
 		CHECK(recall(shapes[i], "", K, 30) >= 0.98);
 		CHECK(recall(shapes[i], "r", K, 30) >= 0.98);
+		CHECK(recall(shapes[i], "=", K, 5) == 1);
 		end();
 	}
 }

@@ -42,7 +42,7 @@ void multi_discard(struct resp_conn *conn)
 	conn->queue = NULL;
 	conn->nqueued = conn->queue_cap = conn->queue_bytes = 0;
 	conn->multi = conn->spoilt = conn->queue_writes = false;
-	conn->queue_searches = false;
+	conn->queue_searches = conn->queue_filters = false;
 }
 
 struct queued *queued_new(const struct call *c, size_t *size)
@@ -130,8 +130,10 @@ void multi_queue(struct call *c)
 	}
 	if (!(c->command->flags & (CMD_READ | CMD_LOCAL)))
 		conn->queue_writes = true;
-	if (c->command->flags & CMD_SPREADS)
+	if (c->command->flags & CMD_SPREADS) {
 		conn->queue_searches = true;
+		conn->queue_filters |= search_may_filter(c);
+	}
 	resp_status(c->out, "QUEUED");
 }
 

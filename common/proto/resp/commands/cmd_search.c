@@ -13,6 +13,7 @@
 
 struct options {
 	struct search_query query;
+	struct slice where[SEARCH_WHERE_MAX + 1]; /* one more, to be refused */
 	bool scores, total, stale;
 };
 
@@ -61,6 +62,41 @@ static bool take_flag(struct options *o, struct slice word)
 	return true;
 }
 
+bool search_may_filter(const struct call *c)
+{
+	for (size_t i = 2; i + 1 < c->argc; i++)
+		if (word_is(c->argv[i], "where") ||
+		    word_is(c->argv[i], "sortby") ||
+		    word_is(c->argv[i], "countby"))
+			return true;
+	return false;
+}
+
+/* An option with one argument. */
+static bool take_pair(struct options *o, struct slice word, struct slice arg)
+{
+	struct search_query *q = &o->query;
+
+	if (word_is(word, "prefix")) {
+		q->prefix = arg;
+	} else if (word_is(word, "field")) {
+		q->field = arg;
+	} else if (word_is(word, "vector")) {
+		q->near = arg;
+	} else if (word_is(word, "sortby")) {
+		q->sort = arg;
+	} else if (word_is(word, "countby")) {
+		q->count_by = arg;
+	} else if (word_is(word, "where")) {
+		q->where = o->where;
+		if (q->nwhere <= SEARCH_WHERE_MAX)
+			o->where[q->nwhere++] = arg;
+	} else {
+		return false;
+	}
+	return true;
+}
+
 static bool read_options(struct call *c, struct options *o)
 {
 	struct search_query *q = &o->query;
@@ -70,12 +106,9 @@ static bool read_options(struct call *c, struct options *o)
 			if (!read_limit(c, i + 1, q))
 				return false;
 			i += 2;
-		} else if (word_is(c->argv[i], "prefix") && i + 1 < c->argc) {
-			q->prefix = c->argv[++i];
-		} else if (word_is(c->argv[i], "field") && i + 1 < c->argc) {
-			q->field = c->argv[++i];
-		} else if (word_is(c->argv[i], "vector") && i + 1 < c->argc) {
-			q->near = c->argv[++i];
+		} else if (i + 1 < c->argc &&
+			   take_pair(o, c->argv[i], c->argv[i + 1])) {
+			i++;
 		} else if (!take_flag(o, c->argv[i])) {
 			call_syntax_error(c);
 			return false;
@@ -85,7 +118,7 @@ static bool read_options(struct call *c, struct options *o)
 }
 
 /* Flags of the encoder. */
-enum { WITH_SCORE = 1, WITH_VALUE = 2, WITH_SNIPPET = 4 };
+enum { WITH_SCORE = 1, WITH_VALUE = 2, WITH_SNIPPET = 4, WITH_COUNT = 8 };
 
 static void write_hit(struct buf *out, const struct search_hit *hit, bool first,
 		      unsigned flags)
@@ -96,6 +129,8 @@ static void write_hit(struct buf *out, const struct search_hit *hit, bool first,
 	if (flags != 0)
 		resp_array(out, 1 + (size_t)__builtin_popcount(flags));
 	resp_bulk(out, hit->key);
+	if (flags & WITH_COUNT)
+		resp_integer(out, (int64_t)hit->score);
 	if (flags & WITH_SCORE) {
 		snprintf(score, sizeof(score), "%.6g", hit->score);
 		resp_bulk_str(out, score);
@@ -108,6 +143,8 @@ static void write_hit(struct buf *out, const struct search_hit *hit, bool first,
 
 static struct hit_encoder encoder_for(const struct options *o)
 {
+	if (o->query.count_by.data != NULL)
+		return (struct hit_encoder){write_hit, WITH_COUNT};
 	return (struct hit_encoder){
 		write_hit, (o->scores ? WITH_SCORE : 0u) |
 				   (o->query.values ? WITH_VALUE : 0u) |

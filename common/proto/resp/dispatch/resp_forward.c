@@ -91,6 +91,7 @@ void resp_classify(struct resp_request *request)
 		traits->reads_only = !conn->queue_writes || conn->spoilt;
 		traits->local = !conn->multi || conn->spoilt;
 		traits->queues_search = conn->queue_searches && !traits->local;
+		traits->queues_filter = conn->queue_filters;
 	} else {
 		traits->local = true; /* INFO and its like */
 	}

@@ -1,0 +1,13 @@
+/*
+ * group.h - counts the selected documents by the values of a member.
+ */
+#ifndef SEARCH_GROUP_H
+#define SEARCH_GROUP_H
+
+#include "search/query/answer.h"
+
+/* Answers search_query.count_by. It uses up the selection, which must hold only
+ * results. KV_ETOOBIG, or the errors of select_documents(). */
+MUST_CHECK int group_selected(const struct scope *s, struct answer *a);
+
+#endif

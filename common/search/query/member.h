@@ -1,0 +1,39 @@
+/*
+ * member.h - the values at one path, as keys (text/scalar.h): read from a
+ * document, or from the terms of a part.
+ */
+#ifndef SEARCH_MEMBER_H
+#define SEARCH_MEMBER_H
+
+#include "search/index/values.h"
+#include "search/query/scope.h"
+#include "search/text/json_values.h"
+#include "txn/where.h"
+
+static inline uint64_t member_path(struct where_word path)
+{
+	return path_extend(PATH_ROOT, path.text, path.quote == '"');
+}
+
+/* What reading so many documents of a part costs, in the terms of
+ * value_range.bytes. */
+uint64_t member_read_cost(const struct part *p, uint64_t docs);
+
+/* The key is valid during the call. A result other than 0 ends the visit, and
+ * is returned. */
+typedef int member_key_fn(void *arg, struct slice key);
+
+/* Visits the scalars of a live document. `room` is reused between calls.
+ * KV_EDAMAGED, KV_ENOMEM, or the error of scope_check(). */
+MUST_CHECK int member_read(const struct scope *s, uint64_t hit, uint64_t path,
+			   struct buf *room, member_key_fn *fn, void *arg);
+
+/* The key is that of the term, so a long one is cut. */
+typedef int member_term_fn(void *arg, struct slice key, struct term term);
+
+/* Visits the terms of a range from values_open_all(), in either direction. */
+MUST_CHECK int member_walk(const struct scope *s, struct value_range *all,
+			   uint64_t path, bool descending, member_term_fn *fn,
+			   void *arg);
+
+#endif

@@ -1,0 +1,13 @@
+/*
+ * order.h - the selected documents in the order of a member, or of their keys.
+ */
+#ifndef SEARCH_ORDER_H
+#define SEARCH_ORDER_H
+
+#include "search/query/top.h"
+
+/* Fills the top in its final order, with scores of 0. It uses up the selection,
+ * which must hold only results. Errors are those of select_documents(). */
+MUST_CHECK int order_selected(struct top *top);
+
+#endif

@@ -1,0 +1,19 @@
+/*
+ * select.h - the documents that meet the conditions of a query.
+ */
+#ifndef SEARCH_SELECT_H
+#define SEARCH_SELECT_H
+
+#include "search/query/scope.h"
+
+/* Sets s->selected, where some may be dead. KV_ENOMEM, the error of
+ * scope_check(), or KV_EDAMAGED: a value that had to be read is. Release it in
+ * any case. */
+MUST_CHECK int select_documents(struct scope *s);
+void select_release(struct scope *s);
+
+/* Removes those that may not be results (struct filter). */
+void select_results(const struct scope *s);
+uint64_t select_count(const struct scope *s);
+
+#endif

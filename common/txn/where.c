@@ -1,0 +1,183 @@
+/*
+ * where.c - see where.h.
+ *
+ * What looks like the syntax of SQL or jq is refused, because taken literally
+ * it would silently match nothing.
+ */
+#include "txn/where.h"
+
+#include "txn/request.h"
+
+#define BLANKS " \t\r\n"
+#define OPERATORS "=!<>"
+
+static bool is_among(char c, const char *set)
+{
+	return c != '\0' && strchr(set, c) != NULL;
+}
+
+/* The offset of the first byte that is in the set, or the length. */
+static size_t find_any(struct slice text, const char *set)
+{
+	size_t n = 0;
+
+	while (n < text.len && !is_among(text.data[n], set))
+		n++;
+	return n;
+}
+
+static struct slice trimmed(struct slice text)
+{
+	while (text.len != 0 && is_among(text.data[0], BLANKS))
+		text = slice_from(text, 1);
+	while (text.len != 0 && is_among(text.data[text.len - 1], BLANKS))
+		text.len--;
+	return text;
+}
+
+static bool accept(struct slice *rest, const char *token)
+{
+	if (!slice_has_prefix(*rest, slice_str(token)))
+		return false;
+	*rest = trimmed(slice_from(*rest, strlen(token)));
+	return true;
+}
+
+/* A quoted word, or all up to one of `stops`. False: the quote is not closed.
+ */
+static bool take_word(struct slice *rest, const char *stops,
+		      struct where_word *word)
+{
+	size_t end = 1;
+
+	if (rest->len == 0 || !is_among(rest->data[0], "\"'")) {
+		end = find_any(*rest, stops);
+		*word = (struct where_word){trimmed(slice_of(rest->data, end)),
+					    0};
+		*rest = slice_from(*rest, end);
+		return true;
+	}
+	word->quote = rest->data[0];
+	while (end < rest->len && rest->data[end] != word->quote)
+		end += word->quote == '"' && rest->data[end] == '\\' ? 2 : 1;
+	if (end >= rest->len)
+		return false;
+	word->text = slice_of(rest->data + 1, end - 1);
+	*rest = trimmed(slice_from(*rest, end + 1));
+	return true;
+}
+
+/* WHERE_EXISTS: there is none. */
+static enum where_op take_operator(struct slice *rest)
+{
+	static const struct {
+		const char *token;
+		enum where_op op;
+	} table[] = {{"==", WHERE_EQ}, {"=", WHERE_EQ},	 {"!=", WHERE_NE},
+		     {"<=", WHERE_LE}, {">=", WHERE_GE}, {"<", WHERE_LT},
+		     {">", WHERE_GT}};
+
+	for (size_t i = 0; i < sizeof(table) / sizeof(*table); i++)
+		if (accept(rest, table[i].token))
+			return table[i].op;
+	return WHERE_EXISTS;
+}
+
+/* These return what is wrong, or NULL. */
+
+static const char *take_path(struct slice *rest, const char *stops,
+			     struct where_word *path)
+{
+	if (!take_word(rest, stops, path))
+		return "a quote is not closed";
+	if (path->quote != 0)
+		return NULL;
+	if (path->text.len == 0)
+		return "the path is missing";
+	if (path->text.data[0] == '.' ||
+	    slice_has_prefix(path->text, slice_str("$.")) ||
+	    find_any(path->text, "[") != path->text.len)
+		return "a path is names joined by dots, such as items.price; "
+		       "quote one that has other characters";
+	return NULL;
+}
+
+static const char *take_operand(struct slice rest, struct where *w)
+{
+	if (rest.len == 0 && w->op >= WHERE_LT)
+		return "the value is missing";
+	if (rest.len != 0 && is_among(rest.data[0], "=<>~"))
+		return "the operators are =, !=, <, <=, > and >=; quote a "
+		       "value that begins like one";
+	if (!take_word(&rest, "", &w->operand))
+		return "a quote is not closed";
+	return rest.len != 0 ? "there is text after the quoted value" : NULL;
+}
+
+static const char *take_condition(struct slice rest, struct where *w)
+{
+	bool negated = accept(&rest, "!");
+	const char *wrong = take_path(&rest, OPERATORS, &w->path);
+
+	if (wrong != NULL)
+		return wrong;
+	w->op = negated ? WHERE_MISSING : take_operator(&rest);
+	if (w->op >= WHERE_EQ)
+		return take_operand(rest, w);
+	if (rest.len != 0 ||
+	    (w->path.quote == 0 &&
+	     find_any(w->path.text, BLANKS "~") != w->path.text.len))
+		return "expected PATH, !PATH, or PATH and a value with =, !=, "
+		       "<, <=, > or >= between them";
+	return NULL;
+}
+
+static int report(const char *what, struct slice text, const char *wrong)
+{
+	char shown[KEY_TEXT_MAX];
+
+	if (text.len > WHERE_BYTES_MAX)
+		return err_set(KV_ETOOBIG, "%s too long: the limit is %u bytes",
+			       what, WHERE_BYTES_MAX);
+	return wrong != NULL ? err_set(KV_EUSAGE, "invalid %s '%s': %s", what,
+				       key_text(text, shown), wrong)
+			     : 0;
+}
+
+int where_parse(struct slice text, struct where *out)
+{
+	*out = (struct where){0};
+	return report("condition", text,
+		      text.len <= WHERE_BYTES_MAX
+			      ? take_condition(trimmed(text), out)
+			      : NULL);
+}
+
+int where_parse_path(struct slice text, struct where_word *path)
+{
+	struct slice rest = text;
+	const char *wrong = NULL;
+
+	if (text.len <= WHERE_BYTES_MAX)
+		wrong = take_path(&rest, "", path);
+	if (wrong == NULL && rest.len != 0)
+		wrong = "there is text after the quoted path";
+	return report("path", text, wrong);
+}
+
+bool where_was_meant(struct slice query)
+{
+	struct slice rest = trimmed(query);
+	bool negative = accept(&rest, "-");
+	enum where_op op = negative ? WHERE_EXISTS : take_operator(&rest);
+	size_t digits = 0;
+
+	while (digits < rest.len && is_among(rest.data[digits], "0123456789."))
+		digits++;
+	if (negative)
+		return digits != 0 && digits == rest.len;
+	/* Not <div>, =SUM(A1), or a quotation in a mail. */
+	return op != WHERE_EXISTS && rest.len != 0 &&
+	       ((digits != 0 && find_any(rest, ">") == rest.len) ||
+		find_any(rest, BLANKS ">(") == rest.len);
+}

@@ -1,0 +1,215 @@
+/*
+ * where_test.c - conditions on JSON members, sorting and counting by them.
+ * where_sqlite_test.c has random cases.
+ */
+#include "search_store.h"
+
+#include "search/text/scalar.h"
+
+/* `second` may be NULL. */
+static const char *where(const char *first, const char *second)
+{
+	struct slice list[] = {slice_str(first),
+			       slice_str(second ? second : "")};
+	struct search_query q = {
+		.where = list, .nwhere = second ? 2 : 1, .limit = 99};
+
+	return found_by(&q);
+}
+
+static void numbers_compare_exactly(void)
+{
+	static const char *const ascending[] = {"-1e400",
+						"-9223372036854775809",
+						"-9223372036854775808",
+						"-100",
+						"-10.5",
+						"-10",
+						"-1.01",
+						"-1",
+						"-0.001",
+						"-1e-400",
+						"0",
+						"1e-400",
+						"2.5e-30",
+						"0.000001",
+						"0.1",
+						"0.10000000000000001",
+						"1",
+						"1.001",
+						"9.99",
+						"10",
+						"9007199254740992",
+						"9007199254740993",
+						"18446744073709551615",
+						"1e30",
+						"1.5e126",
+						"1e400"};
+	struct buf last = {0};
+
+	for (size_t i = 0; i < sizeof(ascending) / sizeof(*ascending); i++) {
+		struct buf key = {0}, text = {0};
+
+		CHECK(scalar_of_number(&key, slice_str(ascending[i])));
+		CHECK(slice_cmp(buf_slice(&last), buf_slice(&key)) < 0);
+		CHECK(scalar_write(&text, buf_slice(&key)));
+		CHECK(slice_eq(buf_slice(&text), slice_str(ascending[i])));
+		buf_release(&text);
+		buf_release(&last);
+		last = key;
+	}
+	buf_release(&last);
+}
+
+static void types_and_missing_members(void)
+{
+	static const struct {
+		const char *condition, *found;
+	} cases[] = {
+		{"a=100", "array e text"},
+		{"a == 100.0", "array e"},
+		{"a=\"100\"", "text"},
+		{"a='100'", "text"},
+		{"a>99", "array e"},
+		{"a<=-0", "zero"},
+		{"a>=.5", "array e"},
+		{"a>\"0\"", "array empty0 text"},
+		{"a=", "empty1"},
+		{"a=true", "true"},
+		{"a=null", "null"},
+		{"a=\"x\\u0041\"", "array"},
+		{"a=xa", ""},
+		{"a!=100", "array empty0 empty1 null true zero"},
+		{"a", "array e empty0 empty1 list null object text true zero"},
+		{"!a", "other plain"},
+		{"a.b=1", "object"},
+		{"\"x=y\".z", "error"},
+		{"\"x=y.z\"=2", "other"},
+		{"first name=Ann", "other"},
+	};
+
+	begin();
+	set("array", "{\"a\":[7,[100],\"xA\"]}");
+	set("e", "\xef\xbb\xbf {\"\\u0061\" : 1E2}");
+	set("empty0", "{\"a\":\"?\"}");
+	set("empty1", "{\"a\":\"\"}");
+	set("list", "{\"a\":[]}");
+	set("null", "{\"a\":null}");
+	set("object", "[{\"a\":{\"b\":1}}]");
+	set("other", "{\"x=y\":[{\"z\":2}],\"first name\":\"Ann\",\"A\":100}");
+	set("plain", "a 100");
+	set("text", "{\"a\":\"100\"}");
+	set("true", "{\"a\":true}");
+	set("zero", "{\"a\":0}");
+	for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+		const char *found = where(cases[i].condition, NULL);
+
+		CHECK_STR(strncmp(found, "error", 5) == 0 ? "error" : found,
+			  cases[i].found);
+	}
+	CHECK_STR(where("a>50", "a<50"), "array"); /* each by another element */
+	end();
+}
+
+static void mistakes_are_refused(void)
+{
+	static const char *const wrong[] = {
+		"",	 "=1",	   "!",	    "!a=1",	 "a!1",	      "a=>1",
+		"a<>1",	 "a=~x",   "a~x",   "a>",	 "a is null", ".a=1",
+		"$.a=1", "a[0]=1", "a=\"x", "a=\"x\\\"", "a='x'y"};
+
+	begin();
+	for (size_t i = 0; i < sizeof(wrong) / sizeof(*wrong); i++)
+		CHECK(strstr(where(wrong[i], NULL), "invalid condition") !=
+		      NULL);
+	end();
+}
+
+static void only_a_filtered_store_pays_for_values(void)
+{
+	struct search_stats before, after;
+	char key[16], value[64];
+
+	begin();
+	for (int i = 0; i < 2000; i++) {
+		snprintf(key, sizeof(key), "%d", i);
+		snprintf(value, sizeof(value), "{\"n\":%d,\"w\":\"x%d\"}", i,
+			 i);
+		set(key, value);
+	}
+	CHECK_STR(find("x7"), "7");
+	search_stats(engine, &before);
+	CHECK_STR(where("n=7", NULL), "7");
+	search_stats(engine, &after);
+	CHECK(after.words > before.words + 4000);
+
+	/* The next process keeps them up without being asked. */
+	CHECK_INT(store_close(s), 0);
+	search_free(engine);
+	CHECK_INT(search_new(&engine, &(struct search_options){0}), 0);
+	open_store();
+	set("new", "{\"n\":7,\"w\":\"y\"}");
+	CHECK_STR(find("y"), "new");
+	search_stats(engine, &before);
+	CHECK_STR(where("n=7", NULL), "7 new");
+	search_stats(engine, &after);
+	CHECK(after.read == before.read && after.read < 1000);
+	end();
+}
+
+static void expired_and_overwritten_values_do_not_count(void)
+{
+	struct search_query q = {.count_by = slice_str("n"), .limit = 9};
+	struct change c = {.key = slice_str("brief"),
+			   .value = slice_str("{\"n\":3}")};
+
+	begin();
+	c.expires_ms = now + 1;
+	CHECK_INT(execute(&(struct request){
+				  .op = OP_SET, .changes = &c, .nchanges = 1})
+			  .code,
+		  0);
+	set("k", "{\"n\":1}");
+	CHECK_STR(found_by(&q), "1 3");
+	set("k", "{\"n\":[2,2.0]}");
+	now += 2;
+	CHECK_STR(found_by(&q), "2");
+	CHECK_STR(where("n>0", NULL), "k");
+	end();
+}
+
+/* The best of all are never among those that pass. */
+static void every_ranking_finds_the_best_that_pass(void)
+{
+	struct slice condition = slice_str("n>=2");
+	struct search_query q = {.text = slice_str("apple"),
+				 .where = &condition,
+				 .nwhere = 1,
+				 .limit = 1};
+
+	for (unsigned dims = 0; dims <= 64; dims += 64) {
+		begin_with(&(struct search_options){.dims = dims});
+		for (int i = 0; i < 300; i++) {
+			char key[16];
+
+			snprintf(key, sizeof(key), "k%d", i);
+			set(key, i < 20 ? "{\"n\":1,\"t\":\"apple apple\"}"
+					: "{\"n\":1,\"t\":\"pear and plum\"}");
+		}
+		set("best", "{\"n\":2,\"t\":\"apple apple pear\"}");
+		set("worse",
+		    "{\"n\":3,\"t\":\"apple apple and pear and plum\"}");
+		for (q.kind = SEARCH_WORDS; q.kind <= SEARCH_BOTH; q.kind++) {
+			q.offset = 0;
+			CHECK_STR(found_by(&q), "best");
+			q.offset = 1;
+			CHECK_STR(found_by(&q), "worse");
+		}
+		end();
+	}
+}
+
+TEST_MAIN(T(numbers_compare_exactly), T(types_and_missing_members),
+	  T(mistakes_are_refused), T(only_a_filtered_store_pays_for_values),
+	  T(expired_and_overwritten_values_do_not_count),
+	  T(every_ranking_finds_the_best_that_pass))
