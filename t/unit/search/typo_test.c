@@ -91,9 +91,11 @@ static void most_of_a_dictionary_is_skipped(void)
 	int compared = 0, found = 0;
 	struct typos t;
 
-	typos_init(&t, slice_str("271828"));
+	typos_init(&t, slice_str("chbici"));
 	for (int i = 0; i < 1000000; i++) {
 		snprintf(term, sizeof(term), "%06d", i);
+		for (int j = 0; j < 6; j++)
+			term[j] += 'a' - '0';
 		if (slice_cmp(slice_str(term), next) < 0)
 			continue;
 		compared++;
