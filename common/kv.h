@@ -175,7 +175,7 @@ struct kv_query {
 	const char *const *where; /* such as "total>100"; all must hold */
 	size_t nwhere;
 	const char *sort; /* a path; "-total" is descending */
-	/* Words; without any, every value matches, in the order of the keys. */
+	/* Words. Beside conditions or `sort` they may be left out. */
 	const void *text;
 	size_t text_len;
 	const char *field;   /* as in kv_search_field() */

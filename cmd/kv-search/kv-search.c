@@ -9,6 +9,7 @@
 #include "cli/progress.h"
 #include "cli/vector_file.h"
 #include "client/client.h"
+#include "hints.h"
 #include "txn/query.h"
 #include "txn/where.h"
 
@@ -184,36 +185,6 @@ static int take_text(struct job *job, char **words, size_t nwords)
 	return buf_failed(&job->text) ? err_set(KV_ENOMEM, "out of memory") : 0;
 }
 
-static int take_snippet(void *arg, const struct kv_hit *hit)
-{
-	record_escape(arg, slice_of(hit->key, hit->key_len));
-	buf_append_str(arg, ": ");
-	hit_show_snippet(arg, hit);
-	return 0;
-}
-
-/* Says to a person what a typo may have hidden. */
-static void suggest(const struct job *job, kv *db)
-{
-	struct kv_search again = job->search;
-	struct client_search what = job->what;
-	struct buf first = {0};
-	uint64_t total;
-
-	what.options = &again;
-	again.fuzzy = again.snippets = true;
-	again.limit = 1;
-	again.mark = HIT_MARK;
-	again.unmark = HIT_UNMARK;
-	if (client_search(db, &what, take_snippet, &first, &total) == 0 &&
-	    total != 0)
-		fprintf(stderr,
-			"kv-search: no matches; --fuzzy finds %" PRIu64
-			"; the best is %.*s\n",
-			total, (int)first.len, first.data);
-	buf_release(&first);
-}
-
 static void show_progress(void *arg, uint64_t bytes)
 {
 	char text[64];
@@ -283,10 +254,11 @@ static int run(struct job *job)
 		buf_printf(&p->out.buf, "%" PRIu64 "\n", total);
 	else if (r == 0 && p->printed == 0)
 		r = KV_ENOTFOUND;
-	if (r == KV_ENOTFOUND && !job->what.similar && job->text.len != 0 &&
-	    job->what.count_by.data == NULL && !s->fuzzy && total == 0 &&
-	    isatty(STDERR_FILENO))
-		suggest(job, db);
+	if ((r == 0 || r == KV_ENOTFOUND) && isatty(STDERR_FILENO)) {
+		hint_at_where(&job->what);
+		if (p->printed == 0 && total == 0)
+			hint_at_miss(db, &job->what);
+	}
 	kv_close(db);
 	return r;
 }

@@ -255,6 +255,9 @@ static void add_bulk_options(struct job *job)
 		 .take = take_delimiter},
 		{"no-quotes", 0, NULL, "csv: quotes are ordinary characters",
 		 .given = &in->unquoted},
+		{"numbers", 0, NULL,
+		 "csv with --key: store numbers as JSON numbers",
+		 .given = &in->numbers},
 		{"from-redis", 0, "ADDR",
 		 "copy a running Redis, not atomically (see $REDISCLI_AUTH, "
 		 "$KV_REDIS_PASSWORD_FILE)",
@@ -328,6 +331,10 @@ static int check_input(const struct job *job)
 			"--key requires --bulk with --format csv or --json");
 	if (o->value_column != NULL && o->key_column == NULL)
 		return err_set(KV_EUSAGE, "--value requires --key");
+	if (o->numbers && (o->format != INPUT_CSV || o->key_column == NULL ||
+			   o->value_column != NULL))
+		return err_set(KV_EUSAGE, "--numbers requires --format csv and "
+					  "--key, without --value");
 	return 0;
 }
 

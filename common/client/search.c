@@ -291,7 +291,9 @@ static int run_query(kv *db, const struct kv_query *query,
 	what.sort = optional(q->sort);
 	what.where = q->where;
 	what.nwhere = q->nwhere;
-	what.similar = q->similar || q->vector != NULL;
+	what.similar = q->similar || q->vector != NULL ||
+		       (what.options != NULL &&
+			(what.options->like_key || what.options->hybrid));
 	if (r == 0 && !what.similar && q->text_len == 0 && q->nwhere == 0 &&
 	    q->sort == NULL && what.count_by.data == NULL)
 		r = err_set(KV_EUSAGE, "the query is empty");

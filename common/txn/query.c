@@ -17,6 +17,9 @@ static int check_field(const struct search_query *q)
 		return err_set(KV_ETOOBIG,
 			       "a field name may have at most %u bytes",
 			       SEARCH_FIELD_MAX);
+	if (q->text.len == 0 && search_filters(q))
+		return err_set(KV_EUSAGE,
+			       "a field requires words to search for");
 	if (q->text.len <= SEARCH_FIELD_MAX && where_was_meant(q->text))
 		return err_set(
 			KV_EUSAGE,

@@ -94,12 +94,22 @@ static const char *take_path(struct slice *rest, const char *stops,
 		return NULL;
 	if (path->text.len == 0)
 		return "the path is missing";
-	if (path->text.data[0] == '.' ||
+	if (is_among(path->text.data[0], ".+") ||
 	    slice_has_prefix(path->text, slice_str("$.")) ||
-	    find_any(path->text, "[") != path->text.len)
+	    find_any(path->text, "[,") != path->text.len)
 		return "a path is names joined by dots, such as items.price; "
 		       "quote one that has other characters";
 	return NULL;
+}
+
+/* As in 1<a<9 or "a=1 AND b=2", but not in url=/?q=1. */
+static bool has_second_operator(const struct where *w)
+{
+	struct slice rest = w->operand.text;
+
+	if (w->op < WHERE_LT)
+		rest = slice_from(rest, find_any(rest, BLANKS));
+	return w->operand.quote == 0 && find_any(rest, "=<>") != rest.len;
 }
 
 static const char *take_operand(struct slice rest, struct where *w)
@@ -111,6 +121,9 @@ static const char *take_operand(struct slice rest, struct where *w)
 		       "value that begins like one";
 	if (!take_word(&rest, "", &w->operand))
 		return "a quote is not closed";
+	if (has_second_operator(w))
+		return "it has two operators; give each comparison as its own "
+		       "condition, or quote the value";
 	return rest.len != 0 ? "there is text after the quoted value" : NULL;
 }
 

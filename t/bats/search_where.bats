@@ -100,3 +100,23 @@ END
 	mapfile -t many < <(seq -f '--where=n>%g' 33)
 	run -65 kv-search -d s "${many[@]}"
 }
+
+@test "a terminal is told why nothing matched" {
+	orders -d s
+	run -1 script -qec 'kv-search -d s -w "total>0" -w "city>5"' /dev/null
+	assert_output --partial "no value meets 'city>5'; the most frequent there is \"York\""
+	run -0 script -qec 'kv-search -d s -c -w town=York' /dev/null
+	assert_output --partial "none has a string or number at 'town'"
+	run -0 script -qec 'kv-search -d s "total>120"' /dev/null
+	assert_output --partial 'to compare, use --where'
+	run -1 kv-search -d s -w town=York
+	assert_output ''
+}
+
+@test "CSV imported with --numbers compares and sorts" {
+	printf 'id,age\n007,36\nb,9.50\nc,100\nd,\ne,1 \nf,2026-01\n' >people.csv
+	kv-set -d s --bulk --format csv --key id --numbers people.csv
+	assert_equal "$(kv-get -d s 007)" '{"id":"007","age":36}'
+	assert_equal "$(kv-search -d s -w 'age>0' --sort age | xargs)" 'b 007 c'
+	run -2 kv-set -d s --bulk --format csv --numbers people.csv
+}

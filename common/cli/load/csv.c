@@ -3,7 +3,7 @@
  */
 #include "cli/load/csv_layout.h"
 
-#include "proto/json/json.h"
+#include "proto/json/json_read.h"
 
 #include <strings.h>
 
@@ -208,7 +208,16 @@ static int check_shape(struct source *s, const struct csv *c)
 	return 0;
 }
 
-static void write_object(struct csv *c)
+static bool is_json_number(struct slice cell)
+{
+	struct json_value v;
+
+	return cell.len != 0 && cell.data[0] <= '9' &&
+	       json_read_single(cell, &v) == 0 && v.type == '0' &&
+	       v.text.len == cell.len;
+}
+
+static void write_object(struct csv *c, bool numbers)
 {
 	buf_clear(&c->object);
 	for (size_t i = 0; i < c->columns; i++) {
@@ -220,7 +229,10 @@ static void write_object(struct csv *c)
 		buf_append_char(&c->object, c->object.len == 0 ? '{' : ',');
 		json_write_string(&c->object, name);
 		buf_append_char(&c->object, ':');
-		json_write_string(&c->object, cell);
+		if (numbers && is_json_number(cell))
+			buf_append_slice(&c->object, cell);
+		else
+			json_write_string(&c->object, cell);
 	}
 	buf_append_char(&c->object, '}');
 }
@@ -259,7 +271,7 @@ static int next_csv(struct source *s, void *state, struct change *out)
 		source_warn(s, WARN_SPACES, "spaces around the key are stored");
 	if (c->value != WHOLE_ROW)
 		return 1;
-	write_object(c);
+	write_object(c, s->options->numbers);
 	out->value = buf_slice(&c->object);
 	return buf_failed(&c->object) ? source_no_memory(s) : 1;
 }

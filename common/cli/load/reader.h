@@ -35,6 +35,7 @@ struct reader_options {
 	const char *key_column, *value_column; /* of CSV and JSON; or NULL */
 	char delimiter;			       /* of CSV or `flattens`; or 0 */
 	bool unquoted;	      /* quotes in CSV are ordinary characters */
+	bool numbers;	      /* cells of CSV may become JSON numbers */
 	bool flattens;	      /* members of nested objects become keys */
 	const char *redis;    /* the address for INPUT_REDIS */
 	unsigned timeout_ms;  /* of that server */

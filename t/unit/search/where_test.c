@@ -79,6 +79,7 @@ static void types_and_missing_members(void)
 		{"a=null", "null"},
 		{"a=\"x\\u0041\"", "array"},
 		{"a=xa", ""},
+		{"a=/?q=1", ""},
 		{"a!=100", "array empty0 empty1 null true zero"},
 		{"a", "array e empty0 empty1 list null object text true zero"},
 		{"!a", "other plain"},
@@ -114,9 +115,11 @@ static void types_and_missing_members(void)
 static void mistakes_are_refused(void)
 {
 	static const char *const wrong[] = {
-		"",	 "=1",	   "!",	    "!a=1",	 "a!1",	      "a=>1",
-		"a<>1",	 "a=~x",   "a~x",   "a>",	 "a is null", ".a=1",
-		"$.a=1", "a[0]=1", "a=\"x", "a=\"x\\\"", "a='x'y"};
+		"",	     "=1",     "!",	"!a=1",	       "a!1",
+		"a=>1",	     "a<>1",   "a=~x",	"a~x",	       "a>",
+		"a is null", ".a=1",   "$.a=1", "a[0]=1",      "a=\"x",
+		"a=\"x\\\"", "a='x'y", "1<a<9", "a=1 AND b>2", "a,b",
+		"+a"};
 
 	begin();
 	for (size_t i = 0; i < sizeof(wrong) / sizeof(*wrong); i++)
