@@ -3,6 +3,7 @@
  */
 #include "cli/hits.h"
 
+#include "base/err.h"
 #include "proto/json/json.h"
 
 #define BOLD "\033[1m"
@@ -110,7 +111,10 @@ int hit_print_group(void *arg, const struct kv_group *group)
 		buf_append_char(out, '\n');
 		record_escape_json(out, from);
 	} else if (p->format == RECORD_NUL) {
-		r = record_write(out, RECORD_NUL, &item, false);
+		if (record_write(out, RECORD_NUL, &item, false) != 0)
+			r = err_set(KV_EDATA,
+				    "a member contains a NUL byte, which -0 "
+				    "cannot represent: use --json");
 	} else {
 		record_escape(out, item.key);
 		buf_printf(out, "\t%.*s\n", (int)item.value.len,

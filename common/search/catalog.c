@@ -136,7 +136,7 @@ void catalog_prune(struct catalog *c)
 {
 	for (unsigned i = c->n; i-- > 0;)
 		if (part_is_damaged(c->parts[i]) ||
-		    (c->needs_values &&
+		    (catalog_wants_values(c) &&
 		     c->parts[i]->flags & PART_LACKS_VALUES) ||
 		    (!c->parts[i]->merging &&
 		     catalog_holding(c, c->parts[i]) == 0))

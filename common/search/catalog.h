@@ -19,6 +19,7 @@ struct catalog {
 	unsigned n, cap;
 	uint64_t next_order;
 	bool needs_values;  /* the store has been filtered */
+	bool values_failed; /* for lack of memory; only a filter tries again */
 	struct part *trash; /* files that wait to be deleted and unmapped */
 };
 
@@ -31,6 +32,11 @@ bool catalog_add(struct catalog *c, struct part *p);
  * has been removed meanwhile. */
 void catalog_replace(struct catalog *c, struct part *const *old, unsigned n,
 		     struct part *merged);
+static inline bool catalog_wants_values(const struct catalog *c)
+{
+	return c->needs_values && !c->values_failed;
+}
+
 /* Removes the parts that are damaged, lack the values that are needed, or have
  * no extent that holds. */
 void catalog_prune(struct catalog *c);

@@ -16,7 +16,8 @@ int indexer_init(struct indexer *x, struct engine *e,
 	*x = (struct indexer){.engine = e,
 			      .view = view,
 			      .order = e->catalog.next_order++,
-			      .wants_values = e->catalog.needs_values};
+			      .wants_values =
+				      catalog_wants_values(&e->catalog)};
 	return catalog_gaps(&e->catalog, &x->gaps);
 }
 

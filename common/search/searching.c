@@ -32,7 +32,8 @@ struct secondary_search {
 	unsigned unspilled; /* the parts from here on are in memory */
 	struct indexer indexer;
 	uint64_t backlog;
-	bool catches_up; /* counted in engine.catching_up */
+	bool catches_up;    /* counted in engine.catching_up */
+	bool out_of_memory; /* in catch_up() */
 	bool spill_failed;
 	bool learns_alive;
 	bool ended;
@@ -44,6 +45,7 @@ void searching_expect_filter(struct secondary *x)
 	struct catalog *c = &engine_of(x)->catalog;
 
 	c->needs_values = true;
+	c->values_failed = false;
 	for (unsigned i = 0; i < c->n; i++)
 		if (c->parts[i]->flags & PART_LACKS_VALUES)
 			catalog_prune(c);
@@ -305,6 +307,10 @@ void searching_run(struct secondary_search *s)
 	struct scope *scope = &s->scope;
 	int r = catch_up(s);
 
+	s->out_of_memory = r == KV_ENOMEM;
+	/* The text may name a key. */
+	if (s->out_of_memory && scope->query->rights != NULL)
+		r = err_set(r, "cannot search: the index needs more memory");
 	for (unsigned i = 0; i < scope->nparts && r == 0; i++) {
 		scope->docs += scope->parts[i]->docs;
 		scope->words += scope->parts[i]->words;
@@ -386,6 +392,11 @@ int searching_end(struct secondary_search *s, struct search_result *result)
 			e->setup.home.dir);
 	}
 	e->repeats = 0;
+	if (s->out_of_memory && s->indexer.wants_values) {
+		e->catalog.values_failed = true;
+		if (!search_filters(s->scope.query))
+			return SECONDARY_AGAIN;
+	}
 	if (s->job.result != 0)
 		return job_result(&s->job);
 	e->stalled = false;

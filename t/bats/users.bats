@@ -40,6 +40,22 @@ start_guarded() {
 	[ "$(as root kv-get config:x)" = 1 ]
 }
 
+@test "a filter that runs out of memory names no key, and spares other searches" {
+	add_user deploy rw:app:
+	start_server --users users --max-memory 64M
+	kv-set app:1 '{"w":"hello"}'
+	awk 'BEGIN { for (i = 0; i < 900000; i++)
+		printf "%s%d.%d", i ? "," : "[", i % 997, i / 997; print "]" }' |
+		kv-set secret -
+	for _ in 1 2; do
+		run ! as deploy kv-search -w w=hello
+		assert_output 'kv-search: cannot search: the index needs more memory'
+		assert_equal "$(kv-search hello)" app:1
+	done
+	kv-del secret
+	assert_equal "$(as deploy kv-search -w w=hello)" app:1
+}
+
 @test "over TCP nobody can do anything without a token; the Unix socket is the owner's" {
 	start_guarded
 	kv-set a 1

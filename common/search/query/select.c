@@ -51,8 +51,13 @@ struct selecting {
 
 static void make_equality(struct buf *keys, struct where_word operand)
 {
+	const char *t = operand.text.data;
+	bool is_code = operand.text.len > 1 && t[0] == '0' && t[1] >= '0' &&
+		       t[1] <= '9'; /* such as 01234 */
+
 	scalar_of_string(&keys[0], operand.text, operand.quote == '"');
-	if (operand.quote == 0 && !scalar_of_number(&keys[1], operand.text))
+	if (operand.quote == 0 && !is_code &&
+	    !scalar_of_number(&keys[1], operand.text))
 		(void)scalar_of_name(&keys[1], operand.text);
 }
 

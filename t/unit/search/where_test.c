@@ -79,6 +79,7 @@ static void types_and_missing_members(void)
 		{"a=null", "null"},
 		{"a=\"x\\u0041\"", "array"},
 		{"a=xa", ""},
+		{"a=0100", ""},
 		{"a=/?q=1", ""},
 		{"a!=100", "array empty0 empty1 null true zero"},
 		{"a", "array e empty0 empty1 list null object text true zero"},
