@@ -11,17 +11,21 @@
 #include "base/err.h"
 #include "base/memory_budget.h"
 #include "script/libraries.h"
-#include "script/watchdog.h"
 
 #include <setjmp.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/queue.h>
 
-/* A state that has more than this part of the memory limit after a run is
- * discarded. That also bounds the compiled scripts. */
+/* A state that has more than this part of the memory limit after a run, or
+ * more than KEEP_MAX, is discarded. That also bounds the compiled scripts. */
 #define KEEP_SHARE 4
+#define KEEP_MAX ((size_t)16 << 20)
+
+/* Blocks that are freed between two calls of sandbox_run.rest. */
+#define BLOCKS_PER_PACE 4096u
 
 /* What a block costs beyond its bytes, with malloc's own header. */
 #define BLOCK_OVERHEAD 32U
@@ -50,7 +54,7 @@ struct sandbox {
 	struct sandbox_run *run;
 	int failed;
 	sigjmp_buf escape;
-	volatile sig_atomic_t shielded, expired;
+	volatile sig_atomic_t shielded, expired, ticked;
 };
 
 static struct sandbox *sandbox_of(lua_State *lua)
@@ -74,22 +78,36 @@ static _Noreturn void escape(struct sandbox *s)
 	siglongjmp(s->escape, 1);
 }
 
-static void unshield(struct sandbox *s)
+/* The caller is shielded. */
+static void take_tick(struct sandbox *s)
 {
-	set_shield(s, false);
+	s->ticked = false;
 	if (s->expired)
+		escape(s);
+	if (s->failed == 0 && s->run->pace != NULL &&
+	    (s->failed = s->run->pace(s->run->arg)) != 0)
 		escape(s);
 }
 
-static void on_timeout(void *arg)
+static void unshield(struct sandbox *s)
+{
+	if (s->ticked)
+		take_tick(s);
+	set_shield(s, false);
+}
+
+static void on_tick(void *arg, bool expired)
 {
 	struct sandbox *s = arg;
 
-	s->expired = true;
-	if (s->run->alarm != NULL)
+	s->expired |= expired;
+	s->ticked = true;
+	if (expired && s->run->alarm != NULL)
 		*s->run->alarm = true;
-	if (!s->shielded)
-		escape(s);
+	if (s->shielded)
+		return;
+	set_shield(s, true);
+	unshield(s);
 }
 
 /* ---- memory ---- */
@@ -170,15 +188,19 @@ static void *allocate(void *arg, void *data, size_t old, size_t size)
 	return data;
 }
 
-void sandbox_reset(struct sandbox *s)
+/* `run` may be NULL. */
+static void discard_state(struct sandbox *s, const struct sandbox_run *run)
 {
 	struct block *b = LIST_FIRST(&s->blocks);
 
-	while (b != NULL) {
+	for (unsigned n = 1; b != NULL; n++) {
 		struct block *next = LIST_NEXT(b, link);
 
 		free(b);
 		b = next;
+		if (n % BLOCKS_PER_PACE == 0 && run != NULL &&
+		    run->rest != NULL)
+			run->rest(run->arg);
 	}
 	LIST_INIT(&s->blocks);
 	s->lua = NULL;
@@ -220,7 +242,7 @@ struct sandbox *sandbox_new(lua_CFunction open)
 void sandbox_free(struct sandbox *s)
 {
 	if (s != NULL)
-		sandbox_reset(s);
+		discard_state(s, NULL);
 	free(s);
 }
 
@@ -281,9 +303,9 @@ int sandbox_run(struct sandbox *s, struct sandbox_run *run)
 
 	s->run = run;
 	s->run_id++;
-	s->expired = false;
+	s->expired = s->ticked = false;
 	run->used_ns = 0;
-	s->failed = watchdog_start(run->time_ns, on_timeout, s);
+	s->failed = watchdog_start(run->time, on_tick, s);
 	if (s->failed != 0)
 		return s->failed;
 	intact = enter(s);
@@ -293,9 +315,9 @@ int sandbox_run(struct sandbox *s, struct sandbox_run *run)
 			KV_ETOOBIG,
 			"the script ran for more than %llu ms and was rolled "
 			"back; do less in one call",
-			(unsigned long long)(run->time_ns / 1000000));
-	if (!intact || s->memory > run->memory / KEEP_SHARE)
-		sandbox_reset(s);
+			(unsigned long long)(run->time.ns / 1000000));
+	if (!intact || s->memory > MIN(run->memory / KEEP_SHARE, KEEP_MAX))
+		discard_state(s, run);
 	return s->failed;
 }
 
@@ -327,8 +349,8 @@ void sandbox_poll(lua_State *lua)
 {
 	struct sandbox *s = sandbox_of(lua);
 
-	if (s->expired)
-		escape(s);
+	if (s->ticked)
+		take_tick(s);
 }
 
 static void on_instruction(lua_State *lua, lua_Debug *where)

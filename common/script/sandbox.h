@@ -13,6 +13,7 @@
 #define SCRIPT_SANDBOX_H
 
 #include "base/slice.h"
+#include "script/watchdog.h"
 
 #include <lua5.1/lauxlib.h>
 #include <lua5.1/lua.h>
@@ -30,7 +31,12 @@ struct sandbox;
 struct sandbox_run {
 	lua_CFunction fn;
 	void *arg;
-	uint64_t time_ns;
+	struct watchdog_limit time;
+	/* Called with `arg` every few milliseconds, outside shields, and
+	 * perhaps in a signal handler. It may block. An error code ends the
+	 * run. May be NULL. */
+	int (*pace)(void *arg);
+	void (*rest)(void *arg);      /* the same, while the state is freed */
 	size_t memory;		      /* of the whole state, with its garbage */
 	volatile sig_atomic_t *alarm; /* set at the time limit; may be NULL */
 	uint64_t used_ns;	      /* the result */
@@ -40,9 +46,6 @@ struct sandbox_run {
  * it may be NULL. NULL: out of memory. */
 struct sandbox *sandbox_new(lua_CFunction open);
 void sandbox_free(struct sandbox *s); /* NULL is allowed */
-
-/* Frees the state and its compiled scripts. */
-void sandbox_reset(struct sandbox *s);
 
 size_t sandbox_memory(const struct sandbox *s);
 
@@ -65,9 +68,9 @@ void sandbox_set_global(lua_State *lua, const char *name);
 /* Ends the run with an error code; the script cannot catch that. */
 _Noreturn void sandbox_abort(lua_State *lua, int code);
 
-/* Between these two, the time limit takes effect only in sandbox_poll(). Calls
- * that allocate in Lua may still end the run. They do not nest, and no Lua
- * error may be raised in between. */
+/* Between these two, the time limit and `pace` take effect only in
+ * sandbox_poll(). Calls that allocate in Lua may still end the run. They do not
+ * nest, and no Lua error may be raised in between. */
 void sandbox_shield(lua_State *lua);
 void sandbox_unshield(lua_State *lua);
 void sandbox_poll(lua_State *lua);

@@ -12,7 +12,6 @@
 #include <errno.h>
 #include <pthread.h>
 #include <signal.h>
-#include <stdbool.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -33,7 +32,7 @@ static _Thread_local struct {
 	/* The thread's CPU time: as it was last read, before this work began,
 	 * and at its first tick, or 0. */
 	volatile uint64_t cpu_ns, cpu_before_ns, cpu_first_ns;
-	volatile sig_atomic_t is_armed;
+	volatile sig_atomic_t is_armed, of_thread;
 	watchdog_fn *volatile fn;
 	void *volatile arg;
 } watchdog;
@@ -50,21 +49,31 @@ static uint64_t read_cpu(void)
 	return watchdog.cpu_ns;
 }
 
+static bool has_expired(void)
+{
+	uint64_t cpu = read_cpu();
+
+	if (watchdog.cpu_first_ns == 0)
+		watchdog.cpu_first_ns = cpu;
+	return cpu - watchdog.cpu_first_ns >= GRACE_NS &&
+	       (watchdog.of_thread
+			? cpu
+			: clock_monotonic_ns() - watchdog.started_ns) >=
+		       watchdog.limit_ns;
+}
+
 static void on_signal(int number)
 {
+	int saved = errno;
+
 	(void)number;
-	if (watchdog.fn == NULL) {
-		if (watchdog.is_armed)
-			timer_settime(watchdog.timer, 0,
-				      &(struct itimerspec){0}, NULL);
+	if (watchdog.fn != NULL) {
+		watchdog.fn(watchdog.arg, has_expired());
+	} else if (watchdog.is_armed) {
+		timer_settime(watchdog.timer, 0, &(struct itimerspec){0}, NULL);
 		watchdog.is_armed = false;
-	} else if (watchdog.cpu_first_ns == 0) {
-		watchdog.cpu_first_ns = read_cpu();
-	} else if (read_cpu() - watchdog.cpu_first_ns >= GRACE_NS &&
-		   clock_monotonic_ns() - watchdog.started_ns >=
-			   watchdog.limit_ns) {
-		watchdog.fn(watchdog.arg);
 	}
+	errno = saved;
 }
 
 static void delete_timer(void *timer)
@@ -109,7 +118,7 @@ static int create_timer(void)
 	return 0;
 }
 
-int watchdog_start(uint64_t ns, watchdog_fn *fn, void *arg)
+int watchdog_start(struct watchdog_limit limit, watchdog_fn *fn, void *arg)
 {
 	static const struct itimerspec when = {
 		.it_value.tv_nsec = TICK_NS,
@@ -120,7 +129,8 @@ int watchdog_start(uint64_t ns, watchdog_fn *fn, void *arg)
 	if (r != 0)
 		return r;
 	watchdog.started_ns = clock_monotonic_ns();
-	watchdog.limit_ns = ns;
+	watchdog.limit_ns = limit.ns;
+	watchdog.of_thread = limit.of_thread;
 	watchdog.cpu_first_ns = 0;
 	watchdog.arg = arg;
 	watchdog.fn = fn; /* from here on no tick stops the timer */

@@ -386,7 +386,9 @@ static uint64_t indexed_bytes(void *engine)
 static int open_scripts(struct server *server)
 {
 	const struct server_options *o = &server->options;
-	struct script_options options = {.log = o->log, .log_arg = o->log_arg};
+	struct script_options options = {.timeout_ms = o->script_ms,
+					 .log = o->log,
+					 .log_arg = o->log_arg};
 
 	if (o->node != NULL)
 		options.election_ms = o->node->election_ms != 0

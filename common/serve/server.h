@@ -61,7 +61,8 @@ struct server_options {
 	uint64_t stall_ms; /* patience with clients that fall silent; 0: 60 s */
 	/* Requests that take longer are logged; 0: none are. */
 	uint64_t slow_ns;
-	unsigned threads; /* event loops; 0: 1 */
+	unsigned script_ms; /* see script_options */
+	unsigned threads;   /* event loops; 0: 1 */
 	enum committer_mode sync_mode;
 	uint64_t scrub_rate; /* see store_options */
 	uint64_t history;    /* bytes of changes kept for followers */

@@ -14,7 +14,8 @@
 
 /* A unit is the work of visiting or changing one key, or this many bytes. */
 #define PACE_UNIT_BYTES 512u
-#define PACE_UNITS 64u /* between two calls of txn_ops.pace */
+#define PACE_UNITS 64u	     /* between two calls of txn_ops.pace */
+#define PACE_LONG (1u << 20) /* more than may be done in place */
 
 bool txn_pace_slow(struct txn *t);
 

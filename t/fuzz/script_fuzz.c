@@ -42,7 +42,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct sandbox_run run = {
 		.fn = decode,
 		.arg = &input,
-		.time_ns = UINT64_C(10000000000),
+		.time.ns = UINT64_C(10000000000),
 		.memory = (size_t)64 << 20,
 	};
 

@@ -137,7 +137,7 @@ class SteadyCluster(Cluster):
     of large writes can outlast the default election timeout."""
 
     def start(self, i):
-        self.options = ('--election-timeout', '1900' if i == 0 else '10000')
+        self.options += ('--election-timeout', '1900' if i == 0 else '10000')
         super().start(i)
 
 

@@ -44,9 +44,10 @@ WRAP(uint32_t, arc4random_uniform, uint32_t n)
 }
 
 /* Scripts take no time. */
-WRAP(int, watchdog_start, uint64_t ns, watchdog_fn *fn, void *arg)
+WRAP(int, watchdog_start, struct watchdog_limit limit, watchdog_fn *fn,
+     void *arg)
 {
-	(void)ns;
+	(void)limit;
 	(void)fn;
 	(void)arg;
 	return 0;

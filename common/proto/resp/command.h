@@ -148,6 +148,19 @@ static inline bool command_stays_here(const struct command *command)
 		command->group == GROUP_SCRIPTING);
 }
 
+static inline bool command_is_eval(const struct command *command)
+{
+	return command->flags & CMD_SCRIPTING && !(command->flags & CMD_LOCAL);
+}
+
+/* It uses no state of the event loop, so a long transaction may yield in it. */
+static inline bool command_is_paced(const struct command *command)
+{
+	return command->flags & CMD_NO_DATA ||
+	       (command->flags & (CMD_READ | CMD_WRITE) &&
+		!(command->flags & (CMD_SPREADS | CMD_SCRIPTING)));
+}
+
 static inline bool command_keys_differ(const struct command *command)
 {
 	return command->key_flags >> KEY_FLAG_BITS != 0;

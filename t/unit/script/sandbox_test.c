@@ -68,7 +68,7 @@ static int run(const char *script, uint64_t ms)
 	struct sandbox_run r = {
 		.fn = call_script,
 		.arg = &text,
-		.time_ns = ms * 1000000,
+		.time.ns = ms * 1000000,
 		.memory = MEMORY,
 	};
 
@@ -255,7 +255,7 @@ static void the_alarm_tells_shielded_code_of_the_time_limit(void)
 	struct sandbox_run r = {
 		.fn = call_script,
 		.arg = &text,
-		.time_ns = 1,
+		.time.ns = 1,
 		.memory = MEMORY,
 		.alarm = &alarm_flag,
 	};

@@ -316,8 +316,8 @@ bool queued_answer(struct queued **q, struct slice reply)
 	return true;
 }
 
-/* It uses state of the event loop, such as the interpreter of scripts, so a
- * long transaction does not yield within it. If it changes the connection, it
+/* It uses state of the event loop, so a long transaction does not yield
+ * within it. If it changes the connection, it
  * must not run again when the transaction does. */
 static void run_unpaced(struct call *c, struct queued **q)
 {
@@ -333,11 +333,10 @@ static void run_unpaced(struct call *c, struct queued **q)
 			q, slice_of(c->out->data + mark, c->out->len - mark));
 }
 
-static bool is_paced(const struct command *command)
+static bool is_paced(const struct call *c)
 {
-	return command->flags & CMD_NO_DATA ||
-	       (command->flags & (CMD_READ | CMD_WRITE) &&
-		!(command->flags & (CMD_SPREADS | CMD_SCRIPTING)));
+	return command_is_paced(c->command) ||
+	       (command_is_eval(c->command) && txn_has_types(c->txn));
 }
 
 static void run_queue(struct call *c)
@@ -355,7 +354,7 @@ static void run_queue(struct call *c)
 		one.db = conn->queue[i]->db;
 		one.nested = true;
 		one.resp3 = conn->resp3; /* HELLO may have changed it */
-		if (is_paced(one.command))
+		if (is_paced(&one))
 			resp_run(&one);
 		else
 			run_unpaced(&one, &conn->queue[i]);

@@ -266,14 +266,15 @@ static bool run_ahead(struct resp_conn *conn, struct queued **q)
 	return done;
 }
 
-/* A script or a search alone has limits of its own. */
+/* A search has a thread of its own. For scripts, see script/scripts.c. */
 bool resp_may_detach(const struct txn_call *base)
 {
-	const struct command *command =
-		((const struct resp_request *)base)->call.command;
+	const struct call *c = &((const struct resp_request *)base)->call;
 
-	return !(command->flags & (CMD_LOCAL | CMD_SPREADS | CMD_SCRIPTING)) &&
-	       command != &forwarded_watch;
+	if (command_is_eval(c->command))
+		return capability_has(c->conn->shared->can, CAN_TYPES);
+	return !(c->command->flags & (CMD_LOCAL | CMD_SPREADS)) &&
+	       c->command != &forwarded_watch;
 }
 
 /* For a clone of a clone, which may itself run again. */

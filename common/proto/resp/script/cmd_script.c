@@ -33,7 +33,7 @@ static bool add_script(struct call *c, const struct script_sha *sha,
 	if (!script_parse(c, text, &script) || !script_compile(c, &script))
 		return false;
 	if (script_cache_add(&shared->first->scripts->cache, sha, text, origin,
-			     script_memory_max(shared) / CACHE_SHARE))
+			     script_memory_max(shared, false) / CACHE_SHARE))
 		return true;
 	return call_done(c, err_set(KV_ENOMEM, "out of memory for a script"));
 }
@@ -151,14 +151,11 @@ static void cmd_script_flush(struct call *c)
 			   "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
 		return;
 	}
-	if (s != NULL) {
-		script_cache_clear(&s->cache);
-		sandbox_reset(s->sandbox);
-	}
+	if (s != NULL)
+		scripts_flush(s);
 	call_ok(c);
 }
 
-/* No command runs while a script does. */
 static void cmd_script_kill(struct call *c)
 {
 	resp_error(c->out, "NOTBUSY No scripts in execution right now.");

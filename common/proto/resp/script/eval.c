@@ -3,6 +3,7 @@
  */
 #include "proto/resp/script/eval.h"
 #include "txn/database.h"
+#include "txn/pace.h"
 
 #include <sys/param.h>
 
@@ -164,7 +165,7 @@ static int on_error(lua_State *lua)
 
 static bool is_error_of_last_command(const struct eval *e, struct slice error)
 {
-	const struct buf *reply = &e->scripts->reply;
+	const struct buf *reply = &e->reply;
 
 	return e->ran && reply->len > 3 && reply->data[0] == '-' &&
 	       slice_eq(error, slice_of(reply->data + 1, reply->len - 3));
@@ -222,10 +223,11 @@ bool script_compile(struct call *c, const struct script *script)
 }
 
 /* A few commands such as COPY can make a record that takes long to commit. */
-static int check_writes(const struct call *c, size_t first)
+static int check_writes(const struct eval *e, size_t first)
 {
-	const struct write_set *w = &c->txn->writes;
-	size_t bytes = 0, max = script_memory_max(c->conn->shared);
+	const struct write_set *w = &e->call->txn->writes;
+	size_t max = script_memory_max(e->call->conn->shared, e->is_long);
+	size_t bytes = 0;
 
 	for (size_t i = first; i < w->n; i++)
 		bytes += w->list[i].key.len + w->list[i].value.len;
@@ -245,6 +247,8 @@ void script_eval(struct call *c, const struct script *script, size_t nkeys,
 		.script = script,
 		.nkeys = nkeys,
 		.read_only = read_only,
+		.may_be_long = txn_has_types(c->txn),
+		.is_long = txn_has_types(c->txn) && coroutine_running != NULL,
 		.db = c->db,
 	};
 	size_t first_write = c->txn->writes.n;
@@ -260,7 +264,10 @@ void script_eval(struct call *c, const struct script *script, size_t nkeys,
 	}
 	c->txn->indivisible = true;
 	if (call_done(c, scripts_run(&e, run)))
-		call_done(c, check_writes(c, first_write));
+		call_done(c, check_writes(&e, first_write));
+	if (c->failed == KV_ETOOBIG && e.may_be_long && !e.is_long &&
+	    txn_pace(c->txn, PACE_LONG))
+		c->failed = c->txn->failed;
 	/* A limit fails all of MULTI, even if this script has not written;
 	 * resp_run() would make KV_ETOOBIG just one of its replies. */
 	if (c->nested && c->failed == KV_ETOOBIG)

@@ -11,8 +11,11 @@
 
 struct scripts {
 	struct script_options options;
-	struct sandbox *sandbox;
-	struct buf reply; /* of a script's command */
+	/* By eval.is_long; or NULL. A run takes one out, because it may yield.
+	 */
+	struct sandbox *idle[2];
+	size_t long_bytes; /* of the sandboxes of long runs */
+	struct buf spare_reply;
 	uint64_t log_second;
 	unsigned log_lines; /* in that second */
 	struct script_cache cache;
@@ -31,11 +34,16 @@ struct eval {
 	const struct script *script;
 	size_t nkeys;
 	bool read_only;
-	unsigned db;	   /* see SELECT */
-	bool resp3;	   /* see redis.setresp() */
-	size_t word_bytes; /* that its commands have taken */
+	bool may_be_long;
+	bool is_long; /* it runs in a long transaction, and yields */
+	struct sandbox *sandbox;
+	size_t counted_bytes; /* of it, in scripts.long_bytes */
+	struct buf reply;     /* of its last command */
+	unsigned db;	      /* see SELECT */
+	bool resp3;	      /* see redis.setresp() */
+	size_t word_bytes;    /* that its commands have taken */
 	bool aborted;
-	bool ran; /* scripts.reply is from a command, not a refusal */
+	bool ran; /* the reply is from a command, not a refusal */
 	int error_line;
 };
 
@@ -44,8 +52,11 @@ struct eval {
 /* NULL: out of memory, with err_text(). */
 struct scripts *scripts_of(struct resp_shared *shared);
 
+/* Empties the cache, and frees the idle sandboxes. */
+void scripts_flush(struct scripts *scripts);
+
 /* The limit on a script's memory, and separately on what it writes. */
-size_t script_memory_max(const struct resp_shared *shared);
+size_t script_memory_max(const struct resp_shared *shared, bool is_long);
 
 /* Whether other work should come before the next script. */
 bool scripts_should_yield(const struct scripts *scripts);

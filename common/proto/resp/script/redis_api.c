@@ -5,6 +5,7 @@
 #include "base/number.h"
 #include "proto/resp/script/eval.h"
 #include "txn/database.h"
+#include "txn/pace.h"
 
 #include <math.h>
 #include <sys/param.h>
@@ -63,7 +64,7 @@ static const char *check_arguments(lua_State *lua)
 /* Copies the arguments to the transaction, which outlives Lua's strings. */
 static void copy_words(lua_State *lua, struct eval *e, struct call *c)
 {
-	size_t max = script_memory_max(c->conn->shared);
+	size_t max = script_memory_max(c->conn->shared, e->is_long);
 	size_t size = c->argc * sizeof(struct slice);
 	struct slice *words;
 	char *to;
@@ -97,7 +98,7 @@ static struct call make_call(lua_State *lua, struct eval *e)
 {
 	struct call c = {
 		.txn = e->call->txn,
-		.out = &e->scripts->reply,
+		.out = &e->reply,
 		.argc = (size_t)lua_gettop(lua),
 		.conn = e->call->conn,
 		.events = e->call->events,
@@ -181,6 +182,19 @@ static void select_database(struct eval *e, struct call *c)
 	call_ok(c);
 }
 
+static void run_nested(const struct eval *e, struct call *c)
+{
+	bool holds = e->is_long && !command_is_paced(c->command);
+
+	if (holds)
+		coroutine_hold(true);
+	resp_run_nested(c);
+	if (holds)
+		coroutine_hold(false);
+	if (e->may_be_long && c->failed == 0 && txn_pace(c->txn, 1))
+		c->failed = c->txn->failed;
+}
+
 static void run_command(lua_State *lua, struct eval *e)
 {
 	struct call c = make_call(lua, e);
@@ -192,7 +206,7 @@ static void run_command(lua_State *lua, struct eval *e)
 	else if (c.command->flags & CMD_SELECTS)
 		select_database(e, &c);
 	else if ((e->ran = conn_may_run(&c)))
-		resp_run_nested(&c);
+		run_nested(e, &c);
 	if (c.txn->paused)
 		c.failed = KV_EUNAVAILABLE;
 	else if (c.failed == 0 && buf_failed(c.out))
@@ -215,8 +229,8 @@ static bool push_call(lua_State *lua)
 	run_command(lua, e);
 	sandbox_unshield(lua);
 	lua_settop(lua, 0);
-	script_push_reply(lua, buf_slice(&e->scripts->reply));
-	return e->scripts->reply.data[0] != '-';
+	script_push_reply(lua, buf_slice(&e->reply));
+	return e->reply.data[0] != '-';
 }
 
 static int redis_call(lua_State *lua)

@@ -12,7 +12,10 @@
 struct resp_shared;
 struct scripts;
 
+#define SCRIPT_TIMEOUT_MS 10000u
+
 struct script_options {
+	unsigned timeout_ms;  /* 0: SCRIPT_TIMEOUT_MS */
 	unsigned election_ms; /* 0: the server is not in a cluster */
 	void (*log)(void *arg, const char *line); /* may be NULL */
 	void *log_arg;
