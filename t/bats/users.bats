@@ -45,8 +45,8 @@ start_guarded() {
 	start_server --users users --max-memory 64M
 	kv-set app:1 '{"w":"hello"}'
 	awk 'BEGIN { for (i = 0; i < 900000; i++)
-		printf "%s%d.%d", i ? "," : "[", i % 997, i / 997; print "]" }' |
-		kv-set secret -
+		printf "%s%d.%d", i ? "," : "{\"a\":[", i % 997, i / 997
+		print "]}" }' | kv-set secret -
 	for _ in 1 2; do
 		run ! as deploy kv-search -w w=hello
 		assert_output 'kv-search: cannot search: the index needs more memory'
