@@ -390,6 +390,36 @@ static int check_master_name(void *context, const char *name)
 		       "invalid --master-name '%s': expected one word", name);
 }
 
+static int check_announce(void *context, const char *host)
+{
+	char address[MEMBER_ADDRESS_MAX + 8];
+
+	(void)context;
+	snprintf(address, sizeof(address), "%s:65535", host);
+	if (member_check_address(host) == 0 ||
+	    member_check_address(address) == 0)
+		return 0;
+	return err_set(KV_EUSAGE,
+		       "invalid --announce '%s': expected HOST or HOST:PORT",
+		       host);
+}
+
+/* Clients check the certificate against what is announced. */
+static int choose_announce(struct serve_options *o)
+{
+	struct server_options *s = &o->server;
+	const char *host = o->hosts.names[0];
+
+	if (s->announce != NULL && s->node != NULL && !s->node->masterless)
+		return err_set(KV_EUSAGE,
+			       "--announce does not apply to a Raft cluster, "
+			       "which announces its members' addresses");
+	if (s->announce == NULL && o->hosts.count == 1 &&
+	    strchr(host, ':') == NULL && host[strspn(host, "0123456789.")] != 0)
+		s->announce = host;
+	return 0;
+}
+
 static void add_server_options(struct options *options, struct serve_options *o)
 {
 	struct server_options *s = &o->server;
@@ -409,6 +439,9 @@ static void add_server_options(struct options *options, struct serve_options *o)
 		{"master-name", 0, "NAME",
 		 "the name for Redis Sentinel clients (mymaster)",
 		 .text = &s->master_name, .take = check_master_name},
+		{"announce", 0, "HOST[:PORT]",
+		 "the address for Redis Sentinel clients", .text = &s->announce,
+		 .take = check_announce},
 		{"background", 'b', NULL,
 		 "run in the background; return when ready",
 		 .given = &o->background, .abbreviation = 1},
@@ -649,6 +682,8 @@ static int check_options(struct serve_options *o)
 			KV_EUSAGE,
 			"--tls-cert and --tls-key must be used together");
 	r = node_options_apply(&o->node, &o->server, &o->hosts, o->port);
+	if (r == 0)
+		r = choose_announce(o);
 	if (r != 0)
 		return r;
 	if (o->ready_fd >= 0 && fcntl(o->ready_fd, F_GETFD) < 0)

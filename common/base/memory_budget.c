@@ -9,6 +9,7 @@
 
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 void memory_budget_init(struct memory_budget *m, size_t limit)
@@ -58,6 +59,7 @@ void memory_report(const struct memory_budget *m, struct memory_report *report)
 	report->used[MEMORY_OTHER] = measured > sum ? measured - sum : 0;
 	report->total = sum + report->used[MEMORY_OTHER];
 	report->limit = m->limit;
+	report->peak = MAX(report->total, atomic_load(&m->peak));
 }
 
 size_t memory_room(const struct memory_budget *m)
@@ -74,6 +76,7 @@ bool memory_is_exceeded(struct memory_budget *m)
 	bool exceeded;
 
 	memory_report(m, &report);
+	atomic_store(&m->peak, report.peak);
 	exceeded = report.total - report.used[MEMORY_SEARCH] > m->limit;
 	atomic_store_explicit(&m->exceeded, exceeded, memory_order_relaxed);
 	return exceeded;

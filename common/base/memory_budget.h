@@ -55,11 +55,12 @@ struct memory_budget {
 	int statm; /* /proc/self/statm; -1: only reported memory counts */
 	/* The last memory_is_exceeded(), for paths too hot to measure. */
 	atomic_bool exceeded;
+	_Atomic size_t peak; /* of the totals that it has seen */
 	_Atomic size_t used[MEMORY_OTHER];
 };
 
 struct memory_report {
-	size_t limit, total;
+	size_t limit, total, peak;
 	size_t used[MEMORY_USES];
 };
 

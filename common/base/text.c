@@ -61,6 +61,13 @@ static int refuse_packed(const struct text_input *t, struct slice s)
 			t->name, program, program,
 			t->consumer != NULL ? "| " : "> ",
 			t->consumer != NULL ? t->consumer : "NEW");
+	if ((STARTS(s, "REDIS00") || STARTS(s, "VALKEY0")) && s.len > 9 &&
+	    (unsigned char)s.data[9] >= 0xfa)
+		return err_set(
+			KV_EDATA,
+			"%s is an RDB file: start redis-server on it, and "
+			"use 'kv-set --bulk --from-redis ADDRESS'",
+			t->name);
 	if (STARTS(s, "PK\3\4") || STARTS(s, "\xd0\xcf\x11\xe0"))
 		return err_set(KV_EDATA,
 			       "%s is a spreadsheet, document or zip archive: "

@@ -193,7 +193,8 @@ static int begin_stage(const struct race *r, const struct candidate *c,
 	enum dial_protocol protocol = r->o->protocol;
 
 	if (a->stage == STAGE_TLS && c->address->encrypted) {
-		int code = socket_encrypt(&a->socket, c->address->host);
+		int code = socket_encrypt(&a->socket, c->address->host,
+					  r->o->certificate, r->o->key);
 
 		a->events = POLLOUT;
 		return code == 0 ? 0 : tls_failed(c, code);

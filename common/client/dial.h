@@ -29,6 +29,7 @@ struct dial_options {
 	const union inet_address *resolved;
 	/* Ends the message if nothing listens. NULL: it asks about kv-serve. */
 	const char *hint;
+	const char *certificate, *key; /* the client's, for TLS; or NULL */
 };
 
 /*

@@ -283,11 +283,12 @@ int socket_handshake(struct socket *s, short *events)
 	return 0;
 }
 
-int socket_encrypt(struct socket *s, const char *host)
+int socket_encrypt(struct socket *s, const char *host, const char *certificate,
+		   const char *key)
 {
 	const char *authorities = getenv("KV_CA");
 
 	if (authorities != NULL && authorities[0] == '\0')
 		authorities = NULL;
-	return tls_connect(&s->tls, host, authorities);
+	return tls_connect(&s->tls, host, authorities, certificate, key);
 }

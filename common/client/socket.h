@@ -57,7 +57,8 @@ bool socket_is_exposed(const struct socket *s);
 
 /* Begins the TLS handshake, in which the server has to prove that it is `host`
  * to the CAs in the file that KV_CA names. 0, or KV_E... with err_text(). */
-int socket_encrypt(struct socket *s, const char *host);
+int socket_encrypt(struct socket *s, const char *host, const char *certificate,
+		   const char *key);
 
 /* Continues the TLS handshake without waiting. *events is what to poll for
  * before the next call, or 0 when it is complete. 0, or KV_EUNREACHABLE with

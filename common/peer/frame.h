@@ -43,6 +43,8 @@
 #define PROTOCOL_JOBS 6u
 #define PROTOCOL_MASTERLESS_LOCKS 6u
 #define PROTOCOL_COMMANDS 6u
+#define PROTOCOL_BITMAPS 7u
+#define PROTOCOL_SHARED_SCRIPTS 7u
 
 enum frame_kind {
 	FRAME_RAFT = 1,	 /* body: a message (raft_wire.h), entries */
@@ -91,9 +93,11 @@ enum forward_protocol {
 };
 
 /* Added to that in txn_call.protocol, and not sent. */
-#define FORWARD_NEEDS_TYPES 0x100u  /* needs PROTOCOL_COMMANDS */
-#define FORWARD_IF_CONNECTED 0x200u /* dropped once its client has left */
-#define FORWARD_FLAGS (FORWARD_NEEDS_TYPES | FORWARD_IF_CONNECTED)
+#define FORWARD_NEEDS_TYPES 0x100u   /* needs PROTOCOL_COMMANDS */
+#define FORWARD_IF_CONNECTED 0x200u  /* dropped once its client has left */
+#define FORWARD_NEEDS_BITMAPS 0x400u /* needs PROTOCOL_BITMAPS */
+#define FORWARD_FLAGS \
+	(FORWARD_NEEDS_TYPES | FORWARD_IF_CONNECTED | FORWARD_NEEDS_BITMAPS)
 
 enum chunk_flags {
 	CHUNK_DONE = 1,	   /* the last piece */

@@ -11,7 +11,8 @@
  *	searching.c the life of one search; find.c: its answer
  *	text/	    words, stems, queries and snippets
  *	index/	    the format of a part: reading, building, merging
- *	query/	    filtering, matching and ranking
+ *	query/	    matching and ranking
+ *	filter/	    conditions, order and groups by JSON members
  *	vector/	    dense vectors
  *
  * Only the store's owner changes the engine. Jobs and searches take references

@@ -3,11 +3,11 @@
  */
 #include "search/find.h"
 
-#include "search/query/group.h"
+#include "search/filter/group.h"
+#include "search/filter/order.h"
+#include "search/filter/select.h"
 #include "search/query/hybrid.h"
-#include "search/query/order.h"
 #include "search/query/rank.h"
-#include "search/query/select.h"
 #include "search/query/similar.h"
 #include "search/vector/near.h"
 

@@ -7,8 +7,8 @@
  * server, the search builds the whole index.
  */
 #include "search/engine.h"
+#include "search/filter/select.h"
 #include "search/find.h"
-#include "search/query/select.h"
 
 #include <stdlib.h>
 

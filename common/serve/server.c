@@ -532,6 +532,7 @@ static int open_listeners(struct server *server)
 			.host = server->hosts.data,
 			.socket = server->socket,
 			.dir = o->dir,
+			.announce = o->announce,
 			.port = o->no_port ? 0 : listener_port(server->tcp),
 			.started_ms = server->info.started_ms,
 		};

@@ -44,7 +44,9 @@ struct server_options {
 	const char *tls_certificate, *tls_key;
 	bool allow_plain;
 	const char *master_name; /* for SENTINEL; NULL: RESP_MASTER_NAME */
-	const char *socket;	 /* path; NULL: kv.sock in dir */
+	/* HOST or HOST:PORT, for SENTINEL without Raft; NULL: the socket's. */
+	const char *announce;
+	const char *socket; /* path; NULL: kv.sock in dir */
 	/* That listen already, at these places; 0: none. See supervisor.h. */
 	int given_tcp, given_socket;
 	/* See base/memory_budget.h; 0: three quarters of what the system

@@ -111,6 +111,16 @@ MUST_CHECK int follow_begin(struct store *s, struct follow *f, uint64_t id,
 			    struct slice prefix, struct slice after);
 void follow_end(struct follow *f);
 
+/* It has found its position in the log, and has told all of the last record. */
+static inline bool follow_is_between_records(const struct follow *f)
+{
+	return f->phase == FOLLOW_TAILS && f->pass_to == 0 && f->item == 0 &&
+	       !f->open;
+}
+
+/* Puts `f` where `to` is, which is between records, and has no prefix. */
+void follow_move(struct follow *f, const struct follow *to);
+
 /* Reads a cursor, or a position alone: *history is then 0. KV_EUSAGE. */
 MUST_CHECK int follow_parse_cursor(struct slice after, uint64_t *position,
 				   uint64_t *history);

@@ -481,10 +481,9 @@ static int no_password(char *to, int room, int writing, void *encrypted)
 	return -1;
 }
 
-static int use_key(struct tls_server *server, struct slice text,
+static int use_key(const struct openssl *o, SSL_CTX *context, struct slice text,
 		   const char *path)
 {
-	const struct openssl *o = server->openssl;
 	BIO *bio = o->BIO_new_mem_buf(text.data, (int)text.len);
 	EVP_PKEY *key = NULL;
 	bool encrypted = false;
@@ -502,8 +501,8 @@ static int use_key(struct tls_server *server, struct slice text,
 			path);
 	else if (key == NULL)
 		r = bad_file(o, "key", path);
-	else if (o->SSL_CTX_use_PrivateKey(server->context, key) != 1 ||
-		 o->SSL_CTX_check_private_key(server->context) != 1)
+	else if (o->SSL_CTX_use_PrivateKey(context, key) != 1 ||
+		 o->SSL_CTX_check_private_key(context) != 1)
 		r = err_set(KV_EDATA,
 			    "the private key in '%s' does not match the "
 			    "certificate",
@@ -513,10 +512,9 @@ static int use_key(struct tls_server *server, struct slice text,
 	return r;
 }
 
-static int read_files(struct tls_server *server, const char *certificate,
-		      const char *key)
+static int read_files(const struct openssl *o, SSL_CTX *context,
+		      const char *certificate, const char *key)
 {
-	const struct openssl *o = server->openssl;
 	struct buf text = {0};
 	int r;
 
@@ -524,12 +522,11 @@ static int read_files(struct tls_server *server, const char *certificate,
 		return err_sys(errno, "cannot read the certificate in '%s'",
 			       certificate);
 	o->ERR_clear_error();
-	if (o->SSL_CTX_use_certificate_chain_file(server->context,
-						  certificate) != 1)
+	if (o->SSL_CTX_use_certificate_chain_file(context, certificate) != 1)
 		return bad_file(o, "certificate", certificate);
 	r = secret_read_text(&text, "the private key", key, 1, KEY_MAX);
 	if (r == 0)
-		r = use_key(server, buf_slice(&text), key);
+		r = use_key(o, context, buf_slice(&text), key);
 	secret_release(&text);
 	return r;
 }
@@ -551,7 +548,7 @@ int tls_server_open(struct tls_server **out, const char *certificate,
 	if (server->context == NULL)
 		r = err_set(KV_ENOMEM, "out of memory");
 	else if (certificate != NULL)
-		r = read_files(server, certificate, key);
+		r = read_files(o, server->context, certificate, key);
 	if (r == 0)
 		*out = server;
 	else
@@ -698,7 +695,8 @@ static int open_client(const struct openssl **o, SSL_CTX **context)
 	return *context != NULL ? 0 : err_set(KV_ENOMEM, "out of memory");
 }
 
-int tls_connect(struct tls **out, const char *host, const char *authorities)
+int tls_connect(struct tls **out, const char *host, const char *authorities,
+		const char *certificate, const char *key)
 {
 	const struct openssl *o;
 	SSL_CTX *context;
@@ -708,6 +706,8 @@ int tls_connect(struct tls **out, const char *host, const char *authorities)
 	if (r != 0)
 		return r;
 	r = trust(o, context, authorities);
+	if (r == 0 && certificate != NULL)
+		r = read_files(o, context, certificate, key);
 	if (r == 0) {
 		t = tls_new(o, context, host);
 		r = begin(out, t, t != NULL && expect(o, t->ssl, host));

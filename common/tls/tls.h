@@ -54,10 +54,12 @@ struct tls *tls_accept(const struct tls_server *server);
  * The side that connects; its first bytes are in the output. The server has to
  * prove that it is `host`, a name or a number, which must live until
  * tls_is_ready(). `authorities` is a PEM file of trusted certificates, roots or
- * not; NULL: those of the system. KV_EDATA, KV_EUNAVAILABLE, KV_ENOMEM, or as
- * err_sys().
+ * not; NULL: those of the system. A client `certificate`, unless NULL, and its
+ * `key` are as in tls_server_open(). KV_EDATA, KV_EUNAVAILABLE, KV_ENOMEM, or
+ * as err_sys().
  */
-int tls_connect(struct tls **out, const char *host, const char *authorities);
+int tls_connect(struct tls **out, const char *host, const char *authorities,
+		const char *certificate, const char *key);
 
 /* The same to a server that has the secret, whatever its name. */
 int tls_connect_shared(struct tls **out,

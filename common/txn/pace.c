@@ -15,6 +15,15 @@ bool txn_pace_slow(struct txn *t)
 	return r != 0;
 }
 
+_Thread_local volatile sig_atomic_t txn_interrupt;
+
+bool txn_fail_interrupted(struct txn *t)
+{
+	t->failed = err_set(KV_ETOOBIG, "the transaction ran out of time and "
+					"was rolled back");
+	return true;
+}
+
 int txn_pace_paged(struct txn *t, uint64_t units)
 {
 	if (coroutine_running != NULL)

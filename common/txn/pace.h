@@ -12,6 +12,8 @@
 #include "txn/coroutine.h"
 #include "txn/txn.h"
 
+#include <signal.h>
+
 /* A unit is the work of visiting or changing one key, or this many bytes. */
 #define PACE_UNIT_BYTES 512u
 #define PACE_UNITS 64u	     /* between two calls of txn_ops.pace */
@@ -24,6 +26,20 @@ static inline bool txn_pace(struct txn *t, uint64_t units)
 {
 	t->work += units;
 	return t->work - t->paced >= PACE_UNITS && txn_pace_slow(t);
+}
+
+/* ---- the time limit of a script, which also stops scans ---- */
+
+/* A signal handler may set it. Its owner clears it, and rolls the transaction
+ * back if it has changed anything. */
+extern _Thread_local volatile sig_atomic_t txn_interrupt;
+
+/* Sets txn.failed to KV_ETOOBIG, and returns true. */
+bool txn_fail_interrupted(struct txn *t);
+
+static inline bool txn_is_interrupted(struct txn *t)
+{
+	return txn_interrupt && txn_fail_interrupted(t);
 }
 
 /* ---- for back ends that fetch ranges from elsewhere, page by page ---- */

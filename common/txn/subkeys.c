@@ -9,7 +9,6 @@
 #include "txn/subkeys.h"
 
 #include "base/err.h"
-#include "txn/interrupt.h"
 #include "txn/pace.h"
 #include "txn/range.h"
 

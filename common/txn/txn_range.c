@@ -5,7 +5,6 @@
  * between them nothing is looked at, however many keys are there.
  */
 #include "base/err.h"
-#include "txn/interrupt.h"
 #include "txn/pace.h"
 #include "txn/range.h"
 #include "txn/txn.h"

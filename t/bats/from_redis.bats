@@ -119,6 +119,25 @@ assert_copied() {
 	[ ! -e s ]
 }
 
+@test "a client certificate is presented" {
+	local port
+
+	port=$(python3 -c 'import socket
+print(socket.create_server(("127.0.0.1", 0)).getsockname()[1])')
+	openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes \
+		-subj /CN=test -addext subjectAltName=IP:127.0.0.1 \
+		-keyout key -out cert 2>/dev/null
+	start_redis t --bind 127.0.0.1 --tls-port "$port" --tls-cert-file cert \
+		--tls-key-file key --tls-ca-cert-file cert
+	redis-cli -s t.sock set k v
+	export KV_CA=cert
+	run -69 kv-set -d s -t 1 --bulk --from-redis "tls:127.0.0.1:$port"
+	assert_output --partial 'client certificate'
+	KV_REDIS_CERT=cert KV_REDIS_KEY=key \
+		kv-set -d s --bulk --from-redis "tls:127.0.0.1:$port"
+	assert_equal "$(kv-get -d s k)" v
+}
+
 @test "a password comes from the environment or a file" {
 	redis set k v
 	redis acl setuser reader on '>other' '~*' +@read +info +select

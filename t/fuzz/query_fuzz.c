@@ -7,12 +7,12 @@
  * which must not make a search read outside it.
  */
 #include "base/err.h"
+#include "search/filter/group.h"
+#include "search/filter/order.h"
+#include "search/filter/select.h"
 #include "search/index/builder.h"
 #include "search/query/answer.h"
-#include "search/query/group.h"
-#include "search/query/order.h"
 #include "search/query/rank.h"
-#include "search/query/select.h"
 #include "search/text/snippet.h"
 
 #include <stdint.h>

@@ -5,15 +5,17 @@ import time
 
 # After these, kv also reports a string as `set`.
 EDITS = (b'append', b'setrange', b'incrby', b'incrbyfloat', b'expire',
-         b'persist', b'copy_to', b'rename_to', b'move_to')
+         b'persist', b'copy_to', b'rename_to', b'move_to', b'setbit', b'pfadd')
 MARK = b'end of the events'
 
 
 def is_comparable(words):
-    """Not a flush, for which Redis has no events, or a SET of a key that has
-    already expired."""
+    """Not a flush or a BITFIELD that only grows a string, for which Redis has
+    no events, or a SET of a key that has already expired."""
     words = [str(word).lower() for word in words]
     if words[0] in ('flushall', 'flushdb'):
+        return False
+    if words[0] == 'bitfield' and 'fail' in words:
         return False
     return words[0] != 'set' or not any(
         option in ('exat', 'pxat') and when.isdigit()

@@ -166,9 +166,13 @@ static int lost(const struct redis_link *l, int e)
 	if (e == ETIMEDOUT)
 		return err_set(KV_ETIMEOUT, "Redis at '%s' stopped responding",
 			       l->client.name);
-	return err_set(KV_EUNREACHABLE,
-		       "lost the connection to Redis at '%s': %s",
-		       l->client.name, strerror(e));
+	return err_set(
+		KV_EUNREACHABLE, "lost the connection to Redis at '%s': %s%s",
+		l->client.name, strerror(e),
+		e == EPROTO || (l->client.socket.tls != NULL && !l->is_ready)
+			? "; if it requires a client certificate, check "
+			  "KV_REDIS_CERT and KV_REDIS_KEY"
+			: "");
 }
 
 static uint64_t deadline(const struct redis_link *l)
@@ -176,9 +180,18 @@ static uint64_t deadline(const struct redis_link *l)
 	return clock_monotonic_ms() + l->timeout_ms;
 }
 
+static const char *setting(const char *name)
+{
+	const char *value = getenv(name);
+
+	return value != NULL && value[0] != '\0' ? value : NULL;
+}
+
 static int connect_socket(struct redis_link *l)
 {
 	const char *address = l->client.name;
+	const char *certificate = setting("KV_REDIS_CERT");
+	const char *key = setting("KV_REDIS_KEY");
 	struct address_list list = {0};
 	size_t at;
 	int r;
@@ -201,6 +214,8 @@ static int connect_socket(struct redis_link *l)
 				.count = 1,
 				.protocol = DIAL_RAW,
 				.hint = "is Redis running there?",
+				.certificate = certificate,
+				.key = key != NULL ? key : certificate,
 				.deadline_ms = deadline(l)},
 			&l->client.socket, &at);
 	address_list_release(&list);
@@ -259,13 +274,6 @@ static int not_ready(const struct redis_link *l, const struct resp_reply *reply)
 }
 
 /* ---- the handshake, which bypasses the queue ---- */
-
-static const char *setting(const char *name)
-{
-	const char *value = getenv(name);
-
-	return value != NULL && value[0] != '\0' ? value : NULL;
-}
 
 /* Sends client.out and takes the reply, which must have `type` unless that is
  * 0. */

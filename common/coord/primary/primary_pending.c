@@ -216,17 +216,19 @@ static const struct reply *objection(struct primary *p, struct pending *w,
 	};
 	const struct request *req = w->task.req;
 	unsigned flags = req->op == OP_COMMAND ? req->call->protocol : 0;
+	unsigned needed = flags & FORWARD_NEEDS_BITMAPS ? PROTOCOL_BITMAPS
+			  : flags & FORWARD_NEEDS_TYPES ? PROTOCOL_COMMANDS
+							: 0;
 	const struct handshake *met;
 
 	if (flags & FORWARD_IF_CONNECTED &&
 	    request_presence(req) != CLIENT_CONNECTED)
 		return &gone;
-	if (!(flags & FORWARD_NEEDS_TYPES) || leader == p->state.id ||
-	    primary_protocol(p) >= PROTOCOL_COMMANDS)
+	if (needed == 0 || leader == p->state.id ||
+	    primary_protocol(p) >= needed)
 		return NULL;
 	met = primary_handshake_of(p, leader);
-	return met != NULL && met->protocol < PROTOCOL_COMMANDS ? &too_old
-								: NULL;
+	return met != NULL && met->protocol < needed ? &too_old : NULL;
 }
 
 /* Every request that is not bound to this node starts here, each time. */

@@ -381,6 +381,27 @@ size_t channels_receivers(const struct channels *ch, struct slice channel)
 	return n;
 }
 
+static size_t each_inbox(const struct topic *topic, inbox_fn *fn, void *arg)
+{
+	const struct subscription_entry *e;
+
+	TAILQ_FOREACH (e, &topic->entries, of_topic)
+		fn(arg, e->inbox);
+	return topic->count;
+}
+
+size_t channels_each_receiver(const struct channels *ch, struct slice channel,
+			      inbox_fn *fn, void *arg)
+{
+	const struct topic *topic = find_topic(ch, TOPIC_CHANNEL, channel);
+	size_t work = topic != NULL ? each_inbox(topic, fn, arg) : 0;
+
+	TAILQ_FOREACH (topic, &ch->topics[TOPIC_PATTERN], next)
+		if (glob_match(topic->name, channel, false))
+			work += each_inbox(topic, fn, arg);
+	return work + ch->count[TOPIC_PATTERN];
+}
+
 void channels_each(const struct channels *ch,
 		   void (*fn)(void *arg, struct slice channel), void *arg)
 {

@@ -107,6 +107,11 @@ size_t channels_count(const struct channels *ch, enum topic_kind kind);
 size_t channels_subscribers(const struct channels *ch, struct slice channel);
 size_t channels_receivers(const struct channels *ch, struct slice channel);
 
+/* Returns the work done, as channels_deliver() does. */
+typedef void inbox_fn(void *arg, const struct inbox *in);
+size_t channels_each_receiver(const struct channels *ch, struct slice channel,
+			      inbox_fn *fn, void *arg);
+
 void channels_each(const struct channels *ch,
 		   void (*fn)(void *arg, struct slice channel), void *arg);
 

@@ -60,7 +60,8 @@ enum command_flags {
 	CMD_NO_DATA = 1ULL << 33,	/* uses no stored data; may run again */
 	CMD_OTHER_DB = 1ULL << 34, /* its target may be in another database */
 	CMD_BULK = 1ULL << 35,	   /* only sets or deletes its keys: txn_list */
-	CMD_NEEDS_TYPES = 1ULL << 36, /* see GROUP_FIRST_WITH_TYPES */
+	CMD_NEEDS_TYPES = 1ULL << 36,	/* see GROUP_FIRST_WITH_TYPES */
+	CMD_NEEDS_BITMAPS = 1ULL << 37, /* see GROUP_FIRST_WITH_BITMAPS */
 };
 
 /* The flags of one of Redis's key specifications. */
@@ -100,6 +101,10 @@ enum command_group {
 	GROUP_PUBSUB,
 	GROUP_CLUSTER,
 	GROUP_SENTINEL,
+	/* The same for PROTOCOL_BITMAPS and CMD_NEEDS_BITMAPS. */
+	GROUP_FIRST_WITH_BITMAPS,
+	GROUP_BITMAP = GROUP_FIRST_WITH_BITMAPS,
+	GROUP_HYPERLOGLOG,
 };
 
 /* For command.keys_counted_at: the first half of the words after STREAMS. */

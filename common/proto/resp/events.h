@@ -46,4 +46,27 @@ static inline void call_string_written(struct call *c, struct slice key)
 	call_event(c, EVENT_STRING, "set", key);
 }
 
+static inline bool call_set_string(struct call *c, struct slice key,
+				   struct slice value, uint64_t expires_ms)
+{
+	bool creates = call_creates(c, key);
+
+	if (!call_set(c, key, value, expires_ms))
+		return false;
+	if (creates)
+		call_created(c, key);
+	call_string_written(c, key);
+	return true;
+}
+
+/* Reports a change to a part of the value of the first key. */
+static inline void call_string_edited(struct call *c, bool created,
+				      const char *event)
+{
+	if (created)
+		call_created(c, c->argv[1]);
+	call_event(c, EVENT_STRING, event, c->argv[1]);
+	call_string_written(c, c->argv[1]);
+}
+
 #endif

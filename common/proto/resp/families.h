@@ -50,8 +50,11 @@ extern const struct command list_commands[], stream_commands[], sort_commands[];
 
 extern const struct command set_commands[], zset_commands[];
 
+extern const struct command bit_commands[], hll_commands[];
+
 extern const struct command script_commands[];
 
-extern const struct command pubsub_commands[], sentinel_commands[];
+extern const struct command pubsub_commands[], sentinel_commands[],
+	slowlog_commands[];
 
 #endif

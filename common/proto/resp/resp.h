@@ -46,7 +46,7 @@ struct resp_cluster_facts {
 	uint64_t offset;   /* last entry that has taken effect here */
 	unsigned majority; /* of the members that vote */
 	uint64_t term;
-	bool has_old_members;		   /* that may lack PROTOCOL_COMMANDS */
+	unsigned protocol; /* that all members of a Raft cluster speak; or 0 */
 	char self[MEMBER_ADDRESS_MAX + 1]; /* this node's address */
 	unsigned nothers;		   /* the other members */
 	struct {
@@ -64,6 +64,7 @@ struct resp_server_facts {
 	uint64_t up_ms;
 	uint64_t clients, clients_max, blocked;
 	uint64_t accepted, refused, requests;
+	uint64_t received, sent;	    /* bytes */
 	const struct memory_budget *memory; /* NULL: not known */
 	/* The longest event-loop iteration: ever, and in the last minute */
 	uint64_t loop_max_ms, loop_recent_ms;
@@ -73,6 +74,14 @@ struct resp_server_facts {
 };
 
 typedef void resp_client_fn(void *arg, const struct resp_client *client);
+
+struct resp_slow {
+	uint64_t id, ended_ms, took_us;
+	struct slice name, key; /* the start of the first key, or empty */
+	const char *client;
+};
+
+typedef void resp_slow_fn(void *arg, const struct resp_slow *entry);
 
 struct login;
 
@@ -91,7 +100,13 @@ struct resp_host_ops {
 	 * blocked. */
 	bool (*unblock)(void *host, uint64_t id, bool with_error);
 	void (*facts)(void *host, struct resp_server_facts *facts);
-	/* The TCP address at which that connection has reached the server. */
+	/* How many requests of that command.kind there were, and their time. */
+	uint64_t (*calls)(void *host, unsigned kind, uint64_t *ns);
+	void (*each_slow)(void *host, resp_slow_fn *fn,
+			  void *arg); /* newest first */
+	void (*clear_slow)(void *host);
+	/* What the server announces, or else the TCP address at which that
+	 * connection has reached it. */
 	void (*local_address)(void *host, uint64_t id, char *text, size_t size);
 	/* A client has asked a cluster's node where the master is. */
 	void (*note_sentinel)(void *host);
@@ -142,10 +157,17 @@ struct notifier {
 	uint64_t described; /* the version of the last record with events */
 };
 
-/* `list` is the tag of the connection's OP_FOLLOW. False: events were lost. */
+typedef void notification_fn(void *arg, struct slice channel,
+			     struct slice message);
+
+/* False: events were lost. */
 bool resp_notify(struct notifier *n, const struct reply *change,
-		 struct slice list, const struct rights *rights,
-		 struct buf *out);
+		 const struct rights *rights, notification_fn *fn, void *arg);
+
+/* Appends it once for each subscription that it matches. `list` is the tag of
+ * the connection's OP_FOLLOW. */
+void resp_write_notification(struct buf *out, struct slice list,
+			     struct slice channel, struct slice message);
 
 /* Whether the connection has asked for stale reads, with READONLY. */
 bool resp_is_readonly(const struct resp_conn *conn);

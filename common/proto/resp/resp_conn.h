@@ -87,6 +87,9 @@ struct resp_shared {
 struct queued {
 	const struct command *command;
 	unsigned db;
+	/* Of a script, as 1 + a place in the queue, or 0: the command that has
+	 * the same text and owns it; if there is none, the previous owner. */
+	size_t text_owner, older_owner;
 	size_t argc;
 	struct slice argv[];
 };
@@ -135,6 +138,7 @@ struct resp_conn {
 	bool greeted; /* has sent a command */
 	bool closing; /* close it when the reply is sent */
 	bool no_evict;
+	bool asks_sentinel; /* it has sent SENTINEL */
 	bool is_clone; /* see resp_clone(): EXEC leaves its state, to run again
 			*/
 	bool readonly; /* reads may be out of date */
@@ -156,6 +160,8 @@ struct resp_conn {
 	bool executes;	     /* its EXEC was submitted, and has not begun */
 	struct queued **queue;
 	size_t nqueued, queue_cap, queue_bytes;
+	size_t last_owner;   /* see struct queued */
+	bool shares_scripts; /* the leader understands KV.SCRIPT */
 	/* WATCH */
 	struct watched *watched;
 	size_t nwatched, watched_cap, watched_bytes;
@@ -226,6 +232,10 @@ bool resp_run_attempt(struct call *c);
 void multi_queue(struct call *c); /* writes QUEUED, or an error */
 /* A copy of the call's words, and its bytes; NULL: out of memory. */
 struct queued *queued_new(const struct call *c, size_t *size);
+/* The same for a command of the connection's queue; with a `text_owner`, the
+ * copy shares that one's script. */
+struct queued *queued_share(const struct resp_conn *conn, const struct call *c,
+			    size_t text_owner, size_t *size);
 /* Replaces a queued command by KV.REPLY, which only replies with those bytes.
  * False: out of memory. */
 #define REPLY_WORD "KV.REPLY"
@@ -280,6 +290,9 @@ void conn_unsubscribe(struct resp_conn *conn);
 command_fn cmd_client_unblock;
 /* False: the error has been written. */
 bool client_name_is_valid(struct call *c, struct slice name);
+
+/* cmd_sentinel.c: whether a Sentinel publishes its events there. */
+bool sentinel_owns_channel(struct slice channel);
 
 /* cmd_info.c: the host in "host:port" or "[::1]:port". */
 struct slice resp_address_host(const char *address);

@@ -392,7 +392,8 @@ static int find_words(struct finder *f, struct phrase *ph, const struct expr *e,
 			return r;
 	}
 	if (f->nwords != 1)
-		f->breaks = terms_find(f->part, slice_of(&(char){BREAK_MARK}, 1));
+		f->breaks =
+			terms_find(f->part, slice_of(&(char){BREAK_MARK}, 1));
 	if (f->nwords != 1 || term_count(f->words) != 1 || f->member.docs != 0)
 		return compute(f, ph);
 	ph->term = term_at(f->words, 0);

@@ -45,7 +45,7 @@ struct expr {
 	uint32_t nwords, words_cap;
 	struct buf text;
 	uint32_t root;		 /* EXPR_NONE: there is no word in it */
-	bool needs_all; /* before expr_add_exact(), it had no OR */
+	bool needs_all;		 /* before expr_add_exact(), it had no OR */
 	struct stemmer *stemmer; /* its words are stems; or NULL */
 };
 
@@ -61,7 +61,8 @@ static inline struct slice expr_text(const struct expr *e,
 int expr_parse(struct expr *e, struct slice query, bool any, bool fuzzy,
 	       struct stemmer *stemmer);
 /* For a fuzzy query: turns each phrase into a choice between itself and the
- * node after it, which is `exact` and allows no typos. KV_ENOMEM, KV_ETOOBIG. */
+ * node after it, which is `exact` and allows no typos. KV_ENOMEM, KV_ETOOBIG.
+ */
 int expr_add_exact(struct expr *e);
 /* The first 64 different words of a text, each a phrase: for a passage that
  * shows what another text has in common with it. There is no tree. KV_ENOMEM.

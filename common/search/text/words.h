@@ -37,8 +37,8 @@ struct words {
 	const char *from, *at;
 	struct slice word; /* in `room`: until the next call */
 	uint32_t hash;	   /* word_hash(word) */
-	/* This is no word of the text, but the term of a JSON member whose value
-	 * is the last `member_words` words. Aliases do not count. */
+	/* This is no word of the text, but the term of a JSON member whose
+	 * value is the last `member_words` words. Aliases do not count. */
 	bool is_member;
 	uint32_t member_words;
 	bool alias;	  /* of the last word that was none */

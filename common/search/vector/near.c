@@ -8,7 +8,7 @@
  */
 #include "search/vector/near.h"
 
-#include "search/query/select.h"
+#include "search/filter/select.h"
 #include "search/vector/codes.h"
 #include "search/vector/cosine.h"
 #include "search/vector/rotation.h"

@@ -42,6 +42,7 @@ int hub_init(struct hub *hub, struct threads *threads, uv_loop_t *loop,
 	TAILQ_INIT(&hub->larges);
 	STAILQ_INIT(&hub->mailbox.late);
 	TAILQ_INIT(&hub->subscribers.list);
+	TAILQ_INIT(&hub->subscribers.parked);
 	hub->parser = parser_new();
 	hub->buffers.read = malloc(BUFFERS_READ_SIZE);
 	hub->reader = store_reader_new();

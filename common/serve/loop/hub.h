@@ -60,7 +60,8 @@ struct hub_options {
 struct hub_place {
 	const char *host, *socket, *dir;
 	unsigned port;
-	uint64_t started_ms; /* of the monotonic clock */
+	const char *announce; /* see server_options */
+	uint64_t started_ms;  /* of the monotonic clock */
 };
 
 struct hub_counts {
@@ -133,9 +134,12 @@ struct session_lists {
 
 /* See follower.h. */
 struct subscribers {
-	struct follower_list list;
-	_Atomic size_t count; /* for any thread; a word of its own */
-	uint64_t reached;     /* up to where they were looked after */
+	struct follower_list list, parked;
+	size_t nparked;
+	struct scout *scout;	/* see session/scout.h; or NULL */
+	uint64_t users_reading; /* at its last step */
+	_Atomic size_t count;	/* for any thread; a word of its own */
+	uint64_t reached;	/* up to where they were looked after */
 	bool due, marks, beats;
 	unsigned ticks, leaderless; /* seconds */
 	uv_timer_t timer;
@@ -182,7 +186,8 @@ struct hub {
 	struct hub_options options;
 	struct hub_place place;
 	struct hub_view view;
-	struct hub_counts counts; /* inside the gate */
+	_Atomic uint64_t received, sent; /* bytes of its sessions */
+	struct hub_counts counts;	 /* inside the gate */
 	struct mailbox mailbox;
 	/* For lookups beside other loops. */
 	struct store_reader *reader;

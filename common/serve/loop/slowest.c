@@ -27,9 +27,18 @@ void slowest_add(struct slowest *s, const struct slow_entry *e)
 	for (at = s->n; at > 0 && s->entries[at - 1].took_ns < e->took_ns; at--)
 		if (at < SLOWEST_MAX)
 			s->entries[at] = s->entries[at - 1];
-	if (at < SLOWEST_MAX)
+	if (at < SLOWEST_MAX) {
 		s->entries[at] = *e;
+		s->entries[at].id = s->next_id++;
+	}
 	s->n += s->n < SLOWEST_MAX;
+	pthread_mutex_unlock(&s->mutex);
+}
+
+void slowest_clear(struct slowest *s)
+{
+	pthread_mutex_lock(&s->mutex);
+	s->n = 0;
 	pthread_mutex_unlock(&s->mutex);
 }
 

@@ -31,6 +31,7 @@ static inline void key_start_set(struct key_start *k, struct slice key)
 }
 
 struct slow_entry {
+	uint64_t id; /* slowest_add() counts up */
 	uint64_t ended_ns, took_ns;
 	unsigned kind; /* see request_kind_name() */
 	struct key_start key;
@@ -41,10 +42,12 @@ struct slowest {
 	pthread_mutex_t mutex;
 	struct slow_entry entries[SLOWEST_MAX]; /* the slowest first */
 	size_t n;
+	uint64_t next_id;
 };
 
 void slowest_init(struct slowest *s);
 void slowest_add(struct slowest *s, const struct slow_entry *e);
+void slowest_clear(struct slowest *s);
 /* Copies the entries, and returns their number. */
 size_t slowest_read(struct slowest *s, uint64_t now_ns,
 		    struct slow_entry out[SLOWEST_MAX]);

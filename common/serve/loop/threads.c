@@ -329,6 +329,17 @@ struct hub_counts threads_counts(const struct threads *threads)
 	return sum;
 }
 
+struct histogram_sum threads_requests(const struct threads *threads,
+				      unsigned kind)
+{
+	struct histogram_sum sum = {0};
+
+	for (unsigned i = 0; i < threads->n; i++)
+		histogram_collect(
+			&sum, &threads_hub(threads, i)->timings.kinds[kind]);
+	return sum;
+}
+
 void threads_longest(const struct threads *threads, uint64_t *max_ms,
 		     uint64_t *recent_ms)
 {

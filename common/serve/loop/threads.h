@@ -101,6 +101,8 @@ bool threads_is_done(struct threads *threads);
 /* Sums over all hubs; `sessions` leaves out the excess ones. Inside the gate,
  * on any thread. */
 struct hub_counts threads_counts(const struct threads *threads);
+struct histogram_sum threads_requests(const struct threads *threads,
+				      unsigned kind);
 
 /* The longest iteration of any loop: ever, and in the last minute. Any thread.
  */

@@ -72,11 +72,8 @@ static void append_kind(struct buf *out, unsigned kind)
 static void add_requests(struct report *r, const struct threads *threads,
 			 unsigned kind)
 {
-	struct histogram_sum sum = {0};
+	struct histogram_sum sum = threads_requests(threads, kind);
 
-	for (unsigned i = 0; i < threads->n; i++)
-		histogram_collect(
-			&sum, &threads_hub(threads, i)->timings.kinds[kind]);
 	if (sum.count == 0)
 		return;
 	append_kind(&r->line, kind);

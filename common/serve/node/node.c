@@ -953,8 +953,7 @@ void node_facts(struct node *node, struct resp_cluster_facts *facts)
 		facts->offset = store_appended(node->host.hub->store);
 		return;
 	}
-	facts->has_old_members =
-		primary_protocol(node->primary) < PROTOCOL_COMMANDS;
+	facts->protocol = MAX(primary_protocol(node->primary), PROTOCOL_LOWEST);
 	if (facts->leads) {
 		list_others(members, &status, facts);
 		return;

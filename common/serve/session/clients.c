@@ -11,6 +11,7 @@
 
 #include <stdatomic.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define seen_of(s, field) \
@@ -132,17 +133,76 @@ static void facts(void *host, struct resp_server_facts *out)
 		.dir = place->dir,
 		.memory = hub->memory,
 	};
+	for (unsigned i = 0; i < hub->threads->n; i++) {
+		out->received += threads_hub(hub->threads, i)->received;
+		out->sent += threads_hub(hub->threads, i)->sent;
+	}
 	threads_longest(hub->threads, &out->loop_max_ms, &out->loop_recent_ms);
 	if (hub->node != NULL)
 		node_facts(hub->node, &out->cluster);
 }
 
+static uint64_t calls(void *host, unsigned kind, uint64_t *ns)
+{
+	struct histogram_sum sum =
+		threads_requests(((struct hub *)host)->threads, kind);
+
+	*ns = sum.ns;
+	return sum.count;
+}
+
+static int newest_first(const void *x, const void *y)
+{
+	const struct slow_entry *a = x, *b = y;
+
+	return (a->id < b->id) - (a->id > b->id);
+}
+
+static void each_slow(void *host, resp_slow_fn *fn, void *arg)
+{
+	struct slow_entry list[SLOWEST_MAX];
+	uint64_t now = clock_monotonic_ns();
+	uint64_t zero_ms = clock_wall_ms() - now / 1000000;
+	size_t n = slowest_read(&((struct hub *)host)->threads->slowest, now,
+				list);
+	const char *protocol;
+
+	qsort(list, n, sizeof(*list), newest_first);
+	for (const struct slow_entry *e = list; e < list + n; e++)
+		fn(arg, &(struct resp_slow){
+				.id = e->id,
+				.ended_ms = zero_ms + e->ended_ns / 1000000,
+				.took_us = e->took_ns / 1000,
+				.name = request_kind_name(e->kind, &protocol),
+				.key = slice_of(e->key.bytes, e->key.len),
+				.client = e->client,
+			});
+}
+
+static void clear_slow(void *host)
+{
+	slowest_clear(&((struct hub *)host)->threads->slowest);
+}
+
+static bool has_port(const char *address)
+{
+	return strchr(address, ':') != NULL &&
+	       address[strlen(address) - 1] != ']';
+}
+
 static void local_address(void *host, uint64_t id, char *text, size_t size)
 {
 	const struct hub *hub = host;
+	const char *name = hub->place.announce;
 	const struct session *s;
 
-	snprintf(text, size, "127.0.0.1:%u", hub->place.port);
+	if (name != NULL && has_port(name))
+		snprintf(text, size, "%s", name);
+	else
+		snprintf(text, size, "%s:%u", name != NULL ? name : "127.0.0.1",
+			 hub->place.port);
+	if (name != NULL)
+		return;
 	TAILQ_FOREACH (s, &hub->sessions.all, all) {
 		const char *ends = s->transport.ends;
 
@@ -178,6 +238,9 @@ void clients_init(struct hub *hub)
 		.kill = kill_client,
 		.unblock = unblock,
 		.facts = facts,
+		.calls = calls,
+		.each_slow = each_slow,
+		.clear_slow = clear_slow,
 		.local_address = local_address,
 		.note_sentinel = note_sentinel,
 		.login = login,

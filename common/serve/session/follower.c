@@ -7,6 +7,7 @@
 #include "proto/resp/resp.h"
 #include "serve/node/node.h"
 #include "serve/session/request_log.h"
+#include "serve/session/scout.h"
 #include "serve/session/session.h"
 #include "store/feed.h"
 #include "store/follow.h"
@@ -41,10 +42,41 @@ struct follower {
 	const struct rights *rights; /* during a step */
 	bool is_placed; /* the stream has reached the position it began at */
 	bool is_cut;
+	bool is_parked;	 /* see scout.h */
 	bool waits;	 /* until large replies may be made */
 	bool has_begun;	 /* it was sent something */
 	bool could_read; /* any key of the stream, when it began */
 };
+
+static void resume(struct follower *f)
+{
+	struct subscribers *subs = &f->session->hub->subscribers;
+
+	if (!f->is_parked)
+		return;
+	f->is_parked = false;
+	scout_resume(subs->scout, &f->follow, &f->notifier);
+	TAILQ_REMOVE(&subs->parked, f, next);
+	TAILQ_INSERT_TAIL(&subs->list, f, next);
+	subs->nparked--;
+	subs->due = true;
+}
+
+static void try_to_park(struct follower *f)
+{
+	struct subscribers *subs = &f->session->hub->subscribers;
+
+	if (subs->scout == NULL)
+		subs->scout = calloc(1, sizeof(*subs->scout));
+	if (subs->scout == NULL ||
+	    !scout_admits(subs->scout, &f->follow, &f->notifier,
+			  subs->nparked == 0))
+		return;
+	f->is_parked = true;
+	TAILQ_REMOVE(&subs->list, f, next);
+	TAILQ_INSERT_TAIL(&subs->parked, f, next);
+	subs->nparked++;
+}
 
 static void on_tick(uv_timer_t *timer)
 {
@@ -57,7 +89,7 @@ static void on_tick(uv_timer_t *timer)
 	hub->subscribers.leaderless = led ? 0 : hub->subscribers.leaderless + 1;
 	hub->subscribers.marks = ++hub->subscribers.ticks % MARK_TICKS == 0;
 	hub->subscribers.due = hub->subscribers.beats = true;
-	if (TAILQ_EMPTY(&hub->subscribers.list))
+	if (atomic_load(&hub->subscribers.count) == 0)
 		uv_timer_stop(timer);
 }
 
@@ -150,6 +182,7 @@ int follower_begin(struct session *s, const struct request *req,
 	int r;
 
 	if (f != NULL) {
+		resume(f);
 		buf_clear(&f->tag);
 		buf_append_slice(&f->tag, tag);
 		return buf_failed(&f->tag) ? no_memory() : 0;
@@ -187,13 +220,19 @@ int follower_begin(struct session *s, const struct request *req,
 
 void follower_end(struct session *s)
 {
+	struct subscribers *subs = &s->hub->subscribers;
 	struct follower *f = s->follower;
 
 	if (f == NULL)
 		return;
+	resume(f);
 	s->follower = NULL;
-	TAILQ_REMOVE(&s->hub->subscribers.list, f, next);
-	atomic_fetch_sub(&s->hub->subscribers.count, 1);
+	TAILQ_REMOVE(&subs->list, f, next);
+	if (atomic_fetch_sub(&subs->count, 1) == 1 && subs->scout != NULL) {
+		follow_end(&subs->scout->follow);
+		free(subs->scout);
+		subs->scout = NULL;
+	}
 	if (f->source != NULL)
 		f->source->close(f->source);
 	follow_end(&f->follow);
@@ -205,8 +244,19 @@ void follower_end(struct session *s)
 
 void follower_cut(struct follower *f)
 {
-	if (f != NULL && f->session->pipeline.queue.count != 0)
-		f->is_cut = true;
+	if (f == NULL || f->session->pipeline.queue.count == 0)
+		return;
+	f->is_cut = true;
+	resume(f);
+}
+
+static void on_notification(void *arg, struct slice channel,
+			    struct slice message)
+{
+	struct follower *f = arg;
+
+	resp_write_notification(&f->session->hub->buffers.scratch,
+				buf_slice(&f->tag), channel, message);
 }
 
 static size_t on_change(void *arg, const struct reply *reply)
@@ -221,8 +271,8 @@ static size_t on_change(void *arg, const struct reply *reply)
 	if (f->is_cut)
 		return 0;
 	if (s->pipeline.protocol->only_changes) {
-		f->is_cut = !resp_notify(&f->notifier, reply,
-					 buf_slice(&f->tag), f->rights, out);
+		f->is_cut = !resp_notify(&f->notifier, reply, f->rights,
+					 on_notification, f);
 		/* Reading events is work, even if none is sent. */
 		return out->len - mark +
 		       (reply->nitems != 0 && key_is_system(reply->items->key)
@@ -340,6 +390,9 @@ static size_t step(struct follower *f, bool *more)
 		 (hub->subscribers.beats || !f->has_begun))
 		buf_append_char(out, '\n');
 	f->has_begun = true;
+	if (r == 0 && protocol->only_changes && f->source == NULL &&
+	    f->is_placed && !f->is_cut && !step.waits && !step.more)
+		try_to_park(f);
 	session_tell(s, step.after);
 	hub_leave(hub);
 	f->waits = step.waits;
@@ -353,6 +406,33 @@ static size_t step(struct follower *f, bool *more)
 	return step.told;
 }
 
+static void on_concerned(void *arg, const struct inbox *in)
+{
+	struct session *s = in->owner;
+
+	if (s != NULL && s->hub == arg && s->follower != NULL)
+		resume(s->follower);
+}
+
+/* Parked followers find the reason for a failure themselves. */
+static void step_scout(struct hub *hub, bool *more)
+{
+	struct subscribers *subs = &hub->subscribers;
+	uint64_t reading;
+
+	hub_enter(hub);
+	reading = hub->users != NULL ? users_reading(hub->users) : 0;
+	if (hub->store == NULL || subs->leaderless >= LEADERLESS_TICKS ||
+	    reading != subs->users_reading ||
+	    !scout_step(subs->scout, hub->store,
+			resp_channels(hub->parser->resp), on_concerned, hub,
+			more))
+		while (subs->nparked != 0)
+			resume(TAILQ_FIRST(&subs->parked));
+	subs->users_reading = reading;
+	hub_leave(hub);
+}
+
 void followers_turn(struct hub *hub)
 {
 	struct subscribers *subs = &hub->subscribers;
@@ -363,13 +443,16 @@ void followers_turn(struct hub *hub)
 
 	if (left == 0 || (reached == subs->reached && !subs->due))
 		return;
+	if (subs->nparked != 0)
+		step_scout(hub, &more);
+	left -= subs->nparked;
 	subs->reached = reached;
 	subs->due = false;
 	for (; left != 0 && told < TURN_MAX; left--) {
 		struct follower *f = TAILQ_FIRST(&subs->list);
 
 		if (f == NULL) /* a step may end it */
-			return;
+			continue;
 		TAILQ_REMOVE(&subs->list, f, next);
 		TAILQ_INSERT_TAIL(&subs->list, f, next);
 		told += step(f, &more);

@@ -207,9 +207,18 @@ static void on_written(uv_write_t *req, int status)
 	session_show(s);
 }
 
+/* Only this loop writes it, so there is no need to lock the bus. */
+static void count_bytes(_Atomic uint64_t *total, uint64_t n)
+{
+	atomic_store_explicit(
+		total, atomic_load_explicit(total, memory_order_relaxed) + n,
+		memory_order_relaxed);
+}
+
 void session_send(struct session *s)
 {
 	struct transport *t = &s->transport;
+	uint64_t given = t->given;
 
 	if (session_is_closing(s))
 		return;
@@ -217,6 +226,7 @@ void session_send(struct session *s)
 		session_close(s);
 		return;
 	}
+	count_bytes(&s->hub->sent, t->given - given);
 	buffers_return(t->buffers, &t->out);
 	count_unsent(s);
 	s->hub->subscribers.due |= s->follower != NULL;
@@ -395,6 +405,8 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 			      memory_order_relaxed);
 	if (s->hub->node != NULL)
 		node_wake(s->hub->node);
+	if (n > 0)
+		count_bytes(&s->hub->received, (uint64_t)n);
 	if (n == UV_EOF) {
 		s->transport.input = TRANSPORT_EOF;
 		hang_up_if_gone(s);

@@ -13,6 +13,7 @@
 #include "store/log/chain.h"
 #include "txn/rights.h"
 
+#include <assert.h>
 #include <stdio.h>
 
 #define XXH_INLINE_ALL
@@ -258,6 +259,16 @@ void follow_end(struct follow *f)
 	buf_release(&f->listed);
 	buf_release(&f->deleted);
 	buf_release(&f->held_key);
+}
+
+void follow_move(struct follow *f, const struct follow *to)
+{
+	assert(follow_is_between_records(to) && to->prefix.len == 0);
+	follow_end(f);
+	*f = *to;
+	buf_init(&f->listed);
+	buf_init(&f->deleted);
+	buf_init(&f->held_key);
 }
 
 /* The segment that a version is in, or that begins behind it. */

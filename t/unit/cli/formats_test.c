@@ -314,6 +314,7 @@ static void what_is_not_text_is_named(void)
 {
 	FAILS(AS(TSV), "\x1f\x8b\x08 and so on", "gzip -dc FILE | kv-set");
 	FAILS(AS(CSV), "\x28\xb5\x2f\xfd", "zstd -dc FILE | kv-set");
+	FAILS(AS(TSV), "REDIS0011\xfa\x09redis-ver", "is an RDB file");
 	FAILS(AS(CSV), "PK\3\4", "spreadsheet");
 	FAILS(AS(TSV), "\xff\xfe\x61\x61\x61",
 	      "UTF-16LE at byte 5: it is trunc");

@@ -77,7 +77,7 @@ static void ends_open(struct ends *e, const char *host)
 	}
 	e->server = tls_accept(files);
 	CHECK(e->server != NULL);
-	CHECK_INT(tls_connect(&e->client, host, certificate), 0);
+	CHECK_INT(tls_connect(&e->client, host, certificate, NULL, NULL), 0);
 }
 
 static void ends_close(struct ends *e)
@@ -313,7 +313,7 @@ static void a_secret_takes_the_place_of_a_certificate(void)
 	}
 	/* Others go by the certificate as ever. */
 	e = (struct ends){.server = tls_accept(servers[1])};
-	CHECK_INT(tls_connect(&e.client, HOST, certificate), 0);
+	CHECK_INT(tls_connect(&e.client, HOST, certificate, NULL, NULL), 0);
 	shake(&e, 0);
 	ends_close(&e);
 	for (int i = 0; i < 3; i++)

@@ -1,7 +1,7 @@
 /*
  * interrupt_test.c - a scan stops while its thread is interrupted.
  */
-#include "txn/interrupt.h"
+#include "txn/pace.h"
 
 #include "check/simfs/simfs.h"
 #include "store_ask.h"

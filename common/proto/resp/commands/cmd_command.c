@@ -52,6 +52,8 @@ enum {
 	CAT_SORTEDSET = 1 << 15,
 	CAT_STREAM = 1 << 16,
 	CAT_BLOCKING = 1 << 17,
+	CAT_BITMAP = 1 << 18,
+	CAT_HYPERLOGLOG = 1 << 19,
 };
 
 static const struct bit_name category_names[] = {
@@ -73,6 +75,8 @@ static const struct bit_name category_names[] = {
 	{CAT_SORTEDSET, "@sortedset"},
 	{CAT_STREAM, "@stream"},
 	{CAT_BLOCKING, "@blocking"},
+	{CAT_BITMAP, "@bitmap"},
+	{CAT_HYPERLOGLOG, "@hyperloglog"},
 	{0, NULL},
 };
 
@@ -105,6 +109,8 @@ static const struct bit_name groups[] = {
 	[GROUP_PUBSUB] = {0, "pubsub"},
 	[GROUP_CLUSTER] = {0, "cluster"},
 	[GROUP_SENTINEL] = {0, "sentinel"},
+	[GROUP_BITMAP] = {CAT_BITMAP, "bitmap"},
+	[GROUP_HYPERLOGLOG] = {CAT_HYPERLOGLOG, "hyperloglog"},
 };
 
 static uint64_t categories(const struct command *cmd)

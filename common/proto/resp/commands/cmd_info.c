@@ -36,6 +36,19 @@ static void text(struct info *i, const char *name, const char *value)
 	buf_printf(i->out, "%s:%s\r\n", name, value);
 }
 
+/* The number, and again as in 1.50M. */
+static void size_lines(struct info *i, const char *name, uint64_t bytes)
+{
+	const char *unit = "BKMGTPE";
+	double n = (double)bytes;
+
+	for (; n >= 1024; unit++)
+		n /= 1024;
+	line(i, name, bytes);
+	buf_printf(i->out, "%s_human:%.*f%c\r\n", name, *unit != 'B' ? 2 : 0, n,
+		   *unit);
+}
+
 static void write_server(struct info *i)
 {
 	struct utsname os;
@@ -97,15 +110,16 @@ static void write_memory(struct info *i)
 
 	if (i->facts.memory != NULL)
 		memory_report(i->facts.memory, &report);
-	line(i, "used_memory", report.total);
-	line(i, "used_memory_rss", resident());
+	size_lines(i, "used_memory", report.total);
+	size_lines(i, "used_memory_rss", resident());
+	size_lines(i, "used_memory_peak", MAX(report.peak, report.total));
 	line(i, "used_memory_index", i->store.index_bytes);
 	for (size_t use = 0; use < MEMORY_USES; use++)
 		line(i, names[use], report.used[use]);
 	line(i, "used_memory_lua", scripts.lua_bytes);
 	line(i, "used_memory_scripts", scripts.cache_bytes);
 	line(i, "number_of_cached_scripts", scripts.cached);
-	line(i, "maxmemory", report.limit);
+	size_lines(i, "maxmemory", report.limit);
 	text(i, "maxmemory_policy", "noeviction");
 	text(i, "mem_allocator", "libc");
 }
@@ -154,6 +168,8 @@ static void write_stats(struct info *i)
 
 	line(i, "total_connections_received", i->facts.accepted);
 	line(i, "total_commands_processed", counts.calls);
+	line(i, "total_net_input_bytes", i->facts.received);
+	line(i, "total_net_output_bytes", i->facts.sent);
 	line(i, "rejected_connections", i->facts.refused);
 	line(i, "expired_keys", i->store.expired_keys);
 	line(i, "evicted_keys", 0);
@@ -243,6 +259,23 @@ static void write_cpu(struct info *i)
 	write_time(i, "used_cpu_user", use.ru_utime);
 }
 
+static void write_commands(struct info *i)
+{
+	const struct resp_shared *s = i->shared;
+
+	for (const struct command *c = s->table;
+	     s->host_ops != NULL && c->name != NULL; c++) {
+		uint64_t ns, calls = s->host_ops->calls(s->host, c->kind, &ns);
+
+		if (calls != 0)
+			buf_printf(i->out,
+				   "cmdstat_%s:calls=%llu,usec=%llu,"
+				   "usec_per_call=%.2f\r\n",
+				   c->name, (ull)calls, (ull)ns / 1000,
+				   (double)ns / 1000 / (double)calls);
+	}
+}
+
 static int by_code(const void *left, const void *right)
 {
 	const struct error_count *a = left, *b = right;
@@ -320,7 +353,7 @@ static const struct section {
 	{"replication", "Replication", write_replication, true},
 	{"cpu", "CPU", write_cpu, true},
 	{"modules", "Modules", write_nothing, true},
-	{"commandstats", "Commandstats", write_nothing, false},
+	{"commandstats", "Commandstats", write_commands, false},
 	{"errorstats", "Errorstats", write_errors, true},
 	{"latencystats", "Latencystats", write_nothing, false},
 	{"cluster", "Cluster", write_cluster, true},

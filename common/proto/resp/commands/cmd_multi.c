@@ -20,6 +20,9 @@
  * harm but for its memory. */
 #define WATCH_SEARCH_MAX 64u
 
+/* So many different scripts are searched for the text of a queued one. */
+#define OWNER_SEARCH_MAX 16u
+
 #define NO_MEMORY "OOM command not allowed: out of memory while queuing it"
 
 static size_t queue_max(const struct resp_conn *conn)
@@ -40,34 +43,58 @@ void multi_discard(struct resp_conn *conn)
 		free(conn->queue[i]);
 	free(conn->queue);
 	conn->queue = NULL;
-	conn->nqueued = conn->queue_cap = conn->queue_bytes = 0;
+	conn->nqueued = conn->queue_cap = conn->queue_bytes = conn->last_owner =
+		0;
 	conn->multi = conn->spoilt = conn->queue_writes = false;
 	conn->queue_searches = conn->queue_filters = false;
 }
 
-struct queued *queued_new(const struct call *c, size_t *size)
+struct queued *queued_share(const struct resp_conn *conn, const struct call *c,
+			    size_t text_owner, size_t *size)
 {
 	size_t head = sizeof(struct queued) + c->argc * sizeof(struct slice);
+	size_t shared = text_owner != 0 ? 1 : SIZE_MAX;
 	struct queued *q;
 	char *to;
 
 	*size = head;
 	for (size_t i = 0; i < c->argc; i++)
-		*size += c->argv[i].len;
+		*size += i != shared ? c->argv[i].len : 0;
 	q = malloc(*size);
 	if (q == NULL)
 		return NULL;
-	q->command = c->command;
-	q->db = c->db;
-	q->argc = c->argc;
+	*q = (struct queued){.command = c->command,
+			     .db = c->db,
+			     .text_owner = text_owner,
+			     .argc = c->argc};
 	to = (char *)q + head;
 	for (size_t i = 0; i < c->argc; i++) {
 		q->argv[i] = slice_of(to, c->argv[i].len);
-		if (c->argv[i].len != 0)
-			memcpy(to, c->argv[i].data, c->argv[i].len);
-		to += c->argv[i].len;
+		if (i == shared)
+			q->argv[i] = conn->queue[text_owner - 1]->argv[i];
+		else if (c->argv[i].len != 0)
+			to = mempcpy(to, c->argv[i].data, c->argv[i].len);
 	}
 	return q;
+}
+
+struct queued *queued_new(const struct call *c, size_t *size)
+{
+	return queued_share(NULL, c, 0, size);
+}
+
+static size_t find_text_owner(const struct call *c)
+{
+	size_t owner = command_is_eval(c->command) ? c->conn->last_owner : 0;
+
+	for (unsigned n = 0; owner != 0 && n < OWNER_SEARCH_MAX; n++) {
+		const struct queued *q = c->conn->queue[owner - 1];
+
+		if (slice_eq(q->argv[1], c->argv[1]))
+			return owner;
+		owner = q->older_owner;
+	}
+	return 0;
 }
 
 static bool enqueue(struct resp_conn *conn, struct queued *q, size_t size)
@@ -84,6 +111,10 @@ static bool enqueue(struct resp_conn *conn, struct queued *q, size_t size)
 	}
 	conn->queue[conn->nqueued++] = q;
 	conn->queue_bytes += size;
+	if (command_is_eval(q->command) && q->text_owner == 0) {
+		q->older_owner = conn->last_owner;
+		conn->last_owner = conn->nqueued;
+	}
 	return true;
 }
 
@@ -121,7 +152,7 @@ void multi_queue(struct call *c)
 			   limit_hint(queue_max(conn) < QUEUE_MAX));
 		return;
 	}
-	q = queued_new(c, &size);
+	q = queued_share(conn, c, find_text_owner(c), &size);
 	if (q == NULL || !enqueue(conn, q, size)) {
 		free(q);
 		conn->spoilt = true;

@@ -20,6 +20,10 @@ static void cmd_publish(struct call *c)
 	if (c->txn->rights != NULL &&
 	    !rights_allow(c->txn->rights, RIGHT_WRITE, channel)) {
 		resp_error(c->out, NO_CHANNEL_RIGHT);
+	} else if (sentinel_owns_channel(channel)) {
+		resp_error(
+			c->out,
+			"ERR only the server publishes on Sentinel's channels");
 	} else if (channel.len > CHANNEL_NAME_MAX) {
 		resp_error(c->out, CHANNEL_TOO_LONG, CHANNEL_NAME_MAX);
 	} else if (batch->len + channel.len + text.len > CHANNELS_BATCH_MAX) {

@@ -27,7 +27,6 @@ static const char *port_of(const char *address)
 	return colon != NULL ? colon + 1 : "0";
 }
 
-/* The address at which this client has reached the server. */
 static void find_own_address(struct view *v)
 {
 	const struct resp_conn *conn = v->call->conn;
@@ -45,6 +44,7 @@ static void look(struct call *c, struct view *v)
 	struct resp_cluster_facts *f = &v->cluster;
 
 	v->call = c;
+	c->conn->asks_sentinel = true;
 	call_cluster(c, f);
 	if (!f->clustered)
 		find_own_address(v);
@@ -206,6 +206,30 @@ static void append_address(struct buf *text, const char *address)
 	buf_append_char(text, ' ');
 	buf_append_slice(text, resp_address_host(address));
 	buf_printf(text, " %s", port_of(address));
+}
+
+/* Those from which clients take addresses, or which make them reconnect. */
+bool sentinel_owns_channel(struct slice channel)
+{
+	static const char *const names[] = {"+switch-master",
+					    "+reset-master",
+					    "+redirect-to-master",
+					    "+slave",
+					    "+convert-to-slave",
+					    "+slave-reconf-done",
+					    "+replica-reconf-done",
+					    "+sentinel",
+					    "+reboot",
+					    "+sdown",
+					    "-sdown",
+					    "+odown",
+					    "-odown",
+					    "+failover-end"};
+
+	for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)
+		if (slice_eq(channel, slice_str(names[i])))
+			return true;
+	return false;
 }
 
 /* node-redis does not listen to +switch-master, but to the +slave after it. */

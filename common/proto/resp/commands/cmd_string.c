@@ -90,28 +90,6 @@ static bool read_options(struct call *c, size_t from, bool is_set,
 	return true;
 }
 
-static bool set_string(struct call *c, struct slice key, struct slice value,
-		       uint64_t expires_ms)
-{
-	bool creates = call_creates(c, key);
-
-	if (!call_set(c, key, value, expires_ms))
-		return false;
-	if (creates)
-		call_created(c, key);
-	call_string_written(c, key);
-	return true;
-}
-
-/* Reports a change to a part of the value of the first key. */
-static void note_edit(struct call *c, bool created, const char *event)
-{
-	if (created)
-		call_created(c, c->argv[1]);
-	call_event(c, EVENT_STRING, event, c->argv[1]);
-	call_string_written(c, c->argv[1]);
-}
-
 /* Stores a value whose end has perhaps come already. */
 static bool set_until(struct call *c, struct slice key, struct slice value,
 		      uint64_t expires_ms, bool sets_ttl)
@@ -125,7 +103,7 @@ static bool set_until(struct call *c, struct slice key, struct slice value,
 			call_deleted(c, key);
 		return true;
 	}
-	if (!set_string(c, key, value, expires_ms))
+	if (!call_set_string(c, key, value, expires_ms))
 		return false;
 	if (sets_ttl)
 		call_event(c, EVENT_GENERIC, "expire", key);
@@ -170,7 +148,7 @@ void cmd_set(struct call *c)
 {
 	if (c->argc > 3)
 		set_with_options(c);
-	else if (set_string(c, c->argv[1], c->argv[2], 0))
+	else if (call_set_string(c, c->argv[1], c->argv[2], 0))
 		call_ok(c);
 }
 
@@ -180,7 +158,7 @@ void cmd_setnx(struct call *c)
 
 	if (txn_get_any(c->txn, c->argv[1], &item))
 		resp_integer(c->out, 0);
-	else if (set_string(c, c->argv[1], c->argv[2], 0))
+	else if (call_set_string(c, c->argv[1], c->argv[2], 0))
 		resp_integer(c->out, 1);
 }
 
@@ -211,7 +189,7 @@ static bool set_pairs(struct call *c)
 		if (!call_check(c, c->argv[i], c->argv[i + 1]))
 			return false;
 	for (size_t i = 1; i < c->argc; i += 2)
-		if (!set_string(c, c->argv[i], c->argv[i + 1], 0))
+		if (!call_set_string(c, c->argv[i], c->argv[i + 1], 0))
 			return false;
 	return true;
 }
@@ -245,7 +223,7 @@ void cmd_msetnx(struct call *c)
 void cmd_getset(struct call *c)
 {
 	cmd_get(c);
-	set_string(c, c->argv[1], c->argv[2], 0);
+	call_set_string(c, c->argv[1], c->argv[2], 0);
 }
 
 void cmd_getdel(struct call *c)
@@ -297,7 +275,7 @@ void cmd_append(struct call *c)
 
 	if (!call_check_length(c, len) || !call_done(c, r))
 		return;
-	note_edit(c, creates, "append");
+	call_string_edited(c, creates, "append");
 	resp_integer(c->out, (int64_t)len);
 }
 
@@ -327,7 +305,7 @@ void cmd_setrange(struct call *c)
 	if (!call_done(c, txn_write_at(c->txn, c->argv[1], &old, (size_t)offset,
 				       bytes)))
 		return;
-	note_edit(c, !old.found, "setrange");
+	call_string_edited(c, !old.found, "setrange");
 	resp_integer(c->out, (int64_t)len);
 }
 
@@ -362,7 +340,7 @@ static void add(struct call *c, int64_t by)
 
 	if (!call_done(c, op_add(c->txn, c->argv[1], by, 0, &sum)))
 		return;
-	note_edit(c, creates, "incrby");
+	call_string_edited(c, creates, "incrby");
 	resp_integer(c->out, sum);
 }
 
@@ -418,6 +396,6 @@ void cmd_incrbyfloat(struct call *c)
 	sum = txn_copy(c->txn, slice_of(text, float_to_text(text, value)));
 	if (sum.len == 0 || !call_set(c, c->argv[1], sum, item.expires_ms))
 		return;
-	note_edit(c, !item.found, "incrbyfloat");
+	call_string_edited(c, !item.found, "incrbyfloat");
 	resp_bulk(c->out, sum);
 }

@@ -105,12 +105,13 @@ void conn_unsubscribe(struct resp_conn *conn)
 /* ---- commands ---- */
 
 /* Whether a keyspace notification could match it. In a mode without them, a
- * pattern such as * is an ordinary one. */
+ * pattern such as * is an ordinary one; so it is for a Sentinel client. */
 static bool may_notify(const struct call *c, enum topic_kind kind,
 		       struct slice name)
 {
 	static const char *const all[] = {KEY_CHANNEL, EVENT_CHANNEL};
-	bool follows = capability_has(c->conn->shared->can, CAN_FOLLOW);
+	bool follows = capability_has(c->conn->shared->can, CAN_FOLLOW) &&
+		       !c->conn->asks_sentinel;
 	bool exact = true;
 	struct slice begin =
 		kind == TOPIC_PATTERN ? glob_prefix(name, &exact) : name;
@@ -274,7 +275,7 @@ static void unsubscribe_one(struct call *c, enum topic_kind kind,
 	resp_push(c->out, 3, c->resp3);
 	resp_bulk_str(c->out, c->command->name);
 	resp_bulk(c->out, name);
-	if (may_notify(c, kind, name))
+	if (conn_follows(conn))
 		drop(list, find(buf_slice(list), kind, name));
 	if (conn->inbox != NULL)
 		inbox_unsubscribe(conn->inbox, kind, name);
@@ -316,33 +317,40 @@ void cmd_punsubscribe(struct call *c)
 
 /* ---- what is told ---- */
 
-static void tell(struct buf *out, struct slice list, const char *prefix,
-		 unsigned db, struct slice subject, struct slice message)
+void resp_write_notification(struct buf *out, struct slice list,
+			     struct slice channel, struct slice message)
 {
-	bool resp3 = list.data[0] == '3';
-	size_t at = LIST_ENTRIES_AT;
-	struct buf channel;
 	struct entry e;
 
-	buf_init(&channel);
+	for (size_t at = LIST_ENTRIES_AT; next_entry(list, &at, &e);)
+		if (e.kind == TOPIC_PATTERN ? glob_match(e.name, channel, false)
+					    : slice_eq(e.name, channel))
+			resp_message(out, list.data[0] == '3',
+				     e.kind == TOPIC_PATTERN ? &e.name : NULL,
+				     channel, message);
+}
+
+struct audience {
+	notification_fn *fn;
+	void *arg;
+	bool failed;
+};
+
+static void tell(struct audience *a, const char *prefix, unsigned db,
+		 struct slice subject, struct slice message)
+{
+	struct buf channel = {0};
+
 	buf_printf(&channel, "%s%u__:", prefix, db);
 	buf_append_slice(&channel, subject);
-	out->failed |= channel.failed;
-	while (!channel.failed && next_entry(list, &at, &e)) {
-		struct slice name = buf_slice(&channel);
-
-		if (e.kind == TOPIC_PATTERN ? !glob_match(e.name, name, false)
-					    : !slice_eq(e.name, name))
-			continue;
-		resp_message(out, resp3,
-			     e.kind == TOPIC_PATTERN ? &e.name : NULL, name,
-			     message);
-	}
+	a->failed |= buf_failed(&channel);
+	if (!a->failed)
+		a->fn(a->arg, buf_slice(&channel), message);
 	buf_release(&channel);
 }
 
 static void tell_event(const struct notifier *n, const struct event *e,
-		       struct slice list, struct buf *out)
+		       struct audience *a)
 {
 	struct slice key;
 	unsigned db = key_database(e->key, &key);
@@ -350,9 +358,9 @@ static void tell_event(const struct notifier *n, const struct event *e,
 	if (!(n->classes & CLASS_BIT(e->class)))
 		return;
 	if (n->classes & CLASS_BIT(EVENT_KEYSPACE))
-		tell(out, list, KEY_CHANNEL, db, key, e->name);
+		tell(a, KEY_CHANNEL, db, key, e->name);
 	if (n->classes & CLASS_BIT(EVENT_KEYEVENT))
-		tell(out, list, EVENT_CHANNEL, db, e->name, key);
+		tell(a, EVENT_CHANNEL, db, e->name, key);
 }
 
 /* The event for an item whose record does not say which commands ran. */
@@ -376,9 +384,9 @@ static struct event event_of(const struct notifier *n,
 }
 
 bool resp_notify(struct notifier *n, const struct reply *change,
-		 struct slice list, const struct rights *rights,
-		 struct buf *out)
+		 const struct rights *rights, notification_fn *fn, void *arg)
 {
+	struct audience a = {.fn = fn, .arg = arg};
 	const struct item *item = change->items;
 	struct event e;
 
@@ -388,7 +396,7 @@ bool resp_notify(struct notifier *n, const struct reply *change,
 		e = event_of(n, change);
 		if (change->version != n->described ||
 		    change->change == KV_CHANGE_EXPIRE)
-			tell_event(n, &e, list, out);
+			tell_event(n, &e, &a);
 	} else if (slice_eq(item->key, slice_str(NOTIFY_SETTING_KEY))) {
 		n->classes = CLASSES_DEFAULT;
 		if (change->change == KV_CHANGE_SET)
@@ -398,9 +406,9 @@ bool resp_notify(struct notifier *n, const struct reply *change,
 		for (struct slice rest = item->value; event_next(&rest, &e);)
 			if (rights == NULL ||
 			    rights_allow(rights, RIGHT_READ, e.key))
-				tell_event(n, &e, list, out);
+				tell_event(n, &e, &a);
 	} else {
 		return change->change != KV_CHANGE_DAMAGED;
 	}
-	return true;
+	return !a.failed;
 }

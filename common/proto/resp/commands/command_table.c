@@ -246,8 +246,10 @@ static const struct command core_commands[] = {
 		"nondeterministic_output request_policy:all_shards "
 		"response_policy:special",
 		"Return server information and statistics",
-		"returns only the fields that apply to kv; commandstats and "
-		"latencystats are empty"),
+		"returns only the fields that apply to kv; latencystats is "
+		"empty; commandstats includes the wait for the disk, and not "
+		"the "
+		"commands within transactions and scripts"),
 	KEYLESS("keys", cmd_keys, 2, CMD_READ | CMD_KEYSPACE | CMD_DANGEROUS,
 		GROUP_GENERIC, "1.0.0",
 		"request_policy:all_shards nondeterministic_output_order",
@@ -429,9 +431,13 @@ static const struct command core_commands[] = {
 };
 
 static const struct command *const families[] = {
-	core_commands,	 hash_commands,	    list_commands, stream_commands,
-	sort_commands,	 set_commands,	    zset_commands, script_commands,
-	pubsub_commands, sentinel_commands, NULL,
+	core_commands,	  hash_commands,
+	list_commands,	  stream_commands,
+	sort_commands,	  set_commands,
+	zset_commands,	  script_commands,
+	pubsub_commands,  sentinel_commands,
+	bit_commands,	  hll_commands,
+	slowlog_commands, NULL,
 };
 
 /* Each command needs a kind, and with it a histogram. */
@@ -472,18 +478,17 @@ const struct command *command_table(void)
 
 const struct absent_group absent_groups[] = {
 	{"generic", "dump migrate restore"},
-	{"bitmap", "bitcount bitfield bitfield_ro bitop bitpos getbit setbit"},
 	{"stream", "xack xautoclaim xclaim xgroup xpending xreadgroup"},
 	{"geo", "geoadd geodist geohash geopos georadius georadius_ro "
 		"georadiusbymember georadiusbymember_ro geosearch "
 		"geosearchstore"},
-	{"hyperloglog", "pfadd pfcount pfdebug pfmerge pfselftest"},
+	{"hyperloglog", "pfdebug pfselftest"},
 	{"pubsub", "spublish ssubscribe sunsubscribe"},
 	{"scripting", "fcall fcall_ro"},
 	{"server",
 	 "acl bgrewriteaof bgsave debug failover lastsave latency lolwut "
 	 "module monitor psync replconf replicaof restore-asking save "
-	 "shutdown slaveof slowlog swapdb sync"},
+	 "shutdown slaveof swapdb sync"},
 	{"cluster", "asking cluster"},
 	{NULL, NULL},
 };

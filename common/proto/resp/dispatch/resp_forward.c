@@ -15,7 +15,8 @@
  *
  * A command for a database other than 0 follows the words KV.DB number. Its
  * keys have their prefix already. An attempt of a blocking command begins with
- * KV.WAIT ticket again; see resp_wait.h.
+ * KV.WAIT ticket again; see resp_wait.h. In a transaction, a script with the
+ * text of the nth command follows KV.SCRIPT n, and has an empty text itself.
  */
 #include "base/number.h"
 #include "proto/resp/resp_conn.h"
@@ -29,6 +30,7 @@
 #define EXEC_WORD "KV.EXEC"
 #define DB_WORD "KV.DB"
 #define WAIT_WORD "KV.WAIT"
+#define SCRIPT_WORD "KV.SCRIPT"
 
 /* Tags: a letter each for what is to be known of a request when its reply is
  * there. */
@@ -165,15 +167,17 @@ static size_t count_words(unsigned db, size_t n)
 	return db != 0 ? n + 2 : n;
 }
 
+/* Word `omitted`, unless that is 0, is left empty. */
 static void write_words(struct buf *out, unsigned db, const struct slice *words,
-			size_t n)
+			size_t n, size_t omitted)
 {
 	if (db != 0) {
 		resp_bulk_str(out, DB_WORD);
 		write_number(out, db);
 	}
 	for (size_t i = 0; i < n; i++)
-		resp_bulk(out, words[i]);
+		resp_bulk(out,
+			  i != 0 && i == omitted ? slice_str("") : words[i]);
 }
 
 /* Marks use all 64 bits; integers have a sign. */
@@ -183,6 +187,27 @@ static void write_mark(struct buf *out, uint64_t mark)
 
 	snprintf(digits, sizeof(digits), "%" PRId64, (int64_t)mark);
 	resp_bulk_str(out, digits);
+}
+
+static bool shares_script(const struct resp_conn *conn, const struct queued *q)
+{
+	return conn->shares_scripts && q->text_owner != 0;
+}
+
+static size_t count_queued(const struct resp_conn *conn, const struct queued *q)
+{
+	return count_words(q->db, q->argc) + (shares_script(conn, q) ? 2 : 0);
+}
+
+static void write_queued(struct buf *out, const struct resp_conn *conn,
+			 const struct queued *q)
+{
+	write_number(out, count_queued(conn, q));
+	if (shares_script(conn, q)) {
+		resp_bulk_str(out, SCRIPT_WORD);
+		write_number(out, q->text_owner);
+	}
+	write_words(out, q->db, q->argv, q->argc, shares_script(conn, q));
 }
 
 static void encode(const struct txn_call *base, struct buf *out)
@@ -200,12 +225,11 @@ static void encode(const struct txn_call *base, struct buf *out)
 			write_number(out, conn->attempt.ticket);
 			write_number(out, conn->attempt.again);
 		}
-		write_words(out, c->db, c->argv, c->argc);
+		write_words(out, c->db, c->argv, c->argc, 0);
 		return;
 	}
 	for (size_t i = 0; i < conn->nqueued; i++)
-		words += 1 +
-			 count_words(conn->queue[i]->db, conn->queue[i]->argc);
+		words += 1 + count_queued(conn, conn->queue[i]);
 	resp_array(out, words);
 	resp_bulk_str(out, EXEC_WORD);
 	write_number(out, conn->nwatched);
@@ -213,12 +237,8 @@ static void encode(const struct txn_call *base, struct buf *out)
 		resp_bulk(out, conn->watched[i].key);
 		write_mark(out, conn->watched[i].mark);
 	}
-	for (size_t i = 0; i < conn->nqueued; i++) {
-		const struct queued *q = conn->queue[i];
-
-		write_number(out, count_words(q->db, q->argc));
-		write_words(out, q->db, q->argv, q->argc);
-	}
+	for (size_t i = 0; i < conn->nqueued; i++)
+		write_queued(out, conn, conn->queue[i]);
 }
 
 /* ---- clones ---- */
@@ -292,7 +312,8 @@ static bool copy_transaction(const struct resp_conn *from, struct resp_conn *to,
 				       .db = q->db};
 		size_t bytes;
 
-		to->queue[to->nqueued] = queued_new(&c, &bytes);
+		to->queue[to->nqueued] =
+			queued_share(to, &c, q->text_owner, &bytes);
 		if (to->queue[to->nqueued] == NULL)
 			return false;
 		*size += bytes;
@@ -373,23 +394,38 @@ static void free_clone(struct txn_call *base)
 	free(clone);
 }
 
-/* Whether a leader before PROTOCOL_COMMANDS would misunderstand it. */
-static bool is_new(const struct command *command, unsigned db)
+/* What a leader must know to understand it. */
+static unsigned needs_of(const struct command *command, unsigned db)
 {
+	if (command->group >= GROUP_FIRST_WITH_BITMAPS ||
+	    command->flags & CMD_NEEDS_BITMAPS)
+		return FORWARD_NEEDS_BITMAPS;
 	return db != 0 || command->flags & CMD_NEEDS_TYPES ||
-	       command->group >= GROUP_FIRST_WITH_TYPES;
+			       command->group >= GROUP_FIRST_WITH_TYPES
+		       ? FORWARD_NEEDS_TYPES
+		       : 0;
 }
 
 static unsigned forward_flags(const struct call *c)
 {
-	bool needs_types =
-		is_new(c->command, c->command->flags & CMD_EXEC ? 0 : c->db);
+	unsigned flags =
+		needs_of(c->command, c->command->flags & CMD_EXEC ? 0 : c->db);
 
-	for (size_t i = 0; i < c->conn->nqueued && !needs_types; i++)
-		needs_types = is_new(c->conn->queue[i]->command,
-				     c->conn->queue[i]->db);
-	return (needs_types ? FORWARD_NEEDS_TYPES : 0) |
+	for (size_t i = 0; i < c->conn->nqueued; i++)
+		flags |= needs_of(c->conn->queue[i]->command,
+				  c->conn->queue[i]->db);
+	return flags |
 	       (c->command->flags & CMD_BLOCKING ? FORWARD_IF_CONNECTED : 0);
+}
+
+static bool may_share_scripts(const struct call *c)
+{
+	struct resp_cluster_facts cluster;
+
+	if (c->conn->last_owner == 0 || !(c->command->flags & CMD_EXEC))
+		return c->conn->shares_scripts;
+	call_cluster(c, &cluster);
+	return cluster.protocol >= PROTOCOL_SHARED_SCRIPTS;
 }
 
 struct txn_call *resp_clone(struct txn_call *base, size_t *size)
@@ -406,6 +442,7 @@ struct txn_call *resp_clone(struct txn_call *base, size_t *size)
 	clone->conn.resp3 = c->resp3;
 	clone->conn.readonly = c->conn->readonly;
 	clone->conn.is_clone = true;
+	clone->conn.shares_scripts = may_share_scripts(c);
 	clone->conn.attempt = c->conn->attempt;
 	to = &clone->conn.request;
 	to->base = (struct txn_call){
@@ -641,11 +678,27 @@ static bool take_watched(struct resp_conn *conn, size_t *at)
 	return true;
 }
 
+/* The same for KV.SCRIPT. Returns the text that it names, or NULL. */
+static const struct slice *take_script(struct call *c)
+{
+	int64_t n;
+
+	if (c->argc < 3 || !slice_eq(c->argv[0], slice_str(SCRIPT_WORD)) ||
+	    !int_from_text(c->argv[1], &n) || n < 1 ||
+	    (uint64_t)n > c->conn->nqueued ||
+	    !command_is_eval(c->conn->queue[n - 1]->command))
+		return NULL;
+	c->argv += 2;
+	c->argc -= 2;
+	return &c->conn->queue[n - 1]->argv[1];
+}
+
 /* One command of a transaction. */
 static bool take_queued(struct resp_conn *conn, size_t *at)
 {
 	struct resp_parser *p = &conn->parser;
 	struct call c = {.out = &conn->shared->reply, .conn = conn};
+	const struct slice *script;
 	uint64_t argc;
 
 	if (!take_number(p, at, p->nwords - *at - 1, &argc) || argc == 0)
@@ -653,7 +706,10 @@ static bool take_queued(struct resp_conn *conn, size_t *at)
 	c.argv = p->words + *at;
 	c.argc = (size_t)argc;
 	*at += c.argc;
+	script = take_script(&c);
 	c.db = take_database(&c.argv, &c.argc);
+	if (script != NULL && c.argc > 1)
+		p->words[c.argv + 1 - p->words] = *script;
 	c.command = slice_eq(c.argv[0], slice_str(REPLY_WORD))
 			    ? &forwarded_reply
 			    : command_find(conn->shared->lookup, c.argv[0]);

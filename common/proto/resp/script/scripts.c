@@ -15,7 +15,6 @@
 #include "proto/resp/script/eval.h"
 
 #include "base/clock.h"
-#include "txn/interrupt.h"
 #include "txn/pace.h"
 
 #include <sys/param.h>

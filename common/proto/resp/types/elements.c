@@ -5,7 +5,6 @@
 
 #include "proto/resp/glob.h"
 #include "proto/resp/resp_conn.h"
-#include "txn/interrupt.h"
 #include "txn/pace.h"
 #include "types/map.h"
 

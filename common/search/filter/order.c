@@ -5,10 +5,10 @@
  * their order until it has enough, or reads its documents if they are few. The
  * list of offers is sorted and cut whenever it has doubled.
  */
-#include "search/query/order.h"
+#include "search/filter/order.h"
 
 #include "base/algo/radix_sort.h"
-#include "search/query/member.h"
+#include "search/filter/member.h"
 
 #include <stdlib.h>
 #include <sys/param.h>

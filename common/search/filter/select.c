@@ -5,9 +5,9 @@
  * documents are left, reading them beats walking the terms of a wide range.
  * Documents are also read where the head of a long key does not decide.
  */
-#include "search/query/select.h"
+#include "search/filter/select.h"
 
-#include "search/query/member.h"
+#include "search/filter/member.h"
 #include "search/text/scalar.h"
 
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /*
  * member.c - see member.h.
  */
-#include "search/query/member.h"
+#include "search/filter/member.h"
 
 #include "search/text/scalar.h"
 

@@ -4,9 +4,9 @@
  * Each part adds a tally for each term of the member, or for each value of its
  * documents if they are few. Sorting brings the tallies of a value together.
  */
-#include "search/query/group.h"
+#include "search/filter/group.h"
 
-#include "search/query/member.h"
+#include "search/filter/member.h"
 #include "search/text/scalar.h"
 
 #include <stdlib.h>
