@@ -116,7 +116,7 @@ REDIS_TESTS := $(filter %_test,$(REDIS)) t/redis/page t/redis/differential \
 	t/redis/python_client t/redis/rights t/redis/blocking t/redis/pubsub \
 	t/redis/sentinel t/redis/collections t/redis/scripts \
 	t/redis/long_commands t/redis/notifications t/redis/databases \
-	t/redis/revocation t/redis/write_only t/redis/joined
+	t/redis/revocation t/redis/write_only t/redis/joined t/redis/groups
 # Suites whose servers are to have two event loops as well.
 THREADED := $(addsuffix @--threads=2,$(addprefix t/bats/,serve.bats concurrent.bats \
 	resp.bats budget.bats lock.bats each.bats follow.bats search.bats users.bats \

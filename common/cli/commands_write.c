@@ -68,13 +68,49 @@ static void write_elements(struct buf *out, struct slice key, struct part p)
 	}
 }
 
+static void write_group_record(struct buf *out, struct slice key,
+			       const struct group_record *r)
+{
+	bool has_count = r->count != ENTRIES_READ_UNKNOWN;
+
+	if (r->kind == KIND_PENDING) {
+		begin(out, "XCLAIM", key, 10);
+		word(out, r->group);
+		word(out, r->consumer);
+		number(out, 0);
+		id(out, r->id);
+		word(out, slice_str("TIME"));
+		number(out, r->time_ms);
+		word(out, slice_str("RETRYCOUNT"));
+		number(out, (uint64_t)r->count);
+		word(out, slice_str("FORCE"));
+		word(out, slice_str("JUSTID"));
+	} else if (r->kind == KIND_CONSUMER) {
+		begin(out, "XGROUP", slice_str("CREATECONSUMER"), 3);
+		word(out, key);
+		word(out, r->group);
+		word(out, r->consumer);
+	} else {
+		begin(out, "XGROUP", slice_str("CREATE"), has_count ? 5 : 3);
+		word(out, key);
+		word(out, r->group);
+		id(out, r->id);
+		if (has_count) {
+			word(out, slice_str("ENTRIESREAD"));
+			number(out, (uint64_t)r->count);
+		}
+	}
+}
+
 static void write_stream(struct buf *out, struct slice key, struct part p)
 {
+	struct part groups = p;
+	struct group_record r;
 	struct element e;
 	struct slice s;
 
 	/* No command only creates a stream. */
-	if (p.count == 0) {
+	if (p.count == 0 && !p.continued) {
 		begin(out, "XADD", key, 5);
 		word(out, slice_str("MAXLEN"));
 		number(out, 0);
@@ -82,12 +118,14 @@ static void write_stream(struct buf *out, struct slice key, struct part p)
 		number(out, 0);
 		number(out, 0);
 	}
-	while (part_next(&p, &e)) {
+	while (part_next(&p, &e) && !e.of_group) {
 		begin(out, "XADD", key, 1 + stream_entry_words(e.value));
 		id(out, e.id);
 		while (stream_next_word(&e.value, &s))
 			word(out, s);
 	}
+	while (part_next_group(&groups, &r))
+		write_group_record(out, key, &r);
 	if (p.more)
 		return;
 	begin(out, "XSETID", key, 5);

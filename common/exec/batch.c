@@ -277,7 +277,7 @@ static int check_slice(struct store *s, struct batch *b, size_t n)
 	txn_end(&x.txn);
 	b->uses_types = b->uses_types || x.txn.uses_types;
 	if (r == 0 && x.txn.uses_types)
-		r = store_admit_types(s);
+		r = store_admit_types(s, &x.txn);
 	if (r == 0)
 		r = measure(s, b, &slice);
 	if (reply.after > total->after)
@@ -323,7 +323,9 @@ static int place(struct store *s, struct batch *b)
 		      : steps_place(s, RECORD_HEADER + b->size, b->n,
 				    b->sets ? SPACE_GROWTH : SPACE_DELETIONS,
 				    b->front.txn.clears || b->uses_types ||
-					    b->vectors.dims != 0);
+						    b->vectors.dims != 0
+					    ? FORMAT_3
+					    : FORMAT_2);
 }
 
 static void check_some(struct store *s)

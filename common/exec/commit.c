@@ -69,14 +69,18 @@ inline int txn_keep_values(struct store_txn *x, struct change *changes,
 	return x->txn.failed;
 }
 
-int store_admit_types(const struct store *s)
+int store_admit_types(const struct store *s, const struct txn *t)
 {
-	if (commit_is_local(s) || s->log->prefixes)
+	if (commit_is_local(s) ||
+	    (t->uses_groups ? s->log->groups : s->log->prefixes))
 		return 0;
-	return err_set(KV_EPROTO,
-		       "cannot store a collection or use a numbered database: "
-		       "a member may run an older release; upgrade and start "
-		       "every node");
+	return err_set(
+		KV_EPROTO,
+		"cannot %s: a member may run an older release; upgrade and "
+		"start every node",
+		t->uses_groups
+			? "create a consumer group"
+			: "store a collection or use a numbered database");
 }
 
 int dimension_admit(struct store_txn *x, const struct request *req,
@@ -137,7 +141,7 @@ int txn_do_commit(struct txn *t, const struct request *req, struct reply *reply)
 	if (s->keys.next_expiry_ms != UINT64_MAX && t->progress != NULL &&
 	    cold_check_writes(x))
 		return KV_EUNAVAILABLE;
-	r = t->uses_types ? store_admit_types(s) : 0;
+	r = t->uses_types ? store_admit_types(s, t) : 0;
 	if (r == 0 && s->demand != NULL)
 		r = bring_written(s, w);
 	if (r == 0)

@@ -29,7 +29,7 @@ struct commit {
 	size_t planned;
 	uint64_t size;
 	enum space_use use;
-	bool format_3;
+	unsigned format;
 	struct vector_use vectors;
 };
 
@@ -172,7 +172,7 @@ static int plan(struct commit *c, bool may_yield)
 
 		change_item(change, 0, &item);
 		c->size += item_size(&item);
-		c->format_3 = c->format_3 || item_needs_format_3(&item);
+		c->format = MAX(c->format, item_format(&item));
 		if (c->use != SPACE_GROWTH &&
 		    store_space_use(c->l->x.s, change, 1) == SPACE_GROWTH)
 			c->use = SPACE_GROWTH;
@@ -255,7 +255,7 @@ static int place(struct commit *c)
 		r = store_admit_record(s, c->size);
 	return r != 0 ? r
 		      : steps_place(s, RECORD_HEADER + c->size, c->planned,
-				    c->use, c->format_3);
+				    c->use, c->format);
 }
 
 static int commit_in_steps(struct commit *c)
@@ -301,7 +301,7 @@ int long_commit(struct txn *t, const struct request *req, struct reply *reply)
 	(void)req;
 	(void)reply;
 	if (r == 0 && t->uses_types)
-		r = store_admit_types(s);
+		r = store_admit_types(s, t);
 	if (r == 0)
 		r = write_set_own(&t->writes);
 	if (r == 0)

@@ -205,7 +205,7 @@ void txn_do_end_snapshot(struct txn *t, uint64_t id);
 
 /* KV_EPROTO unless all members of the cluster can read typed items and keys of
  * numbered databases. */
-MUST_CHECK int store_admit_types(const struct store *s);
+MUST_CHECK int store_admit_types(const struct store *s, const struct txn *t);
 /* dimension_check() and dimension_update() within a transaction. */
 MUST_CHECK int dimension_admit(struct store_txn *x, const struct request *req,
 			       struct vector_use use);

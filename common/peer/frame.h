@@ -43,7 +43,7 @@
 #define PROTOCOL_JOBS 6u
 #define PROTOCOL_MASTERLESS_LOCKS 6u
 #define PROTOCOL_COMMANDS 6u
-#define PROTOCOL_BITMAPS 7u
+#define PROTOCOL_GROUPS 7u /* also bitmaps, HyperLogLogs and SLOWLOG */
 #define PROTOCOL_SHARED_SCRIPTS 7u
 
 enum frame_kind {
@@ -93,11 +93,11 @@ enum forward_protocol {
 };
 
 /* Added to that in txn_call.protocol, and not sent. */
-#define FORWARD_NEEDS_TYPES 0x100u   /* needs PROTOCOL_COMMANDS */
-#define FORWARD_IF_CONNECTED 0x200u  /* dropped once its client has left */
-#define FORWARD_NEEDS_BITMAPS 0x400u /* needs PROTOCOL_BITMAPS */
+#define FORWARD_NEEDS_TYPES 0x100u  /* needs PROTOCOL_COMMANDS */
+#define FORWARD_IF_CONNECTED 0x200u /* dropped once its client has left */
+#define FORWARD_NEEDS_7 0x400u	    /* needs PROTOCOL_GROUPS */
 #define FORWARD_FLAGS \
-	(FORWARD_NEEDS_TYPES | FORWARD_IF_CONNECTED | FORWARD_NEEDS_BITMAPS)
+	(FORWARD_NEEDS_TYPES | FORWARD_IF_CONNECTED | FORWARD_NEEDS_7)
 
 enum chunk_flags {
 	CHUNK_DONE = 1,	   /* the last piece */

@@ -164,7 +164,7 @@ static unsigned detect_format(const struct segment *seg)
 			    rec.count != 0)
 				return format;
 	}
-	return FORMAT_VERSION;
+	return FORMAT_DEFAULT;
 }
 
 /* Where it ends, and what it says about other segments. */

@@ -20,7 +20,7 @@ void segment_header_encode(char *block, const struct segment_header *h)
 {
 	memset(block, 0, SEGMENT_BLOCK);
 	memcpy(block, header_magic, sizeof(header_magic));
-	put_le32(block + 8, h->format != 0 ? h->format : FORMAT_VERSION);
+	put_le32(block + 8, h->format != 0 ? h->format : FORMAT_DEFAULT);
 	put_le32(block + 12, h->compacted ? 1 : 0);
 	put_le64(block + 16, h->store_id);
 	put_le64(block + 24, h->number);

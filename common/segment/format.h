@@ -24,11 +24,13 @@
 #include "base/slice.h"
 
 /* Format 3 is format 2 plus prefix tombstones (prefix_tombstone.h), typed
- * items, items with vectors, and commit times. A store may have segments of
- * both. */
+ * items, items with vectors, and commit times. Format 4 adds consumer groups; a
+ * store gets it with the first. It may have segments of each. */
 #define FORMAT_2 2u
 #define FORMAT_3 3u
-#define FORMAT_VERSION 3u
+#define FORMAT_4 4u
+#define FORMAT_DEFAULT FORMAT_3
+#define FORMAT_VERSION FORMAT_4
 
 #define SEGMENT_HEADER_AT 0u
 #define SEGMENT_SEAL_AT 512u
@@ -48,7 +50,7 @@ struct segment_header {
 	/* Of replicated stores; they share a place, as no segment has both. */
 	uint64_t base_term; /* in the log: the term of entry base_version */
 	uint64_t committed; /* compacted: the log was committed up to here */
-	uint32_t format;    /* 0: FORMAT_VERSION */
+	uint32_t format;    /* 0: FORMAT_DEFAULT */
 	bool compacted;	    /* holds copies that compaction made */
 };
 

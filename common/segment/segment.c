@@ -102,7 +102,7 @@ struct segment *segment_new(const struct segment_header *header)
 	if (seg == NULL)
 		return NULL;
 	seg->header = *header;
-	seg->format = header->format != 0 ? header->format : FORMAT_VERSION;
+	seg->format = header->format != 0 ? header->format : FORMAT_DEFAULT;
 	seg->seed = segment_seed(header->store_id, header->number);
 	seg->tail = SEGMENT_RECORDS_AT;
 	seg->durable = SEGMENT_RECORDS_AT;

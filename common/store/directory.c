@@ -215,7 +215,7 @@ size_t directory_format(const struct identity *id, uint64_t manifest,
 {
 	size_t size = FORMAT_TEXT_MAX;
 	unsigned format =
-		id->noted_format != 0 ? id->noted_format : FORMAT_VERSION;
+		id->noted_format != 0 ? id->noted_format : FORMAT_DEFAULT;
 	uint64_t sum = segment_seed(segment_seed(id->id, format), manifest);
 	int n = snprintf(text, size, FORMAT_TEXT, format,
 			 (unsigned long long)id->id,
@@ -320,7 +320,7 @@ static int format_parse(struct store *s, const char *text, const char *path)
 	unsigned long long id = 0, manifest = 0, index = 0, term = 0;
 
 	if (sscanf(text, "kv-store %u", &version) != 1)
-		version = FORMAT_VERSION;
+		version = FORMAT_DEFAULT;
 	s->ident.format = s->ident.noted_format = version;
 	if (codec_is_old(version))
 		return format_parse_old(s, text, path);

@@ -18,7 +18,7 @@
 struct identity {
 	uint64_t id;
 	unsigned format; /* when opened; 1 only if the store is read-only */
-	unsigned noted_format; /* now; 0: FORMAT_VERSION */
+	unsigned noted_format; /* now; 0: FORMAT_DEFAULT */
 	bool replicated, registers;
 	uint64_t least_manifest; /* the newest when kv.format was written */
 	/* Where the log began: behind an entry of a snapshot, or 0. */

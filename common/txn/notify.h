@@ -57,6 +57,9 @@ bool notify_setting_get(struct txn *t, unsigned *classes);
 /* NULL removes it. It applies from the next transaction on. */
 int notify_setting_set(struct txn *t, const unsigned *classes);
 
+/* The name of one that only keeps the default event from being reported. */
+#define EVENT_SILENT ""
+
 struct event {
 	enum event_class class;
 	struct slice name, key;

@@ -5,6 +5,7 @@
 
 #include "base/err.h"
 #include "txn/database.h"
+#include "txn/typed.h"
 #include "txn/vector.h"
 
 #include <utf8proc.h>
@@ -104,6 +105,7 @@ __attribute__((noinline)) static int check_types(struct txn *t,
 			 : 0;
 
 	t->uses_types = true;
+	t->uses_groups |= c->typed && head_has_groups(c->value);
 	if (r != 0 || !key_has_database(c->key))
 		return r;
 	return key_database(c->key, &name) == 0 ? key_refuse_system() : 0;

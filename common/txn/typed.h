@@ -35,6 +35,16 @@ static inline uint64_t head_generation(struct slice head)
 	return head.len >= TYPED_HEAD ? get_le64(head.data + 1) : 0;
 }
 
+/* The state of a stream ends with its number of consumer groups, unless that is
+ * 0. Nothing else has so long a state. */
+#define STREAM_GROUPS_AT 40u
+
+static inline bool head_has_groups(struct slice head)
+{
+	return head.len > TYPED_HEAD + 8 &&
+	       (unsigned char)head.data[TYPED_HEAD + 8] > STREAM_GROUPS_AT;
+}
+
 static inline bool key_is_subkey(struct slice key)
 {
 	return slice_has_prefix(key, slice_str(SUBKEY_PREFIX));

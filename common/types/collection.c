@@ -221,15 +221,17 @@ static void confirm_empty(struct collection *c)
 bool collection_save(struct collection *c)
 {
 	struct txn *t = c->txn;
-	bool stays;
+	bool stays, has_groups;
 
 	if (!c->changed || t->failed != 0)
 		return t->failed == 0;
-	confirm_empty(c);
+	has_groups = get_le64(c->state + STREAM_GROUPS_AT) != 0;
+	if (!has_groups)
+		confirm_empty(c);
 	stays = c->count != 0 || c->type == TYPE_STREAM;
 	/* Its subkeys were deleted one by one, so nothing is left to collect.
 	 */
-	if (c->count == 0 && c->generation != 0) {
+	if (c->count == 0 && c->generation != 0 && !has_groups) {
 		txn_subkey_delete(t, new_owner_key(t, c->generation));
 		c->generation = 0;
 	}

@@ -50,6 +50,8 @@ static struct element decode(enum value_type type, struct slice name,
 
 	if (type == TYPE_LIST)
 		return (struct element){.name = value};
+	if (type == TYPE_STREAM && group_owns(name))
+		return (struct element){name, value, .of_group = true};
 	if (type == TYPE_STREAM)
 		return (struct element){.id = stream_entry_id(name),
 					.value = value};
@@ -78,6 +80,8 @@ bool export_entry(void *exporter, struct slice name, struct slice value)
 	struct exporter *x = exporter;
 	struct element e = decode(x->part.type, name, value);
 
+	if (e.of_group && group_is_index(name))
+		return false;
 	if (x->elements == PART_ELEMENTS || x->bytes.len >= PART_BYTES) {
 		x->stopped = !pass_on(x, name);
 		if (x->stopped)
@@ -150,9 +154,31 @@ static void add_entry(struct collection *c, const struct element *e)
 		stream_append(c, e->id, words, n);
 }
 
+/* A pending entry brings its consumer, which a live copy may have missed. */
+static void add_to_group(struct collection *c, const struct element *e)
+{
+	struct group_record r, group, consumer;
+
+	if (!group_decode((struct pair){e->name, e->value}, &r) ||
+	    r.kind == KIND_OWNED) {
+		refuse(c, "a consumer group is malformed");
+		return;
+	}
+	group = consumer = r;
+	group.kind = KIND_GROUP;
+	consumer.kind = KIND_CONSUMER;
+	if (r.kind != KIND_GROUP && !group_get(c, &group))
+		refuse(c, "a consumer or pending entry precedes its group");
+	if (r.kind == KIND_PENDING && !group_get(c, &consumer))
+		group_put(c, &consumer);
+	group_put(c, &r);
+}
+
 static void add_element(struct collection *c, const struct element *e)
 {
-	if (c->type == TYPE_LIST)
+	if (e->of_group)
+		add_to_group(c, e);
+	else if (c->type == TYPE_LIST)
 		list_push(c, LIST_RIGHT, e->name);
 	else if (c->type == TYPE_STREAM)
 		add_entry(c, e);

@@ -3,9 +3,9 @@
  */
 #include "types/mend.h"
 
+#include "types/group.h"
 #include "types/list.h"
 #include "types/map.h"
-#include "types/stream.h"
 #include "types/zset.h"
 
 #include <sys/param.h>
@@ -23,14 +23,19 @@ static void mend_stream(struct collection *c)
 	if (state.added != stream_state(c).added ||
 	    stream_id_cmp(state.last, stream_state(c).last) != 0)
 		stream_set_state(c, state);
+	group_mend(c);
 }
 
 void collection_mend(struct collection *c)
 {
 	bool is_map = c->type != TYPE_LIST && c->type != TYPE_STREAM;
 	struct entries all = is_map ? map_entries(false) : (struct entries){0};
-	uint64_t count = collection_count(c, &all);
+	struct stream_range ids;
+	uint64_t count;
 
+	if (c->type == TYPE_STREAM)
+		all = *stream_range(&ids, STREAM_ID_MIN, STREAM_ID_MAX);
+	count = collection_count(c, &all);
 	if (count != c->count)
 		collection_touch(c);
 	c->count = count;

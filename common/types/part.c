@@ -61,12 +61,22 @@ void part_add(struct buf *out, enum value_type type, const struct element *e)
 	put_id(id, e->id);
 	memcpy(&bits, &e->score, sizeof(bits));
 	put_le64(score, bits);
-	part_add_string(out, type == TYPE_STREAM ? slice_of(id, sizeof(id))
-						 : e->name);
+	part_add_string(out, type == TYPE_STREAM && !e->of_group
+				     ? slice_of(id, sizeof(id))
+				     : e->name);
 	if (type == TYPE_ZSET)
 		part_add_string(out, slice_of(score, sizeof(score)));
 	else if (type == TYPE_HASH || type == TYPE_STREAM)
 		part_add_string(out, e->value);
+}
+
+void part_add_group(struct buf *out, const struct group_record *r)
+{
+	struct group_bytes room;
+	struct pair p = group_encode(r, &room);
+
+	part_add_string(out, p.name);
+	part_add_string(out, p.value);
 }
 
 bool part_open(struct part *p, struct slice bytes)
@@ -122,6 +132,8 @@ bool part_next(struct part *p, struct element *e)
 			return false;
 		bits = get_le64(e->value.data);
 		memcpy(&e->score, &bits, sizeof(bits));
+	} else if (p->type == TYPE_STREAM && group_owns(e->name)) {
+		e->of_group = true;
 	} else if (p->type == TYPE_STREAM) {
 		if (e->name.len != ID_BYTES)
 			return false;
@@ -129,6 +141,17 @@ bool part_next(struct part *p, struct element *e)
 	}
 	p->elements = rest;
 	return true;
+}
+
+bool part_next_group(struct part *p, struct group_record *r)
+{
+	struct element e;
+
+	while (part_next(p, &e))
+		if (e.of_group &&
+		    group_decode((struct pair){e.name, e.value}, r))
+			return true;
+	return false;
 }
 
 size_t part_elements(const struct part *p)

@@ -14,12 +14,15 @@
  *	zset		member, score (8)
  *	stream		ID (16), its fields and values as strings in a string
  *
+ * After a stream's entries come the records of its groups (group.h), each as
+ * its name, which is longer than an ID, and its value.
+ *
  * Archives of kv-backup(5) store these bytes.
  */
 #ifndef TYPES_PART_H
 #define TYPES_PART_H
 
-#include "types/stream.h"
+#include "types/group.h"
 
 /* A part that is read from a store ends with the element that reaches either.
  */
@@ -40,6 +43,7 @@ struct element {
 	struct slice value; /* of a hash; of a stream, for stream_next_word() */
 	double score;
 	struct stream_id id;
+	bool of_group; /* name and value are for group_decode() */
 };
 
 /* What a value is like. The bytes of an item that has `summary`. */
@@ -63,6 +67,7 @@ static inline struct value_summary item_summary(const struct item *item)
 /* Appends all but the elements, which part_add() then appends. */
 void part_begin(struct buf *out, const struct part *p);
 void part_add(struct buf *out, enum value_type type, const struct element *e);
+void part_add_group(struct buf *out, const struct group_record *r);
 void part_add_string(struct buf *out, struct slice s);
 
 /* Sets `more` in the part that begins at `bytes`. */
@@ -74,6 +79,9 @@ bool part_open(struct part *p, struct slice bytes);
 /* Takes the next element off the part. False: there is none, or it is malformed
  * and bytes are left. */
 bool part_next(struct part *p, struct element *e);
+
+/* The same for the next record of a group; it skips all else. */
+bool part_next_group(struct part *p, struct group_record *r);
 
 /* How many are left. */
 size_t part_elements(const struct part *p);

@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/err.h"
+#include "txn/typed.h"
 #include "types/sequence.h"
 
 #include <endian.h>
@@ -81,7 +82,8 @@ bool stream_id_parse(struct slice text, uint64_t default_seq,
 	       (dash == NULL || parse_part(dash + 1, end, &id->seq));
 }
 
-static struct slice name_of(struct stream_id id, char room[STREAM_NAME_BYTES])
+struct slice stream_entry_name(struct stream_id id,
+			       char room[STREAM_NAME_BYTES])
 {
 	uint64_t parts[] = {htobe64(id.ms), htobe64(id.seq)};
 
@@ -179,6 +181,17 @@ void stream_set_state(struct collection *c, struct stream_state state)
 	put_le64(c->state + 32, state.max_deleted.seq);
 }
 
+uint64_t stream_groups(const struct collection *c)
+{
+	return get_le64(c->state + STREAM_GROUPS_AT);
+}
+
+void stream_set_groups(struct collection *c, uint64_t n)
+{
+	collection_touch(c);
+	put_le64(c->state + STREAM_GROUPS_AT, n);
+}
+
 void stream_append(struct collection *c, struct stream_id id,
 		   const struct slice *words, size_t nwords)
 {
@@ -188,7 +201,7 @@ void stream_append(struct collection *c, struct stream_id id,
 
 	if (!encode(c->txn, words, nwords, &value))
 		return;
-	collection_put(c, name_of(id, room), value);
+	collection_put(c, stream_entry_name(id, room), value);
 	c->count++;
 	state.last = id;
 	state.added++;
@@ -199,7 +212,7 @@ bool stream_delete(struct collection *c, struct stream_id id)
 {
 	struct stream_state state = stream_state(c);
 	char room[STREAM_NAME_BYTES];
-	struct slice name = name_of(id, room);
+	struct slice name = stream_entry_name(id, room);
 
 	if (!collection_has(c, name))
 		return false;
@@ -217,7 +230,8 @@ void stream_trim(struct collection *c, uint64_t n)
 	const struct entries newest = {.reverse = true};
 	const struct pair *removed;
 
-	if (n == 0 || sequence_keep_few(c, &newest, c->count - n))
+	if (n == 0 || (stream_groups(c) == 0 &&
+		       sequence_keep_few(c, &newest, c->count - n)))
 		return;
 	removed = sequence_read(c, &oldest, n);
 	if (removed == NULL)
@@ -231,8 +245,8 @@ void stream_trim(struct collection *c, uint64_t n)
 struct entries *stream_range(struct stream_range *r, struct stream_id first,
 			     struct stream_id last)
 {
-	r->entries = (struct entries){.from = name_of(first, r->from),
-				      .to = name_of(last, r->to)};
+	r->entries = (struct entries){.from = stream_entry_name(first, r->from),
+				      .to = stream_entry_name(last, r->to)};
 	r->to[r->entries.to.len++] = '\0';
 	return &r->entries;
 }
@@ -241,13 +255,29 @@ uint64_t stream_rank(struct collection *c, struct stream_id id)
 {
 	char room[STREAM_NAME_BYTES];
 
-	return collection_count(c, &(struct entries){.to = name_of(id, room)});
+	return collection_count(
+		c, &(struct entries){.to = stream_entry_name(id, room)});
+}
+
+const struct entries *stream_after(struct stream_range *r, struct stream_id id)
+{
+	(void)stream_id_next(&id);
+	return stream_range(r, id, STREAM_ID_MAX);
 }
 
 bool stream_end(struct collection *c, bool newest, struct pair *entry)
 {
+	struct stream_range all;
+
+	stream_range(&all, STREAM_ID_MIN, STREAM_ID_MAX)->reverse = newest;
 	return c->count != 0 &&
-	       (sequence_first(c, &(struct entries){.reverse = newest},
-			       entry) ||
-		collection_lacks(c));
+	       (sequence_first(c, &all.entries, entry) || collection_lacks(c));
+}
+
+struct stream_id stream_first_id(struct collection *c)
+{
+	struct pair first;
+
+	return stream_end(c, false, &first) ? stream_entry_id(first.name)
+					    : STREAM_ID_MIN;
 }

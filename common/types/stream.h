@@ -3,7 +3,8 @@
  *
  * An entry's name is its ID, big-endian, so a scan visits the entries in order.
  * Its value is a series of words, fields and values in turn, each after its
- * length (4). These functions maintain collection.count.
+ * length (4). These functions maintain collection.count. Consumer groups
+ * follow the entries: see group.h.
  */
 #ifndef TYPES_STREAM_H
 #define TYPES_STREAM_H
@@ -43,6 +44,9 @@ struct stream_state stream_state(const struct collection *c);
 /* Saving then also creates a stream that has no entries. */
 void stream_set_state(struct collection *c, struct stream_state state);
 
+uint64_t stream_groups(const struct collection *c);
+void stream_set_groups(struct collection *c, uint64_t n); /* for group.c */
+
 /* The ID must be greater than the state's last. The entry is one value, so it
  * fails with KV_ETOOBIG if the words exceed KV_VALUE_MAX together. */
 void stream_append(struct collection *c, struct stream_id id,
@@ -63,14 +67,22 @@ struct stream_range {
 struct entries *stream_range(struct stream_range *r, struct stream_id first,
 			     struct stream_id last);
 
+/* Those with a greater ID; `id` is not the greatest possible. */
+const struct entries *stream_after(struct stream_range *r, struct stream_id id);
+
 /* The number of entries with a smaller ID. */
 uint64_t stream_rank(struct collection *c, struct stream_id id);
 
 /* The oldest or the newest entry; false: there is none. */
 bool stream_end(struct collection *c, bool newest, struct pair *entry);
 
+/* 0-0 if it is empty. */
+struct stream_id stream_first_id(struct collection *c);
+
 /* ---- decoding an entry ---- */
 
+struct slice stream_entry_name(struct stream_id id,
+			       char room[STREAM_NAME_BYTES]);
 struct stream_id stream_entry_id(struct slice name);
 size_t stream_entry_words(struct slice value);
 

@@ -80,18 +80,16 @@ assert_copied() {
 
 @test "what kv cannot hold is reported, and the rest is copied" {
 	redis xadd x 1-1 f v
-	redis xgroup create x workers 0
 	redis set '' nameless
 	redis -n 17 set far away
 	redis function load $'#!lua name=l\nredis.register_function("f", function() end)'
 	redis set k v
 	run -65 copy
 	assert_line --partial 'libraries of FUNCTION LOAD are not copied'
-	assert_line --partial "'x' in database 0 is copied without its consumer groups"
 	assert_line --partial 'its name is empty'
 	assert_line --partial 'database 17 is not copied'
 	assert_line 'kv-set: 2 keys copied'
-	assert_line --partial '(4 cases)'
+	assert_line --partial '(3 cases)'
 	[ "$(kv-get -d s -k | xargs)" = 'k x' ]
 }
 

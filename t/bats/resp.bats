@@ -23,8 +23,8 @@ answers() {
 	[ "$(redis get greeting)" = 'hello world' ]
 	[ "$(redis-cli -s s/kv.sock strlen greeting)" = 11 ]
 	[ "$(redis-cli -3 -p "$port" get nothing)" = '' ]
-	run -1 redis-cli -e -p "$port" pfadd visitors x
-	assert_output --partial "ERR unknown command 'pfadd'"
+	run -1 redis-cli -e -p "$port" geopos visitors x
+	assert_output --partial "ERR unknown command 'geopos'"
 }
 
 @test "redis-cli finds its way around" {

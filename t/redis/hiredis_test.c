@@ -95,8 +95,8 @@ static void replies_have_their_types(void)
 	CHECK_STR(text_of(redisCommand(c, "HSET a f x"), REDIS_REPLY_ERROR),
 		  "WRONGTYPE Operation against a key holding the wrong kind of "
 		  "value");
-	CHECK_STR(text_of(redisCommand(c, "PFADD a x"), REDIS_REPLY_ERROR),
-		  "ERR unknown command 'PFADD', with args beginning with: 'a' "
+	CHECK_STR(text_of(redisCommand(c, "GEOPOS a x"), REDIS_REPLY_ERROR),
+		  "ERR unknown command 'GEOPOS', with args beginning with: 'a' "
 		  "'x' ");
 	reply = redisCommand(c, "GET nosuch");
 	CHECK_INT(reply->type, REDIS_REPLY_NIL);

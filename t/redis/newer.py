@@ -13,6 +13,11 @@ REWORDED = [
     ('Invalid debug level', 'Invalid log level'),
 ]
 
+# It creates consumers earlier, reports more of them, and checks the arguments
+# of bit commands in another order.
+CHANGED_AREAS = ('consumer_groups', 'consumer_groups_in_transactions',
+                 'bitmaps', 'bitmap_transactions')
+
 ODD_SCORE = re.compile(r'\(?(0x.*| .*|)')
 FRACTION = re.compile(rb'-?\d+(\.\d+)?e[-+]?\d+|-?\d+\.\d+|-?\d{16,}')
 

@@ -31,6 +31,24 @@ setup() {
 	check_writes
 }
 
+@test "consumer groups wait for all nodes, and then shut the older release out" {
+	plan_cluster 3
+	start_node n1
+	start_node n2
+	start_older n3 --election-timeout 10000
+	await_cluster
+	run -0 redis-cli -p "${ports[n1]}" xgroup create s g 0 mkstream
+	assert_output --partial 'a member may run an older release'
+
+	kv-serve -d solo -b --port none
+	redis-cli -s solo/kv.sock xadd s 1 f v
+	grep -qx 'kv-store 3' solo/kv.format
+	redis-cli -s solo/kv.sock xgroup create s g 0
+	kv-serve -d solo --stop
+	run -65 "$OLDER/build/kv-serve" -d solo --port none
+	assert_output --partial 'format version 4'
+}
+
 @test "a snapshot from an older leader arrives while clients write" {
 	plan_cluster 3
 	start_older n1 --history 1000000

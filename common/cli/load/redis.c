@@ -36,6 +36,7 @@ struct key {
 	bool must_reread;
 	unsigned rereads;
 	bool asked_ttls, has_ttls; /* of a hash's fields */
+	bool has_groups;	   /* that are still to be read */
 };
 
 struct redis {
@@ -53,6 +54,7 @@ struct redis {
 	struct key *paged;	    /* the key of the last page */
 	struct resp_reply elements; /* what is left of that page */
 	struct buf part;
+	struct redis_groups groups; /* of keys[rests] */
 
 	uint64_t copied;    /* keys, without those in `hashes` */
 	struct buf hashes;  /* a uint64_t for each key that was copied lately */
@@ -462,10 +464,8 @@ static int read_stream_state(struct redis *r, struct key *k)
 					      &state->max_deleted);
 		else if (slice_is_word(name.text, "entries-added"))
 			state->added = (uint64_t)value.number;
-		else if (slice_is_word(name.text, "groups") &&
-			 value.number != 0)
-			omit(r, k, "is copied without its consumer groups",
-			     slice_str(""));
+		else if (slice_is_word(name.text, "groups"))
+			k->has_groups = value.number != 0;
 		else if (slice_is_word(name.text, "iids-tracked") &&
 			 value.number != 0)
 			omit(r, k, "is copied without its idempotency IDs",
@@ -623,6 +623,27 @@ static int read_page(struct redis *r, struct key *k, struct change *out)
 		       : take_collection(r, k, &reply, out);
 }
 
+static int read_groups(struct redis *r, struct key *k, struct change *out)
+{
+	struct resp_reply reply;
+	int code = redis_groups_next(&r->groups, &r->link, &k->value, &r->part,
+				     &reply);
+
+	if (code == 1)
+		return buf_failed(&r->part)
+			       ? source_no_memory(r->source)
+			       : make_record(k, buf_slice(&r->part), out);
+	if (code == 0 && redis_is_error(&reply, "NOGROUP")) {
+		r->groups.group.data = NULL; /* it has been destroyed since */
+		return 0;
+	}
+	if (code == 0 && reply.type == '-')
+		refuse_key(r, k, &reply);
+	k->has_groups = false;
+	redis_groups_release(&r->groups);
+	return code;
+}
+
 /* One step for the first key that may need more than its first page. */
 static int read_rest(struct redis *r, struct change *out)
 {
@@ -633,6 +654,9 @@ static int read_rest(struct redis *r, struct change *out)
 		ask_type(r, k);
 		return read_type(r, k);
 	}
+	if (!k->value.more && k->has_groups && k->value.begun &&
+	    k->value.type == TYPE_STREAM)
+		return read_groups(r, k, out);
 	if (!k->value.more) {
 		r->rests++;
 		return 0;
@@ -683,6 +707,7 @@ static void release(void *state)
 	arena_release(&r->memory);
 	buf_release(&r->cursor);
 	buf_release(&r->part);
+	redis_groups_release(&r->groups);
 	buf_release(&r->hashes);
 }
 

@@ -10,7 +10,11 @@
  */
 #include "cli/load/redis_value.h"
 
+#include "base/clock.h"
+#include "base/err.h"
 #include "base/number.h"
+#include "cli/load/source.h"
+#include "proto/resp/resp_write.h"
 #include "types/map.h"
 
 #include <inttypes.h>
@@ -241,4 +245,176 @@ bool redis_value_part(struct redis_value *v, struct resp_reply *elements,
 	}
 	buf_release(&words);
 	return is_valid;
+}
+
+/*
+ * ---- consumer groups ----
+ *
+ * A group's position is read before its pending entries. An entry that is
+ * delivered in between is thus delivered again, and not lost.
+ */
+
+struct page {
+	struct redis_groups *g;
+	struct redis_link *link;
+	struct slice key;
+	struct buf *out;
+	struct resp_reply *reply;
+};
+
+/* 1: the reply is an array. 0: it is a refusal. */
+static int receive(struct page *p, const char *command)
+{
+	int r = redis_receive(p->link, p->reply);
+
+	if (r != 0 || p->reply->type == '-')
+		return r;
+	return p->reply->type == '*' ? 1
+				     : redis_fail(p->link, command, p->reply);
+}
+
+/* Zeros if the array of names and values lacks it. */
+static struct resp_reply field(struct resp_reply fields, const char *wanted)
+{
+	struct resp_reply name, value;
+
+	while (redis_element(&fields, &name) && redis_element(&fields, &value))
+		if (slice_is_word(name.text, wanted))
+			return value;
+	return (struct resp_reply){0};
+}
+
+static uint64_t time_of(struct resp_reply idle)
+{
+	uint64_t now = clock_wall_ms();
+
+	return now - MIN((uint64_t)MAX(idle.number, 0), now);
+}
+
+static int add(struct page *p, struct group_record r)
+{
+	char text[KEY_TEXT_MAX];
+
+	if (!group_names_fit(&r))
+		return err_set(KV_ETOOBIG,
+			       "a group or consumer of '%s' has a name of more "
+			       "than %u bytes",
+			       key_text(p->key, text), GROUP_NAME_MAX);
+	part_add_group(p->out, &r);
+	return 1;
+}
+
+static int read_list(struct page *p)
+{
+	struct redis_groups *g = p->g;
+	int r;
+
+	redis_send(p->link, "XINFO GROUPS", p->key, "");
+	r = receive(p, "XINFO");
+	if (r != 1)
+		return r;
+	buf_append_slice(&g->bytes, p->reply->text);
+	g->list = *p->reply;
+	g->list.text = buf_slice(&g->bytes);
+	g->has_list = true;
+	return buf_failed(&g->bytes) ? err_set(KV_ENOMEM, "out of memory") : 1;
+}
+
+/* The next group, with its consumers. */
+static int read_group(struct page *p)
+{
+	struct group_record group = {.kind = KIND_GROUP};
+	struct buf *queue = &p->link->queue;
+	struct resp_reply fields, read;
+	int r;
+
+	if (!redis_element(&p->g->list, &fields))
+		return 0;
+	read = field(fields, "entries-read");
+	group.group = field(fields, "name").text;
+	group.count = read.type == ':' ? read.number : ENTRIES_READ_UNKNOWN;
+	if (group.group.data == NULL ||
+	    !stream_id_parse(field(fields, "last-delivered-id").text, 0,
+			     &group.id))
+		return redis_fail(p->link, "XINFO", &fields);
+	p->g->group = group.group;
+	p->g->from = STREAM_ID_MIN;
+	resp_array(queue, 4);
+	resp_bulk_str(queue, "XINFO");
+	resp_bulk_str(queue, "CONSUMERS");
+	resp_bulk(queue, p->key);
+	resp_bulk(queue, group.group);
+	r = receive(p, "XINFO");
+	if (r == 1)
+		r = add(p, group);
+	while (r == 1 && redis_element(p->reply, &fields))
+		r = add(p, (struct group_record){
+				   .kind = KIND_CONSUMER,
+				   .group = group.group,
+				   .consumer = field(fields, "name").text,
+				   .time_ms = time_of(field(fields, "idle"))});
+	return r;
+}
+
+static int add_pending(struct page *p, struct resp_reply entry)
+{
+	struct group_record r = {.kind = KIND_PENDING, .group = p->g->group};
+	struct resp_reply id, consumer, idle, deliveries;
+
+	if (!redis_element(&entry, &id) || !redis_element(&entry, &consumer) ||
+	    !redis_element(&entry, &idle) ||
+	    !redis_element(&entry, &deliveries) ||
+	    !stream_id_parse(id.text, 0, &r.id))
+		return redis_fail(p->link, "XPENDING", &entry);
+	r.consumer = consumer.text;
+	r.time_ms = time_of(idle);
+	r.count = deliveries.number;
+	p->g->from = r.id;
+	return add(p, r);
+}
+
+static int read_pending(struct page *p)
+{
+	struct buf *queue = &p->link->queue;
+	char id[STREAM_ID_TEXT_MAX], count[DIGITS_MAX];
+	struct resp_reply entry;
+	int r;
+
+	resp_array(queue, 6);
+	resp_bulk_str(queue, "XPENDING");
+	resp_bulk(queue, p->key);
+	resp_bulk(queue, p->g->group);
+	resp_bulk(queue, stream_id_text(p->g->from, id));
+	resp_bulk_str(queue, "+");
+	resp_bulk(queue, u64_digits(PART_ELEMENTS, count));
+	r = receive(p, "XPENDING");
+	while (r == 1 && redis_element(p->reply, &entry))
+		r = add_pending(p, entry);
+	if (p->reply->number < PART_ELEMENTS || !stream_id_next(&p->g->from))
+		p->g->group.data = NULL;
+	return r;
+}
+
+int redis_groups_next(struct redis_groups *g, struct redis_link *l,
+		      const struct redis_value *stream, struct buf *out,
+		      struct resp_reply *reply)
+{
+	struct page p = {g, l, stream->name, out, reply};
+	int r;
+
+	*reply = (struct resp_reply){0};
+	r = g->has_list ? 1 : read_list(&p);
+	if (r != 1)
+		return r;
+	buf_clear(out);
+	part_begin(out, &(struct part){.type = TYPE_STREAM,
+				       .continued = true,
+				       .stream = stream->stream});
+	return g->group.data != NULL ? read_pending(&p) : read_group(&p);
+}
+
+void redis_groups_release(struct redis_groups *g)
+{
+	buf_release(&g->bytes);
+	*g = (struct redis_groups){0};
 }

@@ -45,4 +45,25 @@ enum redis_page redis_value_take(struct redis_value *v, struct resp_reply reply,
 bool redis_value_part(struct redis_value *v, struct resp_reply *elements,
 		      struct buf *out, bool *too_large);
 
+/* ---- a stream's consumer groups, in parts after those of its entries ---- */
+
+/* Starts as zeros. */
+struct redis_groups {
+	bool has_list;
+	struct buf bytes;	/* of the reply to XINFO GROUPS */
+	struct resp_reply list; /* the groups that are left */
+	struct slice group;	/* whose pending entries are next; or NULL */
+	struct stream_id from;
+};
+
+/* Replaces `out` with the next part, and returns 1; 0 after the last, or
+ * KV_E... After a refusal, which is then in *reply, it also returns 0. The
+ * link's queue must be empty. */
+int redis_groups_next(struct redis_groups *g, struct redis_link *l,
+		      const struct redis_value *stream, struct buf *out,
+		      struct resp_reply *reply);
+
+/* Leaves zeros. */
+void redis_groups_release(struct redis_groups *g);
+
 #endif

@@ -216,7 +216,7 @@ static const struct reply *objection(struct primary *p, struct pending *w,
 	};
 	const struct request *req = w->task.req;
 	unsigned flags = req->op == OP_COMMAND ? req->call->protocol : 0;
-	unsigned needed = flags & FORWARD_NEEDS_BITMAPS ? PROTOCOL_BITMAPS
+	unsigned needed = flags & FORWARD_NEEDS_7	? PROTOCOL_GROUPS
 			  : flags & FORWARD_NEEDS_TYPES ? PROTOCOL_COMMANDS
 							: 0;
 	const struct handshake *met;

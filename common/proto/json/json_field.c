@@ -109,6 +109,7 @@ static const char *const names[FIELDS] = {
 	[FIELD_LAST_ID] = "last_id",
 	[FIELD_MAX_DELETED_ID] = "max_deleted_id",
 	[FIELD_ENTRIES_ADDED] = "entries_added",
+	[FIELD_GROUPS] = "groups",
 	[FIELD_DB] = "db",
 };
 

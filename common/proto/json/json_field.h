@@ -101,6 +101,7 @@ enum json_field {
 	FIELD_LAST_ID,
 	FIELD_MAX_DELETED_ID,
 	FIELD_ENTRIES_ADDED,
+	FIELD_GROUPS,
 	FIELD_DB,
 	FIELDS,
 };
@@ -112,7 +113,7 @@ typedef unsigned __int128 field_set;
 #define FIELD_CONDITION (FIELD_BIT(FIELD_IF) | FIELD_BIT(FIELD_IF_VERSION))
 #define FIELD_STREAM                                                  \
 	(FIELD_BIT(FIELD_LAST_ID) | FIELD_BIT(FIELD_MAX_DELETED_ID) | \
-	 FIELD_BIT(FIELD_ENTRIES_ADDED))
+	 FIELD_BIT(FIELD_ENTRIES_ADDED) | FIELD_BIT(FIELD_GROUPS))
 
 /* Where in a line something is: the member `index` of the list `list`, or, with
  * list NULL, the outermost object. */

@@ -9,6 +9,7 @@
 #include "proto/json/json_text.h"
 #include "txn/database.h"
 
+#include <inttypes.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -106,7 +107,8 @@ void json_elements_write(struct buf *out, const struct part *p)
 
 	if (!p->continued)
 		buf_append_char(out, p->type == TYPE_HASH ? '{' : '[');
-	for (bool first = !p->continued; part_next(&rest, &e); first = false) {
+	for (bool first = !p->continued; part_next(&rest, &e) && !e.of_group;
+	     first = false) {
 		if (!first)
 			buf_append_char(out, ',');
 		write_element(out, p->type, &e);
@@ -128,6 +130,39 @@ void json_type_write(struct buf *out, const struct part *p)
 	json_write_version(out, "entries_added", p->stream.added);
 }
 
+static void write_group_record(struct buf *out, const struct group_record *r)
+{
+	buf_printf(out, "[\"%s\",",
+		   r->kind == KIND_GROUP      ? "group"
+		   : r->kind == KIND_CONSUMER ? "consumer"
+					      : "pending");
+	write_string(out, r->group);
+	if (r->kind != KIND_GROUP) {
+		buf_append_char(out, ',');
+		write_string(out, r->consumer);
+		buf_printf(out, ",%" PRIu64, r->time_ms);
+	}
+	if (r->kind != KIND_CONSUMER) {
+		buf_append_char(out, ',');
+		write_id(out, r->id);
+		buf_printf(out, ",%" PRId64, r->count);
+	}
+	buf_append_char(out, ']');
+}
+
+static void write_groups(struct buf *out, struct part rest)
+{
+	struct group_record r;
+	bool first = true;
+
+	for (; part_next_group(&rest, &r); first = false) {
+		buf_append_str(out, first ? ",\"groups\":[" : ",");
+		write_group_record(out, &r);
+	}
+	if (!first)
+		buf_append_char(out, ']');
+}
+
 void json_part_write(struct buf *out, const struct part *p)
 {
 	struct part alone = *p;
@@ -138,6 +173,8 @@ void json_part_write(struct buf *out, const struct part *p)
 	LITERAL(out, ",\"value\":");
 	alone.continued = alone.more = false;
 	json_elements_write(out, &alone);
+	if (p->type == TYPE_STREAM)
+		write_groups(out, alone);
 }
 
 void json_key_write(struct buf *out, struct slice key)
@@ -298,6 +335,75 @@ static int read_elements(struct reading *r, const struct json_value *v)
 	return 0;
 }
 
+/* The items of an array, as strings. Returns their number, or 0. */
+static size_t read_items(const struct reading *r, const struct json_value *v,
+			 struct slice *items, size_t max)
+{
+	struct json_reader reader;
+	struct json_member m;
+	size_t n = 0;
+
+	if (v->type != '[' || v->n > max)
+		return 0;
+	for (json_read_value(&reader, v); json_next(&reader, &m); n++)
+		if (read_string(r, &m.value, &items[n]) != 0)
+			return 0;
+	return n;
+}
+
+static bool read_group_record(const struct reading *r,
+			      const struct json_value *v,
+			      struct group_record *g)
+{
+	struct slice items[6];
+	size_t n = read_items(r, v, items, 6);
+	int64_t time = 0;
+
+	if (n == 4 && slice_eq(items[0], slice_str("group")))
+		*g = (struct group_record){.kind = KIND_GROUP};
+	else if (n == 4 && slice_eq(items[0], slice_str("consumer")))
+		*g = (struct group_record){.kind = KIND_CONSUMER};
+	else if (n == 6 && slice_eq(items[0], slice_str("pending")))
+		*g = (struct group_record){.kind = KIND_PENDING};
+	else
+		return false;
+	g->group = items[1];
+	if (g->kind != KIND_GROUP) {
+		g->consumer = items[2];
+		if (!int_from_text(items[3], &time) || time < 0)
+			return false;
+	}
+	g->time_ms = (uint64_t)time;
+	return group_names_fit(g) &&
+	       (g->kind == KIND_CONSUMER ||
+		(stream_id_parse(items[n - 2], 0, &g->id) &&
+		 int_from_text(items[n - 1], &g->count) &&
+		 g->count >=
+			 (g->kind == KIND_GROUP ? ENTRIES_READ_UNKNOWN : 0)));
+}
+
+static int read_groups(struct reading *r, const struct json_value *v)
+{
+	struct group_record record;
+	struct json_reader reader;
+	struct json_member m;
+
+	if (v->type != '[')
+		return json_refuse(&r->f->place, KV_EDATA,
+				   "'groups' must be an array");
+	json_read_value(&reader, v);
+	for (size_t n = 1; json_next(&reader, &m); n++) {
+		if (!read_group_record(r, &m.value, &record))
+			return json_refuse(
+				&r->f->place, KV_EDATA,
+				"item %zu of 'groups' is not a valid "
+				"group, consumer or pending entry",
+				n);
+		part_add_group(&r->elements, &record);
+	}
+	return 0;
+}
+
 static int read_id(const struct json_fields *f, enum json_field field,
 		   struct stream_id *id)
 {
@@ -320,6 +426,8 @@ static int read_stream_state(struct reading *r)
 					"a collection other than a stream");
 	p->stream.last = r->id;
 	code = read_id(f, FIELD_LAST_ID, &p->stream.last);
+	if (code == 0 && json_field_given(f, FIELD_GROUPS))
+		code = read_groups(r, &f->at[FIELD_GROUPS]);
 	if (code == 0)
 		code = read_id(f, FIELD_MAX_DELETED_ID, &p->stream.max_deleted);
 	if (code == 0)

@@ -23,8 +23,8 @@ void json_elements_write(struct buf *out, const struct part *p);
 /* Appends ,"type":... and a stream's state. */
 void json_type_write(struct buf *out, const struct part *p);
 
-/* Appends the members that describe one part by itself: the above, "continued"
- * and "value". */
+/* Appends the members that describe one part by itself: the above, "continued",
+ * "value" and a stream's "groups". */
 void json_part_write(struct buf *out, const struct part *p);
 
 /* The reverse, for fields that have "type"; also reads "count" and "more".

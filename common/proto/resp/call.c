@@ -90,19 +90,30 @@ bool call_get(struct call *c, struct slice key, struct item *item)
 	       (!item->typed || txn_refuse_type(c->txn, key));
 }
 
-void call_prepend(struct call *c, struct buf *head)
+static void insert(struct buf *out, size_t where, struct buf *head)
 {
-	struct buf *out = c->out;
-
 	out->failed |= buf_failed(head);
 	if (buf_reserve(out, head->len) != NULL) {
-		char *at = out->data + c->mark;
+		char *at = out->data + where;
 
-		memmove(at + head->len, at, out->len - c->mark);
+		memmove(at + head->len, at, out->len - where);
 		memcpy(at, head->data, head->len);
 		buf_advance(out, head->len);
 	}
 	buf_release(head);
+}
+
+void call_prepend(struct call *c, struct buf *head)
+{
+	insert(c->out, c->mark, head);
+}
+
+void call_insert_array(struct call *c, size_t at, uint64_t n)
+{
+	struct buf head = {0};
+
+	resp_array(&head, n);
+	insert(c->out, at, &head);
 }
 
 void resp_shared_set_max(struct resp_shared *shared, size_t bytes)

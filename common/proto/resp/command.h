@@ -60,8 +60,8 @@ enum command_flags {
 	CMD_NO_DATA = 1ULL << 33,	/* uses no stored data; may run again */
 	CMD_OTHER_DB = 1ULL << 34, /* its target may be in another database */
 	CMD_BULK = 1ULL << 35,	   /* only sets or deletes its keys: txn_list */
-	CMD_NEEDS_TYPES = 1ULL << 36,	/* see GROUP_FIRST_WITH_TYPES */
-	CMD_NEEDS_BITMAPS = 1ULL << 37, /* see GROUP_FIRST_WITH_BITMAPS */
+	CMD_NEEDS_TYPES = 1ULL << 36, /* see GROUP_FIRST_WITH_TYPES */
+	CMD_NEEDS_7 = 1ULL << 37,     /* see GROUP_FIRST_OF_7 */
 };
 
 /* The flags of one of Redis's key specifications. */
@@ -101,9 +101,9 @@ enum command_group {
 	GROUP_PUBSUB,
 	GROUP_CLUSTER,
 	GROUP_SENTINEL,
-	/* The same for PROTOCOL_BITMAPS and CMD_NEEDS_BITMAPS. */
-	GROUP_FIRST_WITH_BITMAPS,
-	GROUP_BITMAP = GROUP_FIRST_WITH_BITMAPS,
+	/* The same for PROTOCOL_GROUPS and CMD_NEEDS_7. */
+	GROUP_FIRST_OF_7,
+	GROUP_BITMAP = GROUP_FIRST_OF_7,
 	GROUP_HYPERLOGLOG,
 };
 
@@ -111,6 +111,15 @@ enum command_group {
 #define KEYS_AFTER_STREAMS (-1)
 /* The word after SORT's STORE. Its patterns may also read any other key. */
 #define KEYS_OF_SORT (-2)
+#define KEYS_AFTER_GROUP                                     \
+	(-3) /* as KEYS_AFTER_STREAMS, after GROUP and names \
+	      */
+
+static inline bool keys_follow_streams(int counted_at)
+{
+	return counted_at == KEYS_AFTER_STREAMS ||
+	       counted_at == KEYS_AFTER_GROUP;
+}
 
 struct command {
 	const char *name; /* lower case; a subcommand's is "config|get" */
@@ -325,6 +334,9 @@ static inline void call_block(struct call *c, struct call_wait wait)
 /* Puts `head`, such as an array's length, before the reply so far, and releases
  * it. */
 void call_prepend(struct call *c, struct buf *head);
+
+/* Makes an array of the n replies from byte `at` of the output on. */
+void call_insert_array(struct call *c, size_t at, uint64_t n);
 
 /* The reply to a command, and to a transaction as a whole, has at most about
  * this many bytes on top of the last part that was added. */

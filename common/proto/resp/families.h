@@ -46,7 +46,8 @@
 
 extern const struct command hash_commands[];
 
-extern const struct command list_commands[], stream_commands[], sort_commands[];
+extern const struct command list_commands[], stream_commands[],
+	group_commands[], sort_commands[];
 
 extern const struct command set_commands[], zset_commands[];
 

@@ -37,9 +37,9 @@ static void movable_keys(const struct command *command,
 		*n = *first != 0 && command->flags & CMD_WRITE;
 		return;
 	}
-	if (command->keys_counted_at == KEYS_AFTER_STREAMS) {
+	if (keys_follow_streams(command->keys_counted_at)) {
 		while (at < argc && !word_is(argv[at], "streams"))
-			at++;
+			at += word_is(argv[at], "group") ? 3 : 1;
 		*first = at + 1;
 		*n = at < argc ? (argc - at - 1) / 2 : 0;
 		return;

@@ -332,7 +332,7 @@ static int recover_found(struct store *s, struct found *found)
 	/* A node may yet be downgraded: see store_log_allow_prefixes(). */
 	s->segs.format = s->ident.replicated || s->ident.registers
 				 ? s->ident.format
-				 : FORMAT_VERSION;
+				 : FORMAT_DEFAULT;
 	r = open_segments(s, found);
 	if (r == 0)
 		r = store_check_files(s);
@@ -520,7 +520,7 @@ static struct store *store_new(const char *dir,
 		s->options.segment_max = SEGMENT_MAX_DEFAULT;
 	if (s->options.step == 0)
 		s->options.step = STORE_STEP;
-	s->ident.format = s->ident.noted_format = FORMAT_VERSION;
+	s->ident.format = s->ident.noted_format = FORMAT_DEFAULT;
 	s->segs.next_number = 1;
 	s->space.free = UINT64_MAX;
 	s->dir = strdup(dir);

@@ -125,7 +125,7 @@ static int check_space(const struct store *s, uint64_t freed)
 		       "cannot upgrade '%s' to store format %u: it needs %llu "
 		       "KiB of disk space and %llu KiB are free; free some "
 		       "space and try again",
-		       s->dir, FORMAT_VERSION,
+		       s->dir, FORMAT_DEFAULT,
 		       (unsigned long long)howmany(peak, 1024),
 		       (unsigned long long)(available / 1024));
 }
@@ -134,7 +134,7 @@ static int failed(const struct store *s, int r)
 {
 	return r == 0 ? 0
 		      : err_sys(-r, "cannot upgrade '%s' to store format %u",
-				s->dir, FORMAT_VERSION);
+				s->dir, FORMAT_DEFAULT);
 }
 
 static int prepare(struct store *s)
@@ -318,7 +318,7 @@ static int convert(struct store *s, struct segment *from)
 	char *temporary = directory_path(s->dir, TEMPORARY);
 	int r = KV_ENOMEM;
 
-	header.format = FORMAT_VERSION;
+	header.format = FORMAT_DEFAULT;
 	to = segment_new(&header);
 	if (to != NULL && path != NULL && temporary != NULL)
 		r = replace_file(s, from, to, temporary, path);
@@ -357,7 +357,7 @@ int store_upgrade(const char *dir, struct fs *fs)
 		store_mark(s, s->segs.active, s->segs.active->tail);
 	if (r == 0)
 		r = failed(s, directory_note_manifest(s, s->segs.manifest,
-						      FORMAT_VERSION));
+						      FORMAT_DEFAULT));
 	(void)store_close(s);
 	return r;
 }

@@ -153,11 +153,11 @@ static int item_add(struct store_import *im, const char *at,
 	uint64_t offset;
 	int r = 0;
 
-	if (item_needs_format_3(item) && im->format < FORMAT_3) {
+	if (item_format(item) > im->format) {
 		r = segment_end(im);
 		if (r != 0)
 			return r;
-		im->format = FORMAT_3;
+		im->format = item_format(item);
 	}
 	if (im->seg == NULL)
 		r = segment_begin(im);

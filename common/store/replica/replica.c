@@ -5,6 +5,7 @@
 #include "store/replica/replica.h"
 
 #include <stdio.h>
+#include <sys/param.h>
 
 /* Puts the items at the end of the group, after room for a header, which is
  * returned. An empty group takes the entry's buffer instead of a copy. */
@@ -28,23 +29,17 @@ static char *put_items(struct group *g, const struct store_log_entry *entry)
 
 /* A follower may get such an entry before it learns that all members are
  * upgraded. */
-static bool needs_format_3(const struct store *s,
-			   const struct store_log_entry *entry)
+static unsigned entry_format(const struct store_log_entry *entry)
 {
+	unsigned format = entry->time != 0 ? FORMAT_3 : FORMAT_2;
 	struct slice left = entry->items;
 	struct stored_item item;
 
-	if (s->segs.format >= FORMAT_3 && s->segs.active != NULL &&
-	    s->segs.active->format >= FORMAT_3)
-		return false;
-	if (entry->time != 0)
-		return true;
 	while (left.len != 0 && item_decode(left.data, left.len, &item)) {
-		if (item_needs_format_3(&item))
-			return true;
+		format = MAX(format, item_format(&item));
 		left = slice_of(left.data + item.size, left.len - item.size);
 	}
-	return false;
+	return format;
 }
 
 int store_log_append(struct store *s, const struct store_log_entry *entry)
@@ -73,8 +68,8 @@ int store_log_append(struct store *s, const struct store_log_entry *entry)
 			    "an entry has items of version %llu, not %llu",
 			    (unsigned long long)entry->version,
 			    (unsigned long long)record.version);
-	if (r == 0 && needs_format_3(s, entry))
-		store_require_format_3(s);
+	if (r == 0)
+		store_require_format(s, entry_format(entry));
 	if (r == 0)
 		r = store_group_for(s, size, SPACE_ENTRIES, &g);
 	if (r != 0)
@@ -109,7 +104,12 @@ void store_log_hold(struct store *s, bool held)
 void store_log_allow_prefixes(struct store *s)
 {
 	s->log->prefixes = true;
-	s->segs.format = FORMAT_VERSION;
+	s->segs.format = MAX(s->segs.format, FORMAT_3);
+}
+
+void store_log_allow_groups(struct store *s)
+{
+	s->log->groups = true;
 }
 
 int store_log_propose(struct store *s, const struct change *changes, size_t n)

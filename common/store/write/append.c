@@ -16,6 +16,7 @@
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* A group larger than this is not added to: the sync it needs gets long. */
 #define GROUP_FULL (8u << 20)
@@ -62,10 +63,10 @@ __attribute__((noinline)) static int roll(struct store *s, uint64_t need,
 	return 0;
 }
 
-void store_require_format_3(struct store *s)
+void store_require_format(struct store *s, unsigned format)
 {
-	s->segs.format = FORMAT_VERSION;
-	if (s->segs.active != NULL && s->segs.active->format < FORMAT_3)
+	s->segs.format = MAX(s->segs.format, format);
+	if (s->segs.active != NULL && s->segs.active->format < format)
 		segment_set_full(s->segs.active);
 }
 
@@ -151,7 +152,7 @@ static int refuse_size(void)
 }
 
 static int record_bytes(const struct change *changes, size_t n, uint64_t *size,
-			bool *format_3)
+			unsigned *format)
 {
 	uint64_t total = RECORD_HEADER;
 	struct stored_item item;
@@ -162,7 +163,7 @@ static int record_bytes(const struct change *changes, size_t n, uint64_t *size,
 		change_item(&changes[i], 0, &item);
 		one = item_size(&item);
 		total += one;
-		*format_3 = *format_3 || item_needs_format_3(&item);
+		*format = MAX(*format, item_format(&item));
 		if (one == 0 || item.key.len == 0)
 			return err_set(KV_ETOOBIG, "key or value too large");
 		if (total > RECORD_LENGTH_MAX)
@@ -517,7 +518,7 @@ enum space_use store_space_use(const struct store *s,
 }
 
 int store_reserve(struct store *s, uint64_t size, size_t n, enum space_use use,
-		  bool format_3, struct placed *p)
+		  unsigned format, struct placed *p)
 {
 	char *record;
 	int r = size > RECORD_LENGTH_MAX ? refuse_size() : store_may_append(s);
@@ -528,8 +529,10 @@ int store_reserve(struct store *s, uint64_t size, size_t n, enum space_use use,
 	if (r == 0 && use == SPACE_GROWTH)
 		r = space_for_growth(s);
 	/* An older release would take a commit time for part of the term. */
-	if (r == 0 && (format_3 || (!commit_is_local(s) && commit_is_timed(s))))
-		store_require_format_3(s);
+	if (!commit_is_local(s) && commit_is_timed(s))
+		format = MAX(format, FORMAT_3);
+	if (r == 0)
+		store_require_format(s, format);
 	if (r == 0)
 		r = store_group_for(s, p->size, use, &p->group);
 	if (r != 0)
@@ -553,12 +556,12 @@ int store_place(struct store *s, const struct change *changes, size_t n,
 		struct placed *p)
 {
 	uint64_t size = 0;
-	bool format_3 = false;
-	int r = record_bytes(changes, n, &size, &format_3);
+	unsigned format = FORMAT_2;
+	int r = record_bytes(changes, n, &size, &format);
 
 	return r != 0 ? r
 		      : store_reserve(s, size, n,
-				      store_space_use(s, changes, n), format_3,
+				      store_space_use(s, changes, n), format,
 				      p);
 }
 

@@ -146,10 +146,10 @@ static int hide(struct store *s, struct steps *x, const struct placed *p)
 }
 
 int steps_place(struct store *s, uint64_t size, size_t n, enum space_use use,
-		bool format_3)
+		unsigned format)
 {
 	struct placed p;
-	int r = store_reserve(s, size, n, use, format_3, &p);
+	int r = store_reserve(s, size, n, use, format, &p);
 
 	return r != 0 ? r : hide(s, s->commit.steps, &p);
 }

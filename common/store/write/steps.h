@@ -38,7 +38,7 @@ MUST_CHECK int steps_open(struct store *s, void (*step)(struct store *s),
 			  enum op op);
 /* Gives it a place for at most n items in `size` bytes: store_reserve(). */
 MUST_CHECK int steps_place(struct store *s, uint64_t size, size_t n,
-			   enum space_use use, bool format_3);
+			   enum space_use use, unsigned format);
 /* Encodes and applies one change. */
 MUST_CHECK int steps_add(struct store *s, const struct change *c);
 /* All changes are applied; there may have been none. */

@@ -31,13 +31,17 @@ MUST_CHECK int store_append(struct store *s, const struct change *changes,
 /* The item that a change becomes; it points into the change. */
 void change_item(const struct change *c, uint64_t version,
 		 struct stored_item *item);
-/* Whether older releases cannot read the item, or would misread it. */
-static inline bool item_needs_format_3(const struct stored_item *item)
+/* The lowest format whose readers understand the item. */
+static inline unsigned item_format(const struct stored_item *item)
 {
-	return (item->flags & (ITEM_VECTOR | ITEM_TYPED)) != 0 ||
-	       key_has_database(item->key) ||
-	       (key_is_system(item->key) && (is_prefix_tombstone(item->key) ||
-					     key_generation(item->key) != 0));
+	if (item->flags & ITEM_TYPED)
+		return head_has_groups(item->value) ? FORMAT_4 : FORMAT_3;
+	return item->flags & ITEM_VECTOR || key_has_database(item->key) ||
+			       (key_is_system(item->key) &&
+				(is_prefix_tombstone(item->key) ||
+				 key_generation(item->key) != 0))
+		       ? FORMAT_3
+		       : FORMAT_2;
 }
 /* What a record of these changes may take its space from. */
 enum space_use store_space_use(const struct store *s,
@@ -57,9 +61,9 @@ struct placed {
 MUST_CHECK int store_place(struct store *s, const struct change *changes,
 			   size_t n, struct placed *p);
 /* The same for at most n items in `size` bytes, the header included.
- * `format_3`: item_needs_format_3() holds for one of them. */
+ * `format`: the highest item_format() of them. */
 MUST_CHECK int store_reserve(struct store *s, uint64_t size, size_t n,
-			     enum space_use use, bool format_3,
+			     enum space_use use, unsigned format,
 			     struct placed *p);
 /* Encodes the next `n` changes. */
 void store_encode_items(const struct store *s, struct placed *p,
@@ -137,9 +141,9 @@ MUST_CHECK int store_undo(struct store *s, const struct undo *u);
 /* The same where there is no trying again: what cannot be put back is missing
  * from now on. That takes memory only for a key that was deleted. */
 void store_undo_or_lose(struct store *s, const struct undo *u);
-/* Makes sure that the next record goes into a segment of format 3 or later,
+/* Makes sure that the next record goes into a segment of that format or later,
  * which older releases refuse to read. */
-void store_require_format_3(struct store *s);
+void store_require_format(struct store *s, unsigned format);
 
 /* The group that a record of that many bytes belongs into; starts a group or
  * a segment if need be. KV_EFULL: there is no room for one. */

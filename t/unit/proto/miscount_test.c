@@ -5,6 +5,7 @@
 #include "proto/resp/resp.h"
 #include "proto/resp/resp_reply.h"
 #include "subkeys_ask.h"
+#include "types/mend.h"
 
 #include <stdarg.h>
 
@@ -155,5 +156,44 @@ static void a_low_count_takes_no_members_with_it(void)
 	disconnect();
 }
 
+static uint64_t lost_place;
+
+static void lose_an_entry_and_mend(struct txn *t)
+{
+	struct collection c;
+	struct slice name;
+
+	CHECK(collection_open(&c, t, slice_str("k"), TYPE_STREAM));
+	CHECK(collection_nth(&c, &(struct entries){0}, lost_place, &name));
+	collection_delete(&c, name);
+	collection_mend(&c);
+	CHECK(collection_save(&c));
+}
+
+static int64_t first_number(struct resp_reply array)
+{
+	CHECK(resp_reply_take(array.text, &array) > 0 && array.type == ':');
+	return array.number;
+}
+
+/* After 70 entries come a group, a consumer, 2 pending entries and their index.
+ */
+static void a_group_that_lost_a_record_keeps_what_is_pending(void)
+{
+	connect_to_store();
+	for (lost_place = 70; lost_place < 76; lost_place++) {
+		miscount("XADD k ", "-1 f v", 70, 70);
+		(void)say("XGROUP CREATE k g 0");
+		(void)say("XREADGROUP GROUP g c COUNT 2 STREAMS k >");
+		CHECK_INT(run(lose_an_entry_and_mend), 0);
+		CHECK_INT(say("XLEN k").number, 70);
+		CHECK_INT(first_number(say("XPENDING k g")), 2);
+		CHECK_INT(say("XPENDING k g - + 9 c").number, 2);
+		CHECK_INT(say("XGROUP DELCONSUMER k g c").number, 2);
+	}
+	disconnect();
+}
+
 TEST_MAIN(T(sets), T(hashes), T(sorted_sets), T(lists), T(streams),
-	  T(a_low_count_takes_no_members_with_it))
+	  T(a_low_count_takes_no_members_with_it),
+	  T(a_group_that_lost_a_record_keeps_what_is_pending))

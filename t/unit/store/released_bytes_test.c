@@ -19,6 +19,7 @@
 #include "segment/manifest.h"
 #include "store/log/store_log.h"
 #include "store/register.h"
+#include "types/part.h"
 
 #include <inttypes.h>
 #include <xxhash.h>
@@ -47,6 +48,7 @@ static const struct {
 	{"kv.raft", 7, 0x40631d722646029d},
 	{"messages", 7, 0xecd79fc171548464},
 	{"vector change", 7, 0x1aba7fc9cedcfc00},
+	{"group", 4, 0xb81a0a6e0bb5445c},
 };
 
 static struct buf out;
@@ -171,7 +173,7 @@ static void the_files_of_a_solo_store(void)
 		create(disk, (struct store_options){.log_keep = 1 << 20});
 
 	write_all(s);
-	check_store(disk, s, "solo", FORMAT_VERSION);
+	check_store(disk, s, "solo", FORMAT_DEFAULT);
 }
 
 static void a_prefix_tombstone_and_its_index(void)
@@ -188,7 +190,7 @@ static void a_prefix_tombstone_and_its_index(void)
 				   .has_range = true},
 		  nth_change(1));
 	write_all(s);
-	check_store(disk, s, "prefix tombstone", FORMAT_VERSION);
+	check_store(disk, s, "prefix tombstone", FORMAT_DEFAULT);
 }
 
 static void a_vector_on_disk_and_between_nodes(void)
@@ -204,7 +206,28 @@ static void a_vector_on_disk_and_between_nodes(void)
 	quorum_put_change(&out, &c);
 	check_pinned("vector change", PROTOCOL_HIGHEST);
 	write_all(s);
-	check_store(disk, s, "vector", FORMAT_VERSION);
+	check_store(disk, s, "vector", FORMAT_DEFAULT);
+}
+
+static void a_stream_with_a_consumer_group(void)
+{
+	struct simfs *disk = simfs_new(0);
+	struct store *s =
+		create(disk, (struct store_options){.log_keep = 1 << 20});
+	struct group_record r = {
+		KIND_GROUP, slice_str("g"), slice_str("c"), {1, 2}, 3, 4};
+	struct change c = {.key = slice_str("s"), .part = true};
+	struct buf part = {0};
+
+	part_begin(&part, &(struct part){.type = TYPE_STREAM});
+	part_add_group(&part, &r);
+	r.kind = KIND_PENDING;
+	part_add_group(&part, &r);
+	c.value = buf_slice(&part);
+	write_one(s, (struct request){.op = OP_SET}, c);
+	buf_release(&part);
+	write_all(s);
+	check_store(disk, s, "group", FORMAT_4);
 }
 
 static void the_files_and_entries_of_a_raft_log(void)
@@ -260,7 +283,7 @@ static void the_head_of_a_compacted_segment(void)
 	segment_header_encode(head, &header);
 	manifest_encode(head + SEGMENT_MANIFEST_AT, &m, 1);
 	buf_append(&out, head, sizeof(head));
-	check_pinned("compacted", FORMAT_VERSION);
+	check_pinned("compacted", FORMAT_DEFAULT);
 }
 
 /* ---- nodes ---- */
@@ -340,6 +363,7 @@ static void the_messages_between_nodes(void)
 
 TEST_MAIN(T(the_files_of_a_solo_store), T(a_prefix_tombstone_and_its_index),
 	  T(a_vector_on_disk_and_between_nodes),
+	  T(a_stream_with_a_consumer_group),
 	  T(the_files_and_entries_of_a_raft_log),
 	  T(the_files_of_a_masterless_node), T(the_head_of_a_compacted_segment),
 	  T(the_raft_state_of_each_protocol), T(the_messages_between_nodes))

@@ -108,7 +108,7 @@ static bool has_wanted_type(const struct call *c, const struct item *item)
 
 /* What has become of the keys since the command blocked. */
 struct survey {
-	size_t nkeys, nwrong;
+	size_t nkeys, nwrong, nright;
 	bool *wrong;  /* by word: the key has another type */
 	size_t ready; /* a word whose key has the right one; 0: none */
 };
@@ -126,6 +126,7 @@ static bool survey_keys(struct call *c, struct survey *s)
 			continue;
 		s->wrong[i] = !has_wanted_type(c, &item);
 		s->nwrong += s->wrong[i];
+		s->nright += !s->wrong[i];
 		if (!s->wrong[i] && s->ready == 0)
 			s->ready = i;
 	}
@@ -165,6 +166,11 @@ static bool run_again(struct call *c, bool *absent)
 
 	if (!survey_keys(c, &s))
 		return false;
+	if (c->command->keys_counted_at == KEYS_AFTER_GROUP &&
+	    s.nright != s.nkeys) {
+		resp_error(c->out, "UNBLOCKED the stream key no longer exists");
+		return false;
+	}
 	*absent = s.ready == 0 && s.nwrong == 0;
 	if (s.ready == 0)
 		return true;

@@ -192,7 +192,7 @@ static void begin_key_spec(struct call *c, unsigned flags, int index)
 	resp_map(c->out, 3, c->resp3);
 	resp_bulk_str(c->out, "flags");
 	write_bits(c, key_flag_names, flags);
-	if (index != KEYS_AFTER_STREAMS) {
+	if (!keys_follow_streams(index)) {
 		write_step(c, "begin_search", "index", 1);
 		write_field(c, "index", index);
 		return;
@@ -200,7 +200,7 @@ static void begin_key_spec(struct call *c, unsigned flags, int index)
 	write_step(c, "begin_search", "keyword", 2);
 	resp_bulk_str(c->out, "keyword");
 	resp_bulk_str(c->out, "STREAMS");
-	write_field(c, "startfrom", 1);
+	write_field(c, "startfrom", index == KEYS_AFTER_GROUP ? 4 : 1);
 }
 
 /* Where the keys stand: from word `index` on, to word `last` behind it. */
@@ -211,12 +211,12 @@ static void write_key_spec(struct call *c, unsigned flags, int index, int last,
 	write_step(c, "find_keys", "range", 3);
 	write_field(c, "lastkey", last);
 	write_field(c, "keystep", step);
-	write_field(c, "limit", index == KEYS_AFTER_STREAMS ? 2 : 0);
+	write_field(c, "limit", keys_follow_streams(index) ? 2 : 0);
 }
 
 static void write_movable_spec(struct call *c, unsigned flags, int at)
 {
-	if (at == KEYS_AFTER_STREAMS) {
+	if (keys_follow_streams(at)) {
 		write_key_spec(c, flags, at, -1, 1);
 		return;
 	}

@@ -54,7 +54,6 @@ static void cmd_slowlog_get(struct call *c)
 {
 	int64_t max = ENTRIES_BY_DEFAULT;
 	struct listing l = {.call = c};
-	struct buf head = {0};
 
 	if (c->argc > 3) {
 		resp_error(c->out, "ERR unknown subcommand or wrong number of "
@@ -68,8 +67,7 @@ static void cmd_slowlog_get(struct call *c)
 	}
 	l.max = (size_t)max;
 	list(&l, write_entry);
-	resp_array(&head, l.n);
-	call_prepend(c, &head);
+	call_insert_array(c, c->mark, l.n);
 }
 
 static void cmd_slowlog_len(struct call *c)
@@ -89,7 +87,7 @@ static void cmd_slowlog_reset(struct call *c)
 	call_ok(c);
 }
 
-#define LOCAL (CMD_LOADING | CMD_STALE | CMD_LOCAL | CMD_NEEDS_BITMAPS)
+#define LOCAL (CMD_LOADING | CMD_STALE | CMD_LOCAL | CMD_NEEDS_7)
 
 static const struct command slowlog_subcommands[] = {
 	KEYLESS("slowlog|get", cmd_slowlog_get, -2, LOCAL | CMD_ADMIN,

@@ -355,7 +355,7 @@ static void tell_event(const struct notifier *n, const struct event *e,
 	struct slice key;
 	unsigned db = key_database(e->key, &key);
 
-	if (!(n->classes & CLASS_BIT(e->class)))
+	if (!(n->classes & CLASS_BIT(e->class)) || e->name.len == 0)
 		return;
 	if (n->classes & CLASS_BIT(EVENT_KEYSPACE))
 		tell(a, KEY_CHANNEL, db, key, e->name);

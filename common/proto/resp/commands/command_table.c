@@ -431,13 +431,10 @@ static const struct command core_commands[] = {
 };
 
 static const struct command *const families[] = {
-	core_commands,	  hash_commands,
-	list_commands,	  stream_commands,
-	sort_commands,	  set_commands,
-	zset_commands,	  script_commands,
-	pubsub_commands,  sentinel_commands,
-	bit_commands,	  hll_commands,
-	slowlog_commands, NULL,
+	core_commands,	  hash_commands,     list_commands, stream_commands,
+	sort_commands,	  set_commands,	     zset_commands, script_commands,
+	pubsub_commands,  sentinel_commands, bit_commands,  hll_commands,
+	slowlog_commands, group_commands,    NULL,
 };
 
 /* Each command needs a kind, and with it a histogram. */
@@ -478,7 +475,6 @@ const struct command *command_table(void)
 
 const struct absent_group absent_groups[] = {
 	{"generic", "dump migrate restore"},
-	{"stream", "xack xautoclaim xclaim xgroup xpending xreadgroup"},
 	{"geo", "geoadd geodist geohash geopos georadius georadius_ro "
 		"georadiusbymember georadiusbymember_ro geosearch "
 		"geosearchstore"},

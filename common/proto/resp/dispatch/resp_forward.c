@@ -397,9 +397,8 @@ static void free_clone(struct txn_call *base)
 /* What a leader must know to understand it. */
 static unsigned needs_of(const struct command *command, unsigned db)
 {
-	if (command->group >= GROUP_FIRST_WITH_BITMAPS ||
-	    command->flags & CMD_NEEDS_BITMAPS)
-		return FORWARD_NEEDS_BITMAPS;
+	if (command->group >= GROUP_FIRST_OF_7 || command->flags & CMD_NEEDS_7)
+		return FORWARD_NEEDS_7;
 	return db != 0 || command->flags & CMD_NEEDS_TYPES ||
 			       command->group >= GROUP_FIRST_WITH_TYPES
 		       ? FORWARD_NEEDS_TYPES

@@ -228,6 +228,7 @@ static size_t get_sources(struct call *c, struct slice *sources)
 {
 	size_t len = 0;
 
+	c->txn->tells_nothing = false;
 	for (size_t i = 3; i < c->argc && !txn_pace(c->txn, 1); i++) {
 		struct item item = {.value = slice_str("")};
 

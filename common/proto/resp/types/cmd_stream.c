@@ -1,10 +1,11 @@
 /*
- * cmd_stream.c - streams without consumer groups: the table, and the commands
+ * cmd_stream.c - streams: the table, and the commands
  * that write.
  */
 #include "proto/resp/types/cmd_stream.h"
 
 #include "proto/resp/families.h"
+#include "proto/resp/types/cmd_group.h"
 
 #include <sys/param.h>
 
@@ -321,9 +322,13 @@ static void cmd_xsetid(struct call *c)
 }
 
 static const struct command xinfo_commands[] = {
+	COMMAND("xinfo|consumers", cmd_xinfo_consumers, 4,
+		CMD_READ | CMD_NEEDS_7, 2, 2, 1, RO_ACCESS, GROUP_STREAM,
+		"5.0.0", "nondeterministic_output",
+		"List the consumers of a group", NULL),
 	COMMAND("xinfo|groups", cmd_xinfo_groups, 3, CMD_READ, 2, 2, 1,
 		RO_ACCESS, GROUP_STREAM, "5.0.0", "",
-		"List the consumer groups", "a stream has no consumer groups"),
+		"List the consumer groups", NULL),
 	KEYLESS("xinfo|help", cmd_help, 2, CMD_LOADING | CMD_STALE | CMD_LOCAL,
 		GROUP_STREAM, "5.0.0", "", "List the subcommands",
 		"the wording differs from Redis"),
@@ -346,7 +351,7 @@ const struct command stream_commands[] = {
 	STREAM("xdel", cmd_xdel, -3, CMD_WRITE | CMD_FAST, RW_DELETE, "",
 	       "Delete entries", NULL),
 	CONTAINER("xinfo", -2, GROUP_STREAM, "5.0.0", "Inspect a stream",
-		  xinfo_commands, "consumers"),
+		  xinfo_commands, ""),
 	STREAM("xlen", cmd_xlen, 2, LOOKUP, KEY_RO, "", "Count the entries",
 	       NULL),
 	STREAM("xrange", cmd_xrange, -4, CMD_READ, RO_ACCESS, "",

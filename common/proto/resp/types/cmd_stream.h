@@ -12,8 +12,28 @@
 #define STREAM_BLOCK 100u
 
 /* cmd_stream_read.c */
-command_fn cmd_xrange, cmd_xrevrange, cmd_xread, cmd_xinfo_stream,
-	cmd_xinfo_groups;
+command_fn cmd_xrange, cmd_xrevrange, cmd_xread, cmd_xinfo_stream;
+
+/* The words of XREAD and XREADGROUP. */
+struct stream_reading {
+	uint64_t count; /* of each stream, at most */
+	bool blocks, no_ack;
+	struct slice group, consumer; /* NULL: not given */
+	struct call_wait wait; /* its keys are the streams; the IDs follow */
+};
+
+/* These two return false if the error has been written. */
+bool call_stream_reading(struct call *c, struct stream_reading *r);
+/* Word i as the inclusive start or end of a range. */
+bool call_stream_bound(struct call *c, size_t i, bool is_start,
+		       struct stream_id *id);
+
+/* Reads "-" or "+". */
+bool stream_id_of_end(struct slice word, struct stream_id *id);
+
+void resp_stream_entry(struct buf *out, struct stream_id id,
+		       struct slice value);
+void resp_named_number(struct buf *out, const char *name, uint64_t value);
 
 /* "MS-SEQ", or "MS" with default_seq; false: the error has been written. */
 bool call_stream_id(struct call *c, struct slice word, uint64_t default_seq,

@@ -2,23 +2,28 @@
  * cmd_stream_read.c - the commands that return a stream's entries.
  */
 #include "base/number.h"
-#include "proto/resp/types/cmd_stream.h"
+#include "proto/resp/types/cmd_group.h"
 
 #include <sys/param.h>
 
 #define INFO_ENTRIES 10 /* of XINFO STREAM FULL without COUNT */
 
-static void write_entry(struct buf *out, struct slice name, struct slice value,
-			bool resp3)
+void resp_stream_entry(struct buf *out, struct stream_id id, struct slice value)
 {
 	struct slice word;
 
-	(void)resp3;
 	resp_array(out, 2);
-	resp_stream_id(out, stream_entry_id(name));
+	resp_stream_id(out, id);
 	resp_array(out, stream_entry_words(value));
 	while (stream_next_word(&value, &word))
 		resp_bulk(out, word);
+}
+
+static void write_entry(struct buf *out, struct slice name, struct slice value,
+			bool resp3)
+{
+	(void)resp3;
+	resp_stream_entry(out, stream_entry_id(name), value);
 }
 
 /* Appends an array of n entries. */
@@ -31,16 +36,22 @@ static void write_entries(struct call *c, struct collection *s,
 
 /* ---- XRANGE ---- */
 
-static bool parse_bound(struct call *c, size_t i, bool is_start,
-			struct stream_id *id)
+bool stream_id_of_end(struct slice word, struct stream_id *id)
+{
+	if (!word_is(word, "-") && !word_is(word, "+"))
+		return false;
+	*id = word.data[0] == '-' ? STREAM_ID_MIN : STREAM_ID_MAX;
+	return true;
+}
+
+bool call_stream_bound(struct call *c, size_t i, bool is_start,
+		       struct stream_id *id)
 {
 	struct slice word = c->argv[i];
 	bool excluded = word.len > 1 && word.data[0] == '(';
 
-	if (word_is(word, "-") || word_is(word, "+")) {
-		*id = word.data[0] == '-' ? STREAM_ID_MIN : STREAM_ID_MAX;
+	if (stream_id_of_end(word, id))
 		return true;
-	}
 	if (excluded)
 		word = slice_of(word.data + 1, word.len - 1);
 	if (!call_stream_id(c, word, is_start ? 0 : UINT64_MAX, id))
@@ -75,8 +86,8 @@ static void range(struct call *c, bool reverse)
 	int64_t count;
 	uint64_t n = 0;
 
-	if (!parse_bound(c, reverse ? 3 : 2, true, &first) ||
-	    !parse_bound(c, reverse ? 2 : 3, false, &last) ||
+	if (!call_stream_bound(c, reverse ? 3 : 2, true, &first) ||
+	    !call_stream_bound(c, reverse ? 2 : 3, false, &last) ||
 	    !parse_range_count(c, &count) ||
 	    !call_open(c, &s, c->argv[1], TYPE_STREAM))
 		return;
@@ -107,14 +118,7 @@ struct source {
 	uint64_t n; /* entries to return */
 };
 
-struct reading {
-	int64_t count; /* 0 or less: all */
-	bool blocks;
-	struct call_wait wait; /* its keys are the streams; the IDs follow */
-	struct source *sources;
-};
-
-static bool parse_block(struct call *c, size_t i, struct reading *r)
+static bool parse_block(struct call *c, size_t i, struct stream_reading *r)
 {
 	const char *problem = NULL;
 	int64_t ms = 0;
@@ -130,31 +134,48 @@ static bool parse_block(struct call *c, size_t i, struct reading *r)
 	return problem == NULL;
 }
 
-static bool parse_read_option(struct call *c, size_t i, struct reading *r)
+/* Leaves *i at the option's last word. */
+static bool parse_read_option(struct call *c, size_t *i,
+			      struct stream_reading *r)
 {
-	struct slice option = c->argv[i];
-	bool is_group = i + 2 < c->argc && word_is(option, "group");
+	struct slice option = c->argv[*i];
+	bool is_group = *i + 2 < c->argc && word_is(option, "group");
+	int64_t count;
 
-	if (i + 1 < c->argc && word_is(option, "block"))
-		return parse_block(c, i + 1, r);
-	if (i + 1 < c->argc && word_is(option, "count"))
-		return call_int(c, i + 1, &r->count);
-	if (is_group || word_is(option, "noack"))
+	if (*i + 1 < c->argc && word_is(option, "block"))
+		return parse_block(c, ++*i, r);
+	if (*i + 1 < c->argc && word_is(option, "count")) {
+		if (!call_int(c, ++*i, &count))
+			return false;
+		r->count = count > 0 ? (uint64_t)count : UINT64_MAX;
+		return true;
+	}
+	if (!is_group && !word_is(option, "noack")) {
+		call_syntax_error(c);
+		return false;
+	}
+	if (!(c->command->flags & CMD_WRITE)) {
 		resp_error(c->out,
 			   "ERR The %s option is only supported by XREADGROUP. "
 			   "You called XREAD instead.",
 			   is_group ? "GROUP" : "NOACK");
-	else
-		call_syntax_error(c);
-	return false;
+		return false;
+	}
+	r->no_ack |= !is_group;
+	if (is_group) {
+		r->group = c->argv[++*i];
+		r->consumer = c->argv[++*i];
+	}
+	return true;
 }
 
-static bool parse_reading(struct call *c, struct reading *r)
+bool call_stream_reading(struct call *c, struct stream_reading *r)
 {
 	size_t i = 1;
 
-	for (; i < c->argc && !word_is(c->argv[i], "streams"); i += 2)
-		if (!parse_read_option(c, i, r))
+	*r = (struct stream_reading){.count = UINT64_MAX};
+	for (; i < c->argc && !word_is(c->argv[i], "streams"); i++)
+		if (!parse_read_option(c, &i, r))
 			return false;
 	if (++i >= c->argc) {
 		call_syntax_error(c);
@@ -171,17 +192,10 @@ static bool parse_reading(struct call *c, struct reading *r)
 	return true;
 }
 
-static const struct entries *entries_after(struct stream_range *room,
-					   struct stream_id id)
-{
-	(void)stream_id_next(&id);
-	return stream_range(room, id, STREAM_ID_MAX);
-}
-
-static bool examine_source(struct call *c, struct reading *r, size_t i)
+static bool examine_source(struct call *c, const struct stream_reading *r,
+			   size_t i, struct source *source)
 {
 	struct slice word = r->wait.keys[r->wait.nkeys + i];
-	struct source *source = &r->sources[i];
 	struct stream_range room;
 	struct collection s;
 	struct stream_id last;
@@ -200,14 +214,14 @@ static bool examine_source(struct call *c, struct reading *r, size_t i)
 		return false;
 	if (stream_id_cmp(source->after, last) < 0)
 		source->n = collection_count(
-			&s, entries_after(&room, source->after));
-	if (r->count > 0)
-		source->n = MIN(source->n, (uint64_t)r->count);
+			&s, stream_after(&room, source->after));
+	source->n = MIN(source->n, r->count);
 	return c->txn->failed == 0;
 }
 
 /* Waits with each "$" replaced by the ID that it means now. */
-static void wait_for_entries(struct call *c, struct reading *r)
+static void wait_for_entries(struct call *c, struct stream_reading *r,
+			     const struct source *sources)
 {
 	struct slice *argv = call_alloc(c, c->argc * sizeof(*argv));
 	char room[STREAM_ID_TEXT_MAX];
@@ -220,21 +234,21 @@ static void wait_for_entries(struct call *c, struct reading *r)
 
 		if (!word_is(*id, "$"))
 			continue;
-		*id = txn_copy(c->txn,
-			       stream_id_text(r->sources[i].after, room));
+		*id = txn_copy(c->txn, stream_id_text(sources[i].after, room));
 		r->wait.argv = argv;
 	}
 	call_block(c, r->wait);
 }
 
-static void write_sources(struct call *c, const struct reading *r, size_t ready)
+static void write_sources(struct call *c, const struct stream_reading *r,
+			  const struct source *sources, size_t ready)
 {
 	if (c->resp3)
 		resp_map(c->out, ready, true);
 	else
 		resp_array(c->out, ready);
 	for (size_t i = 0; ready != 0; i++) {
-		const struct source *source = &r->sources[i];
+		const struct source *source = &sources[i];
 		struct stream_range room;
 		struct collection s;
 
@@ -245,7 +259,7 @@ static void write_sources(struct call *c, const struct reading *r, size_t ready)
 		if (!c->resp3)
 			resp_array(c->out, 2);
 		resp_key(c->out, s.key);
-		write_entries(c, &s, entries_after(&room, source->after),
+		write_entries(c, &s, stream_after(&room, source->after),
 			      source->n);
 		ready--;
 	}
@@ -253,34 +267,35 @@ static void write_sources(struct call *c, const struct reading *r, size_t ready)
 
 void cmd_xread(struct call *c)
 {
-	struct reading r = {0};
+	struct stream_reading r;
+	struct source *sources;
 	size_t ready = 0;
 
-	if (!parse_reading(c, &r))
+	if (!call_stream_reading(c, &r))
 		return;
-	r.sources = call_alloc(c, r.wait.nkeys * sizeof(*r.sources));
-	if (r.sources == NULL)
+	sources = call_alloc(c, r.wait.nkeys * sizeof(*sources));
+	if (sources == NULL)
 		return;
 	for (size_t i = 0; i < r.wait.nkeys; i++) {
-		if (!examine_source(c, &r, i))
+		if (!examine_source(c, &r, i, &sources[i]))
 			return;
-		ready += r.sources[i].n != 0;
+		ready += sources[i].n != 0;
 	}
 	if (ready != 0) {
-		write_sources(c, &r, ready);
+		write_sources(c, &r, sources, ready);
 		return;
 	}
 	resp_null_array(c->out, c->resp3);
 	if (r.blocks)
-		wait_for_entries(c, &r);
+		wait_for_entries(c, &r, sources);
 }
 
 /* ---- XINFO ---- */
 
-static void write_number(struct call *c, const char *name, uint64_t value)
+void resp_named_number(struct buf *out, const char *name, uint64_t value)
 {
-	resp_bulk_str(c->out, name);
-	resp_integer(c->out, (int64_t)value);
+	resp_bulk_str(out, name);
+	resp_integer(out, (int64_t)value);
 }
 
 static void write_id(struct call *c, const char *name, struct stream_id id)
@@ -304,17 +319,14 @@ static void write_counters(struct call *c, struct collection *s)
 {
 	struct stream_state state = stream_state(s);
 	uint64_t blocks = howmany(s->count, STREAM_BLOCK);
-	struct pair first;
 
-	write_number(c, "length", s->count);
-	write_number(c, "radix-tree-keys", blocks);
-	write_number(c, "radix-tree-nodes", blocks);
+	resp_named_number(c->out, "length", s->count);
+	resp_named_number(c->out, "radix-tree-keys", blocks);
+	resp_named_number(c->out, "radix-tree-nodes", blocks);
 	write_id(c, "last-generated-id", state.last);
 	write_id(c, "max-deleted-entry-id", state.max_deleted);
-	write_number(c, "entries-added", state.added);
-	write_id(c, "recorded-first-entry-id",
-		 stream_end(s, false, &first) ? stream_entry_id(first.name)
-					      : STREAM_ID_MIN);
+	resp_named_number(c->out, "entries-added", state.added);
+	write_id(c, "recorded-first-entry-id", stream_first_id(s));
 }
 
 /* FULL [COUNT n]; *max is the number of entries to show. */
@@ -353,18 +365,10 @@ void cmd_xinfo_stream(struct call *c)
 		resp_bulk_str(c->out, "entries");
 		write_entries(c, &s, &(struct entries){0}, MIN(s.count, max));
 		resp_bulk_str(c->out, "groups");
-		resp_array(c->out, 0);
+		group_write_all(c, s.key, max);
 		return;
 	}
-	write_number(c, "groups", 0);
+	resp_named_number(c->out, "groups", stream_groups(&s));
 	write_end(c, &s, false);
 	write_end(c, &s, true);
-}
-
-void cmd_xinfo_groups(struct call *c)
-{
-	struct collection s;
-
-	if (call_open_existing_stream(c, &s, c->argv[2]))
-		resp_array(c->out, 0);
 }
