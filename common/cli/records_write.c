@@ -384,7 +384,7 @@ static void write_json_part(struct buf *out, enum record_format format,
 		json_type_write(out, p);
 		buf_append_str(out, ",\"value\":");
 	}
-	json_elements_write(out, p);
+	json_value_write(out, p);
 	if (!p->more)
 		write_json_end(out, item, format);
 	record_escape_json(out, from);

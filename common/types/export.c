@@ -37,6 +37,7 @@ bool export_begin(struct exporter *x, struct txn *t, const struct item *head,
 	if (c->type == TYPE_STREAM)
 		x->part.stream = stream_state(c);
 	x->stopped = false;
+	x->in_groups = c->type == TYPE_STREAM && group_owns(from);
 	buf_init(&x->bytes);
 	begin_part(x);
 	return true;
@@ -82,7 +83,8 @@ bool export_entry(void *exporter, struct slice name, struct slice value)
 
 	if (e.of_group && group_is_index(name))
 		return false;
-	if (x->elements == PART_ELEMENTS || x->bytes.len >= PART_BYTES) {
+	if (e.of_group == x->in_groups &&
+	    (x->elements >= PART_ELEMENTS || x->bytes.len >= PART_BYTES)) {
 		x->stopped = !pass_on(x, name);
 		if (x->stopped)
 			return false;
@@ -90,6 +92,7 @@ bool export_entry(void *exporter, struct slice name, struct slice value)
 	}
 	part_add(&x->bytes, x->part.type, &e);
 	x->elements++;
+	x->in_groups = e.of_group;
 	return true;
 }
 

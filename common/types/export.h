@@ -21,6 +21,7 @@ struct exporter {
 	struct part part;
 	struct buf bytes;
 	size_t elements; /* of this part */
+	bool in_groups;	 /* the last element was of a group */
 	bool stopped;
 };
 

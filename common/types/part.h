@@ -15,7 +15,8 @@
  *	stream		ID (16), its fields and values as strings in a string
  *
  * After a stream's entries come the records of its groups (group.h), each as
- * its name, which is longer than an ID, and its value.
+ * its name, which is longer than an ID, and its value. The first of them never
+ * begins a continued part that was read from a store.
  *
  * Archives of kv-backup(5) store these bytes.
  */

@@ -110,6 +110,8 @@ bool sim_collections_finish(struct sim_run *run)
 		has_subkeys = has_subkeys || key_generation(key) != 0;
 	}
 	if (has_head && sim_run_draw(run, 20) == 0)
-		ask(run, "delete");
+		run->hash_op = sim_command(
+			run->net, sim_any_node(run), 0,
+			(const char *[]){"DEL", KEY, COPY, SIM_STREAM, NULL});
 	return !has_head && !has_subkeys;
 }

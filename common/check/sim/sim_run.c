@@ -223,6 +223,7 @@ static void storm(struct sim_run *run, uint64_t steps)
 		sim_backup_step(run);
 		sim_ranges_step(run);
 		sim_collections_step(run);
+		sim_groups_step(run);
 		sim_run_ms(run->net, 1);
 		if (sim_steps(run->net) >= audit) {
 			sim_audit(run->net);

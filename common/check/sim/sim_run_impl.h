@@ -145,6 +145,14 @@ struct sim_faults {
 	unsigned touched; /* bits of nodes that may have damage of old */
 };
 
+/* Sets of entries have a bit for each ID. */
+struct sim_groups {
+	struct sim_op *op; /* under way, or NULL */
+	unsigned step, last;
+	uint64_t entry; /* that it is about */
+	uint64_t added, tried, acknowledged;
+};
+
 struct sim_run {
 	struct sim_net *net;
 	unsigned members, nodes;
@@ -154,6 +162,7 @@ struct sim_run {
 	struct sim_pipeline pipelines[SIM_PIPELINES];
 	struct sim_ranges ranges;
 	struct sim_op *hash_op; /* the last one of sim_collections.c */
+	struct sim_groups groups;
 	struct sim_backup backup;
 	struct sim_progress progress;
 	struct sim_faults faults;
@@ -208,6 +217,10 @@ void sim_ranges_step(struct sim_run *run);
 void sim_collections_step(struct sim_run *run);
 /* To be called until it is true: the hash and all subkeys are deleted. */
 bool sim_collections_finish(struct sim_run *run);
+
+/* sim_groups.c; sim_collections_finish() deletes the stream too. */
+#define SIM_STREAM "hash:stream"
+void sim_groups_step(struct sim_run *run);
 
 /* sim_faults.c */
 void sim_faults_begin(struct sim_run *run);

@@ -41,14 +41,29 @@ static uint64_t hash_more(uint64_t seed, struct slice bytes)
 	return XXH3_64bits_withSeed(bytes.data, bytes.len, seed);
 }
 
+/* Redis reports idle times, so a copy's times differ by a little. */
+static struct element without_time(struct element e, struct group_bytes *room)
+{
+	struct group_record r;
+
+	if (group_decode((struct pair){e.name, e.value}, &r)) {
+		r.time_ms = 0;
+		e.value = group_encode(&r, room).value;
+	}
+	return e;
+}
+
 /* A sum, because only the elements of a list have an order in the input. */
 static void digest_elements(struct digest *d, struct part *p)
 {
+	struct group_bytes room;
 	struct element e = {0};
 
 	while (part_next(p, &e)) {
 		uint64_t h = p->type == TYPE_LIST ? d->elements : 0;
 
+		if (e.of_group)
+			e = without_time(e, &room);
 		h = hash_more(hash_more(h << 8 | p->type, e.name), e.value);
 		h = hash_more(h, slice_of(&e.score, sizeof(e.score)));
 		d->hash += hash_more(h, slice_of(&e.id, sizeof(e.id)));
@@ -75,6 +90,18 @@ static struct record *records_of(const struct comparison *c)
 	return (struct record *)(void *)c->records.data;
 }
 
+/* 1 + the place of the record that it continues, or 0. From Redis, the first
+ * parts of several keys come before their other parts. */
+static size_t find_continued(const struct comparison *c,
+			     const struct change *change)
+{
+	size_t n = change_is_continued(change) ? c->n : 0;
+
+	while (n != 0 && !slice_eq(records_of(c)[n - 1].key, change->key))
+		n--;
+	return n;
+}
+
 int comparison_add(struct comparison *c, const struct change *change)
 {
 	const struct item item = {
@@ -85,8 +112,9 @@ int comparison_add(struct comparison *c, const struct change *change)
 			 change->expires_ms - 1 >= clock_wall_ms(),
 		.part = change->part,
 	};
+	size_t n = find_continued(c, change);
 
-	if (c->n == 0 || !change_is_continued(change)) {
+	if (n == 0) {
 		char *key = arena_alloc(&c->keys, 1, change->key.len);
 		struct record r = {
 			slice_of(key, change->key.len), .number = c->n,
@@ -98,9 +126,9 @@ int comparison_add(struct comparison *c, const struct change *change)
 		if (key == NULL || buf_failed(&c->records))
 			return err_sys(ENOMEM, "cannot compare the records");
 		memcpy(key, change->key.data, change->key.len);
-		c->n++;
+		n = ++c->n;
 	}
-	digest_item(&records_of(c)[c->n - 1].digest, &item);
+	digest_item(&records_of(c)[n - 1].digest, &item);
 	return 0;
 }
 

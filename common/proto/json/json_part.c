@@ -150,17 +150,23 @@ static void write_group_record(struct buf *out, const struct group_record *r)
 	buf_append_char(out, ']');
 }
 
-static void write_groups(struct buf *out, struct part rest)
+void json_value_write(struct buf *out, const struct part *p)
 {
+	struct part entries = *p, rest = *p;
 	struct group_record r;
-	bool first = true;
+	struct element first;
+	bool in_groups =
+		p->continued && part_next(&rest, &first) && first.of_group;
 
-	for (; part_next_group(&rest, &r); first = false) {
-		buf_append_str(out, first ? ",\"groups\":[" : ",");
+	entries.more = true;
+	json_elements_write(out, &entries);
+	for (rest = *p; p->type == TYPE_STREAM && part_next_group(&rest, &r);
+	     in_groups = true) {
+		buf_append_str(out, in_groups ? "," : "],\"groups\":[");
 		write_group_record(out, &r);
 	}
-	if (!first)
-		buf_append_char(out, ']');
+	if (!p->more)
+		buf_append_char(out, p->type == TYPE_HASH ? '}' : ']');
 }
 
 void json_part_write(struct buf *out, const struct part *p)
@@ -172,9 +178,7 @@ void json_part_write(struct buf *out, const struct part *p)
 		LITERAL(out, ",\"continued\":true");
 	LITERAL(out, ",\"value\":");
 	alone.continued = alone.more = false;
-	json_elements_write(out, &alone);
-	if (p->type == TYPE_STREAM)
-		write_groups(out, alone);
+	json_value_write(out, &alone);
 }
 
 void json_key_write(struct buf *out, struct slice key)

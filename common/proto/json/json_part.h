@@ -20,6 +20,9 @@ struct json_fields;
  * the other, are one JSON value. */
 void json_elements_write(struct buf *out, const struct part *p);
 
+/* The same as a record's "value", which a stream's "groups" may follow. */
+void json_value_write(struct buf *out, const struct part *p);
+
 /* Appends ,"type":... and a stream's state. */
 void json_type_write(struct buf *out, const struct part *p);
 

@@ -4,6 +4,7 @@
  */
 #include "search/query/rank.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 struct tree {
@@ -219,9 +220,12 @@ int rank_tree(struct ranking *r)
 	n = apply_filter(r, docs);
 	r->total += n;
 	if (r->top == NULL && r->every == NULL) {
-		memcpy(doc_set_chunk(&r->scope->selected[r->part], r->chunk)
-			       .bits,
-		       docs, t->words * sizeof(*docs));
+		uint64_t *selected =
+			doc_set_chunk(&r->scope->selected[r->part], r->chunk)
+				.bits;
+
+		assert(selected != NULL);
+		memcpy(selected, docs, t->words * sizeof(*docs));
 		return 0;
 	}
 	if (n == 0 || (r->top != NULL && r->top->max == 0))

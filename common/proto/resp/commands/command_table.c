@@ -90,7 +90,8 @@ static const struct command config_commands[] = {
 	HELP("config|help", 0, GROUP_SERVER, "5.0.0"),
 	KEYLESS("config|resetstat", cmd_config_resetstat, 2,
 		ALWAYS_LOCAL | CMD_ADMIN | CMD_NOSCRIPT, GROUP_SERVER, "2.0.0",
-		"", "Reset the hit, miss, command and error counters", NULL),
+		"", "Reset the hit, miss, command and error counters",
+		"leaves commandstats as it is"),
 	KEYLESS("config|set", cmd_config_set, -4,
 		CMD_ADMIN | CMD_NOSCRIPT | CMD_LOADING | CMD_STALE |
 			CMD_MAY_WRITE,

@@ -288,9 +288,11 @@ static void cmd_bitop(struct call *c)
 const struct command bit_commands[] = {
 	BITS("bitcount", cmd_bitcount, -2, CMD_READ, RO_ACCESS, "2.6.0",
 	     "Count the set bits of a string"),
-	BITS("bitfield", cmd_bitfield, -2, CMD_WRITE | CMD_GROWS,
-	     RW_ACCESS_UPDATE | KEY_VARIABLE, "3.2.0",
-	     "Read and change integers within a string"),
+	COMMAND("bitfield", cmd_bitfield, -2, CMD_WRITE | CMD_GROWS, 1, 1, 1,
+		RW_ACCESS_UPDATE | KEY_VARIABLE, GROUP_BITMAP, "3.2.0", "",
+		"Read and change integers within a string",
+		"a number near -2^63 saturates to the minimum, not the "
+		"maximum"),
 	BITS("bitfield_ro", cmd_bitfield, -2, LOOKUP, RO_ACCESS, "6.0.0",
 	     "Read integers within a string"),
 	COMMAND("bitop", cmd_bitop, -4, CMD_WRITE | CMD_GROWS, 2, -1, 1,
