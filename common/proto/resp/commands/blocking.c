@@ -171,7 +171,9 @@ static bool run_again(struct call *c, bool *absent)
 		resp_error(c->out, "UNBLOCKED the stream key no longer exists");
 		return false;
 	}
-	*absent = s.ready == 0 && s.nwrong == 0;
+	/* An XREADGROUP further back has to learn that its stream is gone. */
+	*absent = s.ready == 0 && s.nwrong == 0 &&
+		  c->command->group != GROUP_STREAM;
 	if (s.ready == 0)
 		return true;
 	if (s.nwrong != 0 && !hide_wrong_keys(c, &s))
