@@ -35,7 +35,8 @@ static void merge_dense(struct hll *h, const unsigned char *p)
 {
 	for (uint8_t *r = h->registers; r < h->registers + HLL_REGISTERS;
 	     p += 3)
-		for (unsigned i = 0, four = p[0] | p[1] << 8 | p[2] << 16;
+		for (unsigned i = 0,
+			      four = (unsigned)(p[0] | p[1] << 8 | p[2] << 16);
 		     i < 4; i++, r++, four >>= 6)
 			*r = (uint8_t)MAX(*r, four & 63);
 }
@@ -185,8 +186,8 @@ struct slice hll_encode(const struct hll *h, char room[HLL_BYTES_MAX])
 	if (len != 0)
 		return slice_of(room, len);
 	for (len = HEADER; len < HLL_BYTES_MAX; r += 4)
-		for (unsigned i = 0,
-			      four = r[0] | r[1] << 6 | r[2] << 12 | r[3] << 18;
+		for (unsigned i = 0, four = (unsigned)(r[0] | r[1] << 6 |
+						       r[2] << 12 | r[3] << 18);
 		     i < 3; i++, four >>= 8)
 			room[len++] = (char)four;
 	return slice_of(room, len);

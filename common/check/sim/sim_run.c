@@ -13,7 +13,7 @@
 #define SNAPSHOT_PIECE_BYTES 256u /* a transfer takes many round trips */
 #define SEGMENT_SIZE 16384u
 #define GROUP_LOG_BYTES 8192u
-#define FILE_MAX (256u << 10)
+#define FILE_MAX (1u << 20) /* a record can hold all of a stream */
 #define PATIENCE_MS 1000u
 #define REST_MS 30000u
 /* The snapshot of an abandoned scan holds up compaction for this long. */

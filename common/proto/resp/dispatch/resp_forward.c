@@ -677,7 +677,7 @@ static bool take_watched(struct resp_conn *conn, size_t *at)
 	return true;
 }
 
-/* The same for KV.SCRIPT. Returns the text that it names, or NULL. */
+/* Skips KV.SCRIPT n, and returns the text that it names; or NULL. */
 static const struct slice *take_script(struct call *c)
 {
 	int64_t n;
