@@ -784,6 +784,7 @@ int server_close(struct server *server)
 	threads_close(&server->threads);
 	if (server->options.node == NULL && server->options.rados == NULL)
 		coord_free(server->coord);
+	threads_release(&server->threads);
 	blocked_free(server->threads.blocked);
 	if (server->store != NULL)
 		r = store_close(server->store);

@@ -37,6 +37,7 @@ struct tls {
 	/* Of the record at hand */
 	unsigned char head[RECORD_HEAD];
 	size_t got;
+	char host_copy[];
 };
 
 /* ---- what OpenSSL reads and writes ---- */
@@ -114,13 +115,14 @@ static BIO *make_bio(struct tls *t)
 static struct tls *tls_new(const struct openssl *o, SSL_CTX *context,
 			   const char *host)
 {
-	struct tls *t = calloc(1, sizeof(*t));
+	size_t size = host != NULL ? strlen(host) + 1 : 0;
+	struct tls *t = calloc(1, sizeof(*t) + size);
 	BIO *bio;
 
 	if (t == NULL)
 		return NULL;
 	t->openssl = o;
-	t->host = host;
+	t->host = host != NULL ? memcpy(t->host_copy, host, size) : NULL;
 	t->ssl = o->SSL_new(context);
 	bio = t->ssl != NULL ? make_bio(t) : NULL;
 	if (bio == NULL) {

@@ -41,6 +41,7 @@ start_guarded() {
 }
 
 @test "a filter that runs out of memory names no key, and spares other searches" {
+	! sanitized || skip 'a sanitizer has its own allocator'
 	add_user deploy rw:app:
 	start_server --users users --max-memory 64M
 	kv-set app:1 '{"w":"hello"}'

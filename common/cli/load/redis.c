@@ -625,7 +625,7 @@ static int read_page(struct redis *r, struct key *k, struct change *out)
 
 static int read_groups(struct redis *r, struct key *k, struct change *out)
 {
-	struct resp_reply reply;
+	struct resp_reply reply = {0};
 	int code = redis_groups_next(&r->groups, &r->link, &k->value, &r->part,
 				     &reply);
 

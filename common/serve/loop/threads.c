@@ -393,6 +393,12 @@ void threads_close(struct threads *threads)
 		return;
 	for (unsigned i = 0; i < threads->n; i++)
 		close_member(&threads->members[i]);
+}
+
+void threads_release(struct threads *threads)
+{
+	if (threads->members == NULL)
+		return;
 	/* The others use what the first one has. */
 	for (unsigned i = threads->n; i-- > 0;)
 		if (threads->members[i].has_hub)

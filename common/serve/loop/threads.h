@@ -115,5 +115,7 @@ void threads_stop(struct threads *threads);
 /* After that: closes the loops and the hubs; all other handles on the first
  * loop must be closing. */
 void threads_close(struct threads *threads);
+/* After that, and once no long request runs. */
+void threads_release(struct threads *threads);
 
 #endif
