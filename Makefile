@@ -70,8 +70,10 @@ LDFLAGS_ALL = -Wl,--as-needed -Wl,--gc-sections $(LDFLAGS) $(CFLAGS_EXTRA)
 archive = $(filter /%,$(shell $(CC) -print-file-name=lib$(1).a 2>/dev/null || :))
 SMALL := -lc $(foreach l,bsd xxhash utf8proc,$(or $(call archive,$(l)),-l$(l))) \
 	$(call archive,md)
+# See common/script/long_strings.c. Only programs with Lua pull that in.
+LUA := -Wl,--wrap=luaS_newlstr -l:liblua5.1-bitop.a -l:liblua5.1.a
 LDLIBS_ALL = -luv -lcjson $(SMALL) -lstemmer -lzstd -lcrypto \
-	-llua5.1-bitop -llua5.1 -lpthread -lm $(LDLIBS)
+	$(LUA) -lpthread -lm $(LDLIBS)
 
 # Each folder cmd/kv-x is a program.
 CMD_SRC := $(wildcard cmd/kv-*/*.c)
@@ -116,7 +118,8 @@ REDIS_TESTS := $(filter %_test,$(REDIS)) t/redis/page t/redis/differential \
 	t/redis/python_client t/redis/rights t/redis/blocking t/redis/pubsub \
 	t/redis/sentinel t/redis/collections t/redis/scripts \
 	t/redis/long_commands t/redis/notifications t/redis/databases \
-	t/redis/revocation t/redis/write_only t/redis/joined t/redis/groups
+	t/redis/revocation t/redis/write_only t/redis/joined t/redis/groups \
+	t/redis/strings
 # Suites whose servers are to have two event loops as well.
 THREADED := $(addsuffix @--threads=2,$(addprefix t/bats/,serve.bats concurrent.bats \
 	resp.bats budget.bats lock.bats each.bats follow.bats search.bats users.bats \

@@ -82,7 +82,7 @@ static int merge_subkeys(struct subkeys *s)
 	run_writer_init(&s->merged, spool);
 	pack_drop(spool);
 	s->is_merged = true;
-	m.prefix = slice_str(SUBKEY_PREFIX);
+	m.prefix = s->prefix.len != 0 ? s->prefix : slice_str(SUBKEY_PREFIX);
 	r = timeline_merge(a, s->point, &m);
 	if (r == 0)
 		r = merger_run(&m, add_subkey, &s->merged);
@@ -144,6 +144,43 @@ static int each_subkey(struct reading *r, uint64_t generation, struct slice tag,
 	}
 	run_reader_release(&reader);
 	return code < 0 ? code : 0;
+}
+
+/* ---- chunked strings ---- */
+
+struct joining {
+	char *bytes;
+	size_t len, next;
+};
+
+static bool join_chunk(void *arg, struct slice name, struct slice chunk)
+{
+	struct joining *j = arg;
+
+	if (chunk_index(slice_of(name.data - SUBKEY_HEAD,
+				 SUBKEY_HEAD + name.len)) != j->next ||
+	    j->next == chunk_count(j->len))
+		return false;
+	chunk_copy(j->bytes, 0, j->len, j->next++, chunk);
+	return true;
+}
+
+int collections_read_string(struct subkeys *s, struct slice head,
+			    struct buf *out, bool *intact)
+{
+	struct joining j = {.len = chunked_length(head)};
+	struct reading r = {.subkeys = s};
+	int code;
+
+	buf_clear(out);
+	j.bytes = buf_reserve(out, j.len + 1);
+	if (j.bytes == NULL)
+		return backup_no_memory();
+	code = each_subkey(&r, head_generation(head), slice_str(""), join_chunk,
+			   &j);
+	*intact = j.next == chunk_count(j.len);
+	buf_advance(out, *intact ? j.len : 0);
+	return code;
 }
 
 /* ---- parts ---- */

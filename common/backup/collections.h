@@ -32,6 +32,7 @@ bool collections_describe(unsigned flags, struct slice value, struct part *p);
 struct subkeys {
 	struct archive *archive;
 	const struct point *point;
+	struct slice prefix; /* of those that are needed; empty: all */
 	struct run_writer merged;
 	struct buf blocks; /* see run_list_blocks() */
 	struct buf payload;
@@ -46,6 +47,15 @@ typedef int collections_part_fn(void *arg, const struct item *item);
 MUST_CHECK int collections_read(struct subkeys *s, const struct entry *head,
 				collections_part_fn *fn, void *arg,
 				bool *intact);
+
+static inline bool collections_is_chunked(unsigned flags, struct slice value)
+{
+	return (flags & ENTRY_TYPED) && head_is_chunked(value);
+}
+
+/* Reads the value of a chunked string into `out`. *intact as above. */
+MUST_CHECK int collections_read_string(struct subkeys *s, struct slice head,
+				       struct buf *out, bool *intact);
 
 void subkeys_release(struct subkeys *s);
 

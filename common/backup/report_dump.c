@@ -15,6 +15,7 @@ struct dump {
 	struct out *out;
 	struct dump_sum *sum;
 	struct subkeys subkeys;
+	struct buf string;
 	bool database_0;
 	uint64_t time_ms;
 	uint64_t damaged;
@@ -53,10 +54,17 @@ static int print_entry(void *arg, const struct entry *e)
 	    key_is_subkey(e->key) ||
 	    (d->database_0 && key_has_database(e->key)))
 		return 0;
-	if (e->flags & (ENTRY_TYPED | ENTRY_PARTS))
+	if (collections_is_chunked(e->flags, e->value)) {
+		r = collections_read_string(&d->subkeys, e->value, &d->string,
+					    &intact);
+		item.value = buf_slice(&d->string);
+		if (r == 0 && intact)
+			r = print_item(d, &item);
+	} else if (e->flags & (ENTRY_TYPED | ENTRY_PARTS)) {
 		r = collections_read(&d->subkeys, e, print_item, d, &intact);
-	else if (intact)
+	} else if (intact) {
 		r = print_item(d, &item);
+	}
 	if (!intact && d->damaged++ == 0)
 		key_text(e->key, d->damaged_key);
 	return r;
@@ -103,6 +111,7 @@ int report_dump(struct archive *a, struct moment at, struct slice prefix,
 	if (r == 0)
 		r = print_all(&d, &m, t.floor);
 	subkeys_release(&d.subkeys);
+	buf_release(&d.string);
 	merger_release(&m);
 	timeline_release(&t);
 	dump_sum_free(d.sum);

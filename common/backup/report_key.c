@@ -33,6 +33,8 @@ struct history {
 	struct out *out;
 	struct buf changes, values, payload; /* of one file */
 	struct pack *spool;
+	struct point point; /* of the change that is printed */
+	struct buf string;
 	bool exists, printed;
 	bool seeks_repairs; /* of the changes so far, in later files */
 	uint64_t version;   /* of the last line */
@@ -116,6 +118,22 @@ static int compare_changes(const void *a, const void *b)
 	return (x->order > y->order) - (x->order < y->order);
 }
 
+/* Replaces the head of a chunked string by its value at h->point. */
+static int read_string(struct history *h, struct slice *value, bool *intact)
+{
+	char room[SUBKEY_HEAD];
+	struct subkeys s = {
+		.archive = h->archive,
+		.point = &h->point,
+		.prefix = subkey_prefix(room, head_generation(*value)),
+	};
+	int r = collections_read_string(&s, *value, &h->string, intact);
+
+	subkeys_release(&s);
+	*value = buf_slice(&h->string);
+	return r;
+}
+
 /* `c` is NULL if the line has no value, and `position` 0 if it has none. */
 static int print_line(struct history *h, uint64_t time, uint64_t position,
 		      const char *kind, const struct change_ref *c)
@@ -125,7 +143,7 @@ static int print_line(struct history *h, uint64_t time, uint64_t position,
 	size_t from = out->len;
 	char text[TIME_TEXT_MAX], at[INT_TEXT_MAX] = "-";
 	struct part part;
-	bool is_collection;
+	bool is_collection = false;
 
 	if (c != NULL && c->frame.size != 0) {
 		int r = pack_get(h->spool, &c->frame, c->len, &h->payload);
@@ -136,8 +154,17 @@ static int print_line(struct history *h, uint64_t time, uint64_t position,
 	} else if (c != NULL && c->len != 0) {
 		value = slice_of(h->values.data + c->at, c->len);
 	}
-	is_collection =
-		c != NULL && collections_describe(c->flags, value, &part);
+	if (c != NULL && collections_is_chunked(c->flags, value)) {
+		bool intact = false;
+		int r = read_string(h, &value, &intact);
+
+		if (r != 0 || !intact)
+			return r != 0 ? r
+				      : print_line(h, time, position, "damaged",
+						   NULL);
+	} else if (c != NULL) {
+		is_collection = collections_describe(c->flags, value, &part);
+	}
 	if (is_collection)
 		kind = "collection";
 	if (position != 0)
@@ -186,6 +213,7 @@ static int print_change(struct history *h, const struct volume *v,
 	if (s->kind == VOLUME_BASE && existed && c->version == h->version)
 		return 0;
 	h->version = c->version;
+	h->point.version = in_base ? s->to.version : c->version;
 	return print_line(h, span != NULL ? span->time : s->first,
 			  in_base ? s->to.version : c->version, kind,
 			  deletes || (c->flags & ENTRY_DAMAGED) ? NULL : c);
@@ -220,6 +248,7 @@ static int print_member(struct history *h, const struct timeline *t,
 	size_t n;
 	int r = archive_read(h->archive, m, &v);
 
+	h->point = (struct point){.timeline = t, .period = p, .last = index};
 	buf_clear(&h->changes);
 	buf_clear(&h->values);
 	if (r == 0)
@@ -272,5 +301,6 @@ int report_key(struct archive *a, struct slice key, bool json, struct out *out)
 	buf_release(&h.changes);
 	buf_release(&h.values);
 	buf_release(&h.payload);
+	buf_release(&h.string);
 	return r != 0 || h.printed ? r : KV_ENOTFOUND;
 }

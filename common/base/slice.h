@@ -33,6 +33,16 @@ static inline struct slice slice_from(struct slice s, size_t n)
 	return n != 0 ? slice_of(s.data + n, s.len - n) : s;
 }
 
+/* Moves the first `len` bytes of *in to *out; false: it has fewer. */
+static inline bool bytes_take(struct slice *in, size_t len, struct slice *out)
+{
+	if (len > in->len)
+		return false;
+	*out = slice_of(in->data, len);
+	*in = slice_from(*in, len);
+	return true;
+}
+
 static inline bool slice_eq(struct slice a, struct slice b)
 {
 	return a.len == b.len &&

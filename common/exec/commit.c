@@ -72,7 +72,7 @@ inline int txn_keep_values(struct store_txn *x, struct change *changes,
 int store_admit_types(const struct store *s, const struct txn *t)
 {
 	if (commit_is_local(s) ||
-	    (t->uses_groups ? s->log->groups : s->log->prefixes))
+	    (t->uses_groups ? s->log->format4 : s->log->prefixes))
 		return 0;
 	return err_set(
 		KV_EPROTO,

@@ -369,5 +369,6 @@ const struct txn_ops long_txn_ops = {
 	.nth = nth,
 	.search = search,
 	.subkeys = &subkey_ops,
+	.has_chunks = txn_do_has_chunks,
 	.pace = long_pace,
 };

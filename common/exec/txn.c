@@ -144,6 +144,11 @@ static uint64_t do_expired_to(struct txn *t)
 	return store_expired_to(txn_of(t)->s);
 }
 
+bool txn_do_has_chunks(struct txn *t)
+{
+	return commit_has_format4(txn_of(t)->s);
+}
+
 const struct txn_ops store_txn_ops = {
 	.get = do_get,
 	.mark = txn_do_mark,
@@ -161,5 +166,6 @@ const struct txn_ops store_txn_ops = {
 	.end_snapshot = txn_do_end_snapshot,
 	.search = txn_do_search,
 	.subkeys = &store_subkey_ops,
+	.has_chunks = txn_do_has_chunks,
 	.pace = txn_do_pace,
 };

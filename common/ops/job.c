@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "ops/floor.h"
 #include "ops/ops.h"
+#include "txn/strings.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -104,7 +105,7 @@ enum job_match job_find(struct txn *t, struct slice name,
 	if (t->failed != 0)
 		return JOB_DELETED;
 	before = txn_unrestrict(t, false);
-	found = txn_get_any(t, name, job) && !job->typed;
+	found = txn_get_any(t, name, job) && !item_is_collection(job);
 	txn_restrict(t, before);
 	if (t->failed == KV_EDAMAGED) {
 		t->failed = 0;
@@ -189,13 +190,13 @@ int job_move(struct txn *t, struct slice name, const struct job_state *s,
 {
 	struct change gone = {.key = name, .kind = CHANGE_DELETE};
 	struct change dead = {
-		.value = job->value,
+		.value = txn_read_at(t, job, 0, KV_VALUE_MAX),
 		.vector = job->vector,
 		.expires_ms = job->expires_ms,
 	};
 	const struct job_state end = {
 		.version = t->version, .last = s->last, .status = s->status};
-	int r = name_dead(t, name, s, &dead.key);
+	int r = t->failed != 0 ? t->failed : name_dead(t, name, s, &dead.key);
 
 	*moved = dead.key;
 	if (r == 0)

@@ -25,6 +25,7 @@
 #include "ops/floor.h"
 #include "ops/job.h"
 #include "ops/ops.h"
+#include "txn/strings.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -257,7 +258,7 @@ static int delete_done(struct txn *t, const struct request *req)
 	int r = 0;
 
 	t->own = false;
-	if (txn_get_any(t, c->key, &item) && !item.typed &&
+	if (txn_get_any(t, c->key, &item) && !item_is_collection(&item) &&
 	    item.version == c->if_version)
 		r = txn_delete(t, c->key);
 	(void)pass_damage(t, req->job.lenient);
@@ -408,7 +409,7 @@ static bool is_collection(struct txn *t)
 	if (!txn_has_types(t))
 		return false;
 	txn_here(t, &item);
-	return item.typed;
+	return item_is_collection(&item);
 }
 
 /* The job at the cursor failed, and its key was set since: that is another job.

@@ -9,7 +9,7 @@
 #include "ops/floor.h"
 #include "ops/parts.h"
 #include "txn/pace.h"
-#include "txn/value_pool.h"
+#include "txn/strings.h"
 #include "types/export.h"
 
 #include <stdio.h>
@@ -238,16 +238,16 @@ int op_append(struct txn *t, struct slice key, struct slice more,
 {
 	struct item item = {.expires_ms = expires_ms};
 
-	txn_get(t, key, &item);
+	txn_get_string(t, key, &item);
 	if (t->failed != 0)
 		return t->failed;
-	*len = item.value.len + more.len;
+	*len = item_length(&item) + more.len;
 	if (*len > KV_VALUE_MAX)
 		return err_set(KV_ETOOBIG,
 			       "value too large: it would have %llu bytes, the "
 			       "limit is %u",
 			       (unsigned long long)*len, KV_VALUE_MAX);
-	return txn_write_at(t, key, &item, item.value.len, more);
+	return txn_write_at(t, key, &item, item_length(&item), more);
 }
 
 static int add(struct txn *t, const struct request *req, struct reply *reply)

@@ -42,6 +42,8 @@ bool parts_replace_head(struct txn *t, const struct request *req,
 	struct exporter x;
 
 	item->key = key;
+	if (item_is_chunked(item))
+		return txn_load_string(t, item);
 	if (!parts_are_wanted(t, req, item) ||
 	    !export_begin(&x, t, item, slice_of(NULL, 0), keep, &only))
 		return false;

@@ -11,7 +11,7 @@ bool parts_are_wanted(struct txn *t, const struct request *req,
 		      const struct item *head);
 
 /* Replaces a head by a part: all of a packed collection, or none of the
- * elements of a larger one. False: txn.failed. */
+ * elements of a larger one. A chunked string is loaded. False: txn.failed. */
 bool parts_replace_head(struct txn *t, const struct request *req,
 			struct slice key, struct item *item);
 

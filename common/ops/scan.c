@@ -184,6 +184,24 @@ static bool add_collection(struct page *p, const struct item *head)
 	return true;
 }
 
+static bool add_chunked(struct page *p, struct item *item)
+{
+	struct item whole = *item;
+	struct txn *t = p->txn;
+
+	item->value.len = item_length(item);
+	if (!admit(p))
+		return false;
+	p->read += item->value.len;
+	if (!txn_load_string(t, &whole) && t->failed != KV_EDAMAGED)
+		return fail(p, t->failed);
+	*item = whole;
+	item->damaged = t->failed != 0;
+	p->has_damage |= item->damaged;
+	t->failed = 0;
+	return true;
+}
+
 struct measure {
 	struct page *page;
 	struct value_summary summary;
@@ -211,7 +229,7 @@ static bool measure_part(void *arg, struct slice bytes, struct slice next)
 
 static bool add_summary(struct page *p, struct item *item)
 {
-	struct measure m = {p, {.bytes = item->value.len + item->vector.len}};
+	struct measure m = {p, {.bytes = item_length(item) + item->vector.len}};
 	struct txn *t = p->txn;
 	struct exporter x;
 	struct part part;
@@ -256,9 +274,10 @@ static bool add(void *arg, struct slice key)
 		item->value = item->vector = slice_of(NULL, 0);
 		item->typed = false;
 	}
-	if (!(p->req->wants_sizes ? add_summary(p, item)
-	      : item->typed	  ? add_collection(p, item)
-				  : admit(p)))
+	if (!(p->req->wants_sizes     ? add_summary(p, item)
+	      : item_is_chunked(item) ? add_chunked(p, item)
+	      : item->typed	      ? add_collection(p, item)
+				      : admit(p)))
 		return false;
 	p->entry.len = 0;
 	p->last = reply->items[reply->nitems - 1].key;
@@ -442,7 +461,8 @@ static int scan_snapshot(struct page *p)
 {
 	struct txn *t = p->txn;
 	char kind = p->req->cursor.data[0];
-	bool has_subkeys = p->req->wants_parts && txn_has_types(t);
+	bool has_subkeys =
+		(p->req->wants_parts || !t->keys_only) && txn_has_types(t);
 	char text[SNAPSHOT_CURSOR_MAX];
 	uint64_t id, at;
 	int r = 0;

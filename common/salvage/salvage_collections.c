@@ -90,6 +90,20 @@ struct mend_call {
 	bool changed;
 };
 
+/* The copy may have given the chunks higher versions than their head. */
+static int mend_string(struct mend_call *m, struct txn *t, struct item *head)
+{
+	struct item whole = *head;
+
+	if (txn_load_string(t, &whole))
+		return txn_set_item(t, m->key, &whole, head->expires_ms);
+	if (t->failed != KV_EDAMAGED)
+		return t->failed;
+	t->failed = 0;
+	m->changed = true;
+	return txn_delete(t, m->key);
+}
+
 static int run_mend(struct txn_call *call, struct txn *t, struct buf *out)
 {
 	struct mend_call *m = (struct mend_call *)call;
@@ -97,7 +111,11 @@ static int run_mend(struct txn_call *call, struct txn *t, struct buf *out)
 	struct item head;
 
 	(void)out;
-	if (txn_get_any(t, m->key, &head) && collection_of(&c, t, &head)) {
+	if (!txn_get_any(t, m->key, &head))
+		return t->failed;
+	if (item_is_chunked(&head))
+		return mend_string(m, t, &head);
+	if (collection_of(&c, t, &head)) {
 		c.key = m->key;
 		collection_mend(&c);
 		m->changed = c.changed;
@@ -117,5 +135,6 @@ int salvage_mend_collection(struct store *to, struct slice key, bool *changed)
 			      .op = OP_COMMAND, .call = &m.call, .out = &out},
 		      &reply);
 	*changed = m.changed;
-	return reply.code == 0 && m.changed ? store_sync(to) : reply.code;
+	return reply.code == 0 && reply.version != 0 ? store_sync(to)
+						     : reply.code;
 }

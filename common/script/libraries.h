@@ -19,6 +19,10 @@ int globals_call_guarded(lua_State *lua);
  * environment for scripts. */
 void readonly_seal(lua_State *lua);
 
+/* long_strings.c: asserts that a new state has the layout that it expects. The
+ * call also makes the linker take that file. */
+void long_strings_check(lua_State *lua);
+
 /* Each of these pushes its library's table. */
 int cjson_open(lua_State *lua);
 int cmsgpack_open(lua_State *lua);

@@ -255,6 +255,7 @@ static int open_state(lua_State *lua)
 {
 	struct sandbox *s = sandbox_of(lua);
 
+	long_strings_check(lua);
 	globals_open(lua);
 	if (s->open != NULL)
 		s->open(lua);

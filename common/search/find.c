@@ -59,16 +59,20 @@ static int find_similar(struct finding *f, struct top *top)
 	int r = 0;
 
 	if (s->query->like.len != 0) {
-		if (!view_item(&s->view->segments[f->like.slot], f->like.offset,
-			       &item))
+		const struct view_segment *vs =
+			&s->view->segments[f->like.slot];
+
+		if (!view_item(vs, f->like.offset, &item) ||
+		    view_value(vs, &item) != 0)
 			return err_set(KV_EDAMAGED,
 				       "a value is damaged; run "
 				       "'kv-serve --check' to locate it");
 		text = item.value;
+		r = view_keep_value(vs, &text);
 		vector = item.vector;
 		except = hit_at(s, f->like.slot, f->like.offset);
 	}
-	if (s->query->snippets)
+	if (r == 0 && s->query->snippets)
 		r = expr_words(&f->expr, text, s->stemmer);
 	return r != 0 ? r : rank_similar(f, text, vector, except, top);
 }

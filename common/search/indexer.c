@@ -7,6 +7,7 @@
  */
 #include "search/engine.h"
 #include "search/index/builder.h"
+#include "txn/typed.h"
 
 #include <sys/param.h>
 
@@ -28,7 +29,8 @@ void indexer_release(struct indexer *x)
 
 static bool is_wanted(const struct engine *e, const struct stored_item *item)
 {
-	if (item->flags & (ITEM_TOMBSTONE | ITEM_TYPED) ||
+	if (item->flags & ITEM_TOMBSTONE ||
+	    (item->flags & ITEM_TYPED && !head_is_chunked(item->value)) ||
 	    key_is_system(item->key) ||
 	    item_is_deletion(item->flags, item->expires_ms))
 		return false;
@@ -41,6 +43,18 @@ static bool is_wanted(const struct engine *e, const struct stored_item *item)
 		at += 8 + prefix.len;
 	}
 	return e->prefixes.len == 0;
+}
+
+/* A value with a damaged chunk is indexed without that. */
+static int add(struct builder *b, const struct view_segment *vs,
+	       struct stored_item *item, uint64_t offset)
+{
+	int r;
+
+	if (item->flags & ITEM_TYPED && view_is_superseded(vs, item))
+		return 0;
+	r = view_value(vs, item);
+	return r == KV_ENOMEM ? r : builder_add(b, item, offset);
 }
 
 /* Reads about *room bytes at most, and shortens the gap and *room by them. */
@@ -62,7 +76,7 @@ static int read_gap(struct indexer *x, struct builder *b, struct gap *gap,
 	       view_reader_next(&reader, &item, &offset))
 		if (is_wanted(x->engine, &item) &&
 		    !live_is_over(vs, offset, (item.flags & ITEM_TTL) != 0))
-			r = builder_add(b, &item, offset);
+			r = add(b, vs, &item, offset);
 	if (r != 0)
 		return r;
 	gap->from = extent.to = MIN(reader.at, reader.to);

@@ -47,6 +47,7 @@ struct segment_index {
 	uint64_t rows_sum;
 	bool prefixes;
 	const char *rows;
+	atomic_uint holds;
 };
 
 /* ---- opening ---- */
@@ -181,9 +182,15 @@ out:
 	return r;
 }
 
+struct segment_index *segment_index_hold(struct segment_index *ix)
+{
+	atomic_fetch_add(&ix->holds, 1);
+	return ix;
+}
+
 void segment_index_close(struct segment_index *ix)
 {
-	if (ix == NULL)
+	if (ix == NULL || atomic_fetch_sub(&ix->holds, 1) != 0)
 		return;
 	if (ix->base != NULL)
 		file_unmap(ix->file, ix->base, ix->size);

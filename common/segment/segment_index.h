@@ -67,6 +67,8 @@ MUST_CHECK int segment_index_open(struct fs *fs, const char *dir,
  * directory: 0, KV_EDAMAGED or KV_ENOMEM. What gives entries needs that. */
 MUST_CHECK int segment_index_map(struct segment_index *ix,
 				 const struct segment *seg);
+/* It then takes one more call to close it. */
+struct segment_index *segment_index_hold(struct segment_index *ix);
 void segment_index_close(struct segment_index *ix); /* NULL is allowed */
 
 size_t segment_index_count(const struct segment_index *ix);

@@ -28,6 +28,10 @@
  *	- A record is damaged. All bytes up to the end of a segment are records,
  *	  so one that cannot be read is noticed.
  *
+ * The log has only the changed parts of a chunked string (txn/chunks.h). If
+ * later writes have made its value unknown, the change is left out: one of them
+ * will be reported.
+ *
  * A subscriber that sets `past_damage` gets KV_CHANGE_DAMAGED for a value that
  * is corrupt, in the listing and in the log, and the stream continues.
  *
@@ -56,7 +60,7 @@
 struct follow {
 	struct slice prefix; /* of the keys; the caller's */
 	/* System keys with it are reported too, from the log only; empty: none.
-	 */
+	 * Such a subscriber wants events, and gets chunked strings as heads. */
 	struct slice system_prefix;
 	uint64_t id;  /* of the history */
 	uint64_t run; /* of the store when it began */
@@ -86,6 +90,10 @@ struct follow {
 	/* In the middle of a prefix tombstone: the last key that was looked at,
 	 * and the deleted key that is held in place of an item. */
 	struct buf deleted, held_key;
+	struct buf held_value; /* if the log does not have it as it is */
+	/* A change was left out because of writes up to this sequence number,
+	 * which are not committed; 0: none. And store.rollbacks then. */
+	uint64_t superseded, rollbacks;
 
 	enum follow_phase {
 		FOLLOW_TAILS,	/* only the log is read */

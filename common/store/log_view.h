@@ -6,12 +6,14 @@
  * after compaction has deleted them, and shares their liveness bitmaps until
  * the store changes one.
  *
- * Threads: the store's owner opens and closes a view; any thread reads it.
+ * Threads: the store's owner opens and closes a view; one thread at a time
+ * reads it.
  * Close all views before the store.
  */
 #ifndef STORE_LOG_VIEW_H
 #define STORE_LOG_VIEW_H
 
+#include "base/arena.h"
 #include "segment/segment.h"
 #include "store/store.h"
 
@@ -27,7 +29,9 @@ enum view_kind {
 
 struct view_segment {
 	struct segment *seg; /* NULL: the slot is empty */
-	uint64_t number;     /* never reused */
+	struct log_view *view;
+	struct segment_index *index; /* of its first records; or NULL */
+	uint64_t number;	     /* never reused */
 	unsigned epoch; /* changes when bytes in the segment are replaced */
 	unsigned format;
 	const char *base; /* of the bytes before `durable` */
@@ -38,10 +42,18 @@ struct view_segment {
 	bool settled; /* no dead item can become live, unless it has a TTL */
 };
 
+/* See view_value.c. */
+struct view_values {
+	struct buf last, unindexed;
+	struct arena kept;
+};
+
 struct log_view {
 	struct store *store; /* for log_view_close() only */
 	uint64_t changes;    /* store_live_changes() */
-	bool has_databases;  /* false: no key is in a numbered database */
+	uint64_t committed;  /* no version up to this can be rolled back */
+	struct view_values values;
+	bool has_databases; /* false: no key is in a numbered database */
 	unsigned n;
 	struct view_segment segments[]; /* by slot */
 };
@@ -66,6 +78,20 @@ static inline uint64_t view_readable(const struct view_segment *vs)
  * view_readable(). Its slices live as long as the view. */
 bool view_item(const struct view_segment *vs, uint64_t offset,
 	       struct stored_item *item);
+
+/* Gives an item the value that clients see, if the log has it in another form.
+ * That value lasts until the next call for the view. KV_ENOMEM; KV_EDAMAGED,
+ * without a text: the value has zeros for what could not be read. */
+MUST_CHECK int view_value(const struct view_segment *vs,
+			  struct stored_item *item);
+/* Makes such a value last as long as the view. KV_ENOMEM. */
+MUST_CHECK int view_keep_value(const struct view_segment *vs,
+			       struct slice *value);
+void view_values_release(struct view_values *values);
+
+/* True only if the head of a chunked string can never be live again. */
+bool view_is_superseded(const struct view_segment *vs,
+			const struct stored_item *head);
 
 /* Reads the items of a segment in order. */
 struct view_reader {

@@ -12,6 +12,9 @@
 #include "txn/pace.h"
 #include "txn/range.h"
 
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
 /* A scan steps over this many deleted keys in a row before it searches for the
  * end of their run. */
 #define SKIPS_MAX 8u
@@ -89,6 +92,19 @@ void txn_subkey_set(struct txn *t, struct slice key, struct slice value)
 void txn_subkey_delete(struct txn *t, struct slice key)
 {
 	change(t, &(struct change){.key = key, .kind = CHANGE_DELETE});
+}
+
+/* A hash of what the transaction knows, so that simulations can be replayed. */
+uint64_t txn_begin_generation(struct txn *t, struct slice key)
+{
+	char room[OWNER_KEY_BYTES];
+	uint64_t seed = t->version ^ (uint64_t)t->writes.n << 40;
+
+	do
+		seed = XXH3_64bits_withSeed(key.data, key.len, seed + 1);
+	while (seed == 0 || txn_subkey_exists(t, owner_key(room, seed)));
+	txn_subkey_set(t, txn_copy(t, owner_key(room, seed)), key);
+	return seed;
 }
 
 /* Prepares a read of a range. False: txn.failed. Afterwards write_set.added is

@@ -20,6 +20,9 @@ bool txn_subkey_exists(struct txn *t, struct slice key);
 void txn_subkey_set(struct txn *t, struct slice key, struct slice value);
 void txn_subkey_delete(struct txn *t, struct slice key);
 
+/* Draws an unused generation, and writes its owner record. */
+uint64_t txn_begin_generation(struct txn *t, struct slice key);
+
 /* As txn_scan(), with txn_here() for the value. The range's prefix begins with
  * a subkey_prefix(). It may be called within a scan of keys, but not within
  * another scan of subkeys. */

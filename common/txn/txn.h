@@ -120,7 +120,8 @@ struct txn_ops {
 		    struct slice *key);
 	int (*search)(struct txn *t, const struct search_query *query,
 		      struct search_result *result);
-	const struct subkey_ops *subkeys; /* see subkeys.h */
+	const struct subkey_ops *subkeys;  /* see subkeys.h */
+	bool (*has_chunks)(struct txn *t); /* may store them: see strings.h */
 	/* See pace.h: 0, or the error that ends the transaction. */
 	int (*pace)(struct txn *t, uint64_t units);
 };
@@ -325,11 +326,14 @@ static inline bool txn_get_any(struct txn *t, struct slice key,
  * and returns false. */
 bool txn_refuse_type(struct txn *t, struct slice key);
 
-/* txn_get_any() for an operation on strings. */
+/* txn_get() of an item that has turned out to be typed. */
+bool txn_get_typed(struct txn *t, struct slice key, struct item *item);
+
+/* txn_get_any() for an operation on whole strings; see strings.h. */
 static inline bool txn_get(struct txn *t, struct slice key, struct item *item)
 {
 	return txn_get_any(t, key, item) &&
-	       (!item->typed || txn_refuse_type(t, key));
+	       (!item->typed || txn_get_typed(t, key, item));
 }
 
 static inline bool txn_has_types(const struct txn *t)

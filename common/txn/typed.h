@@ -45,6 +45,15 @@ static inline bool head_has_groups(struct slice head)
 	       (unsigned char)head.data[TYPED_HEAD + 8] > STREAM_GROUPS_AT;
 }
 
+/* See chunks.h. */
+#define CHUNKED_HEAD (TYPED_HEAD + 17u)
+
+static inline bool head_is_chunked(struct slice head)
+{
+	return head.len >= CHUNKED_HEAD && head.data[0] == 0 &&
+	       get_le64(head.data + TYPED_HEAD) <= KV_VALUE_MAX;
+}
+
 static inline bool key_is_subkey(struct slice key)
 {
 	return slice_has_prefix(key, slice_str(SUBKEY_PREFIX));

@@ -25,6 +25,7 @@ _Static_assert(CLASS_SIZE(CLASSES - 1) == KV_VALUE_MAX, "the largest value");
 
 struct value_buffer {
 	struct value_buffer *next; /* in its bucket, or its free list */
+	struct value_buffer *next_lent;
 	size_t refs;
 	size_t used; /* the longest value in it */
 	unsigned class;
@@ -36,7 +37,7 @@ struct value_pool {
 	size_t nbuckets, n; /* the former is a power of two, or 0 */
 	size_t live;	    /* bytes of buffers in use */
 	size_t copied;
-	struct value_buffer *free[CLASSES];
+	struct value_buffer *lent, *free[CLASSES];
 };
 
 static struct value_buffer **bucket_of(const struct value_pool *pool,
@@ -146,6 +147,50 @@ static struct value_buffer *take(struct txn *t, struct value_pool *pool,
 	return b;
 }
 
+static struct value_pool *pool_of(struct txn *t)
+{
+	if (t->writes.values == NULL)
+		t->writes.values = alloc_zeroed(t, sizeof(struct value_pool));
+	return t->writes.values;
+}
+
+static struct value_buffer *take_filled(struct txn *t, size_t size)
+{
+	struct value_buffer *b =
+		pool_of(t) != NULL ? take(t, t->writes.values, size) : NULL;
+
+	assert(size <= KV_VALUE_MAX);
+	if (b != NULL)
+		b->used = size;
+	else if (t->failed == 0)
+		t->failed = txn_no_memory();
+	return b;
+}
+
+char *value_pool_take(struct txn *t, size_t size)
+{
+	struct value_buffer *b = take_filled(t, size);
+
+	return b != NULL ? b->data : NULL;
+}
+
+char *txn_lend(struct txn *t, size_t size)
+{
+	struct value_buffer *b = take_filled(t, size);
+
+	if (b == NULL)
+		return NULL;
+	b->next_lent = t->writes.values->lent;
+	t->writes.values->lent = b;
+	return b->data;
+}
+
+void value_pool_return_lent(struct value_pool *pool)
+{
+	for (; pool->lent != NULL; pool->lent = pool->lent->next_lent)
+		value_pool_drop(pool, slice_of(pool->lent->data, 0));
+}
+
 /* Others who share the buffer do not see bytes after the longest value. */
 static bool may_edit(const struct value_buffer *b, size_t old_len,
 		     size_t offset)
@@ -184,8 +229,8 @@ static int prepare(struct txn *t, struct slice old, size_t offset, size_t len,
 	return 0;
 }
 
-int txn_write_at(struct txn *t, struct slice key, const struct item *old,
-		 size_t offset, struct slice bytes)
+int value_pool_write_at(struct txn *t, struct slice key, const struct item *old,
+			size_t offset, struct slice bytes)
 {
 	size_t was = old->value.len, end = offset + bytes.len;
 	size_t len = end > was ? end : was;
@@ -193,9 +238,7 @@ int txn_write_at(struct txn *t, struct slice key, const struct item *old,
 	int r;
 
 	assert(len <= KV_VALUE_MAX);
-	if (t->writes.values == NULL)
-		t->writes.values = alloc_zeroed(t, sizeof(struct value_pool));
-	if (t->writes.values == NULL)
+	if (pool_of(t) == NULL)
 		return txn_no_memory();
 	r = prepare(t, old->value, offset, len, &b);
 	if (b == NULL)

@@ -15,14 +15,24 @@
 
 #include "txn/txn.h"
 
-/*
- * Sets the key to its value with `bytes` written at `offset`; a gap is filled
- * with zeros. `old` is what txn_get() has just returned for the key, or has an
- * empty value; its expiry time is used. The result must not be longer than
- * KV_VALUE_MAX. Errors as txn_set(); then nothing was changed.
- */
-int txn_write_at(struct txn *t, struct slice key, const struct item *old,
-		 size_t offset, struct slice bytes);
+/* txn_write_at() for a string that is stored whole. After an error nothing was
+ * changed. */
+int value_pool_write_at(struct txn *t, struct slice key, const struct item *old,
+			size_t offset, struct slice bytes);
+
+/* A buffer with one reference, for value_pool_drop(). NULL: txn.failed. */
+char *value_pool_take(struct txn *t, size_t size);
+
+/* The same, but txn_return_lent() drops the reference. Between the commands of
+ * a transaction, that keeps their reads from adding up. */
+char *txn_lend(struct txn *t, size_t size);
+void value_pool_return_lent(struct value_pool *pool);
+
+static inline void txn_return_lent(struct txn *t)
+{
+	if (t->writes.values != NULL)
+		value_pool_return_lent(t->writes.values);
+}
 
 /* For the write set: a change has begun or ceased to refer to the value, which
  * need not be one of the pool's. */

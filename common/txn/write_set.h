@@ -32,7 +32,7 @@ struct write_set {
 	/* The subkeys that it creates and the committed ones that it deletes;
 	 * built by the first read of a range of subkeys. */
 	struct index *added, *removed;
-	struct value_pool *values; /* made by the first txn_write_at() */
+	struct value_pool *values; /* made on first use */
 	size_t ntags;
 	unsigned char tags[WRITE_SET_LINEAR]; /* hashes of the first keys */
 	struct change few[WRITE_SET_INLINE];

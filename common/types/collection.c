@@ -13,9 +13,6 @@
 
 #include <assert.h>
 
-#define XXH_INLINE_ALL
-#include <xxhash.h>
-
 #define COUNT_AT TYPED_HEAD
 #define STATE_AT (COUNT_AT + 8u + 1u)
 #define ENTRY_HEAD 4u
@@ -38,7 +35,7 @@ enum value_type item_type(const struct item *item)
 {
 	unsigned type;
 
-	if (!item->typed)
+	if (!item_is_collection(item))
 		return TYPE_STRING;
 	type = item->value.len >= STATE_AT ? (unsigned char)*item->value.data
 					   : 0;
@@ -111,7 +108,7 @@ static bool load(struct collection *c, const struct item *head)
 {
 	c->exists = true;
 	c->expires_ms = head->expires_ms;
-	return (head->typed && c->type != VALUE_TYPES &&
+	return (c->type != TYPE_STRING && c->type != VALUE_TYPES &&
 		decode(c, head->value)) ||
 	       refuse_malformed(c);
 }
@@ -326,23 +323,9 @@ static void put_subkey(struct collection *c, struct slice name,
 	txn_subkey_set(c->txn, key, slice_of(room + key.len, value.len));
 }
 
-/* A hash of what the transaction knows, so that simulations can be replayed. */
-static void begin_generation(struct collection *c)
-{
-	struct txn *t = c->txn;
-	char room[OWNER_KEY_BYTES];
-	uint64_t seed = t->version ^ (uint64_t)t->writes.n << 40;
-
-	do
-		seed = XXH3_64bits_withSeed(c->key.data, c->key.len, seed + 1);
-	while (seed == 0 || txn_subkey_exists(t, owner_key(room, seed)));
-	c->generation = seed;
-	txn_subkey_set(t, new_owner_key(t, seed), c->key);
-}
-
 static void unpack(struct collection *c)
 {
-	begin_generation(c);
+	c->generation = txn_begin_generation(c->txn, c->key);
 	for (size_t i = 0; i < c->npacked; i++)
 		put_subkey(c, c->packed[i].name, c->packed[i].value);
 	c->npacked = c->packed_bytes = 0;
@@ -588,9 +571,11 @@ void item_copy(struct txn *t, const struct item *from, struct slice to)
 	struct collection source, copy;
 	struct entries rest = {0};
 	struct batch b = {.txn = t};
+	struct item whole = *from;
 
-	if (!from->typed || head_generation(from->value) == 0) {
-		item_move(t, from, to);
+	if (!item_is_collection(from) || head_generation(from->value) == 0) {
+		if (txn_load_string(t, &whole))
+			item_move(t, &whole, to);
 		return;
 	}
 	if (!collection_of(&source, t, from))
@@ -600,7 +585,7 @@ void item_copy(struct txn *t, const struct item *from, struct slice to)
 	copy.count = source.count;
 	memcpy(copy.state, source.state, sizeof(copy.state));
 	collection_expect(&copy, source.count);
-	begin_generation(&copy);
+	copy.generation = txn_begin_generation(t, to);
 	do {
 		b.n = 0;
 		collection_scan(&source, &rest, add_to_batch, &b);

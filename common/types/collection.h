@@ -21,7 +21,7 @@
 #ifndef TYPES_COLLECTION_H
 #define TYPES_COLLECTION_H
 
-#include "txn/txn.h"
+#include "txn/strings.h"
 
 /* The numbers are stored. */
 enum value_type {

@@ -169,7 +169,7 @@ bool item_part(const struct item *item, struct part *p)
 {
 	if (item->part)
 		return part_open(p, item->value);
-	if (!item->typed)
+	if (!item_is_collection(item))
 		return false;
 	*p = (struct part){.type = item_type(item), .more = true};
 	if (p->type != VALUE_TYPES)

@@ -162,6 +162,7 @@ static double measure(struct store *store, unsigned loops, bool json)
 	}
 	committer_free(committer);
 	threads_close(&threads);
+	threads_release(&threads);
 	blocked_free(threads.blocked);
 	coord_free(coord);
 	return 1e9 * loops * PASSES * PIPELINES * DEPTH / (double)took;

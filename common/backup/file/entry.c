@@ -24,15 +24,6 @@ int entry_compare(const struct entry *a, const struct entry *b)
 	return (a->version < b->version) - (a->version > b->version);
 }
 
-bool bytes_take(struct slice *in, uint64_t len, struct slice *out)
-{
-	if (len > in->len)
-		return false;
-	*out = slice_of(in->data, len);
-	*in = slice_of(in->data + len, in->len - len);
-	return true;
-}
-
 size_t keys_shared(struct slice a, struct slice b)
 {
 	size_t n = 0;

@@ -52,8 +52,6 @@ void entry_append(struct buf *out, const struct entry *e, size_t shared);
  * is invalid. */
 bool entry_take(struct slice *in, struct entry *e, size_t *shared);
 
-bool bytes_take(struct slice *in, uint64_t len, struct slice *out);
-
 /* The length of their common prefix. */
 size_t keys_shared(struct slice a, struct slice b);
 

@@ -1,6 +1,6 @@
 /*
  * sim_collections.c - a client of a Raft cluster that grows, shrinks, replaces
- * and deletes a hash, in one seed of seven.
+ * and deletes a hash, in one seed of seven. It also edits a chunked string.
  *
  * Most of its commands are scripts that first check the hash against its
  * length. The others are long transactions in a run with short steps. The
@@ -16,6 +16,7 @@
 
 #define KEY "hash:0"
 #define COPY "hash:1"
+#define STRING "hash:2"
 #define FIELDS 70u /* more than a packed hash has */
 
 /* Two values of 700 bytes fit in a packed collection. */
@@ -25,7 +26,14 @@ static const char script[] =
 	"  return redis.error_reply('the hash has lost elements')\n"
 	"end\n"
 	"if what == 'replace' or what == 'delete' then\n"
-	"  redis.call('del', key, KEYS[2])\n"
+	"  redis.call('del', key, KEYS[2], KEYS[3])\n"
+	"end\n"
+	"local s = redis.call('get', KEYS[3]) or ''\n"
+	"if s:sub(1, 8) ~= s:sub(-8) then\n"
+	"  return redis.error_reply('the string is torn')\n"
+	"end\n"
+	"for _, at in ipairs{math.max(#s + 700, 17000), 0} do\n"
+	"  redis.call('setrange', KEYS[3], at, ('%08d'):format(n))\n"
 	"end\n"
 	"for i = n, what == 'delete' and 0 or n + 2 do\n"
 	"  if what == 'shrink' then redis.call('hdel', key, i % 8)\n"
@@ -40,9 +48,10 @@ static void ask(struct sim_run *run, const char *what)
 	snprintf(serial, sizeof(serial), "%llu",
 		 (unsigned long long)++run->load.serial);
 	sim_log(run->net, "hash client asks n%u: %s", node, what);
-	run->hash_op = sim_command(run->net, node, 0,
-				   (const char *[]){"EVAL", script, "2", KEY,
-						    COPY, what, serial, NULL});
+	run->hash_op =
+		sim_command(run->net, node, 0,
+			    (const char *[]){"EVAL", script, "3", KEY, COPY,
+					     STRING, what, serial, NULL});
 }
 
 static void ask_long(struct sim_run *run)
@@ -110,8 +119,9 @@ bool sim_collections_finish(struct sim_run *run)
 		has_subkeys = has_subkeys || key_generation(key) != 0;
 	}
 	if (has_head && sim_run_draw(run, 20) == 0)
-		run->hash_op = sim_command(
-			run->net, sim_any_node(run), 0,
-			(const char *[]){"DEL", KEY, COPY, SIM_STREAM, NULL});
+		run->hash_op =
+			sim_command(run->net, sim_any_node(run), 0,
+				    (const char *[]){"DEL", KEY, COPY, STRING,
+						     SIM_STREAM, NULL});
 	return !has_head && !has_subkeys;
 }

@@ -680,7 +680,7 @@ static void primary_settle(struct primary *p)
 		if (p->state.protocol >= PROTOCOL_PREFIXES)
 			store_log_allow_prefixes(p->store);
 		if (p->state.protocol >= PROTOCOL_GROUPS)
-			store_log_allow_groups(p->store);
+			store_log_allow_format4(p->store);
 		/* Replies that are released can bring further requests. */
 		do {
 			primary_note_growth(p);

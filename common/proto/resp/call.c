@@ -6,6 +6,7 @@
 
 #include "base/number.h"
 #include "proto/resp/resp_conn.h"
+#include "txn/value_pool.h"
 
 #include <ctype.h>
 
@@ -87,7 +88,13 @@ bool call_get_any(struct call *c, struct slice key, struct item *item)
 bool call_get(struct call *c, struct slice key, struct item *item)
 {
 	return call_get_any(c, key, item) &&
-	       (!item->typed || txn_refuse_type(c->txn, key));
+	       (!item->typed || txn_get_typed(c->txn, key, item));
+}
+
+bool call_get_string(struct call *c, struct slice key, struct item *item)
+{
+	return call_get_any(c, key, item) &&
+	       (!item_is_collection(item) || txn_refuse_type(c->txn, key));
 }
 
 static void insert(struct buf *out, size_t where, struct buf *head)
@@ -299,8 +306,10 @@ void resp_run(struct call *c)
 	     c->failed == KV_EDATA) &&
 	    (t == NULL || t->writes.puts == puts))
 		reply_refusal(c);
-	if (t != NULL)
+	if (t != NULL) {
 		t->wrong_type = false;
+		txn_return_lent(t);
+	}
 	if (c->out->len > c->mark && c->out->data[c->mark] == '-')
 		call_count_error(c);
 }

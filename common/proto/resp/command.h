@@ -12,6 +12,7 @@
 #define PROTO_COMMAND_H
 
 #include "proto/resp/resp_write.h"
+#include "txn/strings.h"
 #include "txn/txn.h"
 
 #include <stdint.h>
@@ -319,7 +320,8 @@ void resp_run(struct call *c);
  * call.db. The words must last until the transaction ends. */
 void resp_run_nested(struct call *c);
 
-/* txn_get() and txn_get_any() for a reader; they count hits and misses. */
+/* txn_get() and the like for a reader; they count hits and misses. */
+bool call_get_string(struct call *c, struct slice key, struct item *item);
 bool call_get(struct call *c, struct slice key, struct item *item);
 bool call_get_any(struct call *c, struct slice key, struct item *item);
 

@@ -62,6 +62,7 @@ static size_t read_text(struct answer *a, const struct scope *s, uint64_t hit,
 			const struct expr *shown, struct search_text *text)
 {
 	size_t before = a->snippets.len;
+	uint64_t offset;
 	struct stored_item item;
 
 	*text = (struct search_text){.damaged = !hit_item(s, hit, &item)};
@@ -69,6 +70,9 @@ static size_t read_text(struct answer *a, const struct scope *s, uint64_t hit,
 		return 0;
 	if (s->query->values)
 		text->value = item.value;
+	if (s->query->values &&
+	    view_keep_value(hit_place(s, hit, &offset), &text->value) != 0)
+		a->snippets.failed = true;
 	if (s->query->snippets)
 		snippet(&a->snippets, item.value, shown, s->query);
 	text->snippet.len = a->snippets.len - before;

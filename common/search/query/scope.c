@@ -81,7 +81,8 @@ bool hit_item(const struct scope *s, uint64_t hit, struct stored_item *item)
 	const struct view_segment *vs = hit_place(s, hit, &offset);
 
 	return vs != NULL && view_item(vs, offset, item) &&
-	       slice_eq(item->key, hit_key(s, hit));
+	       slice_eq(item->key, hit_key(s, hit)) &&
+	       view_value(vs, item) == 0;
 }
 
 /* The documents of an extent are in the order of their offsets. */

@@ -143,6 +143,7 @@ static struct slice text_of(const struct attached_doc *doc)
 	struct stored_item item;
 
 	if (!view_item(doc->segment, 8ull * doc->at, &item) ||
+	    view_value(doc->segment, &item) != 0 ||
 	    ((doc->flags & DOC_VECTOR) && !text_is_utf8(item.value)))
 		return slice_of("", 0);
 	return item.value;

@@ -14,6 +14,11 @@ MUST_CHECK int store_find_system(struct store *s, struct slice key, location *l,
 MUST_CHECK int store_look_up(struct store *s, struct slice key, location *l,
 			     struct stored_item *item, uint64_t *seq);
 
+/* chunked.c: the value that a chunked string had with that head, which has been
+ * applied. KV_ENOTFOUND: later writes have made it unknown. KV_EDAMAGED. */
+MUST_CHECK int store_chunked_value(struct store *s, struct slice head,
+				   struct buf *out);
+
 /* hint.c: store_hint() into `h`; and where the key was then and therefore still
  * is, if it is one of those. */
 void hints_fill(struct hints *h, const struct store *s,

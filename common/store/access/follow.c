@@ -11,6 +11,7 @@
 #include "segment/prefix_tombstone.h"
 #include "store/access/access.h"
 #include "store/log/chain.h"
+#include "txn/chunks.h"
 #include "txn/rights.h"
 
 #include <assert.h>
@@ -147,6 +148,8 @@ static void follow_to_end(struct store *s, struct follow *f)
 	f->item = f->held = f->number = f->pass_to = f->origin = 0;
 	buf_release(&f->deleted);
 	buf_release(&f->held_key);
+	buf_release(&f->held_value);
+	f->superseded = 0;
 	f->version = end_version(s);
 	f->term = 0;
 	if (!commit_is_local(s)) {
@@ -259,6 +262,7 @@ void follow_end(struct follow *f)
 	buf_release(&f->listed);
 	buf_release(&f->deleted);
 	buf_release(&f->held_key);
+	buf_release(&f->held_value);
 }
 
 void follow_move(struct follow *f, const struct follow *to)
@@ -269,6 +273,7 @@ void follow_move(struct follow *f, const struct follow *to)
 	buf_init(&f->listed);
 	buf_init(&f->deleted);
 	buf_init(&f->held_key);
+	buf_init(&f->held_value);
 }
 
 /* The segment that a version is in, or that begins behind it. */
@@ -280,7 +285,7 @@ static const struct segment *find(const struct store *s, const struct follow *f)
 	return f->version != 0 ? chain_find(s, f->version - 1) : NULL;
 }
 
-enum found { FOUND, AT_END, GAP };
+enum found { FOUND, AT_END, GAP, NOT_APPLIED };
 
 /* From nowhere: to the segment of the position. */
 static enum found seek(struct store *s, struct follow *f)
@@ -357,6 +362,27 @@ static enum found pass(struct follow *f, const struct record *rec)
 	return FOUND;
 }
 
+static bool needs_value(const struct follow *f, const struct stored_item *item)
+{
+	return stored_is_chunked(item) && f->system_prefix.len == 0;
+}
+
+static size_t reported_bytes(const struct follow *f,
+			     const struct stored_item *item)
+{
+	return needs_value(f, item) ? chunked_length(item->value)
+				    : item_payload(item);
+}
+
+/* Gives the item the value that was read for it, if any. */
+static void use_value(struct stored_item *item, const struct buf *value)
+{
+	if (value->len != 0) {
+		item->value = buf_slice(value);
+		item->flags &= ~(unsigned)ITEM_TYPED;
+	}
+}
+
 static void tell_held(struct follow *f, struct follow_step *step,
 		      const struct segment *seg, const struct record *rec,
 		      bool more)
@@ -385,8 +411,10 @@ static void tell_held(struct follow *f, struct follow_step *step,
 		e.kind = KV_CHANGE_DAMAGED;
 		item = (struct stored_item){.key = item.key};
 	}
+	use_value(&item, &f->held_value);
 	e.item = &item;
 	follow_tell(f, step, &e);
+	buf_release(&f->held_value);
 	f->held = 0;
 	buf_clear(&f->held_key);
 }
@@ -466,8 +494,44 @@ static bool has_sound_keys(const struct follow *f, const struct segment *seg,
 			     true, &checked);
 }
 
+/* Holds the item at f->item, in place of the one before it. */
+static enum found hold(struct store *s, struct follow *f,
+		       struct follow_step *step, const struct segment *seg,
+		       const struct record *rec, const struct stored_item *item,
+		       uint64_t *work)
+{
+	int r = item_sound(seg->base + f->item, item) ? 0 : KV_EDAMAGED;
+	struct buf value = {0};
+
+	if (r != 0 && !(f->past_damage && has_sound_keys(f, seg, rec, work)))
+		return GAP;
+	if (r == 0 && needs_value(f, item)) {
+		if (store_is_in_steps(s))
+			return NOT_APPLIED;
+		if (!commit_is_local(s) && s->commit.applied < rec->version)
+			return GAP;
+		r = store_chunked_value(s, item->value, &value);
+		*work += value.len;
+	}
+	if (r != 0)
+		buf_release(&value);
+	if (r == KV_ENOTFOUND) {
+		f->superseded = s->commit.applied;
+		f->rollbacks = s->rollbacks;
+		step->after = f->superseded;
+		return FOUND;
+	}
+	if (r != 0 && (r != KV_EDAMAGED || !f->past_damage))
+		return GAP;
+	tell_held(f, step, seg, rec, true);
+	f->held = f->item;
+	f->held_damaged = r != 0;
+	f->held_value = value;
+	return FOUND;
+}
+
 /* Tells of the items of a record, until there was enough for this step. */
-static enum found read_items(const struct store *s, struct follow *f,
+static enum found read_items(struct store *s, struct follow *f,
 			     struct follow_step *step,
 			     const struct segment *seg,
 			     const struct record *rec, uint64_t *work)
@@ -477,6 +541,7 @@ static enum found read_items(const struct store *s, struct follow *f,
 	while (f->left != 0 && step->told < step->max && *work < FOLLOW_WORK) {
 		const char *at = seg->base + f->item;
 		struct stored_item item;
+		enum found r = FOUND;
 		bool wanted;
 
 		if (!item_decode(at, end - f->item, &item))
@@ -491,20 +556,15 @@ static enum found read_items(const struct store *s, struct follow *f,
 				return FOUND;
 		}
 		wanted = is_wanted(f, step, item.key);
-		step->waits = wanted && item_payload(&item) > step->value_max;
+		step->waits =
+			wanted && reported_bytes(f, &item) > step->value_max;
 		if (step->waits)
 			return FOUND;
+		if (wanted)
+			r = hold(s, f, step, seg, rec, &item, work);
+		if (r != FOUND)
+			return r;
 		f->digest = item_digest(at, f->digest);
-		if (wanted) {
-			bool damaged = !item_sound(at, &item);
-
-			if (damaged && !(f->past_damage &&
-					 has_sound_keys(f, seg, rec, work)))
-				return GAP;
-			tell_held(f, step, seg, rec, true);
-			f->held = f->item;
-			f->held_damaged = damaged;
-		}
 		f->item += item.size;
 		f->left--;
 		*work += FOLLOW_ITEM_WORK + item.key.len;
@@ -572,6 +632,7 @@ struct listing {
 	bool found;
 	bool damaged;	/* its value is: the item has only a key, */
 	struct buf key; /* which is here */
+	struct buf value, next_value; /* if the log lacks them as they are */
 };
 
 /* Tells what was found last. */
@@ -601,13 +662,23 @@ static int look(struct listing *l, struct slice key, location at,
 		struct stored_item *item)
 {
 	uint64_t seq;
+	int r = 0;
 
 	if (location_is_deleted(at) || !follow_sees(l->follow, l->step, key))
 		return 0;
 	if (store_item_of(l->store, key, at, item, &seq) != 0)
 		return damage_note(l->store, key, at);
-	return item->expires_ms == 0 ||
-	       item->expires_ms > store_expired_to(l->store);
+	if (item->expires_ms != 0 &&
+	    item->expires_ms <= store_expired_to(l->store))
+		return 0;
+	buf_release(&l->next_value);
+	if (needs_value(l->follow, item) &&
+	    reported_bytes(l->follow, item) <= l->step->value_max)
+		r = store_chunked_value(l->store, item->value, &l->next_value);
+	if (r == KV_ENOTFOUND)
+		return err_set(KV_EDAMAGED, "a value lacks its owner record");
+	use_value(item, &l->next_value);
+	return r != 0 ? r : 1;
 }
 
 /* Tells what was found before, and keeps this in its place. NULL: only the key
@@ -623,6 +694,9 @@ static void hold_found(struct listing *l, struct slice key,
 		l->item = (struct stored_item){.key = buf_slice(&l->key)};
 	} else {
 		l->item = *item;
+		buf_release(&l->value);
+		l->value = l->next_value;
+		buf_init(&l->next_value);
 	}
 	l->found = !buf_failed(&l->key);
 }
@@ -687,14 +761,14 @@ static int follow_list(struct store *s, struct follow *f,
 			work += location_size(index_cursor_location(&w.cursor));
 			r = buf_failed(&l.key) ? KV_ENOMEM : 0;
 		}
-		if (r == 1 && item_payload(&item) > step->value_max) {
+		if (r == 1 && reported_bytes(f, &item) > step->value_max) {
 			step->waits = true;
 			pause_listing(&l, l.item.key);
 			break;
 		}
 		if (r == 1)
 			hold_found(&l, item.key, &item);
-		work += FOLLOW_ITEM_WORK + item.size;
+		work += FOLLOW_ITEM_WORK + item.key.len + item_payload(&item);
 		if (step->told >= step->max || work >= FOLLOW_WORK)
 			pause_listing(&l, buf_slice(&w.key));
 	}
@@ -704,6 +778,8 @@ static int follow_list(struct store *s, struct follow *f,
 		r = err_set(KV_ENOMEM, "cannot list the keys: out of memory");
 	range_end(&w);
 	buf_release(&l.key);
+	buf_release(&l.value);
+	buf_release(&l.next_value);
 	return r < 0 ? r : 0;
 }
 
@@ -781,10 +857,15 @@ int follow_step(struct store *s, struct follow *f, struct follow_step *step)
 	if (f->run != s->commit.run)
 		return err_set(KV_EUNAVAILABLE,
 			       "the node was resynchronised from a snapshot");
+	if (f->superseded != 0 && f->rollbacks != s->rollbacks)
+		follow_reset(s, f);
+	if (f->superseded <= s->commit.revealed)
+		f->superseded = 0;
+	step->after = f->superseded;
 	if (!TAILQ_EMPTY(&s->history.ranges))
 		history_lease(&s->history, f->version, store_now(s));
-	while (code == 0 && !step->waits && step->told < step->max &&
-	       work < FOLLOW_WORK) {
+	while (code == 0 && r != NOT_APPLIED && !step->waits &&
+	       step->told < step->max && work < FOLLOW_WORK) {
 		check_goal(f, step);
 		r = find_place(s, f, &seg);
 		if (r == FOUND)

@@ -76,9 +76,20 @@ static bool may_roll_back(const struct store *s)
 	       s->commit.applied > s->commit.revealed;
 }
 
-static int add_segment(struct store *s, struct view_segment *vs,
-		       struct segment *seg, enum view_kind kind, bool settled)
+static struct segment_index *hold_index(const struct segment *seg)
 {
+	struct segment_index *ix = live_index_of(seg);
+
+	return ix != NULL && segment_index_map(ix, seg) == 0
+		       ? segment_index_hold(ix)
+		       : NULL;
+}
+
+static int add_segment(struct log_view *v, struct segment *seg,
+		       enum view_kind kind, bool settled)
+{
+	struct view_segment *vs = &v->segments[seg->slot];
+	struct store *s = v->store;
 	/* Another thread is then mapping it. */
 	bool opens = pipeline_is_naming(&s->commit) &&
 		     pipeline_flushing(&s->commit)->seg == seg;
@@ -90,6 +101,7 @@ static int add_segment(struct store *s, struct view_segment *vs,
 		return r;
 	*vs = (struct view_segment){
 		.seg = segment_hold(seg),
+		.view = v,
 		.number = seg->header.number,
 		.epoch = seg->replaced,
 		.format = seg->format,
@@ -99,6 +111,8 @@ static int add_segment(struct store *s, struct view_segment *vs,
 	};
 	if (kind == VIEW_LOG)
 		return 0;
+	if (s->segs.format >= FORMAT_4 && vs->base != NULL)
+		vs->index = hold_index(seg);
 	vs->live = live_bits_share(seg->live_bits);
 	vs->settled = settled && !store_awaits_items(s, seg);
 	return kind == VIEW_NOW && vs->durable < vs->tail ? copy_pending(s, vs)
@@ -128,11 +142,15 @@ int log_view_open(struct log_view **out, struct store *s, enum view_kind kind)
 	v->store = s;
 	v->has_databases = may_have_databases(s);
 	v->n = s->segs.nslots;
+	v->committed =
+		commit_is_local(s)
+			? MAX(s->commit.last_version, s->commit.found_version)
+			: MIN(s->commit.agreed, s->commit.applied);
 	v->changes = store_live_changes(s);
 	keeps = kind == VIEW_KEEP && liveness_keep_returning(s, true);
 	SEGMENTS_FOREACH (seg, &s->segs)
 		if (r == 0 && seg->state != SEGMENT_FORMING)
-			r = add_segment(s, &v->segments[seg->slot], seg, kind,
+			r = add_segment(v, seg, kind,
 					keeps || !may_roll_back(s));
 	if (r == 0 && kind != VIEW_LOG && !live->tracked &&
 	    !live->snapshot.valid)
@@ -189,8 +207,10 @@ void log_view_close(struct log_view *v)
 			continue;
 		live_bits_release(v->segments[i].live);
 		free(v->segments[i].pending);
+		segment_index_close(v->segments[i].index);
 		put_segment(v->store, v->segments[i].seg);
 	}
+	view_values_release(&v->values);
 	free(v);
 }
 

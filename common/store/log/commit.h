@@ -39,6 +39,12 @@ static inline bool commit_is_timed(const struct store *s)
 	return s->log != NULL ? s->log->prefixes : !s->ident.registers;
 }
 
+/* Whether all nodes can read store format 4. */
+static inline bool commit_has_format4(const struct store *s)
+{
+	return s->log != NULL ? s->log->format4 : !s->ident.registers;
+}
+
 /* The term of a new record, and the base term of a new segment. */
 static inline uint64_t commit_term(const struct store *s)
 {

@@ -56,7 +56,7 @@ struct store_log {
 	uint64_t expiry_steps[2]; /* where the last two ended, oldest first */
 	bool held;		  /* see store_log_hold() */
 	bool prefixes;		  /* see store_log_allow_prefixes() */
-	bool groups;		  /* see store_log_allow_groups() */
+	bool format4;		  /* see store_log_allow_format4() */
 
 	/* Entries agreed+1 .. appended are pending[pending_head..+npending);
 	 * the undo of those that are applied, in order, is

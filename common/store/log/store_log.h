@@ -206,7 +206,7 @@ int store_log_propose(struct store *s, const struct change *changes, size_t n);
 void store_log_allow_prefixes(struct store *s);
 
 /* All members read format 4. */
-void store_log_allow_groups(struct store *s);
+void store_log_allow_format4(struct store *s);
 
 /* While it is held, a leader logs neither expiry nor garbage collection. */
 void store_log_hold(struct store *s, bool held);

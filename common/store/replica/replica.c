@@ -107,9 +107,9 @@ void store_log_allow_prefixes(struct store *s)
 	s->segs.format = MAX(s->segs.format, FORMAT_3);
 }
 
-void store_log_allow_groups(struct store *s)
+void store_log_allow_format4(struct store *s)
 {
-	s->log->groups = true;
+	s->log->format4 = true;
 }
 
 int store_log_propose(struct store *s, const struct change *changes, size_t n)

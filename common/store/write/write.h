@@ -31,11 +31,20 @@ MUST_CHECK int store_append(struct store *s, const struct change *changes,
 /* The item that a change becomes; it points into the change. */
 void change_item(const struct change *c, uint64_t version,
 		 struct stored_item *item);
+
+static inline bool stored_is_chunked(const struct stored_item *item)
+{
+	return (item->flags & ITEM_TYPED) && head_is_chunked(item->value);
+}
+
 /* The lowest format whose readers understand the item. */
 static inline unsigned item_format(const struct stored_item *item)
 {
 	if (item->flags & ITEM_TYPED)
-		return head_has_groups(item->value) ? FORMAT_4 : FORMAT_3;
+		return head_has_groups(item->value) ||
+				       head_is_chunked(item->value)
+			       ? FORMAT_4
+			       : FORMAT_3;
 	return item->flags & ITEM_VECTOR || key_has_database(item->key) ||
 			       (key_is_system(item->key) &&
 				(is_prefix_tombstone(item->key) ||

@@ -46,7 +46,7 @@ static int write_at(const char *key, size_t offset, struct slice bytes)
 {
 	struct item old = {.value = value_of(key)};
 
-	return txn_write_at(&txn, slice_str(key), &old, offset, bytes);
+	return value_pool_write_at(&txn, slice_str(key), &old, offset, bytes);
 }
 
 static int append(const char *key, const char *text)
@@ -113,9 +113,9 @@ static void a_refused_edit_changes_nothing(void)
 {
 	begin(NULL);
 	CHECK_INT(append("a", "abc"), 0);
-	CHECK_INT(txn_write_at(&txn, slice_str(""),
-			       &(struct item){.value = value_of("a")}, 0,
-			       slice_str("x")),
+	CHECK_INT(value_pool_write_at(&txn, slice_str(""),
+				      &(struct item){.value = value_of("a")}, 0,
+				      slice_str("x")),
 		  KV_EUSAGE);
 	CHECK_SLICE(value_of("a"), "abc");
 }

@@ -64,7 +64,7 @@ static bool rewrite(struct call *c, struct slice key, const struct item *item,
 	if (!call_set_item(c, key, item, expires_ms))
 		return false;
 	call_event(c, EVENT_GENERIC, event, key);
-	if (!item->typed)
+	if (!item_is_collection(item))
 		call_string_written(c, key);
 	return true;
 }

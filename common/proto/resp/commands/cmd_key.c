@@ -55,7 +55,7 @@ static bool move_item(struct call *c, const struct item *item,
 	call_event(c, EVENT_GENERIC, renames ? "rename_from" : "move_from",
 		   from);
 	call_event(c, EVENT_GENERIC, renames ? "rename_to" : "move_to", to);
-	if (!item->typed) {
+	if (!item_is_collection(item)) {
 		call_string_written(c, to);
 		call_deleted(c, from);
 	}
@@ -149,7 +149,7 @@ static void copy_item(struct call *c, const struct item *item, struct slice to)
 		return;
 	call_created(c, to);
 	call_event(c, EVENT_GENERIC, "copy_to", to);
-	if (!item->typed)
+	if (!item_is_collection(item))
 		call_string_written(c, to);
 }
 
@@ -272,6 +272,8 @@ static const char *collection_encoding(const struct item *head)
 {
 	enum value_type type = item_type(head);
 
+	if (type == TYPE_STRING)
+		return "raw";
 	if (type == TYPE_LIST || type == TYPE_STREAM)
 		return type == TYPE_LIST ? "quicklist" : "stream";
 	if (type != TYPE_SET && head_generation(head->value) == 0)
@@ -324,6 +326,9 @@ static uint64_t estimate_subkeys(struct txn *t, const struct item *head)
 	struct sample s = {0};
 	struct collection coll;
 
+	if (item_is_chunked(head))
+		return item_length(head) +
+		       chunk_count(item_length(head)) * RECORD_EXTRA;
 	if (!head->typed || !collection_of(&coll, t, head) ||
 	    coll.generation == 0)
 		return 0;

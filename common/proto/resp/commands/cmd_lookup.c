@@ -5,6 +5,7 @@
 
 #include "ops/ops.h"
 #include "txn/pace.h"
+#include "txn/value_pool.h"
 
 void call_look_up(struct call *c, bool values)
 {
@@ -23,6 +24,8 @@ void call_look_up(struct call *c, bool values)
 		}
 		found = call_get_any(c, c->argv[i], &item);
 		if (t->failed != 0 ||
+		    (values && found && item.typed &&
+		     !txn_load_string(t, &item)) ||
 		    txn_pace(t, 1 + (found ? item.value.len : 0) /
 						PACE_UNIT_BYTES))
 			return;
@@ -31,6 +34,7 @@ void call_look_up(struct call *c, bool values)
 			resp_bulk(c->out, item.value);
 		else if (values)
 			call_null(c);
+		txn_return_lent(t);
 	}
 	if (!values)
 		resp_integer(c->out, count);

@@ -6,7 +6,6 @@
 #include "ops/ops.h"
 #include "proto/resp/commands/cmd_lookup.h"
 #include "proto/resp/events.h"
-#include "txn/value_pool.h"
 
 #include <math.h>
 
@@ -246,13 +245,13 @@ void cmd_getex(struct call *c)
 	if (!read_options(c, 2, false, &o))
 		return;
 	call_renews(c);
-	if (!call_get(c, key, &item)) {
+	if (!call_get_string(c, key, &item)) {
 		call_null(c);
 		return;
 	}
 	if (o.unit != TIME_NONE && !call_expiry(c, o.when, o.unit, &expires))
 		return;
-	resp_bulk(c->out, item.value);
+	resp_bulk(c->out, txn_read_at(c->txn, &item, 0, KV_VALUE_MAX));
 	if (o.unit != TIME_NONE)
 		(void)call_expire_item(c, key, &item, (int64_t)expires);
 	else if (o.persist && item.expires_ms != 0)
@@ -263,8 +262,8 @@ void cmd_strlen(struct call *c)
 {
 	struct item item = {0};
 
-	call_get(c, c->argv[1], &item);
-	resp_integer(c->out, (int64_t)item.value.len);
+	call_get_string(c, c->argv[1], &item);
+	resp_integer(c->out, (int64_t)item_length(&item));
 }
 
 void cmd_append(struct call *c)
@@ -292,16 +291,16 @@ void cmd_setrange(struct call *c)
 		resp_error(c->out, "ERR offset is out of range");
 		return;
 	}
-	txn_get(c->txn, c->argv[1], &old);
+	txn_get_string(c->txn, c->argv[1], &old);
 	if (bytes.len == 0) {
-		resp_integer(c->out, (int64_t)old.value.len);
+		resp_integer(c->out, (int64_t)item_length(&old));
 		return;
 	}
 	if (!call_check_length(c, (uint64_t)offset + bytes.len))
 		return;
 	len = (size_t)offset + bytes.len;
-	if (len < old.value.len)
-		len = old.value.len;
+	if (len < item_length(&old))
+		len = item_length(&old);
 	if (!call_done(c, txn_write_at(c->txn, c->argv[1], &old, (size_t)offset,
 				       bytes)))
 		return;
@@ -316,8 +315,8 @@ void cmd_getrange(struct call *c)
 
 	if (!call_int(c, 2, &start) || !call_int(c, 3, &end))
 		return;
-	call_get(c, c->argv[1], &item);
-	len = (int64_t)item.value.len;
+	call_get_string(c, c->argv[1], &item);
+	len = (int64_t)item_length(&item);
 	if (start < 0 && end < 0 && start > end)
 		len = 0;
 	if (start < 0)
@@ -329,8 +328,8 @@ void cmd_getrange(struct call *c)
 	if (len == 0 || start > end)
 		resp_bulk(c->out, slice_of(NULL, 0));
 	else
-		resp_bulk(c->out, slice_of(item.value.data + start,
-					   (size_t)(end - start + 1)));
+		resp_bulk(c->out, txn_read_at(c->txn, &item, (size_t)start,
+					      (size_t)(end - start + 1)));
 }
 
 static void add(struct call *c, int64_t by)

@@ -374,7 +374,7 @@ static struct event event_of(const struct notifier *n,
 		return (struct event){EVENT_GENERIC, slice_str("del"), key};
 	if (change->change == KV_CHANGE_EXPIRE)
 		return (struct event){EVENT_EXPIRED, slice_str("expired"), key};
-	if (!change->items->typed)
+	if (!item_is_collection(change->items))
 		return (struct event){EVENT_STRING, slice_str("set"), key};
 	/* It belongs to the class of every type. */
 	if (types == 0)

@@ -7,7 +7,6 @@
 #include "base/number.h"
 #include "proto/resp/events.h"
 #include "txn/pace.h"
-#include "txn/value_pool.h"
 
 #include <sys/param.h>
 
@@ -112,11 +111,13 @@ static bool read_plan(struct call *c, struct plan *p)
 /* ---- fields ---- */
 
 /* The bytes that the field touches. */
-static wide load(struct slice value, const struct step *s)
+static wide load(struct txn *t, const struct item *item, const struct step *s)
 {
+	size_t at = s->offset / 8, len = end_byte(s) - at;
+	struct slice value = txn_read_at(t, item, at, len);
 	wide bytes = 0;
 
-	for (size_t i = s->offset / 8; i < end_byte(s); i++)
+	for (size_t i = 0; i < len; i++)
 		bytes = bytes << 8 |
 			(i < value.len ? (unsigned char)value.data[i] : 0);
 	return bytes;
@@ -161,13 +162,13 @@ static bool write_bytes(struct call *c, struct item *item, size_t at,
 {
 	return call_done(c,
 			 txn_write_at(c->txn, c->argv[1], item, at, bytes)) &&
-	       txn_get(c->txn, c->argv[1], item);
+	       txn_get_string(c->txn, c->argv[1], item);
 }
 
 static bool store(struct call *c, struct item *item, const struct step *s,
 		  wide n)
 {
-	wide bytes = (load(item->value, s) & ~(mask_of(s) << shift_of(s))) |
+	wide bytes = (load(c->txn, item, s) & ~(mask_of(s) << shift_of(s))) |
 		     (n & mask_of(s)) << shift_of(s);
 	size_t at = s->offset / 8, len = end_byte(s) - at;
 	char room[9];
@@ -180,7 +181,7 @@ static bool store(struct call *c, struct item *item, const struct step *s,
 /* Returns whether it has changed the string. */
 static bool run_step(struct call *c, struct item *item, const struct step *s)
 {
-	wide old = wrap(s, load(item->value, s) >> shift_of(s)), next = old;
+	wide old = wrap(s, load(c->txn, item, s) >> shift_of(s)), next = old;
 
 	if (s->op != STEP_GET && !compute(s, old, &next)) {
 		call_null(c);
@@ -199,10 +200,10 @@ void cmd_bitfield(struct call *c)
 
 	if (p.steps == NULL || !read_plan(c, &p))
 		return;
-	creates = !(p.len != 0 ? txn_get(c->txn, c->argv[1], &item)
-			       : call_get(c, c->argv[1], &item));
+	creates = !(p.len != 0 ? txn_get_string(c->txn, c->argv[1], &item)
+			       : call_get_string(c, c->argv[1], &item));
 	/* The string grows even for a write that overflows. */
-	changed = c->txn->failed == 0 && p.len > item.value.len &&
+	changed = c->txn->failed == 0 && p.len > item_length(&item) &&
 		  write_bytes(c, &item, p.len, slice_str(""));
 	resp_array(c->out, p.n);
 	for (size_t i = 0; i < p.n && c->failed == 0 && c->txn->failed == 0 &&

@@ -7,7 +7,6 @@
 #include "proto/resp/events.h"
 #include "proto/resp/families.h"
 #include "txn/pace.h"
-#include "txn/value_pool.h"
 
 #include <sys/param.h>
 
@@ -47,13 +46,15 @@ static void cmd_getbit(struct call *c)
 
 	if (!call_bit_offset(c, c->argv[2], 0, &at))
 		return;
-	call_get(c, c->argv[1], &item);
-	resp_integer(c->out, bit_at(item.value, at));
+	call_get_string(c, c->argv[1], &item);
+	resp_integer(c->out,
+		     bit_at(txn_read_at(c->txn, &item, at / 8, 1), at % 8));
 }
 
 static void cmd_setbit(struct call *c)
 {
 	struct item old = {0};
+	struct slice before;
 	uint64_t at;
 	int64_t bit;
 	bool was;
@@ -65,13 +66,13 @@ static void cmd_setbit(struct call *c)
 		resp_error(c->out, "ERR bit is not an integer or out of range");
 		return;
 	}
-	txn_get(c->txn, c->argv[1], &old);
-	was = bit_at(old.value, at);
+	txn_get_string(c->txn, c->argv[1], &old);
+	before = txn_read_at(c->txn, &old, at / 8, 1);
+	was = bit_at(before, at % 8);
 	resp_integer(c->out, was);
-	if (c->txn->failed != 0 || (was == bit && at / 8 < old.value.len))
+	if (c->txn->failed != 0 || (was == bit && before.len != 0))
 		return;
-	byte = (char)(byte_at(old.value, at / 8) ^
-		      (was != bit ? 0x80u >> at % 8 : 0));
+	byte = (char)(byte_at(before, 0) ^ (was != bit ? 0x80u >> at % 8 : 0));
 	if (call_done(c, txn_write_at(c->txn, c->argv[1], &old, at / 8,
 				      slice_of(&byte, 1))))
 		call_string_edited(c, !old.found, "setbit");
@@ -113,6 +114,17 @@ static void place_span(struct span s, size_t len, uint64_t *from, uint64_t *to)
 	*to = (uint64_t)((MIN(end, n - 1) + 1) * unit);
 }
 
+/* Reads the bytes that have those bits, and makes both relative to the result.
+ * *base is its first bit. */
+static struct slice read_bits(struct txn *t, const struct item *item,
+			      uint64_t *from, uint64_t *to, uint64_t *base)
+{
+	*base = *from / 8 * 8;
+	*to = MAX(*from, *to) - *base;
+	*from -= *base;
+	return txn_read_at(t, item, *base / 8, (*to + 7) / 8);
+}
+
 /* Whether a whole word begins at that bit. */
 static bool load_word(struct txn *t, struct slice bits, uint64_t at,
 		      uint64_t to, uint64_t *word)
@@ -127,11 +139,12 @@ static bool load_word(struct txn *t, struct slice bits, uint64_t at,
 
 static void cmd_bitcount(struct call *c)
 {
-	uint64_t at, to, word, n = 0;
+	uint64_t base, at, to, word, n = 0;
+	struct slice bits;
 	struct item item;
 	struct span s;
 
-	if (!call_get(c, c->argv[1], &item)) {
+	if (!call_get_string(c, c->argv[1], &item)) {
 		resp_integer(c->out, 0);
 		return;
 	}
@@ -141,14 +154,15 @@ static void cmd_bitcount(struct call *c)
 	}
 	if (!read_span(c, 2, &s))
 		return;
-	place_span(s, item.value.len, &at, &to);
+	place_span(s, item_length(&item), &at, &to);
 	if (s.start < 0 && s.end < 0 && s.start > s.end)
 		to = 0;
+	bits = read_bits(c->txn, &item, &at, &to, &base);
 	while (at < to && c->txn->failed == 0) {
-		bool whole = load_word(c->txn, item.value, at, to, &word);
+		bool whole = load_word(c->txn, bits, at, to, &word);
 
 		n += whole ? (unsigned)__builtin_popcountll(word)
-			   : bit_at(item.value, at);
+			   : bit_at(bits, at);
 		at += whole ? 64 : 1;
 	}
 	resp_integer(c->out, (int64_t)n);
@@ -156,7 +170,8 @@ static void cmd_bitcount(struct call *c)
 
 static void cmd_bitpos(struct call *c)
 {
-	uint64_t from, at, to, word;
+	uint64_t base, from, at, to, word;
+	struct slice bits;
 	struct item item;
 	struct span s;
 	int64_t bit;
@@ -167,22 +182,23 @@ static void cmd_bitpos(struct call *c)
 		resp_error(c->out, "ERR The bit argument must be 1 or 0.");
 		return;
 	}
-	if (!call_get(c, c->argv[1], &item)) {
+	if (!call_get_string(c, c->argv[1], &item)) {
 		resp_integer(c->out, -bit);
 		return;
 	}
 	if (!read_span(c, 3, &s))
 		return;
-	place_span(s, item.value.len, &from, &to);
+	place_span(s, item_length(&item), &from, &to);
+	bits = read_bits(c->txn, &item, &from, &to, &base);
 	for (at = from;
-	     at < to && bit_at(item.value, at) != bit && c->txn->failed == 0;)
-		at += load_word(c->txn, item.value, at, to, &word) &&
+	     at < to && bit_at(bits, at) != bit && c->txn->failed == 0;)
+		at += load_word(c->txn, bits, at, to, &word) &&
 				      word == (bit ? 0 : UINT64_MAX)
 			      ? 64
 			      : 1;
 	/* Without an end, zeros follow the string. */
 	resp_integer(c->out, at < to || (from < to && bit == 0 && c->argc < 5)
-				     ? (int64_t)at
+				     ? (int64_t)(base + at)
 				     : -1);
 }
 

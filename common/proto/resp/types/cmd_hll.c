@@ -4,7 +4,6 @@
 #include "proto/resp/events.h"
 #include "proto/resp/families.h"
 #include "txn/pace.h"
-#include "txn/value_pool.h"
 #include "types/hll.h"
 
 /* The work of decoding or encoding one. */

@@ -108,7 +108,8 @@ static bool look_up(struct call *c, struct slice pattern, struct slice element,
 	key = join_key(c, parts);
 	if (key.len == 0 || c->txn->failed != 0 ||
 	    !call_get_any(c, key, &item) ||
-	    item_type(&item) != (arrow != NULL ? TYPE_HASH : TYPE_STRING))
+	    item_type(&item) != (arrow != NULL ? TYPE_HASH : TYPE_STRING) ||
+	    !txn_load_string(c->txn, &item))
 		return false;
 	*value = item.value;
 	item.key = key;

@@ -1,0 +1,196 @@
+/*
+ * view_value.c - the value of an item in a view of the log; see log_view.h.
+ *
+ * A view has no key directory. So the chunks of a string are looked up in the
+ * segments' indexes, and in a list of the chunks that no index covers yet, made
+ * on first use. Of each, the newest that is not newer than the head counts. A
+ * head for which that is the wrong one can never be live again.
+ */
+#include "store/log_view.h"
+
+#include "segment/segment_index.h"
+#include "store/write/write.h"
+#include "txn/chunks.h"
+
+#include <stdlib.h>
+
+/* A chunk, or the head of a chunked string. */
+struct chunk_place {
+	struct slice key;
+	uint64_t version, offset;
+	const struct view_segment *segment;
+};
+
+static int compare_places(const void *a, const void *b)
+{
+	const struct chunk_place *x = a, *y = b;
+	int order = slice_cmp(x->key, y->key);
+
+	return order != 0
+		       ? order
+		       : (x->version > y->version) - (x->version < y->version);
+}
+
+static void list_unindexed(struct buf *list, const struct view_segment *vs)
+{
+	struct chunk_place p = {.segment = vs};
+	struct view_reader reader;
+	struct stored_item item;
+
+	view_reader_begin(&reader, vs,
+			  vs->index != NULL ? segment_index_end(vs->index)
+					    : SEGMENT_RECORDS_AT,
+			  0, UINT64_MAX);
+	while (view_reader_next(&reader, &item, &p.offset)) {
+		p.key = item.key;
+		p.version = item.version;
+		if (stored_is_chunked(&item) || chunk_index(p.key) != SIZE_MAX)
+			buf_append(list, &p, sizeof(p));
+	}
+}
+
+/* The first unindexed place that is not before `from`, and their end. */
+static const struct chunk_place *seek_unindexed(struct log_view *v,
+						struct chunk_place from,
+						const struct chunk_place **end)
+{
+	struct buf *list = &v->values.unindexed;
+	const struct chunk_place *low, *high;
+
+	if (list->data == NULL && buf_reserve(list, 1) != NULL) {
+		for (unsigned i = 0; i < v->n; i++)
+			if (v->segments[i].seg != NULL)
+				list_unindexed(list, &v->segments[i]);
+		qsort(list->data, list->len / sizeof(from), sizeof(from),
+		      compare_places);
+	}
+	low = (const void *)list->data;
+	*end = high = low + list->len / sizeof(from);
+	while (low < high) {
+		const struct chunk_place *middle = low + (high - low) / 2;
+
+		if (compare_places(middle, &from) < 0)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low;
+}
+
+bool view_is_superseded(const struct view_segment *vs,
+			const struct stored_item *head)
+{
+	const struct chunk_place after = {head->key, head->version + 1, 0, vs};
+	const struct chunk_place *p, *end;
+	struct index_entry e;
+
+	if (vs->index != NULL &&
+	    segment_index_find(vs->index, head->key, &e) == 1 &&
+	    e.version > head->version && e.version <= vs->view->committed)
+		return true;
+	p = seek_unindexed(vs->view, after, &end);
+	return p != end && slice_eq(p->key, head->key) &&
+	       p->version <= vs->view->committed;
+}
+
+struct choice {
+	struct slice prefix;
+	uint64_t version;
+	struct chunk_place *places;
+	size_t n;
+};
+
+/* False: it is not of the generation. */
+static bool consider(const struct choice *c, struct chunk_place p)
+{
+	size_t i = chunk_index(p.key);
+
+	if (!slice_has_prefix(p.key, c->prefix))
+		return false;
+	if (i < c->n && p.version <= c->version &&
+	    p.version >= c->places[i].version)
+		c->places[i] = p;
+	return true;
+}
+
+static void choose_chunks(struct log_view *v, const struct choice *c)
+{
+	const struct chunk_place *p, *end;
+	struct index_reader reader;
+	struct index_entry e;
+
+	for (const struct view_segment *vs = v->segments;
+	     vs < v->segments + v->n; vs++) {
+		if (vs->index == NULL ||
+		    segment_index_seek(&reader, vs->index, c->prefix) != 0)
+			continue;
+		while (segment_index_next(&reader, &e) == 1 &&
+		       consider(c, (struct chunk_place){e.key, e.version,
+							e.offset, vs}))
+			continue;
+	}
+	p = seek_unindexed(v, (struct chunk_place){.key = c->prefix}, &end);
+	while (p != end && consider(c, *p))
+		p++;
+}
+
+static int read_chunked(struct log_view *v, struct stored_item *item)
+{
+	size_t len = chunked_length(item->value);
+	char prefix[SUBKEY_HEAD];
+	struct choice c = {subkey_prefix(prefix, head_generation(item->value)),
+			   item->version, NULL, chunk_count(len)};
+	char *bytes = buf_reserve(&v->values.last, len + 1);
+	int r = 0;
+
+	c.places = calloc(c.n + 1, sizeof(*c.places));
+	if (c.places != NULL)
+		choose_chunks(v, &c);
+	if (bytes == NULL || c.places == NULL ||
+	    buf_failed(&v->values.unindexed)) {
+		free(c.places);
+		return err_set(KV_ENOMEM, "cannot search: out of memory");
+	}
+	for (size_t i = 0; i < c.n; i++) {
+		const struct chunk_place *p = &c.places[i];
+		struct stored_item chunk;
+
+		if (p->segment == NULL ||
+		    !view_item(p->segment, p->offset, &chunk) ||
+		    (chunk.flags & ITEM_TOMBSTONE)) {
+			chunk.value = slice_str("");
+			r = KV_EDAMAGED;
+		}
+		chunk_copy(bytes, 0, len, i, chunk.value);
+	}
+	free(c.places);
+	item->value = slice_of(bytes, len);
+	item->flags &= ~(unsigned)ITEM_TYPED;
+	return r;
+}
+
+int view_value(const struct view_segment *vs, struct stored_item *item)
+{
+	return stored_is_chunked(item) ? read_chunked(vs->view, item) : 0;
+}
+
+int view_keep_value(const struct view_segment *vs, struct slice *value)
+{
+	struct log_view *v = vs->view;
+	char *copy;
+
+	if (value->data != v->values.last.data || value->len == 0)
+		return 0;
+	copy = arena_alloc(&v->values.kept, 1, value->len);
+	if (copy == NULL)
+		return err_set(KV_ENOMEM, "cannot search: out of memory");
+	value->data = memcpy(copy, value->data, value->len);
+	return 0;
+}
+
+void view_values_release(struct view_values *values)
+{
+	buf_release(&values->last);
+	buf_release(&values->unindexed);
+	arena_release(&values->kept);
+}
