@@ -25,6 +25,7 @@
 #	make bench-rados    front ends against librados itself
 #	make bench-rados-changes  their change log, subscribers and locks
 #	make bench-growth   each command on large stores; see t/bench/growth
+#	make bench-disk     disk and memory, and --compress, against Kvrocks
 #	make bench-backup   kv-backup on a large store; see t/bench/backup
 #	make bench-replace  replacing a node of a cluster, idle and under load
 #	make mutants    bugs planted on purpose, which the tests must notice
@@ -119,7 +120,7 @@ REDIS_TESTS := $(filter %_test,$(REDIS)) t/redis/page t/redis/differential \
 	t/redis/sentinel t/redis/collections t/redis/scripts \
 	t/redis/long_commands t/redis/notifications t/redis/databases \
 	t/redis/revocation t/redis/write_only t/redis/joined t/redis/groups \
-	t/redis/strings
+	t/redis/strings t/redis/compression
 # Suites whose servers are to have two event loops as well.
 THREADED := $(addsuffix @--threads=2,$(addprefix t/bats/,serve.bats concurrent.bats \
 	resp.bats budget.bats lock.bats each.bats follow.bats search.bats users.bats \
@@ -309,6 +310,11 @@ bench-growth:
 	@t/deps build bench-growth
 	$(SUB) $(SILENT) all $(BUILD)/t/growth_load
 	@BUILD=$(BUILD) t/bench/growth $(BENCH)
+
+bench-disk:
+	@t/deps build bench-disk
+	$(SUB) $(SILENT) all
+	@BUILD=$(BUILD) t/bench/disk $(BENCH)
 
 bench-backup:
 	@t/deps build bench-growth
@@ -559,6 +565,6 @@ clean:
 
 .PHONY: all unit objects deps deb demo check check-build check-full sanitize tsan \
 	sanitize-build tsan-build fuzz-build rados-build bench bench-compaction bench-search bench-directory bench-cluster mutants coverage install uninstall \
-	check-long check-releases check-rados bench-replace bench-rados bench-rados-changes bench-growth bench-backup bench-limits bench-loops bench-near fuzz lint $(LINTS:%=lint-%) clean FORCE
+	check-long check-releases check-rados bench-replace bench-rados bench-rados-changes bench-growth bench-disk bench-backup bench-limits bench-loops bench-near fuzz lint $(LINTS:%=lint-%) clean FORCE
 .SECONDARY:
 .DELETE_ON_ERROR:

@@ -98,6 +98,7 @@ int crashtest_power(const struct crashtest *job, struct out *out)
 			.states = job->states,
 			.skip = (unsigned)((SCRIPT_STATES - 1) / job->states),
 			.collections = true,
+			.compression = true,
 			.progress = show_progress,
 			.arg = &w,
 		};

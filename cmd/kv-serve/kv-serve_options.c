@@ -237,7 +237,7 @@ static int node_options_apply(struct node_choice *c,
 #define MIN_LINE 1024
 #define MAX_LINE (INT64_C(1) << 32)
 #define MAX_THREADS 64
-#define SCRUB_RATE (4u << 20)
+#define SCRUB_PERIOD_MS 86400000u
 #define HISTORY (64u << 20)
 
 void serve_options_init(struct serve_options *o)
@@ -246,7 +246,6 @@ void serve_options_init(struct serve_options *o)
 
 	*o = (struct serve_options){
 		.server = {.dir = dir != NULL && dir[0] != '\0' ? dir : NULL,
-			   .scrub_rate = SCRUB_RATE,
 			   .history = HISTORY,
 			   .debug_seed = arc4random(),
 			   .debug_rate = 10000},
@@ -511,12 +510,21 @@ static void add_tuning_options(struct options *options, struct serve_options *o)
 		{"sync-thread", 0, "WHEN",
 		 "sync on a separate thread: auto, never or always",
 		 .take = take_sync_thread},
+		{"compress", 0, NULL,
+		 "compress values from now on; the store remembers it",
+		 .given = &s->compresses},
+		{"no-compress", 0, NULL, "turn that off again",
+		 .given = &s->decompresses},
+		{"scrub-period", 0, "DURATION",
+		 "check all of the store for corruption in this time (1d)",
+		 .number = &s->scrub_period_ms, .unit = OPTION_SECONDS,
+		 .min = 1},
 		{"scrub-rate", 0, "SIZE",
-		 "how much to check for corruption each second (4M)",
-		 .number = &s->scrub_rate, .unit = OPTION_SIZE,
-		 .abbreviation = 2},
+		 "or this much each second; 0: nothing",
+		 .given = &o->has_scrub_rate, .number = &s->scrub_rate,
+		 .unit = OPTION_SIZE, .abbreviation = 2},
 		{"history", 0, "SIZE", "log retained for change streams (64M)",
-		 .given = &o->rados.sets_history, .number = &s->history,
+		 .given = &s->keeps_history, .number = &s->history,
 		 .unit = OPTION_SIZE},
 		{.help = "\nSearch:"},
 		{"search", 0, "WHAT",
@@ -633,14 +641,37 @@ static int check_rados(struct serve_options *o)
 	if (s->no_port && s->dir == NULL && s->socket == NULL)
 		return err_set(KV_EUSAGE, "a Ceph front end with --port none "
 					  "requires --socket or --dir");
+	if (s->compresses)
+		return err_set(KV_EUSAGE,
+			       "--compress cannot be combined with --rados: "
+			       "set the pool's compression_mode instead");
 	o->rados.history = s->history;
+	o->rados.sets_history = s->keeps_history;
 	return check_rados_search(o);
+}
+
+static int check_storage(struct serve_options *o)
+{
+	struct server_options *s = &o->server;
+
+	if (s->compresses && s->decompresses)
+		return err_set(
+			KV_EUSAGE,
+			"--compress and --no-compress are mutually exclusive");
+	if (o->has_scrub_rate && s->scrub_period_ms != 0)
+		return err_set(KV_EUSAGE, "--scrub-period and --scrub-rate are "
+					  "mutually exclusive");
+	if (!o->has_scrub_rate && s->scrub_period_ms == 0)
+		s->scrub_period_ms = SCRUB_PERIOD_MS;
+	return 0;
 }
 
 static int check_options(struct serve_options *o)
 {
-	int r;
+	int r = check_storage(o);
 
+	if (r != 0)
+		return r;
 	if (o->has_ceph_option || o->rados.change_log)
 		o->server.rados = &o->rados;
 	if (o->stop && o->server.dir == NULL && getenv("KV_ADDR") != NULL)

@@ -37,6 +37,7 @@ struct serve_options {
 	struct rados_options rados;
 	struct hosts hosts;
 	int port; /* -1: not given */
+	bool has_scrub_rate;
 	bool hash_token;
 	const char *check_users; /* NULL: not given */
 	const char *pid_file;	 /* NULL: not given */

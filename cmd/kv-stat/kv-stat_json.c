@@ -42,11 +42,18 @@ static void put_node(struct buf *out, const struct digest *d,
 		     const struct node_digest *node)
 {
 	static const char *const numbers[] = {
-		"uptime_seconds", "keys",
-		"disk_bytes",	  "disk_free_bytes",
-		"memory_bytes",	  "memory_max",
-		"connections",	  "connections_max",
+		"uptime_seconds",
+		"keys",
+		"disk_bytes",
+		"disk_free_bytes",
+		"memory_bytes",
+		"memory_max",
+		"connections",
+		"connections_max",
 		"damaged_items",
+		"compress",
+		"compress_dictionaries",
+		"compress_saved_bytes",
 	};
 
 	buf_printf(out, "{\"up\":%s", node->info != NULL ? "true" : "false");

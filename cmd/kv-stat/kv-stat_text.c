@@ -189,6 +189,29 @@ static void put_node(const struct page *p, const struct node_digest *node)
 	end_line(p);
 }
 
+static void put_compression(const struct page *p,
+			    const struct node_digest *node)
+{
+	const struct reply *info = node->info;
+	char plain[HUMAN_MAX], stored[HUMAN_MAX];
+	uint64_t live, n;
+
+	if (info == NULL)
+		return;
+	live = line_number(info, "live_bytes");
+	n = line_number(info, "compress_dictionaries");
+	if (line_number(info, "compress") == 0 && n == 0)
+		return;
+	buf_printf(
+		p->out, "  compression %s: %s of data stored in %s, %u %s",
+		line_number(info, "compress") != 0 ? "on" : "off",
+		human_bytes(plain,
+			    live + line_number(info, "compress_saved_bytes")),
+		human_bytes(stored, live), (unsigned)n,
+		n == 1 ? "dictionary" : "dictionaries");
+	end_line(p);
+}
+
 /* ---- requests ---- */
 
 void style_note(struct style *s, const struct digest *d)
@@ -264,8 +287,10 @@ void print_text(struct buf *out, const struct digest *d, const struct style *s)
 	put_head(&p);
 	put_title(&p, "NODE            ROLE       KEYS        DISK      MEMORY "
 		      "CONNS REQ/S   SYNC   LAG");
-	for (size_t i = 0; i < d->nnodes; i++)
+	for (size_t i = 0; i < d->nnodes; i++) {
 		put_node(&p, &d->nodes[i]);
+		put_compression(&p, &d->nodes[i]);
+	}
 	if (s->n != 0) {
 		end_line(&p);
 		put_sparkline(&p, "requests/s", rate(&d->requests, text),

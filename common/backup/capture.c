@@ -440,6 +440,7 @@ static int end_attempt(struct capture *c, int code)
 	if (!c->archive_failed && recorder_has_news(&c->recorder))
 		r = seal(c, 0);
 	recorder_drop(&c->recorder);
+	records_decoder_release(&c->recorder.parser.decoder);
 	return r != 0 ? r : code < 0 ? err_set(code, "%s", why) : code;
 }
 

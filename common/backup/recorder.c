@@ -172,6 +172,8 @@ int recorder_take(struct recorder *r, const struct recorder_step *step)
 	const struct feed_header *h = &step->header;
 	int code = recorder_check_store(r, h->id);
 
+	if (code == 0 && h->flags == FEED_DICTIONARY)
+		return records_decoder_add(&r->parser.decoder, step->bytes);
 	if (code == 0 && (h->flags & FEED_BASE_BEGINS)) {
 		if (recorder_has_news(r))
 			code = recorder_seal(r, 0, 0);

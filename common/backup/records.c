@@ -14,8 +14,25 @@ static int damaged(void)
 				    "'kv-serve --check' for details");
 }
 
-bool records_entry(const char *at, const struct stored_item *item,
-		   struct entry *out)
+int records_decoder_add(struct records_decoder *d, struct slice bytes)
+{
+	struct dictionaries *set = &d->dictionaries;
+
+	if (set->used == UINT64_MAX &&
+	    dictionary_find(set, dictionary_id(bytes)) == NULL)
+		dictionaries_keep(
+			set, ~(UINT64_C(1) << d->oldest++ % DICTIONARY_SLOTS));
+	return dictionaries_add(set, bytes);
+}
+
+void records_decoder_release(struct records_decoder *d)
+{
+	dictionaries_keep(&d->dictionaries, 0);
+	decompressor_release(&d->decompressor);
+}
+
+int records_entry(struct records_decoder *d, const char *at,
+		  struct stored_item *item, struct entry *out)
 {
 	struct entry e = {.key = item->key, .version = item->version};
 
@@ -23,14 +40,21 @@ bool records_entry(const char *at, const struct stored_item *item,
 		e.key = tombstone_prefix(item->key);
 		e.flags = ENTRY_DELETED | ENTRY_PREFIX;
 	} else if (key_is_system(item->key) && !key_is_subkey(item->key)) {
-		return false;
+		return 0;
 	} else if (item->flags & ITEM_TOMBSTONE) {
 		e.flags = ENTRY_DELETED |
 			  (item->flags & ITEM_EXPIRED ? ENTRY_EXPIRED : 0);
 	} else {
+		int r = item_sound(at, item) ? 0 : KV_EDAMAGED;
+
+		if (r == 0 && item->flags & ITEM_COMPRESSED)
+			r = item_decompress(&d->decompressor, &d->dictionaries,
+					    item, NULL);
+		if (r != 0 && r != KV_EDAMAGED)
+			return r;
 		e.expires_ms = item->expires_ms;
 		e.flags = e.expires_ms != 0 ? ENTRY_TTL : 0;
-		if (item_sound(at, item)) {
+		if (r == 0) {
 			e.value = item->value;
 			e.vector = item->vector;
 			e.flags |= e.vector.len != 0 ? ENTRY_VECTOR : 0;
@@ -40,7 +64,7 @@ bool records_entry(const char *at, const struct stored_item *item,
 		}
 	}
 	*out = e;
-	return true;
+	return 1;
 }
 
 /* Takes a header or an item off `in`. 1, 0 if it is incomplete, or KV_E... */
@@ -69,7 +93,8 @@ static int take_one(struct record_parser *p, uint64_t seed, struct slice *in)
 				       ? damaged()
 				       : 0;
 		p->digest = item_digest(in->data, p->digest);
-		if (records_entry(in->data, &item, &e))
+		r = records_entry(&p->decoder, in->data, &item, &e);
+		if (r == 1)
 			r = p->on_entry(p->arg, &e);
 		*in = slice_of(in->data + item.size, in->len - item.size);
 		p->items--;

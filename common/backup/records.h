@@ -6,9 +6,20 @@
 #define BACKUP_RECORDS_H
 
 #include "backup/file/entry.h"
-#include "segment/format.h"
+#include "segment/compress.h"
 
 #define RECORDS_ITEM_MAX (KV_VALUE_MAX + 2 * KV_KEY_MAX)
+
+/* What a feed's compressed values need. Starts with zeros. */
+struct records_decoder {
+	struct dictionaries dictionaries;
+	struct decompressor decompressor;
+	unsigned oldest; /* slot */
+};
+
+/* Takes a FEED_DICTIONARY. If the set is full, the oldest goes. */
+int records_decoder_add(struct records_decoder *d, struct slice bytes);
+void records_decoder_release(struct records_decoder *d);
 
 struct record_parser {
 	/* Entries come before their record is verified. System keys other
@@ -18,6 +29,7 @@ struct record_parser {
 	void *arg;
 
 	/* Start with zeros. */
+	struct records_decoder decoder;
 	struct buf held; /* the beginning of an item */
 	char head[RECORD_HEADER];
 	struct record record;
@@ -29,10 +41,10 @@ struct record_parser {
 /* 0, KV_EDAMAGED or KV_ENOMEM, with err_text(). */
 int records_parse(struct record_parser *p, uint64_t seed, struct slice bytes);
 
-/* The entry of the item that was decoded at `at`; it borrows those bytes.
- * False: an archive leaves that key out. */
-bool records_entry(const char *at, const struct stored_item *item,
-		   struct entry *out);
+/* The entry of the item that was decoded at `at`; it borrows those bytes, or
+ * the decoder's. 1; 0: an archive leaves that key out; KV_E... */
+int records_entry(struct records_decoder *d, const char *at,
+		  struct stored_item *item, struct entry *out);
 
 /* Forgets an incomplete record, and frees its memory. */
 void records_reset(struct record_parser *p);

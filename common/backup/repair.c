@@ -24,6 +24,7 @@ struct repair {
 	struct volume volume;
 	struct sorter sorter;
 	struct buf cursor, item;
+	struct records_decoder decoder;
 	size_t source;	      /* the server to ask first */
 	uint64_t deadline_ms; /* for healing; 0: nothing awaits that */
 };
@@ -34,6 +35,8 @@ static int on_chunk(void *arg, const struct feed_header *h, struct slice bytes)
 
 	if (h == NULL)
 		return 0;
+	if (h->flags == FEED_DICTIONARY)
+		return records_decoder_add(&r->decoder, bytes);
 	if (h->id != r->volume.summary.id ||
 	    (h->flags != 0 && h->flags != FEED_ITEM_ENDS) ||
 	    r->item.len > RECORDS_ITEM_MAX)
@@ -58,7 +61,7 @@ static int fetch_from(struct repair *r, size_t source, const struct entry *lost,
 		return code;
 	if (r->item.len == 0 ||
 	    !item_decode(r->item.data, r->item.len, &item) ||
-	    !records_entry(r->item.data, &item, out) ||
+	    records_entry(&r->decoder, r->item.data, &item, out) != 1 ||
 	    !slice_eq(out->key, lost->key) || out->version != lost->version ||
 	    (out->flags & ENTRY_DELETED))
 		return KV_ENOTFOUND;
@@ -188,5 +191,6 @@ int repair_archive(struct recorder *r, const struct repair_options *o)
 	sorter_release(&job.sorter);
 	buf_release(&job.cursor);
 	buf_release(&job.item);
+	records_decoder_release(&job.decoder);
 	return code == STOPPED ? 0 : code;
 }

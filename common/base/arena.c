@@ -57,7 +57,8 @@ void *arena_alloc_slow(struct arena *a, size_t size)
 		cap = memory_request_max(a->budget) / 8;
 	if (cap < size)
 		cap = size;
-	if (a->budget != NULL && !memory_grants(a->budget, a->bytes, cap))
+	if (a->budget != NULL && !a->overdraws &&
+	    !memory_grants(a->budget, a->bytes, cap))
 		return NULL;
 	block = block_new(cap);
 	if (block == NULL)

@@ -39,6 +39,7 @@ struct arena {
 	/* If set, blocks count as MEMORY_TRANSACTIONS, and allocations that it
 	 * does not grant fail. Set it while the arena has no block. */
 	struct memory_budget *budget;
+	bool overdraws; /* the budget only counts */
 };
 
 struct arena *arena_new(void);	  /* NULL: out of memory */

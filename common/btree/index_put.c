@@ -26,7 +26,7 @@
 
 /* A neighbour filled up to here takes over entries rather than being split.
  * Higher: fuller nodes, more work. */
-#define SHARE_BELOW (NODE_SIZE * 3 / 4)
+#define SHARE_BELOW (NODE_SIZE * 7 / 8)
 
 bool index_make_outside(struct index *ix, struct held *sep)
 {

@@ -109,6 +109,7 @@ struct coord {
 	bool forwards;
 	/* The last tick left work: the next one should follow at once. */
 	bool backlog;
+	bool rests; /* it needs no tick before the next request */
 	/* Requests that are under way at once may take effect in any order:
 	 * whoever wants one to come after another waits for its reply. */
 	bool unordered;

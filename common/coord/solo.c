@@ -128,6 +128,7 @@ static void solo_tick(struct coord *c, uint64_t now_ms)
 	if (!c->busy)
 		locks_tick(locks, now_ms);
 	c->backlog = locks_have_work(locks);
+	c->rests = locks->leases.count == 0 && locks->waiters.count == 0;
 }
 
 static void solo_end_waits(struct coord *c)

@@ -104,10 +104,10 @@ static bool read_item(struct long_txn *l, struct slice key, location at,
 		(void)damage_at(s, at);
 		return false;
 	}
-	txn_stored_item(&stored, item);
+	txn_scanned_item(&l->x, &stored, item);
 	if (location_offset(at) >= store_segment(s, at)->durable)
 		copy_item(&l->x.txn, item);
-	return true;
+	return !item->damaged;
 }
 
 /* False if the view lacks the key, or txn.failed. */
@@ -150,8 +150,10 @@ static bool get(struct txn *t, struct slice key, struct item *item)
 	if (misses(l, at))
 		fetch_named_keys(l);
 	if (!read_item(l, key, at, &found)) {
-		t->failed = err_set(KV_EDAMAGED, "the value of '%s' is damaged",
-				    key_text(key, text));
+		if (t->failed == 0)
+			t->failed = err_set(KV_EDAMAGED,
+					    "the value of '%s' is damaged",
+					    key_text(key, text));
 		return false;
 	}
 	if (found.expires_ms != 0 && found.expires_ms <= expired_to(t))
@@ -174,7 +176,8 @@ static bool get_subkey(struct txn *t, struct slice key, struct slice *value)
 	if (misses(l, at))
 		await_fetch(l);
 	if (!read_item(l, key, at, &item)) {
-		t->failed = txn_refuse_element();
+		if (t->failed == 0)
+			t->failed = txn_refuse_element();
 		return false;
 	}
 	*value = item.value;

@@ -19,6 +19,7 @@ struct store_reader {
 	const struct store *s;
 	struct arena memory;
 	struct hints hints;
+	struct decompressor decompressor;
 	uint64_t bytes; /* that the request has read */
 	int skip;	/* lookups until the next residency check */
 	bool met_cold;
@@ -34,6 +35,7 @@ void store_reader_free(struct store_reader *r)
 	if (r == NULL)
 		return;
 	arena_release(&r->memory);
+	decompressor_release(&r->decompressor);
 	free(r);
 }
 
@@ -68,6 +70,16 @@ static inline bool is_plain(struct store_reader *r, struct slice key,
 	       (item->expires_ms == 0 || item->expires_ms > txn_now(&r->txn));
 }
 
+static bool decompress(struct store_reader *r, struct stored_item *item)
+{
+	const struct compression *c = &r->s->compression;
+
+	r->bytes += item_plain_length(item);
+	return r->bytes <= BYTES_MAX && c->is_current &&
+	       txn_decompress(&r->txn, &r->decompressor, &c->dictionaries,
+			      item);
+}
+
 /* The key is at `l` if it is `found`. */
 __attribute__((always_inline)) static inline bool read_found(
 	struct store_reader *r, struct slice key, bool found, location l,
@@ -79,7 +91,8 @@ __attribute__((always_inline)) static inline bool read_found(
 		return false;
 	}
 	r->bytes += location_size(l);
-	if (r->bytes <= BYTES_MAX && is_plain(r, key, l, item))
+	if (r->bytes <= BYTES_MAX && is_plain(r, key, l, item) &&
+	    (!(item->flags & ITEM_COMPRESSED) || decompress(r, item)))
 		return true;
 	(void)txn_pause(&r->txn);
 	return false;

@@ -21,7 +21,7 @@
 #define COLD_BATCHES 64u
 
 struct stream_item {
-	struct slice key; /* lives as long as the merge */
+	struct slice key; /* see index_key_keep() */
 	location at;
 	uint64_t expires_ms;
 	uint32_t size;
@@ -29,6 +29,7 @@ struct stream_item {
 
 struct stream {
 	struct stream_item batch[BATCH];
+	char keys[BATCH][INDEX_SHARED_MAX], passed_key[INDEX_SHARED_MAX];
 	size_t next, count;
 	struct slice passed; /* the key before batch[next]; empty: unknown */
 	bool ended;	     /* no batch follows */
@@ -123,6 +124,7 @@ static int fill(struct stream_txn *x)
 		if ((e.flags & ITEM_TOMBSTONE) || location_is_deleted(at) ||
 		    key_is_system(e.key))
 			continue;
+		e.key = index_key_keep(e.key, st->keys[st->count]);
 		st->batch[st->count++] =
 			(struct stream_item){e.key, at, e.expires_ms, e.size};
 		bytes += e.size;
@@ -165,7 +167,7 @@ static void do_next(struct txn *t)
 {
 	struct stream *st = stream_of(t)->stream;
 
-	st->passed = st->batch[st->next++].key;
+	st->passed = index_key_keep(st->batch[st->next++].key, st->passed_key);
 	settle(stream_of(t), slice_of(NULL, 0));
 }
 
@@ -177,10 +179,11 @@ static void do_item(struct txn *t, struct item *item)
 	uint64_t seq;
 
 	if (store_item_of(x->base.s, here->key, here->at, &stored, &seq) == 0)
-		txn_stored_item(&stored, item);
+		txn_scanned_item(txn_of(t), &stored, item);
 	else
-		*item = (struct item){
-			.key = here->key, .found = true, .damaged = true};
+		*item = (struct item){.key = txn_copy(t, here->key),
+				      .found = true,
+				      .damaged = true};
 }
 
 /* Whether the last request stopped just where this one begins, and the rest of
@@ -281,8 +284,8 @@ static int run(struct store *s, const struct request *req, struct reply *reply)
 	txn_end(&x.base.txn);
 	/* For store_raise_expiry_floor(). */
 	if (r == 0 && x.expired.expires_ms > s->keys.expiry_floor)
-		r = keydir_expiry_put(&s->keys, x.expired.key,
-				      x.expired.expires_ms);
+		r = expiry_put(s, slice_of(NULL, 0), x.expired.at,
+			       x.expired.expires_ms);
 	return r;
 }
 

@@ -2,6 +2,41 @@
  * txn.c - the store as the back end of a transaction; see txn/txn.h.
  */
 #include "exec/txn_internal.h"
+#include "txn/value_pool.h"
+
+/* Beyond this, decompressed values are only lent, so that a long script reuses
+ * their memory. */
+#define KEPT_BYTES (256u << 10)
+
+bool txn_decompress(struct txn *t, struct decompressor *d,
+		    const struct dictionaries *set, struct stored_item *item)
+{
+	size_t len = item_plain_length(item);
+	char *to = t->allocated + len <= KEPT_BYTES ? txn_alloc(t, len)
+						    : txn_lend(t, len);
+	int r = to != NULL ? item_decompress(d, set, item, to)
+			   : txn_no_memory();
+
+	if (r != 0)
+		t->failed = r;
+	return r == 0;
+}
+
+void txn_scanned_item(struct store_txn *x, struct stored_item *stored,
+		      struct item *item)
+{
+	struct txn *t = &x->txn;
+	int before = t->failed;
+	bool ok = (t->keys_only && !key_is_subkey(stored->key)) ||
+		  txn_make_plain(x, stored);
+
+	txn_stored_item(stored, item);
+	if (ok)
+		return;
+	*item = (struct item){.key = item->key, .found = true, .damaged = true};
+	if (t->failed == KV_EDAMAGED)
+		t->failed = before;
+}
 
 /* As store_look_up(), but KV_EUNAVAILABLE if it has paused. */
 static int look_up(struct store_txn *x, struct slice key,
@@ -52,7 +87,8 @@ static bool do_get(struct txn *t, struct slice key, struct item *item)
 			(void)txn_pause(t);
 		return false;
 	}
-	if (txn_has_expired(x, stored.expires_ms))
+	if (txn_has_expired(x, stored.expires_ms) ||
+	    !txn_make_plain(x, &stored))
 		return false;
 	txn_stored_item(&stored, item);
 	return true;
@@ -70,6 +106,18 @@ uint64_t txn_do_mark(struct txn *t, struct slice key)
 					 x->s->commit.version);
 }
 
+/* An estimate. */
+static uint64_t saved_of_live(const struct segment *seg)
+{
+	uint64_t items =
+		seg->tail - SEGMENT_RECORDS_AT - seg->records * RECORD_HEADER;
+
+	return seg->live >= items
+		       ? segment_saved_bytes(seg)
+		       : (uint64_t)((double)segment_saved_bytes(seg) *
+				    (double)seg->live / (double)items);
+}
+
 /* What the files take. */
 static void measure(const struct store *s, struct txn_stats *stats)
 {
@@ -82,6 +130,8 @@ static void measure(const struct store *s, struct txn_stats *stats)
 		if (seg->durable != SEGMENT_RECORDS_AT) /* it has a file */
 			stats->disk_bytes += seg->mapped;
 		stats->tombstone_bytes += seg->tombstones;
+		if (seg->live != 0)
+			stats->compress_saved_bytes += saved_of_live(seg);
 		if (seg->index != NULL)
 			stats->disk_bytes += segment_index_bytes(seg->index);
 	}
@@ -119,6 +169,7 @@ void txn_do_stats(struct txn *t, struct txn_stats *stats)
 		.damaged_items = store_damaged(s),
 		.healed_items = s->stats.healed_items,
 		.healed_entries = s->stats.healed_entries,
+		.compress = compression_refresh(s)->setting.on,
 		.scrub_passes = s->scrub.passes,
 		.scrub_last_ms = s->scrub.ended_ms,
 		.scrub_last_found = s->scrub.found,
@@ -131,6 +182,8 @@ void txn_do_stats(struct txn *t, struct txn_stats *stats)
 	/* The entries of a deleted range are removed in the background. */
 	if (stats->keys_with_ttl > stats->keys)
 		stats->keys_with_ttl = stats->keys;
+	stats->compress_dictionaries = (unsigned)__builtin_popcountll(
+		s->compression.dictionaries.used);
 	measure(s, stats);
 }
 

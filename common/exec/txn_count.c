@@ -12,19 +12,17 @@ static uint64_t count_expired(struct store_txn *x, const struct range *range,
 			      const struct range *due)
 {
 	struct range_walk w;
-	uint64_t n = 0, be, seq;
+	uint64_t n = 0;
 
 	range_first(x->s->keys.expiries, &w, due, slice_of(NULL, 0));
 	for (; w.inside; range_next(&w)) {
-		struct slice key = slice_of(w.key.data + 8, w.key.len - 8);
 		struct stored_item item;
-		location l;
+		struct expiry_entry e;
 
-		memcpy(&be, w.key.data, sizeof(be));
-		n += range_contains(range, key) &&
-		     index_get(x->s->keys.index, key, &l) &&
-		     store_item_of(x->s, key, l, &item, &seq) == 0 &&
-		     item.expires_ms == be64toh(be);
+		n += expiry_read(x->s, &w.cursor, &w.key, &e) &&
+		     expiry_check(x->s, &e, &item) == 0 &&
+		     !key_is_system(item.key) &&
+		     range_contains(range, item.key);
 	}
 	if (w.failed)
 		x->txn.failed = txn_no_memory();

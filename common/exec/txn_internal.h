@@ -97,6 +97,22 @@ static inline void txn_stored_item(const struct stored_item *stored,
 	};
 }
 
+/* Makes a compressed item plain, in the transaction's memory. False:
+ * txn.failed. */
+bool txn_decompress(struct txn *t, struct decompressor *d,
+		    const struct dictionaries *set, struct stored_item *item);
+
+static inline bool txn_make_plain(struct store_txn *x, struct stored_item *item)
+{
+	return !(item->flags & ITEM_COMPRESSED) ||
+	       txn_decompress(&x->txn, &x->s->compression.decompressor,
+			      &compression_refresh(x->s)->dictionaries, item);
+}
+
+/* Both, for a scan: what cannot be decompressed counts as damaged. */
+void txn_scanned_item(struct store_txn *x, struct stored_item *stored,
+		      struct item *item);
+
 /* ---- cold.c, fetch.c: values that are not in the page cache ---- */
 
 /* A size from which every item is checked. */

@@ -109,7 +109,7 @@ void txn_item_at(struct store_txn *x, location l, struct item *item)
 		return;
 	}
 	if (store_item_of(x->s, t->cursor.key, l, &stored, &seq) == 0) {
-		txn_stored_item(&stored, item);
+		txn_scanned_item(x, &stored, item);
 		return;
 	}
 	(void)damage_at(x->s, l);

@@ -96,6 +96,8 @@ static bool do_get(struct txn *t, struct slice key, struct slice *value)
 		return false;
 	}
 	txn_depends(x, seq);
+	if (!txn_make_plain(x, &item))
+		return false;
 	*value = item.value;
 	return true;
 }

@@ -5,7 +5,7 @@
 
 #include <unistd.h>
 
-#define LINES 40u
+#define LINES 44u
 
 struct lines {
 	struct info_line list[LINES];
@@ -63,6 +63,9 @@ int op_info(struct txn *t, const struct request *req, struct reply *reply)
 	NUMBER(disk_bytes);
 	if (s.disk_free_bytes != UINT64_MAX)
 		NUMBER(disk_free_bytes);
+	NUMBER(compress);
+	NUMBER(compress_dictionaries);
+	NUMBER(compress_saved_bytes);
 	NUMBER(segments);
 	NUMBER(spare_segments);
 	COUNTER(syncs);

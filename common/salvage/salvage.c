@@ -18,6 +18,7 @@
 #include "store/access/dimension.h"
 #include "store/open/open.h"
 #include "store/write/collect.h"
+#include "store/write/compression.h"
 #include "txn/vector.h"
 
 #include <errno.h>
@@ -45,6 +46,8 @@ struct salvage {
 	uint64_t expired_ms; /* the expiry floor */
 	size_t dims;	     /* of the vectors that are kept */
 	bool floor_lost;     /* a copy of the token floor */
+	struct arena keys;   /* of lost items */
+	struct arena values; /* decompressed, of one batch */
 	int failed;	     /* -errno: out of memory or descriptors */
 };
 
@@ -308,8 +311,7 @@ static bool in_gap(const struct salvage *v, uint64_t offset)
 	return false;
 }
 
-/* Which keys were in the gaps, as far as the index is sound. Its mapping must
- * live as long as the items. */
+/* Which keys were in the gaps, as far as the index is sound. */
 static void search_index(struct salvage *v, struct segment *seg)
 {
 	struct index_reader reader;
@@ -331,8 +333,16 @@ static void search_index(struct salvage *v, struct segment *seg)
 					   .version = e.version,
 					   .expires_ms = e.expires_ms,
 					   .flags = e.flags};
+		char *key = in_gap(v, e.offset)
+				    ? arena_alloc(&v->keys, 1, e.key.len)
+				    : NULL;
 
-		if (in_gap(v, e.offset) && add_item(v, &item, 0) == 0)
+		if (key == NULL && in_gap(v, e.offset))
+			v->failed = -ENOMEM;
+		if (key == NULL)
+			continue;
+		item.key.data = memcpy(key, e.key.data, e.key.len);
+		if (add_item(v, &item, 0) == 0)
 			v->items[v->nitems - 1].lost = true;
 	}
 	if (r != 0 || v->gaps[v->ngaps - 1].to > segment_index_end(seg->index))
@@ -421,6 +431,52 @@ static bool keeps_collection(struct salvage *v, const struct found_item *newest)
 	return newest->complete;
 }
 
+static struct slice plain_value(struct salvage *v, struct stored_item item)
+{
+	struct compression *c = &v->from->compression;
+	char *to;
+
+	if (!(item.flags & ITEM_COMPRESSED))
+		return item.value;
+	to = arena_alloc(&v->values, 1, item_plain_length(&item));
+	if (to == NULL ||
+	    item_decompress(&c->decompressor, &c->dictionaries, &item, to) != 0)
+		v->failed = -ENOMEM; /* it has been tried before */
+	return item.value;
+}
+
+/* Loads the dictionaries, gives the new store the same setting, and counts what
+ * cannot be decompressed as lost. */
+static int take_compression(struct salvage *v, struct store *to)
+{
+	struct compression *c = &v->from->compression;
+	const struct dictionary *d;
+	int r = 0;
+
+	for (size_t i = 0; i < v->nitems && (r == 0 || r == KV_EDAMAGED); i++)
+		if (key_is_dictionary(v->items[i].item.key) &&
+		    !v->items[i].lost)
+			r = compression_take(c, &v->items[i].item);
+	for (size_t i = 0; i < v->nitems && (r == 0 || r == KV_EDAMAGED); i++) {
+		struct stored_item item = v->items[i].item;
+
+		if (v->items[i].lost || !(item.flags & ITEM_COMPRESSED))
+			continue;
+		r = item_decompress(&c->decompressor, &c->dictionaries, &item,
+				    NULL);
+		v->items[i].lost = r != 0;
+	}
+	if (r != 0 && r != KV_EDAMAGED)
+		return r;
+	d = dictionary_find(&c->dictionaries, c->setting.id);
+	return !c->setting.on
+		       ? 0
+		       : compression_set(to, true,
+					 d != NULL ? slice_of(d->bytes, d->len)
+						   : slice_str(""),
+					 false);
+}
+
 /* Of the items of one key, list[0..n), newest first, the newest sound one; but
  * nothing from before a deletion, whether that can be read or not. */
 static void choose(struct salvage *v, const struct found_item *list, size_t n,
@@ -433,7 +489,8 @@ static void choose(struct salvage *v, const struct found_item *list, size_t n,
 	while (i < n && list[i].lost && !is_deletion(&list[i].item))
 		i++;
 	found = i < n && !is_deletion(&list[i].item);
-	if (key_generation(list->item.key) != 0 && !list->complete)
+	if (key_is_dictionary(list->item.key) ||
+	    (key_generation(list->item.key) != 0 && !list->complete))
 		return;
 	if (found && stored_generation(&list[i].item) != 0 &&
 	    !keeps_collection(v, list))
@@ -451,7 +508,7 @@ static void choose(struct salvage *v, const struct found_item *list, size_t n,
 	batch[(*used)++] = (struct change){
 		.kind = CHANGE_SET,
 		.key = list[i].item.key,
-		.value = list[i].item.value,
+		.value = plain_value(v, list[i].item),
 		.vector = list[i].item.vector,
 		.expires_ms = list[i].item.expires_ms,
 		.typed = (list[i].item.flags & ITEM_TYPED) != 0,
@@ -493,6 +550,8 @@ static int write_all(struct salvage *v, struct store *to)
 		if (v->items[i].item.version > to->commit.version &&
 		    v->items[i].item.version < VERSION_MAX / 2)
 			to->commit.version = v->items[i].item.version;
+	if (r == 0)
+		r = take_compression(v, to);
 	if (v->nitems != 0) {
 		qsort(v->items, v->nitems, sizeof(*v->items), item_order);
 		salvage_mark_collections(v->items, v->nitems);
@@ -505,9 +564,13 @@ static int write_all(struct salvage *v, struct store *to)
 		choose(v, &v->items[i], n, batch, &used);
 		if (used != 0)
 			bytes += change_bytes(&batch[used - 1]);
+		if (v->failed)
+			return err_sys(-v->failed, "cannot salvage '%s'",
+				       v->from->dir);
 		if (used == BATCH || bytes > KV_VALUE_MAX) {
 			bytes = 0;
 			r = put_batch(to, batch, &used);
+			arena_empty(&v->values);
 		}
 	}
 	return r == 0 ? put_batch(to, batch, &used) : r;
@@ -640,6 +703,8 @@ int store_salvage(const char *dir, const char *to_dir, struct fs *fs,
 	}
 	free(v.items);
 	free(v.gaps);
+	arena_release(&v.keys);
+	arena_release(&v.values);
 	(void)store_close(v.from);
 	return r;
 }

@@ -24,8 +24,9 @@
 #include "base/slice.h"
 
 /* Format 3 is format 2 plus prefix tombstones (prefix_tombstone.h), typed
- * items, items with vectors, and commit times. Format 4 adds consumer groups; a
- * store gets it with the first. It may have segments of each. */
+ * items, items with vectors, and commit times. Format 4 adds consumer groups,
+ * chunked strings and compression; a store gets it with the first of them. It
+ * may have segments of each. */
 #define FORMAT_2 2u
 #define FORMAT_3 3u
 #define FORMAT_4 4u
@@ -192,13 +193,14 @@ bool record_head_sound(const char *head, uint64_t seed, uint64_t digest);
  * zeros up to a multiple of 8.
  */
 enum item_flags {
-	ITEM_TTL = 1,	    /* has an expiry */
-	ITEM_TOMBSTONE = 2, /* the key was deleted; no value */
-	ITEM_EXPIRED = 4,   /* a tombstone: because its time had come */
-	ITEM_TAG = 8,	    /* has a tag: see register.h */
-	ITEM_VECTOR = 16,   /* has a vector: see txn/vector.h */
-	ITEM_TYPED = 32,    /* the value is a head: see txn/typed.h */
-	ITEM_FLAGS = 63,
+	ITEM_TTL = 1,	      /* has an expiry */
+	ITEM_TOMBSTONE = 2,   /* the key was deleted; no value */
+	ITEM_EXPIRED = 4,     /* a tombstone: because its time had come */
+	ITEM_TAG = 8,	      /* has a tag: see register.h */
+	ITEM_VECTOR = 16,     /* has a vector: see txn/vector.h */
+	ITEM_TYPED = 32,      /* the value is a head: see txn/typed.h */
+	ITEM_COMPRESSED = 64, /* see compress.h */
+	ITEM_FLAGS = 127,
 };
 
 /* A register (register.h) that was deleted has a tag, no value, and this for

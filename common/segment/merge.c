@@ -392,6 +392,7 @@ static int find(struct merge *m, struct slice key, struct segment **seg,
 		return 0;
 	*seg = newest->seg;
 	*e = newest->head;
+	e->key = key;
 	r = load_prefixes(m);
 	return r != 0 ? r : !is_deleted(m, e);
 }
@@ -429,6 +430,7 @@ static int next_key(struct merge *m, struct segment **seg,
 		return 0;
 	*seg = m->heap[0]->seg;
 	*e = m->heap[0]->head;
+	e->key = index_key_keep(e->key, m->key);
 	/* Older ones of the same key are passed over. */
 	while (r == 0 && m->nheap != 0 &&
 	       m->heap[0]->head.prefix == e->prefix &&

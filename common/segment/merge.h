@@ -23,6 +23,7 @@ struct merge {
 	struct prefix_set prefixes; /* loaded when first needed */
 	bool prefixes_known;
 	bool mapped; /* all runs are, since merge_seek() */
+	char key[INDEX_SHARED_MAX];
 };
 
 /* The ends of the segments must be known, and they must stay as they are. Reads
@@ -49,7 +50,7 @@ int merge_is_newest(struct merge *m, struct segment *seg,
 MUST_CHECK int merge_seek(struct merge *m, struct slice key);
 
 /* The newest item of the next key, tombstones and the expired too: 1; 0 at the
- * end; KV_E... The key's bytes live until merge_end(). */
+ * end; KV_E... The key's bytes live until the next call. */
 int merge_next(struct merge *m, struct segment **seg, struct index_entry *e);
 
 #endif

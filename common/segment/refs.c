@@ -15,6 +15,7 @@
 
 #include "base/algo/radix_sort.h"
 #include "base/err.h"
+#include "segment/compress.h"
 #include "segment/walk.h"
 
 #include <stdlib.h>
@@ -122,8 +123,16 @@ static int refs_add(void *arg, const struct stored_item *item, uint64_t offset)
 {
 	struct collect *c = arg;
 	struct refs *refs = c->refs;
+	struct compressed z;
 
 	refs->items++;
+	/* The ID of a damaged item may be wrong, and the item may heal. */
+	if (item->flags & ITEM_COMPRESSED)
+		refs->dictionaries |=
+			compressed_parse(item, &z) &&
+					item_sound(c->seg->base + offset, item)
+				? dictionary_bit(z.id)
+				: UINT64_MAX;
 	if (item->version > refs->version)
 		refs->version = item->version;
 	if (refs->count == c->most && narrow(c) != 0)

@@ -117,6 +117,7 @@ void segment_free(struct segment *seg)
 	segment_index_close(seg->front);
 	log_part_free(seg->part);
 	live_bits_release(seg->live_bits);
+	live_bits_release(seg->dropped);
 	if (seg->base != NULL)
 		file_unmap(seg->file, seg->base, seg->mapped);
 	file_close(seg->file);

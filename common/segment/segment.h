@@ -56,6 +56,8 @@ struct segment {
 			  compaction replaces it */
 	bool unlinked; /* its file is gone, so nothing in it can heal */
 	bool cut;      /* its file is too short, and gets its length back */
+	bool outdated; /* compaction is to rewrite it, whatever that frees */
+	bool resists;  /* has values that could not be decompressed */
 	bool follows_unsealed; /* as of the last compact_choose() */
 	bool bad_index;	       /* it is damaged: to be made again */
 	uint64_t log_at;       /* of the log: so many bytes of it come before */
@@ -71,12 +73,14 @@ struct segment {
 	uint64_t live;		   /* items that the index points to */
 	uint64_t tombstones;	   /* deletions not yet proven superfluous */
 	uint64_t tombstone_newest; /* highest version among them */
-	bool tombstones_due;	   /* some may have become superfluous */
+	uint64_t saved;	     /* by compression, in what this owner applied */
+	bool tombstones_due; /* some may have become superfluous */
 
 	/* For a secondary index (secondary.h): its live items, and how often
 	 * bytes of it were replaced. */
 	struct live_bits *live_bits;
 	unsigned replaced;
+	struct live_bits *dropped; /* see store/compact/reclaim.c */
 	/* Compaction wrote it, and its victims are still there. Of an item that
 	 * both have, the next owner takes this copy, even if it is dead now. */
 	bool has_copies;

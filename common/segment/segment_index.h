@@ -12,42 +12,17 @@
  * looking one key up reads, and trusts, no more than it needs. Of most keys
  * that the segment does not have, a filter (key_filter.h) says so.
  *
- *	0	header (104): magic (7), flags (1), segment number (8),
- *		segment end (8), entries (8), bytes of the file (8), blocks
- *		(8), highest version (8), offset and checksum of the last
- *		record (8, 8), checksum of the directory (8), lines of the
- *		filter (8), records of the segment (8), checksum of the
- *		header's first 96 bytes (8)
- *	104	blocks, each at a multiple of 8: checksum of what follows (8),
- *		bytes behind this head (4), entries (4), entries by key: key
- *		length (3), item flags (1), item size / 8 (4), item offset / 8
- *		(4), version (8), expiry (8, with ITEM_TTL), tag (8, with
- *		ITEM_TAG), key
- *		filter
- *		directory: of each block its offset / 8 (4) and the number of
- *		entries in front of it (4)
- *
- * Checksums are seeded with the segment's seed.
+ * kv-store(5) has the layout.
  *
  * Threads: an index does not change; any thread may read it.
  */
 #ifndef STORE_SEGMENT_INDEX_H
 #define STORE_SEGMENT_INDEX_H
 
+#include "segment/index_entry.h"
 #include "segment/refs.h"
 
 struct segment_index;
-
-struct index_entry {
-	struct slice key; /* in the index's mapping */
-	uint64_t prefix;  /* key_prefix(key) */
-	uint64_t version;
-	uint64_t expires_ms;
-	uint64_t tag;
-	uint64_t offset; /* of the item in the segment */
-	uint32_t size;	 /* of the item */
-	unsigned flags;
-};
 
 /* Writes it durably. If sorting all keys at once would take more than `memory`
  * bytes, it reads the segment several times. Besides that it needs 1 MiB and
@@ -80,6 +55,11 @@ uint64_t segment_index_last(const struct segment_index *ix);
 uint64_t segment_index_version(const struct segment_index *ix);
 uint64_t segment_index_records(const struct segment_index *ix);
 
+/* The dictionary_bit() of each dictionary that any item uses; and the bytes
+ * that compression saves of the items that it lists. */
+uint64_t segment_index_dictionaries(const struct segment_index *ix);
+uint64_t segment_index_saved(const struct segment_index *ix);
+
 /* Whether it has a prefix tombstone: flag 1. */
 bool segment_index_has_prefixes(const struct segment_index *ix);
 
@@ -91,10 +71,12 @@ bool segment_index_filter_is_sound(const struct segment_index *ix);
 struct index_reader {
 	const struct segment_index *ix;
 	size_t block; /* the next one */
-	const char *at, *end;
+	struct slice entries;
 	uint32_t left;	     /* entries in the current block */
 	size_t begun, ahead; /* blocks: the first; the first not prefetched */
 	size_t window;	     /* blocks to prefetch at most; may be lowered */
+	bool has_entry;	     /* the coder's is the next */
+	struct index_coder coder;
 };
 void segment_index_read(struct index_reader *r, const struct segment_index *ix);
 /* Begins with the first entry that is not before the key. KV_EDAMAGED: a block
@@ -102,7 +84,8 @@ void segment_index_read(struct index_reader *r, const struct segment_index *ix);
 MUST_CHECK int segment_index_seek(struct index_reader *r,
 				  const struct segment_index *ix,
 				  struct slice key);
-/* 1: an entry; 0: the end; KV_EDAMAGED: the next block is. */
+/* 1: an entry, whose key lasts until the reader moves; 0: the end; KV_EDAMAGED:
+ * the next block is. */
 int segment_index_next(struct index_reader *r, struct index_entry *e);
 
 /* The segment's newest item of that key: 1, or 0 if it has none, or KV_EDAMAGED

@@ -131,6 +131,11 @@ static bool may_complain(uint64_t *last_ms)
 	return true;
 }
 
+static void on_rest(void *arg, bool rests)
+{
+	memory_guard_rest(&((struct server *)arg)->guard, rests);
+}
+
 static void on_task_failed(void *arg)
 {
 	struct server *server = arg;
@@ -402,7 +407,7 @@ static int open_team(struct server *server)
 	const struct server_options *o = &server->options;
 	size_t most = listener_connections_max();
 	struct committer_events events = {on_committed, on_task_failed, on_news,
-					  server};
+					  on_rest, server};
 	struct threads *threads = &server->threads;
 	int r = threads_open(threads, o->threads ? o->threads : 1,
 			     &hub_session_ops, turn_ended, server);
@@ -602,6 +607,12 @@ static int open_store(struct server *server)
 		.address = server->store_address,
 		.front_end = server->options.rados != NULL,
 		.scrub_rate = server->options.scrub_rate,
+		.scrub_period_ms = server->options.scrub_period_ms,
+		.compress = server->options.compresses ? STORE_COMPRESS_ON
+			    : server->options.decompresses
+				    ? STORE_COMPRESS_OFF
+				    : STORE_COMPRESS_KEEP,
+		.keeps_history = server->options.keeps_history,
 		.memory = &server->memory,
 		.must_fit = true,
 	};

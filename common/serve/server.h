@@ -66,8 +66,10 @@ struct server_options {
 	unsigned script_ms; /* see script_options */
 	unsigned threads;   /* event loops; 0: 1 */
 	enum committer_mode sync_mode;
-	uint64_t scrub_rate; /* see store_options */
-	uint64_t history;    /* bytes of changes kept for followers */
+	/* See store_options. */
+	uint64_t scrub_rate, scrub_period_ms;
+	bool compresses, decompresses, keeps_history;
+	uint64_t history; /* bytes of changes kept for followers */
 	/* What is indexed for searches; NULL: nothing. */
 	const struct search_options *search;
 	uint64_t debug_seed;		 /* see coord.h */

@@ -100,9 +100,9 @@ bool expiry_floor_parse(const char *name, uint64_t *ms)
 
 bool store_owns_file(const char *name)
 {
-	static const char *const own[] = {"kv.format", STORE_MARK,
-					  IMPORT_MARKER, STORE_SEARCH_FILE,
-					  STORE_LIVE_FILE};
+	static const char *const own[] = {"kv.format",	   STORE_MARK,
+					  IMPORT_MARKER,   STORE_SEARCH_FILE,
+					  STORE_LIVE_FILE, STORE_SCRUB_FILE};
 	char whole[SEGMENT_NAME_MAX];
 	enum segment_file kind;
 	size_t len = strlen(name);
@@ -120,6 +120,7 @@ bool store_owns_file(const char *name)
 	return segment_name_parse(whole, &n, &kind) ||
 	       spare_name_parse(whole, &n) || expiry_floor_parse(whole, &n) ||
 	       numbered_name_parse(whole, BACKUP_PREFIX, &n) ||
+	       numbered_name_parse(whole, READERS_PREFIX, &n) ||
 	       numbered_name_parse(whole, STORE_SEARCH_PREFIX, &n);
 }
 

@@ -61,6 +61,14 @@ MUST_CHECK int directory_note_manifest(struct store *s, uint64_t manifest,
 /* Whether the name is the prefix and 16 hexadecimal digits, and their value. */
 bool numbered_name_parse(const char *name, const char *prefix, uint64_t *n);
 
+/* Of history.has_readers. */
+#define READERS_PREFIX "followed."
+
+/* A subscriber or a backup may want to resume later, also after a restart. */
+void store_note_reader(struct store *s);
+
+#define STORE_SCRUB_FILE "kv.scrub" /* see repair/scrub_pace.c */
+
 /* The marker of history.backed_up. */
 #define BACKUP_PREFIX "backup."
 

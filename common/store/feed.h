@@ -40,6 +40,8 @@ enum feed_flags {
 	FEED_POSITION = 4, /* all records up to `at` are sent, and no others */
 	FEED_CURRENT = 8,  /* and the store has committed no more */
 	FEED_ITEM_ENDS = 16, /* all of the key's item is sent, if it has one */
+	/* The chunk is a dictionary, which later records may need. */
+	FEED_DICTIONARY = 32,
 };
 
 /* In front of each chunk. The bytes after it continue the records of one

@@ -29,8 +29,8 @@
  *	  so one that cannot be read is noticed.
  *
  * The log has only the changed parts of a chunked string (txn/chunks.h). If
- * later writes have made its value unknown, the change is left out: one of them
- * will be reported.
+ * later writes have made its value unknown, the change is left out. All up to
+ * those writes is then reported as one atomic write.
  *
  * A subscriber that sets `past_damage` gets KV_CHANGE_DAMAGED for a value that
  * is corrupt, in the listing and in the log, and the stream continues.

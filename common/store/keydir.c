@@ -64,49 +64,6 @@ int keydir_put(struct keydir *k, struct slice key, location l, bool *existed,
 	return index_put(k->index, key, l, existed, old);
 }
 
-/* Keys of the expiry index: when, then which. */
-static bool expiry_key(struct buf *b, struct slice key, uint64_t expires_ms)
-{
-	uint64_t be = htobe64(expires_ms);
-
-	buf_init(b);
-	buf_append(b, &be, sizeof(be));
-	buf_append_slice(b, key);
-	return !buf_failed(b);
-}
-
-int keydir_expiry_put(struct keydir *k, struct slice key, uint64_t expires_ms)
-{
-	struct buf b;
-	uint64_t old;
-	bool existed;
-	int r = KV_ENOMEM;
-
-	if (expiry_key(&b, key, expires_ms))
-		r = index_put(k->expiries, buf_slice(&b), 0, &existed, &old);
-	buf_release(&b);
-	if (r == 0 && !existed && key_is_system(key))
-		k->system_expiries++;
-	if (expires_ms < k->next_expiry_ms)
-		k->next_expiry_ms = expires_ms;
-	return r == 0 ? 0 : err_set(r, "out of memory for an expiry time");
-}
-
-void keydir_expiry_delete(struct keydir *k, struct slice key,
-			  uint64_t expires_ms)
-{
-	struct buf b;
-	uint64_t old;
-
-	/* An entry that stays for lack of memory does no harm: whoever finds
-	 * it looks at the item first. */
-	if (expiry_key(&b, key, expires_ms) &&
-	    index_delete(k->expiries, buf_slice(&b), &old) &&
-	    key_is_system(key))
-		k->system_expiries--;
-	buf_release(&b);
-}
-
 /*
  * Who watches a key that is absent has no version to compare: created and
  * removed again, it is absent as before. So each creation leaves its version in

@@ -2,8 +2,8 @@
  * keydir.h - the key directory: the location of each live key, in memory.
  *
  * A key is in `index` or in `system`, never in both. A key with a TTL also has
- * an entry in `expiries`. That entry may be stale, so check it against the
- * item. Whoever changes a location also calls store_account().
+ * an entry in `expiries`. Whoever changes a location also calls
+ * store_account().
  */
 #ifndef STORE_KEYDIR_H
 #define STORE_KEYDIR_H
@@ -24,7 +24,7 @@ struct hints {
 struct keydir {
 	struct index *index;	  /* key -> location */
 	struct index *system;	  /* the same of system keys */
-	struct index *expiries;	  /* big-endian expiry and key -> 0 */
+	struct index *expiries;	  /* see expiries.h */
 	uint64_t system_expiries; /* of them, those of system keys */
 	uint64_t deleted;	  /* of the index: registers without a value */
 	uint64_t next_expiry_ms;  /* none is earlier; UINT64_MAX: no TTLs */
@@ -79,12 +79,6 @@ static inline size_t keydir_memory_used(const struct keydir *k)
 /* index_put() of the index that the key belongs into, with the hint's help. */
 MUST_CHECK int keydir_put(struct keydir *k, struct slice key, location l,
 			  bool *existed, location *old);
-
-/* Remembers or forgets when a key expires. 0 or KV_ENOMEM. */
-MUST_CHECK int keydir_expiry_put(struct keydir *k, struct slice key,
-				 uint64_t expires_ms);
-void keydir_expiry_delete(struct keydir *k, struct slice key,
-			  uint64_t expires_ms);
 
 /* A key that was not there is written; and a number that is another
  * one after that. `version` is the newest of the store. */

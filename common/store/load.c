@@ -5,9 +5,8 @@
  * indexes must be no larger after loading than they were. Sorted input
  * guarantees that, because it fills every leaf. Keys arrive in their own order,
  * which is not that of the expiry index, and inserting them as they come can
- * take several times the memory. Expiry times are therefore listed with the
- * rank of their key, sorted in place, and inserted at the end, while the list
- * shrinks.
+ * take several times the memory. Expiry times are therefore listed with their
+ * locations, sorted in place, and inserted at the end, while the list shrinks.
  */
 #include "store/load.h"
 
@@ -16,13 +15,13 @@
 #include <stdlib.h>
 
 /* Smaller than any entry of the expiry index. */
-struct __attribute__((packed)) deferred {
+struct deferred {
 	uint64_t expires_ms;
-	uint32_t rank;
+	location at;
 };
 
-/* What such an entry takes besides its key, without prefix compression. */
-#define EXPIRY_BYTES 20u
+/* What such an entry takes. */
+#define EXPIRY_BYTES 22u
 
 #define SHRINK_BYTES ((size_t)256 << 10)
 
@@ -31,16 +30,16 @@ static int no_memory(void)
 	return err_set(KV_ENOMEM, "out of memory for the index");
 }
 
-int store_load_expiry(struct store *s, struct slice key, uint64_t expires_ms)
+int store_load_expiry(struct store *s, struct slice key, location at,
+		      uint64_t expires_ms)
 {
 	struct keydir *k = &s->keys;
-	uint64_t rank = index_count(k->index) - 1;
-	struct deferred d = {expires_ms, (uint32_t)rank};
+	struct deferred d = {expires_ms, at};
 
-	if (key_is_system(key) || rank > UINT32_MAX)
-		return keydir_expiry_put(k, key, expires_ms);
+	if (key_is_system(key))
+		return expiry_put(s, key, at, expires_ms);
 	buf_append(&k->deferred, &d, sizeof(d));
-	k->deferred_need += key.len + EXPIRY_BYTES;
+	k->deferred_need += EXPIRY_BYTES;
 	return buf_failed(&k->deferred) ? no_memory() : 0;
 }
 
@@ -66,7 +65,7 @@ int store_limit_load(struct store *s)
 static bool is_later(struct deferred a, struct deferred b)
 {
 	return a.expires_ms != b.expires_ms ? a.expires_ms > b.expires_ms
-					    : a.rank > b.rank;
+					    : a.at > b.at;
 }
 
 /* Hoare's partition, the latest first: returns the length of the first part. */
@@ -133,28 +132,21 @@ static void shrink(struct buf *b)
 static int build_expiries(struct store *s)
 {
 	struct keydir *k = &s->keys;
-	struct buf key = {0};
 	int r = 0;
 
 	sort((struct deferred *)k->deferred.data,
 	     k->deferred.len / sizeof(struct deferred), s->ident.id);
 	while (k->deferred.len != 0 && r == 0) {
-		struct index_cursor cur;
 		struct deferred d;
 
 		k->deferred.len -= sizeof(d);
 		memcpy(&d, k->deferred.data + k->deferred.len, sizeof(d));
 		shrink(&k->deferred);
-		index_seek_rank(k->index, d.rank, &cur);
-		index_cursor_key(&cur, &key);
-		k->deferred_need -= key.len + EXPIRY_BYTES;
-		r = buf_failed(&key) ? no_memory()
-				     : keydir_expiry_put(k, buf_slice(&key),
-							 d.expires_ms);
+		k->deferred_need -= EXPIRY_BYTES;
+		r = expiry_put(s, slice_of(NULL, 0), d.at, d.expires_ms);
 		if (r == 0)
 			r = store_limit_load(s);
 	}
-	buf_release(&key);
 	buf_release(&k->deferred);
 	return r;
 }

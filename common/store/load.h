@@ -11,10 +11,11 @@
 #ifndef STORE_LOAD_H
 #define STORE_LOAD_H
 
+#include "segment/location.h"
 #include "store/store.h"
 
 /* The key that was just loaded has this expiry time. */
-MUST_CHECK int store_load_expiry(struct store *s, struct slice key,
+MUST_CHECK int store_load_expiry(struct store *s, struct slice key, location at,
 				 uint64_t expires_ms);
 
 /* After each key. It may replace the indexes. */

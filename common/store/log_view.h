@@ -14,6 +14,7 @@
 #define STORE_LOG_VIEW_H
 
 #include "base/arena.h"
+#include "segment/compress.h"
 #include "segment/segment.h"
 #include "store/store.h"
 
@@ -46,6 +47,8 @@ struct view_segment {
 struct view_values {
 	struct buf last, unindexed;
 	struct arena kept;
+	struct dictionaries dictionaries;
+	struct decompressor decompressor;
 };
 
 struct log_view {
@@ -81,7 +84,7 @@ bool view_item(const struct view_segment *vs, uint64_t offset,
 
 /* Gives an item the value that clients see, if the log has it in another form.
  * That value lasts until the next call for the view. KV_ENOMEM; KV_EDAMAGED,
- * without a text: the value has zeros for what could not be read. */
+ * without a text: the value is partly wrong, or empty. */
 MUST_CHECK int view_value(const struct view_segment *vs,
 			  struct stored_item *item);
 /* Makes such a value last as long as the view. KV_ENOMEM. */
@@ -100,7 +103,8 @@ struct view_reader {
 	uint64_t record;    /* the last record that was entered; 0: none */
 	uint64_t items_end; /* of that record */
 	uint64_t to;
-	bool damaged; /* something was skipped */
+	bool passes_damage; /* items are not verified */
+	bool damaged;	    /* something was skipped */
 };
 
 /* Continues where a reader had that `at` and `record`; SEGMENT_RECORDS_AT and 0

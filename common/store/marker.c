@@ -53,3 +53,11 @@ bool directory_move_marker(struct store *s, const char *prefix, uint64_t n)
 	(void)!directory_remove_markers(s, prefix, n);
 	return true;
 }
+
+void store_note_reader(struct store *s)
+{
+	if (!s->history.has_readers && !s->options.on_demand &&
+	    !s->options.read_only)
+		(void)directory_move_marker(s, READERS_PREFIX, 0);
+	s->history.has_readers = true;
+}

@@ -29,6 +29,7 @@ struct register_item {
 	uint64_t tag;
 	uint64_t expires_ms; /* 0: never; of a deleted one always 0 */
 	bool deleted;
+	bool is_temporary; /* the value lasts only until the next is read */
 	uint64_t seq; /* it is on disk once store_durable() has reached this */
 };
 

@@ -65,7 +65,7 @@ uint64_t store_segment_size(const struct store *s, uint64_t need)
 	bool troubled = s->segs.active != NULL && s->segs.active->failed;
 
 	/* Each program that opens the store on demand reads the active one. */
-	if (s->demand != NULL)
+	if (s->demand != NULL || s->work.tidy.is_on)
 		want = 0;
 	if (want > s->space.free / SEGMENT_ROOM_PART)
 		want = s->space.free / SEGMENT_ROOM_PART;
@@ -318,20 +318,25 @@ void space_give_back(struct store *s, struct spare *spare)
 	*spare = (struct spare){0};
 }
 
-bool store_give_room(struct store *s)
+void space_drop_spare(struct store *s)
 {
 	unsigned least = 0;
 	struct spare spare;
 
-	if (space_draw(s, 0))
-		return true;
-	if (s->space.nspares == 0)
-		return false;
 	for (unsigned i = 1; i < s->space.nspares; i++)
 		if (s->space.spares[i].size < s->space.spares[least].size)
 			least = i;
 	spare = take(&s->space, least);
 	drop(s, &spare);
+}
+
+bool store_give_room(struct store *s)
+{
+	if (space_draw(s, 0))
+		return true;
+	if (s->space.nspares == 0)
+		return false;
+	space_drop_spare(s);
 	return true;
 }
 

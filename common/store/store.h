@@ -35,6 +35,12 @@ struct store_task;
 struct secondary;
 struct memory_budget;
 
+enum store_compress {
+	STORE_COMPRESS_KEEP,
+	STORE_COMPRESS_ON,
+	STORE_COMPRESS_OFF,
+};
+
 struct store_options {
 	struct fs *fs; /* NULL: fs_posix() */
 	/* Wall clock in ms; NULL: the real one. */
@@ -51,9 +57,11 @@ struct store_options {
 	/* Compaction copies at most about this many bytes a second; 0: as fast
 	 * as it can. */
 	uint64_t compact_rate;
-	/* How many bytes a second are read again to find damage (scrub.h); 0:
-	 * none. */
-	uint64_t scrub_rate;
+	/* How many bytes a second are read again to find damage (scrub.h); or
+	 * with 0, how long a pass takes. Both 0: there is no scrub. */
+	uint64_t scrub_rate, scrub_period_ms;
+	/* store_expire_step() makes this the stored setting. */
+	enum store_compress compress;
 	/* Changes that a step of a long write applies, see store_step(); 0:
 	 * STORE_STEP. */
 	unsigned step;
@@ -74,6 +82,7 @@ struct store_options {
 	 * peers that lag, and followers (follow.h). 0: of a replicated one
 	 * 64 MiB, else none. */
 	uint64_t log_keep;
+	bool keeps_history; /* also when idle: see write/tidy.h */
 	/* Its keys are registers: see register.h. Not with `replicated`. */
 	bool registers;
 	/* Recorded in the lock file so that a client that is given the
@@ -235,6 +244,9 @@ size_t store_expire(struct store *s, size_t max);
  * that are gone; true if more is due. A leader waits while two such batches are
  * uncommitted, because clients' writes queue behind them. */
 bool store_expire_step(struct store *s, size_t max);
+
+/* Whether the next call of that, and of the scrub, can wait so long. */
+bool store_may_rest(const struct store *s, unsigned ms);
 
 /* For a store opened on_demand, before a reply is revealed: keys that have
  * expired without a tombstone stay expired, whatever the clock does. Where the

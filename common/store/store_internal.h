@@ -18,7 +18,9 @@
 
 #include "base/arena.h"
 #include "segment/segment_index.h"
+#include "store/compression.h"
 #include "store/directory.h"
+#include "store/expiries.h"
 #include "store/health.h"
 #include "store/history.h"
 #include "store/keydir.h"
@@ -45,6 +47,13 @@ struct store_stats {
 struct scrub_state {
 	uint64_t number, at; /* of the segment, and where in it */
 	uint64_t next_ms;    /* monotonic: not before */
+	/* With a period: when the last piece ended (wall clock), how far it
+	 * got, and the damage that was known then. */
+	uint64_t piece_ms, piece_bytes, damage_seen;
+	bool is_loaded, is_unsaved; /* see scrub_pace.c */
+	bool has_read_log; /* the next piece is due at once: it may end the pass
+			    */
+	bool hurries;	   /* this pass, because damage was met */
 	bool running;
 	bool any;	   /* this pass has read something */
 	uint64_t finding;  /* places that were damaged in this pass */
@@ -60,7 +69,25 @@ enum task_kind {
 	TASK_SEAL,
 	TASK_RECLAIM,
 	TASK_SECONDARY,
+	TASK_TRAIN,
 	TASK_COMPACT,
+};
+
+/* See compact/train.c. */
+struct training_state {
+	/* The setting, and compression.offered_bytes, at the last training. */
+	uint64_t tried_version, tried_bytes;
+	uint64_t offered_bytes, stored_bytes; /* when the window began */
+	double best_ratio;		      /* of the windows since; or 0 */
+};
+
+/* See write/tidy.h. */
+struct tidy_state {
+	bool was_written; /* since the last tick */
+	bool is_on;	  /* until the next write */
+	unsigned halves;
+	uint64_t since_ms;
+	uint64_t bytes; /* written since it was last on */
 };
 
 /* Background work; see task.c. */
@@ -73,6 +100,8 @@ struct background {
 	bool busy;
 	unsigned reclaims; /* steps since compaction had a turn */
 	struct compaction *compaction;
+	struct training_state training;
+	struct tidy_state tidy;
 };
 
 /* See write/collect.h. */
@@ -110,6 +139,7 @@ struct store {
 	struct scrub_state scrub;
 	struct store_stats stats;
 	struct memory_state limit;
+	struct compression compression;
 
 	struct fs *fs;
 	char *dir;

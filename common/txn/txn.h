@@ -56,6 +56,8 @@ struct txn_stats {
 	uint64_t written_bytes, compacted_bytes;
 	uint64_t released_segments;
 	uint64_t expired_keys;
+	bool compress;
+	uint64_t compress_dictionaries, compress_saved_bytes;
 	uint64_t damaged_items, healed_items, healed_entries;
 	uint64_t scrub_passes, scrub_last_ms, scrub_last_found, scrub_mended;
 	const char *read_only_reason; /* NULL: writes are taken */

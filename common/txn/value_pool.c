@@ -23,6 +23,9 @@ _Static_assert(CLASS_SIZE(CLASSES - 1) == KV_VALUE_MAX, "the largest value");
 #define WASTE_MAX ((size_t)256 << 20)
 #define COPIES_PER_BYTE 4u
 
+/* A transaction with no more than this is lent a value whatever the budget. */
+#define OVERDRAFT_BELOW ((size_t)8 << 20)
+
 struct value_buffer {
 	struct value_buffer *next; /* in its bucket, or its free list */
 	struct value_buffer *next_lent;
@@ -176,8 +179,12 @@ char *value_pool_take(struct txn *t, size_t size)
 
 char *txn_lend(struct txn *t, size_t size)
 {
-	struct value_buffer *b = take_filled(t, size);
+	struct value_buffer *b;
 
+	/* A value that could be written must be readable. */
+	t->writes.memory->overdraws = t->allocated <= OVERDRAFT_BELOW;
+	b = take_filled(t, size);
+	t->writes.memory->overdraws = false;
 	if (b == NULL)
 		return NULL;
 	b->next_lent = t->writes.values->lent;

@@ -142,8 +142,8 @@ class SteadyCluster(Cluster):
 
 
 class MasterlessCluster(Cluster):
-    def __init__(self, directory):
-        super().__init__(directory, '--mode', 'masterless')
+    def __init__(self, directory, *options):
+        super().__init__(directory, *options, '--mode', 'masterless')
 
     def await_start(self):
         """Until each node takes what an older release would not."""

@@ -41,6 +41,7 @@ struct power_options {
 	bool no_cuts;	/* failing operations only */
 	bool no_faults; /* power cuts only */
 	bool crowded;	/* and the disk fills and empties all the time */
+	bool compression; /* the scripts turn it on and off */
 	bool collections; /* the scripts also write hashes */
 	/* Called now and then; may be NULL. */
 	void (*progress)(void *arg, uint64_t states, uint64_t wanted);

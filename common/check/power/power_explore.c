@@ -311,6 +311,7 @@ static void run_script(struct explorer *ex, const struct simfs_fault *fault,
 	}
 	w->faulty = fault != NULL;
 	w->crowded = ex->options->crowded;
+	w->compresses = ex->options->compression;
 	w->collections = ex->options->collections;
 	ex->acked = 0;
 	ex->changed = false;

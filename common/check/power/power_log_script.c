@@ -226,13 +226,15 @@ static bool lead_collection(struct log_script *sc)
 	return store_appended(w->store) == before || note_entry(sc, &next);
 }
 
-/* The entries that delete subkeys change no key. */
+/* The entries that delete subkeys, or set compression, change no key. */
 static bool lead_collect(struct log_script *sc)
 {
 	struct log_state same = *log_model_last(&sc->model);
 	uint64_t n = store_appended(sc->work.store);
 	bool ok = true;
 
+	if (sc->work.compresses)
+		workload_compress(&sc->work);
 	(void)store_expire_step(sc->work.store, 1);
 	for (; ok && n < store_appended(sc->work.store); n++)
 		ok = note_next(sc, &same);

@@ -311,6 +311,8 @@ static bool step(struct workload *w)
 		return workload_start(w, "creating failed", "after creating");
 	if (w->crowded && workload_lot(w, 16) == 0)
 		return workload_crowd(w);
+	if (w->compresses && workload_lot(w, 8) == 0)
+		workload_compress(w);
 	if (l < 16)
 		return write_any(w);
 	if (l < 22)

@@ -4,6 +4,7 @@
 #include "check/power/power_workload.h"
 
 #include "base/random.h"
+#include "store/write/compression.h"
 
 static uint64_t slow_clock(void *sim)
 {
@@ -177,6 +178,21 @@ bool workload_maintain(struct workload *w)
 
 	ack(w, r);
 	return r == 0 || workload_survive(w, r, "maintenance failed");
+}
+
+void workload_compress(struct workload *w)
+{
+	struct store *s = w->store;
+	struct compression *c = &s->compression;
+
+	s->options.compress = workload_lot(w, 4) != 0 ? STORE_COMPRESS_ON
+						      : STORE_COMPRESS_OFF;
+	/* Any bytes are a dictionary, and there are too few values to train. */
+	if (!c->has_proposal && workload_lot(w, 2) == 0)
+		c->has_proposal =
+			dictionary_bit(dictionary_id(workload_value(
+				&c->proposal, w->writes, 0, 200))) != 1;
+	compression_step(s);
 }
 
 #define ROOM_MAX 10u

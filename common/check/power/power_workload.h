@@ -34,8 +34,9 @@ struct workload {
 	uint64_t random;
 	uint64_t writes; /* so far: what the values are made of */
 	uint64_t hash_writes;
-	bool faulty;	  /* operations fail: errors are no failure */
-	bool crowded;	  /* the disk fills and empties: KV_EFULL is none */
+	bool faulty;  /* operations fail: errors are no failure */
+	bool crowded; /* the disk fills and empties: KV_EFULL is none */
+	bool compresses;
 	bool collections; /* see power_collection.h */
 	bool unknown;	  /* what was just rolled back may be on the disk */
 	struct buf value;
@@ -100,6 +101,8 @@ bool workload_writes(struct workload *w, unsigned max);
 bool workload_sync(struct workload *w);
 /* A flush as another thread would do it: writes come in between. */
 bool workload_flush(struct workload *w);
+/* Turns compression on or off, or gives it a new dictionary. */
+void workload_compress(struct workload *w);
 bool workload_maintain(struct workload *w);
 bool workload_reopen(struct workload *w);
 /* Others take room on the disk, or leave it: then writes work again. */

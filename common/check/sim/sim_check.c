@@ -106,6 +106,18 @@ static void check_once(struct sim_net *net, const struct sim_fact *fact,
 				  (int)item->value.len, item->value.data);
 }
 
+/* Nodes differ in how they store a value. */
+static void make_plain(struct sim_net *net, struct stored_item *item)
+{
+	struct sim_model *m = &net->model;
+
+	if (item->flags & ITEM_COMPRESSED &&
+	    item_decompress(&m->decompressor, &m->dictionaries, item, NULL) !=
+		    0 &&
+	    !m->unknown)
+		sim_break(net, "the log has %s", err_text());
+}
+
 static void apply_item(struct sim_net *net, uint64_t index,
 		       const struct stored_item *item)
 {
@@ -153,7 +165,12 @@ static void sim_model_apply(struct sim_net *net, uint64_t index,
 		/* store_log_entry_next() has checked it. */
 		if (!item_decode(at, left, &item))
 			abort();
-		apply_item(net, index, &item);
+		make_plain(net, &item);
+		if (!key_is_dictionary(item.key))
+			apply_item(net, index, &item);
+		else if (dictionary_key_id(item.key) != 0)
+			m->unknown |= dictionaries_add(&m->dictionaries,
+						       item.value) != 0;
 		at += item.size;
 		left -= item.size;
 	}
@@ -165,6 +182,8 @@ void sim_model_release(struct sim_model *m)
 		buf_release(&m->live[i].key);
 	free(m->live);
 	free(m->facts);
+	dictionaries_keep(&m->dictionaries, 0);
+	decompressor_release(&m->decompressor);
 }
 
 bool sim_was_written(const struct sim_net *net, struct slice key,
@@ -199,6 +218,12 @@ static void compare(struct sim_node *n, struct slice items)
 			sim_break(n->net, "%s has a corrupt snapshot", n->name);
 			return;
 		}
+		if (key_is_dictionary(item.key)) {
+			items = slice_from(items, item.size);
+			at -= live != NULL;
+			continue;
+		}
+		make_plain(n->net, &item);
 		if (live != NULL &&
 		    slice_cmp(buf_slice(&live->key), item.key) < 0)
 			break;

@@ -13,6 +13,7 @@
 
 #include "check/sim/sim_net.h"
 #include "coord/quorum/quorum.h"
+#include "segment/compress.h"
 #include "serve/loop/hub.h"
 #include "serve/node/node.h"
 #include "store/log/store_log.h"
@@ -71,6 +72,8 @@ struct sim_live {
 
 /* What the entries 1..index come to. */
 struct sim_model {
+	struct dictionaries dictionaries;
+	struct decompressor decompressor;
 	uint64_t index;
 	bool unknown;	       /* nobody was seen to commit one of them */
 	struct sim_live *live; /* in order of the keys */

@@ -59,10 +59,11 @@ struct sim_options {
 	size_t uncommitted_max;
 	uint64_t segment_size; /* of the stores; 0: 64 KiB */
 	uint64_t log_keep;     /* bytes; 0: one segment */
-	size_t file_max;       /* of simfs; 0: 4 MiB */
-	unsigned miss_every;   /* see struct fetcher; of Raft nodes */
-	bool unique_values;    /* no two writes of the clients write the same */
-	bool collections;      /* a client changes a large hash */
+	bool compresses; /* but the second node turns it off when it leads */
+	size_t file_max; /* of simfs; 0: 4 MiB */
+	unsigned miss_every; /* see struct fetcher; of Raft nodes */
+	bool unique_values;  /* no two writes of the clients write the same */
+	bool collections;    /* a client changes a large hash */
 	/* Of the stores, see store.h; 0: the default. Otherwise steps and jobs
 	 * take time. */
 	unsigned step;

@@ -51,6 +51,9 @@ static int open_server(struct sim_node *n)
 		.log_keep = o->log_keep != 0 ? o->log_keep : size,
 		.scrub_rate = 1, /* sim_damage.c starts the scrubs */
 		.step = o->step,
+		.compress = !o->compresses	     ? STORE_COMPRESS_KEEP
+			    : n == &n->net->nodes[1] ? STORE_COMPRESS_OFF
+						     : STORE_COMPRESS_ON,
 	};
 	const struct primary_options limits = {
 		.patience_ms = o->patience_ms,

@@ -175,6 +175,7 @@ static int begin(struct sim_run *run, const struct sim_run_options *o)
 		.miss_every = o->seed % 5 == 0 ? 3 : 0,
 		.unique_values = true,
 		.collections = !o->masterless && o->seed % 7 == 3,
+		.compresses = o->seed % 14 == 3,
 		.log = o->log,
 		.log_arg = o->log_arg,
 	};

@@ -168,7 +168,8 @@ static bool do_get(struct txn *t, struct slice key, struct item *item)
 		return false;
 	*item = (struct item){
 		.key = here.key,
-		.value = here.value,
+		.value = here.is_temporary ? txn_copy(t, here.value)
+					   : here.value,
 		.vector = here.vector,
 		.version = here.tag,
 		.expires_ms = here.expires_ms,

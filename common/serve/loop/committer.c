@@ -22,6 +22,7 @@
 #include <stdlib.h>
 
 #define TICK_MS 100u
+#define IDLE_TICKS 20u /* without a request or a task, before it rests */
 
 /* Expired keys removed at a time, so that a tick stays short; while there are
  * more, the next tick comes soon. */
@@ -77,6 +78,8 @@ struct committer {
 	struct searcher *searcher; /* NULL: searches are disabled */
 	bool ended;   /* the task has run, and its end waits for a long write */
 	bool put_off; /* a long write was under way at the last look */
+	unsigned idle_ticks;
+	bool rests; /* the tick is slow */
 	uv_timer_t tick;
 	uv_idle_t awake; /* keeps the loop from sleeping while a group waits */
 	unsigned nhandles;
@@ -118,6 +121,8 @@ static void start_task(struct committer *c)
 	c->task = store_task_begin(c->store);
 	if (c->task == NULL)
 		c->scrub = store_scrub_begin(c->store);
+	if (c->task != NULL)
+		c->idle_ticks = 0;
 	if (c->task != NULL || c->scrub != NULL)
 		worker_start(c->tasker, c);
 }
@@ -390,11 +395,31 @@ static void run_between_writes(struct committer *c)
 	uv_timer_start(&c->tick, on_tick, 0, 0);
 }
 
+static void set_resting(struct committer *c, bool rests)
+{
+	if (c->rests != rests)
+		c->events.rests(c->events.arg, rests);
+	c->rests = rests;
+}
+
+/* Ends the rest, on the home loop. */
+static void wake(struct committer *c, struct hub *hub)
+{
+	if (hub != c->home) {
+		uv_async_send(&c->home->mailbox.wake);
+		return;
+	}
+	set_resting(c, false);
+	uv_timer_start(&c->tick, on_tick, TICK_MS, 0);
+}
+
 void committer_run(struct committer *c, struct hub *hub)
 {
 	if (hub == c->home)
 		run_between_writes(c);
 	gate_enter(c->gate);
+	if (c->rests && c->idle_ticks == 0)
+		wake(c, hub);
 	begin_flush(c, hub);
 	gate_leave(c->gate);
 	tell_failure(c, hub);
@@ -403,6 +428,7 @@ void committer_run(struct committer *c, struct hub *hub)
 void committer_note(struct committer *c, uint64_t who, uint64_t requests)
 {
 	c->noted += requests;
+	c->idle_ticks = 0;
 	if (c->last_client == who)
 		return;
 	c->last_client = who;
@@ -454,6 +480,14 @@ static void tell_damage(struct committer *c)
 	c->events.news(c->events.arg, line);
 }
 
+static bool may_rest(const struct committer *c)
+{
+	return c->store != NULL && c->home->coord != NULL &&
+	       c->home->coord->rests && !c->syncing && c->task == NULL &&
+	       (c->searcher == NULL || searcher_is_quiet(c->searcher)) &&
+	       store_may_rest(c->store, RESTING_TICK_MS);
+}
+
 static void on_tick(uv_timer_t *timer)
 {
 	struct committer *c = timer->data;
@@ -475,8 +509,15 @@ static void on_tick(uv_timer_t *timer)
 		tell_damage(c);
 	if (c->store != NULL)
 		tell_room(c);
+	if (more || c->idle_ticks < IDLE_TICKS)
+		c->idle_ticks = more ? 0 : c->idle_ticks + 1;
+	set_resting(c, c->idle_ticks == IDLE_TICKS && may_rest(c));
 	gate_leave(c->gate);
-	uv_timer_start(timer, on_tick, more ? EXPIRE_AGAIN_MS : TICK_MS, 0);
+	uv_timer_start(timer, on_tick,
+		       more	  ? EXPIRE_AGAIN_MS
+		       : c->rests ? RESTING_TICK_MS
+				  : TICK_MS,
+		       0);
 }
 
 int committer_new(struct committer **out, struct hub *home, struct store *store,

@@ -51,8 +51,13 @@ struct committer_events {
 	/* For the log: want of room, or damage, has begun or is over. Called
 	 * inside the gate. */
 	void (*news)(void *arg, const char *line);
+	/* The server has become idle, or is no longer. On the home loop. */
+	void (*rests)(void *arg, bool rests);
 	void *arg;
 };
+
+/* While the server is idle. */
+#define RESTING_TICK_MS 1000u
 
 /* It lives on the loop of `home`; without a store (NULL) it only ticks. 0 or
  * KV_E... with err_text(). The loop must be run after committer_free() and, on

@@ -4,6 +4,7 @@
 #include "serve/loop/memory_guard.h"
 
 #include "base/clock.h"
+#include "serve/loop/committer.h"
 #include "serve/loop/threads.h"
 #include "serve/os/memory.h"
 #include "store/memory.h"
@@ -91,6 +92,13 @@ void memory_guard_start(struct memory_guard *g, struct hub *hub,
 	uv_timer_init(hub->loop, &g->timer);
 	g->timer.data = g;
 	uv_timer_start(&g->timer, on_tick, 0, TICK_MS);
+}
+
+void memory_guard_rest(struct memory_guard *g, bool rests)
+{
+	unsigned ms = rests ? RESTING_TICK_MS : TICK_MS;
+
+	uv_timer_start(&g->timer, on_tick, ms, ms);
 }
 
 void memory_guard_stop(struct memory_guard *g)

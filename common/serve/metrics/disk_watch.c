@@ -12,14 +12,16 @@
 
 #define POLL_MS 250u
 
-static void check(struct disk_watch *w, uint64_t *began_ms)
+/* Returns the time until a change is possible. */
+static unsigned check(struct disk_watch *w, uint64_t *began_ms)
 {
 	uint64_t waited = io_wait_longest_ms(), now = clock_monotonic_ms();
 	bool stalled = waited >= DISK_STALL_MS;
+	unsigned next = stalled ? POLL_MS : DISK_STALL_MS - (unsigned)waited;
 	char line[128];
 
 	if (stalled == atomic_load(&w->stalled))
-		return;
+		return next;
 	if (stalled) {
 		*began_ms = now - waited;
 		atomic_fetch_add(&w->stalls, 1);
@@ -31,6 +33,7 @@ static void check(struct disk_watch *w, uint64_t *began_ms)
 			 : "the disk is responding again after %.1f s",
 		 (double)(now - *began_ms) / 1000);
 	w->log(w->log_arg, line);
+	return next;
 }
 
 static void *thread_main(void *arg)
@@ -38,8 +41,8 @@ static void *thread_main(void *arg)
 	struct disk_watch *w = arg;
 	uint64_t began_ms = 0;
 
-	while (!thread_await(&w->quit, POLL_MS))
-		check(w, &began_ms);
+	while (!thread_await(&w->quit, check(w, &began_ms)))
+		continue;
 	return NULL;
 }
 

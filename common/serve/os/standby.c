@@ -1,7 +1,7 @@
 /*
  * standby.c - see standby.h.
  *
- * The standby polls, so a call costs no system call unless it is slow. The loop
+ * While calls are made the standby polls, so they cost no system call. The loop
  * changes hands by these transitions only:
  *
  *	OWNED -> LENT		the owner begins a call
@@ -20,17 +20,19 @@
 
 /* Twice this is well below Raft's default election timeout. */
 #define POLL_MS 50u
+#define SLEEP_MS 3600000u
 
 enum loan { OWNED, LENT, TAKEN, RECALLED };
 
 struct standby {
 	pthread_t thread;
-	sem_t quit;
+	sem_t wake;
 	pthread_mutex_t lock; /* of the rest */
 	pthread_cond_t returned;
 	enum loan state;
 	uv_loop_t *loop;
 	uint64_t calls;
+	bool sleeps, quits;
 };
 
 /* With the lock held. */
@@ -54,12 +56,18 @@ static void *thread_main(void *arg)
 	struct standby *s = arg;
 	uint64_t seen = 0;
 
-	while (!thread_await(&s->quit, POLL_MS)) {
+	for (bool quits = false; !quits;) {
+		unsigned ms;
+
 		pthread_mutex_lock(&s->lock);
+		s->sleeps = s->state == OWNED && s->calls == seen;
 		if (s->state == LENT && s->calls == seen)
 			take_over(s);
 		seen = s->calls;
+		quits = s->quits;
+		ms = quits ? 0 : s->sleeps ? SLEEP_MS : POLL_MS;
 		pthread_mutex_unlock(&s->lock);
+		(void)thread_await(&s->wake, ms);
 	}
 	return NULL;
 }
@@ -72,6 +80,9 @@ void standby_call(struct standby *s, uv_async_t *wake, void (*run)(void *arg),
 	s->state = LENT;
 	s->loop = wake->loop;
 	s->calls++;
+	if (s->sleeps)
+		sem_post(&s->wake);
+	s->sleeps = false;
 	pthread_mutex_unlock(&s->lock);
 	run(arg);
 	pthread_mutex_lock(&s->lock);
@@ -90,7 +101,7 @@ static void destroy(struct standby *s)
 {
 	pthread_cond_destroy(&s->returned);
 	pthread_mutex_destroy(&s->lock);
-	sem_destroy(&s->quit);
+	sem_destroy(&s->wake);
 	free(s);
 }
 
@@ -101,7 +112,7 @@ int standby_new(struct standby **out)
 
 	if (s == NULL)
 		return err_set(KV_ENOMEM, "out of memory");
-	sem_init(&s->quit, 0, 0);
+	sem_init(&s->wake, 0, 0);
 	pthread_mutex_init(&s->lock, NULL);
 	pthread_cond_init(&s->returned, NULL);
 	r = thread_start(&s->thread, thread_main, s);
@@ -117,7 +128,10 @@ void standby_free(struct standby *s)
 {
 	if (s == NULL)
 		return;
-	sem_post(&s->quit);
+	pthread_mutex_lock(&s->lock);
+	s->quits = true;
+	pthread_mutex_unlock(&s->lock);
+	sem_post(&s->wake);
 	pthread_join(s->thread, NULL);
 	destroy(s);
 }

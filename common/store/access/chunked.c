@@ -50,6 +50,9 @@ int store_chunked_value(struct store *s, struct slice head, struct buf *out)
 				       : r;
 		segment_read_ahead(store_segment(s, l), location_offset(l),
 				   chunk.size);
+		r = store_decompress(s, &chunk, NULL);
+		if (r != 0)
+			return r;
 		chunk_copy(out->data, 0, len, i, chunk.value);
 	}
 	(void)chunked_roll_back(out->data, now.value, head);

@@ -96,8 +96,8 @@ static int store_learn(struct store *s, struct segment *seg,
 		s->demand->learned += location_size(l);
 	if (!location_has_ttl(l))
 		return 0;
-	return in_order ? store_load_expiry(s, e->key, e->expires_ms)
-			: keydir_expiry_put(&s->keys, e->key, e->expires_ms);
+	return in_order ? store_load_expiry(s, e->key, l, e->expires_ms)
+			: expiry_put(s, e->key, l, e->expires_ms);
 }
 
 int store_build_index(struct store *s)
@@ -160,11 +160,34 @@ static int begin_merge(struct store *s)
 	return r;
 }
 
+static int bring_prefix(struct store *s, struct slice prefix);
+
+/* Once, because the key directory is emptied now and then. */
+static int load_compression(struct store *s)
+{
+	char room[DICTIONARY_KEY_BYTES];
+	struct segment *seg;
+	struct index_entry e;
+	int r = s->segs.format < FORMAT_4
+			? 0
+			: merge_find(&s->demand->merge,
+				     dictionary_key(room, 0, 0), &seg, &e);
+
+	if (r == 1)
+		r = bring_prefix(s, slice_str(DICTIONARY_PREFIX));
+	compression_load(s);
+	s->compression.is_current = true;
+	return r;
+}
+
 int demand_begin(struct store *s)
 {
+	int r;
+
 	s->demand = calloc(1, sizeof(*s->demand));
 	s->collector.swept = true; /* a sweep reads more than was asked for */
-	return s->demand == NULL ? no_memory(s) : begin_merge(s);
+	r = s->demand == NULL ? no_memory(s) : begin_merge(s);
+	return r != 0 ? r : load_compression(s);
 }
 
 uint64_t demand_garbage(const struct store *s)

@@ -46,6 +46,7 @@ struct store_feed {
 	bool hinted;		 /* the search began at at.offset */
 	bool holds;		 /* it counts in history.bases */
 	/* Of a base: its segments in order, and the last record to take. */
+	uint32_t dictionaries[DICTIONARY_SLOTS]; /* IDs that were sent */
 	struct buf extents;
 	size_t copied;
 	uint64_t limit;
@@ -64,13 +65,13 @@ struct window {
 	bool has_damage;
 };
 
-/* Records above it could still be rolled back. */
+/* Records above it could still be rolled back, or need a dictionary that is not
+ * applied. */
 static uint64_t committed(const struct store *s)
 {
 	if (commit_is_local(s))
 		return UINT64_MAX;
-	return s->commit.agreed < s->commit.durable ? s->commit.agreed
-						    : s->commit.durable;
+	return MIN(commit_version_settled(s), s->commit.durable);
 }
 
 /* The store's version, whether or not the log still has its record. */
@@ -544,6 +545,7 @@ int feed_open(struct store_feed **out, struct store *s, uint64_t id,
 		.patience_ms = store_now(s) + PATIENCE_MS,
 		.at = at,
 	};
+	store_note_reader(s);
 	r = names_key ? begin_fetch(f, s, after) : 0;
 	if (r == 0)
 		*out = f;
@@ -587,6 +589,28 @@ static void note_backup(struct store *s, uint64_t version)
 	(void)directory_move_marker(s, BACKUP_PREFIX, version + 1);
 }
 
+/* Appends a dictionary that the reader lacks; false: there is none. */
+static bool send_dictionary(struct store_feed *f, struct store *s,
+			    struct feed_header *h, struct buf *out)
+{
+	const struct dictionaries *set = &compression_refresh(s)->dictionaries;
+
+	for (uint64_t left = set->used; left != 0; left &= left - 1) {
+		int slot = __builtin_ctzll(left);
+		const struct dictionary *d = set->slots[slot];
+
+		if (f->dictionaries[slot] == d->id)
+			continue;
+		f->dictionaries[slot] = d->id;
+		h->flags = FEED_DICTIONARY;
+		feed_header_encode(out->data + out->len, h);
+		buf_advance(out, FEED_HEADER);
+		buf_append(out, d->bytes, d->len);
+		return true;
+	}
+	return false;
+}
+
 int feed_step(struct store_feed *f, struct store *s, struct buf *out,
 	      bool *more)
 {
@@ -601,6 +625,9 @@ int feed_step(struct store_feed *f, struct store *s, struct buf *out,
 			       "the node was resynchronised from a snapshot");
 	if (chunk == NULL)
 		return err_set(KV_ENOMEM, "out of memory for a backup");
+	*more = send_dictionary(f, s, &h, out);
+	if (*more)
+		return 0;
 	w.bytes = chunk + FEED_HEADER;
 	r = phase == SEEKS    ? seek(f, s, &w)
 	    : phase == AWAITS ? begin_base(f, s, &h)

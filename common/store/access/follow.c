@@ -364,14 +364,34 @@ static enum found pass(struct follow *f, const struct record *rec)
 
 static bool needs_value(const struct follow *f, const struct stored_item *item)
 {
-	return stored_is_chunked(item) && f->system_prefix.len == 0;
+	return f->system_prefix.len == 0 &&
+	       (item->flags & ITEM_TYPED ? head_is_chunked(item->value)
+					 : item->flags & ITEM_COMPRESSED);
+}
+
+static int read_value(struct store *s, const struct stored_item *item,
+		      struct buf *out)
+{
+	struct stored_item plain = *item;
+	int r;
+
+	if (item->flags & ITEM_TYPED)
+		return store_chunked_value(s, item->value, out);
+	if (buf_reserve(out, item_plain_length(item)) == NULL)
+		return err_set(KV_ENOMEM, "out of memory for a value");
+	r = store_decompress(s, &plain, out->data);
+	buf_advance(out, r == 0 ? plain.value.len : 0);
+	return r;
 }
 
 static size_t reported_bytes(const struct follow *f,
 			     const struct stored_item *item)
 {
-	return needs_value(f, item) ? chunked_length(item->value)
-				    : item_payload(item);
+	if (!needs_value(f, item))
+		return item_payload(item);
+	return item->flags & ITEM_TYPED
+		       ? chunked_length(item->value)
+		       : item_plain_length(item) + item->vector.len;
 }
 
 /* Gives the item the value that was read for it, if any. */
@@ -506,19 +526,21 @@ static enum found hold(struct store *s, struct follow *f,
 	if (r != 0 && !(f->past_damage && has_sound_keys(f, seg, rec, work)))
 		return GAP;
 	if (r == 0 && needs_value(f, item)) {
-		if (store_is_in_steps(s))
+		bool lags =
+			!commit_is_local(s) && s->commit.applied < rec->version;
+
+		if ((lags || item->flags & ITEM_TYPED) && store_is_in_steps(s))
 			return NOT_APPLIED;
-		if (!commit_is_local(s) && s->commit.applied < rec->version)
-			return GAP;
-		r = store_chunked_value(s, item->value, &value);
+		r = lags ? KV_EUNAVAILABLE : read_value(s, item, &value);
 		*work += value.len;
 	}
 	if (r != 0)
 		buf_release(&value);
 	if (r == KV_ENOTFOUND) {
-		f->superseded = s->commit.applied;
+		f->whole = f->superseded = s->commit.applied;
 		f->rollbacks = s->rollbacks;
-		step->after = f->superseded;
+		if (f->phase == FOLLOW_TAILS)
+			f->phase = FOLLOW_SETTLES;
 		return FOUND;
 	}
 	if (r != 0 && (r != KV_EDAMAGED || !f->past_damage))
@@ -674,7 +696,7 @@ static int look(struct listing *l, struct slice key, location at,
 	buf_release(&l->next_value);
 	if (needs_value(l->follow, item) &&
 	    reported_bytes(l->follow, item) <= l->step->value_max)
-		r = store_chunked_value(l->store, item->value, &l->next_value);
+		r = read_value(l->store, item, &l->next_value);
 	if (r == KV_ENOTFOUND)
 		return err_set(KV_EDAMAGED, "a value lacks its owner record");
 	use_value(item, &l->next_value);
@@ -861,7 +883,8 @@ int follow_step(struct store *s, struct follow *f, struct follow_step *step)
 		follow_reset(s, f);
 	if (f->superseded <= s->commit.revealed)
 		f->superseded = 0;
-	step->after = f->superseded;
+	if (f->system_prefix.len == 0)
+		store_note_reader(s);
 	if (!TAILQ_EMPTY(&s->history.ranges))
 		history_lease(&s->history, f->version, store_now(s));
 	while (code == 0 && r != NOT_APPLIED && !step->waits &&

@@ -87,29 +87,20 @@ static void sweep_aim(struct liveness *v, uint64_t to)
 	v->sweeping = !buf_failed(&v->cursor);
 }
 
-/* Corrects the bit of the entry at the cursor. False: end the step. */
-static bool sweep_entry(struct store *s, unsigned *reads)
+/* Corrects the bit of an entry's item. False: end the step. */
+static bool sweep_entry(struct store *s, const struct expiry_entry *e,
+			unsigned *reads)
 {
-	const struct liveness *v = &s->segs.live;
-	uint64_t ms = entry_ms(&v->cursor), seq;
-	struct slice key = slice_of(v->cursor.data + sizeof(ms),
-				    v->cursor.len - sizeof(ms));
-	bool live = ms > v->to_ms, cold;
-	const struct segment *seg;
+	bool live = e->ms > s->segs.live.to_ms, cold;
+	uint64_t at = location_offset(e->at);
 	struct stored_item item;
-	location l;
 
-	if (!index_get(s->keys.index, key, &l) || !location_has_ttl(l))
+	if (e->seg == NULL || segment_is_live(e->seg, at) == live)
 		return true;
-	seg = store_segment(s, l);
-	if (segment_is_live(seg, location_offset(l)) == live)
-		return true;
-	cold = ++*reads % COLD_READS == 0 &&
-	       location_offset(l) < seg->durable &&
-	       !segment_is_resident(seg, location_offset(l), 1);
-	/* The entry may be stale. */
-	if (store_item(s, l, &item, &seq) == 0 && item.expires_ms == ms)
-		segments_mark_live(&s->segs, l, live);
+	cold = ++*reads % COLD_READS == 0 && at < e->seg->durable &&
+	       !segment_is_resident(e->seg, at, 1);
+	if (expiry_check(s, e, &item) == 0 && !key_is_system(item.key))
+		segments_mark_live(&s->segs, e->at, live);
 	return !cold;
 }
 
@@ -121,13 +112,13 @@ static void sweep_step(struct store *s)
 
 	index_seek(s->keys.expiries, buf_slice(&v->cursor), &cur);
 	for (; cur.valid; index_next(&cur)) {
-		index_cursor_key(&cur, &v->cursor);
-		if (buf_failed(&v->cursor) ||
-		    entry_ms(&v->cursor) > v->sweep_ms)
+		struct expiry_entry e;
+
+		if (!expiry_read(s, &cur, &v->cursor, &e) || e.ms > v->sweep_ms)
 			break;
 		if (left == 0)
 			return;
-		left = sweep_entry(s, &reads) ? left - 1 : 0;
+		left = sweep_entry(s, &e, &reads) ? left - 1 : 0;
 	}
 	v->sweeping = false;
 }

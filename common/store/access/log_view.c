@@ -142,10 +142,9 @@ int log_view_open(struct log_view **out, struct store *s, enum view_kind kind)
 	v->store = s;
 	v->has_databases = may_have_databases(s);
 	v->n = s->segs.nslots;
-	v->committed =
-		commit_is_local(s)
-			? MAX(s->commit.last_version, s->commit.found_version)
-			: MIN(s->commit.agreed, s->commit.applied);
+	v->committed = commit_version_settled(s);
+	dictionaries_share(&v->values.dictionaries,
+			   &compression_refresh(s)->dictionaries);
 	v->changes = store_live_changes(s);
 	keeps = kind == VIEW_KEEP && liveness_keep_returning(s, true);
 	SEGMENTS_FOREACH (seg, &s->segs)
@@ -311,7 +310,7 @@ bool view_reader_next(struct view_reader *r, struct stored_item *item,
 		if (*offset >= vs->durable)
 			return true;
 		segment_read_ahead(vs->seg, *offset, item->size);
-		if (codec_item_sound(vs->format, at, item))
+		if (r->passes_damage || codec_item_sound(vs->format, at, item))
 			return true;
 		r->damaged = true;
 	}

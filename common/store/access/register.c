@@ -56,14 +56,15 @@ static struct wanted find_tag(const struct store *s, struct slice key,
 
 /* What lies there. KV_EDAMAGED, without a text: but for its tag. A deletion is
  * whole as long as that is known. */
-static int read_register(const struct store *s, struct slice key, location l,
+static int read_register(struct store *s, struct slice key, location l,
 			 struct register_item *item)
 {
 	bool deleted = location_is_deleted(l);
 	struct stored_item stored;
 	uint64_t seq;
 
-	if (store_item_of(s, key, l, &stored, &seq) != 0) {
+	if (store_item_of(s, key, l, &stored, &seq) != 0 ||
+	    store_decompress(s, &stored, NULL) != 0) {
 		*item = (struct register_item){
 			.key = key,
 			.tag = find_tag(s, key, l).tag,
@@ -78,6 +79,8 @@ static int read_register(const struct store *s, struct slice key, location l,
 		.tag = stored.tag,
 		.expires_ms = stored.expires_ms,
 		.seq = seq,
+		.is_temporary = stored.value.data ==
+				s->compression.decompressor.value.data,
 	};
 	if (deleted) {
 		item->deleted = true;
@@ -143,14 +146,6 @@ int store_register_put(struct store *s, const struct change *changes, size_t n)
 			     : append(s, changes, n);
 }
 
-/* Whether `left` is that item with damage in its checksum, or elsewhere. If
- * there is none, it does not belong there. */
-static bool is_remnant(const char *left, const char *bytes, size_t size)
-{
-	return (get_le64(left) == get_le64(bytes)) !=
-	       bytes_equal(left + 8, bytes + 8, size - 8);
-}
-
 bool store_register_heal(struct store *s, const struct change *c)
 {
 	struct stored_item item;
@@ -169,14 +164,14 @@ bool store_register_heal(struct store *s, const struct change *c)
 	same = was.tag == c->tag;
 	change_item(c, lost ? get_le64(left + 16) : was.version, &item);
 	size = item_size(&item);
-	if ((!same && !lost) ||
-	    size > store_segment(s, l)->durable - location_offset(l))
-		return same;
+	if (!same &&
+	    (!lost || size > store_segment(s, l)->durable - location_offset(l)))
+		return false;
 	bytes = malloc(size);
 	if (bytes == NULL)
 		return same;
 	item_encode(bytes, &item);
-	same = same || is_remnant(left, bytes, size);
+	same = same || item_is_remnant(left, slice_of(bytes, size));
 	if (same)
 		(void)store_heal(s, slice_of(bytes, size));
 	free(bytes);
@@ -241,7 +236,6 @@ void store_register_due(struct store *s, uint64_t now_ms, struct buf *cursor,
 		if (first == UINT64_MAX)
 			first = expires_ms;
 		more = read_register(s, key, l, &item) != 0 || fn(arg, &item);
-		buf_append(cursor, "", 1); /* behind it */
 	}
 	if (more)
 		buf_release(cursor);

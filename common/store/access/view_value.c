@@ -14,7 +14,7 @@
 
 #include <stdlib.h>
 
-/* A chunk, or the head of a chunked string. */
+/* A chunk, the head of a chunked string, or a dictionary. */
 struct chunk_place {
 	struct slice key;
 	uint64_t version, offset;
@@ -41,10 +41,12 @@ static void list_unindexed(struct buf *list, const struct view_segment *vs)
 			  vs->index != NULL ? segment_index_end(vs->index)
 					    : SEGMENT_RECORDS_AT,
 			  0, UINT64_MAX);
+	reader.passes_damage = true; /* or an older chunk would be taken */
 	while (view_reader_next(&reader, &item, &p.offset)) {
 		p.key = item.key;
 		p.version = item.version;
-		if (stored_is_chunked(&item) || chunk_index(p.key) != SIZE_MAX)
+		if (stored_is_chunked(&item) ||
+		    chunk_index(p.key) != SIZE_MAX || key_is_dictionary(p.key))
 			buf_append(list, &p, sizeof(p));
 	}
 }
@@ -91,6 +93,38 @@ bool view_is_superseded(const struct view_segment *vs,
 	p = seek_unindexed(vs->view, after, &end);
 	return p != end && slice_eq(p->key, head->key) &&
 	       p->version <= vs->view->committed;
+}
+
+/* A follower's log may have a dictionary that the store has not applied. */
+static int find_dictionaries(struct log_view *v)
+{
+	const struct chunk_place first = {.key = slice_str(DICTIONARY_PREFIX)};
+	const struct chunk_place *end, *p = seek_unindexed(v, first, &end);
+	struct dictionaries *set = &v->values.dictionaries;
+	struct stored_item item;
+	int r = 0;
+
+	for (; p != end && key_is_dictionary(p->key) && r != KV_ENOMEM; p++)
+		if (dictionary_key_id(p->key) != 0 &&
+		    dictionary_find(set, dictionary_key_id(p->key)) == NULL &&
+		    view_item(p->segment, p->offset, &item))
+			r = dictionaries_add(set, item.value);
+	return r;
+}
+
+static int decompress(struct log_view *v, struct stored_item *item)
+{
+	struct view_values *values = &v->values;
+	int r = item_has_dictionary(item, &values->dictionaries)
+			? 0
+			: find_dictionaries(v);
+
+	if (r != KV_ENOMEM && item->flags & ITEM_COMPRESSED)
+		r = item_decompress(&values->decompressor,
+				    &values->dictionaries, item, NULL);
+	if (r != 0)
+		item->value = slice_str("");
+	return r == 0 || r == KV_ENOMEM ? r : KV_EDAMAGED;
 }
 
 struct choice {
@@ -157,7 +191,8 @@ static int read_chunked(struct log_view *v, struct stored_item *item)
 
 		if (p->segment == NULL ||
 		    !view_item(p->segment, p->offset, &chunk) ||
-		    (chunk.flags & ITEM_TOMBSTONE)) {
+		    (chunk.flags & ITEM_TOMBSTONE) ||
+		    decompress(v, &chunk) != 0) {
 			chunk.value = slice_str("");
 			r = KV_EDAMAGED;
 		}
@@ -171,7 +206,8 @@ static int read_chunked(struct log_view *v, struct stored_item *item)
 
 int view_value(const struct view_segment *vs, struct stored_item *item)
 {
-	return stored_is_chunked(item) ? read_chunked(vs->view, item) : 0;
+	return stored_is_chunked(item) ? read_chunked(vs->view, item)
+				       : decompress(vs->view, item);
 }
 
 int view_keep_value(const struct view_segment *vs, struct slice *value)
@@ -179,7 +215,9 @@ int view_keep_value(const struct view_segment *vs, struct slice *value)
 	struct log_view *v = vs->view;
 	char *copy;
 
-	if (value->data != v->values.last.data || value->len == 0)
+	if (value->len == 0 ||
+	    (value->data != v->values.last.data &&
+	     value->data != v->values.decompressor.value.data))
 		return 0;
 	copy = arena_alloc(&v->values.kept, 1, value->len);
 	if (copy == NULL)
@@ -193,4 +231,6 @@ void view_values_release(struct view_values *values)
 	buf_release(&values->last);
 	buf_release(&values->unindexed);
 	arena_release(&values->kept);
+	dictionaries_keep(&values->dictionaries, 0);
+	decompressor_release(&values->decompressor);
 }

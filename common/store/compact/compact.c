@@ -71,6 +71,7 @@ static void compaction_free(struct store *s, struct compaction *c)
 	free(c->spare.path);
 	space_give_back(s, &c->lent);
 	segment_writer_release(&c->writer);
+	converter_release(&c->converter);
 	buf_release(&c->last_key);
 	buf_release(&c->moves);
 	free(c);
@@ -189,6 +190,7 @@ static bool compaction_start(struct store *s)
 	c->changes = count_changes(s);
 	memcpy(c->victims, victims, n * sizeof(struct segment *));
 	c->nvictims = n;
+	converter_init(&c->converter, s);
 	space_lend(&s->space, &c->lent);
 	c->others = calloc(s->segs.nslots + 1, sizeof(struct segment *));
 	c->fingers = calloc(s->segs.nslots + 1, sizeof(*c->fingers));
@@ -264,8 +266,9 @@ bool compact_begin(struct store *s)
 	    retention_holds_all(s))
 		return false;
 	spare_revived(c);
-	c->spare_min = space_recycles(&s->space) ? store_segment_size(s, 0)
-						 : UINT64_MAX;
+	c->spare_min = space_recycles(&s->space) && !s->work.tidy.is_on
+			       ? store_segment_size(s, 0)
+			       : UINT64_MAX;
 	c->spare_max = s->space.tight ? UINT64_MAX : c->spare_min;
 	return true;
 }
@@ -348,6 +351,7 @@ static void finish_end(struct store *s, struct compaction *c)
 	c->phase = SWITCH;
 	out->state = SEGMENT_SEALED;
 	out->has_copies = true;
+	out->resists = c->converter.has_failed;
 	out->durable = out->tail;
 	segment_unpin(out, s->dir);
 	out->tombstones = c->out_tombstones;
@@ -412,13 +416,20 @@ static void switch_some(struct store *s, const struct move *moves, size_t n)
 		/* If not, it was written or deleted since. */
 		if (!is_at(&places[i], m->from))
 			continue;
+		/* Without memory for its entry, the item stays where it is. */
+		if (location_has_ttl(m->to) &&
+		    (!item_decode(out->base + at, out->tail - at, &item) ||
+		     !item_sound(out->base + at, &item) ||
+		     expiry_put(s, keys[i], m->to, item.expires_ms) != 0))
+			continue;
 		(void)index_replace(keydir_index(&s->keys, keys[i]), &places[i],
 				    keys[i], m->to, &old);
 		store_account(s, m->from, false);
 		store_account(s, m->to, true);
-		if (location_has_ttl(m->to) && s->segs.live.tracked &&
-		    item_decode(out->base + at, out->tail - at, &item))
+		if (location_has_ttl(m->to)) {
+			expiry_delete(s, m->from, item.expires_ms);
 			segments_mark_expiry(&s->segs, m->to, item.expires_ms);
+		}
 	}
 }
 

@@ -110,6 +110,8 @@ static int read_chunk(struct compaction *c)
 			continue;
 		ci->at = item_location(seg, ci->entry.offset, ci->entry.flags,
 				       ci->entry.expires_ms, ci->entry.size);
+		ci->entry.key =
+			index_key_keep(ci->entry.key, c->keys[c->nchunk]);
 		ci->wanted = true;
 		bytes += ci->entry.size;
 		c->nchunk++;
@@ -218,6 +220,7 @@ static int copy_item(struct compaction *c, const struct chunk_item *ci)
 		}
 		at = remade;
 	}
+	at = converter_run(&c->converter, seg, at, &item);
 	r = segment_writer_add(&c->writer, at, &item, &offset);
 	free(remade);
 	if (r != 0)

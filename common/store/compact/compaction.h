@@ -7,6 +7,7 @@
 #include "segment/merge.h"
 #include "segment/segment_writer.h"
 #include "store/compact/compact.h"
+#include "store/compact/convert.h"
 
 #define VICTIMS_MAX 64
 #define CHUNK_ITEMS 256u /* more while clients write: see next_step() */
@@ -56,6 +57,7 @@ struct compaction {
 	struct index_reader reader;
 	struct chunk_item chunk[CHUNK_ITEMS_MAX];
 	size_t nchunk, chunk_victim;
+	char keys[CHUNK_ITEMS_MAX][INDEX_SHARED_MAX]; /* see index_key_keep() */
 	enum source source;
 	uint64_t lost;		   /* fs_lost_pages() when it began */
 	bool damaged[VICTIMS_MAX]; /* has live items that cannot be copied */
@@ -65,6 +67,7 @@ struct compaction {
 	/* What is being written. */
 	struct segment *out;
 	struct segment_writer writer;
+	struct converter converter;
 	struct spare lent; /* becomes its file, where there is little room */
 	char *out_tmp, *out_path;
 	char manifest[MANIFEST_SIZE];

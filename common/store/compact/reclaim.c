@@ -3,7 +3,7 @@
  *
  * The expiry index is ordered by time, and only an item knows its time. A range
  * with few TTLs reads its items to find their entries. One with many walks the
- * expiry index instead, which needs no disk.
+ * expiry index instead, for the items that segment.dropped marks.
  *
  * A subscriber learns which keys a prefix tombstone deleted from the range. So
  * a range stays while a subscriber is behind it, and, for one that reconnects,
@@ -31,7 +31,8 @@ static uint64_t step_keys(const struct store *s)
 }
 
 /* The state's work goes on after the walk's current key, or is finished. */
-static int end_step(struct deleted_range *range, struct range_walk *w)
+static int end_step(struct store *s, struct deleted_range *range,
+		    struct range_walk *w)
 {
 	buf_release(&range->done);
 	if (w->inside) {
@@ -42,6 +43,12 @@ static int end_step(struct deleted_range *range, struct range_walk *w)
 			       ? RANGE_EXPIRIES
 			       : RANGE_KEPT;
 	range_end(w);
+	if (range->state == RANGE_EXPIRIES)
+		return 0;
+	SEGMENTS_FOREACH (seg, &s->segs) {
+		live_bits_release(seg->dropped);
+		seg->dropped = NULL;
+	}
 	return 0;
 }
 
@@ -59,6 +66,11 @@ static bool begin_step(const struct index *ix,
 	return false;
 }
 
+static uint64_t bit_of(location l)
+{
+	return live_bit(FORMAT_VERSION, location_offset(l));
+}
+
 static int settle_accounts(struct store *s, struct deleted_range *range)
 {
 	struct range_walk w = {0};
@@ -71,6 +83,9 @@ static int settle_accounts(struct store *s, struct deleted_range *range)
 
 		store_account(s, l, false);
 		range->ttls += location_has_ttl(l);
+		if (location_has_ttl(l)) /* or else its entry goes when due */
+			(void)live_bits_set(&store_segment(s, l)->dropped,
+					    bit_of(l), true);
 		if (location_is_typed(l))
 			collect_request_sweep(s);
 		if (!range->subkeys)
@@ -78,22 +93,7 @@ static int settle_accounts(struct store *s, struct deleted_range *range)
 		if (--left == 0)
 			break;
 	}
-	return end_step(range, &w);
-}
-
-/* Whether the key has been set again, with that expiry time. */
-static bool expires_at(struct store *s, struct slice key, uint64_t ms,
-		       uint64_t *work)
-{
-	struct stored_item item;
-	uint64_t seq;
-	location l;
-
-	if (!index_get(s->keys.index, key, &l) || !location_has_ttl(l))
-		return false;
-	*work += READ_COST / 16; /* it was written recently */
-	return store_item_of(s, key, l, &item, &seq) != 0 ||
-	       item.expires_ms == ms;
+	return end_step(s, range, &w);
 }
 
 static int expiries_by_items(struct store *s, struct deleted_range *range)
@@ -108,36 +108,32 @@ static int expiries_by_items(struct store *s, struct deleted_range *range)
 		struct slice key = buf_slice(&w.key);
 		struct stored_item item;
 
-		/* An entry that stays does no harm: see keydir.h. */
+		/* An entry that stays does no harm: see expiries.h. */
 		if (location_has_ttl(l) &&
-		    store_item_of(s, key, l, &item, &seq) == 0 &&
-		    !expires_at(s, key, item.expires_ms, &work))
-			keydir_expiry_delete(&s->keys, key, item.expires_ms);
+		    store_item_of(s, key, l, &item, &seq) == 0)
+			expiry_delete(s, l, item.expires_ms);
 		work += location_has_ttl(l) ? READ_COST : 1;
 		if (work >= step_keys(s))
 			break;
 	}
-	return end_step(range, &w);
+	return end_step(s, range, &w);
 }
 
 static int expiries_by_index(struct store *s, struct deleted_range *range)
 {
 	struct range_walk w;
-	uint64_t work = 0, old;
+	uint64_t work = 0;
 
 	if (!begin_step(s->keys.expiries, range, &w))
 		return no_memory();
 	while (w.inside) {
-		struct slice entry = buf_slice(&w.key);
-		struct slice key = slice_of(entry.data + 8, entry.len - 8);
-		uint64_t be;
-		bool stale;
+		struct expiry_entry e;
+		bool stale = expiry_read(s, &w.cursor, &w.key, &e) &&
+			     (e.seg == NULL ||
+			      live_bits_test(e.seg->dropped, bit_of(e.at)));
 
-		memcpy(&be, entry.data, sizeof(be));
-		stale = prefix_covers(range->prefix, key) &&
-			!expires_at(s, key, be64toh(be), &work);
 		if (stale)
-			(void)index_delete(s->keys.expiries, entry, &old);
+			expiry_delete(s, e.at, e.ms);
 		work += stale ? 4 : 1;
 		if (work >= step_keys(s))
 			break;
@@ -146,7 +142,7 @@ static int expiries_by_index(struct store *s, struct deleted_range *range)
 		else
 			range_next(&w);
 	}
-	return end_step(range, &w);
+	return end_step(s, range, &w);
 }
 
 /* The first range with work to do; they are settled in order. A rollback needs

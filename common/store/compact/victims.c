@@ -13,12 +13,16 @@
  * A dead item in a segment that is mostly live keeps every later tombstone of
  * its key. So when tombstones outweigh the live data, such segments go as well.
  *
+ * Segments are also rewritten to convert their values (convert.h), and when
+ * they are outdated.
+ *
  * Small segments (left by short runs, failed syncs and earlier compactions)
  * are merged when there are many, so that their number stays in proportion.
  */
 #include "store/compact/compact.h"
 
 #include "base/memory_budget.h"
+#include "store/write/compression.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -231,6 +235,22 @@ static size_t take_pinning(struct store *s, struct candidate *list, size_t n,
 	return take(s, list, pinning, 0.0, UINT64_MAX, victims, max);
 }
 
+static size_t take_outdated(struct store *s, struct candidate *list, size_t n,
+			    struct segment **victims, size_t max)
+{
+	size_t due = 0;
+
+	for (size_t i = 0; i < n; i++) {
+		struct candidate c = list[i];
+
+		if (!c.seg->outdated && !segment_needs_converting(s, c.seg))
+			continue;
+		list[i] = list[due];
+		list[due++] = c;
+	}
+	return take(s, list, due, 0.0, UINT64_MAX, victims, max);
+}
+
 /* How many of the emptiest segments it takes to get below GARBAGE_PART. The
  * others wait, unless they are nearly free: more of their items will die. */
 static size_t count_due(const struct candidate *list, size_t n, double used,
@@ -268,6 +288,8 @@ static size_t choose_indexed(struct store *s, struct segment **victims,
 		    !retention_may_go(s, seg, keep_from) || !may_go(seg))
 			continue;
 		judge(&list[n], seg);
+		if (!s->compression.setting.on && !s->space.tight)
+			list[n].most += segment_saved_bytes(seg);
 		if (waste != 0 && !seg->failed && !seg->spoiled)
 			judge_file(&list[n]);
 		used += (double)list[n].used;
@@ -293,6 +315,8 @@ static size_t choose_indexed(struct store *s, struct segment **victims,
 	}
 	if (taken == 0)
 		taken = take_pinning(s, list, n, victims, max);
+	if (taken == 0)
+		taken = take_outdated(s, list, n, victims, max);
 	free(list);
 	return taken;
 }

@@ -45,6 +45,17 @@ static inline bool commit_has_format4(const struct store *s)
 	return s->log != NULL ? s->log->format4 : !s->ident.registers;
 }
 
+/* No version up to this can be rolled back, and all are applied. */
+static inline uint64_t commit_version_settled(const struct store *s)
+{
+	const struct pipeline *c = &s->commit;
+
+	if (s->log != NULL)
+		return c->agreed < c->applied ? c->agreed : c->applied;
+	return c->last_version > c->found_version ? c->last_version
+						  : c->found_version;
+}
+
 /* The term of a new record, and the base term of a new segment. */
 static inline uint64_t commit_term(const struct store *s)
 {

@@ -47,7 +47,9 @@ uint64_t retention_keep_from(const struct store *s)
 
 	if (log == NULL)
 		return 0;
-	keep = space_is_wanted(s) ? 1 : retention_keep_bytes(s);
+	keep = space_is_wanted(s) || s->work.tidy.is_on
+		       ? 1
+		       : retention_keep_bytes(s);
 	i = log->nparts;
 	while (i > 0 && kept < keep) {
 		const struct segment *seg = log->parts[--i]->seg;
@@ -89,7 +91,7 @@ bool retention_keeps(const struct store *s, const struct segment *seg)
 			       : s->segs.log_end;
 	uint64_t keep = s->options.log_keep;
 
-	if (seg->header.compacted)
+	if (seg->header.compacted || s->work.tidy.is_on)
 		return false;
 	if (s->options.on_demand && awaits_backup(s, seg))
 		keep = KEEP_DEFAULT;

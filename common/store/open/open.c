@@ -24,6 +24,7 @@
 #include "store/compact/reclaim.h"
 #include "store/replica/replica.h"
 #include "store/secondary.h"
+#include "store/write/compression.h"
 
 #include <bsd/stdlib.h>
 #include <errno.h>
@@ -74,6 +75,8 @@ static void found_name(void *arg, const char *name)
 			f->store->keys.expiry_floor = n;
 	} else if (numbered_name_parse(name, BACKUP_PREFIX, &n)) {
 		f->store->history.backed_up = n;
+	} else if (numbered_name_parse(name, READERS_PREFIX, &n)) {
+		f->store->history.has_readers = true;
 	} else if (spare_name_parse(name, &n)) {
 		buf_append(&f->spares, name, len + 1);
 		if (n >= f->store->segs.next_number)
@@ -487,6 +490,7 @@ static void store_free(struct store *s)
 	free(s->segs.slots);
 	history_clear(&s->history);
 	keydir_release(&s->keys);
+	compression_release(&s->compression);
 	buf_release(&s->collector.suspects);
 	buf_release(&s->derivation.after);
 	log_free(s->log);

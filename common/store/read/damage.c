@@ -43,6 +43,7 @@ static void forget(struct store *s, size_t i)
 {
 	unsigned slot = location_slot(s->health.damaged[i].at);
 
+	compression_note(&s->compression, s->health.damaged[i].key);
 	free((char *)(uintptr_t)s->health.damaged[i].key.data);
 	memmove(&s->health.damaged[i], &s->health.damaged[i + 1],
 		(--s->health.ndamaged - i) * sizeof(*s->health.damaged));
@@ -162,7 +163,8 @@ void damage_find(struct store *s, struct segment *seg, uint64_t from)
 static void take_back(struct store *s, size_t i, const struct stored_item *item)
 {
 	if (!location_has_ttl(s->health.damaged[i].at) ||
-	    keydir_expiry_put(&s->keys, item->key, item->expires_ms) == 0)
+	    expiry_put(s, item->key, s->health.damaged[i].at,
+		       item->expires_ms) == 0)
 		forget(s, i);
 }
 
@@ -413,11 +415,58 @@ int store_item_bytes(struct store *s, struct slice key, struct buf *out)
 		return KV_ENOTFOUND;
 	if (store_item_of(s, key, at, &item, &seq) != 0)
 		return damage_note(s, key, at);
-	buf_append(out, item.key.data - item_header_size(item.flags),
-		   item.size);
+	/* The other store may have dropped its dictionary. */
+	if (item.flags & ITEM_COMPRESSED &&
+	    store_decompress(s, &item, NULL) == 0) {
+		if (buf_reserve(out, item_size(&item)) != NULL)
+			buf_advance(out,
+				    item_encode(out->data + out->len, &item));
+	} else {
+		buf_append(out, item.key.data - item_header_size(item.flags),
+			   item.size);
+	}
 	return buf_failed(out) ? err_set(KV_ENOMEM,
 					 "cannot repair a value: out of memory")
 			       : 0;
+}
+
+struct mending {
+	struct store *s;
+	location at;
+	bool is_strict; /* what is left has to prove which form it had */
+	int result;
+};
+
+static bool mend_with(void *arg, struct slice bytes,
+		      const struct stored_item *item)
+{
+	struct mending *m = arg;
+	struct segment *seg = store_segment(m->s, m->at);
+	uint64_t at = location_offset(m->at);
+
+	if (location_size(location_make(0, 0, false, item->size)) !=
+		    location_size(m->at) ||
+	    item->size > seg->durable - at ||
+	    (m->is_strict && !item_is_remnant(seg->base + at, bytes)) ||
+	    !belongs(seg, at, bytes.data, item))
+		return false;
+	m->result = store_mend(m->s, seg, at, bytes);
+	return true;
+}
+
+/* Compaction may have converted the item at only one of the two nodes. */
+static int mend(struct store *s, location at, struct slice bytes,
+		const struct stored_item *item)
+{
+	struct mending m = {s, at, true, KV_ENOTFOUND};
+
+	if (s->segs.format >= FORMAT_4 &&
+	    item_each_form(s, *item, mend_with, &m))
+		return m.result;
+	m.is_strict = false;
+	if (!mend_with(&m, bytes, item) && s->segs.format >= FORMAT_4)
+		(void)item_each_form(s, *item, mend_with, &m);
+	return m.result;
 }
 
 int store_heal(struct store *s, struct slice bytes)
@@ -429,18 +478,15 @@ int store_heal(struct store *s, struct slice bytes)
 		return err_set(KV_EDATA, "cannot repair a value: the "
 					 "replacement is also damaged");
 	for (size_t i = 0; i < store_damaged(s); i++) {
-		const struct damaged *d = &s->health.damaged[i];
-		struct segment *seg = store_segment(s, d->at);
-		bool ends = location_has_ttl(d->at);
+		location at = s->health.damaged[i].at;
+		struct segment *seg = store_segment(s, at);
 		int r;
 
-		if (!slice_eq(d->key, item.key))
+		if (!slice_eq(s->health.damaged[i].key, item.key))
 			continue;
-		if (s->options.read_only || seg->failed ||
-		    location_size(d->at) < item.size ||
-		    !belongs(seg, location_offset(d->at), bytes.data, &item))
-			return KV_ENOTFOUND;
-		r = store_mend(s, seg, location_offset(d->at), bytes);
+		r = s->options.read_only || seg->failed
+			    ? KV_ENOTFOUND
+			    : mend(s, at, bytes, &item);
 		if (r != 0)
 			return r;
 		s->stats.healed_items++;
@@ -450,9 +496,9 @@ int store_heal(struct store *s, struct slice bytes)
 		if (retention_heals(s) && !segment_sealed(seg))
 			s->log->damaged = 0;
 		/* It may have gone while its deadline could not be read. */
-		return ends ? keydir_expiry_put(&s->keys, item.key,
-						item.expires_ms)
-			    : 0;
+		return location_has_ttl(at)
+			       ? expiry_put(s, item.key, at, item.expires_ms)
+			       : 0;
 	}
 	return KV_ENOTFOUND;
 }

@@ -116,3 +116,21 @@ int store_item_of(const struct store *s, struct slice key, location l,
 		return r;
 	return damaged_item(store_segment(s, l), location_offset(l));
 }
+
+int expiry_check(const struct store *s, const struct expiry_entry *e,
+		 struct stored_item *item)
+{
+	uint64_t seq;
+	location live;
+
+	*item = (struct stored_item){0};
+	if (e->seg == NULL || location_offset(e->at) >= e->seg->tail)
+		return KV_ENOTFOUND;
+	if (store_item(s, e->at, item, &seq) != 0)
+		return KV_EDAMAGED;
+	return item->expires_ms == e->ms &&
+			       keydir_get(&s->keys, item->key, &live) &&
+			       live == e->at
+		       ? 0
+		       : KV_ENOTFOUND;
+}

@@ -26,6 +26,42 @@ MUST_CHECK int store_item_of(const struct store *s, struct slice key,
 			     location l, struct stored_item *item,
 			     uint64_t *seq);
 
+/* Reads the item of an entry of the expiry index. KV_ENOTFOUND: the entry is
+ * stale, and item->key is empty or the key that it had. KV_EDAMAGED. */
+MUST_CHECK int expiry_check(const struct store *s, const struct expiry_entry *e,
+			    struct stored_item *item);
+
+/* ---- decompress.c; see store/compression.h ---- */
+
+void compression_load(struct store *s);
+/* Learns from a sound item with key_is_dictionary(). Errors as
+ * dictionaries_add(). */
+MUST_CHECK int compression_take(struct compression *c,
+				const struct stored_item *item);
+
+static inline struct compression *compression_refresh(struct store *s)
+{
+	if (!s->compression.is_current)
+		compression_load(s);
+	return &s->compression;
+}
+
+/* item_decompress(), for any item. */
+MUST_CHECK int store_decompress(struct store *s, struct stored_item *item,
+				char *to);
+
+/* The dictionary_bit() of each dictionary that the segment may use. */
+uint64_t segment_dictionaries(const struct store *s, const struct segment *seg);
+/* What compression has saved in it, whether that is still live or not. */
+uint64_t segment_saved_bytes(const struct segment *seg);
+
+/* Passes each form in which this store could have the item to `fn`, until that
+ * returns true. */
+typedef bool item_form_fn(void *arg, struct slice bytes,
+			  const struct stored_item *item);
+bool item_each_form(struct store *s, struct stored_item item, item_form_fn *fn,
+		    void *arg);
+
 /* damage.c: the live item of that key is damaged. KV_EDAMAGED, with the text.
  */
 int damage_note(struct store *s, struct slice key, location at);
@@ -42,6 +78,12 @@ int damage_at(struct store *s, location at);
 struct slice damage_key(struct store *s, struct segment *seg, uint64_t offset);
 void damage_forget_sound(struct store *s); /* those that have healed */
 void damage_forget_all(struct health *h);
+/* Whether `left` is those bytes with damage in their checksum, or elsewhere. */
+static inline bool item_is_remnant(const char *left, struct slice bytes)
+{
+	return (get_le64(left) == get_le64(bytes.data)) !=
+	       bytes_equal(left + 8, bytes.data + 8, bytes.len - 8);
+}
 /* Writes what belongs at that offset of the segment over what is left of it. It
  * lasts with store_sync_healed(). Or KV_EIO. */
 MUST_CHECK int store_mend(struct store *s, struct segment *seg, uint64_t at,

@@ -9,18 +9,23 @@
 #include "base/clock.h"
 #include "segment/walk.h"
 #include "store/read/read.h"
+#include "store/repair/scrub_pace.h"
 #include "store/secondary.h"
 
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
-#define PIECE_BYTES ((uint64_t)1 << 20)
 #define EMPTY_MS 1000u
 
 struct store_scrub {
 	/* If set, this is a job of that index, of `size` bytes. */
 	struct secondary *index;
 	void *index_job;
+
+	/* If set, it only saves this. */
+	bool saves;
+	struct scrub_position position;
 
 	struct fs *fs;
 	const char *dir; /* the store's */
@@ -30,6 +35,7 @@ struct store_scrub {
 	bool sealed, compacted;
 	bool disordered;	   /* what is bad may lie before bad_from */
 	uint64_t version;	   /* see record_follows() */
+	uint64_t piece, read;	   /* bytes: to verify; from the disk */
 	uint64_t from, to;	   /* what was read */
 	uint64_t bad_from, bad_to; /* in it; the same: nothing */
 	bool gone;		   /* the file is not there any more */
@@ -68,7 +74,8 @@ static void pass_ended(struct store *s)
 		s->scrub.ended_ms = store_now(s);
 		s->scrub.found = s->scrub.finding;
 	}
-	s->scrub.any = false;
+	s->scrub.is_unsaved = s->scrub.any && s->options.scrub_period_ms != 0;
+	s->scrub.any = s->scrub.hurries = s->scrub.has_read_log = false;
 	s->scrub.finding = 0;
 	s->scrub.number = 0;
 	s->scrub.at = 0;
@@ -91,15 +98,33 @@ static struct store_scrub *begin_index(struct store *s)
 	return job;
 }
 
+static struct store_scrub *begin_saving(struct store *s)
+{
+	struct scrub_position p;
+	struct store_scrub *job =
+		scrub_position_get(s, &p) ? malloc(sizeof(*job)) : NULL;
+
+	if (job == NULL)
+		return NULL;
+	*job = (struct store_scrub){
+		.saves = true, .position = p, .fs = s->fs, .dir = s->dir};
+	s->scrub.is_unsaved = false;
+	s->scrub.running = true;
+	return job;
+}
+
 struct store_scrub *store_scrub_begin(struct store *s)
 {
+	uint64_t piece;
 	const struct segment *seg;
 	struct store_scrub *job;
 
-	if (s->options.scrub_rate == 0 || s->scrub.running ||
-	    s->health.failed != 0 || clock_monotonic_ms() < s->scrub.next_ms)
+	if (s->scrub.running || s->health.failed != 0)
 		return NULL;
-	seg = next_segment(s);
+	piece = scrub_piece_due(s);
+	if (piece == 0)
+		return s->scrub.is_unsaved ? begin_saving(s) : NULL;
+	seg = s->scrub.has_read_log ? NULL : next_segment(s);
 	if (seg == NULL) {
 		job = begin_index(s);
 		if (job != NULL)
@@ -124,6 +149,7 @@ struct store_scrub *store_scrub_begin(struct store *s)
 		.size = seg->header.size,
 		.sealed = segment_sealed(seg),
 		.compacted = seg->header.compacted,
+		.piece = piece,
 		.from = s->scrub.at,
 		.to = s->scrub.at,
 	};
@@ -141,14 +167,18 @@ struct store_scrub *store_scrub_begin(struct store *s)
 static const char *want(struct store_scrub *job, uint64_t at, size_t n)
 {
 	uint64_t begin = at & ~(uint64_t)(FS_DIRECT_ALIGN - 1);
+	uint64_t until = job->from + job->piece;
 	size_t need = (size_t)(at + n - begin);
 	ssize_t got;
 
 	if (at >= job->at && at + n <= job->at + job->len)
 		return job->window + (at - job->at);
-	need = (need + FS_DIRECT_ALIGN - 1) & ~(size_t)(FS_DIRECT_ALIGN - 1);
-	if (need < PIECE_BYTES)
-		need = PIECE_BYTES;
+	/* A record may go on far beyond the piece. */
+	if (begin < job->end)
+		need = MAX(need, MIN(job->end - begin,
+				     at < until ? until - begin
+						: MIN(at - until, job->piece)));
+	need = roundup(need, FS_DIRECT_ALIGN);
 	if (need > job->cap) {
 		free(job->window);
 		job->window = aligned_alloc(FS_DIRECT_ALIGN, need);
@@ -159,6 +189,7 @@ static const char *want(struct store_scrub *job, uint64_t at, size_t n)
 		      ? -ENOMEM
 		      : file_pread(job->file, job->window, need, begin);
 	job->exhausted = job->exhausted || fs_is_exhausted(got);
+	job->read += need;
 	job->at = begin;
 	job->len = got > 0 ? (size_t)got : 0;
 	return at + n <= job->at + job->len ? job->window + (at - begin) : NULL;
@@ -251,7 +282,7 @@ static void read_piece(struct store_scrub *job)
 	if (job->from == 0 && !read_head(job))
 		job->bad_to = SEGMENT_RECORDS_AT;
 	while (job->bad_to == 0 && job->to < job->end &&
-	       job->to - job->from < PIECE_BYTES)
+	       job->to - job->from < job->piece)
 		if (!read_record(job)) {
 			job->bad_from = job->to;
 			job->bad_to = job->to = job->end;
@@ -270,7 +301,9 @@ static void read_piece(struct store_scrub *job)
 
 void store_scrub_run(struct store_scrub *job)
 {
-	if (job->index != NULL)
+	if (job->saves)
+		scrub_position_save(job->fs, job->dir, &job->position);
+	else if (job->index != NULL)
 		job->index->ops->job_run(job->index, job->index_job);
 	else
 		read_piece(job);
@@ -404,12 +437,6 @@ static void file_is_cut(struct store *s, struct segment *seg)
 	s->health.any_cut = s->health.any_cut || seg->cut;
 }
 
-static void pace(struct store *s, uint64_t bytes)
-{
-	s->scrub.next_ms =
-		clock_monotonic_ms() + 1000 * bytes / s->options.scrub_rate;
-}
-
 static bool end_piece(struct store *s, struct store_scrub *job)
 {
 	struct segment *seg = segments_numbered(&s->segs, job->number);
@@ -442,7 +469,9 @@ static bool end_piece(struct store *s, struct store_scrub *job)
 		s->scrub.number = job->number + 1;
 		s->scrub.at = 0;
 	}
-	pace(s, read);
+	scrub_piece_ended(s, job->read, read);
+	s->scrub.has_read_log = next_segment(s) == NULL;
+	s->scrub.hurries |= job->bad_to != 0 || job->gone;
 	news = s->scrub.mended != mended || (!was_spoiled && seg->spoiled);
 	if (news)
 		err_set(KV_EDAMAGED,
@@ -457,13 +486,14 @@ static bool end_index(struct store *s, struct store_scrub *job)
 	bool found = x->ops->job_end(x, job->index_job) == KV_EDAMAGED;
 
 	s->scrub.finding += found;
-	pace(s, job->size);
+	scrub_piece_ended(s, job->size, job->size);
 	return found;
 }
 
 bool store_scrub_end(struct store *s, struct store_scrub *job)
 {
-	bool news = job->index != NULL ? end_index(s, job) : end_piece(s, job);
+	bool news = !job->saves && (job->index != NULL ? end_index(s, job)
+						       : end_piece(s, job));
 
 	s->scrub.running = false;
 	free(job->path);

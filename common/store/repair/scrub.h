@@ -1,5 +1,5 @@
 /*
- * scrub.h - reading everything again, a little at a time and all the time, so
+ * scrub.h - reading everything again, a little at a time, so
  * that what a disk has lost is found while somebody still has it.
  *
  *	job = store_scrub_begin(s);	owner: the next piece, if it is due
@@ -20,7 +20,7 @@
 
 struct store_scrub;
 
-/* NULL: nothing is due (store_options.scrub_rate), or one is under way. */
+/* NULL: nothing is due (scrub_pace.h), or one is under way. */
 struct store_scrub *store_scrub_begin(struct store *s);
 void store_scrub_run(struct store_scrub *job);
 /* True: it saves or rebuilds what the disk lost, as err_text() says. */

@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "segment/prefix_tombstone.h"
 #include "store/write/collect.h"
+#include "store/write/compression.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -173,27 +174,6 @@ static int record_bytes(const struct change *changes, size_t n, uint64_t *size,
 	return 0;
 }
 
-/* The entry stays if a rollback could bring back an item that shares it. */
-__attribute__((noinline)) static void forget_expiry(struct store *s,
-						    struct slice key,
-						    uint64_t ms)
-{
-	const struct deleted_range *range = NULL;
-	struct stored_item old;
-	uint64_t seq;
-	location l;
-
-	while (!TAILQ_EMPTY(&s->history.ranges) &&
-	       (range = history_get(&s->history, key,
-				    range != NULL ? range->seq
-						  : s->commit.revealed,
-				    UINT64_MAX, &l)) != NULL)
-		if (location_has_ttl(l) && store_item(s, l, &old, &seq) == 0 &&
-		    old.expires_ms == ms)
-			return;
-	keydir_expiry_delete(&s->keys, key, ms);
-}
-
 static int undo_prefix(struct store *s)
 {
 	/* Its keys were hidden from searches, or missed by liveness.c. */
@@ -228,8 +208,7 @@ int store_undo(struct store *s, const struct undo *u)
 	} else {
 		if (location_has_ttl(u->before) &&
 		    store_item(s, u->before, &old, &seq) == 0)
-			r = keydir_expiry_put(&s->keys, item.key,
-					      old.expires_ms);
+			r = expiry_put(s, item.key, u->before, old.expires_ms);
 		if (r == 0)
 			r = index_put(keydir_index(&s->keys, item.key),
 				      item.key, u->before, &existed, &was);
@@ -249,8 +228,9 @@ int store_undo(struct store *s, const struct undo *u)
 				      -location_size(u->now), item.version);
 	else
 		store_account(s, u->now, false);
-	if (location_has_ttl(u->now) && item.expires_ms != old.expires_ms)
-		forget_expiry(s, item.key, item.expires_ms);
+	if (location_has_ttl(u->now))
+		expiry_delete(s, u->now, item.expires_ms);
+	compression_note(&s->compression, item.key);
 	return 0;
 }
 
@@ -263,17 +243,21 @@ static int apply_set(struct store *s, const struct stored_item *item,
 	int r;
 
 	if (location_has_ttl(l)) {
-		r = keydir_expiry_put(&s->keys, item->key, item->expires_ms);
+		r = expiry_put(s, item->key, l, item->expires_ms);
 		if (r != 0)
 			return r;
 	}
 	r = keydir_put(&s->keys, item->key, l, &existed, &u->before);
 	if (r != 0) {
 		if (location_has_ttl(l))
-			forget_expiry(s, item->key, item->expires_ms);
+			expiry_delete(s, l, item->expires_ms);
 		return err_set(r, "out of memory for a key");
 	}
 	store_account(s, l, true);
+	compression_note(&s->compression, item->key);
+	if (item->flags & ITEM_COMPRESSED)
+		store_segment(s, l)->saved +=
+			item_plain_length(item) - item->value.len;
 	if (location_has_ttl(l))
 		segments_mark_expiry(&s->segs, l, item->expires_ms);
 	/* One with an end may be over, and not there for anybody. */
@@ -293,9 +277,8 @@ static int apply_set(struct store *s, const struct stored_item *item,
 		collect_note_replaced(s, u->before, item);
 	/* Of a damaged one the expiry stays, which does no harm. */
 	if (location_has_ttl(u->before) &&
-	    store_item(s, u->before, &old, &seq) == 0 &&
-	    old.expires_ms != item->expires_ms)
-		forget_expiry(s, item->key, old.expires_ms);
+	    store_item(s, u->before, &old, &seq) == 0)
+		expiry_delete(s, u->before, old.expires_ms);
 	return 0;
 }
 
@@ -314,7 +297,7 @@ static void apply_delete(struct store *s, const struct stored_item *item,
 			collect_note_replaced(s, u->before, item);
 		if (location_has_ttl(u->before) &&
 		    store_item(s, u->before, &old, &seq) == 0)
-			forget_expiry(s, item->key, old.expires_ms);
+			expiry_delete(s, u->before, old.expires_ms);
 	}
 	/* Tombstones have an account of their own: they are no use to any
 	 * reader, but must stay as long as an older segment holds the key. */
@@ -386,6 +369,8 @@ int store_apply(struct store *s, const struct segment *seg, const char *items,
 		}
 		views_record(s, item.key, u->before, seq);
 		keydir_notify(&s->keys, item.key);
+		s->work.tidy.was_written = true;
+		s->work.tidy.bytes += item.size;
 		items += item.size;
 		at += item.size;
 	}
@@ -418,7 +403,7 @@ __attribute__((noinline)) void store_drop_empty(struct store *s,
 	group_retire(g, &s->commit.retired);
 }
 
-void store_encode_items(const struct store *s, struct placed *p,
+void store_encode_items(struct store *s, struct placed *p,
 			const struct change *changes, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
@@ -426,6 +411,8 @@ void store_encode_items(const struct store *s, struct placed *p,
 		char *at = p->end;
 
 		change_item(&changes[i], s->commit.version + 1, &item);
+		if (s->segs.format >= FORMAT_4)
+			store_compress(s, &item);
 		p->end += item_encode(at, &item);
 		p->digest = item_digest(at, p->digest);
 	}
@@ -591,12 +578,13 @@ __attribute__((flatten)) int store_append(struct store *s,
 					  const struct change *changes,
 					  size_t n)
 {
-	struct placed p;
+	struct placed p = {0};
 	int r = store_place(s, changes, n, &p);
 
 	if (r != 0)
 		return r;
 	store_encode_items(s, &p, changes, n);
+	store_shrink(&p);
 	r = store_apply(s, p.group->seg, p.items, p.at + RECORD_HEADER, n,
 			s->commit.appended + 1, p.undo);
 	if (r != 0)

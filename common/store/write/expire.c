@@ -5,7 +5,9 @@
 #include "store/write/expire.h"
 
 #include "store/write/collect.h"
+#include "store/write/compression.h"
 #include "store/write/derived.h"
+#include "store/write/tidy.h"
 
 #include <sys/param.h>
 
@@ -16,27 +18,40 @@
 #define PREFETCH_KEYS 64u
 #define PREFETCH_BYTES ((uint64_t)64 << 10)
 
-/* The first entry of the expiry index from `entry` on, if it is due. */
+/* The first entry of the expiry index from `entry` on, if it is due. e->ms is
+ * its time, UINT64_MAX if there is none, or 0 without memory. */
 static bool expiry_due(struct store *s, uint64_t now, struct buf *entry,
-		       uint64_t *expires_ms)
+		       struct expiry_entry *e)
 {
 	struct index_cursor cur;
-	uint64_t be;
 
-	*expires_ms = 0;
+	e->ms = 0;
 	if (buf_failed(entry))
 		return false;
 	index_seek(s->keys.expiries, buf_slice(entry), &cur);
-	*expires_ms = UINT64_MAX;
 	if (!cur.valid)
-		return false;
-	index_cursor_key(&cur, entry);
-	*expires_ms = 0;
-	if (buf_failed(entry))
-		return false;
-	memcpy(&be, entry->data, sizeof(be));
-	*expires_ms = be64toh(be);
-	return *expires_ms <= now;
+		e->ms = UINT64_MAX;
+	return cur.valid && expiry_read(s, &cur, entry, e) && e->ms <= now;
+}
+
+/* The key that is to expire; empty: none. A damaged item gets a new entry when
+ * it has healed, but nobody could delete a damaged system key. */
+static struct slice key_to_expire(struct store *s, const struct expiry_entry *e,
+				  bool *may_return)
+{
+	struct stored_item item;
+	int r = expiry_check(s, e, &item);
+	location l;
+
+	*may_return = r == KV_ENOTFOUND && item.key.len != 0 &&
+		      history_get(&s->history, item.key, s->commit.revealed,
+				  UINT64_MAX, &l) != NULL;
+	if (r == KV_EDAMAGED)
+		item.key = damage_key(s, e->seg, location_offset(e->at));
+	return r == 0 || (r == KV_EDAMAGED && key_is_system(item.key) &&
+			  !s->ident.registers)
+		       ? item.key
+		       : slice_of(NULL, 0);
 }
 
 /* As store_expiry_next(), but also false after removing *stale entries whose
@@ -45,31 +60,23 @@ static bool next_due(struct store *s, uint64_t now, struct buf *entry,
 		     struct slice *key, location *l, uint64_t *expires_ms,
 		     size_t *stale)
 {
-	struct stored_item item;
-	uint64_t old;
+	bool found = false, may_return = false;
+	struct expiry_entry e;
 
-	for (; expiry_due(s, now, entry, expires_ms) && *stale != 0; --*stale) {
-		*key = slice_of(entry->data + 8, entry->len - 8);
-		if (keydir_get(&s->keys, *key, l)) {
-			/* A damaged item comes back to this when it has healed,
-			 * but nobody could delete a damaged system key. */
-			if (store_item_of(s, *key, *l, &item, &old) == 0) {
-				if (item.expires_ms == *expires_ms)
-					return true;
-			} else if (key_is_system(*key) && !s->ident.registers) {
-				return true;
-			} else {
-				(void)damage_note(s, *key, *l);
-			}
-		} else if (history_get(&s->history, *key, s->commit.revealed,
-				       UINT64_MAX, l) != NULL) {
-			return false; /* a rollback may bring the key back */
-		}
-		/* Without store_expiry_delete(), which takes memory: should
-		 * that fail, the same entry would be found for ever. */
-		(void)index_delete(s->keys.expiries, buf_slice(entry), &old);
+	for (; expiry_due(s, now, entry, &e) && *stale != 0; --*stale) {
+		*key = key_to_expire(s, &e, &may_return);
+		found = key->len != 0;
+		if (found || may_return)
+			break;
+		expiry_delete(s, e.at, e.ms);
 	}
-	return false;
+	*expires_ms = e.ms;
+	if (!found)
+		return false;
+	*l = e.at;
+	buf_append_slice(entry, *key);
+	*key = slice_from(buf_slice(entry), EXPIRY_KEY_BYTES);
+	return !buf_failed(entry);
 }
 
 bool store_expiry_next(struct store *s, uint64_t now, struct buf *entry,
@@ -129,28 +136,18 @@ static void prefetch_due(struct store *s, uint64_t now, struct slice from)
 {
 	struct index_cursor cur;
 	struct buf entry = {0};
-	uint64_t be;
-	location l;
+	struct expiry_entry e;
 
 	index_seek(s->keys.expiries, from, &cur);
 	for (unsigned i = 0; i < PREFETCH_KEYS && cur.valid;
 	     i++, index_next(&cur)) {
-		const struct segment *seg;
-
-		index_cursor_key(&cur, &entry);
-		if (buf_failed(&entry))
+		if (!expiry_read(s, &cur, &entry, &e) || e.ms > now ||
+		    e.seg == NULL || location_offset(e.at) >= e.seg->durable ||
+		    (i == 0 &&
+		     segment_is_resident(e.seg, location_offset(e.at), 1)))
 			break;
-		memcpy(&be, entry.data, sizeof(be));
-		if (be64toh(be) > now ||
-		    !keydir_get(&s->keys,
-				slice_of(entry.data + 8, entry.len - 8), &l))
-			break;
-		seg = store_segment(s, l);
-		if (location_offset(l) >= seg->durable ||
-		    (i == 0 && segment_is_resident(seg, location_offset(l), 1)))
-			break;
-		segment_prefetch(seg, location_offset(l),
-				 MIN(location_size(l), PREFETCH_BYTES));
+		segment_prefetch(e.seg, location_offset(e.at),
+				 MIN(location_size(e.at), PREFETCH_BYTES));
 	}
 	buf_release(&entry);
 }
@@ -160,9 +157,12 @@ static void prefetch_due(struct store *s, uint64_t now, struct slice from)
 static void follow_expiry(struct store *s)
 {
 	struct buf entry = {0};
+	struct expiry_entry e;
 
-	if (store_has_expired(s))
-		(void)expiry_due(s, 0, &entry, &s->keys.next_expiry_ms);
+	if (!store_has_expired(s))
+		return;
+	(void)expiry_due(s, 0, &entry, &e);
+	s->keys.next_expiry_ms = e.ms;
 	buf_release(&entry);
 }
 
@@ -216,9 +216,17 @@ bool store_expire_step(struct store *s, size_t max)
 		more = true;
 	if (derived_step(s))
 		more = true;
+	compression_step(s);
+	tidy_step(s);
 	if (steps != NULL) {
 		steps[0] = steps[1];
 		steps[1] = more ? s->commit.appended : 0;
 	}
 	return more;
+}
+
+bool store_may_rest(const struct store *s, unsigned ms)
+{
+	return s->keys.next_expiry_ms > store_expiry_clock(s) + ms &&
+	       s->options.scrub_rate == 0 && !s->scrub.hurries;
 }

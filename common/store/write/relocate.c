@@ -194,6 +194,11 @@ static void follow(struct store *s, location from, location to)
 		store_account(s, from, false);
 		store_account(s, to, true);
 		segments_mark_expiry(&s->segs, to, item.expires_ms);
+		if (!location_has_ttl(to))
+			return;
+		expiry_delete(s, from, item.expires_ms);
+		s->health.incomplete |=
+			expiry_put(s, item.key, to, item.expires_ms) != 0;
 	}
 }
 

@@ -10,7 +10,7 @@
 
 /* The first key from `entry` on (empty: of all) whose end has come at `now`,
  * and where it lies; false: there is none, and the next one ends then. `entry`
- * says where to go on, and holds the key. */
+ * then lies after it, and holds the key. */
 bool store_expiry_next(struct store *s, uint64_t now, struct buf *entry,
 		       struct slice *key, location *l, uint64_t *expires_ms);
 
@@ -40,6 +40,8 @@ static inline bool stored_is_chunked(const struct stored_item *item)
 /* The lowest format whose readers understand the item. */
 static inline unsigned item_format(const struct stored_item *item)
 {
+	if (item->flags & ITEM_COMPRESSED || key_is_dictionary(item->key))
+		return FORMAT_4;
 	if (item->flags & ITEM_TYPED)
 		return head_has_groups(item->value) ||
 				       head_is_chunked(item->value)
@@ -75,7 +77,7 @@ MUST_CHECK int store_reserve(struct store *s, uint64_t size, size_t n,
 			     enum space_use use, unsigned format,
 			     struct placed *p);
 /* Encodes the next `n` changes. */
-void store_encode_items(const struct store *s, struct placed *p,
+void store_encode_items(struct store *s, struct placed *p,
 			const struct change *changes, size_t n);
 /* Gives back what the encoded items do not need. It must be the last record. */
 void store_shrink(struct placed *p);

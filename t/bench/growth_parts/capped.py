@@ -37,7 +37,7 @@ def cold_figures(mode, wrapper, cap):
     # Kvrocks's default block cache, 4 GiB, would get it killed.
     cache = ["--rocksdb.block_cache_size", str(cap // 4 // MIB)]
     try:
-        with Service(mode, peer_options=cache) as s:
+        with Service(mode, options=cache * (mode == "kvrocks")) as s:
             resp(s.port, "SET", "hot", "x")
             s.load("session:", keys)
             settle(s.nodes)

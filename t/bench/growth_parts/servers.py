@@ -79,11 +79,11 @@ class Node:
 class Service:
     """A new, empty store in one mode, for the duration of a `with` block."""
 
-    def __init__(self, mode, wrapper=(), peer_options=()):
+    def __init__(self, mode, wrapper=(), options=()):
         self.mode = mode
         self.is_kv = mode in KV_MODES
         self.wrapper = wrapper
-        self.peer_options = peer_options
+        self.options = options
         self.nodes = []
 
     def __enter__(self):
@@ -120,12 +120,12 @@ class Service:
         home, port = f"{self.dir}/n{i}", str(self.ports[i])
         if self.is_kv:
             return [f"{BUILD}/kv-serve", "--port", port,
-                    *self.kv_options(i, home), *OPTIONS]
+                    *self.kv_options(i, home), *self.options, *OPTIONS]
         os.mkdir(home)
         options = ["--bind", "127.0.0.1", "--port", port, "--dir", home]
         if self.mode == "valkey":
             options += ["--save", "", "--appendonly", "yes"]
-        return [PROGRAMS[self.mode], *options, *self.peer_options]
+        return [PROGRAMS[self.mode], *options, *self.options]
 
     def kv_options(self, i, home):
         if self.mode == "solo":

@@ -58,7 +58,23 @@ static void a_snapshot_that_must_wait_is_no_failure(void)
 							  .no_faults = true});
 }
 
-TEST_MAIN(T(collections_stay_whole), T(a_snapshot_that_must_wait_is_no_failure),
+static void compressed_values_keep_their_dictionaries(void)
+{
+	struct power_options o = {.seed = 1,
+				  .states = states_wanted(2000, 1000),
+				  .limit = 2,
+				  .collections = true,
+				  .compression = true,
+				  .no_faults = true};
+
+	explore(power_explore_log, o);
+	o.crowded = true;
+	o.steps = 120;
+	explore(power_explore_log, o);
+}
+
+TEST_MAIN(T(compressed_values_keep_their_dictionaries),
+	  T(collections_stay_whole), T(a_snapshot_that_must_wait_is_no_failure),
 	  T(no_entry_is_lost_at_any_cut_of_the_power),
 	  T(no_entry_is_lost_when_any_operation_fails),
 	  T(no_entry_is_lost_where_the_disk_fills_and_empties))

@@ -166,7 +166,23 @@ static void collections_stay_whole(void)
 						      .no_cuts = true});
 }
 
-TEST_MAIN(T(collections_stay_whole), T(nothing_is_lost_at_any_cut_of_the_power),
+static void compressed_values_keep_their_dictionaries(void)
+{
+	struct power_options o = {.seed = 1,
+				  .states = states_wanted(2000, 1000),
+				  .limit = 2,
+				  .collections = true,
+				  .compression = true,
+				  .no_faults = true};
+
+	explore(power_explore, o);
+	o.crowded = true;
+	o.steps = 120;
+	explore(power_explore, o);
+}
+
+TEST_MAIN(T(compressed_values_keep_their_dictionaries),
+	  T(collections_stay_whole), T(nothing_is_lost_at_any_cut_of_the_power),
 	  T(nothing_is_lost_when_any_operation_fails),
 	  T(nothing_is_lost_where_the_disk_fills_and_empties),
 	  T(a_write_whose_file_may_lose_its_name_does_not_come_and_go),

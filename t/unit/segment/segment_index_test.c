@@ -18,6 +18,7 @@
 
 static struct simfs *sim;
 static const struct segment *seg;
+static unsigned format = FORMAT_3;
 static uint64_t seed; /* of its checksums */
 
 /* Every other number is a key; some are long, and one fills a block. */
@@ -41,6 +42,7 @@ static void begin(void)
 	o.fs = simfs_fs(sim);
 	o.segment_min = o.segment_max = 1 << 18;
 	CHECK_INT(store_open(&s, DIR, &o), 0);
+	s->segs.format = format;
 	for (unsigned i = 0; i < 2 * KEYS; i += 2) {
 		struct change c = {.key = key_of(i, text),
 				   .value = slice_of(text, 60),
@@ -295,7 +297,20 @@ static void the_index_is_the_same_however_little_memory_it_gets(void)
 	end();
 }
 
-TEST_MAIN(T(the_index_is_the_same_however_little_memory_it_gets),
+static void a_compact_index_is_smaller_and_as_sure(void)
+{
+	format = FORMAT_4;
+	begin();
+	CHECK(segment_index_bytes(seg->index) <
+	      16 * segment_index_count(seg->index));
+	end();
+	every_key_is_found_and_no_other();
+	a_damaged_block_says_so_and_misleads_nobody();
+	format = FORMAT_3;
+}
+
+TEST_MAIN(T(a_compact_index_is_smaller_and_as_sure),
+	  T(the_index_is_the_same_however_little_memory_it_gets),
 	  T(a_line_of_a_filter_hides_no_key_of_another_line),
 	  T(every_key_is_found_and_no_other),
 	  T(the_filter_knows_most_that_are_not_there),

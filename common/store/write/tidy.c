@@ -1,0 +1,99 @@
+/*
+ * tidy.c - see tidy.h.
+ *
+ * A segment is sealed only when the next has a record, and a replicated log
+ * keeps its newest sealed one. That takes it more rounds. A follower cannot
+ * append, so each round has two halves: all nodes end their segment, and then
+ * the leader appends an empty entry.
+ */
+#include "store/write/tidy.h"
+
+#include "store/write/collect.h"
+#include "store/write/compression.h"
+
+#define HALF_MS 2000u
+#define HALVES 6u
+
+/* Less is not worth it: so many of the smallest segments, and this part of what
+ * is live. */
+#define GAIN_MIN 8u
+#define GAIN_PART 32u
+
+static bool is_retained(const struct store *s, const struct segment *seg,
+			uint64_t keep_from)
+{
+	return !seg->header.compacted &&
+	       (!segment_full(seg) || !retention_may_go(s, seg, keep_from));
+}
+
+static uint64_t spare_bytes(const struct store *s)
+{
+	uint64_t bytes = 0;
+
+	for (unsigned i = 0; i < s->space.nspares; i++)
+		bytes += s->space.spares[i].size;
+	return bytes;
+}
+
+static bool is_worth_it(struct store *s)
+{
+	uint64_t live = segments_live_bytes(&s->segs);
+	uint64_t keep_from = retention_keep_from(s), gain = 0;
+	uint64_t unused = spare_bytes(s);
+
+	SEGMENTS_FOREACH (seg, &s->segs) {
+		bool converts = segment_needs_converting(s, seg);
+
+		if (!is_retained(s, seg, keep_from))
+			continue;
+		/* A dictionary is to go, however small it is. */
+		if (seg->outdated || (converts && !s->compression.setting.on))
+			return true;
+		gain += seg->tail - (converts ? 0 : seg->live);
+		unused += seg->header.size - seg->tail;
+	}
+	/* The next writes have to make those files again. */
+	if (unused > live || unused <= s->work.tidy.bytes)
+		gain += unused;
+	/* A node that is down will need a snapshot. */
+	return gain >= GAIN_MIN * s->options.segment_min &&
+	       gain >= (commit_is_local(s) ? live / GAIN_PART : live);
+}
+
+static void begin(struct store *s)
+{
+	uint64_t keep_from = retention_keep_from(s);
+
+	SEGMENTS_FOREACH (seg, &s->segs)
+		if (is_retained(s, seg, keep_from) &&
+		    seg->live < seg->header.size / 4 * 3)
+			seg->outdated = true;
+	while (s->space.nspares != 0)
+		space_drop_spare(s);
+	s->work.tidy.bytes = 0;
+	s->work.tidy.is_on = true;
+}
+
+void tidy_step(struct store *s)
+{
+	struct tidy_state *t = &s->work.tidy;
+	struct segment *active = s->segs.active;
+	uint64_t now = store_now(s);
+
+	if (t->was_written || now < t->since_ms || t->since_ms == 0)
+		*t = (struct tidy_state){.since_ms = now, .bytes = t->bytes};
+	if (t->halves == HALVES || now - t->since_ms < HALF_MS ||
+	    active == NULL || s->options.keeps_history ||
+	    s->history.has_readers || s->history.backed_up != 0 ||
+	    s->space.tight || s->options.read_only || store_is_in_steps(s))
+		return;
+	t->since_ms = now;
+	if (t->halves == 0 && is_worth_it(s))
+		begin(s);
+	if (t->is_on && t->halves % 2 == 0)
+		segment_set_full(active);
+	else if (t->is_on && segment_full(active) && collect_may_write(s))
+		(void)!store_append(s, NULL, 0);
+	if (!t->is_on || (++t->halves == 2 && commit_is_local(s)))
+		t->halves = HALVES;
+}

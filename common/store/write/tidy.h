@@ -1,0 +1,18 @@
+/*
+ * tidy.h - gives disk space back when a store has become idle.
+ *
+ * Compaction never takes the active segment, nor the history that the log keeps
+ * for subscribers and backups, and after a large deletion those are most of the
+ * store. So if nothing is written for a while, and enough is to be gained, the
+ * active segment is ended and the history let go; unless the store has ever had
+ * such a reader, or options.keeps_history is set.
+ */
+#ifndef STORE_TIDY_H
+#define STORE_TIDY_H
+
+#include "store/store.h"
+
+/* For the tick. It may append an empty record. */
+void tidy_step(struct store *s);
+
+#endif

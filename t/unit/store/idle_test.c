@@ -1,0 +1,286 @@
+/*
+ * idle_test.c - background work that depends on time: compression, giving disk
+ * space back, and the pace of the scrub.
+ */
+#include "check/simfs/simfs.h"
+#include "store/access/access.h"
+#include "store/repair/scrub.h"
+#include "store_ask.h"
+#include "test.h"
+
+#define DIR "/db"
+#define KEYS 3000u
+#define SEGMENT 65536u
+#define DAY_MS 86400000u
+
+static struct simfs *sim;
+static uint64_t now = 1000000;
+
+static uint64_t read_now(void *arg)
+{
+	(void)arg;
+	return now;
+}
+
+static void reopen(struct store_options o)
+{
+	if (s != NULL)
+		CHECK_INT(store_close(s), 0);
+	if (sim == NULL)
+		sim = simfs_new(0);
+	o.fs = simfs_fs(sim);
+	o.now_ms = read_now;
+	o.segment_min = SEGMENT;
+	o.segment_max = 4 * (uint64_t)SEGMENT;
+	o.log_keep = 16 * (uint64_t)SEGMENT;
+	o.create = true;
+	CHECK_INT(store_open(&s, DIR, &o), 0);
+}
+
+static void end(void)
+{
+	struct store_check_report report;
+
+	CHECK_INT(store_close(s), 0);
+	CHECK_INT(store_check(DIR, simfs_fs(sim), &report), 0);
+	CHECK_STR(report.damage, "");
+	simfs_free(sim);
+	s = NULL;
+	sim = NULL;
+}
+
+static void idle(unsigned seconds)
+{
+	for (unsigned i = 0; i < seconds; i++, now += 1000) {
+		(void)store_expire_step(s, 1000);
+		CHECK_INT(store_maintain(s), 0);
+	}
+}
+
+static const char *key_of(unsigned i)
+{
+	static char key[32];
+
+	snprintf(key, sizeof(key), "key:%06u", i);
+	return key;
+}
+
+/* The first KEYS are of one kind, and the others of another. */
+static const char *value_of(unsigned i)
+{
+	static char value[256];
+
+	snprintf(value, sizeof(value),
+		 i < KEYS
+			 ? "{\"order\":%u,\"status\":\"awaiting payment\","
+			   "\"carrier\":\"overnight express\",\"currency\":"
+			   "\"EUR\",\"gift_wrapped\":false,\"total\":%u}"
+			 : "GET /Catalogue/Items/%u HTTP/1.1 Mozilla/5.0 (X11; "
+			   "Linux x86_64) Gecko Firefox - 200 OK in %u us, "
+			   "via EDGE-PROXY, TLSv1.3 AES256",
+		 i, i * 7919 % 1000);
+	return value;
+}
+
+static void fill(unsigned from, unsigned to)
+{
+	for (unsigned i = from; i < to; i++) {
+		CHECK_INT(set_ttl(key_of(i), slice_str(value_of(i)),
+				  i % 3 == 0 ? now + DAY_MS : 0),
+			  0);
+		if (i % 200 == 0)
+			idle(1);
+	}
+	idle(30);
+}
+
+static void check_values(unsigned from, unsigned to)
+{
+	for (unsigned i = from; i < to; i++)
+		CHECK(has(key_of(i), value_of(i)));
+}
+
+static int dictionaries(void)
+{
+	return __builtin_popcountll(compression_refresh(s)->dictionaries.used);
+}
+
+static uint64_t disk_bytes(void)
+{
+	uint64_t bytes = 0;
+
+	SEGMENTS_FOREACH (seg, &s->segs)
+		bytes += seg->mapped;
+	for (unsigned i = 0; i < s->space.nspares; i++)
+		bytes += s->space.spares[i].size;
+	return bytes;
+}
+
+/* ---- compression ---- */
+
+static void old_values_are_converted_both_ways(void)
+{
+	uint64_t plain, version;
+
+	reopen((struct store_options){0});
+	fill(0, KEYS);
+	plain = segments_live_bytes(&s->segs);
+	version = get(key_of(1)).items->version;
+	CHECK_INT(s->segs.format, FORMAT_3);
+	reopen((struct store_options){.compress = STORE_COMPRESS_ON});
+	idle(30);
+	CHECK(segments_live_bytes(&s->segs) < plain / 3 * 2);
+	CHECK_INT(get(key_of(1)).items->version, version);
+	reopen((struct store_options){.on_demand = true});
+	check_values(0, 50);
+	reopen((struct store_options){0});
+	idle(30);
+	CHECK(s->compression.setting.on);
+	reopen((struct store_options){.compress = STORE_COMPRESS_OFF});
+	idle(60);
+	CHECK(segments_live_bytes(&s->segs) >= plain);
+	check_values(0, KEYS);
+	reopen((struct store_options){0});
+	CHECK_INT(dictionaries(), 0);
+	now += DAY_MS;
+	idle(2);
+	CHECK_INT(index_count(s->keys.index), KEYS / 3 * 2);
+	end();
+}
+
+static void new_data_gets_a_dictionary_and_the_old_one_goes_with_its_values(
+	void)
+{
+	uint32_t first;
+
+	reopen((struct store_options){.compress = STORE_COMPRESS_ON});
+	fill(0, KEYS);
+	first = s->compression.setting.id;
+	fill(KEYS, 3 * KEYS);
+	CHECK(first != 0 && s->compression.setting.id != first);
+	check_values(0, 3 * KEYS);
+	for (unsigned i = 0; i < 3 * KEYS - 100; i++)
+		CHECK_INT(del(key_of(i)), 1);
+	idle(60);
+	CHECK(dictionary_find(&s->compression.dictionaries, first) == NULL);
+	check_values(3 * KEYS - 100, 3 * KEYS);
+	end();
+}
+
+/* Flips a bit near the end of the key's item. */
+static void damage(struct slice key)
+{
+	struct segment *seg;
+	uint64_t at;
+	location l;
+	char byte;
+
+	CHECK(keydir_get(&s->keys, key, &l));
+	seg = store_segment(s, l);
+	at = location_offset(l) + ITEM_HEAD + key.len + 6;
+	byte = (char)(seg->base[at] ^ 1);
+	CHECK_INT(file_pwrite(seg->file, &byte, 1, at), 0);
+}
+
+static void a_damaged_dictionary_heals_from_its_copy(void)
+{
+	char room[DICTIONARY_KEY_BYTES];
+
+	reopen((struct store_options){.compress = STORE_COMPRESS_ON});
+	fill(0, KEYS);
+	for (unsigned copy = 0; copy < 2; copy++) {
+		damage(dictionary_key(room, copy, s->compression.setting.id));
+		damage(dictionary_key(room, 1 - copy, 0));
+		reopen((struct store_options){0});
+		check_values(0, KEYS);
+		idle(3);
+		CHECK_INT(s->stats.healed_items, 2);
+	}
+	end();
+}
+
+static void a_value_heals_from_a_copy_in_another_form(void)
+{
+	struct buf item = {0};
+
+	reopen((struct store_options){0});
+	fill(0, KEYS);
+	CHECK_INT(store_item_bytes(s, slice_str(key_of(1)), &item), 0);
+	reopen((struct store_options){.compress = STORE_COMPRESS_ON});
+	idle(30);
+	damage(slice_str(key_of(1)));
+	CHECK_INT(get(key_of(1)).code, KV_EDAMAGED);
+	check_values(2, KEYS);
+	CHECK_INT(store_heal(s, buf_slice(&item)), 0);
+	CHECK_INT(store_sync_healed(s), 0);
+	check_values(0, KEYS);
+	buf_release(&item);
+	end();
+}
+
+/* ---- disk space ---- */
+
+static uint64_t left_after_deleting(void)
+{
+	fill(0, 3 * KEYS);
+	for (unsigned i = 0; i < 3 * KEYS; i++)
+		CHECK_INT(del(key_of(i)), 1);
+	idle(30);
+	return disk_bytes();
+}
+
+static void the_disk_comes_back_unless_the_history_has_readers(void)
+{
+	uint64_t written;
+
+	reopen((struct store_options){0});
+	CHECK(left_after_deleting() < 3 * (uint64_t)SEGMENT);
+	written = s->stats.syncs + s->stats.released_segments;
+	idle(100);
+	CHECK_INT(s->stats.syncs + s->stats.released_segments, written);
+	store_note_reader(s);
+	reopen((struct store_options){0});
+	CHECK(left_after_deleting() > 16 * (uint64_t)SEGMENT);
+	end();
+}
+
+/* ---- the scrub ---- */
+
+static unsigned scrub_hours(unsigned hours)
+{
+	struct store_scrub *job;
+	unsigned jobs = 0;
+
+	for (unsigned i = 0; i < hours * 60; i++, now += 60000)
+		for (; (job = store_scrub_begin(s)) != NULL; jobs++) {
+			store_scrub_run(job);
+			(void)store_scrub_end(s, job);
+		}
+	return jobs;
+}
+
+static void a_pass_takes_its_period_across_restarts(void)
+{
+	const struct store_options daily = {.scrub_period_ms = DAY_MS,
+					    .keeps_history = true};
+	uint64_t began;
+
+	reopen(daily);
+	fill(0, 3 * KEYS);
+	began = now;
+	for (unsigned i = 0; i < 4; i++) {
+		CHECK(scrub_hours(5) < 50);
+		CHECK_INT(s->scrub.ended_ms, 0);
+		reopen(daily);
+	}
+	(void)scrub_hours(5);
+	CHECK(s->scrub.ended_ms > began + DAY_MS / 24 * 20);
+	end();
+}
+
+TEST_MAIN(T(old_values_are_converted_both_ways),
+	  T(new_data_gets_a_dictionary_and_the_old_one_goes_with_its_values),
+	  T(a_damaged_dictionary_heals_from_its_copy),
+	  T(a_value_heals_from_a_copy_in_another_form),
+	  T(the_disk_comes_back_unless_the_history_has_readers),
+	  T(a_pass_takes_its_period_across_restarts))
