@@ -354,7 +354,7 @@ undo_a_mistake() {
 }
 
 @test "a base is whole after the store has replaced its only log segment" {
-	start_server
+	start_server --scrub-rate 4M
 	kv-set b 50
 	kv-set a overwritten
 	kv-set a 40

@@ -53,7 +53,7 @@ three_records() {
 	assert_line --index 0 --partial "the value of 'first'"
 	assert_line --index 1 --partial "the value of 'third'"
 	assert_line 'items 4'
-	start_server
+	start_server --scrub-rate 4M
 	run -65 --separate-stderr kv-serve --check -d s
 	[ "$(grep -c 'the value of' <<<"$output")" -eq 2 ]
 	eventually grep -q 'is damaged in this store (2 damaged in total)' s.log
@@ -68,7 +68,7 @@ three_records() {
 }
 
 @test "a record that lies in the place of another one is noticed" {
-	start_server
+	start_server --scrub-rate 4M
 	for key in k1 k2 k3 k4; do
 		redis-cli -s s/kv.sock set $key value
 	done

@@ -42,7 +42,7 @@ is_sound() {
 }
 
 @test "the scrub rebuilds damaged search files that nobody reads" {
-	start_server
+	start_server --scrub-rate 4M
 	finds_the_key
 	for file in "$part" s/kv.search; do
 		flip "$file" 25

@@ -470,7 +470,8 @@ static bool end_piece(struct store *s, struct store_scrub *job)
 		s->scrub.at = 0;
 	}
 	scrub_piece_ended(s, job->read, read);
-	s->scrub.has_read_log = next_segment(s) == NULL;
+	s->scrub.has_read_log =
+		s->options.scrub_period_ms != 0 && next_segment(s) == NULL;
 	s->scrub.hurries |= job->bad_to != 0 || job->gone;
 	news = s->scrub.mended != mended || (!was_spoiled && seg->spoiled);
 	if (news)

@@ -189,6 +189,17 @@ static state *next_state(void)
 	return &truth[++version];
 }
 
+/* Keys with the same expiry time would go in the order of their locations. */
+static uint64_t unused_end(uint64_t ms)
+{
+	for (unsigned i = 0; i < KEYS;)
+		if (ends[i++] == ms) {
+			ms++;
+			i = 0;
+		}
+	return ms;
+}
+
 /* One record of up to n changes. */
 static void write_some(unsigned n)
 {
@@ -210,7 +221,9 @@ static void write_some(unsigned n)
 		c->value = slice_str(values[i]);
 		/* In a log that is cut, nobody here would know them any more.
 		 */
-		ends[k] = !replicated && draw(8) == 0 ? now + 1 + draw(100) : 0;
+		ends[k] = !replicated && draw(8) == 0
+				  ? unused_end(now + 1 + draw(100))
+				  : 0;
 		c->expires_ms = ends[k];
 		(*after)[k] = (uint16_t)value;
 		if (truth[version - 1][k] != 0 && draw(3) == 0) {
@@ -225,12 +238,9 @@ static void write_some(unsigned n)
 	CHECK_INT(reply.version, version);
 }
 
-/* In the order in which the store removes them: that of their ends, and keys.
- */
+/* In the order in which the store removes them: that of their ends. */
 static void expire(void)
 {
-	char name[8], other[8];
-
 	now += draw(30);
 	for (;;) {
 		unsigned next = KEYS;
@@ -238,10 +248,7 @@ static void expire(void)
 		for (unsigned i = 0; i < KEYS; i++) {
 			if (ends[i] == 0 || ends[i] > now)
 				continue;
-			if (next == KEYS || ends[i] < ends[next] ||
-			    (ends[i] == ends[next] &&
-			     strcmp(key_name(i, name), key_name(next, other)) <
-				     0))
+			if (next == KEYS || ends[i] < ends[next])
 				next = i;
 		}
 		CHECK_INT(store_expire(s, 1), next != KEYS);

@@ -48,7 +48,7 @@ static const struct {
 	{"kv.raft", 7, 0x40631d722646029d},
 	{"messages", 7, 0xecd79fc171548464},
 	{"vector change", 7, 0x1aba7fc9cedcfc00},
-	{"group", 4, 0xb81a0a6e0bb5445c},
+	{"group", 4, 0x88320875b661269a},
 };
 
 static struct buf out;
