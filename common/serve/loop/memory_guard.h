@@ -26,8 +26,10 @@ struct memory_guard {
 void memory_guard_start(struct memory_guard *g, struct hub *hub,
 			void (*log)(void *arg, const char *line), void *arg);
 
-/* The loop has to run once more. */
+/* It looks less often while the server is idle. */
 void memory_guard_rest(struct memory_guard *g, bool rests);
+
+/* The loop has to run once more. */
 void memory_guard_stop(struct memory_guard *g);
 
 /* Brings hub->memory up to date; true if new keys are refused. Inside the gate,

@@ -45,8 +45,8 @@ struct store_feed {
 	uint64_t left;		 /* bytes of a long record still to be sent */
 	bool hinted;		 /* the search began at at.offset */
 	bool holds;		 /* it counts in history.bases */
-	/* Of a base: its segments in order, and the last record to take. */
 	uint32_t dictionaries[DICTIONARY_SLOTS]; /* IDs that were sent */
+	/* Of a base: its segments in order, and the last record to take. */
 	struct buf extents;
 	size_t copied;
 	uint64_t limit;
