@@ -382,8 +382,8 @@ coverage:
 		BUILD=build/coverage CFLAGS='-O0 -g' \
 		CFLAGS_EXTRA='--coverage -fprofile-update=atomic' \
 		TESTS='$(COVERAGE_TESTS)'
-	@t/coverage build/coverage common/btree common/segment \
-		common/exec common/salvage $(shell find common/store -type d)
+	@t/coverage build/coverage common/btree common/exec common/salvage \
+		$(shell find common/segment common/store -type d)
 
 # Each t/fuzz/x_fuzz.c begins with what t/fuzz/corpus/x has; what it learns
 # stays in build/sanitize/corpus, and an input that fails in build/sanitize.

@@ -5,10 +5,10 @@
 #ifndef EXEC_LONG_TXN_INTERNAL_H
 #define EXEC_LONG_TXN_INTERNAL_H
 
+#include "base/algo/coroutine.h"
 #include "exec/long_txn.h"
 #include "exec/txn_internal.h"
 #include "store/write/collect.h"
-#include "txn/coroutine.h"
 
 /* It moves down this list, or back to the top before it has committed. */
 enum long_state {

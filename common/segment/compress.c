@@ -7,7 +7,7 @@
 #include "segment/compress.h"
 
 #include "base/algo/varint.h"
-#include "segment/libzstd.h"
+#include "segment/zstd/libzstd.h"
 
 /* Repair makes an item again with it, so it is as good as part of the format.
  */

@@ -13,8 +13,8 @@
 #define SEGMENT_COMPRESS_H
 
 #include "base/buf.h"
-#include "segment/dictionary.h"
 #include "segment/format.h"
+#include "segment/zstd/dictionary.h"
 
 #define COMPRESS_HEAD 18u
 #define COMPRESS_MIN 32u

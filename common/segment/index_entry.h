@@ -7,6 +7,19 @@
 
 #include "segment/format.h"
 
+/* Sizes in the file, for its reader and writer. */
+#define INDEX_MAGIC "kvindex"
+#define INDEX_FLAGS_AT 7u
+#define INDEX_HEADER_MAX 120u
+#define INDEX_BLOCK_HEAD 16u
+#define INDEX_ROW 8u /* of the directory */
+
+/* Its last 8 bytes are the checksum. */
+static inline size_t index_header_bytes(unsigned format)
+{
+	return format >= FORMAT_4 ? INDEX_HEADER_MAX : 104u;
+}
+
 /* A longer key is stored whole. */
 #define INDEX_SHARED_MAX 255u
 #define INDEX_ENTRY_HEAD_MAX 48u /* bytes before the key */

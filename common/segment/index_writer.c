@@ -1,7 +1,7 @@
 /*
  * index_writer.c - segment_index_write().
  */
-#include "segment/index_file.h"
+#include "segment/segment_index.h"
 
 #include "base/buf.h"
 #include "base/err.h"
@@ -48,7 +48,7 @@ static void block_end(struct writer *w)
 	if (buf_failed(&w->out))
 		return;
 	at = w->out.data + w->block;
-	put_le32(at + 8, (uint32_t)(w->out.len - w->block - BLOCK_HEAD));
+	put_le32(at + 8, (uint32_t)(w->out.len - w->block - INDEX_BLOCK_HEAD));
 	put_le32(at + 12, w->entries);
 	put_le64(at, XXH3_64bits_withSeed(at + 8, w->out.len - w->block - 8,
 					  w->seg->seed));
@@ -58,7 +58,7 @@ static void block_end(struct writer *w)
 
 static void block_begin(struct writer *w)
 {
-	char row[ROW], head[BLOCK_HEAD] = {0};
+	char row[INDEX_ROW], head[INDEX_BLOCK_HEAD] = {0};
 
 	w->block = w->out.len;
 	index_coder_begin(&w->coder, w->seg->format);
@@ -150,7 +150,7 @@ static void encode_header(const struct writer *w, const struct refs *refs,
 	put_le64(at + 16, w->seg->tail);
 	put_le64(at + 24, w->before);
 	put_le64(at + 32, w->written + w->out.len);
-	put_le64(at + 40, w->rows.len / ROW);
+	put_le64(at + 40, w->rows.len / INDEX_ROW);
 	put_le64(at + 48, refs->version);
 	put_le64(at + 56, refs->last);
 	put_le64(at + 64,

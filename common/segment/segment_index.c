@@ -11,7 +11,7 @@
  * their items inside the segment. So whoever reads an index may rely on that,
  * and where one breaks off, what came before it needs no second look.
  */
-#include "segment/index_file.h"
+#include "segment/segment_index.h"
 
 #include "base/buf.h"
 #include "base/err.h"
@@ -103,10 +103,10 @@ static bool read_header(struct segment_index *ix, const struct segment *seg)
 	       (!segment_sealed(seg) || ix->end == seg->tail) &&
 	       ix->end <= room && get_le64(b + 32) == ix->size &&
 	       ix->version <= VERSION_MAX &&
-	       ix->nblocks <= (ix->size - len) / ROW &&
+	       ix->nblocks <= (ix->size - len) / INDEX_ROW &&
 	       ix->nlines == key_filter_lines(ix->count) &&
-	       ix->nlines <=
-		       (ix->size - len - ROW * ix->nblocks) / KEY_FILTER_LINE;
+	       ix->nlines <= (ix->size - len - INDEX_ROW * ix->nblocks) /
+				     KEY_FILTER_LINE;
 }
 
 int segment_index_map(struct segment_index *ix, const struct segment *seg)
@@ -127,13 +127,13 @@ int segment_index_map(struct segment_index *ix, const struct segment *seg)
 	if (r != 0)
 		return index_damaged();
 	ix->base = base;
-	ix->rows = ix->base + ix->size - ROW * ix->nblocks;
-	file_prefetch(ix->file, ix->rows, ROW * ix->nblocks);
+	ix->rows = ix->base + ix->size - INDEX_ROW * ix->nblocks;
+	file_prefetch(ix->file, ix->rows, INDEX_ROW * ix->nblocks);
 	return index_has_last_record(ix, seg) &&
-			       ix->rows_sum ==
-				       XXH3_64bits_withSeed(ix->rows,
-							    ROW * ix->nblocks,
-							    ix->seed)
+			       ix->rows_sum == XXH3_64bits_withSeed(
+						       ix->rows,
+						       INDEX_ROW * ix->nblocks,
+						       ix->seed)
 		       ? 0
 		       : index_damaged();
 }
@@ -245,7 +245,7 @@ uint64_t segment_index_saved(const struct segment_index *ix)
 /* Where a block begins; its head is inside the file. */
 static const char *block_at(const struct segment_index *ix, size_t i)
 {
-	return ix->base + 8 * (uint64_t)get_le32(ix->rows + ROW * i);
+	return ix->base + 8 * (uint64_t)get_le32(ix->rows + INDEX_ROW * i);
 }
 
 /* Reads one entry into c->last. False: the segment can have no such item. */
@@ -264,7 +264,7 @@ static bool take_entry(const struct segment_index *ix, struct index_coder *c,
 /* The first key of a block that may be damaged; empty if it looks so. */
 static struct slice first_key(const struct segment_index *ix, size_t i)
 {
-	const char *at = block_at(ix, i) + BLOCK_HEAD;
+	const char *at = block_at(ix, i) + INDEX_BLOCK_HEAD;
 
 	return index_entry_first_key(
 		ix->format,
@@ -292,19 +292,20 @@ static bool enter(struct index_reader *r, size_t i)
 	const char *at = block_at(ix, i);
 	size_t len;
 
-	if (at + BLOCK_HEAD > ix->rows)
+	if (at + INDEX_BLOCK_HEAD > ix->rows)
 		return false;
 	len = get_le32(at + 8);
-	if (len > (size_t)(ix->rows - at) - BLOCK_HEAD ||
-	    get_le64(at) != XXH3_64bits_withSeed(at + 8, BLOCK_HEAD - 8 + len,
+	if (len > (size_t)(ix->rows - at) - INDEX_BLOCK_HEAD ||
+	    get_le64(at) != XXH3_64bits_withSeed(at + 8,
+						 INDEX_BLOCK_HEAD - 8 + len,
 						 ix->seed))
 		return false;
-	if (!is_plausible(ix, i, slice_of(at + BLOCK_HEAD, len),
+	if (!is_plausible(ix, i, slice_of(at + INDEX_BLOCK_HEAD, len),
 			  get_le32(at + 12)))
 		return false;
 	r->block = i + 1;
 	r->left = get_le32(at + 12);
-	r->entries = slice_of(at + BLOCK_HEAD, len);
+	r->entries = slice_of(at + INDEX_BLOCK_HEAD, len);
 	index_coder_begin(&r->coder, ix->format);
 	return true;
 }
@@ -420,7 +421,7 @@ int segment_index_seek(struct index_reader *r, const struct segment_index *ix,
 static const char *line_at(const struct segment_index *ix, size_t i,
 			   char room[KEY_FILTER_LINE])
 {
-	uint64_t at = ix->size - ROW * ix->nblocks -
+	uint64_t at = ix->size - INDEX_ROW * ix->nblocks -
 		      KEY_FILTER_LINE * (uint64_t)(ix->nlines - i);
 
 	if (ix->base != NULL)
@@ -515,14 +516,14 @@ static bool read_at(const struct segment_index *ix, void *to, size_t len,
 /* Where block i begins, or ends the last. False: it cannot be read. */
 static bool read_offset(const struct segment_index *ix, size_t i, uint64_t *at)
 {
-	uint64_t rows = ix->size - ROW * ix->nblocks;
+	uint64_t rows = ix->size - INDEX_ROW * ix->nblocks;
 	char row[4];
 
 	if (i == ix->nblocks) {
 		*at = rows - KEY_FILTER_LINE * (uint64_t)ix->nlines;
 		return true;
 	}
-	if (!read_at(ix, row, sizeof(row), rows + ROW * i))
+	if (!read_at(ix, row, sizeof(row), rows + INDEX_ROW * i))
 		return false;
 	*at = 8 * (uint64_t)get_le32(row);
 	return *at < rows;
@@ -541,7 +542,7 @@ static bool compare_first(const struct segment_index *ix, size_t i,
 		return false;
 	/* Of a longer key no more is needed. */
 	n = file_pread(ix->file, room, INDEX_ENTRY_HEAD_MAX + key.len + 1,
-		       offset + BLOCK_HEAD);
+		       offset + INDEX_BLOCK_HEAD);
 	first = index_entry_first_key(ix->format,
 				      slice_of(room, n > 0 ? (size_t)n : 0));
 	*order = slice_cmp(key, first);
@@ -554,14 +555,15 @@ static int find_in(const struct segment_index *ix, const char *block,
 		   size_t size, bool first, bool last, struct slice key,
 		   struct index_entry *e)
 {
-	struct slice entries = slice_of(block + BLOCK_HEAD, size - BLOCK_HEAD);
+	struct slice entries =
+		slice_of(block + INDEX_BLOCK_HEAD, size - INDEX_BLOCK_HEAD);
 	struct index_coder c;
 	size_t len = get_le32(block + 8);
 	uint32_t n = get_le32(block + 12);
 
-	if (len != size - BLOCK_HEAD ||
+	if (len != size - INDEX_BLOCK_HEAD ||
 	    get_le64(block) != XXH3_64bits_withSeed(block + 8,
-						    BLOCK_HEAD - 8 + len,
+						    INDEX_BLOCK_HEAD - 8 + len,
 						    ix->seed))
 		return KV_EDAMAGED;
 	index_coder_begin(&c, ix->format);
@@ -605,7 +607,7 @@ int segment_index_look_up(const struct segment_index *ix,
 			low = mid;
 	}
 	if (high - low != 1 || !read_offset(ix, low, &from) ||
-	    !read_offset(ix, high, &to) || to < from + BLOCK_HEAD ||
+	    !read_offset(ix, high, &to) || to < from + INDEX_BLOCK_HEAD ||
 	    to - from > BLOCK_MAX)
 		return KV_EDAMAGED;
 	block = malloc(to - from);

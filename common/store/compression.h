@@ -1,10 +1,10 @@
 /*
  * compression.h - what a store knows of its compression.
  *
- * The setting and the dictionaries are system keys (segment/dictionary.h), so
- * they are durable and replicated before any value that depends on them. This
- * is a cache of those keys. read/decompress.c fills it, write/compression.c
- * writes them, and compact/train.c makes dictionaries.
+ * The setting and the dictionaries are system keys (segment/zstd/dictionary.h),
+ * so they are durable and replicated before any value that depends on them.
+ * This is a cache of those keys. read/decompress.c fills it,
+ * write/compression.c writes them, and compact/train.c makes dictionaries.
  *
  * Compaction converts old values, at each node by itself. So a dictionary is
  * never deleted by a record: each node drops it when no segment there uses it.

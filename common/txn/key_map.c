@@ -3,7 +3,7 @@
  */
 #include "txn/key_map.h"
 
-#include "txn/coroutine.h"
+#include "base/algo/coroutine.h"
 
 static void pace(void)
 {

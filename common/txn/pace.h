@@ -9,7 +9,7 @@
 #ifndef TXN_PACE_H
 #define TXN_PACE_H
 
-#include "txn/coroutine.h"
+#include "base/algo/coroutine.h"
 #include "txn/txn.h"
 
 #include <signal.h>

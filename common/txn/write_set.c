@@ -4,9 +4,9 @@
  */
 #include "txn/write_set.h"
 
+#include "base/algo/coroutine.h"
 #include "base/bytes.h"
 #include "base/random.h"
-#include "txn/coroutine.h"
 #include "txn/range.h"
 #include "txn/value_pool.h"
 

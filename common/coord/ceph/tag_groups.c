@@ -7,8 +7,8 @@
  */
 #include "coord/ceph/tag_groups.h"
 
+#include "base/algo/coroutine.h"
 #include "base/err.h"
-#include "txn/coroutine.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -12,9 +12,9 @@
  */
 #include "coord/ceph/view.h"
 
+#include "base/algo/coroutine.h"
 #include "base/bytes.h"
 #include "base/clock.h"
-#include "txn/coroutine.h"
 #include "txn/progress.h"
 
 #include <assert.h>

@@ -18,8 +18,8 @@
  */
 #include "coord/quorum/quorum_impl.h"
 
+#include "base/algo/coroutine.h"
 #include "base/bytes.h"
-#include "txn/coroutine.h"
 
 #include <assert.h>
 #include <stdlib.h>

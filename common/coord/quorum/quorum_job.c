@@ -9,7 +9,7 @@
  */
 #include "coord/quorum/quorum_impl.h"
 
-#include "txn/coroutine.h"
+#include "base/algo/coroutine.h"
 
 #include <assert.h>
 

@@ -13,10 +13,10 @@
  */
 #include "coord/quorum/quorum_impl.h"
 
+#include "base/algo/coroutine.h"
 #include "base/bytes.h"
 #include "store/log/store_log.h"
 #include "store/memory.h"
-#include "txn/coroutine.h"
 #include "txn/key_map.h"
 
 #include <assert.h>

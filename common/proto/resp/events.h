@@ -1,11 +1,11 @@
 /*
- * events.h - how commands report keyspace events; see txn/notify.h.
+ * events.h - how commands report keyspace events; see proto/resp/notify.h.
  */
 #ifndef PROTO_RESP_EVENTS_H
 #define PROTO_RESP_EVENTS_H
 
 #include "proto/resp/command.h"
-#include "txn/notify.h"
+#include "proto/resp/notify.h"
 
 /* Reports a change that has succeeded. The name and the key must last until the
  * transaction ends. */

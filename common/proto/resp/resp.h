@@ -151,7 +151,7 @@ void resp_announce_master(struct resp_shared *shared, const char *from,
 void resp_leader_changed(struct resp_shared *shared);
 
 /* Turns a change stream into a connection's keyspace notifications. The stream
- * must include the system keys with NOTIFY_PREFIX; see txn/notify.h. */
+ * must include the system keys with NOTIFY_PREFIX; see proto/resp/notify.h. */
 struct notifier {
 	unsigned classes;   /* the setting, at the stream's position */
 	uint64_t described; /* the version of the last record with events */

@@ -4,6 +4,7 @@
 #include "serve/session/follower.h"
 
 #include "base/clock.h"
+#include "proto/resp/notify.h"
 #include "proto/resp/resp.h"
 #include "serve/node/node.h"
 #include "serve/session/request_log.h"
@@ -12,7 +13,6 @@
 #include "store/feed.h"
 #include "store/follow.h"
 #include "store/log/store_log.h"
-#include "txn/notify.h"
 #include "txn/rights.h"
 
 #include <stdlib.h>

@@ -8,10 +8,10 @@
  * end.
  */
 #include "store/register.h"
+#include "base/algo/coroutine.h"
 #include "segment/walk.h"
 #include "store/access/access.h"
 #include "store/access/dimension.h"
-#include "txn/coroutine.h"
 
 #include <assert.h>
 #include <stdlib.h>

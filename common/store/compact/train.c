@@ -8,7 +8,7 @@
  */
 #include "store/compact/train.h"
 
-#include "segment/libzstd.h"
+#include "segment/zstd/libzstd.h"
 #include "store/log/chain.h"
 #include "store/log_view.h"
 #include "store/write/compression.h"

@@ -4,9 +4,9 @@
  */
 #include "subkeys_ask.h"
 
+#include "base/algo/coroutine.h"
 #include "base/random.h"
 #include "exec/long_txn.h"
-#include "txn/coroutine.h"
 #include "txn/database.h"
 
 #define NAMES 300u

@@ -12,8 +12,8 @@
 
 #include "base/memory_budget.h"
 #include "kv.h"
+#include "proto/resp/notify.h"
 #include "txn/database.h"
-#include "txn/notify.h"
 
 #include <stdlib.h>
 

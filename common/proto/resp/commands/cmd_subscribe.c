@@ -8,9 +8,9 @@
  * each change.
  */
 #include "proto/resp/glob.h"
+#include "proto/resp/notify.h"
 #include "proto/resp/resp_conn.h"
 #include "txn/database.h"
-#include "txn/notify.h"
 
 #define KEY_CHANNEL "__keyspace@"
 #define EVENT_CHANNEL "__keyevent@"

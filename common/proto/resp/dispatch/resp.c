@@ -3,9 +3,9 @@
  * see resp.h.
  */
 #include "proto/resp/dispatch/resp_join.h"
+#include "proto/resp/notify.h"
 #include "proto/resp/resp_conn.h"
 #include "proto/resp/script/scripts.h"
-#include "txn/notify.h"
 
 #include <ctype.h>
 #include <stdio.h>

@@ -3,7 +3,7 @@
  */
 #include "proto/resp/dispatch/resp_join.h"
 
-#include "txn/notify.h"
+#include "proto/resp/notify.h"
 
 #include <assert.h>
 

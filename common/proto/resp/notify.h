@@ -10,8 +10,8 @@
  *
  * The setting and the events are system keys; kv-store(5) has their format.
  */
-#ifndef TXN_NOTIFY_H
-#define TXN_NOTIFY_H
+#ifndef PROTO_NOTIFY_H
+#define PROTO_NOTIFY_H
 
 #include "txn/txn.h"
 

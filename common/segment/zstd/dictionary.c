@@ -1,10 +1,10 @@
 /*
  * dictionary.c - see dictionary.h.
  */
-#include "segment/dictionary.h"
+#include "segment/zstd/dictionary.h"
 
 #include "base/bytes.h"
-#include "segment/libzstd.h"
+#include "segment/zstd/libzstd.h"
 
 #include <stdlib.h>
 

@@ -3,7 +3,7 @@
  * quantum. Unlike swapcontext(3), it can be resumed from any thread, and
  * sanitizers and debuggers understand it.
  */
-#include "txn/coroutine.h"
+#include "base/algo/coroutine.h"
 
 #include "base/err.h"
 #include "base/thread.h"

@@ -1,7 +1,7 @@
 /*
  * libzstd.c - see libzstd.h.
  */
-#include "segment/libzstd.h"
+#include "segment/zstd/libzstd.h"
 
 #include "base/library.h"
 

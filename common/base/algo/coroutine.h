@@ -6,8 +6,8 @@
  * thread-local state such as err_text(), and the order of events is
  * deterministic.
  */
-#ifndef TXN_COROUTINE_H
-#define TXN_COROUTINE_H
+#ifndef BASE_COROUTINE_H
+#define BASE_COROUTINE_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,7 +1,7 @@
 /*
  * notify.c - see notify.h.
  */
-#include "txn/notify.h"
+#include "proto/resp/notify.h"
 
 #include "base/bytes.h"
 

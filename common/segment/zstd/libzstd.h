@@ -11,14 +11,21 @@
 #include <zdict.h>
 #include <zstd.h>
 
-#define ZSTD_FUNCTIONS(F)                                             \
-	F(ZSTD_createCCtx)                                            \
-	F(ZSTD_freeCCtx) F(ZSTD_createCDict) F(ZSTD_freeCDict)        \
-		F(ZSTD_compress_usingCDict) F(ZSTD_compressCCtx)      \
-			F(ZSTD_createDCtx) F(ZSTD_freeDCtx)           \
-				F(ZSTD_createDDict) F(ZSTD_freeDDict) \
-					F(ZSTD_decompress_usingDDict) \
-						F(ZDICT_trainFromBuffer)
+/* clang-format off */
+#define ZSTD_FUNCTIONS(F) \
+	F(ZSTD_createCCtx) \
+	F(ZSTD_freeCCtx) \
+	F(ZSTD_createCDict) \
+	F(ZSTD_freeCDict) \
+	F(ZSTD_compress_usingCDict) \
+	F(ZSTD_compressCCtx) \
+	F(ZSTD_createDCtx) \
+	F(ZSTD_freeDCtx) \
+	F(ZSTD_createDDict) \
+	F(ZSTD_freeDDict) \
+	F(ZSTD_decompress_usingDDict) \
+	F(ZDICT_trainFromBuffer)
+/* clang-format on */
 
 #define ZSTD_POINTER(name) __typeof__(name) *(name);
 struct zstd {
