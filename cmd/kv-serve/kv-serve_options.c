@@ -511,7 +511,7 @@ static void add_tuning_options(struct options *options, struct serve_options *o)
 		 "sync on a separate thread: auto, never or always",
 		 .take = take_sync_thread},
 		{"compress", 0, NULL,
-		 "compress values from now on; the store remembers it",
+		 "compress values, old and new; the store remembers it",
 		 .given = &s->compresses},
 		{"no-compress", 0, NULL, "turn that off again",
 		 .given = &s->decompresses},

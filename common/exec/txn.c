@@ -2,6 +2,7 @@
  * txn.c - the store as the back end of a transaction; see txn/txn.h.
  */
 #include "exec/txn_internal.h"
+#include "txn/pace.h"
 #include "txn/value_pool.h"
 
 /* Beyond this, decompressed values are only lent, so that a long script reuses
@@ -17,6 +18,7 @@ bool txn_decompress(struct txn *t, struct decompressor *d,
 	int r = to != NULL ? item_decompress(d, set, item, to)
 			   : txn_no_memory();
 
+	t->work += len / PACE_UNIT_BYTES;
 	if (r != 0)
 		t->failed = r;
 	return r == 0;

@@ -10,6 +10,7 @@
 #include "ops/parts.h"
 #include "txn/pace.h"
 #include "txn/strings.h"
+#include "txn/value_pool.h"
 #include "types/export.h"
 
 #include <stdio.h>
@@ -22,10 +23,10 @@ int op_refuse_values(size_t max)
 		       max);
 }
 
-/* As txn_get_any(), but a damaged value counts as found. */
+/* As txn_has_key(), but a damaged value counts as found. */
 static bool is_there(struct txn *t, struct slice key, struct item *item)
 {
-	bool found = txn_get_any(t, key, item);
+	bool found = txn_has_key(t, key, item);
 
 	if (t->failed != KV_EDAMAGED)
 		return found;
@@ -115,7 +116,7 @@ static int check_condition(struct txn *t, const struct change *c,
 	if (c->condition == KV_ALWAYS)
 		return 0;
 	if (c->condition == KV_IF_VERSION)
-		found = txn_get_any(t, c->key, &item);
+		found = txn_has_key(t, c->key, &item);
 	else
 		found = is_there(t, c->key, &item);
 	return t->failed != 0 ? t->failed

@@ -239,6 +239,17 @@ static void add_gap(struct salvage *v, const struct segment *seg, uint64_t from,
 	    (unsigned long long)to);
 }
 
+/* Both copies of a dictionary are in one record, and many values need it. */
+static void search_dictionaries(struct salvage *v, uint64_t at, uint64_t end)
+{
+	struct stored_item item;
+
+	for (; at < end && v->seg->format >= FORMAT_4; at += RECORD_ALIGN)
+		if (item_decode(v->seg->base + at, end - at, &item) &&
+		    key_is_dictionary(item.key))
+			(void)add_item(v, &item, at);
+}
+
 /* The next valid record at or after `at`, or the end. */
 static uint64_t next_valid(const struct segment *seg, uint64_t at,
 			   struct record *rec)
@@ -289,6 +300,7 @@ static void search_segment(struct salvage *v, const struct segment *seg)
 			break;
 		if (valid != at)
 			add_gap(v, seg, at, valid);
+		search_dictionaries(v, at, valid);
 		if (end)
 			break;
 		if (!seg->header.compacted &&

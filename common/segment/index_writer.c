@@ -5,7 +5,6 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "segment/compress.h"
 #include "segment/key_filter.h"
 #include "segment/prefix_tombstone.h"
 #include "segment/walk.h"
@@ -33,7 +32,6 @@ struct writer {
 	size_t block;	  /* where the current one begins in `out` */
 	uint32_t entries; /* of that; 0: there is none */
 	uint32_t before;  /* entries in front of it */
-	uint64_t saved;	  /* by compression */
 	struct index_coder coder;
 };
 
@@ -111,7 +109,6 @@ static int add_entry(struct writer *w, const struct ref *ref)
 		.flags = item.flags,
 	};
 	buf_advance(&w->out, (size_t)(index_entry_put(&w->coder, &e, at) - at));
-	w->saved += item_plain_length(&item) - item.value.len;
 	if (w->filter != NULL)
 		key_filter_add(w->filter, w->nlines, item.key, w->seg->seed);
 	w->prefixes = w->prefixes || is_prefix_tombstone(item.key);
@@ -161,7 +158,7 @@ static void encode_header(const struct writer *w, const struct refs *refs,
 	put_le64(at + 88, refs->records);
 	put_le64(at + 96,
 		 refs->dictionaries); /* before format 4: overwritten */
-	put_le64(at + 104, w->saved);
+	put_le64(at + 104, refs->saved);
 	put_le64(at + summed, XXH3_64bits_withSeed(at, summed, seed));
 }
 

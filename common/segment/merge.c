@@ -35,7 +35,11 @@ static int read_segment(struct run *run)
 
 	run->by_refs = true;
 	run->seg->bad_index = run->seg->bad_index || run->index != NULL;
-	return r == 0 ? refs_collect(&run->refs, run->seg, run->from) : r;
+	if (r == 0)
+		r = refs_collect(&run->refs, run->seg, run->from);
+	if (r == 0 && run->index == NULL)
+		run->seg->saved = run->refs.saved;
+	return r;
 }
 
 /* Before the first look at its entries. */

@@ -126,6 +126,7 @@ static int refs_add(void *arg, const struct stored_item *item, uint64_t offset)
 	struct compressed z;
 
 	refs->items++;
+	refs->saved += item_plain_length(item) - item->value.len;
 	/* The ID of a damaged item may be wrong, and the item may heal. */
 	if (item->flags & ITEM_COMPRESSED)
 		refs->dictionaries |=

@@ -20,6 +20,7 @@ struct refs {
 	uint64_t items;	  /* before only the newest of each key were kept */
 	uint64_t version; /* the highest of them */
 	uint64_t dictionaries; /* dictionary_bit() of each that is used */
+	uint64_t saved;	       /* bytes, by compression */
 	uint64_t last;	       /* offset of the last record; 0: there is none */
 	bool more; /* later keys were left out: see refs_collect_some() */
 };

@@ -57,6 +57,7 @@ struct segment {
 	bool unlinked; /* its file is gone, so nothing in it can heal */
 	bool cut;      /* its file is too short, and gets its length back */
 	bool outdated; /* compaction is to rewrite it, whatever that frees */
+	bool unwanted; /* is not kept as history: see store/write/tidy.h */
 	bool resists;  /* has values that could not be decompressed */
 	bool follows_unsealed; /* as of the last compact_choose() */
 	bool bad_index;	       /* it is damaged: to be made again */
@@ -73,8 +74,8 @@ struct segment {
 	uint64_t live;		   /* items that the index points to */
 	uint64_t tombstones;	   /* deletions not yet proven superfluous */
 	uint64_t tombstone_newest; /* highest version among them */
-	uint64_t saved;	     /* by compression, in what this owner applied */
-	bool tombstones_due; /* some may have become superfluous */
+	uint64_t saved;		   /* by compression, in what has no index */
+	bool tombstones_due;	   /* some may have become superfluous */
 
 	/* For a secondary index (secondary.h): its live items, and how often
 	 * bytes of it were replaced. */

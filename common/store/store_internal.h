@@ -90,6 +90,11 @@ struct tidy_state {
 	uint64_t bytes; /* written since it was last on */
 };
 
+struct purge_state {
+	unsigned halves_left;
+	uint64_t since_ms;
+};
+
 /* Background work; see task.c. */
 struct background {
 	struct store_task *task; /* under way */
@@ -102,6 +107,7 @@ struct background {
 	struct compaction *compaction;
 	struct training_state training;
 	struct tidy_state tidy;
+	struct purge_state purge;
 };
 
 /* See write/collect.h. */

@@ -131,7 +131,7 @@ static void write_chunk(const struct edit *e, size_t index)
 	size_t start = index * CHUNK_BYTES, end = e->offset + e->bytes.len;
 	size_t from = MAX(start, e->offset), to = MIN(start + CHUNK_BYTES, end);
 	size_t len = item_length(e->old) - MIN(item_length(e->old), start);
-	char bytes[CHUNK_BYTES], room[CHUNK_KEY_BYTES];
+	char bytes[CHUNK_BYTES] = {0}, room[CHUNK_KEY_BYTES];
 	struct txn *t = e->txn;
 	struct slice value = slice_str("");
 
@@ -143,7 +143,6 @@ static void write_chunk(const struct edit *e, size_t index)
 	else if (len != 0 && !read_chunks(t, e->old, bytes, start, len))
 		return;
 	if (from < to) {
-		memset(bytes + len, 0, MAX(from - start, len) - len);
 		memcpy(bytes + (from - start),
 		       e->bytes.data + (from - e->offset), to - from);
 		len = MAX(len, to - start);

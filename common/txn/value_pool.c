@@ -192,9 +192,14 @@ char *txn_lend(struct txn *t, size_t size)
 	return b->data;
 }
 
-void value_pool_return_lent(struct value_pool *pool)
+const void *value_pool_last_lent(const struct value_pool *pool)
 {
-	for (; pool->lent != NULL; pool->lent = pool->lent->next_lent)
+	return pool->lent;
+}
+
+void value_pool_return_lent(struct value_pool *pool, const void *mark)
+{
+	for (; pool->lent != mark; pool->lent = pool->lent->next_lent)
 		value_pool_drop(pool, slice_of(pool->lent->data, 0));
 }
 

@@ -26,12 +26,36 @@ char *value_pool_take(struct txn *t, size_t size);
 /* The same, but txn_return_lent() drops the reference. Between the commands of
  * a transaction, that keeps their reads from adding up. */
 char *txn_lend(struct txn *t, size_t size);
-void value_pool_return_lent(struct value_pool *pool);
+const void *value_pool_last_lent(const struct value_pool *pool);
+void value_pool_return_lent(struct value_pool *pool, const void *mark);
+
+/* A mark for txn_return_lent_since(). */
+static inline const void *txn_last_lent(const struct txn *t)
+{
+	return t->writes.values != NULL ? value_pool_last_lent(t->writes.values)
+					: NULL;
+}
+
+static inline void txn_return_lent_since(struct txn *t, const void *mark)
+{
+	if (t->writes.values != NULL)
+		value_pool_return_lent(t->writes.values, mark);
+}
 
 static inline void txn_return_lent(struct txn *t)
 {
-	if (t->writes.values != NULL)
-		value_pool_return_lent(t->writes.values);
+	txn_return_lent_since(t, NULL);
+}
+
+/* As txn_get_any(), for a caller that does not use the value. */
+static inline bool txn_has_key(struct txn *t, struct slice key,
+			       struct item *item)
+{
+	const void *mark = txn_last_lent(t);
+	bool found = txn_get_any(t, key, item);
+
+	txn_return_lent_since(t, mark);
+	return found;
 }
 
 /* For the write set: a change has begun or ceased to refer to the value, which

@@ -10,6 +10,7 @@
 #include "txn/pace.h"
 #include "txn/range.h"
 #include "txn/subkeys.h"
+#include "txn/value_pool.h"
 
 #include <assert.h>
 
@@ -452,12 +453,16 @@ static bool visit(void *arg, struct slice key)
 	struct txn *t = s->c->txn;
 	struct slice name = name_of(key);
 	struct item item = {0};
+	const void *mark = txn_last_lent(t);
 	char text[KEY_TEXT_MAX];
+	bool goes_on;
 
 	if (s->which->skips_value == NULL || !s->which->skips_value(name))
 		txn_here(t, &item);
 	if (t->paused)
 		return ++s->ahead < FETCH_AHEAD;
+	if (t->failed != 0)
+		return false;
 	if (item.damaged && s->which->on_damage != NULL)
 		return s->which->on_damage(s->arg, name, slice_of(NULL, 0));
 	if (item.damaged)
@@ -465,8 +470,10 @@ static bool visit(void *arg, struct slice key)
 			err_set(KV_EDAMAGED, "an element of '%s' is damaged",
 				key_text(s->c->key, text));
 	(void)txn_pace(t, item.value.len / PACE_UNIT_BYTES);
-	return t->failed == 0 && s->fn(s->arg, name, item.value) &&
-	       t->failed == 0;
+	goes_on = t->failed == 0 && s->fn(s->arg, name, item.value);
+	if (s->which->forgets)
+		txn_return_lent_since(t, mark);
+	return goes_on && t->failed == 0;
 }
 
 void collection_scan(struct collection *c, const struct entries *which,

@@ -110,6 +110,7 @@ typedef bool entry_fn(void *arg, struct slice name, struct slice value);
 struct entries {
 	struct slice prefix, from, to; /* from <= name < to */
 	bool reverse;
+	bool forgets; /* the function keeps no pointer into a value */
 	/* True: the value is not read, and may be reported as empty. NULL: all
 	 * are read. */
 	bool (*skips_value)(struct slice name);

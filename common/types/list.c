@@ -327,7 +327,8 @@ uint64_t list_remove(struct collection *c, enum list_end from,
 	struct matches m = {.element = element, .max = max};
 	struct span s;
 
-	collection_scan(c, seen_from(c, from, &s), note_match, &m);
+	seen_from(c, from, &s)->forgets = true;
+	collection_scan(c, &s.entries, note_match, &m);
 	if (buf_failed(&m.labels) && c->txn->failed == 0)
 		c->txn->failed = txn_no_memory();
 	for (uint64_t i = 0; i < m.n && c->txn->failed == 0; i++) {
@@ -433,7 +434,8 @@ bool list_insert(struct collection *c, struct slice pivot, enum list_end side,
 	struct gap g = {.pivot = pivot, .side = side};
 	struct span s;
 
-	collection_scan(c, seen_from(c, LIST_LEFT, &s), find_gap, &g);
+	seen_from(c, LIST_LEFT, &s)->forgets = true;
+	collection_scan(c, &s.entries, find_gap, &g);
 	if (!g.found)
 		return false;
 	if (g.has_left && g.has_right)

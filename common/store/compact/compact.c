@@ -269,6 +269,10 @@ bool compact_begin(struct store *s)
 	c->spare_min = space_recycles(&s->space) && !s->work.tidy.is_on
 			       ? store_segment_size(s, 0)
 			       : UINT64_MAX;
+	/* A spare would keep the fragments of values in a dictionary. */
+	for (size_t i = 0; i < c->nvictims; i++)
+		if (c->victims[i]->outdated || c->victims[i]->unwanted)
+			c->spare_min = UINT64_MAX;
 	c->spare_max = s->space.tight ? UINT64_MAX : c->spare_min;
 	return true;
 }

@@ -91,7 +91,7 @@ bool retention_keeps(const struct store *s, const struct segment *seg)
 			       : s->segs.log_end;
 	uint64_t keep = s->options.log_keep;
 
-	if (seg->header.compacted || s->work.tidy.is_on)
+	if (seg->header.compacted || seg->unwanted || s->work.tidy.is_on)
 		return false;
 	if (s->options.on_demand && awaits_backup(s, seg))
 		keep = KEEP_DEFAULT;
@@ -116,7 +116,8 @@ bool retention_may_go(const struct store *s, const struct segment *seg,
 	 * could not be read and is no part of that. Without a spoiled one,
 	 * peers that lag get a snapshot. */
 	return segment_sealed(seg) && !retention_needs(s, seg) &&
-	       (seg->header.base_version < keep_from || seg->spoiled);
+	       (seg->header.base_version < keep_from || seg->spoiled ||
+		seg->unwanted);
 }
 
 /* What was taken back since, for want of room, is settled too. (Of a replicated

@@ -83,10 +83,26 @@ static bool add(struct store *s, struct slice key, location at)
 	return true;
 }
 
+const char *damage_subject(struct slice key, char text[DAMAGE_SUBJECT_MAX])
+{
+	char name[KEY_TEXT_MAX];
+
+	if (!key_is_dictionary(key))
+		snprintf(text, DAMAGE_SUBJECT_MAX, "the value of '%s'",
+			 key_text(key, name));
+	else if (dictionary_key_id(key) == 0)
+		return "a copy of the compression setting";
+	else
+		snprintf(text, DAMAGE_SUBJECT_MAX,
+			 "a copy of the compression dictionary %08x",
+			 dictionary_key_id(key));
+	return text;
+}
+
 int damage_note(struct store *s, struct slice key, location at)
 {
 	struct segment *seg = store_segment(s, at);
-	char name[SEGMENT_NAME_MAX], text[KEY_TEXT_MAX];
+	char name[SEGMENT_NAME_MAX], text[DAMAGE_SUBJECT_MAX];
 
 	seg->damaged = seg->doubted = true;
 	/* The entry that set it heals as a whole. */
@@ -94,9 +110,8 @@ int damage_note(struct store *s, struct slice key, location at)
 	    s->log->damaged == 0)
 		log_search_damage(s, seg);
 	segment_name(name, seg->header.number, SEGMENT_LOG);
-	return err_set(KV_EDAMAGED,
-		       "the value of '%s' is damaged, in '%s' at offset %llu",
-		       key_text(key, text), name,
+	return err_set(KV_EDAMAGED, "%s is damaged, in '%s' at offset %llu",
+		       damage_subject(key, text), name,
 		       (unsigned long long)location_offset(at));
 }
 

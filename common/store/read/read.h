@@ -78,6 +78,10 @@ int damage_at(struct store *s, location at);
 struct slice damage_key(struct store *s, struct segment *seg, uint64_t offset);
 void damage_forget_sound(struct store *s); /* those that have healed */
 void damage_forget_all(struct health *h);
+
+/* Names an item in a message. */
+#define DAMAGE_SUBJECT_MAX (KEY_TEXT_MAX + 16)
+const char *damage_subject(struct slice key, char text[DAMAGE_SUBJECT_MAX]);
 /* Whether `left` is those bytes with damage in their checksum, or elsewhere. */
 static inline bool item_is_remnant(const char *left, struct slice bytes)
 {

@@ -89,15 +89,14 @@ struct values {
 static int check_value(void *arg, const struct stored_item *item, uint64_t at)
 {
 	const struct values *v = arg;
-	char text[KEY_TEXT_MAX];
+	char text[DAMAGE_SUBJECT_MAX];
 
 	if (!item_sound(v->seg->base + at, item))
-		buf_printf(
-			v->all,
-			"'%016llx.log' is damaged at offset %llu: the value of "
-			"'%s'\n",
-			(unsigned long long)v->seg->header.number,
-			(unsigned long long)at, key_text(item->key, text));
+		buf_printf(v->all,
+			   "'%016llx.log' is damaged at offset %llu: %s\n",
+			   (unsigned long long)v->seg->header.number,
+			   (unsigned long long)at,
+			   damage_subject(item->key, text));
 	return 0;
 }
 

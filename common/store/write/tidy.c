@@ -46,10 +46,10 @@ static bool is_worth_it(struct store *s)
 
 		if (!is_retained(s, seg, keep_from))
 			continue;
-		/* A dictionary is to go, however small it is. */
-		if (seg->outdated || (converts && !s->compression.setting.on))
+		if (seg->outdated)
 			return true;
-		gain += seg->tail - (converts ? 0 : seg->live);
+		/* The user has asked for that, so less will do. */
+		gain += converts ? GAIN_MIN * seg->tail : seg->tail - seg->live;
 		unused += seg->header.size - seg->tail;
 	}
 	/* The next writes have to make those files again. */
@@ -74,26 +74,53 @@ static void begin(struct store *s)
 	s->work.tidy.is_on = true;
 }
 
+static void take_half(struct store *s, unsigned half)
+{
+	if (half % 2 == 0)
+		segment_set_full(s->segs.active);
+	else if (segment_full(s->segs.active) && collect_may_write(s))
+		(void)!store_append(s, NULL, 0);
+}
+
+static void purge_step(struct store *s, uint64_t now)
+{
+	struct purge_state *p = &s->work.purge;
+
+	if (s->compression.setting.on || s->compression.setting.version == 0 ||
+	    now - p->since_ms < HALF_MS || s->segs.active == NULL ||
+	    s->options.read_only || store_is_in_steps(s))
+		return;
+	p->since_ms = now;
+	SEGMENTS_FOREACH (seg, &s->segs) {
+		if (seg->unwanted || seg->header.compacted ||
+		    !(seg->outdated || segment_needs_converting(s, seg)))
+			continue;
+		seg->unwanted = true;
+		if (p->halves_left == 0)
+			p->halves_left = commit_is_local(s) ? 2 : HALVES;
+	}
+	if (p->halves_left != 0)
+		take_half(s, p->halves_left--);
+}
+
 void tidy_step(struct store *s)
 {
 	struct tidy_state *t = &s->work.tidy;
-	struct segment *active = s->segs.active;
 	uint64_t now = store_now(s);
 
+	purge_step(s, now);
 	if (t->was_written || now < t->since_ms || t->since_ms == 0)
 		*t = (struct tidy_state){.since_ms = now, .bytes = t->bytes};
 	if (t->halves == HALVES || now - t->since_ms < HALF_MS ||
-	    active == NULL || s->options.keeps_history ||
+	    s->segs.active == NULL || s->options.keeps_history ||
 	    s->history.has_readers || s->history.backed_up != 0 ||
 	    s->space.tight || s->options.read_only || store_is_in_steps(s))
 		return;
 	t->since_ms = now;
 	if (t->halves == 0 && is_worth_it(s))
 		begin(s);
-	if (t->is_on && t->halves % 2 == 0)
-		segment_set_full(active);
-	else if (t->is_on && segment_full(active) && collect_may_write(s))
-		(void)!store_append(s, NULL, 0);
+	if (t->is_on)
+		take_half(s, t->halves);
 	if (!t->is_on || (++t->halves == 2 && commit_is_local(s)))
 		t->halves = HALVES;
 }

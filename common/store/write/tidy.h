@@ -6,6 +6,9 @@
  * store. So if nothing is written for a while, and enough is to be gained, the
  * active segment is ended and the history let go; unless the store has ever had
  * such a reader, or options.keeps_history is set.
+ *
+ * When compression has been turned off, the segments with compressed values and
+ * dictionaries go in any case, since those may hold fragments of secrets.
  */
 #ifndef STORE_TIDY_H
 #define STORE_TIDY_H

@@ -199,6 +199,34 @@ static void a_damaged_dictionary_heals_from_its_copy(void)
 	end();
 }
 
+static bool has_text(const char *text)
+{
+	SEGMENTS_FOREACH (seg, &s->segs)
+		if (seg->base != NULL &&
+		    memmem(seg->base, seg->durable, text, strlen(text)) != NULL)
+			return true;
+	return false;
+}
+
+static void dictionaries_go_despite_history_and_writes(void)
+{
+	reopen((struct store_options){.compress = STORE_COMPRESS_ON});
+	fill(0, KEYS);
+	store_note_reader(s);
+	for (unsigned i = 0; i < KEYS; i++)
+		CHECK_INT(del(key_of(i)), 1);
+	CHECK(has_text("overnight express"));
+	reopen((struct store_options){.compress = STORE_COMPRESS_OFF,
+				      .keeps_history = true});
+	for (unsigned i = 0; i < 30; i++) {
+		CHECK_INT(set_ttl("busy", slice_str("v"), 0), 0);
+		idle(1);
+	}
+	CHECK_INT(dictionaries(), 0);
+	CHECK(!has_text("overnight express"));
+	end();
+}
+
 static void a_value_heals_from_a_copy_in_another_form(void)
 {
 	struct buf item = {0};
@@ -281,6 +309,7 @@ static void a_pass_takes_its_period_across_restarts(void)
 TEST_MAIN(T(old_values_are_converted_both_ways),
 	  T(new_data_gets_a_dictionary_and_the_old_one_goes_with_its_values),
 	  T(a_damaged_dictionary_heals_from_its_copy),
+	  T(dictionaries_go_despite_history_and_writes),
 	  T(a_value_heals_from_a_copy_in_another_form),
 	  T(the_disk_comes_back_unless_the_history_has_readers),
 	  T(a_pass_takes_its_period_across_restarts))

@@ -16,6 +16,7 @@
 #include "proto/resp/resp_conn.h"
 #include "txn/database.h"
 #include "txn/pace.h"
+#include "txn/value_pool.h"
 #include "types/collection.h"
 
 #include <stdlib.h>
@@ -173,6 +174,7 @@ static bool take(void *arg, struct slice key)
 	struct call *c = w->call;
 	struct item item = {0};
 
+	txn_return_lent(c->txn);
 	w->skips = c->db == 0 && key_has_database(key);
 	w->more = !w->skips && (w->left == 0 || !call_has_room(c, c->mark));
 	if (w->more || w->skips)

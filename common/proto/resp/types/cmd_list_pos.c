@@ -77,8 +77,9 @@ void cmd_lpos(struct call *c)
 	if (!call_open(c, &l, c->argv[1], TYPE_LIST))
 		return;
 	s.length = l.count;
-	collection_scan(&l, &(struct entries){.reverse = s.reverse}, compare,
-			&s);
+	collection_scan(
+		&l, &(struct entries){.reverse = s.reverse, .forgets = true},
+		compare, &s);
 	if (s.has_count) {
 		resp_array(&head, s.found);
 		call_prepend(c, &head);
