@@ -69,7 +69,7 @@ static void add_node_options(struct options *options, struct node_choice *c)
 	const struct option_row rows[] = {
 		{.help = "\nCluster options:"},
 		{"node", 0, "NAME", "this node's name", .given = &c->given,
-		 .text = &o->name, .take = take_name},
+		 .text = &o->name, .take = take_name, .abbreviation = 1},
 		{"mode", 0, "MODE",
 		 "solo, raft (also called primary) or masterless",
 		 .text = &c->mode, .take = take_mode, .abbreviation = 2},

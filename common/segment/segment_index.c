@@ -498,6 +498,7 @@ int segment_index_find(const struct segment_index *ix, struct slice key,
 	struct index_reader finger;
 
 	finger.ix = NULL;
+	finger.block = 0;
 	return segment_index_find_next(&finger, ix, key, e);
 }
 

@@ -58,7 +58,8 @@ is_current() {
 	small_disk
 	write_and_back_up
 	write_and_back_up --base
-	rm disk/archive/lock
+	# If the second changed meanwhile, an empty file follows, to be merged.
+	rm -f disk/archive/{lock,000000000003.changes}
 	run -1 touch disk/{1..32}
 	kv-backup --prune --keep 0s disk/archive
 	[ ! -e disk/archive/000000000001.base ]

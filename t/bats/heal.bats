@@ -61,7 +61,7 @@ all_have_all() {
 }
 
 @test "damage heals that nobody asks for" {
-	start_three
+	start_three --scrub-period 1s
 	kv-set -a "$all" key 'the right value'
 	all_have_all
 	flip_text n3 'the right value'
@@ -127,7 +127,7 @@ await_sound() {
 }
 
 @test "what has healed on all nodes opens when all of them start again" {
-	start_three
+	start_three --scrub-period 3s
 	for i in 1 2 3 4 5 6; do
 		numbers 10000 | sed "s/^/$i-/; s/$/$(printf %0300d 0)/" | kv-set -a "$all" --bulk
 	done

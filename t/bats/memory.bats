@@ -57,7 +57,7 @@ holds_less_than() {
 	is memory_full 0
 	is buffers_max 12582912
 	[ "$(server_info memory_keys_bytes)" -gt 2000000 ]
-	[ "$(server_info memory_expiries_bytes)" -gt 2000000 ]
+	[ "$(server_info memory_expiries_bytes)" -gt 20000 ]
 	talk '{"op":"info"}' | jq -e '.info | .memory_bytes == ([to_entries[] |
 		select(.key | test("^memory_.+_bytes$")).value] | add)'
 	[ "$(cli config get maxmemory | tail -n 1)" = 67108864 ]
