@@ -17,6 +17,7 @@
 #define STEP_KEYS 8u	    /* times options.step */
 #define READ_COST 128u	    /* of an item that may be on disk, in keys */
 #define STEP_NODES 2048u    /* to free */
+#define STEPS_BESIDE 2u	    /* one settles a range, the next frees it */
 #define KEPT_MIN (4u << 20) /* bytes that are kept in any case */
 #define KEPT_MS 600000u	    /* for more, if there has been a subscriber */
 
@@ -226,6 +227,17 @@ int reclaim_step(struct store *s)
 			range->ttls * READ_COST > index_count(s->keys.expiries);
 	return range->walks_expiries ? expiries_by_index(s, range)
 				     : expiries_by_items(s, range);
+}
+
+bool reclaim_beside_task(struct store *s)
+{
+	if (s->work.task == NULL || s->commit.steps != NULL ||
+	    s->health.failed != 0)
+		return false;
+	for (unsigned i = 0; i < STEPS_BESIDE; i++)
+		if (!reclaim_is_due(s, store_now(s)) || reclaim_step(s) != 0)
+			return false;
+	return true;
 }
 
 int reclaim_all(struct store *s)

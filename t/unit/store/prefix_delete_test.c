@@ -6,6 +6,7 @@
 #include "check/simfs/simfs.h"
 #include "ops/ops.h"
 #include "salvage/salvage.h"
+#include "store/compact/reclaim.h"
 #include "store/follow.h"
 #include "store/log/log.h"
 #include "store_ask.h"
@@ -357,6 +358,22 @@ static void reopen(void)
 	subscribe();
 }
 
+static void delete_beside_a_task(struct slice prefix)
+{
+	struct store_task *task = store_task_begin(s);
+
+	if (task == NULL)
+		return;
+	if (draw(2) == 0) {
+		write_keys(0, &prefix);
+		commit();
+	}
+	(void)reclaim_beside_task(s);
+	store_task_run(task);
+	(void)reclaim_beside_task(s);
+	CHECK_INT(store_task_end(s, task), 0);
+}
+
 static void roll_back(void)
 {
 	CHECK_INT(store_sync(s), 0);
@@ -392,6 +409,8 @@ static void do_something(void)
 		write_keys(draw(3) == 0 ? (unsigned)draw(20) : 0, &prefix);
 	else if (lot < 15)
 		commit();
+	else if (lot < 17)
+		delete_beside_a_task(prefix);
 	else if (lot < 23)
 		for (uint64_t n = draw(12); n > 0 && run_task(); n--)
 			continue;
@@ -511,6 +530,28 @@ static void a_large_delete_is_one_small_record_and_is_reclaimed_in_steps(void)
 	CHECK_INT(index_count(s->keys.expiries), 100);
 	CHECK(index_memory(s->keys.index) < memory / 2);
 	CHECK(segments_used_bytes(&s->segs) < disk / 4);
+	end();
+}
+
+static void a_task_that_waits_for_the_disk_does_not_hold_memory(void)
+{
+	struct store_task *task;
+	size_t memory;
+
+	begin((struct store_options){0});
+	load("session:", 4 * MANY, 0);
+	task = store_task_begin(s);
+	CHECK(task != NULL);
+	memory = index_memory(s->keys.index);
+	CHECK_INT(delete_prefix(slice_str("session:")).count, 4 * MANY);
+	s->options.log_keep = 1;
+	commit();
+	while (store_expire_step(s, 1))
+		continue;
+	CHECK(TAILQ_EMPTY(&s->history.ranges));
+	CHECK(index_memory(s->keys.index) < memory / 2);
+	store_task_run(task);
+	CHECK_INT(store_task_end(s, task), 0);
 	end();
 }
 
@@ -728,6 +769,7 @@ TEST_MAIN(T(a_solo_store_matches_the_model),
 	  T_FULL(a_raft_store_matches_the_model),
 	  T_FULL(a_subscriber_within_the_history_is_never_reset),
 	  T(a_large_delete_is_one_small_record_and_is_reclaimed_in_steps),
+	  T(a_task_that_waits_for_the_disk_does_not_hold_memory),
 	  T(constant_prefix_deletes_do_not_starve_compaction),
 	  T(a_few_ttls_among_many_are_found_by_their_items),
 	  T(a_key_that_is_due_during_a_rollback_still_expires),
