@@ -50,6 +50,7 @@ struct scrub_state {
 	/* With a period: when the last piece ended (wall clock), how far it
 	 * got, and the damage that was known then. */
 	uint64_t piece_ms, piece_bytes, damage_seen;
+	uint64_t probed, probe_ms;  /* the last segment; the next is due then */
 	bool is_loaded, is_unsaved; /* see scrub_pace.c */
 	bool has_read_log; /* the next piece is due at once: it may end the pass
 			    */

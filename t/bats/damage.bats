@@ -67,6 +67,18 @@ three_records() {
 	eventually grep -q "1.log' is missing" s.log
 }
 
+@test "a deleted file is rewritten without waiting for the scrub" {
+	numbers 100000 | kv-set -d s --bulk
+	start_server --scrub-period 1000d
+	logs=(s/*.log)
+	rm "${logs[-1]}"
+	eventually grep -q "${logs[-1]}' is missing" s.log
+	set_deadline
+	until kv-serve --check -d s | grep -qx 'items 100000'; do check_deadline; done
+	kv-serve --stop -d s
+	[ "$(kv-get -d s --count)" = 100000 ]
+}
+
 @test "a record that lies in the place of another one is noticed" {
 	start_server --scrub-rate 4M
 	for key in k1 k2 k3 k4; do

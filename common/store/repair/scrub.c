@@ -17,6 +17,7 @@
 #include <sys/param.h>
 
 #define EMPTY_MS 1000u
+#define PROBE_MS 1000u
 
 struct store_scrub {
 	/* If set, this is a job of that index, of `size` bytes. */
@@ -26,6 +27,8 @@ struct store_scrub {
 	/* If set, it only saves this. */
 	bool saves;
 	struct scrub_position position;
+
+	bool probes; /* it only checks that the file is there, and its size */
 
 	struct fs *fs;
 	const char *dir; /* the store's */
@@ -50,7 +53,7 @@ struct store_scrub {
 
 /* ---- which piece is next ---- */
 
-static const struct segment *next_segment(const struct store *s)
+static const struct segment *next_segment(const struct store *s, uint64_t from)
 {
 	const struct segment *next = NULL;
 
@@ -60,7 +63,7 @@ static const struct segment *next_segment(const struct store *s)
 		if (seg->state != SEGMENT_FORMING && !seg->victim &&
 		    (seg->durable != SEGMENT_RECORDS_AT ||
 		     seg->header.compacted) &&
-		    seg->header.number >= s->scrub.number &&
+		    seg->header.number >= from &&
 		    (next == NULL || seg->header.number < next->header.number))
 			next = seg;
 	}
@@ -113,30 +116,12 @@ static struct store_scrub *begin_saving(struct store *s)
 	return job;
 }
 
-struct store_scrub *store_scrub_begin(struct store *s)
+static struct store_scrub *begin_piece(struct store *s,
+				       const struct segment *seg, uint64_t from,
+				       uint64_t piece)
 {
-	uint64_t piece;
-	const struct segment *seg;
-	struct store_scrub *job;
+	struct store_scrub *job = malloc(sizeof(*job));
 
-	if (s->scrub.running || s->health.failed != 0)
-		return NULL;
-	piece = scrub_piece_due(s);
-	if (piece == 0)
-		return s->scrub.is_unsaved ? begin_saving(s) : NULL;
-	seg = s->scrub.has_read_log ? NULL : next_segment(s);
-	if (seg == NULL) {
-		job = begin_index(s);
-		if (job != NULL)
-			return job;
-		if (!s->scrub.any) /* there is nothing to read yet */
-			s->scrub.next_ms = clock_monotonic_ms() + EMPTY_MS;
-		pass_ended(s);
-		return NULL;
-	}
-	if (seg->header.number != s->scrub.number)
-		s->scrub.at = 0;
-	job = calloc(1, sizeof(*job));
 	if (job == NULL)
 		return NULL;
 	*job = (struct store_scrub){
@@ -149,9 +134,10 @@ struct store_scrub *store_scrub_begin(struct store *s)
 		.size = seg->header.size,
 		.sealed = segment_sealed(seg),
 		.compacted = seg->header.compacted,
+		.probes = piece == 0,
 		.piece = piece,
-		.from = s->scrub.at,
-		.to = s->scrub.at,
+		.from = from,
+		.to = from,
 	};
 	if (job->path == NULL) {
 		free(job);
@@ -159,6 +145,51 @@ struct store_scrub *store_scrub_begin(struct store *s)
 	}
 	s->scrub.running = true;
 	return job;
+}
+
+/* A deleted file can be saved only while the server runs, so that does not wait
+ * for a slow pass. The segments take turns. */
+static struct store_scrub *begin_probe(struct store *s)
+{
+	const struct segment *seg;
+
+	if (s->options.scrub_period_ms == 0 ||
+	    clock_monotonic_ms() < s->scrub.probe_ms)
+		return NULL;
+	s->scrub.probe_ms = clock_monotonic_ms() + PROBE_MS;
+	seg = next_segment(s, s->scrub.probed + 1);
+	if (seg == NULL)
+		seg = next_segment(s, 0);
+	if (seg == NULL)
+		return NULL;
+	s->scrub.probed = seg->header.number;
+	return begin_piece(s, seg, seg->durable, 0);
+}
+
+struct store_scrub *store_scrub_begin(struct store *s)
+{
+	uint64_t piece;
+	const struct segment *seg;
+	struct store_scrub *job;
+
+	if (s->scrub.running || s->health.failed != 0)
+		return NULL;
+	piece = scrub_piece_due(s);
+	if (piece == 0)
+		return s->scrub.is_unsaved ? begin_saving(s) : begin_probe(s);
+	seg = s->scrub.has_read_log ? NULL : next_segment(s, s->scrub.number);
+	if (seg == NULL) {
+		job = begin_index(s);
+		if (job != NULL)
+			return job;
+		if (!s->scrub.any) /* there is nothing to read yet */
+			s->scrub.next_ms = clock_monotonic_ms() + EMPTY_MS;
+		pass_ended(s);
+		return NULL;
+	}
+	if (seg->header.number != s->scrub.number)
+		s->scrub.at = 0;
+	return begin_piece(s, seg, s->scrub.at, piece);
 }
 
 /* ---- reading ---- */
@@ -470,8 +501,8 @@ static bool end_piece(struct store *s, struct store_scrub *job)
 		s->scrub.at = 0;
 	}
 	scrub_piece_ended(s, job->read, read);
-	s->scrub.has_read_log =
-		s->options.scrub_period_ms != 0 && next_segment(s) == NULL;
+	s->scrub.has_read_log = s->options.scrub_period_ms != 0 &&
+				next_segment(s, s->scrub.number) == NULL;
 	s->scrub.hurries |= job->bad_to != 0 || job->gone;
 	news = s->scrub.mended != mended || (!was_spoiled && seg->spoiled);
 	if (news)
@@ -479,6 +510,21 @@ static bool end_piece(struct store *s, struct store_scrub *job)
 			"'%s' is %s: rewriting the data that is still readable",
 			job->path, job->gone ? "missing" : "damaged");
 	return news;
+}
+
+/* If the probe has found something new, the pass goes on there at once. */
+static void end_probe(struct store *s, const struct store_scrub *job)
+{
+	const struct segment *seg = segments_numbered(&s->segs, job->number);
+
+	if (seg == NULL || seg->victim || seg->released || seg->failed ||
+	    seg->spoiled || seg->cut ||
+	    !(job->gone || (job->cut && (job->sealed || retention_heals(s)))))
+		return;
+	s->scrub.number = job->number;
+	s->scrub.at = s->scrub.next_ms = 0;
+	s->scrub.has_read_log = false;
+	s->scrub.hurries = true;
 }
 
 static bool end_index(struct store *s, struct store_scrub *job)
@@ -493,9 +539,14 @@ static bool end_index(struct store *s, struct store_scrub *job)
 
 bool store_scrub_end(struct store *s, struct store_scrub *job)
 {
-	bool news = !job->saves && (job->index != NULL ? end_index(s, job)
-						       : end_piece(s, job));
+	bool news = false;
 
+	if (job->probes)
+		end_probe(s, job);
+	else if (job->index != NULL)
+		news = end_index(s, job);
+	else if (!job->saves)
+		news = end_piece(s, job);
 	s->scrub.running = false;
 	free(job->path);
 	free(job);
