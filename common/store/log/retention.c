@@ -10,6 +10,8 @@
 
 #include "store/log/chain.h"
 
+#include <sys/param.h>
+
 #define KEEP_DEFAULT (64u << 20)
 
 uint64_t retention_keep_bytes(const struct store *s)
@@ -131,5 +133,7 @@ bool retention_is_settled(const struct store *s, uint64_t seq)
 
 uint64_t retention_base_version(const struct store *s)
 {
-	return s->log != NULL ? s->commit.applied : s->commit.version;
+	/* An index that is not committed may be given to another entry. */
+	return s->log != NULL ? MIN(s->commit.applied, s->commit.agreed)
+			      : s->commit.version;
 }

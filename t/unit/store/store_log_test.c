@@ -451,6 +451,38 @@ static void a_deletion_outlives_copies_that_a_follower_made(void)
 	finish();
 }
 
+/* The deletion has an index that an entry of the old leader had when that node
+ * copied the key. */
+static void a_deletion_outlives_copies_that_a_deposed_leader_made(void)
+{
+	uint64_t last;
+
+	fresh();
+	keep = 1;
+	reopen();
+	follow_set(1, "gone", "1");
+	for (char key[] = "a"; key[0] <= 'c'; key[0]++)
+		follow_padded(1, key);
+	for (unsigned i = 0; i < 5; i++)
+		follow_many(1, 20);
+	last = store_appended(s);
+	CHECK_INT(store_log_commit(s, last), 0);
+	CHECK_INT(store_log_lead(s, 2), 0);
+	CHECK_INT(set("lost", "1"), 0);
+	CHECK_INT(store_maintain(s), 0);
+	store_log_follow(s);
+	CHECK_INT(store_log_truncate(s, last + 1), 0);
+	follow_set(3, "gone", NULL);
+	for (unsigned i = 0; i < 5; i++)
+		follow_many(3, 20);
+	CHECK_INT(store_log_commit(s, store_appended(s)), 0);
+	CHECK_INT(store_maintain(s), 0);
+	reopen();
+	CHECK_INT(store_log_commit(s, store_appended(s)), 0);
+	CHECK(missing("gone"));
+	finish();
+}
+
 /* Compaction leaves out what a leader has overwritten; when that is taken back,
  * the segment with the old value must not go. */
 static void what_is_taken_back_during_compaction_is_still_there(void)
@@ -628,6 +660,7 @@ TEST_MAIN(T(a_new_log_is_empty), T(a_follower_shows_what_is_committed),
 	  T(truncation_reaches_back_over_segments),
 	  T(sealing_and_compaction_keep_to_what_is_committed),
 	  T(a_deletion_outlives_copies_that_a_follower_made),
+	  T(a_deletion_outlives_copies_that_a_deposed_leader_made),
 	  T(what_is_taken_back_during_compaction_is_still_there),
 	  T(a_failed_sync_ends_writing_and_hides_what_is_not_committed),
 	  T(a_leader_says_that_a_key_expired_once_it_is_in_the_log),
