@@ -36,6 +36,7 @@ static void refuse_damaged(struct txn *t, const struct item *head)
 static bool read_chunk(void *arg, struct slice key)
 {
 	struct reading *r = arg;
+	const void *mark = txn_last_lent(r->txn);
 	struct item item;
 
 	txn_here(r->txn, &item);
@@ -44,6 +45,7 @@ static bool read_chunk(void *arg, struct slice key)
 	if (item.damaged || chunk_index(key) != r->next)
 		return false;
 	chunk_copy(r->to, r->offset, r->len, r->next++, item.value);
+	txn_return_lent_since(r->txn, mark);
 	return !txn_pace(r->txn, CHUNK_BYTES / PACE_UNIT_BYTES);
 }
 
@@ -62,10 +64,15 @@ static bool read_chunks(struct txn *t, const struct item *head, char *to,
 	};
 	struct slice chunk;
 
-	if (end - r.next > 1)
+	if (end - r.next > 1) {
+		/* `to` may have used up the budget. Decompressing the chunks
+		 * takes little more, one at a time. */
+		t->writes.memory->overdraws = true;
 		txn_subkey_scan(t, &range, slice_of(NULL, 0), read_chunk, &r);
-	else if (txn_subkey_get(t, range.from, &chunk))
+		t->writes.memory->overdraws = false;
+	} else if (txn_subkey_get(t, range.from, &chunk)) {
 		chunk_copy(to, offset, len, r.next++, chunk);
+	}
 	if (t->paused)
 		(void)txn_pause(t);
 	if (r.next != end)

@@ -179,12 +179,13 @@ char *value_pool_take(struct txn *t, size_t size)
 
 char *txn_lend(struct txn *t, size_t size)
 {
+	bool overdrew = t->writes.memory->overdraws;
 	struct value_buffer *b;
 
 	/* A value that could be written must be readable. */
-	t->writes.memory->overdraws = t->allocated <= OVERDRAFT_BELOW;
+	t->writes.memory->overdraws |= t->allocated <= OVERDRAFT_BELOW;
 	b = take_filled(t, size);
-	t->writes.memory->overdraws = false;
+	t->writes.memory->overdraws = overdrew;
 	if (b == NULL)
 		return NULL;
 	b->next_lent = t->writes.values->lent;
