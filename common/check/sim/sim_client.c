@@ -93,6 +93,7 @@ static int code_of(struct slice error)
 		{"DAMAGED ", KV_EDAMAGED},
 		/* Until the leader has heard from every member. */
 		{"ERR cannot store a collection", KV_EPROTO},
+		{"ERR cannot create a consumer group", KV_EPROTO},
 	};
 
 	for (size_t i = 0; i < sizeof(codes) / sizeof(*codes); i++)
