@@ -232,6 +232,9 @@ MUST_CHECK int store_sync(struct store *s);
 struct store_task *store_task_begin(struct store *s);
 void store_task_run(struct store_task *job);
 int store_task_end(struct store *s, struct store_task *job);
+/* Frees deleted ranges while a task is under way, which may be waiting for the
+ * disk. True: more is due. */
+bool store_reclaim_beside_task(struct store *s);
 
 /* All background work that there is, in place. */
 MUST_CHECK int store_maintain(struct store *s);

@@ -496,8 +496,10 @@ static void on_tick(uv_timer_t *timer)
 	if (c->ended)
 		on_task_done(c, c);
 	gate_enter(c->gate);
-	if (!c->winding_down && !c->held)
-		more = store_expire_step(c->store, EXPIRE_MAX);
+	if (!c->winding_down && !c->held) {
+		more = store_reclaim_beside_task(c->store);
+		more = store_expire_step(c->store, EXPIRE_MAX) || more;
+	}
 	if (!c->winding_down && c->home->coord != NULL) {
 		coord_tick(c->home->coord, clock_monotonic_ms());
 		more = more || c->home->coord->backlog;

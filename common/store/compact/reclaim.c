@@ -229,7 +229,7 @@ int reclaim_step(struct store *s)
 				     : expiries_by_items(s, range);
 }
 
-bool reclaim_beside_task(struct store *s)
+bool store_reclaim_beside_task(struct store *s)
 {
 	if (s->work.task == NULL || s->commit.steps != NULL ||
 	    s->health.failed != 0)

@@ -13,10 +13,6 @@ bool reclaim_is_due(struct store *s, uint64_t now_ms);
 /* A bounded step, on the owner's thread. 0 or KV_ENOMEM. */
 MUST_CHECK int reclaim_step(struct store *s);
 
-/* Takes such steps while a task is under way, which may be waiting for the
- * disk. True: more is due. */
-bool reclaim_beside_task(struct store *s);
-
 /* Settles and frees all ranges at once; they must be committed. For a store
  * without views or subscribers. */
 MUST_CHECK int reclaim_all(struct store *s);

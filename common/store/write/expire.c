@@ -4,7 +4,6 @@
  */
 #include "store/write/expire.h"
 
-#include "store/compact/reclaim.h"
 #include "store/write/collect.h"
 #include "store/write/compression.h"
 #include "store/write/derived.h"
@@ -207,7 +206,7 @@ size_t store_expire(struct store *s, size_t max)
 bool store_expire_step(struct store *s, size_t max)
 {
 	uint64_t *steps = s->log != NULL ? s->log->expiry_steps : NULL;
-	bool reclaims = reclaim_beside_task(s), more;
+	bool more;
 
 	if (steps != NULL && commit_leads(s) &&
 	    MIN(steps[0], s->commit.appended) > s->commit.revealed)
@@ -223,7 +222,7 @@ bool store_expire_step(struct store *s, size_t max)
 		steps[0] = steps[1];
 		steps[1] = more ? s->commit.appended : 0;
 	}
-	return more || reclaims;
+	return more;
 }
 
 bool store_may_rest(const struct store *s, unsigned ms)

@@ -6,7 +6,6 @@
 #include "check/simfs/simfs.h"
 #include "ops/ops.h"
 #include "salvage/salvage.h"
-#include "store/compact/reclaim.h"
 #include "store/follow.h"
 #include "store/log/log.h"
 #include "store_ask.h"
@@ -368,9 +367,9 @@ static void delete_beside_a_task(struct slice prefix)
 		write_keys(0, &prefix);
 		commit();
 	}
-	(void)reclaim_beside_task(s);
+	(void)store_reclaim_beside_task(s);
 	store_task_run(task);
-	(void)reclaim_beside_task(s);
+	(void)store_reclaim_beside_task(s);
 	CHECK_INT(store_task_end(s, task), 0);
 }
 
@@ -546,7 +545,7 @@ static void a_task_that_waits_for_the_disk_does_not_hold_memory(void)
 	CHECK_INT(delete_prefix(slice_str("session:")).count, 4 * MANY);
 	s->options.log_keep = 1;
 	commit();
-	while (store_expire_step(s, 1))
+	while (store_reclaim_beside_task(s))
 		continue;
 	CHECK(TAILQ_EMPTY(&s->history.ranges));
 	CHECK(index_memory(s->keys.index) < memory / 2);
