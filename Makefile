@@ -47,7 +47,7 @@ ifeq ($(origin CC),default)
 CC := gcc
 endif
 
-VERSION := 0.4.0
+VERSION := 0.5.0
 # Changes only if kv.h breaks programs that are already linked.
 SONAME := libkv.so.0
 SHARED := libkv.so.$(VERSION)
@@ -59,7 +59,8 @@ CPPFLAGS_ALL = -std=gnu17 -D_GNU_SOURCE -DKV_VERSION='"$(VERSION)"' -Icommon \
 LUA_FIRST = -include lua5.1/luaconf.h
 WARNINGS = -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes \
 	-Wmissing-prototypes -Wpointer-arith -Wcast-qual -Wwrite-strings -Wvla
-HARDENING = -fstack-protector-strong -fno-common -ffunction-sections -fdata-sections
+HARDENING = -fstack-protector-strong -fstack-clash-protection -fno-common \
+	-ffunction-sections -fdata-sections
 # One set of objects serves the programs and the installed libraries. Only kv.h
 # is exported, so internal calls stay direct and can be inlined.
 PIC = -fPIC -fvisibility=hidden
