@@ -35,7 +35,7 @@
 #include "peer/members.h"
 
 #define PROTOCOL_LOWEST 3u
-#define PROTOCOL_HIGHEST 7u
+#define PROTOCOL_HIGHEST 8u
 #define PROTOCOL_TOKEN_FLOOR 5u
 #define PROTOCOL_PREFIXES 6u
 #define PROTOCOL_PIECES 6u

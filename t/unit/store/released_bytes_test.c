@@ -49,6 +49,9 @@ static const struct {
 	{"messages", 7, 0xecd79fc171548464},
 	{"vector change", 7, 0x1aba7fc9cedcfc00},
 	{"group", 4, 0x88320875b661269a},
+	{"vector change", 8, 0x1aba7fc9cedcfc00},
+	{"kv.raft", 8, 0xe6b674cad594cd86},
+	{"messages", 8, 0xecd79fc171548464},
 };
 
 static struct buf out;
