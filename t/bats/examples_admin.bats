@@ -43,31 +43,47 @@ typed() {
 	sed -n 's/^\$ //p; t; /^ /p'
 }
 
+# enter_tree - a stand-in for the source tree, in which git ignores build/.
+enter_tree() {
+	mkdir -p tree/build
+	cd tree || exit
+}
+
+assert_tree_is_clean() {
+	assert_equal "$(ls -A)" build
+}
+
 @test "the examples of the README print what it says" {
 	{ readme Debian Clusters; readme Servers Limits; } >tour
 	typed <tour >commands
 	[ "$(wc -l <commands)" -gt 10 ]
-	# On a terminal, where a value is followed by a newline.
-	run -0 script -qec 'stty -opost; bash -uo pipefail commands' /dev/null 3>&-
 	grep -v -e '^[$ ]' -e '^kv-serve: ' tour >promised
+	enter_tree
+	# On a terminal, where a value is followed by a newline.
+	run -0 script -qec 'stty -opost; bash -uo pipefail ../commands' /dev/null 3>&-
 	# A slow step draws a progress line, and erases it.
-	sed 's/\r[^\r]*\x1b\[K//g; /^kv-serve: /d' <<<"$output" | diff promised -
-	await_exit things
+	sed 's/\r[^\r]*\x1b\[K//g; /^kv-serve: /d' <<<"$output" | diff ../promised -
+	await_exit build/things
+	assert_tree_is_clean
 }
 
 @test "the clusters of the README survive the loss of a node" {
 	read -r port _ <<<"$("$tests/socket" free 3)"
+	enter_tree
 	run_script < <(readme Clusters 'Test it' | typed |
 		sed "s/^kv-cluster start/& --port $port/")
 	assert_line $'key1\tvalue1'
 	assert_line $'key2\tvalue2'
 	assert_line --partial value3
+	assert_tree_is_clean
 }
 
 @test "the crash test and the benchmark of the README run" {
+	enter_tree
 	run_script < <(readme 'Test it' Servers | typed)
 	assert_line --partial 'Result: PASS'
 	assert_line --regexp '^run 1: .* 0 errors$'
+	assert_tree_is_clean
 }
 
 # In the tests of kv-admin(7), machine N is the address 127.0.0.N and the
