@@ -28,6 +28,8 @@
  *	7	forwarded requests carry a fencing token (FORWARD_FENCED);
  *		a leader refuses a removed node with KV_ENOTFOUND; masterless
  *		nodes announce large batches (QUORUM_BUSY)
+ *	8	a leader announces its protocol (FRAME_PROTOCOL); a sole founder
+ *		draws half of the cluster ID at random (peer/members.h)
  */
 #ifndef BASE_FRAME_H
 #define BASE_FRAME_H
@@ -74,6 +76,7 @@ enum frame_kind {
 	/* body: a batch; see channels_receive() in proto/resp/channels.h. */
 	FRAME_PUBLISH = 16,
 	FRAME_SENTINEL = 17, /* a client has asked the sender for the master */
+	FRAME_PROTOCOL = 18, /* from a leader: the protocol that it writes */
 	/* Of the handshake */
 	FRAME_HELLO = 64,   /* body: struct peer_hello */
 	FRAME_PROOF = 65,   /* body: a keyed hash */
@@ -150,7 +153,7 @@ struct frame {
 		struct {
 			uint64_t node, transfer, offset; /* 0: start again */
 		} piece_ack;
-		uint64_t ticket;
+		uint64_t ticket, protocol;
 		struct {
 			uint64_t sender, number;
 		} publish;

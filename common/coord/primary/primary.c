@@ -580,6 +580,7 @@ static void receive(struct replica *r, uint64_t now_ms, struct slice frame,
 		[FRAME_REPAIR] = primary_serve_repair,
 		[FRAME_PIECE] = primary_take_piece,
 		[FRAME_PIECE_ACK] = primary_take_piece_ack,
+		[FRAME_PROTOCOL] = primary_take_protocol,
 	};
 	struct primary *p = (struct primary *)r;
 	struct frame f;
@@ -592,7 +593,8 @@ static void receive(struct replica *r, uint64_t now_ms, struct slice frame,
 		primary_send_sign_of_life(p);
 	else if (f.kind == FRAME_RAFT)
 		primary_receive_message(p, frame);
-	else if (f.kind <= FRAME_PIECE_ACK && takers[f.kind] != NULL)
+	else if (f.kind < sizeof(takers) / sizeof(*takers) &&
+		 takers[f.kind] != NULL)
 		takers[f.kind](p, &f);
 }
 
@@ -677,6 +679,7 @@ static void primary_settle(struct primary *p)
 		primary_trim(p, store_log_first(p->store));
 		pulse(p);
 		primary_raise_protocol(p);
+		primary_announce_protocol(p);
 		if (p->state.protocol >= PROTOCOL_PREFIXES)
 			store_log_allow_prefixes(p->store);
 		if (p->state.protocol >= PROTOCOL_GROUPS)

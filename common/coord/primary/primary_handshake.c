@@ -15,11 +15,15 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 /* How long after its start a node listens before it votes. Links are made
  * within some milliseconds; where one cannot be, an election takes longer than
  * this. */
 #define HEAR_OUT_MS 300u
+
+/* A leader repeats its protocol this often, because frames may be lost. */
+#define ANNOUNCE_MS 1000u
 
 void primary_hello(const struct replica *r, const char *to,
 		   struct peer_hello *hello)
@@ -158,6 +162,7 @@ static void note_handshake(struct primary *p, const struct peer_hello *hello)
 	m->member.dir_id = hello->dir_id;
 	m->member.id = hello->id;
 	m->protocol = hello->protocol;
+	p->handshakes.announce_ms = 0;
 	note_promise(
 		m, &(struct promise){hello->id, hello->dir_id, hello->term, 0});
 	snprintf(m->member.address, sizeof(m->member.address), "%s",
@@ -196,25 +201,53 @@ void primary_raise_protocol(struct primary *p)
 	const struct members *list = primary_members(p);
 	unsigned all = PROTOCOL_HIGHEST;
 
-	if (p->state.protocol == PROTOCOL_HIGHEST || list->n == 0)
+	if (p->state.protocol == PROTOCOL_HIGHEST)
 		return;
+	/* A list from before this node joined may lack other members too. */
+	if (members_find(list, p->state.id) == NULL)
+		all = 0;
 	for (unsigned i = 0; i < list->n; i++) {
 		const struct handshake *met =
 			primary_handshake(p, list->list[i].name);
 
-		if (list->list[i].id == p->state.id)
-			continue;
-		if (met == NULL || met->protocol <= p->state.protocol)
-			return;
-		if (met->protocol < all)
-			all = met->protocol;
+		if (list->list[i].id != p->state.id)
+			all = MIN(all, met != NULL ? met->protocol : 0);
 	}
+	all = MAX(all, p->handshakes.announced);
+	if (all <= p->state.protocol)
+		return;
 	p->state.protocol = all;
+	p->handshakes.announce_ms = 0;
 	if (primary_save(p) == 0)
 		primary_say(p,
 			    "all members support protocol %u; this node now "
 			    "uses it",
 			    all);
+}
+
+void primary_announce_protocol(struct primary *p)
+{
+	const struct members *list = primary_members(p);
+	const struct frame frame = {.kind = FRAME_PROTOCOL,
+				    .protocol = p->state.protocol};
+
+	if (!p->core.leads || p->now < p->handshakes.announce_ms)
+		return;
+	p->handshakes.announce_ms = p->now + ANNOUNCE_MS;
+	for (unsigned i = 0; i < list->n; i++) {
+		const struct handshake *met =
+			primary_handshake(p, list->list[i].name);
+
+		if (met != NULL && met->protocol >= PROTOCOL_ANNOUNCEMENTS)
+			(void)primary_send(p, list->list[i].id, &frame);
+	}
+}
+
+void primary_take_protocol(struct primary *p, const struct frame *f)
+{
+	if (f->protocol > p->handshakes.announced &&
+	    f->protocol <= PROTOCOL_HIGHEST)
+		p->handshakes.announced = (unsigned)f->protocol;
 }
 
 static int check_release(const struct primary *p,

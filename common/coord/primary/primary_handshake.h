@@ -7,6 +7,8 @@
 
 #include "coord/primary/primary.h"
 
+#define PROTOCOL_ANNOUNCEMENTS 8u
+
 /* A node at the other end of a link. */
 struct handshake {
 	struct member member; /* as of the last time; its id may be 0 */
@@ -18,6 +20,9 @@ struct handshake {
 struct handshakes {
 	struct handshake list[MEMBERS_MAX];
 	unsigned n;
+	unsigned announced;   /* the highest protocol that a leader has */
+	uint64_t announce_ms; /* when this node, if it leads, announces its own
+			       */
 };
 
 /* See replica_hello() and replica_accept(). */
@@ -29,9 +34,13 @@ const struct handshake *primary_handshake(const struct primary *p,
 					  const char *name);
 struct handshake *primary_handshake_of(struct primary *p, uint64_t id);
 /* Writes the highest protocol that all members are known to read: each was met
- * since this node was started. It is never lowered, since the log may already
- * have entries of it. */
+ * since this node was started, or a leader has announced it. It is never
+ * lowered, since the log may already have entries of it. */
 void primary_raise_protocol(struct primary *p);
+/* For members that cannot meet all others. The announcement precedes the
+ * entries that need the protocol, so whoever leads next knows it. */
+void primary_announce_protocol(struct primary *p);
+void primary_take_protocol(struct primary *p, const struct frame *f);
 /* Is the message for this node? It may become the one that it is for. */
 bool primary_is_addressed(struct primary *p, const struct raft_message *m);
 /* Keeps what the message promises, to remind its sender one day. */

@@ -5,8 +5,8 @@
  * An older release serves no locks, so every holder would lose its lock when
  * such a node became leader. Locks therefore wait until all members are known
  * to be upgraded. A node learns that from handshakes, but one that joins while
- * a member is down cannot. So the first leader that knows it writes it to the
- * log.
+ * a member is down cannot, and leaders before PROTOCOL_ANNOUNCEMENTS do not
+ * announce it. So the first leader that knows it writes it to the log.
  *
  * Reading the token floor is never refused: dumps must work during an upgrade.
  */

@@ -534,6 +534,25 @@ static void an_older_release_comes_too_late(void)
 	finish();
 }
 
+static void the_protocol_is_learnt_while_a_member_is_down(void)
+{
+	unsigned wiped;
+
+	begin_with((struct sim_options){.members = 5, .nodes = 6});
+	sim_run_ms(net, 1000);
+	sim_crash(net, 5, SIM_KILL);
+	wiped = other_leader(5) % 4 + 1;
+	CHECK_INT(sim_start(net, 6), 0);
+	CHECK_INT(outcome(sim_order(net, leader(), CLUSTER_ADD, 6)), 0);
+	CHECK_INT(primary_protocol(sim_primary(net, 6)), PROTOCOL_HIGHEST);
+	sim_crash(net, wiped, SIM_KILL);
+	sim_wipe(net, wiped);
+	CHECK_INT(sim_start(net, wiped), 0);
+	CHECK_INT(outcome(sim_order(net, leader(), CLUSTER_REPAIR, wiped)), 0);
+	CHECK_INT(primary_protocol(sim_primary(net, wiped)), PROTOCOL_HIGHEST);
+	finish();
+}
+
 static void hellos_of_strangers_are_refused(void)
 {
 	struct peer_hello hello;
@@ -603,4 +622,5 @@ TEST_MAIN(T(a_write_is_answered_when_its_link_is_replaced),
 	  T(a_damaged_store_is_put_aside_and_refilled),
 	  T(a_cluster_begins_when_all_members_have_met),
 	  T(an_older_release_comes_too_late),
+	  T(the_protocol_is_learnt_while_a_member_is_down),
 	  T(hellos_of_strangers_are_refused))

@@ -218,7 +218,7 @@ static void a_restarted_node_does_not_go_back_to_an_older_member_list(void)
 	finish();
 }
 
-/* It has not met the member that is down, so it does not know its release. */
+/* It has not met the member that is down. */
 static void a_node_that_joined_while_one_was_down_serves_locks(void)
 {
 	uint64_t last = 0;
@@ -239,7 +239,7 @@ static void a_node_that_joined_while_one_was_down_serves_locks(void)
 		sim_run_ms(net, 1000);
 	}
 	CHECK_INT(leader(), 5);
-	CHECK(primary_protocol(sim_primary(net, 5)) < PROTOCOL_HIGHEST);
+	CHECK_INT(primary_protocol(sim_primary(net, 5)), PROTOCOL_HIGHEST);
 	cycle(5, 1, &last);
 	finish();
 }
