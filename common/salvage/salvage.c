@@ -1,12 +1,6 @@
 /*
- * salvage.c - everything that is sound in a damaged store, into a new one.
- *
- * Opening stops at the first damage; this goes on behind it. Segments are
- * searched for valid records at every multiple of 8; because each checksum is
- * seeded with the segment's number, what is found is what was written there.
- * Of each key the newest sound item is kept. What cannot be read is listed as
- * ranges of bytes, and by key where the segment's index still tells them; where
- * it does not, a change or a deletion may be undone, and that is said.
+ * salvage.c - copies the newest intact item of each key that the scan has found
+ * to a new store, and reports the keys that have lost a newer one.
  */
 #include "salvage/salvage.h"
 
@@ -14,7 +8,6 @@
 #include "ops/floor.h"
 #include "salvage/salvage_collections.h"
 #include "segment/prefix_tombstone.h"
-#include "segment/walk.h"
 #include "store/access/dimension.h"
 #include "store/open/open.h"
 #include "store/write/collect.h"
@@ -22,354 +15,21 @@
 #include "txn/vector.h"
 
 #include <errno.h>
-#include <stdarg.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #define BATCH 1000
 
-struct gap {
-	uint64_t from, to;
+struct salvage_copy {
+	struct store *to;
+	struct change batch[BATCH + 1]; /* a head comes with its owner record */
+	size_t used, bytes;
+	struct arena
+		values;	 /* what the batch points to, outside the segments */
+	size_t dims;	 /* of the vectors that are kept */
+	bool floor_lost; /* a copy of the token floor */
 };
 
-struct salvage {
-	/* A store that was never recovered: lock, id and segments. */
-	struct store *from;
-	const struct segment *seg; /* the current one */
-	struct found_item *items;
-	size_t nitems, items_cap;
-	struct gap *gaps; /* of the current segment */
-	size_t ngaps, gaps_cap;
-	store_lost_fn *lost;
-	void *arg;
-	struct store_salvage_report *report;
-	uint64_t expired_ms; /* the expiry floor */
-	size_t dims;	     /* of the vectors that are kept */
-	bool floor_lost;     /* a copy of the token floor */
-	struct arena keys;   /* of lost items */
-	struct arena values; /* decompressed, of one batch */
-	int failed;	     /* -errno: out of memory or descriptors */
-};
-
-/* A place for one more element of an array that doubles. */
-static void *grow(struct salvage *v, void *list, size_t n, size_t *cap,
-		  size_t size)
-{
-	size_t more = *cap ? 2 * *cap : 64;
-	void *p = list;
-
-	if (n < *cap)
-		return list;
-	p = realloc(list, more * size);
-	if (p == NULL) {
-		v->failed = -ENOMEM;
-		return list;
-	}
-	*cap = more;
-	return p;
-}
-
-static void say(struct salvage *v, const char *fmt, ...)
-	__attribute__((format(printf, 2, 3)));
-
-static void say(struct salvage *v, const char *fmt, ...)
-{
-	char line[1024];
-	va_list ap;
-
-	va_start(ap, fmt);
-	vsnprintf(line, sizeof(line), fmt, ap);
-	va_end(ap);
-	v->lost(v->arg, line);
-	v->report->losses++;
-}
-
-/* Segments, whatever state they are in. */
-
-static void add_segment(void *arg, const char *name)
-{
-	struct salvage *v = arg;
-	struct segment_header header = {.store_id = v->from->ident.id};
-	struct segment_header read;
-	enum segment_file kind;
-	struct segment *seg;
-	uint64_t floor;
-	char *path;
-	int r;
-
-	if (expiry_floor_parse(name, &floor) && floor > v->expired_ms)
-		v->expired_ms = floor;
-	if (!segment_name_parse(name, &header.number, &kind) ||
-	    kind != SEGMENT_LOG)
-		return;
-	path = directory_path(v->from->dir, name);
-	seg = segment_new(&header);
-	if (path == NULL || seg == NULL ||
-	    segments_add(&v->from->segs, seg, v->from->dir) != 0) {
-		v->failed = -ENOMEM;
-		free(path);
-		segment_free(seg);
-		return;
-	}
-	r = fs_open(v->from->fs, path, FS_READ, &seg->file);
-	if (r == 0)
-		r = segment_map(seg);
-	if (seg->file != NULL)
-		file_unpin(seg->file, path);
-	free(path);
-	if (fs_is_exhausted(r)) { /* which is no damage */
-		v->failed = r;
-		return;
-	}
-	if (r != 0 || seg->mapped < SEGMENT_RECORDS_AT) {
-		say(v, "%s: cannot be read", name);
-		v->report->unnamed = true;
-		return;
-	}
-	if (!codec_header(seg->base, &read, &seg->format) ||
-	    read.number != header.number)
-		say(v, "%s: no valid header; scanning for records", name);
-	else
-		seg->header = read;
-	if (seg->header.store_id != header.store_id && v->from->ident.id == 0)
-		v->from->ident.id = seg->header.store_id;
-}
-
-/* The store's id is needed for every checksum: from kv.format, else from any
- * segment's header. */
-static void read_id(struct salvage *v)
-{
-	struct store *s = v->from;
-	char text[128] = "";
-	unsigned long long id;
-	int r = directory_read(s->fs, s->dir, "kv.format", text,
-			       sizeof(text) - 1);
-
-	v->failed = fs_is_exhausted(r) ? r : 0;
-	if (sscanf(text, "kv-store %*u id %llx", &id) == 1)
-		s->ident.id = id;
-}
-
-/* For a segment without a header: the format of its first valid record. An
- * empty record is the same in both. */
-static unsigned detect_format(const struct segment *seg)
-{
-	struct record rec;
-
-	for (uint64_t at = SEGMENT_RECORDS_AT; at < seg->mapped;
-	     at += RECORD_ALIGN) {
-		segment_read_ahead(seg, at, 0);
-		for (unsigned format = FORMAT_1; format <= FORMAT_VERSION;
-		     format++)
-			if (codec_record(format, seg->base + at,
-					 seg->mapped - at, seg->seed, true,
-					 &rec) &&
-			    rec.count != 0)
-				return format;
-	}
-	return FORMAT_DEFAULT;
-}
-
-/* Where it ends, and what it says about other segments. */
-static void settle(const struct store *from, struct segment *seg)
-{
-	struct segment_seal seal;
-	struct manifest m;
-
-	if (seg->mapped < SEGMENT_RECORDS_AT)
-		return; /* it holds nothing */
-	seg->seed = segment_seed(from->ident.id, seg->header.number);
-	seg->tail = seg->mapped;
-	if (seg->format == 0)
-		seg->format = detect_format(seg);
-	if (manifest_decode(seg->base + SEGMENT_MANIFEST_AT, seg->seed, &m,
-			    NULL, NULL))
-		seg->manifest = m.number;
-	if (codec_seal(seg->format, seg->base + SEGMENT_SEAL_AT, &seal,
-		       seg->seed) &&
-	    seal.end <= seg->mapped) {
-		seg->next = seal.next;
-		seg->next_manifest = seal.next_manifest;
-		seg->state = seal.open ? SEGMENT_OPEN : SEGMENT_SEALED;
-		if (segment_sealed(seg))
-			seg->tail = seal.end;
-	}
-	SEGMENTS_FOREACH (next, &from->segs) {
-		if (!segment_full(seg) && next->format != 0 &&
-		    codec_is_old(next->format) == codec_is_old(seg->format) &&
-		    next->header.prev_number == seg->header.number &&
-		    next->header.prev_end <= seg->mapped) {
-			seg->tail = next->header.prev_end;
-			segment_set_full(seg);
-		}
-	}
-}
-
-/* Items. */
-
-static int add_item(void *arg, const struct stored_item *item, uint64_t offset)
-{
-	struct salvage *v = arg;
-
-	v->items =
-		grow(v, v->items, v->nitems, &v->items_cap, sizeof(*v->items));
-	if (v->failed)
-		return KV_ENOMEM;
-	v->items[v->nitems++] = (struct found_item){
-		.item = *item,
-		.prefix = key_prefix(item->key),
-		.seg = v->seg,
-		.lost = offset != 0 &&
-			!codec_item_sound(v->seg->format, v->seg->base + offset,
-					  item),
-	};
-	return 0;
-}
-
-static void add_gap(struct salvage *v, const struct segment *seg, uint64_t from,
-		    uint64_t to)
-{
-	v->gaps = grow(v, v->gaps, v->ngaps, &v->gaps_cap, sizeof(*v->gaps));
-	if (v->failed)
-		return;
-	v->gaps[v->ngaps++] = (struct gap){from, to};
-	v->report->lost_bytes += to - from;
-	say(v, "%016llx.log: bytes %llu to %llu are damaged",
-	    (unsigned long long)seg->header.number, (unsigned long long)from,
-	    (unsigned long long)to);
-}
-
-/* Both copies of a dictionary are in one record, and many values need it. */
-static void search_dictionaries(struct salvage *v, uint64_t at, uint64_t end)
-{
-	struct stored_item item;
-
-	for (; at < end && v->seg->format >= FORMAT_4; at += RECORD_ALIGN)
-		if (item_decode(v->seg->base + at, end - at, &item) &&
-		    key_is_dictionary(item.key))
-			(void)add_item(v, &item, at);
-}
-
-/* The next valid record at or after `at`, or the end. */
-static uint64_t next_valid(const struct segment *seg, uint64_t at,
-			   struct record *rec)
-{
-	for (; at < seg->tail; at += RECORD_ALIGN) {
-		if (at % SEGMENT_STRIDE == 0)
-			segment_read_ahead(seg, at, 0);
-		segment_read_ahead_record(seg, at);
-		if (codec_record(seg->format, seg->base + at, seg->tail - at,
-				 seg->seed, true, rec))
-			return at;
-	}
-	return seg->tail;
-}
-
-/* The records of a truncated file stop at `at`. Nothing is lost only if an
- * empty record header shows that the segment ended there. */
-static void note_truncation(struct salvage *v, const struct segment *seg,
-			    uint64_t at)
-{
-	static const char empty[RECORD_HEADER];
-
-	if (v->failed || segment_full(seg) ||
-	    seg->mapped < SEGMENT_RECORDS_AT ||
-	    seg->mapped >= seg->header.size ||
-	    (seg->mapped - at >= RECORD_HEADER &&
-	     memcmp(seg->base + at, empty, RECORD_HEADER) == 0))
-		return;
-	add_gap(v, seg, at, seg->header.size);
-}
-
-static void search_segment(struct salvage *v, const struct segment *seg)
-{
-	struct walk w = {.seg = seg, .end = seg->tail};
-	uint64_t at = SEGMENT_RECORDS_AT;
-
-	v->ngaps = 0;
-	v->seg = seg;
-	while (at < seg->tail && !v->failed) {
-		uint64_t valid = next_valid(seg, at, &w.record);
-		bool end = valid == seg->tail;
-
-		/* Behind the last record of an open segment there is nothing,
-		 * and what no later record vouches for was never
-		 * acknowledged. */
-		if (valid != at && !segment_full(seg) &&
-		    (end || w.record.synced <= at))
-			break;
-		if (valid != at)
-			add_gap(v, seg, at, valid);
-		search_dictionaries(v, at, valid);
-		if (end)
-			break;
-		if (!seg->header.compacted &&
-		    !record_follows(&w.record, &w.version))
-			v->report->unnamed = true;
-		w.here = valid;
-		if (walk_items(&w, add_item, v) == 0)
-			v->report->records++;
-		at = valid + RECORD_HEADER + w.record.length;
-	}
-	note_truncation(v, seg, at);
-	v->report->segments++;
-}
-
-static bool in_gap(const struct salvage *v, uint64_t offset)
-{
-	for (size_t i = 0; i < v->ngaps; i++)
-		if (offset >= v->gaps[i].from && offset < v->gaps[i].to)
-			return true;
-	return false;
-}
-
-/* Which keys were in the gaps, as far as the index is sound. */
-static void search_index(struct salvage *v, struct segment *seg)
-{
-	struct index_reader reader;
-	struct index_entry e;
-	int r;
-
-	if (v->ngaps == 0)
-		return;
-	r = segment_index_open(v->from->fs, v->from->dir, seg, &seg->index);
-	if (r == KV_ENOMEM || r == KV_EFULL)
-		v->failed = r == KV_ENOMEM ? -ENOMEM : -EMFILE;
-	if (r != 0) {
-		v->report->unnamed = true;
-		return;
-	}
-	segment_index_read(&reader, seg->index);
-	while (!v->failed && (r = segment_index_next(&reader, &e)) == 1) {
-		struct stored_item item = {.key = e.key,
-					   .version = e.version,
-					   .expires_ms = e.expires_ms,
-					   .flags = e.flags};
-		char *key = in_gap(v, e.offset)
-				    ? arena_alloc(&v->keys, 1, e.key.len)
-				    : NULL;
-
-		if (key == NULL && in_gap(v, e.offset))
-			v->failed = -ENOMEM;
-		if (key == NULL)
-			continue;
-		item.key.data = memcpy(key, e.key.data, e.key.len);
-		if (add_item(v, &item, 0) == 0)
-			v->items[v->nitems - 1].lost = true;
-	}
-	if (r != 0 || v->gaps[v->ngaps - 1].to > segment_index_end(seg->index))
-		v->report->unnamed = true;
-}
-
-static int say_missing(void *arg, uint64_t number)
-{
-	struct salvage *v = arg;
-
-	say(v, "%016llx.log: the file is missing", (unsigned long long)number);
-	v->report->unnamed = true;
-	return 0;
-}
-
+/* By key, and then the item that recovery would take first. */
 static int item_order(const void *a, const void *b)
 {
 	const struct found_item *x = a, *y = b;
@@ -382,13 +42,26 @@ static int item_order(const void *a, const void *b)
 		return c;
 	if (x->item.version != y->item.version)
 		return x->item.version > y->item.version ? -1 : 1;
-	if (x->lost != y->lost) /* a sound copy of it is elsewhere */
-		return x->lost ? 1 : -1;
-	return (x->item.key.data < y->item.key.data) -
-	       (x->item.key.data > y->item.key.data);
+	if (x->seg != y->seg)
+		return x->seg->header.number > y->seg->header.number ? -1 : 1;
+	return (x->offset < y->offset) - (x->offset > y->offset);
 }
 
-/* Writing. */
+/* Compaction may have left a copy of a lost item in another segment. An item of
+ * the same version in the same segment is an earlier write of one batch. */
+static void use_copies(struct salvage *v)
+{
+	const struct found_item *end = v->items + v->nitems;
+
+	for (struct found_item *f = v->items; f < end; f++)
+		for (const struct found_item *copy = f + 1;
+		     f->lost && copy < end &&
+		     copy->item.version == f->item.version &&
+		     slice_eq(copy->item.key, f->item.key);
+		     copy++)
+			if (copy->seg != copy[-1].seg && !copy->lost)
+				*f = *copy;
+}
 
 /* `older`: what the key has instead, or NULL. */
 static void say_lost_key(struct salvage *v, const struct stored_item *item,
@@ -399,58 +72,84 @@ static void say_lost_key(struct salvage *v, const struct stored_item *item,
 
 	key_text(item->key, text);
 	if (older == NULL) {
-		say(v, "key '%s': version %llu is lost", text, version);
+		salvage_say(v, "key '%s': version %llu is lost", text, version);
 		v->report->lost_keys++;
 	} else {
-		say(v,
-		    "key '%s': version %llu is lost; the older version %llu is "
-		    "kept",
-		    text, version, (unsigned long long)older->version);
+		salvage_say(v,
+			    "key '%s': version %llu is lost; the older version "
+			    "%llu is "
+			    "kept",
+			    text, version, (unsigned long long)older->version);
 		v->report->older_keys++;
 	}
 }
 
-static int put_batch(struct store *to, struct change *batch, size_t *n)
+static void add_change(struct salvage_copy *c, struct change change)
 {
-	int r = *n == 0 ? 0 : store_append(to, batch, *n);
-
-	*n = 0;
-	return r == 0 ? store_sync(to) : r;
+	c->batch[c->used++] = change;
+	c->bytes += change_bytes(&change);
 }
 
-static bool is_deletion(const struct stored_item *item)
+static int put_batch(struct salvage_copy *c)
 {
-	return (item->flags & ITEM_TOMBSTONE) ||
-	       item_is_deletion(item->flags, item->expires_ms);
+	int r = c->used == 0 ? 0 : store_append(c->to, c->batch, c->used);
+
+	c->used = c->bytes = 0;
+	if (r == 0)
+		r = store_sync(c->to);
+	arena_empty(&c->values);
+	return r;
 }
 
-/* Of a head with subkeys, which is `newest` or older: whether it is kept. */
-static bool keeps_collection(struct salvage *v, const struct found_item *newest)
+/* Of a head with subkeys: whether it is kept. If so, adds its owner record. */
+static bool keep_collection(struct salvage *v, struct salvage_copy *c,
+			    const struct found_item *head)
 {
 	char text[KEY_TEXT_MAX];
+	char *owner = arena_alloc(&c->values, 1, OWNER_KEY_BYTES);
 
-	key_text(newest->item.key, text);
-	if (!newest->complete) {
-		say(v, "key '%s': the collection is incomplete and is dropped",
-		    text);
-		v->report->lost_keys++;
-	} else if (v->report->unnamed) {
-		say(v,
-		    "key '%s': the collection is kept, but may lack some "
-		    "changes",
-		    text);
+	key_text(head->item.key, text);
+	if (owner == NULL) {
+		v->failed = -ENOMEM;
+		return false;
 	}
-	return newest->complete;
+	if (!head->kept) {
+		salvage_say(
+			v,
+			"key '%s': the collection is incomplete and is dropped",
+			text);
+		v->report->lost_keys++;
+		return false;
+	}
+	if (head->partial)
+		salvage_say(v,
+			    "key '%s': some elements are lost or have older "
+			    "values; the others are kept",
+			    text);
+	else if (v->report->unnamed)
+		salvage_say(
+			v,
+			"key '%s': the collection is kept, but may lack some "
+			"changes",
+			text);
+	add_change(c, (struct change){
+			      .kind = CHANGE_SET,
+			      .key = owner_key(owner,
+					       stored_generation(&head->item)),
+			      .value = head->item.key,
+		      });
+	return true;
 }
 
-static struct slice plain_value(struct salvage *v, struct stored_item item)
+static struct slice plain_value(struct salvage *v, struct arena *values,
+				struct stored_item item)
 {
 	struct compression *c = &v->from->compression;
 	char *to;
 
 	if (!(item.flags & ITEM_COMPRESSED))
 		return item.value;
-	to = arena_alloc(&v->values, 1, item_plain_length(&item));
+	to = arena_alloc(values, 1, item_plain_length(&item));
 	if (to == NULL ||
 	    item_decompress(&c->decompressor, &c->dictionaries, &item, to) != 0)
 		v->failed = -ENOMEM; /* it has been tried before */
@@ -489,45 +188,41 @@ static int take_compression(struct salvage *v, struct store *to)
 					 false);
 }
 
-/* Of the items of one key, list[0..n), newest first, the newest sound one; but
- * nothing from before a deletion, whether that can be read or not. */
-static void choose(struct salvage *v, const struct found_item *list, size_t n,
-		   struct change *batch, size_t *used)
+/* Copies the key whose items begin at `newest`. */
+static void copy_key(struct salvage *v, struct salvage_copy *c,
+		     struct found_item *newest)
 {
-	size_t i = 0;
+	const struct found_item *f = found_value(v, newest);
+	struct slice key = newest->item.key;
 
-	bool found;
-
-	while (i < n && list[i].lost && !is_deletion(&list[i].item))
-		i++;
-	found = i < n && !is_deletion(&list[i].item);
-	if (key_is_dictionary(list->item.key) ||
-	    (key_generation(list->item.key) != 0 && !list->complete))
+	if (key_is_dictionary(key) ||
+	    (key_generation(key) != 0 && !newest->kept))
 		return;
-	if (found && stored_generation(&list[i].item) != 0 &&
-	    !keeps_collection(v, list))
+	if (f != NULL && stored_generation(&f->item) != 0 &&
+	    !found_has_expired(v, f) && !keep_collection(v, c, f))
 		return;
-	if (i != 0)
-		say_lost_key(v, &list[0].item, found ? &list[i].item : NULL);
-	if (i != 0 && slice_eq(list->item.key, slice_str(FLOOR_KEY)))
-		v->floor_lost = true;
-	if (!found || (list[i].item.expires_ms != 0 &&
-		       list[i].item.expires_ms <= v->expired_ms))
+	if (newest->lost && !found_is_deletion(newest) && !key_is_subkey(key)) {
+		say_lost_key(v, &newest->item, f != NULL ? &f->item : NULL);
+		c->floor_lost |= slice_eq(key, slice_str(FLOOR_KEY));
+	} else if (f != NULL && f->partial) {
+		v->report->older_keys++;
+	}
+	if (f == NULL || found_has_expired(v, f))
 		return;
-	if (item_payload(&list[i].item) > FS_DIRECT_ALIGN)
-		file_prefetch(list[i].seg->file, list[i].item.value.data,
-			      item_payload(&list[i].item));
-	batch[(*used)++] = (struct change){
-		.kind = CHANGE_SET,
-		.key = list[i].item.key,
-		.value = plain_value(v, list[i].item),
-		.vector = list[i].item.vector,
-		.expires_ms = list[i].item.expires_ms,
-		.typed = (list[i].item.flags & ITEM_TYPED) != 0,
-	};
-	if (list[i].item.vector.len != 0)
-		v->dims = vector_dims(list[i].item.vector);
-	v->report->kept += !key_is_system(list[i].item.key);
+	if (item_payload(&f->item) > FS_DIRECT_ALIGN)
+		file_prefetch(f->seg->file, f->item.value.data,
+			      item_payload(&f->item));
+	add_change(c, (struct change){
+			      .kind = CHANGE_SET,
+			      .key = key,
+			      .value = plain_value(v, &c->values, f->item),
+			      .vector = f->item.vector,
+			      .expires_ms = f->item.expires_ms,
+			      .typed = (f->item.flags & ITEM_TYPED) != 0,
+		      });
+	if (f->item.vector.len != 0)
+		c->dims = vector_dims(f->item.vector);
+	v->report->kept += !key_is_system(key);
 }
 
 /* Drops the items that a prefix tombstone deletes, readable or not. */
@@ -551,10 +246,9 @@ static int apply_prefix_tombstones(struct salvage *v)
 	return r;
 }
 
-static int write_all(struct salvage *v, struct store *to)
+static int write_all(struct salvage *v, struct salvage_copy *c)
 {
-	struct change batch[BATCH];
-	size_t used = 0, bytes = 0;
+	struct store *to = c->to;
 	int r = apply_prefix_tombstones(v);
 
 	/* Versions go on from the highest seen, and so do fencing tokens. */
@@ -564,28 +258,21 @@ static int write_all(struct salvage *v, struct store *to)
 			to->commit.version = v->items[i].item.version;
 	if (r == 0)
 		r = take_compression(v, to);
-	if (v->nitems != 0) {
-		qsort(v->items, v->nitems, sizeof(*v->items), item_order);
-		salvage_mark_collections(v->items, v->nitems);
-	}
-	for (size_t i = 0, n; i < v->nitems && r == 0; i += n) {
-		n = 1;
-		while (i + n < v->nitems &&
-		       slice_eq(v->items[i].item.key, v->items[i + n].item.key))
-			n++;
-		choose(v, &v->items[i], n, batch, &used);
-		if (used != 0)
-			bytes += change_bytes(&batch[used - 1]);
+	if (r != 0 || v->nitems == 0)
+		return r;
+	qsort(v->items, v->nitems, sizeof(*v->items), item_order);
+	use_copies(v);
+	r = salvage_mark_collections(v);
+	for (size_t i = 0; i < v->nitems && r == 0; i++) {
+		if (found_is_newest(v, &v->items[i]))
+			copy_key(v, c, &v->items[i]);
 		if (v->failed)
 			return err_sys(-v->failed, "cannot salvage '%s'",
 				       v->from->dir);
-		if (used == BATCH || bytes > KV_VALUE_MAX) {
-			bytes = 0;
-			r = put_batch(to, batch, &used);
-			arena_empty(&v->values);
-		}
+		if (c->used >= BATCH || c->bytes > KV_VALUE_MAX)
+			r = put_batch(c);
 	}
-	return r == 0 ? put_batch(to, batch, &used) : r;
+	return r == 0 ? put_batch(c) : r;
 }
 
 /* What was derived from items that may be lost. */
@@ -599,31 +286,32 @@ static int mend_collections(struct salvage *v, struct store *to)
 		struct slice key = v->items[i].item.key;
 		bool changed = false;
 
-		if (v->items[i].complete && !key_is_system(key))
+		if (v->items[i].kept && !key_is_subkey(key))
 			r = salvage_mend_collection(to, key, &changed);
 		if (r == 0 && changed)
-			say(v,
-			    "key '%s': the collection has lost changes; it is "
-			    "rebuilt from the elements that remain",
-			    key_text(key, text));
+			salvage_say(v,
+				    "key '%s': the collection has lost "
+				    "changes; it is "
+				    "rebuilt from the elements that remain",
+				    key_text(key, text));
 	}
 	return r;
 }
 
-static int mend_dimension(const struct salvage *v, struct store *to)
+static int mend_dimension(struct store *to, size_t dims)
 {
-	const struct vector_use use = {v->dims, slice_str("")};
+	const struct vector_use use = {dims, slice_str("")};
 	char value[DIMENSION_VALUE_MAX];
 	struct change change;
 
-	if (v->dims == 0 || store_vector_dims(to) == v->dims ||
+	if (dims == 0 || store_vector_dims(to) == dims ||
 	    !dimension_update(to, use, value, &change))
 		return 0;
 	return store_append(to, &change, 1);
 }
 
 /* The lost writes may include the floor, or the highest versions. */
-static int mend_floor(const struct salvage *v, struct store *to)
+static int mend_floor(struct store *to)
 {
 	const struct request req = {
 		.op = OP_RAISE_FLOOR,
@@ -631,59 +319,117 @@ static int mend_floor(const struct salvage *v, struct store *to)
 	};
 	struct reply reply;
 
-	if (!v->floor_lost && !v->report->unnamed)
-		return 0;
 	store_execute(to, &req, &reply);
 	return reply.code;
 }
 
-static int fill(struct salvage *v, struct store *to)
+static int fill(struct salvage *v, const char *dir,
+		const struct store_options *options)
 {
-	int r = write_all(v, to);
+	struct salvage_copy c = {0};
+	int r = store_open(&c.to, dir, options);
 
-	if (r == 0)
-		r = mend_collections(v, to);
-	if (r == 0)
-		r = mend_dimension(v, to);
-	if (r == 0)
-		r = mend_floor(v, to);
-	return r == 0 ? store_sync(to) : r;
-}
-
-static int search_all(struct salvage *v)
-{
-	struct store *from = v->from;
-	int r;
-
-	read_id(v);
-	r = fs_list(from->fs, from->dir, add_segment, v);
-	if (r != 0)
-		return err_sys(-r, "cannot read '%s'", from->dir);
-	if (from->segs.nslots == 0 && !v->failed)
-		return err_set(KV_EFORMAT, "'%s' contains no segments",
-			       from->dir);
-	SEGMENTS_FOREACH (seg, &from->segs) {
-		if (v->failed)
-			break;
-		if (seg->format > FORMAT_VERSION)
-			return err_set(KV_EFORMAT,
-				       "cannot salvage '%s': it has format "
-				       "version %u; use a newer release",
-				       from->dir, seg->format);
-		settle(from, seg);
-		search_segment(v, seg);
-		search_index(v, seg);
-	}
-	if (v->failed)
-		return err_sys(-v->failed, "cannot salvage '%s'", from->dir);
-	r = store_find_missing(from, say_missing, v);
 	if (r != 0)
 		return r;
-	if (v->report->unnamed)
-		say(v, "some lost keys cannot be identified: keys changed or "
-		       "deleted in the damaged parts may have reverted to "
-		       "older values");
-	return 0;
+	r = write_all(v, &c);
+	if (r == 0)
+		r = mend_collections(v, c.to);
+	if (r == 0)
+		r = mend_dimension(c.to, c.dims);
+	if (r == 0 && (c.floor_lost || v->report->unnamed))
+		r = mend_floor(c.to);
+	if (r == 0)
+		r = store_sync(c.to);
+	if (r == 0)
+		r = store_close(c.to);
+	else
+		(void)store_close(c.to); /* the first error is returned */
+	arena_release(&c.values);
+	return r;
+}
+
+/* The directories. */
+
+struct salvage_listing {
+	struct buf names; /* of the store's files, each with its NUL */
+	bool unfinished, importing;
+};
+
+static void note_file(void *arg, const char *name)
+{
+	struct salvage_listing *l = arg;
+
+	l->importing |= strcmp(name, IMPORT_MARKER) == 0;
+	if (strcmp(name, SALVAGE_MARKER) == 0)
+		l->unfinished = true;
+	else if (store_owns_file(name) &&
+		 strcmp(name, SALVAGE_MARKER ".tmp") != 0)
+		buf_append(&l->names, name, strlen(name) + 1);
+}
+
+static int list_files(const struct store *s, struct salvage_listing *l)
+{
+	int r = fs_list(s->fs, s->dir, note_file, l);
+
+	if (r == 0 && buf_failed(&l->names))
+		r = -ENOMEM;
+	return r == 0 ? 0 : err_sys(-r, "cannot read '%s'", s->dir);
+}
+
+static int check_source(const struct store *from)
+{
+	struct salvage_listing l = {0};
+	int r = list_files(from, &l);
+
+	buf_release(&l.names);
+	if (r == 0 && l.unfinished)
+		return store_refuse_unfinished(from->dir);
+	if (r == 0 && l.importing)
+		return err_set(KV_EFORMAT,
+			       "'%s' has a pending snapshot import; start the "
+			       "node once to finish it",
+			       from->dir);
+	return r;
+}
+
+static int check_empty(const char *dir, const struct store_options *options)
+{
+	struct store *s;
+	bool empty;
+	int r = store_open(&s, dir, options);
+
+	if (r != 0)
+		return r;
+	empty = keydir_count(&s->keys) == 0;
+	r = store_close(s);
+	return empty ? r : err_set(KV_EUSAGE, "'%s' is not empty", dir);
+}
+
+/* `target` only holds the lock. The marker keeps every program from opening the
+ * new store until it is complete, and lets the next salvage start over. */
+static int salvage_into(struct salvage *v, struct store *target)
+{
+	const struct store_options options = {
+		.fs = target->fs, .create = true, .salvaging = true};
+	struct salvage_listing l = {0};
+	int r = list_files(target, &l);
+
+	if (r == 0 && l.names.len != 0)
+		r = l.unfinished ? directory_remove(target, &l.names)
+				 : check_empty(target->dir, &options);
+	buf_release(&l.names);
+	if (r != 0)
+		return r;
+	r = directory_replace(target->fs, target->dir, SALVAGE_MARKER, "", 0);
+	if (r != 0)
+		return err_sys(-r, "cannot write in '%s'", target->dir);
+	r = fill(v, target->dir, &options);
+	if (r != 0)
+		return r;
+	r = directory_unlink(target->fs, target->dir, SALVAGE_MARKER);
+	if (r == 0)
+		r = fs_sync_dir(target->fs, target->dir);
+	return r == 0 ? 0 : err_sys(-r, "cannot finish '%s'", target->dir);
 }
 
 int store_salvage(const char *dir, const char *to_dir, struct fs *fs,
@@ -693,30 +439,24 @@ int store_salvage(const char *dir, const char *to_dir, struct fs *fs,
 	struct store_options from = {.fs = fs, .read_only = true};
 	struct store_options create = {.fs = fs, .create = true};
 	struct salvage v = {.lost = lost, .arg = arg, .report = report};
-	struct store *to;
+	struct store *target;
 	int r;
 
 	*report = (struct store_salvage_report){0};
 	r = store_open_unread(&v.from, dir, &from);
 	if (r != 0)
 		return r;
-	r = search_all(&v);
+	r = check_source(v.from);
 	if (r == 0)
-		r = store_open(&to, to_dir, &create);
+		r = salvage_scan(&v);
+	if (r == 0)
+		r = store_open_unread(&target, to_dir, &create);
 	if (r == 0) {
-		if (index_count(to->keys.index) != 0)
-			r = err_set(KV_EUSAGE, "'%s' is not empty", to_dir);
-		else
-			r = fill(&v, to);
-		if (r == 0)
-			r = store_close(to);
-		else
-			(void)store_close(to);
+		r = salvage_into(&v, target);
+		(void)store_close(target); /* it has written nothing */
 	}
 	free(v.items);
-	free(v.gaps);
 	arena_release(&v.keys);
-	arena_release(&v.values);
 	(void)store_close(v.from);
 	return r;
 }

@@ -10,7 +10,8 @@
  * Copies everything that is sound in a damaged store into a new one, of each
  * key the newest item, and calls `lost` with a line of text for each file, each
  * range of bytes and each key that could not be read. 0 even if much is lost:
- * the report tells.
+ * the report tells. After a failure or a crash, nothing opens the new store,
+ * and another salvage may replace it.
  */
 typedef void store_lost_fn(void *arg, const char *line);
 struct store_salvage_report {

@@ -1,14 +1,17 @@
 /*
  * salvage_collections.c - which collections can be salvaged.
  *
- * A collection that is known to have lost an item is dropped. The others may
- * have lost some that cannot be identified, so they are mended after the copy.
+ * A collection needs a head, if only an older one. It keeps the subkeys that
+ * remain, and is mended after the copy. Owner records are made from the heads.
+ * A chunked string is one value, and is dropped if a part is known to be lost.
  */
 #include "salvage/salvage_collections.h"
 
 #include "exec/exec.h"
 #include "store/write/collect.h"
 #include "types/mend.h"
+
+#include <stdlib.h>
 
 struct found {
 	struct found_item *first, *end;
@@ -29,17 +32,6 @@ static struct found_item *seek(struct found all, struct slice key)
 	return all.first;
 }
 
-/* The newest item of the key, if that is a readable value; else NULL. */
-static struct found_item *find_sound(struct found all, struct slice key)
-{
-	struct found_item *f = seek(all, key);
-
-	return f != all.end && slice_eq(f->item.key, key) && !f->lost &&
-			       !(f->item.flags & ITEM_TOMBSTONE)
-		       ? f
-		       : NULL;
-}
-
 static struct found with_prefix(struct found all, struct slice prefix)
 {
 	struct found some = {seek(all, prefix), seek(all, prefix)};
@@ -50,38 +42,76 @@ static struct found with_prefix(struct found all, struct slice prefix)
 	return some;
 }
 
-static bool is_newest(struct found some, const struct found_item *f)
+static void mark(const struct salvage *v, struct found_item *head)
 {
-	return f == some.first || !slice_eq(f[-1].item.key, f->item.key);
-}
+	struct found all = {v->items, v->items + v->nitems};
+	uint64_t generation = stored_generation(&head->item);
+	char room[OWNER_KEY_BYTES];
+	struct found owner = with_prefix(all, owner_key(room, generation));
+	struct found subkeys =
+		with_prefix(all, subkey_prefix(room, generation));
 
-static void mark(struct found all, struct found_item *owner)
-{
-	uint64_t generation = key_generation(owner->item.key);
-	struct found_item *head = find_sound(all, owner->item.value);
-	char room[SUBKEY_HEAD];
-	struct found subkeys;
-
-	if (head == NULL || stored_generation(&head->item) != generation)
+	/* A lost write has removed the head, and the subkeys are collected. */
+	if (found_has_expired(v, head) ||
+	    (owner.first != owner.end && found_is_deletion(owner.first)))
 		return;
-	subkeys = with_prefix(all, subkey_prefix(room, generation));
 	for (struct found_item *f = subkeys.first; f != subkeys.end; f++)
-		if (f->lost && !(f->item.flags & ITEM_TOMBSTONE) &&
-		    is_newest(subkeys, f))
-			return;
+		if (f->lost && !found_is_deletion(f) && found_is_newest(v, f))
+			head->partial = true;
+	if (head_is_chunked(head->item.value) &&
+	    (head->partial || !found_is_newest(v, head)))
+		return;
 	for (struct found_item *f = subkeys.first; f != subkeys.end; f++)
-		f->complete = is_newest(subkeys, f);
-	head->complete = owner->complete = true;
+		f->kept = true;
+	head->kept = true;
 }
 
-void salvage_mark_collections(struct found_item *items, size_t n)
-{
-	struct found all = {items, items + n};
-	struct found owners = with_prefix(all, slice_str(OWNER_PREFIX));
+struct found_head {
+	uint64_t generation, version;
+	struct found_item *found;
+};
 
-	for (struct found_item *f = owners.first; f != owners.end; f++)
-		if (find_sound(owners, f->item.key) == f)
-			mark(all, f);
+static int head_order(const void *a, const void *b)
+{
+	const struct found_head *x = a, *y = b;
+
+	if (x->generation != y->generation)
+		return x->generation < y->generation ? -1 : 1;
+	return (x->version < y->version) - (x->version > y->version);
+}
+
+int salvage_mark_collections(struct salvage *v)
+{
+	struct found_head *heads;
+	struct buf list = {0};
+	size_t n;
+
+	for (struct found_item *f = v->items; f < v->items + v->nitems; f++) {
+		struct found_head head = {0};
+
+		if (found_is_newest(v, f))
+			head.found = found_value(v, f);
+		if (head.found == NULL)
+			continue;
+		head.generation = stored_generation(&head.found->item);
+		head.version = head.found->item.version;
+		if (head.generation != 0)
+			buf_append(&list, &head, sizeof(head));
+	}
+	if (buf_failed(&list)) {
+		buf_release(&list);
+		return err_set(KV_ENOMEM, "cannot salvage: out of memory");
+	}
+	heads = (void *)list.data;
+	n = list.len / sizeof(*heads);
+	if (n != 0)
+		qsort(heads, n, sizeof(*heads), head_order);
+	/* A lost RENAME leaves two heads of a generation. The newer gets it. */
+	for (size_t i = 0; i < n; i++)
+		if (i == 0 || heads[i].generation != heads[i - 1].generation)
+			mark(v, heads[i].found);
+	buf_release(&list);
+	return 0;
 }
 
 struct mend_call {

@@ -102,7 +102,8 @@ bool store_owns_file(const char *name)
 {
 	static const char *const own[] = {"kv.format",	   STORE_MARK,
 					  IMPORT_MARKER,   STORE_SEARCH_FILE,
-					  STORE_LIVE_FILE, STORE_SCRUB_FILE};
+					  STORE_LIVE_FILE, STORE_SCRUB_FILE,
+					  SALVAGE_MARKER};
 	char whole[SEGMENT_NAME_MAX];
 	enum segment_file kind;
 	size_t len = strlen(name);

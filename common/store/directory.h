@@ -12,6 +12,7 @@
 #define FLOOR_DIGITS 16u
 #define IMPORT_DIR "incoming"
 #define IMPORT_MARKER "kv.switch"
+#define SALVAGE_MARKER "kv.salvage" /* the store is incomplete */
 
 /* What kv.format says. Only least_manifest and noted_format change while the
  * store is open. */

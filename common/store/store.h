@@ -70,8 +70,9 @@ struct store_options {
 	unsigned group_large;
 	unsigned lock_timeout_ms; /* wait this long for another owner */
 	bool read_only;		  /* shares the lock with other readers */
-	bool unlocked; /* read_only, beside a writer: store_check() only */
-	bool create;   /* make the directory and an empty store */
+	bool unlocked;	/* read_only, beside a writer: store_check() only */
+	bool create;	/* make the directory and an empty store */
+	bool salvaging; /* it may have SALVAGE_MARKER */
 	/* For a few requests, each on disk before the next one: opening does
 	 * not read what is stored. Only store_maintain() compacts then. */
 	bool on_demand;

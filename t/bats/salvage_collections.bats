@@ -28,6 +28,51 @@ has() {
 	assert_equal "$(redis --json <<<"$2" | jq length)" "$3"
 }
 
+# erase_record FILE TEXT - overwrites the record that contains the text.
+erase_record() {
+	local text start end=4096
+
+	text=$(grep -abo "$2" "$1" | cut -d : -f 1)
+	while [ $end -le "$text" ]; do
+		start=$end
+		end=$((start + 40 + $(od -An -tu4 -N4 -j $((start + 12)) "$1")))
+	done
+	dd if=/dev/zero of="$1" bs=8 seek=$((start / 8)) count=$(((end - start) / 8)) \
+		conv=notrunc status=none
+}
+
+@test "a damaged element costs no other, and the report names its collection" {
+	start_server
+	add 1 100 | write first
+	printf '%s\n' 'HSET hash f rotten' 'RPUSH list rotten' \
+		'XADD stream 100-2 f rotten' | write second
+	add 101 110 | write third
+	stop_server
+	flip_text s rotten
+	run -65 kv-serve --salvage -d s --to new
+	assert_output --partial "key 'hash': some elements are lost"
+	assert_line 'kept 8 keys, 3 with an older value'
+
+	store=new start_server
+	has 'HLEN hash' 'HKEYS hash' 110
+	has 'LLEN list' 'LRANGE list 0 -1' 110
+	has 'XLEN stream' 'XRANGE stream - +' 110
+}
+
+@test "a collection survives the loss of its RENAME" {
+	start_server
+	add 1 100 | write first
+	echo 'RENAME hash renamed' | write unidentified
+	echo 'HSET renamed f v' | write last
+	stop_server
+	erase_record s/*.log unidentified
+	run -65 kv-serve --salvage -d s --to new
+
+	store=new start_server
+	has 'HLEN renamed' 'HKEYS renamed' 101
+	assert_equal "$(redis EXISTS hash)" 0
+}
+
 # bats test_tags=full
 @test "counts, orders and ends match the elements that remain" {
 	start_server
@@ -42,7 +87,7 @@ has() {
 		printf '%s\n' 'ZADD zset 3000 m1' 'ZREM zset m2'
 	} | write last
 	kill_server
-	flip_text s unidentified
+	erase_record s/*.log unidentified
 	run -65 kv-serve --salvage -d s --to new
 	[ "$(grep -c 'it is rebuilt from the elements' <<<"$output")" -eq 5 ]
 

@@ -48,7 +48,7 @@ struct found {
 	struct buf leftovers; /* names to remove, each with its NUL */
 	struct buf spares;
 	struct buf indexes;
-	bool incoming, marker;
+	bool incoming, marker, unfinished;
 	bool was_closed; /* by its last owner: no name is in memory only */
 };
 
@@ -70,6 +70,8 @@ static void found_name(void *arg, const char *name)
 		f->incoming = true;
 	} else if (strcmp(name, IMPORT_MARKER) == 0) {
 		f->marker = true;
+	} else if (strcmp(name, SALVAGE_MARKER) == 0) {
+		f->unfinished = true;
 	} else if (expiry_floor_parse(name, &n)) {
 		if (n > f->store->keys.expiry_floor)
 			f->store->keys.expiry_floor = n;
@@ -419,12 +421,22 @@ static int settle_import(struct store *s, struct found *found)
 		      : err_sys(-r, "cannot clear '%s/%s'", s->dir, IMPORT_DIR);
 }
 
+int store_refuse_unfinished(const char *dir)
+{
+	return err_set(KV_EFORMAT,
+		       "'%s' is incomplete: the salvage that wrote it did not "
+		       "finish; run that salvage again",
+		       dir);
+}
+
 /* Stops early with *outdated set if the store needs an upgrade. */
 static int try_recover(struct store *s, bool *outdated)
 {
 	struct found found;
 	int r = look(s, &found);
 
+	if (r == 0 && found.unfinished && !s->options.salvaging)
+		r = store_refuse_unfinished(s->dir);
 	if (r == 0 && (found.marker || found.incoming))
 		r = settle_import(s, &found);
 	if (r == 0) {

@@ -13,6 +13,9 @@ MUST_CHECK int store_open_unread(struct store **out, const char *dir,
 MUST_CHECK int store_open_either(struct store **out, const char *dir,
 				 struct fs *fs);
 
+/* The error for a directory with SALVAGE_MARKER. */
+int store_refuse_unfinished(const char *dir);
+
 /* upgrade.c: converts the store to the current format. `fs` holds the lock. */
 MUST_CHECK int store_upgrade(const char *dir, struct fs *fs);
 

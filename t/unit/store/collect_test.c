@@ -497,13 +497,14 @@ static void a_damaged_head_keeps_its_subkeys_until_it_is_deleted(void)
 
 static void note_loss(void *arg, const char *line)
 {
-	*(bool *)arg |= strstr(line, "is incomplete and is dropped") != NULL;
+	*(bool *)arg |= strstr(line, "key '") != NULL;
 }
 
-static void salvage_keeps_a_collection_whole_or_not_at_all(void)
+static void salvage_keeps_the_intact_subkeys_of_a_head(void)
 {
 	static const char *const victims[] = {"doomed", SUBKEY_PREFIX,
 					      OWNER_PREFIX};
+	static const unsigned subkeys[] = {2 * SMALL, 2 * SMALL - 1, 2 * SMALL};
 
 	for (unsigned i = 0; i < 3; i++) {
 		struct store_salvage_report report;
@@ -518,11 +519,12 @@ static void salvage_keeps_a_collection_whole_or_not_at_all(void)
 		CHECK_INT(store_salvage("/db", "/new", options.fs, note_loss,
 					&reported, &report),
 			  0);
-		CHECK(reported && report.lost_keys == 1);
+		CHECK_INT(reported, i != 2);
+		CHECK_INT(report.older_keys, i != 2);
 		CHECK_INT(store_open(&s, "/new", &options), 0);
-		CHECK_INT(members("kept") + members("doomed"), SMALL);
+		CHECK_INT(members("kept") + members("doomed"), subkeys[i]);
 		CHECK_INT(members("packed"), 3);
-		CHECK_INT(system_keys(), SMALL + 1);
+		CHECK_INT(system_keys(), subkeys[i] + 2);
 		CHECK_INT(store_close(s), 0);
 		simfs_free(sim);
 	}
@@ -541,4 +543,4 @@ TEST_MAIN(T(every_removal_of_a_head_frees_its_subkeys),
 	  T(a_store_opened_on_demand_collects_what_it_deletes),
 	  T(a_full_disk_refuses_elements_but_not_their_removal),
 	  T(a_damaged_head_keeps_its_subkeys_until_it_is_deleted),
-	  T(salvage_keeps_a_collection_whole_or_not_at_all))
+	  T(salvage_keeps_the_intact_subkeys_of_a_head))
