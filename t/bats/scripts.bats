@@ -6,6 +6,13 @@ setup() {
 	load waits
 	source_dir=$(realpath "$BATS_TEST_DIRNAME/../..")
 	cd "$BATS_TEST_TMPDIR" || exit
+	export KV_DIR=s
+}
+
+# serve - starts a server, which the recipes reach through KV_DIR.
+serve() {
+	start_server
+	unset KV_ADDR
 }
 
 # Nodes and servers of a script that failed.
@@ -30,16 +37,16 @@ script() {
 	script 'Updating a JSON member'
 	run -0 timeout 60 sh script
 	assert_output '{"name":"Ada","city":"Paris"}'
-	assert_equal "$(kv-get -d users.kv user:1)" "$output"
+	assert_equal "$(kv-get user:1)" "$output"
 }
 
 @test "a renamed key keeps its TTL, and other keys stay" {
 	script 'Renaming a prefix'
-	kv-set -d names.kv older 1
+	kv-set older 1
 	run -0 timeout 60 sh script
-	run -0 dump -d names.kv
+	run -0 dump
 	assert_output $'new:1\tada\nolder\t1'
-	[ "$(kv-get -d names.kv --print-ttl new:1)" -gt 3000 ]
+	[ "$(kv-get --print-ttl new:1)" -gt 3000 ]
 }
 
 @test "a comparison lists each difference, and changes nothing" {
@@ -61,6 +68,7 @@ script() {
 }
 
 @test "two workers do the jobs of the queue, each once" {
+	serve
 	script 'A queue'
 	run -0 timeout 60 sh script
 	assert_output --partial $'job:0000000000000001\njob:0000000000000002'
@@ -72,7 +80,7 @@ script() {
 	script 'Lists, hashes and sets'
 	run -0 timeout 60 sh script
 	assert_output $'cart:42:apples\t3\ncart:42:bread\t2\n2'
-	run -0 kv-get -d carts.kv --count
+	run -0 kv-get --count
 	assert_output 0
 }
 
@@ -83,6 +91,7 @@ script() {
 }
 
 @test "a change is acted on, and each once" {
+	serve
 	script 'Reacting to changes'
 	run -0 timeout 60 sh script
 	assert_line $'app:colour\tred'
@@ -100,10 +109,11 @@ script() {
 		workers+=($!)
 	done
 	ended 0 "${workers[@]}"
-	[ "$(kv-get -d counters.kv visits)" -eq 2048 ]
+	[ "$(kv-get visits)" -eq 2048 ]
 }
 
 @test "bills get their numbers under a lock" {
+	serve
 	script 'A lock'
 	run -0 timeout 60 sh script 3>&-
 	assert_line 'bill 1'
@@ -118,6 +128,7 @@ script() {
 }
 
 @test "the session is shared with Python" {
+	serve
 	script 'Sessions in Python'
 	run -0 timeout 60 sh script 3>&-
 	assert_line --partial 'ada, renewed'
@@ -139,7 +150,7 @@ not_numbers=('' - abc 010 '1 + 1' 'x[$(touch injected)]' 9223372036854775807)
 # unseeded TITLE - the recipe without the commands that store its sample data.
 unseeded() {
 	script "$1"
-	sed -i -E '/shop\.| records$|a\.dump/!{/^(printf .*\| )?kv-(set|queue add) /d}' script
+	sed -i -E '/shop\.| (records|deletions)$|a\.dump/!{/^(printf .*\| )?kv-(set|queue add) /d}' script
 }
 
 # store DIR KEY VALUE
@@ -147,15 +158,9 @@ store() {
 	printf %s "$3" | kv-set -d "$1" -t 60 -- "$2" -
 }
 
-# recipe [SHELL] - runs it, and waits until its server has exited.
+# recipe [SHELL]
 recipe() {
-	local result=0 dir
-
-	timeout 60 "${1:-sh}" script 3>&- || result=$?
-	for dir in ./*.kv; do
-		[ ! -d "$dir" ] || flock -w 60 "$dir" true || return
-	done
-	return "$result"
+	timeout 60 "${1:-sh}" script 3>&-
 }
 
 # cut_off PROGRAM - in the recipe, only this program cannot reach the store.
@@ -170,20 +175,75 @@ cut_off() {
 	for title in 'A cache' 'A queue' 'Lists, hashes and sets' \
 		'A configuration' 'Reacting to changes' 'A counter' \
 		'A lock' 'A backup' 'Updating a JSON member' \
-		'Renaming a prefix'; do
+		'Renaming a prefix' 'Deleting what a search finds' \
+		'Waiting for a key'; do
 		for variant in script unseeded; do
 			$variant "$title"
-			sed -i -E '/^(kv-serve|trap) /d
-				s/KV_DIR=.*/KV_ADDR=unix:absent/
+			sed -i -E '1i unset KV_DIR; export KV_ADDR=unix:absent
 				s/^kv-(lock|get)/& -t 0.1/' script
 			run -69 --separate-stderr recipe
 			assert_output ''
 		done
 	done
 	unseeded 'Sessions in Python'
-	sed -i -E '/^(kv-serve|trap) /d' script
 	run -1 --separate-stderr recipe
 	assert_output ''
+}
+
+@test "the recipes run under kv_setup" {
+	kv_setup
+	sed -n 's/^\.Ss //p' "$source_dir/man/kv-scripts.7" |
+		grep -v -e cron -e supervised >titles
+	mapfile -t titles <titles
+	[ "${#titles[@]}" -gt 10 ]
+	for title in "${titles[@]}"; do
+		script "$title"
+		if [[ $title == Comparing* ]]; then
+			run -1 recipe
+		else
+			run -0 recipe
+		fi
+	done
+	kv_assert_value session:42 'ada, renewed'
+}
+
+@test "a sheet replaces its earlier rows, and is queried" {
+	script 'A spreadsheet'
+	kv-set order:9 '{"city":"Hull","total":900}'
+	run -0 recipe
+	assert_output $'order:3\norder:1\nYork\t2\nLeeds\t1'
+}
+
+@test "exactly what a search finds is deleted, whatever its key" {
+	script 'Deleting what a search finds'
+	for value in "${awkward[@]}"; do
+		store s "bill:$value" '{"status":"void"}'
+	done
+	run -0 recipe
+	unseeded 'Deleting what a search finds'
+	run -0 recipe
+	assert_equal "$(kv-get --keys)" bill:2
+}
+
+@test "the wait for a key ends when it appears, or after the last try" {
+	unseeded 'Waiting for a key'
+	kv-set other 1
+	sed -i 's/sleep 1/true/' script
+	run -1 recipe
+	sed -i 's/true/kv-set db:ready late/' script
+	run -0 recipe
+	assert_output late
+}
+
+@test "the crontab's job runs once in its period" {
+	serve
+	script 'A cron job on one of several hosts'
+	sed -i -n 's/^0 \* \* \* \* //p' script
+	printf '#!/bin/sh\necho sent >>reports\n' >send-report
+	chmod +x send-report
+	run -0 recipe
+	run -0 recipe
+	assert_equal "$(cat reports)" sent
 }
 
 @test "the supervised cluster gives up if no node starts" {
@@ -195,28 +255,28 @@ cut_off() {
 
 @test "a value that is not JSON is not updated" {
 	unseeded 'Updating a JSON member'
-	store users.kv user:1 '{"name":'
+	store s user:1 '{"name":'
 	run ! recipe
-	assert_equal "$(kv-get -d users.kv user:1)" '{"name":'
+	assert_equal "$(kv-get user:1)" '{"name":'
 }
 
 @test "renaming keeps awkward values, types and vectors, and deletes nothing if the copy fails" {
 	unseeded 'Renaming a prefix'
 	for value in "${awkward[@]}"; do
-		store names.kv "old:$value" "$value"
+		store s "old:$value" "$value"
 	done
-	kv-set -d names.kv --bulk --json <<-'END'
+	kv-set --bulk --json <<-'END'
 		{"key":"old:hash","type":"hash","value":{"a":"1"}}
 		{"key":"old:vector","value":"v","vector":[1,2]}
 	END
-	dump -d names.kv | sed 's/^old:/new:/' >expected
+	dump | sed 's/^old:/new:/' >expected
 	cp script whole
 	cut_off kv-set
 	run -69 recipe
 	mv whole script
 	run -0 recipe
-	dump -d names.kv | cmp - expected
-	run -0 kv-get -d names.kv --json new:hash new:vector
+	dump | cmp - expected
+	run -0 kv-get --json new:hash new:vector
 	assert_line -n 0 --partial '"type":"hash"'
 	assert_line -n 1 --partial '"vector":[1,2]'
 }
@@ -238,9 +298,9 @@ cut_off() {
 	script 'A cache'
 	sed -i "s/date +%N/cat value \&\& rm value/" script
 	run -1 recipe
-	run -1 kv-get -d cache.kv --keys
+	run -1 kv-get --keys
 	for value in "${awkward[@]}"; do
-		rm -r cache.kv
+		rm -r s
 		printf %s "$value" >value
 		recipe >out </dev/null
 		printf %s "$value$value" | cmp - out
@@ -248,11 +308,12 @@ cut_off() {
 }
 
 @test "the queue may be empty or hold awkward values" {
+	serve
 	unseeded 'A queue'
 	run -0 --separate-stderr recipe
 	assert_output ''
 	for i in "${!awkward[@]}"; do
-		store queue.kv "job:$i" "${awkward[i]}"
+		store s "job:$i" "${awkward[i]}"
 	done
 	recipe | sort >out
 	printf 'now: %s\n' "${awkward[@]}" | sort | cmp - out
@@ -260,7 +321,7 @@ cut_off() {
 
 @test "the cart may be empty or hold awkward values" {
 	unseeded 'Lists, hashes and sets'
-	store carts.kv $'cart:42:a\nb' $'\t'
+	store s $'cart:42:a\nb' $'\t'
 	run -0 recipe
 	assert_output $'cart:42:a\\nb\t\\t\n1'
 	run -0 recipe
@@ -269,12 +330,12 @@ cut_off() {
 
 @test "the configuration may be empty, and is unescaped exactly" {
 	unseeded 'A configuration'
-	store settings.kv other 1
+	store s other 1
 	run -0 recipe
 	assert_output 'user is nobody'
 	for value in "${awkward[@]}" $'a\n\n'; do
-		rm -r settings.kv
-		store settings.kv "web:$value" "$value"
+		rm -r s
+		store s "web:$value" "$value"
 		for shell in sh bash; do
 			recipe $shell >out
 			printf '%s is %s\n' "$value" "$value" user nobody | cmp - out
@@ -283,29 +344,30 @@ cut_off() {
 }
 
 @test "reload handles the last deletion and awkward values, and keeps its file on errors" {
+	serve
 	script 'Reacting to changes'
 	sed -i 's/^kv-set app:colour red/kv-del app:colour/' script
 	run -0 recipe
 	cmp app.conf /dev/null
 	for value in "${awkward[@]}"; do
-		store app.kv "app:$value" "$value"
+		store s "app:$value" "$value"
 	done
-	KV_DIR=app.kv ./reload
-	KV_ADDR=unix:absent run -69 ./reload
-	dump -d app.kv | cmp - app.conf
+	./reload
+	KV_DIR=absent run -69 ./reload
+	dump | cmp - app.conf
 }
 
 @test "the counter stops at a missing key, a bad number or a failed write" {
 	unseeded 'A counter'
-	store counters.kv other 1
+	store s other 1
 	run -1 recipe
 	for value in "${not_numbers[@]}"; do
-		store counters.kv visits "$value"
+		store s visits "$value"
 		run -65 recipe bash
-		assert_equal "$(kv-get -d counters.kv visits)" "$value"
+		assert_equal "$(kv-get visits)" "$value"
 	done
 	[ ! -e injected ]
-	store counters.kv visits -21
+	store s visits -21
 	run -0 recipe
 	assert_output $'visits\t-42'
 	cut_off kv-set
@@ -313,25 +375,26 @@ cut_off() {
 }
 
 @test "bill numbers do not restart after a bad number or a failed read" {
+	serve
 	script 'A lock'
 	for value in "${not_numbers[@]}"; do
-		store locks.kv bill:last "$value"
+		store s bill:last "$value"
 		run -65 recipe
-		assert_equal "$(kv-get -d locks.kv bill:last)" "$value"
+		assert_equal "$(kv-get bill:last)" "$value"
 	done
-	store locks.kv bill:last 41
+	store s bill:last 41
 	cut_off kv-get
 	run -69 recipe
-	assert_equal "$(kv-get -d locks.kv bill:last)" 41
+	assert_equal "$(kv-get bill:last)" 41
 }
 
 @test "the backup holds awkward values, and survives a failed dump" {
 	unseeded 'A backup'
 	for value in "${awkward[@]}"; do
-		store shop.kv "k$value" "$value"
+		store s "k$value" "$value"
 	done
 	run -1 recipe # its last command reads a missing key
-	cmp <(dump -d shop.kv) <(dump -d restored.kv)
+	cmp <(dump) <(dump -d restored.kv)
 	cp shop.dump before
 	cut_off kv-get
 	run -69 recipe
@@ -339,11 +402,12 @@ cut_off() {
 }
 
 @test "the session may be missing or hold awkward values" {
+	serve
 	unseeded 'Sessions in Python'
 	run -1 recipe
 	assert_line 'no such session'
 	for value in "${awkward[@]}"; do
-		store sessions.kv session:42 "$value"
+		store s session:42 "$value"
 		recipe >out
 		printf '%s, renewed' "$value" | cmp - out
 	done
