@@ -54,7 +54,7 @@ assert_tree_is_clean() {
 }
 
 @test "the examples of the README print what it says" {
-	{ readme Debian Clusters; readme Servers Limits; } >tour
+	{ readme 'On Debian' Programs; readme Import Clusters; } >tour
 	typed <tour >commands
 	[ "$(wc -l <commands)" -gt 10 ]
 	grep -v -e '^[$ ]' -e '^kv-serve: ' tour >promised
@@ -80,7 +80,7 @@ assert_tree_is_clean() {
 
 @test "the crash test and the benchmark of the README run" {
 	enter_tree
-	run_script < <(readme 'Test it' Servers | typed)
+	run_script < <(readme 'Test it' Limits | typed)
 	assert_line --partial 'Result: PASS'
 	assert_line --regexp '^run 1: .* 0 errors$'
 	assert_tree_is_clean
