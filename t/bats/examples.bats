@@ -43,6 +43,7 @@ shown() {
 @test "each page with a session has a test, and each program begins with one" {
 	for page in "$source_dir"/man/*; do
 		[[ $page != *.1 ]] || sed -n '/^\.Sh OPTIONS/q; p' "$page" | grep -q '^\$ '
+		[[ $page != *.1 ]] || grep -qx '\.Sh EXAMPLES' "$page"
 		grep -q '^\$ ' "$page" || continue
 		grep -qE "(shown |transcript.*/)${page##*/}" "$BATS_TEST_DIRNAME"/*.bats
 	done
