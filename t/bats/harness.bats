@@ -119,3 +119,15 @@ program() {
 	done | xargs -n 1 >"$BATS_TEST_TMPDIR/given"
 	assert_equal "$(sort -u "$BATS_TEST_TMPDIR/given" | wc -l)" 14
 }
+
+@test "lint refuses an unknown top-level entry and a large file" {
+	mkdir -p tree/{build,t/releases}
+	cd tree
+	truncate -s 1M build/object t/releases/0123456.tar.gz
+	"$tests/../lint/tree"
+	mkdir bench.123456
+	truncate -s 1M t/store.log
+	run -1 "$tests/../lint/tree"
+	assert_line 'bench.123456: does not belong at the top level'
+	assert_line 't/store.log: is larger than 256 KiB'
+}

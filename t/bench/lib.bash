@@ -5,7 +5,7 @@
 
 build=${BUILD:-build}
 rounds=${ROUNDS:-5}
-dir=$(mktemp -d "${BENCH_DIR:-$PWD}/bench.XXXXXX")
+dir=$(mktemp -d "${BENCH_DIR:-$(realpath "$build")}/bench.XXXXXX")
 pids=()
 
 # Ends a server that start_... has started.

@@ -192,7 +192,7 @@ static int remove_one(const char *path, const struct stat *st, int kind,
 
 int main(void)
 {
-	char dir[] = "bench.XXXXXX";
+	char dir[] = "build/bench.XXXXXX";
 	struct store *store;
 
 	if (mkdtemp(dir) == NULL)

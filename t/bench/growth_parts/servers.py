@@ -89,7 +89,8 @@ class Service:
     def __enter__(self):
         with contextlib.ExitStack() as stack:
             self.dir = stack.enter_context(tempfile.TemporaryDirectory(
-                prefix="bench.", dir=os.environ.get("BENCH_DIR", os.getcwd())))
+                prefix="bench.",
+                dir=os.path.abspath(os.environ.get("BENCH_DIR", "build"))))
             if self.mode == "ceph":
                 self.ceph_conf = self.start_ceph(stack)
             self.ports = free_ports(
