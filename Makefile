@@ -13,7 +13,7 @@
 #	make lint       warnings as errors, static checks, scripts, pages
 #	make fuzz       feed anything to the parsers, a minute each
 #	make check-long the tests that take longer the more they look for
-#	make check-releases  clusters that mix this release with earlier ones
+#	make check-releases  mixed clusters, and the last release's own suites
 #	make check-rados  front ends over a throw-away Ceph cluster
 #	make bench      speed against Redis and Valkey; BENCH="get set" for a part
 #	make bench-limits   against a server that does nothing, and the disk
@@ -43,6 +43,8 @@ DESTDIR ?=
 LIBDIR ?= lib
 ZSHDIR ?= share/zsh/site-functions
 BUILD ?= build
+# Python would write its caches into t/.
+export PYTHONDONTWRITEBYTECODE = 1
 ifeq ($(origin CC),default)
 CC := gcc
 endif
@@ -232,9 +234,10 @@ check-full:
 
 # Builds earlier releases from the repository's history; 0.2.0 needs librados.
 check-releases:
-	@t/deps build check librados
+	@t/deps build check librados $(if $(filter quick,$(TIER)),,check-full)
 	$(SUB) $(SILENT) all
 	@BUILD=$(BUILD) t/run $(wildcard t/releases/*.bats)
+	@BUILD=$(BUILD) KV_TEST_TIER=$(TIER) t/releases/suites
 
 check-rados:
 	@t/deps build check check-full librados rados
@@ -481,7 +484,7 @@ deb:
 # The linters. Each is a target of its own: "make lint-cppcheck".
 
 LINTS = gcc clang cppcheck tidy python scripts assertions pages format layers length linkage options \
-	mutants
+	mutants tree
 
 lint:
 	@t/deps build librados lint
@@ -550,6 +553,10 @@ lint-format:
 lint-length:
 	@echo "lint: length"
 	@t/lint/length common cmd
+
+lint-tree:
+	@echo "lint: tree"
+	@t/lint/tree
 
 lint-mutants:
 	@echo "lint: mutants"

@@ -5,6 +5,7 @@
 format1=ae979d9
 format2=9ea31c7
 format3=6b95993c
+format4=9cd5e455
 
 setup() {
 	load helper
@@ -252,4 +253,52 @@ has_types() {
 	declare_moved masterless
 	serve_cluster masterless
 	assert_equal "$(kv-get -d masterless --db 1 counter)" one
+}
+
+@test "a store, a dump and an archive of format 4 are whole" {
+	unpack $format4
+	is_whole solo
+	kv-get -d solo --dump | cmp - dump
+	kv-set -d copy --bulk dump
+	is_whole solo copy
+	kv-backup --verify archive
+	kv-backup --dump archive | kv-set -d latest --bulk
+	is_whole solo latest
+	serve_solo
+	store=solo start_server
+	has_types solo solo/kv.sock
+	assert_equal "$(redis-cli -s solo/kv.sock xpending stream g | xargs)" '1 1-1 1-1 c 1'
+	kv-set archived later
+	kv-backup archive
+	run -0 kv-backup --log archived --json archive
+	assert_equal "$(jq -r .value <<<"$output" | xargs)" 'base increment later'
+}
+
+@test "a compressed store of format 4 is read, salvaged and served" {
+	unpack $format4
+	is_whole compressed
+	assert_equal "$(kv-search -d compressed --where number=77)" order:77
+	kv-serve --salvage -d compressed --to saved
+	is_whole compressed saved
+	store=compressed start_server
+	has_types compressed compressed/kv.sock
+	takes_writes compressed
+	kill_server
+	is_whole compressed
+	kv-serve --check -d compressed
+}
+
+# bats test_tags=full
+@test "a Raft cluster of format 4 starts with all its data" {
+	unpack $format4
+	declare_moved primary
+	serve_cluster primary
+	has_types primary primary/n1/kv.sock
+}
+
+# bats test_tags=full
+@test "a masterless cluster of 0.4.0 starts with all its data" {
+	unpack $format4
+	declare_moved masterless
+	serve_cluster masterless
 }

@@ -12,7 +12,7 @@ build_older() {
 		OLDER_OBSTACLE="release $older cannot be built without $2"
 	[ -z "$OLDER_OBSTACLE" ] || return 0
 	mkdir -p "$OLDER"
-	git -C "$root" archive "$older" | tar -x -C "$OLDER"
+	git -C "$root" archive "$older" Makefile cmd common t | tar -x -C "$OLDER"
 	env -u MAKEFLAGS -u MFLAGS -u MAKELEVEL make -s -j2 -C "$OLDER" \
 		BUILD=build CFLAGS=-O0 CFLAGS_EXTRA= build/kv-serve >&2
 }
