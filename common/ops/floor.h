@@ -13,8 +13,8 @@
 #define OPS_FLOOR_H
 
 #include "txn/txn.h"
+#include "txn/typed.h"
 
-#define FLOOR_KEY KEY_SYSTEM_PREFIX "floor"
 #define FLOOR_SPARE_KEY KEY_SYSTEM_PREFIX "spare-floor"
 #define LOCK_KEY_PREFIX KEY_SYSTEM_PREFIX "lock:"
 

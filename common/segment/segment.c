@@ -109,6 +109,62 @@ struct segment *segment_new(const struct segment_header *header)
 	return seg;
 }
 
+#define SUBSTITUTE_BUCKETS 4093u
+
+struct substitute {
+	struct substitute *next;
+	uint64_t offset, size;
+	char bytes[];
+};
+
+struct substitutes {
+	struct substitute *_Atomic buckets[SUBSTITUTE_BUCKETS];
+};
+
+bool segment_add_substitute(struct segment *seg, uint64_t offset,
+			    const struct stored_item *item)
+{
+	size_t bucket = offset % SUBSTITUTE_BUCKETS;
+	struct substitute *x;
+
+	if (seg->substitutes == NULL)
+		seg->substitutes = calloc(1, sizeof(struct substitutes));
+	x = seg->substitutes != NULL ? malloc(sizeof(*x) + item_size(item))
+				     : NULL;
+	if (x == NULL)
+		return false;
+	x->offset = offset;
+	x->size = item_encode(x->bytes, item);
+	x->next = seg->substitutes->buckets[bucket];
+	seg->substitutes->buckets[bucket] = x;
+	seg->substitute_bytes += sizeof(*x) + x->size;
+	return true;
+}
+
+const char *segment_substitute(const struct segment *seg, uint64_t offset,
+			       struct stored_item *item)
+{
+	const struct substitute *x = NULL;
+
+	if (seg->substitutes != NULL)
+		x = seg->substitutes->buckets[offset % SUBSTITUTE_BUCKETS];
+	while (x != NULL && x->offset != offset)
+		x = x->next;
+	return x != NULL && item_decode(x->bytes, x->size, item) ? x->bytes
+								 : NULL;
+}
+
+static void substitutes_free(struct substitutes *table)
+{
+	for (size_t i = 0; table != NULL && i < SUBSTITUTE_BUCKETS; i++)
+		for (struct substitute *x = table->buckets[i], *next; x != NULL;
+		     x = next) {
+			next = x->next;
+			free(x);
+		}
+	free(table);
+}
+
 void segment_free(struct segment *seg)
 {
 	if (seg == NULL || atomic_fetch_sub(&seg->holds, 1) != 0)
@@ -116,6 +172,7 @@ void segment_free(struct segment *seg)
 	segment_index_close(seg->index);
 	segment_index_close(seg->front);
 	log_part_free(seg->part);
+	substitutes_free(seg->substitutes);
 	live_bits_release(seg->live_bits);
 	live_bits_release(seg->dropped);
 	if (seg->base != NULL)

@@ -49,6 +49,8 @@ struct segment {
 	bool damaged;	 /* has live items that cannot be read: it stays */
 	bool doubted; /* damage was seen: reads compare items with its index */
 	bool mended;  /* something was put back, and is not synced yet */
+	bool unsyncable;    /* that sync found no space: it is not repeated */
+	bool needs_rewrite; /* see damage_rewrite_step() */
 	uint64_t asked; /* parts that were read a second time; see damage.c */
 	bool broken;   /* a record of it cannot be read: no index can be made */
 	bool released; /* its files may be gone already */
@@ -69,6 +71,8 @@ struct segment {
 	struct segment_index *front;
 	atomic_uint holds;     /* see segment_hold() */
 	struct log_part *part; /* replicated: where its entries lie, or NULL */
+	struct substitutes *_Atomic substitutes; /* or NULL */
+	size_t substitute_bytes;
 
 	/* Accounts, in bytes as location_size() counts them. */
 	uint64_t live;		   /* items that the index points to */
@@ -170,6 +174,15 @@ static inline struct segment *segment_hold(struct segment *seg)
 	atomic_fetch_add(&seg->holds, 1);
 	return seg;
 }
+
+/* A substitute is an intact item in memory that stands for the damaged one at
+ * an offset, where it does not fit. It lasts as long as the segment. The owner
+ * adds them (false: out of memory), and any thread may look for one: that
+ * returns its bytes, or NULL and leaves *item alone. */
+MUST_CHECK bool segment_add_substitute(struct segment *seg, uint64_t offset,
+				       const struct stored_item *item);
+const char *segment_substitute(const struct segment *seg, uint64_t offset,
+			       struct stored_item *item);
 
 /* Opens an existing file, reads header and seal, and maps it. The file is
  * unpinned. Errors name it. */

@@ -612,7 +612,8 @@ static int open_store(struct server *server)
 			    : server->options.decompresses
 				    ? STORE_COMPRESS_OFF
 				    : STORE_COMPRESS_KEEP,
-		.keeps_history = server->options.keeps_history,
+		.keeps_history = server->options.keeps_history &&
+				 server->options.history != 0,
 		.memory = &server->memory,
 		.must_fit = true,
 	};

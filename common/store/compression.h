@@ -5,6 +5,7 @@
  * so they are durable and replicated before any value that depends on them.
  * This is a cache of those keys. read/decompress.c fills it,
  * write/compression.c writes them, and compact/train.c makes dictionaries.
+ * Another copy is kept outside the log: see copies.h.
  *
  * Compaction converts old values, at each node by itself. So a dictionary is
  * never deleted by a record: each node drops it when no segment there uses it.
@@ -29,6 +30,7 @@ struct compression_setting {
 
 struct compression {
 	bool is_current; /* else call compression_refresh() */
+	bool has_keys;	 /* intact or not */
 	struct compression_setting setting;
 	struct dictionaries dictionaries;
 	struct compressor compressor;
@@ -38,7 +40,8 @@ struct compression {
 	uint64_t offered_bytes, stored_bytes;
 	/* A result of training, which waits to be written. */
 	bool has_proposal;
-	struct buf proposal; /* empty: no dictionary */
+	bool proposal_converts; /* older segments are to be converted to it */
+	struct buf proposal;	/* empty: no dictionary */
 };
 
 /* The key was written, or rolled back. */

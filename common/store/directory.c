@@ -118,6 +118,9 @@ bool store_owns_file(const char *name)
 	for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++)
 		if (strcmp(whole, own[i]) == 0)
 			return true;
+	for (unsigned i = 0; i < COPY_KINDS; i++)
+		if (strcmp(whole, copy_names[i]) == 0)
+			return true;
 	return segment_name_parse(whole, &n, &kind) ||
 	       spare_name_parse(whole, &n) || expiry_floor_parse(whole, &n) ||
 	       numbered_name_parse(whole, BACKUP_PREFIX, &n) ||

@@ -8,6 +8,7 @@
 #ifndef STORE_HEALTH_H
 #define STORE_HEALTH_H
 
+#include "base/buf.h"
 #include "base/err.h"
 
 struct health {
@@ -20,6 +21,15 @@ struct health {
 	size_t ndamaged;
 	bool more_damaged; /* than the list holds */
 	bool any_cut;	   /* a segment's file: see store_restore_lengths() */
+	bool too_damaged;  /* its substitutes do not fit in memory */
+	/* The highest version that has healed; the same, but not durably. */
+	uint64_t mended_version, unsynced_version;
+	/* Where store_rotate_damaged() is in its pass over the keys. */
+	struct damage_sweep {
+		struct buf after;
+		bool in_system;
+		bool was_full; /* the list, at some time during the pass */
+	} sweep;
 };
 
 #endif

@@ -178,6 +178,9 @@ void store_hint(struct store *s, const struct slice *keys, size_t n,
  */
 size_t store_damaged(struct store *s);
 struct slice store_damaged_key(const struct store *s, size_t i);
+/* The list has a limit. For when its items cannot be healed now: replaces some
+ * by damaged items that did not fit, in a bounded step. */
+void store_rotate_damaged(struct store *s);
 /* How many there ever were. */
 uint64_t store_damage_found(const struct store *s);
 /* Whether the store might not open again, as far as is known: the index of a
@@ -199,7 +202,8 @@ int store_item_bytes(struct store *s, struct slice key, struct buf *out);
  * store_sync_healed() a power cut damages it again. KV_ENOTFOUND: it is
  * another, or not missed; KV_EDATA: it is damaged itself; KV_EIO, KV_ENOMEM. */
 int store_heal(struct store *s, struct slice item);
-/* Not while a flush is under way. If it fails (KV_EIO), the store has. */
+/* Not while a flush is under way. If it fails (KV_EIO), the store has. On a
+ * full disk it succeeds, and the segment is rewritten later. */
 int store_sync_healed(struct store *s);
 bool store_is_flushing(const struct store *s);
 

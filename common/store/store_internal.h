@@ -19,6 +19,7 @@
 #include "base/arena.h"
 #include "segment/segment_index.h"
 #include "store/compression.h"
+#include "store/copies.h"
 #include "store/directory.h"
 #include "store/expiries.h"
 #include "store/health.h"
@@ -70,6 +71,7 @@ enum task_kind {
 	TASK_SEAL,
 	TASK_RECLAIM,
 	TASK_SECONDARY,
+	TASK_COPY,
 	TASK_TRAIN,
 	TASK_COMPACT,
 };
@@ -106,6 +108,7 @@ struct background {
 	bool busy;
 	unsigned reclaims; /* steps since compaction had a turn */
 	struct compaction *compaction;
+	struct copy_state copies[COPY_KINDS];
 	struct training_state training;
 	struct tidy_state tidy;
 	struct purge_state purge;

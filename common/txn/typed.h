@@ -27,6 +27,9 @@
 #define OWNER_PREFIX KEY_SYSTEM_PREFIX "owner:"
 #define OWNER_KEY_BYTES (sizeof(OWNER_PREFIX) - 1 + GENERATION_BYTES)
 
+/* See ops/floor.h. The store keeps a copy of it. */
+#define FLOOR_KEY KEY_SYSTEM_PREFIX "floor"
+
 /* Type (1) and generation (8). The rest is described in types/collection.h. */
 #define TYPED_HEAD (1u + GENERATION_BYTES)
 

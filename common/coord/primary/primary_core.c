@@ -520,7 +520,7 @@ void primary_note_durable(struct primary *p)
 {
 	/* Nobody is to count on entries that it could not give. */
 	raft_lacks(p->core.raft, p->now,
-		   primary_lacks_entries(p) ? store_log_damaged(p->store) : 0);
+		   primary_lacks_entries(p) ? store_log_lacks(p->store) : 0);
 	raft_persisted(p->core.raft, p->now, store_durable(p->store));
 }
 

@@ -43,8 +43,7 @@
 
 bool primary_lacks_entries(const struct primary *p)
 {
-	return p->store != NULL &&
-	       store_log_damaged(p->store) > store_log_committed(p->store);
+	return p->store != NULL && store_log_lacks(p->store) != 0;
 }
 
 bool primary_lacks_values(const struct primary *p)
@@ -258,6 +257,8 @@ void primary_heal(struct primary *p)
 		h->slow_ms = 0;
 		return;
 	}
+	if (h->rests && primary_heals_in_vain(p))
+		store_rotate_damaged(p->store);
 	h->rests = false;
 	if (h->question != 0) /* there was no answer */
 		pass_on(h);

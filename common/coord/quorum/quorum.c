@@ -393,11 +393,19 @@ static void heal(struct quorum *q, struct slice key)
 	quorum_op_free(q, op);
 }
 
-static void ask_for_damaged(struct quorum *q, size_t n)
+/* The keys take turns, because some may be damaged on every node. */
+static void ask_for_damaged(struct quorum *q)
 {
+	size_t n;
+
+	if (q->health.heal_at >= store_damaged(q->store)) {
+		q->health.heal_at = 0;
+		store_rotate_damaged(q->store);
+	}
+	n = store_damaged(q->store);
 	q->health.heal_ms = q->now + HEAL_MS;
 	for (size_t i = 0; i < n && i < HEAL_MAX; i++)
-		heal(q, store_damaged_key(q->store, i));
+		heal(q, store_damaged_key(q->store, q->health.heal_at++ % n));
 }
 
 bool quorum_others_are_damaged(const struct quorum *q)
@@ -422,7 +430,7 @@ static void mind_damage(struct quorum *q)
 	if (damaged != 0)
 		quorum_note_damage(q);
 	if (damaged != 0 && q->now >= q->health.heal_ms && quorum_counts(q))
-		ask_for_damaged(q, damaged);
+		ask_for_damaged(q);
 	if (damaged == 0 || n < 2 || quorum_reached(q) < n ||
 	    quorum_others_are_damaged(q))
 		q->health.whole_ms = q->now;

@@ -311,6 +311,7 @@ struct quorum_health {
 	bool failed;	   /* the store is read-only */
 	uint64_t whole_ms; /* nothing was damaged then, or somebody was away */
 	uint64_t heal_ms;  /* when damaged keys are asked for again */
+	size_t heal_at;	   /* the next of them */
 	/* No item that was known to be damaged at this store_damage_found() has
 	 * a higher tag. */
 	uint64_t damaged_max, damage_found;

@@ -3,7 +3,7 @@
  *
  * The victims' indexes say where the newest item of each key is; what else lies
  * in a victim is not even looked at. An item is verified before it is copied.
- * If it is damaged, it stays where it is, and so does its segment.
+ * If it is damaged and has no substitute, it stays, and so does its segment.
  */
 #include "store/compact/compaction.h"
 
@@ -210,15 +210,16 @@ static int copy_item(struct compaction *c, const struct chunk_item *ci)
 	location to;
 	int r;
 
-	if (!item_decode(at, e->size, &item) || item.version != e->version ||
-	    !slice_eq(item.key, e->key) || !item_sound(at, &item) ||
-	    segment_is_foreign(seg)) {
+	if (!item_decode(at, MIN(e->size, seg->tail - e->offset), &item) ||
+	    item.version != e->version || !slice_eq(item.key, e->key) ||
+	    !item_sound(at, &item) || segment_is_foreign(seg)) {
 		remade = remake_tombstone(e, &item);
-		if (remade == NULL) {
+		at = remade != NULL ? remade
+				    : segment_substitute(seg, e->offset, &item);
+		if (at == NULL) {
 			c->damaged[c->chunk_victim] = true;
 			return 0;
 		}
-		at = remade;
 	}
 	at = converter_run(&c->converter, seg, at, &item);
 	r = segment_writer_add(&c->writer, at, &item, &offset);

@@ -30,12 +30,13 @@ static bool decompress(struct converter *v, struct stored_item *item)
 	return r == 0;
 }
 
-/* A value with a dictionary keeps it: a newer one may be for other data. */
+/* A value changes only if it shrinks: a dictionary may be for other data. */
 static bool convert(struct converter *v, const struct segment *from,
 		    struct stored_item *item)
 {
 	struct compressed c;
 	bool is_compressed = compressed_parse(item, &c);
+	size_t before = item->value.len;
 
 	if (!v->setting.on) {
 		if (!is_compressed || v->may_grow == 0 || !decompress(v, item))
@@ -45,10 +46,12 @@ static bool convert(struct converter *v, const struct segment *from,
 	}
 	return from->header.base_version < v->setting.since &&
 	       item_may_compress(item) &&
-	       (!is_compressed || (c.id == 0 && decompress(v, item))) &&
+	       (!is_compressed ||
+		(c.id != v->setting.id && decompress(v, item))) &&
 	       item_compress(&v->compressor,
 			     dictionary_find(&v->dictionaries, v->setting.id),
-			     item);
+			     item) &&
+	       item->value.len < before;
 }
 
 const char *converter_run(struct converter *v, const struct segment *from,

@@ -6,6 +6,7 @@
  *	seal	 a full segment gets its index and its seal
  *	reclaim	 a step for a deleted range; see reclaim.c
  *	secondary  work for an index of the values; see secondary.h
+ *	copy	 a file with copies of system keys; see store/copies.h
  *	train	 a dictionary for compression; see train.c
  *	compact	 see compact.c
  *
@@ -17,6 +18,7 @@
 #include "store/access/demand.h"
 #include "store/access/liveness.h"
 #include "store/compact/compact.h"
+#include "store/compact/copy_job.h"
 #include "store/compact/reclaim.h"
 #include "store/compact/train.h"
 #include "store/secondary.h"
@@ -40,7 +42,7 @@ struct store_task {
 	bool needs_copy;    /* TASK_SEAL: the next try is to make one */
 	struct spare spare; /* TASK_SPARE; TASK_RESERVE: it has no path */
 	bool unwritten;	    /* TASK_SEAL: no space for the seal; try again */
-	void *job;	/* TASK_SECONDARY: the index's, or NULL; TASK_TRAIN */
+	void *job;	/* TASK_SECONDARY (or NULL), TASK_COPY, TASK_TRAIN */
 	int short_of;	/* TASK_SPARE: -errno of what may pass */
 	bool allocates; /* TASK_SPARE: see space_allocates() */
 	uint64_t now_ms;
@@ -356,6 +358,10 @@ static bool choose(struct store *s, struct store_task *task)
 		task->kind = TASK_SEAL;
 		return true;
 	}
+	task->kind = TASK_COPY;
+	task->job = copy_job_begin(s, task->now_ms);
+	if (task->job != NULL)
+		return true;
 	task->kind = TASK_TRAIN;
 	task->job = training_begin(s);
 	if (task->job != NULL)
@@ -411,6 +417,9 @@ void store_task_run(struct store_task *task)
 	case TASK_SECONDARY:
 		secondary_run(task);
 		break;
+	case TASK_COPY:
+		task->result = copy_job_run(task->job);
+		break;
 	case TASK_TRAIN:
 		training_run(task->job);
 		break;
@@ -449,6 +458,9 @@ int store_task_end(struct store *s, struct store_task *task)
 		if (r != 0)
 			snprintf(task->why, sizeof(task->why), "%s",
 				 err_text());
+		break;
+	case TASK_COPY:
+		copy_job_end(s, task->job);
 		break;
 	case TASK_TRAIN:
 		training_end(s, task->job);

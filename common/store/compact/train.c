@@ -5,6 +5,9 @@
  * are trained on the end of the log: when the ratio has fallen, and whenever
  * the store has written four times as much. A tenth of the sample is held out,
  * and the dictionary is proposed only if that shrinks by GAIN_MIN.
+ *
+ * An import may be over before its dictionary exists. If it is a large part of
+ * the store, which bounds the cost, all segments are converted again.
  */
 #include "store/compact/train.h"
 
@@ -24,6 +27,7 @@
 #define HELD_OUT 10u /* one in so many */
 #define GAIN_MIN 0.1
 #define FALL_MIN 0.2
+#define CONVERT_PART 4u
 
 struct training {
 	struct log_view *view;
@@ -32,14 +36,15 @@ struct training {
 	bool has_converted; /* or is about to */
 	size_t npicks;
 	location picks[SAMPLES];
-	const struct view_segment *newest; /* to read instead of those */
+	const struct view_segment *newest; /* to read before those */
 	/* The samples, and those that are held out. */
 	struct samples {
 		struct buf bytes;
 		size_t sizes[SAMPLES];
 		unsigned n;
 	} sets[2];
-	bool proposes;
+	bool proposes, converts;
+	double ratio; /* to be expected from now on; 0: unknown */
 	struct buf dictionary;
 };
 
@@ -51,20 +56,31 @@ static uint64_t window_bytes(const struct store *s)
 	return s->options.segment_min / 2;
 }
 
-static bool has_fallen(const struct store *s, struct training_state *t)
+/* Of what was written since the window began; 0: too little to tell. */
+static double window_ratio(const struct store *s)
 {
+	const struct training_state *t = &s->work.training;
 	const struct compression *c = &s->compression;
 	uint64_t offered = c->offered_bytes - t->offered_bytes;
-	double ratio;
 
 	if (offered < 8 * window_bytes(s))
+		return 0;
+	return (double)(c->stored_bytes - t->stored_bytes) / (double)offered;
+}
+
+/* If not, a full window makes way for the next. */
+static bool has_fallen(const struct store *s, struct training_state *t)
+{
+	double ratio = window_ratio(s);
+
+	if (ratio == 0)
 		return false;
-	ratio = (double)(c->stored_bytes - t->stored_bytes) / (double)offered;
-	t->offered_bytes = c->offered_bytes;
-	t->stored_bytes = c->stored_bytes;
-	if (t->best_ratio == 0 || ratio < t->best_ratio)
-		t->best_ratio = ratio;
-	return ratio > t->best_ratio * (1 + FALL_MIN);
+	if (t->best_ratio == 0 || ratio > t->best_ratio * (1 + FALL_MIN))
+		return true;
+	t->offered_bytes = s->compression.offered_bytes;
+	t->stored_bytes = s->compression.stored_bytes;
+	t->best_ratio = MIN(t->best_ratio, ratio);
+	return false;
 }
 
 static bool is_due(struct store *s)
@@ -79,6 +95,9 @@ static bool is_due(struct store *s)
 	if (c->setting.id == 0 && t->tried_version != c->setting.version)
 		return segments_live_bytes(&s->segs) >= window_bytes(s) &&
 		       s->commit.waiting < segments_live_bytes(&s->segs) / 2;
+	/* Samples are read from disk. */
+	if (s->commit.waiting > (c->stored_bytes - t->stored_bytes) / 2)
+		return false;
 	return has_fallen(s, t) ||
 	       c->offered_bytes >= 4 * MAX(t->tried_bytes, window_bytes(s));
 }
@@ -106,11 +125,13 @@ struct training *training_begin(struct store *s)
 	struct training_state *state = &s->work.training;
 	const struct compression *c = &s->compression;
 	const struct segment *newest;
+	uint64_t stored = c->stored_bytes - state->stored_bytes;
 	struct training *t;
 
 	if (!is_due(s))
 		return NULL;
 	*state = (struct training_state){
+		.best_ratio = window_ratio(s),
 		.tried_version = c->setting.version,
 		.tried_bytes = c->offered_bytes,
 		.offered_bytes = c->offered_bytes,
@@ -124,14 +145,14 @@ struct training *training_begin(struct store *s)
 	t->id = c->setting.id;
 	t->used = dictionaries_bits(&c->dictionaries) | dictionary_bit(0);
 	t->has_converted = c->setting.since != 0;
+	t->converts = stored >= segments_live_bytes(&s->segs) / CONVERT_PART;
 	newest = chain_newest(s);
 	if (newest != NULL && newest->durable < window_bytes(s) / 2)
 		newest =
 			segments_numbered(&s->segs, newest->header.prev_number);
 	if (t->id != 0 && newest != NULL)
 		t->newest = &t->view->segments[newest->slot];
-	else
-		pick(s, t);
+	pick(s, t);
 	return t;
 }
 
@@ -172,16 +193,19 @@ static void read_picks(struct training *t)
 	}
 }
 
-/* The reader finds the next record by itself. */
-static void read_newest(struct training *t)
+/* Reads the records that begin in the last `bytes` of the segment. */
+static void read_newest(struct training *t, uint64_t bytes)
 {
 	uint64_t end = t->newest->durable, offset;
 	struct view_reader reader;
 	struct stored_item item;
 
-	view_reader_begin(
-		&reader, t->newest,
-		end - MIN(end - SEGMENT_RECORDS_AT, SAMPLES_BYTES / 2), 0, end);
+	for (unsigned i = 0; i < 2; i++) {
+		buf_clear(&t->sets[i].bytes);
+		t->sets[i].n = 0;
+	}
+	view_reader_begin(&reader, t->newest,
+			  end - MIN(end - SEGMENT_RECORDS_AT, bytes), 0, end);
 	while (view_reader_next(&reader, &item, &offset) &&
 	       add_sample(t, t->newest, &item))
 		continue;
@@ -232,8 +256,13 @@ void training_run(struct training *t)
 	struct dictionaries set = {0};
 	double before, after;
 
-	if (t->newest != NULL)
-		read_newest(t);
+	/* The last record may be far longer than the sample. */
+	for (uint64_t bytes = SAMPLES_BYTES / 2;
+	     t->newest != NULL && held->n < HELD_OUT; bytes *= 2) {
+		read_newest(t, bytes);
+		if (bytes >= t->newest->durable)
+			break;
+	}
 	if (held->n < HELD_OUT)
 		read_picks(t);
 	if (held->n == 0 || buf_failed(&t->sets[0].bytes) ||
@@ -245,6 +274,7 @@ void training_run(struct training *t)
 	after = set.used != 0 ? stored_size(held, set.slots[0]) : before;
 	dictionaries_keep(&set, 0);
 	t->proposes = after < before * (1 - GAIN_MIN);
+	t->ratio = (t->proposes ? after : before) / (double)held->bytes.len;
 	if (t->proposes)
 		return;
 	/* Large values need no dictionary, but old ones are to be converted. */
@@ -257,7 +287,11 @@ void training_end(struct store *s, struct training *t)
 {
 	struct compression *c = &s->compression;
 
+	/* A ratio that training cannot improve is the new normal. */
+	if (t->proposes || s->work.training.best_ratio == 0)
+		s->work.training.best_ratio = t->ratio;
 	c->has_proposal = t->proposes;
+	c->proposal_converts = t->converts;
 	c->proposal = t->dictionary;
 	if (!t->proposes)
 		buf_release(&c->proposal);

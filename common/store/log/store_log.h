@@ -136,6 +136,8 @@ void store_log_stage_release(struct store_log_stage *stage);
  * called again when it has healed. The first that is known; 0: none.
  */
 uint64_t store_log_damaged(const struct store *s);
+/* From this uncommitted entry on, the log may not be intact on disk; or 0. */
+uint64_t store_log_lacks(const struct store *s);
 /* Takes entries, as store_log_read() gives them, that begin with `index`, and
  * puts them in the place of those that are damaged; nobody may count on them
  * before store_sync_healed(). KV_ENOTFOUND: it is another one, or not in the

@@ -6,16 +6,27 @@
  * page cache, when it was the disk that was looked at) can put it back: into
  * the same place, byte by byte, for an item is the same wherever it lies. So
  * neither the index nor any other record has to know.
+ *
+ * Compressed items are the exception: their bytes depend on the release of zstd
+ * and on each node's compaction. Unless the original bytes can be reproduced,
+ * the plain item becomes a substitute (segment.h), which serves reads until
+ * compaction has written it to a new segment.
  */
+#include "base/memory_budget.h"
 #include "segment/segment_writer.h"
 #include "segment/walk.h"
 #include "store/read/read.h"
 
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* More are found again, by the next who reads them. */
 #define DAMAGED_MAX 1024u
+
+/* A step of store_rotate_damaged() passes so many keys, or reads so much. */
+#define SWEEP_KEYS 65536u
+#define SWEEP_BYTES (1u << 20)
 
 struct damaged {
 	location at;
@@ -43,7 +54,9 @@ static void forget(struct store *s, size_t i)
 {
 	unsigned slot = location_slot(s->health.damaged[i].at);
 
-	compression_note(&s->compression, s->health.damaged[i].key);
+	/* On demand, the key directory may no longer have the dictionaries. */
+	if (s->demand == NULL)
+		compression_note(&s->compression, s->health.damaged[i].key);
 	free((char *)(uintptr_t)s->health.damaged[i].key.data);
 	memmove(&s->health.damaged[i], &s->health.damaged[i + 1],
 		(--s->health.ndamaged - i) * sizeof(*s->health.damaged));
@@ -58,6 +71,7 @@ void damage_forget_all(struct health *h)
 		free((char *)(uintptr_t)h->damaged[--h->ndamaged].key.data);
 	free(h->damaged);
 	h->damaged = NULL;
+	buf_release(&h->sweep.after);
 }
 
 /* Whether it was not known before, and is now. */
@@ -79,6 +93,7 @@ static bool add(struct store *s, struct slice key, location at)
 	memcpy(copy, key.data, key.len);
 	s->health.damaged[s->health.ndamaged++] =
 		(struct damaged){.at = at, .key = slice_of(copy, key.len)};
+	s->health.sweep.was_full |= s->health.ndamaged == DAMAGED_MAX;
 	s->stats.damaged_items++;
 	return true;
 }
@@ -99,16 +114,30 @@ const char *damage_subject(struct slice key, char text[DAMAGE_SUBJECT_MAX])
 	return text;
 }
 
+/* No peer could supply one of its entries. */
+static bool has_skipped(const struct store *s, const struct segment *seg)
+{
+	return seg->part != NULL && s->log->skipped >= seg->part->first;
+}
+
 int damage_note(struct store *s, struct slice key, location at)
 {
 	struct segment *seg = store_segment(s, at);
 	char name[SEGMENT_NAME_MAX], text[DAMAGE_SUBJECT_MAX];
+	struct stored_item item;
+	bool is_missed = !segment_substitute(seg, location_offset(at), &item);
 
-	seg->damaged = seg->doubted = true;
-	/* The entry that set it heals as a whole. */
-	if (add(s, key, at) && !segment_sealed(seg) && retention_heals(s) &&
-	    s->log->damaged == 0)
-		log_search_damage(s, seg);
+	seg->doubted = true;
+	seg->damaged |= is_missed;
+	/* The entry that set it heals as a whole. If that may have been tried,
+	 * one search at the next tick serves all such items. */
+	if (is_missed && add(s, key, at) && !segment_sealed(seg) &&
+	    retention_heals(s) && s->log->damaged == 0) {
+		if (has_skipped(s, seg))
+			seg->needs_rewrite = true;
+		else
+			log_search_damage(s, seg);
+	}
 	segment_name(name, seg->header.number, SEGMENT_LOG);
 	return err_set(KV_EDAMAGED, "%s is damaged, in '%s' at offset %llu",
 		       damage_subject(key, text), name,
@@ -210,7 +239,7 @@ int damage_at(struct store *s, location at)
 	struct stored_item left;
 	location live;
 
-	if (is_known(&s->health, at))
+	if (is_known(&s->health, at) || segment_substitute(seg, offset, &left))
 		return KV_EDAMAGED;
 	if (s->health.ndamaged == DAMAGED_MAX) {
 		seg->damaged = s->health.more_damaged = true;
@@ -266,9 +295,9 @@ void damage_forget_sound(struct store *s)
 
 bool store_may_not_open(const struct store *s, bool *for_good)
 {
-	bool lacks = false;
+	bool lacks = s->health.too_damaged;
 
-	*for_good = false;
+	*for_good = lacks;
 	SEGMENTS_FOREACH (seg, &s->segs) {
 		lacks = lacks || seg->spoiled || seg->cut;
 		*for_good = *for_good ||
@@ -326,6 +355,65 @@ size_t store_damaged(struct store *s)
 	return s->health.ndamaged;
 }
 
+/* True if the item is damaged, and has been added to the list. */
+static bool rotate_in(struct store *s, struct slice key, location at)
+{
+	struct stored_item item;
+	uint64_t seq;
+
+	if (store_item_of(s, key, at, &item, &seq) == 0 ||
+	    is_known(&s->health, at))
+		return false;
+	if (s->health.ndamaged == DAMAGED_MAX)
+		forget(s, 0);
+	return add(s, key, at);
+}
+
+void store_rotate_damaged(struct store *s)
+{
+	static const struct range all;
+	struct health *h = &s->health;
+	struct damage_sweep *sweep = &h->sweep;
+	uint64_t found = s->stats.damaged_items, bytes = 0;
+	unsigned keys = 0, added = 0;
+	struct range_walk w;
+
+	if (!h->more_damaged || s->commit.steps != NULL)
+		return;
+	range_first(sweep->in_system ? s->keys.system : s->keys.index, &w, &all,
+		    buf_slice(&sweep->after));
+	for (; w.inside; range_next(&w)) {
+		location at = index_cursor_location(&w.cursor);
+
+		if (store_segment(s, at)->damaged) {
+			added += rotate_in(s, buf_slice(&w.key), at);
+			bytes += location_size(at);
+		}
+		if (++keys == SWEEP_KEYS || bytes >= SWEEP_BYTES ||
+		    added == DAMAGED_MAX)
+			break;
+	}
+	/* Requests wait for new damage, and these may have been listed before.
+	 * Masterless nodes rely on the count to bound the items' tags. */
+	if (!s->ident.registers)
+		s->stats.damaged_items = found;
+	buf_release(&sweep->after);
+	if (w.inside) {
+		sweep->after = w.key;
+		return;
+	}
+	sweep->was_full |= w.failed;
+	range_end(&w);
+	sweep->in_system = !sweep->in_system;
+	if (sweep->in_system)
+		return;
+	h->more_damaged = sweep->was_full;
+	sweep->was_full = h->ndamaged == DAMAGED_MAX;
+	SEGMENTS_FOREACH (seg, &s->segs)
+		if (seg->damaged && !h->more_damaged)
+			seg->damaged = has_known(h, seg->slot);
+}
+
 struct slice store_damaged_key(const struct store *s, size_t i)
 {
 	return s->health.damaged[i].key;
@@ -333,9 +421,9 @@ struct slice store_damaged_key(const struct store *s, size_t i)
 
 /* Whether that is the item which once lay there: its version is the one in the
  * segment's index; where there is none yet, or a damaged one, what is left of
- * the item has to tell. */
+ * the item has to tell. *size is the size that it had, or 0 if unknown. */
 static bool belongs(struct segment *seg, uint64_t at, const char *bytes,
-		    const struct stored_item *item)
+		    const struct stored_item *item, uint32_t *size)
 {
 	const char *left = seg->base + at;
 	struct index_entry e;
@@ -345,11 +433,11 @@ static bool belongs(struct segment *seg, uint64_t at, const char *bytes,
 		found = segment_index_find(seg->index, item->key, &e);
 		seg->bad_index = seg->bad_index || found < 0;
 	}
+	*size = found == 1 ? e.size : 0;
 	if (found < 0)
 		return get_le64(left) == get_le64(bytes) ||
 		       get_le64(left + 16) == item->version;
-	return found == 1 && e.offset == at && e.version == item->version &&
-	       e.size == item->size;
+	return found == 1 && e.offset == at && e.version == item->version;
 }
 
 /* A page that cannot be read can only be written as a whole. What else it had
@@ -373,7 +461,7 @@ static int write_pages(const struct segment *seg, struct slice item,
 }
 
 int store_mend(struct store *s, struct segment *seg, uint64_t at,
-	       struct slice bytes)
+	       uint64_t version, struct slice bytes)
 {
 	int r = file_pwrite(seg->file, bytes.data, bytes.len, at);
 
@@ -386,6 +474,7 @@ int store_mend(struct store *s, struct segment *seg, uint64_t at,
 	if (r == 0 && !bytes_equal(seg->base + at, bytes.data, bytes.len))
 		r = file_remap(seg->file, seg->base, at, bytes.len);
 	seg->replaced++;
+	s->health.mended_version = MAX(s->health.mended_version, version);
 	return r == 0 ? 0
 		      : err_sys(-r, "cannot repair segment %llu of '%s'",
 				(unsigned long long)seg->header.number, s->dir);
@@ -430,12 +519,13 @@ int store_item_bytes(struct store *s, struct slice key, struct buf *out)
 		return KV_ENOTFOUND;
 	if (store_item_of(s, key, at, &item, &seq) != 0)
 		return damage_note(s, key, at);
+	/* Another leader may give this version to another value. */
+	if (item.version > s->commit.agreed)
+		return KV_ENOTFOUND;
 	/* The other store may have dropped its dictionary. */
 	if (item.flags & ITEM_COMPRESSED &&
 	    store_decompress(s, &item, NULL) == 0) {
-		if (buf_reserve(out, item_size(&item)) != NULL)
-			buf_advance(out,
-				    item_encode(out->data + out->len, &item));
+		item_append(out, &item);
 	} else {
 		buf_append(out, item.key.data - item_header_size(item.flags),
 			   item.size);
@@ -445,43 +535,113 @@ int store_item_bytes(struct store *s, struct slice key, struct buf *out)
 			       : 0;
 }
 
-struct mending {
-	struct store *s;
-	location at;
-	bool is_strict; /* what is left has to prove which form it had */
-	int result;
-};
-
-static bool mend_with(void *arg, struct slice bytes,
-		      const struct stored_item *item)
+/* Compresses a plain item with the dictionary that its remains name. True if
+ * they prove that `out` has the original bytes. */
+static bool reproduce(struct store *s, location at, struct stored_item item,
+		      struct buf *out)
 {
-	struct mending *m = arg;
-	struct segment *seg = store_segment(m->s, m->at);
-	uint64_t at = location_offset(m->at);
+	const struct segment *seg = store_segment(s, at);
+	const char *left = seg->base + location_offset(at);
+	uint64_t room = seg->durable - location_offset(at);
+	size_t id_at = item_header_size(item.flags) + item.key.len +
+		       (item.flags & ITEM_TYPED ? COMPRESS_HEAD : 0);
+	struct compression *c = compression_refresh(s);
 
-	if (location_size(location_make(0, 0, false, item->size)) !=
-		    location_size(m->at) ||
-	    item->size > seg->durable - at ||
-	    (m->is_strict && !item_is_remnant(seg->base + at, bytes)) ||
-	    !belongs(seg, at, bytes.data, item))
+	if (id_at + 4 > room ||
+	    !item_compress(
+		    &c->compressor,
+		    dictionary_find(&c->dictionaries, get_le32(left + id_at)),
+		    &item))
 		return false;
-	m->result = store_mend(m->s, seg, at, bytes);
-	return true;
+	item_append(out, &item);
+	return !buf_failed(out) && out->len <= room &&
+	       item_is_remnant(left, buf_slice(out));
 }
 
-/* Compaction may have converted the item at only one of the two nodes. */
-static int mend(struct store *s, location at, struct slice bytes,
-		const struct stored_item *item)
+static int substitute(struct store *s, struct segment *seg, uint64_t at,
+		      const struct stored_item *item)
 {
-	struct mending m = {s, at, true, KV_ENOTFOUND};
+	size_t used = 0;
 
-	if (s->segs.format >= FORMAT_4 &&
-	    item_each_form(s, *item, mend_with, &m))
-		return m.result;
-	m.is_strict = false;
-	if (!mend_with(&m, bytes, item) && s->segs.format >= FORMAT_4)
-		(void)item_each_form(s, *item, mend_with, &m);
-	return m.result;
+	SEGMENTS_FOREACH (other, &s->segs)
+		used += other->substitute_bytes;
+	s->health.too_damaged =
+		used >
+		MAX(memory_background_max(s->options.memory), COMPRESS_MAX);
+	if (s->health.too_damaged || !segment_add_substitute(seg, at, item))
+		return err_set(KV_ENOMEM,
+			       "cannot repair a value: out of memory");
+	seg->needs_rewrite = true;
+	return 0;
+}
+
+/* For a segment without an index. A location rounds large sizes up, which can
+ * hide what compression has saved. */
+static bool has_size(const struct segment *seg, location l,
+		     const struct stored_item *item)
+{
+	unsigned code = location_size_code(item->size);
+
+	return location_size(code) == location_size(l) &&
+	       (seg->format < FORMAT_4 || code >> LOCATION_MANTISSA == 0 ||
+		get_le32(seg->base + location_offset(l) + 8) ==
+			item->value.len);
+}
+
+/* KV_ENOTFOUND: it is another item. */
+static int mend(struct store *s, location l, struct slice bytes,
+		struct stored_item item)
+{
+	struct segment *seg = store_segment(s, l);
+	uint64_t at = location_offset(l);
+	struct buf original = {0};
+	uint32_t size;
+	bool same = belongs(seg, at, bytes.data, &item, &size);
+	int r;
+
+	/* Compression shrinks an item, so one of this size was plain too. */
+	if (same && !seg->failed && !(item.flags & ITEM_COMPRESSED) &&
+	    item.size <= seg->durable - at &&
+	    (size != 0 ? item.size == size : has_size(seg, l, &item)))
+		return store_mend(s, seg, at, item.version, bytes);
+	if (seg->format < FORMAT_4 || (!same && size != 0) ||
+	    store_decompress(s, &item, NULL) != 0)
+		return KV_ENOTFOUND;
+	if (!seg->failed && reproduce(s, l, item, &original))
+		r = store_mend(s, seg, at, item.version, buf_slice(&original));
+	else if (same && item.version <= s->commit.agreed)
+		r = substitute(s, seg, at, &item);
+	else
+		r = KV_ENOTFOUND;
+	buf_release(&original);
+	return r;
+}
+
+void damage_rewrite_step(struct store *s)
+{
+	SEGMENTS_FOREACH (seg, &s->segs) {
+		if (!seg->needs_rewrite)
+			continue;
+		/* While peers have the entry, they have its original bytes. */
+		if (seg->part != NULL && store_log_damaged(s) == 0)
+			log_search_damage(s, seg);
+		if (seg->part != NULL && store_log_damaged(s) != 0 &&
+		    !has_skipped(s, seg))
+			continue;
+		seg->needs_rewrite = false;
+		if (seg->substitutes == NULL && !seg->unsyncable)
+			continue;
+		seg->outdated = true;
+		if (retention_heals(s) &&
+		    (retention_needs(s, seg) ||
+		     (seg->part != NULL && !has_skipped(s, seg))))
+			continue;
+		/* Compaction finds out again what else is damaged. */
+		seg->damaged = false;
+		seg->spoiled = true;
+		seg->failed |= !segment_sealed(seg);
+		segment_set_full(seg);
+	}
 }
 
 int store_heal(struct store *s, struct slice bytes)
@@ -492,23 +652,24 @@ int store_heal(struct store *s, struct slice bytes)
 	    item.size != bytes.len || !item_sound(bytes.data, &item))
 		return err_set(KV_EDATA, "cannot repair a value: the "
 					 "replacement is also damaged");
-	for (size_t i = 0; i < store_damaged(s); i++) {
+	for (size_t i = 0; i < s->health.ndamaged; i++) {
 		location at = s->health.damaged[i].at;
 		struct segment *seg = store_segment(s, at);
 		int r;
 
-		if (!slice_eq(s->health.damaged[i].key, item.key))
+		if (!slice_eq(s->health.damaged[i].key, item.key) ||
+		    !is_live(s, &s->health.damaged[i]))
 			continue;
-		r = s->options.read_only || seg->failed
-			    ? KV_ENOTFOUND
-			    : mend(s, at, bytes, &item);
+		r = s->options.read_only ? KV_ENOTFOUND
+					 : mend(s, at, bytes, item);
 		if (r != 0)
 			return r;
 		s->stats.healed_items++;
 		seg->broken = false;
 		forget(s, i);
 		/* Its entry may be whole again. */
-		if (retention_heals(s) && !segment_sealed(seg))
+		if (retention_heals(s) && !segment_sealed(seg) &&
+		    !seg->needs_rewrite)
 			s->log->damaged = 0;
 		/* It may have gone while its deadline could not be read. */
 		return location_has_ttl(at)

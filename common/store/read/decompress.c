@@ -29,15 +29,35 @@ int compression_take(struct compression *c, const struct stored_item *item)
 }
 
 /* False: try again later. */
+static bool take_copy(struct store *s, uint32_t id)
+{
+	struct buf file = {0};
+	struct stored_item item;
+	bool done =
+		!fs_is_exhausted(copy_read(s->fs, s->dir, COPY_ZSTD, 0, &file));
+
+	for (struct slice rest = buf_slice(&file); copy_next(&rest, &item);)
+		if (key_is_dictionary(item.key) &&
+		    dictionary_key_id(item.key) == id)
+			done = compression_take(&s->compression, &item) == 0;
+	buf_release(&file);
+	return done;
+}
+
+/* False: try again later. */
 static bool take_key(struct store *s, struct slice key, location at)
 {
+	uint32_t id = dictionary_key_id(key);
 	struct stored_item item;
 	uint64_t seq;
 
+	s->compression.has_keys = true;
 	if (store_item_of(s, key, at, &item, &seq) == 0)
 		return compression_take(&s->compression, &item) == 0;
 	(void)damage_note(s, key, at);
-	return true;
+	return id == 0 ||
+	       dictionary_find(&s->compression.dictionaries, id) != NULL ||
+	       take_copy(s, id);
 }
 
 void compression_load(struct store *s)
@@ -48,6 +68,7 @@ void compression_load(struct store *s)
 	struct range_walk w;
 
 	c->is_current = true;
+	c->has_keys = false;
 	c->setting = (struct compression_setting){0};
 	range_first(s->keys.system, &w, &range, range.from);
 	for (; w.inside; range_next(&w)) {
@@ -99,39 +120,4 @@ uint64_t segment_saved_bytes(const struct segment *seg)
 		return segment_index_saved(seg->index);
 	return seg->saved +
 	       (seg->front != NULL ? segment_index_saved(seg->front) : 0);
-}
-
-/* Calls `fn` with the item's bytes, compressed with `d`. */
-static bool offer(struct store *s, struct stored_item item, bool compressed,
-		  const struct dictionary *d, item_form_fn *fn, void *arg)
-{
-	struct buf bytes = {0};
-	bool taken = false;
-
-	if (compressed && !item_compress(&s->compression.compressor, d, &item))
-		return false;
-	item.size = (uint32_t)item_size(&item);
-	if (buf_reserve(&bytes, item.size) != NULL) {
-		buf_advance(&bytes, item_encode(bytes.data, &item));
-		taken = fn(arg, buf_slice(&bytes), &item);
-	}
-	buf_release(&bytes);
-	return taken;
-}
-
-bool item_each_form(struct store *s, struct stored_item item, item_form_fn *fn,
-		    void *arg)
-{
-	const struct dictionaries *set = &s->compression.dictionaries;
-
-	if (store_decompress(s, &item, NULL) != 0)
-		return false;
-	if (offer(s, item, false, NULL, fn, arg) ||
-	    offer(s, item, true, NULL, fn, arg))
-		return true;
-	for (unsigned i = 0; i < DICTIONARY_SLOTS; i++)
-		if (set->slots[i] != NULL &&
-		    offer(s, item, true, set->slots[i], fn, arg))
-			return true;
-	return false;
 }

@@ -88,7 +88,8 @@ int store_item(const struct store *s, location l, struct stored_item *item,
 	if (at < seg->durable) {
 		*seq = 0;
 		if (!read_item(seg, at, item) &&
-		    !(damage_ask_disk(seg, l) && read_item(seg, at, item)))
+		    !(damage_ask_disk(seg, l) && read_item(seg, at, item)) &&
+		    segment_substitute(seg, at, item) == NULL)
 			return damaged_item(seg, at);
 		if (item->version > s->commit.agreed)
 			*seq = item->version;
@@ -115,6 +116,14 @@ int store_item_of(const struct store *s, struct slice key, location l,
 		       bytes_equal(item->key.data, key.data, key.len)))
 		return r;
 	return damaged_item(store_segment(s, l), location_offset(l));
+}
+
+void item_append(struct buf *out, const struct stored_item *item)
+{
+	char *to = buf_reserve(out, item_size(item));
+
+	if (to != NULL)
+		buf_advance(out, item_encode(to, item));
 }
 
 int expiry_check(const struct store *s, const struct expiry_entry *e,

@@ -26,6 +26,9 @@ MUST_CHECK int store_item_of(const struct store *s, struct slice key,
 			     location l, struct stored_item *item,
 			     uint64_t *seq);
 
+/* Appends the item as a segment would hold it. */
+void item_append(struct buf *out, const struct stored_item *item);
+
 /* Reads the item of an entry of the expiry index. KV_ENOTFOUND: the entry is
  * stale, and item->key is empty or the key that it had. KV_EDAMAGED. */
 MUST_CHECK int expiry_check(const struct store *s, const struct expiry_entry *e,
@@ -54,13 +57,6 @@ MUST_CHECK int store_decompress(struct store *s, struct stored_item *item,
 uint64_t segment_dictionaries(const struct store *s, const struct segment *seg);
 /* What compression has saved in it, whether that is still live or not. */
 uint64_t segment_saved_bytes(const struct segment *seg);
-
-/* Passes each form in which this store could have the item to `fn`, until that
- * returns true. */
-typedef bool item_form_fn(void *arg, struct slice bytes,
-			  const struct stored_item *item);
-bool item_each_form(struct store *s, struct stored_item item, item_form_fn *fn,
-		    void *arg);
 
 /* damage.c: the live item of that key is damaged. KV_EDAMAGED, with the text.
  */
@@ -91,7 +87,9 @@ static inline bool item_is_remnant(const char *left, struct slice bytes)
 /* Writes what belongs at that offset of the segment over what is left of it. It
  * lasts with store_sync_healed(). Or KV_EIO. */
 MUST_CHECK int store_mend(struct store *s, struct segment *seg, uint64_t at,
-			  struct slice bytes);
+			  uint64_t version, struct slice bytes);
+/* For the tick: has compaction replace segments that healed only in memory. */
+void damage_rewrite_step(struct store *s);
 /* The disk has this part of the segment whole: some of it may be damaged no
  * more. */
 void damage_passed(struct store *s, struct segment *seg, uint64_t from,

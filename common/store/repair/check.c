@@ -275,6 +275,29 @@ static int check_in_use(const char *dir, struct fs *fs,
 	return r;
 }
 
+/* A missing file is no damage: the next writer makes it. */
+static int check_copy(const char *dir, struct fs *fs, enum copy_kind kind)
+{
+	struct buf file = {0};
+	struct stored_item item;
+	int r = copy_read(fs != NULL ? fs : fs_posix(), dir, kind, 0, &file);
+	struct slice rest = buf_slice(&file);
+	size_t intact = 0;
+
+	while (copy_next(&rest, &item) &&
+	       intact + item.size + rest.len == file.len)
+		intact += item.size;
+	if (r != 0)
+		r = err_sys(-r, "cannot read '%s/%s'", dir, copy_names[kind]);
+	else if (intact != file.len)
+		r = err_set(
+			KV_EDAMAGED,
+			"'%s' is damaged at offset %zu: a server rebuilds it",
+			copy_names[kind], intact);
+	buf_release(&file);
+	return r;
+}
+
 int store_check_all(const char *dir, struct fs *fs,
 		    struct store_check_report *report, struct buf *all)
 {
@@ -294,6 +317,8 @@ int store_check_all(const char *dir, struct fs *fs,
 		r = check_in_use(dir, fs, report, all);
 	}
 	r = note(all, r);
+	for (unsigned kind = 0; kind < COPY_KINDS && r == 0; kind++)
+		r = note(all, check_copy(dir, fs, kind));
 	if (buf_failed(all))
 		return err_set(KV_ENOMEM, "cannot check '%s': out of memory",
 			       dir);

@@ -40,7 +40,7 @@ static int write_over(struct store *s, const struct log_place *p,
 		memcpy(record + RECORD_HEADER, e->items.data, e->items.len);
 	/* All in front of it is on disk, as its header is to say. */
 	record_seal(record, seg->seed, p->at);
-	r = store_mend(s, seg, p->at, slice_of(record, size));
+	r = store_mend(s, seg, p->at, p->index, slice_of(record, size));
 	free(record);
 	return r;
 }
@@ -99,6 +99,16 @@ int store_log_heal(struct store *s, uint64_t index, struct slice entries)
 	if (s->log->damaged == 0) /* there may be more */
 		log_search_damage(s, seg);
 	return r;
+}
+
+uint64_t store_log_lacks(const struct store *s)
+{
+	uint64_t committed = store_log_committed(s);
+
+	if (s->health.unsynced_version > committed &&
+	    s->commit.appended > committed)
+		return committed + 1;
+	return store_log_damaged(s) > committed ? store_log_damaged(s) : 0;
 }
 
 uint64_t store_log_skipped(const struct store *s)

@@ -81,36 +81,24 @@ bool segment_needs_converting(struct store *s, const struct segment *seg)
 	       !seg->resists && seg->tail < GROWN_MAX;
 }
 
-static void write_due(struct store *s)
+uint64_t compression_signature(struct store *s)
 {
-	struct compression *c = &s->compression;
-	bool wanted = s->options.compress == STORE_COMPRESS_ON;
-	struct slice proposal = buf_slice(&c->proposal);
+	const struct compression *c = compression_refresh(s);
 
-	if (s->options.compress != STORE_COMPRESS_KEEP &&
-	    c->setting.on != wanted) {
-		(void)!compression_set(s, wanted, slice_str(""), false);
-		return;
-	}
-	if (!c->has_proposal)
-		return;
-	/* Values that have no dictionary yet gain most from the first. */
-	if (c->setting.on)
-		(void)!compression_set(s, true, proposal, c->setting.id == 0);
-	c->has_proposal = false;
-	buf_release(&c->proposal);
+	if (!c->has_keys || !compression_is_settled(s))
+		return 0;
+	return segment_seed(2 * c->setting.version + c->has_proposal,
+			    dictionaries_bits(&c->dictionaries));
 }
 
-/* Puts a damaged copy back from memory. True: it did. */
-static bool heal_key(struct store *s, struct slice key)
+/* Appends the item of a key_is_dictionary() from memory, if it is known. */
+static void append_key(const struct compression *c, struct slice key,
+		       struct buf *out)
 {
-	const struct compression *c = &s->compression;
 	uint32_t id = dictionary_key_id(key);
 	const struct dictionary *d = dictionary_find(&c->dictionaries, id);
 	char setting[COMPRESSION_SETTING_BYTES];
 	struct stored_item item = {.key = key};
-	struct buf bytes = {0};
-	bool healed = false;
 
 	if (d != NULL) {
 		item.value = slice_of(d->bytes, d->len);
@@ -119,11 +107,71 @@ static bool heal_key(struct store *s, struct slice key)
 		item.value = encode_setting(&c->setting, setting);
 		item.version = c->setting.version;
 	}
-	if (item.version != 0 &&
-	    buf_reserve(&bytes, item_size(&item)) != NULL) {
-		buf_advance(&bytes, item_encode(bytes.data, &item));
-		healed = store_heal(s, buf_slice(&bytes)) == 0;
+	if (item.value.len != 0)
+		item_append(out, &item);
+}
+
+int compression_copy(const struct compression *c, struct buf *out)
+{
+	struct stored_item proposal = {.value = buf_slice(&c->proposal)};
+	char key[DICTIONARY_KEY_BYTES];
+
+	if (c->setting.version == 0)
+		return KV_EDAMAGED;
+	if (c->setting.on || c->dictionaries.used != 0)
+		append_key(c, dictionary_key(key, 0, 0), out);
+	/* Not in the order of the slots, which differs after reopening. */
+	for (unsigned bit = 0; bit < DICTIONARY_SLOTS; bit++)
+		for (unsigned i = 0; i < DICTIONARY_SLOTS; i++) {
+			const struct dictionary *d = c->dictionaries.slots[i];
+
+			if (d != NULL && dictionary_bit(d->id) >> bit == 1)
+				append_key(c, dictionary_key(key, 0, d->id),
+					   out);
+		}
+	if (c->setting.on && proposal.value.len != 0) {
+		proposal.key =
+			dictionary_key(key, 0, dictionary_id(proposal.value));
+		item_append(out, &proposal);
 	}
+	return 0;
+}
+
+static void write_due(struct store *s)
+{
+	const struct copy_state *copy = &s->work.copies[COPY_ZSTD];
+	struct compression *c = compression_refresh(s);
+	bool wanted = s->options.compress == STORE_COMPRESS_ON;
+	struct slice proposal = buf_slice(&c->proposal);
+	/* Values that have no dictionary yet gain most from the first. */
+	bool converts = c->setting.id == 0 || c->proposal_converts;
+
+	if (s->options.compress != STORE_COMPRESS_KEEP &&
+	    c->setting.on != wanted) {
+		(void)!compression_set(s, wanted, slice_str(""), false);
+		return;
+	}
+	/* No value may depend on a dictionary that only one file has. */
+	if (!c->has_proposal || copy->failed ||
+	    copy->signature != compression_signature(s))
+		return;
+	/* Compaction never takes the active segment. */
+	if (converts && s->segs.active != NULL && !s->space.tight)
+		segment_set_full(s->segs.active);
+	if (c->setting.on && compression_set(s, true, proposal, converts) != 0)
+		return;
+	c->has_proposal = false;
+	buf_release(&c->proposal);
+}
+
+/* Puts a damaged copy back from memory. True: it did. */
+static bool heal_key(struct store *s, struct slice key)
+{
+	struct buf bytes = {0};
+	bool healed;
+
+	append_key(&s->compression, key, &bytes);
+	healed = bytes.len != 0 && store_heal(s, buf_slice(&bytes)) == 0;
 	buf_release(&bytes);
 	return healed;
 }

@@ -18,6 +18,12 @@ MUST_CHECK int compression_set(struct store *s, bool on,
 /* Writes what is due, repairs damaged copies, and drops unused dictionaries. */
 void compression_step(struct store *s);
 
+/* Appends the contents of the copy file (store/copies.h): the setting, the
+ * dictionaries, and the proposed one with version 0. KV_EDAMAGED. */
+MUST_CHECK int compression_copy(const struct compression *c, struct buf *out);
+/* A hash of those contents; 0 if there are none, or they are not committed. */
+uint64_t compression_signature(struct store *s);
+
 /* Whether the setting can no longer be rolled back. */
 bool compression_is_settled(struct store *s);
 

@@ -217,6 +217,7 @@ bool store_expire_step(struct store *s, size_t max)
 	if (derived_step(s))
 		more = true;
 	compression_step(s);
+	damage_rewrite_step(s);
 	tidy_step(s);
 	if (steps != NULL) {
 		steps[0] = steps[1];

@@ -541,6 +541,29 @@ int store_sync(struct store *s)
 		       : 0;
 }
 
+/* What has healed in the segment is only in the page cache, and its sync must
+ * not be repeated. So the segment ends, and a copy replaces its file. If a page
+ * is evicted before that, its items are damaged and heal again. */
+static void retire_healed(struct store *s, struct segment *seg)
+{
+	seg->unsyncable = seg->needs_rewrite = true;
+	s->health.unsynced_version = s->health.mended_version;
+	if (segment_sealed(seg) || seg->needs_copy)
+		return;
+	if (commit_is_local(s))
+		seg->failed = true;
+	else
+		seg->needs_copy = true;
+	segment_set_full(seg);
+}
+
+/* If so, a failed sync may have lost the seal without the task knowing. */
+static bool may_be_sealing(const struct store *s, const struct segment *seg)
+{
+	return s->work.task != NULL && seg->state == SEGMENT_FULL &&
+	       !seg->needs_copy && !seg->failed && retention_may_seal(s, seg);
+}
+
 /* Of two syncs of one file at a time, one could be told of the other's failure.
  */
 int store_sync_healed(struct store *s)
@@ -554,9 +577,15 @@ int store_sync_healed(struct store *s)
 		if (!seg->mended)
 			continue;
 		seg->mended = false;
-		r = file_sync(seg->file);
+		r = seg->unsyncable || (seg->needs_copy && !segment_sealed(seg))
+			    ? -ENOSPC
+			    : file_sync(seg->file);
 		if (r == 0)
 			continue;
+		if (space_is_out(r) && !may_be_sealing(s, seg)) {
+			retire_healed(s, seg);
+			continue;
+		}
 		failed =
 			err_sys(-r, "cannot repair segment %llu of '%s'",
 				(unsigned long long)seg->header.number, s->dir);

@@ -8,8 +8,11 @@
 #include "primary_cluster.h"
 
 #include "coord/primary/primary_impl.h"
+#include "store/read/read.h"
 #include "store/repair/scrub.h"
 #include "store/store_internal.h"
+
+#include <errno.h>
 
 /* ---- damage ---- */
 
@@ -209,6 +212,53 @@ static void many_damaged_values_heal(void)
 	await_whole(3);
 	CHECK(number(lead, "healed_items") + number(lead, "healed_entries") >
 	      10);
+	finish();
+}
+
+static void values_heal_after_more_unhealable_ones_than_are_listed(void)
+{
+	unsigned lead;
+
+	begin(3);
+	set_many("lost", 1500);
+	set_many("rest", 300);
+	set_many("then", 4000); /* so that their entries leave the log */
+	check_same(3);
+	sim_run_ms(net, 1000);
+	lead = leader();
+	for (unsigned node = 1; node <= 3; node++)
+		damage(node, "lost");
+	damage(lead, "rest");
+	SEGMENTS_FOREACH (seg, &sim_store(net, lead)->segs)
+		damage_find_anew(sim_store(net, lead), seg);
+	sim_run_ms(net, 8000);
+	CHECK(has_many(lead, "rest", 300));
+	finish();
+}
+
+static void a_node_goes_on_when_a_heal_finds_no_space(void)
+{
+	const struct simfs_fault full = {.kind = SIMFS_FAIL,
+					 .nth = 1,
+					 .only = SIMFS_ONLY(SIMFS_SYNC),
+					 .error = ENOSPC};
+	unsigned node;
+
+	begin(3);
+	set(leader(), "a", "the value of a");
+	check_same(3);
+	sim_run_ms(net, 1000);
+	node = follower();
+	damage(node, "the value of a");
+	simfs_inject(sim_disk(net, node), &full);
+	CHECK_INT(outcome(begin_get(node, "a", true)), 0);
+	CHECK(sim_store(net, node)->segs.active->unsyncable);
+	set(leader(), "b", "later");
+	await_whole(3);
+	sim_run_ms(net, 1000);
+	sim_crash(net, node, SIM_POWER);
+	CHECK_INT(sim_start(net, node), 0);
+	CHECK(!primary_is_damaged(sim_primary(net, node)));
 	finish();
 }
 
@@ -850,6 +900,8 @@ TEST_MAIN(T(a_node_whose_last_entry_is_damaged_elects_nobody),
 	  T(a_damaged_source_heals_before_it_fills_a_node),
 	  T(a_piece_that_has_healed_goes_out_as_what_it_is),
 	  T(what_no_source_has_whole_ends_the_order),
+	  T_FULL(values_heal_after_more_unhealable_ones_than_are_listed),
+	  T(a_node_goes_on_when_a_heal_finds_no_space),
 	  T(a_node_that_lacks_a_file_is_filled_anew),
 	  T(a_node_that_could_not_start_again_is_filled_anew),
 	  T(a_node_with_damaged_members_is_filled_anew),

@@ -3,10 +3,14 @@
  * space back, and the pace of the scrub.
  */
 #include "check/simfs/simfs.h"
+#include "ops/floor.h"
+#include "segment/zstd/libzstd.h"
 #include "store/access/access.h"
 #include "store/repair/scrub.h"
 #include "store_ask.h"
 #include "test.h"
+
+#include <errno.h>
 
 #define DIR "/db"
 #define KEYS 3000u
@@ -199,6 +203,111 @@ static void a_damaged_dictionary_heals_from_its_copy(void)
 	end();
 }
 
+static bool has_file(const char *path)
+{
+	struct fs_identity id;
+
+	return fs_identify(simfs_fs(sim), path, &id) == 0;
+}
+
+static void values_outlive_both_dictionaries_of_the_log(void)
+{
+	char room[DICTIONARY_KEY_BYTES];
+	uint32_t id;
+
+	reopen((struct store_options){.compress = STORE_COMPRESS_ON});
+	fill(0, KEYS);
+	id = s->compression.setting.id;
+	for (unsigned copy = 0; copy < 2; copy++) {
+		damage(dictionary_key(room, copy, id));
+		damage(dictionary_key(room, copy, 0));
+	}
+	reopen((struct store_options){.on_demand = true});
+	check_values(0, KEYS);
+	CHECK_INT(store_maintain(s), 0);
+	check_values(0, 50);
+	reopen((struct store_options){0});
+	check_values(0, KEYS);
+	idle(6);
+	CHECK_INT(store_damaged(s), 0);
+	CHECK_INT(compression_refresh(s)->setting.id, id);
+	end();
+}
+
+static void the_copy_file_is_restored(void)
+{
+	struct store_check_report report;
+
+	reopen((struct store_options){.compress = STORE_COMPRESS_ON});
+	fill(0, KEYS);
+	CHECK_INT(fs_unlink(s->fs, DIR "/kv.zstd"), 0);
+	idle(2);
+	CHECK_INT(fs_unlink(s->fs, DIR "/kv.zstd"), 0);
+	reopen((struct store_options){.on_demand = true});
+	CHECK_INT(store_maintain(s), 0);
+	CHECK_INT(simfs_damage(sim, DIR "/kv.zstd", 4500, 1), 0);
+	CHECK_INT(store_check(DIR, simfs_fs(sim), &report), KV_EDAMAGED);
+	reopen((struct store_options){0});
+	idle(1);
+	CHECK(has_file(DIR "/kv.zstd"));
+	end();
+}
+
+static void a_dictionary_is_not_used_before_its_copy_exists(void)
+{
+	reopen((struct store_options){.compress = STORE_COMPRESS_ON});
+	idle(2);
+	buf_append_slice(&s->compression.proposal, slice_str(value_of(1)));
+	s->compression.has_proposal = true;
+	(void)store_expire_step(s, 1000);
+	CHECK_INT(dictionaries(), 0);
+	idle(2);
+	CHECK_INT(dictionaries(), 1);
+	end();
+}
+
+static void the_token_floor_heals_from_its_file(void)
+{
+	const struct request raise = {.op = OP_RAISE_FLOOR, .floor = FLOOR_MAX};
+	const struct request read = {.op = OP_FLOOR};
+	struct reply reply;
+
+	reopen((struct store_options){0});
+	store_execute(s, &raise, &reply);
+	idle(1);
+	damage(slice_str(FLOOR_KEY));
+	damage(slice_str(FLOOR_SPARE_KEY));
+	reopen((struct store_options){0});
+	idle(1);
+	store_execute(s, &read, &reply);
+	CHECK_INT(reply.code, 0);
+	CHECK_INT(reply.count, FLOOR_MAX);
+	damage(slice_str(FLOOR_SPARE_KEY)); /* flips it back */
+	end();
+}
+
+/* No background work runs during an import. Returns the growth of the store. */
+static uint64_t import(unsigned from, unsigned to)
+{
+	uint64_t before = segments_live_bytes(&s->segs);
+
+	for (unsigned i = from; i < to; i++)
+		CHECK_INT(set_ttl(key_of(i), slice_str(value_of(i)), 0), 0);
+	idle(30);
+	return segments_live_bytes(&s->segs) - before;
+}
+
+static void a_second_import_of_another_kind_shrinks_too(void)
+{
+	reopen((struct store_options){.compress = STORE_COMPRESS_ON});
+	idle(1);
+	CHECK(import(0, KEYS) < KEYS * strlen(value_of(0)));
+	CHECK(import(KEYS, 2 * KEYS) < KEYS * strlen(value_of(KEYS)));
+	CHECK_INT(dictionaries(), 2);
+	check_values(0, 2 * KEYS);
+	end();
+}
+
 static bool has_text(const char *text)
 {
 	SEGMENTS_FOREACH (seg, &s->segs)
@@ -224,6 +333,7 @@ static void dictionaries_go_despite_history_and_writes(void)
 	}
 	CHECK_INT(dictionaries(), 0);
 	CHECK(!has_text("overnight express"));
+	CHECK(!has_file(DIR "/kv.zstd"));
 	end();
 }
 
@@ -243,6 +353,73 @@ static void a_value_heals_from_a_copy_in_another_form(void)
 	CHECK_INT(store_sync_healed(s), 0);
 	check_values(0, KEYS);
 	buf_release(&item);
+	end();
+}
+
+static struct zstd real_zstd;
+
+static ZSTD_CDict *create_other_encoder(const void *bytes, size_t len,
+					int level)
+{
+	return real_zstd.ZSTD_createCDict(bytes, len, level - 20);
+}
+
+static void damage_and_heal(unsigned i)
+{
+	struct buf item = {0};
+
+	CHECK_INT(store_item_bytes(s, slice_str(key_of(i)), &item), 0);
+	damage(slice_str(key_of(i)));
+	CHECK_INT(get(key_of(i)).code, KV_EDAMAGED);
+	CHECK_INT(store_heal(s, buf_slice(&item)), 0);
+	buf_release(&item);
+}
+
+static void values_heal_when_zstd_compresses_differently(void)
+{
+	reopen((struct store_options){.compress = STORE_COMPRESS_ON});
+	fill(0, KEYS);
+	fill(0, 30); /* into the active segment */
+	real_zstd = zstd;
+	zstd.ZSTD_createCDict = create_other_encoder;
+	reopen((struct store_options){0});
+	for (unsigned i = 0; i < KEYS; i += 7)
+		damage_and_heal(i);
+	zstd = real_zstd;
+	CHECK_INT(store_sync_healed(s), 0);
+	check_values(0, KEYS);
+	/* Some damage is in keys, so the active segment cannot be indexed. */
+	(void)store_expire_step(s, 1000);
+	CHECK_INT(store_maintain(s), KV_EDAMAGED);
+	idle(3);
+	reopen((struct store_options){0});
+	check_values(0, KEYS);
+	end();
+}
+
+static void a_heal_that_finds_no_space_is_made_durable_by_compaction(void)
+{
+	const struct simfs_fault full = {.kind = SIMFS_FAIL,
+					 .nth = 1,
+					 .only = SIMFS_ONLY(SIMFS_SYNC),
+					 .error = ENOSPC};
+
+	reopen((struct store_options){0});
+	fill(0, KEYS);
+	for (unsigned i = 0; i < KEYS; i += KEYS - 1) {
+		uint64_t number;
+		location l;
+
+		CHECK(keydir_get(&s->keys, slice_str(key_of(i)), &l));
+		number = store_segment(s, l)->header.number;
+		damage_and_heal(i);
+		simfs_inject(sim, &full);
+		CHECK_INT(store_sync_healed(s), 0);
+		idle(3);
+		CHECK(segments_numbered(&s->segs, number) == NULL);
+	}
+	fill(KEYS, KEYS + 1);
+	check_values(0, KEYS + 1);
 	end();
 }
 
@@ -309,6 +486,13 @@ static void a_pass_takes_its_period_across_restarts(void)
 TEST_MAIN(T(old_values_are_converted_both_ways),
 	  T(new_data_gets_a_dictionary_and_the_old_one_goes_with_its_values),
 	  T(a_damaged_dictionary_heals_from_its_copy),
+	  T(values_outlive_both_dictionaries_of_the_log),
+	  T(the_copy_file_is_restored),
+	  T(a_dictionary_is_not_used_before_its_copy_exists),
+	  T(the_token_floor_heals_from_its_file),
+	  T(a_second_import_of_another_kind_shrinks_too),
+	  T(values_heal_when_zstd_compresses_differently),
+	  T(a_heal_that_finds_no_space_is_made_durable_by_compaction),
 	  T(dictionaries_go_despite_history_and_writes),
 	  T(a_value_heals_from_a_copy_in_another_form),
 	  T(the_disk_comes_back_unless_the_history_has_readers),

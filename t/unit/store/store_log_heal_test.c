@@ -10,6 +10,7 @@
 #include "store/log/store_log.h"
 #include "test.h"
 
+#include <errno.h>
 #include <stdlib.h>
 
 #define ENTRIES 40u
@@ -124,6 +125,24 @@ static void a_lost_page_heals(void)
 	for (uint64_t at = 4096 + 2000; at < 4096 + 6096; at++)
 		damage(2, at, (unsigned char)(at * 7 | 1));
 	CHECK(heal() >= 1);
+	end();
+}
+
+static void an_entry_that_healed_without_space_is_not_acknowledged(void)
+{
+	const struct simfs_fault full = {.kind = SIMFS_FAIL,
+					 .nth = 1,
+					 .only = SIMFS_ONLY(SIMFS_SYNC),
+					 .error = ENOSPC};
+
+	begin();
+	damage(1, SEGMENT_RECORDS_AT + RECORD_HEADER + 60, 1);
+	CHECK_INT(heal(), 1);
+	simfs_inject(sim, &full);
+	CHECK_INT(store_sync_healed(s), 0);
+	CHECK_INT(store_log_lacks(s), 1);
+	CHECK_INT(store_log_commit(s, 1), 0);
+	CHECK_INT(store_log_lacks(s), 0);
 	end();
 }
 
@@ -325,6 +344,7 @@ TEST_MAIN(T(a_flipped_byte_heals), T(a_lost_page_heals),
 	  T(opening_finds_entries_that_are_damaged),
 	  T(what_is_damaged_takes_effect_when_it_has_healed),
 	  T(a_segment_is_sealed_when_it_has_healed),
+	  T(an_entry_that_healed_without_space_is_not_acknowledged),
 	  T(only_the_same_entry_is_taken),
 	  T(an_entry_that_nobody_has_is_skipped),
 	  T(a_snapshot_goes_on_when_it_has_healed),
