@@ -209,7 +209,7 @@ static void copy_key(struct salvage *v, struct salvage_copy *c,
 	}
 	if (f == NULL || found_has_expired(v, f))
 		return;
-	if (item_payload(&f->item) > FS_DIRECT_ALIGN)
+	if (item_payload(&f->item) > FS_DIRECT_ALIGN && f->seg->file != NULL)
 		file_prefetch(f->seg->file, f->item.value.data,
 			      item_payload(&f->item));
 	add_change(c, (struct change){
@@ -340,6 +340,8 @@ static int fill(struct salvage *v, const char *dir,
 		r = mend_floor(c.to);
 	if (r == 0)
 		r = store_sync(c.to);
+	if (r == 0) /* writes the indexes and the files of store/copies.h */
+		r = store_maintain(c.to);
 	if (r == 0)
 		r = store_close(c.to);
 	else
@@ -456,6 +458,8 @@ int store_salvage(const char *dir, const char *to_dir, struct fs *fs,
 		(void)store_close(target); /* it has written nothing */
 	}
 	free(v.items);
+	for (unsigned i = 0; i < COPY_KINDS; i++)
+		buf_release(&v.copies[i]);
 	arena_release(&v.keys);
 	(void)store_close(v.from);
 	return r;

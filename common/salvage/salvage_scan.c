@@ -424,6 +424,26 @@ static void scan_segment(struct salvage *v, struct segment *seg)
 	buf_release(&scan.gaps);
 }
 
+/* The items of store/copies.h count as those of a segment without a file. An
+ * unreadable copy is no loss in itself. */
+static void scan_copies(struct salvage *v)
+{
+	static struct segment none;
+	struct segment_scan scan = {.salvage = v, .seg = &none};
+	struct stored_item item;
+
+	for (enum copy_kind kind = 0; kind < COPY_KINDS; kind++) {
+		int r = copy_read(v->from->fs, v->from->dir, kind, 0,
+				  &v->copies[kind]);
+		struct slice rest = buf_slice(&v->copies[kind]);
+
+		if (fs_is_exhausted(r))
+			v->failed = r;
+		while (!v->failed && copy_next(&rest, &item))
+			add_found(&scan, &item, 0, false);
+	}
+}
+
 int salvage_scan(struct salvage *v)
 {
 	struct store *from = v->from;
@@ -455,6 +475,7 @@ int salvage_scan(struct salvage *v)
 	r = store_find_missing(from, say_missing, v); /* sets least_end */
 	if (r != 0)
 		return r;
+	scan_copies(v);
 	SEGMENTS_FOREACH (seg, &from->segs)
 		if (!v->failed)
 			scan_segment(v, seg);

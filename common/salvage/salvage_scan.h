@@ -8,6 +8,7 @@
 #include "base/arena.h"
 #include "salvage/salvage.h"
 #include "segment/segment.h"
+#include "store/copies.h"
 
 struct found_item {
 	struct stored_item item;
@@ -28,6 +29,7 @@ struct salvage {
 	/* The result of the scan, which the caller releases. */
 	struct found_item *items;
 	size_t nitems, items_cap;
+	struct buf copies[COPY_KINDS];
 	struct arena keys;   /* of lost items */
 	uint64_t expired_ms; /* the expiry floor */
 	int failed;	     /* -errno: out of memory or descriptors */

@@ -288,6 +288,17 @@ has_types() {
 	kv-serve --check -d compressed
 }
 
+@test "a compressed store of format 4 gets a copy of its dictionary, for salvage" {
+	unpack $format4
+	store=compressed start_server
+	eventually test -s compressed/kv.zstd
+	stop_server
+	LC_ALL=C flip_text compressed $'\x37\xa4\x30\xec' # a dictionary's magic
+	kv-serve --salvage -d compressed --to saved
+	is_whole compressed saved
+	[ -s saved/kv.zstd ]
+}
+
 # bats test_tags=full
 @test "a Raft cluster of format 4 starts with all its data" {
 	unpack $format4
