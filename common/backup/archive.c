@@ -24,7 +24,8 @@ struct listing {
 	bool has_store;
 };
 
-char *archive_path(const struct archive *a, struct member m, const char *extra)
+char *archive_path(const struct archive *a, struct archive_member m,
+		   const char *extra)
 {
 	char *path;
 
@@ -46,7 +47,7 @@ static void note_name(void *arg, const char *name)
 	    dot != name + NUMBER_DIGITS)
 		return;
 	for (unsigned i = 0; i < sizeof(suffixes) / sizeof(*suffixes); i++) {
-		struct member m = {strtoull(name, NULL, 10), i};
+		struct archive_member m = {strtoull(name, NULL, 10), i};
 		size_t len = strlen(suffixes[i]);
 
 		if (strncmp(dot, suffixes[i], len) != 0)
@@ -60,7 +61,7 @@ static void note_name(void *arg, const char *name)
 
 static int compare_members(const void *a, const void *b)
 {
-	const struct member *x = a, *y = b;
+	const struct archive_member *x = a, *y = b;
 
 	if (x->number != y->number)
 		return x->number < y->number ? -1 : 1;
@@ -85,8 +86,9 @@ static int list(const struct archive *a, struct listing *l)
 		return err_set(KV_EUSAGE, "'%s' is a store, not an archive",
 			       a->dir);
 	if (l->members.len != 0)
-		qsort(l->members.data, l->members.len / sizeof(struct member),
-		      sizeof(struct member), compare_members);
+		qsort(l->members.data,
+		      l->members.len / sizeof(struct archive_member),
+		      sizeof(struct archive_member), compare_members);
 	return 0;
 }
 
@@ -94,14 +96,14 @@ int archive_list(struct archive *a)
 {
 	struct listing l = {0};
 	int r = list(a, &l);
-	size_t n = r == 0 ? l.members.len / sizeof(struct member) : 0;
+	size_t n = r == 0 ? l.members.len / sizeof(struct archive_member) : 0;
 
 	free(a->members);
 	a->members = (void *)l.members.data;
 	a->count = a->pruned = 0;
 	for (size_t i = 0; i < n; i++) {
-		struct member m = a->members[i];
-		const struct member base = {m.number, MEMBER_BASE};
+		struct archive_member m = a->members[i];
+		const struct archive_member base = {m.number, MEMBER_BASE};
 
 		if (m.kind != MEMBER_PRUNED) {
 			a->members[a->count++] = m;
@@ -189,7 +191,8 @@ bool archive_has(const struct archive *a, uint64_t number)
 	bool found = false;
 
 	for (unsigned kind = 0; kind <= MEMBER_BASE && !found; kind++) {
-		char *path = archive_path(a, (struct member){number, kind}, "");
+		char *path = archive_path(
+			a, (struct archive_member){number, kind}, "");
 		struct fs_identity id;
 
 		found = path == NULL ||
@@ -205,11 +208,11 @@ int archive_missing(const struct archive *a, uint64_t number)
 		       number);
 }
 
-static struct member member_of(const struct summary *s)
+static struct archive_member member_of(const struct summary *s)
 {
-	return (struct member){s->number, s->kind == VOLUME_CHANGES
-						  ? MEMBER_CHANGES
-						  : MEMBER_BASE};
+	return (struct archive_member){s->number, s->kind == VOLUME_CHANGES
+							  ? MEMBER_CHANGES
+							  : MEMBER_BASE};
 }
 
 /* The file layer follows no links, and a base may be one: see staging.h. */
@@ -224,10 +227,10 @@ static int open_pack(struct archive *a, const char *path, struct pack **out)
 	return r;
 }
 
-int archive_open(struct archive *a, struct member m, struct volume *v)
+int archive_open(struct archive *a, struct archive_member m, struct volume *v)
 {
 	char *path = archive_path(a, m, "");
-	struct member named;
+	struct archive_member named;
 	int r;
 
 	*v = (struct volume){0};
@@ -243,7 +246,8 @@ int archive_open(struct archive *a, struct member m, struct volume *v)
 	return r;
 }
 
-int archive_summary(struct archive *a, struct member m, struct summary *out)
+int archive_summary(struct archive *a, struct archive_member m,
+		    struct summary *out)
 {
 	struct volume v;
 	int r = archive_open(a, m, &v);
@@ -253,7 +257,7 @@ int archive_summary(struct archive *a, struct member m, struct summary *out)
 	return r;
 }
 
-int archive_read(struct archive *a, struct member m, struct volume *v)
+int archive_read(struct archive *a, struct archive_member m, struct volume *v)
 {
 	int r = archive_open(a, m, v);
 
@@ -282,7 +286,7 @@ void archive_abort(struct archive *a, struct volume *v)
 }
 
 /* Names a file that is complete and synced, or aborts it. */
-static int publish(struct archive *a, struct volume *v, struct member m)
+static int publish(struct archive *a, struct volume *v, struct archive_member m)
 {
 	char *path = archive_path(a, m, "");
 	int r = path != NULL ? 0 : backup_no_memory();
@@ -311,7 +315,8 @@ int archive_commit(struct archive *a, struct volume *v)
 	return r;
 }
 
-int archive_import(struct archive *a, struct member m, const char *source)
+int archive_import(struct archive *a, struct archive_member m,
+		   const char *source)
 {
 	char *path = archive_path(a, m, TEMPORARY);
 	struct pack *from = NULL;
@@ -377,8 +382,8 @@ int archive_fill_base(struct volume *v, struct merger *m)
 
 static int mark_pruned(const struct archive *a, uint64_t number)
 {
-	char *path =
-		archive_path(a, (struct member){number, MEMBER_PRUNED}, "");
+	char *path = archive_path(
+		a, (struct archive_member){number, MEMBER_PRUNED}, "");
 	struct file *f = NULL;
 	int r = path != NULL ? fs_open(a->fs, path, FS_WRITE | FS_CREATE, &f)
 			     : -ENOMEM;
@@ -395,7 +400,7 @@ static int mark_pruned(const struct archive *a, uint64_t number)
  * that is too full for it gives up files before. */
 int archive_remove_before(struct archive *a, uint64_t number)
 {
-	const struct member kept = {number, MEMBER_BASE}, *members;
+	const struct archive_member kept = {number, MEMBER_BASE}, *members;
 	struct listing l = {0};
 	int r = list(a, &l);
 	size_t n = 0, removed = 0;

@@ -13,7 +13,7 @@
 /* In this order within one number. */
 enum member_kind { MEMBER_CHANGES, MEMBER_BASE, MEMBER_PRUNED };
 
-struct member {
+struct archive_member {
 	uint64_t number;
 	enum member_kind kind;
 };
@@ -33,7 +33,7 @@ struct archive {
 	struct packer packer;
 	/* As of archive_list(): the bases and changes that are not pruned,
 	 * oldest first. */
-	struct member *members;
+	struct archive_member *members;
 	size_t count;
 	uint64_t pruned; /* the base before which all is pruned, or 0 */
 };
@@ -50,12 +50,12 @@ MUST_CHECK int archive_list(struct archive *a);
 MUST_CHECK int archive_list_some(struct archive *a);
 
 /* Opens the file and reads its summary. Release *v whatever it returns. */
-MUST_CHECK int archive_open(struct archive *a, struct member m,
+MUST_CHECK int archive_open(struct archive *a, struct archive_member m,
 			    struct volume *v);
-MUST_CHECK int archive_summary(struct archive *a, struct member m,
+MUST_CHECK int archive_summary(struct archive *a, struct archive_member m,
 			       struct summary *out);
 /* The same as archive_open(), and reads its directory. */
-MUST_CHECK int archive_read(struct archive *a, struct member m,
+MUST_CHECK int archive_read(struct archive *a, struct archive_member m,
 			    struct volume *v);
 
 /* Begins a file with this summary, which may still change. Committing or
@@ -76,10 +76,11 @@ MUST_CHECK int archive_remove_before(struct archive *a, uint64_t number);
 
 /* The file's path, followed by `extra`; the caller frees it. NULL: no memory.
  */
-char *archive_path(const struct archive *a, struct member m, const char *extra);
+char *archive_path(const struct archive *a, struct archive_member m,
+		   const char *extra);
 
 /* Durably replaces the member by a copy of the file at `source`. */
-MUST_CHECK int archive_import(struct archive *a, struct member m,
+MUST_CHECK int archive_import(struct archive *a, struct archive_member m,
 			      const char *source);
 
 bool archive_has(const struct archive *a, uint64_t number);

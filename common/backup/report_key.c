@@ -242,7 +242,7 @@ static int search_repairs(struct history *h, const struct timeline *t,
 static int print_member(struct history *h, const struct timeline *t,
 			const struct period *p, size_t index)
 {
-	struct member m = h->archive->members[index];
+	struct archive_member m = h->archive->members[index];
 	struct change_ref *changes;
 	struct volume v;
 	size_t n;

@@ -68,7 +68,8 @@ void staging_close(struct staging *s)
 }
 
 /* Overwrites `staged`. */
-static int replace_link(struct archive *a, struct member base, char *staged)
+static int replace_link(struct archive *a, struct archive_member base,
+			char *staged)
 {
 	char why[ERR_TEXT_MAX];
 	int r = fs_sync_dir(a->fs, a->dir);
@@ -107,7 +108,7 @@ static int add_link(const struct archive *a, const char *staged,
 int staging_commit(struct staging *s, struct archive *a, uint64_t number,
 		   uint64_t freed)
 {
-	const struct member base = {number, MEMBER_BASE};
+	const struct archive_member base = {number, MEMBER_BASE};
 	char *staged = archive_path(&s->archive, base, "");
 	char *path = archive_path(a, base, "");
 	int r = staged != NULL && path != NULL
@@ -125,7 +126,7 @@ int staging_commit(struct staging *s, struct archive *a, uint64_t number,
 
 static int resume_base(struct archive *a, size_t i, const char *path)
 {
-	const struct member base = a->members[i];
+	const struct archive_member base = a->members[i];
 	char staged[PATH_MAX] = "";
 	int r;
 

@@ -190,7 +190,7 @@ static bool place(struct reading *r, size_t i, const struct volume *v)
 static int read_member(struct reading *r, size_t i)
 {
 	struct archive *a = r->archive;
-	struct member m = a->members[i];
+	struct archive_member m = a->members[i];
 	struct member_info info = {0};
 	struct volume v;
 	int code;

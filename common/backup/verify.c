@@ -72,7 +72,7 @@ static int verify_run(void *arg, struct run *run)
 	return r;
 }
 
-static int check_member(struct check *c, struct member m)
+static int check_member(struct check *c, struct archive_member m)
 {
 	struct volume v;
 	int r = archive_read(c->archive, m, &v);
@@ -88,7 +88,7 @@ static int check_member(struct check *c, struct member m)
 	return r;
 }
 
-int verify_member(struct archive *a, struct member m)
+int verify_member(struct archive *a, struct archive_member m)
 {
 	return check_member(&(struct check){.archive = a}, m);
 }
