@@ -86,6 +86,13 @@ void locks_key_changed(void *arg, struct slice key);
 /* After a flush: serves the waiters that changes have woken. */
 void locks_look(struct locks *l, uint64_t now_ms);
 
+/* After a rollback, which may have restored locks that have no lease. */
+static inline void locks_reload(struct locks *l)
+{
+	l->damaged = true;
+	l->states_known = false;
+}
+
 /* Several times a second: frees locks whose time is over. */
 void locks_tick(struct locks *l, uint64_t now_ms);
 

@@ -27,6 +27,7 @@ struct solo {
 	struct solo_options options;
 	uint64_t random; /* never 0 */
 	struct locks locks;
+	uint64_t rollbacks; /* of the store, at the last flush */
 	bool unreliable; /* the write that is applied in steps */
 	bool is_long;	 /* the request that solo_answer() has just declined */
 };
@@ -330,11 +331,16 @@ static void solo_hang_up(struct coord *c, uint64_t stream)
 
 static void solo_flushed(struct coord *c, int failed)
 {
+	struct solo *solo = (struct solo *)c;
+
 	/* What was durable before a failure stays so. */
 	(void)failed;
-	c->revealed = store_durable(((struct solo *)c)->store);
+	c->revealed = store_durable(solo->store);
+	if (solo->rollbacks != store_rollbacks(solo->store))
+		locks_reload(&solo->locks);
+	solo->rollbacks = store_rollbacks(solo->store);
 	if (!c->busy)
-		locks_look(&((struct solo *)c)->locks, clock_monotonic_ms());
+		locks_look(&solo->locks, clock_monotonic_ms());
 }
 
 static void solo_free(struct coord *c)

@@ -212,6 +212,9 @@ uint64_t store_durable(const struct store *s);	/* all up to here on disk */
 size_t store_waiting(const struct store *s);	/* bytes not yet durable;
 						   0 when it has failed */
 
+/* Changes whenever writes may have been rolled back. */
+uint64_t store_rollbacks(const struct store *s);
+
 /* NULL if nothing waits or a flush is under way already. */
 struct store_flush *store_flush_begin(struct store *s);
 void store_flush_run(struct store_flush *job);

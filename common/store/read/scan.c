@@ -51,6 +51,11 @@ void snapshots_drop(struct store *s)
 		snapshot_end(s, &s->snapshots->all[i]);
 }
 
+uint64_t store_rollbacks(const struct store *s)
+{
+	return s->rollbacks;
+}
+
 void snapshots_expire(struct store *s)
 {
 	uint64_t now;
