@@ -15,8 +15,9 @@ void hint_at_where(const struct client_search *what)
 	char shown[KEY_TEXT_MAX];
 	struct where w;
 
-	if (!what->similar && where_parse(what->text, &w) == 0 &&
-	    w.op >= WHERE_EQ && w.operand.text.len != 0)
+	if ((what->field.len != 0 && where_was_meant(what->text)) ||
+	    (!what->similar && where_parse(what->text, &w) == 0 &&
+	     w.op >= WHERE_EQ && w.operand.text.len != 0))
 		fprintf(stderr,
 			"kv-search: searching for the words of '%s'; to "
 			"compare, use --where\n",

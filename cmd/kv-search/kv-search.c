@@ -266,14 +266,14 @@ static int run(struct job *job)
 /* After --field NAME, getopt_long(3) would only call -5 an unknown option. */
 static int check_negative(int argc, char **argv)
 {
-	for (int i = 3; i < argc; i++) {
-		struct search_query q = {.field = slice_str(argv[i - 1]),
-					 .text = slice_str(argv[i])};
-
+	for (int i = 3; i < argc; i++)
 		if (strcmp(argv[i - 2], "--field") == 0 && argv[i][0] == '-' &&
-		    strcmp(argv[i], "-0") != 0 && where_was_meant(q.text))
-			return search_check_query(&q);
-	}
+		    strcmp(argv[i], "-0") != 0 &&
+		    where_was_meant(slice_str(argv[i])))
+			return err_set(
+				KV_EUSAGE,
+				"--field searches for words, and does not "
+				"compare; use --where, as in --where temp=-5");
 	return 0;
 }
 

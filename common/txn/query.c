@@ -20,12 +20,6 @@ static int check_field(const struct search_query *q)
 	if (q->text.len == 0 && search_filters(q))
 		return err_set(KV_EUSAGE,
 			       "a field requires words to search for");
-	if (q->text.len <= SEARCH_FIELD_MAX && where_was_meant(q->text))
-		return err_set(
-			KV_EUSAGE,
-			"--field searches for words, and does not "
-			"compare; use --where, as in --where 'age>70' or "
-			"--where temp=-5");
 	return 0;
 }
 

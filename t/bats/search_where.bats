@@ -87,10 +87,8 @@ END
 
 @test "mistakes are explained" {
 	orders -d s
-	for query in '>70' -5; do
-		run -2 kv-search -d s --field total "$query"
-		assert_output --partial 'use --where'
-	done
+	run -2 kv-search -d s --field total -5
+	assert_output --partial 'use --where'
 	run -2 kv-search -d s -w 'total=>5'
 	assert_output --partial "invalid condition 'total=>5'"
 	run -2 kv-search -d s -w $'city=\xff'
@@ -109,8 +107,20 @@ END
 	assert_output --partial "none has a string or number at 'town'"
 	run -0 script -qec 'kv-search -d s "total>120"' /dev/null
 	assert_output --partial 'to compare, use --where'
+	run -0 script -qec 'kv-search -d s --field total ">120"' /dev/null
+	assert_output --partial 'to compare, use --where'
 	run -1 kv-search -d s -w town=York
 	assert_output ''
+}
+
+@test "numbers with huge exponents stay distinct, and are printed as written" {
+	numbers=(-2e77777777777777777777 1e-99999999999999999999 5
+		1e88888888888888888888 1e99999999999999999999)
+	for i in "${!numbers[@]}"; do
+		printf 'k%d\t{"n":%s}\n' "$i" "${numbers[i]}"
+	done | kv-set -d s --bulk
+	assert_equal "$(kv-search -d s --count-by n | tr '\t' '\n' | grep -vx 1 | xargs)" "${numbers[*]}"
+	assert_equal "$(kv-search -d s -w "n=${numbers[3]}")" k3
 }
 
 @test "CSV imported with --numbers compares and sorts" {

@@ -5,6 +5,9 @@
  * zeros. A small exponent takes one byte; others take a byte below or above all
  * of those, and eight more. Each further byte is 1 + two digits. A negative
  * number ends with a 0, and has all these bytes inverted.
+ *
+ * A number whose exponent reaches EXPONENT_MAX has EXPONENT_HUGE in its place,
+ * and its text instead of the digits. Such numbers sort by that text.
  */
 #include "search/text/scalar.h"
 
@@ -17,7 +20,8 @@
 #define SMALL_EXPONENT 126
 #define SMALL_BIAS 128
 #define LARGE_BIAS (INT64_C(1) << 62)
-#define EXPONENT_MAX (INT64_C(1) << 56) /* larger ones count as this */
+#define EXPONENT_MAX (INT64_C(1) << 56)
+#define EXPONENT_HUGE (2 * EXPONENT_MAX)
 
 /* Zeros that are written instead of an exponent. */
 #define ZEROS_MAX 20
@@ -76,7 +80,10 @@ static bool add_exponent(struct decimal *d, const char *at, const char *end)
 
 	for (; at < end && is_digit(*at); at++)
 		n = MIN(10 * n + (*at - '0'), EXPONENT_MAX);
-	d->exponent += negative ? -n : n;
+	if (n == EXPONENT_MAX)
+		d->exponent = negative ? -EXPONENT_HUGE : EXPONENT_HUGE;
+	else
+		d->exponent += negative ? -n : n;
 	return has_digit && at == end;
 }
 
@@ -138,6 +145,11 @@ bool scalar_of_number(struct buf *key, struct slice text)
 	}
 	buf_append_char(key, d.negative ? SCALAR_NEGATIVE : SCALAR_POSITIVE);
 	append_exponent(key, d.exponent);
+	if (imaxabs(d.exponent) == EXPONENT_HUGE) {
+		buf_append_slice(
+			key, slice_from(text, d.negative || *text.data == '+'));
+		d.first = d.last + 1;
+	}
 	while (d.first <= d.last) {
 		int tens = take_digit(&d);
 
@@ -207,6 +219,11 @@ static bool write_number(struct buf *out, struct encoded e)
 
 	if (!take_exponent(&e, &exponent))
 		return false;
+	if (imaxabs(exponent) == EXPONENT_HUGE) {
+		for (size_t i = 0; i < e.bytes.len; i++)
+			buf_append_char(out, (char)byte_at(e, i));
+		return true;
+	}
 	n = 2 * (int64_t)e.bytes.len;
 	n -= digit_at(e, n - 1) == '0';
 	point = exponent < -ZEROS_MAX || exponent > n + ZEROS_MAX ? 1

@@ -3,6 +3,7 @@
  * snippets.
  */
 #include "search_store.h"
+#include "txn/where.h"
 
 static struct search_query query_for(const char *field, const char *text)
 {
@@ -63,18 +64,21 @@ static void an_exclusion_needs_the_field(void)
 	end();
 }
 
-static void a_comparison_is_not_taken_for_words(void)
+static void a_comparison_in_a_field_is_searched_as_words(void)
 {
-	static const char *const refused[] = {">70",  "<= 70",	"-5",
-					      "-0.5", "!=paid", ">=2026-01-01"};
+	static const char *const warned[] = {">70",  "<= 70",  "-5",
+					     "-0.5", "!=paid", ">=2026-01-01"};
 	static const char *const words[] = {"<b>", "=SUM(A1)", "> he wrote",
 					    "iphone -12", "-x5"};
 
 	begin();
-	for (size_t i = 0; i < sizeof(refused) / sizeof(*refused); i++)
-		CHECK(strstr(find_in("age", refused[i]), "--where") != NULL);
+	set("p", "{\"requires\":\">=2.1\"}");
+	set("q", "{\"requires\":3}");
+	CHECK_STR(find_in("requires", ">=2.1"), "p");
+	for (size_t i = 0; i < sizeof(warned) / sizeof(*warned); i++)
+		CHECK(where_was_meant(slice_str(warned[i])));
 	for (size_t i = 0; i < sizeof(words) / sizeof(*words); i++)
-		CHECK_STR(find_in("age", words[i]), "");
+		CHECK(!where_was_meant(slice_str(words[i])));
 	end();
 }
 
@@ -160,7 +164,7 @@ static void pages_of_a_fused_ranking_fit_together(void)
 TEST_MAIN(T(an_exact_match_comes_before_typos),
 	  T(a_phrase_stays_within_a_json_value),
 	  T(an_exclusion_needs_the_field),
-	  T(a_comparison_is_not_taken_for_words),
+	  T(a_comparison_in_a_field_is_searched_as_words),
 	  T(a_word_in_most_values_still_scores),
 	  T(a_snippet_shows_what_matched),
 	  T(pages_of_a_fused_ranking_fit_together))
