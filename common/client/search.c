@@ -10,6 +10,8 @@
 #include "txn/query.h"
 #include "txn/vector.h"
 
+#include <stdio.h>
+
 /* "No limit" as a number that JSON can carry. */
 #define NO_LIMIT (UINT64_C(1) << 53)
 
@@ -196,6 +198,7 @@ int client_search(kv *db, const struct client_search *what, kv_hit_fn *fn,
 	const struct kv_search *s = what->options;
 	struct search_query q = query_of(s, what->text.data, what->text.len);
 	struct slice where[SEARCH_WHERE_MAX];
+	char why[ERR_TEXT_MAX];
 	struct reply reply;
 	int r = what->similar ? choose_similarity(&q, s) : 0;
 
@@ -213,13 +216,20 @@ int client_search(kv *db, const struct client_search *what, kv_hit_fn *fn,
 		r = take_filters(&q, what);
 	if (r == 0)
 		r = ask(db, &q, &reply);
+	if (r == KV_EDAMAGED) { /* the caller gets the other hits first */
+		snprintf(why, sizeof(why), "%s", err_text());
+		q.skip_damaged = true;
+		r = ask(db, &q, &reply) == 0 ? 0 : err_set(r, "%s", why);
+	}
 	if (r != 0)
 		return r;
 	if (total != NULL)
 		*total = reply.count;
 	if (what->on_group != NULL)
-		return tell_groups(&reply, what->on_group, arg);
-	return fn != NULL ? tell_all(&reply, fn, arg) : 0;
+		r = tell_groups(&reply, what->on_group, arg);
+	else if (fn != NULL)
+		r = tell_all(&reply, fn, arg);
+	return r == 0 && q.skip_damaged ? err_set(KV_EDAMAGED, "%s", why) : r;
 }
 
 int kv_search_full_text(kv *db, const void *query, size_t query_len,

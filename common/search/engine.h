@@ -60,7 +60,6 @@ struct engine {
 	unsigned catching_up; /* searches that index much themselves */
 	uint64_t lost_pages; /* fs_lost_pages(), when parts were last trusted */
 	unsigned repeats;    /* searches in a row that met damage */
-	uint64_t trusted_ns; /* since then, verified blocks have been trusted */
 	uint64_t scrub_id;   /* of the file that is next; 0: the settings */
 	uint64_t scrub_at;   /* in that file */
 
@@ -119,8 +118,11 @@ bool load_settings_are_damaged(const struct secondary_home *home);
 
 /* ---- verify.c ---- */
 
-/* Before a search: makes it verify what it reads, if that is affordable. */
-void verify_again(struct engine *e);
+/* Puts finished copies of files to use, and frees those that memory is too
+ * short for. Returns a part that is worth a copy, or NULL. */
+struct part *verify_update_copies(struct engine *e);
+/* Makes that copy. Any thread, with a reference, after part.copied was set. */
+void verify_copy(struct part *p);
 /* See secondary_ops.scrub_begin. */
 struct job *verify_next(struct engine *e, uint64_t *bytes);
 
@@ -142,6 +144,11 @@ MUST_CHECK int indexer_init(struct indexer *x, struct engine *e,
 void indexer_release(struct indexer *x);
 /* Indexes the next batch. *out is NULL if nothing was left. Any thread. */
 MUST_CHECK int indexer_next(struct indexer *x, struct part **out);
+/* Fails with scope_cannot_read() if the part lacks a damaged value that the
+ * search could find. If all that it lacks is readable by now, the part is
+ * marked as damaged, to be built again. Any thread. */
+MUST_CHECK int indexer_check_holes(const struct engine *e,
+				   const struct scope *s, struct part *p);
 
 /* ---- plan.c ---- */
 

@@ -62,11 +62,13 @@ static int find_similar(struct finding *f, struct top *top)
 		const struct view_segment *vs =
 			&s->view->segments[f->like.slot];
 
-		if (!view_item(vs, f->like.offset, &item) ||
-		    view_value(vs, &item) != 0)
-			return err_set(KV_EDAMAGED,
-				       "a value is damaged; run "
-				       "'kv-serve --check' to locate it");
+		r = view_item(vs, f->like.offset, &item) ? view_value(vs, &item)
+							 : KV_EDAMAGED;
+		if (r == KV_EDAMAGED)
+			return err_set(r, "a value is damaged; run "
+					  "'kv-serve --check' to locate it");
+		if (r != 0)
+			return r;
 		text = item.value;
 		r = view_keep_value(vs, &text);
 		vector = item.vector;

@@ -4,9 +4,15 @@
  * Compaction needs no special care. Its output is a gap like any other; as it
  * switches keys to their copies, the old documents die and the new ones become
  * live.
+ *
+ * What cannot be read becomes a hole of its part. Holes have no state: each
+ * search examines the live items in them again. So it does not matter how a
+ * value recovers, whether it is overwritten, a chunk heals in another segment,
+ * or a dictionary arrives.
  */
 #include "search/engine.h"
 #include "search/index/builder.h"
+#include "search/query/scope.h"
 #include "txn/typed.h"
 
 #include <sys/param.h>
@@ -27,25 +33,29 @@ void indexer_release(struct indexer *x)
 	buf_release(&x->gaps);
 }
 
-static bool is_wanted(const struct engine *e, const struct stored_item *item)
+static bool wants_key(const struct engine *e, struct slice key)
 {
-	if (item->flags & ITEM_TOMBSTONE ||
-	    (item->flags & ITEM_TYPED && !head_is_chunked(item->value)) ||
-	    key_is_system(item->key) ||
-	    item_is_deletion(item->flags, item->expires_ms))
+	if (key_is_system(key))
 		return false;
 	for (size_t at = 0; at < e->prefixes.len;) {
 		struct slice prefix = slice_of(e->prefixes.data + at + 8,
 					       get_le64(e->prefixes.data + at));
 
-		if (slice_has_prefix(item->key, prefix))
+		if (slice_has_prefix(key, prefix))
 			return true;
 		at += 8 + prefix.len;
 	}
 	return e->prefixes.len == 0;
 }
 
-/* A value with a damaged chunk is indexed without that. */
+static bool is_wanted(const struct engine *e, const struct stored_item *item)
+{
+	return !(item->flags & ITEM_TOMBSTONE) &&
+	       (!(item->flags & ITEM_TYPED) || head_is_chunked(item->value)) &&
+	       !item_is_deletion(item->flags, item->expires_ms) &&
+	       wants_key(e, item->key);
+}
+
 static int add(struct builder *b, const struct view_segment *vs,
 	       struct stored_item *item, uint64_t offset)
 {
@@ -54,7 +64,10 @@ static int add(struct builder *b, const struct view_segment *vs,
 	if (item->flags & ITEM_TYPED && view_is_superseded(vs, item))
 		return 0;
 	r = view_value(vs, item);
-	return r == KV_ENOMEM ? r : builder_add(b, item, offset);
+	if (r != KV_EDAMAGED)
+		return r != 0 ? r : builder_add(b, item, offset);
+	builder_add_hole(b, offset, offset + 1);
+	return 0;
 }
 
 /* Reads about *room bytes at most, and shortens the gap and *room by them. */
@@ -73,15 +86,20 @@ static int read_gap(struct indexer *x, struct builder *b, struct gap *gap,
 
 	view_reader_begin(&reader, vs, gap->from, gap->record, gap->to);
 	while (r == 0 && reader.at - gap->from < *room && !builder_is_full(b) &&
-	       view_reader_next(&reader, &item, &offset))
-		if (is_wanted(x->engine, &item) &&
+	       reader.at < reader.to) {
+		bool found = view_reader_next(&reader, &item, &offset);
+
+		if (reader.skipped_to != 0)
+			builder_add_hole(b, reader.skipped_from,
+					 reader.skipped_to);
+		if (found && is_wanted(x->engine, &item) &&
 		    !live_is_over(vs, offset, (item.flags & ITEM_TTL) != 0))
 			r = add(b, vs, &item, offset);
+	}
 	if (r != 0)
 		return r;
 	gap->from = extent.to = MIN(reader.at, reader.to);
 	gap->record = extent.record = reader.record;
-	extent.damaged = reader.damaged;
 	*room -= MIN(*room, extent.to - extent.from);
 	x->read += extent.to - extent.from;
 	return builder_end_extent(b, &extent);
@@ -122,5 +140,56 @@ int indexer_next(struct indexer *x, struct part **out)
 		r = builder_finish(b, x->order, out);
 	builder_free(b);
 	atomic_fetch_add(&x->engine->read, x->read - before);
+	return r;
+}
+
+/* ---- holes ---- */
+
+/* Checks the live item that has the bit of that offset. Sets *recovered if it
+ * lacks a document, and could have one now. */
+static int check_item(const struct engine *e, const struct scope *s,
+		      unsigned slot, uint64_t offset, bool *recovered)
+{
+	const struct view_segment *vs = &s->view->segments[slot];
+	struct stored_item item;
+	int r;
+
+	if (!view_live_item(vs, &offset, &item))
+		return item.key.len == 0 || (wants_key(e, item.key) &&
+					     query_has_key(s->query, item.key))
+			       ? scope_cannot_read(s, item.key)
+			       : 0;
+	if (!is_wanted(e, &item) || !query_has_key(s->query, item.key) ||
+	    hit_at(s, slot, offset) != HIT_NONE)
+		return 0;
+	r = view_value(vs, &item);
+	if (r == 0 && (item.vector.len != 0 || text_is_utf8(item.value)))
+		*recovered = true;
+	return r == KV_EDAMAGED ? scope_cannot_read(s, item.key) : r;
+}
+
+int indexer_check_holes(const struct engine *e, const struct scope *s,
+			struct part *p)
+{
+	const struct hole *holes = (const void *)p->holes.data;
+	bool recovered = false;
+	int r = 0;
+
+	for (size_t i = 0; i < p->holes.len / sizeof(*holes) && r == 0; i++) {
+		const struct extent *x = &p->extents[holes[i].extent];
+		const struct view_segment *vs = extent_segment(s->view, x);
+		uint64_t span;
+
+		if (vs == NULL)
+			continue;
+		span = live_span(vs->format);
+		r = scope_check(s);
+		for (uint64_t at = holes[i].from / span * span;
+		     at < holes[i].to && r == 0; at += span)
+			if (view_is_live(vs, at))
+				r = check_item(e, s, x->slot, at, &recovered);
+	}
+	if (r == 0 && recovered)
+		part_fail(p);
 	return r;
 }

@@ -269,6 +269,7 @@ struct job *jobs_next(struct engine *e, bool busy)
 		return NULL;
 	engine_distrust(e);
 	catalog_prune(&e->catalog);
+	verify_update_copies(e);
 	if (!e->noted || e->catalog.trash != NULL)
 		return file_begin(e);
 	if (!store_prepare_live(e->catalog.store))

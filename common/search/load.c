@@ -26,6 +26,10 @@
 #define LANGUAGE_MAX 63u
 #define SETTINGS_MAX (SETTINGS_HEADER + 1 + LANGUAGE_MAX)
 
+/* Part of the signature. Parts without it may have indexed an unreadable value
+ * as an empty one, and nothing shows which. */
+#define INDEXER_REVISION " revision 2"
+
 struct load_job {
 	struct job job;
 	const struct engine *engine;
@@ -259,7 +263,7 @@ static void load_run(struct job *job)
 
 	read_settings(j);
 	r = words_describe(language_of(j), &j->signature);
-	buf_append_char(&j->signature, '\n');
+	buf_append_str(&j->signature, INDEXER_REVISION "\n");
 	buf_append_slice(&j->signature, buf_slice(&j->engine->prefixes));
 	if (r == 0 && buf_failed(&j->signature))
 		r = no_memory();

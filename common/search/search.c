@@ -252,6 +252,7 @@ void search_stats(struct secondary *engine, struct search_stats *stats)
 		stats->values += p->docs;
 		stats->words += p->terms;
 		*(p->id != 0 ? &stats->disk : &stats->memory) += p->size;
+		stats->memory += p->copied ? p->size : 0;
 		for (uint32_t j = 0; j < p->nextents; j++)
 			if (catalog_segment(c, &p->extents[j]) != NULL)
 				stats->left_out += p->extents[j].left_out;

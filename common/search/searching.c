@@ -27,9 +27,10 @@ struct secondary_search {
 	struct answer answer;
 	uint64_t lost_pages;
 
-	unsigned cap;	    /* of scope.parts and scope.alive */
-	unsigned shared;    /* the parts before these are the catalog's */
-	unsigned unspilled; /* the parts from here on are in memory */
+	unsigned cap;	      /* of scope.parts and scope.alive */
+	unsigned shared;      /* the parts before these are the catalog's */
+	unsigned unspilled;   /* the parts from here on are in memory */
+	struct part *to_copy; /* one of the catalog's; or NULL */
 	struct indexer indexer;
 	uint64_t backlog;
 	bool catches_up;    /* counted in engine.catching_up */
@@ -112,6 +113,9 @@ static int share_parts(struct secondary_search *s)
 	uint64_t docs = 0;
 	int r = reserve_parts(s, c->n + 1);
 
+	s->to_copy = verify_update_copies(e);
+	if (s->to_copy != NULL)
+		s->to_copy->copied = true;
 	if (e->changes != s->view->changes)
 		e->quiet_searches = e->quiet_hits = 0;
 	e->changes = s->view->changes;
@@ -151,7 +155,6 @@ static int prepare(struct engine *e)
 		jobs_merge_in_place(e);
 	}
 	engine_distrust(e);
-	verify_again(e);
 	e->awaited = 0;
 	return 0;
 }
@@ -311,7 +314,12 @@ void searching_run(struct secondary_search *s)
 	/* The text may name a key. */
 	if (s->out_of_memory && scope->query->rights != NULL)
 		r = err_set(r, "cannot search: the index needs more memory");
+	if (s->to_copy != NULL)
+		verify_copy(s->to_copy);
+	for (unsigned i = 0; i < scope->nparts; i++)
+		part_distrust(scope->parts[i]);
 	for (unsigned i = 0; i < scope->nparts && r == 0; i++) {
+		r = indexer_check_holes(s->engine, scope, scope->parts[i]);
 		scope->docs += scope->parts[i]->docs;
 		scope->words += scope->parts[i]->words;
 		if (s->learns_alive && scope->alive[i] == NULL)
@@ -378,6 +386,8 @@ static bool met_damage(const struct secondary_search *s)
 int searching_end(struct secondary_search *s, struct search_result *result)
 {
 	struct engine *e = s->engine;
+	bool incomplete = s->job.result == KV_EDAMAGED;
+	int r;
 
 	hand_over(s);
 	if (met_damage(s)) {
@@ -392,6 +402,12 @@ int searching_end(struct secondary_search *s, struct search_result *result)
 			e->setup.home.dir);
 	}
 	e->repeats = 0;
+	/* The damaged key may turn out to be one that the query excludes. */
+	r = log_view_report(s->view, incomplete);
+	if (r < 0)
+		return r;
+	if (r != 0 && incomplete)
+		return SECONDARY_AGAIN;
 	if (s->out_of_memory && s->indexer.wants_values) {
 		e->catalog.values_failed = true;
 		if (!search_filters(s->scope.query))

@@ -2,12 +2,11 @@
  * verify.c - finds damage in the index's files: during searches, in the store's
  * scrub, and for kv-serve --check.
  *
- * A search verifies a block when it first reads it, but the mapped bytes can
- * change later. So what was verified is forgotten before each search, unless
- * searches come so fast that verifying would take a noticeable share of their
- * time. The scrub covers the blocks that no search reads.
+ * Mapped bytes can change at any time, so each search verifies every block that
+ * it reads. That triples the time of a quick search. A file that is searched
+ * often is therefore copied to memory and verified once, as long as memory is
+ * plentiful. The scrub covers what no search reads.
  */
-#include "base/clock.h"
 #include "search/engine.h"
 #include "store/directory.h"
 
@@ -15,29 +14,70 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-/* Each verified block extends the trust by this long: about 100 times what its
- * checksum takes. */
-#define TRUST_NS_PER_BLOCK 32000u
+/* A file is copied when searches have verified this many times its size, and
+ * at least COPY_AFTER_BYTES. */
+#define COPY_AFTER_PASSES 4u
+#define COPY_AFTER_BYTES (16u << 20)
+
+/* All copies take at most this much, and this fraction of what is left of the
+ * memory budget. They are not charged to it, so they make no write fail. */
+#define COPIES_BYTES_MAX ((uint64_t)256 << 20)
+#define COPIES_SHARE 8u
 
 #define PIECE_BYTES ((size_t)1 << 20)
 
 _Static_assert(PART_BLOCK % FS_DIRECT_ALIGN == 0, "blocks are read directly");
 
-void verify_again(struct engine *e)
+/* ---- copies ---- */
+
+struct part *verify_update_copies(struct engine *e)
 {
 	const struct catalog *c = &e->catalog;
-	uint64_t now = clock_monotonic_ns(), blocks = 0;
+	uint64_t room = COPIES_BYTES_MAX;
 
-	/* Forgetting a MiB takes less time than verifying a block. */
-	for (unsigned i = 0; i < c->n; i++)
-		blocks += atomic_load(&c->parts[i]->nchecked) +
-			  (c->parts[i]->size >> 20);
-	if (now - e->trusted_ns < blocks * TRUST_NS_PER_BLOCK)
-		return;
-	for (unsigned i = 0; i < c->n; i++)
-		part_distrust(c->parts[i]);
-	e->trusted_ns = now;
+	if (e->setup.budget != NULL)
+		room = MIN(room, memory_room(e->setup.budget) / COPIES_SHARE);
+	for (unsigned i = 0; i < c->n; i++) {
+		struct part *p = c->parts[i];
+
+		/* `bytes` may change only while nobody reads the part. */
+		if (p->copied && p->refs == 1) {
+			p->copied = p->copy != NULL && p->size <= room;
+			p->bytes = p->copied ? p->copy : p->mapped;
+			p->checked = p->copied ? NULL : p->bitmap;
+			atomic_store(&p->nchecked, 0);
+			if (!p->copied)
+				free(atomic_exchange(&p->copy, NULL));
+		}
+		if (p->copied)
+			room -= MIN(room, p->size);
+	}
+	for (unsigned i = 0; i < c->n; i++) {
+		struct part *p = c->parts[i];
+
+		if (!p->copied && p->size <= room &&
+		    atomic_load(&p->nchecked) * PART_BLOCK >=
+			    MAX(COPY_AFTER_PASSES * p->size, COPY_AFTER_BYTES))
+			return p;
+	}
+	return NULL;
 }
+
+void verify_copy(struct part *p)
+{
+	char *copy = aligned_alloc(PART_BLOCK, roundup(p->size, PART_BLOCK));
+
+	if (copy == NULL)
+		return;
+	part_prefetch(p, 0, p->size);
+	memcpy(copy, p->mapped, p->size);
+	if (part_is_intact(p, copy, 0, p->size) || part_fail(p))
+		atomic_store(&p->copy, copy);
+	else
+		free(copy);
+}
+
+/* ---- files ---- */
 
 static size_t piece_size(const struct part *p, uint64_t at)
 {

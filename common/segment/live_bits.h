@@ -17,10 +17,15 @@ struct live_bits {
 	uint64_t words[];
 };
 
-/* The divisor is the size of the smallest item. */
+/* The bytes that share a bit: the size of the smallest item. */
+static inline uint64_t live_span(unsigned format)
+{
+	return codec_is_old(format) ? 16 : 32;
+}
+
 static inline uint64_t live_bit(unsigned format, uint64_t offset)
 {
-	return codec_is_old(format) ? offset / 16 : offset / 32;
+	return offset >> __builtin_ctzll(live_span(format));
 }
 
 /* NULL stands for a bitmap of zeros in all of these. */

@@ -32,9 +32,11 @@ struct live_snapshot {
 };
 
 struct liveness {
-	bool tracked;  /* the accounts change bits */
-	bool wanted;   /* background work builds the bitmaps */
-	bool learning; /* the keys from `cursor` on may lack their bits */
+	bool tracked;	    /* the accounts change bits */
+	bool wanted;	    /* background work builds the bitmaps */
+	bool learning;	    /* the keys from `cursor` on may lack their bits */
+	bool learns_system; /* `cursor` is in the system keys, which come last
+			     */
 	/* An item that expires up to to_ms is dead. While `sweeping`, that may
 	 * not hold yet for expiry entries from `cursor` up to sweep_ms. */
 	bool sweeping;

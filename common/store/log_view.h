@@ -41,20 +41,30 @@ struct view_segment {
 	uint64_t tail;
 	struct live_bits *live; /* NULL: no item is live */
 	bool settled; /* no dead item can become live, unless it has a TTL */
+	uint64_t min_version; /* of its items */
+
+	/* What readers have found. */
+	bool doubted;	 /* as in struct segment */
+	bool bad_index;	 /* `index` is damaged */
+	bool new_damage; /* of a live item that is not in log_view.damage */
 };
 
 /* See view_value.c. */
 struct view_values {
 	struct buf last, unindexed;
+	bool skipped; /* `unindexed` may lack damaged items */
 	struct arena kept;
 	struct dictionaries dictionaries;
 	struct decompressor decompressor;
 };
 
 struct log_view {
-	struct store *store; /* for log_view_close() only */
-	uint64_t changes;    /* store_live_changes() */
-	uint64_t committed;  /* no version up to this can be rolled back */
+	struct store *store; /* for its owner only */
+	enum view_kind kind;
+	bool has_system_bits; /* the bitmaps also hold for system keys */
+	struct buf damage; /* VIEW_NOW: the damaged items that the store knew */
+	uint64_t changes;  /* store_live_changes() */
+	uint64_t committed; /* no version up to this can be rolled back */
 	struct view_values values;
 	bool has_databases; /* false: no key is in a numbered database */
 	unsigned n;
@@ -65,6 +75,12 @@ struct log_view {
 MUST_CHECK int log_view_open(struct log_view **out, struct store *s,
 			     enum view_kind kind);
 void log_view_close(struct log_view *v); /* NULL is allowed */
+
+/* Reports the damage that readers have met to the store, so that it can heal.
+ * Only the store's owner may call it. With `load_keys`, a store that was opened
+ * on demand loads its keys for that. 1: a new view would know more than this
+ * one; 0; or the error of loading. */
+MUST_CHECK int log_view_report(struct log_view *v, bool load_keys);
 
 static inline bool view_is_live(const struct view_segment *vs, uint64_t offset)
 {
@@ -79,12 +95,18 @@ static inline uint64_t view_readable(const struct view_segment *vs)
 
 /* Reads and verifies the item at that offset. False: it is damaged, or beyond
  * view_readable(). Its slices live as long as the view. */
-bool view_item(const struct view_segment *vs, uint64_t offset,
-	       struct stored_item *item);
+MUST_CHECK bool view_item(const struct view_segment *vs, uint64_t offset,
+			  struct stored_item *item);
+/* The same for the item that has the liveness bit of *offset, which becomes
+ * exact. False: only item->key is set, and is empty unless the store knew it.
+ */
+MUST_CHECK bool view_live_item(const struct view_segment *vs, uint64_t *offset,
+			       struct stored_item *item);
 
 /* Gives an item the value that clients see, if the log has it in another form.
- * That value lasts until the next call for the view. KV_ENOMEM; KV_EDAMAGED,
- * without a text: the value is partly wrong, or empty. */
+ * That value lasts until the next call for the view. KV_ENOMEM,
+ * KV_EUNAVAILABLE; KV_EDAMAGED, without a text, also if a chunk or a dictionary
+ * is missing. */
 MUST_CHECK int view_value(const struct view_segment *vs,
 			  struct stored_item *item);
 /* Makes such a value last as long as the view. KV_ENOMEM. */
@@ -103,16 +125,17 @@ struct view_reader {
 	uint64_t record;    /* the last record that was entered; 0: none */
 	uint64_t items_end; /* of that record */
 	uint64_t to;
-	bool passes_damage; /* items are not verified */
-	bool damaged;	    /* something was skipped */
+	/* What the last view_reader_next() could not read; 0, 0: nothing. */
+	uint64_t skipped_from, skipped_to;
 };
 
 /* Continues where a reader had that `at` and `record`; SEGMENT_RECORDS_AT and 0
  * are the start. Stops at `to` or at view_readable(). */
 void view_reader_begin(struct view_reader *r, const struct view_segment *vs,
 		       uint64_t at, uint64_t record, uint64_t to);
-/* The next undamaged item; false at the end. */
-bool view_reader_next(struct view_reader *r, struct stored_item *item,
-		      uint64_t *offset);
+/* The next undamaged item; false at the end. After damage it resumes at the
+ * next record or live item. */
+MUST_CHECK bool view_reader_next(struct view_reader *r,
+				 struct stored_item *item, uint64_t *offset);
 
 #endif

@@ -93,6 +93,9 @@ struct search_query {
 			  have 8 letters or more; not if they have less than 3 */
 	bool values;   /* hits come with their values */
 	bool snippets; /* ... and with a passage that shows the words */
+	/* Leaves out damaged values that the answer depends on. Otherwise the
+	 * search is KV_EDAMAGED then. */
+	bool skip_damaged;
 	/* What goes in front of each matching word of a snippet, and behind. */
 	struct slice mark, unmark;
 	/* The engine may give up with search_refuse_reply() once the keys,

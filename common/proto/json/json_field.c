@@ -51,6 +51,7 @@ static const char *const names[FIELDS] = {
 	[FIELD_TOP_K] = "top_k",
 	[FIELD_ANY] = "any",
 	[FIELD_FUZZY] = "fuzzy",
+	[FIELD_SKIP_DAMAGED] = "skip_damaged",
 	[FIELD_HYBRID] = "hybrid",
 	[FIELD_VALUES] = "values",
 	[FIELD_SNIPPETS] = "snippets",

@@ -36,11 +36,12 @@
 	 FIELD_BIT(FIELD_KEYS_ONLY) | FIELD_BIT(FIELD_CURSOR) | WHOLE)
 
 /* What goes with every search. */
-#define SEARCH                                                       \
-	(FIELD_BIT(FIELD_QUERY) | PREFIX | FIELD_BIT(FIELD_VALUES) | \
-	 FIELD_BIT(FIELD_SNIPPETS) | FIELD_BIT(FIELD_MARK) |         \
-	 FIELD_BIT(FIELD_UNMARK) | FIELD_BIT(FIELD_OFFSET) |         \
-	 FIELD_BIT(FIELD_WHERE) | STALE | PROGRESS)
+#define SEARCH                                                            \
+	(FIELD_BIT(FIELD_QUERY) | PREFIX | FIELD_BIT(FIELD_VALUES) |      \
+	 FIELD_BIT(FIELD_SNIPPETS) | FIELD_BIT(FIELD_MARK) |              \
+	 FIELD_BIT(FIELD_UNMARK) | FIELD_BIT(FIELD_OFFSET) |              \
+	 FIELD_BIT(FIELD_WHERE) | FIELD_BIT(FIELD_SKIP_DAMAGED) | STALE | \
+	 PROGRESS)
 
 struct parse {
 	struct json_fields f;

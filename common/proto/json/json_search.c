@@ -102,6 +102,8 @@ static int read_shown(const struct json_fields *f, struct search_query *q)
 	int code = json_field_bool(f, FIELD_VALUES, &q->values);
 
 	if (code == 0)
+		code = json_field_bool(f, FIELD_SKIP_DAMAGED, &q->skip_damaged);
+	if (code == 0)
 		code = json_field_bool(f, FIELD_SNIPPETS, &q->snippets);
 	if (code == 0)
 		code = json_field_bytes(f, FIELD_MARK, SEARCH_MARK_MAX,
@@ -194,6 +196,8 @@ void json_search_write(struct buf *out, const struct request *req)
 		LITERAL(out, ",\"any\":true");
 	if (q->fuzzy)
 		LITERAL(out, ",\"fuzzy\":true");
+	if (q->skip_damaged)
+		LITERAL(out, ",\"skip_damaged\":true");
 	if (q->values)
 		LITERAL(out, ",\"values\":true");
 	if (!q->snippets)

@@ -25,10 +25,12 @@ int member_read(const struct scope *s, uint64_t hit, uint64_t path,
 	struct json_values v;
 	int r = scope_check(s);
 
-	if (!hit_item(s, hit, &item))
+	if (r == 0)
+		r = hit_item(s, hit, &item);
+	if (r == KV_EDAMAGED)
 		return err_set(KV_EDAMAGED, "the value of '%s' is damaged",
 			       key_text(hit_key(s, hit), shown));
-	if (!json_scan_valid(item.value) || !text_is_utf8(item.value))
+	if (r != 0 || !json_scan_valid(item.value) || !text_is_utf8(item.value))
 		return r;
 	for (json_values_begin(&v, item.value);
 	     r == 0 && json_values_next(&v);) {

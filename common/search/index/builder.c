@@ -39,7 +39,7 @@ struct builder {
 	const struct part_setup *setup;
 	const struct log_view *view;
 	struct stemmer *stemmer;
-	struct buf extents, docs; /* arrays of the structs */
+	struct buf extents, docs, holes; /* arrays of the structs */
 	uint32_t ndocs, extent_first;
 	uint64_t weight, left_out;
 	unsigned flags; /* of the part */
@@ -79,6 +79,7 @@ void builder_free(struct builder *b)
 	stemmer_free(b->stemmer);
 	buf_release(&b->extents);
 	buf_release(&b->docs);
+	buf_release(&b->holes);
 	buf_release(&b->text);
 	buf_release(&b->key);
 	hash_index_release(&b->index);
@@ -322,6 +323,14 @@ int builder_add(struct builder *b, const struct stored_item *item,
 	return buf_failed(&b->docs) ? no_memory() : 0;
 }
 
+void builder_add_hole(struct builder *b, uint64_t from, uint64_t to)
+{
+	struct hole h = {(uint32_t)(b->extents.len / sizeof(struct extent)),
+			 from, to};
+
+	buf_append(&b->holes, &h, sizeof(h));
+}
+
 int builder_end_extent(struct builder *b, const struct extent *x)
 {
 	struct extent ended = *x;
@@ -331,7 +340,8 @@ int builder_end_extent(struct builder *b, const struct extent *x)
 	buf_append(&b->extents, &ended, sizeof(ended));
 	b->extent_first = b->ndocs;
 	b->left_out = 0;
-	return buf_failed(&b->extents) ? no_memory() : 0;
+	return buf_failed(&b->extents) || buf_failed(&b->holes) ? no_memory()
+								: 0;
 }
 
 /* ---- sorting the words ---- */
@@ -386,12 +396,17 @@ static void write_docs(const struct builder *b, struct writer *w)
 {
 	const struct extent *extents = (const void *)b->extents.data;
 	const struct doc *docs = (const void *)b->docs.data;
-	size_t n = b->extents.len / sizeof(*extents);
+	const struct hole *holes = (const void *)b->holes.data;
+	size_t n = b->extents.len / sizeof(*extents), h = 0;
 
 	for (size_t i = 0; i < n; i++) {
 		uint32_t end = i + 1 < n ? extents[i + 1].first : b->ndocs;
 
 		writer_extent(w, &extents[i]);
+		for (;
+		     h < b->holes.len / sizeof(*holes) && holes[h].extent == i;
+		     h++)
+			writer_hole(w, holes[h].from, holes[h].to);
 		for (uint32_t d = extents[i].first; d < end; d++)
 			writer_doc(w, &docs[d],
 				   &b->view->segments[extents[i].slot]);

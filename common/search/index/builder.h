@@ -23,6 +23,8 @@ bool builder_is_full(const struct builder *b);
 /* Adds the item at that offset of the extent that is being read. KV_ENOMEM. */
 MUST_CHECK int builder_add(struct builder *b, const struct stored_item *item,
 			   uint64_t offset);
+/* Those bytes of that extent could not be read. */
+void builder_add_hole(struct builder *b, uint64_t from, uint64_t to);
 /* Ends that extent; the builder fills in `first` and `left_out`. KV_ENOMEM. */
 MUST_CHECK int builder_end_extent(struct builder *b, const struct extent *x);
 

@@ -96,6 +96,8 @@ void part_merge_free(struct part_merge *m)
 static void copy_extents(struct part_merge *m, const struct part *p,
 			 uint32_t doc)
 {
+	const struct hole *holes = (const void *)p->holes.data;
+
 	for (; m->extent < p->nextents && p->extents[m->extent].first <= doc;
 	     m->extent++) {
 		struct extent x = p->extents[m->extent];
@@ -106,7 +108,34 @@ static void copy_extents(struct part_merge *m, const struct part *p,
 		if (p->id == 0 && x.record != 0)
 			x.checksum = get_le64(vs->base + x.record);
 		writer_extent(&m->writer, &x);
+		for (size_t i = 0; i < p->holes.len / sizeof(*holes); i++)
+			if (holes[i].extent == m->extent)
+				writer_hole(&m->writer, holes[i].from,
+					    holes[i].to);
 	}
+}
+
+/* Returns its new number. Attachments are made from the log again, so a
+ * document that needs one and cannot be read becomes a hole. */
+static uint32_t copy_doc(struct part_merge *m, const struct doc *doc,
+			 const struct view_segment *vs)
+{
+	bool embeds = m->writer.setup->attached_with.len != 0;
+	uint64_t offset = 8ull * doc->at;
+	struct stored_item item;
+
+	if (live_is_over(vs, offset, (doc->flags & DOC_EXPIRES) != 0))
+		return DROPPED;
+	if (!embeds && !(doc->flags & DOC_VECTOR))
+		return writer_doc(&m->writer, doc, vs);
+	if (!view_item(vs, offset, &item) ||
+	    (embeds && view_value(vs, &item) != 0)) {
+		writer_hole(&m->writer, offset, offset + 1);
+		return DROPPED;
+	}
+	if (offset < vs->durable)
+		segment_read_ahead(vs->seg, offset, item.size);
+	return writer_doc(&m->writer, doc, vs);
 }
 
 static void copy_chunk(struct part_merge *m, struct input *in)
@@ -125,10 +154,7 @@ static void copy_chunk(struct part_merge *m, struct input *in)
 		const struct view_segment *vs = live_segment(&live, d);
 
 		copy_extents(m, p, m->chunk << 16 | d);
-		numbers[d] = live_is_over(vs, 8ull * doc.at,
-					  (doc.flags & DOC_EXPIRES) != 0)
-				     ? DROPPED
-				     : writer_doc(&m->writer, &doc, vs);
+		numbers[d] = copy_doc(m, &doc, vs);
 		m->work += TERM_WORK + doc_weight(&doc) / 2;
 	}
 }

@@ -197,11 +197,12 @@ static int map_file(struct part *p)
 		r = file_map(p->file, p->size, &bytes);
 	if (r != 0)
 		return err_sys(-r, "cannot map a file of the search index");
-	p->bytes = bytes;
+	p->bytes = p->mapped = bytes;
 	r = read_directory(p);
 	if (r != 0)
 		return r;
-	p->checked = calloc(block_count(p) / 64 + 1, sizeof(*p->checked));
+	p->checked = p->bitmap =
+		calloc(block_count(p) / 64 + 1, sizeof(*p->checked));
 	return p->checked != NULL ? 0 : no_memory();
 }
 
@@ -224,12 +225,14 @@ void part_free(struct part *p)
 	if (p->budget != NULL)
 		memory_add(p->budget, MEMORY_SEARCH, -p->size);
 	free(p->allocated);
-	if (p->file != NULL && p->bytes != NULL)
-		file_unmap(p->file, p->bytes, p->size);
+	if (p->mapped != NULL)
+		file_unmap(p->file, p->mapped, p->size);
 	file_close(p->file);
-	free(p->checked);
+	free(p->bitmap);
+	free(p->copy);
 	free(p->extents);
 	free(p->chunks);
+	buf_release(&p->holes);
 	free(p);
 }
 
@@ -324,7 +327,6 @@ bool part_check(struct part *p, uint64_t at, uint64_t size)
 
 void part_distrust(struct part *p)
 {
-	atomic_store(&p->nchecked, 0);
 	for (uint64_t i = 0; p->checked != NULL && i <= block_count(p) / 64;
 	     i++)
 		atomic_store_explicit(&p->checked[i], 0, memory_order_relaxed);
@@ -351,7 +353,7 @@ bool part_is_intact(const struct part *p, const char *bytes, uint64_t at,
 
 void part_prefetch(struct part *p, uint64_t at, uint64_t size)
 {
-	if (p->file != NULL && at < p->size)
+	if (p->checked != NULL && at < p->size)
 		file_prefetch(p->file, p->bytes + at, MIN(size, p->size - at));
 }
 

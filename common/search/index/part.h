@@ -47,12 +47,19 @@ struct extent {
 	uint64_t words;	   /* of its documents */
 	uint64_t left_out; /* values that are not UTF-8 */
 	uint32_t first;	   /* the documents from here to the next extent's */
-	bool damaged;	   /* not all of it could be read */
+	bool damaged;	   /* it has holes, so it holds only in this process */
 	/* The segment in this process. EXTENT_VOID: there is none. */
 	unsigned slot, epoch;
 };
 
 #define EXTENT_VOID UINT32_MAX
+
+/* A stretch of an extent in which values may lack their documents, because they
+ * could not be read. See indexer.c. */
+struct hole {
+	uint32_t extent; /* its index in the part */
+	uint64_t from, to;
+};
 
 /* Data about a chunk that layers above keep in the part. */
 enum attachment { ATTACH_EMBEDDINGS, ATTACH_VECTORS, ATTACHMENTS };
@@ -91,15 +98,21 @@ struct part {
 	uint32_t nextents;
 	struct chunk *chunks;
 	uint32_t nchunks;
+	struct buf holes; /* in the order of their extents; not in the file */
 
 	char *allocated; /* the bytes, if they are in memory */
 	struct file *file;
-	_Atomic uint64_t *checked; /* a bit for each verified block */
-	_Atomic uint64_t nchecked; /* about as many as are set */
+	const char *mapped;
+	_Atomic uint64_t *bitmap;  /* a bit for each verified block of that */
+	_Atomic uint64_t *checked; /* the same; NULL: `bytes` are in memory */
+	_Atomic uint64_t nchecked; /* how often a block was verified */
+	/* A verified copy of the file, or NULL; see verify.c. */
+	_Atomic(char *) copy;
 	atomic_bool damaged;
 	struct memory_budget *budget; /* that counts its bytes; or NULL */
 
 	unsigned refs;	     /* owner */
+	bool copied;	     /* owner: a search was told to make `copy` */
 	bool merging;	     /* owner */
 	double most_live;    /* owner; see plan.c */
 	struct alive *alive; /* owner; see live.h */

@@ -7,6 +7,9 @@
 
 enum { LENGTHS, AT, WORDS, SCALES, FLAGS, KEY_ENDS, KEYS };
 
+/* Closer holes are joined, which bounds their memory. */
+#define HOLE_DISTANCE (16u << 10)
+
 #define COUNT(buf, type) ((uint32_t)((buf).len / sizeof(type)))
 #define ITEMS(buf, type) ((type *)(void *)(buf).data)
 
@@ -28,6 +31,7 @@ void writer_release(struct writer *w)
 	release_columns(w);
 	buf_release(&w->extents);
 	buf_release(&w->chunks);
+	buf_release(&w->holes);
 	buf_release(&w->block);
 	buf_release(&w->index);
 	buf_release(&w->scratch);
@@ -87,18 +91,36 @@ void writer_extent(struct writer *w, const struct extent *x)
 {
 	struct extent *last = last_extent(w), added = *x;
 
-	if (last != NULL && last->number == x->number && last->to == x->from) {
+	if (last != NULL && last->number == x->number && last->to == x->from &&
+	    last->damaged == x->damaged) {
 		last->to = x->to;
 		last->record = x->record;
 		last->checksum = x->checksum;
 		last->left_out += x->left_out;
-		last->damaged = last->damaged || x->damaged;
 		return;
 	}
 	added.first = next_doc(w);
 	added.words = 0;
 	buf_append(&w->extents, &added, sizeof(added));
 	check(w, &w->extents);
+}
+
+void writer_hole(struct writer *w, uint64_t from, uint64_t to)
+{
+	struct hole added = {COUNT(w->extents, struct extent) - 1, from, to};
+	uint32_t n = COUNT(w->holes, struct hole);
+	struct hole *last =
+		n != 0 ? &ITEMS(w->holes, struct hole)[n - 1] : NULL;
+
+	if (w->result != 0)
+		return;
+	last_extent(w)->damaged = true;
+	if (last != NULL && last->extent == added.extent &&
+	    last->from <= from && from <= last->to + HOLE_DISTANCE)
+		last->to = MAX(last->to, to);
+	else
+		buf_append(&w->holes, &added, sizeof(added));
+	check(w, &w->holes);
 }
 
 static struct region attach(struct writer *w, enum attachment kind)
@@ -336,6 +358,10 @@ int writer_finish(struct writer *w, uint64_t order, struct part **out)
 			ITEMS(w->extents, struct extent)[i].slot;
 		(*out)->extents[i].epoch =
 			ITEMS(w->extents, struct extent)[i].epoch;
+	}
+	if (w->result == 0) {
+		(*out)->holes = w->holes;
+		buf_init(&w->holes);
 	}
 	return w->result;
 }

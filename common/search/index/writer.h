@@ -27,7 +27,7 @@ struct part_setup {
 	const char *language;	      /* for stemmer_new() */
 	struct slice signature, attached_with;
 	/* Appends an attachment of a chunk, or nothing. Called on any thread.
-	 * May be NULL. */
+	 * KV_EDAMAGED: a document cannot be read. May be NULL. */
 	int (*attach)(const struct part_setup *setup, enum attachment kind,
 		      const struct attached_doc *docs, uint32_t n,
 		      struct buf *out);
@@ -55,7 +55,7 @@ struct writer {
 	const struct part_setup *setup;
 	unsigned flags; /* of the part; the caller sets them */
 	struct output output;
-	struct buf extents, chunks; /* arrays of the structs */
+	struct buf extents, chunks, holes; /* arrays of the structs */
 
 	/* The chunk that is being filled. */
 	struct buf columns[WRITER_COLUMNS];
@@ -82,6 +82,8 @@ void writer_release(struct writer *w);
  * ignored.
  */
 void writer_extent(struct writer *w, const struct extent *x);
+/* That extent has a hole. */
+void writer_hole(struct writer *w, uint64_t from, uint64_t to);
 /* Returns the document's number. The segment is needed until writer_end_docs().
  */
 uint32_t writer_doc(struct writer *w, const struct doc *d,

@@ -57,26 +57,26 @@ static bool announce(const struct scope *s, uint64_t hit)
 	return true;
 }
 
-/* Returns its bytes. A snippet gets its address when all are there. */
-static size_t read_text(struct answer *a, const struct scope *s, uint64_t hit,
-			const struct expr *shown, struct search_text *text)
+/* A snippet gets its address when all are there. */
+static int read_text(struct answer *a, const struct scope *s, uint64_t hit,
+		     const struct expr *shown, struct search_text *text)
 {
 	size_t before = a->snippets.len;
 	uint64_t offset;
 	struct stored_item item;
+	int r = hit_item(s, hit, &item);
 
-	*text = (struct search_text){.damaged = !hit_item(s, hit, &item)};
-	if (text->damaged)
-		return 0;
-	if (s->query->values)
+	*text = (struct search_text){.damaged = r == KV_EDAMAGED};
+	if (r != 0)
+		return text->damaged ? 0 : r;
+	if (s->query->values) {
 		text->value = item.value;
-	if (s->query->values &&
-	    view_keep_value(hit_place(s, hit, &offset), &text->value) != 0)
-		a->snippets.failed = true;
+		r = view_keep_value(hit_place(s, hit, &offset), &text->value);
+	}
 	if (s->query->snippets)
 		snippet(&a->snippets, item.value, shown, s->query);
 	text->snippet.len = a->snippets.len - before;
-	return text->value.len + text->snippet.len;
+	return r;
 }
 
 static void place_snippets(struct answer *a, struct search_text *texts)
@@ -106,7 +106,10 @@ static int read_texts(struct answer *a, const struct scope *s,
 		if (i % AHEAD == 0 && n > 1 && announce(s, list[i].hit))
 			for (size_t j = i + 1; j < n && j < i + AHEAD; j++)
 				announce(s, list[j].hit);
-		bytes += read_text(a, s, list[i].hit, shown, &texts[i]);
+		r = read_text(a, s, list[i].hit, shown, &texts[i]);
+		if (r != 0)
+			return r;
+		bytes += texts[i].value.len + texts[i].snippet.len;
 		a->result.hits[i].text = &texts[i];
 		r = max != 0 && bytes > max ? search_refuse_reply(max)
 					    : scope_check(s);

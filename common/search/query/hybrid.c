@@ -95,10 +95,13 @@ static int learn_from(struct bag *model, uint64_t hit, size_t rank)
 {
 	struct bag doc = {.scope = model->scope};
 	struct stored_item item;
-	int r = hit_item(model->scope, hit, &item)
-			? bag_read(&doc, item.value, FEEDBACK_BYTES)
-			: 0;
+	int r = hit_item(model->scope, hit, &item);
 
+	if (r == KV_EDAMAGED)
+		return scope_cannot_read(model->scope,
+					 hit_key(model->scope, hit));
+	if (r == 0)
+		r = bag_read(&doc, item.value, FEEDBACK_BYTES);
 	for (uint32_t i = 0; i < doc.n && r == 0; i++) {
 		struct bag_word *w;
 

@@ -41,14 +41,31 @@ bool filter_open(struct filter *f, const struct scope *s, unsigned part,
 			 s->alive[part]);
 }
 
+bool query_has_key(const struct search_query *q, struct slice key)
+{
+	return slice_has_prefix(key, q->prefix) &&
+	       (!key_has_database(key) || key_has_database(q->prefix)) &&
+	       (q->rights == NULL || rights_allow(q->rights, RIGHT_READ, key));
+}
+
 bool filter_has_key(const struct filter *f, uint32_t doc)
 {
-	struct slice key = columns_key(&f->live.columns, doc);
+	return query_has_key(f->query, columns_key(&f->live.columns, doc));
+}
 
-	return slice_has_prefix(key, f->query->prefix) &&
-	       (!key_has_database(key) || key_has_database(f->query->prefix)) &&
-	       (f->query->rights == NULL ||
-		rights_allow(f->query->rights, RIGHT_READ, key));
+int scope_cannot_read(const struct scope *s, struct slice key)
+{
+	char shown[KEY_TEXT_MAX];
+
+	if (s->query->skip_damaged)
+		return 0;
+	if (key.len == 0)
+		return err_set(KV_EDAMAGED,
+			       "the search is incomplete: a value is damaged; "
+			       "run 'kv-serve --check' to locate it");
+	return err_set(KV_EDAMAGED,
+		       "the search is incomplete: the value of '%s' is damaged",
+		       key_text(key, shown));
 }
 
 static bool hit_columns(const struct scope *s, uint64_t hit, struct columns *c)
@@ -75,14 +92,15 @@ struct slice hit_key(const struct scope *s, uint64_t hit)
 				       : slice_of("", 0);
 }
 
-bool hit_item(const struct scope *s, uint64_t hit, struct stored_item *item)
+int hit_item(const struct scope *s, uint64_t hit, struct stored_item *item)
 {
 	uint64_t offset = 0;
 	const struct view_segment *vs = hit_place(s, hit, &offset);
 
 	return vs != NULL && view_item(vs, offset, item) &&
-	       slice_eq(item->key, hit_key(s, hit)) &&
-	       view_value(vs, item) == 0;
+			       slice_eq(item->key, hit_key(s, hit))
+		       ? view_value(vs, item)
+		       : KV_EDAMAGED;
 }
 
 /* The documents of an extent are in the order of their offsets. */

@@ -44,6 +44,13 @@ static inline int scope_check(const struct scope *s)
 /* buf_reserve() within the memory budget; NULL comes with an error text. */
 void *scope_reserve(const struct scope *s, struct buf *b, size_t more);
 
+/* Whether the query's prefix and rights let the key be a result. */
+bool query_has_key(const struct search_query *q, struct slice key);
+
+/* The answer depends on a value that is damaged: KV_EDAMAGED, or 0 if the query
+ * skips those. The key is empty if it is not known. */
+MUST_CHECK int scope_cannot_read(const struct scope *s, struct slice key);
+
 /* Whether no document of the chunk is selected. */
 static inline bool scope_skips(const struct scope *s, unsigned part,
 			       uint32_t chunk)
@@ -97,8 +104,9 @@ static inline uint64_t filter_word(struct filter *f, uint32_t word,
 const struct view_segment *hit_place(const struct scope *s, uint64_t hit,
 				     uint64_t *offset);
 struct slice hit_key(const struct scope *s, uint64_t hit);
-/* False: its item is damaged. */
-bool hit_item(const struct scope *s, uint64_t hit, struct stored_item *item);
+/* Errors as view_value(). */
+MUST_CHECK int hit_item(const struct scope *s, uint64_t hit,
+			struct stored_item *item);
 /* The hit of the item at that place; HIT_NONE: it is not indexed. */
 uint64_t hit_at(const struct scope *s, unsigned slot, uint64_t offset);
 

@@ -28,6 +28,7 @@ struct encoder {
 	uint32_t ndocs;
 	uint16_t *dims_of; /* each document's vector */
 	struct buf *out;
+	bool damaged; /* a vector could not be read */
 
 	/* The group that is being written. */
 	unsigned dims, rotated;
@@ -49,6 +50,7 @@ static struct slice read_vector(struct encoder *e, uint32_t doc)
 	if (!view_item(d->segment, offset, &item) || item.vector.len == 0 ||
 	    item.vector.len > VECTOR_BYTES_MAX) {
 		e->dims_of[doc] = DONE;
+		e->damaged = true;
 		return slice_of(NULL, 0);
 	}
 	if (offset < d->segment->durable)
@@ -242,7 +244,8 @@ int codes_write(const struct attached_doc *docs, uint32_t n, struct buf *out)
 	}
 	buf_release(&e.members);
 	free(e.dims_of);
-	return r;
+	return r == 0 && e.damaged ? err_set(KV_EDAMAGED, "a vector is damaged")
+				   : r;
 }
 
 /* ---- reading ---- */

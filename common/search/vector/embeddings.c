@@ -138,15 +138,18 @@ static uint32_t padded(uint32_t n)
 	return (n + PRODUCTS - 1) / PRODUCTS * PRODUCTS;
 }
 
-static struct slice text_of(const struct attached_doc *doc)
+static int read_text(const struct attached_doc *doc, struct slice *text)
 {
 	struct stored_item item;
+	int r = view_item(doc->segment, 8ull * doc->at, &item)
+			? view_value(doc->segment, &item)
+			: KV_EDAMAGED;
 
-	if (!view_item(doc->segment, 8ull * doc->at, &item) ||
-	    view_value(doc->segment, &item) != 0 ||
-	    ((doc->flags & DOC_VECTOR) && !text_is_utf8(item.value)))
-		return slice_of("", 0);
-	return item.value;
+	*text = r == 0 && (!(doc->flags & DOC_VECTOR) ||
+			   text_is_utf8(item.value))
+			? item.value
+			: slice_of("", 0);
+	return r == KV_EDAMAGED ? err_set(r, "a value is damaged") : r;
 }
 
 /* Returns 1 / its length. */
@@ -165,23 +168,24 @@ static float quantise(int8_t *to, const float *sum, unsigned dims)
 }
 
 /* The attachment has the scales, then the vectors. */
-static void embed(const struct embedder *e, const struct attached_doc *docs,
-		  uint32_t n, struct stemmer *stemmer, uint32_t *counts,
-		  char *to)
+static int embed(const struct embedder *e, const struct attached_doc *docs,
+		 uint32_t n, struct stemmer *stemmer, uint32_t *counts,
+		 char *to)
 {
 	int8_t *bytes = (int8_t *)to + 4ull * padded(n);
+	struct slice text;
 	struct words w;
+	int r = 0;
 
-	for (uint32_t i = 0; i < n; i++) {
-		struct slice text = text_of(&docs[i]);
-
+	for (uint32_t i = 0; i < n && r == 0; i++) {
+		r = read_text(&docs[i], &text);
 		for (words_begin_value(&w, text, stemmer); next_word(&w, text);)
 			counts[w.hash % COUNTERS]++;
 	}
-	for (uint32_t i = 0; i < n; i++) {
+	for (uint32_t i = 0; i < n && r == 0; i++) {
 		float sum[SEARCH_DIMS_MAX], v[SEARCH_DIMS_MAX], scale;
-		struct slice text = text_of(&docs[i]);
 
+		r = read_text(&docs[i], &text);
 		memset(sum, 0, e->dims * sizeof(*sum));
 		for (words_begin_value(&w, text, stemmer);
 		     next_word(&w, text);) {
@@ -192,6 +196,7 @@ static void embed(const struct embedder *e, const struct attached_doc *docs,
 		scale = quantise(bytes + (size_t)i * e->dims, sum, e->dims);
 		memcpy(to + 4ull * i, &scale, sizeof(scale));
 	}
+	return r;
 }
 
 int embeddings_attach(const struct part_setup *setup,
@@ -212,7 +217,7 @@ int embeddings_attach(const struct part_setup *setup,
 	r = stemmer_new(&stemmer, setup->language);
 	if (r == 0 && to != NULL && counts != NULL) {
 		memset(to, 0, size);
-		embed(e, docs, n, stemmer, counts, to);
+		r = embed(e, docs, n, stemmer, counts, to);
 		buf_advance(out, size);
 	} else if (r == 0) {
 		r = no_memory();

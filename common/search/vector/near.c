@@ -206,8 +206,15 @@ static void score(struct nearest *x, uint64_t hit, const struct place *p)
 	struct stored_item item;
 	double cosine;
 
-	if (p->segment == NULL || !view_item(p->segment, p->offset, &item) ||
-	    item.vector.len != x->vector.len)
+	if (p->segment == NULL)
+		return;
+	if (!view_item(p->segment, p->offset, &item)) {
+		if (top->result == 0)
+			top->result = scope_cannot_read(x->scope,
+							hit_key(x->scope, hit));
+		return;
+	}
+	if (item.vector.len != x->vector.len)
 		return;
 	cosine = cosine_with(x->unit, item.vector);
 	if (top_wants(top, cosine) ||

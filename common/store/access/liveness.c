@@ -41,6 +41,7 @@ void liveness_forget(struct store *s)
 		seg->live_bits = NULL;
 	}
 	v->tracked = v->learning = v->sweeping = v->snapshot.valid = false;
+	v->learns_system = false;
 	v->to_ms = 0;
 	v->changes++;
 	buf_release(&v->cursor);
@@ -50,15 +51,23 @@ void liveness_forget(struct store *s)
 static void learn_step(struct store *s)
 {
 	struct liveness *v = &s->segs.live;
+	uint64_t left = (uint64_t)LEARN_KEYS * s->options.step;
 	struct index_cursor cur;
 
-	index_seek(s->keys.index, buf_slice(&v->cursor), &cur);
-	for (uint64_t left = (uint64_t)LEARN_KEYS * s->options.step;
-	     cur.valid && left != 0; left--, index_next(&cur))
-		segments_mark_live(&s->segs, index_cursor_location(&cur), true);
-	v->learning = cur.valid;
-	if (cur.valid)
-		index_cursor_key(&cur, &v->cursor);
+	while (v->learning) {
+		index_seek(v->learns_system ? s->keys.system : s->keys.index,
+			   buf_slice(&v->cursor), &cur);
+		for (; cur.valid && left != 0; left--, index_next(&cur))
+			segments_mark_live(&s->segs,
+					   index_cursor_location(&cur), true);
+		if (cur.valid) {
+			index_cursor_key(&cur, &v->cursor);
+			return;
+		}
+		buf_clear(&v->cursor);
+		v->learning = !v->learns_system;
+		v->learns_system = true;
+	}
 }
 
 /* ---- expiry ---- */
@@ -146,7 +155,9 @@ bool liveness_lags(const struct store *s)
 	const struct liveness *v = &s->segs.live;
 
 	if (!v->tracked)
-		return index_count(s->keys.index) > s->options.step;
+		return index_count(s->keys.index) +
+			       index_count(s->keys.system) >
+		       s->options.step;
 	return v->learning ||
 	       sweep_backlog(s, store_expired_to(s)) >
 		       (uint64_t)SWEEP_IN_PLACE * s->options.step;

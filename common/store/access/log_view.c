@@ -2,6 +2,7 @@
  * log_view.c - see log_view.h.
  */
 #include "store/log_view.h"
+#include "store/access/demand.h"
 #include "store/access/liveness.h"
 #include "store/secondary.h"
 #include "txn/database.h"
@@ -15,6 +16,11 @@
 /* Pending bytes that a search copies without waiting for a flush. */
 #define PENDING_MAX ((uint64_t)8 << 20)
 #define ROUNDS_MAX 8u
+
+struct known_damage {
+	location at;
+	struct slice key; /* in view_values.kept */
+};
 
 static int no_memory(void)
 {
@@ -108,6 +114,10 @@ static int add_segment(struct log_view *v, struct segment *seg,
 		.base = opens ? NULL : seg->base,
 		.durable = MIN(seg->durable, seg->tail),
 		.tail = seg->tail,
+		.min_version = opens || seg->header.compacted
+				       ? 0
+				       : seg->header.base_version + 1,
+		.doubted = seg->doubted,
 	};
 	if (kind == VIEW_LOG)
 		return 0;
@@ -127,6 +137,21 @@ static bool may_have_databases(const struct store *s)
 				 slice_str(DATABASES_END)) != 0;
 }
 
+static int copy_damage(struct log_view *v, struct store *s)
+{
+	for (size_t i = store_damaged(s); i-- > 0;) {
+		struct known_damage d = {.key = store_damaged_key(s, i)};
+		char *key = arena_alloc(&v->values.kept, 1, d.key.len);
+
+		if (key == NULL)
+			return no_memory();
+		d.key.data = memcpy(key, d.key.data, d.key.len);
+		if (keydir_get(&s->keys, d.key, &d.at))
+			buf_append(&v->damage, &d, sizeof(d));
+	}
+	return buf_failed(&v->damage) ? no_memory() : 0;
+}
+
 int log_view_open(struct log_view **out, struct store *s, enum view_kind kind)
 {
 	struct liveness *live = &s->segs.live;
@@ -140,6 +165,8 @@ int log_view_open(struct log_view **out, struct store *s, enum view_kind kind)
 	if (v == NULL)
 		return no_memory();
 	v->store = s;
+	v->kind = kind;
+	v->has_system_bits = live->tracked;
 	v->has_databases = may_have_databases(s);
 	v->n = s->segs.nslots;
 	v->committed = commit_version_settled(s);
@@ -156,6 +183,8 @@ int log_view_open(struct log_view **out, struct store *s, enum view_kind kind)
 		r = no_memory();
 	if (keeps)
 		(void)liveness_keep_returning(s, false);
+	if (r == 0 && kind == VIEW_NOW)
+		r = copy_damage(v, s);
 	if (kind == VIEW_NOW)
 		live->awaited = live->rounds = 0;
 	if (r != 0) {
@@ -164,6 +193,29 @@ int log_view_open(struct log_view **out, struct store *s, enum view_kind kind)
 	}
 	*out = v;
 	return 0;
+}
+
+int log_view_report(struct log_view *v, bool load_keys)
+{
+	struct store *s = v->store;
+	uint64_t found = store_damage_found(s);
+
+	if (s->demand != NULL) {
+		int r = load_keys ? demand_all(s) : 0;
+
+		return r != 0 ? r : load_keys;
+	}
+	for (unsigned i = 0; i < MIN(v->n, s->segs.nslots); i++) {
+		const struct view_segment *vs = &v->segments[i];
+
+		if (vs->seg == NULL || vs->seg != s->segs.slots[i])
+			continue;
+		if (vs->bad_index && vs->index == vs->seg->index)
+			vs->seg->bad_index = true;
+		if (vs->new_damage)
+			damage_find(s, vs->seg, SEGMENT_RECORDS_AT);
+	}
+	return store_damage_found(s) != found;
 }
 
 /* Unmapping a deleted file frees its blocks, which takes long: that is left to
@@ -209,6 +261,7 @@ void log_view_close(struct log_view *v)
 		segment_index_close(v->segments[i].index);
 		put_segment(v->store, v->segments[i].seg);
 	}
+	buf_release(&v->damage);
 	view_values_release(&v->values);
 	free(v);
 }
@@ -227,8 +280,36 @@ static uint64_t room_at(const struct view_segment *vs, uint64_t offset)
 	return (offset < vs->durable ? vs->durable : vs->tail) - offset;
 }
 
-bool view_item(const struct view_segment *vs, uint64_t offset,
-	       struct stored_item *item)
+/* A misdirected write leaves sound items where they do not belong. */
+static bool is_misplaced(const struct view_segment *vs, uint64_t offset,
+			 const struct stored_item *item)
+{
+	struct index_entry e;
+	int found;
+
+	if (segment_is_foreign(vs->seg))
+		return true;
+	if (vs->index == NULL || offset >= segment_index_end(vs->index))
+		return false;
+	found = segment_index_find(vs->index, item->key, &e);
+	if (found != 1)
+		return found == 0;
+	return e.offset == offset ? e.version != item->version
+				  : e.offset < offset;
+}
+
+/* A recycled file may have sound items that are too old, as in store_item(). */
+static bool is_sound(const struct view_segment *vs, uint64_t offset,
+		     const struct stored_item *item)
+{
+	return codec_item_sound(vs->format, bytes_at(vs, offset), item) &&
+	       (offset >= vs->durable ||
+		(item->version >= vs->min_version &&
+		 !(vs->doubted && is_misplaced(vs, offset, item))));
+}
+
+static bool read_at(const struct view_segment *vs, uint64_t offset,
+		    struct stored_item *item)
 {
 	const char *at;
 
@@ -239,7 +320,50 @@ bool view_item(const struct view_segment *vs, uint64_t offset,
 		return false;
 	if (offset < vs->durable && item->size > SEGMENT_STRIDE)
 		segment_prefetch(vs->seg, offset, item->size);
-	return codec_item_sound(vs->format, at, item);
+	return is_sound(vs, offset, item);
+}
+
+static struct view_segment *writable(const struct view_segment *vs)
+{
+	return &vs->view->segments[vs - vs->view->segments];
+}
+
+/* Returns the key of the damaged item with that offset's liveness bit; or an
+ * empty one, and leaves it to log_view_report(). */
+static struct slice note_damage(const struct view_segment *vs, uint64_t offset)
+{
+	const struct log_view *v = vs->view;
+	const struct known_damage *list = (const void *)v->damage.data;
+
+	for (size_t i = 0; i < v->damage.len / sizeof(*list); i++)
+		if (&v->segments[location_slot(list[i].at)] == vs &&
+		    live_bit(vs->format, location_offset(list[i].at)) ==
+			    live_bit(vs->format, offset))
+			return list[i].key;
+	writable(vs)->new_damage |= view_is_live(vs, offset);
+	return slice_of(NULL, 0);
+}
+
+bool view_item(const struct view_segment *vs, uint64_t offset,
+	       struct stored_item *item)
+{
+	if (read_at(vs, offset, item))
+		return true;
+	item->key = note_damage(vs, offset);
+	return false;
+}
+
+bool view_live_item(const struct view_segment *vs, uint64_t *offset,
+		    struct stored_item *item)
+{
+	uint64_t span = live_span(vs->format), first = *offset / span * span;
+
+	writable(vs)->doubted = true;
+	for (*offset = first; *offset < first + span; *offset += RECORD_ALIGN)
+		if (read_at(vs, *offset, item))
+			return true;
+	item->key = note_damage(vs, first);
+	return false;
 }
 
 /* Where the items of the record at that offset end; 0: there is no record. */
@@ -273,46 +397,55 @@ void view_reader_begin(struct view_reader *r, const struct view_segment *vs,
 		segment_prefetch_window(vs->seg, at, RECORD_HEADER);
 }
 
-/* After damage, the next record begins at some multiple of 8. */
-static void enter_record(struct view_reader *r)
+static bool enter_record(struct view_reader *r)
 {
 	uint64_t end = record_end(r->segment, r->at);
 
-	if (end == 0) {
-		r->damaged = true;
-		r->at += RECORD_ALIGN;
-		return;
-	}
+	if (end == 0)
+		return false;
 	r->record = r->at;
 	r->items_end = end;
 	r->at += RECORD_HEADER;
+	return true;
 }
 
+static bool read_in_record(const struct view_reader *r,
+			   struct stored_item *item)
+{
+	const struct view_segment *vs = r->segment;
+
+	if (r->at >= r->items_end ||
+	    !codec_item(vs->format, bytes_at(vs, r->at), r->items_end - r->at,
+			item))
+		return false;
+	if (r->at >= vs->durable)
+		return true;
+	segment_read_ahead(vs->seg, r->at, item->size);
+	return is_sound(vs, r->at, item);
+}
+
+/* The length of a damaged item or record cannot be trusted, but whatever
+ * follows begins at a multiple of RECORD_ALIGN. */
 bool view_reader_next(struct view_reader *r, struct stored_item *item,
 		      uint64_t *offset)
 {
 	const struct view_segment *vs = r->segment;
 
+	r->skipped_from = r->skipped_to = 0;
 	while (r->at < r->to) {
-		const char *at = bytes_at(vs, r->at);
-
-		if (r->at >= r->items_end) {
-			enter_record(r);
+		if (r->at >= r->items_end && enter_record(r))
 			continue;
-		}
-		if (!codec_item(vs->format, at, r->items_end - r->at, item)) {
-			r->at = MIN(r->items_end, r->to);
-			r->damaged = true;
-			continue;
-		}
 		*offset = r->at;
-		r->at += item->size;
-		if (*offset >= vs->durable)
+		if ((r->at != r->skipped_to && read_in_record(r, item)) ||
+		    (view_is_live(vs, r->at) &&
+		     view_live_item(vs, offset, item) && *offset == r->at)) {
+			r->at += item->size;
 			return true;
-		segment_read_ahead(vs->seg, *offset, item->size);
-		if (r->passes_damage || codec_item_sound(vs->format, at, item))
-			return true;
-		r->damaged = true;
+		}
+		if (r->skipped_from == 0)
+			r->skipped_from = r->at;
+		r->at += RECORD_ALIGN;
+		r->skipped_to = r->at;
 	}
 	return false;
 }

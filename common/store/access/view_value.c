@@ -5,6 +5,10 @@
  * segments' indexes, and in a list of the chunks that no index covers yet, made
  * on first use. Of each, the newest that is not newer than the head counts. A
  * head for which that is the wrong one can never be live again.
+ *
+ * The list also covers a segment whose index is damaged. If the log is damaged
+ * where the list is made from it, a newer chunk may be missing from the list.
+ * Then only the liveness bitmaps can confirm the choice.
  */
 #include "store/log_view.h"
 
@@ -38,17 +42,19 @@ static void list_unindexed(struct buf *list, const struct view_segment *vs)
 	struct stored_item item;
 
 	view_reader_begin(&reader, vs,
-			  vs->index != NULL ? segment_index_end(vs->index)
-					    : SEGMENT_RECORDS_AT,
+			  vs->index != NULL && !vs->bad_index
+				  ? segment_index_end(vs->index)
+				  : SEGMENT_RECORDS_AT,
 			  0, UINT64_MAX);
-	reader.passes_damage = true; /* or an older chunk would be taken */
 	while (view_reader_next(&reader, &item, &p.offset)) {
+		vs->view->values.skipped |= reader.skipped_to != 0;
 		p.key = item.key;
 		p.version = item.version;
 		if (stored_is_chunked(&item) ||
 		    chunk_index(p.key) != SIZE_MAX || key_is_dictionary(p.key))
 			buf_append(list, &p, sizeof(p));
 	}
+	vs->view->values.skipped |= reader.skipped_to != 0;
 }
 
 /* The first unindexed place that is not before `from`, and their end. */
@@ -122,9 +128,7 @@ static int decompress(struct log_view *v, struct stored_item *item)
 	if (r != KV_ENOMEM && item->flags & ITEM_COMPRESSED)
 		r = item_decompress(&values->decompressor,
 				    &values->dictionaries, item, NULL);
-	if (r != 0)
-		item->value = slice_str("");
-	return r == 0 || r == KV_ENOMEM ? r : KV_EDAMAGED;
+	return r;
 }
 
 struct choice {
@@ -142,7 +146,9 @@ static bool consider(const struct choice *c, struct chunk_place p)
 	if (!slice_has_prefix(p.key, c->prefix))
 		return false;
 	if (i < c->n && p.version <= c->version &&
-	    p.version >= c->places[i].version)
+	    (p.version > c->places[i].version ||
+	     (p.version == c->places[i].version &&
+	      view_is_live(p.segment, p.offset))))
 		c->places[i] = p;
 	return true;
 }
@@ -153,19 +159,32 @@ static void choose_chunks(struct log_view *v, const struct choice *c)
 	struct index_reader reader;
 	struct index_entry e;
 
-	for (const struct view_segment *vs = v->segments;
-	     vs < v->segments + v->n; vs++) {
-		if (vs->index == NULL ||
-		    segment_index_seek(&reader, vs->index, c->prefix) != 0)
+	for (struct view_segment *vs = v->segments; vs < v->segments + v->n;
+	     vs++) {
+		int r;
+
+		if (vs->index == NULL || vs->bad_index)
 			continue;
-		while (segment_index_next(&reader, &e) == 1 &&
+		r = segment_index_seek(&reader, vs->index, c->prefix);
+		while (r >= 0 && (r = segment_index_next(&reader, &e)) == 1 &&
 		       consider(c, (struct chunk_place){e.key, e.version,
 							e.offset, vs}))
 			continue;
+		vs->bad_index = r < 0;
+		if (vs->bad_index)
+			buf_release(&v->values.unindexed);
 	}
 	p = seek_unindexed(v, (struct chunk_place){.key = c->prefix}, &end);
 	while (p != end && consider(c, *p))
 		p++;
+}
+
+/* Whether the live chunks are this head's, or newer than it. */
+static bool bits_confirm(const struct log_view *v,
+			 const struct stored_item *head)
+{
+	return v->has_system_bits &&
+	       (v->kind == VIEW_NOW || head->version <= v->committed);
 }
 
 static int read_chunked(struct log_view *v, struct stored_item *item)
@@ -185,23 +204,31 @@ static int read_chunked(struct log_view *v, struct stored_item *item)
 		free(c.places);
 		return err_set(KV_ENOMEM, "cannot search: out of memory");
 	}
-	for (size_t i = 0; i < c.n; i++) {
+	for (size_t i = 0; i < c.n && r == 0; i++) {
 		const struct chunk_place *p = &c.places[i];
+		char key[CHUNK_KEY_BYTES];
 		struct stored_item chunk;
 
 		if (p->segment == NULL ||
+		    (v->values.skipped && p->version != item->version &&
+		     !(bits_confirm(v, item) &&
+		       view_is_live(p->segment, p->offset))) ||
 		    !view_item(p->segment, p->offset, &chunk) ||
-		    (chunk.flags & ITEM_TOMBSTONE) ||
-		    decompress(v, &chunk) != 0) {
-			chunk.value = slice_str("");
+		    chunk.version != p->version ||
+		    !slice_eq(
+			    chunk.key,
+			    chunk_key(key, head_generation(item->value), i)) ||
+		    (chunk.flags & ITEM_TOMBSTONE))
 			r = KV_EDAMAGED;
-		}
-		chunk_copy(bytes, 0, len, i, chunk.value);
+		else if ((r = decompress(v, &chunk)) == 0)
+			chunk_copy(bytes, 0, len, i, chunk.value);
 	}
 	free(c.places);
+	if (r != 0)
+		return r;
 	item->value = slice_of(bytes, len);
 	item->flags &= ~(unsigned)ITEM_TYPED;
-	return r;
+	return 0;
 }
 
 int view_value(const struct view_segment *vs, struct stored_item *item)

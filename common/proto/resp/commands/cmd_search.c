@@ -51,6 +51,8 @@ static bool take_flag(struct options *o, struct slice word)
 		q->any = true;
 	else if (words && word_is(word, "fuzzy"))
 		q->fuzzy = true;
+	else if (word_is(word, "skipdamaged"))
+		q->skip_damaged = true;
 	else if (words && word_is(word, "total"))
 		o->total = true;
 	else if (!words && q->like.len == 0 && word_is(word, "hybrid"))
