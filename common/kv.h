@@ -288,9 +288,8 @@ int kv_append(kv *db, const void *key, size_t key_len, const void *value,
 	      size_t value_len, const struct kv_write *write,
 	      uint64_t *version);
 
-/* Stores a value under a new key that begins with the prefix and sorts behind
- * all others that do. *made is the key, with a NUL behind it, for kv_free(). A
- * condition is KV_EUSAGE. */
+/* Stores a value under a new key: the prefix and an increasing serial number.
+ * *made is the key, NUL-terminated, for kv_free(). A condition is KV_EUSAGE. */
 int kv_push(kv *db, const void *prefix, size_t prefix_len, const void *value,
 	    size_t value_len, const struct kv_write *write, void **made,
 	    size_t *made_len);

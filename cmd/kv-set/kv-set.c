@@ -196,8 +196,8 @@ static void add_write_options(struct job *job)
 		 "keep the value of KEY, and replace or remove its TTL",
 		 .given = &job->modes[TOUCH]},
 		{"unique", 0, NULL,
-		 "store under a new key that sorts after all others with "
-		 "PREFIX, and print it; see kv-queue",
+		 "append a serial number to PREFIX, store under that key, and "
+		 "print it",
 		 .given = &job->modes[UNIQUE]},
 		{"delay", 0, "SECONDS",
 		 "with --unique: no worker gets the job earlier",

@@ -1,17 +1,28 @@
 /*
- * push.c - a key behind all others that begin with a prefix.
+ * push.c - stores a value under a prefix and the serial number of the write
+ * (floor.h), so that later keys sort higher.
  *
- * It ends in the serial number of the write (floor.h), so no two are ever
- * equal, and later ones are higher. Only if there is a key that sorts behind
- * that, for it has another kind of name or comes from another store, the new
- * one begins like it.
+ * Where the last key would sort after the new one, its name decides:
+ *
+ *	last key		new key
+ *	q:sub:SERIAL		q:SERIAL	(that is another queue)
+ *	q:name			q:~SERIAL
+ *	q:HIGHER		q:HIGHERSERIAL	(it came from another store)
+ *
+ * No other key is extended: the new one could join a queue with a longer
+ *prefix.
  */
 #include "base/err.h"
 #include "ops/floor.h"
 #include "ops/ops.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
+
+/* Exclusive upper bounds. */
+#define AFTER_DIGITS ":"
+#define AFTER_TILDE "\x7f"
 
 struct last {
 	struct txn *t;
@@ -26,47 +37,89 @@ static bool keep(void *arg, struct slice key)
 	return false;
 }
 
-/* Whether the base with the digits behind it comes last; then it is *key. */
-static bool try_base(struct slice base, const char *digits, struct slice last,
-		     char *room, struct slice *key)
+/* Empty, with txn.failed, if there is no memory. */
+static struct slice concat(struct txn *t, struct slice base, const char *suffix)
 {
-	memcpy(room, base.data, base.len);
-	memcpy(room + base.len, digits, SERIAL_DIGITS);
-	*key = slice_of(room, base.len + SERIAL_DIGITS);
-	return last.len == 0 || slice_cmp(*key, last) > 0;
+	struct slice end = slice_str(suffix);
+	char *key = txn_alloc(t, base.len + end.len);
+
+	if (key == NULL) {
+		t->failed = txn_no_memory();
+		return slice_str("");
+	}
+	memcpy(mempcpy(key, base.data, base.len), end.data, end.len);
+	return slice_of(key, base.len + end.len);
+}
+
+static size_t trailing_digits(struct slice s)
+{
+	size_t n = 0;
+
+	while (n < s.len && isdigit((unsigned char)s.data[s.len - 1 - n]))
+		n++;
+	return n;
+}
+
+/* What follows the prefix in the last key with from <= that < to. Empty if
+ * there is none, or with txn.failed. Ceph reads the whole range. */
+static struct slice last_name(struct txn *t, struct slice prefix,
+			      const char *from, const char *to)
+{
+	const struct range range = {
+		.prefix = prefix,
+		.from = concat(t, prefix, from),
+		.to = concat(t, prefix, to),
+		.reverse = true,
+	};
+	struct last last = {.t = t};
+	int r = t->failed == 0
+			? txn_scan(t, &range, slice_of(NULL, 0), keep, &last)
+			: 0;
+
+	if (r != 0)
+		t->failed = r;
+	return t->failed == 0 && last.key.len != 0
+		       ? slice_from(last.key, prefix.len)
+		       : slice_str("");
 }
 
 static int name_key(struct txn *t, struct slice prefix, struct slice *key)
 {
-	struct range later = {.prefix = prefix, .reverse = true};
-	char *room = txn_alloc(t, prefix.len + SERIAL_DIGITS),
-	     digits[SERIAL_DIGITS + 8];
-	struct last last = {.t = t};
-	struct slice base;
+	char digits[SERIAL_DIGITS + 8];
+	struct slice name;
+	struct item taken;
 	uint64_t serial;
-	int r = room != NULL ? floor_issue(t, &serial) : txn_no_memory();
+	int r = floor_issue(t, &serial);
 
-	if (r != 0 || room == NULL)
+	if (r != 0)
 		return r;
 	snprintf(digits, sizeof(digits), "%0*" PRIu64, (int)SERIAL_DIGITS,
 		 serial);
-	(void)try_base(prefix, digits, last.key, room, key);
-	/* Ceph reads all of a range to find its end. */
-	later.from = *key;
-	r = txn_scan(t, &later, slice_of(NULL, 0), keep, &last);
-	if (r != 0 || t->failed != 0 || last.key.len == 0)
-		return r != 0 ? r : t->failed;
-	room = txn_alloc(t, last.key.len + SERIAL_DIGITS);
-	if (room == NULL)
-		return txn_no_memory();
-	/* The last one may have been made like this. */
-	base = last.key;
-	base.len = base.len >= prefix.len + SERIAL_DIGITS
-			   ? base.len - SERIAL_DIGITS
-			   : prefix.len;
-	if (!try_base(base, digits, last.key, room, key))
-		(void)try_base(last.key, digits, last.key, room, key);
-	return 0;
+	*key = concat(t, prefix, digits);
+	name = last_name(t, prefix, digits, AFTER_TILDE);
+	if (name.len == 0)
+		return t->failed;
+	if (name.data[0] == '~' || trailing_digits(name) < SERIAL_DIGITS) {
+		prefix = concat(t, prefix, "~");
+		*key = concat(t, prefix, digits);
+	}
+	name = last_name(t, prefix, digits, AFTER_DIGITS);
+	if (name.len == 0)
+		return t->failed;
+	if (trailing_digits(name) == name.len &&
+	    name.len % SERIAL_DIGITS == 0) {
+		struct slice last =
+			slice_of(name.data - prefix.len, prefix.len + name.len);
+
+		*key = concat(t, slice_of(last.data, last.len - SERIAL_DIGITS),
+			      digits);
+		if (slice_cmp(*key, last) <= 0)
+			*key = concat(t, last, digits);
+	} else {
+		while (t->failed == 0 && txn_get_any(t, *key, &taken))
+			*key = concat(t, *key, digits);
+	}
+	return t->failed;
 }
 
 int op_push(struct txn *t, const struct request *req, struct reply *reply)

@@ -303,7 +303,7 @@ kv-lock: job 'jobs:00001' failed with status 1: retrying in 2 s"
 		key=$(kv-set -d s --unique --ttl 1000 jobs: "$i")
 		run -0 kv-get -d s --prefix jobs: --keys --reverse --limit 1
 		assert_output "$key"
-		assert_equal ${#key} 26
+		assert_equal ${#key} 22
 	done
 	run -2 kv-set -d s --unique jobs:
 	run -2 kv-set -d s --unique --if-absent jobs: 1
