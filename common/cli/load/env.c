@@ -8,6 +8,7 @@
 
 struct env {
 	struct buf name, value;
+	struct buf rest; /* of the line, which reading ahead may move */
 };
 
 static bool is_space(char c)
@@ -137,27 +138,83 @@ static bool is_quote(struct slice s, size_t at)
 	return at < s.len && (s.data[at] == '"' || s.data[at] == '\'');
 }
 
-/* Node's dotenv has them. In `a` or `b`, they are not around the value. */
-static bool has_backticks(struct slice rest)
+static bool is_blank_or_comment(struct slice s)
+{
+	return slice_trim(before_comment(s)).len == 0;
+}
+
+/* Whether a line may end like this after a quoted value: see read_value(). */
+static bool may_follow_quote(struct slice s)
+{
+	struct buf unused = {0};
+	bool closed = true;
+
+	while (closed &&
+	       (is_quote(s, 0) || (is_quote(s, 1) && *s.data == '\\'))) {
+		char c = *s.data;
+
+		s = slice_from(s, c == '\\' ? 2 : 1);
+		closed = c == '\\' || take_quoted(&unused, &s, c, c == '"');
+	}
+	buf_release(&unused);
+	return closed && is_blank_or_comment(s);
+}
+
+/* Node's dotenv quotes with backticks. They are ordinary characters unless they
+ * enclose the whole value, which may end on a later line. 1, 0 or KV_E... */
+static int has_backticks(struct source *s, struct slice rest)
 {
 	struct slice value = slice_trim(rest);
-	const char *end;
+	const char *close;
+	size_t at, end;
+	int r;
 
 	if (value.len == 0 || value.data[0] != '`')
-		return false;
-	value = slice_from(value, 1);
-	end = memchr(value.data, '`', value.len);
-	return end == NULL ||
-	       slice_trim(before_comment(slice_from(
-				  value, (size_t)(end + 1 - value.data))))
-			       .len == 0;
+		return 0;
+	close = memchr(value.data + 1, '`', value.len - 1);
+	if (close != NULL)
+		return is_blank_or_comment(
+			slice_from(value, (size_t)(close + 1 - value.data)));
+	r = text_find(&s->in, '`', 0, KV_VALUE_MAX, &at);
+	if (r != 1)
+		return r;
+	r = text_find(&s->in, '\n', at, RECORD_MAX, &end);
+	if (r < 0)
+		return r;
+	return may_follow_quote(
+		slice_of(text_unread(&s->in).data + at + 1, end - at - 1));
+}
+
+/* Two stray backticks would hide the assignments between them. */
+static void warn_if_swallowed(struct source *s, struct slice value)
+{
+	/* Its base64 padding looks like an assignment. */
+	bool is_pem = memmem(value.data, value.len, "-----BEGIN ", 11) != NULL;
+	char text[EXCERPT_MAX];
+	struct slice name, rest;
+	const char *end;
+
+	while ((end = memchr(value.data, '\n', value.len)) != NULL) {
+		value = slice_from(value, (size_t)(end + 1 - value.data));
+		if (!env_split(value, &name, &rest) ||
+		    (is_pem && rest.len != 0 &&
+		     strchr("=\n", *rest.data) != NULL))
+			continue;
+		source_warn(
+			s, WARN_DROPPED,
+			"the value in backticks includes the line '%s=...', "
+			"which sets no key; put a literal backtick in single "
+			"quotes",
+			excerpt(name, text));
+		return;
+	}
 }
 
 /* Quoted pieces may follow each other, as in the shell's 'it'\''s'. */
-static int read_value(struct source *s, struct buf *value, struct slice rest)
+static int read_value(struct source *s, struct buf *value, struct slice rest,
+		      bool in_backticks)
 {
 	uint64_t first = s->line;
-	bool in_backticks = has_backticks(rest);
 
 	if (!in_backticks && !is_quote(rest, count_spaces(rest))) {
 		buf_append_slice(value, slice_trim(before_comment(rest)));
@@ -183,7 +240,7 @@ static int read_value(struct source *s, struct buf *value, struct slice rest)
 			break;
 		}
 	}
-	if (slice_trim(before_comment(rest)).len == 0)
+	if (is_blank_or_comment(rest))
 		return 0;
 	if (s->line != first)
 		return source_fail_at(s, first, KV_EDATA,
@@ -200,7 +257,7 @@ static bool has_second_assignment(struct slice rest)
 	struct slice value = slice_trim(before_comment(rest)), name;
 	const char *space = memchr(value.data, ' ', value.len);
 
-	return !is_quote(value, 0) && !has_backticks(rest) && space != NULL &&
+	return !is_quote(value, 0) && space != NULL &&
 	       env_split(slice_from(value, (size_t)(space - value.data)), &name,
 			 &rest);
 }
@@ -210,7 +267,8 @@ static int next_env(struct source *s, void *state, struct change *out)
 	struct env *e = state;
 	struct slice line, name, rest;
 	uint64_t first;
-	int r;
+	bool exported;
+	int r, in_backticks;
 
 	do
 		r = source_line(s, &line);
@@ -223,20 +281,32 @@ static int next_env(struct source *s, void *state, struct change *out)
 		return r;
 	if (!env_split(line, &name, &rest))
 		return source_fail(s, KV_EDATA, "expected NAME=VALUE");
-	if (name.data != slice_trim(line).data && has_second_assignment(rest))
+	exported = name.data != slice_trim(line).data;
+	buf_clear(&e->name);
+	buf_clear(&e->value);
+	buf_clear(&e->rest);
+	buf_append_slice(&e->name, name);
+	buf_append_slice(&e->rest, rest);
+	if (buf_failed(&e->rest))
+		return source_no_memory(s);
+	if (rest.len != 0)
+		rest = buf_slice(&e->rest);
+	in_backticks = has_backticks(s, rest);
+	if (in_backticks < 0)
+		return in_backticks;
+	if (exported && !in_backticks && has_second_assignment(rest))
 		return source_fail(s, KV_EDATA,
 				   "export with several assignments: put each "
 				   "on its own line, or quote the value");
 	first = s->line;
-	buf_clear(&e->name);
-	buf_clear(&e->value);
-	buf_append_slice(&e->name, name);
-	r = read_value(s, &e->value, rest);
+	r = read_value(s, &e->value, rest, in_backticks);
 	if (r != 0)
 		return r;
 	if (buf_failed(&e->name) || buf_failed(&e->value))
 		return source_no_memory(s);
 	s->line = first;
+	if (in_backticks && e->value.len != 0)
+		warn_if_swallowed(s, buf_slice(&e->value));
 	*out = (struct change){.kind = CHANGE_SET,
 			       .key = buf_slice(&e->name),
 			       .value = buf_slice(&e->value)};
@@ -249,6 +319,7 @@ static void release(void *state)
 
 	buf_release(&e->name);
 	buf_release(&e->value);
+	buf_release(&e->rest);
 }
 
 const struct format format_env = {sizeof(struct env), next_env, release};
