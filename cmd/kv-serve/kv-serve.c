@@ -5,6 +5,7 @@
 #include "cluster/local.h"
 #include "kv-serve_offline.h"
 #include "kv-serve_options.h"
+#include "kv-serve_stack.h"
 
 #include "base/buf.h"
 #include "base/input.h"
@@ -255,7 +256,7 @@ static int stop(const char *dir)
 	return r == 0 || r == KV_ENOTFOUND ? 0 : program_fail(r);
 }
 
-int main(int argc, char **argv)
+static int serve_main(int argc, char **argv)
 {
 	struct job job = {0};
 	struct serve_options *options = &job.options;
@@ -294,4 +295,9 @@ int main(int argc, char **argv)
 	free(job.log_file);
 	buf_release(&job.early);
 	return status;
+}
+
+int main(int argc, char **argv)
+{
+	run_with_stack(serve_main, argc, argv);
 }

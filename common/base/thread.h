@@ -10,6 +10,26 @@
 #include <stdbool.h>
 #include <time.h>
 
+/* The default depends on "ulimit -s", and is 2 MiB if that is unlimited. A
+ * script at Lua's limit of nested calls needs a little more than that. */
+#define THREAD_STACK_BYTES ((size_t)8 << 20)
+
+/* Starts a thread that inherits the signal mask. 0 or an errno. */
+static inline int thread_create(pthread_t *thread, void *(*run)(void *arg),
+				void *arg)
+{
+	pthread_attr_t attr;
+	int r = pthread_attr_init(&attr);
+
+	if (r != 0)
+		return r;
+	r = pthread_attr_setstacksize(&attr, THREAD_STACK_BYTES);
+	if (r == 0)
+		r = pthread_create(thread, &attr, run, arg);
+	pthread_attr_destroy(&attr);
+	return r;
+}
+
 /* Starts a thread that leaves signals to the first loop's: here they would only
  * interrupt a sync. 0 or an errno. */
 static inline int thread_start(pthread_t *thread, void *(*run)(void *arg),
@@ -22,7 +42,7 @@ static inline int thread_start(pthread_t *thread, void *(*run)(void *arg),
 	/* It comes when a map cannot be read: see file_map(). */
 	sigdelset(&all, SIGBUS);
 	pthread_sigmask(SIG_SETMASK, &all, &before);
-	r = pthread_create(thread, NULL, run, arg);
+	r = thread_create(thread, run, arg);
 	pthread_sigmask(SIG_SETMASK, &before, NULL);
 	return r;
 }
