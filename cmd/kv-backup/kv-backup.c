@@ -194,9 +194,11 @@ int main(int argc, char **argv)
 							      ? &job.key
 							      : &job.prefix);
 	if (r != 0)
-		return program_fail(r);
+		return options_fail(&o, r);
 	job.archive = o.operands[0];
 	out_init(&out, STDOUT_FILENO, "standard output");
+	if (job.action == DUMP)
+		out_write_ahead(&out, DUMP_BEGIN);
 	r = job.action == BACK_UP || job.action == PRUNE
 		    ? write_archive(&job)
 		    : read_archive(&job, &out);

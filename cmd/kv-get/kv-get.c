@@ -326,6 +326,8 @@ static int run(struct job *job)
 	struct printer *p = &job->printer;
 	int r = 0;
 
+	if (job->dump && !job->redis && !job->reads_keys)
+		out_write_ahead(&p->out, DUMP_BEGIN);
 	for (size_t i = 0; r == 0 && i < job->nkeys; i++)
 		r = client_check_key(slice_str(job->keys[i]));
 	if (r == 0 && !job->reads_keys)
@@ -385,7 +387,7 @@ int main(int argc, char **argv)
 		r = select_database(&job);
 	out_init(out, STDOUT_FILENO, "standard output");
 	if (r != 0)
-		r = program_fail(r);
+		r = options_fail(&o, r);
 	else if (job.env)
 		r = environment_use(&job.environment, run(&job), job.command,
 				    out);

@@ -56,12 +56,12 @@ int dump_read_header(struct arena *a, struct slice line, struct dump_header *h)
 	*h = (struct dump_header){.floor = FLOOR_DEFAULT};
 	if (slice_eq(line, slice_str(DUMP_FIRST_LINE)))
 		return 0;
-	if (!slice_has_prefix(line, slice_str(BEFORE_FLOOR(2))) &&
-	    !slice_has_prefix(line, slice_str(BEFORE_FLOOR(3))))
-		return err_set(KV_EDATA, "unsupported dump version");
 	if (line.data[line.len - 1] != '\n')
 		return err_set(KV_EDATA,
 			       "the dump is truncated in its first line");
+	if (!slice_has_prefix(line, slice_str(BEFORE_FLOOR(2))) &&
+	    !slice_has_prefix(line, slice_str(BEFORE_FLOOR(3))))
+		return err_set(KV_EDATA, "unsupported dump version");
 	if (!read_floor(slice_of(line.data + before, line.len - before),
 			&h->floor))
 		return err_set(KV_EDATA,

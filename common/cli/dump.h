@@ -19,6 +19,10 @@
  * Version 3 is written only for part of a store, and adds its range:
  *
  *	{"kv_dump":3,"floor":"1000000000000","prefix":"web:"}
+ *
+ * kv-set accepts empty input, but refuses a truncated dump. So a program writes
+ * DUMP_BEGIN before any work during which it could be killed, and a first line
+ * even after a usage error.
  */
 #ifndef CLIENT_DUMP_H
 #define CLIENT_DUMP_H

@@ -4,6 +4,7 @@
 #include "cli/options.h"
 
 #include "base/parse.h"
+#include "cli/dump.h"
 #include "cli/program.h"
 
 #include <assert.h>
@@ -373,6 +374,30 @@ static void describe(struct syntax *s, const struct options *o)
 	}
 }
 
+/* Parsing may have stopped before the option, or taken it for an argument. */
+static bool asks_for_dump(const struct options *o)
+{
+	const char *start = "--dum";
+
+	for (const struct option_entry *e = o->entries; e < o->entries + o->n;
+	     e++)
+		if (e->row.name != NULL && strcmp(e->row.name, "dump") == 0)
+			start = "--du"; /* elsewhere that is --duration */
+	for (int i = 1; i < o->argc && strcmp(o->argv[i], "--") != 0; i++)
+		if (slice_has_prefix(slice_str(o->argv[i]), slice_str(start)))
+			return true;
+	return false;
+}
+
+int options_fail(const struct options *o, int code)
+{
+	int status = program_fail(code);
+
+	if (asks_for_dump(o) && !isatty(STDOUT_FILENO))
+		(void)program_print(DUMP_FIRST_LINE);
+	return status;
+}
+
 int options_apply(struct options *o, int argc, char **argv)
 {
 	const struct option_row rows[] = {
@@ -397,7 +422,7 @@ int options_apply(struct options *o, int argc, char **argv)
 	while (r == 0 && o->operand != NULL && optind < o->argc)
 		r = o->operand(o->entries[0].context, options_next_word(o));
 	if (r != 0)
-		return r >= FINISHED ? r - FINISHED : program_fail(r);
+		return r >= FINISHED ? r - FINISHED : options_fail(o, r);
 	o->operands = argv + optind;
 	o->noperands = (size_t)(o->argc - optind);
 	return -1;

@@ -95,6 +95,10 @@ void options_add_client(struct options *o, struct kv_options *where,
  * the results. Returns -1, or the exit status after those two or an error. */
 int options_apply(struct options *o, int argc, char **argv);
 
+/* program_fail() for an invalid command line. If that has --dump, it also
+ * prints a truncated dump: see dump.h. */
+int options_fail(const struct options *o, int code);
+
 static inline void options_parse(struct options *o, int argc, char **argv)
 {
 	int status = options_apply(o, argc, argv);

@@ -48,6 +48,8 @@ int spool_open(const char *what)
 
 static int write_all(struct out *o, const char *data, size_t len)
 {
+	for (; o->ahead > 0 && len > 0; o->ahead--, len--)
+		data++;
 	if (o->holds && o->held < 0 && len > 0 && o->failed == 0) {
 		o->held = spool_open("the output");
 		o->failed = o->held < 0 ? o->held : 0;
@@ -67,6 +69,12 @@ static int write_all(struct out *o, const char *data, size_t len)
 		}
 	}
 	return o->failed;
+}
+
+void out_write_ahead(struct out *o, const char *start)
+{
+	if (!isatty(o->fd) && write_all(o, start, strlen(start)) == 0)
+		o->ahead = strlen(start);
 }
 
 int out_flush(struct out *o)

@@ -18,6 +18,7 @@
 struct out {
 	struct buf buf;	  /* append here */
 	const char *name; /* for messages; not owned */
+	size_t ahead;	  /* bytes to drop: see out_write_ahead() */
 	int fd;
 	bool holds;  /* out_hold() */
 	int held;    /* the spool; -1: none yet */
@@ -26,6 +27,10 @@ struct out {
 };
 
 void out_init(struct out *o, int fd, const char *name);
+
+/* Writes `start` at once, except to a terminal. The output must then begin with
+ * these bytes, which are not written twice. */
+void out_write_ahead(struct out *o, const char *start);
 
 /* From now on nothing is written before out_close(): what does not fit into the
  * buffer waits in a spool. For output whose reader may be slow, a pipe or a
