@@ -12,6 +12,7 @@
 #include "backup/prune.h"
 #include "backup/staging.h"
 
+#include <dirent.h>
 #include <pthread.h>
 #include <semaphore.h>
 #include <stdio.h>
@@ -20,6 +21,7 @@
 
 #define INTERVAL_MS 1000u
 #define PRUNE_EACH_MAX 600u /* seconds */
+#define NAME_DIGITS 12u	    /* at the start of a file name in an archive */
 
 struct pruner {
 	const struct job *job;
@@ -27,21 +29,57 @@ struct pruner {
 	sem_t ends;
 };
 
-static atomic_bool stop;
+static atomic_bool follows, stop;
+static const char *_Atomic locked_dir; /* NULL: the archive is not ours */
 
-static void on_signal(int number)
+/* As archive_clean(), but async-signal-safe. */
+static void remove_temporary_files(const char *path)
 {
-	(void)number;
-	stop = true;
+	_Alignas(struct dirent64) char entries[4096];
+	int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	const struct dirent64 *e;
+	ssize_t n;
+
+	if (dir < 0)
+		return;
+	while ((n = getdents64(dir, entries, sizeof(entries))) > 0) {
+		for (ssize_t at = 0; at < n; at += e->d_reclen) {
+			const char *suffix;
+
+			e = (const void *)(entries + at);
+			suffix = strrchr(e->d_name, '.');
+			if (strspn(e->d_name, "0123456789abcdef") >=
+				    NAME_DIGITS &&
+			    suffix != NULL && strcmp(suffix, ".tmp") == 0)
+				unlinkat(dir, e->d_name, 0);
+		}
+	}
+	close(dir);
 }
 
-/* A second signal ends the program at once. */
+/* The first SIGINT or SIGTERM lets a continuous backup finish its file. */
+static void on_signal(int sig)
+{
+	const char *archive = locked_dir, *staging = staging_last_dir;
+
+	if (follows && (sig == SIGINT || sig == SIGTERM) &&
+	    !atomic_exchange(&stop, true))
+		return;
+	if (archive != NULL)
+		remove_temporary_files(archive);
+	if (staging != NULL) {
+		remove_temporary_files(staging);
+		rmdir(staging); /* unless it holds a base of the archive */
+	}
+	(void)signal(sig, SIG_DFL);
+	(void)raise(sig);
+}
+
 static void catch_signals(void)
 {
-	static const int ends[] = {SIGTERM, SIGINT};
+	static const int ends[] = {SIGHUP, SIGINT, SIGPIPE, SIGTERM};
 	struct sigaction was,
-		action = {.sa_handler = on_signal,
-			  .sa_flags = (int)SA_RESETHAND | SA_RESTART};
+		action = {.sa_handler = on_signal, .sa_flags = SA_RESTART};
 
 	for (size_t i = 0; i < sizeof(ends) / sizeof(*ends); i++)
 		if (sigaction(ends[i], NULL, &was) == 0 &&
@@ -154,8 +192,7 @@ static int write_locked(const struct job *job, struct archive *a)
 		return r;
 	if (job->action == PRUNE)
 		return prune_now(job);
-	if (job->follow)
-		catch_signals();
+	follows = job->follow;
 	return job->prunes ? back_up_and_prune(job, a) : back_up(job, a);
 }
 
@@ -170,7 +207,10 @@ int write_archive(const struct job *job)
 	if (r == 0)
 		r = lock_for_writing(&lock, a.dir);
 	if (r == 0) {
+		locked_dir = a.dir;
+		catch_signals();
 		r = write_locked(job, &a);
+		locked_dir = NULL;
 		if (r != 0 && is_new)
 			remove_unused(&lock, &a);
 	}

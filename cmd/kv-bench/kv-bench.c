@@ -7,9 +7,10 @@
 #include "base/err.h"
 #include "base/parse.h"
 #include "cli/options.h"
+#include "cli/reaper.h"
 #include "client/open.h"
-#include "cluster/local.h"
 #include "cluster/server_path.h"
+#include "cluster/workdir.h"
 
 #include <bsd/stdlib.h>
 #include <errno.h>
@@ -269,23 +270,6 @@ static bool names_store(const struct bench *b, bool is_bare)
 	return r != KV_EUNREACHABLE;
 }
 
-/* /tmp is often in memory, where a sync costs nothing. */
-static int make_temporary_dir(struct bench *b)
-{
-	const char *parent = is_set("TMPDIR") ? getenv("TMPDIR") : "/var/tmp";
-
-	if (asprintf(&b->temporary, "%s/kv-bench.XXXXXX", parent) < 0) {
-		b->temporary = NULL;
-		return err_set(KV_ENOMEM, "out of memory");
-	}
-	b->where.dir = mkdtemp(b->temporary);
-	return b->where.dir != NULL ? 0
-				    : err_sys(errno,
-					      "cannot create a temporary "
-					      "directory in '%s' (TMPDIR)",
-					      parent);
-}
-
 /* If the directory has no server, the kv-serve beside this program is started
  * for the time of the run. */
 static int bench_server_start(struct bench *b)
@@ -307,10 +291,6 @@ static void bench_server_end(struct bench *b)
 		kill_server_signal(&b->server, SIGTERM);
 		kill_server_wait(&b->server);
 	}
-	if (b->temporary != NULL && b->where.dir != NULL &&
-	    local_remove_tree(b->temporary) != 0)
-		program_complain();
-	free(b->temporary);
 }
 
 /* ---- commands ---- */
@@ -375,9 +355,11 @@ static int check_options(struct bench *b, const struct command *command)
 	return 0;
 }
 
-/* Finds the server, starting one if need be, and runs the command. */
-static int run(struct bench *b, const struct command *command, struct out *out)
+/* Finds the server, starting one if need be, and runs the command. Returns the
+ * exit status. */
+static int run(struct bench *b)
 {
+	struct out out;
 	size_t size = b->values.size;
 	int r = values_init(&b->values, size);
 
@@ -392,20 +374,34 @@ static int run(struct bench *b, const struct command *command, struct out *out)
 			    b->target.name, target_address(&b->target));
 	b->plan.target = &b->target;
 	b->plan.values = &b->values;
-	bench_catch_interrupt(&b->plan);
+	out_init(&out, STDOUT_FILENO, "standard output");
+	bench_catch_interrupt(b);
 	if (r == 0)
-		r = command->run(b, out);
+		r = b->command(b, &out);
 	target_release(&b->target);
 	bench_server_end(b);
 	values_release(&b->values);
+	r = program_end(&out, r);
+	bench_report_interrupt();
 	return r;
+}
+
+static int run_in_workdir(const struct workdir *w)
+{
+	struct bench *b = w->arg;
+
+	b->where.dir = w->path;
+	b->temporary = true;
+	return run(b);
 }
 
 int main(int argc, char **argv)
 {
 	struct bench b;
 	const struct command *command;
-	struct out out;
+	/* /tmp is often in memory, where a sync costs nothing. */
+	struct workdir w = {
+		.fallback = "/var/tmp", .run = run_in_workdir, .arg = &b};
 	struct options o = {.usage = USAGE};
 	int r;
 
@@ -425,11 +421,9 @@ int main(int argc, char **argv)
 			    o.operands[0]);
 	if (r == 0)
 		r = check_options(&b, command);
-	if (r == 0 && !names_store(&b, argc == 1))
-		r = make_temporary_dir(&b);
 	if (r != 0)
 		return program_fail(r);
-	out_init(&out, STDOUT_FILENO, "standard output");
-	r = run(&b, command, &out);
-	return program_end(&out, r);
+	b.command = command->run;
+	return names_store(&b, argc == 1) ? run(&b)
+					  : reaper_exit_status(workdir_run(&w));
 }

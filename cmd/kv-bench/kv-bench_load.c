@@ -22,19 +22,37 @@ static volatile sig_atomic_t interrupted;
 
 static void on_interrupt(int sig)
 {
-	(void)sig;
-	interrupted = 1;
+	interrupted = sig;
 }
 
-/* The second one ends the program as if it had not been caught. */
-void bench_catch_interrupt(struct load_plan *plan)
+/* A second SIGINT or SIGTERM ends the program at once, except under a reaper,
+ * which repeats a signal that was sent to the process group. */
+void bench_catch_interrupt(struct bench *b)
 {
-	struct sigaction action = {.sa_handler = on_interrupt,
-				   .sa_flags = (int)SA_RESETHAND};
+	struct sigaction action = {
+		.sa_handler = on_interrupt,
+		.sa_flags = b->temporary ? 0 : (int)SA_RESETHAND};
 
 	sigaction(SIGINT, &action, NULL);
 	sigaction(SIGTERM, &action, NULL);
-	plan->stop = &interrupted;
+	if (signal(SIGHUP, SIG_IGN) != SIG_IGN)
+		signal(SIGHUP, on_interrupt);
+	if (signal(SIGPIPE, SIG_IGN) != SIG_IGN)
+		signal(SIGPIPE, on_interrupt);
+	b->plan.stop = &interrupted;
+}
+
+void bench_report_interrupt(void)
+{
+	int sig = interrupted;
+
+	if (sig != 0 && sig != SIGPIPE)
+		program_log("", program_invocation_short_name,
+			    "interrupted: the results are incomplete");
+	if (sig == SIGHUP || sig == SIGPIPE) {
+		signal(sig, SIG_DFL);
+		raise(sig);
+	}
 }
 
 /* SIGINT has come: the commands end early and print what they have. */

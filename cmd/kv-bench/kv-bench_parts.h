@@ -19,9 +19,10 @@ struct bench_list {
 enum bench_format { BENCH_TEXT, BENCH_JSON, BENCH_CSV, BENCH_HDR };
 
 struct bench {
+	int (*command)(struct bench *b, struct out *out);
 	struct kv_options where;
 	struct kill_server server; /* of our own, if pid is not 0 */
-	char *temporary;	   /* its directory, to be removed; or NULL */
+	bool temporary;		   /* it runs under workdir_run() */
 	struct target target;
 	struct values values;
 	struct load_plan plan; /* one step of it, as the options say */
@@ -38,6 +39,9 @@ int bench_tour(struct bench *b, struct out *out);
 int bench_load(struct bench *b, struct out *out);
 int bench_throughput(struct bench *b, struct out *out);
 
-void bench_catch_interrupt(struct load_plan *plan);
+/* Between these two, a signal makes the command end early and remove its keys.
+ * The second warns of that, and dies of a SIGHUP or SIGPIPE. */
+void bench_catch_interrupt(struct bench *b);
+void bench_report_interrupt(void);
 
 #endif

@@ -12,16 +12,22 @@
 #include "check/live/storm.h"
 #include "cli/out.h"
 #include "cli/progress.h"
+#include "cli/reaper.h"
 #include "cluster/server_path.h"
+#include "cluster/workdir.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 struct shown {
+	const struct crashtest *job;
+	struct out *out;
 	struct progress_line bar;
 	struct out history;
 	bool recording; /* into it */
@@ -40,20 +46,42 @@ static int record(struct shown *shown, const char *path)
 	return 0;
 }
 
-/* Looks for the server, begins the file of the history, if one is asked for,
- * and a bar that is full at `total`. End it whatever the result. */
-static int shown_begin(struct shown *shown, const struct crashtest *job,
-		       uint64_t total)
+/* Runs a test in a temporary directory. Returns the exit status. */
+static int run_test(const struct crashtest *job, struct out *out,
+		    int (*test)(const struct workdir *w))
 {
-	int r;
+	struct shown shown = {.job = job, .out = out};
+	struct workdir w = {.parent = job->dir,
+			    .fallback = "/tmp",
+			    .run = test,
+			    .arg = &shown};
+	int r = server_path(&shown.server), status;
+	struct stat st;
 
-	*shown = (struct shown){0};
-	r = server_path(&shown->server);
 	if (r == 0 && job->history != NULL)
-		r = record(shown, job->history);
-	if (r == 0)
-		progress_begin(&shown->bar, STDERR_FILENO, total);
-	return r;
+		r = record(&shown, job->history);
+	status = r == 0 ? workdir_run(&w) : W_EXITCODE(program_fail(r), 0);
+	free(shown.server);
+	/* "verify" could not tell a partial history from a whole one. */
+	if (WIFSIGNALED(status) && shown.recording &&
+	    lstat(job->history, &st) == 0 && S_ISREG(st.st_mode))
+		unlink(job->history);
+	return reaper_exit_status(status);
+}
+
+/* After a failure, `files` are kept as evidence. Returns the exit status. */
+static int end_test(const struct workdir *w, int r, bool passed,
+		    const char *files)
+{
+	struct shown *shown = w->arg;
+	int status, closed;
+
+	*w->keep = !passed || (r != 0 && !shown->history.broken);
+	if (*w->keep)
+		fprintf(stderr, "%s are in '%s'\n", files, w->path);
+	status = r != 0 ? program_fail(r) : !passed;
+	closed = program_end(shown->out, 0);
+	return closed != 0 ? closed : status;
 }
 
 /* Adds lines to the history; `shown` as void, as the tests call it. */
@@ -69,7 +97,6 @@ static int shown_end(struct shown *shown, int r)
 {
 	int closed = shown->recording ? out_close(&shown->history) : 0;
 
-	free(shown->server);
 	return r != 0 ? r : closed;
 }
 
@@ -170,36 +197,42 @@ static void print_kill_lines(const struct crashtest *job,
 				   : "consistent");
 }
 
-int crashtest_kill(const struct crashtest *job, struct out *out)
+static int test_kill(const struct workdir *w)
 {
-	struct shown shown;
+	struct shown *shown = w->arg;
+	const struct crashtest *job = shown->job;
 	struct kill_options options = {.rounds = (unsigned)job->rounds,
 				       .clients = (unsigned)job->clients,
 				       .keys = (unsigned)job->keys,
 				       .threads = (unsigned)job->threads,
 				       .seed = job->seed,
-				       .dir = job->dir,
+				       .dir = w->path,
 				       .progress = show_kill_progress,
-				       .arg = &shown};
+				       .arg = shown};
 	struct kill_report report = {0};
-	int r = shown_begin(&shown, job, job->rounds), status;
+	int r, status;
 
-	options.server = shown.server;
-	if (shown.recording)
+	options.server = shown->server;
+	if (shown->recording)
 		options.history = shown_lines;
-	if (r == 0) {
-		r = kill_run(&options, &report);
-		progress_end(&shown.bar, report.acked, report.rounds);
-		shown_details(&report.details, &report.history);
-	}
-	r = shown_end(&shown, r);
+	progress_begin(&shown->bar, STDERR_FILENO, job->rounds);
+	r = kill_run(&options, &report);
+	progress_end(&shown->bar, report.acked, report.rounds);
+	shown_details(&report.details, &report.history);
+	r = shown_end(shown, r);
 	if (r == 0 && job->json)
-		print_kill_json(job, &report, &out->buf);
+		print_kill_json(job, &report, &shown->out->buf);
 	else if (r == 0)
-		print_kill_lines(job, &report, &out->buf);
-	status = r != 0 ? program_fail(r) : kill_passed(&report) ? 0 : 1;
+		print_kill_lines(job, &report, &shown->out->buf);
+	status = end_test(w, r, kill_passed(&report),
+			  "the store and the server's log");
 	kill_report_release(&report);
 	return status;
+}
+
+int crashtest_kill(const struct crashtest *job, struct out *out)
+{
+	return run_test(job, out, test_kill);
 }
 
 /* ---- cluster ---- */
@@ -258,9 +291,10 @@ static void print_cluster_lines(const struct crashtest *job,
 			   report->ended);
 }
 
-int crashtest_cluster(const struct crashtest *job, struct out *out)
+static int test_cluster(const struct workdir *w)
 {
-	struct shown shown;
+	struct shown *shown = w->arg;
+	const struct crashtest *job = shown->job;
 	struct storm_options options = {
 		.masterless = job->masterless,
 		.nodes = job->nodes != 0 ? (unsigned)job->nodes : NODES,
@@ -268,27 +302,32 @@ int crashtest_cluster(const struct crashtest *job, struct out *out)
 		.keys = (unsigned)job->keys,
 		.duration_ms = job->duration_ms,
 		.seed = job->seed,
-		.dir = job->dir,
+		.dir = w->path,
 		.progress = show_cluster_progress,
-		.arg = &shown,
+		.arg = shown,
 	};
 	struct storm_report report = {0};
-	int r = shown_begin(&shown, job, job->duration_ms / 1000), status;
+	int r, status;
 
-	options.server = shown.server;
-	if (shown.recording)
+	options.server = shown->server;
+	if (shown->recording)
 		options.history = shown_lines;
-	if (r == 0) {
-		r = storm_run(&options, &report);
-		progress_end(&shown.bar, report.acked, job->duration_ms / 1000);
-		shown_details(&report.details, &report.history);
-	}
-	r = shown_end(&shown, r);
+	progress_begin(&shown->bar, STDERR_FILENO, job->duration_ms / 1000);
+	r = storm_run(&options, &report);
+	progress_end(&shown->bar, report.acked, job->duration_ms / 1000);
+	shown_details(&report.details, &report.history);
+	r = shown_end(shown, r);
 	if (r == 0 && job->json)
-		print_cluster_json(job, &report, &out->buf);
+		print_cluster_json(job, &report, &shown->out->buf);
 	else if (r == 0)
-		print_cluster_lines(job, &report, &out->buf);
-	status = r != 0 ? program_fail(r) : storm_passed(&report) ? 0 : 1;
+		print_cluster_lines(job, &report, &shown->out->buf);
+	status = end_test(w, r, storm_passed(&report),
+			  "the stores and the nodes' logs");
 	storm_report_release(&report);
 	return status;
+}
+
+int crashtest_cluster(const struct crashtest *job, struct out *out)
+{
+	return run_test(job, out, test_cluster);
 }

@@ -7,6 +7,7 @@
 #include "cli/database.h"
 #include "cli/options.h"
 #include "cli/program.h"
+#include "cli/reaper.h"
 #include "client/client.h"
 
 #include <poll.h>
@@ -195,6 +196,18 @@ static int finish(struct job *job, int r)
 	return program_end(&out, 0);
 }
 
+static int run(void *arg)
+{
+	struct job *job = arg;
+	int r = edit(job);
+
+	kv_close(job->db);
+	r = finish(job, r);
+	buf_release(&job->text);
+	arena_release(&job->memory);
+	return r;
+}
+
 int main(int argc, char **argv)
 {
 	struct options o = {.usage = USAGE, .stops = true};
@@ -207,11 +220,9 @@ int main(int argc, char **argv)
 	r = take_operands(&job, &o);
 	if (r != 0)
 		return program_fail(r);
-	r = edit(&job);
-	kv_close(job.db);
-	r = finish(&job, r);
-	buf_release(&job.text);
-	arena_release(&job.memory);
+	r = job.filter != NULL ? reaper_exit_status(reaper_run(job.filter[0],
+							       run, NULL, &job))
+			       : run(&job);
 	arena_release(&job.database.memory);
 	return r;
 }

@@ -5,9 +5,9 @@
 
 #include "base/input.h"
 #include "cli/program.h"
+#include "cli/reaper.h"
 
 #include <sys/mman.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 
 static int fill(int fd, const char *name, struct slice text)
@@ -23,33 +23,22 @@ static int fill(int fd, const char *name, struct slice text)
 	return r;
 }
 
-/* -1 keeps a descriptor. Returns the process, or KV_E... */
-static pid_t start(char *const *argv, int input, int output,
-		   const sigset_t *mask)
+/* Returns the process, or KV_E... */
+static pid_t start(char *const *argv, int input, int output)
 {
-	pid_t parent = getpid(), pid;
+	pid_t pid = fork();
 
-	signal(SIGCHLD, SIG_DFL);
-	pid = fork();
 	if (pid < 0)
 		return err_sys(errno, "cannot run '%s'", argv[0]);
 	if (pid != 0)
 		return pid;
-	/* A filter ends with this process; an editor may have unsaved text. */
-	if (output >= 0 &&
-	    (prctl(PR_SET_PDEATHSIG, SIGTERM) != 0 || getppid() != parent ||
-	     dup2(output, STDOUT_FILENO) < 0))
+	if (dup2(output, STDOUT_FILENO) < 0)
 		_exit(STATUS_CANNOT);
-	_exit(program_become(argv, input, mask));
+	_exit(program_become(argv, input, NULL));
 }
 
-static int await(pid_t pid, const char *what)
+static int check_status(int status, const char *what)
 {
-	int status;
-
-	while (waitpid(pid, &status, 0) < 0)
-		if (errno != EINTR)
-			return err_sys(errno, "cannot wait for %s", what);
 	status = WIFEXITED(status) ? WEXITSTATUS(status)
 				   : 128 + WTERMSIG(status);
 	if (status != 0)
@@ -66,7 +55,7 @@ static int filter(char *const *argv, int input, struct buf *result)
 
 	if (pipe2(ends, O_CLOEXEC) != 0)
 		return err_sys(errno, "cannot create a pipe");
-	pid = start(argv, input, ends[1], NULL);
+	pid = start(argv, input, ends[1]);
 	close(ends[1]);
 	r = pid < 0 ? pid
 		    : input_read_all(ends[0], "the filter's output",
@@ -80,8 +69,11 @@ static int filter(char *const *argv, int input, struct buf *result)
 	snprintf(why, sizeof(why), "%s", err_text());
 	if (r != 0)
 		kill(pid, SIGTERM);
-	status = await(pid, "the filter");
-	return r != 0 ? err_set(r, "%s", why) : status;
+	while (waitpid(pid, &status, 0) < 0)
+		if (errno != EINTR)
+			return err_sys(errno, "cannot wait for the filter");
+	return r != 0 ? err_set(r, "%s", why)
+		      : check_status(status, "the filter");
 }
 
 /* The input is a file in memory, so that neither side waits for the other. */
@@ -100,25 +92,18 @@ int run_filter(char *const *argv, struct slice text, struct buf *result)
 	return r;
 }
 
-/* As system(3): the terminal's signals are for the editor. */
-static int edit(char *path)
+/* As system(3): the terminal's signals are for the editor, which may need time
+ * to save its text after a hangup. */
+static int become_editor(void *path)
 {
 	static char script[] =
 		"e=${VISUAL:-${EDITOR:-$(command -v editor || echo vi)}}; "
-		"trap : INT QUIT; eval \"$e\" '\"$1\"'";
+		"trap : INT QUIT; trap 'exit 129' HUP; eval \"$e\" '\"$1\"'";
 	char *const argv[] = {
 		(char[]){"/bin/sh"},	       (char[]){"-c"}, script,
 		program_invocation_short_name, path,	       NULL};
-	sigset_t set, before;
-	pid_t pid;
 
-	sigemptyset(&set);
-	sigaddset(&set, SIGHUP);
-	sigaddset(&set, SIGINT);
-	sigaddset(&set, SIGQUIT);
-	sigprocmask(SIG_BLOCK, &set, &before);
-	pid = start(argv, -1, -1, &before);
-	return pid < 0 ? pid : await(pid, "the editor");
+	return program_become(argv, -1, NULL);
 }
 
 /* By name: an editor may replace the file. */
@@ -150,7 +135,9 @@ int run_editor(struct slice text, struct buf *result, char path[PATH_MAX])
 	r = fill(fd, path, text);
 	close(fd);
 	if (r == 0) {
-		int status = edit(path);
+		int status = check_status(
+			reaper_run("the editor", become_editor, NULL, path),
+			"the editor");
 
 		r = read_file(path, result);
 		is_new = r != 0 ? access(path, F_OK) == 0

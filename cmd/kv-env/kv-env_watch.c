@@ -65,7 +65,8 @@ static void on_time(struct supervisor *v)
 	v->due_ms = clock_monotonic_ms() + wait_ms;
 }
 
-/* The terminal sends its signals to the command as well. */
+/* The terminal sends its signals to the command as well, except that a hangup
+ * goes to the session leader alone. */
 static void on_signal(struct supervisor *v, const siginfo_t *info)
 {
 	int sig = info->si_signo;
@@ -73,7 +74,7 @@ static void on_signal(struct supervisor *v, const siginfo_t *info)
 	if (sig == SIGINT || sig == SIGQUIT || sig == SIGTERM ||
 	    (sig == SIGHUP && v->state == RESTARTING))
 		v->state = STOPPING;
-	if (info->si_code <= 0)
+	if (info->si_code <= 0 || (sig == SIGHUP && getsid(0) == getpid()))
 		reaper_forward_signal(&v->reaper, sig);
 	else
 		reaper_note_signal(&v->reaper, sig);

@@ -19,6 +19,8 @@
 
 #define DIR_PREFIX "/kv-backup."
 
+const char *_Atomic staging_last_dir;
+
 static bool is_in_memory(const char *dir)
 {
 	struct statfs st;
@@ -41,8 +43,8 @@ int staging_refuse_spool(const struct archive *a)
 
 int staging_open(struct staging *s, const struct archive *a)
 {
+	static char last_dir[PATH_MAX];
 	char spool_dir[PATH_MAX];
-	int r;
 
 	*s = (struct staging){0};
 	if (a->is_read != NULL && a->is_read(a))
@@ -55,8 +57,12 @@ int staging_open(struct staging *s, const struct archive *a)
 		return backup_no_memory();
 	}
 	s->archive = (struct archive){.fs = a->fs, .dir = s->dir};
-	r = mkdtemp(s->dir) != NULL ? fs_sync_dir(a->fs, spool_dir) : -errno;
-	return r == 0 ? 0 : staging_refuse_spool(a);
+	if (mkdtemp(s->dir) == NULL)
+		return staging_refuse_spool(a);
+	staging_last_dir = NULL;
+	snprintf(last_dir, sizeof(last_dir), "%s", s->dir);
+	staging_last_dir = last_dir;
+	return fs_sync_dir(a->fs, spool_dir) == 0 ? 0 : staging_refuse_spool(a);
 }
 
 void staging_close(struct staging *s)

@@ -18,6 +18,9 @@ struct staging {
 	char *dir;
 };
 
+/* For a signal handler: the directory of the last staging_open(), or NULL. */
+extern const char *_Atomic staging_last_dir;
+
 /* KV_EFULL: the spool directory would not survive a reboot, or `a` is being
  * read. Close *s whatever it returns. */
 MUST_CHECK int staging_open(struct staging *s, const struct archive *a);

@@ -14,8 +14,10 @@
 
 #include "base/err.h"
 #include "base/process.h"
+#include "cli/program.h"
 #include "client/lock.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -409,6 +411,7 @@ enum reaper_event reaper_poll(struct reaper *rp)
 	siginfo_t info = {0};
 	int status;
 
+	assert(rp->shared != NULL);
 	/* In this order, so that the reaper's last report is not missed. */
 	waitid(P_PID, (id_t)rp->pid, &info, WEXITED | WNOHANG | WNOWAIT);
 	status = atomic_exchange(&rp->shared->status, NO_STATUS);
@@ -429,4 +432,101 @@ enum reaper_event reaper_poll(struct reaper *rp)
 	if (is_final(status))
 		request(rp, TERMINATE);
 	return REAPER_CHANGED;
+}
+
+/* ---- a caller that only waits ---- */
+
+struct foreground {
+	int (*run)(void *arg);
+	void (*clean_up)(void *arg);
+	void *arg;
+	sigset_t signals; /* that are blocked and waited for */
+	sigset_t mask;	  /* as it was before */
+};
+
+static int call_run(void *arg)
+{
+	const struct foreground *f = arg;
+
+	prctl(PR_SET_NAME, program_invocation_short_name);
+	sigprocmask(SIG_SETMASK, &f->mask, NULL);
+	exit(f->run(f->arg));
+}
+
+static void call_clean_up(void *arg)
+{
+	const struct foreground *f = arg;
+
+	f->clean_up(f->arg);
+}
+
+static void block_signals(struct foreground *f)
+{
+	static const int signals[] = {SIGCHLD, SIGHUP,	SIGINT,	 SIGQUIT,
+				      SIGTERM, SIGUSR1, SIGUSR2, SIGALRM};
+
+	sigemptyset(&f->signals);
+	for (size_t i = 0; i < sizeof(signals) / sizeof(*signals); i++)
+		sigaddset(&f->signals, signals[i]);
+	sigprocmask(SIG_BLOCK, &f->signals, &f->mask);
+}
+
+/* The command is in our process group, so it gets a terminal's signals too.
+ * Only the hangup of a terminal goes to the session leader alone. */
+static void forward_signal(const struct foreground *f, struct reaper *reaper)
+{
+	siginfo_t info;
+	int sig = sigwaitinfo(&f->signals, &info);
+
+	if (sig <= 0 || sig == SIGCHLD)
+		return;
+	if (info.si_code != SI_KERNEL || sig == SIGALRM ||
+	    (sig == SIGHUP && getsid(0) == getpid()))
+		reaper_forward_signal(reaper, sig);
+}
+
+int reaper_run(const char *name, int (*run)(void *arg),
+	       void (*clean_up)(void *arg), void *arg)
+{
+	struct foreground f = {.run = run, .clean_up = clean_up, .arg = arg};
+	const struct reaper_command command = {
+		.name = name,
+		.exec = call_run,
+		.arg = &f,
+		.clean_up = clean_up != NULL ? call_clean_up : NULL,
+	};
+	enum reaper_event event;
+	struct reaper reaper = {0};
+
+	block_signals(&f);
+	event = reaper_start(&reaper, &command) == 0 ? REAPER_IDLE
+						     : REAPER_FAILED;
+	while (event == REAPER_IDLE || event == REAPER_CHANGED) {
+		event = reaper_poll(&reaper);
+		if (event == REAPER_IDLE)
+			forward_signal(&f, &reaper);
+	}
+	if (event == REAPER_FAILED)
+		program_complain();
+	if (clean_up != NULL && (event == REAPER_FAILED || reaper.killed))
+		clean_up(arg);
+	return event == REAPER_FAILED ? W_EXITCODE(STATUS_CANNOT, 0)
+				      : reaper.status;
+}
+
+/* A shell ends its script on ^C only if the command died of SIGINT. */
+int reaper_exit_status(int status)
+{
+	int sig = WTERMSIG(status);
+	sigset_t set;
+
+	if (!WIFSIGNALED(status))
+		return WEXITSTATUS(status);
+	prctl(PR_SET_DUMPABLE, 0); /* keep the command's core file */
+	(void)signal(sig, SIG_DFL);
+	(void)raise(sig);
+	sigemptyset(&set);
+	sigaddset(&set, sig);
+	sigprocmask(SIG_UNBLOCK, &set, NULL);
+	return 128 + sig;
 }

@@ -11,7 +11,6 @@
 #include "cluster/kill_server.h"
 #include "kv.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -358,7 +357,7 @@ struct kill_test {
 	unsigned shared;	     /* keys */
 	uint64_t random;
 	uint64_t begun_ns;
-	char *top, *dir, *log, *address;
+	char *dir, *log, *address;
 	struct history *history;
 	struct buf lines;  /* scratch */
 	kill_write *found; /* own keys of all clients, then shared ones */
@@ -767,27 +766,13 @@ static int last_round(struct kill_test *t)
 
 static int make_places(struct kill_test *t)
 {
-	const char *dir = t->options->dir;
+	const char *top = t->options->dir;
 
-	if (dir == NULL)
-		dir = getenv("TMPDIR");
-	if (dir == NULL)
-		dir = "/tmp";
-	if (asprintf(&t->top, "%s/kv-crashtest.XXXXXX", dir) < 0)
-		t->top = NULL;
-	if (t->top == NULL)
-		return err_set(KV_ENOMEM, "out of memory");
-	if (mkdtemp(t->top) == NULL) {
-		int e = errno;
-		free(t->top);
-		t->top = NULL;
-		return err_sys(e, "cannot create a directory in '%s'", dir);
-	}
-	if (asprintf(&t->dir, "%s/store", t->top) < 0)
+	if (asprintf(&t->dir, "%s/store", top) < 0)
 		t->dir = NULL;
-	if (asprintf(&t->log, "%s/kv-serve.log", t->top) < 0)
+	if (asprintf(&t->log, "%s/kv-serve.log", top) < 0)
 		t->log = NULL;
-	if (asprintf(&t->address, "unix:%s/store/kv.sock", t->top) < 0)
+	if (asprintf(&t->address, "unix:%s/store/kv.sock", top) < 0)
 		t->address = NULL;
 	return t->dir != NULL && t->log != NULL && t->address != NULL
 		       ? 0
@@ -821,36 +806,15 @@ static int make_clients(struct kill_test *t)
 	return r;
 }
 
-static void remove_dir(const char *path)
-{
-	DIR *dir = opendir(path);
-	const struct dirent *entry;
-
-	if (dir == NULL)
-		return;
-	while ((entry = readdir(dir)) != NULL)
-		if (strcmp(entry->d_name, ".") != 0 &&
-		    strcmp(entry->d_name, "..") != 0)
-			(void)unlinkat(dirfd(dir), entry->d_name, 0);
-	closedir(dir);
-	(void)rmdir(path);
-}
-
-static void test_release(struct kill_test *t, bool keep)
+static void test_release(struct kill_test *t)
 {
 	kill_and_wait(t);
-	if (!keep && t->top != NULL) {
-		if (t->dir != NULL)
-			remove_dir(t->dir);
-		remove_dir(t->top);
-	}
 	for (unsigned i = 0; t->clients && i <= t->options->clients; i++)
 		kill_client_release(&t->clients[i]);
 	free(t->clients);
 	free(t->found);
 	history_free(t->history);
 	buf_release(&t->lines);
-	free(t->top);
 	free(t->dir);
 	free(t->log);
 	free(t->address);
@@ -863,7 +827,6 @@ int kill_run(const struct kill_options *options, struct kill_report *report)
 			      .random = options->seed,
 			      .begun_ns = clock_monotonic_ns(),
 			      .server.ready_fd = -1};
-	bool keep;
 	int r;
 
 	*report = (struct kill_report){0};
@@ -887,12 +850,7 @@ int kill_run(const struct kill_options *options, struct kill_report *report)
 		r = history_check(t.history, 0, &report->history);
 	if (t.history != NULL)
 		report->operations = history_count(t.history);
-	keep = t.top != NULL && (r != 0 || !kill_passed(report));
-	if (keep)
-		buf_printf(&report->details,
-			   "the store and the server's log are in '%s'\n",
-			   t.top);
-	test_release(&t, keep);
+	test_release(&t);
 	return r;
 }
 

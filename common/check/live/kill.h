@@ -40,7 +40,7 @@ struct kill_options {
 	unsigned rounds, clients, keys;
 	unsigned threads; /* event loops of the server */
 	uint64_t seed;
-	const char *dir; /* where the store goes; it is removed after a pass */
+	const char *dir;    /* an empty directory for the store */
 	const char *server; /* the path of kv-serve */
 	/* Called after each round; may be NULL. */
 	void (*progress)(void *arg, const struct kill_report *so_far);

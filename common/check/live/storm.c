@@ -44,7 +44,7 @@ struct storm {
 	struct storm_report *report;
 	struct local cluster;
 	struct ports ports; /* reserved, also while a node is down */
-	char *dir, *addresses;
+	char *addresses;
 	uint64_t begun_ns;
 	uint64_t random; /* the weather's */
 	unsigned down;	 /* the nodes that it has killed, one bit each */
@@ -691,27 +691,14 @@ static int start_cluster(struct storm *s)
 	unsigned n = s->options->nodes;
 	int r;
 
-	if (dir == NULL)
-		dir = getenv("TMPDIR");
-	if (asprintf(&s->dir, "%s/kv-crashtest.XXXXXX",
-		     dir != NULL ? dir : "/tmp") < 0)
-		s->dir = NULL;
-	if (s->dir == NULL)
-		return err_set(KV_ENOMEM, "out of memory");
-	if (mkdtemp(s->dir) == NULL) {
-		r = err_sys(errno, "cannot create '%s'", s->dir);
-		free(s->dir);
-		s->dir = NULL;
-		return r;
-	}
 	r = ports_choose(&s->ports, n, 0);
 	if (r == 0)
-		r = local_create(s->dir,
+		r = local_create(dir,
 				 s->options->masterless ? LOCAL_MASTERLESS
 							: LOCAL_PRIMARY,
 				 &s->ports);
 	if (r == 0)
-		r = local_open(&s->cluster, s->dir);
+		r = local_open(&s->cluster, dir);
 	if (r == 0)
 		r = local_start(&s->cluster, s->options->server, (1u << n) - 1);
 	if (r != 0)
@@ -720,17 +707,10 @@ static int start_cluster(struct storm *s)
 	return s->addresses != NULL ? 0 : KV_ENOMEM;
 }
 
-static void end_cluster(struct storm *s, bool keep)
+static void end_cluster(struct storm *s)
 {
 	(void)local_stop(&s->cluster, LOCAL_ALL, SIGKILL, END_MS, NULL);
 	ports_release(&s->ports);
-	if (s->dir != NULL && !keep)
-		(void)local_remove_tree(s->dir);
-	else if (s->dir != NULL)
-		buf_printf(&s->report->details,
-			   "the stores and the nodes' logs are in '%s'\n",
-			   s->dir);
-	free(s->dir);
 	free(s->addresses);
 }
 
@@ -762,7 +742,7 @@ static int blow(struct storm *s)
 	unsigned started = 0, n = s->options->clients;
 	pthread_t weather;
 	/* Not thread_start(): its servers would inherit the signal mask. */
-	int e = pthread_create(&weather, NULL, storm_weather_thread, s);
+	int e = thread_create(&weather, storm_weather_thread, s);
 
 	if (e != 0)
 		return err_sys(e, "cannot start a thread");
@@ -826,7 +806,7 @@ int storm_run(const struct storm_options *options, struct storm_report *report)
 		    ? run(&s)
 		    : err_set(KV_ENOMEM, "out of memory");
 	snprintf(text, sizeof(text), "%s", err_text());
-	end_cluster(&s, r != 0 || !storm_passed(report));
+	end_cluster(&s);
 	history_free(s.history);
 	buf_release(&s.lines);
 	free(s.clients);

@@ -38,7 +38,7 @@ struct storm_options {
 	unsigned nodes, clients, keys;
 	uint64_t duration_ms;
 	uint64_t seed;	 /* of the choices; the processes have their own pace */
-	const char *dir; /* where the cluster goes; removed after a pass */
+	const char *dir; /* an empty directory for the cluster */
 	const char *server; /* the path of kv-serve */
 	/* Called about twice a second; may be NULL. */
 	void (*progress)(void *arg, const struct storm_report *so_far,

@@ -158,6 +158,11 @@ static bool work(const struct each *each, kv *db, const struct guard *guard,
 	guard_tell(guard, GUARD_LOCK);
 	if (command->never_ran)
 		return false; /* no other job would fare better */
+	/* Nor would one once the reader of the output has exited. */
+	if (*status == 128 + SIGPIPE && command->asked == 0 &&
+	    !out_is_read(
+		    &(struct out){.fd = STDOUT_FILENO, .name = "the output"}))
+		command->asked = SIGPIPE;
 	r = report(each, db, command, *status);
 	if (r != 0) {
 		*status = err_exit_status(r);
