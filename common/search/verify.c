@@ -19,10 +19,11 @@
 #define COPY_AFTER_PASSES 4u
 #define COPY_AFTER_BYTES (16u << 20)
 
-/* All copies take at most this much, and this fraction of what is left of the
- * memory budget. They are not charged to it, so they make no write fail. */
+/* All copies take at most this much, and this fraction of what is unused of the
+ * memory budget's share for data. So they displace neither keys nor requests.
+ */
 #define COPIES_BYTES_MAX ((uint64_t)256 << 20)
-#define COPIES_SHARE 8u
+#define COPIES_SHARE 4u
 
 #define PIECE_BYTES ((size_t)1 << 20)
 
@@ -33,10 +34,20 @@ _Static_assert(PART_BLOCK % FS_DIRECT_ALIGN == 0, "blocks are read directly");
 struct part *verify_update_copies(struct engine *e)
 {
 	const struct catalog *c = &e->catalog;
+	const struct memory_budget *m = e->setup.budget;
 	uint64_t room = COPIES_BYTES_MAX;
 
-	if (e->setup.budget != NULL)
-		room = MIN(room, memory_room(e->setup.budget) / COPIES_SHARE);
+	if (m != NULL) {
+		size_t most = memory_data_max(m);
+		size_t used = memory_get(m, MEMORY_KEYS) +
+			      memory_get(m, MEMORY_EXPIRIES) +
+			      memory_get(m, MEMORY_SEARCH);
+
+		room = atomic_load(&m->exceeded)
+			       ? 0
+			       : MIN(room,
+				     (most - MIN(most, used)) / COPIES_SHARE);
+	}
 	for (unsigned i = 0; i < c->n; i++) {
 		struct part *p = c->parts[i];
 
