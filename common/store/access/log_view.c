@@ -316,11 +316,17 @@ static bool read_at(const struct view_segment *vs, uint64_t offset,
 	if (offset < SEGMENT_RECORDS_AT || offset >= view_readable(vs))
 		return false;
 	at = bytes_at(vs, offset);
-	if (!codec_item(vs->format, at, room_at(vs, offset), item))
+	if (codec_item(vs->format, at, room_at(vs, offset), item)) {
+		if (offset < vs->durable && item->size > SEGMENT_STRIDE)
+			segment_prefetch(vs->seg, offset, item->size);
+		if (is_sound(vs, offset, item))
+			return true;
+	}
+	if (segment_substitute(vs->seg, offset, item) == NULL)
 		return false;
-	if (offset < vs->durable && item->size > SEGMENT_STRIDE)
-		segment_prefetch(vs->seg, offset, item->size);
-	return is_sound(vs, offset, item);
+	/* Its size in the segment is unknown, and readers step by this. */
+	item->size = (uint32_t)live_span(vs->format);
+	return true;
 }
 
 static struct view_segment *writable(const struct view_segment *vs)
