@@ -28,7 +28,8 @@ struct compressed {
 };
 
 /* False: the item is not compressed, or malformed. */
-bool compressed_parse(const struct stored_item *item, struct compressed *out);
+MUST_CHECK bool compressed_parse(const struct stored_item *item,
+				 struct compressed *out);
 
 /* The length of the value, however it is stored. */
 static inline size_t item_plain_length(const struct stored_item *item)

@@ -38,8 +38,8 @@ uint64_t merge_newest(const struct merge *m);
 
 /* The newest item of that key, as merge_next() would have it: 1; 0 if there is
  * none; KV_E... It does not look into segments that cannot have it. */
-int merge_find(struct merge *m, struct slice key, struct segment **seg,
-	       struct index_entry *e);
+MUST_CHECK int merge_find(struct merge *m, struct slice key,
+			  struct segment **seg, struct index_entry *e);
 
 /* Whether that entry of the segment's index is the item that merge_find() would
  * return for its key: 1, 0 or KV_E... */
@@ -51,6 +51,7 @@ MUST_CHECK int merge_seek(struct merge *m, struct slice key);
 
 /* The newest item of the next key, tombstones and the expired too: 1; 0 at the
  * end; KV_E... The key's bytes live until the next call. */
-int merge_next(struct merge *m, struct segment **seg, struct index_entry *e);
+MUST_CHECK int merge_next(struct merge *m, struct segment **seg,
+			  struct index_entry *e);
 
 #endif

@@ -86,22 +86,23 @@ MUST_CHECK int segment_index_seek(struct index_reader *r,
 				  struct slice key);
 /* 1: an entry, whose key lasts until the reader moves; 0: the end; KV_EDAMAGED:
  * the next block is. */
-int segment_index_next(struct index_reader *r, struct index_entry *e);
+MUST_CHECK int segment_index_next(struct index_reader *r,
+				  struct index_entry *e);
 
 /* The segment's newest item of that key: 1, or 0 if it has none, or KV_EDAMAGED
  * if a block that would tell is. */
-int segment_index_find(const struct segment_index *ix, struct slice key,
-		       struct index_entry *e);
+MUST_CHECK int segment_index_find(const struct segment_index *ix,
+				  struct slice key, struct index_entry *e);
 /* The same for a series of ascending keys, which verifies each block once.
  * Set finger->ix to NULL before the first. */
-int segment_index_find_next(struct index_reader *finger,
-			    const struct segment_index *ix, struct slice key,
-			    struct index_entry *e);
+MUST_CHECK int segment_index_find_next(struct index_reader *finger,
+				       const struct segment_index *ix,
+				       struct slice key, struct index_entry *e);
 /* segment_index_find() of an index that need not be mapped; the entry's key is
  * the one that was given. KV_EDAMAGED, without a text: only the others can
  * tell. */
-int segment_index_look_up(const struct segment_index *ix,
-			  const struct segment *seg, struct slice key,
-			  struct index_entry *e);
+MUST_CHECK int segment_index_look_up(const struct segment_index *ix,
+				     const struct segment *seg,
+				     struct slice key, struct index_entry *e);
 
 #endif

@@ -396,9 +396,9 @@ bool store_needs_upgrade(const char *dir)
 	char text[FORMAT_TEXT_MAX] = "";
 	struct format1_store old;
 
-	(void)directory_read(fs_posix(), dir, "kv.format", text,
-			     sizeof(text) - 1);
-	return format1_store_decode(text, &old);
+	return directory_read(fs_posix(), dir, "kv.format", text,
+			      sizeof(text) - 1) >= 0 &&
+	       format1_store_decode(text, &old);
 }
 
 /*
@@ -439,8 +439,9 @@ void store_read_mark(const struct store *s, struct segment_seal *mark)
 {
 	char block[SEGMENT_BLOCK] = "";
 
-	(void)directory_read(s->fs, s->dir, STORE_MARK, block, sizeof(block));
-	if (!segment_seal_decode(block, mark, s->ident.id))
+	if (directory_read(s->fs, s->dir, STORE_MARK, block, sizeof(block)) <
+		    0 ||
+	    !segment_seal_decode(block, mark, s->ident.id))
 		*mark = (struct segment_seal){0};
 }
 

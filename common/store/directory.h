@@ -30,10 +30,10 @@ struct identity {
 char *directory_path(const char *dir, const char *name);
 /* File operations by name; 0 or -errno. _read reads at most `size` bytes and
  * adds no NUL. _move ignores a missing file, which an earlier try has moved. */
-int directory_open(struct fs *fs, const char *dir, const char *name, int flags,
-		   struct file **out);
-int directory_read(struct fs *fs, const char *dir, const char *name, char *to,
-		   size_t size);
+MUST_CHECK int directory_open(struct fs *fs, const char *dir, const char *name,
+			      int flags, struct file **out);
+MUST_CHECK int directory_read(struct fs *fs, const char *dir, const char *name,
+			      char *to, size_t size);
 MUST_CHECK int directory_replace(struct fs *fs, const char *dir,
 				 const char *name, const char *bytes,
 				 size_t size);

@@ -25,7 +25,8 @@ MUST_CHECK int expiry_put(struct store *s, struct slice key, location at,
 void expiry_delete(struct store *s, location at, uint64_t ms);
 
 /* The entry at a valid cursor; its key goes to `key`. False: out of memory. */
-bool expiry_read(const struct store *s, const struct index_cursor *cur,
-		 struct buf *key, struct expiry_entry *e);
+MUST_CHECK bool expiry_read(const struct store *s,
+			    const struct index_cursor *cur, struct buf *key,
+			    struct expiry_entry *e);
 
 #endif

@@ -20,7 +20,8 @@
 static void read_owner(struct fs *fs, const char *dir, char *text)
 {
 	memset(text, 0, FS_OWNER_MAX);
-	(void)directory_read(fs, dir, "lock", text, FS_OWNER_MAX - 1);
+	if (directory_read(fs, dir, "lock", text, FS_OWNER_MAX - 1) < 0)
+		text[0] = '\0';
 }
 
 /* Whether a writer has the directory, and not readers or nobody. */

@@ -197,7 +197,8 @@ void store_restore_lengths(struct store *s);
 
 /* The item of a key as bytes, for another store that lacks it, appended to
  * `out`. KV_ENOTFOUND, KV_EDAMAGED, KV_ENOMEM. */
-int store_item_bytes(struct store *s, struct slice key, struct buf *out);
+MUST_CHECK int store_item_bytes(struct store *s, struct slice key,
+				struct buf *out);
 /* Puts such an item in the place of the damaged one, if it is the same. Until
  * store_sync_healed() a power cut damages it again. KV_ENOTFOUND: it is
  * another, or not missed; KV_EDATA: it is damaged itself; KV_EIO, KV_ENOMEM. */

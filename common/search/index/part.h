@@ -139,7 +139,7 @@ uint64_t part_directory_checksum(const char *bytes, size_t size, uint64_t id);
 
 /* Marks the part as damaged, and returns false. */
 bool part_fail(struct part *p);
-bool part_check(struct part *p, uint64_t at, uint64_t size);
+MUST_CHECK bool part_check(struct part *p, uint64_t at, uint64_t size);
 
 static inline bool part_is_damaged(const struct part *p)
 {
@@ -212,7 +212,7 @@ static inline uint32_t columns_padded(uint32_t docs)
 }
 
 /* False: it is damaged. In the following, `doc` is below c->docs. */
-bool columns_open(struct columns *c, struct part *p, uint32_t chunk);
+MUST_CHECK bool columns_open(struct columns *c, struct part *p, uint32_t chunk);
 
 static inline uint32_t columns_at(const struct columns *c, uint32_t doc)
 {
@@ -252,7 +252,8 @@ void columns_verify_keys(struct columns *c, uint32_t chunk);
 /* The whole column, for get_float(); NULL: it is damaged. */
 const char *columns_scales(const struct columns *c);
 /* False: it is damaged. */
-bool columns_doc(const struct columns *c, uint32_t doc, struct doc *out);
+MUST_CHECK bool columns_doc(const struct columns *c, uint32_t doc,
+			    struct doc *out);
 
 /* Verified; empty if there is none, or it is damaged. It is 8-byte aligned. */
 struct slice part_attachment(struct part *p, uint32_t chunk,

@@ -175,9 +175,9 @@ int every_sort(struct every *x, struct search_hit *hits)
 	for (size_t r = 0; r < x->runs.len / sizeof(*runs); r++) {
 		struct columns c;
 
-		/* It was verified when the hits were found. */
-		(void)columns_open(&c, x->scope->parts[runs[r].part],
-				   runs[r].chunk);
+		if (!columns_open(&c, x->scope->parts[runs[r].part],
+				  runs[r].chunk))
+			return KV_EDAMAGED;
 		if (runs[r].end - i > c.docs / KEYS_VERIFIED_FROM)
 			columns_verify_keys(&c, runs[r].chunk);
 		for (; i < runs[r].end; i++) {

@@ -23,8 +23,8 @@ MUST_CHECK int store_chunked_value(struct store *s, struct slice head,
  * is, if it is one of those. */
 void hints_fill(struct hints *h, const struct store *s,
 		const struct slice *keys, size_t n, bool values);
-bool hints_find(struct hints *h, const struct store *s, struct slice key,
-		location *l);
+MUST_CHECK bool hints_find(struct hints *h, const struct store *s,
+			   struct slice key, location *l);
 
 /* Loads what the segments' indexes tell of into an empty key directory. */
 MUST_CHECK int store_build_index(struct store *s);

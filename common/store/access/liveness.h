@@ -22,7 +22,7 @@ bool liveness_keep_returning(struct store *s, bool keep);
 
 /* Replaces the bitmaps by the saved ones. False: there are none, or they do not
  * describe a prefix of this log. */
-bool liveness_load(struct store *s);
+MUST_CHECK bool liveness_load(struct store *s);
 /* Saves them if they are known, all is durable and the file can be written. */
 void liveness_save(struct store *s);
 

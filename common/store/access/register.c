@@ -47,10 +47,9 @@ static struct wanted find_tag(const struct store *s, struct slice key,
 	walk_begin(&w, seg, true);
 	w.end = seg->durable;
 	while (walk_next(&w) == 1)
-		if (wanted.offset < w.at) {
-			(void)!walk_items(&w, take_tag, &wanted);
+		if (wanted.offset < w.at &&
+		    walk_items(&w, take_tag, &wanted) != 0)
 			break;
-		}
 	return wanted;
 }
 

@@ -17,8 +17,8 @@ MUST_CHECK int store_item(const struct store *s, location l,
 
 /* A durable item, without a second try or any change to the segment. False:
  * ask store_item(). */
-bool store_item_at_once(const struct segment *seg, uint64_t at,
-			struct stored_item *item);
+MUST_CHECK bool store_item_at_once(const struct segment *seg, uint64_t at,
+				   struct stored_item *item);
 
 /* As store_item(), and it must be of that key: a block that the disk wrote to
  * the wrong place has sound items of other keys. */

@@ -178,6 +178,5 @@ int store_log_truncate(struct store *s, uint64_t index)
 	assert(s->commit.applied == s->commit.agreed);
 	log->npending = index - 1 - s->commit.agreed;
 	s->commit.version = s->commit.appended = index - 1;
-	(void)!store_log_term(s, index - 1, &log->last_term);
-	return 0;
+	return store_log_term(s, index - 1, &log->last_term);
 }

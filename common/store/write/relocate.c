@@ -181,8 +181,9 @@ static void follow(struct store *s, location from, location to)
 	struct stored_item item;
 	struct view *v;
 	uint64_t seq;
+	int r = store_item(s, to, &item, &seq);
 
-	(void)!store_item(s, to, &item, &seq); /* it still waits in memory */
+	assert(r == 0); /* it still waits in memory */
 	/* A leader's snapshot may have committed items that were not synced. */
 	LIST_FOREACH (v, &s->history.views, next)
 		if (v->before != NULL)
