@@ -42,3 +42,16 @@ is_incomplete_until_overwritten() {
 	assert_line b:1
 	is_incomplete_until_overwritten
 }
+
+# bats test_tags=full
+@test "in a cluster, a search waits for the value to heal" {
+	for mode in raft masterless; do
+		kv_setup --nodes 3 --mode $mode
+		kv-set a 'word second'
+		eventually kv-get -a "$(kv_address n2)" --stale-ok a
+		eventually flip_text "$KV_CLUSTER/n2" second
+		run -0 kv-search -a "$(kv_address n2)" word
+		assert_output a
+		kv_teardown
+	done
+}

@@ -136,6 +136,7 @@ struct quorum_op {
 	bool yields;	  /* it runs again without a new page */
 	uint64_t listed;  /* live keys in all pages so far */
 	unsigned checked; /* members whose coverage is in op.kept */
+	bool met_damage;  /* the search has failed once, and awaits healing */
 	/* What it writes, and then replies */
 	bool writes;
 	uint64_t seen; /* a majority had no higher tag; 0: not asked yet */

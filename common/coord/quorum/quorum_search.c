@@ -185,6 +185,14 @@ static uint64_t run_search(struct quorum *q, struct quorum_op *op)
 			task_progress(&op->task, op->progress.done, q->now);
 		return work;
 	}
+	if (reply.code == KV_EDAMAGED && !op->met_damage &&
+	    (req->op != OP_COMMAND || req->call->again)) {
+		progress_release(&op->progress);
+		op->met_damage = true;
+		op->began_ms = q->health.heal_ms = q->now;
+		quorum_move(q, op, OP_CHECKS);
+		return work;
+	}
 	reply.stale = req->stale_ok;
 	reply.lag_ms = UINT64_MAX;
 	task_reply(&op->task, &reply);
@@ -283,7 +291,11 @@ static void ask_for_pass(struct quorum *q)
 
 static void check(struct quorum *q, struct quorum_op *op)
 {
-	if (!quorum_has_coverage(q)) {
+	if (op->met_damage) {
+		if (store_damaged(q->store) == 0 ||
+		    q->now >= op->began_ms + q->options.patience_ms / 2)
+			quorum_run_search(q, op);
+	} else if (!quorum_has_coverage(q)) {
 		/* An older release can only show that there is a quorum. */
 		op->task.req->stale_ok = true;
 		quorum_move(q, op, OP_IS_NEW);

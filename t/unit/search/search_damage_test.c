@@ -3,9 +3,11 @@
  * right answer or an error. It gives the right one once the damage is gone.
  */
 #include "base/random.h"
-#include "search_store.h"
+#include "segment/segment.h"
 #include "txn/strings.h"
 #include "txn/vector.h"
+
+#include "search_store.h"
 
 #include <xxhash.h>
 
@@ -264,6 +266,30 @@ static void a_damaged_value_fails_only_searches_that_could_find_it(void)
 	end();
 }
 
+static void a_substitute_is_indexed(void)
+{
+	struct stored_item item;
+	struct buf bytes = {0};
+	unsigned slot, n;
+	uint64_t offset;
+
+	begin();
+	three_documents();
+	CHECK_INT(store_sync(s), 0);
+	CHECK_INT(store_know_live(s), 0);
+	CHECK_INT(store_locate(s, slice_str("doc2"), &slot, &offset), 0);
+	CHECK_INT(store_item_bytes(s, slice_str("doc2"), &bytes), 0);
+	CHECK(item_decode(bytes.data, bytes.len, &item));
+	flip(place_of(".log", "java", 0));
+	CHECK(strstr(find("java"), "is incomplete") != NULL);
+	CHECK(segment_add_substitute(store_segments(s, &n)[slot], offset,
+				     &item));
+	CHECK_STR(find("java"), "doc2");
+	CHECK_STR(find("machine"), "doc3");
+	buf_release(&bytes);
+	end();
+}
+
 static void each_search_verifies_the_index(void)
 {
 	struct place p;
@@ -301,5 +327,5 @@ TEST_MAIN(T(damage_in_the_log_changes_no_answer),
 	  T(a_damaged_segment_index_hides_no_chunk),
 	  T(a_chunk_with_a_damaged_key_is_not_replaced_by_an_older_one),
 	  T(a_damaged_value_fails_only_searches_that_could_find_it),
-	  T(each_search_verifies_the_index),
+	  T(a_substitute_is_indexed), T(each_search_verifies_the_index),
 	  T(a_busy_index_is_read_from_a_verified_copy))
