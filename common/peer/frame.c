@@ -24,6 +24,7 @@ static const struct form {
 	[FRAME_QUORUM] = {{8, 8, 8}, true, true},
 	[FRAME_PIECE] = {{8, 8, 4, 4}, true, true},
 	[FRAME_PIECE_ACK] = {{8, 4, 4}, true, false},
+	[FRAME_READERS] = {{0}, true, false},
 	[FRAME_TICKET] = {{8}, true, false},
 	[FRAME_PUBLISH] = {{8, 8}, true, true},
 	[FRAME_SENTINEL] = {{0}, true, false},

@@ -77,6 +77,7 @@ enum frame_kind {
 	FRAME_PUBLISH = 16,
 	FRAME_SENTINEL = 17, /* a client has asked the sender for the master */
 	FRAME_PROTOCOL = 18, /* from a leader: the protocol that it writes */
+	FRAME_READERS = 20,  /* the log has had a backup or subscriber */
 	/* Of the handshake */
 	FRAME_HELLO = 64,   /* body: struct peer_hello */
 	FRAME_PROOF = 65,   /* body: a keyed hash */

@@ -65,8 +65,8 @@ bool numbered_name_parse(const char *name, const char *prefix, uint64_t *n);
 /* Of history.has_readers. */
 #define READERS_PREFIX "followed."
 
-/* A subscriber or a backup may want to resume later, also after a restart. */
-void store_note_reader(struct store *s);
+/* After opening: assumes readers if the store is too old to have noted them. */
+void store_infer_readers(struct store *s, bool is_new);
 
 #define STORE_SCRUB_FILE "kv.scrub" /* see repair/scrub_pace.c */
 

@@ -60,4 +60,25 @@ void store_note_reader(struct store *s)
 	    !s->options.read_only)
 		(void)directory_move_marker(s, READERS_PREFIX, 0);
 	s->history.has_readers = true;
+	s->work.tidy.is_on = false;
+}
+
+bool store_has_readers(const struct store *s)
+{
+	return s->history.has_readers;
+}
+
+/* Exactly the releases that note readers write STORE_SCRUB_FILE. A new store
+ * gets an empty one; if that fails or is lost, it merely keeps its history. */
+void store_infer_readers(struct store *s, bool is_new)
+{
+	struct file *f = NULL;
+
+	if (s->ident.registers || (s->options.on_demand && !is_new))
+		return;
+	if (directory_open(s->fs, s->dir, STORE_SCRUB_FILE,
+			   is_new ? FS_WRITE | FS_CREATE : FS_READ, &f) != 0 &&
+	    !is_new)
+		store_note_reader(s);
+	file_close(f);
 }

@@ -153,6 +153,10 @@ void store_hang_up(struct store *s, uint64_t stream);
 size_t store_history_memory(const struct store *s);
 void store_shed_history(struct store *s);
 
+/* A subscriber or a backup may want to resume later, also after a restart. */
+void store_note_reader(struct store *s);
+bool store_has_readers(const struct store *s);
+
 /* `fn` is called with each key that is set, deleted, expired or rolled back,
  * system keys included. The clients' keys of a prefix tombstone follow from
  * background work; when one is rolled back, an empty key stands for them all.

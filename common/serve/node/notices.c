@@ -7,12 +7,15 @@
 #include "proto/resp/channels.h"
 #include "proto/resp/resp.h"
 #include "serve/loop/hub.h"
+#include "store/store.h"
 
 #include <bsd/stdlib.h>
 #include <stdio.h>
 
 /* Longer than an election takes once it has begun. */
 #define ISOLATED_MS 400u
+/* Well below the time after which an idle store drops its history. */
+#define READERS_MS 500u
 
 void notices_init(struct notices *n, struct hub *hub, notices_send_fn *send,
 		  void *arg)
@@ -56,6 +59,17 @@ static void watch_isolation(struct notices *n)
 	n->has_swept = true;
 }
 
+/* Every node that knows repeats it, so it reaches those that restart, join or
+ * are repaired, whichever node has died. Older releases ignore the frame. */
+static void announce_readers(struct notices *n)
+{
+	if (n->hub->store == NULL || !store_has_readers(n->hub->store) ||
+	    clock_monotonic_ms() < n->readers_ms)
+		return;
+	n->readers_ms = clock_monotonic_ms() + READERS_MS;
+	n->send(n->arg, 0, &(struct frame){.kind = FRAME_READERS});
+}
+
 void notices_turn(struct notices *n, const struct replica *replica)
 {
 	struct raft_status status;
@@ -73,6 +87,7 @@ void notices_turn(struct notices *n, const struct replica *replica)
 		watch_isolation(n);
 	else
 		n->sweep_ms = 0;
+	announce_readers(n);
 }
 
 void notices_link_lost(struct notices *n, uint64_t member)
@@ -111,6 +126,8 @@ bool notices_receive(struct notices *n, uint64_t connection, struct slice frame)
 				 f.publish.sender, f.publish.number, f.body);
 	else if (f.kind == FRAME_SENTINEL)
 		n->has_sentinels = true;
+	else if (f.kind == FRAME_READERS && n->hub->store != NULL)
+		store_note_reader(n->hub->store);
 	else
 		return false;
 	return true;

@@ -1,8 +1,9 @@
 /*
- * notices.h - what the nodes of a cluster tell each other for their RESP
- * clients, outside the log: published messages and, in a Raft cluster, the
- * turns of blocked clients and that Sentinel is in use. It also tells the hub
- * when the leader changes or stays away.
+ * notices.h - what the nodes of a cluster tell each other for their clients,
+ * outside the log: published messages and, in a Raft cluster, the turns of
+ * blocked clients, that Sentinel is in use, and that a backup or subscriber
+ * needs the history. It also tells the hub when the leader changes or stays
+ * away.
  *
  * Threads: that of the node's loop.
  */
@@ -26,7 +27,8 @@ struct notices {
 	void *arg;
 	uint64_t leader, term;		     /* as the hub knows them */
 	char master[MEMBER_ADDRESS_MAX + 1]; /* the last leader; "": none yet */
-	uint64_t sweep_ms; /* when the hub hears of the isolation; 0: led */
+	uint64_t sweep_ms;   /* when the hub hears of the isolation; 0: led */
+	uint64_t readers_ms; /* when FRAME_READERS is due again */
 	bool has_swept;
 	bool has_sentinels;    /* clients that use Sentinel, at any node */
 	uint64_t sender, sent; /* see channels_receive() */

@@ -368,6 +368,8 @@ static int recover_found(struct store *s, struct found *found)
 	}
 	if (r == 0 && !s->options.read_only)
 		r = update_format_file(s);
+	if (r == 0 && !s->options.read_only)
+		store_infer_readers(s, found->count == 0);
 	return r;
 }
 
