@@ -199,9 +199,11 @@ static uint64_t do_expired_to(struct txn *t)
 	return store_expired_to(txn_of(t)->s);
 }
 
-bool txn_do_has_chunks(struct txn *t)
+bool txn_do_has_chunks(struct txn *t, size_t n)
 {
-	return commit_has_format4(txn_of(t)->s);
+	struct store *s = txn_of(t)->s;
+
+	return commit_has_format4(s) && store_admits_chunks(s, t->writes.n + n);
 }
 
 const struct txn_ops store_txn_ops = {

@@ -187,7 +187,7 @@ MUST_CHECK int store_admit_request(struct store *s, const struct request *req);
 uint64_t txn_do_mark(struct txn *t, struct slice key);
 void txn_do_stats(struct txn *t, struct txn_stats *stats);
 uint64_t txn_do_now(struct txn *t);
-bool txn_do_has_chunks(struct txn *t);
+bool txn_do_has_chunks(struct txn *t, size_t n);
 /* Pauses a transaction that has turned out to be long, and sets is_long. */
 int txn_do_pace(struct txn *t, uint64_t units);
 /* KV_EDAMAGED, with the text. */

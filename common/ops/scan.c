@@ -301,10 +301,15 @@ static char *write_hex(char *to, struct slice bytes)
 
 static int write_cursor(struct page *p, const char *start, struct slice key)
 {
-	char *text = txn_alloc(p->txn, strlen(start) + 1 +
-					       2 * (key.len + p->entry.len)),
-	     *to;
+	struct arena *memory = p->txn->writes.memory;
+	bool overdrew = memory->overdraws;
+	char *text, *to;
 
+	/* One large value may have used up the budget. */
+	memory->overdraws = true;
+	text = txn_alloc(p->txn,
+			 strlen(start) + 1 + 2 * (key.len + p->entry.len));
+	memory->overdraws = overdrew;
 	if (text == NULL)
 		return txn_no_memory();
 	to = write_hex(mempcpy(text, start, strlen(start)), key);

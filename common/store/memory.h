@@ -52,4 +52,8 @@ MUST_CHECK int store_admit_record(struct store *s, size_t bytes);
 /* Whether store_admit() would refuse one more key. */
 bool store_refuses_keys(struct store *s);
 
+/* Whether the keys of `n` more chunks (txn/chunks.h) fit, with some to spare.
+ */
+bool store_admits_chunks(struct store *s, size_t n);
+
 #endif

@@ -7,6 +7,7 @@
 #include "txn/strings.h"
 
 #include "base/err.h"
+#include "base/memory_budget.h"
 #include "txn/pace.h"
 #include "txn/subkeys.h"
 #include "txn/value_pool.h"
@@ -213,29 +214,54 @@ static int write_chunked(struct edit *e, struct slice key)
 }
 
 /* A value that the transaction has set is stored whole in any case. */
-static bool wants_chunks(struct txn *t, struct slice key,
-			 const struct item *old, size_t offset, size_t len)
+static bool wants_chunks(const struct edit *e, struct slice key, size_t len)
 {
 	struct change *own = NULL;
+	struct txn *t = e->txn;
 
-	return MAX(old->value.len, offset + len) - len >= CHUNKED_MIN &&
-	       t->ops->has_chunks != NULL && t->ops->has_chunks(t) &&
-	       txn_has_types(t) && !t->own &&
-	       write_set_find(&t->writes, key, &own) == 0 &&
+	return len - e->bytes.len >= CHUNKED_MIN && txn_has_types(t) &&
+	       !t->own && write_set_find(&t->writes, key, &own) == 0 &&
 	       (own == NULL || own->kind != CHANGE_SET);
+}
+
+/* Chunks take little memory to write, but reading needs the value and a reply.
+ * The limit ignores what is in use, so that what was stored can be restored. */
+static int check_readable(const struct txn *t, size_t len)
+{
+	const struct memory_budget *m = t->writes.memory->budget;
+
+	if (m == NULL || len <= m->limit / 2)
+		return 0;
+	return err_set(KV_ENOMEM,
+		       "no memory for a value of %zu MiB: --max-memory is %zu "
+		       "MiB; split the value or raise --max-memory",
+		       memory_mib(len), memory_mib(m->limit));
 }
 
 int txn_write_at(struct txn *t, struct slice key, const struct item *old,
 		 size_t offset, struct slice bytes)
 {
 	struct edit e = {t, old, 0, offset, bytes};
+	size_t len = MAX(item_length(old), offset + bytes.len);
+	size_t added = chunk_count(len) -
+		       (old->typed ? chunk_count(item_length(old)) : 0);
+	struct item whole = *old;
 
-	assert(offset + bytes.len <= KV_VALUE_MAX);
+	assert(len <= KV_VALUE_MAX);
 	if (t->wrong_type)
 		return KV_EDATA;
 	if (t->failed != 0)
 		return t->failed;
-	return old->typed || wants_chunks(t, key, old, offset, bytes.len)
-		       ? write_chunked(&e, key)
-		       : value_pool_write_at(t, key, old, offset, bytes);
+	if (old->typed && added == 0)
+		return write_chunked(&e, key);
+	if (t->ops->has_chunks != NULL &&
+	    (old->typed || wants_chunks(&e, key, len)) &&
+	    t->ops->has_chunks(t, added)) {
+		int r = len > item_length(old) ? check_readable(t, len) : 0;
+
+		return r != 0 ? r : write_chunked(&e, key);
+	}
+	return txn_load_string(t, &whole)
+		       ? value_pool_write_at(t, key, &whole, offset, bytes)
+		       : t->failed;
 }

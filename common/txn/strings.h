@@ -3,7 +3,8 @@
  *
  * A string becomes chunked (chunks.h) with the first write that would leave
  * CHUNKED_MIN of its bytes unchanged, and stays so until it is replaced. Where
- * the back end cannot store chunks, each write stores the whole value.
+ * the back end cannot store chunks, or has no memory for their keys, a write
+ * stores the whole value.
  *
  * Bytes that were read from chunks last until txn_return_lent().
  */
@@ -35,7 +36,8 @@ bool txn_load_string(struct txn *t, struct item *item);
  * Writes `bytes` at `offset` of the key's string; a gap is filled with zeros.
  * `old` is what txn_get_string() has just returned for the key, or has an empty
  * value; its expiry time is used. The result must not be longer than
- * KV_VALUE_MAX. Errors as txn_set(), or of reading a chunk.
+ * KV_VALUE_MAX. Errors as txn_set(), or of reading a chunk; KV_ENOMEM if the
+ * result would be too long to read within the memory limit.
  */
 int txn_write_at(struct txn *t, struct slice key, const struct item *old,
 		 size_t offset, struct slice bytes);

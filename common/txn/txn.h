@@ -122,8 +122,9 @@ struct txn_ops {
 		    struct slice *key);
 	int (*search)(struct txn *t, const struct search_query *query,
 		      struct search_result *result);
-	const struct subkey_ops *subkeys;  /* see subkeys.h */
-	bool (*has_chunks)(struct txn *t); /* may store them: see strings.h */
+	const struct subkey_ops *subkeys; /* see subkeys.h */
+	/* Whether it can store `n` more chunks: see strings.h. */
+	bool (*has_chunks)(struct txn *t, size_t n);
 	/* See pace.h: 0, or the error that ends the transaction. */
 	int (*pace)(struct txn *t, uint64_t units);
 };

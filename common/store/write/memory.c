@@ -12,6 +12,7 @@
 
 #include "store/log/log.h"
 #include "store/write/collect.h"
+#include "txn/chunks.h"
 
 #include <sys/param.h>
 
@@ -261,4 +262,16 @@ bool store_refuses_keys(struct store *s)
 	struct growth one = {.keys = 1, .bytes = KV_KEY_MAX};
 
 	return s->options.memory != NULL && !has_room_for(s, &one);
+}
+
+/* The margin is for what others add before a long transaction commits. */
+bool store_admits_chunks(struct store *s, size_t n)
+{
+	const struct memory_budget *m = s->options.memory;
+	size_t bytes = n * entry_bytes(slice_of(NULL, CHUNK_KEY_BYTES));
+
+	return m == NULL ||
+	       (keydir_memory_used(&s->keys) + bytes + KV_KEY_MAX <=
+			memory_data_max(m) &&
+		!m->exceeded);
 }
