@@ -257,7 +257,7 @@ static int store_batch(struct load *l)
 	if (req.has_range && l->batch.count == 0)
 		req.op = OP_DELETE;
 	if (r == 0 && (l->batch.count != 0 || req.has_range))
-		r = is_dump(l) ? restore_write(&l->restore, &req, &reply)
+		r = is_dump(l) ? restore_store(&l->restore, &req, &reply)
 			       : client_ask(l->db, &req, &reply);
 	if (r == 0)
 		l->stored += l->batch.count - is_dividing(l);

@@ -11,6 +11,7 @@
  */
 #include "cli/load/restore.h"
 
+#include "base/clock.h"
 #include "base/err.h"
 #include "cli/delete_chunks.h"
 #include "client/address.h"
@@ -22,10 +23,13 @@
 #include <ctype.h>
 #include <errno.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 /* Keys in one mget: enough to amortise the round trip. */
 #define KEYS_AT_ONCE 256u
 #define DELETED_AT_ONCE 10000u
+/* Bytes of a string that fit the smallest --max-line, however escaped. */
+#define PIECE_MIN 64u
 
 int restore_raise_floor(struct restore *r, uint64_t floor)
 {
@@ -187,6 +191,72 @@ int restore_write(struct restore *r, struct request *req, struct reply *reply)
 	}
 	req->per_tag = r->per_tag = true;
 	return write_per_tag(r, req, reply);
+}
+
+/* The first piece replaces the value. Each append is conditional on the piece
+ * before it, so that no other write is mixed in. */
+static int store_long_string(struct restore *r, const struct change *whole)
+{
+	struct change c = *whole;
+	struct request req = {.op = OP_SET,
+			      .changes = &c,
+			      .nchanges = 1,
+			      .exact_deadlines = true};
+	size_t done = 0, piece = whole->value.len / 2;
+	char why[ERR_TEXT_MAX], key[KEY_TEXT_MAX];
+	struct reply reply;
+	int code = 0;
+
+	while (code == 0 && done < whole->value.len) {
+		c.value = slice_of(whole->value.data + done,
+				   MIN(piece, whole->value.len - done));
+		code = client_ask(r->db, &req, &reply);
+		if (code == 0) {
+			done += c.value.len;
+			req.op = OP_APPEND;
+			c.condition = KV_IF_VERSION;
+			c.if_version = reply.version;
+		} else if ((code == KV_ETOOBIG || code == KV_ENOMEM) &&
+			   piece > PIECE_MIN) {
+			piece /= 2;
+			code = 0;
+		}
+	}
+	if (code == KV_ECONDITION && whole->expires_ms - 1 < clock_wall_ms())
+		return 0; /* it has expired */
+	if (code == 0 || done == 0)
+		return code;
+	snprintf(why, sizeof(why), "%s", err_text());
+	/* A part must not pass for the value. */
+	c = (struct change){.key = c.key,
+			    .kind = CHANGE_DELETE,
+			    .condition = KV_IF_VERSION,
+			    .if_version = c.if_version};
+	req.op = OP_BULK_SET;
+	return err_set(code, "cannot restore '%s', which is now %s: %s",
+		       key_text(c.key, key),
+		       client_ask(r->db, &req, &reply) == 0 ? "missing"
+							    : "incomplete",
+		       why);
+}
+
+int restore_store(struct restore *r, struct request *req, struct reply *reply)
+{
+	const struct change *c = req->changes;
+	struct request half = *req;
+	int code = restore_write(r, req, reply);
+
+	if (code != KV_ETOOBIG || req->has_range)
+		return code;
+	if (req->nchanges == 1)
+		return c->part || c->vector.len != 0 || c->value.len < PIECE_MIN
+			       ? code
+			       : store_long_string(r, c);
+	half.nchanges /= 2;
+	code = restore_store(r, &half, reply);
+	half.changes += half.nchanges;
+	half.nchanges = req->nchanges - half.nchanges;
+	return code != 0 ? code : restore_store(r, &half, reply);
 }
 
 int restore_check_end(const struct restore *r)

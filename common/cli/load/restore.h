@@ -33,6 +33,10 @@ int restore_report_conflicts(struct restore *r, const struct batch *batch);
  * by tag, and repeated on the next address if its outcome is unknown. */
 int restore_write(struct restore *r, struct request *req, struct reply *reply);
 
+/* The same for the dump's records. Unless it replaces a range, a request that
+ * is too long for the server is divided, and a string is appended in pieces. */
+int restore_store(struct restore *r, struct request *req, struct reply *reply);
+
 /* After the last write. KV_EUNKNOWN: one of them may yet be applied again. */
 int restore_check_end(const struct restore *r);
 
