@@ -278,6 +278,7 @@ int archive_begin(struct archive *a, const struct summary *s, struct volume *v)
 	return r;
 }
 
+/* A file that stays has a temporary name, so archive_clean() removes it. */
 void archive_abort(struct archive *a, struct volume *v)
 {
 	if (v->pack != NULL)

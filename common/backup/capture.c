@@ -265,6 +265,18 @@ static int on_base(struct capture *c)
 	return 0;
 }
 
+/* A node that has not received the archive's position answers with a base,
+ * which would turn the archive's latest state back. */
+static bool is_stale_base(const struct capture *c, const struct feed_header *h)
+{
+	uint64_t archived = c->recorder.last.to.version;
+
+	return ((h->flags & FEED_BASE_ENDS) ||
+		((h->flags & FEED_BASE_BEGINS) && h->at.version != 0)) &&
+	       is_replicated(c) && h->at.version < archived &&
+	       archived <= c->barrier.version;
+}
+
 static void show_progress(struct capture *c, size_t bytes)
 {
 	char text[64];
@@ -291,6 +303,9 @@ static int take_step(struct capture *c, const struct recorder_step *step)
 	if (step == NULL)
 		return 0;
 	h = &step->header;
+	if (is_stale_base(c, h))
+		return err_set(KV_EUNAVAILABLE,
+			       "the node lags behind the archive");
 	if (!c->streams)
 		rec->store_ms = h->now_ms;
 	c->may_detour = is_replicated(c) &&

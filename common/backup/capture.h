@@ -28,6 +28,6 @@ struct capture_options {
  * 0 or KV_E... with err_text(). KV_EDAMAGED may mean that the backup is
  * complete, except for values that the store has lost.
  */
-int capture(struct archive *a, const struct capture_options *o);
+MUST_CHECK int capture(struct archive *a, const struct capture_options *o);
 
 #endif

@@ -15,6 +15,6 @@
  *
  * It may run beside capture(), with a struct archive of its own. 0 or KV_E...
  */
-int prune(struct archive *a, uint64_t keep);
+MUST_CHECK int prune(struct archive *a, uint64_t keep);
 
 #endif

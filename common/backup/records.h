@@ -18,7 +18,8 @@ struct records_decoder {
 };
 
 /* Takes a FEED_DICTIONARY. If the set is full, the oldest goes. */
-int records_decoder_add(struct records_decoder *d, struct slice bytes);
+MUST_CHECK int records_decoder_add(struct records_decoder *d,
+				   struct slice bytes);
 void records_decoder_release(struct records_decoder *d);
 
 struct record_parser {
@@ -39,12 +40,13 @@ struct record_parser {
 };
 
 /* 0, KV_EDAMAGED or KV_ENOMEM, with err_text(). */
-int records_parse(struct record_parser *p, uint64_t seed, struct slice bytes);
+MUST_CHECK int records_parse(struct record_parser *p, uint64_t seed,
+			     struct slice bytes);
 
 /* The entry of the item that was decoded at `at`; it borrows those bytes, or
  * the decoder's. 1; 0: an archive leaves that key out; KV_E... */
-int records_entry(struct records_decoder *d, const char *at,
-		  struct stored_item *item, struct entry *out);
+MUST_CHECK int records_entry(struct records_decoder *d, const char *at,
+			     struct stored_item *item, struct entry *out);
 
 /* Forgets an incomplete record, and frees its memory. */
 void records_reset(struct record_parser *p);

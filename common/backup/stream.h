@@ -44,7 +44,8 @@ typedef int stream_step_fn(void *arg, struct recorder_step *step);
 
 /* Reads from any front end until `fn` or an error ends it. `after` is NULL for
  * a base. Some step reports a position of at least `goal` without delay. */
-int stream_read(struct stream *s, kv *db, const struct feed_position *after,
-		uint64_t goal, stream_step_fn *fn, void *arg);
+MUST_CHECK int stream_read(struct stream *s, kv *db,
+			   const struct feed_position *after, uint64_t goal,
+			   stream_step_fn *fn, void *arg);
 
 #endif

@@ -35,7 +35,7 @@ void feed_cursor(const struct feed_position *p, char text[FEED_CURSOR_MAX]);
 void feed_key_cursor(struct slice key, struct buf *out);
 
 enum feed_flags {
-	FEED_BASE_BEGINS = 1,
+	FEED_BASE_BEGINS = 1, /* it reaches at.version; 0 if unknown */
 	FEED_BASE_ENDS = 2,
 	FEED_POSITION = 4, /* all records up to `at` are sent, and no others */
 	FEED_CURRENT = 8,  /* and the store has committed no more */

@@ -70,3 +70,18 @@ setup() {
 	await_writes
 	check_writes
 }
+
+@test "the older kv-backup fails rather than archive a chunked string" {
+	start_server
+	seq 9000 | kv-set log -
+	redis-cli -p "$port" xgroup create stream group 0 mkstream
+	"$OLDER/build/kv-backup" archive
+	kv-set --append log end
+	for archive in archive another; do
+		run -69 "$OLDER/build/kv-backup" "$archive"
+		assert_output --partial 'log stream is invalid'
+	done
+	run -0 kv-backup archive
+	assert_output ''
+	kv-backup --dump archive | cmp - <(kv-get --dump)
+}

@@ -91,14 +91,18 @@ int pack_create_temporary(struct pack **out, struct packer *z, struct fs *fs,
 {
 	uint64_t random;
 	char *path;
-	int r;
+	int r, e;
 
 	arc4random_buf(&random, sizeof(random));
 	if (asprintf(&path, "%s/%016" PRIx64 ".sort.tmp", dir, random) < 0)
 		return backup_no_memory();
 	r = pack_create(out, z, fs, path, PACK_FAST);
-	if (r == 0)
-		(void)!fs_unlink(fs, path);
+	e = r == 0 ? fs_unlink(fs, path) : 0;
+	if (e != 0 && e != -ENOENT) { /* archive_clean() may be first */
+		r = err_sys(-e, "cannot remove '%s'", path);
+		pack_drop(*out);
+		*out = NULL;
+	}
 	free(path);
 	return r;
 }

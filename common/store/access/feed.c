@@ -11,8 +11,9 @@
 
 #include "store/access/demand.h"
 #include "store/log/chain.h"
-#include "txn/typed.h"
+#include "txn/chunks.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -31,12 +32,16 @@ enum phase {
 	FETCHES, /* one item */
 };
 
+/* See send_guard(). */
+enum guard { GUARD_NONE, GUARD_DUE, GUARD_BEGUN, GUARD_SENT };
+
 struct extent {
 	uint64_t number, end;
 };
 
 struct store_feed {
 	enum phase phase;
+	enum guard guard;
 	uint64_t id, run;
 	uint64_t patience_ms;
 	uint64_t written; /* stats.written_bytes when it was last current */
@@ -103,6 +108,11 @@ static int read_window(const struct store *s, const struct store_feed *f,
 	if (rest > FEED_BYTES && w->seg->base != NULL && !s->options.read_only)
 		segment_prefetch_window(w->seg, f->offset, w->len);
 	n = file_pread(w->seg->file, w->bytes, w->len, f->offset);
+	/* Compaction is removing the file. Its map outlasts that task. */
+	if (n == -ESTALE && w->seg->base != NULL) {
+		memcpy(w->bytes, w->seg->base + f->offset, w->len);
+		return 0;
+	}
 	if (n < 0)
 		return err_sys((int)-n, "cannot read a segment of '%s'",
 			       s->dir);
@@ -136,6 +146,42 @@ static bool is_sound(const struct window *w, uint64_t size)
 
 	return record_decode(record, size, w->seg->seed, true, &rec) &&
 	       record_values_sound(record);
+}
+
+/* A key that two windows share is missed, but a string has many chunks. */
+static bool has_chunk_key(const struct window *w)
+{
+	const char *at = w->bytes, *end = at + w->len;
+
+	while ((at = memmem(at, (size_t)(end - at), SUBKEY_PREFIX,
+			    strlen(SUBKEY_PREFIX))) != NULL &&
+	       (size_t)(end - at) >= CHUNK_KEY_BYTES)
+		if (chunk_index(slice_of(at++, CHUNK_KEY_BYTES)) != SIZE_MAX)
+			return true;
+	return false;
+}
+
+static void check_guard(struct store_feed *f, const struct window *w)
+{
+	if (f->guard == GUARD_NONE && w->len != 0 &&
+	    w->seg->format >= FORMAT_4 && has_chunk_key(w))
+		f->guard = GUARD_DUE;
+}
+
+/*
+ * kv-backup 0.3.0 would archive chunked strings that it cannot restore, and its
+ * request is the same as that of 0.4.0. So the first position that covers one
+ * is preceded by a dictionary of one byte, which no record uses, and by a
+ * position without records. 0.3.0 knows no dictionaries: it finds a record
+ * incomplete at a position, and fails with a protocol error.
+ */
+static int send_guard(struct store_feed *f, struct window *w,
+		      struct feed_header *h)
+{
+	w->bytes[w->used++] = '\0';
+	h->flags = FEED_DICTIONARY;
+	f->guard = f->phase == TAILS && f->left == 0 ? GUARD_BEGUN : GUARD_SENT;
+	return 0;
 }
 
 /* Takes whole records up to that version, or a piece of one long record. */
@@ -246,6 +292,7 @@ static int begin_base(struct store_feed *f, struct store *s,
 	f->at = (struct feed_position){0};
 	f->copied = f->left = f->number = 0;
 	f->phase = COPIES;
+	f->guard = GUARD_NONE;
 	h->flags = FEED_BASE_BEGINS;
 	return 0;
 }
@@ -269,6 +316,8 @@ static int copy_base(struct store_feed *f, struct store *s, struct window *w,
 	int r;
 
 	if (f->copied * sizeof(x) == f->extents.len) {
+		if (f->guard == GUARD_DUE)
+			return send_guard(f, w, h);
 		end_base(f, s, h);
 		return 0;
 	}
@@ -285,6 +334,8 @@ static int copy_base(struct store_feed *f, struct store *s, struct window *w,
 	r = f->offset < w->end ? read_window(s, f, w) : 0;
 	if (r == 0 && w->len != 0)
 		r = take_records(s, f, w, f->limit);
+	if (r == 0)
+		check_guard(f, w);
 	if (x.number == f->log_end.number)
 		f->log_end.end = f->offset;
 	f->copied += w->at_limit || f->offset >= w->end;
@@ -416,8 +467,17 @@ static int tail(struct store_feed *f, const struct store *s, struct window *w,
 		miss(f, s, false);
 		return 0;
 	}
+	if (f->guard == GUARD_BEGUN) {
+		f->guard = GUARD_SENT;
+		h->flags = FEED_POSITION;
+		return 0;
+	}
 	if (w->seg != NULL)
 		r = read_window(s, f, w);
+	if (r == 0)
+		check_guard(f, w);
+	if (f->guard == GUARD_DUE)
+		return send_guard(f, w, h);
 	if (w->seg != NULL && r == 0)
 		r = take_records(s, f, w, committed(s));
 	if (r != 0 || f->left != 0)
@@ -640,6 +700,8 @@ int feed_step(struct store_feed *f, struct store *s, struct buf *out,
 		return r;
 	h.seed = w.seg != NULL ? w.seg->seed : 0;
 	h.at = f->at;
+	if (h.flags & FEED_BASE_BEGINS)
+		h.at.version = f->version;
 	feed_header_encode(chunk, &h);
 	buf_advance(out, FEED_HEADER + w.used);
 	if ((h.flags & FEED_CURRENT) && s->demand != NULL)
