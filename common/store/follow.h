@@ -27,10 +27,11 @@
  *	  are not in the log, but in memory for a while (history.h).
  *	- A record is damaged. All bytes up to the end of a segment are records,
  *	  so one that cannot be read is noticed.
+ *	- The log has only the changed parts of a chunked string, and compaction
+ *	  has taken the others (chunk_log.h).
  *
- * The log has only the changed parts of a chunked string (txn/chunks.h). If
- * later writes have made its value unknown, the change is left out. All up to
- * those writes is then reported as one atomic write.
+ * During a listing, a change to a chunked string is left out if later writes
+ * have superseded it. The listing then ends after those writes.
  *
  * A subscriber that sets `past_damage` gets KV_CHANGE_DAMAGED for a value that
  * is corrupt, in the listing and in the log, and the stream continues.
@@ -53,6 +54,7 @@
 #ifndef STORE_FOLLOW_H
 #define STORE_FOLLOW_H
 
+#include "store/chunk_log.h"
 #include "store/store.h"
 
 #define FOLLOW_CURSOR_MAX 40u
@@ -91,6 +93,7 @@ struct follow {
 	 * and the deleted key that is held in place of an item. */
 	struct buf deleted, held_key;
 	struct buf held_value; /* if the log does not have it as it is */
+	struct chunk_log chunks;
 	/* A change was left out because of writes up to this sequence number,
 	 * which are not committed; 0: none. And store.rollbacks then. */
 	uint64_t superseded, rollbacks;

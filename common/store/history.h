@@ -62,6 +62,8 @@ struct history {
 	/* The first version that the last backup without a server lacks; 0:
 	 * there was none. */
 	uint64_t backed_up;
+	/* The version when compaction last removed segments, since opening. */
+	uint64_t compacted_at;
 };
 
 /* Moves the keys with the prefix from the key directory to a new, last range.

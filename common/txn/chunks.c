@@ -94,6 +94,11 @@ struct slice chunked_head(char room[CHUNKED_HEAD_MAX], struct slice old,
 	return slice_of(room, (size_t)(at - room));
 }
 
+bool chunked_only_grew(struct slice head)
+{
+	return get_le64(head.data + OVERWRITES_AT) == 0;
+}
+
 bool chunked_roll_back(char *bytes, struct slice now, struct slice old)
 {
 	struct slice log = slice_from(now, CHUNKED_HEAD), replaced;

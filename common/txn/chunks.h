@@ -66,6 +66,9 @@ struct slice chunked_head(char room[CHUNKED_HEAD_MAX], struct slice old,
 			  uint64_t generation, size_t len, size_t offset,
 			  struct slice replaced);
 
+/* Whether no write up to that head has replaced bytes. */
+bool chunked_only_grew(struct slice head);
+
 /* `bytes` are the first chunked_length(old) of the string with the head `now`.
  * Makes them the value with the head `old`; false: that is no longer known.
  * With `bytes` NULL it only checks. */

@@ -149,6 +149,7 @@ static void follow_to_end(struct store *s, struct follow *f)
 	buf_release(&f->deleted);
 	buf_release(&f->held_key);
 	buf_release(&f->held_value);
+	chunk_log_release(&f->chunks);
 	f->superseded = 0;
 	f->version = end_version(s);
 	f->term = 0;
@@ -263,6 +264,7 @@ void follow_end(struct follow *f)
 	buf_release(&f->deleted);
 	buf_release(&f->held_key);
 	buf_release(&f->held_value);
+	chunk_log_release(&f->chunks);
 }
 
 void follow_move(struct follow *f, const struct follow *to)
@@ -274,6 +276,7 @@ void follow_move(struct follow *f, const struct follow *to)
 	buf_init(&f->deleted);
 	buf_init(&f->held_key);
 	buf_init(&f->held_value);
+	f->chunks = (struct chunk_log){0};
 }
 
 /* The segment that a version is in, or that begins behind it. */
@@ -285,7 +288,7 @@ static const struct segment *find(const struct store *s, const struct follow *f)
 	return f->version != 0 ? chain_find(s, f->version - 1) : NULL;
 }
 
-enum found { FOUND, AT_END, GAP, NOT_APPLIED };
+enum found { FOUND, AT_END, GAP, NOT_YET };
 
 /* From nowhere: to the segment of the position. */
 static enum found seek(struct store *s, struct follow *f)
@@ -530,17 +533,22 @@ static enum found hold(struct store *s, struct follow *f,
 			!commit_is_local(s) && s->commit.applied < rec->version;
 
 		if ((lags || item->flags & ITEM_TYPED) && store_is_in_steps(s))
-			return NOT_APPLIED;
+			return NOT_YET;
 		r = lags ? KV_EUNAVAILABLE : read_value(s, item, &value);
-		*work += value.len;
 	}
+	if (r == KV_ENOTFOUND && f->phase == FOLLOW_TAILS) {
+		r = chunk_log_advance(&f->chunks, s, seg, f->at);
+		if (r == 1)
+			return NOT_YET;
+		if (r == 0)
+			r = chunk_log_value(&f->chunks, s, item->value, &value);
+	}
+	*work += value.len;
 	if (r != 0)
 		buf_release(&value);
-	if (r == KV_ENOTFOUND) {
+	if (r == KV_ENOTFOUND && f->phase != FOLLOW_TAILS) {
 		f->whole = f->superseded = s->commit.applied;
 		f->rollbacks = s->rollbacks;
-		if (f->phase == FOLLOW_TAILS)
-			f->phase = FOLLOW_SETTLES;
 		return FOUND;
 	}
 	if (r != 0 && (r != KV_EDAMAGED || !f->past_damage))
@@ -887,7 +895,7 @@ int follow_step(struct store *s, struct follow *f, struct follow_step *step)
 		store_note_reader(s);
 	if (!TAILQ_EMPTY(&s->history.ranges))
 		history_lease(&s->history, f->version, store_now(s));
-	while (code == 0 && r != NOT_APPLIED && !step->waits &&
+	while (code == 0 && r != NOT_YET && !step->waits &&
 	       step->told < step->max && work < FOLLOW_WORK) {
 		check_goal(f, step);
 		r = find_place(s, f, &seg);

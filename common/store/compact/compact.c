@@ -526,6 +526,7 @@ static void release_end(struct store *s, struct compaction *c)
 {
 	space_give_back(s, &c->spare);
 	tombstones_recheck(s, c);
+	s->history.compacted_at = retention_base_version(s);
 	for (size_t i = 0; i < c->nvictims; i++) {
 		segments_retire(&s->segs, c->victims[i]);
 		s->stats.released_segments++;
