@@ -74,7 +74,6 @@ setup() {
 @test "the older kv-backup fails rather than archive a chunked string" {
 	start_server
 	seq 9000 | kv-set log -
-	redis-cli -p "$port" xgroup create stream group 0 mkstream
 	"$OLDER/build/kv-backup" archive
 	kv-set --append log end
 	for archive in archive another; do

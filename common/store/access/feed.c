@@ -11,7 +11,7 @@
 
 #include "store/access/demand.h"
 #include "store/log/chain.h"
-#include "txn/chunks.h"
+#include "txn/typed.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -148,30 +148,16 @@ static bool is_sound(const struct window *w, uint64_t size)
 	       record_values_sound(record);
 }
 
-/* A key that two windows share is missed, but a string has many chunks. */
-static bool has_chunk_key(const struct window *w)
-{
-	const char *at = w->bytes, *end = at + w->len;
-
-	while ((at = memmem(at, (size_t)(end - at), SUBKEY_PREFIX,
-			    strlen(SUBKEY_PREFIX))) != NULL &&
-	       (size_t)(end - at) >= CHUNK_KEY_BYTES)
-		if (chunk_index(slice_of(at++, CHUNK_KEY_BYTES)) != SIZE_MAX)
-			return true;
-	return false;
-}
-
 static void check_guard(struct store_feed *f, const struct window *w)
 {
-	if (f->guard == GUARD_NONE && w->len != 0 &&
-	    w->seg->format >= FORMAT_4 && has_chunk_key(w))
+	if (f->guard == GUARD_NONE && w->len != 0 && w->seg->format >= FORMAT_4)
 		f->guard = GUARD_DUE;
 }
 
 /*
- * kv-backup 0.3.0 would archive chunked strings that it cannot restore, and its
- * request is the same as that of 0.4.0. So the first position that covers one
- * is preceded by a dictionary of one byte, which no record uses, and by a
+ * kv-backup 0.3.0 would archive items of format 4, which it cannot restore, and
+ * its request is the same as that of 0.4.0. So before a position covers such a
+ * segment, the feed sends a dictionary of one byte, which no record uses, and a
  * position without records. 0.3.0 knows no dictionaries: it finds a record
  * incomplete at a position, and fails with a protocol error.
  */
