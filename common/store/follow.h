@@ -88,7 +88,8 @@ struct follow {
 	 * whether another follows. 0: none. */
 	uint64_t item, held, digest;
 	uint32_t left;
-	bool held_damaged; /* its key is sound, its value is not */
+	bool held_verified; /* in this step */
+	bool held_damaged;  /* its key is sound, its value is not */
 	/* In the middle of a prefix tombstone: the last key that was looked at,
 	 * and the deleted key that is held in place of an item. */
 	struct buf deleted, held_key;

@@ -406,7 +406,8 @@ static void use_value(struct stored_item *item, const struct buf *value)
 	}
 }
 
-static void tell_held(struct follow *f, struct follow_step *step,
+/* False: the item has been damaged since an earlier step verified it. */
+static bool tell_held(struct follow *f, struct follow_step *step,
 		      const struct segment *seg, const struct record *rec,
 		      bool more)
 {
@@ -422,11 +423,13 @@ static void tell_held(struct follow *f, struct follow_step *step,
 		.flags = ITEM_TOMBSTONE,
 	};
 
-	if (f->held != 0)
-		(void)item_decode(seg->base + f->held, seg->durable - f->held,
-				  &item);
-	else if (item.key.len == 0)
-		return;
+	if (f->held == 0 && item.key.len == 0)
+		return true;
+	if (f->held != 0 &&
+	    (!item_decode(seg->base + f->held, seg->durable - f->held, &item) ||
+	     !(f->held_verified || f->held_damaged ||
+	       item_sound(seg->base + f->held, &item))))
+		return false;
 	if (item.flags & ITEM_TOMBSTONE)
 		e.kind = item.flags & ITEM_EXPIRED ? KV_CHANGE_EXPIRE
 						   : KV_CHANGE_DELETE;
@@ -440,6 +443,7 @@ static void tell_held(struct follow *f, struct follow_step *step,
 	buf_release(&f->held_value);
 	f->held = 0;
 	buf_clear(&f->held_key);
+	return true;
 }
 
 /* What is still to be listed will be told then. */
@@ -487,7 +491,10 @@ static enum found read_range(const struct store *s, struct follow *f,
 		struct slice key = buf_slice(&w.key);
 
 		if (is_wanted(f, step, key) && !is_replaced(s, f, rec, key)) {
-			tell_held(f, step, seg, rec, true);
+			if (!tell_held(f, step, seg, rec, true)) {
+				range_end(&w);
+				return GAP;
+			}
 			buf_append_slice(&f->held_key, key);
 		}
 		*work += FOLLOW_ITEM_WORK + key.len;
@@ -553,7 +560,11 @@ static enum found hold(struct store *s, struct follow *f,
 	}
 	if (r != 0 && (r != KV_EDAMAGED || !f->past_damage))
 		return GAP;
-	tell_held(f, step, seg, rec, true);
+	if (!tell_held(f, step, seg, rec, true)) {
+		buf_release(&value);
+		return GAP;
+	}
+	f->held_verified = true;
 	f->held = f->item;
 	f->held_damaged = r != 0;
 	f->held_value = value;
@@ -607,8 +618,7 @@ static enum found read_items(struct store *s, struct follow *f,
 	f->version = rec->version;
 	f->term = rec->term;
 	f->moved = true;
-	tell_held(f, step, seg, rec, false);
-	return FOUND;
+	return tell_held(f, step, seg, rec, false) ? FOUND : GAP;
 }
 
 static enum found read_record(struct store *s, struct follow *f,
@@ -884,6 +894,7 @@ int follow_step(struct store *s, struct follow *f, struct follow_step *step)
 	step->told = 0;
 	step->after = 0;
 	step->more = step->waits = false;
+	f->held_verified = false;
 	if (f->run != s->commit.run)
 		return err_set(KV_EUNAVAILABLE,
 			       "the node was resynchronised from a snapshot");

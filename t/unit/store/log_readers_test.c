@@ -172,6 +172,51 @@ static void compaction_causes_resets_but_no_wrong_value(void)
 	CHECK(resets != 0);
 }
 
+static size_t count_damaged(void *damaged, const struct reply *r)
+{
+	*(size_t *)damaged += r->change == KV_CHANGE_DAMAGED;
+	CHECK(r->change != KV_CHANGE_SET ||
+	      slice_eq(r->items->value, slice_str("value")));
+	return 1;
+}
+
+static void a_value_is_verified_in_the_step_that_reports_it(void)
+{
+	struct change changes[3];
+	struct request req = {
+		.op = OP_BULK_SET, .changes = changes, .nchanges = 3};
+	size_t damaged = 0;
+	struct follow_step step = {.fn = count_damaged,
+				   .arg = &damaged,
+				   .max = 1,
+				   .value_max = SIZE_MAX};
+	struct simfs *sim = simfs_new(0);
+	struct segment *seg;
+	struct follow f;
+	const char *value;
+
+	open_new(simfs_fs(sim), "/db", 1);
+	for (size_t i = 0; i < 3; i++)
+		changes[i] = (struct change){.key = slice_of(&"abc"[i], 1),
+					     .value = slice_str("value")};
+	CHECK_INT(execute(&req).code, 0);
+	CHECK_INT(store_sync(s), 0);
+	CHECK_INT(follow_begin(s, &f, 0, slice_str(""), slice_str("0")), 0);
+	f.past_damage = true;
+	CHECK_INT(follow_step(s, &f, &step), 0);
+	seg = s->segs.active;
+	value = memmem(seg->base + f.held, seg->durable - f.held, "value", 5);
+	CHECK_INT(file_pwrite(seg->file, "X", 1, (uint64_t)(value - seg->base)),
+		  0);
+	CHECK_INT(file_sync(seg->file), 0);
+	while (step.more)
+		CHECK_INT(follow_step(s, &f, &step), 0);
+	CHECK_INT(damaged, 1);
+	follow_end(&f);
+	CHECK_INT(store_close(s), 0);
+	simfs_free(sim);
+}
+
 static void a_store_that_could_not_note_readers_has_some(void)
 {
 	struct simfs *sim = simfs_new(0);
@@ -230,5 +275,6 @@ static void a_feed_reads_a_segment_that_is_being_removed(void)
 TEST_MAIN(T(a_subscriber_gets_every_value_within_the_history),
 	  T(chunks_from_before_the_history_are_found),
 	  T_FULL(compaction_causes_resets_but_no_wrong_value),
+	  T(a_value_is_verified_in_the_step_that_reports_it),
 	  T(a_store_that_could_not_note_readers_has_some),
 	  T(a_feed_reads_a_segment_that_is_being_removed))
