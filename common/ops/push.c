@@ -10,7 +10,7 @@
  *	q:HIGHER		q:HIGHERSERIAL	(it came from another store)
  *
  * No other key is extended: the new one could join a queue with a longer
- *prefix.
+ * prefix.
  */
 #include "base/err.h"
 #include "ops/floor.h"

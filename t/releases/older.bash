@@ -1,5 +1,5 @@
-# older.bash - kv-serve of a release, in $OLDER/build. It is built from the
-# history of the repository, and stays in build/.
+# older.bash - the programs of a release, in $OLDER/build. They are built from
+# the history of the repository, and stay in build/.
 
 # build_older COMMIT [HEADER] - for setup_file(). That release needs the header.
 build_older() {
@@ -14,7 +14,7 @@ build_older() {
 	mkdir -p "$OLDER"
 	git -C "$root" archive "$older" Makefile cmd common t | tar -x -C "$OLDER"
 	env -u MAKEFLAGS -u MFLAGS -u MAKELEVEL make -s -j2 -C "$OLDER" \
-		BUILD=build CFLAGS=-O0 CFLAGS_EXTRA= build/kv-serve >&2
+		BUILD=build CFLAGS=-O0 CFLAGS_EXTRA= all >&2
 }
 
 need_older() {
