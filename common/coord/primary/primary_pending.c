@@ -19,6 +19,7 @@
 /* Where a pending request is to be answered. */
 struct route {
 	struct pending pending;
+	LIST_ENTRY(route) bucket; /* in requests.awaited, if is_awaited() */
 	uint64_t attempt; /* names it to the leader; a new one for each retry */
 	uint64_t leader;  /* whom it was sent to; 0: it is carried out here */
 	uint64_t deadline_ms; /* unless it is sent */
@@ -75,10 +76,24 @@ static uint64_t forward_id(struct pending *w)
 	       route(w)->attempt << STREAM_BITS >> STREAM_BITS;
 }
 
+static bool is_awaited(struct pending *w)
+{
+	return (w->state == PENDING_SENT || w->state == PENDING_ORPHANED) &&
+	       route(w)->leader != 0;
+}
+
+static void end_await(struct pending *w)
+{
+	if (is_awaited(w))
+		LIST_REMOVE(route(w), bucket);
+	route(w)->leader = 0;
+}
+
 static void fail(struct pending *w, int code, const char *message)
 {
 	struct reply reply = {.code = code, .message = message};
 
+	end_await(w);
 	if (route(w)->repeated) {
 		reply.code = KV_EUNKNOWN;
 		reply.message =
@@ -104,6 +119,7 @@ static void put_back(struct pending *w)
 {
 	struct primary *p = primary_of(w->executor);
 
+	end_await(w);
 	route(w)->caught_up = route(w)->resumes = false;
 	if (pending_put_back(w) != NULL)
 		p->requests.retry_ms = p->now + retry_delay_ms(p);
@@ -231,6 +247,13 @@ static const struct reply *objection(struct primary *p, struct pending *w,
 	return met != NULL && met->protocol < needed ? &too_old : NULL;
 }
 
+static void await_reply(struct primary *p, struct pending *w)
+{
+	LIST_INSERT_HEAD(&p->requests.awaited[forward_id(w) % AWAITED_BUCKETS],
+			 route(w), bucket);
+	pending_move(w, PENDING_SENT);
+}
+
 /* Every request that is not bound to this node starts here, each time. */
 static void forward(struct primary *p, struct pending *w, uint64_t leader)
 {
@@ -249,7 +272,7 @@ static void forward(struct primary *p, struct pending *w, uint64_t leader)
 	else if (leader == p->state.id)
 		execute_pending(p, FROM_QUEUE, w);
 	else if (send_request(p, w))
-		pending_move(w, PENDING_SENT);
+		await_reply(p, w);
 	else
 		put_back(w);
 }
@@ -555,28 +578,30 @@ void primary_hang_up(struct coord *c, uint64_t stream)
 
 /* ---- what becomes of them ---- */
 
-static struct pending *find(struct primary *p, enum pending_state state,
-			    uint64_t id)
+static struct pending *find_awaited(struct primary *p, uint64_t id)
 {
-	struct pending *w;
+	struct pending *oldest = first_in(p, PENDING_SENT);
+	struct route *r;
 
-	/* Answers come about in the order of the questions. */
-	for (w = first_in(p, state); w != NULL; w = TAILQ_NEXT(w, next))
-		if (forward_id(w) == id)
-			break;
-	return w;
+	/* In a deep pipeline, that one is at the far end of its bucket. */
+	if (oldest != NULL && is_awaited(oldest) && forward_id(oldest) == id)
+		return oldest;
+	LIST_FOREACH (r, &p->requests.awaited[id % AWAITED_BUCKETS], bucket)
+		if (forward_id(&r->pending) == id)
+			return &r->pending;
+	return NULL;
 }
 
 void primary_forwarded(struct primary *p, const struct frame *f)
 {
 	struct reply reply = {.code = (int)f->forwarded.code};
 	char text[ERR_TEXT_MAX];
-	struct pending *w = find(p, PENDING_SENT, f->forwarded.id);
+	struct pending *w = find_awaited(p, f->forwarded.id);
 
 	if (w == NULL)
-		w = find(p, PENDING_ORPHANED, f->forwarded.id);
-	if (w == NULL || route(w)->leader == 0)
 		return;
+	assert(is_awaited(w));
+	end_await(w);
 	if (route(w)->spreads && reply.code == 0) {
 		route(w)->index =
 			f->body.len == 8 ? get_le64(f->body.data) : UINT64_MAX;

@@ -38,7 +38,12 @@
 #define FORWARD_HANG_UP 6u
 #define PROTOCOL_HANG_UP 6u
 
+#define AWAITED_BUCKETS 4096u
+
 struct requests {
+	/* Forwarded requests that await a reply, hashed by their ID. Replies
+	 * overtake those to clients that wait for a lock or a job. */
+	LIST_HEAD(, route) awaited[AWAITED_BUCKETS];
 	struct fences fences; /* of the requests that peers forward */
 	uint32_t epoch;	      /* of those that this node forwards */
 	uint64_t last_attempt;

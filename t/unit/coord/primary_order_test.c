@@ -531,7 +531,48 @@ static void pipelines_keep_their_order_under_random_faults(void)
 	CHECK(succeeded > 100 * seeds);
 }
 
-TEST_MAIN(T(a_pipeline_through_a_follower_is_not_serialised),
+static unsigned awaited_buckets(unsigned node)
+{
+	unsigned used = 0;
+
+	for (unsigned i = 0; i < AWAITED_BUCKETS; i++)
+		used += !LIST_EMPTY(
+			&sim_primary(net, node)->requests.awaited[i]);
+	return used;
+}
+
+/* With a bucket each, none is examined for another request's reply. */
+static void replies_overtake_waiters_without_a_scan(void)
+{
+	enum { WAITERS = 20 };
+	char holder[8];
+	struct change lock = {.key = slice_str("lock")};
+	const struct request req = {.op = OP_LOCK,
+				    .changes = &lock,
+				    .nchanges = 1,
+				    .ttl_ms = 60000,
+				    .wait_ms = 3000};
+	unsigned node;
+
+	begin(3);
+	node = follower();
+	set(node, "k", "v");
+	for (unsigned i = 0; i <= WAITERS; i++) {
+		snprintf(holder, sizeof(holder), "%u", i);
+		lock.value = slice_str(holder);
+		(void)sim_submit(net, node, &req);
+	}
+	sim_run_ms(net, 500);
+	CHECK(has(node, "k", "v"));
+	CHECK_INT(awaited_buckets(node), WAITERS);
+	sim_crash(net, leader(), SIM_KILL);
+	sim_run_ms(net, 10000);
+	CHECK_INT(awaited_buckets(node), 0);
+	finish();
+}
+
+TEST_MAIN(T(replies_overtake_waiters_without_a_scan),
+	  T(a_pipeline_through_a_follower_is_not_serialised),
 	  T(a_write_to_a_silent_leader_is_unknown_and_never_takes_effect),
 	  T(it_is_answered_as_soon_as_there_is_a_new_leader),
 	  T(a_transfer_of_leadership_keeps_the_order),
