@@ -5,6 +5,7 @@
 
 #include "base/err.h"
 #include "cli/screen.h"
+#include "client/identity.h"
 #include "cluster/status.h"
 
 #include <stdio.h>
@@ -86,8 +87,13 @@ int cluster_show(struct cluster_job *job, struct out *out)
 	if (status.up == 0)
 		return err_set(KV_EUNREACHABLE,
 			       "no node of the cluster responds: %s", why);
+	if (status.split[0] != NULL)
+		return identity_error(status.split[0]->address,
+				      status.split[1]->address);
 	if (!status.quorum)
 		return err_set(KV_EUNAVAILABLE,
 			       "no quorum: the cluster cannot accept writes");
-	return 0;
+	return job->address != NULL
+		       ? status_check_addresses(job->address, CLUSTER_ASK_MS)
+		       : 0;
 }

@@ -160,7 +160,7 @@ static int follow_members(struct nodes *nodes)
 	struct members members;
 	size_t kept = 0;
 
-	if (text.len == 0 || status_parse_members(&members, text) != 0)
+	if (text.len == 0 || members_parse_text(&members, text) != 0)
 		return 0;
 	for (size_t i = 0; i < nodes->n; i++)
 		if (members_find_name(&members, nodes->list[i].name) != NULL)

@@ -14,7 +14,9 @@
 #include "base/secret.h"
 #include "client/dir_server.h"
 #include "client/token.h"
+#include "proto/json/json.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
@@ -201,6 +203,9 @@ static int begin_stage(const struct race *r, const struct candidate *c,
 	}
 	if (a->stage == STAGE_TOKEN && protocol != DIAL_RAW)
 		return send_token(r, c, a);
+	if (a->stage == STAGE_PING && r->o->cluster != NULL)
+		return ask(r, c, a,
+			   slice_str("{\"op\":\"ping\",\"info\":true}\n"));
 	if (a->stage == STAGE_PING && protocol != DIAL_RAW &&
 	    has_alternative(r, c))
 		return ask(r, c, a,
@@ -208,6 +213,31 @@ static int begin_stage(const struct race *r, const struct candidate *c,
 					     ? "*1\r\n$4\r\nPING\r\n"
 					     : "{\"op\":\"ping\"}\n"));
 	return 0;
+}
+
+/* An older server refuses the field, which is an answer too. */
+static int take_identity(struct cluster_identity *known,
+			 const struct candidate *c, struct slice line)
+{
+	struct cluster_identity found = {0};
+	struct arena *arena = arena_new();
+	struct reply reply;
+
+	if (arena == NULL)
+		return lost(c, ENOMEM);
+	if (json_reply_parse(arena, line, OP_INFO, 0, &reply) == 0 &&
+	    reply.code == 0)
+		identity_read(&found, &reply);
+	arena_free(arena);
+	if (known->id == 0)
+		*known = found;
+	if (found.id == 0 || found.id == known->id)
+		return 0;
+	return err_set(KV_EUNAVAILABLE,
+		       "'%s' belongs to a different cluster than the one that "
+		       "this client has used: correct the address list, or see "
+		       "FAILURES in kv-admin(7)",
+		       c->address->text);
 }
 
 static int read_answer(const struct race *r, const struct candidate *c,
@@ -222,6 +252,9 @@ static int read_answer(const struct race *r, const struct candidate *c,
 	if (a->in.data[a->in.len - 1] != '\n')
 		return a->in.len < ANSWER_MAX ? 0 : lost(c, EPROTO);
 	a->events = 0;
+	if (a->stage == STAGE_PING && r->o->cluster != NULL)
+		return take_identity(r->o->cluster, c,
+				     slice_of(a->in.data, a->in.len - 1));
 	if (a->stage == STAGE_PING)
 		return 0;
 	return token_check(c->address->text, r->o->protocol == DIAL_RESP,
@@ -431,6 +464,7 @@ static size_t watch_pending(struct race *r)
 {
 	size_t n = 0;
 
+	assert(r->candidates != NULL);
 	for (size_t i = 0; i < r->o->count; i++) {
 		struct candidate *c = &r->candidates[i];
 
@@ -552,4 +586,45 @@ int dial(const struct dial_options *o, struct socket *s, size_t *at)
 	free(r.fds);
 	free(r.candidates);
 	return code;
+}
+
+static bool is_member(const struct members *members, const struct address *a)
+{
+	const char *text = a->text + (a->encrypted ? strlen(ADDRESS_TLS) : 0);
+
+	for (unsigned i = 0; i < members->n; i++)
+		if (strcmp(members->list[i].address, text) == 0)
+			return true;
+	return false;
+}
+
+int dial_check_others(const struct dial_options *o, size_t at)
+{
+	const struct members *members = &o->cluster->members;
+
+	/* A list of aliases or proxies would pay for this every time. */
+	if (o->cluster->id == 0 ||
+	    (o->count <= members->n && !is_member(members, &o->servers[at])))
+		return 0;
+	for (size_t i = at + 1; i < o->count; i++) {
+		uint64_t until = clock_monotonic_ms() + CONNECT_DELAY_MS;
+		struct cluster_identity other = {0};
+		const struct dial_options one = {
+			.servers = &o->servers[i],
+			.count = 1,
+			.protocol = DIAL_JSON,
+			.deadline_ms = MIN(until, o->deadline_ms),
+			.cluster = &other,
+		};
+		struct socket s;
+
+		if (is_member(members, one.servers) ||
+		    dial(&one, &s, &(size_t){0}) != 0)
+			continue;
+		socket_close(&s);
+		if (identities_conflict(o->cluster, &other))
+			return identity_error(o->servers[at].text,
+					      one.servers->text);
+	}
+	return 0;
 }

@@ -9,6 +9,7 @@
 
 #include "base/inet.h"
 #include "client/address.h"
+#include "client/identity.h"
 #include "client/socket.h"
 
 /* With JSON or RESP the token, if any, is sent, and each of several servers has
@@ -30,6 +31,10 @@ struct dial_options {
 	/* Ends the message if nothing listens. NULL: it asks about kv-serve. */
 	const char *hint;
 	const char *certificate, *key; /* the client's, for TLS; or NULL */
+	/* With DIAL_JSON; or NULL. Receives the server's identity, if it has
+	 * one. If this names a cluster already, servers of others are passed
+	 * over. */
+	struct cluster_identity *cluster;
 };
 
 /*
@@ -39,5 +44,9 @@ struct dial_options {
  * and did not answer. KV_EPERM (see token.h) from any server ends all attempts.
  */
 int dial(const struct dial_options *o, struct socket *s, size_t *at);
+
+/* After the first dial() with o->cluster: asks the servers after `at` that may
+ * be no members, briefly. KV_EUNAVAILABLE if one serves another cluster. */
+int dial_check_others(const struct dial_options *o, size_t at);
 
 #endif

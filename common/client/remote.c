@@ -70,6 +70,7 @@ struct remote {
 	struct address_list addresses;
 	size_t at; /* the address that is or was connected to */
 	struct socket socket;
+	struct cluster_identity cluster; /* with several addresses */
 	struct buf out;
 	struct buf in;
 	size_t used;	     /* of `in`: interim replies that were handled */
@@ -107,9 +108,19 @@ static int connect_any(struct remote *r, uint64_t deadline_ms)
 		.first = r->at,
 		.protocol = DIAL_JSON,
 		.deadline_ms = deadline_ms,
+		.cluster = r->addresses.count > 1 ? &r->cluster : NULL,
 	};
+	bool checks = o.cluster != NULL && r->cluster.id == 0;
+	int code = dial(&o, &r->socket, &r->at);
 
-	return dial(&o, &r->socket, &r->at);
+	if (code != 0 || !checks)
+		return code;
+	code = dial_check_others(&o, r->at);
+	if (code != 0) {
+		r->cluster.id = 0;
+		disconnect(r);
+	}
+	return code;
 }
 
 /* Whether it changes what is stored, and may not be done twice. */

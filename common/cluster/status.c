@@ -4,11 +4,17 @@
 #include "cluster/status.h"
 
 #include "base/err.h"
+#include "client/address.h"
 #include "client/client.h"
+#include "client/identity.h"
 
 #include <bsd/string.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
+
+/* For the other nodes, when the first that answers needs repair. */
+#define SECOND_OPINION_MS 2000u
 
 static void take_text(char *to, size_t size, struct slice text)
 {
@@ -34,27 +40,6 @@ static void take_clock(struct node_status *node, struct slice text)
 	take_text(digits, sizeof(digits), text);
 	node->clock_ahead_ms = strtoll(digits, NULL, 10);
 	node->has_clock = true;
-}
-
-int status_parse_members(struct members *members, struct slice text)
-{
-	char *list = strndup(text.data, text.len), *word, *rest = list;
-	int r = list != NULL ? 0 : err_set(KV_ENOMEM, "out of memory");
-
-	*members = (struct members){0};
-	while (r == 0 && (word = strsep(&rest, " ")) != NULL) {
-		char *kind = strchr(word, '/');
-		struct members one;
-
-		if (kind != NULL)
-			*kind = '\0';
-		r = members_parse(&one, word);
-		one.list[0].voter = kind == NULL;
-		if (r == 0)
-			r = members_add(members, &one.list[0]);
-	}
-	free(list);
-	return r;
 }
 
 static void take_texts(struct node_status *node, const struct info_line *line)
@@ -131,21 +116,18 @@ static int ask_info(const char *address, unsigned timeout_ms, kv **db,
 
 /* Also which members it knows; none if it does not say. */
 static void ask_node(struct node_status *node, unsigned timeout_ms, bool solo,
-		     struct members *known, bool *masterless)
+		     struct cluster_identity *known, bool *masterless)
 {
 	struct reply reply;
 	bool is_node = solo; /* which has no name */
 	kv *db = NULL;
 	int r = ask_info(node->address, timeout_ms, &db, &reply);
 
-	*known = (struct members){0};
+	*known = (struct cluster_identity){0};
 	if (r == 0) {
-		for (size_t i = 0; i < reply.ninfo; i++) {
+		for (size_t i = 0; i < reply.ninfo; i++)
 			take_line(node, &reply.info[i], &is_node, masterless);
-			if (strcmp(reply.info[i].name, "members") == 0)
-				(void)status_parse_members(known,
-							   reply.info[i].text);
-		}
+		identity_read(known, &reply);
 		node->state = is_node ? NODE_UP : NODE_OTHER;
 	} else {
 		node->state = r == KV_EUNREACHABLE ? NODE_DOWN : NODE_SILENT;
@@ -192,7 +174,8 @@ static bool may_be_quorum(const struct cluster_status *status,
 void status_gather(struct cluster_status *status, const struct members *members,
 		   const struct local *local, unsigned timeout_ms)
 {
-	struct members known, best = {0}; /* of whom to believe */
+	struct cluster_identity known[MEMBERS_MAX];
+	struct members best = {0}; /* of whom to believe */
 	const struct node_status *leader = NULL;
 
 	*status = (struct cluster_status){
@@ -210,13 +193,20 @@ void status_gather(struct cluster_status *status, const struct members *members,
 		strlcpy(node->name, members->list[i].name, sizeof(node->name));
 		strlcpy(node->address, members->list[i].address,
 			sizeof(node->address));
-		ask_node(node, timeout_ms, status->solo, &known, &masterless);
+		ask_node(node, timeout_ms, status->solo, &known[i],
+			 &masterless);
 		if (node->state == NODE_UP && local != NULL &&
 		    local_pid(local, &members->list[i]) != (pid_t)node->pid)
 			node->state = NODE_OTHER;
 		if (node->state != NODE_UP)
 			continue;
 		status->up++;
+		for (unsigned k = 0; k < i; k++)
+			if (status->nodes[k].state == NODE_UP &&
+			    identities_conflict(&known[k], &known[i])) {
+				status->split[0] = &status->nodes[k];
+				status->split[1] = node;
+			}
 		status->masterless = status->masterless || masterless;
 		if (status->solo) {
 			strlcpy(node->role, "solo", sizeof(node->role));
@@ -230,10 +220,10 @@ void status_gather(struct cluster_status *status, const struct members *members,
 		if (strcmp(node->role, "leader") == 0 &&
 		    (leader == NULL || node->term > leader->term)) {
 			leader = node;
-			best = known;
+			best = known[i].members;
 			status->quorum = node->quorum;
 		} else if (status->masterless && node->quorum) {
-			best = known;
+			best = known[i].members;
 			status->quorum = true;
 		}
 	}
@@ -244,24 +234,61 @@ void status_gather(struct cluster_status *status, const struct members *members,
 	status->quorum = status->quorum && may_be_quorum(status, &best);
 }
 
-int status_members(const char *addresses, unsigned timeout_ms,
-		   struct members *members)
+static int ask_identity(const char *addresses, unsigned timeout_ms,
+			struct cluster_identity *identity)
 {
-	struct slice text = slice_of(NULL, 0);
 	struct reply reply;
 	kv *db = NULL;
 	int r = ask_info(addresses, timeout_ms, &db, &reply);
 
-	for (size_t i = 0; r == 0 && i < reply.ninfo; i++)
-		if (strcmp(reply.info[i].name, "members") == 0)
-			text = reply.info[i].text;
-	if (r == 0 && text.len == 0)
+	if (r == 0)
+		identity_read(identity, &reply);
+	kv_close(db);
+	return r;
+}
+
+int status_members(const char *addresses, unsigned timeout_ms,
+		   struct members *members)
+{
+	struct cluster_identity found = {0}, next = {0};
+	int r = ask_identity(addresses, timeout_ms, &found);
+	const char *rest = addresses;
+
+	while (r == 0 && found.id == 0 && (rest = strchr(rest, ',')) != NULL &&
+	       strncmp(addresses, ADDRESS_UNIX, strlen(ADDRESS_UNIX)) != 0 &&
+	       ask_identity(++rest, MIN(timeout_ms, SECOND_OPINION_MS),
+			    &next) == 0)
+		if (next.id != 0)
+			found = next;
+	if (r == 0 && found.members.n == 0)
 		r = err_set(KV_ECONDITION,
 			    "the server at '%s' is not a cluster node",
 			    addresses);
-	if (r == 0)
-		r = status_parse_members(members, text);
-	kv_close(db);
+	*members = found.members;
+	return r;
+}
+
+int status_check_addresses(const char *addresses, unsigned timeout_ms)
+{
+	struct cluster_identity first = {0}, other = {0};
+	struct address_list list;
+	const char *first_at = NULL;
+	int r = address_list_parse(&list, addresses);
+
+	if (r != 0)
+		return r;
+	for (size_t i = 0; r == 0 && list.count > 1 && i < list.count; i++) {
+		if (ask_identity(list.items[i].text, timeout_ms, &other) != 0 ||
+		    other.id == 0)
+			continue;
+		if (identities_conflict(&first, &other))
+			r = identity_error(first_at, list.items[i].text);
+		if (first.id == 0 || strcmp(other.leader, other.node) == 0) {
+			first = other;
+			first_at = list.items[i].text;
+		}
+	}
+	address_list_release(&list);
 	return r;
 }
 

@@ -59,6 +59,8 @@ struct cluster_status {
 	bool quorum;			  /* it takes writes */
 	unsigned up;
 	unsigned strangers; /* of those: no members */
+	/* Two nodes that serve different clusters; or NULL. */
+	const struct node_status *split[2];
 };
 
 /* Asks them all, each at most timeout_ms. `local`: they are the processes of
@@ -68,13 +70,13 @@ void status_gather(struct cluster_status *status, const struct members *members,
 		   const struct local *local, unsigned timeout_ms);
 
 /* The members as the node at one of the addresses has them; the first that
- * answers is believed. KV_E... as kv_open(); KV_ECONDITION: what answers is no
- * node of a cluster. */
+ * answers is believed, unless it needs repair. KV_E... as kv_open();
+ * KV_ECONDITION: what answers is no node of a cluster. */
 int status_members(const char *addresses, unsigned timeout_ms,
 		   struct members *members);
 
-/* "n1=127.0.0.1:65431 n4=127.0.0.1:65434/learner", as info shows them. */
-int status_parse_members(struct members *members, struct slice text);
+/* KV_EUNAVAILABLE if the servers at these addresses serve two clusters. */
+int status_check_addresses(const char *addresses, unsigned timeout_ms);
 
 /* NULL: there is none of that name. */
 const struct node_status *status_find(const struct cluster_status *status,

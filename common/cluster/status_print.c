@@ -253,6 +253,10 @@ static void write_summary(const struct cluster_status *status, struct buf *out)
 			buf_printf(out, "%s: %s\n", status->nodes[i].name,
 				   status->nodes[i].condition);
 	status_others(status, out);
+	if (status->split[0] != NULL)
+		buf_printf(out,
+			   "split brain: %s and %s serve different clusters\n",
+			   status->split[0]->name, status->split[1]->name);
 	if (advice != NULL)
 		buf_printf(out, "%s\n", advice);
 	for (unsigned i = 0; i < status->n; i++)

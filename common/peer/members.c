@@ -386,6 +386,27 @@ void members_text(const struct members *m, struct buf *out)
 			   m->list[i].voter ? "" : "/learner");
 }
 
+int members_parse_text(struct members *members, struct slice text)
+{
+	char *list = strndup(text.data, text.len), *word, *rest = list;
+	int r = list != NULL ? 0 : err_set(KV_ENOMEM, "out of memory");
+
+	*members = (struct members){0};
+	while (r == 0 && (word = strsep(&rest, " ")) != NULL) {
+		char *kind = strchr(word, '/');
+		struct members one;
+
+		if (kind != NULL)
+			*kind = '\0';
+		r = members_parse(&one, word);
+		one.list[0].voter = kind == NULL;
+		if (r == 0)
+			r = members_add(members, &one.list[0]);
+	}
+	free(list);
+	return r;
+}
+
 char *members_addresses(const struct members *members)
 {
 	struct buf text;

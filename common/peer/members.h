@@ -76,6 +76,17 @@ bool member_id_is_of(uint64_t id, const char *name);
  * were given it: names and addresses. Never 0. */
 uint64_t members_cluster_id(const struct members *m);
 
+/* A sole founder needs no agreement, and draws these bits at random. So if it
+ * loses its directory, the cluster that it founds next has another ID. */
+#define CLUSTER_ID_RANDOM_BITS UINT64_C(0xffffffff)
+
+/* Whether the cluster was founded with this list. */
+static inline bool members_founded(const struct members *m, uint64_t cluster_id)
+{
+	return (members_cluster_id(m) ^ cluster_id) <=
+	       (m->n == 1 ? CLUSTER_ID_RANDOM_BITS : 0);
+}
+
 /* NULL: there is none. The pointers live as long as the list is not changed. */
 const struct member *members_find(const struct members *m, uint64_t id);
 const struct member *members_find_name(const struct members *m,
@@ -97,6 +108,7 @@ int members_decode(struct members *m, struct slice bytes);
 
 /* "n1=127.0.0.1:65431 n4=127.0.0.1:65434/learner" */
 void members_text(const struct members *m, struct buf *out);
+int members_parse_text(struct members *members, struct slice text);
 
 /* "host:port,host:port", to be freed; NULL: out of memory. */
 char *members_addresses(const struct members *members);

@@ -217,7 +217,7 @@ bool reply_clone(struct reply *to, const struct reply *from,
 		to->hits = copy(&c, to->hits, to->nhits, sizeof(*to->hits));
 		for (size_t i = 0; to->hits != NULL && i < to->nhits; i++)
 			own_hit(&c, &to->hits[i]);
-	} else if (to->op == OP_INFO) {
+	} else if (to->op == OP_INFO || to->op == OP_PING) {
 		to->info = copy(&c, to->info, to->ninfo, sizeof(*to->info));
 		for (size_t i = 0; to->info != NULL && i < to->ninfo; i++)
 			own(&c, &to->info[i].text);

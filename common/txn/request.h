@@ -309,8 +309,11 @@ struct request {
 		uint64_t floor;			   /* OP_RAISE_FLOOR */
 		const struct search_query *search; /* OP_SEARCH_...: query.h */
 		struct cluster_order order;	   /* OP_CLUSTER */
-		/* OP_PING: a Raft leader answers, with its log's position. */
-		bool wants_position;
+		struct {			   /* OP_PING */
+			/* A Raft leader answers, with its log's position. */
+			bool wants_position;
+			bool wants_identity; /* reply.info names the cluster */
+		};
 		struct { /* OP_FOLLOW: see store/follow.h */
 			bool past_damage, has_goal;
 			bool raw;	  /* store/feed.h instead */

@@ -54,7 +54,11 @@ static int begin(struct primary *p)
 	for (unsigned i = 0; i < first->n; i++)
 		p->state.first.list[i].dir_id =
 			first->list[i].id == name ? p->state.dir_id : 0;
-	p->state.began = first->n == 1;
+	if (first->n == 1) {
+		p->state.began = true;
+		p->state.cluster_id ^= p->state.dir_id & CLUSTER_ID_RANDOM_BITS;
+		p->founding_ms = p->now + PRIMARY_FOUNDING_MS;
+	}
 	/* A node's store that has lost its kv.raft: it had promised something.
 	 */
 	if (store_appended(p->store) != 0) {
@@ -74,7 +78,7 @@ static int check_state(const struct primary *p)
 			       "'%s' belongs to a node other than '%s'",
 			       p->options.dir, p->options.node);
 	if (m != NULL && p->state.first.n != 0 &&
-	    members_cluster_id(m) != p->state.cluster_id)
+	    !members_founded(m, p->state.cluster_id))
 		return err_set(
 			KV_EUSAGE,
 			"'%s' was initialised with a different --members list; "
@@ -930,6 +934,11 @@ uint64_t primary_id(const struct primary *p, uint64_t *dir_id)
 uint64_t primary_lock_waiters(const struct primary *p)
 {
 	return p->locks.waiters.count;
+}
+
+bool primary_is_founding(const struct primary *p)
+{
+	return p->now < p->founding_ms && p->state.loss == 0;
 }
 
 bool primary_is_lost(const struct primary *p)

@@ -40,6 +40,10 @@
  * id, or its log gone, has lost its data: it follows (which harms nobody) but
  * never votes, says so in its log and in info, and waits for repair.
  *
+ * A sole first member has nobody to meet, so with an empty directory it founds
+ * a second cluster, with another ID. When a member of the first one dials it,
+ * it is superseded: it takes that ID, and has lost its data like any other.
+ *
  * An old copy of a directory has the directory id of the original, but not its
  * files' identity, or else not what others remember (primary_state.h,
  * primary_handshake.c). A node that finds that out keeps silent in the same
@@ -140,6 +144,15 @@ bool primary_was_unsynced(const char *dir, struct fs *fs);
 /* ---- questions ---- */
 
 bool primary_leads(const struct primary *p);
+
+/* It has just founded a cluster alone. Requests wait, while the members of an
+ * earlier cluster have time to supersede it. */
+#define PRIMARY_FOUNDING_MS 300u
+bool primary_is_founding(const struct primary *p);
+
+/* Answers a client's ping. */
+void primary_reply_ping(struct primary *p, const struct request *req,
+			coord_reply_fn *fn, void *arg);
 
 /* It knows that something is damaged or lost on its disk, and not yet replaced.
  */

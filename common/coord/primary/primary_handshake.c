@@ -203,8 +203,9 @@ void primary_raise_protocol(struct primary *p)
 
 	if (p->state.protocol == PROTOCOL_HIGHEST)
 		return;
-	/* A list from before this node joined may lack other members too. */
-	if (members_find(list, p->state.id) == NULL)
+	/* Such lists may lack members of the cluster. */
+	if (members_find(list, p->state.id) == NULL ||
+	    primary_state_is_superseded(&p->state))
 		all = 0;
 	for (unsigned i = 0; i < list->n; i++) {
 		const struct handshake *met =
@@ -263,6 +264,38 @@ static int check_release(const struct primary *p,
 		       p->state.protocol);
 }
 
+/* Whether this node founded its cluster alone, and is dialled as a member of
+ * another that was founded under its name and address. Once it has other
+ * voters, its own cluster has the same claim, and carries on. */
+static bool is_second_foundation(const struct primary *p,
+				 const struct peer_hello *hello)
+{
+	const struct members *list = primary_members(p);
+
+	for (unsigned i = 0; i < list->n && p->state.loss == 0; i++)
+		if (list->list[i].voter && list->list[i].id != p->state.id)
+			return false;
+	return p->state.first.n == 1 && p->state.began && hello->established &&
+	       strcmp(hello->to, p->options.node) == 0 &&
+	       hello->cluster_id != p->state.cluster_id &&
+	       members_founded(&p->state.first, hello->cluster_id);
+}
+
+static void be_superseded(struct primary *p, const struct peer_hello *hello)
+{
+	primary_retire(p, false, NULL);
+	p->state.cluster_id = hello->cluster_id;
+	p->state.began = false;
+	p->state.protocol = PROTOCOL_LOWEST; /* that cluster may be older */
+	primary_lose(
+		p, PRIMARY_LOST,
+		"this node has lost its data and founded a second cluster, but "
+		"'%s' at %s lists it as a member of the first",
+		hello->name, hello->address);
+	primary_end_locks(p);
+	primary_pump(p);
+}
+
 static int check_cluster(struct primary *p, const struct peer_hello *hello)
 {
 	if (strcmp(hello->name, p->options.node) == 0)
@@ -281,6 +314,8 @@ static int check_cluster(struct primary *p, const struct peer_hello *hello)
 		return err_set(KV_EPERM,
 			       "neither '%s' nor '%s' is in a cluster yet",
 			       hello->name, p->options.node);
+	if (is_second_foundation(p, hello))
+		be_superseded(p, hello);
 	if (hello->cluster_id != 0 && p->state.cluster_id != 0 &&
 	    hello->cluster_id != p->state.cluster_id)
 		return err_set(KV_EPERM,
@@ -326,6 +361,9 @@ int primary_accept(struct replica *replica, const struct peer_hello *hello)
 	if (r != 0)
 		return err_set(KV_EPERM, "invalid handshake message");
 	r = check_cluster(p, hello);
+	/* A disk that was rolled back may not list the witness yet. */
+	if (r == 0 && p->state.id != 0)
+		check_memory(p, hello);
 	if (r == 0)
 		r = check_release(p, hello);
 	if (r == 0)
@@ -340,7 +378,6 @@ int primary_accept(struct replica *replica, const struct peer_hello *hello)
 				       p->options.node);
 	}
 	note_handshake(p, hello);
-	check_memory(p, hello);
 	maybe_begin(p);
 	return 0;
 }

@@ -87,6 +87,7 @@ struct primary {
 	struct primary_state state;
 	uint64_t now;
 	uint64_t started_ms;
+	uint64_t founding_ms; /* until when: see primary_is_founding() */
 	uint64_t pulse_ms, pulse_index; /* kv.pulse: when next; as of when */
 	bool pulsing;			/* a job is writing it, */
 	struct primary_holdings pulse_held; /* with these */

@@ -93,9 +93,10 @@ static const char *role_text(const struct primary *p)
 
 static void add_members(struct primary *p, struct info_lines *l)
 {
-	const struct members *list = primary_members(p)->n != 0
-					     ? primary_members(p)
-					     : primary_peers(p);
+	const struct members *list =
+		primary_members(p)->n != 0 && p->state.loss == 0
+			? primary_members(p)
+			: primary_peers(p);
 	size_t before = l->text.len;
 
 	members_text(list, &l->text);
@@ -186,6 +187,24 @@ static void add_lines(struct primary *p, struct info_lines *l)
 	info_add_number(l, "lock_waiters", p->locks.waiters.count);
 	info_add_number(l, "long_transactions",
 			p->replica.coord.exec.long_txns.count);
+}
+
+void primary_reply_ping(struct primary *p, const struct request *req,
+			coord_reply_fn *fn, void *arg)
+{
+	const struct member *leader =
+		members_find(primary_peers(p), p->core.leader);
+	struct info_lines l = {.n = 0};
+
+	if (req->wants_identity && p->state.loss == 0) {
+		info_add_text(&l, "cluster_id", "%016llx",
+			      (unsigned long long)p->state.cluster_id);
+		info_add_text(&l, "node", "%s", p->options.node);
+		info_add_text(&l, "leader", "%s",
+			      leader != NULL ? leader->name : "");
+		add_members(p, &l);
+	}
+	info_reply(&l, req, &(struct reply){.op = OP_PING}, fn, arg);
 }
 
 void primary_reply_info(struct primary *p, const struct request *req,

@@ -24,8 +24,9 @@ static int load(struct primary_state *state, struct fs *fs, const char *dir)
 	if (r == KV_ENOTFOUND)
 		return err_set(KV_EUSAGE,
 			       "'%s' is not a cluster node's directory", dir);
-	if (r == 0 && (state->loss == PRIMARY_LOST ||
-		       state->loss == PRIMARY_DAMAGED || state->emptying))
+	if (r == 0 && !primary_state_is_superseded(state) &&
+	    (state->loss == PRIMARY_LOST || state->loss == PRIMARY_DAMAGED ||
+	     state->emptying))
 		return err_set(KV_ECONDITION,
 			       "'%s' has lost its data: start the node and run "
 			       "'kv-cluster repair'; if no other node is left, "
@@ -52,7 +53,7 @@ int primary_moved(const char *dir, struct fs *fs)
 		return err_set(KV_ECONDITION,
 			       "'%s' was not moved: start the node normally",
 			       dir);
-	if (state.loss == PRIMARY_FORGOT)
+	if (state.loss != PRIMARY_COPIED)
 		return err_set(
 			KV_ECONDITION,
 			"the other nodes know that '%s' is an outdated copy: "

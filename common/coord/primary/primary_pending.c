@@ -165,7 +165,9 @@ static void execute_pending(struct primary *p, enum origin from,
 static uint64_t whom_to_ask(const struct primary *p)
 {
 	if (p->core.leads)
-		return admin_hands_over(&p->admin) ? 0 : p->state.id;
+		return admin_hands_over(&p->admin) || p->now < p->founding_ms
+			       ? 0
+			       : p->state.id;
 	return p->core.leader != p->state.id ? p->core.leader : 0;
 }
 

@@ -316,6 +316,7 @@ static void block(struct primary *p, const struct request *req,
 static bool takes_requests(const struct primary *p, enum origin from)
 {
 	return p->core.leads && !admin_hands_over(&p->admin) &&
+	       p->now >= p->founding_ms &&
 	       (from != FROM_CLIENT || !primary_has_pending(p, PENDING_WAITS));
 }
 
@@ -329,7 +330,7 @@ void primary_dispatch(struct primary *p, enum origin from,
 	bool leads = takes_requests(p, from);
 
 	if (req->op == OP_PING && from == FROM_CLIENT && !req->wants_position)
-		fn(arg, req, &(struct reply){.op = OP_PING});
+		primary_reply_ping(p, req, fn, arg);
 	else if (p->phase == PRIMARY_DEAD && !local)
 		/* Whoever forwarded it will find another leader. */
 		primary_refuse(req, fn, arg,

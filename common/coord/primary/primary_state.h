@@ -73,6 +73,14 @@ void primary_state_pulse(struct fs *fs, const char *dir,
 /* Whether there is one: a node has run here, also if its kv.raft is gone. */
 bool primary_state_has_pulse(struct fs *fs, const char *dir);
 
+/* A sole founder begins at once, and only being superseded undoes that. Its
+ * store is intact, but belongs to the second cluster; see primary.h. */
+static inline bool primary_state_is_superseded(
+	const struct primary_state *state)
+{
+	return state->first.n == 1 && !state->began;
+}
+
 /* The store is damaged. That of a node which has lost its data, or its
  * promises, already waits for people, and goes on to. */
 static inline void primary_state_damaged(struct primary_state *state)

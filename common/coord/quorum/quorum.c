@@ -163,7 +163,8 @@ static bool take_head(struct quorum *q, unsigned from,
  * node is silent until it has heard them all, or has waited for them. */
 static void quorum_hear_out(struct quorum *q)
 {
-	bool all = q->group.self != MEMBERS_MAX;
+	bool all = q->group.self != MEMBERS_MAX &&
+		   !primary_is_founding(q->group.primary);
 
 	for (unsigned i = 0; i < q->group.members.n; i++)
 		all = all &&
@@ -815,7 +816,9 @@ void quorum_status(const struct quorum *q, struct quorum_status *status)
 	*status = (struct quorum_status){
 		.members = quorum_count(q->group.voters),
 		.majority = quorum_majority(&q->group),
-		.reached = quorum_reached(q),
+		.reached = primary_is_founding(q->group.primary)
+				   ? quorum_is_voter(&q->group)
+				   : quorum_reached(q),
 		.keys = keys,
 		.deleted = store_register_deleted(q->store),
 		.to_repair = missed < keys ? missed : keys,

@@ -31,6 +31,8 @@ static void add_members(const struct quorum *q, struct info_lines *l)
 				   : primary_members(q->group.primary);
 	size_t before = l->text.len;
 
+	if (quorum_is_lost(q)) /* its own list may be another cluster's */
+		list = replica_peers(&q->replica);
 	members_text(list, &l->text);
 	info_add_since(l, "members", before);
 }

@@ -504,7 +504,7 @@ void quorum_submit(struct coord *c, const struct request *req,
 	const struct traits *traits = request_traits(req);
 
 	if (req->op == OP_PING)
-		fn(arg, req, &(struct reply){.op = OP_PING});
+		primary_reply_ping(q->group.primary, req, fn, arg);
 	else if (req->op == OP_CLUSTER)
 		coord_submit(quorum_group_coord(&q->group), req, fn, arg);
 	else if (op_is_about_locks(req->op))

@@ -223,6 +223,8 @@ static void write_done(struct buf *out, const struct reply *r, uint64_t now_ms)
 		write_scan(out, r, now_ms);
 		break;
 	case OP_PING:
+		if (r->ninfo != 0)
+			write_info(out, r);
 		if (r->version == 0)
 			break;
 		buf_append_char(out, ',');

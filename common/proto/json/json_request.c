@@ -380,7 +380,11 @@ static int read_info(struct parse *p)
 
 static int read_ping(struct parse *p)
 {
-	return json_field_bool(&p->f, FIELD_AT, &p->req->wants_position);
+	int code = json_field_bool(&p->f, FIELD_AT, &p->req->wants_position);
+
+	if (code != 0)
+		return code;
+	return json_field_bool(&p->f, FIELD_INFO, &p->req->wants_identity);
 }
 
 static int read_locks(struct parse *p)
@@ -505,7 +509,8 @@ static const struct op_rule {
 	{OP("raise_floor"), VALUE | FIELD_BIT(FIELD_LOCK) | TOKEN, VALUE,
 	 read_floor, OP_RAISE_FLOOR, 0},
 	{OP("info"), FIELD_BIT(FIELD_TIMINGS), 0, read_info, OP_INFO, 0},
-	{OP("ping"), FIELD_BIT(FIELD_AT), 0, read_ping, OP_PING, 0},
+	{OP("ping"), FIELD_BIT(FIELD_AT) | FIELD_BIT(FIELD_INFO), 0, read_ping,
+	 OP_PING, 0},
 	{OP("auth"), FIELD_BIT(FIELD_TOKEN), FIELD_BIT(FIELD_TOKEN), read_auth,
 	 OP_AUTH, 0},
 	{OP("cluster_add"), NODE_ADDRESS, NODE_ADDRESS, read_order, OP_CLUSTER,

@@ -212,7 +212,12 @@ static void on_link_resolved(void *arg, struct peer_link *link,
 
 static struct peer_link *new_link(struct node *node, const struct member *to)
 {
+	/* A sole founder must be reached before it serves an empty store. */
+	bool founder =
+		members_founded(&(struct members){.n = 1, .list[0] = *to},
+				node_cluster_id(node));
 	const struct peer_link_events events = {
+		.redial_ms = founder ? PRIMARY_FOUNDING_MS / 2 : 0,
 		.shake = node_shake_ops(),
 		.shake_arg = node,
 		.secret = node->link_secret,
@@ -981,6 +986,11 @@ bool node_is_led(const struct node *node)
 
 	(void)replica_status(node->replica, &status);
 	return status.role == RAFT_LEADER || status.leader != 0;
+}
+
+bool node_is_lost(const struct node *node)
+{
+	return primary_is_lost(node->primary);
 }
 
 int node_check_copy(const struct node *node)

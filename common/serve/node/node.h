@@ -90,10 +90,11 @@ void node_note_sentinel(struct node *node);
 void node_facts(struct node *node, struct resp_cluster_facts *facts);
 
 /* For those who follow changes: what the nodes of its cluster have in common;
- * whether it leads or knows who does; and primary_check_copy(). Inside the
- * gate. */
+ * whether it leads or knows who does; primary_is_lost() and
+ * primary_check_copy(). Inside the gate. */
 uint64_t node_cluster_id(const struct node *node);
 bool node_is_led(const struct node *node);
+bool node_is_lost(const struct node *node);
 int node_check_copy(const struct node *node);
 
 /* How long it took a majority to have what was written while this node led. */

@@ -515,6 +515,8 @@ struct peer_link *peer_link_new(uv_loop_t *loop, const struct member *to,
 	link->to = *to;
 	link->events = *events;
 	link->backoff = (struct backoff){BACKOFF_FIRST_MS, BACKOFF_MAX_MS};
+	if (events->redial_ms != 0)
+		link->backoff.max_ms = events->redial_ms;
 	STAILQ_INIT(&link->large);
 	uv_timer_init(loop, &link->timer);
 	link->timer.data = link;

@@ -29,6 +29,7 @@ struct peer_link_events {
 	/* What is said to other machines is encrypted with this secret of
 	 * TLS_SECRET_LEN bytes, which has to live as long as the link. */
 	const unsigned char *secret;
+	unsigned redial_ms; /* the longest pause between attempts; 0: 1 s */
 	/* A frame came back. */
 	void (*frame)(void *arg, struct peer_link *link, struct slice frame);
 	/* It was up and is so no more, or large frames are lost. */

@@ -330,11 +330,20 @@ static void read_notify_setting(struct hub *hub, struct follower *f)
 		(void)classes_parse(value, &f->notifier.classes);
 }
 
+/* Its log no longer follows the cluster's, although it may have a leader. */
+static bool needs_repair(const struct hub *hub)
+{
+	return hub->node != NULL && node_is_lost(hub->node);
+}
+
 static int read_on(struct hub *hub, struct follower *f,
 		   struct follow_step *step)
 {
 	if (f->source != NULL)
 		return f->source->step(f->source, step);
+	if (needs_repair(hub))
+		return err_set(KV_EUNAVAILABLE,
+			       "this node needs repair: use another node");
 	if (hub->subscribers.leaderless >= LEADERLESS_TICKS)
 		return err_set(KV_EUNAVAILABLE,
 			       "this node has had no leader for %u s",
@@ -423,7 +432,7 @@ static void step_scout(struct hub *hub, bool *more)
 	hub_enter(hub);
 	reading = hub->users != NULL ? users_reading(hub->users) : 0;
 	if (hub->store == NULL || subs->leaderless >= LEADERLESS_TICKS ||
-	    reading != subs->users_reading ||
+	    needs_repair(hub) || reading != subs->users_reading ||
 	    !scout_step(subs->scout, hub->store,
 			resp_channels(hub->parser->resp), on_concerned, hub,
 			more))

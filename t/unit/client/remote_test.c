@@ -76,7 +76,7 @@ static bool read_line(int fd)
 static bool read_request(int fd)
 {
 	while (read_line(fd)) {
-		if (strcmp(server.last, "{\"op\":\"ping\"}") != 0) {
+		if (strstr(server.last, "{\"op\":\"ping\"") == NULL) {
 			server.nrequests++;
 			return true;
 		}

@@ -553,6 +553,34 @@ static void the_protocol_is_learnt_while_a_member_is_down(void)
 	finish();
 }
 
+static void supersede_a_founder(bool masterless)
+{
+	struct peer_hello member;
+	struct sim_op *write;
+
+	begin_with(
+		(struct sim_options){.members = 1, .masterless = masterless});
+	sim_crash(net, 1, SIM_KILL);
+	sim_wipe(net, 1);
+	CHECK_INT(sim_start(net, 1), 0);
+	write = begin_set(1, "k", "v");
+	sim_run_ms(net, PRIMARY_FOUNDING_MS / 2);
+	member = hello_of(1);
+	member.cluster_id ^= 1;
+	member.id = member_id("n2", 1);
+	memcpy(member.to, member.name, sizeof(member.to));
+	snprintf(member.name, sizeof(member.name), "n2");
+	CHECK_INT(replica_accept(sim_replica(net, 1), &member), 0);
+	CHECK_INT(outcome(write), KV_EUNAVAILABLE);
+	finish();
+}
+
+static void a_wiped_founder_is_superseded_before_its_first_write(void)
+{
+	supersede_a_founder(false);
+	supersede_a_founder(true);
+}
+
 static void hellos_of_strangers_are_refused(void)
 {
 	struct peer_hello hello;
@@ -622,5 +650,6 @@ TEST_MAIN(T(a_write_is_answered_when_its_link_is_replaced),
 	  T(a_damaged_store_is_put_aside_and_refilled),
 	  T(a_cluster_begins_when_all_members_have_met),
 	  T(an_older_release_comes_too_late),
+	  T(a_wiped_founder_is_superseded_before_its_first_write),
 	  T(the_protocol_is_learnt_while_a_member_is_down),
 	  T(hellos_of_strangers_are_refused))

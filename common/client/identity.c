@@ -1,0 +1,65 @@
+/*
+ * identity.c - see identity.h.
+ */
+#include "client/identity.h"
+
+#include "base/err.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+void identity_read(struct cluster_identity *out, const struct reply *reply)
+{
+	bool serves = true;
+
+	*out = (struct cluster_identity){0};
+	for (size_t i = 0; i < reply->ninfo; i++) {
+		const char *name = reply->info[i].name;
+		struct slice value = reply->info[i].text;
+		char text[MEMBER_NAME_MAX + 1] = "";
+
+		if (value.len == 0)
+			continue;
+		snprintf(text, sizeof(text), "%.*s", (int)value.len,
+			 value.data);
+		if (strcmp(name, "cluster_id") == 0)
+			out->id = strtoull(text, NULL, 16);
+		else if (strcmp(name, "node") == 0)
+			memcpy(out->node, text, sizeof(text));
+		else if (strcmp(name, "leader") == 0 ||
+			 strcmp(name, "lock_leader") == 0)
+			memcpy(out->leader, text, sizeof(text));
+		else if (strcmp(name, "members") == 0)
+			serves &= members_parse_text(&out->members, value) == 0;
+		else if (strcmp(name, "state") == 0)
+			serves &= strstr(text, "to be ") == NULL;
+	}
+	if (!serves || out->members.n == 0)
+		out->id = 0;
+}
+
+/* A deposed leader may not know it yet, but it is still a member. */
+static bool leads_outside(const struct cluster_identity *a,
+			  const struct cluster_identity *b)
+{
+	return strcmp(a->leader, a->node) == 0 &&
+	       strcmp(b->leader, b->node) == 0 &&
+	       members_find_name(&b->members, a->node) == NULL;
+}
+
+/* The ID alone does not separate a survivor from the nodes that it has left. */
+bool identities_conflict(const struct cluster_identity *a,
+			 const struct cluster_identity *b)
+{
+	return a->id != 0 && b->id != 0 &&
+	       (a->id != b->id || leads_outside(a, b) || leads_outside(b, a));
+}
+
+int identity_error(const char *a, const char *b)
+{
+	return err_set(
+		KV_EUNAVAILABLE,
+		"'%s' and '%s' belong to two different clusters: correct the "
+		"address list, or see FAILURES in kv-admin(7)",
+		a, b);
+}
