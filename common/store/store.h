@@ -206,7 +206,7 @@ MUST_CHECK int store_item_bytes(struct store *s, struct slice key,
 /* Puts such an item in the place of the damaged one, if it is the same. Until
  * store_sync_healed() a power cut damages it again. KV_ENOTFOUND: it is
  * another, or not missed; KV_EDATA: it is damaged itself; KV_EIO, KV_ENOMEM. */
-int store_heal(struct store *s, struct slice item);
+int store_heal(struct store *s, struct slice bytes);
 /* Not while a flush is under way. If it fails (KV_EIO), the store has. On a
  * full disk it succeeds, and the segment is rewritten later. */
 int store_sync_healed(struct store *s);

@@ -490,7 +490,12 @@ static int find_item(struct store_feed *f, struct store *s, struct slice key)
 		r = demand_generation(s, key_generation(key));
 	if (r != 0 || !keydir_get(&s->keys, key, &at))
 		return r;
-	if (store_item_of(s, key, at, &item, &seq) != 0)
+	/* The bytes are sent from the file, which a substitute is not in yet.
+	 */
+	if (store_item_of(s, key, at, &item, &seq) != 0 ||
+	    (location_offset(at) < store_segment(s, at)->durable &&
+	     !store_item_is_intact(store_segment(s, at), location_offset(at),
+				   &item)))
 		return damage_note(s, key, at);
 	stand_at(f, store_segment(s, at)->header.number, location_offset(at));
 	f->left = item.size;

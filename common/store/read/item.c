@@ -56,7 +56,7 @@ __attribute__((cold)) static bool fits_index(const struct segment *seg,
 	return e.offset == at ? e.version == item->version : e.offset > at;
 }
 
-static inline bool read_item(const struct segment *seg, uint64_t at,
+static inline bool is_intact(const struct segment *seg, uint64_t at,
 			     struct stored_item *item)
 {
 	if (!codec_item(seg->format, seg->base + at, seg->durable - at, item))
@@ -68,8 +68,20 @@ static inline bool read_item(const struct segment *seg, uint64_t at,
 	return codec_item_sound(seg->format, seg->base + at, item) &&
 	       (item->version > seg->header.base_version ||
 		seg->header.compacted) &&
-	       !segment_is_foreign(seg) &&
+	       !segment_is_foreign(seg);
+}
+
+static inline bool read_item(const struct segment *seg, uint64_t at,
+			     struct stored_item *item)
+{
+	return is_intact(seg, at, item) &&
 	       (!seg->doubted || fits_index(seg, at, item));
+}
+
+bool store_item_is_intact(const struct segment *seg, uint64_t at,
+			  struct stored_item *item)
+{
+	return is_intact(seg, at, item);
 }
 
 bool store_item_at_once(const struct segment *seg, uint64_t at,

@@ -20,6 +20,11 @@ MUST_CHECK int store_item(const struct store *s, location l,
 MUST_CHECK bool store_item_at_once(const struct segment *seg, uint64_t at,
 				   struct stored_item *item);
 
+/* The same for a segment with known damage, where the item may be misplaced:
+ * the caller compares its key and version. */
+bool store_item_is_intact(const struct segment *seg, uint64_t at,
+			  struct stored_item *item);
+
 /* As store_item(), and it must be of that key: a block that the disk wrote to
  * the wrong place has sound items of other keys. */
 MUST_CHECK int store_item_of(const struct store *s, struct slice key,
@@ -72,6 +77,10 @@ int damage_at(struct store *s, location at);
 /* The key of the damaged live item at that place, which is noted; empty: it
  * cannot be found out, or too many are damaged. */
 struct slice damage_key(struct store *s, struct segment *seg, uint64_t offset);
+bool damage_is_listed(const struct store *s, location at);
+/* Whether the segment has a damaged entry that no peer could supply. */
+bool damage_was_skipped(const struct store *s, const struct segment *seg);
+void damage_forget(struct store *s, location at);
 void damage_forget_sound(struct store *s); /* those that have healed */
 void damage_forget_all(struct health *h);
 
