@@ -8,6 +8,7 @@
  */
 #include "fs/fs.h"
 
+#include "fs/ballast.h"
 #include "fs/fs_impl.h"
 #include "fs/io_wait.h"
 
@@ -408,7 +409,7 @@ static int open_parent(const char *path)
 	return r;
 }
 
-int fs_open_log(const char *path)
+static int open_log(const char *path)
 {
 	const char *slash = strrchr(path, '/');
 	int dir = open_parent(path), fd;
@@ -418,6 +419,23 @@ int fs_open_log(const char *path)
 	fd = open_or_make(dir, slash != NULL ? slash + 1 : path,
 			  O_WRONLY | O_APPEND);
 	close(dir);
+	return fd;
+}
+
+int fs_open_log(const char *path)
+{
+	char *copy = strdup(path);
+	const char *dir;
+	int fd;
+
+	if (copy == NULL)
+		return -ENOMEM;
+	dir = dirname(copy);
+	do
+		fd = open_log(path);
+	while ((fd == -ENOSPC || fd == -EDQUOT) &&
+	       ballast_free(fs_posix(), dir, 0, BALLAST_STATE));
+	free(copy);
 	return fd;
 }
 
@@ -725,7 +743,9 @@ static uint64_t posix_room(struct fs *fs, const char *path)
 		r = at.dir != AT_FDCWD ? fstatvfs(at.dir, &st)
 				       : statvfs(path, &st);
 	leave(&at);
-	/* Some file systems do not count. */
+	/* Some file systems do not count inodes, or blocks. */
+	if (r == 0 && st.f_files != 0 && st.f_favail == 0)
+		return 0;
 	return r == 0 && st.f_blocks != 0 ? (uint64_t)st.f_bavail * st.f_frsize
 					  : UINT64_MAX;
 }

@@ -75,7 +75,8 @@ struct fs_ops {
 	int (*sync_dir)(struct fs *fs, const char *path);
 	int (*list)(struct fs *fs, const char *path, fs_list_fn *fn, void *arg);
 	/* Bytes that may still be written in the file system that the directory
-	 * is in; UINT64_MAX: not known. Others take of it too. */
+	 * is in; UINT64_MAX: not known. Others take of it too. 0 if no inode
+	 * is free. */
 	uint64_t (*room)(struct fs *fs, const char *path);
 	int (*identify)(struct fs *fs, const char *path,
 			struct fs_identity *out);
@@ -106,7 +107,7 @@ struct file_ops {
 	int (*sync)(struct file *f);
 	int (*size)(struct file *f, uint64_t *size);
 	/* The file ends at `size` from now on; what was behind is free for
-	 * others. It must not grow again. */
+	 * others. Unless fs_is_shared(), it must not grow again. */
 	int (*truncate)(struct file *f, uint64_t size);
 	/* See file_punch(). May be NULL. */
 	int (*punch)(struct file *f, uint64_t off, uint64_t len);
@@ -195,8 +196,15 @@ static inline bool fs_needs_reserve(struct fs *fs, const char *dir)
 	       fs->ops->needs_reserve(fs, dir);
 }
 
-/* Only where fs_needs_reserve(): a file that occupies `size` bytes until it is
- * truncated or closed. It has no name, so no copy can share its blocks. */
+/* Whether this is a locked directory on a disk that other programs use. */
+static inline bool fs_is_shared(const struct fs *fs)
+{
+	return fs->ops->unlock != NULL;
+}
+
+/* Only where fs_needs_reserve() or fs_is_shared(): a file that occupies `size`
+ * bytes until it is truncated or closed. It has no name, so no copy can share
+ * its blocks. */
 static inline MUST_CHECK int fs_reserve(struct fs *fs, const char *dir,
 					uint64_t size, struct file **out)
 {

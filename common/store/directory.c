@@ -122,7 +122,8 @@ bool store_owns_file(const char *name)
 		if (strcmp(whole, copy_names[i]) == 0)
 			return true;
 	return segment_name_parse(whole, &n, &kind) ||
-	       spare_name_parse(whole, &n) || expiry_floor_parse(whole, &n) ||
+	       ballast_owns_file(whole) || spare_name_parse(whole, &n) ||
+	       expiry_floor_parse(whole, &n) ||
 	       numbered_name_parse(whole, BACKUP_PREFIX, &n) ||
 	       numbered_name_parse(whole, READERS_PREFIX, &n) ||
 	       numbered_name_parse(whole, STORE_SEARCH_PREFIX, &n);

@@ -21,6 +21,13 @@
  * starved then, and refuses to grow until space is free again. Deletions get
  * their space from the reserve, an unnamed file that no copy can share, which
  * is freed piece by piece; and after that from deleting spares.
+ *
+ * Another program may also fill a large disk before any spare is kept back. So
+ * a server holds a reserve on every file system once its store has grown, large
+ * enough to compact any segment. The reserve ends with the process. The smaller
+ * ballast (fs/ballast.h) does not: it lets a server start, vote, delete, and
+ * compact the segments that are nearly empty. Both are freed only when needed,
+ * and by as much, because the other program takes whatever is free.
  */
 #include "store/store_internal.h"
 
@@ -29,6 +36,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* Below this something is kept back. */
 #define ROOM_LOW ((uint64_t)1 << 30)
@@ -58,6 +66,18 @@
  * size of a group on, the commit costs less. */
 #define GROUP_LARGE (64u << 10)
 
+/* The ballast has this size, and a part of the log's. XFS creates no file with
+ * less than a few hundred KiB free. */
+#define BALLAST_MIN ((uint64_t)256 << 10)
+#define BALLAST_MIN_COW ((uint64_t)1 << 20)
+#define BALLAST_PART 32
+
+/* Enough for a small file, or for the metadata of a large one. */
+#define SLACK ((uint64_t)16 << 10)
+
+/* The smallest segment, for deletions that live on reserve and ballast. */
+#define SEGMENT_LAST_RESORT ((uint64_t)32 << 10)
+
 uint64_t store_segment_size(const struct store *s, uint64_t need)
 {
 	uint64_t size = s->options.segment_min;
@@ -72,6 +92,9 @@ uint64_t store_segment_size(const struct store *s, uint64_t need)
 	/* After a failed sync every moment counts: a small new file. */
 	while (!troubled && size < want && size < s->options.segment_max)
 		size *= 2;
+	if (need != 0 && s->space.starved && fs_is_shared(s->fs) &&
+	    s->space.free < size && s->space.reserve_size < 2 * size)
+		size = MIN(size, SEGMENT_LAST_RESORT);
 	while (size < need)
 		size *= 2;
 	return size;
@@ -119,6 +142,9 @@ static void look(struct store *s)
 	s->space.tight =
 		s->space.free < ROOM_LOW ||
 		(s->space.tight && (s->space.full || s->space.starved));
+	if (s->space.tight && fs_is_shared(s->fs))
+		s->space.ballast_left =
+			ballast_available(s->fs, s->dir, BALLAST_COMPACTION);
 }
 
 static void set_full(struct space *sp, const char *why)
@@ -166,11 +192,33 @@ static int no_room(const struct store *s, uint64_t wanted)
 	size_text(have, s->space.free);
 	return err_set(KV_EFULL,
 		       "the disk is full: %s needed in '%s', %s free; free "
-		       "some disk space or delete keys",
-		       want, s->dir, have);
+		       "some disk space or delete keys%s",
+		       want, s->dir, have,
+		       s->space.free == 0 ? " (see 'df' and 'df -i')" : "");
 }
 
-/* ---- copy-on-write ---- */
+/* ---- reserve and ballast ---- */
+
+static uint64_t largest_spare(const struct space *sp)
+{
+	uint64_t size = 0;
+
+	for (unsigned i = 0; i < sp->nspares; i++)
+		if (sp->spares[i].size > size)
+			size = sp->spares[i].size;
+	return size;
+}
+
+/* Compaction has to be able to copy what is live in any segment. */
+static uint64_t largest_segment(const struct store *s)
+{
+	uint64_t size = store_segment_size(s, 0);
+
+	SEGMENTS_FOREACH (seg, &s->segs)
+		if (seg != s->segs.output && seg->header.size > size)
+			size = seg->header.size;
+	return size < s->options.segment_max ? size : s->options.segment_max;
+}
 
 void space_starve(struct store *s, const char *why)
 {
@@ -186,36 +234,97 @@ static bool starved_just_now(const struct store *s)
 	return s->space.starved && store_now(s) - s->space.starved_ms < TRY_MS;
 }
 
+/* What was freed is not taken back before it could be used. */
+static bool drew_just_now(const struct store *s)
+{
+	return store_now(s) - s->space.drawn_ms < TRY_MS;
+}
+
+static uint64_t reserve_for_deletions(const struct store *s)
+{
+	return STORE_RESERVE_SEGMENTS * s->options.segment_min;
+}
+
 static uint64_t whole_reserve(const struct store *s)
 {
-	return s->space.needs_reserve
-		       ? STORE_RESERVE_SEGMENTS * s->options.segment_min
-		       : 0;
+	const struct space *sp = &s->space;
+	uint64_t least = sp->needs_reserve ? reserve_for_deletions(s) : 0;
+	uint64_t size;
+
+	if (!fs_is_shared(s->fs) || s->options.on_demand ||
+	    segments_used_bytes(&s->segs) < s->options.segment_min / 2)
+		return least;
+	size = largest_segment(s);
+	size += size / BESIDE_PART + reserve_for_deletions(s);
+	if (!sp->tight)
+		return size;
+	/* Spares take over its job. */
+	size -= MIN(size, largest_spare(sp));
+	return MAX(least, MIN(size, sp->reserve_size));
 }
 
-static void drop_reserve(struct space *sp)
+static void shrink_reserve(struct space *sp, uint64_t size)
 {
-	file_close(sp->reserve);
-	sp->reserve = NULL;
-	sp->reserve_size = 0;
+	if (size == 0 || file_truncate(sp->reserve, size) != 0) {
+		file_close(sp->reserve);
+		sp->reserve = NULL;
+		size = 0;
+	}
+	sp->reserve_size = size;
 }
 
-bool space_draw(struct store *s, uint64_t bytes)
+bool space_free(struct store *s, uint64_t bytes, enum ballast_priority priority)
 {
 	struct space *sp = &s->space;
 	uint64_t had = sp->reserve_size;
 
-	if (sp->reserve == NULL)
-		return false;
 	/* File systems copy more than is written: XFS 128 KiB by default. */
-	bytes += s->options.segment_min / 2;
-	if (bytes < sp->reserve_size &&
-	    file_truncate(sp->reserve, sp->reserve_size - bytes) == 0)
-		sp->reserve_size -= bytes;
-	else
-		drop_reserve(sp);
-	sp->drawn += had - sp->reserve_size;
+	bytes += sp->needs_reserve && had != 0 ? s->options.segment_min / 2
+					       : SLACK;
+	shrink_reserve(sp, had - MIN(had, bytes));
+	if (sp->needs_reserve)
+		sp->drawn = MIN(sp->drawn + had - sp->reserve_size,
+				reserve_for_deletions(s));
+	if (!fs_is_shared(s->fs))
+		return had != 0;
+	if (!ballast_free(s->fs, s->dir, bytes - MIN(had, bytes), priority) &&
+	    had == 0)
+		return false;
+	sp->drawn_ms = store_now(s);
+	sp->ballast_size = 0;
 	return true;
+}
+
+bool space_rescue(struct store *s, uint64_t bytes,
+		  enum ballast_priority priority)
+{
+	if (!fs_is_shared(s->fs))
+		return false;
+	look(s);
+	return s->space.tight && space_free(s, bytes, priority);
+}
+
+uint64_t space_wants_ballast(const struct store *s)
+{
+	const struct space *sp = &s->space;
+	uint64_t size = 0;
+
+	/* Most programs that come for one write do not look at it. */
+	if (!fs_is_shared(s->fs) || drew_just_now(s) ||
+	    (s->options.on_demand && !sp->has_sealed) ||
+	    (sp->tight && s->work.compaction != NULL))
+		return 0;
+	/* A segment is compacted only after it was indexed. */
+	SEGMENTS_FOREACH (seg, &s->segs)
+		size += seg->index != NULL || seg->header.compacted
+				? seg->durable / BALLAST_PART
+				: seg->durable / BESIDE_PART;
+	size = MIN(size, s->options.segment_max) +
+	       (sp->needs_reserve ? BALLAST_MIN_COW : BALLAST_MIN);
+	size = roundup(size, SLACK);
+	return size > sp->ballast_size / 4 * 5 || size < sp->ballast_size / 2
+		       ? size
+		       : 0;
 }
 
 /* Whether a segment and so many more bytes are free. */
@@ -230,14 +339,24 @@ static bool has_recovered(const struct store *s)
 	return has_free(s, s->space.drawn);
 }
 
+void space_trim_reserve(struct store *s)
+{
+	if (s->space.reserve != NULL &&
+	    whole_reserve(s) < s->space.reserve_size)
+		shrink_reserve(&s->space, whole_reserve(s));
+}
+
 uint64_t space_wants_reserve(struct store *s)
 {
-	if (s->space.reserve_size == whole_reserve(s) || s->space.starved ||
-	    !has_free(s, whole_reserve(s) - s->space.reserve_size))
+	struct space *sp = &s->space;
+	uint64_t size = sp->cannot_reserve ? 0 : whole_reserve(s);
+
+	if (sp->reserve_size >= size || sp->starved || drew_just_now(s) ||
+	    !has_free(s, size - sp->reserve_size))
 		return 0;
-	s->space.drawn = 0;
-	drop_reserve(&s->space);
-	return whole_reserve(s);
+	sp->drawn = 0;
+	shrink_reserve(sp, 0);
+	return size;
 }
 
 /* ---- spares ---- */
@@ -332,7 +451,7 @@ void space_drop_spare(struct store *s)
 
 bool store_give_room(struct store *s)
 {
-	if (space_draw(s, 0))
+	if (space_free(s, 0, BALLAST_STATE))
 		return true;
 	if (s->space.nspares == 0)
 		return false;
@@ -366,6 +485,29 @@ static int room_for_file(struct store *s, uint64_t size, enum space_use use)
 	return s->space.free >= wanted ? 0 : no_room(s, wanted);
 }
 
+/* Frees space for a segment that must not be refused, if the disk lacks it. */
+static bool draw_segment(struct store *s, uint64_t need, enum space_use use,
+			 uint64_t *size)
+{
+	struct space *sp = &s->space;
+	uint64_t held, free = is_shut(s) ? 0 : sp->free;
+
+	if (!sp->tight || !fs_is_shared(s->fs) ||
+	    (!is_shut(s) && room_for_file(s, *size, use) == 0))
+		return false;
+	held = sp->reserve_size + ballast_available(s->fs, s->dir, BALLAST_LOG);
+	if (need > free + held)
+		return false;
+	(void)no_room(s, *size);
+	space_starve(s, err_text());
+	*size = store_segment_size(s, need);
+	if (*size > free + held ||
+	    (*size > free && !space_draw(s, *size - free)))
+		return false;
+	space_made(sp);
+	return true;
+}
+
 int space_for_segment(struct store *s, uint64_t need, enum space_use use,
 		      uint64_t *size)
 {
@@ -376,7 +518,9 @@ int space_for_segment(struct store *s, uint64_t need, enum space_use use,
 	i = find_spare(s, need, use);
 	*size = i < s->space.nspares ? s->space.spares[i].size
 				     : store_segment_size(s, need);
-	if (i < s->space.nspares || use == SPACE_ENTRIES)
+	if (i < s->space.nspares ||
+	    (use != SPACE_GROWTH && draw_segment(s, need, use, size)) ||
+	    use == SPACE_ENTRIES)
 		return 0;
 	/* The flush will draw on the reserve. */
 	if (use == SPACE_DELETIONS && *size < s->space.reserve_size &&
@@ -421,27 +565,6 @@ bool space_is_awaited(const struct store *s)
 
 /* ---- background work ---- */
 
-static uint64_t largest_spare(const struct space *sp)
-{
-	uint64_t size = 0;
-
-	for (unsigned i = 0; i < sp->nspares; i++)
-		if (sp->spares[i].size > size)
-			size = sp->spares[i].size;
-	return size;
-}
-
-/* Compaction has to be able to copy what is live in any segment. */
-static uint64_t largest_segment(const struct store *s)
-{
-	uint64_t size = store_segment_size(s, 0);
-
-	SEGMENTS_FOREACH (seg, &s->segs)
-		if (seg->header.size > size)
-			size = seg->header.size;
-	return size < s->options.segment_max ? size : s->options.segment_max;
-}
-
 /* Whether the next segment should have its file by now. */
 static bool next_is_due(const struct store *s)
 {
@@ -473,7 +596,7 @@ uint64_t space_wants_spare(struct store *s, uint64_t now_ms)
 	want = next + (keeps ? kept_back(s, SPACE_GROWTH) : 0);
 	if (s->space.nspares >= want)
 		s->space.full = false;
-	if (is_shut(s))
+	if (is_shut(s) || drew_just_now(s))
 		return 0;
 	large = keeps ? largest_segment(s) : 0;
 	if (largest_spare(&s->space) < large && has_room_for(&s->space, large))
@@ -519,13 +642,22 @@ uint64_t space_for_copy(const struct store *s)
 	if (s->space.tight)
 		size = s->space.nspares != 0 ? largest_spare(&s->space)
 					     : store_segment_size(s, 0);
+	if (s->space.tight && fs_is_shared(s->fs))
+		size = MIN(MAX(size, largest_segment(s)),
+			   largest_spare(&s->space) + s->space.reserve_size +
+				   s->space.ballast_left +
+				   MIN(s->space.free, ROOM_LOW));
 	return size < s->options.segment_max ? size : s->options.segment_max;
 }
 
-void space_lend(struct space *sp, struct spare *out)
+void space_lend(struct store *s, uint64_t bytes, struct spare *out)
 {
+	struct space *sp = &s->space;
 	uint64_t size = largest_spare(sp);
 
+	if (sp->tight && bytes > size && bytes - size > sp->free &&
+	    space_rescue(s, bytes - size - sp->free, BALLAST_COMPACTION))
+		out->size = bytes;
 	for (unsigned i = 0; i < sp->nspares && sp->tight; i++) {
 		if (sp->spares[i].size != size)
 			continue;
@@ -538,7 +670,7 @@ void space_lend(struct space *sp, struct spare *out)
 
 void space_release(struct space *sp)
 {
-	drop_reserve(sp);
+	shrink_reserve(sp, 0);
 	for (unsigned i = 0; i < sp->nspares; i++) {
 		file_close(sp->spares[i].file);
 		free(sp->spares[i].path);

@@ -8,6 +8,7 @@
 #define STORE_SPACE_H
 
 #include "base/err.h"
+#include "fs/ballast.h"
 #include "segment/group.h"
 
 #define STORE_SPARES 3
@@ -42,6 +43,11 @@ struct space {
 	struct file *reserve;  /* NULL: there is none */
 	uint64_t reserve_size; /* what is left of it */
 	uint64_t drawn;	       /* what was freed of it */
+	uint64_t drawn_ms;     /* when space_free() last freed any */
+	bool cannot_reserve;   /* the file system has no fs_reserve() */
+	bool has_sealed;       /* this process has indexed a segment */
+	uint64_t ballast_size; /* as last filled; 0: it may be incomplete */
+	uint64_t ballast_left; /* for compaction; known while `tight` */
 	/* Why what grows the store is refused although there is room; or "". */
 	char refuses[ERR_TEXT_MAX];
 };
@@ -66,9 +72,24 @@ static inline bool space_is_out(int r)
 
 /* Overwriting a file has failed for that reason. */
 void space_starve(struct store *s, const char *why);
-/* Frees enough of the reserve for so many bytes, or all of it. False: there is
- * none. */
-bool space_draw(struct store *s, uint64_t bytes);
+/* Frees an inode and `bytes` from the reserve and the ballast, or what is left
+ * of them. False: nothing is. */
+bool space_free(struct store *s, uint64_t bytes,
+		enum ballast_priority priority);
+/* The same for the log. */
+static inline bool space_draw(struct store *s, uint64_t bytes)
+{
+	return space_free(s, bytes, BALLAST_LOG);
+}
+
+/* The same for background work that failed with KV_EFULL, if the disk is the
+ * cause. */
+bool space_rescue(struct store *s, uint64_t bytes,
+		  enum ballast_priority priority);
+/* The size that the ballast should be given now, or 0. */
+uint64_t space_wants_ballast(const struct store *s);
+/* Frees the part of the reserve that the store no longer needs. */
+void space_trim_reserve(struct store *s);
 /* The size of the reserve that should be made now, or 0. The old one goes. */
 uint64_t space_wants_reserve(struct store *s);
 /* There may be more than there was: nothing stands against a try. */
@@ -99,7 +120,9 @@ bool space_is_wanted(const struct store *s);
 double space_waste(const struct store *s);
 /* How large what it writes may be. */
 uint64_t space_for_copy(const struct store *s);
-/* The spare that it is to write to, if any, is the caller's. */
-void space_lend(struct space *sp, struct spare *out);
+/* Provides space for an output of `bytes`. The spare to write to, if any, is
+ * the caller's. A size without a file was freed, and is to be allocated at
+ * once. */
+void space_lend(struct store *s, uint64_t bytes, struct spare *out);
 
 #endif

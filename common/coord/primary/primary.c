@@ -453,7 +453,7 @@ static int save_state(struct primary *p)
 	int r = primary_state_save(&p->state, p->fs, p->options.dir);
 
 	/* What the store keeps back is worth less than a promise. */
-	if (r == KV_EFULL && store_give_room(p->store))
+	while (r == KV_EFULL && p->store != NULL && store_give_room(p->store))
 		r = primary_state_save(&p->state, p->fs, p->options.dir);
 	return r;
 }
@@ -809,7 +809,7 @@ static void coord_is_freed(struct coord *c)
 		p->state.stopped = true;
 		p->state.held = primary_holdings(p);
 		primary_state_pulse(p->fs, p->options.dir, &p->state.held);
-		(void)!primary_state_save(&p->state, p->fs, p->options.dir);
+		(void)save_state(p); /* if not, this counts as a crash */
 	}
 	release(p);
 }

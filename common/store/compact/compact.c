@@ -191,7 +191,7 @@ static bool compaction_start(struct store *s)
 	memcpy(c->victims, victims, n * sizeof(struct segment *));
 	c->nvictims = n;
 	converter_init(&c->converter, s);
-	space_lend(&s->space, &c->lent);
+	space_lend(s, compact_output_size(victims, n), &c->lent);
 	c->others = calloc(s->segs.nslots + 1, sizeof(struct segment *));
 	c->fingers = calloc(s->segs.nslots + 1, sizeof(*c->fingers));
 	if (c->others == NULL || c->fingers == NULL)
@@ -555,13 +555,31 @@ static int discard_if_failed(struct store *s, struct compaction *c, int r)
 	return r;
 }
 
+/* Takes the space that space_lend() has freed, before another program does. */
+static int claim_output(struct store *s, struct compaction *c)
+{
+	int r;
+
+	if (c->lent.size == 0 || c->lent.path != NULL || c->out->file != NULL)
+		return 0;
+	r = fs_open(s->fs, c->out_tmp, FS_WRITE | FS_CREATE, &c->out->file);
+	if (r == 0)
+		r = file_allocate(c->out->file, 0, c->lent.size);
+	return r == 0 || r == -EOPNOTSUPP
+		       ? 0
+		       : err_sys(-r, "cannot write '%s'", c->out_tmp);
+}
+
 int compact_run(struct store *s)
 {
 	struct compaction *c = s->work.compaction;
+	int r;
 
 	switch (c->phase) {
 	case COPY:
-		return discard_if_failed(s, c, compact_copy_run(s, c));
+		r = claim_output(s, c);
+		return discard_if_failed(s, c,
+					 r != 0 ? r : compact_copy_run(s, c));
 	case FINISH:
 		return discard_if_failed(s, c, finish_run(s, c));
 	case SWITCH:

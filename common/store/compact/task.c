@@ -2,7 +2,7 @@
  * task.c - background work: which piece is next.
  *
  *	spare	 a file of zeros, so that the next segment is there when needed
- *	reserve	 space for deletions on a copy-on-write disk; see space.c
+ *	reserve	 space for the time when the disk is full; see space.c
  *	seal	 a full segment gets its index and its seal
  *	reclaim	 a step for a deleted range; see reclaim.c
  *	secondary  work for an index of the values; see secondary.h
@@ -30,6 +30,10 @@
 
 #define RETRY_MS 1000u
 
+/* The size of an index is not known beforehand. On a full disk each attempt
+ * gets this part of its segment more. */
+#define INDEX_STEP_PART 8
+
 struct store_task {
 	enum task_kind kind;
 	struct store *store; /* _run reads only what does not change */
@@ -42,9 +46,10 @@ struct store_task {
 	bool needs_copy;    /* TASK_SEAL: the next try is to make one */
 	struct spare spare; /* TASK_SPARE; TASK_RESERVE: it has no path */
 	bool unwritten;	    /* TASK_SEAL: no space for the seal; try again */
-	void *job;	/* TASK_SECONDARY (or NULL), TASK_COPY, TASK_TRAIN */
-	int short_of;	/* TASK_SPARE: -errno of what may pass */
-	bool allocates; /* TASK_SPARE: see space_allocates() */
+	void *job;	 /* TASK_SECONDARY (or NULL), TASK_COPY, TASK_TRAIN */
+	int short_of;	 /* TASK_SPARE: -errno of what may pass */
+	bool allocates;	 /* TASK_SPARE: see space_allocates() */
+	bool is_ballast; /* TASK_RESERVE */
 	uint64_t now_ms;
 	int result;
 	char why[ERR_TEXT_MAX];
@@ -104,7 +109,9 @@ static void spare_end(struct store *s, struct store_task *task)
 static void reserve_run(struct store_task *task)
 {
 	const struct store *s = task->store;
-	int r = fs_reserve(s->fs, s->dir, task->spare.size, &task->spare.file);
+	int r = task->is_ballast ? ballast_fill(s->fs, s->dir, task->spare.size)
+				 : fs_reserve(s->fs, s->dir, task->spare.size,
+					      &task->spare.file);
 
 	if (space_is_short(r))
 		task->short_of = r;
@@ -112,14 +119,20 @@ static void reserve_run(struct store_task *task)
 
 static void reserve_end(struct store *s, const struct store_task *task)
 {
-	s->space.reserve = task->spare.file;
-	s->space.checked_ms = 0;
-	if (task->spare.file != NULL)
-		s->space.reserve_size = task->spare.size;
-	else if (task->short_of != 0)
+	struct space *sp = &s->space;
+
+	sp->checked_ms = 0;
+	if (task->short_of != 0) {
 		s->work.task_failed_ms[TASK_RESERVE] = task->now_ms;
-	else
-		s->space.needs_reserve = false;
+	} else if (task->is_ballast) {
+		/* Some may have been freed while the task ran. */
+		sp->ballast_size = sp->drawn_ms == 0 ? task->spare.size : 0;
+	} else if (task->spare.file != NULL) {
+		sp->reserve = task->spare.file;
+		sp->reserve_size = task->spare.size;
+	} else {
+		sp->cannot_reserve = true;
+	}
 }
 
 /* A damaged index is made again, once compaction does not read it. */
@@ -242,6 +255,7 @@ static void seal_end(struct store *s, struct store_task *task)
 		if (task->sealed)
 			seg->state = SEGMENT_SEALED;
 		seg->records = task->records;
+		s->space.has_sealed = true;
 	} else if (task->result == KV_EDAMAGED) {
 		/* What can be read in it is, until it heals or is replaced. */
 		seg->broken = true;
@@ -344,11 +358,18 @@ static bool compaction_begin(struct store *s, struct store_task *task)
 
 static bool choose(struct store *s, struct store_task *task)
 {
+	task->kind = TASK_RESERVE;
+	if (is_due(s, task, TASK_RESERVE) &&
+	    (task->spare.size = space_wants_ballast(s)) != 0) {
+		task->is_ballast = true;
+		s->space.drawn_ms = 0;
+		return true;
+	}
 	if (is_due(s, task, TASK_SPARE) && spare_prepare(s, task)) {
 		task->kind = TASK_SPARE;
 		return true;
 	}
-	task->kind = TASK_RESERVE;
+	space_trim_reserve(s);
 	if (is_due(s, task, TASK_RESERVE) &&
 	    (task->spare.size = space_wants_reserve(s)) != 0)
 		return true;
@@ -431,6 +452,15 @@ void store_task_run(struct store_task *task)
 		snprintf(task->why, sizeof(task->why), "%s", err_text());
 }
 
+/* Frees space for work that found the disk full, if that work leads to more. */
+static bool rescue(struct store *s, const struct store_task *task)
+{
+	if (task->kind == TASK_COMPACT)
+		return space_rescue(s, 0, BALLAST_COMPACTION);
+	return task->kind == TASK_SEAL && s->work.compaction == NULL &&
+	       space_rescue(s, task->seg->tail / INDEX_STEP_PART, BALLAST_LOG);
+}
+
 int store_task_end(struct store *s, struct store_task *task)
 {
 	int r = task->result;
@@ -472,6 +502,8 @@ int store_task_end(struct store *s, struct store_task *task)
 			compact_abandon(s);
 		break;
 	}
+	if (r == KV_EFULL && rescue(s, task))
+		r = 0; /* it is tried again at once */
 	if (r != 0) {
 		if (task->short_of == 0) /* space.c says when to try again */
 			s->work.task_failed_ms[task->kind] = task->now_ms;

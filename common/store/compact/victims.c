@@ -68,6 +68,15 @@ static uint64_t copied(uint64_t kept)
 	return SEGMENT_RECORDS_AT + kept + kept / 32;
 }
 
+uint64_t compact_output_size(struct segment *const *victims, size_t n)
+{
+	uint64_t bytes = 0;
+
+	for (size_t i = 0; i < n; i++)
+		bytes += victims[i]->live + victims[i]->tombstones;
+	return copied(bytes);
+}
+
 /* What would be free of the file, where that is what counts. */
 static void judge_file(struct candidate *c)
 {

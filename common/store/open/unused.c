@@ -88,6 +88,9 @@ bool store_free_unused(struct fs *fs, const char *dir, bool damaged)
 			freed |= punch_zeros(fs, dir, name);
 	}
 	buf_release(&names);
+	if (fs_is_shared(fs) &&
+	    ballast_free(fs, dir, UINT64_MAX, BALLAST_STATE))
+		freed = true;
 	/* Some file systems reuse blocks only after the next commit. */
 	if (freed)
 		(void)!fs_sync_dir(fs, dir);

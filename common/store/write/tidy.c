@@ -82,18 +82,38 @@ static void take_half(struct store *s, unsigned half)
 		(void)!store_append(s, NULL, 0);
 }
 
+/* Whether a full disk would gain from compacting the segment, if only the log
+ * went on in another. */
+static bool is_wasted(const struct store *s, const struct segment *seg)
+{
+	uint64_t kept = seg->live + seg->tombstones;
+	const char *why;
+
+	return s->space.tight &&
+	       (store_is_full(s, &why) || s->space.free < seg->header.size) &&
+	       seg->tail >= kept + kept / 2 + s->options.segment_min / 4 &&
+	       (!segment_sealed(seg) ||
+		(!commit_is_local(s) && retention_needs(s, seg))) &&
+	       kept < space_for_copy(s);
+}
+
 static void purge_step(struct store *s, uint64_t now)
 {
 	struct purge_state *p = &s->work.purge;
+	bool decompresses = !s->compression.setting.on &&
+			    s->compression.setting.version != 0;
 
-	if (s->compression.setting.on || s->compression.setting.version == 0 ||
+	if ((!decompresses && !s->space.tight && p->halves_left == 0) ||
 	    now - p->since_ms < HALF_MS || s->segs.active == NULL ||
 	    s->options.read_only || store_is_in_steps(s))
 		return;
 	p->since_ms = now;
 	SEGMENTS_FOREACH (seg, &s->segs) {
-		if (seg->unwanted || seg->header.compacted ||
-		    !(seg->outdated || segment_needs_converting(s, seg)))
+		if (seg->header.compacted)
+			continue;
+		if (!is_wasted(s, seg) &&
+		    (!decompresses || seg->unwanted ||
+		     !(seg->outdated || segment_needs_converting(s, seg))))
 			continue;
 		seg->unwanted = true;
 		if (p->halves_left == 0)

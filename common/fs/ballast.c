@@ -1,0 +1,97 @@
+/*
+ * ballast.c - see ballast.h.
+ */
+#include "fs/ballast.h"
+
+#include <fnmatch.h>
+#include <limits.h>
+#include <stdio.h>
+#include <sys/param.h>
+
+#define NAME "kv.ballast."
+#define FILES 10u
+
+bool ballast_owns_file(const char *name)
+{
+	return fnmatch(NAME "[0-9]", name, 0) == 0;
+}
+
+/* A path that is too long becomes empty, which names no file. */
+static const char *path_of(char path[PATH_MAX], const char *dir, unsigned i)
+{
+	return snprintf(path, PATH_MAX, "%s/" NAME "%u", dir, i) < PATH_MAX
+		       ? path
+		       : "";
+}
+
+static int resize(struct file *f, uint64_t size, uint64_t room)
+{
+	static const char zeros[FS_DIRECT_ALIGN];
+	uint64_t have, end;
+	int r = file_size(f, &have);
+
+	if (r == 0 && have > size)
+		r = file_truncate(f, have = size);
+	if (r != 0)
+		return r;
+	end = have + MIN(size - have, room);
+	/* From the start, because a sparse copy has holes. */
+	r = end != 0 ? file_allocate(f, 0, end) : 0;
+	if (r == -EOPNOTSUPP)
+		for (r = 0; r == 0 && have < end; have += sizeof(zeros))
+			r = file_pwrite(f, zeros, sizeof(zeros), have);
+	return r == 0 && end < size ? -ENOSPC : r;
+}
+
+int ballast_fill(struct fs *fs, const char *dir, uint64_t size)
+{
+	char path[PATH_MAX];
+	int failed = 0;
+
+	for (unsigned i = 0; i < FILES; i++) {
+		const char *name = path_of(path, dir, i);
+		struct file *f = NULL;
+		int r = fs_open(fs, name, FS_WRITE, &f);
+
+		if (r == -ENOENT)
+			r = fs_open(fs, name, FS_WRITE | FS_CREATE, &f);
+		if (r == 0 && i == 0)
+			r = resize(f, size, fs_room(fs, dir));
+		file_close(f);
+		if (r != 0)
+			failed = r;
+	}
+	return failed;
+}
+
+uint64_t ballast_available(struct fs *fs, const char *dir,
+			   enum ballast_priority priority)
+{
+	char path[PATH_MAX];
+	struct file *f = NULL;
+	uint64_t size;
+
+	if (fs_open(fs, path_of(path, dir, 0), FS_READ, &f) != 0 ||
+	    file_size(f, &size) != 0)
+		size = 0;
+	file_close(f);
+	return size - MIN(size, priority * BALLAST_SHARE);
+}
+
+bool ballast_free(struct fs *fs, const char *dir, uint64_t bytes,
+		  enum ballast_priority priority)
+{
+	uint64_t available = ballast_available(fs, dir, priority);
+	uint64_t left = available - MIN(bytes, available);
+	char path[PATH_MAX];
+	struct file *f = NULL;
+	bool freed = left < available &&
+		     fs_open(fs, path_of(path, dir, 0), FS_WRITE, &f) == 0 &&
+		     file_truncate(f, left + priority * BALLAST_SHARE) == 0;
+
+	file_close(f);
+	for (unsigned i = FILES - 1; i > priority; i--)
+		if (fs_unlink(fs, path_of(path, dir, i)) == 0)
+			return true;
+	return freed;
+}

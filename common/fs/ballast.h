@@ -1,0 +1,38 @@
+/*
+ * ballast.h - files that only occupy disk space and inodes, so that their owner
+ * can free some when another program has filled the disk.
+ *
+ * DIR/kv.ballast.0 has the blocks; kv.ballast.1 to 9 are empty. They are never
+ * read or synced, and may be deleted at any time.
+ */
+#ifndef FS_BALLAST_H
+#define FS_BALLAST_H
+
+#include "fs/fs.h"
+
+/* A caller of lower priority leaves this much, and one inode, for each higher
+ * one. */
+#define BALLAST_SHARE ((uint64_t)32 << 10)
+
+enum ballast_priority {
+	BALLAST_STATE,	    /* starting and voting */
+	BALLAST_COMPACTION, /* gives back more than it takes */
+	BALLAST_LOG,	    /* new segments and their indexes */
+};
+
+bool ballast_owns_file(const char *name);
+
+/* Creates the missing files and resizes the ballast. 0, or -errno after it has
+ * taken what was free. */
+MUST_CHECK int ballast_fill(struct fs *fs, const char *dir, uint64_t size);
+
+/* The bytes that ballast_free() could free. */
+uint64_t ballast_available(struct fs *fs, const char *dir,
+			   enum ballast_priority priority);
+
+/* Frees up to `bytes` and one inode, since ENOSPC does not say which is
+ * lacking. False: nothing is left at this priority. */
+bool ballast_free(struct fs *fs, const char *dir, uint64_t bytes,
+		  enum ballast_priority priority);
+
+#endif
