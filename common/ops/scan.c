@@ -88,6 +88,11 @@ static bool reserve(struct page *p)
  * that reads values only to verify them. */
 static bool is_costly(const struct page *p)
 {
+	/* Without a local store, the values that were measured stay in memory
+	 * until the page ends. */
+	if (p->req->wants_sizes && p->txn->ops->snapshot == NULL &&
+	    p->read > 2 * REQUEST_PAGE_MAX)
+		return true;
 	return p->txn->progress != NULL &&
 	       (p->txn->cursor.checked >= PROGRESS_STEP || p->read > READ_MAX);
 }
