@@ -108,6 +108,7 @@ static void write_stream(struct buf *out, struct slice key, struct part p)
 	struct group_record r;
 	struct element e;
 	struct slice s;
+	bool has_group;
 
 	/* No command only creates a stream. */
 	if (p.count == 0 && !p.continued) {
@@ -124,9 +125,8 @@ static void write_stream(struct buf *out, struct slice key, struct part p)
 		while (stream_next_word(&e.value, &s))
 			word(out, s);
 	}
-	while (part_next_group(&groups, &r))
-		write_group_record(out, key, &r);
-	if (p.more)
+	has_group = part_next_group(&groups, &r);
+	if (p.more && !has_group)
 		return;
 	begin(out, "XSETID", key, 5);
 	id(out, p.stream.last);
@@ -134,6 +134,9 @@ static void write_stream(struct buf *out, struct slice key, struct part p)
 	number(out, p.stream.added);
 	word(out, slice_str("MAXDELETEDID"));
 	id(out, p.stream.max_deleted);
+	/* After XSETID, because Redis 8 caps ENTRIESREAD at ENTRIESADDED. */
+	for (; has_group; has_group = part_next_group(&groups, &r))
+		write_group_record(out, key, &r);
 }
 
 static void write_item(struct buf *out, struct slice key,

@@ -31,6 +31,7 @@ struct wait_queue {
 	enum wait_kind kind;
 	bool is_woken;
 	bool serve_again; /* for the owner: woken while it was being served */
+	bool has_groups;  /* for the owner: an XREADGROUP has waited here */
 	uint64_t changes; /* how often a change has woken it */
 	uint64_t number;  /* older queues have lower ones */
 	/* Of a prefix, or NULL. The queue owns it and marks changed keys in it.

@@ -343,13 +343,11 @@ bool group_last_pending(struct collection *c, struct slice group,
 
 /* ---- counting what a group has read ---- */
 
-static bool has_deletions_from(const struct collection *c,
-			       struct stream_id first, struct stream_id id)
+static bool has_deletions_from(const struct collection *c, struct stream_id id)
 {
 	struct stream_id deleted = stream_state(c).max_deleted;
 
-	return c->count != 0 && stream_id_cmp(deleted, first) >= 0 &&
-	       stream_id_cmp(deleted, STREAM_ID_MIN) != 0 &&
+	return stream_id_cmp(deleted, STREAM_ID_MIN) != 0 &&
 	       stream_id_cmp(deleted, id) >= 0;
 }
 
@@ -362,19 +360,28 @@ static int64_t added_up_to(const struct collection *c, struct stream_id first,
 	int to_last = stream_id_cmp(id, s.last);
 	int to_first = stream_id_cmp(id, first);
 
-	if (s.added == 0 || to_last == 0 || (c->count == 0 && to_last < 0))
+	if (to_last == 0 || c->count == 0)
 		return (int64_t)s.added;
-	if (to_last > 0 || to_first > 0 ||
-	    has_deletions_from(c, first, STREAM_ID_MIN))
+	if (to_last > 0 || to_first > 0 || has_deletions_from(c, first))
 		return ENTRIES_READ_UNKNOWN;
 	return (int64_t)(s.added - c->count + (to_first == 0));
+}
+
+/* The group's counter misses entries that were trimmed or deleted before it
+ * read them, and ENTRIESREAD may have set it too high. */
+static bool can_count(const struct collection *c, struct stream_id first,
+		      const struct group_record *group)
+{
+	return group->count != ENTRIES_READ_UNKNOWN && c->count != 0 &&
+	       (uint64_t)group->count <= stream_state(c).added &&
+	       stream_id_cmp(group->id, first) >= 0 &&
+	       !has_deletions_from(c, group->id);
 }
 
 void group_advance(const struct collection *c, struct stream_id first,
 		   struct group_record *group, struct stream_id id)
 {
-	if (group->count != ENTRIES_READ_UNKNOWN &&
-	    !has_deletions_from(c, first, id))
+	if (can_count(c, first, group))
 		group->count += group->count < INT64_MAX;
 	else
 		group->count = added_up_to(c, first, id);
@@ -384,13 +391,11 @@ void group_advance(const struct collection *c, struct stream_id first,
 bool group_lag(const struct collection *c, struct stream_id first,
 	       const struct group_record *group, int64_t *lag)
 {
-	uint64_t added = stream_state(c).added;
-	int64_t read = group->count;
+	int64_t read = can_count(c, first, group)
+			       ? group->count
+			       : added_up_to(c, first, group->id);
 
-	if (added == 0 || read == ENTRIES_READ_UNKNOWN ||
-	    has_deletions_from(c, first, group->id))
-		read = added_up_to(c, first, group->id);
-	*lag = (int64_t)(added - (uint64_t)read);
+	*lag = (int64_t)(stream_state(c).added - (uint64_t)read);
 	return read != ENTRIES_READ_UNKNOWN;
 }
 

@@ -109,6 +109,17 @@ assert_copied() {
 	[ "$(kv-get -d s -j big:h big:l plain small | jq '.value | length' | xargs)" = '1101 1100 1 2' ]
 }
 
+# bats test_tags=full
+@test "an entry that XNACK has released can be claimed at once" {
+	redis xadd x 1 f v
+	redis xgroup create x g 0
+	redis xreadgroup group g a streams x '>'
+	copy_through nacked
+	start_server
+	run -0 redis-cli -s s/kv.sock xclaim x g b 86400000 1 justid
+	assert_output 1-0
+}
+
 @test "a Redis that is down is named as such, and options that do not apply are refused" {
 	run -69 kv-set -d s --bulk --from-redis unix:none.sock
 	assert_output --regexp 'none.sock.*; is Redis running there\?$'

@@ -13,8 +13,8 @@ REWORDED = [
     ('Invalid debug level', 'Invalid log level'),
 ]
 
-# It creates consumers earlier, reports more of them, and checks the arguments
-# of bit commands in another order.
+# It reports more about consumers, and checks the arguments of bit commands in
+# another order.
 CHANGED_AREAS = ('consumer_groups', 'consumer_groups_in_transactions',
                  'bitmaps', 'bitmap_transactions')
 

@@ -367,7 +367,9 @@ static int add_pending(struct page *p, struct resp_reply entry)
 	    !stream_id_parse(id.text, 0, &r.id))
 		return redis_fail(p->link, "XPENDING", &entry);
 	r.consumer = consumer.text;
-	r.time_ms = time_of(idle);
+	/* After XNACK it is -1, and any claim succeeds. */
+	r.time_ms =
+		idle.number < 0 && consumer.text.len == 0 ? 0 : time_of(idle);
 	r.count = deliveries.number;
 	p->g->from = r.id;
 	return add(p, r);

@@ -43,6 +43,9 @@ struct slice wait_report_next(struct slice *list);
 /* The attempt of a RESP call. The caller sets it in a clone. */
 struct wait_attempt *resp_call_attempt(struct txn_call *call);
 
+/* A hash of the consumer group that the call reads; 0: it is no XREADGROUP. */
+uint64_t resp_call_group(const struct txn_call *call);
+
 /* Has a clone run the report's words from now on. False: out of memory. */
 bool resp_call_set_words(struct txn_call *clone,
 			 const struct wait_report *report);

@@ -73,6 +73,7 @@ static bool take_places(struct wait *w, const struct wait_report *report)
 		if (p->queue == NULL)
 			return false;
 		p->wait = w;
+		p->queue->has_groups |= w->group != 0;
 		TAILQ_INSERT_TAIL(&p->queue->waiters, &p->link, next);
 		w->nplaces++;
 	}
@@ -85,6 +86,22 @@ static void pass_turn(struct wait *w)
 	for (size_t i = 0; i < w->nplaces; i++)
 		if (w->places[i].queue != w->table->serving)
 			waiters_wake_queue(&w->table->keys, w->places[i].queue);
+}
+
+/* The wait has found nothing, and so would the others of its consumer group. */
+static void mark_seen(struct place *p)
+{
+	struct waiter *link;
+
+	p->seen = p->queue->changes;
+	if (p->wait->group == 0)
+		return;
+	TAILQ_FOREACH (link, &p->queue->waiters, next) {
+		struct place *other = (struct place *)link;
+
+		if (other->wait->group == p->wait->group)
+			other->seen = p->seen;
+	}
 }
 
 static void leave_places(struct wait *w)
@@ -206,7 +223,7 @@ static bool block(struct wait *w, const struct wait_report *report)
 /* An attempt has found nothing. False: out of memory. */
 static bool go_on_waiting(struct wait *w, const struct wait_report *report)
 {
-	bool had_places = w->places != NULL;
+	bool had_places = w->places != NULL, is_drained = report->absent;
 
 	if (w->connection == 0 && !w->has_blocked && !block(w, report))
 		return false;
@@ -215,12 +232,16 @@ static bool go_on_waiting(struct wait *w, const struct wait_report *report)
 		leave_places(w);
 	else if (w->places == NULL && !take_places(w, report))
 		return false;
-	else if (w->has_blocked && report->absent)
+	for (size_t i = 0; i < w->nplaces; i++) {
+		mark_seen(&w->places[i]);
+		/* An XREADGROUP has to learn that its stream is gone. */
+		if (w->places[i].queue->has_groups)
+			is_drained = false;
+	}
+	if (is_drained && w->has_blocked && !w->is_remote)
 		w->table->is_drained = true;
-	if (!report->absent && had_places)
+	if (!is_drained && had_places)
 		pass_turn(w);
-	for (size_t i = 0; i < w->nplaces; i++)
-		w->places[i].seen = w->places[i].queue->changes;
 	wait_set_state(w, w->is_woken && w->is_remote ? WAIT_DUE : WAIT_IDLE);
 	return true;
 }
@@ -364,6 +385,7 @@ static void submit_forwarded(struct session *s, const struct request *req,
 		return;
 	}
 	w->task = (struct task){.fn = fn, .arg = arg};
+	w->group = resp_call_group(req->call);
 	wait_set_state(w, WAIT_TRYING);
 	coord_submit(s->hub->coord, req, on_forwarded_attempt, w);
 }
@@ -386,6 +408,7 @@ void blocked_submit(struct session *s, const struct request *req,
 		return;
 	}
 	w->task = task;
+	w->group = resp_call_group(req->call);
 	s->waits->wait = w;
 	resp_call_attempt(task.req->call)->ticket = w->ticket;
 	(void)wait_attempt(w);

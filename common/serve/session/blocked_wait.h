@@ -38,6 +38,7 @@ struct wait {
 	bool is_woken;	   /* during its attempt */
 	bool in_use;	   /* by wait_attempt(), which frees it */
 	uint64_t until_ms; /* of its timeout or its turn; UINT64_MAX: never */
+	uint64_t group;	   /* see resp_call_group() */
 	struct buf timeout_reply;
 	struct place *places;
 	size_t nplaces;

@@ -1,4 +1,8 @@
-"""Consumer groups. Times are hidden, and idle times are 0 or very long."""
+"""Consumer groups. Times are hidden, and idle times are 0 or very long.
+
+Redis 7.0 miscounts what a group has read, so t/redis/groups checks that against
+a model instead.
+"""
 
 from areas import streams
 
@@ -64,12 +68,24 @@ def command(rng, ids):
             ['xrevrange', k, '+', '-', 'count', 2]])])
 
 
+def with_consumer(words):
+    """Redis 7.0 creates a consumer only when it gets an entry."""
+    if words[0] == 'xreadgroup':
+        rest = words[words.index('streams', 4) + 1:]
+        keys = rest[:len(rest) // 2]
+    else:
+        keys = words[1:2] if words[0] in ('xclaim', 'xautoclaim') else []
+    return [*(['xgroup', 'createconsumer', k, *words[2:4]] for k in keys),
+            words]
+
+
 def consumer_groups(rng):
     ids = Ids(rng)
     return [*(['xadd', 's', ids.new(), 'n', i]
               for i in range(rng.choice([1, 9, 9, 300]))),
             ['xgroup', 'create', 's', 'g', 0],
-            *(command(rng, ids) for _ in range(80)),
+            *(words for _ in range(80)
+              for words in with_consumer(command(rng, ids))),
             *(['xinfo', 'stream', k, 'full', 'count', 0] for k in 'st')]
 
 
@@ -80,7 +96,8 @@ def consumer_groups_in_transactions(rng):
             ['exec'], *commands[-2:]]
 
 
-def without_times(reply, names=(b'idle', b'seen-time')):
+def without_times(reply,
+                  names=(b'idle', b'seen-time', b'entries-read', b'lag')):
     if isinstance(reply, tuple):
         return reply[0], without_times(reply[1])
     if isinstance(reply, list):

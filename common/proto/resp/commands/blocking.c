@@ -5,6 +5,8 @@
 #include "proto/resp/resp_conn.h"
 #include "types/collection.h"
 
+#include <xxhash.h>
+
 /* Neither begins a RESP reply. */
 #define MARK_LOCAL '?'
 #define MARK_REMOTE '@'
@@ -49,6 +51,23 @@ bool wait_report_read(struct slice bytes, struct wait_report *report)
 			 &report->keys) &&
 	       skip_list(&report->timeout_reply, report->nwords,
 			 &report->words);
+}
+
+uint64_t resp_call_group(const struct txn_call *call)
+{
+	const struct call *c = &((const struct resp_request *)call)->call;
+	uint64_t group = 0;
+
+	if (c->command->keys_counted_at != KEYS_AFTER_GROUP)
+		return 0;
+	for (size_t i = 1; i + 2 < c->argc && !word_is(c->argv[i], "streams");
+	     i++) {
+		if (!word_is(c->argv[i], "group"))
+			continue;
+		group = XXH64(c->argv[i + 1].data, c->argv[i + 1].len, 0) | 1;
+		i += 2;
+	}
+	return group;
 }
 
 /* The next key that the command waits for. One whose keys differ in their use
@@ -171,9 +190,7 @@ static bool run_again(struct call *c, bool *absent)
 		resp_error(c->out, "UNBLOCKED the stream key no longer exists");
 		return false;
 	}
-	/* An XREADGROUP further back has to learn that its stream is gone. */
-	*absent = s.ready == 0 && s.nwrong == 0 &&
-		  c->command->group != GROUP_STREAM;
+	*absent = s.ready == 0 && s.nwrong == 0;
 	if (s.ready == 0)
 		return true;
 	if (s.nwrong != 0 && !hide_wrong_keys(c, &s))

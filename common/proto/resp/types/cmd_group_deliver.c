@@ -12,6 +12,7 @@
 #include <sys/param.h>
 
 #define DELIVERY_BATCH 256u
+#define SEEN_MS 1000 /* the precision of a polling consumer's idle time */
 #define AUTOCLAIM_COUNT 100
 #define AUTOCLAIM_ATTEMPTS 10 /* for each entry that is asked for */
 
@@ -27,6 +28,22 @@ static bool get_entry(struct group_call *g, struct stream_id id,
 	char room[STREAM_NAME_BYTES];
 
 	return collection_get(&g->stream, stream_entry_name(id, room), value);
+}
+
+/* A consumer that gets nothing was seen all the same. Noting that is a durable
+ * write, so it is rate-limited, and left out where it would be refused. */
+static void see_idle(struct group_call *g, struct slice consumer)
+{
+	struct group_record r =
+		group_item(g, KIND_CONSUMER, consumer, STREAM_ID_MIN);
+	struct txn_stats stats;
+
+	if (!group_names_fit(&r) ||
+	    (group_get(&g->stream, &r) && group_idle_ms(g, &r) < SEEN_MS))
+		return;
+	txn_stats(g->call->txn, &stats);
+	if (stats.full_reason == NULL && stats.read_only_reason == NULL)
+		group_see(g, consumer);
 }
 
 /* ---- XREADGROUP ---- */
@@ -124,8 +141,7 @@ static bool check_source(struct call *c, const struct stream_reading *r,
 	return false;
 }
 
-/* False: it has nothing to deliver, and nothing was written. A waiting client
- * would otherwise wake itself. */
+/* False: it has nothing to deliver. */
 static bool read_source(struct call *c, const struct stream_reading *r,
 			size_t i)
 {
@@ -142,8 +158,13 @@ static bool read_source(struct call *c, const struct stream_reading *r,
 	    stream_id_cmp(g.group.id, stream_state(&g.stream).last) < 0)
 		n = collection_count(&g.stream,
 				     stream_after(&room, g.group.id));
-	if (is_new && n == 0)
+	if (is_new && n == 0) {
+		/* Waiting clients would wake each other. */
+		if (!c->conn->attempt.again)
+			see_idle(&g, r->consumer);
+		(void)group_save(&g); /* the call has the failure */
 		return false;
+	}
 	if (!c->resp3)
 		resp_array(c->out, 2);
 	resp_key(c->out, g.stream.key);
@@ -322,6 +343,8 @@ void cmd_xclaim(struct call *c)
 		(void)stream_id_parse(c->argv[i], 0, &p.id);
 		(void)claim(&x, &p, group_get(&x.g.stream, &p));
 	}
+	if (x.claimed == 0)
+		see_idle(&x.g, c->argv[3]);
 	call_insert_array(c, c->mark, x.claimed);
 	(void)group_save(&x.g);
 }
@@ -367,6 +390,8 @@ void cmd_xautoclaim(struct call *c)
 			ndeleted++;
 		}
 	}
+	if (x.claimed == 0)
+		see_idle(&x.g, c->argv[3]);
 	resp_array(&head, 3);
 	resp_stream_id(&head, group_next(&cursor, &p) ? p.id : STREAM_ID_MIN);
 	resp_array(&head, x.claimed);
