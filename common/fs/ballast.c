@@ -37,6 +37,15 @@ static int resize(struct file *f, uint64_t size, uint64_t room)
 	end = have + MIN(size - have, room);
 	/* From the start, because a sparse copy has holes. */
 	r = end != 0 ? file_allocate(f, 0, end) : 0;
+	/* Not all that counts as free can be allocated. */
+	for (uint64_t n = end - have; r == -ENOSPC && n >= sizeof(zeros);
+	     n /= 2) {
+		end = have + n;
+		r = file_allocate(f, have, n);
+	}
+	/* XFS wants free space even for blocks that the file has. */
+	if (r == -ENOSPC && have == size)
+		return 0;
 	if (r == -EOPNOTSUPP)
 		for (r = 0; r == 0 && have < end; have += sizeof(zeros))
 			r = file_pwrite(f, zeros, sizeof(zeros), have);
@@ -87,7 +96,7 @@ bool ballast_free(struct fs *fs, const char *dir, uint64_t bytes,
 	struct file *f = NULL;
 	bool freed = left < available &&
 		     fs_open(fs, path_of(path, dir, 0), FS_WRITE, &f) == 0 &&
-		     file_truncate(f, left + priority * BALLAST_SHARE) == 0;
+		     file_release(f, left + priority * BALLAST_SHARE);
 
 	file_close(f);
 	for (unsigned i = FILES - 1; i > priority; i--)

@@ -3,7 +3,7 @@
  * can free some when another program has filled the disk.
  *
  * DIR/kv.ballast.0 has the blocks; kv.ballast.1 to 9 are empty. They are never
- * read or synced, and may be deleted at any time.
+ * read, and may be deleted at any time.
  */
 #ifndef FS_BALLAST_H
 #define FS_BALLAST_H

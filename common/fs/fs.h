@@ -313,6 +313,13 @@ static inline MUST_CHECK int file_truncate(struct file *f, uint64_t size)
 	return f->ops->truncate(f, size);
 }
 
+/* Truncates the file so that its blocks can be used at once. ext4 reuses them
+ * only after a journal commit. */
+static inline MUST_CHECK bool file_release(struct file *f, uint64_t size)
+{
+	return file_truncate(f, size) == 0 && file_sync(f) == 0;
+}
+
 /* Gives these new bytes disk space without writing them; they read as zeros.
  * The first write to each then also changes the file system's metadata.
  * -EOPNOTSUPP: write zeros instead. */

@@ -66,16 +66,17 @@
  * size of a group on, the commit costs less. */
 #define GROUP_LARGE (64u << 10)
 
-/* The ballast has this size, and a part of the log's. XFS creates no file with
+/* The ballast has this size, and parts of the log's. XFS creates no file with
  * less than a few hundred KiB free. */
 #define BALLAST_MIN ((uint64_t)256 << 10)
-#define BALLAST_MIN_COW ((uint64_t)1 << 20)
+#define BALLAST_MIN_COW ((uint64_t)768 << 10)
 #define BALLAST_PART 32
+#define TOMBSTONES_PART 6
 
 /* Enough for a small file, or for the metadata of a large one. */
 #define SLACK ((uint64_t)16 << 10)
 
-/* The smallest segment, for deletions that live on reserve and ballast. */
+/* The unit of segment sizes when the reserve is nearly used up. */
 #define SEGMENT_LAST_RESORT ((uint64_t)32 << 10)
 
 uint64_t store_segment_size(const struct store *s, uint64_t need)
@@ -93,8 +94,9 @@ uint64_t store_segment_size(const struct store *s, uint64_t need)
 	while (!troubled && size < want && size < s->options.segment_max)
 		size *= 2;
 	if (need != 0 && s->space.starved && fs_is_shared(s->fs) &&
-	    s->space.free < size && s->space.reserve_size < 2 * size)
-		size = MIN(size, SEGMENT_LAST_RESORT);
+	    s->space.free < MAX(size, need) &&
+	    s->space.reserve_size < 4 * MAX(size, need))
+		return roundup(need, SEGMENT_LAST_RESORT);
 	while (size < need)
 		size *= 2;
 	return size;
@@ -276,12 +278,15 @@ static void shrink_reserve(struct space *sp, uint64_t size)
 bool space_free(struct store *s, uint64_t bytes, enum ballast_priority priority)
 {
 	struct space *sp = &s->space;
-	uint64_t had = sp->reserve_size;
+	uint64_t had = sp->reserve_size, left;
 
 	/* File systems copy more than is written: XFS 128 KiB by default. */
 	bytes += sp->needs_reserve && had != 0 ? s->options.segment_min / 2
 					       : SLACK;
-	shrink_reserve(sp, had - MIN(had, bytes));
+	left = had - MIN(had, bytes);
+	if (had != 0 && fs_is_shared(s->fs) && !file_release(sp->reserve, left))
+		left = 0;
+	shrink_reserve(sp, left);
 	if (sp->needs_reserve)
 		sp->drawn = MIN(sp->drawn + had - sp->reserve_size,
 				reserve_for_deletions(s));
@@ -319,6 +324,10 @@ uint64_t space_wants_ballast(const struct store *s)
 		size += seg->index != NULL || seg->header.compacted
 				? seg->durable / BALLAST_PART
 				: seg->durable / BESIDE_PART;
+	/* Registers have no prefix tombstones: each key needs its own. */
+	if (s->ident.registers)
+		size += MIN(segments_used_bytes(&s->segs) / TOMBSTONES_PART,
+			    reserve_for_deletions(s));
 	size = MIN(size, s->options.segment_max) +
 	       (sp->needs_reserve ? BALLAST_MIN_COW : BALLAST_MIN);
 	size = roundup(size, SLACK);
@@ -351,6 +360,9 @@ uint64_t space_wants_reserve(struct store *s)
 	struct space *sp = &s->space;
 	uint64_t size = sp->cannot_reserve ? 0 : whole_reserve(s);
 
+	/* What it has must not be given up for space that is gone. */
+	if (sp->reserve != NULL && sp->reserve_size < size)
+		look(s);
 	if (sp->reserve_size >= size || sp->starved || drew_just_now(s) ||
 	    !has_free(s, size - sp->reserve_size))
 		return 0;

@@ -29,6 +29,7 @@
 #include <stdlib.h>
 
 #define RETRY_MS 1000u
+#define SIZING_MS 10u
 
 /* The size of an index is not known beforehand. On a full disk each attempt
  * gets this part of its segment more. */
@@ -358,8 +359,12 @@ static bool compaction_begin(struct store *s, struct store_task *task)
 
 static bool choose(struct store *s, struct store_task *task)
 {
+	/* Sizing visits every segment, so it is not done after each group. */
+	bool resizes = !fs_is_shared(s->fs) || s->options.on_demand ||
+		       task->now_ms - s->space.sized_ms >= SIZING_MS;
+
 	task->kind = TASK_RESERVE;
-	if (is_due(s, task, TASK_RESERVE) &&
+	if (resizes && is_due(s, task, TASK_RESERVE) &&
 	    (task->spare.size = space_wants_ballast(s)) != 0) {
 		task->is_ballast = true;
 		s->space.drawn_ms = 0;
@@ -369,8 +374,11 @@ static bool choose(struct store *s, struct store_task *task)
 		task->kind = TASK_SPARE;
 		return true;
 	}
-	space_trim_reserve(s);
-	if (is_due(s, task, TASK_RESERVE) &&
+	if (resizes) {
+		s->space.sized_ms = task->now_ms;
+		space_trim_reserve(s);
+	}
+	if (resizes && is_due(s, task, TASK_RESERVE) &&
 	    (task->spare.size = space_wants_reserve(s)) != 0)
 		return true;
 	if (is_due(s, task, TASK_SEAL))
