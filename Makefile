@@ -366,6 +366,7 @@ check-long:
 	$(BUILD)/kv-crashtest kill --rounds 200
 	$(BUILD)/kv-crashtest sim --seed 1 --seeds 100000
 	$(BUILD)/kv-crashtest sim --mode masterless --seed 1 --seeds 100000
+	$(BUILD)/kv-crashtest sim --mode solo --seed 1 --seeds 100000
 
 # Bugs planted one by one, each of which the tests must notice.
 mutants:

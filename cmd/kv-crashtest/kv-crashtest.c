@@ -47,11 +47,12 @@ static int take_mode(void *context, const char *name)
 	struct crashtest *job = context;
 	enum local_mode mode;
 
-	if (!local_mode_parse(name, &mode) || mode == LOCAL_SOLO)
-		return err_set(
-			KV_EUSAGE,
-			"invalid --mode '%s': expected raft or masterless",
-			name);
+	if (!local_mode_parse(name, &mode))
+		return err_set(KV_EUSAGE,
+			       "invalid --mode '%s': expected raft or "
+			       "masterless, or solo for sim",
+			       name);
+	job->solo = mode == LOCAL_SOLO;
 	job->masterless = mode == LOCAL_MASTERLESS;
 	return 0;
 }
@@ -82,7 +83,8 @@ static void add_options(struct options *o, struct crashtest *job)
 		{"duration", 0, "SECONDS", "cluster: run for this long (20)",
 		 .number = &job->duration_ms, .unit = OPTION_SECONDS, .min = 1,
 		 .commands = "cluster"},
-		{"mode", 0, "MODE", "cluster, sim: raft or masterless (raft)",
+		{"mode", 0, "MODE",
+		 "cluster, sim: raft or masterless (raft); sim: also solo",
 		 .take = take_mode, .commands = "cluster sim"},
 		{"nodes", 0, "N",
 		 "cluster: number of nodes (3); sim: 3 or 5 (chosen by the "
@@ -91,7 +93,8 @@ static void add_options(struct options *o, struct crashtest *job)
 		 .commands = "cluster sim"},
 		{"seeds", 0, "N", "sim: run N seeds, starting at --seed (100)",
 		 .number = &job->seeds, .min = 1, .commands = "sim"},
-		{"steps", 0, "N", "sim: fault injection steps per seed (6000)",
+		{"steps", 0, "N",
+		 "sim: fault injection steps per seed (6000; solo: 600)",
 		 .number = &job->steps, .min = 1, .commands = "sim"},
 		{"trace", 0, NULL, "sim: print a trace on standard error",
 		 .given = &job->trace, .commands = "sim"},
@@ -139,6 +142,10 @@ static int take_operands(struct crashtest *job, const struct command *command,
 {
 	bool wants_file = command->run == crashtest_verify;
 
+	if (job->solo && command->run != crashtest_sim)
+		return err_set(
+			KV_EUSAGE,
+			"invalid --mode 'solo': expected raft or masterless");
 	if (wants_file && o->noperands == 1) {
 		job->history = o->operands[0];
 		return 0;
@@ -159,7 +166,6 @@ int main(int argc, char **argv)
 				.keys = 1000,
 				.threads = 1,
 				.seeds = 100,
-				.steps = SIM_RUN_STEPS,
 				.duration_ms = 20000,
 				.states = 100000};
 	const struct command *command = NULL;
@@ -180,6 +186,8 @@ int main(int argc, char **argv)
 			    : find_command(argc, argv, &command);
 	if (r != 0)
 		return program_fail(r);
+	if (job.steps == 0)
+		job.steps = job.solo ? SIM_SOLO_STEPS : SIM_RUN_STEPS;
 	out_init(&out, STDOUT_FILENO, "standard output");
 	status = command->run(&job, &out);
 	r = program_end(&out, 0);

@@ -21,8 +21,8 @@ struct crashtest {
 	const char *dir; /* kill, cluster, disk; NULL: not given */
 	/* kill, cluster: a file to write, or NULL; verify: the one to read. */
 	const char *history;
-	bool masterless; /* cluster, sim */
-	bool trace;	 /* sim */
+	bool masterless;  /* cluster, sim */
+	bool solo, trace; /* sim */
 	bool json;
 };
 

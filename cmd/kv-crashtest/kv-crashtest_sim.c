@@ -56,7 +56,10 @@ static void tell_failure(const struct crashtest *job, uint64_t seed,
 	fprintf(stderr,
 		"to reproduce with a trace: kv-crashtest sim --mode %s --seed "
 		"%" PRIu64 " --steps %" PRIu64,
-		job->masterless ? "masterless" : "primary", seed, job->steps);
+		job->solo	  ? "solo"
+		: job->masterless ? "masterless"
+				  : "primary",
+		seed, job->steps);
 	if (job->nodes != 0)
 		fprintf(stderr, " --nodes %" PRIu64, job->nodes);
 	fprintf(stderr, " --trace\n");
@@ -110,6 +113,7 @@ static bool run_seed(const struct crashtest *job, uint64_t seed,
 	struct sim_run_options options = {
 		.seed = seed,
 		.masterless = job->masterless,
+		.solo = job->solo,
 		.members = (unsigned)job->nodes,
 		.steps = job->steps,
 		.log = job->trace ? print_line : NULL,
@@ -136,6 +140,9 @@ int crashtest_sim(const struct crashtest *job, struct out *out)
 	bool failed = false;
 	int r = 0;
 
+	if (job->solo && job->nodes != 0)
+		return program_fail(err_set(
+			KV_EUSAGE, "--nodes does not apply to --mode solo"));
 	if (job->nodes != 0 && job->nodes != 3 && job->nodes != 5)
 		return program_fail(
 			err_set(KV_EUSAGE, "sim supports only 3 or 5 nodes"));

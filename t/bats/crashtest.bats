@@ -185,6 +185,16 @@ power_cuts() {
 		<(kv-crashtest sim --seed 8 --seeds 1 --json)
 }
 
+@test "a simulated solo server does the same whenever its seed is given" {
+	kv-crashtest sim --mode solo --seed 1 --seeds 3 --trace >once 2>&1
+	kv-crashtest sim --mode solo --seed 1 --seeds 3 --trace >again 2>&1
+	cmp once again
+	grep -q 'damaged and salvaged' once
+	run ! grep -q 'elected leader' once
+	run -2 kv-crashtest sim --mode solo --nodes 3
+	run -2 kv-crashtest cluster --mode solo
+}
+
 @test "a simulated cluster has 3 or 5 nodes" {
 	run -2 kv-crashtest sim --nodes 4
 	run -2 kv-crashtest sim --mode other

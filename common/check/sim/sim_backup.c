@@ -66,10 +66,10 @@ static void apply(struct sim_run *run, const struct reply *change)
 		 change->cursor.data);
 }
 
-static void read_stream(struct sim_run *run)
+void sim_read_changes(struct sim_run *run, struct sim_op *op, uint64_t stream,
+		      sim_change_fn *fn)
 {
-	struct sim_backup *b = &run->backup;
-	struct buf *text = &b->op->text;
+	struct buf *text = &op->text;
 	struct reply change;
 	const char *end;
 
@@ -78,15 +78,15 @@ static void read_stream(struct sim_run *run)
 			slice_of(text->data, (size_t)(end - text->data));
 
 		if (line.len != 0) { /* else a heartbeat */
-			sim_log(run->net, "backup: %.*s", (int)line.len,
-				line.data);
+			sim_log(run->net, "change from n%u: %.*s", op->node,
+				(int)MIN(line.len, 160), line.data);
 			if (json_reply_parse(run->net->arena, line, OP_FOLLOW,
 					     0, &change) != 0)
 				sim_break(run->net, "%s", err_text());
 			else if (change.code == 0)
-				apply(run, &change);
+				fn(run, &change);
 			else
-				sim_disconnect(run->net, b->op->node, STREAM);
+				sim_disconnect(run->net, op->node, stream);
 		}
 		buf_consume(text, line.len + 1);
 	}
@@ -100,17 +100,17 @@ void sim_backup_step(struct sim_run *run)
 				    .cursor = slice_str(b->cursor),
 				    .source.stream = STREAM};
 
-	if (run->masterless)
+	if (run->masterless || run->solo)
 		return;
 	if (b->op != NULL)
-		read_stream(run);
+		sim_read_changes(run, b->op, STREAM, apply);
 	if (b->op != NULL && b->op->done) {
 		b->op = NULL;
 		b->next_us = sim_now_us(run->net) + sim_run_draw(run, PAUSE_US);
 	}
 	if (b->op == NULL && b->next_us <= sim_now_us(run->net)) {
 		memcpy(b->next, b->values, sizeof(b->next));
-		b->op = sim_submit(run->net, sim_any_node(run), &req);
+		b->op = sim_submit(run->net, sim_stream_node(run), &req);
 	}
 }
 

@@ -8,6 +8,7 @@
 #include "check/sim/sim_impl.h"
 
 #include "base/err.h"
+#include "check/sim/sim_documents.h"
 #include "exec/exec.h"
 #include "raft/raft_wire.h"
 #include "segment/format.h"
@@ -141,8 +142,11 @@ static void apply_item(struct sim_net *net, uint64_t index,
 		gone ? 0 : state_hash(item->value, index, item->expires_ms);
 	if (key_is_system(item->key))
 		return;
-	/* The head of a collection may return to an earlier state. */
-	if (net->options.unique_values && !gone && !(item->flags & ITEM_TYPED))
+	/* The head of a collection may return to an earlier state, and the
+	 * writer of documents repeats itself. */
+	if (net->options.unique_values && !gone &&
+	    !(item->flags & ITEM_TYPED) &&
+	    !slice_has_prefix(item->key, slice_str(SIM_DOCUMENT_PREFIX)))
 		check_once(net, &fact, item);
 	sim_model_add(m, &fact);
 }

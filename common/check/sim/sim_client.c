@@ -91,9 +91,6 @@ static int code_of(struct slice error)
 		{"CLUSTERDOWN ", KV_EUNAVAILABLE},
 		{"MISCONF ", KV_EREADONLY},
 		{"DAMAGED ", KV_EDAMAGED},
-		/* Until the leader has heard from every member. */
-		{"ERR cannot store a collection", KV_EPROTO},
-		{"ERR cannot create a consumer group", KV_EPROTO},
 	};
 
 	for (size_t i = 0; i < sizeof(codes) / sizeof(*codes); i++)
@@ -255,8 +252,8 @@ static struct sim_op *send_request(struct sim_net *net, unsigned node,
 	return &c->op;
 }
 
-/* Simulated stores have no search index. A get with this id takes the path of a
- * search through the cluster instead: see request.spreads. */
+/* A get with this id takes the path of a search through the cluster, so that
+ * the history judges that path too: see request.spreads. */
 #define SEARCH_ID "\"as a search\""
 
 WRAP(int, json_request_parse, struct arena *a, struct slice line,

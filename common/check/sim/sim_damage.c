@@ -14,20 +14,22 @@
 #include "check/sim/sim_run_impl.h"
 
 #include "base/err.h"
+#include "check/sim/sim_impl.h"
 #include "coord/primary/primary_impl.h"
 #include "coord/quorum/quorum_impl.h"
 #include "segment/format.h"
 #include "store/log/store_log.h"
 #include "store/register.h"
 #include "store/repair/scrub.h"
+#include "store/secondary.h"
 #include "store/store_internal.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#define DIR_NAME "/d"
 #define PATH_LEN 64u
 #define LOOK_US 50000u
+#define PAGE_BYTES 4096u
 #define FLIPS_MAX 20u
 #define PIECES_MAX 200u
 
@@ -37,8 +39,7 @@ struct victim {
 	struct sim_run *run;
 	char path[PATH_LEN]; /* one of them, each as likely */
 	unsigned seen;
-	bool logs_only;
-	uint64_t newest; /* number of the newest log */
+	unsigned kinds; /* enum sim_files */
 };
 
 static void choose(void *arg, const char *name)
@@ -47,20 +48,20 @@ static void choose(void *arg, const char *name)
 	enum segment_file kind;
 	uint64_t number;
 
-	if (!segment_name_parse(name, &number, &kind) ||
-	    (v->logs_only && kind != SEGMENT_LOG))
+	if (slice_has_prefix(slice_str(name), slice_str(STORE_SEARCH_PREFIX)) ||
+	    strcmp(name, STORE_LIVE_FILE) == 0)
+		kind = SEGMENT_INDEX;
+	else if (!segment_name_parse(name, &number, &kind))
 		return;
-	if (number > v->newest)
-		v->newest = number;
+	if (!(v->kinds & (kind == SEGMENT_LOG ? SIM_LOG_FILE : SIM_INDEX_FILE)))
+		return;
 	if (sim_run_draw(v->run, ++v->seen) == 0)
-		snprintf(v->path, sizeof(v->path), DIR_NAME "/%s", name);
+		snprintf(v->path, sizeof(v->path), SIM_DIR "/%s", name);
 }
 
-static bool choose_file(struct sim_run *run, unsigned node, struct victim *v)
+static bool choose_file(struct simfs *disk, struct victim *v)
 {
-	return fs_list(simfs_fs(sim_disk(run->net, node)), DIR_NAME, choose,
-		       v) == 0 &&
-	       v->seen != 0;
+	return fs_list(simfs_fs(disk), SIM_DIR, choose, v) == 0 && v->seen != 0;
 }
 
 /* Up to where its bytes are known to have been on disk. */
@@ -87,24 +88,96 @@ static uint64_t vouched(const char *bytes, uint64_t size)
 	return end;
 }
 
+/* The caller frees the result. If the disk fails, *size is 0. */
+static char *read_file(struct simfs *disk, const char *path, uint64_t *size)
+{
+	struct file *f = NULL;
+	char *bytes;
+
+	if (fs_open(simfs_fs(disk), path, FS_READ, &f) != 0 ||
+	    file_size(f, size) != 0)
+		*size = 0;
+	bytes = sim_new(*size + 1);
+	if (*size != 0 && file_pread(f, bytes, *size, 0) != (ssize_t)*size)
+		*size = 0;
+	file_close(f);
+	return bytes;
+}
+
+/* Of the records in a log that overlap the bytes from `from` to `to`. */
+static void list_keys(struct slice log, uint64_t from, uint64_t to,
+		      sim_key_fn *fn, void *arg)
+{
+	uint64_t at = SEGMENT_RECORDS_AT;
+	struct segment_header h;
+	struct stored_item item;
+	struct record rec;
+	uint32_t version;
+
+	if (log.len < at || !segment_header_decode(log.data, &h, &version))
+		return;
+	while (at < to &&
+	       record_decode(log.data + at, log.len - at,
+			     segment_seed(h.store_id, h.number), true, &rec)) {
+		uint64_t end = at + RECORD_HEADER + rec.length;
+
+		for (at += RECORD_HEADER;
+		     end > from && item_decode(log.data + at, end - at, &item);
+		     at += item.size)
+			fn(arg, item.key);
+		at = end;
+	}
+}
+
+void sim_damage_once(struct sim_run *run, struct simfs *disk,
+		     enum sim_files kind, sim_key_fn *fn, void *arg)
+{
+	enum { BIT, PAGES, WHOLE } extent = sim_run_draw(run, 3);
+	struct victim v = {.run = run, .kinds = kind};
+	uint64_t size, end, from, to;
+	char *bytes;
+	int r = 0;
+
+	if (!choose_file(disk, &v))
+		return;
+	bytes = read_file(disk, v.path, &size);
+	end = vouched(bytes, size);
+	from = sim_run_draw(run, end);
+	if (extent == WHOLE && v.seen > 1) {
+		from = 0;
+		to = size;
+		sim_log(run->net, "'%s' is lost", v.path);
+		r = fs_unlink(simfs_fs(disk), v.path);
+	} else {
+		from -= extent == BIT ? 0 : from % PAGE_BYTES;
+		to = MIN(end, from + (extent == BIT ? 1 : 2 * PAGE_BYTES));
+		sim_log(run->net, "'%s' is damaged from byte %llu to %llu",
+			v.path, (unsigned long long)from,
+			(unsigned long long)to);
+		for (uint64_t at = from; at < to && r == 0; at++) {
+			unsigned char bits =
+				extent == BIT ? 1u << sim_run_draw(run, 8)
+					      : (unsigned char)bytes[at];
+
+			r = bits != 0 ? simfs_damage(disk, v.path, at, bits)
+				      : 0;
+		}
+	}
+	if (r != 0)
+		sim_break(run->net, "cannot damage '%s'", v.path);
+	if (fn != NULL)
+		list_keys(slice_of(bytes, size), from, to, fn, arg);
+	free(bytes);
+}
+
 static void flip(struct sim_run *run, unsigned node, const char *path)
 {
 	struct simfs *disk = sim_disk(run->net, node);
 	unsigned n = 1 + (unsigned)sim_run_draw(run, FLIPS_MAX);
-	uint64_t size = 0, at;
-	struct file *f;
-	char *bytes;
+	uint64_t size, at;
+	char *bytes = read_file(disk, path, &size);
 
-	if (fs_open(simfs_fs(disk), path, FS_READ, &f) != 0)
-		return;
-	if (file_size(f, &size) != 0)
-		size = 0;
-	bytes = malloc(size + 1);
-	if (bytes == NULL)
-		abort();
-	if (size != 0 && file_pread(f, bytes, size, 0) == (ssize_t)size)
-		size = vouched(bytes, size);
-	file_close(f);
+	size = vouched(bytes, size);
 	free(bytes);
 	if (size == 0)
 		return;
@@ -149,6 +222,7 @@ bool sim_hurt(struct sim_run *run, unsigned node)
 	if (!may_hurt(f, node))
 		return false;
 	f->hurt = node;
+	f->has_damaged_data = true;
 	f->touched |= 1u << node;
 	sim_trust(run->net, node, false);
 	f->look_us = sim_now_us(run->net) + LOOK_US;
@@ -157,15 +231,22 @@ bool sim_hurt(struct sim_run *run, unsigned node)
 
 void sim_damage(struct sim_run *run, unsigned node)
 {
-	struct victim v = {.run = run};
+	struct victim v = {.run = run, .kinds = SIM_LOG_FILE};
 
 	if (!may_hurt(&run->faults, node))
 		return;
-	v.logs_only = sim_run_draw(run, 5) == 0;
-	if (!choose_file(run, node, &v) || !sim_hurt(run, node))
+	if (sim_run_draw(run, 5) != 0)
+		v.kinds |= SIM_INDEX_FILE;
+	if (!choose_file(sim_disk(run->net, node), &v) || !sim_hurt(run, node))
 		return;
 	run->report->damages++;
-	if (!v.logs_only) {
+	if (run->documents != NULL && sim_run_draw(run, 2) == 0) {
+		sim_log(run->net, "n%u's disk is damaged", node);
+		sim_damage_once(run, sim_disk(run->net, node), SIM_LOG_FILE,
+				NULL, NULL);
+		return;
+	}
+	if (v.kinds != SIM_LOG_FILE) {
 		sim_log(run->net, "n%u's disk damages '%s'", node, v.path);
 		flip(run, node, v.path);
 		return;
@@ -189,8 +270,8 @@ int sim_start_hurt(struct sim_run *run, unsigned node)
 	if (!(run->faults.touched & 1u << node))
 		return KV_EDAMAGED;
 	r = run->masterless
-		    ? quorum_quarantine(DIR_NAME, fs, path, sizeof(path))
-		    : primary_quarantine(DIR_NAME, fs, path, sizeof(path));
+		    ? quorum_quarantine(SIM_DIR, fs, path, sizeof(path))
+		    : primary_quarantine(SIM_DIR, fs, path, sizeof(path));
 	return r == 0 ? sim_start(run->net, node) : r;
 }
 
@@ -288,7 +369,7 @@ static int read_disk(struct sim_run *run, unsigned node)
 		abort();
 	simfs_clear_faults(copy);
 	o.fs = simfs_fs(copy);
-	r = store_open(&s, DIR_NAME, &o);
+	r = store_open(&s, SIM_DIR, &o);
 	if (r == 0 && run->masterless) {
 		/* It cannot start without its state, and does not notice the
 		 * damage while a newer one is in its memory. */

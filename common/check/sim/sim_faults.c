@@ -9,9 +9,11 @@
 
 #include "base/bytes.h"
 #include "base/err.h"
+#include "check/sim/sim_documents.h"
 #include "coord/primary/primary_impl.h"
 #include "coord/quorum/quorum_impl.h"
 #include "store/store.h"
+#include "store/write/write.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -66,6 +68,14 @@ static const struct sim_weather weathers[] = {
 #define NWEATHERS (sizeof(weathers) / sizeof(*weathers))
 
 /* ---- nodes ---- */
+
+/* It cannot save its Raft state, and asks to be restarted. */
+static bool is_dead(const struct sim_run *run, unsigned node)
+{
+	const struct primary *p = sim_primary(run->net, node);
+
+	return p != NULL && p->phase == PRIMARY_DEAD;
+}
 
 static void crash(struct sim_run *run, unsigned node)
 {
@@ -128,9 +138,7 @@ static bool start_fails(struct sim_run *run, unsigned node)
 	if (r != 0)
 		sim_log(run->net, "n%u does not start: %s", node, err_text());
 	simfs_clear_faults(sim_disk(run->net, node));
-	/* One that cannot write its promises says that it is to be restarted.
-	 */
-	if (r != 0 || sim_primary(run->net, node)->phase == PRIMARY_DEAD)
+	if (r != 0 || is_dead(run, node))
 		run->faults.restart_us[node] =
 			sim_now_us(run->net) + 1 + sim_run_draw(run, DOWN_US);
 	run->report->disk_faults++;
@@ -263,9 +271,7 @@ static void restart_what_is_due(struct sim_run *run, bool all)
 
 	for (unsigned i = 1; i <= run->nodes; i++) {
 		bool up = sim_is_up(run->net, i);
-		/* It asks for it. */
-		bool dead = up && !run->masterless &&
-			    sim_primary(run->net, i)->phase == PRIMARY_DEAD;
+		bool dead = !run->masterless && is_dead(run, i);
 
 		if (f->restart_us[i] == 0 && ((up && !dead) || !all))
 			continue;
@@ -288,7 +294,10 @@ static void stop(struct sim_run *run, unsigned node)
 	    f->resume_us[node] != 0)
 		return;
 	sim_log(run->net, "n%u is told to stop", node);
-	sim_resign(run->net, node);
+	if (run->solo)
+		sim_crash(run->net, node, SIM_STOP);
+	else
+		sim_resign(run->net, node);
 	f->restart_us[node] =
 		sim_now_us(run->net) + 1 + sim_run_draw(run, STOP_US);
 	run->report->stops++;
@@ -355,19 +364,27 @@ static void hang_disk(struct sim_run *run, unsigned node)
 	run->report->disk_faults++;
 }
 
+void sim_fill_disk(struct sim_run *run, unsigned node, enum simfs_cow cow,
+		   uint64_t left)
+{
+	struct simfs *disk = sim_disk(run->net, node);
+
+	sim_log(run->net, "n%u's disk has %llu bytes left", node,
+		(unsigned long long)left);
+	simfs_copy_on_write(disk, cow);
+	simfs_limit(disk, UINT64_MAX);
+	simfs_limit(disk, UINT64_MAX - fs_room(simfs_fs(disk), "/") + left);
+}
+
 /* Others fill the disk. That passes, and harms nobody but who wants more. */
 static void crowd(struct sim_run *run, unsigned node)
 {
-	struct simfs *disk = sim_disk(run->net, node);
 	uint64_t left = sim_run_draw(run, CROWDED_MAX);
 
 	if (run->faults.room_us[node] != 0)
 		return;
-	sim_log(run->net, "n%u's disk has %llu bytes left", node,
-		(unsigned long long)left);
-	simfs_copy_on_write(disk, (enum simfs_cow)sim_run_draw(run, 3));
-	simfs_limit(disk, UINT64_MAX);
-	simfs_limit(disk, UINT64_MAX - fs_room(simfs_fs(disk), "/") + left);
+	sim_fill_disk(run, node, (enum simfs_cow)sim_run_draw(run, 3),
+		      left % 4 == 0 ? 0 : left);
 	run->faults.room_us[node] =
 		sim_now_us(run->net) + 1 + sim_run_draw(run, CROWDED_US);
 	run->report->disk_faults++;
@@ -576,6 +593,64 @@ static void strike(struct sim_run *run)
 	}
 }
 
+/* A solo server that cannot write reports keys as expired without a tombstone.
+ * If its clock then stepped back, they would return. */
+static bool has_logged_expiries(const struct store *s)
+{
+	return s != NULL && !store_has_expired(s) &&
+	       store_durable(s) == store_appended(s);
+}
+
+/* Nothing here may lose data: only an index is damaged, or a copy. */
+static void strike_solo(struct sim_run *run)
+{
+	switch (sim_run_draw(run, 24)) {
+	case 0:
+	case 1:
+		crash(run, 1);
+		break;
+	case 2:
+		pause_one(run, 1);
+		break;
+	case 3:
+		stop(run, 1);
+		break;
+	case 4:
+		fail_disk(run, 1);
+		break;
+	case 5:
+		crowd(run, 1);
+		break;
+	case 6:
+	case 7:
+		if (has_logged_expiries(sim_store(run->net, 1)))
+			change_pace(run, 1);
+		break;
+	case 8:
+	case 9:
+		sim_weather(run->net, &weathers[sim_run_draw(run, NWEATHERS)]);
+		break;
+	case 10:
+	case 11:
+	case 12:
+		write_much(run, 1);
+		break;
+	case 13:
+	case 14:
+	case 15:
+	case 16:
+		run->report->damages++;
+		sim_damage_once(run, sim_disk(run->net, 1), SIM_INDEX_FILE,
+				NULL, NULL);
+		break;
+	case 17:
+		sim_salvage(run, 1);
+		break;
+	default:
+		break;
+	}
+}
+
 void sim_faults_begin(struct sim_run *run)
 {
 	for (unsigned i = 1; i <= run->nodes; i++) {
@@ -593,7 +668,10 @@ void sim_faults_step(struct sim_run *run)
 	if (awaits_notice(run))
 		return;
 	if (f->strike_us <= sim_now_us(run->net)) {
-		strike(run);
+		if (run->solo)
+			strike_solo(run);
+		else
+			strike(run);
 		f->strike_us =
 			sim_now_us(run->net) + sim_run_draw(run, STRIKE_US);
 	}

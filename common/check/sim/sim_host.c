@@ -11,6 +11,7 @@
 #include "script/watchdog.h"
 
 #include <bsd/stdlib.h>
+#include <unistd.h>
 
 struct sim_node *sim_current;
 
@@ -41,6 +42,14 @@ WRAP(uint32_t, arc4random_uniform, uint32_t n)
 {
 	return sim_current != NULL ? (uint32_t)sim_draw(sim_current->net, n)
 				   : __real_arc4random_uniform(n);
+}
+
+/* With more processors, a solo server would busy-wait for larger groups. */
+WRAP(long, sysconf, int name)
+{
+	return sim_current != NULL && name == _SC_NPROCESSORS_ONLN
+		       ? 1
+		       : __real_sysconf(name);
 }
 
 /* Scripts take no time. */

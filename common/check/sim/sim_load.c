@@ -370,7 +370,7 @@ static bool has_yet_to_apply(const struct sim_run *run, unsigned node)
 {
 	const struct store *s = sim_store(run->net, node);
 
-	return !run->masterless && s != NULL &&
+	return !run->masterless && !run->solo && s != NULL &&
 	       store_appended(s) >= run->first_write;
 }
 

@@ -305,6 +305,7 @@ struct sim_net *sim_net_new(const struct sim_options *options)
 		return NULL;
 	net->options = *options;
 	net->weather = calm;
+	net->model.unknown = options->solo; /* it has no replicated log */
 	net->random = options->seed * 2 + 1;
 	if (net->options.nodes < options->members)
 		net->options.nodes = options->members;
@@ -358,7 +359,8 @@ unsigned sim_leader(const struct sim_net *net)
 	for (unsigned i = 1; i <= net->options.nodes; i++) {
 		const struct sim_node *n = &net->nodes[i];
 
-		if (!n->up || n->paused || !primary_leads(n->primary))
+		if (n->primary == NULL || n->paused ||
+		    !primary_leads(n->primary))
 			continue;
 		raft_status(primary_core(n->primary), &status);
 		if (status.term >= term) {

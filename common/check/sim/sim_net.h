@@ -1,8 +1,8 @@
 /*
  * sim_net.h - a whole cluster in one process, determined by one seed: nodes
- * (real servers of either kind of cluster, on a simulated file system and event
- * loop; see sim_wrap.h), the connections between them, clocks that disagree,
- * and clients that speak JSON and RESP.
+ * (real servers, solo or of either kind of cluster, on a simulated file system
+ *and event loop; see sim_wrap.h), the connections between them, clocks that
+ *disagree, and clients that speak JSON and RESP.
  *
  * Time is virtual and passes only in sim_run_*(). Frames take their time. What
  * belongs to the core, to snapshots or to masterless nodes may also be lost,
@@ -45,14 +45,17 @@
 #include "txn/request.h"
 
 struct quorum;
+struct search_options;
 
 #define SIM_NODES_MAX 9u
+#define SIM_DIR "/d" /* of a node's store */
 
 struct sim_net;
 
 struct sim_options {
 	uint64_t seed;
 	bool masterless;      /* nodes of quorum.h */
+	bool solo;	      /* n1 is a server without a cluster */
 	unsigned members;     /* the first ones: n1, n2, ... */
 	unsigned nodes;	      /* all that may ever be; the others join */
 	unsigned patience_ms; /* as in primary.h */
@@ -64,6 +67,7 @@ struct sim_options {
 	unsigned miss_every; /* see struct fetcher; of Raft nodes */
 	bool unique_values;  /* no two writes of the clients write the same */
 	bool collections;    /* a client changes a large hash */
+	const struct search_options *search; /* NULL: no search index */
 	/* Of the stores, see store.h; 0: the default. Otherwise steps and jobs
 	 * take time. */
 	unsigned step;
@@ -189,7 +193,7 @@ struct simfs *sim_disk(const struct sim_net *net, unsigned node);
 /* The node in the member list that `known_to` has; or NULL. */
 const struct member *sim_member(const struct sim_net *net, unsigned known_to,
 				unsigned node);
-/* The node that leads with the highest term; 0: none. */
+/* The node that leads with the highest term; 0: none, as in solo mode. */
 unsigned sim_leader(const struct sim_net *net);
 
 /* ---- links ---- */

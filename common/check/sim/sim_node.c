@@ -5,12 +5,12 @@
 #include "check/sim/sim_impl.h"
 
 #include "coord/primary/primary_impl.h"
+#include "search/search.h"
 #include "serve/server.h"
 #include "serve/session/hub_sessions.h"
 
 #include <assert.h>
 
-#define DIR_NAME "/d"
 #define SEGMENT_SIZE 65536u
 #define MEMORY_MAX ((size_t)2 << 30)
 #define STEP_MAX_US 8000u
@@ -30,8 +30,9 @@ void sim_turn(struct sim_node *n)
 
 	n->dirty = false;
 	sim_loop_iterate(n);
-	if (n->replica->coord.exec.due ||
-	    (net->options.step != 0 && primary_has_steps(n->primary)))
+	if (n->hub->coord->exec.due ||
+	    (net->options.step != 0 && n->primary != NULL &&
+	     primary_has_steps(n->primary)))
 		n->busy_us = net->now_us + 1 + sim_draw(net, STEP_MAX_US);
 }
 
@@ -39,21 +40,21 @@ static int open_server(struct sim_node *n)
 {
 	const struct sim_options *o = &n->net->options;
 	uint64_t size = o->segment_size != 0 ? o->segment_size : SEGMENT_SIZE;
-	const struct store_options store = {
+	struct store_options store = {
 		.fs = simfs_fs(n->disk),
 		.now_ms = sim_wall_ms,
 		.now_arg = n,
 		.segment_min = size,
 		.segment_max = size,
 		.create = true,
-		.replicated = !o->masterless,
+		.replicated = !o->masterless && !o->solo,
 		.registers = o->masterless,
 		.log_keep = o->log_keep != 0 ? o->log_keep : size,
 		.scrub_rate = 1, /* sim_damage.c starts the scrubs */
 		.step = o->step,
-		.compress = !o->compresses	     ? STORE_COMPRESS_KEEP
-			    : n == &n->net->nodes[1] ? STORE_COMPRESS_OFF
-						     : STORE_COMPRESS_ON,
+		.compress = !o->compresses		 ? STORE_COMPRESS_KEEP
+			    : n->number == 1 && !o->solo ? STORE_COMPRESS_OFF
+							 : STORE_COMPRESS_ON,
 	};
 	const struct primary_options limits = {
 		.patience_ms = o->patience_ms,
@@ -63,10 +64,10 @@ static int open_server(struct sim_node *n)
 		.locks_max = o->locks_max,
 	};
 	const struct server_options server = {
-		.dir = DIR_NAME,
+		.dir = SIM_DIR,
 		.max_memory = MEMORY_MAX,
 		.sync_mode = COMMITTER_THREAD,
-		.node = &n->options,
+		.node = o->solo ? NULL : &n->options,
 		.log = on_log,
 		.log_arg = n,
 	};
@@ -78,6 +79,8 @@ static int open_server(struct sim_node *n)
 		.masterless = o->masterless,
 		.limits = limits,
 	};
+	if (o->search != NULL && search_new(&store.secondary, o->search) != 0)
+		abort();
 	return server_open_embedded(&n->server, &server, &store);
 }
 
@@ -93,6 +96,14 @@ int sim_start(struct sim_net *net, unsigned node)
 	if (r != 0)
 		return r;
 	n->hub = server_hub(n->server);
+	n->up = true;
+	n->paused = false;
+	n->busy_us = n->hung_us = n->log_id = 0;
+	if (!net->options.masterless)
+		n->hub->coord->exec.fetcher.miss_every =
+			net->options.miss_every;
+	if (net->options.solo)
+		return 0;
 	n->replica = node_replica(n->hub->node);
 	/* Either coordinator begins with its replica. */
 	if (net->options.masterless) {
@@ -100,12 +111,7 @@ int sim_start(struct sim_net *net, unsigned node)
 		n->primary = quorum_members(n->quorum);
 	} else {
 		n->primary = (struct primary *)n->replica;
-		n->replica->coord.exec.fetcher.miss_every =
-			net->options.miss_every;
 	}
-	n->up = true;
-	n->paused = false;
-	n->busy_us = n->hung_us = n->log_id = 0;
 	sim_check_promises(n);
 	if (n->quorum != NULL)
 		sim_check_told(n);

@@ -4,6 +4,8 @@
 #include "check/sim/sim_run_impl.h"
 
 #include "base/err.h"
+#include "check/sim/sim_documents.h"
+#include "search/search.h"
 #include "store/log/store_log.h"
 #include "store/register.h"
 
@@ -14,6 +16,8 @@
 #define SEGMENT_SIZE 16384u
 #define GROUP_LOG_BYTES 8192u
 #define FILE_MAX (1u << 20) /* a record can hold all of a stream */
+#define HISTORY_BYTES (1u << 20)
+#define SEARCH_BACKLOG 4096u /* so that the index has files */
 #define PATIENCE_MS 1000u
 #define REST_MS 30000u
 /* The snapshot of an abandoned scan holds up compaction for this long. */
@@ -156,19 +160,41 @@ static void await_within(struct sim_run *run, unsigned ms,
 			  ms / 1000);
 }
 
-static void await(struct sim_run *run, sim_condition *condition,
-		  const char *what)
+void sim_await(struct sim_run *run, sim_condition *condition, const char *what)
 {
 	await_within(run, REST_MS, condition, what);
 }
 
 /* ---- a run ---- */
 
+/* Every solo run has documents, and one run of a cluster in seven. */
+static void plan_documents(struct sim_run *run, struct sim_options *o)
+{
+	static const char *const prefix = SIM_DOCUMENT_PREFIX;
+	static const struct search_options search[] = {
+		{.backlog = SEARCH_BACKLOG},
+		{.backlog = SEARCH_BACKLOG,
+		 .prefixes = &prefix,
+		 .nprefixes = 1},
+	};
+	uint64_t variant = o->solo ? o->seed : o->seed / 7;
+
+	if (!o->solo && o->seed % 7 != 5)
+		return;
+	o->search = &search[variant / 4 % 2];
+	o->compresses = variant % 3 == 1;
+	if (variant % 11 == 2 && !o->masterless) {
+		run->stream_node = 1;
+		o->log_keep = HISTORY_BYTES;
+	}
+}
+
 static int begin(struct sim_run *run, const struct sim_run_options *o)
 {
 	struct sim_options options = {
 		.seed = o->seed,
 		.masterless = o->masterless,
+		.solo = o->solo,
 		.patience_ms = PATIENCE_MS,
 		.segment_size = SEGMENT_SIZE,
 		.file_max = FILE_MAX,
@@ -183,6 +209,10 @@ static int begin(struct sim_run *run, const struct sim_run_options *o)
 	run->masterless = o->masterless;
 	run->members = o->members != 0 ? o->members : o->seed % 3 == 0 ? 5 : 3;
 	run->nodes = run->members + (o->seed % 2 == 0);
+	run->solo = o->solo;
+	if (o->solo)
+		run->members = run->nodes = 1;
+	plan_documents(run, &options);
 	/* Any write of two changes is long then, and may travel in pieces. */
 	if (!o->masterless && o->seed / 2 % 2 != 0) {
 		options.step = 1;
@@ -205,9 +235,12 @@ static int begin(struct sim_run *run, const struct sim_run_options *o)
 	for (unsigned i = run->members + 1; i <= run->nodes; i++)
 		if (sim_start(run->net, i) != 0)
 			return KV_ENOMEM;
-	await(run, somebody_leads, "no leader was elected");
+	if (options.search != NULL)
+		sim_documents_begin(run);
+	if (!o->solo)
+		sim_await(run, somebody_leads, "no leader was elected");
 	(void)sim_set(run->net, 1, SIM_CONSTANT_KEY, "constant");
-	await(run, all_have_constant, "the first write was not replicated");
+	sim_await(run, all_have_constant, "the first write was not replicated");
 	run->first_write = store_appended(sim_store(run->net, 1));
 	return sim_load_begin(run);
 }
@@ -225,6 +258,7 @@ static void storm(struct sim_run *run, uint64_t steps)
 		sim_ranges_step(run);
 		sim_collections_step(run);
 		sim_groups_step(run);
+		sim_documents_step(run);
 		sim_run_ms(run->net, 1);
 		if (sim_steps(run->net) >= audit) {
 			sim_audit(run->net);
@@ -243,31 +277,41 @@ static void hang_leader(struct sim_run *run)
 	sim_log(run->net, "n%u's disk hangs", leader);
 	run->faults.hung = leader;
 	sim_hang_disk(run->net, leader, UINT64_MAX);
-	await(run, hung_leader_is_replaced,
-	      "a leader with a hung disk was not replaced");
+	sim_await(run, hung_leader_is_replaced,
+		  "a leader with a hung disk was not replaced");
 	sim_hang_disk(run->net, leader, 0);
 	run->progress.round_end_us = 0;
-	await(run, all_catch_up, "a node did not catch up after a hung disk");
+	sim_await(run, all_catch_up,
+		  "a node did not catch up after a hung disk");
+}
+
+static void recover_cluster(struct sim_run *run)
+{
+	sim_progress_begin(run);
+	sim_await(run, somebody_leads, "no leader was elected");
+	sim_await(run, nothing_is_to_be_repaired, "a node was not repaired");
+	await_within(run, SCAN_LEASE_MS + REST_MS, nothing_is_damaged,
+		     "a node still had damaged data");
+	sim_await(run, all_catch_up, "a node did not catch up under load");
+	if (!run->masterless && sim_run_draw(run, 16) == 0)
+		hang_leader(run);
 }
 
 static int come_to_rest(struct sim_run *run)
 {
 	sim_faults_end(run);
-	sim_progress_begin(run);
-	await(run, somebody_leads, "no leader was elected");
-	await(run, nothing_is_to_be_repaired, "a node was not repaired");
-	await_within(run, SCAN_LEASE_MS + REST_MS, nothing_is_damaged,
-		     "a node still had damaged data");
-	await(run, all_catch_up, "a node did not catch up under load");
-	if (!run->masterless && sim_run_draw(run, 16) == 0)
-		hang_leader(run);
-	await(run, pipelines_are_answered, "a request was not answered");
-	await(run, locks_are_free, "locks and jobs were not all released");
-	await(run, subkeys_are_collected, "subkeys were not deleted");
-	await(run, backup_is_current, "the change stream did not catch up");
-	await(run, all_agree, "the members did not agree");
+	if (!run->solo)
+		recover_cluster(run);
+	sim_await(run, pipelines_are_answered, "a request was not answered");
+	sim_await(run, locks_are_free, "locks and jobs were not all released");
+	sim_await(run, subkeys_are_collected, "subkeys were not deleted");
+	sim_await(run, backup_is_current, "the change stream did not catch up");
+	sim_documents_finish(run);
+	if (!run->solo)
+		sim_await(run, all_agree, "the members did not agree");
 	if (run->masterless)
-		await(run, all_is_swept, "the members' data did not converge");
+		sim_await(run, all_is_swept,
+			  "the members' data did not converge");
 	if (sim_broken(run->net) == NULL)
 		sim_audit(run->net);
 	return sim_broken(run->net) == NULL ? sim_load_judge(run) : 0;
@@ -294,12 +338,16 @@ int sim_run(const struct sim_run_options *options,
 	*report = (struct sim_run_report){0};
 	r = begin(&run, options);
 	if (r == 0) {
-		storm(&run,
-		      options->steps != 0 ? options->steps : SIM_RUN_STEPS);
+		storm(&run, options->steps != 0 ? options->steps
+			    : options->solo	? SIM_SOLO_STEPS
+						: SIM_RUN_STEPS);
 		r = sim_broken(run.net) == NULL ? come_to_rest(&run) : 0;
 	}
+	if (r == 0 && sim_broken(run.net) == NULL)
+		sim_run_ending(&run);
 	if (run.net != NULL)
 		take_report(&run);
+	sim_documents_end(&run);
 	sim_load_end(&run);
 	sim_net_free(run.net);
 	return r;

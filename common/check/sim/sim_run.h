@@ -27,6 +27,10 @@
  * A masterless cluster goes through the same, but for requests that it refuses.
  * At last its nodes have forgotten what was deleted, too.
  *
+ * A solo server has the faults that one machine survives. In all its runs, and
+ * in some of a cluster, a model of documents also judges searches, subscribers,
+ * backups and salvage: see sim_documents.h and sim_endings.c.
+ *
  * The same options give the same run, step by step, on every machine.
  *
  * Threads: one in the process.
@@ -39,12 +43,14 @@
 #include <stdint.h>
 
 #define SIM_RUN_STEPS 6000u
+#define SIM_SOLO_STEPS 600u /* none of which is a message between nodes */
 
 struct sim_run_options {
 	uint64_t seed;
 	bool masterless;  /* nodes of coord/quorum/quorum.h */
+	bool solo;	  /* one server without a cluster */
 	unsigned members; /* 3 or 5; 0: as the seed says */
-	uint64_t steps;	  /* the storm takes; 0: SIM_RUN_STEPS */
+	uint64_t steps;	  /* the storm takes; 0: one of the above */
 	/* Lines about what happens; NULL: nobody listens. */
 	void (*log)(void *arg, const char *line);
 	void *log_arg;

@@ -11,6 +11,8 @@
  *	sim_progress.c	a client that writes while the cluster recovers
  *	sim_ranges.c	a client that counts and deletes prefixes
  *	sim_collections.c a client that uses a hash
+ *	sim_documents.h	a writer of documents, and their readers
+ *	sim_endings.c	scenarios that follow the verdict on the history
  */
 #ifndef CHECK_SIM_RUN_IMPL_H
 #define CHECK_SIM_RUN_IMPL_H
@@ -143,6 +145,7 @@ struct sim_faults {
 	uint64_t look_us; /* whether it still lacks that: not before */
 	unsigned hung;	  /* the leader whose disk hangs at the end; or 0 */
 	unsigned touched; /* bits of nodes that may have damage of old */
+	bool has_damaged_data; /* ever; an index is not data */
 };
 
 /* Sets of entries have a bit for each ID. */
@@ -156,8 +159,10 @@ struct sim_groups {
 struct sim_run {
 	struct sim_net *net;
 	unsigned members, nodes;
-	bool masterless;
-	uint64_t first_write; /* the log index of SIM_CONSTANT_KEY */
+	bool masterless, solo;
+	unsigned stream_node; /* serves all subscribers and backups; 0: any */
+	struct sim_documents *documents; /* or NULL */
+	uint64_t first_write;		 /* the log index of SIM_CONSTANT_KEY */
 	struct sim_load load;
 	struct sim_pipeline pipelines[SIM_PIPELINES];
 	struct sim_ranges ranges;
@@ -178,6 +183,18 @@ static inline unsigned sim_any_node(struct sim_run *run)
 {
 	return 1 + (unsigned)sim_draw(run->net, run->nodes);
 }
+
+static inline unsigned sim_stream_node(struct sim_run *run)
+{
+	return run->stream_node != 0 ? run->stream_node : sim_any_node(run);
+}
+
+/* sim_run.c: fails the run unless the condition, which gets `run`, comes true.
+ */
+void sim_await(struct sim_run *run, sim_condition *condition, const char *what);
+
+/* sim_endings.c */
+void sim_run_ending(struct sim_run *run);
 
 /* sim_load.c */
 int sim_load_begin(struct sim_run *run); /* KV_ENOMEM */
@@ -200,6 +217,10 @@ void sim_pipelines_step(struct sim_run *run);
 bool sim_pipelines_check(struct sim_run *run);
 
 /* sim_backup.c */
+typedef void sim_change_fn(struct sim_run *run, const struct reply *change);
+/* Passes on the changes that have arrived, and disconnects after an error. */
+void sim_read_changes(struct sim_run *run, struct sim_op *op, uint64_t stream,
+		      sim_change_fn *fn);
 void sim_backup_step(struct sim_run *run);
 /* To be called until it is true: the copy is current. */
 bool sim_backup_finish(struct sim_run *run);
@@ -223,6 +244,8 @@ bool sim_collections_finish(struct sim_run *run);
 void sim_groups_step(struct sim_run *run);
 
 /* sim_faults.c */
+void sim_fill_disk(struct sim_run *run, unsigned node, enum simfs_cow cow,
+		   uint64_t left);
 void sim_faults_begin(struct sim_run *run);
 void sim_faults_step(struct sim_run *run);
 /* All is well again, and every node runs. */
@@ -234,6 +257,13 @@ bool sim_faults_repair(struct sim_run *run);
 bool sim_faults_mend(struct sim_run *run);
 
 /* sim_damage.c */
+/* An index is that of a segment, or part of the search index. */
+enum sim_files { SIM_LOG_FILE = 1, SIM_INDEX_FILE = 2 };
+typedef void sim_key_fn(void *arg, struct slice key);
+/* Flips a bit, zeroes two pages or removes a file. `fn`, unless NULL, gets the
+ * keys in the records that this touches. */
+void sim_damage_once(struct sim_run *run, struct simfs *disk,
+		     enum sim_files kind, sim_key_fn *fn, void *arg);
 /* The node counts as damaged from now on. False: another one is not whole. */
 bool sim_hurt(struct sim_run *run, unsigned node);
 /* The node's disk damages or loses a file, unless another one is not whole. */

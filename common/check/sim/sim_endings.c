@@ -1,0 +1,100 @@
+/*
+ * sim_endings.c - scenarios that end a run with documents, after its history
+ * has been judged. They lose data, or need more calm than random faults leave.
+ */
+#include "check/sim/sim_documents.h"
+
+#include "check/sim/sim_impl.h"
+
+#include <stdio.h>
+
+#define FILLER_BYTES 3000u
+#define GARBAGE_FILLERS 120u
+#define IDLE_MS 16000u /* store/write/tidy.c has finished by then */
+#define DAMAGED_MS 500u
+
+static unsigned writable_node(struct sim_run *run)
+{
+	return MAX(sim_leader(run->net), 1);
+}
+
+/* The value is random, so that it takes space even if it is compressed. */
+static int write_filler(struct sim_run *run, unsigned number)
+{
+	char key[SIM_NAME_MAX], value[FILLER_BYTES + 1] = "";
+
+	snprintf(key, sizeof(key), "filler:%u", number);
+	for (unsigned i = 0; i < FILLER_BYTES; i++)
+		value[i] = (char)('#' + sim_run_draw(run, 56));
+	return sim_set(run->net, writable_node(run), key, value)->code;
+}
+
+static void restart(struct sim_run *run, unsigned node)
+{
+	sim_log(run->net, "n%u is restarted", node);
+	sim_crash(run->net, node, SIM_KILL);
+	if (sim_start(run->net, node) != 0)
+		sim_break(run->net, "n%u failed to start: %s", node,
+			  err_text());
+}
+
+/* The log of a solo server is damaged under its readers. They may get errors,
+ * and the server may refuse to start, but no answer may be wrong. */
+static void damage_log(struct sim_run *run)
+{
+	int r = 0;
+
+	run->faults.has_damaged_data = true;
+	run->report->damages++;
+	sim_damage_once(run, sim_disk(run->net, 1), SIM_LOG_FILE, NULL, NULL);
+	for (unsigned ms = 0; ms < 2 * DAMAGED_MS && r == 0; ms++) {
+		if (ms == DAMAGED_MS) {
+			sim_log(run->net, "n1 is restarted");
+			sim_crash(run->net, 1, SIM_KILL);
+			r = sim_start(run->net, 1);
+		}
+		sim_documents_step(run);
+		sim_run_ms(run->net, 1);
+	}
+	if (r != 0 && r != KV_EDAMAGED)
+		sim_break(run->net, "n1 failed to start: %s", err_text());
+}
+
+/* Only n1 has served backups and subscribers. After much garbage, a long idle
+ * time and the loss of n1, a backup must still continue its archive. */
+static void fail_backup_over(struct sim_run *run)
+{
+	unsigned bases;
+
+	sim_run_ms(run->net, 2000); /* the stores notice that there is space */
+	sim_archive_finish(run);
+	bases = run->documents->archiver.bases;
+	for (unsigned i = 0; i < GARBAGE_FILLERS; i++)
+		write_filler(run, 0);
+	if (run->solo)
+		restart(run, 1);
+	sim_run_ms(run->net, IDLE_MS);
+	if (!run->solo) {
+		sim_crash(run->net, 1, SIM_KILL);
+		run->stream_node = 2;
+	}
+	sim_archive_finish(run);
+	if (run->documents->archiver.bases != bases)
+		sim_break(run->net,
+			  "the backup has a gap: n%u dropped its history",
+			  run->stream_node);
+}
+
+void sim_run_ending(struct sim_run *run)
+{
+	unsigned node = writable_node(run);
+
+	if (run->documents == NULL || run->masterless)
+		return;
+	if (!run->faults.has_damaged_data)
+		sim_salvage(run, node);
+	if (run->stream_node != 0)
+		fail_backup_over(run);
+	else if (run->solo)
+		damage_log(run);
+}
