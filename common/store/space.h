@@ -45,6 +45,7 @@ struct space {
 	uint64_t drawn;	       /* what was freed of it */
 	uint64_t drawn_ms;     /* when space_free() last freed any */
 	uint64_t sized_ms;     /* when reserve and ballast were last sized */
+	uint64_t sized_bytes;  /* written by then */
 	bool cannot_reserve;   /* the file system has no fs_reserve() */
 	bool has_sealed;       /* this process has indexed a segment */
 	uint64_t ballast_size; /* as last filled; 0: it may be incomplete */

@@ -61,6 +61,11 @@ overfill() {
 	exhaust "$1"
 }
 
+# has_reserve MIB - the server holds that much in a file without a name.
+has_reserve() {
+	[ $(($(used s) / 1024 - $(du -sk s | cut -f 1))) -gt $(($1 * 1024)) ]
+}
+
 solo_recovers() {
 	large_disks s
 	start_server
@@ -146,7 +151,7 @@ cluster_recovers() {
 	large_disks s
 	start_server
 	put a 24000
-	eventually test -e s/kv.ballast.9
+	eventually has_reserve 32
 	overfill blocks a0:b
 	kv-del --prefix a0:
 	eventually put c 3000 --chunk 200
@@ -157,6 +162,7 @@ cluster_recovers() {
 	large_disks s
 	start_server
 	put a 700 --chunk 10
+	eventually has_reserve 8
 	overfill blocks ab
 	kv-del --prefix a
 	eventually put c 700 --chunk 10

@@ -30,6 +30,7 @@
 
 #define RETRY_MS 1000u
 #define SIZING_MS 10u
+#define SIZING_BYTES (64u << 10)
 
 /* The size of an index is not known beforehand. On a full disk each attempt
  * gets this part of its segment more. */
@@ -360,8 +361,10 @@ static bool compaction_begin(struct store *s, struct store_task *task)
 static bool choose(struct store *s, struct store_task *task)
 {
 	/* Sizing visits every segment, so it is not done after each group. */
-	bool resizes = !fs_is_shared(s->fs) || s->options.on_demand ||
-		       task->now_ms - s->space.sized_ms >= SIZING_MS;
+	bool resizes =
+		!fs_is_shared(s->fs) || s->options.on_demand ||
+		task->now_ms - s->space.sized_ms >= SIZING_MS ||
+		s->stats.written_bytes - s->space.sized_bytes >= SIZING_BYTES;
 
 	task->kind = TASK_RESERVE;
 	if (resizes && is_due(s, task, TASK_RESERVE) &&
@@ -376,6 +379,7 @@ static bool choose(struct store *s, struct store_task *task)
 	}
 	if (resizes) {
 		s->space.sized_ms = task->now_ms;
+		s->space.sized_bytes = s->stats.written_bytes;
 		space_trim_reserve(s);
 	}
 	if (resizes && is_due(s, task, TASK_RESERVE) &&
