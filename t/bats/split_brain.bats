@@ -7,7 +7,7 @@ setup() {
 	load helper
 	load cluster
 	cd "$BATS_TEST_TMPDIR" || exit
-	plan_cluster 4
+	plan_cluster 5
 	mode=raft
 }
 
@@ -116,6 +116,37 @@ is_detected_stopped_and_repaired() {
 @test "a second masterless cluster is detected, stops for good, and is repaired" {
 	mode=masterless
 	is_detected_stopped_and_repaired
+}
+
+two_founders_are_superseded() {
+	local name
+
+	members=n1=$(at n1),n2=$(at n2)
+	for name in n1 n2; do start_node $name --mode "$mode"; done
+	kv-set -a "$(at n1)" -t 60 owner first
+	for name in n3 n4 n5; do add $name n1; done
+	for name in n3 n4 n5; do kill_node $name; done
+	for name in n1 n2; do wipe $name; done
+	for name in n1 n2; do start_node $name --mode "$mode"; done
+	kv-set -a "$(at n1)" -t 60 owner second
+	for name in n3 n4 n5; do start_joiner $name; done
+	for name in n1 n2; do await_info $name state 'lost its data: to be repaired'; done
+	run -0 kv-get -a "$(at n1 n2 n3 n4 n5)" -t 60 owner
+	assert_output first
+	for name in n1 n2; do
+		kv-cluster repair -a "$(at n3 n4 n5)" $name
+		run -0 kv-get -a "$(at $name)" --stale owner
+		assert_line first
+	done
+}
+
+@test "two Raft founders that both return empty are stopped and repaired" {
+	two_founders_are_superseded
+}
+
+@test "two masterless founders that both return empty are stopped and repaired" {
+	mode=masterless
+	two_founders_are_superseded
 }
 
 @test "a superseded founder ends its subscriptions" {

@@ -43,6 +43,7 @@
  * A sole first member has nobody to meet, so with an empty directory it founds
  * a second cluster, with another ID. When a member of the first one dials it,
  * it is superseded: it takes that ID, and has lost its data like any other.
+ * So are several founders that all return empty.
  *
  * An old copy of a directory has the directory id of the original, but not its
  * files' identity, or else not what others remember (primary_state.h,

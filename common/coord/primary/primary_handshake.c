@@ -30,6 +30,7 @@ void primary_hello(const struct replica *r, const char *to,
 {
 	const struct primary *p = (const struct primary *)r;
 	const struct handshake *met = primary_handshake(p, to);
+	const struct member *m = members_find_name(primary_members(p), to);
 
 	*hello = (struct peer_hello){
 		.cluster_id = p->state.cluster_id,
@@ -50,6 +51,10 @@ void primary_hello(const struct replica *r, const char *to,
 		 p->options.address);
 	if (met != NULL)
 		hello->told = met->told;
+	/* The directory that the cluster knows: see is_second_foundation(). */
+	if (m != NULL && m->dir_id != 0 && m->dir_id != hello->told.dir_id &&
+	    (met == NULL || met->told.id == m->id))
+		hello->told = (struct promise){m->id, m->dir_id, 0, 0};
 }
 
 static struct handshake *find_handshake(struct primary *p, const char *name)
@@ -264,21 +269,30 @@ static int check_release(const struct primary *p,
 		       p->state.protocol);
 }
 
-/* Whether this node founded its cluster alone, and is dialled as a member of
- * another that was founded under its name and address. Once it has other
- * voters, its own cluster has the same claim, and carries on. */
+/* Whether this node has founded a cluster, and is dialled as a member of
+ * another that was founded with the same list. Once it has other voters than
+ * the founders, its own cluster has the same claim, and carries on. */
 static bool is_second_foundation(const struct primary *p,
 				 const struct peer_hello *hello)
 {
+	const struct members *first = &p->state.first;
 	const struct members *list = primary_members(p);
 
 	for (unsigned i = 0; i < list->n && p->state.loss == 0; i++)
-		if (list->list[i].voter && list->list[i].id != p->state.id)
+		if (list->list[i].voter &&
+		    members_find(first, list->list[i].id) == NULL)
 			return false;
-	return p->state.first.n == 1 && p->state.began && hello->established &&
-	       strcmp(hello->to, p->options.node) == 0 &&
-	       hello->cluster_id != p->state.cluster_id &&
-	       members_founded(&p->state.first, hello->cluster_id);
+	if (!p->state.began || !hello->established ||
+	    strcmp(hello->to, p->options.node) != 0 ||
+	    !members_founded(first, hello->cluster_id))
+		return false;
+	if (first->n == 1)
+		return hello->cluster_id != p->state.cluster_id;
+	/* Several founders derive the same cluster ID again. But a node that
+	 * joined the first cluster knows this one by another directory. */
+	return p->state.loss == 0 && list->n == first->n &&
+	       members_find_name(list, hello->name) == NULL &&
+	       hello->told.id != 0 && hello->told.dir_id != p->state.dir_id;
 }
 
 static void be_superseded(struct primary *p, const struct peer_hello *hello)

@@ -73,12 +73,16 @@ void primary_state_pulse(struct fs *fs, const char *dir,
 /* Whether there is one: a node has run here, also if its kv.raft is gone. */
 bool primary_state_has_pulse(struct fs *fs, const char *dir);
 
-/* A sole founder begins at once, and only being superseded undoes that. Its
- * store is intact, but belongs to the second cluster; see primary.h. */
+/* A founder begins as soon as it knows the directories of all founders, and
+ * only being superseded undoes that. Its store is intact, but belongs to the
+ * second cluster; see primary.h. */
 static inline bool primary_state_is_superseded(
 	const struct primary_state *state)
 {
-	return state->first.n == 1 && !state->began;
+	for (unsigned i = 0; i < state->first.n; i++)
+		if (state->first.list[i].dir_id == 0)
+			return false;
+	return state->first.n != 0 && !state->began;
 }
 
 /* The store is damaged. That of a node which has lost its data, or its
