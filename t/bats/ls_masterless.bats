@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# ls_masterless.bats - a masterless node fetches values to measure them.
+# ls_masterless.bats - range reads over large values in a masterless cluster.
 # shellcheck disable=SC2154 # the helpers set them
 # bats file_tags=full
 
@@ -18,4 +18,19 @@ setup() {
 	ask n1 '{"op":"scan","prefix":"k","sizes":true}' >page
 	[ "$(grep -o '"key"' page | wc -l)" = 3 ]
 	[ "$(kv-ls | grep -o 'k[0-9][0-9]')" = "$(seq -f k%g 10 29)" ]
+}
+
+@test "many scans of large values take turns" {
+	local readers=()
+
+	start_cluster 3 --mode masterless --max-memory 64M
+	export KV_ADDR=127.0.0.1:${ports[n1]}
+	for i in {1..4}; do
+		printf '%01000000d' 0 | kv-set "k$i" -
+	done
+	for i in {1..60}; do
+		kv-get --timeout 60 --prefix k >/dev/null 3>&- &
+		readers+=($!)
+	done
+	reap "${readers[@]}"
 }

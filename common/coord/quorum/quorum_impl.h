@@ -328,6 +328,7 @@ struct quorum_requests {
 	struct tail_list tails;
 	struct arena memory; /* of the operation that runs */
 	unsigned long_reads; /* coroutines */
+	size_t scan_bytes;   /* that scans of values hold or await */
 };
 
 /* Deletion of expired keys, on the node that leads; see quorum_expiry.c. */

@@ -27,6 +27,8 @@
 #define PAGE_READ_MAX ((size_t)4 << 20)
 /* Pages that one event-loop iteration starts, in bytes asked for. */
 #define TURN_BYTES ((size_t)1 << 20)
+/* No scan of values starts while those under way may hold this much. */
+#define SCAN_BYTES_MAX ((size_t)8 << 20)
 
 enum page_flags { PAGE_REVERSE = 1, PAGE_VALUES = 2, PAGE_DAMAGED = 4 };
 
@@ -61,6 +63,7 @@ int pages_want(struct quorum_op *op, const struct range *range,
 	quorum_put_text(&p->text, range->to);
 	buf_append_slice(&p->start, after);
 	buf_append_slice(&p->last, after);
+	p->q = op->q;
 	p->goal = *goal;
 	p->size = MIN(MAX(goal->keys, PAGE_FIRST_KEYS), most) * PAGE_ITEM_GUESS;
 	p->size = MIN(p->size, most);
@@ -140,12 +143,19 @@ static void clear_parts(struct pages *p)
 		buf_release(&p->parts[i].items);
 }
 
+static void set_held(struct pages *p, size_t bytes)
+{
+	p->q->requests.scan_bytes += bytes - p->held;
+	p->held = bytes;
+}
+
 void pages_free(struct pages *p)
 {
 	struct pages *next;
 
 	for (; p != NULL; p = next) {
 		next = p->next;
+		set_held(p, 0);
 		clear_parts(p);
 		buf_release(&p->text);
 		buf_release(&p->items);
@@ -498,6 +508,10 @@ static void ask_for_page(struct quorum *q, struct quorum_op *op)
 		if (read_part(q, &p->range, buf_slice(&p->last), &part) == 0)
 			take_part(p, q->group.self,
 				  q->events.wall_ms(q->events.arg), part.more);
+		/* The parts of the others will be about as large. */
+		if (p->goal.values)
+			set_held(p, p->items.len +
+					    q->group.members.n * part.out->len);
 	}
 	for (unsigned i = 0; i < q->group.members.n && !p->goal.is_local; i++)
 		if (i != q->group.self && (q->group.voters & ~p->from) >> i & 1)
@@ -538,23 +552,42 @@ static bool is_cold(struct quorum *q, struct quorum_op *op)
 	return quorum_fetch_range(q, &span, &op->cold);
 }
 
+/* A scan waits for its first page, so that it holds nothing meanwhile. */
+static bool must_wait(const struct quorum *q, const struct pages *p)
+{
+	return q->requests.scan_bytes >= SCAN_BYTES_MAX && p->goal.values &&
+	       p->fetched == 0 && p->next == NULL;
+}
+
 void quorum_turn_pages(struct quorum *q)
 {
 	struct op_list *due = &q->requests.ops[OP_NEXT_PAGE];
 	const struct quorum_op *last = TAILQ_LAST(due, op_list);
+	struct quorum_op *op,
+		*waiting = NULL; /* the last that was passed over */
 	bool more = last != NULL;
 
 	/* Without other members, an operation is back in the list at once. */
 	for (size_t bytes = 0; more && bytes < TURN_BYTES;) {
-		struct quorum_op *op = TAILQ_FIRST(due);
+		bool waits;
 
+		op = waiting != NULL ? TAILQ_NEXT(waiting, next)
+				     : TAILQ_FIRST(due);
 		more = op != last;
-		bytes += op->yields ? QUORUM_PAGE_BYTES : op->pages->size;
+		waits = !op->yields && must_wait(q, op->pages);
+		if (!waits)
+			bytes += op->yields ? QUORUM_PAGE_BYTES
+					    : op->pages->size;
 		op->began_ms = q->now; /* it has waited for this node only */
 		if (task_cancel_if_abandoned(&op->task))
 			quorum_op_free(q, op);
 		else if (op->yields)
 			resume(q, op);
+		else if (waits && !op->pages->goal.is_local &&
+			 quorum_is_hopeless(q))
+			quorum_fail_reach(q, op);
+		else if (waits)
+			waiting = op;
 		else if (is_cold(q, op))
 			quorum_move(q, op, OP_FETCHES);
 		else

@@ -37,6 +37,8 @@ struct pages {
 	struct range range; /* its texts are in `text` */
 	struct buf text;
 	struct page_goal goal;
+	struct quorum *q;
+	size_t held; /* its share of requests.scan_bytes */
 	/* The window: the live keys after `start`, up to `last` */
 	struct buf items; /* changes, in order */
 	struct buf start, last;

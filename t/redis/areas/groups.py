@@ -1,7 +1,7 @@
 """Consumer groups. Times are hidden, and idle times are 0 or very long.
 
-Redis 7.0 miscounts what a group has read, so t/redis/groups checks that against
-a model instead.
+Redis 7.0 miscounts what a group has read, so t/redis/groups checks that
+against a model instead.
 """
 
 from areas import streams
