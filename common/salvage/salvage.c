@@ -106,6 +106,8 @@ static bool keep_collection(struct salvage *v, struct salvage_copy *c,
 			    const struct found_item *head)
 {
 	char text[KEY_TEXT_MAX];
+	const char *what =
+		head_is_chunked(head->item.value) ? "string" : "collection";
 	char *owner = arena_alloc(&c->values, 1, OWNER_KEY_BYTES);
 
 	key_text(head->item.key, text);
@@ -114,10 +116,8 @@ static bool keep_collection(struct salvage *v, struct salvage_copy *c,
 		return false;
 	}
 	if (!head->kept) {
-		salvage_say(
-			v,
-			"key '%s': the collection is incomplete and is dropped",
-			text);
+		salvage_say(v, "key '%s': the %s is incomplete and is dropped",
+			    text, what);
 		v->report->lost_keys++;
 		return false;
 	}
@@ -129,9 +129,8 @@ static bool keep_collection(struct salvage *v, struct salvage_copy *c,
 	else if (v->report->unnamed)
 		salvage_say(
 			v,
-			"key '%s': the collection is kept, but may lack some "
-			"changes",
-			text);
+			"key '%s': the %s is kept, but may lack some changes",
+			text, what);
 	add_change(c, (struct change){
 			      .kind = CHANGE_SET,
 			      .key = owner_key(owner,

@@ -3,7 +3,7 @@
  *
  * A collection needs a head, if only an older one. It keeps the subkeys that
  * remain, and is mended after the copy. Owner records are made from the heads.
- * A chunked string is one value, and is dropped if a part is known to be lost.
+ * A chunked string is one value, and is dropped at any sign of a lost part.
  */
 #include "salvage/salvage_collections.h"
 
@@ -42,6 +42,27 @@ static struct found with_prefix(struct found all, struct slice prefix)
 	return some;
 }
 
+static bool string_is_whole(const struct salvage *v,
+			    const struct found_item *head, struct found chunks)
+{
+	const struct found_item *f = head;
+	size_t n = 0;
+
+	if (head->partial || !found_is_newest(v, head))
+		return false;
+	do {
+		if (f->torn && stored_generation(&f->item) ==
+				       stored_generation(&head->item))
+			return false;
+	} while (++f < v->items + v->nitems && !found_is_newest(v, f));
+	for (f = chunks.first; f != chunks.end; f++) {
+		if (f->torn || f->item.version > head->item.version)
+			return false;
+		n += found_is_newest(v, f) && !found_is_deletion(f);
+	}
+	return n == chunk_count(chunked_length(head->item.value));
+}
+
 static void mark(const struct salvage *v, struct found_item *head)
 {
 	struct found all = {v->items, v->items + v->nitems};
@@ -59,11 +80,42 @@ static void mark(const struct salvage *v, struct found_item *head)
 		if (f->lost && !found_is_deletion(f) && found_is_newest(v, f))
 			head->partial = true;
 	if (head_is_chunked(head->item.value) &&
-	    (head->partial || !found_is_newest(v, head)))
+	    !string_is_whole(v, head, subkeys))
 		return;
 	for (struct found_item *f = subkeys.first; f != subkeys.end; f++)
 		f->kept = true;
 	head->kept = true;
+}
+
+/* An owner record is written with a head, and so names one that the scan could
+ * not identify. */
+static void report_headless(struct salvage *v)
+{
+	struct found all = {v->items, v->items + v->nitems};
+	struct found owners = with_prefix(all, slice_str(OWNER_PREFIX));
+	char text[KEY_TEXT_MAX];
+
+	for (struct found_item *f = owners.first; f != owners.end; f++) {
+		struct slice key = f->item.value;
+		struct found_item *head;
+		bool has_older;
+
+		if (!found_is_newest(v, f) || found_value(v, f) != f)
+			continue;
+		head = seek(all, key);
+		has_older = head != all.end && slice_eq(head->item.key, key);
+		if (has_older &&
+		    (head->lost || head->item.version >= f->item.version))
+			continue;
+		has_older = has_older && !found_is_deletion(head);
+		salvage_say(v,
+			    "key '%s': its head is lost, and with it all "
+			    "elements%s",
+			    key_text(key, text),
+			    has_older ? "; an older value is kept" : "");
+		*(has_older ? &v->report->older_keys : &v->report->lost_keys) +=
+			1;
+	}
 }
 
 struct found_head {
@@ -111,6 +163,8 @@ int salvage_mark_collections(struct salvage *v)
 		if (i == 0 || heads[i].generation != heads[i - 1].generation)
 			mark(v, heads[i].found);
 	buf_release(&list);
+	if (v->report->unnamed)
+		report_headless(v);
 	return 0;
 }
 
@@ -127,11 +181,7 @@ static int mend_string(struct mend_call *m, struct txn *t, struct item *head)
 
 	if (txn_load_string(t, &whole))
 		return txn_set_item(t, m->key, &whole, head->expires_ms);
-	if (t->failed != KV_EDAMAGED)
-		return t->failed;
-	t->failed = 0;
-	m->changed = true;
-	return txn_delete(t, m->key);
+	return t->failed;
 }
 
 static int run_mend(struct txn_call *call, struct txn *t, struct buf *out)

@@ -381,6 +381,7 @@ static void scan_gap(struct segment_scan *scan, const struct gap *gap)
 		codec_is_old(seg->format) ? 0 : MIN(gap->to, seg->mapped);
 	uint64_t at = gap->from + RECORD_HEADER;
 	uint64_t intact = RECORD_HEADER;
+	size_t first = scan->salvage->nitems;
 	bool adjacent = false; /* an intact item ends at `at` */
 
 	while (at < end && !scan->salvage->failed) {
@@ -401,8 +402,11 @@ static void scan_gap(struct segment_scan *scan, const struct gap *gap)
 		}
 		at += skip;
 	}
-	if (intact != gap->to - gap->from)
-		scan->salvage->report->unnamed = true;
+	if (intact == gap->to - gap->from)
+		return;
+	scan->salvage->report->unnamed = true;
+	for (size_t i = first; i < scan->salvage->nitems; i++)
+		scan->salvage->items[i].torn = !seg->header.compacted;
 }
 
 static void scan_segment(struct salvage *v, struct segment *seg)

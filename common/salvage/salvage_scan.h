@@ -16,8 +16,9 @@ struct found_item {
 	const struct segment *seg;
 	uint32_t offset; /* in units of RECORD_ALIGN */
 	bool lost;	 /* its value cannot be read */
-	bool kept;	 /* a head or subkey of a collection that is copied */
-	bool partial;	 /* a head that is known to have lost subkeys */
+	bool torn; /* its write may have had items that cannot be identified */
+	bool kept; /* a head or subkey of a collection that is copied */
+	bool partial; /* a head that is known to have lost subkeys */
 };
 
 struct salvage {

@@ -59,6 +59,38 @@ erase_record() {
 	has 'XLEN stream' 'XRANGE stream - +' 110
 }
 
+@test "a collection whose only head is unidentifiable is named" {
+	start_server
+	seq -f 'HSET headless %g v' 100 | write first
+	stop_server
+	# The head's key, but not the owner record's value, precedes the type.
+	LC_ALL=C sed -i 's/\x00headless\x01/\x00headlesS\x01/' s/*.log
+	run -65 kv-serve --salvage -d s --to new
+	assert_output --partial "key 'headless': its head is lost"
+	assert_output --partial 'lost 1 keys'
+}
+
+# bats test_tags=full
+@test "a chunked string is never a mixture of old and new parts" {
+	start_server
+	redis SETRANGE string 17000 end
+	redis SETRANGE string 100 one
+	redis SETRANGE string 2000 "$(printf '%0100d' 0)"
+	stop_server
+	# The key of each chunk and each head, one at a time.
+	LC_ALL=C grep -aboP 'kv:#|(?<=\x00)string' s/*.log | cut -d : -f 1 >offsets
+	[ "$(wc -l <offsets)" -ge 15 ]
+	while read -r at; do
+		rm -rf copy new
+		cp -r s copy
+		flip copy/*.log "$at"
+		run -65 kv-serve --salvage -d copy --to new
+		assert_output --partial "key 'string': the string is incomplete and is dropped"
+		assert_output --partial 'lost 1 keys'
+		run -1 kv-get -d new string
+	done <offsets
+}
+
 @test "a collection survives the loss of its RENAME" {
 	start_server
 	add 1 100 | write first
