@@ -5,7 +5,7 @@
  * Where the last key would sort after the new one, its name decides:
  *
  *	last key		new key
- *	q:sub:SERIAL		q:SERIAL	(that is another queue)
+ *	q:sub:SERIAL		by the key before it, since q:sub: is a queue
  *	q:name			q:~SERIAL
  *	q:HIGHER		q:HIGHERSERIAL	(it came from another store)
  *
@@ -20,9 +20,11 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-/* Exclusive upper bounds. */
 #define AFTER_DIGITS ":"
-#define AFTER_TILDE "\x7f"
+/* U+10FFFF replaces the tilde after a name that sorts higher. */
+#define LAST_CHARACTER "\xf4\x8f\xbf\xbf"
+/* Each nested queue costs a seek. Beyond so many, a job counts as a name. */
+#define NESTED_MAX 64u
 
 struct last {
 	struct txn *t;
@@ -60,15 +62,22 @@ static size_t trailing_digits(struct slice s)
 	return n;
 }
 
-/* What follows the prefix in the last key with from <= that < to. Empty if
- * there is none, or with txn.failed. Ceph reads the whole range. */
+/* Whether it consists of serial numbers, or is empty. */
+static bool is_serials(struct slice s)
+{
+	return trailing_digits(s) == s.len && s.len % SERIAL_DIGITS == 0;
+}
+
+/* What follows the prefix in the last key with from <= that, below the key `to`
+ * unless that is empty. Empty if there is none, or with txn.failed. Ceph reads
+ * the whole range. */
 static struct slice last_name(struct txn *t, struct slice prefix,
-			      const char *from, const char *to)
+			      const char *from, struct slice to)
 {
 	const struct range range = {
 		.prefix = prefix,
 		.from = concat(t, prefix, from),
-		.to = concat(t, prefix, to),
+		.to = to,
 		.reverse = true,
 	};
 	struct last last = {.t = t};
@@ -81,6 +90,28 @@ static struct slice last_name(struct txn *t, struct slice prefix,
 	return t->failed == 0 && last.key.len != 0
 		       ? slice_from(last.key, prefix.len)
 		       : slice_str("");
+}
+
+static bool ends_with_separator(struct slice s)
+{
+	return s.len != 0 && ispunct((unsigned char)s.data[s.len - 1]);
+}
+
+/* Whether the name is that of a job in a nested queue: it ends with a serial
+ * number that this store has issued. If the prefix ends with a separator, so
+ * must that queue's, because older releases put q:nameSERIAL after q:name. */
+static bool is_nested(struct slice prefix, struct slice name,
+		      const char *serial)
+{
+	struct slice queue = slice_of(name.data, name.len - SERIAL_DIGITS);
+
+	if (is_serials(name) || trailing_digits(name) < SERIAL_DIGITS ||
+	    name.data[0] == '~' ||
+	    slice_has_prefix(name, slice_str(LAST_CHARACTER)))
+		return false;
+	return memcmp(name.data + queue.len, serial, SERIAL_DIGITS) <= 0 &&
+	       slice_cmp(queue, slice_str(serial)) > 0 &&
+	       (ends_with_separator(queue) || !ends_with_separator(prefix));
 }
 
 static int name_key(struct txn *t, struct slice prefix, struct slice *key)
@@ -96,18 +127,26 @@ static int name_key(struct txn *t, struct slice prefix, struct slice *key)
 	snprintf(digits, sizeof(digits), "%0*" PRIu64, (int)SERIAL_DIGITS,
 		 serial);
 	*key = concat(t, prefix, digits);
-	name = last_name(t, prefix, digits, AFTER_TILDE);
-	if (name.len == 0)
-		return t->failed;
-	if (name.data[0] == '~' || trailing_digits(name) < SERIAL_DIGITS) {
-		prefix = concat(t, prefix, "~");
+	name = last_name(t, prefix, digits, slice_str(""));
+	for (unsigned i = 0; i < NESTED_MAX && is_nested(prefix, name, digits);
+	     i++)
+		name = last_name(
+			t, prefix, digits,
+			slice_of(name.data - prefix.len,
+				 prefix.len + name.len - SERIAL_DIGITS));
+	if (!is_serials(name)) {
+		bool is_high = slice_cmp(name, slice_str("~")) > 0 &&
+			       (name.data[0] != '~' ||
+				!is_serials(slice_from(name, 1)));
+
+		prefix = concat(t, prefix, is_high ? LAST_CHARACTER : "~");
 		*key = concat(t, prefix, digits);
+		name = last_name(t, prefix, digits,
+				 concat(t, prefix, AFTER_DIGITS));
 	}
-	name = last_name(t, prefix, digits, AFTER_DIGITS);
 	if (name.len == 0)
 		return t->failed;
-	if (trailing_digits(name) == name.len &&
-	    name.len % SERIAL_DIGITS == 0) {
+	if (is_serials(name)) {
 		struct slice last =
 			slice_of(name.data - prefix.len, prefix.len + name.len);
 

@@ -49,3 +49,20 @@ jobs_stay_apart() {
 	assert_equal "$(kv-get -v -p q: | grep -c old)" 50
 	assert_equal "$(kv-get -v -p q:7)" inner
 }
+
+@test "a new job never overtakes a waiting one, whatever its name" {
+	local name n=0
+
+	start_server
+	for name in mail 17 170000000000000002 first0000000000000002 0000000000900000 \
+		job-1798562729000000 1798562729000000000 '~home' été; do
+		queue="{q$((++n))}:"
+		kv-set "$queue$name" 1
+		kv-queue add "${queue}zz:" nested
+		kv-queue add "$queue" 2
+		kv-queue add "${queue}7:" nested
+		kv-queue add "$queue" 3
+		assert_equal "$name $(kv-get -p "$queue" --values | grep -v nested | xargs)" "$name 1 2 3"
+		assert_equal "$(kv-get -p "${queue}zz:" --count) $(kv-get -p "${queue}7:" --count)" '1 1'
+	done
+}
