@@ -31,7 +31,7 @@
 #include <sys/param.h>
 
 /* Why a feed was ended. */
-enum { DONE = 1, STOPPED };
+enum { DONE = 1, STOPPED, TRY_NEXT_NODE };
 
 #define RETRY_MS 100u
 /* An idle store gets an empty file now and then, which says that it was idle.
@@ -61,14 +61,15 @@ struct capture {
 	bool follows; /* cleared for the last increment after a stop */
 	bool wants_base;
 	bool must_scan;
-	bool archive_failed; /* the error is not the store's */
-	bool heard;	     /* on this connection */
-	bool is_lost;	     /* a warning has said so */
-	bool connected;	     /* ever */
-	bool has_run;	     /* some connection has worked */
-	unsigned bases;	     /* begun since the last file */
-	size_t detours;	     /* taken around damage since then */
-	bool may_detour;     /* on this connection */
+	bool archive_failed;	/* the error is not the store's */
+	bool heard;		/* on this connection */
+	bool is_lost;		/* a warning has said so */
+	bool connected;		/* ever */
+	bool has_run;		/* some connection has worked */
+	unsigned bases;		/* begun since the last file */
+	size_t detours;		/* taken around damage since then */
+	size_t short_histories; /* nodes that offered only a base since then */
+	bool may_detour;	/* on this connection */
 	uint64_t sealed_ms, idle_ms, scan_pause_ms;
 	struct {
 		uint64_t due_ms, pause_ms;
@@ -138,6 +139,7 @@ static int seal(struct capture *c, uint64_t until_ms)
 	c->archive_failed = code != 0;
 	c->wants_base = c->wants_base && !(news && code == 0);
 	c->bases = 0;
+	c->short_histories = 0;
 	c->detours = news && code == 0 ? 0 : c->detours;
 	c->sealed_ms = clock_monotonic_ms();
 	c->idle_ms = news ? c->options->interval_ms
@@ -306,6 +308,11 @@ static int take_step(struct capture *c, const struct recorder_step *step)
 	if (is_stale_base(c, h))
 		return err_set(KV_EUNAVAILABLE,
 			       "the node lags behind the archive");
+	/* A node that was resynchronised has less history than the others. */
+	if ((h->flags & FEED_BASE_BEGINS) && is_replicated(c) &&
+	    rec->continues && !c->wants_base &&
+	    ++c->short_histories < client_feed_sources(c->db))
+		return TRY_NEXT_NODE;
 	if (!c->streams)
 		rec->store_ms = h->now_ms;
 	c->may_detour = is_replicated(c) &&
@@ -496,6 +503,8 @@ static int run(struct capture *c)
 		r = end_attempt(c, r);
 		if (c->heard)
 			deadline_ms = clock_monotonic_ms() + patience_ms;
+		if (r == TRY_NEXT_NODE)
+			continue;
 		if (r == DONE && !c->follows)
 			return 0;
 		if (r == STOPPED && c->bases != 0)

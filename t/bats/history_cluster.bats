@@ -18,9 +18,10 @@ setup() {
 	eventually compgen -G 'n3/followed.*'
 }
 
-# Relays requests to a node, but answers a raw stream with an empty base.
-lagging_node() {
-	exec python3 - "$1" <<-'END'
+# base_only PORT VERSION - relays requests to a node, but answers a raw stream
+# with an empty base.
+base_only() {
+	exec python3 - "$@" <<-'END'
 		import socket, socketserver, struct, sys
 		class Handler(socketserver.StreamRequestHandler):
 		    def handle(self):
@@ -32,23 +33,32 @@ lagging_node() {
 		                continue
 		            for flags in 1, 6:
 		                self.wfile.write(b'{"ok":true,"count":64}\n'
-		                                 + struct.pack('<Q24xQ24x', flags, 1))
+		                                 + struct.pack('<Q24xQ24x', flags, int(sys.argv[2])))
 		server = socketserver.ThreadingTCPServer(('127.0.0.1', 0), Handler)
 		print('%s:%d' % server.server_address, flush=True)
 		server.serve_forever()
 	END
 }
 
-@test "a backup takes no base from a node that lags behind the archive" {
+takes_no_base() {
 	start_cluster 1
 	export KV_ADDR=127.0.0.1:${ports[n1]}
 	kv-set k 1
 	kv-backup archive
 	kv-set k 2
-	lagging_node "${ports[n1]}" >lagging 3>&- &
+	base_only "${ports[n1]}" "$1" >lagging 3>&- &
 	servers+=("$!")
 	eventually test -s lagging
 	run -0 kv-backup -a "$(cat lagging),$KV_ADDR" archive
 	assert_output ''
 	[ "$(compgen -G 'archive/*.base' | wc -l)" = 1 ]
+}
+
+@test "a backup takes no base from a node that lags behind the archive" {
+	takes_no_base 1
+	run -69 kv-backup -a "$(cat lagging)" -t 1 archive
+}
+
+@test "a backup takes no base while another node has the history" {
+	takes_no_base 100
 }
