@@ -4,6 +4,7 @@
 #include "kv-stat_parts.h"
 
 #include "base/clock.h"
+#include "client/identity.h"
 #include "client/open.h"
 #include "cluster/status.h"
 
@@ -185,6 +186,22 @@ static int follow_members(struct nodes *nodes)
 	return 0;
 }
 
+static int check_one_cluster(const struct nodes *nodes)
+{
+	struct cluster_identity a, b;
+
+	for (size_t i = 1; i < nodes->n; i++) {
+		identity_read(&b, &nodes->list[i].now.info);
+		for (size_t k = 0; k < i; k++) {
+			identity_read(&a, &nodes->list[k].now.info);
+			if (identities_conflict(&a, &b))
+				return identity_error(nodes->list[k].address,
+						      nodes->list[i].address);
+		}
+	}
+	return 0;
+}
+
 int nodes_poll(struct nodes *nodes)
 {
 	int r = nodes->n == 0 ? add_addresses(nodes) : 0;
@@ -196,7 +213,11 @@ int nodes_poll(struct nodes *nodes)
 		r = poll_node(nodes, &nodes->list[i]);
 		any |= r == 0;
 	}
-	return any ? follow_members(nodes) : r;
+	if (any)
+		r = check_one_cluster(nodes);
+	if (r == 0)
+		r = follow_members(nodes);
+	return r == 0 ? check_one_cluster(nodes) : r;
 }
 
 void nodes_release(struct nodes *nodes)

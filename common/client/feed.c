@@ -154,6 +154,7 @@ static int read_server(struct reader *r, kv *db, size_t first,
 		.first = first % list->count,
 		.protocol = DIAL_JSON,
 		.deadline_ms = clock_monotonic_ms() + timeout_ms,
+		.cluster = remote_cluster(client_transport(db)),
 	};
 	size_t at = 0;
 	int code = dial(&o, &r->socket, &at);

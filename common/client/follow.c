@@ -28,6 +28,7 @@
 
 struct following {
 	const struct address_list *addresses;
+	struct cluster_identity *cluster;
 	size_t at;	  /* the server that is being asked */
 	const char *name; /* its address */
 	unsigned timeout_ms;
@@ -64,6 +65,7 @@ static int connect_any(struct following *f, uint64_t deadline_ms)
 		.first = f->at,
 		.protocol = DIAL_JSON,
 		.deadline_ms = deadline_ms,
+		.cluster = f->cluster,
 	};
 	int r = dial(&o, &f->socket, &f->at);
 
@@ -226,6 +228,7 @@ static int follow(kv *db, const struct kv_follow *what, struct following f)
 	f.timeout_ms = client_timeout_ms(db);
 	f.prefix = slice_of(what->prefix, what->prefix_len);
 	f.addresses = remote_addresses(client_transport(db));
+	f.cluster = remote_cluster(client_transport(db));
 	f.arena = arena_new();
 	if (f.arena == NULL)
 		return err_set(KV_ENOMEM,

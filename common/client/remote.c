@@ -108,7 +108,7 @@ static int connect_any(struct remote *r, uint64_t deadline_ms)
 		.first = r->at,
 		.protocol = DIAL_JSON,
 		.deadline_ms = deadline_ms,
-		.cluster = r->addresses.count > 1 ? &r->cluster : NULL,
+		.cluster = remote_cluster((struct transport *)r),
 	};
 	bool checks = o.cluster != NULL && r->cluster.id == 0;
 	int code = dial(&o, &r->socket, &r->at);
@@ -594,6 +594,13 @@ static void remote_close(struct transport *t)
 const struct address_list *remote_addresses(const struct transport *t)
 {
 	return &((const struct remote *)t)->addresses;
+}
+
+struct cluster_identity *remote_cluster(struct transport *t)
+{
+	struct remote *r = (struct remote *)t;
+
+	return r->addresses.count > 1 ? &r->cluster : NULL;
 }
 
 int remote_open(struct transport **out, const char *address,

@@ -68,6 +68,8 @@ struct embedded_options {
 
 /* The addresses of such a list; they live as long as the transport. */
 const struct address_list *remote_addresses(const struct transport *t);
+/* dial_options.cluster for further connections to those addresses. */
+struct cluster_identity *remote_cluster(struct transport *t);
 
 /* A store in this process. KV_ELOCKED: another process has it. */
 int embedded_open(struct transport **out, const char *dir,

@@ -85,6 +85,10 @@ is_detected_stopped_and_repaired() {
 	assert_output --partial 'two different clusters'
 	run -69 kv-cluster status -a "$(at n2)"
 	assert_output --partial 'split brain: n1 and'
+	run -69 kv-stat -a "$(at n2)"
+	assert_output --partial 'two different clusters'
+	run -69 kv-stat -a "$(at n1 n2 n3)"
+	assert_output --partial 'two different clusters'
 	kv-lock -a "$(at n1)" --ttl 2 door sh -c ': >held; exec sleep 600' 3>&- &
 	holder=$!
 	eventually test -e held
@@ -267,4 +271,18 @@ rejoins_without_founding() {
 	[ "$failed" -ne 0 ]
 	run -0 kv-get -a "$(at n2)" --count
 	assert_output 0
+}
+
+@test "a subscriber does not fail over to another cluster" {
+	found n1
+	kv-set -a "$(at n1)" k first
+	kv-watch -a "$(at n1 n2)" -t 2 >changes 3>&- &
+	watcher=$!
+	eventually grep first changes
+	found n2
+	kv-set -a "$(at n2)" k second
+	kill_node n1
+	reap "$watcher" || failed=$?
+	assert_equal "$failed" 69
+	run -1 grep second changes
 }
