@@ -9,8 +9,11 @@
 #include <stdio.h>
 
 #define FILLER_BYTES 3000u
+#define FILLERS_MAX 200u
 #define GARBAGE_FILLERS 120u
 #define IDLE_MS 16000u /* store/write/tidy.c has finished by then */
+#define RETRY_MS 250u
+#define RETRIES 120u
 #define DAMAGED_MS 500u
 
 static unsigned writable_node(struct sim_run *run)
@@ -85,6 +88,48 @@ static void fail_backup_over(struct sim_run *run)
 			  run->stream_node);
 }
 
+/* Retries the request until it succeeds. */
+static void insist(struct sim_run *run, const struct request *req,
+		   const char *what)
+{
+	const struct sim_op *op = NULL;
+
+	for (unsigned i = 0; i < RETRIES; i++) {
+		op = sim_call(run->net, writable_node(run), req, 10000);
+		if (op->done && op->code == 0)
+			return;
+		sim_run_ms(run->net, RETRY_MS);
+	}
+	sim_break(run->net, "%s on a full disk: %s", what, op->message);
+}
+
+/* Another program takes all free space on every disk. The leader can still be
+ * restarted or replaced, and deleting the keys lets writes resume. */
+static void fill_disks(struct sim_run *run)
+{
+	const struct request delete = {.op = OP_DELETE,
+				       .range.prefix = slice_str(""),
+				       .has_range = true};
+	struct change c = {.key = slice_str(SIM_DOCUMENT_PREFIX),
+			   .value = slice_str("after the deletion")};
+	unsigned n = 0;
+
+	while (n < FILLERS_MAX / 4)
+		write_filler(run, n++);
+	sim_run_ms(run->net, 2000);
+	for (unsigned i = 1; i <= run->nodes; i++)
+		sim_fill_disk(run, i, SIMFS_IN_PLACE, 0);
+	while (n < FILLERS_MAX && write_filler(run, n) == 0)
+		n++;
+	for (unsigned i = 1; i <= run->nodes; i++)
+		sim_fill_disk(run, i, SIMFS_IN_PLACE, 0);
+	restart(run, writable_node(run));
+	insist(run, &delete, "keys cannot be deleted");
+	insist(run,
+	       &(struct request){.op = OP_SET, .changes = &c, .nchanges = 1},
+	       "writes did not resume after all keys were deleted");
+}
+
 void sim_run_ending(struct sim_run *run)
 {
 	unsigned node = writable_node(run);
@@ -95,6 +140,8 @@ void sim_run_ending(struct sim_run *run)
 		sim_salvage(run, node);
 	if (run->stream_node != 0)
 		fail_backup_over(run);
+	else if (run->net->options.ballast && sim_run_draw(run, 4) == 0)
+		fill_disks(run);
 	else if (run->solo)
 		damage_log(run);
 }

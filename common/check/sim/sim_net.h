@@ -67,6 +67,7 @@ struct sim_options {
 	unsigned miss_every; /* see struct fetcher; of Raft nodes */
 	bool unique_values;  /* no two writes of the clients write the same */
 	bool collections;    /* a client changes a large hash */
+	bool ballast;	     /* see simfs_share() */
 	const struct search_options *search; /* NULL: no search index */
 	/* Of the stores, see store.h; 0: the default. Otherwise steps and jobs
 	 * take time. */

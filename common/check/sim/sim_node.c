@@ -92,6 +92,8 @@ int sim_start(struct sim_net *net, unsigned node)
 	assert(!n->up);
 	sim_enter(n);
 	n->clock_us = (uint64_t)1000000 * node;
+	if (net->options.ballast)
+		simfs_share(n->disk);
 	r = open_server(n);
 	if (r != 0)
 		return r;

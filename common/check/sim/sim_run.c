@@ -182,6 +182,8 @@ static void plan_documents(struct sim_run *run, struct sim_options *o)
 	if (!o->solo && o->seed % 7 != 5)
 		return;
 	o->search = &search[variant / 4 % 2];
+	/* A run without it is as one that has used it up. */
+	o->ballast = variant % 2 == 0;
 	o->compresses = variant % 3 == 1;
 	if (variant % 11 == 2 && !o->masterless) {
 		run->stream_node = 1;

@@ -96,6 +96,20 @@ static int simfs_step_end(struct simfs_running *st, int result)
 	return result;
 }
 
+static void sim_unlock(struct fs *fs)
+{
+	(void)fs;
+}
+
+void simfs_share(struct simfs *sim)
+{
+	static struct fs_ops ops;
+
+	ops = *sim->fs.ops;
+	ops.unlock = sim_unlock;
+	sim->fs.ops = &ops;
+}
+
 void simfs_limit(struct simfs *sim, uint64_t bytes)
 {
 	sim->limit = bytes;

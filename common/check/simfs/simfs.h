@@ -94,6 +94,10 @@ struct fs *simfs_fs(struct simfs *sim);
  * unlinked takes its room until it is closed and unmapped. */
 void simfs_limit(struct simfs *sim, uint64_t bytes);
 
+/* Makes fs_is_shared() true, so that a store keeps a reserve and a ballast.
+ * Copies do not inherit it. */
+void simfs_share(struct simfs *sim);
+
 /* As after a snapshot or a reflink copy: from now on every overwrite takes
  * space for good. Without enough, a write stops after the sectors that fit; or
  * it succeeds, and the file's next sync fails. Both with ENOSPC. */
