@@ -104,8 +104,10 @@ static void report_headless(struct salvage *v)
 			continue;
 		head = seek(all, key);
 		has_older = head != all.end && slice_eq(head->item.key, key);
-		if (has_older &&
-		    (head->lost || head->item.version >= f->item.version))
+		if (has_older && (head->lost ||
+				  stored_generation(&head->item) ==
+					  key_generation(f->item.key) ||
+				  head->item.version >= f->item.version))
 			continue;
 		has_older = has_older && !found_is_deletion(head);
 		salvage_say(v,
