@@ -429,7 +429,7 @@ static bool find_bytes(struct store_feed *f, const struct store *s,
 	if (seg == NULL || seg->released || f->offset >= seg->durable) {
 		seg = chain_next(s, f->number);
 		if (seg == NULL)
-			return true;
+			return !chain_lost_end(s, f->at.version);
 		if (seg->released ||
 		    !chain_continues(seg, f->at.version, f->number, f->offset))
 			return false;

@@ -313,6 +313,12 @@ static enum found go_on(const struct store *s, struct follow *f)
 {
 	const struct segment *next = chain_next(s, f->number);
 
+	if (next == NULL && chain_lost_end(s, f->version)) {
+		if (f->pass_to != TO_END)
+			return GAP;
+		f->version = commit_version_settled(s);
+		f->term = 0;
+	}
 	if (next == NULL)
 		return AT_END;
 	if (!chain_continues(next, f->version, f->number, f->at))

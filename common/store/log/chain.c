@@ -3,6 +3,8 @@
  */
 #include "store/log/chain.h"
 
+#include "store/log/commit.h"
+
 static bool in_log(const struct segment *seg)
 {
 	return seg != NULL && !seg->header.compacted &&
@@ -39,4 +41,14 @@ const struct segment *chain_next(const struct store *s, uint64_t number)
 		    (next == NULL || seg->header.number < next->header.number))
 			next = seg;
 	return next;
+}
+
+bool chain_lost_end(const struct store *s, uint64_t version)
+{
+	if (!commit_is_local(s) || version >= commit_version_settled(s))
+		return false;
+	SEGMENTS_FOREACH (seg, &s->segs)
+		if (seg->header.compacted && seg->header.base_version > version)
+			return true;
+	return false;
 }

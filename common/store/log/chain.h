@@ -17,6 +17,10 @@ const struct segment *chain_find(const struct store *s, uint64_t version);
 /* The oldest after the segment of that number, which may be gone. */
 const struct segment *chain_next(const struct store *s, uint64_t number);
 
+/* For a reader at that version that has no next segment: whether compaction has
+ * taken later records. A replicated log always keeps its end. */
+bool chain_lost_end(const struct store *s, uint64_t version);
+
 /* Whether `next` continues for a reader that has read up to this version, at
  * this offset of the segment with that number. */
 static inline bool chain_continues(const struct segment *next, uint64_t version,
