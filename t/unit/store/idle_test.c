@@ -358,10 +358,11 @@ static void a_value_heals_from_a_copy_in_another_form(void)
 
 static struct zstd real_zstd;
 
+/* It skips so much input that its output differs, whatever the dictionary. */
 static ZSTD_CDict *create_other_encoder(const void *bytes, size_t len,
 					int level)
 {
-	return real_zstd.ZSTD_createCDict(bytes, len, level - 20);
+	return real_zstd.ZSTD_createCDict(bytes, len, level - 1000);
 }
 
 static void damage_and_heal(unsigned i)
