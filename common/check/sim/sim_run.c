@@ -188,6 +188,8 @@ static void plan_documents(struct sim_run *run, struct sim_options *o)
 	if (variant % 11 == 2 && !o->masterless) {
 		run->stream_node = 1;
 		o->log_keep = HISTORY_BYTES;
+		/* As leader, n1 would turn it off, which purges the history. */
+		o->compresses &= o->solo;
 	}
 }
 
