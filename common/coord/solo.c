@@ -28,8 +28,8 @@ struct solo {
 	uint64_t random; /* never 0 */
 	struct locks locks;
 	uint64_t rollbacks; /* of the store, at the last flush */
-	bool unreliable; /* the write that is applied in steps */
-	bool is_long;	 /* the request that solo_answer() has just declined */
+	bool unreliable;    /* the write that is applied in steps */
+	bool is_long; /* the request that solo_answer() has just declined */
 };
 
 /* xorshift64* by Marsaglia and Vigna: few states, but a seed replays it. */

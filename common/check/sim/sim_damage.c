@@ -132,7 +132,8 @@ static void list_keys(struct slice log, uint64_t from, uint64_t to,
 void sim_damage_once(struct sim_run *run, struct simfs *disk,
 		     enum sim_files kind, sim_key_fn *fn, void *arg)
 {
-	enum { BIT, PAGES, WHOLE } extent = sim_run_draw(run, 3);
+	enum { BIT, PAGES, WHOLE };
+	uint64_t extent = sim_run_draw(run, 3);
 	struct victim v = {.run = run, .kinds = kind};
 	uint64_t size, end, from, to;
 	char *bytes;
@@ -155,11 +156,12 @@ void sim_damage_once(struct sim_run *run, struct simfs *disk,
 			v.path, (unsigned long long)from,
 			(unsigned long long)to);
 		for (uint64_t at = from; at < to && r == 0; at++) {
-			unsigned char bits =
-				extent == BIT ? 1u << sim_run_draw(run, 8)
-					      : (unsigned char)bytes[at];
+			unsigned bits = extent == BIT
+						? 1u << sim_run_draw(run, 8)
+						: (unsigned char)bytes[at];
 
-			r = bits != 0 ? simfs_damage(disk, v.path, at, bits)
+			r = bits != 0 ? simfs_damage(disk, v.path, at,
+						     (unsigned char)bits)
 				      : 0;
 		}
 	}

@@ -1,8 +1,8 @@
 /*
  * sim_net.h - a whole cluster in one process, determined by one seed: nodes
  * (real servers, solo or of either kind of cluster, on a simulated file system
- *and event loop; see sim_wrap.h), the connections between them, clocks that
- *disagree, and clients that speak JSON and RESP.
+ * and event loop; see sim_wrap.h), the connections between them, clocks that
+ * disagree, and clients that speak JSON and RESP.
  *
  * Time is virtual and passes only in sim_run_*(). Frames take their time. What
  * belongs to the core, to snapshots or to masterless nodes may also be lost,
