@@ -125,6 +125,9 @@ void copy_job_end(struct store *s, struct copy_job *job)
 		if (store_heal(s, slice_of(rest.data - item.size, item.size)) ==
 		    0)
 			heals = store_sync_healed(s) == 0;
+	/* The pause begins now, or slow failures would starve other tasks. */
+	for (unsigned i = 0; i < COPY_KINDS && state->failed; i++)
+		s->work.copies[i].checked_ms = store_now(s);
 	buf_release(&job->wanted);
 	buf_release(&job->found);
 	free(job);

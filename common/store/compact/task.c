@@ -125,7 +125,7 @@ static void reserve_end(struct store *s, const struct store_task *task)
 
 	sp->checked_ms = 0;
 	if (task->short_of != 0) {
-		s->work.task_failed_ms[TASK_RESERVE] = task->now_ms;
+		s->work.task_failed_ms[TASK_RESERVE] = store_now(s);
 	} else if (task->is_ballast) {
 		/* Some may have been freed while the task ran. */
 		sp->ballast_size = sp->drawn_ms == 0 ? task->spare.size : 0;
