@@ -450,7 +450,7 @@ static int call_run(void *arg)
 
 	prctl(PR_SET_NAME, program_invocation_short_name);
 	sigprocmask(SIG_SETMASK, &f->mask, NULL);
-	exit(f->run(f->arg));
+	return f->run(f->arg);
 }
 
 static void call_clean_up(void *arg)

@@ -78,10 +78,10 @@ void reaper_kill(struct reaper *rp);
 
 /*
  * All of the above for a function: a child process exits with the result of
- * `run`. It gets the caller's signals, which stay blocked in the caller
- * afterwards. `clean_up`, unless NULL, is called when all descendants have been
- * ended, even if the caller was killed. Returns the child's status, as from
- * waitpid(). The caller must have no other threads.
+ * `run`, without flushing stdio. It gets the caller's signals, which stay
+ * blocked in the caller afterwards. `clean_up`, unless NULL, is called when all
+ * descendants have been ended, even if the caller was killed. Returns the
+ * child's status, as from waitpid(). The caller must have no other threads.
  */
 int reaper_run(const char *name, int (*run)(void *arg),
 	       void (*clean_up)(void *arg), void *arg);

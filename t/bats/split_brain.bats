@@ -125,6 +125,7 @@ is_detected_stopped_and_repaired() {
 two_founders_are_superseded() {
 	local name
 
+	# shellcheck disable=SC2034 # for start_node
 	members=n1=$(at n1),n2=$(at n2)
 	for name in n1 n2; do start_node $name --mode "$mode"; done
 	kv-set -a "$(at n1)" -t 60 owner first
