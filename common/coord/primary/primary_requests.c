@@ -313,10 +313,15 @@ static void block(struct primary *p, const struct request *req,
 	executor_block(&p->replica.coord.exec, req, fn, arg);
 }
 
+/* A store that fails rolls back its uncommitted entries, which the followers
+ * may still commit. The node steps down only when the sync in progress has
+ * ended. */
 static bool takes_requests(const struct primary *p, enum origin from)
 {
-	return p->core.leads && !admin_hands_over(&p->admin) &&
-	       p->now >= p->founding_ms &&
+	const char *why;
+
+	return p->core.leads && store_failed(p->store, &why) == 0 &&
+	       !admin_hands_over(&p->admin) && p->now >= p->founding_ms &&
 	       (from != FROM_CLIENT || !primary_has_pending(p, PENDING_WAITS));
 }
 
