@@ -92,8 +92,10 @@ static struct log_view *view_of_live_items(void)
 
 	demand(v != NULL);
 	v->n = 1;
-	v->segments[0] = (struct view_segment){
-		.number = 1, .tail = 32 * TEXTS_MAX, .format = FORMAT_VERSION};
+	v->segments[0] = (struct view_segment){.view = v,
+					       .number = 1,
+					       .tail = 32 * TEXTS_MAX,
+					       .format = FORMAT_VERSION};
 	for (unsigned i = 0; i < TEXTS_MAX; i++)
 		demand(live_bits_set(&v->segments[0].live, i, true));
 	return v;
