@@ -236,7 +236,7 @@ static bool starved_just_now(const struct store *s)
 	return s->space.starved && store_now(s) - s->space.starved_ms < TRY_MS;
 }
 
-/* What was freed is not taken back before it could be used. */
+/* Freed space is not reserved again before it could be used. */
 static bool drew_just_now(const struct store *s)
 {
 	return store_now(s) - s->space.drawn_ms < TRY_MS;

@@ -38,7 +38,7 @@ struct handshake *primary_handshake_of(struct primary *p, uint64_t id);
  * lowered, since the log may already have entries of it. */
 void primary_raise_protocol(struct primary *p);
 /* For members that cannot meet all others. The announcement precedes the
- * entries that need the protocol, so whoever leads next knows it. */
+ * entries that need the protocol, so the next leader knows it. */
 void primary_announce_protocol(struct primary *p);
 void primary_take_protocol(struct primary *p, const struct frame *f);
 /* Is the message for this node? It may become the one that it is for. */
