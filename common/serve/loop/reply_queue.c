@@ -20,7 +20,7 @@
 #define POOL_MAX 2048u
 
 struct reply_slot {
-	STAILQ_ENTRY(reply_slot) link;
+	TAILQ_ENTRY(reply_slot) link;
 	struct reply_queue *queue; /* NULL: let go of */
 	struct reply_pool *pool;
 	struct reply_gate gate;
@@ -34,7 +34,7 @@ struct reply_slot {
 
 void reply_pool_init(struct reply_pool *pool)
 {
-	STAILQ_INIT(&pool->free);
+	TAILQ_INIT(&pool->free);
 	pool->nfree = 0;
 	pool->timings = NULL;
 }
@@ -50,8 +50,8 @@ void reply_pool_release(struct reply_pool *pool)
 {
 	struct reply_slot *slot;
 
-	while ((slot = STAILQ_FIRST(&pool->free)) != NULL) {
-		STAILQ_REMOVE_HEAD(&pool->free, link);
+	while ((slot = TAILQ_FIRST(&pool->free)) != NULL) {
+		TAILQ_REMOVE(&pool->free, slot, link);
 		slot_free(slot);
 	}
 	pool->nfree = 0;
@@ -67,13 +67,13 @@ static void slot_prefetch(const struct reply_slot *slot)
 
 static struct reply_slot *pool_get(struct reply_pool *pool)
 {
-	struct reply_slot *slot = STAILQ_FIRST(&pool->free);
+	struct reply_slot *slot = TAILQ_FIRST(&pool->free);
 
 	if (slot == NULL)
 		return calloc(1, sizeof(*slot));
-	STAILQ_REMOVE_HEAD(&pool->free, link);
+	TAILQ_REMOVE(&pool->free, slot, link);
 	pool->nfree--;
-	slot_prefetch(STAILQ_FIRST(&pool->free));
+	slot_prefetch(TAILQ_FIRST(&pool->free));
 	return slot;
 }
 
@@ -91,7 +91,7 @@ static void pool_put(struct reply_pool *pool, struct reply_slot *slot)
 	}
 	buf_rest(&slot->tag);
 	buf_rest(&slot->reply);
-	STAILQ_INSERT_HEAD(&pool->free, slot, link);
+	TAILQ_INSERT_HEAD(&pool->free, slot, link);
 	pool->nfree++;
 }
 
@@ -99,26 +99,14 @@ void reply_queue_init(struct reply_queue *q, struct reply_pool *pool,
 		      void *owner)
 {
 	*q = (struct reply_queue){.pool = pool, .owner = owner};
-	STAILQ_INIT(&q->slots);
-}
-
-static void pop_first(struct reply_queue *q)
-{
-	struct reply_slot *slot = STAILQ_FIRST(&q->slots);
-
-	STAILQ_REMOVE_HEAD(&q->slots, link);
-	q->count--;
-	q->bytes -= slot->reply.len;
-	pool_put(q->pool, slot);
+	TAILQ_INIT(&q->slots);
 }
 
 static void pop(struct reply_queue *q, struct reply_slot *slot)
 {
-	if (slot == STAILQ_FIRST(&q->slots)) {
-		pop_first(q);
-		return;
-	}
-	STAILQ_REMOVE(&q->slots, slot, reply_slot, link);
+	if (slot == q->last_held)
+		q->last_held = TAILQ_PREV(slot, reply_slots, link);
+	TAILQ_REMOVE(&q->slots, slot, link);
 	q->count--;
 	q->bytes -= slot->reply.len;
 	pool_put(q->pool, slot);
@@ -128,12 +116,12 @@ void reply_queue_release(struct reply_queue *q)
 {
 	struct reply_slot *slot;
 
-	while ((slot = STAILQ_FIRST(&q->slots)) != NULL) {
+	while ((slot = TAILQ_FIRST(&q->slots)) != NULL) {
 		if (slot->complete) {
-			pop_first(q);
+			pop(q, slot);
 			continue;
 		}
-		STAILQ_REMOVE_HEAD(&q->slots, link);
+		TAILQ_REMOVE(&q->slots, slot, link);
 		q->count--;
 		claim_end(&slot->claim);
 		slot->queue = NULL;
@@ -146,7 +134,7 @@ void reply_queue_end(struct reply_queue *q)
 	struct reply_slot *slot;
 
 	q->ended = true;
-	STAILQ_FOREACH (slot, &q->slots, link)
+	TAILQ_FOREACH (slot, &q->slots, link)
 		slot->presence = CLIENT_SHUT_DOWN;
 }
 
@@ -171,7 +159,7 @@ struct reply_slot *reply_queue_push(struct reply_queue *q, struct slice tag)
 	atomic_store_explicit(&slot->presence,
 			      q->ended ? CLIENT_SHUT_DOWN : CLIENT_CONNECTED,
 			      memory_order_relaxed);
-	STAILQ_INSERT_TAIL(&q->slots, slot, link);
+	TAILQ_INSERT_TAIL(&q->slots, slot, link);
 	q->count++;
 	return slot;
 }
@@ -186,7 +174,7 @@ bool reply_queue_awaits(const struct reply_queue *q, enum op op)
 {
 	const struct reply_slot *slot;
 
-	STAILQ_FOREACH (slot, &q->slots, link)
+	TAILQ_FOREACH (slot, &q->slots, link)
 		if (!slot->complete && slot->timed.n != 0 &&
 		    slot->timed.kinds[0] == op)
 			return true;
@@ -222,7 +210,19 @@ bool reply_slot_is_first(const struct reply_slot *slot)
 {
 	return slot->queue != NULL &&
 	       (slot->queue->unordered ||
-		STAILQ_FIRST(&slot->queue->slots) == slot);
+		TAILQ_FIRST(&slot->queue->slots) == slot);
+}
+
+/* Moves the slot ahead of all incomplete ones, so that thousands of idle lock
+ * waiters are never scanned. */
+static void overtake(struct reply_queue *q, struct reply_slot *slot)
+{
+	TAILQ_REMOVE(&q->slots, slot, link);
+	if (q->last_held != NULL)
+		TAILQ_INSERT_AFTER(&q->slots, q->last_held, slot, link);
+	else
+		TAILQ_INSERT_HEAD(&q->slots, slot, link);
+	q->last_held = slot;
 }
 
 bool reply_slot_hold(struct reply_slot *slot, const struct reply_gate *gate,
@@ -245,6 +245,8 @@ bool reply_slot_hold(struct reply_slot *slot, const struct reply_gate *gate,
 	slot->complete = true;
 	claim_end(&slot->claim);
 	slot->queue->bytes += slot->reply.len;
+	if (slot->queue->unordered)
+		overtake(slot->queue, slot);
 	return true;
 }
 
@@ -278,11 +280,9 @@ size_t reply_queue_take(struct reply_queue *q, const struct reply_gate *reached,
 	struct reply_slot *slot, *next;
 	size_t taken = 0;
 
-	for (slot = STAILQ_FIRST(&q->slots); slot != NULL; slot = next) {
-		next = STAILQ_NEXT(slot, link);
+	for (slot = TAILQ_FIRST(&q->slots); slot != NULL; slot = next) {
+		next = TAILQ_NEXT(slot, link);
 		slot_prefetch(next);
-		if (!slot->complete && q->unordered)
-			continue;
 		if (!slot->complete || !reply_gate_open(&slot->gate, reached))
 			break;
 		if (slot->timed.n != 0 && q->pool->timings != NULL)
@@ -302,7 +302,7 @@ void reply_queue_fail(struct reply_queue *q, const struct reply_gate *reached,
 	const struct reply_failure *failure;
 	struct reply_slot *slot;
 
-	STAILQ_FOREACH (slot, &q->slots, link) {
+	TAILQ_FOREACH (slot, &q->slots, link) {
 		if (!slot->complete || reply_gate_open(&slot->gate, reached))
 			continue;
 		failure = slot->gate.wrote ? wrote : other;

@@ -31,7 +31,7 @@
 struct reply_slot;
 struct timed;
 struct timings;
-STAILQ_HEAD(reply_slots, reply_slot);
+TAILQ_HEAD(reply_slots, reply_slot);
 
 struct reply_pool {
 	struct reply_slots free;
@@ -57,8 +57,9 @@ struct reply_queue {
 	size_t count; /* slots in the queue */
 	size_t bytes; /* of encoded replies held */
 	bool unordered;
-	bool ended;	      /* see reply_queue_end() */
-	struct claims claims; /* of the slots that have no reply yet */
+	struct reply_slot *last_held; /* if unordered: the last complete one */
+	bool ended;		      /* see reply_queue_end() */
+	struct claims claims;	      /* of the slots that have no reply yet */
 	struct reply_pool *pool;
 	void *owner;
 };

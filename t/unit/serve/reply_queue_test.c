@@ -262,6 +262,28 @@ static void an_unordered_queue_lets_the_complete_pass(void)
 	tear_down(&f);
 }
 
+static void unordered_replies_leave_as_they_complete(void)
+{
+	struct reply_slot *idle, *a, *b, *c;
+	struct fixture f;
+
+	set_up(&f);
+	f.queue.unordered = true;
+	idle = push(&f, "");
+	a = push(&f, "");
+	b = push(&f, "");
+	c = push(&f, "");
+	hold(c, 1, "c");
+	hold(a, 2, "a");
+	CHECK_INT(take(&f, 1), 1);
+	hold(b, 2, "b");
+	CHECK_INT(take(&f, 2), 2);
+	check_out(&f, "cab");
+	reply_slot_drop(idle);
+	CHECK_INT(f.queue.count, 0);
+	tear_down(&f);
+}
+
 static void random_completions_keep_order_and_count(void)
 {
 	enum { N = 1000 };
@@ -307,4 +329,5 @@ TEST_MAIN(T(replies_leave_in_the_order_of_the_requests),
 	  T(a_read_waits_until_it_is_confirmed),
 	  T(who_wrote_is_told_another_error_than_who_read),
 	  T(an_unordered_queue_lets_the_complete_pass),
+	  T(unordered_replies_leave_as_they_complete),
 	  T(random_completions_keep_order_and_count))
