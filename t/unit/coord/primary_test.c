@@ -4,6 +4,8 @@
  */
 #include "primary_cluster.h"
 
+#include "store/write/write.h"
+
 #include <errno.h>
 
 /* ---- the ordinary day ---- */
@@ -626,7 +628,32 @@ static void a_listing_ends_at_the_position_that_it_shows(void)
 	finish();
 }
 
-TEST_MAIN(T(a_listing_ends_at_the_position_that_it_shows),
+/* The followers commit what the leader's store has rolled back. */
+static void a_leader_whose_store_failed_misses_no_acknowledged_write(void)
+{
+	const struct sim_weather slow = {.flush_min = 10000,
+					 .flush_max = 10000};
+	struct sim_op *write, *read;
+	unsigned lead;
+
+	begin(3);
+	lead = leader();
+	set(lead, "k", "old");
+	sim_weather(net, &slow);
+	sim_hang_disk(net, lead, sim_now_us(net) + 100000);
+	write = sim_command(net, lead, 1,
+			    (const char *[]){"SET", "k", "new", NULL});
+	sim_run_ms(net, 2);
+	store_fail(sim_store(net, lead), KV_EIO, "injected");
+	read = sim_command(net, lead, 1, (const char *[]){"GET", "k", NULL});
+	CHECK_INT(outcome(write), 0);
+	CHECK_INT(outcome(read), 0);
+	CHECK(slice_eq(buf_slice(&read->value), slice_str("new")));
+	finish();
+}
+
+TEST_MAIN(T(a_leader_whose_store_failed_misses_no_acknowledged_write),
+	  T(a_listing_ends_at_the_position_that_it_shows),
 	  T(entries_wait_for_the_term_that_they_came_with),
 	  T(a_clock_that_differs_from_the_leaders_is_noticed),
 	  T(a_new_cluster_elects_one_of_its_members),
