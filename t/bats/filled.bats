@@ -85,7 +85,7 @@ solo_recovers() {
 
 # cluster_recovers blocks|inodes MODE
 cluster_recovers() {
-	local node
+	local node stored
 
 	large_disks n1 n2 n3
 	start_cluster 3 --mode "$2"
@@ -93,6 +93,12 @@ cluster_recovers() {
 	kv-set kept 1
 	put a 12000 --chunk 200
 	overfill "$1" ab
+	stored=$(sed -n 's/.*the first \([0-9]*\) records.*/\1/p' <<<"$output")
+	touch unknown
+	# A masterless write of unknown outcome may take effect at any time.
+	[ "$2/$status" != masterless/75 ] ||
+		seq "${stored:?}" $((stored + 19)) |
+		awk '{ print "ab" $1 % 2 ":" $1 }' >unknown
 	for node in n1 n2 n3; do
 		kill_node $node
 	done
@@ -104,7 +110,8 @@ cluster_recovers() {
 	exhaust "$1"
 	eventually kv-del --chunk 1000 --prefix a
 	eventually put c 2000 --chunk 200
-	[ "$(kv-get --count --prefix a)" = 0 ]
+	kv-get --prefix a >left || [ $? = 1 ]
+	run -1 grep -vxFf unknown <(cut -f 1 left)
 }
 
 @test "solo: restarts without free blocks, and deleting frees some" {
