@@ -44,6 +44,7 @@ struct segment {
 	bool unvouched;	 /* no record says yet that the last group is synced */
 	bool failed;	 /* a sync failed: never write to this file again */
 	bool needs_copy; /* a sync found no space: see segment_seal_copy() */
+	bool sealing;	 /* a task is writing its index or seal */
 	bool victim;	 /* compaction is at work on it */
 	bool revived;	 /* a victim got items back: it is not to go */
 	bool damaged;	 /* has live items that cannot be read: it stays */

@@ -233,10 +233,34 @@ static int seal_run(struct store_task *task)
 	return 0;
 }
 
+/* The sync of a repair found no space while the task ran. It may have consumed
+ * the error of the seal's write too, so the seal does not count. */
+static void distrust_seal(struct store *s, struct store_task *task)
+{
+	task->sealed = false;
+	if (!retention_replays(s)) {
+		task->seg->failed = true;
+		return;
+	}
+	task->needs_copy = true;
+	if (task->result != 0)
+		return;
+	task->unwritten = true;
+	task->result =
+		err_sys(ENOSPC, "cannot seal segment %llu of '%s'",
+			(unsigned long long)task->seg->header.number, s->dir);
+	snprintf(task->why, sizeof(task->why), "%s", err_text());
+}
+
 static void seal_end(struct store *s, struct store_task *task)
 {
 	struct segment *seg = task->seg;
 
+	seg->sealing = false;
+	seg->needs_rewrite = seg->needs_rewrite || seg->unsyncable;
+	if (seg->unsyncable && !segment_sealed(seg) && !seg->needs_copy &&
+	    !seg->failed)
+		distrust_seal(s, task);
 	seg->needs_copy = seg->needs_copy || task->needs_copy;
 	if (task->copy != NULL) {
 		segment_unpin(seg, s->dir);
@@ -389,6 +413,7 @@ static bool choose(struct store *s, struct store_task *task)
 		task->seg = seal_wanted(s, &task->seal);
 	if (task->seg != NULL) {
 		task->kind = TASK_SEAL;
+		task->seg->sealing = true;
 		return true;
 	}
 	task->kind = TASK_COPY;
@@ -488,6 +513,7 @@ int store_task_end(struct store *s, struct store_task *task)
 		break;
 	case TASK_SEAL:
 		seal_end(s, task);
+		r = task->result;
 		break;
 	case TASK_RECLAIM:
 		r = reclaim_step(s);

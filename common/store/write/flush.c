@@ -546,8 +546,11 @@ int store_sync(struct store *s)
  * is evicted before that, its items are damaged and heal again. */
 static void retire_healed(struct store *s, struct segment *seg)
 {
-	seg->unsyncable = seg->needs_rewrite = true;
+	seg->unsyncable = true;
 	s->health.unsynced_version = s->health.mended_version;
+	if (seg->sealing) /* another thread uses it: see seal_end() */
+		return;
+	seg->needs_rewrite = true;
 	if (segment_sealed(seg) || seg->needs_copy)
 		return;
 	if (commit_is_local(s))
@@ -555,13 +558,6 @@ static void retire_healed(struct store *s, struct segment *seg)
 	else
 		seg->needs_copy = true;
 	segment_set_full(seg);
-}
-
-/* If so, a failed sync may have lost the seal without the task knowing. */
-static bool may_be_sealing(const struct store *s, const struct segment *seg)
-{
-	return s->work.task != NULL && seg->state == SEGMENT_FULL &&
-	       !seg->needs_copy && !seg->failed && retention_may_seal(s, seg);
 }
 
 /* Of two syncs of one file at a time, one could be told of the other's failure.
@@ -582,7 +578,7 @@ int store_sync_healed(struct store *s)
 			    : file_sync(seg->file);
 		if (r == 0)
 			continue;
-		if (space_is_out(r) && !may_be_sealing(s, seg)) {
+		if (space_is_out(r)) {
 			retire_healed(s, seg);
 			continue;
 		}

@@ -8,6 +8,7 @@
 #include "segment/format.h"
 #include "segment/segment.h"
 #include "store/log/store_log.h"
+#include "store/store_internal.h"
 #include "test.h"
 
 #include <errno.h>
@@ -144,6 +145,45 @@ static void an_entry_that_healed_without_space_is_not_acknowledged(void)
 	CHECK_INT(store_log_commit(s, 1), 0);
 	CHECK_INT(store_log_lacks(s), 0);
 	end();
+}
+
+/* During each background task in turn, one of which seals that segment. */
+static void a_heal_without_space_does_not_fail_a_seal(void)
+{
+	const struct simfs_fault full = {.kind = SIMFS_FAIL,
+					 .nth = 1,
+					 .only = SIMFS_ONLY(SIMFS_SYNC),
+					 .error = ENOSPC};
+	unsigned retried = 0;
+
+	for (unsigned nth = 0; retried == 0; nth++) {
+		struct store_check_report report;
+
+		begin();
+		CHECK_INT(store_log_commit(s, ENTRIES), 0);
+		for (unsigned i = 0; i <= nth; i++) {
+			struct store_task *task = store_task_begin(s);
+
+			CHECK(task != NULL);
+			if (i == nth) {
+				damage(1,
+				       SEGMENT_RECORDS_AT + RECORD_HEADER + 60,
+				       1);
+				CHECK_INT(heal(), 1);
+				simfs_inject(sim, &full);
+				CHECK_INT(store_sync_healed(s), 0);
+			}
+			store_task_run(task);
+			retried += store_task_end(s, task) == KV_EFULL;
+		}
+		s->work.task_failed_ms[TASK_SEAL] = 0;
+		CHECK_INT(store_maintain(s), 0);
+		CHECK(segments_numbered(&s->segs, 1)->former_file != NULL);
+		CHECK_INT(store_close(s), 0);
+		CHECK_INT(store_check(WORKLOAD_DIR, simfs_fs(sim), &report), 0);
+		s = open_in(sim);
+		end();
+	}
 }
 
 /* Before anybody asks for it, or counts on it. */
@@ -345,6 +385,7 @@ TEST_MAIN(T(a_flipped_byte_heals), T(a_lost_page_heals),
 	  T(what_is_damaged_takes_effect_when_it_has_healed),
 	  T(a_segment_is_sealed_when_it_has_healed),
 	  T(an_entry_that_healed_without_space_is_not_acknowledged),
+	  T(a_heal_without_space_does_not_fail_a_seal),
 	  T(only_the_same_entry_is_taken),
 	  T(an_entry_that_nobody_has_is_skipped),
 	  T(a_snapshot_goes_on_when_it_has_healed),
