@@ -11,7 +11,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
+#include <string.h>
 
 /* A chunk of long keys ends early. */
 #define CHUNK_BYTES ((size_t)8 << 20)
@@ -25,6 +25,7 @@ struct deletion {
 	struct buf last; /* of them */
 	struct buf from; /* where the next chunk begins */
 	bool per_tag;
+	bool lacks_whole; /* the server predates that flag */
 	uint64_t deleted;
 };
 
@@ -49,21 +50,26 @@ static int add_key(void *arg, const struct item *item)
 /* Gathers the next chunk: 1 if more may follow, 0 at the end, or a code. */
 static int gather(struct deletion *d)
 {
-	const struct range range = {
+	struct range range = {
 		.prefix = d->options->prefix,
 		.from = d->from.len != 0 ? buf_slice(&d->from)
 					 : d->options->from,
 		.to = d->options->to,
 		.limit = d->options->chunk,
-		/* Keys that the user may not read must not stay unnoticed.
-		 * Servers that predate users reject the flag. */
-		.whole = getenv("KV_TOKEN_FILE") != NULL,
+		/* Keys that the user may not read must not stay unnoticed,
+		 * nor those that only a minority of nodes has deleted. */
+		.whole = !d->lacks_whole,
 	};
 	int r;
 
 	batch_clear(&d->batch);
 	d->bytes = d->seen = 0;
 	r = client_scan_keys(d->db, &range, add_key, d);
+	if (r < 0 && strstr(err_text(), "unknown field 'whole'") != NULL) {
+		d->lacks_whole = true;
+		range.whole = false;
+		r = client_scan_keys(d->db, &range, add_key, d);
+	}
 	if (r < 0 || (r == 0 && d->seen < range.limit))
 		return r;
 	/* Not from the prefix again, over all the tombstones so far. */

@@ -77,6 +77,7 @@ struct reading {
 	size_t key_at, key_len; /* in op.text */
 	uint64_t asked;		/* the tag here when others were asked */
 	uint64_t tag;		/* the newest of all answers */
+	uint64_t listed;	/* the tag for which a page omitted the key */
 	unsigned answered;	/* members that could say */
 	unsigned agreed;	/* members that have the newest on disk */
 	unsigned damaged;	/* members that cannot read it */

@@ -3,7 +3,9 @@
  *
  * What a page shows is on the disks of those who sent it, but maybe of no
  * majority: the newest of what was written meanwhile can be missing from the
- * next scan. Single keys are read for sure (quorum_ask.c).
+ * next scan. Single keys are read for sure (quorum_ask.c). So are those that a
+ * deletion would skip because of a tombstone that a majority may lack: without
+ * read repair, their values could return after it was acknowledged.
  *
  * A node that meets damage sends nothing at first: others answer, or it heals.
  * When it is asked again, it sends such a key with STORE_TAG_LOST, and does not
@@ -65,6 +67,7 @@ int pages_want(struct quorum_op *op, const struct range *range,
 	buf_append_slice(&p->last, after);
 	p->q = op->q;
 	p->goal = *goal;
+	p->goal.repairs = goal->repairs && op->nreadings == 0;
 	p->size = MIN(MAX(goal->keys, PAGE_FIRST_KEYS), most) * PAGE_ITEM_GUESS;
 	p->size = MIN(p->size, most);
 	p->next = op->pages;
@@ -290,6 +293,7 @@ struct merging {
 	unsigned n; /* members */
 	/* Of the key that was met last: who has no item, who a damaged one. */
 	unsigned lacking, damaged;
+	unsigned agreed; /* who has its newest item */
 };
 
 /* Of the parts that go on behind their last item, the one that ends first says
@@ -338,7 +342,7 @@ static bool next_key(struct merging *m, struct change *newest)
 			key = m->parts[i].at.key;
 			any = true;
 		}
-	m->lacking = m->damaged = 0;
+	m->lacking = m->damaged = m->agreed = 0;
 	*newest = (struct change){.key = key, .kind = CHANGE_DELETE};
 	for (unsigned i = 0; i < m->n && any; i++) {
 		struct cursor *c = &m->parts[i];
@@ -355,6 +359,9 @@ static bool next_key(struct merging *m, struct change *newest)
 				lost = c->at;
 		} else if (c->at.tag > newest->tag) {
 			*newest = c->at;
+			m->agreed = 1u << i;
+		} else if (c->at.tag == newest->tag) {
+			m->agreed |= 1u << i;
 		}
 		advance(c);
 	}
@@ -362,6 +369,28 @@ static bool next_key(struct merging *m, struct change *newest)
 	    !can_decide(m->q, m->p, m->p->from & ~m->damaged))
 		*newest = lost;
 	return any;
+}
+
+/* Schedules read repair for a key that the page omits, if it needs that. */
+static void note_omitted(const struct merging *m, struct quorum_op *op,
+			 const struct change *c)
+{
+	const struct quorum *q = m->q;
+	unsigned durable = m->agreed;
+
+	if (!m->p->goal.repairs || c->tag <= q->marks.purged ||
+	    c->tag == STORE_TAG_LOST)
+		return;
+	if (m->p->own_seq > store_durable(q->store))
+		durable &= ~(1u << q->group.self);
+	if (quorum_is_majority(&q->group, durable))
+		return;
+	if (quorum_op_reads(op, c->key) != 0) {
+		m->p->items.failed = true;
+		return;
+	}
+	op->readings[op->nreadings - 1].listed = c->tag;
+	m->p->is_repairing = true;
 }
 
 /* False: the parts of other nodes may decide about a damaged key. */
@@ -389,8 +418,10 @@ static bool merge(struct quorum *q, struct quorum_op *op)
 		}
 		/* Who lacks what is that old has seen it deleted. */
 		if (c.kind != CHANGE_SET || is_past(&m, c.expires_ms) ||
-		    (c.tag <= q->marks.purged && m.lacking != 0))
+		    (c.tag <= q->marks.purged && m.lacking != 0)) {
+			note_omitted(&m, op, &c);
 			continue;
+		}
 		count++;
 		bytes += change_bytes(&c);
 		if (!p->goal.counts)
@@ -480,8 +511,39 @@ static void end_page(struct quorum *q, struct quorum_op *op)
 
 static void check_page(struct quorum *q, struct quorum_op *op)
 {
-	if (can_decide(q, op->pages, op->pages->from) && merge(q, op))
+	const struct pages *p = op->pages;
+
+	if (!can_decide(q, p, p->from) || !merge(q, op))
+		return;
+	if (p->is_repairing && !buf_failed(&p->items)) {
+		op->began_ms = q->now;
+		op->ask_all = true; /* any node may be the one that has it */
+		quorum_move(q, op, OP_IS_NEW);
+	} else {
 		end_page(q, op);
+	}
+}
+
+void quorum_page_repaired(struct quorum *q, struct quorum_op *op)
+{
+	for (size_t i = 0; i < op->nreadings; i++) {
+		const struct reading *rd = &op->readings[i];
+
+		/* The read has not met the tombstone: its node did not answer,
+		 * or has rolled it back. */
+		if (rd->is_live && rd->tag < rd->listed) {
+			quorum_fail(q, op, KV_EUNAVAILABLE,
+				    "cannot complete an earlier deletion: try "
+				    "again");
+			return;
+		}
+	}
+	op->pages->is_repairing = op->is_read = op->ask_all = false;
+	op->nreadings = op->seen = 0;
+	buf_clear(&op->text);
+	buf_clear(&op->kept);
+	buf_release(&op->pack);
+	end_page(q, op);
 }
 
 static void take_part(struct pages *p, unsigned from, uint64_t wall_ms,
@@ -508,6 +570,7 @@ static void ask_for_page(struct quorum *q, struct quorum_op *op)
 		if (read_part(q, &p->range, buf_slice(&p->last), &part) == 0)
 			take_part(p, q->group.self,
 				  q->events.wall_ms(q->events.arg), part.more);
+		p->own_seq = part.seq;
 		/* The parts of the others will be about as large. */
 		if (p->goal.values)
 			set_held(p, p->items.len +

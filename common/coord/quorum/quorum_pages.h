@@ -30,6 +30,8 @@ struct page_goal {
 	bool values;
 	bool is_local; /* a stale read: this node alone decides */
 	bool deletes;  /* it fails if the goal is reached before the end */
+	bool repairs; /* a key is omitted only once a majority has its tombstone
+		       */
 };
 
 struct pages {
@@ -50,6 +52,8 @@ struct pages {
 	/* The page that is being fetched */
 	size_t size; /* bytes asked for */
 	unsigned from;
+	uint64_t own_seq; /* this node's part is on disk when this is durable */
+	bool is_repairing; /* op.readings are keys that it omits */
 	struct page_part parts[MEMBERS_MAX];
 };
 
@@ -71,6 +75,8 @@ void pages_free(struct pages *p); /* all of them; NULL is allowed */
 
 /* Fetches pages of the first until its goal; quorum_resume() follows. */
 void quorum_fetch_pages(struct quorum *q, struct quorum_op *op);
+/* Continues with a page whose omitted keys have been read. */
+void quorum_page_repaired(struct quorum *q, struct quorum_op *op);
 /* The operation has done enough for this iteration; quorum_resume() follows. */
 void quorum_yield(struct quorum *q, struct quorum_op *op);
 /* Starts the next page, or the next run, of a bounded number of operations. */

@@ -269,11 +269,13 @@ static struct page_goal goal_of(const struct quorum *q,
 	if (x->lacks == LACKS_COUNT) {
 		goal.counts = true;
 	} else if (x->range.to_write) {
-		goal.deletes = true;
+		goal.deletes = goal.repairs = true;
 		goal.keys = q->limits.delete_keys + 1;
 		goal.bytes = QUORUM_DELETE_BYTES + 1;
 	} else if (req->op == OP_SCAN) {
 		goal.values = !req->range.keys_only;
+		goal.repairs =
+			req->range.whole && !goal.values && !goal.is_local;
 		goal.bytes = REQUEST_PAGE_MAX + 1;
 		/* With rights, other parts of the range may follow. */
 		goal.pages = req->rights == NULL ? SCAN_PAGES : 0;
@@ -417,6 +419,8 @@ void quorum_resume(struct quorum *q, struct quorum_op *op)
 	quorum_move(q, op, OP_STATES);
 	if (op->task.req == NULL || task_cancel_if_abandoned(&op->task))
 		quorum_reply(q, op, &(struct reply){0});
+	else if (op->pages != NULL && op->pages->is_repairing)
+		quorum_page_repaired(q, op);
 	else if (op->task.req->spreads)
 		quorum_run_search(q, op);
 	else if (op->is_long)

@@ -237,7 +237,59 @@ static void a_long_list_of_keys_is_deleted_a_window_at_a_time(void)
 	finish();
 }
 
-TEST_MAIN(T(info_overtakes_a_large_batch_on_every_node),
+static bool has_new_tag(struct sim_net *n, void *arg)
+{
+	return sim_quorum(n, 1)->requests.last_tag != *(uint64_t *)arg;
+}
+
+/* Only node 1 has stored the first attempt, of `n` keys. */
+static void retry_deletion(const struct request *req, size_t n)
+{
+	struct sim_op *op;
+
+	begin_masterless(3);
+	CHECK_INT(outcome(begin_batch(1, OP_BULK_SET, n)), 0);
+	sim_run_ms(net, 1000);
+	op = begin_batch(1, OP_DELETE, n);
+	CHECK(sim_run_until(net, has_new_tag,
+			    &(uint64_t){sim_quorum(net, 1)->requests.last_tag},
+			    5000));
+	sim_crash(net, 2, SIM_KILL);
+	sim_crash(net, 3, SIM_KILL);
+	CHECK_INT(outcome(op), KV_EUNKNOWN);
+	CHECK_INT(store_register_live(sim_store(net, 1)), 0);
+	CHECK_INT(sim_start(net, 2), 0);
+	for (unsigned i = 1; i <= 2; i++)
+		sim_quorum(net, i)->sweep.rest_ms = UINT64_MAX;
+	CHECK(sim_run_until(net, all_count, &(unsigned){2}, 5000));
+	CHECK_INT(store_register_live(sim_store(net, 2)), n);
+	op = sim_submit(net, 1, req);
+	CHECK_INT(outcome(op), 0);
+	CHECK_INT(op->count, 0);
+	sim_crash(net, 1, SIM_KILL);
+	CHECK_INT(sim_start(net, 3), 0);
+	sim_run_ms(net, 2000);
+	CHECK(has(3, names[0], NULL));
+	CHECK(has(2, names[n - 1], NULL));
+	finish();
+}
+
+static void a_retried_prefix_deletion_repairs_the_tombstones_it_skips(void)
+{
+	struct request req = {.op = OP_DELETE,
+			      .has_range = true,
+			      .range.prefix = slice_str("key")};
+
+	retry_deletion(&req, 2);
+	retry_deletion(&req, KEYS);
+	/* What kv-del --chunk sends. */
+	req.op = OP_SCAN;
+	req.range.whole = req.range.keys_only = true;
+	retry_deletion(&req, KEYS);
+}
+
+TEST_MAIN(T(a_retried_prefix_deletion_repairs_the_tombstones_it_skips),
+	  T(info_overtakes_a_large_batch_on_every_node),
 	  T(a_read_during_a_large_batch_sees_all_of_it),
 	  T(a_few_large_values_are_a_large_batch),
 	  T(one_pass_brings_a_large_batch_to_two_nodes),
