@@ -66,9 +66,10 @@ static void note_break(struct reading *r)
 		snprintf(text, sizeof(r->timeline->broken), "%s", err_text());
 }
 
-static bool same_store(const struct summary *a, const struct summary *b)
+/* For store IDs and stamps, where 0 means unknown. */
+static bool differ(uint64_t a, uint64_t b)
 {
-	return a->id == b->id || a->id == 0 || b->id == 0;
+	return a != b && a != 0 && b != 0;
 }
 
 static bool same_position(const struct summary *a, const struct summary *b)
@@ -150,6 +151,8 @@ static struct member_info extend_period(struct reading *r, size_t i,
 		.until_ms = s->until_ms,
 		.to = s->to.version,
 		.bytes = v->pack->size,
+		.id = s->id,
+		.stamp = s->to.stamp,
 		.committed = stamp_time(s->to.stamp),
 		.since = p->first,
 		.written = s->written,
@@ -168,7 +171,7 @@ static bool place(struct reading *r, size_t i, const struct volume *v)
 	const struct archive *a = r->archive;
 
 	if (s->kind != VOLUME_CHANGES) {
-		if (!same_store(s, &r->last)) {
+		if (differ(s->id, r->last.id)) {
 			err_set(0, "'%s' is a backup of another store",
 				v->pack->path);
 			note_break(r);
@@ -405,15 +408,19 @@ static int find_time(const struct timeline *t, struct archive *a,
 	return r;
 }
 
-/* Whether a period after `p` has the position too, in another history. */
+/* Whether a period after `p` has the position too, in another history. A base
+ * at the end of `p` has no stamp if compaction has removed that record. */
 static bool is_reused(const struct timeline *t, const struct period *p,
 		      struct moment at)
 {
-	bool diverged = false;
+	const struct member_info *end = timeline_member(t, p->end - 1);
 
 	while (++p < t->periods + t->count) {
-		diverged |= !p->adjoins;
-		if (diverged && compare(at, p) == 0)
+		const struct member_info *base = timeline_member(t, p->base);
+
+		if (compare(at, p) == 0 &&
+		    (base->to != end->to || differ(base->id, end->id) ||
+		     differ(base->stamp, end->stamp)))
 			return true;
 	}
 	return false;

@@ -40,6 +40,7 @@ void timeline_release(struct timeline *t);
 /* What timeline_read() found of a member of a period. */
 struct member_info {
 	uint64_t first, until_ms, to, bytes;
+	uint64_t id, stamp; /* of the store, and of position `to` */
 	uint64_t committed; /* the second of position `to`, if that is known */
 	uint64_t since;	    /* the period's first second, as of this member */
 	struct clocks written;

@@ -148,8 +148,7 @@ static void begin_backup(struct sim_run *run)
 	char cursor[FEED_CURSOR_MAX] = "";
 
 	if (archive_list(&a->archive) != 0 ||
-	    recorder_init(&a->recorder, &a->archive) != 0 ||
-	    (a->archive.count != 0 && !a->recorder.continues))
+	    recorder_init(&a->recorder, &a->archive) != 0)
 		sim_break(run->net, "cannot read the archive: %s", err_text());
 	if (a->recorder.continues && !a->wants_base)
 		feed_cursor(&a->recorder.last.to, cursor);
@@ -218,7 +217,7 @@ void sim_archive_finish(struct sim_run *run)
 
 static void on_warning(void)
 {
-	sim_log(sim_current->net, "archiver: %s", err_text());
+	sim_break(sim_current->net, "the archive is unsound: %s", err_text());
 }
 
 void sim_archive_begin(struct sim_run *run)

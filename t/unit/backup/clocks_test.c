@@ -146,6 +146,30 @@ static void a_rolled_back_store_claims_no_time_before_its_backup(void)
 	model_end();
 }
 
+static void a_base_without_a_stamp_is_no_second_history(void)
+{
+	struct recorder_step step = {0};
+	struct recorder rec;
+
+	model_begin(1, MUCH);
+	write_length(1);
+	CHECK_INT(back_up(0, ALL), 0);
+	CHECK_INT(archive_list(&archive), 0);
+	CHECK_INT(recorder_init(&rec, &archive), 0);
+	step.header = (struct feed_header){.flags = FEED_BASE_BEGINS,
+					   .id = rec.last.id,
+					   .now_ms = now_ms,
+					   .at.version = 1};
+	CHECK_INT(recorder_take(&rec, &step), 0);
+	step.header.flags = FEED_BASE_ENDS | FEED_POSITION;
+	CHECK_INT(recorder_take(&rec, &step), 0);
+	CHECK_INT(recorder_seal(&rec, now_ms, 0), 0);
+	recorder_drop(&rec);
+	CHECK_INT(at_position(1), 1);
+	CHECK_INT(warnings, 0);
+	model_end();
+}
+
 /* A write and a pruned backup each day. From day 10 up to day `end` the clocks
  * are off by these many days. */
 static void keep_a_week(int64_t store_off, int64_t host_off, uint64_t end)
@@ -226,6 +250,7 @@ static void a_jump_of_a_shared_clock_without_a_write_is_not_counted(void)
 
 TEST_MAIN(T(a_past_time_keeps_its_state_whatever_goes_back),
 	  T(a_rolled_back_store_claims_no_time_before_its_backup),
+	  T(a_base_without_a_stamp_is_no_second_history),
 	  T(one_wrong_clock_removes_nothing_young_and_pruning_goes_on),
 	  T(a_shared_clock_that_was_set_back_removes_nothing_young),
 	  T(a_store_whose_clock_began_behind_keeps_its_history),
