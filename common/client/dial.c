@@ -602,18 +602,18 @@ int dial_check_others(const struct dial_options *o, size_t at)
 {
 	const struct members *members = &o->cluster->members;
 
-	/* A list of aliases or proxies would pay for this every time. */
-	if (o->cluster->id == 0 ||
-	    (o->count <= members->n && !is_member(members, &o->servers[at])))
+	if (o->cluster->id == 0)
 		return 0;
 	for (size_t i = at + 1; i < o->count; i++) {
-		uint64_t until = clock_monotonic_ms() + CONNECT_DELAY_MS;
+		uint64_t now = clock_monotonic_ms();
+		/* Servers that hang must leave time for the request. */
+		uint64_t share = (MAX(o->deadline_ms, now) - now) / o->count;
 		struct cluster_identity other = {0};
 		const struct dial_options one = {
 			.servers = &o->servers[i],
 			.count = 1,
 			.protocol = DIAL_JSON,
-			.deadline_ms = MIN(until, o->deadline_ms),
+			.deadline_ms = now + MIN(share, CONNECT_DELAY_MS),
 			.cluster = &other,
 		};
 		struct socket s;

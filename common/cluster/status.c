@@ -272,14 +272,17 @@ int status_check_addresses(const char *addresses, unsigned timeout_ms)
 {
 	struct cluster_identity first = {0}, other = {0};
 	struct address_list list;
-	const char *first_at = NULL;
+	const char *first_at = NULL, *solo_at = NULL;
 	int r = address_list_parse(&list, addresses);
 
 	if (r != 0)
 		return r;
 	for (size_t i = 0; r == 0 && list.count > 1 && i < list.count; i++) {
-		if (ask_identity(list.items[i].text, timeout_ms, &other) != 0 ||
-		    other.id == 0)
+		if (ask_identity(list.items[i].text, timeout_ms, &other) != 0)
+			continue;
+		if (other.node[0] == '\0')
+			solo_at = list.items[i].text;
+		if (other.id == 0)
 			continue;
 		if (identities_conflict(&first, &other))
 			r = identity_error(first_at, list.items[i].text);
@@ -288,6 +291,11 @@ int status_check_addresses(const char *addresses, unsigned timeout_ms)
 			first_at = list.items[i].text;
 		}
 	}
+	if (r == 0 && first_at != NULL && solo_at != NULL)
+		r = err_set(KV_EUNAVAILABLE,
+			    "'%s' is not a node of the cluster at '%s': "
+			    "correct the address list",
+			    solo_at, first_at);
 	address_list_release(&list);
 	return r;
 }

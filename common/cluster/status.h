@@ -75,7 +75,8 @@ void status_gather(struct cluster_status *status, const struct members *members,
 int status_members(const char *addresses, unsigned timeout_ms,
 		   struct members *members);
 
-/* KV_EUNAVAILABLE if the servers at these addresses serve two clusters. */
+/* KV_EUNAVAILABLE if the servers at these addresses serve two clusters, or if
+ * only some of them are cluster nodes. */
 int status_check_addresses(const char *addresses, unsigned timeout_ms);
 
 /* NULL: there is none of that name. */

@@ -249,11 +249,26 @@ rejoins_without_founding() {
 	kv-set -a "$(at n1)" k v
 }
 
-@test "status detects two clusters behind aliases" {
+@test "clients and status detect two clusters behind aliases" {
 	grow
 	found n4
 	run -69 kv-cluster status -a "localhost:${ports[n1]},localhost:${ports[n4]}"
 	assert_output --partial 'two different clusters'
+	run -69 kv-get -a "localhost:${ports[n1]},localhost:${ports[n4]}" owner
+	assert_output --partial 'two different clusters'
+	kv-get -a "localhost:${ports[n1]},localhost:${ports[n2]}" owner
+}
+
+@test "status detects a solo server among a cluster's addresses" {
+	found n1
+	kv-set -a "$(at n1)" k v
+	start_joiner n2
+	kv-cluster status -a "$(at n1 n2)"
+	start_server
+	for list in "$(at n1),127.0.0.1:$port" "127.0.0.1:$port,$(at n1)"; do
+		run -69 kv-cluster status -a "$list"
+		assert_output --partial "'127.0.0.1:$port' is not a node"
+	done
 }
 
 @test "a client does not fail over to another cluster" {
