@@ -23,6 +23,24 @@ setup() {
 	cmp <(grep '"key"' saved) <(kv-get --dump | grep '"key"')
 }
 
+# bats test_tags=full
+@test "a masterless cluster never keeps a part of a string beyond --max-line" {
+	load cluster
+	seq 30000 | kv-set -d s log -
+	kv-get -d s --dump >saved
+	start_cluster 3 --mode masterless --max-line 64K
+	# shellcheck disable=SC2154 # cluster.bash sets it
+	local n1=127.0.0.1:${ports[n1]} n2=127.0.0.1:${ports[n2]}
+	kv-set -a "$n1" log old
+	run ! kv-set -a "$n1" --bulk saved
+	[ "$(kv-get -a "$n1" log)" = old ]
+	assert_output --partial 'raise --max-line'
+	kill_node n1
+	start_node n1 --mode masterless --max-line 1M
+	kv-set -a "$n1" -t 60 --bulk saved
+	cmp <(kv-get -a "$n2" log) <(kv-get -d s log)
+}
+
 @test "a string cannot grow beyond what the server can read" {
 	start_server --max-memory 32M
 	run -0 redis-cli -p "$port" setbit bits 200000000 1

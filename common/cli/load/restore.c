@@ -193,6 +193,32 @@ int restore_write(struct restore *r, struct request *req, struct reply *reply)
 	return write_per_tag(r, req, reply);
 }
 
+/* Fails if the store cannot append. No key has version 0, so it writes nothing.
+ */
+static int check_append(struct restore *r, const struct change *whole)
+{
+	struct change never = {.key = whole->key,
+			       .value = slice_str(""),
+			       .kind = CHANGE_SET,
+			       .condition = KV_IF_VERSION};
+	struct request req = {
+		.op = OP_APPEND, .changes = &never, .nchanges = 1};
+	char key[KEY_TEXT_MAX];
+	struct reply reply;
+	int code = client_ask(r->db, &req, &reply);
+
+	if (code == KV_EUSAGE)
+		return err_set(
+			KV_ETOOBIG,
+			"cannot restore '%s' (%zu bytes): a masterless cluster "
+			"needs it in one request; raise --max-line on the node",
+			key_text(whole->key, key), whole->value.len);
+	/* KV_EDATA: the key holds a collection. */
+	return code == KV_ECONDITION || code == KV_EDAMAGED || code == KV_EDATA
+		       ? 0
+		       : code;
+}
+
 /* The first piece replaces the value. Each append is conditional on the piece
  * before it, so that no other write is mixed in. */
 static int store_long_string(struct restore *r, const struct change *whole)
@@ -205,7 +231,7 @@ static int store_long_string(struct restore *r, const struct change *whole)
 	size_t done = 0, piece = whole->value.len / 2;
 	char why[ERR_TEXT_MAX], key[KEY_TEXT_MAX];
 	struct reply reply;
-	int code = 0;
+	int code = check_append(r, whole);
 
 	while (code == 0 && done < whole->value.len) {
 		c.value = slice_of(whole->value.data + done,
