@@ -326,15 +326,17 @@ static int run(struct job *job)
 	struct printer *p = &job->printer;
 	int r = 0;
 
-	if (job->dump && !job->redis && !job->reads_keys)
+	if (job->redis)
+		print_commands_begin(p);
+	else if (job->dump && !job->reads_keys)
 		out_write_ahead(&p->out, DUMP_BEGIN);
 	for (size_t i = 0; r == 0 && i < job->nkeys; i++)
 		r = client_check_key(slice_str(job->keys[i]));
 	if (r == 0 && !job->reads_keys)
 		r = print_open(p, &job->where);
 	/* kv-set accepts empty input, but refuses a dump that is cut off. */
-	if (r != 0 && job->dump && !job->redis)
-		buf_append_str(&p->out.buf, DUMP_FIRST_LINE);
+	if (r != 0 && job->dump)
+		buf_append_str(&p->out.buf, job->redis ? "*" : DUMP_FIRST_LINE);
 	if (r != 0)
 		return r;
 	progress_begin_quietly(&p->progress,

@@ -15,7 +15,11 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <limits.h>
+#include <poll.h>
+#include <signal.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 struct dump {
 	struct printer *p;
@@ -110,6 +114,47 @@ int print_dump(struct printer *p, const struct range *range)
 	return r;
 }
 
+/*
+ * Redis commands have no trailer. So until the last one, each write ends with
+ * the '*' that begins the next, and the end of input is a protocol error. Up to
+ * PIPE_BUF bytes are written atomically.
+ */
+static size_t cut_within_command(const char *data, size_t len)
+{
+	if (len <= PIPE_BUF)
+		return len;
+	for (size_t n = PIPE_BUF; n > 1; n--)
+		if (data[n - 1] == '*' && data[n - 2] == '\n')
+			return n;
+	return PIPE_BUF / 2; /* far from the end of a long command */
+}
+
+/* The first '*' cannot be written ahead: an empty store has no commands. */
+static void on_interrupt(int sig)
+{
+	struct pollfd out = {STDOUT_FILENO, POLLOUT, 0};
+
+	(void)signal(sig, SIG_DFL);
+	if (poll(&out, 1, 0) != 1 || out.revents != POLLOUT ||
+	    write(out.fd, "*", 1) == 1)
+		(void)raise(sig);
+	_exit(128 + sig); /* PID 1 survives the signal */
+}
+
+void print_commands_begin(struct printer *p)
+{
+	static const int fatal[] = {SIGHUP, SIGINT, SIGTERM};
+	const struct sigaction action = {.sa_handler = on_interrupt,
+					 .sa_flags = SA_NODEFER};
+	struct sigaction old;
+
+	p->out.piece = cut_within_command;
+	for (size_t i = 0; i < sizeof(fatal) / sizeof(*fatal); i++)
+		if (sigaction(fatal[i], NULL, &old) == 0 &&
+		    old.sa_handler != SIG_IGN)
+			sigaction(fatal[i], &action, NULL);
+}
+
 struct commands {
 	struct printer *p;
 	unsigned db;
@@ -119,12 +164,21 @@ struct commands {
 static int print_command(void *arg, const struct item *item)
 {
 	struct commands *c = arg;
+	struct out *out = &c->p->out;
+	bool flushed;
+	int r;
 
+	buf_append_char(&out->buf, '*');
+	r = out_step(out);
+	flushed = out->buf.len == 0;
+	out->buf.len -= !flushed;
 	if (item_is_last(item))
 		print_count_record(c->p);
 	c->vectors += item->vector.len != 0;
-	commands_write(&c->p->out.buf, item, &c->db);
-	return out_step(&c->p->out);
+	commands_write(&out->buf, item, &c->db);
+	if (flushed && out->buf.len != 0)
+		buf_consume(&out->buf, 1); /* its '*' is written */
+	return r;
 }
 
 int print_commands(struct printer *p, const struct range *range)
@@ -134,6 +188,8 @@ int print_commands(struct printer *p, const struct range *range)
 	int r = client_scan(p->db, &whole, p->scan_flags | SCAN_EXACT,
 			    print_command, NULL, &c);
 
+	if (r != 0)
+		buf_append_char(&p->out.buf, '*');
 	if (r != 0 || c.vectors == 0)
 		return r;
 	return err_set(KV_EDATA,

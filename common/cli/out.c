@@ -46,6 +46,11 @@ int spool_open(const char *what)
 				 what, dir);
 }
 
+static size_t next_piece(const struct out *o, const char *data, size_t len)
+{
+	return o->piece != NULL && !o->holds ? o->piece(data, len) : len;
+}
+
 static int write_all(struct out *o, const char *data, size_t len)
 {
 	for (; o->ahead > 0 && len > 0; o->ahead--, len--)
@@ -55,7 +60,8 @@ static int write_all(struct out *o, const char *data, size_t len)
 		o->failed = o->held < 0 ? o->held : 0;
 	}
 	while (len > 0 && o->failed == 0) {
-		ssize_t n = write(o->holds ? o->held : o->fd, data, len);
+		ssize_t n = write(o->holds ? o->held : o->fd, data,
+				  next_piece(o, data, len));
 
 		if (n < 0 && errno != EINTR) {
 			o->broken = errno == EPIPE;
@@ -124,12 +130,12 @@ void out_unhold(struct out *o)
 	o->holds = false;
 	if (o->held < 0)
 		return;
-	if (lseek(o->held, 0, SEEK_SET) < 0)
-		n = -1;
-	while (n > 0 && o->failed == 0) {
-		n = read(o->held, block, sizeof(block));
-		if (n > 0)
+	for (off_t at = 0; n > 0 && o->failed == 0; at += n) {
+		n = pread(o->held, block, sizeof(block), at);
+		if (n > 0) {
+			n = (ssize_t)next_piece(o, block, (size_t)n);
 			write_all(o, block, (size_t)n);
+		}
 	}
 	if (n < 0 && o->failed == 0)
 		o->failed = err_sys(

@@ -19,6 +19,8 @@ struct out {
 	struct buf buf;	  /* append here */
 	const char *name; /* for messages; not owned */
 	size_t ahead;	  /* bytes to drop: see out_write_ahead() */
+	/* How many of these bytes to write at once; NULL: all. */
+	size_t (*piece)(const char *data, size_t len);
 	int fd;
 	bool holds;  /* out_hold() */
 	int held;    /* the spool; -1: none yet */

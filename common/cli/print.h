@@ -53,6 +53,10 @@ int print_range(struct printer *p, const struct range *range);
 /* A dump: see dump.h. None is no failure. */
 int print_dump(struct printer *p, const struct range *range);
 
+/* Makes the output of print_commands() end within a command if the program is
+ * interrupted. Call it before opening the store. */
+void print_commands_begin(struct printer *p);
+
 /* The same keys as Redis commands. KV_EDATA at the end if one had a vector. */
 int print_commands(struct printer *p, const struct range *range);
 

@@ -311,3 +311,47 @@ print(socket.create_server(("127.0.0.1", 0)).getsockname()[1])')
 	assert_equal "$(printf '%s\n' 'keys *' 'get k' 'select 1' 'keys *' 'get k' 'ttl k' |
 		redis-cli -s two.sock | xargs)" 'k zero OK k one -1'
 }
+
+@test "redis-cli fails after a dump that failed" {
+	run -1 sh -c 'kv-get -a unix:none --dump --redis | redis-cli -s r.sock --pipe'
+	run -1 sh -c 'kv-get --dump --redis --nonsense | redis-cli -s r.sock --pipe'
+	kv-set -d s k v
+	run -0 kv-get -d s --dump --redis -p none
+	assert_output ''
+}
+
+# bats test_tags=full
+@test "redis-cli fails after a dump that was interrupted" {
+	# Commands of 64 bytes end where the pages of a pipe do.
+	seq -f $'k%g\t'"$(printf %032d 0)" 10000 29999 | kv-set -d s --bulk
+	mkfifo pipe
+	for start in : start_server; do
+		$start
+		for signal in TERM KILL; do
+			kv-get -d s --dump --redis >pipe 3>&- &
+			{
+				head -c 200000
+				kill -"$signal" $!
+				wait $! || :
+				cat
+			} <pipe >commands
+			run ! redis --pipe <commands
+			[ "$(tail -c 1 commands)" = '*' ]
+		done
+		run -0 redis --pipe < <(kv-get -d s --dump --redis)
+		assert_line 'errors: 0, replies: 20000'
+	done
+}
+
+@test "redis-cli fails after a dump that was interrupted before its first key" {
+	run -0 python3 -c '
+import socket, subprocess
+s = socket.socket(socket.AF_UNIX)
+s.bind("silent")
+s.listen()
+p = subprocess.Popen("kv-get -a unix:silent --dump --redis".split())
+connection = s.accept()
+p.terminate()
+assert p.wait() == -15'
+	run -1 redis --pipe < <(printf %s "$output")
+}
