@@ -569,8 +569,15 @@ static struct replica *inner(const struct replica *r)
 	return primary_replica(((const struct quorum *)r)->group.primary);
 }
 
+/* A member stays up while its pings wait behind a large frame that is moving.
+ */
 static void hear(struct replica *r, uint64_t now_ms, uint64_t id)
 {
+	struct quorum *q = (struct quorum *)r;
+
+	for (unsigned i = 0; i < q->group.members.n; i++)
+		if (q->group.members.list[i].id == id && q->links.peers[i].up)
+			q->links.peers[i].heard_ms = now_ms;
 	replica_hear(inner(r), now_ms, id);
 }
 

@@ -67,6 +67,23 @@ static void a_connection_never_reads_an_older_value_after_a_newer(void)
 	finish();
 }
 
+static void a_member_is_reachable_while_its_frame_arrives(void)
+{
+	begin_masterless();
+	sim_run_ms(net, 1000);
+	sim_pause(net, 2);
+	sim_pause(net, 3);
+	for (int i = 0; i < 30; i++) {
+		replica_hear(sim_replica(net, 1), sim_quorum(net, 1)->now,
+			     sim_member(net, 1, 2)->id);
+		sim_run_ms(net, 100);
+	}
+	CHECK_INT(quorum_reached(sim_quorum(net, 1)), 2);
+	sim_run_ms(net, 2000);
+	CHECK(quorum_is_hopeless(sim_quorum(net, 1)));
+	finish();
+}
+
 /* Else a crash could make it give them out again. */
 static void tags_are_reserved_on_disk_before_they_are_used(void)
 {
@@ -513,6 +530,7 @@ TEST_MAIN(T(only_who_has_the_same_list_of_members_is_heard),
 	  T(a_damaged_deletion_heals),
 	  T(two_nodes_that_are_to_be_filled_anew_leave_a_majority),
 	  T(a_write_over_a_lost_tag_is_stored_or_not_acknowledged),
+	  T(a_member_is_reachable_while_its_frame_arrives),
 	  T(a_lost_value_does_not_pass_for_a_deleted_one),
 	  T(a_value_that_all_have_damaged_costs_only_its_key),
 	  T(a_copy_over_the_files_of_the_same_run_is_noticed),
