@@ -144,10 +144,12 @@ int verify_archive(struct archive *a)
 	if (r != 0 || faults == 0)
 		return r;
 	if (faults == lacking)
-		return err_set(KV_EDAMAGED,
-			       "'%s' is intact, but lacks values; run "
-			       "'kv-serve --check' on the store",
-			       a->dir);
+		return err_set(
+			KV_EDAMAGED,
+			"'%s' is intact, but lacks values in some states; once "
+			"a backup succeeds, --keep can remove those states: "
+			"see DAMAGED VALUES in kv-backup(1)",
+			a->dir);
 	return err_set(
 		KV_EDAMAGED,
 		"'%s' is damaged: restore those files from a copy, or "

@@ -136,6 +136,12 @@ values_of() {
 	kv-set a 1
 	run -65 kv-backup --base --keep 0s archive
 	[ ! -e archive/000000000001.base ]
+	kv-set k new
+	kv-backup archive
+	run -65 kv-backup --verify archive
+	assert_output --partial 'keep can remove'
+	kv-backup --base --keep 0s archive
+	kv-backup --verify archive
 }
 
 # bats test_tags=full
