@@ -101,7 +101,7 @@ static bool read_item(struct long_txn *l, struct slice key, location at,
 	uint64_t seq;
 
 	if (store_item_of(s, key, at, &stored, &seq) != 0) {
-		(void)damage_at(s, at);
+		damage_in_scan(s, key, at);
 		return false;
 	}
 	txn_scanned_item(&l->x, &stored, item);

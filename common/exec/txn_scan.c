@@ -112,7 +112,7 @@ void txn_item_at(struct store_txn *x, location l, struct item *item)
 		txn_scanned_item(x, &stored, item);
 		return;
 	}
-	(void)damage_at(x->s, l);
+	damage_in_scan(x->s, t->cursor.key, l);
 	*item = (struct item){.key = txn_copy(t, t->cursor.key),
 			      .found = true,
 			      .damaged = true};

@@ -91,7 +91,7 @@ static bool do_get(struct txn *t, struct slice key, struct slice *value)
 		return false;
 	}
 	if (store_item_of(s, key, l, &item, &seq) != 0) {
-		(void)damage_at(s, l);
+		damage_in_scan(s, key, l);
 		t->failed = txn_refuse_element();
 		return false;
 	}

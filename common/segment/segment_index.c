@@ -318,6 +318,14 @@ void segment_index_read(struct index_reader *r, const struct segment_index *ix)
 	r->has_entry = false;
 }
 
+void segment_index_resume(struct index_reader *r,
+			  const struct segment_index *ix, size_t block)
+{
+	segment_index_read(r, ix);
+	if (block < ix->nblocks)
+		r->block = r->begun = r->ahead = block;
+}
+
 /* Before the next block is entered. A lookup enters at most two. */
 static void read_ahead(struct index_reader *r)
 {

@@ -79,6 +79,9 @@ struct index_reader {
 	struct index_coder coder;
 };
 void segment_index_read(struct index_reader *r, const struct segment_index *ix);
+/* Continues where a reader with that `block` had no entries `left`. */
+void segment_index_resume(struct index_reader *r,
+			  const struct segment_index *ix, size_t block);
 /* Begins with the first entry that is not before the key. KV_EDAMAGED: a block
  * that would tell is. */
 MUST_CHECK int segment_index_seek(struct index_reader *r,

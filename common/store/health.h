@@ -24,6 +24,7 @@ struct health {
 	bool too_damaged;  /* its substitutes do not fit in memory */
 	/* The highest version that has healed; the same, but not durably. */
 	uint64_t mended_version, unsynced_version;
+	struct buf searches; /* damage.c: struct index_search */
 	/* Where store_rotate_damaged() is in its pass over the keys. */
 	struct damage_sweep {
 		struct buf after;

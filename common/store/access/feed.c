@@ -625,7 +625,7 @@ static void start_healing(struct store *s, const struct window *w)
 		return;
 	snprintf(why, sizeof(why), "%s", err_text());
 	seg = s->segs.slots[w->seg->slot];
-	damage_find(s, seg, SEGMENT_RECORDS_AT);
+	damage_search(s, seg);
 	if (seg->index != NULL)
 		log_search_damage(s, seg);
 	err_set(0, "%s", why);

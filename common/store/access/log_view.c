@@ -213,7 +213,7 @@ int log_view_report(struct log_view *v, bool load_keys)
 		if (vs->bad_index && vs->index == vs->seg->index)
 			vs->seg->bad_index = true;
 		if (vs->new_damage)
-			damage_find(s, vs->seg, SEGMENT_RECORDS_AT);
+			damage_find(s, vs->seg);
 	}
 	return store_damage_found(s) != found;
 }

@@ -18,10 +18,40 @@
 #define SWEEP_KEYS 65536u
 #define SWEEP_BYTES (1u << 20)
 
+/* What checking an index entry costs besides its item, in bytes. */
+#define ENTRY_BYTES 128u
+
 struct damaged {
 	location at;
 	struct slice key; /* a copy */
 };
+
+/* How far damage_search() has got in a segment's index. */
+struct index_search {
+	uint64_t number; /* of the segment */
+	size_t block;
+	size_t left; /* entries; 0: it has ended */
+};
+
+/* NULL if the segment has none. */
+static struct index_search *search_of(const struct health *h,
+				      const struct segment *seg)
+{
+	struct index_search *all = (void *)h->searches.data;
+
+	for (size_t i = 0; i < h->searches.len / sizeof(*all); i++)
+		if (all[i].number == seg->header.number)
+			return &all[i];
+	return NULL;
+}
+
+static bool is_searching(const struct health *h, const struct segment *seg)
+{
+	const struct index_search *x = search_of(h, seg);
+
+	return x != NULL && x->left != 0 && seg->index != NULL &&
+	       !seg->released;
+}
 
 static bool is_known(const struct health *h, location at)
 {
@@ -51,6 +81,7 @@ static void forget(struct store *s, size_t i)
 	memmove(&s->health.damaged[i], &s->health.damaged[i + 1],
 		(--s->health.ndamaged - i) * sizeof(*s->health.damaged));
 	if (s->segs.slots[slot] != NULL && !s->health.more_damaged &&
+	    !is_searching(&s->health, s->segs.slots[slot]) &&
 	    !has_known(&s->health, slot))
 		s->segs.slots[slot]->damaged = false;
 }
@@ -61,6 +92,7 @@ void damage_forget_all(struct health *h)
 		free((char *)(uintptr_t)h->damaged[--h->ndamaged].key.data);
 	free(h->damaged);
 	h->damaged = NULL;
+	buf_release(&h->searches);
 	buf_release(&h->sweep.after);
 }
 
@@ -150,14 +182,14 @@ static void look_at(struct store *s, const struct segment *seg,
 struct finder {
 	struct store *s;
 	const struct segment *seg;
-	uint64_t from;
 };
 
 static int find_item(void *arg, const struct stored_item *item, uint64_t at)
 {
 	const struct finder *f = arg;
+	struct stored_item read;
 
-	if (at >= f->from)
+	if (!store_item_is_intact(f->seg, at, &read))
 		look_at(f->s, f->seg, item->key, at);
 	return 0;
 }
@@ -172,13 +204,52 @@ static bool matches(const struct segment *seg, const struct index_entry *e)
 	       item.version == e->version && slice_eq(item.key, e->key);
 }
 
-void damage_find(struct store *s, struct segment *seg, uint64_t from)
+/* Continues a search for about `budget` bytes. It wraps around the index, so
+ * that one which a full list has ended resumes where the damage is. */
+static void search_index(struct store *s, struct segment *seg,
+			 struct index_search *x, uint64_t budget)
 {
-	struct finder finder = {.s = s, .seg = seg, .from = from};
+	struct health *h = &s->health;
 	struct index_reader reader;
 	struct index_entry e;
-	struct walk w;
+	uint64_t work = 0;
 	int r = 1;
+
+	segment_index_resume(&reader, seg->index, x->block);
+	while (x->left != 0 && h->ndamaged < DAMAGED_MAX && r >= 0) {
+		if (reader.left == 0) {
+			x->block = reader.block;
+			if (work >= budget)
+				return;
+		}
+		r = segment_index_next(&reader, &e);
+		if (r == 0)
+			segment_index_read(&reader, seg->index);
+		if (r != 1)
+			continue;
+		if (!matches(seg, &e))
+			look_at(s, seg, e.key, e.offset);
+		work += ENTRY_BYTES + e.size;
+		x->left--;
+	}
+	x->left = 0;
+	seg->bad_index |= r < 0;
+	if (h->ndamaged == DAMAGED_MAX) {
+		seg->damaged = h->more_damaged = true;
+		return;
+	}
+	x->block = 0;
+	if (!h->more_damaged && !seg->bad_index)
+		seg->damaged = has_known(h, seg->slot);
+}
+
+void damage_search(struct store *s, struct segment *seg)
+{
+	struct finder finder = {.s = s, .seg = seg};
+	struct index_search fresh = {.number = seg->header.number}, *x;
+	struct health *h = &s->health;
+	bool is_running = is_searching(h, seg);
+	struct walk w;
 
 	seg->doubted = true;
 	if (seg->index == NULL) {
@@ -191,14 +262,74 @@ void damage_find(struct store *s, struct segment *seg, uint64_t from)
 		log_search_damage(s, seg);
 		return;
 	}
-	if (s->health.ndamaged < DAMAGED_MAX)
-		segment_load(seg, from, seg->durable);
-	segment_index_read(&reader, seg->index);
-	while (s->health.ndamaged < DAMAGED_MAX &&
-	       (r = segment_index_next(&reader, &e)) == 1)
-		if (e.offset >= from && !matches(seg, &e))
-			look_at(s, seg, e.key, e.offset);
-	seg->bad_index = seg->bad_index || r < 0;
+	if (search_of(h, seg) == NULL)
+		buf_append(&h->searches, &fresh, sizeof(fresh));
+	x = search_of(h, seg);
+	if (x == NULL) /* out of memory: it cannot pause */
+		x = &fresh;
+	x->left = segment_index_count(seg->index);
+	if (is_running)
+		return;
+	if (h->ndamaged < DAMAGED_MAX)
+		segment_prefetch(seg, 0, seg->durable);
+	search_index(s, seg, x, x == &fresh ? UINT64_MAX : SWEEP_BYTES);
+}
+
+bool damage_search_step(struct store *s)
+{
+	struct health *h = &s->health;
+
+	SEGMENTS_FOREACH (seg, &s->segs)
+		if (is_searching(h, seg)) {
+			search_index(s, seg, search_of(h, seg), SWEEP_BYTES);
+			return true;
+		}
+	if (!h->more_damaged)
+		buf_release(&h->searches);
+	return false;
+}
+
+void damage_find(struct store *s, struct segment *seg)
+{
+	if (seg->index != NULL && s->health.ndamaged < DAMAGED_MAX)
+		segment_load(seg, SEGMENT_RECORDS_AT, seg->durable);
+	damage_search(s, seg);
+	if (is_searching(&s->health, seg))
+		search_index(s, seg, search_of(&s->health, seg), UINT64_MAX);
+}
+
+static void find_entry(const struct store *s, const struct segment *seg)
+{
+	if (seg->part != NULL && s->log->damaged == 0 &&
+	    !damage_was_skipped(s, seg))
+		log_search_damage(s, seg);
+}
+
+void damage_in_scan(struct store *s, struct slice key, location at)
+{
+	struct segment *seg = store_segment(s, at);
+	uint64_t offset = location_offset(at), found = s->stats.damaged_items;
+	struct stored_item left;
+	location live;
+
+	if (keydir_get(&s->keys, key, &live) && live == at)
+		(void)damage_note(s, key, at);
+	else if (!segment_sealed(seg))
+		find_entry(s, seg);
+	/* Damage that has destroyed a key has probably hit other items too. */
+	if (s->stats.damaged_items != found && seg->index != NULL &&
+	    !(item_decode(seg->base + offset, seg->durable - offset, &left) &&
+	      slice_eq(left.key, key)))
+		damage_search(s, seg);
+}
+
+void damage_in_log(struct store *s, const struct segment *seg, struct slice key,
+		   uint64_t offset)
+{
+	if (!retention_heals(s))
+		return;
+	look_at(s, seg, key, offset);
+	find_entry(s, seg);
 }
 
 /* An item is sound again. Its deadline may have passed while that could not be
@@ -247,7 +378,7 @@ int damage_at(struct store *s, location at)
 	if (item_decode(seg->base + offset, seg->durable - offset, &left) &&
 	    keydir_get(&s->keys, left.key, &live) && live == at)
 		return damage_note(s, left.key, at);
-	damage_find(s, seg, SEGMENT_RECORDS_AT);
+	damage_find(s, seg);
 	if (is_known(&s->health, at) || !segment_sealed(seg))
 		return KV_EDAMAGED;
 	/* Whose it is cannot be found out. */
@@ -277,7 +408,7 @@ struct slice damage_key(struct store *s, struct segment *seg, uint64_t offset)
 	key = noted_key(&s->health, seg, offset);
 	if (key.len != 0)
 		return key;
-	damage_find(s, seg, SEGMENT_RECORDS_AT);
+	damage_find(s, seg);
 	return noted_key(&s->health, seg, offset);
 }
 
@@ -329,7 +460,7 @@ static bool is_live(const struct store *s, const struct damaged *d)
 void damage_find_anew(struct store *s, struct segment *seg)
 {
 	seg->damaged = has_known(&s->health, seg->slot);
-	damage_find(s, seg, SEGMENT_RECORDS_AT);
+	damage_find(s, seg);
 	/* A full list has ended the search. */
 	if (s->health.ndamaged == DAMAGED_MAX)
 		seg->damaged = s->health.more_damaged = true;
@@ -340,7 +471,9 @@ static void look_again(struct store *s)
 {
 	s->health.more_damaged = false;
 	SEGMENTS_FOREACH (seg, &s->segs)
-		if (seg->damaged)
+		if (seg->damaged && seg->index != NULL && !seg->bad_index)
+			damage_search(s, seg);
+		else if (seg->damaged)
 			damage_find_anew(s, seg);
 }
 

@@ -66,10 +66,19 @@ uint64_t segment_saved_bytes(const struct segment *seg);
 /* damage.c: the live item of that key is damaged. KV_EDAMAGED, with the text.
  */
 int damage_note(struct store *s, struct slice key, location at);
-/* Notes the damaged live items of a segment from an offset on. One that is not
- * full has no index; its records tell of them as far as they can be read. */
-void damage_find(struct store *s, struct segment *seg, uint64_t from);
-/* The same of all of it; seg->damaged says whether there are any. */
+/* The same for an item that a scan has met, which need not be live. */
+void damage_in_scan(struct store *s, struct slice key, location at);
+/* The same for a reader of a replicated log; its entry heals too. */
+void damage_in_log(struct store *s, const struct segment *seg, struct slice key,
+		   uint64_t offset);
+/* Begins to note the damaged live items of a segment. One without an index is
+ * searched at once, as far as its records can be read. */
+void damage_search(struct store *s, struct segment *seg);
+/* For the tick: continues a search. False: there is none. */
+bool damage_search_step(struct store *s);
+/* A whole search, for a caller that needs the result now. */
+void damage_find(struct store *s, struct segment *seg);
+/* The same; seg->damaged says whether there are any. */
 void damage_find_anew(struct store *s, struct segment *seg);
 /* The item there is damaged, whosever it is: KV_EDAMAGED, and noted; or
  * KV_ENOTFOUND: it is no live one any more. */

@@ -388,16 +388,19 @@ static uint64_t cached_record(const struct segment *seg, uint64_t at)
  * else a sealed segment has lost nobody gives back, but the next owner may want
  * it: the heads of records lead to the end, and vouch for the index; and in a
  * replicated store what is live was not so before the last entries. */
-static void find_damage(struct store *s, struct segment *seg, uint64_t at)
+static void find_damage(struct store *s, struct segment *seg)
 {
 	struct walk w;
 	int r = 1;
 
-	damage_find(s, seg, at);
 	walk_begin(&w, seg, true);
 	w.end = seg->durable;
 	while ((segment_sealed(seg) || !retention_heals(s)) && r == 1)
 		r = walk_next(&w);
+	if (r < 0) /* it is replaced whether or not live items are damaged */
+		damage_search(s, seg);
+	else
+		damage_find(s, seg);
 	/* The next owner would not get past it. */
 	if (!segment_sealed(seg) && r < 0) {
 		seg->spoiled = seg->failed = true;
@@ -437,7 +440,7 @@ static uint64_t mend(struct store *s, struct segment *seg,
 	if (len != 0 && write_again(seg, at, at + len))
 		s->scrub.mended++;
 	else
-		find_damage(s, seg, job->disordered ? SEGMENT_RECORDS_AT : at);
+		find_damage(s, seg);
 	return len != 0 ? at + len : job->end;
 }
 

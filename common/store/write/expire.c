@@ -223,7 +223,7 @@ bool store_expire_step(struct store *s, size_t max)
 		steps[0] = steps[1];
 		steps[1] = more ? s->commit.appended : 0;
 	}
-	return more;
+	return damage_search_step(s) || more;
 }
 
 bool store_may_rest(const struct store *s, unsigned ms)

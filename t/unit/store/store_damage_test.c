@@ -1183,6 +1183,44 @@ static void no_version_is_followed_by_zero(void)
 	}
 }
 
+static void a_scan_leaves_the_search_for_more_damage_to_the_tick(void)
+{
+	enum { ITEMS = 1500 };
+	static const char value[4000];
+	struct store_options o = {.segment_min = 4u << 20,
+				  .segment_max = 4u << 20,
+				  .create = true};
+	const char *const hit[] = {"0000", "0900"};
+	unsigned steps = 0;
+	char key[8];
+	location at;
+
+	sim = simfs_new(0);
+	o.fs = simfs_fs(sim);
+	CHECK_INT(store_open(&s, DIR, &o), 0);
+	for (unsigned i = 0; i < ITEMS; i++) {
+		snprintf(key, sizeof(key), "%04u", i);
+		CHECK_INT(set_ttl(key, slice_of(value, sizeof(value)), 0), 0);
+	}
+	CHECK_INT(store_sync(s), 0);
+	CHECK_INT(store_maintain(s), 0);
+	for (unsigned i = 0; i < 2; i++) {
+		CHECK(keydir_get(&s->keys, slice_str(hit[i]), &at));
+		CHECK_INT(simfs_damage(sim, DIR "/0000000000000001.log",
+				       location_offset(at) + ITEM_HEAD, 0x40),
+			  0);
+	}
+	CHECK(execute(&(struct request){.op = OP_SCAN, .range.limit = 1})
+		      .items[0]
+		      .damaged);
+	CHECK_INT(store_damaged(s), 1);
+	while (store_expire_step(s, 1))
+		steps++;
+	CHECK(steps > 1);
+	CHECK_INT(store_damaged(s), 2);
+	end();
+}
+
 TEST_MAIN(T(a_flipped_bit_is_found_and_never_served),
 	  T(a_bit_that_flips_under_a_server_is_never_served),
 	  T(what_is_damaged_can_be_healed_overwritten_and_deleted),
@@ -1201,6 +1239,7 @@ TEST_MAIN(T(a_flipped_bit_is_found_and_never_served),
 	  T(a_segment_without_any_index_is_replaced),
 	  T(an_item_of_another_key_is_neither_served_nor_copied),
 	  T(another_version_of_the_key_is_found_by_a_scrub),
+	  T(a_scan_leaves_the_search_for_more_damage_to_the_tick),
 	  T(a_lost_segment_is_missed),
 	  T(a_segment_is_missed_whose_item_was_not_copied),
 	  T(a_store_without_any_of_its_segments_is_not_a_new_one),
