@@ -153,12 +153,15 @@ struct follow_step {
 	size_t value_max;	     /* a longer value is not told now */
 	bool mark; /* the position is to be told if it has moved */
 	follow_fn *fn;
+	/* Whether other nodes may yet repair the known damage; NULL: no. */
+	bool (*may_heal)(void *arg);
 	void *arg;
 	/* out */
 	size_t told;	/* bytes */
 	uint64_t after; /* what was told must wait until this is revealed */
 	bool more;	/* there is more to do at once */
 	bool waits;	/* until such a value may be told */
+	bool heals;	/* it waits for a repair instead: call again later */
 };
 
 /*

@@ -203,3 +203,32 @@ await_sound() {
 	run -0 kv-get -a "127.0.0.1:${ports[n1]}" first
 	assert_output 1
 }
+
+@test "a subscriber on a follower waits for the repair of a value or a chunk" {
+	local node=n1 text
+
+	start_three --scrub-rate 0 --search none
+	[ "$(leader_of n1)" != n1 ] || node=n2
+	redis n1 SET plain old-value
+	redis n1 SET plain new-value
+	redis n1 SETRANGE string 40000 end
+	redis n1 SETRANGE string 100 old-chunk
+	redis n1 SETRANGE string 100 new-chunk
+	all_have_all
+	export KV_ADDR=127.0.0.1:${ports[$node]}
+	kv-watch -n 2 >listing
+	kv-watch --after 1 -n 5 >changes
+	for text in new-chunk new-value; do
+		flip_text $node $text
+		timeout 60 kv-watch -n 2 | cmp - listing
+	done
+	for text in {new,old}-{chunk,value}; do
+		flip_text $node $text
+		timeout 60 kv-watch --after 1 -n 5 | cmp - changes
+	done
+	for node in n1 n2 n3; do
+		flip_text $node new-chunk
+	done
+	run -65 timeout 60 kv-watch -n 2
+	assert_output --partial $'damaged\tstring'
+}

@@ -158,6 +158,8 @@ void primary_reply_ping(struct primary *p, const struct request *req,
 /* It knows that something is damaged or lost on its disk, and not yet replaced.
  */
 bool primary_is_damaged(const struct primary *p);
+/* Some damage is known that not all peers have been asked to repair yet. */
+bool primary_is_healing(const struct primary *p);
 /* It neither votes nor leads until it is repaired: its disk is not the one that
  * made its promises, or has forgotten some. */
 bool primary_is_lost(const struct primary *p);

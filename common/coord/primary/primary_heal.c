@@ -77,6 +77,12 @@ static bool heals(const struct primary *p)
 	       !primary_heals_in_vain(p);
 }
 
+bool primary_is_healing(const struct primary *p)
+{
+	return primary_takes_part(p) && !p->store_failed &&
+	       p->state.loss == 0 && heals(p);
+}
+
 bool primary_may_mend(const struct primary *p, const struct request *req,
 		      const struct reply *reply)
 {

@@ -988,6 +988,11 @@ bool node_is_led(const struct node *node)
 	return status.role == RAFT_LEADER || status.leader != 0;
 }
 
+bool node_is_healing(const struct node *node)
+{
+	return primary_is_healing(node->primary);
+}
+
 bool node_is_lost(const struct node *node)
 {
 	return primary_is_lost(node->primary);

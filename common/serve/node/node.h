@@ -95,6 +95,7 @@ void node_facts(struct node *node, struct resp_cluster_facts *facts);
 uint64_t node_cluster_id(const struct node *node);
 bool node_is_led(const struct node *node);
 bool node_is_lost(const struct node *node);
+bool node_is_healing(const struct node *node);
 int node_check_copy(const struct node *node);
 
 /* How long it took a majority to have what was written while this node led. */

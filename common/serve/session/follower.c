@@ -336,6 +336,14 @@ static bool needs_repair(const struct hub *hub)
 	return hub->node != NULL && node_is_lost(hub->node);
 }
 
+static bool may_heal(void *arg)
+{
+	const struct follower *f = arg;
+	const struct node *node = f->session->hub->node;
+
+	return node != NULL && node_is_healing(node);
+}
+
 static int read_on(struct hub *hub, struct follower *f,
 		   struct follow_step *step)
 {
@@ -370,6 +378,7 @@ static size_t step(struct follower *f, bool *more)
 			session_may_reply(s) ? SIZE_MAX : BUDGET_REPLY_SMALL,
 		.mark = hub->subscribers.marks,
 		.fn = on_change,
+		.may_heal = may_heal,
 		.arg = f,
 		.waits = f->waits,
 	};
@@ -404,7 +413,9 @@ static size_t step(struct follower *f, bool *more)
 		try_to_park(f);
 	session_tell(s, step.after);
 	hub_leave(hub);
-	f->waits = step.waits;
+	/* A peer's answer or a tick wakes the loop. */
+	hub->subscribers.due |= step.heals;
+	f->waits = step.waits && !step.heals;
 	if (f->waits)
 		budget_await(hub->budget);
 	if (r != 0 || f->is_cut)

@@ -103,15 +103,18 @@ int chunk_log_advance(struct chunk_log *c, struct store *s,
 	return 1;
 }
 
-static int read_chunk(const struct segment *seg, uint64_t offset,
-		      struct slice key, struct stored_item *chunk)
+static int read_chunk(struct store *s, const struct segment *seg,
+		      uint64_t offset, struct slice key,
+		      struct stored_item *chunk)
 {
 	const char *at = seg->base + offset;
 
 	if (!item_decode(at, seg->durable - offset, chunk) ||
 	    !item_sound(at, chunk) || !slice_eq(chunk->key, key) ||
-	    (chunk->flags & ITEM_TOMBSTONE))
+	    (chunk->flags & ITEM_TOMBSTONE)) {
+		damage_in_log(s, seg, key, offset);
 		return err_set(KV_EDAMAGED, "a chunk of a value is damaged");
+	}
 	return 0;
 }
 
@@ -129,7 +132,7 @@ static int find_chunk(const struct chunk_log *c, struct store *s,
 	if (index_get(c->places, key, &place))
 		found = segments_numbered(&s->segs, place >> OFFSET_BITS);
 	if (found != NULL)
-		return read_chunk(found, (uint32_t)place, key, chunk);
+		return read_chunk(s, found, (uint32_t)place, key, chunk);
 	r = store_find_system(s, key, &place, chunk, &seq);
 	if (r == 0 ? chunk->version <= c->version : r != KV_ENOTFOUND)
 		return r;
@@ -150,7 +153,7 @@ static int find_chunk(const struct chunk_log *c, struct store *s,
 			found = seg;
 		}
 	}
-	return found != NULL ? read_chunk(found, newest.offset, key, chunk)
+	return found != NULL ? read_chunk(s, found, newest.offset, key, chunk)
 			     : KV_ENOTFOUND;
 }
 

@@ -530,6 +530,14 @@ static bool has_sound_keys(const struct follow *f, const struct segment *seg,
 			     true, &checked);
 }
 
+/* Ends the step before a damaged value that may yet be repaired. */
+static bool awaits_repair(struct follow_step *step)
+{
+	step->heals = step->may_heal != NULL && step->may_heal(step->arg);
+	step->waits = step->heals;
+	return step->heals;
+}
+
 /* Holds the item at f->item, in place of the one before it. */
 static enum found hold(struct store *s, struct follow *f,
 		       struct follow_step *step, const struct segment *seg,
@@ -539,6 +547,11 @@ static enum found hold(struct store *s, struct follow *f,
 	int r = item_sound(seg->base + f->item, item) ? 0 : KV_EDAMAGED;
 	struct buf value = {0};
 
+	if (r != 0) {
+		damage_in_log(s, seg, item->key, f->item);
+		if (awaits_repair(step))
+			return NOT_YET;
+	}
 	if (r != 0 && !(f->past_damage && has_sound_keys(f, seg, rec, work)))
 		return GAP;
 	if (r == 0 && needs_value(f, item)) {
@@ -564,6 +577,8 @@ static enum found hold(struct store *s, struct follow *f,
 		f->rollbacks = s->rollbacks;
 		return FOUND;
 	}
+	if (r == KV_EDAMAGED && awaits_repair(step))
+		return NOT_YET;
 	if (r != 0 && (r != KV_EDAMAGED || !f->past_damage))
 		return GAP;
 	if (!tell_held(f, step, seg, rec, true)) {
@@ -801,6 +816,11 @@ static int follow_list(struct store *s, struct follow *f,
 
 		r = look(&l, buf_slice(&w.key),
 			 index_cursor_location(&w.cursor), &item);
+		if (r == KV_EDAMAGED && awaits_repair(step)) {
+			pause_listing(&l, l.item.key);
+			r = 0;
+			break;
+		}
 		if (r == KV_EDAMAGED && f->past_damage) {
 			hold_found(&l, buf_slice(&w.key), NULL);
 			/* Its checksum was computed all the same. */
@@ -899,7 +919,7 @@ int follow_step(struct store *s, struct follow *f, struct follow_step *step)
 
 	step->told = 0;
 	step->after = 0;
-	step->more = step->waits = false;
+	step->more = step->waits = step->heals = false;
 	f->held_verified = false;
 	if (f->run != s->commit.run)
 		return err_set(KV_EUNAVAILABLE,
