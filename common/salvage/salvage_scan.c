@@ -170,12 +170,17 @@ static void settle(const struct store *from, struct segment *seg)
 static int say_missing(void *arg, uint64_t number)
 {
 	struct salvage *v = arg;
+	bool all_read = true;
 
+	/* A lost manifest may have listed the file as replaced. */
+	SEGMENTS_FOREACH (seg, &v->from->segs)
+		all_read &= seg->manifest != 0;
 	if (number == 0)
 		salvage_say(v, "the newest log files are missing");
 	else
-		salvage_say(v, "%016" PRIx64 ".log: the file is missing",
-			    number);
+		salvage_say(v, "%016" PRIx64 ".log: the file is missing%s",
+			    number,
+			    all_read ? "" : ", or compaction removed it");
 	v->report->unnamed = true;
 	return 0;
 }

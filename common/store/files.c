@@ -92,8 +92,10 @@ static int collect_replaced(const struct store *s, uint64_t settled,
 	struct manifest m;
 	int r = 0;
 
+	/* Salvage also has segments without a header, whose size is 0. */
 	SEGMENTS_FOREACH (seg, &s->segs)
-		if (r == 0 && seg->header.compacted && seg->manifest > settled)
+		if (r == 0 && seg->manifest > settled &&
+		    (seg->header.compacted || seg->header.size == 0))
 			r = read_manifest(seg, &m, NULL, replaced);
 	return r;
 }

@@ -202,3 +202,15 @@ n4_has_a_key() {
 	run -0 kv-serve --survivor -d n1
 	refute_output --partial warning
 }
+
+@test "--salvage does not warn about a node that has just been added" {
+	start_cluster 3
+	export KV_ADDR=${members//n[1-3]=/}
+	read -r "ports[n4]" < <("$tests/socket" free 1)
+	spawn_node n4 --join --port "${ports[n4]}" --secret-file secret
+	kv-cluster add "n4=127.0.0.1:${ports[n4]}"
+	await_info n4 durable_index "$(node_info "$(leader_of n1)" commit_index)"
+	kill_node n4
+	run -0 kv-serve --salvage -d n4 --to copy
+	refute_output --partial warning
+}

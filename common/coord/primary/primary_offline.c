@@ -92,25 +92,36 @@ int primary_survived(const char *dir, struct fs *fs)
 	return r == 0 ? save_with_pulse(&state, fs, dir) : r;
 }
 
+static int take_members(void *known, uint64_t index, struct slice value)
+{
+	(void)index;
+	return members_at_decode(value, known);
+}
+
 bool primary_was_unsynced(const char *dir, struct fs *fs)
 {
 	const struct store_options options = {
 		.fs = fs, .read_only = true, .replicated = true};
-	const struct member *self = NULL;
+	const struct member *self;
 	struct primary_state state;
-	struct members_at known;
+	struct members_at known = {0};
 	struct store *store;
-	struct slice value;
+	struct slice key = slice_str(PRIMARY_MEMBERS_KEY), value;
+	int r;
 
 	if (primary_state_load(&state, fs, dir) != 0 || state.began ||
 	    store_open(&store, dir, &options) != 0)
 		return false;
-	if (store_system_get(store, slice_str(PRIMARY_MEMBERS_KEY), &value) ==
-		    0 &&
-	    members_at_decode(value, &known) == 0)
-		self = members_find(&known.list, state.id);
-	(void)!store_close(store);
-	return self == NULL || !self->voter;
+	r = store_system_get(store, key, &value);
+	if (r == 0)
+		r = members_at_decode(value, &known);
+	/* The commit index on disk may be older than the node's promotion. */
+	if (r == 0 || r == KV_ENOTFOUND)
+		r = store_log_search(store, store_log_committed(store) + 1, key,
+				     take_members, &known);
+	(void)store_close(store); /* it has written nothing */
+	self = members_find(&known.list, state.id);
+	return r == 0 && (self == NULL || !self->voter);
 }
 
 int primary_quarantine(const char *dir, struct fs *fs, char *path, size_t size)

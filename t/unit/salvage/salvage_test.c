@@ -152,7 +152,8 @@ static size_t compare_items(const char *old, const char *new, size_t size,
 
 enum harm { FLIP, ZEROS, NOISE, TRUNCATE, REMOVE, HARMS };
 
-static void damage(struct fs *fs, char *story, size_t story_max)
+/* Returns whether the file still exists. */
+static bool damage(struct fs *fs, char *story, size_t story_max)
 {
 	static char old[FILE_MAX], new[FILE_MAX];
 	enum harm harm = below(2) ? FLIP : below(HARMS);
@@ -182,6 +183,7 @@ static void damage(struct fs *fs, char *story, size_t story_max)
 		  0);
 	snprintf(story, story_max, "harm %d to %s at %zu (%zu)", harm,
 		 file.name, at, len);
+	return harm != REMOVE;
 }
 
 static void note_loss(void *arg, const char *line)
@@ -239,14 +241,16 @@ static void damage_costs_only_the_writes_that_it_hits(void)
 		for (unsigned i = 0; i <= DAMAGES; i++) {
 			struct simfs *disk = simfs_clone(sound);
 			char story[160] = "no damage";
+			bool has_all = i == 0 || damage(simfs_fs(disk), story,
+							sizeof(story));
 
-			if (i != 0)
-				damage(simfs_fs(disk), story, sizeof(story));
 			if (salvage(disk) == 0)
 				check_salvaged(disk, seed, story);
 			else
 				CHECK_STR(err_text(),
 					  "'db' contains no segments");
+			CHECK(!has_all ||
+			      strstr(losses.data, "is missing\n") == NULL);
 			CHECK(i != 0 || report.losses == 0);
 			simfs_free(disk);
 		}
