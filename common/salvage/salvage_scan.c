@@ -233,11 +233,6 @@ static void add_gap(struct segment_scan *scan, struct gap gap)
 	buf_append(&scan->gaps, &gap, sizeof(gap));
 	if (buf_failed(&scan->gaps))
 		v->failed = -ENOMEM;
-	v->report->lost_bytes += gap.to - gap.from;
-	salvage_say(v,
-		    "%016" PRIx64 ".log: bytes %" PRIu64 " to %" PRIu64
-		    " are damaged",
-		    scan->seg->header.number, gap.from, gap.to);
 }
 
 /* The next valid record at or after `at`, or the end. */
@@ -414,22 +409,69 @@ static void scan_gap(struct segment_scan *scan, const struct gap *gap)
 		scan->salvage->items[i].torn = !seg->header.compacted;
 }
 
+static int by_offset(const void *a, const void *b)
+{
+	const struct found_item *x = a, *y = b;
+
+	return (x->offset > y->offset) - (x->offset < y->offset);
+}
+
+/* Reports a gap without the intact items at its ends. Its items begin at index
+ * `i`, in the order of offsets; returns the index after them. */
+static size_t report_gap(struct segment_scan *scan, struct gap gap, size_t i)
+{
+	struct salvage *v = scan->salvage;
+	uint64_t items = gap.from + RECORD_HEADER;
+	uint64_t from = items, to = items, end = items;
+
+	for (; i < v->nitems; i++) {
+		uint64_t at = (uint64_t)v->items[i].offset * RECORD_ALIGN;
+
+		if (at >= gap.to)
+			break;
+		if (v->items[i].lost || at < end)
+			continue;
+		if (at != end)
+			to = at;
+		end = at + v->items[i].item.size;
+		if (at == from)
+			from = end;
+	}
+	if (end != gap.to)
+		to = gap.to;
+	if (from == items || from >= to) /* the header may be what is damaged */
+		from = gap.from;
+	v->report->lost_bytes += to - from;
+	salvage_say(v,
+		    "%016" PRIx64 ".log: bytes %" PRIu64 " to %" PRIu64
+		    " are damaged",
+		    scan->seg->header.number, from, to);
+	return i;
+}
+
 static void scan_segment(struct salvage *v, struct segment *seg)
 {
 	struct segment_scan scan = {.salvage = v, .seg = seg};
 	const struct gap *gaps;
 	uint64_t indexed = 0;
+	size_t first;
 
 	v->report->segments++;
 	if (seg->mapped < SEGMENT_RECORDS_AT)
 		return; /* reported by add_segment() */
 	scan_records(&scan);
+	first = v->nitems;
 	if (scan.gaps.len != 0 && !v->failed)
 		indexed = scan_index(&scan);
 	gaps = (const void *)scan.gaps.data;
 	for (size_t i = 0; i < scan.gaps.len / sizeof(*gaps); i++)
 		if (gaps[i].to > indexed)
 			scan_gap(&scan, &gaps[i]);
+	if (first < v->nitems)
+		qsort(v->items + first, v->nitems - first, sizeof(*v->items),
+		      by_offset);
+	for (size_t i = 0; i < scan.gaps.len / sizeof(*gaps); i++)
+		first = report_gap(&scan, gaps[i], first);
 	buf_release(&scan.gaps);
 }
 

@@ -127,3 +127,11 @@ damaged_store() {
 	run -2 kv-serve --salvage -d s
 	run -2 kv-serve --to new
 }
+
+@test "the intact items of a damaged record do not count as lost bytes" {
+	seq -f $'key%g\tvalue' 100 199 | kv-set -d s --bulk
+	flip_text s key150
+	run -65 kv-serve --salvage -d s --to new
+	assert_output --partial 'kept 99 keys'
+	assert_output --partial ' keys, 40 bytes'
+}

@@ -147,3 +147,16 @@ erase_record() {
 	run -0 kv-serve --salvage -d s --to new
 	cmp <(kv-get -d s --dump) <(kv-get -d new --dump)
 }
+
+@test "--check names the key of a damaged chunk or element" {
+	start_server
+	add 1 100 | write first
+	redis HSET hash f rotten
+	redis SETRANGE string 40000 end
+	redis APPEND string rotten
+	stop_server
+	flip_text s rotten
+	run -65 kv-serve --check -d s
+	assert_output --partial "the value of 'hash'"
+	assert_output --partial "the value of 'string'"
+}

@@ -9,6 +9,7 @@
  */
 #include "segment/walk.h"
 #include "store/open/open.h"
+#include "txn/typed.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -82,9 +83,29 @@ static int check_index(const struct segment *seg,
 }
 
 struct values {
+	const struct store *s;
 	const struct segment *seg;
 	struct buf *all;
 };
+
+/* The key that a chunk or an element belongs to, if that is known. A store in
+ * use is checked without a key directory. */
+static struct slice user_key(const struct store *s, struct slice key)
+{
+	char room[OWNER_KEY_BYTES];
+	struct stored_item item;
+	struct slice owner;
+	uint64_t seq;
+	location at;
+
+	if (s->options.unlocked || !key_is_subkey(key))
+		return key;
+	owner = owner_key(room, key_generation(key));
+	return keydir_get(&s->keys, owner, &at) &&
+			       store_item_of(s, owner, at, &item, &seq) == 0
+		       ? item.value
+		       : key;
+}
 
 static int check_value(void *arg, const struct stored_item *item, uint64_t at)
 {
@@ -96,7 +117,7 @@ static int check_value(void *arg, const struct stored_item *item, uint64_t at)
 			   "'%016llx.log' is damaged at offset %llu: %s\n",
 			   (unsigned long long)v->seg->header.number,
 			   (unsigned long long)at,
-			   damage_subject(item->key, text));
+			   damage_subject(user_key(v->s, item->key), text));
 	return 0;
 }
 
@@ -109,9 +130,10 @@ static int note(struct buf *all, int r)
 	return 0;
 }
 
-static int check_values(const struct segment *seg, struct buf *all)
+static int check_values(const struct store *s, const struct segment *seg,
+			struct buf *all)
 {
-	struct values values = {seg, all};
+	struct values values = {s, seg, all};
 	struct walk w;
 	int r;
 
@@ -124,13 +146,14 @@ static int check_values(const struct segment *seg, struct buf *all)
 	return r;
 }
 
-static int check_current(const struct segment *seg, struct buf *all)
+static int check_current(const struct store *s, const struct segment *seg,
+			 struct buf *all)
 {
 	int r = check_blocks(seg);
 
 	if (r == 0)
 		r = check_manifest(seg);
-	return r == 0 ? check_values(seg, all) : r;
+	return r == 0 ? check_values(s, seg, all) : r;
 }
 
 /* Format 1 has no manifest, and its values are verified with their records. */
@@ -149,7 +172,7 @@ static int check_segment(struct store *s, struct segment *seg,
 	struct segment_index *ix = NULL;
 	struct refs refs;
 	int r = codec_is_old(seg->format) ? check_old_seal(seg)
-					  : check_current(seg, all);
+					  : check_current(s, seg, all);
 
 	if (r == 0)
 		r = refs_collect(&refs, seg, SEGMENT_RECORDS_AT);
