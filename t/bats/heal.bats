@@ -216,19 +216,19 @@ await_sound() {
 	redis n1 SETRANGE string 100 new-chunk
 	all_have_all
 	export KV_ADDR=127.0.0.1:${ports[$node]}
-	kv-watch -n 2 >listing
-	kv-watch --after 1 -n 5 >changes
+	kv-watch -n 3 >listing
+	kv-watch --after 1 -n 6 >changes
 	for text in new-chunk new-value; do
 		flip_text $node $text
-		timeout 60 kv-watch -n 2 | cmp - listing
+		timeout 60 kv-watch -n 3 | cmp - listing
 	done
 	for text in {new,old}-{chunk,value}; do
 		flip_text $node $text
-		timeout 60 kv-watch --after 1 -n 5 | cmp - changes
+		timeout 60 kv-watch --after 1 -n 6 | cmp - changes
 	done
 	for node in n1 n2 n3; do
 		flip_text $node new-chunk
 	done
-	run -65 timeout 60 kv-watch -n 2
+	run -65 timeout 60 kv-watch -n 3
 	assert_output --partial $'damaged\tstring'
 }
