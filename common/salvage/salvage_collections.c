@@ -12,6 +12,7 @@
 #include "types/mend.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 struct found {
 	struct found_item *first, *end;
@@ -42,25 +43,82 @@ static struct found with_prefix(struct found all, struct slice prefix)
 	return some;
 }
 
+/* The newest item of a chunk; one of version 0 if there is none. */
+static struct stored_item chunk_at(struct found chunks,
+				   const struct stored_item *head, size_t index)
+{
+	char room[CHUNK_KEY_BYTES];
+	const struct found_item *f =
+		seek(chunks, chunk_key(room, stored_generation(head), index));
+
+	return f != chunks.end ? f->item : (struct stored_item){0};
+}
+
+/* Whether the chunks lack a write between two successive heads. */
+static bool lacks_write(const struct salvage *v, struct found chunks,
+			const struct stored_item *old,
+			const struct stored_item *now)
+{
+	uint64_t n =
+		chunked_overwrites(now->value) - chunked_overwrites(old->value);
+	struct slice log = slice_from(now->value, CHUNKED_HEAD), replaced, next;
+	size_t len = chunked_length(old->value), offset;
+	bool spans_gap = MAX(old->version + 1, v->lost_oldest) <=
+			 MIN(now->version - 1, v->lost_newest);
+	bool is_one_overwrite = n == 1 && len == chunked_length(now->value) &&
+				old->expires_ms == now->expires_ms;
+
+	for (; n != 0 && chunked_take_undo(&log, &offset, &replaced); n--)
+		for (size_t i = offset / CHUNK_BYTES;
+		     i < chunk_count(offset + replaced.len); i++)
+			if (chunk_at(chunks, now, i).version <= old->version)
+				return true;
+	if (!spans_gap || is_one_overwrite)
+		return false;
+	/* An append into the next chunk also writes the former last one. */
+	next = chunk_at(chunks, now, len / CHUNK_BYTES + 1).value;
+	return n != 0 || (next.len != 0 && next.data[0] != 0 &&
+			  chunk_at(chunks, now, len / CHUNK_BYTES).version <=
+				  old->version);
+}
+
 static bool string_is_whole(const struct salvage *v,
 			    const struct found_item *head, struct found chunks)
 {
-	const struct found_item *f = head;
+	const struct found_item *f, *newer = NULL;
+	uint64_t torn = 0, oldest = UINT64_MAX;
 	size_t n = 0;
 
 	if (head->partial || !found_is_newest(v, head))
 		return false;
-	do {
-		if (f->torn && stored_generation(&f->item) ==
-				       stored_generation(&head->item))
+	for (f = head;
+	     f < v->items + v->nitems && (f == head || !found_is_newest(v, f));
+	     f++) {
+		if (stored_generation(&f->item) !=
+		    stored_generation(&head->item))
+			continue;
+		if (f->torn)
+			torn = MAX(torn, f->item.version);
+		if (f->lost || !head_is_chunked(f->item.value))
+			continue;
+		if (newer != NULL && v->report->unnamed &&
+		    lacks_write(v, chunks, &f->item, &newer->item))
 			return false;
-	} while (++f < v->items + v->nitems && !found_is_newest(v, f));
-	for (f = chunks.first; f != chunks.end; f++) {
-		if (f->torn || f->item.version > head->item.version)
-			return false;
-		n += found_is_newest(v, f) && !found_is_deletion(f);
+		newer = f;
 	}
-	return n == chunk_count(chunked_length(head->item.value));
+	for (f = chunks.first; f != chunks.end; f++) {
+		if (f->item.version > head->item.version)
+			return false;
+		if (f->torn)
+			torn = MAX(torn, f->item.version);
+		if (found_is_newest(v, f) && !found_is_deletion(f)) {
+			oldest = MIN(oldest, f->item.version);
+			n++;
+		}
+	}
+	/* A torn write may have replaced any chunk that is older. */
+	return torn <= oldest &&
+	       n == chunk_count(chunked_length(head->item.value));
 }
 
 static void mark(const struct salvage *v, struct found_item *head)

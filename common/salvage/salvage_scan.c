@@ -405,6 +405,13 @@ static void scan_gap(struct segment_scan *scan, const struct gap *gap)
 	if (intact == gap->to - gap->from)
 		return;
 	scan->salvage->report->unnamed = true;
+	if (is_log(seg)) {
+		struct salvage *v = scan->salvage;
+
+		if (v->lost_oldest == 0 || gap->oldest < v->lost_oldest)
+			v->lost_oldest = gap->oldest;
+		v->lost_newest = MAX(v->lost_newest, gap->newest);
+	}
 	for (size_t i = first; i < scan->salvage->nitems; i++)
 		scan->salvage->items[i].torn = !seg->header.compacted;
 }

@@ -31,6 +31,8 @@ struct salvage {
 	struct found_item *items;
 	size_t nitems, items_cap;
 	struct buf copies[COPY_KINDS];
+	/* Versions of logged writes that may be lost whole; 0, 0: none. */
+	uint64_t lost_oldest, lost_newest;
 	struct arena keys;   /* of lost items */
 	uint64_t expired_ms; /* the expiry floor */
 	int failed;	     /* -errno: out of memory or descriptors */

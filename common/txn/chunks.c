@@ -47,7 +47,7 @@ void chunk_copy(char *to, size_t offset, size_t len, size_t index,
 }
 
 /* Takes an entry off the undo log; false: it has no whole one. */
-static bool take_undo(struct slice *log, size_t *offset, struct slice *bytes)
+bool chunked_take_undo(struct slice *log, size_t *offset, struct slice *bytes)
 {
 	struct slice head;
 
@@ -63,7 +63,7 @@ static char *keep_undo(char *to, const char *end, struct slice log)
 	struct slice rest = log, bytes;
 	size_t kept = 0, offset;
 
-	while (take_undo(&rest, &offset, &bytes) &&
+	while (chunked_take_undo(&rest, &offset, &bytes) &&
 	       log.len - rest.len <= (size_t)(end - to))
 		kept = log.len - rest.len;
 	return mempcpy(to, log.data, kept);
@@ -94,6 +94,11 @@ struct slice chunked_head(char room[CHUNKED_HEAD_MAX], struct slice old,
 	return slice_of(room, (size_t)(at - room));
 }
 
+uint64_t chunked_overwrites(struct slice head)
+{
+	return get_le64(head.data + OVERWRITES_AT);
+}
+
 bool chunked_only_grew(struct slice head)
 {
 	return get_le64(head.data + OVERWRITES_AT) == 0;
@@ -107,7 +112,7 @@ bool chunked_roll_back(char *bytes, struct slice now, struct slice old)
 	for (uint64_t n = get_le64(now.data + OVERWRITES_AT) -
 			  get_le64(old.data + OVERWRITES_AT);
 	     n != 0; n--) {
-		if (!take_undo(&log, &offset, &replaced))
+		if (!chunked_take_undo(&log, &offset, &replaced))
 			return false;
 		if (bytes != NULL && offset < len)
 			memcpy(bytes + offset, replaced.data,

@@ -66,6 +66,12 @@ struct slice chunked_head(char room[CHUNKED_HEAD_MAX], struct slice old,
 			  uint64_t generation, size_t len, size_t offset,
 			  struct slice replaced);
 
+uint64_t chunked_overwrites(struct slice head);
+
+/* Takes the newest entry off an undo log. False: there is none. */
+bool chunked_take_undo(struct slice *log, size_t *offset,
+		       struct slice *replaced);
+
 /* Whether no write up to that head has replaced bytes. */
 bool chunked_only_grew(struct slice head);
 

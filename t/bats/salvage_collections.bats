@@ -76,6 +76,7 @@ erase_record() {
 	redis SETRANGE string 17000 end
 	redis SETRANGE string 100 one
 	redis SETRANGE string 2000 "$(printf '%0100d' 0)"
+	kv-get string >whole
 	stop_server
 	# The key of each chunk and each head, one at a time.
 	LC_ALL=C grep -aboP 'kv:#|(?<=\x00)string' s/*.log | cut -d : -f 1 >offsets
@@ -85,10 +86,44 @@ erase_record() {
 		cp -r s copy
 		flip copy/*.log "$at"
 		run -65 kv-serve --salvage -d copy --to new
+		if kv-get -d new string >kept; then
+			cmp kept whole
+			continue
+		fi
 		assert_output --partial "key 'string': the string is incomplete and is dropped"
 		assert_output --partial 'lost 1 keys'
 		run -1 kv-get -d new string
 	done <offsets
+}
+
+# bats test_tags=full
+@test "a write that is lost whole costs its chunked string, and no other" {
+	local key long
+
+	long=$(printf %02000d 0)
+	start_server
+	for key in short long grown other; do
+		redis SETRANGE $key 17000 end
+	done
+	printf '%s\n' 'SETRANGE short 100 x' "SETRANGE long 100 $long" \
+		"APPEND grown $long" | write unidentified
+	printf '%s\n' 'SETRANGE short 9000 x' 'APPEND long x' 'APPEND grown x' \
+		"SETRANGE other 100 $long" | write last
+	stop_server
+	erase_record s/*.log unidentified
+	run -65 kv-serve --salvage -d s --to new
+	run -0 kv-get -d new --keys
+	assert_output $'last\nother'
+}
+
+@test "a chunked string survives the loss of its owner record" {
+	start_server
+	redis SETRANGE string 17000 end
+	kv-get string >whole
+	stop_server
+	flip_text s owner:
+	run -65 kv-serve --salvage -d s --to new
+	kv-get -d new string | cmp - whole
 }
 
 @test "a collection survives the loss of its RENAME" {
