@@ -363,8 +363,7 @@ static void note_file(void *arg, const char *name)
 	l->importing |= strcmp(name, IMPORT_MARKER) == 0;
 	if (strcmp(name, SALVAGE_MARKER) == 0)
 		l->unfinished = true;
-	else if (store_owns_file(name) &&
-		 strcmp(name, SALVAGE_MARKER ".tmp") != 0)
+	else if (store_owns_file(name))
 		buf_append(&l->names, name, strlen(name) + 1);
 }
 
@@ -413,6 +412,7 @@ static int salvage_into(struct salvage *v, struct store *target)
 	const struct store_options options = {
 		.fs = target->fs, .create = true, .salvaging = true};
 	struct salvage_listing l = {0};
+	struct file *marker = NULL;
 	int r = list_files(target, &l);
 
 	if (r == 0 && l.names.len != 0)
@@ -421,7 +421,13 @@ static int salvage_into(struct salvage *v, struct store *target)
 	buf_release(&l.names);
 	if (r != 0)
 		return r;
-	r = directory_replace(target->fs, target->dir, SALVAGE_MARKER, "", 0);
+	r = directory_open(target->fs, target->dir, SALVAGE_MARKER,
+			   FS_WRITE | (l.unfinished ? 0 : FS_CREATE), &marker);
+	if (r == 0)
+		r = file_sync(marker);
+	file_close(marker);
+	if (r == 0)
+		r = fs_sync_dir(target->fs, target->dir);
 	if (r != 0)
 		return err_sys(-r, "cannot write in '%s'", target->dir);
 	r = fill(v, target->dir, &options);
