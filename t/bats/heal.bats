@@ -219,11 +219,11 @@ await_sound() {
 	kv-watch -n 3 >listing
 	kv-watch --after 1 -n 6 >changes
 	for text in new-chunk new-value; do
-		flip_text $node $text
+		flip_text $node "$text"
 		timeout 60 kv-watch -n 3 | cmp - listing
 	done
 	for text in {new,old}-{chunk,value}; do
-		flip_text $node $text
+		flip_text $node "$text"
 		timeout 60 kv-watch --after 1 -n 6 | cmp - changes
 	done
 	for node in n1 n2 n3; do
