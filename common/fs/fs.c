@@ -23,7 +23,7 @@
 #include <sys/file.h>
 #include <sys/sendfile.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 /* ---- open files ---- */
@@ -736,18 +736,14 @@ static int posix_list(struct fs *fs, const char *path, fs_list_fn *fn,
 static uint64_t posix_room(struct fs *fs, const char *path)
 {
 	struct place at;
-	struct statvfs st;
+	struct statfs st;
 	int r = find(fs, path, &at);
 
 	if (r == 0)
-		r = at.dir != AT_FDCWD ? fstatvfs(at.dir, &st)
-				       : statvfs(path, &st);
+		r = at.dir != AT_FDCWD ? fstatfs(at.dir, &st)
+				       : statfs(path, &st);
 	leave(&at);
-	/* Some file systems do not count inodes, or blocks. */
-	if (r == 0 && st.f_files != 0 && st.f_favail == 0)
-		return 0;
-	return r == 0 && st.f_blocks != 0 ? (uint64_t)st.f_bavail * st.f_frsize
-					  : UINT64_MAX;
+	return r == 0 ? fs_volume_room(&st) : UINT64_MAX;
 }
 
 static int posix_identify(struct fs *fs, const char *path,

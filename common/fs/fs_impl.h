@@ -13,11 +13,13 @@
 #include <sys/types.h>
 
 struct file;
+struct statfs;
 
 /* fs_inode.c: see fs_inode(). */
 struct fs_inode fs_inode_of(int fd);
 
-/* fs_volume.c: see fs_disable_cow() and fs_needs_reserve(). */
+/* fs_volume.c: see fs_room(), fs_disable_cow() and fs_needs_reserve(). */
+uint64_t fs_volume_room(const struct statfs *st);
 void fs_volume_disable_cow(int dir);
 bool fs_volume_needs_reserve(int dir);
 /* The descriptor of a new file without a name in the directory `name` of `dir`,

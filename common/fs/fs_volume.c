@@ -1,6 +1,6 @@
 /*
  * fs_volume.c - what depends on the kind of volume: the entries that it has
- * when it is empty, and copy-on-write.
+ * when it is empty, free space, and copy-on-write.
  */
 #include "fs/fs.h"
 #include "fs/fs_impl.h"
@@ -11,12 +11,20 @@
 #include <linux/fs.h>
 #include <linux/magic.h>
 #include <sys/ioctl.h>
+#include <sys/param.h>
+#include <sys/stat.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
 /* Debian 12's <linux/magic.h> lacks these. */
 #define BCACHEFS_MAGIC 0xca451a4eU
 #define OCFS2_MAGIC 0x7461636fU
+
+/* The inode number of the initial user namespace. */
+#define USER_NS_INITIAL 0xeffffffdU
+
+/* Enough to recover, and little enough that the disk still counts as low. */
+#define ROOT_ROOM_MAX ((uint64_t)64 << 20)
 
 bool fs_is_volume_entry(const char *name)
 {
@@ -38,6 +46,29 @@ bool fs_is_volume_entry(const char *name)
 		if (fnmatch(patterns[i], name, 0) == 0)
 			return true;
 	return false;
+}
+
+/* ext4's reserved blocks are left to the system while others are available.
+ * Once they are in use, whatever a store frees goes to them, so root has to
+ * count them or could never write again. */
+uint64_t fs_volume_room(const struct statfs *st)
+{
+	/* Not even root gets these; see reserved_clusters in ext4's sysfs. */
+	uint64_t internal = MIN(st->f_blocks / 50, 4096);
+	uint64_t unit = (uint64_t)st->f_frsize;
+	struct stat ns;
+
+	/* Some file systems do not count inodes, or blocks. */
+	if (st->f_files != 0 && st->f_ffree == 0)
+		return 0;
+	if (st->f_blocks == 0)
+		return UINT64_MAX;
+	if (st->f_bavail == 0 && st->f_bfree > internal &&
+	    st->f_type == EXT4_SUPER_MAGIC && geteuid() == 0 &&
+	    stat("/proc/self/ns/user", &ns) == 0 &&
+	    ns.st_ino == USER_NS_INITIAL)
+		return MIN((st->f_bfree - internal) * unit, ROOT_ROOM_MAX);
+	return st->f_bavail * unit;
 }
 
 static uint32_t type_of(int fd)

@@ -30,10 +30,10 @@ mount_at() {
 	disks+=("$PWD/$1")
 }
 
-# volume TYPE - a new file system at disk/.
+# volume TYPE [MKFS_OPTION...] - a new file system at disk/.
 volume() {
 	truncate -s 320M image
-	"mkfs.$1" -q image >/dev/null 2>&1 || skip "needs mkfs.$1"
+	"mkfs.$1" -q "${@:2}" image >/dev/null 2>&1 || skip "needs mkfs.$1"
 	mount_at disk -o loop image
 }
 
@@ -112,6 +112,22 @@ unprivileged() {
 	until kv-set c 1; do check_deadline; done
 	store=disk/s restart_server
 	[ "$(kv-get --count)" = 1 ]
+}
+
+# put PREFIX N - values of 1000 bytes.
+put() {
+	seq "$2" | awk -v p="$1" '{ printf "%s%d\t%01000d\n", p, $1, $1 }' |
+		kv-set --bulk --chunk 200
+}
+
+@test "root writes again after deleting on an ext4 without reserved blocks left" {
+	volume ext4 -m 20
+	store=disk/s start_server
+	put a 12000
+	fill_up disk
+	run -74 put ab 99999
+	kv-del --prefix a
+	eventually put c 3000
 }
 
 @test "a server starts on a full XFS, and leaves no stale pid file" {
