@@ -161,14 +161,9 @@ static int posix_punch(struct file *f, uint64_t off, uint64_t len)
 
 static int posix_allocate(struct file *f, uint64_t off, uint64_t len)
 {
-	int fd = take(f), r;
+	int fd = take(f);
 
-	if (fd < 0)
-		return fd;
-	do
-		r = fallocate(fd, 0, (off_t)off, (off_t)len);
-	while (r != 0 && errno == EINTR);
-	return done(f, r == 0 ? 0 : -errno);
+	return fd < 0 ? fd : done(f, fs_volume_allocate(fd, off, len));
 }
 
 static int posix_map(struct file *f, size_t len, const void **out)

@@ -26,6 +26,8 @@
 /* Enough to recover, and little enough that the disk still counts as low. */
 #define ROOT_ROOM_MAX ((uint64_t)64 << 20)
 
+#define BTRFS_EXTENT ((uint64_t)128 << 10)
+
 bool fs_is_volume_entry(const char *name)
 {
 	static const char *const patterns[] = {
@@ -101,15 +103,32 @@ bool fs_volume_needs_reserve(int dir)
 	       type == BCACHEFS_MAGIC || type == OCFS2_MAGIC;
 }
 
+/* btrfs frees an extent only as a whole, so truncating a file that has one
+ * large extent frees nothing. Each call makes an extent of its own. */
+int fs_volume_allocate(int fd, uint64_t off, uint64_t len)
+{
+	uint64_t step = type_of(fd) == BTRFS_SUPER_MAGIC ? BTRFS_EXTENT : len;
+
+	for (uint64_t end = off + len; off < end;) {
+		uint64_t n = MIN(step, end - off);
+
+		if (fallocate(fd, 0, (off_t)off, (off_t)n) == 0)
+			off += n;
+		else if (errno != EINTR)
+			return -errno;
+	}
+	return 0;
+}
+
 int fs_volume_unnamed(int dir, const char *name, uint64_t size)
 {
 	int fd = tmpfile_open(dir, name, 0), r;
 
 	if (fd < 0)
 		return fd;
-	if (size == 0 || fallocate(fd, 0, 0, (off_t)size) == 0)
+	r = fs_volume_allocate(fd, 0, size);
+	if (r == 0)
 		return fd;
-	r = -errno;
 	close(fd);
 	return r;
 }

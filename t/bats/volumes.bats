@@ -130,6 +130,18 @@ put() {
 	eventually put c 3000
 }
 
+@test "btrfs gets back the blocks that are cut off the ballast or a spare" {
+	volume btrfs
+	store=disk/s start_server
+	put a 3000
+	eventually compgen -G 'disk/s/spare.*[0-9a-f]'
+	store=disk/s stop_server
+	truncate -s 128K disk/s/spare.* disk/s/kv.ballast.0
+	sync -f disk
+	used=$(btrfs filesystem df -b disk | sed -n 's/^Data.*used=//p')
+	[ $((used / 1024 - $(du -sk disk | cut -f 1))) -lt 256 ]
+}
+
 @test "a server starts on a full XFS, and leaves no stale pid file" {
 	volume xfs
 	store=disk/s start_server

@@ -81,6 +81,13 @@ static int spare_run(struct store_task *task)
 
 	if (r == 0) {
 		r = fs_open(fs, tmp, FS_WRITE | FS_CREATE, &spare->file);
+		/* Compaction may truncate it, which on btrfs frees blocks only
+		 * if they came from file_allocate(). */
+		if (r == 0 && !task->allocates && fs_is_shared(fs) &&
+		    task->store->space.needs_reserve) {
+			r = file_allocate(spare->file, 0, spare->size);
+			r = r == -EOPNOTSUPP ? 0 : r;
+		}
 		if (r == 0)
 			r = segment_file_prepare(spare->file, 0, spare->size,
 						 task->allocates);
