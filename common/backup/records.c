@@ -100,9 +100,10 @@ static int take_one(struct record_parser *p, uint64_t seed, struct slice *in)
 		p->items--;
 		p->bytes -= item.size;
 	}
-	p->in_record = p->items != 0;
+	p->in_record = p->items != 0 && p->bytes != 0;
 	if (r == 0 && !p->in_record)
-		r = p->bytes == 0 && record_head_sound(p->head, seed, p->digest)
+		r = p->items == 0 && p->bytes == 0 &&
+				    record_head_sound(p->head, seed, p->digest)
 			    ? p->on_record(p->arg, &p->record)
 			    : damaged();
 	return r != 0 ? r : 1;

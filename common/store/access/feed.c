@@ -181,6 +181,13 @@ static int take_records(const struct store *s, struct store_feed *f,
 		uint64_t size = RECORD_HEADER + (uint64_t)rec.length;
 
 		w->at_limit = !w->seg->header.compacted && rec.version > limit;
+		/* The reader cannot verify a record that is not sent. Entries
+		 * are consecutive, so the one before it must have reached the
+		 * limit. */
+		if (w->at_limit && (f->offset + w->used == SEGMENT_RECORDS_AT
+					    ? w->seg->header.base_version
+					    : f->at.version) < limit)
+			return damaged(w->seg, f->offset + w->used);
 		if (w->at_limit || (w->used != 0 && size > w->len - w->used))
 			break;
 		if (is_position(s, w->seg, &rec))

@@ -653,11 +653,18 @@ static enum found read_record(struct store *s, struct follow *f,
 	if (!record_decode(seg->base + f->at, seg->durable - f->at, seg->seed,
 			   false, &rec))
 		return GAP;
+	/* A header is verified with its items, so a record that is not read
+	 * must be verified here. */
 	if (rec.version > s->commit.agreed)
-		return AT_END;
+		return f->version >= s->commit.agreed ||
+				       has_sound_keys(f, seg, &rec, work)
+			       ? AT_END
+			       : GAP;
 	*work += FOLLOW_ITEM_WORK;
 	/* What a store alone writes without items is no change. */
 	counts = commit_counts(s, rec.count);
+	if (!counts && f->pass_to == 0 && !has_sound_keys(f, seg, &rec, work))
+		return GAP;
 	if (f->pass_to != 0 && counts) {
 		if (rec.length < SEGMENT_STRIDE)
 			segment_read_ahead(seg, f->at,
