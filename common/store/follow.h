@@ -95,8 +95,9 @@ struct follow {
 	struct buf deleted, held_key;
 	struct buf held_value; /* if the log does not have it as it is */
 	struct chunk_log chunks;
-	/* A change was left out because of writes up to this sequence number,
-	 * which are not committed; 0: none. And store.rollbacks then. */
+	/* A change may be left out because of writes up to this sequence
+	 * number, which are not committed; 0: none. And store.rollbacks then.
+	 */
 	uint64_t superseded, rollbacks;
 
 	enum follow_phase {

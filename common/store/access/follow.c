@@ -817,6 +817,12 @@ static int follow_list(struct store *s, struct follow *f,
 	if (r != 0)
 		return r;
 	step->after = s->commit.applied;
+	/* A piece without keys is not held back, but it too depends on these
+	 * writes. */
+	if (s->commit.applied > s->commit.revealed) {
+		f->superseded = s->commit.applied;
+		f->rollbacks = s->rollbacks;
+	}
 	range_first(s->keys.index, &w, &range, buf_slice(&f->listed));
 	for (; w.inside && r >= 0 && !step->more; range_next(&w)) {
 		struct stored_item item = {0};

@@ -10,6 +10,7 @@
 #include "store_ask.h"
 #include "test.h"
 
+#include <errno.h>
 #include <stdlib.h>
 
 #define KEYS 48
@@ -320,7 +321,7 @@ static void do_something(void)
 	}
 }
 
-static void run(uint64_t seed, uint64_t keep)
+static void begin(uint64_t seed, uint64_t keep)
 {
 	random_state = seed;
 	log_keep = keep;
@@ -334,14 +335,24 @@ static void run(uint64_t seed, uint64_t keep)
 	sim = simfs_new(64 << 20);
 	CHECK(sim != NULL);
 	open_store();
-	follow("");
-	for (unsigned i = 0; i < STEPS && version + KEYS < VERSIONS; i++)
-		do_something();
-	catch_up();
+}
+
+static void end(void)
+{
 	follow_end(&follower);
 	following = false;
 	CHECK_INT(store_close(s), 0);
 	simfs_free(sim);
+}
+
+static void run(uint64_t seed, uint64_t keep)
+{
+	begin(seed, keep);
+	follow("");
+	for (unsigned i = 0; i < STEPS && version + KEYS < VERSIONS; i++)
+		do_something();
+	catch_up();
+	end();
 }
 
 static void nothing_is_missed_while_the_log_is_kept(void)
@@ -376,6 +387,44 @@ static void what_a_node_shows_is_committed(void)
 	replicated = false;
 }
 
-TEST_MAIN(T(nothing_is_missed_while_the_log_is_kept),
+static void a_listing_restarts_if_a_deletion_that_it_saw_is_rolled_back(void)
+{
+	struct follow_step one = {
+		.max = 1, .value_max = SIZE_MAX, .fn = on_change};
+	struct change pair[] = {
+		{.key = slice_str("a00"), .value = slice_str("1 ")},
+		{.key = slice_str("b01"), .value = slice_str("1 ")}};
+
+	begin(3, 1 << 30);
+	version = execute(&(struct request){.op = OP_BULK_SET,
+					    .changes = pair,
+					    .nchanges = 2})
+			  .version;
+	memset(truth[version], 0, sizeof(state));
+	truth[version][0] = truth[version][1] = 1;
+	settle();
+	follow("");
+	while (seen[0] == 0)
+		CHECK_INT(follow_step(s, &follower, &one), 0);
+	CHECK_INT(execute(&(struct request){.op = OP_DELETE,
+					    .keys = &pair[1].key,
+					    .nkeys = 1})
+			  .code,
+		  0);
+	CHECK_INT(follow_step(s, &follower, &one), 0);
+	CHECK_INT(seen[1], 0);
+	simfs_inject(sim,
+		     &(struct simfs_fault){.kind = SIMFS_FAIL,
+					   .nth = 1,
+					   .only = SIMFS_ONLY(SIMFS_PWRITE),
+					   .error = ENOSPC});
+	CHECK(store_sync(s) != 0);
+	catch_up();
+	CHECK_INT(saved[1], 1);
+	end();
+}
+
+TEST_MAIN(T(a_listing_restarts_if_a_deletion_that_it_saw_is_rolled_back),
+	  T(nothing_is_missed_while_the_log_is_kept),
 	  T(what_is_no_longer_in_the_log_is_listed_anew),
 	  T_FULL(what_a_node_shows_is_committed))
