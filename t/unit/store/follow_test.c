@@ -394,8 +394,6 @@ static void a_listing_restarts_if_a_deletion_that_it_saw_is_rolled_back(void)
 	struct change pair[] = {
 		{.key = slice_str("a00"), .value = slice_str("1 ")},
 		{.key = slice_str("b01"), .value = slice_str("1 ")}};
-	struct request delete = {
-		.op = OP_DELETE, .changes = &pair[1], .nchanges = 1};
 
 	begin(3, 1 << 30);
 	version = execute(&(struct request){.op = OP_BULK_SET,
@@ -408,8 +406,7 @@ static void a_listing_restarts_if_a_deletion_that_it_saw_is_rolled_back(void)
 	follow("");
 	while (seen[0] == 0)
 		CHECK_INT(follow_step(s, &follower, &one), 0);
-	pair[1] = (struct change){.key = pair[1].key, .kind = CHANGE_DELETE};
-	CHECK_INT(execute(&delete).count, 1);
+	CHECK_INT(del("b01"), 1);
 	CHECK_INT(follow_step(s, &follower, &one), 0);
 	CHECK_INT(seen[1], 0);
 	simfs_inject(sim,
