@@ -43,7 +43,7 @@ struct pipeline {
 	/* The last record on disk: its version and its run; 0: not known. */
 	uint64_t last_version, last_run;
 	uint64_t found_version; /* the highest when it was opened */
-	/* While records move after a failed sync: the first one's version. */
+	/* While records move after a failed sync: the next one's version. */
 	uint64_t relocating;
 };
 

@@ -95,8 +95,6 @@ static int note_entry(struct store *s, struct segment *seg, uint64_t index)
 	if (seg->part == NULL || log_part_reserve(seg->part) != 0)
 		return no_memory();
 	log_part_add(seg->part, seg->tail, s->log->last_term);
-	/* The base of a segment that the next entry may begin. */
-	s->commit.relocating = index + 1;
 	return 0;
 }
 
@@ -132,6 +130,8 @@ static int copy_record(struct store *s, struct relocation *x,
 	}
 	group_commit(g, size, seq);
 	g->last_version = get_le64(bytes + 16);
+	/* For the base of a segment that the next record may begin. */
+	s->commit.relocating = g->last_version + 1;
 	return 0;
 }
 

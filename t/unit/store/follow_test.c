@@ -420,7 +420,35 @@ static void a_listing_restarts_if_a_deletion_that_it_saw_is_rolled_back(void)
 	end();
 }
 
-TEST_MAIN(T(a_listing_restarts_if_a_deletion_that_it_saw_is_rolled_back),
+static void records_that_a_failed_sync_moved_can_be_resumed_from(void)
+{
+	static const char value[9000] = "1";
+	char name[8], first[FOLLOW_CURSOR_MAX];
+
+	begin(3, 1 << 30);
+	follow("");
+	catch_up();
+	snprintf(first, sizeof(first), "%s", cursor);
+	for (unsigned i = 0; i < KEYS; i++) {
+		CHECK_INT(set_ttl(key_name(i, name),
+				  slice_of(value, sizeof(value)), 0),
+			  0);
+		(*next_state())[i] = 1;
+	}
+	simfs_inject(sim, &(struct simfs_fault){.kind = SIMFS_FAIL,
+						.nth = 1,
+						.only = SIMFS_ONLY(SIMFS_SYNC),
+						.error = EIO});
+	settle();
+	resets = 0;
+	follow(first);
+	catch_up();
+	CHECK_INT(resets, 0);
+	end();
+}
+
+TEST_MAIN(T(records_that_a_failed_sync_moved_can_be_resumed_from),
+	  T(a_listing_restarts_if_a_deletion_that_it_saw_is_rolled_back),
 	  T(nothing_is_missed_while_the_log_is_kept),
 	  T(what_is_no_longer_in_the_log_is_listed_anew),
 	  T_FULL(what_a_node_shows_is_committed))
