@@ -280,6 +280,8 @@ static void quorum_compare(struct quorum *q)
 	drop_lists(q);
 	s->to = (struct buf){0};
 	ok = reckon(&r, buf_slice(&s->after)) && !buf_failed(&list);
+	/* The hash counts unsynced items: a rollback must restart the pass. */
+	s->own_seq = store_appended(q->store);
 	if (r.more) {
 		s->to = r.last;
 		buf_release(&to);

@@ -7,6 +7,8 @@
 
 #include "coord/quorum/quorum_impl.h"
 
+#include <errno.h>
+
 static struct sim_op *search(unsigned node)
 {
 	struct slice key = slice_str("k");
@@ -143,7 +145,50 @@ static void no_fault_brings_an_overwritten_value_back(void)
 		CHECK(search_through_faults(seed, seed % 2 ? 3 : 5) != 0);
 }
 
-TEST_MAIN(T(every_node_sees_each_write_at_once),
+static bool found_difference(struct sim_net *n, void *q)
+{
+	(void)n;
+	return ((struct quorum *)q)->sweep.differs;
+}
+
+static bool has_filled_all(struct sim_net *n, void *q)
+{
+	(void)n;
+	return ((struct quorum *)q)->sweep.filled == 3;
+}
+
+static void a_pass_does_not_count_what_its_leader_rolled_back(void)
+{
+	const struct sim_weather slow = {.delay_min = 20000,
+					 .delay_max = 20000,
+					 .flush_min = 5000,
+					 .flush_max = 5000};
+	const struct simfs_fault full = {.kind = SIMFS_FAIL,
+					 .nth = 1,
+					 .only = SIMFS_ONLY(SIMFS_PWRITE),
+					 .error = ENOSPC};
+	struct change missed = {.key = slice_str("m"), .value = slice_str("v")};
+	struct quorum *q;
+	unsigned lead;
+
+	begin_masterless(1, 2);
+	lead = leader();
+	q = sim_quorum(net, lead);
+	missed.tag = sim_quorum(net, 1)->requests.last_tag;
+	CHECK_INT(store_register_put(sim_store(net, 3 - lead), &missed, 1), 0);
+	sim_weather(net, &slow);
+	quorum_sweep_want(&q->sweep);
+	CHECK(sim_run_until(net, found_difference, q, 20000));
+	simfs_inject(sim_disk(net, lead), &full);
+	q->sweep.filled = 0;
+	CHECK(sim_run_until(net, has_filled_all, q, 20000));
+	CHECK(store_rollbacks(q->store) != 0);
+	CHECK_INT(store_register_live(q->store), 2);
+	finish();
+}
+
+TEST_MAIN(T(a_pass_does_not_count_what_its_leader_rolled_back),
+	  T(every_node_sees_each_write_at_once),
 	  T(a_node_that_was_just_isolated_refuses),
 	  T(a_node_that_missed_a_write_refuses_until_it_has_it),
 	  T(no_fault_brings_an_overwritten_value_back))
