@@ -7,7 +7,7 @@
  * it gave the tag out. What a node says it has on disk is there, also after the
  * next crash.
  */
-#include "check/sim/sim_impl.h"
+#include "check/sim/sim_wrap.h"
 
 #include "base/err.h"
 #include "coord/quorum/quorum_impl.h"
@@ -122,6 +122,14 @@ static void note_pack(struct sim_node *n, struct slice pack)
 
 	while (quorum_take_change(&pack, &c))
 		note_item(n, &c);
+}
+
+/* A coordinator without links sends no frame for a large write. */
+WRAP(void, quorum_note_stored, struct quorum *q, struct slice pack,
+     uint64_t previous, uint64_t seq)
+{
+	note_pack(sim_current, pack);
+	__real_quorum_note_stored(q, pack, previous, seq);
 }
 
 /* ---- what is on disk ---- */
