@@ -381,7 +381,7 @@ static void note_omitted(const struct merging *m, struct quorum_op *op,
 	if (!m->p->goal.repairs || c->tag <= q->marks.purged ||
 	    c->tag == STORE_TAG_LOST)
 		return;
-	if (m->p->own_seq > store_durable(q->store))
+	if (!m->p->own_is_durable)
 		durable &= ~(1u << q->group.self);
 	if (quorum_is_majority(&q->group, durable))
 		return;
@@ -570,7 +570,7 @@ static void ask_for_page(struct quorum *q, struct quorum_op *op)
 		if (read_part(q, &p->range, buf_slice(&p->last), &part) == 0)
 			take_part(p, q->group.self,
 				  q->events.wall_ms(q->events.arg), part.more);
-		p->own_seq = part.seq;
+		p->own_is_durable = part.seq <= store_durable(q->store);
 		/* The parts of the others will be about as large. */
 		if (p->goal.values)
 			set_held(p, p->items.len +

@@ -52,8 +52,8 @@ struct pages {
 	/* The page that is being fetched */
 	size_t size; /* bytes asked for */
 	unsigned from;
-	uint64_t own_seq; /* this node's part is on disk when this is durable */
-	bool is_repairing; /* op.readings are keys that it omits */
+	bool own_is_durable; /* this node's part was, when it was read */
+	bool is_repairing;   /* op.readings are keys that it omits */
 	struct page_part parts[MEMBERS_MAX];
 };
 
