@@ -64,3 +64,19 @@ read_damaged() {
 	export KV_ADDR=127.0.0.1:${ports[n1]}
 	read_damaged n1
 }
+
+@test "a length that has grown over the next record does not hide it" {
+	local value key
+
+	# Each record takes 256 bytes.
+	value=$(printf %0188d 0)
+	start_server --scrub-rate 0
+	kv-set key1 "$value"
+	kv-backup old
+	for key in key2 key3 key4; do
+		kv-set $key "$value"
+	done
+	toggle s key1 13
+	has_all_or_fails 'kv-backup old && kv-backup --dump old'
+	has_all_or_fails 'kv-watch --once --after 1'
+}

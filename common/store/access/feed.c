@@ -378,6 +378,12 @@ static bool pass_records(struct store_feed *f, const struct store *s,
 			if (rec.version != f->at.version ||
 			    record_stamp(&rec) != f->at.stamp)
 				return false;
+			/* A damaged length could lead past the next records. */
+			if (RECORD_HEADER + (size_t)rec.length <=
+				    w->len - w->used &&
+			    !record_decode(w->bytes + w->used, w->len - w->used,
+					   w->seg->seed, true, &rec))
+				return false;
 			f->at.segment = f->number;
 			f->at.offset = f->offset + w->used;
 			f->phase = TAILS;

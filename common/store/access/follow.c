@@ -670,6 +670,11 @@ static enum found read_record(struct store *s, struct follow *f,
 			segment_read_ahead(seg, f->at,
 					   RECORD_HEADER + rec.length);
 		r = pass(f, &rec);
+		/* A damaged length could lead past the first changes. */
+		if (f->pass_to == 0 &&
+		    rec.count <= FOLLOW_WORK / FOLLOW_ITEM_WORK &&
+		    !has_sound_keys(f, seg, &rec, work))
+			return GAP;
 	} else if (counts) {
 		if (f->item == 0) {
 			f->item = f->at + RECORD_HEADER;
