@@ -128,7 +128,8 @@ static void note_pack(struct sim_node *n, struct slice pack)
 WRAP(void, quorum_note_stored, struct quorum *q, struct slice pack,
      uint64_t previous, uint64_t seq)
 {
-	note_pack(sim_current, pack);
+	if (sim_current->up)
+		note_pack(sim_current, pack);
 	__real_quorum_note_stored(q, pack, previous, seq);
 }
 
