@@ -57,6 +57,12 @@ int log_record_at(const struct store *s, const struct log_place *p,
 
 	*record = log_record(s, seg, p->at, &room);
 	*length = get_le32(*record + 12);
+	/* A damaged length must not lead out of the synced records: beyond
+	 * them, nothing is verified. */
+	if (check == LOG_HEADER && p->index < s->commit.durable &&
+	    p->index < s->log->parts[p->part]->last &&
+	    RECORD_HEADER + *length + RECORD_HEADER > room)
+		check = LOG_HEADS;
 	if (p->at < seg->durable &&
 	    (check != LOG_HEADER || *length < SEGMENT_STRIDE))
 		segment_read_ahead(seg, p->at, RECORD_HEADER + *length);

@@ -380,7 +380,29 @@ static void a_log_begins_behind_what_cannot_be_read(void)
 	end();
 }
 
-TEST_MAIN(T(a_flipped_byte_heals), T(a_lost_page_heals),
+/* The next entry would be sought among the unsynced ones. */
+static void a_length_that_reaches_the_end_of_the_segment_is_damage(void)
+{
+	const uint64_t at = SEGMENT_RECORDS_AT + 12;
+	const struct segment *seg;
+	struct buf out = {0};
+	uint64_t mask, last;
+
+	begin();
+	seg = segments_numbered(&s->segs, 1);
+	mask = get_le32(seg->base + at) ^
+	       (seg->durable - SEGMENT_RECORDS_AT - RECORD_HEADER);
+	damage(1, at, (unsigned char)mask);
+	damage(1, at + 1, (unsigned char)(mask >> 8));
+	CHECK_INT(store_log_read(s, 2, 2, 1000, &out, &last), KV_EDAMAGED);
+	CHECK_INT(store_log_damaged(s), 1);
+	CHECK_INT(heal(), 1);
+	buf_release(&out);
+	end();
+}
+
+TEST_MAIN(T(a_length_that_reaches_the_end_of_the_segment_is_damage),
+	  T(a_flipped_byte_heals), T(a_lost_page_heals),
 	  T(opening_finds_entries_that_are_damaged),
 	  T(what_is_damaged_takes_effect_when_it_has_healed),
 	  T(a_segment_is_sealed_when_it_has_healed),
