@@ -8,15 +8,15 @@
  * depends only on its number. Even numbers are in PREFIXeu:, odd ones in
  * PREFIXus:.
  *
- *	growth_load hot|write|random|expiring|field|renew PORT CONNECTIONS
+ *	growth_load hot|write|random|expiring|field|range|renew PORT CONNECTIONS
  *		PAUSE-US KEYS
  *
  * This asks the server on 127.0.0.1 until standard input ends: GET of one key,
  * SET of another, GET of any of the first KEYS sessions, SET of new keys with a
- * TTL of one second, HGET of one field, or the renewal of the lock "lease",
- * whose token is KEYS. It prints an empty line once connected, and at the
- * end the replies, errors, nil replies, seconds, and the 99th percentile and
- * maximum of the latency in ms.
+ * TTL of one second, HGET of one field, LRANGE of a list with one element, or
+ *the renewal of the lock "lease", whose token is KEYS. It prints an empty line
+ *once connected, and at the end the replies, errors, nil replies, seconds, and
+ *the 99th percentile and maximum of the latency in ms.
  */
 #include "base/random.h"
 
@@ -188,6 +188,8 @@ static void ask(struct load *l, struct connection *c, int fd)
 		       expiring ? "$2\r\nEX\r\n$1\r\n1\r\n" : "");
 	if (strcmp(l->kind, "field") == 0)
 		len = snprintf(text, sizeof(text), "HGET hot-hash field\r\n");
+	else if (strcmp(l->kind, "range") == 0)
+		len = snprintf(text, sizeof(text), "LRANGE hot-list 0 -1\r\n");
 	else if (strcmp(l->kind, "renew") == 0)
 		len = snprintf(text, sizeof(text),
 			       "{\"op\":\"lock\",\"key\":\"lease\",\"value\":"
@@ -201,12 +203,12 @@ static void ask(struct load *l, struct connection *c, int fd)
 
 static bool is_whole(const struct connection *c)
 {
-	const char *end = memchr(c->in, '\n', c->len);
+	size_t head = c->len >= 4 && memcmp(c->in, "*1\r\n", 4) == 0 ? 4 : 0;
+	const char *in = c->in + head, *end = memchr(in, '\n', c->len - head);
 
-	if (end == NULL || c->in[0] != '$' || c->in[1] == '-')
+	if (end == NULL || in[0] != '$' || in[1] == '-')
 		return end != NULL;
-	return c->len >=
-	       (size_t)(end - c->in) + 3 + strtoul(c->in + 1, NULL, 10);
+	return c->len >= (size_t)(end - c->in) + 3 + strtoul(in + 1, NULL, 10);
 }
 
 static void receive(struct load *l, struct connection *c, int fd)
@@ -300,7 +302,8 @@ static int run_clients(const char *kind, char **arg)
 int main(int argc, char **argv)
 {
 	static const char *const kinds[] = {"hot",	"write", "random",
-					    "expiring", "field", "renew"};
+					    "expiring", "field", "range",
+					    "renew"};
 
 	if (argc == 6 && strcmp(argv[1], "tsv") == 0)
 		return write_records(false, argv + 2);

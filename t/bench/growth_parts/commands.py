@@ -147,11 +147,24 @@ def search(*arguments):
     return command
 
 
-def search_many(s, n):
-    """Over 1% of the records have a word that begins with these digits."""
-    found = run(s.client("kv-search", "-n", str(n // 100), "12*"))
-    expect("results", len(found.splitlines()), n // 100)
-    return f"{n // 100} results"
+def expect_lines(command, wanted):
+    expect("results", run(command).count("\n"), wanted)
+    return f"{wanted} results"
+
+
+def search_share(percent, *arguments):
+    """A search that returns this share of the records, in one reply."""
+    def command(s, n):
+        hits = n * percent // 100
+        return expect_lines(
+            s.client("kv-search", "-n", str(hits), *arguments), hits)
+    return command
+
+
+def search_resp(s, n):
+    hits = n * 30 // 100
+    return expect_lines(["redis-cli", "-e", "-p", str(s.port), "KV.SEARCH",
+                         "member", "LIMIT", "0", str(hits)], hits)
 
 
 def restart(s, n):
@@ -222,7 +235,14 @@ COMMANDS = [
     Command("search-prefix", search("a*"), SEARCHED),
     Command("search-fuzzy", search("--fuzzy", "membre"), SEARCHED),
     Command("search-similar", search("--similar", "active member"), SEARCHED),
-    Command("search-many", search_many, SEARCHED),
+    # Over 1% of the records have a word that begins with these digits.
+    Command("search-many", search_share(1, "12*"), SEARCHED),
+    Command("search-millions", search_share(30, "member"), SEARCHED),
+    Command("search-resp", search_resp, SEARCHED),
+    Command("search-values", search_share(5, "--values", "member"), SEARCHED),
+    Command("search-sorted",
+            search_share(30, "--where", "active=true", "--sort", "-created"),
+            SEARCHED),
     Command("restart", restart, ALL_MODES, stops_a_node=True),
     Command("prefix-delete", delete_prefix, memory_bar=True),
     Command("flushall", flush_all, ALL_MODES, may_refuse=SHARDED,

@@ -106,6 +106,7 @@ class Result:
     wait_ms: float = None  # of a GET
     set_ms: float = None
     hget_ms: float = None
+    lrange_ms: float = None
     renew_ms: float = None
     elections: int = None
 
@@ -121,7 +122,7 @@ class Result:
 
 
 WAITS = {"wait_ms": "GET", "set_ms": "SET", "hget_ms": "HGET",
-         "renew_ms": "renewal"}
+         "lrange_ms": "LRANGE", "renew_ms": "renewal"}
 ROW = ("{:<10} {:>8} {:<15} {:>8} {:>8} {:>9} {:>8}" + " {:>10}" * len(WAITS)
        + " {:>9} {:>6}  {}")
 HEADER = ROW.format("mode", "keys", "command", "seconds", "CPU s", "extra MiB",
@@ -149,6 +150,9 @@ def bystanders(service):
     if service.mode not in ("masterless", "ceph"):
         resp(port, "HSET", "hot-hash", "field", "x")
         loads["hget_ms"] = Load("field", port, pause_us=4900)
+        if resp(port, "LLEN", "hot-list") == 0:
+            resp(port, "RPUSH", "hot-list", "x")
+        loads["lrange_ms"] = Load("range", port, pause_us=4900)
     if service.is_kv:
         with Connection(port) as c:
             token = c.json({"op": "lock", "key": "lease", "value": "holder",
