@@ -15,6 +15,9 @@
 struct file;
 struct statfs;
 
+/* fs_discard.c: close(2); see fs_discard.h. */
+void fs_close_gradually(int fd);
+
 /* fs_inode.c: see fs_inode(). */
 struct fs_inode fs_inode_of(int fd);
 

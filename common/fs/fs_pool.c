@@ -132,7 +132,7 @@ void descriptor_close(struct descriptor *d)
 {
 	set_path(d, NULL);
 	if (d->fd >= 0)
-		close(d->fd);
+		fs_close_gradually(d->fd);
 }
 
 bool fs_pool_drain(struct fs_pool *pool)

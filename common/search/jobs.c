@@ -5,6 +5,7 @@
  * The store runs one job at a time, between its own tasks, so each is short. A
  * merge is one job that is handed out again for each step.
  */
+#include "fs/fs_discard.h"
 #include "search/engine.h"
 
 #include <stdlib.h>
@@ -202,6 +203,7 @@ static void delete_parts(const struct engine *e, struct part *list)
 		struct part *p = list;
 
 		list = p->next;
+		file_prepare_delete(p->file, p->size);
 		part_unlink(&e->setup.home, p->id);
 		part_free(p);
 	}

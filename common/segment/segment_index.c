@@ -15,6 +15,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "fs/fs_discard.h"
 #include "segment/codec.h"
 #include "segment/key_filter.h"
 
@@ -183,6 +184,13 @@ struct segment_index *segment_index_hold(struct segment_index *ix)
 {
 	atomic_fetch_add(&ix->holds, 1);
 	return ix;
+}
+
+void segment_prepare_delete(const struct segment *seg)
+{
+	file_prepare_delete(seg->file, seg->mapped);
+	if (seg->index != NULL)
+		file_prepare_delete(seg->index->file, seg->index->size);
 }
 
 void segment_index_close(struct segment_index *ix)

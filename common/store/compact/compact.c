@@ -491,6 +491,7 @@ static int release_run(struct store *s, struct compaction *c)
 	int r = 0;
 
 	for (size_t i = 0; i < c->nvictims && r == 0; i++) {
+		segment_prepare_delete(c->victims[i]);
 		r = recycle(s, c, c->victims[i]);
 		if (r == 0)
 			r = segment_unlink(s->fs, s->dir,
