@@ -8,6 +8,7 @@
  */
 #include "serve/session/transport.h"
 
+#include "base/clock.h"
 #include "tls/tls.h"
 
 #include <assert.h>
@@ -15,12 +16,17 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* Into a session's own buffer. What the budget refuses comes after the read
  * that took it, so one read is short beside the budget, however large the
  * buffer. */
 #define READ_MIN ((size_t)64 << 10)
 #define READ_MAX ((size_t)256 << 10)
+/* libuv reads up to 32 times in a row while its buffer is filled. So reads are
+ * short once an event-loop iteration has taken this long. */
+#define LATE_MS 5u
+#define READ_LATE ((size_t)8 << 10)
 #define SEND_MAX ((size_t)1 << 30) /* uv_try_write() counts in an int */
 #define PIECE ((size_t)256 << 10)  /* encrypted at a time */
 #define DISCARD_READS 64
@@ -130,17 +136,21 @@ const char *transport_name(const struct transport *t)
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 {
 	struct transport *t = (struct transport *)handle;
-	size_t room;
+	bool reads_again = t->in.len + t->partial != 0 &&
+			   t->heard_ms == uv_now(handle->loop);
 
 	(void)suggested;
 	if (t->in.len == 0 || t->tls != NULL) {
 		buf->base = t->buffers->read;
 		buf->len = BUFFERS_READ_SIZE;
-		return;
+	} else {
+		buf->base = buf_reserve(&t->in, READ_MIN);
+		buf->len = buf->base != NULL
+				   ? MIN(t->in.cap - t->in.len, READ_MAX)
+				   : 0;
 	}
-	buf->base = buf_reserve(&t->in, READ_MIN);
-	room = buf->base != NULL ? t->in.cap - t->in.len : 0;
-	buf->len = room < READ_MAX ? room : READ_MAX;
+	if (reads_again && clock_monotonic_ms() > t->heard_ms + LATE_MS)
+		buf->len = MIN(buf->len, READ_LATE);
 }
 
 bool transport_toggle_reading(struct transport *t, uv_read_cb on_read)
