@@ -3,15 +3,30 @@
  */
 #include "base/buf.h"
 
+#include "base/lazy_free.h"
+
+#include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #define BUF_MIN_CAP 64
 
+void buf_init_headroom(struct buf *b, uint32_t headroom)
+{
+	char *memory = malloc((size_t)headroom + BUF_MIN_CAP);
+
+	*b = (struct buf){.failed = true};
+	if (memory != NULL)
+		*b = (struct buf){.data = memory + headroom,
+				  .cap = BUF_MIN_CAP,
+				  .headroom = headroom};
+}
+
 void buf_release(struct buf *b)
 {
-	free(b->data);
+	if (b->data != NULL)
+		lazy_free(b->data - b->headroom, b->cap);
 	buf_init(b);
 }
 
@@ -40,15 +55,37 @@ char *buf_grow(struct buf *b, size_t more)
 	while (cap < want)
 		if (__builtin_mul_overflow(cap, 2, &cap))
 			goto fail;
-	data = realloc(b->data, cap);
+	if (__builtin_add_overflow(cap, b->headroom, &want))
+		goto fail;
+	data = realloc(b->data != NULL ? b->data - b->headroom : NULL, want);
 	if (data == NULL)
 		goto fail;
-	b->data = data;
+	b->data = data + b->headroom;
 	b->cap = cap;
 	return b->data + b->len;
 fail:
 	b->failed = true;
 	return NULL;
+}
+
+void buf_append_buf(struct buf *b, struct buf *from)
+{
+	struct buf head = *b;
+
+	assert(b != from);
+	b->failed |= from->failed;
+	if (b->failed || head.len > from->headroom) {
+		buf_append_slice(b, buf_slice(from));
+		return;
+	}
+	*b = *from;
+	if (head.len != 0)
+		b->data = memcpy(b->data - head.len, head.data, head.len);
+	b->len += head.len;
+	b->cap += head.len;
+	b->headroom -= (uint32_t)head.len;
+	*from = head;
+	from->len = 0;
 }
 
 void buf_append_str(struct buf *b, const char *s)

@@ -17,12 +17,17 @@ struct buf {
 	size_t len;
 	size_t cap;
 	bool failed;
+	uint32_t headroom; /* allocated bytes before `data` */
 };
 
 static inline void buf_init(struct buf *b)
 {
 	*b = (struct buf){0};
 }
+
+/* An empty buffer whose contents buf_append_buf() can append to as many bytes
+ * without a copy. */
+void buf_init_headroom(struct buf *b, uint32_t headroom);
 
 void buf_release(struct buf *b);
 
@@ -58,6 +63,10 @@ static inline void buf_append(struct buf *b, const void *data, size_t len)
 		b->len += len;
 	}
 }
+
+/* Appends the contents of `from`. If those of `b` fit in its headroom, `b`
+ * takes over its memory, and it is left empty. */
+void buf_append_buf(struct buf *b, struct buf *from);
 
 void buf_append_str(struct buf *b, const char *s);
 void buf_append_u64(struct buf *b, uint64_t v); /* decimal digits */

@@ -7,6 +7,8 @@
  */
 #include "base/memory_budget.h"
 
+#include "base/lazy_free.h"
+
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -76,6 +78,8 @@ bool memory_is_exceeded(struct memory_budget *m)
 	bool exceeded;
 
 	memory_report(m, &report);
+	if (report.total > m->limit && lazy_free_await())
+		memory_report(m, &report);
 	atomic_store(&m->peak, report.peak);
 	exceeded = report.total - report.used[MEMORY_SEARCH] > m->limit;
 	atomic_store_explicit(&m->exceeded, exceeded, memory_order_relaxed);
@@ -84,5 +88,6 @@ bool memory_is_exceeded(struct memory_budget *m)
 
 bool memory_grants(const struct memory_budget *m, size_t held, size_t more)
 {
-	return held + more <= memory_request_max(m) || more <= memory_room(m);
+	return held + more <= memory_request_max(m) || more <= memory_room(m) ||
+	       (lazy_free_await() && more <= memory_room(m));
 }

@@ -19,6 +19,8 @@
 /* Smaller results are encoded faster than they are handed to a thread. */
 #define ENCODE_BYTES_MIN ((size_t)32 << 10)
 #define HIT_OVERHEAD 64u
+/* For the start of the reply, and for earlier replies that are still unsent. */
+#define HEADROOM_MAX ((size_t)8 << 20)
 
 enum job_state {
 	JOB_WAITS,  /* for the index or a slot */
@@ -156,6 +158,8 @@ static void encode(struct search_job *job)
 	struct search_result *r = &job->result;
 	size_t bytes = 0;
 
+	buf_init_headroom(&job->encoded,
+			  (uint32_t)MIN(r->nhits * HIT_OVERHEAD, HEADROOM_MAX));
 	for (size_t i = 0; i < r->nhits; i++) {
 		const struct search_hit *hit = &r->hits[i];
 

@@ -181,8 +181,9 @@ struct search_result {
 	size_t nhits;
 	uint64_t total; /* how many values match the words */
 	/* What the query's encoder wrote for all hits; NULL: it was not used.
-	 * Otherwise the hits are undamaged, and within reply_max. */
-	const struct buf *encoded;
+	 * Otherwise the hits are undamaged, and within reply_max. A reply may
+	 * take its memory with buf_append_buf(). */
+	struct buf *encoded;
 };
 
 /* The bytes that count against search_query.reply_max. */

@@ -500,7 +500,7 @@ struct reply {
 		struct { /* search: see query.h */
 			struct search_hit *hits;
 			size_t nhits;
-			const struct buf *encoded_hits; /* or NULL */
+			struct buf *encoded_hits; /* or NULL */
 		};
 		struct { /* info */
 			struct info_line *info;

@@ -396,12 +396,16 @@ int txn_search(struct txn *t, const struct search_query *query,
 	if (r == 0)
 		r = search_check_query(query);
 	limited.any = query->any || query->kind == SEARCH_BOTH;
-	if (r != 0 || t->rights == NULL)
-		return r != 0 ? r : t->ops->search(t, &limited, result);
-	if (query->like.len != 0 &&
+	if (r != 0)
+		return r;
+	if (t->rights != NULL && query->like.len != 0 &&
 	    !rights_allow(t->rights, RIGHT_READ, query->like))
 		return rights_refuse(t->rights, RIGHT_READ, query->like);
-	if (!rights_cover(t->rights, RIGHT_READ, &all))
+	if (t->rights != NULL && !rights_cover(t->rights, RIGHT_READ, &all))
 		limited.rights = t->rights;
-	return t->ops->search(t, &limited, result);
+	r = t->ops->search(t, &limited, result);
+	/* An earlier run of the request may have taken the buffer. */
+	if (r == 0 && result->encoded != NULL && result->encoded->len == 0)
+		result->encoded = NULL;
+	return r;
 }

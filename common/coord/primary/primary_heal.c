@@ -90,8 +90,8 @@ bool primary_may_mend(const struct primary *p, const struct request *req,
 
 	for (size_t i = 0; i < reply->nitems && reply->code == 0; i++)
 		damaged = damaged || reply->items[i].damaged;
-	for (size_t i = 0;
-	     op_searches(reply->op) && reply->code == 0 && i < reply->nhits;
+	for (size_t i = 0; op_searches(reply->op) && reply->code == 0 &&
+			   reply->encoded_hits == NULL && i < reply->nhits;
 	     i++)
 		damaged = damaged || (reply->hits[i].text != NULL &&
 				      reply->hits[i].text->damaged);

@@ -312,7 +312,7 @@ void json_hits_write(struct buf *out, const struct reply *reply)
 		write_count(out, "total", reply->count);
 	LITERAL(out, ",\"results\":[");
 	if (reply->encoded_hits != NULL)
-		buf_append_slice(out, buf_slice(reply->encoded_hits));
+		buf_append_buf(out, reply->encoded_hits);
 	else
 		for (size_t i = 0; i < reply->nhits; i++)
 			write_hit(out, &reply->hits[i], i == 0, 0);

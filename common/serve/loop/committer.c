@@ -185,43 +185,12 @@ static void on_task_done(void *arg, void *job)
 	tell_failure(c, c->home);
 }
 
-struct garbage {
-	uv_work_t work;
-	void *memory;
-};
-
-static void on_garbage(uv_work_t *work)
-{
-	free(((struct garbage *)work)->memory);
-}
-
-static void after_garbage(uv_work_t *work, int status)
-{
-	(void)status;
-	free(work);
-}
-
-/* To unmap hundreds of megabytes takes tens of milliseconds. */
-static void free_elsewhere(uv_loop_t *loop, void *memory)
-{
-	struct garbage *g = memory != NULL ? malloc(sizeof(*g)) : NULL;
-
-	if (g == NULL) {
-		free(memory);
-		return;
-	}
-	g->memory = memory;
-	uv_queue_work(loop, &g->work, on_garbage, after_garbage);
-}
-
 static void end_flush(struct committer *c, struct hub *hub)
 {
 	const char *why;
-	void *memory;
 	int r, failed;
 
 	gate_enter(c->gate);
-	memory = store_flush_take_memory(c->flush);
 	r = store_flush_end(c->store, c->flush);
 	failed = store_failed(c->store, &why);
 	/* It goes on, but without what waited. */
@@ -235,7 +204,6 @@ static void end_flush(struct committer *c, struct hub *hub)
 	start_task(c);
 	(void)start_searches(c);
 	gate_leave(c->gate);
-	free_elsewhere(hub->loop, memory);
 	c->events.committed(c->events.arg, hub, failed);
 }
 

@@ -262,17 +262,15 @@ void reply_slot_drop(struct reply_slot *slot)
 
 static void move_reply(struct reply_slot *slot, struct buf *out)
 {
-	struct buf swap;
+	size_t len = slot->reply.len;
 
 	out->failed |= slot->reply.failed; /* a gap would shift all others */
-	if (out->len != 0 || slot->reply.len <= SLOT_KEEP || out->failed) {
+	if (len <= SLOT_KEEP) {
 		buf_append_slice(out, buf_slice(&slot->reply));
 		return;
 	}
-	slot->queue->bytes -= slot->reply.len;
-	swap = *out;
-	*out = slot->reply;
-	slot->reply = swap;
+	buf_append_buf(out, &slot->reply);
+	slot->queue->bytes -= len - slot->reply.len;
 }
 
 size_t reply_queue_take(struct reply_queue *q, const struct reply_gate *reached,

@@ -6,6 +6,8 @@
  */
 #include "serve/os/memory.h"
 
+#include "base/lazy_free.h"
+
 #include <limits.h>
 #include <malloc.h>
 #include <stdbool.h>
@@ -192,6 +194,7 @@ size_t memory_available(const char *root)
 
 void allocator_tune(size_t limit)
 {
+	lazy_free_set_limit(limit / 8);
 	if (limit >= AMPLE)
 		return;
 	(void)mallopt(M_MMAP_THRESHOLD, (int)(limit / 128));

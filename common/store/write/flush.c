@@ -6,7 +6,7 @@
  * before all of the segment before it is on disk.
  *
  * A segment's file comes into being with its first group: header and records
- * are written into a spare (or a new file, filled with zeros), synced once,
+ * are written into a spare (or a new, preallocated file), synced once,
  * and only then renamed to the segment's name; so a file with that name always
  * has a valid header.
  *
@@ -35,8 +35,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* To free less memory than this takes at most a few milliseconds. */
-#define TAKEN_MIN ((size_t)16 << 20)
+/* Writers wait while a flush fills a file with zeros: about 4 ms per MiB. */
+#define FILLED_MAX (2u << 20)
 
 struct store_flush {
 	/* _run uses only its fs, its dir, and what is marked as the flush's. */
@@ -55,7 +55,6 @@ struct store_flush {
 	bool sync_failed; /* of the group's bytes */
 	bool named; /* the file has the segment's name, perhaps not for good */
 	bool stray; /* it has lost that name, perhaps not for good */
-	bool taken; /* the caller frees the group's bytes */
 	char why[ERR_TEXT_MAX];
 };
 
@@ -105,7 +104,9 @@ struct store_flush *store_flush_begin(struct store *s)
 		if (g->spare.path == NULL && s->space.starved)
 			g->seg->header.size =
 				store_segment_size(s, g->seg->tail);
-		job->allocates = space_allocates(s);
+		job->allocates =
+			space_allocates(s) ||
+			(g->seg->header.size > FILLED_MAX && !s->space.tight);
 		job->spare = g->spare;
 		g->spare = (struct spare){0};
 		log_take_doomed(s->log, &job->doomed, &job->ndoomed);
@@ -308,12 +309,6 @@ void store_flush_run(struct store_flush *job)
 	memcpy(job->why, err_text(), sizeof(job->why));
 }
 
-void *store_flush_take_memory(struct store_flush *job)
-{
-	job->taken = job->group->bytes.cap >= TAKEN_MIN && job->result == 0;
-	return job->taken ? job->group->bytes.data : NULL;
-}
-
 static void flush_succeeded(struct store *s, const struct store_flush *job)
 {
 	struct group *g = job->group;
@@ -329,8 +324,6 @@ static void flush_succeeded(struct store *s, const struct store_flush *job)
 	commit_synced(s, g);
 	s->commit.waiting -= g->bytes.len;
 	TAILQ_REMOVE(&s->commit.groups, g, next);
-	if (job->taken)
-		buf_init(&g->bytes);
 	group_retire(g, &s->commit.retired);
 }
 

@@ -9,8 +9,4 @@
 /* Whether it begins a segment file, which may have to be filled with zeros. */
 bool store_flush_opens_file(const struct store_flush *job);
 
-/* Call it just before store_flush_end(). The buffer of a large group, which the
- * caller passes to free() after that, on any thread; or NULL. */
-void *store_flush_take_memory(struct store_flush *job);
-
 #endif

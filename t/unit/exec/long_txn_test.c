@@ -555,7 +555,6 @@ static void flush_between_any_two_steps(bool fails)
 
 	for (unsigned steps = 0; running && steps < 100; steps++) {
 		struct run r;
-		void *memory;
 
 		begin(false);
 		if (fails)
@@ -565,10 +564,8 @@ static void flush_between_any_two_steps(bool fails)
 		start(&r, copy, false);
 		running = run_for(&r, steps);
 		store_flush_run(flushing);
-		memory = store_flush_take_memory(flushing);
 		CHECK_INT(store_flush_end(s, flushing), 0);
 		flushing = NULL;
-		free(memory);
 		CHECK_INT(finish(&r), 0);
 		CHECK_INT(store_close(s), 0);
 		open_store(false);

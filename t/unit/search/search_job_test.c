@@ -3,6 +3,7 @@
  */
 #include "exec/fetch.h"
 #include "exec/search_job.h"
+#include "proto/json/json.h"
 #include "search_store.h"
 #include "store/log/store_log.h"
 
@@ -312,6 +313,8 @@ static void write_dot(struct buf *out, const struct search_hit *hit, bool first,
 
 static void many_hits_are_encoded_by_the_job(void)
 {
+	struct buf out = {0};
+	const char *hits;
 	struct client c = client_for("word");
 	char key[16];
 
@@ -330,6 +333,15 @@ static void many_hits_are_encoded_by_the_job(void)
 	CHECK(!pauses(&c));
 	CHECK_INT(c.reply.encoded_hits->len, 2000);
 	CHECK(memcmp(c.reply.encoded_hits->data, "!..", 3) == 0);
+
+	/* The reply takes them as they are, and another run does without. */
+	hits = c.reply.encoded_hits->data;
+	buf_append_str(&out, "an earlier reply");
+	json_reply_write(&out, &c.reply, slice_str("7"), 0);
+	CHECK(memchr(out.data, '!', out.len) == hits);
+	buf_release(&out);
+	CHECK(!pauses(&c));
+	CHECK(c.reply.encoded_hits == NULL && c.reply.nhits == 2000);
 	progress_release(&c.progress);
 	finish();
 }

@@ -196,6 +196,29 @@ static void compaction_syncs_as_it_goes(void)
 	end();
 }
 
+static void count_written(void *bytes, const struct simfs *fs,
+			  const struct simfs_step *step)
+{
+	(void)fs;
+	if (step->op == SIMFS_PWRITE)
+		*(size_t *)bytes += step->len;
+}
+
+static void no_write_waits_for_the_zeros_of_a_large_segment(void)
+{
+	size_t bytes = 0;
+
+	begin((size_t)8 << 20, (uint64_t)4 << 20);
+	simfs_watch(sim, count_written, &bytes);
+	for (unsigned i = 0; i < 100; i++) {
+		bytes = 0;
+		set_numbered('a', i, 50000);
+		CHECK(bytes < 100000);
+	}
+	simfs_watch(sim, NULL, NULL);
+	end();
+}
+
 /* Like a saturated server, which gets to one step in each iteration. */
 static void compaction_keeps_up_with_large_iterations(void)
 {
@@ -232,4 +255,5 @@ static void compaction_keeps_up_with_large_iterations(void)
 TEST_MAIN(T(a_seal_is_on_disk_before_the_next_segment_goes),
 	  T(a_spare_is_on_disk_when_it_is_taken),
 	  T(compaction_syncs_as_it_goes),
+	  T(no_write_waits_for_the_zeros_of_a_large_segment),
 	  T(compaction_keeps_up_with_large_iterations))

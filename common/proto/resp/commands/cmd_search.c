@@ -182,7 +182,7 @@ static bool reply_hits(struct call *c, const struct search_result *found,
 {
 	resp_array(c->out, found->nhits);
 	if (found->encoded != NULL) {
-		buf_append_slice(c->out, buf_slice(found->encoded));
+		buf_append_buf(c->out, found->encoded);
 		return call_has_room(c, mark);
 	}
 	for (size_t i = 0; i < found->nhits; i++) {
