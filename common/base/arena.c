@@ -12,6 +12,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 #define BLOCK_MIN ((size_t)4 << 10)
 #define BLOCK_MAX ((size_t)8 << 20) /* of those that grow by doubling */
@@ -119,6 +120,16 @@ size_t arena_release_part(struct arena *a)
 	block_free(block);
 	set_bytes(a, a->bytes - cap);
 	return cap;
+}
+
+void arena_discard(void *from, const void *to)
+{
+	size_t page = (size_t)getpagesize(), skip = -(uintptr_t)from % page;
+	size_t bytes = (size_t)((const char *)to - (char *)from);
+
+	if (bytes >= skip + page) /* a failure only keeps them longer */
+		(void)madvise((char *)from + skip, (bytes - skip) / page * page,
+			      MADV_DONTNEED);
 }
 
 void arena_free(struct arena *a)

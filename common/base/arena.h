@@ -51,6 +51,10 @@ void arena_release(struct arena *a);
 /* The same for one block. Returns its size; 0: none was left. */
 size_t arena_release_part(struct arena *a);
 
+/* Gives back the whole pages in a part of an allocation that is not read again.
+ */
+void arena_discard(void *from, const void *to);
+
 /* In a fresh block; NULL: out of memory. */
 void *arena_alloc_slow(struct arena *a, size_t size);
 

@@ -14,7 +14,6 @@
 #include "store/store.h"
 #include "txn/txn.h"
 
-#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -28,7 +27,6 @@ struct solo {
 	uint64_t random; /* never 0 */
 	struct locks locks;
 	uint64_t rollbacks; /* of the store, at the last flush */
-	bool unreliable;    /* the write that is applied in steps */
 	bool is_long; /* the request that solo_answer() has just declined */
 };
 
@@ -149,10 +147,10 @@ static void execute(struct solo *solo, const struct request *req,
 		note_outcome(solo, req, reply, before);
 }
 
-static bool may_take_steps(const struct request *req)
+static bool blocks(const struct solo *solo, const struct request *req)
 {
-	return req->nchanges > STORE_STEP || req->source.owner != NULL ||
-	       request_is_list(req) || (req->op == OP_DELETE && req->has_range);
+	return long_txns_block(&solo->coord.exec.long_txns, req) ||
+	       (solo->coord.busy && store_holds_up(solo->store, req));
 }
 
 static bool solo_answer(struct coord *c, const struct request *req,
@@ -162,7 +160,7 @@ static bool solo_answer(struct coord *c, const struct request *req,
 
 	/* The lines of info live in a frame of ours. */
 	if (req->op == OP_INFO || req->op == OP_CLUSTER || locks_take(req) ||
-	    may_take_steps(req) || long_txns_block(&c->exec.long_txns, req))
+	    blocks(solo, req))
 		return false;
 	execute(solo, req, reply);
 	solo->is_long = reply->detached;
@@ -178,53 +176,14 @@ static bool solo_try_write(struct coord *c, const struct request *req,
 	return reply->code == 0 && !reply->unfinished;
 }
 
-/* ---- a record that is applied in steps ---- */
-
-static void mark_busy(struct solo *solo, const struct request *req)
-{
-	assert(!solo->coord.busy);
-	solo->coord.busy = solo->coord.exec.due = true;
-	solo->unreliable = req->debug_unreliable;
-}
-
-/* False: it needs more steps. */
-static bool step_write(struct solo *solo, struct reply *reply)
-{
-	if (!store_step(solo->store, reply))
-		return false;
-	solo->coord.busy = false;
-	injure(solo, reply, solo->unreliable);
-	executor_unblock(&solo->coord.exec);
-	return true;
-}
-
-static void begin_write(struct solo *solo, const struct request *req,
-			coord_reply_fn *fn, void *arg)
-{
-	struct pending *w = pending_of_call(fn, arg);
-	struct reply reply;
-
-	mark_busy(solo, req);
-	if (w != NULL) {
-		pending_move(w, PENDING_APPLIES);
-	} else if (pending_new(&solo->coord.exec, sizeof(*w), req,
-			       PENDING_APPLIES, fn, arg) == NULL) {
-		while (!step_write(solo, &reply))
-			continue;
-		fn(arg, NULL, &reply);
-	}
-}
-
 static void solo_submit(struct coord *c, const struct request *req,
 			coord_reply_fn *fn, void *arg)
 {
 	struct solo *solo = (struct solo *)c;
 	struct reply reply = {.detached = solo->is_long};
-	struct request stepped = *req;
 
 	solo->is_long = false;
-	if (long_txns_block(&c->exec.long_txns, req) ||
-	    (c->busy && pending_of_call(fn, arg) != NULL)) {
+	if (blocks(solo, req)) {
 		executor_block(&c->exec, req, fn, arg);
 		return;
 	}
@@ -232,14 +191,11 @@ static void solo_submit(struct coord *c, const struct request *req,
 		locks_submit(&solo->locks, clock_monotonic_ms(), req, fn, arg);
 		return;
 	}
-	stepped.in_steps = may_take_steps(req);
 	if (!reply.detached)
-		execute(solo, &stepped, &reply);
+		execute(solo, req, &reply);
 	if (executor_takes(&c->exec, req, &reply, fn, arg))
 		return;
-	if (reply.unfinished)
-		begin_write(solo, req, fn, arg);
-	else if (req->op == OP_INFO && reply.code == 0)
+	if (req->op == OP_INFO && reply.code == 0)
 		reply_info(solo, req, &reply, fn, arg);
 	else
 		fn(arg, req, &reply);
@@ -287,13 +243,9 @@ static struct store *may_step(struct pending *w)
 
 static void conclude(struct pending *w, struct reply *reply)
 {
+	solo_of(w)->coord.busy = store_is_in_steps(solo_of(w)->store);
 	injure(solo_of(w), reply, w->task.req->debug_unreliable);
 	pending_finish(w, reply);
-}
-
-static void apply(struct pending *w)
-{
-	mark_busy(solo_of(w), w->task.req);
 }
 
 /* Whatever ends a long write comes last, so that the clients that are blocked
@@ -303,19 +255,11 @@ static void solo_resume(struct coord *c)
 	struct solo *solo = (struct solo *)c;
 	struct executor *e = &c->exec;
 	uint64_t now = clock_monotonic_ms();
-	struct reply reply;
-	struct pending *w;
 
 	executor_resume(e, now);
 	e->due |= executor_step(e, now);
 	e->polls = executor_first(e, PENDING_LONG) != NULL;
-	w = executor_first(e, PENDING_APPLIES);
-	if (w != NULL && step_write(solo, &reply)) {
-		pending_finish(w, &reply);
-		store_step_forget(solo->store);
-	} else if (w != NULL) {
-		e->due = true;
-	}
+	c->busy = store_is_in_steps(solo->store);
 }
 
 static void solo_hint(struct coord *c, const struct slice *keys, size_t n,
@@ -348,11 +292,8 @@ static void solo_free(struct coord *c)
 	static const struct reply stopping = {
 		.code = KV_EUNKNOWN, .message = "the server is stopping"};
 	struct solo *solo = (struct solo *)c;
-	struct reply reply;
 	struct pending *w;
 
-	while (c->busy)
-		(void)step_write(solo, &reply);
 	solo_end_waits(c);
 	for (unsigned i = 0; i < PENDING_STATES; i++)
 		while ((w = TAILQ_FIRST(&c->exec.lists[i])) != NULL)
@@ -391,7 +332,7 @@ struct coord *solo_new(struct store *store, const struct solo_options *options)
 		.free = solo_free,
 	};
 	static const struct executor_ops executor_ops = {
-		keep, start, pending_finish, may_step, conclude, apply,
+		keep, start, pending_finish, may_step, conclude,
 	};
 	struct solo *solo = malloc(sizeof(*solo));
 

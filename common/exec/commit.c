@@ -2,20 +2,11 @@
  * commit.c - the changes of a transaction become one record.
  */
 #include "exec/txn_internal.h"
-#include "segment/prefix_tombstone.h"
 #include "store/access/demand.h"
 #include "store/log/log.h"
 #include "store/memory.h"
+#include "txn/pace.h"
 #include "txn/typed.h"
-
-bool change_is_idle(const struct store *s, const struct change *c)
-{
-	location l;
-
-	return c->kind != CHANGE_SET &&
-	       !index_get_near(keydir_index(&s->keys, c->key), c->key, &l) &&
-	       !is_prefix_tombstone(c->key);
-}
 
 /* A deletion of an absent key may still undo an earlier set in the list. */
 static bool may_undo_a_set(const struct store *s, const struct write_set *w)
@@ -30,9 +21,8 @@ static bool may_undo_a_set(const struct store *s, const struct write_set *w)
 	return false;
 }
 
-/* Drops deletions of what is not there. A request that may be carried out in
- * steps is never run again, so its list need not be copied for that. */
-static int drop_idle(struct store_txn *x, const struct request *req)
+/* Drops deletions of what is not there. */
+static int drop_idle(struct store_txn *x)
 {
 	struct write_set *w = &x->txn.writes;
 	size_t n = 0;
@@ -44,7 +34,7 @@ static int drop_idle(struct store_txn *x, const struct request *req)
 		if (!change_is_idle(x->s, &w->list[i])) {
 			if (n++ != i)
 				w->list[n - 1] = w->list[i];
-		} else if (!req->in_steps && write_set_own(w) != 0) {
+		} else if (write_set_own(w) != 0) {
 			return KV_ENOMEM;
 		}
 	}
@@ -52,8 +42,9 @@ static int drop_idle(struct store_txn *x, const struct request *req)
 	return 0;
 }
 
-inline int txn_keep_values(struct store_txn *x, struct change *changes,
-			   size_t n)
+/* Copies the values that lie in the last group, which may move when it grows.
+ */
+static int keep_values(struct store_txn *x, struct change *changes, size_t n)
 {
 	const struct group *g = TAILQ_LAST(&x->s->commit.groups, group_queue);
 	uintptr_t from = g != NULL ? (uintptr_t)g->bytes.data : 0;
@@ -123,13 +114,6 @@ static int bring_written(struct store *s, const struct write_set *w)
 	return r;
 }
 
-/* Whether a write of n changes is applied in steps. */
-static bool is_long(const struct store *s, const struct request *req, size_t n)
-{
-	return req->in_steps && n > s->options.step &&
-	       s->commit.stepped == NULL && !op_may_wait(req->op);
-}
-
 int txn_do_commit(struct txn *t, const struct request *req, struct reply *reply)
 {
 	struct write_set *w = &t->writes;
@@ -137,6 +121,10 @@ int txn_do_commit(struct txn *t, const struct request *req, struct reply *reply)
 	struct store *s = x->s;
 	int r;
 
+	/* An operation need not have counted all of its changes as work. */
+	if (w->n > PACE_UNITS && w->n > t->work && request_may_rerun(req) &&
+	    txn_pace(t, w->n - t->work))
+		return t->failed;
 	if (s->keys.next_expiry_ms != UINT64_MAX && t->progress != NULL &&
 	    cold_check_writes(x))
 		return KV_EUNAVAILABLE;
@@ -144,7 +132,7 @@ int txn_do_commit(struct txn *t, const struct request *req, struct reply *reply)
 	if (r == 0 && s->demand != NULL)
 		r = bring_written(s, w);
 	if (r == 0)
-		r = drop_idle(x, req);
+		r = drop_idle(x);
 	if (r != 0 || w->n == 0)
 		return r;
 	if (t->has_vectors)
@@ -152,11 +140,9 @@ int txn_do_commit(struct txn *t, const struct request *req, struct reply *reply)
 	if (r == 0)
 		r = store_admit(s, w->list, w->n);
 	if (r == 0)
-		r = txn_keep_values(x, w->list, w->n);
+		r = keep_values(x, w->list, w->n);
 	if (r == 0 && req->once.client.len != 0)
 		r = dedup_remember(x, req);
-	if (r == 0 && is_long(s, req, w->n))
-		return steps_append(s, w->list, w->n, reply);
 	if (r == 0)
 		r = store_append(s, w->list, w->n);
 	if (r != 0)

@@ -126,9 +126,7 @@ int dedup_remember_retry(struct store_txn *x, const struct request *req,
 	int r;
 
 	if (commit_is_local(s) || req->once.client.len != REQUEST_CLIENT ||
-	    !changes_keys(req->op) || !depends_on_keys(s, code) ||
-	    x->txn.paused || x->reply->unfinished ||
-	    s->commit.version >= x->txn.version)
+	    !changes_keys(req->op) || !depends_on_keys(s, code))
 		return code;
 	snprintf(why, sizeof(why), "%s", code != 0 ? err_text() : "");
 	r = make_change(x, req, (uint64_t)(int64_t)code, slice_str(why), &c);

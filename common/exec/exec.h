@@ -17,4 +17,8 @@ void store_execute(struct store *s, const struct request *req,
 bool store_execute_short(struct store *s, const struct request *req,
 			 struct reply *reply);
 
+/* Whether the request should wait for a large record that is being applied.
+ * Running it now would complete that record in one go. */
+bool store_holds_up(const struct store *s, const struct request *req);
+
 #endif

@@ -9,6 +9,7 @@
 #include "exec/txn_internal.h"
 #include "ops/ops.h"
 #include "store/log/log.h"
+#include "store/write/steps.h"
 #include "txn/pace.h"
 
 /* A transaction may take this many of the store's steps in place, and this much
@@ -25,13 +26,60 @@ int store_admit_request(struct store *s, const struct request *req)
 	return request_traits(req)->reads_only ? 0 : store_may_append(s);
 }
 
+struct hidden_check {
+	const struct store *s;
+	size_t left; /* keys that may still be checked */
+	bool touches;
+};
+
+static void check_hidden(void *arg, struct slice key)
+{
+	struct hidden_check *c = arg;
+
+	if (!c->touches && key_can_exist(key))
+		c->touches = c->left-- == 0 ||
+			     hidden_touches(c->s, steps_hidden(c->s), key);
+}
+
+bool request_avoids_hidden(const struct store *s, const struct request *req)
+{
+	struct hidden_check c = {s, .left = 2 * IN_PLACE_STEPS * STORE_STEP};
+	const struct traits *traits = request_traits(req);
+	const struct hidden *h = steps_hidden(s);
+
+	if (!traits->reads_only || h == NULL)
+		return traits->reads_only;
+	if (req->op == OP_SCAN || req->op == OP_COUNT)
+		return !hidden_touches_range(s, h, &req->range);
+	return (traits->looks_up || traits->names_keys) &&
+	       request_reach(req, check_hidden, &c) == REACH_KEYS && !c.touches;
+}
+
+void txn_ignore_hidden(struct store_txn *x)
+{
+	const struct hidden *h = steps_hidden(x->s);
+
+	if (h != NULL && x->reply->after >= h->seq) {
+		x->reply->after = 0;
+		txn_depends(x, h->seq - 1);
+	}
+}
+
+bool store_holds_up(const struct store *s, const struct request *req)
+{
+	const struct traits *traits = request_traits(req);
+
+	return !traits->looks_up && !traits->local && store_is_in_steps(s) &&
+	       !request_avoids_hidden(s, req);
+}
+
 /* Makes the store ready for the request. */
 static int prepare(struct store *s, const struct request *req)
 {
 	const struct traits *traits = request_traits(req);
 	int r = 0;
 
-	if (!traits->looks_up && !traits->local)
+	if (s->commit.steps != NULL && store_holds_up(s, req))
 		steps_finish(s);
 	if (s->health.incomplete && !traits->local)
 		return err_set(KV_ENOMEM, "%s", s->health.why);
@@ -115,8 +163,17 @@ static bool may_detach(const struct store_txn *x)
 		return req->call->may_detach != NULL &&
 		       req->call->may_detach(req->call);
 	return (req->op == OP_MGET && !req->reply_strict) ||
-	       ((req->op == OP_SET || req->op == OP_BULK_SET) &&
-		request_has_parts(req));
+	       request_is_bulk(req);
+}
+
+/* It is known to be long before it runs. */
+static bool is_large_write(const struct store *s, const struct request *req)
+{
+	if (req->op == OP_COMMAND)
+		return req->call->bulk_words > 2 * s->options.step;
+	return request_is_bulk(req) &&
+	       (req->nchanges > s->options.step ||
+		req->source.raw.len > steps_bytes_large(s));
 }
 
 int txn_do_pace(struct txn *t, uint64_t units)
@@ -159,13 +216,6 @@ static void detach(const struct request *req, struct reply *reply)
 				.detached = true};
 }
 
-static inline int run(struct store_txn *x, const struct request *req)
-{
-	if (req->in_steps && batch_is_long(x->s, req))
-		return batch_begin(x->s, req, x->reply);
-	return request_run(&x->txn, req, x->reply);
-}
-
 static void execute(struct store *s, const struct request *req,
 		    struct reply *reply, bool may_be_long)
 {
@@ -192,15 +242,20 @@ static void execute(struct store *s, const struct request *req,
 	x.first_cold = 0;
 	x.stops_at_miss = x.scans = x.is_long = false;
 	x.detachable = may_be_long ? req : NULL;
-	if (r == 0)
+	if (r == 0 && is_large_write(s, req))
+		(void)txn_pace(&x.txn, PACE_LONG);
+	if (r == 0 && !x.txn.paused)
 		look_ahead(&x, req);
 	if (x.txn.paused)
 		r = KV_EUNAVAILABLE;
 	if (r == 0 && req->once.client.len != 0)
 		r = dedup_answered(&x, req, &answered);
 	if (r == 0 && !answered)
-		r = run(&x, req);
-	if (req->once.again && !answered)
+		r = request_run(&x.txn, req, reply);
+	if (s->commit.steps != NULL)
+		txn_ignore_hidden(&x);
+	if (req->once.again && !answered && !x.txn.paused &&
+	    s->commit.version < x.txn.version)
 		r = dedup_remember_retry(&x, req, r);
 	txn_end(&x.txn);
 	s->commit.txn_ms = NULL;

@@ -15,7 +15,7 @@
 
 #define TO(state) (1u << PENDING_##state)
 #define TO_TURN (TO(PAUSED) | TO(DUE))
-#define TO_WAIT_HERE (TO(BLOCKED) | TO(LONG) | TO(APPLIES) | TO(DEFERRED))
+#define TO_WAIT_HERE (TO(BLOCKED) | TO(LONG) | TO(DEFERRED))
 
 /* Besides, any can be put back as PENDING_HELD, or be finished. */
 static const unsigned transitions[PENDING_STATES] = {
@@ -25,6 +25,7 @@ static const unsigned transitions[PENDING_STATES] = {
 	[PENDING_PAUSED] = TO(DUE),
 	[PENDING_DUE] = TO(RUNS) | TO(PAUSED) | TO(WAITS) | TO(SENT),
 	[PENDING_LONG] = TO(RUNS) | TO(APPLIES),
+	[PENDING_APPLIES] = TO(RUNS),
 	[PENDING_WAITS] = TO(RUNS) | TO(SENT),
 	[PENDING_SENT] = TO(ORPHANED) | TO(BEHIND),
 	[PENDING_ORPHANED] = TO(BEHIND),
@@ -67,7 +68,8 @@ static void relist(struct pending *w, enum pending_state to)
 	struct pending *before;
 
 	assert(to == PENDING_HELD || transitions[w->state] >> to & 1);
-	end_long(e, &w->txn);
+	if (to != PENDING_APPLIES)
+		end_long(e, &w->txn);
 	TAILQ_REMOVE(&e->lists[w->state], w, next);
 	w->state = to;
 	before = TAILQ_LAST(list, pending_list);
@@ -124,7 +126,7 @@ struct pending *pending_new(struct executor *e, size_t size,
 	assert(size >= sizeof(*w));
 	if (w == NULL)
 		return NULL;
-	if ((state != PENDING_APPLIES && task_keep(&w->task, req) != 0) ||
+	if (task_keep(&w->task, req) != 0 ||
 	    !order_append(&e->order, &w->order, req->source.stream,
 			  !request_traits(req)->reads_only)) {
 		task_release(&w->task);
@@ -324,7 +326,8 @@ void executor_resume(struct executor *e, uint64_t now_ms)
 	e->due |= executor_first(e, PENDING_DUE) != NULL;
 }
 
-static void conclude(struct pending *w, struct reply *reply)
+static void conclude(struct pending *w, struct reply *reply,
+		     void (*fn)(struct pending *w, struct reply *reply))
 {
 	struct executor *e = w->executor;
 	struct long_txn *txn = w->txn; /* the reply points into it */
@@ -332,26 +335,37 @@ static void conclude(struct pending *w, struct reply *reply)
 	w->txn = NULL;
 	pending_move(w, PENDING_RUNS);
 	w->in_use = true;
-	e->ops->conclude(w, reply);
+	fn(w, reply);
 	end_long(e, &txn);
 	(void)pending_leave(w);
 }
 
-static enum long_step step(struct pending *w, struct store *s, uint64_t now_ms)
+void executor_end_apply(struct executor *e,
+			void (*fn)(struct pending *w, struct reply *reply))
+{
+	struct pending *w = TAILQ_FIRST(&e->lists[PENDING_APPLIES]);
+	struct reply reply;
+
+	if (w == NULL)
+		return;
+	assert(TAILQ_NEXT(w, next) == NULL);
+	long_txn_end_apply(w->txn, &reply);
+	conclude(w, &reply, fn);
+}
+
+/* True if it has more work. */
+static bool step(struct pending *w, struct store *s, uint64_t now_ms)
 {
 	struct reply reply;
 	enum long_step next = long_txn_step(w->txn, s, &reply);
 
-	if (next == LONG_STEP_DONE) {
-		conclude(w, &reply);
-	} else if (next == LONG_STEP_APPLIES) {
-		w->txn = NULL;
+	if (next == LONG_STEP_DONE)
+		conclude(w, &reply, w->executor->ops->conclude);
+	else if (next == LONG_STEP_APPLIES)
 		pending_move(w, PENDING_APPLIES);
-		w->executor->ops->apply(w);
-	} else {
+	else if (w->state == PENDING_LONG)
 		task_progress(&w->task, long_txn_work(w->txn), now_ms);
-	}
-	return next;
+	return next == LONG_STEP_MORE || next == LONG_STEP_APPLIES;
 }
 
 bool executor_step(struct executor *e, uint64_t now_ms)
@@ -365,7 +379,8 @@ bool executor_step(struct executor *e, uint64_t now_ms)
 		after = TAILQ_NEXT(w, next);
 		if (w->loop == e->loop && !is_cancelled(w) &&
 		    (s = e->ops->may_step(w)) != NULL)
-			more |= step(w, s, now_ms) == LONG_STEP_MORE;
+			more |= step(w, s, now_ms);
 	}
-	return more;
+	w = executor_first(e, PENDING_APPLIES);
+	return (w != NULL && step(w, NULL, now_ms)) || more;
 }

@@ -50,7 +50,7 @@ struct pending {
 	bool in_use; /* its request is: pending_leave() frees it */
 	bool may_pause;
 	struct progress progress;
-	struct long_txn *txn; /* of PENDING_LONG */
+	struct long_txn *txn; /* of PENDING_LONG and PENDING_APPLIES */
 };
 
 TAILQ_HEAD(pending_list, pending);
@@ -68,7 +68,6 @@ struct executor_ops {
 	 * wait, or has been ended. */
 	struct store *(*may_step)(struct pending *w);
 	void (*conclude)(struct pending *w, struct reply *reply);
-	void (*apply)(struct pending *w); /* it has become PENDING_APPLIES */
 };
 
 /* Zeroed, it has no requests and takes none. */
@@ -107,6 +106,11 @@ void executor_resume(struct executor *e, uint64_t now_ms);
 /* The same: one step of each long transaction. True if one has more work. */
 bool executor_step(struct executor *e, uint64_t now_ms);
 
+/* Ends the request that is PENDING_APPLIES, if any, with `fn` in place of
+ * executor_ops.conclude. */
+void executor_end_apply(struct executor *e,
+			void (*fn)(struct pending *w, struct reply *reply));
+
 /* Of the loop that has entered; NULL: it has none in that state. */
 struct pending *executor_first(const struct executor *e,
 			       enum pending_state state);
@@ -115,7 +119,7 @@ struct pending *executor_first(const struct executor *e,
 bool executor_serves(const struct executor *e, const void *loop);
 
 /* Appends a request to its stream, in `size` bytes that are zero otherwise.
- * With PENDING_APPLIES it is not cloned. NULL: out of memory. */
+ * NULL: out of memory. */
 struct pending *pending_new(struct executor *e, size_t size,
 			    const struct request *req, enum pending_state state,
 			    coord_reply_fn *fn, void *arg);

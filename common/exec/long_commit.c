@@ -9,10 +9,9 @@
 
 #include "ops/ops.h"
 #include "store/memory.h"
-#include "store/write/steps.h"
 #include "txn/pace.h"
 
-#include <sys/param.h>
+#include <assert.h>
 
 /* Records that are written ahead and not committed yet. Other clients' writes
  * queue behind them. */
@@ -20,17 +19,11 @@
 
 struct commit {
 	struct long_txn *l;
-	bool frees_subkeys;
+	struct vector_use vectors;
 	/* What is written ahead: the next record, and the last few. */
 	struct change *part;
 	size_t npart, part_cost;
 	uint64_t written[AHEAD_MAX];
-	/* Upper bounds for the last record. */
-	size_t planned;
-	uint64_t size;
-	enum space_use use;
-	unsigned format;
-	struct vector_use vectors;
 };
 
 static bool may_append(const struct store *s)
@@ -38,28 +31,21 @@ static bool may_append(const struct store *s)
 	return !store_is_in_steps(s) && !commit_is_held(s);
 }
 
-static int admit(struct commit *c, const struct change *change)
-{
-	return store_admit_part(c->l->x.s, change, c->frees_subkeys);
-}
-
-/* Reserves the keys that are written without having been read. */
 static int survey(struct commit *c)
 {
-	const struct write_set *w = &c->l->x.txn.writes;
+	struct long_txn *l = c->l;
+	const struct txn *t = &l->x.txn;
 	int r = 0;
 
-	for (size_t i = 0; i < w->n && r == 0; i++) {
-		const struct change *change = &w->list[i];
+	for (size_t i = 0; i < t->writes.n && r == 0; i++) {
+		const struct change *change = &t->writes.list[i];
 
-		if (!key_is_system(change->key)) {
-			c->frees_subkeys |=
-				store_frees_subkeys(c->l->x.s, change, 1);
-			r = long_reserve(c->l, change->key);
-		}
-		if (r == 0)
-			r = coroutine_spend(!key_is_system(change->key) ||
-					    i % 8 == 0);
+		if (change->typed && store_frees_subkeys(l->x.s, change, 1))
+			l->write.frees_subkeys = true;
+		if (change->vector.len != 0)
+			r = vector_use_add(&c->vectors, change, 1);
+		if (r == 0 && (change->typed || i % 8 == 0))
+			r = coroutine_spend(1);
 	}
 	return r;
 }
@@ -76,7 +62,7 @@ static int write_part(struct commit *c)
 	while (r == 0 && (!may_append(s) || c->written[0] > s->commit.revealed))
 		r = long_wait(c->l);
 	for (size_t i = 0; i < c->npart && r == 0; i++)
-		r = admit(c, &c->part[i]);
+		r = store_admit_part(s, &c->part[i], c->l->write.frees_subkeys);
 	if (r == 0)
 		r = store_append(s, c->part, c->npart);
 	if (r != 0)
@@ -149,9 +135,8 @@ static int write_new_collections(struct commit *c)
 
 	c->part =
 		arena_alloc(&l->memory, l->x.s->options.step, sizeof(*c->part));
-	if (c->part == NULL)
+	if (c->part == NULL || write_set_own(&t->writes) != 0)
 		return txn_no_memory();
-	write_set_release(&t->writes);
 	/* It reads no more subkeys, and need not see past its own. */
 	view_pass(&l->snapshot->subkeys, slice_str(SUBKEYS_END));
 	r = write_owners(c);
@@ -160,27 +145,11 @@ static int write_new_collections(struct commit *c)
 
 /* ---- the last record ---- */
 
-/* Adds the changes that are not planned yet. */
-static int plan(struct commit *c, bool may_yield)
+static int plan(struct long_txn *l)
 {
-	const struct write_set *w = &c->l->x.txn.writes;
-	int r = 0;
-
-	for (; c->planned < w->n && r == 0; c->planned++) {
-		const struct change *change = &w->list[c->planned];
-		struct stored_item item;
-
-		change_item(change, 0, &item);
-		c->size += item_size(&item);
-		c->format = MAX(c->format, item_format(&item));
-		if (c->use != SPACE_GROWTH &&
-		    store_space_use(c->l->x.s, change, 1) == SPACE_GROWTH)
-			c->use = SPACE_GROWTH;
-		r = vector_use_add(&c->vectors, change, 1);
-		if (r == 0 && may_yield)
-			r = coroutine_spend(c->planned % 4 == 0);
-	}
-	return r;
+	l->write.changes = l->x.txn.writes.list;
+	l->write.n = l->x.txn.writes.n;
+	return steps_plan(l->x.s, &l->write);
 }
 
 /* The reply has to follow the commit within one step, and freeing the memory of
@@ -211,113 +180,118 @@ static int free_memory(struct long_txn *l)
 }
 
 /* Other writes get at least one iteration between two records in steps. */
-static int await_turn(struct long_txn *l, bool in_steps)
+static int await_turn(struct long_txn *l, bool is_large)
 {
-	int r = in_steps && may_append(l->x.s) ? coroutine_yield() : 0;
+	int r = is_large && may_append(l->x.s) ? coroutine_yield() : 0;
 
 	while (r == 0 && !may_append(l->x.s)) {
 		r = long_wait(l);
-		if (r == 0 && in_steps && may_append(l->x.s))
+		if (r == 0 && is_large && may_append(l->x.s))
 			r = coroutine_yield();
 	}
 	return r;
+}
+
+/* A push may start an epoch of serial numbers (ops/floor.h), which refers to
+ * the version of its record. */
+static bool has_lost_its_version(const struct long_txn *l)
+{
+	const struct txn *t = &l->x.txn;
+
+	return l->req->op == OP_PUSH && t->writes.n > l->req->nchanges &&
+	       t->version != l->x.s->commit.version + 1;
 }
 
 /* Whether what held when it began still does. */
 static int validate(struct long_txn *l, bool *answered)
 {
 	const struct request *req = l->req;
-	int r = long_is_outdated(l) ? KV_EUNAVAILABLE : 0;
+	int r;
 
+	if (l->snapshot != NULL && has_lost_its_version(l))
+		l->snapshot->view.has_changed = true;
+	r = long_is_outdated(l) ? KV_EUNAVAILABLE : 0;
 	if (r == 0 && req->once.client.len != 0)
 		r = dedup_answered(&l->x, req, answered);
 	if (r != 0 || *answered || req->lock.len == 0)
 		return r;
+	/* The lock is not among its changes, which need no index for that. */
+	l->x.txn.writes.n = 0;
 	r = op_check_lock(&l->x.txn, req->lock, req->token);
+	l->x.txn.writes.n = l->write.n;
 	if (r != 0)
 		l->reply.count = req->nchanges; /* it is about none of them */
 	return r;
 }
 
-static int place(struct commit *c)
+/* It has been validated for this step, and must not yield. */
+static int write_last(struct commit *c, bool is_large)
 {
 	struct long_txn *l = c->l;
-	struct store *s = l->x.s;
+	uint64_t before = store_appended(l->x.s);
 	int r = 0;
 
+	assert(may_append(l->x.s));
+	if (!is_large) {
+		r = txn_do_commit(&l->x.txn, l->req, &l->reply);
+		l->reply.wrote = store_appended(l->x.s) != before;
+		return r;
+	}
 	if (c->vectors.dims != 0)
 		r = dimension_admit(&l->x, l->req, c->vectors);
 	if (r == 0 && l->req->once.client.len != 0)
 		r = dedup_remember(&l->x, l->req);
 	if (r == 0)
-		r = plan(c, false);
-	if (r == 0 && c->use == SPACE_GROWTH)
-		r = store_admit_record(s, c->size);
-	return r != 0 ? r
-		      : steps_place(s, RECORD_HEADER + c->size, c->planned,
-				    c->use, c->format);
-}
-
-static int commit_in_steps(struct commit *c)
-{
-	const struct write_set *w = &c->l->x.txn.writes;
-	struct store *s = c->l->x.s;
-	int r = long_begin_steps(c->l);
-
-	if (r == 0)
-		r = place(c);
-	for (size_t i = 0; i < w->n && r == 0; i++) {
-		const struct change *change = &w->list[i];
-
-		if (!change_is_idle(s, change) && (r = admit(c, change)) == 0)
-			r = steps_add(s, change);
-		if (r == 0)
-			r = coroutine_spend(steps_cost(change_bytes(change)));
-	}
-	return r;
-}
-
-static int commit_at_once(struct long_txn *l)
-{
-	uint64_t before = l->x.s->commit.appended;
-	int r;
-
-	coroutine_hold(true); /* it has been validated for this step */
-	r = txn_do_commit(&l->x.txn, l->req, &l->reply);
-	coroutine_hold(false);
-
-	l->reply.wrote = l->x.s->commit.appended != before;
-	return r;
+		r = plan(l);
+	return r != 0 ? r : long_begin_steps(l);
 }
 
 int long_commit(struct txn *t, const struct request *req, struct reply *reply)
 {
 	struct long_txn *l = long_txn_of(t);
-	struct commit c = {.l = l, .use = SPACE_DELETIONS};
+	struct commit c = {.l = l};
 	struct store *s = l->x.s;
-	bool in_steps, answered = false;
+	size_t step = store_step_size(s);
+	bool is_large, answered = false;
 	int r = coroutine_spend(0);
 
-	(void)req;
-	(void)reply;
+	assert(req == l->req && reply == &l->reply);
+	write_set_release(&t->writes);
 	if (r == 0 && t->uses_types)
 		r = store_admit_types(s, t);
-	if (r == 0)
-		r = write_set_own(&t->writes);
-	if (r == 0)
+	if (r == 0 && (t->uses_types || t->has_vectors))
 		r = survey(&c);
-	if (r == 0 && t->uses_types && t->writes.n > s->options.step)
+	if (r == 0 && t->uses_types && !l->is_bulk && t->writes.n > step)
 		r = write_new_collections(&c);
+	if (r == 0 && (t->has_vectors || req->once.client.len != 0))
+		r = write_set_reserve(&t->writes, 2); /* for write_last() */
 	if (r == 0)
-		r = plan(&c, true);
-	in_steps = c.planned > s->options.step || c.size > steps_bytes_large(s);
-	if (r == 0 && !in_steps)
+		r = plan(l);
+	is_large = t->writes.n > step || l->write.size > steps_bytes_large(s);
+	if (r == 0 && !is_large && !l->is_bulk)
 		r = free_memory(l);
 	if (r == 0)
-		r = await_turn(l, in_steps);
+		r = await_turn(l, is_large);
+	coroutine_hold(true);
 	if (r == 0)
 		r = validate(l, &answered);
-	if (r != 0 || answered)
-		return r;
-	return in_steps ? commit_in_steps(&c) : commit_at_once(l);
+	if (r == 0 && !answered)
+		r = write_last(&c, is_large);
+	coroutine_hold(false);
+	return r;
+}
+
+int long_remember_retry(struct long_txn *l, int code)
+{
+	bool answered = false;
+	int r = coroutine_spend(0);
+
+	if (r == 0)
+		r = await_turn(l, false);
+	if (r == 0 && long_is_outdated(l))
+		r = KV_EUNAVAILABLE;
+	if (r == 0)
+		r = dedup_answered(&l->x, l->req, &answered);
+	return r != 0 || answered ? r
+				  : dedup_remember_retry(&l->x, l->req, code);
 }

@@ -146,6 +146,10 @@ static bool get(struct txn *t, struct slice key, struct item *item)
 		t->failed = KV_ENOMEM;
 	if (!key_can_exist(key) || !find(l, &l->snapshot->view, key, &at))
 		return false;
+	if (t->existence_only && !location_has_ttl(at)) {
+		*item = (struct item){.found = true};
+		return true;
+	}
 	l->probe.scans = false;
 	if (misses(l, at))
 		fetch_named_keys(l);

@@ -7,7 +7,6 @@
 #include "exec/long_txn_internal.h"
 
 #include "ops/ops.h"
-#include "store/write/steps.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -60,6 +59,7 @@ int long_reserve(struct long_txn *l, struct slice key)
 	location unused;
 	bool existed;
 
+	l->all_keys |= l->is_bulk;
 	if (!l->reserves || l->all_keys || !key_can_exist(key))
 		return 0;
 	if (index_put(l->keys, key, 0, &existed, &unused) != 0)
@@ -176,11 +176,12 @@ static void gather_key(void *arg, struct slice key)
 
 static int gather_keys(struct long_txn *l)
 {
-	l->all_keys = l->conflicts >= CONFLICTS_MAX;
+	l->all_keys = l->conflicts >= (l->is_bulk ? 1 : CONFLICTS_MAX);
 	l->keys = index_new();
 	if (l->keys == NULL)
 		return txn_no_memory();
-	(void)request_reach(l->req, gather_key, l);
+	if (!l->is_bulk)
+		(void)request_reach(l->req, gather_key, l);
 	return l->x.txn.failed;
 }
 
@@ -211,12 +212,15 @@ static int await_keys(struct long_txn *l)
 	return r == 0 && w.failed ? txn_no_memory() : r;
 }
 
-/* A snapshot needs a store without a half-applied record, and tombstones for
+/* A snapshot must not show a half-applied record, and needs tombstones for
  * the keys that have expired. The store may be replaced meanwhile. */
 static int await_store(struct long_txn *l)
 {
 	int r = 0;
 
+	if (steps_hidden(l->x.s) != NULL &&
+	    request_avoids_hidden(l->x.s, l->req))
+		return 0;
 	while (r == 0) {
 		if (store_is_in_steps(l->x.s)) {
 			r = long_wait(l);
@@ -266,7 +270,13 @@ static int take_snapshot(struct long_txn *l)
 	l->x.txn.now_ms = store_now(s);
 	l->probe.s = s;
 	txn_depends(&l->x, s->commit.applied);
+	txn_ignore_hidden(&l->x);
 	return 0;
+}
+
+static bool has_no_effect(const struct long_txn *l)
+{
+	return l->state == LONG_RUNS && !l->reply.wrote;
 }
 
 static int run(void *arg)
@@ -288,23 +298,17 @@ static int run(void *arg)
 		r = dedup_answered(&l->x, l->req, &answered);
 	if (r == 0 && !answered)
 		r = request_run(&l->x.txn, l->req, &l->reply);
+	if (l->req->once.again && !answered && has_no_effect(l))
+		r = long_remember_retry(l, r);
 	txn_end(&l->x.txn);
 	/* Only the reply of a command lies elsewhere. */
-	if (l->req->op == OP_COMMAND)
+	if (l->req->op == OP_COMMAND && l->state != LONG_APPLIES)
 		for (size_t n; (n = arena_release_part(&l->memory)) != 0;)
 			(void)coroutine_spend(n / COROUTINE_UNIT_BYTES);
 	return r;
 }
 
 /* ---- outside the coroutine ---- */
-
-static int resume(struct long_txn *l, size_t quantum)
-{
-	l->steps++;
-	l->waits = false;
-	l->x.paced_ms = store_now(l->x.s);
-	return coroutine_resume(&l->coroutine, quantum);
-}
 
 static void end_snapshot(struct long_txn *l)
 {
@@ -365,6 +369,7 @@ struct long_txn *long_txn_new(struct long_txns *all, const struct request *req,
 	all->count++;
 	l->req = req;
 	l->reserves = !request_traits(req)->reads_only;
+	l->is_bulk = request_is_bulk(req) && !request_has_parts(req);
 	l->progress.fetcher = fetcher;
 	l->probe.txn.progress = &l->progress;
 	TAILQ_INSERT_TAIL(list_of(l), l, next);
@@ -375,6 +380,8 @@ void long_txn_free(struct long_txn *l)
 {
 	if (l == NULL)
 		return;
+	if (l->state == LONG_APPLIES)
+		long_txn_end_apply(l, &(struct reply){0});
 	release(l);
 	l->all->count--;
 	free(l);
@@ -389,7 +396,11 @@ static int begin(struct long_txn *l, struct store *s)
 {
 	l->reply = (struct reply){.op = l->req->op};
 	l->x = (struct store_txn){.s = s, .reply = &l->reply};
+	l->write = (struct stepped_write){0};
 	l->memory.budget = l->record.budget = s->memory.budget;
+	/* Its list gives way to its record, which is admitted instead. */
+	if (l->is_bulk && (l->req->nchanges != 0 || !l->req->has_range))
+		l->memory.budget = NULL;
 	txn_begin(&l->x.txn, &long_txn_ops, &l->memory, s->ident.id, 0);
 	l->x.txn.messages = &l->messages;
 	move(l, LONG_GATHERS);
@@ -419,7 +430,8 @@ static bool has_turn(const struct long_txn *l)
 
 	for (unsigned n = 1; e != l; e = TAILQ_NEXT(e, next), n++) {
 		if (n == LONG_TXNS_MAX || e->state == LONG_QUEUED ||
-		    e->runs_alone || l->runs_alone)
+		    e->runs_alone || l->runs_alone ||
+		    (e->is_bulk && l->is_bulk))
 			return false;
 		held += reply_bytes(e);
 	}
@@ -447,7 +459,70 @@ static size_t quantum(const struct long_txn *l)
 
 static bool has_conflict(const struct long_txn *l)
 {
-	return l->state == LONG_RUNS && !l->reply.wrote && long_is_outdated(l);
+	return has_no_effect(l) && long_is_outdated(l);
+}
+
+static void finish(struct long_txn *l, int code, struct reply *reply)
+{
+	move(l, LONG_DONE);
+	*reply = l->reply;
+	reply->detached = true; /* the budget has counted it */
+	if (code != 0)
+		request_fail(l->req, reply, code);
+	else if (l->req->op == OP_COMMAND)
+		reply->messages = buf_slice(&l->messages);
+}
+
+/* Until the steps end, nothing else is written and no segment is released, so
+ * the changes need no snapshot. A key that they carry over must not be seen to
+ * expire meanwhile. */
+int long_begin_steps(struct long_txn *l)
+{
+	int r = steps_begin(l->x.s, &l->write);
+
+	if (r != 0)
+		return r;
+	move(l, LONG_APPLIES);
+	end_snapshot(l);
+	if (!l->is_bulk)
+		freeze_clock(l);
+	return 0;
+}
+
+void long_txn_end_apply(struct long_txn *l, struct reply *reply)
+{
+	int r;
+
+	assert(l->state == LONG_APPLIES && l->coroutine == NULL);
+	r = steps_end(l->x.s);
+	l->reply.wrote = l->write.seq != 0;
+	if (r != 0) /* what it has read may be rolled back too */
+		l->reply.after = 0;
+	else if (l->reply.wrote)
+		l->reply.after = l->write.seq;
+	if (l->reply.version == 0) /* else a fencing token */
+		l->reply.version = l->write.version;
+	finish(l, r, reply);
+}
+
+static enum long_step apply(struct long_txn *l, struct reply *reply)
+{
+	struct change *list = l->x.txn.writes.list;
+	size_t from = l->write.done;
+
+	if (!steps_take(l->x.s)) {
+		if (l->x.txn.writes.cap != 0)
+			arena_discard(list + from, list + l->write.done);
+		return LONG_STEP_MORE;
+	}
+	if (l->req->op == OP_COMMAND && arena_release_part(&l->memory) != 0)
+		return LONG_STEP_MORE;
+	/* An earlier reply would hold up those to the reads that a follower
+	 * forwards meanwhile. */
+	if (store_log_hides(l->x.s))
+		return LONG_STEP_WAITS;
+	long_txn_end_apply(l, reply);
+	return LONG_STEP_DONE;
 }
 
 enum long_step long_txn_step(struct long_txn *l, struct store *s,
@@ -455,7 +530,9 @@ enum long_step long_txn_step(struct long_txn *l, struct store *s,
 {
 	int r = 0;
 
-	assert(l->state < LONG_APPLIES);
+	if (l->state == LONG_APPLIES)
+		return apply(l, reply);
+	assert(l->state != LONG_DONE);
 	assert(l->state != LONG_RUNS || l->x.s == s);
 	l->x.s = s;
 	if (has_conflict(l))
@@ -465,10 +542,13 @@ enum long_step long_txn_step(struct long_txn *l, struct store *s,
 	if (l->state == LONG_QUEUED)
 		r = begin(l, s);
 	l->has_shared |= count_running(list_of(l)) > 1;
+	l->steps++;
+	l->waits = false;
+	l->x.paced_ms = store_now(s);
 	if (r == 0)
-		r = resume(l, quantum(l));
+		r = coroutine_resume(&l->coroutine, quantum(l));
 	if (l->state == LONG_APPLIES) {
-		assert(r == COROUTINE_YIELDED);
+		assert(r == 0);
 		return LONG_STEP_APPLIES;
 	}
 	if (r == COROUTINE_YIELDED)
@@ -483,53 +563,6 @@ enum long_step long_txn_step(struct long_txn *l, struct store *s,
 		start_over(l, false);
 		return LONG_STEP_MORE;
 	}
-	move(l, LONG_DONE);
-	*reply = l->reply;
-	reply->detached = true; /* the budget has counted it */
-	if (r != 0)
-		request_fail(l->req, reply, r);
-	else if (l->req->op == OP_COMMAND)
-		reply->messages = buf_slice(&l->messages);
+	finish(l, r, reply);
 	return LONG_STEP_DONE;
-}
-
-/* ---- in the store's steps ---- */
-
-static void apply_some(struct store *s)
-{
-	struct long_txn *l = s->commit.steps->source;
-	int r = resume(l, s->options.step);
-
-	if (r == COROUTINE_YIELDED)
-		return;
-	move(l, LONG_DONE);
-	s->commit.steps->outcome->reply = l->reply;
-	s->commit.messages = l->messages;
-	buf_init(&l->messages);
-	if (r != 0)
-		steps_fail(s, r);
-	else
-		steps_complete(s);
-}
-
-static void free_source(void *source)
-{
-	long_txn_free(source);
-}
-
-/* Until the steps end, nothing else is written and no segment is released.
- * Lookups could not log an expiry, so they must not see one. */
-int long_begin_steps(struct long_txn *l)
-{
-	struct store *s = l->x.s;
-	int r = steps_open(s, apply_some, l->req->op);
-
-	if (r != 0)
-		return r;
-	s->commit.steps->source = l;
-	s->commit.steps->free_source = free_source;
-	move(l, LONG_APPLIES);
-	end_snapshot(l);
-	freeze_clock(l);
-	return coroutine_yield();
 }

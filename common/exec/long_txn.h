@@ -13,9 +13,12 @@
  * reserves all keys. One that runs out of memory beside others starts over, and
  * then runs alone.
  *
+ * A bulk write (request_is_bulk()) has too many keys to reserve them one by
+ * one. If it reads any, it reserves all keys; otherwise it cannot conflict.
+ *
  * The subkeys of new collections are written ahead in small records, and stay
  * invisible until the last record stores their heads. If that record is long
- * itself, it is applied in steps (store_step()).
+ * itself, it is applied in steps (store/write/steps.h).
  *
  * Threads: inside the coordinator's.
  */
@@ -70,17 +73,23 @@ enum long_step {
 	LONG_STEP_MORE,	 /* step it again in the next iteration */
 	LONG_STEP_WAITS, /* ... after any event, or a millisecond */
 	LONG_STEP_DONE,	 /* the reply lasts until long_txn_free() */
-	/* The store has taken it over, and store_step() returns the reply. */
+	/* As LONG_STEP_MORE, but from now on it may take effect even if it is
+	 * freed, and its store must stay open. */
 	LONG_STEP_APPLIES,
 };
 
+/* After LONG_STEP_APPLIES, `s` is ignored. */
 enum long_step long_txn_step(struct long_txn *l, struct store *s,
 			     struct reply *reply);
+
+/* After LONG_STEP_APPLIES: makes it done at once. */
+void long_txn_end_apply(struct long_txn *l, struct reply *reply);
 
 /* About how many keys it has dealt with, for interim replies. */
 uint64_t long_txn_work(const struct long_txn *l);
 
-/* Unless it is done, it is cancelled and has no effect. NULL is allowed. */
+/* Unless it applies or is done, it is cancelled and has no effect. NULL is
+ * allowed. */
 void long_txn_free(struct long_txn *l);
 
 #endif

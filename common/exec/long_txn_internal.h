@@ -9,6 +9,7 @@
 #include "exec/long_txn.h"
 #include "exec/txn_internal.h"
 #include "store/write/collect.h"
+#include "store/write/steps.h"
 
 /* It moves down this list, or back to the top before it has committed. */
 enum long_state {
@@ -34,7 +35,8 @@ struct long_txn {
 	struct long_txns *all;
 	enum long_state state;
 	const struct request *req;
-	bool reserves;	    /* it is among the writes */
+	bool reserves; /* it is among the writes */
+	bool is_bulk;
 	unsigned conflicts; /* that it has met as one of them */
 	bool has_shared;    /* the memory, with another of its list */
 	bool runs_alone;    /* it has run out of memory that way */
@@ -56,6 +58,7 @@ struct long_txn {
 	bool all_keys;
 	bool has_frozen; /* the expiry clock */
 	struct builder builder;
+	struct stepped_write write; /* its last record */
 };
 
 static inline struct long_txn *long_txn_of(struct txn *t)
@@ -71,7 +74,7 @@ int long_pace(struct txn *t, uint64_t units);
 int long_reserve(struct long_txn *l, struct slice key);
 /* Whether what it has read may have changed. */
 bool long_is_outdated(const struct long_txn *l);
-/* Opens the store's steps, which continue the coroutine. */
+/* Hands the record to the store. The coroutine then ends without a yield. */
 int long_begin_steps(struct long_txn *l);
 
 /* ---- long_read.c, long_commit.c ---- */
@@ -79,5 +82,7 @@ int long_begin_steps(struct long_txn *l);
 extern const struct txn_ops long_txn_ops;
 
 int long_commit(struct txn *t, const struct request *req, struct reply *reply);
+/* As dedup_remember_retry(). */
+int long_remember_retry(struct long_txn *l, int code);
 
 #endif

@@ -173,7 +173,8 @@ MUST_CHECK int dedup_answered(struct store_txn *x, const struct request *req,
 			      bool *answered);
 /* Adds the change that remembers what came of the write. */
 MUST_CHECK int dedup_remember(struct store_txn *x, const struct request *req);
-/* After a retry has run with that result; returns the result for the client. */
+/* After a retry has written nothing, with that result; returns the result for
+ * the client. */
 int dedup_remember_retry(struct store_txn *x, const struct request *req,
 			 int code);
 
@@ -181,6 +182,12 @@ int dedup_remember_retry(struct store_txn *x, const struct request *req,
 
 /* Whether the store can run the request at all. */
 MUST_CHECK int store_admit_request(struct store *s, const struct request *req);
+
+/* Whether the request only reads, and nothing that the hidden record (steps.h)
+ * has touched. */
+bool request_avoids_hidden(const struct store *s, const struct request *req);
+/* The reply does not depend on that record, since it does not show it. */
+void txn_ignore_hidden(struct store_txn *x);
 
 /* ---- operations of struct txn_ops, and their parts ---- */
 
@@ -198,11 +205,6 @@ bool txn_nth_subkey(struct store_txn *x, const struct view *v,
 		    const struct range *range, uint64_t n, struct slice *key);
 int txn_do_commit(struct txn *t, const struct request *req,
 		  struct reply *reply);
-/* Copies the values that lie in the last group, which may move when it grows.
- * Returns txn.failed. */
-int txn_keep_values(struct store_txn *x, struct change *changes, size_t n);
-/* A deletion of what is not there. */
-bool change_is_idle(const struct store *s, const struct change *c);
 void txn_do_seek(struct txn *t, const struct range *range, struct slice after);
 void txn_do_item(struct txn *t, struct item *item);
 /* The item of txn.cursor's key, which lies at `l`; it may pause. */
@@ -226,12 +228,6 @@ MUST_CHECK int store_admit_types(const struct store *s, const struct txn *t);
 /* dimension_check() and dimension_update() within a transaction. */
 MUST_CHECK int dimension_admit(struct store_txn *x, const struct request *req,
 			       struct vector_use use);
-
-/* batch.c: whether the request, which may have steps, is a long list of changes
- * or has a large value. Then it is only begun: its reply is `unfinished`. */
-bool batch_is_long(const struct store *s, const struct request *req);
-MUST_CHECK int batch_begin(struct store *s, const struct request *req,
-			   struct reply *reply);
 
 /* ---- demand.c, stream.c: for a store that is opened on demand ---- */
 

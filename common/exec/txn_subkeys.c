@@ -3,6 +3,10 @@
  *
  * Subkeys are in the index of system keys. They have no TTL, so that index
  * answers counts and ranks without reading an item.
+ *
+ * Every record that changes a subkey also writes its head, which the
+ * transaction has read. So the reply already waits for that record, and for no
+ * later one.
  */
 #include "exec/txn_internal.h"
 #include "store/access/demand.h"
@@ -24,29 +28,6 @@ static bool prepare(struct store_txn *x, struct slice key)
 	else if (x->s->demand != NULL && x->txn.failed == 0)
 		x->txn.failed = demand_generation(x->s, key_generation(key));
 	return x->txn.failed == 0;
-}
-
-static bool prepare_range(struct store_txn *x, const struct range *range)
-{
-	if (view_of(x) == NULL)
-		txn_depends(x, x->s->commit.applied);
-	return prepare(x, range->prefix);
-}
-
-/* Whether the item is known to be committed, without reading it. */
-static bool is_committed(const struct store *s, location l)
-{
-	const struct segment *seg = store_segment(s, l);
-	const struct log_entry *first;
-
-	if (commit_is_local(s))
-		return location_offset(l) < seg->durable;
-	if (s->commit.applied <= s->commit.agreed || seg->header.compacted)
-		return true;
-	first = log_pending(s, s->commit.agreed + 1);
-	return seg == first->seg
-		       ? location_offset(l) < first->at
-		       : seg->header.number < first->seg->header.number;
 }
 
 static bool find(const struct store_txn *x, struct slice key, location *l)
@@ -72,17 +53,10 @@ static bool do_get(struct txn *t, struct slice key, struct slice *value)
 	uint64_t seq;
 	location l;
 
-	if (!prepare(x, key))
+	if (!prepare(x, key) || !find(x, key, &l))
 		return false;
-	if (!find(x, key, &l)) {
-		txn_depends(x, s->commit.last_delete);
-		return false;
-	}
-	if (value == NULL) {
-		if (!is_committed(s, l))
-			txn_depends(x, s->commit.applied);
+	if (value == NULL)
 		return true;
-	}
 	/* Its neighbours in the log tend to be read next, as in a queue. */
 	x->scans = true;
 	if (cold_pauses(x, l)) {
@@ -95,7 +69,6 @@ static bool do_get(struct txn *t, struct slice key, struct slice *value)
 		t->failed = txn_refuse_element();
 		return false;
 	}
-	txn_depends(x, seq);
 	if (!txn_make_plain(x, &item))
 		return false;
 	*value = item.value;
@@ -189,7 +162,7 @@ static void do_seek(struct txn *t, const struct range *range,
 
 	if (x->s->demand != NULL)
 		demand_trim_subkeys(x->s, key_generation(range->prefix));
-	(void)prepare_range(x, range);
+	(void)prepare(x, range->prefix);
 	t->cursor.ops = &ops;
 	walk_first(x, &x->subkeys, range, after);
 	walk_settle(&x->subkeys, &t->cursor);
@@ -227,7 +200,7 @@ static uint64_t do_count(struct txn *t, const struct range *range)
 	bool failed;
 	uint64_t n;
 
-	if (!prepare_range(x, range))
+	if (!prepare(x, range->prefix))
 		return 0;
 	if (view_of(x) != NULL)
 		return txn_count_subkeys(x, view_of(x), range);
@@ -246,7 +219,7 @@ static bool do_nth(struct txn *t, const struct range *range, uint64_t n,
 	struct buf name = {0};
 
 	*key = slice_of(NULL, 0);
-	if (!prepare_range(x, range))
+	if (!prepare(x, range->prefix))
 		return false;
 	if (view_of(x) != NULL)
 		return txn_nth_subkey(x, view_of(x), range, n, key);

@@ -26,8 +26,11 @@ int op_refuse_values(size_t max)
 /* As txn_has_key(), but a damaged value counts as found. */
 static bool is_there(struct txn *t, struct slice key, struct item *item)
 {
-	bool found = txn_has_key(t, key, item);
+	bool found;
 
+	t->existence_only = true;
+	found = txn_has_key(t, key, item);
+	t->existence_only = false;
 	if (t->failed != KV_EDAMAGED)
 		return found;
 	t->failed = 0;
@@ -146,7 +149,9 @@ static int check_all(struct txn *t, const struct request *req,
 		const struct change *c = &req->changes[i];
 		char text[KEY_TEXT_MAX], name[KEY_TEXT_MAX + 2];
 
-		if (c->condition == KV_ALWAYS)
+		if (i % 8 == 0 || c->condition != KV_ALWAYS)
+			r = coroutine_spend(1);
+		if (r != 0 || c->condition == KV_ALWAYS)
 			continue;
 		snprintf(name, sizeof(name), "'%s'", key_text(c->key, text));
 		reply->count = i;
@@ -190,6 +195,7 @@ int op_delete(struct txn *t, struct slice key, uint64_t *deleted)
 	bool found;
 	int r;
 
+	(void)coroutine_spend(1);
 	t->only_tells = true;
 	found = is_there(t, key, &item);
 	t->only_tells = false;
@@ -207,6 +213,8 @@ static int del(struct txn *t, const struct request *req, struct reply *reply)
 	if (req->has_range)
 		return op_delete_range(t, &req->range, &reply->count);
 	r = req->nchanges == 1 ? check_only(t, req) : 0;
+	if (r == 0)
+		r = write_set_expect(&t->writes, req->nchanges);
 	for (size_t i = 0; i < req->nchanges && r == 0; i++)
 		r = op_delete(t, req->changes[i].key, &reply->count);
 	return r;

@@ -15,6 +15,7 @@
  * Several jobs of one push share that key, followed by their positions, which
  * are written like serial numbers.
  */
+#include "base/algo/coroutine.h"
 #include "base/err.h"
 #include "ops/floor.h"
 #include "ops/ops.h"
@@ -236,13 +237,15 @@ int op_push(struct txn *t, const struct request *req, struct reply *reply)
 	jobs = txn_alloc(t, n * sizeof(*jobs));
 	if (keys == NULL || jobs == NULL)
 		return txn_no_memory();
-	for (size_t i = 0; i < n; i++)
+	for (size_t i = 0; i < n; i++) {
 		jobs[i] = (struct change){
 			.key = push_key(reply->made, i, n, keys + i * key_size),
 			.value = c[i].value,
 			.vector = c[i].vector,
 			.expires_ms = c[i].expires_ms,
 		};
+		(void)coroutine_spend(1);
+	}
 	reply->count = n;
 	r = txn_change(t, jobs, n);
 	if (r == 0 && req->delay_ms != 0)

@@ -18,10 +18,8 @@ struct pipeline {
 	struct file *mark_file;	   /* DIR/kv.mark, or NULL; the flush's */
 	char *stray; /* the flush's: a rolled-back segment's file, or NULL */
 	struct steps *steps; /* a record that is being applied; or NULL */
-	struct steps_outcome *stepped;	  /* waits for store_step(); or NULL */
-	char encoded[TXN_LIST_REPLY_MAX]; /* what that returned of a command */
-	struct buf messages; /* that a long command published; a push's key */
-	uint64_t frozen_ms;  /* of the expiry clock; 0: it runs */
+	struct stepped_write *stepped; /* until steps_end(); or NULL */
+	uint64_t frozen_ms;	       /* of the expiry clock; 0: it runs */
 	/* The time of the transaction that runs, 0 until it is read; or NULL.
 	 * No key expires within a transaction. */
 	uint64_t *txn_ms;
@@ -31,7 +29,7 @@ struct pipeline {
 	uint64_t durable;
 	uint64_t applied;     /* the index shows all up to here */
 	uint64_t revealed;    /* anybody may be told of all up to here */
-	uint64_t last_delete; /* of the last deletion */
+	uint64_t last_delete; /* of the last deletion, except of subkeys */
 	/* Items of higher versions are not to be revealed even if they are
 	 * durable: committed, in a replicated store, else UINT64_MAX. */
 	uint64_t agreed;

@@ -62,7 +62,7 @@ struct store_options {
 	uint64_t scrub_rate, scrub_period_ms;
 	/* store_expire_step() makes this the stored setting. */
 	enum store_compress compress;
-	/* Changes that a step of a long write applies, see store_step(); 0:
+	/* Changes that a step of a long write applies; 0:
 	 * STORE_STEP. */
 	unsigned step;
 	/* While a sync covers this many bytes on average, segments are
@@ -126,21 +126,11 @@ bool store_search_lags(struct store *s);
  * The result is that of the last write; the store is gone either way. */
 int store_close(struct store *s);
 
-/*
- * Long writes. One of very many changes or bytes that has `in_steps` is only
- * begun by store_execute(), which keeps a copy; its reply is `unfinished`.
- * store_step() carries out the next part of it, a millisecond or two; true when
- * it is over: then *reply says how it went. Its slices last until
- * store_step_forget() or the next long write.
- *
- * In between others may look keys up, and see what was there before. Whatever
- * else is asked of the store completes the write first, in one go; who can wait
- * does so while store_is_in_steps().
- */
+/* A large record is applied in steps of a millisecond or two (write/steps.h).
+ * While store_is_in_steps(), only reads go on: any other use of the store
+ * completes the record first, in one go. */
 #define STORE_STEP 2000u /* changes; a write of no more has no steps */
 size_t store_step_size(const struct store *s); /* that, or options.step */
-bool store_step(struct store *s, struct reply *reply);
-void store_step_forget(struct store *s);
 bool store_is_in_steps(const struct store *s);
 
 /* The client of that stream (txn/request.h) has disconnected. Its snapshots end

@@ -343,8 +343,6 @@ struct request {
 	/* Of OP_BULK_SET and OP_DELETE: it is enough that the keys of each tag
 	 * change at once. Only a store in Ceph makes use of that. */
 	bool per_tag;
-	/* It may be carried out in steps, see store_step(). */
-	bool in_steps;
 
 	/* The answer may come from a node that lags behind: of reads. */
 	bool stale_ok;

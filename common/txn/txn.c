@@ -3,6 +3,7 @@
  */
 #include "txn/txn.h"
 
+#include "base/algo/coroutine.h"
 #include "base/err.h"
 #include "txn/database.h"
 #include "txn/typed.h"
@@ -141,8 +142,11 @@ int txn_change(struct txn *t, struct change *changes, size_t n)
 			       ? r
 			       : write_set_put(&t->writes, changes);
 	}
-	for (size_t i = 0; i < n && r == 0; i++)
+	for (size_t i = 0; i < n && r == 0; i++) {
 		r = txn_check_change(t, &changes[i]);
+		if (r == 0 && i % 8 == 0)
+			r = coroutine_spend(1);
+	}
 	return r != 0 ? r : write_set_put_all(&t->writes, changes, n);
 }
 

@@ -155,6 +155,7 @@ struct txn {
 	bool wrong_type;  /* see txn_refuse_type() */
 	bool indivisible; /* it has several operations */
 	bool keys_only;	  /* txn_here() may leave the value out */
+	bool existence_only; /* a lookup may leave all but `found` out */
 	/* Its result is void if what it has read changes before the reply. */
 	bool must_be_current;
 	bool may_detach, detached;   /* see txn_pace_paged() */
@@ -227,9 +228,10 @@ static inline int txn_pause(struct txn *t)
 
 /* What is known of a request before it runs. */
 struct traits {
-	bool reads_only;     /* it changes nothing */
-	bool looks_up;	     /* of the functions below it uses txn_get() only */
-	bool local;	     /* it asks a node about itself */
+	bool reads_only; /* it changes nothing */
+	bool looks_up;	 /* of the functions below it uses txn_get() only */
+	bool names_keys; /* no script or search: request_reach() is reliable */
+	bool local;	 /* it asks a node about itself */
 	bool only_publishes; /* it uses no key */
 	bool repeats; /* it may be asked for again, as what only reads may */
 	bool queues_search; /* one of its several operations is a search */
@@ -247,20 +249,6 @@ enum reach {
 
 /* Told a key that a request names. */
 typedef void reach_fn(void *arg, struct slice key);
-
-/* The reply for so many keys that were set or deleted; it may use `room`. */
-#define TXN_LIST_REPLY_MAX 24u
-typedef struct slice txn_list_reply_fn(uint64_t count,
-				       char room[TXN_LIST_REPLY_MAX]);
-
-/* A command that does the same as OP_BULK_SET of its words, in pairs, or as
- * OP_DELETE of them. A store may carry it out as that, in steps. */
-struct txn_list {
-	enum op op;
-	const struct slice *words;
-	size_t nwords;
-	txn_list_reply_fn *encode;
-};
 
 /*
  * The work of a request of kind OP_COMMAND: an operation that brings its own
@@ -283,8 +271,8 @@ struct txn_call {
 	/* See request_reach() in ops/ops.h. NULL: REACH_ALL. */
 	enum reach (*reach)(const struct txn_call *call, reach_fn *fn,
 			    void *arg);
-	/* NULL: it is no such command, or a short one. */
-	struct txn_list (*list)(const struct txn_call *call);
+	/* The arguments of a long MSET or DEL; 0 for any other command. */
+	size_t bulk_words;
 	/* Whether a clone may replace a run that has paused half-way, and run
 	 * as a coroutine. NULL: no. */
 	bool (*may_detach)(const struct txn_call *call);
@@ -297,9 +285,13 @@ struct txn_call {
 	struct slice key; /* its first, for the slow log; not of a clone */
 };
 
-static inline bool request_is_list(const struct request *req)
+/* It sets or deletes a list or a range of keys, and computes nothing. */
+static inline bool request_is_bulk(const struct request *req)
 {
-	return req->op == OP_COMMAND && req->call->list != NULL;
+	if (req->op == OP_COMMAND)
+		return req->call->bulk_words != 0;
+	return req->op == OP_SET || req->op == OP_BULK_SET ||
+	       req->op == OP_DELETE || req->op == OP_PUSH;
 }
 
 static inline bool request_may_rerun(const struct request *req)

@@ -30,9 +30,11 @@ static int build_map(struct write_set *w)
 	int r = key_map_reserve(&w->map, w->n + 1);
 	size_t at;
 
-	for (size_t i = w->n; i-- > 0 && r == 0;)
+	for (size_t i = w->n; i-- > 0 && r == 0;) {
 		if (!key_map_find(&w->map, w->list, w->list[i].key, &at))
 			key_map_add(&w->map, w->list, i);
+		coroutine_spend(1);
+	}
 	return r;
 }
 
@@ -176,7 +178,7 @@ int write_set_put(struct write_set *w, const struct change *change)
 
 static int put_each(struct write_set *w, const struct change *changes, size_t n)
 {
-	int r = 0;
+	int r = write_set_expect(w, n);
 
 	for (size_t i = 0; i < n && r == 0; i++) {
 		r = write_set_put(w, &changes[i]);
@@ -207,7 +209,7 @@ int write_set_deduplicate(struct write_set *w)
 	w->may_repeat = false;
 	write_set_release(w);
 	w->n = 0;
-	r = resize(w, n);
+	r = resize(w, n + WRITE_SET_INLINE);
 	return r != 0 ? r : put_each(w, list, n);
 }
 

@@ -78,6 +78,14 @@ int write_set_append(struct write_set *w, const struct change *change);
  * memory, because the arena keeps each earlier list. */
 int write_set_reserve(struct write_set *w, size_t more);
 
+/* The same if they are many, with room for the few that a commit adds. */
+static inline int write_set_expect(struct write_set *w, size_t more)
+{
+	return more > WRITE_SET_LINEAR
+		       ? write_set_reserve(w, more + WRITE_SET_INLINE)
+		       : 0;
+}
+
 /* Copies an adopted list, so that the caller may modify it. */
 int write_set_own(struct write_set *w);
 

@@ -141,23 +141,13 @@ static bool follow_write(struct log_script *sc)
 
 static bool do_role(struct log_script *sc);
 
-/* False: the write is left unfinished, for the leader to be deposed. */
-static bool take_steps(struct log_script *sc, struct reply *reply)
-{
-	while (!store_step(sc->work.store, reply))
-		if (workload_lot(&sc->work, 16) == 0)
-			return false;
-	return true;
-}
-
 static bool lead_write(struct log_script *sc)
 {
 	struct workload *w = &sc->work;
 	struct log_state next = *log_model_last(&sc->model);
 	char names[BATCH_MAX][MODEL_KEY_MAX];
 	struct change c[BATCH_MAX] = {0};
-	struct request req = {
-		.op = OP_BULK_SET, .changes = c, .in_steps = true};
+	struct request req = {.op = OP_BULK_SET, .changes = c};
 	uint64_t before = store_appended(w->store);
 	unsigned key = workload_lot(w, MODEL_KEYS);
 	struct reply reply;
@@ -178,9 +168,14 @@ static bool lead_write(struct log_script *sc)
 		c[i].kind = CHANGE_DELETE;
 		next.value[k] = 0;
 	}
-	store_execute(w->store, &req, &reply);
-	if (reply.unfinished && !take_steps(sc, &reply))
-		return do_role(sc);
+	if (req.nchanges <= store_step_size(w->store)) {
+		store_execute(w->store, &req, &reply);
+	} else if ((reply.code = workload_begin_steps(w, &req)) == 0) {
+		while (!steps_take(w->store))
+			if (workload_lot(w, 8) == 0)
+				return do_role(sc); /* it is deposed half-way */
+		reply.code = workload_end_steps(w);
+	}
 	if (reply.code != 0)
 		return workload_forgives(w, reply.code) ||
 		       workload_fail(w, "a write was refused");
@@ -270,14 +265,14 @@ static int commit_in_steps(struct store *s, uint64_t to)
 	return r;
 }
 
-static void follow_in_steps(struct store *s)
+static void follow_in_steps(struct workload *w)
 {
-	struct reply reply;
+	struct store *s = w->store;
 
 	store_log_step_down(s);
 	while (!store_log_is_settled(s) && store_log_unwind(s) == 0)
 		;
-	(void)store_step(s, &reply); /* of a write that was cut short */
+	(void)workload_end_steps(w); /* a write that was cut short */
 }
 
 static int lead_in_steps(struct store *s, uint64_t term)
@@ -315,7 +310,7 @@ static bool do_role(struct log_script *sc)
 {
 	sc->term++;
 	if (sc->leading) {
-		follow_in_steps(sc->work.store);
+		follow_in_steps(&sc->work);
 		sc->leading = false;
 		return shows(sc, committed_state(sc), "deposed");
 	}

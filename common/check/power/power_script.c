@@ -33,22 +33,12 @@ static void end(struct workload *w)
 	model_release(&script_of(w)->model);
 }
 
-/* A long write may be left in the middle: whatever comes next has to complete
- * it. */
-static void take_steps(struct script *sc, unsigned most)
-{
-	struct reply reply;
-
-	while (most-- != 0 && store_is_in_steps(sc->work.store))
-		(void)store_step(sc->work.store, &reply);
-}
-
 /* What was taken back because the disk is full never was. */
 static void note_refused(struct script *sc)
 {
 	const char *why;
 
-	take_steps(sc, UINT_MAX);
+	(void)workload_end_steps(&sc->work);
 	if (store_failed(sc->work.store, &why) == 0 && !sc->work.unknown)
 		model_take_back(&sc->model, store_appended(sc->work.store));
 }
@@ -119,16 +109,17 @@ static bool write_and_note(struct script *sc, const struct request *req,
 			   const struct model_state *next)
 {
 	struct model_state *state;
+	bool is_stepped = req->op == OP_BULK_SET && !req->has_range &&
+			  sc->work.writes % 2 == 0;
 	struct reply reply;
 	uint64_t before;
 
-	take_steps(sc, UINT_MAX);
+	(void)workload_end_steps(&sc->work);
 	before = store_appended(sc->work.store);
-	store_execute(sc->work.store, req, &reply);
-	/* Through the checks, two changes at a time, and into the write. */
-	for (size_t n = (req->nchanges + 1) / 2 + 1; reply.unfinished && n != 0;
-	     n--)
-		(void)store_step(sc->work.store, &reply);
+	if (is_stepped)
+		reply.code = workload_begin_steps(&sc->work, req);
+	else
+		store_execute(sc->work.store, req, &reply);
 	if (reply.code != 0) {
 		if (store_appended(sc->work.store) > before)
 			return workload_fail(&sc->work,
@@ -136,9 +127,11 @@ static bool write_and_note(struct script *sc, const struct request *req,
 		return workload_forgives(&sc->work, reply.code) ||
 		       workload_fail(&sc->work, "a write was refused");
 	}
-	if (reply.unfinished)
-		take_steps(sc, (unsigned)before % 3);
-	else if (store_appended(sc->work.store) == before) /* no change */
+	/* It may be left in the middle: whatever comes next completes it. */
+	for (uint64_t n = 0; is_stepped && n <= before % 3; n++)
+		(void)steps_take(sc->work.store);
+	if (!is_stepped &&
+	    store_appended(sc->work.store) == before) /* no change */
 		return memcmp(next->value, model_last(&sc->model)->value,
 			      sizeof(next->value)) == 0 ||
 		       workload_fail(&sc->work, "a write was not appended");
@@ -226,7 +219,6 @@ static bool do_bulk(struct script *sc)
 		next.value[key] = model_hash(c[i].value);
 	}
 	sc->work.writes++;
-	req.in_steps = first % 2 == 0;
 	ok = write_and_note(sc, &req, &next);
 	for (size_t i = 0; i < BATCH_MAX; i++)
 		buf_release(&values[i]);
@@ -298,7 +290,7 @@ static bool do_maintain(struct workload *w)
 	bool checks = w->collections && !w->faulty && !w->crowded;
 
 	if (checks)
-		take_steps(script_of(w), UINT_MAX);
+		(void)workload_end_steps(w);
 	return workload_maintain(w) &&
 	       (!checks || collection_check_collected(w));
 }

@@ -52,6 +52,8 @@ void workload_end(struct workload *w)
 		(void)!store_close(w->store);
 	w->store = NULL;
 	w->kind->end(w);
+	request_free(w->stepped_req);
+	w->stepped_req = NULL;
 	buf_release(&w->value);
 	buf_release(&w->failure);
 }
@@ -227,4 +229,26 @@ bool workload_crowd(struct workload *w)
 	limit += UINT64_MAX - fs_room(fs, "/");
 	simfs_limit(w->sim, limit);
 	return true;
+}
+
+int workload_begin_steps(struct workload *w, const struct request *req)
+{
+	size_t size;
+	int r;
+
+	(void)workload_end_steps(w);
+	store_log_reveal(w->store);
+	request_free(w->stepped_req);
+	w->stepped_req = request_clone(req, &size);
+	if (w->stepped_req == NULL)
+		return KV_ENOMEM;
+	w->stepped = (struct stepped_write){.changes = w->stepped_req->changes,
+					    .n = req->nchanges};
+	r = steps_plan(w->store, &w->stepped);
+	return r != 0 ? r : steps_begin(w->store, &w->stepped);
+}
+
+int workload_end_steps(struct workload *w)
+{
+	return w->store->commit.stepped != NULL ? steps_end(w->store) : 0;
 }

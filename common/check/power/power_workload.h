@@ -17,7 +17,7 @@
 #include "base/err.h"
 #include "base/slice.h"
 #include "check/simfs/simfs.h"
-#include "store/store.h"
+#include "store/write/steps.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -39,6 +39,9 @@ struct workload {
 	bool compresses;
 	bool collections; /* see power_collection.h */
 	bool unknown;	  /* what was just rolled back may be on the disk */
+	/* A write in steps, and the clone that has its changes; or NULL. */
+	struct stepped_write stepped;
+	struct request *stepped_req;
 	struct buf value;
 	struct buf failure; /* empty: none */
 };
@@ -65,6 +68,11 @@ struct workload_kind {
 	 * out; the model stays as it is. False, and why (empty before). */
 	bool (*matches)(struct workload *w, struct store *s, struct buf *why);
 };
+
+/* Begins to apply the request's changes in steps. 0 or KV_E... */
+int workload_begin_steps(struct workload *w, const struct request *req);
+/* Completes that write, if there is one, and returns its result. */
+int workload_end_steps(struct workload *w);
 
 /* How stores are opened here: with small segments and a clock on which each
  * operation of the disk takes a second. */

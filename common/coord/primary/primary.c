@@ -776,8 +776,8 @@ static void submit(struct coord *c, const struct request *req,
 
 	if (r != 0)
 		primary_refuse(req, fn, arg, r, "%s", err_text());
-	else if (request_is_list(req) &&
-		 req->call->list(req->call).nwords > LIST_WORDS_MAX &&
+	else if (req->op == OP_COMMAND &&
+		 req->call->bulk_words > LIST_WORDS_MAX &&
 		 primary_members((struct primary *)c)->n > 1)
 		primary_refuse(req, fn, arg, KV_ETOOBIG,
 			       "too many arguments for a cluster: the limit is "

@@ -527,16 +527,8 @@ static void conclude(struct pending *w, struct reply *reply)
 			 reply, pending_on_reply, w);
 }
 
-static void apply(struct pending *w)
-{
-	primary_of(w->executor)->requests.blocked =
-		true; /* those that wait for its keys */
-	primary_begin_write(primary_of(w->executor), w->task.req,
-			    pending_on_reply, w);
-}
-
 const struct executor_ops primary_executor_ops = {
-	keep, start, take_reply, may_step, conclude, apply,
+	keep, start, take_reply, may_step, conclude,
 };
 
 void primary_resume_paused(struct coord *c)

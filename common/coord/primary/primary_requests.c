@@ -149,8 +149,8 @@ static void execute(struct primary *p, enum origin from,
 	struct before before = begin(p);
 	struct reply reply;
 
-	if (!primary_execute(p, req, &reply, fn, arg) ||
-	    executor_takes(&p->replica.coord.exec, req, &reply, fn, arg))
+	(void)store_execute_short(p->store, req, &reply);
+	if (executor_takes(&p->replica.coord.exec, req, &reply, fn, arg))
 		return;
 	before.appended += reply.expired;
 	if (req->op == OP_PING)
@@ -393,7 +393,7 @@ bool primary_try_write(struct coord *c, const struct request *req,
 	    !fences_admit(&p->requests.fences, &req->source.fence,
 			  p->core.term) ||
 	    primary_must_queue(p, req, NULL) || primary_blocks(p, req) ||
-	    is_overloaded(p, req) || p->steps.write.fn != NULL)
+	    is_overloaded(p, req))
 		return false;
 	before = begin(p);
 	(void)store_execute_short(p->store, req, reply);

@@ -60,7 +60,7 @@ enum command_flags {
 	CMD_SETS_REPLIES = 1ULL << 32,	/* turns replies on or off */
 	CMD_NO_DATA = 1ULL << 33,	/* uses no stored data; may run again */
 	CMD_OTHER_DB = 1ULL << 34, /* its target may be in another database */
-	CMD_BULK = 1ULL << 35,	   /* only sets or deletes its keys: txn_list */
+	CMD_BULK = 1ULL << 35,	   /* only sets or deletes its keys */
 	CMD_NEEDS_TYPES = 1ULL << 36, /* see GROUP_FIRST_WITH_TYPES */
 	CMD_NEEDS_7 = 1ULL << 37,     /* see GROUP_FIRST_OF_7 */
 	CMD_SHARDED = 1ULL << 38,     /* its channels are shard channels */

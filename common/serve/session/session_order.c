@@ -20,6 +20,8 @@ static bool has_to_wait_for_store(const struct session *s,
 	 * client with several addresses chooses another node. */
 	if (request_traits(req)->local)
 		return req->op == OP_PING && !s->hub->coord->busy;
+	if (request_traits(req)->reads_only && !s->hub->coord->unordered)
+		return false; /* the coordinator knows which reads must wait */
 	return !request_traits(req)->looks_up;
 }
 

@@ -12,6 +12,7 @@
 #include "segment/walk.h"
 #include "store/access/access.h"
 #include "store/access/dimension.h"
+#include "store/write/steps.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -101,18 +102,22 @@ int store_register_get(struct store *s, struct slice key,
 
 static int append(struct store *s, const struct change *changes, size_t n)
 {
-	struct reply reply;
+	struct stepped_write w = {changes, n, .is_admitted = true};
 	int r;
 
 	assert(!store_is_in_steps(s));
 	if (coroutine_running == NULL || n <= s->options.step)
 		return store_append(s, changes, n);
-	r = steps_begin(s, changes, n, OP_BULK_SET);
+	coroutine_hold(true); /* the caller has compared the tags */
+	r = steps_plan(s, &w);
+	coroutine_hold(false);
+	if (r == 0)
+		r = steps_begin(s, &w);
 	if (r != 0)
 		return r;
-	while (!store_step(s, &reply))
+	while (!steps_take(s))
 		(void)coroutine_yield(); /* if it is cancelled, all at once */
-	return reply.code;
+	return steps_end(s);
 }
 
 /* A replica takes any vector, and notes its dimension for later checks. */

@@ -188,7 +188,7 @@ int store_log_commit_some(struct store *s, uint64_t index, size_t *work);
 /* Repeat it until store_log_is_settled(); then it leads. */
 int store_log_lead_some(struct store *s, uint64_t term, size_t *work);
 /* Begins to follow. A long write that is not complete fails with
- * KV_EUNAVAILABLE; store_step() returns that when it is rolled back. */
+ * KV_EUNAVAILABLE. */
 void store_log_step_down(struct store *s);
 /* One step of the rollback, if there is one. KV_ENOMEM, KV_EDAMAGED. */
 int store_log_unwind(struct store *s);

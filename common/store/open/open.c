@@ -511,8 +511,6 @@ static void store_free(struct store *s)
 	if (s->owns_lock)
 		fs_unlock(s->fs);
 	free(s->snapshots);
-	free(s->commit.stepped);
-	buf_release(&s->commit.messages);
 	arena_release(&s->memory);
 	free(s->dir);
 	free(s);

@@ -144,6 +144,15 @@ void change_item(const struct change *c, uint64_t version,
 		item->flags |= ITEM_TAG;
 }
 
+bool change_is_idle(const struct store *s, const struct change *c)
+{
+	location l;
+
+	return c->kind != CHANGE_SET &&
+	       !index_get_near(keydir_index(&s->keys, c->key), c->key, &l) &&
+	       !is_prefix_tombstone(c->key);
+}
+
 static int refuse_size(void)
 {
 	return err_set(KV_ETOOBIG,
@@ -357,7 +366,8 @@ int store_apply(struct store *s, const struct segment *seg, const char *items,
 				r = apply_prefix(s, &item, seq);
 			if (r == 0)
 				apply_delete(s, &item, u->now, u);
-			s->commit.last_delete = seq;
+			if (!key_is_subkey(item.key))
+				s->commit.last_delete = seq;
 		} else {
 			r = apply_set(s, &item, u->now, u);
 		}
@@ -539,19 +549,6 @@ int store_reserve(struct store *s, uint64_t size, size_t n, enum space_use use,
 	return 0;
 }
 
-int store_place(struct store *s, const struct change *changes, size_t n,
-		struct placed *p)
-{
-	uint64_t size = 0;
-	unsigned format = FORMAT_2;
-	int r = record_bytes(changes, n, &size, &format);
-
-	return r != 0 ? r
-		      : store_reserve(s, size, n,
-				      store_space_use(s, changes, n), format,
-				      p);
-}
-
 __attribute__((noinline)) void store_withdraw(struct store *s,
 					      const struct placed *p, int code)
 {
@@ -579,8 +576,13 @@ __attribute__((flatten)) int store_append(struct store *s,
 					  size_t n)
 {
 	struct placed p = {0};
-	int r = store_place(s, changes, n, &p);
+	uint64_t size = 0;
+	unsigned format = FORMAT_2;
+	int r = record_bytes(changes, n, &size, &format);
 
+	if (r == 0)
+		r = store_reserve(s, size, n, store_space_use(s, changes, n),
+				  format, &p);
 	if (r != 0)
 		return r;
 	store_encode_items(s, &p, changes, n);

@@ -3,6 +3,14 @@
  */
 #include "store/write/hidden.h"
 
+#include "segment/prefix_tombstone.h"
+#include "store/write/collect.h"
+
+#include <sys/param.h>
+
+/* Keys of a range that are checked for changes of their subkeys. */
+#define RANGE_KEYS_MAX 256u
+
 int hidden_init(struct hidden *h, const struct segment *seg, uint64_t at,
 		size_t n, uint64_t seq, struct undo *undo, uint64_t seed)
 {
@@ -21,6 +29,9 @@ int hidden_init(struct hidden *h, const struct segment *seg, uint64_t at,
 void hidden_release(struct hidden *h)
 {
 	hash_index_release(&h->deletions);
+	buf_release(&h->first);
+	buf_release(&h->last);
+	index_free(h->generations);
 	*h = (struct hidden){0};
 }
 
@@ -46,6 +57,47 @@ static const struct undo *deletion_of(const struct store *s,
 	return NULL;
 }
 
+static bool is_after(struct slice key, struct slice prefix)
+{
+	return slice_cmp(key, prefix) > 0 && !slice_has_prefix(key, prefix);
+}
+
+static void set_bound(struct hidden *h, struct buf *bound, struct slice key)
+{
+	buf_clear(bound);
+	buf_append_slice(bound, key);
+	h->touches_all |= buf_failed(bound);
+}
+
+static void note_touched(struct hidden *h, struct slice key)
+{
+	location unused;
+	bool existed;
+
+	if (is_prefix_tombstone(key)) {
+		key = tombstone_prefix(key);
+		h->touches_all |= key.len == 0 || prefix_is_of_subkeys(key);
+	}
+	if (!key_is_system(key)) {
+		struct slice last = buf_slice(&h->last);
+
+		if (last.len == 0 || slice_cmp(key, buf_slice(&h->first)) < 0)
+			set_bound(h, &h->first, key);
+		if (last.len == 0 || is_after(key, last) ||
+		    slice_has_prefix(last, key))
+			set_bound(h, &h->last, key);
+	} else if (key_generation(key) != h->generation) {
+		h->generation = key_generation(key);
+		if (h->generations == NULL)
+			h->generations = index_new();
+		h->touches_all |=
+			h->generations == NULL ||
+			index_put(h->generations,
+				  slice_of(&h->generation, GENERATION_BYTES), 0,
+				  &existed, &unused) != 0;
+	}
+}
+
 int hidden_apply(struct store *s, struct hidden *h, const char *bytes,
 		 const struct stored_item *item)
 {
@@ -55,7 +107,9 @@ int hidden_apply(struct store *s, struct hidden *h, const char *bytes,
 
 	if (r != 0)
 		return r;
+	h->last_delete = MAX(h->last_delete, s->commit.last_delete);
 	s->commit.last_delete = last_delete;
+	note_touched(h, item->key);
 	h->applied++;
 	h->to += item->size;
 	if (!(item->flags & ITEM_TOMBSTONE))
@@ -70,8 +124,7 @@ int hidden_apply(struct store *s, struct hidden *h, const char *bytes,
 
 void hidden_reveal(struct store *s, const struct hidden *h)
 {
-	if (h->deletes)
-		s->commit.last_delete = h->seq;
+	s->commit.last_delete = MAX(s->commit.last_delete, h->last_delete);
 }
 
 /* The undo entries are in the order of their items. */
@@ -120,4 +173,47 @@ bool hidden_find(const struct store *s, const struct hidden *h,
 			return false;
 	}
 	return true;
+}
+
+bool hidden_touches(const struct store *s, const struct hidden *h,
+		    struct slice key)
+{
+	location then, now, unused;
+	bool exists = keydir_get(&s->keys, key, &now);
+	struct stored_item head;
+	uint64_t generation, seq;
+
+	if (h->touches_all || hidden_find(s, h, key, &then) != exists ||
+	    (exists && then != now))
+		return true;
+	if (!exists || !location_is_typed(now) || h->generations == NULL)
+		return false;
+	/* The record has a head after its subkeys. */
+	if (store_item(s, now, &head, &seq) != 0)
+		return true;
+	generation = stored_generation(&head);
+	return generation != 0 &&
+	       index_get(h->generations,
+			 slice_of(&generation, GENERATION_BYTES), &unused);
+}
+
+bool hidden_touches_range(const struct store *s, const struct hidden *h,
+			  const struct range *range)
+{
+	struct slice first = buf_slice(&h->first), last = buf_slice(&h->last);
+	bool is_apart =
+		last.len == 0 || is_after(range->prefix, last) ||
+		is_after(range->from, last) || is_after(first, range->prefix) ||
+		(range->to.len != 0 && slice_cmp(first, range->to) >= 0);
+	bool touches = h->touches_all || !is_apart;
+	struct range_walk w;
+
+	if (touches || h->generations == NULL)
+		return touches;
+	range_first(s->keys.index, &w, range, slice_of(NULL, 0));
+	for (unsigned n = 0; w.inside && !touches; range_next(&w))
+		touches = n++ == RANGE_KEYS_MAX ||
+			  hidden_touches(s, h, buf_slice(&w.key));
+	range_end(&w);
+	return touches || w.failed;
 }

@@ -5,6 +5,9 @@
  * The undo entries, which exist anyway, tell where each key was. Those of sets
  * are found by the new location, those of deletions in a hash table. Keys that
  * a prefix tombstone deleted are in its range (history.h).
+ *
+ * Other reads walk the index, so they need keys that the record has not
+ * touched.
  */
 #ifndef STORE_HIDDEN_H
 #define STORE_HIDDEN_H
@@ -20,6 +23,13 @@ struct hidden {
 	size_t applied;
 	struct hash_index deletions; /* undo entries that removed a key */
 	bool deletes;
+	uint64_t last_delete; /* of the store, once the record counts */
+	/* The clients' keys that it has touched lie from `first` up to those
+	 * that begin with `last`. */
+	struct buf first, last;
+	struct index *generations; /* whose subkeys it has touched; or NULL */
+	uint64_t generation;	   /* the latest of those */
+	bool touches_all;	   /* or it is not known which keys */
 };
 
 /* For the record at offset `at`, of at most n items. 0 or KV_ENOMEM. */
@@ -38,5 +48,12 @@ void hidden_reveal(struct store *s, const struct hidden *h);
 /* The location that a key had before the record. False: none. */
 bool hidden_find(const struct store *s, const struct hidden *h,
 		 struct slice key, location *l);
+
+/* Whether the items applied so far may have changed the client's key, or its
+ * subkeys; or any of a range. */
+bool hidden_touches(const struct store *s, const struct hidden *h,
+		    struct slice key);
+bool hidden_touches_range(const struct store *s, const struct hidden *h,
+			  const struct range *range);
 
 #endif

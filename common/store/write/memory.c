@@ -66,7 +66,7 @@ void store_report_memory(struct store *s)
 
 void store_trim_memory(struct store *s)
 {
-	if (s->memory.bytes > ARENA_KEEP && s->commit.steps == NULL)
+	if (s->memory.bytes > ARENA_KEEP)
 		arena_release(&s->memory);
 }
 

@@ -11,9 +11,15 @@
  */
 #include "store/write/steps.h"
 
+#include "base/algo/coroutine.h"
+#include "store/memory.h"
+
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
+
+#define PAGE_BYTES 4096u
 
 void steps_close(struct store *s)
 {
@@ -22,87 +28,52 @@ void steps_close(struct store *s)
 	s->commit.steps = NULL;
 }
 
-static void drop_source(struct steps *x)
-{
-	if (x->source != NULL)
-		x->free_source(x->source);
-	x->source = NULL;
-}
+/* ---- failure ---- */
 
-static void deliver(struct store *s, struct steps *x)
+static void set_error(struct stepped_write *w, int code, const char *why)
 {
-	drop_source(x);
-	s->commit.stepped = x->outcome;
-	x->outcome = NULL;
+	assert(code < 0);
+	w->code = code;
+	w->seq = w->version = 0;
+	snprintf(w->why, sizeof(w->why), "%s", why);
 }
-
-/* ---- the end ---- */
 
 static void undo_some(struct store *s)
 {
 	struct steps *x = s->commit.steps;
 	struct placed p = x->placed;
-	int code = x->outcome->reply.code;
 
 	for (size_t n = s->options.step; n != 0 && x->hidden.applied != 0; n--)
 		store_undo_or_lose(s, &p.undo[--x->hidden.applied]);
 	if (x->hidden.applied != 0)
 		return;
-	deliver(s, x);
 	steps_close(s);
-	if (p.group != NULL)
-		store_withdraw(s, &p, code);
-}
-
-void steps_fail(struct store *s, int code)
-{
-	struct steps *x = s->commit.steps;
-
-	x->outcome->reply.code = code;
-	snprintf(x->outcome->why, sizeof(x->outcome->why), "%s", err_text());
-	drop_source(x);
-	x->step = undo_some;
-}
-
-int steps_refuse_leader(void)
-{
-	return err_set(
-		KV_EUNAVAILABLE,
-		"the leader changed before the write was applied; try again");
+	store_withdraw(s, &p, KV_ENOMEM);
 }
 
 static void abandon(struct store *s)
 {
 	if (s->commit.steps->step != undo_some)
-		steps_fail(s, steps_refuse_leader());
+		set_error(s->commit.stepped, KV_EUNAVAILABLE,
+			  "the leader changed before the write was applied; "
+			  "try again");
+	s->commit.steps->step = undo_some;
 }
+
+void steps_taken_back(struct store *s, int code, const char *why)
+{
+	struct stepped_write *w = s->commit.stepped;
+
+	if (w != NULL && w->seq > s->commit.appended)
+		set_error(w, code, why);
+}
+
+/* ---- success ---- */
 
 static void reveal(struct store *s)
 {
 	hidden_reveal(s, &s->commit.steps->hidden);
 	steps_close(s);
-}
-
-void steps_complete(struct store *s)
-{
-	struct steps *x = s->commit.steps;
-	struct reply *reply = &x->outcome->reply;
-
-	if (x->hidden.applied == 0) {
-		undo_some(s);
-		return;
-	}
-	store_shrink(&x->placed);
-	store_complete(s, &x->placed);
-	if (reply->version == 0) /* else a fencing token */
-		reply->version = s->commit.version;
-	reply->after = s->commit.appended;
-	reply->wrote = true;
-	deliver(s, x);
-	x->placed.group = NULL;
-	x->step = x->abandon = reveal;
-	if (commit_is_local(s))
-		reveal(s);
 }
 
 bool store_log_hides(const struct store *s)
@@ -116,143 +87,153 @@ void store_log_reveal(struct store *s)
 		reveal(s);
 }
 
-/* ---- the beginning ---- */
-
-int steps_open(struct store *s, void (*step)(struct store *s), enum op op)
+/* Page faults are most of the time that copying a large value takes. False: the
+ * change needs more pages than this step provides. */
+static bool touch_pages(const struct store *s, const struct change *c)
 {
-	struct steps *x = malloc(sizeof(*x));
-	struct steps_outcome *outcome = malloc(sizeof(*outcome));
+	const struct placed *p = &s->commit.steps->placed;
+	struct stepped_write *w = s->commit.stepped;
+	uint64_t at = (uint64_t)(p->end - p->items), end = at + c->value.len;
+	uint64_t limit;
 
-	assert(s->commit.steps == NULL && s->commit.stepped == NULL);
-	store_step_forget(s);
-	if (x == NULL || outcome == NULL) {
-		free(x);
-		free(outcome);
-		return err_set(KV_ENOMEM, "out of memory for a write");
-	}
-	outcome->reply = (struct reply){.op = op};
-	outcome->encode = NULL;
-	*x = (struct steps){
-		.step = step, .abandon = abandon, .outcome = outcome};
-	s->commit.steps = x;
-	return 0;
+	if (c->kind != CHANGE_SET || c->value.len <= steps_bytes(s))
+		return true;
+	w->touched = MAX(w->touched, at);
+	limit = MIN(end, w->touched + steps_bytes_large(s));
+	for (; w->touched < limit; w->touched += PAGE_BYTES)
+		p->items[w->touched] = 0;
+	return w->touched >= end;
 }
 
-static int hide(struct store *s, struct steps *x, const struct placed *p)
-{
-	x->placed = *p;
-	return hidden_init(&x->hidden, p->group->seg, p->at, p->n,
-			   s->commit.appended + 1, p->undo, s->ident.id);
-}
-
-int steps_place(struct store *s, uint64_t size, size_t n, enum space_use use,
-		unsigned format)
-{
-	struct placed p;
-	int r = store_reserve(s, size, n, use, format, &p);
-
-	return r != 0 ? r : hide(s, s->commit.steps, &p);
-}
-
-/* Applies the next item that is encoded, and adds its cost to *work. */
-static int apply_next(struct store *s, struct steps *x, size_t *work)
-{
-	const char *at = x->placed.items + (x->hidden.to - x->hidden.from);
-	struct stored_item item;
-
-	(void)item_decode(at, UINT32_MAX, &item);
-	*work += steps_cost(item.size);
-	return hidden_apply(s, &x->hidden, at, &item);
-}
-
-int steps_add(struct store *s, const struct change *c)
-{
-	struct steps *x = s->commit.steps;
-	size_t work = 0;
-
-	assert(x->placed.encoded < x->placed.n);
-	store_encode_items(s, &x->placed, c, 1);
-	return apply_next(s, x, &work);
-}
-
-/* ---- a write whose changes are in one array ---- */
-
+/* Each change sees those before it, so repeated keys need no table. */
 static void apply_some(struct store *s)
 {
+	struct stepped_write *w = s->commit.stepped;
 	struct steps *x = s->commit.steps;
-	size_t work = 0;
 	int r = 0;
 
-	while (r == 0 && work < s->options.step &&
-	       x->hidden.applied < x->placed.n) {
-		if (x->placed.encoded == x->hidden.applied)
-			store_encode_items(s, &x->placed,
-					   x->changes + x->placed.encoded, 1);
-		r = apply_next(s, x, &work);
+	assert(x->hidden.seq == s->commit.appended + 1);
+	for (size_t work = 0; r == 0 && w->done < w->n; w->done++) {
+		const struct change *c = &w->changes[w->done];
+		const char *at = x->placed.end;
+		struct stored_item item;
+
+		if (work >= s->options.step || !touch_pages(s, c))
+			return;
+		work += steps_cost(change_bytes(c));
+		if (!w->is_admitted && change_is_idle(s, c))
+			continue;
+		if (!w->is_admitted &&
+		    (r = store_admit_part(s, c, w->frees_subkeys)) != 0)
+			break;
+		store_encode_items(s, &x->placed, c, 1);
+		(void)item_decode(at, UINT32_MAX, &item);
+		r = hidden_apply(s, &x->hidden, at, &item);
 	}
 	if (r != 0)
-		steps_fail(s, r);
-	else if (x->hidden.applied == x->placed.n)
-		steps_complete(s);
+		set_error(w, r, err_text());
+	if (r != 0 || x->hidden.applied == 0) {
+		x->step = undo_some;
+		return;
+	}
+	assert((uint64_t)(x->placed.end - x->placed.items) <= w->size);
+	store_shrink(&x->placed);
+	store_complete(s, &x->placed);
+	w->seq = s->commit.appended;
+	w->version = s->commit.version;
+	x->placed.group = NULL;
+	x->step = x->abandon = reveal;
+	if (commit_is_local(s))
+		reveal(s);
 }
 
-int steps_begin(struct store *s, const struct change *changes, size_t n,
-		enum op op)
+/* ---- for the writer ---- */
+
+int steps_plan(const struct store *s, struct stepped_write *w)
 {
+	int r = 0;
+
+	for (; w->planned < w->n && r == 0; w->planned++) {
+		const struct change *c = &w->changes[w->planned];
+		struct stored_item item;
+
+		change_item(c, 0, &item);
+		if ((c->kind == CHANGE_SET || w->is_admitted) &&
+		    (item_size(&item) == 0 || c->key.len == 0))
+			return err_set(KV_ETOOBIG, "key or value too large");
+		w->size += item_size(&item);
+		w->format = MAX(w->format, item_format(&item));
+		w->grows = w->grows || store_space_use(s, c, 1) == SPACE_GROWTH;
+		if (w->planned % 8 == 0)
+			r = coroutine_spend(1);
+	}
+	return r;
+}
+
+int steps_begin(struct store *s, struct stepped_write *w)
+{
+	struct steps *x;
 	struct placed p;
-	int r = steps_open(s, apply_some, op);
+	int r = 0;
 
-	if (r != 0)
-		return r;
-	r = store_place(s, changes, n, &p);
+	assert(s->commit.steps == NULL && s->commit.stepped == NULL);
+	assert(w->planned == w->n && w->done == 0);
+	if (w->grows && !w->is_admitted)
+		r = store_admit_record(s, w->size);
 	if (r == 0)
-		r = hide(s, s->commit.steps, &p);
-	if (r != 0) {
-		steps_fail(s, r);
-		steps_finish(s);
-		free(s->commit.stepped);
-		s->commit.stepped = NULL;
-		return r;
-	}
-	s->commit.steps->changes = changes;
-	return 0;
-}
-
-int steps_append(struct store *s, const struct change *changes, size_t n,
-		 struct reply *reply)
-{
-	int r = steps_begin(s, changes, n, reply->op);
-
+		r = store_reserve(s, RECORD_HEADER + w->size, w->n,
+				  w->grows ? SPACE_GROWTH : SPACE_DELETIONS,
+				  w->format, &p);
 	if (r != 0)
 		return r;
-	store_encode_items(s, &s->commit.steps->placed, changes, n);
-	s->commit.steps->outcome->reply.count = reply->count;
-	s->commit.steps->outcome->reply.version = reply->version;
-	reply->unfinished = true;
-	if (reply->op == OP_PUSH) {
-		buf_append_slice(&s->commit.messages, reply->made);
-		if (buf_failed(&s->commit.messages))
-			steps_fail(s, txn_no_memory());
+	x = malloc(sizeof(*x));
+	if (x == NULL ||
+	    hidden_init(&x->hidden, p.group->seg, p.at, p.n,
+			s->commit.appended + 1, p.undo, s->ident.id) != 0) {
+		free(x);
+		store_withdraw(s, &p, KV_ENOMEM);
+		return err_set(KV_ENOMEM, "out of memory for a write");
 	}
+	x->step = apply_some;
+	x->abandon = abandon;
+	x->placed = p;
+	s->commit.steps = x;
+	s->commit.stepped = w;
 	return 0;
 }
 
-/* ---- for the rest of the store ---- */
+static bool is_half_written(const struct store *s)
+{
+	return s->commit.steps != NULL && s->commit.steps->placed.group != NULL;
+}
+
+bool steps_take(struct store *s)
+{
+	assert(s->commit.stepped != NULL);
+	if (is_half_written(s))
+		s->commit.steps->step(s);
+	return !is_half_written(s);
+}
+
+int steps_end(struct store *s)
+{
+	const struct stepped_write *w = s->commit.stepped;
+
+	while (commit_leads(s) && !steps_take(s))
+		continue;
+	assert(!is_half_written(s) || w->seq == 0);
+	/* The store may have failed since, and rolled it back. */
+	steps_taken_back(s, KV_EREADONLY, s->health.why);
+	s->commit.stepped = NULL;
+	return w->code != 0 ? err_set(w->code, "%s", w->why) : 0;
+}
+
+/* ---- for everybody else ---- */
 
 void steps_finish_now(struct store *s)
 {
 	while (s->commit.steps != NULL)
 		s->commit.steps->step(s);
-}
-
-void steps_taken_back(struct store *s, int code, const char *why)
-{
-	struct steps_outcome *x = s->commit.stepped;
-
-	if (x == NULL || x->reply.after <= s->commit.appended)
-		return;
-	x->reply = (struct reply){.op = x->reply.op, .code = code};
-	snprintf(x->why, sizeof(x->why), "%s", why);
 }
 
 bool steps_are_in(const struct store *s, const struct group *g)
@@ -265,6 +246,11 @@ bool steps_find_before(const struct store *s, struct slice key, location *l)
 	return hidden_find(s, &s->commit.steps->hidden, key, l);
 }
 
+const struct hidden *steps_hidden(const struct store *s)
+{
+	return s->commit.steps != NULL ? &s->commit.steps->hidden : NULL;
+}
+
 bool store_is_in_steps(const struct store *s)
 {
 	return s->commit.steps != NULL || s->commit.stepped != NULL ||
@@ -274,39 +260,4 @@ bool store_is_in_steps(const struct store *s)
 size_t store_step_size(const struct store *s)
 {
 	return s->options.step;
-}
-
-bool store_step(struct store *s, struct reply *reply)
-{
-	struct steps_outcome *x;
-
-	if (s->commit.steps != NULL && s->commit.steps->outcome != NULL)
-		s->commit.steps->step(s);
-	x = s->commit.stepped;
-	if (x == NULL)
-		return false;
-	/* The store may have failed since, and rolled it back. */
-	steps_taken_back(s, KV_EREADONLY, s->health.why);
-	*reply = x->reply;
-	if (reply->code != 0) {
-		err_set(reply->code, "%s", x->why);
-		reply->message = err_text();
-		reply->raw.len = 0;
-	} else if (x->encode != NULL) {
-		reply->encoded = x->encode(reply->count, s->commit.encoded);
-	} else if (reply->op == OP_COMMAND) {
-		reply->messages = buf_slice(&s->commit.messages);
-	} else if (reply->op == OP_PUSH) {
-		reply->made = buf_slice(&s->commit.messages);
-	}
-	s->commit.stepped = NULL;
-	free(x);
-	return true;
-}
-
-void store_step_forget(struct store *s)
-{
-	if (s->commit.steps != NULL || s->commit.stepped != NULL)
-		return;
-	buf_release(&s->commit.messages);
 }

@@ -1,52 +1,66 @@
 /*
- * steps.h - a long record, applied in steps; for steps.c and those who supply
- * such records: exec/batch.c, exec/long_commit.c and replica/replay.c.
+ * steps.h - a large record, applied in steps: a write of this store, or an
+ * entry that replica/replay.c applies.
  *
- * A store has at most one, in s->commit.steps. Until it ends, lookups see the
- * state before it (hidden.h). Whatever else uses the index or the groups calls
- * steps_finish() first, or has nothing to do for the moment (flushes of its
- * group, background work).
+ * A store has at most one. Until it ends, reads see the state before it
+ * (hidden.h). Whatever else uses the index or the groups calls steps_finish()
+ * first, or has nothing to do for the moment (flushes of its group, background
+ * work).
+ *
+ *	steps_plan(s, w);		measures the changes
+ *	steps_begin(s, w);		reserves their place in the log
+ *	while (!steps_take(s)) ...	once per event-loop iteration
+ *	steps_end(s);			returns the result
  */
 #ifndef STORE_STEPS_H
 #define STORE_STEPS_H
 
 #include "store/write/hidden.h"
-#include "txn/txn.h"
 
-/* The result of a client's write, until store_step() returns it. */
-struct steps_outcome {
-	struct reply reply;	   /* only `raw` is a slice: in its request */
-	txn_list_reply_fn *encode; /* of a command; else NULL */
+/* The caller sets the first group of fields, and zeroes the rest. The struct
+ * and the changes must last until steps_end(). */
+struct stepped_write {
+	const struct change *changes;
+	size_t n;
+	/* Otherwise each change is admitted (store/memory.h), and a deletion of
+	 * an absent key is skipped. */
+	bool is_admitted;
+	bool frees_subkeys; /* see store_admit_part() */
+
+	/* Upper bounds for the record of the changes that are planned. */
+	size_t planned;
+	uint64_t size;
+	bool grows;
+	unsigned format;
+
+	size_t done;	       /* changes that are no longer needed */
+	uint64_t touched;      /* bytes of the record that have their pages */
+	uint64_t seq, version; /* of the record; 0: none was appended */
+	int code;
 	char why[ERR_TEXT_MAX];
 };
+
+/* Plans the changes that were added since the last call. In a coroutine it may
+ * yield, or be cancelled. */
+MUST_CHECK int steps_plan(const struct store *s, struct stepped_write *w);
+MUST_CHECK int steps_begin(struct store *s, struct stepped_write *w);
+/* True once the write is in the log, or has been rolled back. */
+bool steps_take(struct store *s);
+/* Takes the remaining steps, except those of store_log_unwind(). */
+MUST_CHECK int steps_end(struct store *s);
+
+/* The record that reads must not see yet, or NULL. */
+const struct hidden *steps_hidden(const struct store *s);
+
+/* ---- within the store ---- */
 
 struct steps {
 	void (*step)(struct store *s); /* does the next part */
 	/* The record is not to take effect. Ends it, or changes `step`. */
 	void (*abandon)(struct store *s);
 	struct hidden hidden;
-	/* Of a client's write, until it is complete or rolled back: */
-	struct steps_outcome *outcome;
-	struct placed placed;	      /* group NULL: it has no place yet */
-	const struct change *changes; /* of steps_begin() */
-	void *source;		      /* where its changes come from; or NULL */
-	void (*free_source)(void *source);
+	struct placed placed; /* group NULL: the record is in the log */
 };
-
-/* Begins a client's write, which `step` continues. 0 or KV_ENOMEM. */
-MUST_CHECK int steps_open(struct store *s, void (*step)(struct store *s),
-			  enum op op);
-/* Gives it a place for at most n items in `size` bytes: store_reserve(). */
-MUST_CHECK int steps_place(struct store *s, uint64_t size, size_t n,
-			   enum space_use use, unsigned format);
-/* Encodes and applies one change. */
-MUST_CHECK int steps_add(struct store *s, const struct change *c);
-/* All changes are applied; there may have been none. */
-void steps_complete(struct store *s);
-/* It is refused, with err_text(). What was applied is rolled back in steps. */
-void steps_fail(struct store *s, int code);
-/* The error of a write that is abandoned. */
-int steps_refuse_leader(void);
 
 /* Frees s->commit.steps. */
 void steps_close(struct store *s);

@@ -54,6 +54,8 @@ static inline unsigned item_format(const struct stored_item *item)
 		       ? FORMAT_3
 		       : FORMAT_2;
 }
+/* A deletion of what is not there. */
+bool change_is_idle(const struct store *s, const struct change *c);
 /* What a record of these changes may take its space from. */
 enum space_use store_space_use(const struct store *s,
 			       const struct change *changes, size_t n);
@@ -69,9 +71,7 @@ struct placed {
 	char *end;
 	uint64_t digest;
 };
-MUST_CHECK int store_place(struct store *s, const struct change *changes,
-			   size_t n, struct placed *p);
-/* The same for at most n items in `size` bytes, the header included.
+/* Reserves it for at most n items in `size` bytes, the header included.
  * `format`: the highest item_format() of them. */
 MUST_CHECK int store_reserve(struct store *s, uint64_t size, size_t n,
 			     enum space_use use, unsigned format,
@@ -108,14 +108,6 @@ static inline uint64_t steps_bytes_large(const struct store *s)
 	return 4 * steps_bytes(s);
 }
 
-/* As store_append(), but store_step() encodes and applies the changes. They
- * must last until it has returned true. */
-MUST_CHECK int steps_begin(struct store *s, const struct change *changes,
-			   size_t n, enum op op);
-/* The same for changes that do not outlive the call. The reply is `unfinished`.
- */
-MUST_CHECK int steps_append(struct store *s, const struct change *changes,
-			    size_t n, struct reply *reply);
 bool steps_find_before(const struct store *s, struct slice key, location *l);
 
 /* The location of a client's key, as lookups are to see it. False: none. */

@@ -9,7 +9,7 @@
 #include "coord/primary/primary_impl.h"
 
 #define STEP 8u
-#define MANY 2400u
+#define MANY 4800u
 #define LOOKUP_MAX_US 50000u
 
 static char names[MANY][8];
@@ -95,7 +95,8 @@ static void lookups_go_on_and_nobody_is_elected(void)
 		CHECK(op->ended_us - op->began_us <= LOOKUP_MAX_US);
 		/* Its reply is not queued in front of the others. */
 		CHECK(!store_log_hides(sim_store(net, lead)) ||
-		      sim_primary(net, lead)->steps.write.fn != NULL);
+		      primary_has_pending(sim_primary(net, lead),
+					  PENDING_APPLIES));
 		sim_run_ms(net, 5);
 	}
 	CHECK_INT(write->code, 0);
@@ -120,6 +121,8 @@ static void what_follows_on_a_connection_sees_the_write(void)
 		node = forwarded ? follower() : leader();
 		write = begin_bulk(node, "new");
 		lookup = begin_lookup(node, 1, false);
+		while (!primary_is_busy(sim_primary(net, sim_leader(net))))
+			sim_run_ms(net, 1);
 		later.changes = &c;
 		later.nchanges = 1;
 		small = sim_submit(net, node, &later);

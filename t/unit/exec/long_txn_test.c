@@ -9,6 +9,7 @@
 #include "store/log/store_log.h"
 #include "store/store_internal.h"
 #include "store/write/flush.h"
+#include "store/write/steps.h"
 #include "store_ask.h"
 #include "test.h"
 #include "types/map.h"
@@ -130,15 +131,15 @@ static bool step(struct run *r)
 {
 	enum long_step next;
 
-	if (r->applies && !r->done)
-		r->done = store_step(s, &r->reply);
-	if (r->applies || r->done)
-		return !r->done;
+	if (r->done)
+		return false;
 	next = long_txn_step(r->txn, s, &r->reply);
-	r->applies = next == LONG_STEP_APPLIES;
+	r->applies |= next == LONG_STEP_APPLIES;
 	r->done = next == LONG_STEP_DONE;
-	if (r->applies)
-		r->txn = NULL;
+	if (r->applies && !r->done && store_log_hides(s)) {
+		long_txn_end_apply(r->txn, &r->reply);
+		r->done = true;
+	}
 	if (next == LONG_STEP_WAITS && flushing == NULL &&
 	    !store_is_in_steps(s))
 		commit();
@@ -307,11 +308,102 @@ static void a_long_last_record_is_applied_in_steps(void)
 	begin(false);
 	start(&r, overwrite, false);
 	while (step(&r))
-		CHECK(missing("done"));
+		CHECK_INT(missing("done"), store_appended(s) == 1);
 	CHECK(r.applies && r.reply.wrote);
 	CHECK(slice_eq(r.reply.messages, slice_str("news")));
 	CHECK(has("done", "yes"));
 	release(&r);
+	end();
+}
+
+static enum reach reach_copy(const struct txn_call *call, reach_fn *fn,
+			     void *arg)
+{
+	(void)call;
+	fn(arg, slice_str("to"));
+	return REACH_KEYS;
+}
+
+static void rank_copy(struct txn *t, struct buf *out)
+{
+	struct collection c;
+
+	(void)out;
+	(void)collection_open(&c, t, slice_str("to"), TYPE_HASH);
+	found = (unsigned)collection_count(&c, &(struct entries){0});
+}
+
+static bool holds_up_scan(const char *prefix)
+{
+	return store_holds_up(
+		s, &(struct request){.op = OP_SCAN,
+				     .range.prefix = slice_str(prefix)});
+}
+
+/* A short read and a long one, neither of which waits for a commit. */
+static void check_reads_of_copy(void)
+{
+	struct run r;
+
+	prepare(&r, rank_copy, true);
+	r.command.call.traits.names_keys = true;
+	r.command.call.reach = reach_copy;
+	CHECK(!store_holds_up(s, &r.req) && !holds_up_scan("to"));
+	CHECK_INT(execute(&r.req).after, 0);
+	CHECK_INT(found, FIELDS);
+	if (steps_hidden(s) == NULL)
+		return;
+	r.command.fn = count_copy;
+	r.txn = long_txn_new(&all, &r.req, NULL);
+	CHECK_INT(finish(&r), 0);
+	CHECK(r.reply.after == 0 && found == FIELDS && missing("done"));
+}
+
+static void only_reads_of_its_own_keys_wait_for_a_large_record(void)
+{
+	for (int replicated = 0; replicated < 2; replicated++) {
+		struct run r, own;
+
+		begin(replicated);
+		CHECK_INT(at_once(copy), 0);
+		del("done");
+		commit();
+		prepare(&own, count_source, true);
+		own.command.call.traits.names_keys = true;
+		start(&r, overwrite, false);
+		while (!r.applies)
+			CHECK(step(&r));
+		while (step(&r) && steps_hidden(s) != NULL) {
+			check_reads_of_copy();
+			CHECK(store_holds_up(s, &own.req) &&
+			      holds_up_scan("fr"));
+		}
+		CHECK_INT(finish(&r), 0);
+		check_reads_of_copy();
+		end();
+	}
+}
+
+static void a_bulk_write_reserves_keys_only_if_it_reads(void)
+{
+	static struct change c[FIELDS * 8];
+
+	begin(false);
+	for (unsigned i = 0; i < FIELDS * 8; i++)
+		c[i].key = slice_str(i == 0 ? "first" : "rest");
+	for (int reads = 0; reads < 2; reads++) {
+		struct run r = {.req = {.op = OP_BULK_SET,
+					.changes = c,
+					.nchanges = FIELDS * 8}};
+
+		c[0].condition = reads ? KV_IF_PRESENT : KV_ALWAYS;
+		r.txn = long_txn_new(&all, &r.req, NULL);
+		CHECK(step(&r) && !r.applies);
+		CHECK_INT(blocks_set("other"), reads);
+		del("first");
+		CHECK_INT(finish(&r), reads ? KV_ECONDITION : 0);
+		CHECK_INT(missing("first"), reads);
+	}
 	end();
 }
 
@@ -681,6 +773,8 @@ static void a_leader_may_step_down_at_any_step(void)
 }
 
 TEST_MAIN(T(it_takes_steps_and_then_shows_at_once),
+	  T(only_reads_of_its_own_keys_wait_for_a_large_record),
+	  T(a_bulk_write_reserves_keys_only_if_it_reads),
 	  T(a_long_last_record_is_applied_in_steps),
 	  T(a_failure_changes_and_publishes_nothing),
 	  T(a_read_blocks_nobody_and_keeps_its_snapshot),

@@ -5,7 +5,7 @@
 #include "base/err.h"
 #include "check/simfs/simfs.h"
 #include "ops/ops.h"
-#include "store_ask.h"
+#include "store_ask_long.h"
 #include "test.h"
 
 static struct simfs *sim;
@@ -186,14 +186,10 @@ static void set_many(void)
 static void a_long_delete_says_what_it_deleted(void)
 {
 	struct change c[10] = {0};
-	struct request many = {.op = OP_DELETE,
-			       .changes = c,
-			       .nchanges = 10,
-			       .in_steps = true};
+	struct request many = {.op = OP_DELETE, .changes = c, .nchanges = 10};
 	struct request range = {.op = OP_DELETE,
 				.range.prefix = slice_str("k"),
-				.has_range = true,
-				.in_steps = true};
+				.has_range = true};
 	struct request *const ways[] = {&many, &range};
 	struct reply reply;
 
@@ -203,10 +199,9 @@ static void a_long_delete_says_what_it_deleted(void)
 		for (int k = 0; k < 10; k++)
 			c[k] = (struct change){.key = slice_str(names[k]),
 					       .kind = CHANGE_DELETE};
-		reply = execute(ways[i]);
-		CHECK_INT(reply.unfinished, ways[i] == &many);
+		CHECK_INT(long_begin(ways[i], &reply), ways[i] == &many);
 		CHECK_INT(has("k0", "v"), ways[i] == &many);
-		while (ways[i] == &many && !store_step(s, &reply))
+		while (ways[i] == &many && !long_step(&reply))
 			;
 		CHECK_INT(reply.op, OP_DELETE);
 		CHECK_INT(reply.code, 0);

@@ -4,6 +4,8 @@
  */
 #include "subkeys_ask.h"
 
+#include "store_ask_long.h"
+
 #include "ops/ops.h"
 #include "salvage/salvage.h"
 #include "store/follow.h"
@@ -88,15 +90,14 @@ static void by_prefix(void)
 static void by_a_long_write(void)
 {
 	struct change c[STEP + 1];
+	const struct request req = {
+		.op = OP_BULK_SET, .changes = c, .nchanges = STEP + 1};
 	struct reply reply;
 
 	for (unsigned i = 0; i <= STEP; i++)
 		c[i] = (struct change){.key = slice_str("doomed")};
-	reply = execute(&(struct request){.op = OP_BULK_SET,
-					  .changes = c,
-					  .nchanges = STEP + 1,
-					  .in_steps = true});
-	while (!store_step(s, &reply))
+	CHECK(long_begin(&req, &reply));
+	while (!long_step(&reply))
 		(void)store_expire_step(s, 10);
 	CHECK_INT(reply.code, 0);
 }

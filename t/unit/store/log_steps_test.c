@@ -5,7 +5,7 @@
 #include "base/err.h"
 #include "check/simfs/simfs.h"
 #include "store/log/store_log.h"
-#include "store_ask.h"
+#include "store_ask_long.h"
 #include "test.h"
 
 #define STEP 4u
@@ -90,8 +90,7 @@ static struct request bulk(const char *value)
 	}
 	return (struct request){.op = value != NULL ? OP_BULK_SET : OP_DELETE,
 				.changes = c,
-				.nchanges = MANY,
-				.in_steps = true};
+				.nchanges = MANY};
 }
 
 /* All keys have the value, or are absent, and the replies need not wait. */
@@ -109,8 +108,8 @@ static struct reply run(const struct request *req, const char *before)
 	struct reply reply;
 
 	changed = 0;
-	CHECK(execute(req).unfinished);
-	while (!store_step(s, &reply)) {
+	CHECK(long_begin(req, &reply));
+	while (!long_step(&reply)) {
 		check_step();
 		check_all(before);
 	}
@@ -197,8 +196,11 @@ static void roll_back(void)
 		CHECK_INT(store_log_unwind(s), 0);
 		check_step();
 	}
-	if (store_step(s, &reply))
+	if (long_one != NULL && long_applies) {
+		CHECK(long_step(&reply));
 		CHECK_INT(reply.code, KV_EUNAVAILABLE);
+	}
+	long_end();
 	CHECK(!store_is_in_steps(s));
 }
 
@@ -268,9 +270,25 @@ static void a_repeated_write_is_done_once(void)
 	req.once = (struct request_once){slice_str("0123456789abcdef"), 7, 0};
 	CHECK_INT(run(&req, NULL).version, 1);
 	commit_all();
-	again = execute(&req);
-	CHECK(!again.unfinished && again.version == 1 && again.count == MANY);
+	again = long_execute(&req);
+	CHECK(!again.wrote && again.version == 1 && again.count == MANY);
 	CHECK_INT(store_appended(s), 1);
+	end();
+}
+
+static void a_refused_retry_keeps_its_earlier_copy_from_taking_effect(void)
+{
+	struct request req;
+
+	begin();
+	req = bulk("one");
+	c[7].condition = KV_IF_PRESENT;
+	req.once = (struct request_once){slice_str("0123456789abcdef"), 7, 1};
+	CHECK_INT(long_execute(&req).code, KV_ECONDITION);
+	CHECK_INT(set("k7", "now"), 0);
+	req.once.again = false;
+	CHECK_INT(long_execute(&req).code, KV_ECONDITION);
+	CHECK_INT(count_all(), 1);
 	end();
 }
 
@@ -355,9 +373,9 @@ static void a_write_is_rolled_back_from_any_step(void)
 	for (unsigned steps = 0; steps <= 2 * MANY / STEP; steps++) {
 		struct request req = bulk(steps % 2 == 0 ? "two" : NULL);
 
-		CHECK(execute(&req).unfinished);
-		for (unsigned i = 0; i < steps; i++)
-			(void)store_step(s, &reply);
+		CHECK(long_begin(&req, &reply));
+		for (unsigned i = 0; i < steps && long_one != NULL; i++)
+			(void)long_step(&reply);
 		roll_back();
 		check_all("one");
 		CHECK_INT(store_log_truncate(s, 2), 0);
@@ -380,9 +398,9 @@ static void a_rolled_back_write_leaves_no_segment(void)
 	CHECK_INT(set("second", "2"), 0);
 	memset(value, 'v', sizeof(value) - 1);
 	req = bulk(value);
-	CHECK(execute(&req).unfinished);
+	CHECK(long_begin(&req, &reply));
 	for (changed = 0; changed == 0;)
-		CHECK(!store_step(s, &reply));
+		CHECK(!long_step(&reply));
 	roll_back();
 	CHECK_INT(store_log_truncate(s, 2), 0);
 	CHECK_INT(store_log_lead(s, 2), 0);
@@ -424,6 +442,7 @@ TEST_MAIN(T(a_write_is_hidden_until_it_is_committed),
 	  T(a_failed_condition_stores_nothing),
 	  T(a_key_that_is_deleted_twice_counts_once),
 	  T(deleting_nothing_appends_nothing), T(a_repeated_write_is_done_once),
+	  T(a_refused_retry_keeps_its_earlier_copy_from_taking_effect),
 	  T(a_range_is_replaced_atomically),
 	  T(a_follower_applies_long_entries_in_steps),
 	  T(a_backlog_of_short_entries_takes_steps_too),

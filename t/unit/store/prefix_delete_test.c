@@ -8,7 +8,7 @@
 #include "salvage/salvage.h"
 #include "store/follow.h"
 #include "store/log/log.h"
-#include "store_ask.h"
+#include "store_ask_long.h"
 #include "test.h"
 
 #define KEYS 256u /* four letters of a to d */
@@ -160,8 +160,8 @@ static void write_keys(unsigned n, const struct slice *prefix)
 	struct request req = {.op = n != 0 ? OP_BULK_SET : OP_DELETE,
 			      .changes = changes,
 			      .nchanges = n,
-			      .has_range = prefix != NULL,
-			      .in_steps = !options.replicated && draw(2) == 0};
+			      .has_range = prefix != NULL};
+	bool may_be_long = !options.replicated && draw(2) == 0;
 	uint16_t *next = truth[version + 1];
 	unsigned first = (unsigned)draw(KEYS);
 	struct reply reply;
@@ -181,9 +181,10 @@ static void write_keys(unsigned n, const struct slice *prefix)
 			.value = slice_str(values[i]),
 			.expires_ms = next[k] % 2 != 0 ? FUTURE + draw(2) : 0};
 	}
-	reply = execute(&req);
-	if (reply.unfinished)
-		while (!store_step(s, &reply))
+	if (!may_be_long)
+		reply = execute(&req);
+	else if (long_begin(&req, &reply))
+		while (!long_step(&reply))
 			if (s->commit.steps != NULL && draw(16) == 0)
 				check_keys();
 	CHECK_INT(reply.code, 0);

@@ -4,7 +4,7 @@
  */
 #include "base/err.h"
 #include "check/simfs/simfs.h"
-#include "store_ask.h"
+#include "store_ask_long.h"
 #include "test.h"
 
 #include <errno.h>
@@ -55,27 +55,23 @@ static void end(void)
 
 static char names[MANY][16];
 static struct change c[MANY];
-static bool lasts; /* what it points to: then it is not copied */
-static struct request_owner owner = {.refs = 1};
 
+/* Up to where the store begins to apply it. */
 static void begin_bulk(const char *value, unsigned n)
 {
-	struct request req = {.op = OP_BULK_SET,
-			      .changes = c,
-			      .nchanges = n,
-			      .in_steps = true,
-			      .source.owner = lasts ? &owner : NULL};
+	static struct request req = {.op = OP_BULK_SET, .changes = c};
+	struct reply reply;
 
+	req.nchanges = n;
 	memset(c, 0, sizeof(c));
 	for (unsigned i = 0; i < n; i++) {
 		snprintf(names[i], sizeof(names[i]), "k%u", i);
 		c[i].key = slice_str(names[i]);
 		c[i].value = slice_str(value);
 	}
-	CHECK(execute(&req).unfinished);
-	CHECK(store_is_in_steps(s));
-	if (!lasts)
-		memset(c, 0xff, sizeof(c));
+	CHECK(long_begin(&req, &reply));
+	while (!store_is_in_steps(s))
+		CHECK(!long_step(&reply));
 }
 
 /* Every key has that value; NULL: none is there. */
@@ -95,16 +91,15 @@ static void between_steps_all_is_as_it_was(void)
 	do {
 		check_all(NULL, MANY);
 		steps++;
-	} while (!store_step(s, &reply));
-	CHECK_INT(steps,
-		  (MANY + STEP - 1) / STEP * 2); /* checked, then applied */
+	} while (!long_step(&reply));
+	CHECK_INT(steps, (MANY + STEP - 1) / STEP);
 	CHECK_INT(reply.code, 0);
 	CHECK_INT(reply.count, MANY);
 	CHECK_INT(reply.after, store_appended(s));
 	CHECK(!store_is_in_steps(s));
 	check_all("one", MANY);
 	begin_bulk("two", MANY);
-	while (!store_step(s, &reply))
+	while (!long_step(&reply))
 		check_all("one", MANY);
 	check_all("two", MANY);
 	end();
@@ -117,12 +112,12 @@ static void keys_that_were_hinted_at_are_as_they_were_too(void)
 
 	begin();
 	begin_bulk("one", MANY);
-	while (!store_step(s, &reply))
+	while (!long_step(&reply))
 		;
 	begin_bulk("two", MANY);
 	for (unsigned i = 0; i < MANY; i++)
 		keys[i] = slice_str(names[i]);
-	for (bool over = false; !over; over = store_step(s, &reply)) {
+	for (bool over = false; !over; over = long_step(&reply)) {
 		struct request req = {
 			.op = OP_MGET, .keys = keys, .nkeys = MANY};
 		struct reply r;
@@ -135,13 +130,36 @@ static void keys_that_were_hinted_at_are_as_they_were_too(void)
 	end();
 }
 
+static bool holds_up_count(const char *prefix, const char *from, const char *to)
+{
+	return store_holds_up(s, &(struct request){.op = OP_COUNT,
+						   .range = {slice_str(prefix),
+							     slice_str(from),
+							     slice_str(to)}});
+}
+
+static void a_range_waits_only_if_the_write_has_reached_it(void)
+{
+	struct reply reply;
+
+	begin();
+	begin_bulk("one", MANY);
+	CHECK(!holds_up_count("", "", ""));
+	CHECK(!long_step(&reply)); /* k0 to k3 */
+	CHECK(holds_up_count("", "", "") && holds_up_count("k", "", ""));
+	CHECK(holds_up_count("k0", "", "") && holds_up_count("k3", "", ""));
+	CHECK(holds_up_count("", "k3", "") && holds_up_count("", "", "k00"));
+	CHECK(!holds_up_count("j", "", "") && !holds_up_count("k4", "", ""));
+	CHECK(!holds_up_count("k", "k4", "") && !holds_up_count("", "", "k0"));
+	long_end();
+	end();
+}
+
 static void a_key_may_come_more_than_once(void)
 {
 	struct change twice[STEP * 2];
-	struct request req = {.op = OP_BULK_SET,
-			      .changes = twice,
-			      .nchanges = STEP * 2,
-			      .in_steps = true};
+	struct request req = {
+		.op = OP_BULK_SET, .changes = twice, .nchanges = STEP * 2};
 	struct reply reply;
 	char values[STEP * 2][4];
 
@@ -155,8 +173,8 @@ static void a_key_may_come_more_than_once(void)
 			.expires_ms = i < STEP ? NOW + 1000 : 0,
 		};
 	}
-	CHECK(execute(&req).unfinished);
-	while (!store_step(s, &reply))
+	CHECK(long_begin(&req, &reply));
+	while (!long_step(&reply))
 		CHECK(has("a", "old") && missing("b"));
 	CHECK(has("a", "6") && has("b", "7"));
 	end();
@@ -172,7 +190,7 @@ static void whatever_else_is_asked_finds_it_complete(void)
 		char value[2] = {(char)('0' + what), '\0'};
 
 		begin_bulk(value, MANY);
-		CHECK(!store_step(s, &reply));
+		CHECK(!long_step(&reply));
 		if (what == 0)
 			CHECK_INT(count_all(), MANY);
 		else if (what == 1)
@@ -185,7 +203,7 @@ static void whatever_else_is_asked_finds_it_complete(void)
 		CHECK(what == 1	  ? has("k7", "mine")
 		      : what == 2 ? missing("k7")
 				  : has("k7", value));
-		CHECK(store_step(s, &reply));
+		CHECK(long_step(&reply));
 		CHECK_INT(reply.code, 0);
 	}
 	end();
@@ -201,7 +219,7 @@ static void it_is_not_flushed_before_it_is_complete(void)
 	do {
 		CHECK(store_flush_begin(s) == NULL);
 		CHECK(store_task_begin(s) == NULL);
-	} while (!store_step(s, &reply));
+	} while (!long_step(&reply));
 	job = store_flush_begin(s);
 	CHECK(job != NULL);
 	store_flush_run(job);
@@ -221,10 +239,10 @@ static void a_sync_that_fails_meanwhile_does_no_harm(void)
 	job = store_flush_begin(s);
 	CHECK(job != NULL);
 	begin_bulk("one", MANY);
-	CHECK(!store_step(s, &reply));
+	CHECK(!long_step(&reply));
 	store_flush_run(job);
 	CHECK_INT(store_flush_end(s, job), 0);
-	CHECK(store_step(s, &reply));
+	CHECK(long_step(&reply));
 	CHECK_INT(store_sync(s), 0);
 	CHECK_INT(store_close(s), 0);
 	open_store();
@@ -247,13 +265,13 @@ static void without_room_it_is_refused_with_the_rest(void)
 	job = store_flush_begin(s);
 	CHECK(job != NULL);
 	begin_bulk("one", MANY);
-	CHECK(!store_step(s, &reply));
+	CHECK(!long_step(&reply));
 	simfs_inject(sim, &full);
 	store_flush_run(job);
 	simfs_clear_faults(sim);
 	CHECK_INT(store_flush_end(s, job), KV_EFULL);
 	CHECK_INT(store_failed(s, &why), 0);
-	CHECK(store_step(s, &reply));
+	CHECK(long_step(&reply));
 	CHECK_INT(reply.code, KV_EFULL);
 	CHECK(!reply.wrote);
 	CHECK(missing("first"));
@@ -279,12 +297,12 @@ static void it_is_refused_if_the_store_fails_meanwhile(void)
 	CHECK_INT(set("second", "2"), 0);
 	job = store_flush_begin(s);
 	begin_bulk("one", MANY);
-	CHECK(!store_step(s, &reply));
+	CHECK(!long_step(&reply));
 	simfs_inject(sim, &fault);
 	store_flush_run(job);
 	if (store_flush_end(s, job) == 0)
 		CHECK(store_sync(s) != 0);
-	CHECK(store_step(s, &reply));
+	CHECK(long_step(&reply));
 	CHECK_INT(reply.code, KV_EREADONLY);
 	CHECK(has("first", "1"));
 	check_all(NULL, MANY);
@@ -292,38 +310,27 @@ static void it_is_refused_if_the_store_fails_meanwhile(void)
 	simfs_free(sim);
 }
 
-static void closing_completes_it(void)
+static void freeing_completes_it(void)
 {
 	struct reply reply;
 
 	begin();
 	begin_bulk("one", MANY);
-	CHECK(!store_step(s, &reply));
+	CHECK(!long_step(&reply));
+	long_end();
 	CHECK_INT(store_close(s), 0);
 	open_store();
 	check_all("one", MANY);
 	end();
 }
 
-static void all_that_holds_if_it_is_not_copied(void)
-{
-	lasts = true;
-	between_steps_all_is_as_it_was();
-	keys_that_were_hinted_at_are_as_they_were_too();
-	whatever_else_is_asked_finds_it_complete();
-	it_is_not_flushed_before_it_is_complete();
-	a_sync_that_fails_meanwhile_does_no_harm();
-	without_room_it_is_refused_with_the_rest();
-	it_is_refused_if_the_store_fails_meanwhile();
-	closing_completes_it();
-}
-
 TEST_MAIN(T(between_steps_all_is_as_it_was),
 	  T(keys_that_were_hinted_at_are_as_they_were_too),
+	  T(a_range_waits_only_if_the_write_has_reached_it),
 	  T(a_key_may_come_more_than_once),
 	  T(whatever_else_is_asked_finds_it_complete),
 	  T(it_is_not_flushed_before_it_is_complete),
 	  T(a_sync_that_fails_meanwhile_does_no_harm),
 	  T(without_room_it_is_refused_with_the_rest),
 	  T(it_is_refused_if_the_store_fails_meanwhile),
-	  T(closing_completes_it), T(all_that_holds_if_it_is_not_copied))
+	  T(freeing_completes_it))

@@ -12,6 +12,7 @@
 #include "ops/ops.h"
 #include "salvage/salvage.h"
 #include "store/store.h"
+#include "store_ask_long.h"
 #include "test.h"
 
 #define KEYS 40u
@@ -137,9 +138,7 @@ static bool write_state(const struct request *req, const unsigned *next)
 	struct reply reply;
 
 	CHECK(before + 1 < WRITES);
-	reply = execute(req);
-	while (reply.unfinished && !store_step(s, &reply))
-		;
+	reply = before % 2 == 0 ? long_execute(req) : execute(req);
 	if (!worked(reply.code)) {
 		const char *why;
 
@@ -164,7 +163,6 @@ static void put_many(unsigned first, unsigned step, unsigned n, unsigned number)
 				  : OP_SET,
 		.changes = c,
 		.nchanges = n,
-		.in_steps = number % 2 == 0,
 	};
 
 	memcpy(next, state(), sizeof(next));

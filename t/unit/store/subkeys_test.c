@@ -2,7 +2,11 @@
  * subkeys_test.c - reads of subkeys: under a transaction's own changes, in
  * snapshots, without a server, and what has to hold before they are written.
  */
+#include "types/map.h"
+
 #include "subkeys_ask.h"
+
+#include "store_ask_long.h"
 
 #include "base/algo/coroutine.h"
 #include "base/random.h"
@@ -189,12 +193,21 @@ static void popping_does_not_walk_over_earlier_pops(void)
 
 static void set_first(struct txn *t)
 {
-	put(t, 0, 1);
+	struct collection c;
+
+	(void)collection_open(&c, t, slice_str("hash"), TYPE_HASH);
+	for (unsigned i = 0; i <= PACKED_ENTRIES; i++)
+		(void)map_put(&c, slice_of(&i, sizeof(i)), slice_str("v"));
+	CHECK(collection_save(&c) && c.generation != 0);
 }
 
 static void first_exists(struct txn *t)
 {
-	CHECK(txn_subkey_exists(t, key_of(t, 0)));
+	struct collection c;
+
+	CHECK(collection_open(&c, t, slice_str("hash"), TYPE_HASH));
+	CHECK_INT(collection_count(&c, &(struct entries){0}),
+		  PACKED_ENTRIES + 1);
 }
 
 static void existence_waits_for_the_write_that_it_reveals(void)
@@ -366,13 +379,12 @@ static int set_in_steps(const char *last_key)
 	struct change c[3] = {{.key = slice_str("a")},
 			      {.key = slice_str("b")},
 			      {.key = slice_str(last_key)}};
-	struct reply reply = execute(&(struct request){.op = OP_BULK_SET,
-						       .changes = c,
-						       .nchanges = 3,
-						       .in_steps = true});
+	const struct request req = {
+		.op = OP_BULK_SET, .changes = c, .nchanges = 3};
+	struct reply reply;
 
-	CHECK(reply.unfinished);
-	while (!store_step(s, &reply))
+	CHECK(long_begin(&req, &reply));
+	while (!long_step(&reply))
 		continue;
 	return reply.code;
 }

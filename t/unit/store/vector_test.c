@@ -7,7 +7,7 @@
 #include "check/simfs/simfs.h"
 #include "store/access/dimension.h"
 #include "store/log/store_log.h"
-#include "store_ask.h"
+#include "store_ask_long.h"
 #include "txn/vector.h"
 
 #include <math.h>
@@ -125,8 +125,7 @@ static int set_in_steps(size_t dims, size_t last_dims, bool replace)
 			      .changes = list,
 			      .nchanges = MANY,
 			      .range.prefix = slice_str("doc:"),
-			      .has_range = replace,
-			      .in_steps = true};
+			      .has_range = replace};
 	struct reply reply;
 
 	for (unsigned i = 0; i < MANY; i++) {
@@ -136,8 +135,8 @@ static int set_in_steps(size_t dims, size_t last_dims, bool replace)
 			.vector = vector(i + 1 < MANY ? dims : last_dims),
 		};
 	}
-	CHECK(execute(&req).unfinished);
-	while (!store_step(s, &reply))
+	CHECK(long_begin(&req, &reply));
+	while (!long_step(&reply))
 		continue;
 	return reply.code;
 }

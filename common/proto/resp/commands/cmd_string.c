@@ -2,6 +2,7 @@
  * cmd_string.c - commands that read and write values: whole, in parts, and as
  * numbers.
  */
+#include "base/algo/coroutine.h"
 #include "base/number.h"
 #include "ops/ops.h"
 #include "proto/resp/commands/cmd_lookup.h"
@@ -187,9 +188,13 @@ static bool set_pairs(struct call *c)
 	for (size_t i = 1; i < c->argc; i += 2)
 		if (!call_check(c, c->argv[i], c->argv[i + 1]))
 			return false;
-	for (size_t i = 1; i < c->argc; i += 2)
+	if (!call_done(c, write_set_expect(&c->txn->writes, c->argc / 2)))
+		return false;
+	for (size_t i = 1; i < c->argc; i += 2) {
 		if (!call_set_string(c, c->argv[i], c->argv[i + 1], 0))
 			return false;
+		(void)coroutine_spend(1);
+	}
 	return true;
 }
 

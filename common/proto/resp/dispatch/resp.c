@@ -12,40 +12,14 @@
 #include <stdlib.h>
 #include <strings.h>
 
-/* An MSET or DEL of more words may be carried out in steps. */
-#define LIST_MIN 1000u
+/* An MSET or DEL of more words is a bulk write: see request_is_bulk(). */
+#define BULK_MIN 1000u
 
-static bool is_list(const struct call *c)
+static bool is_bulk(const struct call *c)
 {
-	return c->command->flags & CMD_BULK &&
+	return c->argc > BULK_MIN && c->db == 0 &&
+	       c->command->flags & CMD_BULK &&
 	       (c->argc - 1) % (size_t)c->command->key_step == 0;
-}
-
-static struct slice encode_ok(uint64_t count, char room[TXN_LIST_REPLY_MAX])
-{
-	(void)count;
-	return slice_of(memcpy(room, "+OK\r\n", 6), 5);
-}
-
-static struct slice encode_count(uint64_t count, char room[TXN_LIST_REPLY_MAX])
-{
-	int len = snprintf(room, TXN_LIST_REPLY_MAX, ":%llu\r\n",
-			   (unsigned long long)count);
-
-	return slice_of(room, (size_t)len);
-}
-
-static struct txn_list command_list(const struct txn_call *base)
-{
-	const struct call *c = &((const struct resp_request *)base)->call;
-	bool deletes = c->command->key_flags & KEY_DELETE;
-
-	return (struct txn_list){
-		.op = deletes ? OP_DELETE : OP_BULK_SET,
-		.words = c->argv + 1,
-		.nwords = c->argc - 1,
-		.encode = deletes ? encode_count : encode_ok,
-	};
 }
 
 static void *open_conn(struct parser *parser, uint64_t id)
@@ -458,11 +432,11 @@ enum feed_result resp_start(struct resp_conn *conn, struct feed *feed,
 	request->base.traits = (struct traits){
 		.reads_only = c->command->flags & CMD_READ,
 		.looks_up = command_looks_up(c->command),
+		.names_keys = !(c->command->flags &
+				(CMD_SCRIPTING | CMD_SPREADS | CMD_EXISTENCE)),
 		.only_publishes = c->command->flags & CMD_NO_DATA,
 	};
-	request->base.list = c->argc > LIST_MIN && c->db == 0 && is_list(c)
-				     ? command_list
-				     : NULL;
+	request->base.bulk_words = is_bulk(c) ? c->argc - 1 : 0;
 	/* EXEC ends the transaction of the connection, come what may. */
 	request->base.again = !(c->command->flags & CMD_EXEC);
 	conn->executes = !request->base.again;

@@ -95,6 +95,9 @@ void resp_classify(struct resp_request *request)
 		traits->local = !conn->multi || conn->spoilt;
 		traits->queues_search = conn->queue_searches && !traits->local;
 		traits->queues_filter = conn->queue_filters;
+		traits->names_keys = conn->last_owner == 0 &&
+				     conn->nwatched == 0 &&
+				     !conn->queue_searches;
 	} else {
 		traits->local = true; /* INFO and its like */
 	}
@@ -451,7 +454,7 @@ struct txn_call *resp_clone(struct txn_call *base, size_t *size)
 		.encode = encode,
 		.free = free_clone,
 		.reach = resp_reach,
-		.list = base->list,
+		.bulk_words = base->bulk_words,
 		.may_detach = resp_may_detach,
 		.protocol = base->protocol,
 		.traits = base->traits,
