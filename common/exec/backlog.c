@@ -44,7 +44,7 @@ static bool is_about_locks(const struct request *req)
  * log's length on behalf of a search. */
 static bool needs_tombstones(const struct store *s, const struct request *req)
 {
-	return s->log != NULL &&
+	return !commit_is_local(s) &&
 	       (req->spreads || op_searches(req->op) ||
 		(req->op == OP_PING && req->source.from_peer));
 }

@@ -64,12 +64,6 @@ static bool scan_is_resident(struct fetcher *f, const struct segment *seg,
 	return f->reuses != 0;
 }
 
-static bool fits_in_memory(const struct store *s)
-{
-	return s->options.memory != NULL &&
-	       segments_used_bytes(&s->segs) < s->options.memory->limit / 2;
-}
-
 /* True if the item is on disk and will be fetched. */
 static bool fetches(struct store_txn *x, location l)
 {
@@ -90,7 +84,7 @@ static bool fetches(struct store_txn *x, location l)
 	/* Every read also checks the segment's header. */
 	if (!segment_is_resident(seg, 0, 1))
 		(void)fetch_add(p, seg, 0, 1);
-	if (x->scans && fits_in_memory(x->s)) {
+	if (x->scans && store_fits_in_cache(x->s)) {
 		uint64_t window = window_for(p->fetcher, seg, at);
 
 		size = MIN(roundup(at + size, window), seg->durable);
@@ -146,7 +140,7 @@ static void check_key(void *arg, struct slice key)
 	location l;
 
 	if (a->keys++ >= AHEAD_KEYS || a->bytes >= AHEAD_BYTES ||
-	    !key_can_exist(key) || !index_get(a->x->s->keys.index, key, &l))
+	    !key_can_exist(key) || !steps_find(a->x->s, key, &l))
 		return;
 	if (cold_pauses(a->x, l))
 		a->bytes += location_size(l);
@@ -167,8 +161,7 @@ bool cold_check_writes(struct store_txn *x)
 		return false;
 	count_check(f);
 	for (size_t i = 0; i < MIN(w->n, AHEAD_KEYS); i++)
-		if (keydir_get(&x->s->keys, w->list[i].key, &l) &&
-		    location_has_ttl(l))
+		if (store_find(x->s, w->list[i].key, &l) && location_has_ttl(l))
 			(void)cold_check(x, l);
 	return x->txn.paused;
 }
@@ -176,14 +169,12 @@ bool cold_check_writes(struct store_txn *x)
 /* The requests after this one in a pipeline would each wait in turn. */
 static void fetch_pipeline(struct store_txn *x)
 {
-	const struct hints *h = &x->s->keys.hints;
 	uint64_t bytes = 0;
 	bool after = false;
 	location l;
 
-	for (unsigned i = 0; i < h->n && bytes < AHEAD_BYTES; i++) {
-		if (h->places[i].leaf == NULL ||
-		    !index_at(x->s->keys.index, &h->places[i], &l))
+	for (unsigned i = 0; i < STORE_HINTS_MAX && bytes < AHEAD_BYTES; i++) {
+		if (!store_hinted_at(x->s, i, &l))
 			continue;
 		if (after && fetches(x, l))
 			bytes += location_size(l);
@@ -206,7 +197,7 @@ bool store_fetch_key(struct store *s, struct slice key, struct progress *p)
 
 	if (p->fetch != NULL && fetch_was_started(p))
 		fetch_drop(p);
-	return keydir_get(&s->keys, key, &l) && cold_pauses(&x, l);
+	return store_find(s, key, &l) && cold_pauses(&x, l);
 }
 
 /* A range counts as in memory if this many of its first keys are. */
@@ -216,16 +207,17 @@ void store_fetch_range(struct store *s, const struct range *range,
 		       struct slice after, size_t keys, size_t bytes,
 		       struct progress *p)
 {
-	struct range_walk w;
+	struct view_walk w;
 	size_t read = 0;
 
-	range_first(keydir_index(&s->keys, range->prefix), &w, range, after);
+	view_first(s, key_is_system(range->prefix) ? &live_system : &live_keys,
+		   &w, range, after);
 	for (size_t n = 0; w.inside && n < keys && read < bytes; n++) {
 		if (n == FETCH_SAMPLE && p->fetch == NULL)
 			break;
-		(void)store_fetch_key(s, buf_slice(&w.key), p);
-		read += location_size(index_cursor_location(&w.cursor));
-		range_next(&w);
+		(void)store_fetch_key(s, w.key, p);
+		read += location_size(w.at);
+		view_next(&w);
 	}
-	range_end(&w);
+	view_end(&w);
 }

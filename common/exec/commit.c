@@ -3,7 +3,6 @@
  */
 #include "exec/txn_internal.h"
 #include "store/access/demand.h"
-#include "store/log/log.h"
 #include "store/memory.h"
 #include "txn/pace.h"
 #include "txn/typed.h"
@@ -46,15 +45,15 @@ static int drop_idle(struct store_txn *x)
  */
 static int keep_values(struct store_txn *x, struct change *changes, size_t n)
 {
-	const struct group *g = TAILQ_LAST(&x->s->commit.groups, group_queue);
-	uintptr_t from = g != NULL ? (uintptr_t)g->bytes.data : 0;
+	struct slice group = store_movable_bytes(x->s);
+	uintptr_t from = (uintptr_t)group.data;
 
 	for (size_t i = 0; i < n && from != 0; i++) {
 		struct change *c = &changes[i];
 
-		if ((uintptr_t)c->value.data - from < g->bytes.len)
+		if ((uintptr_t)c->value.data - from < group.len)
 			c->value = txn_copy(&x->txn, c->value);
-		if ((uintptr_t)c->vector.data - from < g->bytes.len)
+		if ((uintptr_t)c->vector.data - from < group.len)
 			c->vector = txn_copy(&x->txn, c->vector);
 	}
 	return x->txn.failed;
@@ -62,8 +61,7 @@ static int keep_values(struct store_txn *x, struct change *changes, size_t n)
 
 int store_admit_types(const struct store *s, const struct txn *t)
 {
-	if (commit_is_local(s) ||
-	    (t->uses_groups ? s->log->format4 : s->log->prefixes))
+	if (t->uses_groups ? commit_has_format4(s) : commit_has_format3(s))
 		return 0;
 	return err_set(
 		KV_EPROTO,
@@ -83,10 +81,10 @@ int dimension_admit(struct store_txn *x, const struct request *req,
 
 	if (value == NULL)
 		return txn_no_memory();
-	if (!commit_is_local(x->s) && !x->s->log->prefixes)
+	if (!commit_has_format3(x->s))
 		return dimension_refuse_old_member();
 	/* A refusal may be due to a write that is not durable yet. */
-	txn_depends(x, x->s->commit.applied);
+	txn_depends_on_all(x);
 	r = dimension_check(x->s, req->has_range ? &req->range : NULL, use);
 	if (r != 0 || !dimension_update(x->s, use, value, &change))
 		return r;
@@ -125,11 +123,10 @@ int txn_do_commit(struct txn *t, const struct request *req, struct reply *reply)
 	if (w->n > PACE_UNITS && w->n > t->work && request_may_rerun(req) &&
 	    txn_pace(t, w->n - t->work))
 		return t->failed;
-	if (s->keys.next_expiry_ms != UINT64_MAX && t->progress != NULL &&
-	    cold_check_writes(x))
+	if (store_has_ttls(s) && t->progress != NULL && cold_check_writes(x))
 		return KV_EUNAVAILABLE;
 	r = t->uses_types ? store_admit_types(s, t) : 0;
-	if (r == 0 && s->demand != NULL)
+	if (r == 0 && store_is_on_demand(s))
 		r = bring_written(s, w);
 	if (r == 0)
 		r = drop_idle(x);
@@ -148,7 +145,7 @@ int txn_do_commit(struct txn *t, const struct request *req, struct reply *reply)
 	if (r != 0)
 		return r;
 	if (reply->version == 0) /* else a fencing token */
-		reply->version = s->commit.version;
-	txn_depends(x, s->commit.appended);
+		reply->version = store_version(s);
+	txn_depends_on_all(x);
 	return 0;
 }

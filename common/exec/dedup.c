@@ -95,7 +95,7 @@ static int make_change(struct store_txn *x, const struct request *req,
 int dedup_remember(struct store_txn *x, const struct request *req)
 {
 	struct change c;
-	int r = make_change(x, req, x->s->commit.version + 1, x->reply->made,
+	int r = make_change(x, req, store_version(x->s) + 1, x->reply->made,
 			    &c);
 
 	return r != 0 ? r : write_set_append(&x->txn.writes, &c);
@@ -112,7 +112,7 @@ static bool changes_keys(enum op op)
 /* Older releases would take a remembered refusal for a success. */
 static bool depends_on_keys(const struct store *s, int code)
 {
-	return code == 0 || (s->log->prefixes &&
+	return code == 0 || (commit_has_format3(s) &&
 			     (code == KV_ECONDITION || code == KV_ENOTFOUND ||
 			      code == KV_EDATA || code == KV_ETOOBIG));
 }
@@ -134,6 +134,6 @@ int dedup_remember_retry(struct store_txn *x, const struct request *req,
 		r = store_append(s, &c, 1);
 	if (r != 0)
 		return r;
-	txn_depends(x, s->commit.appended);
+	txn_depends(x, store_appended(s));
 	return code != 0 ? err_set(code, "%s", why) : 0;
 }

@@ -8,14 +8,6 @@
 #include "ops/ops.h"
 #include "store/access/liveness.h"
 
-static bool deletes_many(const struct demand *d, const struct request *req)
-{
-	return req->op == OP_DELETE && !req->has_range && req->nkeys == 0 &&
-	       req->lock.len == 0 && req->once.client.len == 0 &&
-	       d->entries > DEMAND_LOAD_MAX &&
-	       d->nknown + req->nchanges > DEMAND_KEYS_MAX;
-}
-
 struct bringing {
 	struct store *s;
 	int result;
@@ -25,9 +17,8 @@ static void bring_named(void *arg, struct slice key)
 {
 	struct bringing *b = arg;
 
-	/* Of more than that, all are brought in. */
-	if (b->result == 0 && b->s->demand->nknown <= DEMAND_KEYS_MAX)
-		b->result = demand_key(b->s, key);
+	if (b->result == 0)
+		b->result = demand_get(b->s, key);
 }
 
 static enum reach bring_for_search(struct bringing *b,
@@ -41,46 +32,91 @@ static enum reach bring_for_search(struct bringing *b,
 	return REACH_NOTHING;
 }
 
-static int bring(struct store *s, const struct request *req)
+int demand_request(struct store *s, const struct request *req)
 {
-	struct bringing b = {.s = s};
-	enum reach reach = op_searches(req->op)
-				   ? bring_for_search(&b, req->search)
-				   : request_reach(req, bring_named, &b);
-	/* What came of the client's last write has a key of its own, and so has
-	 * a lock. */
-	bool all = reach == REACH_ALL || req->once.client.len != 0 ||
-		   req->lock.len != 0;
+	struct bringing b = {s, demand_prepare(s)};
+	bool all = uses_system_keys(req);
+	enum reach reach;
 
+	if (b.result != 0)
+		return b.result;
+	if (req->op == OP_DELETE && !all && !req->has_range &&
+	    req->nkeys == 0 && demand_prunes(s, req->nchanges))
+		return demand_only(s, req->changes, req->nchanges);
+	reach = op_searches(req->op) ? bring_for_search(&b, req->search)
+				     : request_reach(req, bring_named, &b);
+	all |= reach == REACH_ALL;
 	if (!all && (req->op == OP_TOUCH || req->op == OP_COMMAND ||
 		     request_has_vectors(req))) {
 		bring_named(&b, slice_str(DIMENSION_KEY));
 		all = dimension_differs(s, req->changes, req->nchanges);
 	}
-	/* A program that keeps writing needs compaction between its requests.
-	 */
-	if (!all && req->op != OP_DELETE && reach == REACH_KEYS)
-		all = s->stats.written_bytes > s->options.segment_max;
-	if (reach == REACH_RANGE) {
-		all = req->op != OP_SCAN || req->range.reverse ||
-		      req->cursor.len != 0;
-		if (!all)
-			b.result = demand_range(s, &req->range, &all);
-	}
-	if (b.result == 0 && (all || s->demand->nknown > DEMAND_KEYS_MAX))
-		b.result = demand_all(s);
-	return b.result;
+	if (b.result != 0 || !store_is_on_demand(s))
+		return b.result;
+	if (reach == REACH_RANGE && req->op == OP_SCAN && !req->range.reverse &&
+	    req->cursor.len == 0)
+		return demand_range(s, &req->range);
+	if (reach == REACH_KEYS && req->op != OP_DELETE)
+		all |= demand_has_written_much(s);
+	return all || reach == REACH_RANGE ? demand_all(s) : 0;
 }
 
-int demand_request(struct store *s, const struct request *req)
-{
-	struct demand *d = s->demand;
-	int r = d->stale ? demand_restart(s) : 0;
+/* ---- the back end of requests that are streamed ---- */
 
+bool demand_streams(const struct store *s, const struct request *req)
+{
+	if (req->op == OP_DELETE && (!req->has_range || req->nchanges != 0 ||
+				     key_has_database(req->range.to)))
+		return false;
+	return !req->range.reverse && !uses_system_keys(req) &&
+	       demand_can_scan(s, req->op);
+}
+
+static void do_next(struct txn *t)
+{
+	demand_scan_next(txn_of(t)->s, &t->cursor);
+}
+
+static void do_item(struct txn *t, struct item *item)
+{
+	txn_read_item(txn_of(t), t->cursor.key, demand_scan_here(txn_of(t)->s),
+		      item);
+}
+
+static void do_close(struct txn *t)
+{
+	if (t->cursor.failed == 0)
+		t->cursor.failed = demand_scan_end(txn_of(t)->s);
+}
+
+static void do_seek(struct txn *t, const struct range *range,
+		    struct slice after)
+{
+	static const struct txn_cursor_ops ops = {do_next, do_item, do_close};
+
+	t->cursor = (struct txn_cursor){.ops = &ops};
+	demand_scan_seek(txn_of(t)->s, &t->cursor, range, after);
+}
+
+static int do_commit(struct txn *t, const struct request *req,
+		     struct reply *reply)
+{
+	struct store *s = txn_of(t)->s;
+	int r = demand_scan_delete(s, t->writes.list, t->writes.n);
+
+	(void)req;
 	if (r != 0)
 		return r;
-	d->interrupted = true;
-	return deletes_many(d, req)
-		       ? demand_only(s, req->changes, req->nchanges)
-		       : bring(s, req);
+	reply->version = store_version(s);
+	txn_depends_on_all(txn_of(t));
+	return 0;
 }
+
+const struct txn_ops stream_txn_ops = {
+	.seek = do_seek,
+	.count = txn_count_by_scan,
+	.commit = do_commit,
+	.now_ms = txn_do_now,
+	.prefix_tombstone = txn_do_prefix_tombstone,
+	.subkeys = &store_subkey_ops,
+};

@@ -8,7 +8,7 @@
  */
 #include "exec/txn_internal.h"
 #include "ops/ops.h"
-#include "store/log/log.h"
+#include "store/access/demand.h"
 #include "store/write/steps.h"
 #include "txn/pace.h"
 
@@ -16,15 +16,6 @@
  * time, for values that are large or on disk. */
 #define IN_PLACE_STEPS 4u
 #define IN_PLACE_MS 10u
-
-int store_admit_request(struct store *s, const struct request *req)
-{
-	if (s->health.incomplete)
-		return err_set(KV_ENOMEM, "%s", s->health.why);
-	if (s->log == NULL)
-		return 0;
-	return request_traits(req)->reads_only ? 0 : store_may_append(s);
-}
 
 struct hidden_check {
 	const struct store *s;
@@ -76,30 +67,13 @@ bool store_holds_up(const struct store *s, const struct request *req)
 /* Makes the store ready for the request. */
 static int prepare(struct store *s, const struct request *req)
 {
-	const struct traits *traits = request_traits(req);
-	int r = 0;
+	int r;
 
-	if (s->commit.steps != NULL && store_holds_up(s, req))
+	if (steps_are_open(s) && store_holds_up(s, req))
 		steps_finish(s);
-	if (s->health.incomplete && !traits->local)
-		return err_set(KV_ENOMEM, "%s", s->health.why);
-	/* A replicated store may have to take back first what nobody agreed on;
-	 * and writes are the leader's. */
-	if (s->log != NULL) {
-		s->log->no_clock = req->spreads && !req->stale_ok;
-		r = traits->local ? 0 : log_settle(s);
-		if (r == 0 && !traits->reads_only)
-			r = store_may_append(s);
-	} else if (s->ident.registers && !traits->reads_only) {
-		r = err_set(KV_EUNAVAILABLE,
-			    "'%s' belongs to a masterless cluster node and "
-			    "accepts writes only through the cluster",
-			    s->dir);
-	}
-	if (s->keys.expiry_floor != 0 && r == 0 && !s->options.read_only &&
-	    s->keys.expiry_floor > store_now(s))
-		r = expiry_floor_apply(s);
-	if (r == 0 && s->demand != NULL)
+	r = store_prepare(s, request_traits(req),
+			  req->spreads && !req->stale_ok);
+	if (r == 0 && store_is_on_demand(s))
 		r = demand_request(s, req);
 	return r;
 }
@@ -118,12 +92,12 @@ static void look_ahead(struct store_txn *x, const struct request *req)
 		(void)txn_pause(&x->txn);
 		return;
 	}
-	if (s->keys.next_expiry_ms != UINT64_MAX) {
-		uint64_t before = s->commit.appended;
+	if (store_has_ttls(s)) {
+		uint64_t before = store_appended(s);
 
 		backlog_prepare(x, req);
-		x->reply->expired = (uint32_t)(s->commit.appended - before);
-		x->txn.version = s->commit.version + 1;
+		x->reply->expired = (uint32_t)(store_appended(s) - before);
+		x->txn.version = store_version(s) + 1;
 	}
 	if (p != NULL && req->op == OP_COMMAND &&
 	    req->call->traits.queues_search)
@@ -154,7 +128,7 @@ static bool may_detach(const struct store_txn *x)
 {
 	const struct request *req = x->detachable;
 
-	if (req == NULL || x->s->demand != NULL)
+	if (req == NULL || store_is_on_demand(x->s))
 		return false;
 	/* A follower cannot hold the leader's writes up for a search. */
 	if (req->stale_ok && request_traits(req)->queues_search)
@@ -170,9 +144,9 @@ static bool may_detach(const struct store_txn *x)
 static bool is_large_write(const struct store *s, const struct request *req)
 {
 	if (req->op == OP_COMMAND)
-		return req->call->bulk_words > 2 * s->options.step;
+		return req->call->bulk_words > 2 * store_step_size(s);
 	return request_is_bulk(req) &&
-	       (req->nchanges > s->options.step ||
+	       (req->nchanges > store_step_size(s) ||
 		req->source.raw.len > steps_bytes_large(s));
 }
 
@@ -185,7 +159,7 @@ int txn_do_pace(struct txn *t, uint64_t units)
 		return x->is_long && t->paused ? KV_EUNAVAILABLE : 0;
 	if (t->paced == 0)
 		x->paced_ms = store_now(x->s);
-	if (t->work < IN_PLACE_STEPS * x->s->options.step &&
+	if (t->work < IN_PLACE_STEPS * store_step_size(x->s) &&
 	    store_now(x->s) < x->paced_ms + IN_PLACE_MS)
 		return 0;
 	x->is_long = may_detach(x);
@@ -219,32 +193,29 @@ static void detach(const struct request *req, struct reply *reply)
 static void execute(struct store *s, const struct request *req,
 		    struct reply *reply, bool may_be_long)
 {
+	bool streams = store_is_on_demand(s) && demand_streams(s, req);
 	struct store_txn x;
 	bool answered = false;
 	int r;
 
 	*reply = (struct reply){.op = req->op};
-	arena_empty(&s->memory);
-	if (s->search != NULL)
-		store_forget_search(s);
-	if (s->demand != NULL && stream_execute(s, req, reply))
-		return;
-	r = prepare(s, req);
-	txn_begin(&x.txn, &store_txn_ops, &s->memory, s->ident.id,
-		  s->commit.version + 1);
-	s->commit.txn_ms = &x.txn.now_ms;
+	store_forget_reply(s);
+	r = streams ? demand_scan_prepare(s, req->op == OP_SCAN)
+		    : prepare(s, req);
+	store_begin_txn(s, &x.txn, streams ? &stream_txn_ops : &store_txn_ops);
 	x.s = s;
 	x.reply = reply;
 	x.stream = req->source.stream;
 	x.backlog_ms = 0;
 	x.met = NULL;
 	x.pinned = NULL;
+	x.await = NULL;
 	x.first_cold = 0;
 	x.stops_at_miss = x.scans = x.is_long = false;
 	x.detachable = may_be_long ? req : NULL;
 	if (r == 0 && is_large_write(s, req))
 		(void)txn_pace(&x.txn, PACE_LONG);
-	if (r == 0 && !x.txn.paused)
+	if (r == 0 && !x.txn.paused && !streams)
 		look_ahead(&x, req);
 	if (x.txn.paused)
 		r = KV_EUNAVAILABLE;
@@ -252,13 +223,12 @@ static void execute(struct store *s, const struct request *req,
 		r = dedup_answered(&x, req, &answered);
 	if (r == 0 && !answered)
 		r = request_run(&x.txn, req, reply);
-	if (s->commit.steps != NULL)
+	if (steps_are_open(s))
 		txn_ignore_hidden(&x);
 	if (req->once.again && !answered && !x.txn.paused &&
-	    s->commit.version < x.txn.version)
+	    store_version(s) < x.txn.version)
 		r = dedup_remember_retry(&x, req, r);
-	txn_end(&x.txn);
-	s->commit.txn_ms = NULL;
+	store_end_txn(s, &x.txn);
 	if (x.txn.work != 0 && req->progress != NULL)
 		req->progress->spent += x.txn.work;
 	if (x.txn.paused && (x.is_long || is_long_and_cold(&x))) {
@@ -267,12 +237,10 @@ static void execute(struct store *s, const struct request *req,
 	} else if (x.txn.paused) {
 		pause_request(&x, req);
 	}
-	if (s->log != NULL)
-		s->log->no_clock = false;
 	if (r != 0)
 		request_fail(req, reply, r);
 	if (req->op == OP_COMMAND && x.txn.allocated > ARENA_KEEP)
-		arena_empty(&s->memory); /* its reply is elsewhere */
+		store_forget_reply(s); /* its reply is elsewhere */
 }
 
 void store_execute(struct store *s, const struct request *req,

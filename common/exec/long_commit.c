@@ -59,7 +59,8 @@ static int write_part(struct commit *c)
 
 	if (c->npart == 0)
 		return 0;
-	while (r == 0 && (!may_append(s) || c->written[0] > s->commit.revealed))
+	while (r == 0 &&
+	       (!may_append(s) || !commit_is_revealed(s, c->written[0])))
 		r = long_wait(c->l);
 	for (size_t i = 0; i < c->npart && r == 0; i++)
 		r = store_admit_part(s, &c->part[i], c->l->write.frees_subkeys);
@@ -69,7 +70,7 @@ static int write_part(struct commit *c)
 		return r;
 	memmove(c->written, c->written + 1,
 		(AHEAD_MAX - 1) * sizeof(*c->written));
-	c->written[AHEAD_MAX - 1] = s->commit.appended;
+	c->written[AHEAD_MAX - 1] = store_appended(s);
 	c->npart = c->part_cost = 0;
 	return coroutine_yield();
 }
@@ -78,7 +79,7 @@ static int write_ahead(struct commit *c, const struct change *change)
 {
 	c->part[c->npart++] = *change;
 	c->part_cost += steps_cost(change_bytes(change));
-	return c->part_cost >= c->l->x.s->options.step ? write_part(c) : 0;
+	return c->part_cost >= store_step_size(c->l->x.s) ? write_part(c) : 0;
 }
 
 static int write_owners(struct commit *c)
@@ -92,7 +93,7 @@ static int write_owners(struct commit *c)
 		location unused;
 
 		if (change->kind != CHANGE_SET || !key_is_owner(change->key) ||
-		    keydir_get(&l->x.s->keys, change->key, &unused)) {
+		    store_find(l->x.s, change->key, &unused)) {
 			r = coroutine_spend(i % 8 == 0);
 			continue;
 		}
@@ -133,12 +134,12 @@ static int write_new_collections(struct commit *c)
 	struct txn *t = &l->x.txn;
 	int r;
 
-	c->part =
-		arena_alloc(&l->memory, l->x.s->options.step, sizeof(*c->part));
+	c->part = arena_alloc(&l->memory, store_step_size(l->x.s),
+			      sizeof(*c->part));
 	if (c->part == NULL || write_set_own(&t->writes) != 0)
 		return txn_no_memory();
 	/* It reads no more subkeys, and need not see past its own. */
-	view_pass(&l->snapshot->subkeys, slice_str(SUBKEYS_END));
+	view_pass(&l->x.pinned->subkeys, slice_str(SUBKEYS_END));
 	r = write_owners(c);
 	return r != 0 ? r : write_subkeys(c);
 }
@@ -165,7 +166,7 @@ static int free_memory(struct long_txn *l)
 		return txn_no_memory();
 	memcpy(list, t->writes.list, n * sizeof(*list));
 	txn_end(t);
-	write_set_init(&t->writes, &l->record, l->x.s->ident.id);
+	write_set_init(&t->writes, &l->record, store_id(l->x.s));
 	t->allocated = 0;
 	for (size_t i = 0; i < n; i++) {
 		list[i].key = txn_copy(t, list[i].key);
@@ -199,7 +200,7 @@ static bool has_lost_its_version(const struct long_txn *l)
 	const struct txn *t = &l->x.txn;
 
 	return l->req->op == OP_PUSH && t->writes.n > l->req->nchanges &&
-	       t->version != l->x.s->commit.version + 1;
+	       t->version != store_version(l->x.s) + 1;
 }
 
 /* Whether what held when it began still does. */
@@ -208,8 +209,8 @@ static int validate(struct long_txn *l, bool *answered)
 	const struct request *req = l->req;
 	int r;
 
-	if (l->snapshot != NULL && has_lost_its_version(l))
-		l->snapshot->view.has_changed = true;
+	if (l->x.pinned != NULL && has_lost_its_version(l))
+		l->x.pinned->view.has_changed = true;
 	r = long_is_outdated(l) ? KV_EUNAVAILABLE : 0;
 	if (r == 0 && req->once.client.len != 0)
 		r = dedup_answered(&l->x, req, answered);

@@ -8,8 +8,6 @@
 #include "exec/long_txn_internal.h"
 
 #include "ops/ops.h"
-#include "txn/pace.h"
-#include "txn/subkeys.h"
 
 /* After a miss, a scan fetches this many more items with it. */
 #define SCAN_AHEAD 128u
@@ -51,7 +49,7 @@ static void prefetch_key(void *arg, struct slice key)
 	if (p->total > REQUEST_REPLY_MAX || coroutine_spend(0) != 0)
 		return;
 	if (key_can_exist(key) &&
-	    view_get(l->x.s, &l->snapshot->view, key, &at) && misses(l, at))
+	    view_get(l->x.s, &l->x.pinned->view, key, &at) && misses(l, at))
 		p->bytes += location_size(at);
 	if (++p->keys < BATCH_KEYS && p->bytes < BATCH_BYTES)
 		return;
@@ -69,68 +67,30 @@ static void fetch_named_keys(struct long_txn *l)
 	await_fetch(l);
 }
 
-static void fetch_ahead(struct long_txn *l, const struct long_walk *w)
+void long_await_item(struct store_txn *x, location at,
+		     const struct view_walk *w)
 {
-	struct view part = *w->view;
+	struct long_txn *l = long_txn_of(&x->txn);
 	struct view_walk ahead;
 
-	part.range = w->part.range;
-	view_first(l->x.s, &part, &ahead, w->walk.key);
-	for (unsigned n = 0; ahead.inside && n < SCAN_AHEAD; n++) {
-		if (ahead.at != UNDO_ABSENT)
-			(void)misses(l, ahead.at);
-		view_next(&ahead);
+	l->probe.scans = w != &x->keys;
+	if (!misses(l, at))
+		return;
+	if (w != NULL) {
+		view_first(x->s, w->view, &ahead, w->range, w->key);
+		for (unsigned n = 0; ahead.inside && n < SCAN_AHEAD; n++) {
+			if (ahead.at != UNDO_ABSENT)
+				(void)misses(l, ahead.at);
+			view_next(&ahead);
+		}
+		view_end(&ahead);
 	}
-	view_end(&ahead);
 	await_fetch(l);
-}
-
-static void copy_item(struct txn *t, struct item *item)
-{
-	item->key = txn_copy(t, item->key);
-	item->value = txn_copy(t, item->value);
-	item->vector = txn_copy(t, item->vector);
-}
-
-/* False: it is damaged. */
-static bool read_item(struct long_txn *l, struct slice key, location at,
-		      struct item *item)
-{
-	struct store *s = l->x.s;
-	struct stored_item stored;
-	uint64_t seq;
-
-	if (store_item_of(s, key, at, &stored, &seq) != 0) {
-		damage_in_scan(s, key, at);
-		return false;
-	}
-	txn_scanned_item(&l->x, &stored, item);
-	if (location_offset(at) >= store_segment(s, at)->durable)
-		copy_item(&l->x.txn, item);
-	return !item->damaged;
-}
-
-/* False if the view lacks the key, or txn.failed. */
-static bool find(struct long_txn *l, const struct view *v, struct slice key,
-		 location *at)
-{
-	if (v->failed)
-		l->x.txn.failed = txn_no_memory();
-	return !v->failed && view_get(l->x.s, v, key, at);
 }
 
 static uint64_t expired_to(struct txn *t)
 {
-	return long_txn_of(t)->snapshot->taken_ms;
-}
-
-static bool get_system(struct txn *t, struct slice key, struct item *item)
-{
-	bool found = store_txn_ops.get(t, key, item);
-
-	if (found)
-		copy_item(t, item);
-	return found;
+	return txn_of(t)->pinned->taken_ms;
 }
 
 static bool get(struct txn *t, struct slice key, struct item *item)
@@ -141,10 +101,15 @@ static bool get(struct txn *t, struct slice key, struct item *item)
 	location at;
 
 	if (t->own)
-		return get_system(t, key, item);
+		return store_txn_ops.get(t, key, item);
 	if (long_reserve(l, key) != 0)
 		t->failed = KV_ENOMEM;
-	if (!key_can_exist(key) || !find(l, &l->snapshot->view, key, &at))
+	if (l->x.pinned->view.failed) {
+		t->failed = txn_no_memory();
+		return false;
+	}
+	if (!key_can_exist(key) ||
+	    !view_get(l->x.s, &l->x.pinned->view, key, &at))
 		return false;
 	if (t->existence_only && !location_has_ttl(at)) {
 		*item = (struct item){.found = true};
@@ -153,7 +118,8 @@ static bool get(struct txn *t, struct slice key, struct item *item)
 	l->probe.scans = false;
 	if (misses(l, at))
 		fetch_named_keys(l);
-	if (!read_item(l, key, at, &found)) {
+	txn_read_item(&l->x, key, at, &found);
+	if (found.damaged) {
 		if (t->failed == 0)
 			t->failed = err_set(KV_EDAMAGED,
 					    "the value of '%s' is damaged",
@@ -166,130 +132,12 @@ static bool get(struct txn *t, struct slice key, struct item *item)
 	return true;
 }
 
-static bool get_subkey(struct txn *t, struct slice key, struct slice *value)
-{
-	struct long_txn *l = long_txn_of(t);
-	struct item item;
-	location at;
-
-	if (!find(l, &l->snapshot->subkeys, key, &at))
-		return false;
-	if (value == NULL)
-		return true;
-	l->probe.scans = true;
-	if (misses(l, at))
-		await_fetch(l);
-	if (!read_item(l, key, at, &item)) {
-		if (t->failed == 0)
-			t->failed = txn_refuse_element();
-		return false;
-	}
-	*value = item.value;
-	return true;
-}
-
-/* ---- cursors ---- */
-
-static void place(struct long_txn *l, struct long_walk *w, struct range range,
-		  struct slice after)
-{
-	w->part = *w->view;
-	w->part.range = range;
-	w->steps = l->steps;
-	view_first(l->x.s, &w->part, &w->walk, after);
-}
-
-static void advance(struct long_txn *l, struct long_walk *w)
-{
-	struct view_walk old;
-
-	if (w->steps == l->steps) {
-		view_next(&w->walk);
-		return;
-	}
-	old = w->walk;
-	place(l, w, w->part.range, old.key);
-	view_end(&old);
-}
-
-static bool is_visible(const struct long_txn *l, const struct view_walk *w)
-{
-	return snapshot_shows(l->x.s, l->snapshot, w->key, w->at);
-}
-
-static void settle(struct long_txn *l, struct long_walk *w)
-{
-	struct txn *t = &l->x.txn;
-	int r = 0;
-
-	while (r == 0 && w->walk.inside && !is_visible(l, &w->walk)) {
-		r = txn_pace(t, 1) ? t->failed : 0;
-		advance(l, w);
-	}
-	t->cursor.failed = w->walk.failed ? txn_no_memory() : r;
-	t->cursor.valid = w->walk.inside && t->cursor.failed == 0;
-	t->cursor.key = w->walk.key;
-}
-
-static const struct txn_cursor_ops subkeys_cursor;
-
-static struct long_walk *walk_of(struct txn *t)
-{
-	struct long_txn *l = long_txn_of(t);
-
-	return t->cursor.ops == &subkeys_cursor ? &l->subkeys_walk
-						: &l->keys_walk;
-}
-
-static void cursor_next(struct txn *t)
-{
-	advance(long_txn_of(t), walk_of(t));
-	settle(long_txn_of(t), walk_of(t));
-}
-
-static void cursor_item(struct txn *t, struct item *item)
-{
-	struct long_txn *l = long_txn_of(t);
-	const struct long_walk *w = walk_of(t);
-
-	l->probe.scans = w == &l->subkeys_walk;
-	if (misses(l, w->walk.at))
-		fetch_ahead(l, w);
-	if (!read_item(l, w->walk.key, w->walk.at, item))
-		*item = (struct item){.key = txn_copy(t, w->walk.key),
-				      .found = true,
-				      .damaged = true};
-}
-
-static void cursor_close(struct txn *t)
-{
-	view_end(&walk_of(t)->walk);
-}
-
-static const struct txn_cursor_ops keys_cursor = {cursor_next, cursor_item,
-						  cursor_close};
-static const struct txn_cursor_ops subkeys_cursor = {cursor_next, cursor_item,
-						     cursor_close};
-
-static void seek_in(struct txn *t, const struct view *v,
-		    const struct range *range, struct slice after)
-{
-	t->cursor.ops = v->system ? &subkeys_cursor : &keys_cursor;
-	walk_of(t)->view = v;
-	place(long_txn_of(t), walk_of(t), *range, after);
-	settle(long_txn_of(t), walk_of(t));
-}
-
 static void seek(struct txn *t, const struct range *range, struct slice after)
 {
-	long_txn_of(t)->all_keys = true;
-	seek_in(t, &long_txn_of(t)->snapshot->view, range, after);
-}
+	struct long_txn *l = long_txn_of(t);
 
-static void seek_subkeys(struct txn *t, const struct range *range,
-			 struct slice after)
-{
-	seek_in(t, &long_txn_of(t)->snapshot->subkeys, range, after);
+	l->all_keys = true;
+	txn_seek_in(&l->x, &l->x.keys, &l->x.pinned->view, range, after);
 }
 
 /* ---- counts and ranks ---- */
@@ -298,13 +146,13 @@ static void seek_subkeys(struct txn *t, const struct range *range,
 static bool is_current(struct long_txn *l)
 {
 	l->all_keys = true;
-	return view_is_current(l->x.s, &l->snapshot->view) &&
+	return view_is_current(l->x.s, &l->x.pinned->view) &&
 	       (l->has_frozen || !store_has_expired(l->x.s));
 }
 
 static int start_over(struct long_txn *l)
 {
-	l->snapshot->view.has_changed = l->x.txn.must_be_current = true;
+	l->x.pinned->view.has_changed = l->x.txn.must_be_current = true;
 	return l->x.txn.failed = KV_EUNAVAILABLE;
 }
 
@@ -342,26 +190,6 @@ static bool pick(struct txn *t, struct slice *key)
 	return is_current(long_txn_of(t)) && txn_do_pick(t, key);
 }
 
-static uint64_t count_subkeys(struct txn *t, const struct range *range)
-{
-	return txn_count_subkeys(txn_of(t), &long_txn_of(t)->snapshot->subkeys,
-				 range);
-}
-
-static bool nth_subkey(struct txn *t, const struct range *range, uint64_t n,
-		       struct slice *key)
-{
-	return txn_nth_subkey(txn_of(t), &long_txn_of(t)->snapshot->subkeys,
-			      range, n, key);
-}
-
-static const struct subkey_ops subkey_ops = {
-	.get = get_subkey,
-	.seek = seek_subkeys,
-	.count = count_subkeys,
-	.nth = nth_subkey,
-};
-
 const struct txn_ops long_txn_ops = {
 	.get = get,
 	.mark = txn_do_mark,
@@ -375,7 +203,7 @@ const struct txn_ops long_txn_ops = {
 	.pick = pick,
 	.nth = nth,
 	.search = search,
-	.subkeys = &subkey_ops,
+	.subkeys = &store_subkey_ops,
 	.has_chunks = txn_do_has_chunks,
 	.pace = long_pace,
 };

@@ -64,8 +64,8 @@ int long_reserve(struct long_txn *l, struct slice key)
 		return 0;
 	if (index_put(l->keys, key, 0, &existed, &unused) != 0)
 		return txn_no_memory();
-	if (!existed && l->snapshot != NULL)
-		view_watch(&l->snapshot->view, l->keys, key);
+	if (!existed && l->x.pinned != NULL)
+		view_watch(&l->x.pinned->view, l->keys, key);
 	return 0;
 }
 
@@ -73,12 +73,12 @@ bool long_is_outdated(const struct long_txn *l)
 {
 	const struct store *s = l->x.s;
 
-	if (l->snapshot == NULL)
+	if (l->x.pinned == NULL)
 		return true;
 	if (l->reserves && !l->all_keys)
-		return view_watch_has_changed(s, &l->snapshot->view);
+		return view_watch_has_changed(s, &l->x.pinned->view);
 	return (l->reserves || l->x.txn.must_be_current) &&
-	       !view_is_current(s, &l->snapshot->view);
+	       !view_is_current(s, &l->x.pinned->view);
 }
 
 struct check {
@@ -247,7 +247,7 @@ static int await_collector(struct long_txn *l)
 
 static void freeze_clock(struct long_txn *l)
 {
-	l->x.s->commit.frozen_ms = store_expiry_clock(l->x.s);
+	store_freeze_expiry(l->x.s, true);
 	l->has_frozen = true;
 }
 
@@ -256,20 +256,21 @@ static void lose_snapshot(void *arg);
 static int take_snapshot(struct long_txn *l)
 {
 	struct store *s = l->x.s;
-	int r = store_admit_request(s, l->req);
+	int r = store_admit_request(s, request_traits(l->req));
 
 	if (r == 0)
-		r = snapshot_take_private(s, lose_snapshot, l, &l->snapshot);
+		r = snapshot_take_private(s, lose_snapshot, l, &l->x.pinned);
 	if (r != 0)
 		return r;
 	move(l, LONG_RUNS);
-	l->snapshot->view.watched = l->keys;
+	l->x.pinned->view.watched = l->keys;
 	if (l->all_keys)
 		freeze_clock(l);
-	l->x.txn.version = s->commit.version + 1;
+	l->x.txn.version = store_version(s) + 1;
 	l->x.txn.now_ms = store_now(s);
+	l->x.await = long_await_item;
 	l->probe.s = s;
-	txn_depends(&l->x, s->commit.applied);
+	txn_depends_on_all(&l->x);
 	txn_ignore_hidden(&l->x);
 	return 0;
 }
@@ -312,11 +313,11 @@ static int run(void *arg)
 
 static void end_snapshot(struct long_txn *l)
 {
-	if (l->snapshot == NULL)
+	if (l->x.pinned == NULL)
 		return;
 	collect_end_build(l->x.s, &l->builder);
-	snapshot_end(l->x.s, l->snapshot);
-	l->snapshot = NULL;
+	snapshot_end(l->x.s, l->x.pinned);
+	l->x.pinned = NULL;
 }
 
 static void release(struct long_txn *l)
@@ -324,7 +325,7 @@ static void release(struct long_txn *l)
 	coroutine_cancel(&l->coroutine);
 	end_snapshot(l);
 	if (l->has_frozen)
-		l->x.s->commit.frozen_ms = 0;
+		store_freeze_expiry(l->x.s, false);
 	fetch_drop(&l->progress);
 	arena_release(&l->memory);
 	arena_release(&l->record);
@@ -397,11 +398,11 @@ static int begin(struct long_txn *l, struct store *s)
 	l->reply = (struct reply){.op = l->req->op};
 	l->x = (struct store_txn){.s = s, .reply = &l->reply};
 	l->write = (struct stepped_write){0};
-	l->memory.budget = l->record.budget = s->memory.budget;
+	l->memory.budget = l->record.budget = store_memory_budget(s);
 	/* Its list gives way to its record, which is admitted instead. */
 	if (l->is_bulk && (l->req->nchanges != 0 || !l->req->has_range))
 		l->memory.budget = NULL;
-	txn_begin(&l->x.txn, &long_txn_ops, &l->memory, s->ident.id, 0);
+	txn_begin(&l->x.txn, &long_txn_ops, &l->memory, store_id(s), 0);
 	l->x.txn.messages = &l->messages;
 	move(l, LONG_GATHERS);
 	return coroutine_new(&l->coroutine, run, l);
@@ -454,7 +455,7 @@ static size_t quantum(const struct long_txn *l)
 	unsigned n =
 		count_running(&l->all->reads) + count_running(&l->all->writes);
 
-	return 1 + ITERATION_STEPS * l->x.s->options.step / MAX(n, 1);
+	return 1 + ITERATION_STEPS * store_step_size(l->x.s) / MAX(n, 1);
 }
 
 static bool has_conflict(const struct long_txn *l)
@@ -542,7 +543,6 @@ enum long_step long_txn_step(struct long_txn *l, struct store *s,
 	if (l->state == LONG_QUEUED)
 		r = begin(l, s);
 	l->has_shared |= count_running(list_of(l)) > 1;
-	l->steps++;
 	l->waits = false;
 	l->x.paced_ms = store_now(s);
 	if (r == 0)

@@ -8,6 +8,7 @@
 #include "base/algo/coroutine.h"
 #include "exec/long_txn.h"
 #include "exec/txn_internal.h"
+#include "store/secondary.h"
 #include "store/write/collect.h"
 #include "store/write/steps.h"
 
@@ -19,14 +20,6 @@ enum long_state {
 	LONG_RUNS,    /* on its snapshot, with its keys reserved */
 	LONG_APPLIES, /* its last record, in the store's steps */
 	LONG_DONE,
-};
-
-/* A cursor that finds its place again after a yield. */
-struct long_walk {
-	const struct view *view;
-	struct view part; /* of it */
-	struct view_walk walk;
-	uint64_t steps; /* long_txn.steps when it was placed */
 };
 
 struct long_txn {
@@ -41,15 +34,12 @@ struct long_txn {
 	bool has_shared;    /* the memory, with another of its list */
 	bool runs_alone;    /* it has run out of memory that way */
 	struct coroutine *coroutine;
-	uint64_t steps;
 	bool waits; /* the last step ended for an event */
 	uint64_t expired;
 	struct reply reply;
 	struct buf messages;
 	struct arena memory, record; /* the latter: see long_commit.c */
 
-	struct snapshot *snapshot;
-	struct long_walk keys_walk, subkeys_walk;
 	struct store_txn probe; /* checks whether items are in memory */
 	struct progress progress;
 	bool has_prefetched; /* the keys that the request names */
@@ -81,6 +71,8 @@ int long_begin_steps(struct long_txn *l);
 
 extern const struct txn_ops long_txn_ops;
 
+void long_await_item(struct store_txn *x, location at,
+		     const struct view_walk *w);
 int long_commit(struct txn *t, const struct request *req, struct reply *reply);
 /* As dedup_remember_retry(). */
 int long_remember_retry(struct long_txn *l, int code);

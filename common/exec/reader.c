@@ -72,12 +72,11 @@ static inline bool is_plain(struct store_reader *r, struct slice key,
 
 static bool decompress(struct store_reader *r, struct stored_item *item)
 {
-	const struct compression *c = &r->s->compression;
+	const struct dictionaries *set = compression_peek(r->s);
 
 	r->bytes += item_plain_length(item);
-	return r->bytes <= BYTES_MAX && c->is_current &&
-	       txn_decompress(&r->txn, &r->decompressor, &c->dictionaries,
-			      item);
+	return r->bytes <= BYTES_MAX && set != NULL &&
+	       txn_decompress(&r->txn, &r->decompressor, set, item);
 }
 
 /* The key is at `l` if it is `found`. */
@@ -86,7 +85,7 @@ __attribute__((always_inline)) static inline bool read_found(
 	struct stored_item *item)
 {
 	if (!found) {
-		if (r->s->commit.last_delete > r->s->commit.revealed)
+		if (!commit_is_revealed(r->s, store_last_delete(r->s)))
 			(void)txn_pause(&r->txn);
 		return false;
 	}
@@ -108,7 +107,7 @@ static bool get(struct txn *t, struct slice key, struct item *item)
 	if (key.len == 0 || key.len > KV_KEY_MAX)
 		return false;
 	found = hints_find(&r->hints, r->s, key, &l) ||
-		index_get(r->s->keys.index, key, &l);
+		steps_find(r->s, key, &l);
 	if (!read_found(r, key, found, l, &stored))
 		return false;
 	txn_stored_item(&stored, item);
@@ -120,10 +119,9 @@ static bool get_subkey(struct txn *t, struct slice key, struct slice *value)
 	struct store_reader *r = (struct store_reader *)t;
 	struct stored_item stored;
 	location l = 0;
-	bool found = index_get(r->s->keys.system, key, &l);
+	bool found = store_find(r->s, key, &l);
 
-	if (found && value == NULL &&
-	    location_offset(l) < store_segment(r->s, l)->durable)
+	if (found && value == NULL && store_item_is_durable(r->s, l))
 		return true;
 	if (!read_found(r, key, found, l, &stored))
 		return false;
@@ -135,19 +133,6 @@ static bool get_subkey(struct txn *t, struct slice key, struct slice *value)
 static uint64_t now_ms(struct txn *t)
 {
 	return store_now(((struct store_reader *)t)->s);
-}
-
-static bool is_quiet(const struct store *s, const struct fetcher *f)
-{
-	return commit_is_local(s) && s->commit.steps == NULL &&
-	       s->demand == NULL && !s->health.incomplete &&
-	       s->keys.expiry_floor == 0 && !cold_checks_all(f);
-}
-
-static bool is_short(const struct request *req)
-{
-	return req->nkeys <= STORE_HINTS_MAX && req->once.client.len == 0 &&
-	       req->lock.len == 0;
 }
 
 bool store_reader_execute(struct store_reader *r, const struct store *s,
@@ -162,14 +147,14 @@ bool store_reader_execute(struct store_reader *r, const struct store *s,
 	int code;
 
 	if (!traits->reads_only || !traits->looks_up || traits->local ||
-	    !is_short(req) || !is_quiet(s, f))
+	    req->nkeys > STORE_HINTS_MAX || uses_system_keys(req) ||
+	    !store_is_quiet(s) || cold_checks_all(f))
 		return false;
 	*reply = (struct reply){.op = req->op};
 	arena_empty(&r->memory);
 	r->s = s;
 	r->bytes = 0;
-	txn_begin(&r->txn, &ops, &r->memory, s->ident.id,
-		  s->commit.version + 1);
+	txn_begin(&r->txn, &ops, &r->memory, 0, 0); /* it writes nothing */
 	code = request_run(&r->txn, req, reply);
 	txn_end(&r->txn);
 	if (code != 0)

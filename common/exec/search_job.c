@@ -65,25 +65,6 @@ struct search_queue {
 	bool closed;
 };
 
-/* ---- in place ---- */
-
-static int search_in_place(struct store *s, const struct search_query *query,
-			   struct search_result *result)
-{
-	const struct secondary_ops *ops = s->secondary->ops;
-	int r = SECONDARY_AGAIN;
-
-	while (r == SECONDARY_AGAIN) {
-		store_forget_search(s);
-		r = ops->search_begin(s->secondary, query, &s->search);
-		if (r != 0)
-			return r;
-		ops->search_run(s->search);
-		r = ops->search_end(s->search, result);
-	}
-	return r;
-}
-
 /* ---- jobs ---- */
 
 static bool has_slot(enum job_state state)
@@ -254,10 +235,10 @@ void search_queue_set_store(struct search_queue *q, struct store *s)
 	}
 	q->slots = 0;
 	if (q->store != NULL)
-		q->store->searches = NULL;
+		store_set_searches(q->store, NULL);
 	q->store = s;
 	if (s != NULL)
-		s->searches = q;
+		store_set_searches(s, q);
 }
 
 void search_queue_free(struct search_queue *q)
@@ -347,8 +328,8 @@ static struct search_job *job_of(struct store_txn *x)
 		p->search = calloc(1, sizeof(*p->search));
 		if (p->search == NULL)
 			return NULL;
-		p->search->queue = x->s->searches;
-		TAILQ_INSERT_TAIL(&x->s->searches->waiting, p->search, next);
+		p->search->queue = store_searches(x->s);
+		TAILQ_INSERT_TAIL(&p->search->queue->waiting, p->search, next);
 	}
 	p->search->due = false;
 	return p->search;
@@ -356,14 +337,8 @@ static struct search_job *job_of(struct store_txn *x)
 
 static int pause_for_job(struct store_txn *x)
 {
-	x->txn.progress->done = MAX(x->s->searches->indexed, 1);
+	x->txn.progress->done = MAX(store_searches(x->s)->indexed, 1);
 	return txn_pause(&x->txn);
-}
-
-/* A leader confirms only its current term before it replies. */
-static uint64_t leading_term(const struct store *s)
-{
-	return !commit_is_local(s) && commit_leads(s) ? s->log->term : 0;
 }
 
 static int begin(struct search_job *job, const struct search_query *query)
@@ -380,13 +355,14 @@ static int begin(struct search_job *job, const struct search_query *query)
 		return KV_ENOMEM;
 	job->query = *job->owned->search;
 	job->query.rights = job->owned->rights;
-	job->ops = s->secondary->ops;
-	r = job->ops->search_begin(s->secondary, &job->query, &job->search);
+	job->ops = store_secondary(s)->ops;
+	r = job->ops->search_begin(store_secondary(s), &job->query,
+				   &job->search);
 	if (r != 0)
 		return r;
-	job->applied = s->commit.applied;
-	job->rollbacks = s->rollbacks;
-	job->term = leading_term(s);
+	job->applied = store_applied(s);
+	job->rollbacks = store_rollbacks(s);
+	job->term = commit_leading_term(s);
 	move(job, JOB_BEGUN);
 	return 0;
 }
@@ -404,13 +380,15 @@ static bool may_begin(const struct search_job *job)
 }
 
 /* Sequence numbers are reused after a rollback, so a dependency on one would no
- * longer protect the result. The reply limit rises when buffers are freed. */
+ * longer protect the result. A leader confirms only its current term before it
+ * replies. The reply limit rises when buffers are freed. */
 static bool is_outdated(const struct search_job *job,
 			const struct search_query *query)
 {
 	const struct store *s = job->queue->store;
 
-	return job->rollbacks != s->rollbacks || job->term != leading_term(s) ||
+	return job->rollbacks != store_rollbacks(s) ||
+	       job->term != commit_leading_term(s) ||
 	       (job->code == KV_ETOOBIG &&
 		job->query.reply_max != query->reply_max);
 }
@@ -437,7 +415,7 @@ static int search_paused(struct store_txn *x, const struct search_query *query,
 	struct search_job *job;
 	int r = 0;
 
-	if (x->s->searches->closed)
+	if (store_searches(x->s)->closed)
 		return err_set(KV_EUNAVAILABLE, "the server is stopping");
 	job = job_of(x);
 	if (job == NULL)
@@ -460,7 +438,7 @@ static int search_paused(struct store_txn *x, const struct search_query *query,
 		move(job, JOB_WAITS);
 	if (r == 0)
 		return pause_for_job(x);
-	txn_depends(x, x->s->commit.applied); /* a key may be missing */
+	txn_depends_on_all(x); /* a key may be missing */
 	search_job_drop(x->txn.progress);
 	return r;
 }
@@ -468,10 +446,11 @@ static int search_paused(struct store_txn *x, const struct search_query *query,
 void search_await_index(struct store_txn *x, bool filters)
 {
 	struct progress *p = x->txn.progress;
-	const struct search_queue *q = x->s->searches;
+	const struct search_queue *q = store_searches(x->s);
+	struct secondary *index = store_secondary(x->s);
 
-	if (filters && x->s->secondary != NULL)
-		x->s->secondary->ops->expect_filter(x->s->secondary);
+	if (filters && index != NULL)
+		index->ops->expect_filter(index);
 	if (q != NULL && !q->closed && store_search_lags(x->s) &&
 	    job_of(x) != NULL) {
 		move(p->search, JOB_WAITS);
@@ -485,7 +464,7 @@ int txn_do_search(struct txn *t, const struct search_query *query,
 		  struct search_result *result)
 {
 	struct store_txn *x = txn_of(t);
-	struct secondary *index = x->s->secondary;
+	struct secondary *index = store_secondary(x->s);
 
 	*result = (struct search_result){0};
 	if (index == NULL)
@@ -498,9 +477,10 @@ int txn_do_search(struct txn *t, const struct search_query *query,
 			"search before or after the transaction");
 	if (search_filters(query))
 		index->ops->expect_filter(index);
-	if (x->s->searches != NULL && t->progress != NULL && !t->indivisible)
+	if (store_searches(x->s) != NULL && t->progress != NULL &&
+	    !t->indivisible)
 		return search_paused(x, query, result);
 	/* What is not among the hits may be missing for any write. */
-	txn_depends(x, x->s->commit.applied);
-	return search_in_place(x->s, query, result);
+	txn_depends_on_all(x);
+	return store_search(x->s, query, result);
 }

@@ -24,20 +24,46 @@ bool txn_decompress(struct txn *t, struct decompressor *d,
 	return r == 0;
 }
 
-void txn_scanned_item(struct store_txn *x, struct stored_item *stored,
-		      struct item *item)
+static inline bool make_plain(struct store_txn *x, struct stored_item *item)
+{
+	struct compression *c;
+
+	if (!(item->flags & ITEM_COMPRESSED))
+		return true;
+	c = compression_refresh(x->s);
+	return txn_decompress(&x->txn, &c->decompressor, &c->dictionaries,
+			      item);
+}
+
+/* During a yield, only the durable items of the snapshot stay in place. */
+static void copy_item(struct txn *t, struct item *item)
+{
+	item->key = txn_copy(t, item->key);
+	item->value = txn_copy(t, item->value);
+	item->vector = txn_copy(t, item->vector);
+}
+
+void txn_read_item(struct store_txn *x, struct slice key, location l,
+		   struct item *item)
 {
 	struct txn *t = &x->txn;
+	struct stored_item stored;
 	int before = t->failed;
-	bool ok = (t->keys_only && !key_is_subkey(stored->key)) ||
-		  txn_make_plain(x, stored);
+	uint64_t seq;
 
-	txn_stored_item(stored, item);
-	if (ok)
+	if (store_item_of(x->s, key, l, &stored, &seq) != 0) {
+		damage_in_scan(x->s, key, l);
+	} else if ((t->keys_only && !key_is_subkey(key)) ||
+		   make_plain(x, &stored)) {
+		txn_stored_item(&stored, item);
+		if (x->await != NULL && !store_item_is_durable(x->s, l))
+			copy_item(t, item);
 		return;
-	*item = (struct item){.key = item->key, .found = true, .damaged = true};
-	if (t->failed == KV_EDAMAGED)
+	} else if (t->failed == KV_EDAMAGED) {
 		t->failed = before;
+	}
+	*item = (struct item){
+		.key = txn_copy(t, key), .found = true, .damaged = true};
 }
 
 /* As store_look_up(), but KV_EUNAVAILABLE if it has paused. */
@@ -47,7 +73,7 @@ static int look_up(struct store_txn *x, struct slice key,
 	struct store *s = x->s;
 	location l;
 
-	if (s->commit.steps == NULL && hints_find(&s->keys.hints, s, key, &l)) {
+	if (store_find_hinted(s, key, &l)) {
 		if (cold_pauses(x, l))
 			return KV_EUNAVAILABLE;
 		if (store_item_of(s, key, l, item, seq) == 0)
@@ -76,7 +102,7 @@ static bool do_get(struct txn *t, struct slice key, struct item *item)
 	r = x->txn.own ? store_find_system(s, key, &l, &stored, &seq)
 		       : look_up(x, key, &stored, &seq);
 	if (r != 0) {
-		txn_depends(x, s->commit.last_delete);
+		txn_depends(x, store_last_delete(s));
 		if (r != KV_ENOTFOUND)
 			x->txn.failed = r;
 		x->stops_at_miss |= r == KV_EUNAVAILABLE;
@@ -89,106 +115,26 @@ static bool do_get(struct txn *t, struct slice key, struct item *item)
 			(void)txn_pause(t);
 		return false;
 	}
-	if (txn_has_expired(x, stored.expires_ms) ||
-	    !txn_make_plain(x, &stored))
+	if (txn_has_expired(x, stored.expires_ms) || !make_plain(x, &stored))
 		return false;
 	txn_stored_item(&stored, item);
+	if (x->await != NULL)
+		copy_item(t, item);
 	return true;
 }
 
 /* Marks of keys that are there and of those that are not never meet. */
 uint64_t txn_do_mark(struct txn *t, struct slice key)
 {
-	struct store_txn *x = txn_of(t);
 	struct item item;
 
-	return t->ops->get(t, key, &item)
-		       ? item.version
-		       : ~keydir_created(&x->s->keys, key,
-					 x->s->commit.version);
-}
-
-/* An estimate. */
-static uint64_t saved_of_live(const struct segment *seg)
-{
-	uint64_t items =
-		seg->tail - SEGMENT_RECORDS_AT - seg->records * RECORD_HEADER;
-
-	return seg->live >= items
-		       ? segment_saved_bytes(seg)
-		       : (uint64_t)((double)segment_saved_bytes(seg) *
-				    (double)seg->live / (double)items);
-}
-
-/* What the files take. */
-static void measure(const struct store *s, struct txn_stats *stats)
-{
-	for (unsigned i = 0; i < s->segs.nslots; i++) {
-		const struct segment *seg = s->segs.slots[i];
-
-		if (seg == NULL || seg->state == SEGMENT_FORMING)
-			continue;
-		stats->segments++;
-		if (seg->durable != SEGMENT_RECORDS_AT) /* it has a file */
-			stats->disk_bytes += seg->mapped;
-		stats->tombstone_bytes += seg->tombstones;
-		if (seg->live != 0)
-			stats->compress_saved_bytes += saved_of_live(seg);
-		if (seg->index != NULL)
-			stats->disk_bytes += segment_index_bytes(seg->index);
-		else if (seg->front != NULL)
-			stats->disk_bytes += segment_index_bytes(seg->front);
-	}
-	for (unsigned i = 0; i < s->space.nspares; i++)
-		stats->disk_bytes += s->space.spares[i].size;
-	stats->disk_free_bytes = fs_room(s->fs, s->dir);
+	return t->ops->get(t, key, &item) ? item.version
+					  : ~store_created(txn_of(t)->s, key);
 }
 
 void txn_do_stats(struct txn *t, struct txn_stats *stats)
 {
-	struct store *s = txn_of(t)->s;
-	const char *full;
-
-	*stats = (struct txn_stats){
-		.dir = s->dir,
-		.replicated = !commit_is_local(s),
-		.keys = keydir_count(&s->keys),
-		.keys_with_ttl =
-			index_count(s->keys.expiries) - s->keys.system_expiries,
-		.version = s->commit.version,
-		.index_bytes = index_memory(s->keys.index) +
-			       index_memory(s->keys.system) +
-			       index_memory(s->keys.expiries),
-		.live_bytes = segments_live_bytes(&s->segs),
-		.used_bytes = segments_used_bytes(&s->segs),
-		.spare_segments = s->space.nspares,
-		.waiting_bytes = s->commit.waiting,
-		.syncs = s->stats.syncs,
-		.sync_failures = s->stats.sync_failures,
-		.injected_failures = s->stats.injected_failures,
-		.written_bytes = s->stats.written_bytes,
-		.compacted_bytes = s->stats.compacted_bytes,
-		.released_segments = s->stats.released_segments,
-		.expired_keys = s->stats.expired_keys,
-		.damaged_items = store_damaged(s),
-		.healed_items = s->stats.healed_items,
-		.healed_entries = s->stats.healed_entries,
-		.compress = compression_refresh(s)->setting.on,
-		.scrub_passes = s->scrub.passes,
-		.scrub_last_ms = s->scrub.ended_ms,
-		.scrub_last_found = s->scrub.found,
-		.scrub_mended = s->scrub.mended,
-		.read_only_reason = s->health.failed != 0  ? s->health.why
-				    : s->options.read_only ? "opened read-only"
-							   : NULL,
-		.full_reason = store_is_full(s, &full) ? full : NULL,
-	};
-	/* The entries of a deleted range are removed in the background. */
-	if (stats->keys_with_ttl > stats->keys)
-		stats->keys_with_ttl = stats->keys;
-	stats->compress_dictionaries = (unsigned)__builtin_popcountll(
-		s->compression.dictionaries.used);
-	measure(s, stats);
+	store_report(txn_of(t)->s, stats);
 }
 
 uint64_t txn_do_now(struct txn *t)
@@ -206,6 +152,25 @@ bool txn_do_has_chunks(struct txn *t, size_t n)
 	struct store *s = txn_of(t)->s;
 
 	return commit_has_format4(s) && store_admits_chunks(s, t->writes.n + n);
+}
+
+bool txn_do_prefix_tombstone(struct txn *t, struct slice prefix, uint64_t keys,
+			     struct slice *tombstone)
+{
+	char *key;
+
+	if (!store_deletes_by_prefix(txn_of(t)->s, prefix, keys))
+		return false;
+	key = txn_alloc(t, PREFIX_TOMBSTONE_LEN + prefix.len);
+	if (key == NULL) {
+		t->failed = txn_no_memory();
+		return false;
+	}
+	*tombstone = slice_of(key, PREFIX_TOMBSTONE_LEN + prefix.len);
+	key = mempcpy(key, PREFIX_TOMBSTONE, PREFIX_TOMBSTONE_LEN);
+	if (prefix.len != 0)
+		memcpy(key, prefix.data, prefix.len);
+	return true;
 }
 
 const struct txn_ops store_txn_ops = {

@@ -7,8 +7,8 @@
 
 #include "exec/exec.h"
 #include "exec/fetch.h"
-#include "store/access/access.h"
 #include "store/access/dimension.h"
+#include "store/access/request.h"
 #include "store/write/expire.h"
 #include "txn/txn.h"
 
@@ -19,16 +19,6 @@ struct met_key {
 	unsigned count; /* with those after it */
 };
 
-/* Where a scan of subkeys stands: in the index, or in a snapshot. */
-struct subkey_walk {
-	bool in_view;
-	location at;
-	uint64_t changes; /* of the index, when `live` last moved */
-	struct range_walk live;
-	struct view part;
-	struct view_walk view;
-};
-
 struct store_txn {
 	struct txn txn;
 	struct store *s;
@@ -37,32 +27,32 @@ struct store_txn {
 	 * written; 0: none do. See backlog.c. */
 	uint64_t backlog_ms;
 	struct met_key *met;
-	uint64_t stream;	 /* of the request */
-	struct snapshot *pinned; /* see txn_subkeys_from_snapshot() */
-	bool stops_at_miss;	 /* a lookup has paused it */
-	bool scans;		 /* it fetches large parts of segments */
-	location first_cold;	 /* the item that paused it */
+	uint64_t stream; /* of the request */
+	/* Of a long transaction, or txn_subkeys_from_snapshot(); or NULL. */
+	struct snapshot *pinned;
+	bool stops_at_miss;  /* a lookup has paused it */
+	bool scans;	     /* it fetches large parts of segments */
+	location first_cold; /* the item that paused it */
 	/* The request, if it may be detached: see long_txn.h. */
 	const struct request *detachable;
 	bool is_long;
 	uint64_t paced_ms; /* when the run or the step began */
-	/* Where txn.cursor stands: in the index, or in a snapshot. */
-	location here;
+	/* Set if it can yield. Returns when the item is in memory; `w` is the
+	 * walk that has met it, or NULL. */
+	void (*await)(struct store_txn *x, location l,
+		      const struct view_walk *w);
+	/* Of txn.cursor: a scan of subkeys may run within one of keys. */
+	struct view_walk *walk, keys, subkeys;
 	bool any_expired; /* else a TTL need not be read */
-	struct subkey_walk subkeys;
-	union {
-		struct range_walk walk;
-		struct {
-			struct snapshot *snapshot;
-			struct view_walk view;
-			uint64_t *at, count;
-			unsigned skipped;
-			bool met_damage;
-		};
-	};
+	struct scan_page {
+		struct snapshot *snapshot;
+		uint64_t *at, count;
+		unsigned skipped;
+		bool met_damage;
+	} page;
 };
 
-extern const struct txn_ops store_txn_ops;
+extern const struct txn_ops store_txn_ops, stream_txn_ops;
 extern const struct subkey_ops store_subkey_ops;
 
 static inline struct store_txn *txn_of(struct txn *t)
@@ -73,13 +63,25 @@ static inline struct store_txn *txn_of(struct txn *t)
 /* The reply reveals what that sequence number did. */
 static inline void txn_depends(struct store_txn *x, uint64_t seq)
 {
-	if (seq > x->s->commit.revealed && seq > x->reply->after)
+	if (!commit_is_revealed(x->s, seq) && seq > x->reply->after)
 		x->reply->after = seq;
+}
+
+static inline void txn_depends_on_all(struct store_txn *x)
+{
+	txn_depends(x, store_applied(x->s));
 }
 
 static inline bool txn_has_expired(struct store_txn *x, uint64_t expires_ms)
 {
 	return expires_ms != 0 && expires_ms <= store_expired_to(x->s);
+}
+
+/* What came of a client's last write has a key of its own, and so has a lock.
+ */
+static inline bool uses_system_keys(const struct request *req)
+{
+	return req->once.client.len != 0 || req->lock.len != 0;
 }
 
 /* The version of a register is its tag. */
@@ -102,16 +104,10 @@ static inline void txn_stored_item(const struct stored_item *stored,
 bool txn_decompress(struct txn *t, struct decompressor *d,
 		    const struct dictionaries *set, struct stored_item *item);
 
-static inline bool txn_make_plain(struct store_txn *x, struct stored_item *item)
-{
-	return !(item->flags & ITEM_COMPRESSED) ||
-	       txn_decompress(&x->txn, &x->s->compression.decompressor,
-			      &compression_refresh(x->s)->dictionaries, item);
-}
-
-/* Both, for a scan: what cannot be decompressed counts as damaged. */
-void txn_scanned_item(struct store_txn *x, struct stored_item *stored,
-		      struct item *item);
+/* The item of a key that was found at `l`, which need not be live. One that
+ * cannot be read or decompressed is item.damaged. */
+void txn_read_item(struct store_txn *x, struct slice key, location l,
+		   struct item *item);
 
 /* ---- cold.c, fetch.c: values that are not in the page cache ---- */
 
@@ -180,9 +176,6 @@ int dedup_remember_retry(struct store_txn *x, const struct request *req,
 
 /* ---- execute.c ---- */
 
-/* Whether the store can run the request at all. */
-MUST_CHECK int store_admit_request(struct store *s, const struct request *req);
-
 /* Whether the request only reads, and nothing that the hidden record (steps.h)
  * has touched. */
 bool request_avoids_hidden(const struct store *s, const struct request *req);
@@ -197,18 +190,14 @@ uint64_t txn_do_now(struct txn *t);
 bool txn_do_has_chunks(struct txn *t, size_t n);
 /* Pauses a transaction that has turned out to be long, and sets is_long. */
 int txn_do_pace(struct txn *t, uint64_t units);
-/* KV_EDAMAGED, with the text. */
-int txn_refuse_element(void);
-uint64_t txn_count_subkeys(struct store_txn *x, const struct view *v,
-			   const struct range *range);
-bool txn_nth_subkey(struct store_txn *x, const struct view *v,
-		    const struct range *range, uint64_t n, struct slice *key);
+/* txn_ops.seek and nth in any view. One that is not live is of `pinned`. */
+void txn_seek_in(struct store_txn *x, struct view_walk *w, const struct view *v,
+		 const struct range *range, struct slice after);
+bool txn_nth_in(struct store_txn *x, const struct view *v,
+		const struct range *range, uint64_t n, struct slice *key);
 int txn_do_commit(struct txn *t, const struct request *req,
 		  struct reply *reply);
 void txn_do_seek(struct txn *t, const struct range *range, struct slice after);
-void txn_do_item(struct txn *t, struct item *item);
-/* The item of txn.cursor's key, which lies at `l`; it may pause. */
-void txn_item_at(struct store_txn *x, location l, struct item *item);
 /* KV_ETIMEOUT, with the text: the snapshot has ended. */
 int txn_refuse_snapshot(void);
 uint64_t txn_do_count(struct txn *t, const struct range *range);
@@ -229,14 +218,13 @@ MUST_CHECK int store_admit_types(const struct store *s, const struct txn *t);
 MUST_CHECK int dimension_admit(struct store_txn *x, const struct request *req,
 			       struct vector_use use);
 
-/* ---- demand.c, stream.c: for a store that is opened on demand ---- */
+/* ---- demand.c: for a store that is opened on demand ---- */
 
 /* Brings what the request needs into the index. */
 MUST_CHECK int demand_request(struct store *s, const struct request *req);
-/* Runs a scan, count or prefix delete on the segments' indexes, in bounded
- * memory. False: it is not such a request, and nothing was done. */
-bool stream_execute(struct store *s, const struct request *req,
-		    struct reply *reply);
+/* Whether it is a scan, count or prefix delete that can run on the segments'
+ * indexes instead, in bounded memory, with stream_txn_ops. */
+bool demand_streams(const struct store *s, const struct request *req);
 
 /* ---- search_job.c ---- */
 

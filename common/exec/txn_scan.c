@@ -1,13 +1,14 @@
 /*
- * txn_scan.c - a cursor over the store's live keys or a snapshot of them, and a
- * short cut for picking one.
+ * txn_scan.c - ranges of the store's live keys or of a snapshot: the cursor,
+ * counts and ranks.
  */
 #include "exec/txn_internal.h"
 #include "txn/pace.h"
 
+#include <assert.h>
 #include <bsd/stdlib.h>
 
-static bool is_alive(struct store_txn *x, struct slice key, location l)
+static inline bool is_alive(struct store_txn *x, struct slice key, location l)
 {
 	struct stored_item item;
 	uint64_t seq;
@@ -23,34 +24,39 @@ static bool is_alive(struct store_txn *x, struct slice key, location l)
 	return false;
 }
 
-/* Skips keys that are deleted or have expired. */
+static inline bool is_visible(struct store_txn *x, const struct view_walk *w)
+{
+	return is_live_view(w->view)
+		       ? is_alive(x, w->key, w->at)
+		       : snapshot_shows(x->s, x->pinned, w->key, w->at);
+}
+
+/* Skips keys that are deleted, have expired or are newer than the view. */
 static void settle(struct store_txn *x)
 {
 	struct txn_cursor *c = &x->txn.cursor;
+	struct view_walk *w = x->walk;
 
 	c->failed = 0;
-	for (; x->walk.inside && c->failed == 0; range_next(&x->walk)) {
-		x->here = index_cursor_location(&x->walk.cursor);
-		c->key = buf_slice(&x->walk.key);
-		if (is_alive(x, c->key, x->here))
-			break;
+	for (; w->inside && c->failed == 0 && !is_visible(x, w); view_next(w))
 		if (txn_pace(&x->txn, 1))
 			c->failed = x->txn.failed;
-	}
-	c->valid = x->walk.inside && c->failed == 0;
-	if (x->walk.failed)
+	if (w->failed)
 		c->failed = txn_no_memory();
+	c->valid = w->inside && c->failed == 0;
+	c->key = w->key;
 }
 
 static void do_next(struct txn *t)
 {
-	range_next(&txn_of(t)->walk);
+	view_next(txn_of(t)->walk);
 	settle(txn_of(t));
 }
 
 static void do_close(struct txn *t)
 {
-	range_end(&txn_of(t)->walk);
+	view_end(txn_of(t)->walk);
+	txn_of(t)->walk = &txn_of(t)->keys;
 }
 
 /* For an item that is being fetched: at most as large, so that the scan goes on
@@ -75,16 +81,16 @@ static void stand_in(struct txn *t, location l, struct item *item)
 /* An item without its value, from its segment's index. Only for a large one:
  * the header of a small one is in the same page as the value. A head is always
  * read, because it holds the type. */
-static bool item_from_index(struct store_txn *x, struct item *item)
+static bool item_from_index(struct store_txn *x, location l, struct item *item)
 {
-	const struct segment *seg = store_segment(x->s, x->here);
+	const struct segment *seg = store_segment(x->s, l);
 	struct txn_cursor *c = &x->txn.cursor;
 	struct index_entry e;
 
-	if (location_size(x->here) < COLD_LARGE || location_is_typed(x->here) ||
+	if (location_size(l) < COLD_LARGE || location_is_typed(l) ||
 	    seg->index == NULL || seg->damaged || seg->doubted ||
 	    segment_index_find(seg->index, c->key, &e) != 1 ||
-	    e.offset != location_offset(x->here))
+	    e.offset != location_offset(l))
 		return false;
 	c->checked += INDEX_CHECKS;
 	*item = (struct item){
@@ -96,48 +102,83 @@ static bool item_from_index(struct store_txn *x, struct item *item)
 	return true;
 }
 
-void txn_item_at(struct store_txn *x, location l, struct item *item)
-{
-	struct txn *t = &x->txn;
-	struct stored_item stored;
-	uint64_t seq;
-
-	if (cold_is_likely(x))
-		t->cursor.checked++;
-	if (cold_pauses(x, l)) {
-		stand_in(t, l, item);
-		return;
-	}
-	if (store_item_of(x->s, t->cursor.key, l, &stored, &seq) == 0) {
-		txn_scanned_item(x, &stored, item);
-		return;
-	}
-	damage_in_scan(x->s, t->cursor.key, l);
-	*item = (struct item){.key = txn_copy(t, t->cursor.key),
-			      .found = true,
-			      .damaged = true};
-}
-
-void txn_do_item(struct txn *t, struct item *item)
+static void do_item(struct txn *t, struct item *item)
 {
 	struct store_txn *x = txn_of(t);
+	const struct view_walk *w = x->walk;
 
-	if (!t->keys_only || !item_from_index(x, item))
-		txn_item_at(x, x->here, item);
+	if (x->await != NULL)
+		x->await(x, w->at, w);
+	else if (t->keys_only && w == &x->keys &&
+		 item_from_index(x, w->at, item))
+		return;
+	if (cold_is_likely(x))
+		t->cursor.checked++;
+	if (cold_pauses(x, w->at))
+		stand_in(t, w->at, item);
+	else
+		txn_read_item(x, w->key, w->at, item);
+}
+
+void txn_seek_in(struct store_txn *x, struct view_walk *w, const struct view *v,
+		 const struct range *range, struct slice after)
+{
+	static const struct txn_cursor_ops ops = {do_next, do_item, do_close};
+
+	assert(is_live_view(v) || x->pinned != NULL);
+	x->txn.cursor.ops = &ops;
+	x->walk = w;
+	view_first(x->s, v, w, range, after);
+	settle(x);
 }
 
 void txn_do_seek(struct txn *t, const struct range *range, struct slice after)
 {
-	static const struct txn_cursor_ops ops = {do_next, txn_do_item,
-						  do_close};
 	struct store_txn *x = txn_of(t);
 
-	txn_depends(x, x->s->commit.applied);
-	range_first(t->own ? x->s->keys.system : x->s->keys.index, &x->walk,
-		    range, after);
-	t->cursor.ops = &ops;
+	txn_depends_on_all(x);
 	x->any_expired = store_has_expired(x->s);
-	settle(x);
+	txn_seek_in(x, &x->keys, t->own ? &live_system : &live_keys, range,
+		    after);
+}
+
+/* ---- counts and ranks ---- */
+
+uint64_t txn_do_count(struct txn *t, const struct range *range)
+{
+	struct store_txn *x = txn_of(t);
+	uint64_t n;
+
+	txn_depends_on_all(x);
+	if (t->own || !view_count(x->s, &live_keys, range, &n))
+		return txn_count_by_scan(t, range);
+	if (x->backlog_ms != 0 && t->progress != NULL)
+		return n > PROGRESS_STEP && backlog_waits(x)
+			       ? 0
+			       : txn_count_by_scan(t, range);
+	return store_count_alive(x->s, range, &n) ? n
+						  : txn_count_by_scan(t, range);
+}
+
+bool txn_nth_in(struct store_txn *x, const struct view *v,
+		const struct range *range, uint64_t n, struct slice *key)
+{
+	struct buf name = {0};
+
+	*key = slice_of(NULL, 0);
+	if (!view_nth(x->s, v, range, n, &name))
+		x->txn.failed = txn_no_memory();
+	else if (name.len != 0)
+		*key = txn_copy(&x->txn, buf_slice(&name));
+	buf_release(&name);
+	return key->len != 0;
+}
+
+bool txn_do_nth(struct txn *t, const struct range *range, uint64_t n,
+		struct slice *key)
+{
+	return store_all_are_alive(txn_of(t)->s) &&
+	       txn_nth_in(txn_of(t), &live_keys, range, n, key);
 }
 
 #define PICK_TRIES 100
@@ -145,53 +186,23 @@ void txn_do_seek(struct txn *t, const struct range *range, struct slice after)
 
 bool txn_do_pick(struct txn *t, struct slice *key)
 {
+	static const struct range all;
 	struct store_txn *x = txn_of(t);
-	struct index_cursor cur;
-	struct buf name = {0};
-	uint64_t random;
+	uint64_t n, random;
 	location l;
 
-	x->any_expired = store_has_expired(x->s);
-	for (int i = 0;
-	     i < PICK_TRIES && index_count(x->s->keys.index) > PICK_FEW; i++) {
-		arc4random_buf(&random, sizeof(random));
-		index_pick(x->s->keys.index, random, &cur);
-		l = index_cursor_location(&cur);
-		index_cursor_key(&cur, &name);
-		if (buf_failed(&name) || !is_alive(x, buf_slice(&name), l))
-			continue;
-		txn_depends(x, x->s->commit.applied);
-		*key = txn_copy(t, buf_slice(&name));
-		break;
-	}
-	buf_release(&name);
-	return key->len != 0 || t->paused;
-}
-
-bool txn_do_nth(struct txn *t, const struct range *range, uint64_t n,
-		struct slice *key)
-{
-	const struct store *s = txn_of(t)->s;
-	struct range_walk w;
-	bool found;
-
-	if (store_has_expired(s) || s->keys.deleted != 0)
+	if (!view_count(x->s, &live_keys, &all, &n) || n <= PICK_FEW)
 		return false;
-	range_first(s->keys.index, &w, range, slice_of(NULL, 0));
-	found = w.inside;
-	if (found) {
-		n += index_count_range(s->keys.index, slice_of(NULL, 0),
-				       buf_slice(&w.key));
-		index_seek_rank(s->keys.index, n, &w.cursor);
-		found = w.cursor.valid;
+	txn_depends_on_all(x);
+	x->any_expired = store_has_expired(x->s);
+	for (int i = 0; i < PICK_TRIES; i++) {
+		arc4random_buf(&random, sizeof(random));
+		if (txn_nth_in(x, &live_keys, &all, random % n, key) &&
+		    store_find(x->s, *key, &l) && is_alive(x, *key, l))
+			return true;
 	}
-	if (found) {
-		index_cursor_key(&w.cursor, &w.key);
-		found = !buf_failed(&w.key);
-		*key = txn_copy(t, buf_slice(&w.key));
-	}
-	range_end(&w);
-	return found;
+	*key = slice_of(NULL, 0);
+	return t->paused;
 }
 
 /* ---- snapshots ---- */
@@ -210,89 +221,56 @@ int txn_do_snapshot(struct txn *t, const struct range *range,
 
 static bool snapshot_has_more(const struct store_txn *x)
 {
-	return x->view.inside && x->count < x->snapshot->max;
+	return x->keys.inside && x->page.count < x->page.snapshot->max;
 }
 
 /* After too many keys that are skipped, the page ends early. */
 static void settle_snapshot(struct store_txn *x)
 {
 	struct txn_cursor *c = &x->txn.cursor;
+	struct view_walk *w = &x->keys;
 
 	c->valid = false;
-	while (snapshot_has_more(x) && x->skipped < VIEW_SKIP_MAX) {
-		c->valid = snapshot_shows(x->s, x->snapshot, x->view.key,
-					  x->view.at);
+	while (snapshot_has_more(x) && x->page.skipped < VIEW_SKIP_MAX) {
+		c->valid =
+			snapshot_shows(x->s, x->page.snapshot, w->key, w->at);
 		if (c->valid)
 			break;
-		x->skipped++;
-		view_next(&x->view);
+		x->page.skipped++;
+		view_next(w);
 	}
-	c->key = x->view.key;
-	x->here = x->view.at;
-	c->failed = x->view.failed ? txn_no_memory() : 0;
-}
-
-/* Items lie in no order, so each is a miss in the CPU's caches. */
-#define ITEMS_AHEAD 4u
-
-static void prefetch_ahead(const struct store_txn *x)
-{
-	struct index_cursor cur = x->view.sources->cursor;
-	const struct segment *seg;
-	location l;
-
-	for (unsigned i = 0; i < ITEMS_AHEAD && cur.valid; i++)
-		index_next(&cur);
-	if (!cur.valid)
-		return;
-	l = index_cursor_location(&cur);
-	seg = store_segment(x->s, l);
-	if (seg == NULL || seg->base == NULL ||
-	    location_offset(l) + 256 > seg->durable)
-		return;
-	for (uint64_t line = 0; line < 256; line += 64)
-		__builtin_prefetch(seg->base + location_offset(l) + line);
+	c->key = w->key;
+	c->failed = w->failed ? txn_no_memory() : 0;
 }
 
 static void next_in_snapshot(struct txn *t)
 {
 	if (!t->keys_only)
-		prefetch_ahead(txn_of(t));
-	txn_of(t)->count++;
-	view_next(&txn_of(t)->view);
+		store_hint_ahead(&txn_of(t)->keys);
+	txn_of(t)->page.count++;
+	view_next(&txn_of(t)->keys);
 	settle_snapshot(txn_of(t));
 }
 
 static void item_in_snapshot(struct txn *t, struct item *item)
 {
-	txn_do_item(t, item);
-	txn_of(t)->met_damage |= item->damaged;
+	do_item(t, item);
+	txn_of(t)->page.met_damage |= item->damaged;
 }
 
 static void close_snapshot(struct txn *t)
 {
 	struct store_txn *x = txn_of(t);
+	const struct scan_page *p = &x->page;
 
-	*x->at = SNAPSHOT_END;
+	*p->at = SNAPSHOT_END;
 	if (snapshot_has_more(x))
-		*x->at = snapshot_add_page(x->snapshot,
-					   buf_slice(&x->view.after), x->count);
+		*p->at = snapshot_add_page(p->snapshot,
+					   buf_slice(&x->keys.after), p->count);
 	/* A node asks for the page again when the damage has healed. */
-	else if (!x->met_damage && !t->paused && x->pinned != x->snapshot)
-		snapshot_end(x->s, x->snapshot);
-	view_end(&x->view);
-}
-
-/* It covers a quarter of the store, and was not abandoned after a glance. */
-static bool is_long_scan(const struct store *s, const struct snapshot *snap,
-			 uint64_t done)
-{
-	uint64_t keys = keydir_count(&s->keys);
-	bool failed;
-
-	return done >= keys / 200 && snap->max >= keys / 4 &&
-	       range_count(s->keys.index, &snap->view.range, &failed) >=
-		       keys / 4;
+	else if (!p->met_damage && !t->paused && x->pinned != p->snapshot)
+		snapshot_end(x->s, p->snapshot);
+	view_end(&x->keys);
 }
 
 /* The client did nothing wrong: what it reads from is gone with the time, or
@@ -319,15 +297,13 @@ void txn_do_seek_snapshot(struct txn *t, uint64_t id, uint64_t *at)
 		t->cursor.failed = txn_refuse_snapshot();
 		return;
 	}
-	txn_depends(x, s->commit.applied);
+	txn_depends_on_all(x);
 	snap->stream = x->stream;
-	x->snapshot = snap;
-	x->at = at;
-	x->count = page->count;
-	x->skipped = 0;
-	x->met_damage = false;
-	x->scans = is_long_scan(s, snap, page->count);
-	view_first(s, &snap->view, &x->view, buf_slice(&page->after));
+	x->page = (struct scan_page){snap, at, .count = page->count};
+	x->scans = snapshot_is_long(s, snap, page->count);
+	x->walk = &x->keys;
+	view_first(s, &snap->view, x->walk, &snap->view.range,
+		   buf_slice(&page->after));
 	settle_snapshot(x);
 }
 

@@ -1,7 +1,7 @@
 /*
  * keydir.c - see keydir.h.
  */
-#include "store/keydir.h"
+#include "store/store_internal.h"
 
 #include <stdlib.h>
 
@@ -89,8 +89,11 @@ void keydir_note_created(struct keydir *k, struct slice key, uint64_t version)
 		k->created[place_of(key)] = version;
 }
 
-uint64_t keydir_created(struct keydir *k, struct slice key, uint64_t version)
+uint64_t store_created(struct store *s, struct slice key)
 {
+	uint64_t version = s->commit.version;
+	struct keydir *k = &s->keys;
+
 	if (k->created == NULL) {
 		k->created = malloc(CREATED_PLACES * sizeof(*k->created));
 		/* Then every write looks like its creation. */

@@ -83,6 +83,6 @@ MUST_CHECK int keydir_put(struct keydir *k, struct slice key, location l,
 /* A key that was not there is written; and a number that is another
  * one after that. `version` is the newest of the store. */
 void keydir_note_created(struct keydir *k, struct slice key, uint64_t version);
-uint64_t keydir_created(struct keydir *k, struct slice key, uint64_t version);
+uint64_t store_created(struct store *s, struct slice key);
 
 #endif

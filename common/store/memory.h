@@ -21,6 +21,9 @@ struct memory_state {
 /* store_options.memory. */
 struct memory_budget *store_memory_budget(const struct store *s);
 
+/* Whether the page cache can keep all segments. */
+bool store_fits_in_cache(const struct store *s);
+
 /* Reports the store's current uses to the budget. */
 void store_report_memory(struct store *s);
 

@@ -30,6 +30,11 @@ uint64_t store_expiry_clock(const struct store *s)
 	return now > s->keys.expiry_floor ? now : s->keys.expiry_floor;
 }
 
+void store_freeze_expiry(struct store *s, bool frozen)
+{
+	s->commit.frozen_ms = frozen ? store_expiry_clock(s) : 0;
+}
+
 void store_account(struct store *s, location l, bool live)
 {
 	struct segment *seg = store_segment(s, l);

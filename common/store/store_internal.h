@@ -1,5 +1,5 @@
 /*
- * store_internal.h - struct store, for the files of store/ only.
+ * store_internal.h - struct store, whose fields are for store/ only.
  *
  * A folder uses only those above it in this list:
  *
@@ -172,6 +172,7 @@ uint64_t store_now(const struct store *s);
 
 /* The same, but not before the expiry floor. */
 uint64_t store_expiry_clock(const struct store *s);
+void store_freeze_expiry(struct store *s, bool frozen);
 /* store_now(), as the running transaction first read it. */
 uint64_t store_txn_now(const struct store *s);
 

@@ -46,12 +46,15 @@ static struct slice greater(struct slice a, struct slice b)
 	return slice_cmp(a, b) >= 0 ? a : b;
 }
 
+struct slice range_start(const struct range *range)
+{
+	return greater(range->prefix, range->from);
+}
+
 static void seek_forward(const struct index *ix, struct range_walk *w,
 			 struct slice after)
 {
-	struct slice start = greater(w->range->prefix, w->range->from);
-
-	index_seek(ix, greater(start, after), &w->cursor);
+	index_seek(ix, greater(range_start(w->range), after), &w->cursor);
 	if (w->cursor.valid && after.len != 0 && read_key(w) &&
 	    slice_eq(buf_slice(&w->key), after))
 		index_next(&w->cursor);
@@ -101,7 +104,7 @@ void range_resume(const struct index *ix, struct range_walk *w)
 uint64_t range_count(const struct index *ix, const struct range *range,
 		     bool *failed)
 {
-	struct slice from = greater(range->prefix, range->from), to = range->to;
+	struct slice from = range_start(range), to = range->to;
 	struct buf end = {0};
 	uint64_t n = 0;
 
@@ -117,7 +120,7 @@ uint64_t range_count(const struct index *ix, const struct range *range,
 
 uint64_t range_rank(const struct index *ix, const struct range *range)
 {
-	struct slice from = greater(range->prefix, range->from);
+	struct slice from = range_start(range);
 
 	return from.len != 0 ? index_count_range(ix, slice_of(NULL, 0), from)
 			     : 0;

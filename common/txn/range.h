@@ -30,6 +30,8 @@ uint64_t range_count(const struct index *ix, const struct range *range,
 /* The number of entries before the range. */
 uint64_t range_rank(const struct index *ix, const struct range *range);
 
+/* The lowest key that it can have. */
+struct slice range_start(const struct range *range);
 bool range_contains(const struct range *range, struct slice key);
 
 /* The first key after all those that begin with prefix, into b; false if there

@@ -78,3 +78,14 @@ define() {
 	run -1 "$layers" build table
 	assert_output 'table: low: high/* is not an earlier row'
 }
+
+@test "exec/ may not use a field of the store" {
+	printf '%s\n' store 'exec store' >>table
+	mkdir common/store common/exec
+	printf 'struct store {\n\tint keys;\n};\n' >common/store/store_internal.h
+	echo 'struct run { struct store *db; int keys; };
+		int own(struct run *r) { return r->keys; }
+		int peek(struct run *r) { return r->db->keys; }' >common/exec/run.h
+	run -1 "$layers" build table
+	assert_output 'common/exec/run.h:3: store.keys is private to store/'
+}

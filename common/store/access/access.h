@@ -6,6 +6,13 @@
 
 #include "store/write/write.h"
 
+/* Where the key directory has a key, also in the middle of a stepped write. */
+static inline bool store_find(const struct store *s, struct slice key,
+			      location *l)
+{
+	return keydir_get(&s->keys, key, l);
+}
+
 /* The live item of a system key; KV_ENOTFOUND (without a text)
  * if there is none or it has expired; KV_EDAMAGED. *seq as in store_item(). */
 MUST_CHECK int store_find_system(struct store *s, struct slice key, location *l,
@@ -26,16 +33,41 @@ void hints_fill(struct hints *h, const struct store *s,
 MUST_CHECK bool hints_find(struct hints *h, const struct store *s,
 			   struct slice key, location *l);
 
+static inline bool store_find_hinted(struct store *s, struct slice key,
+				     location *l)
+{
+	return s->commit.steps == NULL && hints_find(&s->keys.hints, s, key, l);
+}
+
+/* Where key i of the last store_hint() is. False: not known. */
+bool store_hinted_at(const struct store *s, unsigned i, location *l);
+/* Hints at an item that the walk will reach soon. */
+void store_hint_ahead(const struct view_walk *w);
+
 /* Loads what the segments' indexes tell of into an empty key directory. */
 MUST_CHECK int store_build_index(struct store *s);
+
+static inline bool store_is_on_demand(const struct store *s)
+{
+	return s->demand != NULL;
+}
 
 /* demand.c, with store_options.on_demand. */
 MUST_CHECK int demand_begin(struct store *s);
 MUST_CHECK int demand_all(struct store *s);
 void demand_end(struct store *s);
 
-/* secondary.c: frees the results of the last search. */
+/* secondary.c: the attached index, or NULL; a search of it in place, whose
+ * results last until store_forget_search(). */
+struct secondary *store_secondary(const struct store *s);
+MUST_CHECK int store_search(struct store *s, const struct search_query *query,
+			    struct search_result *result);
 void store_forget_search(struct store *s);
+/* Where the searches of requests wait for a thread; NULL: they run in place. */
+void store_set_searches(struct store *s, struct search_queue *q);
+struct search_queue *store_searches(const struct store *s);
+
+void store_report(struct store *s, struct txn_stats *stats);
 
 /* Replaces the floor by tombstones, syncing in place. */
 MUST_CHECK int expiry_floor_apply(struct store *s);

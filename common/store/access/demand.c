@@ -8,7 +8,7 @@
  * index, the one that was written to last, the keys are sorted here.
  *
  * What a request names is brought in before it is executed; then everything
- * goes as in any store. Ranges are read from the indexes directly (exec/).
+ * goes as in any store. Ranges are read from the indexes (demand_scan.c).
  * The subkeys of a collection are brought in together, at their first use.
  * Who asks for much else, or for what cannot be named, gets the whole index.
  * So does a search, unless the saved liveness bitmaps serve (live_replay.c).
@@ -257,31 +257,6 @@ int demand_account(struct store *s, bool exact)
 	return r;
 }
 
-/* Brings in the next key of the merge; *key is it. 1, 0 at the end. */
-static int bring_next(struct store *s, struct slice *key, bool *live)
-{
-	struct demand *d = s->demand;
-	struct segment *seg;
-	struct index_entry e;
-	location at;
-	int r = merge_next(&d->merge, &seg, &e);
-
-	if (r != 1)
-		return r;
-	*key = e.key;
-	*live = false;
-	if (key_generation(e.key) != 0) /* see demand_generation() */
-		return 1;
-	if (!is_known(d, e.key)) {
-		r = store_learn(s, seg, &e, false);
-		if (r == 0)
-			r = note_known(s, e.key);
-	}
-	*live = keydir_get(&s->keys, e.key, &at) &&
-		(e.expires_ms == 0 || e.expires_ms > store_expiry_clock(s));
-	return r < 0 ? r : 1;
-}
-
 static int look_up(struct store *s, struct slice key)
 {
 	struct segment *seg;
@@ -291,26 +266,29 @@ static int look_up(struct store *s, struct slice key)
 	return r == 1 ? store_learn(s, seg, &e, false) : r;
 }
 
-int demand_key(struct store *s, struct slice key)
-{
-	int r;
-
-	if (key.len == 0 || key_generation(key) != 0 ||
-	    is_known(s->demand, key))
-		return 0;
-	r = look_up(s, key);
-	/* Where there is none, there is none next time. */
-	return r == 0 ? note_known(s, key) : r;
-}
-
-int demand_get(struct store *s, struct slice key)
+int demand_prepare(struct store *s)
 {
 	int r = s->demand->stale ? demand_restart(s) : 0;
 
 	s->demand->interrupted = true;
-	if (r == 0 && s->demand->nknown >= DEMAND_KEYS_MAX)
+	return r;
+}
+
+int demand_get(struct store *s, struct slice key)
+{
+	int r;
+
+	if (s->demand == NULL)
+		return 0;
+	r = demand_prepare(s);
+	if (r != 0 || key.len == 0 || key_generation(key) != 0 ||
+	    is_known(s->demand, key))
+		return r;
+	if (s->demand->nknown >= DEMAND_KEYS_MAX)
 		return demand_all(s);
-	return r != 0 ? r : demand_key(s, key);
+	r = look_up(s, key);
+	/* Where there is none, there is none next time. */
+	return r == 0 ? note_known(s, key) : r;
 }
 
 /* Passes all items with the prefix to the key directory. */
@@ -370,6 +348,12 @@ void demand_trim_subkeys(struct store *s, uint64_t keep)
 	d->generations = NULL;
 }
 
+bool demand_prunes(const struct store *s, size_t n)
+{
+	return s->demand->entries > DEMAND_LOAD_MAX &&
+	       s->demand->nknown + n > DEMAND_KEYS_MAX;
+}
+
 int demand_only(struct store *s, const struct change *changes, size_t n)
 {
 	location at;
@@ -385,27 +369,31 @@ int demand_only(struct store *s, const struct change *changes, size_t n)
 	return r;
 }
 
-int demand_range(struct store *s, const struct range *range, bool *all)
+int demand_range(struct store *s, const struct range *range)
 {
+	struct demand *d = s->demand;
 	uint64_t living = 0, n = 0;
-	struct slice key;
-	bool live;
-	int r = merge_seek(&s->demand->merge, demand_range_start(range));
+	struct segment *seg;
+	struct index_entry e;
+	location at;
+	int r = merge_seek(&d->merge, range_start(range));
 
-	while (r == 0 && (range->limit == 0 || living <= range->limit)) {
-		r = bring_next(s, &key, &live);
-		if (r != 1)
-			break;
+	while (r == 0 && (range->limit == 0 || living <= range->limit) &&
+	       (r = merge_next(&d->merge, &seg, &e)) == 1 &&
+	       range_contains(range, e.key)) {
+		if (++n == DEMAND_KEYS_MAX || d->nknown >= DEMAND_KEYS_MAX)
+			return demand_all(s);
 		r = 0;
-		if (demand_range_ends(range, key))
-			break;
-		living += live;
-		if (++n == DEMAND_KEYS_MAX) {
-			*all = true;
-			break;
-		}
+		if (key_generation(e.key) != 0) /* see demand_generation() */
+			continue;
+		if (!is_known(d, e.key) &&
+		    (r = store_learn(s, seg, &e, false)) == 0)
+			r = note_known(s, e.key);
+		living += keydir_get(&s->keys, e.key, &at) &&
+			  (e.expires_ms == 0 ||
+			   e.expires_ms > store_expiry_clock(s));
 	}
-	return r;
+	return r < 0 ? r : 0;
 }
 
 /* Everything, as any other store has it. */

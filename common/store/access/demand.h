@@ -37,18 +37,40 @@ struct demand {
 /* Empties the key directory, and merges the segments as they are now. */
 MUST_CHECK int demand_restart(struct store *s);
 
-/* Brings in a key: as one of several of a request, or by itself. */
-MUST_CHECK int demand_key(struct store *s, struct slice key);
+/* The same if that is due, before a request that does not scan. */
+MUST_CHECK int demand_prepare(struct store *s);
+
+/* Brings in a key, or all if there have been many. Any store may be asked. */
 MUST_CHECK int demand_get(struct store *s, struct slice key);
 
-/* Replaces the key directory by the keys of the changes. */
+/* Whether deleting n keys would load too many. Then demand_only() replaces the
+ * key directory by the keys of the changes. */
+bool demand_prunes(const struct store *s, size_t n);
 MUST_CHECK int demand_only(struct store *s, const struct change *changes,
 			   size_t n);
 
-/* Brings in a range from its beginning, up to one live key more than its limit.
- * Sets *all if that would be too many. */
-MUST_CHECK int demand_range(struct store *s, const struct range *range,
-			    bool *all);
+/* A program that keeps writing needs compaction, and so all keys. */
+static inline bool demand_has_written_much(const struct store *s)
+{
+	return s->stats.written_bytes > s->options.segment_max;
+}
+
+/* Brings in a range from its beginning, up to one live key more than its limit;
+ * or all keys, if that would be too many. */
+MUST_CHECK int demand_range(struct store *s, const struct range *range);
+
+/* demand_scan.c: a cursor over a forward range that brings nothing in. Prepare
+ * it once per request. */
+bool demand_can_scan(const struct store *s, enum op op);
+MUST_CHECK int demand_scan_prepare(struct store *s, bool reads_values);
+void demand_scan_seek(struct store *s, struct txn_cursor *c,
+		      const struct range *range, struct slice after);
+void demand_scan_next(struct store *s, struct txn_cursor *c);
+location demand_scan_here(const struct store *s);
+MUST_CHECK int demand_scan_end(struct store *s);
+/* store_append() of the tombstones of the range that was scanned last. */
+MUST_CHECK int demand_scan_delete(struct store *s, const struct change *changes,
+				  size_t n);
 
 /* Brings in the generation's subkeys, unless it has done so before. */
 MUST_CHECK int demand_generation(struct store *s, uint64_t generation);
@@ -70,21 +92,5 @@ uint64_t demand_garbage(const struct store *s);
  * otherwise everything counts as live. The key directory is left empty.
  */
 MUST_CHECK int demand_account(struct store *s, bool exact);
-
-/* The first key that a forward range can have; whether a key is after it. */
-static inline struct slice demand_range_start(const struct range *range)
-{
-	return slice_cmp(range->prefix, range->from) > 0 ? range->prefix
-							 : range->from;
-}
-
-static inline bool demand_range_ends(const struct range *range,
-				     struct slice key)
-{
-	return (range->prefix.len != 0 &&
-		!slice_has_prefix(key, range->prefix) &&
-		slice_cmp(key, range->prefix) > 0) ||
-	       (range->to.len != 0 && slice_cmp(key, range->to) >= 0);
-}
 
 #endif

@@ -497,7 +497,7 @@ static int find_item(struct store_feed *f, struct store *s, struct slice key)
 	struct stored_item item;
 	uint64_t seq;
 	location at;
-	int r = s->demand != NULL ? demand_get(s, key) : 0;
+	int r = demand_get(s, key);
 
 	if (r == 0 && s->demand != NULL && key_is_subkey(key))
 		r = demand_generation(s, key_generation(key));

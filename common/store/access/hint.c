@@ -20,16 +20,29 @@
 /* More of a value comes by itself: the processor sees where it goes. */
 #define LINES_MAX 4u
 
-static void prefetch_item(const struct store *s, location l)
+static inline void prefetch_item(const struct store *s, location l)
 {
 	const struct segment *seg = store_segment(s, l);
 	uint64_t at = location_offset(l), end = at + location_size(l);
 
-	if (at >= seg->durable)
+	if (seg == NULL || seg->base == NULL || at >= seg->durable)
 		return;
 	at &= ~(uint64_t)(CACHE_LINE - 1);
 	for (unsigned i = 0; i < LINES_MAX && at < end; i++, at += CACHE_LINE)
 		__builtin_prefetch(seg->base + at);
+}
+
+/* Items lie in no order, so each is a miss in the CPU's caches. */
+#define ITEMS_AHEAD 4u
+
+void store_hint_ahead(const struct view_walk *w)
+{
+	struct index_cursor cur = w->sources->cursor;
+
+	for (unsigned i = 0; i < ITEMS_AHEAD && cur.valid; i++)
+		index_next(&cur);
+	if (cur.valid)
+		prefetch_item(w->s, index_cursor_location(&cur));
 }
 
 /* As in a pipeline that fills or drains a collection. */
@@ -85,6 +98,13 @@ bool hints_find(struct hints *h, const struct store *s, struct slice key,
 		return place->leaf != NULL;
 	}
 	return false;
+}
+
+bool store_hinted_at(const struct store *s, unsigned i, location *l)
+{
+	const struct hints *h = &s->keys.hints;
+
+	return i < h->n && index_at(s->keys.index, &h->places[i], l);
 }
 
 int store_look_up(struct store *s, struct slice key, location *l,

@@ -76,3 +76,35 @@ void store_forget_search(struct store *s)
 		s->secondary->ops->search_free(s->search);
 	s->search = NULL;
 }
+
+int store_search(struct store *s, const struct search_query *query,
+		 struct search_result *result)
+{
+	const struct secondary_ops *ops = s->secondary->ops;
+	int r = SECONDARY_AGAIN;
+
+	while (r == SECONDARY_AGAIN) {
+		store_forget_search(s);
+		r = ops->search_begin(s->secondary, query, &s->search);
+		if (r != 0)
+			return r;
+		ops->search_run(s->search);
+		r = ops->search_end(s->search, result);
+	}
+	return r;
+}
+
+struct secondary *store_secondary(const struct store *s)
+{
+	return s->secondary;
+}
+
+void store_set_searches(struct store *s, struct search_queue *q)
+{
+	s->searches = q;
+}
+
+struct search_queue *store_searches(const struct store *s)
+{
+	return s->searches;
+}

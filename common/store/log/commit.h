@@ -39,6 +39,12 @@ static inline bool commit_is_timed(const struct store *s)
 	return s->log != NULL ? s->log->prefixes : !s->ident.registers;
 }
 
+/* Whether all nodes can read store format 3. */
+static inline bool commit_has_format3(const struct store *s)
+{
+	return s->log == NULL || s->log->prefixes;
+}
+
 /* Whether all nodes can read store format 4. */
 static inline bool commit_has_format4(const struct store *s)
 {
@@ -63,6 +69,12 @@ static inline uint64_t commit_term(const struct store *s)
 		return s->log->term;
 	return commit_is_timed(s) ? s->commit.run >> (64 - STAMP_TERM_BITS)
 				  : s->commit.run;
+}
+
+/* 0: it is not the leader of a cluster. */
+static inline uint64_t commit_leading_term(const struct store *s)
+{
+	return s->log != NULL && commit_leads(s) ? s->log->term : 0;
 }
 
 static inline uint64_t commit_base_term(const struct store *s)
@@ -112,6 +124,28 @@ static inline uint64_t commit_wait_for(const struct store *s,
 	if (s->log == NULL)
 		return g->last_seq;
 	return version > s->commit.agreed ? version : 0;
+}
+
+/* The same if it reveals that a key is absent, or any other state. */
+static inline uint64_t store_last_delete(const struct store *s)
+{
+	return s->commit.last_delete;
+}
+
+static inline uint64_t store_applied(const struct store *s)
+{
+	return s->commit.applied;
+}
+
+static inline bool commit_is_revealed(const struct store *s, uint64_t seq)
+{
+	return seq <= s->commit.revealed;
+}
+
+/* The highest that was given out. */
+static inline uint64_t store_version(const struct store *s)
+{
+	return s->commit.version;
 }
 
 static inline bool commit_is_held(const struct store *s)

@@ -15,6 +15,11 @@
 MUST_CHECK int store_item(const struct store *s, location l,
 			  struct stored_item *item, uint64_t *seq);
 
+static inline bool store_item_is_durable(const struct store *s, location l)
+{
+	return location_offset(l) < store_segment(s, l)->durable;
+}
+
 /* A durable item, without a second try or any change to the segment. False:
  * ask store_item(). */
 MUST_CHECK bool store_item_at_once(const struct segment *seg, uint64_t at,
@@ -52,6 +57,12 @@ static inline struct compression *compression_refresh(struct store *s)
 	if (!s->compression.is_current)
 		compression_load(s);
 	return &s->compression;
+}
+
+/* For a thread that may not change the store. NULL: they need a refresh. */
+static inline const struct dictionaries *compression_peek(const struct store *s)
+{
+	return s->compression.is_current ? &s->compression.dictionaries : NULL;
 }
 
 /* item_decompress(), for any item. */
@@ -146,6 +157,9 @@ MUST_CHECK int snapshot_take_private(struct store *s, void (*lose)(void *arg),
  * the snapshot was taken. */
 bool snapshot_shows(const struct store *s, const struct snapshot *snap,
 		    struct slice key, location l);
+/* It covers a quarter of the store, and was not abandoned after a glance. */
+bool snapshot_is_long(const struct store *s, const struct snapshot *snap,
+		      uint64_t done);
 struct snapshot *snapshot_find(struct store *s, uint64_t id); /* or NULL */
 void snapshot_end(struct store *s, struct snapshot *snap);
 

@@ -202,6 +202,17 @@ bool snapshot_shows(const struct store *s, const struct snapshot *snap,
 	       item.expires_ms > snap->taken_ms;
 }
 
+bool snapshot_is_long(const struct store *s, const struct snapshot *snap,
+		      uint64_t done)
+{
+	uint64_t keys = keydir_count(&s->keys);
+	bool failed;
+
+	return done >= keys / 200 && snap->max >= keys / 4 &&
+	       range_count(s->keys.index, &snap->view.range, &failed) >=
+		       keys / 4;
+}
+
 struct snapshot *snapshot_find(struct store *s, uint64_t id)
 {
 	if (s->snapshots == NULL)

@@ -10,6 +10,15 @@
 #include <assert.h>
 #include <stdlib.h>
 
+const struct view live_keys = {.seq = UINT64_MAX};
+const struct view live_system = {.seq = UINT64_MAX, .system = true};
+
+static const struct index *live_index(const struct store *s,
+				      const struct view *v)
+{
+	return v->system ? s->keys.system : s->keys.index;
+}
+
 int view_open(struct store *s, struct view *v, const struct range *range,
 	      bool system, uint64_t seq)
 {
@@ -117,7 +126,7 @@ bool view_get(const struct store *s, const struct view *v, struct slice key,
 {
 	if ((v->before == NULL || !index_get(v->before, key, l)) &&
 	    history_get(&s->history, key, v->seq, UINT64_MAX, l) == NULL &&
-	    !index_get(v->system ? s->keys.system : s->keys.index, key, l))
+	    !index_get(live_index(s, v), key, l))
 		return false;
 	return *l != UNDO_ABSENT && !location_is_deleted(*l);
 }
@@ -140,12 +149,16 @@ bool views_reach(const struct store *s, uint64_t seq)
 	return false;
 }
 
+static bool overlaps(const struct deleted_range *range, struct slice prefix)
+{
+	return slice_has_prefix(range->prefix, prefix) ||
+	       slice_has_prefix(prefix, range->prefix);
+}
+
 static bool needs(const struct view *v, const struct deleted_range *range)
 {
 	return v->system == range->subkeys && range->seq > v->seq &&
-	       range->keys != NULL &&
-	       (slice_has_prefix(range->prefix, v->range.prefix) ||
-		slice_has_prefix(v->range.prefix, range->prefix));
+	       range->keys != NULL && overlaps(range, v->range.prefix);
 }
 
 size_t view_own_memory(const struct view *v)
@@ -227,6 +240,9 @@ static const struct index *index_of(const struct store *s, const struct view *v,
 {
 	const struct deleted_range *range;
 
+	if (is_live_view(v))
+		return live_index(s, v);
+	assert(v->ranks);
 	TAILQ_FOREACH (range, &s->history.ranges, next)
 		if (needs(v, range) && slice_has_prefix(prefix, range->prefix))
 			return range->keys;
@@ -238,7 +254,6 @@ bool view_count(const struct store *s, const struct view *v,
 {
 	bool failed = v->failed;
 
-	assert(v->ranks);
 	*n = count_in(index_of(s, v, range->prefix), range, &failed) +
 	     count_in(v->deleted, range, &failed) -
 	     count_in(v->created, range, &failed);
@@ -290,11 +305,13 @@ bool view_nth(const struct store *s, const struct view *v,
 	const struct index *ix = index_of(s, v, range->prefix);
 	bool failed = v->failed, found;
 
-	assert(v->ranks && !range->reverse);
+	assert(!range->reverse);
 	if (count_in(v->created, range, &failed) == 0 &&
 	    count_in(v->deleted, range, &failed) == 0) {
-		found = n < count_in(ix, range, &failed);
-		failed |= found && !key_at(ix, range_rank(ix, range) + n, key);
+		n += range_rank(ix, range);
+		found = n < index_count(ix);
+		failed |= found && !key_at(ix, n, key);
+		found = found && range_contains(range, buf_slice(key));
 	} else {
 		found = search_rank(s, v, ix, range, n, key, &failed) ||
 			search_rank(s, v, v->deleted, range, n, key, &failed);
@@ -319,13 +336,12 @@ static int compare_sources(const void *a, const void *b)
 	return compare(a, b);
 }
 
-static void settle(struct view_walk *w)
+static inline void settle(struct view_walk *w)
 {
-	const struct range_walk *first = compare(&w->changed, w->sources) <= 0
-						 ? &w->changed
-						 : w->sources;
+	const struct range_walk *first = w->sources;
 
-	w->failed = w->failed || w->changed.failed || buf_failed(&w->after);
+	if (w->changed.inside && compare(&w->changed, first) <= 0)
+		first = &w->changed;
 	w->inside = first->inside && !w->failed;
 	if (w->inside) {
 		w->key = buf_slice(&first->key);
@@ -333,35 +349,51 @@ static void settle(struct view_walk *w)
 	}
 }
 
-static void add_source(struct view_walk *w, const struct view *v,
-		       const struct index *ix)
+static void add_source(struct view_walk *w, const struct index *ix,
+		       struct slice after)
 {
 	struct range_walk *source = &w->sources[w->nsources++];
 
-	range_first(ix, source, &v->range, buf_slice(&w->after));
-	w->failed = w->failed || source->failed;
+	range_first(ix, source, w->range, after);
+	w->failed |= source->failed;
+}
+
+/* Adds what the key directory no longer has. */
+static void add_history(struct view_walk *w, struct slice after)
+{
+	const struct view *v = w->view;
+	const struct deleted_range *range;
+	struct range_walk *list;
+	size_t n = 1;
+
+	buf_append_slice(&w->after, after);
+	if (v->before != NULL)
+		range_first(v->before, &w->changed, w->range, after);
+	TAILQ_FOREACH (range, &w->s->history.ranges, next)
+		n += needs(v, range) && overlaps(range, w->range->prefix);
+	list = calloc(n, sizeof(*list));
+	w->failed |= v->failed || w->changed.failed || buf_failed(&w->after) ||
+		     list == NULL;
+	if (list == NULL)
+		return;
+	list[0] = w->only;
+	w->sources = list;
+	TAILQ_FOREACH (range, &w->s->history.ranges, next)
+		if (needs(v, range) && overlaps(range, w->range->prefix))
+			add_source(w, range->keys, after);
+	qsort(list, n, sizeof(*list), compare_sources);
 }
 
 void view_first(const struct store *s, const struct view *v,
-		struct view_walk *w, struct slice after)
+		struct view_walk *w, const struct range *range,
+		struct slice after)
 {
-	const struct deleted_range *range;
-	size_t n = 1;
-
-	TAILQ_FOREACH (range, &s->history.ranges, next)
-		n += needs(v, range);
-	*w = (struct view_walk){.sources = calloc(n, sizeof(*w->sources))};
-	buf_append_slice(&w->after, after);
-	w->failed = v->failed || w->sources == NULL;
-	if (w->failed)
-		return;
-	add_source(w, v, v->system ? s->keys.system : s->keys.index);
-	TAILQ_FOREACH (range, &s->history.ranges, next)
-		if (needs(v, range))
-			add_source(w, v, range->keys);
-	qsort(w->sources, n, sizeof(*w->sources), compare_sources);
-	if (v->before != NULL)
-		range_first(v->before, &w->changed, &v->range, after);
+	*w = (struct view_walk){
+		.s = s, .view = v, .range = range, .sources = &w->only};
+	w->changes = index_changes(live_index(s, v));
+	add_source(w, live_index(s, v), after);
+	if (!is_live_view(v))
+		add_history(w, after);
 	settle(w);
 }
 
@@ -381,7 +413,18 @@ static void advance_first_source(struct view_walk *w)
 	}
 }
 
-void view_next(struct view_walk *w)
+__attribute__((noinline)) static void resume(struct view_walk *w)
+{
+	struct buf key = {0};
+
+	buf_append_slice(&key, w->key);
+	view_end(w);
+	view_first(w->s, w->view, w, w->range, buf_slice(&key));
+	w->failed |= buf_failed(&key);
+	buf_release(&key);
+}
+
+__attribute__((noinline)) static void advance_all(struct view_walk *w)
 {
 	struct slice key;
 
@@ -392,6 +435,21 @@ void view_next(struct view_walk *w)
 		range_next(&w->changed);
 	while (w->sources->inside && slice_eq(buf_slice(&w->sources->key), key))
 		advance_first_source(w);
+	w->failed |= w->changed.failed || buf_failed(&w->after);
+}
+
+/* Whatever changes a view or its deleted ranges also changes the index. */
+void view_next(struct view_walk *w)
+{
+	assert(w->inside);
+	if (w->changes != index_changes(live_index(w->s, w->view))) {
+		resume(w);
+	} else if (is_live_view(w->view)) {
+		range_next(&w->only);
+		w->failed = w->only.failed;
+	} else {
+		advance_all(w);
+	}
 	settle(w);
 }
 
@@ -399,7 +457,8 @@ void view_end(struct view_walk *w)
 {
 	for (size_t i = 0; i < w->nsources; i++)
 		range_end(&w->sources[i]);
-	free(w->sources);
+	if (w->sources != &w->only)
+		free(w->sources);
 	range_end(&w->changed);
 	buf_release(&w->after);
 }

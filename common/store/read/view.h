@@ -29,6 +29,15 @@ struct view {
 	bool has_changed;	     /* one of those has */
 };
 
+/* The clients' keys and the system keys as they are: views that are never
+ * opened, and so record no change. */
+extern const struct view live_keys, live_system;
+
+static inline bool is_live_view(const struct view *v)
+{
+	return v->seq == UINT64_MAX;
+}
+
 /* With a `seq` below commit.applied, the caller must pass the changes since
  * then to view_record(), oldest first. 0 or KV_ENOMEM. */
 MUST_CHECK int view_open(struct store *s, struct view *v,
@@ -58,9 +67,9 @@ bool view_is_current(const struct store *s, const struct view *v);
 void view_watch(struct view *v, const struct index *keys, struct slice key);
 bool view_watch_has_changed(const struct store *s, const struct view *v);
 
-/* For a view that `ranks`, and a range within one generation of subkeys: the
- * number of keys, and the key with `n` before it (empty: none). The range is a
- * forward one for that. False: out of memory. */
+/* For a live view, or one that `ranks` and a range within one generation of
+ * subkeys: the number of keys, and the key with `n` before it (empty: none).
+ * The range is a forward one for that. False: out of memory. */
 bool view_count(const struct store *s, const struct view *v,
 		const struct range *range, uint64_t *n);
 bool view_nth(const struct store *s, const struct view *v,
@@ -84,18 +93,22 @@ size_t view_memory(const struct store *s, const struct view *v);
 bool views_need(const struct store *s, const struct deleted_range *range);
 
 /*
- * Steps through a view until the store changes. It also stops at keys that were
- * created after the view (`at` is UNDO_ABSENT), so that the caller can bound
- * its work. Start with zeros.
+ * Steps through a part of a view, and finds its place again if the store has
+ * changed. It also stops at keys that were created after the view (`at` is
+ * UNDO_ABSENT), so that the caller can bound its work. It must not be moved.
  */
 struct view_walk {
 	bool inside; /* there is a current entry */
 	bool failed; /* out of memory, now or for the view */
 	struct slice key;
 	location at;
-	struct buf after; /* the key before the current one */
+	struct buf after; /* the key before that; not kept in a live view */
 
-	struct range_walk changed;
+	const struct store *s;
+	const struct view *view;
+	const struct range *range;
+	uint64_t changes; /* of the index, when the walk was placed */
+	struct range_walk changed, only;
 	struct range_walk *sources; /* of unchanged keys, sorted by next key */
 	size_t nsources;
 };
@@ -103,7 +116,8 @@ struct view_walk {
 #define VIEW_SKIP_MAX 16384u /* entries to skip in one loop iteration */
 
 void view_first(const struct store *s, const struct view *v,
-		struct view_walk *w, struct slice after);
+		struct view_walk *w, const struct range *range,
+		struct slice after);
 void view_next(struct view_walk *w);
 void view_end(struct view_walk *w);
 

@@ -116,7 +116,7 @@ static int read_view(struct store *s, struct store_snapshot *snap, size_t from,
 	struct view_walk w;
 	int r = 0;
 
-	view_first(s, v, &w, buf_slice(&snap->after));
+	view_first(s, v, &w, &v->range, buf_slice(&snap->after));
 	while (w.inside && skipped < VIEW_SKIP_MAX && out->len - from < max) {
 		if (w.at == UNDO_ABSENT)
 			skipped++;

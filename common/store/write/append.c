@@ -654,3 +654,17 @@ void store_check_rollback(struct store *s, int code)
 			   "cannot roll back a write: out of memory; reopen "
 			   "the store");
 }
+
+/* Per-key tombstones that surely fit in the reserve of a full disk. */
+#define TIGHT_KEYS 256u
+
+/* A few keys get a tombstone each: subscribers then find them in the log, also
+ * after a restart. */
+bool store_deletes_by_prefix(const struct store *s, struct slice prefix,
+			     uint64_t keys)
+{
+	return prefix.len <= PREFIX_TOMBSTONE_MAX &&
+	       !prefix_is_of_subkeys(prefix) && commit_has_format3(s) &&
+	       (keys > s->options.step ||
+		(s->space.tight && keys > TIGHT_KEYS));
+}

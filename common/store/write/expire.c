@@ -87,7 +87,7 @@ bool store_expiry_next(struct store *s, uint64_t now, struct buf *entry,
 
 bool store_has_expired(const struct store *s)
 {
-	return s->keys.next_expiry_ms != UINT64_MAX &&
+	return store_has_ttls(s) &&
 	       s->keys.next_expiry_ms <= store_expiry_clock(s);
 }
 
@@ -110,6 +110,32 @@ uint64_t store_last_expired(const struct store *s)
 		memcpy(&be, entry.data, sizeof(be));
 	buf_release(&entry);
 	return be64toh(be);
+}
+
+bool store_count_alive(const struct store *s, const struct range *range,
+		       uint64_t *n)
+{
+	const struct keydir *k = &s->keys;
+	uint64_t be = htobe64(store_expired_to(s) + 1);
+	const struct range due = {.to = slice_of(&be, sizeof(be))};
+	struct range_walk w;
+
+	if (index_count_range(k->expiries, due.from, due.to) > *n ||
+	    (k->deleted != 0 && *n != index_count(k->index)))
+		return false;
+	*n -= k->deleted;
+	range_first(k->expiries, &w, &due, due.from);
+	for (; w.inside; range_next(&w)) {
+		struct stored_item item;
+		struct expiry_entry e;
+
+		*n -= expiry_read(s, &w.cursor, &w.key, &e) &&
+		      expiry_check(s, &e, &item) == 0 &&
+		      !key_is_system(item.key) &&
+		      range_contains(range, item.key);
+	}
+	range_end(&w);
+	return !w.failed;
 }
 
 bool store_expire_key(struct store *s, struct slice key)
@@ -176,9 +202,9 @@ size_t store_expire(struct store *s, size_t max)
 
 	if (!commit_leads(s))
 		follow_expiry(s);
-	if (s->keys.next_expiry_ms == UINT64_MAX || s->health.failed ||
-	    s->options.read_only || s->commit.steps != NULL ||
-	    !commit_leads(s) || commit_is_held(s) || s->ident.registers)
+	if (!store_has_ttls(s) || s->health.failed || s->options.read_only ||
+	    s->commit.steps != NULL || !commit_leads(s) || commit_is_held(s) ||
+	    s->ident.registers)
 		return 0;
 	now = to = store_expiry_clock(s);
 	if (now < s->keys.next_expiry_ms) {

@@ -46,6 +46,12 @@ struct memory_budget *store_memory_budget(const struct store *s)
 	return s->options.memory;
 }
 
+bool store_fits_in_cache(const struct store *s)
+{
+	return s->options.memory != NULL &&
+	       segments_used_bytes(&s->segs) < s->options.memory->limit / 2;
+}
+
 void store_report_memory(struct store *s)
 {
 	struct memory_budget *m = s->options.memory;

@@ -28,6 +28,14 @@ MUST_CHECK int store_may_append(const struct store *s);
 /* Appends the changes as one record and applies them: all or none. */
 MUST_CHECK int store_append(struct store *s, const struct change *changes,
 			    size_t n);
+/* The memory that it may move, and that no change may point into. */
+static inline struct slice store_movable_bytes(const struct store *s)
+{
+	const struct group *g = TAILQ_LAST(&s->commit.groups, group_queue);
+
+	return g != NULL ? buf_slice(&g->bytes) : slice_of(NULL, 0);
+}
+
 /* The item that a change becomes; it points into the change. */
 void change_item(const struct change *c, uint64_t version,
 		 struct stored_item *item);
@@ -59,6 +67,9 @@ bool change_is_idle(const struct store *s, const struct change *c);
 /* What a record of these changes may take its space from. */
 enum space_use store_space_use(const struct store *s,
 			       const struct change *changes, size_t n);
+/* Whether so many keys are to be deleted by a prefix tombstone. */
+bool store_deletes_by_prefix(const struct store *s, struct slice prefix,
+			     uint64_t keys);
 /* store_append() in parts. A record that has its place in the log. */
 struct placed {
 	struct group *group;
@@ -110,6 +121,11 @@ static inline uint64_t steps_bytes_large(const struct store *s)
 
 bool steps_find_before(const struct store *s, struct slice key, location *l);
 
+static inline bool steps_are_open(const struct store *s)
+{
+	return s->commit.steps != NULL;
+}
+
 /* The location of a client's key, as lookups are to see it. False: none. */
 static inline bool steps_find(const struct store *s, struct slice key,
 			      location *l)
@@ -117,6 +133,13 @@ static inline bool steps_find(const struct store *s, struct slice key,
 	return s->commit.steps == NULL
 		       ? index_get(s->keys.index, key, l)
 		       : !key_is_system(key) && steps_find_before(s, key, l);
+}
+
+static inline bool steps_find_subkey(struct store *s, struct slice key,
+				     location *l)
+{
+	return s->commit.steps == NULL ? index_get_near(s->keys.system, key, l)
+				       : steps_find_before(s, key, l);
 }
 
 void steps_finish_now(struct store *s);

@@ -1,0 +1,86 @@
+/*
+ * report.c - the statistics of a store.
+ */
+#include "store/access/access.h"
+
+/* An estimate. */
+static uint64_t saved_of_live(const struct segment *seg)
+{
+	uint64_t items =
+		seg->tail - SEGMENT_RECORDS_AT - seg->records * RECORD_HEADER;
+
+	return seg->live >= items
+		       ? segment_saved_bytes(seg)
+		       : (uint64_t)((double)segment_saved_bytes(seg) *
+				    (double)seg->live / (double)items);
+}
+
+/* What the files take. */
+static void measure(const struct store *s, struct txn_stats *stats)
+{
+	for (unsigned i = 0; i < s->segs.nslots; i++) {
+		const struct segment *seg = s->segs.slots[i];
+
+		if (seg == NULL || seg->state == SEGMENT_FORMING)
+			continue;
+		stats->segments++;
+		if (seg->durable != SEGMENT_RECORDS_AT) /* it has a file */
+			stats->disk_bytes += seg->mapped;
+		stats->tombstone_bytes += seg->tombstones;
+		if (seg->live != 0)
+			stats->compress_saved_bytes += saved_of_live(seg);
+		if (seg->index != NULL)
+			stats->disk_bytes += segment_index_bytes(seg->index);
+		else if (seg->front != NULL)
+			stats->disk_bytes += segment_index_bytes(seg->front);
+	}
+	for (unsigned i = 0; i < s->space.nspares; i++)
+		stats->disk_bytes += s->space.spares[i].size;
+	stats->disk_free_bytes = fs_room(s->fs, s->dir);
+}
+
+void store_report(struct store *s, struct txn_stats *stats)
+{
+	const char *full;
+
+	*stats = (struct txn_stats){
+		.dir = s->dir,
+		.replicated = !commit_is_local(s),
+		.keys = keydir_count(&s->keys),
+		.keys_with_ttl =
+			index_count(s->keys.expiries) - s->keys.system_expiries,
+		.version = s->commit.version,
+		.index_bytes = index_memory(s->keys.index) +
+			       index_memory(s->keys.system) +
+			       index_memory(s->keys.expiries),
+		.live_bytes = segments_live_bytes(&s->segs),
+		.used_bytes = segments_used_bytes(&s->segs),
+		.spare_segments = s->space.nspares,
+		.waiting_bytes = s->commit.waiting,
+		.syncs = s->stats.syncs,
+		.sync_failures = s->stats.sync_failures,
+		.injected_failures = s->stats.injected_failures,
+		.written_bytes = s->stats.written_bytes,
+		.compacted_bytes = s->stats.compacted_bytes,
+		.released_segments = s->stats.released_segments,
+		.expired_keys = s->stats.expired_keys,
+		.damaged_items = store_damaged(s),
+		.healed_items = s->stats.healed_items,
+		.healed_entries = s->stats.healed_entries,
+		.compress = compression_refresh(s)->setting.on,
+		.scrub_passes = s->scrub.passes,
+		.scrub_last_ms = s->scrub.ended_ms,
+		.scrub_last_found = s->scrub.found,
+		.scrub_mended = s->scrub.mended,
+		.read_only_reason = s->health.failed != 0  ? s->health.why
+				    : s->options.read_only ? "opened read-only"
+							   : NULL,
+		.full_reason = store_is_full(s, &full) ? full : NULL,
+	};
+	/* The entries of a deleted range are removed in the background. */
+	if (stats->keys_with_ttl > stats->keys)
+		stats->keys_with_ttl = stats->keys;
+	stats->compress_dictionaries = (unsigned)__builtin_popcountll(
+		s->compression.dictionaries.used);
+	measure(s, stats);
+}
