@@ -350,25 +350,26 @@ static bool has_recovered(const struct store *s)
 
 void space_trim_reserve(struct store *s)
 {
-	if (s->space.reserve != NULL &&
-	    whole_reserve(s) < s->space.reserve_size)
+	if (s->space.tight && whole_reserve(s) < s->space.reserve_size)
 		shrink_reserve(&s->space, whole_reserve(s));
 }
 
-uint64_t space_wants_reserve(struct store *s)
+bool space_renews_reserve(struct store *s, struct spare *renewal)
 {
 	struct space *sp = &s->space;
 	uint64_t size = sp->cannot_reserve ? 0 : whole_reserve(s);
 
 	/* What it has must not be given up for space that is gone. */
-	if (sp->reserve != NULL && sp->reserve_size < size)
+	if (sp->reserve != NULL && sp->reserve_size != size)
 		look(s);
-	if (sp->reserve_size >= size || sp->starved || drew_just_now(s) ||
-	    !has_free(s, size - sp->reserve_size))
-		return 0;
-	sp->drawn = 0;
-	shrink_reserve(sp, 0);
-	return size;
+	if (sp->reserve_size == size || sp->starved || drew_just_now(s) ||
+	    (size < sp->reserve_size ? sp->tight
+				     : !has_free(s, size - sp->reserve_size)))
+		return false;
+	*renewal = (struct spare){.file = sp->reserve, .size = size};
+	sp->reserve = NULL;
+	sp->reserve_size = sp->drawn = 0;
+	return true;
 }
 
 /* ---- spares ---- */

@@ -90,10 +90,11 @@ bool space_rescue(struct store *s, uint64_t bytes,
 		  enum ballast_priority priority);
 /* The size that the ballast should be given now, or 0. */
 uint64_t space_wants_ballast(const struct store *s);
-/* Frees the part of the reserve that the store no longer needs. */
+/* If space is tight, frees the part of the reserve that is no longer needed. */
 void space_trim_reserve(struct store *s);
-/* The size of the reserve that should be made now, or 0. The old one goes. */
-uint64_t space_wants_reserve(struct store *s);
+/* True: a task is to close renewal->file, which may wait for the disk, and to
+ * make a reserve of renewal->size bytes, unless that is 0. */
+bool space_renews_reserve(struct store *s, struct spare *renewal);
 /* There may be more than there was: nothing stands against a try. */
 void space_made(struct space *sp);
 /* 0, or KV_EFULL: what grows the store has to wait although it would fit. */

@@ -118,10 +118,15 @@ static void spare_end(struct store *s, struct store_task *task)
 static void reserve_run(struct store_task *task)
 {
 	const struct store *s = task->store;
-	int r = task->is_ballast ? ballast_fill(s->fs, s->dir, task->spare.size)
-				 : fs_reserve(s->fs, s->dir, task->spare.size,
-					      &task->spare.file);
+	int r = 0;
 
+	file_close(task->spare.file);
+	task->spare.file = NULL;
+	if (task->is_ballast)
+		r = ballast_fill(s->fs, s->dir, task->spare.size);
+	else if (task->spare.size != 0)
+		r = fs_reserve(s->fs, s->dir, task->spare.size,
+			       &task->spare.file);
 	if (space_is_short(r))
 		task->short_of = r;
 }
@@ -139,7 +144,7 @@ static void reserve_end(struct store *s, const struct store_task *task)
 	} else if (task->spare.file != NULL) {
 		sp->reserve = task->spare.file;
 		sp->reserve_size = task->spare.size;
-	} else {
+	} else if (task->spare.size != 0) {
 		sp->cannot_reserve = true;
 	}
 }
@@ -414,7 +419,7 @@ static bool choose(struct store *s, struct store_task *task)
 		space_trim_reserve(s);
 	}
 	if (resizes && is_due(s, task, TASK_RESERVE) &&
-	    (task->spare.size = space_wants_reserve(s)) != 0)
+	    space_renews_reserve(s, &task->spare))
 		return true;
 	if (is_due(s, task, TASK_SEAL))
 		task->seg = seal_wanted(s, &task->seal);

@@ -219,6 +219,36 @@ static void no_write_waits_for_the_zeros_of_a_large_segment(void)
 	end();
 }
 
+static void an_old_reserve_is_freed_by_the_task(void)
+{
+	unsigned renewals = 0;
+
+	sim = simfs_new((size_t)8 << 20);
+	simfs_share(sim);
+	simfs_limit(sim, (uint64_t)4 << 30);
+	CHECK_INT(store_open(&s, "/db",
+			     &(struct store_options){.fs = simfs_fs(sim),
+						     .segment_min = 64 << 10,
+						     .create = true}),
+		  0);
+	for (unsigned i = 0; i < 100; i++) {
+		struct store_task *task;
+		uint64_t room, reserve = s->space.reserve_size;
+
+		set_numbered('a', i, 20000);
+		room = fs_room(s->fs, s->dir);
+		task = store_task_begin(s);
+		CHECK_INT(fs_room(s->fs, s->dir), room);
+		if (task == NULL)
+			continue;
+		store_task_run(task);
+		CHECK_INT(store_task_end(s, task), 0);
+		renewals += reserve != 0 && s->space.reserve_size > reserve;
+	}
+	CHECK(renewals != 0);
+	end();
+}
+
 /* Like a saturated server, which gets to one step in each iteration. */
 static void compaction_keeps_up_with_large_iterations(void)
 {
@@ -255,5 +285,6 @@ static void compaction_keeps_up_with_large_iterations(void)
 TEST_MAIN(T(a_seal_is_on_disk_before_the_next_segment_goes),
 	  T(a_spare_is_on_disk_when_it_is_taken),
 	  T(compaction_syncs_as_it_goes),
+	  T(an_old_reserve_is_freed_by_the_task),
 	  T(no_write_waits_for_the_zeros_of_a_large_segment),
 	  T(compaction_keeps_up_with_large_iterations))
