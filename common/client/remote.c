@@ -265,7 +265,7 @@ static int receive_reply(struct remote *r, const struct request *req,
 	while ((e = receive_line(r, deadline_ms, &line)) == 0) {
 		*code = json_reply_parse(r->arena, line, req->op, now_for(req),
 					 reply);
-		if (*code != 0 || !reply->unfinished)
+		if (*code != 0 || reply->stage == REPLY_FINAL)
 			break;
 		*deadline_ms =
 			MAX(*deadline_ms, clock_monotonic_ms() + silence_ms);

@@ -52,15 +52,6 @@ struct subscriber {
 
 struct coord_ops {
 	const struct capabilities *capabilities;
-	/* Answers in place, or is false: nothing was done, and the request is
-	 * to be submitted. It answers all commands but long ones, and writes
-	 * to their keys. NULL: it never does. */
-	bool (*answer)(struct coord *c, const struct request *req,
-		       struct reply *reply);
-	/* Carries out a write in place if it succeeds at once. False: it has
-	 * had no effect. NULL: it never does. */
-	bool (*try_write)(struct coord *c, const struct request *req,
-			  struct reply *reply);
 	void (*submit)(struct coord *c, const struct request *req,
 		       coord_reply_fn *fn, void *arg);
 	/* Advice on what will be submitted next: see store_hint(). NULL: no
@@ -76,9 +67,6 @@ struct coord_ops {
 	/* The server is to end: nobody is kept waiting for a lock any more. */
 	void (*end_waits)(struct coord *c);
 	void (*flushed)(struct coord *c, int failed);
-	/* It honours request.progress: the reply may then be `paused`, during
-	 * the call only, and the caller submits the request again. */
-	bool pauses;
 	/* Runs the paused requests that it keeps, as far as they are ready.
 	 * Called once per iteration after exec.due was set or a fetch has
 	 * ended. NULL: it keeps none. */
@@ -127,30 +115,33 @@ static inline void coord_key_changed(struct coord *c, struct slice key)
 		waiters_key_changed(c->watchers, key);
 }
 
-static inline bool coord_answers(const struct coord *c)
-{
-	return c->ops->answer != NULL;
-}
-
-/* True: the reply is there; its slices live until the next call. A caller that
- * can do with the reply at once is spared the place where it would wait. */
-static inline bool coord_answer(struct coord *c, const struct request *req,
-				struct reply *reply)
-{
-	return coord_answers(c) && c->ops->answer(c, req, reply);
-}
-
 static inline void coord_submit(struct coord *c, const struct request *req,
 				coord_reply_fn *fn, void *arg)
 {
-	int r = capability_check_request(c->ops->capabilities, req);
+	/* A command checks what it needs as it runs. */
+	int r = req->op == OP_COMMAND
+			? 0
+			: capability_check_request(c->ops->capabilities, req);
 
 	if (r == 0)
 		c->ops->submit(c, req, fn, arg);
 	else
-		fn(arg, req,
-		   &(struct reply){
-			   .op = req->op, .code = r, .message = err_text()});
+		request_refuse(req, fn, arg, r, "%s", err_text());
+}
+
+static inline struct coord *coord_of(struct executor *e)
+{
+	return (struct coord *)((char *)e - offsetof(struct coord, exec));
+}
+
+/* For executor_ops.start, where a pending request stays on this node. */
+static inline void coord_resubmit(struct pending *w)
+{
+	const struct request *req = pending_enter(w);
+
+	if (req != NULL)
+		coord_submit(coord_of(w->executor), req, pending_on_reply, w);
+	(void)pending_leave(w);
 }
 
 static inline void coord_hint(struct coord *c, const struct slice *keys,
@@ -231,8 +222,8 @@ struct solo_options {
 	uint32_t debug_rate;
 };
 
-/* One store alone: every request is applied locally and answered during the
- * call. The store stays the caller's. NULL: out of memory. */
+/* One store alone: every request is applied locally. The store stays the
+ * caller's. NULL: out of memory. */
 struct coord *solo_new(struct store *store, const struct solo_options *options);
 
 /* Whether a client may hold a lock. Its lease runs only while a server does. */

@@ -27,7 +27,6 @@ struct solo {
 	uint64_t random; /* never 0 */
 	struct locks locks;
 	uint64_t rollbacks; /* of the store, at the last flush */
-	bool is_long; /* the request that solo_answer() has just declined */
 };
 
 /* xorshift64* by Marsaglia and Vigna: few states, but a seed replays it. */
@@ -94,21 +93,12 @@ static void injure(struct solo *solo, const struct reply *reply,
 		store_inject_sync_failure(solo->store);
 }
 
-/* `before`: the length of the log before the request. */
-static void note_outcome(struct solo *solo, const struct request *req,
-			 struct reply *reply, uint64_t before)
-{
-	reply->wrote = store_appended(solo->store) != before + reply->expired;
-	injure(solo, reply, req->debug_unreliable);
-}
-
 static void run_lock(void *arg, const struct request *req, struct reply *reply)
 {
 	struct solo *solo = arg;
-	uint64_t before = store_appended(solo->store);
 
 	store_execute(solo->store, req, reply);
-	note_outcome(solo, req, reply, before);
+	injure(solo, reply, req->debug_unreliable);
 }
 
 static void key_changed(void *arg, struct slice key)
@@ -138,102 +128,36 @@ static void solo_end_waits(struct coord *c)
 	locks_end(locks);
 }
 
-static void execute(struct solo *solo, const struct request *req,
-		    struct reply *reply)
-{
-	uint64_t before = store_appended(solo->store);
-
-	if (store_execute_short(solo->store, req, reply))
-		note_outcome(solo, req, reply, before);
-}
-
 static bool blocks(const struct solo *solo, const struct request *req)
 {
 	return long_txns_block(&solo->coord.exec.long_txns, req) ||
 	       (solo->coord.busy && store_holds_up(solo->store, req));
 }
 
-static bool solo_answer(struct coord *c, const struct request *req,
-			struct reply *reply)
-{
-	struct solo *solo = (struct solo *)c;
-
-	/* The lines of info live in a frame of ours. */
-	if (req->op == OP_INFO || req->op == OP_CLUSTER || locks_take(req) ||
-	    blocks(solo, req))
-		return false;
-	execute(solo, req, reply);
-	solo->is_long = reply->detached;
-	return !solo->is_long;
-}
-
-static bool solo_try_write(struct coord *c, const struct request *req,
-			   struct reply *reply)
-{
-	if (long_txns_block(&c->exec.long_txns, req))
-		return false;
-	execute((struct solo *)c, req, reply);
-	return reply->code == 0 && !reply->unfinished;
-}
-
 static void solo_submit(struct coord *c, const struct request *req,
 			coord_reply_fn *fn, void *arg)
 {
 	struct solo *solo = (struct solo *)c;
-	struct reply reply = {.detached = solo->is_long};
+	struct reply reply;
 
-	solo->is_long = false;
 	if (blocks(solo, req)) {
-		executor_block(&c->exec, req, fn, arg);
-		return;
-	}
-	if (locks_take(req)) {
+		(void)executor_keep(&c->exec, req, PENDING_BLOCKED, fn, arg);
+	} else if (locks_take(req)) {
 		locks_submit(&solo->locks, clock_monotonic_ms(), req, fn, arg);
-		return;
+	} else if (executor_run(&c->exec, solo->store, req, &reply, fn, arg)) {
+		injure(solo, &reply, req->debug_unreliable);
+		if (req->op == OP_INFO && reply.code == 0)
+			reply_info(solo, req, &reply, fn, arg);
+		else
+			fn(arg, req, &reply);
 	}
-	if (!reply.detached)
-		execute(solo, req, &reply);
-	if (executor_takes(&c->exec, req, &reply, fn, arg))
-		return;
-	if (req->op == OP_INFO && reply.code == 0)
-		reply_info(solo, req, &reply, fn, arg);
-	else
-		fn(arg, req, &reply);
 }
 
 /* ---- pending requests ---- */
 
 static struct solo *solo_of(const struct pending *w)
 {
-	return (struct solo *)((char *)w->executor -
-			       offsetof(struct coord, exec));
-}
-
-static struct pending *keep(struct executor *e, const struct request *req,
-			    coord_reply_fn *fn, void *arg)
-{
-	struct pending *w = pending_of_call(fn, arg);
-
-	if (w == NULL)
-		w = pending_new(e, sizeof(*w), req, PENDING_RUNS, fn, arg);
-	if (w == NULL)
-		fn(arg, req,
-		   &(struct reply){.code = KV_ENOMEM,
-				   .message = "out of memory"});
-	return w;
-}
-
-static void start(struct pending *w)
-{
-	struct solo *solo = solo_of(w);
-	const struct request *req;
-
-	pending_move(w, PENDING_RUNS);
-	req = pending_enter(w, true);
-	if (req != NULL)
-		solo_submit(&solo->coord, req, pending_on_reply, w);
-	(void)pending_leave(w);
-	solo->coord.exec.wakes_all = true;
+	return (struct solo *)coord_of(w->executor);
 }
 
 static struct store *may_step(struct pending *w)
@@ -258,7 +182,6 @@ static void solo_resume(struct coord *c)
 
 	executor_resume(e, now);
 	e->due |= executor_step(e, now);
-	e->polls = executor_first(e, PENDING_LONG) != NULL;
 	c->busy = store_is_in_steps(solo->store);
 }
 
@@ -270,6 +193,7 @@ static void solo_hint(struct coord *c, const struct slice *keys, size_t n,
 
 static void solo_hang_up(struct coord *c, uint64_t stream)
 {
+	executor_hang_up(&c->exec, stream);
 	store_hang_up(((struct solo *)c)->store, stream);
 }
 
@@ -289,16 +213,10 @@ static void solo_flushed(struct coord *c, int failed)
 
 static void solo_free(struct coord *c)
 {
-	static const struct reply stopping = {
-		.code = KV_EUNKNOWN, .message = "the server is stopping"};
 	struct solo *solo = (struct solo *)c;
-	struct pending *w;
 
 	solo_end_waits(c);
-	for (unsigned i = 0; i < PENDING_STATES; i++)
-		while ((w = TAILQ_FIRST(&c->exec.lists[i])) != NULL)
-			/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc) */
-			pending_finish(w, &stopping);
+	executor_stop(&c->exec);
 	store_watch(solo->store, NULL, NULL);
 	free(c);
 }
@@ -319,20 +237,18 @@ struct coord *solo_new(struct store *store, const struct solo_options *options)
 {
 	static const struct coord_ops ops = {
 		.capabilities = &solo_capabilities,
-		.answer = solo_answer,
-		.try_write = solo_try_write,
 		.submit = solo_submit,
 		.hint = solo_hint,
 		.tick = solo_tick,
 		.end_waits = solo_end_waits,
 		.flushed = solo_flushed,
-		.pauses = true,
 		.resume = solo_resume,
 		.hang_up = solo_hang_up,
 		.free = solo_free,
 	};
 	static const struct executor_ops executor_ops = {
-		keep, start, pending_finish, may_step, conclude,
+		pending_keep, coord_resubmit, pending_finish,
+		may_step,     conclude,
 	};
 	struct solo *solo = malloc(sizeof(*solo));
 

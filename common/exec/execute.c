@@ -93,10 +93,7 @@ static void look_ahead(struct store_txn *x, const struct request *req)
 		return;
 	}
 	if (store_has_ttls(s)) {
-		uint64_t before = store_appended(s);
-
 		backlog_prepare(x, req);
-		x->reply->expired = (uint32_t)(store_appended(s) - before);
 		x->txn.version = store_version(s) + 1;
 	}
 	if (p != NULL && req->op == OP_COMMAND &&
@@ -104,7 +101,8 @@ static void look_ahead(struct store_txn *x, const struct request *req)
 		search_await_index(x, req->call->traits.queues_filter);
 	if (p == NULL || request_may_rerun(req))
 		return;
-	if (!x->txn.paused)
+	/* An EXEC that is bound to fail is local, and cannot be cloned. */
+	if (!x->txn.paused && !request_traits(req)->local)
 		cold_check_request(x, req);
 	if (!x->txn.paused)
 		x->txn.progress = NULL;
@@ -121,14 +119,15 @@ static void pause_request(struct store_txn *x, const struct request *req)
 		p->spent += PROGRESS_STEP;
 	}
 	p->paused = true;
-	x->reply->unfinished = x->reply->paused = true;
+	x->reply->stage = REPLY_PAUSED;
 }
 
 static bool may_detach(const struct store_txn *x)
 {
 	const struct request *req = x->detachable;
 
-	if (req == NULL || store_is_on_demand(x->s))
+	if (req == NULL || store_is_on_demand(x->s) ||
+	    request_traits(req)->local)
 		return false;
 	/* A follower cannot hold the leader's writes up for a search. */
 	if (req->stale_ok && request_traits(req)->queues_search)
@@ -184,10 +183,7 @@ static void detach(const struct request *req, struct reply *reply)
 		req->out->len -= reply->raw.len;
 	if (req->progress != NULL)
 		fetch_drop(req->progress);
-	*reply = (struct reply){.op = req->op,
-				.expired = reply->expired,
-				.unfinished = true,
-				.detached = true};
+	*reply = (struct reply){.op = req->op, .stage = REPLY_LONG};
 }
 
 static void execute(struct store *s, const struct request *req,
@@ -195,6 +191,7 @@ static void execute(struct store *s, const struct request *req,
 {
 	bool streams = store_is_on_demand(s) && demand_streams(s, req);
 	struct store_txn x;
+	uint64_t before;
 	bool answered = false;
 	int r;
 
@@ -217,6 +214,7 @@ static void execute(struct store *s, const struct request *req,
 		(void)txn_pace(&x.txn, PACE_LONG);
 	if (r == 0 && !x.txn.paused && !streams)
 		look_ahead(&x, req);
+	before = store_appended(s); /* with the tombstones of expired keys */
 	if (x.txn.paused)
 		r = KV_EUNAVAILABLE;
 	if (r == 0 && req->once.client.len != 0)
@@ -229,6 +227,7 @@ static void execute(struct store *s, const struct request *req,
 	    store_version(s) < x.txn.version)
 		r = dedup_remember_retry(&x, req, r);
 	store_end_txn(s, &x.txn);
+	reply->wrote = store_appended(s) != before;
 	if (x.txn.work != 0 && req->progress != NULL)
 		req->progress->spent += x.txn.work;
 	if (x.txn.paused && (x.is_long || is_long_and_cold(&x))) {
@@ -253,5 +252,5 @@ bool store_execute_short(struct store *s, const struct request *req,
 			 struct reply *reply)
 {
 	execute(s, req, reply, true);
-	return !reply->detached;
+	return reply->stage != REPLY_LONG;
 }

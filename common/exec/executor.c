@@ -3,6 +3,7 @@
  */
 #include "exec/executor.h"
 
+#include "exec/exec.h"
 #include "ops/ops.h"
 
 #include <assert.h>
@@ -19,7 +20,7 @@
 
 /* Besides, any can be put back as PENDING_HELD, or be finished. */
 static const unsigned transitions[PENDING_STATES] = {
-	[PENDING_RUNS] = TO(PAUSED) | TO_WAIT_HERE | TO(SENT),
+	[PENDING_RUNS] = TO(PAUSED) | TO_WAIT_HERE | TO(SENT) | TO(MENDS),
 	[PENDING_HELD] = TO_TURN | TO(WAITS),
 	[PENDING_BLOCKED] = TO_TURN,
 	[PENDING_PAUSED] = TO(DUE),
@@ -121,16 +122,21 @@ struct pending *pending_new(struct executor *e, size_t size,
 			    const struct request *req, enum pending_state state,
 			    coord_reply_fn *fn, void *arg)
 {
-	struct pending *w = calloc(1, size);
+	struct pending *w;
 
 	assert(size >= sizeof(*w));
-	if (w == NULL)
+	if (req->joined) {
+		fn(arg, req, &(struct reply){.code = KV_EUNAVAILABLE});
 		return NULL;
-	if (task_keep(&w->task, req) != 0 ||
+	}
+	w = calloc(1, size);
+	if (w == NULL || task_keep(&w->task, req) != 0 ||
 	    !order_append(&e->order, &w->order, req->source.stream,
 			  !request_traits(req)->reads_only)) {
-		task_release(&w->task);
+		if (w != NULL)
+			task_release(&w->task);
 		free(w);
+		request_refuse(req, fn, arg, KV_ENOMEM, "out of memory");
 		return NULL;
 	}
 	w->task.fn = fn;
@@ -141,12 +147,21 @@ struct pending *pending_new(struct executor *e, size_t size,
 	w->loop = e->loop;
 	w->may_pause = req->progress != NULL;
 	w->progress.fetcher = &e->fetcher;
-	w->progress.hand_over = true;
 	e->bytes += w->task.size;
 	if (e->largest < w->task.size)
 		e->largest = w->task.size;
 	TAILQ_INSERT_TAIL(&e->lists[state], w, next);
 	return w;
+}
+
+struct pending *pending_keep(struct executor *e, const struct request *req,
+			     coord_reply_fn *fn, void *arg)
+{
+	struct pending *w = pending_of_call(fn, arg);
+
+	return w != NULL
+		       ? w
+		       : pending_new(e, sizeof(*w), req, PENDING_RUNS, fn, arg);
 }
 
 static void free_pending(struct pending *w)
@@ -156,13 +171,20 @@ static void free_pending(struct pending *w)
 	free(w);
 }
 
+/* A read that need not see the writes before it. */
+static bool request_is_unordered(const struct request *req)
+{
+	return req->stale_ok || request_traits(req)->local;
+}
+
 void pending_finish(struct pending *w, const struct reply *reply)
 {
 	struct executor *e = w->executor;
 
 	end_long(e, &w->txn);
 	TAILQ_REMOVE(&e->lists[w->state], w, next);
-	if (reply->code != KV_EUNAVAILABLE)
+	if (reply->code != KV_EUNAVAILABLE &&
+	    (w->order.writes || !request_is_unordered(w->task.req)))
 		order_note_effect(&w->order);
 	release(order_remove(&w->order));
 	e->bytes -= w->task.size;
@@ -194,6 +216,34 @@ bool executor_serves(const struct executor *e, const void *loop)
 	return false;
 }
 
+void executor_hang_up(struct executor *e, uint64_t stream)
+{
+	static const struct reply gone = {
+		.code = KV_ETIMEOUT, .message = "the client has disconnected"};
+	struct pending *w, *after;
+
+	for (unsigned i = PENDING_HELD; i <= PENDING_LONG; i++)
+		for (w = TAILQ_FIRST(&e->lists[i]); w != NULL; w = after) {
+			after = TAILQ_NEXT(w, next);
+			if (!w->order.writes && w->loop == e->loop &&
+			    stream_is_within(w->task.req->source.stream,
+					     stream))
+				pending_finish(w, &gone);
+		}
+}
+
+void executor_stop(struct executor *e)
+{
+	static const struct reply stopping = {
+		.code = KV_EUNKNOWN, .message = "the server is stopping"};
+	struct pending *w;
+
+	for (unsigned i = 0; i < PENDING_STATES; i++)
+		while ((w = TAILQ_FIRST(&e->lists[i])) != NULL)
+			/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc) */
+			pending_finish(w, &stopping);
+}
+
 /* ---- runs ---- */
 
 void pending_on_reply(void *arg, const struct request *req,
@@ -202,7 +252,10 @@ void pending_on_reply(void *arg, const struct request *req,
 	struct pending *w = arg;
 
 	(void)req;
-	w->executor->ops->replied(w, reply);
+	if (reply->stage == REPLY_INTERIM)
+		w->task.fn(w->task.arg, NULL, reply);
+	else
+		w->executor->ops->replied(w, reply);
 }
 
 static bool is_cancelled(struct pending *w)
@@ -213,9 +266,13 @@ static bool is_cancelled(struct pending *w)
 	return true;
 }
 
-const struct request *pending_enter(struct pending *w, bool may_pause)
+const struct request *pending_enter(struct pending *w)
 {
-	w->task.req->progress = may_pause && w->may_pause ? &w->progress : NULL;
+	bool mends = w->state == PENDING_MENDS;
+
+	if (!mends)
+		pending_move(w, PENDING_RUNS);
+	w->task.req->progress = w->may_pause && !mends ? &w->progress : NULL;
 	w->in_use = true;
 	return is_cancelled(w) ? NULL : task_request(&w->task);
 }
@@ -230,21 +287,15 @@ bool pending_leave(struct pending *w)
 	return false;
 }
 
-static struct pending *keep(struct executor *e, const struct request *req,
-			    enum pending_state state, coord_reply_fn *fn,
-			    void *arg)
+struct pending *executor_keep(struct executor *e, const struct request *req,
+			      enum pending_state state, coord_reply_fn *fn,
+			      void *arg)
 {
 	struct pending *w = e->ops->keep(e, req, fn, arg);
 
 	if (w != NULL)
 		pending_move(w, state);
 	return w;
-}
-
-void executor_block(struct executor *e, const struct request *req,
-		    coord_reply_fn *fn, void *arg)
-{
-	(void)keep(e, req, PENDING_BLOCKED, fn, arg);
 }
 
 void executor_unblock(struct executor *e)
@@ -258,47 +309,53 @@ void executor_unblock(struct executor *e)
 	}
 }
 
-static void keep_paused(struct executor *e, const struct request *req,
-			coord_reply_fn *fn, void *arg)
+/* True: there is room only for a small reply. A peer's are not counted. */
+static bool limit_reply(struct pending *w, bool may_wait)
 {
-	struct pending *w = keep(e, req, PENDING_PAUSED, fn, arg);
+	struct executor *e = w->executor;
+	struct request *req = w->task.req;
 
-	if (w == NULL)
-		progress_release(req->progress);
-	else if (req->progress != &w->progress)
-		progress_move(&w->progress, req->progress);
+	return e->limit_reply != NULL && req->progress != NULL &&
+	       !req->source.from_peer && e->limit_reply(w->loop, req, may_wait);
 }
 
-static void keep_long(struct executor *e, const struct request *req,
-		      coord_reply_fn *fn, void *arg)
+bool executor_run(struct executor *e, struct store *s,
+		  const struct request *req, struct reply *reply,
+		  coord_reply_fn *fn, void *arg)
 {
-	struct pending *w = keep(e, req, PENDING_LONG, fn, arg);
+	struct pending *w = pending_of_call(fn, arg);
+	bool tight = w != NULL && limit_reply(w, true), needs_room;
 
-	if (w == NULL)
-		return;
-	progress_release(&w->progress);
-	w->txn = long_txn_new(&e->long_txns, task_request(&w->task),
-			      w->may_pause ? &e->fetcher : NULL);
-	if (w->txn == NULL)
-		e->ops->replied(w, &(struct reply){.code = KV_ENOMEM,
-						   .message = "out of memory"});
-}
-
-bool executor_takes(struct executor *e, const struct request *req,
-		    const struct reply *reply, coord_reply_fn *fn, void *arg)
-{
-	if (!reply->paused && !reply->detached)
-		return false;
-	if (reply->paused && !req->progress->hand_over) {
-		fn(arg, req, reply);
-		return true;
-	}
-	e->due = true;
-	if (reply->paused)
-		keep_paused(e, req, fn, arg);
+	if (e->ops->may_step != NULL)
+		(void)store_execute_short(s, req, reply);
 	else
-		keep_long(e, req, fn, arg);
-	return true;
+		store_execute(s, req, reply);
+	if (tight)
+		(void)limit_reply(w, false);
+	needs_room = tight && reply->code == KV_ETOOBIG;
+	if (reply->stage == REPLY_FINAL && !needs_room)
+		return true;
+	assert(reply->stage == REPLY_LONG || req->progress != NULL);
+
+	w = executor_keep(e, req,
+			  reply->stage == REPLY_LONG ? PENDING_LONG
+						     : PENDING_PAUSED,
+			  fn, arg);
+	if (w == NULL)
+		return false;
+	e->due = true;
+	w->needs_room = needs_room;
+	if (w->state == PENDING_LONG) {
+		progress_release(&w->progress);
+		w->txn = long_txn_new(&e->long_txns, task_request(&w->task),
+				      w->may_pause ? &e->fetcher : NULL);
+		if (w->txn == NULL)
+			request_refuse(req, pending_on_reply, w, KV_ENOMEM,
+				       "out of memory");
+	} else if (req->progress != &w->progress) {
+		progress_move(&w->progress, req->progress);
+	}
+	return false;
 }
 
 /* ---- an iteration ---- */
@@ -309,9 +366,12 @@ void executor_resume(struct executor *e, uint64_t now_ms)
 
 	for (w = TAILQ_FIRST(&e->lists[PENDING_PAUSED]); w != NULL; w = after) {
 		after = TAILQ_NEXT(w, next);
+		if (w->loop != e->loop ||
+		    (w->needs_room && limit_reply(w, true)))
+			continue;
 		if (w->progress.done != 0)
 			task_progress(&w->task, w->progress.done, now_ms);
-		if (w->loop == e->loop && progress_is_ready(&w->progress))
+		if (progress_is_ready(&w->progress))
 			relist(w, PENDING_DUE);
 	}
 	e->work = 0;
@@ -320,6 +380,8 @@ void executor_resume(struct executor *e, uint64_t now_ms)
 	       (w = executor_first(e, PENDING_DUE)) != NULL) {
 		w->progress.spent = 0;
 		e->work += RUN_WORK;
+		/* Clients may be blocked on its keys. */
+		e->wakes_all |= w->order.writes;
 		e->ops->start(w);
 	}
 	e->resuming = false;

@@ -49,6 +49,7 @@ struct pending {
 	const void *loop;
 	bool in_use; /* its request is: pending_leave() frees it */
 	bool may_pause;
+	bool needs_room; /* PENDING_PAUSED: its reply did not fit the budget */
 	struct progress progress;
 	struct long_txn *txn; /* of PENDING_LONG and PENDING_APPLIES */
 };
@@ -56,8 +57,7 @@ struct pending {
 TAILQ_HEAD(pending_list, pending);
 
 struct executor_ops {
-	/* The pending request that is to go on here: pending_of_call(), or a
-	 * new one. NULL: it has been refused. */
+	/* As pending_keep(), for a request that is to go on here. */
 	struct pending *(*keep)(struct executor *e, const struct request *req,
 				coord_reply_fn *fn, void *arg);
 	/* Its turn has come: runs it or sends it on. */
@@ -65,7 +65,7 @@ struct executor_ops {
 	/* A run of it has called pending_on_reply(). */
 	void (*replied)(struct pending *w, const struct reply *reply);
 	/* Of a long transaction: the store for its next step. NULL: it has to
-	 * wait, or has been ended. */
+	 * wait, or has been ended. Without these two, no request is long. */
 	struct store *(*may_step)(struct pending *w);
 	void (*conclude)(struct pending *w, struct reply *reply);
 };
@@ -78,27 +78,39 @@ struct executor {
 	struct long_txns long_txns;
 	struct fetcher fetcher; /* the event loop runs its jobs */
 	const void *loop;	/* that has entered; set by the server */
+	/* Also the server's: sets the limits of a reply. True: buffers are
+	 * full, so they are low, and the loop is woken when there is room. */
+	bool (*limit_reply)(const void *loop, struct request *req,
+			    bool may_wait);
 	uint64_t last_id;
 	size_t bytes;	/* of all requests */
 	size_t largest; /* of one of them, or 0 */
 	bool resuming;	/* in executor_resume(), */
 	uint64_t work;	/* which has done this much */
 	/* For the loop, which clears them. It is to call coord_resume() and
-	 * start the fetches: soon; within a millisecond; on every loop. */
-	bool due, polls, wakes_all;
+	 * start the fetches: soon; on every loop. */
+	bool due, wakes_all;
 };
 
 void executor_init(struct executor *e, const struct executor_ops *ops);
 
-/* Keeps a request that has to wait for reserved keys, or for the store. */
-void executor_block(struct executor *e, const struct request *req,
-		    coord_reply_fn *fn, void *arg);
+/* Runs a request on the local store. True: *reply is its reply. False: it has
+ * paused or is long, and is pending or has been refused. */
+bool executor_run(struct executor *e, struct store *s,
+		  const struct request *req, struct reply *reply,
+		  coord_reply_fn *fn, void *arg);
+
+/* Keeps a request that has to wait here. NULL: it has been refused. */
+struct pending *executor_keep(struct executor *e, const struct request *req,
+			      enum pending_state state, coord_reply_fn *fn,
+			      void *arg);
 void executor_unblock(struct executor *e);
 
-/* After store_execute_short(). True if the request has paused or is long; it
- * has then been kept, or `fn` has been told to repeat it. */
-bool executor_takes(struct executor *e, const struct request *req,
-		    const struct reply *reply, coord_reply_fn *fn, void *arg);
+/* Cancels the waiting reads of a client that has disconnected. */
+void executor_hang_up(struct executor *e, uint64_t stream);
+
+/* Answers all requests, because the server stops. */
+void executor_stop(struct executor *e);
 
 /* Once per iteration: starts the requests whose turn has come. */
 void executor_resume(struct executor *e, uint64_t now_ms);
@@ -119,10 +131,20 @@ struct pending *executor_first(const struct executor *e,
 bool executor_serves(const struct executor *e, const void *loop);
 
 /* Appends a request to its stream, in `size` bytes that are zero otherwise.
- * NULL: out of memory. */
+ * NULL: it has been refused. */
 struct pending *pending_new(struct executor *e, size_t size,
 			    const struct request *req, enum pending_state state,
 			    coord_reply_fn *fn, void *arg);
+
+/* pending_of_call(), or else a new one. */
+struct pending *pending_keep(struct executor *e, const struct request *req,
+			     coord_reply_fn *fn, void *arg);
+
+/* Whether it waits for the local store, or is at work there. */
+static inline bool pending_is_local(const struct pending *w)
+{
+	return w->state >= PENDING_BLOCKED && w->state <= PENDING_APPLIES;
+}
 
 void pending_move(struct pending *w, enum pending_state to);
 
@@ -138,7 +160,7 @@ void pending_finish(struct pending *w, const struct reply *reply);
 
 /* These surround a run, whose reply goes to pending_on_reply(). The first is
  * NULL if it has been cancelled; the second is false if it has been freed. */
-const struct request *pending_enter(struct pending *w, bool may_pause);
+const struct request *pending_enter(struct pending *w);
 bool pending_leave(struct pending *w);
 coord_reply_fn pending_on_reply;
 

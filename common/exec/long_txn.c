@@ -467,7 +467,7 @@ static void finish(struct long_txn *l, int code, struct reply *reply)
 {
 	move(l, LONG_DONE);
 	*reply = l->reply;
-	reply->detached = true; /* the budget has counted it */
+	reply->budgeted = true;
 	if (code != 0)
 		request_fail(l->req, reply, code);
 	else if (l->req->op == OP_COMMAND)

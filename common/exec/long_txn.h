@@ -2,7 +2,7 @@
  * long_txn.h - a request of much work, such as a union of large sets.
  *
  * How long an operation takes shows only while it runs. So it starts in place,
- * and is discarded when it exceeds a limit: its reply is `detached`. Its
+ * and is discarded when it exceeds a limit: its reply is REPLY_LONG. Its
  * coordinator then runs a clone from the beginning, one step per iteration of
  * the event loop, as a coroutine that reads a snapshot.
  *

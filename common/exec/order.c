@@ -29,8 +29,7 @@ static struct order_stream *find(const struct order_table *o, uint64_t id)
 	return s;
 }
 
-const struct order_entry *order_last(const struct order_table *o,
-				     uint64_t stream)
+struct order_entry *order_last(const struct order_table *o, uint64_t stream)
 {
 	struct order_stream *s = find(o, stream);
 

@@ -46,8 +46,7 @@ struct order_table {
 };
 
 /* The last request of a stream, or NULL. */
-const struct order_entry *order_last(const struct order_table *o,
-				     uint64_t stream);
+struct order_entry *order_last(const struct order_table *o, uint64_t stream);
 struct order_entry *order_previous(const struct order_entry *e);
 
 /* Whether the next request of its stream may start before it is answered. */

@@ -3,9 +3,26 @@
  */
 #include "exec/task.h"
 
+#include "base/err.h"
 #include "ops/ops.h"
 
+#include <stdarg.h>
+#include <stdio.h>
+
 #define PROGRESS_MS 100u
+
+void request_refuse(const struct request *req, coord_reply_fn *fn, void *arg,
+		    int code, const char *fmt, ...)
+{
+	char text[ERR_TEXT_MAX];
+	struct reply reply = {.op = req->op, .code = code, .message = text};
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
+	fn(arg, req, &reply);
+}
 
 int task_keep(struct task *t, const struct request *req)
 {
@@ -43,23 +60,17 @@ void task_reply(struct task *t, const struct reply *reply)
 		fn(t->arg, NULL, &late);
 }
 
-bool progress_is_due(uint64_t *last_ms, uint64_t now_ms)
-{
-	if (*last_ms == 0)
-		*last_ms = now_ms; /* a quick request needs none */
-	if (now_ms < *last_ms + PROGRESS_MS)
-		return false;
-	*last_ms = now_ms;
-	return true;
-}
-
 void task_progress(struct task *t, uint64_t done, uint64_t now_ms)
 {
-	if (t->fn != NULL && t->req != NULL && t->req->wants_progress &&
-	    progress_is_due(&t->progress_ms, now_ms))
+	if (t->progress_ms == 0)
+		t->progress_ms = now_ms; /* a quick request needs none */
+	if (now_ms < t->progress_ms + PROGRESS_MS)
+		return;
+	t->progress_ms = now_ms;
+	if (t->fn != NULL && t->req != NULL && t->req->wants_progress)
 		t->fn(t->arg, NULL,
 		      &(struct reply){.op = t->req->op,
-				      .unfinished = true,
+				      .stage = REPLY_INTERIM,
 				      .count = done});
 }
 

@@ -20,6 +20,11 @@
 typedef void coord_reply_fn(void *arg, const struct request *req,
 			    const struct reply *reply);
 
+/* Answers with an error, during the call. */
+void request_refuse(const struct request *req, coord_reply_fn *fn, void *arg,
+		    int code, const char *fmt, ...)
+	__attribute__((format(printf, 5, 6)));
+
 struct task {
 	coord_reply_fn *fn; /* NULL: nobody waits for a reply */
 	void *arg;
@@ -44,13 +49,9 @@ const struct request *task_request(struct task *t);
 void task_reply(struct task *t, const struct reply *reply);
 
 /* Reports that the request has advanced, to `done` keys. If its client wants
- * that, `fn` gets an interim reply, at most ten times a second: `unfinished`,
+ * that, `fn` gets an interim reply, at most ten times a second: REPLY_INTERIM,
  * with `count`. The client then restarts its timeout. */
 void task_progress(struct task *t, uint64_t done, uint64_t now_ms);
-
-/* Whether the next interim reply is due; updates *last_ms, which begins as 0.
- */
-bool progress_is_due(uint64_t *last_ms, uint64_t now_ms);
 
 /* True if it only reads and its client has gone. It is answered then. */
 bool task_cancel_if_abandoned(struct task *t);

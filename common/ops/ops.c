@@ -434,7 +434,7 @@ int request_run(struct txn *t, const struct request *req, struct reply *reply)
 		r = t->ops->commit(t, req, reply);
 	if (!t->paused)
 		return r;
-	reply->unfinished = true;
+	reply->stage = REPLY_PAUSED;
 	return KV_EUNAVAILABLE;
 }
 

@@ -51,7 +51,7 @@ static inline const struct traits *request_traits(const struct request *req)
 enum reach request_reach(const struct request *req, reach_fn *fn, void *arg);
 
 /* Runs the request in a transaction, and commits that. 0 or KV_E... with
- * err_text(): then nothing was stored. See also reply.unfinished. */
+ * err_text(): then nothing was stored. See also reply.stage. */
 int request_run(struct txn *t, const struct request *req, struct reply *reply);
 
 /* The reply becomes this error, with err_text(). What a command has written is

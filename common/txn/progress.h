@@ -1,10 +1,11 @@
 /*
  * progress.h - what a request keeps between runs when it pauses.
  *
- * Whoever can run a request again supplies one, zeroed but for `fetcher`. A
- * request without one never pauses for the reasons below; it blocks.
+ * A session lends one to each request, zeroed but for `fetcher`, and a request
+ * that becomes pending takes its part along. A request without one never pauses
+ * for the reasons below; it blocks.
  *
- * A paused run has changed nothing, and its reply has `paused` set. The request
+ * A paused run has changed nothing, and its reply is REPLY_PAUSED. The request
  * waits for values to be read from disk (`fetch`), for a search (`search`), or
  * only for the next iteration of the event loop. It then starts over.
  *
@@ -29,9 +30,6 @@ struct search_job;
 
 struct progress {
 	struct fetcher *fetcher; /* see exec/fetch.h; NULL: block instead */
-	/* The caller will not run the request again: the coordinator keeps it,
-	 * with progress_move(), and replies later. */
-	bool hand_over;
 	uint64_t spent; /* work in this iteration; the owner resets it */
 
 	/* The rest belongs to one request. */
@@ -48,7 +46,6 @@ static inline void progress_reset(struct progress *p)
 {
 	*p = (struct progress){
 		.fetcher = p->fetcher,
-		.hand_over = p->hand_over,
 		.spent = p->spent,
 	};
 }

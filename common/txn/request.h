@@ -340,6 +340,9 @@ struct request {
 	uint64_t token;
 	struct request_once once;
 	bool debug_unreliable;
+	/* Joined writes: they fail, without effect, if they would have to wait.
+	 */
+	bool joined;
 	/* Of OP_BULK_SET and OP_DELETE: it is enough that the keys of each tag
 	 * change at once. Only a store in Ceph makes use of that. */
 	bool per_tag;
@@ -452,6 +455,14 @@ struct info_line {
 	const char *each;
 };
 
+enum reply_stage {
+	REPLY_FINAL,
+	REPLY_INTERIM, /* only `count` is set: see task_progress() */
+	/* The run had no effect. These reach no session. */
+	REPLY_PAUSED, /* see txn_pause() and progress.h */
+	REPLY_LONG,   /* see exec/long_txn.h */
+};
+
 /*
  * code is 0 or KV_E...; with an error only `message` has a meaning besides, and
  * what says so.
@@ -464,6 +475,7 @@ struct reply {
 	/* KV_EUNAVAILABLE: this node knows that waiting is of no use;
 	 * KV_EUNKNOWN: nobody will ever tell. */
 	bool final;
+	enum reply_stage stage;
 	struct item *items; /* get (1), mget (nkeys, in order), scan */
 	size_t nitems;
 	/* Of a write; 0: nothing was changed. Lock, take: the token. Follow:
@@ -519,11 +531,9 @@ struct reply {
 	uint64_t after;
 	/* Nor before coord->confirmed has reached this: see coord.h. */
 	uint64_t confirm;
-	bool wrote;	  /* it appended to the log */
-	bool unfinished;  /* no reply yet: see exec/task.h */
-	bool paused;	  /* nor has it begun to write: see progress.h */
-	bool detached;	  /* it is long: see exec/long_txn.h */
-	uint32_t expired; /* tombstones that were logged before it ran */
+	bool wrote;    /* it appended to the log */
+	bool budgeted; /* the budget of buffers has counted it: exec/long_txn.h
+			*/
 	/* It may be out of date (stale_ok, and the node does not lead): by at
 	 * least so many entries of the log, and heard of the leader so long
 	 * ago. UINT64_MAX: never. */

@@ -218,7 +218,7 @@ static inline void txn_restrict(struct txn *t, struct txn_access before)
 }
 
 /* For a back end that has to fetch something first. The operation ends without
- * effect, as after an error; its reply is `unfinished`, and it is run again
+ * effect, as after an error; its reply is REPLY_PAUSED, and it is run again
  * later (exec/task.h). Returns that error. */
 static inline int txn_pause(struct txn *t)
 {

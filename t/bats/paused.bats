@@ -45,6 +45,52 @@ evict() {
 	run -0 "$tests/pipelines" check "${ports[n1]}" "${ports[n2]}" "${ports[n3]}"
 }
 
+@test "a transaction that is bound to fail has no effect on a cold store" {
+	start_server --search none
+	head -c 9000000 /dev/urandom | kv-set cold -
+	stop_server
+	evict "$store"
+	start_server --search none
+	run -0 talk MULTI 'APPEND cold x' 'SET made 1' NOSUCH EXEC
+	assert_line --partial EXECABORT
+	run -1 kv-get made
+}
+
+@test "a read that has paused waits for buffer space" {
+	start_server --search none
+	for i in $(seq 12); do
+		head -c 1000000 /dev/urandom | kv-set "cold$i" -
+	done
+	stop_server
+	evict "$store"
+	start_server --search none --max-line 1100000 --max-buffers 1100000 \
+		--threads 1
+	python3 - "$store/kv.sock" "$server" <<-'END'
+		import json, os, select, signal, socket, sys
+		def connect():
+		    c = socket.socket(socket.AF_UNIX)
+		    c.connect(sys.argv[1])
+		    return open(c.detach(), 'rb')
+		def send(c, line):
+		    os.write(c.fileno(), line + b'\r\n')
+		    return c
+		monitor, *clients = [connect() for _ in range(13)]
+		for c in clients:
+		    send(c, b'PING').readline()
+		os.kill(int(sys.argv[2]), signal.SIGSTOP)
+		for i, c in enumerate(clients, 1):
+		    send(c, b'GET cold%d' % i)
+		os.kill(int(sys.argv[2]), signal.SIGCONT)
+		while clients:
+		    c = select.select(clients, [], [], 60)[0][0]
+		    info = json.loads(send(monitor, b'{"op":"info"}').readline())
+		    assert info['info']['unread_bytes'] < 2200000, info
+		    assert c.readline() == b'$1000000\r\n'
+		    c.read(1000002)
+		    clients.remove(c)
+	END
+}
+
 @test "an endless KEYS holds up nobody, and ends when its client goes away" {
 	start_server --search none
 	run -0 "$tests/pipelines" abandon "$store/kv.sock" "$port"

@@ -223,7 +223,7 @@ static int execute(struct copy_call *call, struct progress *progress)
 
 	store_execute(c->options->store, &req, &reply);
 	c->appended = store_appended(c->options->store);
-	return reply.paused ? COPY_PAUSED : reply.code;
+	return reply.stage == REPLY_PAUSED ? COPY_PAUSED : reply.code;
 }
 
 struct slice copy_rewind(struct copy *c)

@@ -155,10 +155,10 @@ static bool run_request(struct search *s)
 	reply.lag = tailer_lag(tailer);
 	reply.lag_ms =
 		tailer->written.is_whole ? tailer_lag_ms(tailer) : UINT64_MAX;
-	if (!reply.unfinished)
+	if (reply.stage == REPLY_FINAL)
 		task_reply(&s->task, &reply);
 	arena_empty(&s->all->memory);
-	return !reply.unfinished;
+	return reply.stage == REPLY_FINAL;
 }
 
 /* ---- lists ---- */
@@ -331,7 +331,7 @@ static void run_locally(struct search *s)
 		return;
 	execute(s, &reply);
 	wake(s->all);
-	if (reply.paused) {
+	if (reply.stage == REPLY_PAUSED) {
 		if (w->progress.done != 0)
 			task_progress(&s->task, w->progress.done,
 				      clock_monotonic_ms());

@@ -775,17 +775,20 @@ static void submit(struct coord *c, const struct request *req,
 	int r = primary_check_releases((struct primary *)c, req);
 
 	if (r != 0)
-		primary_refuse(req, fn, arg, r, "%s", err_text());
+		request_refuse(req, fn, arg, r, "%s", err_text());
 	else if (req->op == OP_COMMAND &&
 		 req->call->bulk_words > LIST_WORDS_MAX &&
 		 primary_members((struct primary *)c)->n > 1)
-		primary_refuse(req, fn, arg, KV_ETOOBIG,
+		request_refuse(req, fn, arg, KV_ETOOBIG,
 			       "too many arguments for a cluster: the limit is "
 			       "%u; split the command, or use 'kv-set --chunk' "
 			       "or 'kv-del --chunk'",
 			       LIST_WORDS_MAX);
 	else
-		primary_submit(c, req, fn, arg);
+		primary_dispatch((struct primary *)c,
+				 req->source.from_peer ? FROM_QUEUE
+						       : FROM_CLIENT,
+				 req, fn, arg);
 }
 
 static void end_waits(struct coord *c)
@@ -880,13 +883,11 @@ const struct capabilities primary_capabilities = {{
 
 static const struct coord_ops coord_ops = {
 	.capabilities = &primary_capabilities,
-	.try_write = primary_try_write,
 	.submit = submit,
 	.hint = hint,
 	.turn = turn,
 	.end_waits = end_waits,
 	.flushed = flushed,
-	.pauses = true,
 	.resume = primary_resume_paused,
 	.hang_up = primary_hang_up,
 	.free = coord_is_freed,

@@ -665,7 +665,7 @@ void primary_admin(struct primary *p, const struct request *req,
 	    (command.kind == CLUSTER_REMOVE || command.kind == CLUSTER_REPAIR))
 		r = step_aside(p, &command);
 	if (r != 0)
-		primary_refuse(req, fn, arg, r, "%s", err_text());
+		request_refuse(req, fn, arg, r, "%s", err_text());
 	else
 		p->admin.command = command;
 }

@@ -16,6 +16,15 @@
 #define PENDING_MAX ((size_t)256 << 20)
 #define HEALING_RETRY_MS 500u
 
+/* Who answers a request. It only moves from ROUTE_SPREADS to ROUTE_CAUGHT_UP,
+ * or to ROUTE_LEADER. */
+enum route_kind {
+	ROUTE_LEADER,	 /* whichever node leads */
+	ROUTE_HERE,	 /* this node or none: see is_bound_here() */
+	ROUTE_SPREADS,	 /* this node, after PENDING_BEHIND */
+	ROUTE_CAUGHT_UP, /* which is over; if it fails here, the leader does */
+};
+
 /* Where a pending request is to be answered. */
 struct route {
 	struct pending pending;
@@ -23,18 +32,14 @@ struct route {
 	uint64_t attempt; /* names it to the leader; a new one for each retry */
 	uint64_t leader;  /* whom it was sent to; 0: it is carried out here */
 	uint64_t deadline_ms; /* unless it is sent */
-	bool repeats;	      /* it may be asked twice */
-	bool is_lock;	      /* the answer may take its time */
-	bool spreads;	      /* it is to be answered here, */
-	uint64_t index;	      /* PENDING_BEHIND: when this is applied */
-	/* Done once however often it is asked for; and it was asked for before,
-	 * so that nothing but an answer to it says what became of it. */
-	bool once, repeated;
+	enum route_kind kind;
+	uint64_t index; /* PENDING_BEHIND: when this is applied */
+	/* It is_done_once(), and was asked for before, so that nothing but an
+	 * answer to it says what became of it. */
+	bool repeated;
 	bool leader_was_silent; /* PENDING_ORPHANED: it did not hand over */
-	bool caught_up; /* it was PENDING_BEHIND, and is answered here */
-	bool final;	/* it is not for this node to find another leader */
-	bool resumes;	/* when it is due it runs here, */
-	uint64_t term;	/* if this is still the term */
+	bool resumes;		/* when it is due it runs here, */
+	uint64_t term;		/* if this is still the term */
 };
 
 static struct route *route(struct pending *w)
@@ -44,7 +49,7 @@ static struct route *route(struct pending *w)
 
 static struct primary *primary_of(struct executor *e)
 {
-	return (struct primary *)((char *)e - offsetof(struct coord, exec));
+	return (struct primary *)coord_of(e);
 }
 
 static struct pending *first_in(const struct primary *p, unsigned state)
@@ -57,11 +62,6 @@ bool primary_has_pending(const struct primary *p, enum pending_state state)
 	return first_in(p, state) != NULL;
 }
 
-static uint64_t stream_of(struct pending *w)
-{
-	return w->task.req->source.stream;
-}
-
 /* Never 0, which is the forwarding node itself. */
 static uint64_t forward_stream(uint64_t stream)
 {
@@ -72,7 +72,7 @@ static uint64_t forward_stream(uint64_t stream)
 
 static uint64_t forward_id(struct pending *w)
 {
-	return forward_stream(stream_of(w)) |
+	return forward_stream(w->task.req->source.stream) |
 	       route(w)->attempt << STREAM_BITS >> STREAM_BITS;
 }
 
@@ -120,7 +120,10 @@ static void put_back(struct pending *w)
 	struct primary *p = primary_of(w->executor);
 
 	end_await(w);
-	route(w)->caught_up = route(w)->resumes = false;
+	assert(route(w)->kind != ROUTE_HERE);
+	if (route(w)->kind == ROUTE_CAUGHT_UP)
+		route(w)->kind = ROUTE_LEADER;
+	route(w)->resumes = false;
 	if (pending_put_back(w) != NULL)
 		p->requests.retry_ms = p->now + retry_delay_ms(p);
 }
@@ -128,7 +131,7 @@ static void put_back(struct pending *w)
 /* The one who was asked has answered. */
 static void take_reply(struct pending *w, const struct reply *reply)
 {
-	if (reply->code == KV_EUNAVAILABLE && !route(w)->final &&
+	if (reply->code == KV_EUNAVAILABLE && route(w)->kind != ROUTE_HERE &&
 	    primary_of(w->executor)->now < route(w)->deadline_ms) {
 		progress_release(&w->progress);
 		if (w->state != PENDING_MENDS) /* else it waits for more */
@@ -142,22 +145,22 @@ static void take_reply(struct pending *w, const struct reply *reply)
 
 /* ---- out ---- */
 
+static enum origin origin_of(struct pending *w)
+{
+	return route(w)->kind == ROUTE_CAUGHT_UP ? FROM_CATCH_UP : FROM_QUEUE;
+}
+
 /* Here, as this node leads now. Mostly, the reply comes during the call, while
  * the request is still in use. */
-static void execute_pending(struct primary *p, enum origin from,
-			    struct pending *w)
+static void execute_pending(struct primary *p, struct pending *w)
 {
-	bool mends = w->state == PENDING_MENDS;
-	const struct request *req;
+	const struct request *req = pending_enter(w);
 
-	if (!mends)
-		pending_move(w, PENDING_RUNS);
 	route(w)->leader = 0;
-	req = pending_enter(w, !mends);
 	if (req != NULL)
-		primary_dispatch(p, from, req, pending_on_reply, w);
+		primary_dispatch(p, origin_of(w), req, pending_on_reply, w);
 	if (pending_leave(w) && w->state == PENDING_RUNS &&
-	    (route(w)->is_lock || w->task.req->op == OP_CLUSTER))
+	    (op_may_wait(w->task.req->op) || w->task.req->op == OP_CLUSTER))
 		pending_move(
 			w, PENDING_SENT); /* later requests may end its wait */
 }
@@ -199,7 +202,7 @@ static bool send_request(struct primary *p, struct pending *w)
 	struct buf body = {0};
 	bool sent;
 
-	if (route(w)->spreads)
+	if (route(w)->kind == ROUTE_SPREADS)
 		return primary_send(p, route(w)->leader, &frame);
 	frame.forward.protocol =
 		req->rights != NULL ? FORWARD_LIMITED : protocol;
@@ -272,7 +275,7 @@ static void forward(struct primary *p, struct pending *w, uint64_t leader)
 	else if (refusal != NULL)
 		pending_finish(w, refusal);
 	else if (leader == p->state.id)
-		execute_pending(p, FROM_QUEUE, w);
+		execute_pending(p, w);
 	else if (send_request(p, w))
 		await_reply(p, w);
 	else
@@ -287,7 +290,7 @@ static void go_on_here(struct primary *p)
 	for (w = first_in(p, PENDING_MENDS); w != NULL && !primary_is_busy(p);
 	     w = after) {
 		after = TAILQ_NEXT(w, next);
-		execute_pending(p, FROM_QUEUE, w);
+		execute_pending(p, w);
 	}
 }
 
@@ -324,10 +327,8 @@ void primary_catch_up(struct primary *p)
 		after = TAILQ_NEXT(w, next);
 		if (route(w)->index > store_log_committed(p->store))
 			continue;
-		route(w)->spreads =
-			false; /* if it fails here, the leader may do it */
-		route(w)->caught_up = true;
-		execute_pending(p, FROM_CATCH_UP, w);
+		route(w)->kind = ROUTE_CAUGHT_UP;
+		execute_pending(p, w);
 	}
 }
 
@@ -350,21 +351,16 @@ static struct pending *admit(struct primary *p, const struct request *req,
 	struct pending *w;
 
 	if (e->bytes - e->largest > PENDING_MAX) {
-		primary_refuse(req, fn, arg, KV_EUNAVAILABLE,
+		request_refuse(req, fn, arg, KV_EUNAVAILABLE,
 			       "too many requests are waiting for a leader");
 		return NULL;
 	}
 	w = pending_new(e, sizeof(struct route), req, state, fn, arg);
-	if (w == NULL) {
-		primary_refuse(req, fn, arg, KV_ENOMEM, "out of memory");
+	if (w == NULL)
 		return NULL;
-	}
 	route(w)->deadline_ms = p->now + p->options.patience_ms;
-	route(w)->repeats =
-		request_traits(req)->reads_only || request_traits(req)->repeats;
-	route(w)->is_lock = op_may_wait(req->op);
-	route(w)->spreads = req->spreads && p->state.loss == 0;
-	route(w)->once = is_done_once(req);
+	if (req->spreads && p->state.loss == 0)
+		route(w)->kind = ROUTE_SPREADS;
 	return w;
 }
 
@@ -388,7 +384,8 @@ void primary_wait(struct primary *p, const struct request *req,
 
 static bool is_bound_here(const struct request *req)
 {
-	return req->source.from_peer || request_is_stale_read(req);
+	return req->source.from_peer || request_is_stale_read(req) ||
+	       request_is_about_node(req);
 }
 
 static struct pending *keep(struct executor *e, const struct request *req,
@@ -401,22 +398,21 @@ static struct pending *keep(struct executor *e, const struct request *req,
 		w = admit(p, req, PENDING_RUNS, fn, arg);
 		if (w == NULL)
 			return NULL;
-		route(w)->final = is_bound_here(req);
+		if (is_bound_here(req))
+			route(w)->kind = ROUTE_HERE;
 	}
 	route(w)->resumes = true;
 	route(w)->term = p->core.term;
 	return w;
 }
 
-static struct pending *keep_here(struct primary *p, const struct request *req,
-				 enum pending_state state, coord_reply_fn *fn,
-				 void *arg)
+void primary_allow_retry(struct pending *w)
 {
-	struct pending *w = keep(&p->replica.coord.exec, req, fn, arg);
-
-	if (w != NULL)
-		pending_move(w, state);
-	return w;
+	if (route(w)->kind != ROUTE_HERE)
+		return;
+	route(w)->kind = ROUTE_LEADER;
+	if (request_stays(w->task.req))
+		pending_move(w, PENDING_MENDS);
 }
 
 bool primary_must_queue(const struct primary *p, const struct request *req,
@@ -436,7 +432,8 @@ void primary_queue(struct primary *p, const struct request *req,
 		   coord_reply_fn *fn, void *arg)
 {
 	if (is_bound_here(req))
-		(void)keep_here(p, req, PENDING_HELD, fn, arg);
+		(void)executor_keep(&p->replica.coord.exec, req, PENDING_HELD,
+				    fn, arg);
 	else
 		primary_wait(p, req, fn, arg);
 }
@@ -450,7 +447,8 @@ bool primary_defer(struct primary *p, const struct request *req,
 	if (!req->source.from_peer || !p->core.leads ||
 	    (fn == pending_on_reply && route(w)->deadline_ms <= p->now))
 		return false;
-	w = keep_here(p, req, PENDING_DEFERRED, fn, arg);
+	w = executor_keep(&p->replica.coord.exec, req, PENDING_DEFERRED, fn,
+			  arg);
 	if (w != NULL)
 		progress_release(&w->progress);
 	r->retry_ms = MIN(r->retry_ms, p->now + retry_delay_ms(p));
@@ -462,15 +460,12 @@ static const struct reply lost = {
 	.message = "the leader has changed; try again",
 };
 
-static enum origin origin_of(struct pending *w)
-{
-	return route(w)->caught_up ? FROM_CATCH_UP : FROM_QUEUE;
-}
-
 /* Whether only the leader of its term may answer it. */
 static bool needs_leader(struct pending *w)
 {
-	return !w->task.req->stale_ok && !route(w)->caught_up;
+	return route(w)->kind != ROUTE_CAUGHT_UP &&
+	       !request_is_stale_read(w->task.req) &&
+	       !request_is_about_node(w->task.req);
 }
 
 /* False: it cannot go on here, and has been answered or put back. */
@@ -497,7 +492,7 @@ static void start(struct pending *w)
 
 	if (route(w)->resumes) {
 		if (may_go_on(p, w))
-			execute_pending(p, origin_of(w), w);
+			execute_pending(p, w);
 	} else if (leader != 0) {
 		forward(p, w, leader);
 	} else {
@@ -512,8 +507,7 @@ static struct store *may_step(struct pending *w)
 {
 	struct primary *p = primary_of(w->executor);
 
-	if (whom_to_ask(p) != p->state.id && !route(w)->caught_up &&
-	    !request_is_stale_read(w->task.req))
+	if (whom_to_ask(p) != p->state.id && needs_leader(w))
 		take_reply(w, &lost);
 	else if (may_go_on(p, w) && !p->core.rising &&
 		 store_log_is_settled(p->store))
@@ -536,23 +530,6 @@ void primary_resume_paused(struct coord *c)
 	executor_resume(&c->exec, ((struct primary *)c)->now);
 }
 
-static void cancel_reads(struct primary *p, uint64_t stream)
-{
-	static const enum pending_state states[] = {
-		PENDING_HELD, PENDING_DUE, PENDING_PAUSED, PENDING_BLOCKED,
-		PENDING_LONG};
-	struct pending *w, *after;
-
-	for (size_t i = 0; i < sizeof(states) / sizeof(*states); i++)
-		for (w = first_in(p, states[i]); w != NULL; w = after) {
-			after = TAILQ_NEXT(w, next);
-			if (stream_is_within(stream_of(w), stream) &&
-			    request_traits(w->task.req)->reads_only)
-				fail(w, KV_ETIMEOUT,
-				     "the client has disconnected");
-		}
-}
-
 void primary_hang_up(struct coord *c, uint64_t stream)
 {
 	struct primary *p = (struct primary *)c;
@@ -561,7 +538,7 @@ void primary_hang_up(struct coord *c, uint64_t stream)
 		.forward = {forward_stream(stream), FORWARD_HANG_UP},
 	};
 
-	cancel_reads(p, stream);
+	executor_hang_up(&c->exec, stream);
 	if (p->store != NULL)
 		store_hang_up(p->store, stream);
 	if (!p->core.leads && p->core.leader != 0 &&
@@ -596,7 +573,7 @@ void primary_forwarded(struct primary *p, const struct frame *f)
 		return;
 	assert(is_awaited(w));
 	end_await(w);
-	if (route(w)->spreads && reply.code == 0) {
+	if (route(w)->kind == ROUTE_SPREADS && reply.code == 0) {
 		route(w)->index =
 			f->body.len == 8 ? get_le64(f->body.data) : UINT64_MAX;
 		route(w)->deadline_ms = p->now + p->options.patience_ms;
@@ -635,8 +612,9 @@ static bool is_leader_silent(const struct primary *p)
 static void orphan(struct primary *p, struct pending *w)
 {
 	route(w)->deadline_ms = p->now + p->options.patience_ms;
-	route(w)->repeated = route(w)->once;
-	if (!route(w)->repeats && !route(w)->once) {
+	route(w)->repeated = is_done_once(w->task.req);
+	if (w->order.writes && !request_traits(w->task.req)->repeats &&
+	    !route(w)->repeated) {
 		route(w)->leader_was_silent = is_leader_silent(p);
 		pending_move(w, PENDING_ORPHANED);
 		return;
@@ -749,7 +727,7 @@ void primary_fail_pending(struct primary *p, int code, const char *why)
 /* Searches too: one that this node gave up would go to the leader. */
 static bool may_wait_long(struct pending *w)
 {
-	return (route(w)->is_lock && w->state == PENDING_SENT) ||
+	return (op_may_wait(w->task.req->op) && w->state == PENDING_SENT) ||
 	       w->task.req->spreads;
 }
 

@@ -7,9 +7,6 @@
 #include "exec/exec.h"
 #include "ops/ops.h"
 
-#include <stdarg.h>
-#include <stdio.h>
-
 /* ---- requests that are carried out here ---- */
 
 /*
@@ -23,33 +20,6 @@
  * after it (reply.confirm): one for all reads of a turn.
  */
 
-void primary_refuse(const struct request *req, coord_reply_fn *fn, void *arg,
-		    int code, const char *fmt, ...)
-{
-	char text[ERR_TEXT_MAX];
-	struct reply reply = {.op = req->op, .code = code, .message = text};
-	va_list ap;
-
-	va_start(ap, fmt);
-	vsnprintf(text, sizeof(text), fmt, ap);
-	va_end(ap);
-	fn(arg, req, &reply);
-}
-
-static void answer_local(struct primary *p, const struct request *req,
-			 coord_reply_fn *fn, void *arg)
-{
-	struct reply reply;
-
-	store_execute(p->store, req, &reply);
-	/* What a node says of itself is nobody's fact. */
-	reply.after = 0;
-	if (req->op == OP_INFO && reply.code == 0)
-		primary_reply_info(p, req, &reply, fn, arg);
-	else
-		fn(arg, req, &reply);
-}
-
 /* What kept it from being done may pass: it changed nothing, waits, and is
  * carried out again. False: the reply stands. */
 static bool puts_off(struct primary *p, enum origin from,
@@ -57,16 +27,19 @@ static bool puts_off(struct primary *p, enum origin from,
 		     coord_reply_fn *fn, void *arg)
 {
 	bool mends = primary_may_mend(p, req, reply);
-	bool may_rerun = req->op != OP_COMMAND || req->call->again;
+	bool may_rerun = request_may_rerun(req);
+	struct pending *w = pending_of_call(fn, arg);
 
 	if (!mends && !primary_seeks_room(p, reply))
 		return false;
 	if (from == FROM_CLIENT && !may_rerun)
 		return false;
+	if (w != NULL && !req->source.from_peer)
+		primary_allow_retry(w);
 	if (from == FROM_CLIENT)
 		primary_wait(p, req, fn, arg);
 	else if (!may_rerun || !primary_defer(p, req, fn, arg))
-		primary_refuse(req, fn, arg, KV_EUNAVAILABLE,
+		request_refuse(req, fn, arg, KV_EUNAVAILABLE,
 			       mends ? "'%s' is restoring damaged data"
 				     : "the disk of '%s' is full, and no other "
 				       "node has become leader yet",
@@ -74,20 +47,66 @@ static bool puts_off(struct primary *p, enum origin from,
 	return true;
 }
 
-static void conclude_here(struct primary *p, enum origin from,
-			  const struct request *req, struct reply *reply,
-			  coord_reply_fn *fn, void *arg)
+/* Notes what a leader's reply has to wait for. */
+static void note_outcome(struct primary *p, const struct request *req,
+			 struct reply *reply)
 {
-	if (puts_off(p, from, req, reply, fn, arg))
+	uint64_t before = store_appended(p->store) - reply->wrote;
+
+	if (req->op == OP_PING)
+		reply->version = before; /* see FORWARD_LENGTH */
+	if (req->op == OP_PING && req->wants_position)
+		reply->after = before;
+	if (reply->after <= before)
+		reply->confirm = primary_note_read(p);
+	if (req->once.client.len != 0 && !request_traits(req)->reads_only)
+		reply->wrote = true;
+}
+
+void primary_conclude(struct primary *p, enum origin from,
+		      const struct request *req, struct reply *reply,
+		      coord_reply_fn *fn, void *arg)
+{
+	if (request_is_about_node(req)) {
+		reply->after = 0; /* what it says of itself is nobody's fact */
+	} else if (!reply->wrote && puts_off(p, from, req, reply, fn, arg)) {
 		return;
-	if (!p->core.leads)
+	} else if (from != FROM_CATCH_UP && !request_is_stale_read(req)) {
+		note_outcome(p, req, reply);
+	} else if (!p->core.leads) {
 		reply->after = 0; /* it sees what is committed, and no more */
-	if (!p->core.leads && from != FROM_CATCH_UP) {
-		reply->stale = true;
-		reply->lag = primary_lag(p);
-		reply->lag_ms = primary_lag_ms(p);
+		if (from != FROM_CATCH_UP) {
+			reply->stale = true;
+			reply->lag = primary_lag(p);
+			reply->lag_ms = primary_lag_ms(p);
+		}
 	}
-	fn(arg, req, reply);
+	if (req->op == OP_INFO && reply->code == 0)
+		primary_reply_info(p, req, reply, fn, arg);
+	else
+		fn(arg, req, reply);
+}
+
+/* `waiting`: store_waiting() before the request. */
+static void count_new_bytes(struct primary *p, size_t waiting)
+{
+	size_t now = store_waiting(p->store);
+
+	if (now > waiting)
+		p->core.new_bytes += now - waiting;
+}
+
+static void execute(struct primary *p, enum origin from,
+		    const struct request *req, coord_reply_fn *fn, void *arg)
+{
+	size_t waiting = store_waiting(p->store);
+	struct reply reply;
+
+	if (!executor_run(&p->replica.coord.exec, p->store, req, &reply, fn,
+			  arg))
+		return;
+	count_new_bytes(p, waiting);
+	primary_conclude(p, from, req, &reply, fn, arg);
 }
 
 /* By what this node has applied. */
@@ -95,99 +114,27 @@ static void answer_here(struct primary *p, enum origin from,
 			const struct request *req, coord_reply_fn *fn,
 			void *arg)
 {
-	struct reply reply;
-
 	/* Behind is one thing; to miss what is there for want of a store is
 	 * another. */
-	if (p->state.loss != 0) {
-		primary_refuse(req, fn, arg, KV_EUNAVAILABLE, "'%s' %s",
+	if (p->state.loss != 0)
+		request_refuse(req, fn, arg, KV_EUNAVAILABLE, "'%s' %s",
 			       p->options.node,
 			       primary_loss_text(p->state.loss));
-		return;
-	}
-	if (from != FROM_CATCH_UP && primary_check_copy(p) != 0) {
-		primary_refuse(req, fn, arg, KV_EUNAVAILABLE, "%s", err_text());
-		return;
-	}
-	(void)store_execute_short(p->store, req, &reply);
-	if (!executor_takes(&p->replica.coord.exec, req, &reply, fn, arg))
-		conclude_here(p, from, req, &reply, fn, arg);
-}
-
-/* Notes what the reply has to wait for. `before`: how long the log was, and how
- * much was not on disk. */
-struct before {
-	uint64_t appended;
-	size_t waiting;
-};
-
-static struct before begin(struct primary *p)
-{
-	return (struct before){
-		store_appended(p->store),
-		store_waiting(p->store),
-	};
-}
-
-static void note_outcome(struct primary *p, const struct request *req,
-			 struct reply *reply, struct before before)
-{
-	size_t now = store_waiting(p->store);
-
-	reply->wrote =
-		reply->wrote || store_appended(p->store) != before.appended ||
-		(!request_traits(req)->reads_only && req->once.client.len != 0);
-	if (reply->after <= before.appended)
-		reply->confirm = primary_note_read(p);
-	if (now > before.waiting)
-		p->core.new_bytes += now - before.waiting;
-}
-
-static void execute(struct primary *p, enum origin from,
-		    const struct request *req, coord_reply_fn *fn, void *arg)
-{
-	struct before before = begin(p);
-	struct reply reply;
-
-	(void)store_execute_short(p->store, req, &reply);
-	if (executor_takes(&p->replica.coord.exec, req, &reply, fn, arg))
-		return;
-	before.appended += reply.expired;
-	if (req->op == OP_PING)
-		reply.version = before.appended; /* see FORWARD_LENGTH */
-	if (req->op == OP_PING && req->wants_position)
-		reply.after = before.appended;
-	if (store_appended(p->store) == before.appended &&
-	    puts_off(p, from, req, &reply, fn, arg))
-		return;
-	note_outcome(p, req, &reply, before);
-	fn(arg, req, &reply);
-}
-
-void primary_conclude(struct primary *p, enum origin from,
-		      const struct request *req, struct reply *reply,
-		      coord_reply_fn *fn, void *arg)
-{
-	if (from == FROM_CATCH_UP || request_is_stale_read(req)) {
-		conclude_here(p, from, req, reply, fn, arg);
-	} else if (reply->wrote || !puts_off(p, from, req, reply, fn, arg)) {
-		struct before before = begin(p);
-
-		before.appended -= reply->wrote;
-		note_outcome(p, req, reply, before);
-		fn(arg, req, reply);
-	}
+	else if (from != FROM_CATCH_UP && primary_check_copy(p) != 0)
+		request_refuse(req, fn, arg, KV_EUNAVAILABLE, "%s", err_text());
+	else
+		execute(p, from, req, fn, arg);
 }
 
 void primary_run_lock(void *arg, const struct request *req, struct reply *reply)
 {
 	struct primary *p = arg;
-	struct before before = begin(p);
+	size_t waiting = store_waiting(p->store);
 
 	store_execute(p->store, req, reply);
-	before.appended += reply->expired;
+	count_new_bytes(p, waiting);
 	/* Also of those that the store has, when a new leader looks them up. */
-	if (store_appended(p->store) == before.appended &&
+	if (!reply->wrote &&
 	    (primary_may_mend(p, req, reply) || primary_seeks_room(p, reply)))
 		*reply = (struct reply){
 			.op = req->op,
@@ -195,7 +142,7 @@ void primary_run_lock(void *arg, const struct request *req, struct reply *reply)
 			.message = "the leader's disk is full or it is "
 				   "restoring damaged data: try again",
 		};
-	note_outcome(p, req, reply, before);
+	note_outcome(p, req, reply);
 }
 
 void primary_key_changed(void *arg, struct slice key)
@@ -255,7 +202,7 @@ static void push_back(struct primary *p, const struct request *req,
 		      coord_reply_fn *fn, void *arg)
 {
 	if (!primary_defer(p, req, fn, arg))
-		primary_refuse(req, fn, arg, KV_EUNAVAILABLE,
+		request_refuse(req, fn, arg, KV_EUNAVAILABLE,
 			       "too many requests are waiting for a majority");
 }
 
@@ -280,18 +227,18 @@ static void lead(struct primary *p, enum origin from, const struct request *req,
 	int r = primary_admit_lock(p, req);
 
 	if (r != 0)
-		primary_refuse(req, fn, arg, r, "%s", err_text());
+		request_refuse(req, fn, arg, r, "%s", err_text());
 	else if (req->op == OP_CLUSTER)
 		primary_admin(p, req, fn, arg);
 	else if (is_overloaded(p, req))
 		push_back(p, req, fn, arg);
 	else if (req->op == OP_RAISE_FLOOR && !all_apply_floor(p))
-		primary_refuse(
+		request_refuse(
 			req, fn, arg, KV_EPROTO,
 			"cannot raise the token floor: a member may run "
 			"an older release; upgrade and start every node");
 	else if (needs_job_state(req) && !all_keep_job_state(p))
-		primary_refuse(
+		request_refuse(
 			req, fn, arg, KV_EPROTO,
 			"cannot delay a job or limit its tries: a member may "
 			"run an older release; upgrade and start every node");
@@ -306,11 +253,17 @@ bool request_is_stale_read(const struct request *req)
 	return req->stale_ok && request_traits(req)->reads_only;
 }
 
+bool request_is_about_node(const struct request *req)
+{
+	return request_traits(req)->local && req->op != OP_PING;
+}
+
 static void block(struct primary *p, const struct request *req,
 		  coord_reply_fn *fn, void *arg)
 {
 	p->requests.blocked |= primary_is_busy(p); /* see primary_step() */
-	executor_block(&p->replica.coord.exec, req, fn, arg);
+	(void)executor_keep(&p->replica.coord.exec, req, PENDING_BLOCKED, fn,
+			    arg);
 }
 
 /* A store that fails rolls back its uncommitted entries, which the followers
@@ -328,9 +281,7 @@ static bool takes_requests(const struct primary *p, enum origin from)
 void primary_dispatch(struct primary *p, enum origin from,
 		      const struct request *req, coord_reply_fn *fn, void *arg)
 {
-	const struct traits *traits = request_traits(req);
-	/* A forwarded ping asks for the length of the log: FORWARD_LENGTH. */
-	bool local = traits->local && req->op != OP_PING;
+	bool local = request_is_about_node(req);
 	bool here = from == FROM_CATCH_UP || request_is_stale_read(req);
 	bool leads = takes_requests(p, from);
 
@@ -338,20 +289,20 @@ void primary_dispatch(struct primary *p, enum origin from,
 		primary_reply_ping(p, req, fn, arg);
 	else if (p->phase == PRIMARY_DEAD && !local)
 		/* Whoever forwarded it will find another leader. */
-		primary_refuse(req, fn, arg,
+		request_refuse(req, fn, arg,
 			       from != FROM_CLIENT ? KV_EUNAVAILABLE : KV_EIO,
 			       "'%s' has stopped participating in the cluster; "
 			       "see its log",
 			       p->options.node);
 	else if (p->store == NULL && (local || here))
-		primary_refuse(
+		request_refuse(
 			req, fn, arg, KV_EUNAVAILABLE,
 			"this node's store is being replaced by a snapshot");
 	else if (local)
-		answer_local(p, req, fn, arg);
+		execute(p, from, req, fn, arg);
 	else if (!fences_admit(&p->requests.fences, &req->source.fence,
 			       p->core.term))
-		primary_refuse(req, fn, arg, KV_EUNAVAILABLE,
+		request_refuse(req, fn, arg, KV_EUNAVAILABLE,
 			       "the leader or the link to it has changed; try "
 			       "again");
 	else if (primary_must_queue(p, req, fn))
@@ -363,43 +314,11 @@ void primary_dispatch(struct primary *p, enum origin from,
 	else if (leads)
 		lead(p, from, req, fn, arg);
 	else if (from != FROM_CLIENT)
-		primary_refuse(req, fn, arg, KV_EUNAVAILABLE,
+		request_refuse(req, fn, arg, KV_EUNAVAILABLE,
 			       "'%s' is not the leader", p->options.node);
 	else if (p->members.removed)
-		primary_refuse(req, fn, arg, primary_check_copy(p), "%s",
+		request_refuse(req, fn, arg, primary_check_copy(p), "%s",
 			       err_text());
 	else
 		primary_wait(p, req, fn, arg);
-}
-
-static enum origin origin_of(const struct request *req)
-{
-	return req->source.from_peer ? FROM_QUEUE : FROM_CLIENT;
-}
-
-void primary_submit(struct coord *c, const struct request *req,
-		    coord_reply_fn *fn, void *arg)
-{
-	primary_dispatch((struct primary *)c, origin_of(req), req, fn, arg);
-}
-
-bool primary_try_write(struct coord *c, const struct request *req,
-		       struct reply *reply)
-{
-	struct primary *p = (struct primary *)c;
-	struct before before;
-
-	if (!takes_requests(p, origin_of(req)) || p->phase == PRIMARY_DEAD ||
-	    !fences_admit(&p->requests.fences, &req->source.fence,
-			  p->core.term) ||
-	    primary_must_queue(p, req, NULL) || primary_blocks(p, req) ||
-	    is_overloaded(p, req))
-		return false;
-	before = begin(p);
-	(void)store_execute_short(p->store, req, reply);
-	if (reply->code != 0 || reply->unfinished)
-		return false;
-	before.appended += reply->expired;
-	note_outcome(p, req, reply, before);
-	return true;
 }

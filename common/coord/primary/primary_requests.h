@@ -63,23 +63,20 @@ enum origin {
 };
 
 /* Carries the request out, has it carried out, or keeps it. */
-void primary_submit(struct coord *c, const struct request *req,
-		    coord_reply_fn *fn, void *arg);
 void primary_dispatch(struct primary *p, enum origin from,
 		      const struct request *req, coord_reply_fn *fn, void *arg);
-bool primary_try_write(struct coord *c, const struct request *req,
-		       struct reply *reply);
-void primary_refuse(const struct request *req, coord_reply_fn *fn, void *arg,
-		    int code, const char *fmt, ...)
-	__attribute__((format(printf, 5, 6)));
 
-/* Delivers the reply of a long transaction, as if it had run at once. */
+/* Delivers the reply of a run on this node's store, short or long. */
 void primary_conclude(struct primary *p, enum origin from,
 		      const struct request *req, struct reply *reply,
 		      coord_reply_fn *fn, void *arg);
 
 /* Whether this node answers it, even as a follower. */
 bool request_is_stale_read(const struct request *req);
+
+/* The same for what is about the node itself. A forwarded ping asks for the
+ * length of the leader's log: FORWARD_LENGTH. */
+bool request_is_about_node(const struct request *req);
 
 static inline bool request_stays(const struct request *req)
 {
@@ -104,6 +101,9 @@ void primary_queue(struct primary *p, const struct request *req,
 /* Keeps a client's request until it can be forwarded, or run here. */
 void primary_wait(struct primary *p, const struct request *req,
 		  coord_reply_fn *fn, void *arg);
+/* A client's pending request has met damage here. If it is refused now, it is
+ * retried as after primary_wait(). */
+void primary_allow_retry(struct pending *w);
 /* Keeps a forwarded request that the leader cannot run for the moment: were it
  * refused, the next one of its stream would overtake it. False: it is no such
  * request, or has waited long enough. */

@@ -33,10 +33,7 @@ bool primary_advances(const struct primary *p)
 /* Concludes the large write of a node that no longer leads. */
 static void fail_write(struct pending *w, struct reply *reply)
 {
-	const struct coord *c = (struct coord *)((char *)w->executor -
-						 offsetof(struct coord, exec));
-
-	if (!reply->wrote || reply->after > c->revealed) {
+	if (!reply->wrote || reply->after > coord_of(w->executor)->revealed) {
 		bool unknown =
 			reply->wrote || w->task.req->once.client.len != 0;
 

@@ -519,6 +519,7 @@ void quorum_end_wait(struct quorum *q)
 	forgive_stall(q, q->now - q->ticked_ms);
 	q->ticked_ms = q->now;
 	q->replica.coord.exec.due = true;
+	executor_unblock(&q->replica.coord.exec);
 	q->events.progress(q->events.arg);
 }
 
@@ -697,6 +698,7 @@ static void coord_is_freed(struct coord *c)
 	struct quorum *q = (struct quorum *)c;
 
 	end_all(q);
+	executor_stop(&c->exec);
 	release(q);
 }
 
@@ -707,10 +709,16 @@ static const struct coord_ops coord_ops = {
 	.turn = turn,
 	.end_waits = end_waits,
 	.flushed = flushed,
-	.pauses = true, /* stale reads and searches, in the store */
 	.hang_up = quorum_hang_up,
 	.resume = quorum_resume_cold,
 	.free = coord_is_freed,
+};
+
+/* For requests that this node answers alone. */
+static const struct executor_ops executor_ops = {
+	.keep = pending_keep,
+	.start = coord_resubmit,
+	.replied = pending_finish,
 };
 
 static const struct replica_ops replica_ops = {
@@ -768,6 +776,7 @@ int quorum_new(struct quorum **out, struct store *store,
 	}
 	q->replica = (struct replica){{.ops = &coord_ops, .unordered = true},
 				      &replica_ops};
+	executor_init(&q->replica.coord.exec, &executor_ops);
 	q->options = *options;
 	q->options.dir = dir;
 	q->options.node = strdup(options->node);

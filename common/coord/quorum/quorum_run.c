@@ -373,16 +373,16 @@ static void after_run(struct quorum *q, struct quorum_op *op,
 		reply->stale = true;
 		reply->lag_ms = UINT64_MAX;
 	}
-	if (reply->unfinished && fn != NULL && req->op == OP_COMMAND &&
-	    !req->call->again)
+	if (reply->stage == REPLY_PAUSED && fn != NULL &&
+	    req->op == OP_COMMAND && !req->call->again)
 		refuse(req, fn, arg, KV_EUSAGE,
 		       "a masterless cluster does not support transactions "
 		       "over key ranges; use a Raft cluster (--mode raft)");
 	else if (x->lacks == LACKS_KEYS)
 		read_keys(q, op, req, x->may_split, fn, arg);
-	else if (reply->unfinished && x->lacks == LACKS_NOTHING)
+	else if (reply->stage == REPLY_PAUSED && x->lacks == LACKS_NOTHING)
 		run_later(q, op, req, fn, arg);
-	else if (reply->unfinished)
+	else if (reply->stage == REPLY_PAUSED)
 		read_page(q, op, req, x, fn, arg);
 	else if (reply->code != 0 || x->pack.len == 0)
 		answer(q, op, req, reply, fn, arg);
@@ -439,7 +439,9 @@ static void answer_here(struct quorum *q, const struct request *req,
 	bool local = request_traits(req)->local;
 	struct reply reply;
 
-	store_execute(q->store, req, &reply);
+	if (!executor_run(&q->replica.coord.exec, q->store, req, &reply, fn,
+			  arg))
+		return;
 	if (local && req->op == OP_INFO && reply.code == 0) {
 		quorum_reply_info(q, req, &reply, fn, arg);
 		return;
@@ -515,6 +517,9 @@ void quorum_submit(struct coord *c, const struct request *req,
 		quorum_submit_lock(q, req, fn, arg);
 	else if (traits->local)
 		answer_here(q, req, fn, arg);
+	else if (c->busy && !traits->looks_up &&
+		 pending_of_call(fn, arg) != NULL)
+		(void)executor_keep(&c->exec, req, PENDING_BLOCKED, fn, arg);
 	else if (primary_is_lost(q->group.primary))
 		refuse(req, fn, arg, KV_EUNAVAILABLE,
 		       "this node has lost its data and needs repair: use "

@@ -178,7 +178,7 @@ static uint64_t run_search(struct quorum *q, struct quorum_op *op)
 	op->progress.spent = 0;
 	store_execute(q->store, task_request(&op->task), &reply);
 	work = op->progress.spent;
-	if (reply.paused) {
+	if (reply.stage == REPLY_PAUSED) {
 		quorum_move(q, op, OP_SEARCHES);
 		q->replica.coord.exec.due = true;
 		if (op->progress.done != 0)
@@ -229,6 +229,7 @@ void quorum_hang_up(struct coord *c, uint64_t stream)
 	struct quorum *q = (struct quorum *)c;
 	struct quorum_op *op, *after;
 
+	executor_hang_up(&c->exec, stream);
 	for (op = TAILQ_FIRST(&q->requests.ops[OP_SEARCHES]); op != NULL;
 	     op = after) {
 		after = TAILQ_NEXT(op, next);

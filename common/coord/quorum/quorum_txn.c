@@ -444,7 +444,8 @@ struct quorum_txn *quorum_long_step(struct quorum_op *op, struct reply *reply)
 			return NULL;
 	}
 	if (coroutine_resume(&l->coroutine, PROGRESS_STEP) == COROUTINE_YIELDED)
-		*reply = (struct reply){.op = OP_COMMAND, .unfinished = true};
+		*reply =
+			(struct reply){.op = OP_COMMAND, .stage = REPLY_PAUSED};
 	else
 		*reply = l->reply;
 	return &l->x;

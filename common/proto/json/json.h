@@ -81,7 +81,7 @@ bool json_request_drop_progress(struct buf *line);
  * that are not known are ignored: servers may say more one day. Slices live as
  * with json_request_parse(); `after` is 0. A get leaves items[0].key empty.
  *
- * An interim reply (request.wants_progress) is `unfinished`, with a count.
+ * An interim reply (request.wants_progress) is REPLY_INTERIM, with a count.
  *
  * KV_EPROTO if the line is not such a reply, or KV_ENOMEM.
  */

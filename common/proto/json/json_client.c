@@ -440,10 +440,11 @@ static int read_reply(struct answer *a)
 	bool ok = false;
 	int code;
 
-	a->reply->unfinished = !json_field_given(&a->f, FIELD_OK) &&
-			       json_field_given(&a->f, FIELD_PROGRESS);
-	if (a->reply->unfinished)
+	if (!json_field_given(&a->f, FIELD_OK) &&
+	    json_field_given(&a->f, FIELD_PROGRESS)) {
+		a->reply->stage = REPLY_INTERIM;
 		return read_number(a, FIELD_PROGRESS);
+	}
 	code = demand(&a->f, FIELD_BIT(FIELD_OK));
 	if (code == 0)
 		code = json_field_bool(&a->f, FIELD_OK, &ok);

@@ -289,7 +289,7 @@ void json_reply_write(struct buf *out, const struct reply *reply,
 		buf_append_slice(out, id);
 		buf_append_char(out, ',');
 	}
-	if (reply->code == 0 && reply->unfinished) {
+	if (reply->stage == REPLY_INTERIM) {
 		LITERAL(out, "\"progress\":");
 		buf_append_u64(out, reply->count);
 	} else if (reply->code == 0) {

@@ -12,14 +12,17 @@
 #define SERVE_HUB_H
 
 #include "base/err.h"
+#include "coord/coord.h"
 #include "exec/task.h"
 #include "proto/protocol.h"
 #include "serve/loop/audit.h"
+#include "serve/loop/budget.h"
 #include "serve/loop/buffers.h"
 #include "serve/loop/reply_queue.h"
 #include "serve/loop/timings.h"
 #include "serve/os/gate.h"
 #include "txn/request.h"
+#include "txn/txn.h"
 
 #include <stdatomic.h>
 #include <sys/queue.h>
@@ -264,15 +267,25 @@ static inline void hub_note_wake(struct hub *hub)
 		hub->woke_ms = uv_now(hub->loop);
 }
 
-/* The most that the reply to such a request may hold. Any one value can be
- * read. */
-static inline size_t hub_reply_max(const struct hub *hub, enum op op)
+/* Sets the most that the reply may hold. Any one value can be read, unless
+ * buffers are `tight`. */
+static inline void hub_limit_reply(const struct hub *hub, struct request *req,
+				   bool tight)
 {
-	size_t max = request_reply_max(op);
+	size_t max = request_reply_max(req->op);
 
-	return op == OP_GET || max < hub->options.max_reply
-		       ? max
-		       : hub->options.max_reply;
+	if (req->op != OP_GET && max > hub->options.max_reply)
+		max = hub->options.max_reply;
+	req->reply_max = tight ? budget_reply_small(hub->budget) : max;
+	req->reply_strict = tight;
+	if (req->op == OP_COMMAND)
+		req->call->reply_max = tight ? req->reply_max : 0;
+}
+
+/* Whether requests run on its store alone. */
+static inline bool hub_is_solo(const struct hub *hub)
+{
+	return hub->node == NULL && !hub->coord->unordered;
 }
 
 /* Why clients on other machines get nothing on such a connection; or NULL. */

@@ -14,7 +14,6 @@ struct late {
 	struct hub *hub;
 	coord_reply_fn *fn;
 	void *arg;
-	bool at_once; /* delivered in place on the hub's own loop */
 	struct reply reply;
 	struct arena memory; /* of the reply */
 };
@@ -34,7 +33,7 @@ static void on_reply(void *arg, const struct request *req,
 {
 	struct late *l = arg;
 
-	if (req != NULL || (l->at_once && l->hub->view.inside)) {
+	if (l->hub->view.inside) {
 		l->fn(l->arg, req, reply);
 		free(l);
 		return;
@@ -42,25 +41,6 @@ static void on_reply(void *arg, const struct request *req,
 	keep(l, reply);
 	STAILQ_INSERT_TAIL(&l->hub->mailbox.late, l, next);
 	uv_async_send(&l->hub->mailbox.wake);
-}
-
-void late_submit(struct hub *hub, const struct request *req, coord_reply_fn *fn,
-		 struct reply_slot *slot)
-{
-	struct late *l;
-
-	if (hub->threads->n == 1 || !op_may_wait(req->op)) {
-		coord_submit(hub->coord, req, fn, slot);
-		return;
-	}
-	l = malloc(sizeof(*l));
-	if (l == NULL) {
-		fn(slot, req,
-		   &(struct reply){.op = req->op, .code = KV_ENOMEM});
-		return;
-	}
-	*l = (struct late){.hub = hub, .fn = fn, .arg = slot};
-	coord_submit(hub->coord, req, on_reply, l);
 }
 
 bool late_redirect(struct hub *hub, struct task *task)
@@ -72,8 +52,7 @@ bool late_redirect(struct hub *hub, struct task *task)
 	l = malloc(sizeof(*l));
 	if (l == NULL)
 		return false;
-	*l = (struct late){
-		.hub = hub, .fn = task->fn, .arg = task->arg, .at_once = true};
+	*l = (struct late){.hub = hub, .fn = task->fn, .arg = task->arg};
 	task->fn = on_reply;
 	task->arg = l;
 	return true;

@@ -13,11 +13,6 @@
 #include "coord/coord.h"
 
 struct hub;
-struct reply_slot;
-
-/* As coord_submit(), for a session of the hub: `fn` is called on its loop. */
-void late_submit(struct hub *hub, const struct request *req, coord_reply_fn *fn,
-		 struct reply_slot *slot);
 
 /* Changes the task's callback so that any loop may call it, once. False: out of
  * memory. */

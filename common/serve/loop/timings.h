@@ -43,7 +43,6 @@ struct slow {
 	void (*log)(void *arg, const char *line);
 	void *log_arg;
 	uint64_t now_ns;     /* when the request at hand was looked at */
-	size_t mark;	     /* how much output there was before it */
 	uint64_t second;     /* in which so many lines were written, */
 	unsigned said, more; /* and so many were not */
 };

@@ -6,7 +6,6 @@
 #include "base/clock.h"
 #include "coord/coord.h"
 #include "proto/resp/resp_wait.h"
-#include "serve/loop/late.h"
 #include "serve/loop/threads.h"
 #include "serve/node/node.h"
 #include "serve/node/peer_session.h"
@@ -315,7 +314,6 @@ bool wait_attempt(struct wait *w)
 {
 	struct coord *coord = w->table->coord;
 	const struct request *req = task_request(&w->task);
-	struct reply reply;
 
 	w->in_use = true;
 	w->is_woken = false;
@@ -328,10 +326,7 @@ bool wait_attempt(struct wait *w)
 		wait_end(w, UNBLOCK_RIGHTS);
 	} else {
 		wait_set_state(w, WAIT_TRYING);
-		if (coord_answer(coord, req, &reply))
-			on_attempt(w, req, &reply);
-		else
-			coord_submit(coord, req, on_attempt, w);
+		coord_submit(coord, req, on_attempt, w);
 	}
 	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): in_use has kept it */
 	w->in_use = false;
@@ -373,9 +368,8 @@ static void submit_forwarded(struct session *s, const struct request *req,
 	struct wait *w = wait_find(s->hub->threads->blocked, s->id, ticket);
 
 	if (w != NULL && w->state == WAIT_TRYING) {
-		fn(arg, req,
-		   &(struct reply){.code = KV_EUNAVAILABLE,
-				   .message = "the leader is busy; try again"});
+		request_refuse(req, fn, arg, KV_EUNAVAILABLE,
+			       "the leader is busy; try again");
 		return;
 	}
 	if (w == NULL)
@@ -391,17 +385,22 @@ static void submit_forwarded(struct session *s, const struct request *req,
 }
 
 void blocked_submit(struct session *s, const struct request *req,
-		    coord_reply_fn *fn, struct reply_slot *slot)
+		    coord_reply_fn *fn, void *arg)
 {
 	struct blocked *b = s->hub->threads->blocked;
-	struct task task = {.fn = fn, .arg = slot};
+	struct task task = {.fn = fn, .arg = arg};
+	int r = capability_check(b->coord->ops->capabilities, CAN_TYPES);
 	struct wait *w;
 
-	if (pipeline_is_peer(&s->pipeline)) {
-		submit_forwarded(s, req, fn, slot);
+	if (r != 0) {
+		request_refuse(req, fn, arg, r, "%s", err_text());
 		return;
 	}
-	if (!late_redirect(s->hub, &task) || task_keep(&task, req) != 0 ||
+	if (pipeline_is_peer(&s->pipeline)) {
+		submit_forwarded(s, req, fn, arg);
+		return;
+	}
+	if (task_keep(&task, req) != 0 ||
 	    (w = wait_new(s, 0, ++b->last_ticket)) == NULL) {
 		task_reply(&task, &no_memory);
 		task_release(&task);

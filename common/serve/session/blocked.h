@@ -28,7 +28,7 @@ void blocked_free(struct blocked *b); /* NULL is allowed */
 
 /* As coord_submit(), for a command that may block. */
 void blocked_submit(struct session *s, const struct request *req,
-		    coord_reply_fn *fn, struct reply_slot *slot);
+		    coord_reply_fn *fn, void *arg);
 
 /* Runs the attempts that are due, up to a limit. True if there were any. */
 bool blocked_serve(struct hub *hub);

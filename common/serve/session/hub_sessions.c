@@ -12,7 +12,6 @@
 #include "serve/session/blocked.h"
 #include "serve/session/excess.h"
 #include "serve/session/follower.h"
-#include "serve/session/paused.h"
 #include "serve/session/pubsub.h"
 #include "serve/session/request_log.h"
 #include "serve/session/revocation.h"
@@ -125,14 +124,30 @@ static enum hub_order take_news(struct hub *hub, struct buf *arrivals)
 	return order;
 }
 
+/* A search may wait minutes for its index. */
+static void cancel_paused_read(struct session *s)
+{
+	struct pending *w;
+
+	hub_enter(s->hub);
+	w = session_pending(s);
+	if (w != NULL && w->progress.paused && !w->order.writes)
+		pending_finish(w, &(struct reply){
+					  .code = KV_EUNAVAILABLE,
+					  .message = "the server is stopping"});
+	hub_leave(s->hub);
+}
+
 static void drain(struct hub *hub)
 {
 	struct session *s;
 
 	hub->draining = true;
-	TAILQ_FOREACH (s, &hub->sessions.all, all)
+	TAILQ_FOREACH (s, &hub->sessions.all, all) {
 		if (!pipeline_is_peer(&s->pipeline))
 			session_finish(s);
+		cancel_paused_read(s);
+	}
 }
 
 static void on_wake(uv_async_t *async)
@@ -145,7 +160,7 @@ static void on_wake(uv_async_t *async)
 	for (size_t i = 0; i < news.len / sizeof(*arrivals); i++)
 		session_adopt(hub, arrivals[i]);
 	buf_release(&news);
-	paused_resume(hub);
+	sessions_resume(hub);
 	hub_committed(hub);
 	if (order >= HUB_DRAIN && !hub->draining)
 		drain(hub);

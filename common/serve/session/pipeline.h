@@ -19,34 +19,32 @@
  * and stays in the input, where the budget counts it. */
 enum stall {
 	STALL_NONE,
-	STALL_PARSE, /* it is being parsed on another thread */
-	STALL_TASK,  /* the one before it is carried out in steps */
-	STALL_BLOCK, /* the one before it may block: see blocked.h */
+	STALL_PARSE,   /* it is being parsed on another thread */
+	STALL_PENDING, /* the one before it is: see session_pending() */
+	STALL_BLOCK,   /* the one before it may block: see blocked.h */
 	/* With these it has been looked at, and is fed again. */
 	STALL_REPLY, /* it must not overtake an earlier one */
 	STALL_QUEUE, /* holds UNORDERED_MAX replies */
 	STALL_ROOM,  /* for its reply */
 	STALL_STORE, /* is busy */
 	STALL_POLL,  /* a blocked client goes first; until the hub wakes */
-	STALL_PAUSE, /* the store has paused it: see paused.h */
 };
 
 struct pipeline {
 	const struct protocol *protocol; /* NULL until the first byte */
 	void *own;			 /* the protocol's */
 	struct large *large;	  /* what stood before the input; or NULL */
-	struct progress progress; /* of the next request; inside the gate */
-	uint64_t progress_ms;	  /* see progress_is_due() */
-	bool noted;		  /* the paused request has been counted */
+	struct progress progress; /* of runs in place; inside the gate */
 	bool scanned;		  /* a snapshot may be kept for it */
 	struct reply_queue queue;
 	uint64_t group; /* the last that it waited for; see commit_delay.h */
-	uint64_t paused_ns;  /* when the next request first paused; or 0 */
 	uint64_t put_off_ns; /* since when the next request waits: slow log */
 	bool pumping;	     /* handling input: the end of it sends */
-	bool task_reads;     /* that of STALL_TASK only reads */
 	enum stall stall;
-	const struct reply_slot *yielded; /* of STALL_TASK or STALL_BLOCK */
+	const struct reply_slot *awaited; /* STALL_PENDING or STALL_BLOCK */
+	/* The request that is being submitted, until it has been counted. */
+	struct reply_slot *submitted;
+	struct feed *feed;
 };
 
 /* Whether it is another node's. */

@@ -24,7 +24,6 @@ void slow_begin(struct session *s)
 	struct slow *slow = &s->hub->slow;
 
 	slow->now_ns = clock_monotonic_ns();
-	slow->mark = s->transport.out.len;
 	if (s->pipeline.put_off_ns == 0)
 		s->pipeline.put_off_ns = slow->now_ns;
 }
@@ -32,8 +31,9 @@ void slow_begin(struct session *s)
 void slow_note(struct session *s, const struct feed *feed, struct timed *timed)
 {
 	const struct request *req = &feed->request;
-	bool waits = (req->op == OP_LOCK || req->op == OP_TAKE) &&
-		     req->wait_ms != 0; /* on purpose */
+	/* On purpose. */
+	bool waits =
+		feed->may_block || (op_may_wait(req->op) && req->wait_ms != 0);
 
 	timed->slow = (struct slow_request){
 		.session = waits ? NULL : s,
@@ -139,17 +139,6 @@ void slow_end(const struct timed *timed, size_t told)
 		 longest == parts ? work_of(hub) : longest->what);
 }
 
-void slow_answered(struct session *s, const struct feed *feed)
-{
-	struct timed timed;
-	size_t len = s->transport.out.len, mark = s->hub->slow.mark;
-
-	timings_begin(&s->hub->timings, feed, &timed);
-	slow_note(s, feed, &timed);
-	if (timed.slow.session != NULL) /* the reply may be sent already */
-		slow_end(&timed, len > mark ? len - mark : 0);
-}
-
 /* ---- the slowest ---- */
 
 static struct slice first_key(const struct request *req)
@@ -166,10 +155,7 @@ static struct slice first_key(const struct request *req)
 void slowest_begin(struct session *s, const struct feed *feed,
 		   struct timed *timed)
 {
-	if (s->pipeline.paused_ns != 0)
-		timed->began_ns = s->pipeline.paused_ns;
-	s->pipeline.paused_ns = 0;
-	if (op_may_wait(feed->request.op))
+	if (feed->may_block || op_may_wait(feed->request.op))
 		return;
 	timed->session = s;
 	key_start_set(&timed->key, first_key(&feed->request));
@@ -188,18 +174,13 @@ void slowest_end(const struct timed *timed, uint64_t took_ns)
 	slowest_add(&s->hub->threads->slowest, &e);
 }
 
-void slowest_answered(struct session *s, const struct feed *feed)
+void slowest_answered(struct timed *timed)
 {
-	uint64_t now = clock_monotonic_ns();
-	struct timed timed;
+	uint64_t took_ns = clock_monotonic_ns() - timed->began_ns;
 
-	if (s->pipeline.paused_ns == 0 &&
-	    now - s->hub->timings.now_ns < SLOWEST_MIN_NS)
-		return;
-	timings_begin(&s->hub->timings, feed, &timed);
-	slowest_begin(s, feed, &timed);
-	if (timed.session != NULL && now - timed.began_ns >= SLOWEST_MIN_NS)
-		slowest_end(&timed, now - timed.began_ns);
+	if (timed->session != NULL && took_ns >= SLOWEST_MIN_NS)
+		slowest_end(timed, took_ns);
+	timed->session = NULL;
 }
 
 /* ---- the audit log ---- */

@@ -31,8 +31,6 @@
 void slow_begin(struct session *s);
 void slow_note(struct session *s, const struct feed *feed, struct timed *timed);
 void slow_hold(struct timed *timed, const struct reply *reply);
-/* It is answered: all of the above at once. */
-void slow_answered(struct session *s, const struct feed *feed);
 /* The reply has so many bytes. */
 void slow_end(const struct timed *timed, size_t told);
 
@@ -41,7 +39,8 @@ void slow_end(const struct timed *timed, size_t told);
 void slowest_begin(struct session *s, const struct feed *feed,
 		   struct timed *timed);
 void slowest_end(const struct timed *timed, uint64_t took_ns);
-void slowest_answered(struct session *s, const struct feed *feed);
+/* It has run in place, since the loop last read the clock. */
+void slowest_answered(struct timed *timed);
 
 /* The request is about to be carried out, or was; whatever it is. */
 void admin_log_note(const struct session *s, const struct request *req);

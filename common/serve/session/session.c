@@ -4,9 +4,9 @@
  * gate where possible, and run inside; session_shared.c has plain lookups, and
  * session_io.c moves the bytes.
  *
- * A reply that comes at once, with nothing before it and dependent on nothing
- * that is still being synced, goes straight into the output. Only what has to
- * wait takes a slot in the queue, for its reply or for its request.
+ * A request takes a slot in the queue, and its reply comes to on_reply(),
+ * during the call or later. A reply with nothing before it, and dependent on
+ * nothing that is still being synced, goes straight into the output.
  */
 #include "serve/session/session.h"
 
@@ -28,9 +28,10 @@
 #include "serve/session/excess.h"
 #include "serve/session/follower.h"
 #include "serve/session/large.h"
-#include "serve/session/paused.h"
 #include "serve/session/pubsub.h"
 #include "serve/session/request_log.h"
+
+#include <assert.h>
 
 /* Enough for any token. */
 #define STRANGER_MAX BUDGET_FREE
@@ -56,14 +57,11 @@ static void write_reply(struct session *s, struct buf *out,
 /* Appends a large reply without a copy, if it is all that `from` holds. */
 static bool take_buffer(struct buf *out, struct buf *from, struct slice reply)
 {
-	struct buf empty = *out;
-
 	if (reply.len <= BUDGET_REPLY_SMALL || from == NULL ||
-	    reply.data != from->data || reply.len != from->len ||
-	    out->len != 0 || buf_failed(out))
+	    reply.data != from->data || reply.len != from->len)
 		return false;
-	*out = *from;
-	*from = empty;
+	buf_append_buf(out, from);
+	buf_clear(from);
 	return true;
 }
 
@@ -123,14 +121,6 @@ static bool has_to_wait(struct session *s, const struct reply *reply)
 	return true;
 }
 
-/* `feed` is NULL if it is over. */
-static void settle(struct session *s, struct feed *feed)
-{
-	if (s->pipeline.protocol->settle != NULL &&
-	    s->pipeline.protocol->settle(s->pipeline.own, feed))
-		session_finish(s);
-}
-
 /* What is not from the store, the protocol may have been waiting for. */
 static const struct reply *note_arrival(struct session *s,
 					const struct request *req,
@@ -146,19 +136,43 @@ static const struct reply *note_arrival(struct session *s,
 	return seen;
 }
 
-/* It has paused, or there was no room for the reply. Nothing was done, and the
- * request stays in the input. */
+/* Counts the request that is being submitted, now that it has run or is
+ * pending. Joined reads that have not run stay in the input. */
+static void take_submitted(struct session *s)
+{
+	struct pipeline *p = &s->pipeline;
+	struct timed *timed = reply_slot_timed(p->submitted);
+	struct feed *feed = p->feed;
+	struct hub *hub = s->hub;
+
+	p->submitted = NULL;
+	if (feed->count > 1)
+		(void)p->protocol->settle(p->own, feed);
+	hub->counts.requests += feed->count;
+	committer_note(hub->committer, s->id, feed->count);
+	if (feed->request.op == OP_SCAN)
+		admin_log_note(s, &feed->request);
+	timings_begin(&hub->timings, feed, timed);
+	slowest_begin(s, feed, timed);
+	if (hub->slow.limit_ns != 0)
+		slow_note(s, feed, timed);
+}
+
+/* The request that is being submitted has failed. True: it stays in the input,
+ * as single writes or until there is room for its reply. */
 static bool has_to_repeat(struct session *s, const struct request *req,
 			  const struct reply *reply)
 {
-	if (reply->paused) {
-		s->pipeline.stall = STALL_PAUSE;
-		return true;
-	}
-	if (!s->hub->tight || req == NULL || reply->code != KV_ETOOBIG ||
-	    (req->op == OP_COMMAND && !req->call->again))
+	struct pipeline *p = &s->pipeline;
+
+	if (req->joined)
+		p->protocol->split(p->own, p->feed);
+	else if (s->hub->tight && reply->code == KV_ETOOBIG &&
+		 request_may_rerun(req))
+		p->stall = STALL_ROOM;
+	else
 		return false;
-	s->pipeline.stall = STALL_ROOM;
+	p->submitted = NULL;
 	return true;
 }
 
@@ -168,7 +182,7 @@ static const struct reply *keep_arrival(const struct session *s,
 					const struct reply *reply,
 					struct reply *refusal)
 {
-	if (req != NULL || reply->detached || s->pipeline.protocol->framed ||
+	if (req != NULL || reply->budgeted || s->pipeline.protocol->framed ||
 	    budget_has_room(s->hub->budget) ||
 	    reply_size(reply) <= BUDGET_REPLY_SMALL)
 		return reply;
@@ -193,16 +207,21 @@ static void send_progress(struct session *s, struct reply_slot *slot,
 		session_enlist(s, SESSIONS_DIRTY);
 }
 
-/* A blocked session is in no list, so that commits need not visit it. */
-static void unblock(struct session *s)
+static void await(struct session *s, struct reply_slot *slot, enum stall why)
 {
-	s->pipeline.stall = STALL_NONE;
-	if (!s->pipeline.pumping && s->state == SESSION_OPEN)
-		session_enlist(s, SESSIONS_STALLED);
+	assert(s->pipeline.stall == STALL_NONE);
+	s->pipeline.stall = why;
+	s->pipeline.awaited = slot;
 }
 
-static void requeue(struct session *s)
+/* The session goes on after those that have waited meanwhile. Its reply leaves
+ * together with the next ones. */
+static void end_await(struct session *s)
 {
+	assert(s->pipeline.stall == STALL_PENDING ||
+	       s->pipeline.stall == STALL_BLOCK);
+	s->pipeline.stall = STALL_NONE;
+	s->pipeline.awaited = NULL;
 	if (s->pipeline.pumping || s->state != SESSION_OPEN)
 		return;
 	session_delist(s, SESSIONS_STALLED);
@@ -233,16 +252,21 @@ static void on_reply(void *arg, const struct request *req,
 	}
 	if (hub->published->len != 0)
 		reply = pubsub_post(hub, reply, &raised);
-	if (reply->unfinished && reply->code == 0) {
+	if (reply->stage == REPLY_INTERIM) {
 		send_progress(s, slot, reply);
 		return;
 	}
-	if (s == NULL || has_to_repeat(s, req, reply)) {
+	if (s == NULL ||
+	    (reply->code != 0 && req != NULL && s->pipeline.submitted == slot &&
+	     has_to_repeat(s, req, reply))) {
 		reply_slot_drop(slot);
 		return;
 	}
-	if (s->pipeline.stall == STALL_BLOCK && s->pipeline.yielded == slot)
-		unblock(s); /* its reply may be the only copy of an element */
+	if (s->pipeline.submitted == slot)
+		take_submitted(s);
+	/* It has waited for room, or may hold the only copy of an element. */
+	if (s->pipeline.awaited == slot)
+		end_await(s);
 	else
 		reply = keep_arrival(s, req, reply, &refusal);
 	reply = note_arrival(s, req, reply, reply_slot_tag(slot), &seen);
@@ -259,23 +283,23 @@ static void on_reply(void *arg, const struct request *req,
 		mark = s->transport.out.len;
 		put_reply(s, &s->transport.out, req, reply,
 			  reply_slot_tag(slot));
+		if (req != NULL && !request_traits(req)->looks_up)
+			slowest_answered(reply_slot_timed(slot));
 		timings_end(&s->hub->timings, reply_slot_timed(slot),
 			    s->transport.out.len - mark);
 		reply_slot_drop(slot);
 	} else {
 		hold_reply(s, slot, req, reply);
 	}
-	if (s->pipeline.stall == STALL_REPLY) {
+	if (s->pipeline.stall == STALL_REPLY)
 		s->pipeline.stall = STALL_NONE;
-	} else if (s->pipeline.stall == STALL_TASK &&
-		   s->pipeline.yielded == slot) {
-		s->pipeline.stall = STALL_NONE;
-		if (!hub->coord->unordered) /* those who waited go first */
-			requeue(s);
-	}
-	settle(s, NULL);
-	if (!s->pipeline.pumping && !session_is_closing(s))
+	if (s->pipeline.protocol->settle != NULL &&
+	    s->pipeline.protocol->settle(s->pipeline.own, NULL))
+		session_finish(s);
+	if (!s->pipeline.pumping && !session_is_closing(s)) {
+		session_count_unsent(s); /* before the next request runs */
 		session_enlist(s, SESSIONS_DIRTY);
+	}
 }
 
 static struct reply_slot *push_slot(struct session *s, struct slice tag)
@@ -287,57 +311,16 @@ static struct reply_slot *push_slot(struct session *s, struct slice tag)
 	return slot;
 }
 
-/* The reply has come before anything else could happen. Returns where it waits,
- * or NULL. */
-static struct reply_slot *answer(struct session *s, const struct feed *feed,
-				 const struct reply *reply)
+/* A reply of the session's own, which depends on no write. */
+static void answer(struct session *s, const struct feed *feed,
+		   const struct reply *reply)
 {
-	const struct request *req = &feed->request;
-	struct reply_slot *slot = NULL;
+	struct reply_slot *slot;
 
-	if (!has_to_wait(s, reply) &&
-	    (s->pipeline.queue.count == 0 || s->pipeline.queue.unordered)) {
-		put_reply(s, &s->transport.out, req, reply, feed->tag);
-	} else {
-		slot = push_slot(s, feed->tag);
-		if (slot != NULL)
-			hold_reply(s, slot, req, reply);
-		else
-			buf_clear(&s->hub->buffers.scratch);
-	}
-	return slot;
-}
-
-/* `slot` is where the reply waits or will; NULL: it does not. `reply` is NULL
- * while there is none. */
-static void note(struct session *s, const struct feed *feed,
-		 struct reply_slot *slot, const struct reply *reply)
-{
-	struct hub *hub = s->hub;
-	bool looks = hub->slow.limit_ns != 0;
-
-	if (!s->pipeline.noted) {
-		hub->counts.requests += feed->count;
-		committer_note(hub->committer, s->id, feed->count);
-		if (feed->request.op == OP_CLUSTER ||
-		    feed->request.op == OP_SCAN)
-			admin_log_note(s, &feed->request);
-	}
-	if (slot == NULL) {
-		timings_note(&hub->timings, feed);
-		if (s->pipeline.paused_ns != 0 ||
-		    !request_traits(&feed->request)->looks_up)
-			slowest_answered(s, feed);
-		if (looks)
-			slow_answered(s, feed);
-	} else if (!session_is_closing(s)) { /* else it is gone */
-		timings_begin(&hub->timings, feed, reply_slot_timed(slot));
-		slowest_begin(s, feed, reply_slot_timed(slot));
-		if (looks)
-			slow_note(s, feed, reply_slot_timed(slot));
-		if (looks && reply != NULL)
-			slow_hold(reply_slot_timed(slot), reply);
-	}
+	if (s->pipeline.queue.count == 0 || s->pipeline.queue.unordered)
+		write_reply(s, &s->transport.out, reply, feed->tag);
+	else if ((slot = push_slot(s, feed->tag)) != NULL)
+		hold_reply(s, slot, NULL, reply);
 }
 
 static void refuse(struct session *s, const struct feed *feed)
@@ -425,23 +408,12 @@ static void follow(struct session *s, struct feed *feed)
 		feed->code = follower_begin(s, &feed->request, feed->tag);
 	if (feed->code != 0)
 		refuse(s, feed);
-	if (feed->code == 0 && feed->reply.len != 0)
+	if (feed->code == 0 && feed->reply.len != 0) {
 		reply_now(s, feed);
-	else
-		note(s, feed, NULL, NULL);
-}
-
-/* The run of a request that has paused, now or earlier, is over. */
-static void after_pause(struct session *s, const struct feed *feed, bool noted)
-{
-	s->pipeline.noted = noted && s->pipeline.stall >= STALL_REPLY;
-	if (s->pipeline.stall != STALL_PAUSE) {
-		paused_forget(s);
-		return;
+	} else {
+		s->hub->counts.requests++;
+		timings_note(&s->hub->timings, feed);
 	}
-	if (s->pipeline.paused_ns == 0)
-		s->pipeline.paused_ns = s->hub->timings.now_ns;
-	paused_stall(s, feed);
 }
 
 static void answer_timings(struct session *s, const struct feed *feed)
@@ -451,69 +423,23 @@ static void answer_timings(struct session *s, const struct feed *feed)
 
 	reply.code = timings_report(s->hub, feed->rights, &memory, &reply);
 	reply.message = err_text();
-	(void)answer(s, feed, &reply);
+	answer(s, feed, &reply);
 	arena_release(&memory);
-}
-
-static void submit_blocking(struct session *s, struct feed *feed)
-{
-	struct reply_slot *slot;
-
-	feed->code =
-		capability_check(s->hub->coord->ops->capabilities, CAN_TYPES);
-	if (feed->code != 0) {
-		refuse(s, feed);
-		return;
-	}
-	slot = push_slot(s, feed->tag);
-	if (slot == NULL)
-		return;
-	note(s, feed, slot, NULL);
-	/* The time that it waits does not make it slow. */
-	reply_slot_timed(slot)->slow.session = NULL;
-	reply_slot_timed(slot)->session = NULL;
-	feed->request.source.presence = reply_slot_presence(slot);
-	if (!s->pipeline.protocol->framed) {
-		s->pipeline.stall = STALL_BLOCK;
-		s->pipeline.yielded = slot;
-	}
-	blocked_submit(s, &feed->request, on_reply, slot);
-	buf_clear(&s->hub->buffers.command);
-}
-
-static void submit_joined(struct session *s, struct feed *feed)
-{
-	struct coord *coord = s->hub->coord;
-	struct reply reply;
-
-	if (coord->ops->try_write(coord, &feed->request, &reply)) {
-		struct reply_slot *slot = answer(s, feed, &reply);
-
-		settle(s, feed);
-		note(s, feed, slot, &reply);
-	} else {
-		s->pipeline.protocol->split(s->pipeline.own, feed);
-	}
-	if (s->pipeline.progress.paused || s->pipeline.progress.fetch)
-		paused_forget(s);
-	if (s->pipeline.protocol->framed)
-		buf_clear(&s->hub->buffers.command);
 }
 
 static void submit(struct session *s, struct feed *feed)
 {
 	struct hub *hub = s->hub;
+	struct pipeline *p = &s->pipeline;
 	struct request *req = &feed->request;
 	struct claim claim = {0};
 	struct reply_slot *slot;
-	struct reply reply;
+	struct task to;
 
 	req->rights = feed->rights;
 	if ((req->rights != NULL || req->op == OP_AUTH) && is_refused(s, feed))
 		return;
-	if (hub->slow.limit_ns != 0)
-		slow_begin(s);
-	if (req->op == OP_FOLLOW && !s->pipeline.protocol->framed) {
+	if (req->op == OP_FOLLOW && !p->protocol->framed) {
 		follow(s, feed);
 		return;
 	}
@@ -521,65 +447,55 @@ static void submit(struct session *s, struct feed *feed)
 		answer_timings(s, feed);
 		return;
 	}
+	if (hub->slow.limit_ns != 0)
+		slow_begin(s);
 	if (session_puts_off(s, req, &claim))
 		return;
-	req->reply_max = hub->tight ? budget_reply_small(hub->budget)
-				    : hub_reply_max(hub, req->op);
-	req->reply_strict = hub->tight;
-	if (req->op == OP_COMMAND) {
-		req->call->reply_max =
-			hub->tight ? budget_reply_small(hub->budget) : 0;
-		req->out = s->pipeline.protocol->framed ? &hub->buffers.command
-			   : s->pipeline.queue.count == 0
-				   ? &s->transport.out
-				   : &hub->buffers.scratch;
-	}
-	req->progress = hub->coord->ops->pauses ? &s->pipeline.progress : NULL;
-	req->source.stream =
-		s->id << STREAM_BITS | req->source.stream % (1u << STREAM_BITS);
-	if (feed->may_block) {
-		submit_blocking(s, feed);
-		return;
-	}
-	if (feed->joined_writes) {
-		submit_joined(s, feed);
-		return;
-	}
-	if (request_traits(req)->reads_only && !request_traits(req)->looks_up)
-		s->pipeline.scanned = true;
-	if (coord_answer(hub->coord, req, &reply)) {
-		if (hub->published->len != 0)
-			(void)pubsub_post(hub, &reply, &reply);
-		if (!has_to_repeat(s, req, &reply)) {
-			slot = answer(s, feed, &reply);
-			settle(s, feed);
-			note(s, feed, slot, &reply);
-		}
-		if (s->pipeline.progress.paused || s->pipeline.progress.fetch)
-			after_pause(s, feed, false);
-		return;
-	}
-	if (feed->count > 1) /* the reads that were joined to it come later */
-		settle(s, feed);
+
+	hub_limit_reply(hub, req, hub->tight);
+	if (req->op == OP_COMMAND)
+		req->out = p->protocol->framed	 ? &hub->buffers.command
+			   : p->queue.count == 0 ? &s->transport.out
+						 : &hub->buffers.scratch;
 	slot = push_slot(s, feed->tag);
 	if (slot == NULL)
 		return;
-	note(s, feed, slot, NULL);
-	reply_slot_claim(slot, &claim);
+	req->joined = feed->joined_writes;
+	req->progress = &p->progress;
 	req->source.presence = reply_slot_presence(slot);
-	if (req->op != OP_CLUSTER || hub->node == NULL ||
-	    !node_takes_command(hub->node, req, on_reply, slot))
-		late_submit(hub, req, on_reply, slot);
-	if (coord_answers(hub->coord) &&
-	    order_last(&hub->coord->exec.order, req->source.stream) != NULL) {
-		s->pipeline.stall = STALL_TASK;
-		s->pipeline.task_reads = request_traits(req)->reads_only;
-		s->pipeline.yielded = slot;
+	req->source.stream =
+		session_stream(s) | req->source.stream % (1u << STREAM_BITS);
+	if (request_traits(req)->reads_only && !request_traits(req)->looks_up &&
+	    !feed->may_block)
+		p->scanned = true;
+	if (req->op == OP_CLUSTER)
+		admin_log_note(s, req);
+
+	p->submitted = slot;
+	p->feed = feed;
+	to = (struct task){.fn = on_reply, .arg = slot};
+	if (feed->may_block && !p->protocol->framed)
+		await(s, slot, STALL_BLOCK);
+	if ((feed->may_block || op_may_wait(req->op)) &&
+	    !late_redirect(hub, &to))
+		request_refuse(req, to.fn, to.arg, KV_ENOMEM, "out of memory");
+	else if (feed->may_block)
+		blocked_submit(s, req, to.fn, to.arg);
+	else if (req->op != OP_CLUSTER || hub->node == NULL ||
+		 !node_takes_command(hub->node, req, to.fn, to.arg))
+		coord_submit(hub->coord, req, to.fn, to.arg);
+
+	if (p->submitted != NULL && !session_is_closing(s)) { /* no reply yet */
+		assert(!req->joined);
+		take_submitted(s);
+		reply_slot_claim(slot, &claim);
+		if (p->awaited == NULL && session_pending(s) != NULL)
+			await(s, slot, STALL_PENDING);
 	}
-	if (s->pipeline.progress.paused)
-		after_pause(s, feed, true);
-	s->pipeline.noted &= s->pipeline.stall >= STALL_REPLY;
-	if (s->pipeline.protocol->framed)
+	/* Of joined requests, which did not become pending. */
+	if (p->progress.paused || p->progress.fetch != NULL)
+		progress_release(&p->progress);
+	if (p->protocol->framed)
 		buf_clear(&hub->buffers.command);
 }
 
@@ -654,7 +570,6 @@ static bool choose_protocol(struct session *s, struct slice *input)
 	}
 	p->protocol = session_sniff(*input);
 	p->queue.unordered = p->protocol->framed;
-	p->progress.hand_over = p->protocol->framed;
 	/* Nodes prove themselves. */
 	if (s->transport.origin == TRANSPORT_REMOTE && !p->protocol->framed)
 		why = hub_refuses_far(s->hub, s->transport.tls != NULL);
@@ -805,32 +720,19 @@ static bool handle_large(struct session *s)
 		s->pipeline.large = l;
 		return false;
 	}
-	if (s->pipeline.progress.paused) /* it was refused this time */
-		paused_forget(s);
 	large_end(l);
 	return true;
 }
 
-/* Whether the next requests can be parsed outside the gate. A coordinator that
- * answers in place has the store to itself. */
+/* Whether the next requests can be parsed outside the gate. */
 static bool may_read_ahead(const struct session *s)
 {
 	const struct pipeline *p = &s->pipeline;
 
-	return coord_answers(s->hub->coord) && p->protocol != NULL &&
+	return hub_is_solo(s->hub) && p->protocol != NULL &&
 	       p->protocol->read_ahead != NULL && p->large == NULL &&
 	       s->follower == NULL && !s->quota.is_stranger &&
 	       s->state == SESSION_OPEN && !session_is_full(s);
-}
-
-/* A request that has paused goes on alone. */
-static bool may_join_writes(const struct session *s)
-{
-	const struct hub *hub = s->hub;
-
-	return hub->coord->ops->try_write != NULL && !hub->tight &&
-	       !hub->draining && !s->pipeline.progress.paused &&
-	       !s->pipeline.noted;
 }
 
 /* `only_ahead`: it ends with the requests that were read ahead. */
@@ -840,6 +742,8 @@ static bool handle(struct session *s, struct feed *feed, struct slice *input,
 	enum feed_result result;
 
 	s->hub->tight = !session_may_reply(s);
+	feed->joins_writes = !s->hub->coord->unordered && !s->hub->tight &&
+			     !s->hub->draining;
 	while (input->len != 0 && s->state == SESSION_OPEN) {
 		if (session_is_full(s))
 			return false;
@@ -854,7 +758,6 @@ static bool handle(struct session *s, struct feed *feed, struct slice *input,
 		feed->hints = NULL;
 		feed->kinds = NULL;
 		feed->may_block = feed->joined_writes = false;
-		feed->joins_writes = may_join_writes(s);
 		feed->has_blocked = blocked_has_waits(s->hub->threads->blocked);
 		feed->follows = s->follower != NULL;
 		if (s->inbox != NULL && s->inbox->backlog != 0)
@@ -912,6 +815,7 @@ static bool handle_alone(struct session *s, struct feed *feed,
 			 struct slice *input, bool only_ahead)
 {
 	struct hub *hub = s->hub;
+	const struct pending *w;
 	bool used_up;
 
 	hub_enter(hub);
@@ -926,6 +830,9 @@ static bool handle_alone(struct session *s, struct feed *feed,
 		s->quota.kept = s->pipeline.protocol->pause(s->pipeline.own);
 	if (s->pipeline.large != NULL)
 		s->quota.kept += large_size(s->pipeline.large);
+	if (s->pipeline.stall == STALL_PENDING &&
+	    (w = session_pending(s)) != NULL && w->progress.paused)
+		s->quota.kept += w->task.size;
 	session_note_login(s);
 	committer_start_early(hub->committer);
 	hub_leave(s->hub);
@@ -937,7 +844,7 @@ bool session_handle(struct session *s, struct slice *input)
 	const struct protocol *protocol = s->pipeline.protocol;
 	struct feed feed = {
 		.max = s->hub->options.max_line,
-		.at_once = coord_answers(s->hub->coord),
+		.at_once = hub_is_solo(s->hub),
 		.now_ms = clock_wall_ms(),
 		.login = &s->login,
 	};

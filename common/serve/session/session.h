@@ -70,6 +70,12 @@ static inline bool session_is_closing(const struct session *s)
 	return s->state == SESSION_CLOSING;
 }
 
+/* See request_source.stream. */
+static inline uint64_t session_stream(const struct session *s)
+{
+	return s->id << STREAM_BITS;
+}
+
 static inline bool session_is_listed(const struct session *s,
 				     enum session_list_id list)
 {
@@ -152,6 +158,22 @@ void session_push(struct session *s);
  * *scope is what it is about. */
 bool session_puts_off(struct session *s, const struct request *req,
 		      struct claim *claim);
+
+/* A client's last request, if it is pending on the local store; else NULL. The
+ * next ones then stay in the input, which bounds the clones. Inside the gate.
+ */
+struct pending *session_pending(const struct session *s);
+
+/* Once per iteration, outside the gate: runs the hub's pending requests that
+ * are ready, and starts fetches. */
+void sessions_resume(struct hub *hub);
+
+/* Whether the client has closed the connection, and not only its sending side.
+ * Over TCP, only a reset shows that. */
+bool session_client_is_gone(const struct session *s);
+
+/* Counts the replies that wait for the client towards the budget. */
+void session_count_unsent(struct session *s);
 
 /* Sends as much of the output as the kernel takes, in one call; the rest goes
  * when it can. Closes the session if it is finished and nothing is left. */

@@ -17,7 +17,6 @@
 #include "serve/session/blocked.h"
 #include "serve/session/excess.h"
 #include "serve/session/follower.h"
-#include "serve/session/paused.h"
 #include "tls/tls.h"
 
 #include <assert.h>
@@ -96,8 +95,7 @@ static inline bool may_grow(struct session *s)
 	return may;
 }
 
-/* Counts the replies that wait for the peer. */
-static void count_unsent(struct session *s)
+void session_count_unsent(struct session *s)
 {
 	const struct transport *t = &s->transport;
 	size_t held = s->pipeline.queue.bytes + t->out.len + t->plain.len +
@@ -120,6 +118,14 @@ static void drop_input(struct session *s)
 	may_grow(s);
 }
 
+/* The client has gone: cancels its reads and releases its snapshots. */
+static void hang_up(struct session *s)
+{
+	if (s->pipeline.scanned)
+		coord_hang_up(s->hub->coord, session_stream(s));
+	s->pipeline.scanned = false;
+}
+
 static void on_closed(uv_handle_t *handle)
 {
 	struct session *s = handle->data;
@@ -132,8 +138,7 @@ static void on_closed(uv_handle_t *handle)
 	TAILQ_REMOVE(&hub->sessions.all, s, all);
 	hub->counts.sessions--;
 	hub->counts.excess -= s->seen.is_excess;
-	paused_forget(s);
-	paused_hang_up(s);
+	hang_up(s);
 	blocked_release(s);
 	if (s->inbox != NULL)
 		inbox_clear(s->inbox);
@@ -228,9 +233,9 @@ void session_send(struct session *s)
 	}
 	count_bytes(&s->hub->sent, t->given - given);
 	buffers_return(t->buffers, &t->out);
-	count_unsent(s);
+	session_count_unsent(s);
 	s->hub->subscribers.due |= s->follower != NULL;
-	if (s->pipeline.queue.count == 1 && s->pipeline.stall == STALL_BLOCK) {
+	if (s->pipeline.queue.count == 1 && s->pipeline.awaited != NULL) {
 		session_delist(s, SESSIONS_OWED);
 		return;
 	}
@@ -390,10 +395,10 @@ static bool is_encrypted(const struct session *s, const char *data, ssize_t n)
 static void hang_up_if_gone(struct session *s)
 {
 	if (!s->pipeline.scanned || s->pipeline.queue.count == 0 ||
-	    !paused_client_is_gone(s))
+	    !session_client_is_gone(s))
 		return;
 	hub_enter(s->hub);
-	paused_hang_up(s);
+	hang_up(s);
 	hub_leave(s->hub);
 }
 

@@ -39,6 +39,17 @@ static enum claim_mode mode_of(const struct hub *hub)
 	return hub->node != NULL ? CLAIMS_FORWARDED : CLAIMS_LOCAL;
 }
 
+struct pending *session_pending(const struct session *s)
+{
+	struct pending *w = pending_of_entry(
+		order_last(&s->hub->coord->exec.order, session_stream(s)));
+
+	if (w == NULL || !pending_is_local(w) || pipeline_is_peer(&s->pipeline))
+		return NULL;
+	/* A node queues the unlock that may come to end its wait. */
+	return s->hub->node != NULL && op_may_wait(w->task.req->op) ? NULL : w;
+}
+
 bool session_puts_off(struct session *s, const struct request *req,
 		      struct claim *claim)
 {

@@ -19,9 +19,9 @@ static bool may_share(const struct session *s)
 	const struct pipeline *p = &s->pipeline;
 	const struct hub *hub = s->hub;
 
-	return p->queue.count == 0 && p->stall == STALL_NONE && !p->noted &&
-	       !p->progress.paused && hub->slow.limit_ns == 0 &&
-	       !hub->draining && session_may_reply(s);
+	return p->queue.count == 0 && p->stall == STALL_NONE &&
+	       hub->slow.limit_ns == 0 && !hub->draining &&
+	       session_may_reply(s);
 }
 
 static bool answer(struct session *s, struct feed *feed)
@@ -37,13 +37,10 @@ static bool answer(struct session *s, struct feed *feed)
 		store_reader_hint(hub->reader, hub->store, feed->hints,
 				  feed->nhints, feed->hint_values);
 	req->rights = feed->rights;
-	req->reply_max = hub_reply_max(hub, req->op);
-	req->reply_strict = false;
+	hub_limit_reply(hub, req, false);
 	req->progress = NULL;
-	if (req->op == OP_COMMAND) {
-		req->call->reply_max = 0;
+	if (req->op == OP_COMMAND)
 		req->out = &s->transport.out;
-	}
 	if (!store_reader_execute(hub->reader, hub->store,
 				  &hub->coord->exec.fetcher, req, &reply))
 		return false;

@@ -112,7 +112,7 @@ static struct reply run_in_place(struct request *req)
 static struct reply step(struct request *req)
 {
 	uint64_t before = long_txn_work(long_txn);
-	struct reply reply = {.unfinished = true};
+	struct reply reply = {.stage = REPLY_INTERIM};
 
 	if (long_txn_step(long_txn, s, &reply) == LONG_STEP_DONE &&
 	    req->op == OP_COMMAND)
@@ -144,15 +144,16 @@ static struct reply run(struct request *req)
 	end_request();
 	runs = 0;
 	most_work = most_expired = 0;
-	while ((reply = run_once(req)).unfinished) {
+	while ((reply = run_once(req)).stage != REPLY_FINAL) {
 		CHECK(runs < 10000);
 		while ((job = fetch_begin(&fetcher)) != NULL) {
-			CHECK(!reply.paused || !progress_is_ready(&progress));
+			CHECK(reply.stage != REPLY_PAUSED ||
+			      !progress_is_ready(&progress));
 			fetch_run(job);
 			fetch_end(&fetcher, job);
 		}
 		CHECK(progress_is_ready(&progress));
-		if (between_runs != NULL && !reply.detached)
+		if (between_runs != NULL && reply.stage != REPLY_LONG)
 			between_runs();
 	}
 	/* A page of a scan is bounded by its size. */
@@ -262,8 +263,8 @@ static void a_cancelled_read_frees_its_snapshot(void)
 	begin(0);
 	CHECK_INT(protocol_resp.feed(conn, &feed), FEED_REQUEST);
 	feed.request.out = &output;
-	CHECK(run_once(&feed.request).detached);
-	CHECK(run_once(&feed.request).unfinished);
+	CHECK(run_once(&feed.request).stage == REPLY_LONG);
+	CHECK(run_once(&feed.request).stage != REPLY_FINAL);
 	CHECK(long_txns_held(&long_txns) > 0 && !LIST_EMPTY(&s->history.views));
 	finish();
 }

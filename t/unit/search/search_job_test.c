@@ -56,7 +56,7 @@ static bool pauses(struct client *c)
 	c->reply = execute(&(struct request){.op = OP_SEARCH_FULL_TEXT,
 					     .search = &c->query,
 					     .progress = &c->progress});
-	return c->reply.paused;
+	return c->reply.stage == REPLY_PAUSED;
 }
 
 static void run_job(void)

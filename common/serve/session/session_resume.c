@@ -1,15 +1,14 @@
 /*
- * paused.c - see paused.h. Every pause wakes the hub, so the fetches of one
- * iteration start together in the next. They run in libuv's thread pool.
+ * session_resume.c - see sessions_resume() in session.h. Every pause wakes the
+ * hub, so the fetches of one iteration start together in the next. They run in
+ * libuv's thread pool.
  */
-#include "serve/session/paused.h"
+#include "serve/session/session.h"
 
-#include "base/clock.h"
 #include "coord/coord.h"
 #include "serve/loop/committer.h"
 #include "serve/loop/threads.h"
 #include "serve/session/blocked.h"
-#include "txn/txn.h"
 
 #include <poll.h>
 #include <stdlib.h>
@@ -63,7 +62,7 @@ static void start_fetches(struct hub *hub)
 	}
 }
 
-bool paused_client_is_gone(const struct session *s)
+bool session_client_is_gone(const struct session *s)
 {
 	struct pollfd p = {0};
 
@@ -71,7 +70,28 @@ bool paused_client_is_gone(const struct session *s)
 	       poll(&p, 1, 0) == 1;
 }
 
-void paused_resume(struct hub *hub)
+/* A stalled session does not read, so it would not see its client leave. */
+static bool is_abandoned(const struct session *s)
+{
+	const struct pending *w = session_pending(s);
+
+	return w != NULL && !w->order.writes &&
+	       (w->state == PENDING_LONG || w->progress.search != NULL) &&
+	       session_client_is_gone(s);
+}
+
+static bool limit_reply(const void *loop, struct request *req, bool may_wait)
+{
+	const struct hub *hub = loop;
+	bool tight = may_wait && !budget_has_room(hub->budget);
+
+	hub_limit_reply(hub, req, tight);
+	if (tight)
+		budget_await(hub->budget);
+	return tight;
+}
+
+void sessions_resume(struct hub *hub)
 {
 	struct executor *e;
 	struct session *s;
@@ -82,20 +102,15 @@ void paused_resume(struct hub *hub)
 	hub_enter(hub);
 	TAILQ_FOREACH (s, &hub->sessions.lists[SESSIONS_STALLED],
 		       links[SESSIONS_STALLED]) {
-		struct pipeline *p = &s->pipeline;
-		bool resumes = p->stall == STALL_PAUSE &&
-			       progress_is_ready(&p->progress);
-
-		if ((resumes ? p->progress.search != NULL
-			     : p->stall == STALL_TASK && p->task_reads) &&
-		    paused_client_is_gone(s))
+		if (s->pipeline.stall == STALL_POLL)
+			s->pipeline.stall = STALL_NONE;
+		else if (s->pipeline.stall == STALL_PENDING && is_abandoned(s))
 			session_doom(s);
-		else if (resumes || p->stall == STALL_POLL)
-			p->stall = STALL_NONE;
 	}
-	e->due = e->polls = false;
+	e->due = false;
+	e->limit_reply = limit_reply;
 	coord_resume(hub->coord);
-	if (e->polls)
+	if (executor_first(e, PENDING_LONG) != NULL)
 		hub_poll(hub);
 	if (e->wakes_all) {
 		e->wakes_all = false;
@@ -105,37 +120,4 @@ void paused_resume(struct hub *hub)
 	start_fetches(hub);
 	committer_start_searches(hub->committer);
 	hub_leave(hub);
-}
-
-void paused_stall(struct session *s, const struct feed *feed)
-{
-	const struct request *req = &feed->request;
-	struct pipeline *p = &s->pipeline;
-
-	uv_async_send(&s->hub->mailbox.wake);
-	if (req->wants_progress && p->progress.done != 0 &&
-	    p->queue.count == 0 && transport_unsent(&s->transport) == 0 &&
-	    progress_is_due(&p->progress_ms, clock_monotonic_ms()))
-		p->protocol->write_reply(&s->transport.out,
-					 &(struct reply){
-						 .op = req->op,
-						 .unfinished = true,
-						 .count = p->progress.done,
-					 },
-					 feed->tag, 0);
-}
-
-void paused_forget(struct session *s)
-{
-	struct pipeline *p = &s->pipeline;
-
-	progress_release(&p->progress);
-	p->progress_ms = 0;
-}
-
-void paused_hang_up(struct session *s)
-{
-	if (s->pipeline.scanned)
-		coord_hang_up(s->hub->coord, s->id << STREAM_BITS);
-	s->pipeline.scanned = false;
 }
