@@ -403,6 +403,7 @@ static int begin(struct long_txn *l, struct store *s)
 	if (l->is_bulk && (l->req->nchanges != 0 || !l->req->has_range))
 		l->memory.budget = NULL;
 	txn_begin(&l->x.txn, &long_txn_ops, &l->memory, store_id(s), 0);
+	l->x.txn.writes.appends = l->is_bulk;
 	l->x.txn.messages = &l->messages;
 	move(l, LONG_GATHERS);
 	return coroutine_new(&l->coroutine, run, l);

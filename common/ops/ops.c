@@ -324,6 +324,8 @@ int op_delete_range(struct txn *t, const struct range *range, uint64_t *deleted)
 	*deleted = d.max;
 	if (txn_delete_prefix(t, &all, d.max) || t->failed != 0)
 		return t->failed;
+	/* Subscribers are not to see a deletion of a key that is replaced. */
+	t->writes.appends = false;
 	d.list = txn_alloc(t, d.max * sizeof(*d.list));
 	if (d.list == NULL)
 		return txn_no_memory();

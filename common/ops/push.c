@@ -30,13 +30,13 @@
 #define LAST_CHARACTER "\xf4\x8f\xbf\xbf"
 /* Each nested queue costs a seek. Beyond so many, a job counts as a name. */
 #define NESTED_MAX 64u
-/* Jobs in one push. They are encoded in one event-loop iteration, and delayed
- * ones are also indexed in it, with a lock and a state each. */
+/* Jobs in one push. Delayed ones are indexed in one event-loop iteration, with
+ * a lock and a state each. */
 #define JOBS_MAX ((size_t)1000000)
 #define DELAYED_JOBS_MAX ((size_t)100000)
 #define KEY_BYTES_MAX ((size_t)128 << 20)
-/* A Raft leader takes this part of them, to stay within its election timeout.
- * A delayed job costs up to 6 us. */
+/* A Raft leader takes this part of the delayed ones, to stay within its
+ * election timeout. A delayed job costs up to 6 us. */
 #define LEADER_PART 5u
 
 struct last {
@@ -228,7 +228,9 @@ int op_push(struct txn *t, const struct request *req, struct reply *reply)
 	if (r == 0 && n > 1) {
 		txn_stats(t, &stats);
 		r = check_count(reply->made, n, req->delay_ms != 0,
-				stats.replicated ? LEADER_PART : 1);
+				stats.replicated && req->delay_ms != 0
+					? LEADER_PART
+					: 1);
 	}
 	if (r != 0)
 		return r;

@@ -163,6 +163,10 @@ int write_set_put(struct write_set *w, const struct change *change)
 		hold_value(w, change);
 		return 0;
 	}
+	if (w->appends && w->n > WRITE_SET_LINEAR && w->map.size == 0) {
+		w->may_repeat = true;
+		return write_set_append(w, change);
+	}
 	r = write_set_find(w, change->key, &old);
 	if (r != 0 || old == NULL)
 		return r != 0 ? r : write_set_append(w, change);
@@ -206,7 +210,7 @@ int write_set_deduplicate(struct write_set *w)
 
 	if (!w->may_repeat)
 		return 0;
-	w->may_repeat = false;
+	w->may_repeat = w->appends = false;
 	write_set_release(w);
 	w->n = 0;
 	r = resize(w, n + WRITE_SET_INLINE);

@@ -25,7 +25,9 @@ struct write_set {
 	size_t n;
 	size_t cap;	 /* 0: the list is adopted */
 	size_t puts;	 /* grows with every change */
-	bool may_repeat; /* a list was adopted */
+	bool may_repeat; /* a list was adopted, or it appends */
+	/* Set by the owner: a key may repeat, to save building the map. */
+	bool appends;
 	struct arena *memory;
 	struct hash_index map; /* built by the first lookup among many */
 	struct index *order; /* key -> place in list; built by the first scan */
@@ -44,7 +46,7 @@ static inline void write_set_init(struct write_set *w, struct arena *arena,
 	w->list = w->few;
 	w->n = w->puts = w->ntags = 0;
 	w->cap = WRITE_SET_INLINE;
-	w->may_repeat = false;
+	w->may_repeat = w->appends = false;
 	w->memory = arena;
 	w->map = (struct hash_index){.seed = seed};
 	w->order = w->added = w->removed = NULL;

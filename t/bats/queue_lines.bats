@@ -90,6 +90,18 @@ backs_off() {
 	assert_output --partial 'at most 20000 at a time'
 }
 
+# bats test_tags=full
+@test "large pushes that run at once keep all their jobs" {
+	# shellcheck disable=SC2016
+	run -0 --separate-stderr kv-cluster run -- sh -c '
+		for n in 200001 5000 5000 1; do
+			seq "$n" | kv-queue add -t 120 --lines q: >/dev/null &
+		done
+		wait
+		kv-get --count --prefix q:' 3>&-
+	assert_output 210002
+}
+
 @test "--backoff doubles up to its maximum" {
 	start_server
 	kv-queue add q: x
