@@ -2,6 +2,7 @@
  * txn.c - the store as the back end of a transaction; see txn/txn.h.
  */
 #include "exec/txn_internal.h"
+#include "ops/floor.h"
 #include "txn/pace.h"
 #include "txn/value_pool.h"
 
@@ -102,7 +103,8 @@ static bool do_get(struct txn *t, struct slice key, struct item *item)
 	r = x->txn.own ? store_find_system(s, key, &l, &stored, &seq)
 		       : look_up(x, key, &stored, &seq);
 	if (r != 0) {
-		txn_depends(x, store_last_delete(s));
+		if (!t->own || !key_is_floor(key))
+			txn_depends(x, store_last_delete(s));
 		if (r != KV_ENOTFOUND)
 			x->txn.failed = r;
 		x->stops_at_miss |= r == KV_EUNAVAILABLE;

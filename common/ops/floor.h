@@ -32,6 +32,13 @@
 /* The length of the serial number at the end of a generated key. */
 #define SERIAL_DIGITS 16u
 
+/* These keys are never deleted, so their absence reveals no write. */
+static inline bool key_is_floor(struct slice key)
+{
+	return slice_eq(key, slice_str(FLOOR_KEY)) ||
+	       slice_eq(key, slice_str(FLOOR_SPARE_KEY));
+}
+
 /* A new base is at least the time in microseconds, so that a second restore of
  * one dump starts above what the first has issued. 0 if the clock is absurd. */
 uint64_t floor_clock_base(uint64_t wall_ms);
