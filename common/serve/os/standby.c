@@ -18,8 +18,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* Twice this is well below Raft's default election timeout. */
-#define POLL_MS 50u
+/* A slow call delays other clients by at most twice this. */
+#define POLL_MS 15u
 #define SLEEP_MS 3600000u
 
 enum loan { OWNED, LENT, TAKEN, RECALLED };

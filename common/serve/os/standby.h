@@ -3,7 +3,7 @@
  * stuck in a blocking call.
  *
  * A call that is nearly always short, such as a sync, is cheapest on the loop's
- * thread. If it takes more than 50 to 100 ms, the standby takes the loop over
+ * thread. If it takes more than 15 to 30 ms, the standby takes the loop over
  * until the call returns. The loop never runs on two threads at once.
  *
  * Threads: any, but one standby_call() at a time.
