@@ -36,41 +36,51 @@ bool lazy_free_await(void)
 	return any;
 }
 
-static void free_pending(void *memory, size_t size)
+/* Overwrites the start of its block. */
+struct dead_block {
+	size_t size;
+	bool mapped;
+};
+
+static void release(void *memory, struct dead_block b)
 {
-	free(memory);
-	pthread_mutex_lock(&mutex);
-	assert(pending >= size);
-	pending -= size;
-	pthread_cond_broadcast(&freed);
-	pthread_mutex_unlock(&mutex);
+	if (b.mapped)
+		munmap(memory, b.size);
+	else
+		free(memory);
 }
 
-/* The block begins with its size. If madvise() fails, free() does the work. */
+/* If madvise() fails, release() does its work. */
 static void *free_in_pieces(void *memory)
 {
-	size_t size = *(size_t *)memory;
+	struct dead_block b = *(struct dead_block *)memory;
 
-	for (size_t at = -(uintptr_t)memory % PIECE; at + PIECE <= size;
+	for (size_t at = -(uintptr_t)memory % PIECE; at + PIECE <= b.size;
 	     at += PIECE)
 		(void)madvise((char *)memory + at, PIECE, MADV_DONTNEED);
-	free_pending(memory, size);
+	release(memory, b);
+	pthread_mutex_lock(&mutex);
+	assert(pending >= b.size);
+	pending -= b.size;
+	pthread_cond_broadcast(&freed);
+	pthread_mutex_unlock(&mutex);
 	return NULL;
 }
 
-void lazy_free_large(void *memory, size_t size)
+void lazy_free_large(void *memory, size_t size, bool mapped)
 {
+	struct dead_block b = {size, mapped};
 	pthread_t thread;
 
 	assert(memory != NULL && size >= LAZY_FREE_MIN);
 	if (pending >= limit) {
-		free(memory);
+		release(memory, b);
 		return;
 	}
 	pending += size;
-	*(size_t *)memory = size;
+	*(struct dead_block *)memory = b;
 	if (thread_start(&thread, free_in_pieces, memory) == 0)
 		pthread_detach(thread);
 	else
-		free_pending(memory, size);
+		free_in_pieces(memory);
 }

@@ -20,7 +20,8 @@ void lazy_free_set_limit(size_t bytes);
 /* Waits until all blocks have been freed. False: there were none. */
 bool lazy_free_await(void);
 
-void lazy_free_large(void *memory, size_t size);
+/* free(), or munmap() if it is `mapped`, for at least LAZY_FREE_MIN bytes. */
+void lazy_free_large(void *memory, size_t size, bool mapped);
 
 /* free() for a block of at least `size` bytes. */
 static inline void lazy_free(void *memory, size_t size)
@@ -28,7 +29,7 @@ static inline void lazy_free(void *memory, size_t size)
 	if (size < LAZY_FREE_MIN)
 		free(memory);
 	else
-		lazy_free_large(memory, size);
+		lazy_free_large(memory, size, false);
 }
 
 #endif

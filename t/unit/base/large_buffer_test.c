@@ -6,6 +6,7 @@
 #include "base/lazy_free.h"
 #include "test.h"
 
+#include <sys/mman.h>
 #include <sys/resource.h>
 
 static void what_fits_the_headroom_is_put_in_front(void)
@@ -65,6 +66,19 @@ static void a_large_buffer_is_freed_by_another_thread(void)
 	CHECK(faults_of_other_threads() > before);
 }
 
+static void a_mapping_is_gone_after_the_wait(void)
+{
+	void *at = mmap(NULL, LAZY_FREE_MIN, PROT_READ | PROT_WRITE,
+			MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+
+	CHECK(at != MAP_FAILED);
+	lazy_free_set_limit(1);
+	lazy_free_large(at, LAZY_FREE_MIN, true);
+	(void)lazy_free_await();
+	CHECK_INT(msync(at, LAZY_FREE_MIN, MS_ASYNC), -1);
+}
+
 TEST_MAIN(T(what_fits_the_headroom_is_put_in_front),
 	  T(a_failure_of_either_buffer_is_kept),
-	  T(a_large_buffer_is_freed_by_another_thread))
+	  T(a_large_buffer_is_freed_by_another_thread),
+	  T(a_mapping_is_gone_after_the_wait))
