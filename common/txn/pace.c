@@ -23,21 +23,3 @@ bool txn_fail_interrupted(struct txn *t)
 					"was rolled back");
 	return true;
 }
-
-int txn_pace_paged(struct txn *t, uint64_t units)
-{
-	if (coroutine_running != NULL)
-		return coroutine_spend(units);
-	if (t->may_detach && !t->paused && t->work >= PROGRESS_STEP)
-		t->detached = true;
-	return t->detached ? txn_pause(t) : 0;
-}
-
-bool txn_await(struct txn *t)
-{
-	if (!txn_may_await(t))
-		return false;
-	t->failed = coroutine_yield();
-	t->paused = false;
-	return t->failed == 0;
-}

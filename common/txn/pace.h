@@ -42,14 +42,7 @@ static inline bool txn_is_interrupted(struct txn *t)
 	return txn_interrupt && txn_fail_interrupted(t);
 }
 
-/* ---- for back ends that fetch ranges from elsewhere, page by page ---- */
-
-/* So many of their reads run as coroutines at a time. */
-#define PAGED_READS_MAX 32u
-
-/* Their txn_ops.pace. With txn.may_detach, a long run in place pauses with
- * txn.detached, and is to run again as a coroutine. */
-int txn_pace_paged(struct txn *t, uint64_t units);
+/* ---- requests that may be long ---- */
 
 /* Whether it can run again as a coroutine. */
 static inline bool request_may_detach(const struct request *req)
@@ -66,16 +59,5 @@ static inline bool request_may_page(const struct request *req)
 	return req->op == OP_COMMAND && req->call->traits.reads_only &&
 	       request_may_detach(req);
 }
-
-/* Several operations may have to run again for a key, so they keep all pages.
- */
-static inline bool txn_may_await(const struct txn *t)
-{
-	return coroutine_running != NULL && !t->indivisible;
-}
-
-/* After txn_pause(): a coroutine yields, and goes on when its driver has
- * fetched what was missing. False: the transaction has to end. */
-bool txn_await(struct txn *t);
 
 #endif

@@ -8,7 +8,6 @@
 #include "ops/floor.h"
 #include "ops/job.h"
 #include "ops/ops.h"
-#include "txn/pace.h"
 
 #include <inttypes.h>
 #include <sys/param.h>
@@ -21,26 +20,16 @@ static struct attempt *attempt_of(struct txn *t)
 	return (struct attempt *)t;
 }
 
-/* Nobody sees the error: it only ends the operation. */
-static bool give_up(struct attempt *a, enum attempt_outcome outcome)
+static void want_own_view(struct attempt *a)
 {
-	a->outcome = MAX(a->outcome, outcome);
-	a->txn.failed =
-		outcome != ATTEMPT_DONE ? txn_pause(&a->txn) : KV_EUNAVAILABLE;
-	return false;
+	a->needs_own_view = true;
+	run_miss(&a->run);
 }
 
-/* After give_up(). True: the view has fetched what was lacking. */
+/* True: the view has fetched what was missed. */
 static bool await(struct attempt *a)
 {
-	bool has_fetched;
-
-	a->awaits = a->outcome == ATTEMPT_LACKS;
-	has_fetched = a->awaits && txn_await(&a->txn);
-	a->awaits = false;
-	if (has_fetched)
-		a->outcome = ATTEMPT_DONE;
-	return has_fetched;
+	return a->run.has_missed && !a->needs_own_view && run_await(&a->run);
 }
 
 int attempt_refuse_tags(const struct request *req)
@@ -89,8 +78,10 @@ static size_t weight_of(const struct cell *cell, size_t value_len)
 /* False: it is not read yet. */
 static bool depend_on(struct attempt *a, struct cell *cell)
 {
-	if (cell == NULL || !cell->is_read)
-		return give_up(a, ATTEMPT_LACKS);
+	if (cell == NULL || !cell->is_read) {
+		run_miss(&a->run);
+		return false;
+	}
 	if (!cell->guard->is_expected)
 		a->weight +=
 			weight_of(cell->guard, 0) + cell->guard->stored.len;
@@ -118,15 +109,15 @@ static void load_large(struct attempt *a, const struct entry *e,
 		return;
 	item->value = slice_of(NULL, e->large.len);
 	if (!a->is_alone && a->view->bytes + e->large.len > CEPH_WRITE_BYTES) {
-		give_up(a, ATTEMPT_ALONE);
+		want_own_view(a);
 		return;
 	}
 	cell = view_large(a->view, e);
 	if (cell == NULL || !cell->is_read) {
-		give_up(a, ATTEMPT_LACKS);
+		run_miss(&a->run);
 	} else if (cell->entry.kind == ENTRY_NONE) {
 		buf_append(a->missed, &e->large.id, sizeof(e->large.id));
-		give_up(a, ATTEMPT_ALONE);
+		want_own_view(a);
 	} else {
 		item->damaged = cell->entry.kind != ENTRY_VALUE;
 		item->value =
@@ -191,7 +182,7 @@ static void want_listed(struct attempt *a)
 			if (l->query.is_system)
 				name = system_key_subject(name);
 			(void)attempt_want_lock(a->view, name);
-			if (a->req->op == OP_TAKE)
+			if (a->run.req->op == OP_TAKE)
 				continue;
 			(void)want_system(a->view, JOB_KEY_PREFIX, name);
 			if (l->query.is_system && key_can_exist(name))
@@ -210,18 +201,18 @@ static bool is_stored(const struct txn *t, struct slice key)
 /* NULL: there is no such key, or it has not been read yet. */
 static struct cell *look_up(struct attempt *a, struct slice key)
 {
-	bool was_complete = a->outcome == ATTEMPT_DONE;
+	bool was_complete = !a->run.has_missed;
 	struct cell *cell;
 
-	if (!is_stored(&a->txn, key))
+	if (!is_stored(&a->run.txn, key))
 		return NULL;
 	cell = view_key(a->view, key);
 	if (depend_on(a, cell))
 		return cell;
-	if (was_complete && a->req->op == OP_TAKE && !a->txn.own)
+	if (was_complete && a->run.req->op == OP_TAKE && !a->run.txn.own)
 		(void)want_system(a->view, JOB_KEY_PREFIX, key);
 	else if (was_complete &&
-		 (a->req->op == OP_TAKE || a->req->op == OP_LOCKS))
+		 (a->run.req->op == OP_TAKE || a->run.req->op == OP_LOCKS))
 		want_listed(a);
 	return NULL;
 }
@@ -241,8 +232,10 @@ static bool do_get(struct txn *t, struct slice key, struct item *item)
 	if (cell == NULL || !entry_is_live(&cell->entry, txn_now(t)))
 		return false;
 	found = item_of(a, cell->rest, &cell->entry, !t->only_tells);
-	if (a->outcome != ATTEMPT_DONE)
-		return give_up(a, a->outcome);
+	if (a->run.has_missed) {
+		run_miss(&a->run);
+		return false;
+	}
 	if (found.damaged)
 		t->failed = err_set(KV_EDAMAGED,
 				    "the value of '%s' is damaged in the pool: "
@@ -275,11 +268,13 @@ static bool may_list(struct attempt *a, const struct range *range)
 		a->crosses_tags |= !key_has_braces(range->prefix) ||
 				   !slice_eq(key_tag(range->prefix), a->tag);
 	else
-		a->crosses_tags |=
-			!request_traits(a->req)->reads_only && !a->req->per_tag;
-	if (a->crosses_tags)
-		return give_up(a, ATTEMPT_DONE);
-	return a->is_alone || give_up(a, ATTEMPT_ALONE);
+		a->crosses_tags |= !request_traits(a->run.req)->reads_only &&
+				   !a->run.req->per_tag;
+	if (a->crosses_tags) /* attempt_end() has the message */
+		a->run.txn.failed = KV_EUNAVAILABLE;
+	else if (!a->is_alone)
+		want_own_view(a);
+	return !a->crosses_tags && a->is_alone;
 }
 
 /* NULL: see txn.failed. */
@@ -291,9 +286,10 @@ static struct listing *find_listing(struct attempt *a,
 		.range = *range,
 		.after = after,
 		.kind = kind,
-		.is_system = a->txn.own,
-		.stale_ok = a->req->stale_ok || a->view->is_lax,
-		.bytes_max = a->req->op == OP_SCAN ? a->req->reply_max : 0,
+		.is_system = a->run.txn.own,
+		.stale_ok = a->run.req->stale_ok || a->view->is_lax,
+		.bytes_max =
+			a->run.req->op == OP_SCAN ? a->run.req->reply_max : 0,
 	};
 	struct listing *l;
 
@@ -309,28 +305,28 @@ static struct listing *find_listing(struct attempt *a,
 		l->next = *a->listings;
 		*a->listings = l;
 	}
-	give_up(a, ATTEMPT_LACKS);
+	run_miss(&a->run);
 	return NULL;
 }
 
 static bool lists_values(const struct attempt *a)
 {
-	return a->txn.own ||
-	       (a->req->op == OP_SCAN && !a->req->range.keys_only);
+	return a->run.txn.own ||
+	       (a->run.req->op == OP_SCAN && !a->run.req->range.keys_only);
 }
 
 static void settle(struct attempt *a)
 {
-	struct txn_cursor *c = &a->txn.cursor;
+	struct txn_cursor *c = &a->run.txn.cursor;
 	struct listing *l = a->listing;
 
 	while (l != NULL && a->at >= l->ready && !l->is_complete) {
 		uint64_t position = l->passed + a->at;
 
-		if (txn_may_await(&a->txn))
+		if (run_may_await(&a->run))
 			l->unused = a->at;
 		listing_want_more(l);
-		give_up(a, ATTEMPT_LACKS);
+		run_miss(&a->run);
 		if (!await(a))
 			l = NULL;
 		else
@@ -340,7 +336,7 @@ static void settle(struct attempt *a)
 	if (c->valid)
 		c->key = l->items[a->at]->key;
 	else
-		c->failed = a->txn.failed;
+		c->failed = a->run.txn.failed;
 }
 
 static void do_next(struct txn *t)
@@ -386,7 +382,7 @@ static uint64_t do_count(struct txn *t, const struct range *range)
 
 	if (l == NULL)
 		return 0;
-	if (!range->to_write || a->tag.len != 0 || !a->req->per_tag)
+	if (!range->to_write || a->tag.len != 0 || !a->run.req->per_tag)
 		return l->ready;
 	a->is_per_tag = true;
 	a->deletions = l;
@@ -412,8 +408,8 @@ static uint64_t do_now(struct txn *t)
 /* Finds the cell of each change; NULL for a key that cannot exist. */
 static int find_cells(struct attempt *a, struct cell **cells)
 {
-	for (size_t i = 0; i < a->txn.writes.n; i++) {
-		const struct change *c = &a->txn.writes.list[i];
+	for (size_t i = 0; i < a->run.txn.writes.n; i++) {
+		const struct change *c = &a->run.txn.writes.list[i];
 		struct slice subject = c->key;
 		struct cell *cell;
 
@@ -432,7 +428,7 @@ static int find_cells(struct attempt *a, struct cell **cells)
 					   ? cell->guard
 					   : cell);
 	}
-	return a->txn.failed;
+	return a->run.txn.failed;
 }
 
 static int check_changes(struct attempt *a, struct cell *const *cells)
@@ -441,8 +437,8 @@ static int check_changes(struct attempt *a, struct cell *const *cells)
 	char text[KEY_TEXT_MAX];
 	int64_t more = 0;
 
-	for (size_t i = 0; i < a->txn.writes.n; i++) {
-		const struct change *change = &a->txn.writes.list[i];
+	for (size_t i = 0; i < a->run.txn.writes.n; i++) {
+		const struct change *change = &a->run.txn.writes.list[i];
 		bool sets = change->kind == CHANGE_SET;
 		const struct cell *c = cells[i];
 
@@ -476,7 +472,7 @@ static int check_changes(struct attempt *a, struct cell *const *cells)
 static void apply_changes(struct attempt *a, struct cell *const *cells,
 			  struct reply *reply)
 {
-	const struct write_set *w = &a->txn.writes;
+	const struct write_set *w = &a->run.txn.writes;
 
 	for (size_t i = 0; i < w->n; i++)
 		if (cells[i] != NULL)
@@ -496,7 +492,8 @@ static void apply_changes(struct attempt *a, struct cell *const *cells,
 	/* A renewed lock keeps its token. */
 	if (a->renewed == NULL)
 		reply->version = a->view->version;
-	a->view->issues |= a->req->op == OP_PUSH || op_may_wait(a->req->op);
+	a->view->issues |=
+		a->run.req->op == OP_PUSH || op_may_wait(a->run.req->op);
 }
 
 static int do_commit(struct txn *t, const struct request *req,
@@ -533,7 +530,7 @@ static const struct txn_ops ops = {
 	.commit = do_commit,
 	.stats = do_stats,
 	.now_ms = do_now,
-	.pace = txn_pace_paged,
+	.pace = run_pace,
 };
 
 /* ---- writes that are done once: see request.once ---- */
@@ -558,8 +555,8 @@ static void remember(struct attempt *a, struct cell *client,
 	struct entry e = {
 		.kind = ENTRY_CLIENT,
 		.version = reply->version,
-		.expires_ms = txn_now(&a->txn) + REQUEST_CLIENT_MS,
-		.client = {a->req->once.number, reply->count, code},
+		.expires_ms = txn_now(&a->run.txn) + REQUEST_CLIENT_MS,
+		.client = {a->run.req->once.number, reply->count, code},
 		.value = code != 0 ? slice_str(err_text()) : reply->made,
 	};
 
@@ -574,64 +571,88 @@ static bool has_stamp(struct attempt *a, const struct request *req)
 	       lock->entry.system.stamp == req->job.stamp;
 }
 
-static int run(struct attempt *a, const struct request *req,
-	       struct reply *reply)
+bool attempt_begin(struct attempt *a)
 {
-	struct cell *client = NULL;
-	int r;
+	const struct request *req = a->run.req;
+	struct txn *t = &a->run.txn;
 
+	txn_begin(t, &ops, &a->run.memory, a->view->layout->seed,
+		  a->view->version + 1);
 	if (req->op == OP_UNLOCK && req->job.stamp != 0 && !has_stamp(a, req))
-		return a->txn.failed;
+		return false;
 	/* A purge compares versions only. */
-	a->txn.only_tells =
-		req->op == OP_UNLOCK && req->job.action == JOB_PURGE;
-	if (key_is_system(req->once.client))
-		return err_set(KV_EUSAGE, "this client ID is reserved");
-	if (req->once.client.len != 0 && a->view->writes) {
-		client = view_cell(a->view, NAME_CLIENT, req->once.client);
-		if (!depend_on(a, client))
-			return a->txn.failed;
-		if (client->entry.client.number >=
-		    req->once.number + a->is_part)
-			return recall(&client->entry, req, reply);
+	t->only_tells = req->op == OP_UNLOCK && req->job.action == JOB_PURGE;
+	if (key_is_system(req->once.client)) {
+		t->failed = err_set(KV_EUSAGE, "this client ID is reserved");
+		return false;
 	}
-	r = request_run(&a->txn, req, reply);
-	if (a->txn.paused)
-		a->outcome = MAX(a->outcome, ATTEMPT_YIELDS);
-	if (a->outcome != ATTEMPT_DONE)
-		return KV_EUNAVAILABLE;
+	if (req->once.client.len == 0 || !a->view->writes)
+		return true;
+	a->client = view_cell(a->view, NAME_CLIENT, req->once.client);
+	if (!depend_on(a, a->client))
+		return false;
+	if (a->client->entry.client.number < req->once.number + a->is_part)
+		return true;
+	t->failed = recall(&a->client->entry, req, &a->run.reply);
+	return false;
+}
+
+int attempt_end(struct txn_run *run, int result)
+{
+	struct attempt *a = attempt_of(&run->txn);
+	const struct request *req = run->req;
+
+	if (run->txn.paused)
+		return result;
 	if (a->crosses_tags)
 		return attempt_refuse_tags(req);
-	if (r == 0 && a->renewed != NULL)
+	if (result == 0 && a->renewed != NULL)
 		view_renew(a->view, a->renewed, req->ttl_ms);
 	/* The first try may still wait at a front end that hangs. It must not
 	 * happen after the client was told that nothing did. */
-	if (client != NULL &&
-	    (a->is_part ? client->entry.client.number != req->once.number
-			: reply->wrote || req->once.again))
-		remember(a, client, reply, r);
-	return r;
+	if (a->client != NULL &&
+	    (a->is_part ? a->client->entry.client.number != req->once.number
+			: run->reply.wrote || req->once.again))
+		remember(a, a->client, &run->reply, result);
+	return result;
 }
 
-void attempt_run(struct attempt *a, const struct request *req,
-		 struct reply *reply)
-{
-	int r;
+/* ---- outside a round ---- */
 
-	*reply = (struct reply){.op = req->op};
-	txn_begin(&a->txn, &ops, a->memory, a->view->layout->seed,
-		  a->view->version + 1);
-	a->req = req;
-	a->txn.may_detach = a->may_detach;
-	a->txn.messages = a->messages;
-	r = run(a, req, reply);
-	txn_end(&a->txn);
-	if (a->view->failed != 0) {
-		a->outcome = ATTEMPT_LACKS;
-		r = a->view->failed;
-	}
-	if (r != 0)
-		request_fail(req, reply, r);
-	else if (req->op == OP_COMMAND && a->messages != NULL)
-		reply->messages = buf_slice(a->messages);
+struct lone_task {
+	struct task task;
+	struct view *view;
+	struct slice tag;
+};
+
+static bool begin_lone(struct txn_run *run)
+{
+	struct attempt *a = attempt_of(&run->txn);
+
+	a->view = ((struct lone_task *)run->task)->view;
+	a->tag = ((struct lone_task *)run->task)->tag;
+	return attempt_begin(a);
+}
+
+static void answer_lone(struct txn_run *run)
+{
+	if (run->task->fn != NULL && attempt_of(&run->txn)->view->failed == 0)
+		run->task->fn(run->task->arg, run->req, &run->reply);
+}
+
+bool attempt_run(struct view *v, struct slice tag, const struct request *req,
+		 coord_reply_fn *fn, void *arg)
+{
+	static const struct driver_ops lone = {.size = sizeof(struct attempt),
+					       .begin = begin_lone,
+					       .end = attempt_end,
+					       .fetch = answer_lone,
+					       .commit = answer_lone};
+	struct lone_task t = {{.fn = fn, .arg = arg}, v, tag};
+	struct driver driver = {.ops = &lone};
+	struct drive drive = {0};
+
+	view_fail(v, driver_advance(&driver, &t.task, &drive, req));
+	driver_release(&driver);
+	return drive.stage == DRIVE_COMMITS;
 }

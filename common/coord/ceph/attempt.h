@@ -11,21 +11,13 @@
 #define RADOS_ATTEMPT_H
 
 #include "coord/ceph/listing.h"
-#include "txn/txn.h"
-
-enum attempt_outcome {
-	ATTEMPT_DONE,	/* the reply holds once the view is committed */
-	ATTEMPT_YIELDS, /* try again in the next event-loop iteration */
-	ATTEMPT_LACKS,	/* try again when the view has fetched */
-	ATTEMPT_ALONE,	/* try again in a new view, without other requests */
-};
+#include "exec/driver.h"
 
 struct attempt {
-	struct txn txn;
+	struct txn_run run;
 	/* Given */
 	struct view *view;
 	struct listing **listings; /* of the view */
-	struct arena *memory;	   /* for the reply */
 	struct slice tag; /* of all that it may change; empty: several */
 	bool is_alone;
 	/* One tag of a request.per_tag. Its number is shared, so it cannot
@@ -34,28 +26,33 @@ struct attempt {
 	const char *full; /* why only deletions are taken; or NULL */
 	/* The large values that earlier attempts of the request have missed. */
 	struct buf *missed;
-	struct buf *messages; /* for the reply, too: see txn.messages */
-	bool may_detach;      /* see txn_pace_paged() */
 
 	/* Results */
-	enum attempt_outcome outcome;
-	bool awaits;   /* its coroutine has yielded for the view to fetch */
-	size_t weight; /* bytes that it has added to the view's write */
+	bool needs_own_view; /* after a miss: a new one, without other requests
+			      */
+	size_t weight;	     /* bytes that it has added to the view's write */
 	/* Of a request.per_tag without a tag: the caller is to delete these
 	 * keys, if any, and then carry out txn.writes. */
 	bool is_per_tag;
 	const struct listing *deletions;
 
 	/* For attempt.c */
-	const struct request *req;
+	struct cell *client;	 /* of a request.once */
 	struct listing *listing; /* the cursor is at this item of it */
 	size_t at;
 	bool crosses_tags;
 	struct cell *renewed; /* a lock that its holder has asked for again */
 };
 
-void attempt_run(struct attempt *a, const struct request *req,
-		 struct reply *reply);
+/* For driver_ops. The reply holds once the view is committed. */
+bool attempt_begin(struct attempt *a);
+int attempt_end(struct txn_run *run, int result);
+
+/* One attempt outside a round, without ranges or large values. `fn`, if any,
+ * gets the reply unless the view fails. False: try again when the view has
+ * fetched. */
+bool attempt_run(struct view *v, struct slice tag, const struct request *req,
+		 coord_reply_fn *fn, void *arg);
 
 /* Has the view read the lock of that name. NULL: the view has failed. */
 struct cell *attempt_want_lock(struct view *v, struct slice name);

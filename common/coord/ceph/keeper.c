@@ -190,27 +190,19 @@ static int purge_jobs(struct keeper *k, const struct pairs *names)
 {
 	struct view v = {
 		.layout = &k->layout, .bucket = k->work.bucket, .writes = true};
-	struct listing *listings = NULL;
-	struct arena memory = {0};
 	bool lacks = true;
 
 	while (lacks && v.failed == 0) {
 		lacks = false;
 		for (size_t i = 0; i < pairs_count(names); i++) {
 			struct change job = {.key = pairs_at(names, i).name};
-			struct attempt a = {.view = &v,
-					    .listings = &listings,
-					    .memory = &memory,
-					    .tag = key_tag(job.key)};
+			struct request purge = {.op = OP_UNLOCK,
+						.changes = &job,
+						.nchanges = 1,
+						.job.action = JOB_PURGE};
 
-			attempt_run(&a,
-				    &(struct request){.op = OP_UNLOCK,
-						      .changes = &job,
-						      .nchanges = 1,
-						      .job.action = JOB_PURGE},
-				    &(struct reply){0});
-			lacks |= a.outcome != ATTEMPT_DONE;
-			arena_empty(&memory);
+			lacks |= !attempt_run(&v, key_tag(job.key), &purge,
+					      NULL, NULL);
 		}
 		while (view_fetch(&v))
 			ceph_drain(k->layout.ceph);
@@ -220,7 +212,6 @@ static int purge_jobs(struct keeper *k, const struct pairs *names)
 	while (view_commit(&v))
 		ceph_drain(k->layout.ceph);
 	view_release(&v);
-	arena_release(&memory);
 	return v.failed == 0 || v.failed == KV_ECONDITION
 		       ? 0
 		       : err_set(v.failed, "%s", v.why);

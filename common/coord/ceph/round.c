@@ -8,7 +8,6 @@
 #include "coord/ceph/attempt.h"
 #include "coord/ceph/tag_groups.h"
 #include "ops/ops.h"
-#include "txn/pace.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -31,20 +30,6 @@
 /* A reply of this size is sent whether its client has room or not. */
 #define REPLY_SMALL (16u << 10)
 
-/* A scan is of one moment within one reply, so that of a tag is large. */
-#define TAG_PAGE_BYTES ((size_t)32 << 20)
-
-/* An attempt at a job. A long one is kept between iterations. */
-struct run {
-	struct job *job;
-	struct attempt a;
-	struct request req;
-	struct reply reply;
-	struct buf messages;
-	struct arena memory;
-	struct coroutine *coroutine;
-};
-
 struct round {
 	struct view view;
 	struct scheduler *r;
@@ -52,14 +37,11 @@ struct round {
 	struct jobs jobs; /* not done yet */
 	struct jobs done; /* their replies wait for the write */
 	struct listing *listings;
-	bool is_long; /* its one job runs as a coroutine: */
-	struct run *run;
 	struct tag_groups *parts; /* of its one job, if that is per_tag */
 	STAILQ_ENTRY(round) next;
-	bool yields;
-	bool is_paced; /* that has yielded, and needs nothing fetched */
 	size_t weight; /* about the bytes of its write, or of its memory */
-	uint64_t hash; /* of one of its tags */
+	size_t attempt_weight; /* of the last attempt */
+	uint64_t hash;	       /* of one of its tags */
 };
 
 /* ---- a request.per_tag becomes a job for each tag ---- */
@@ -89,7 +71,7 @@ static void on_part(void *arg, const struct request *req,
 								 : reply->code,
 				  "some hash tags were not completed: %s",
 				  reply->message));
-	if (whole->op == OP_DELETE)
+	if (whole->task.req->op == OP_DELETE)
 		whole->reply->count += reply->count;
 	whole->reply->version = MAX(whole->reply->version, reply->version);
 	task_progress(&whole->task, whole->reply->count, clock_monotonic_ms());
@@ -100,22 +82,24 @@ static void on_part(void *arg, const struct request *req,
 static void add_part(struct job *whole, struct change *changes, size_t n)
 {
 	struct view *v = &whole->round->view;
-	struct job *part = malloc(sizeof(*part));
+	struct job *part = malloc(sizeof(*part) + sizeof(struct request));
 
 	if (part == NULL) {
 		view_fail(v, err_set(KV_ENOMEM, "out of memory"));
 		return;
 	}
 	*part = (struct job){
-		.task = {.fn = on_part, .arg = whole},
-		.op = whole->op,
-		.changes = changes,
-		.nchanges = n,
-		.once = whole->task.req->once,
+		.task = {.fn = on_part, .arg = whole, .req = part->part},
+		.nkeys = n,
 		.arrived_ms = whole->arrived_ms,
 		.tag = key_tag(changes->key),
 		.writes = true,
+		.is_part = true,
 	};
+	*part->part = (struct request){.op = whole->task.req->op,
+				       .changes = changes,
+				       .nchanges = n,
+				       .once = whole->task.req->once};
 	for (size_t i = 0; i < n; i++)
 		part->size += changes[i].key.len + changes[i].value.len;
 	v->busy++;
@@ -151,17 +135,103 @@ static bool start_parts(struct round *round)
 
 /* ---- attempts ---- */
 
+static void want_key(void *arg, struct slice key)
+{
+	if (key_can_exist(key))
+		(void)view_key(arg, key);
+}
+
+static void want_keys(struct view *v, const struct job *job)
+{
+	const struct request *req = job->task.req;
+
+	if (req->op == OP_PUSH) /* its key depends on the tag's version */
+		(void)view_cell(v, NAME_TAG, job->tag);
+	if (job->nkeys != 0)
+		(void)request_reach(req, want_key, v);
+	for (size_t i = 0;
+	     job->nkeys != 0 && req->has_range && i < req->nchanges; i++)
+		want_key(v, req->changes[i].key);
+	if (req->op == OP_LOCK || req->op == OP_UNLOCK)
+		(void)attempt_want_lock(v, req->changes[0].key);
+	else if (req->lock.len != 0)
+		(void)attempt_want_lock(v, req->lock);
+}
+
+static bool begin_attempt(struct txn_run *run)
+{
+	struct attempt *a = (struct attempt *)run;
+	struct job *job = (struct job *)run->task;
+	struct round *round = job->round;
+	const struct scheduler *r = round->r;
+	const struct request *req = run->req;
+
+	a->view = &round->view;
+	a->listings = &round->listings;
+	a->tag = job->tag;
+	a->is_alone = job->is_alone;
+	a->is_part = job->is_part;
+	a->full = r->probe->code == KV_EFULL ? r->probe->why : NULL;
+	a->missed = &job->missed;
+	run->memory.budget = r->events.memory;
+	run->memory.overdraws = job->drive.is_long;
+	run->may_detach = round->listings != NULL &&
+			  (req->op == OP_DELETE || req->op == OP_BULK_SET ||
+			   request_may_page(req));
+	return attempt_begin(a);
+}
+
+/* Within the coroutine, if there is one: both calls may be long. */
+static int end_attempt(struct txn_run *run, int result)
+{
+	struct attempt *a = (struct attempt *)run;
+	struct job *job = (struct job *)run->task;
+
+	result = attempt_end(run, result);
+	job->round->attempt_weight = a->weight;
+	if (run->has_missed && !a->needs_own_view)
+		want_keys(a->view, job);
+	if (result == 0 && a->is_per_tag) {
+		job->round->parts =
+			tag_groups_new(a->view, a->deletions, &run->txn.writes);
+		if (run->req->op == OP_DELETE)
+			run->reply.count = 0; /* the parts add theirs */
+	}
+	return result;
+}
+
+/* advance() fetches for all jobs of the round at once. */
+static void try_again(struct txn_run *run)
+{
+	struct job *job = (struct job *)run->task;
+	struct round *round = job->round;
+
+	if (!((struct attempt *)run)->needs_own_view ||
+	    job->drive.suspended != NULL || round->view.failed != 0) {
+		STAILQ_INSERT_TAIL(&round->jobs, job, next);
+	} else if (job->is_alone) {
+		scheduler_retry(
+			round->r, job,
+			"a large value keeps being replaced by other clients");
+	} else {
+		job->is_alone = true;
+		scheduler_queue(round->r, job, false);
+	}
+}
+
 /* The reply of a write waits for the round's commit; that of a read leaves now,
  * unless its client has no room for it. */
-static void finish(struct round *round, struct job *job,
-		   const struct reply *reply)
+static void finish(struct txn_run *run)
 {
+	struct job *job = (struct job *)run->task;
+	const struct reply *reply = &run->reply;
+	struct round *round = job->round;
 	struct view *v = &round->view;
 	size_t size = reply->raw.len + reply_size(reply);
 
-	if (job->writes) {
+	if (job->writes || v->failed != 0) {
 		job->reply = view_alloc(v, sizeof(*reply));
-		if (job->reply != NULL && view_charge(v, size) &&
+		if (v->failed == 0 && view_charge(v, size) &&
 		    !reply_clone(job->reply, reply, &v->memory))
 			view_fail(v, err_set(KV_ENOMEM, "out of memory"));
 		STAILQ_INSERT_TAIL(&round->done, job, next);
@@ -174,178 +244,23 @@ static void finish(struct round *round, struct job *job,
 	}
 }
 
-static void want_key(void *arg, struct slice key)
-{
-	if (key_can_exist(key))
-		(void)view_key(arg, key);
-}
-
-static void want_keys(struct view *v, const struct job *job)
-{
-	const struct request *req = job->task.req;
-
-	for (size_t i = 0; i < job->nchanges; i++)
-		want_key(v, job->changes[i].key);
-	if (job->op == OP_PUSH) /* its key depends on the tag's version */
-		(void)view_cell(v, NAME_TAG, job->tag);
-	if (req == NULL) /* a part of a request.per_tag */
-		return;
-	if (job->nkeys != 0)
-		(void)request_reach(req, want_key, v);
-	for (size_t i = 0;
-	     job->nkeys != 0 && req->has_range && i < req->nchanges; i++)
-		want_key(v, req->changes[i].key);
-	if (job->op == OP_LOCK || job->op == OP_UNLOCK)
-		(void)attempt_want_lock(v, req->changes[0].key);
-	else if (req->lock.len != 0)
-		(void)attempt_want_lock(v, req->lock);
-}
-
-static void prepare(struct round *round, struct job *job, struct run *run,
-		    struct arena *memory)
-{
-	struct scheduler *r = round->r;
-	struct request *req = &run->req;
-
-	run->a = (struct attempt){
-		.view = &round->view,
-		.listings = &round->listings,
-		.memory = memory,
-		.tag = job->tag,
-		.is_alone = job->is_alone,
-		.is_part = job->task.req == NULL,
-		.full = r->probe->code == KV_EFULL ? r->probe->why : NULL,
-		.missed = &job->missed,
-		.messages = &run->messages,
-	};
-	*req = (struct request){.op = job->op,
-				.changes = job->changes,
-				.nchanges = job->nchanges,
-				.once = job->once};
-	if (job->task.req != NULL)
-		*req = *task_request(&job->task);
-	if (req->op == OP_SCAN && job->tag.len != 0 && req->source.stream != 0)
-		req->reply_max = TAG_PAGE_BYTES;
-	run->job = job;
-	run->a.may_detach = round->listings != NULL &&
-			    (req->op == OP_DELETE || req->op == OP_BULK_SET ||
-			     request_may_page(req));
-}
-
-static void attempt(struct run *run)
-{
-	struct attempt *a = &run->a;
-	struct round *round = (struct round *)a->view;
-
-	attempt_run(a, &run->req, &run->reply);
-	if (a->outcome == ATTEMPT_LACKS)
-		want_keys(a->view, run->job);
-	if (run->reply.code == 0 && a->is_per_tag)
-		round->parts =
-			tag_groups_new(a->view, a->deletions, &a->txn.writes);
-}
-
-static void try_again(struct round *round, struct job *job,
-		      enum attempt_outcome outcome)
-{
-	struct scheduler *r = round->r;
-
-	if (outcome == ATTEMPT_YIELDS) {
-		round->yields = true;
-		STAILQ_INSERT_TAIL(&round->jobs, job, next);
-	} else if (outcome == ATTEMPT_LACKS) {
-		STAILQ_INSERT_TAIL(&round->jobs, job, next);
-	} else if (job->is_alone) {
-		scheduler_retry(
-			r, job,
-			"a large value keeps being replaced by other clients");
-	} else {
-		job->is_alone = true;
-		scheduler_queue(r, job, false);
-	}
-}
-
-static void conclude(struct round *round, struct run *run)
-{
-	struct attempt *a = &run->a;
-
-	if (a->is_per_tag && run->job->op == OP_DELETE)
-		run->reply.count = 0; /* the parts add theirs */
-	if (a->outcome == ATTEMPT_DONE)
-		finish(round, run->job, &run->reply);
-	else
-		try_again(round, run->job, a->outcome);
-}
+const struct driver_ops round_driver_ops = {
+	.size = sizeof(struct attempt),
+	.begin = begin_attempt,
+	.end = end_attempt,
+	.fetch = try_again,
+	.commit = finish,
+};
 
 static void run_job(struct round *round, struct job *job)
 {
 	size_t before = round->view.bytes;
-	struct run run = {0};
 
-	prepare(round, job, &run, &round->r->memory);
-	attempt(&run);
-	round->is_long = run.a.txn.detached;
-	conclude(round, &run);
-	round->weight += MAX(run.a.weight, round->view.bytes - before);
-	buf_release(&run.messages);
-	arena_empty(&round->r->memory);
-}
-
-/* ---- long jobs ---- */
-
-static int run_coroutine(void *arg)
-{
-	attempt(arg);
-	return 0;
-}
-
-static void end_long(struct round *round)
-{
-	struct run *run = round->run;
-
-	if (run == NULL)
-		return;
-	coroutine_cancel(&run->coroutine);
-	buf_release(&run->messages);
-	arena_release(&run->memory);
-	free(run);
-	round->run = NULL;
-	round->r->long_reads--;
-}
-
-static void begin_long(struct round *round, struct job *job)
-{
-	struct run *run = calloc(1, sizeof(*run));
-
-	if (run == NULL) {
-		view_fail(&round->view, txn_no_memory());
-		return;
-	}
-	round->run = run;
-	round->r->long_reads++;
-	prepare(round, job, run, &run->memory);
-	if (coroutine_new(&run->coroutine, run_coroutine, run) != 0)
-		view_fail(&round->view, KV_ENOMEM);
-}
-
-static void step_long(struct round *round, struct job *job)
-{
-	struct run *run;
-
-	if (round->run == NULL && round->r->long_reads < PAGED_READS_MAX)
-		begin_long(round, job);
-	run = round->run;
-	if (run == NULL || round->view.failed != 0) {
-		try_again(round, job, ATTEMPT_YIELDS);
-	} else if (coroutine_resume(&run->coroutine, PROGRESS_STEP) ==
-		   COROUTINE_YIELDED) {
-		try_again(round, job,
-			  run->a.awaits ? ATTEMPT_LACKS : ATTEMPT_YIELDS);
-	} else {
-		conclude(round, run);
-		end_long(round);
-	}
-	round->is_paced = round->yields;
+	round->attempt_weight = 0;
+	if (driver_advance(&round->r->driver, &job->task, &job->drive, NULL) !=
+	    0)
+		scheduler_fail_job(round->r, job, KV_ENOMEM, err_text());
+	round->weight += MAX(round->attempt_weight, round->view.bytes - before);
 }
 
 /* ---- the jobs of a round ---- */
@@ -371,7 +286,7 @@ static void run_jobs(struct round *round)
 
 	STAILQ_CONCAT(&jobs, &round->jobs);
 	while (round->view.failed == 0 && (job = jobs_take(&jobs)) != NULL) {
-		bool is_new = round->run == NULL;
+		bool is_new = job->drive.suspended == NULL;
 
 		if (is_new && task_cancel_if_abandoned(&job->task))
 			scheduler_free_job(round->r, job);
@@ -382,8 +297,6 @@ static void run_jobs(struct round *round)
 				"'ceph status'");
 		else if (is_new && is_full(round))
 			scheduler_queue(round->r, job, true);
-		else if (!is_new || round->is_long)
-			step_long(round, job);
 		else
 			run_job(round, job);
 	}
@@ -444,7 +357,8 @@ static void end_round(struct round *round)
 	struct scheduler *r = round->r;
 	struct job *job;
 
-	end_long(round);
+	STAILQ_FOREACH (job, &round->jobs, next)
+		driver_cancel(&r->driver, &job->drive);
 	r->version = MAX(r->version, v->version);
 	if (v->writes)
 		mind_size(round);
@@ -490,7 +404,7 @@ static bool report_listings(struct round *round)
 	uint64_t keys = 0;
 
 	if (task_cancel_if_abandoned(&job->task)) {
-		end_long(round);
+		driver_cancel(&round->r->driver, &job->drive);
 		tag_groups_release(round->parts);
 		round->parts = NULL;
 		scheduler_free_job(round->r, jobs_take(&round->jobs));
@@ -502,6 +416,16 @@ static bool report_listings(struct round *round)
 	return true;
 }
 
+/* Only a long job yields, and it has its round to itself. */
+static bool is_yielding(const struct round *round)
+{
+	const struct job *job = STAILQ_FIRST(&round->jobs);
+	bool yields = job != NULL && job->drive.stage == DRIVE_YIELDS;
+
+	assert(!yields || STAILQ_NEXT(job, next) == NULL);
+	return yields && round->view.failed == 0;
+}
+
 /* Goes on until it has to wait. */
 static void advance(struct view *v)
 {
@@ -511,15 +435,15 @@ static void advance(struct view *v)
 		if (round->r->is_closing)
 			view_fail(v, err_set(KV_EUNAVAILABLE,
 					     "the server is stopping"));
-		if (round->yields && v->failed == 0) {
+		if (round->listings != NULL && !report_listings(round))
+			continue;
+		if (!is_yielding(round) && fetch(round))
+			return;
+		run_jobs(round);
+		if (is_yielding(round)) {
 			yield(round);
 			return;
 		}
-		if (round->listings != NULL && !report_listings(round))
-			continue;
-		if (!round->is_paced && fetch(round))
-			return;
-		run_jobs(round);
 	}
 	if (round->parts != NULL && v->failed == 0 && start_parts(round))
 		return;
@@ -542,29 +466,27 @@ void round_continue_all(struct scheduler *r)
 	STAILQ_CONCAT(&due, &r->yielded);
 	while ((round = STAILQ_FIRST(&due)) != NULL) {
 		STAILQ_REMOVE_HEAD(&due, next);
-		round->yields = false;
 		advance(&round->view);
 	}
 }
 
 static bool is_large(const struct job *job)
 {
-	return job->nkeys + job->nchanges > PROGRESS_STEP &&
-	       (job->task.req == NULL || request_may_detach(job->task.req));
+	return job->nkeys > PROGRESS_STEP && request_may_detach(job->task.req);
 }
 
 static void join_round(struct round *round, struct job *job)
 {
 	struct view *v = &round->view;
-	struct slice client = job->task.req != NULL ? job->task.req->once.client
-						    : job->once.client;
+	struct slice client = job->task.req->once.client;
 
 	job->round = round;
+	job->drive = (struct drive){.is_long = is_large(job)};
 	STAILQ_INSERT_TAIL(&round->jobs, job, next);
 	/* For a batch its tag may tell enough. */
-	if (v->writes && job->nkeys + job->nchanges >= BATCH_KEYS)
+	if (v->writes && job->nkeys >= BATCH_KEYS)
 		(void)view_cell(v, NAME_TAG, job->tag);
-	else if (!is_large(job))
+	else if (!job->drive.is_long)
 		want_keys(v, job);
 	if (client.len != 0 && v->writes)
 		(void)view_cell(v, NAME_CLIENT, client);
@@ -583,7 +505,7 @@ void round_begin(struct scheduler *r, struct lane *lane)
 	round->view.layout = r->layout;
 	round->view.bucket = lane->bucket;
 	round->view.writes = first->writes && lane->bucket != NULL;
-	round->view.is_lax = first->op == OP_LOCKS;
+	round->view.is_lax = first->task.req->op == OP_LOCKS;
 	round->view.on_idle = advance;
 	round->view.version = r->version;
 	round->r = r;
@@ -591,10 +513,9 @@ void round_begin(struct scheduler *r, struct lane *lane)
 	round->hash = first->hash;
 	STAILQ_INIT(&round->jobs);
 	STAILQ_INIT(&round->done);
-	round->is_long = is_large(first);
 	join_round(round, first);
 	for (unsigned n = 1;
-	     n < ROUND_JOBS && !first->is_alone && !round->is_long; n++) {
+	     n < ROUND_JOBS && !first->is_alone && !first->drive.is_long; n++) {
 		job = STAILQ_FIRST(&lane->jobs);
 		if (job == NULL || job->is_alone || is_large(job) ||
 		    (bytes += job->size) > ROUND_BYTES)

@@ -29,9 +29,10 @@
 
 void scheduler_free_job(struct scheduler *r, struct job *job)
 {
-	assert(r->waiting_bytes >= job->size);
+	assert(r->waiting_bytes >= job->size && job->drive.suspended == NULL);
 	r->waiting_bytes -= job->size;
-	task_release(&job->task);
+	if (!job->is_part)
+		task_release(&job->task);
 	buf_release(&job->missed);
 	free(job);
 }
@@ -46,9 +47,9 @@ void scheduler_fail_job(struct scheduler *r, struct job *job, int code,
 		 code == KV_EUNKNOWN
 			 ? "; the write may or may not have been applied"
 			 : "");
-	task_reply(
-		&job->task,
-		&(struct reply){.op = job->op, .code = code, .message = text});
+	task_reply(&job->task, &(struct reply){.op = job->task.req->op,
+					       .code = code,
+					       .message = text});
 	scheduler_free_job(r, job);
 }
 
@@ -212,21 +213,8 @@ void scheduler_start(struct scheduler *r)
 /* Of requests that wait for Ceph. Beyond it they are refused. */
 #define WAITING_MAX ((size_t)512 << 20)
 
-/* ---- what is answered here ---- */
-
-/* It needs no key. */
-static void reply_local(struct scheduler *r, const struct request *req,
-			coord_reply_fn *fn, void *arg)
-{
-	struct view view = {.layout = r->layout};
-	struct attempt a = {.view = &view, .memory = &r->memory};
-	struct reply reply;
-
-	attempt_run(&a, req, &reply);
-	fn(arg, req, &reply);
-	arena_empty(&r->memory);
-	view_release(&view);
-}
+/* A scan is of one moment within one reply, so that of a tag is large. */
+#define TAG_PAGE_BYTES ((size_t)32 << 20)
 
 /* ---- jobs ---- */
 
@@ -313,7 +301,7 @@ static int make_job(struct scheduler *r, const struct request *req,
 	job = malloc(sizeof(*job));
 	if (job == NULL)
 		return err_set(KV_ENOMEM, "out of memory for a request");
-	*job = (struct job){.task = {.fn = fn, .arg = arg}, .op = req->op};
+	*job = (struct job){.task = {.fn = fn, .arg = arg}};
 	code = task_keep(&job->task, req);
 	if (code == 0)
 		code = survey(job, job->task.req);
@@ -321,6 +309,8 @@ static int make_job(struct scheduler *r, const struct request *req,
 		scheduler_free_job(r, job);
 		return code;
 	}
+	if (req->op == OP_SCAN && job->tag.len != 0 && req->source.stream != 0)
+		job->task.req->reply_max = TAG_PAGE_BYTES;
 	job->size = sizeof(*job) + job->task.size;
 	if (job->writes && req->once.client.len != 0)
 		job->arrived_ms = clock_monotonic_ms();
@@ -328,11 +318,22 @@ static int make_job(struct scheduler *r, const struct request *req,
 	return 0;
 }
 
-static void take(struct scheduler *r, const struct request *req,
-		 coord_reply_fn *fn, void *arg)
-{
-	int code = make_job(r, req, fn, arg);
+/* ---- the interface ---- */
 
+void scheduler_submit(struct scheduler *r, const struct request *req,
+		      coord_reply_fn *fn, void *arg)
+{
+	int code;
+
+	if (request_traits(req)->local || request_traits(req)->only_publishes) {
+		struct view empty = {.layout = r->layout};
+
+		(void)attempt_run(&empty, slice_of(NULL, 0), req, fn, arg);
+		code = empty.failed;
+		view_release(&empty);
+	} else {
+		code = make_job(r, req, fn, arg);
+	}
 	r->failures += code != 0;
 	if (code != 0)
 		fn(arg, req,
@@ -340,17 +341,6 @@ static void take(struct scheduler *r, const struct request *req,
 				   .code = code,
 				   .message = err_text(),
 				   .final = code == KV_EUNKNOWN});
-}
-
-/* ---- the interface ---- */
-
-void scheduler_submit(struct scheduler *r, const struct request *req,
-		      coord_reply_fn *fn, void *arg)
-{
-	if (request_traits(req)->local || request_traits(req)->only_publishes)
-		reply_local(r, req, fn, arg);
-	else
-		take(r, req, fn, arg);
 }
 
 void scheduler_turn(struct scheduler *r)
@@ -375,7 +365,7 @@ void scheduler_free(struct scheduler *r)
 	ceph_drain(r->layout->ceph);
 	scheduler_resume(r);
 	scheduler_start(r);
-	arena_release(&r->memory);
+	driver_release(&r->driver);
 	free(r);
 }
 
@@ -391,7 +381,7 @@ struct scheduler *scheduler_new(const struct scheduler_options *options)
 	r->events = options->events;
 	r->round_ended = options->round_ended;
 	r->arg = options->arg;
-	r->memory.budget = options->events.memory;
+	r->driver.ops = &round_driver_ops;
 	rados_init_lanes(r);
 	return r;
 }

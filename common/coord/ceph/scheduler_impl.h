@@ -7,7 +7,7 @@
 
 #include "coord/ceph/census.h"
 #include "coord/ceph/scheduler.h"
-#include "exec/task.h"
+#include "exec/driver.h"
 
 #include <sys/queue.h>
 
@@ -15,11 +15,6 @@
 struct job {
 	struct task task;
 	STAILQ_ENTRY(job) next;
-	enum op op;
-	/* Instead of a request: one tag's part of a request.per_tag. */
-	struct change *changes;
-	size_t nchanges;
-	struct request_once once; /* of that request */
 	size_t nkeys;	  /* that the request names, and that are read first */
 	struct slice tag; /* of all its keys; empty: several, or not known */
 	uint64_t hash;	  /* of the tag */
@@ -30,7 +25,11 @@ struct job {
 	size_t size;
 	/* While it is in a round */
 	struct round *round;
+	struct drive drive;
 	struct reply *reply; /* waits for the round's write */
+	/* One tag's part of a request.per_tag has this instead of a clone. */
+	bool is_part;
+	struct request part[];
 };
 
 STAILQ_HEAD(jobs, job);
@@ -66,9 +65,8 @@ struct scheduler {
 	STAILQ_HEAD(rounds, round) yielded; /* until the next turn */
 	struct jobs parked; /* reads whose clients have no room for the reply */
 	size_t nparked;
-	unsigned long_reads; /* coroutines */
-	struct arena memory; /* of the attempt that runs */
-	uint64_t version;    /* the highest that was given out here */
+	struct driver driver;
+	uint64_t version; /* the highest that was given out here */
 	size_t waiting_bytes;
 	uint64_t rounds, retries, failures;
 	bool is_closing;
@@ -106,6 +104,8 @@ bool scheduler_has_room(const struct scheduler *r, const struct job *job,
 			bool is_next);
 
 /* ---- round.c ---- */
+
+extern const struct driver_ops round_driver_ops;
 
 /* With the first jobs of the lane, which has one at least. */
 void round_begin(struct scheduler *r, struct lane *lane);

@@ -8,6 +8,7 @@
 #include "exec/exec.h"
 #include "ops/ops.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -45,6 +46,7 @@ struct work {
 
 struct search {
 	struct task task;
+	struct drive drive;
 	TAILQ_ENTRY(search) next;
 	struct searches *all;
 	enum search_state state;
@@ -76,11 +78,6 @@ static void set_error(struct search *s, int code, const char *why)
 }
 
 /* ---- the runs of the request ---- */
-
-struct search_txn {
-	struct txn txn;
-	struct search *search;
-};
 
 static int check_query(const struct search *s, const struct search_query *q)
 {
@@ -115,7 +112,8 @@ static int keep_query(struct search *s, const struct search_query *query)
 static int do_search(struct txn *t, const struct search_query *query,
 		     struct search_result *result)
 {
-	struct search *s = ((struct search_txn *)t)->search;
+	struct txn_run *run = (struct txn_run *)t;
+	struct search *s = (struct search *)run->task;
 	int r;
 
 	if (s->code != 0)
@@ -126,7 +124,7 @@ static int do_search(struct txn *t, const struct search_query *query,
 		return 0;
 	}
 	r = keep_query(s, query);
-	return r != 0 ? r : txn_pause(t);
+	return r != 0 ? r : run_miss(run);
 }
 
 static uint64_t do_now(struct txn *t)
@@ -135,30 +133,13 @@ static uint64_t do_now(struct txn *t)
 	return clock_wall_ms();
 }
 
-/* True: it is answered. */
-static bool run_request(struct search *s)
+static bool begin_run(struct txn_run *run)
 {
 	static const struct txn_ops ops = {.search = do_search,
 					   .now_ms = do_now};
-	const struct request *req = task_request(&s->task);
-	const struct tailer *tailer = s->all->tailer;
-	struct search_txn x = {.search = s};
-	struct reply reply = {.op = req->op};
-	int r;
 
-	txn_begin(&x.txn, &ops, &s->all->memory, 0, 0);
-	r = request_run(&x.txn, req, &reply);
-	txn_end(&x.txn);
-	if (r != 0)
-		request_fail(req, &reply, r);
-	reply.stale = req->stale_ok;
-	reply.lag = tailer_lag(tailer);
-	reply.lag_ms =
-		tailer->written.is_whole ? tailer_lag_ms(tailer) : UINT64_MAX;
-	if (reply.stage == REPLY_FINAL)
-		task_reply(&s->task, &reply);
-	arena_empty(&s->all->memory);
-	return reply.stage == REPLY_FINAL;
+	txn_begin(&run->txn, &ops, &run->memory, 0, 0);
+	return true;
 }
 
 /* ---- lists ---- */
@@ -198,10 +179,20 @@ static void discard(struct search *s)
 	search_free(s);
 }
 
+/* Takes a search that is in no list. */
+static void run_request(struct search *s)
+{
+	if (driver_advance(&s->all->driver, &s->task, &s->drive, NULL) == 0)
+		return;
+	task_reply(&s->task,
+		   &(struct reply){.code = KV_ENOMEM, .message = err_text()});
+	search_free(s);
+}
+
 static void finish(struct search *s)
 {
-	(void)run_request(s);
-	discard(s);
+	TAILQ_REMOVE(list_of(s), s, next);
+	run_request(s);
 }
 
 static void move(struct search *s, enum search_state to)
@@ -562,22 +553,47 @@ void searches_submit(struct searches *all, const struct request *req,
 	s->all = all;
 	if (all->is_closed)
 		set_error(s, KV_EUNAVAILABLE, "the server is stopping");
-	if (run_request(s)) {
-		search_free(s);
-	} else if (req->stale_ok) {
+	run_request(s);
+}
+
+static void enqueue(struct txn_run *run)
+{
+	struct search *s = (struct search *)run->task;
+
+	assert(s->asked != NULL && s->work == NULL);
+	if (run->req->stale_ok) {
 		s->state = STATE_READY;
-		TAILQ_INSERT_TAIL(&all->ready, s, next);
-		wake(all);
+		TAILQ_INSERT_TAIL(&s->all->ready, s, next);
+		wake(s->all);
 	} else {
 		await_copy(s);
 	}
+}
+
+static void answer(struct txn_run *run)
+{
+	struct search *s = (struct search *)run->task;
+	const struct tailer *tailer = s->all->tailer;
+
+	run->reply.stale = run->req->stale_ok;
+	run->reply.lag = tailer_lag(tailer);
+	run->reply.lag_ms =
+		tailer->written.is_whole ? tailer_lag_ms(tailer) : UINT64_MAX;
+	task_reply(&s->task, &run->reply);
+	search_free(s);
 }
 
 void searches_init(struct searches *all, struct tailer *tailer,
 		   struct barrier *barrier,
 		   const struct capabilities *capabilities)
 {
-	*all = (struct searches){.tailer = tailer,
+	static const struct driver_ops ops = {.size = sizeof(struct txn_run),
+					      .begin = begin_run,
+					      .fetch = enqueue,
+					      .commit = answer};
+
+	*all = (struct searches){.driver.ops = &ops,
+				 .tailer = tailer,
 				 .barrier = barrier,
 				 .capabilities = capabilities};
 	TAILQ_INIT(&all->syncing);
@@ -607,5 +623,5 @@ void searches_close(struct searches *all)
 void searches_release(struct searches *all)
 {
 	fail_all(&all->active);
-	arena_release(&all->memory);
+	driver_release(&all->driver);
 }

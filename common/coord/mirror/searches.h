@@ -16,6 +16,7 @@
 
 #include "coord/mirror/barrier.h"
 #include "coord/mirror/tailer.h"
+#include "exec/driver.h"
 
 TAILQ_HEAD(search_list, search);
 
@@ -28,7 +29,7 @@ struct searches {
 	unsigned nactive;
 	bool is_closed;
 	uint64_t dropped; /* hits that did not pass, so far */
-	struct arena memory;
+	struct driver driver;
 };
 
 void searches_init(struct searches *all, struct tailer *tailer,

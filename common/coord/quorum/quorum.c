@@ -687,7 +687,7 @@ static void release(struct quorum *q)
 	quorum_sweep_release(&q->sweep);
 	buf_release(&q->expiry.cursor);
 	buf_release(&q->stored.unsynced);
-	arena_release(&q->requests.memory);
+	driver_release(&q->requests.driver);
 	free((void *)(uintptr_t)q->options.dir);
 	free((void *)(uintptr_t)q->options.node);
 	free(q);
@@ -803,6 +803,7 @@ int quorum_new(struct quorum **out, struct store *store,
 	q->group.self = MEMBERS_MAX;
 	/* No late answer to an earlier run is taken for one to this. */
 	q->requests.last_id = options->seed;
+	q->requests.driver.ops = &quorum_driver_ops;
 	for (unsigned state = 0; state < OP_STATES; state++)
 		TAILQ_INIT(&q->requests.ops[state]);
 	TAILQ_INIT(&q->requests.reads);

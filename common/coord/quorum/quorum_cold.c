@@ -64,7 +64,7 @@ bool quorum_fetch_range(struct quorum *q, const struct quorum_span *span,
 
 bool quorum_op_is_cold(struct quorum *q, struct quorum_op *op)
 {
-	struct progress *p = &op->cold;
+	struct progress *p = &op->progress;
 
 	if (op->is_fetched || q->store == NULL)
 		return false;
@@ -85,9 +85,9 @@ static void resume_ops(struct quorum *q)
 	for (op = TAILQ_FIRST(&q->requests.ops[OP_FETCHES]); op != NULL;
 	     op = after) {
 		after = TAILQ_NEXT(op, next);
-		if (!progress_is_ready(&op->cold))
+		if (!progress_is_ready(&op->progress))
 			continue;
-		progress_release(&op->cold);
+		progress_release(&op->progress);
 		op->began_ms = q->now;
 		quorum_move(q, op,
 			    op->pages != NULL ? OP_NEXT_PAGE : OP_IS_NEW);

@@ -37,6 +37,7 @@
 #include "coord/quorum/quorum_coverage.h"
 #include "coord/quorum/quorum_sweep.h"
 #include "coord/quorum/quorum_wire.h"
+#include "exec/driver.h"
 #include "store/register.h"
 #include "txn/txn.h"
 
@@ -110,6 +111,7 @@ enum op_state {
 /* A request on its way, or something that the node does by itself. */
 struct quorum_op {
 	struct task task; /* without a request: it only reads its keys */
+	struct drive drive;
 	TAILQ_ENTRY(quorum_op) next;
 	enum op_state state;
 	struct quorum *q;
@@ -121,7 +123,7 @@ struct quorum_op {
 	size_t nreadings;
 	size_t keys_read; /* in windows so far; 0: it reads all at once */
 	struct buf kept;
-	struct progress cold; /* in OP_FETCHES */
+	struct progress progress; /* of a search, or in OP_FETCHES */
 	bool is_fetched; /* its keys, or its next page, were checked for that */
 	unsigned restarts; /* rounds that were not answered in time */
 	bool ask_all;	   /* a majority could not tell */
@@ -131,10 +133,6 @@ struct quorum_op {
 	uint64_t stream;		  /* ... unless this is 0 */
 	bool asks_again; /* an earlier read may have seen a newer value */
 	struct pages *pages;
-	struct progress progress; /* of a search */
-	bool is_long;		  /* it runs as a coroutine: */
-	struct quorum_long *long_read;
-	bool yields;	  /* it runs again without a new page */
 	uint64_t listed;  /* live keys in all pages so far */
 	unsigned checked; /* members whose coverage is in op.kept */
 	bool met_damage;  /* the search has failed once, and awaits healing */
@@ -329,9 +327,8 @@ struct quorum_requests {
 	struct op_list reads; /* of keys, by clients, in order of arrival */
 	struct round_list rounds;
 	struct tail_list tails;
-	struct arena memory; /* of the operation that runs */
-	unsigned long_reads; /* coroutines */
-	size_t scan_bytes;   /* that scans of values hold or await */
+	struct driver driver;
+	size_t scan_bytes; /* that scans of values hold or await */
 };
 
 /* Deletion of expired keys, on the node that leads; see quorum_expiry.c. */
@@ -631,6 +628,8 @@ void quorum_drop_tails(struct quorum_requests *requests);
 void quorum_restart_stores(struct quorum *q);
 
 /* ---- quorum_run.c ---- */
+
+extern const struct driver_ops quorum_driver_ops;
 
 void quorum_submit(struct coord *c, const struct request *req,
 		   coord_reply_fn *fn, void *arg);

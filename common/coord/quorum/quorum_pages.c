@@ -480,14 +480,6 @@ static void refuse_deletion(struct quorum *q, struct quorum_op *op)
 		    q->limits.delete_keys, QUORUM_DELETE_BYTES >> 20);
 }
 
-static void resume(struct quorum *q, struct quorum_op *op)
-{
-	if (!op->yields)
-		op->pages->unused = SIZE_MAX;
-	op->yields = false;
-	quorum_resume(q, op);
-}
-
 static void end_page(struct quorum *q, struct quorum_op *op)
 {
 	struct pages *p = op->pages;
@@ -503,7 +495,8 @@ static void end_page(struct quorum *q, struct quorum_op *op)
 	} else if (p->goal.deletes && has_reached_goal(p)) {
 		refuse_deletion(q, op);
 	} else if (p->complete || has_reached_goal(p)) {
-		resume(q, op);
+		p->unused = SIZE_MAX;
+		quorum_resume(q, op);
 	} else {
 		quorum_move(q, op, OP_NEXT_PAGE);
 	}
@@ -596,12 +589,6 @@ void quorum_fetch_pages(struct quorum *q, struct quorum_op *op)
 	quorum_move(q, op, OP_NEXT_PAGE);
 }
 
-void quorum_yield(struct quorum *q, struct quorum_op *op)
-{
-	op->yields = true;
-	quorum_move(q, op, OP_NEXT_PAGE);
-}
-
 static bool is_cold(struct quorum *q, struct quorum_op *op)
 {
 	const struct pages *p = op->pages;
@@ -612,7 +599,7 @@ static bool is_cold(struct quorum *q, struct quorum_op *op)
 		return false;
 	op->is_fetched = true;
 	limit_span(&span, p->size, p->goal.values);
-	return quorum_fetch_range(q, &span, &op->cold);
+	return quorum_fetch_range(q, &span, &op->progress);
 }
 
 /* A scan waits for its first page, so that it holds nothing meanwhile. */
@@ -632,20 +619,20 @@ void quorum_turn_pages(struct quorum *q)
 
 	/* Without other members, an operation is back in the list at once. */
 	for (size_t bytes = 0; more && bytes < TURN_BYTES;) {
-		bool waits;
+		bool yields, waits;
 
 		op = waiting != NULL ? TAILQ_NEXT(waiting, next)
 				     : TAILQ_FIRST(due);
 		more = op != last;
-		waits = !op->yields && must_wait(q, op->pages);
+		yields = op->drive.stage == DRIVE_YIELDS;
+		waits = !yields && must_wait(q, op->pages);
 		if (!waits)
-			bytes += op->yields ? QUORUM_PAGE_BYTES
-					    : op->pages->size;
+			bytes += yields ? QUORUM_PAGE_BYTES : op->pages->size;
 		op->began_ms = q->now; /* it has waited for this node only */
 		if (task_cancel_if_abandoned(&op->task))
 			quorum_op_free(q, op);
-		else if (op->yields)
-			resume(q, op);
+		else if (yields)
+			quorum_resume(q, op);
 		else if (waits && !op->pages->goal.is_local &&
 			 quorum_is_hopeless(q))
 			quorum_fail_reach(q, op);

@@ -77,8 +77,6 @@ void pages_free(struct pages *p); /* all of them; NULL is allowed */
 void quorum_fetch_pages(struct quorum *q, struct quorum_op *op);
 /* Continues with a page whose omitted keys have been read. */
 void quorum_page_repaired(struct quorum *q, struct quorum_op *op);
-/* The operation has done enough for this iteration; quorum_resume() follows. */
-void quorum_yield(struct quorum *q, struct quorum_op *op);
 /* Starts the next page, or the next run, of a bounded number of operations. */
 void quorum_turn_pages(struct quorum *q);
 void quorum_page_asked(struct quorum *q, unsigned from, uint64_t id,

@@ -1,10 +1,9 @@
 /*
  * quorum_run.c - requests: from a client to an operation, and back.
  *
- * An operation runs over a transaction of what was read. It may run before
- * anything was: a plain write needs nothing. If it asks for a key or a range,
- * it pauses; that is read, and the operation runs again. What it changes then
- * becomes one batch, which a majority stores.
+ * This is the masterless side of exec/driver.h. An operation may run before
+ * anything was read: a plain write needs nothing. A miss reads keys or a range
+ * from a majority. A commit is one batch, which a majority stores.
  */
 #include "coord/quorum/quorum_impl.h"
 
@@ -14,7 +13,6 @@
 #include "exec/exec.h"
 #include "exec/fetch.h"
 #include "ops/ops.h"
-#include "txn/pace.h"
 
 #include <assert.h>
 #include <stdarg.h>
@@ -41,11 +39,9 @@ void quorum_op_free(struct quorum *q, struct quorum_op *op)
 	if (op->state != OP_STATES)
 		TAILQ_REMOVE(&q->requests.ops[op->state], op, next);
 	quorum_end_read(q, op);
-	quorum_long_free(op);
+	driver_cancel(&q->requests.driver, &op->drive);
 	pages_free(op->pages);
 	progress_release(&op->progress);
-	if (op->cold.fetch != NULL)
-		progress_release(&op->cold);
 	task_release(&op->task);
 	buf_release(&op->text);
 	buf_release(&op->encoded);
@@ -133,17 +129,6 @@ void quorum_fail_reach(struct quorum *q, struct quorum_op *op)
 			    quorum_majority(&q->group));
 }
 
-/* To a request that is still there, or one that had to wait. */
-static void answer(struct quorum *q, struct quorum_op *op,
-		   const struct request *req, const struct reply *reply,
-		   coord_reply_fn *fn, void *arg)
-{
-	if (op != NULL)
-		quorum_reply(q, op, reply);
-	else
-		fn(arg, req, reply);
-}
-
 static void refuse(const struct request *req, coord_reply_fn *fn, void *arg,
 		   int code, const char *why)
 {
@@ -200,33 +185,12 @@ static bool next_window(struct quorum_op *op, const struct request *req,
 	return op->nreadings != 0 || (op->keys_read != 0 && w.first < w.at);
 }
 
-/* The one that it is already, or one for a request that has just come. NULL: it
- * is answered. */
-static struct quorum_op *op_for(struct quorum *q, struct quorum_op *op,
-				const struct request *req, coord_reply_fn *fn,
-				void *arg)
-{
-	if (op != NULL)
-		return op;
-	op = quorum_op_new(q);
-	if (op == NULL) {
-		refuse(req, fn, arg, KV_ENOMEM, "out of memory");
-		return NULL;
-	}
-	op->task = (struct task){.fn = fn, .arg = arg};
-	return op;
-}
-
 /* Reads the keys that the request names. `may_split`: a window at a time. */
 static void read_keys(struct quorum *q, struct quorum_op *op,
-		      const struct request *req, bool may_split,
-		      coord_reply_fn *fn, void *arg)
+		      const struct request *req, bool may_split)
 {
 	int r;
 
-	op = op_for(q, op, req, fn, arg);
-	if (op == NULL)
-		return;
 	if (!next_window(op, req, may_split)) {
 		quorum_fail(q, op, KV_EUSAGE,
 			    "a masterless cluster cannot run a request whose "
@@ -235,7 +199,7 @@ static void read_keys(struct quorum *q, struct quorum_op *op,
 		return;
 	}
 	if (!request_traits(req)->reads_only)
-		op->is_long = op->keys_read != 0;
+		op->drive.is_long = op->keys_read != 0;
 	else if (op->stream == 0)
 		quorum_begin_read(q, op, req->source.stream);
 	if (op->keys_read != 0)
@@ -287,131 +251,94 @@ static struct page_goal goal_of(const struct quorum *q,
 	return goal;
 }
 
-static void read_page(struct quorum *q, struct quorum_op *op,
-		      const struct request *req, const struct quorum_txn *x,
-		      coord_reply_fn *fn, void *arg)
+static void fetch(struct txn_run *run)
 {
-	bool goes_on = op != NULL && x->lacks == LACKS_NEXT_PAGE;
-	const struct page_goal goal = goal_of(q, req, x);
-	int r;
+	const struct quorum_txn *x = (struct quorum_txn *)run;
+	struct quorum_op *op = (struct quorum_op *)run->task;
+	struct quorum *q = op->q;
+	bool yields = op->drive.stage == DRIVE_YIELDS;
 
-	op = op_for(q, op, req, fn, arg);
-	if (op == NULL)
-		return;
-	r = task_keep(&op->task, req);
-	if (r == 0 && !goes_on)
-		r = pages_want(op, &x->range, x->after, &goal);
-	if (r != 0)
-		quorum_fail(q, op, r, "%s", err_text());
-	else
-		quorum_fetch_pages(q, op);
-}
+	assert(yields || x->lacks != LACKS_NOTHING);
+	if (!request_may_rerun(run->req)) {
+		refuse(run->req, op->task.fn, op->task.arg, KV_EUSAGE,
+		       "a masterless cluster does not support transactions "
+		       "over key ranges; use a Raft cluster (--mode raft)");
+		quorum_op_free(q, op);
+	} else if (!yields && x->lacks == LACKS_KEYS) {
+		read_keys(q, op, run->req, x->may_split);
+	} else if (task_keep(&op->task, run->req) != 0) {
+		quorum_fail(q, op, KV_ENOMEM, "%s", err_text());
+	} else if (yields) {
+		quorum_move(q, op, OP_NEXT_PAGE);
+	} else {
+		const struct page_goal goal = goal_of(q, run->req, x);
 
-/* ---- what it changes ---- */
-
-static void write_changes(struct quorum *q, struct quorum_op *op,
-			  const struct request *req, struct quorum_txn *x,
-			  const struct reply *reply, coord_reply_fn *fn,
-			  void *arg)
-{
-	int r = 0;
-
-	op = op_for(q, op, req, fn, arg);
-	if (op == NULL)
-		return;
-	/* It is sent when the write is done. */
-	buf_append_slice(&op->encoded, reply->raw);
-	buf_append_slice(&op->encoded, buf_slice(&x->messages));
-	if (reply->raw.len != 0)
-		req->out->len -= reply->raw.len;
-	buf_release(&op->pack); /* what it has read */
-	pages_free(op->pages);
-	op->pages = NULL;
-	op->pack = x->pack;
-	buf_init(&x->pack);
-	if (buf_failed(&op->encoded))
-		r = err_set(KV_ENOMEM, "out of memory for a reply");
-	op->reply = (struct reply){
-		.op = reply->op,
-		.count = reply->count,
-		.raw = slice_of(op->encoded.data, reply->raw.len),
-		.wrote = true,
-	};
-	if (r == 0 && x->messages.len != 0)
-		op->reply.messages = slice_of(op->encoded.data + reply->raw.len,
-					      x->messages.len);
-	arena_empty(&q->requests.memory); /* the pack has it all */
-	op->writes = true;
-	op->nreadings = 0;
-	if (r != 0)
-		quorum_fail(q, op, r, "%s", err_text());
-	else
-		quorum_move(q, op, op->seen != 0 ? OP_IS_READY : OP_IS_NEW);
+		if (x->lacks == LACKS_NEXT_PAGE ||
+		    pages_want(op, &x->range, x->after, &goal) == 0)
+			quorum_fetch_pages(q, op);
+		else
+			quorum_fail(q, op, KV_ENOMEM, "%s", err_text());
+	}
 }
 
 /* ---- running ---- */
 
-/* It has too much to do for one iteration. */
-static void run_later(struct quorum *q, struct quorum_op *op,
-		      const struct request *req, coord_reply_fn *fn, void *arg)
+static void commit(struct txn_run *run)
 {
-	op = op_for(q, op, req, fn, arg);
-	if (op == NULL)
-		return;
-	op->is_long = true;
-	if (task_keep(&op->task, req) != 0)
-		quorum_fail(q, op, KV_ENOMEM, "%s", err_text());
-	else
-		quorum_yield(q, op);
-}
+	struct quorum_op *op = (struct quorum_op *)run->task;
+	struct reply *reply = &run->reply;
+	struct quorum *q = op->q;
 
-static void after_run(struct quorum *q, struct quorum_op *op,
-		      const struct request *req, struct quorum_txn *x,
-		      struct reply *reply, coord_reply_fn *fn, void *arg)
-{
-	if (is_stale(req)) {
+	assert(op->state == OP_STATES);
+	if (is_stale(run->req)) {
 		reply->stale = true;
 		reply->lag_ms = UINT64_MAX;
 	}
-	if (reply->stage == REPLY_PAUSED && fn != NULL &&
-	    req->op == OP_COMMAND && !req->call->again)
-		refuse(req, fn, arg, KV_EUSAGE,
-		       "a masterless cluster does not support transactions "
-		       "over key ranges; use a Raft cluster (--mode raft)");
-	else if (x->lacks == LACKS_KEYS)
-		read_keys(q, op, req, x->may_split, fn, arg);
-	else if (reply->stage == REPLY_PAUSED && x->lacks == LACKS_NOTHING)
-		run_later(q, op, req, fn, arg);
-	else if (reply->stage == REPLY_PAUSED)
-		read_page(q, op, req, x, fn, arg);
-	else if (reply->code != 0 || x->pack.len == 0)
-		answer(q, op, req, reply, fn, arg);
-	else
-		write_changes(q, op, req, x, reply, fn, arg);
+	if (reply->code != 0 || !op->writes) {
+		if (op->task.req != NULL)
+			task_reply(&op->task, reply);
+		else
+			op->task.fn(op->task.arg, run->req, reply);
+		quorum_op_free(q, op);
+		return;
+	}
+	/* It is sent when the write is done. */
+	buf_append_slice(&op->encoded, reply->raw);
+	buf_append_slice(&op->encoded, buf_slice(&run->messages));
+	if (reply->raw.len != 0)
+		run->req->out->len -= reply->raw.len;
+	if (buf_failed(&op->encoded)) {
+		quorum_fail(q, op, KV_ENOMEM, "out of memory for a reply");
+		return;
+	}
+	op->reply = (struct reply){
+		.op = reply->op,
+		.count = reply->count,
+		.raw = slice_of(op->encoded.data, reply->raw.len),
+		.messages = slice_of(op->encoded.data + reply->raw.len,
+				     run->messages.len),
+		.wrote = true,
+	};
+	pages_free(op->pages);
+	op->pages = NULL;
+	op->nreadings = 0;
+	quorum_move(q, op, op->seen != 0 ? OP_IS_READY : OP_IS_NEW);
 }
 
-static void run(struct quorum *q, struct quorum_op *op,
-		const struct request *req, coord_reply_fn *fn, void *arg)
+const struct driver_ops quorum_driver_ops = {
+	.size = sizeof(struct quorum_txn),
+	.begin = quorum_txn_begin,
+	.end = quorum_txn_end,
+	.fetch = fetch,
+	.commit = commit,
+};
+
+static void advance(struct quorum *q, struct quorum_op *op,
+		    const struct request *borrowed)
 {
-	struct quorum_txn x;
-	struct reply reply;
-
-	quorum_txn_run(&x, q, op, req, &reply);
-	after_run(q, op, req, &x, &reply, fn, arg);
-	quorum_txn_release(&x);
-}
-
-static void run_long(struct quorum *q, struct quorum_op *op)
-{
-	struct quorum_txn *x;
-	struct reply reply;
-
-	if (op->long_read == NULL && q->requests.long_reads == PAGED_READS_MAX)
-		quorum_yield(q, op);
-	else if ((x = quorum_long_step(op, &reply)) == NULL)
+	if (driver_advance(&q->requests.driver, &op->task, &op->drive,
+			   borrowed) != 0)
 		quorum_fail(q, op, KV_ENOMEM, "%s", err_text());
-	else
-		after_run(q, op, op->task.req, x, &reply, NULL, NULL);
 }
 
 void quorum_resume(struct quorum *q, struct quorum_op *op)
@@ -423,10 +350,8 @@ void quorum_resume(struct quorum *q, struct quorum_op *op)
 		quorum_page_repaired(q, op);
 	else if (op->task.req->spreads)
 		quorum_run_search(q, op);
-	else if (op->is_long)
-		run_long(q, op);
 	else
-		run(q, op, task_request(&op->task), NULL, NULL);
+		advance(q, op, NULL);
 }
 
 /* ---- requests come in ---- */
@@ -456,34 +381,34 @@ static void count_key(void *arg, struct slice key)
 	*(size_t *)arg += key_can_exist(key);
 }
 
-/* It names all that it may need. */
-static bool names_keys(const struct request *req)
+/* What it reads is known, and running it would only tell that. EXEC cannot run
+ * twice on its connection. */
+static bool reads_first(const struct request *req)
 {
 	size_t n = 0;
 
-	return request_reach(req, count_key, &n) == REACH_KEYS && n != 0;
+	if (req->op != OP_COMMAND)
+		return req->op == OP_GET || req->op == OP_MGET;
+	return (request_traits(req)->reads_only || !req->call->again) &&
+	       request_reach(req, count_key, &n) == REACH_KEYS && n != 0;
 }
 
 static void start(struct quorum *q, const struct request *req,
 		  coord_reply_fn *fn, void *arg)
 {
-	const struct traits *traits = request_traits(req);
+	struct quorum_op *op = quorum_op_new(q);
 
-	if (req->spreads) {
-		struct quorum_op *op = op_for(q, NULL, req, fn, arg);
-
-		if (op != NULL)
-			quorum_submit_search(q, op, req);
+	if (op == NULL) {
+		refuse(req, fn, arg, KV_ENOMEM, "out of memory");
 		return;
 	}
-	/* What it reads is known, and running it would only tell that. EXEC
-	 * cannot run twice on its connection. */
-	if (req->op == OP_GET || req->op == OP_MGET ||
-	    (req->op == OP_COMMAND &&
-	     (traits->reads_only || !req->call->again) && names_keys(req)))
-		read_keys(q, NULL, req, false, fn, arg);
+	op->task = (struct task){.fn = fn, .arg = arg};
+	if (req->spreads)
+		quorum_submit_search(q, op, req);
+	else if (reads_first(req))
+		read_keys(q, op, req, false);
 	else
-		run(q, NULL, req, fn, arg);
+		advance(q, op, req);
 }
 
 /* The store would pass any number of tombstones in one iteration; pages bound

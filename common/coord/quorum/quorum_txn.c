@@ -7,9 +7,6 @@
 #include "coord/quorum/quorum_vectors.h"
 #include "ops/ops.h"
 #include "store/memory.h"
-#include "txn/pace.h"
-
-#include <stdlib.h>
 
 #define NO_CONDITIONS(instead)                                           \
 	"a masterless cluster does not support writes that depend on a " \
@@ -46,18 +43,18 @@ static struct quorum_txn *txn_of(struct txn *t)
 }
 
 /* Keys are fetched before ranges. */
-static int pause_for(struct quorum_txn *x, unsigned what)
+static void pause_for(struct quorum_txn *x, unsigned what)
 {
 	if (x->lacks != LACKS_KEYS)
 		x->lacks = what;
-	return txn_pause(&x->txn);
+	run_miss(&x->run);
 }
 
 /* False: the transaction has paused, and runs again when that is there. */
 static bool await(struct quorum_txn *x, unsigned what)
 {
-	(void)pause_for(x, what);
-	if (!txn_await(&x->txn))
+	pause_for(x, what);
+	if (!run_await(&x->run))
 		return false;
 	x->lacks = LACKS_NOTHING;
 	return true;
@@ -67,7 +64,7 @@ static struct reading *find_reading(struct quorum_txn *x, struct slice key)
 {
 	struct quorum_op *op = x->op;
 
-	for (size_t i = 0; op != NULL && i < op->nreadings; i++) {
+	for (size_t i = 0; i < op->nreadings; i++) {
 		size_t at = (x->hint + i) % op->nreadings;
 
 		if (slice_eq(reading_key(op, &op->readings[at]), key)) {
@@ -81,15 +78,15 @@ static struct reading *find_reading(struct quorum_txn *x, struct slice key)
 /* NULL: the transaction pauses until the key is read. */
 static struct reading *need_reading(struct quorum_txn *x, struct slice key)
 {
-	const struct txn *t = &x->txn;
+	const struct txn *t = &x->run.txn;
 	struct reading *rd;
 
 	while ((rd = find_reading(x, key)) == NULL) {
 		x->may_split = t->only_tells && !x->depends &&
 			       !t->indivisible &&
-			       (t->may_detach || txn_may_await(t));
-		if (!x->may_split || x->op == NULL || x->op->keys_read == 0) {
-			(void)pause_for(x, LACKS_KEYS);
+			       (x->run.may_detach || run_may_await(&x->run));
+		if (!x->may_split || x->op->keys_read == 0) {
+			pause_for(x, LACKS_KEYS);
 			break;
 		}
 		if (!await(x, LACKS_KEYS))
@@ -201,13 +198,15 @@ static int check_batch(const struct write_set *w)
 }
 
 /* Release 0.2.0 has neither numbered databases nor channels. */
-static int check_members(const struct quorum_txn *x)
+int quorum_txn_end(struct txn_run *run, int result)
 {
-	const struct write_set *w = &x->txn.writes;
-	bool is_new = x->messages.len != 0;
+	const struct quorum_txn *x = txn_of(&run->txn);
+	const struct write_set *w = &x->run.txn.writes;
+	bool is_new = run->messages.len != 0;
 
-	if (primary_protocol(x->q->group.primary) >= PROTOCOL_COMMANDS)
-		return 0;
+	if (result != 0 ||
+	    primary_protocol(x->q->group.primary) >= PROTOCOL_COMMANDS)
+		return result;
 	for (size_t i = 0; i < w->n && !is_new; i++)
 		is_new = key_has_database(w->list[i].key);
 	return !is_new ? 0
@@ -221,6 +220,7 @@ static int do_commit(struct txn *t, const struct request *req,
 		     struct reply *reply)
 {
 	struct quorum_txn *x = txn_of(t);
+	struct buf pack = {0};
 	int r;
 
 	(void)reply;
@@ -241,12 +241,15 @@ static int do_commit(struct txn *t, const struct request *req,
 
 		c.tag = 1; /* until it gets one */
 		if (key_can_exist(c.key))
-			quorum_put_change(&x->pack, &c);
+			quorum_put_change(&pack, &c);
 		r = coroutine_spend(1 + change_bytes(&c) / PACE_UNIT_BYTES);
 	}
-	return r == 0 && buf_failed(&x->pack)
-		       ? err_set(KV_ENOMEM, "out of memory for a write")
-		       : r;
+	if (r == 0 && buf_failed(&pack))
+		r = err_set(KV_ENOMEM, "out of memory for a write");
+	buf_release(&x->op->pack); /* what it has read */
+	x->op->pack = pack;
+	x->op->writes = r == 0 && pack.len != 0;
+	return r;
 }
 
 static uint64_t do_now(struct txn *t)
@@ -282,7 +285,7 @@ static void do_next(struct txn *t)
 	struct pages *p = x->op->pages;
 
 	while (x->rest.len == 0 && !p->complete && !pages_are_used_up(p)) {
-		if (txn_may_await(t))
+		if (run_may_await(&x->run))
 			p->unused = p->items.len;
 		if (!await(x, LACKS_NEXT_PAGE)) {
 			c->failed = t->failed;
@@ -311,13 +314,12 @@ static void do_item(struct txn *t, struct item *item)
 static struct pages *need_pages(struct quorum_txn *x, const struct range *range,
 				struct slice after, bool counts)
 {
-	struct pages *p =
-		x->op != NULL ? pages_find(x->op, range, after, counts) : NULL;
+	struct pages *p = pages_find(x->op, range, after, counts);
 
 	if (p != NULL)
 		return p;
 	x->range = *range;
-	x->after = txn_copy(&x->txn, after);
+	x->after = txn_copy(&x->run.txn, after);
 	if (x->after.len == after.len &&
 	    await(x, counts ? LACKS_COUNT : LACKS_FIRST_PAGE))
 		return x->op->pages;
@@ -348,8 +350,7 @@ static uint64_t do_count(struct txn *t, const struct range *range)
 	return p != NULL ? p->count : 0;
 }
 
-static void begin(struct quorum_txn *x, struct quorum *q, struct quorum_op *op,
-		  struct arena *memory)
+bool quorum_txn_begin(struct txn_run *run)
 {
 	static const struct txn_ops ops = {
 		.capabilities = &quorum_capabilities,
@@ -361,105 +362,22 @@ static void begin(struct quorum_txn *x, struct quorum *q, struct quorum_op *op,
 		.stats = do_stats,
 		.now_ms = do_now,
 		.search = do_search,
-		.pace = txn_pace_paged,
+		.pace = run_pace,
 	};
+	struct quorum_txn *x = txn_of(&run->txn);
+	struct quorum_op *op = (struct quorum_op *)run->task;
+	struct quorum *q = op->q;
 
-	*x = (struct quorum_txn){.q = q, .op = op};
-	arena_empty(memory);
-	if (q->store != NULL && memory->newest == NULL)
-		memory->budget = store_memory_budget(q->store);
-	txn_begin(&x->txn, &ops, memory, q->group.dir_id, 0);
-	x->txn.messages = &x->messages;
-}
-
-static void run(struct quorum_txn *x, const struct request *req,
-		struct reply *reply)
-{
-	int r;
-
-	*reply = (struct reply){.op = req->op};
-	r = request_run(&x->txn, req, reply);
-	if (r == 0)
-		r = check_members(x);
-	txn_end(&x->txn);
-	if (r != 0)
-		request_fail(req, reply, r);
-	else if (req->op == OP_COMMAND)
-		reply->messages = buf_slice(&x->messages);
-}
-
-void quorum_txn_run(struct quorum_txn *x, struct quorum *q,
-		    struct quorum_op *op, const struct request *req,
-		    struct reply *reply)
-{
-	begin(x, q, op, &q->requests.memory);
-	if (request_traits(req)->reads_only)
-		x->txn.may_detach = op != NULL && op->pages != NULL &&
-				    request_may_page(req);
+	x->q = q;
+	x->op = op;
+	if (q->store != NULL && run->memory.newest == NULL)
+		run->memory.budget = store_memory_budget(q->store);
+	txn_begin(&run->txn, &ops, &run->memory, q->group.dir_id, 0);
+	if (request_traits(run->req)->reads_only)
+		run->may_detach =
+			op->pages != NULL && request_may_page(run->req);
 	else /* what it has read is current only in this iteration */
-		x->txn.may_detach = (op == NULL || op->nreadings == 0) &&
-				    request_may_detach(req);
-	run(x, req, reply);
-}
-
-void quorum_txn_release(struct quorum_txn *x)
-{
-	buf_release(&x->pack);
-	buf_release(&x->messages);
-}
-
-/* ---- long runs ---- */
-
-struct quorum_long {
-	struct quorum_txn x;
-	struct coroutine *coroutine;
-	struct arena memory;
-	struct reply reply;
-};
-
-static int run_long(void *arg)
-{
-	struct quorum_long *l = arg;
-
-	run(&l->x, task_request(&l->x.op->task), &l->reply);
-	return 0;
-}
-
-struct quorum_txn *quorum_long_step(struct quorum_op *op, struct reply *reply)
-{
-	struct quorum_long *l = op->long_read;
-
-	if (l == NULL) {
-		op->long_read = l = calloc(1, sizeof(*l));
-		if (l == NULL) {
-			(void)txn_no_memory();
-			return NULL;
-		}
-		op->q->requests.long_reads++;
-	}
-	if (l->coroutine == NULL) {
-		quorum_txn_release(&l->x);
-		begin(&l->x, op->q, op, &l->memory);
-		if (coroutine_new(&l->coroutine, run_long, l) != 0)
-			return NULL;
-	}
-	if (coroutine_resume(&l->coroutine, PROGRESS_STEP) == COROUTINE_YIELDED)
-		*reply =
-			(struct reply){.op = OP_COMMAND, .stage = REPLY_PAUSED};
-	else
-		*reply = l->reply;
-	return &l->x;
-}
-
-void quorum_long_free(struct quorum_op *op)
-{
-	struct quorum_long *l = op->long_read;
-
-	if (l == NULL)
-		return;
-	coroutine_cancel(&l->coroutine);
-	quorum_txn_release(&l->x);
-	arena_release(&l->memory);
-	free(l);
-	op->q->requests.long_reads--;
+		run->may_detach =
+			op->nreadings == 0 && request_may_detach(run->req);
+	return true;
 }
