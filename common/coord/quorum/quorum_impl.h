@@ -663,8 +663,6 @@ static inline struct slice reading_key(const struct quorum_op *op,
 
 /* ---- quorum_search.c ---- */
 
-/* Every member runs a release that reports its coverage. */
-bool quorum_has_coverage(const struct quorum *q);
 /* A write from its coordinator was taken, and is on disk when `seq` is. */
 void quorum_note_stored(struct quorum *q, struct slice pack, uint64_t previous,
 			uint64_t seq);

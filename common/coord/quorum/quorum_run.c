@@ -328,7 +328,6 @@ static void commit(struct txn_run *run)
 const struct driver_ops quorum_driver_ops = {
 	.size = sizeof(struct quorum_txn),
 	.begin = quorum_txn_begin,
-	.end = quorum_txn_end,
 	.fetch = fetch,
 	.commit = commit,
 };
@@ -348,8 +347,6 @@ void quorum_resume(struct quorum *q, struct quorum_op *op)
 		quorum_reply(q, op, &(struct reply){0});
 	else if (op->pages != NULL && op->pages->is_repairing)
 		quorum_page_repaired(q, op);
-	else if (op->task.req->spreads)
-		quorum_run_search(q, op);
 	else
 		advance(q, op, NULL);
 }

@@ -25,11 +25,6 @@
 /* A write is given this share of the node's patience to arrive. */
 #define ARRIVAL_SHARE 3u
 
-bool quorum_has_coverage(const struct quorum *q)
-{
-	return primary_protocol(q->group.primary) >= QUORUM_PROTOCOL_COVERAGE;
-}
-
 /* ---- what this node has stored ---- */
 
 /* A write that joins the coverage when `seq` is durable. */
@@ -131,8 +126,7 @@ void quorum_announce_pass(struct quorum *q, unsigned members, uint64_t fence)
 		struct buf *out = &q->links.peers[i].out;
 		size_t begun;
 
-		if (i == q->group.self || !(members >> i & 1) ||
-		    !quorum_has_coverage(q))
+		if (i == q->group.self || !(members >> i & 1))
 			continue;
 		begun = quorum_begin_message(out, QUORUM_SWEPT, 0);
 		quorum_put_u32(out, members);
@@ -296,10 +290,6 @@ static void check(struct quorum *q, struct quorum_op *op)
 		if (store_damaged(q->store) == 0 ||
 		    q->now >= op->began_ms + q->options.patience_ms / 2)
 			quorum_run_search(q, op);
-	} else if (!quorum_has_coverage(q)) {
-		/* An older release can only show that there is a quorum. */
-		op->task.req->stale_ok = true;
-		quorum_move(q, op, OP_IS_NEW);
 	} else if (buf_failed(&op->kept)) {
 		quorum_fail(q, op, KV_ENOMEM, "out of memory");
 	} else if (includes_majority(q, &q->stored.coverage, op)) {

@@ -90,7 +90,7 @@ void quorum_give_tags(struct quorum *q)
 static struct slice head_of(const struct quorum_op *op,
 			    char head[QUORUM_STORE_HEAD_MAX])
 {
-	if (op->previous == 0 || !quorum_has_coverage(op->q)) {
+	if (op->previous == 0) {
 		quorum_store_head(head, op->id, op->flags, op->store_len);
 		return slice_of(head, QUORUM_STORE_HEAD);
 	}

@@ -4,8 +4,8 @@
 #include "coord/quorum/quorum_txn.h"
 
 #include "coord/quorum/quorum_pages.h"
-#include "coord/quorum/quorum_vectors.h"
 #include "ops/ops.h"
+#include "store/access/dimension.h"
 #include "store/memory.h"
 
 #define NO_CONDITIONS(instead)                                           \
@@ -197,23 +197,18 @@ static int check_batch(const struct write_set *w)
 				 KV_VALUE_MAX >> 20);
 }
 
-/* Release 0.2.0 has neither numbered databases nor channels. */
-int quorum_txn_end(struct txn_run *run, int result)
+/* By the dimension that this node knows: two nodes may accept different first
+ * ones. */
+static int check_vectors(struct quorum *q, const struct request *req,
+			 const struct write_set *writes)
 {
-	const struct quorum_txn *x = txn_of(&run->txn);
-	const struct write_set *w = &x->run.txn.writes;
-	bool is_new = run->messages.len != 0;
+	struct vector_use use = {0};
+	int r = vector_use_add(&use, writes->list, writes->n);
 
-	if (result != 0 ||
-	    primary_protocol(x->q->group.primary) >= PROTOCOL_COMMANDS)
-		return result;
-	for (size_t i = 0; i < w->n && !is_new; i++)
-		is_new = key_has_database(w->list[i].key);
-	return !is_new ? 0
-		       : err_set(KV_EPROTO,
-				 "cannot publish or use a numbered database: a "
-				 "member may run an older release; upgrade and "
-				 "start every node");
+	if (r != 0 || use.dims == 0 || q->store == NULL)
+		return r;
+	return dimension_check(q->store, req->has_range ? &req->range : NULL,
+			       use);
 }
 
 static int do_commit(struct txn *t, const struct request *req,
@@ -230,7 +225,7 @@ static int do_commit(struct txn *t, const struct request *req,
 		return t->failed;
 	r = write_set_deduplicate(&t->writes);
 	if (r == 0 && t->has_vectors)
-		r = quorum_admit_vectors(x->q, req, &t->writes);
+		r = check_vectors(x->q, req, &t->writes);
 	/* Only the coordinator refuses new keys; a replica never does. */
 	if (r == 0 && x->q->store != NULL)
 		r = store_admit(x->q->store, t->writes.list, t->writes.n);

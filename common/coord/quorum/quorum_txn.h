@@ -37,6 +37,5 @@ struct quorum_txn {
 
 /* For driver_ops. */
 bool quorum_txn_begin(struct txn_run *run);
-int quorum_txn_end(struct txn_run *run, int result);
 
 #endif

@@ -7,7 +7,7 @@
 #include "txn/vector.h"
 
 #define CHANGE_TAG_AT 17u
-/* The kind of a CHANGE_SET that has a vector (PROTOCOL_VECTORS). */
+/* The kind of a CHANGE_SET that has a vector. */
 #define KIND_VECTOR 0x10u
 
 void quorum_head_put(char *to, const struct quorum_head *h)

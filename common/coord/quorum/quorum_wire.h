@@ -34,7 +34,7 @@ enum quorum_message {
 	QUORUM_CLOSED,
 	QUORUM_COMPARE,
 	QUORUM_COMPARED,
-	/* From QUORUM_PROTOCOL_COVERAGE on; see quorum_search.c. A check is
+	/* See quorum_search.c. A check is
 	 * answered by a floor (8) and runs (8 and 8 each). */
 	QUORUM_CHECK,
 	QUORUM_CHECKED,
@@ -46,7 +46,6 @@ enum quorum_message {
 	QUORUM_MESSAGES
 };
 
-#define QUORUM_PROTOCOL_COVERAGE 6u
 #define QUORUM_PROTOCOL_BUSY 7u
 
 enum quorum_answer {
@@ -61,8 +60,7 @@ enum quorum_store_flags {
 	QUORUM_FIRST_HAND = 1,
 	/* With a comparison of the sweep, and never in a message by itself. */
 	QUORUM_BY_SWEEP = 2,
-	/* The tag that the same node gave out before this one follows. From
-	 * QUORUM_PROTOCOL_COVERAGE on. */
+	/* The tag that the same node gave out before this one follows. */
 	QUORUM_CHAINED = 4,
 };
 
