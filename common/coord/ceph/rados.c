@@ -94,9 +94,7 @@ static void rados_submit(struct coord *c, const struct request *req,
 	int code = check(r, req);
 
 	if (code != 0)
-		fn(arg, req,
-		   &(struct reply){
-			   .op = req->op, .code = code, .message = err_text()});
+		request_refuse(req, fn, arg, code, "%s", err_text());
 	else if (req->op == OP_INFO)
 		reply_info(r, req, fn, arg);
 	else if (req->op == OP_PING && req->wants_position)

@@ -104,13 +104,9 @@ static void mirror_submit(struct coord *c, const struct request *req,
 	else if (req->op == OP_INFO)
 		submit_info(m, req, fn, arg);
 	else if (request_traits(req)->queues_search)
-		fn(arg, req,
-		   &(struct reply){
-			   .op = req->op,
-			   .code = KV_EUSAGE,
-			   .message = "in Ceph mode, a search cannot be part "
-				      "of a transaction; send it without MULTI",
-		   });
+		request_refuse(req, fn, arg, KV_EUSAGE,
+			       "in Ceph mode, a search cannot be part of a "
+			       "transaction; send it without MULTI");
 	else
 		m->upstream->ops->submit(m->upstream, req, fn, arg);
 }

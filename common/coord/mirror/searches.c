@@ -542,10 +542,8 @@ void searches_submit(struct searches *all, const struct request *req,
 
 	if (s == NULL || task_keep(&s->task, req) != 0) {
 		free(s);
-		fn(arg, req,
-		   &(struct reply){.op = req->op,
-				   .code = KV_ENOMEM,
-				   .message = "out of memory for a request"});
+		request_refuse(req, fn, arg, KV_ENOMEM,
+			       "out of memory for a request");
 		return;
 	}
 	s->task.fn = fn;

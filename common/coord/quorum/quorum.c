@@ -489,8 +489,7 @@ static void tick(struct replica *r, uint64_t now_ms)
 	quorum_tick_stores(q);
 	quorum_tick_pages(q);
 	for (unsigned state = 0; state < OP_STATES; state++)
-		if (state != OP_ASKS && state != OP_NEXT_PAGE &&
-		    state != OP_SEARCHES)
+		if (state != OP_ASKS && state != OP_NEXT_PAGE)
 			expire(q, (enum op_state)state);
 }
 
@@ -649,6 +648,11 @@ static void end_waits(struct coord *c)
 	coord_end_waits(&inner((struct replica *)c)->coord);
 }
 
+static void hang_up(struct coord *c, uint64_t stream)
+{
+	executor_hang_up(&c->exec, stream);
+}
+
 static void hint(struct coord *c, const struct slice *keys, size_t n,
 		 bool values)
 {
@@ -709,7 +713,7 @@ static const struct coord_ops coord_ops = {
 	.turn = turn,
 	.end_waits = end_waits,
 	.flushed = flushed,
-	.hang_up = quorum_hang_up,
+	.hang_up = hang_up,
 	.resume = quorum_resume_cold,
 	.free = coord_is_freed,
 };

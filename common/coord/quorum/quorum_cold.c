@@ -126,6 +126,4 @@ void quorum_resume_cold(struct coord *c)
 	resume_ops(q);
 	executor_resume(&c->exec, q->now);
 	quorum_inbox_resume(q);
-	if (!quorum_is_busy(q))
-		quorum_resume_searches(q);
 }

@@ -104,7 +104,6 @@ enum op_state {
 	OP_NEXT_PAGE, /* for quorum_turn_pages() */
 	OP_FETCHES,   /* waits for this node's disk; see quorum_cold.c */
 	OP_CHECKS,    /* a search waits for the coverage of a majority */
-	OP_SEARCHES,  /* the store has paused it */
 	OP_STATES
 };
 
@@ -123,7 +122,7 @@ struct quorum_op {
 	size_t nreadings;
 	size_t keys_read; /* in windows so far; 0: it reads all at once */
 	struct buf kept;
-	struct progress progress; /* of a search, or in OP_FETCHES */
+	struct progress progress; /* in OP_FETCHES */
 	bool is_fetched; /* its keys, or its next page, were checked for that */
 	unsigned restarts; /* rounds that were not answered in time */
 	bool ask_all;	   /* a majority could not tell */
@@ -135,7 +134,6 @@ struct quorum_op {
 	struct pages *pages;
 	uint64_t listed;  /* live keys in all pages so far */
 	unsigned checked; /* members whose coverage is in op.kept */
-	bool met_damage;  /* the search has failed once, and awaits healing */
 	/* What it writes, and then replies */
 	bool writes;
 	uint64_t seen; /* a majority had no higher tag; 0: not asked yet */
@@ -675,14 +673,11 @@ void quorum_check_asked(struct quorum *q, unsigned from, uint64_t id);
 void quorum_checked(struct quorum *q, unsigned from, uint64_t id,
 		    struct slice payload);
 
-/* `op` is new, and has its task's callback. */
-void quorum_submit_search(struct quorum *q, struct quorum_op *op,
-			  const struct request *req);
-/* Runs or refuses the searches that have waited enough. */
+/* The executor submits it again for each run. */
+void quorum_submit_search(struct quorum *q, const struct request *req,
+			  coord_reply_fn *fn, void *arg);
+/* Admits or refuses the searches that have waited enough. */
 void quorum_check_searches(struct quorum *q);
-void quorum_run_search(struct quorum *q, struct quorum_op *op);
-void quorum_resume_searches(struct quorum *q);
-void quorum_hang_up(struct coord *c, uint64_t stream);
 /* The members have changed. */
 void quorum_restart_searches(struct quorum *q);
 

@@ -129,18 +129,6 @@ void quorum_fail_reach(struct quorum *q, struct quorum_op *op)
 			    quorum_majority(&q->group));
 }
 
-static void refuse(const struct request *req, coord_reply_fn *fn, void *arg,
-		   int code, const char *why)
-{
-	fn(arg, req,
-	   &(struct reply){
-		   .op = req->op,
-		   .code = code,
-		   .message = why,
-		   .final = code == KV_EUNKNOWN,
-	   });
-}
-
 /* ---- what an operation lacks ---- */
 
 /* The keys of a request, in order, from `first` up to `end`. */
@@ -260,9 +248,10 @@ static void fetch(struct txn_run *run)
 
 	assert(yields || x->lacks != LACKS_NOTHING);
 	if (!request_may_rerun(run->req)) {
-		refuse(run->req, op->task.fn, op->task.arg, KV_EUSAGE,
-		       "a masterless cluster does not support transactions "
-		       "over key ranges; use a Raft cluster (--mode raft)");
+		request_refuse(
+			run->req, op->task.fn, op->task.arg, KV_EUSAGE,
+			"a masterless cluster does not support transactions "
+			"over key ranges; use a Raft cluster (--mode raft)");
 		quorum_op_free(q, op);
 	} else if (!yields && x->lacks == LACKS_KEYS) {
 		read_keys(q, op, run->req, x->may_split);
@@ -396,13 +385,11 @@ static void start(struct quorum *q, const struct request *req,
 	struct quorum_op *op = quorum_op_new(q);
 
 	if (op == NULL) {
-		refuse(req, fn, arg, KV_ENOMEM, "out of memory");
+		request_refuse(req, fn, arg, KV_ENOMEM, "out of memory");
 		return;
 	}
 	op->task = (struct task){.fn = fn, .arg = arg};
-	if (req->spreads)
-		quorum_submit_search(q, op, req);
-	else if (reads_first(req))
+	if (reads_first(req))
 		read_keys(q, op, req, false);
 	else
 		advance(q, op, req);
@@ -425,6 +412,10 @@ static bool needs_pages(const struct quorum *q, const struct request *req)
 	       (req->cursor.len == 0 || req->cursor.data[0] != 's');
 }
 
+#define REPEATED_WRITE                                                       \
+	"the first attempt of this write may or may not have been applied, " \
+	"and a masterless cluster cannot tell: read the key before retrying"
+
 void quorum_submit(struct coord *c, const struct request *req,
 		   coord_reply_fn *fn, void *arg)
 {
@@ -443,19 +434,23 @@ void quorum_submit(struct coord *c, const struct request *req,
 		 pending_of_call(fn, arg) != NULL)
 		(void)executor_keep(&c->exec, req, PENDING_BLOCKED, fn, arg);
 	else if (primary_is_lost(q->group.primary))
-		refuse(req, fn, arg, KV_EUNAVAILABLE,
-		       "this node has lost its data and needs repair: use "
-		       "another node");
+		request_refuse(
+			req, fn, arg, KV_EUNAVAILABLE,
+			"this node has lost its data and needs repair: use "
+			"another node");
 	else if ((is_stale(req) || primary_is_removed(q->group.primary)) &&
 		 primary_check_copy(q->group.primary) != 0)
-		refuse(req, fn, arg, KV_EUNAVAILABLE, err_text());
+		request_refuse(req, fn, arg, KV_EUNAVAILABLE, "%s", err_text());
 	else if (is_stale(req) && !needs_pages(q, req))
 		answer_here(q, req, fn, arg);
 	else if (req->once.again && !traits->reads_only)
-		refuse(req, fn, arg, KV_EUNKNOWN,
-		       "the first attempt of this write may or may not have "
-		       "been applied, and a masterless cluster cannot tell: "
-		       "read the key before retrying");
+		fn(arg, req,
+		   &(struct reply){.op = req->op,
+				   .code = KV_EUNKNOWN,
+				   .final = true,
+				   .message = REPEATED_WRITE});
+	else if (req->spreads)
+		quorum_submit_search(q, req, fn, arg);
 	else
 		start(q, req, fn, arg);
 }

@@ -12,15 +12,10 @@
  */
 #include "coord/quorum/quorum_impl.h"
 
-#include "exec/exec.h"
 #include "exec/fetch.h"
 
+#include <assert.h>
 #include <sys/param.h>
-
-/* Work of all paused searches in one iteration, and the least that a run counts
- * as. */
-#define RESUME_WORK (2 * PROGRESS_TURN)
-#define RUN_WORK 16u
 
 /* A write is given this share of the node's patience to arrive. */
 #define ARRIVAL_SHARE 3u
@@ -145,95 +140,27 @@ void quorum_swept(struct quorum *q, struct slice payload)
 		note_swept(q, members, fence);
 }
 
-/* ---- running ---- */
-
-static void refuse_behind(struct quorum *q, struct quorum_op *op)
-{
-	quorum_fail(q, op, KV_EUNAVAILABLE,
-		    "this node is catching up with the others: try again, use "
-		    "another node, or allow a stale read");
-}
-
-/* Returns the work done. */
-static uint64_t run_search(struct quorum *q, struct quorum_op *op)
-{
-	struct request *req = op->task.req;
-	struct reply reply;
-	uint64_t work;
-
-	if (task_cancel_if_abandoned(&op->task)) {
-		quorum_op_free(q, op);
-		return 0;
-	}
-	if (!quorum_counts(q)) {
-		refuse_behind(q, op);
-		return 0;
-	}
-	op->progress.spent = 0;
-	store_execute(q->store, task_request(&op->task), &reply);
-	work = op->progress.spent;
-	if (reply.stage == REPLY_PAUSED) {
-		quorum_move(q, op, OP_SEARCHES);
-		q->replica.coord.exec.due = true;
-		if (op->progress.done != 0)
-			task_progress(&op->task, op->progress.done, q->now);
-		return work;
-	}
-	if (reply.code == KV_EDAMAGED && !op->met_damage &&
-	    (req->op != OP_COMMAND || req->call->again)) {
-		progress_release(&op->progress);
-		op->met_damage = true;
-		op->began_ms = q->health.heal_ms = q->now;
-		quorum_move(q, op, OP_CHECKS);
-		return work;
-	}
-	reply.stale = req->stale_ok;
-	reply.lag_ms = UINT64_MAX;
-	task_reply(&op->task, &reply);
-	quorum_op_free(q, op);
-	return work;
-}
-
-void quorum_run_search(struct quorum *q, struct quorum_op *op)
-{
-	(void)run_search(q, op);
-}
-
-void quorum_resume_searches(struct quorum *q)
-{
-	struct op_list *paused = &q->requests.ops[OP_SEARCHES];
-	const struct quorum_op *last = TAILQ_LAST(paused, op_list);
-	struct quorum_op *op = TAILQ_FIRST(paused), *after;
-
-	/* One that pauses again goes to the end of the list. */
-	for (uint64_t work = 0; op != NULL; op = after) {
-		after = op != last ? TAILQ_NEXT(op, next) : NULL;
-		if (!progress_is_ready(&op->progress))
-			continue;
-		if (work >= RESUME_WORK) {
-			q->replica.coord.exec.due = true;
-			return;
-		}
-		work += RUN_WORK + run_search(q, op);
-	}
-}
-
-void quorum_hang_up(struct coord *c, uint64_t stream)
-{
-	struct quorum *q = (struct quorum *)c;
-	struct quorum_op *op, *after;
-
-	executor_hang_up(&c->exec, stream);
-	for (op = TAILQ_FIRST(&q->requests.ops[OP_SEARCHES]); op != NULL;
-	     op = after) {
-		after = TAILQ_NEXT(op, next);
-		if (stream_is_within(op->task.req->source.stream, stream))
-			quorum_fail(q, op, KV_ETIMEOUT,
-				    "the client has disconnected");
-	}
-}
-
 /* ---- the proof ---- */
+
+/* The executor runs it. Until then, and while it awaits healing, it is the
+ * task.arg of an operation in OP_CHECKS. */
+struct pending_search {
+	struct pending pending;
+	bool met_damage; /* it has failed once */
+};
+
+#define BEHIND                                                      \
+	"this node is catching up with the others: try again, use " \
+	"another node, or allow a stale read"
+
+static void admit(struct quorum *q, struct quorum_op *op)
+{
+	struct pending *w = op->task.arg;
+
+	assert(w->state == PENDING_RUNS);
+	quorum_op_free(q, op);
+	pending_make_due(w);
+}
 
 static bool includes_majority(const struct quorum *q,
 			      const struct coverage *coverage,
@@ -286,19 +213,21 @@ static void ask_for_pass(struct quorum *q)
 
 static void check(struct quorum *q, struct quorum_op *op)
 {
-	if (op->met_damage) {
+	const struct pending_search *search = op->task.arg;
+
+	if (search->met_damage) {
 		if (store_damaged(q->store) == 0 ||
 		    q->now >= op->began_ms + q->options.patience_ms / 2)
-			quorum_run_search(q, op);
+			admit(q, op);
 	} else if (buf_failed(&op->kept)) {
 		quorum_fail(q, op, KV_ENOMEM, "out of memory");
 	} else if (includes_majority(q, &q->stored.coverage, op)) {
-		quorum_run_search(q, op);
+		admit(q, op);
 	} else if (quorum_is_hopeless(q)) {
 		quorum_fail_reach(q, op);
 	} else if (is_behind(q, op)) {
 		ask_for_pass(q);
-		refuse_behind(q, op);
+		quorum_fail(q, op, KV_EUNAVAILABLE, BEHIND);
 	} else if (op->sent_ms == 0 ||
 		   q->now >= op->sent_ms + QUORUM_STORE_MS) {
 		ask_others(q, op);
@@ -315,7 +244,7 @@ void quorum_check_searches(struct quorum *q)
 		if (quorum_counts(q))
 			check(q, op);
 		else if (q->group.voters != 0 && !quorum_is_voter(&q->group))
-			refuse_behind(q, op);
+			quorum_fail(q, op, KV_EUNAVAILABLE, BEHIND);
 	}
 }
 
@@ -338,16 +267,41 @@ void quorum_restart_searches(struct quorum *q)
 		begin_check(q, op);
 }
 
-void quorum_submit_search(struct quorum *q, struct quorum_op *op,
-			  const struct request *req)
+void quorum_submit_search(struct quorum *q, const struct request *req,
+			  coord_reply_fn *fn, void *arg)
 {
-	if (task_keep(&op->task, req) != 0) {
-		quorum_fail(q, op, KV_ENOMEM, "%s", err_text());
+	struct executor *e = &q->replica.coord.exec;
+	struct pending *w = pending_of_call(fn, arg);
+	struct pending_search *admitted = (struct pending_search *)w;
+	struct quorum_op *op;
+	struct reply reply;
+
+	if (admitted == NULL) {
+		w = pending_new(e, sizeof(*admitted), req, PENDING_RUNS, fn,
+				arg);
+		if (w == NULL)
+			return;
+	} else if (!quorum_counts(q)) {
+		request_refuse(req, fn, arg, KV_EUNAVAILABLE, BEHIND);
+		return;
+	} else {
+		if (!executor_run(e, q->store, req, &reply, fn, arg))
+			return;
+		if (reply.code != KV_EDAMAGED || admitted->met_damage) {
+			fn(arg, req, &reply);
+			return;
+		}
+		progress_release(&w->progress);
+		admitted->met_damage = true;
+		q->health.heal_ms = q->now;
+	}
+	op = quorum_op_new(q);
+	if (op == NULL) {
+		request_refuse(req, pending_on_reply, w, KV_ENOMEM,
+			       "out of memory");
 		return;
 	}
-	op->progress.fetcher = &q->replica.coord.exec.fetcher;
-	if (req->progress != NULL)
-		op->task.req->progress = &op->progress;
+	op->task = (struct task){.fn = pending_on_reply, .arg = w};
 	begin_check(q, op);
 	quorum_move(q, op, OP_CHECKS);
 }
