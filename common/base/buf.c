@@ -3,7 +3,7 @@
  */
 #include "base/buf.h"
 
-#include "base/lazy_free.h"
+#include "base/memory_budget.h"
 
 #include <assert.h>
 #include <stdarg.h>
@@ -25,8 +25,10 @@ void buf_init_headroom(struct buf *b, uint32_t headroom)
 
 void buf_release(struct buf *b)
 {
-	if (b->data != NULL)
-		lazy_free(b->data - b->headroom, b->cap);
+	if (b->cap >= LAZY_FREE_MIN)
+		lazy_free_large(b->data - b->headroom, b->cap, false);
+	else if (b->data != NULL)
+		free(b->data - b->headroom);
 	buf_init(b);
 }
 

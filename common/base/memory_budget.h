@@ -131,4 +131,21 @@ static inline size_t memory_mib(size_t bytes)
 	return (bytes >> 20) + (bytes % (1u << 20) != 0);
 }
 
+/* ---- memory that is being freed ---- */
+
+/* To unmap hundreds of megabytes takes tens of milliseconds, too long for an
+ * event loop. Blocks from this size on are freed by another thread. The budget
+ * waits for that before it refuses anything. */
+#define LAZY_FREE_MIN ((size_t)16 << 20)
+
+/* While this many bytes wait to be freed, further blocks are freed in place.
+ * It is 0 at first, so a library's caller gets no threads. */
+void lazy_free_set_limit(size_t bytes);
+
+/* Waits until all blocks have been freed. False: there were none. */
+bool lazy_free_await(void);
+
+/* free(), or munmap() if it is `mapped`, for at least LAZY_FREE_MIN bytes. */
+void lazy_free_large(void *memory, size_t size, bool mapped);
+
 #endif

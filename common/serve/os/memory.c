@@ -6,7 +6,7 @@
  */
 #include "serve/os/memory.h"
 
-#include "base/lazy_free.h"
+#include "base/memory_budget.h"
 
 #include <limits.h>
 #include <malloc.h>

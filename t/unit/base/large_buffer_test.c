@@ -3,7 +3,7 @@
  * another thread.
  */
 #include "base/buf.h"
-#include "base/lazy_free.h"
+#include "base/memory_budget.h"
 #include "test.h"
 
 #include <sys/mman.h>
