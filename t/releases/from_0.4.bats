@@ -4,6 +4,7 @@
 
 older_version=0.4.0
 older_protocol=7
+bulk=yes
 
 setup_file() {
 	load older
@@ -19,13 +20,13 @@ setup() {
 	need_older
 }
 
-@test "a Raft cluster is upgraded while it is written to" {
+@test "a Raft cluster is upgraded under small writes and large batches" {
 	upgrade
 	refuse_older
 	check_writes
 }
 
-@test "a masterless cluster is upgraded while it is written to" {
+@test "a masterless cluster is upgraded under small writes and large batches" {
 	upgrade --mode masterless
 	refuse_older --mode masterless
 	check_writes

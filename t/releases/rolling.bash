@@ -15,30 +15,49 @@ stop_node() {
 	assert_equal $status 0
 }
 
+# batch N - records that are applied in steps, and replicated in pieces.
+batch() {
+	seq -f "batch$1:%05g"$'\t'"$(printf %0250d "$1")" 20000
+}
+
 # start_writer - sets k1, k2, ... one after the other until the file "enough" is
-# there; "written" has those that were acknowledged.
+# there; "written" has those that were acknowledged. With $bulk, a second client
+# writes batches, and notes their numbers in "loaded".
 start_writer() {
 	export KV_ADDR=${members//n[1-3]=/}
-	: >written
+	touch written loaded
 	for ((i = 1; ; i++)); do
 		[ ! -e enough ] || break
-		! kv-set "k$i" "$i" 2>>writer.log || echo "k$i"
+		! kv-set "k$i" "$i" 2>>writer.log || printf 'k%d\t%d\n' $i $i
 	done >>written 3>&- &
-	writer=$!
+	writers=($!)
+	[ -n "${bulk:-}" ] || return 0
+	for ((i = 1; ; i++)); do
+		[ ! -e enough ] || break
+		! batch $i | kv-set --bulk &>>writer.log || echo $i
+	done >>loaded 3>&- &
+	writers+=($!)
 }
 
 clean_up() {
 	touch enough
 }
 
-# await_writes - until some more were acknowledged.
-await_writes() {
+# await_lines FILE N - until it has N more.
+await_lines() {
 	local end=$((SECONDS + 60)) before
 
-	before=$(wc -l <written)
-	until [ "$(wc -l <written)" -gt $((before + 5)) ]; do
-		[ $SECONDS -lt $end ] || fail "no writes: $(tail writer.log n?.log)"
+	before=$(wc -l <"$1")
+	until [ "$(wc -l <"$1")" -ge $((before + $2)) ]; do
+		[ $SECONDS -lt $end ] || fail "nothing $1: $(tail writer.log n?.log)"
 	done
+}
+
+# await_writes - until some more were acknowledged. The small ones come last, so
+# that the next batch is under way.
+await_writes() {
+	[ -z "${bulk:-}" ] || await_lines loaded 1
+	await_lines written 6
 }
 
 # upgrade [OPTION...] - n1, n2 and n3, each of which begins with the older
@@ -85,14 +104,28 @@ upgrade() {
 	done
 }
 
-# check_writes - each that was acknowledged is there.
+# has_writes [OPTION...] - kv-get with these returns all of "expected".
+has_writes() {
+	kv-get "$@" --prefix '' >there || return
+	! LC_ALL=C sort there | LC_ALL=C comm -23 expected - | grep -m 3 .
+}
+
+# check_writes - each that was acknowledged is there, and reaches every node.
 check_writes() {
+	local i node
+
 	touch enough
-	reap "$writer"
+	for i in "${writers[@]}"; do
+		reap "$i"
+	done
 	[ "$(wc -l <written)" -gt 20 ]
-	kv-get --keys --prefix k | sort >there
-	run -0 comm -23 <(sort written) there
-	assert_output ''
+	while read -r i; do
+		batch "$i"
+	done <loaded | LC_ALL=C sort - written >expected
+	has_writes
+	for node in n1 n2 n3; do
+		eventually has_writes -a "127.0.0.1:${ports[$node]}" --stale
+	done
 }
 
 # refuse_older [OPTION...] - the older release leaves n1's directory alone.
