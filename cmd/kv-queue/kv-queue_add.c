@@ -9,7 +9,6 @@
 #include "base/input.h"
 #include "cli/lines.h"
 #include "cli/program.h"
-#include "client/client.h"
 #include "client/lock.h"
 #include "ops/floor.h"
 #include "ops/ops.h"
@@ -68,30 +67,20 @@ static int read_lines(struct new_jobs *jobs, const struct add_options *how)
 static int push(kv *db, struct new_jobs *jobs, const struct add_options *how,
 		struct buf *made)
 {
-	const struct request req = {
-		.op = OP_PUSH,
-		.changes = (void *)jobs->changes.data,
-		.nchanges = jobs->n,
-		.delay_ms = how->delay_ms,
-	};
-	uint64_t expires_ms = client_expiry(how->ttl_ms);
+	const struct kv_write write = {.ttl_ms = how->ttl_ms};
+	struct change *changes = (void *)jobs->changes.data;
 	const char *value = jobs->values.len != 0 ? jobs->values.data : "";
-	struct reply reply;
+	struct slice key;
 	int r;
 
 	for (size_t i = 0; i < jobs->n; i++) {
-		req.changes[i].value.data = value;
-		req.changes[i].expires_ms = expires_ms;
-		value += req.changes[i].value.len;
+		changes[i].value.data = value;
+		value += changes[i].value.len;
 	}
-	r = client_ask(db, &req, &reply);
-	if (r == KV_EDATA && (jobs->n > 1 || how->delay_ms != 0))
-		return lock_refuse_old_server(
-			jobs->n > 1 ? "add several jobs at once"
-				    : "delay a job");
+	r = lock_push_jobs(db, changes, jobs->n, &write, how->delay_ms, &key);
 	if (r != 0)
 		return r;
-	buf_append_slice(made, reply.made);
+	buf_append_slice(made, key);
 	return buf_failed(made) ? err_set(KV_ENOMEM, "out of memory") : 0;
 }
 

@@ -454,8 +454,9 @@ static int push(const struct job *job, kv *db, struct slice value,
 		struct out *out)
 {
 	struct item made = {0};
-	int r = lock_push_job(db, slice_str(job->operands[0]), value,
-			      &job->write, job->delay_ms, &made.key);
+	struct change c = {.key = slice_str(job->operands[0]), .value = value};
+	int r = lock_push_jobs(db, &c, 1, &job->write, job->delay_ms,
+			       &made.key);
 
 	if (r == 0 && job->database.chosen)
 		(void)key_database(made.key, &made.key);

@@ -327,27 +327,27 @@ int lock_fail_job(kv *db, const struct client_lock *lock, uint8_t status,
 	return r;
 }
 
-int lock_push_job(kv *db, struct slice prefix, struct slice value,
-		  const struct kv_write *write, uint64_t delay_ms,
-		  struct slice *key)
+int lock_push_jobs(kv *db, struct change *jobs, size_t n,
+		   const struct kv_write *write, uint64_t delay_ms,
+		   struct slice *key)
 {
-	struct change change = {
-		.key = prefix,
-		.value = value,
-		.expires_ms = client_expiry(write->ttl_ms),
-	};
 	const struct request req = {
 		.op = OP_PUSH,
-		.changes = &change,
-		.nchanges = 1,
+		.changes = jobs,
+		.nchanges = n,
 		.delay_ms = delay_ms,
 		.debug_unreliable = write->debug_unreliable,
 	};
+	uint64_t expires_ms = client_expiry(write->ttl_ms);
 	struct reply reply;
-	int r = client_ask(db, &req, &reply);
+	int r;
 
-	if (r == KV_EDATA && delay_ms != 0)
-		return lock_refuse_old_server("delay a job");
+	for (size_t i = 0; i < n; i++)
+		jobs[i].expires_ms = expires_ms;
+	r = client_ask(db, &req, &reply);
+	if (r == KV_EDATA && (n > 1 || delay_ms != 0))
+		return lock_refuse_old_server(n > 1 ? "add several jobs at once"
+						    : "delay a job");
 	if (r == 0)
 		*key = reply.made;
 	return r;

@@ -83,10 +83,13 @@ int lock_end_job(kv *db, const struct client_lock *lock);
 int lock_fail_job(kv *db, const struct client_lock *lock, uint8_t status,
 		  uint64_t pause_ms, struct slice *dead);
 
-/* As kv_push(), for a job that no worker gets before delay_ms have passed. *key
- * is valid until the next call on the kv. */
-int lock_push_job(kv *db, struct slice prefix, struct slice value,
-		  const struct kv_write *write, uint64_t delay_ms,
-		  struct slice *key);
+struct change;
+
+/* As kv_push(), for jobs that no worker gets before delay_ms have passed. Each
+ * has the queue's prefix as its key. *key is the new key, from which push_key()
+ * derives those of several jobs. It is valid until the next call on the kv. */
+int lock_push_jobs(kv *db, struct change *jobs, size_t n,
+		   const struct kv_write *write, uint64_t delay_ms,
+		   struct slice *key);
 
 #endif
