@@ -213,8 +213,7 @@ static int del(struct txn *t, const struct request *req, struct reply *reply)
 	if (req->has_range)
 		return op_delete_range(t, &req->range, &reply->count);
 	r = req->nchanges == 1 ? check_only(t, req) : 0;
-	if (r == 0)
-		r = write_set_expect(&t->writes, req->nchanges);
+	write_set_expect(&t->writes, req->nchanges);
 	for (size_t i = 0; i < req->nchanges && r == 0; i++)
 		r = op_delete(t, req->changes[i].key, &reply->count);
 	return r;

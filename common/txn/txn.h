@@ -158,7 +158,6 @@ struct txn {
 	bool existence_only; /* a lookup may leave all but `found` out */
 	/* Its result is void if what it has read changes before the reply. */
 	bool must_be_current;
-	bool may_detach, detached;   /* see txn_pace_paged() */
 	uint64_t work, paced;	     /* see txn_pace() */
 	struct progress *progress;   /* set by the back end; may be NULL */
 	const struct rights *rights; /* NULL: all */

@@ -182,8 +182,9 @@ int write_set_put(struct write_set *w, const struct change *change)
 
 static int put_each(struct write_set *w, const struct change *changes, size_t n)
 {
-	int r = write_set_expect(w, n);
+	int r = 0;
 
+	write_set_expect(w, n);
 	for (size_t i = 0; i < n && r == 0; i++) {
 		r = write_set_put(w, &changes[i]);
 		coroutine_spend(1);

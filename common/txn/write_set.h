@@ -80,12 +80,12 @@ int write_set_append(struct write_set *w, const struct change *change);
  * memory, because the arena keeps each earlier list. */
 int write_set_reserve(struct write_set *w, size_t more);
 
-/* The same if they are many, with room for the few that a commit adds. */
-static inline int write_set_expect(struct write_set *w, size_t more)
+/* The same if they are many, with room for the few that a commit adds. It is
+ * advice: fewer changes may come, and fit where these do not. */
+static inline void write_set_expect(struct write_set *w, size_t more)
 {
-	return more > WRITE_SET_LINEAR
-		       ? write_set_reserve(w, more + WRITE_SET_INLINE)
-		       : 0;
+	if (more > WRITE_SET_LINEAR)
+		(void)write_set_reserve(w, more + WRITE_SET_INLINE);
 }
 
 /* Copies an adopted list, so that the caller may modify it. */

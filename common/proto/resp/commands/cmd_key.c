@@ -13,8 +13,7 @@ void cmd_del(struct call *c)
 {
 	uint64_t deleted = 0;
 
-	if (!call_done(c, write_set_expect(&c->txn->writes, c->argc - 1)))
-		return;
+	write_set_expect(&c->txn->writes, c->argc - 1);
 	for (size_t i = 1; i < c->argc; i++) {
 		uint64_t before = deleted;
 

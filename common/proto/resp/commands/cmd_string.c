@@ -188,8 +188,7 @@ static bool set_pairs(struct call *c)
 	for (size_t i = 1; i < c->argc; i += 2)
 		if (!call_check(c, c->argv[i], c->argv[i + 1]))
 			return false;
-	if (!call_done(c, write_set_expect(&c->txn->writes, c->argc / 2)))
-		return false;
+	write_set_expect(&c->txn->writes, c->argc / 2);
 	for (size_t i = 1; i < c->argc; i += 2) {
 		if (!call_set_string(c, c->argv[i], c->argv[i + 1], 0))
 			return false;
