@@ -18,11 +18,8 @@ struct lease {
 	uint64_t due_ms;  /* see lease_schedule() */
 	uint64_t number;  /* orders leases that are due at the same time */
 	uint64_t granted; /* for the owner: when it was last requested */
-	/* Times it was taken as a job and not finished, while a cluster cannot
-	 * store that. */
-	uint64_t tries;
-	bool has_state; /* of a job, in the store: see lease_set_state() */
-	bool suspect;	/* that state may be stale */
+	bool has_state;	  /* of a job, in the store: see lease_set_state() */
+	bool suspect;	  /* that state may be stale */
 	LIST_ENTRY(lease) next_suspect;
 	struct buf claim;  /* its key in by_holder; empty: no holder */
 	struct slice name; /* allocated with it */

@@ -13,8 +13,6 @@
 
 /* Between two looks at the waiters. */
 #define LOOK_MS 50u
-/* Attempts that cannot be stored are remembered for this long. */
-#define REMEMBER_MS 600000u
 
 /* The work of one call, in units of one lock or job examined: about 1 us. */
 #define BUDGET 2048u
@@ -132,8 +130,6 @@ static bool execute(struct locks *l, const struct request *req,
 	struct request own = *req;
 
 	own.progress = NULL;
-	if (req->op != OP_PUSH)
-		own.job.durable = l->durable;
 	spend(l, RUN_COST);
 	l->run(l->arg, &own, reply);
 	if (reply->code == KV_EDAMAGED)
@@ -186,16 +182,15 @@ static struct lease *note_grant(struct locks *l, struct slice name,
 	return lock;
 }
 
-/* A free lock stays in the table only to remember a job's attempts. */
-static void drop_if_idle(struct locks *l, struct lease *lock, uint64_t now)
+/* A free lock stays in the table only while its job has state. */
+static void drop_if_idle(struct locks *l, struct lease *lock)
 {
 	if (lock->held)
 		return;
 	(void)lease_assign(&l->leases, lock, NOBODY);
 	if (lock->has_state)
 		(void)lease_schedule(&l->leases, lock, UINT64_MAX);
-	else if (lock->tries == 0 ||
-		 !lease_schedule(&l->leases, lock, now + REMEMBER_MS))
+	else
 		lease_drop(&l->leases, lock);
 }
 
@@ -421,11 +416,8 @@ static enum take_result take(struct locks *l, uint64_t now,
 			       ? TAKE_ANSWERED
 			       : TAKE_EMPTY;
 	lock = note_grant(l, reply->items[0].key, now, req);
-	if (!l->durable)
-		reply->count = lock != NULL ? lock->tries++ : 0;
-	else
-		reply->count = reply->job.attempts - 1;
-	if (lock != NULL && l->durable)
+	reply->count = reply->job.attempts - 1;
+	if (lock != NULL)
 		lease_set_state(&l->leases, lock, true, false);
 	return TAKE_ANSWERED;
 }
@@ -559,7 +551,7 @@ static void note_free(struct locks *l, struct lease *lock, uint64_t now)
 {
 	lock->held = false;
 	pass_on(l, lock->name, now);
-	drop_if_idle(l, lock, now);
+	drop_if_idle(l, lock);
 }
 
 /* An unlock has released the lock, or left it to nobody for a backoff. */
@@ -578,8 +570,6 @@ static void unlock_one(struct locks *l, uint64_t now, const struct request *req,
 {
 	const struct change *c = req->changes;
 	struct lease *lock = lease_find(&l->leases, c->key);
-	/* The reply may end the request's memory. */
-	bool done = c->condition == KV_IF_VERSION;
 	struct reply reply;
 
 	lock_wait_cancel(&l->waiters, req);
@@ -587,8 +577,6 @@ static void unlock_one(struct locks *l, uint64_t now, const struct request *req,
 	fn(arg, req, &reply);
 	if (lock == NULL || reply.code != 0 || reply.count == 0)
 		return;
-	if (done)
-		lock->tries = 0;
 	note_unlock(l, lock, now, &reply.job);
 }
 
@@ -719,7 +707,7 @@ void locks_submit(struct locks *l, uint64_t now_ms, const struct request *req,
 
 /* Loads the next page of the jobs that have state. Any of them may have changed
  * while nobody was watching. Pages overlap by one. */
-static void learn_states(struct locks *l, uint64_t now)
+static void learn_states(struct locks *l)
 {
 	const struct request req = {
 		.op = OP_LOCKS,
@@ -738,7 +726,7 @@ static void learn_states(struct locks *l, uint64_t now)
 		if (job == NULL)
 			break;
 		lease_set_state(&l->leases, job, true, true);
-		drop_if_idle(l, job, now);
+		drop_if_idle(l, job);
 		spend(l, 2);
 	}
 	if (l->stalled)
@@ -769,7 +757,7 @@ static void purge(struct locks *l, struct lease *job, uint64_t now)
 	if (reply.code == 0 && reply.count != 0)
 		note_free(l, job, now);
 	else
-		drop_if_idle(l, job, now);
+		drop_if_idle(l, job);
 }
 
 void locks_look(struct locks *l, uint64_t now_ms)
@@ -778,7 +766,7 @@ void locks_look(struct locks *l, uint64_t now_ms)
 	waiters_serve(&l->waiters, now_ms, serve, l);
 	while (l->budget > 0 && locks_check_states(l)) {
 		if (LIST_EMPTY(&l->leases.suspects))
-			learn_states(l, now_ms);
+			learn_states(l);
 		else
 			purge(l, LIST_FIRST(&l->leases.suspects), now_ms);
 	}

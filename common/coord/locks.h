@@ -48,9 +48,6 @@ struct locks {
 	bool loading; /* the first pass over the store's locks is under way */
 	bool loaded;  /* it has ended */
 	bool backlog; /* the last tick left leases that are due */
-	/* Set by the owner: job state may be written. Without it, attempts are
-	 * counted in memory and have no limit. */
-	bool durable;
 	bool states_known; /* all jobs with state are in the table */
 	bool stalled; /* checking state has failed: wait for the next look */
 	struct buf states_from; /* the name at which loading them continues */
@@ -98,7 +95,7 @@ void locks_tick(struct locks *l, uint64_t now_ms);
 
 static inline bool locks_check_states(const struct locks *l)
 {
-	return l->durable && l->loaded && !l->stalled &&
+	return l->loaded && !l->stalled &&
 	       (!l->states_known || !LIST_EMPTY(&l->leases.suspects));
 }
 

@@ -59,17 +59,13 @@ static int keep_values(struct store_txn *x, struct change *changes, size_t n)
 	return x->txn.failed;
 }
 
-int store_admit_types(const struct store *s, const struct txn *t)
+int store_admit_groups(const struct store *s)
 {
-	if (t->uses_groups ? commit_has_format4(s) : commit_has_format3(s))
+	if (commit_has_format4(s))
 		return 0;
-	return err_set(
-		KV_EPROTO,
-		"cannot %s: a member may run an older release; upgrade and "
-		"start every node",
-		t->uses_groups
-			? "create a consumer group"
-			: "store a collection or use a numbered database");
+	return err_set(KV_EPROTO,
+		       "cannot create a consumer group: a member may run an "
+		       "older release; upgrade and start every node");
 }
 
 int dimension_admit(struct store_txn *x, const struct request *req,
@@ -81,8 +77,6 @@ int dimension_admit(struct store_txn *x, const struct request *req,
 
 	if (value == NULL)
 		return txn_no_memory();
-	if (!commit_has_format3(x->s))
-		return dimension_refuse_old_member();
 	/* A refusal may be due to a write that is not durable yet. */
 	txn_depends_on_all(x);
 	r = dimension_check(x->s, req->has_range ? &req->range : NULL, use);
@@ -125,7 +119,7 @@ int txn_do_commit(struct txn *t, const struct request *req, struct reply *reply)
 		return t->failed;
 	if (store_has_ttls(s) && t->progress != NULL && cold_check_writes(x))
 		return KV_EUNAVAILABLE;
-	r = t->uses_types ? store_admit_types(s, t) : 0;
+	r = t->uses_groups ? store_admit_groups(s) : 0;
 	if (r == 0 && store_is_on_demand(s))
 		r = bring_written(s, w);
 	if (r == 0)

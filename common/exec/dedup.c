@@ -109,12 +109,10 @@ static bool changes_keys(enum op op)
 	       op == OP_TOUCH;
 }
 
-/* Older releases would take a remembered refusal for a success. */
-static bool depends_on_keys(const struct store *s, int code)
+static bool depends_on_keys(int code)
 {
-	return code == 0 || (commit_has_format3(s) &&
-			     (code == KV_ECONDITION || code == KV_ENOTFOUND ||
-			      code == KV_EDATA || code == KV_ETOOBIG));
+	return code == 0 || code == KV_ECONDITION || code == KV_ENOTFOUND ||
+	       code == KV_EDATA || code == KV_ETOOBIG;
 }
 
 int dedup_remember_retry(struct store_txn *x, const struct request *req,
@@ -126,7 +124,7 @@ int dedup_remember_retry(struct store_txn *x, const struct request *req,
 	int r;
 
 	if (commit_is_local(s) || req->once.client.len != REQUEST_CLIENT ||
-	    !changes_keys(req->op) || !depends_on_keys(s, code))
+	    !changes_keys(req->op) || !depends_on_keys(code))
 		return code;
 	snprintf(why, sizeof(why), "%s", code != 0 ? err_text() : "");
 	r = make_change(x, req, (uint64_t)(int64_t)code, slice_str(why), &c);

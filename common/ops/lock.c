@@ -347,7 +347,7 @@ static int release(struct txn *t, const struct request *req, struct slice key,
 	reply->job.wait_ms = req->ttl_ms;
 	if (req->changes[0].condition == KV_IF_VERSION && req->ttl_ms == 0)
 		r = delete_done(t, req);
-	if (r == 0 && req->job.durable)
+	if (r == 0)
 		r = end_attempt(t, req, lock_read(lock->value).holder, reply);
 	if (r != 0)
 		return r;
@@ -669,7 +669,7 @@ int op_take(struct txn *t, const struct request *req, struct reply *reply)
 	if (c.token != 0)
 		txn_renew(t, c.lock);
 	t->own = true;
-	r = req->job.durable ? begin_attempt(t, req, &c, reply) : t->failed;
+	r = begin_attempt(t, req, &c, reply);
 	return r != 0 || c.token != 0 || reply->nitems == 0
 		       ? r
 		       : grant(t, c.lock, req, reply);

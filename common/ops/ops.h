@@ -111,8 +111,8 @@ int op_check_lock(struct txn *t, struct slice name, uint64_t token);
 int op_lock(struct txn *t, const struct request *req, struct reply *reply);
 /* reply.count: 1 if it was held. An empty holder is whoever has it. With
  * request.ttl_ms nobody has the lock then, and nobody gets it: that is for a
- * job that failed. With job.durable the same holds for any failure, unless it
- * is the last: then reply.made is the job's dead-letter key. */
+ * job that failed. The same holds for any failure, unless it is the last: then
+ * reply.made is the job's dead-letter key. */
 int op_unlock(struct txn *t, const struct request *req, struct reply *reply);
 /* Locks the first key below the prefix that is not locked yet: reply.items has
  * the key, reply.version is the token. None: there is no key at all.

@@ -8,9 +8,11 @@
  *
  * Nodes of two releases can be in one cluster. What they write for each other,
  * in frames and entries of the log, and what they write to their own files, has
- * one number, the protocol. A node reads all protocols from PROTOCOL_LOWEST to
- * PROTOCOL_HIGHEST. It writes the one in its kv.raft, which it raises when all
- * members are known to read a higher one (coord/primary/primary_handshake.c).
+ * one number, the protocol. A node writes the one in its kv.raft, which it
+ * raises when all members are known to read a higher one
+ * (coord/primary/primary_handshake.c). It writes at least PROTOCOL_LOWEST, and
+ * refuses peers that cannot read that. It reads the lower ones too: an older
+ * release writes them until it has met all members.
  *
  *	3	before kv.raft had the number
  *	4	kv.raft has it, so that an older release leaves the node alone
@@ -20,7 +22,7 @@
  *		items and masterless changes may have vectors (txn/vector.h),
  *		large entries travel in pieces, forwarded requests name their
  *		client (FORWARD_STREAM_SHIFT, FORWARD_HANG_UP), and masterless
- *		nodes exchange their coverage (QUORUM_PROTOCOL_COVERAGE);
+ *		nodes exchange their coverage;
  *		entries have commit times (segment/format.h), and the log may
  *		hold job states and refused retries; the Raft group of a
  *		masterless cluster serves locks; forwarded RESP commands may use
@@ -37,15 +39,8 @@
 
 #include "peer/members.h"
 
-#define PROTOCOL_LOWEST 3u
+#define PROTOCOL_LOWEST 6u
 #define PROTOCOL_HIGHEST 8u
-#define PROTOCOL_TOKEN_FLOOR 5u
-#define PROTOCOL_PREFIXES 6u
-#define PROTOCOL_PIECES 6u
-#define PROTOCOL_VECTORS 6u
-#define PROTOCOL_JOBS 6u
-#define PROTOCOL_MASTERLESS_LOCKS 6u
-#define PROTOCOL_COMMANDS 6u
 #define PROTOCOL_GROUPS 7u /* also bitmaps, HyperLogLogs and SLOWLOG */
 #define PROTOCOL_SHARED_SCRIPTS 7u
 
@@ -99,11 +94,9 @@ enum forward_protocol {
 };
 
 /* Added to that in txn_call.protocol, and not sent. */
-#define FORWARD_NEEDS_TYPES 0x100u  /* needs PROTOCOL_COMMANDS */
 #define FORWARD_IF_CONNECTED 0x200u /* dropped once its client has left */
 #define FORWARD_NEEDS_7 0x400u	    /* needs PROTOCOL_GROUPS */
-#define FORWARD_FLAGS \
-	(FORWARD_NEEDS_TYPES | FORWARD_IF_CONNECTED | FORWARD_NEEDS_7)
+#define FORWARD_FLAGS (FORWARD_IF_CONNECTED | FORWARD_NEEDS_7)
 
 enum chunk_flags {
 	CHUNK_DONE = 1,	   /* the last piece */

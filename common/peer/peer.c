@@ -150,7 +150,9 @@ static int check_protocols(unsigned lowest, unsigned highest)
 		return 0;
 	return err_set(KV_EDATA,
 		       "the peer's release is too %s: it supports peer "
-		       "protocol versions %u to %u, this node %u to %u",
+		       "protocol versions %u to %u, this node %u to %u; "
+		       "stop all nodes and upgrade them together, or see "
+		       "kv-upgrade(7)",
 		       highest < PROTOCOL_LOWEST ? "old" : "new", lowest,
 		       highest, PROTOCOL_LOWEST, PROTOCOL_HIGHEST);
 }

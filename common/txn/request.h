@@ -275,7 +275,6 @@ struct job_options {
 	enum job_end end; /* unlock */
 	uint8_t status;
 	/* Set by the coordinator: */
-	bool durable;	/* job state may be written */
 	bool stays;	/* the move has failed: back off instead */
 	bool lenient;	/* it met damage that does not heal; see ops/lock.c */
 	uint64_t stamp; /* unlock in Ceph: only if the lock has it; 0: any */

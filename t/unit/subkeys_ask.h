@@ -30,7 +30,6 @@ static inline void open_store(void)
 	CHECK_INT(store_open(&s, "/db", &options), 0);
 	if (!options.replicated)
 		return;
-	store_log_allow_prefixes(s);
 	CHECK_INT(store_log_lead(s, ++term), 0);
 }
 

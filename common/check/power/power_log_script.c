@@ -196,7 +196,6 @@ static bool lead_delete_prefix(struct log_script *sc)
 
 	for (unsigned key = group; key < MODEL_KEYS; key += 3)
 		next.value[key] = 0;
-	store_log_allow_prefixes(w->store);
 	store_execute(w->store, &req, &reply);
 	if (reply.code != 0)
 		return workload_forgives(w, reply.code) ||
@@ -213,7 +212,6 @@ static bool lead_collection(struct log_script *sc)
 	struct reply reply;
 
 	collection_write_init(&write, w, next.value);
-	store_log_allow_prefixes(w->store);
 	store_execute(w->store, &write.req, &reply);
 	if (reply.code != 0)
 		return workload_forgives(w, reply.code) ||

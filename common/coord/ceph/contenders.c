@@ -330,7 +330,6 @@ static struct bid *bid_new(struct contenders *c, const struct request *req,
 		free(b);
 		return NULL;
 	}
-	b->task.req->job.durable = true;
 	return b;
 }
 

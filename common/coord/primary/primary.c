@@ -713,8 +713,8 @@ static void primary_settle(struct primary *p)
 		pulse(p);
 		primary_raise_protocol(p);
 		primary_announce_protocol(p);
-		if (p->state.protocol >= PROTOCOL_PREFIXES)
-			store_log_allow_prefixes(p->store);
+		if (p->state.protocol >= PROTOCOL_LOWEST)
+			store_log_allow_format3(p->store);
 		if (p->state.protocol >= PROTOCOL_GROUPS)
 			store_log_allow_format4(p->store);
 		/* Replies that are released can bring further requests. */
@@ -772,13 +772,8 @@ static void flushed(struct coord *c, int failed)
 static void submit(struct coord *c, const struct request *req,
 		   coord_reply_fn *fn, void *arg)
 {
-	int r = primary_check_releases((struct primary *)c, req);
-
-	if (r != 0)
-		request_refuse(req, fn, arg, r, "%s", err_text());
-	else if (req->op == OP_COMMAND &&
-		 req->call->bulk_words > LIST_WORDS_MAX &&
-		 primary_members((struct primary *)c)->n > 1)
+	if (req->op == OP_COMMAND && req->call->bulk_words > LIST_WORDS_MAX &&
+	    primary_members((struct primary *)c)->n > 1)
 		request_refuse(req, fn, arg, KV_ETOOBIG,
 			       "too many arguments for a cluster: the limit is "
 			       "%u; split the command, or use 'kv-set --chunk' "

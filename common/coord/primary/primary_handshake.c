@@ -226,6 +226,10 @@ void primary_raise_protocol(struct primary *p)
 			all = MIN(all, met != NULL ? met->protocol : 0);
 	}
 	all = MAX(all, p->handshakes.announced);
+	/* Until it has a peer, a node that has skipped releases can write
+	 * nothing, and may go back to the release of its cluster. */
+	if (p->handshakes.n != 0)
+		all = MAX(all, PROTOCOL_LOWEST);
 	if (all <= p->state.protocol)
 		return;
 	p->state.protocol = all;

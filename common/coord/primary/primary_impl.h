@@ -166,10 +166,8 @@ void primary_end_locks(struct primary *p);
 
 /* ---- primary_masterless.c ---- */
 
-/* Both return 0, or why the Raft group of a masterless cluster refuses the
- * request, with err_text(). The first is for any node, the second for a leader
- * that is about to run it. */
-int primary_check_releases(const struct primary *p, const struct request *req);
+/* For a leader that is about to run the request: 0, or why the Raft group of a
+ * masterless cluster refuses it, with err_text(). */
 int primary_admit_lock(struct primary *p, const struct request *req);
 
 /* ---- primary_room.c ---- */

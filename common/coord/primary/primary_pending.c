@@ -233,23 +233,20 @@ static const struct reply *objection(struct primary *p, struct pending *w,
 	static const struct reply too_old = {
 		.code = KV_EPROTO,
 		.message = "the leader runs an older release, which lacks this "
-			   "command or database; upgrade every node",
+			   "command; upgrade every node",
 	};
 	const struct request *req = w->task.req;
 	unsigned flags = req->op == OP_COMMAND ? req->call->protocol : 0;
-	unsigned needed = flags & FORWARD_NEEDS_7	? PROTOCOL_GROUPS
-			  : flags & FORWARD_NEEDS_TYPES ? PROTOCOL_COMMANDS
-							: 0;
 	const struct handshake *met;
 
 	if (flags & FORWARD_IF_CONNECTED &&
 	    request_presence(req) != CLIENT_CONNECTED)
 		return &gone;
-	if (needed == 0 || leader == p->state.id ||
-	    primary_protocol(p) >= needed)
+	if (!(flags & FORWARD_NEEDS_7) || leader == p->state.id ||
+	    primary_protocol(p) >= PROTOCOL_GROUPS)
 		return NULL;
 	met = primary_handshake_of(p, leader);
-	return met != NULL && met->protocol < needed ? &too_old : NULL;
+	return met != NULL && met->protocol < PROTOCOL_GROUPS ? &too_old : NULL;
 }
 
 static void await_reply(struct primary *p, struct pending *w)
@@ -542,8 +539,7 @@ void primary_hang_up(struct coord *c, uint64_t stream)
 	if (p->store != NULL)
 		store_hang_up(p->store, stream);
 	if (!p->core.leads && p->core.leader != 0 &&
-	    stream % (1u << STREAM_BITS) == 0 &&
-	    primary_protocol(p) >= PROTOCOL_HANG_UP)
+	    stream % (1u << STREAM_BITS) == 0)
 		(void)primary_send(p, p->core.leader, &gone);
 }
 

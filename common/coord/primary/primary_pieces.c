@@ -95,8 +95,7 @@ bool primary_may_send(void *arg, uint64_t id, uint64_t index)
 	struct primary *p = arg;
 	struct transfer *t;
 
-	if (primary_protocol(p) < PROTOCOL_PIECES ||
-	    store_log_size(p->store, index) <= primary_whole_max(p))
+	if (store_log_size(p->store, index) <= primary_whole_max(p))
 		return !primary_has_to_send(p);
 	t = find(&p->pieces, id);
 	if (t == NULL || t->cursor.index != index) {
@@ -204,7 +203,7 @@ void primary_take_piece(struct primary *p, const struct frame *f)
 
 void primary_send_sign_of_life(struct primary *p)
 {
-	if (primary_protocol(p) >= PROTOCOL_PIECES && p->core.leader != 0)
+	if (p->core.leader != 0)
 		acknowledge(p, p->core.leader, 0, 0);
 }
 

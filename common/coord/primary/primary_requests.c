@@ -159,18 +159,6 @@ void primary_end_locks(struct primary *p)
 	locks_end(&p->locks);
 }
 
-/* An older leader would neither count attempts nor delete their records. */
-static bool all_keep_job_state(const struct primary *p)
-{
-	return primary_protocol(p) >= PROTOCOL_JOBS;
-}
-
-static bool needs_job_state(const struct request *req)
-{
-	return request_is_delayed(req) ||
-	       (req->op == OP_TAKE && req->job.tries != 0);
-}
-
 void primary_mind_locks(struct primary *p)
 {
 	uint64_t term = p->core.leads ? p->core.term : 0;
@@ -178,7 +166,6 @@ void primary_mind_locks(struct primary *p)
 	if (p->locks_term != term)
 		primary_end_locks(p);
 	p->locks_term = term;
-	p->locks.durable = all_keep_job_state(p);
 	if (term != 0 && p->store != NULL && primary_takes_part(p) &&
 	    !primary_is_busy(p) && !admin_hands_over(&p->admin))
 		locks_tick(&p->locks, p->now);
@@ -211,14 +198,7 @@ static void take_lock(struct primary *p, const struct request *req,
 {
 	if (p->locks_term != p->core.term)
 		primary_mind_locks(p);
-	p->locks.durable = all_keep_job_state(p);
 	locks_submit(&p->locks, p->now, req, fn, arg);
-}
-
-/* An older leader would ignore the floor, and issue lower tokens again. */
-static bool all_apply_floor(const struct primary *p)
-{
-	return primary_protocol(p) >= PROTOCOL_TOKEN_FLOOR;
 }
 
 static void lead(struct primary *p, enum origin from, const struct request *req,
@@ -232,16 +212,6 @@ static void lead(struct primary *p, enum origin from, const struct request *req,
 		primary_admin(p, req, fn, arg);
 	else if (is_overloaded(p, req))
 		push_back(p, req, fn, arg);
-	else if (req->op == OP_RAISE_FLOOR && !all_apply_floor(p))
-		request_refuse(
-			req, fn, arg, KV_EPROTO,
-			"cannot raise the token floor: a member may run "
-			"an older release; upgrade and start every node");
-	else if (needs_job_state(req) && !all_keep_job_state(p))
-		request_refuse(
-			req, fn, arg, KV_EPROTO,
-			"cannot delay a job or limit its tries: a member may "
-			"run an older release; upgrade and start every node");
 	else if (locks_take(req))
 		take_lock(p, req, fn, arg);
 	else

@@ -29,14 +29,12 @@
 
 #include <sys/queue.h>
 
-/* The high bits of a forwarded request's ID tell the sender's clients apart.
- * Older releases leave them zero, so all their requests are one stream. */
+/* The high bits of a forwarded request's ID tell the sender's clients apart. */
 #define FORWARD_STREAM_SHIFT (64u - STREAM_BITS)
 
 /* An addition to enum forward_protocol: no request and no reply. The client of
  * the stream in the ID has disconnected. */
 #define FORWARD_HANG_UP 6u
-#define PROTOCOL_HANG_UP 6u
 
 #define AWAITED_BUCKETS 4096u
 

@@ -180,7 +180,7 @@ static bool parse_protocol_2(struct primary_state *state, const char *text)
 	if (strcmp(last, sum) != 0 || !parse_lines(state, slice_str(text)) ||
 	    state->protocol != VERSION_OF_2)
 		return false;
-	state->protocol = PROTOCOL_LOWEST;
+	state->protocol = 3;
 	return true;
 }
 
@@ -251,10 +251,10 @@ static int check_protocol(const char *text, size_t len, const char *path)
 		return 0;
 	return err_set(KV_EFORMAT,
 		       "'%s' was written by %s release: it uses protocol %u, "
-		       "but this program supports %u to %u; start the node "
+		       "but this program supports 3 to %u; start the node "
 		       "with the release that it ran before",
 		       path, first < VERSION_OF_3 ? "an older" : "a newer",
-		       first, PROTOCOL_LOWEST, PROTOCOL_HIGHEST);
+		       first, PROTOCOL_HIGHEST);
 }
 
 static int read_text(struct fs *fs, const char *path, char *text, size_t *len)

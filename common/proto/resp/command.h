@@ -61,10 +61,9 @@ enum command_flags {
 	CMD_NO_DATA = 1ULL << 33,	/* uses no stored data; may run again */
 	CMD_OTHER_DB = 1ULL << 34, /* its target may be in another database */
 	CMD_BULK = 1ULL << 35,	   /* only sets or deletes its keys */
-	CMD_NEEDS_TYPES = 1ULL << 36, /* see GROUP_FIRST_WITH_TYPES */
-	CMD_NEEDS_7 = 1ULL << 37,     /* see GROUP_FIRST_OF_7 */
-	CMD_SHARDED = 1ULL << 38,     /* its channels are shard channels */
-	CMD_OWN_USER = 1ULL << 39,    /* without admin, shows only its user */
+	CMD_NEEDS_7 = 1ULL << 37,  /* see GROUP_FIRST_OF_7 */
+	CMD_SHARDED = 1ULL << 38,  /* its channels are shard channels */
+	CMD_OWN_USER = 1ULL << 39, /* without admin, shows only its user */
 };
 
 /* The flags of one of Redis's key specifications. */
@@ -93,10 +92,7 @@ enum command_group {
 	GROUP_CONNECTION,
 	GROUP_TRANSACTIONS,
 	GROUP_MODULE,
-	/* A leader before PROTOCOL_COMMANDS knows neither the groups from here
-	 * on nor the commands with CMD_NEEDS_TYPES. */
-	GROUP_FIRST_WITH_TYPES,
-	GROUP_SCRIPTING = GROUP_FIRST_WITH_TYPES,
+	GROUP_SCRIPTING,
 	GROUP_HASH,
 	GROUP_LIST,
 	GROUP_SET,
@@ -105,7 +101,8 @@ enum command_group {
 	GROUP_PUBSUB,
 	GROUP_CLUSTER,
 	GROUP_SENTINEL,
-	/* The same for PROTOCOL_GROUPS and CMD_NEEDS_7. */
+	/* A leader before PROTOCOL_GROUPS knows neither the groups from here
+	 * on nor the commands with CMD_NEEDS_7. */
 	GROUP_FIRST_OF_7,
 	GROUP_BITMAP = GROUP_FIRST_OF_7,
 	GROUP_HYPERLOGLOG,

@@ -441,14 +441,12 @@ static bool on_send_large(void *arg, const struct member *to, struct slice head,
 	       peer_link_send_large(*bulk, head, body, owner);
 }
 
-/* To one member, or with 0 to all if they all read notices. */
+/* To one member, or with 0 to all. */
 static void send_notice(void *arg, uint64_t to, const struct frame *frame)
 {
 	struct node *node = arg;
 	char head[FRAME_HEAD_MAX];
 
-	if (to == 0 && primary_protocol(node->primary) < PROTOCOL_COMMANDS)
-		return;
 	for (unsigned i = 0; i < node->nlinks; i++) {
 		const struct member *m = peer_link_member(node->links[i]);
 

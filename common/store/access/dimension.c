@@ -147,13 +147,6 @@ bool dimension_update(struct store *s, struct vector_use use,
 	return true;
 }
 
-int dimension_refuse_old_member(void)
-{
-	return err_set(KV_EPROTO,
-		       "cannot store a vector: a member may run an "
-		       "older release; upgrade and start every node");
-}
-
 bool dimension_differs(struct store *s, const struct change *changes, size_t n)
 {
 	struct vector_use state;

@@ -37,9 +37,6 @@ MUST_CHECK int dimension_check(struct store *s, const struct range *replaced,
 bool dimension_update(struct store *s, struct vector_use use,
 		      char value[DIMENSION_VALUE_MAX], struct change *change);
 
-/* KV_EPROTO, with the text: a cluster member may not read vectors. */
-int dimension_refuse_old_member(void);
-
 /* Whether admitting the changes may examine other keys. */
 bool dimension_differs(struct store *s, const struct change *changes, size_t n);
 

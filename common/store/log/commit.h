@@ -36,13 +36,7 @@ static inline bool commit_counts(const struct store *s, size_t n)
 /* Whether new records have a commit time. */
 static inline bool commit_is_timed(const struct store *s)
 {
-	return s->log != NULL ? s->log->prefixes : !s->ident.registers;
-}
-
-/* Whether all nodes can read store format 3. */
-static inline bool commit_has_format3(const struct store *s)
-{
-	return s->log == NULL || s->log->prefixes;
+	return !s->ident.registers;
 }
 
 /* Whether all nodes can read store format 4. */

@@ -204,9 +204,9 @@ void store_log_reveal(struct store *s);
  */
 int store_log_propose(struct store *s, const struct change *changes, size_t n);
 
-/* All members read format 3: new segments have it, and a leader may write
- * prefix tombstones. */
-void store_log_allow_prefixes(struct store *s);
+/* All members read format 3: new segments have it. A leader's entries
+ * always have it. */
+void store_log_allow_format3(struct store *s);
 
 /* All members read format 4. */
 void store_log_allow_format4(struct store *s);

@@ -334,7 +334,7 @@ static int recover_found(struct store *s, struct found *found)
 {
 	int r;
 
-	/* A node may yet be downgraded: see store_log_allow_prefixes(). */
+	/* A node may yet be downgraded: see store_log_allow_format3(). */
 	s->segs.format = s->ident.replicated || s->ident.registers
 				 ? s->ident.format
 				 : FORMAT_DEFAULT;

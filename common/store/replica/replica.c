@@ -101,9 +101,8 @@ void store_log_hold(struct store *s, bool held)
 	s->log->held = held;
 }
 
-void store_log_allow_prefixes(struct store *s)
+void store_log_allow_format3(struct store *s)
 {
-	s->log->prefixes = true;
 	s->segs.format = MAX(s->segs.format, FORMAT_3);
 }
 

@@ -526,7 +526,7 @@ int store_reserve(struct store *s, uint64_t size, size_t n, enum space_use use,
 	if (r == 0 && use == SPACE_GROWTH)
 		r = space_for_growth(s);
 	/* An older release would take a commit time for part of the term. */
-	if (!commit_is_local(s) && commit_is_timed(s))
+	if (!commit_is_local(s))
 		format = MAX(format, FORMAT_3);
 	if (r == 0)
 		store_require_format(s, format);
@@ -664,7 +664,7 @@ bool store_deletes_by_prefix(const struct store *s, struct slice prefix,
 			     uint64_t keys)
 {
 	return prefix.len <= PREFIX_TOMBSTONE_MAX &&
-	       !prefix_is_of_subkeys(prefix) && commit_has_format3(s) &&
+	       !prefix_is_of_subkeys(prefix) &&
 	       (keys > s->options.step ||
 		(s->space.tight && keys > TIGHT_KEYS));
 }

@@ -196,7 +196,6 @@ static void begin(uint32_t limit)
 	most_work = 0;
 	tries = limit;
 	locks_init(&locks, run, NULL);
-	locks.durable = true;
 	store_watch(store, locks_key_changed, &locks);
 }
 

@@ -15,6 +15,7 @@
 #define WAIT 3000u
 /* Not earlier than after its time, and not much later. */
 #define OVER (TTL + 500u)
+#define BACKOFF 2000u /* more than that of a first failure */
 
 static struct simfs *sim;
 static struct store *store;
@@ -337,7 +338,7 @@ static void each_job_is_for_one_and_the_first_comes_first(void)
 	take("a", 0, KV_IF_PRESENT); /* the answer was lost */
 	give_back("a", "j:1", version, 0);
 	take("a", 0, KV_IF_PRESENT);
-	CHECK_TOLD("a:j:1=one/1 a:yes a:CONDITION ");
+	CHECK_TOLD("a:j:1=one/0 a:yes a:CONDITION ");
 	end();
 }
 
@@ -402,7 +403,7 @@ static void a_job_that_failed_and_was_set_again_does_not_rest(void)
 	CHECK_TOLD("a:j:1=x/0 a:yes a:CONDITION ");
 	set_job("j:1", "y");
 	take("a", 0, KV_ALWAYS);
-	CHECK_TOLD("b:j:1=y/1 a:CONDITION ");
+	CHECK_TOLD("b:j:1=y/0 a:CONDITION ");
 	/* It has its full time, not what was left of the pause. */
 	pass(4300);
 	take("a", 0, KV_ALWAYS);
@@ -422,11 +423,12 @@ static void a_job_that_is_done_too_late_is_done_if_nobody_has_it(void)
 	set_job("j:1", "y");
 	take("a", 0, KV_ALWAYS);
 	pass(OVER);
+	pass(BACKOFF);
 	take("b", 0, KV_ALWAYS);
 	give_back("a", "j:1", version, 0);
 	give_back("b", NULL, 0, 0);
 	take("b", 0, KV_ALWAYS);
-	CHECK_TOLD("a:j:1=y/1 b:j:1=y/2 a:yes b:yes b:j:1=y/3 ");
+	CHECK_TOLD("a:j:1=y/0 b:j:1=y/1 a:yes b:yes b:j:1=y/2 ");
 	end();
 }
 
@@ -466,6 +468,7 @@ static void a_write_to_another_key_costs_a_waiter_nothing(void)
 {
 	begin();
 	take("a", TTL, KV_ALWAYS);
+	pass(100); /* job states are loaded once */
 	runs = 0;
 	set_job("i", "no job");
 	pass(100);
@@ -485,6 +488,8 @@ static void a_job_is_free_when_the_time_of_its_worker_is_over(void)
 	locks_look(&locks, now);
 	CHECK_TOLD("a:j:1=x/0 ");
 	pass(OVER - TTL);
+	CHECK_TOLD("");
+	pass(BACKOFF);
 	locks_look(&locks, now);
 	CHECK_TOLD("b:j:1=x/1 ");
 	end();

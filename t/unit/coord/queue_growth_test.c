@@ -178,6 +178,8 @@ static void end(void)
 /* The work of taking and finishing 100 new jobs. */
 static uint64_t work_of_100_jobs(void)
 {
+	CHECK_INT(take("a"), NO_JOB);
+	pass(100); /* job states are loaded once */
 	all_work = 0;
 	for (int i = JOBS; i < JOBS + 100; i++) {
 		change_job(i, true);
@@ -237,6 +239,8 @@ static void backoffs_that_end_together_are_served_in_order(void)
 		ask_job(OP_UNLOCK, "a", i, BACKOFF);
 	}
 	CHECK(all_work < (uint64_t)10 * JOBS);
+	for (int i = 0; i < JOBS; i++)
+		change_job(i, false);
 	pass(BACKOFF + 1000);
 	pass(TTL);
 	CHECK_INT(locks.leases.count, 0);

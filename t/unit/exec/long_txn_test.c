@@ -257,7 +257,6 @@ static void begin(bool replicated)
 	open_store(replicated);
 	long_txns_init(&all);
 	if (replicated) {
-		store_log_allow_prefixes(s);
 		CHECK_INT(store_log_lead(s, 1), 0);
 	}
 	CHECK_INT(at_once(fill), 0);

@@ -281,7 +281,6 @@ static void a_late_copy_does_not_follow_a_retry_without_effect(void)
 	struct reply r;
 
 	fresh(true);
-	store_log_allow_prefixes(s);
 	r = execute(&req);
 	CHECK(r.code == 0 && r.count == 0 && r.after == store_appended(s));
 	CHECK_INT(set("a", "1"), 0);

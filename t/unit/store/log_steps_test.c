@@ -52,7 +52,6 @@ static struct store *open_store(const char *dir)
 
 	CHECK_INT(store_open(&opened, dir, &o), 0);
 	store_watch(opened, count_change, NULL);
-	store_log_allow_prefixes(opened);
 	return opened;
 }
 

@@ -42,7 +42,6 @@ static void open_store(void)
 	CHECK_INT(store_open(&s, "/db", &options), 0);
 	if (!options.replicated)
 		return;
-	store_log_allow_prefixes(s);
 	CHECK_INT(store_log_lead(s, ++term), 0);
 }
 
@@ -755,16 +754,6 @@ static void salvage_does_not_bring_deleted_keys_back(void)
 	simfs_free(sim);
 }
 
-static void a_leader_writes_no_prefix_tombstone_until_all_nodes_read_it(void)
-{
-	begin((struct store_options){.step = 2, .replicated = true});
-	s->log->prefixes = false;
-	load("session:", 100, 0);
-	CHECK_INT(delete_prefix(slice_str("session:")).count, 100);
-	CHECK(TAILQ_EMPTY(&s->history.ranges));
-	end();
-}
-
 TEST_MAIN(T(a_solo_store_matches_the_model),
 	  T_FULL(a_raft_store_matches_the_model),
 	  T_FULL(a_subscriber_within_the_history_is_never_reset),
@@ -777,5 +766,4 @@ TEST_MAIN(T(a_solo_store_matches_the_model),
 	  T(a_snapshot_holds_only_what_changes_and_skips_in_steps),
 	  T(a_subscriber_sees_each_deletion_or_after_a_restart_a_reset),
 	  T(a_transaction_keeps_only_what_it_wrote_after_the_delete),
-	  T(salvage_does_not_bring_deleted_keys_back),
-	  T(a_leader_writes_no_prefix_tombstone_until_all_nodes_read_it))
+	  T(salvage_does_not_bring_deleted_keys_back))

@@ -51,7 +51,8 @@ static const struct {
 	{"group", 4, 0x88320875b661269a},
 	{"vector change", 8, 0x1aba7fc9cedcfc00},
 	{"kv.raft", 8, 0xe6b674cad594cd86},
-	{"messages", 8, 0xecd79fc171548464},
+	{"messages", 8, 0x2594b9a3ff062109},
+	{"raft log", 3, 0x0ae76b556be1ab02},
 };
 
 static struct buf out;
@@ -244,7 +245,7 @@ static void the_files_and_entries_of_a_raft_log(void)
 	write_all(s);
 	CHECK_INT(store_log_commit(s, store_appended(s)), 0);
 	CHECK_INT(store_log_read(s, 1, 6, 4096, &out, &last), 0);
-	check_store(disk, s, "raft log", FORMAT_2);
+	check_store(disk, s, "raft log", FORMAT_3);
 }
 
 static void the_files_of_a_masterless_node(void)
@@ -293,7 +294,7 @@ static void the_head_of_a_compacted_segment(void)
 
 static void the_raft_state_of_each_protocol(void)
 {
-	for (unsigned p = PROTOCOL_LOWEST; p <= PROTOCOL_HIGHEST; p++) {
+	for (unsigned p = 3; p <= PROTOCOL_HIGHEST; p++) {
 		struct primary_state state = {
 			.cluster_id = 1,
 			.id = 2,
@@ -338,7 +339,7 @@ static void the_messages_between_nodes(void)
 		.id = 2,
 		.dir_id = 3,
 		.term = 4,
-		.protocol = 4,
+		.protocol = 7,
 		.name = "a",
 		.address = "h:1",
 		.to = "b",

@@ -413,22 +413,6 @@ static void types_and_databases_need_format_3(void)
 	}
 }
 
-static void types_and_databases_wait_for_all_members(void)
-{
-	begin((struct store_options){.step = 2, .replicated = true});
-	for (unsigned kind = 0; kind < 3; kind++) {
-		uint64_t before = store_appended(s);
-
-		s->log->prefixes = false;
-		CHECK_INT(write_new_kind(kind), KV_EPROTO);
-		CHECK_INT(store_appended(s), before);
-		store_log_allow_prefixes(s);
-		CHECK_INT(write_new_kind(kind), 0);
-		commit();
-	}
-	end();
-}
-
 static void a_long_write_refuses_a_malformed_database_key(void)
 {
 	begin((struct store_options){.step = 2});
@@ -445,5 +429,4 @@ TEST_MAIN(T(ranges_include_the_transactions_own_changes),
 	  T(subkeys_can_be_scanned_within_a_scan_of_keys),
 	  T(a_store_opened_on_demand_reads_and_extends_collections),
 	  T(types_and_databases_need_format_3),
-	  T(types_and_databases_wait_for_all_members),
 	  T(a_long_write_refuses_a_malformed_database_key))

@@ -156,17 +156,6 @@ static void a_long_write_has_one_dimension(void)
 	end();
 }
 
-static void a_leader_waits_for_the_upgrade_of_all_members(void)
-{
-	begin((struct store_options){.replicated = true});
-	CHECK_INT(store_log_lead(s, 1), 0);
-	CHECK_INT(change(OP_SET, "a", 3), KV_EPROTO);
-	store_log_allow_prefixes(s);
-	CHECK_INT(change(OP_SET, "a", 3), 0);
-	CHECK(has_vector("a", 3));
-	end();
-}
-
 static void a_snapshot_carries_vectors_and_their_dimension(void)
 {
 	struct store_import *import;
@@ -175,7 +164,6 @@ static void a_snapshot_carries_vectors_and_their_dimension(void)
 	uint64_t index, term;
 
 	begin((struct store_options){.replicated = true});
-	store_log_allow_prefixes(s);
 	CHECK_INT(store_log_lead(s, 1), 0);
 	CHECK_INT(set("a", "plain"), 0);
 	CHECK_INT(change(OP_SET, "b", 3), 0);
@@ -204,5 +192,4 @@ TEST_MAIN(T(a_vector_stays_until_the_value_changes),
 	  T(an_invalid_vector_stores_nothing),
 	  T(the_dimension_changes_only_when_no_key_has_a_vector),
 	  T(a_snapshot_carries_vectors_and_their_dimension),
-	  T(a_long_write_has_one_dimension),
-	  T(a_leader_waits_for_the_upgrade_of_all_members))
+	  T(a_long_write_has_one_dimension))

@@ -217,8 +217,7 @@ void cmd_config_set(struct call *c)
 	learn(c, &v);
 	if (!check_settings(c, &v))
 		return;
-	if (at != 0 && (v.facts.cluster.protocol == 0 ||
-			v.facts.cluster.protocol >= PROTOCOL_COMMANDS)) {
+	if (at != 0) {
 		/* The only value that is not made of classes is "default". */
 		bool set = classes_parse(c->argv[at], &classes);
 

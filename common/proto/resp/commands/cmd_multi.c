@@ -328,7 +328,7 @@ const struct command forwarded_reply = {
 	.name = "reply",
 	.run = run_reply,
 	.arity = 2,
-	.flags = CMD_LOCAL | CMD_NO_DATA | CMD_NEEDS_TYPES,
+	.flags = CMD_LOCAL | CMD_NO_DATA,
 };
 
 bool queued_answer(struct queued **q, struct slice reply)

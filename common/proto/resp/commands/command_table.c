@@ -117,17 +117,17 @@ static const struct command function_commands[] = {
 
 static const struct command memory_commands[] = {
 	HELP("memory|help", 0, GROUP_SERVER, "4.0.0"),
-	COMMAND("memory|usage", cmd_memory_usage, -3,
-		CMD_READ | CMD_NEEDS_TYPES, 2, 2, 1, KEY_RO, GROUP_SERVER,
-		"4.0.0", "", "Return the size of a key and its value in bytes",
+	COMMAND("memory|usage", cmd_memory_usage, -3, CMD_READ, 2, 2, 1, KEY_RO,
+		GROUP_SERVER, "4.0.0", "",
+		"Return the size of a key and its value in bytes",
 		"an estimate of memory and disk use"),
 	COMMANDS_END,
 };
 
 static const struct command object_commands[] = {
 	COMMAND("object|encoding", cmd_object_encoding, 3,
-		CMD_READ | CMD_KEYSPACE | CMD_NEEDS_TYPES, 2, 2, 1, KEY_RO,
-		GROUP_GENERIC, "2.2.3", "nondeterministic_output",
+		CMD_READ | CMD_KEYSPACE, 2, 2, 1, KEY_RO, GROUP_GENERIC,
+		"2.2.3", "nondeterministic_output",
 		"Return a value's encoding: int, embstr or raw",
 		"returns the encoding that Redis would use after a SET of the "
 		"value"),
@@ -272,9 +272,8 @@ static const struct command core_commands[] = {
 		GROUP_STRING, "1.0.0", "request_policy:multi_shard",
 		"Return the values of several keys", NULL),
 	COMMAND("move", cmd_move, 3,
-		CMD_WRITE | CMD_FAST | CMD_KEYSPACE | CMD_OTHER_DB |
-			CMD_NEEDS_TYPES,
-		1, 1, 1, RW_ACCESS_UPDATE, GROUP_GENERIC, "1.0.0", "",
+		CMD_WRITE | CMD_FAST | CMD_KEYSPACE | CMD_OTHER_DB, 1, 1, 1,
+		RW_ACCESS_UPDATE, GROUP_GENERIC, "1.0.0", "",
 		"Move a key to another database", NULL),
 	COMMAND("mset", cmd_mset, -3, CMD_WRITE | CMD_GROWS | CMD_BULK, 1, -1,
 		2, OW_UPDATE, GROUP_STRING, "1.0.1",

@@ -399,24 +399,19 @@ static void free_clone(struct txn_call *base)
 }
 
 /* What a leader must know to understand it. */
-static unsigned needs_of(const struct command *command, unsigned db)
+static unsigned needs_of(const struct command *command)
 {
 	if (command->group >= GROUP_FIRST_OF_7 || command->flags & CMD_NEEDS_7)
 		return FORWARD_NEEDS_7;
-	return db != 0 || command->flags & CMD_NEEDS_TYPES ||
-			       command->group >= GROUP_FIRST_WITH_TYPES
-		       ? FORWARD_NEEDS_TYPES
-		       : 0;
+	return 0;
 }
 
 static unsigned forward_flags(const struct call *c)
 {
-	unsigned flags =
-		needs_of(c->command, c->command->flags & CMD_EXEC ? 0 : c->db);
+	unsigned flags = needs_of(c->command);
 
 	for (size_t i = 0; i < c->conn->nqueued; i++)
-		flags |= needs_of(c->conn->queue[i]->command,
-				  c->conn->queue[i]->db);
+		flags |= needs_of(c->conn->queue[i]->command);
 	return flags |
 	       (c->command->flags & CMD_BLOCKING ? FORWARD_IF_CONNECTED : 0);
 }
