@@ -990,6 +990,18 @@ void fs_replace_abort(struct fs *fs, const char *path, struct file *f)
 	free(tmp);
 }
 
+ssize_t fs_read(struct fs *fs, const char *path, void *to, size_t size)
+{
+	struct file *f;
+	ssize_t n = fs_open(fs, path, FS_READ, &f);
+
+	if (n == 0) {
+		n = file_pread(f, to, size, 0);
+		file_close(f);
+	}
+	return n;
+}
+
 int fs_replace(struct fs *fs, const char *dir, const char *path,
 	       const void *data, size_t len)
 {

@@ -446,6 +446,11 @@ static inline void file_close(struct file *f)
  * instead of 6. Smaller pieces gain nothing more. */
 #define FS_SYNC_BYTES (256u << 10)
 
+/* Reads at most `size` bytes from the start of the file, and adds no NUL.
+ * Returns their number, or -errno. */
+MUST_CHECK ssize_t fs_read(struct fs *fs, const char *path, void *to,
+			   size_t size);
+
 /*
  * Makes `path` hold exactly these bytes, durably and all at once: writes
  * path.tmp, syncs it, renames it over path and syncs the directory `dir`. On

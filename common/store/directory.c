@@ -40,17 +40,36 @@ int directory_open(struct fs *fs, const char *dir, const char *name, int flags,
 	return r;
 }
 
-int directory_read(struct fs *fs, const char *dir, const char *name, char *to,
+int directory_read(struct fs *fs, const char *dir, const char *name, void *to,
 		   size_t size)
 {
-	struct file *f;
-	ssize_t n = directory_open(fs, dir, name, FS_READ, &f);
+	char *path = directory_path(dir, name);
+	ssize_t n = path != NULL ? fs_read(fs, path, to, size) : -ENOMEM;
 
-	if (n == 0) {
-		n = file_pread(f, to, size, 0);
-		file_close(f);
-	}
+	free(path);
 	return n < 0 ? (int)n : 0;
+}
+
+int directory_stat(struct fs *fs, const char *dir, const char *name,
+		   struct fs_identity *id)
+{
+	char *path = directory_path(dir, name);
+	int r = path != NULL ? fs_identify(fs, path, id) : -ENOMEM;
+
+	free(path);
+	return r;
+}
+
+static void add_name(void *names, const char *name)
+{
+	buf_append(names, name, strlen(name) + 1);
+}
+
+int directory_list(struct fs *fs, const char *dir, struct buf *names)
+{
+	int r = fs_list(fs, dir, add_name, names);
+
+	return buf_failed(names) ? -ENOMEM : r;
 }
 
 int directory_replace(struct fs *fs, const char *dir, const char *name,
@@ -173,15 +192,11 @@ int directory_prepare(struct fs *fs, const char *dir,
 {
 	struct contents c = {0};
 	struct fs_identity format;
-	char *path = directory_path(dir, "kv.format");
 	char shown[KEY_TEXT_MAX];
-	int r;
+	int r = directory_stat(fs, dir, "kv.format", &format);
 
-	if (path == NULL)
-		return err_set(KV_ENOMEM, "cannot open '%s': out of memory",
-			       dir);
-	r = fs_identify(fs, path, &format);
-	free(path);
+	if (r == -ENOMEM)
+		return err_sys(-r, "cannot open '%s'", dir);
 	if (r == 0 && options->front_end)
 		return err_set(KV_EUSAGE,
 			       "'%s' contains a store; a Ceph front end needs "
@@ -353,19 +368,14 @@ int directory_identify(struct store *s, bool has_segments)
 {
 	char *path = directory_path(s->dir, "kv.format");
 	char text[FORMAT_TEXT_MAX] = "";
-	struct file *f;
 	int r;
 
 	if (path == NULL)
 		return err_set(KV_ENOMEM, "cannot open '%s': out of memory",
 			       s->dir);
-	r = fs_open(s->fs, path, FS_READ, &f);
-	if (r == 0) {
-		ssize_t n = file_pread(f, text, sizeof(text) - 1, 0);
-
-		file_close(f);
-		r = n < 0 ? err_sys((int)-n, "cannot read '%s'", path)
-			  : format_parse(s, text, path);
+	r = (int)fs_read(s->fs, path, text, sizeof(text) - 1);
+	if (r >= 0) {
+		r = format_parse(s, text, path);
 	} else if (r != -ENOENT) {
 		r = err_sys(-r, "cannot read '%s'", path);
 	} else if (has_segments) {
@@ -382,13 +392,12 @@ int directory_identify(struct store *s, bool has_segments)
 
 int directory_remove(struct store *s, const struct buf *names)
 {
-	for (size_t at = 0; at < names->len;
-	     at += strlen(names->data + at) + 1) {
-		int r = directory_unlink(s->fs, s->dir, names->data + at);
+	NAMES_FOREACH (name, names) {
+		int r = directory_unlink(s->fs, s->dir, name);
 
 		if (r != 0 && r != -ENOENT)
 			return err_sys(-r, "cannot remove '%s/%s'", s->dir,
-				       names->data + at);
+				       name);
 	}
 	return 0;
 }

@@ -33,13 +33,23 @@ char *directory_path(const char *dir, const char *name);
 MUST_CHECK int directory_open(struct fs *fs, const char *dir, const char *name,
 			      int flags, struct file **out);
 MUST_CHECK int directory_read(struct fs *fs, const char *dir, const char *name,
-			      char *to, size_t size);
+			      void *to, size_t size);
+MUST_CHECK int directory_stat(struct fs *fs, const char *dir, const char *name,
+			      struct fs_identity *id);
 MUST_CHECK int directory_replace(struct fs *fs, const char *dir,
 				 const char *name, const char *bytes,
 				 size_t size);
 int directory_unlink(struct fs *fs, const char *dir, const char *name);
 int directory_move(struct fs *fs, const char *dir, const char *to,
 		   const char *name);
+
+/* Appends the names of all files, each with its NUL; 0 or -errno. */
+MUST_CHECK int directory_list(struct fs *fs, const char *dir,
+			      struct buf *names);
+#define NAMES_FOREACH(name, names)                                    \
+	for (const char *name = (names)->data;                        \
+	     (name) != NULL && (name) < (names)->data + (names)->len; \
+	     (name) += strlen(name) + 1)
 
 /* Makes the directory if asked to, refuses somebody else's; and,
  * once it is locked, reads or makes kv.format. */

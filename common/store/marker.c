@@ -8,32 +8,22 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-struct markers {
-	const char *prefix;
-	uint64_t below;
-	struct buf names;
-};
-
-static void note_marker(void *arg, const char *name)
-{
-	struct markers *m = arg;
-	uint64_t n;
-
-	if (numbered_name_parse(name, m->prefix, &n) && n < m->below)
-		buf_append(&m->names, name, strlen(name) + 1);
-}
-
 int directory_remove_markers(struct store *s, const char *prefix,
 			     uint64_t below)
 {
-	struct markers m = {.prefix = prefix, .below = below};
-	int r = fs_list(s->fs, s->dir, note_marker, &m);
+	struct buf names = {0}, old = {0};
+	int r = directory_list(s->fs, s->dir, &names);
+	uint64_t n;
 
-	if (buf_failed(&m.names))
+	NAMES_FOREACH (name, &names)
+		if (numbered_name_parse(name, prefix, &n) && n < below)
+			buf_append(&old, name, strlen(name) + 1);
+	if (buf_failed(&old))
 		r = -ENOMEM;
-	r = r == 0 ? directory_remove(s, &m.names)
+	r = r == 0 ? directory_remove(s, &old)
 		   : err_sys(-r, "cannot read '%s'", s->dir);
-	buf_release(&m.names);
+	buf_release(&old);
+	buf_release(&names);
 	return r;
 }
 

@@ -72,14 +72,8 @@ static bool read_stamp(struct fs *fs, const char *name, uint64_t version,
 		       struct fs_inode *inode)
 {
 	char text[STAMP_LEN + 1] = "", expected[STAMP_LEN + 1];
-	struct file *f;
-	ssize_t n;
 
-	if (fs_open(fs, name, FS_READ, &f) != 0)
-		return false;
-	n = file_pread(f, text, STAMP_LEN, 0);
-	file_close(f);
-	if (n != (ssize_t)STAMP_LEN)
+	if (fs_read(fs, name, text, STAMP_LEN) != (ssize_t)STAMP_LEN)
 		return false;
 	inode->generation = strtoull(text + FIELD_AT(1), NULL, 16);
 	inode->subvolume = strtoull(text + FIELD_AT(2), NULL, 16);

@@ -31,6 +31,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "coord/primary/primary_stamp.h"
+#include "store/directory.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -259,16 +260,10 @@ static int check_protocol(const char *text, size_t len, const char *path)
 
 static int read_text(struct fs *fs, const char *path, char *text, size_t *len)
 {
-	struct file *f;
-	ssize_t n;
-	int r = fs_open(fs, path, FS_READ, &f);
+	ssize_t n = fs_read(fs, path, text, 2 * STATE_MAX);
 
-	if (r == -ENOENT)
+	if (n == -ENOENT)
 		return KV_ENOTFOUND;
-	if (r != 0)
-		return err_sys(-r, "cannot read '%s'", path);
-	n = file_pread(f, text, 2 * STATE_MAX, 0);
-	file_close(f);
 	if (n < 0)
 		return err_sys((int)-n, "cannot read '%s'", path);
 	*len = (size_t)n;
@@ -353,14 +348,8 @@ void primary_state_pulse(struct fs *fs, const char *dir,
 bool primary_state_has_pulse(struct fs *fs, const char *dir)
 {
 	struct fs_identity id;
-	char *path;
-	bool there;
 
-	if (asprintf(&path, "%s/kv.pulse", dir) < 0)
-		return false;
-	there = fs_identify(fs, path, &id) == 0;
-	free(path);
-	return there;
+	return directory_stat(fs, dir, "kv.pulse", &id) == 0;
 }
 
 /* False only if it is there and names another file. */
@@ -371,18 +360,14 @@ static bool check_pulse(struct fs *fs, const char *dir,
 	unsigned long long inode, made, node = 0, origin = 0, version = 0,
 					sum = 0;
 	char text[PULSE_MAX] = "", *path;
-	bool told = false, copied;
-	struct file *f;
+	bool told, copied;
 
 	if (asprintf(&path, "%s/kv.pulse", dir) < 0)
 		return true;
-	if (fs_open(fs, path, FS_READ, &f) == 0) {
-		told = file_pread(f, text, sizeof(text) - 1, 0) > 0 &&
-		       sscanf(text, PULSE_TEXT, &inode, &made, &node, &origin,
-			      &version, &sum) >= 2 &&
-		       fs_identify(fs, path, &itself) == 0;
-		file_close(f);
-	}
+	told = fs_read(fs, path, text, sizeof(text) - 1) > 0 &&
+	       sscanf(text, PULSE_TEXT, &inode, &made, &node, &origin, &version,
+		      &sum) >= 2 &&
+	       fs_identify(fs, path, &itself) == 0;
 	copied = told && primary_stamp_is_copy(fs, path, pulse_version(text));
 	free(path);
 	*held = (struct primary_holdings){node, origin, version};
@@ -447,15 +432,11 @@ bool primary_state_stands(const struct primary_state *state, struct fs *fs,
 			  const char *dir)
 {
 	struct fs_identity there;
-	char *path;
-	bool stands;
+	int r = directory_stat(fs, dir, "kv.raft", &there);
 
-	if (asprintf(&path, "%s/kv.raft", dir) < 0)
+	if (r == -ENOMEM)
 		return true; /* to be asked again */
-	stands = fs_identify(fs, path, &there) == 0 &&
-		 fs_same(&there, &state->file);
-	free(path);
-	return stands;
+	return r == 0 && fs_same(&there, &state->file);
 }
 
 static int replace(struct primary_state *state, struct fs *fs, const char *dir,

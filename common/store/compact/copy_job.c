@@ -38,12 +38,9 @@ static uint64_t signature(struct store *s, enum copy_kind kind)
 
 static bool is_missing(const struct store *s, enum copy_kind kind)
 {
-	char *path = directory_path(s->dir, copy_names[kind]);
 	struct fs_identity id;
-	bool missing = path != NULL && fs_identify(s->fs, path, &id) == -ENOENT;
 
-	free(path);
-	return missing;
+	return directory_stat(s->fs, s->dir, copy_names[kind], &id) == -ENOENT;
 }
 
 /* If so, the state counts as failed until copy_job_end(). */

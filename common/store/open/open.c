@@ -99,10 +99,7 @@ static void orphans_to_leftovers(struct found *f)
 	enum segment_file kind;
 	uint64_t n;
 
-	for (size_t at = 0; at < f->indexes.len;
-	     at += strlen(f->indexes.data + at) + 1) {
-		const char *name = f->indexes.data + at;
-
+	NAMES_FOREACH (name, &f->indexes) {
 		if (segment_name_parse(name, &n, &kind) &&
 		    bsearch(&n, f->numbers, f->count, sizeof(n),
 			    compare_numbers) == NULL)
@@ -274,10 +271,9 @@ static int learn_number(struct store *s, struct file *f)
 /* Spares that an earlier owner left are as good as new ones. */
 static int adopt_spares(struct store *s, const struct buf *names)
 {
-	for (size_t at = 0; at < names->len;
-	     at += strlen(names->data + at) + 1) {
+	NAMES_FOREACH (name, names) {
 		struct spare spare = {
-			.path = directory_path(s->dir, names->data + at),
+			.path = directory_path(s->dir, name),
 			.adopted = true,
 		};
 		int r = spare.path == NULL ? -ENOMEM
@@ -299,7 +295,7 @@ static int adopt_spares(struct store *s, const struct buf *names)
 		if (r != 0)
 			r = err_sys(-r,
 				    "cannot reuse the spare segment '%s/%s'",
-				    s->dir, names->data + at);
+				    s->dir, name);
 		free(spare.path);
 		if (r != 0)
 			return r;

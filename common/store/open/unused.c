@@ -18,11 +18,6 @@
 /* Zeros beyond this many at the end of one segment stay. */
 #define TAIL_MAX ((uint64_t)64 << 20)
 
-static void note_name(void *arg, const char *name)
-{
-	buf_append(arg, name, strlen(name) + 1);
-}
-
 static bool is_disposable(const char *name)
 {
 	uint64_t n;
@@ -76,11 +71,9 @@ bool store_free_unused(struct fs *fs, const char *dir, bool damaged)
 
 	if (fs_room(fs, dir) >= ROOM_ENOUGH)
 		return false;
-	if (fs_list(fs, dir, note_name, &names) != 0 || buf_failed(&names))
+	if (directory_list(fs, dir, &names) != 0)
 		buf_clear(&names);
-	for (size_t at = 0; at < names.len; at += strlen(names.data + at) + 1) {
-		const char *name = names.data + at;
-
+	NAMES_FOREACH (name, &names) {
 		if (is_disposable(name))
 			freed |= directory_unlink(fs, dir, name) == 0;
 		else if (damaged && segment_name_parse(name, &n, &kind) &&

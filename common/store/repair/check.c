@@ -204,18 +204,6 @@ static int check_segment(struct store *s, struct segment *seg,
 
 #define TRIES 5u /* at a segment that changes while it is read */
 
-static void note_number(void *arg, const char *name)
-{
-	enum segment_file kind;
-	uint64_t number;
-	char bytes[8];
-
-	if (!segment_name_parse(name, &number, &kind) || kind != SEGMENT_LOG)
-		return;
-	put_le64(bytes, number);
-	buf_append(arg, bytes, sizeof(bytes));
-}
-
 static int check_once(struct store *s, uint64_t number,
 		      struct store_check_report *report, struct buf *all)
 {
@@ -281,7 +269,9 @@ static int check_in_use(const char *dir, struct fs *fs,
 {
 	struct store_options options = {
 		.fs = fs, .read_only = true, .unlocked = true};
-	struct buf numbers = {0};
+	struct buf names = {0};
+	enum segment_file kind;
+	uint64_t number;
 	struct store *s;
 	int r = store_open_unread(&s, dir, &options);
 
@@ -289,11 +279,13 @@ static int check_in_use(const char *dir, struct fs *fs,
 		return r;
 	report->in_use = s->either_kind = true;
 	r = directory_identify(s, true);
-	if (r == 0 && fs_list(s->fs, dir, note_number, &numbers) != 0)
+	if (r == 0 && directory_list(s->fs, dir, &names) != 0)
 		r = err_set(KV_EIO, "cannot read '%s'", dir);
-	for (size_t at = 0; r == 0 && at < numbers.len; at += 8)
-		r = check_changing(s, get_le64(numbers.data + at), report, all);
-	buf_release(&numbers);
+	NAMES_FOREACH (name, &names)
+		if (r == 0 && segment_name_parse(name, &number, &kind) &&
+		    kind == SEGMENT_LOG)
+			r = check_changing(s, number, report, all);
+	buf_release(&names);
 	(void)store_close(s);
 	return r;
 }

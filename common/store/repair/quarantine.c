@@ -17,12 +17,6 @@
 
 #define NUMBER_MAX 1000u
 
-static void note_name(void *arg, const char *name)
-{
-	if (store_owns_file(name))
-		buf_append(arg, name, strlen(name) + 1);
-}
-
 /* `to` is NULL to delete it. A missing file is no error. */
 static int remove_file(struct fs *fs, const char *dir, const char *to,
 		       const char *name)
@@ -43,12 +37,10 @@ static int remove_all(struct fs *fs, const char *dir, const char *to)
 	if (r == 0)
 		r = fs_sync_dir(fs, dir);
 	if (r == 0)
-		r = fs_list(fs, dir, note_name, &names);
-	if (buf_failed(&names))
-		r = -ENOMEM;
-	for (size_t at = 0; r == 0 && at < names.len;
-	     at += strlen(names.data + at) + 1)
-		r = remove_file(fs, dir, to, names.data + at);
+		r = directory_list(fs, dir, &names);
+	NAMES_FOREACH (name, &names)
+		if (r == 0 && store_owns_file(name))
+			r = remove_file(fs, dir, to, name);
 	if (r == 0 && to != NULL)
 		r = fs_sync_dir(fs, to);
 	if (r == 0)

@@ -27,26 +27,14 @@ static uint64_t sum_of(const struct store *s, const struct scrub_position *p)
 				    s->ident.id);
 }
 
-static struct file *open_position(struct fs *fs, const char *dir, int flags)
-{
-	char *path = directory_path(dir, STORE_SCRUB_FILE);
-	struct file *f = NULL;
-
-	if (path != NULL && fs_open(fs, path, flags & ~FS_CREATE, &f) != 0 &&
-	    (flags & FS_CREATE))
-		(void)!fs_open(fs, path, flags, &f);
-	free(path);
-	return f;
-}
-
 static void load_position(struct store *s)
 {
-	struct file *f = open_position(s->fs, s->dir, FS_READ);
 	struct scrub_state *state = &s->scrub;
-	struct scrub_position p;
+	struct scrub_position p = {0};
 
 	state->is_loaded = true;
-	if (f != NULL && file_pread(f, &p, sizeof(p), 0) == sizeof(p) &&
+	if (directory_read(s->fs, s->dir, STORE_SCRUB_FILE, &p, sizeof(p)) ==
+		    0 &&
 	    p.sum == sum_of(s, &p)) {
 		state->number = p.number;
 		state->at = p.at;
@@ -56,7 +44,6 @@ static void load_position(struct store *s)
 		state->ended_ms = p.ended_ms;
 		state->found = p.found;
 	}
-	file_close(f);
 }
 
 bool scrub_position_get(const struct store *s, struct scrub_position *p)
@@ -77,9 +64,11 @@ bool scrub_position_get(const struct store *s, struct scrub_position *p)
 void scrub_position_save(struct fs *fs, const char *dir,
 			 const struct scrub_position *p)
 {
-	struct file *f = open_position(fs, dir, FS_WRITE | FS_CREATE);
+	struct file *f = NULL;
 
-	if (f != NULL)
+	if (directory_open(fs, dir, STORE_SCRUB_FILE, FS_WRITE, &f) == 0 ||
+	    directory_open(fs, dir, STORE_SCRUB_FILE, FS_WRITE | FS_CREATE,
+			   &f) == 0)
 		(void)!file_pwrite(f, p, sizeof(*p), 0);
 	file_close(f);
 }

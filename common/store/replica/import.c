@@ -239,57 +239,22 @@ int store_import_finish(struct store_import *im, uint64_t index, uint64_t term)
 
 /* ---- what is there ---- */
 
-struct names {
-	struct buf list;   /* each with its NUL */
-	uint64_t segments; /* keep those of numbers up to here */
-	uint64_t count;
-	bool complete;
-};
-
-static void any_name(void *arg, const char *name)
+/* Whether the file is the old store's, if the new one has that many segments.
+ */
+static bool is_replaced(const char *name, uint64_t segments)
 {
-	struct names *n = arg;
-
-	buf_append(&n->list, name, strlen(name) + 1);
-}
-
-static void imported_name(void *arg, const char *name)
-{
-	struct names *n = arg;
 	enum segment_file kind;
 	uint64_t number;
 
-	n->count +=
-		segment_name_parse(name, &number, &kind) && kind == SEGMENT_LOG;
-	n->complete = n->complete || strcmp(name, "kv.format") == 0;
-}
-
-static void replaced_name(void *arg, const char *name)
-{
-	struct names *n = arg;
-	enum segment_file kind;
-	uint64_t number;
-
-	if ((segment_name_parse(name, &number, &kind) &&
-	     (number == 0 || number > n->segments)) ||
-	    spare_name_parse(name, &number))
-		buf_append(&n->list, name, strlen(name) + 1);
-}
-
-static int remove_all(struct fs *fs, const char *dir, const struct names *n)
-{
-	int r = buf_failed(&n->list) ? -ENOMEM : 0;
-
-	for (size_t at = 0; at < n->list.len && r == 0;
-	     at += strlen(n->list.data + at) + 1)
-		r = directory_unlink(fs, dir, n->list.data + at);
-	return r;
+	return (segment_name_parse(name, &number, &kind) &&
+		(number == 0 || number > segments)) ||
+	       spare_name_parse(name, &number);
 }
 
 int import_clear(struct fs *fs, const char *dir)
 {
 	char *incoming = directory_path(dir, IMPORT_DIR);
-	struct names n = {0};
+	struct buf names = {0};
 	int r = incoming == NULL ? -ENOMEM : fs_mkdir(fs, incoming);
 
 	/* kv.format goes first: what is left is not taken for complete. */
@@ -300,15 +265,16 @@ int import_clear(struct fs *fs, const char *dir)
 		if (r == -ENOENT)
 			r = 0;
 		if (r == 0)
-			r = fs_list(fs, incoming, any_name, &n);
-		if (r == 0)
-			r = remove_all(fs, incoming, &n);
+			r = directory_list(fs, incoming, &names);
+		NAMES_FOREACH (name, &names)
+			if (r == 0)
+				r = directory_unlink(fs, incoming, name);
 		if (r == 0)
 			r = fs_sync_dir(fs, incoming);
 	}
 	if (r == 0)
 		r = fs_sync_dir(fs, dir);
-	buf_release(&n.list);
+	buf_release(&names);
 	free(incoming);
 	return r;
 }
@@ -334,15 +300,16 @@ static int move_all(struct fs *fs, const char *incoming, const char *dir,
 static int complete_switch(struct fs *fs, const char *dir, uint64_t segments)
 {
 	char *incoming = directory_path(dir, IMPORT_DIR);
-	struct names old = {.segments = segments};
+	struct buf names = {0};
 	int r = incoming == NULL ? -ENOMEM : 0;
 
 	if (r == 0)
 		r = move_all(fs, incoming, dir, segments);
 	if (r == 0)
-		r = fs_list(fs, dir, replaced_name, &old);
-	if (r == 0)
-		r = remove_all(fs, dir, &old);
+		r = directory_list(fs, dir, &names);
+	NAMES_FOREACH (name, &names)
+		if (r == 0 && is_replaced(name, segments))
+			r = directory_unlink(fs, dir, name);
 	if (r == 0)
 		r = fs_sync_dir(fs, dir);
 	if (r == 0)
@@ -351,7 +318,7 @@ static int complete_switch(struct fs *fs, const char *dir, uint64_t segments)
 		r = directory_unlink(fs, dir, IMPORT_MARKER);
 	if (r == 0)
 		r = fs_sync_dir(fs, dir);
-	buf_release(&old.list);
+	buf_release(&names);
 	free(incoming);
 	return r == 0 ? 0
 		      : err_sys(-r, "cannot replace the store in '%s'", dir);
@@ -386,24 +353,33 @@ int import_resume(struct fs *fs, const char *dir)
 int store_import_switch(const char *dir, struct fs *fs)
 {
 	char *incoming = directory_path(dir, IMPORT_DIR);
-	struct names n = {0};
+	struct buf names = {0};
+	uint64_t number, segments = 0;
+	enum segment_file kind;
+	bool complete = false;
 	char text[MARKER_MAX];
 	int r = incoming == NULL ? -ENOMEM : 0;
 
 	if (fs == NULL)
 		fs = fs_posix();
 	if (r == 0)
-		r = fs_list(fs, incoming, imported_name, &n);
+		r = directory_list(fs, incoming, &names);
+	NAMES_FOREACH (name, &names) {
+		segments += segment_name_parse(name, &number, &kind) &&
+			    kind == SEGMENT_LOG;
+		complete = complete || strcmp(name, "kv.format") == 0;
+	}
+	buf_release(&names);
 	if (r != 0) {
 		r = err_sys(-r, "cannot read '%s/%s'", dir, IMPORT_DIR);
-	} else if (!n.complete) {
+	} else if (!complete) {
 		r = err_set(KV_EUSAGE, "no complete snapshot import in '%s'",
 			    dir);
 	} else {
-		marker_text(text, n.count, FORMAT_2);
+		marker_text(text, segments, FORMAT_2);
 		r = directory_replace(fs, dir, IMPORT_MARKER, text,
 				      strlen(text));
-		r = r == 0 ? complete_switch(fs, dir, n.count)
+		r = r == 0 ? complete_switch(fs, dir, segments)
 			   : err_sys(-r, "cannot replace the store in '%s'",
 				     dir);
 	}
