@@ -43,6 +43,23 @@ int err_set(int code, const char *fmt, ...)
 	return code;
 }
 
+int err_no_memory(const char *what)
+{
+	return err_set(KV_ENOMEM, "out of memory for %s", what);
+}
+
+void log_printf(void (*log)(void *arg, const char *line), void *arg,
+		const char *fmt, ...)
+{
+	char line[4096];
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(line, sizeof(line), fmt, ap);
+	va_end(ap);
+	log(arg, line);
+}
+
 static int code_from_errno(int errno_value)
 {
 	switch (errno_value) {

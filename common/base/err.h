@@ -31,6 +31,9 @@ int err_set(int code, const char *fmt, ...)
 int err_sys(int errno_value, const char *fmt, ...)
 	__attribute__((format(printf, 2, 3)));
 
+/* KV_ENOMEM, with the text "out of memory for WHAT". */
+int err_no_memory(const char *what);
+
 /* What err_set() kept last on this thread; "" if nothing. Valid until the
  * next call of err_set() on this thread. */
 const char *err_text(void);
@@ -42,5 +45,10 @@ int err_from_name(const char *name);
 
 /* The exit status that a program reports the code with. */
 int err_exit_status(int code);
+
+/* Formats a line, of at most 4 KiB, for a log callback. Leaves err_text()
+ * unchanged. */
+void log_printf(void (*log)(void *arg, const char *line), void *arg,
+		const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 
 #endif

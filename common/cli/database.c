@@ -36,16 +36,11 @@ static char *join(struct database *db, struct slice name)
 	return key;
 }
 
-static int no_memory(void)
-{
-	return err_sys(ENOMEM, "cannot select the database");
-}
-
 int database_key(struct database *db, char **name)
 {
 	if (db->number != 0 && **name != '\0')
 		*name = join(db, slice_str(*name));
-	return *name != NULL ? 0 : no_memory();
+	return *name != NULL ? 0 : err_no_memory("a database prefix");
 }
 
 int database_copy_key(struct database *db, struct slice *name)
@@ -55,7 +50,7 @@ int database_copy_key(struct database *db, struct slice *name)
 
 	*name = slice_of(key,
 			 database_prefix(room, db->number).len + name->len);
-	return key != NULL ? 0 : no_memory();
+	return key != NULL ? 0 : err_no_memory("a database prefix");
 }
 
 static int place(struct database *db, struct slice *name)
@@ -63,7 +58,7 @@ static int place(struct database *db, struct slice *name)
 	const char *key = db->number != 0 ? join(db, *name) : "";
 
 	if (key == NULL)
-		return no_memory();
+		return err_no_memory("a database prefix");
 	if (db->number != 0)
 		*name = slice_str(key);
 	return 0;

@@ -30,11 +30,6 @@ struct dump {
 	bool floor_damaged;
 };
 
-static int no_memory(void)
-{
-	return err_sys(ENOMEM, "cannot create a dump");
-}
-
 static int add_record(void *arg, const struct item *item)
 {
 	struct dump *d = arg;
@@ -67,7 +62,7 @@ static int print_page(void *arg)
 	int r = d->begun ? 0 : print_first_line(d);
 
 	if (r == 0 && buf_failed(&d->page))
-		r = no_memory();
+		r = err_no_memory("a dump");
 	if (r != 0 || d->page.len == 0)
 		return r;
 	dump_sum_add(d->sum, buf_slice(&d->page));
@@ -100,7 +95,7 @@ int print_dump(struct printer *p, const struct range *range)
 	r = d.sum != NULL
 		    ? client_scan(p->db, &whole, p->scan_flags | SCAN_EXACT,
 				  add_record, print_page, &d)
-		    : no_memory();
+		    : err_no_memory("a dump");
 	if (r == 0 && d.floor_damaged)
 		r = err_set(KV_EDAMAGED, "cannot dump the token floor: it is "
 					 "damaged; run 'kv-serve --check'");

@@ -60,11 +60,6 @@ static bool refs_grow(struct refs *refs)
 	return true;
 }
 
-static int no_memory(void)
-{
-	return err_set(KV_ENOMEM, "cannot sort a segment: out of memory");
-}
-
 static inline void note_shared(struct collect *c, struct slice key)
 {
 	size_t n = key.len < c->shared ? key.len : c->shared, same = 0;
@@ -142,7 +137,7 @@ static int refs_add(void *arg, const struct stored_item *item, uint64_t offset)
 	    (c->after.len != 0 && slice_cmp(item->key, c->after) <= 0))
 		return 0;
 	if (refs->count == refs->cap && !refs_grow(refs))
-		return no_memory();
+		return err_no_memory("sorting a segment");
 	if (item->flags & ITEM_TYPED &&
 	    replace_head(c, item, c->seg->base + offset))
 		return 0;
@@ -300,7 +295,7 @@ static int refs_sort(struct refs *refs, size_t shared)
 	struct sort s = {refs, malloc(refs->count * sizeof(*s.spare))};
 
 	if (s.spare == NULL)
-		return no_memory();
+		return err_no_memory("sorting a segment");
 	refs->count = sort_run(&s, refs->list, refs->count, shared, 0);
 	free(s.spare);
 	return 0;

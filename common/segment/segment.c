@@ -36,6 +36,16 @@ char *segment_path(const char *dir, uint64_t number, enum segment_file kind)
 	return asprintf(&path, "%s/%s", dir, name) < 0 ? NULL : path;
 }
 
+int segment_damaged(const struct segment *seg, uint64_t at, const char *what)
+{
+	char name[SEGMENT_NAME_MAX];
+
+	segment_name(name, seg->header.number, SEGMENT_LOG);
+	return err_set(KV_EDAMAGED, "'%s' is damaged at offset %llu%s%s", name,
+		       (unsigned long long)at, what != NULL ? ": " : "",
+		       what != NULL ? what : "");
+}
+
 /* 16 hexadecimal digits; what follows them, or NULL. */
 static const char *parse_digits(const char *name, uint64_t *n)
 {

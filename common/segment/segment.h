@@ -153,6 +153,9 @@ enum segment_file {
 void segment_name(char *buf, uint64_t number, enum segment_file kind);
 /* "DIR/0000000000000001.log"; NULL: out of memory. */
 char *segment_path(const char *dir, uint64_t number, enum segment_file kind);
+/* KV_EDAMAGED, with a text that names the log file, the offset and, unless it
+ * is NULL, `what`. */
+int segment_damaged(const struct segment *seg, uint64_t at, const char *what);
 /* True if `name` is that of a file of a segment. */
 bool segment_name_parse(const char *name, uint64_t *number,
 			enum segment_file *kind);

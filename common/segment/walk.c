@@ -25,15 +25,6 @@ void walk_begin(struct walk *w, const struct segment *seg, bool verify)
 	};
 }
 
-static int damaged(const struct segment *seg, uint64_t at, const char *what)
-{
-	char name[SEGMENT_NAME_MAX];
-
-	segment_name(name, seg->header.number, SEGMENT_LOG);
-	return err_set(KV_EDAMAGED, "'%s' is damaged at offset %llu: %s", name,
-		       (unsigned long long)at, what);
-}
-
 int walk_next(struct walk *w)
 {
 	if (w->at >= w->end)
@@ -41,10 +32,11 @@ int walk_next(struct walk *w)
 	segment_read_ahead_record(w->seg, w->at);
 	if (!codec_record(w->seg->format, w->seg->base + w->at, w->end - w->at,
 			  w->seg->seed, w->verify, &w->record))
-		return damaged(w->seg, w->at, "no valid record");
+		return segment_damaged(w->seg, w->at, "no valid record");
 	if (w->verify && !w->seg->header.compacted &&
 	    !record_follows(&w->record, &w->version))
-		return damaged(w->seg, w->at, "records are out of order");
+		return segment_damaged(w->seg, w->at,
+				       "records are out of order");
 	w->here = w->at;
 	w->at += RECORD_HEADER + w->record.length;
 	return 1;
@@ -61,14 +53,15 @@ int walk_items(const struct walk *w, walk_item_fn *fn, void *arg)
 
 		if (!codec_item(w->seg->format, w->seg->base + at, end - at,
 				&item))
-			return damaged(w->seg, at, "no valid item");
+			return segment_damaged(w->seg, at, "no valid item");
 		r = fn(arg, &item, at);
 		if (r != 0)
 			return r;
 		at += item.size;
 	}
 	return at == end ? 0
-			 : damaged(w->seg, at, "trailing bytes in a record");
+			 : segment_damaged(w->seg, at,
+					   "trailing bytes in a record");
 }
 
 static int stale_add(struct tail *tail, uint64_t at)
@@ -121,7 +114,7 @@ static int tail_look_behind(const struct segment *seg, struct tail *tail)
 		if (codec_record(seg->format, seg->base + at, seg->mapped - at,
 				 seg->seed, true, &rec) &&
 		    rec.synced > tail->end)
-			return damaged(
+			return segment_damaged(
 				seg, tail->end,
 				"an invalid record is followed by valid ones");
 		r = stale_add(tail, at);
@@ -189,8 +182,8 @@ int tail_find(const struct segment *seg, uint64_t from, bool entries,
 	if (!tail->final) {
 		tail_check_values(seg, tail);
 		r = tail->end < seg->least_end
-			    ? damaged(seg, tail->end,
-				      "synced records are missing")
+			    ? segment_damaged(seg, tail->end,
+					      "synced records are missing")
 			    : tail_look_behind(seg, tail);
 		if (r != 0)
 			tail_release(tail);

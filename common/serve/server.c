@@ -37,7 +37,6 @@
 #include <errno.h>
 #include <limits.h>
 #include <signal.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -90,17 +89,9 @@ struct server {
 	struct buf address; /* see server_address() */
 };
 
-__attribute__((format(printf, 2, 3))) static void say(struct server *server,
-						      const char *fmt, ...)
-{
-	char line[ERR_TEXT_MAX + 64];
-	va_list ap;
-
-	va_start(ap, fmt);
-	vsnprintf(line, sizeof(line), fmt, ap);
-	va_end(ap);
-	server->options.log(server->options.log_arg, line);
-}
+#define say(server, ...)                                             \
+	log_printf((server)->options.log, (server)->options.log_arg, \
+		   __VA_ARGS__)
 
 static void on_committed(void *arg, struct hub *hub, int failed)
 {
@@ -152,7 +143,9 @@ static void on_task_failed(void *arg)
 
 static void on_news(void *arg, const char *line)
 {
-	say(arg, "%s", line);
+	const struct server *server = arg;
+
+	say(server, "%s", line);
 }
 
 static void on_connection(void *arg, uv_stream_t *stream, int status)
@@ -604,8 +597,10 @@ static int open_without(struct server *server)
 	return store_open(&server->store, dir, &server->store_options);
 }
 
-static void log_upgrade(void *server, unsigned format)
+static void log_upgrade(void *arg, unsigned format)
 {
+	const struct server *server = arg;
+
 	say(server, "upgrading the store from format %u", format);
 }
 

@@ -60,12 +60,7 @@ static int missing(void *arg, uint64_t number)
  * them all, for others have what it holds; any other store has to go on. */
 static int lost_manifest(const struct segment *seg)
 {
-	char name[SEGMENT_NAME_MAX];
-
-	segment_name(name, seg->header.number, SEGMENT_LOG);
-	return err_set(KV_EDAMAGED,
-		       "'%s' is damaged at offset %u: no valid manifest", name,
-		       SEGMENT_MANIFEST_AT);
+	return segment_damaged(seg, SEGMENT_MANIFEST_AT, "no valid manifest");
 }
 
 /* Of one that was valid when the segment was opened. */

@@ -25,11 +25,6 @@ struct deferred {
 
 #define SHRINK_BYTES ((size_t)256 << 10)
 
-static int no_memory(void)
-{
-	return err_set(KV_ENOMEM, "out of memory for the index");
-}
-
 int store_load_expiry(struct store *s, struct slice key, location at,
 		      uint64_t expires_ms)
 {
@@ -40,7 +35,7 @@ int store_load_expiry(struct store *s, struct slice key, location at,
 		return expiry_put(s, key, at, expires_ms);
 	buf_append(&k->deferred, &d, sizeof(d));
 	k->deferred_need += EXPIRY_BYTES;
-	return buf_failed(&k->deferred) ? no_memory() : 0;
+	return buf_failed(&k->deferred) ? err_no_memory("the index") : 0;
 }
 
 static bool is_over(const struct store *s)
@@ -54,7 +49,7 @@ static int spill(struct store *s)
 {
 	s->limit.spilled +=
 		keydir_memory_used(&s->keys) + s->keys.deferred_need;
-	return keydir_clear(&s->keys) ? 0 : no_memory();
+	return keydir_clear(&s->keys) ? 0 : err_no_memory("the index");
 }
 
 int store_limit_load(struct store *s)

@@ -44,11 +44,6 @@ struct reading {
 	bool warned; /* about this prefix */
 };
 
-static int no_memory(void)
-{
-	return err_sys(ENOMEM, "cannot build the environment");
-}
-
 static void forget_variables(struct environment *e)
 {
 	while (e->count != 0)
@@ -74,7 +69,7 @@ int environment_allow(struct environment *e, const char *name)
 			       "case, such as PATH, not '%s'",
 			       name);
 	buf_append(&e->allowed, name, strlen(name) + 1);
-	return buf_failed(&e->allowed) ? no_memory() : 0;
+	return buf_failed(&e->allowed) ? err_no_memory("the environment") : 0;
 }
 
 /* ---- messages ---- */
@@ -84,7 +79,8 @@ static int keep_message(struct environment *e)
 {
 	if (err_text()[0] != '\0')
 		buf_append(&e->messages, err_text(), strlen(err_text()) + 1);
-	return buf_failed(&e->messages) ? no_memory() : err_set(0, "%s", "");
+	return buf_failed(&e->messages) ? err_no_memory("the environment")
+					: err_set(0, "%s", "");
 }
 
 /* Records err_text() as the reason for refusing a key. 0: read on. */
@@ -187,13 +183,13 @@ static int add(const struct reading *r, struct slice value, struct slice key)
 		void *grown = reallocarray(e->variables, cap, sizeof(void *));
 
 		if (grown == NULL)
-			return no_memory();
+			return err_no_memory("the environment");
 		e->variables = grown;
 		e->cap = cap;
 	}
 	v = malloc(sizeof(*v) + name.len + value.len + key.len + 2);
 	if (v == NULL)
-		return no_memory();
+		return err_no_memory("the environment");
 	*v = (struct variable){
 		.name = name, .value = value, .key = key, .layer = r->layer};
 	at = move_to(v->text, &v->name);
@@ -260,7 +256,7 @@ static int take_item(void *arg, const struct item *item)
 	buf_append_char(&r->name, '\0');
 	buf_append_char(&r->upper, '\0');
 	if (buf_failed(&r->name) || buf_failed(&r->upper))
-		return no_memory();
+		return err_no_memory("the environment");
 	if (check_item(r, item) != 0)
 		return refuse(r);
 	code = check_separator(r, item->key);
@@ -335,7 +331,7 @@ static int merge(struct reading *r)
 		inherited++;
 	e->merged = calloc(inherited + e->count + 1, sizeof(char *));
 	if (e->merged == NULL)
-		return no_memory();
+		return err_no_memory("the environment");
 	for (size_t i = 0; code == 0 && i < inherited; i++) {
 		struct slice name =
 			slice_of(environ[i], strcspn(environ[i], "="));
@@ -473,7 +469,7 @@ int environment_write(const struct environment *e, bool for_terminal,
 	if (!buf_failed(out))
 		return 0;
 	buf_clear(out);
-	return no_memory();
+	return err_no_memory("the environment");
 }
 
 int environment_become(const struct environment *e, char *const *command,

@@ -152,15 +152,10 @@ static void begin_row(struct csv_rows *r)
 	r->complete = false;
 }
 
-static int no_memory(void)
-{
-	return err_sys(ENOMEM, "cannot read the row");
-}
-
 static int row_result(const struct csv_rows *r)
 {
 	if (csv_row_failed(&r->row))
-		return no_memory();
+		return err_no_memory("a row");
 	if (r->row.n > CSV_COLUMNS_MAX)
 		return err_set(KV_ETOOBIG, "the row has more than %u columns",
 			       CSV_COLUMNS_MAX);
@@ -190,7 +185,7 @@ static int pass_quote(struct csv_rows *r, const char *p)
 	size_t done;
 
 	if (lib.csv_error(&r->parser) != CSV_EPARSE)
-		return no_memory();
+		return err_no_memory("a row");
 	if (*p != '"')
 		return err_set(KV_EDATA,
 			       "unexpected text after a closing quote; write a "
@@ -203,7 +198,7 @@ static int pass_quote(struct csv_rows *r, const char *p)
 	done = parse(r, p, 1);
 	r->stray_quotes++;
 	lib.csv_set_opts(&r->parser, STRICT);
-	return done == 1 ? 0 : no_memory();
+	return done == 1 ? 0 : err_no_memory("a row");
 }
 
 int csv_rows_feed(struct csv_rows *r, struct slice text, size_t *used)

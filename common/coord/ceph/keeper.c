@@ -85,13 +85,11 @@ static void rest(struct keeper *k, uint64_t until_ms)
 /* That others do the work is no failure. */
 static void complain(struct keeper *k, int code)
 {
-	char line[ERR_TEXT_MAX + 64];
-
 	if (code == 0 || code == KV_ELOCKED || code == KV_ECONDITION)
 		return;
-	snprintf(line, sizeof(line),
-		 "background work failed and will be retried: %s", err_text());
-	k->options.log(k->options.log_arg, line);
+	log_printf(k->options.log, k->options.log_arg,
+		   "background work failed and will be retried: %s",
+		   err_text());
 }
 
 /* The root's lock is never given back: it keeps others from sweeping before the
@@ -317,7 +315,7 @@ static void note_large_tag(struct keeper *k, struct bucket *b)
 	struct omap_size limit = ceph_omap_limit(k->layout.ceph);
 	struct slice tag;
 	enum census_level level = census_level(&k->census, limit, &tag);
-	char line[ERR_TEXT_MAX + KEY_TEXT_MAX], text[KEY_TEXT_MAX];
+	char text[KEY_TEXT_MAX];
 	struct large_tag *known;
 
 	if (b->user == NULL && level != CENSUS_SAFE)
@@ -326,18 +324,17 @@ static void note_large_tag(struct keeper *k, struct bucket *b)
 	if (known == NULL)
 		return;
 	if (level > known->level) {
-		snprintf(line, sizeof(line),
-			 "hash tag {%s} cannot be split, and its bucket '%s' "
-			 "has at least %" PRIu64 " entries and %" PRIu64
-			 " bytes, %s "
-			 "Ceph's large-omap threshold of %" PRIu64
-			 " entries or %" PRIu64
-			 " bytes: spread the keys over more hash tags",
-			 key_text(tag, text), b->object,
-			 k->census.entries.total, k->census.bytes.total,
-			 level == CENSUS_OVER ? "over" : "near", limit.entries,
-			 limit.bytes);
-		k->options.log(k->options.log_arg, line);
+		log_printf(k->options.log, k->options.log_arg,
+			   "hash tag {%s} cannot be split, and its bucket '%s' "
+			   "has at least %" PRIu64 " entries and %" PRIu64
+			   " bytes, %s "
+			   "Ceph's large-omap threshold of %" PRIu64
+			   " entries or %" PRIu64
+			   " bytes: spread the keys over more hash tags",
+			   key_text(tag, text), b->object,
+			   k->census.entries.total, k->census.bytes.total,
+			   level == CENSUS_OVER ? "over" : "near",
+			   limit.entries, limit.bytes);
 	}
 	*known = (struct large_tag){level, clock_monotonic_ms()};
 }

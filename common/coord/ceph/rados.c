@@ -249,7 +249,6 @@ int rados_new(struct coord **out, const struct rados_options *options,
 		.free = rados_free,
 	};
 	struct rados *r = calloc(1, sizeof(*r));
-	char line[ERR_TEXT_MAX];
 	struct ceph *ceph;
 	int code;
 
@@ -273,10 +272,9 @@ int rados_new(struct coord **out, const struct rados_options *options,
 		rados_free(&r->coord);
 		return code;
 	}
-	snprintf(line, sizeof(line), "%s store in Ceph pool '%s'",
-		 r->layout.is_new ? "created a new, empty" : "serving the",
-		 r->pool);
-	events->log(events->arg, line);
+	log_printf(events->log, events->arg, "%s store in Ceph pool '%s'",
+		   r->layout.is_new ? "created a new, empty" : "serving the",
+		   r->pool);
 	*out = &r->coord;
 	return 0;
 }

@@ -82,16 +82,13 @@ struct relay {
 /* Once for each kind of failure in a row. */
 static void complain(struct relay *r, int code)
 {
-	char line[ERR_TEXT_MAX + 64];
-
 	if (code == KV_ECONDITION || code == r->complained)
 		return;
 	r->complained = code;
 	if (code == 0)
 		return;
-	snprintf(line, sizeof(line),
-		 "cannot use the change log, and will retry: %s", err_text());
-	r->events.log(r->events.arg, line);
+	log_printf(r->events.log, r->events.arg,
+		   "cannot use the change log, and will retry: %s", err_text());
 }
 
 /* Positions and cursors are those of the first journal that was seen. */

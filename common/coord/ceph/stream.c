@@ -92,11 +92,6 @@ static void stream_free(struct stream *f)
 	free(f);
 }
 
-static int no_memory(void)
-{
-	return err_set(KV_ENOMEM, "out of memory for a change stream");
-}
-
 static int refuse_no_log(void)
 {
 	return err_set(KV_EUSAGE,
@@ -183,7 +178,7 @@ static void on_page(struct stream *f, const struct reply *reply)
 	if (reply_clone(&f->page, reply, &f->memory))
 		ask_barrier(f, SYNCING);
 	else
-		fail(f, no_memory(), err_text());
+		fail(f, err_no_memory("a change stream"), err_text());
 }
 
 static void on_reply(void *arg, const struct request *req,
@@ -374,7 +369,7 @@ static int keep_held(struct stream *f)
 	buf_append_slice(bytes, item->key);
 	buf_append_slice(bytes, item->value);
 	if (buf_failed(bytes))
-		return no_memory();
+		return err_no_memory("a change stream");
 	item->key.data = bytes->data;
 	item->value.data = bytes->data + item->key.len;
 	return 0;
@@ -524,7 +519,7 @@ static void stream_close(struct subscription *s)
 static int parse_start(struct stream *f, struct slice after)
 {
 	if (buf_failed(&f->prefix))
-		return no_memory();
+		return err_no_memory("a change stream");
 	if (after.len == 0)
 		return 0;
 	if (slice_eq(after, slice_str("oldest"))) {
@@ -561,7 +556,7 @@ int streams_open(struct streams *s, const struct request *req,
 		return err_set(KV_EUSAGE, "a store in Ceph has no raw stream");
 	f = malloc(sizeof(*f));
 	if (f == NULL)
-		return no_memory();
+		return err_no_memory("a change stream");
 	*f = (struct stream){
 		.subscription = {stream_step, stream_close},
 		.streams = s,

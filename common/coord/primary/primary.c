@@ -8,7 +8,6 @@
 #include "base/random.h"
 #include "txn/txn.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -434,17 +433,6 @@ static int primary_open_core(struct primary *p)
 #define UNCOMMITTED_MAX ((size_t)64 << 20)
 /* A node that writes makes kv.pulse anew this often; that takes 0.1 ms. */
 #define PULSE_MS 1000u
-
-void primary_say(struct primary *p, const char *fmt, ...)
-{
-	char line[ERR_TEXT_MAX + 64];
-	va_list ap;
-
-	va_start(ap, fmt);
-	vsnprintf(line, sizeof(line), fmt, ap);
-	va_end(ap);
-	p->events.log(p->events.arg, line);
-}
 
 uint64_t primary_mix(uint64_t x)
 {

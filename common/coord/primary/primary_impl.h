@@ -124,8 +124,8 @@ struct primary {
 
 /* ---- primary.c ---- */
 
-__attribute__((format(printf, 2, 3))) void primary_say(struct primary *p,
-						       const char *fmt, ...);
+#define primary_say(p, ...) \
+	log_printf((p)->events.log, (p)->events.arg, __VA_ARGS__)
 
 /* Gives up for good: kv.raft cannot be written, or the core is out of memory.
  */

@@ -10,7 +10,6 @@
 #include "store/secondary.h"
 
 #include <assert.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,17 +23,6 @@
 #define START_MS 1000u
 /* One that left a question unanswered is asked again after so long. */
 #define SILENT_MS 1000u
-
-void quorum_say(struct quorum *q, const char *fmt, ...)
-{
-	char line[ERR_TEXT_MAX + 64];
-	va_list ap;
-
-	va_start(ap, fmt);
-	vsnprintf(line, sizeof(line), fmt, ap);
-	va_end(ap);
-	q->events.log(q->events.arg, line);
-}
 
 /* ---- liveness ---- */
 

@@ -184,7 +184,9 @@ static void on_start_side_job(void *arg, void (*run)(void *job),
 
 static void on_log(void *arg, const char *line)
 {
-	quorum_say(arg, "members: %s", line);
+	const struct quorum *q = arg;
+
+	quorum_say(q, "members: %s", line);
 }
 
 /* ---- life ---- */

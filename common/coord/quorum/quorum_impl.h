@@ -404,8 +404,8 @@ static inline uint64_t quorum_new_id(struct quorum_requests *requests)
 
 /* ---- quorum.c ---- */
 
-__attribute__((format(printf, 2, 3))) void quorum_say(struct quorum *q,
-						      const char *fmt, ...);
+#define quorum_say(q, ...) \
+	log_printf((q)->events.log, (q)->events.arg, __VA_ARGS__)
 /* Call whenever the Raft group may have committed something. */
 void quorum_adopt_members(struct quorum *q);
 

@@ -4,6 +4,7 @@
 #include "serve/loop/audit.h"
 
 #include "base/clock.h"
+#include "base/err.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -59,12 +60,8 @@ bool audit_is_due(const struct audit *a, bool stopping)
 static void log_count(uint64_t count, const char *source, audit_log_fn *log,
 		      void *arg)
 {
-	char line[AUDIT_SOURCE_MAX + 64];
-
-	(void)snprintf(line, sizeof(line),
-		       "audit: %" PRIu64 " more %s in the last second", count,
-		       source);
-	log(arg, line);
+	log_printf(log, arg, "audit: %" PRIu64 " more %s in the last second",
+		   count, source);
 }
 
 void audit_flush(struct audit *a, audit_log_fn *log, void *arg)

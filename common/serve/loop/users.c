@@ -154,11 +154,8 @@ static int take_line(struct users *users, char *line)
 static void doubt(const struct users *users, const char *path, unsigned n,
 		  const char *what)
 {
-	char line[ERR_TEXT_MAX];
-
-	snprintf(line, sizeof(line), "users file '%s', line %u: %s", path, n,
-		 what);
-	users->wrong.log(users->wrong.log_arg, line);
+	log_printf(users->wrong.log, users->wrong.log_arg,
+		   "users file '%s', line %u: %s", path, n, what);
 }
 
 static void doubt_rights(const struct users *users, const char *path,
@@ -344,16 +341,14 @@ static void note_wrong(struct wrong_tokens *w, const struct login *login,
 	const char *from = login->is_trusted || login->from == NULL
 				   ? "the Unix socket"
 				   : login->from;
-	char line[256];
 
 	w->count++;
 	if (!audit_admit(&w->audit, "failed authentications", NULL, from))
 		return;
-	snprintf(line, sizeof(line),
-		 "authentication failed: invalid token from %s (%s); %llu "
-		 "since startup",
-		 from, protocol, (unsigned long long)w->count);
-	w->log(w->log_arg, line);
+	log_printf(w->log, w->log_arg,
+		   "authentication failed: invalid token from %s (%s); %llu "
+		   "since startup",
+		   from, protocol, (unsigned long long)w->count);
 }
 
 bool users_login(struct users *users, struct login *login, const char *protocol,

@@ -18,7 +18,6 @@ static unsigned check(struct disk_watch *w, uint64_t *began_ms)
 	uint64_t waited = io_wait_longest_ms(), now = clock_monotonic_ms();
 	bool stalled = waited >= DISK_STALL_MS;
 	unsigned next = stalled ? POLL_MS : DISK_STALL_MS - (unsigned)waited;
-	char line[128];
 
 	if (stalled == atomic_load(&w->stalled))
 		return next;
@@ -27,12 +26,11 @@ static unsigned check(struct disk_watch *w, uint64_t *began_ms)
 		atomic_fetch_add(&w->stalls, 1);
 	}
 	atomic_store(&w->stalled, stalled);
-	snprintf(line, sizeof(line),
-		 stalled ? "the disk is stalled: a sync or write has been "
-			   "hanging for %.1f s"
-			 : "the disk is responding again after %.1f s",
-		 (double)(now - *began_ms) / 1000);
-	w->log(w->log_arg, line);
+	log_printf(w->log, w->log_arg,
+		   stalled ? "the disk is stalled: a sync or write has been "
+			     "hanging for %.1f s"
+			   : "the disk is responding again after %.1f s",
+		   (double)(now - *began_ms) / 1000);
 	return next;
 }
 

@@ -10,7 +10,6 @@
 #include "store/store.h"
 
 #include <bsd/stdlib.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <xxhash.h>
@@ -21,21 +20,14 @@
 /* The same complaint is written to the log once in so long a time. */
 #define NODE_COMPLAIN_MS 60000u
 
-__attribute__((format(printf, 2, 3))) static void node_say(struct node *node,
-							   const char *fmt, ...)
-{
-	char line[ERR_TEXT_MAX + 512];
-	va_list ap;
-
-	va_start(ap, fmt);
-	vsnprintf(line, sizeof(line), fmt, ap);
-	va_end(ap);
-	node->host.log(node->host.log_arg, line);
-}
+#define node_say(node, ...) \
+	log_printf((node)->host.log, (node)->host.log_arg, __VA_ARGS__)
 
 static void node_log(void *arg, const char *line)
 {
-	node_say(arg, "%s", line);
+	const struct node *node = arg;
+
+	node_say(node, "%s", line);
 }
 
 /* ---- links ---- */

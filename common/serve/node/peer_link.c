@@ -77,14 +77,12 @@ struct peer_link {
 
 static void complain(struct peer_link *link, const char *why)
 {
-	char line[ERR_TEXT_MAX + 128];
-
 	if (strcmp(link->complaint, why) == 0)
 		return;
 	snprintf(link->complaint, sizeof(link->complaint), "%s", why);
-	snprintf(line, sizeof(line), "no link to '%s' at %s: %s", link->to.name,
-		 link->to.address, why);
-	link->events.log(link->events.arg, line);
+	log_printf(link->events.log, link->events.arg,
+		   "no link to '%s' at %s: %s", link->to.name, link->to.address,
+		   why);
 }
 
 static void on_conn_closed(uv_handle_t *handle)

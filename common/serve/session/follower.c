@@ -93,11 +93,6 @@ static void on_tick(uv_timer_t *timer)
 		uv_timer_stop(timer);
 }
 
-static int no_memory(void)
-{
-	return err_set(KV_ENOMEM, "out of memory for a change stream");
-}
-
 /* The log also has other clients' IDs and the checksum seeds, which only a user
  * who can write could misuse. */
 static int check_raw(const struct follower *f)
@@ -155,7 +150,7 @@ static int begin(struct hub *hub, struct follower *f, const struct request *req)
 	uint64_t id = hub->node != NULL ? node_cluster_id(hub->node) : 0;
 
 	if (buf_failed(&f->prefix) || buf_failed(&f->tag))
-		return no_memory();
+		return err_no_memory("a change stream");
 	if (hub->coord->ops->subscribe != NULL)
 		return subscribe(hub, f, req);
 	if (hub->node != NULL && node_check_copy(hub->node) != 0)
@@ -185,11 +180,12 @@ int follower_begin(struct session *s, const struct request *req,
 		resume(f);
 		buf_clear(&f->tag);
 		buf_append_slice(&f->tag, tag);
-		return buf_failed(&f->tag) ? no_memory() : 0;
+		return buf_failed(&f->tag) ? err_no_memory("a change stream")
+					   : 0;
 	}
 	f = calloc(1, sizeof(*f));
 	if (f == NULL)
-		return no_memory();
+		return err_no_memory("a change stream");
 	f->session = s;
 	buf_append_slice(&f->prefix, req->range.prefix);
 	buf_append_slice(&f->tag, tag);
@@ -314,7 +310,7 @@ static int read_raw(struct hub *hub, struct follower *f,
 		buf_advance(out, line.len);
 	} else {
 		buf_clear(out);
-		r = no_memory();
+		r = err_no_memory("a change stream");
 	}
 	buf_release(&line);
 	return r;

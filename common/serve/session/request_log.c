@@ -6,6 +6,7 @@
 #include "serve/session/request_log.h"
 
 #include "base/clock.h"
+#include "base/err.h"
 #include "coord/coord.h"
 #include "serve/loop/threads.h"
 #include "serve/node/node.h"
@@ -64,13 +65,11 @@ void slow_hold(struct timed *timed, const struct reply *reply)
 /* Whether there is to be another line in this second. */
 static bool may_say_slow(struct slow *slow, uint64_t now)
 {
-	char line[80];
-
 	if (slow->second != now / SECOND) {
-		snprintf(line, sizeof(line),
-			 "%u more slow requests were not logged", slow->more);
 		if (slow->more != 0)
-			slow->log(slow->log_arg, line);
+			log_printf(slow->log, slow->log_arg,
+				   "%u more slow requests were not logged",
+				   slow->more);
 		slow->second = now / SECOND;
 		slow->said = slow->more = 0;
 	}
@@ -89,16 +88,14 @@ static void say_slow(const struct timed *timed, size_t told, uint64_t took,
 	const struct session *s = r->session;
 	const char *protocol;
 	struct slice op = request_kind_name(timed->kinds[0], &protocol);
-	char line[512];
 
-	snprintf(line, sizeof(line),
-		 "slow: %s %.*s%s from %s took %llu ms, %llu of them %s; "
-		 "request %zu bytes, reply %zu bytes",
-		 protocol, (int)op.len, op.data,
-		 timed->n > 1 ? " and more" : "", transport_name(&s->transport),
-		 (unsigned long long)(took / MS),
-		 (unsigned long long)(longest / MS), what, r->asked, told);
-	s->hub->slow.log(s->hub->slow.log_arg, line);
+	log_printf(
+		s->hub->slow.log, s->hub->slow.log_arg,
+		"slow: %s %.*s%s from %s took %llu ms, %llu of them %s; "
+		"request %zu bytes, reply %zu bytes",
+		protocol, (int)op.len, op.data, timed->n > 1 ? " and more" : "",
+		transport_name(&s->transport), (unsigned long long)(took / MS),
+		(unsigned long long)(longest / MS), what, r->asked, told);
 }
 
 /* What a node does until it has a reply. */
@@ -210,12 +207,10 @@ static void say(const struct session *s, const struct rights *rights,
 {
 	const struct slow *log = &s->hub->slow;
 	bool named = user_of(rights) != NULL;
-	char line[4 * ERR_TEXT_MAX + 512];
 
-	snprintf(line, sizeof(line), "%s%s: %s %s%s%s%s", what, whom, how,
-		 named ? "'" : "", named ? rights->name : "",
-		 named ? "' at " : "", transport_name(&s->transport));
-	log->log(log->log_arg, line);
+	log_printf(log->log, log->log_arg, "%s%s: %s %s%s%s%s", what, whom, how,
+		   named ? "'" : "", named ? rights->name : "",
+		   named ? "' at " : "", transport_name(&s->transport));
 }
 
 static void note_command(const struct session *s, const struct request *req,

@@ -20,11 +20,6 @@
 
 #include <stdlib.h>
 
-static int no_memory(const struct store *s)
-{
-	return err_set(KV_ENOMEM, "cannot open '%s': out of memory", s->dir);
-}
-
 static void demand_release(struct demand *d)
 {
 	merge_end(&d->merge);
@@ -65,7 +60,7 @@ static int note_known(struct store *s, struct slice key)
 
 	put_le64(len, key.len);
 	if (buf_reserve(&d->known, sizeof(len) + key.len) == NULL)
-		return no_memory(s);
+		return err_no_memory("the index");
 	buf_append(&d->known, len, sizeof(len));
 	buf_append_slice(&d->known, key);
 	d->nknown++;
@@ -144,7 +139,7 @@ static int begin_merge(struct store *s)
 
 	d->segs = calloc(s->segs.nslots + 1, sizeof(struct segment *));
 	if (d->segs == NULL)
-		return no_memory(s);
+		return err_no_memory("the index");
 	SEGMENTS_FOREACH (seg, &s->segs) {
 		if (seg->file != NULL)
 			d->segs[n++] = seg;
@@ -186,7 +181,7 @@ int demand_begin(struct store *s)
 
 	s->demand = calloc(1, sizeof(*s->demand));
 	s->collector.swept = true; /* a sweep reads more than was asked for */
-	r = s->demand == NULL ? no_memory(s) : begin_merge(s);
+	r = s->demand == NULL ? err_no_memory("the index") : begin_merge(s);
 	return r != 0 ? r : load_compression(s);
 }
 
@@ -214,7 +209,7 @@ static int forget_keys(struct store *s)
 		snapshots_drop(s);
 	history_clear(&s->history);
 	if (!keydir_clear(&s->keys))
-		return no_memory(s);
+		return err_no_memory("the index");
 	SEGMENTS_FOREACH (seg, &s->segs)
 		seg->live = seg->tombstones = 0;
 	return 0;
@@ -319,7 +314,7 @@ int demand_generation(struct store *s, uint64_t generation)
 		d->generations = index_new();
 	if (d->generations == NULL ||
 	    index_put(d->generations, owner, 0, &existed, &old) != 0)
-		return no_memory(s);
+		return err_no_memory("the index");
 	if (existed)
 		return 0;
 	d->interrupted = true;

@@ -22,11 +22,6 @@ struct known_damage {
 	struct slice key; /* in view_values.kept */
 };
 
-static int no_memory(void)
-{
-	return err_set(KV_ENOMEM, "cannot search: out of memory");
-}
-
 /* A flush may be sealing the headers, so only their lengths are copied. */
 static void copy_records(char *to, const char *from, size_t size)
 {
@@ -46,7 +41,7 @@ static int copy_pending(const struct store *s, struct view_segment *vs)
 
 	vs->pending = calloc(1, vs->tail - vs->durable);
 	if (vs->pending == NULL)
-		return no_memory();
+		return err_no_memory("a search");
 	while (at < vs->tail) {
 		const struct group *g = pipeline_find(&s->commit, vs->seg, at);
 
@@ -144,12 +139,12 @@ static int copy_damage(struct log_view *v, struct store *s)
 		char *key = arena_alloc(&v->values.kept, 1, d.key.len);
 
 		if (key == NULL)
-			return no_memory();
+			return err_no_memory("a search");
 		d.key.data = memcpy(key, d.key.data, d.key.len);
 		if (keydir_get(&s->keys, d.key, &d.at))
 			buf_append(&v->damage, &d, sizeof(d));
 	}
-	return buf_failed(&v->damage) ? no_memory() : 0;
+	return buf_failed(&v->damage) ? err_no_memory("a search") : 0;
 }
 
 int log_view_open(struct log_view **out, struct store *s, enum view_kind kind)
@@ -163,7 +158,7 @@ int log_view_open(struct log_view **out, struct store *s, enum view_kind kind)
 		return r;
 	v = calloc(1, sizeof(*v) + s->segs.nslots * sizeof(v->segments[0]));
 	if (v == NULL)
-		return no_memory();
+		return err_no_memory("a search");
 	v->store = s;
 	v->kind = kind;
 	v->has_system_bits = live->tracked;
@@ -180,7 +175,7 @@ int log_view_open(struct log_view **out, struct store *s, enum view_kind kind)
 					keeps || !may_roll_back(s));
 	if (r == 0 && kind != VIEW_LOG && !live->tracked &&
 	    !live->snapshot.valid)
-		r = no_memory();
+		r = err_no_memory("a search");
 	if (keeps)
 		(void)liveness_keep_returning(s, false);
 	if (r == 0 && kind == VIEW_NOW)

@@ -21,11 +21,6 @@
 #define KEPT_MIN (4u << 20) /* bytes that are kept in any case */
 #define KEPT_MS 600000u	    /* for more, if there has been a subscriber */
 
-static int no_memory(void)
-{
-	return err_set(KV_ENOMEM, "out of memory for a deleted range");
-}
-
 static uint64_t step_keys(const struct store *s)
 {
 	return (uint64_t)STEP_KEYS * s->options.step;
@@ -78,7 +73,7 @@ static int settle_accounts(struct store *s, struct deleted_range *range)
 	uint64_t left = step_keys(s);
 
 	if (range->keys != NULL && !begin_step(range->keys, range, &w))
-		return no_memory();
+		return err_no_memory("a deleted range");
 	for (; w.inside; range_next(&w)) {
 		location l = index_cursor_location(&w.cursor);
 
@@ -103,7 +98,7 @@ static int expiries_by_items(struct store *s, struct deleted_range *range)
 	uint64_t work = 0, seq;
 
 	if (!begin_step(range->keys, range, &w))
-		return no_memory();
+		return err_no_memory("a deleted range");
 	for (; w.inside; range_next(&w)) {
 		location l = index_cursor_location(&w.cursor);
 		struct slice key = buf_slice(&w.key);
@@ -126,7 +121,7 @@ static int expiries_by_index(struct store *s, struct deleted_range *range)
 	uint64_t work = 0;
 
 	if (!begin_step(s->keys.expiries, range, &w))
-		return no_memory();
+		return err_no_memory("a deleted range");
 	while (w.inside) {
 		struct expiry_entry e;
 		bool stale = expiry_read(s, &w.cursor, &w.key, &e) &&

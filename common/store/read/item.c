@@ -32,15 +32,6 @@ __attribute__((cold, noinline)) static bool damage_ask_disk(struct segment *seg,
 	return file_remap(seg->file, seg->base, from, to - from) == 0;
 }
 
-static int damaged_item(const struct segment *seg, uint64_t at)
-{
-	char name[SEGMENT_NAME_MAX];
-
-	segment_name(name, seg->header.number, SEGMENT_LOG);
-	return err_set(KV_EDAMAGED, "'%s' is damaged at offset %llu", name,
-		       (unsigned long long)at);
-}
-
 /* The segment's index has the last item of each key in it. */
 __attribute__((cold)) static bool fits_index(const struct segment *seg,
 					     uint64_t at,
@@ -102,7 +93,7 @@ int store_item(const struct store *s, location l, struct stored_item *item,
 		if (!read_item(seg, at, item) &&
 		    !(damage_ask_disk(seg, l) && read_item(seg, at, item)) &&
 		    segment_substitute(seg, at, item) == NULL)
-			return damaged_item(seg, at);
+			return segment_damaged(seg, at, NULL);
 		if (item->version > s->commit.agreed)
 			*seq = item->version;
 		return 0;
@@ -116,7 +107,7 @@ int store_item(const struct store *s, location l, struct stored_item *item,
 	}
 	/* Only what lies in a segment is ever indexed; should that fail, it is
 	 * an error for one key. */
-	return damaged_item(seg, at);
+	return segment_damaged(seg, at, NULL);
 }
 
 int store_item_of(const struct store *s, struct slice key, location l,
@@ -127,7 +118,7 @@ int store_item_of(const struct store *s, struct slice key, location l,
 	if (r != 0 || (item->key.len == key.len &&
 		       bytes_equal(item->key.data, key.data, key.len)))
 		return r;
-	return damaged_item(store_segment(s, l), location_offset(l));
+	return segment_damaged(store_segment(s, l), location_offset(l), NULL);
 }
 
 void item_append(struct buf *out, const struct stored_item *item)

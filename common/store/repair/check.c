@@ -15,12 +15,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static int damaged(const struct segment *seg, const char *suffix,
-		   unsigned long long at, const char *what)
+static int damaged_index(const struct segment *seg, const char *what)
 {
-	return err_set(
-		KV_EDAMAGED, "'%016llx.%s' is damaged at offset %llu: %s",
-		(unsigned long long)seg->header.number, suffix, at, what);
+	return err_set(KV_EDAMAGED, "'%016llx.idx' is damaged at offset 0: %s",
+		       (unsigned long long)seg->header.number, what);
 }
 
 static int check_blocks(const struct segment *seg)
@@ -31,15 +29,15 @@ static int check_blocks(const struct segment *seg)
 
 	segment_header_encode(block, &seg->header);
 	if (memcmp(block, seg->base, sizeof(block)) != 0)
-		return damaged(seg, "log", 0, "invalid header");
+		return segment_damaged(seg, 0, "invalid header");
 	if (!segment_seal_decode(at, &seal, seg->seed))
 		return bytes_all_zero(at, SEGMENT_BLOCK)
 			       ? 0
-			       : damaged(seg, "log", SEGMENT_SEAL_AT,
-					 "invalid seal");
+			       : segment_damaged(seg, SEGMENT_SEAL_AT,
+						 "invalid seal");
 	segment_seal_encode(block, &seal, seg->seed);
 	if (memcmp(block, at, sizeof(block)) != 0)
-		return damaged(seg, "log", SEGMENT_SEAL_AT, "invalid seal");
+		return segment_damaged(seg, SEGMENT_SEAL_AT, "invalid seal");
 	return 0;
 }
 
@@ -50,8 +48,8 @@ static int check_manifest(const struct segment *seg)
 	return manifest_decode(seg->base + SEGMENT_MANIFEST_AT, seg->seed, &m,
 			       NULL, NULL)
 		       ? 0
-		       : damaged(seg, "log", SEGMENT_MANIFEST_AT,
-				 "invalid manifest");
+		       : segment_damaged(seg, SEGMENT_MANIFEST_AT,
+					 "invalid manifest");
 }
 
 static int check_index(const struct segment *seg,
@@ -61,7 +59,7 @@ static int check_index(const struct segment *seg,
 	struct index_entry e;
 
 	if (segment_index_count(ix) != refs->count)
-		return damaged(seg, "idx", 0, "wrong number of entries");
+		return damaged_index(seg, "wrong number of entries");
 	segment_index_read(&reader, ix);
 	for (size_t i = 0; i < refs->count; i++) {
 		struct stored_item item;
@@ -72,14 +70,14 @@ static int check_index(const struct segment *seg,
 		    e.flags != item.flags || e.size != item.size ||
 		    e.expires_ms != item.expires_ms || e.tag != item.tag ||
 		    e.offset != (uint64_t)(refs->list[i].at - seg->base))
-			return damaged(seg, "idx", 0, "invalid index entry");
+			return damaged_index(seg, "invalid index entry");
 		if (!segment_index_may_have(ix, item.key))
-			return damaged(seg, "idx", 0,
-				       "the Bloom filter omits a key");
+			return damaged_index(seg,
+					     "the Bloom filter omits a key");
 	}
 	return segment_index_filter_is_sound(ix)
 		       ? 0
-		       : damaged(seg, "idx", 0, "invalid Bloom filter");
+		       : damaged_index(seg, "invalid Bloom filter");
 }
 
 struct values {
@@ -163,7 +161,7 @@ static int check_old_seal(const struct segment *seg)
 			       bytes_all_zero(seg->base + SEGMENT_SEAL_AT,
 					      SEGMENT_BLOCK)
 		       ? 0
-		       : damaged(seg, "log", SEGMENT_SEAL_AT, "invalid seal");
+		       : segment_damaged(seg, SEGMENT_SEAL_AT, "invalid seal");
 }
 
 static int check_segment(struct store *s, struct segment *seg,

@@ -34,11 +34,6 @@ struct store_import {
 	bool failed;
 };
 
-static int no_memory(void)
-{
-	return err_set(KV_ENOMEM, "out of memory for an import");
-}
-
 static int failed(struct store_import *im, int r)
 {
 	im->failed = true;
@@ -61,7 +56,7 @@ int store_import_begin(struct store_import **out, const char *dir,
 	int r;
 
 	if (im == NULL)
-		return no_memory();
+		return err_no_memory("an import");
 	im->format = FORMAT_2;
 	im->fs = options->fs != NULL ? options->fs : fs_posix();
 	im->segment_bytes = options->segment_max != 0 ? options->segment_max

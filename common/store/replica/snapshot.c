@@ -18,11 +18,6 @@ struct store_snapshot {
 	struct buf after; /* the last key that was read of the current one */
 };
 
-static int no_memory(void)
-{
-	return err_set(KV_ENOMEM, "out of memory for a snapshot");
-}
-
 static int record_pending(struct store *s, struct view *v)
 {
 	const struct store_log *log = s->log;
@@ -37,7 +32,7 @@ static int record_pending(struct store *s, struct view *v)
 			return damage_at(s, u->now);
 		view_record(s, v, item.key, u->before, item.version);
 	}
-	return v->failed ? no_memory() : 0;
+	return v->failed ? err_no_memory("a snapshot") : 0;
 }
 
 static int open_views(struct store *s, struct store_snapshot *snap)
@@ -73,7 +68,7 @@ int store_snapshot_begin(struct store *s, struct store_snapshot **out,
 		return r;
 	snap = calloc(1, sizeof(*snap));
 	if (snap == NULL)
-		return no_memory();
+		return err_no_memory("a snapshot");
 	s->log->snapshots++;
 	r = open_views(s, snap);
 	if (r != 0) {
@@ -104,7 +99,7 @@ static int add_item(struct store *s, const struct view_walk *w, struct buf *out,
 		return 0;
 	out->failed = false;
 	out->len = before;
-	return no_memory();
+	return err_no_memory("a snapshot");
 }
 
 /* Reads on in the current view, until `out` has grown by `max` since `from`. */
@@ -132,7 +127,7 @@ static int read_view(struct store *s, struct store_snapshot *snap, size_t from,
 	buf_release(&snap->after);
 	if (w.failed) {
 		v->failed = true;
-		r = no_memory();
+		r = err_no_memory("a snapshot");
 	} else if (w.inside) {
 		snap->after = w.after;
 		w.after = (struct buf){0};

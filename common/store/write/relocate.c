@@ -27,11 +27,6 @@ struct relocation {
 	bool grows;	       /* see struct group */
 };
 
-static int no_memory(void)
-{
-	return err_set(KV_ENOMEM, "cannot rewrite a record: out of memory");
-}
-
 static int map_put(struct index *map, location from, location to)
 {
 	char key[8];
@@ -70,7 +65,7 @@ static int map_items(struct relocation *x, const char *record,
 		    map_put(x->map, old,
 			    item_location(to, to->tail + at, item.flags,
 					  item.expires_ms, item.size)) != 0)
-			return no_memory();
+			return err_no_memory("a rewritten record");
 	}
 	return 0;
 }
@@ -93,7 +88,7 @@ static int note_entry(struct store *s, struct segment *seg, uint64_t index)
 	if (seg->part == NULL)
 		seg->part = log_part_new(seg);
 	if (seg->part == NULL || log_part_reserve(seg->part) != 0)
-		return no_memory();
+		return err_no_memory("a rewritten record");
 	log_part_add(seg->part, seg->tail, s->log->last_term);
 	return 0;
 }
@@ -114,7 +109,7 @@ static int copy_record(struct store *s, struct relocation *x,
 		return r;
 	to = group_reserve(g, size, nundo);
 	if (to == NULL)
-		return no_memory();
+		return err_no_memory("a rewritten record");
 	memcpy(to, bytes, size);
 	record_unseal(to);
 	/* Nothing refers to the items of an entry that is not applied. */
@@ -324,7 +319,7 @@ int store_relocate(struct store *s)
 	assert(s->commit.steps == NULL);
 	assert(commit_is_local(s) || (store_log_is_settled(s) && !head->opens));
 	if (x.map == NULL)
-		return no_memory();
+		return err_no_memory("a rewritten record");
 	TAILQ_CONCAT(&old, &s->commit.groups, next);
 	end_failed_segment(s, head);
 	r = copy_groups(s, &x, &old);
