@@ -141,6 +141,28 @@ static bool follow_write(struct log_script *sc)
 
 static bool do_role(struct log_script *sc);
 
+/* Executes a write that leads to the state `next`. */
+static bool lead_request(struct log_script *sc, const struct request *req,
+			 const struct log_state *next, bool is_stepped)
+{
+	struct workload *w = &sc->work;
+	uint64_t before = store_appended(w->store);
+	struct reply reply;
+
+	if (!is_stepped) {
+		store_execute(w->store, req, &reply);
+	} else if ((reply.code = workload_begin_steps(w, req)) == 0) {
+		while (!steps_take(w->store))
+			if (workload_lot(w, 8) == 0)
+				return do_role(sc); /* it is deposed half-way */
+		reply.code = workload_end_steps(w);
+	}
+	if (reply.code != 0)
+		return workload_forgives(w, reply.code) ||
+		       workload_fail(w, "a write was refused");
+	return store_appended(w->store) == before || note_entry(sc, next);
+}
+
 static bool lead_write(struct log_script *sc)
 {
 	struct workload *w = &sc->work;
@@ -148,9 +170,7 @@ static bool lead_write(struct log_script *sc)
 	char names[BATCH_MAX][MODEL_KEY_MAX];
 	struct change c[BATCH_MAX] = {0};
 	struct request req = {.op = OP_BULK_SET, .changes = c};
-	uint64_t before = store_appended(w->store);
 	unsigned key = workload_lot(w, MODEL_KEYS);
-	struct reply reply;
 
 	req.nchanges = 1 + workload_lot(w, BATCH_MAX);
 	if (workload_lot(w, 4) == 0)
@@ -168,55 +188,25 @@ static bool lead_write(struct log_script *sc)
 		c[i].kind = CHANGE_DELETE;
 		next.value[k] = 0;
 	}
-	if (req.nchanges <= store_step_size(w->store)) {
-		store_execute(w->store, &req, &reply);
-	} else if ((reply.code = workload_begin_steps(w, &req)) == 0) {
-		while (!steps_take(w->store))
-			if (workload_lot(w, 8) == 0)
-				return do_role(sc); /* it is deposed half-way */
-		reply.code = workload_end_steps(w);
-	}
-	if (reply.code != 0)
-		return workload_forgives(w, reply.code) ||
-		       workload_fail(w, "a write was refused");
-	return store_appended(w->store) == before || note_entry(sc, &next);
+	return lead_request(sc, &req, &next,
+			    req.nchanges > store_step_size(w->store));
 }
 
 static bool lead_delete_prefix(struct log_script *sc)
 {
-	struct workload *w = &sc->work;
 	struct log_state next = *log_model_last(&sc->model);
-	unsigned group = workload_lot(w, 3);
-	const char prefix[] = {(char)('a' + group), '-', '\0'};
-	const struct request req = {.op = OP_DELETE,
-				    .range.prefix = slice_str(prefix),
-				    .has_range = true};
-	uint64_t before = store_appended(w->store);
-	struct reply reply;
+	struct request req = workload_delete_prefix(&sc->work, next.value);
 
-	for (unsigned key = group; key < MODEL_KEYS; key += 3)
-		next.value[key] = 0;
-	store_execute(w->store, &req, &reply);
-	if (reply.code != 0)
-		return workload_forgives(w, reply.code) ||
-		       workload_fail(w, "a write was refused");
-	return store_appended(w->store) == before || note_entry(sc, &next);
+	return lead_request(sc, &req, &next, false);
 }
 
 static bool lead_collection(struct log_script *sc)
 {
-	struct workload *w = &sc->work;
 	struct log_state next = *log_model_last(&sc->model);
-	uint64_t before = store_appended(w->store);
 	struct collection_write write;
-	struct reply reply;
 
-	collection_write_init(&write, w, next.value);
-	store_execute(w->store, &write.req, &reply);
-	if (reply.code != 0)
-		return workload_forgives(w, reply.code) ||
-		       workload_fail(w, "a write was refused");
-	return store_appended(w->store) == before || note_entry(sc, &next);
+	collection_write_init(&write, &sc->work, next.value);
+	return lead_request(sc, &write.req, &next, false);
 }
 
 /* The entries that delete subkeys, or set compression, change no key. */

@@ -186,14 +186,8 @@ static bool do_delete(struct script *sc)
 static bool do_delete_prefix(struct script *sc)
 {
 	struct model_state next = last_state(sc);
-	unsigned group = workload_lot(&sc->work, 3);
-	char prefix[] = {(char)('a' + group), '-', '\0'};
-	struct request req = {.op = OP_DELETE,
-			      .range.prefix = slice_str(prefix),
-			      .has_range = true};
+	struct request req = workload_delete_prefix(&sc->work, next.value);
 
-	for (unsigned key = group; key < MODEL_KEYS; key += 3)
-		next.value[key] = 0;
 	return write_and_note(sc, &req, &next);
 }
 

@@ -4,6 +4,7 @@
 #include "check/power/power_workload.h"
 
 #include "base/random.h"
+#include "check/power/power_model.h"
 #include "store/write/compression.h"
 
 static uint64_t slow_clock(void *sim)
@@ -72,6 +73,18 @@ bool workload_fail(struct workload *w, const char *what)
 bool workload_forgives(const struct workload *w, int r)
 {
 	return w->faulty || (w->crowded && r == KV_EFULL);
+}
+
+struct request workload_delete_prefix(struct workload *w, uint64_t *values)
+{
+	static const char *const prefixes[] = {"a-", "b-", "c-"};
+	unsigned group = workload_lot(w, 3);
+
+	for (unsigned key = group; key < MODEL_KEYS; key += 3)
+		values[key] = 0;
+	return (struct request){.op = OP_DELETE,
+				.range.prefix = slice_str(prefixes[group]),
+				.has_range = true};
 }
 
 struct slice workload_value(struct buf *value, uint64_t write, unsigned key,

@@ -100,6 +100,10 @@ bool workload_forgives(const struct workload *w, int r);
 struct slice workload_value(struct buf *value, uint64_t write, unsigned key,
 			    size_t len);
 
+/* A request that deletes a random prefix of the model's keys. Zeroes their
+ * hashes in `values`. */
+struct request workload_delete_prefix(struct workload *w, uint64_t *values);
+
 /* ---- steps ---- */
 
 /* Opens a store that is not open, and settles. */
