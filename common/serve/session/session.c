@@ -103,7 +103,7 @@ static void hold_reply(struct session *s, struct reply_slot *slot,
 	struct buf *held = &s->hub->buffers.scratch;
 
 	put_reply(s, held, req, reply, reply_slot_tag(slot));
-	if (reply_slot_timed(slot)->slow.session != NULL)
+	if (s->hub->slow.limit_ns != 0)
 		slow_hold(reply_slot_timed(slot), reply);
 	hold(s, slot, reply, held);
 }
@@ -138,7 +138,7 @@ static const struct reply *note_arrival(struct session *s,
 
 /* Counts the request that is being submitted, now that it has run or is
  * pending. Joined reads that have not run stay in the input. */
-static void take_submitted(struct session *s)
+static inline void take_submitted(struct session *s)
 {
 	struct pipeline *p = &s->pipeline;
 	struct timed *timed = reply_slot_timed(p->submitted);
@@ -241,7 +241,7 @@ static void on_reply(void *arg, const struct request *req,
 {
 	struct reply_slot *slot = arg;
 	struct session *s = reply_slot_owner(slot);
-	struct hub *hub = hub_of_slot(slot);
+	struct hub *hub = s != NULL ? s->hub : hub_of_slot(slot);
 	struct reply refusal, seen, raised;
 	size_t mark;
 
@@ -272,7 +272,7 @@ static void on_reply(void *arg, const struct request *req,
 	reply = note_arrival(s, req, reply, reply_slot_tag(slot), &seen);
 	if (reply->code != 0 && reply_slot_timed(slot)->kinds[0] == OP_CLUSTER)
 		admin_log_failed(s, reply);
-	if (session_closes_for(s, reply->code) &&
+	if (reply->code != 0 && session_closes_for(s, reply->code) &&
 	    (s->state == SESSION_FINISHING || !node_is_led(hub->node))) {
 		hold_reply(s, slot, req, reply);
 		if (session_is_closing(s))
@@ -617,14 +617,16 @@ static bool is_stalled(const struct session *s)
 
 bool session_is_full(const struct session *s)
 {
-	if (s->pipeline.stall != STALL_NONE && is_stalled(s))
+	const struct pipeline *p = &s->pipeline;
+	size_t unsent = transport_unsent(&s->transport);
+
+	if (pipeline_is_peer(p)
+		    ? unsent >= SESSION_PEER_UNSENT_MAX
+		    : p->queue.count >= SESSION_SLOTS_MAX ||
+			      p->queue.bytes >= SESSION_HELD_MAX ||
+			      (unsent != 0 && unsent >= unsent_max(s)))
 		return true;
-	if (pipeline_is_peer(&s->pipeline))
-		return transport_unsent(&s->transport) >=
-		       SESSION_PEER_UNSENT_MAX;
-	return s->pipeline.queue.count >= SESSION_SLOTS_MAX ||
-	       s->pipeline.queue.bytes >= SESSION_HELD_MAX ||
-	       transport_unsent(&s->transport) >= unsent_max(s);
+	return p->stall != STALL_NONE && is_stalled(s);
 }
 
 void session_note_login(struct session *s)

@@ -227,7 +227,8 @@ void session_send(struct session *s)
 
 	if (session_is_closing(s))
 		return;
-	if (!transport_send(t, on_written)) {
+	if ((t->out.len != 0 || buf_failed(&t->out) || t->tls != NULL) &&
+	    !transport_send(t, on_written)) {
 		session_close(s);
 		return;
 	}
