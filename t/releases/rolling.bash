@@ -104,7 +104,7 @@ upgrade() {
 	done
 }
 
-# has_writes [OPTION...] - kv-get with these returns all of "expected".
+# has_writes OPTION... - kv-get with these returns all of "expected".
 has_writes() {
 	kv-get "$@" --prefix '' >there || return
 	! LC_ALL=C sort there | LC_ALL=C comm -23 expected - | grep -m 3 .
@@ -122,7 +122,7 @@ check_writes() {
 	while read -r i; do
 		batch "$i"
 	done <loaded | LC_ALL=C sort - written >expected
-	has_writes
+	has_writes -a "$KV_ADDR"
 	for node in n1 n2 n3; do
 		eventually has_writes -a "127.0.0.1:${ports[$node]}" --stale
 	done
