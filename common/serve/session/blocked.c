@@ -10,6 +10,7 @@
 #include "serve/node/node.h"
 #include "serve/node/peer_session.h"
 
+#include <assert.h>
 #include <poll.h>
 #include <search.h>
 #include <stdlib.h>
@@ -224,6 +225,7 @@ static bool go_on_waiting(struct wait *w, const struct wait_report *report)
 {
 	bool had_places = w->places != NULL, is_drained = report->absent;
 
+	assert(had_places || w->nplaces == 0);
 	if (w->connection == 0 && !w->has_blocked && !block(w, report))
 		return false;
 	w->is_remote = w->connection == 0 && report->remote;
