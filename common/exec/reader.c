@@ -164,6 +164,11 @@ bool store_reader_execute(struct store_reader *r, const struct store *s,
 	return !r->txn.paused;
 }
 
+bool store_readers_rest(const struct fetcher *f)
+{
+	return cold_checks_all(f);
+}
+
 void store_reader_hand_over(struct store_reader *r, struct fetcher *f)
 {
 	if (r->met_cold)

@@ -31,4 +31,7 @@ bool store_reader_execute(struct store_reader *r, const struct store *s,
  * if that was the reason. */
 void store_reader_hand_over(struct store_reader *r, struct fetcher *f);
 
+/* Whether they decline every request for now, as values may be on disk. */
+bool store_readers_rest(const struct fetcher *f);
+
 #endif

@@ -90,6 +90,7 @@ bool session_handle_shared(struct session *s, struct feed *feed,
 		return false;
 	gate_enter_shared(&hub->threads->gate, &hub->gate_reader);
 	may = hub->mailbox.kept == UINT64_MAX &&
+	      !store_readers_rest(&hub->coord->exec.fetcher) &&
 	      !blocked_is_trying(hub->threads->blocked) &&
 	      users_rights_known(hub->users, &s->login, &feed->rights) &&
 	      (feed->rights == NULL || feed->rights->text.len != 0);
