@@ -114,6 +114,16 @@ static void prefetch_deep(const struct node *nd)
 		__builtin_prefetch(node_at(nd, line * CACHE_LINE));
 }
 
+/* node_search() that first tries to continue a run of appends. */
+static unsigned search_after_run(const struct node *leaf, struct slice key,
+				 bool *found)
+{
+	*found = false;
+	if (leaf->up > 1 && node_compare(leaf, leaf->n - 1u, key) > 0)
+		return leaf->n;
+	return node_search(leaf, key, found);
+}
+
 /* Moves the finger to the key's leaf, and returns node_search() of that leaf.
  * The index must not be empty. */
 static unsigned finger_search(struct index *ix, struct slice key, bool *found)
@@ -122,7 +132,7 @@ static unsigned finger_search(struct index *ix, struct slice key, bool *found)
 	struct node *nd = ix->root;
 
 	if (ix->has_finger) {
-		unsigned at = node_search(path->node[0], key, found);
+		unsigned at = search_after_run(path->node[0], key, found);
 
 		if (*found || (at == 0 ? is_above_left_fence(ix, key)
 				       : at < path->node[0]->n ||
@@ -252,7 +262,8 @@ void index_next(struct index_cursor *cur)
 		return;
 	stand(cur, cur->ix, leaf->next, 0);
 	if (cur->valid && leaf->next->next != NULL)
-		node_prefetch(leaf->next->next);
+		for (size_t at = 0; at < NODE_SIZE; at += CACHE_LINE)
+			__builtin_prefetch(node_at(leaf->next->next, at));
 }
 
 void index_prev(struct index_cursor *cur)
@@ -268,6 +279,22 @@ void index_prev(struct index_cursor *cur)
 uint64_t index_cursor_location(const struct index_cursor *cur)
 {
 	return node_values(cur->leaf)[cur->slot];
+}
+
+bool index_cursor_peek(const struct index_cursor *cur, unsigned n,
+		       uint64_t *loc)
+{
+	const struct node *leaf = cur->valid ? cur->leaf : NULL;
+
+	n += cur->slot;
+	if (leaf != NULL && n >= leaf->n) {
+		n -= leaf->n;
+		leaf = leaf->next;
+	}
+	if (leaf == NULL || n >= leaf->n)
+		return false;
+	*loc = node_values(leaf)[n];
+	return true;
 }
 
 void index_cursor_key(const struct index_cursor *cur, struct buf *key)

@@ -118,6 +118,10 @@ void index_next(struct index_cursor *cur);
 void index_prev(struct index_cursor *cur);
 
 uint64_t index_cursor_location(const struct index_cursor *cur);
+/* The location n keys further on, for prefetching. False: there is none in this
+ * leaf or the next. */
+bool index_cursor_peek(const struct index_cursor *cur, unsigned n,
+		       uint64_t *loc);
 /* Puts the key under the cursor into `key`, which is cleared first. */
 void index_cursor_key(const struct index_cursor *cur, struct buf *key);
 

@@ -405,8 +405,8 @@ bool node_admit(struct node *nd, unsigned at, const struct entry *e)
 {
 	size_t need;
 
-	if (!slice_has_prefix(e->key,
-			      slice_of(node_prefix(nd), nd->prefix_len))) {
+	if (e->key.len < nd->prefix_len ||
+	    !bytes_equal(e->key.data, node_prefix(nd), nd->prefix_len)) {
 		if (!admit_rebuilt(nd, at, e))
 			return false;
 	} else {

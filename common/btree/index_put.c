@@ -134,10 +134,12 @@ static unsigned leaf_cut(const struct source *src, const struct node *leaf,
 	unsigned m;
 
 	if (is_run(leaf, at)) {
+		if (at == leaf->n)
+			return at;
 		/* The keys above an ascending run are cut off once, or they
 		 * would move along with it and take up room in each new leaf.
 		 */
-		if (at < leaf->n && halves_fit(src, at + 1))
+		if (halves_fit(src, at + 1))
 			return at + 1;
 		m = at == leaf->last ? at + 1 : at;
 		if (halves_fit(src, m))
@@ -165,7 +167,8 @@ static int split_leaf(struct index *ix, struct path *path, unsigned at,
 	right = node_new(&ix->pool, 0);
 	sep.e.value = child_value(right);
 	link_after(leaf, right);
-	node_build(leaf, &src, 0, m);
+	if (m != old.n || at != old.n) /* else it keeps just what it has */
+		node_build(leaf, &src, 0, m);
 	node_build(right, &src, m, old.n + 1u);
 	forget_run(leaf, at);
 	forget_run(right, at >= m ? at - m : 0);
