@@ -13,16 +13,17 @@
 
 #include <assert.h>
 
-/* Records that are written ahead and not committed yet. Other clients' writes
- * queue behind them. */
+/* So many times steps_bytes() may be written ahead and not committed yet, with
+ * an overhead for each item. Other clients' writes queue behind that. */
 #define AHEAD_MAX 3u
+#define ITEM_OVERHEAD 64u
 
 struct commit {
 	struct long_txn *l;
 	struct vector_use vectors;
 	/* What is written ahead: the next record, and the last few. */
 	struct change *part;
-	size_t npart, part_cost;
+	size_t npart, part_cost, bytes;
 	uint64_t written[AHEAD_MAX];
 };
 
@@ -68,9 +69,12 @@ static int write_part(struct commit *c)
 		r = store_append(s, c->part, c->npart);
 	if (r != 0)
 		return r;
-	memmove(c->written, c->written + 1,
-		(AHEAD_MAX - 1) * sizeof(*c->written));
-	c->written[AHEAD_MAX - 1] = store_appended(s);
+	if (c->bytes >= steps_bytes(s)) {
+		memmove(c->written, c->written + 1,
+			(AHEAD_MAX - 1) * sizeof(*c->written));
+		c->written[AHEAD_MAX - 1] = store_appended(s);
+		c->bytes = 0;
+	}
 	c->npart = c->part_cost = 0;
 	return coroutine_yield();
 }
@@ -78,6 +82,7 @@ static int write_part(struct commit *c)
 static int write_ahead(struct commit *c, const struct change *change)
 {
 	c->part[c->npart++] = *change;
+	c->bytes += change_bytes(change) + ITEM_OVERHEAD;
 	c->part_cost += steps_cost(change_bytes(change));
 	return c->part_cost >= store_step_size(c->l->x.s) ? write_part(c) : 0;
 }
