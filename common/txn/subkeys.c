@@ -12,6 +12,8 @@
 #include "txn/pace.h"
 #include "txn/range.h"
 
+#include <assert.h>
+
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
@@ -33,11 +35,49 @@ static bool can_get(struct txn *t)
 	return t->failed == 0;
 }
 
+static void track(struct txn *t, const struct change *c)
+{
+	bool committed = t->ops->subkeys->get(t, c->key, NULL), existed;
+	struct index *ix = committed ? t->writes.removed : t->writes.added;
+	uint64_t old;
+
+	if (committed == (c->kind == CHANGE_SET))
+		(void)index_delete(ix, c->key, &old);
+	else if (index_put(ix, c->key, 0, &existed, &old) != 0)
+		fail_memory(t);
+}
+
+static void index_deferred(struct txn *t)
+{
+	struct write_set *w = &t->writes;
+
+	if (t->failed == 0 && w->ndeferred != 0)
+		t->failed = key_map_reserve(&w->map, w->ndeferred);
+	for (; w->ndeferred != 0 && t->failed == 0; w->ndeferred--) {
+		size_t at = w->deferred_at++;
+
+		key_map_add(&w->map, w->list, at);
+		if (w->added != NULL)
+			track(t, &w->list[at]);
+		(void)txn_pace(t, 1);
+	}
+}
+
+/* Whether the key or prefix is in the generation of the deferred changes. */
+static bool meets_deferred(const struct write_set *w, struct slice key)
+{
+	return w->ndeferred != 0 && key.len >= SUBKEY_HEAD &&
+	       bytes_equal(key.data, w->list[w->deferred_at].key.data,
+			   SUBKEY_HEAD);
+}
+
 /* NULL: there is none, or txn.failed. */
 static const struct change *own_change(struct txn *t, struct slice key)
 {
 	struct change *own = NULL;
 
+	if (meets_deferred(&t->writes, key))
+		index_deferred(t);
 	if (t->writes.n != 0 && write_set_find(&t->writes, key, &own) != 0)
 		fail_memory(t);
 	return own;
@@ -61,21 +101,11 @@ bool txn_subkey_exists(struct txn *t, struct slice key)
 
 /* ---- changes ---- */
 
-static void track(struct txn *t, const struct change *c)
-{
-	bool committed = t->ops->subkeys->get(t, c->key, NULL), existed;
-	struct index *ix = committed ? t->writes.removed : t->writes.added;
-	uint64_t old;
-
-	if (committed == (c->kind == CHANGE_SET))
-		(void)index_delete(ix, c->key, &old);
-	else if (index_put(ix, c->key, 0, &existed, &old) != 0)
-		fail_memory(t);
-}
-
 static void change(struct txn *t, const struct change *c)
 {
 	(void)txn_pace(t, 1);
+	if (meets_deferred(&t->writes, c->key))
+		index_deferred(t);
 	if (t->failed == 0)
 		t->failed = write_set_put(&t->writes, c);
 	if (t->failed == 0 && t->writes.added != NULL)
@@ -89,6 +119,17 @@ void txn_subkey_set(struct txn *t, struct slice key, struct slice value)
 			  .key = key, .value = value, .kind = CHANGE_SET});
 }
 
+void txn_subkey_add(struct txn *t, struct slice key, struct slice value)
+{
+	const struct change c = {
+		.key = key, .value = value, .kind = CHANGE_SET};
+
+	if (txn_pace(t, 1 + value.len / PACE_UNIT_BYTES) || t->failed != 0)
+		return;
+	assert(t->writes.ndeferred == 0 || meets_deferred(&t->writes, key));
+	t->failed = write_set_defer(&t->writes, &c);
+}
+
 void txn_subkey_delete(struct txn *t, struct slice key)
 {
 	change(t, &(struct change){.key = key, .kind = CHANGE_DELETE});
@@ -100,6 +141,7 @@ uint64_t txn_begin_generation(struct txn *t, struct slice key)
 	char room[OWNER_KEY_BYTES];
 	uint64_t seed = t->version ^ (uint64_t)t->writes.n << 40;
 
+	index_deferred(t);
 	do
 		seed = XXH3_64bits_withSeed(key.data, key.len, seed + 1);
 	while (seed == 0 || txn_subkey_exists(t, owner_key(room, seed)));
@@ -109,10 +151,12 @@ uint64_t txn_begin_generation(struct txn *t, struct slice key)
 
 /* Prepares a read of a range. False: txn.failed. Afterwards write_set.added is
  * NULL only if the transaction has no changes. */
-static bool begin_range(struct txn *t)
+static bool begin_range(struct txn *t, struct slice prefix)
 {
 	struct write_set *w = &t->writes;
 
+	if (meets_deferred(w, prefix))
+		index_deferred(t);
 	if (can_get(t) && t->ops->subkeys->seek == NULL)
 		(void)txn_pause(t);
 	if (t->failed != 0 || w->n == 0 || w->added != NULL)
@@ -150,7 +194,7 @@ uint64_t txn_subkey_count(struct txn *t, const struct range *range)
 {
 	uint64_t n;
 
-	if (!begin_range(t))
+	if (!begin_range(t, range->prefix))
 		return 0;
 	n = t->ops->subkeys->count(t, range) +
 	    count_in(t, t->writes.added, range) -
@@ -252,7 +296,7 @@ bool txn_subkey_nth(struct txn *t, const struct range *range, uint64_t n,
 	bool found;
 
 	*key = slice_of(NULL, 0);
-	if (n > INT64_MAX || !begin_range(t))
+	if (n > INT64_MAX || !begin_range(t, range->prefix))
 		return false;
 	forwards.reverse = false;
 	added = changed_in(t, t->writes.added, &forwards);
@@ -335,7 +379,7 @@ void txn_subkey_scan(struct txn *t, const struct range *range,
 	struct txn_cursor outer = t->cursor;
 	struct range_walk added = {0};
 
-	if (!begin_range(t))
+	if (!begin_range(t, range->prefix))
 		return;
 	if (t->writes.added != NULL)
 		range_first(t->writes.added, &added, range, after);
@@ -354,7 +398,7 @@ void txn_subkey_scan(struct txn *t, const struct range *range,
 
 bool txn_subkeys_from_snapshot(struct txn *t, uint64_t id)
 {
-	if (begin_range(t))
+	if (begin_range(t, slice_of(NULL, 0)))
 		t->ops->subkeys->from_snapshot(t, id);
 	return t->failed == 0;
 }

@@ -23,6 +23,11 @@ void txn_subkey_delete(struct txn *t, struct slice key);
 /* Draws an unused generation, and writes its owner record. */
 uint64_t txn_begin_generation(struct txn *t, struct slice key);
 
+/* txn_subkey_set() for a new subkey of the generation that was just begun, with
+ * no change outside it since. The subkeys are indexed only if the transaction
+ * comes back to them, so this may be called in a scan of another generation. */
+void txn_subkey_add(struct txn *t, struct slice key, struct slice value);
+
 /* As txn_scan(), with txn_here() for the value. The range's prefix begins with
  * a subkey_prefix(). It may be called within a scan of keys, but not within
  * another scan of subkeys. */

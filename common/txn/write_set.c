@@ -22,7 +22,7 @@ void write_set_release(struct write_set *w)
 	index_free(w->added);
 	index_free(w->removed);
 	w->order = w->added = w->removed = NULL;
-	w->ntags = 0;
+	w->ndeferred = w->ntags = 0;
 }
 
 static int build_map(struct write_set *w)
@@ -147,6 +147,22 @@ int write_set_append(struct write_set *w, const struct change *change)
 		key_map_add(&w->map, w->list, w->n);
 	w->n++;
 	hold_value(w, change);
+	return 0;
+}
+
+int write_set_defer(struct write_set *w, const struct change *change)
+{
+	/* A map that is built later would include them. */
+	int r = w->map.size == 0 ? build_map(w) : 0;
+
+	if (r != 0 || (r = write_set_reserve(w, 1)) != 0)
+		return r;
+	if (w->ndeferred == 0)
+		w->deferred_at = w->n;
+	assert(w->deferred_at + w->ndeferred == w->n);
+	w->list[w->n++] = *change;
+	w->ndeferred++;
+	w->puts++;
 	return 0;
 }
 

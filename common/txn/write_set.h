@@ -34,6 +34,9 @@ struct write_set {
 	/* The subkeys that it creates and the committed ones that it deletes;
 	 * built by the first read of a range of subkeys. */
 	struct index *added, *removed;
+	/* So many subkeys of one generation, from list[deferred_at] on, are not
+	 * in those indexes yet; see txn_subkey_add(). */
+	size_t ndeferred, deferred_at;
 	struct value_pool *values; /* made on first use */
 	size_t ntags;
 	unsigned char tags[WRITE_SET_LINEAR]; /* hashes of the first keys */
@@ -44,7 +47,7 @@ static inline void write_set_init(struct write_set *w, struct arena *arena,
 				  uint64_t seed)
 {
 	w->list = w->few;
-	w->n = w->puts = w->ntags = 0;
+	w->n = w->puts = w->ndeferred = w->ntags = 0;
 	w->cap = WRITE_SET_INLINE;
 	w->may_repeat = w->appends = false;
 	w->memory = arena;
@@ -75,6 +78,9 @@ int write_set_put_all(struct write_set *w, struct change *changes, size_t n);
 
 /* Adds a change whose key is known not to be in the set. */
 int write_set_append(struct write_set *w, const struct change *change);
+
+/* The same without indexing it. It must follow any other deferred changes. */
+int write_set_defer(struct write_set *w, const struct change *change);
 
 /* Makes room for `more` changes at once. Growing to many takes three times the
  * memory, because the arena keeps each earlier list. */

@@ -311,24 +311,29 @@ bool collection_has(struct collection *c, struct slice name)
 	return c->txn->failed == 0 && find_packed(c, name) != c->npacked;
 }
 
-static void put_subkey(struct collection *c, struct slice name,
-		       struct slice value)
+static struct pair put_subkey(struct collection *c, struct slice name,
+			      struct slice value, bool fills)
 {
 	char *room = allocate(c->txn, SUBKEY_HEAD + name.len + value.len);
 	struct slice key;
 
 	if (room == NULL)
-		return;
+		return (struct pair){0};
 	key = subkey(c, name, room);
 	(void)append(room + key.len, value);
-	txn_subkey_set(c->txn, key, slice_of(room + key.len, value.len));
+	value.data = room + key.len;
+	if (fills)
+		txn_subkey_add(c->txn, key, value);
+	else
+		txn_subkey_set(c->txn, key, value);
+	return (struct pair){name_of(key), value};
 }
 
 static void unpack(struct collection *c)
 {
 	c->generation = txn_begin_generation(c->txn, c->key);
 	for (size_t i = 0; i < c->npacked; i++)
-		put_subkey(c, c->packed[i].name, c->packed[i].value);
+		put_subkey(c, c->packed[i].name, c->packed[i].value, false);
 	c->npacked = c->packed_bytes = 0;
 }
 
@@ -383,7 +388,18 @@ void collection_put(struct collection *c, struct slice name, struct slice value)
 		return;
 	if (c->generation == 0)
 		unpack(c);
-	put_subkey(c, name, value);
+	put_subkey(c, name, value, false);
+}
+
+struct pair collection_fill(struct collection *c, struct slice name,
+			    struct slice value)
+{
+	assert(c->changed && c->npacked == 0);
+	if (c->generation == 0 && c->txn->failed == 0)
+		unpack(c);
+	if (c->txn->failed == 0 && value.len > KV_VALUE_MAX)
+		c->txn->failed = txn_check(c->key, value);
+	return put_subkey(c, name, value, true);
 }
 
 void collection_delete(struct collection *c, struct slice name)
@@ -498,6 +514,20 @@ void collection_scan(struct collection *c, const struct entries *which,
 	}
 }
 
+static bool copy_entry(void *copy, struct slice name, struct slice value)
+{
+	collection_fill(copy, name, value);
+	return true;
+}
+
+void collection_fill_from(struct collection *to, struct collection *from,
+			  struct entries which)
+{
+	assert(to->generation != 0); /* a scan must not begin one */
+	which.forgets = true;
+	collection_scan(from, &which, copy_entry, to);
+}
+
 uint64_t collection_count(struct collection *c, const struct entries *which)
 {
 	struct subkey_range r;
@@ -552,54 +582,4 @@ void item_move(struct txn *t, const struct item *from, struct slice to)
 		t->failed = txn_set_item(t, to, from, from->expires_ms);
 	if (generation != 0)
 		txn_subkey_set(t, new_owner_key(t, generation), to);
-}
-
-/* A scan must not write, so entries are copied a batch at a time. */
-#define COPY_BATCH 256u
-
-struct batch {
-	struct txn *txn;
-	size_t n;
-	struct pair entries[COPY_BATCH];
-};
-
-static bool add_to_batch(void *arg, struct slice name, struct slice value)
-{
-	struct batch *b = arg;
-
-	if (b->n == COPY_BATCH)
-		return false;
-	b->entries[b->n++] = (struct pair){txn_copy(b->txn, name), value};
-	return true;
-}
-
-void item_copy(struct txn *t, const struct item *from, struct slice to)
-{
-	struct collection source, copy;
-	struct entries rest = {0};
-	struct batch b = {.txn = t};
-	struct item whole = *from;
-
-	if (!item_is_collection(from) || head_generation(from->value) == 0) {
-		if (txn_load_string(t, &whole))
-			item_move(t, &whole, to);
-		return;
-	}
-	if (!collection_of(&source, t, from))
-		return;
-	collection_replace(&copy, t, to, source.type);
-	copy.expires_ms = source.expires_ms;
-	copy.count = source.count;
-	memcpy(copy.state, source.state, sizeof(copy.state));
-	collection_expect(&copy, source.count);
-	copy.generation = txn_begin_generation(t, to);
-	do {
-		b.n = 0;
-		collection_scan(&source, &rest, add_to_batch, &b);
-		for (size_t i = rest.from.len != 0; i < b.n; i++)
-			put_subkey(&copy, b.entries[i].name,
-				   b.entries[i].value);
-		rest.from = b.entries[COPY_BATCH - 1].name;
-	} while (b.n == COPY_BATCH && t->failed == 0);
-	(void)collection_save(&copy);
 }

@@ -101,6 +101,13 @@ void collection_put(struct collection *c, struct slice name,
 		    struct slice value);
 void collection_delete(struct collection *c, struct slice name);
 
+/* A faster collection_put() of a new name, after collection_replace() and
+ * before any other key is changed. It never packs, and may be called in a scan
+ * of another collection. Names in ascending order are the fastest to commit.
+ * Returns the entry as it lies in the transaction's memory. */
+struct pair collection_fill(struct collection *c, struct slice name,
+			    struct slice value);
+
 /* False ends the scan. It may read collections that are open by name, but must
  * not scan or change any. */
 typedef bool entry_fn(void *arg, struct slice name, struct slice value);
@@ -123,6 +130,10 @@ bool entries_skip_values(struct slice name);
 
 void collection_scan(struct collection *c, const struct entries *which,
 		     entry_fn *fn, void *arg);
+
+/* collection_fill() with each of those entries. `to` has its generation. */
+void collection_fill_from(struct collection *to, struct collection *from,
+			  struct entries which);
 
 uint64_t collection_count(struct collection *c, const struct entries *which);
 

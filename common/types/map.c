@@ -3,8 +3,14 @@
  */
 #include "types/map.h"
 
+#include "base/algo/radix_sort.h"
 #include "base/bytes.h"
 #include "base/err.h"
+#include "txn/pace.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <sys/param.h>
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
@@ -13,6 +19,8 @@
 #define NAME_HEAD (POSITION_END + 1u)
 #define NAME_BYTES (NAME_HEAD + MAP_MEMBER_INLINE)
 #define LENGTH_BYTES 4u
+#define FILL_AHEAD ((size_t)8) /* members that are prefetched */
+#define SORT_UNIT 64u /* elements of a pass that make one unit of work */
 
 static bool is_long(struct slice member)
 {
@@ -53,6 +61,13 @@ static struct slice name_of(struct slice member, char room[NAME_BYTES])
 	put_le64(room + NAME_HEAD, hash.low64);
 	put_le64(room + NAME_HEAD + 8, hash.high64);
 	return slice_of(room, NAME_HEAD + 16);
+}
+
+uint32_t map_position(struct slice member)
+{
+	return (uint32_t)(is_long(member)
+				  ? XXH3_128bits(member.data, member.len).low64
+				  : XXH3_64bits(member.data, member.len));
 }
 
 static bool has_member_inline(struct slice name)
@@ -108,20 +123,30 @@ bool map_has(struct collection *c, struct slice member)
 	return map_get(c, member, NULL);
 }
 
+/* The value of the member's entry, which may lie in `room`. */
+static struct slice encode(struct txn *t, struct pair e, struct buf *room)
+{
+	char len[LENGTH_BYTES];
+
+	if (!is_long(e.name))
+		return e.value;
+	put_le32(len, (uint32_t)e.name.len);
+	buf_clear(room);
+	buf_append(room, len, sizeof(len));
+	buf_append_slice(room, e.name);
+	buf_append_slice(room, e.value);
+	if (buf_failed(room) && t->failed == 0)
+		t->failed = txn_no_memory();
+	return buf_slice(room);
+}
+
 static void put_long(struct collection *c, struct slice name,
 		     struct slice member, struct slice value)
 {
 	struct buf stored = {0};
-	char len[LENGTH_BYTES];
 
-	put_le32(len, (uint32_t)member.len);
-	buf_append(&stored, len, sizeof(len));
-	buf_append_slice(&stored, member);
-	buf_append_slice(&stored, value);
-	if (!buf_failed(&stored))
-		collection_put(c, name, buf_slice(&stored));
-	else if (c->txn->failed == 0)
-		c->txn->failed = txn_no_memory();
+	collection_put(c, name,
+		       encode(c->txn, (struct pair){member, value}, &stored));
 	buf_release(&stored);
 }
 
@@ -140,6 +165,77 @@ bool map_put(struct collection *c, struct slice member, struct slice value)
 		collection_put(c, name, value);
 	c->count += is_new;
 	return is_new;
+}
+
+/* An element of map_fill(). */
+struct positioned {
+	uint32_t position, i;
+};
+
+/* It also paces the sort. */
+static uint64_t sort_key(const void *item)
+{
+	const struct positioned *p = item;
+
+	if (p->i % SORT_UNIT == SORT_UNIT - 1)
+		coroutine_spend(1);
+	return p->position;
+}
+
+__attribute__((always_inline)) static inline void prefetch(struct slice member)
+{
+	__builtin_prefetch(member.data);
+	for (size_t at = 0; at < MIN(member.len, 256); at += 64)
+		__builtin_prefetch(member.data + member.len - 1 - at);
+}
+
+void map_fill(struct collection *c, const struct scored *list, size_t n,
+	      uint64_t (*value_of)(double score))
+{
+	struct positioned *order = reallocarray(NULL, 2 * n, sizeof(*order));
+	struct txn *t = c->txn;
+	char room[2][NAME_BYTES];
+	struct slice last = {0};
+	struct buf stored = {0};
+
+	assert(c->count == 0 && n != 0 && n < UINT32_MAX);
+	if (order == NULL) {
+		t->failed = txn_no_memory();
+		return;
+	}
+	for (uint32_t i = 0; i < n && t->failed == 0; i++) {
+		struct slice member = list[i].member;
+
+		order[i] = (struct positioned){map_position(member), i};
+		(void)txn_pace(t, 1 + member.len / PACE_UNIT_BYTES);
+	}
+	if (t->failed == 0)
+		radix_sort(order, order + n, n, sizeof(*order), sort_key);
+	for (size_t i = 0; i < n && t->failed == 0; i++) {
+		const struct scored *next = &list[order[i].i];
+		uint64_t value = value_of != NULL ? value_of(next->score) : 0;
+		struct pair e = {
+			next->member,
+			slice_of(&value, value_of != NULL ? sizeof(value) : 0)};
+		struct slice name = name_of(e.name, room[i % 2]);
+		bool may_repeat =
+			slice_eq(name, last) ||
+			(i >= 2 && order[i].position == order[i - 2].position);
+
+		if (i + 2 * FILL_AHEAD < n) {
+			__builtin_prefetch(&list[order[i + 2 * FILL_AHEAD].i]);
+			prefetch(list[order[i + FILL_AHEAD].i].member);
+		}
+		if (may_repeat) {
+			(void)map_put(c, e.name, e.value);
+		} else {
+			collection_fill(c, name, encode(t, e, &stored));
+			c->count++;
+		}
+		last = name;
+	}
+	buf_release(&stored);
+	free(order);
 }
 
 bool map_delete(struct collection *c, struct slice member)

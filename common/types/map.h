@@ -18,11 +18,23 @@
 #define MAP_TAG "m"
 #define MAP_MEMBER_INLINE 128u
 
+uint32_t map_position(struct slice member);
+
 bool map_get(struct collection *c, struct slice member, struct slice *value);
 bool map_has(struct collection *c, struct slice member);
 
 /* True if the member is new. */
 bool map_put(struct collection *c, struct slice member, struct slice value);
+
+struct scored {
+	struct slice member;
+	double score;
+};
+
+/* Puts at least one member into an empty map; see collection_fill(). The values
+ * are the eight bytes from `value_of`, or empty if that is NULL. */
+void map_fill(struct collection *c, const struct scored *list, size_t n,
+	      uint64_t (*value_of)(double score));
 
 /* True if the member was there. */
 bool map_delete(struct collection *c, struct slice member);

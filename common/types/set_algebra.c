@@ -110,6 +110,9 @@ static double aggregate(enum aggregate how, double total, double score)
 
 /* ---- a result with a hash table ---- */
 
+#define LINEAR_PROBES 16u
+#define UNIT_SLOTS (PACE_UNIT_BYTES / sizeof(uint32_t))
+
 struct table {
 	struct txn *txn;
 	struct members members;
@@ -129,21 +132,31 @@ static bool table_init(struct table *table, struct txn *t, uint64_t capacity)
 	table->slots = allocate(t, table->nslots, sizeof(*table->slots));
 	if (table->members.list == NULL || table->slots == NULL)
 		return false;
-	memset(table->slots, 0, table->nslots * sizeof(*table->slots));
-	return true;
+	for (size_t i = 0; i < table->nslots && !txn_pace(t, 1);
+	     i += UNIT_SLOTS)
+		memset(table->slots + i, 0,
+		       MIN(table->nslots - i, UNIT_SLOTS) * sizeof(uint32_t));
+	return t->failed == 0;
 }
 
+/* Slots are in the order in which a set is scanned, which saves most cache
+ * misses. A client can choose positions, so later probes use a secret seed. */
 static uint32_t *table_slot(const struct table *table, struct slice member)
 {
-	size_t at = XXH3_64bits_withSeed(member.data, member.len,
-					 table->txn->writes.map.seed) %
-		    table->nslots;
+	uint64_t seed = table->txn->writes.map.seed;
+	size_t at = (uint64_t)map_position(member) * table->nslots >> 32;
 
-	while (table->slots[at] != 0 &&
-	       !slice_eq(table->members.list[table->slots[at] - 1].member,
-			 member))
-		at = at + 1 < table->nslots ? at + 1 : 0;
-	return &table->slots[at];
+	for (unsigned probes = 1;; probes++) {
+		uint32_t *slot = &table->slots[at];
+
+		if (*slot == 0 ||
+		    slice_eq(table->members.list[*slot - 1].member, member))
+			return slot;
+		if (probes % LINEAR_PROBES == 0 || ++at == table->nslots)
+			at = XXH3_64bits_withSeed(member.data, member.len,
+						  seed + probes) %
+			     table->nslots;
+	}
 }
 
 static bool table_add(void *arg, struct scored e)
@@ -309,23 +322,6 @@ struct members set_combine(struct txn *t, const struct combination *how)
 
 /* ---- results ---- */
 
-static int compare_scored(const void *left, const void *right, void *txn)
-{
-	const struct scored *a = left, *b = right;
-
-	if (txn_pace(txn, 1))
-		return 0;
-	if (a->score != b->score)
-		return a->score < b->score ? -1 : 1;
-	return slice_cmp(a->member, b->member);
-}
-
-void members_sort(struct txn *t, struct members m)
-{
-	if (m.n != 0)
-		qsort_r(m.list, m.n, sizeof(*m.list), compare_scored, t);
-}
-
 bool members_store(struct txn *t, struct slice key, enum value_type type,
 		   struct members m)
 {
@@ -333,10 +329,12 @@ bool members_store(struct txn *t, struct slice key, enum value_type type,
 
 	collection_replace(&c, t, key, type);
 	collection_expect(&c, m.n);
-	for (size_t i = 0; i < m.n && t->failed == 0; i++)
-		if (type == TYPE_ZSET)
-			zset_update(&c, m.list[i], NULL);
-		else
+	if (type == TYPE_ZSET)
+		zset_fill(&c, m);
+	else if (m.n > PACKED_ENTRIES)
+		map_fill(&c, m.list, m.n, NULL);
+	else
+		for (size_t i = 0; i < m.n; i++)
 			(void)map_put(&c, m.list[i].member, slice_of(NULL, 0));
 	return collection_save(&c);
 }

@@ -36,10 +36,8 @@ struct combination {
  * and a difference those of the first, and at most as many of each other. */
 struct members set_combine(struct txn *t, const struct combination *how);
 
-/* By score, then by member. */
-void members_sort(struct txn *t, struct members m);
-
-/* Replaces the key's value by a set or a sorted set. False: txn.failed. */
+/* Replaces the key's value by a set or a sorted set, and may reorder the
+ * members. False: txn.failed. */
 bool members_store(struct txn *t, struct slice key, enum value_type type,
 		   struct members m);
 

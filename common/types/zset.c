@@ -4,10 +4,12 @@
 #include "types/zset.h"
 
 #include "base/bytes.h"
+#include "txn/pace.h"
 #include "types/map.h"
 
 #include <assert.h>
 #include <math.h>
+#include <stdlib.h>
 #include <sys/param.h>
 
 #define XXH_INLINE_ALL
@@ -130,11 +132,15 @@ bool zset_score(struct collection *z, struct slice member, double *score)
 	return true;
 }
 
+static struct slice order_value(struct slice name, struct slice member)
+{
+	return has_member_inline(name) ? slice_of(NULL, 0) : member;
+}
+
 static void put_order(struct collection *z, struct slice name,
 		      struct slice member)
 {
-	collection_put(z, name,
-		       has_member_inline(name) ? slice_of(NULL, 0) : member);
+	collection_put(z, name, order_value(name, member));
 }
 
 void zset_update(struct collection *z, struct scored e, const double *old)
@@ -202,6 +208,93 @@ bool zset_rank(struct collection *z, struct slice member, uint64_t *rank)
 	before.to = name_of(e, &name);
 	*rank = collection_count(z, &before);
 	return true;
+}
+
+/* ---- many members ---- */
+
+static int compare_scored(const void *left, const void *right, void *txn)
+{
+	const struct scored *a = left, *b = right;
+
+	if (txn_pace(txn, 1))
+		return 0;
+	if (a->score != b->score)
+		return a->score < b->score ? -1 : 1;
+	return slice_cmp(a->member, b->member);
+}
+
+void members_sort(struct txn *t, struct members m)
+{
+	if (m.n != 0)
+		qsort_r(m.list, m.n, sizeof(*m.list), compare_scored, t);
+}
+
+static void add_new(struct collection *z, struct members m)
+{
+	for (size_t i = 0; i < m.n && z->txn->failed == 0; i++)
+		zset_update(z, m.list[i], NULL);
+}
+
+static uint64_t encode_score(double score)
+{
+	return htobe64(ordinal_of(score));
+}
+
+void zset_fill(struct collection *z, struct members m)
+{
+	if (m.n <= PACKED_ENTRIES) {
+		add_new(z, m);
+		return;
+	}
+	map_fill(z, m.list, m.n, encode_score);
+	members_sort(z->txn, m);
+	for (size_t i = 0; i < m.n && z->txn->failed == 0; i++) {
+		struct zset_name room;
+		struct slice name = name_of(m.list[i], &room);
+
+		/* A source that needs zset_mend() may repeat a member. */
+		if (z->count == m.n)
+			collection_fill(z, name,
+					order_value(name, m.list[i].member));
+		else
+			put_order(z, name, m.list[i].member);
+	}
+}
+
+struct order_copy {
+	struct collection *to;
+	struct members members;
+	size_t capacity;
+};
+
+static bool copy_order_entry(void *arg, struct slice name, struct slice value)
+{
+	struct order_copy *c = arg;
+	struct pair e = collection_fill(c->to, name, value);
+
+	if (c->members.n++ < c->capacity && e.name.len != 0)
+		c->members.list[c->members.n - 1] =
+			zset_decode(e.name, e.value);
+	return true;
+}
+
+/* The map follows from the names of the order, which saves reading an item for
+ * each score. That does not hold for a source that needs zset_mend(). */
+void zset_copy(struct collection *to, struct collection *from)
+{
+	struct entries order = zset_entries();
+	struct order_copy c = {to, {0}, MIN(from->count, TXN_MEMORY_MAX)};
+
+	c.members.list = txn_alloc(to->txn, c.capacity * sizeof(struct scored));
+	if (c.members.list == NULL && to->txn->failed == 0)
+		to->txn->failed = txn_no_memory();
+	order.forgets = true;
+	collection_scan(from, &order, copy_order_entry, &c);
+	if (to->txn->failed == 0 && c.members.n == from->count &&
+	    from->count != 0)
+		map_fill(to, c.members.list, c.members.n, encode_score);
+	else
+		collection_fill_from(to, from, map_entries(true));
 }
 
 /* ---- ranges ---- */
@@ -368,12 +461,6 @@ static struct members read_ranks(struct collection *z, uint64_t first,
 	zset_range_all(z, &r);
 	zset_range_limit(z, &r, first, count);
 	return zset_range_read(z, &r);
-}
-
-static void add_new(struct collection *z, struct members m)
-{
-	for (size_t i = 0; i < m.n && z->txn->failed == 0; i++)
-		zset_update(z, m.list[i], NULL);
 }
 
 /* Starts over with the members outside the range. The store deletes the old

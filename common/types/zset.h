@@ -19,21 +19,26 @@
 #ifndef TYPES_ZSET_H
 #define TYPES_ZSET_H
 
-#include "types/collection.h"
+#include "types/map.h"
 
 #define ZSET_TAG "z"
 #define ZSET_MEMBER_ORDERED 1024u
 #define ZSET_NAME_MAX (1u + 8u + ZSET_MEMBER_ORDERED + 16u)
 
-struct scored {
-	struct slice member;
-	double score;
-};
-
 struct members {
 	struct scored *list;
 	size_t n;
 };
+
+/* By score, then by member. */
+void members_sort(struct txn *t, struct members m);
+
+/* Adds the members to an empty sorted set, and may reorder them; see
+ * collection_fill(). */
+void zset_fill(struct collection *z, struct members m);
+
+/* collection_fill_from() for all entries of a sorted set. */
+void zset_copy(struct collection *to, struct collection *from);
 
 bool zset_score(struct collection *z, struct slice member, double *score);
 

@@ -118,6 +118,31 @@ static void ranges_include_the_transactions_own_changes(void)
 	end();
 }
 
+static void add_then_change(struct txn *t)
+{
+	put(t, 0, model[0] = 1);
+	if (draw(2) != 0)
+		compare_range(t);
+	for (unsigned i = 1; i < NAMES; i++) {
+		model[i] = i;
+		txn_subkey_add(t, key_of(t, i),
+			       txn_copy(t, slice_of(&i, sizeof(i))));
+	}
+	CHECK_INT(t->writes.map.used, 1);
+	change_runs(t);
+}
+
+static void added_subkeys_are_indexed_on_first_use(void)
+{
+	for (unsigned i = 0; i < 20; i++) {
+		begin((struct store_options){0});
+		memset(model, 0, sizeof(model));
+		CHECK_INT(run(add_then_change), 0);
+		CHECK_INT(run(compare_range), 0);
+		end();
+	}
+}
+
 /* ---- work ---- */
 
 #define QUEUE 5000u
@@ -422,6 +447,7 @@ static void a_long_write_refuses_a_malformed_database_key(void)
 }
 
 TEST_MAIN(T(ranges_include_the_transactions_own_changes),
+	  T(added_subkeys_are_indexed_on_first_use),
 	  T(popping_does_not_walk_over_earlier_pops),
 	  T(existence_waits_for_the_write_that_it_reveals),
 	  T(a_scans_snapshot_preserves_subkeys),
