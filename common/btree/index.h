@@ -111,9 +111,6 @@ void index_seek_before(const struct index *ix, struct slice key,
  * none. */
 void index_seek_rank(const struct index *ix, uint64_t rank,
 		     struct index_cursor *cur);
-/* A key chosen uniformly, if `random` is uniform. */
-void index_pick(const struct index *ix, uint64_t random,
-		struct index_cursor *cur);
 void index_next(struct index_cursor *cur);
 void index_prev(struct index_cursor *cur);
 

@@ -77,12 +77,6 @@ void index_seek_rank(const struct index *ix, uint64_t rank,
 	cur->valid = true;
 }
 
-void index_pick(const struct index *ix, uint64_t random,
-		struct index_cursor *cur)
-{
-	index_seek_rank(ix, ix->count != 0 ? random % ix->count : 0, cur);
-}
-
 static size_t leaf_bytes(const struct node *leaf)
 {
 	size_t bytes = NODE_SIZE;

@@ -33,16 +33,14 @@ static inline void prefetch_item(const struct store *s, location l)
 }
 
 /* Items lie in no order, so each is a miss in the CPU's caches. */
-#define ITEMS_AHEAD 4u
+#define ITEMS_AHEAD 8u
 
 void store_hint_ahead(const struct view_walk *w)
 {
-	struct index_cursor cur = w->sources->cursor;
+	location l;
 
-	for (unsigned i = 0; i < ITEMS_AHEAD && cur.valid; i++)
-		index_next(&cur);
-	if (cur.valid)
-		prefetch_item(w->s, index_cursor_location(&cur));
+	if (index_cursor_peek(&w->sources->cursor, ITEMS_AHEAD, &l))
+		prefetch_item(w->s, l);
 }
 
 /* As in a pipeline that fills or drains a collection. */

@@ -13,8 +13,7 @@
 const struct view live_keys = {.seq = UINT64_MAX};
 const struct view live_system = {.seq = UINT64_MAX, .system = true};
 
-static const struct index *live_index(const struct store *s,
-				      const struct view *v)
+static struct index *live_index(const struct store *s, const struct view *v)
 {
 	return v->system ? s->keys.system : s->keys.index;
 }
@@ -126,7 +125,7 @@ bool view_get(const struct store *s, const struct view *v, struct slice key,
 {
 	if ((v->before == NULL || !index_get(v->before, key, l)) &&
 	    history_get(&s->history, key, v->seq, UINT64_MAX, l) == NULL &&
-	    !index_get(live_index(s, v), key, l))
+	    !index_get_near(live_index(s, v), key, l))
 		return false;
 	return *l != UNDO_ABSENT && !location_is_deleted(*l);
 }

@@ -87,7 +87,7 @@ static void counts_and_ranks_agree_with_the_model(void)
 	for (size_t k = 0; k < KINDS; k++) {
 		world_open(&w, kinds[k], k);
 		CHECK_INT(index_count_range(w.ix, slice_str("a"), NO_BOUND), 0);
-		index_pick(w.ix, 7, &cur);
+		index_seek_rank(w.ix, 7, &cur);
 		CHECK(!cur.valid);
 		churn(&w, 4000, 80);
 		for (int i = 0; i < 300; i++) {
@@ -105,10 +105,15 @@ static void counts_and_ranks_agree_with_the_model(void)
 			CHECK_INT(index_count_range(w.ix, NO_BOUND, to), high);
 		}
 		for (size_t i = 0; i <= w.n; i++) {
+			uint64_t ahead = 0;
+
 			index_seek_rank(w.ix, i, &cur);
 			check_cursor(&w, &cur, i, &key);
-			index_pick(w.ix, i, &cur);
-			check_cursor(&w, &cur, i % w.n, &key);
+			CHECK_INT(index_cursor_peek(&cur, 1, &ahead),
+				  i + 1 < w.n);
+			index_seek_rank(w.ix, i + 1, &cur);
+			CHECK(!cur.valid ||
+			      ahead == index_cursor_location(&cur));
 		}
 		world_close(&w);
 	}
