@@ -34,6 +34,8 @@ static void block_free(struct arena_block *block)
 {
 	if (block->cap <= ARENA_KEEP)
 		free(block);
+	else if (block->cap >= LAZY_FREE_MIN)
+		lazy_free_large(block, sizeof(*block) + block->cap, true);
 	else
 		munmap(block, sizeof(*block) + block->cap);
 }
