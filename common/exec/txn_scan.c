@@ -107,6 +107,8 @@ static void do_item(struct txn *t, struct item *item)
 	struct store_txn *x = txn_of(t);
 	const struct view_walk *w = x->walk;
 
+	if (w == &x->subkeys && x->await != NULL)
+		store_hint_ahead(w);
 	if (x->await != NULL)
 		x->await(x, w->at, w);
 	else if (t->keys_only && w == &x->keys &&

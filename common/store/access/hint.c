@@ -37,9 +37,12 @@ static inline void prefetch_item(const struct store *s, location l)
 
 void store_hint_ahead(const struct view_walk *w)
 {
+	bool has_cursor = /* a yield may have invalidated it */
+		w->changes == index_changes(keydir_index(&w->s->keys, w->key));
 	location l;
 
-	if (index_cursor_peek(&w->sources->cursor, ITEMS_AHEAD, &l))
+	if (has_cursor &&
+	    index_cursor_peek(&w->sources->cursor, ITEMS_AHEAD, &l))
 		prefetch_item(w->s, l);
 }
 
