@@ -111,8 +111,10 @@ struct coord {
 
 static inline void coord_key_changed(struct coord *c, struct slice key)
 {
-	if (c->watchers != NULL && !TAILQ_EMPTY(&c->watchers->all))
-		waiters_key_changed(c->watchers, key);
+	if (c->watchers == NULL || TAILQ_EMPTY(&c->watchers->all))
+		return;
+	waiters_key_changed(c->watchers, key);
+	c->exec.has_woken |= !TAILQ_EMPTY(&c->watchers->woken);
 }
 
 static inline void coord_submit(struct coord *c, const struct request *req,

@@ -84,6 +84,8 @@ static void look_ahead(struct store_txn *x, const struct request *req)
 	struct progress *p = req->progress;
 	struct store *s = x->s;
 
+	if (req->op == OP_COMMAND && req->call->traits.never_pauses)
+		p = NULL;
 	x->txn.progress = p;
 	if (p != NULL && p->paused)
 		fetch_drop(p);

@@ -376,7 +376,8 @@ void executor_resume(struct executor *e, uint64_t now_ms)
 	}
 	e->work = 0;
 	e->resuming = true;
-	while (e->work < RESUME_WORK &&
+	e->has_woken = false;
+	while (e->work < RESUME_WORK && !e->has_woken &&
 	       (w = executor_first(e, PENDING_DUE)) != NULL) {
 		w->progress.spent = 0;
 		e->work += RUN_WORK;

@@ -87,6 +87,8 @@ struct executor {
 	size_t largest; /* of one of them, or 0 */
 	bool resuming;	/* in executor_resume(), */
 	uint64_t work;	/* which has done this much */
+	/* ... and has woken a blocked client, which goes before the rest. */
+	bool has_woken;
 	/* For the loop, which clears them. It is to call coord_resume() and
 	 * start the fetches: soon; on every loop. */
 	bool due, wakes_all;

@@ -235,6 +235,7 @@ struct traits {
 	bool repeats; /* it may be asked for again, as what only reads may */
 	bool queues_search; /* one of its several operations is a search */
 	bool queues_filter; /* and may be one that search_filters() */
+	bool never_pauses;  /* a clone would not treat its connection alike */
 	bool tells_nothing, writes_all; /* see struct txn; not of commands */
 };
 

@@ -107,3 +107,45 @@ is_alone() {
 		"$tests/pipelines" abandon "$name/kv.sock" "${ports[$name]}"
 	done
 }
+
+@test "an aborted EXEC of cold keys leaves its connection unchanged" {
+	start_server --search none
+	for i in $(seq 12); do
+		head -c 1000000 /dev/urandom | kv-set "cold$i" -
+	done
+	stop_server
+	evict "$store"
+	start_server --search none
+	run -0 redis-cli -p "$port" <<-END
+		CLIENT SETNAME before
+		WATCH w
+		SET w 1
+		MULTI
+		CLIENT SETNAME after
+		MGET cold1 cold3 cold5
+		EXEC
+		CLIENT GETNAME
+	END
+	[ "${lines[-1]}" = before ]
+}
+
+@test "a pop that has waited for a script does not overtake a blocked client" {
+	need_lua
+	start_server --search none --threads 1
+	python3 - "$port" <<-'END'
+		import socket, sys
+		def send(line):
+		    c = socket.create_connection(('127.0.0.1', int(sys.argv[1])), 60)
+		    c.sendall(b'PING\r\n' + line + b'\r\n')
+		    f = c.makefile('rb')
+		    assert f.readline() == b'+PONG\r\n'
+		    return f
+		blocked = send(b'BLPOP q 0')
+		script = send(b'EVAL "while true do end" 1 q')
+		push, pop = send(b'RPUSH q job'), send(b'LPOP q')
+		send(b'SCRIPT KILL').readline()
+		assert push.readline() == b':1\r\n'
+		assert pop.readline() == b'$-1\r\n'
+		assert blocked.readline() == b'*2\r\n'
+	END
+}

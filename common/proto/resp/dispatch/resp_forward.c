@@ -81,6 +81,20 @@ struct slice resp_tag(const struct resp_request *request)
 	return slice_of("s", silent);
 }
 
+/* A clone runs the commands that are about the connection ahead of the others,
+ * and before it knows whether a watched key has changed. */
+static bool needs_connection(const struct resp_conn *conn)
+{
+	for (size_t i = 0; i < conn->nqueued; i++) {
+		const struct command *command = conn->queue[i]->command;
+
+		if (command->flags & (CMD_SETS_REPLIES | CMD_SETS_PROTOCOL) ||
+		    (conn->nwatched != 0 && command_stays_here(command)))
+			return true;
+	}
+	return false;
+}
+
 void resp_classify(struct resp_request *request)
 {
 	const struct call *c = &request->call;
@@ -95,6 +109,7 @@ void resp_classify(struct resp_request *request)
 		traits->local = !conn->multi || conn->spoilt;
 		traits->queues_search = conn->queue_searches && !traits->local;
 		traits->queues_filter = conn->queue_filters;
+		traits->never_pauses = needs_connection(conn);
 		traits->names_keys = conn->last_owner == 0 &&
 				     conn->nwatched == 0 &&
 				     !conn->queue_searches;
