@@ -16,8 +16,8 @@
 
 /* The work of one call, in units of one lock or job examined: about 1 us. */
 #define BUDGET 2048u
-#define RUN_COST 8u    /* of a request to the store */
-#define PURGE_COST 24u /* more, for reading a job that may be on disk */
+#define RUN_COST 8u	/* of a request to the store */
+#define PURGE_COST 248u /* more, for reading a job that may be on disk */
 /* Locks that one request to the store loads, and jobs that it examines. */
 #define LOAD_PAGE 512u
 #define TAKE_PAGE 128u

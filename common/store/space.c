@@ -450,7 +450,23 @@ void space_give_back(struct store *s, struct spare *spare)
 	*spare = (struct spare){0};
 }
 
-void space_drop_spare(struct store *s)
+void space_shed_spares(struct store *s)
+{
+	struct space *sp = &s->space;
+
+	while (sp->nspares != 0) {
+		struct spare spare = take(sp, 0);
+
+		if (sp->nshed < STORE_SPARES &&
+		    fs_unlink(s->fs, spare.path) == 0) {
+			sp->shed[sp->nshed++] = spare.file;
+			spare.file = NULL;
+		}
+		drop(s, &spare);
+	}
+}
+
+static void drop_smallest_spare(struct store *s)
 {
 	unsigned least = 0;
 	struct spare spare;
@@ -468,7 +484,7 @@ bool store_give_room(struct store *s)
 		return true;
 	if (s->space.nspares == 0)
 		return false;
-	space_drop_spare(s);
+	drop_smallest_spare(s);
 	return true;
 }
 
@@ -684,6 +700,8 @@ void space_lend(struct store *s, uint64_t bytes, struct spare *out)
 void space_release(struct space *sp)
 {
 	shrink_reserve(sp, 0);
+	while (sp->nshed != 0)
+		file_close(sp->shed[--sp->nshed]);
 	for (unsigned i = 0; i < sp->nspares; i++) {
 		file_close(sp->spares[i].file);
 		free(sp->spares[i].path);

@@ -24,6 +24,9 @@ enum space_use {
 };
 
 struct space {
+	/* Deleted spares. Closing one waits for the disk, so a task does. */
+	struct file *shed[STORE_SPARES];
+	unsigned nshed;
 	struct spare spares[STORE_SPARES];
 	unsigned nspares;
 
@@ -108,8 +111,8 @@ void space_take_spare(struct store *s, struct group *g, uint64_t size,
 		      enum space_use use);
 /* One that was not used; *spare is empty then. */
 void space_give_back(struct store *s, struct spare *spare);
-/* Deletes the smallest; there is one. */
-void space_drop_spare(struct store *s);
+/* Deletes them all, and leaves it to tasks to free their blocks. */
+void space_shed_spares(struct store *s);
 /* A group waits for a file that cannot be made now. */
 bool space_is_awaited(const struct store *s);
 /* The size of the spare that should be made next; 0: none. */

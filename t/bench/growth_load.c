@@ -13,7 +13,7 @@
  *
  * This asks the server on 127.0.0.1 until standard input ends: GET of one key,
  * SET of another, GET of any of the first KEYS sessions, SET of new keys with a
- * TTL of one second, HGET of one field, LRANGE of a list with one element, or
+ * TTL of one second, HGET of one field, LRANGE of one element of a list, or
  *the renewal of the lock "lease", whose token is KEYS. It prints an empty line
  *once connected, and at the end the replies, errors, nil replies, seconds, and
  *the 99th percentile and maximum of the latency in ms.
@@ -189,7 +189,7 @@ static void ask(struct load *l, struct connection *c, int fd)
 	if (strcmp(l->kind, "field") == 0)
 		len = snprintf(text, sizeof(text), "HGET hot-hash field\r\n");
 	else if (strcmp(l->kind, "range") == 0)
-		len = snprintf(text, sizeof(text), "LRANGE hot-list 0 -1\r\n");
+		len = snprintf(text, sizeof(text), "LRANGE hot-list 0 0\r\n");
 	else if (strcmp(l->kind, "renew") == 0)
 		len = snprintf(text, sizeof(text),
 			       "{\"op\":\"lock\",\"key\":\"lease\",\"value\":"

@@ -25,8 +25,8 @@
 
 #define AHEAD_MAX 32u /* lines that are compared at once */
 
-/* Up to this a line is read at once: with records of 60 bytes in some 30 ms. */
-#define AT_ONCE_MAX ((size_t)4 << 20)
+/* Up to this a line is read at once: with records of 60 bytes in some 8 ms. */
+#define AT_ONCE_MAX ((size_t)1 << 20)
 
 /* A longer line is read inside the gate, since an error is read twice. */
 #define READ_AHEAD_MAX ((size_t)64 << 10)

@@ -12,6 +12,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+/* A request of this size is parsed however short memory is. */
+#define UNBUDGETED_MAX ((size_t)4 << 20)
+
 struct large {
 	struct request_owner owner; /* the session, and any clone */
 	uv_work_t work;
@@ -138,7 +141,8 @@ bool large_begin(struct session *s, const struct feed *feed,
 	}
 	l->owner = (struct request_owner){1, free_large};
 	l->hub = s->hub;
-	l->arena.budget = s->hub->memory;
+	if (feed->used > UNBUDGETED_MAX)
+		l->arena.budget = s->hub->memory;
 	l->session = s;
 	l->protocol = s->pipeline.protocol;
 	l->feed = *feed;

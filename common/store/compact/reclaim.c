@@ -16,6 +16,7 @@
 
 #define STEP_KEYS 8u	    /* times options.step */
 #define READ_COST 128u	    /* of an item that may be on disk, in keys */
+#define NOTIFY_COST 4u	    /* of looking for locks and waiters of a key */
 #define STEP_NODES 2048u    /* to free */
 #define STEPS_BESIDE 2u	    /* one settles a range, the next frees it */
 #define KEPT_MIN (4u << 20) /* bytes that are kept in any case */
@@ -70,7 +71,7 @@ static uint64_t bit_of(location l)
 static int settle_accounts(struct store *s, struct deleted_range *range)
 {
 	struct range_walk w = {0};
-	uint64_t left = step_keys(s);
+	uint64_t left = step_keys(s) / (range->subkeys ? 1 : NOTIFY_COST);
 
 	if (range->keys != NULL && !begin_step(range->keys, range, &w))
 		return err_no_memory("a deleted range");

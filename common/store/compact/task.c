@@ -403,6 +403,10 @@ static bool choose(struct store *s, struct store_task *task)
 		s->stats.written_bytes - s->space.sized_bytes >= SIZING_BYTES;
 
 	task->kind = TASK_RESERVE;
+	if (s->space.nshed != 0) {
+		task->spare.file = s->space.shed[--s->space.nshed];
+		return true;
+	}
 	if (resizes && is_due(s, task, TASK_RESERVE) &&
 	    (task->spare.size = space_wants_ballast(s)) != 0) {
 		task->is_ballast = true;

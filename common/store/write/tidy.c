@@ -68,8 +68,7 @@ static void begin(struct store *s)
 		if (is_retained(s, seg, keep_from) &&
 		    seg->live < seg->header.size / 4 * 3)
 			seg->outdated = true;
-	while (s->space.nspares != 0)
-		space_drop_spare(s);
+	space_shed_spares(s);
 	s->work.tidy.bytes = 0;
 	s->work.tidy.is_on = true;
 }

@@ -3,6 +3,7 @@ import contextlib
 import ctypes
 import dataclasses
 import os
+import tempfile
 import threading
 import time
 
@@ -77,6 +78,25 @@ class Meter(threading.Thread):
                     for node, peak in self.peak.items()), default=0)
 
 
+class SyncMeter(threading.Thread):
+    """The longest sync of a small file on the stores' disk."""
+
+    def __init__(self) -> None:
+        super().__init__(daemon=True)
+        self.ended = threading.Event()
+        self.max_ms = 0.0
+
+    def run(self) -> None:
+        where = os.environ.get("BENCH_DIR") or "build"
+        with tempfile.NamedTemporaryFile(dir=where) as file:
+            while not self.ended.wait(0.01):
+                began = time.monotonic()
+                os.pwrite(file.fileno(), b"x", 0)
+                os.fdatasync(file)
+                self.max_ms = max(self.max_ms,
+                                  (time.monotonic() - began) * 1e3)
+
+
 def settle(nodes):
     """Waits for the background work that a command leaves; False if it has not
     ended after SETTLE seconds."""
@@ -108,6 +128,7 @@ class Result:
     hget_ms: float = None
     lrange_ms: float = None
     renew_ms: float = None
+    sync_ms: float = None
     elections: int = None
 
     def remark(self, text):
@@ -124,10 +145,10 @@ class Result:
 WAITS = {"wait_ms": "GET", "set_ms": "SET", "hget_ms": "HGET",
          "lrange_ms": "LRANGE", "renew_ms": "renewal"}
 ROW = ("{:<10} {:>8} {:<15} {:>8} {:>8} {:>9} {:>8}" + " {:>10}" * len(WAITS)
-       + " {:>9} {:>6}  {}")
+       + " {:>8} {:>9} {:>6}  {}")
 HEADER = ROW.format("mode", "keys", "command", "seconds", "CPU s", "extra MiB",
                     "read MiB", *(f"{name} ms" for name in WAITS.values()),
-                    "elections", "status", "").rstrip()
+                    "sync ms", "elections", "status", "").rstrip()
 
 
 def row(r):
@@ -138,7 +159,7 @@ def row(r):
         r.mode, r.size, r.command, cell(r.seconds, 2), cell(r.cpu, 2),
         cell(r.extra_mib, 0), cell(r.read_mib, 0),
         *(cell(getattr(r, column), 1) for column in WAITS),
-        cell(r.elections, 0), r.status, r.note).rstrip()
+        cell(r.sync_ms, 1), cell(r.elections, 0), r.status, r.note).rstrip()
 
 
 def bystanders(service):
@@ -151,7 +172,7 @@ def bystanders(service):
         resp(port, "HSET", "hot-hash", "field", "x")
         loads["hget_ms"] = Load("field", port, pause_us=4900)
         if resp(port, "LLEN", "hot-list") == 0:
-            resp(port, "RPUSH", "hot-list", "x")
+            resp(port, "RPUSH", "hot-list", *["x"] * 200)
         loads["lrange_ms"] = Load("range", port, pause_us=4900)
     if service.is_kv:
         with Connection(port) as c:
@@ -181,6 +202,10 @@ def measure(service, result, action, may_refuse, watched):
         for load in loads.values():
             stack.enter_context(load)
         meter = stack.enter_context(Meter(service.nodes))
+        syncs = SyncMeter()
+        syncs.start()
+        stack.callback(syncs.join)
+        stack.callback(syncs.ended.set)
         began = time.monotonic()
         try:
             result.remark(action())
@@ -191,6 +216,7 @@ def measure(service, result, action, may_refuse, watched):
             node.check_alive()
         if not settle(service.nodes):
             result.remark(f"still busy {SETTLE:.0f} s later")
+    result.sync_ms = syncs.max_ms
     result.cpu = meter.total(0)
     result.read_mib = meter.total(1) / MIB
     result.extra_mib = meter.extra_memory() / MIB
