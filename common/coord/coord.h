@@ -94,7 +94,8 @@ struct coord {
 	uint64_t revealed;
 	uint64_t confirmed;
 	struct executor exec;
-	/* A long write is being applied: only lookups may run meanwhile. */
+	/* A long write is being applied: only reads may run meanwhile, and not
+	 * all of them (store_holds_up()). */
 	bool busy;
 	/* Writes go to another node, and must not wait for this one's disk. */
 	bool forwards;

@@ -179,8 +179,9 @@ void store_log_follow(struct store *s);
  * The same three in steps, for an event loop. *work says how many changes may
  * be applied, and is lowered; store_step_work() is that of one step.
  *
- * While store_is_in_steps(), any request but a lookup completes the work first,
- * in one go. Until store_log_is_settled(), so do lookups and truncations.
+ * While store_is_in_steps(), a request for which store_holds_up() is true
+ * completes the work first, in one go. Until store_log_is_settled(), so do all
+ * reads and truncations.
  */
 size_t store_step_work(const struct store *s);
 /* As far as *work allows; not while a rollback is under way. */
