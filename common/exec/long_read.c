@@ -166,7 +166,7 @@ static int search(struct txn *t, const struct search_query *query,
 	return is_current(l) ? txn_do_search(t, query, result) : start_over(l);
 }
 
-/* A scan would count the transaction's own changes twice. */
+/* A write that has counted an outdated snapshot could not commit. */
 static uint64_t count(struct txn *t, const struct range *range)
 {
 	struct long_txn *l = long_txn_of(t);

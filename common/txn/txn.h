@@ -492,7 +492,7 @@ static inline bool txn_counts_at_once(const struct txn *t)
 	return t->ops->prefix_tombstone != NULL;
 }
 
-/* For back ends: txn_count() by a scan, ignoring the rights. */
+/* For back ends: counts committed keys by a scan, ignoring the rights. */
 uint64_t txn_count_by_scan(struct txn *t, const struct range *range);
 
 /* The key with `n` keys of the range before it; false: that takes a scan. */

@@ -86,9 +86,12 @@ static bool count_one(void *arg, struct slice key)
 
 uint64_t txn_count_by_scan(struct txn *t, const struct range *range)
 {
+	struct range_walk no_changes = {0};
 	uint64_t n = 0;
-	int r = scan(t, range, slice_of(NULL, 0), count_one, &n);
+	int r;
 
+	t->ops->seek(t, range, slice_of(NULL, 0));
+	r = merge(t, &no_changes, count_one, &n);
 	if (r != 0)
 		t->failed = r;
 	return t->failed == 0 ? n : 0;
@@ -135,11 +138,17 @@ static uint64_t count_with_changes(struct txn *t, const struct range *range)
 
 static uint64_t count(struct txn *t, const struct range *range)
 {
+	uint64_t n = 0;
+	int r;
+
 	if (t->writes.n == 0)
 		return t->ops->count(t, range);
-	return t->ops->prefix_tombstone != NULL && !t->clears && !t->own
-		       ? count_with_changes(t, range)
-		       : txn_count_by_scan(t, range);
+	if (txn_counts_at_once(t) && !t->clears && !t->own)
+		return count_with_changes(t, range);
+	r = scan(t, range, slice_of(NULL, 0), count_one, &n);
+	if (r != 0)
+		t->failed = r;
+	return t->failed == 0 ? n : 0;
 }
 
 static bool clear(struct txn *t, const struct range *range,

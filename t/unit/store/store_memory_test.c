@@ -26,7 +26,6 @@ static uint64_t newest; /* the last one that there is */
 static uint64_t acked;	/* durable, as far as anybody was told */
 
 static struct simfs *sim;
-static struct store *s;
 static uint64_t now;
 
 static uint64_t read_now(void *arg)
@@ -120,11 +119,10 @@ static void note_durable(void)
 	acked = store_durable(s);
 }
 
-static struct reply execute(const struct request *req)
+static struct reply execute_checked(const struct request *req)
 {
-	struct reply reply;
+	struct reply reply = execute(req);
 
-	store_execute(s, req, &reply);
 	if (reply.code == 0)
 		CHECK(reply.after <= store_appended(s));
 	return reply;
@@ -138,7 +136,7 @@ static bool write_state(const struct request *req, const unsigned *next)
 	struct reply reply;
 
 	CHECK(before + 1 < WRITES);
-	reply = before % 2 == 0 ? long_execute(req) : execute(req);
+	reply = before % 2 == 0 ? long_execute(req) : execute_checked(req);
 	if (!worked(reply.code)) {
 		const char *why;
 
@@ -201,11 +199,11 @@ static bool is_there(unsigned key)
 	return state()[key] != 0 && !(has_ttl(key) && now >= SOON);
 }
 
-static void get(unsigned key)
+static void check_get(unsigned key)
 {
 	struct slice name = key_of(key);
 	struct request req = {.op = OP_GET, .keys = &name, .nkeys = 1};
-	struct reply reply = execute(&req);
+	struct reply reply = execute_checked(&req);
 
 	follow_expiry();
 	if (!worked(reply.code))
@@ -258,7 +256,7 @@ static void scan(char prefix, bool reverse, uint64_t limit, size_t max)
 		req.range.prefix = slice_of(&prefix, 1);
 	memcpy(shown, state(), sizeof(shown));
 	do {
-		reply = execute(&req);
+		reply = execute_checked(&req);
 		follow_expiry();
 		if (!worked(reply.code))
 			return;
@@ -279,7 +277,7 @@ static void count(char prefix)
 
 	if (prefix != '\0')
 		req.range.prefix = slice_of(&prefix, 1);
-	reply = execute(&req);
+	reply = execute_checked(&req);
 	follow_expiry();
 	if (worked(reply.code))
 		CHECK_INT(reply.count, there_are(prefix));
@@ -289,14 +287,14 @@ static void info(void)
 {
 	struct request req = {.op = OP_INFO};
 
-	(void)worked(execute(&req).code);
+	(void)worked(execute_checked(&req).code);
 	follow_expiry();
 }
 
 static void read_all(void)
 {
 	for (unsigned key = 0; key < KEYS; key++)
-		get(key);
+		check_get(key);
 	count('\0');
 	scan('\0', false, 0, 0);
 }
@@ -395,7 +393,7 @@ static void pick(void)
 	struct buf out = {0};
 	struct request req = {.op = OP_COMMAND, .call = &c.call, .out = &out};
 
-	if (!worked(execute(&req).code))
+	if (!worked(execute_checked(&req).code))
 		return;
 	CHECK_INT(c.expected, there_are('\0'));
 	CHECK_INT(c.seen, c.expected != 0);
@@ -463,7 +461,7 @@ static unsigned number_now(unsigned key)
 {
 	struct slice name = key_of(key);
 	struct request req = {.op = OP_GET, .keys = &name, .nkeys = 1};
-	struct reply reply = execute(&req);
+	struct reply reply = execute_checked(&req);
 	unsigned number;
 
 	CHECK_INT(reply.code, 0);
@@ -727,8 +725,8 @@ static void transactions(void)
 
 static void read_in_all_ways(void)
 {
-	get(3);
-	get(8);
+	check_get(3);
+	check_get(8);
 	count('\0');
 	count('b');
 	scan('\0', false, 0, 0);
