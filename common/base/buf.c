@@ -14,13 +14,14 @@
 
 void buf_init_headroom(struct buf *b, uint32_t headroom)
 {
-	char *memory = malloc((size_t)headroom + BUF_MIN_CAP);
-
-	*b = (struct buf){.failed = true};
-	if (memory != NULL)
-		*b = (struct buf){.data = memory + headroom,
-				  .cap = BUF_MIN_CAP,
-				  .headroom = headroom};
+	buf_init(b);
+	b->data = malloc((size_t)headroom + BUF_MIN_CAP);
+	b->failed = b->data == NULL;
+	if (b->failed)
+		return;
+	b->data += headroom;
+	b->cap = BUF_MIN_CAP;
+	b->headroom = headroom;
 }
 
 void buf_release(struct buf *b)

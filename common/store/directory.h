@@ -47,7 +47,7 @@ int directory_move(struct fs *fs, const char *dir, const char *to,
 MUST_CHECK int directory_list(struct fs *fs, const char *dir,
 			      struct buf *names);
 #define NAMES_FOREACH(name, names)                                    \
-	for (const char *name = (names)->data;                        \
+	for (const char *(name) = (names)->data;                      \
 	     (name) != NULL && (name) < (names)->data + (names)->len; \
 	     (name) += strlen(name) + 1)
 

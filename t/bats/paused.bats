@@ -111,7 +111,7 @@ is_alone() {
 @test "an aborted EXEC of cold keys leaves its connection unchanged" {
 	start_server --search none
 	for i in $(seq 12); do
-		head -c 1000000 /dev/urandom | kv-set "cold$i" -
+		head -c 9000000 /dev/urandom | kv-set "cold$i" -
 	done
 	stop_server
 	evict "$store"

@@ -14,9 +14,9 @@
  * This asks the server on 127.0.0.1 until standard input ends: GET of one key,
  * SET of another, GET of any of the first KEYS sessions, SET of new keys with a
  * TTL of one second, HGET of one field, LRANGE of one element of a list, or
- *the renewal of the lock "lease", whose token is KEYS. It prints an empty line
- *once connected, and at the end the replies, errors, nil replies, seconds, and
- *the 99th percentile and maximum of the latency in ms.
+ * the renewal of the lock "lease", whose token is KEYS. It prints an empty line
+ * once connected, and at the end the replies, errors, nil replies, seconds, and
+ * the 99th percentile and maximum of the latency in ms.
  */
 #include "base/random.h"
 

@@ -19,9 +19,10 @@
 
 #include <stdlib.h>
 
-/* A longer JSON request is parsed on another thread, and a longer masterless
- * frame is not copied. */
-#define AT_ONCE_MAX ((size_t)4 << 20)
+/* A longer JSON request is parsed on another thread. */
+#define AT_ONCE_MAX ((size_t)1 << 20)
+/* A longer masterless frame is not copied. */
+#define COPIED_MAX ((size_t)4 << 20)
 
 struct peer_session {
 	struct node *node; /* NULL: this server is in no cluster */
@@ -420,7 +421,7 @@ static enum feed_result feed_frame(struct peer_session *p, struct feed *feed)
 	if (bytes.data[0] == FRAME_RAFT &&
 	    node_has_removed(p->node, p->shake.other.name))
 		return FEED_CLOSE;
-	if (bytes.data[0] == FRAME_QUORUM && bytes.len > AT_ONCE_MAX)
+	if (bytes.data[0] == FRAME_QUORUM && bytes.len > COPIED_MAX)
 		return FEED_KEEP;
 	if (bytes.data[0] != FRAME_FORWARD)
 		node_receive(p->node, p->id, bytes, NULL);

@@ -154,8 +154,7 @@ void session_tell(struct session *s, uint64_t after);
 void session_push(struct session *s);
 
 /* Whether the request is to be fed again later: when the store is less busy,
- * the index of a search has read enough, or what it must not overtake is done.
- * *scope is what it is about. */
+ * or what it must not overtake is done. Sets *claim to the keys it uses. */
 bool session_puts_off(struct session *s, const struct request *req,
 		      struct claim *claim);
 

@@ -132,10 +132,12 @@ static void keys_that_were_hinted_at_are_as_they_were_too(void)
 
 static bool holds_up_count(const char *prefix, const char *from, const char *to)
 {
-	return store_holds_up(s, &(struct request){.op = OP_COUNT,
-						   .range = {slice_str(prefix),
-							     slice_str(from),
-							     slice_str(to)}});
+	struct request req = {.op = OP_COUNT};
+
+	req.range.prefix = slice_str(prefix);
+	req.range.from = slice_str(from);
+	req.range.to = slice_str(to);
+	return store_holds_up(s, &req);
 }
 
 static void a_range_waits_only_if_the_write_has_reached_it(void)
