@@ -52,7 +52,10 @@ enum frame_kind {
 	 * request, marked as forwarded, and sends the other once the reply may
 	 * leave. */
 	FRAME_FORWARD = 4,
-	FRAME_FORWARDED = 5, /* body: the reply, or what went wrong */
+	/* body: the reply, or an error message. Since protocol 8, that of a
+	 * bulk write's condition is followed by a NUL and the item's index in 8
+	 * bytes, which older nodes ignore. */
+	FRAME_FORWARDED = 5,
 	/* The members list you with another directory id, as the leader of that
 	 * term knows. */
 	FRAME_FORGOT = 6,

@@ -70,3 +70,11 @@ records() {
 	grep -q "the limit is 2000000.*kv-set --chunk" reply
 	assert_equal "$(redis "$leader" get k)" v
 }
+
+@test "every node reports which item's condition has failed" {
+	for name in n1 n2 n3; do
+		run -0 send_lines "127.0.0.1:${ports[$name]}" \
+			'{"op":"bulk_set","items":[{"key":"a","value":"1"},{"key":"b","if":"present"}]}'
+		assert_output --partial '"item":1}'
+	done
+}

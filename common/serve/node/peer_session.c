@@ -122,14 +122,23 @@ static void peer_length_write(struct buf *out, uint64_t length)
 	buf_append(out, bytes, sizeof(bytes));
 }
 
+/* See FRAME_FORWARDED. */
+static void write_message(struct buf *out, const struct reply *reply)
+{
+	buf_append_str(out, reply->message != NULL ? reply->message
+						   : kv_strerror(reply->code));
+	if (reply->op == OP_BULK_SET && reply->code == KV_ECONDITION) {
+		buf_append_char(out, '\0');
+		peer_length_write(out, reply->count);
+	}
+}
+
 /* `asked` is the head of the frame that the request came in. */
 static void write_payload(struct buf *out, const struct reply *reply,
 			  const struct frame *asked, uint64_t now_ms)
 {
 	if (reply->code != 0)
-		buf_append_str(out, reply->message != NULL
-					    ? reply->message
-					    : kv_strerror(reply->code));
+		write_message(out, reply);
 	else if (reply->encoded.data != NULL)
 		buf_append_slice(out, reply->encoded);
 	else if (asked->forward.protocol == FORWARD_LENGTH)
