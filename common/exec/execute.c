@@ -221,6 +221,8 @@ static void execute(struct store *s, const struct request *req,
 		r = KV_EUNAVAILABLE;
 	if (r == 0 && req->once.client.len != 0)
 		r = dedup_answered(&x, req, &answered);
+	if (steps_are_open(s) && request_traits(req)->looks_up)
+		x.txn.must_not_scan = !request_avoids_hidden(s, req);
 	if (r == 0 && !answered)
 		r = request_run(&x.txn, req, reply);
 	if (steps_are_open(s))

@@ -424,7 +424,9 @@ size_t long_txns_held(const struct long_txns *all)
 	return bytes;
 }
 
-/* Whether the earlier ones leave it a coroutine, and room for its reply. */
+/* Whether the earlier ones leave it a coroutine, and room for its reply. A bulk
+ * write does not wait for reserved keys, so it waits here for a write that it
+ * could starve. */
 static bool has_turn(const struct long_txn *l)
 {
 	const struct long_txn *e = TAILQ_FIRST(list_of(l));
@@ -433,7 +435,8 @@ static bool has_turn(const struct long_txn *l)
 	for (unsigned n = 1; e != l; e = TAILQ_NEXT(e, next), n++) {
 		if (n == LONG_TXNS_MAX || e->state == LONG_QUEUED ||
 		    e->runs_alone || l->runs_alone ||
-		    (e->is_bulk && l->is_bulk))
+		    (l->is_bulk &&
+		     (e->is_bulk || e->all_keys || e->conflicts != 0)))
 			return false;
 		held += reply_bytes(e);
 	}

@@ -50,6 +50,20 @@ static bool read_chunk(void *arg, struct slice key)
 	return !txn_pace(r->txn, CHUNK_BYTES / PACE_UNIT_BYTES);
 }
 
+static void look_up_chunks(struct reading *r, uint64_t generation, size_t end)
+{
+	const void *mark = txn_last_lent(r->txn);
+	char key[CHUNK_KEY_BYTES];
+	struct slice chunk;
+
+	while (r->next < end &&
+	       txn_subkey_get(r->txn, chunk_key(key, generation, r->next),
+			      &chunk)) {
+		chunk_copy(r->to, r->offset, r->len, r->next++, chunk);
+		txn_return_lent_since(r->txn, mark);
+	}
+}
+
 /* The bytes lie within the string, and `len` is not 0. */
 static bool read_chunks(struct txn *t, const struct item *head, char *to,
 			size_t offset, size_t len)
@@ -63,17 +77,16 @@ static bool read_chunks(struct txn *t, const struct item *head, char *to,
 		.from = chunk_key(from, generation, r.next),
 		.to = chunk_key(after, generation, end),
 	};
-	struct slice chunk;
+	bool overdrew = t->writes.memory->overdraws;
 
-	if (end - r.next > 1) {
-		/* `to` may have used up the budget. Decompressing the chunks
-		 * takes little more, one at a time. */
-		t->writes.memory->overdraws = true;
+	/* `to` may have used up the budget. Decompressing the chunks takes
+	 * little more, one at a time. */
+	t->writes.memory->overdraws |= end - r.next > 1;
+	if (end - r.next > 1 && !t->must_not_scan)
 		txn_subkey_scan(t, &range, slice_of(NULL, 0), read_chunk, &r);
-		t->writes.memory->overdraws = false;
-	} else if (txn_subkey_get(t, range.from, &chunk)) {
-		chunk_copy(to, offset, len, r.next++, chunk);
-	}
+	else
+		look_up_chunks(&r, generation, end);
+	t->writes.memory->overdraws = overdrew;
 	if (t->paused)
 		(void)txn_pause(t);
 	if (r.next != end)

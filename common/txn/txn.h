@@ -156,6 +156,8 @@ struct txn {
 	bool indivisible; /* it has several operations */
 	bool keys_only;	  /* txn_here() may leave the value out */
 	bool existence_only; /* a lookup may leave all but `found` out */
+	/* A scan of subkeys would show a record that lookups do not. */
+	bool must_not_scan;
 	/* Its result is void if what it has read changes before the reply. */
 	bool must_be_current;
 	uint64_t work, paced;	     /* see txn_pace() */

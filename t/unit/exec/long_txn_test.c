@@ -12,6 +12,7 @@
 #include "store/write/steps.h"
 #include "store_ask.h"
 #include "test.h"
+#include "txn/strings.h"
 #include "types/map.h"
 
 #include <stdlib.h>
@@ -406,6 +407,71 @@ static void a_bulk_write_reserves_keys_only_if_it_reads(void)
 	end();
 }
 
+static void bulk_writes_wait_for_a_write_that_has_started_over(void)
+{
+	struct change c = {.key = slice_str("to")};
+	struct run bulk = {
+		.req = {.op = OP_BULK_SET, .changes = &c, .nchanges = 1}};
+	struct run r;
+
+	begin(false);
+	start(&r, copy, false);
+	CHECK(run_for(&r, 2));
+	CHECK_INT(set("to", "in its way"), 0);
+	CHECK(step(&r));
+	bulk.txn = long_txn_new(&all, &bulk.req, NULL);
+	CHECK(run_for(&bulk, 100));
+	CHECK_INT(finish(&r), 0);
+	CHECK_INT(finish(&bulk), 0);
+	end();
+}
+
+#define CHUNKED 900000u
+
+static void write_end(struct txn *t, size_t offset, const char *byte)
+{
+	struct item item;
+
+	if (t->failed == 0 && txn_get_any(t, slice_str("big"), &item))
+		t->failed = txn_write_at(t, slice_str("big"), &item, offset,
+					 slice_str(byte));
+}
+
+static void write_both_ends(struct txn *t, struct buf *out)
+{
+	write_end(t, 0, "b");
+	overwrite(t, out);
+	write_end(t, CHUNKED - 1, "b");
+}
+
+static void split_into_chunks(struct txn *t, struct buf *out)
+{
+	(void)out;
+	write_end(t, CHUNKED - 1, "a");
+}
+
+static void a_lookup_sees_no_chunk_of_a_hidden_record(void)
+{
+	for (int replicated = 0; replicated < 2; replicated++) {
+		struct run r;
+
+		begin(replicated);
+		CHECK_INT(set("big", "a"), 0);
+		CHECK_INT(at_once(split_into_chunks), 0);
+		commit();
+		start(&r, write_both_ends, false);
+		while (!r.applies)
+			CHECK(step(&r));
+		while (step(&r) && steps_hidden(s) != NULL) {
+			const char *value = get("big").items[0].value.data;
+
+			CHECK(value[0] == 'a' && value[CHUNKED - 1] == 'a');
+		}
+		CHECK_INT(finish(&r), 0);
+		end();
+	}
+}
+
 static void a_failure_changes_and_publishes_nothing(void)
 {
 	struct run r;
@@ -774,6 +840,8 @@ static void a_leader_may_step_down_at_any_step(void)
 TEST_MAIN(T(it_takes_steps_and_then_shows_at_once),
 	  T(only_reads_of_its_own_keys_wait_for_a_large_record),
 	  T(a_bulk_write_reserves_keys_only_if_it_reads),
+	  T(bulk_writes_wait_for_a_write_that_has_started_over),
+	  T(a_lookup_sees_no_chunk_of_a_hidden_record),
 	  T(a_long_last_record_is_applied_in_steps),
 	  T(a_failure_changes_and_publishes_nothing),
 	  T(a_read_blocks_nobody_and_keeps_its_snapshot),
