@@ -8,6 +8,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <xxhash.h>
 
 /* A new state, a copy of the last one but for what the entry is. */
@@ -95,13 +96,16 @@ int log_model_append(struct log_model *m, struct store *s, uint64_t term,
 
 int log_model_truncate(struct log_model *m, uint64_t index)
 {
+	uint64_t written = MAX(m->durable, m->unsynced);
 	int r = 0;
 
 	/* A crash brings back what was on disk. */
-	if (m->before.n == 0 && index <= m->durable) {
+	if (m->before.n == 0 && index <= written) {
 		r = copy_states(&m->before, &m->log);
-		m->before.n = r == 0 ? m->durable + 1 : 0;
+		m->before.n = r == 0 ? written + 1 : 0;
+		m->durable_before = m->durable;
 	}
+	m->unsynced = MIN(m->unsynced, index - 1);
 	if (r == 0)
 		m->log.n = index;
 	return r;
@@ -112,7 +116,7 @@ void log_model_switch(struct log_model *m, uint64_t index)
 	m->log.n = index + 1;
 	m->before.n = 0;
 	m->durable = index;
-	m->switching = 0;
+	m->switching = m->unsynced = 0;
 }
 
 void log_model_ack(struct log_model *m, uint64_t durable)
@@ -164,7 +168,7 @@ static bool same_log(struct store *s, const struct log_states *l)
 /* Whether the store has the log as it was before a truncation. */
 static bool not_truncated(const struct log_model *m, struct store *s)
 {
-	return m->before.n != 0 && store_appended(s) + 1 == m->before.n &&
+	return m->before.n != 0 && store_appended(s) >= m->durable_before &&
 	       same_log(s, &m->before);
 }
 
@@ -177,7 +181,7 @@ bool log_model_settle(struct log_model *m, struct store *s, const char *when,
 		buf_append_str(failure, err_text());
 		return false;
 	}
-	m->before.n = 0;
+	m->before.n = m->unsynced = 0;
 	ok = same_log(s, &m->log);
 	if (!ok)
 		buf_printf(failure,

@@ -32,6 +32,9 @@ struct log_model {
 	uint64_t durable;	  /* entries that must be there */
 	uint64_t committed;	  /* the highest that was committed ever */
 	uint64_t switching;	  /* to a snapshot of this index; 0: not */
+	uint64_t durable_before;  /* `durable` of `before` */
+	/* Entries up to this one may be on disk, although their sync failed. */
+	uint64_t unsynced;
 };
 
 /* Of an empty store. */

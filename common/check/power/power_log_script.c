@@ -45,7 +45,11 @@ static void end(struct workload *w)
 
 static void ack(struct workload *w, uint64_t durable)
 {
-	log_model_ack(&script_of(w)->model, durable);
+	struct log_model *m = &script_of(w)->model;
+
+	log_model_ack(m, durable);
+	if (simfs_fired(w->sim) > 0)
+		m->unsynced = m->log.n - 1;
 }
 
 static uint64_t acked(const struct workload *w)
