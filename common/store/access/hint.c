@@ -25,7 +25,8 @@ static inline void prefetch_item(const struct store *s, location l)
 	const struct segment *seg = store_segment(s, l);
 	uint64_t at = location_offset(l), end = at + location_size(l);
 
-	if (seg == NULL || seg->base == NULL || at >= seg->durable)
+	/* The flusher sets `base` while nothing is durable yet. */
+	if (seg == NULL || at >= seg->durable || seg->base == NULL)
 		return;
 	at &= ~(uint64_t)(CACHE_LINE - 1);
 	for (unsigned i = 0; i < LINES_MAX && at < end; i++, at += CACHE_LINE)
