@@ -213,7 +213,8 @@ void scheduler_start(struct scheduler *r)
 /* Of requests that wait for Ceph. Beyond it they are refused. */
 #define WAITING_MAX ((size_t)512 << 20)
 
-/* A scan is of one moment within one reply, so that of a tag is large. */
+/* Only a single page of a scan is a consistent snapshot, so scans within one
+ * hash tag get large pages. */
 #define TAG_PAGE_BYTES ((size_t)32 << 20)
 
 /* ---- jobs ---- */
