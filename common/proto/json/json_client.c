@@ -87,7 +87,8 @@ static int read_summary(const struct json_fields *f, struct item *item)
 
 static int read_value(const struct json_fields *f, struct item *item)
 {
-	if (json_field_given(f, FIELD_BYTES))
+	if (json_field_given(f, FIELD_BYTES) &&
+	    !json_field_given(f, FIELD_VALUE))
 		return read_summary(f, item);
 	item->part = json_field_given(f, FIELD_TYPE);
 	return item->part ? json_part_read(f, &item->value)

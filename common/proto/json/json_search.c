@@ -366,6 +366,13 @@ static int read_scalar(const struct json_fields *f, enum json_field field,
 	return 0;
 }
 
+/* A long one comes as a string. */
+static bool is_number(struct slice text)
+{
+	return json_check_syntax(text) == 0 &&
+	       strchr("-0123456789", text.data[0]) != NULL;
+}
+
 static int read_group(const struct json_fields *f, struct search_hit *hit)
 {
 	struct search_text *text = arena_alloc(f->arena, 1, sizeof(*text));
@@ -392,6 +399,10 @@ static int read_group(const struct json_fields *f, struct search_hit *hit)
 		code = json_field_count(f, FIELD_SKIPPED, &text->skipped);
 	if (code == 0)
 		code = read_scalar(f, FIELD_SUM, &text->value);
+	if (code == 0 && json_field_given(f, FIELD_SUM) &&
+	    !is_number(text->value))
+		code = json_refuse(&f->place, KV_EDATA,
+				   "'sum' must be a number");
 	return code ? code : read_scalar(f, FIELD_VALUE, &hit->key);
 }
 

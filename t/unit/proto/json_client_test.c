@@ -285,6 +285,10 @@ static void what_is_no_reply_is_a_protocol_error(void)
 		 "{\"ok\":true,\"items\":[{\"key\":\"a\",\"version\":\"1\"},"
 		 "{\"key\":\"b\"}]}",
 		 "items[1]: 'version' is missing"},
+		{OP_SEARCH_FULL_TEXT,
+		 "{\"ok\":true,\"results\":[{\"count\":1,\"sum\":\"1x\","
+		 "\"summed\":1,\"skipped\":0}]}",
+		 "results[0]: 'sum' must be a number"},
 		{OP_INFO, "{\"ok\":true}", "'info' is missing"},
 		{OP_INFO, "{\"ok\":true,\"info\":{\"a\":null}}",
 		 "'info' must contain only strings and numbers"},
