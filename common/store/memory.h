@@ -45,9 +45,10 @@ MUST_CHECK int store_admit(struct store *s, const struct change *changes,
 bool store_frees_subkeys(struct store *s, const struct change *changes,
 			 size_t n);
 
-/* store_admit() for one change of a write; `frees_subkeys` is of the whole. */
+/* store_admit() for one change of a write. `replaces`: the write frees a key in
+ * return for this one. */
 MUST_CHECK int store_admit_part(struct store *s, const struct change *c,
-				bool frees_subkeys);
+				bool replaces);
 
 /* The check of the record alone, for a write that is admitted in parts. */
 MUST_CHECK int store_admit_record(struct store *s, size_t bytes);

@@ -102,7 +102,7 @@ static uint64_t data_keys(const struct store *s)
 struct growth {
 	int64_t keys; /* of clients, and subkeys */
 	int64_t bytes;
-	bool frees_subkeys; /* see store_frees_subkeys() */
+	bool frees_keys; /* others, which are not counted here */
 };
 
 bool store_frees_subkeys(struct store *s, const struct change *changes,
@@ -143,7 +143,7 @@ static void add_change(const struct store *s, const struct change *c,
 static bool has_room_for(struct store *s, const struct growth *g)
 {
 	struct memory_budget *m = s->options.memory;
-	bool adds_keys = g->keys > 0 && !g->frees_subkeys;
+	bool adds_keys = g->keys > 0 && !g->frees_keys;
 	bool replaces = !adds_keys ||
 			data_keys(s) + (size_t)g->keys <= s->limit.most_keys;
 
@@ -177,9 +177,9 @@ static int refuse_growth(struct store *s)
 }
 
 static int admit_growth(struct store *s, const struct change *changes, size_t n,
-			bool frees_subkeys)
+			bool frees_keys)
 {
-	struct growth g = {.frees_subkeys = frees_subkeys};
+	struct growth g = {.frees_keys = frees_keys};
 
 	for (size_t i = 0; i < n; i++)
 		add_change(s, &changes[i], &g);
@@ -255,12 +255,11 @@ int store_admit(struct store *s, const struct change *changes, size_t n)
 	return 0;
 }
 
-int store_admit_part(struct store *s, const struct change *c,
-		     bool frees_subkeys)
+int store_admit_part(struct store *s, const struct change *c, bool replaces)
 {
 	int r = store_admit(s, c, 1);
 
-	return r != 0 && frees_subkeys ? admit_growth(s, c, 1, true) : r;
+	return r != 0 && replaces ? admit_growth(s, c, 1, true) : r;
 }
 
 bool store_refuses_keys(struct store *s)

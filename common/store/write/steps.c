@@ -105,6 +105,15 @@ static bool touch_pages(const struct store *s, const struct change *c)
 	return w->touched >= end;
 }
 
+static int admit(struct store *s, const struct stepped_write *w,
+		 const struct change *c)
+{
+	bool has_deleted_more = keydir_count(&s->keys) < w->keys_before &&
+				!key_is_system(c->key);
+
+	return store_admit_part(s, c, w->frees_subkeys || has_deleted_more);
+}
+
 /* Each change sees those before it, so repeated keys need no table. */
 static void apply_some(struct store *s)
 {
@@ -123,8 +132,7 @@ static void apply_some(struct store *s)
 		work += steps_cost(change_bytes(c));
 		if (!w->is_admitted && change_is_idle(s, c))
 			continue;
-		if (!w->is_admitted &&
-		    (r = store_admit_part(s, c, w->frees_subkeys)) != 0)
+		if (!w->is_admitted && (r = admit(s, w, c)) != 0)
 			break;
 		store_encode_items(s, &x->placed, c, 1);
 		(void)item_decode(at, UINT32_MAX, &item);
@@ -194,6 +202,7 @@ int steps_begin(struct store *s, struct stepped_write *w)
 		store_withdraw(s, &p, KV_ENOMEM);
 		return err_set(KV_ENOMEM, "out of memory for a write");
 	}
+	w->keys_before = keydir_count(&s->keys);
 	x->step = apply_some;
 	x->abandon = abandon;
 	x->placed = p;

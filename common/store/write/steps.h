@@ -25,7 +25,7 @@ struct stepped_write {
 	/* Otherwise each change is admitted (store/memory.h), and a deletion of
 	 * an absent key is skipped. */
 	bool is_admitted;
-	bool frees_subkeys; /* see store_admit_part() */
+	bool frees_subkeys; /* see store_frees_subkeys() */
 
 	/* Upper bounds for the record of the changes that are planned. */
 	size_t planned;
@@ -33,6 +33,7 @@ struct stepped_write {
 	bool grows;
 	unsigned format;
 
+	uint64_t keys_before;  /* of clients, in the store */
 	size_t done;	       /* changes that are no longer needed */
 	uint64_t touched;      /* bytes of the record that have their pages */
 	uint64_t seq, version; /* of the record; 0: none was appended */

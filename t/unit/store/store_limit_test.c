@@ -5,7 +5,7 @@
 #include "base/err.h"
 #include "check/simfs/simfs.h"
 #include "store/memory.h"
-#include "store_ask.h"
+#include "store_ask_long.h"
 #include "test.h"
 
 static struct memory_budget budget;
@@ -61,6 +61,43 @@ static void other_uses_hold_back_new_keys_only_while_they_last(void)
 	CHECK_INT(del("other"), 1);
 	memory_set(&budget, MEMORY_BUFFERS, 0);
 	CHECK_INT(set("new", "1"), 0);
+	finish();
+}
+
+static int replace_with(unsigned n)
+{
+	static struct change changes[3 * STORE_STEP];
+	static char keys[3 * STORE_STEP][16];
+	struct request req = {.op = OP_BULK_SET,
+			      .changes = changes,
+			      .nchanges = n,
+			      .has_range = true,
+			      .range.prefix = slice_str("k")};
+
+	for (unsigned i = 0; i < n; i++) {
+		CHECK(snprintf(keys[i], sizeof(*keys), "k%u.%u", n, i) > 0);
+		changes[i] = (struct change){.key = slice_str(keys[i]),
+					     .value = slice_str("v")};
+	}
+	return long_execute(&req).code;
+}
+
+/* The other keys take more than half of the share for data. */
+static void a_long_write_may_replace_keys_while_other_uses_fill_memory(void)
+{
+	char key[1024];
+
+	fresh();
+	for (unsigned i = 0; i < 8000; i++) {
+		CHECK(snprintf(key, sizeof(key), "%-1000u", i) > 0);
+		CHECK_INT(set(key, "v"), 0);
+	}
+	CHECK_INT(replace_with(3 * STORE_STEP), 0);
+	memory_set(&budget, MEMORY_BUFFERS, budget.limit + 1);
+	CHECK(memory_is_exceeded(&budget));
+	CHECK_INT(replace_with(2 * STORE_STEP), 0);
+	CHECK_INT(replace_with(2 * STORE_STEP + 1), KV_ENOMEM);
+	CHECK_INT(count_all(), 8000 + 2 * STORE_STEP);
 	finish();
 }
 
@@ -121,6 +158,7 @@ static void a_store_filled_with_expiring_keys_opens_in_no_more_memory(void)
 }
 
 TEST_MAIN(T(other_uses_hold_back_new_keys_only_while_they_last),
+	  T(a_long_write_may_replace_keys_while_other_uses_fill_memory),
 	  T(the_search_index_does_not_displace_keys),
 	  T(each_key_keeps_its_expiry_time_when_loaded),
 	  T_FULL(a_store_filled_with_expiring_keys_opens_in_no_more_memory))
