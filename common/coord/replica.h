@@ -67,6 +67,7 @@ struct replica {
 /* See the functions below. All times are monotonic ms. */
 struct replica_ops {
 	void (*tick)(struct replica *r, uint64_t now_ms);
+	bool (*step)(struct replica *r);
 	uint64_t (*deadline)(const struct replica *r);
 	void (*receive)(struct replica *r, uint64_t now_ms, struct slice frame,
 			struct request_owner *owner);
@@ -90,6 +91,13 @@ struct replica_ops {
 static inline void replica_tick(struct replica *r, uint64_t now_ms)
 {
 	r->ops->tick(r, now_ms);
+}
+
+/* One step of long work. Call it once per event-loop iteration, when replies
+ * and frames have been sent. True: coord_turn() has to follow. */
+static inline bool replica_step(struct replica *r)
+{
+	return r->ops->step(r);
 }
 
 static inline uint64_t replica_deadline(const struct replica *r)

@@ -297,6 +297,7 @@ static void turn_ended(void *arg, struct hub *hub)
 {
 	struct server *server = arg;
 	bool is_first = hub == server->hub;
+	bool may_step = true, again;
 
 	do {
 		hub_turn(hub);
@@ -308,9 +309,14 @@ static void turn_ended(void *arg, struct hub *hub)
 		 * their next tick, to a store that failed on another. */
 		if (is_first || hub->view.waiting != 0)
 			committer_run(server->committer, hub);
-	} while (hub_turn(hub));
-	if (server->node != NULL)
-		node_flush(server->node);
+		again = hub_turn(hub);
+		if (!again && server->node != NULL) {
+			node_flush(server->node);
+			again = may_step &&
+				replica_step(node_replica(server->node));
+			may_step = false;
+		}
+	} while (again);
 	if (!is_first || !server->stopping)
 		return;
 	/* The other nodes' sessions are there until then. */

@@ -248,7 +248,7 @@ static int commit_in_steps(struct store *s, uint64_t to)
 	int r = 0;
 
 	while (r == 0 && store_log_committed(s) < to) {
-		size_t work = store_step_work(s);
+		size_t work = store_step_size(s);
 
 		r = store_log_unwind(s);
 		if (r == 0)
@@ -272,7 +272,7 @@ static int lead_in_steps(struct store *s, uint64_t term)
 	int r;
 
 	do {
-		size_t work = store_step_work(s);
+		size_t work = store_step_size(s);
 
 		r = store_log_unwind(s);
 		if (r == 0)

@@ -408,7 +408,7 @@ static int primary_open_core(struct primary *p)
 	p->core.raft = NULL;
 	primary_steps_end(p);
 	store_log_follow(p->store);
-	p->steps.work = store_step_work(p->store);
+	p->steps.work = store_step_size(p->store);
 	r = p->state.emptying ? start_blank(p) : start_from_log(p);
 	if (r != 0)
 		return r;
@@ -728,7 +728,7 @@ static void turn(struct coord *c)
 {
 	struct primary *p = (struct primary *)c;
 
-	primary_step(p);
+	primary_steps_turn(p);
 	primary_send_more(p);
 	primary_settle(p);
 	primary_swap(p);
@@ -878,6 +878,7 @@ static const struct coord_ops coord_ops = {
 
 static const struct replica_ops replica_ops = {
 	.tick = tick,
+	.step = primary_step,
 	.deadline = deadline,
 	.receive = receive,
 	.hear = hear,

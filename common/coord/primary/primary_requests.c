@@ -231,7 +231,7 @@ bool request_is_about_node(const struct request *req)
 static void block(struct primary *p, const struct request *req,
 		  coord_reply_fn *fn, void *arg)
 {
-	p->requests.blocked |= primary_is_busy(p); /* see primary_step() */
+	p->requests.blocked |= primary_is_busy(p); /* see primary_steps.c */
 	(void)executor_keep(&p->replica.coord.exec, req, PENDING_BLOCKED, fn,
 			    arg);
 }

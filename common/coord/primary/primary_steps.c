@@ -6,9 +6,17 @@
 #include "exec/exec.h"
 #include "ops/ops.h"
 
+#include <sys/param.h>
+
 /* A long write that gets no nearer to its commit for this long is hidden no
  * more: on full disks, the commit may need the work that it holds up. */
 #define HIDE_MS 3000u
+
+/* For each LAG_MS that committed entries have been waiting, an iteration
+ * applies one more step of them. A slow follower thus acknowledges more slowly,
+ * instead of collecting a backlog. */
+#define LAG_MS 50u
+#define LAG_STEPS_MAX 16u
 
 bool primary_is_busy(const struct primary *p)
 {
@@ -70,15 +78,22 @@ static void step_long(struct primary *p)
 	e->due |= e->fetcher.first != NULL;
 }
 
-void primary_step(struct primary *p)
+bool primary_step(struct replica *r)
 {
+	struct primary *p = (struct primary *)r;
 	struct primary_steps *x = &p->steps;
-	bool busy;
 
 	p->requests.long_has_more = false;
 	if (p->store == NULL || p->phase == PRIMARY_DEAD)
-		return;
-	x->work = store_step_work(p->store);
+		return false;
+	if (!x->behind)
+		x->caught_up_ms = p->now;
+	x->work = store_step_size(p->store) *
+		  MIN(1 + (p->now - x->caught_up_ms) / LAG_MS, LAG_STEPS_MAX);
+	if (!x->behind && !primary_is_busy(p) &&
+	    store_log_is_settled(p->store) &&
+	    !primary_has_pending(p, PENDING_LONG))
+		return false;
 	if (primary_has_steps(p))
 		x->moved_ms = p->now;
 	unwind(p);
@@ -90,7 +105,17 @@ void primary_step(struct primary *p)
 	/* Also while the node is silent, an entry is not left half applied. */
 	if (x->behind)
 		primary_commit(p);
-	busy = primary_is_busy(p);
+	primary_steps_turn(p);
+	return true;
+}
+
+void primary_steps_turn(struct primary *p)
+{
+	struct primary_steps *x = &p->steps;
+	bool busy = primary_is_busy(p);
+
+	if (p->store == NULL || p->phase == PRIMARY_DEAD)
+		return;
 	/* The next long write may begin in the next iteration. */
 	if (x->was_busy && !busy) {
 		primary_mind_locks(p);

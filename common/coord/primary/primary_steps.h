@@ -13,16 +13,19 @@
 #include "coord/primary/primary.h"
 
 struct primary_steps {
-	size_t work;	   /* changes that may still be applied this time */
-	bool behind;	   /* committed entries wait for the next step */
-	bool was_busy;	   /* at the last step */
-	uint64_t moved_ms; /* when long work last made progress */
+	size_t work;	       /* changes that may still be applied this time */
+	bool behind;	       /* committed entries wait for the next step */
+	bool was_busy;	       /* at the last turn */
+	uint64_t moved_ms;     /* when long work last made progress */
+	uint64_t caught_up_ms; /* when it was last not behind */
 };
 
-/* One step. */
-void primary_step(struct primary *p);
+/* See replica_step(). */
+bool primary_step(struct replica *r);
 /* Whether the next one is to come without delay. */
 bool primary_has_steps(const struct primary *p);
+/* Resumes what has waited, if the store is no longer busy. */
+void primary_steps_turn(struct primary *p);
 
 /* Only reads may use the store now, if anything. */
 bool primary_is_busy(const struct primary *p);

@@ -481,6 +481,13 @@ static void tick(struct replica *r, uint64_t now_ms)
 			expire(q, (enum op_state)state);
 }
 
+static bool step(struct replica *r)
+{
+	struct quorum *q = (struct quorum *)r;
+
+	return replica_step(primary_replica(q->group.primary));
+}
+
 static uint64_t deadline(const struct replica *r)
 {
 	const struct quorum *q = (const struct quorum *)r;
@@ -715,6 +722,7 @@ static const struct executor_ops executor_ops = {
 
 static const struct replica_ops replica_ops = {
 	.tick = tick,
+	.step = step,
 	.deadline = deadline,
 	.receive = receive,
 	.hear = hear,

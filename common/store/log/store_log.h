@@ -177,13 +177,12 @@ void store_log_follow(struct store *s);
 
 /*
  * The same three in steps, for an event loop. *work says how many changes may
- * be applied, and is lowered; store_step_work() is that of one step.
+ * be applied, and is lowered; store_step_size() is that of one step.
  *
  * While store_is_in_steps(), a request for which store_holds_up() is true
  * completes the work first, in one go. Until store_log_is_settled(), so do all
  * reads and truncations.
  */
-size_t store_step_work(const struct store *s);
 /* As far as *work allows; not while a rollback is under way. */
 int store_log_commit_some(struct store *s, uint64_t index, size_t *work);
 /* Repeat it until store_log_is_settled(); then it leads. */

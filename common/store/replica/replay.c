@@ -284,8 +284,3 @@ int store_log_lead(struct store *s, uint64_t term)
 		store_log_follow(s);
 	return r;
 }
-
-size_t store_step_work(const struct store *s)
-{
-	return s->options.step;
-}

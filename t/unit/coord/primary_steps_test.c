@@ -8,6 +8,8 @@
 
 #include "coord/primary/primary_impl.h"
 
+#include <sys/param.h>
+
 #define STEP 8u
 #define MANY 4800u
 #define LOOKUP_MAX_US 50000u
@@ -104,6 +106,44 @@ static void lookups_go_on_and_nobody_is_elected(void)
 	CHECK(lookups > 100);
 	CHECK_INT(term_of(lead), term);
 	CHECK(sim_primary(net, lead)->pieces.begun >= 2);
+	check_same(3);
+	finish();
+}
+
+struct backlog {
+	unsigned node;
+	uint64_t applied, goal;
+	uint64_t most; /* entries applied in one iteration */
+};
+
+static bool has_caught_up(struct sim_net *n, void *arg)
+{
+	struct backlog *b = arg;
+	uint64_t applied = store_log_committed(sim_store(n, b->node));
+
+	b->most = MAX(b->most, applied - b->applied);
+	b->applied = applied;
+	return applied >= b->goal;
+}
+
+static void a_follower_applies_a_backlog_step_by_step(void)
+{
+	struct backlog b = {0};
+
+	begin_with((struct sim_options){
+		.members = 3, .step = STEP, .log_keep = 1 << 20});
+	set(leader(), "k", "first");
+	check_same(3);
+	b.node = follower();
+	b.applied = store_log_committed(sim_store(net, b.node));
+	sim_pause(net, b.node);
+	for (unsigned i = 0; i < 2000; i++)
+		(void)begin_set(leader(), "k", "v");
+	set(leader(), "k", "last");
+	b.goal = store_appended(sim_store(net, leader()));
+	sim_resume(net, b.node);
+	CHECK(sim_run_until(net, has_caught_up, &b, 60000));
+	CHECK(b.most > STEP && b.most <= (uint64_t)32 * STEP);
 	check_same(3);
 	finish();
 }
@@ -313,6 +353,7 @@ static void a_learner_is_promoted_between_long_writes(void)
 TEST_MAIN(T(a_damaged_node_is_replaced_between_long_writes),
 	  T(a_learner_is_promoted_between_long_writes),
 	  T(a_snapshot_begins_between_two_long_writes),
+	  T(a_follower_applies_a_backlog_step_by_step),
 	  T(lookups_go_on_and_nobody_is_elected),
 	  T(what_follows_on_a_connection_sees_the_write),
 	  T(a_leader_that_is_cut_off_at_any_time_applies_all_or_nothing),

@@ -168,7 +168,7 @@ static void send_all(void)
 
 static int commit_step(uint64_t index)
 {
-	size_t work = store_step_work(s);
+	size_t work = store_step_size(s);
 	int r = store_log_commit_some(s, index, &work);
 
 	check_step();
@@ -422,7 +422,7 @@ static void a_new_leader_applies_its_log_in_steps(void)
 		unsigned steps = 0;
 
 		do {
-			size_t work = store_step_work(s);
+			size_t work = store_step_size(s);
 
 			CHECK_INT(store_log_lead_some(s, 2, &work), 0);
 			check_step();
