@@ -61,10 +61,13 @@ class Proxy:
                           count=1)
         text = re.sub(r' *server \S+ (?!127\.0\.0\.1:)\S+:\d+\n', '', text)
         self.path = pathlib.Path(directory, 'haproxy.cfg')
-        self.path.write_text(text)
+        self.path.write_text(self.adjust(text))
         subprocess.run([HAPROXY, '-c', '-f', self.path], check=True,
                        stdout=subprocess.DEVNULL)
         self.start()
+
+    def adjust(self, text):
+        return text
 
     def start(self):
         self.process = subprocess.Popen(
@@ -83,3 +86,17 @@ class Proxy:
             if connection.call('set', 'k', 'v') == 'OK':
                 return connection
         return None
+
+
+class PatientProxy(Proxy):
+    """For a busy machine, where a healthy server can miss the page's deadline
+    of 100 ms. Just after its start, HAProxy closes all connections on one such
+    miss. A check's deadline is `inter`, so `downinter` keeps the pace."""
+
+    def adjust(self, text):
+        for old, new in (('connect 1s', 'connect 2s'),
+                         ('check 200ms', 'check 2s'),
+                         ('inter 100ms', 'inter 2s downinter 100ms')):
+            nodes.expect(text.count(old), 1)
+            text = text.replace(old, new)
+        return text
