@@ -82,37 +82,53 @@ static void *append(char **at, const void *from, size_t size)
 	return size != 0 ? memcpy(to, from, size) : NULL;
 }
 
+static void copy_head(struct clone *to, const struct request *req)
+{
+	*to = (struct clone){.req = *req};
+	if (op_searches(req->op))
+		to->search = *req->search;
+}
+
+size_t request_size(const struct request *req)
+{
+	struct copier c = {.raw = req->source.raw};
+	struct clone head;
+
+	copy_head(&head, req);
+	copy_slices(&c, &head);
+	return sizeof(head) + req->nchanges * sizeof(struct change) +
+	       (req->nkeys + head.search.nwhere) * sizeof(struct slice) +
+	       c.used;
+}
+
 static struct clone *copy_request(const struct request *req, size_t *size)
 {
-	bool searches = op_searches(req->op);
-	size_t changes = req->nchanges * sizeof(struct change);
-	size_t keys = req->nkeys * sizeof(struct slice);
-	size_t where =
-		searches ? req->search->nwhere * sizeof(struct slice) : 0;
-	struct clone head = {.req = *req}, *clone;
+	struct request_owner *owner = req->source.owner;
 	struct copier c = {.raw = req->source.raw};
+	struct clone *clone;
 	char *at;
 
-	if (searches)
-		head.search = *req->search;
-	copy_slices(&c, &head);
-	*size = sizeof(head) + changes + keys + where + c.used;
-	clone = malloc(req->source.owner != NULL ? sizeof(head) : *size);
+	*size = owner != NULL ? owner->request_size : request_size(req);
+	clone = malloc(owner != NULL ? sizeof(*clone) : *size);
 	if (clone == NULL)
 		return NULL;
-	*clone = head;
-	if (req->source.owner != NULL) {
-		req->source.owner->refs++;
+	copy_head(clone, req);
+	if (owner != NULL) {
+		owner->refs++;
 		return clone;
 	}
 	at = (char *)clone->rest;
-	clone->req.changes = append(&at, req->changes, changes);
-	clone->req.keys = append(&at, req->keys, keys);
-	clone->search.where = append(&at, head.search.where, where);
+	clone->req.changes = append(&at, req->changes,
+				    req->nchanges * sizeof(struct change));
+	clone->req.keys =
+		append(&at, req->keys, req->nkeys * sizeof(struct slice));
+	clone->search.where =
+		append(&at, clone->search.where,
+		       clone->search.nwhere * sizeof(struct slice));
 	c.raw_copy = at;
 	(void)append(&at, req->source.raw.data, req->source.raw.len);
 	copy_slices(&c, clone);
-	if (searches)
+	if (op_searches(req->op))
 		clone->req.search = &clone->search;
 	return clone;
 }
@@ -247,7 +263,7 @@ struct request_owner *request_owner_new(struct buf *memory)
 
 	if (o == NULL)
 		return NULL;
-	*o = (struct buf_owner){{1, free_buf_owner}, *memory};
+	*o = (struct buf_owner){{.refs = 1, .free = free_buf_owner}, *memory};
 	*memory = (struct buf){0};
 	return &o->owner;
 }

@@ -193,6 +193,7 @@ enum presence {
 struct request_owner {
 	unsigned refs;
 	void (*free)(struct request_owner *owner);
+	size_t request_size; /* of the request that names it as its owner */
 };
 
 /* Takes the memory of the buffer over. NULL: out of memory. */
@@ -404,6 +405,8 @@ static inline enum presence request_presence(const struct request *req)
  * queue of an EXEC, so the original cannot run afterwards. *size is about the
  * bytes that it holds. NULL: out of memory, with err_text(). */
 struct request *request_clone(const struct request *req, size_t *size);
+/* That size, without a command's part. It visits every key and change. */
+size_t request_size(const struct request *req);
 void request_free(struct request *clone); /* NULL is allowed */
 
 /* Whether what it does depends on what is there. */

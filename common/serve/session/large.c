@@ -37,6 +37,8 @@ static void on_work(uv_work_t *work)
 	l->result = l->protocol->read_large(&l->arena, &l->feed);
 	if (l->result == FEED_ERROR)
 		snprintf(l->why, sizeof(l->why), "%s", err_text());
+	else if (l->result == FEED_REQUEST) /* 30 ms for a million changes */
+		l->owner.request_size = request_size(&l->feed.request);
 }
 
 static void on_read(uv_work_t *work, int status)
@@ -139,7 +141,7 @@ bool large_begin(struct session *s, const struct feed *feed,
 		free(l);
 		return false;
 	}
-	l->owner = (struct request_owner){1, free_large};
+	l->owner = (struct request_owner){.refs = 1, .free = free_large};
 	l->hub = s->hub;
 	if (feed->used > UNBUDGETED_MAX)
 		l->arena.budget = s->hub->memory;
