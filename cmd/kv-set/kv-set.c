@@ -405,7 +405,8 @@ static int check_options(const struct job *job)
 		return err_set(
 			KV_EUSAGE,
 			"--if-absent, --if-present, --if-version and "
-			"--print-version cannot be combined with --bulk");
+			"--print-version cannot be combined with --bulk; a "
+			"JSON record can have a condition, see kv-formats(5)");
 	if (mode_of(job) == TOUCH && job->write.condition == KV_IF_ABSENT)
 		return err_set(KV_EUSAGE,
 			       "--touch cannot be combined with --if-absent");

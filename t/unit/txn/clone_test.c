@@ -73,7 +73,7 @@ static void note_free(struct request_owner *owner)
 
 static void owned_memory_is_shared_until_the_last_user_ends(void)
 {
-	struct request_owner owner = {1, note_free};
+	struct request_owner owner = {1, note_free, .request_size = 1234};
 	struct change change = {.key = slice_str("k")};
 	struct request req = {.op = OP_SET,
 			      .source.owner = &owner,
@@ -83,6 +83,7 @@ static void owned_memory_is_shared_until_the_last_user_ends(void)
 	struct request *clone = request_clone(&req, &size);
 
 	CHECK(clone != NULL && clone->changes == &change);
+	CHECK_INT(size, 1234);
 	request_owner_drop(&owner);
 	CHECK_INT(freed, 0);
 	request_free(clone);
