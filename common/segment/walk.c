@@ -131,7 +131,21 @@ static void tail_count(struct tail *tail, const struct record *rec)
 		tail->version = rec->version;
 }
 
-/* Ends the tail before the first record of the last write that lacks part of a
+/* All before `to` was on disk. Counts the records up to there. */
+static void tail_vouch(const struct segment *seg, struct tail *tail,
+		       uint64_t to)
+{
+	struct record rec;
+
+	while (tail->unsure < to &&
+	       codec_record(seg->format, seg->base + tail->unsure,
+			    to - tail->unsure, seg->seed, false, &rec)) {
+		tail->unsure += RECORD_HEADER + rec.length;
+		tail_count(tail, &rec);
+	}
+}
+
+/* Ends the tail before the first record of the last writes that lacks part of a
  * value. (A damaged value in front of that is its own affair: the record says
  * whose it is.) */
 static void tail_check_values(const struct segment *seg, struct tail *tail)
@@ -152,29 +166,22 @@ static void tail_check_values(const struct segment *seg, struct tail *tail)
 int tail_find(const struct segment *seg, uint64_t from, bool entries,
 	      struct tail *tail)
 {
-	struct tail all = {.unsure = from}; /* also what is not sure */
 	uint64_t at = from, last = from;
 	struct record rec = {.count = 1};
 	int r = 0;
 
-	*tail = all;
+	*tail = (struct tail){.unsure = from};
 	segment_prefetch(seg, from, SEGMENT_STRIDE);
 	segment_read_ahead_record(seg, at);
 	while (codec_record(seg->format, seg->base + at, seg->mapped - at,
 			    seg->seed, true, &rec)) {
-		/* All in front of its write was on disk. */
-		if (rec.synced > all.unsure && rec.synced <= at) {
-			all.unsure = rec.synced;
-			*tail = all;
-		}
+		if (rec.synced <= at)
+			tail_vouch(seg, tail, rec.synced);
 		last = at;
 		at += RECORD_HEADER + rec.length;
 		segment_read_ahead_record(seg, at);
-		tail_count(&all, &rec);
-		if (at == seg->least_end) {
-			all.unsure = at;
-			*tail = all;
-		}
+		if (at == seg->least_end)
+			tail_vouch(seg, tail, at);
 	}
 	tail->end = at;
 	tail->closed = !entries && at != from && rec.count == 0;
