@@ -61,6 +61,7 @@ enum command_flags {
 	CMD_NO_DATA = 1ULL << 33,	/* uses no stored data; may run again */
 	CMD_OTHER_DB = 1ULL << 34, /* its target may be in another database */
 	CMD_BULK = 1ULL << 35,	   /* only sets or deletes its keys */
+	CMD_REPEATS = 1ULL << 36,  /* it obeys call.repeats */
 	CMD_NEEDS_7 = 1ULL << 37,  /* see GROUP_FIRST_OF_7 */
 	CMD_SHARDED = 1ULL << 38,  /* its channels are shard channels */
 	CMD_OWN_USER = 1ULL << 39, /* without admin, shows only its user */
@@ -207,6 +208,9 @@ struct call {
 	struct events *events; /* of the transaction; NULL: none are recorded */
 	size_t mark;	       /* where its reply begins in `out` */
 	unsigned db;
+	/* It stands for so many joined commands of one element each, and writes
+	 * a reply for each; or 0. It declines by changing nothing. */
+	unsigned repeats;
 	bool resp3;
 	bool nested;  /* in a transaction or a script */
 	bool counted; /* its error is that of a nested call */

@@ -110,7 +110,7 @@ struct join_group {
 	} kind;
 	const struct ahead_command *others;
 	/* Of writes: */
-	struct slice key; /* the first */
+	struct slice key; /* the first, as it was sent */
 	uint64_t keys;	  /* a Bloom filter of all */
 	size_t bytes;
 	unsigned tried; /* up to the first that failed; 0: none has run */
@@ -223,6 +223,8 @@ struct txn_call *resp_clone(struct txn_call *base, size_t *size);
 enum reach resp_reach(const struct txn_call *base, reach_fn *fn, void *arg);
 bool resp_may_detach(const struct txn_call *base);
 void resp_classify(struct resp_request *request);
+/* Skips the forwarded words that name the database, and returns it. */
+unsigned resp_take_database(const struct slice **words, size_t *n);
 struct slice resp_tag(const struct resp_request *request);
 bool resp_tag_is_silent(struct slice tag); /* nobody wants the reply */
 struct slice resp_arrived(void *own, const struct reply *reply,

@@ -138,11 +138,11 @@ int resp_run_request(struct txn_call *base, struct txn *t, struct buf *out)
 	request->crowded = false;
 	forget_published(c->conn->shared);
 	c->events = NULL;
-	if (request->group.kind != JOIN_READS)
-		return join_run_writes(request);
 	if (!base->traits.reads_only &&
 	    c->conn->shared->first->notify != NOTIFY_UNSET && !begin_events(c))
 		return c->failed;
+	if (request->group.kind != JOIN_READS)
+		return join_run_writes(request);
 	if (c->conn->attempt.ticket == 0)
 		resp_run(c);
 	else

@@ -19,6 +19,7 @@
  * text of the nth command follows KV.SCRIPT n, and has an empty text itself.
  */
 #include "base/number.h"
+#include "proto/resp/dispatch/resp_join.h"
 #include "proto/resp/resp_conn.h"
 #include "txn/database.h"
 
@@ -151,9 +152,7 @@ enum reach resp_reach(const struct txn_call *base, reach_fn *fn, void *arg)
 	enum reach reach = REACH_KEYS;
 
 	if (request->group.kind != JOIN_READS) {
-		fn(arg, request->group.key);
-		for (unsigned i = 1; i < request->count; i++)
-			fn(arg, request->group.others[i - 1].words[1]);
+		join_reach(request, fn, arg);
 		return REACH_KEYS;
 	}
 	if (!(c->command->flags & CMD_EXEC))
@@ -632,8 +631,7 @@ struct resp_conn *resp_open_forwarded(struct parser *parser, uint64_t id,
 	return conn;
 }
 
-/* Skips the words that name the database, and returns it. */
-static unsigned take_database(const struct slice **words, size_t *n)
+unsigned resp_take_database(const struct slice **words, size_t *n)
 {
 	int64_t db;
 
@@ -720,7 +718,7 @@ static bool take_queued(struct resp_conn *conn, size_t *at)
 	c.argc = (size_t)argc;
 	*at += c.argc;
 	script = take_script(&c);
-	c.db = take_database(&c.argv, &c.argc);
+	c.db = resp_take_database(&c.argv, &c.argc);
 	if (script != NULL && c.argc > 1)
 		p->words[c.argv + 1 - p->words] = *script;
 	c.command = slice_eq(c.argv[0], slice_str(REPLY_WORD))
@@ -788,7 +786,7 @@ enum feed_result resp_feed_forwarded(struct resp_conn *conn,
 	words = p->words;
 	nwords = p->nwords;
 	conn->attempt = take_attempt(&words, &nwords);
-	conn->db = take_database(&words, &nwords);
+	conn->db = resp_take_database(&words, &nwords);
 	return resp_dispatch(conn, feed,
 			     command_find(conn->shared->lookup, words[0]),
 			     words, nwords);

@@ -4,6 +4,7 @@
 #include "proto/resp/dispatch/resp_join.h"
 
 #include "proto/resp/notify.h"
+#include "txn/database.h"
 
 #include <assert.h>
 
@@ -14,6 +15,7 @@
 #define REPLY_BYTES ((size_t)64 << 10)
 #define COMMAND_BYTES ((size_t)64 << 10)
 #define CHANGES_MAX 1000u
+#define PREFIXED_KEY_MAX 1024u /* of a key that lacks_prefixes() */
 
 static void add(struct resp_request *request, struct feed *feed,
 		const struct ahead_command *c)
@@ -26,6 +28,12 @@ static void add(struct resp_request *request, struct feed *feed,
 	feed->count = request->count;
 }
 
+/* Whether the keys as they were sent lack the prefix of their database. */
+static bool lacks_prefixes(const struct call *c)
+{
+	return c->db != 0 && !c->conn->forwards;
+}
+
 static void run_other(struct resp_request *request, unsigned i)
 {
 	const struct ahead_command *other = &request->group.others[i - 1];
@@ -34,6 +42,13 @@ static void run_other(struct resp_request *request, unsigned i)
 	c->command = other->command;
 	c->argv = other->words;
 	c->argc = other->nwords;
+	if (lacks_prefixes(c)) {
+		void *memory = call_alloc(c, call_qualified_size(c));
+
+		if (memory == NULL)
+			return;
+		call_qualify(c, memory);
+	}
 	resp_run(c);
 }
 
@@ -123,6 +138,12 @@ static uint64_t key_bit(struct slice key)
 	return UINT64_C(1) << XXH3_64bits(key.data, key.len) % 64;
 }
 
+static bool may_join_key(const struct call *c, struct slice key)
+{
+	return !lacks_prefixes(c) ||
+	       (key.len != 0 && key.len <= PREFIXED_KEY_MAX);
+}
+
 bool resp_begin_writes(struct resp_conn *conn, const struct feed *feed)
 {
 	struct resp_request *request = &conn->request;
@@ -132,13 +153,14 @@ bool resp_begin_writes(struct resp_conn *conn, const struct feed *feed)
 		conn->unjoined--;
 		return false;
 	}
-	/* With notify-keyspace-events, each command records its own events. */
-	if (!feed->joins_writes || request->silent || c->db != 0 ||
-	    conn->shared->first->notify != NOTIFY_UNSET ||
-	    !is_quick_write(c->command, c->argc, feed))
+	if (!feed->joins_writes || request->silent ||
+	    !is_quick_write(c->command, c->argc, feed) ||
+	    !may_join_key(c, c->argv[1]))
 		return false;
 	request->group.key = c->argv[1];
-	request->group.keys = key_bit(c->argv[1]);
+	if (lacks_prefixes(c))
+		(void)key_database(c->argv[1], &request->group.key);
+	request->group.keys = key_bit(request->group.key);
 	request->group.bytes = feed->used;
 	request->group.tried = 0;
 	request->group.counts = conn->shared->counts;
@@ -161,7 +183,8 @@ static bool join_write(struct resp_request *request, struct feed *feed,
 	uint64_t bit;
 
 	if (!is_quick_write(c->command, c->nwords, feed) ||
-	    g->bytes + c->used > COMMAND_BYTES)
+	    g->bytes + c->used > COMMAND_BYTES ||
+	    !may_join_key(&request->call, c->words[1]))
 		return false;
 	if (slice_eq(c->words[1], g->key)) {
 		kind = JOIN_COLLECTION;
@@ -223,10 +246,29 @@ bool resp_join_forwarded(struct resp_conn *conn, struct slice command,
 	c->used = resp_parse_whole(command, command.len, words,
 				   (size_t)(a->words + AHEAD_WORDS - words),
 				   &c->nwords);
-	if (c->used != command.len)
+	if (c->used != command.len ||
+	    resp_take_database(&c->words, &c->nwords) != request->call.db)
 		return false;
-	c->command = command_find(conn->shared->lookup, words[0]);
+	c->command = command_find(conn->shared->lookup, c->words[0]);
 	return join_write(request, feed, c);
+}
+
+void join_reach(const struct resp_request *request, reach_fn *fn, void *arg)
+{
+	const struct join_group *g = &request->group;
+	char room[DATABASE_PREFIX_BYTES + PREFIXED_KEY_MAX];
+
+	for (unsigned i = 0; i < request->count; i++) {
+		struct slice key = i == 0 ? g->key : g->others[i - 1].words[1];
+
+		if (lacks_prefixes(&request->call)) {
+			size_t n = database_prefix(room, request->call.db).len;
+
+			memcpy(room + n, key.data, key.len);
+			key = slice_of(room, n + key.len);
+		}
+		fn(arg, key);
+	}
 }
 
 void resp_split_writes(struct resp_conn *conn)
@@ -253,31 +295,75 @@ static int record_event(struct events *events, struct txn *t, struct slice key)
 		       : events_add(events, t, EVENT_GENERIC, "del", key);
 }
 
+/* Runs the group as one call, if its command can stand for all. False: nothing
+ * has happened. Its notifications would be those of one command, so this is not
+ * for a call that records its own. */
+static bool run_repeated(struct resp_request *request)
+{
+	struct call *c = &request->call, all = *c;
+	struct resp_counts *counts = &c->conn->shared->counts;
+	size_t start = c->out->len, puts = c->txn->writes.puts;
+	struct slice words[2 + FEED_JOINED];
+
+	if (!(c->command->flags & CMD_REPEATS) ||
+	    c->argc != (size_t)-c->command->arity)
+		return false;
+	assert(c->events == NULL && c->argc <= 3);
+	all.argv = memcpy(words, c->argv, c->argc * sizeof(*words));
+	for (unsigned i = 1; i < request->count; i++) {
+		const struct ahead_command *other =
+			&request->group.others[i - 1];
+
+		if (other->nwords != c->argc)
+			return false;
+		if (other->nwords == 3)
+			words[all.argc++] = other->words[2];
+	}
+	all.repeats = request->count;
+	resp_run(&all);
+	c->failed = all.failed;
+	if (c->failed == 0 && c->txn->writes.puts == puts) {
+		*counts = request->group.counts;
+		c->out->len = start;
+		return false;
+	}
+	counts->calls += request->count - 1;
+	return true;
+}
+
 int join_run_writes(struct resp_request *request)
 {
 	struct join_group *g = &request->group;
 	struct call *c = &request->call;
-	struct events *events = NULL;
+	struct slice key = c->argv[1];
+	struct events *events = NULL; /* in place of the commands' own */
 	size_t start = c->out->len;
 	struct txn *t = c->txn;
+	bool have_run;
 
-	if (g->kind == JOIN_COLLECTION)
+	if (g->kind == JOIN_COLLECTION && c->events == NULL)
 		c->failed = events_begin(&events, t, CLASSES_DEFAULT);
+	have_run = events != NULL && run_repeated(request);
 	for (unsigned i = 0; i < request->count && c->failed == 0; i++) {
 		size_t puts = t->writes.puts;
 
 		g->tried = i + 1;
-		if (i == 0)
+		if (!have_run && i == 0)
 			resp_run(c);
-		else
+		else if (!have_run)
 			run_other(request, i);
-		if (events != NULL && c->failed == 0 && t->writes.puts != puts)
-			c->failed = record_event(events, t, g->key);
+		if (events != NULL && c->failed == 0 &&
+		    (have_run || t->writes.puts != puts))
+			c->failed = record_event(events, t, key);
 		if (c->out->len - start > REPLY_BYTES ||
 		    t->writes.n > CHANGES_MAX)
 			c->failed = KV_ETOOBIG;
 	}
+	if (have_run)
+		g->tried = request->count;
 	c->conn->last = c->command;
+	if (c->failed == 0 && c->events != NULL)
+		return events_end(c->events, t);
 	if (c->failed != 0 || events == NULL || events->count < 2)
 		return c->failed;
 	return events_end(events, t);

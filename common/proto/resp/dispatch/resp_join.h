@@ -11,7 +11,8 @@
  *
  * Subscribers must see each write. So the keys of a group all differ, or it
  * repeats one command on one collection. Then the head is written once, and the
- * record carries the notification of each command.
+ * record carries the notification of each command. Pushes or pops of single
+ * elements even run as one call, which opens the list once.
  */
 #ifndef PROTO_RESP_JOIN_H
 #define PROTO_RESP_JOIN_H
@@ -29,6 +30,9 @@ void join_run_reads(struct resp_request *request, size_t start);
 
 /* Runs the whole group. 0, or an error that makes it run one by one. */
 int join_run_writes(struct resp_request *request);
+
+/* Passes the keys of joined writes to fn. */
+void join_reach(const struct resp_request *request, reach_fn *fn, void *arg);
 
 /* Leaves the commands that have not run in the input. */
 void join_return_rest(struct resp_conn *conn, struct feed *feed);

@@ -23,8 +23,11 @@ static void push(struct call *c, enum list_end end, bool creates)
 		return;
 	for (size_t i = 2; i < c->argc && (creates || l.exists); i++)
 		list_push(&l, end, c->argv[i]);
-	if (call_save(c, &l, end == LIST_LEFT ? "lpush" : "rpush"))
-		resp_integer(c->out, (int64_t)l.count);
+	if (!call_save(c, &l, end == LIST_LEFT ? "lpush" : "rpush"))
+		return;
+	for (unsigned later = c->repeats; later-- > 1;)
+		resp_integer(c->out, (int64_t)(l.count - later));
+	resp_integer(c->out, (int64_t)l.count);
 }
 
 static void cmd_lpush(struct call *c)
@@ -222,12 +225,12 @@ const struct command list_commands[] = {
 	COMMAND("lmpop", cmd_lmpop, -4, CMD_WRITE, 0, 0, 0, POPS, GROUP_LIST,
 		"7.0.0", "", "Pop elements from the first non-empty list", NULL,
 		.keys_counted_at = 1),
-	LIST("lpop", cmd_lpop, -2, CMD_WRITE | CMD_FAST, 1, POPS, "1.0.0",
-	     "Pop elements from the head"),
+	LIST("lpop", cmd_lpop, -2, CMD_WRITE | CMD_FAST | CMD_REPEATS, 1, POPS,
+	     "1.0.0", "Pop elements from the head"),
 	LIST("lpos", cmd_lpos, -3, CMD_READ, 1, RO_ACCESS, "6.0.6",
 	     "Return the indexes of matching elements"),
-	LIST("lpush", cmd_lpush, -3, ADDS | CMD_FAST, 1, RW_INSERT, "1.0.0",
-	     "Prepend elements"),
+	LIST("lpush", cmd_lpush, -3, ADDS | CMD_FAST | CMD_REPEATS, 1,
+	     RW_INSERT, "1.0.0", "Prepend elements"),
 	LIST("lpushx", cmd_lpushx, -3, ADDS | CMD_FAST, 1, RW_INSERT, "2.2.0",
 	     "Prepend elements if the list exists"),
 	LIST("lrange", cmd_lrange, 4, CMD_READ, 1, RO_ACCESS, "1.0.0",
@@ -238,12 +241,12 @@ const struct command list_commands[] = {
 	     "Replace the element at an index"),
 	LIST("ltrim", cmd_ltrim, 4, CMD_WRITE, 1, RW_DELETE, "1.0.0",
 	     "Keep only a range of elements"),
-	LIST("rpop", cmd_rpop, -2, CMD_WRITE | CMD_FAST, 1, POPS, "1.0.0",
-	     "Pop elements from the tail"),
+	LIST("rpop", cmd_rpop, -2, CMD_WRITE | CMD_FAST | CMD_REPEATS, 1, POPS,
+	     "1.0.0", "Pop elements from the tail"),
 	LIST("rpoplpush", cmd_rpoplpush, 3, ADDS, 2, MOVES, "1.2.0",
 	     "Move an element from a tail to a head"),
-	LIST("rpush", cmd_rpush, -3, ADDS | CMD_FAST, 1, RW_INSERT, "1.0.0",
-	     "Append elements"),
+	LIST("rpush", cmd_rpush, -3, ADDS | CMD_FAST | CMD_REPEATS, 1,
+	     RW_INSERT, "1.0.0", "Append elements"),
 	LIST("rpushx", cmd_rpushx, -3, ADDS | CMD_FAST, 1, RW_INSERT, "2.2.0",
 	     "Append elements if the list exists"),
 	COMMANDS_END,

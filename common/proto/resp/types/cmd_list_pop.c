@@ -51,7 +51,8 @@ static void pop_many(struct call *c, struct collection *l, enum list_end end,
 
 	if (popped == NULL)
 		return;
-	resp_array(c->out, n);
+	if (c->repeats == 0)
+		resp_array(c->out, n);
 	for (uint64_t i = 0; i < n && elements_have_room(c); i++)
 		resp_bulk(c->out, popped[i].value);
 	(void)call_save(c, l, pop_event(end));
@@ -72,12 +73,16 @@ static void pop(struct call *c, enum list_end end)
 		return;
 	if (!call_open(c, &l, c->argv[1], TYPE_LIST))
 		return;
-	if (c->argc == 2)
+	if (c->repeats != 0) {
+		if (l.count > c->repeats)
+			pop_many(c, &l, end, c->repeats);
+	} else if (c->argc == 2) {
 		pop_one(c, &l, end);
-	else if (l.exists)
+	} else if (l.exists) {
 		pop_many(c, &l, end, count);
-	else
+	} else {
 		resp_null_array(c->out, c->resp3);
+	}
 }
 
 void cmd_lpop(struct call *c)
