@@ -450,11 +450,11 @@ void space_give_back(struct store *s, struct spare *spare)
 	*spare = (struct spare){0};
 }
 
-void space_shed_spares(struct store *s)
+void space_shed_spares(struct store *s, unsigned keep)
 {
 	struct space *sp = &s->space;
 
-	while (sp->nspares != 0) {
+	while (sp->nspares > keep) {
 		struct spare spare = take(sp, 0);
 
 		if (sp->nshed < STORE_SPARES &&
@@ -642,9 +642,18 @@ uint64_t space_wants_spare(struct store *s, uint64_t now_ms)
 
 /* ---- compaction ---- */
 
-bool space_recycles(const struct space *sp)
+/* Commits wait while a file is deleted, and while a new one is filled. So a
+ * busy store keeps all the files that it can use again. */
+unsigned space_recycles(const struct store *s)
 {
-	return !sp->starved && sp->nspares < (sp->tight ? STORE_SPARES : 1);
+	const struct space *sp = &s->space;
+
+	if (sp->starved || s->work.tidy.is_on)
+		return 0;
+	if (sp->tight)
+		return sp->nspares < STORE_SPARES;
+	return s->work.tidy.is_busy ? STORE_SPARES - sp->nspares
+				    : sp->nspares == 0;
 }
 
 bool space_is_wanted(const struct store *s)

@@ -111,14 +111,14 @@ void space_take_spare(struct store *s, struct group *g, uint64_t size,
 		      enum space_use use);
 /* One that was not used; *spare is empty then. */
 void space_give_back(struct store *s, struct spare *spare);
-/* Deletes them all, and leaves it to tasks to free their blocks. */
-void space_shed_spares(struct store *s);
+/* Deletes all but `keep`, and leaves it to tasks to free their blocks. */
+void space_shed_spares(struct store *s, unsigned keep);
 /* A group waits for a file that cannot be made now. */
 bool space_is_awaited(const struct store *s);
 /* The size of the spare that should be made next; 0: none. */
 uint64_t space_wants_spare(struct store *s, uint64_t now_ms);
-/* Whether a segment that goes should become a spare. */
-bool space_recycles(const struct space *sp);
+/* How many of the segments that go now should become spares. */
+unsigned space_recycles(const struct store *s);
 /* There is none, or nothing is kept back. */
 bool space_is_wanted(const struct store *s);
 /* The part of a segment's file that must be of no use to make it worth

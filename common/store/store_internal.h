@@ -87,6 +87,7 @@ struct training_state {
 /* See write/tidy.h. */
 struct tidy_state {
 	bool was_written; /* since the last tick */
+	bool is_busy;	  /* lately: compaction then trades space for speed */
 	bool is_on;	  /* until the next write */
 	unsigned halves;
 	uint64_t since_ms;

@@ -68,7 +68,8 @@ static void compaction_free(struct store *s, struct compaction *c)
 	free(c->fingers);
 	free(c->out_tmp);
 	free(c->out_path);
-	free(c->spare.path);
+	for (unsigned i = 0; i < c->nspares; i++)
+		free(c->spares[i].path);
 	space_give_back(s, &c->lent);
 	segment_writer_release(&c->writer);
 	converter_release(&c->converter);
@@ -266,13 +267,12 @@ bool compact_begin(struct store *s)
 	    retention_holds_all(s))
 		return false;
 	spare_revived(c);
-	c->spare_min = space_recycles(&s->space) && !s->work.tidy.is_on
-			       ? store_segment_size(s, 0)
-			       : UINT64_MAX;
+	c->spares_wanted = space_recycles(s);
 	/* A spare would keep the fragments of values in a dictionary. */
 	for (size_t i = 0; i < c->nvictims; i++)
 		if (c->victims[i]->outdated || c->victims[i]->unwanted)
-			c->spare_min = UINT64_MAX;
+			c->spares_wanted = 0;
+	c->spare_min = store_segment_size(s, 0);
 	c->spare_max = s->space.tight ? UINT64_MAX : c->spare_min;
 	return true;
 }
@@ -467,22 +467,27 @@ static void switch_end(struct store *s, struct compaction *c)
 static int recycle(struct store *s, struct compaction *c,
 		   const struct segment *seg)
 {
+	struct spare *spare = &c->spares[c->nspares];
 	char name[SEGMENT_NAME_MAX];
 	char *path;
 	int r;
 
-	if (c->spare.path != NULL || seg->failed || seg->spoiled || seg->cut ||
-	    seg->damaged || atomic_load(&seg->holds) != 0 ||
+	if (c->nspares >= c->spares_wanted || seg->failed || seg->spoiled ||
+	    seg->cut || seg->damaged || atomic_load(&seg->holds) != 0 ||
 	    seg->mapped < c->spare_min || seg->mapped > c->spare_max)
 		return 0;
 	path = segment_path(s->dir, seg->header.number, SEGMENT_LOG);
 	spare_name(name, seg->header.number);
-	c->spare.path = directory_path(s->dir, name);
-	c->spare.size = seg->mapped;
-	r = path == NULL || c->spare.path == NULL
+	spare->path = directory_path(s->dir, name);
+	spare->size = seg->mapped;
+	r = path == NULL || spare->path == NULL
 		    ? -ENOMEM
-		    : fs_rename(s->fs, path, c->spare.path);
+		    : fs_rename(s->fs, path, spare->path);
 	free(path);
+	if (r == 0)
+		c->nspares++;
+	else
+		free(spare->path);
 	return r == -ENOENT ? 0 : r; /* an earlier try got that far */
 }
 
@@ -500,9 +505,12 @@ static int release_run(struct store *s, struct compaction *c)
 	if (r == 0)
 		r = fs_sync_dir(s->fs, s->dir);
 	/* Without it there is one spare less. */
-	if (r == 0 && c->spare.path != NULL &&
-	    fs_open(s->fs, c->spare.path, FS_WRITE, &c->spare.file) != 0)
-		(void)!fs_unlink(s->fs, c->spare.path);
+	for (unsigned i = 0; i < c->nspares && r == 0; i++) {
+		struct spare *spare = &c->spares[i];
+
+		if (fs_open(s->fs, spare->path, FS_WRITE, &spare->file) != 0)
+			(void)!fs_unlink(s->fs, spare->path);
+	}
 	return r == 0 ? 0
 		      : err_sys(-r, "cannot remove a compacted segment of '%s'",
 				s->dir);
@@ -525,7 +533,8 @@ static void tombstones_recheck(struct store *s, const struct compaction *c)
 
 static void release_end(struct store *s, struct compaction *c)
 {
-	space_give_back(s, &c->spare);
+	while (c->nspares != 0)
+		space_give_back(s, &c->spares[--c->nspares]);
 	tombstones_recheck(s, c);
 	s->history.compacted_at = retention_base_version(s);
 	for (size_t i = 0; i < c->nvictims; i++) {

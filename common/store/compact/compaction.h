@@ -84,7 +84,8 @@ struct compaction {
 	/* RELEASE: newer views and deleted ranges have no item of a victim. */
 	uint64_t read_until;
 	uint64_t spare_min, spare_max; /* sizes that make a victim a spare */
-	struct spare spare;
+	struct spare spares[STORE_SPARES];
+	unsigned nspares, spares_wanted;
 	uint64_t now_ms;
 };
 

@@ -7,6 +7,10 @@
  * compaction writes is at most 1.5 times what clients write, and the log is at
  * most 1.67 times the live data plus the active segment.
  *
+ * That limit counts all live data, and the history comes on top of it. So in a
+ * busy store, the live data in the history allows for garbage elsewhere, and a
+ * segment that has just left the history waits for more of its items to die.
+ *
  * Where room is wanted (space.c) any segment will do that gives some back, and
  * what is copied has to fit into what there is.
  *
@@ -279,6 +283,19 @@ static size_t count_due(const struct candidate *list, size_t n, double used,
 	return due;
 }
 
+/* The garbage that may stay because of the live data in the history. */
+static double garbage_allowed(const struct store *s, uint64_t keep_from)
+{
+	uint64_t live = 0;
+
+	if (!s->work.tidy.is_busy || s->space.tight)
+		return 0;
+	SEGMENTS_FOREACH (seg, &s->segs)
+		if (segment_full(seg) && !retention_may_go(s, seg, keep_from))
+			live += seg->live;
+	return (double)live;
+}
+
 static size_t choose_indexed(struct store *s, struct segment **victims,
 			     size_t max)
 {
@@ -311,6 +328,7 @@ static size_t choose_indexed(struct store *s, struct segment **victims,
 		       (garbage > GARBAGE_PART * used &&
 			garbage >= (double)s->options.segment_min))) {
 		qsort(list, n, sizeof(*list), emptiest_first);
+		garbage -= garbage_allowed(s, keep_from);
 		taken = take(s, list,
 			     waste != 0 ? n : count_due(list, n, used, garbage),
 			     waste != 0 ? waste : GARBAGE_PART, UINT64_MAX,

@@ -68,7 +68,7 @@ static void begin(struct store *s)
 		if (is_retained(s, seg, keep_from) &&
 		    seg->live < seg->header.size / 4 * 3)
 			seg->outdated = true;
-	space_shed_spares(s);
+	space_shed_spares(s, 0);
 	s->work.tidy.bytes = 0;
 	s->work.tidy.is_on = true;
 }
@@ -129,7 +129,13 @@ void tidy_step(struct store *s)
 
 	purge_step(s, now);
 	if (t->was_written || now < t->since_ms || t->since_ms == 0)
-		*t = (struct tidy_state){.since_ms = now, .bytes = t->bytes};
+		*t = (struct tidy_state){.since_ms = now,
+					 .bytes = t->bytes,
+					 .is_busy = t->was_written};
+	if (now - t->since_ms >= HALF_MS)
+		t->is_busy = false;
+	if (!t->is_busy && !s->space.tight && !s->options.read_only)
+		space_shed_spares(s, 1);
 	if (t->halves == HALVES || now - t->since_ms < HALF_MS ||
 	    s->segs.active == NULL || s->options.keeps_history ||
 	    s->history.has_readers || s->history.backed_up != 0 ||

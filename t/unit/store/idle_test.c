@@ -2,6 +2,7 @@
  * idle_test.c - background work that depends on time: compression, giving disk
  * space back, and the pace of the scrub.
  */
+#include "base/random.h"
 #include "check/simfs/simfs.h"
 #include "ops/floor.h"
 #include "segment/zstd/libzstd.h"
@@ -11,6 +12,7 @@
 #include "test.h"
 
 #include <errno.h>
+#include <limits.h>
 
 #define DIR "/db"
 #define KEYS 3000u
@@ -484,6 +486,48 @@ static void a_pass_takes_its_period_across_restarts(void)
 	end();
 }
 
+/* ---- a busy store ---- */
+
+/* Overwrites random keys, with a tick every so many writes. Returns the bytes
+ * that compaction has copied. */
+static uint64_t churn(unsigned writes, unsigned tick_every)
+{
+	uint64_t before = s->stats.compacted_bytes, random = 1;
+
+	for (unsigned i = 1; i <= writes; i++) {
+		unsigned k = (unsigned)(random_next(&random) % KEYS);
+
+		CHECK_INT(set(key_of(k), value_of(k)), 0);
+		if (i % tick_every == 0)
+			(void)store_expire_step(s, 1000);
+		if (i % 200 != 0)
+			continue;
+		CHECK_INT(store_maintain(s), 0);
+		CHECK(segments_used_bytes(&s->segs) <=
+		      segments_live_bytes(&s->segs) * 17 / 10 +
+			      s->options.log_keep + 2 * s->options.segment_max);
+	}
+	return s->stats.compacted_bytes - before;
+}
+
+static void a_busy_store_copies_less_and_shrinks_when_idle(void)
+{
+	const struct store_options options = {.keeps_history = true};
+	uint64_t eager, lazy;
+
+	reopen(options);
+	eager = churn(10 * KEYS, UINT_MAX); /* it never counts as busy */
+	end();
+	reopen(options);
+	lazy = churn(10 * KEYS, 200);
+	CHECK(lazy < eager / 2);
+	idle(5);
+	CHECK(s->space.nspares <= 1);
+	CHECK(segments_used_bytes(&s->segs) <=
+	      s->options.log_keep + 2 * s->options.segment_max);
+	end();
+}
+
 TEST_MAIN(T(old_values_are_converted_both_ways),
 	  T(new_data_gets_a_dictionary_and_the_old_one_goes_with_its_values),
 	  T(a_damaged_dictionary_heals_from_its_copy),
@@ -497,4 +541,5 @@ TEST_MAIN(T(old_values_are_converted_both_ways),
 	  T(dictionaries_go_despite_history_and_writes),
 	  T(a_value_heals_from_a_copy_in_another_form),
 	  T(the_disk_comes_back_unless_the_history_has_readers),
+	  T(a_busy_store_copies_less_and_shrinks_when_idle),
 	  T(a_pass_takes_its_period_across_restarts))
