@@ -321,8 +321,12 @@ BENCH ?=
 
 bench:
 	@t/deps build bench-growth
-	$(SUB) $(SILENT) all $(BUILD)/t/ceiling
+	$(SUB) $(SILENT) all $(BUILD)/t/ceiling $(BUILD)/t/slow_sync.so
 	@BUILD=$(BUILD) t/bench/versus $(BENCH)
+
+$(BUILD)/t/slow_sync.so: t/bench/slow_sync.c
+	@mkdir -p $(@D)
+	$(call brief,CC,$<)$(CC) -D_GNU_SOURCE $(WARNINGS) -O2 -shared -fPIC $< -o $@
 
 bench-limits:
 	@t/deps build bench
