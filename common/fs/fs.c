@@ -203,6 +203,19 @@ static void posix_close(struct file *f)
 	free(f);
 }
 
+static int fs_file_new(struct fs_pool *pool, int fd, int flags,
+		       struct file **out);
+
+static int posix_open_again(struct file *f, struct file **out)
+{
+	int fd = take(f);
+
+	if (fd >= 0)
+		fd = done(f, fs_volume_open_again(fd));
+	return fd < 0 ? fd
+		      : fs_file_new(descriptor_of(f)->pool, fd, FS_WRITE, out);
+}
+
 static const struct file_ops posix_file_ops = {
 	.pread = posix_pread,
 	.pwrite = posix_pwrite,
@@ -218,6 +231,7 @@ static const struct file_ops posix_file_ops = {
 	.prefetch = fs_map_prefetch,
 	.unpin = posix_unpin,
 	.pin = posix_pin,
+	.open_again = posix_open_again,
 	.close = posix_close,
 };
 

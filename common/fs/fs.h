@@ -124,6 +124,8 @@ struct file_ops {
 	/* See file_unpin(). Both are NULL where files take no descriptors. */
 	void (*unpin)(struct file *f, const char *path);
 	int (*pin)(struct file *f);
+	/* See file_open_again(). */
+	int (*open_again)(struct file *f, struct file **out);
 	void (*close)(struct file *f);
 };
 
@@ -433,6 +435,14 @@ static inline void file_unpin(struct file *f, const char *path)
 static inline MUST_CHECK int file_pin(struct file *f)
 {
 	return f->ops->pin != NULL ? f->ops->pin(f) : 0;
+}
+
+/* Opens the same file again, so that two syncs can run at once. Each of the two
+ * then reports any failed writeback that happens while it is open. -EOPNOTSUPP
+ * where one sync could hide a failure from the other. */
+static inline MUST_CHECK int file_open_again(struct file *f, struct file **out)
+{
+	return f->ops->open_again(f, out);
 }
 
 static inline void file_close(struct file *f)

@@ -10,9 +10,12 @@
 #include <fnmatch.h>
 #include <linux/fs.h>
 #include <linux/magic.h>
+#include <stdio.h>
+#include <string.h>
 #include <sys/ioctl.h>
 #include <sys/param.h>
 #include <sys/stat.h>
+#include <sys/utsname.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
@@ -131,4 +134,27 @@ int fs_volume_unnamed(int dir, const char *name, uint64_t size)
 		return fd;
 	close(fd);
 	return r;
+}
+
+/* See fsync(2). Releases 4.13 to 4.16 could still lose an error. */
+static bool reports_errors_to_all(void)
+{
+	struct utsname kernel;
+
+	return uname(&kernel) == 0 && strverscmp(kernel.release, "4.17") >= 0;
+}
+
+/* dup() would share the open file description, and with it the error state. */
+int fs_volume_open_again(int fd)
+{
+	uint32_t type = type_of(fd);
+	char path[32];
+
+	if ((type != EXT4_SUPER_MAGIC && type != XFS_SUPER_MAGIC &&
+	     type != BTRFS_SUPER_MAGIC) ||
+	    !reports_errors_to_all())
+		return -EOPNOTSUPP;
+	snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
+	fd = open(path, O_RDWR | O_CLOEXEC);
+	return fd < 0 ? -errno : fd;
 }

@@ -32,7 +32,7 @@
  *		nodes announce large batches (QUORUM_BUSY)
  *	8	a leader announces its protocol (FRAME_PROTOCOL); a sole founder
  *		draws half of the cluster ID at random (peer/members.h); nodes
- *		report their state (FRAME_HEALTH)
+ *		report their state (FRAME_HEALTH); a node's syncs may overlap
  */
 #ifndef BASE_FRAME_H
 #define BASE_FRAME_H
@@ -43,6 +43,7 @@
 #define PROTOCOL_HIGHEST 8u
 #define PROTOCOL_GROUPS 7u /* also bitmaps, HyperLogLogs and SLOWLOG */
 #define PROTOCOL_SHARED_SCRIPTS 7u
+#define PROTOCOL_OVERLAP 8u
 
 enum frame_kind {
 	FRAME_RAFT = 1,	 /* body: a message (raft_wire.h), entries */

@@ -85,12 +85,12 @@ void group_commit(struct group *g, size_t size, uint64_t seq)
 	g->seg->records++;
 }
 
-void group_seal(struct group *g)
+void group_seal(struct group *g, uint64_t synced)
 {
 	for (size_t at = 0; at < g->bytes.len;) {
 		char *record = g->bytes.data + at;
 
-		record_seal(record, g->seg->seed, g->base);
+		record_seal(record, g->seg->seed, synced);
 		at += RECORD_HEADER + get_le32(record + 12);
 	}
 }

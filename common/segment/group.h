@@ -71,8 +71,9 @@ static inline uint64_t group_end(const struct group *g)
 	return g->base + g->bytes.len;
 }
 
-/* Completes the headers of all records for the place where they will lie. */
-void group_seal(struct group *g);
+/* Completes the headers of all records. The segment is durable up to `synced`.
+ */
+void group_seal(struct group *g, uint64_t synced);
 
 /* Of a group that will be written once more. It need not be sealed. */
 void group_unseal(struct group *g);

@@ -1,7 +1,7 @@
 /*
  * pipeline.h - the commit pipeline: records between append and acknowledgement.
  *
- * Groups are flushed in order, one at a time; a flush holds the first group.
+ * Flushes hold the first groups, and end in their order; see write/flush.c.
  * durable <= appended, and revealed <= applied <= appended. Only a rollback or
  * a truncation lowers a sequence number, and never below `revealed`.
  */
@@ -11,11 +11,29 @@
 #include "segment/group.h"
 #include "txn/txn.h"
 
+#include <pthread.h>
+
+#define FLUSHES_MAX 4u /* that are under way at once */
+
+/* What the flushes under way have synced of their segment. It is theirs. */
+struct synced_ranges {
+	pthread_mutex_t lock;
+	uint64_t end; /* of the part without a gap */
+	struct {
+		uint64_t from, to;
+	} beyond[FLUSHES_MAX];
+	unsigned count;
+};
+
 struct pipeline {
 	struct group_queue groups; /* not yet durable, in order */
 	struct group *retired;	   /* its memory is for the next; or NULL */
-	struct store_flush *flush; /* under way */
-	struct file *mark_file;	   /* DIR/kv.mark, or NULL; the flush's */
+	struct store_flush *flush; /* the oldest under way; or NULL */
+	struct group *flushing;	   /* that of the newest */
+	bool may_overlap;	   /* see store_allow_overlap() */
+	bool drains;		   /* see store_drain_flushes() */
+	struct synced_ranges synced;
+	struct file *mark_file; /* DIR/kv.mark, or NULL; under synced.lock */
 	char *stray; /* the flush's: a rolled-back segment's file, or NULL */
 	struct steps *steps; /* a record that is being applied; or NULL */
 	struct stepped_write *stepped; /* until steps_end(); or NULL */
@@ -44,12 +62,6 @@ struct pipeline {
 	/* While records move after a failed sync: the next one's version. */
 	uint64_t relocating;
 };
-
-/* The group that is being flushed, or NULL. */
-static inline struct group *pipeline_flushing(const struct pipeline *p)
-{
-	return p->flush != NULL ? TAILQ_FIRST(&p->groups) : NULL;
-}
 
 /* A segment is getting its name just now: there can be no manifest. */
 static inline bool pipeline_is_naming(const struct pipeline *p)

@@ -214,9 +214,20 @@ uint64_t store_rollbacks(const struct store *s);
 
 /* NULL if nothing waits or a flush is under way already. */
 struct store_flush *store_flush_begin(struct store *s);
+/* Begins the next flush while others are under way, if it has `min_bytes` or
+ * can grow no more. NULL: it has to wait for them. */
+struct store_flush *store_flush_overlap(struct store *s, size_t min_bytes);
+/* A node's flushes overlap only after this: 0.4.0, to which it may be
+ * downgraded until then, would miscount their records after a power cut. */
+void store_allow_overlap(struct store *s);
+/* No flush overlaps until store_is_flushing() has been false. */
+void store_drain_flushes(struct store *s);
 void store_flush_run(struct store_flush *job);
 /*
- * Ends the job. A failed sync is carried on with by itself: the records move
+ * Ends the job. Jobs may end in any order, but take effect in that of the log.
+ * A failure includes all later jobs, and takes effect when the last has ended.
+ *
+ * A failed sync is carried on with by itself: the records move
  * to a fresh segment, and the next flush writes them there. When that fails
  * too, the store turns read-only, takes back what was never durable, and this
  * returns the error; store_failed() then says why. The next owner may find some

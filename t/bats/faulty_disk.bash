@@ -12,7 +12,8 @@
 #	NAME.full     a sync fails with ENOSPC
 #	NAME.once     the next sync of a log segment does, and removes this file
 #
-# A sync that fails zeroes the last write to its file, as a kernel may.
+# A sync that fails zeroes the last write to its file, as a kernel may. The file
+# NAME.overlap appears when two slow syncs of log segments run at once.
 
 build_faulty_disk() {
 	! sanitized || skip 'a sanitizer has to be loaded first'
@@ -60,6 +61,22 @@ build_faulty_disk() {
 			return n > 4 && memcmp(path + n - 4, ".log", 4) == 0;
 		}
 
+		static int create(const char *path)
+		{
+			return mknod(path, S_IFREG | 0600, 0);
+		}
+
+		static void slow_down(int fd)
+		{
+			static _Atomic int running;
+			int counts = fault(exists, "slow") && is_segment(fd);
+
+			if (counts && running++ != 0)
+				fault(create, "overlap");
+			fault(delay, "slow");
+			running -= counts;
+		}
+
 		ssize_t pwrite(int fd, const void *bytes, size_t len, off_t at)
 		{
 			while (fault(exists, "freeze"))
@@ -83,7 +100,7 @@ build_faulty_disk() {
 			last.len = 0;
 			while (fault(exists, "hang") || fault(exists, "freeze"))
 				usleep(10000);
-			fault(delay, "slow");
+			slow_down(fd);
 			if (fault(exists, "broken")) {
 				errno = EIO;
 				return -1;

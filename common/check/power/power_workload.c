@@ -7,6 +7,8 @@
 #include "check/power/power_model.h"
 #include "store/write/compression.h"
 
+#include <assert.h>
+
 static uint64_t slow_clock(void *sim)
 {
 	return 1700000000000 + 1000 * simfs_steps(sim);
@@ -172,25 +174,69 @@ bool workload_sync(struct workload *w)
 	return true;
 }
 
+/* Flushes that are under way, and have not run yet or have. */
+struct overlap {
+	struct workload *w;
+	struct store_flush *begun[FLUSHES_MAX], *ran[FLUSHES_MAX];
+	unsigned nbegun, nran;
+};
+
+static struct store_flush *draw(struct workload *w, struct store_flush **list,
+				unsigned *n)
+{
+	unsigned i = *n > 1 ? workload_lot(w, *n) : 0;
+	struct store_flush *job = list[i];
+
+	list[i] = list[--*n];
+	return job;
+}
+
+/* Runs any one. Another may run between its write and its sync. */
+static void run_flush(void *arg)
+{
+	struct overlap *o = arg;
+	struct store_flush *job = draw(o->w, o->begun, &o->nbegun);
+
+	if (o->nbegun != 0 && workload_lot(o->w, 2) == 0)
+		simfs_before_sync(o->w->sim, run_flush, o);
+	store_flush_run(job);
+	simfs_before_sync(o->w->sim, NULL, NULL);
+	o->ran[o->nran++] = job;
+}
+
+/* Flushes begin, run and end in any order that threads could give them. */
 bool workload_flush(struct workload *w)
 {
-	struct store_flush *job = store_flush_begin(w->store);
+	struct overlap o = {.w = w, .begun = {store_flush_begin(w->store)}};
+	unsigned more = FLUSHES_MAX - 1;
 	bool ok = workload_writes(w, 2);
-	int r;
+	int r = 0;
 
-	if (job == NULL)
-		return ok;
-	store_flush_run(job);
-	ok = ok && workload_writes(w, 2);
-	r = store_flush_end(w->store, job);
-	ack(w, r);
+	store_allow_overlap(w->store);
+	o.nbegun = o.begun[0] != NULL;
+	while (o.nbegun + o.nran != 0) {
+		if (ok && more != 0 && workload_lot(w, 3) != 0) {
+			more--;
+			o.begun[o.nbegun] = store_flush_overlap(w->store, 0);
+			o.nbegun += o.begun[o.nbegun] != NULL;
+			ok = workload_writes(w, 2);
+		} else if (workload_lot(w, o.nbegun + o.nran) < o.nbegun) {
+			run_flush(&o);
+		} else {
+			assert(r == 0); /* a failure comes with the last */
+			r = store_flush_end(w->store, draw(w, o.ran, &o.nran));
+			ack(w, r);
+		}
+	}
 	return ok && (r == 0 || workload_survive(w, r, "a flush failed"));
 }
 
 bool workload_maintain(struct workload *w)
 {
-	int r = store_maintain(w->store);
+	int r;
 
+	w->store->work.tidy.is_busy = w->writes % 2 != 0;
+	r = store_maintain(w->store);
 	ack(w, r);
 	return r == 0 || workload_survive(w, r, "maintenance failed");
 }

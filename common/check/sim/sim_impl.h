@@ -53,7 +53,7 @@ struct sim_loop {
 	uv_prepare_t *prepare;
 	uv_handle_t *closing; /* a list */
 	TAILQ_HEAD(, sim_job) jobs;
-	unsigned nworkers;
+	void (*run_sync)(void *job); /* tells the sync threads */
 	uint64_t due_us; /* of the next iteration, unless input comes */
 };
 

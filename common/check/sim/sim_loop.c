@@ -234,12 +234,13 @@ WRAP(int, uv_queue_work, uv_loop_t *loop, uv_work_t *work, uv_work_cb run,
 WRAP(int, worker_new, struct worker **out, uv_loop_t *loop, worker_run_fn *run,
      worker_done_fn *on_done, void *arg)
 {
-	/* committer_new() creates the sync thread first. */
-	bool syncs = sim_current->loop.nworkers++ == 0;
+	struct sim_loop *l = &sim_current->loop;
 
 	(void)loop;
+	if (l->run_sync == NULL) /* committer_new() creates a syncer first */
+		l->run_sync = run;
 	*out = sim_new(sizeof(**out));
-	**out = (struct worker){run, on_done, arg, syncs};
+	**out = (struct worker){run, on_done, arg, run == l->run_sync};
 	return 0;
 }
 

@@ -72,7 +72,8 @@ struct sim_options {
 	/* Of the stores, see store.h; 0: the default. Otherwise steps and jobs
 	 * take time. */
 	unsigned step;
-	bool jobs; /* jobs take time even without `step` */
+	bool overlaps; /* syncs do, and end in any order */
+	bool jobs;     /* jobs take time even without `step` */
 	/* As in primary.h: */
 	size_t piece_bytes, locks_max;
 	uint64_t group_log_bytes;

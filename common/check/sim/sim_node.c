@@ -66,7 +66,7 @@ static int open_server(struct sim_node *n)
 	const struct server_options server = {
 		.dir = SIM_DIR,
 		.max_memory = MEMORY_MAX,
-		.sync_mode = COMMITTER_THREAD,
+		.sync_mode = o->overlaps ? COMMITTER_OVERLAP : COMMITTER_THREAD,
 		.node = o->solo ? NULL : &n->options,
 		.log = on_log,
 		.log_arg = n,

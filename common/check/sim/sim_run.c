@@ -206,6 +206,7 @@ static int begin(struct sim_run *run, const struct sim_run_options *o)
 		.unique_values = true,
 		.collections = !o->masterless && o->seed % 7 == 3,
 		.compresses = o->seed % 14 == 3,
+		.overlaps = o->seed % 11 % 2 != 0,
 		.log = o->log,
 		.log_arg = o->log_arg,
 	};

@@ -473,7 +473,8 @@ struct handle {
 	struct simfs *sim;
 	struct simfs_node *node;
 	bool writable;
-	char path[]; /* for watching */
+	unsigned failures; /* of the node, when it last looked */
+	char path[];	   /* for watching */
 };
 
 static struct simfs *sim_of(struct fs *fs)
@@ -558,19 +559,36 @@ static int sim_pwrite(struct file *f, const void *buf, size_t len, uint64_t off)
 	return simfs_step_end(&st, r);
 }
 
+void simfs_before_sync(struct simfs *sim, void (*fn)(void *arg), void *arg)
+{
+	sim->before_sync = fn;
+	sim->before_sync_arg = arg;
+}
+
 static int sim_sync(struct file *f)
 {
 	struct handle *h = handle_of(f);
+	void (*before)(void *arg) = h->sim->before_sync;
 	struct simfs_running st;
-	int r = file_step_begin(&st, h, SIMFS_SYNC, 0, 0);
+	int r;
 
+	h->sim->before_sync = NULL;
+	if (before != NULL)
+		before(h->sim->before_sync_arg);
+	r = file_step_begin(&st, h, SIMFS_SYNC, 0, 0);
 	if (r == 0 && h->node->overdrawn)
 		r = -ENOSPC;
 	h->node->overdrawn = false;
-	if (r == 0)
+	if (r == 0) {
 		simfs_node_sync(h->node);
-	else if (!h->sim->dead)
+	} else if (!h->sim->dead) {
 		simfs_node_sync_failed(h->node);
+		h->node->failures++;
+		h->node->error = r;
+	}
+	if (r == 0 && h->failures != h->node->failures)
+		r = h->node->error;
+	h->failures = h->node->failures;
 	return simfs_step_end(&st, r);
 }
 
@@ -690,6 +708,29 @@ static void sim_close(struct file *f)
 	free(h);
 }
 
+static struct file *hold(struct handle *h)
+{
+	h->failures = h->node->failures;
+	h->node->refs++;
+	h->node->opens++;
+	h->sim->in_use++;
+	return &h->file;
+}
+
+static int sim_open_again(struct file *f, struct file **out)
+{
+	struct handle *h = handle_of(f), *copy = NULL;
+	size_t size = sizeof(*h) + strlen(h->path) + 1;
+	struct simfs_running st;
+	int r = file_step_begin(&st, h, SIMFS_OPEN, 0, 0);
+
+	if (r == 0 && (copy = malloc(size)) == NULL)
+		r = -ENOMEM;
+	if (r == 0)
+		*out = hold(memcpy(copy, h, size));
+	return simfs_step_end(&st, r);
+}
+
 static const struct file_ops sim_file_ops = {
 	.pread = sim_pread,
 	.pwrite = sim_pwrite,
@@ -702,6 +743,7 @@ static const struct file_ops sim_file_ops = {
 	.unmap = sim_unmap,
 	.is_resident = sim_is_resident,
 	.prefetch = sim_prefetch,
+	.open_again = sim_open_again,
 	.close = sim_close,
 };
 
@@ -736,10 +778,7 @@ static int open_node(struct simfs *sim, const char *path, int flags,
 	h->node = node;
 	h->writable = (flags & FS_WRITE) != 0;
 	memcpy(h->path, path, strlen(path) + 1);
-	node->refs++;
-	node->opens++;
-	sim->in_use++;
-	*out = &h->file;
+	*out = hold(h);
 	return 0;
 }
 

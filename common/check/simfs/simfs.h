@@ -20,9 +20,10 @@
  *
  * A failed sync behaves as on Linux: readers go on seeing the data, but it
  * counts as clean, so that later good syncs do not write it. It may be on disk
- * or not, until the same sector is written anew. A failed directory sync only
- * fails: names are in a journal, which a later sync either writes or, after an
- * abort, fails on as well.
+ * or not, until the same sector is written again. Every other open file of that
+ * inode reports the failure once, at its next sync. A failed directory sync
+ * only fails: names are in a journal, which a later sync either writes or,
+ * after an abort, fails on as well.
  *
  * The paths "/" and "." stand for the root, which is there from the start.
  * Files do not grow above file_max, nor all of them above a limit, if there is
@@ -189,6 +190,10 @@ struct simfs_step {
 typedef void simfs_hook(void *arg, const struct simfs *sim,
 			const struct simfs_step *step);
 void simfs_watch(struct simfs *sim, simfs_hook *hook, void *arg);
+
+/* Calls fn once, before the next file_sync(). It may use the file system, as
+ * another thread would between a write and its sync. NULL cancels it. */
+void simfs_before_sync(struct simfs *sim, void (*fn)(void *arg), void *arg);
 
 /* "op 57: pwrite 'log-3' 4096+120" */
 void simfs_step_text(const struct simfs_step *step, struct buf *out);

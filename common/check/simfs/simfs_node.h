@@ -50,6 +50,8 @@ struct simfs_node {
 	bool size_queued;
 	bool was_cut;	       /* by a fault: its owner may read past its end */
 	bool overdrawn;	       /* the next sync finds no space */
+	unsigned failures;     /* of its syncs so far */
+	int error;	       /* of the last of them */
 	_Atomic bool *evicted; /* by page; NULL: all are resident */
 	size_t nevicted;
 };
@@ -136,6 +138,8 @@ struct simfs {
 	size_t nfaults;
 	simfs_hook *hook;
 	void *hook_arg;
+	void (*before_sync)(void *arg);
+	void *before_sync_arg;
 	bool tracing;
 	struct buf trace; /* lines */
 };

@@ -421,6 +421,7 @@ static void take_answer(struct primary *p, struct slice answer)
 		return;
 	h->next_ms = p->now + PAUSE_MS;
 	if (store_is_flushing(p->store)) {
+		store_drain_flushes(p->store);
 		buf_append_slice(&h->answer, answer);
 		return;
 	}

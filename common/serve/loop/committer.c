@@ -1,6 +1,6 @@
 /*
- * committer.c - see committer.h. Two workers, one for syncs and one for
- * background work, and a tick that does what depends on time.
+ * committer.c - see committer.h. Workers for syncs, one for background work,
+ * and a tick that does what depends on time.
  */
 #include "serve/loop/committer.h"
 
@@ -13,6 +13,7 @@
 #include "serve/loop/threads.h"
 #include "serve/os/gate.h"
 #include "serve/os/worker.h"
+#include "store/pipeline.h"
 #include "store/repair/scrub.h"
 #include "store/write/flush.h"
 #include "txn/txn.h"
@@ -42,11 +43,24 @@
 /* So many bytes are synced before their event-loop iteration ends. */
 #define EARLY_BYTES ((size_t)24 << 10)
 
+/* Syncs overlap while they take this long on average. A smaller group is not
+ * worth a sync of its own: light loads would get slower. */
+#define OVERLAP_NS 1000000u
+#define OVERLAP_BYTES ((size_t)12 << 10)
+
 /* A group weighs an eighth of all before; a storm of reads counts as this. */
 #define READS_MAX 64u
 
-/* All but the first four is for those inside the gate; the group under way and
- * its time belong to whoever syncs it until it has ended. */
+/* A sync thread. Until its flush has ended, that and its time belong to whoever
+ * runs it; a flush in place uses those of the first. */
+struct syncer {
+	struct committer *committer;
+	struct worker *worker;
+	struct store_flush *flush; /* NULL: it is free */
+	uint64_t took_ns;
+};
+
+/* All but the first four is for those inside the gate. */
 struct committer {
 	struct hub *home;
 	struct gate *gate;
@@ -54,24 +68,24 @@ struct committer {
 	enum committer_mode mode;
 	struct store *store;
 	uint64_t last_client;
-	unsigned lone_groups;	   /* in a row for last_client only */
-	uint64_t noted;		   /* requests since the last group */
-	uint64_t appended;	   /* by the store, at the last group */
-	uint64_t reads, writes;	   /* decaying sums, in 256ths */
-	uint64_t sync_ns;	   /* decaying mean */
-	struct store_flush *flush; /* the group under way */
-	uint64_t took_ns;	   /* its sync */
+	unsigned lone_groups;	/* in a row for last_client only */
+	uint64_t noted;		/* requests since the last group */
+	uint64_t appended;	/* by the store, at the last group */
+	uint64_t reads, writes; /* decaying sums, in 256ths */
+	uint64_t sync_ns;	/* decaying mean */
+	uint64_t began_ns;	/* the last sync */
 	struct histogram syncs;
 	struct commit_delay delay;
 	bool can_gather;
 	bool winding_down;
-	bool syncing;	       /* a group is under way */
+	unsigned syncing;      /* groups that are under way */
 	bool told;	       /* that the store has failed */
 	bool full;	       /* told that it is */
 	bool held;	       /* nothing new is begun */
 	bool damaged;	       /* told that values are */
 	uint64_t damage_found; /* by then */
-	struct worker *syncer;
+	struct syncer syncers[FLUSHES_MAX];
+	unsigned nsyncers; /* one, until the disk turns out to be slow */
 	struct worker *tasker;
 	struct store_task *task; /* what the tasker does, or */
 	struct store_scrub *scrub;
@@ -89,11 +103,11 @@ struct committer {
  * it has to wait for until its end is noticed. */
 static void run_flush(void *job)
 {
-	struct committer *c = job;
+	struct syncer *s = job;
 	uint64_t started = clock_monotonic_ns();
 
-	store_flush_run(c->flush);
-	c->took_ns = clock_monotonic_ns() - started;
+	store_flush_run(s->flush);
+	s->took_ns = clock_monotonic_ns() - started;
 }
 
 static void run_task(void *job)
@@ -185,26 +199,54 @@ static void on_task_done(void *arg, void *job)
 	tell_failure(c, c->home);
 }
 
-static void end_flush(struct committer *c, struct hub *hub)
+static void end_flush(struct syncer *s, struct hub *hub)
 {
+	struct committer *c = s->committer;
 	const char *why;
 	int r, failed;
 
 	gate_enter(c->gate);
-	r = store_flush_end(c->store, c->flush);
-	failed = store_failed(c->store, &why);
+	r = store_flush_end(c->store, s->flush);
+	s->flush = NULL;
+	c->syncing--;
+	assert((c->syncing != 0) == store_is_flushing(c->store));
+	assert(r == 0 || c->syncing == 0);
+	/* Writes that are still being synced must not be reported as failed. */
+	failed = c->syncing == 0 ? store_failed(c->store, &why) : 0;
 	/* It goes on, but without what waited. */
 	if (r != 0 && failed == 0)
 		threads_take_back(c->home->threads, store_appended(c->store), r,
 				  err_text());
-	c->sync_ns += c->took_ns / 8 - c->sync_ns / 8;
-	histogram_add(&c->syncs, c->took_ns, 1);
+	c->sync_ns += s->took_ns / 8 - c->sync_ns / 8;
+	histogram_add(&c->syncs, s->took_ns, 1);
 	c->told = c->told || failed != 0;
-	c->syncing = false;
 	start_task(c);
 	(void)start_searches(c);
+	/* The disk need not wait while the replies are sent. */
+	if (r == 0 && failed == 0 && c->home->node == NULL)
+		committer_start_early(c);
 	gate_leave(c->gate);
 	c->events.committed(c->events.arg, hub, failed);
+}
+
+static bool overlaps(const struct committer *c)
+{
+	return c->mode == COMMITTER_OVERLAP ||
+	       (c->mode == COMMITTER_AUTO && c->sync_ns >= OVERLAP_NS);
+}
+
+static void on_flush_done(void *arg, void *job);
+
+/* On the home loop. */
+static int add_syncer(struct committer *c)
+{
+	struct syncer *s = &c->syncers[c->nsyncers];
+	int r = worker_new(&s->worker, c->home->loop, run_flush, on_flush_done,
+			   c);
+
+	s->committer = c;
+	c->nsyncers += r == 0;
+	return r;
 }
 
 /* In a cluster it is not the sync alone that clients wait for. */
@@ -218,8 +260,7 @@ static void on_flush_done(void *arg, void *job)
 	struct committer *c = arg;
 	bool grows;
 
-	(void)job;
-	end_flush(c, c->home);
+	end_flush(job, c->home);
 	gate_enter(c->gate);
 	grows = gathers(c) && commit_delay_hopes(&c->delay);
 	gate_leave(c->gate);
@@ -257,6 +298,7 @@ static bool runs_in_place(struct committer *c, size_t waiting)
 	case COMMITTER_INPLACE:
 		return true;
 	case COMMITTER_THREAD:
+	case COMMITTER_OVERLAP:
 		return false;
 	case COMMITTER_AUTO:
 		break;
@@ -268,7 +310,8 @@ static bool runs_in_place(struct committer *c, size_t waiting)
 	writing = c->reads * WRITES_PER_READ <= c->writes && c->task == NULL;
 	return (lone ? waiting <= INPLACE_MAX
 		     : writing && waiting <= INPLACE_SHARED_MAX) &&
-	       c->sync_ns < INPLACE_NS && !store_flush_opens_file(c->flush);
+	       c->sync_ns < INPLACE_NS &&
+	       !store_flush_opens_file(c->syncers[0].flush);
 }
 
 static void on_awake(uv_idle_t *idle)
@@ -293,23 +336,52 @@ static bool waits_for_more(struct committer *c, size_t waiting)
 
 static void on_synced_in_place(void *arg, struct hub *hub);
 
+static void note_begun(struct committer *c)
+{
+	c->syncing++;
+	c->began_ns = clock_monotonic_ns();
+	commit_delay_next(&c->delay);
+	observe_group(c);
+}
+
+/* Begins the next group while others are under way, if that is worth it. */
+static void flush_beside(struct committer *c)
+{
+	bool is_paced = c->mode != COMMITTER_OVERLAP;
+	struct syncer *s = c->syncers;
+
+	if (!overlaps(c) || c->syncing == c->nsyncers ||
+	    (is_paced &&
+	     clock_monotonic_ns() < c->began_ns + c->sync_ns / FLUSHES_MAX))
+		return;
+	while (s->flush != NULL)
+		s++;
+	s->flush = store_flush_overlap(c->store, is_paced ? OVERLAP_BYTES : 0);
+	if (s->flush == NULL)
+		return;
+	note_begun(c);
+	worker_start(s->worker, s);
+}
+
 /* Begins the next group. `hub` may sync it in place, unless it is NULL. */
 static void flush_now(struct committer *c, struct hub *hub, size_t waiting)
 {
+	struct syncer *s = &c->syncers[0];
 	const struct blocking_call in_place = {run_flush, on_synced_in_place,
-					       c};
-	struct store_flush *flush = store_flush_begin(c->store);
+					       s};
 
-	if (flush == NULL) /* one is under way: its end goes on */
+	if (c->syncing != 0) {
+		flush_beside(c);
 		return;
-	c->flush = flush;
-	c->syncing = true;
-	commit_delay_next(&c->delay);
-	observe_group(c);
+	}
+	s->flush = store_flush_begin(c->store);
+	if (s->flush == NULL)
+		return;
+	note_begun(c);
 	if (hub != NULL && runs_in_place(c, waiting))
 		threads_block(hub, &in_place);
 	else
-		worker_start(c->syncer, c);
+		worker_start(s->worker, s);
 }
 
 static void begin_flush(struct committer *c, struct hub *hub)
@@ -322,18 +394,20 @@ static void begin_flush(struct committer *c, struct hub *hub)
 
 void committer_start_early(struct committer *c)
 {
-	size_t waiting = c->held || c->syncing ? 0 : store_waiting(c->store);
+	size_t waiting = c->held ? 0 : store_waiting(c->store);
 
-	if (waiting >= EARLY_BYTES && c->home->node == NULL &&
-	    c->mode != COMMITTER_INPLACE && c->lone_groups < LONE_GROUPS)
+	if (waiting >= (overlaps(c) ? OVERLAP_BYTES : EARLY_BYTES) &&
+	    c->home->node == NULL && c->mode != COMMITTER_INPLACE &&
+	    c->lone_groups < LONE_GROUPS)
 		flush_now(c, NULL, waiting);
 }
 
 static void on_synced_in_place(void *arg, struct hub *hub)
 {
-	struct committer *c = arg;
+	struct syncer *s = arg;
+	struct committer *c = s->committer;
 
-	end_flush(c, hub);
+	end_flush(s, hub);
 	if (c->gate->open)
 		return;
 	/* What other loops wrote meanwhile must not keep this one syncing. */
@@ -388,6 +462,10 @@ void committer_run(struct committer *c, struct hub *hub)
 	gate_enter(c->gate);
 	if (c->rests && c->idle_ticks == 0)
 		wake(c, hub);
+	/* If this fails, fewer syncs overlap. */
+	if (c->syncing == c->nsyncers && c->nsyncers < FLUSHES_MAX &&
+	    hub == c->home && overlaps(c))
+		(void)add_syncer(c);
 	begin_flush(c, hub);
 	gate_leave(c->gate);
 	tell_failure(c, hub);
@@ -507,7 +585,7 @@ int committer_new(struct committer **out, struct hub *home, struct store *store,
 	committer_set_store(c, store);
 	commit_delay_init(&c->delay);
 	c->can_gather = c->gate->open && sysconf(_SC_NPROCESSORS_ONLN) > 1;
-	r = worker_new(&c->syncer, loop, run_flush, on_flush_done, c);
+	r = add_syncer(c);
 	if (r != 0)
 		goto err;
 	r = worker_new(&c->tasker, loop, run_task, on_task_done, c);
@@ -523,7 +601,7 @@ int committer_new(struct committer **out, struct hub *home, struct store *store,
 	return 0;
 
 err_after_syncer:
-	worker_free(c->syncer);
+	worker_free(c->syncers[0].worker);
 err:
 	free(c);
 	return r;
@@ -595,7 +673,8 @@ static void on_closed(uv_handle_t *handle)
 void committer_free(struct committer *c)
 {
 	assert(committer_is_idle(c));
-	worker_free(c->syncer);
+	for (unsigned i = 0; i < c->nsyncers; i++)
+		worker_free(c->syncers[i].worker);
 	worker_free(c->tasker);
 	if (c->searcher != NULL)
 		searcher_free(c->searcher);

@@ -13,6 +13,10 @@
  * group, which goes to the sync thread. If such a sync hangs, the loop does
  * not: see threads_block().
  *
+ * On a slow disk, a large group does not wait for the sync under way: up to
+ * FLUSHES_MAX syncs overlap, each on its own thread. They start at even
+ * intervals, so that a write waits for little more than its own sync.
+ *
  * A server with one loop, and not of a cluster, lets a group wait a moment for
  * the clients that are about to join it; see commit_delay.h. The loop looks for
  * them without going to sleep, so this is left out where there is just one
@@ -38,7 +42,8 @@ struct committer;
 enum committer_mode {
 	COMMITTER_AUTO,	   /* as above */
 	COMMITTER_INPLACE, /* on a loop's thread */
-	COMMITTER_THREAD,  /* always on the sync thread */
+	COMMITTER_THREAD,  /* always on one sync thread */
+	COMMITTER_OVERLAP, /* every group at once; for the simulation */
 };
 
 struct committer_events {

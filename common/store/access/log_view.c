@@ -93,7 +93,7 @@ static int add_segment(struct log_view *v, struct segment *seg,
 	struct store *s = v->store;
 	/* Another thread is then mapping it. */
 	bool opens = pipeline_is_naming(&s->commit) &&
-		     pipeline_flushing(&s->commit)->seg == seg;
+		     s->commit.flushing->seg == seg;
 	int r = seg->durable > SEGMENT_RECORDS_AT && seg->base == NULL
 			? segment_need_map(seg)
 			: 0;

@@ -524,6 +524,7 @@ static struct store *store_new(const char *dir,
 	s->options = *options;
 	s->memory.budget = options->memory;
 	s->fs = options->fs != NULL ? options->fs : fs_posix();
+	pthread_mutex_init(&s->commit.synced.lock, NULL);
 	arc4random_buf(&s->commit.run, sizeof(s->commit.run));
 	s->commit.run |= (uint64_t)1 << 63; /* it never is RECORD_FINAL */
 	if (s->options.segment_min == 0)

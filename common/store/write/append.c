@@ -87,8 +87,7 @@ int store_group_for(struct store *s, uint64_t bytes, enum space_use use,
 	/* A planned segment without any group gets its file from this one. */
 	if (last == NULL || last->seg != s->segs.active) {
 		opens = s->segs.active->file == NULL;
-	} else if (last != pipeline_flushing(&s->commit) &&
-		   last->bytes.len < GROUP_FULL &&
+	} else if (last != s->commit.flushing && last->bytes.len < GROUP_FULL &&
 		   bytes <= steps_bytes_large(s)) {
 		*out = last;
 		return 0;
@@ -614,7 +613,7 @@ static void drop_planned(struct store *s, struct group *g)
 
 void store_take_back(struct store *s)
 {
-	struct group *g, *busy = pipeline_flushing(&s->commit);
+	struct group *g, *busy = s->commit.flushing;
 
 	assert(commit_is_local(s));
 	while ((g = TAILQ_LAST(&s->commit.groups, group_queue)) != busy) {
@@ -627,7 +626,9 @@ void store_take_back(struct store *s)
 			drop_planned(s, g);
 		group_free(g);
 	}
-	s->commit.waiting = busy != NULL ? busy->bytes.len : 0;
+	s->commit.waiting = 0;
+	TAILQ_FOREACH (g, &s->commit.groups, next)
+		s->commit.waiting += g->bytes.len;
 	s->commit.appended = busy != NULL ? busy->last_seq : s->commit.durable;
 	s->commit.applied = s->commit.appended;
 	assert(s->commit.revealed <= s->commit.applied);

@@ -1,9 +1,14 @@
 /*
  * flush.c - groups to disk.
  *
- * One group is under way at a time; what arrives meanwhile gathers in the next
- * one. Order is what makes recovery simple: nothing of a segment is written
- * before all of the segment before it is on disk.
+ * What arrives while a group is under way gathers in the next one. Order is
+ * what makes recovery simple: nothing of a segment is written before all of the
+ * segment before it is on disk.
+ *
+ * Within a segment, flushes may overlap. To recovery they are one large write:
+ * their records vouch only for what was durable when they began, and the mark
+ * never passes a gap. Each has its own descriptor, because the kernel reports a
+ * failed writeback once to each, and any sync may write any group's pages.
  *
  * A segment's file comes into being with its first group: header and records
  * are written into a spare (or a new, preallocated file), synced once,
@@ -42,6 +47,11 @@ struct store_flush {
 	/* _run uses only its fs, its dir, and what is marked as the flush's. */
 	struct store *store;
 	struct group *group;
+	struct store_flush *next; /* began while this one was under way */
+	struct file *file;	  /* its own descriptor, if it overlaps */
+	uint64_t vouches;	  /* the segment was durable up to here */
+	bool runs_alone;
+	bool has_ended;	    /* but an earlier or later one has not */
 	struct spare spare; /* taken from the group */
 	char *path;	    /* of the segment that is to be made, or NULL */
 	char manifest[MANIFEST_SIZE]; /* of it */
@@ -67,6 +77,13 @@ size_t store_waiting(const struct store *s)
 							     : 0;
 }
 
+/* Whether its flush is a first try that only writes and syncs records. */
+static bool is_plain(const struct store *s, const struct group *g)
+{
+	return !g->opens && !g->unsynced && !g->landed && !g->refused &&
+	       g->attempts == 0 && commit_counts(s, g->nundo);
+}
+
 struct store_flush *store_flush_begin(struct store *s)
 {
 	struct group *g = TAILQ_FIRST(&s->commit.groups);
@@ -80,6 +97,8 @@ struct store_flush *store_flush_begin(struct store *s)
 		return NULL; /* memory may come back: the next call tries */
 	job->store = s;
 	job->group = g;
+	job->vouches = g->base;
+	job->runs_alone = !is_plain(s, g) || s->commit.stray != NULL;
 	if (g->opens) {
 		job->path = segment_path(s->dir, g->seg->header.number,
 					 SEGMENT_LOG);
@@ -112,7 +131,59 @@ struct store_flush *store_flush_begin(struct store *s)
 		log_take_doomed(s->log, &job->doomed, &job->ndoomed);
 	}
 	s->commit.flush = job;
+	s->commit.flushing = g;
+	s->commit.drains = false;
+	s->commit.synced.end = g->base;
+	s->commit.synced.count = 0;
 	return job;
+}
+
+struct store_flush *store_flush_overlap(struct store *s, size_t min_bytes)
+{
+	struct store_flush *job, **end = &s->commit.flush;
+	struct group *g;
+	unsigned n = 0;
+
+	assert(s->commit.flush != NULL);
+	if ((s->ident.replicated || s->ident.registers) &&
+	    !s->commit.may_overlap)
+		return NULL;
+	g = TAILQ_NEXT(s->commit.flushing, next);
+	if (g == NULL || !is_plain(s, g) || steps_are_in(s, g) ||
+	    (g->bytes.len < min_bytes && TAILQ_NEXT(g, next) == NULL))
+		return NULL;
+	/* On a full disk, a write that fails alone can still be refused. */
+	if (s->health.failed != 0 || s->space.tight || s->commit.drains)
+		return NULL;
+	for (; (job = *end) != NULL; end = &job->next)
+		if (++n == FLUSHES_MAX || job->runs_alone ||
+		    (job->has_ended && job->result != 0))
+			return NULL;
+	assert(g->seg == s->commit.flushing->seg);
+	assert(g->base == group_end(s->commit.flushing));
+
+	job = malloc(sizeof(*job));
+	if (job == NULL)
+		return NULL;
+	*job = (struct store_flush){
+		.store = s, .group = g, .vouches = g->seg->durable};
+	if (file_open_again(g->seg->file, &job->file) != 0) {
+		free(job);
+		store_drain_flushes(s);
+		return NULL;
+	}
+	s->commit.flushing = g;
+	return *end = job;
+}
+
+void store_allow_overlap(struct store *s)
+{
+	s->commit.may_overlap = true;
+}
+
+void store_drain_flushes(struct store *s)
+{
+	s->commit.drains = true;
 }
 
 bool store_flush_opens_file(const struct store_flush *job)
@@ -198,16 +269,17 @@ static bool has_landed(const struct group *g)
 static int write_group(struct store_flush *job)
 {
 	struct group *g = job->group;
+	struct file *f = job->file != NULL ? job->file : g->seg->file;
 	size_t len = g->bytes.len;
 	int r;
 
-	group_seal(g);
+	group_seal(g, job->vouches);
 	if (g->inject) /* a dying disk: some of it, and no sync */
 		len /= 2;
-	r = file_pwrite(g->seg->file, g->bytes.data, len, g->base);
+	r = file_pwrite(f, g->bytes.data, len, g->base);
 	if (r != 0 || g->unsynced)
 		return r;
-	r = g->inject ? -EIO : file_sync(g->seg->file);
+	r = g->inject ? -EIO : file_sync(f);
 	job->sync_failed = r != 0;
 	return r;
 }
@@ -276,6 +348,30 @@ static int remove_doomed(const struct store_flush *job)
 	return r == 0 ? fs_sync_dir(s->fs, s->dir) : r;
 }
 
+/* Moves the mark as far as there is no gap. The flush that closes a gap does so
+ * before it ends, so the mark covers a write before it is acknowledged. */
+static void mark_synced(struct store *s, const struct group *g)
+{
+	struct synced_ranges *x = &s->commit.synced;
+	bool moves;
+
+	pthread_mutex_lock(&x->lock);
+	moves = g->base == x->end;
+	assert(g->base >= x->end && x->count < FLUSHES_MAX);
+	x->beyond[x->count].from = g->base;
+	x->beyond[x->count++].to = group_end(g);
+	for (unsigned i = 0; i < x->count;) {
+		if (x->beyond[i++].from != x->end)
+			continue;
+		x->end = x->beyond[i - 1].to;
+		x->beyond[i - 1] = x->beyond[--x->count];
+		i = 0;
+	}
+	if (moves)
+		store_mark(s, g->seg, x->end);
+	pthread_mutex_unlock(&x->lock);
+}
+
 void store_flush_run(struct store_flush *job)
 {
 	struct group *g = job->group;
@@ -300,7 +396,7 @@ void store_flush_run(struct store_flush *job)
 	if (r == 0) {
 		/* The next owner writes over a record without changes. */
 		if (commit_counts(job->store, g->nundo))
-			store_mark(job->store, g->seg, group_end(g));
+			mark_synced(job->store, g);
 		return;
 	}
 	job->result = err_sys(-r, "cannot write to segment %llu of '%s'",
@@ -487,29 +583,60 @@ static int flush_starved(struct store *s, struct store_flush *job)
 	return flush_refused(s, job);
 }
 
-int store_flush_end(struct store *s, struct store_flush *job)
+static struct store_flush *take_oldest(struct store *s)
 {
-	int r = 0;
+	struct store_flush *job = s->commit.flush;
 
-	s->commit.flush = NULL;
-	if (job->result == 0) {
-		flush_succeeded(s, job);
-	} else {
-		assert(job->group == TAILQ_FIRST(&s->commit.groups));
-		if (commit_is_local(s))
-			steps_finish(s);
-		if (may_refuse(s, job))
-			r = flush_short(s, job);
-		else if (may_starve(s, job))
-			r = flush_starved(s, job);
-		else
-			r = flush_failed(s, job);
-	}
+	assert(job->has_ended);
+	s->commit.flush = job->next;
+	if (job->next == NULL)
+		s->commit.flushing = NULL;
+	return job;
+}
+
+static void flush_free(struct store_flush *job)
+{
+	file_close(job->file);
 	free(job->spare.path);
 	free(job->temporary);
 	free(job->path);
 	free(job->doomed);
 	free(job);
+}
+
+int store_flush_end(struct store *s, struct store_flush *job)
+{
+	int r;
+
+	assert(!job->has_ended);
+	job->has_ended = true;
+	while (s->commit.flush->has_ended && s->commit.flush->result == 0) {
+		job = take_oldest(s);
+		assert(job->group == TAILQ_FIRST(&s->commit.groups));
+		flush_succeeded(s, job);
+		flush_free(job);
+		if (s->commit.flush == NULL)
+			return 0;
+	}
+	for (job = s->commit.flush; job != NULL; job = job->next)
+		if (!job->has_ended)
+			return 0;
+
+	job = take_oldest(s);
+	assert(job->group == TAILQ_FIRST(&s->commit.groups));
+	/* Later records may be in the file, and their sync may have failed. */
+	job->sync_failed |= job->next != NULL;
+	while (s->commit.flush != NULL)
+		flush_free(take_oldest(s));
+	if (commit_is_local(s))
+		steps_finish(s);
+	if (may_refuse(s, job))
+		r = flush_short(s, job);
+	else if (may_starve(s, job))
+		r = flush_starved(s, job);
+	else
+		r = flush_failed(s, job);
+	flush_free(job);
 	return r;
 }
 
@@ -590,7 +717,6 @@ void store_inject_sync_failure(struct store *s)
 	/* A group under way is not reached any more; the write that asks is in
 	 * the last group, which is. One that is being repeated is spared: two
 	 * failures in a row end the service, which nobody asked for. */
-	if (last != NULL && last->attempts == 0 &&
-	    last != pipeline_flushing(&s->commit))
+	if (last != NULL && last->attempts == 0 && last != s->commit.flushing)
 		last->inject = true;
 }

@@ -19,7 +19,7 @@ static struct fetcher fetcher;
 static struct progress progress;
 static struct long_txns long_txns;
 static struct long_txn *long_txn;
-static struct request *clone;
+static struct request *kept;
 static struct parser parser;
 static void *conn;
 static struct buf input, output;
@@ -76,9 +76,9 @@ static void end_request(void)
 {
 	progress_release(&progress);
 	long_txn_free(long_txn);
-	request_free(clone);
+	request_free(kept);
 	long_txn = NULL;
-	clone = NULL;
+	kept = NULL;
 }
 
 static void finish(void)
@@ -104,8 +104,8 @@ static struct reply run_in_place(struct request *req)
 	progress.spent = 0;
 	if (store_execute_short(s, req, &reply))
 		return reply;
-	clone = request_clone(req, &size);
-	long_txn = long_txn_new(&long_txns, clone, &fetcher);
+	kept = request_clone(req, &size);
+	long_txn = long_txn_new(&long_txns, kept, &fetcher);
 	return reply;
 }
 
