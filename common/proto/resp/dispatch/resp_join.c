@@ -331,6 +331,12 @@ static bool run_repeated(struct resp_request *request)
 	return true;
 }
 
+static void check_size(struct call *c, size_t start)
+{
+	if (c->out->len - start > REPLY_BYTES || c->txn->writes.n > CHANGES_MAX)
+		c->failed = KV_ETOOBIG;
+}
+
 int join_run_writes(struct resp_request *request)
 {
 	struct join_group *g = &request->group;
@@ -339,28 +345,27 @@ int join_run_writes(struct resp_request *request)
 	struct events *events = NULL; /* in place of the commands' own */
 	size_t start = c->out->len;
 	struct txn *t = c->txn;
-	bool have_run;
 
+	g->tried = 0;
 	if (g->kind == JOIN_COLLECTION && c->events == NULL)
 		c->failed = events_begin(&events, t, CLASSES_DEFAULT);
-	have_run = events != NULL && run_repeated(request);
-	for (unsigned i = 0; i < request->count && c->failed == 0; i++) {
+	if (events != NULL && run_repeated(request)) {
+		g->tried = request->count;
+		check_size(c, start);
+		for (unsigned i = 0; i < request->count && c->failed == 0; i++)
+			c->failed = record_event(events, t, key);
+	}
+	while (g->tried < request->count && c->failed == 0) {
 		size_t puts = t->writes.puts;
 
-		g->tried = i + 1;
-		if (!have_run && i == 0)
+		if (g->tried++ == 0)
 			resp_run(c);
-		else if (!have_run)
-			run_other(request, i);
-		if (events != NULL && c->failed == 0 &&
-		    (have_run || t->writes.puts != puts))
+		else
+			run_other(request, g->tried - 1);
+		if (events != NULL && c->failed == 0 && t->writes.puts != puts)
 			c->failed = record_event(events, t, key);
-		if (c->out->len - start > REPLY_BYTES ||
-		    t->writes.n > CHANGES_MAX)
-			c->failed = KV_ETOOBIG;
+		check_size(c, start);
 	}
-	if (have_run)
-		g->tried = request->count;
 	c->conn->last = c->command;
 	if (c->failed == 0 && c->events != NULL)
 		return events_end(c->events, t);
