@@ -419,8 +419,8 @@ bool store_needs_upgrade(const char *dir)
  * of the last group, and a damaged one would pass for a write that a power cut
  * has torn, of which nobody was told; nor can a segment say that it is an older
  * copy of itself. So after each sync a file of its own says which segment was
- * written to, and up to where. That file is not synced: who loses power before
- * the system has written it is where he was without it.
+ * written to, and up to where. That file is synced only when a segment begins:
+ * until the one before is sealed, nothing else would reveal the new one's loss.
  *
  * It looks like a seal that names its own segment as the next, with the store's
  * id as the seed.
@@ -444,6 +444,17 @@ void store_mark(struct store *s, const struct segment *seg, uint64_t end)
 		return;
 	segment_seal_encode(block, &mark, s->ident.id);
 	(void)!file_pwrite(*f, block, sizeof(block), 0);
+}
+
+/* No write depends on it, so a failure only leaves an older mark. */
+void store_sync_mark(struct store *s)
+{
+	struct file **f = &s->commit.mark_file;
+
+	if (*f == NULL || file_sync(*f) == 0)
+		return;
+	file_close(*f);
+	*f = NULL;
 }
 
 void store_read_mark(const struct store *s, struct segment_seal *mark)

@@ -96,6 +96,7 @@ bool expiry_floor_parse(const char *name, uint64_t *ms);
 /* Notes that all of a segment before `end` is on disk, for the next
  * owner. Any thread that flushes. */
 void store_mark(struct store *s, const struct segment *seg, uint64_t end);
+void store_sync_mark(struct store *s);
 /* What was noted last: mark->next is the segment. Zeros: nothing is known. */
 void store_read_mark(const struct store *s, struct segment_seal *mark);
 

@@ -11,6 +11,7 @@
 #	NAME.broken   a sync fails with EIO
 #	NAME.full     a sync fails with ENOSPC
 #	NAME.once     the next sync of a log segment does, and removes this file
+#	NAME.lost     the same with EIO
 #
 # A sync that fails zeroes the last write to its file, as a kernel may. The file
 # NAME.overlap appears when two slow syncs of log segments run at once.
@@ -96,6 +97,7 @@ build_faulty_disk() {
 		{
 			size_t len = last.fd == fd ? last.len : 0;
 			void *zeros;
+			int lost;
 
 			last.len = 0;
 			while (fault(exists, "hang") || fault(exists, "freeze"))
@@ -105,12 +107,14 @@ build_faulty_disk() {
 				errno = EIO;
 				return -1;
 			}
-			if (!fault(exists, "full") && !(is_segment(fd) && fault(unlink, "once")))
+			lost = is_segment(fd) && fault(unlink, "lost");
+			if (!lost && !fault(exists, "full") &&
+			    !(is_segment(fd) && fault(unlink, "once")))
 				return (int)syscall(call, fd);
 			zeros = calloc(1, len);
 			syscall(SYS_pwrite64, fd, zeros, len, last.at);
 			free(zeros);
-			errno = ENOSPC;
+			errno = lost ? EIO : ENOSPC;
 			return -1;
 		}
 

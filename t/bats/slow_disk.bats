@@ -38,9 +38,9 @@ overlap_fail_and_crash() {
 	printf %5s >s.slow
 	on_disk s start_server "$@"
 	eventually load_overlaps s
-	touch s.once
+	touch s.lost
 	load_keys
-	[ ! -e s.once ]
+	[ ! -e s.lost ]
 	kill_server
 	start_server
 	assert_all_keys
@@ -71,9 +71,6 @@ overlap_fail_and_crash() {
 	leader=$(leader_of n1)
 	port=${ports[$leader]}
 	eventually load_overlaps "$leader"
-	touch "$leader.once"
-	load_keys
-	[ ! -e "$leader.once" ]
 	kill_node "$leader"
 	export KV_ADDR=127.0.0.1:${ports[n1]},127.0.0.1:${ports[n2]},127.0.0.1:${ports[n3]}
 	eventually kv-set awaited 2

@@ -81,7 +81,8 @@ size_t store_waiting(const struct store *s)
 static bool is_plain(const struct store *s, const struct group *g)
 {
 	return !g->opens && !g->unsynced && !g->landed && !g->refused &&
-	       g->attempts == 0 && commit_counts(s, g->nundo);
+	       g->attempts == 0 && g->bytes.len != 0 &&
+	       commit_counts(s, g->nundo);
 }
 
 struct store_flush *store_flush_begin(struct store *s)
@@ -397,6 +398,8 @@ void store_flush_run(struct store_flush *job)
 		/* The next owner writes over a record without changes. */
 		if (commit_counts(job->store, g->nundo))
 			mark_synced(job->store, g);
+		if (g->opens && g->seg->header.prev_number != 0)
+			store_sync_mark(job->store);
 		return;
 	}
 	job->result = err_sys(-r, "cannot write to segment %llu of '%s'",

@@ -125,6 +125,23 @@ static void the_mark_covers_what_is_acknowledged(void)
 	stop();
 }
 
+static void the_mark_reveals_a_lost_segment_after_a_power_cut(void)
+{
+	struct simfs *cut;
+	struct store *other;
+
+	start();
+	segment_set_full(s->segs.active);
+	CHECK_INT(complete(flush_key("a")), 0);
+	cut = simfs_power_cycle(sim, NULL, NULL);
+	CHECK_INT(fs_unlink(simfs_fs(cut), "/d/0000000000000002.log"), 0);
+	CHECK_INT(store_open(&other, "/d",
+			     &(struct store_options){.fs = simfs_fs(cut)}),
+		  KV_EDAMAGED);
+	simfs_free(cut);
+	stop();
+}
+
 static void recovery_counts_each_record_once(void)
 {
 	struct store_flush *a, *b;
@@ -286,6 +303,7 @@ static void a_node_overlaps_only_when_its_cluster_allows_it(void)
 TEST_MAIN(T(flushes_take_effect_in_the_order_of_the_log),
 	  T(a_gap_ends_the_log_and_is_no_damage),
 	  T(the_mark_covers_what_is_acknowledged),
+	  T(the_mark_reveals_a_lost_segment_after_a_power_cut),
 	  T(recovery_counts_each_record_once),
 	  T(a_failed_sync_fails_the_later_ones),
 	  T(a_failed_sync_spares_those_that_were_done),
