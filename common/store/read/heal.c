@@ -73,6 +73,8 @@ int store_mend(struct store *s, struct segment *seg, uint64_t at,
 		r = file_remap(seg->file, seg->base, at, bytes.len);
 	seg->replaced++;
 	s->health.mended_version = MAX(s->health.mended_version, version);
+	if (s->collector.retry_ms != 0) /* it may have met this damage */
+		s->collector.retry_ms = 1;
 	return r == 0 ? 0
 		      : err_sys(-r, "cannot repair segment %llu of '%s'",
 				(unsigned long long)seg->header.number, s->dir);

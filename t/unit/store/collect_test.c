@@ -2,6 +2,7 @@
  * collect_test.c - the subkeys of a collection that is gone are deleted, and no
  * others; a salvaged collection is whole.
  */
+#include "store/write/collect.h"
 #include "subkeys_ask.h"
 
 #include "store_ask_long.h"
@@ -496,6 +497,25 @@ static void a_damaged_head_keeps_its_subkeys_until_it_is_deleted(void)
 	simfs_free(sim);
 }
 
+static void the_collector_looks_again_as_soon_as_damage_heals(void)
+{
+	struct buf item = {0};
+
+	begin_two((struct store_options){0}, LARGE);
+	CHECK_INT(store_item_bytes(s, slice_str("doomed"), &item), 0);
+	damage(s->keys.index, "doomed");
+	s->collector.swept = false;
+	settle();
+	CHECK(!collect_is_due(s));
+	CHECK_INT(store_heal(s, buf_slice(&item)), 0);
+	CHECK(collect_is_due(s));
+	settle();
+	CHECK(!collect_is_due(s));
+	buf_release(&item);
+	CHECK_INT(store_close(s), 0);
+	simfs_free(sim);
+}
+
 static void note_loss(void *arg, const char *line)
 {
 	*(bool *)arg |= strstr(line, "key '") != NULL;
@@ -543,5 +563,6 @@ TEST_MAIN(T(every_removal_of_a_head_frees_its_subkeys),
 	  T(flushing_database_0_spares_the_others),
 	  T(a_store_opened_on_demand_collects_what_it_deletes),
 	  T(a_full_disk_refuses_elements_but_not_their_removal),
+	  T(the_collector_looks_again_as_soon_as_damage_heals),
 	  T(a_damaged_head_keeps_its_subkeys_until_it_is_deleted),
 	  T(salvage_keeps_the_intact_subkeys_of_a_head))
