@@ -96,6 +96,7 @@ struct tidy_state {
 
 struct purge_state {
 	unsigned halves_left;
+	bool was_tight; /* the disk, at the last step */
 	uint64_t since_ms;
 };
 

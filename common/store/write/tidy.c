@@ -102,6 +102,11 @@ static void purge_step(struct store *s, uint64_t now)
 	bool decompresses = !s->compression.setting.on &&
 			    s->compression.setting.version != 0;
 
+	/* With space again, subscribers and backups keep their history. */
+	if (p->was_tight && !s->space.tight)
+		SEGMENTS_FOREACH (seg, &s->segs)
+			seg->unwanted = false;
+	p->was_tight = s->space.tight;
 	if ((!decompresses && !s->space.tight && p->halves_left == 0) ||
 	    now - p->since_ms < HALF_MS || s->segs.active == NULL ||
 	    s->options.read_only || store_is_in_steps(s))

@@ -452,6 +452,28 @@ static void the_disk_comes_back_unless_the_history_has_readers(void)
 	end();
 }
 
+static void the_history_stays_if_a_full_disk_recovers_in_time(void)
+{
+	uint64_t number;
+
+	reopen((struct store_options){0});
+	store_note_reader(s);
+	for (unsigned i = 0; i < 150; i++)
+		CHECK_INT(set("garbage", value_of(i)), 0);
+	idle(5);
+	number = s->segs.active->header.number;
+	simfs_limit(sim, 1);
+	idle(10);
+	CHECK(segments_numbered(&s->segs, number)->unwanted);
+	simfs_limit(sim, 0);
+	idle(5);
+	for (unsigned i = 0; i < KEYS / 2; i++)
+		CHECK_INT(set("garbage", value_of(i)), 0);
+	idle(30);
+	CHECK(segments_numbered(&s->segs, number) != NULL);
+	end();
+}
+
 /* ---- the scrub ---- */
 
 static unsigned scrub_hours(unsigned hours)
@@ -541,5 +563,6 @@ TEST_MAIN(T(old_values_are_converted_both_ways),
 	  T(dictionaries_go_despite_history_and_writes),
 	  T(a_value_heals_from_a_copy_in_another_form),
 	  T(the_disk_comes_back_unless_the_history_has_readers),
+	  T(the_history_stays_if_a_full_disk_recovers_in_time),
 	  T(a_busy_store_copies_less_and_shrinks_when_idle),
 	  T(a_pass_takes_its_period_across_restarts))
