@@ -429,6 +429,10 @@ static int read_node(struct sim_run *run, unsigned node)
 	if (s == NULL || !scrub(s) || (run->masterless && is_replacing(s)) ||
 	    primary_is_damaged(sim_primary(run->net, node)))
 		return err_set(KV_EDAMAGED, "repair is still in progress");
+	/* A power cut would undo it; see store_sync_healed(). */
+	SEGMENTS_FOREACH (seg, &s->segs)
+		if (seg->unsyncable && !segment_sealed(seg))
+			return err_set(KV_EDAMAGED, "a repair is not durable");
 	if (run->masterless) {
 		r = read_registers(s, "");
 		return r == 0 ? read_registers(s, KEY_SYSTEM_PREFIX) : r;
