@@ -35,7 +35,7 @@ assert_all_keys() {
 }
 
 overlap_fail_and_crash() {
-	printf %5s >s.slow
+	printf '%5s' '' >s.slow
 	on_disk s start_server "$@"
 	eventually load_overlaps s
 	touch s.lost
@@ -55,7 +55,7 @@ overlap_fail_and_crash() {
 }
 
 @test "with --sync-thread always, one sync runs at a time" {
-	printf %5s >s.slow
+	printf '%5s' '' >s.slow
 	on_disk s start_server --sync-thread always
 	load_keys
 	load_keys
@@ -66,7 +66,7 @@ overlap_fail_and_crash() {
 @test "they overlap on Raft nodes, which keep all writes when the leader dies" {
 	local leader
 
-	printf %5s | tee n1.slow n2.slow >n3.slow
+	printf '%5s' '' | tee n1.slow n2.slow >n3.slow
 	start_faulty_cluster
 	leader=$(leader_of n1)
 	port=${ports[$leader]}

@@ -726,8 +726,10 @@ static int sim_open_again(struct file *f, struct file **out)
 
 	if (r == 0 && (copy = malloc(size)) == NULL)
 		r = -ENOMEM;
-	if (r == 0)
-		*out = hold(memcpy(copy, h, size));
+	if (copy != NULL) {
+		memcpy(copy, h, size);
+		*out = hold(copy);
+	}
 	return simfs_step_end(&st, r);
 }
 
