@@ -218,6 +218,7 @@ end_takeover() {
 	eventually grep -qx $explicit s/lock
 	notify_fifo go
 	ended 0 $holder
+	eventually grep -q 'listening on' log # until then, SIGTERM kills it
 	kill $explicit
 	ended 0 $explicit
 }
