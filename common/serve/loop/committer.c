@@ -51,8 +51,8 @@
 /* A group weighs an eighth of all before; a storm of reads counts as this. */
 #define READS_MAX 64u
 
-/* A sync thread. Until its flush has ended, that and its time belong to whoever
- * runs it; a flush in place uses those of the first. */
+/* A sync thread. The thread that runs a flush owns `flush` and `took_ns` until
+ * it ends. A flush in place uses the first syncer's fields. */
 struct syncer {
 	struct committer *committer;
 	struct worker *worker;
