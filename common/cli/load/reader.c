@@ -185,6 +185,10 @@ static int add_hint(const struct reader *r, int code)
 			       "%s; for other objects, name the key's member "
 			       "with --key",
 			       text);
+	/* With --key, an object is meant as a record. */
+	if (guess == INPUT_OBJECT && r->format == INPUT_JSON &&
+	    r->source.options->key_column != NULL)
+		return code;
 	if (guess == INPUT_FORMATS || guess == r->format ||
 	    (guess == INPUT_TSV &&
 	     (r->format == INPUT_RAW || r->format == INPUT_CSV)))

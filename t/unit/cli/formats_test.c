@@ -496,6 +496,9 @@ static void json_rows_have_any_members(void)
 	      "line 1 of f: record 2: the object has no member 'é'");
 	FAILS(rows, "{\"é\":null}", "must be a string or a number");
 	FAILS(rows, "{\"é\":\"\xfc\"}", "iconv");
+	CHECK_STR(strstr(load(rows, slice_str("{\"é\":\"\\ud800\"}")),
+			 "unpaired"),
+		  "unpaired surrogate (byte 14)");
 	rows.value_column = "x";
 	READS(rows, "{\"é\":\"a\",\"x\":1.0}", "a=1.0|");
 	FAILS(AS(JSON), "[{\"id\":1}]", "with --key");
