@@ -144,8 +144,9 @@ void worker_start(struct worker *w, void *job)
 	assert(!w->busy);
 	w->busy = true;
 	w->handed = job;
-	pthread_cond_signal(&w->wake);
 	pthread_mutex_unlock(&w->lock);
+	/* After the unlock: it may preempt us, and would block on the mutex. */
+	pthread_cond_signal(&w->wake);
 }
 
 void worker_free(struct worker *w)

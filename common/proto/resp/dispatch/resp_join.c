@@ -352,8 +352,10 @@ int join_run_writes(struct resp_request *request)
 	if (events != NULL && run_repeated(request)) {
 		g->tried = request->count;
 		check_size(c, start);
+		/* Such a run never empties the list. */
 		for (unsigned i = 0; i < request->count && c->failed == 0; i++)
-			c->failed = record_event(events, t, key);
+			c->failed = events_add(events, t, EVENT_LIST, "change",
+					       key);
 	}
 	while (g->tried < request->count && c->failed == 0) {
 		size_t puts = t->writes.puts;
