@@ -53,6 +53,15 @@ has_entries() {
 	assert_line --regexp "back up all keys and values: denied to 'app' $at"
 }
 
+@test "a subscriber that may read none of its keys is refused" {
+	run -77 as app kv-watch --once --state position secret:
+	assert_output --partial "'app' may not read all keys with prefix 'secret:'"
+	[ ! -s position ]
+	run -77 as app timeout 60 kv-watch secret:
+	grep "with prefix 'secret:': denied to 'app'" s.log
+	as app kv-watch --once '' | grep private
+}
+
 @test "a flood is counted, and does not hide another user's dump" {
 	flood 500 '{"op":"scan"}' app
 	as reader kv-get --dump | grep private

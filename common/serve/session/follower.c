@@ -151,6 +151,12 @@ static int begin(struct hub *hub, struct follower *f, const struct request *req)
 
 	if (buf_failed(&f->prefix) || buf_failed(&f->tag))
 		return err_no_memory("a change stream");
+	/* An empty stream would pass for an empty range. A Redis subscriber may
+	 * be there for published messages. */
+	if (!f->could_read && !req->raw &&
+	    !f->session->pipeline.protocol->only_changes)
+		return rights_refuse_range(req->rights, RIGHT_READ,
+					   &req->range);
 	if (hub->coord->ops->subscribe != NULL)
 		return subscribe(hub, f, req);
 	if (hub->node != NULL && node_check_copy(hub->node) != 0)
@@ -189,10 +195,10 @@ int follower_begin(struct session *s, const struct request *req,
 	f->session = s;
 	buf_append_slice(&f->prefix, req->range.prefix);
 	buf_append_slice(&f->tag, tag);
+	f->could_read = may_read_any(f, req->rights);
 	r = begin(hub, f, req);
 	if (r == 0 || r == KV_EPERM)
 		admin_log_follow(s, req, r != 0);
-	f->could_read = may_read_any(f, req->rights);
 	if (r == 0 && req->has_goal && !req->raw && f->source == NULL)
 		follow_set_goal(hub->store, &f->follow, req->goal);
 	f->follow.wants_times = req->wants_times;
