@@ -26,8 +26,8 @@ uint64_t fs_volume_room(const struct statfs *st);
 void fs_volume_disable_cow(int dir);
 bool fs_volume_needs_reserve(int dir);
 int fs_volume_allocate(int fd, uint64_t off, uint64_t len); /* fallocate(2) */
-int fs_volume_open_again(
-	int fd); /* see file_open_again(); a descriptor, or -errno */
+/* See file_open_again(). A descriptor, or -errno. */
+int fs_volume_open_again(int fd);
 /* The descriptor of a new file without a name in the directory `name` of `dir`,
  * with `size` bytes allocated; or -errno. */
 int fs_volume_unnamed(int dir, const char *name, uint64_t size);

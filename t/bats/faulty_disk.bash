@@ -14,7 +14,7 @@
 #	NAME.lost     the same with EIO
 #
 # A sync that fails zeroes the last write to its file, as a kernel may. The file
-# NAME.overlap appears when two slow syncs of log segments run at once.
+# NAME.overlap appears when two slow syncs of one log segment run at once.
 
 build_faulty_disk() {
 	! sanitized || skip 'a sanitizer has to be loaded first'
@@ -52,14 +52,17 @@ build_faulty_disk() {
 			return stat(path, &st) == 0 ? usleep(st.st_size * 1000) : -1;
 		}
 
-		static int is_segment(int fd)
+		/* The low byte of its number, plus 1; or 0 for other files. */
+		static int segment(int fd)
 		{
 			char link[32], path[4096];
 			ssize_t n;
 
 			snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
 			n = readlink(link, path, sizeof(path));
-			return n > 4 && memcmp(path + n - 4, ".log", 4) == 0;
+			if (n < 6 || memcmp(path + n - 4, ".log", 4) != 0)
+				return 0;
+			return (unsigned char)strtol(path + n - 6, NULL, 16) + 1;
 		}
 
 		static int create(const char *path)
@@ -69,13 +72,13 @@ build_faulty_disk() {
 
 		static void slow_down(int fd)
 		{
-			static _Atomic int running;
-			int counts = fault(exists, "slow") && is_segment(fd);
+			static _Atomic int running[257];
+			int i = fault(exists, "slow") ? segment(fd) : 0;
 
-			if (counts && running++ != 0)
+			if (running[i]++ != 0 && i != 0)
 				fault(create, "overlap");
 			fault(delay, "slow");
-			running -= counts;
+			running[i]--;
 		}
 
 		ssize_t pwrite(int fd, const void *bytes, size_t len, off_t at)
@@ -107,9 +110,9 @@ build_faulty_disk() {
 				errno = EIO;
 				return -1;
 			}
-			lost = is_segment(fd) && fault(unlink, "lost");
+			lost = segment(fd) && fault(unlink, "lost");
 			if (!lost && !fault(exists, "full") &&
-			    !(is_segment(fd) && fault(unlink, "once")))
+			    !(segment(fd) && fault(unlink, "once")))
 				return (int)syscall(call, fd);
 			zeros = calloc(1, len);
 			syscall(SYS_pwrite64, fd, zeros, len, last.at);

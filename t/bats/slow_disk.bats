@@ -16,6 +16,10 @@ setup() {
 	loads=0
 }
 
+clean_up() {
+	! mountpoint -q m || umount -l m
+}
+
 # Stores 2000 new keys through $port, and fails unless all are acknowledged.
 load_keys() {
 	loads=$((loads + 1))
@@ -52,6 +56,26 @@ overlap_fail_and_crash() {
 
 @test "so they do with two event loops" {
 	overlap_fail_and_crash --threads 2
+}
+
+@test "they survive a power cut on ext4" {
+	[ "$(id -u)" -eq 0 ] || skip "only root can mount"
+	command -v mkfs.ext4 || skip "mkfs.ext4 is not installed"
+	truncate -s 2G image # with less, the disk is tight and nothing overlaps
+	mkfs.ext4 -q image
+	mkdir m
+	mount -o loop image m || skip "cannot mount ext4 on a loop device"
+	mkdir m/store
+	ln -s m/store "$store"
+	printf '%5s' '' >s.slow
+	on_disk s start_server
+	eventually load_overlaps s
+	kill_server
+	cp --sparse=always image crashed # lacks what is only in the page cache
+	eventually umount m
+	mount -o loop crashed m
+	start_server
+	assert_all_keys
 }
 
 @test "with --sync-thread always, one sync runs at a time" {
