@@ -62,10 +62,11 @@ static int check_member(const struct member *m)
 	if (fnmatch("@(.|..|env|members|mode|names|users|cluster|secret|"
 		    "secret.new|secret.old|ca.key|ca.pem|*.token|*.tmp)",
 		    m->name, FNM_EXTMATCH) == 0)
-		return err_set(KV_EUSAGE,
-			       "a node's folder cannot be called '%s': choose "
-			       "another name",
-			       m->name);
+		return err_set(
+			KV_EUSAGE,
+			"a node's directory cannot be called '%s': choose "
+			"another name",
+			m->name);
 	host_of(m, host);
 	return check_host(m->address[0] == '[' && strchr(host, ':') == NULL
 				  ? m->address

@@ -80,7 +80,7 @@ static int check_directory(const struct deployment *d, const struct folder *top)
 		if (!folder_has(top, shared))
 			return err_set(KV_EDATA,
 				       "'%s' is missing: copy it back from a "
-				       "node's folder",
+				       "node's directory",
 				       folder_path(top, shared).text);
 		if (!folder_has(top, "ca.pem") && !d->options->renew)
 			return err_set(KV_EDATA,
@@ -447,7 +447,7 @@ int cluster_init(const struct cluster_job *job,
 	if (r == 0 && d.report.failed != 0)
 		r = err_set(d.report.failed,
 			    "the files are written, but the report could not "
-			    "be printed: copy all folders");
+			    "be printed: copy all directories");
 	if (r != 0) {
 		status = program_fail(r);
 		buf_release(&d.report.buf);

@@ -74,13 +74,13 @@ static int check_secret(const struct members *members, const struct folder *top,
 	secret_release(&own);
 	if (!has_copies || agrees)
 		return r;
-	return err_set(KV_EDATA, "'%s' is in no node's folder: %s",
+	return err_set(KV_EDATA, "'%s' is in no node's directory: %s",
 		       folder_path(top, name).text,
 		       strcmp(name, "secret") == 0
 			       ? "copy it back from one, or delete their "
 				 "'secret' and 'secret.alt' to replace it"
 			       : "repeat '--rotate-secret prepare', and copy "
-				 "the folders again");
+				 "the directories again");
 }
 
 /*

@@ -526,7 +526,7 @@ static void add_tuning_options(struct options *options, struct serve_options *o)
 		{"no-compress", 0, NULL, "turn that off again",
 		 .given = &s->decompresses},
 		{"scrub-period", 0, "DURATION",
-		 "check all of the store for corruption in this time (1d)",
+		 "check all of the store for damage in this time (1d)",
 		 .number = &s->scrub_period_ms, .unit = OPTION_SECONDS,
 		 .min = 1},
 		{"scrub-rate", 0, "SIZE",

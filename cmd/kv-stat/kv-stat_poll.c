@@ -126,6 +126,7 @@ static int poll_once(const struct nodes *nodes, struct node *node)
 {
 	struct sample *now = &node->now, *before = &node->before;
 	int r = connect_to(nodes, node);
+	char *advice;
 
 	sample_release(before);
 	*before = *now;
@@ -144,6 +145,10 @@ static int poll_once(const struct nodes *nodes, struct node *node)
 		node->db = NULL;
 	}
 	snprintf(node->error, sizeof(node->error), "%s", r ? err_text() : "");
+	/* The address of a member was not the user's choice. */
+	advice = strstr(node->error, " (use -a ");
+	if (advice != NULL && node->name[0] != '\0')
+		*advice = '\0';
 	if (line_number(&now->info, "pid") !=
 		    line_number(&before->info, "pid") ||
 	    line_number(&now->info, "uptime_seconds") <

@@ -73,6 +73,7 @@ slow_request() {
 			kv-stat -t 60 --json || echo $?
 			kv-cluster down n3 >/dev/null
 			until kv-stat -t 60 | grep -q "^no quorum"; do :; done' >report 3>&-
+		run ! grep -e 'use -a' report
 		jq -se --arg mode $mode '.[0].mode == $mode and
 			[.[0].nodes[] | .name, .up] == ["n1", true, "n2", true, "n3", true] and
 			any(.[1].problems[]; startswith("n2: ")) and .[2] == 1' report
