@@ -187,7 +187,7 @@ cut_off() {
 		done
 	done
 	unseeded 'Sessions in Python'
-	run -1 --separate-stderr recipe
+	run -69 --separate-stderr recipe
 	assert_output ''
 }
 
