@@ -86,7 +86,7 @@ int segment_writer_flush(struct segment_writer *w)
 	w->count = 0;
 	w->digest = 0;
 	buf_clear(&w->record);
-	if (w->unsynced < FS_SYNC_BYTES / 2)
+	if (w->unsynced < MAX(FS_SYNC_BYTES / 2, w->sync_bytes))
 		return 0;
 	w->unsynced = 0;
 	return file_sync(seg->file);

@@ -24,6 +24,7 @@ struct segment_writer {
 	uint64_t version;    /* of the last of them */
 	uint64_t digest;
 	uint64_t unsynced;
+	uint64_t sync_bytes; /* the caller may set more than FS_SYNC_BYTES */
 };
 
 /* Writes zeros to that part of the file, and syncs them. */

@@ -248,6 +248,9 @@ MUST_CHECK int store_sync(struct store *s);
 struct store_task *store_task_begin(struct store *s);
 void store_task_run(struct store_task *job);
 int store_task_end(struct store *s, struct store_task *job);
+/* While a task is under way: how many tasks should end between two flushes. 0,
+ * unless much is being written and the log has outgrown its bound. */
+unsigned store_tasks_per_flush(const struct store *s);
 /* Frees deleted ranges while a task is under way, which may be waiting for the
  * disk. True: more is due. */
 bool store_reclaim_beside_task(struct store *s);

@@ -48,6 +48,10 @@
 #define OVERLAP_NS 1000000u
 #define OVERLAP_BYTES ((size_t)12 << 10)
 
+/* The longest that a group waits for background work, after the last began. It
+ * is well below the time after which a leader takes its disk for hung. */
+#define YIELD_NS 200000000u
+
 /* A group weighs an eighth of all before; a storm of reads counts as this. */
 #define READS_MAX 64u
 
@@ -92,6 +96,8 @@ struct committer {
 	struct searcher *searcher; /* NULL: searches are disabled */
 	bool ended;   /* the task has run, and its end waits for a long write */
 	bool put_off; /* a long write was under way at the last look */
+	bool yields;  /* the next group waits for tasks */
+	unsigned tasks_ended; /* since the last group began */
 	unsigned idle_ticks;
 	bool rests; /* the tick is slow */
 	uv_timer_t tick;
@@ -170,6 +176,8 @@ static void tell_failure(struct committer *c, struct hub *hub)
 		c->events.committed(c->events.arg, hub, r);
 }
 
+static void begin_flush(struct committer *c, struct hub *hub);
+
 static void on_task_done(void *arg, void *job)
 {
 	struct committer *c = arg;
@@ -189,10 +197,13 @@ static void on_task_done(void *arg, void *job)
 		c->events.news(c->events.arg, err_text());
 	c->task = NULL;
 	c->scrub = NULL;
+	c->tasks_ended++;
 	/* One that failed is left alone until the next tick. */
 	if (r == 0)
 		start_task(c);
 	(void)start_searches(c);
+	if (c->yields)
+		begin_flush(c, NULL);
 	gate_leave(c->gate);
 	if (r != 0)
 		c->events.task_failed(c->events.arg);
@@ -339,6 +350,7 @@ static void on_synced_in_place(void *arg, struct hub *hub);
 static void note_begun(struct committer *c)
 {
 	c->syncing++;
+	c->tasks_ended = 0;
 	c->began_ns = clock_monotonic_ns();
 	commit_delay_next(&c->delay);
 	observe_group(c);
@@ -363,6 +375,15 @@ static void flush_beside(struct committer *c)
 	worker_start(s->worker, s);
 }
 
+/* Backpressure, for a compaction that has fallen behind. A task that has ended
+ * may itself be waiting for a commit. */
+static bool tasks_go_first(const struct committer *c)
+{
+	return c->task != NULL && !c->ended &&
+	       c->tasks_ended < store_tasks_per_flush(c->store) &&
+	       clock_monotonic_ns() - c->began_ns < YIELD_NS;
+}
+
 /* Begins the next group. `hub` may sync it in place, unless it is NULL. */
 static void flush_now(struct committer *c, struct hub *hub, size_t waiting)
 {
@@ -370,6 +391,9 @@ static void flush_now(struct committer *c, struct hub *hub, size_t waiting)
 	const struct blocking_call in_place = {run_flush, on_synced_in_place,
 					       s};
 
+	c->yields = tasks_go_first(c);
+	if (c->yields)
+		return;
 	if (c->syncing != 0) {
 		flush_beside(c);
 		return;

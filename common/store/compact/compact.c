@@ -51,6 +51,11 @@
  * thread with the indexing of segments. */
 #define ITEMS_PER_CHANGE 6u
 
+/* Compaction copies up to 1.5 bytes for each that clients write, and gets about
+ * one sync in for each of theirs. */
+#define GROUPS_PER_SYNC 2u
+#define SYNC_BYTES_MAX (8u << 20)
+
 /* A victim is read in order if at least this part of it is live. */
 #define DENSE_PART 16
 
@@ -162,14 +167,22 @@ static uint64_t count_changes(const struct store *s)
 	return index_changes(s->keys.index) + index_changes(s->keys.system);
 }
 
-/* A busy owner gets to few steps. With a fixed size, compaction would fall
- * behind its writes, and the log would grow without limit. */
-static size_t next_step(const struct store *s, const struct compaction *c)
+/* A busy owner gets to few steps, and a busy disk to few syncs. With fixed
+ * sizes, compaction would fall behind the writes, and the log would exceed its
+ * bound. */
+static void size_next_step(const struct store *s, struct compaction *c,
+			   uint64_t changes)
 {
-	uint64_t changes = MIN(count_changes(s) - c->changes, CHUNK_ITEMS_MAX);
+	uint64_t items = changes * ITEMS_PER_CHANGE;
+	uint64_t bytes =
+		(s->stats.written_bytes - c->written) * ITEMS_PER_CHANGE;
 
-	return MIN(MAX(changes * ITEMS_PER_CHANGE, CHUNK_ITEMS),
-		   CHUNK_ITEMS_MAX);
+	c->step = MIN(MAX(items, CHUNK_ITEMS), CHUNK_ITEMS_MAX);
+	c->step_bytes = MIN(MAX(bytes, CHUNK_BYTES), CHUNK_BYTES_MAX);
+	c->writer.sync_bytes =
+		MIN(s->space.group_bytes * GROUPS_PER_SYNC, SYNC_BYTES_MAX);
+	c->changes = count_changes(s);
+	c->written = s->stats.written_bytes;
 }
 
 static bool compaction_start(struct store *s)
@@ -187,8 +200,8 @@ static bool compaction_start(struct store *s)
 		return false;
 	s->work.compaction = c;
 	c->lost = fs_lost_pages();
-	c->step = CHUNK_ITEMS;
-	c->changes = count_changes(s);
+	c->written = s->stats.written_bytes;
+	size_next_step(s, c, 0);
 	memcpy(c->victims, victims, n * sizeof(struct segment *));
 	c->nvictims = n;
 	converter_init(&c->converter, s);
@@ -608,7 +621,7 @@ int compact_run(struct store *s)
 void compact_end(struct store *s)
 {
 	struct compaction *c = s->work.compaction;
-	size_t step = next_step(s, c);
+	uint64_t changes = count_changes(s) - c->changes; /* without its own */
 
 	switch (c->phase) {
 	case COPY:
@@ -627,6 +640,5 @@ void compact_end(struct store *s)
 		compaction_free(s, c);
 		return;
 	}
-	c->step = step;
-	c->changes = count_changes(s);
+	size_next_step(s, c, changes);
 }

@@ -20,6 +20,9 @@ uint64_t compact_output_size(struct segment *const *victims, size_t n);
 /* Whether there are so many small segments that it would merge some. */
 bool compact_wants_merge(const struct store *s);
 
+/* By how many of the largest segments the log exceeds its bound. */
+uint64_t compact_backlog(const struct store *s);
+
 /* survey.c, for a store opened on demand: lets background work compact, if that
  * is due, until survey_end(). No request may come in between. */
 MUST_CHECK int survey_begin(struct store *s);

@@ -97,7 +97,7 @@ static int read_chunk(struct compaction *c)
 	for (size_t i = 0; i < c->nothers; i++)
 		c->fingers[i].ix = NULL;
 	for (size_t n = 0; n < SKIPS_PER_ITEM * c->step &&
-			   c->nchunk < c->step && bytes < CHUNK_BYTES;
+			   c->nchunk < c->step && bytes < c->step_bytes;
 	     n++) {
 		struct chunk_item *ci = &c->chunk[c->nchunk];
 

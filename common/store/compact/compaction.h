@@ -10,9 +10,10 @@
 #include "store/compact/convert.h"
 
 #define VICTIMS_MAX 64
-#define CHUNK_ITEMS 256u /* more while clients write: see next_step() */
+#define CHUNK_ITEMS 256u /* more while clients write: see compact.c */
 #define CHUNK_ITEMS_MAX 4096u
-#define CHUNK_BYTES (1u << 20)
+#define CHUNK_BYTES (1u << 20) /* likewise */
+#define CHUNK_BYTES_MAX (32u << 20)
 
 enum phase {
 	COPY,
@@ -46,8 +47,10 @@ struct compaction {
 	struct index_reader *fingers; /* in their indexes, during one chunk */
 	struct merge merge;	      /* of them, in place of a key directory */
 
-	size_t step;	  /* items that this step may handle */
-	uint64_t changes; /* of the store's indexes, after the last */
+	size_t step;	     /* items that this step may handle */
+	uint64_t step_bytes; /* and their size */
+	/* The store's counters after the last step: */
+	uint64_t changes, written;
 
 	/* Where reading stands. */
 	size_t victim;

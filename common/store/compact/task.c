@@ -27,6 +27,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #define RETRY_MS 1000u
 #define SIZING_MS 10u
@@ -35,6 +36,12 @@
 /* The size of an index is not known beforehand. On a full disk each attempt
  * gets this part of its segment more. */
 #define INDEX_STEP_PART 8
+
+/* Backpressure applies to groups of this part of the largest segment, once
+ * compaction is so many segments behind. */
+#define LARGE_GROUP_PART 64
+#define BACKLOG_MIN 3u
+#define TASKS_PER_FLUSH_MAX 16u
 
 struct store_task {
 	enum task_kind kind;
@@ -565,6 +572,23 @@ int store_task_end(struct store *s, struct store_task *task)
 	}
 	free(task);
 	return r;
+}
+
+/* On a saturated disk each sync of a task queues behind a large group, and
+ * sealing alone can take all of the thread's time. */
+unsigned store_tasks_per_flush(const struct store *s)
+{
+	enum task_kind kind = s->work.task->kind;
+	uint64_t backlog;
+
+	if (s->commit.waiting < s->options.segment_max / LARGE_GROUP_PART ||
+	    (kind != TASK_SPARE && kind != TASK_SEAL && kind != TASK_COMPACT) ||
+	    s->options.compact_rate != 0)
+		return 0;
+	backlog = compact_backlog(s);
+	return backlog < BACKLOG_MIN
+		       ? 0
+		       : (unsigned)MIN(backlog, TASKS_PER_FLUSH_MAX);
 }
 
 /* True if it got on. A leader's entries are left to store_expire_step(). */

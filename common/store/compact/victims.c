@@ -224,6 +224,16 @@ bool compact_wants_merge(const struct store *s)
 	return n >= SMALL_MANY;
 }
 
+uint64_t compact_backlog(const struct store *s)
+{
+	uint64_t used = segments_used_bytes(&s->segs);
+	uint64_t bound = (uint64_t)((double)segments_live_bytes(&s->segs) /
+				    (1 - GARBAGE_PART));
+
+	used -= MIN(used, retention_keep_bytes(s));
+	return used > bound ? (used - bound) / s->options.segment_max : 0;
+}
+
 /* Takes the segments with dead items, if too many tombstones are being kept.
  */
 static size_t take_pinning(struct store *s, struct candidate *list, size_t n,

@@ -249,36 +249,76 @@ static void an_old_reserve_is_freed_by_the_task(void)
 	end();
 }
 
-/* Like a saturated server, which gets to one step in each iteration. */
-static void compaction_keeps_up_with_large_iterations(void)
+static bool waits_for_tasks; /* else they run while no group waits */
+
+/* Runs a task, and as many more as the store asks for before a flush. */
+static void run_tasks(void)
 {
-	enum { KEYS = 30000, BATCH = 500 };
-	static struct change changes[BATCH];
-	static char keys[BATCH][16];
-	struct request req = {
-		.op = OP_BULK_SET, .changes = changes, .nchanges = BATCH};
 	struct store_task *task;
+
+	for (unsigned n = 1; (task = store_task_begin(s)) != NULL; n++) {
+		unsigned wanted = store_tasks_per_flush(s);
+
+		store_task_run(task);
+		CHECK_INT(store_task_end(s, task), 0);
+		if (n >= wanted)
+			break;
+	}
+}
+
+/* Like a saturated server, which gets to one step in each iteration. */
+static void saturate(unsigned nkeys, unsigned batch, size_t len,
+		     unsigned rounds)
+{
+	static struct change changes[500];
+	static char keys[500][16], value[65536];
+	struct request req = {
+		.op = OP_BULK_SET, .changes = changes, .nchanges = batch};
 	struct reply reply;
 	uint64_t random = 1;
 
-	begin((size_t)4 << 20, (uint64_t)256 << 10);
-	for (unsigned round = 0; round < 600; round++) {
-		for (unsigned i = 0; i < BATCH; i++) {
+	for (unsigned round = 0; round < rounds; round++) {
+		for (unsigned i = 0; i < batch; i++) {
 			snprintf(keys[i], sizeof(*keys), "%08u",
-				 (unsigned)random_below(&random, KEYS));
-			changes[i] = (struct change){.key = slice_str(keys[i])};
+				 (unsigned)random_below(&random, nkeys));
+			changes[i] =
+				(struct change){.key = slice_str(keys[i]),
+						.value = slice_of(value, len)};
 		}
 		store_execute(s, &req, &reply);
 		CHECK_INT(reply.code, 0);
+		if (waits_for_tasks)
+			run_tasks();
 		CHECK_INT(store_sync(s), 0);
-		task = store_task_begin(s);
-		if (task == NULL)
-			continue;
-		store_task_run(task);
-		CHECK_INT(store_task_end(s, task), 0);
+		if (!waits_for_tasks)
+			run_tasks();
 	}
 	CHECK(segments_used_bytes(&s->segs) <
 	      3 * segments_live_bytes(&s->segs));
+}
+
+static void compaction_keeps_up_with_large_iterations(void)
+{
+	begin((size_t)4 << 20, (uint64_t)256 << 10);
+	saturate(30000, 500, 0, 600);
+	end();
+}
+
+static void compaction_keeps_up_with_large_values(void)
+{
+	begin((size_t)64 << 20, (uint64_t)32 << 20);
+	saturate(2000, 16, 65536, 800);
+	end();
+}
+
+/* Each iteration fills half a segment, so spares and seals take all steps. */
+static void large_groups_wait_while_compaction_is_behind(void)
+{
+	begin((size_t)4 << 20, (uint64_t)256 << 10);
+	s->options.log_keep = 1;
+	waits_for_tasks = true;
+	saturate(3000, 100, 1200, 300);
+	waits_for_tasks = false;
 	end();
 }
 
@@ -287,4 +327,6 @@ TEST_MAIN(T(a_seal_is_on_disk_before_the_next_segment_goes),
 	  T(compaction_syncs_as_it_goes),
 	  T(an_old_reserve_is_freed_by_the_task),
 	  T(no_write_waits_for_the_zeros_of_a_large_segment),
-	  T(compaction_keeps_up_with_large_iterations))
+	  T(compaction_keeps_up_with_large_iterations),
+	  T(large_groups_wait_while_compaction_is_behind),
+	  T_FULL(compaction_keeps_up_with_large_values))
