@@ -575,7 +575,8 @@ int store_task_end(struct store *s, struct store_task *task)
 }
 
 /* On a saturated disk each sync of a task queues behind a large group, and
- * sealing alone can take all of the thread's time. */
+ * sealing alone can take all of the thread's time. A follower would not slow
+ * the writers down, but only fall behind them. */
 unsigned store_tasks_per_flush(const struct store *s)
 {
 	enum task_kind kind = s->work.task->kind;
@@ -583,7 +584,7 @@ unsigned store_tasks_per_flush(const struct store *s)
 
 	if (s->commit.waiting < s->options.segment_max / LARGE_GROUP_PART ||
 	    (kind != TASK_SPARE && kind != TASK_SEAL && kind != TASK_COMPACT) ||
-	    s->options.compact_rate != 0)
+	    s->options.compact_rate != 0 || !commit_leads(s))
 		return 0;
 	backlog = compact_backlog(s);
 	return backlog < BACKLOG_MIN
