@@ -268,6 +268,30 @@ static uint64_t durable_end(const struct segment *seg, uint64_t at)
 	return seg->least_end;
 }
 
+/* Ends a solo store's log where recovery would. Part of a torn write must not
+ * replace a value that was acknowledged. Since the mark may be old, this could
+ * also be damage, so it is reported. */
+static void cut_torn_writes(struct salvage *v, struct segment *seg)
+{
+	struct record rec;
+	struct tail tail;
+
+	if (v->from->ident.replicated || segment_full(seg) ||
+	    seg->least_end == 0 || seg->least_end > seg->mapped ||
+	    seg->mapped < seg->header.size ||
+	    tail_find(seg, seg->least_end, false, &tail) != 0)
+		return;
+	if (!tail.closed && next_valid(seg, tail.end, &rec) < seg->tail) {
+		salvage_say(v,
+			    "%016" PRIx64 ".log: the writes from byte %" PRIu64
+			    " on are incomplete and are left out; unless the "
+			    "disk damaged them, they were never acknowledged",
+			    seg->header.number, tail.end);
+		seg->tail = tail.end;
+	}
+	tail_release(&tail);
+}
+
 static void scan_records(struct segment_scan *scan)
 {
 	const struct segment *seg = scan->seg;
@@ -466,6 +490,7 @@ static void scan_segment(struct salvage *v, struct segment *seg)
 	v->report->segments++;
 	if (seg->mapped < SEGMENT_RECORDS_AT)
 		return; /* reported by add_segment() */
+	cut_torn_writes(v, seg);
 	scan_records(&scan);
 	first = v->nitems;
 	if (scan.gaps.len != 0 && !v->failed)

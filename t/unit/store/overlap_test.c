@@ -3,6 +3,7 @@
  * their orders at random; these are the ones that matter.
  */
 #include "check/simfs/simfs.h"
+#include "salvage/salvage.h"
 #include "store/write/write.h"
 #include "store_ask.h"
 #include "test.h"
@@ -108,6 +109,36 @@ static void a_gap_ends_the_log_and_is_no_damage(void)
 	cut_power();
 	CHECK(has("first", "0") && has("c", "c"));
 	CHECK(missing("a") && missing("b"));
+	stop();
+}
+
+static void expect_torn(void *arg, const char *line)
+{
+	(void)arg;
+	CHECK(strstr(line, "never acknowledged") != NULL);
+}
+
+static void salvage_ends_the_log_at_a_gap_too(void)
+{
+	struct store_salvage_report report = {0};
+	struct store_flush *a;
+	struct simfs *killed;
+
+	start();
+	a = flush_key("a");
+	CHECK_INT(complete(flush_key("first")), 0);
+	killed = simfs_clone(sim);
+	CHECK_INT(complete(a), 0);
+	stop();
+	sim = killed;
+	CHECK_INT(store_salvage("/d", "/to", simfs_fs(sim), expect_torn, NULL,
+				&report),
+		  0);
+	CHECK_INT(report.losses, 1);
+	CHECK_INT(store_open(&s, "/to",
+			     &(struct store_options){.fs = simfs_fs(sim)}),
+		  0);
+	CHECK(has("first", "0") && missing("a"));
 	stop();
 }
 
@@ -302,6 +333,7 @@ static void a_node_overlaps_only_when_its_cluster_allows_it(void)
 
 TEST_MAIN(T(flushes_take_effect_in_the_order_of_the_log),
 	  T(a_gap_ends_the_log_and_is_no_damage),
+	  T(salvage_ends_the_log_at_a_gap_too),
 	  T(the_mark_covers_what_is_acknowledged),
 	  T(the_mark_reveals_a_lost_segment_after_a_power_cut),
 	  T(recovery_counts_each_record_once),
