@@ -23,6 +23,7 @@ int indexer_init(struct indexer *x, struct engine *e,
 	*x = (struct indexer){.engine = e,
 			      .view = view,
 			      .order = e->catalog.next_order++,
+			      .skips_dead = e->skips_dead,
 			      .wants_values =
 				      catalog_wants_values(&e->catalog)};
 	return catalog_gaps(&e->catalog, &x->gaps);
@@ -56,16 +57,23 @@ static bool is_wanted(const struct engine *e, const struct stored_item *item)
 	       wants_key(e, item->key);
 }
 
-static int add(struct builder *b, const struct view_segment *vs,
-	       struct stored_item *item, uint64_t offset)
+/* A dead item is indexed as long as it could become live again. Once memory has
+ * run out, a large one becomes a hole instead, so that deleting its key helps.
+ * That is not the default, because a restart discards parts with holes. */
+static int add(const struct indexer *x, struct builder *b,
+	       const struct view_segment *vs, struct stored_item *item,
+	       uint64_t offset)
 {
 	int r;
 
 	if (item->flags & ITEM_TYPED && view_is_superseded(vs, item))
 		return 0;
 	r = view_value(vs, item);
-	if (r != KV_EDAMAGED)
-		return r != 0 ? r : builder_add(b, item, offset);
+	if (r != 0 && r != KV_EDAMAGED)
+		return r;
+	if (r == 0 && (!x->skips_dead || item->value.len <= x->engine->batch ||
+		       view_is_live(vs, offset)))
+		return builder_add(b, item, offset);
 	builder_add_hole(b, offset, offset + 1);
 	return 0;
 }
@@ -94,7 +102,7 @@ static int read_gap(struct indexer *x, struct builder *b, struct gap *gap,
 					 reader.skipped_to);
 		if (found && is_wanted(x->engine, &item) &&
 		    !live_is_over(vs, offset, (item.flags & ITEM_TTL) != 0))
-			r = add(b, vs, &item, offset);
+			r = add(x, b, vs, &item, offset);
 	}
 	if (r != 0)
 		return r;

@@ -425,6 +425,10 @@ int searching_end(struct secondary_search *s, struct search_result *result)
 		return r;
 	if (r != 0 && incomplete)
 		return SECONDARY_AGAIN;
+	if (s->out_of_memory && !s->indexer.skips_dead) {
+		e->skips_dead = true;
+		return SECONDARY_AGAIN;
+	}
 	if (s->out_of_memory && s->indexer.wants_values) {
 		e->catalog.values_failed = true;
 		if (!search_filters(s->scope.query))

@@ -53,7 +53,10 @@ start_guarded() {
 		assert_output 'kv-search: cannot search: the index needs more memory'
 		assert_equal "$(kv-search hello)" app:1
 	done
-	kv-del secret
+	# The search begins while the deletion may still be rolled back.
+	run talk '{"op":"delete","key":"secret"}' \
+		'{"op":"search_full_text","where":["w=hello"]}'
+	assert_line --index 1 --partial '"app:1"'
 	assert_equal "$(as deploy kv-search -w w=hello)" app:1
 }
 
