@@ -132,6 +132,8 @@ int store_close(struct store *s);
 #define STORE_STEP 2000u /* changes; a write of no more has no steps */
 size_t store_step_size(const struct store *s); /* that, or options.step */
 bool store_is_in_steps(const struct store *s);
+/* A long transaction is writing a new collection, record by record. */
+bool store_is_building(const struct store *s);
 
 /* The client of that stream (txn/request.h) has disconnected. Its snapshots end
  * in a few seconds, unless it reconnects and continues. */

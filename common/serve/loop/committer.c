@@ -316,6 +316,8 @@ static bool runs_in_place(struct committer *c, size_t waiting)
 	}
 	if (c->home->node != NULL) /* a slow sync would delay heartbeats */
 		return false;
+	if (store_is_building(c->store)) /* the loop has more to do */
+		return false;
 	lone = c->lone_groups == LONE_GROUPS;
 	/* A sync may queue behind what background work writes. */
 	writing = c->reads * WRITES_PER_READ <= c->writes && c->task == NULL;

@@ -100,6 +100,11 @@ void collect_end_build(struct store *s, struct builder *b)
 	b->generations = NULL;
 }
 
+bool store_is_building(const struct store *s)
+{
+	return !LIST_EMPTY(&s->collector.builders);
+}
+
 static bool is_being_built(const struct store *s, uint64_t generation)
 {
 	const struct builder *b;
