@@ -40,6 +40,9 @@ struct register_item {
 MUST_CHECK int store_register_get(struct store *s, struct slice key,
 				  struct register_item *item);
 
+/* About how many bytes that reads and verifies. This reads none. */
+uint64_t store_register_size(struct store *s, struct slice key);
+
 /*
  * Appends the changes, none of whose slices may come from this store, as one
  * record: all or none. Those of clients' keys have

@@ -308,7 +308,7 @@ static uint64_t patience(const struct quorum *q, const struct quorum_op *op,
 	if (quorum_is_hopeless(q))
 		return ms;
 	return ms + quorum_takes_ms(op->pack.len + op->text.len) +
-	       quorum_grace_ms(q);
+	       quorum_verifies_ms(op->item_bytes) + quorum_grace_ms(q);
 }
 
 static void expire(struct quorum *q, enum op_state state)

@@ -594,6 +594,8 @@ static void restart_if_overdue(struct quorum *q, struct round *r)
 			   quorum_takes_ms(r->question.len);
 	struct quorum_op *op;
 
+	TAILQ_FOREACH (op, &r->ops, next)
+		wait_ms += quorum_verifies_ms(op->item_bytes);
 	if (q->now < r->sent_ms + wait_ms)
 		return;
 	TAILQ_FOREACH (op, &r->ops, next)

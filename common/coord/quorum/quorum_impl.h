@@ -56,6 +56,13 @@ static inline uint64_t quorum_takes_ms(size_t bytes)
 	return bytes / 4096;
 }
 
+/* So may an operation whose keys hold large values. Every node verifies those,
+ * even if only their tags are compared. */
+static inline uint64_t quorum_verifies_ms(uint64_t bytes)
+{
+	return bytes / 65536;
+}
+
 /* An atomic range delete is one batch, whose list of keys is stored as one
  * value. */
 #define QUORUM_DELETE_KEYS 2000000u
@@ -120,7 +127,8 @@ struct quorum_op {
 	struct buf text;
 	struct reading *readings;
 	size_t nreadings;
-	size_t keys_read; /* in windows so far; 0: it reads all at once */
+	size_t keys_read;    /* in windows so far; 0: it reads all at once */
+	uint64_t item_bytes; /* of those keys here, if they are several */
 	struct buf kept;
 	struct progress progress; /* in OP_FETCHES */
 	bool is_fetched; /* its keys, or its next page, were checked for that */

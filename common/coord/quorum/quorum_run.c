@@ -135,20 +135,30 @@ void quorum_fail_reach(struct quorum *q, struct quorum_op *op)
 struct window {
 	struct quorum_op *op;
 	size_t at, first, end;
+	uint64_t bytes_max; /* it ends early when op.item_bytes exceeds this */
 };
 
 static void read_key(void *arg, struct slice key)
 {
 	struct window *w = arg;
+	struct quorum_op *op = w->op;
 
+	if (w->at < w->end && op->item_bytes > w->bytes_max)
+		w->end = op->keys_read = w->at;
 	/* Those that cannot be there, the operation refuses by itself. */
-	if (w->at >= w->first && w->at < w->end && key_can_exist(key))
-		w->op->text.failed |= quorum_op_reads(w->op, key) != 0;
+	if (w->at >= w->first && w->at < w->end && key_can_exist(key)) {
+		op->text.failed |= quorum_op_reads(op, key) != 0;
+		if (w->end > 1)
+			op->item_bytes +=
+				store_register_size(op->q->store, key);
+	}
 	w->at++;
 }
 
-/* A long list of keys to delete is read in at most so many rounds. */
+/* A long list of keys to delete is read in so many rounds at most, or in more
+ * if their values average more than this many bytes. */
 #define WINDOWS 64u
+#define WINDOW_KEY_BYTES 8192u
 
 /* False: there is none. */
 static bool next_window(struct quorum_op *op, const struct request *req,
@@ -160,10 +170,13 @@ static bool next_window(struct quorum_op *op, const struct request *req,
 	if ((op->nreadings != 0 && op->keys_read == 0) ||
 	    request_reach(req, read_key, &w) != REACH_KEYS)
 		return false;
-	w = (struct window){.op = op, .first = op->keys_read, .end = w.at};
-	if (may_split && w.end > step) {
-		w.end = w.first + MAX(step, w.end / WINDOWS);
-		op->keys_read = w.end;
+	w = (struct window){op, 0, op->keys_read, w.at, UINT64_MAX};
+	if (may_split) {
+		size_t keys = MAX(step, w.end / WINDOWS);
+
+		w.bytes_max = op->item_bytes + keys * WINDOW_KEY_BYTES;
+		if (w.end > step || w.first != 0)
+			w.end = op->keys_read = w.first + keys;
 	}
 	op->nreadings = 0;
 	op->is_fetched = false;

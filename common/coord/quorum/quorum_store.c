@@ -71,6 +71,7 @@ void quorum_give_tags(struct quorum *q)
 		/* Begun so late it could not be said to have happened. */
 		if (q->now > op->began_ms + q->options.patience_ms / 2 +
 				     quorum_takes_ms(op->pack.len) +
+				     quorum_verifies_ms(op->item_bytes) +
 				     quorum_grace_ms(q))
 			quorum_fail_reach(q, op);
 		else if (quorum_pack_is_large(q, buf_slice(&op->pack)))

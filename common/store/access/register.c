@@ -100,6 +100,13 @@ int store_register_get(struct store *s, struct slice key,
 	return read_register(s, key, l, item) == 0 ? 0 : damage_note(s, key, l);
 }
 
+uint64_t store_register_size(struct store *s, struct slice key)
+{
+	location l;
+
+	return keydir_get(&s->keys, key, &l) ? location_size(l) : 0;
+}
+
 static int append(struct store *s, const struct change *changes, size_t n)
 {
 	struct stepped_write w = {changes, n, .is_admitted = true};

@@ -237,6 +237,27 @@ static void a_long_list_of_keys_is_deleted_a_window_at_a_time(void)
 	finish();
 }
 
+static void large_values_are_deleted_a_few_at_a_time(void)
+{
+	static char value[100 << 10];
+	struct windows w = {0};
+
+	begin_masterless(3);
+	arc4random_buf(value, sizeof(value));
+	for (unsigned i = 0; i < 9; i++)
+		changes[i].value = slice_of(value, sizeof(value));
+	CHECK_INT(outcome(begin_batch(2, OP_BULK_SET, 9)), 0);
+	sim_run_ms(net, 1000);
+	w.op = begin_batch(1, OP_DELETE, 10);
+	CHECK(sim_run_until(net, watch_windows, &w, 20000));
+	CHECK_INT(w.op->code, 0);
+	CHECK_INT(w.op->count, 9);
+	CHECK_INT(w.largest, 2);
+	CHECK(has(3, names[0], NULL));
+	CHECK(has(3, names[8], NULL));
+	finish();
+}
+
 static bool has_new_tag(struct sim_net *n, void *arg)
 {
 	return sim_quorum(n, 1)->requests.last_tag != *(uint64_t *)arg;
@@ -295,4 +316,5 @@ TEST_MAIN(T(a_retried_prefix_deletion_repairs_the_tombstones_it_skips),
 	  T(one_pass_brings_a_large_batch_to_two_nodes),
 	  T(many_readers_on_a_lagging_node_share_one_transfer),
 	  T(anti_entropy_does_not_fence_a_large_write_in_transit),
-	  T(a_long_list_of_keys_is_deleted_a_window_at_a_time))
+	  T(a_long_list_of_keys_is_deleted_a_window_at_a_time),
+	  T(large_values_are_deleted_a_few_at_a_time))
