@@ -90,7 +90,7 @@ static int resize(struct write_set *w, size_t cap)
 		size_t bytes = MIN(w->n - i, COPY_CHANGES) * sizeof(*list);
 
 		memcpy(list + i, w->list + i, bytes);
-		coroutine_spend(bytes / COROUTINE_UNIT_BYTES);
+		coroutine_spend(bytes / COROUTINE_UNIT_NEW_BYTES);
 	}
 	w->list = list;
 	w->cap = cap;
@@ -247,7 +247,7 @@ int write_set_replace_range(struct write_set *w, const struct range *range,
 	for (size_t i = 0; i < w->n; i++) {
 		if (i % COPY_CHANGES == 0)
 			coroutine_spend(COPY_CHANGES * sizeof(*list) /
-					COROUTINE_UNIT_BYTES);
+					COROUTINE_UNIT_NEW_BYTES);
 		if (!range_contains(range, w->list[i].key) ||
 		    key_is_system(w->list[i].key))
 			list[n++] = w->list[i];

@@ -12,8 +12,10 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Bytes that take about one unit of work to copy or unmap. */
+/* Bytes that take about one unit of work to copy or unmap; and to write to
+ * new memory, where page faults take most of the time. */
 #define COROUTINE_UNIT_BYTES 1024u
+#define COROUTINE_UNIT_NEW_BYTES 256u
 
 #define COROUTINE_YIELDED 1
 

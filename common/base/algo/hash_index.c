@@ -12,7 +12,7 @@
 #include <xxhash.h>
 
 #define SLOTS_MIN 32
-#define SLOTS_PER_PACE 64
+#define SLOTS_PER_PACE 8
 
 void hash_index_release(struct hash_index *index)
 {

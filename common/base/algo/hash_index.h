@@ -33,7 +33,7 @@ void hash_index_release(struct hash_index *index);
 uint32_t hash_index_hash(const struct hash_index *index, struct slice key);
 
 /* Makes space for `more` entries. While it rehashes it calls pace(), if not
- * NULL, every 64 slots. 0, or KV_ENOMEM with the index unchanged. */
+ * NULL, every 8 slots. 0, or KV_ENOMEM with the index unchanged. */
 int hash_index_reserve(struct hash_index *index, size_t more,
 		       void (*pace)(void));
 

@@ -235,7 +235,7 @@ static int prepare_large(struct quorum *q, void *arg)
 		size_t n = MIN(op->store_len - op->copy.len, LARGE_PACK / 4);
 
 		buf_append(&op->copy, op->pack.data + op->copy.len, n);
-		(void)coroutine_spend(n / COROUTINE_UNIT_BYTES * 4);
+		(void)coroutine_spend(n / COROUTINE_UNIT_NEW_BYTES);
 	}
 	return coroutine_spend(0);
 }
