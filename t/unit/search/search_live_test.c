@@ -2,6 +2,7 @@
  * search_live_test.c - liveness bitmaps: saved, replayed, and built in steps.
  */
 #include "check/simfs/simfs.h"
+#include "search/engine.h"
 #include "search/search.h"
 #include "store/access/liveness.h"
 #include "store/log_view.h"
@@ -488,6 +489,28 @@ static void a_rollback_during_compaction_loses_no_hit(void)
 	end();
 }
 
+static void a_rollback_restores_a_large_value_that_was_skipped(void)
+{
+	static char large[16 << 10];
+	const struct search_query query = {.text = slice_str("large"),
+					   .limit = 10};
+	const struct request req = {.op = OP_SEARCH_FULL_TEXT,
+				    .search = &query};
+
+	begin(1 << 20, NEVER);
+	engine_of(engine)->skips_dead = true;
+	memset(large, ' ', sizeof(large));
+	(void)mempcpy(large, "large", 5);
+	CHECK_INT(set_ttl("a", slice_of(large, sizeof(large)), 0), 0);
+	CHECK_INT(store_sync(s), 0);
+	CHECK_INT(del("a"), 1);
+	CHECK_INT(execute(&req).nhits, 0);
+	store_take_back(s);
+	CHECK_INT(execute(&req).nhits, 1);
+	(void)finds_the_model();
+	end();
+}
+
 static void a_view_does_not_examine_a_large_pending_write(void)
 {
 	struct log_view *view;
@@ -583,6 +606,7 @@ TEST_MAIN(T(a_store_that_was_never_searched_saves_nothing),
 	  T(expiry_is_swept_in_steps_and_once),
 	  T(an_expired_item_stays_dead_when_it_is_moved_or_written),
 	  T(a_rollback_during_compaction_loses_no_hit),
+	  T(a_rollback_restores_a_large_value_that_was_skipped),
 	  T(a_view_does_not_examine_a_large_pending_write),
 	  T(a_search_waits_for_a_large_flush_but_not_for_ever),
 	  T(a_deleted_segment_is_unmapped_by_background_work),
