@@ -159,6 +159,7 @@ static void find_problems(struct digest *d, const struct node_digest *nd)
 		{"damaged_items", "damaged items", "damaged_items"},
 		{"pool_failed", "the pool fails", "pool_failed_reason"},
 		{"search_failed", "search fails", "search_failed_reason"},
+		{"search_suspended", "no memory or disk space to index", ""},
 	};
 	struct slice state = line_text(nd->info, "state");
 	bool is_server = line_text(nd->info, "uptime_seconds").len != 0;

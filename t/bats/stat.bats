@@ -21,6 +21,22 @@ slow_request() {
 	run -69 kv-stat -d nothing
 }
 
+is_unhealthy() {
+	! kv-stat >report
+}
+
+@test "a value that is too large to index is a problem" {
+	! sanitized || skip 'a sanitizer has its own allocator'
+	start_server --search all --max-memory 32M --max-line 16M
+	kv-set small hello
+	seq 1000000 | kv-set huge -
+	eventually is_unhealthy
+	grep 'no memory or disk space to index' report
+	kv-del huge
+	assert_equal "$(kv-search hello)" small
+	kv-stat
+}
+
 @test "it shows rates, percentiles and the slowest requests in 80 columns" {
 	start_server --threads 2
 	kv-set a 1

@@ -160,7 +160,7 @@ struct store_flush *store_flush_overlap(struct store *s, size_t min_bytes)
 		if (++n == FLUSHES_MAX || job->runs_alone ||
 		    (job->has_ended && job->result != 0))
 			return NULL;
-	assert(g->seg == s->commit.flushing->seg);
+	assert(g->seg == s->commit.flushing->seg && !s->commit.flushing->opens);
 	assert(g->base == group_end(s->commit.flushing));
 
 	job = malloc(sizeof(*job));
