@@ -122,9 +122,12 @@ bool quorum_asked(struct quorum *q, unsigned from, uint64_t id,
 	int r = 0;
 
 	while (questions.len != 0 && r == 0) {
+		size_t before = out.len;
+
 		r = answer_one(q, &questions, &packed, &out, &seq);
 		if (r == 0)
-			r = coroutine_spend(1);
+			r = coroutine_spend(1 + (out.len - before) /
+							COROUTINE_UNIT_BYTES);
 	}
 	quorum_end_message(&out, begun);
 	if (r == 0) /* else it asks another node */

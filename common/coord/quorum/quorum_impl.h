@@ -548,7 +548,8 @@ struct packed {
 	struct hash_index index; /* may name places that were given up */
 	uint64_t damaged; /* the last that could not be read: not tried again */
 	size_t key_bytes; /* of their lists */
-	bool by_sweep;	  /* which does not wait for batch_job.fresh */
+	size_t value_bytes;
+	bool by_sweep; /* which does not wait for batch_job.fresh */
 };
 void packed_release(struct packed *packed);
 /* Appends the key's item to `out`, if there is any, and all that must not be

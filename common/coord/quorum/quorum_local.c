@@ -272,6 +272,25 @@ struct packing {
 	struct packed *packed;
 };
 
+/* More than a parcel of values is packed like a large batch, whether or not
+ * they belong to one. The item that crosses the limit gives it its tag. */
+static int count_value(struct packing *p, const struct register_item *item)
+{
+	size_t limit = p->q->limits.parcel_bytes;
+	size_t before = p->packed->value_bytes;
+	uint64_t tag = item->tag & ~(uint64_t)QUORUM_ENDED;
+
+	p->packed->value_bytes += item->value.len;
+	if (before > limit || p->packed->value_bytes <= limit)
+		return 0;
+	if (tag == p->q->job.fresh && !p->packed->by_sweep)
+		return KV_EUNAVAILABLE;
+	if (!quorum_is_busy(p->q))
+		return KV_ETOOBIG;
+	p->q->job.batch = tag;
+	return 0;
+}
+
 static int pack_key(struct packing *p, struct slice key, uint64_t *tag)
 {
 	struct register_item item;
@@ -279,6 +298,8 @@ static int pack_key(struct packing *p, struct slice key, uint64_t *tag)
 	int r = quorum_look(p->q, key, &item);
 
 	*tag = item.tag;
+	if (r == 0 && p->packed != NULL)
+		r = count_value(p, &item);
 	if (r != 0 || item.tag == 0)
 		return r;
 	c = (struct change){

@@ -142,6 +142,40 @@ static void many_readers_on_a_lagging_node_share_one_transfer(void)
 	finish();
 }
 
+/* They are no batch, and the node cannot know their size. */
+static void large_values_that_a_node_missed_are_packed_once(void)
+{
+	static const char value[2048];
+	struct packs packs = {0};
+	struct sim_op *op;
+
+	begin_masterless(3);
+	sim_crash(net, 3, SIM_KILL);
+	for (unsigned i = 10; i-- > 0;) {
+		changes[0] = (struct change){
+			.key = slice_str(names[i]),
+			.value = slice_of(value, sizeof(value))};
+		CHECK_INT(outcome(begin_batch(1, OP_BULK_SET, 1)), 0);
+	}
+	sim_run_ms(net, 2000);
+	CHECK_INT(sim_start(net, 3), 0);
+	for (unsigned i = 1; i <= 2; i++)
+		sim_quorum(net, i)->sweep.rest_ms =
+			sim_quorum(net, i)->now + 9000;
+	CHECK(sim_run_until(net, all_count, &(unsigned){3}, 5000));
+	CHECK_INT(store_register_live(sim_store(net, 3)), 0);
+	/* Slower than the first round waits. */
+	sim_weather(net, &(struct sim_weather){.delay_min = 35000,
+					       .delay_max = 35000});
+	op = begin_batch(3, OP_DELETE, 10);
+	for (unsigned ms = 0; ms < 10000 && !op->done; ms++)
+		sim_run_until(net, node_3_has_all, &packs, 1);
+	CHECK_INT(outcome(op), 0);
+	CHECK_INT(op->count, 10);
+	CHECK(packs.count >= 1 && packs.count <= 2);
+	finish();
+}
+
 static bool are_complete(struct sim_net *n, void *arg)
 {
 	unsigned complete = 0;
@@ -317,4 +351,5 @@ TEST_MAIN(T(a_retried_prefix_deletion_repairs_the_tombstones_it_skips),
 	  T(many_readers_on_a_lagging_node_share_one_transfer),
 	  T(anti_entropy_does_not_fence_a_large_write_in_transit),
 	  T(a_long_list_of_keys_is_deleted_a_window_at_a_time),
+	  T(large_values_that_a_node_missed_are_packed_once),
 	  T(large_values_are_deleted_a_few_at_a_time))
