@@ -57,7 +57,7 @@ struct engine {
 	bool working;		     /* a job is under way */
 	unsigned turn;
 	bool stalled;	  /* background indexing has run out of memory */
-	bool skips_dead;  /* a search has; see add() in indexer.c */
+	bool skips_dead;  /* since a search ran out of it: see indexer.c */
 	uint64_t awaited; /* `read`, when waiting searches may begin; or 0 */
 	unsigned catching_up; /* searches that index much themselves */
 	uint64_t lost_pages; /* fs_lost_pages(), when parts were last trusted */
