@@ -6,6 +6,7 @@ format1=ae979d9
 format2=9ea31c7
 format3=6b95993c
 format4=9cd5e455
+protocol8=c8bf3ac1
 
 setup() {
 	load helper
@@ -255,8 +256,7 @@ has_types() {
 	assert_equal "$(kv-get -d masterless --db 1 counter)" one
 }
 
-@test "a store, a dump and an archive of format 4 are whole" {
-	unpack $format4
+check_store_dump_and_archive() {
 	is_whole solo
 	kv-get -d solo --dump | cmp - dump
 	kv-set -d copy --bulk dump
@@ -274,8 +274,12 @@ has_types() {
 	assert_equal "$(jq -r .value <<<"$output" | xargs)" 'base increment later'
 }
 
-@test "a compressed store of format 4 is read, salvaged and served" {
+@test "a store, a dump and an archive of format 4 are whole" {
 	unpack $format4
+	check_store_dump_and_archive
+}
+
+check_compressed() {
 	is_whole compressed
 	assert_equal "$(kv-search -d compressed --where number=77)" order:77
 	kv-serve --salvage -d compressed --to saved
@@ -286,6 +290,11 @@ has_types() {
 	kill_server
 	is_whole compressed
 	kv-serve --check -d compressed
+}
+
+@test "a compressed store of format 4 is read, salvaged and served" {
+	unpack $format4
+	check_compressed
 }
 
 @test "a compressed store of format 4 gets a copy of its dictionary, for salvage" {
@@ -310,6 +319,27 @@ has_types() {
 # bats test_tags=full
 @test "a masterless cluster of 0.4.0 starts with all its data" {
 	unpack $format4
+	declare_moved masterless
+	serve_cluster masterless
+}
+
+@test "the stores, the dump and the archive of 0.5.0 are whole" {
+	unpack $protocol8
+	check_store_dump_and_archive
+	check_compressed
+}
+
+# bats test_tags=full
+@test "a Raft cluster of 0.5.0 starts with all its data" {
+	unpack $protocol8
+	declare_moved primary
+	serve_cluster primary
+	has_types primary primary/n1/kv.sock
+}
+
+# bats test_tags=full
+@test "a masterless cluster of 0.5.0 starts with all its data" {
+	unpack $protocol8
 	declare_moved masterless
 	serve_cluster masterless
 }

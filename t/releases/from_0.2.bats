@@ -2,6 +2,8 @@
 # Release 0.2.0 cannot be in one cluster with this one.
 # shellcheck disable=SC2034,SC2154 # shared with the files that are loaded
 
+# bats file_tags=full
+
 setup_file() {
 	load older
 	build_older 9ea31c7 rados/librados.h

@@ -2,6 +2,8 @@
 # Release 0.4.0 and this one in one cluster.
 # shellcheck disable=SC2034,SC2154 # shared with the files that are loaded
 
+# bats file_tags=full
+
 older_version=0.4.0
 older_protocol=7
 bulk=yes

@@ -1,0 +1,31 @@
+#!/usr/bin/env bats
+# Release 0.5.0 and this one in one cluster.
+# shellcheck disable=SC2034 # shared with the files that are loaded
+
+older_version=0.5.0
+older_protocol=8
+bulk=yes
+
+setup_file() {
+	load older
+	build_older c8bf3ac1
+}
+
+setup() {
+	load ../bats/helper
+	load ../bats/cluster
+	load older
+	load rolling
+	cd "$BATS_TEST_TMPDIR" || exit
+	need_older
+}
+
+@test "a Raft cluster is upgraded under small writes and large batches" {
+	upgrade
+	check_writes
+}
+
+@test "a masterless cluster is upgraded under small writes and large batches" {
+	upgrade --mode masterless
+	check_writes
+}
