@@ -8,6 +8,7 @@
 #	make install    PREFIX=/usr/local, DESTDIR for packagers; uninstall undoes
 #	make deb        a Debian package in build/, for apt
 #	make image      a container image; check-image tests it
+#	make precheck   lint what changed, and run the quick tests under ASan
 #	make check-full all tests that need no other build and no Ceph
 #	make sanitize   the quick tests under the address and UB sanitizers
 #	make tsan       servers with several event loops under the thread sanitizer
@@ -16,6 +17,8 @@
 #	make check-long the tests that take longer the more they look for
 #	make check-releases  mixed clusters, and the last release's own suites
 #	make check-rados  front ends over a throw-away Ceph cluster
+#	make check-systemd  the package in a booted Debian, as root
+#	make check-network  clusters over slow and lossy links, as root
 #	make bench      speed against Redis and Valkey; BENCH="get set" for a part
 #	make bench-limits   against a server that does nothing, and the disk
 #	make bench-loops    reads on two event loops against one, without sockets
@@ -52,7 +55,9 @@ ifeq ($(origin CC),default)
 CC := gcc
 endif
 
-VERSION := 0.5.0
+VERSION := 0.6.0
+# Its suites must still pass; see t/releases.
+LAST_RELEASE := c8bf3ac1
 # Changes only if kv.h breaks programs that are already linked.
 SONAME := libkv.so.0
 SHARED := libkv.so.$(VERSION)
@@ -128,7 +133,7 @@ LOOPS_BENCH := t/bench/loops.c
 REDIS_SRC := $(wildcard t/redis/*.c)
 FUZZ_SRC := $(wildcard t/fuzz/*_fuzz.c)
 SRC := $(COMMON_SRC) $(CMD_SRC) $(UNIT_SRC) $(BENCH_SRC) $(ETCD_LOAD) $(SEARCH_BENCH) $(REDIS_SRC) \
-	$(RADOS_SRC) $(FUZZ_SRC) $(LOOPS_BENCH)
+	$(RADOS_SRC) $(FUZZ_SRC) $(LOOPS_BENCH) t/network/wire.c
 PAGES := $(wildcard man/*.[1-8])
 SUITES := $(wildcard t/bats/*.bats)
 
@@ -260,7 +265,6 @@ $(BUILD)/t/releases/%: t/releases/%.tar.gz
 $(BUILD)/t/upgrade_test: | $(BUILD)/t/releases/ae979d9
 
 unit: $(UNIT) $(REDIS)
-objects: $(OBJ)
 
 # The demonstration and the tests.
 
@@ -282,32 +286,58 @@ check: check-build
 check-full:
 	$(SUB) check TIER=full
 
+# The files that differ from BASE, committed or not.
+BASE ?= $(shell git merge-base HEAD '@{upstream}' 2>/dev/null || echo $(LAST_RELEASE))
+CHANGED = $(filter $(shell git diff --name-only $(BASE) --; \
+	git ls-files --others --exclude-standard),$(FILES))
+
+precheck:
+	@git cat-file -e '$(BASE)^{commit}'
+	$(SUB) lint FILES='$(CHANGED)'
+	$(SUB) sanitize
+
+# The suites in t/$(1), or those that TESTS names.
+suites = $(if $(filter file,$(origin TESTS)),$(wildcard t/$(1)/*.bats),$(TESTS))
+
 # Builds earlier releases from the repository's history; 0.2.0 needs librados.
 check-releases:
 	@t/deps build check librados releases $(if $(filter quick,$(TIER)),,check-full)
 	$(SUB) $(SILENT) all
-	@BUILD=$(BUILD) t/run $(wildcard t/releases/*.bats)
-	@BUILD=$(BUILD) KV_TEST_TIER=$(TIER) t/releases/suites
+	@BUILD=$(BUILD) KV_TEST_TIER=$(TIER) t/run $(call suites,releases)
+	@BUILD=$(BUILD) KV_TEST_TIER=$(TIER) t/releases/suites $(LAST_RELEASE)
+
+check-systemd: deb
+	@t/deps check bare systemd
+	@BUILD=$(BUILD) KV_TEST_TIER=$(TIER) t/systemd/run build/kv_$(VERSION)_*.deb \
+		$(call suites,systemd)
+
+check-network:
+	@t/deps build check network
+	$(SUB) $(SILENT) all $(BUILD)/t/wire
+	@BUILD=$(BUILD) KV_TEST_TIER=$(TIER) t/run $(call suites,network)
+
+$(BUILD)/t/wire: $(BUILD)/t/network/wire.o
+	$(LINK) $< -o $@
 
 check-rados:
 	@t/deps build check check-full librados rados
 	$(SUB) $(SILENT) rados-build
-	@BUILD=$(BUILD) t/rados/run
+	@BUILD=$(BUILD) t/rados/run $(TIER)
 
 rados-build: all $(if $(filter yes,$(CEPH)),$(BUILD)/t/races_test $(BUILD)/t/journal_test)
 
 $(BUILD)/t/races_test $(BUILD)/t/journal_test: $(BUILD)/t/%: $(BUILD)/t/rados/%.o $(LIB)
 	$(LINK) $^ $(LDLIBS_ALL) -o $@
 
-# The fuzzers share this build. Clang does not define the macro by itself, and its
+# $(call asan,BUILD,FLAGS). Clang does not define the macro by itself, and its
 # pointer-overflow check rejects NULL + 0, which empty slices rely on.
-ASAN = BUILD=build/sanitize CC=clang CFLAGS='-O1 -g1 -fno-omit-frame-pointer \
+asan = BUILD=$(1) CC=clang CFLAGS='-O1 -g1 -fno-omit-frame-pointer \
 	-D__SANITIZE_ADDRESS__' CFLAGS_EXTRA='-fno-sanitize-recover=all \
-	-fsanitize=address,undefined,fuzzer-no-link -fno-sanitize=pointer-overflow'
+	-fsanitize=address,undefined -fno-sanitize=pointer-overflow $(2)'
 
 sanitize sanitize-build:
 	@t/deps build sanitize
-	$(SUB) $(@:sanitize%=check%) $(ASAN)
+	$(SUB) $(@:sanitize%=check%) $(call asan,build/sanitize)
 
 # concurrent.bats is about many processes, which the sanitizer slows down most.
 TSAN_TESTS ?= t/bats/threads.bats $(filter-out %/concurrent.bats@--threads=2,$(THREADED))
@@ -445,17 +475,18 @@ coverage:
 		$(shell find common/segment common/store -type d)
 
 # Each t/fuzz/x_fuzz.c begins with what t/fuzz/corpus/x has; what it learns
-# stays in build/sanitize/corpus, and an input that fails in build/sanitize.
+# stays in build/fuzz/corpus, and an input that fails in build/fuzz.
 # make fuzz FUZZERS=json is one of them.
 FUZZ_TIME ?= 60
 FUZZERS ?= $(FUZZ_SRC:t/fuzz/%_fuzz.c=%)
 
 fuzz-build:
 	@t/deps build sanitize
-	$(SUB) $(SILENT) $(FUZZERS:%=build/sanitize/%_fuzz) $(ASAN)
+	$(SUB) $(SILENT) $(FUZZERS:%=build/fuzz/%_fuzz) \
+		$(call asan,build/fuzz,-fsanitize=fuzzer-no-link)
 
 fuzz: fuzz-build
-	@FUZZ_TIME=$(FUZZ_TIME) t/fuzz/run build/sanitize $(FUZZERS)
+	@FUZZ_TIME=$(FUZZ_TIME) t/fuzz/run build/fuzz $(FUZZERS)
 
 $(BUILD)/%_fuzz: $(BUILD)/t/fuzz/%_fuzz.o $(LIB)
 	$(LINK) -fsanitize=fuzzer $^ $(LDLIBS_ALL) -o $@
@@ -555,37 +586,46 @@ check-image:
 	$(SUB) $(SILENT) all
 	@BUILD=$(BUILD) t/run t/image/image.bats t/image/apiserver.bats t/image/cluster
 
-# The linters. Each is a target of its own: "make lint-cppcheck".
+# The linters. Each is a target of its own: "make lint-cppcheck". Those that
+# take one file at a time check only FILES.
 
-LINTS = gcc clang cppcheck tidy python scripts assertions pages format layers length linkage options \
-	mutants tree
+FILES = $(shell find .ci cmd common t -name corpus -prune -o -name '*.gz' -o -type f -print)
+SOURCE_LINTS = python pages length mutants tree format assertions scripts clang cppcheck tidy
+BUILD_LINTS = gcc layers linkage options
+LINTS = $(SOURCE_LINTS) $(BUILD_LINTS)
 
-lint:
+lint-source: LINTS = $(SOURCE_LINTS)
+lint-build: LINTS = $(BUILD_LINTS)
+lint lint-source lint-build:
 	@t/deps build librados lint
 	$(SUB) $(SILENT) -k $(LINTS:%=lint-%)
 	@echo "lint: clean"
 
 # Gcc sees some things only when it optimizes. A build with -Werror is reused.
-lint-gcc:
+WERROR_BUILD = $(if $(filter -Werror,$(CFLAGS_EXTRA)),$(BUILD),build/lint-gcc)
+
+lint-gcc: all
 	@echo "lint: warnings of gcc"
-	$(SUB) objects CC=gcc \
-		$(if $(filter -Werror,$(CFLAGS_EXTRA)),,BUILD=build/lint-gcc CFLAGS_EXTRA=-Werror)
+	$(SUB) CC=gcc BUILD=$(WERROR_BUILD) $(WERROR_BUILD)/flags \
+		$(if $(filter -Werror,$(CFLAGS_EXTRA)),,CFLAGS_EXTRA=-Werror) \
+		$(patsubst %.c,$(WERROR_BUILD)/%.o,$(filter $(SRC),$(FILES)))
 
 lint-clang:
 	@echo "lint: warnings of clang"
-	$(SUB) objects BUILD=build/lint-clang CC=clang CFLAGS=-O0 CFLAGS_EXTRA=-Werror
+	@echo $(filter $(SRC),$(FILES)) | xargs -r clang -fsyntax-only \
+		$(LUA_FIRST) $(CPPFLAGS_ALL) $(WARNINGS) -Werror
 
 lint-cppcheck:
 	@echo "lint: cppcheck"
 	@mkdir -p build/cppcheck
-	@cppcheck --quiet --std=c11 --enable=warning,performance,portability \
+	@echo $(filter $(COMMON_SRC) $(CMD_SRC),$(FILES)) | \
+		xargs -r cppcheck --quiet --std=c11 --enable=warning,performance,portability \
 		--inline-suppr --suppressions-list=t/lint/cppcheck.txt \
 		--library=t/lint/queue.cfg --cppcheck-build-dir=build/cppcheck --error-exitcode=1 \
-		-D_GNU_SOURCE -DKV_VERSION='""' -Icommon common cmd
+		-D_GNU_SOURCE -DKV_VERSION='""' -Icommon
 
-FILES = $(shell find .ci cmd common t -name corpus -prune -o -name '*.gz' -o -type f -print)
 # Those of the files $(2) whose first line names the interpreter $(1).
-run_by = $(shell awk '/^.!\/.*$(1)/ { print FILENAME } { nextfile }' $(2))
+run_by = $(shell awk '/^.!\/.*$(1)/ { print FILENAME } { nextfile }' $(2) </dev/null)
 
 # clang-tidy and flake8 check every file that t/lint/exempt.txt does not list.
 CLANG_TIDY ?= clang-tidy
@@ -610,11 +650,12 @@ lint-python:
 
 lint-scripts:
 	@echo "lint: shellcheck"
-	@shellcheck -x $(SHELL_SRC)
+	@echo $(SHELL_SRC) | xargs -r shellcheck -x
 
 lint-assertions:
 	@echo "lint: assertions"
-	@t/lint/assertions $(filter-out t/bench/%,$(filter %.bash %.bats,$(FILES)))
+	@t/lint/assertions $(filter-out t/bench/%,$(shell find cmd t -name '*.bash') \
+		$(filter %.bats,$(FILES)))
 
 lint-pages:
 	@echo "lint: mandoc"
@@ -622,7 +663,7 @@ lint-pages:
 
 lint-format:
 	@echo "lint: formatting"
-	@t/lint/format $(filter %.c %.h,$(FILES))
+	@echo $(filter %.c %.h,$(FILES)) | xargs -r t/lint/format
 
 lint-length:
 	@echo "lint: length"
@@ -645,8 +686,9 @@ clean:
 
 -include $(OBJ:.o=.d)
 
-.PHONY: image check-image static-libraries all unit objects deps deb demo check check-build check-full sanitize tsan \
+.PHONY: image check-image static-libraries all unit deps deb demo check check-build check-full sanitize tsan \
 	sanitize-build tsan-build fuzz-build rados-build bench bench-compaction bench-search bench-directory bench-cluster mutants coverage install uninstall \
+	precheck check-systemd check-network lint-source lint-build \
 	check-long check-releases check-rados bench-replace bench-rados bench-rados-changes bench-growth bench-disk bench-backup bench-limits bench-loops bench-near fuzz lint $(LINTS:%=lint-%) clean FORCE
 .SECONDARY:
 .DELETE_ON_ERROR:
