@@ -9,7 +9,7 @@
 #include "base/number.h"
 
 #define DEPTH_MAX 8
-#define LINE_MAX 65536u /* of a line: what is longer is no reply */
+#define REPLY_LINE_MAX 65536u /* of a line: what is longer is no reply */
 
 static int bad_reply(const char *why)
 {
@@ -23,7 +23,8 @@ static ssize_t take_line(struct slice in, struct slice *line)
 	const char *end = memchr(in.data, '\n', in.len);
 
 	if (end == NULL)
-		return in.len > LINE_MAX ? bad_reply("unterminated line") : 0;
+		return in.len > REPLY_LINE_MAX ? bad_reply("unterminated line")
+					       : 0;
 	if (end == in.data || end[-1] != '\r')
 		return bad_reply("a line ends without CR");
 	*line = slice_of(in.data, (size_t)(end - in.data) - 1);
