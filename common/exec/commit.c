@@ -2,7 +2,7 @@
  * commit.c - the changes of a transaction become one record.
  */
 #include "exec/txn_internal.h"
-#include "store/access/demand.h"
+#include "store/demand/demand.h"
 #include "store/memory.h"
 #include "txn/pace.h"
 #include "txn/typed.h"

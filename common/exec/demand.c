@@ -1,12 +1,12 @@
 /*
  * demand.c - what a request needs of a store that is opened on demand; see
- * store/access/demand.h.
+ * store/demand/demand.h.
  */
-#include "store/access/demand.h"
+#include "store/demand/demand.h"
 
 #include "exec/txn_internal.h"
 #include "ops/ops.h"
-#include "store/access/liveness.h"
+#include "store/live/liveness.h"
 
 struct bringing {
 	struct store *s;

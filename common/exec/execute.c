@@ -8,7 +8,7 @@
  */
 #include "exec/txn_internal.h"
 #include "ops/ops.h"
-#include "store/access/demand.h"
+#include "store/demand/demand.h"
 #include "store/write/steps.h"
 #include "txn/pace.h"
 

@@ -9,7 +9,7 @@
  * later one.
  */
 #include "exec/txn_internal.h"
-#include "store/access/demand.h"
+#include "store/demand/demand.h"
 #include "txn/subkeys.h"
 
 static const struct view *view_of(const struct store_txn *x)

@@ -1,9 +1,9 @@
 /*
  * liveness.h - the state of the segments' liveness bitmaps (secondary.h).
  *
- * With a key directory, access/liveness.c builds them and store_account() keeps
+ * With a key directory, live/liveness.c builds them and store_account() keeps
  * them up to date. A store opened on demand reads them from a file instead
- * (access/live_file.c), and replays the log after them (access/live_replay.c).
+ * (live/live_file.c), and replays the log after them (live/live_replay.c).
  */
 #ifndef STORE_LIVENESS_H
 #define STORE_LIVENESS_H
@@ -52,5 +52,10 @@ struct liveness {
 	unsigned rounds;
 	struct buf orphans; /* deleted segments that a view was last to hold */
 };
+
+struct store;
+
+/* Frees the bitmaps. */
+void liveness_forget(struct store *s);
 
 #endif

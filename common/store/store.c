@@ -46,6 +46,22 @@ void store_account(struct store *s, location l, bool live)
 		segments_mark_live(&s->segs, l, live);
 }
 
+void liveness_forget(struct store *s)
+{
+	struct liveness *v = &s->segs.live;
+
+	SEGMENTS_FOREACH (seg, &s->segs) {
+		live_bits_release(seg->live_bits);
+		seg->live_bits = NULL;
+	}
+	v->tracked = v->learning = v->sweeping = v->snapshot.valid = false;
+	v->learns_system = false;
+	v->to_ms = 0;
+	v->changes++;
+	buf_release(&v->cursor);
+	buf_release(&v->snapshot.extents);
+}
+
 uint64_t store_appended(const struct store *s)
 {
 	return s->commit.appended;

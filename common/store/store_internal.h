@@ -8,7 +8,11 @@
  *	read/     verified reads, damaged items, snapshots
  *	write/    append, rollback, flush, expiry, collection of subkeys
  *	replica/  commit, truncation, healing, snapshots for and from peers
- *	access/   lookups, subscribers, registers, liveness, opening on demand
+ *	demand/   opening for a few requests, without loading all keys
+ *	access/   lookups
+ *	stream/   change streams, and the feed for backups
+ *	live/     what a search index needs: liveness, views of the log
+ *	registers/  the keys of a masterless node
  *	compact/  background work
  *	open/     opening, recovery, upgrade, closing
  *	repair/   check, scrub, quarantine

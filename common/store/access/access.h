@@ -1,10 +1,10 @@
 /*
- * access.h - looking keys up, and loading them into the key directory.
+ * access.h - looking keys up.
  */
 #ifndef STORE_ACCESS_H
 #define STORE_ACCESS_H
 
-#include "store/write/write.h"
+#include "store/demand/demand.h"
 
 /* Where the key directory has a key, also in the middle of a stepped write. */
 static inline bool store_find(const struct store *s, struct slice key,
@@ -44,20 +44,7 @@ bool store_hinted_at(const struct store *s, unsigned i, location *l);
 /* Hints at an item that the walk will reach soon. */
 void store_hint_ahead(const struct view_walk *w);
 
-/* Loads what the segments' indexes tell of into an empty key directory. */
-MUST_CHECK int store_build_index(struct store *s);
-
-static inline bool store_is_on_demand(const struct store *s)
-{
-	return s->demand != NULL;
-}
-
-/* demand.c, with store_options.on_demand. */
-MUST_CHECK int demand_begin(struct store *s);
-MUST_CHECK int demand_all(struct store *s);
-void demand_end(struct store *s);
-
-/* secondary.c: the attached index, or NULL; a search of it in place, whose
+/* live/secondary.c: the attached index, or NULL; a search of it in place, whose
  * results last until store_forget_search(). */
 struct secondary *store_secondary(const struct store *s);
 MUST_CHECK int store_search(struct store *s, const struct search_query *query,
@@ -68,8 +55,5 @@ void store_set_searches(struct store *s, struct search_queue *q);
 struct search_queue *store_searches(const struct store *s);
 
 void store_report(struct store *s, struct txn_stats *stats);
-
-/* Replaces the floor by tombstones, syncing in place. */
-MUST_CHECK int expiry_floor_apply(struct store *s);
 
 #endif

@@ -10,8 +10,8 @@
  * Merging small segments needs no survey, and drops their garbage as well.
  */
 #include "base/random.h"
-#include "store/access/demand.h"
 #include "store/compact/compact.h"
+#include "store/demand/demand.h"
 
 /* A survey reads this many bytes of indexes per byte of garbage. Mapping a
  * segment counts as so many bytes of index. */

@@ -15,12 +15,12 @@
  */
 #include "base/memory_budget.h"
 #include "segment/segment_writer.h"
-#include "store/access/demand.h"
-#include "store/access/liveness.h"
 #include "store/compact/compact.h"
 #include "store/compact/copy_job.h"
 #include "store/compact/reclaim.h"
 #include "store/compact/train.h"
+#include "store/demand/demand.h"
+#include "store/live/liveness.h"
 #include "store/secondary.h"
 #include "store/write/collect.h"
 

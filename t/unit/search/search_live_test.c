@@ -4,7 +4,7 @@
 #include "check/simfs/simfs.h"
 #include "search/engine.h"
 #include "search/search.h"
-#include "store/access/liveness.h"
+#include "store/live/liveness.h"
 #include "store/log_view.h"
 #include "store/secondary.h"
 #include "store_ask.h"

@@ -14,8 +14,7 @@
  * So does a search, unless the saved liveness bitmaps serve (live_replay.c).
  * All that was written must be on disk when the next request comes.
  */
-#include "store/access/demand.h"
-#include "store/access/liveness.h"
+#include "store/demand/demand.h"
 #include "txn/typed.h"
 
 #include <stdlib.h>

@@ -3,7 +3,7 @@
  */
 #include "store/secondary.h"
 #include "store/access/access.h"
-#include "store/access/liveness.h"
+#include "store/live/liveness.h"
 
 struct segment *const *store_segments(const struct store *s, unsigned *n)
 {

@@ -2,8 +2,8 @@
  * log_view.c - see log_view.h.
  */
 #include "store/log_view.h"
-#include "store/access/demand.h"
-#include "store/access/liveness.h"
+#include "store/demand/demand.h"
+#include "store/live/liveness.h"
 #include "store/secondary.h"
 #include "txn/database.h"
 

@@ -12,8 +12,6 @@
 bool liveness_lags(const struct store *s);
 /* Does a bounded part of that work. KV_ENOMEM. */
 MUST_CHECK int liveness_step(struct store *s);
-/* Frees the bitmaps. */
-void liveness_forget(struct store *s);
 /* Sets or clears the bits of the items that a rollback would restore. False:
  * there are too many, and nothing was done. */
 bool liveness_keep_returning(struct store *s, bool keep);

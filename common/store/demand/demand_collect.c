@@ -2,7 +2,7 @@
  * demand_collect.c - garbage collection of subkeys (write/collect.h) in a store
  * without a key directory. It reads the segments' indexes and loads no key.
  */
-#include "store/access/demand.h"
+#include "store/demand/demand.h"
 #include "store/write/collect.h"
 
 static int read_merged(struct store *s, void *arg, struct slice key,

@@ -12,7 +12,7 @@
  * Both run in steps as background work, and in place for a search that cannot
  * wait.
  */
-#include "store/access/liveness.h"
+#include "store/live/liveness.h"
 #include "store/secondary.h"
 
 #include <sys/param.h>
@@ -30,22 +30,6 @@ static int no_memory(struct store *s)
 {
 	liveness_forget(s);
 	return err_set(KV_ENOMEM, "cannot search: out of memory");
-}
-
-void liveness_forget(struct store *s)
-{
-	struct liveness *v = &s->segs.live;
-
-	SEGMENTS_FOREACH (seg, &s->segs) {
-		live_bits_release(seg->live_bits);
-		seg->live_bits = NULL;
-	}
-	v->tracked = v->learning = v->sweeping = v->snapshot.valid = false;
-	v->learns_system = false;
-	v->to_ms = 0;
-	v->changes++;
-	buf_release(&v->cursor);
-	buf_release(&v->snapshot.extents);
 }
 
 static void learn_step(struct store *s)

@@ -12,7 +12,7 @@
  * A floor ahead of the clock would also expire new keys early. So a writer that
  * finds one first logs tombstones for all keys up to it, and removes it.
  */
-#include "store/access/access.h"
+#include "store/demand/demand.h"
 
 /* Tombstones between two syncs, which bounds the memory that they take. */
 #define BATCH 65536u

@@ -16,7 +16,7 @@
  * The stores of cluster nodes are never opened on demand, and have no file.
  */
 #include "segment/walk.h"
-#include "store/access/liveness.h"
+#include "store/live/liveness.h"
 #include "store/secondary.h"
 
 #include <stdlib.h>

@@ -7,7 +7,7 @@
  * merge. Scans need no snapshot, because they are streamed only from a store
  * that is open for reading, which nobody can change.
  */
-#include "store/access/demand.h"
+#include "store/demand/demand.h"
 #include "txn/typed.h"
 
 #include <stdlib.h>

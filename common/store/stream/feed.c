@@ -9,7 +9,7 @@
  */
 #include "store/feed.h"
 
-#include "store/access/demand.h"
+#include "store/demand/demand.h"
 #include "store/log/chain.h"
 #include "txn/typed.h"
 

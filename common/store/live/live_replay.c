@@ -10,8 +10,8 @@
  */
 #include "segment/prefix_tombstone.h"
 #include "segment/walk.h"
-#include "store/access/demand.h"
-#include "store/access/liveness.h"
+#include "store/demand/demand.h"
+#include "store/live/liveness.h"
 
 #include <stdlib.h>
 #include <sys/param.h>

@@ -6,7 +6,7 @@
 #define STORE_DEMAND_H
 
 #include "segment/merge.h"
-#include "store/access/access.h"
+#include "store/write/write.h"
 
 /* From so many keys on it is cheaper to read all. */
 #define DEMAND_KEYS_MAX 1000u
@@ -33,6 +33,21 @@ struct demand {
 	bool stale;	 /* the next request has to call demand_restart() */
 	bool compacting; /* the accounts are those of demand_account() */
 };
+
+/* Loads what the segments' indexes tell of into an empty key directory. */
+MUST_CHECK int store_build_index(struct store *s);
+
+static inline bool store_is_on_demand(const struct store *s)
+{
+	return s->demand != NULL;
+}
+
+MUST_CHECK int demand_begin(struct store *s);
+MUST_CHECK int demand_all(struct store *s);
+void demand_end(struct store *s);
+
+/* expiry_floor.c: replaces the floor by tombstones, syncing in place. */
+MUST_CHECK int expiry_floor_apply(struct store *s);
 
 /* Empties the key directory, and merges the segments as they are now. */
 MUST_CHECK int demand_restart(struct store *s);
