@@ -232,6 +232,10 @@ SIM_WRAPPED = $(shell sed -n 's/^WRAP([^,]*, \([a-z0-9_]*\),.*)*/\1/p' common/ch
 $(BUILD)/kv-crashtest $(filter $(addprefix $(BUILD)/t/,sim_% primary_% quorum_%),$(UNIT)): \
 	private LDFLAGS_WRAP = $(SIM_WRAPPED:%=-Wl,--wrap=%)
 
+# It stops a reader or a writer before each of these system calls.
+SHARING_WRAPPED = $(shell sed -n 's/^WRAP([^,]*, \([a-z]*\),.*)/\1/p' t/unit/store/sharing_test.c)
+$(BUILD)/t/sharing_test: private LDFLAGS_WRAP = $(SHARING_WRAPPED:%=-Wl,--wrap=%)
+
 # These compare with SQLite.
 $(BUILD)/t/search_fts_test $(BUILD)/t/where_sqlite_test: private LDLIBS = $(SQLITE)
 

@@ -9,7 +9,7 @@
 #include "exec/exec.h"
 #include "fs/fs.h"
 #include "serve/os/daemon.h"
-#include "store/flags.h"
+#include "fs/flags.h"
 #include "store/register.h"
 #include "store/store.h"
 

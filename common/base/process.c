@@ -11,10 +11,12 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <unistd.h>
 
 /* Field numbers of /proc/PID/stat in proc(5). */
@@ -30,20 +32,24 @@ struct process {
 	bool alive, stopped;
 };
 
+/* The start of a file, with a NUL; empty if it cannot be read. */
+static void read_text(const char *path, char *text, size_t size)
+{
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	ssize_t n = fd >= 0 ? read(fd, text, size - 1) : 0;
+
+	if (fd >= 0)
+		close(fd);
+	text[n > 0 ? n : 0] = '\0';
+}
+
 static bool read_process(pid_t pid, struct process *p)
 {
 	long long fields[FIELD_START + 1];
 	char path[32], text[1024], *at;
-	ssize_t n;
-	int fd;
 
 	(void)snprintf(path, sizeof(path), "/proc/%d/stat", (int)pid);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	if (fd < 0)
-		return false;
-	n = read(fd, text, sizeof(text) - 1);
-	close(fd);
-	text[n > 0 ? n : 0] = '\0';
+	read_text(path, text, sizeof(text));
 	at = strrchr(text, ')'); /* the name can contain any character */
 	if (at == NULL || strlen(at) < 3)
 		return false;
@@ -188,4 +194,46 @@ int process_find_server(char **path)
 		      : err_set(KV_EUNAVAILABLE,
 				"cannot find kv-serve in this program's "
 				"directory or in PATH");
+}
+
+bool process_is_named(pid_t pid, const char *name)
+{
+	char path[32], text[32];
+
+	(void)snprintf(path, sizeof(path), "/proc/%d/comm", (int)pid);
+	read_text(path, text, sizeof(text));
+	text[strcspn(text, "\n")] = '\0';
+	return strcmp(text, name) == 0;
+}
+
+bool process_cgroup_has_only(const char *name)
+{
+	static const char *const mounts[] = {"", "/unified"}; /* of systemd */
+	char groups[PATH_MAX] = "\n", path[PATH_MAX], pids[512] = "", *at;
+	const char *group;
+
+	read_text("/proc/self/cgroup", groups + 1, sizeof(groups) - 1);
+	group = strstr(groups, "\n0::");
+	for (size_t i = 0; group != NULL && i < 2 && pids[0] == '\0'; i++) {
+		(void)snprintf(path, sizeof(path),
+			       "/sys/fs/cgroup%s%.*s/cgroup.procs", mounts[i],
+			       (int)strcspn(group + 4, "\n"), group + 4);
+		read_text(path, pids, sizeof(pids));
+	}
+	for (at = pids; *at != '\0'; at += strspn(at, "\n"))
+		if (!process_is_named((pid_t)strtol(at, &at, 10), name))
+			return false;
+	return at != pids;
+}
+
+static bool filtered;
+
+void process_respect_filter(void)
+{
+	filtered = prctl(PR_GET_SECCOMP) > 0;
+}
+
+bool process_is_filtered(void)
+{
+	return filtered;
 }

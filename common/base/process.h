@@ -31,6 +31,19 @@ void process_terminate_descendants(pid_t spared_group);
  * a live process was signalled. */
 bool process_kill_descendants(pid_t oldest);
 
+/* Whether its command has that name. */
+bool process_is_named(pid_t pid, const char *name);
+
+/* Whether all processes in the caller's cgroup (v2) have that name. False if
+ * that is not known. */
+bool process_cgroup_has_only(const char *name);
+
+/* For a process that has inherited a system call filter, which may kill it for
+ * any call that its parent does not make. From now on process_is_filtered()
+ * says whether there is one, so that optional calls can be left out. */
+void process_respect_filter(void);
+bool process_is_filtered(void);
+
 /* The path of the kv-serve beside this program, or else in PATH; to be freed.
  * KV_EUNAVAILABLE: there is none. */
 int process_find_server(char **path);

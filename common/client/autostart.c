@@ -8,7 +8,7 @@
 #include "base/err.h"
 #include "base/process.h"
 #include "client/dir_server.h"
-#include "store/flags.h"
+#include "fs/flags.h"
 #include "store/store.h"
 
 #include <errno.h>

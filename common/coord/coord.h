@@ -223,6 +223,7 @@ struct solo_options {
 	 * that the seed determines. Seed and rate are shown by info. */
 	uint64_t debug_seed;
 	uint32_t debug_rate;
+	struct holders *holders; /* see fs/holders.h; or NULL */
 };
 
 /* One store alone: every request is applied locally. The store stays the

@@ -11,6 +11,7 @@
 
 #include <stdint.h>
 #include <sys/queue.h>
+#include <sys/types.h>
 
 struct lease {
 	LIST_ENTRY(lease) next;
@@ -18,6 +19,8 @@ struct lease {
 	uint64_t due_ms;  /* see lease_schedule() */
 	uint64_t number;  /* orders leases that are due at the same time */
 	uint64_t granted; /* for the owner: when it was last requested */
+	off_t flag;	  /* for the owner: its holder's (fs/holders.h); or 0 */
+	uint64_t ends_ms; /* for the owner */
 	bool has_state;	  /* of a job, in the store: see lease_set_state() */
 	bool suspect;	  /* that state may be stale */
 	LIST_ENTRY(lease) next_suspect;

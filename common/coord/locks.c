@@ -5,14 +5,19 @@
 
 #include "base/err.h"
 #include "coord/lock_waits.h"
+#include "fs/holders.h"
 #include "ops/floor.h"
 #include "ops/ops.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 #include <xxhash.h>
 
 /* Between two looks at the waiters. */
 #define LOOK_MS 50u
+
+/* Between two tests of a holder's flag. */
+#define PROBE_MS 250u
 
 /* The work of one call, in units of one lock or job examined: about 1 us. */
 #define BUDGET 2048u
@@ -123,6 +128,14 @@ static void note_dead_letter(struct locks *l, struct slice key)
 		l->states_known = false;
 }
 
+/* A new grant has its time in the store. */
+static bool is_renewal(const struct request *req, const struct reply *reply)
+{
+	return reply->code == 0 && !reply->wrote &&
+	       (req->op == OP_LOCK ||
+		(req->op == OP_TAKE && reply->nitems != 0));
+}
+
 /* True if it had to pass over damage. */
 static bool execute(struct locks *l, const struct request *req,
 		    struct reply *reply)
@@ -141,6 +154,9 @@ static bool execute(struct locks *l, const struct request *req,
 	}
 	if (reply->code == 0 && reply->job.moved)
 		note_dead_letter(l, reply->job.dead);
+	if (l->holders != NULL && is_renewal(req, reply) &&
+	    holders_flag(l->holders, req->changes[0].value) == 0)
+		holders_note_renewal(l->holders);
 	return req->op != OP_PUSH && own.job.lenient;
 }
 
@@ -156,19 +172,46 @@ static struct lease *hold(struct locks *l, struct slice name,
 	if (lock != NULL)
 		lock->held = lease_assign(&l->leases, lock, holder) &&
 			     lease_schedule(&l->leases, lock, until_ms);
-	if (lock != NULL && lock->held)
+	if (lock != NULL && lock->held) {
+		lock->flag = 0;
+		lock->ends_ms = until_ms;
 		return lock;
+	}
 	l->damaged = true;
 	l->states_known = false;
 	return NULL;
 }
 
-/* The holder has its full time from now on. */
+static off_t flag_of(const struct locks *l, struct slice holder)
+{
+	return l->holders != NULL ? holders_flag(l->holders, holder) : 0;
+}
+
+/* The holder has so much time from now on, if it lives. */
 static struct lease *note_held(struct locks *l, struct slice name,
 			       struct slice holder, uint64_t now,
 			       uint64_t ttl_ms)
 {
-	return hold(l, name, holder, now + ttl_ms + LOCK_SLACK_MS);
+	uint64_t ends_ms = now + ttl_ms + LOCK_SLACK_MS;
+	off_t flag = flag_of(l, holder);
+	struct lease *lock = hold(l, name, holder, flag != 0 ? now : ends_ms);
+
+	if (lock != NULL) {
+		lock->flag = flag;
+		lock->ends_ms = ends_ms;
+	}
+	return lock;
+}
+
+/* At least so much of a stored lock's lease has passed under earlier servers.
+ */
+static uint64_t time_used(const struct locks *l, const struct lock_facts *lock,
+			  uint64_t wall_ms)
+{
+	if (l->holders == NULL || l->loaded || flag_of(l, lock->holder) != 0 ||
+	    wall_ms < lock->since_ms)
+		return 0;
+	return MIN(l->holders->unrenewed_ms, wall_ms - lock->since_ms);
 }
 
 static struct lease *note_grant(struct locks *l, struct slice name,
@@ -216,11 +259,13 @@ static void learn_one(struct locks *l, const struct item *item, uint64_t now,
 	if (item->damaged || (lock != NULL && lock->held))
 		return;
 	facts = lock_read(item->value);
-	if (facts.holder.len != 0)
-		note_held(l, item->key, facts.holder, now, facts.ttl_ms);
-	else
+	if (facts.holder.len == 0)
 		hold(l, item->key, NOBODY,
 		     now + lock_wait_left_ms(&facts, wall_ms));
+	else if (time_used(l, &facts, wall_ms) > facts.ttl_ms + LOCK_SLACK_MS)
+		hold(l, item->key, facts.holder, now);
+	else
+		note_held(l, item->key, facts.holder, now, facts.ttl_ms);
 }
 
 /* Loads the next page of the store's locks. Pages overlap by one. */
@@ -533,11 +578,22 @@ static void push_delayed(struct locks *l, uint64_t now,
 
 /* ---- requests ---- */
 
+static void expire(struct locks *l, struct lease *lock, uint64_t now);
+
+static bool is_abandoned(const struct locks *l, const struct lease *lock)
+{
+	return lock != NULL && lock->held &&
+	       holders_is_dead(l->holders, lock->flag);
+}
+
 static void lock_one(struct locks *l, uint64_t now, const struct request *req,
 		     coord_reply_fn *fn, void *arg)
 {
+	struct lease *lock = lease_find(&l->leases, req->changes[0].key);
 	struct reply reply;
 
+	if (req->token == 0 && is_abandoned(l, lock))
+		expire(l, lock, now);
 	execute(l, req, &reply);
 	if (reply.code == 0)
 		note_grant(l, req->changes[0].key, now, req);
@@ -802,10 +858,16 @@ static void expire_leases(struct locks *l, uint64_t now)
 
 	while ((lock = leases_due(&l->leases, now)) != NULL && l->budget > 0) {
 		spend(l, 1);
-		if (lock->held)
-			expire(l, lock, now);
-		else
+		if (!lock->held) {
 			lease_drop(&l->leases, lock);
+		} else if (now >= lock->ends_ms || is_abandoned(l, lock)) {
+			expire(l, lock, now);
+		} else if (!lease_schedule(
+				   &l->leases, lock,
+				   MIN(now + PROBE_MS, lock->ends_ms))) {
+			lock->held = false;
+			l->damaged = true;
+		}
 	}
 	l->backlog = lock != NULL;
 }

@@ -3,8 +3,8 @@
  *
  * That a lock is held is in the store (ops/lock.c). All that is here is in the
  * memory of the one who decides requests, and counts elapsed time. Who begins
- * to decide knows nothing of it and grants each holder its full time again;
- * those who wait ask again.
+ * to decide knows nothing of it and grants each holder its full time again,
+ * unless fs/holders.h knows better; those who wait ask again.
  *
  * A request for a lock that another has stays open: it is answered when its
  * turn comes, or after wait_ms with KV_ECONDITION. Its place is kept for a
@@ -40,9 +40,10 @@ struct locks {
 	/* Carries a request out on the store, at once. */
 	void (*run)(void *arg, const struct request *req, struct reply *reply);
 	void *arg;
-	struct leases leases;	/* held, or jobs that were tried */
-	struct waiters waiters; /* for a lock by name, for a job by prefix */
-	bool known;		/* those that the store has are in the table */
+	struct holders *holders; /* of an on-demand server; else NULL */
+	struct leases leases;	 /* held, or jobs that were tried */
+	struct waiters waiters;	 /* for a lock by name, for a job by prefix */
+	bool known;		 /* those that the store has are in the table */
 	bool damaged; /* some could not be read: each tick looks again */
 	bool closed;  /* nobody is to wait any more */
 	bool loading; /* the first pass over the store's locks is under way */

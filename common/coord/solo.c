@@ -266,6 +266,7 @@ struct coord *solo_new(struct store *store, const struct solo_options *options)
 		solo->random = 1;
 	executor_init(&solo->coord.exec, &executor_ops);
 	locks_init(&solo->locks, run_lock, solo);
+	solo->locks.holders = options->holders;
 	store_watch(store, key_changed, solo);
 	return &solo->coord;
 }

@@ -261,8 +261,7 @@ static int fs_file_new(struct fs_pool *pool, int fd, int flags,
 struct posix_fs {
 	struct fs fs;
 	const char *path; /* of the locked directory; NULL: none is */
-	int dir;	  /* it */
-	int lock;	  /* its file "lock"; -1: it has none */
+	struct fs_locks locks;
 	struct fs_pool pool;
 };
 
@@ -297,14 +296,14 @@ static int find(struct fs *fs, const char *path, struct place *at)
 	    (path[n] != '/' && path[n] != '\0'))
 		return 0;
 	path += n + strspn(path + n, "/");
-	*at = (struct place){.dir = p->dir, .name = *path ? path : "."};
+	*at = (struct place){.dir = p->locks.dir, .name = *path ? path : "."};
 	slash = strchr(path, '/');
 	if (slash == NULL)
 		return 0;
 	parent = strndup(path, (size_t)(slash - path));
 	if (parent == NULL)
 		return -ENOMEM;
-	at->dir = openat(p->dir, parent,
+	at->dir = openat(p->locks.dir, parent,
 			 O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	free(parent);
 	at->name = slash + 1;
@@ -798,58 +797,104 @@ static void posix_unlock(struct fs *fs)
 {
 	struct posix_fs *p = (struct posix_fs *)fs;
 
-	if (p->lock >= 0)
-		close(p->lock);
-	if (p->dir >= 0)
-		close(p->dir);
+	/* In this order: the next writer needs the file once it has the
+	 * directory. */
+	if (p->locks.file >= 0)
+		close(p->locks.file);
+	if (p->locks.dir >= 0)
+		close(p->locks.dir);
 	free(p);
 }
 
-/* Locks p->lock, which its previous owner may have replaced meanwhile. */
+/* Locks p->locks.file, which its previous owner may have replaced meanwhile. */
 static int take_lock(const struct posix_fs *p, int how)
 {
 	struct stat held, named;
 
-	if (flock(p->lock, how | LOCK_NB) != 0)
-		return errno == EWOULDBLOCK && is_shared(p->lock) ? -ETXTBSY
-								  : -errno;
-	return fstat(p->lock, &held) == 0 &&
-			       fstatat(p->dir, "lock", &named, 0) == 0 &&
+	if (flock(p->locks.file, how | LOCK_NB) != 0)
+		return errno == EWOULDBLOCK && is_shared(p->locks.file)
+			       ? -ETXTBSY
+			       : -errno;
+	return fstat(p->locks.file, &held) == 0 &&
+			       fstatat(p->locks.dir, "lock", &named, 0) == 0 &&
 			       held.st_ino != named.st_ino
 		       ? -EWOULDBLOCK
 		       : 0;
 }
 
-/* 0 or -errno; p has what was opened. */
-static int lock_file(struct posix_fs *p, const char *owner)
+static const struct fs_locks *posix_locks(struct fs *fs)
 {
+	return &((struct posix_fs *)fs)->locks;
+}
+
+/* Any other failure: this file system locks files only. */
+static bool is_busy(int dir, int how)
+{
+	return flock(dir, how | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+}
+
+static bool allows_company(const struct fs_locks *l)
+{
+	return l->file >= 0 && !is_shared(l->file) &&
+	       fs_volume_is_local(l->dir);
+}
+
+/* 0 or -errno; p has what was opened. A reader creates no lock file. */
+static int lock_to_read(struct posix_fs *p, enum fs_company company)
+{
+	struct fs_locks *l = &p->locks;
+
+	l->file = open_file(l->dir, "lock", O_RDONLY);
+	l->beside = company == FS_BESIDE && allows_company(l) &&
+		    take_lock(p, LOCK_SH) == 0 && sharing_begin_reader(l);
+	if (l->beside)
+		return 0;
+	if (is_busy(l->dir, LOCK_SH))
+		return -EWOULDBLOCK;
+	if (l->file < 0)
+		return l->file == -ENOENT ? 0 : l->file;
+	return is_shared(l->file) && sharing_has_writer(l)
+		       ? -ETXTBSY
+		       : take_lock(p, LOCK_SH);
+}
+
+static int lock_to_write(struct posix_fs *p, const char *owner,
+			 enum fs_company company)
+{
+	struct fs_locks *l = &p->locks;
 	char text[FS_OWNER_MAX] = {0};
 	int r;
 
-	p->lock = owner != NULL ? open_or_make(p->dir, "lock", O_RDWR)
-				: open_file(p->dir, "lock", O_RDONLY);
-	if (p->lock == -ENOENT && owner == NULL)
-		return 0; /* nor does it make one */
-	if (p->lock < 0)
-		return p->lock;
-	r = take_lock(p, owner != NULL ? LOCK_EX : LOCK_SH);
-	if (r == 0 && owner != NULL && is_shared(p->lock)) {
-		p->lock = unshare_file(
-			&(struct place){.dir = p->dir, .name = "lock"},
-			p->lock);
-		r = p->lock < 0 ? p->lock : take_lock(p, LOCK_EX);
+	if (is_busy(l->dir, LOCK_EX))
+		return -EWOULDBLOCK;
+	l->file = open_or_make(l->dir, "lock", O_RDWR);
+	if (l->file >= 0 && is_shared(l->file)) {
+		r = take_lock(p, LOCK_EX);
+		if (r != 0)
+			return r;
+		l->file = unshare_file(
+			&(struct place){.dir = l->dir, .name = "lock"},
+			l->file);
 	}
-	if (r != 0 || owner == NULL)
+	if (l->file < 0)
+		return l->file;
+	l->beside = company == FS_BESIDE && allows_company(l) &&
+		    sharing_begin_writer(l);
+	r = take_lock(p, l->beside ? LOCK_SH : LOCK_EX);
+	if (r == -EWOULDBLOCK && company == FS_AFTER && allows_company(l))
+		r = take_lock(p, LOCK_SH);
+	if (r != 0)
 		return r;
 	/* Without it, on a full disk, the lock holds as well. Nor is it synced:
 	 * it matters only while this process lives. */
 	snprintf(text, sizeof(text), "%s", owner);
-	(void)!pwrite(p->lock, text, sizeof(text), 0);
+	(void)!pwrite(l->file, text,
+		      company == FS_BESIDE ? FS_NOTE_AT : sizeof(text), 0);
 	return 0;
 }
 
 static int posix_lock(struct fs *fs, const char *path, const char *owner,
-		      struct fs **out)
+		      enum fs_company company, struct fs **out)
 {
 	static const struct fs_ops ops = {
 		.open = posix_open,
@@ -865,10 +910,11 @@ static int posix_lock(struct fs *fs, const char *path, const char *owner,
 		.disable_cow = posix_disable_cow,
 		.needs_reserve = posix_needs_reserve,
 		.reserve = posix_reserve,
+		.locks = posix_locks,
 		.unlock = posix_unlock,
 	};
 	struct posix_fs *p = malloc(sizeof(*p) + strlen(path) + 1);
-	int how = (owner != NULL ? LOCK_EX : LOCK_SH) | LOCK_NB, r = 0;
+	int r;
 
 	(void)fs;
 	if (p == NULL)
@@ -877,19 +923,16 @@ static int posix_lock(struct fs *fs, const char *path, const char *owner,
 	*p = (struct posix_fs){
 		.fs = {&ops},
 		.path = (const char *)(p + 1),
-		.dir = -1,
-		.lock = -1,
+		.locks = {.dir = -1, .file = -1},
 		.pool = {.mutex = PTHREAD_MUTEX_INITIALIZER,
 			 .reopen = posix_reopen},
 	};
-	p->dir = open_dir(&(struct place){.dir = AT_FDCWD, .name = path});
-	if (p->dir < 0)
-		r = p->dir;
-	else if (flock(p->dir, how) != 0 && errno == EWOULDBLOCK)
-		r = -EWOULDBLOCK;
-	/* Any other failure: this file system locks files only. */
-	if (r == 0)
-		r = lock_file(p, owner);
+	p->locks.dir = open_dir(&(struct place){.dir = AT_FDCWD, .name = path});
+	if (p->locks.dir < 0)
+		r = p->locks.dir;
+	else
+		r = owner != NULL ? lock_to_write(p, owner, company)
+				  : lock_to_read(p, company);
 	if (r != 0) {
 		posix_unlock(&p->fs);
 		return r;

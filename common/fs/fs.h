@@ -65,6 +65,13 @@ struct fs_inode {
 	uint64_t subvolume;  /* differs in a btrfs snapshot */
 };
 
+/* Whether a lock excludes the readers of snapshots; see sharing.h. */
+enum fs_company {
+	FS_ALONE,
+	FS_BESIDE, /* where the directory allows that; else as FS_ALONE */
+	FS_AFTER,  /* a writer that admits none, but waits for none either */
+};
+
 struct fs_ops {
 	int (*open)(struct fs *fs, const char *path, int flags,
 		    struct file **out);
@@ -88,9 +95,10 @@ struct fs_ops {
 	bool (*needs_reserve)(struct fs *fs, const char *dir);
 	int (*reserve)(struct fs *fs, const char *dir, uint64_t size,
 		       struct file **out);
-	/* See fs_lock(). Both are NULL where nobody else can be. */
+	/* See fs_lock(). They are NULL where nobody else can be. */
 	int (*lock)(struct fs *fs, const char *dir, const char *owner,
-		    struct fs **out);
+		    enum fs_company company, struct fs **out);
+	const struct fs_locks *(*locks)(struct fs *fs);
 	void (*unlock)(struct fs *fs);
 };
 
@@ -257,19 +265,22 @@ static inline bool fs_same(const struct fs_identity *a,
  *
  * DIR/lock is locked as well, because a network file system may know locks of
  * files only; deleting it unlocks nothing. The owner's text, shorter than
- * FS_OWNER_MAX, is what is in it.
+ * FS_OWNER_MAX, is what is in it. Every owner that does not ask for FS_BESIDE,
+ * of any release, also zeroes the byte at FS_NOTE_AT.
  *
  * A file there that has other hard links is replaced by a private copy when it
  * is opened for writing. -ETXTBSY: the directory is free, but shares its files
  * with one that is locked.
  */
 #define FS_OWNER_MAX 512u
+#define FS_NOTE_AT (FS_OWNER_MAX - 1)
 #define LOCK_RETRY_MS 10 /* between attempts at a lock of another process */
 
 static inline MUST_CHECK int fs_lock(struct fs *fs, const char *dir,
-				     const char *owner, struct fs **out)
+				     const char *owner, enum fs_company company,
+				     struct fs **out)
 {
-	return fs->ops->lock(fs, dir, owner, out);
+	return fs->ops->lock(fs, dir, owner, company, out);
 }
 
 /* Ends the lock and *fs; close its files first. Does nothing to NULL and to a

@@ -15,6 +15,18 @@
 struct file;
 struct statfs;
 
+/* The descriptors of a locked directory. */
+struct fs_locks {
+	int dir;
+	int file; /* DIR/lock; -1: it has none */
+	bool beside;
+};
+
+/* sharing.c, once DIR/lock is locked. False: it cannot be FS_BESIDE now. */
+bool sharing_begin_reader(const struct fs_locks *l);
+bool sharing_begin_writer(const struct fs_locks *l);
+bool sharing_has_writer(const struct fs_locks *l);
+
 /* fs_discard.c: close(2); see fs_discard.h. */
 void fs_close_gradually(int fd);
 
@@ -25,6 +37,8 @@ struct fs_inode fs_inode_of(int fd);
 uint64_t fs_volume_room(const struct statfs *st);
 void fs_volume_disable_cow(int dir);
 bool fs_volume_needs_reserve(int dir);
+/* Whether all its users share this kernel's locks and page cache. */
+bool fs_volume_is_local(int dir);
 int fs_volume_allocate(int fd, uint64_t off, uint64_t len); /* fallocate(2) */
 /* See file_open_again(). A descriptor, or -errno. */
 int fs_volume_open_again(int fd);

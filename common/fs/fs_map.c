@@ -15,6 +15,7 @@
  */
 #include "fs/fs_impl.h"
 
+#include "base/process.h"
 #include "fs/fs.h"
 
 #include <errno.h>
@@ -277,7 +278,8 @@ static bool are_resident(char *first_page, size_t pages)
 {
 	unsigned char resident[PROBE_PAGES];
 
-	if (mincore(first_page, pages * page_size, resident) != 0)
+	if (process_is_filtered() ||
+	    mincore(first_page, pages * page_size, resident) != 0)
 		return are_present(first_page, pages);
 	for (size_t i = 0; i < pages; i++)
 		if (!(resident[i] & 1))

@@ -22,6 +22,7 @@
 /* Debian 12's <linux/magic.h> lacks these. */
 #define BCACHEFS_MAGIC 0xca451a4eU
 #define OCFS2_MAGIC 0x7461636fU
+#define ZFS_MAGIC 0x2fc12fc1U
 
 /* The inode number of the initial user namespace. */
 #define USER_NS_INITIAL 0xeffffffdU
@@ -81,6 +82,23 @@ static uint32_t type_of(int fd)
 	struct statfs st;
 
 	return fstatfs(fd, &st) == 0 ? (uint32_t)st.f_type : 0;
+}
+
+bool fs_volume_is_local(int dir)
+{
+	switch (type_of(dir)) {
+	case BCACHEFS_MAGIC:
+	case BTRFS_SUPER_MAGIC:
+	case EXT4_SUPER_MAGIC:
+	case F2FS_SUPER_MAGIC:
+	case OVERLAYFS_SUPER_MAGIC:
+	case TMPFS_MAGIC:
+	case XFS_SUPER_MAGIC:
+	case ZFS_MAGIC:
+		return true;
+	default:
+		return false;
+	}
 }
 
 void fs_volume_disable_cow(int dir)

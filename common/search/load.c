@@ -190,6 +190,28 @@ static bool is_usable(const struct load_job *j, const struct part *p)
 		slice_eq(p->attached_with, buf_slice(&e->attached_with)));
 }
 
+/* Whether it covers records that were written after the view. */
+static bool is_ahead(const struct log_view *view, const struct part *p)
+{
+	for (const struct extent *x = p->extents; x < p->extents + p->nextents;
+	     x++) {
+		bool is_newer = true;
+
+		for (unsigned slot = 0; slot < view->n; slot++) {
+			const struct view_segment *vs = &view->segments[slot];
+
+			if (vs->seg == NULL || vs->number < x->number)
+				continue;
+			if (vs->number == x->number && x->to > vs->durable)
+				return true;
+			is_newer = false;
+		}
+		if (is_newer)
+			return true;
+	}
+	return false;
+}
+
 /* Adds the part to the list, or deletes it. One that cannot be opened now
  * stays. */
 static void open_part(struct load_job *j, uint64_t id, const char *path)
@@ -209,6 +231,8 @@ static void open_part(struct load_job *j, uint64_t id, const char *path)
 			bound += bind_extent(j, &p->extents[i]);
 		if (bound == 0)
 			j->parts = p->next;
+		if (j->home.is_snapshot && is_ahead(j->view, p))
+			r = KV_EUNAVAILABLE;
 	}
 	if (bound != 0) {
 		file_unpin(file, path);

@@ -186,6 +186,13 @@ struct segment_index *segment_index_hold(struct segment_index *ix)
 	return ix;
 }
 
+int segment_pin(const struct segment *seg)
+{
+	int r = file_pin(seg->file);
+
+	return r == 0 && seg->index != NULL ? file_pin(seg->index->file) : r;
+}
+
 void segment_prepare_delete(const struct segment *seg)
 {
 	file_prepare_delete(seg->file, seg->mapped);

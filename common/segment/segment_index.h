@@ -44,6 +44,8 @@ MUST_CHECK int segment_index_map(struct segment_index *ix,
 				 const struct segment *seg);
 /* It then takes one more call to close it. */
 struct segment_index *segment_index_hold(struct segment_index *ix);
+/* file_pin() for the segment and its index. 0 or -errno. */
+MUST_CHECK int segment_pin(const struct segment *seg);
 /* file_prepare_delete() for the segment and its index. */
 void segment_prepare_delete(const struct segment *seg);
 void segment_index_close(struct segment_index *ix); /* NULL is allowed */

@@ -4,15 +4,17 @@
 #include "serve/on_demand.h"
 
 #include "base/clock.h"
+#include "base/process.h"
 #include "coord/coord.h"
+#include "fs/flags.h"
 #include "serve/session/session.h"
-#include "store/flags.h"
 #include "store/store.h"
 
 #include <sys/param.h>
 #include <sys/stat.h>
 
 #define TICK_MS 50u
+#define UNIT_TICKS 5u
 
 /* Shorter than an older kv-serve waits for the lock. A store that is slow to
  * open stays open for longer. */
@@ -29,6 +31,8 @@
  * for a minute. */
 #define BUSY_LISTEN_MS 30000u
 #define BUSY_MAX_MS 50000u
+/* A unit that stops waits less for requests, which clients repeat. */
+#define STOP_MS 2000u
 
 /* Closing a listener resets the connections in its backlog, whose clients could
  * not tell whether their write was applied. After shutdown(2), Linux refuses
@@ -81,10 +85,13 @@ static bool keep_listening(struct on_demand *d)
 }
 
 /* Whether stopping would cut a request or a scan short. */
-static bool is_busy(const struct hub *hub)
+static bool is_busy(const struct on_demand *d, uint64_t waited)
 {
+	const struct hub *hub = d->hub;
 	const struct session *s;
 
+	if (waited >= STOP_MS && !dir_flag_is_up(d->dir, DIR_WANTED))
+		return store_has_scans(hub->store);
 	TAILQ_FOREACH (s, &hub->sessions.all, all)
 		if (s->pipeline.stall != STALL_BLOCK &&
 		    (s->pipeline.stall != STALL_NONE ||
@@ -97,7 +104,7 @@ static void hand_over(struct on_demand *d)
 {
 	uint64_t now = clock_monotonic_ms();
 	uint64_t waited = now - d->leaving_since_ms;
-	bool busy = waited < BUSY_MAX_MS && is_busy(d->hub);
+	bool busy = waited < BUSY_MAX_MS && is_busy(d, waited);
 
 	if (busy || d->listener->open)
 		d->due_ms = now + HANDOVER_MS;
@@ -105,6 +112,14 @@ static void hand_over(struct on_demand *d)
 		stop_listening(d);
 	if (now >= d->due_ms)
 		d->stop(d->listener->arg);
+}
+
+/* A unit has stopped only when its cgroup is empty. A server that started after
+ * the unit's SIGTERM would keep it from that while others use the store. */
+static bool outlives_unit(struct on_demand *d)
+{
+	return ++d->ticks % UNIT_TICKS == 0 &&
+	       process_cgroup_has_only("kv-serve");
 }
 
 static void on_tick(uv_timer_t *timer)
@@ -115,7 +130,8 @@ static void on_tick(uv_timer_t *timer)
 	const char *why;
 
 	if (d->leaving || dir_flag_is_up(d->dir, DIR_WANTED) ||
-	    !keep_listening(d) || store_failed(d->hub->store, &why) != 0) {
+	    outlives_unit(d) || !keep_listening(d) ||
+	    store_failed(d->hub->store, &why) != 0) {
 		on_demand_leave(d);
 		hand_over(d);
 	} else if (counts->sessions != 0 || counts->accepted != d->accepted ||

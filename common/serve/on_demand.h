@@ -1,7 +1,8 @@
 /*
  * on_demand.h - decides when a server that a client has started ends: when it
- * is idle, when an explicit kv-serve wants the store, or when its socket was
- * removed. It is for a solo server with one event loop.
+ * is idle, when an explicit kv-serve wants the store, when the rest of its unit
+ * has ended, or when its socket was removed. It is for a solo server with one
+ * event loop.
  */
 #ifndef SERVE_ON_DEMAND_H
 #define SERVE_ON_DEMAND_H
@@ -21,6 +22,7 @@ struct on_demand {
 	uint64_t accepted; /* connections, as of the last tick */
 	uint64_t due_ms;   /* the end of the idle time, or of the handover */
 	uint64_t leaving_since_ms;
+	unsigned ticks;
 	bool leaving;
 };
 

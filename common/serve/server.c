@@ -12,6 +12,9 @@
 #include "base/memory_budget.h"
 #include "coord/mirror/mirror.h"
 #include "coord/quorum/quorum.h"
+#include "fs/flags.h"
+#include "fs/holders.h"
+#include "fs/sharing.h"
 #include "proto/resp/channels.h"
 #include "proto/resp/resp.h"
 #include "proto/resp/script/scripts.h"
@@ -76,6 +79,7 @@ struct server {
 	struct hub *hub; /* the first */
 	struct listener tcp[INET_LIST_MAX], local;
 	size_t ntcp;
+	struct holders holders;
 	struct on_demand demand; /* in use if it has a hub */
 	uv_timer_t grace;
 	uv_signal_t on_term, on_int, on_hup;
@@ -393,13 +397,17 @@ static int open_cluster_node(struct server *server)
 static int open_coordinator(struct server *server)
 {
 	const struct server_options *o = &server->options;
-	struct solo_options solo = {o->debug_seed, o->debug_rate};
+	struct solo_options solo = {o->debug_seed, o->debug_rate, NULL};
 
 	if (o->node != NULL)
 		return open_cluster_node(server);
 	if (o->rados != NULL)
 		return front_end_open(&server->front_end, server->hub, o,
 				      server->store, &server->coord);
+	if (o->demand_fd != 0) {
+		solo.holders = &server->holders;
+		holders_open(solo.holders, server->fs, o->dir);
+	}
 	server->coord = solo_new(server->store, &solo);
 	return server->coord != NULL ? 0 : err_set(KV_ENOMEM, "out of memory");
 }
@@ -561,7 +569,7 @@ static int open_listeners(struct server *server)
 		r = describe_listeners(server);
 	if (r != 0)
 		return r;
-	if (o->socket == NULL && o->dir != NULL)
+	if ((o->socket == NULL && o->dir != NULL) || o->demand_fd != 0)
 		fs_adopt(server->socket);
 	if (!o->no_port)
 		listener_address(server->tcp, tcp, sizeof(tcp));
@@ -641,6 +649,8 @@ static int open_store(struct server *server)
 		.lock_timeout_ms = server->options.demand_fd != 0
 					   ? DEMAND_LOCK_MS
 					   : LOCK_TIMEOUT_MS,
+		.company =
+			server->options.demand_fd != 0 ? FS_BESIDE : FS_AFTER,
 		.replicated = node != NULL && !node->masterless,
 		.registers = node != NULL && node->masterless,
 		.address = server->store_address,
@@ -726,6 +736,7 @@ static int open_all(struct server *server)
 			.dir = server->options.demand_fd,
 			.stop = stop,
 		};
+		dir_flags_lower(fs_flags(server->fs), DIR_OPENING, 1);
 		on_demand_start(&server->demand,
 				clock_monotonic_ms() - began_ms);
 	}
@@ -857,6 +868,7 @@ int server_close(struct server *server)
 		r = store_close(server->store);
 	disk_watch_stop(&server->info.disk);
 	search_free(server->store_options.secondary);
+	holders_close(&server->holders);
 	fs_unlock(server->fs);
 	users_close(server->users);
 	tls_server_close(server->tls);

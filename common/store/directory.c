@@ -211,8 +211,8 @@ int directory_prepare(struct fs *fs, const char *dir,
 	if (r == -ENOENT || r == -ENOTDIR)
 		return err_set(KV_EUNREACHABLE,
 			       "'%s' is not a store: no such "
-			       "directory",
-			       dir);
+			       "directory%s",
+			       dir, r == -ENOENT ? STORE_HOW_TO_CREATE : "");
 	if (r != 0)
 		return err_sys(-r, "cannot read '%s'", dir);
 	if (c.is_front_end && options->front_end)
@@ -382,7 +382,8 @@ int directory_identify(struct store *s, bool has_segments)
 		r = err_set(KV_EDAMAGED,
 			    "'%s' contains segments but no kv.format", s->dir);
 	} else if (!s->options.create || s->options.read_only) {
-		r = err_set(KV_EUNREACHABLE, "'%s' is not a store", s->dir);
+		r = err_set(KV_EUNREACHABLE,
+			    "'%s' is not a store" STORE_HOW_TO_CREATE, s->dir);
 	} else {
 		r = format_create(s, path);
 	}
@@ -395,7 +396,8 @@ int directory_remove(struct store *s, const struct buf *names)
 	NAMES_FOREACH (name, names) {
 		int r = directory_unlink(s->fs, s->dir, name);
 
-		if (r != 0 && r != -ENOENT)
+		/* In a sticky directory, it is left to the user who made it. */
+		if (r != 0 && r != -ENOENT && r != -EPERM)
 			return err_sys(-r, "cannot remove '%s/%s'", s->dir,
 				       name);
 	}

@@ -2,12 +2,13 @@
  * lock.c - one owner at a time, and how to find it.
  *
  * The directory itself is locked (fs_lock()) as long as the store is open:
- * exclusively by a writer, shared by readers. A writer's pid stands in
+ * see fs/sharing.h. A writer's pid stands in
  * DIR/lock, and on a second line the address that it serves the store at, if it
  * does. Without that file the lock holds as well, and a server is still found
  * by the socket that it usually has.
  */
 #include "base/clock.h"
+#include "fs/flags.h"
 #include "store/store_internal.h"
 
 #include <errno.h>
@@ -28,7 +29,7 @@ static void read_owner(struct fs *fs, const char *dir, char *text)
 static bool has_writer(struct fs *fs, const char *dir)
 {
 	struct fs *locked;
-	int r = fs_lock(fs, dir, NULL, &locked);
+	int r = fs_lock(fs, dir, NULL, FS_ALONE, &locked);
 
 	if (r == 0)
 		fs_unlock(locked);
@@ -81,8 +82,8 @@ int store_lock(struct fs **out, const char *dir,
 		return 0;
 	snprintf(owner, sizeof(owner), "%ld\n%s\n", (long)getpid(),
 		 options->address != NULL ? options->address : "");
-	while ((r = fs_lock(fs, dir, options->read_only ? NULL : owner, out)) ==
-		       -EWOULDBLOCK ||
+	while ((r = fs_lock(fs, dir, options->read_only ? NULL : owner,
+			    options->company, out)) == -EWOULDBLOCK ||
 	       r == -ETXTBSY) {
 		struct timespec pause = {.tv_nsec = LOCK_RETRY_MS * 1000000L};
 
@@ -91,9 +92,14 @@ int store_lock(struct fs **out, const char *dir,
 					     : refuse(fs, dir);
 		nanosleep(&pause, NULL);
 	}
-	return r == 0 ? 0
-		      : err_sys(-r, "cannot lock '%s' through its 'lock' file",
-				dir);
+	if (r != 0)
+		return err_sys(-r, "cannot lock '%s' through its 'lock' file",
+			       dir);
+	if (!options->read_only && fs_is_beside(*out))
+		(void)dir_flag_raise(fs_flags(*out), options->address != NULL
+							     ? DIR_OPENING
+							     : DIR_EMBEDDED);
+	return 0;
 }
 
 /* The second line of what the owner says. */

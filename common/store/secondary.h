@@ -83,6 +83,7 @@ struct secondary_home {
 	uint64_t store_id;
 	uint64_t reserve; /* disk space that it must leave to the store */
 	bool writable;	  /* false: it must not even try */
+	bool is_snapshot; /* other processes may have indexed more of the log */
 };
 
 struct secondary_home store_secondary_home(const struct store *s);

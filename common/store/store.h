@@ -70,6 +70,9 @@ struct store_options {
 	unsigned group_large;
 	unsigned lock_timeout_ms; /* wait this long for another owner */
 	bool read_only;		  /* shares the lock with other readers */
+	/* With FS_BESIDE, a read_only store is a snapshot (open/reader.h), and
+	 * KV_ELOCKED may also mean that it has to be opened again. */
+	enum fs_company company;
 	bool unlocked;	/* read_only, beside a writer: store_check() only */
 	bool create;	/* make the directory and an empty store */
 	bool salvaging; /* it may have SALVAGE_MARKER */
@@ -296,6 +299,9 @@ bool store_give_room(struct store *s);
 /* The sync of the group that holds the last write is to fail as a dying disk
  * would; for tests of the failed-sync procedure. */
 void store_inject_sync_failure(struct store *s);
+
+#define STORE_HOW_TO_CREATE \
+	"; create it with a write, such as 'kv-set KEY VALUE'"
 
 /* The usual name of a server's socket, in the store's directory. */
 #define STORE_SOCKET "kv.sock"

@@ -21,6 +21,7 @@
 #define STORE_STORE_INTERNAL_H
 
 #include "base/arena.h"
+#include "fs/sharing.h"
 #include "segment/segment_index.h"
 #include "store/compression.h"
 #include "store/copies.h"
@@ -172,6 +173,19 @@ struct store {
 	uint64_t rollbacks;  /* changes when uncommitted writes may be lost */
 	struct arena memory; /* of the last request and its reply */
 };
+
+/* Whether another process may be writing; see open/reader.h. */
+static inline bool store_is_snapshot(const struct store *s)
+{
+	return s->options.read_only && fs_is_beside(s->fs);
+}
+
+/* An offset in a segment, as one number for fs_publish(). */
+static inline uint64_t log_position(uint64_t number, uint64_t offset)
+{
+	return number <= UINT32_MAX ? number << 30 | offset / RECORD_ALIGN
+				    : FS_POSITION_MAX;
+}
 
 /* Wall clock. */
 uint64_t store_now(const struct store *s);

@@ -5,6 +5,7 @@
 #include "serve/os/worker.h"
 
 #include "base/err.h"
+#include "base/process.h"
 #include "base/thread.h"
 
 #include <assert.h>
@@ -46,7 +47,7 @@ static void lengthen_slice(void)
 		  .nice = getpriority(PRIO_PROCESS, 0),
 		  .runtime_ns = 50000000};
 
-	if (sched_getscheduler(0) == SCHED_OTHER)
+	if (!process_is_filtered() && sched_getscheduler(0) == SCHED_OTHER)
 		(void)syscall(SYS_sched_setattr, 0, &attr, 0);
 }
 

@@ -476,6 +476,27 @@ static void switch_end(struct store *s, struct compaction *c)
 
 /* RELEASE */
 
+/* Renames a victim's file, but deletes it (-ENOENT) if a reader may have it
+ * open. That is known only when it has lost its name. Until then it must not be
+ * a spare, which the next owner would adopt if this one were killed. */
+static int rename_unless_read(struct fs *fs, const char *from, const char *to)
+{
+	char *tmp;
+	int r;
+
+	if (!fs_is_shared(fs))
+		return fs_rename(fs, from, to);
+	if (asprintf(&tmp, "%s.tmp", to) < 0)
+		return -ENOMEM;
+	r = fs_rename(fs, from, tmp);
+	if (r == 0 && (fs_has_readers(fs) || fs_rename(fs, tmp, to) != 0)) {
+		r = fs_unlink(fs, tmp);
+		r = r == 0 ? -ENOENT : r;
+	}
+	free(tmp);
+	return r;
+}
+
 /* Makes a spare of the segment's file, if one is wanted and it fits. */
 static int recycle(struct store *s, struct compaction *c,
 		   const struct segment *seg)
@@ -495,13 +516,13 @@ static int recycle(struct store *s, struct compaction *c,
 	spare->size = seg->mapped;
 	r = path == NULL || spare->path == NULL
 		    ? -ENOMEM
-		    : fs_rename(s->fs, path, spare->path);
+		    : rename_unless_read(s->fs, path, spare->path);
 	free(path);
 	if (r == 0)
 		c->nspares++;
 	else
 		free(spare->path);
-	return r == -ENOENT ? 0 : r; /* an earlier try got that far */
+	return r == -ENOENT ? 0 : r; /* also if an earlier try got that far */
 }
 
 static int release_run(struct store *s, struct compaction *c)

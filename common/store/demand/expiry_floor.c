@@ -10,7 +10,8 @@
  * disk, and recovery lists the directory anyway.
  *
  * A floor ahead of the clock would also expire new keys early. So a writer that
- * finds one first logs tombstones for all keys up to it, and removes it.
+ * finds one first logs tombstones for all keys up to it, and removes it. A
+ * writer that is already running would not find it, so its readers create none.
  */
 #include "store/demand/demand.h"
 
@@ -24,7 +25,7 @@ void store_raise_expiry_floor(struct store *s)
 	if (ms <= s->keys.expiry_floor)
 		return;
 	s->keys.expiry_floor = ms;
-	if (!codec_is_old(s->ident.format))
+	if (!codec_is_old(s->ident.format) && fs_published(s->fs) == 0)
 		(void)directory_move_marker(s, FLOOR_PREFIX, ms);
 }
 

@@ -65,6 +65,7 @@ struct secondary_home store_secondary_home(const struct store *s)
 		.dir = s->dir,
 		.store_id = s->ident.id,
 		.reserve = 2 * s->options.segment_max,
+		.is_snapshot = store_is_snapshot(s),
 		.writable =
 			!codec_is_old(s->ident.format) && !s->options.unlocked,
 	};

@@ -22,9 +22,11 @@
 #include "segment/walk.h"
 #include "store/compact/reclaim.h"
 #include "store/live/liveness.h"
+#include "store/open/reader.h"
 #include "store/replica/replica.h"
 #include "store/secondary.h"
 #include "store/write/compression.h"
+#include "store/write/flush.h"
 
 #include <bsd/stdlib.h>
 #include <errno.h>
@@ -65,7 +67,8 @@ static void found_name(void *arg, const char *name)
 		else
 			buf_append(&f->indexes, name, len + 1);
 	} else if (len > 4 && strcmp(name + len - 4, ".tmp") == 0) {
-		buf_append(&f->leftovers, name, len + 1);
+		if (!reader_may_write(name) || !fs_has_readers(f->store->fs))
+			buf_append(&f->leftovers, name, len + 1);
 	} else if (strcmp(name, IMPORT_DIR) == 0) {
 		f->incoming = true;
 	} else if (strcmp(name, IMPORT_MARKER) == 0) {
@@ -140,6 +143,8 @@ static int open_segments(struct store *s, const struct found *found)
 			segment_free(seg);
 			return r;
 		}
+		if (store_is_snapshot(s) && (r = reader_keep_segment(seg)) != 0)
+			return r;
 		if (seg->header.number >= s->segs.next_number)
 			s->segs.next_number = seg->header.number + 1;
 		if (seg->header.base_version > s->commit.version)
@@ -191,7 +196,9 @@ static int find_end(struct store *s, struct segment *seg, bool *was_closed)
 	uint64_t from = seg->front != NULL ? segment_index_end(seg->front)
 					   : SEGMENT_RECORDS_AT;
 	struct tail tail;
-	int r = tail_find(seg, from, s->ident.replicated, &tail);
+	int r = store_is_snapshot(s)
+			? reader_find_tail(s, seg, from, &tail)
+			: tail_find(seg, from, s->ident.replicated, &tail);
 
 	if (r != 0)
 		return r;
@@ -220,6 +227,8 @@ static int open_index(struct store *s, struct segment *seg)
 				   segment_sealed(seg) ? &seg->index
 						       : &seg->front);
 
+	if (r == 0 && store_is_snapshot(s))
+		return reader_keep_segment(seg);
 	return r == KV_ENOTFOUND || r == KV_EDAMAGED ? 0 : r;
 }
 
@@ -232,7 +241,8 @@ static int settle_ends(struct store *s, bool *was_closed)
 		int r = 0;
 
 		if (segment_sealed(seg) ||
-		    (!retention_replays(s) && !segment_full(seg)))
+		    (!retention_replays(s) &&
+		     (!segment_full(seg) || store_is_snapshot(s))))
 			r = open_index(s, seg);
 		if (r == 0 && !segment_full(seg))
 			r = find_end(s, seg, was_closed);
@@ -326,6 +336,15 @@ static int update_format_file(struct store *s)
 		       : err_sys(-r, "cannot write '%s/kv.format'", s->dir);
 }
 
+static void publish_end(struct store *s)
+{
+	const struct segment *seg = s->segs.active;
+
+	fs_publish(s->fs,
+		   seg != NULL ? log_position(seg->header.number, seg->durable)
+			       : log_position(s->segs.next_number, 0));
+}
+
 static int recover_found(struct store *s, struct found *found)
 {
 	int r;
@@ -364,9 +383,11 @@ static int recover_found(struct store *s, struct found *found)
 	}
 	if (r == 0 && !s->options.read_only)
 		r = update_format_file(s);
-	if (r == 0 && !s->options.read_only)
-		store_infer_readers(s, found->count == 0);
-	return r;
+	if (r != 0 || s->options.read_only)
+		return r;
+	store_infer_readers(s, found->count == 0);
+	publish_end(s);
+	return 0;
 }
 
 static void found_release(struct found *found)
@@ -391,7 +412,27 @@ static int look(struct store *s, struct found *found)
 			       s->dir);
 	found->numbers = (void *)found->segments.data;
 	found->count = found->segments.len / sizeof(*found->numbers);
+	if (found->count != 0)
+		qsort(found->numbers, found->count, sizeof(*found->numbers),
+		      compare_numbers);
 	return 0;
+}
+
+/* A snapshot's result, good or bad, counts only if no segment has come or gone
+ * since they were listed. */
+static int confirm_listing(struct store *s, const struct found *found,
+			   int result)
+{
+	struct found again;
+	int r = look(s, &again);
+
+	if (r == 0 &&
+	    !slice_eq(buf_slice(&again.segments), buf_slice(&found->segments)))
+		r = err_set(KV_ELOCKED,
+			    "'%s' changed while it was being opened; try again",
+			    s->dir);
+	found_release(&again);
+	return r != 0 ? r : result;
 }
 
 /* Imports: one that was to be put in place is, the others go. */
@@ -438,9 +479,6 @@ static int try_recover(struct store *s, bool *outdated)
 	if (r == 0 && (found.marker || found.incoming))
 		r = settle_import(s, &found);
 	if (r == 0) {
-		if (found.count != 0)
-			qsort(found.numbers, found.count,
-			      sizeof(found.numbers[0]), compare_numbers);
 		orphans_to_leftovers(&found);
 		r = directory_identify(s, found.count != 0);
 	}
@@ -452,6 +490,8 @@ static int try_recover(struct store *s, bool *outdated)
 		    codec_is_old(s->ident.format);
 	if (r == 0 && !*outdated)
 		r = recover_found(s, &found);
+	if (store_is_snapshot(s))
+		r = confirm_listing(s, &found, r);
 	found_release(&found);
 	return r;
 }
@@ -595,6 +635,28 @@ static int recover(struct store **s, bool *freed)
 	return 0;
 }
 
+/* An upgrade must wait for the readers of format 1. And an error may be due to
+ * a writer that came and went, or to the descriptors and maps that a snapshot
+ * takes, so the reader tries again with writers locked out. */
+static int recover_snapshot(struct store **s, const char *dir)
+{
+	struct store_options alone = (*s)->options;
+	char why[ERR_TEXT_MAX];
+	bool freed;
+	int r = recover(s, &freed);
+
+	if (r == KV_ELOCKED || (r == 0 && !codec_is_old((*s)->ident.format)))
+		return r;
+	snprintf(why, sizeof(why), "%s", r != 0 ? err_text() : "");
+	if (r == 0)
+		store_free(*s);
+	alone.company = FS_ALONE;
+	r = store_open_unread(s, dir, &alone);
+	if (r == KV_ELOCKED && why[0] != '\0')
+		return err_set(r, "cannot read beside the writer: %s", why);
+	return r == 0 ? recover(s, &freed) : r;
+}
+
 int store_open(struct store **out, const char *dir,
 	       const struct store_options *options)
 {
@@ -602,7 +664,8 @@ int store_open(struct store **out, const char *dir,
 	int r = store_open_unread(out, dir, options);
 
 	if (r == 0)
-		r = recover(out, &freed);
+		r = store_is_snapshot(*out) ? recover_snapshot(out, dir)
+					    : recover(out, &freed);
 	if (freed) {
 		r = store_open_unread(out, dir, options);
 		if (r == 0)
@@ -666,8 +729,6 @@ static int vouch(struct store *s)
 static void index_active(struct store *s)
 {
 	const struct segment *seg = s->segs.active;
-	struct segment_index *ix = NULL;
-	uint64_t records;
 
 	if (seg == NULL || retention_replays(s) || seg->failed ||
 	    seg->durable != seg->tail || seg->index != NULL ||
@@ -675,10 +736,7 @@ static void index_active(struct store *s)
 					    : SEGMENT_RECORDS_AT) <
 		    UNINDEXED_MAX)
 		return;
-	(void)!segment_make_index_within(
-		s->fs, s->dir, seg, memory_background_max(s->options.memory),
-		&records, &ix);
-	segment_index_close(ix);
+	segment_index_close(store_index_front(s, seg));
 }
 
 int store_close(struct store *s)

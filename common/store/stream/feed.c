@@ -583,6 +583,15 @@ static int parse_cursor(struct slice after, struct feed_position *p)
 	return slice_eq(after, slice_str(again)) ? 0 : invalid_cursor();
 }
 
+/* Programs without a server then keep the log that the next backup needs. */
+static void note_backup(struct store *s, uint64_t version)
+{
+	if (s->history.backed_up == version + 1)
+		return;
+	s->history.backed_up = version + 1;
+	(void)directory_move_marker(s, BACKUP_PREFIX, version + 1);
+}
+
 int feed_open(struct store_feed **out, struct store *s, uint64_t id,
 	      struct slice after)
 {
@@ -610,6 +619,8 @@ int feed_open(struct store_feed **out, struct store *s, uint64_t id,
 		.at = at,
 	};
 	store_note_reader(s);
+	if (store_is_snapshot(s) && s->history.backed_up == 0)
+		note_backup(s, end_version(s)); /* writers do not wait */
 	r = names_key ? begin_fetch(f, s, after) : 0;
 	if (r == 0)
 		*out = f;
@@ -642,15 +653,6 @@ static void start_healing(struct store *s, const struct window *w)
 	if (seg->index != NULL)
 		log_search_damage(s, seg);
 	err_set(0, "%s", why);
-}
-
-/* Programs without a server then keep the log that the next backup needs. */
-static void note_backup(struct store *s, uint64_t version)
-{
-	if (s->history.backed_up == version + 1)
-		return;
-	s->history.backed_up = version + 1;
-	(void)directory_move_marker(s, BACKUP_PREFIX, version + 1);
 }
 
 /* Appends a dictionary that the reader lacks; false: there is none. */

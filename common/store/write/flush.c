@@ -32,6 +32,7 @@
  * then, which makes the next owner sync the directory too.
  */
 #include "store/write/flush.h"
+#include "base/memory_budget.h"
 #include "segment/segment_writer.h"
 #include "store/write/write.h"
 
@@ -42,6 +43,9 @@
 
 /* Writers wait while a flush fills a file with zeros: about 4 ms per MiB. */
 #define FILLED_MAX (2u << 20)
+
+/* A reader looks through this many unindexed items in about 20 ms. */
+#define UNINDEXED_ITEMS 250000u
 
 struct store_flush {
 	/* _run uses only its fs, its dir, and what is marked as the flush's. */
@@ -368,9 +372,39 @@ static void mark_synced(struct store *s, const struct group *g)
 		x->beyond[i - 1] = x->beyond[--x->count];
 		i = 0;
 	}
-	if (moves)
+	if (moves) {
 		store_mark(s, g->seg, x->end);
+		fs_publish(s->fs, log_position(g->seg->header.number, x->end));
+	}
 	pthread_mutex_unlock(&x->lock);
+}
+
+struct segment_index *store_index_front(const struct store *s,
+					const struct segment *seg)
+{
+	struct segment_index *ix;
+	uint64_t records;
+
+	return segment_make_index_within(
+		       s->fs, s->dir, seg,
+		       memory_background_max(s->options.memory), &records,
+		       &ix) == 0
+		       ? ix
+		       : NULL;
+}
+
+/* An import is indexed before it is published, or each reader would have to go
+ * through all of it. Only a store without threads can do that in its flush. */
+static void index_for_readers(struct store *s, const struct group *g)
+{
+	struct segment *seg = g->seg;
+
+	if (!s->options.on_demand || s->demand != NULL ||
+	    g->nundo < UNINDEXED_ITEMS || group_end(g) != seg->tail)
+		return;
+	segment_index_close(seg->front);
+	seg->front = store_index_front(s, seg);
+	seg->saved = 0;
 }
 
 void store_flush_run(struct store_flush *job)
@@ -395,6 +429,7 @@ void store_flush_run(struct store_flush *job)
 			r = remove_doomed(job);
 	}
 	if (r == 0) {
+		index_for_readers(job->store, g);
 		/* The next owner writes over a record without changes. */
 		if (commit_counts(job->store, g->nundo))
 			mark_synced(job->store, g);

@@ -295,7 +295,7 @@ static void a_direct_read_leaves_the_cache_alone(void)
 static int try_lock(const char *owner)
 {
 	struct fs *fs;
-	int r = fs_lock(fs_posix(), dir, owner, &fs);
+	int r = fs_lock(fs_posix(), dir, owner, FS_ALONE, &fs);
 
 	if (r == 0)
 		fs_unlock(fs);
@@ -307,13 +307,13 @@ static void a_writer_is_alone_and_readers_share(void)
 	struct fs *one, *two;
 
 	begin();
-	CHECK_INT(fs_lock(fs_posix(), dir, NULL, &one), 0);
+	CHECK_INT(fs_lock(fs_posix(), dir, NULL, FS_ALONE, &one), 0);
 	CHECK(access(name_in("lock"), F_OK) != 0);
-	CHECK_INT(fs_lock(fs_posix(), dir, NULL, &two), 0);
+	CHECK_INT(fs_lock(fs_posix(), dir, NULL, FS_ALONE, &two), 0);
 	CHECK_INT(try_lock("me"), -EWOULDBLOCK);
 	fs_unlock(one);
 	fs_unlock(two);
-	CHECK_INT(fs_lock(fs_posix(), dir, "me", &one), 0);
+	CHECK_INT(fs_lock(fs_posix(), dir, "me", FS_ALONE, &one), 0);
 	CHECK_INT(try_lock("you"), -EWOULDBLOCK);
 	CHECK_INT(try_lock(NULL), -EWOULDBLOCK);
 	CHECK_INT(unlink(name_in("lock")), 0);
@@ -347,7 +347,7 @@ static void a_locked_directory_is_followed_to_its_new_name(void)
 	struct file *f;
 
 	begin();
-	CHECK_INT(fs_lock(fs_posix(), dir, "me", &fs), 0);
+	CHECK_INT(fs_lock(fs_posix(), dir, "me", FS_ALONE, &fs), 0);
 	snprintf(moved, sizeof(moved), "%s.moved", dir);
 	CHECK_INT(rename(dir, moved), 0);
 	CHECK_INT(mkdir(dir, 0700), 0);
