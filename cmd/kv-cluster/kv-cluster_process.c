@@ -6,7 +6,9 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/process.h"
+#include "cli/program.h"
 #include "cluster/order.h"
+#include "cluster/placeholder.h"
 #include "cluster/twin.h"
 #include "store/store.h"
 
@@ -154,8 +156,12 @@ int cluster_create(struct cluster_job *job, struct ports *ports,
 		   struct out *out)
 {
 	bool made_dir = access(job->dir, F_OK) != 0;
-	int r;
+	int r = placeholder_discard(job->dir);
 
+	if (r < 0)
+		return r;
+	if (r == 1)
+		program_log("", "kv-cluster", PLACEHOLDER_WARNING);
 	ports_lock(ports, job->timeout_ms);
 	r = local_create(job->dir, job->mode, ports);
 	made_dir = made_dir && r != KV_EUSAGE; /* else another start has it */

@@ -7,6 +7,7 @@
 
 #define USAGE                                                                 \
 	"usage: kv-lock [options] NAME [--] COMMAND [ARGUMENT...]\n"          \
+	"       kv-lock [options] NAME -c 'SHELL COMMAND'\n"                  \
 	"       kv-lock [options] --release NAME\n"                           \
 	"       kv-lock [options] --list [PREFIX]\n"                          \
 	"\n"                                                                  \
@@ -16,6 +17,7 @@
 struct job {
 	struct holder holder;
 	bool each, list, json, release;
+	char *shell[4]; /* the command, with -c */
 };
 
 static void add_options(struct options *o, struct job *job)
@@ -69,6 +71,24 @@ static int list(const struct job *job, const char *prefix)
 	return program_end(&out, r);
 }
 
+/* As in flock(1). */
+static int use_shell(struct job *job, size_t n, char **operands)
+{
+	static char fallback[] = "/bin/sh", option[] = "-c";
+	char *shell = getenv("SHELL");
+
+	if (n != 3)
+		return err_set(
+			KV_EUSAGE,
+			"%s requires exactly one argument: quote the command",
+			operands[1]);
+	job->shell[0] = shell != NULL && shell[0] != '\0' ? shell : fallback;
+	job->shell[1] = option;
+	job->shell[2] = operands[2];
+	job->holder.argv = job->shell;
+	return client_check_key(slice_str(operands[0]));
+}
+
 static int check_options(struct job *job, size_t n, char **operands)
 {
 	struct holder *h = &job->holder;
@@ -102,6 +122,9 @@ static int check_options(struct job *job, size_t n, char **operands)
 	h->argv = operands + !job->each + dashes;
 	if (job->list || job->each)
 		return 0;
+	if (n > 1 && (strcmp(operands[1], "-c") == 0 ||
+		      strcmp(operands[1], "--command") == 0))
+		return use_shell(job, n, operands);
 	if (!job->release && !dashes && operands[1][0] == '-')
 		return err_set(
 			KV_EUSAGE,

@@ -19,6 +19,7 @@
 struct walk {
 	kv *db;
 	const struct level *level;
+	kv *snapshot; /* see client_bypass() */
 	struct buf from, cursor;
 	uint64_t page;
 	bool is_done;
@@ -162,6 +163,12 @@ static int read_page(struct walk *w)
 	struct reply reply;
 	int r = client_ask(w->db, &req, &reply);
 
+	if (r == 0 && w->snapshot == NULL &&
+	    client_page_begins_snapshot(&req, &reply) &&
+	    (w->snapshot = client_bypass(w->db)) != NULL) {
+		w->db = w->snapshot;
+		return 0;
+	}
 	for (size_t i = 0; r == 0 && i < reply.nitems; i++)
 		r = take_item(w, &reply.items[i]);
 	if (r != 0)
@@ -190,6 +197,7 @@ int level_read(kv *db, const struct level *level)
 	}
 	if (r == 0)
 		r = end_folder(&w);
+	kv_close(w.snapshot);
 	buf_release(&w.from);
 	buf_release(&w.cursor);
 	buf_release(&w.name);

@@ -11,6 +11,8 @@
 #include "base/buf.h"
 #include "base/input.h"
 #include "base/text.h"
+#include "client/autostart.h"
+#include "fs/flags.h"
 #include "serve/loop/users.h"
 #include "serve/os/daemon.h"
 #include "serve/os/supervisor.h"
@@ -247,11 +249,17 @@ static int check_users(struct job *job)
 static int stop(const char *dir)
 {
 	struct local cluster;
-	int r = local_open(&cluster, dir) == 0
-			? err_set(KV_EUSAGE,
-				  "'%s' holds a cluster: use 'kv-cluster stop'",
-				  dir)
-			: local_stop_server(dir);
+	int r;
+
+	/* This also reaches one in another container. */
+	if (dir_has_flag(dir, DIR_ON_DEMAND) && access(dir, W_OK) == 0 &&
+	    autostart_evict(dir) >= 0 && !dir_has_flag(dir, DIR_ON_DEMAND))
+		return 0;
+	r = local_open(&cluster, dir) == 0
+		    ? err_set(KV_EUSAGE,
+			      "'%s' holds a cluster: use 'kv-cluster stop'",
+			      dir)
+		    : local_stop_server(dir);
 
 	if (r == KV_ENOTFOUND)
 		program_complain();
@@ -277,7 +285,7 @@ static int serve_main(int argc, char **argv)
 	if (r != 0)
 		return program_fail(r);
 	if (options->salvage)
-		(void)demand_evict(options->server.dir); /* until we exit */
+		(void)autostart_evict(options->server.dir); /* until we exit */
 	if (options->on_demand)
 		status = demand_serve(&options->server, job.log_file);
 	else if (options->hash_token)

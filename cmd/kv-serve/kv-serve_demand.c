@@ -5,55 +5,27 @@
 #include "kv-serve_demand.h"
 #include "cli/program.h"
 
-#include "base/clock.h"
-#include "exec/exec.h"
-#include "fs/fs.h"
-#include "serve/os/daemon.h"
+#include "base/process.h"
+#include "client/autostart.h"
+#include "cluster/placeholder.h"
+#include "fs/attribute.h"
 #include "fs/flags.h"
-#include "store/register.h"
+#include "serve/os/daemon.h"
 #include "store/store.h"
 
 #include <grp.h>
-#include <inttypes.h>
-#include <poll.h>
-#include <stdlib.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
-#include <sys/xattr.h>
 #include <time.h>
-
-/* The server may still be opening a large store. */
-#define EVICT_MS 60000u
 
 /* Nobody rotates the log of a server that cron starts every minute. */
 #define LOG_MAX (1 << 20)
 
-/* Attributes of the directory, in decimal: the last explicit server's
- * --history, and when an on-demand server created the store. Both are optional,
- * because not every file system stores attributes. */
+/* The last explicit server's --history. */
 #define HISTORY_ATTRIBUTE "user.kv.history"
-#define CREATED_ATTRIBUTE "user.kv.created"
-#define ATTRIBUTE_MAX 24
 
-/* An older store without keys may be in use for its locks. */
-#define PLACEHOLDER_SECONDS 3600u
-
-static bool get_attribute(int dir, const char *name, uint64_t *value)
-{
-	char text[ATTRIBUTE_MAX] = "";
-
-	if (fgetxattr(dir, name, text, sizeof(text) - 1) <= 0)
-		return false;
-	*value = strtoull(text, NULL, 10);
-	return true;
-}
-
-static void set_attribute(int dir, const char *name, uint64_t value)
-{
-	char text[ATTRIBUTE_MAX];
-
-	(void)snprintf(text, sizeof(text), "%" PRIu64, value);
-	fsetxattr(dir, name, text, strlen(text), 0);
-}
+/* With fewer descriptors, a server may fail for lack of one. */
+#define DESCRIPTORS_AMPLE 1024u
 
 static void append_log(void *path, const char *line)
 {
@@ -93,6 +65,49 @@ static int become_owner(int fd, const char *dir)
 	return 0;
 }
 
+/* Raises a soft limit to the hard one, and returns that. */
+static rlim_t raise_limit(unsigned resource)
+{
+	struct rlimit limit;
+
+	if (getrlimit(resource, &limit) != 0)
+		return RLIM_INFINITY;
+	limit.rlim_cur = limit.rlim_max;
+	(void)setrlimit(resource, &limit);
+	return limit.rlim_max;
+}
+
+/* The limits of the client that started us were not meant for the others. For
+ * those that remain, see client/failover.h. */
+static void shed_limits(int dir)
+{
+	rlim_t descriptors = raise_limit(RLIMIT_NOFILE);
+
+	process_respect_filter();
+	(void)raise_limit(RLIMIT_AS);
+	(void)raise_limit(RLIMIT_CPU);
+	(void)raise_limit(RLIMIT_DATA);
+	(void)raise_limit(RLIMIT_NPROC);
+	if (raise_limit(RLIMIT_FSIZE) != RLIM_INFINITY ||
+	    descriptors < DESCRIPTORS_AMPLE)
+		(void)dir_flag_raise(dir, DIR_LIMITED);
+}
+
+/* In a sticky directory, another user's stale socket cannot be removed. Clients
+ * find the other name in DIR/lock. */
+static const char *choose_socket(int dir, const char *path)
+{
+	static char own[PATH_MAX];
+	struct stat in, st;
+
+	if (fstat(dir, &in) != 0 || !(in.st_mode & S_ISVTX) ||
+	    fstatat(dir, STORE_SOCKET, &st, AT_SYMLINK_NOFOLLOW) != 0 ||
+	    st.st_uid == geteuid() || in.st_uid == geteuid())
+		return NULL;
+	snprintf(own, sizeof(own), "%s/" STORE_SOCKET ".%u", path, geteuid());
+	return own;
+}
+
 static int open_on_demand(struct server **out, struct server_options *o)
 {
 	int r, fd = dir_flags_open(o->dir);
@@ -103,14 +118,17 @@ static int open_on_demand(struct server **out, struct server_options *o)
 		return err_sys(errno, "cannot lock '%s'", o->dir);
 	if (dir_flag_is_up(fd, DIR_WANTED))
 		return err_set(KV_ELOCKED, "another server is starting");
-	o->keeps_history |= get_attribute(fd, HISTORY_ATTRIBUTE, &o->history);
+	o->keeps_history |= attribute_get(fd, HISTORY_ATTRIBUTE, &o->history);
 	creates = faccessat(fd, "kv.format", F_OK, 0) != 0;
 	o->demand_fd = fd;
+	shed_limits(fd);
 	r = become_owner(fd, o->dir);
+	if (o->socket == NULL)
+		o->socket = choose_socket(fd, o->dir);
 	if (r == 0)
 		r = server_open(out, o);
 	if (r == 0 && creates)
-		set_attribute(fd, CREATED_ATTRIBUTE, (uint64_t)time(NULL));
+		placeholder_mark(fd);
 	/* Not a store: clients would retry KV_EUNREACHABLE in vain. */
 	return r == KV_EUNREACHABLE ? KV_EUNAVAILABLE : r;
 }
@@ -152,58 +170,6 @@ int demand_serve(struct server_options *o, char *log_file)
 	return err_exit_status(r != 0 ? r : closed);
 }
 
-int demand_evict(const char *dir)
-{
-	uint64_t end = clock_monotonic_ms() + EVICT_MS;
-	int fd = dir_flags_open(dir);
-
-	if (fd >= 0 && dir_flag_raise(fd, DIR_WANTED))
-		while (dir_flag_is_up(fd, DIR_ON_DEMAND) &&
-		       clock_monotonic_ms() < end)
-			poll(NULL, 0, LOCK_RETRY_MS);
-	return fd;
-}
-
-/* A subscriber that resumed from a position above 0 would miss the first
- * changes of the next store. */
-static bool is_unused(const char *dir, const struct store_options *options)
-{
-	struct reply reply;
-	struct store *store;
-	bool unused;
-
-	if (store_open(&store, dir, options) != 0)
-		return false;
-	store_execute(store, &(struct request){.op = OP_COUNT}, &reply);
-	unused = reply.code == 0 && reply.count == 0 &&
-		 (store_register_version(store) == 0 ||
-		  !store_has_readers(store));
-	return store_close(store) == 0 && unused;
-}
-
-/* A client that comes before the first start of a node or a front end creates a
- * solo store. This deletes it; in any doubt, it stays and server_open()
- * refuses. */
-static int discard_placeholder(int fd, const struct server_options *o)
-{
-	struct store_options options = {.lock_timeout_ms = 1000};
-	uint64_t created;
-	int r = 0;
-
-	if (!get_attribute(fd, CREATED_ATTRIBUTE, &created) ||
-	    (uint64_t)time(NULL) - created > PLACEHOLDER_SECONDS ||
-	    store_lock(&options.fs, o->dir, &options) != 0)
-		return 0;
-	if (is_unused(o->dir, &options)) {
-		o->log(o->log_arg, "warning: discarding the solo store that a "
-				   "client created: it has no keys, and its "
-				   "locks were not shared with other servers");
-		r = store_destroy(options.fs, o->dir);
-	}
-	fs_unlock(options.fs);
-	return r;
-}
-
 int demand_take_over(struct server **out, const struct server_options *o)
 {
 	bool created;
@@ -213,16 +179,18 @@ int demand_take_over(struct server **out, const struct server_options *o)
 		return server_open(out, o);
 	/* The flag needs the directory. server_open() reports a failure. */
 	created = fs_mkdir(fs_posix(), o->dir) == 0;
-	fd = demand_evict(o->dir);
+	fd = autostart_evict(o->dir);
 	if (fd < 0)
 		return server_open(out, o);
 	if (o->node != NULL || o->rados != NULL)
-		r = discard_placeholder(fd, o);
-	fremovexattr(fd, CREATED_ATTRIBUTE);
-	if (r == 0)
+		r = placeholder_discard(o->dir);
+	if (r == 1)
+		o->log(o->log_arg, PLACEHOLDER_WARNING);
+	placeholder_unmark(fd);
+	if (r >= 0)
 		r = server_open(out, o);
 	if (r == 0 && o->keeps_history)
-		set_attribute(fd, HISTORY_ATTRIBUTE, o->history);
+		attribute_set(fd, HISTORY_ATTRIBUTE, o->history);
 	else if (r == 0)
 		fremovexattr(fd, HISTORY_ATTRIBUTE);
 	else if (created)

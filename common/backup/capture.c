@@ -363,7 +363,16 @@ static int on_change(void *arg, struct recorder_step *step)
 static int connect_store(struct capture *c)
 {
 	int r = kv_open(&c->db, c->options->where);
+	/* A base begins again with each server, and the next may not last
+	 * either. */
+	kv *snapshot = r == 0 && c->connected && !c->follows
+			       ? client_bypass(c->db)
+			       : NULL;
 
+	if (snapshot != NULL) {
+		kv_close(c->db);
+		c->db = snapshot;
+	}
 	c->connected |= r == 0;
 	if (r == 0)
 		r = ask_barrier(c);

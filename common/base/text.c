@@ -248,6 +248,8 @@ static int read_more(struct text_input *t)
 	to = buf_reserve(b, READ_SIZE);
 	if (to == NULL)
 		return no_memory(t);
+	if (t->before_read != NULL)
+		t->before_read(t->arg, t->fd);
 	do
 		n = read(t->fd, to, READ_SIZE);
 	while (n < 0 && errno == EINTR);

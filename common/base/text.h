@@ -29,6 +29,9 @@ enum text_state {
 struct text_input {
 	/* The command to name after the pipe for compressed input; or NULL. */
 	const char *consumer;
+	/* Called before each read, which may block; or NULL. */
+	void (*before_read)(void *arg, int fd);
+	void *arg;
 
 	const char *name;
 	int fd;

@@ -154,6 +154,8 @@ int delete_chunks(kv *db, const struct delete_options *options,
 			r = more;
 		else if (d.batch.count != 0)
 			r = delete_chunk(&d);
+		if (r == 0 && more == 1)
+			r = client_take_turns(db);
 		progress_update(&progress, d.deleted, d.deleted);
 	}
 	progress_end(&progress, d.deleted, d.deleted);

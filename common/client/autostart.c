@@ -9,12 +9,15 @@
 #include "base/process.h"
 #include "client/dir_server.h"
 #include "fs/flags.h"
+#include "peer/members.h"
 #include "store/store.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <poll.h>
 #include <spawn.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -26,7 +29,9 @@
 
 /* Several times what an idle on-demand server needs to stop listening. */
 #define YIELD_MS 250u
-#define RETRY_MS 20
+
+/* The server may still be opening a large store. */
+#define EVICT_MS 60000u
 
 static _Atomic enum {
 	DISABLED,    /* also if the first server was an explicit one */
@@ -35,11 +40,15 @@ static _Atomic enum {
 	REPLACED,    /* by an explicit server; to ON_DEMAND */
 } state;
 static _Atomic uint64_t missing_since_ms; /* the explicit server; or 0 */
+static bool enabled; /* a forked child keeps its parent's state */
+
+bool autostart_is_enabled(void)
+{
+	return enabled;
+}
 
 void autostart_enable(void)
 {
-	static bool enabled; /* a forked child keeps its parent's state */
-
 	if (!enabled)
 		state = UNCONNECTED;
 	enabled = true;
@@ -50,12 +59,40 @@ bool autostart_is_used(void)
 	return state == ON_DEMAND || state == REPLACED;
 }
 
+static bool has_file(int dir, const char *name)
+{
+	return faccessat(dir, name, F_OK, 0) == 0;
+}
+
+static bool is_clustered(int dir)
+{
+	return has_file(dir, "nodes") || has_file(dir, "kv.raft") ||
+	       has_file(dir, "kv.pulse") || has_file(dir, "kv.rados");
+}
+
+static bool test_dir(const char *path, bool (*test)(int dir))
+{
+	int dir =
+		path != NULL && autostart_is_used() ? dir_flags_open(path) : -1;
+	bool result = dir >= 0 && test(dir);
+
+	if (dir >= 0)
+		close(dir);
+	return result;
+}
+
+bool autostart_met_cluster(const char *dir)
+{
+	return test_dir(dir, is_clustered);
+}
+
+bool autostart_is_delayed(const char *dir)
+{
+	return test_dir(dir, dir_pauses_leases);
+}
+
 static bool may_start(int dir)
 {
-	/* Of a cluster, a node, even before its first start, or a front end. */
-	static const char *const not_solo[] = {
-		"nodes", "members", "secret", "kv.raft", "kv.pulse", "kv.rados",
-	};
 	uint64_t now = clock_monotonic_ms();
 
 	if (state == REPLACED && missing_since_ms == 0)
@@ -65,12 +102,12 @@ static bool may_start(int dir)
 	if (dir_flag_is_up(dir, DIR_ON_DEMAND) ||
 	    dir_flag_is_up(dir, DIR_WANTED))
 		return false;
-	for (size_t i = 0; i < sizeof(not_solo) / sizeof(*not_solo); i++)
-		if (faccessat(dir, not_solo[i], F_OK, 0) == 0)
-			return false;
+	/* A node has the last two even before its first start. */
+	if (is_clustered(dir) || has_file(dir, "members") ||
+	    has_file(dir, "secret"))
+		return false;
 	/* A store that was removed under a client stays removed. */
-	return state == UNCONNECTED ||
-	       faccessat(dir, "kv.format", F_OK, 0) == 0;
+	return state == UNCONNECTED || has_file(dir, "kv.format");
 }
 
 /* Returns once the server listens or has failed. A failure arrives on its
@@ -149,20 +186,45 @@ static bool may_yield(int dir)
 
 /* A server without the flag is explicit, or was killed a moment ago. In that
  * case DIR/lock has no owner, or the connection has ended. */
-static void note_server(const char *path, int dir, int fd)
+static bool is_explicit(const char *dir, int fd)
 {
 	char *address = NULL;
+	bool result = !dir_has_flag(dir, DIR_ON_DEMAND) &&
+		      store_find_server(dir, &address) == 0 &&
+		      address != NULL &&
+		      poll(&(struct pollfd){.fd = fd}, 1, 0) == 0;
 
-	missing_since_ms = 0;
-	if (dir_flag_is_up(dir, DIR_ON_DEMAND))
-		state = ON_DEMAND;
-	else if (store_find_server(path, &address) == 0 && address != NULL &&
-		 poll(&(struct pollfd){.fd = fd}, 1, 0) == 0)
-		state = autostart_is_used() ? REPLACED : DISABLED;
 	free(address);
+	return result;
 }
 
-static int connect_once(const struct address *a, uint64_t deadline_ms, int *fd)
+static void note_server(const char *dir, int fd)
+{
+	missing_since_ms = 0;
+	if (!is_explicit(dir, fd))
+		state = ON_DEMAND;
+	else
+		state = autostart_is_used() ? REPLACED : DISABLED;
+}
+
+/* A local cluster has replaced the store; see cluster/placeholder.h. */
+static int connect_node(const char *dir, uint64_t deadline_ms, int *fd)
+{
+	struct members nodes;
+	char path[PATH_MAX];
+	int r = KV_EUNREACHABLE;
+
+	snprintf(path, sizeof(path), "%s/nodes", dir);
+	if (members_read(&nodes, path) != 0)
+		return r;
+	for (unsigned i = 0; i < nodes.n && r == KV_EUNREACHABLE; i++) {
+		snprintf(path, sizeof(path), "%s/%s", dir, nodes.list[i].name);
+		r = dir_server_connect(path, deadline_ms, fd);
+	}
+	return r;
+}
+
+int autostart_connect(const struct address *a, uint64_t deadline_ms, int *fd)
 {
 	int dir, r = dir_server_connect(a->dir, deadline_ms, fd);
 
@@ -175,8 +237,10 @@ static int connect_once(const struct address *a, uint64_t deadline_ms, int *fd)
 	dir = dir_flags_open(a->dir);
 	if (dir < 0)
 		return r == 0 ? 0
-			      : err_set(r, "cannot open the store '%s': %s",
-					a->dir, strerror(errno));
+			      : err_set(r, "cannot open the store '%s': %s%s",
+					a->dir, strerror(errno),
+					errno == ENOENT ? STORE_HOW_TO_CREATE
+							: "");
 	if (r == KV_EUNREACHABLE && may_start(dir) && (r = start(a)) == 0)
 		r = dir_server_connect(a->dir, deadline_ms, fd);
 	/* A script that has just started an explicit server expects its port
@@ -188,31 +252,54 @@ static int connect_once(const struct address *a, uint64_t deadline_ms, int *fd)
 			    a->dir);
 	}
 	if (r == 0)
-		note_server(a->dir, dir, *fd);
+		note_server(a->dir, *fd);
+	else if (a->is_adopted && has_file(dir, "nodes"))
+		r = connect_node(a->dir, deadline_ms, fd);
 	close(dir);
 	return r;
 }
 
-int autostart_connect(const struct address *a, uint64_t deadline_ms, int *fd)
+bool autostart_adopt(struct address *a, int fd)
 {
-	int r;
-
-	while ((r = connect_once(a, deadline_ms, fd)) == KV_EUNREACHABLE &&
-	       a->waits && clock_monotonic_ms() + RETRY_MS < deadline_ms)
-		poll(NULL, 0, RETRY_MS);
-	return r;
-}
-
-void autostart_adopt(struct address *a)
-{
-	int dir;
-
-	if (state == DISABLED || a->dir == NULL || a->needs_server ||
-	    (dir = dir_flags_open(a->dir)) < 0)
-		return;
-	if (dir_flag_is_up(dir, DIR_ON_DEMAND)) {
+	if (a->dir == NULL || (!autostart_is_used() && is_explicit(a->dir, fd)))
+		return false;
+	if (state == UNCONNECTED)
 		state = ON_DEMAND;
-		a->needs_server = a->waits = true;
-	}
-	close(dir);
+	a->needs_server = a->is_adopted = true;
+	return true;
+}
+
+int autostart_evict(const char *dir)
+{
+	uint64_t end = clock_monotonic_ms() + EVICT_MS;
+	int fd = dir_flags_open(dir);
+
+	if (fd >= 0 && dir_flag_raise(fd, DIR_WANTED))
+		while (dir_flag_is_up(fd, DIR_ON_DEMAND) &&
+		       clock_monotonic_ms() < end)
+			poll(NULL, 0, LOCK_RETRY_MS);
+	return fd;
+}
+
+bool autostart_start(const char *dir)
+{
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s", dir);
+	return state != DISABLED && start(&(struct address){.dir = path}) == 0;
+}
+
+/* Our own flag keeps the other clients from starting a server first. */
+bool autostart_replace(const char *dir)
+{
+	int fd = state != DISABLED ? autostart_evict(dir) : -1;
+	bool started;
+
+	if (fd < 0)
+		return false;
+	(void)dir_flag_raise(fd, DIR_ON_DEMAND);
+	dir_flags_lower(fd, DIR_WANTED, 1);
+	started = autostart_start(dir);
+	close(fd);
+	return started;
 }

@@ -16,16 +16,31 @@
 #define AUTOSTART_VARIABLE "KV_ON_DEMAND"
 
 void autostart_enable(void);
+bool autostart_is_enabled(void);
 
 /* Whether this process has been connected to an on-demand server. */
 bool autostart_is_used(void);
+
+/* For such a process: whether its next server has to wait for a writer or is
+ * still opening; and whether a cluster, a node or a front end has the directory
+ * now. False if `dir` is NULL. */
+bool autostart_is_delayed(const char *dir);
+bool autostart_met_cluster(const char *dir);
 
 /* As dir_server_connect() for a bound address, but it may start the server.
  * KV_EUNREACHABLE: try again. Any other error is why the server failed. */
 int autostart_connect(const struct address *a, uint64_t deadline_ms, int *fd);
 
-/* Call it after the first connection. A client that needs no server but has met
- * an on-demand one depends on it from now on, and replaces it if it ends. */
-void autostart_adopt(struct address *a);
+/* Call it with the first connection. True: the server may be an on-demand one.
+ * Even a client that needs no server then starts the next. */
+bool autostart_adopt(struct address *a, int fd);
+
+/* Waits until an on-demand server has left the directory. No other starts until
+ * the returned descriptor is closed. -1: the directory cannot be opened. */
+int autostart_evict(const char *dir);
+
+/* Starts a server now; the second in place of the one that runs. */
+bool autostart_start(const char *dir);
+bool autostart_replace(const char *dir);
 
 #endif

@@ -39,6 +39,28 @@ struct transport *client_transport(kv *db);
  * kv_close(), which itself should wait for nobody. */
 bool client_is_embedded(kv *db);
 
+/* A snapshot of the directory, to be closed, for a long read that would end
+ * with its on-demand server. NULL: go on with `db`, whose last reply is still
+ * valid. */
+kv *client_bypass(kv *db);
+
+/* Whether the scan's next page has to come from the same snapshot as this one,
+ * and no earlier page did. */
+bool client_page_begins_snapshot(const struct request *req,
+				 const struct reply *page);
+
+/* Call it between the writes of a long job, with no scan open. If other writers
+ * wait for the directory, it lets them in. After an error, only close the kv.
+ */
+int client_take_turns(kv *db);
+
+/* The same before a read from `fd`. If no input comes for idle_ms, a directory
+ * is closed, and *db becomes NULL. It may be NULL already. */
+void client_await_input(kv **db, int fd, int idle_ms);
+
+/* See autostart_is_delayed(). */
+bool client_server_is_delayed(const kv *db);
+
 /* A scan, page by page to its end: fn gets each item. A result
  * of fn other than 0 ends it and is returned. fn must not use the kv. Items
  * that are damaged are left out, and the scan is KV_EDAMAGED in the end.

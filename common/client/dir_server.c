@@ -12,6 +12,7 @@
 #include "client/dir_server.h"
 
 #include "base/err.h"
+#include "base/process.h"
 #include "client/address.h"
 #include "client/socket.h"
 #include "store/store.h"
@@ -54,21 +55,6 @@ bool dir_server_rules_out(const char *dir, pid_t pid)
 	return !may_hold;
 }
 
-static bool is_kv_serve(pid_t pid)
-{
-	char path[PROC_PATH_MAX], name[16] = "";
-	ssize_t n;
-	int fd;
-
-	snprintf(path, sizeof(path), "/proc/%d/comm", (int)pid);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	if (fd < 0)
-		return false;
-	n = read(fd, name, sizeof(name) - 1);
-	close(fd);
-	return n > 0 && strcmp(name, "kv-serve\n") == 0;
-}
-
 /* With socket activation the peer is the supervisor, which holds no store. */
 static bool is_other_server(const char *dir, int fd)
 {
@@ -76,7 +62,8 @@ static bool is_other_server(const char *dir, int fd)
 	socklen_t len = sizeof(peer);
 
 	return getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) == 0 &&
-	       is_kv_serve(peer.pid) && dir_server_rules_out(dir, peer.pid);
+	       process_is_named(peer.pid, "kv-serve") &&
+	       dir_server_rules_out(dir, peer.pid);
 }
 
 static int connect_checked(const char *dir, const char *path,

@@ -118,6 +118,8 @@ int embedded_open(struct transport **out, const char *dir,
 		.read_only = options->read_only,
 		.create = options->create && !options->read_only,
 		.on_demand = true,
+		.company = options->read_only && !options->snapshot ? FS_ALONE
+								    : FS_BESIDE,
 	};
 	struct embedded *e = calloc(1, sizeof(*e));
 	int r;

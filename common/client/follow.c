@@ -11,6 +11,7 @@
 #include "base/arena.h"
 #include "base/clock.h"
 #include "base/err.h"
+#include "client/autostart.h"
 #include "client/dial.h"
 #include "client/transport.h"
 #include "proto/json/json.h"
@@ -220,6 +221,8 @@ static int follow_any(struct following *f)
 			r = err_set(KV_EUNAVAILABLE, "%s", why);
 		refused = !f->heard && r == KV_EUNAVAILABLE;
 		snprintf(why, sizeof(why), "%s", err_text());
+		if (autostart_is_delayed(f->addresses->items[0].dir))
+			deadline_ms = deadline_in(f, f->timeout_ms);
 		if (!f->heard && clock_monotonic_ms() + PAUSE_MS >= deadline_ms)
 			return r;
 		if (i % n == n - 1)

@@ -10,47 +10,122 @@
 #include "base/parse.h"
 #include "client/autostart.h"
 #include "client/client.h"
+#include "client/failover.h"
 #include "client/open.h"
+#include "client/turn.h"
+#include "fs/flags.h"
 #include "ops/ops.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+/* A long job keeps other writers waiting for this long. */
+#define TURN_MS 250u
+
 struct kv {
-	struct transport *transport; /* NULL only after client_fence() fails */
-	char *dir;		     /* kv_options.dir */
-	unsigned timeout_ms;
-	bool stale_ok;
+	struct transport *transport; /* NULL if opening it again has failed */
+	struct kv_options where;     /* without its address */
+	char *dir;		     /* where.dir, also if it is from $KV_DIR */
+	struct failover failover;
+	uint64_t opened_ms;
 	struct client_lag lag;
 	struct slice lock; /* of every write: see client_fence() */
 	uint64_t token;
 };
 
+/* It has no transport yet. NULL: out of memory. */
+static kv *handle_new(const struct kv_options *options)
+{
+	const char *dir = open_named_dir(options);
+	kv *db = calloc(1, sizeof(*db));
+
+	if (db == NULL || (dir != NULL && (db->dir = strdup(dir)) == NULL)) {
+		free(db);
+		return NULL;
+	}
+	db->where = *options;
+	db->where.address = NULL;
+	db->where.dir = db->dir;
+	db->where.timeout_ms = open_timeout_ms(options);
+	return db;
+}
+
 int kv_open(kv **out, const struct kv_options *options)
 {
 	static const struct kv_options none;
-	kv *db = calloc(1, sizeof(*db));
+	kv *db;
 	int r;
 
 	if (options == NULL)
 		options = &none;
+	db = handle_new(options);
 	if (db == NULL)
 		return err_sys(ENOMEM, "cannot open a store");
-	db->timeout_ms = open_timeout_ms(options);
-	db->stale_ok = options->stale_ok;
-	if (options->dir != NULL && (db->dir = strdup(options->dir)) == NULL)
-		r = err_sys(ENOMEM, "cannot open a store");
-	else
-		r = open_transport(&db->transport, options);
+	r = open_transport(&db->transport, options);
 	if (r != 0) {
-		free(db->dir);
-		free(db);
+		kv_close(db);
 		return r;
 	}
+	db->opened_ms = clock_monotonic_ms();
 	*out = db;
 	return 0;
+}
+
+kv *client_bypass(kv *db)
+{
+	kv *snapshot;
+
+	if (!db->transport->on_demand)
+		return NULL;
+	snapshot = handle_new(&db->where);
+	if (snapshot == NULL ||
+	    open_snapshot(&snapshot->transport, db->dir) != 0) {
+		kv_close(snapshot);
+		return NULL;
+	}
+	remote_hang_up(db->transport); /* which ends the server's snapshot */
+	return snapshot;
+}
+
+static void close_transport(kv *db)
+{
+	db->transport->ops->close(db->transport);
+	db->transport = NULL;
+}
+
+/* Opening a large store again for each turn would take far longer than the
+ * writes. A server keeps it open for everybody. */
+int client_take_turns(kv *db)
+{
+	int flags, r;
+
+	if (!client_is_embedded(db) ||
+	    clock_monotonic_ms() < db->opened_ms + TURN_MS ||
+	    !turn_is_awaited(db->dir))
+		return 0;
+	flags = dir_flags_open(db->dir);
+	(void)dir_flag_raise(flags, DIR_ON_DEMAND); /* writers wait for it */
+	close_transport(db);
+	(void)autostart_start(db->dir);
+	if (flags >= 0)
+		close(flags);
+	r = open_transport(&db->transport, &db->where);
+	db->opened_ms = clock_monotonic_ms();
+	return r;
+}
+
+void client_await_input(kv **db, int fd, int idle_ms)
+{
+	struct pollfd input = {.fd = fd, .events = POLLIN};
+
+	if (*db == NULL || !client_is_embedded(*db) ||
+	    (poll(&input, 1, idle_ms) != 0 && client_take_turns(*db) == 0))
+		return;
+	kv_close(*db);
+	*db = NULL;
 }
 
 void kv_close(kv *db)
@@ -64,6 +139,7 @@ void kv_close(kv *db)
 	if (db->transport != NULL)
 		db->transport->ops->close(db->transport);
 	err_set(0, "%s", text);
+	failover_release(&db->failover);
 	free(db->dir);
 	free(db);
 }
@@ -100,17 +176,22 @@ struct transport *client_transport(kv *db)
 
 unsigned client_timeout_ms(const kv *db)
 {
-	return db->timeout_ms;
+	return db->where.timeout_ms;
 }
 
 void client_set_timeout(kv *db, unsigned timeout_ms)
 {
-	db->timeout_ms = timeout_ms;
+	db->where.timeout_ms = timeout_ms;
 }
 
 bool client_is_embedded(kv *db)
 {
-	return db->transport->ops->attach != NULL;
+	return transport_is_embedded(db->transport);
+}
+
+bool client_server_is_delayed(const kv *db)
+{
+	return autostart_is_delayed(db->dir);
 }
 
 void client_watch(kv *db, client_watch_fn *fn, void *arg)
@@ -127,17 +208,21 @@ void client_on_progress(kv *db, client_progress_fn *fn, void *arg)
 
 int client_ask(kv *db, const struct request *req, struct reply *reply)
 {
-	uint64_t deadline_ms = clock_monotonic_ms() + db->timeout_ms;
+	uint64_t deadline_ms = clock_monotonic_ms() + db->where.timeout_ms;
 	struct request asked = *req;
 	int r;
 
-	asked.stale_ok = asked.stale_ok || db->stale_ok;
+	asked.stale_ok = asked.stale_ok || db->where.stale_ok;
 	if (db->lock.len != 0 && !request_traits(req)->reads_only) {
 		asked.lock = db->lock;
 		asked.token = db->token;
 	}
 	*reply = (struct reply){0};
-	r = db->transport->ops->ask(db->transport, &asked, deadline_ms, reply);
+	r = db->transport->on_demand
+		    ? failover_ask(&db->failover, db->transport, &db->where,
+				   &asked, reply)
+		    : db->transport->ops->ask(db->transport, &asked,
+					      deadline_ms, reply);
 	if (r == 0 && reply->code != 0) {
 		r = reply->code;
 		/* A store's own message is the text that is kept already. */
@@ -161,12 +246,11 @@ int client_fence(kv *db)
 	/* The holder restarts a killed server only at its next renewal. */
 	if (client_is_embedded(db) && getenv(AUTOSTART_VARIABLE) != NULL) {
 		const struct kv_options o = {.dir = db->dir,
-					     .timeout_ms = db->timeout_ms,
+					     .timeout_ms = db->where.timeout_ms,
 					     .server_only = true};
 		int r;
 
-		db->transport->ops->close(db->transport);
-		db->transport = NULL;
+		close_transport(db);
 		r = open_transport(&db->transport, &o);
 		if (r != 0)
 			return r;

@@ -18,6 +18,9 @@
 /* Between two tries while no server answers. */
 #define PAUSE_MS 50
 
+/* A report waits this much longer for a server that cannot start yet. */
+#define DELAY_MAX_MS 60000u
+
 /* As long as it can be without an answer. */
 #define FOREVER UINT64_MAX
 
@@ -170,7 +173,7 @@ int lock_take(kv *db, struct client_lock *lock, uint64_t wait_ms,
 			lock->queue->before_wait();
 		now = lock_clock_ms();
 		step = passes(r) ? 0 : longest;
-		if (!passes(r))
+		if (!passes(r) || client_server_is_delayed(db))
 			heard = now;
 		else if (now - heard < patience_ms)
 			poll(NULL, 0, PAUSE_MS);
@@ -257,7 +260,10 @@ static int insist(kv *db, const struct client_lock *lock, struct release *how)
 
 	client_set_timeout(db, sixth < patience_ms ? sixth : patience_ms);
 	r = unlock(db, lock, how);
-	while (passes(r) && lock_clock_ms() < until) {
+	while (passes(r) &&
+	       lock_clock_ms() < until + (client_server_is_delayed(db)
+						  ? DELAY_MAX_MS
+						  : 0)) {
 		poll(NULL, 0, PAUSE_MS);
 		r = unlock(db, lock, how);
 	}

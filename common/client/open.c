@@ -2,10 +2,10 @@
  * open.c - from what the caller names to a transport: an address, a directory,
  * the environment, or the usual place.
  *
- * A directory belongs to one process. Its server, if one runs, is the way in;
- * otherwise this process becomes the owner for a moment. A server may just be
- * starting (it has the lock but does not listen yet) or just going, so both
- * ways are tried in turn until the time is over. One in which kv-cluster runs a
+ * A directory has one writer. Its server, if one runs, is the way in; otherwise
+ * this process opens it. A server may just be starting (it has the lock but
+ * does not listen yet) or just going, so both ways are tried until the time is
+ * over. One in which kv-cluster runs a
  * cluster belongs to its nodes, and any of them is the way in. Nodes are
  * reached through their directories: another cluster may have their ports.
  */
@@ -15,21 +15,26 @@
 #include "base/err.h"
 #include "client/address.h"
 #include "client/autostart.h"
+#include "client/turn.h"
 #include "peer/members.h"
 #include "store/store.h"
 
 #include <errno.h>
+#include <libgen.h>
+#include <limits.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
-#define DEFAULT_ADDRESS "127.0.0.1:65432"
+static const char default_address[] = "127.0.0.1:65432";
+
 #define DEFAULT_TIMEOUT_MS 5000
 
-/* How long to wait for the lock before looking for a server again. */
-#define LOCK_SLICE_MS 50
+/* A snapshot starts over if a segment comes or goes meanwhile. */
+#define SNAPSHOT_TRIES 10
 
 /* Between two looks for a server that is awaited. */
 #define PAUSE_MS 20
@@ -121,31 +126,29 @@ static int open_cluster(struct transport **out, const char *dir,
 	return r;
 }
 
-static int open_dir(struct transport **out, const char *dir,
-		    const struct kv_options *o, uint64_t deadline_ms)
+/* A handle of libkv may stay open for long, and its snapshot would go stale. */
+static int open_files(struct transport **out, const char *dir,
+		      const struct kv_options *o)
 {
-	struct embedded_options eo = {
+	const struct embedded_options eo = {
 		.read_only = o->read_only,
+		.snapshot = autostart_is_enabled(),
 		.create = o->create,
 	};
-	uint64_t now;
-	int r;
 
-	do {
-		r = open_server(out, dir, o, deadline_ms);
-		if (r == 0 || r == KV_ENOMEM)
-			return r;
-		if (o->server_only)
-			break;
-		now = clock_monotonic_ms();
-		eo.lock_timeout_ms = deadline_ms <= now ? 0
-				     : deadline_ms - now < LOCK_SLICE_MS
-					     ? (unsigned)(deadline_ms - now)
-					     : LOCK_SLICE_MS;
-		r = embedded_open(out, dir, &eo);
-	} while (r == KV_ELOCKED && clock_monotonic_ms() < deadline_ms);
-	return r == KV_EUNREACHABLE ? open_cluster(out, dir, deadline_ms, r)
-				    : r;
+	return embedded_open(out, dir, &eo);
+}
+
+static int open_dir(struct transport **out, const char *dir,
+		    const struct kv_options *o, struct turn *turn)
+{
+	int r = open_server(out, dir, o, turn->deadline_ms);
+
+	if (r != 0 && r != KV_ENOMEM && !o->server_only)
+		r = turn_has_come(turn) ? open_files(out, dir, o) : KV_ELOCKED;
+	return r == KV_EUNREACHABLE
+		       ? open_cluster(out, dir, turn->deadline_ms, r)
+		       : r;
 }
 
 /* A variable that is empty counts as none. */
@@ -175,28 +178,76 @@ static int named_place(const struct kv_options *o, const char **address,
 		return err_set(KV_EUSAGE, "KV_ADDR and KV_DIR are both set: "
 					  "unset one, or use -a or -d");
 	if (*dir == NULL && *address == NULL)
-		*address = DEFAULT_ADDRESS;
+		*address = default_address;
 	return 0;
+}
+
+const char *open_named_dir(const struct kv_options *o)
+{
+	return o->dir != NULL || o->address != NULL
+		       ? o->dir
+		       : from_environment("KV_DIR");
+}
+
+static bool tries_again(const struct kv_options *o, int r, struct turn *turn)
+{
+	if (!o->server_only)
+		return r == KV_ELOCKED && turn_wait(turn);
+	if (r != KV_EUNREACHABLE && r != KV_ETIMEOUT)
+		return false;
+	poll(NULL, 0, PAUSE_MS);
+	return turn_wait(turn) && clock_monotonic_ms() + 1 < turn->deadline_ms;
+}
+
+static int suggest_directory(void)
+{
+	const char *advice = strstr(err_text(), " (use -a ");
+	char why[ERR_TEXT_MAX / 2];
+
+	if (advice == NULL)
+		return KV_EUNREACHABLE;
+	snprintf(why, sizeof(why), "%.*s", (int)(advice - err_text()),
+		 err_text());
+	return err_set(KV_EUNREACHABLE,
+		       "%s (use -a for another server, or -d for a store "
+		       "directory, or: export KV_DIR=~/data.kv)",
+		       why);
 }
 
 int open_transport(struct transport **out, const struct kv_options *o)
 {
-	uint64_t deadline_ms = clock_monotonic_ms() + open_timeout_ms(o);
 	const char *address, *dir;
+	struct turn turn;
 	int r = named_place(o, &address, &dir);
 
 	if (r != 0)
 		return r;
-	for (;;) {
-		r = address == NULL ? open_dir(out, dir, o, deadline_ms)
-				    : remote_open(out, address, deadline_ms);
-		if (!o->server_only ||
-		    (r != KV_EUNREACHABLE && r != KV_ETIMEOUT))
-			return r;
-		if (clock_monotonic_ms() + PAUSE_MS >= deadline_ms)
-			return KV_EUNREACHABLE; /* err_text() says more */
-		poll(NULL, 0, PAUSE_MS);
-	}
+	turn_begin(&turn, dir, !o->read_only && !o->server_only,
+		   open_timeout_ms(o));
+	do
+		r = dir != NULL ? open_dir(out, dir, o, &turn)
+				: remote_open(out, address, turn.deadline_ms);
+	while (tries_again(o, r, &turn));
+	/* Out of turn, to learn who has it. */
+	if (r == KV_ELOCKED && dir != NULL && turn.writes)
+		r = open_files(out, dir, o);
+	turn_end(&turn);
+	if (r == KV_ETIMEOUT && o->server_only)
+		r = KV_EUNREACHABLE; /* err_text() says more */
+	return r == KV_EUNREACHABLE && address == default_address
+		       ? suggest_directory()
+		       : r;
+}
+
+int open_snapshot(struct transport **out, const char *dir)
+{
+	const struct embedded_options eo = {.read_only = true,
+					    .snapshot = true};
+	int r = KV_ELOCKED;
+
+	for (int i = 0; i < SNAPSHOT_TRIES && r == KV_ELOCKED; i++)
+		r = embedded_open(out, dir, &eo);
+	return r;
 }
 
 int open_find_server(const struct kv_options *o, char **address)
@@ -250,28 +301,68 @@ static char *from_anywhere(const char *path, const char *before)
 	return whole;
 }
 
+static const char *socket_path(const char *address)
+{
+	size_t len = strlen(ADDRESS_UNIX);
+
+	return strncmp(address, ADDRESS_UNIX, len) == 0 ? address + len : NULL;
+}
+
 int open_tell_others(const struct kv_options *o)
 {
-	const char *name = o->dir != NULL ? "KV_DIR" : "KV_ADDR";
+	const char *address, *dir;
 	char *text;
 	int r = 0;
 
 	if (autostart_is_used() && setenv(AUTOSTART_VARIABLE, "1", 1) != 0)
 		return err_sys(errno, "cannot set " AUTOSTART_VARIABLE);
-	if (o->dir == NULL && o->address == NULL)
+	if (named_place(o, &address, &dir) != 0 || address == default_address)
 		return 0;
-	if (o->dir != NULL)
-		text = from_anywhere(o->dir, "");
-	else if (strncmp(o->address, ADDRESS_UNIX, sizeof(ADDRESS_UNIX) - 1) ==
-		 0)
-		text = from_anywhere(o->address + sizeof(ADDRESS_UNIX) - 1,
-				     ADDRESS_UNIX);
+	if (dir != NULL)
+		text = from_anywhere(dir, "");
+	else if (socket_path(address) != NULL)
+		text = from_anywhere(socket_path(address), ADDRESS_UNIX);
 	else
-		text = strdup(o->address);
-	if (text == NULL || setenv(name, text, 1) != 0 ||
-	    unsetenv(o->dir != NULL ? "KV_ADDR" : "KV_DIR") != 0)
+		text = strdup(address);
+	if (text == NULL ||
+	    setenv(dir != NULL ? "KV_DIR" : "KV_ADDR", text, 1) != 0 ||
+	    unsetenv(dir != NULL ? "KV_ADDR" : "KV_DIR") != 0)
 		r = err_sys(ENOMEM,
 			    "cannot set KV_ADDR or KV_DIR for the command");
 	free(text);
 	return r;
+}
+
+/* Of the directory, or of the one in which the server's socket is. */
+static bool stat_store(const char *address, const char *dir, struct stat *st)
+{
+	char path[PATH_MAX];
+
+	if (dir != NULL)
+		return stat(dir, st) == 0;
+	if (socket_path(address) == NULL)
+		return false;
+	snprintf(path, sizeof(path), "%s", socket_path(address));
+	return stat(strcmp(basename(path), STORE_SOCKET) == 0 ? dirname(path)
+							      : path,
+		    st) == 0;
+}
+
+const char *open_overridden_variable(const struct kv_options *o)
+{
+	const char *address = from_environment("KV_ADDR");
+	const char *dir = from_environment("KV_DIR");
+	struct stat ours, theirs;
+
+	if ((o->address == NULL && o->dir == NULL) ||
+	    (address == NULL && dir == NULL))
+		return NULL;
+	if (o->address != NULL && address != NULL &&
+	    strcmp(o->address, address) == 0)
+		return NULL;
+	if (stat_store(o->address, o->dir, &ours) &&
+	    stat_store(address, dir, &theirs) && ours.st_dev == theirs.st_dev &&
+	    ours.st_ino == theirs.st_ino)
+		return NULL;
+	return dir != NULL ? "KV_DIR" : "KV_ADDR";
 }

@@ -12,6 +12,13 @@
  */
 int open_transport(struct transport **out, const struct kv_options *o);
 
+/* A snapshot of the directory, past its server. It does not wait for one that
+ * admits no readers: that is KV_ELOCKED. */
+int open_snapshot(struct transport **out, const char *dir);
+
+/* The directory that *o or the environment names; or NULL. */
+const char *open_named_dir(const struct kv_options *o);
+
 /* Where the server is that *o names, as text for address_list_parse(), to be
  * freed; NULL if it is a directory that no server holds. KV_EUSAGE,
  * KV_ENOMEM or as embedded_find_server(). */
@@ -24,6 +31,9 @@ int open_list_servers(const struct kv_options *o, struct address_list *list);
 /* Has the programs that this one starts ask the same server: says in their
  * environment what *o names. KV_ENOMEM. */
 int open_tell_others(const struct kv_options *o);
+
+/* "KV_DIR" or "KV_ADDR", if it is set and may name another store than *o. */
+const char *open_overridden_variable(const struct kv_options *o);
 
 /* The timeout of one call, the default applied. */
 unsigned open_timeout_ms(const struct kv_options *o);

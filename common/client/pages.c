@@ -6,6 +6,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "client/client.h"
+#include "client/transport.h"
 #include "types/part.h"
 
 #include <errno.h>
@@ -143,6 +144,16 @@ static int each_item(const struct reply *reply, const struct scan *s,
 	return r;
 }
 
+bool client_page_begins_snapshot(const struct request *req,
+				 const struct reply *page)
+{
+	const struct request next = {.op = OP_SCAN, .cursor = page->cursor};
+
+	return page->cursor.len != 0 && !request_needs_connection(req) &&
+	       (request_needs_connection(&next) || req->range.limit == 0 ||
+		page->nitems < req->range.limit);
+}
+
 /* A page may be empty and still have a cursor. */
 static int scan(kv *db, const struct range *range, const struct scan *s,
 		struct damage *damage)
@@ -159,6 +170,7 @@ static int scan(kv *db, const struct range *range, const struct scan *s,
 		range->limit != 0 && (s->flags & SCAN_DATABASE_0) == 0;
 	struct buf cursor;
 	struct reply reply;
+	kv *snapshot = NULL;
 	bool more = true;
 	int r = 0;
 
@@ -168,6 +180,12 @@ static int scan(kv *db, const struct range *range, const struct scan *s,
 		req.range.limit = sends_limit ? left : 0;
 		r = s->strings_only ? client_ask(db, &req, &reply)
 				    : client_ask_any_type(db, &req, &reply);
+		if (r == 0 && snapshot == NULL && cursor.len == 0 &&
+		    client_page_begins_snapshot(&req, &reply) &&
+		    (snapshot = client_bypass(db)) != NULL) {
+			db = snapshot;
+			continue;
+		}
 		if (r == 0)
 			r = each_item(&reply, s, &left, damage);
 		if (r != 0)
@@ -177,6 +195,7 @@ static int scan(kv *db, const struct range *range, const struct scan *s,
 		if (r == 0 && s->after_page != NULL)
 			r = s->after_page(s->arg);
 	}
+	kv_close(snapshot);
 	buf_release(&cursor);
 	return r;
 }

@@ -125,8 +125,7 @@ static int connect_any(struct remote *r, uint64_t deadline_ms)
 	return code;
 }
 
-/* Whether it changes what is stored, and may not be done twice. */
-static bool is_write(const struct request *req)
+bool request_is_write(const struct request *req)
 {
 	const struct traits *traits = request_traits(req);
 
@@ -139,7 +138,7 @@ static uint64_t now_for(const struct request *req)
 }
 
 /* A scan's cursor that only names a key is valid anywhere; see ops/scan.c. */
-static bool needs_connection(const struct request *req)
+bool request_needs_connection(const struct request *req)
 {
 	return req->cursor.len != 0 &&
 	       (req->op != OP_SCAN || req->cursor.data[0] != 'k');
@@ -148,9 +147,9 @@ static bool needs_connection(const struct request *req)
 /* Whether asking twice is no different from asking once. */
 static bool may_repeat(const struct request *req)
 {
-	if (needs_connection(req) || req->op == OP_CLUSTER)
+	if (request_needs_connection(req) || req->op == OP_CLUSTER)
 		return false;
-	return !is_write(req) || req->once.client.len != 0;
+	return !request_is_write(req) || req->once.client.len != 0;
 }
 
 /* Waits for events on the socket: 0, or ETIMEDOUT, or another errno. `sent` is
@@ -256,7 +255,7 @@ static int receive_reply(struct remote *r, const struct request *req,
 	const struct transport *t = &r->transport;
 	/* A write that has advanced on one node is of no use on the next. */
 	uint64_t silence_ms =
-		is_write(req) ? r->timeout_ms : time_left(*deadline_ms);
+		request_is_write(req) ? r->timeout_ms : time_left(*deadline_ms);
 	struct slice line;
 	int e;
 
@@ -284,7 +283,7 @@ static int no_reply(struct remote *r, const struct request *req, int e,
 
 	if (e == ENOMEM)
 		why = "out of memory for the reply";
-	if (is_write(req) && sent)
+	if (request_is_write(req) && sent)
 		return err_set(KV_EUNKNOWN,
 			       "'%s': %s; the write may or may not have been "
 			       "applied: check before retrying",
@@ -317,18 +316,19 @@ static int round_trip(struct remote *r, const struct request *req,
 		e = received == 0 || e == 0 ? received : e;
 	}
 	if (e != 0) {
-		*again = e != ENOMEM && !needs_connection(req) &&
+		*again = e != ENOMEM && !request_needs_connection(req) &&
 			 (sent == 0 || may_repeat(req)) &&
 			 (e != ETIMEDOUT || r->addresses.count > 1);
 		if (e == ETIMEDOUT && sent == r->out.len)
 			r->transport.hung = server_name(r);
+		r->transport.was_reset = e == ECONNRESET || e == EPIPE;
 		code = no_reply(r, req, e, sent != 0);
 		leave_node(r);
 		return code;
 	}
 	if (sent < r->out.len || code != 0)
 		disconnect(r);
-	if (code != 0 && is_write(req))
+	if (code != 0 && request_is_write(req))
 		return err_set(KV_EUNKNOWN,
 			       "invalid reply from '%s'; the write may or may "
 			       "not have been applied",
@@ -445,10 +445,14 @@ static int ask_once(struct remote *r, const struct request *req,
 	bool again = true;
 	int code = 0;
 
-	for (int i = 0; i <= 1 && again; i++) {
+	for (int i = 0; i <= 1 && again && code != KV_EUNKNOWN; i++) {
 		again = false;
-		if (r->socket.fd < 0)
+		if (r->socket.fd < 0) {
 			code = connect_any(r, deadline_ms);
+			if (r->transport.on_demand) /* we may have started it */
+				deadline_ms =
+					clock_monotonic_ms() + r->timeout_ms;
+		}
 		if (r->socket.fd >= 0)
 			code = exchange(r, req, &deadline_ms, reply, &again);
 	}
@@ -466,7 +470,7 @@ static int ask_one(struct remote *r, const struct request *req,
 		int code = ask_once(r, req, deadline_ms, reply);
 
 		if (code != 0 || reply->code != KV_EUNAVAILABLE ||
-		    reply->final || needs_connection(req) ||
+		    reply->final || request_needs_connection(req) ||
 		    req->op == OP_CLUSTER ||
 		    clock_monotonic_ms() + pause.next_ms + ANSWER_MS >
 			    deadline_ms)
@@ -553,11 +557,12 @@ static int remote_ask(struct transport *t, const struct request *req,
 	struct request named = *req;
 	int code;
 
-	if (cluster && is_write(req) && req->once.client.len == 0) {
+	if (cluster && request_is_write(req) && req->once.client.len == 0) {
 		named.once.client = slice_of(r->client, sizeof(r->client));
 		named.once.number = ++r->number;
 	}
 	t->hung = NULL;
+	t->was_reset = false;
 	named.wants_progress = may_take_long(req) && !r->lacks_progress;
 	buf_clear(&r->in); /* the reply before lived in it until now */
 	buf_trim(&r->in, BUFFER_KEPT);
@@ -570,7 +575,7 @@ static int remote_ask(struct transport *t, const struct request *req,
 		disconnect(r);
 	deadline_ms += extra_ms(r, &named);
 	r->timeout_ms = time_left(deadline_ms);
-	if (r->socket.fd < 0 && needs_connection(req))
+	if (r->socket.fd < 0 && request_needs_connection(req))
 		return no_reply(r, req, ECONNRESET, false);
 	code = cluster ? ask_any(r, &named, deadline_ms, reply)
 		       : ask_one(r, &named, deadline_ms, reply);
@@ -592,6 +597,11 @@ static void remote_close(struct transport *t)
 	buf_release(&r->out);
 	address_list_release(&r->addresses);
 	free(r);
+}
+
+void remote_hang_up(struct transport *t)
+{
+	disconnect((struct remote *)t);
 }
 
 const struct address_list *remote_addresses(const struct transport *t)
@@ -642,7 +652,9 @@ int remote_open_list(struct transport **out, struct address_list *list,
 	code = connect_any(r, deadline_ms);
 	if (code != 0)
 		goto fail;
-	autostart_adopt(&r->addresses.items[r->at]);
+	r->transport.on_demand =
+		r->addresses.count == 1 &&
+		autostart_adopt(&r->addresses.items[r->at], r->socket.fd);
 	*out = &r->transport;
 	return 0;
 fail:

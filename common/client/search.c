@@ -25,9 +25,8 @@ static void report_progress(void *arg, uint64_t done, uint64_t total)
 }
 
 /* A store in this process gets an index of its values with the first search. */
-static int attach(kv *db)
+static int attach(struct transport *t)
 {
-	struct transport *t = client_transport(db);
 	const struct search_options everything = {
 		.keeps_stem = true,
 		.standalone = true,
@@ -37,7 +36,8 @@ static int attach(kv *db)
 	struct secondary *index;
 	int r = 0;
 
-	if (t->ops->attach == NULL || t->attached)
+	t->add_index = attach;
+	if (!transport_is_embedded(t) || t->attached)
 		return 0;
 	r = search_new(&index, &everything);
 	if (r == 0)
@@ -162,7 +162,7 @@ static int ask(kv *db, const struct search_query *query, struct reply *reply)
 
 	if (r != 0)
 		return r;
-	r = attach(db);
+	r = attach(client_transport(db));
 	if (r == 0)
 		r = client_ask(db, &req, reply);
 	if (r != 0)

@@ -48,9 +48,23 @@ struct transport {
 	/* A server that got all of the last request and then was silent, so it
 	 * may still execute it; or NULL. */
 	const char *hung;
+	/* Prepares this or another transport for searches; see search.c. */
+	int (*add_index)(struct transport *t);
+	bool on_demand; /* it has met such a server; see failover.h */
+	bool was_reset; /* the last request's connection, by the server */
 	bool search_was_stale; /* the last one */
 	bool attached;	       /* the store has an index */
 };
+
+static inline bool transport_is_embedded(const struct transport *t)
+{
+	return t->ops->attach != NULL;
+}
+
+/* Whether it changes what is stored, and may not be done twice. */
+bool request_is_write(const struct request *req);
+/* Whether it continues a snapshot, which only one server has. */
+bool request_needs_connection(const struct request *req);
 
 /* A connection to the first server of the list ("a:1,b:2") that answers. */
 int remote_open(struct transport **out, const char *address,
@@ -63,8 +77,12 @@ int remote_open_list(struct transport **out, struct address_list *list,
 struct embedded_options {
 	unsigned lock_timeout_ms;
 	bool read_only;
+	bool snapshot; /* with read_only: writers go on, and are not seen */
 	bool create;
 };
+
+/* The next request connects again. */
+void remote_hang_up(struct transport *t);
 
 /* The addresses of such a list; they live as long as the transport. */
 const struct address_list *remote_addresses(const struct transport *t);

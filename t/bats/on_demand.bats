@@ -5,22 +5,12 @@
 setup() {
 	load helper
 	load waits
+	load sharing
 	cd "$BATS_TEST_TMPDIR" || exit
 	mkfifo go held
 }
 
-owner() { head -n 1 s/lock; }
 await_exit() { flock -w 60 s true; }
-
-set_attribute() { python3 -c "import os; os.setxattr('$1', '$2', b'$3')"; }
-need_attributes() { set_attribute . user.a 1 || skip "cannot set extended attributes"; }
-
-# hold COMMAND [OPTION...] - $holder has the lock, and runs COMMAND after "go".
-hold() {
-	kv-lock -d s "${@:2}" a sh -c "echo >held; read -r _ <go; $1" 3>&- &
-	holder=$!
-	await_fifo held
-}
 
 @test "a lock needs no server or environment, and leaves no process or log" {
 	run -7 env -i "$(command -v kv-lock)" -d s a /bin/sh -c 'exit 7'
@@ -244,11 +234,11 @@ assert s.recv(9) == b"+OK\r\n"' 3>&- &
 }
 
 # bats test_tags=full
-@test "a takeover waits for a dump" {
+@test "a takeover waits for a dump through the socket" {
 	seq -f $'%0200g\tvalue' 30000 | kv-set -d s --bulk
 	hold true --ttl 600
 	mkfifo dump
-	kv-get -d s --dump >dump 3>&- &
+	kv-get -a unix:s/kv.sock --dump >dump 3>&- &
 	reader=$!
 	exec 8<dump
 	read -r _ <&8

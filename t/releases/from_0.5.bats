@@ -29,3 +29,24 @@ setup() {
 	upgrade --mode masterless
 	check_writes
 }
+
+@test "programs of both releases share a directory" {
+	export KV_DIR=s
+	kv-set n 0
+	for bin in "$BUILD" "$OLDER/build"; do
+		# shellcheck disable=SC2016 # for that shell
+		PATH=$bin:$PATH sh -ec 'for i in $(seq 30); do
+			n=$(kv-set -t 60 --add 1 n)
+			printf "pair:%s\t%0100000d\n" a "$n" b "$n" | kv-set -t 60 --bulk
+			[ "$(kv-get -t 60 n)" -ge "$n" ]
+			[ "$(kv-get -t 60 --values --prefix pair: | uniq -d | wc -l)" = 1 ]
+			[ "$i" != 25 ] || kv-lock -t 60 a true
+		done' 3>&- &
+		servers+=($!)
+	done
+	reap "${servers[@]}"
+	assert_equal "$(kv-get n)" 60
+	kv-serve --check -d s
+	run -0 kv-lock a "$OLDER/build/kv-lock" --list
+	assert_equal "$(awk -F '\t' '{ print NF }' <<<"$output")" 5
+}

@@ -53,6 +53,9 @@ struct load {
 /* Other writes wait while the server stores elements, so a write has few. */
 #define PIECE_ELEMENTS 4000u
 
+/* The directory is closed when the input has paused for this long. */
+#define IDLE_MS 500
+
 #define COMPARED_AT_ONCE 10000u
 
 /* A larger dump replaces its prefix in pieces, which bounds the memory. */
@@ -288,10 +291,17 @@ static int explain(int code, const struct load *l)
 	return code;
 }
 
+static void before_read(void *db, int fd)
+{
+	client_await_input(db, fd, IDLE_MS);
+}
+
 static int load_all(struct load *l)
 {
 	int more = 1, r = 0;
 
+	if (!is_dump(l)) /* that has been read once already */
+		reader_before_read(l->reader, before_read, &l->db);
 	while (more == 1 && r == 0) {
 		more = gather(l);
 		r = more < 0 ? more : store_batch(l);
@@ -299,6 +309,8 @@ static int load_all(struct load *l)
 			r = restore_delete_others(
 				&l->restore, slice_str(l->options->replace),
 				&l->batch, more == 0);
+		if (r == 0 && more == 1)
+			r = client_take_turns(l->db);
 		if (r == 0)
 			progress_update(&l->progress, l->stored,
 					reader_input_bytes(l->reader));

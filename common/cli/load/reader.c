@@ -293,3 +293,10 @@ uint64_t reader_input_bytes(const struct reader *r)
 {
 	return text_input_offset(&r->source.in);
 }
+
+void reader_before_read(struct reader *r, void (*fn)(void *arg, int fd),
+			void *arg)
+{
+	r->source.in.before_read = fn;
+	r->source.in.arg = arg;
+}

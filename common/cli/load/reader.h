@@ -94,4 +94,8 @@ int reader_blame(const struct reader *r, uint64_t line, int code,
 uint64_t reader_text_bytes(const struct reader *r);
 uint64_t reader_input_bytes(const struct reader *r);
 
+/* Has `fn` called before each read of the input, which may block. */
+void reader_before_read(struct reader *r, void (*fn)(void *arg, int fd),
+			void *arg);
+
 #endif

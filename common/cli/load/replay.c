@@ -14,7 +14,6 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <poll.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -59,18 +58,6 @@ static int open_store(struct replay *p)
 		return 0;
 	r = kv_open(&p->db, p->where);
 	return r == 0 && p->options->fenced ? client_fence(p->db) : r;
-}
-
-/* Other processes wait for a store that is open in this one. */
-static void close_if_idle(struct replay *p)
-{
-	struct pollfd input = {.fd = p->source->in.fd, .events = POLLIN};
-
-	if (p->db == NULL || !client_is_embedded(p->db) ||
-	    poll(&input, 1, IDLE_MS) != 0)
-		return;
-	kv_close(p->db);
-	p->db = NULL;
 }
 
 /* Writes the batch up to `end`; with a prefix, in place of the keys under it.
@@ -412,7 +399,7 @@ static int take_events(struct replay *p)
 			r = write_complete(p);
 			if (r != 0)
 				return r;
-			close_if_idle(p);
+			client_await_input(&p->db, p->source->in.fd, IDLE_MS);
 		}
 		r = events_next(p->source, &e);
 		if (r != 1)

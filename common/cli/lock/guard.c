@@ -76,6 +76,14 @@ static void watch(int fd, const struct board *board,
 	give_back(board, where, lock, last != GUARD_LOCK);
 }
 
+/* The holder counts as alive until the guard has ended the command. */
+static void close_all_but(int life_fd)
+{
+	for (int fd = STDOUT_FILENO; fd < life_fd; fd++)
+		close(fd);
+	closefrom(life_fd >= 0 ? life_fd + 1 : STDOUT_FILENO);
+}
+
 int guard_start(const struct kv_options *where, const struct client_lock *lock,
 		struct guard *guard)
 {
@@ -106,7 +114,7 @@ int guard_start(const struct kv_options *where, const struct client_lock *lock,
 		signal(SIGTERM, SIG_IGN); /* from an outer kv-lock */
 		if (dup2(ends[0], STDIN_FILENO) < 0)
 			_exit(EXIT_FAILURE);
-		closefrom(STDOUT_FILENO);
+		close_all_but(guard->life_fd);
 		program_begin();
 		watch(STDIN_FILENO, guard->board, where, lock);
 		_exit(EXIT_SUCCESS);

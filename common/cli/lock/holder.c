@@ -5,7 +5,9 @@
 
 #include "base/parse.h"
 #include "cli/program.h"
+#include "client/autostart.h"
 #include "client/open.h"
+#include "fs/holders.h"
 #include "ops/job.h"
 
 #include <inttypes.h>
@@ -106,6 +108,11 @@ void holder_add_options(struct options *o, struct holder *h)
 		{"no-wait", 'n', NULL,
 		 "exit 1 at once if no lock or job is available",
 		 .given = &h->no_wait, .abbreviation = 1},
+		{"nonblock", 0, NULL, "the same as --no-wait",
+		 .given = &h->no_wait},
+		{"keep-env", 0, NULL,
+		 "do not pass -d or -a on to COMMAND in KV_DIR or KV_ADDR",
+		 .given = &h->keeps_env},
 		{"wait", 'w', "SECONDS",
 		 "wait at most this long; a worker without SECONDS waits for "
 		 "new jobs indefinitely",
@@ -206,6 +213,39 @@ static int run_one(struct holder *h, kv *db, struct client_lock *lock,
 	return status;
 }
 
+static int identify(struct holder *h, struct buf *holder, struct guard *guard)
+{
+	int r = lock_name_holder(holder);
+
+	guard->life_fd =
+		autostart_is_used()
+			? holders_announce(open_named_dir(&h->where), holder)
+			: -1;
+	if (h->backoff_ms != 0)
+		buf_printf(holder, JOB_BACKOFF_MARK "%" PRIu64 ",%" PRIu64,
+			   h->backoff_ms, h->backoff_max_ms);
+	h->lock.holder = buf_slice(holder);
+	return buf_failed(holder) ? err_set(KV_ENOMEM, "out of memory") : r;
+}
+
+/* In the command's environment. */
+static int name_store(const struct holder *h)
+{
+	const char *variable = open_overridden_variable(&h->where);
+
+	if (h->keeps_env)
+		return open_tell_others(&(struct kv_options){0});
+	if (variable != NULL && h->each.number == 0) {
+		err_set(0,
+			"warning: the command gets the store of %s in place of "
+			"%s=%s; add --keep-env to leave it its own",
+			h->where.dir != NULL ? "-d" : "-a", variable,
+			getenv(variable));
+		program_complain();
+	}
+	return open_tell_others(&h->where);
+}
+
 /* Holds the lock for the command, or is one worker of a queue. */
 static int run(void *arg)
 {
@@ -215,20 +255,14 @@ static int run(void *arg)
 	struct guard guard;
 	struct buf holder = {0};
 	kv *db = NULL;
-	int r = lock_name_holder(&holder), status;
+	int r = kv_open(&db, &h->where), status;
 
-	if (h->backoff_ms != 0)
-		buf_printf(&holder, JOB_BACKOFF_MARK "%" PRIu64 ",%" PRIu64,
-			   h->backoff_ms, h->backoff_max_ms);
-	if (buf_failed(&holder))
-		r = err_set(KV_ENOMEM, "out of memory");
-	lock->holder = buf_slice(&holder);
 	if (r == 0)
-		r = kv_open(&db, &h->where);
+		r = identify(h, &holder, &guard);
 	if (r == 0)
 		r = guard_start(&h->where, lock, &guard);
 	if (r == 0)
-		r = open_tell_others(&h->where);
+		r = name_store(h);
 	if (r != 0) {
 		if (lock->queue == NULL ||
 		    !atomic_exchange(&h->each.tally->complained, true))

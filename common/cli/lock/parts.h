@@ -24,6 +24,7 @@ struct board {
 
 struct guard {
 	int fd; /* a pipe that closes when kv-lock and its reaper are gone */
+	int life_fd; /* from the caller: see holders_announce() */
 	timer_t timer;
 	struct board *board;
 };

@@ -14,13 +14,20 @@
 #include "base/thread.h"
 #include "cli/lock/parts.h"
 #include "cli/reaper.h"
+#include "client/autostart.h"
+#include "client/open.h"
+#include "fs/flags.h"
 
 #include <inttypes.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sys/wait.h>
 #include <time.h>
+
+/* Between two looks at a plain directory. */
+#define LOOK_MS 100u
 
 /* What the thread shares with the other, of which the last one frees it. */
 struct renewal {
@@ -45,6 +52,7 @@ struct run {
 	sigset_t mask; /* for the command */
 	int terminal;  /* a descriptor of it; -1: kv-lock has none */
 	bool has_terminal;
+	bool is_local;	   /* an on-demand server has granted the lock */
 	bool renews;	   /* it was tried to begin with that */
 	bool stopped;	   /* the command is */
 	bool told, killed; /* SIGTERM was sent, and SIGKILL */
@@ -53,11 +61,24 @@ struct run {
 /* ---- renewing ---- */
 
 /* The last tenth of the lease is left for the killed processes to exit. */
-static void set_deadlines(const struct guard *guard,
-			  const struct client_lock *lock)
+static void set_deadlines(const struct guard *guard, uint64_t from_ms,
+			  uint64_t ttl_ms)
 {
-	guard->board->kill_ms = lock->from_ms + lock->ttl_ms / 10 * 9;
-	guard_until(guard, lock->from_ms + lock->ttl_ms);
+	guard->board->kill_ms = from_ms + ttl_ms / 10 * 9;
+	guard_until(guard, from_ms + ttl_ms);
+}
+
+/* Of either thread. */
+static void extend(struct renewal *n, uint64_t from_ms)
+{
+	static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+
+	pthread_mutex_lock(&mutex);
+	if (from_ms > n->from_ms) {
+		n->from_ms = from_ms;
+		set_deadlines(&n->guard, from_ms, n->lock.ttl_ms);
+	}
+	pthread_mutex_unlock(&mutex);
 }
 
 static void sleep_until(uint64_t when_ms)
@@ -95,10 +116,8 @@ static bool renew_once(struct renewal *n, kv **db, int *r)
 		*r = kv_open(db, &n->where);
 	if (*r == 0)
 		*r = lock_renew(*db, &n->lock);
-	if (*r == 0) {
-		n->from_ms = n->lock.from_ms;
-		set_deadlines(&n->guard, &n->lock);
-	}
+	if (*r == 0)
+		extend(n, n->lock.from_ms);
 	pthread_mutex_unlock(&n->mutex);
 	return wanted;
 }
@@ -269,22 +288,42 @@ static void report_loss(struct run *run, bool lost)
 		lost ? "was lost" : "could not be renewed in time");
 }
 
+/* The lock went with its store; see cluster/placeholder.h. */
+static bool is_discarded(const struct run *run)
+{
+	return run->is_local &&
+	       autostart_met_cluster(open_named_dir(run->where));
+}
+
+/* Seeing that no server counts the lease is as good as renewing it. So the lock
+ * outlasts an import that keeps the next server from starting. */
+static void extend_if_paused(const struct run *run)
+{
+	struct renewal *n = run->renewal;
+	uint64_t before = lock_clock_ms();
+
+	if (n != NULL && run->is_local && !run->stopped && !run->told &&
+	    dir_pauses_leases(run->guard->life_fd) &&
+	    lock_clock_ms() < run->guard->board->kill_ms)
+		extend(n, before);
+}
+
 /* Ends the command when the lock's time runs out; returns when to look again.
  */
 static uint64_t mind_time(struct run *run)
 {
 	const struct client_lock *lock = run->lock;
 	const struct renewal *n = run->renewal;
-	bool lost = n != NULL && n->lost;
+	bool lost = (n != NULL && n->lost) || is_discarded(run);
 	uint64_t now = lock_clock_ms();
 	uint64_t from = n != NULL ? n->from_ms : lock->from_ms;
 	uint64_t term = lost ? 0 : from + lock->ttl_ms / 3 * 2;
 	uint64_t end = lost ? 0 : run->guard->board->kill_ms;
 	uint64_t third = from + lock->ttl_ms / 3;
 
-	if (!run->renews && now < third)
+	if (!run->renews && !lost && now < third)
 		return third;
-	if (!run->renews)
+	if (!run->renews && !lost)
 		begin_to_renew(run);
 	if (now >= term && !run->told) {
 		report_loss(run, lost);
@@ -306,13 +345,15 @@ static bool await(struct run *run, const sigset_t *set)
 
 	while ((event = poll_command(run)) == REAPER_IDLE) {
 		uint64_t next = mind_time(run), now = lock_clock_ms();
-		uint64_t left = next > now ? next - now : 0;
+		uint64_t left = MIN(next > now ? next - now : 0,
+				    run->is_local ? LOOK_MS : UINT64_MAX);
 		const struct timespec t = {
 			.tv_sec = (time_t)(left / 1000),
 			.tv_nsec = (long)(left % 1000) * 1000000,
 		};
 		int sig = sigtimedwait(set, NULL, &t);
 
+		extend_if_paused(run);
 		if (sig <= 0 || sig == SIGCHLD)
 			continue;
 		reaper_forward_signal(&run->reaper, sig);
@@ -321,6 +362,8 @@ static bool await(struct run *run, const sigset_t *set)
 	}
 	if (run->reaper.expired && !run->told)
 		report_loss(run, false);
+	if (!run->told && is_discarded(run))
+		report_loss(run, true);
 	return event == REAPER_DONE;
 }
 
@@ -386,12 +429,15 @@ int run_command(struct command *command, const struct kv_options *where,
 		sigdelset(&set, command->drain_signal);
 	pthread_sigmask(SIG_BLOCK, &set, &run.mask);
 	guard->board->error = 0;
-	set_deadlines(guard, lock);
+	run.is_local = autostart_is_used() &&
+		       !autostart_met_cluster(open_named_dir(where));
+	set_deadlines(guard, lock->from_ms, lock->ttl_ms);
 	started = start(&run) == 0 && await(&run, &set);
 	if (!started)
 		program_complain();
 	command->never_ran = !started || guard->board->error != 0;
 	command->lost = run.told;
+	guard_until(guard, 0); /* a renewal may be waiting for its server */
 	if (run.renewal != NULL && !run.told)
 		end_renewal(run.renewal);
 	guard_until(guard, 0);

@@ -1,0 +1,23 @@
+/*
+ * placeholder.h - the solo store that a client creates if it comes before the
+ * first start of a cluster, a node or a Ceph front end.
+ */
+#ifndef CLUSTER_PLACEHOLDER_H
+#define CLUSTER_PLACEHOLDER_H
+
+#include <stdbool.h>
+
+#define PLACEHOLDER_WARNING                                                 \
+	"warning: discarding the solo store that a client created: it has " \
+	"no keys, and its locks were not shared with other servers"
+
+/* Notes that an on-demand server has created the store just now, or forgets
+ * that. `dir` is a descriptor. */
+void placeholder_mark(int dir);
+void placeholder_unmark(int dir);
+
+/* Stops the on-demand server of such a store and deletes it, unless it is in
+ * use. 1: it was deleted. 0: there is none, or it stays. Or KV_E... */
+int placeholder_discard(const char *dir);
+
+#endif
