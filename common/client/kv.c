@@ -12,8 +12,8 @@
 #include "client/client.h"
 #include "client/failover.h"
 #include "client/open.h"
-#include "client/turn.h"
 #include "fs/flags.h"
+#include "fs/turn.h"
 #include "ops/ops.h"
 
 #include <errno.h>

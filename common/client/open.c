@@ -15,7 +15,7 @@
 #include "base/err.h"
 #include "client/address.h"
 #include "client/autostart.h"
-#include "client/turn.h"
+#include "fs/turn.h"
 #include "peer/members.h"
 #include "store/store.h"
 

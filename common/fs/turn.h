@@ -9,8 +9,8 @@
  * Writers get it in order of arrival, after any server that is starting. The
  * order only advises: fs_lock() decides who owns the store.
  */
-#ifndef CLIENT_TURN_H
-#define CLIENT_TURN_H
+#ifndef FS_TURN_H
+#define FS_TURN_H
 
 #include <stdbool.h>
 #include <stdint.h>

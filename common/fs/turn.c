@@ -6,7 +6,7 @@
  * raising its own in the current and the next one. So one that is stopped or
  * frozen drops out of the queue, and returns to its place when it resumes.
  */
-#include "client/turn.h"
+#include "fs/turn.h"
 
 #include "base/clock.h"
 #include "fs/flags.h"
