@@ -310,9 +310,13 @@ check-releases:
 	@BUILD=$(BUILD) KV_TEST_TIER=$(TIER) t/run $(call suites,releases)
 	@BUILD=$(BUILD) KV_TEST_TIER=$(TIER) t/releases/suites $(LAST_RELEASE)
 
-check-systemd: deb
-	@t/deps check bare systemd
-	@BUILD=$(BUILD) KV_TEST_TIER=$(TIER) t/systemd/run build/kv_$(VERSION)_*.deb \
+check-systemd:
+	@t/deps build librados check deb bare systemd
+	$(SUB) $(SILENT) all libraries
+	@DEB_BUILD_OPTIONS=noautodbgsym DPKG_DEB_COMPRESSOR_TYPE=gzip \
+		cmd/install/package $(VERSION) $(BUILD)/package $(BUILD) >/dev/null
+	@t/deb-contents $(BUILD)/package/kv_*.deb
+	@BUILD=$(BUILD) KV_TEST_TIER=$(TIER) t/systemd/run $(BUILD)/package/kv_*.deb \
 		$(call suites,systemd)
 
 check-network:
@@ -532,7 +536,9 @@ INSTALLED = $(PROGRAMS:%=bin/%) include/kv.h $(LIBDIR)/libkv.a \
 		$(call zsh_completion,$(program)) $(call fish_completion,$(program))) \
 	$(foreach page,$(notdir $(PAGES)),share/man/man$(subst .,,$(suffix $(page)))/$(page))
 
-install: all $(BUILD)/public/libkv.a $(BUILD)/public/$(SHARED)
+libraries: $(BUILD)/public/libkv.a $(BUILD)/public/$(SHARED)
+
+install: all libraries
 	install -d $(sort $(dir $(INSTALLED:%=$(DESTDIR)$(PREFIX)/%)))
 	install -m 755 $(PROGRAMS:%=$(BUILD)/%) $(DESTDIR)$(PREFIX)/bin
 	install -m 644 common/kv.h $(DESTDIR)$(PREFIX)/include
@@ -692,7 +698,7 @@ clean:
 
 .PHONY: image check-image static-libraries all unit deps deb demo check check-build check-full sanitize tsan \
 	sanitize-build tsan-build fuzz-build rados-build bench bench-compaction bench-search bench-directory bench-cluster mutants coverage install uninstall \
-	precheck check-systemd check-network lint-source lint-build \
+	libraries precheck check-systemd check-network lint-source lint-build \
 	check-long check-releases check-rados bench-replace bench-rados bench-rados-changes bench-growth bench-disk bench-backup bench-limits bench-loops bench-near fuzz lint $(LINTS:%=lint-%) clean FORCE
 .SECONDARY:
 .DELETE_ON_ERROR:
