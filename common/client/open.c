@@ -5,9 +5,9 @@
  * A directory has one writer. Its server, if one runs, is the way in; otherwise
  * this process opens it. A server may just be starting (it has the lock but
  * does not listen yet) or just going, so both ways are tried until the time is
- * over. One in which kv-cluster runs a
- * cluster belongs to its nodes, and any of them is the way in. Nodes are
- * reached through their directories: another cluster may have their ports.
+ * over. One in which kv-cluster runs a cluster belongs to its nodes, and any of
+ * them is the way in. Nodes are reached through their directories: another
+ * cluster may have their ports.
  */
 #include "client/open.h"
 

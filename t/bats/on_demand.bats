@@ -27,7 +27,7 @@ await_exit() { flock -w 60 s true; }
 	refute_output --partial mine
 	assert_equal "$(readlink "/proc/$(owner)/cwd")" /
 	notify_fifo go
-	ended 0 $holder
+	ended 0 "$holder"
 }
 
 @test "a queue works in a directory whose path is too long for a socket" {
@@ -62,7 +62,7 @@ await_exit() { flock -w 60 s true; }
 	kill -KILL "$(owner)"
 	await_exit
 	notify_fifo go
-	ended 0 $holder
+	ended 0 "$holder"
 	kv-lock -d s -n a kv-get x
 }
 
@@ -74,7 +74,7 @@ await_exit() { flock -w 60 s true; }
 	cp -r s copy
 	kill -CONT "$(owner)"
 	notify_fifo go
-	reap $holder || true
+	reap "$holder" || true
 	run -0 kv-lock -d copy --list
 	flock -w 60 copy true
 	kv-lock -d copy -n a true
@@ -90,7 +90,7 @@ await_exit() { flock -w 60 s true; }
 	assert_equal "$(owner)" "$server"
 	run -1 kv-lock -n a true
 	notify_fifo go
-	ended 0 $holder
+	ended 0 "$holder"
 	stop_server
 	kv-set -d s y 2
 	ended 0 $watcher
@@ -127,7 +127,7 @@ await_exit() { flock -w 60 s true; }
 	eventually sh -c "ls -l /proc/$writer/fd | grep -q socket"
 	kill -CONT "$pid"
 	notify_fifo go
-	ended 0 $writer $holder
+	ended 0 $writer "$holder"
 }
 
 # bats test_tags=full
@@ -187,7 +187,7 @@ await_exit() { flock -w 60 s true; }
 		hold true
 		assert_equal "$(KV_ADDR=unix:s/kv.sock server_info log_history)" "$expected"
 		notify_fifo go
-		ended 0 $holder
+		ended 0 "$holder"
 	done
 }
 
@@ -207,7 +207,7 @@ begin_takeover() {
 end_takeover() {
 	eventually grep -qx $explicit s/lock
 	notify_fifo go
-	ended 0 $holder
+	ended 0 "$holder"
 	eventually grep -q 'listening on' log # until then, SIGTERM kills it
 	kill $explicit
 	ended 0 $explicit
@@ -258,7 +258,7 @@ assert s.recv(9) == b"+OK\r\n"' 3>&- &
 	kv-watch -d source --once --json --state position >&8
 	eventually kv-get -d s x
 	notify_fifo go
-	ended 0 $holder
+	ended 0 "$holder"
 	kv-serve --stop -d s
 	kv-set -d source y 2
 	kv-watch -d source --once --json --state position >&8

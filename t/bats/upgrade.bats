@@ -241,6 +241,7 @@ has_types() {
 	assert_equal "$(jq -r .value <<<"$output" | xargs)" 'base increment later'
 }
 
+# bats test_tags=full
 @test "a Raft cluster of format 3 starts with all its data" {
 	unpack $format3
 	declare_moved primary
@@ -274,6 +275,7 @@ check_store_dump_and_archive() {
 	assert_equal "$(jq -r .value <<<"$output" | xargs)" 'base increment later'
 }
 
+# bats test_tags=full
 @test "a store, a dump and an archive of format 4 are whole" {
 	unpack $format4
 	check_store_dump_and_archive
@@ -292,6 +294,7 @@ check_compressed() {
 	kv-serve --check -d compressed
 }
 
+# bats test_tags=full
 @test "a compressed store of format 4 is read, salvaged and served" {
 	unpack $format4
 	check_compressed

@@ -2,6 +2,7 @@
  * A handle of kv.h outlasts the on-demand server that it happened to meet,
  * although it starts no other.
  */
+#include "client/client.h"
 #include "kv.h"
 #include "test.h"
 
@@ -27,9 +28,8 @@ static int count_key(void *keys, const void *key, size_t key_len,
 	return 0;
 }
 
-static void requests_go_to_the_directory_and_leave_it_free(void)
+static kv *open_through_server(void)
 {
-	int hits = 0, keys = 0;
 	kv *db;
 
 	snprintf(dir, sizeof(dir), "/tmp/kv_test.XXXXXX");
@@ -42,6 +42,14 @@ static void requests_go_to_the_directory_and_leave_it_free(void)
 	CHECK_INT(kv_open(&db, &(struct kv_options){.dir = dir,
 						    .timeout_ms = 60000}),
 		  0);
+	return db;
+}
+
+static void requests_go_to_the_directory_and_leave_it_free(void)
+{
+	int hits = 0, keys = 0;
+	kv *db = open_through_server();
+
 	shell("kill -KILL $(head -n 1 $D/lock)");
 	CHECK_INT(kv_set(db, "a", 1, "red fox", 7, NULL, NULL), 0);
 	shell("kv-set -d $D b 'grey fox'");
@@ -56,4 +64,30 @@ static void requests_go_to_the_directory_and_leave_it_free(void)
 	shell("rm -r $D");
 }
 
-TEST_MAIN(T(requests_go_to_the_directory_and_leave_it_free))
+static void a_snapshot_ignores_a_newer_search_index_and_keeps_it(void)
+{
+	int hits = 0;
+	kv *db, *snapshot;
+
+	db = open_through_server();
+	CHECK_INT(kv_set(db, "a", 1, "red fox", 7, NULL, NULL), 0);
+	snapshot = client_bypass(db);
+	CHECK(snapshot != NULL);
+	shell("kv-serve -d $D --stop && kv-set -d $D b fox && "
+	      "kv-set -d $D c fox && kv-del -d $D a");
+	shell("seq -f '%0200g\tv' 20000 | kv-set -d $D --bulk");
+	shell("kv-search -d $D -c fox | grep -qx 2 && "
+	      "cksum $D/search.* >$D.sums");
+	CHECK_INT(kv_search_full_text(snapshot, "fox", 3, NULL, count_hit,
+				      &hits, NULL),
+		  0);
+	CHECK_INT(hits, 1);
+	kv_close(snapshot);
+	kv_close(db);
+	shell("cksum $D/search.* | grep -qFf $D.sums");
+	shell("kv-search -d $D -c fox | grep -qx 2");
+	shell("rm -r $D $D.sums");
+}
+
+TEST_MAIN(T(requests_go_to_the_directory_and_leave_it_free),
+	  T(a_snapshot_ignores_a_newer_search_index_and_keeps_it))
