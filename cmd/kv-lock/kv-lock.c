@@ -61,7 +61,7 @@ static int list(const struct job *job, const char *prefix)
 	struct slice names = slice_str(prefix != NULL ? prefix : "");
 	struct out out;
 	kv *db = NULL;
-	int r = kv_open(&db, &job->holder.where);
+	int r = lock_list_open(&db, &job->holder.where);
 
 	out_init(&out, STDOUT_FILENO, "standard output");
 	if (r == 0)

@@ -54,7 +54,7 @@ static int refuse_masterless(kv *db)
 static int list(const struct job *job, struct out *out)
 {
 	kv *db = NULL;
-	int r = kv_open(&db, &job->holder.where);
+	int r = lock_list_open(&db, &job->holder.where);
 
 	if (r == 0)
 		r = refuse_masterless(db);

@@ -74,8 +74,10 @@ static int connect_checked(const char *dir, const char *path,
 	if (e != 0)
 		return err_set(KV_EUNREACHABLE,
 			       "cannot connect to the server of '%s' at '%s': "
-			       "%s; try again, or see its log",
-			       dir, path, strerror(e));
+			       "%s%s",
+			       dir, path, strerror(e),
+			       e != EACCES ? "; try again, or see its log"
+					   : "");
 	if (!is_other_server(dir, *fd))
 		return 0;
 	close(*fd);

@@ -359,6 +359,7 @@ static void expire(struct locks *l, struct lease *lock, uint64_t now)
 		.changes = &change,
 		.nchanges = 1,
 		.job.end = JOB_DIED,
+		.job.found_dead = lock->flag != 0 && lock->granted == 0,
 	};
 	struct reply reply;
 

@@ -268,7 +268,7 @@ static int delete_done(struct txn *t, const struct request *req)
 /* Records in the job's state that its lock is released. A failure sets the
  * backoff or, if it is the last, moves the job. */
 static int end_attempt(struct txn *t, const struct request *req,
-		       struct slice holder, struct reply *reply)
+		       struct lock_facts lock, struct reply *reply)
 {
 	struct slice name = req->changes[0].key;
 	struct job_outcome *out = &reply->job;
@@ -301,8 +301,11 @@ static int end_attempt(struct txn *t, const struct request *req,
 		reply->made = out->dead;
 		return r;
 	}
-	if (out->wait_ms == 0)
-		out->wait_ms = job_backoff_ms(holder, s.failures);
+	lock.ttl_ms = job_backoff_ms(lock.holder, s.failures);
+	if (req->job.found_dead)
+		out->wait_ms = lock_wait_left_ms(&lock, txn_now(t));
+	else if (out->wait_ms == 0)
+		out->wait_ms = lock.ttl_ms;
 	return job_state_write(t, name, &s);
 }
 
@@ -348,7 +351,7 @@ static int release(struct txn *t, const struct request *req, struct slice key,
 	if (req->changes[0].condition == KV_IF_VERSION && req->ttl_ms == 0)
 		r = delete_done(t, req);
 	if (r == 0)
-		r = end_attempt(t, req, lock_read(lock->value).holder, reply);
+		r = end_attempt(t, req, lock_read(lock->value), reply);
 	if (r != 0)
 		return r;
 	return reply->job.wait_ms != 0 ? write_lock(t, key, slice_of(NULL, 0),

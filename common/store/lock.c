@@ -2,16 +2,16 @@
  * lock.c - one owner at a time, and how to find it.
  *
  * The directory itself is locked (fs_lock()) as long as the store is open:
- * see fs/sharing.h. A writer's pid stands in
- * DIR/lock, and on a second line the address that it serves the store at, if it
- * does. Without that file the lock holds as well, and a server is still found
- * by the socket that it usually has.
+ * see fs/sharing.h. A writer's pid stands in DIR/lock, and on a second line the
+ * address that it serves the store at, if it does. Without that file the lock
+ * holds as well, and a server is still found by the socket that it usually has.
  */
 #include "base/clock.h"
 #include "fs/flags.h"
 #include "store/store_internal.h"
 
 #include <errno.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -36,26 +36,53 @@ static bool has_writer(struct fs *fs, const char *dir)
 	return r == -EWOULDBLOCK;
 }
 
+/* The second line of what the owner says. */
+static char *served_at(char *owner)
+{
+	char *line = strchr(owner, '\n');
+
+	if (line == NULL)
+		return owner + strlen(owner);
+	line++;
+	line[strcspn(line, "\n")] = '\0';
+	return line;
+}
+
+/* NULL: the last writer has exited, and one such as flock(1) has the lock. */
+static const char *advise(const char *dir, char *owner)
+{
+	const char *path = strchr(served_at(owner), ':');
+	pid_t pid = (pid_t)strtol(owner, NULL, 10);
+
+	if (dir_has_flag(dir, DIR_EMBEDDED))
+		return ", which is writing to it; try again, or wait longer "
+		       "with -t";
+	if (path != NULL && access(path + 1, W_OK) != 0 && errno == EACCES)
+		return ", and you have no permission to use its socket";
+	if (path == NULL && (pid <= 0 || (kill(pid, 0) != 0 && errno == ESRCH)))
+		return NULL;
+	return "; connect to its server or stop it";
+}
+
 static int refuse(struct fs *fs, const char *dir)
 {
 	char text[FS_OWNER_MAX];
+	const char *advice;
 
 	if (!has_writer(fs, dir))
 		return err_set(KV_ELOCKED,
 			       "'%s' is in use by a reader; try again", dir);
 	read_owner(fs, dir, text);
-	text[strcspn(text, "\n")] = '\0';
-	if (text[0] == '\0')
+	advice = text[0] != '\0' ? advise(dir, text) : NULL;
+	if (advice == NULL)
 		return err_set(
 			KV_ELOCKED,
 			"'%s' is in use by a process that is not recorded in "
 			"its 'lock' file; find it with lslocks(8), then "
 			"connect to its server or stop it",
 			dir);
-	return err_set(KV_ELOCKED,
-		       "'%s' is in use by process %s; connect to its server or "
-		       "stop it",
-		       dir, text);
+	return err_set(KV_ELOCKED, "'%s' is in use by process %.*s%s", dir,
+		       (int)strcspn(text, "\n"), text, advice);
 }
 
 static int refuse_linked(const char *dir)
@@ -100,18 +127,6 @@ int store_lock(struct fs **out, const char *dir,
 							     ? DIR_OPENING
 							     : DIR_EMBEDDED);
 	return 0;
-}
-
-/* The second line of what the owner says. */
-static char *served_at(char *owner)
-{
-	char *line = strchr(owner, '\n');
-
-	if (line == NULL)
-		return owner + strlen(owner);
-	line++;
-	line[strcspn(line, "\n")] = '\0';
-	return line;
 }
 
 int store_find_server(const char *dir, char **address)

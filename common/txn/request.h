@@ -276,9 +276,10 @@ struct job_options {
 	enum job_end end; /* unlock */
 	uint8_t status;
 	/* Set by the coordinator: */
-	bool stays;	/* the move has failed: back off instead */
-	bool lenient;	/* it met damage that does not heal; see ops/lock.c */
-	uint64_t stamp; /* unlock in Ceph: only if the lock has it; 0: any */
+	bool stays;	 /* the move has failed: back off instead */
+	bool lenient;	 /* it met damage that does not heal; see ops/lock.c */
+	bool found_dead; /* it may have died as soon as it had the lock */
+	uint64_t stamp;	 /* unlock in Ceph: only if the lock has it; 0: any */
 };
 
 /* What a push, take or unlock has left of a job, for the coordinator. */

@@ -18,6 +18,8 @@ setup() {
 @test "every reader works while a writer has the store open" {
 	begin_import
 	run -75 kv-set -t 0.1 other 1
+	assert_output --partial 'which is writing to it'
+	kv-queue list ro | grep row
 	assert_equal "$(kv-get colour)" blue
 	assert_equal "$(kv-search blue)" colour
 	assert_equal "$(kv-get --keys --prefix '' | xargs)" 'colour row'
@@ -34,6 +36,7 @@ setup() {
 
 @test "flock on the directory keeps readers out" {
 	run -75 flock s kv-get -t 0.1 colour
+	assert_output --partial 'find it with lslocks'
 }
 
 @test "a reader refuses hard links to a store that is being written" {
@@ -50,6 +53,10 @@ setup() {
 	kv-set colour green
 	assert_equal "$(as 7001 kv-get colour)" green
 	assert_equal "$(as 7001 kv-search green)" colour
+	assert_equal "$(as 7001 kv-lock --list | cut -f 1)" a
+	as 7001 kv-queue list col | grep colour
+	run -75 as 7001 kv-set -t 0.1 colour red
+	assert_output --partial 'no permission'
 	release
 }
 
@@ -92,7 +99,29 @@ setup() {
 	ended 0 $!
 }
 
+@test "kv-lock waits for an import as long as it would for the lock" {
+	begin_import
+	kv-lock -t 2 a touch ran 3>&- &
+	waiter=$!
+	servers+=("$waiter")
+	run -69 kv-lock -t 0.1 -w 3 a true
+	end_import
+	ended 0 $waiter
+	[ -e ran ]
+}
+
 # ---- dead holders ----
+
+@test "a dead worker's backoff passes while no server runs" {
+	need_containers
+	kv-queue add job: one
+	contained kv-queue work --lease 600 job: sh -c 'echo >held; exec sleep 600'
+	await_fifo held
+	end_container
+	kv-set --ttl 1.5 timer 1
+	eventually sh -c '! kv-get timer'
+	assert_equal "$(kv-queue work -n job: sh -c 'echo $KV_ATTEMPT')" 2
+}
 
 @test "a lock is free for the next run when its holder died with the server" {
 	need_containers

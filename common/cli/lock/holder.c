@@ -7,6 +7,7 @@
 #include "cli/program.h"
 #include "client/autostart.h"
 #include "client/open.h"
+#include "fs/flags.h"
 #include "fs/holders.h"
 #include "ops/job.h"
 
@@ -246,6 +247,24 @@ static int name_store(const struct holder *h)
 	return open_tell_others(&h->where);
 }
 
+/* An import keeps a server from starting. That is part of the wait for the
+ * lock. */
+static int open_store(struct holder *h, kv **db)
+{
+	const char *dir = open_named_dir(&h->where);
+
+	for (;;) {
+		uint64_t began = lock_clock_ms();
+		bool is_busy = dir != NULL && dir_has_flag(dir, DIR_EMBEDDED);
+		int r = kv_open(db, &h->where);
+
+		if (is_busy && h->wait_ms != UINT64_MAX)
+			h->wait_ms -= MIN(h->wait_ms, lock_clock_ms() - began);
+		if (r != KV_EUNREACHABLE || !is_busy || h->wait_ms == 0)
+			return r;
+	}
+}
+
 /* Holds the lock for the command, or is one worker of a queue. */
 static int run(void *arg)
 {
@@ -255,7 +274,7 @@ static int run(void *arg)
 	struct guard guard;
 	struct buf holder = {0};
 	kv *db = NULL;
-	int r = kv_open(&db, &h->where), status;
+	int r = open_store(h, &db), status;
 
 	if (r == 0)
 		r = identify(h, &holder, &guard);

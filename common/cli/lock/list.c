@@ -7,6 +7,8 @@
 #include "cli/out.h"
 #include "cli/records.h"
 #include "client/client.h"
+#include "client/open.h"
+#include "fs/flags.h"
 #include "ops/ops.h"
 #include "proto/json/json.h"
 
@@ -75,6 +77,21 @@ static size_t print_page(const struct reply *reply, struct buf *last,
 		n++;
 	}
 	return n;
+}
+
+/* A server is preferred, because it ends the leases of dead holders. */
+int lock_list_open(kv **db, const struct kv_options *where)
+{
+	const char *dir = open_named_dir(where);
+	struct kv_options files = *where;
+
+	files.server_only = false;
+	files.read_only = true;
+	if (dir != NULL &&
+	    (access(dir, W_OK) != 0 || dir_has_flag(dir, DIR_EMBEDDED)) &&
+	    kv_open(db, &files) == 0)
+		return 0;
+	return kv_open(db, where);
 }
 
 int lock_list(kv *db, struct slice prefix, struct buf *out)

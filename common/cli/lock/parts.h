@@ -121,6 +121,9 @@ int pool_run(struct each *each, int (*work)(void *arg), void *arg);
 
 /* ---- list.c ---- */
 
+/* kv_open(); it reads the files if it could not start a server. */
+int lock_list_open(kv **db, const struct kv_options *where);
+
 /* Appends a line for each lock whose name begins with the prefix: name, token,
  * host, process and since when, with tabs between. KV_ENOTFOUND: none. */
 int lock_list(kv *db, struct slice prefix, struct buf *out);
