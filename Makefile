@@ -183,8 +183,9 @@ TIER ?= quick
 ifeq ($(filter quick full rest,$(TIER)),)
 $(error TIER must be quick, full or rest, not '$(TIER)')
 endif
-TESTS ?= $(filter-out $(if $(filter quick,$(TIER)),$(FULL_ONLY)),$(LONGEST) \
-	$(filter-out $(LONGEST),$(SUITES) $(THREADED) $(REDIS_TESTS) $(UNIT)))
+ALL_TESTS = $(SUITES) $(THREADED) $(REDIS_TESTS) $(UNIT)
+TESTS ?= $(filter-out $(if $(filter quick,$(TIER)),$(FULL_ONLY)), \
+	$(filter $(ALL_TESTS),$(LONGEST)) $(filter-out $(LONGEST),$(ALL_TESTS)))
 
 # A make below this one: after the packages are there, or with other flags.
 # It uses every processor unless the caller gave -j.
