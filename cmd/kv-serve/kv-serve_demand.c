@@ -24,9 +24,6 @@
 /* The last explicit server's --history. */
 #define HISTORY_ATTRIBUTE "user.kv.history"
 
-/* With fewer descriptors, a server may fail for lack of one. */
-#define DESCRIPTORS_AMPLE 1024u
-
 static void append_log(void *path, const char *line)
 {
 	int fd = fs_open_log(path);
@@ -65,31 +62,24 @@ static int become_owner(int fd, const char *dir)
 	return 0;
 }
 
-/* Raises a soft limit to the hard one, and returns that. */
-static rlim_t raise_limit(unsigned resource)
-{
-	struct rlimit limit;
-
-	if (getrlimit(resource, &limit) != 0)
-		return RLIM_INFINITY;
-	limit.rlim_cur = limit.rlim_max;
-	(void)setrlimit(resource, &limit);
-	return limit.rlim_max;
-}
-
 /* The limits of the client that started us were not meant for the others. For
- * those that remain, see client/failover.h. */
+ * the hard ones, see client/autostart.h and client/failover.h. */
 static void shed_limits(int dir)
 {
-	rlim_t descriptors = raise_limit(RLIMIT_NOFILE);
+	static const unsigned resources[] = {
+		RLIMIT_AS,    RLIMIT_CPU,    RLIMIT_DATA,
+		RLIMIT_FSIZE, RLIMIT_NOFILE, RLIMIT_NPROC,
+	};
+	struct rlimit limit;
 
+	for (size_t i = 0; i < sizeof(resources) / sizeof(*resources); i++) {
+		if (getrlimit(resources[i], &limit) != 0)
+			continue;
+		limit.rlim_cur = limit.rlim_max;
+		(void)setrlimit(resources[i], &limit);
+	}
 	process_respect_filter();
-	(void)raise_limit(RLIMIT_AS);
-	(void)raise_limit(RLIMIT_CPU);
-	(void)raise_limit(RLIMIT_DATA);
-	(void)raise_limit(RLIMIT_NPROC);
-	if (raise_limit(RLIMIT_FSIZE) != RLIM_INFINITY ||
-	    descriptors < DESCRIPTORS_AMPLE)
+	if (process_is_limited())
 		(void)dir_flag_raise(dir, DIR_LIMITED);
 }
 

@@ -17,6 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 /* Field numbers of /proc/PID/stat in proc(5). */
@@ -224,6 +225,21 @@ bool process_cgroup_has_only(const char *name)
 		if (!process_is_named((pid_t)strtol(at, &at, 10), name))
 			return false;
 	return at != pids;
+}
+
+static bool is_below(unsigned resource, rlim_t ample)
+{
+	struct rlimit limit;
+
+	return getrlimit(resource, &limit) == 0 && limit.rlim_max < ample;
+}
+
+bool process_is_limited(void)
+{
+	return is_below(RLIMIT_AS, RLIM_INFINITY) ||
+	       is_below(RLIMIT_DATA, RLIM_INFINITY) ||
+	       is_below(RLIMIT_FSIZE, RLIM_INFINITY) ||
+	       is_below(RLIMIT_NOFILE, 1024);
 }
 
 static bool filtered;

@@ -38,6 +38,9 @@ bool process_is_named(pid_t pid, const char *name);
  * that is not known. */
 bool process_cgroup_has_only(const char *name);
 
+/* Whether it has a hard limit on memory or file size, or few descriptors. */
+bool process_is_limited(void);
+
 /* For a process that has inherited a system call filter, which may kill it for
  * any call that its parent does not make. From now on process_is_filtered()
  * says whether there is one, so that optional calls can be left out. */

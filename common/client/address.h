@@ -25,7 +25,7 @@ struct address {
 	char *dir; /* see address_bind(); NULL: not bound */
 	bool encrypted;
 	/* With `dir`; see autostart.h. */
-	bool needs_server, creates, upgrades, is_adopted;
+	bool needs_server, writes, creates, upgrades, is_adopted;
 };
 
 struct address_list {

@@ -224,9 +224,23 @@ static int connect_node(const char *dir, uint64_t deadline_ms, int *fd)
 	return r;
 }
 
+static int connect_unlimited(const struct address *a, uint64_t deadline_ms,
+			     int *fd)
+{
+	int r = dir_server_connect(a->dir, deadline_ms, fd);
+
+	if (r != 0 || state == DISABLED || !(a->needs_server || a->writes) ||
+	    !dir_has_flag(a->dir, DIR_LIMITED) || process_is_limited())
+		return r;
+	close(*fd);
+	*fd = -1;
+	(void)autostart_replace(a->dir);
+	return dir_server_connect(a->dir, deadline_ms, fd);
+}
+
 int autostart_connect(const struct address *a, uint64_t deadline_ms, int *fd)
 {
-	int dir, r = dir_server_connect(a->dir, deadline_ms, fd);
+	int dir, r = connect_unlimited(a, deadline_ms, fd);
 
 	if (state == DISABLED || !a->needs_server)
 		return r;

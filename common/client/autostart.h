@@ -27,7 +27,8 @@ bool autostart_is_used(void);
 bool autostart_is_delayed(const char *dir);
 bool autostart_met_cluster(const char *dir);
 
-/* As dir_server_connect() for a bound address, but it may start the server.
+/* As dir_server_connect() for a bound address, but it may start the server, or
+ * replace one that has inherited limits which this process does not have.
  * KV_EUNREACHABLE: try again. Any other error is why the server failed. */
 int autostart_connect(const struct address *a, uint64_t deadline_ms, int *fd);
 

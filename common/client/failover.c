@@ -75,8 +75,8 @@ static int ask_next(struct call *c)
 	return r == 0 ? ask_and_close(c, t) : r;
 }
 
-/* If the directory cannot be opened, the server's refusal stands. */
-static int ask_directory(struct call *c)
+/* If the directory cannot be opened, the server's result stands. */
+static int ask_directory(struct call *c, int result)
 {
 	const struct embedded_options options = {
 		.lock_timeout_ms = c->where.timeout_ms,
@@ -89,7 +89,7 @@ static int ask_directory(struct call *c)
 	if (wanted >= 0)
 		close(wanted);
 	c->by_server = false;
-	return r == 0 ? ask_and_close(c, t) : 0;
+	return r == 0 ? ask_and_close(c, t) : result;
 }
 
 static bool hit_server_limit(const struct call *c)
@@ -109,6 +109,14 @@ static bool replaces_server(const struct call *c)
 	       autostart_replace(c->where.dir);
 }
 
+/* The server may be frozen with its container. kv-stat is to report that. */
+static bool is_stalled_read(const struct call *c, int r)
+{
+	return r == KV_ETIMEOUT && c->where.read_only &&
+	       !c->where.server_only && c->req.op != OP_INFO &&
+	       dir_has_flag(c->where.dir, DIR_ON_DEMAND);
+}
+
 /* The store remembers a write's number only for a while. */
 static int retry(struct call *c, int r, uint64_t began_ms)
 {
@@ -126,9 +134,9 @@ static int retry(struct call *c, int r, uint64_t began_ms)
 		else if (c->where.server_only)
 			break;
 		else
-			r = ask_directory(c);
+			r = ask_directory(c, r);
 	}
-	return r;
+	return is_stalled_read(c, r) ? ask_directory(c, r) : r;
 }
 
 /* Whether the store has looked for an earlier attempt, and decided. */

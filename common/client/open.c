@@ -71,6 +71,7 @@ static int open_server(struct transport **out, const char *dir,
 	if (r != 0)
 		return r;
 	list.items[0].needs_server = o->server_only;
+	list.items[0].writes = !o->read_only;
 	list.items[0].creates = o->create;
 	list.items[0].upgrades = o->create && !o->read_only;
 	return remote_open_list(out, &list, deadline_ms);

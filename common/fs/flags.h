@@ -18,7 +18,7 @@ enum dir_flag {
 	DIR_READER,	    /* a snapshot is open; see sharing.h */
 	DIR_EMBEDDED,	    /* the writer is not a server */
 	DIR_OPENING,	    /* the writer is a server that does not serve yet */
-	DIR_LIMITED,	    /* that server has hard limits on its files */
+	DIR_LIMITED,	    /* process_is_limited(), of an on-demand server */
 };
 
 /* Ranges of flags. Each ends at twice its start. */

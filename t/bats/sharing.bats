@@ -256,16 +256,36 @@ is_free_for_one_server() {
 }
 
 @test "the limits of the server's first client fail nobody else" {
-	for limit in 2000000:unlimited 2000000:2000000; do
-		prlimit --fsize=$limit kv-lock --ttl 600 a sh -c 'echo >held; read -r _ <go' 3>&- &
+	for limit in fsize=2000000:unlimited fsize=2000000 nofile=64; do
+		prlimit --$limit kv-lock --ttl 600 a sh -c 'echo >held; read -r _ <go' 3>&- &
 		holder=$!
 		await_fifo held
 		head -c 5000000 /dev/zero | kv-set photo -
+		run ! grep -Eq '(size +2000000|files +64) ' "/proc/$(owner)/limits"
 		run -1 kv-lock -n a true
 		release
 		kv-serve --stop -d s
 		rm -r s
 	done
+}
+
+@test "a client with a higher limit than the server's gets its own" {
+	prlimit --fsize=2000000 kv-lock --ttl 600 a sh -c 'echo >held; read -r _ <go' 3>&- &
+	holder=$!
+	await_fifo held
+	head -c 5000000 /dev/zero | prlimit --fsize=2000000000 kv-set photo -
+	release
+}
+
+@test "reads go past a frozen server, and kv-stat reports it" {
+	hold true
+	servers+=("$(owner)")
+	kill -STOP "$(owner)"
+	assert_equal "$(kv-get -t 0.2 colour)" blue
+	assert_equal "$(kv-search -t 0.2 blue)" colour
+	run ! kv-stat -t 0.2
+	kill -CONT "$(owner)"
+	release
 }
 
 # bats test_tags=full
