@@ -75,6 +75,20 @@ WRAP(int, openat, int dir, const char *name, int flags, mode_t mode)
 	return __real_openat(dir, name, flags, mode);
 }
 
+/* A listing may miss both the files that come and those that go meanwhile. */
+WRAP(struct dirent *, readdir, DIR *dir)
+{
+	struct dirent *entry = __real_readdir(dir);
+	int error = errno;
+
+	step();
+	while (entry != NULL &&
+	       faccessat(dirfd(dir), entry->d_name, F_OK, 0) != 0)
+		entry = __real_readdir(dir);
+	errno = error;
+	return entry;
+}
+
 WRAP(int, closedir, DIR *dir)
 {
 	step();
@@ -363,21 +377,55 @@ static void a_reader_is_paused_at_each_step(void)
 	}
 }
 
+static void churn_and_exit(void)
+{
+	churn();
+	close_writer();
+}
+
+/* It must not take the missing files for damage, and lock writers out. */
+static void a_reader_starts_over_if_the_segments_change(void)
+{
+	struct reading x;
+
+	for (unsigned n = 1;; n += stride()) {
+		set_up();
+		interruption = churn_and_exit;
+		countdown = n;
+		x = begin_reading();
+		if (countdown != 0)
+			break;
+		append();
+		finish_reading(x);
+	}
+	countdown = 0;
+	finish_reading(x);
+}
+
 static struct reading late;
 
+/* The write in progress may yet fail, so the reader must not adopt it. */
 static void begin_late(void)
 {
+	unsigned synced = rounds->synced;
+
 	late = begin_reading();
+	late.most = synced;
 }
 
 static void a_writer_is_paused_at_each_step(void)
 {
-	for (size_t i = 0; i < ACTIONS; i++)
+	for (size_t i = 0; i <= ACTIONS; i++)
 		for (unsigned n = 1;; n += stride()) {
 			set_up();
+			if (i == ACTIONS) { /* in its first write */
+				close_writer();
+				CHECK_INT(open_db(&writer, false, FS_BESIDE),
+					  0);
+			}
 			interruption = begin_late;
 			countdown = n;
-			actions[i]();
+			actions[i % ACTIONS]();
 			if (countdown != 0)
 				break;
 			close_writer();
@@ -496,6 +544,7 @@ static void a_writer_spares_the_temporary_files_of_readers(void)
 }
 
 TEST_MAIN(T(a_reader_is_paused_at_each_step),
+	  T(a_reader_starts_over_if_the_segments_change),
 	  T(a_writer_is_paused_at_each_step),
 	  T(a_writer_is_killed_at_each_step),
 	  T(a_reader_with_few_descriptors_maps_the_segments),
