@@ -68,7 +68,7 @@ has_no_system_names() { [ "$(system_names)" = 0 ]; }
 	start_two
 	token=$(lock '{a}x' me 1)
 	kill_server
-	run -0 kv-lock -d t -w 60 '{a}x' printenv KV_LOCK_TOKEN
+	run -0 at_t kv-lock -w 60 '{a}x' printenv KV_LOCK_TOKEN
 	[ "$output" -gt "$token" ]
 	[ "$(at_t lock '{a}x' me 1 "\"token\":\"$token\"")" = CONDITION ]
 }
@@ -148,7 +148,7 @@ has_no_system_names() { [ "$(system_names)" = 0 ]; }
 	start_two
 	kv-set --unique --delay 1 '{q}:' job
 	kill_server
-	run -0 timeout 60 kv-lock -d t --each '{q}:' cat
+	run -0 at_t timeout 60 kv-lock --each '{q}:' cat
 	assert_output job
 }
 
