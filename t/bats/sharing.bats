@@ -327,7 +327,9 @@ socket.socket(socket.AF_UNIX).bind("shared/kv.sock")'
 	assert_output --partial 'discarding the solo store'
 	kv-queue add job: hello
 	eventually grep -q hello worked
-	eventually grep -q hello changes
+	# The job may be gone before the watcher lists the new store.
+	kv-set greeting welcome
+	eventually grep -q welcome changes
 }
 
 @test "a holder is told when a cluster discards its store" {
@@ -356,6 +358,7 @@ clean_up() {
 	SHELL=/bin/bash run -3 kv-lock a -c 'echo ${BASH_VERSION:+bash} $KV_LOCK; exit 3'
 	assert_output 'bash a'
 	run -1 env -u SHELL kv-lock a -c 'kv-lock --nonblock a true'
+	run -4 kv-lock a --command 'exit 4'
 	run -2 kv-lock a -c
 	run -2 kv-lock a -c echo two words
 }
