@@ -888,8 +888,10 @@ static int lock_to_write(struct posix_fs *p, const char *owner,
 	/* Without it, on a full disk, the lock holds as well. Nor is it synced:
 	 * it matters only while this process lives. */
 	snprintf(text, sizeof(text), "%s", owner);
-	(void)!pwrite(l->file, text,
-		      company == FS_BESIDE ? FS_NOTE_AT : sizeof(text), 0);
+	if (company == FS_BESIDE)
+		(void)!pwrite(l->file, text, FS_NOTE_AT, 0);
+	else if (pwrite(l->file, text, sizeof(text), 0) != sizeof(text))
+		(void)!ftruncate(l->file, FS_NOTE_AT);
 	return 0;
 }
 

@@ -543,6 +543,26 @@ static void a_writer_spares_the_temporary_files_of_readers(void)
 	CHECK_INT(access(path, F_OK), -1);
 }
 
+static void a_server_erases_the_renewal_note_on_a_full_disk_too(void)
+{
+	char path[100], mark = 0;
+	struct fs *locked;
+	int fd;
+
+	set_up();
+	close_writer();
+	snprintf(path, sizeof(path), "%s/lock", db);
+	fd = open(path, O_RDWR);
+	CHECK_INT(pwrite(fd, "note", 4, FS_NOTE_AT), 4);
+	disk_is_full = true;
+	CHECK_INT(fs_lock(fs_posix(), db, "server", FS_AFTER, &locked), 0);
+	disk_is_full = false;
+	CHECK(pread(fd, &mark, 1, FS_NOTE_AT) >= 0);
+	CHECK_INT(mark, 0);
+	fs_unlock(locked);
+	close(fd);
+}
+
 TEST_MAIN(T(a_reader_is_paused_at_each_step),
 	  T(a_reader_starts_over_if_the_segments_change),
 	  T(a_writer_is_paused_at_each_step),
@@ -550,4 +570,5 @@ TEST_MAIN(T(a_reader_is_paused_at_each_step),
 	  T(a_reader_with_few_descriptors_maps_the_segments),
 	  T(a_reader_outlasts_the_lock_file_and_a_server),
 	  T(those_who_lock_alone_wait_and_are_waited_for),
-	  T(a_writer_spares_the_temporary_files_of_readers))
+	  T(a_writer_spares_the_temporary_files_of_readers),
+	  T(a_server_erases_the_renewal_note_on_a_full_disk_too))
