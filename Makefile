@@ -170,7 +170,8 @@ THREADED := $(addsuffix @--threads=2,$(addprefix t/bats/,serve.bats concurrent.b
 	resp.bats budget.bats lock.bats each.bats follow.bats search.bats users.bats \
 	search_server.bats search_where.bats))
 # Files that the quick tier leaves out; t/run says how single tests are.
-FULL_ONLY := $(filter-out t/bats/serve.bats@%,$(THREADED)) t/redis/long_commands \
+FULL_ONLY := $(filter-out t/bats/serve.bats@%,$(THREADED)) \
+	t/redis/long_commands t/redis/compression t/redis/notifications \
 	$(BUILD)/t/search_fts_test $(BUILD)/t/where_sqlite_test $(filter %_memory_test,$(UNIT))
 # A first run starts these first; later ones know the times.
 LONGEST := $(addprefix $(BUILD)/t/,sim_test power_log_test sim_masterless_test) \

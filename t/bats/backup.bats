@@ -406,6 +406,7 @@ undo_a_mistake() {
 	[ ! -e archive/000000000001.base ]
 }
 
+# bats test_tags=full
 @test "kv-set warns that keys of a dump have expired" {
 	expiry=$((EPOCHSECONDS + 4))
 	echo "{\"key\":\"k\",\"value\":\"v\",\"expires_ms\":${expiry}000}" |

@@ -98,6 +98,7 @@ is_current() {
 }
 
 # Another directory with the same lock file stands for another host's view.
+# bats test_tags=full
 @test "the lock file alone excludes a writer and holds back pruning" {
 	start_server
 	head -c 1000000 /dev/urandom | kv-set a -

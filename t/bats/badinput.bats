@@ -42,6 +42,7 @@ refuses() {
 	refuses BADREQUEST '{}'
 }
 
+# bats test_tags=full
 @test "wrong types are refused" {
 	refuses BADREQUEST '{"op":1}'
 	refuses BADREQUEST '{"op":"get","key":1}'

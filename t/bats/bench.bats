@@ -206,6 +206,7 @@ facts=(server durability CPU kernel 'file system' seed)
 		<<<"$output"
 }
 
+# bats test_tags=full
 @test "requests that were due and never sent are told and timed" {
 	start_stall 1 3
 	run -0 kv-bench load -a unix:stall.sock --no-fill --mix get \
@@ -214,6 +215,7 @@ facts=(server durability CPU kernel 'file system' seed)
 		.all.response_us.count == .unsent + 1' <<<"$output"
 }
 
+# bats test_tags=full
 @test "a server that falls silent is given up after --timeout and exits 75" {
 	start_stall 10 60
 	run -75 kv-bench load -a unix:stall.sock --no-fill --mix get -n 100 \

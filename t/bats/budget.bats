@@ -136,7 +136,6 @@ clients_with() {
 	[ "$(wc -c <got)" -eq 1000000 ]
 }
 
-# bats test_tags=quick
 @test "slow readers are closed while others wait for the room, and only then" {
 	start_server --max-line 1100000 --max-buffers 1100000 \
 		--stall-timeout 2

@@ -151,6 +151,7 @@ status_has() {
 	[ "$(jq '.nodes | length' <<<"$output")" -eq 3 ]
 }
 
+# bats test_tags=full
 @test "a stale read says how far behind it is" {
 	kv_setup
 	kv-set k old
@@ -240,6 +241,7 @@ status_has() {
 	KV_ADDR=127.0.0.1:1 run -0 kv-cluster status
 }
 
+# bats test_tags=full
 @test "nodes join and leave while the cluster works" {
 	start_local_cluster
 	numbers 2000 | kv-set --bulk

@@ -77,6 +77,7 @@ power_cuts() {
 	power_cuts
 }
 
+# bats test_tags=full
 @test "a small number of crash states is a sample of about that size" {
 	power_cuts --states 1000
 	refute_output --regexp 'states=[0-9]{6}'
@@ -171,6 +172,7 @@ power_cuts() {
 	assert_line 'Result: PASS'
 }
 
+# bats test_tags=full
 @test "a simulated cluster does the same whenever its seed is given" {
 	for nodes in 3 5; do
 		kv-crashtest sim --seed 7 --seeds 1 --nodes "$nodes" --json \
@@ -185,6 +187,7 @@ power_cuts() {
 		<(kv-crashtest sim --seed 8 --seeds 1 --json)
 }
 
+# bats test_tags=full
 @test "a simulated solo server does the same whenever its seed is given" {
 	kv-crashtest sim --mode solo --seed 1 --seeds 3 --trace >once 2>&1
 	kv-crashtest sim --mode solo --seed 1 --seeds 3 --trace >again 2>&1

@@ -101,6 +101,7 @@ daemons_live() {
 	ended 143 "$holder"
 }
 
+# bats test_tags=full
 @test "descendants end when the lease cannot be renewed" {
 	# The last tenth of the lease is all the time that they have to exit.
 	launch kv-lock --ttl 10 a sh tree ''

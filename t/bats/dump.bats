@@ -85,6 +85,7 @@ setup() {
 	run -2 kv-get -d t --dump -0
 }
 
+# bats test_tags=full
 @test "a dump larger than one write is stored in pieces" {
 	[ -n "$server" ] || start_server
 	yes "$(printf 'v%.0s' {1..1000})" | head -n 30000 | cat -n |

@@ -109,6 +109,7 @@ kv-lock: job 'jobs:00001' failed with status 1: retrying in 2 s"
 	[ ! -e never ]
 }
 
+# bats test_tags=full
 @test "who cannot tell that a job is done says so" {
 	start_server
 	jobs_of 1
@@ -245,6 +246,7 @@ kv-lock: job 'jobs:00001' failed with status 1: retrying in 2 s"
 	assert_output 2
 }
 
+# bats test_tags=full
 @test "of many workers, no two have one job" {
 	start_server
 	jobs_of 500

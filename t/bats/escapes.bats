@@ -62,6 +62,7 @@ setup() {
 	assert_output --partial "held by $as_text, process $as_text,"
 }
 
+# bats test_tags=full
 @test "the name of a lost lock is escaped" {
 	run kv-lock --ttl 6 "$raw" sh -c "kill -KILL $server; exec sleep 60"
 	assert_failure

@@ -202,6 +202,7 @@ destroy() {
 	KV_TOKEN_FILE=prod/app.token run -77 kv-get app:colour
 }
 
+# bats test_tags=full
 @test "kv-admin(7): push reaches the nodes after one that is down, and fails" {
 	deploy raft
 	crash 1
@@ -394,6 +395,7 @@ replace_nodes() {
 	replace_nodes primary
 }
 
+# bats test_tags=full
 @test "kv-admin(7): nodes of a masterless cluster are repaired and replaced" {
 	replace_nodes masterless
 }

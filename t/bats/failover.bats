@@ -181,7 +181,6 @@ transact() {
 	[ "${lines[0]}" -le $((done + unknown)) ]
 }
 
-# bats test_tags=quick
 @test "what was watched and queued before a failover holds after it" {
 	start_three
 	redis "$near" mset same 1 changed 1 >/dev/null
@@ -213,7 +212,6 @@ transact() {
 	done
 }
 
-# bats test_tags=quick
 @test "who watches an absent key is told of it by a node that was not there" {
 	start_three
 	dial 5 "$near"

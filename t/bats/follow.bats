@@ -203,6 +203,7 @@ clean_up() {
 		$'4\tset\tl\t2' $'5\tset\tk\t3' $'6\tset\tl\t3'
 }
 
+# bats test_tags=full
 @test "when the server does not come back, it ends with 69" {
 	start_server
 	follow --timeout 3
@@ -302,6 +303,7 @@ clean_up() {
 	expect $'2\tat'
 }
 
+# bats test_tags=full
 @test "a refusal is reported although the last try times out" {
 	run -69 python3 -c 'if True:
 		import select, socket, subprocess, sys

@@ -96,6 +96,7 @@ catches_up() {
 	assert_line --regexp '^\{"ok":true,"at":"3","change":"at",'
 }
 
+# bats test_tags=full
 @test "a node that lags gives nothing less than the leader has" {
 	start_cluster 3 --election-timeout 2000
 	leader=$(leader_of n1)

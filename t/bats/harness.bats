@@ -24,6 +24,7 @@ program() {
 	chmod +x "$1"
 }
 
+# bats test_tags=full
 @test "the quick tier and the rest are together the full tier" {
 	suite a.bats <<-'END'
 		test plain { true; }

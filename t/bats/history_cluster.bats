@@ -54,6 +54,7 @@ takes_no_base() {
 	[ "$(compgen -G 'archive/*.base' | wc -l)" = 1 ]
 }
 
+# bats test_tags=full
 @test "a backup takes no base from a node that lags behind the archive" {
 	takes_no_base 1
 	run -69 kv-backup -a "$(cat lagging)" -t 1 archive

@@ -74,7 +74,6 @@ find_leader() {
 	await_info n1 keys 15 # with that of await_leader
 }
 
-# bats test_tags=quick
 @test "a leader whose disk hangs hands over, forwards, and rejoins later" {
 	local new term
 

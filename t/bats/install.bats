@@ -181,6 +181,7 @@ flags_of() {
 	done
 }
 
+# bats test_tags=full
 @test "compile lines are short unless V=1" {
 	local object=$PWD/objects/common/base/buf.o
 
@@ -191,6 +192,7 @@ flags_of() {
 	assert_output --partial -Wall
 }
 
+# bats test_tags=full
 @test "uninstall leaves nothing behind" {
 	cp -r "$root" again
 	make -C "$tree" -j1 -s uninstall PREFIX=/opt/kv DESTDIR="$PWD/again"

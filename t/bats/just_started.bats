@@ -33,6 +33,7 @@ has_failed() {
 	[ "$(failures)" -gt 0 ]
 }
 
+# bats test_tags=full
 @test "transfer waits for a node that has just been started" {
 	kv-cluster down "$node"
 	kv-set k v
@@ -54,6 +55,7 @@ has_failed() {
 	[ "$(kv_leader)" = "$node" ]
 }
 
+# bats test_tags=full
 @test "remove waits for the other nodes to connect to the leader" {
 	kv-cluster down --isolate "$other"
 	in_background remove "$node"
@@ -88,6 +90,7 @@ has_failed() {
 	[ "$(<said)" = 'n4 added' ]
 }
 
+# bats test_tags=full
 @test "nothing waits for a majority that is down" {
 	kv-cluster down "$other"
 	kv-cluster down "$lead"

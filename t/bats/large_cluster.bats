@@ -28,7 +28,6 @@ records() {
 	done
 }
 
-# bats test_tags=quick
 @test "requests before and after a large one keep their order" {
 	head -c 6000000 /dev/zero | tr '\0' v >value
 	for node in "$follower" "$leader"; do

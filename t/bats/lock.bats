@@ -178,6 +178,7 @@ occupy() {
 	done
 }
 
+# bats test_tags=full
 @test "a command that is stopped does not keep its lock" {
 	start_server
 	occupy 5
@@ -186,6 +187,7 @@ occupy() {
 	ended 75 $holder
 }
 
+# bats test_tags=full
 @test "a job that is suspended goes on in time or not at all" {
 	start_server
 	run -0 "$tests/terminal" 24 80 nothing x bash -mc '
@@ -232,6 +234,7 @@ occupy() {
 	assert_output --partial 'could not be renewed in time'
 }
 
+# bats test_tags=full
 @test "without its server a lock is not lost at once, by whatever way it is asked" {
 	start_server
 	unset KV_ADDR
@@ -292,6 +295,7 @@ occupy() {
 	[ -e after ]
 }
 
+# bats test_tags=full
 @test "a server that is asked to end does not wait for those who wait" {
 	start_server
 	hold

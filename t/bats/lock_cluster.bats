@@ -50,6 +50,7 @@ leader_has_waiters() {
 	run -1 kv-lock --list -a "127.0.0.1:${ports[$new]}"
 }
 
+# bats test_tags=full
 @test "a node that is told to end hands those who wait to the next leader" {
 	start_cluster 3 --election-timeout 800
 	old=$(leader_of n1)

@@ -285,6 +285,7 @@ has_copy() {
 	done
 }
 
+# bats test_tags=full
 @test "nodes are added, removed and repaired" {
 	start_local_cluster --mode masterless
 	numbers 1000 | kv-set --bulk
@@ -322,6 +323,7 @@ has_copy() {
 	assert_output 'value 1000'
 }
 
+# bats test_tags=full
 @test "a copy of a node is not the node, until it is told to be" {
 	start_local_cluster --mode masterless
 	kv-set k v
@@ -388,6 +390,7 @@ has_copy() {
 	[ "$(kv-get -a "127.0.0.1:$((port + 6))" k)" = v ]
 }
 
+# bats test_tags=full
 @test "a process whose directory was emptied is named, and how to end it" {
 	start_local_cluster --mode masterless
 	pid=$(cat cluster_data/n2/kv-serve.pid)

@@ -60,7 +60,6 @@ info() {
 	done
 }
 
-# bats test_tags=quick
 @test "a client that sends nothing gets the error in JSON" {
 	start_full
 	[ "$(talk </dev/null | jq -r .error)" = UNAVAILABLE ]
@@ -68,7 +67,6 @@ info() {
 	[ "$(timeout 60 jq -r .error <&"$silent")" = UNAVAILABLE ]
 }
 
-# bats test_tags=quick
 @test "a handshake that is left half-done is closed" {
 	start_full
 	exec {half}<>"/dev/tcp/127.0.0.1/$port"

@@ -32,7 +32,6 @@ order() {
 	assert_output '{"ok":true,"count":5000}'
 }
 
-# bats test_tags=quick
 @test "a node that is removed is asked no more" {
 	start_cluster 3 --election-timeout 2000
 	leader=$(leader_of n1)

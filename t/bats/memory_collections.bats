@@ -51,6 +51,7 @@ fill() {
 	[ "$(cli zcard z)" = 300 ]
 }
 
+# bats test_tags=full
 @test "a full store lets a trim rewrite the few elements that it keeps" {
 	seq 2000 | xargs redis-cli -p "$port" rpush l
 	seq 20000 | xargs -n 5000 redis-cli -p "$port" rpush long

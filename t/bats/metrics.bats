@@ -209,6 +209,7 @@ slow_disk() {
 	export LD_PRELOAD=$PWD/disk.so
 }
 
+# bats test_tags=full
 @test "slow requests are logged, with what they waited for and not what they hold" {
 	slow_disk
 	start_server --slow-ms 1000

@@ -34,6 +34,7 @@ setup() {
 	done
 }
 
+# bats test_tags=full
 @test "replies come in the order of the requests, wherever they are made" {
 	start_cluster 3 --election-timeout 2000
 	for name in n1 n2 n3; do
@@ -151,6 +152,7 @@ setup() {
 	done
 }
 
+# bats test_tags=full
 @test "a cursor that one node gave out is good at all others" {
 	start_cluster 3 --election-timeout 2000
 	for i in $(seq -w 30); do
@@ -172,6 +174,7 @@ setup() {
 	assert_equal "$(echo "$found" | tr ' ' '\n' | grep -c .)" 30
 }
 
+# bats test_tags=full
 @test "ROLE, INFO and HELLO say who leads; READONLY answers from here" {
 	start_cluster 3 --election-timeout 2000
 	lead=$(leader_of n1)

@@ -43,7 +43,6 @@ follower_of() {
 	done
 }
 
-# bats test_tags=quick
 @test "leadership is handed over without a request that fails" {
 	start_cluster 3 --election-timeout 2000
 	first=$(leader_of n1)

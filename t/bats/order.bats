@@ -31,6 +31,7 @@ nodes() {
 	run -0 "$tests/ordered" stress "${KV_ORDER_SEED:-1}" "${all[@]}"
 }
 
+# bats test_tags=full
 @test "so they do for each key of a masterless cluster" {
 	start_cluster 3 --search none --mode masterless
 	mapfile -t all < <(nodes n1 n2 n3)

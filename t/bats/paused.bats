@@ -27,7 +27,6 @@ evict() {
 	done
 }
 
-# bats test_tags=quick
 @test "so they do on a leader, through a follower, and as stale reads" {
 	start_cluster 3 --search none --election-timeout 2000
 	run -0 "$tests/pipelines" load "${ports[n1]}"

@@ -101,7 +101,6 @@ swap_each() {
 	check_writes n4 n5 n6
 }
 
-# bats test_tags=quick
 @test "each node of a Raft cluster is repaired while clients write" {
 	begin
 	repair_each

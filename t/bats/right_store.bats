@@ -91,6 +91,7 @@ copy_live() {
 	kv-cluster up -d live n1 3>&-
 }
 
+# bats test_tags=full
 @test "an admin command is not sent to another cluster that is silent" {
 	start_cluster old --nodes 1
 	kv-cluster stop -d old

@@ -171,6 +171,7 @@ cut_off() {
 	sed -i "1i PATH='$PWD/bin':\$PATH" script
 }
 
+# bats test_tags=full
 @test "without a server each recipe fails and prints no result" {
 	for title in 'A cache' 'A queue' 'Lists, hashes and sets' \
 		'A configuration' 'Reacting to changes' 'A counter' \
@@ -443,6 +444,7 @@ cut_off() {
 	cmp before shop.dump
 }
 
+# bats test_tags=full
 @test "the session may be missing or hold awkward values" {
 	serve
 	unseeded 'Sessions in Python'

@@ -91,6 +91,7 @@ in_order() {
 	kill "${holders[@]:1}"
 }
 
+# bats test_tags=full
 @test "each Raft node builds its index at its first search, in order" {
 	start_cluster 3 --election-timeout 2000
 	many_values | kv-set -a "$(at n1)" --bulk

@@ -71,6 +71,7 @@ END
 	assert_line -n 2 3
 }
 
+# bats test_tags=full
 @test "every node of a cluster filters" {
 	in_ceph && skip 'these are clusters without Ceph'
 	for mode in primary masterless; do

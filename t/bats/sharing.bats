@@ -99,6 +99,7 @@ setup() {
 	ended 0 $!
 }
 
+# bats test_tags=full
 @test "kv-lock waits for an import as long as it would for the lock" {
 	begin_import
 	kv-lock -t 2 a touch ran 3>&- &

@@ -98,7 +98,6 @@ finish_repair() {
 	assert_output --partial "'n4' already exists at 127.0.0.1:$((port + 4))"
 }
 
-# bats test_tags=quick
 @test "a node that was removed by address is no member, and forgotten in the end" {
 	start_local_cluster
 	gone=$(kv_follower)
@@ -119,7 +118,6 @@ finish_repair() {
 	assert_output --partial 'transfer leadership first'
 }
 
-# bats test_tags=quick
 @test "a node that is filled shows how far it is, on a terminal" {
 	start_local_cluster
 	numbers 1000 | kv-set --bulk --chunk 10
@@ -280,7 +278,6 @@ finish_repair() {
 	done
 }
 
-# bats test_tags=quick
 @test "a terminal that is too small is not written beyond" {
 	kv_setup
 	run -0 "$tests/terminal" 3 20 ADDRESS q kv-cluster status --watch

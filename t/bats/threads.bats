@@ -120,6 +120,7 @@ two_loops() {
 	[ "$(redis-cli -p "$port" client list | wc -l)" -eq 2 ]
 }
 
+# bats test_tags=full
 @test "--max-clients counts the connections of all loops" {
 	two_loops --max-clients 3
 	connect c

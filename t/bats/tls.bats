@@ -191,6 +191,7 @@ await_log() {
 	run -2 kv-serve -d s --port 0 --tls-cert server.pem
 }
 
+# bats test_tags=full
 @test "a handshake that is left half-done ends like a request" {
 	start_encrypted --stall-timeout 3
 	# One that is done may be silent for ever.
@@ -313,6 +314,7 @@ await_log() {
 	done
 }
 
+# bats test_tags=full
 @test "redis-cli and redis-benchmark speak TLS with it" {
 	start_encrypted
 	redis() {

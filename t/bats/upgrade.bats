@@ -128,6 +128,7 @@ declare_moved() {
 	assert_output --regexp $'^[0-9]+\tset\ttwice\t3$'
 }
 
+# bats test_tags=full
 @test "an upgraded store detects a missing segment, and one from before the upgrade" {
 	unpack $format1
 	cp -a solo old
@@ -142,6 +143,7 @@ declare_moved() {
 	is_whole solo
 }
 
+# bats test_tags=full
 @test "format 1 is salvaged, also without segment headers" {
 	unpack $format1
 	run -0 kv-serve --salvage -d solo --to saved
@@ -188,6 +190,7 @@ declare_moved() {
 	run -2 kv-cluster up -d primary n1
 }
 
+# bats test_tags=full
 @test "a store and a dump of format 2 are whole" {
 	unpack $format2
 	is_whole solo
@@ -300,6 +303,7 @@ check_compressed() {
 	check_compressed
 }
 
+# bats test_tags=full
 @test "a compressed store of format 4 gets a copy of its dictionary, for salvage" {
 	unpack $format4
 	store=compressed start_server

@@ -40,6 +40,7 @@ start_guarded() {
 	[ "$(as root kv-get config:x)" = 1 ]
 }
 
+# bats test_tags=full
 @test "a filter that runs out of memory names no key, and spares other searches" {
 	! sanitized || skip 'a sanitizer has its own allocator'
 	add_user deploy rw:app:
