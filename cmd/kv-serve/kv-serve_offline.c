@@ -84,10 +84,20 @@ int offline_check(const char *dir)
 
 static void warn_if_unsynced(const char *dir, struct fs *fs)
 {
+	struct primary_state state;
 	char *members = NULL;
+	const char *raft;
 
 	(void)!quorum_members_dir(dir, fs, &members);
-	if (primary_was_unsynced(members != NULL ? members : dir, fs)) {
+	raft = members != NULL ? members : dir;
+	if (primary_state_load(&state, fs, raft) == 0 &&
+	    primary_state_is_superseded(&state)) {
+		err_set(0,
+			"warning: '%s' belongs to a second cluster, and has "
+			"none of the first one's data",
+			dir);
+		program_complain();
+	} else if (primary_was_unsynced(raft, fs)) {
 		err_set(0,
 			"warning: '%s' was still being synchronised and may "
 			"lack data; prefer another node's directory",

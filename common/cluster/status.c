@@ -567,7 +567,9 @@ const char *status_advice(const struct cluster_status *status)
 		       "data. Read FAILURES in kv-admin(7) first";
 	if (has_entries && lost + waiting > status->n / 2)
 		return "a majority has lost its data, so no node can become "
-		       "leader or be repaired. 'kv-serve --survivor -d DIR' "
+		       "leader or be repaired. If volumes are not mounted, "
+		       "stop those nodes, mount the volumes and start them. "
+		       "Otherwise 'kv-serve --survivor -d DIR' "
 		       "continues with one node's data, and 'kv-serve "
 		       "--last-write' shows whose is newest. Read FAILURES in "
 		       "kv-admin(7) first";

@@ -33,6 +33,8 @@
  *	8	a leader announces its protocol (FRAME_PROTOCOL); a sole founder
  *		draws half of the cluster ID at random (peer/members.h); nodes
  *		report their state (FRAME_HEALTH); a node's syncs may overlap
+ *	9	the member list, kv.raft and hellos have the founding
+ *		(coord/primary/primary_founding.h)
  */
 #ifndef BASE_FRAME_H
 #define BASE_FRAME_H
@@ -40,10 +42,11 @@
 #include "peer/members.h"
 
 #define PROTOCOL_LOWEST 6u
-#define PROTOCOL_HIGHEST 8u
+#define PROTOCOL_HIGHEST 9u
 #define PROTOCOL_GROUPS 7u /* also bitmaps, HyperLogLogs and SLOWLOG */
 #define PROTOCOL_SHARED_SCRIPTS 7u
 #define PROTOCOL_OVERLAP 8u
+#define PROTOCOL_FOUNDING 9u
 
 enum frame_kind {
 	FRAME_RAFT = 1,	 /* body: a message (raft_wire.h), entries */
@@ -198,6 +201,8 @@ struct peer_hello {
 	char address[MEMBER_ADDRESS_MAX + 1];
 	char to[MEMBER_NAME_MAX + 1]; /* whom it wants to reach; "": anybody */
 	struct promise told; /* what the one that it is for once told it */
+	struct founding founding;
+	bool is_voter; /* by its own log; before PROTOCOL_FOUNDING, a guess */
 };
 
 #endif

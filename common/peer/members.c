@@ -23,6 +23,10 @@
 #define INCARNATION_MASK (((uint64_t)1 << INCARNATION_BITS) - 1)
 #define HIGHEST_BIT ((uint64_t)1 << 63)
 
+/* Added to the encoded count if the founding follows it. */
+#define HAS_FOUNDING 0x80u
+#define FOUNDING_BYTES 16u
+
 /* Of a file of members, comments included. */
 #define FILE_MAX ((size_t)64 << 10)
 
@@ -160,7 +164,7 @@ void members_drop(struct members *m, uint64_t id)
 
 int members_move(struct members *m, const struct member *to)
 {
-	struct members moved = {.writers = m->writers};
+	struct members moved = {.founding = m->founding, .writers = m->writers};
 
 	for (unsigned i = 0; i < m->n; i++) {
 		struct member member = m->list[i];
@@ -317,7 +321,10 @@ void members_encode(const struct members *m, struct buf *out)
 {
 	char head[17];
 
-	buf_append_char(out, (char)m->n);
+	head[0] = (char)(m->n | (m->founding.id != 0 ? HAS_FOUNDING : 0));
+	put_le64(head + 1, m->founding.id);
+	put_le64(head + 9, m->founding.time_ms);
+	buf_append(out, head, m->founding.id != 0 ? 1 + FOUNDING_BYTES : 1);
 	for (unsigned i = 0; i < m->n; i++) {
 		const struct member *member = &m->list[i];
 
@@ -394,6 +401,13 @@ int members_decode(struct members *m, struct slice bytes)
 	n = (unsigned char)bytes.data[0];
 	bytes.data++;
 	bytes.len--;
+	if (n & HAS_FOUNDING && bytes.len >= FOUNDING_BYTES &&
+	    get_le64(bytes.data) != 0) {
+		n -= HAS_FOUNDING;
+		m->founding.id = get_le64(bytes.data);
+		m->founding.time_ms = get_le64(bytes.data + 8);
+		bytes = slice_from(bytes, FOUNDING_BYTES);
+	}
 	for (unsigned i = 0; i < n; i++)
 		if (!take_member(&bytes, &member) ||
 		    members_add(m, &member) != 0)

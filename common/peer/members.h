@@ -37,7 +37,16 @@ struct member {
 	char address[MEMBER_ADDRESS_MAX + 1];
 };
 
+/* See coord/primary/primary_founding.h. Either field is 0 if it is unknown. */
+struct founding {
+	uint64_t id;
+	uint64_t time_ms; /* by the wall clock, or FOUNDED_LONG_AGO */
+};
+
+#define FOUNDED_LONG_AGO 1u /* by a release that kept no time */
+
 struct members {
+	struct founding founding;
 	unsigned n;
 	unsigned writers; /* the highest number that was ever given out */
 	struct member list[MEMBERS_MAX];

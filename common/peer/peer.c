@@ -95,6 +95,11 @@ void peer_hello_encode(const struct peer_hello *hello, struct buf *out)
 	put_text(out, hello->name);
 	put_text(out, hello->address);
 	put_text(out, hello->to);
+	if (hello->protocol < PROTOCOL_FOUNDING)
+		return;
+	put_u64(out, hello->founding.id);
+	put_u64(out, hello->founding.time_ms);
+	buf_append_char(out, (char)hello->is_voter);
 }
 
 /* Takes n bytes from the front; NULL if there are not so many. */
@@ -157,7 +162,7 @@ static int check_protocols(unsigned lowest, unsigned highest)
 		       highest, PROTOCOL_LOWEST, PROTOCOL_HIGHEST);
 }
 
-/* What follows the texts is of a later release. */
+/* Further bytes are of a later release. */
 int peer_hello_decode(struct peer_hello *hello, struct slice bytes)
 {
 	const char *p = take(&bytes, 2);
@@ -186,6 +191,13 @@ int peer_hello_decode(struct peer_hello *hello, struct slice bytes)
 	    !take_text(&bytes, hello->address, MEMBER_ADDRESS_MAX) ||
 	    !take_text(&bytes, hello->to, MEMBER_NAME_MAX))
 		return err_set(KV_EDATA, "invalid peer handshake");
+	hello->is_voter = hello->established;
+	if (hello->protocol < PROTOCOL_FOUNDING)
+		return 0;
+	if (!take_u64(&bytes, &hello->founding.id) ||
+	    !take_u64(&bytes, &hello->founding.time_ms) || bytes.len == 0)
+		return err_set(KV_EDATA, "truncated peer handshake");
+	hello->is_voter = bytes.data[0] != 0;
 	return 0;
 }
 

@@ -16,6 +16,7 @@ setup() {
 	load ../bats/cluster
 	load older
 	load rolling
+	load ../bats/founding
 	cd "$BATS_TEST_TMPDIR" || exit
 	need_older
 }
@@ -28,6 +29,83 @@ setup() {
 @test "a masterless cluster is upgraded under small writes and large batches" {
 	upgrade --mode masterless
 	check_writes
+}
+
+# older FUNCTION... - with the programs of that release.
+older() {
+	PATH=$OLDER/build:$PATH "$@"
+}
+
+# upgrade_all - the cluster draws an identity, and keeps its ID.
+upgrade_all() {
+	local id node
+
+	id=$(node_info n1 cluster_id)
+	for node in n1 n2 n3; do
+		kill_node $node
+		up $node
+	done
+	for node in n1 n2 n3; do
+		eventually grep -raq --include=kv.raft '^founding ' $node
+		assert_equal "$(node_info $node cluster_id)" "$id"
+	done
+}
+
+old_volume_meets_new_founding() {
+	older found first
+	unmount n1 n2 n3
+	found second
+	remount n1
+	await_stopped 'lost its data: to be repaired'
+	remount n2 n3
+	check_first
+}
+
+@test "a Raft volume of that release stops a second founding" {
+	old_volume_meets_new_founding
+}
+
+@test "a masterless volume of that release stops a second founding" {
+	mode=masterless
+	old_volume_meets_new_founding
+}
+
+# two_old_foundings COMMAND - which is run on the first.
+two_old_foundings() {
+	older found first
+	"$1"
+	unmount n1 n2 n3
+	older found second
+	upgrade_all
+	remount n1
+	await_stopped 'claimed by two clusters: see its log'
+	remount n2 n3
+	check_first
+}
+
+@test "of two Raft foundings by that release, neither serves while both run" {
+	two_old_foundings true
+}
+
+# bats test_tags=full
+@test "nor does either in masterless mode" {
+	mode=masterless
+	two_old_foundings true
+}
+
+# bats test_tags=full
+@test "nor does either if both have been upgraded" {
+	two_old_foundings upgrade_all
+}
+
+@test "an upgraded node refuses a second founding that runs that release" {
+	older found first
+	unmount n1 n2 n3
+	older found second
+	remount n1
+	await_info n1 state 'claimed by two clusters: see its log'
+	remount n2 n3
+	check_first
 }
 
 @test "programs of both releases share a directory" {

@@ -475,7 +475,7 @@ void sim_check(struct sim_net *net)
 	for (unsigned i = 1; i <= net->options.nodes; i++) {
 		struct sim_node *n = &net->nodes[i];
 
-		if (!n->up || sim_log_of(n) == NULL)
+		if (!n->up || sim_log_of(n) == NULL || n->volume != NULL)
 			continue;
 		if (!n->touched && primary_is_lost(n->primary))
 			sim_break(net,

@@ -53,7 +53,7 @@ static void take_json(struct sim_net *net, struct client_op *c,
 		finish(net, op, KV_EPROTO, err_text());
 		return;
 	}
-	if (net->options.masterless)
+	if (net->options.masterless && net->nodes[op->node].volume == NULL)
 		sim_see(net, op, buf_slice(&c->key), &reply);
 	for (size_t i = 0; i < reply.nitems; i++)
 		if (reply.items[i].damaged) {

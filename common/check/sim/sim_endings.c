@@ -1,5 +1,5 @@
 /*
- * sim_endings.c - scenarios that end a run with documents, after its history
+ * sim_endings.c - scenarios that end a run, after its history
  * has been judged. They lose data, or need more calm than random faults leave.
  */
 #include "check/sim/sim_documents.h"
@@ -134,6 +134,8 @@ void sim_run_ending(struct sim_run *run)
 {
 	unsigned node = writable_node(run);
 
+	if (run->documents == NULL && sim_run_draw(run, 8) == 0)
+		sim_found_again(run);
 	if (run->documents == NULL || run->masterless)
 		return;
 	if (!run->faults.has_damaged_data)

@@ -88,7 +88,8 @@ struct sim_node {
 	char name[8], address[32];
 	bool up, paused;
 	struct simfs *disk, *backup;
-	bool touched; /* not to be trusted, see sim_trust() */
+	struct simfs *volume; /* while it is unmounted; see sim_unmount() */
+	bool touched;	      /* not to be trusted, see sim_trust() */
 	struct node_options options;
 	struct server *server;
 	struct hub *hub;

@@ -330,6 +330,7 @@ void sim_net_free(struct sim_net *net)
 			sim_crash(net, i, SIM_KILL);
 		simfs_free(net->nodes[i].disk);
 		simfs_free(net->nodes[i].backup);
+		simfs_free(net->nodes[i].volume);
 		sim_model_release(&net->nodes[i].told);
 	}
 	sim_free_clients(net);

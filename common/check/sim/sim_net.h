@@ -156,6 +156,10 @@ void sim_crash(struct sim_net *net, unsigned node, enum sim_crash kind);
 void sim_resign(struct sim_net *net, unsigned node);
 /* Its directory is empty afterwards; it must be down. */
 void sim_wipe(struct sim_net *net, unsigned node);
+/* Puts an empty disk in the place of its own, and later the reverse; it must be
+ * down. In between it is of another cluster, and is not checked. */
+void sim_unmount(struct sim_net *net, unsigned node);
+void sim_mount(struct sim_net *net, unsigned node);
 /* Keeps what is on its disk now, in place of what was kept before; and puts
  * that back into a node that is down: the files one by one, as a backup does,
  * in the place of the old ones or over them; or the disk below them, as a

@@ -114,6 +114,8 @@ int sim_start(struct sim_net *net, unsigned node)
 	} else {
 		n->primary = (struct primary *)n->replica;
 	}
+	if (n->volume != NULL)
+		return 0;
 	sim_check_promises(n);
 	if (n->quorum != NULL)
 		sim_check_told(n);
@@ -199,6 +201,25 @@ static void replace_disk(struct sim_node *n, struct simfs *disk)
 void sim_wipe(struct sim_net *net, unsigned node)
 {
 	replace_disk(&net->nodes[node], simfs_new(net->options.file_max));
+}
+
+void sim_unmount(struct sim_net *net, unsigned node)
+{
+	struct sim_node *n = &net->nodes[node];
+
+	n->volume = n->disk;
+	n->disk = simfs_new(net->options.file_max);
+	if (n->disk == NULL)
+		abort();
+}
+
+void sim_mount(struct sim_net *net, unsigned node)
+{
+	struct sim_node *n = &net->nodes[node];
+
+	simfs_free(n->disk);
+	n->disk = n->volume;
+	n->volume = NULL;
 }
 
 void sim_back_up(struct sim_net *net, unsigned node)

@@ -13,6 +13,7 @@
  *	sim_collections.c a client that uses a hash
  *	sim_documents.h	a writer of documents, and their readers
  *	sim_endings.c	scenarios that follow the verdict on the history
+ *	sim_volumes.c	one of them: all nodes start without their volumes
  */
 #ifndef CHECK_SIM_RUN_IMPL_H
 #define CHECK_SIM_RUN_IMPL_H
@@ -198,6 +199,9 @@ void sim_await(struct sim_run *run, sim_condition *condition, const char *what);
 
 /* sim_endings.c */
 void sim_run_ending(struct sim_run *run);
+
+/* sim_volumes.c */
+void sim_found_again(struct sim_run *run);
 
 /* sim_load.c */
 int sim_load_begin(struct sim_run *run); /* KV_ENOMEM */

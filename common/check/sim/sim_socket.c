@@ -355,8 +355,10 @@ static void check_frame(const struct peer_link *link, struct slice head,
 	struct sim_node *to = sim_find(from->net, peer_link_member(link)->name);
 
 	if (from->up && to != NULL) {
-		sim_promise(from, head);
-		sim_check_tags(from, to, head, body);
+		if (from->volume == NULL) {
+			sim_promise(from, head);
+			sim_check_tags(from, to, head, body);
+		}
 	}
 }
 

@@ -65,6 +65,10 @@ static int begin(struct primary *p)
 		return store_log_term(p->store, store_appended(p->store),
 				      &p->state.term);
 	}
+	if (first->n == 1) {
+		p->state.protocol = PROTOCOL_HIGHEST;
+		p->state.founding = primary_draw_founding(p);
+	}
 	return 0;
 }
 
@@ -339,7 +343,9 @@ static int start_core(struct primary *p, struct raft_state *state)
  */
 static void be_alone(struct primary *p, struct raft_state *state)
 {
-	struct members list = {.n = 1, .writers = primary_members(p)->writers};
+	struct members list = {.founding = p->state.founding,
+			       .n = 1,
+			       .writers = primary_members(p)->writers};
 	struct member *self = &list.list[0];
 
 	/* What it wrote as one of several stays different from what follows. */
@@ -701,6 +707,7 @@ static void primary_settle(struct primary *p)
 		pulse(p);
 		primary_raise_protocol(p);
 		primary_announce_protocol(p);
+		primary_record_founding(p);
 		if (p->state.protocol >= PROTOCOL_LOWEST)
 			store_log_allow_format3(p->store);
 		if (p->state.protocol >= PROTOCOL_GROUPS)
@@ -938,12 +945,6 @@ bool primary_leads(const struct primary *p)
 unsigned primary_protocol(const struct primary *p)
 {
 	return p->state.protocol;
-}
-
-uint64_t primary_cluster_id(const struct primary *p)
-{
-	/* A new node may yet be added to a cluster that exists. */
-	return primary_is_new(p) ? 0 : p->state.cluster_id;
 }
 
 uint64_t primary_id(const struct primary *p, uint64_t *dir_id)

@@ -40,10 +40,8 @@
  * id, or its log gone, has lost its data: it follows (which harms nobody) but
  * never votes, says so in its log and in info, and waits for repair.
  *
- * A sole first member has nobody to meet, so with an empty directory it founds
- * a second cluster, with another ID. When a member of the first one dials it,
- * it is superseded: it takes that ID, and has lost its data like any other.
- * So are several founders that all return empty.
+ * If all first members return empty, they found a second cluster; see
+ * primary_founding.h.
  *
  * An old copy of a directory has the directory id of the original, but not its
  * files' identity, or else not what others remember (primary_state.h,
@@ -154,6 +152,13 @@ bool primary_leads(const struct primary *p);
  * earlier cluster have time to supersede it. */
 #define PRIMARY_FOUNDING_MS 300u
 bool primary_is_founding(const struct primary *p);
+
+/* Another founding lists it too, so it must refuse requests. The second
+ * function returns KV_EUNAVAILABLE with the text for that. */
+bool primary_is_contested(const struct primary *p);
+int primary_refuse_contested(const struct primary *p);
+/* Changes when links may lead to another founding: all must then be closed. */
+unsigned primary_link_epoch(const struct primary *p);
 
 /* Answers a client's ping. */
 void primary_reply_ping(struct primary *p, const struct request *req,

@@ -159,6 +159,9 @@ static int begin_term(struct primary *p)
 	if (p->state.alone ||
 	    store_system_get(p->store, slice_str(PRIMARY_MEMBERS_KEY),
 			     &value) == KV_ENOTFOUND) {
+		first.founding = p->state.alone || p->state.founding.id != 0
+					 ? p->state.founding
+					 : primary_draw_founding(p);
 		primary_to_raft(&first, 0, &same);
 		return primary_propose_members(p, &first, &same);
 	}

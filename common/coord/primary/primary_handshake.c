@@ -45,13 +45,15 @@ void primary_hello(const struct replica *r, const char *to,
 		.established =
 			p->state.term != 0 || p->state.stored ||
 			(p->store != NULL && store_appended(p->store) != 0),
+		.founding = primary_founding(p),
+		.is_voter = primary_is_logged_voter(p),
 	};
 	snprintf(hello->name, sizeof(hello->name), "%s", p->options.node);
 	snprintf(hello->address, sizeof(hello->address), "%s",
 		 p->options.address);
 	if (met != NULL)
 		hello->told = met->told;
-	/* The directory that the cluster knows: see is_second_foundation(). */
+	/* The directory that the cluster knows: see primary_founding.c. */
 	if (m != NULL && m->dir_id != 0 && m->dir_id != hello->told.dir_id &&
 	    (met == NULL || met->told.id == m->id))
 		hello->told = (struct promise){m->id, m->dir_id, 0, 0};
@@ -167,6 +169,7 @@ static void note_handshake(struct primary *p, const struct peer_hello *hello)
 	m->member.dir_id = hello->dir_id;
 	m->member.id = hello->id;
 	m->protocol = hello->protocol;
+	m->founding = hello->founding;
 	p->handshakes.announce_ms = 0;
 	note_promise(
 		m, &(struct promise){hello->id, hello->dir_id, hello->term, 0});
@@ -202,6 +205,7 @@ static void maybe_begin(struct primary *p)
 		m->dir_id = met->member.dir_id;
 	}
 	p->state.began = true;
+	primary_raise_protocol(p); /* the first entry depends on it */
 	primary_say(p, "all members have connected: starting the cluster");
 	/* With their directory ids, which the core counts with. */
 	primary_begin_anew(p);
@@ -279,50 +283,6 @@ static int check_release(const struct primary *p,
 		       p->state.protocol);
 }
 
-/* Whether this node has founded a cluster, and is dialled as a member of
- * another that it had founded before. Once it has other voters than
- * the founders, its own cluster has the same claim, and carries on. */
-static bool is_second_foundation(const struct primary *p,
-				 const struct peer_hello *hello)
-{
-	const struct members *first = &p->state.first;
-	const struct members *list = primary_members(p);
-	bool same_list = members_founded(first, hello->cluster_id);
-	bool other_dir =
-		hello->told.id != 0 && hello->told.dir_id != p->state.dir_id;
-
-	for (unsigned i = 0; i < list->n && p->state.loss == 0; i++)
-		if (list->list[i].voter &&
-		    members_find(first, list->list[i].id) == NULL)
-			return false;
-	if (!p->state.began || !hello->established ||
-	    strcmp(hello->to, p->options.node) != 0)
-		return false;
-	/* The list differs if the founder's address has changed since. */
-	if (first->n == 1)
-		return hello->cluster_id != p->state.cluster_id &&
-		       (same_list || other_dir);
-	/* Several founders derive the same cluster ID again. But a node that
-	 * joined the first cluster knows this one by another directory. */
-	return same_list && p->state.loss == 0 && list->n == first->n &&
-	       members_find_name(list, hello->name) == NULL && other_dir;
-}
-
-static void be_superseded(struct primary *p, const struct peer_hello *hello)
-{
-	primary_retire(p, false, NULL);
-	p->state.cluster_id = hello->cluster_id;
-	p->state.began = false;
-	p->state.protocol = PROTOCOL_LOWEST; /* that cluster may be older */
-	primary_lose(
-		p, PRIMARY_LOST,
-		"this node has lost its data and founded a second cluster, but "
-		"'%s' at %s lists it as a member of the first",
-		hello->name, hello->address);
-	primary_end_locks(p);
-	primary_pump(p);
-}
-
 /* The cluster ID follows from the list that the cluster was founded with. An
  * empty node that was given a later list cannot derive it, so it joins the
  * cluster of a listed node that dials it. */
@@ -357,8 +317,8 @@ static int check_cluster(struct primary *p, const struct peer_hello *hello)
 		return err_set(KV_EPERM,
 			       "neither '%s' nor '%s' is in a cluster yet",
 			       hello->name, p->options.node);
-	if (is_second_foundation(p, hello))
-		be_superseded(p, hello);
+	if (primary_check_founding(p, hello) != 0)
+		return KV_EPERM;
 	maybe_join(p, hello);
 	if (hello->cluster_id != 0 && p->state.cluster_id != 0 &&
 	    hello->cluster_id != p->state.cluster_id)
@@ -437,6 +397,7 @@ static void become(struct primary *p, uint64_t id)
 	primary_retire(p, false, NULL);
 	p->state = (struct primary_state){
 		.cluster_id = p->state.cluster_id,
+		.founding = p->state.founding,
 		.id = id,
 		.dir_id = p->state.dir_id,
 		.protocol = p->state.protocol,

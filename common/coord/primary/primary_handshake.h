@@ -15,6 +15,7 @@ struct handshake {
 	unsigned protocol;    /* the highest that it reads */
 	bool fresh;	      /* it had said and stored nothing, once */
 	struct promise told;  /* the highest that it told this node */
+	struct founding founding;
 };
 
 struct handshakes {

@@ -10,6 +10,7 @@
  *	primary_steps.h		long work on the store, in steps
  *	primary_members.h	who takes part, by name; who may vote
  *	primary_handshake.h	who was met, and what was promised
+ *	primary_founding.h	two foundings of one cluster
  *	primary_requests.h	requests: carried out here, elsewhere, or later
  *	primary_snapshot.h	snapshots, in and out
  *	primary_admin.h		admin commands, and what a leader does by itself
@@ -32,6 +33,7 @@
 #include "coord/locks.h"
 #include "coord/primary/primary_admin.h"
 #include "coord/primary/primary_core.h"
+#include "coord/primary/primary_founding.h"
 #include "coord/primary/primary_handshake.h"
 #include "coord/primary/primary_heal.h"
 #include "coord/primary/primary_members.h"
@@ -104,6 +106,7 @@ struct primary {
 	struct primary_steps steps;
 	struct membership members;
 	struct handshakes handshakes;
+	struct rivalry rivalry;
 	struct requests requests;
 	struct snapshot_in fetch;
 	struct snapshots_out snapshots;

@@ -54,6 +54,8 @@ const char *primary_state_text(const struct primary *p)
 		return "removed";
 	if (p->state.loss != 0)
 		return primary_loss_text(p->state.loss);
+	if (primary_is_contested(p))
+		return "claimed by two clusters: see its log";
 	if (p->disk.state == DISK_SUSPENDED)
 		return "disk stalled";
 	if (p->members.nknown == 0)
@@ -306,7 +308,8 @@ static void add_lines(struct primary *p, struct info_lines *l)
 	info_add_text(l, "leader", "%s", leader != NULL ? leader->name : "");
 	info_add_text(l, "leader_address", "%s",
 		      leader != NULL ? leader->address : "");
-	info_add_number(l, "quorum", add_matches(p, l));
+	info_add_number(l, "quorum",
+			add_matches(p, l) && !primary_is_contested(p));
 	add_log(p, l);
 	add_members(p, l);
 	info_add_number(l, "lock_waiters", p->locks.waiters.count);

@@ -131,7 +131,7 @@ void primary_adopt(struct primary *p, uint64_t index)
 	primary_check_dir_id(p);
 }
 
-static bool is_from_the_log(const struct primary *p)
+bool primary_list_is_logged(const struct primary *p)
 {
 	const struct membership *m = &p->members;
 
@@ -142,7 +142,7 @@ bool primary_may_stand(const struct primary *p)
 {
 	if (p->state.loss != 0 || p->state.id == 0 || primary_lacks_entries(p))
 		return false;
-	return is_from_the_log(p) || p->state.began;
+	return primary_list_is_logged(p) || p->state.began;
 }
 
 bool primary_may_vote_for(const struct primary *p, const struct raft_message *m)
@@ -165,6 +165,8 @@ int primary_check_copy(const struct primary *p)
 	const struct member *self =
 		members_find(primary_committed_members(p, &index), p->state.id);
 
+	if (primary_is_contested(p))
+		return primary_refuse_contested(p);
 	if (p->members.removed)
 		return err_set(KV_EUNAVAILABLE,
 			       "this node was removed from "
@@ -193,7 +195,8 @@ bool primary_is_removed(const struct primary *p)
 /* A deposed leader may not know a new member, which then has another leader. */
 void primary_note_removal(struct primary *p)
 {
-	if (p->members.removed || p->core.leader != 0 || !is_from_the_log(p))
+	if (p->members.removed || p->core.leader != 0 ||
+	    !primary_list_is_logged(p))
 		return;
 	p->members.removed = true;
 	primary_say(p, "this node was removed from the cluster: stop it, or "
@@ -243,7 +246,7 @@ void primary_check_dir_id(struct primary *p)
 	const struct member *self =
 		members_find(primary_members(p), p->state.id);
 
-	if (p->state.loss != 0 || self == NULL || !is_from_the_log(p) ||
+	if (p->state.loss != 0 || self == NULL || !primary_list_is_logged(p) ||
 	    self->dir_id == 0 || self->dir_id == p->state.dir_id)
 		return;
 	primary_lose_all(p);
@@ -258,7 +261,7 @@ void primary_forgot(struct primary *p, const struct frame *f)
 	    f->forgot.node != p->state.id ||
 	    f->forgot.dir_id == p->state.dir_id ||
 	    f->forgot.term < p->core.term ||
-	    (is_from_the_log(p) && primary_is_voter(p)))
+	    (primary_list_is_logged(p) && primary_is_voter(p)))
 		return;
 	primary_lose_all(p);
 }

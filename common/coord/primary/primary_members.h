@@ -92,5 +92,7 @@ void primary_probe_peers(struct primary *p);
 void primary_hurry_search(struct primary *p, const char *name);
 void primary_forget_strangers(struct primary *p);
 void primary_note_sender(struct primary *p, uint64_t id);
+/* Whether the members in force come from the log, and not from --members. */
+bool primary_list_is_logged(const struct primary *p);
 
 #endif

@@ -270,6 +270,9 @@ void primary_dispatch(struct primary *p, enum origin from,
 			"this node's store is being replaced by a snapshot");
 	else if (local)
 		execute(p, from, req, fn, arg);
+	else if (primary_is_contested(p))
+		request_refuse(req, fn, arg, primary_refuse_contested(p), "%s",
+			       err_text());
 	else if (!fences_admit(&p->requests.fences, &req->source.fence,
 			       p->core.term))
 		request_refuse(req, fn, arg, KV_EUNAVAILABLE,

@@ -1,8 +1,9 @@
 /*
  * primary_state.c - see primary_state.h.
  *
- *	kv-raft 4
+ *	kv-raft 9
  *	cluster 5f1c3b6ae0d94e27
+ *	founding 93b07c1d5a62e8f1 1798720000000
  *	node 8a0c8e0000000000
  *	birth 2e9d0a7c44b1f655
  *	term 7
@@ -68,6 +69,10 @@ static void write_text(const struct primary_state *state, struct buf *out)
 		   state->protocol > 3 ? state->protocol : VERSION_OF_3);
 	buf_printf(out, "cluster %016llx\n",
 		   (unsigned long long)state->cluster_id);
+	if (state->founding.id != 0)
+		buf_printf(out, "founding %016llx %llu\n",
+			   (unsigned long long)state->founding.id,
+			   (unsigned long long)state->founding.time_ms);
 	buf_printf(out, "node %016llx\n", (unsigned long long)state->id);
 	buf_printf(out, "birth %016llx\n", (unsigned long long)state->dir_id);
 	buf_printf(out, "term %llu\n", (unsigned long long)state->term);
@@ -120,12 +125,14 @@ static void parse_flags(struct primary_state *state, const char *line)
 
 static void parse_line(struct primary_state *state, const char *line)
 {
-	unsigned long long value, dir_id = 0;
+	unsigned long long value, time_ms, dir_id = 0;
 
 	if (sscanf(line, "kv-raft %4llu", &value) == 1)
 		state->protocol = value != VERSION_OF_3 ? (unsigned)value : 3;
 	else if (sscanf(line, "cluster %16llx", &value) == 1)
 		state->cluster_id = value;
+	else if (sscanf(line, "founding %16llx %20llu", &value, &time_ms) == 2)
+		state->founding = (struct founding){value, time_ms};
 	else if (sscanf(line, "node %16llx", &value) == 1)
 		state->id = value;
 	else if (sscanf(line, "birth %16llx", &value) == 1)

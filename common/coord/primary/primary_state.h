@@ -37,6 +37,7 @@ struct primary_state {
 	uint64_t cluster_id; /* 0: it joins, and has met nobody yet */
 	uint64_t id;	     /* 0: it joins, and was not addressed yet */
 	uint64_t dir_id;
+	struct founding founding; /* saved only if it has an id */
 	uint64_t term, vote;
 	uint64_t vote_dir_id; /* of whom it voted for; 0: not known */
 	unsigned protocol;    /* that it writes; see peer/frame.h */
@@ -75,7 +76,7 @@ bool primary_state_has_pulse(struct fs *fs, const char *dir);
 
 /* A founder begins as soon as it knows the directories of all founders, and
  * only being superseded undoes that. Its store is intact, but belongs to the
- * second cluster; see primary.h. */
+ * second cluster; see primary_founding.h. */
 static inline bool primary_state_is_superseded(
 	const struct primary_state *state)
 {

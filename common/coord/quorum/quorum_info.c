@@ -35,6 +35,7 @@ static const char *state_text(const struct quorum *q)
 	if (q->health.failed)
 		return "store failed";
 	if (primary_is_lost(q->group.primary) ||
+	    primary_is_contested(q->group.primary) ||
 	    primary_is_removed(q->group.primary))
 		return primary_state_text(q->group.primary);
 	if (q->group.self == MEMBERS_MAX)
@@ -129,7 +130,9 @@ void quorum_reply_info(struct quorum *q, const struct request *req,
 	info_add_text(&l, "state", "%s", state_text(q));
 	info_add_number(&l, "reached", s.reached);
 	info_add_number(&l, "majority", s.majority);
-	info_add_number(&l, "quorum", s.reached >= s.majority);
+	info_add_number(&l, "quorum",
+			s.reached >= s.majority &&
+				!primary_is_contested(q->group.primary));
 	info_add_number(&l, "keys_to_repair", s.to_repair);
 	info_add_number(&l, "deleted_keys", s.deleted);
 	info_add_counter(&l, "sweeps", s.sweeps);

@@ -451,7 +451,8 @@ void quorum_submit(struct coord *c, const struct request *req,
 			req, fn, arg, KV_EUNAVAILABLE,
 			"this node has lost its data and needs repair: use "
 			"another node");
-	else if ((is_stale(req) || primary_is_removed(q->group.primary)) &&
+	else if ((is_stale(req) || primary_is_removed(q->group.primary) ||
+		  primary_is_contested(q->group.primary)) &&
 		 primary_check_copy(q->group.primary) != 0)
 		request_refuse(req, fn, arg, KV_EUNAVAILABLE, "%s", err_text());
 	else if (is_stale(req) && !needs_pages(q, req))

@@ -61,8 +61,9 @@ static void on_link_lost(void *arg, struct peer_link *link)
 }
 
 void node_add_inbound(struct node *node, struct node_inbound *in,
-		      const char *name)
+		      uint64_t connection, const char *name)
 {
+	in->connection = connection;
 	in->name = name;
 	LIST_INSERT_HEAD(&node->inbound, in, next);
 }
@@ -191,12 +192,19 @@ static void on_link_resolved(void *arg, struct peer_link *link,
 		node->address, to->name, to->address);
 }
 
+/* It must be reached before it serves an empty store. */
+static bool is_sole_founder(const struct node *node, const struct member *m)
+{
+	struct peer_hello own;
+
+	replica_hello(node->replica, "", &own);
+	return members_founded(&(struct members){.n = 1, .list[0] = *m},
+			       own.cluster_id);
+}
+
 static struct peer_link *new_link(struct node *node, const struct member *to)
 {
-	/* A sole founder must be reached before it serves an empty store. */
-	bool founder =
-		members_founded(&(struct members){.n = 1, .list[0] = *to},
-				node_cluster_id(node));
+	bool founder = is_sole_founder(node, to);
 	const struct peer_link_events events = {
 		.redial_ms = founder ? PRIMARY_FOUNDING_MS / 2 : 0,
 		.shake = node_shake_ops(),
@@ -233,6 +241,19 @@ static void node_keep_links(struct node *node, const struct members *members)
 		else
 			node->links[node->nlinks++] = link;
 	}
+}
+
+static void renew_links(struct node *node)
+{
+	const struct node_inbound *in;
+
+	if (node->link_epoch == primary_link_epoch(node->primary))
+		return;
+	node->link_epoch = primary_link_epoch(node->primary);
+	LIST_FOREACH (in, &node->inbound, next)
+		node->host.hub->ops->doom(node->host.hub, in->connection);
+	drop_links(node, &(struct members){0});
+	node_keep_links(node, replica_peers(node->replica));
 }
 
 static void node_close_links(struct node *node)
@@ -773,6 +794,7 @@ void node_turn(struct node *node)
 	hear_links(node);
 	replica_tick(node->replica, clock_monotonic_ms());
 	coord_turn(&node->replica->coord);
+	renew_links(node);
 	report_dropped_links(node);
 	if (node->swap != NULL && node->job == NULL &&
 	    committer_is_quiet(node->host.hub->committer))

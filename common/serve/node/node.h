@@ -129,10 +129,10 @@ void node_end_handshake(struct node *node, struct node_handshake *h);
 struct node_inbound {
 	LIST_ENTRY(node_inbound) next;
 	const char *name; /* of the peer; NULL: it is not listed */
-	uint64_t heard_ms;
+	uint64_t connection, heard_ms;
 };
 void node_add_inbound(struct node *node, struct node_inbound *in,
-		      const char *name);
+		      uint64_t connection, const char *name);
 void node_remove_inbound(struct node_inbound *in);
 void node_note_input(const struct node *node, struct node_inbound *in);
 

@@ -102,10 +102,7 @@ void node_facts(struct node *node, struct resp_cluster_facts *facts)
 
 uint64_t node_cluster_id(const struct node *node)
 {
-	struct peer_hello hello;
-
-	replica_hello(node->replica, "", &hello);
-	return hello.cluster_id;
+	return primary_cluster_id(node->primary);
 }
 
 bool node_has_sentinels(const struct node *node)
@@ -136,7 +133,8 @@ bool node_is_healing(const struct node *node)
 
 bool node_is_lost(const struct node *node)
 {
-	return primary_is_lost(node->primary);
+	return primary_is_lost(node->primary) ||
+	       primary_is_contested(node->primary);
 }
 
 int node_check_copy(const struct node *node)

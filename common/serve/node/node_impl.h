@@ -38,6 +38,7 @@ struct node {
 	/* An entry that is timed on its way to a majority; 0: none */
 	uint64_t timed_index, timed_ns;
 	struct peer_link *links[MEMBERS_MAX];
+	unsigned link_epoch; /* see primary_link_epoch() */
 	unsigned nlinks;
 	/* Beside each, a second link that is dialled for the first large frame,
 	 * so that nothing queues behind those; or NULL. */

@@ -104,7 +104,8 @@ static enum feed_result feed_shake(struct peer_session *p, struct feed *feed)
 	}
 	if (state == SHAKE_DONE) {
 		p->trusted = true;
-		node_add_inbound(p->node, &p->inbound, p->shake.other.name);
+		node_add_inbound(p->node, &p->inbound, p->id,
+				 p->shake.other.name);
 		node_end_handshake(p->node, &p->handshake);
 	}
 	if (feed->reply.len != 0)

@@ -271,7 +271,7 @@ static void hellos_of_other_releases_are_read_if_a_protocol_is_common(void)
 	CHECK_INT(peer_hello_decode(&b, buf_slice(&bytes)), 0);
 	CHECK_INT(b.protocol, PROTOCOL_LOWEST);
 	/* A later one may say more, and still read what this one writes. */
-	buf_append_str(&bytes, "and so on");
+	buf_append_str(&bytes, "a founding, and then something new");
 	bytes.data[0] = PROTOCOL_HIGHEST;
 	CHECK_INT(peer_hello_decode(&b, buf_slice(&bytes)), 0);
 	CHECK_STR(b.name, "n1");

@@ -52,6 +52,10 @@ static const struct {
 	{"vector change", 8, 0x1aba7fc9cedcfc00},
 	{"kv.raft", 8, 0xe6b674cad594cd86},
 	{"messages", 8, 0x2594b9a3ff062109},
+	{"vector change", 9, 0x1aba7fc9cedcfc00},
+	{"messages", 9, 0x2594b9a3ff062109},
+	{"kv.raft", 9, 0xe84912bdfe53e5ec},
+	{"founding", 9, 0x1343cfd54223a791},
 	{"raft log", 3, 0x0ae76b556be1ab02},
 };
 
@@ -309,6 +313,8 @@ static void the_raft_state_of_each_protocol(void)
 		};
 		struct simfs *disk = simfs_new(0);
 
+		if (p >= PROTOCOL_FOUNDING)
+			state.founding = (struct founding){7, 8};
 		CHECK_INT(members_parse(&state.first, "a=h:1,b=h:2"), 0);
 		CHECK_INT(fs_mkdir(simfs_fs(disk), "s"), 0);
 		CHECK_INT(primary_state_save(&state, simfs_fs(disk), "s"), 0);
@@ -334,7 +340,7 @@ static void the_messages_between_nodes(void)
 		.nspans = 1,
 		.spans = {{6, 9}},
 	};
-	const struct peer_hello hello = {
+	struct peer_hello hello = {
 		.cluster_id = 1,
 		.id = 2,
 		.dir_id = 3,
@@ -363,6 +369,13 @@ static void the_messages_between_nodes(void)
 	c.tag = 9;
 	quorum_put_change(&out, &c);
 	check_pinned("messages", PROTOCOL_HIGHEST);
+
+	hello.protocol = PROTOCOL_FOUNDING;
+	hello.is_voter = true;
+	hello.founding = members.founding = (struct founding){7, 8};
+	peer_hello_encode(&hello, &out);
+	members_encode(&members, &out);
+	check_pinned("founding", PROTOCOL_HIGHEST);
 }
 
 TEST_MAIN(T(the_files_of_a_solo_store), T(a_prefix_tombstone_and_its_index),

@@ -1,0 +1,227 @@
+/*
+ * primary_founding.c - see primary_founding.h.
+ */
+#include "coord/primary/primary_impl.h"
+
+#include "base/err.h"
+
+#include <string.h>
+#include <sys/param.h>
+
+/* A node that is refused dials again within a second. */
+#define CONTESTED_MS 4000u
+
+#define ADVICE                                                              \
+	"check that each node has its own volume mounted, and see \"There " \
+	"are two clusters\" in kv-admin(7)"
+
+/* ---- this node's founding ---- */
+
+struct founding primary_draw_founding(const struct primary *p)
+{
+	if (p->state.protocol < PROTOCOL_FOUNDING)
+		return (struct founding){0};
+	return (struct founding){
+		.id = primary_mix(p->options.seed + p->state.dir_id) | 1,
+		.time_ms = MAX(p->events.wall_ms(p->events.arg),
+			       FOUNDED_LONG_AGO + 1),
+	};
+}
+
+struct founding primary_founding(const struct primary *p)
+{
+	struct founding newest = primary_members(p)->founding;
+	uint64_t index;
+
+	if (p->state.founding.id != 0 || !primary_list_is_logged(p) ||
+	    primary_state_is_superseded(&p->state))
+		return p->state.founding;
+	if (newest.id != 0 &&
+	    newest.id == primary_committed_members(p, &index)->founding.id)
+		return newest;
+	return (struct founding){.time_ms = newest.time_ms <= FOUNDED_LONG_AGO
+						    ? FOUNDED_LONG_AGO
+						    : 0};
+}
+
+/* Cursors and archives hold this ID, so an upgrade must not change it. */
+uint64_t primary_cluster_id(const struct primary *p)
+{
+	struct founding own = primary_founding(p);
+
+	return own.time_ms == FOUNDED_LONG_AGO ? p->state.cluster_id : own.id;
+}
+
+static bool is_older(struct founding a, struct founding b)
+{
+	return a.time_ms != 0 && a.time_ms < b.time_ms;
+}
+
+static bool differ(struct founding a, struct founding b)
+{
+	return is_older(a, b) || is_older(b, a) ||
+	       (a.id != 0 && b.id != 0 && a.id != b.id);
+}
+
+static void propose_identity(struct primary *p)
+{
+	struct members list = *primary_members(p);
+	struct raft_members same;
+	struct raft_status status;
+
+	raft_status(p->core.raft, &status);
+	if (!status.can_read || !primary_list_is_committed(p) ||
+	    admin_hands_over(&p->admin))
+		return;
+	list.founding.id = primary_draw_founding(p).id;
+	list.founding.time_ms = FOUNDED_LONG_AGO;
+	primary_to_raft(&list, 0, &same);
+	(void)primary_propose_members(p, &list, &same); /* or next time */
+}
+
+void primary_record_founding(struct primary *p)
+{
+	struct founding own;
+
+	if (p->state.founding.id != 0)
+		return;
+	own = primary_founding(p);
+	if (own.id == 0) {
+		if (p->core.leads && p->state.protocol >= PROTOCOL_FOUNDING)
+			propose_identity(p);
+		return;
+	}
+	/* While it knew none, it accepted every founding. */
+	for (unsigned i = 0; i < p->handshakes.n; i++)
+		p->rivalry.link_epoch +=
+			differ(own, p->handshakes.list[i].founding);
+	p->state.founding = own;
+	p->state.protocol = MAX(p->state.protocol, PROTOCOL_FOUNDING);
+	(void)primary_save(p); /* or it takes no part */
+}
+
+/* ---- another founding ---- */
+
+bool primary_is_logged_voter(const struct primary *p)
+{
+	return primary_list_is_logged(p) && primary_is_voter(p) &&
+	       !primary_state_is_superseded(&p->state);
+}
+
+/* Whether the peer knows this node's name by another directory. */
+static bool expects_another(const struct primary *p,
+			    const struct peer_hello *hello)
+{
+	return hello->told.id != 0 && hello->told.dir_id != p->state.dir_id;
+}
+
+/* One log never has two directories for the same voter ID, because a repair
+ * changes the ID. Here each node is a voter by its own log, and not by the
+ * other's. */
+static bool directories_differ(const struct primary *p,
+			       const struct peer_hello *hello)
+{
+	const struct member *peer =
+		members_find_name(primary_members(p), hello->name);
+
+	return primary_is_logged_voter(p) && hello->is_voter && peer != NULL &&
+	       peer->voter && peer->dir_id != hello->dir_id &&
+	       expects_another(p, hello) &&
+	       (hello->told.id == p->state.id || hello->id == peer->id);
+}
+
+/* Whether this node is a founder, and all voters are. */
+static bool has_only_founders(const struct primary *p)
+{
+	const struct members *list = primary_members(p);
+
+	for (unsigned i = 0; i < list->n && p->state.loss == 0; i++)
+		if (list->list[i].voter &&
+		    members_find(&p->state.first, list->list[i].id) == NULL)
+			return false;
+	return p->state.began && p->state.first.n != 0;
+}
+
+/* Where the times do not say so, a peer's founding is still the older one if
+ * the peer had joined this node before this node's directory existed. */
+static bool joined_before(const struct primary *p,
+			  const struct peer_hello *hello)
+{
+	const struct members *first = &p->state.first;
+	const struct members *list = primary_members(p);
+	bool same_list = members_founded(first, hello->cluster_id);
+
+	if (!hello->established || strcmp(hello->to, p->options.node) != 0)
+		return false;
+	/* The list differs if the founder's address has changed since. */
+	if (first->n == 1)
+		return hello->cluster_id != p->state.cluster_id &&
+		       (same_list || expects_another(p, hello));
+	return same_list && p->state.loss == 0 && list->n == first->n &&
+	       members_find_name(list, hello->name) == NULL &&
+	       expects_another(p, hello);
+}
+
+static void be_superseded(struct primary *p, const struct peer_hello *hello)
+{
+	primary_retire(p, false, NULL);
+	snapshot_in_end(&p->fetch);
+	p->state.cluster_id = hello->cluster_id;
+	p->state.founding = hello->founding;
+	p->state.began = false;
+	p->state.protocol =
+		hello->founding.id != 0 ? PROTOCOL_FOUNDING : PROTOCOL_LOWEST;
+	p->handshakes.announced = 0;
+	p->rivalry.link_epoch++;
+	primary_lose(
+		p, PRIMARY_LOST,
+		"this node has lost its data and founded a second cluster, but "
+		"'%s' at %s lists it as a member of the first",
+		hello->name, hello->address);
+	primary_say(p, "before you repair it, " ADVICE);
+	primary_end_locks(p);
+	primary_pump(p);
+}
+
+int primary_check_founding(struct primary *p, const struct peer_hello *hello)
+{
+	struct founding own = primary_founding(p), other = hello->founding;
+	bool yields = !is_older(own, other);
+	bool is_claimed = expects_another(p, hello);
+
+	if (yields && has_only_founders(p) &&
+	    ((is_older(other, own) && is_claimed) || joined_before(p, hello))) {
+		be_superseded(p, hello);
+		return 0;
+	}
+	if (!differ(own, other) &&
+	    ((own.id != 0 && other.id != 0) || !directories_differ(p, hello)))
+		return 0;
+	if (yields && is_claimed &&
+	    members_find_name(primary_members(p), hello->name) != NULL)
+		p->rivalry.contested_ms = p->now + CONTESTED_MS;
+	return err_set(KV_EPERM,
+		       "'%s' at %s belongs to another cluster than '%s', "
+		       "founded %s: " ADVICE,
+		       hello->name, hello->address, p->options.node,
+		       !yields		      ? "later"
+		       : is_older(other, own) ? "earlier"
+					      : "separately");
+}
+
+bool primary_is_contested(const struct primary *p)
+{
+	return p->now < p->rivalry.contested_ms;
+}
+
+int primary_refuse_contested(const struct primary *p)
+{
+	return err_set(KV_EUNAVAILABLE,
+		       "two different clusters list '%s' as a member: " ADVICE,
+		       p->options.node);
+}
+
+unsigned primary_link_epoch(const struct primary *p)
+{
+	return p->rivalry.link_epoch;
+}
