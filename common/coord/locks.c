@@ -41,6 +41,7 @@ void locks_init(struct locks *l,
 	buf_init(&l->load_from);
 	buf_init(&l->states_from);
 	STAILQ_INIT(&l->departures);
+	STAILQ_INIT(&l->delayed);
 	waiters_init(&l->waiters);
 }
 
@@ -89,6 +90,8 @@ void locks_key_changed(void *arg, struct slice key)
 
 	if (job != NULL)
 		lease_set_state(&l->leases, job, job->has_state, true);
+	if (!STAILQ_EMPTY(&l->delayed))
+		queue_delayed_changed(l, key);
 	if (TAILQ_EMPTY(&l->waiters.all))
 		return;
 	/* A job is also free again when its lock goes. */
@@ -341,6 +344,7 @@ void locks_look(struct locks *l, uint64_t now_ms)
 {
 	l->budget = BUDGET;
 	waiters_serve(&l->waiters, now_ms, serve, l);
+	queue_time_delayed(l, now_ms);
 	while (l->budget > 0 && locks_check_states(l)) {
 		if (LIST_EMPTY(&l->leases.suspects))
 			learn_states(l);
@@ -432,6 +436,7 @@ void locks_end(struct locks *l)
 	waiters_end(&l->waiters, LEADER_CHANGED);
 	while (first_departure(l) != NULL)
 		end_departure(l, LEADER_CHANGED);
+	queue_forget_delayed(l);
 	leases_release(&l->leases);
 	buf_release(&l->load_from);
 	buf_release(&l->states_from);

@@ -35,6 +35,7 @@
 #include "coord/waiters.h"
 
 #define LOCKS_REFUSED_MAX 1024u
+#define LOCKS_PUSH_MAX 256u
 
 struct locks {
 	/* Carries a request out on the store, at once. */
@@ -53,9 +54,10 @@ struct locks {
 	bool stalled; /* checking state has failed: wait for the next look */
 	struct buf states_from; /* the name at which loading them continues */
 	struct buf load_from;	/* the name at which a pass continues */
-	struct task_list departures; /* unfinished unlocks by prefix */
-	uint64_t requests;	     /* so far */
-	size_t budget;		     /* work that this call may still do */
+	struct task_list departures;	     /* unfinished unlocks by prefix */
+	STAILQ_HEAD(, delayed_jobs) delayed; /* not in the table yet */
+	uint64_t requests;		     /* so far */
+	size_t budget; /* work that this call may still do */
 	uint64_t look_ms;
 	/* Hashes of the last holders that were refused a damaged lock. */
 	uint32_t refused[LOCKS_REFUSED_MAX];
@@ -70,12 +72,18 @@ void locks_init(struct locks *l,
 static inline bool locks_take(const struct request *req)
 {
 	return req->op == OP_LOCK || req->op == OP_UNLOCK ||
-	       req->op == OP_TAKE || request_is_delayed(req);
+	       req->op == OP_TAKE ||
+	       (request_is_delayed(req) && req->nchanges <= LOCKS_PUSH_MAX);
 }
 
 /* Such a request. Time is monotonic, in ms. */
 void locks_submit(struct locks *l, uint64_t now_ms, const struct request *req,
 		  coord_reply_fn *fn, void *arg);
+
+/* A push of more delayed jobs runs like any other write, perhaps as a long one.
+ * This takes its reply, and ignores those of other requests. */
+void locks_note_push(struct locks *l, const struct request *req,
+		     const struct reply *reply);
 
 /* For store_watch(), with the struct locks as its argument. An empty key stands
  * for any number of keys. */
@@ -104,7 +112,8 @@ static inline bool locks_check_states(const struct locks *l)
 static inline bool locks_have_work(const struct locks *l)
 {
 	return l->loading || l->backlog || !STAILQ_EMPTY(&l->departures) ||
-	       !TAILQ_EMPTY(&l->waiters.woken) || locks_check_states(l);
+	       !STAILQ_EMPTY(&l->delayed) || !TAILQ_EMPTY(&l->waiters.woken) ||
+	       locks_check_states(l);
 }
 
 /* Somebody else decides from now on, or nobody: who waits is told to ask again

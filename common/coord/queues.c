@@ -8,6 +8,8 @@
 #include "ops/floor.h"
 #include "ops/ops.h"
 
+#include <stdlib.h>
+
 /* Jobs that one request to the store examines. */
 #define TAKE_PAGE 128u
 /* A queue gets a cursor when a take passes this many locked jobs, and loses it
@@ -197,6 +199,82 @@ void queue_take(struct locks *l, uint64_t now, const struct request *req,
 						req->range.prefix));
 }
 
+/* The jobs of one push. */
+struct delayed_jobs {
+	STAILQ_ENTRY(delayed_jobs) next;
+	struct slice made; /* see push_key() */
+	size_t n, timed;
+	uint64_t since_ms; /* 0: until the first is timed */
+	struct job_outcome job;
+	bool has_changed; /* one of them */
+	char bytes[];
+};
+
+void locks_note_push(struct locks *l, const struct request *req,
+		     const struct reply *reply)
+{
+	struct delayed_jobs *d;
+
+	if (!request_is_delayed(req) || reply->code != 0 ||
+	    reply->job.wait_ms == 0 /* a repeat */ || l->closed)
+		return;
+	d = malloc(sizeof(*d) + reply->made.len);
+	if (d == NULL) {
+		locks_reload(l);
+		return;
+	}
+	*d = (struct delayed_jobs){.made = slice_of(d->bytes, reply->made.len),
+				   .n = req->nchanges,
+				   .job = reply->job};
+	memcpy(d->bytes, reply->made.data, reply->made.len);
+	STAILQ_INSERT_TAIL(&l->delayed, d, next);
+}
+
+static void drop_delayed(struct locks *l)
+{
+	struct delayed_jobs *d = STAILQ_FIRST(&l->delayed);
+
+	STAILQ_REMOVE_HEAD(&l->delayed, next);
+	free(d);
+}
+
+void queue_time_delayed(struct locks *l, uint64_t now)
+{
+	char key[LOCK_NAME_MAX + SERIAL_DIGITS];
+	struct delayed_jobs *d;
+
+	while (l->budget > 0 && (d = STAILQ_FIRST(&l->delayed)) != NULL) {
+		struct slice name = push_key(d->made, d->timed++, d->n, key);
+		struct lease *job;
+
+		if (d->since_ms == 0)
+			d->since_ms = now;
+		if (!locks_is_held(l, name))
+			locks_note_wait(l, name, d->since_ms, &d->job);
+		job = lease_find(&l->leases, name);
+		if (job != NULL)
+			lease_set_state(&l->leases, job, true,
+					job->suspect || d->has_changed);
+		locks_spend(l, 1);
+		if (d->timed == d->n)
+			drop_delayed(l);
+	}
+}
+
+void queue_delayed_changed(struct locks *l, struct slice key)
+{
+	struct delayed_jobs *d;
+
+	STAILQ_FOREACH (d, &l->delayed, next)
+		d->has_changed |= slice_has_prefix(key, d->made);
+}
+
+void queue_forget_delayed(struct locks *l)
+{
+	while (!STAILQ_EMPTY(&l->delayed))
+		drop_delayed(l);
+}
+
 void queue_push_delayed(struct locks *l, uint64_t now,
 			const struct request *req, coord_reply_fn *fn,
 			void *arg)
@@ -218,14 +296,8 @@ void queue_push_delayed(struct locks *l, uint64_t now,
 		(void)search_step(l, now, &peek, &from, &reply);
 	buf_release(&from);
 	locks_execute(l, req, &reply);
-	if (reply.code == 0 && reply.job.wait_ms != 0) { /* else a repeat */
-		char key[LOCK_NAME_MAX + SERIAL_DIGITS];
-
-		for (size_t i = 0; i < req->nchanges; i++)
-			locks_note_wait(
-				l, push_key(reply.made, i, req->nchanges, key),
-				now, &reply.job);
-	}
+	locks_note_push(l, req, &reply);
+	queue_time_delayed(l, now);
 	fn(arg, req, &reply);
 }
 

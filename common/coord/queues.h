@@ -22,4 +22,10 @@ void queue_push_delayed(struct locks *l, uint64_t now,
 void queue_age_cursor(const struct locks *l, struct wait_queue *q,
 		      uint64_t now);
 
+/* Of the jobs from locks_note_push(): enters some into the table; notes that a
+ * key has changed before that; drops them all. */
+void queue_time_delayed(struct locks *l, uint64_t now);
+void queue_delayed_changed(struct locks *l, struct slice key);
+void queue_forget_delayed(struct locks *l);
+
 #endif

@@ -131,7 +131,8 @@ static void solo_end_waits(struct coord *c)
 static bool blocks(const struct solo *solo, const struct request *req)
 {
 	return long_txns_block(&solo->coord.exec.long_txns, req) ||
-	       (solo->coord.busy && store_holds_up(solo->store, req));
+	       (solo->coord.busy && store_holds_up(solo->store, req)) ||
+	       store_postpones_expiry(solo->store, req);
 }
 
 static void solo_submit(struct coord *c, const struct request *req,
@@ -146,6 +147,7 @@ static void solo_submit(struct coord *c, const struct request *req,
 		locks_submit(&solo->locks, clock_monotonic_ms(), req, fn, arg);
 	} else if (executor_run(&c->exec, solo->store, req, &reply, fn, arg)) {
 		injure(solo, &reply, req->debug_unreliable);
+		locks_note_push(&solo->locks, req, &reply);
 		if (req->op == OP_INFO && reply.code == 0)
 			reply_info(solo, req, &reply, fn, arg);
 		else
@@ -169,6 +171,7 @@ static void conclude(struct pending *w, struct reply *reply)
 {
 	solo_of(w)->coord.busy = store_is_in_steps(solo_of(w)->store);
 	injure(solo_of(w), reply, w->task.req->debug_unreliable);
+	locks_note_push(&solo_of(w)->locks, w->task.req, reply);
 	pending_finish(w, reply);
 }
 

@@ -8,6 +8,7 @@
  * depends on all keys, such as a count or a snapshot, waits for the whole
  * backlog, and removes a batch of it in each run.
  */
+#include "exec/exec.h"
 #include "exec/txn_internal.h"
 #include "ops/ops.h"
 
@@ -108,6 +109,43 @@ void backlog_prepare(struct store_txn *x, const struct request *req)
 		return;
 	x->backlog_ms = store_expiry_clock(x->s);
 	(void)request_reach(req, expire_key, x);
+}
+
+struct overdue_check {
+	const struct store *s;
+	uint64_t now;
+	unsigned keys;
+	bool found;
+};
+
+static void check_overdue(void *arg, struct slice key)
+{
+	struct overdue_check *c = arg;
+	struct stored_item item;
+	location l;
+
+	c->found |= ++c->keys > PROGRESS_STEP;
+	if (!c->found && key_can_exist(key) && steps_find(c->s, key, &l) &&
+	    location_has_ttl(l))
+		c->found = !store_item_peek(c->s, l, &item) ||
+			   item.expires_ms <= c->now;
+}
+
+/* The write has frozen the clock, or a leader cannot log tombstones during its
+ * steps. */
+bool store_postpones_expiry(const struct store *s, const struct request *req)
+{
+	struct overdue_check c = {.s = s};
+
+	if (s->commit.frozen_ms == 0 &&
+	    (commit_is_local(s) || !commit_leads(s) || !store_is_in_steps(s)))
+		return false;
+	c.now = store_now(s);
+	if (!store_has_ttls(s) || c.now < s->keys.next_expiry_ms ||
+	    !request_traits(req)->reads_only || request_traits(req)->local ||
+	    is_about_locks(req))
+		return false;
+	return request_reach(req, check_overdue, &c) > REACH_KEYS || c.found;
 }
 
 bool backlog_meet(struct store_txn *x, struct slice key)

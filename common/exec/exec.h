@@ -20,5 +20,8 @@ bool store_execute_short(struct store *s, const struct request *req,
 /* Whether the request should wait for a large record that is being applied.
  * Running it now would complete that record in one go. */
 bool store_holds_up(const struct store *s, const struct request *req);
+/* Whether a read has to wait for a large write to end, because it could meet a
+ * key whose expiry that write is postponing. */
+bool store_postpones_expiry(const struct store *s, const struct request *req);
 
 #endif

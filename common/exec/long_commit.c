@@ -7,6 +7,7 @@
  */
 #include "exec/long_txn_internal.h"
 
+#include "base/bytes.h"
 #include "ops/ops.h"
 #include "store/memory.h"
 #include "txn/pace.h"
@@ -203,8 +204,10 @@ static int await_turn(struct long_txn *l, bool is_large)
 static bool has_lost_its_version(const struct long_txn *l)
 {
 	const struct txn *t = &l->x.txn;
+	size_t per_job = request_is_delayed(l->req) ? 3 : 1;
 
-	return l->req->op == OP_PUSH && t->writes.n > l->req->nchanges &&
+	return l->req->op == OP_PUSH &&
+	       t->writes.n > per_job * l->req->nchanges &&
 	       t->version != store_version(l->x.s) + 1;
 }
 
@@ -238,6 +241,8 @@ static int write_last(struct commit *c, bool is_large)
 	int r = 0;
 
 	assert(may_append(l->x.s));
+	if (l->x.txn.version_slot != NULL)
+		put_le64(l->x.txn.version_slot, store_version(l->x.s) + 1);
 	if (!is_large) {
 		r = txn_do_commit(&l->x.txn, l->req, &l->reply);
 		l->reply.wrote = store_appended(l->x.s) != before;

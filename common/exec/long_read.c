@@ -111,6 +111,7 @@ static bool get(struct txn *t, struct slice key, struct item *item)
 	if (!key_can_exist(key) ||
 	    !view_get(l->x.s, &l->x.pinned->view, key, &at))
 		return false;
+	l->has_read_ttl |= location_has_ttl(at);
 	if (t->existence_only && !location_has_ttl(at)) {
 		*item = (struct item){.found = true};
 		return true;

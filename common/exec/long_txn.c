@@ -489,7 +489,7 @@ int long_begin_steps(struct long_txn *l)
 		return r;
 	move(l, LONG_APPLIES);
 	end_snapshot(l);
-	if (!l->is_bulk)
+	if (!l->is_bulk && (l->has_read_ttl || l->all_keys))
 		freeze_clock(l);
 	return 0;
 }

@@ -46,6 +46,7 @@ struct long_txn {
 
 	struct index *keys; /* that it reserves */
 	bool all_keys;
+	bool has_read_ttl;
 	bool has_frozen; /* the expiry clock */
 	struct builder builder;
 	struct stepped_write write; /* its last record */

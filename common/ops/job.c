@@ -3,6 +3,7 @@
  */
 #include "ops/job.h"
 
+#include "base/algo/coroutine.h"
 #include "base/bytes.h"
 #include "base/err.h"
 #include "base/number.h"
@@ -119,6 +120,26 @@ int job_state_write(struct txn *t, struct slice name, const struct job_state *s)
 	if (s->dead.len != 0)
 		memcpy(p + HEADER_BYTES, s->dead.data, s->dead.len);
 	return store(t, &change, true);
+}
+
+int job_states_create(struct txn *t, const struct change *jobs, size_t n)
+{
+	char *p = txn_alloc(t, HEADER_BYTES);
+	int r = 0;
+
+	if (p == NULL)
+		return txn_no_memory();
+	memset(p, 0, HEADER_BYTES);
+	put_le64(p, t->version);
+	t->version_slot = p;
+	for (size_t i = 0; r == 0 && i < n; i++) {
+		struct change change = {.key = state_key(t, jobs[i].key),
+					.value = slice_of(p, HEADER_BYTES)};
+
+		r = store(t, &change, true);
+		(void)coroutine_spend(1);
+	}
+	return r;
 }
 
 int job_state_delete(struct txn *t, struct slice name)

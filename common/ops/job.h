@@ -47,6 +47,8 @@ uint64_t job_backoff_ms(struct slice holder, uint64_t n);
 bool job_state_read(struct txn *t, struct slice name, struct job_state *s);
 int job_state_write(struct txn *t, struct slice name,
 		    const struct job_state *s);
+/* For jobs that this transaction writes. */
+int job_states_create(struct txn *t, const struct change *jobs, size_t n);
 int job_state_delete(struct txn *t, struct slice name);
 
 enum job_match {

@@ -20,6 +20,7 @@
  * whose value or lock is damaged, an unlock releases a damaged lock, and
  * damaged job state is discarded.
  */
+#include "base/algo/coroutine.h"
 #include "base/err.h"
 #include "base/number.h"
 #include "ops/floor.h"
@@ -577,7 +578,6 @@ static int refuse_take(struct txn *t, const struct request *req,
 int op_delay_jobs(struct txn *t, const struct change *jobs, size_t n,
 		  uint64_t delay_ms, struct reply *reply)
 {
-	const struct job_state s = {.version = t->version};
 	struct slice *keys = txn_alloc(t, n * sizeof(*keys));
 	char text[KEY_TEXT_MAX];
 	struct item lock;
@@ -593,11 +593,14 @@ int op_delay_jobs(struct txn *t, const struct change *jobs, size_t n,
 				KV_ECONDITION,
 				"cannot delay the job: its key '%s' is locked",
 				key_text(jobs[i].key, text));
-	}
-	for (size_t i = 0; r == 0 && i < n; i++) {
-		r = job_state_write(t, jobs[i].key, &s);
 		if (r == 0)
-			r = write_lock(t, keys[i], slice_of(NULL, 0), delay_ms);
+			r = coroutine_spend(1);
+	}
+	if (r == 0)
+		r = job_states_create(t, jobs, n);
+	for (size_t i = 0; r == 0 && i < n; i++) {
+		r = write_lock(t, keys[i], slice_of(NULL, 0), delay_ms);
+		(void)coroutine_spend(1);
 	}
 	reply->job.wait_ms = delay_ms;
 	reply->job.has_state = true;

@@ -30,14 +30,10 @@
 #define LAST_CHARACTER "\xf4\x8f\xbf\xbf"
 /* Each nested queue costs a seek. Beyond so many, a job counts as a name. */
 #define NESTED_MAX 64u
-/* Jobs in one push. Delayed ones are indexed in one event-loop iteration, with
- * a lock and a state each. */
+/* Jobs in one push. A delayed one also has a lock and a state. */
 #define JOBS_MAX ((size_t)1000000)
 #define DELAYED_JOBS_MAX ((size_t)100000)
 #define KEY_BYTES_MAX ((size_t)128 << 20)
-/* A Raft leader takes this part of the delayed ones, to stay within its
- * election timeout. A delayed job costs up to 6 us. */
-#define LEADER_PART 5u
 
 struct last {
 	struct txn *t;
@@ -175,11 +171,10 @@ static int name_key(struct txn *t, struct slice prefix, struct slice *key)
 	return t->failed;
 }
 
-static int check_count(struct slice prefix, size_t n, bool delayed, size_t part)
+int push_check_count(struct slice prefix, size_t n, bool delayed)
 {
 	size_t max = MIN(delayed ? DELAYED_JOBS_MAX : JOBS_MAX,
-			 KEY_BYTES_MAX / (prefix.len + SERIAL_DIGITS)) /
-		     part;
+			 KEY_BYTES_MAX / (prefix.len + SERIAL_DIGITS));
 
 	if (n <= max)
 		return 0;
@@ -187,11 +182,6 @@ static int check_count(struct slice prefix, size_t n, bool delayed, size_t part)
 		KV_ETOOBIG,
 		"too many %sjobs for one write: add at most %zu at a time",
 		delayed ? "delayed " : "", max);
-}
-
-int push_check_count(struct slice prefix, size_t n, bool delayed)
-{
-	return check_count(prefix, n, delayed, 1);
 }
 
 struct slice push_key(struct slice made, size_t i, size_t n, char *key)
@@ -210,7 +200,6 @@ int op_push(struct txn *t, const struct request *req, struct reply *reply)
 	const struct range range = {.prefix = c->key};
 	size_t n = req->nchanges, key_size;
 	struct change *jobs;
-	struct txn_stats stats;
 	char *keys;
 	int r;
 
@@ -225,13 +214,8 @@ int op_push(struct txn *t, const struct request *req, struct reply *reply)
 		reply->made = concat(t, reply->made, "9999999999999999");
 	if (r == 0)
 		r = t->failed;
-	if (r == 0 && n > 1) {
-		txn_stats(t, &stats);
-		r = check_count(reply->made, n, req->delay_ms != 0,
-				stats.replicated && req->delay_ms != 0
-					? LEADER_PART
-					: 1);
-	}
+	if (r == 0 && n > 1)
+		r = push_check_count(reply->made, n, req->delay_ms != 0);
 	if (r != 0)
 		return r;
 	key_size = reply->made.len + SERIAL_DIGITS;

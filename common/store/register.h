@@ -40,7 +40,11 @@ struct register_item {
 MUST_CHECK int store_register_get(struct store *s, struct slice key,
 				  struct register_item *item);
 
-/* About how many bytes that reads and verifies. This reads none. */
+/* The tag in the key's item, which is not verified; or 0. */
+uint64_t store_register_peek(struct store *s, struct slice key);
+
+/* About how many bytes store_register_get() reads and verifies. This reads
+ * none. */
 uint64_t store_register_size(struct store *s, struct slice key);
 
 /*

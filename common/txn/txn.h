@@ -167,6 +167,9 @@ struct txn {
 	 * later; it then sets reply.messages. NULL: the event loop's buffer. */
 	struct buf *messages;
 	size_t allocated; /* by txn_alloc() */
+	/* 8 bytes of a value that have to hold the version of its record, which
+	 * a long transaction learns only when it commits; or NULL. */
+	char *version_slot;
 	uint64_t version; /* that reads of its own changes report */
 	/* During a scan: the position is at this change, else at the cursor. */
 	const struct change *here;

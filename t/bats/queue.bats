@@ -283,3 +283,20 @@ dead:2 ready 0 0 null true'
 	assert_output $'USAGE\nUSAGE\nBADREQUEST\nBADREQUEST\nBADREQUEST'
 	run -1 kv-get --prefix ''
 }
+
+count_in_state() {
+	[ "$(kv-queue list job: | grep -cw "$1")" = "$2" ]
+}
+
+# bats test_tags=full
+@test "many delayed jobs are added beside other writes, and each waits its time" {
+	start_server
+	export KV_ADDR=127.0.0.1:${port:?}
+	sh -c 'while kv-lock -t 60 other kv-set -t 60 a b; do :; done' 3>&- &
+	servers+=($!)
+	seq 30000 | kv-queue add -t 60 --lines --delay 1h job: >later
+	kv-set "$(tail -n 1 later)" again
+	seq 3000 | kv-queue add -t 60 --lines --delay 1 job: >/dev/null
+	eventually count_in_state ready 3001
+	count_in_state delayed 29999
+}

@@ -73,6 +73,7 @@ void primary_conclude(struct primary *p, enum origin from,
 		return;
 	} else if (from != FROM_CATCH_UP && !request_is_stale_read(req)) {
 		note_outcome(p, req, reply);
+		locks_note_push(&p->locks, req, reply);
 	} else if (!p->core.leads) {
 		reply->after = 0; /* it sees what is committed, and no more */
 		if (from != FROM_CATCH_UP) {

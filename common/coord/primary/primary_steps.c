@@ -26,6 +26,8 @@ bool primary_is_busy(const struct primary *p)
 
 bool primary_blocks(const struct primary *p, const struct request *req)
 {
+	if (p->store != NULL && store_postpones_expiry(p->store, req))
+		return true;
 	if (!primary_is_busy(p))
 		return long_txns_block(&p->replica.coord.exec.long_txns, req);
 	return p->core.rising || !store_log_is_settled(p->store) ||

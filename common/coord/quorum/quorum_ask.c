@@ -31,6 +31,46 @@
 
 /* ---- questions ---- */
 
+/* Verifies the next few values of a large read. False: none was left. */
+static bool verify_ahead(struct quorum *q, struct quorum_op *op)
+{
+	uint64_t bytes = 0;
+
+	if (!quorum_values_are_large(q, op->item_bytes) ||
+	    op->verified >= op->nreadings || q->store == NULL)
+		return false;
+	while (op->verified < op->nreadings &&
+	       !quorum_values_are_large(q, bytes)) {
+		struct reading *rd = &op->readings[op->verified++];
+		struct register_item item;
+
+		if (quorum_look(q, reading_key(op, rd), &item) != 0)
+			continue;
+		bytes += item.value.len;
+		if (item.deleted || item.seq > store_durable(q->store))
+			continue;
+		rd->verified_tag = item.tag;
+		rd->verified_expires_ms = item.expires_ms;
+	}
+	q->replica.coord.exec.due = true;
+	return true;
+}
+
+/* As quorum_look(), but the item may lack its value. */
+static int look_here(struct quorum *q, const struct quorum_op *op,
+		     const struct reading *rd, struct register_item *item)
+{
+	struct slice key = reading_key(op, rd);
+
+	if (rd->verified_tag == 0 ||
+	    rd->verified_tag != store_register_peek(q->store, key))
+		return quorum_look(q, key, item);
+	*item = (struct register_item){.key = key,
+				       .tag = rd->verified_tag,
+				       .expires_ms = rd->verified_expires_ms};
+	return 0;
+}
+
 static void put_question(struct quorum *q, struct quorum_op *op,
 			 struct buf *out)
 {
@@ -39,7 +79,7 @@ static void put_question(struct quorum *q, struct quorum_op *op,
 		struct slice key = reading_key(op, rd);
 		struct register_item item;
 
-		rd->asked = quorum_look(q, key, &item) == 0 ? item.tag : 0;
+		rd->asked = look_here(q, op, rd, &item) == 0 ? item.tag : 0;
 		rd->tag = 0;
 		rd->answered = rd->agreed = rd->damaged = 0;
 		quorum_put_u64(out, rd->asked);
@@ -79,7 +119,8 @@ static void free_round(struct quorum_requests *requests, struct round *r)
 /* ---- answers to others ---- */
 
 static int answer_one(struct quorum *q, struct slice *questions,
-		      struct packed *packed, struct buf *out, uint64_t *seq)
+		      struct packed *packed, struct buf *out, uint64_t *seq,
+		      size_t *verified)
 {
 	struct register_item item;
 	struct slice key;
@@ -94,6 +135,7 @@ static int answer_one(struct quorum *q, struct slice *questions,
 		quorum_put_u8(out, QUORUM_DAMAGED);
 		return 0;
 	}
+	*verified += item.value.len;
 	if (item.seq > *seq)
 		*seq = item.seq;
 	if (item.tag == asked) {
@@ -119,14 +161,18 @@ bool quorum_asked(struct quorum *q, unsigned from, uint64_t id,
 	struct buf out = {0};
 	uint64_t seq = 0;
 	size_t begun = quorum_begin_message(&out, QUORUM_ANSWER, id);
+	size_t verified = 0;
 	int r = 0;
 
 	while (questions.len != 0 && r == 0) {
-		size_t before = out.len;
+		size_t before = out.len + verified;
 
-		r = answer_one(q, &questions, &packed, &out, &seq);
+		r = !quorum_is_busy(q) && quorum_values_are_large(q, verified)
+			    ? KV_ETOOBIG
+			    : answer_one(q, &questions, &packed, &out, &seq,
+					 &verified);
 		if (r == 0)
-			r = coroutine_spend(1 + (out.len - before) /
+			r = coroutine_spend(1 + (out.len + verified - before) /
 							COROUTINE_UNIT_BYTES);
 	}
 	quorum_end_message(&out, begun);
@@ -250,7 +296,7 @@ static void look(struct quorum *q, const struct quorum_op *op,
 	struct slice pack = kept_pack(op, rd);
 	struct change c;
 
-	if (quorum_look(q, reading_key(op, rd), item) == 0) {
+	if (look_here(q, op, rd, item) == 0) {
 		note(rd, q->group.self, item->tag,
 		     item->seq <= store_durable(q->store));
 	} else {
@@ -521,7 +567,7 @@ static void set_cold_aside(struct quorum *q)
 	for (op = TAILQ_FIRST(&q->requests.ops[OP_IS_NEW]); op != NULL;
 	     op = after) {
 		after = TAILQ_NEXT(op, next);
-		if (quorum_op_is_cold(q, op))
+		if (quorum_op_is_cold(q, op) || verify_ahead(q, op))
 			quorum_move(q, op, OP_FETCHES);
 	}
 }

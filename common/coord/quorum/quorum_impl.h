@@ -93,7 +93,9 @@ struct reading {
 	bool in_doubt;		/* a majority has yet to store the newest */
 	bool is_bare;		/* a majority has the rest of its batch */
 	bool is_live;		/* the newest is no deletion */
-	size_t value_at;	/* in op.pack, once that holds all readings */
+	/* Of a durable value that was verified ahead of the round; or 0. */
+	uint64_t verified_tag, verified_expires_ms;
+	size_t value_at; /* in op.pack, once that holds all readings */
 	/* What another one sent and this node has no room for: a pack in
 	 * op.kept. 0: nothing. */
 	uint64_t kept_tag;
@@ -129,6 +131,8 @@ struct quorum_op {
 	size_t nreadings;
 	size_t keys_read;    /* in windows so far; 0: it reads all at once */
 	uint64_t item_bytes; /* of those keys here, if they are several */
+	size_t verified;     /* readings so far, if those bytes are many */
+	bool is_contended; /* a key changed while its reply was made in steps */
 	struct buf kept;
 	struct progress progress; /* in OP_FETCHES */
 	bool is_fetched; /* its keys, or its next page, were checked for that */
@@ -497,6 +501,13 @@ bool quorum_inbox_begin_job(struct quorum *q);
 static inline bool quorum_is_busy(const struct quorum *q)
 {
 	return q->job.work != NULL;
+}
+
+/* Whether verifying so many bytes of values takes more than one iteration. */
+static inline bool quorum_values_are_large(const struct quorum *q,
+					   uint64_t bytes)
+{
+	return bytes > q->limits.parcel_bytes;
 }
 
 /* Whether so many bytes of keys, or this pack, are work for a job. */

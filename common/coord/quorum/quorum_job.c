@@ -23,16 +23,18 @@ bool quorum_keys_are_many(const struct quorum *q, size_t bytes)
 
 bool quorum_pack_is_large(const struct quorum *q, struct slice pack)
 {
-	size_t left = store_step_size(q->store);
+	uint64_t replaced = 0; /* each is verified, for its tag */
 	struct change c;
 
-	if (pack.len <= left)
-		return false;
 	if (pack.len > q->limits.parcel_bytes)
 		return true;
-	while (quorum_take_change(&pack, &c))
-		if (left-- == 0)
+	for (size_t n = 1; quorum_take_change(&pack, &c) && pack.len != 0;
+	     n++) {
+		replaced += store_register_size(q->store, c.key);
+		if (n == store_step_size(q->store) ||
+		    quorum_values_are_large(q, replaced))
 			return true;
+	}
 	return false;
 }
 

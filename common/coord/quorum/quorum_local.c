@@ -465,7 +465,8 @@ struct taking {
 	struct change *list;
 	size_t n, cap;
 	struct hash_index map;
-	bool any; /* of clients' keys */
+	size_t verified; /* bytes, by the last change */
+	bool any;	 /* of clients' keys */
 };
 
 static int add_change(struct taking *t, const struct change *c)
@@ -551,6 +552,7 @@ static int take_one(struct taking *t, const struct change *c)
 		return take_list(t, c);
 	quorum_note_tag(&q->tags, c->tag);
 	r = quorum_look(q, c->key, &have);
+	t->verified = have.value.len;
 	if (r == 0 && have.seq > *t->seq)
 		*t->seq = have.seq;
 	/* Others may have been told that there is nothing with such a tag, and
@@ -595,7 +597,8 @@ int quorum_take(struct quorum *q, struct slice pack, unsigned flags,
 	while (r == 0 && pack.len != 0) {
 		r = quorum_take_change(&pack, &c) ? take_one(&t, &c) : KV_EDATA;
 		if (r == 0)
-			r = coroutine_spend(1);
+			r = coroutine_spend(1 +
+					    t.verified / COROUTINE_UNIT_BYTES);
 	}
 	if (r == 0 && t.any && is_backlogged(q))
 		r = err_set(KV_ENOMEM, "too many writes wait for the disk");

@@ -178,7 +178,7 @@ static bool next_window(struct quorum_op *op, const struct request *req,
 		if (w.end > step || w.first != 0)
 			w.end = op->keys_read = w.first + keys;
 	}
-	op->nreadings = 0;
+	op->nreadings = op->verified = 0;
 	op->is_fetched = false;
 	buf_clear(&op->text);
 	buf_clear(&op->kept);

@@ -7,6 +7,7 @@
 #include "ops/ops.h"
 #include "store/access/dimension.h"
 #include "store/memory.h"
+#include "txn/value_pool.h"
 
 #define NO_CONDITIONS(instead)                                           \
 	"a masterless cluster does not support writes that depend on a " \
@@ -118,6 +119,32 @@ static int refuse_reading(const char *instead)
 		       : capability_check(&quorum_capabilities, CAN_CONDITION);
 }
 
+/* The values have to be those of one round. So the keys are read again, and
+ * then all in one iteration. */
+static bool read_again(struct quorum_txn *x)
+{
+	x->op->is_contended = true;
+	x->op->drive.is_long = false;
+	x->op->nreadings = x->op->item_bytes = 0;
+	pause_for(x, LACKS_KEYS);
+	return false;
+}
+
+static bool copy_out_of_store(struct txn *t, struct slice key,
+			      struct item *item)
+{
+	char *value = txn_lend(t, item->value.len + 1);
+
+	if (value == NULL) {
+		t->failed = txn_no_memory();
+		return false;
+	}
+	item->key = key;
+	item->value.data = memcpy(value, item->value.data, item->value.len);
+	item->vector = txn_copy(t, item->vector);
+	return true;
+}
+
 static bool do_get(struct txn *t, struct slice key, struct item *item)
 {
 	struct quorum_txn *x = txn_of(t);
@@ -159,20 +186,24 @@ static bool do_get(struct txn *t, struct slice key, struct item *item)
 		return rd->is_live && !x->depends;
 	}
 	r = quorum_look(x->q, key, &here);
+	if (x->reads_in_steps &&
+	    (r != 0 || (here.deleted ? rd->is_live : here.tag != rd->tag)))
+		return read_again(x);
 	if (r != 0)
 		t->failed = r;
 	if (r != 0 || here.deleted)
 		return false;
 	*item = (struct item){
 		.key = here.key,
-		.value = here.is_temporary ? txn_copy(t, here.value)
-					   : here.value,
+		.value = here.is_temporary && !x->reads_in_steps
+				 ? txn_copy(t, here.value)
+				 : here.value,
 		.vector = here.vector,
 		.version = here.tag,
 		.expires_ms = here.expires_ms,
 		.found = true,
 	};
-	return true;
+	return !x->reads_in_steps || copy_out_of_store(t, key, item);
 }
 
 static uint64_t do_mark(struct txn *t, struct slice key)
@@ -345,6 +376,14 @@ static uint64_t do_count(struct txn *t, const struct range *range)
 	return p != NULL ? p->count : 0;
 }
 
+static bool may_read_in_steps(const struct quorum_op *op,
+			      const struct request *req)
+{
+	return quorum_values_are_large(op->q, op->item_bytes) &&
+	       op->pages == NULL && !op->is_contended &&
+	       (req->op == OP_MGET || request_may_page(req));
+}
+
 bool quorum_txn_begin(struct txn_run *run)
 {
 	static const struct txn_ops ops = {
@@ -365,12 +404,15 @@ bool quorum_txn_begin(struct txn_run *run)
 
 	x->q = q;
 	x->op = op;
+	x->reads_in_steps =
+		run->coroutine != NULL && may_read_in_steps(op, run->req);
 	if (q->store != NULL && run->memory.newest == NULL)
 		run->memory.budget = store_memory_budget(q->store);
 	txn_begin(&run->txn, &ops, &run->memory, q->group.dir_id, 0);
 	if (request_traits(run->req)->reads_only)
 		run->may_detach =
-			op->pages != NULL && request_may_page(run->req);
+			may_read_in_steps(op, run->req) ||
+			(op->pages != NULL && request_may_page(run->req));
 	else /* what it has read is current only in this iteration */
 		run->may_detach =
 			op->nreadings == 0 && request_may_detach(run->req);

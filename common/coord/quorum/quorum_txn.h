@@ -15,6 +15,7 @@ struct quorum_txn {
 	struct txn_run run;
 	struct quorum *q;
 	struct quorum_op *op; /* what was read */
+	bool reads_in_steps;  /* the store may change between two keys */
 	size_t hint;	      /* the reading that is asked for next */
 	bool depends;	      /* on what it has read, not only its reply */
 	bool may_split; /* it only asks whether keys exist, and can wait */

@@ -121,6 +121,18 @@ int store_item_of(const struct store *s, struct slice key, location l,
 	return segment_damaged(store_segment(s, l), location_offset(l), NULL);
 }
 
+bool store_item_peek(const struct store *s, location l,
+		     struct stored_item *item)
+{
+	const struct segment *seg = store_segment(s, l);
+	uint64_t at = location_offset(l), seq;
+
+	if (at >= seg->durable)
+		return store_item(s, l, item, &seq) == 0;
+	return codec_item(seg->header.format, seg->base + at, seg->durable - at,
+			  item);
+}
+
 void item_append(struct buf *out, const struct stored_item *item)
 {
 	char *to = buf_reserve(out, item_size(item));

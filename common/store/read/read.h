@@ -36,6 +36,10 @@ MUST_CHECK int store_item_of(const struct store *s, struct slice key,
 			     location l, struct stored_item *item,
 			     uint64_t *seq);
 
+/* Does not verify the item, so its fields are only hints. */
+MUST_CHECK bool store_item_peek(const struct store *s, location l,
+				struct stored_item *item);
+
 /* Appends the item as a segment would hold it. */
 void item_append(struct buf *out, const struct stored_item *item);
 

@@ -100,6 +100,16 @@ int store_register_get(struct store *s, struct slice key,
 	return read_register(s, key, l, item) == 0 ? 0 : damage_note(s, key, l);
 }
 
+uint64_t store_register_peek(struct store *s, struct slice key)
+{
+	struct stored_item item;
+	location l;
+
+	return keydir_get(&s->keys, key, &l) && store_item_peek(s, l, &item)
+		       ? item.tag
+		       : 0;
+}
+
 uint64_t store_register_size(struct store *s, struct slice key)
 {
 	location l;

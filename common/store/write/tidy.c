@@ -39,19 +39,22 @@ static bool is_worth_it(struct store *s)
 {
 	uint64_t live = segments_live_bytes(&s->segs);
 	uint64_t keep_from = retention_keep_from(s), gain = 0;
-	uint64_t unused = spare_bytes(s);
+	uint64_t unused = spare_bytes(s), unconverted = 0;
 
 	SEGMENTS_FOREACH (seg, &s->segs) {
 		bool converts = segment_needs_converting(s, seg);
 
 		if (!is_retained(s, seg, keep_from))
 			continue;
-		if (seg->outdated)
+		if (seg->outdated && !s->options.keeps_history)
 			return true;
+		unconverted += converts ? seg->tail : 0;
 		/* The user has asked for that, so less will do. */
 		gain += converts ? GAIN_MIN * seg->tail : seg->tail - seg->live;
 		unused += seg->header.size - seg->tail;
 	}
+	if (s->options.keeps_history)
+		return unconverted / 2 > s->options.log_keep;
 	/* The next writes have to make those files again. */
 	if (unused > live || unused <= s->work.tidy.bytes)
 		gain += unused;
@@ -142,9 +145,9 @@ void tidy_step(struct store *s)
 	if (!t->is_busy && !s->space.tight && !s->options.read_only)
 		space_shed_spares(s, 1);
 	if (t->halves == HALVES || now - t->since_ms < HALF_MS ||
-	    s->segs.active == NULL || s->options.keeps_history ||
-	    s->history.has_readers || s->history.backed_up != 0 ||
-	    s->space.tight || s->options.read_only || store_is_in_steps(s))
+	    s->segs.active == NULL || s->history.has_readers ||
+	    s->history.backed_up != 0 || s->space.tight ||
+	    s->options.read_only || store_is_in_steps(s))
 		return;
 	t->since_ms = now;
 	if (t->halves == 0 && is_worth_it(s))

@@ -5,7 +5,8 @@
  * for subscribers and backups, and after a large deletion those are most of the
  * store. So if nothing is written for a while, and enough is to be gained, the
  * active segment is ended and the history let go; unless the store has ever had
- * such a reader, or options.keeps_history is set.
+ * such a reader. With options.keeps_history, it happens only if a large write
+ * has left more than twice the history uncompressed.
  *
  * When compression has been turned off, the segments with compressed values and
  * dictionaries go in any case, since those may hold fragments of secrets. So

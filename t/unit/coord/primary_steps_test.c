@@ -350,7 +350,47 @@ static void a_learner_is_promoted_between_long_writes(void)
 	finish();
 }
 
-TEST_MAIN(T(a_damaged_node_is_replaced_between_long_writes),
+static void a_key_that_expires_meanwhile_is_not_read(void)
+{
+	static const char *const words[] = {"SET", "brief", "v",
+					    "PX",  "1000",  NULL};
+	struct sim_op *write;
+
+	begin_stepping();
+	CHECK_INT(outcome(sim_command(net, leader(), 0, words)), 0);
+	write = begin_bulk(leader(), "new");
+	sim_run_ms(net, 1000);
+	CHECK(primary_is_busy(sim_primary(net, leader())));
+	CHECK(has(follower(), "brief", NULL));
+	CHECK_INT(outcome(write), 0);
+	finish();
+}
+
+static void lookups_go_on_while_delayed_jobs_are_added(void)
+{
+	static struct change jobs[2 * LOCKS_PUSH_MAX];
+	struct request push = on_stream(1, OP_PUSH);
+	struct sim_op *write;
+	unsigned lookups = 0;
+
+	begin_stepping();
+	push.changes = jobs;
+	push.delay_ms = 60000;
+	while (push.nchanges < 2 * LOCKS_PUSH_MAX)
+		jobs[push.nchanges++].key = slice_str("job:");
+	for (write = sim_submit(net, leader(), &push); !write->done; lookups++)
+		CHECK(has(leader(), "k0", "old"));
+	CHECK_INT(write->code, 0);
+	CHECK(lookups > 20);
+	sim_run_ms(net, 200);
+	CHECK_INT(sim_primary(net, leader())->locks.leases.count,
+		  push.nchanges);
+	finish();
+}
+
+TEST_MAIN(T(a_key_that_expires_meanwhile_is_not_read),
+	  T(lookups_go_on_while_delayed_jobs_are_added),
+	  T(a_damaged_node_is_replaced_between_long_writes),
 	  T(a_learner_is_promoted_between_long_writes),
 	  T(a_snapshot_begins_between_two_long_writes),
 	  T(a_follower_applies_a_backlog_step_by_step),

@@ -343,7 +343,66 @@ static void a_retried_prefix_deletion_repairs_the_tombstones_it_skips(void)
 	retry_deletion(&req, KEYS);
 }
 
-TEST_MAIN(T(a_retried_prefix_deletion_repairs_the_tombstones_it_skips),
+#define LARGE_KEYS 16u /* fewer than a step */
+
+static void store_large_values(void)
+{
+	static char value[100000];
+
+	begin_masterless(3);
+	memset(value, 'x', sizeof(value) - 1);
+	for (unsigned i = 0; i < LARGE_KEYS; i++)
+		set(1, names[i], value);
+	sim_run_ms(net, 3000);
+}
+
+static void large_values_are_replaced_in_a_job(void)
+{
+	struct sim_op *batch;
+
+	store_large_values();
+	batch = begin_batch(1, OP_BULK_SET, LARGE_KEYS);
+	await_job(1);
+	CHECK_INT(outcome(batch), 0);
+	finish();
+}
+
+static bool has_op_in(struct sim_net *n, void *state)
+{
+	return !TAILQ_EMPTY(
+		&sim_quorum(n, 1)->requests.ops[*(enum op_state *)state]);
+}
+
+static void large_values_are_read_in_steps_but_as_of_one_time(void)
+{
+	const char *words[LARGE_KEYS * 12 + 2] = {"EXISTS"};
+	struct sim_op *read;
+
+	store_large_values();
+	for (unsigned i = 0; i < LARGE_KEYS * 12; i++)
+		words[i + 1] = names[i % LARGE_KEYS];
+	for (unsigned deletes = 0; deletes <= 1; deletes++) {
+		read = sim_command(net, 1, 0, words);
+		CHECK(sim_run_until(net, has_op_in,
+				    &(enum op_state){OP_FETCHES}, 1000));
+		CHECK(sim_run_until(net, has_op_in,
+				    &(enum op_state){OP_NEXT_PAGE}, 9000));
+		if (deletes) {
+			const char *const del[] = {"DEL", names[0], NULL};
+
+			sim_pause(net, 1);
+			CHECK_INT(outcome(sim_command(net, 2, 0, del)), 0);
+			sim_resume(net, 1);
+		}
+		CHECK_INT(outcome(read), 0);
+		CHECK_INT(read->count, (LARGE_KEYS - deletes) * 12);
+	}
+	finish();
+}
+
+TEST_MAIN(T(large_values_are_replaced_in_a_job),
+	  T(large_values_are_read_in_steps_but_as_of_one_time),
+	  T(a_retried_prefix_deletion_repairs_the_tombstones_it_skips),
 	  T(info_overtakes_a_large_batch_on_every_node),
 	  T(a_read_during_a_large_batch_sees_all_of_it),
 	  T(a_few_large_values_are_a_large_batch),

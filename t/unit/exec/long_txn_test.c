@@ -687,6 +687,52 @@ static void a_key_that_has_expired_does_not_come_back(void)
 	}
 }
 
+static void overwrite_and_read(struct txn *t, struct buf *out)
+{
+	struct item item;
+
+	(void)txn_get(t, slice_str("brief"), &item);
+	overwrite(t, out);
+}
+
+static bool get_waits(const char *name)
+{
+	struct slice key = slice_str(name);
+
+	return store_postpones_expiry(
+		s, &(struct request){.op = OP_GET, .keys = &key, .nkeys = 1});
+}
+
+static void expire_at_each_step(command_fn *fn, bool replicated)
+{
+	bool running = true;
+
+	for (unsigned steps = 0; running; steps++) {
+		struct run r;
+
+		begin(replicated);
+		CHECK_INT(set_ttl("brief", slice_str("v"), NOW + 10), 0);
+		CHECK_INT(set_ttl("later", slice_str("v"), NOW + 5000), 0);
+		start(&r, fn, false);
+		running = run_for(&r, steps);
+		now += 1000;
+		CHECK(!get_waits("later"));
+		CHECK(get_waits("brief") ? replicated || fn != overwrite
+					 : missing("brief"));
+		CHECK_INT(finish(&r), 0);
+		commit();
+		CHECK(!get_waits("brief") && missing("brief"));
+		end();
+	}
+}
+
+static void an_expired_key_is_not_read_beside_it(void)
+{
+	expire_at_each_step(overwrite, false);
+	expire_at_each_step(overwrite, true);
+	expire_at_each_step(overwrite_and_read, false);
+}
+
 static void writes_to_the_same_keys_run_in_order(void)
 {
 	struct run r[LONG_TXNS_MAX + 2];
@@ -853,6 +899,7 @@ TEST_MAIN(T(it_takes_steps_and_then_shows_at_once),
 	  T(new_elements_do_not_touch_a_watched_key),
 	  T(a_write_that_it_has_not_blocked_is_not_lost),
 	  T(a_key_that_has_expired_does_not_come_back),
+	  T(an_expired_key_is_not_read_beside_it),
 	  T(writes_to_the_same_keys_run_in_order),
 	  T(what_it_has_read_survives_a_flush),
 	  T(what_it_has_read_survives_a_failed_sync),
