@@ -274,15 +274,7 @@ static bool names_store(const struct bench *b, bool is_bare)
  * for the time of the run. */
 static int bench_server_start(struct bench *b)
 {
-	char *address;
-	int r = open_find_server(&b->where, &address);
-
-	if (r != 0)
-		return r;
-	if (address == NULL)
-		return start(b);
-	free(address);
-	return 0;
+	return open_has_servers(&b->where) ? 0 : start(b);
 }
 
 static void bench_server_end(struct bench *b)

@@ -7,6 +7,7 @@
 #include "cli/database.h"
 #include "cli/lines.h"
 #include "client/client.h"
+#include "client/open.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -15,7 +16,7 @@
 #include <unistd.h>
 
 int keys_read(struct batch *keys, const char *file, bool is_nul,
-	      unsigned database)
+	      unsigned database, const struct kv_options *atomic_in)
 {
 	struct database db = {.number = database};
 	struct change c = {.kind = CHANGE_DELETE};
@@ -36,6 +37,8 @@ int keys_read(struct batch *keys, const char *file, bool is_nul,
 		r = database_copy_key(&db, &c.key);
 		if (r == 0)
 			r = client_check_key(c.key);
+		if (r == 0 && atomic_in != NULL)
+			r = open_admit_item(atomic_in, keys->count);
 		if (r == 0 && batch_add(keys, &c) != 0)
 			r = err_sys(ENOMEM, "cannot hold the list of keys");
 		if (r != 0)

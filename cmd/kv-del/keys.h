@@ -8,9 +8,10 @@
 #include "cli/batch.h"
 #include "cli/print.h"
 
-/* Adds a deletion for each key in the file; "-" is standard input. */
+/* Adds a deletion for each key in the file; "-" is standard input.
+ * `atomic_in`, unless NULL, is the store that is to get them in one request. */
 int keys_read(struct batch *keys, const char *file, bool is_nul,
-	      unsigned database);
+	      unsigned database, const struct kv_options *atomic_in);
 
 /* Prints in key order the keys that an OP_DELETE would delete, and counts them
  * in p->printed. */

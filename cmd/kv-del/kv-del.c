@@ -152,8 +152,9 @@ static int take_keys(struct job *job, const struct options *o)
 	}
 	/* Before the store is opened, which their producer may need. */
 	if (job->file != NULL)
-		r = keys_read(&job->keys, job->file, job->null,
-			      job->database.number);
+		r = keys_read(
+			&job->keys, job->file, job->null, job->database.number,
+			job->chunk == 0 && !job->dry_run ? &job->where : NULL);
 	job->req.changes = job->keys.changes;
 	job->req.nchanges = job->keys.count;
 	return r;

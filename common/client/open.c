@@ -15,8 +15,10 @@
 #include "base/err.h"
 #include "client/address.h"
 #include "client/autostart.h"
+#include "fs/flags.h"
 #include "fs/turn.h"
 #include "peer/members.h"
+#include "proto/json/json.h"
 #include "store/store.h"
 
 #include <errno.h>
@@ -77,27 +79,42 @@ static int open_server(struct transport **out, const char *dir,
 	return remote_open_list(out, &list, deadline_ms);
 }
 
-static int open_nodes(struct transport **out, const char *dir,
-		      const struct members *nodes, uint64_t deadline_ms)
+/* The nodes of a cluster that kv-cluster runs there. KV_ENOTFOUND, without a
+ * text: there is none. */
+static int list_nodes(struct address_list *list, const char *dir)
 {
-	char *addresses = members_addresses(nodes), *path;
-	struct address_list list = {0};
-	int r = addresses != NULL ? address_list_parse(&list, addresses)
-				  : KV_ENOMEM;
+	char path[PATH_MAX], *addresses;
+	struct members nodes;
+	int r;
 
-	free(addresses);
-	for (size_t i = 0; r == 0 && i < list.count; i++) {
-		if (asprintf(&path, "%s/%s", dir, nodes->list[i].name) < 0) {
-			r = err_sys(ENOMEM, "cannot open '%s'", dir);
-			break;
-		}
-		r = address_bind(&list.items[i], path);
-		free(path);
-	}
-	if (r != 0) {
-		address_list_release(&list);
+	snprintf(path, sizeof(path), "%s/nodes", dir);
+	if (access(path, F_OK) != 0)
+		return KV_ENOTFOUND;
+	r = members_read(&nodes, path);
+	if (r != 0)
 		return r;
+	*list = (struct address_list){0};
+	addresses = members_addresses(&nodes);
+	r = addresses != NULL ? address_list_parse(list, addresses) : KV_ENOMEM;
+	free(addresses);
+	for (size_t i = 0; r == 0 && i < list->count; i++) {
+		snprintf(path, sizeof(path), "%s/%s", dir, nodes.list[i].name);
+		r = address_bind(&list->items[i], path);
 	}
+	if (r != 0)
+		address_list_release(list);
+	return r;
+}
+
+/* `otherwise`: the result if there is none, with its text. */
+static int open_cluster(struct transport **out, const char *dir,
+			uint64_t deadline_ms, int otherwise)
+{
+	struct address_list list;
+	int r = list_nodes(&list, dir);
+
+	if (r != 0)
+		return r == KV_ENOTFOUND ? otherwise : r;
 	r = remote_open_list(out, &list, deadline_ms);
 	if (r != KV_EUNREACHABLE)
 		return r;
@@ -105,26 +122,6 @@ static int open_nodes(struct transport **out, const char *dir,
 		       "cannot connect to any node of the cluster in '%s': "
 		       "start it with 'kv-cluster start -d DIR'",
 		       dir);
-}
-
-/* The nodes of a cluster that kv-cluster runs there. `otherwise`: the result if
- * there is none, with its text. */
-static int open_cluster(struct transport **out, const char *dir,
-			uint64_t deadline_ms, int otherwise)
-{
-	struct members nodes;
-	char *path;
-	int r = otherwise;
-
-	if (asprintf(&path, "%s/nodes", dir) < 0)
-		return err_sys(ENOMEM, "cannot open '%s'", dir);
-	if (access(path, F_OK) == 0) {
-		r = members_read(&nodes, path);
-		if (r == 0)
-			r = open_nodes(out, dir, &nodes, deadline_ms);
-	}
-	free(path);
-	return r;
 }
 
 /* A handle of libkv may stay open for long, and its snapshot would go stale. */
@@ -276,6 +273,9 @@ int open_list_servers(const struct kv_options *o, struct address_list *list)
 		return r;
 	if (named != NULL)
 		return address_list_parse(list, named);
+	r = list_nodes(list, dir);
+	if (r != KV_ENOTFOUND)
+		return r;
 	r = embedded_find_server(dir, &address);
 	if (r != 0)
 		return r;
@@ -287,6 +287,32 @@ int open_list_servers(const struct kv_options *o, struct address_list *list)
 	r = list_server(list, address, dir);
 	free(address);
 	return r;
+}
+
+bool open_has_servers(const struct kv_options *o)
+{
+	struct address_list list;
+	int r = open_list_servers(o, &list);
+
+	if (r == 0)
+		address_list_release(&list);
+	return r != KV_EUNREACHABLE;
+}
+
+/* An on-demand server steps aside for a request that is too large for it. */
+int open_admit_item(const struct kv_options *o, size_t before)
+{
+	const char *dir;
+
+	if (before != JSON_LIST_MAX || !open_has_servers(o))
+		return 0;
+	dir = open_named_dir(o);
+	if (dir != NULL && dir_has_flag(dir, DIR_ON_DEMAND))
+		return 0;
+	return err_set(KV_ETOOBIG,
+		       "too many keys for one request: the limit is %u (use "
+		       "--chunk)",
+		       JSON_LIST_MAX);
 }
 
 /* They may run in another directory. */

@@ -27,6 +27,12 @@ int open_find_server(const struct kv_options *o, char **address);
 /* The same as a list to connect to, bound to the directory if *o names one.
  * KV_EUNREACHABLE: no server holds it. */
 int open_list_servers(const struct kv_options *o, struct address_list *list);
+/* False only for a directory without a server or a local cluster. */
+bool open_has_servers(const struct kv_options *o);
+
+/* For each item that is gathered for one request, after `before` others.
+ * KV_ETOOBIG as soon as a server would refuse it. */
+int open_admit_item(const struct kv_options *o, size_t before);
 
 /* Has the programs that this one starts ask the same server: says in their
  * environment what *o names. KV_ENOMEM. */

@@ -405,3 +405,11 @@ facts=(server durability CPU kernel 'file system' seed)
 	run -0 bash -euo pipefail script
 	assert_line --partial 'Redis'
 }
+
+@test "it measures the local cluster in a directory" {
+	kv-cluster start -d nodes --port 0 3>&-
+	run kv-bench load -d nodes --keys 50 -n 100
+	kv-cluster stop -d nodes
+	assert_success
+	run -69 kv-bench load -d nodes -t 0.2
+}

@@ -229,3 +229,22 @@ numbers() {
 	restart_server
 	assert_equal "$(dump)" $'{t}b\t2'
 }
+
+# bats test_tags=full
+@test "endless input for one request is refused at the server's limit" {
+	start_server
+	for command in 'kv-set --bulk' 'kv-del --keys-from -'; do
+		run -65 sh -c "yes 'k	v' | timeout 100 $command -a 127.0.0.1:$port"
+		assert_output --partial 'the limit is 4000000 (use --chunk)'
+	done
+}
+
+# bats test_tags=full
+@test "on a terminal, a very large load into a server suggests --chunk" {
+	start_server
+	seq -f $'k%.0f\tv' 500000 >input
+	run -0 script -qec "kv-set -a 127.0.0.1:$port --bulk input" /dev/null
+	assert_output --partial -- --chunk
+	run -0 kv-set -a "127.0.0.1:$port" --bulk input
+	refute_output --partial -- --chunk
+}

@@ -12,6 +12,7 @@
 #include "cli/load/restore.h"
 #include "cli/progress.h"
 #include "client/client.h"
+#include "client/open.h"
 #include "types/part.h"
 
 #include <errno.h>
@@ -55,6 +56,9 @@ struct load {
 
 /* The directory is closed when the input has paused for this long. */
 #define IDLE_MS 500
+
+/* A write of so many records keeps other writers waiting for a second. */
+#define LARGE_RECORDS 500000u
 
 #define COMPARED_AT_ONCE 10000u
 
@@ -169,6 +173,8 @@ static int gather(struct load *l)
 		l->elements += change_elements(&change);
 		r = check_record(l, &change);
 		if (r == 0)
+			r = open_admit_item(l->where, l->batch.count);
+		if (r == 0)
 			r = batch_add(&l->batch, &change);
 		if (r != 0)
 			return r;
@@ -225,6 +231,17 @@ static int open_store(struct load *l)
 					    reader_floor(l->reader));
 }
 
+static void suggest_chunks(struct load *l)
+{
+	if (l->batch.count < LARGE_RECORDS || l->options->replace != NULL ||
+	    client_is_embedded(l->db))
+		return;
+	progress_erase(&l->progress);
+	err_set(0, "other writers wait for this atomic write; --chunk 5000 "
+		   "would store it in parts");
+	l->options->input.warn();
+}
+
 static int store_batch(struct load *l)
 {
 	struct request req = {
@@ -253,6 +270,7 @@ static int store_batch(struct load *l)
 		l->progress.fd = -1;
 	if (r == 0 && l->options->chunk == 0 && !is_dump(l) && !is_redis(l) &&
 	    l->progress.fd >= 0) {
+		suggest_chunks(l);
 		l->progress.drawn_ms = 0; /* it may take long: at once */
 		show_sent(l, 0, 0);
 		client_watch(l->db, show_sent, l);

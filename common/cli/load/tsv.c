@@ -49,10 +49,11 @@ static bool follows_drive(struct slice text, const char *p)
 	return at >= 2 && p[-1] == ':' &&
 	       (isupper((unsigned char)p[-2]) ||
 		(p[-2] >= 'c' && p[-2] <= 'e')) &&
-	       (at == 2 || (p[-3] > 0 && !isalnum((unsigned char)p[-3]) &&
-			    p[-3] != '\\' && p[-3] != '_')) &&
+	       (at == 2 ||
+		((signed char)p[-3] > 0 && !isalnum((unsigned char)p[-3]) &&
+		 p[-3] != '\\' && p[-3] != '_')) &&
 	       (at < 4 || p[-4] != '\\') && at + 2 < text.len && p[1] != '\\' &&
-	       (isalnum((unsigned char)p[2]) || p[2] < 0);
+	       (isalnum((unsigned char)p[2]) || (signed char)p[2] < 0);
 }
 
 /* The first backslash that was probably meant literally, or NULL. */

@@ -17,7 +17,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define PAGE 4096u
+#define PAGE ((unsigned)getpagesize())
+#define PAGE_MAX 65536u
 #define PAGES 8u
 
 static char dir[80];
@@ -49,7 +50,7 @@ static void end(void)
 /* A file of PAGES pages; each byte of page i is 'a' + i. */
 static struct file *letters(const char *name)
 {
-	static char page[PAGE];
+	static char page[PAGE_MAX];
 	struct file *f;
 
 	CHECK_INT(fs_open(fs_posix(), name_in(name), FS_WRITE | FS_CREATE, &f),
@@ -139,7 +140,7 @@ static void a_page_that_is_lost_reads_as_zeros(void)
 
 static void a_page_that_was_repaired_comes_back(void)
 {
-	static char page[PAGE];
+	static char page[PAGE_MAX];
 	const char *base;
 	struct file *f;
 
@@ -255,7 +256,7 @@ static unsigned cached(const char *name)
 
 static void a_direct_read_leaves_the_cache_alone(void)
 {
-	static _Alignas(FS_DIRECT_ALIGN) char buf[(PAGES + 1) * PAGE];
+	static _Alignas(FS_DIRECT_ALIGN) char buf[(PAGES + 1) * PAGE_MAX];
 	bool possible;
 	struct file *f, *direct;
 	int fd;
