@@ -318,8 +318,9 @@ check-systemd:
 	@DEB_BUILD_OPTIONS=noautodbgsym DPKG_DEB_COMPRESSOR_TYPE=gzip \
 		cmd/install/package $(VERSION) $(BUILD)/package $(BUILD) >/dev/null
 	@t/deb-contents $(BUILD)/package/kv_*.deb
-	@BUILD=$(BUILD) KV_TEST_TIER=$(TIER) t/systemd/run $(BUILD)/package/kv_*.deb \
-		$(call suites,systemd)
+	@last=$$([ $(TIER) = quick ] || t/releases/package $(LAST_RELEASE)) && \
+		KV_TEST_LAST_PACKAGE=$$last BUILD=$(BUILD) KV_TEST_TIER=$(TIER) \
+		t/systemd/run $(BUILD)/package/kv_*.deb $(call suites,systemd)
 
 check-network:
 	@t/deps build check network

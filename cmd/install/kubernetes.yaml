@@ -19,8 +19,11 @@ metadata:
 spec:
   serviceName: kv-nodes
   replicas: 3
-  # The cluster forms when all nodes run. Updates still take one at a time.
+  # The cluster forms when all nodes run.
   podManagementPolicy: Parallel
+  # With that policy, a rolling update deletes a pod although another is not
+  # ready. kv-container(7) shows how to replace them in turn.
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
   # DNS may return a pod's old address for 30 seconds.
   minReadySeconds: 35
   selector:
@@ -194,7 +197,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: haproxy
-          image: haproxy:3.0
+          image: docker.io/library/haproxy:3.0
           command: [haproxy, -W, -db, -f, /etc/haproxy/haproxy.cfg]
           env:
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}

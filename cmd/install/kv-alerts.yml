@@ -92,6 +92,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The TLS certificate expires within two weeks. Renew it.
+      - alert: KvCaExpires
+        expr: kv_ca_certificate_ends - time() < 30 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: The CA certificate expires within a month. Renew it.
       - alert: KvFailedLogins
         expr: increase(kv_wrong_tokens_total[10m]) > 10
         labels: {severity: warning}

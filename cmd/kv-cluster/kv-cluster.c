@@ -111,7 +111,7 @@ static void add_options(struct options *o, struct cluster_job *job)
 		{"dir", 'd', "DIR",
 		 "the local cluster's directory ($KV_DIR, $KV_CLUSTER or "
 		 "cluster_data)",
-		 .text = &job->dir, .selects = true},
+		 .text = &job->dir, .selects = true, .abbreviation = 1},
 		{"addr", 'a', "ADDR",
 		 "cluster nodes: HOST:PORT[,HOST:PORT...] ($KV_ADDR, if there "
 		 "is no local cluster)",

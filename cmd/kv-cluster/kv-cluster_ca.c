@@ -200,7 +200,7 @@ static bool set_names(X509 *x, const char *names)
 }
 
 int ca_issue(const struct key_pair *ca, const struct buf *key, const char *node,
-	     const char *names, struct buf *out)
+	     const char *names, unsigned days, struct buf *out)
 {
 	X509 *issuer = parse_certificate(&ca->certificate), *x = X509_new();
 	EVP_PKEY *ca_key = parse_key(&ca->key), *own = parse_key(key);
@@ -214,13 +214,34 @@ int ca_issue(const struct key_pair *ca, const struct buf *key, const char *node,
 		 !extend(x, x, NID_key_usage, "critical,digitalSignature") ||
 		 !extend(x, x, NID_ext_key_usage, "serverAuth") ||
 		 !extend(x, issuer, NID_authority_key_identifier, "keyid") ||
-		 !sign(x, issuer, ca_key, CA_SERVER_DAYS, out))
+		 !sign(x, issuer, ca_key, days, out))
 		r = openssl_error();
 	X509_free(issuer);
 	X509_free(x);
 	EVP_PKEY_free(ca_key);
 	EVP_PKEY_free(own);
 	return r;
+}
+
+int ca_add_chain(const struct key_pair *ca, struct buf *out)
+{
+	BIO *bio =
+		BIO_new_mem_buf(ca->certificate.data, (int)ca->certificate.len);
+	struct buf pem = {0};
+	bool ok = bio != NULL && !buf_failed(out);
+	X509 *x;
+
+	while (ok && (x = PEM_read_bio_X509(bio, NULL, NULL, NULL)) != NULL) {
+		buf_clear(&pem);
+		ok = write_pem(x, NULL, &pem) && !buf_failed(&pem);
+		if (ok && X509_check_issued(x, x) != X509_V_OK &&
+		    memmem(out->data, out->len, pem.data, pem.len) == NULL)
+			buf_append_slice(out, buf_slice(&pem));
+		X509_free(x);
+	}
+	buf_release(&pem);
+	BIO_free(bio);
+	return ok ? 0 : openssl_error();
 }
 
 bool ca_has_issued(const struct key_pair *ca, const struct key_pair *pair,

@@ -28,7 +28,10 @@ int ca_self_sign(const struct key_pair *ca, struct buf *out);
 
 /* A server certificate for `key`. `ca` has passed both checks. */
 int ca_issue(const struct key_pair *ca, const struct buf *key, const char *node,
-	     const char *names, struct buf *out);
+	     const char *names, unsigned days, struct buf *out);
+
+/* Appends the intermediate certificates of `ca` that `out` lacks. */
+int ca_add_chain(const struct key_pair *ca, struct buf *out);
 
 /* Whether `ca` has signed the pair's certificate, for its key and the names. */
 bool ca_has_issued(const struct key_pair *ca, const struct key_pair *pair,

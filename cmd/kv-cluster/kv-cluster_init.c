@@ -8,6 +8,7 @@
  */
 #include "kv-cluster_init.h"
 
+#include "base/parse.h"
 #include "base/secret.h"
 #include "base/text.h"
 #include "cli/program.h"
@@ -16,19 +17,21 @@
 #include "kv-cluster_folder.h"
 #include "kv-cluster_hosts.h"
 #include "serve/loop/users.h"
+#include "tls/expiry.h"
 
 #include <openssl/sha.h>
 #include <signal.h>
 #include <sys/file.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 
-#define WARNING_DAYS 30
 #define ETC "/etc/kv/" /* as in kv-serve.service */
 
 struct deployment {
 	const struct init_options *options;
 	struct members members;
 	enum local_mode mode;
+	uint64_t days; /* that a node's certificate lasts */
 	struct buf names, users, secret, alternate;
 	struct key_pair ca;
 	/* Flushed line by line: the next run would not repeat a lost one. A
@@ -117,6 +120,27 @@ static int choose_mode(struct deployment *d, const struct folder *top,
 	return 0;
 }
 
+static int take_days(void *days, const char *word)
+{
+	return parse_number("number of days", word, 1, CA_DAYS, days);
+}
+
+/* Renewals keep the number. */
+static int choose_days(struct deployment *d, struct folder *top)
+{
+	struct buf text = {0};
+	int r;
+
+	d->days = CA_SERVER_DAYS;
+	if (d->options->days == 0)
+		return folder_read_words(top, "days", take_days, &d->days);
+	d->days = d->options->days;
+	buf_printf(&text, "%u\n", d->options->days);
+	r = folder_write(top, "days", &text);
+	buf_release(&text);
+	return r;
+}
+
 static void warn_of_user(void *arg, const char *line)
 {
 	(void)arg;
@@ -166,6 +190,8 @@ static int plan(struct deployment *d, struct folder *top,
 		r = folder_write(top, "mode", &mode);
 	if (r == 0)
 		r = folder_write(top, "names", &d->names);
+	if (r == 0)
+		r = choose_days(d, top);
 	buf_release(&members);
 	buf_release(&mode);
 	return r;
@@ -223,10 +249,13 @@ static int prepare_ca(struct deployment *d, struct folder *top)
 		r = folder_error(KV_EDATA, top, "ca.pem");
 	if (r == 0 && found && d->options->renew)
 		r = folder_require(top, "ca.key", &ca->key);
-	/* With yearly renewals, clients have a year to get the new one. */
+	/* It outlasts the next certificates by a year, in which clients can get
+	 * the new one. */
 	if (r != 0 ||
-	    (found && (ca_days_left(&ca->certificate) > 2 * CA_SERVER_DAYS ||
-		       !ca_has_issued(ca, ca, ""))))
+	    (found &&
+	     (ca_days_left(&ca->certificate) >
+		      CA_SERVER_DAYS + (int)MAX(d->days, CA_SERVER_DAYS) ||
+	      !ca_has_issued(ca, ca, ""))))
 		return r;
 	r = ca_self_sign(ca, &renewed);
 	buf_release(&ca->certificate);
@@ -246,7 +275,7 @@ static void warn_of_expiry(const struct folder *f, const char *name,
 {
 	int days = ca_days_left(certificate);
 
-	if (days >= WARNING_DAYS)
+	if (days >= TLS_WARNING_DAYS)
 		return;
 	err_set(0, "warning: '%s' %s: run init with --renew",
 		folder_path(f, name).text,
@@ -278,12 +307,15 @@ static int write_certificate(struct deployment *d, const struct folder *top,
 			r = folder_require(top, "ca.key", &d->ca.key);
 		if (r == 0 && ca_check_key(&d->ca) != 0)
 			r = folder_error(KV_EDATA, top, "ca.key");
-		if (r == 0 && ca_issue(&d->ca, &own.key, m->name, names.data,
-				       &own.certificate) != 0)
+		if (r == 0 &&
+		    ca_issue(&d->ca, &own.key, m->name, names.data,
+			     (unsigned)d->days, &own.certificate) != 0)
 			r = folder_error(KV_EDATA, f, "server.key");
-		if (r == 0)
-			r = folder_write(f, "server.pem", &own.certificate);
 	}
+	if (r == 0)
+		r = ca_add_chain(&d->ca, &own.certificate);
+	if (r == 0)
+		r = folder_write(f, "server.pem", &own.certificate);
 	if (r == 0)
 		warn_of_expiry(f, "server.pem", &own.certificate);
 	secret_release(&own.key);
@@ -488,6 +520,9 @@ void init_add_options(struct options *o, struct init_options *init)
 		 .take = take_name, .commands = "init"},
 		{"renew", 0, NULL, "init: renew the certificates",
 		 .given = &init->renew, .commands = "init"},
+		{"days", 0, "N", "init: how long new certificates last (365)",
+		 .small = &init->days, .min = 1, .max = CA_DAYS,
+		 .commands = "init"},
 		{"rotate-secret", 0, "STEP", "init: prepare, switch or finish",
 		 .take = take_step, .commands = "init"},
 		{0},

@@ -12,6 +12,7 @@
 
 struct init_options {
 	bool renew;
+	unsigned days; /* 0: not given */
 	enum rotation rotation;
 	const char *names[INIT_NAMES_MAX]; /* of --san */
 	unsigned nnames;

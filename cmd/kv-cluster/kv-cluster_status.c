@@ -157,6 +157,11 @@ int cluster_show(struct cluster_job *job, struct out *out)
 	if (!status.quorum)
 		return err_set(KV_EUNAVAILABLE,
 			       "no quorum: the cluster cannot accept writes");
+	if (status.expired != NULL)
+		return err_set(KV_EUNAVAILABLE,
+			       "TLS clients cannot connect to %s: a "
+			       "certificate has expired",
+			       status.expired->address);
 	return job->address != NULL
 		       ? status_check_addresses(job->address, CLUSTER_ASK_MS)
 		       : 0;

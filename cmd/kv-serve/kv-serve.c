@@ -19,6 +19,7 @@
 #include "serve/server.h"
 
 #include <bsd/string.h>
+#include <errno.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -134,6 +135,7 @@ static int find_addresses(struct job *job, bool *stopped)
 {
 	struct serve_options *options = &job->options;
 	struct server_options *o = &options->server;
+	const union inet_address *given = &job->sockets.address;
 	struct hosts_wait wait = {
 		.limit_ms = options->background ? BACKGROUND_RESOLVE_MS : 0,
 		.log = print_log,
@@ -150,13 +152,19 @@ static int find_addresses(struct job *job, bool *stopped)
 		o->no_port = false;
 	if (o->given_socket != 0)
 		o->socket = job->sockets.path;
-	if (o->no_port || o->given_tcp != 0)
+	/* The other nodes cannot reach a socket on loopback. */
+	o->only_given = o->given_tcp != 0 &&
+			(o->node == NULL || !inet_is_loopback(given));
+	if (o->no_port || o->only_given)
 		return 0;
 	r = hosts_resolve(&options->hosts, &wait, stopped);
 	if (r == 0 && *stopped && options->background)
 		return err_set(KV_EUNREACHABLE, "stopped before it was ready");
 	options->node.options.loopback_only =
 		options->node.own_host && hosts_are_loopback(&options->hosts);
+	if (r == 0 && !*stopped && o->given_tcp != 0 &&
+	    inet_port(given) == o->port)
+		r = hosts_leave_out(&options->hosts, given);
 	return r;
 }
 
@@ -168,6 +176,11 @@ static int open_server(struct job *job, struct server **server)
 	supervisor_wait_begin(&wait);
 	r = demand_take_over(server, &job->options.server);
 	supervisor_wait_end(&wait);
+	if (r != 0 && supervisor_is_there() &&
+	    strstr(err_text(), strerror(EROFS)) != NULL)
+		print_log(job, "the unit may write only to its own directory: "
+			       "see \"A store on its own volume\" in "
+			       "kv-admin(7)");
 	return r;
 }
 
@@ -233,16 +246,12 @@ static int print_hash(void)
 	return program_print(hash);
 }
 
-/* Before a server is told to read it again. */
-static int check_users(struct job *job)
+/* The files that SIGHUP reloads. */
+static int check_files(const struct server_options *o)
 {
-	struct users *users;
-	int r = users_open(&users, job->options.check_users, print_log, job);
+	int r = server_check_files(o);
 
-	if (r != 0)
-		return program_fail(r);
-	users_close(users);
-	return 0;
+	return r != 0 ? program_fail(r) : 0;
 }
 
 /* A server that is not running is no failure, as with kv-cluster stop. */
@@ -291,7 +300,12 @@ static int serve_main(int argc, char **argv)
 	else if (options->hash_token)
 		status = print_hash();
 	else if (options->check_users != NULL)
-		status = check_users(&job);
+		status = check_files(&(struct server_options){
+			.users_file = options->check_users,
+			.log = print_log,
+			.log_arg = &job});
+	else if (options->check_config)
+		status = check_files(&options->server);
 	else if (options->stop)
 		status = stop(options->server.dir);
 	else if (options->check)

@@ -82,6 +82,7 @@ static int report(struct job *job, struct buf *out)
 		print_text(out, d, &job->style);
 	r = d->problems.len != 0 ? KV_ECONDITION : 0;
 	buf_release(&d->problems);
+	buf_release(&d->warnings);
 	return r;
 }
 

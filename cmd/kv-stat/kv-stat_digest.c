@@ -176,6 +176,21 @@ static void find_problems(struct digest *d, const struct node_digest *nd)
 			    slice_str(""));
 }
 
+static void check_certificate(struct digest *d, const struct node_digest *nd)
+{
+	const struct tls_expiry e = {
+		line_number(nd->info, "certificate_ends"),
+		line_number(nd->info, "ca_certificate_ends"),
+	};
+	char text[TLS_EXPIRY_TEXT_MAX];
+	enum tls_validity validity = tls_check_expiry(e, text);
+
+	if (validity != TLS_VALID)
+		buf_printf(validity == TLS_EXPIRED ? &d->problems
+						   : &d->warnings,
+			   "%s: %s\n", nd->name, text);
+}
+
 static struct slice name_of(const struct nodes *nodes, const struct node *node)
 {
 	const char *const names[] = {node->name, node->address,
@@ -235,6 +250,8 @@ static void add_unasked(struct digest *d, struct node_digest *nd,
 	message_escape(nd->role, sizeof(nd->role), seen.role);
 	message_escape(d->unasked, sizeof(d->unasked), node->error);
 	d->has_quorum |= seen.quorum;
+	if (tls_error_is_expiry(node->error))
+		add_problem(d, nd, "", slice_str(node->error));
 	if (strcmp(seen.condition, "ok") != 0)
 		add_problem(d, nd, "", slice_str(seen.condition));
 }
@@ -280,6 +297,7 @@ static void add_node(struct digest *d, const struct nodes *nodes,
 		      line_number(info, "quorum") != 0;
 	nd->lag = line_number(info, lag);
 	find_problems(d, nd);
+	check_certificate(d, nd);
 	add_tolerance(d, info);
 	add_timings(d, nd, node);
 }

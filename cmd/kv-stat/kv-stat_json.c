@@ -116,6 +116,9 @@ void print_json(struct buf *out, const struct digest *d)
 	put_text(out, "mode", d->mode);
 	buf_append_str(out, ",\"problems\":[");
 	put_problems(out, buf_slice(&d->problems));
+	if (d->warnings.len != 0)
+		buf_append_str(out, "],\"warnings\":[");
+	put_problems(out, buf_slice(&d->warnings));
 	buf_append_str(out, "],\"nodes\":[");
 	for (size_t i = 0; i < d->nnodes; i++) {
 		put_node(out, d, &d->nodes[i]);

@@ -103,10 +103,10 @@ struct digest {
 	struct latency requests; /* without those that wait on purpose */
 	struct operation operations[OPERATIONS_MAX]; /* most frequent first */
 	struct slow slow[SLOW_MAX];		     /* slowest first */
-	struct buf problems;			     /* a line each */
+	struct buf problems, warnings;		     /* a line each */
 };
 
-/* It refers to the nodes. The caller releases d->problems. */
+/* It refers to the nodes. The caller releases the two buffers. */
 void digest_make(struct digest *d, const struct nodes *nodes);
 
 /* The bound of the bucket that holds the quantile; UINT64_MAX for the last

@@ -126,6 +126,7 @@ static void put_head(const struct page *p)
 							   "uptime_seconds")));
 	end_line(p);
 	put_wrapped(p, RED, buf_slice(&d->problems));
+	put_wrapped(p, YELLOW, buf_slice(&d->warnings));
 	if (d->has_tolerated && d->tolerated == 0)
 		put_wrapped(p, YELLOW,
 			    slice_str("the cluster cannot survive another "

@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "client/autostart.h"
+#include "cluster/status.h"
 #include "exec/exec.h"
 #include "fs/attribute.h"
 #include "fs/flags.h"
@@ -26,34 +27,44 @@ void placeholder_unmark(int dir)
 	fremovexattr(dir, CREATED_ATTRIBUTE);
 }
 
+static bool is_recent(int dir)
+{
+	uint64_t created;
+
+	return attribute_get(dir, CREATED_ATTRIBUTE, &created) &&
+	       clock_wall_seconds() - created <= PLACEHOLDER_SECONDS;
+}
+
 /* A subscriber that resumed from a position above 0 would miss the first
  * changes of the next store. */
-static bool is_unused(const char *dir, const struct store_options *options)
+static bool is_unused(int fd, const char *dir, struct store_options options)
 {
 	struct reply reply;
 	struct store *store;
 	bool unused;
 
-	if (store_open(&store, dir, options) != 0)
+	options.read_only = options.on_demand = !is_recent(fd);
+	if (store_open(&store, dir, &options) != 0)
 		return false;
-	store_execute(store, &(struct request){.op = OP_COUNT}, &reply);
-	unused = reply.code == 0 && reply.count == 0 &&
-		 (store_register_version(store) == 0 ||
-		  !store_has_readers(store));
+	unused = store_register_version(store) == 0;
+	if (!unused && !options.read_only) {
+		store_execute(store, &(struct request){.op = OP_COUNT}, &reply);
+		unused = reply.code == 0 && reply.count == 0 &&
+			 !store_has_readers(store);
+	}
 	return store_close(store) == 0 && unused;
 }
 
 static int discard(int fd, const char *dir)
 {
 	struct store_options options = {.lock_timeout_ms = 1000};
-	uint64_t created;
 	int r = 0;
 
-	if (!attribute_get(fd, CREATED_ATTRIBUTE, &created) ||
-	    clock_wall_seconds() - created > PLACEHOLDER_SECONDS ||
+	if (faccessat(fd, "kv.format", F_OK, 0) != 0 ||
+	    status_is_node_dir(dir) ||
 	    store_lock(&options.fs, dir, &options) != 0)
 		return 0;
-	if (is_unused(dir, &options) &&
+	if (is_unused(fd, dir, options) &&
 	    (r = store_destroy(options.fs, dir)) == 0) {
 		placeholder_unmark(fd);
 		unlinkat(fd, STORE_SOCKET, 0);

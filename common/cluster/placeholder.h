@@ -1,14 +1,15 @@
 /*
- * placeholder.h - the solo store that a client creates if it comes before the
- * first start of a cluster, a node or a Ceph front end.
+ * placeholder.h - a solo store where a cluster, a node or a Ceph front end is
+ * to start: one that was never written to, or one without keys that a client
+ * has just created.
  */
 #ifndef CLUSTER_PLACEHOLDER_H
 #define CLUSTER_PLACEHOLDER_H
 
 #include <stdbool.h>
 
-#define PLACEHOLDER_WARNING                                                 \
-	"warning: discarding the solo store that a client created: it has " \
+#define PLACEHOLDER_WARNING                                             \
+	"warning: discarding the solo store in this directory: it has " \
 	"no keys, and its locks were not shared with other servers"
 
 /* Notes that an on-demand server has created the store just now, or forgets

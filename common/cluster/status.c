@@ -85,6 +85,9 @@ static void take_line(struct node_status *node, const struct info_line *line)
 		{"keys", offsetof(struct node_status, keys)},
 		{"keys_to_repair", offsetof(struct node_status, to_repair)},
 		{"deleted_keys", offsetof(struct node_status, deleted)},
+		{"certificate_ends", offsetof(struct node_status, expiry.own)},
+		{"ca_certificate_ends",
+		 offsetof(struct node_status, expiry.ca)},
 	};
 
 	for (size_t i = 0; i < sizeof(numbers) / sizeof(*numbers); i++)
@@ -154,6 +157,8 @@ static void take_reply(struct cluster_status *status, struct node_status *node,
 		       struct cluster_identity *known,
 		       const struct reply *reply)
 {
+	char text[TLS_EXPIRY_TEXT_MAX];
+
 	identity_read(known, reply);
 	/* A node that waits to be added lists no members. */
 	if (status->solo && !status->is_local && known->node[0] != '\0') {
@@ -163,6 +168,8 @@ static void take_reply(struct cluster_status *status, struct node_status *node,
 	for (size_t i = 0; i < reply->ninfo; i++)
 		take_line(node, &reply->info[i]);
 	node->masterless = is_masterless(reply);
+	if (tls_check_expiry(node->expiry, text) == TLS_EXPIRED)
+		status->expired = node;
 	node->state = strcmp(known->node, status->solo ? "" : node->name) == 0
 			      ? NODE_UP
 			      : NODE_OTHER;
@@ -187,6 +194,8 @@ static void ask_node(struct cluster_status *status, struct node_status *node,
 		take_reply(status, node, known, &reply);
 	} else {
 		node->via[0] = '\0';
+		if (tls_error_is_expiry(err_text()))
+			status->expired = node;
 		node->refuses = status_is_refusal(r);
 		node->state = r == KV_EUNREACHABLE && !node->refuses
 				      ? NODE_DOWN

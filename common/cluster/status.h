@@ -13,6 +13,7 @@
 #include "base/err.h"
 #include "cluster/local.h"
 #include "peer/members.h"
+#include "tls/expiry.h"
 #include "txn/request.h"
 
 enum node_state {
@@ -52,6 +53,7 @@ struct node_status {
 	/* A majority is there and answers it; where one leads: and it does. */
 	bool quorum;
 	bool disk_stalled, masterless;
+	struct tls_expiry expiry;
 	/* By how much its clock is ahead of the leader's, if it knows. */
 	bool has_clock;
 	int64_t clock_ahead_ms;
@@ -73,6 +75,7 @@ struct cluster_status {
 	unsigned unknown;   /* nodes that refuse, and are not reported either */
 	unsigned tolerated; /* healthy voters beyond a majority */
 	bool is_local;
+	const struct node_status *expired; /* its certificate has; or NULL */
 	struct members
 		members; /* as the leader or a quorum has them; or none */
 	char witness[MEMBER_NAME_MAX + 1]; /* "": none was needed */

@@ -194,6 +194,14 @@ static void write_clock(const struct node_status *node, struct buf *out)
 			   ahead < 0 ? "behind" : "ahead of");
 }
 
+static void write_expiry(const struct node_status *node, struct buf *out)
+{
+	char text[TLS_EXPIRY_TEXT_MAX];
+
+	if (tls_check_expiry(node->expiry, text) != TLS_VALID)
+		buf_printf(out, "%s: %s\n", node->name, text);
+}
+
 /* Until all nodes have the newest, they write what the oldest reads. */
 static void write_releases(const struct cluster_status *status, struct buf *out)
 {
@@ -289,8 +297,10 @@ static void write_summary(const struct cluster_status *status, struct buf *out)
 			   status->split[0]->name, status->split[1]->name);
 	if (advice != NULL)
 		buf_printf(out, "%s\n", advice);
-	for (unsigned i = 0; i < status->n; i++)
+	for (unsigned i = 0; i < status->n; i++) {
 		write_clock(&status->nodes[i], out);
+		write_expiry(&status->nodes[i], out);
+	}
 	write_releases(status, out);
 }
 
@@ -345,6 +355,7 @@ static void json_node(const struct cluster_status *status,
 		      const struct node_status *node, struct buf *out)
 {
 	bool up = status_has_figures(node);
+	char text[TLS_EXPIRY_TEXT_MAX];
 
 	buf_printf(out, "{\"node\":\"%s\"", node->name);
 	json_text(out, "address", node->address);
@@ -365,6 +376,8 @@ static void json_node(const struct cluster_status *status,
 	} else if (is_raft(status)) {
 		json_clock(node, out);
 	}
+	if (tls_check_expiry(node->expiry, text) != TLS_VALID)
+		json_text(out, "certificate", text);
 	buf_append_char(out, '}');
 }
 

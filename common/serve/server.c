@@ -62,6 +62,8 @@
  * that background work failed. */
 #define COMPLAIN_MS 10000u
 
+#define DAY_MS 86400000u
+
 struct server {
 	struct server_options options;
 	struct server_info info;
@@ -77,11 +79,11 @@ struct server {
 	struct committer *committer;
 	struct threads threads;
 	struct hub *hub; /* the first */
-	struct listener tcp[INET_LIST_MAX], local;
+	struct listener tcp[INET_LIST_MAX + 1], local;
 	size_t ntcp;
 	struct holders holders;
 	struct on_demand demand; /* in use if it has a hub */
-	uv_timer_t grace;
+	uv_timer_t grace, daily;
 	uv_signal_t on_term, on_int, on_hup;
 	struct users *users;	/* NULL: everybody may do everything */
 	struct tls_server *tls; /* NULL: connections are not encrypted */
@@ -238,17 +240,34 @@ static void reload_users(struct server *server)
 	say(server, "reloaded the users file '%s'", path);
 }
 
+static void warn_of_expiry(struct server *server, const struct tls_server *tls)
+{
+	const struct tls_expiry e = tls_server_expiry(tls);
+	char text[TLS_EXPIRY_TEXT_MAX];
+
+	if (e.own != 0 && e.own <= clock_wall_seconds())
+		say(server,
+		    "the certificate in '%s' has expired: clients will reject "
+		    "it",
+		    server->options.tls_certificate);
+	else if (tls_check_expiry(e, text) != TLS_VALID)
+		say(server, "warning: %s", text);
+}
+
+static void on_day(uv_timer_t *timer)
+{
+	struct server *server = timer->data;
+
+	warn_of_expiry(server, server->tls);
+}
+
 static int read_certificate(struct server *server, struct tls_server **out)
 {
 	const struct server_options *o = &server->options;
 	int r = tls_server_open(out, o->tls_certificate, o->tls_key);
-	uint64_t ends = r == 0 ? tls_server_ends(*out) : 0;
 
-	if (ends != 0 && ends <= clock_wall_ms() / 1000)
-		say(server,
-		    "the certificate in '%s' has expired: clients will reject "
-		    "it",
-		    o->tls_certificate);
+	if (r == 0)
+		warn_of_expiry(server, *out);
 	return r;
 }
 
@@ -270,7 +289,7 @@ static void reload_certificate(struct server *server)
 	}
 	hub_enter(server->hub);
 	changed = tls_server_replace(server->tls, again);
-	ends = (time_t)tls_server_ends(server->tls);
+	ends = (time_t)tls_server_expiry(server->tls).own;
 	hub_leave(server->hub);
 	if (ends != 0 && gmtime_r(&ends, &tm) != NULL)
 		strftime(date, sizeof(date), "%FT%TZ", &tm);
@@ -295,6 +314,23 @@ static void on_hangup(uv_signal_t *handle, int signum)
 		reload_certificate(server);
 	if (server->node != NULL)
 		node_reload_secret(server->node);
+}
+
+int server_check_files(const struct server_options *o)
+{
+	struct tls_server *tls = NULL;
+	struct users *users = NULL;
+	int r = 0;
+
+	if (o->users_file != NULL)
+		r = users_open(&users, o->users_file, o->log, o->log_arg);
+	if (r == 0 && o->tls_certificate != NULL)
+		r = tls_server_open(&tls, o->tls_certificate, o->tls_key);
+	if (r == 0 && o->node != NULL)
+		r = node_check_secret(o->node, o->dir);
+	users_close(users);
+	tls_server_close(tls);
+	return r;
 }
 
 static void turn_ended(void *arg, struct hub *hub)
@@ -487,27 +523,32 @@ static void open_handles(struct server *server)
 	server->has_handles = true;
 	memory_guard_start(&server->guard, server->hub, on_news, server);
 	uv_timer_init(loop, &server->grace);
+	uv_timer_init(loop, &server->daily);
 	uv_signal_init(loop, &server->on_term);
 	uv_signal_init(loop, &server->on_int);
 	uv_signal_init(loop, &server->on_hup);
-	server->grace.data = server;
+	server->grace.data = server->daily.data = server;
 	server->on_term.data = server;
 	server->on_int.data = server;
 	server->on_hup.data = server;
 	uv_signal_start(&server->on_term, on_signal, SIGTERM);
 	uv_signal_start(&server->on_int, on_signal, SIGINT);
 	uv_signal_start(&server->on_hup, on_hangup, SIGHUP);
+	if (server->options.tls_certificate != NULL)
+		uv_timer_start(&server->daily, on_day, DAY_MS, DAY_MS);
 }
 
 static int open_tcp(struct server *server)
 {
 	const struct server_options *o = &server->options;
-	struct host_sockets sockets = {.count = 1, .fds = {o->given_tcp}};
+	struct host_sockets sockets = {0};
 	int r = 0;
 
-	if (o->given_tcp == 0)
+	if (!o->only_given)
 		r = hosts_listen(o->hosts, o->port, o->log, o->log_arg,
 				 &sockets);
+	if (o->given_tcp != 0)
+		sockets.fds[sockets.count++] = o->given_tcp;
 	for (size_t i = 0; i < sockets.count; i++) {
 		if (r == 0)
 			r = listener_open_tcp(&server->tcp[server->ntcp++],
@@ -848,6 +889,7 @@ static void close_handles(struct server *server)
 	if (server->demand.hub != NULL)
 		uv_close((uv_handle_t *)&server->demand.timer, NULL);
 	uv_close((uv_handle_t *)&server->grace, NULL);
+	uv_close((uv_handle_t *)&server->daily, NULL);
 	uv_close((uv_handle_t *)&server->on_term, NULL);
 	uv_close((uv_handle_t *)&server->on_int, NULL);
 	uv_close((uv_handle_t *)&server->on_hup, NULL);

@@ -30,7 +30,7 @@ struct store_options;
 
 struct server_options {
 	const char *dir; /* of the store; made if missing */
-	/* To listen on; resolved, unless no_port or given_tcp. */
+	/* To listen on; resolved, unless no_port or only_given. */
 	const struct hosts *hosts;
 	uint16_t port; /* 0: a free one */
 	bool no_port;  /* there is no TCP listener */
@@ -49,6 +49,7 @@ struct server_options {
 	const char *socket; /* path; NULL: kv.sock in dir */
 	/* That listen already, at these places; 0: none. See supervisor.h. */
 	int given_tcp, given_socket;
+	bool only_given; /* given_tcp replaces the hosts */
 	/* Of `dir`, if a client started the server (on_demand.h); or 0. */
 	int demand_fd;
 	/* See base/memory_budget.h; 0: three quarters of what the system
@@ -113,5 +114,8 @@ int server_run(struct server *server);
 /* Syncs and closes the store, removes the socket, frees everything. The result
  * is that of the last write. */
 int server_close(struct server *server);
+
+/* Reads the users, the certificate and a node's secret, as a server would. */
+int server_check_files(const struct server_options *options);
 
 #endif

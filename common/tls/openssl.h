@@ -44,7 +44,7 @@
 	F(X509_VERIFY_PARAM_add1_host) F(X509_VERIFY_PARAM_set_flags)          \
 	F(X509_VERIFY_PARAM_set1_host) F(X509_VERIFY_PARAM_set1_ip_asc)        \
 	F(X509_VERIFY_PARAM_set_hostflags) F(X509_get0_notAfter)               \
-	F(X509_verify_cert_error_string) F(X509_cmp)                           \
+	F(X509_verify_cert_error_string) F(X509_cmp) F(X509_check_issued)      \
 	F(OPENSSL_sk_value) F(SHA256)
 /* clang-format on */
 

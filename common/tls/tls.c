@@ -13,6 +13,7 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <limits.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -461,6 +462,7 @@ static bool tls_share(struct tls *t, const struct tls_secret *secret,
 struct tls_server {
 	const struct openssl *openssl;
 	SSL_CTX *context;
+	struct tls_expiry expiry;
 	bool shares; /* the secret */
 	struct tls_secret secret;
 };
@@ -552,6 +554,55 @@ static int read_files(const struct openssl *o, SSL_CTX *context,
 	return r;
 }
 
+static uint64_t end_of(const struct openssl *o, const X509 *x)
+{
+	struct tm tm;
+
+	if (o->ASN1_TIME_to_tm(o->X509_get0_notAfter(x), &tm) != 1)
+		return 0;
+	return timegm(&tm) > 0 ? (uint64_t)timegm(&tm) : 0;
+}
+
+/* Goes from `x` up through the issuers that `from` has, and returns the last.
+ */
+static X509 *note_issuers(struct tls_server *server, X509 *x, SSL_CTX *from)
+{
+	const struct openssl *o = server->openssl;
+	X509 *next = o->SSL_CTX_get0_certificate(from);
+	OPENSSL_STACK *chain = NULL;
+	uint64_t *ends = &server->expiry.ca;
+
+	o->SSL_CTX_ctrl(from, SSL_CTRL_GET_CHAIN_CERTS, 0, (void *)&chain);
+	for (int i = 0; next != NULL; next = o->OPENSSL_sk_value(chain, i++)) {
+		if (o->X509_check_issued(x, x) == X509_V_OK ||
+		    o->X509_check_issued(next, x) != X509_V_OK)
+			continue;
+		x = next;
+		if (*ends == 0 || end_of(o, x) < *ends)
+			*ends = end_of(o, x);
+	}
+	return x;
+}
+
+static void find_expiry(struct tls_server *server, const char *certificate)
+{
+	const struct openssl *o = server->openssl;
+	const char *slash = strrchr(certificate, '/');
+	X509 *x = o->SSL_CTX_get0_certificate(server->context);
+	SSL_CTX *ca = o->SSL_CTX_new(o->TLS_server_method());
+	char path[PATH_MAX];
+
+	server->expiry.own = end_of(o, x);
+	x = note_issuers(server, x, server->context);
+	snprintf(path, sizeof(path), "%.*sca.pem",
+		 slash != NULL ? (int)(slash + 1 - certificate) : 0,
+		 certificate);
+	if (ca != NULL && o->SSL_CTX_use_certificate_chain_file(ca, path) == 1)
+		(void)note_issuers(server, x, ca);
+	o->SSL_CTX_free(ca);
+	o->ERR_clear_error();
+}
+
 int tls_server_open(struct tls_server **out, const char *certificate,
 		    const char *key)
 {
@@ -570,6 +621,8 @@ int tls_server_open(struct tls_server **out, const char *certificate,
 		r = err_set(KV_ENOMEM, "out of memory");
 	else if (certificate != NULL)
 		r = read_files(o, server->context, certificate, key);
+	if (r == 0 && certificate != NULL)
+		find_expiry(server, certificate);
 	if (r == 0)
 		*out = server;
 	else
@@ -586,18 +639,9 @@ void tls_server_close(struct tls_server *server)
 	free(server);
 }
 
-uint64_t tls_server_ends(const struct tls_server *server)
+struct tls_expiry tls_server_expiry(const struct tls_server *server)
 {
-	const struct openssl *o = server->openssl;
-	const X509 *shown = o->SSL_CTX_get0_certificate(server->context);
-	struct tm tm;
-	time_t ends;
-
-	if (shown == NULL ||
-	    o->ASN1_TIME_to_tm(o->X509_get0_notAfter(shown), &tm) != 1)
-		return 0;
-	ends = timegm(&tm);
-	return ends > 0 ? (uint64_t)ends : 0;
+	return server->expiry;
 }
 
 static bool same_chain(const struct openssl *o, SSL_CTX *a, SSL_CTX *b)
@@ -621,6 +665,7 @@ bool tls_server_replace(struct tls_server *server, struct tls_server *again)
 	bool same = same_chain(server->openssl, before, again->context);
 
 	server->context = again->context;
+	server->expiry = again->expiry;
 	again->context = before;
 	tls_server_close(again);
 	return !same;

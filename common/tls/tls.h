@@ -14,6 +14,7 @@
 #define BASE_TLS_H
 
 #include "base/buf.h"
+#include "tls/expiry.h"
 
 /* The first byte of a connection that is encrypted, and of none that we know
  * otherwise. */
@@ -40,9 +41,9 @@ int tls_server_open(struct tls_server **out, const char *certificate,
 		    const char *key);
 void tls_server_close(struct tls_server *server); /* NULL is allowed */
 
-/* When the certificate ends, in seconds since 1970; 0: not known, or there is
- * none. */
-uint64_t tls_server_ends(const struct tls_server *server);
+/* The issuers are those in the certificate's file, and in a ca.pem beside it.
+ */
+struct tls_expiry tls_server_expiry(const struct tls_server *server);
 
 /* Takes what was read again in the place of what there was; connections that
  * there are keep that. Returns whether the certificate or its chain differs. */

@@ -58,6 +58,7 @@ threshold() {
 		threshold KvSearchSuspended kv_search_suspended 0+0 1+0
 		threshold KvLongPauses kv_loop_longest_recent_ms 30+0 900+0
 		threshold KvCertificateExpires kv_certificate_ends 2000000+0 1000000+0
+		threshold KvCaExpires kv_ca_certificate_ends 3000000+0 2000000+0
 		threshold KvFailedLogins kv_wrong_tokens_total 99+0 0+5
 		threshold KvTooManyClients kv_connections_refused_total 99+0 0+1
 		threshold KvStalledClients kv_connections_timed_out_total 99+0 0+5

@@ -127,7 +127,8 @@ fake_system() {
 			[ ! -e "$file" ] || eval "$(rooted <"$file")"
 		done
 		dir=$ROOT/var/lib/kv-serve
-		[ "$1" != restart ] || kv-serve --stop -d "$dir"
+		[ "$1" != enable ] || exit 0
+		[ "$1" != restart ] || [ ! -e "$dir" ] || kv-serve --stop -d "$dir"
 		[ "$1" = reload ] || eval "exec $(setting ExecStart) -b"
 		reloads() { grep -cE '(ed|:) the cluster secret( is|$)' "$dir/kv-serve.log" || :; }
 		before=$(reloads)

@@ -331,3 +331,18 @@ assert s.recv(9) == b"+OK\r\n"' 3>&- &
 	done
 	kv-get -d key x
 }
+
+@test "a node replaces a solo store that was never written to" {
+	load cluster
+	for mode in raft masterless; do
+		plan_cluster 1
+		store=n1 start_server
+		kv-stat -d n1
+		run ! spawn_node n1 --members "${members:?}" --secret-file secret
+		kv-serve --stop -d n1
+		start_node n1 --mode $mode
+		kv-set -d n1 x 1
+		kv-serve --stop -d n1
+		rm -r n1
+	done
+}

@@ -41,7 +41,7 @@ start_control_plane() {
 }
 
 example() {
-	"$BATS_TEST_DIRNAME/example" "$1" >"$1.sh"
+	"$BATS_TEST_DIRNAME/../example" kv-container.7 "$1" >"$1.sh"
 	image=registry.example.com/kv:1 bash -e -o pipefail "$1.sh"
 }
 
@@ -65,4 +65,37 @@ example() {
 	kv-cluster init -d prod --renew
 	example secret
 	kubectl -n kv get secret kv -o 'jsonpath={.data.server\.pem}' | base64 -d | cmp - prod/kv-0/server.pem
+}
+
+# set_ready POD True|False - as its kubelet would have, an hour ago.
+set_ready() {
+	jq -n --arg is "$2" '{status: {phase: "Running", conditions:
+		[{type: "Ready", status: $is, lastTransitionTime: (now - 3600 | todate)}]}}' >patch
+	eventually kubectl -n kv patch pod "$1" --subresource status --patch-file patch
+}
+
+# has_images TAGS - those of kv-0 to kv-2.
+has_images() {
+	[ "$(kubectl -n kv get pod kv-{0,1,2} -o 'jsonpath={..image}' | sed 's/[^ ]*://g')" = "$1" ]
+}
+
+@test "an existing StatefulSet takes the manifest, and its pods are replaced only while all are ready" {
+	start_control_plane
+	kubectl create namespace kv
+	sed '/updateStrategy/d; s|localhost/kv|&:0|' cmd/install/kubernetes.yaml | kubectl -n kv apply -f -
+	set_ready kv-0 True
+	set_ready kv-1 False
+	set_ready kv-2 True
+	example apply
+	kubectl -n kv wait --for 'jsonpath={.status.observedGeneration}=2' statefulset/kv
+	"$BATS_TEST_DIRNAME/../example" kv-container.7 restart | sed s/1h/2s/ | sh
+	has_images '0 0 0'
+	set_ready kv-1 True
+	example restart 3>&- &
+	servers+=($!)
+	for step in '0:1 0 0' '1:1 1 0' '2:1 1 1'; do
+		eventually has_images "${step#*:}"
+		set_ready "kv-${step%:*}" True
+	done
+	reap "${servers[-1]}"
 }

@@ -53,6 +53,37 @@ crash() {
 	find "$cgroup/$1" -depth -type d -delete
 }
 
+# connect MACHINE ADDRESS - to a switch at 10.0.0.254, which has a network
+# namespace of its own. A new boot needs a new connection.
+connect() {
+	local port=port$((++connections))
+
+	if [ -z "${switch:-}" ]; then
+		mkfifo switch.ready
+		unshare --net sh -c 'echo >switch.ready; exec sleep infinity' 3>&- &
+		switch=$!
+		servers+=("$switch")
+		read -r <switch.ready
+		printf '%s\n' 'link add lan up address 02:00:00:00:00:fe type bridge' \
+			'address add 10.0.0.254/24 dev lan' | at_switch ip -batch -
+	fi
+	at_switch ip link add "$port" up master lan type veth \
+		peer name eth0 address "02:00:00:00:00:${2##*.}" netns "${init_pid[$1]}"
+	printf '%s\n' 'link set eth0 up' "address add $2/24 dev eth0" |
+		nsenter --net --target "${init_pid[$1]}" ip -batch -
+	echo "${init_pid[$1]}" >"$2.pid"
+}
+
+# at_switch COMMAND... - with the test's files and programs.
+at_switch() {
+	nsenter --net --target "$switch" "$@"
+}
+
+# example NAME - from kv-admin(7).
+example() {
+	"$BATS_TEST_DIRNAME/../example" kv-admin.7 "$1"
+}
+
 clean_up() {
 	local machine
 

@@ -127,7 +127,8 @@ void server_info_extend(const struct hub *hub, struct info_line **lines,
 	struct server_info *info = hub->info;
 	uint64_t up_ms = clock_monotonic_ms() - info->started_ms;
 	struct budget *budget = &hub->threads->budget;
-	uint64_t ends = hub->tls != NULL ? tls_server_ends(hub->tls) : 0;
+	struct tls_expiry ends = hub->tls != NULL ? tls_server_expiry(hub->tls)
+						  : (struct tls_expiry){0};
 	size_t at = 0, more;
 	struct hub_counts counts = threads_counts(hub->threads);
 
@@ -147,8 +148,10 @@ void server_info_extend(const struct hub *hub, struct info_line **lines,
 	if (hub->users != NULL)
 		at = add_counter(info, at, "wrong_tokens",
 				 users_refused(hub->users));
-	if (ends != 0)
-		at = add_number(info, at, "certificate_ends", ends);
+	if (ends.own != 0)
+		at = add_number(info, at, "certificate_ends", ends.own);
+	if (ends.ca != 0)
+		at = add_number(info, at, "ca_certificate_ends", ends.ca);
 	at = add_counter(info, at, "requests", counts.requests);
 	at = add_number(info, at, "unfinished_bytes", budget_requests(budget));
 	at = add_number(info, at, "unread_bytes", budget_replies(budget));

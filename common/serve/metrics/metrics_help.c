@@ -32,6 +32,8 @@ static const struct {
 	{"connections_timed_out", "Connections closed because they stalled."},
 	{"wrong_tokens", "Failed authentications."},
 	{"certificate_ends", "When the TLS certificate expires, in Unix time."},
+	{"ca_certificate_ends",
+	 "When the first of its CA certificates expires."},
 	{"requests", "Requests received."},
 	{"unfinished_bytes", "Memory for incomplete requests."},
 	{"unread_bytes", "Memory for replies that clients have not read."},

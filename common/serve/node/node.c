@@ -576,17 +576,32 @@ static int start(struct node *node, const struct node_options *options)
 	return r;
 }
 
-static int read_secret(struct node *node)
+static int load_secret(struct peer_secret *secret, const char *file,
+		       const char *dir)
 {
 	char *path = NULL;
 	int r;
 
-	if (node->secret_file == NULL &&
-	    asprintf(&path, "%s/secret", node->host.dir) < 0)
+	if (file == NULL && asprintf(&path, "%s/secret", dir) < 0)
 		return err_set(KV_ENOMEM, "out of memory");
-	r = peer_secret_read(&node->secret,
-			     path != NULL ? path : node->secret_file);
+	r = peer_secret_read(secret, path != NULL ? path : file);
 	free(path);
+	return r;
+}
+
+int node_check_secret(const struct node_options *options, const char *dir)
+{
+	struct peer_secret secret;
+	int r = load_secret(&secret, options->secret_file, dir);
+
+	peer_secret_release(&secret);
+	return r;
+}
+
+static int read_secret(struct node *node)
+{
+	int r = load_secret(&node->secret, node->secret_file, node->host.dir);
+
 	return r != 0 ? r : node_share_secret(node);
 }
 

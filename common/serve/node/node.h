@@ -63,6 +63,8 @@ void node_close(struct node *node);
 
 /* Rereads the secret for new links, and logs the result. */
 void node_reload_secret(struct node *node);
+/* Only reads it. */
+int node_check_secret(const struct node_options *options, const char *dir);
 
 /* Its coordinator, which is freed with it. */
 struct replica *node_replica(const struct node *node);

@@ -27,17 +27,23 @@ struct hosts_wait {
  * Retries temporary failures, and reports them to the log and the supervisor.
  * SIGTERM and SIGINT end the wait: then *stopped is set and the result is 0. To
  * be called while the process has no other threads; on success it has none.
- * KV_EUSAGE: a name does not exist; KV_EUNREACHABLE: the limit has passed.
+ * KV_EUSAGE: a name does not exist, and no supervisor has started the server;
+ * KV_EUNREACHABLE: the limit has passed.
  */
 int hosts_resolve(struct hosts *h, const struct hosts_wait *wait,
 		  bool *stopped);
 
 bool hosts_are_loopback(const struct hosts *h);
 
+/* Another socket has that loopback address, so it is taken out. A wildcard that
+ * covers it gives way to the addresses that the machine has now; it is an error
+ * if there are none yet. */
+int hosts_leave_out(struct hosts *h, const union inet_address *taken);
+
 /* Listening sockets, all on one port; the caller closes them. */
 struct host_sockets {
 	size_t count;
-	int fds[INET_LIST_MAX];
+	int fds[INET_LIST_MAX + 1]; /* the caller may add one */
 };
 
 /*

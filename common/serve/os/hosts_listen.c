@@ -11,6 +11,8 @@
 #include "serve/os/listener.h"
 
 #include <errno.h>
+#include <ifaddrs.h>
+#include <string.h>
 #include <unistd.h>
 
 /* How often a port that the kernel chose may turn out to be in use on another
@@ -46,6 +48,60 @@ static bool lists_ipv4(const struct hosts *h)
 			if (h->addresses[i].items[k].any.sa_family == AF_INET)
 				return true;
 	return false;
+}
+
+static int add_interfaces(struct inet_list *list, int family)
+{
+	struct ifaddrs *all;
+	bool has_any = false;
+
+	if (getifaddrs(&all) != 0)
+		return err_sys(errno, "cannot list this machine's addresses");
+	for (const struct ifaddrs *i = all; i != NULL; i = i->ifa_next) {
+		int kind = i->ifa_addr != NULL ? i->ifa_addr->sa_family : 0;
+		union inet_address a = {.any.sa_family = (sa_family_t)kind};
+
+		if (kind != AF_INET && kind != AF_INET6)
+			continue;
+		memcpy(&a, i->ifa_addr, inet_length(&a));
+		if (inet_is_loopback(&a) ||
+		    (kind == AF_INET6 &&
+		     IN6_IS_ADDR_LINKLOCAL(&a.v6.sin6_addr)))
+			continue;
+		has_any = true;
+		if (kind == family && list->count < INET_LIST_MAX)
+			list->items[list->count++] = a;
+	}
+	freeifaddrs(all);
+	return has_any ? 0
+		       : err_set(KV_EUNAVAILABLE,
+				 "this machine has no network address yet");
+}
+
+int hosts_leave_out(struct hosts *h, const union inet_address *taken)
+{
+	int family = taken->any.sa_family, r = 0;
+	bool dual_stack = !lists_ipv4(h);
+
+	for (size_t i = 0; i < h->count && r == 0; i++) {
+		struct inet_list *list = &h->addresses[i];
+		bool covers = false;
+		size_t kept = 0;
+
+		for (size_t k = 0; k < list->count; k++) {
+			const union inet_address a = list->items[k];
+			bool same = a.any.sa_family == family;
+
+			covers |= inet_is_wildcard(&a) && (same || dual_stack);
+			if (!inet_same_host(&a, taken) &&
+			    !(same && inet_is_wildcard(&a)))
+				list->items[kept++] = a;
+		}
+		list->count = kept;
+		if (covers)
+			r = add_interfaces(list, family);
+	}
+	return r;
 }
 
 /* 0 or an errno. Sets the port of *a if it is 0. */

@@ -118,9 +118,11 @@ static bool may_be_name(const char *name)
 	return name[0] != '\0';
 }
 
+/* At boot, the record may still have to be registered, or a VPN to come up. */
 static bool is_final(const struct waiter *w, const struct lookup_result *result)
 {
-	return !may_be_name(w->name) || result->status == LOOKUP_UNKNOWN;
+	return !may_be_name(w->name) ||
+	       (result->status == LOOKUP_UNKNOWN && !supervisor_is_there());
 }
 
 static int resolve(struct waiter *w, struct inet_list *addresses)

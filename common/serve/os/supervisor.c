@@ -26,6 +26,11 @@
 #define PATIENCE "EXTEND_TIMEOUT_USEC=60000000"
 #define ASK_S 15
 
+bool supervisor_is_there(void)
+{
+	return getenv("NOTIFY_SOCKET") != NULL;
+}
+
 void supervisor_tell(const char *what)
 {
 	const char *path = getenv("NOTIFY_SOCKET");
@@ -69,7 +74,7 @@ static void *ask_for_patience(void *arg)
 void supervisor_wait_begin(struct supervisor_wait *w)
 {
 	*w = (struct supervisor_wait){.has_thread = false};
-	if (getenv("NOTIFY_SOCKET") == NULL)
+	if (!supervisor_is_there())
 		return;
 	supervisor_tell(PATIENCE);
 	pthread_mutex_init(&w->lock, NULL);
@@ -118,6 +123,8 @@ static int take_socket(struct supervisor_sockets *sockets, int fd)
 	*place = fd;
 	if (place == &sockets->local)
 		strlcpy(sockets->path, address.sun_path, sizeof(sockets->path));
+	else
+		memcpy(&sockets->address, &address, sizeof(sockets->address));
 	return 0;
 }
 

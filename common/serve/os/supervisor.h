@@ -7,8 +7,12 @@
 #ifndef SERVE_SUPERVISOR_H
 #define SERVE_SUPERVISOR_H
 
+#include "base/inet.h"
+
 #include <pthread.h>
 #include <stdbool.h>
+
+bool supervisor_is_there(void);
 
 /* Says "READY=1" or the like; best effort. */
 void supervisor_tell(const char *what);
@@ -27,7 +31,8 @@ void supervisor_wait_end(struct supervisor_wait *w);
  * ends, so that nobody is refused until the next one is there. */
 struct supervisor_sockets {
 	int tcp, local;
-	char path[108]; /* of the Unix socket */
+	union inet_address address; /* of the TCP socket */
+	char path[108];		    /* of the Unix socket */
 };
 
 /* 0, or KV_EUSAGE with err_text() if it was given others than these. */
