@@ -271,15 +271,15 @@ static int prepare_ca(struct deployment *d, struct folder *top)
 }
 
 static void warn_of_expiry(const struct folder *f, const char *name,
-			   const struct buf *certificate)
+			   const struct buf *certificate, const char *advice)
 {
 	int days = ca_days_left(certificate);
 
 	if (days >= TLS_WARNING_DAYS)
 		return;
-	err_set(0, "warning: '%s' %s: run init with --renew",
+	err_set(0, "warning: '%s' %s: run init with --renew%s",
 		folder_path(f, name).text,
-		days < 0 ? "has expired" : "expires within a month");
+		days < 0 ? "has expired" : "expires within a month", advice);
 	program_complain();
 }
 
@@ -317,7 +317,9 @@ static int write_certificate(struct deployment *d, const struct folder *top,
 	if (r == 0)
 		r = folder_write(f, "server.pem", &own.certificate);
 	if (r == 0)
-		warn_of_expiry(f, "server.pem", &own.certificate);
+		warn_of_expiry(f, "server.pem", &own.certificate,
+			       d->days <= TLS_WARNING_DAYS ? " and more --days"
+							   : "");
 	secret_release(&own.key);
 	buf_release(&own.certificate);
 	buf_release(&names);
@@ -457,12 +459,18 @@ static int deploy(struct deployment *d, const struct cluster_job *job,
 		r = prepare_users(d, &top);
 	if (r == 0)
 		r = prepare_ca(d, &top);
+	if (r == 0 && d->options->renew && ca_days_left(&d->ca.certificate) < 0)
+		r = err_set(KV_EDATA,
+			    "'%s' has expired: get a new one from its issuer",
+			    folder_path(&top, "ca.pem").text);
 	for (unsigned i = 0; r == 0 && i < d->members.n; i++)
 		r = write_node(d, &top, &d->members.list[i]);
 	if (r == 0)
 		r = write_env(d, &top);
 	if (r == 0)
-		warn_of_expiry(&top, "ca.pem", &d->ca.certificate);
+		warn_of_expiry(
+			&top, "ca.pem", &d->ca.certificate,
+			", after replacing it if it is an intermediate CA");
 	close(lock);
 	return r;
 }

@@ -473,7 +473,7 @@ static void add_server_options(struct options *options, struct serve_options *o)
 		{"check-users", 0, "FILE", "validate a users file and exit",
 		 .text = &o->check_users, .abbreviation = 6},
 		{"check-config", 0, NULL,
-		 "validate the options and credentials, and exit",
+		 "validate the users, certificate and secret, and exit",
 		 .given = &o->check_config},
 		{"allow-anyone", 0, NULL,
 		 "allow full access without authentication",

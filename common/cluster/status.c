@@ -559,6 +559,13 @@ const char *status_advice(const struct cluster_status *status)
 	for (unsigned i = 0; i < status->n; i++) {
 		const struct node_status *node = &status->nodes[i];
 
+		if (says(node, "two clusters"))
+			return "nodes have started without their data and "
+			       "founded "
+			       "a second cluster: stop them, mount the volumes "
+			       "and "
+			       "start them. See \"There are two clusters\" in "
+			       "kv-admin(7)";
 		copied += says(node, "was copied");
 		lost += says(node, "to be repaired");
 		/* Members of a new cluster wait too, but all are empty. */

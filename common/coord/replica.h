@@ -144,7 +144,7 @@ static inline void replica_hello(const struct replica *r, const char *to,
 	r->ops->hello(r, to, hello);
 }
 
-/* Judges the other side's hello. 0, or why no link can be: KV_EPERM with
+/* Judges the other side's hello. 0, or why no link can be: KV_E... with
  * err_text(). Links belong to names: the id that a name has in replica_peers()
  * may be newer than the one in the hello. */
 static inline int replica_accept(struct replica *r,

@@ -202,6 +202,7 @@ struct peer_hello {
 	char to[MEMBER_NAME_MAX + 1]; /* whom it wants to reach; "": anybody */
 	struct promise told; /* what the one that it is for once told it */
 	struct founding founding;
+	uint64_t created_ms; /* of its store; 0: unknown */
 	bool is_voter; /* by its own log; before PROTOCOL_FOUNDING, a guess */
 };
 

@@ -99,6 +99,7 @@ void peer_hello_encode(const struct peer_hello *hello, struct buf *out)
 		return;
 	put_u64(out, hello->founding.id);
 	put_u64(out, hello->founding.time_ms);
+	put_u64(out, hello->created_ms);
 	buf_append_char(out, (char)hello->is_voter);
 }
 
@@ -195,7 +196,8 @@ int peer_hello_decode(struct peer_hello *hello, struct slice bytes)
 	if (hello->protocol < PROTOCOL_FOUNDING)
 		return 0;
 	if (!take_u64(&bytes, &hello->founding.id) ||
-	    !take_u64(&bytes, &hello->founding.time_ms) || bytes.len == 0)
+	    !take_u64(&bytes, &hello->founding.time_ms) ||
+	    !take_u64(&bytes, &hello->created_ms) || bytes.len == 0)
 		return err_set(KV_EDATA, "truncated peer handshake");
 	hello->is_voter = bytes.data[0] != 0;
 	return 0;
@@ -353,6 +355,9 @@ static int take_proof(struct peer_shake *shake, struct slice proof,
 		r = shake->ops->meet(shake->arg, &shake->other);
 	if (r == 0 && !shake->dials)
 		r = send_proof(shake, out);
+	else if (r == KV_ECONDITION && !shake->dials &&
+		 shake->other.protocol >= PROTOCOL_FOUNDING)
+		(void)send_proof(shake, out);
 	return r;
 }
 

@@ -73,7 +73,8 @@ struct peer_shake_ops {
 	/* Fills this node's hello for the node of that name, a fresh nonce
 	 * included, but for its `to`. */
 	void (*hello)(void *arg, const char *name, struct peer_hello *own);
-	/* Judges the other's, which is proven: 0 or KV_E... with err_text(). */
+	/* Judges the other's, which is proven: 0 or KV_E... with err_text().
+	 * With KV_ECONDITION, the other gets to judge this one too. */
 	int (*meet)(void *arg, const struct peer_hello *other);
 };
 

@@ -320,12 +320,16 @@ int server_check_files(const struct server_options *o)
 {
 	struct tls_server *tls = NULL;
 	struct users *users = NULL;
+	char text[TLS_EXPIRY_TEXT_MAX];
 	int r = 0;
 
 	if (o->users_file != NULL)
 		r = users_open(&users, o->users_file, o->log, o->log_arg);
 	if (r == 0 && o->tls_certificate != NULL)
 		r = tls_server_open(&tls, o->tls_certificate, o->tls_key);
+	if (tls != NULL &&
+	    tls_check_expiry(tls_server_expiry(tls), text) == TLS_EXPIRED)
+		r = err_set(KV_EDATA, "%s", text);
 	if (r == 0 && o->node != NULL)
 		r = node_check_secret(o->node, o->dir);
 	users_close(users);

@@ -17,6 +17,7 @@
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -458,6 +459,7 @@ static bool tls_share(struct tls *t, const struct tls_secret *secret,
  */
 
 #define KEY_MAX 65536u
+#define CHAIN_MAX 16
 
 struct tls_server {
 	const struct openssl *openssl;
@@ -563,20 +565,32 @@ static uint64_t end_of(const struct openssl *o, const X509 *x)
 	return timegm(&tm) > 0 ? (uint64_t)timegm(&tm) : 0;
 }
 
+/* A file may have a CA both before and after its renewal. NULL: none. */
+static X509 *find_issuer(const struct openssl *o, X509 *x, SSL_CTX *from)
+{
+	X509 *next = o->SSL_CTX_get0_certificate(from), *best = NULL;
+	OPENSSL_STACK *chain = NULL;
+
+	if (o->X509_check_issued(x, x) == X509_V_OK)
+		return NULL;
+	o->SSL_CTX_ctrl(from, SSL_CTRL_GET_CHAIN_CERTS, 0, (void *)&chain);
+	for (int i = 0; next != NULL; next = o->OPENSSL_sk_value(chain, i++))
+		if (o->X509_check_issued(next, x) == X509_V_OK &&
+		    (best == NULL || end_of(o, next) > end_of(o, best)))
+			best = next;
+	return best;
+}
+
 /* Goes from `x` up through the issuers that `from` has, and returns the last.
  */
 static X509 *note_issuers(struct tls_server *server, X509 *x, SSL_CTX *from)
 {
 	const struct openssl *o = server->openssl;
-	X509 *next = o->SSL_CTX_get0_certificate(from);
-	OPENSSL_STACK *chain = NULL;
 	uint64_t *ends = &server->expiry.ca;
+	X509 *next;
 
-	o->SSL_CTX_ctrl(from, SSL_CTRL_GET_CHAIN_CERTS, 0, (void *)&chain);
-	for (int i = 0; next != NULL; next = o->OPENSSL_sk_value(chain, i++)) {
-		if (o->X509_check_issued(x, x) == X509_V_OK ||
-		    o->X509_check_issued(next, x) != X509_V_OK)
-			continue;
+	for (int i = 0; i < CHAIN_MAX && (next = find_issuer(o, x, from));
+	     i++) {
 		x = next;
 		if (*ends == 0 || end_of(o, x) < *ends)
 			*ends = end_of(o, x);
@@ -591,13 +605,15 @@ static void find_expiry(struct tls_server *server, const char *certificate)
 	X509 *x = o->SSL_CTX_get0_certificate(server->context);
 	SSL_CTX *ca = o->SSL_CTX_new(o->TLS_server_method());
 	char path[PATH_MAX];
+	struct stat st;
 
 	server->expiry.own = end_of(o, x);
 	x = note_issuers(server, x, server->context);
 	snprintf(path, sizeof(path), "%.*sca.pem",
 		 slash != NULL ? (int)(slash + 1 - certificate) : 0,
 		 certificate);
-	if (ca != NULL && o->SSL_CTX_use_certificate_chain_file(ca, path) == 1)
+	if (ca != NULL && stat(path, &st) == 0 && S_ISREG(st.st_mode) &&
+	    o->SSL_CTX_use_certificate_chain_file(ca, path) == 1)
 		(void)note_issuers(server, x, ca);
 	o->SSL_CTX_free(ca);
 	o->ERR_clear_error();

@@ -42,13 +42,16 @@ all_warn() {
 	for days in 0 3651 x; do run -2 init --days $days; done
 }
 
-@test "so does its CA, but no other" {
+@test "so does its CA, but neither another nor one that was renewed" {
 	new_ca prod/ca 10
 	init
 	serve
 	all_warn 'the CA certificate expires on'
 	stop_server
-	new_ca prod/n1/ca 10
+	cp prod/ca.pem before.pem
+	init --renew
+	new_ca other 10
+	cat other.pem before.pem prod/ca.pem >prod/n1/ca.pem
 	serve
 	run -0 kv-stat -d "$store"
 	refute_output --partial certificate
@@ -58,6 +61,7 @@ all_warn() {
 	init
 	"$tests/certificate" prod/n1/server prod/ca IP:127.0.0.1 0
 	serve
+	run -65 kv-serve --check-config --tls-cert prod/n1/server.pem --tls-key prod/n1/server.key
 	run -1 kv-stat -d "$store"
 	assert_output --partial 'certificate expired on'
 	run -69 kv-cluster status -d "$store"

@@ -1,6 +1,9 @@
 # founding.bash - three nodes whose volumes come and go. $mode selects the mode.
 # shellcheck disable=SC2154 # cluster.bash sets them
 
+# shellcheck disable=SC2034 # for the suites
+second='in the second of two clusters: to be remounted'
+
 # up NAME...
 up() {
 	local node
@@ -10,8 +13,8 @@ up() {
 	done
 }
 
-# found VALUE - starts the nodes, each of which then has "owner" and that key.
-found() {
+# found_as VALUE - starts the nodes, each of which then has "owner" and that key.
+found_as() {
 	local node
 
 	[ -n "${members:-}" ] || plan_cluster 3

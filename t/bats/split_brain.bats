@@ -197,6 +197,8 @@ two_founders_are_superseded() {
 	await_superseded
 	kill_node n1
 	run -1 kv-serve --moved -d n1
+	run -0 kv-serve --last-write -d n1
+	assert_output --partial 'belongs to a second cluster'
 	kv-serve --survivor -d n1
 	found n1
 	run -0 kv-get -a "$(at n1)" -t 60 owner

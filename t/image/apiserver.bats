@@ -70,8 +70,8 @@ example() {
 # set_ready POD True|False - as its kubelet would have, an hour ago.
 set_ready() {
 	jq -n --arg is "$2" '{status: {phase: "Running", conditions:
-		[{type: "Ready", status: $is, lastTransitionTime: (now - 3600 | todate)}]}}' >patch
-	eventually kubectl -n kv patch pod "$1" --subresource status --patch-file patch
+		[{type: "Ready", status: $is, lastTransitionTime: (now - 3600 | todate)}]}}' >status.json
+	eventually kubectl -n kv patch pod "$1" --subresource status --patch-file status.json
 }
 
 # has_images TAGS - those of kv-0 to kv-2.

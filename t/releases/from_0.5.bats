@@ -52,11 +52,11 @@ upgrade_all() {
 }
 
 old_volume_meets_new_founding() {
-	older found first
+	older found_as first
 	unmount n1 n2 n3
-	found second
+	found_as second
 	remount n1
-	await_stopped 'lost its data: to be repaired'
+	await_stopped "${second:?}"
 	remount n2 n3
 	check_first
 }
@@ -72,10 +72,10 @@ old_volume_meets_new_founding() {
 
 # two_old_foundings COMMAND - which is run on the first.
 two_old_foundings() {
-	older found first
+	older found_as first
 	"$1"
 	unmount n1 n2 n3
-	older found second
+	older found_as second
 	upgrade_all
 	remount n1
 	await_stopped 'claimed by two clusters: see its log'
@@ -98,10 +98,22 @@ two_old_foundings() {
 	two_old_foundings upgrade_all
 }
 
-@test "an upgraded node refuses a second founding that runs that release" {
-	older found first
+# bats test_tags=full
+@test "a second founding by that release does not pass for the older one" {
+	found_as first
 	unmount n1 n2 n3
-	older found second
+	older found_as second
+	upgrade_all
+	remount n1
+	await_stopped 'claimed by two clusters: see its log'
+	remount n2 n3
+	check_first
+}
+
+@test "an upgraded node refuses a second founding that runs that release" {
+	older found_as first
+	unmount n1 n2 n3
+	older found_as second
 	remount n1
 	await_info n1 state 'claimed by two clusters: see its log'
 	remount n2 n3

@@ -137,8 +137,11 @@ check_node() {
 	put m1 /etc/default/kv-serve <<<'KV_OPTIONS="--dir /var/lib/kv-salvaged"'
 	run ! on m1 systemctl start kv-serve
 	eventually has_logged 'A store on its own volume'
+	on m1 systemctl stop kv-serve
 	on m1 rm -r /var/lib/kv-serve /etc/default/kv-serve
+	on m1 chown -R root /var/lib/kv-salvaged
 	on m1 sh -ec "$(example elsewhere | sed 's|/srv/kv|/var/lib/kv-salvaged|')"
 	assert_equal "$(on m1 kv-get colour)" blue
 	on m1 systemctl reload kv-serve
+	assert_equal "$(on m1 stat -c %a /var/lib/kv-salvaged)" 770
 }

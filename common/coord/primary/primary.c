@@ -6,6 +6,7 @@
 
 #include "base/err.h"
 #include "base/random.h"
+#include "store/directory.h"
 #include "txn/txn.h"
 
 #include <stdio.h>
@@ -181,9 +182,12 @@ static void check_holdings(struct primary *p)
 static int primary_open_state(struct primary *p)
 {
 	int r = check_members(p, p->options.members);
+	struct fs_identity store;
 
 	if (r != 0)
 		return r;
+	if (directory_stat(p->fs, p->options.dir, "kv.format", &store) == 0)
+		p->rivalry.created_ms = store.made_ns / 1000000;
 	r = primary_state_load(&p->state, p->fs, p->options.dir);
 	if (r == KV_EDAMAGED && p->options.members != NULL) {
 		primary_say(p, "%s", err_text());

@@ -52,14 +52,9 @@ uint64_t primary_cluster_id(const struct primary *p)
 	return own.time_ms == FOUNDED_LONG_AGO ? p->state.cluster_id : own.id;
 }
 
-static bool is_older(struct founding a, struct founding b)
-{
-	return a.time_ms != 0 && a.time_ms < b.time_ms;
-}
-
 static bool differ(struct founding a, struct founding b)
 {
-	return is_older(a, b) || is_older(b, a) ||
+	return (a.time_ms != 0 && b.time_ms != 0 && a.time_ms != b.time_ms) ||
 	       (a.id != 0 && b.id != 0 && a.id != b.id);
 }
 
@@ -142,8 +137,8 @@ static bool has_only_founders(const struct primary *p)
 	return p->state.began && p->state.first.n != 0;
 }
 
-/* Where the times do not say so, a peer's founding is still the older one if
- * the peer had joined this node before this node's directory existed. */
+/* Whether the peer had joined this node before this node's directory existed.
+ */
 static bool joined_before(const struct primary *p,
 			  const struct peer_hello *hello)
 {
@@ -172,7 +167,7 @@ static void be_superseded(struct primary *p, const struct peer_hello *hello)
 	p->state.protocol =
 		hello->founding.id != 0 ? PROTOCOL_FOUNDING : PROTOCOL_LOWEST;
 	p->handshakes.announced = 0;
-	p->rivalry.link_epoch++;
+	p->rivalry = (struct rivalry){.link_epoch = p->rivalry.link_epoch + 1};
 	primary_lose(
 		p, PRIMARY_LOST,
 		"this node has lost its data and founded a second cluster, but "
@@ -183,35 +178,61 @@ static void be_superseded(struct primary *p, const struct peer_hello *hello)
 	primary_pump(p);
 }
 
+/* A founding without a time is at least as old as a member's store. */
+static bool is_older(struct founding a, uint64_t a_created_ms,
+		     struct founding b)
+{
+	uint64_t ms = a.time_ms == FOUNDED_LONG_AGO ? a_created_ms : a.time_ms;
+
+	return ms != 0 && ms < b.time_ms;
+}
+
+/* An unrelated cluster may have the same secret, and a wrong address. */
+static bool is_rival(const struct primary *p, const struct peer_hello *hello)
+{
+	return hello->cluster_id == p->state.cluster_id ||
+	       (expects_another(p, hello) &&
+		(has_only_founders(p) ||
+		 members_find_name(primary_members(p), hello->name) != NULL));
+}
+
 int primary_check_founding(struct primary *p, const struct peer_hello *hello)
 {
 	struct founding own = primary_founding(p), other = hello->founding;
-	bool yields = !is_older(own, other);
-	bool is_claimed = expects_another(p, hello);
+	struct rivalry *r = &p->rivalry;
+	bool is_first = is_older(own, r->created_ms, other);
+	bool is_second = is_older(other, hello->created_ms, own);
 
-	if (yields && has_only_founders(p) &&
-	    ((is_older(other, own) && is_claimed) || joined_before(p, hello))) {
+	if (!is_first && has_only_founders(p) && joined_before(p, hello)) {
 		be_superseded(p, hello);
 		return 0;
 	}
 	if (!differ(own, other) &&
-	    ((own.id != 0 && other.id != 0) || !directories_differ(p, hello)))
-		return 0;
-	if (yields && is_claimed &&
-	    members_find_name(primary_members(p), hello->name) != NULL)
-		p->rivalry.contested_ms = p->now + CONTESTED_MS;
-	return err_set(KV_EPERM,
+	    ((own.id != 0 && other.id != 0) || !directories_differ(p, hello))) {
+		if (strcmp(r->elder, hello->name) == 0)
+			r->elder[0] = '\0';
+		return primary_is_contested(p) ? primary_refuse_contested(p)
+					       : 0;
+	}
+	if (!is_first && is_rival(p, hello)) {
+		r->link_epoch += !primary_is_contested(p);
+		r->contested_ms = p->now + CONTESTED_MS;
+		if (is_second)
+			memcpy(r->elder, hello->name, sizeof(r->elder));
+		primary_end_locks(p);
+	}
+	return err_set(KV_ECONDITION,
 		       "'%s' at %s belongs to another cluster than '%s', "
 		       "founded %s: " ADVICE,
 		       hello->name, hello->address, p->options.node,
-		       !yields		      ? "later"
-		       : is_older(other, own) ? "earlier"
-					      : "separately");
+		       is_first	   ? "later"
+		       : is_second ? "earlier"
+				   : "separately");
 }
 
 bool primary_is_contested(const struct primary *p)
 {
-	return p->now < p->rivalry.contested_ms;
+	return p->rivalry.elder[0] != '\0' || p->now < p->rivalry.contested_ms;
 }
 
 int primary_refuse_contested(const struct primary *p)

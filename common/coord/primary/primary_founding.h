@@ -11,16 +11,15 @@
  * and sends it in its hello, and nodes of different foundings get no link. If
  * either has no identity yet, their directory IDs separate them.
  *
- * If the other founding lists this node as a member, one of the two is wrong:
+ * If the other founding counts on this node too, one of the two is wrong.
+ * Unless its own is known to be older, the node is contested: it refuses
+ * requests and links while the other keeps connecting. If the other is known to
+ * be older, that lasts until the same peer returns without a conflict, or until
+ * a restart. Nothing is saved, because clocks can be wrong.
  *
- *	this one is older	it carries on
- *	the other is older	this node is superseded: it keeps its store, but
- *				is a member of the other that has lost its data
- *	otherwise		this node is contested: it refuses requests for
- *				as long as the other keeps connecting
- *
- * A node whose cluster has gained voters since its founding is contested rather
- * than superseded, and only by a node that it lists too.
+ * A founder that is dialled by a node which it had added earlier needs no
+ * clock. It is superseded: it keeps its store, but from then on is a member of
+ * that cluster that has lost its data.
  */
 #ifndef REPLICA_PRIMARY_FOUNDING_H
 #define REPLICA_PRIMARY_FOUNDING_H
@@ -29,7 +28,10 @@
 
 struct rivalry {
 	uint64_t contested_ms; /* until then */
-	unsigned link_epoch;   /* see primary_link_epoch() */
+	char elder[MEMBER_NAME_MAX +
+		   1];	     /* a peer of an older founding, or "" */
+	uint64_t created_ms; /* of this node's store; 0: unknown */
+	unsigned link_epoch; /* see primary_link_epoch() */
 };
 
 /* For a cluster that begins now; zeros if a member's release has none. */
@@ -40,8 +42,8 @@ struct founding primary_founding(const struct primary *p);
 void primary_record_founding(struct primary *p);
 /* Whether a log of its founding lists this directory as a voter. */
 bool primary_is_logged_voter(const struct primary *p);
-/* KV_EPERM if the peer is of another founding, unless that has now superseded
- * this node. */
+/* KV_ECONDITION if the peer is of another founding, unless that has now
+ * superseded this node. KV_EUNAVAILABLE if this node is contested. */
 int primary_check_founding(struct primary *p, const struct peer_hello *hello);
 
 #endif

@@ -46,6 +46,7 @@ void primary_hello(const struct replica *r, const char *to,
 			p->state.term != 0 || p->state.stored ||
 			(p->store != NULL && store_appended(p->store) != 0),
 		.founding = primary_founding(p),
+		.created_ms = p->rivalry.created_ms,
 		.is_voter = primary_is_logged_voter(p),
 	};
 	snprintf(hello->name, sizeof(hello->name), "%s", p->options.node);
@@ -301,6 +302,8 @@ static void maybe_join(struct primary *p, const struct peer_hello *hello)
 
 static int check_cluster(struct primary *p, const struct peer_hello *hello)
 {
+	int r;
+
 	if (strcmp(hello->name, p->options.node) == 0)
 		return err_set(
 			KV_EPERM,
@@ -317,8 +320,9 @@ static int check_cluster(struct primary *p, const struct peer_hello *hello)
 		return err_set(KV_EPERM,
 			       "neither '%s' nor '%s' is in a cluster yet",
 			       hello->name, p->options.node);
-	if (primary_check_founding(p, hello) != 0)
-		return KV_EPERM;
+	r = primary_check_founding(p, hello);
+	if (r != 0)
+		return r;
 	maybe_join(p, hello);
 	if (hello->cluster_id != 0 && p->state.cluster_id != 0 &&
 	    hello->cluster_id != p->state.cluster_id)

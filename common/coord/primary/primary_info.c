@@ -50,12 +50,15 @@ const char *primary_state_text(const struct primary *p)
 		return "store failed";
 	if (p->phase == PRIMARY_SWAPPING || p->state.emptying)
 		return "replacing its store";
+	if (primary_is_contested(p))
+		return p->rivalry.elder[0] != '\0'
+			       ? "in the second of two clusters: to be "
+				 "remounted"
+			       : "claimed by two clusters: see its log";
 	if (p->members.removed)
 		return "removed";
 	if (p->state.loss != 0)
 		return primary_loss_text(p->state.loss);
-	if (primary_is_contested(p))
-		return "claimed by two clusters: see its log";
 	if (p->disk.state == DISK_SUSPENDED)
 		return "disk stalled";
 	if (p->members.nknown == 0)
@@ -326,7 +329,8 @@ void primary_reply_ping(struct primary *p, const struct request *req,
 		members_find(primary_peers(p), p->core.leader);
 	struct info_lines l = {.n = 0};
 
-	if (req->wants_identity && p->state.loss == 0) {
+	if (req->wants_identity && p->state.loss == 0 &&
+	    !primary_is_contested(p)) {
 		info_add_text(&l, "cluster_id", "%016llx",
 			      (unsigned long long)primary_cluster_id(p));
 		info_add_text(&l, "node", "%s", p->options.node);

@@ -116,8 +116,9 @@ void quorum_fail_reach(struct quorum *q, struct quorum_op *op)
 
 	if (q->group.voters == 0)
 		quorum_fail(q, op, KV_EUNAVAILABLE,
-			    "the cluster has not formed yet: waiting for all "
-			    "members to connect");
+			    "the cluster has not formed yet: waiting for a "
+			    "majority to connect, or in a new cluster for all "
+			    "members");
 	else if (reached >= quorum_majority(&q->group))
 		quorum_fail(q, op, KV_EUNAVAILABLE,
 			    "timed out waiting for a quorum: try again");

@@ -55,7 +55,7 @@ static const struct {
 	{"vector change", 9, 0x1aba7fc9cedcfc00},
 	{"messages", 9, 0x2594b9a3ff062109},
 	{"kv.raft", 9, 0xe84912bdfe53e5ec},
-	{"founding", 9, 0x1343cfd54223a791},
+	{"founding", 9, 0xf1096d839267f5b9},
 	{"raft log", 3, 0x0ae76b556be1ab02},
 };
 
