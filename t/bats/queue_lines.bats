@@ -84,10 +84,10 @@ backs_off() {
 	sh -ec "$script"
 }
 
-@test "a leader refuses a push that could outlast its election timeout" {
+@test "a leader refuses more delayed jobs than it can time" {
 	run -65 kv-cluster run -- sh -c \
-		'seq 20001 | kv-queue add -t 60 --lines --delay 1 q:' 3>&-
-	assert_output --partial 'at most 20000 at a time'
+		'seq 100001 | kv-queue add -t 60 --lines --delay 1 q:' 3>&-
+	assert_output --partial 'at most 100000 at a time'
 }
 
 # bats test_tags=full
