@@ -137,11 +137,11 @@ bool store_postpones_expiry(const struct store *s, const struct request *req)
 {
 	struct overdue_check c = {.s = s};
 
-	if (s->commit.frozen_ms == 0 &&
+	if (!store_clock_is_frozen(s) &&
 	    (commit_is_local(s) || !commit_leads(s) || !store_is_in_steps(s)))
 		return false;
 	c.now = store_now(s);
-	if (!store_has_ttls(s) || c.now < s->keys.next_expiry_ms ||
+	if (!store_may_have_expired(s, c.now) ||
 	    !request_traits(req)->reads_only || request_traits(req)->local ||
 	    is_about_locks(req))
 		return false;

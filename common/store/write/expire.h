@@ -15,6 +15,16 @@ static inline bool store_has_ttls(const struct store *s)
 	return s->keys.next_expiry_ms != UINT64_MAX;
 }
 
+static inline bool store_may_have_expired(const struct store *s, uint64_t now)
+{
+	return now >= s->keys.next_expiry_ms;
+}
+
+static inline bool store_clock_is_frozen(const struct store *s)
+{
+	return s->commit.frozen_ms != 0;
+}
+
 /* Whether the index has no key that is expired, or a deleted register. */
 static inline bool store_all_are_alive(const struct store *s)
 {
