@@ -97,6 +97,8 @@ struct coord {
 	/* A long write is being applied: only reads may run meanwhile, and not
 	 * all of them (store_holds_up()). */
 	bool busy;
+	/* Too much is on its way to other nodes: further writes must wait. */
+	bool congested;
 	/* Writes go to another node, and must not wait for this one's disk. */
 	bool forwards;
 	/* The last tick left work: the next one should follow at once. */

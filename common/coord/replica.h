@@ -16,6 +16,7 @@
 
 #include "coord/coord.h"
 #include "peer/frame.h"
+#include "peer/link_meter.h"
 #include "raft/raft.h"
 
 struct replica_events {
@@ -29,6 +30,11 @@ struct replica_events {
 	bool (*send_large)(void *arg, const struct member *to,
 			   struct slice head, struct slice body,
 			   struct request_owner *owner);
+	/* Sends a copy of a small frame past all data, best effort. */
+	void (*send_control)(void *arg, const struct member *to,
+			     struct slice head, struct slice body);
+	/* Of the link to that member; or NULL. Not to be kept. */
+	struct link_meter *(*meter)(void *arg, uint64_t id);
 	/* coord->revealed or coord->confirmed has moved. */
 	void (*progress)(void *arg);
 	/* Every reply that was handed out and still waits for `revealed` or

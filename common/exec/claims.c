@@ -73,21 +73,42 @@ static bool conflict(const struct claim *a, const struct claim *b)
 	       may_be_same(a->tag, b->tag);
 }
 
+/* With `other`, or one that is older. */
+static bool meets_conflict(const struct claim *claim, const struct claim *other)
+{
+	while (other != NULL && !conflict(claim, other))
+		other = LIST_NEXT(other, next);
+	return other != NULL;
+}
+
+bool claim_is_blocked(const struct claim *claim)
+{
+	return claim->of != NULL &&
+	       meets_conflict(claim, LIST_NEXT(claim, next));
+}
+
+/* A plain request for one key, which can run from a copy. */
+static bool may_queue(const struct request *req, const struct claim *claim)
+{
+	return claim->key != UINT64_MAX && !req->stale_ok && !req->spreads &&
+	       !request_traits(req)->local && request_may_rerun(req) &&
+	       (req->op == OP_COMMAND || req->op == OP_GET ||
+		req->op == OP_SET || req->op == OP_DELETE);
+}
+
 bool claims_admit_slow(const struct claims *all, enum claim_mode mode,
 		       const struct request *req, struct claim *claim)
 {
-	const struct claim *other = NULL;
-
 	claim->kind = kind_of(mode, req);
 	if (kind_waits(all, claim->kind, req))
 		return false;
-	if (mode == CLAIMS_UNORDERED)
+	if (mode == CLAIMS_UNORDERED || mode == CLAIMS_QUEUED)
 		find_keys(req, claim);
-	if (claim->key != 0)
-		other = LIST_FIRST(&all->keyed);
-	while (other != NULL && !conflict(claim, other))
-		other = LIST_NEXT(other, next);
-	return other == NULL;
+	if (claim->key == 0 || !meets_conflict(claim, LIST_FIRST(&all->keyed)))
+		return true;
+	claim->is_queued = mode == CLAIMS_QUEUED && may_queue(req, claim);
+	claim->writes = true; /* later reads must not overtake it either */
+	return claim->is_queued;
 }
 
 void claim_add(struct claims *all, struct claim *claim)

@@ -18,6 +18,7 @@ enum claim_mode {
 	CLAIMS_LOCAL,	  /* requests take effect as they are submitted */
 	CLAIMS_FORWARDED, /* ... but not all on the same node or link */
 	CLAIMS_UNORDERED, /* in any order */
+	CLAIMS_QUEUED,	  /* ... and the coordinator honours source.claim */
 };
 
 enum claim_kind {
@@ -35,6 +36,7 @@ struct claim {
 	/* Hashes of its key and hash tag; 0: none, UINT64_MAX: many, or any. */
 	uint64_t key, tag;
 	bool writes;
+	bool is_queued; /* admitted, although another is in its way */
 };
 
 /* Those of one connection. Empty if zeroed. */
@@ -56,6 +58,9 @@ static inline bool claims_admit(const struct claims *all, enum claim_mode mode,
 		req->op == OP_COMMAND) ||
 	       claims_admit_slow(all, mode, req, claim);
 }
+
+/* Whether an earlier claim is still in the way of a queued one. */
+bool claim_is_blocked(const struct claim *claim);
 
 void claim_add(struct claims *all, struct claim *claim);
 void claim_end_slow(struct claim *claim);

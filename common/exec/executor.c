@@ -422,6 +422,9 @@ static bool step(struct pending *w, struct store *s, uint64_t now_ms)
 	struct reply reply;
 	enum long_step next = long_txn_step(w->txn, s, &reply);
 
+	if (w->order.writes &&
+	    (next == LONG_STEP_MORE || next == LONG_STEP_APPLIES))
+		w->executor->advanced_ms = now_ms;
 	if (next == LONG_STEP_DONE)
 		conclude(w, &reply, w->executor->ops->conclude);
 	else if (next == LONG_STEP_APPLIES)

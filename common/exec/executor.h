@@ -92,7 +92,15 @@ struct executor {
 	/* For the loop, which clears them. It is to call coord_resume() and
 	 * start the fetches: soon; on every loop. */
 	bool due, wakes_all;
+	uint64_t advanced_ms; /* the last step of a long write */
 };
+
+#define EXECUTOR_ADVANCE_MS 300u
+
+static inline bool executor_advances(const struct executor *e, uint64_t now_ms)
+{
+	return now_ms < e->advanced_ms + EXECUTOR_ADVANCE_MS;
+}
 
 void executor_init(struct executor *e, const struct executor_ops *ops);
 

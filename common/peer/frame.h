@@ -34,7 +34,8 @@
  *		draws half of the cluster ID at random (peer/members.h); nodes
  *		report their state (FRAME_HEALTH); a node's syncs may overlap
  *	9	the member list, kv.raft and hellos have the founding
- *		(coord/primary/primary_founding.h)
+ *		(coord/primary/primary_founding.h); nodes echo probes
+ *		(peer/link_meter.h) and announce writes (QUORUM_WRITING)
  */
 #ifndef BASE_FRAME_H
 #define BASE_FRAME_H
@@ -82,6 +83,8 @@ enum frame_kind {
 	FRAME_PROTOCOL = 18, /* from a leader: the protocol that it writes */
 	FRAME_READERS = 20,  /* the log has had a backup or subscriber */
 	FRAME_HEALTH = 25,   /* body: the sender's state; see coord/health.h */
+	FRAME_PROBE = 26,    /* see peer/link_meter.h */
+	FRAME_ECHO = 27,
 	/* Of the handshake */
 	FRAME_HELLO = 64,   /* body: struct peer_hello */
 	FRAME_PROOF = 65,   /* body: a keyed hash */
@@ -159,6 +162,11 @@ struct frame {
 		struct {
 			uint64_t node, transfer, offset; /* 0: start again */
 		} piece_ack;
+		struct {
+			uint64_t lane;
+			uint64_t mark; /* the time; on LANE_BULK, a count */
+			uint64_t busy; /* of an echo: see node_is_slow() */
+		} probe;
 		uint64_t ticket, protocol;
 		struct {
 			uint64_t sender, number;

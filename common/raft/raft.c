@@ -189,6 +189,18 @@ void raft_hear(struct raft *r, uint64_t now_ms, uint64_t id)
 	}
 }
 
+uint64_t raft_silence_ms(struct raft *r, uint64_t id)
+{
+	const struct peer *p = peer_find(r, id);
+
+	return r->role == RAFT_LEADER && p != NULL ? r->now - p->heard_ms : 0;
+}
+
+void raft_set_election_ms(struct raft *r, unsigned ms)
+{
+	r->options.election_ms = ms;
+}
+
 uint64_t raft_deadline(const struct raft *r)
 {
 	if (r->role != RAFT_LEADER)

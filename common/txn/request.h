@@ -230,6 +230,9 @@ struct request_source {
 	struct request_owner *owner; /* NULL: the memory is the caller's */
 	/* Valid until the reply, on any thread; NULL: always connected. */
 	const _Atomic(enum presence) *presence;
+	/* It must not start while claim_is_blocked(); or NULL. Valid from the
+	 * end of its submission until the reply. */
+	const struct claim *claim;
 	/* Another node has forwarded it: it is carried out here or not at all.
 	 */
 	bool from_peer;

@@ -524,3 +524,28 @@ has_copy() {
 		    written.readline()
 	END
 }
+
+@test "pipelined requests for one key keep their order, while others overlap" {
+	start_local_cluster --mode masterless
+	run -0 /usr/bin/python3 - "$port" <<-'END'
+		import random, socket, sys
+		random.seed(1)
+		client = socket.create_connection(('127.0.0.1', sys.argv[1]), 60)
+		model, sent, expected = {}, '', ''
+		for n in range(1000, 1600):
+		    key, kind = random.randrange(20), random.choice('SSGGD')
+		    if kind == 'S':
+		        sent += f'SET {key} {n}\r\n'
+		        expected += '+OK\r\n'
+		        model[key] = n
+		    elif kind == 'G':
+		        sent += f'GET {key}\r\n'
+		        expected += f'$4\r\n{model[key]}\r\n' if key in model else '$-1\r\n'
+		    else:
+		        sent += f'DEL {key}\r\n'
+		        expected += ':%d\r\n' % bool(model.pop(key, 0))
+		client.sendall(sent.encode())
+		client.shutdown(socket.SHUT_WR)
+		assert client.makefile('rb').read().decode() == expected
+	END
+}

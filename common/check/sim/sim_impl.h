@@ -36,6 +36,7 @@ struct sim_socket {
 	int error;	  /* follows the input: UV_EOF, UV_ECONNRESET; or 0 */
 	/* Arrival of the last bytes that keep order, and of the handshake. */
 	uint64_t last_us, handshake_us;
+	uint64_t sent_us; /* when its last byte leaves, at a limited rate */
 	bool closed, is_ready, is_bulk;
 	TAILQ_ENTRY(sim_socket) open, ready;
 };
@@ -160,6 +161,7 @@ struct sim_net {
 	struct sim_op *ops;
 	struct arena *arena;
 	uint64_t steps, hash, bytes_sent;
+	uint64_t data_sent; /* of those, in writes of at least a packet */
 	/* Checks */
 	struct sim_entry *committed; /* [index - 1] */
 	size_t ncommitted, committed_cap;

@@ -88,6 +88,9 @@ struct sim_weather {
 	uint32_t delay_min, delay_max;
 	uint32_t flush_min, flush_max;
 	uint32_t drop, duplicate;
+	/* Of each connection between nodes; 0: unlimited. With a rate, a packet
+	 * may hold up its connection for a round trip. */
+	uint32_t bytes_per_ms, retransmit;
 	bool reorder; /* frames of the core overtake each other */
 	bool split;   /* servers read requests in parts, or several at once */
 };

@@ -24,6 +24,7 @@
 #define SCAN_LEASE_MS 60000u
 /* Steps of a storm between looking at what the nodes have applied. */
 #define AUDIT_STEPS 400u
+#define DISTANCE_EVERY 19u /* seeds */
 
 /* ---- conditions ---- */
 
@@ -355,6 +356,9 @@ int sim_run(const struct sim_run_options *options,
 	sim_documents_end(&run);
 	sim_load_end(&run);
 	sim_net_free(run.net);
+	if (r == 0 && report->broken[0] == '\0' && !options->solo &&
+	    options->seed % DISTANCE_EVERY == 0)
+		r = sim_run_distance(options, report);
 	return r;
 }
 

@@ -73,4 +73,9 @@ int sim_run(const struct sim_run_options *options,
 	    struct sim_run_report *report);
 void sim_run_report_release(struct sim_run_report *report);
 
+/* The part of some runs that has slow links and no faults, on a cluster of
+ * report->members. It sets only report->broken. */
+int sim_run_distance(const struct sim_run_options *options,
+		     struct sim_run_report *report);
+
 #endif

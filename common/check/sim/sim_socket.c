@@ -18,6 +18,7 @@
 
 /* A cut link breaks after this long. */
 #define CUT_BREAKS_US 1500000u
+#define PACKET_BYTES 16384u
 
 struct peer_dial {
 	TAILQ_ENTRY(peer_dial) next;
@@ -144,12 +145,36 @@ static bool may_suffer(char kind)
 	       kind == FRAME_CHUNK || kind == FRAME_QUORUM;
 }
 
+static void transmit_at_rate(struct sim_socket *s, struct slice bytes)
+{
+	const struct sim_weather *w = &s->net->weather;
+
+	do {
+		size_t n = MIN(bytes.len, PACKET_BYTES);
+		uint64_t delay_us =
+			sim_between(s->net, w->delay_min, w->delay_max);
+
+		if (sim_chance(s->net, w->retransmit))
+			delay_us *= 3;
+		s->sent_us = MAX(s->sent_us, s->net->now_us) +
+			     n * 1000 / w->bytes_per_ms;
+		s->last_us = MAX(s->last_us, s->sent_us + delay_us);
+		sim_deliver_at(other_end(s), slice_of(bytes.data, n),
+			       s->last_us);
+		bytes = slice_from(bytes, n);
+	} while (bytes.len != 0);
+}
+
 static void transmit(struct sim_socket *s, struct slice bytes, bool in_order)
 {
 	struct sim_net *net = s->net;
 	uint64_t at_us = net->now_us + sim_between(net, net->weather.delay_min,
 						   net->weather.delay_max);
 
+	if (net->weather.bytes_per_ms != 0) {
+		transmit_at_rate(s, bytes);
+		return;
+	}
 	at_us = MAX(at_us, in_order ? s->last_us : s->handshake_us);
 	if (in_order)
 		s->last_us = at_us;
@@ -177,6 +202,7 @@ static void send_frames(struct sim_socket *s, struct slice bytes)
 	struct slice rest, frame;
 
 	s->net->bytes_sent += bytes.len;
+	s->net->data_sent += bytes.len >= PACKET_BYTES ? bytes.len : 0;
 	if (s->last_us == 0 && slice_has_prefix(bytes, slice_str(PEER_MAGIC))) {
 		transmit(s, slice_str(PEER_MAGIC), true);
 		bytes = slice_of(bytes.data + PEER_MAGIC_LEN,

@@ -430,6 +430,7 @@ static void describe(struct buf *out, enum quorum_message kind, uint64_t id,
 		[QUORUM_COMPARED] = "compared", [QUORUM_CHECK] = "check",
 		[QUORUM_CHECKED] = "checked",	[QUORUM_BEHIND] = "behind",
 		[QUORUM_SWEPT] = "swept",	[QUORUM_BUSY] = "busy",
+		[QUORUM_WRITING] = "writing",
 	};
 	char tag[SIM_TAG_TEXT];
 	unsigned flags;

@@ -534,6 +534,7 @@ static void tick(struct replica *r, uint64_t now_ms)
 	struct primary *p = (struct primary *)r;
 
 	p->now = now_ms;
+	primary_mind_links(p);
 	primary_mind_disk(p);
 	if (is_ticked(p) && raft_deadline(p->core.raft) <= now_ms) {
 		if (!p->core.leads)

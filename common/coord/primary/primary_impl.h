@@ -36,6 +36,7 @@
 #include "coord/primary/primary_founding.h"
 #include "coord/primary/primary_handshake.h"
 #include "coord/primary/primary_heal.h"
+#include "coord/primary/primary_links.h"
 #include "coord/primary/primary_members.h"
 #include "coord/primary/primary_messages.h"
 #include "coord/primary/primary_pieces.h"
@@ -89,6 +90,8 @@ struct primary {
 	struct store *store; /* NULL while another one takes its place */
 	struct primary_state state;
 	uint64_t now;
+	unsigned rtt_ms; /* see primary_links.h */
+	uint64_t measured_ms;
 	uint64_t started_ms;
 	uint64_t founding_ms; /* until when: see primary_is_founding() */
 	uint64_t pulse_ms, pulse_index; /* kv.pulse: when next; as of when */

@@ -45,12 +45,18 @@ bool primary_send(struct primary *p, uint64_t to, const struct frame *f)
 	const struct member *member = members_find(primary_peers(p), to);
 	char head[FRAME_HEAD_MAX];
 
-	return member != NULL && p->events.send(p->events.arg, member,
-						frame_head(f, head), f->body);
+	if (member == NULL)
+		return false;
+	if ((f->kind == FRAME_HEALTH || f->kind == FRAME_PIECE_ACK) &&
+	    link_is_congested(primary_meter(p, to), p->now))
+		p->events.send_control(p->events.arg, member,
+				       frame_head(f, head), f->body);
+	return p->events.send(p->events.arg, member, frame_head(f, head),
+			      f->body);
 }
 
 bool primary_send_request(struct primary *p, uint64_t to, const struct frame *f,
-			  const struct request_source *source)
+			  const struct request_source *source, bool urgent)
 {
 	const struct member *member = members_find(primary_peers(p), to);
 	const struct replica_events *e = &p->events;
@@ -65,6 +71,8 @@ bool primary_send_request(struct primary *p, uint64_t to, const struct frame *f,
 	if (source->owner != NULL && e->send_large != NULL)
 		return e->send_large(e->arg, member, buf_slice(head),
 				     source->raw, source->owner);
+	if (urgent)
+		e->send_control(e->arg, member, buf_slice(head), source->raw);
 	return e->send(e->arg, member, buf_slice(head), source->raw);
 }
 
@@ -92,6 +100,7 @@ void primary_send_message(struct primary *p, const struct raft_message *out)
 		body = buf_slice(&m->body);
 		p->pieces.sent += body.len;
 	}
+	primary_expedite(p, to, out);
 	buf_clear(&m->wire);
 	buf_append_char(&m->wire, FRAME_RAFT);
 	raft_wire_put(&m->wire, out);

@@ -33,7 +33,7 @@ bool primary_send(struct primary *p, uint64_t to, const struct frame *f);
 /* The same for a forwarded request: the frame's body is followed by the
  * request's raw bytes, which are not copied if they have an owner. */
 bool primary_send_request(struct primary *p, uint64_t to, const struct frame *f,
-			  const struct request_source *source);
+			  const struct request_source *source, bool urgent);
 
 /* Takes a frame apart into `incoming` and `entries`, which point into it.
  * An append without a body is of the staged entry. False: it makes no sense, or

@@ -185,6 +185,12 @@ static bool reads_fences(struct primary *p, uint64_t leader)
 	return met != NULL && met->protocol >= PROTOCOL_FENCES;
 }
 
+/* A renewal may run twice, but not before its client's earlier requests. */
+static bool is_urgent(struct pending *w)
+{
+	return request_renews(w->task.req) && order_previous(&w->order) == NULL;
+}
+
 /* Sends the request in its own protocol, after its fencing token and rights. */
 static bool send_request(struct primary *p, struct pending *w)
 {
@@ -217,7 +223,7 @@ static bool send_request(struct primary *p, struct pending *w)
 	       (req->op == OP_COMMAND
 			? primary_send(p, route(w)->leader, &frame)
 			: primary_send_request(p, route(w)->leader, &frame,
-					       &req->source));
+					       &req->source, is_urgent(w)));
 	buf_release(&body);
 	return sent;
 }
@@ -355,7 +361,7 @@ static struct pending *admit(struct primary *p, const struct request *req,
 	w = pending_new(e, sizeof(struct route), req, state, fn, arg);
 	if (w == NULL)
 		return NULL;
-	route(w)->deadline_ms = p->now + p->options.patience_ms;
+	route(w)->deadline_ms = p->now + primary_patience_ms(p);
 	if (req->spreads && p->state.loss == 0)
 		route(w)->kind = ROUTE_SPREADS;
 	return w;
@@ -471,7 +477,7 @@ static bool may_go_on(struct primary *p, struct pending *w)
 	const struct request_source *source = &w->task.req->source;
 
 	if (!source->from_peer)
-		route(w)->deadline_ms = p->now + p->options.patience_ms;
+		route(w)->deadline_ms = p->now + primary_patience_ms(p);
 	/* Without the link, the peer may have sent later requests elsewhere. */
 	if ((route(w)->term == p->core.term || !needs_leader(w)) &&
 	    (!source->from_peer ||
@@ -572,7 +578,7 @@ void primary_forwarded(struct primary *p, const struct frame *f)
 	if (route(w)->kind == ROUTE_SPREADS && reply.code == 0) {
 		route(w)->index =
 			f->body.len == 8 ? get_le64(f->body.data) : UINT64_MAX;
-		route(w)->deadline_ms = p->now + p->options.patience_ms;
+		route(w)->deadline_ms = p->now + primary_patience_ms(p);
 		order_note_effect(&w->order);
 		pending_move(w, PENDING_BEHIND);
 		return;
@@ -604,14 +610,12 @@ static bool continues_client(struct pending *w)
 
 static bool is_leader_silent(const struct primary *p)
 {
-	unsigned ms = p->options.election_ms;
-
-	return primary_lag_ms(p) >= (ms != 0 ? ms : RAFT_ELECTION_MS) / 2;
+	return primary_lag_ms(p) >= primary_election_ms(p) / 2;
 }
 
 static void orphan(struct primary *p, struct pending *w)
 {
-	route(w)->deadline_ms = p->now + p->options.patience_ms;
+	route(w)->deadline_ms = p->now + primary_patience_ms(p);
 	route(w)->repeated = is_done_once(w->task.req);
 	if (w->order.writes && !request_traits(w->task.req)->repeats &&
 	    !route(w)->repeated) {

@@ -5,7 +5,6 @@
 
 #include <string.h>
 
-/* A heartbeat queues behind at most a window: 2 MiB, 17 ms at 1 Gbit/s. */
 #define PIECE_BYTES ((size_t)256 << 10)
 #define WINDOW_PIECES 8u
 #define WHOLE_PIECES 16u

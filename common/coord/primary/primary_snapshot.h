@@ -9,13 +9,23 @@
 #include "coord/primary/primary.h"
 #include "store/log/store_log.h"
 
+/* Pieces that may be on their way at once. */
+#define SNAPSHOT_WINDOW 8u
+
+struct snapshot_piece {
+	struct buf items;
+	bool has_arrived, is_last;
+};
+
 /* The snapshot that this node fetches. */
 struct snapshot_in {
 	enum { FETCH_NONE, FETCH_ASKS, FETCH_COMPLETE } phase;
 	uint64_t source;   /* whom it asks */
 	uint64_t snapshot; /* the source's name for it; 0: not known yet */
 	uint64_t index, term;
-	uint32_t piece; /* the next one */
+	uint32_t piece;	  /* the next one to store, */
+	uint32_t unasked; /* and to ask for */
+	struct snapshot_piece window[SNAPSHOT_WINDOW];
 	uint64_t asked_ms;
 	uint64_t pause_ms; /* none before: one could not be taken */
 	unsigned repeats;  /* of questions; each doubles the wait */
@@ -42,13 +52,14 @@ struct snapshot_reader {
 	uint64_t snapshot; /* 0: free */
 	uint64_t id;	   /* of the node */
 	uint64_t index, term;
-	uint32_t piece; /* the one in `last` */
+	uint64_t made, wanted; /* pieces */
 	bool done;
-	bool lacking; /* that piece cannot be read yet: something is damaged */
+	bool lacking; /* the next one cannot be read yet: something is damaged
+		       */
 	uint64_t used_ms;
 	uint64_t least_lag; /* in entries, since it installed the snapshot */
 	struct store_snapshot *snap;
-	struct buf last;
+	struct buf last[SNAPSHOT_WINDOW];
 };
 #define SNAPSHOT_READERS 4u
 

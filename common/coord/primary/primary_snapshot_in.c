@@ -14,10 +14,12 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #define AGAIN_MS 500u
 #define REPEATS_MAX 4u
 #define PAUSE_MS 3000u
+#define PIECE_MS 8u /* at 1 Gbit/s */
 
 /* A piece on its way to the disk. */
 struct import_job {
@@ -34,19 +36,34 @@ struct import_job {
 	char why[ERR_TEXT_MAX];
 };
 
+/* Asks for enough pieces to fill the link. A source before protocol 9 keeps
+ * only one, and has no round-trip time. */
 static bool ask(struct primary *p)
 {
-	const struct frame frame = {
-		.kind = FRAME_FETCH,
-		.fetch = {p->state.id, p->fetch.snapshot, p->fetch.piece},
-	};
+	struct snapshot_in *f = &p->fetch;
+	unsigned more = link_rtt_ms(primary_meter(p, f->source)) / PIECE_MS;
+	uint32_t last =
+		f->piece + MIN(MIN(more, f->piece), SNAPSHOT_WINDOW - 1);
+	bool sent = true;
 
-	p->fetch.asked_ms = p->now;
-	return primary_send(p, p->fetch.source, &frame);
+	f->asked_ms = p->now;
+	for (; f->unasked <= last; f->unasked++) {
+		const struct frame frame = {
+			.kind = FRAME_FETCH,
+			.fetch = {p->state.id, f->snapshot, f->unasked},
+		};
+
+		if (f->unasked >= f->piece &&
+		    !f->window[f->unasked % SNAPSHOT_WINDOW].has_arrived)
+			sent = primary_send(p, f->source, &frame);
+	}
+	return sent;
 }
 
 void snapshot_in_end(struct snapshot_in *s)
 {
+	for (unsigned i = 0; i < SNAPSHOT_WINDOW; i++)
+		buf_release(&s->window[i].items);
 	if (s->import != NULL)
 		store_import_free(s->import);
 	if (s->job != NULL)
@@ -120,7 +137,7 @@ static void end_job(void *arg)
 		give_up(p);
 	} else {
 		f->import = job->import;
-		f->piece++;
+		f->window[f->piece++ % SNAPSHOT_WINDOW].has_arrived = false;
 		if (job->last)
 			f->phase = FETCH_COMPLETE;
 		else
@@ -130,12 +147,14 @@ static void end_job(void *arg)
 	free(job);
 }
 
-static void take_piece(struct primary *p, const struct frame *chunk)
+static void store_piece(struct primary *p)
 {
 	struct snapshot_in *f = &p->fetch;
-	struct import_job *job = malloc(sizeof(*job));
+	struct snapshot_piece *piece = &f->window[f->piece % SNAPSHOT_WINDOW];
+	struct import_job *job;
 
-	if (job == NULL) /* it is asked for again */
+	if (f->phase != FETCH_ASKS || f->job != NULL || !piece->has_arrived ||
+	    (job = malloc(sizeof(*job))) == NULL)
 		return;
 	*job = (struct import_job){
 		.primary = p,
@@ -144,11 +163,12 @@ static void take_piece(struct primary *p, const struct frame *chunk)
 		.memory = store_memory_budget(p->store),
 		.dir = p->options.dir,
 		.import = f->import,
-		.last = chunk->chunk.flags & CHUNK_DONE,
+		.items = piece->items,
+		.last = piece->is_last,
 		.index = f->index,
 		.term = f->term,
 	};
-	buf_append_slice(&job->items, chunk->body);
+	piece->items = (struct buf){0};
 	f->import = NULL;
 	f->job = job;
 	if (p->events.start_job != NULL) {
@@ -162,9 +182,12 @@ static void take_piece(struct primary *p, const struct frame *chunk)
 void primary_fetch_chunk(struct primary *p, const struct frame *chunk)
 {
 	struct snapshot_in *f = &p->fetch;
+	struct snapshot_piece *piece =
+		&f->window[chunk->chunk.piece % SNAPSHOT_WINDOW];
 
-	if (f->phase != FETCH_ASKS || f->job != NULL ||
-	    chunk->chunk.piece != f->piece ||
+	if (f->phase != FETCH_ASKS || piece->has_arrived ||
+	    chunk->chunk.piece - f->piece >=
+		    (f->snapshot != 0 ? SNAPSHOT_WINDOW : 1) ||
 	    (f->snapshot != 0 && chunk->chunk.snapshot != f->snapshot))
 		return;
 	if (chunk->chunk.flags & CHUNK_REFUSED) {
@@ -179,7 +202,10 @@ void primary_fetch_chunk(struct primary *p, const struct frame *chunk)
 		primary_say(p, "fetching a snapshot as of entry %llu",
 			    (unsigned long long)f->index);
 	}
-	take_piece(p, chunk);
+	buf_append_slice(&piece->items, chunk->body);
+	piece->has_arrived = true;
+	piece->is_last = chunk->chunk.flags & CHUNK_DONE;
+	store_piece(p);
 }
 
 void primary_fetch_hear(struct primary *p, uint64_t id)
@@ -194,9 +220,12 @@ void primary_fetch_retry(struct primary *p)
 {
 	struct snapshot_in *f = &p->fetch;
 
+	store_piece(p);
 	if (f->phase != FETCH_ASKS || f->job != NULL ||
-	    p->now < f->asked_ms + ((uint64_t)AGAIN_MS << f->repeats))
+	    p->now < f->asked_ms + ((uint64_t)AGAIN_MS << f->repeats) ||
+	    link_in_transit(primary_meter(p, f->source), p->now, f->asked_ms))
 		return;
+	f->unasked = f->piece;
 	if (ask(p) && f->repeats < REPEATS_MAX)
 		f->repeats++;
 }

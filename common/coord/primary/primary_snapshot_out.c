@@ -1,8 +1,8 @@
 /*
  * primary_snapshot_out.c - a snapshot goes out, piece by piece.
  *
- * The reader asks for one piece after the other. The last one is kept, so that
- * it can be asked for again when a link was lost.
+ * The reader asks for the pieces in order. The last few are kept, so that
+ * they can be asked for again when a link was lost.
  *
  * The log after the snapshot is retained until the reader has caught up, or it
  * would need another snapshot as soon as it had this one. Retention ends early
@@ -26,8 +26,8 @@ static void end(struct primary *p, struct snapshot_reader *r)
 	store_snapshot_end(p->store, r->snap);
 	r->snap = NULL;
 	r->snapshot = 0;
-	buf_clear(&r->last);
-	buf_trim(&r->last, 0);
+	for (unsigned i = 0; i < SNAPSHOT_WINDOW; i++)
+		buf_release(&r->last[i]);
 }
 
 void primary_readers_end(struct primary *p)
@@ -123,24 +123,22 @@ static struct snapshot_reader *begin(struct primary *p, uint64_t id)
 	 * the same name. */
 	r->snapshot = primary_mix(p->options.seed + ++p->snapshots.begun) | 1;
 	r->id = id;
-	r->piece = 0;
+	r->made = r->wanted = 0;
 	r->least_lag = UINT64_MAX;
-	r->done = false;
-	r->lacking = true;
+	r->done = r->lacking = false;
 	return r;
 }
 
-/* Makes the piece that is lacking; false: it is still, or (NULL in *r) never
- * will be there. */
-static bool make_piece(struct primary *p, struct snapshot_reader **r)
+/* False: it is lacking, or the reader has ended. */
+static bool make_piece(struct primary *p, struct snapshot_reader *reader)
 {
-	struct snapshot_reader *reader = *r;
+	struct buf *piece = &reader->last[reader->made % SNAPSHOT_WINDOW];
 	size_t max = p->options.piece_bytes != 0 ? p->options.piece_bytes
 						 : PIECE_MAX;
 	int e;
 
-	buf_clear(&reader->last);
-	e = store_snapshot_next(p->store, reader->snap, max, &reader->last,
+	buf_clear(piece);
+	e = store_snapshot_next(p->store, reader->snap, max, piece,
 				&reader->done);
 	/* Damage that has no name cannot heal before its segment has a new
 	 * index, and that may be waiting for the snapshot to end. */
@@ -151,23 +149,30 @@ static bool make_piece(struct primary *p, struct snapshot_reader **r)
 		store_snapshot_end(p->store, reader->snap);
 		reader->snap = NULL;
 	}
-	if (e != 0 && !reader->lacking) {
+	if (e != 0 && !reader->lacking)
 		end(p, reader);
-		*r = NULL;
-	}
 	return e == 0;
 }
 
-static void send_piece(struct primary *p, const struct snapshot_reader *r)
+static void send_piece(struct primary *p, const struct snapshot_reader *r,
+		       uint64_t piece)
 {
 	const struct frame frame = {
 		.kind = FRAME_CHUNK,
-		.chunk = {r->snapshot, r->piece, r->done ? CHUNK_DONE : 0,
+		.chunk = {r->snapshot, piece,
+			  r->done && piece + 1 == r->made ? CHUNK_DONE : 0,
 			  r->index, r->term},
-		.body = buf_slice(&r->last),
+		.body = buf_slice(&r->last[piece % SNAPSHOT_WINDOW]),
 	};
 
 	(void)primary_send(p, r->id, &frame);
+}
+
+static void send_wanted(struct primary *p, struct snapshot_reader *r)
+{
+	while (r->snapshot != 0 && !r->done && r->made < r->wanted &&
+	       make_piece(p, r))
+		send_piece(p, r, r->made++);
 }
 
 static void refuse(struct primary *p, const struct frame *f)
@@ -204,17 +209,17 @@ void primary_serve_fetch(struct primary *p, const struct frame *f)
 		return;
 	}
 	r = snapshot == 0 ? begin(p, id) : find(p, snapshot);
-	if (r != NULL && r->piece + 1 == piece && !r->lacking && !r->done) {
-		r->piece++;
-		r->lacking = true;
+	if (r == NULL || piece + SNAPSHOT_WINDOW < r->wanted ||
+	    piece >= r->made + SNAPSHOT_WINDOW) {
+		refuse(p, f);
+		return;
 	}
-	if (r != NULL && r->piece != piece)
-		r = NULL;
-	if (r != NULL)
-		r->used_ms = p->now;
-	if (r != NULL && (!r->lacking || make_piece(p, &r)))
-		send_piece(p, r);
-	else if (r == NULL)
+	r->used_ms = p->now;
+	r->wanted = MAX(r->wanted, piece + 1);
+	if (piece < r->made)
+		send_piece(p, r, piece);
+	send_wanted(p, r);
+	if (r->snapshot == 0)
 		refuse(p, f);
 }
 
@@ -234,12 +239,8 @@ void primary_readers_begin(struct primary *p)
 
 void primary_readers_go_on(struct primary *p)
 {
-	for (unsigned i = 0; i < SNAPSHOT_READERS; i++) {
-		struct snapshot_reader *r = &p->snapshots.readers[i];
-
-		if (r->snapshot != 0 && r->lacking && make_piece(p, &r))
-			send_piece(p, r);
-	}
+	for (unsigned i = 0; i < SNAPSHOT_READERS; i++)
+		send_wanted(p, &p->snapshots.readers[i]);
 }
 
 bool snapshots_out_lack(const struct snapshots_out *s, uint64_t id)

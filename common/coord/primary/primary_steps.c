@@ -37,7 +37,7 @@ bool primary_blocks(const struct primary *p, const struct request *req)
 bool primary_advances(const struct primary *p)
 {
 	return p->steps.moved_ms != 0 &&
-	       p->now < p->steps.moved_ms + p->options.patience_ms;
+	       p->now < p->steps.moved_ms + primary_patience_ms(p);
 }
 
 /* Concludes the large write of a node that no longer leads. */

@@ -56,10 +56,27 @@ void quorum_be_patient(struct quorum *q, size_t bytes)
 		q->links.busy_ms = q->now + more_ms;
 }
 
-void quorum_note_busy(struct quorum *q, unsigned member, uint64_t tag)
+/* A lost packet delays the next heartbeat by a round trip or two. */
+static uint64_t jitter_ms(const struct quorum *q, unsigned member)
 {
-	q->links.peers[member].busy_until = q->now + 5 * QUORUM_PING_MS / 2;
-	q->links.peers[member].busy_tag = tag;
+	return 2 * quorum_rtt_ms(q, 1u << member);
+}
+
+/* Until when a report that came with a heartbeat is valid. */
+static uint64_t report_ends_ms(const struct quorum *q, unsigned member)
+{
+	return q->now + 5 * QUORUM_PING_MS / 2 + jitter_ms(q, member);
+}
+
+void quorum_note_busy(struct quorum *q, unsigned member)
+{
+	q->links.peers[member].busy_until = report_ends_ms(q, member);
+}
+
+void quorum_note_writing(struct quorum *q, unsigned member, uint64_t tag)
+{
+	q->links.peers[member].writing_until = report_ends_ms(q, member);
+	q->links.peers[member].writing = tag;
 }
 
 uint64_t quorum_grace_ms(const struct quorum *q)
@@ -75,8 +92,8 @@ bool quorum_is_writing(const struct quorum *q, uint64_t tag)
 	for (unsigned i = 0; i < q->group.members.n; i++) {
 		const struct peer *peer = &q->links.peers[i];
 
-		if (q->now < peer->busy_until && peer->busy_tag != 0 &&
-		    peer->busy_tag <= tag)
+		if (q->now < peer->writing_until && peer->writing != 0 &&
+		    peer->writing <= tag)
 			return true;
 	}
 	return false;
@@ -89,7 +106,9 @@ static void quorum_tick_links(struct quorum *q)
 		struct peer *peer = &q->links.peers[i];
 
 		if (peer->heard_ms + HEARD_MS < q->now && peer->heard_ms != 0 &&
-		    q->links.busy_ms + HEARD_MS < q->now)
+		    MAX(q->links.busy_ms, peer->heard_ms + jitter_ms(q, i)) +
+				    HEARD_MS <
+			    q->now)
 			peer->up = false;
 		if (peer->silent_ms + SILENT_MS < q->now)
 			peer->silent_ms = 0;
@@ -175,11 +194,14 @@ void quorum_receive(struct quorum *q, const struct frame *f,
 	quorum_hear_out(q);
 	if (!q->links.heard_out)
 		return; /* what it wants is asked again */
-	while (quorum_take_message(&rest, &m.kind, &m.id, &m.payload))
+	while (quorum_take_message(&rest, &m.kind, &m.id, &m.payload)) {
 		if (m.kind == QUORUM_BUSY)
-			quorum_note_busy(q, m.from, m.id);
+			quorum_note_busy(q, m.from);
+		if (m.kind == QUORUM_BUSY || m.kind == QUORUM_WRITING)
+			quorum_note_writing(q, m.from, m.id);
 		else
 			quorum_inbox_add(q, &m);
+	}
 }
 
 /* ---- who takes part ---- */
@@ -311,6 +333,14 @@ static uint64_t patience(const struct quorum *q, const struct quorum_op *op,
 	       quorum_verifies_ms(op->item_bytes) + quorum_grace_ms(q);
 }
 
+bool quorum_has_timed_out(const struct quorum *q, const struct quorum_op *op,
+			  const struct transit *t)
+{
+	return !t->is_delayed &&
+	       q->now >= op->began_ms + t->took_ms +
+				 patience(q, op, op->flags & QUORUM_FIRST_HAND);
+}
+
 static void expire(struct quorum *q, enum op_state state)
 {
 	struct quorum_op *op, *after;
@@ -320,7 +350,7 @@ static void expire(struct quorum *q, enum op_state state)
 		bool writes = op->flags & QUORUM_FIRST_HAND;
 
 		after = TAILQ_NEXT(op, next);
-		if (q->now < op->began_ms + patience(q, op, writes))
+		if (!quorum_has_timed_out(q, op, &op->transit))
 			continue;
 		if (writes)
 			quorum_fail(q, op, KV_EUNKNOWN,
@@ -480,7 +510,8 @@ static void tick(struct replica *r, uint64_t now_ms)
 	quorum_tick_stores(q);
 	quorum_tick_pages(q);
 	for (unsigned state = 0; state < OP_STATES; state++)
-		if (state != OP_ASKS && state != OP_NEXT_PAGE)
+		if (state != OP_ASKS && state != OP_NEXT_PAGE &&
+		    state != OP_IS_QUEUED)
 			expire(q, (enum op_state)state);
 }
 
@@ -528,6 +559,7 @@ static void turn(struct coord *c)
 	if (!quorum_is_busy(q)) {
 		quorum_inbox_turn(q);
 		quorum_check_searches(q);
+		quorum_start_queued(q);
 		fail_hopeless(q);
 		quorum_sweep_turn(q);
 		quorum_expiry_turn(q);
@@ -599,9 +631,7 @@ static void link_lost(struct replica *r, uint64_t now_ms, uint64_t id)
 		quorum_sweep_link_lost(q, i);
 	}
 	replica_link_lost(inner(r), now_ms, id);
-	/* What was asked of it is asked of others; after a job, on timeout. */
-	if (!quorum_is_busy(q))
-		quorum_restart_rounds(q);
+	quorum_widen_rounds(q);
 }
 
 static void set_store(struct replica *r, struct store *store)

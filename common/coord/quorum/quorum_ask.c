@@ -25,9 +25,8 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-/* A round that is started again discards late answers. So each time its
- * operations wait twice as long, up to this many doublings. */
-#define BACKOFF_MAX 3u
+/* Round trips that differ by less count as equal. */
+#define NEAR_MS 5u
 
 /* ---- questions ---- */
 
@@ -87,25 +86,47 @@ static void put_question(struct quorum *q, struct quorum_op *op,
 	}
 }
 
+/* It is likely to answer about as soon as any member that was not asked. */
+static bool is_prompt(const struct quorum *q, const struct round *r,
+		      unsigned member)
+{
+	const struct link_meter *meter = quorum_meter(q, member);
+	unsigned rtt_ms = link_rtt_ms(meter);
+	unsigned others = q->group.voters & ~r->asked & ~(1u << q->group.self);
+
+	for (unsigned i = 0; i < q->group.members.n && rtt_ms > NEAR_MS; i++)
+		if (others >> i & 1 && q->links.peers[i].up &&
+		    quorum_rtt_ms(q, 1u << i) + NEAR_MS < rtt_ms)
+			return false;
+	return q->links.peers[member].up &&
+	       q->links.peers[member].silent_ms == 0 &&
+	       !link_is_congested(meter, q->now);
+}
+
 /* Asks so many of those that were not asked yet; those behind this node in the
  * list first, so that all have as much to do. */
 static void ask_more(struct quorum *q, struct round *r, unsigned wanted)
 {
 	unsigned n = q->group.members.n;
 
-	for (unsigned pass = 0; pass < 2; pass++)
+	if (buf_failed(&r->question))
+		return;
+	for (unsigned pass = 0; pass < 2; pass++) {
+		/* If too few are prompt, any of the rest may answer first. */
+		if (pass != 0 && wanted != 0)
+			wanted = MEMBERS_MAX;
 		for (unsigned i = 1; i < n && wanted != 0; i++) {
 			unsigned member = (q->group.self + i) % n;
-			struct peer *peer = &q->links.peers[member];
 
 			if ((r->asked | ~q->group.voters) >> member & 1 ||
-			    (pass == 0 && (!peer->up || peer->silent_ms != 0)))
+			    (pass == 0 && !is_prompt(q, r, member)))
 				continue;
 			buf_append_slice(quorum_to(q, member, 0),
 					 buf_slice(&r->question));
 			r->asked |= 1u << member;
 			wanted--;
 		}
+	}
 }
 
 static void free_round(struct quorum_requests *requests, struct round *r)
@@ -467,6 +488,8 @@ static void decide(struct quorum *q, const struct round *r,
 			worst = v;
 	}
 	op->seen = r->seen;
+	if (worst != UNDECIDED || !op->ask_all)
+		quorum_excuse(q, op, &r->transit);
 	if (worst == UNDECIDED && op->task.fn == NULL && r->all) {
 		quorum_op_free(q, op);
 	} else if (worst == UNDECIDED) {
@@ -503,11 +526,20 @@ static void end_round(struct quorum *q, struct round *r)
 	free(r);
 }
 
+/* Without congestion, those who were asked would have answered. */
+static bool is_late(const struct quorum *q, const struct round *r)
+{
+	uint64_t due_ms = r->sent_ms + QUORUM_ASK_MS;
+
+	return q->now >= due_ms &&
+	       q->now >= due_ms + quorum_rtt_ms(q, r->asked & ~r->from);
+}
+
 static bool is_enough(const struct quorum *q, const struct round *r)
 {
 	unsigned from = r->from | 1u << q->group.self;
 
-	if (r->all && q->now < r->sent_ms + QUORUM_ASK_MS)
+	if (r->all && !is_late(q, r))
 		return (from & q->group.voters) == q->group.voters;
 	return quorum_is_majority(&q->group, from);
 }
@@ -587,7 +619,7 @@ void quorum_begin_round(struct quorum *q)
 	if (r == NULL)
 		return; /* in the next turn */
 	r->id = quorum_new_id(&q->requests);
-	r->sent_ms = q->now;
+	r->sent_ms = r->transit.since_ms = q->now;
 	TAILQ_INIT(&r->ops);
 	begun = quorum_begin_message(&r->question, QUORUM_ASK, r->id);
 	while ((op = TAILQ_FIRST(&q->requests.ops[OP_IS_NEW])) != NULL) {
@@ -595,14 +627,15 @@ void quorum_begin_round(struct quorum *q)
 		TAILQ_INSERT_TAIL(&r->ops, op, next);
 		op->state = OP_ASKS;
 		r->all = r->all || op->ask_all;
-		r->restarts = MAX(r->restarts, op->restarts);
+		r->wait_ms += quorum_verifies_ms(op->item_bytes);
 		put_question(q, op, &r->question);
 	}
 	quorum_end_message(&r->question, begun);
+	r->wait_ms += QUORUM_ASK_MS + quorum_takes_ms(r->question.len);
 	TAILQ_INSERT_TAIL(&q->requests.rounds, r, next);
 	if (is_enough(q, r))
 		end_round(q, r); /* there are no others */
-	else if (!buf_failed(&r->question))
+	else
 		ask_more(q, r,
 			 r->all ? MEMBERS_MAX : quorum_majority(&q->group) - 1);
 }
@@ -636,20 +669,57 @@ static void note_silent(struct quorum *q, const struct round *r)
 			q->links.peers[i].silent_ms = q->now;
 }
 
-/* All were asked and too few have answered: a message may be lost. */
-static void restart_if_overdue(struct quorum *q, struct round *r)
+void quorum_widen_rounds(struct quorum *q)
 {
-	uint64_t wait_ms = (QUORUM_ASK_MS << MIN(r->restarts, BACKOFF_MAX)) +
-			   quorum_takes_ms(r->question.len);
-	struct quorum_op *op;
+	struct round *r;
+
+	TAILQ_FOREACH (r, &q->requests.rounds, next)
+		ask_more(q, r, MEMBERS_MAX);
+}
+
+static bool has_timed_out(const struct quorum *q, const struct round *r)
+{
+	const struct quorum_op *op;
 
 	TAILQ_FOREACH (op, &r->ops, next)
-		wait_ms += quorum_verifies_ms(op->item_bytes);
-	if (q->now < r->sent_ms + wait_ms)
-		return;
+		if (quorum_has_timed_out(q, op, &r->transit))
+			return true;
+	return false;
+}
+
+/* It asks for a large batch that has arrived since. */
+static bool is_obsolete(const struct quorum *q, const struct round *r)
+{
+	const struct quorum_op *op;
+
+	if (quorum_grace_ms(q) == 0)
+		return false;
 	TAILQ_FOREACH (op, &r->ops, next)
-		op->restarts++;
-	restart(q, r);
+		for (size_t i = 0; i < op->nreadings; i++)
+			if (store_register_peek(
+				    q->store,
+				    reading_key(op, &op->readings[i])) >
+			    op->readings[i].asked)
+				return true;
+	return false;
+}
+
+/* A question is repeated under its number, so that late answers count. */
+static void insist(struct quorum *q, struct round *r)
+{
+	bool is_overdue = quorum_is_overdue(
+		q, &r->transit, q->group.voters & ~r->from, r->wait_ms);
+
+	note_silent(q, r);
+	if (has_timed_out(q, r) || (is_overdue && is_obsolete(q, r))) {
+		restart(q, r); /* and expire() fails those that timed out */
+		return;
+	}
+	if (is_overdue) {
+		r->asked = r->from;
+		r->wait_ms += QUORUM_ASK_MS;
+	}
+	ask_more(q, r, MEMBERS_MAX);
 }
 
 void quorum_tick_rounds(struct quorum *q)
@@ -662,18 +732,11 @@ void quorum_tick_rounds(struct quorum *q)
 		quorum_move(q, op, OP_IS_NEW);
 	for (r = TAILQ_FIRST(&q->requests.rounds); r != NULL; r = after) {
 		after = TAILQ_NEXT(r, next);
-		if (is_enough(q, r)) {
+		if (is_enough(q, r))
 			end_round(q, r);
-			continue;
-		}
-		if (q->now < r->sent_ms + QUORUM_ASK_MS)
-			continue;
-		note_silent(q, r);
-		if ((r->asked | 1u << q->group.self) == q->group.voters) {
-			restart_if_overdue(q, r);
-		} else {
-			ask_more(q, r, MEMBERS_MAX);
-			r->sent_ms = q->now;
-		}
+		else if (quorum_is_hopeless(q))
+			restart(q, r);
+		else if (is_late(q, r))
+			insist(q, r);
 	}
 }

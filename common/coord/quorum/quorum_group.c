@@ -148,6 +148,21 @@ static bool on_send(void *arg, const struct member *to, struct slice head,
 	return q->events.send(q->events.arg, to, head, body);
 }
 
+static void on_send_control(void *arg, const struct member *to,
+			    struct slice head, struct slice body)
+{
+	struct quorum *q = arg;
+
+	q->events.send_control(q->events.arg, to, head, body);
+}
+
+static struct link_meter *on_meter(void *arg, uint64_t id)
+{
+	struct quorum *q = arg;
+
+	return q->events.meter(q->events.arg, id);
+}
+
 static void on_progress(void *arg)
 {
 	quorum_send_lock_replies(arg);
@@ -195,6 +210,8 @@ int quorum_group_open(struct quorum *q)
 {
 	const struct replica_events events = {
 		.send = on_send,
+		.send_control = on_send_control,
+		.meter = on_meter,
 		.progress = on_progress,
 		.lost = on_lost,
 		.members = on_members,

@@ -4,6 +4,7 @@
  *	quorum.c	 life and turns; who takes part
  *	quorum_outbox.c	 messages for other members
  *	quorum_inbox.c	 received messages, and those that have to wait
+ *	quorum_transit.h when an answer is overdue
  *	quorum_job.c	 large batches, a step per event-loop iteration
  *	quorum_group.c	 the Raft group that keeps the members and the locks
  *	quorum_locks.c	 lock requests, and replies that wait for that group
@@ -43,8 +44,8 @@
 
 #include <sys/queue.h>
 
-/* A question is put to more nodes if the first ones have not answered by then;
- * what is to be stored is sent again. */
+/* A member's time to answer, besides the time in transit. Then a question is
+ * put to more nodes, and what is to be stored is sent again. */
 #define QUORUM_ASK_MS 30u
 #define QUORUM_STORE_MS 200u
 #define QUORUM_PING_MS 250u
@@ -69,6 +70,7 @@ static inline uint64_t quorum_verifies_ms(uint64_t bytes)
 #define QUORUM_DELETE_BYTES ((size_t)KV_VALUE_MAX)
 #define QUORUM_PAGE_BYTES ((size_t)256 << 10)
 #define QUORUM_PARCEL_BYTES ((size_t)8 << 20)
+#define QUORUM_WRITING_MAX ((size_t)16 << 20) /* see coord.congested */
 #define QUORUM_EXPIRY_KEYS 1024u
 
 #define QUORUM_COUNTER_SHIFT 11u
@@ -113,6 +115,7 @@ enum op_state {
 	OP_NEXT_PAGE, /* for quorum_turn_pages() */
 	OP_FETCHES,   /* waits for this node's disk; see quorum_cold.c */
 	OP_CHECKS,    /* a search waits for the coverage of a majority */
+	OP_IS_QUEUED, /* behind a request of its connection for that key */
 	OP_STATES
 };
 
@@ -125,6 +128,7 @@ struct quorum_op {
 	struct quorum *q;
 	uint64_t id;
 	uint64_t began_ms, sent_ms;
+	struct transit transit; /* in OP_STORES, OP_PAGES and OP_CHECKS */
 	/* What it reads */
 	struct buf text;
 	struct reading *readings;
@@ -136,9 +140,8 @@ struct quorum_op {
 	struct buf kept;
 	struct progress progress; /* in OP_FETCHES */
 	bool is_fetched; /* its keys, or its next page, were checked for that */
-	unsigned restarts; /* rounds that were not answered in time */
-	bool ask_all;	   /* a majority could not tell */
-	bool is_read;	  /* op.pack has all values: a majority has them, too */
+	bool ask_all;	 /* a majority could not tell */
+	bool is_read;	 /* op.pack has all values: a majority has them, too */
 	bool is_outdated; /* they were packed later than they were judged */
 	TAILQ_ENTRY(quorum_op) next_read; /* in requests.reads, ... */
 	uint64_t stream;		  /* ... unless this is 0 */
@@ -148,7 +151,8 @@ struct quorum_op {
 	unsigned checked; /* members whose coverage is in op.kept */
 	/* What it writes, and then replies */
 	bool writes;
-	uint64_t seen; /* a majority had no higher tag; 0: not asked yet */
+	size_t write_bytes; /* its part of requests.write_bytes */
+	uint64_t seen;	    /* a majority had no higher tag; 0: not asked yet */
 	uint64_t tag;
 	uint64_t previous; /* the tag given out before; 0: not known */
 	struct reply reply;
@@ -170,8 +174,9 @@ struct round {
 	TAILQ_ENTRY(round) next;
 	uint64_t id;
 	uint64_t sent_ms;
-	bool all;	   /* as many answers as can be had */
-	unsigned restarts; /* the most of any of its operations */
+	bool all; /* as many answers as can be had */
+	struct transit transit;
+	uint64_t wait_ms; /* until it is repeated */
 	unsigned asked, from;
 	uint64_t seen;
 	uint64_t clocks[MEMBERS_MAX];
@@ -207,7 +212,8 @@ struct peer {
 	uint64_t durable;    /* the most that it said it has on disk */
 	uint64_t swept;	     /* this node has its writes up to this tag */
 	uint64_t missed, deleted, purged; /* see struct quorum_head */
-	uint64_t busy_until, busy_tag;	  /* see quorum_note_busy() */
+	uint64_t busy_until;		  /* see quorum_note_busy() */
+	uint64_t writing_until, writing;  /* see quorum_note_writing() */
 	struct buf out;			  /* messages for it, */
 	struct buf later;   /* and those that wait for the disk, */
 	uint64_t later_seq; /* up to here */
@@ -338,7 +344,8 @@ struct quorum_requests {
 	struct round_list rounds;
 	struct tail_list tails;
 	struct driver driver;
-	size_t scan_bytes; /* that scans of values hold or await */
+	size_t write_bytes; /* of unanswered writes */
+	size_t scan_bytes;  /* that scans of values hold or await */
 };
 
 /* Deletion of expired keys, on the node that leads; see quorum_expiry.c. */
@@ -432,11 +439,15 @@ unsigned quorum_reached(const struct quorum *q);
 void quorum_be_patient(struct quorum *q, size_t bytes);
 /* It is known that they are too few. */
 bool quorum_is_hopeless(const struct quorum *q);
-/* A member is busy with a large batch; `tag` is that of QUORUM_BUSY. */
-void quorum_note_busy(struct quorum *q, unsigned member, uint64_t tag);
+/* A member is busy with a large batch. */
+void quorum_note_busy(struct quorum *q, unsigned member);
+/* A member has reported its quorum_oldest_write(). */
+void quorum_note_writing(struct quorum *q, unsigned member, uint64_t tag);
+bool quorum_has_timed_out(const struct quorum *q, const struct quorum_op *op,
+			  const struct transit *t);
 /* What timeouts are extended by for that reason; mostly 0. */
 uint64_t quorum_grace_ms(const struct quorum *q);
-/* A large write up to that tag may not have reached a majority yet. */
+/* A write up to that tag may not have reached a majority yet. */
 bool quorum_is_writing(const struct quorum *q, uint64_t tag);
 
 void quorum_receive(struct quorum *q, const struct frame *f,
@@ -620,6 +631,8 @@ MUST_CHECK int quorum_put_values(struct quorum *q, struct quorum_op *op);
 void quorum_answered(struct quorum *q, unsigned from, uint64_t id,
 		     const struct quorum_head *head, struct slice payload);
 void quorum_tick_rounds(struct quorum *q);
+/* Puts all open questions to all members. */
+void quorum_widen_rounds(struct quorum *q);
 void quorum_restart_rounds(struct quorum *q);
 
 /* ---- quorum_store.c ---- */
@@ -632,6 +645,8 @@ void quorum_begin_store(struct quorum_op *op, struct quorum *q);
 bool quorum_begin_large(struct quorum *q);
 /* The lowest tag of this node's unfinished large writes; or 0. */
 uint64_t quorum_large_write(const struct quorum *q);
+/* The same for writes of any size. */
+uint64_t quorum_oldest_write(const struct quorum *q);
 void quorum_store_asked(struct quorum *q, unsigned from, uint64_t id,
 			struct slice payload);
 void quorum_stored(struct quorum *q, unsigned from, uint64_t id,
@@ -651,6 +666,8 @@ extern const struct driver_ops quorum_driver_ops;
 
 void quorum_submit(struct coord *c, const struct request *req,
 		   coord_reply_fn *fn, void *arg);
+/* Starts those of OP_IS_QUEUED whose turn has come. */
+void quorum_start_queued(struct quorum *q);
 struct quorum_op *quorum_op_new(struct quorum *q);
 void quorum_op_free(struct quorum *q, struct quorum_op *op);
 void quorum_move(struct quorum *q, struct quorum_op *op, enum op_state to);

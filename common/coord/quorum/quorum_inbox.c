@@ -157,6 +157,7 @@ static bool handle(struct quorum *q, const struct inbound *m)
 		quorum_swept(q, payload);
 		break;
 	case QUORUM_BUSY:
+	case QUORUM_WRITING:
 	case QUORUM_MESSAGES:
 		break;
 	}

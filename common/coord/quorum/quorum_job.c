@@ -63,7 +63,7 @@ static void end(struct quorum *q)
 
 	if (job->batch != 0) {
 		job->fresh = job->batch;
-		quorum_note_busy(q, q->group.self, quorum_large_write(q));
+		quorum_note_busy(q, q->group.self);
 	}
 	job->batch = 0;
 	job->work = NULL;
@@ -106,6 +106,8 @@ void quorum_job_turn(struct quorum *q)
 		return;
 	if (step(q))
 		end(q);
+	else
+		q->replica.coord.exec.advanced_ms = q->now;
 	q->job.appended = store_appended(q->store);
 }
 

@@ -434,8 +434,13 @@ int quorum_pack(struct quorum *q, struct slice key, struct packed *packed,
 	struct packing p = {.q = q, .out = out, .seq = seq, .packed = packed};
 	size_t before = out->len, batches = packed->n;
 	uint64_t tag;
-	int r = pack_key(&p, key, &tag);
+	int r;
 
+	/* It has come with its batch. An answer needs it in its own place. */
+	if (packed->by_sweep &&
+	    has_batch(packed, store_register_peek(q->store, key)))
+		return 0;
+	r = pack_key(&p, key, &tag);
 	if (r == 0)
 		r = pack_batch(&p, tag);
 	if (r == 0 && buf_failed(out))

@@ -25,10 +25,10 @@ struct buf *quorum_to(struct quorum *q, unsigned member, uint64_t seq)
 	return &peer->later;
 }
 
-/* Sends a frame at once, if there is a link. Its messages are `first`, of at
- * most QUORUM_STORE_HEAD_MAX bytes, and `rest`, which may have an owner. */
-static void send_frame(struct quorum *q, unsigned member, struct slice first,
-		       struct slice rest, struct request_owner *owner)
+#define HEAD_MAX (FRAME_HEAD_MAX + QUORUM_HEAD + QUORUM_STORE_HEAD_MAX)
+
+/* Returns its length. */
+static size_t put_head(struct quorum *q, unsigned member, char head[HEAD_MAX])
 {
 	const struct frame f = {
 		.kind = FRAME_QUORUM,
@@ -45,13 +45,22 @@ static void send_frame(struct quorum *q, unsigned member, struct slice first,
 		.durable = q->disk.on_disk,
 		.told = q->links.peers[member].durable,
 	};
-	const struct member *to = &q->group.members.list[member];
-	char head[FRAME_HEAD_MAX + QUORUM_HEAD + QUORUM_STORE_HEAD_MAX];
 	size_t len = frame_head(&f, head).len;
 
 	assert(q->group.self != MEMBERS_MAX && member != q->group.self);
 	quorum_head_put(head + len, &h);
-	len += QUORUM_HEAD;
+	return len + QUORUM_HEAD;
+}
+
+/* Sends a frame at once, if there is a link. Its messages are `first`, of at
+ * most QUORUM_STORE_HEAD_MAX bytes, and `rest`, which may have an owner. */
+static void send_frame(struct quorum *q, unsigned member, struct slice first,
+		       struct slice rest, struct request_owner *owner)
+{
+	const struct member *to = &q->group.members.list[member];
+	char head[HEAD_MAX];
+	size_t len = put_head(q, member, head);
+
 	if (first.len != 0)
 		memcpy(head + len, first.data, first.len);
 	len += first.len;
@@ -130,21 +139,46 @@ static void drop_held(struct links *links, struct held *h)
 	free(h);
 }
 
-/* See QUORUM_BUSY. */
-static void announce_busy(struct quorum *q)
+/* See QUORUM_BUSY and QUORUM_WRITING. */
+static void put_reports(struct quorum *q, struct buf *out)
 {
+	unsigned protocol = primary_protocol(q->group.primary);
 	struct links *links = &q->links;
-	uint64_t tag = quorum_large_write(q);
+	uint64_t large = quorum_large_write(q), oldest = quorum_oldest_write(q);
+	bool busy;
 
 	if (links->parcel != NULL && links->parcel->refs == 1)
 		drop_parcel(links); /* it has been sent */
-	if (tag == 0 && links->parcel == NULL && q->job.batch == 0)
-		return;
-	quorum_note_busy(q, q->group.self, tag);
-	if (primary_protocol(q->group.primary) >= QUORUM_PROTOCOL_BUSY)
-		quorum_end_message(&links->broadcast,
-				   quorum_begin_message(&links->broadcast,
-							QUORUM_BUSY, tag));
+	busy = large != 0 || links->parcel != NULL || q->job.batch != 0;
+	if (busy)
+		quorum_note_busy(q, q->group.self);
+	if (busy || oldest != 0)
+		quorum_note_writing(q, q->group.self, oldest);
+	if (busy && protocol >= QUORUM_PROTOCOL_BUSY)
+		quorum_end_message(
+			out, quorum_begin_message(out, QUORUM_BUSY, large));
+	if (oldest != 0 && protocol >= QUORUM_PROTOCOL_WRITING)
+		quorum_end_message(
+			out, quorum_begin_message(out, QUORUM_WRITING, oldest));
+}
+
+static void send_heartbeats(struct quorum *q)
+{
+	struct buf reports = {0};
+	char head[HEAD_MAX];
+
+	put_reports(q, &reports);
+	for (unsigned i = 0; i < q->group.members.n; i++)
+		if (i != q->group.self &&
+		    (reports.len != 0 ||
+		     link_is_congested(quorum_meter(q, i), q->now)))
+			q->events.send_control(
+				q->events.arg, &q->group.members.list[i],
+				slice_of(head, put_head(q, i, head)),
+				buf_slice(&reports));
+	quorum_send_now(q, quorum_everyone(&q->group), slice_of(NULL, 0),
+			buf_slice(&reports), NULL);
+	buf_release(&reports);
 }
 
 void quorum_send_all(struct quorum *q)
@@ -157,7 +191,7 @@ void quorum_send_all(struct quorum *q)
 	if (q->group.self == MEMBERS_MAX || primary_is_lost(q->group.primary))
 		return;
 	if (ping)
-		announce_busy(q);
+		send_heartbeats(q);
 	if (links->broadcast.len != 0)
 		send_buf(q, quorum_everyone(&q->group), &links->broadcast);
 	for (unsigned i = 0; i < q->group.members.n; i++) {
@@ -165,7 +199,7 @@ void quorum_send_all(struct quorum *q)
 
 		if (peer->later.len != 0)
 			hold(links, i);
-		if (peer->out.len != 0 || ping)
+		if (peer->out.len != 0)
 			send_buf(q, 1u << i, &peer->out);
 	}
 }

@@ -671,7 +671,9 @@ void quorum_tick_pages(struct quorum *q)
 	for (op = TAILQ_FIRST(&q->requests.ops[OP_PAGES]); op != NULL;
 	     op = after) {
 		after = TAILQ_NEXT(op, next);
-		if (q->now < op->sent_ms + QUORUM_STORE_MS)
+		if (!quorum_is_overdue(q, &op->transit,
+				       q->group.voters & ~op->pages->from,
+				       QUORUM_STORE_MS))
 			continue;
 		/* A majority could not decide a damaged key, which may have
 		 * healed since. Otherwise late answers still count. */

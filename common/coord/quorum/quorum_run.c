@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "coord/quorum/quorum_pages.h"
 #include "coord/quorum/quorum_txn.h"
+#include "exec/claims.h"
 #include "exec/exec.h"
 #include "exec/fetch.h"
 #include "ops/ops.h"
@@ -34,8 +35,23 @@ struct quorum_op *quorum_op_new(struct quorum *q)
 	return op;
 }
 
+static void count_write(struct quorum *q, struct quorum_op *op, size_t bytes)
+{
+	struct coord *c = &q->replica.coord;
+	bool was_congested = c->congested;
+
+	/* One large write leaves room for small ones. */
+	bytes = MIN(bytes, QUORUM_WRITING_MAX / 2);
+	q->requests.write_bytes += bytes - op->write_bytes;
+	op->write_bytes = bytes;
+	c->congested = q->requests.write_bytes >= QUORUM_WRITING_MAX;
+	if (was_congested && !c->congested)
+		q->events.progress(q->events.arg);
+}
+
 void quorum_op_free(struct quorum *q, struct quorum_op *op)
 {
+	count_write(q, op, 0);
 	if (op->state != OP_STATES)
 		TAILQ_REMOVE(&q->requests.ops[op->state], op, next);
 	quorum_end_read(q, op);
@@ -59,6 +75,7 @@ void quorum_move(struct quorum *q, struct quorum_op *op, enum op_state to)
 	if (op->state == OP_STORES)
 		quorum_leave_tail(q, op);
 	op->state = to;
+	op->transit = (struct transit){.since_ms = q->now};
 	if (to != OP_STATES)
 		TAILQ_INSERT_TAIL(&q->requests.ops[to], op, next);
 	if (to == OP_IS_NEW)
@@ -325,6 +342,7 @@ static void commit(struct txn_run *run)
 	pages_free(op->pages);
 	op->pages = NULL;
 	op->nreadings = 0;
+	count_write(q, op, op->pack.len);
 	quorum_move(q, op, op->seen != 0 ? OP_IS_READY : OP_IS_NEW);
 }
 
@@ -393,6 +411,41 @@ static bool reads_first(const struct request *req)
 	       request_reach(req, count_key, &n) == REACH_KEYS && n != 0;
 }
 
+static void enqueue(struct quorum *q, struct quorum_op *op,
+		    const struct request *req)
+{
+	if (task_keep(&op->task, req) != 0) {
+		quorum_fail(q, op, KV_ENOMEM, "out of memory");
+		return;
+	}
+	count_write(q, op, op->task.size);
+	quorum_move(q, op, OP_IS_QUEUED);
+}
+
+void quorum_start_queued(struct quorum *q)
+{
+	struct quorum_op *op, *after;
+
+	for (op = TAILQ_FIRST(&q->requests.ops[OP_IS_QUEUED]); op != NULL;
+	     op = after) {
+		const struct request *req = op->task.req;
+
+		after = TAILQ_NEXT(op, next);
+		if (claim_is_blocked(req->source.claim))
+			continue;
+		quorum_move(q, op, OP_STATES);
+		op->began_ms = q->now;
+		/* Its connection's claims have ended, but not its requests. */
+		if (request_presence(req) == CLIENT_GONE)
+			quorum_fail(q, op, KV_EUNAVAILABLE,
+				    "the client has disconnected");
+		else if (reads_first(req))
+			read_keys(q, op, req, false);
+		else
+			advance(q, op, NULL);
+	}
+}
+
 static void start(struct quorum *q, const struct request *req,
 		  coord_reply_fn *fn, void *arg)
 {
@@ -403,7 +456,9 @@ static void start(struct quorum *q, const struct request *req,
 		return;
 	}
 	op->task = (struct task){.fn = fn, .arg = arg};
-	if (reads_first(req))
+	if (req->source.claim != NULL)
+		enqueue(q, op, req);
+	else if (reads_first(req))
 		read_keys(q, op, req, false);
 	else
 		advance(q, op, req);

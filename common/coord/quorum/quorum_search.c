@@ -17,7 +17,8 @@
 #include <assert.h>
 #include <sys/param.h>
 
-/* A write is given this share of the node's patience to arrive. */
+/* A write is given this share of the node's patience to arrive, and more while
+ * it may be in transit. */
 #define ARRIVAL_SHARE 3u
 
 /* ---- what this node has stored ---- */
@@ -187,6 +188,7 @@ static bool is_behind(const struct quorum *q, const struct quorum_op *op)
 	const struct unsynced *list = list_unsynced(q, &n);
 
 	if (q->now < op->began_ms + q->options.patience_ms / ARRIVAL_SHARE ||
+	    !op->transit.is_repeated ||
 	    !quorum_is_majority(&q->group, op->checked | 1u << q->group.self))
 		return false;
 	received = q->stored.coverage;
@@ -214,6 +216,9 @@ static void ask_for_pass(struct quorum *q)
 static void check(struct quorum *q, struct quorum_op *op)
 {
 	const struct pending_search *search = op->task.arg;
+	/* Any member may be sending the write that this node lacks. */
+	bool is_overdue = quorum_is_overdue(q, &op->transit, q->group.voters,
+					    QUORUM_STORE_MS / 2);
 
 	if (search->met_damage) {
 		if (store_damaged(q->store) == 0 ||
@@ -228,8 +233,7 @@ static void check(struct quorum *q, struct quorum_op *op)
 	} else if (is_behind(q, op)) {
 		ask_for_pass(q);
 		quorum_fail(q, op, KV_EUNAVAILABLE, BEHIND);
-	} else if (op->sent_ms == 0 ||
-		   q->now >= op->sent_ms + QUORUM_STORE_MS) {
+	} else if (op->sent_ms == 0 || is_overdue) {
 		ask_others(q, op);
 	}
 }
@@ -245,6 +249,8 @@ void quorum_check_searches(struct quorum *q)
 			check(q, op);
 		else if (q->group.voters != 0 && !quorum_is_voter(&q->group))
 			quorum_fail(q, op, KV_EUNAVAILABLE, BEHIND);
+		else
+			op->transit.is_delayed = false;
 	}
 }
 

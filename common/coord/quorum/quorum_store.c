@@ -111,6 +111,7 @@ static void put_store(const struct quorum_op *op, struct buf *out)
 
 static void finish(struct quorum *q, struct quorum_op *op)
 {
+	quorum_excuse(q, op, &op->transit);
 	if (op->flags & QUORUM_FIRST_HAND) {
 		assert(op->tag != 0);
 		op->reply.version = op->tag;
@@ -169,7 +170,6 @@ static void send_apart(struct quorum *q, struct quorum_op *op, unsigned members)
 static void send_store(struct quorum *q, struct quorum_op *op)
 {
 	op->id = quorum_new_id(&q->requests);
-	op->sent_ms = q->now;
 	op->stored = op->refused = 0;
 	op->own_seq = 0;
 	quorum_be_patient(q, op->store_len);
@@ -256,23 +256,30 @@ static void send_large(struct quorum *q, void *arg, int prepared)
 		quorum_move(q, op, OP_BACKS_OFF);
 }
 
-static uint64_t lowest_large(const struct op_list *ops, uint64_t lowest)
+/* Of the unfinished writes of more than so many bytes. */
+static uint64_t lowest_tag(const struct quorum *q, size_t bytes)
 {
+	static const enum op_state states[] = {OP_IS_LARGE, OP_STORES};
 	const struct quorum_op *op;
+	uint64_t lowest = 0;
 
-	TAILQ_FOREACH (op, ops, next)
-		if (op->flags & QUORUM_FIRST_HAND &&
-		    op->pack.len >
-			    MIN(LARGE_PACK, op->q->limits.parcel_bytes) &&
-		    (lowest == 0 || op->tag < lowest))
-			lowest = op->tag;
+	for (size_t i = 0; i < sizeof(states) / sizeof(*states); i++)
+		TAILQ_FOREACH (op, &q->requests.ops[states[i]], next)
+			if (op->flags & QUORUM_FIRST_HAND &&
+			    op->pack.len > bytes &&
+			    (lowest == 0 || op->tag < lowest))
+				lowest = op->tag;
 	return lowest;
 }
 
 uint64_t quorum_large_write(const struct quorum *q)
 {
-	return lowest_large(&q->requests.ops[OP_IS_LARGE],
-			    lowest_large(&q->requests.ops[OP_STORES], 0));
+	return lowest_tag(q, MIN(LARGE_PACK, q->limits.parcel_bytes));
+}
+
+uint64_t quorum_oldest_write(const struct quorum *q)
+{
+	return lowest_tag(q, 0);
 }
 
 /* A write gets its tag only now: while it waited, anti-entropy might have
@@ -331,15 +338,25 @@ void quorum_leave_tail(struct quorum *q, const struct quorum_op *op)
 	TAILQ_INSERT_TAIL(&q->requests.tails, t, next);
 }
 
-/* Mostly it is one of the last. */
+/* A near member confirms one of the last, and a distant one the first. */
+static struct tail *find_tail(struct tail_list *tails, uint64_t id)
+{
+	struct tail *a = TAILQ_FIRST(tails), *z = TAILQ_LAST(tails, tail_list);
+
+	while (a != NULL && z != NULL && a->id != id && z->id != id) {
+		if (a == z || TAILQ_NEXT(a, next) == z)
+			return NULL;
+		a = TAILQ_NEXT(a, next);
+		z = TAILQ_PREV(z, tail_list, next);
+	}
+	return a != NULL && a->id == id ? a : z;
+}
+
 static void shorten_tail(struct quorum_requests *requests, uint64_t id,
 			 unsigned from)
 {
-	struct tail *t;
+	struct tail *t = find_tail(&requests->tails, id);
 
-	TAILQ_FOREACH_REVERSE(t, &requests->tails, tail_list, next)
-	if (t->id == id)
-		break;
 	if (t == NULL)
 		return;
 	t->missing &= ~(1u << from);
@@ -476,10 +493,10 @@ void quorum_tick_stores(struct quorum *q)
 		/* A large range delete may outlast its client's timeout. */
 		if (op->listed != 0)
 			task_progress(&op->task, op->listed, q->now);
-		if (q->now < op->sent_ms + QUORUM_STORE_MS +
-				     quorum_takes_ms(op->store_len))
+		if (!quorum_is_overdue(q, &op->transit, rest,
+				       QUORUM_STORE_MS +
+					       quorum_takes_ms(op->store_len)))
 			continue;
-		op->sent_ms = q->now;
 		if (op->store_len > LARGE_PACK) {
 			send_apart(q, op, rest);
 			continue;

@@ -17,12 +17,12 @@
 #define RANGE_BYTES ((size_t)2 << 20)
 #define RANGE_MORE 2u
 /* Bytes of what is newer: the rest goes with the next comparison. */
-#define LACKS_MAX ((size_t)1 << 20)
+#define LACKS_MAX (RANGE_BYTES + RANGE_BYTES / 4)
 /* Lists of batches that are dropped at a time. */
 #define LISTS_MAX 4096u
 
-/* A mark is taken so often, and one that is older than that is a fence: what is
- * still on its way by then has as good as failed. */
+/* A mark is taken so often, and one that is older than that is a fence: by
+ * then, members have reported what is still on its way. */
 #define MARK_MS 500u
 /* Between two passes, at least (the second if that was in vain for one, whose
  * disk may be full for long); and so many times as long as the last took,
@@ -291,6 +291,7 @@ static void quorum_compare(struct quorum *q)
 	}
 	s->id = quorum_new_id(&q->requests);
 	s->sent_ms = q->now;
+	s->transit = (struct transit){.since_ms = q->now};
 	s->answered = s->same = 0;
 	for (unsigned i = 0; i < q->group.members.n && ok; i++) {
 		struct buf *out = &q->links.peers[i].out;
@@ -500,11 +501,15 @@ static void take_mark(struct quorum *q)
 	struct sweep *s = &q->sweep;
 	unsigned heard = 1u << q->group.self;
 
+	/* The fence waits for slow writes, or it would never be behind all. */
+	if (quorum_is_writing(q, s->marks[1]))
+		s->marked_ms = MAX(s->marked_ms, q->now);
 	if (q->now < s->marked_ms + MARK_MS)
 		return;
 	for (unsigned i = 0; i < q->group.members.n; i++)
 		heard |= (unsigned)(q->links.peers[i].heard_ms != 0) << i;
-	s->marked_ms = q->now;
+	/* The reports of earlier writes need time to arrive. */
+	s->marked_ms = q->now + 2 * quorum_rtt_ms(q, heard);
 	s->marks[1] = s->marks[0];
 	s->heard[1] = s->heard[0];
 	/* No key has such a tag. */
@@ -556,6 +561,7 @@ static void put_close(struct quorum *q)
 	struct sweep *s = &q->sweep;
 
 	s->sent_ms = q->now;
+	s->transit = (struct transit){.since_ms = q->now};
 	for (unsigned i = 0; i < q->group.members.n; i++) {
 		struct buf *out = &q->links.peers[i].out;
 		size_t begun;
@@ -733,7 +739,8 @@ static void step_range(struct quorum *q)
 		quorum_compare(q); /* now: the next turn may be far away */
 	else if (s->sent_ms != 0 &&
 		 ((s->answered & others) == others ||
-		  q->now > s->sent_ms + QUESTION_MS + quorum_grace_ms(q)))
+		  quorum_is_overdue(q, &s->transit, others & ~s->answered,
+				    QUESTION_MS + quorum_grace_ms(q))))
 		try_again(q);
 }
 
@@ -761,13 +768,13 @@ void quorum_sweep_link_lost(struct quorum *q, unsigned member)
 		give_up(q);
 }
 
-/* The fence of a pass would refuse a large write that is still in transit. */
+/* The fence of a pass would refuse a write that is still in transit. */
 static bool is_due(struct quorum *q)
 {
 	const struct sweep *s = &q->sweep;
 
 	if (q->now < (is_awaited(q) ? s->soonest_ms : s->rest_ms) ||
-	    (quorum_is_writing(q, s->marks[1]) && !is_awaited(q)))
+	    quorum_is_writing(q, s->marks[1]))
 		return false;
 	return s->wanted || has_work(q) || q->now > s->rest_ms + IDLE_MS;
 }
@@ -790,10 +797,12 @@ static void step(struct quorum *q)
 			end_pass(q);
 	} else if ((s->answered & others) == others && on_disk) {
 		first_range(q);
-	} else if (q->now > s->began_ms + CLOSE_MS) {
-		give_up(q); /* one could not write it down */
-	} else if (q->now > s->sent_ms + QUESTION_MS) {
-		put_close(q);
+	} else if (quorum_is_overdue(q, &s->transit, others & ~s->answered,
+				     QUESTION_MS)) {
+		if (q->now > s->began_ms + CLOSE_MS)
+			give_up(q); /* one could not write it down */
+		else
+			put_close(q);
 	}
 }
 

@@ -30,6 +30,7 @@
 #define REPLICA_QUORUM_SWEEP_H
 
 #include "base/buf.h"
+#include "coord/quorum/quorum_transit.h"
 #include "peer/members.h"
 #include "txn/progress.h"
 
@@ -63,7 +64,8 @@ struct sweep {
 	struct buf to;	  /* up to this one; empty: all that follow */
 	struct buf pushes[MEMBERS_MAX]; /* for each of them, with the next */
 	uint64_t id, sent_ms;		/* question */
-	unsigned answered, same;	/* members */
+	struct transit transit;
+	unsigned answered, same; /* members */
 	unsigned tries;
 	struct progress cold; /* the fetch of the next range */
 	unsigned

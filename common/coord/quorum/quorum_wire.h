@@ -43,10 +43,14 @@ enum quorum_message {
 	/* From QUORUM_PROTOCOL_BUSY on, with each heartbeat: the sender packs,
 	 * sends or applies a large batch. The id is quorum_large_write(). */
 	QUORUM_BUSY,
+	/* From QUORUM_PROTOCOL_WRITING on, with each heartbeat. The id is
+	 * quorum_oldest_write(). */
+	QUORUM_WRITING,
 	QUORUM_MESSAGES
 };
 
 #define QUORUM_PROTOCOL_BUSY 7u
+#define QUORUM_PROTOCOL_WRITING 9u
 
 enum quorum_answer {
 	QUORUM_SAME,	/* the tag that the asker has */

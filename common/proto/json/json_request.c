@@ -36,12 +36,11 @@
 	 FIELD_BIT(FIELD_KEYS_ONLY) | FIELD_BIT(FIELD_CURSOR) | WHOLE)
 
 /* What goes with every search. */
-#define SEARCH                                                            \
-	(FIELD_BIT(FIELD_QUERY) | PREFIX | FIELD_BIT(FIELD_VALUES) |      \
-	 FIELD_BIT(FIELD_SNIPPETS) | FIELD_BIT(FIELD_MARK) |              \
-	 FIELD_BIT(FIELD_UNMARK) | FIELD_BIT(FIELD_OFFSET) |              \
-	 FIELD_BIT(FIELD_WHERE) | FIELD_BIT(FIELD_SKIP_DAMAGED) | STALE | \
-	 PROGRESS)
+#define SEARCH                                                       \
+	(FIELD_BIT(FIELD_QUERY) | PREFIX | FIELD_BIT(FIELD_VALUES) | \
+	 FIELD_BIT(FIELD_SNIPPETS) | FIELD_BIT(FIELD_MARK) |         \
+	 FIELD_BIT(FIELD_UNMARK) | FIELD_BIT(FIELD_OFFSET) |         \
+	 FIELD_BIT(FIELD_WHERE) | FIELD_BIT(FIELD_SKIP_DAMAGED) | STALE)
 
 struct parse {
 	struct json_fields f;
@@ -503,7 +502,7 @@ static int read_search(struct parse *p)
 static const struct op_rule {
 	struct slice name;
 	const char *shown;
-	field_set allowed; /* besides "op" and "id" */
+	field_set allowed; /* besides "op", "id" and "progress" */
 	field_set required;
 	int (*read)(struct parse *p); /* NULL: no members of its own */
 	enum op op;
@@ -512,8 +511,7 @@ static const struct op_rule {
 	{OP("get"), KEY | STALE | COLLECTIONS, KEY, read_get, OP_GET, 0},
 	{OP("set"), SET | VALUE | VECTOR, KEY | VALUE, read_set, OP_SET, 0},
 	{OP("mget"), KEYS | STALE | COLLECTIONS, KEYS, read_keys, OP_MGET, 0},
-	{OP("delete"),
-	 KEY | KEYS | PREFIX | FIELD_CONDITION | WRITE | WHOLE | PROGRESS, 0,
+	{OP("delete"), KEY | KEYS | PREFIX | FIELD_CONDITION | WRITE | WHOLE, 0,
 	 read_delete, OP_DELETE, 0},
 	{OP("add"), SET | BY, KEY | BY, read_set, OP_ADD, 0},
 	{OP("append"), SET | VALUE, KEY | VALUE, read_set, OP_APPEND, 0},
@@ -522,14 +520,13 @@ static const struct op_rule {
 		 FIELD_BIT(FIELD_DELAY) | FIELD_BIT(FIELD_VALUES),
 	 PREFIX, read_push, OP_PUSH, 0},
 	{OP("touch"), SET, KEY, read_set, OP_TOUCH, 0},
-	{OP("bulk_set"),
-	 ITEMS | FIELD_BIT(FIELD_REPLACE) | WRITE | WHOLE | PROGRESS, ITEMS,
-	 read_items, OP_BULK_SET, 0},
+	{OP("bulk_set"), ITEMS | FIELD_BIT(FIELD_REPLACE) | WRITE | WHOLE,
+	 ITEMS, read_items, OP_BULK_SET, 0},
 	{OP("scan"),
-	 RANGE | PAGE | STALE | COLLECTIONS | PROGRESS |
-		 FIELD_BIT(FIELD_SIZES) | FIELD_BIT(FIELD_SAMPLE),
+	 RANGE | PAGE | STALE | COLLECTIONS | FIELD_BIT(FIELD_SIZES) |
+		 FIELD_BIT(FIELD_SAMPLE),
 	 0, read_scan, OP_SCAN, 0},
-	{OP("count"), RANGE | STALE | PROGRESS, 0, read_range, OP_COUNT, 0},
+	{OP("count"), RANGE | STALE, 0, read_range, OP_COUNT, 0},
 	{OP("follow"),
 	 PREFIX | FIELD_BIT(FIELD_AFTER) | FIELD_BIT(FIELD_DAMAGED) |
 		 FIELD_BIT(FIELD_TO) | FIELD_BIT(FIELD_RAW) |
@@ -706,7 +703,7 @@ int json_request_parse(struct arena *a, struct slice line, uint64_t now_ms,
 	if (code == 0)
 		code = find_rule(&p, &rule);
 	if (code == 0)
-		code = json_fields_only(&p.f, rule->allowed | always,
+		code = json_fields_only(&p.f, rule->allowed | always | PROGRESS,
 					rule->required, rule->shown);
 	if (code == 0 && id->len == 0 && json_field_given(&p.f, FIELD_ID))
 		code = refuse_id(&p.f.at[FIELD_ID]);

@@ -67,6 +67,10 @@ int hub_init(struct hub *hub, struct threads *threads, uv_loop_t *loop,
 	hub->sessions.patience.data = hub;
 	uv_timer_init(loop, &hub->sessions.excess);
 	hub->sessions.excess.data = hub;
+	uv_timer_init(loop, &hub->sessions.interim);
+	hub->sessions.interim.data = hub;
+	uv_timer_init(loop, &hub->sessions.unacked);
+	hub->sessions.unacked.data = hub;
 	uv_timer_init(loop, &hub->subscribers.timer);
 	hub->subscribers.timer.data = hub;
 	uv_timer_init(loop, &hub->poll);
@@ -79,6 +83,8 @@ void hub_detach(struct hub *hub)
 	uv_close((uv_handle_t *)&hub->mailbox.wake, NULL);
 	uv_close((uv_handle_t *)&hub->sessions.patience, NULL);
 	uv_close((uv_handle_t *)&hub->sessions.excess, NULL);
+	uv_close((uv_handle_t *)&hub->sessions.interim, NULL);
+	uv_close((uv_handle_t *)&hub->sessions.unacked, NULL);
 	uv_close((uv_handle_t *)&hub->subscribers.timer, NULL);
 	uv_close((uv_handle_t *)&hub->poll, NULL);
 }

@@ -122,14 +122,18 @@ enum session_list_id {
 	SESSIONS_DIRTY,	  /* have output that is to be sent */
 	SESSIONS_WATCHED, /* wait for their clients */
 	SESSIONS_EXCESS,  /* past max_clients, oldest first */
+	SESSIONS_PATIENT, /* may get interim replies */
+	SESSIONS_UNACKED, /* see vanished.h */
 	SESSION_LISTS
 };
 
 struct session_lists {
 	struct session_list all; /* changed inside the gate only */
 	struct session_list lists[SESSION_LISTS];
-	uv_timer_t patience;	/* looks after the watched ones */
-	uv_timer_t excess;	/* expires the oldest excess one */
+	uv_timer_t patience; /* looks after the watched ones */
+	uv_timer_t excess;   /* expires the oldest excess one */
+	uv_timer_t interim;  /* for the patient ones */
+	uv_timer_t unacked;
 	size_t connections_max; /* what the limit on open files allows */
 	unsigned nput_off;	/* dirty ones whose output can wait */
 	bool progress;		/* see hub_progress() */

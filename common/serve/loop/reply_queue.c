@@ -109,6 +109,7 @@ static void pop(struct reply_queue *q, struct reply_slot *slot)
 		q->last_held = TAILQ_PREV(slot, reply_slots, link);
 	TAILQ_REMOVE(&q->slots, slot, link);
 	q->count--;
+	q->answered++;
 	q->bytes -= slot->reply.len;
 	pool_put(q->pool, slot);
 }
@@ -169,6 +170,11 @@ void reply_slot_claim(struct reply_slot *slot, const struct claim *claim)
 {
 	slot->claim = *claim;
 	claim_add(&slot->queue->claims, &slot->claim);
+}
+
+const struct claim *reply_slot_claimed(const struct reply_slot *slot)
+{
+	return &slot->claim;
 }
 
 bool reply_queue_awaits(const struct reply_queue *q, enum op op)

@@ -54,8 +54,9 @@ static inline bool reply_gate_open(const struct reply_gate *gate,
 
 struct reply_queue {
 	struct reply_slots slots;
-	size_t count; /* slots in the queue */
-	size_t bytes; /* of encoded replies held */
+	size_t count;	   /* slots in the queue */
+	size_t bytes;	   /* of encoded replies held */
+	uint64_t answered; /* slots that have left */
 	bool unordered;
 	struct reply_slot *last_held; /* if unordered: the last complete one */
 	bool ended;		      /* see reply_queue_end() */
@@ -90,6 +91,7 @@ struct reply_slot *reply_queue_push(struct reply_queue *q, struct slice tag);
 
 /* The claim is in force until the slot has its reply. */
 void reply_slot_claim(struct reply_slot *slot, const struct claim *claim);
+const struct claim *reply_slot_claimed(const struct reply_slot *slot);
 
 /* Whether a request of that kind has no reply yet. */
 bool reply_queue_awaits(const struct reply_queue *q, enum op op);

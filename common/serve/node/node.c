@@ -6,12 +6,14 @@
 #include "base/clock.h"
 #include "coord/quorum/quorum.h"
 #include "coord/replica.h"
+#include "exec/executor.h"
 #include "serve/loop/committer.h"
 #include "store/store.h"
 
 #include <bsd/stdlib.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <xxhash.h>
 
 /* Handshakes of those who dialled must end within this time. */
@@ -19,6 +21,9 @@
 
 /* The same complaint is written to the log once in so long a time. */
 #define NODE_COMPLAIN_MS 60000u
+
+/* A request takes at most so many round trips between nodes. */
+#define REQUEST_TRIPS 6u
 
 #define node_say(node, ...) \
 	log_printf((node)->host.log, (node)->host.log_arg, __VA_ARGS__)
@@ -32,32 +37,93 @@ static void node_log(void *arg, const char *line)
 
 /* ---- links ---- */
 
+static const struct member *peer_of(const struct lanes *l)
+{
+	return peer_link_member(l->data);
+}
+
+static struct lanes *find_lanes(struct node *node, const char *name)
+{
+	for (unsigned i = 0; i < node->nlinks; i++)
+		if (strcmp(peer_of(&node->links[i])->name, name) == 0)
+			return &node->links[i];
+	return NULL;
+}
+
+static bool is_busy(const struct node *node, uint64_t now)
+{
+	for (unsigned i = 0; i < node->nlinks; i++)
+		if (link_is_congested(&node->links[i].meter, now))
+			return true;
+	return executor_advances(&node->replica->coord.exec, now);
+}
+
+bool node_is_slow(struct node *node, uint64_t now, uint64_t waited_ms)
+{
+	bool slow = is_busy(node, now);
+
+	for (unsigned i = 0; i < node->nlinks; i++) {
+		struct lanes *l = &node->links[i];
+		uint64_t rtt_ms = link_rtt_ms(&l->meter);
+
+		slow |= link_in_transit(&l->meter, now, now) &&
+			(waited_ms < REQUEST_TRIPS * rtt_ms ||
+			 now < l->busy_ms + EXECUTOR_ADVANCE_MS);
+	}
+	return slow;
+}
+
+bool node_measure(struct node *node, const char *name, struct slice bytes,
+		  struct buf *reply)
+{
+	struct lanes *l = find_lanes(node, name);
+	struct frame f;
+	uint64_t now;
+
+	if (l == NULL)
+		return false;
+	l->meter.bytes += bytes.len;
+	if ((bytes.data[0] != FRAME_PROBE && bytes.data[0] != FRAME_ECHO) ||
+	    !frame_read(bytes, &f))
+		return false;
+	now = clock_monotonic_ms();
+	if (f.kind == FRAME_ECHO)
+		lanes_take_echo(l, now, &f);
+	else if (reply != NULL)
+		lanes_echo(l, &f, is_busy(node, now), reply);
+	return true;
+}
+
+/* The copy of a request may have run out of order. */
+static bool is_failed_copy(const struct lanes *l, const struct peer_link *link,
+			   struct slice bytes)
+{
+	struct frame f;
+
+	return link == l->control && frame_read(bytes, &f) &&
+	       f.kind == FRAME_FORWARDED && f.forwarded.code != 0;
+}
+
 static void on_frame(void *arg, struct peer_link *link, struct slice frame)
 {
 	struct node *node = arg;
-	const struct member *to = peer_link_member(link);
+	const char *name = peer_link_member(link)->name;
 
-	if (!node_is_cut(node, to->name))
+	if (!node_is_cut(node, name) &&
+	    !node_measure(node, name, frame, NULL) &&
+	    !is_failed_copy(find_lanes(node, name), link, frame))
 		node_receive(node, 0, frame, NULL);
-}
-
-static void close_bulk(struct node *node, unsigned i)
-{
-	if (node->bulk[i] != NULL)
-		peer_link_close(node->bulk[i]);
-	node->bulk[i] = NULL;
 }
 
 static void on_link_lost(void *arg, struct peer_link *link)
 {
 	struct node *node = arg;
-	uint64_t id = peer_link_member(link)->id;
+	const struct member *to = peer_link_member(link);
 
-	for (unsigned i = 0; i < node->nlinks; i++)
-		if (link == node->bulk[i])
-			close_bulk(node, i);
-	notices_link_lost(&node->notices, id);
-	replica_link_lost(node->replica, clock_monotonic_ms(), id);
+	if (!lanes_lose(find_lanes(node, to->name), link))
+		return;
+	notices_link_lost(&node->notices, to->id);
+	replica_link_lost(node->replica, clock_monotonic_ms(), to->id);
 }
 
 void node_add_inbound(struct node *node, struct node_inbound *in,
@@ -111,10 +177,9 @@ static void on_removed(void *arg)
 
 struct peer_link *node_find_link(struct node *node, const char *name)
 {
-	for (unsigned i = 0; i < node->nlinks; i++)
-		if (strcmp(peer_link_member(node->links[i])->name, name) == 0)
-			return node->links[i];
-	return NULL;
+	const struct lanes *l = find_lanes(node, name);
+
+	return l != NULL ? l->data : NULL;
 }
 
 static bool is_wanted(const struct node *node, const struct member *m,
@@ -153,20 +218,16 @@ static void report_dropped_links(struct node *node)
 
 static void drop_links(struct node *node, const struct members *members)
 {
-	struct peer_link *link;
-
 	for (unsigned i = 0; i < node->nlinks;) {
-		link = node->links[i];
-		if (is_wanted(node, peer_link_member(link), members)) {
+		struct lanes *l = &node->links[i];
+
+		if (is_wanted(node, peer_of(l), members)) {
 			i++;
 			continue;
 		}
-		close_bulk(node, i);
-		node->links[i] = node->links[--node->nlinks];
-		node->bulk[i] = node->bulk[node->nlinks];
-		node->bulk[node->nlinks] = NULL;
-		note_dropped(node, peer_link_member(link), members);
-		peer_link_close(link);
+		note_dropped(node, peer_of(l), members);
+		lanes_close(l);
+		*l = node->links[--node->nlinks];
 	}
 }
 
@@ -239,7 +300,8 @@ static void node_keep_links(struct node *node, const struct members *members)
 			node_say(node, "out of memory for a link to '%s'",
 				 m->name);
 		else
-			node->links[node->nlinks++] = link;
+			node->links[node->nlinks++] =
+				(struct lanes){.data = link};
 	}
 }
 
@@ -309,16 +371,17 @@ static void shake_hello(void *arg, const char *name, struct peer_hello *own)
 static int shake_meet(void *arg, const struct peer_hello *other)
 {
 	struct node *node = arg;
-	struct peer_link *link;
+	const struct lanes *l;
 	int r;
 
 	if (node_is_cut(node, other->name))
 		return err_set(KV_EUNAVAILABLE,
 			       "the link is cut by fault injection");
 	r = replica_accept(node->replica, other);
-	link = node_find_link(node, other->name);
-	if (r == 0 && link != NULL && other->to[0] != '\0')
-		peer_link_hurry(link);
+	l = find_lanes(node, other->name);
+	if (r == 0 && l != NULL && other->to[0] != '\0' &&
+	    !link_is_alive(&l->meter, clock_monotonic_ms()))
+		peer_link_hurry(l->data);
 	return r;
 }
 
@@ -421,37 +484,49 @@ static void start_side_job(void *arg, void (*run)(void *job),
 static bool on_send(void *arg, const struct member *to, struct slice head,
 		    struct slice body)
 {
-	struct node *node = arg;
-	struct peer_link *link = node_find_link(node, to->name);
+	struct lanes *l = find_lanes(arg, to->name);
 
-	if (link == NULL)
+	if (l == NULL)
 		return false;
 	/* A cut loses it without a word, as a broken network does. */
-	if (node_is_cut(node, to->name))
-		return peer_link_is_up(link);
-	return peer_link_send(link, head, body);
+	if (node_is_cut(arg, to->name))
+		return peer_link_is_up(l->data);
+	return lanes_send(l, head, body);
+}
+
+static void on_send_control(void *arg, const struct member *to,
+			    struct slice head, struct slice body)
+{
+	struct lanes *l = find_lanes(arg, to->name);
+
+	if (l != NULL && !node_is_cut(arg, to->name))
+		lanes_send_control(l, head, body);
 }
 
 static bool on_send_large(void *arg, const struct member *to, struct slice head,
 			  struct slice body, struct request_owner *owner)
 {
 	struct node *node = arg;
-	struct peer_link *link = node_find_link(node, to->name);
-	struct peer_link **bulk = node->bulk;
+	struct lanes *l = find_lanes(node, to->name);
 
-	if (link == NULL || !peer_link_is_up(link))
+	if (l == NULL || !peer_link_is_up(l->data))
 		return false;
 	if (node_is_cut(node, to->name))
 		return true;
-	for (unsigned i = 0; node->links[i] != link; i++)
-		bulk++;
-	if (*bulk == NULL)
-		*bulk = new_link(node, to);
 	/* Sessions limit their requests; masterless messages may be lost. */
-	return *bulk != NULL &&
-	       !(node->masterless &&
-		 peer_link_queued(*bulk) > PEER_LINK_QUEUE_MAX) &&
-	       peer_link_send_large(*bulk, head, body, owner);
+	return !(node->masterless && l->bulk != NULL &&
+		 peer_link_queued(l->bulk) > PEER_LINK_QUEUE_MAX) &&
+	       lanes_send_large(l, head, body, owner);
+}
+
+static struct link_meter *on_meter(void *arg, uint64_t id)
+{
+	struct node *node = arg;
+
+	for (unsigned i = 0; i < node->nlinks; i++)
+		if (peer_of(&node->links[i])->id == id)
+			return &node->links[i].meter;
+	return NULL;
 }
 
 /* To one member, or with 0 to all. */
@@ -461,11 +536,11 @@ static void send_notice(void *arg, uint64_t to, const struct frame *frame)
 	char head[FRAME_HEAD_MAX];
 
 	for (unsigned i = 0; i < node->nlinks; i++) {
-		const struct member *m = peer_link_member(node->links[i]);
+		const struct member *m = peer_of(&node->links[i]);
 
 		if (m->id == to ||
 		    (to == 0 &&
-		     peer_link_queued(node->links[i]) < NOTICES_QUEUE_MAX))
+		     peer_link_queued(node->links[i].data) < NOTICES_QUEUE_MAX))
 			(void)on_send(node, m, frame_head(frame, head),
 				      frame->body);
 	}
@@ -546,6 +621,8 @@ static int start(struct node *node, const struct node_options *options)
 	struct replica_events events = {
 		.send = on_send,
 		.send_large = on_send_large,
+		.send_control = on_send_control,
+		.meter = on_meter,
 		.progress = on_progress,
 		.lost = on_lost,
 		.members = on_members,
@@ -750,13 +827,25 @@ static void swap_store(struct node *node)
 	end_swap(node);
 }
 
-static void arm(struct node *node, uint64_t now)
+/* Returns when the next probe is due. */
+static uint64_t probe_links(struct node *node, uint64_t now)
+{
+	uint64_t first = UINT64_MAX;
+
+	for (unsigned i = 0; i < node->nlinks; i++) {
+		uint64_t at = lanes_probe(&node->links[i], now);
+
+		first = MIN(first, at);
+	}
+	return first;
+}
+
+static void arm(struct node *node, uint64_t now, uint64_t probe_ms)
 {
 	uint64_t at = replica_deadline(node->replica);
 	uint64_t handshakes = node_expire_handshakes(node, now);
 
-	if (handshakes < at)
-		at = handshakes;
+	at = MIN(at, MIN(handshakes, probe_ms));
 	if (at == node->armed_for)
 		return;
 	node->armed_for = at;
@@ -768,15 +857,15 @@ static void arm(struct node *node, uint64_t now)
 static void flush_links(struct node *node)
 {
 	for (unsigned i = 0; i < node->nlinks; i++)
-		peer_link_flush(node->links[i]);
+		lanes_flush(&node->links[i]);
 }
 
 static void hear_links(struct node *node)
 {
 	for (unsigned i = 0; i < node->nlinks; i++)
-		if (peer_link_moves(node->links[i]))
+		if (peer_link_moves(node->links[i].data))
 			replica_hear(node->replica, clock_monotonic_ms(),
-				     peer_link_member(node->links[i])->id);
+				     peer_of(&node->links[i])->id);
 }
 
 const struct histogram *node_replication(const struct node *node)
@@ -822,8 +911,10 @@ void node_turn(struct node *node)
 
 void node_flush(struct node *node)
 {
+	uint64_t probe_ms = probe_links(node, clock_monotonic_ms());
+
 	flush_links(node);
-	arm(node, clock_monotonic_ms());
+	arm(node, clock_monotonic_ms(), probe_ms);
 }
 
 void node_wake(struct node *node)

@@ -111,6 +111,10 @@ int node_check_copy(const struct node *node);
 /* How long it took a majority to have what was written while this node led. */
 const struct histogram *node_replication(const struct node *node);
 
+/* Whether distance, a congested link or a long write on any node explains that
+ * a request has waited so long. */
+bool node_is_slow(struct node *node, uint64_t now, uint64_t waited_ms);
+
 /* ---- for peer_session.c ---- */
 
 bool node_has_removed(const struct node *node, const char *name);
@@ -144,6 +148,11 @@ void node_refused(struct node *node, const struct peer_hello *who,
 
 /* Links to and from the node of that name are cut. */
 bool node_is_cut(const struct node *node, const char *name);
+
+/* Counts a frame from that node. True: it was a probe, whose echo is appended
+ * to `reply`, or an echo. */
+bool node_measure(struct node *node, const char *name, struct slice bytes,
+		  struct buf *reply);
 
 /* `connection` is 0 for a link that this node has dialled. */
 void node_receive(struct node *node, uint64_t connection, struct slice frame,

@@ -7,10 +7,10 @@
 #include "base/err.h"
 #include "peer/peer_secret.h"
 #include "serve/loop/hub.h"
+#include "serve/node/lanes.h"
 #include "serve/node/node.h"
 #include "serve/node/node_job.h"
 #include "serve/node/notices.h"
-#include "serve/node/peer_link.h"
 #include "tls/tls.h"
 
 #define NODE_COMPLAINTS 16u
@@ -37,12 +37,9 @@ struct node {
 	struct histogram replication;
 	/* An entry that is timed on its way to a majority; 0: none */
 	uint64_t timed_index, timed_ns;
-	struct peer_link *links[MEMBERS_MAX];
+	struct lanes links[MEMBERS_MAX];
 	unsigned link_epoch; /* see primary_link_epoch() */
 	unsigned nlinks;
-	/* Beside each, a second link that is dialled for the first large frame,
-	 * so that nothing queues behind those; or NULL. */
-	struct peer_link *bulk[MEMBERS_MAX];
 	struct buf dropped; /* ids: see report_dropped_links() */
 	TAILQ_HEAD(, node_handshake) handshakes; /* the oldest first */
 	LIST_HEAD(, node_inbound) inbound;

@@ -77,7 +77,7 @@ struct peer_link {
 
 static void complain(struct peer_link *link, const char *why)
 {
-	if (strcmp(link->complaint, why) == 0)
+	if (link->events.log == NULL || strcmp(link->complaint, why) == 0)
 		return;
 	snprintf(link->complaint, sizeof(link->complaint), "%s", why);
 	log_printf(link->events.log, link->events.arg,
@@ -269,6 +269,11 @@ bool peer_link_moves(struct peer_link *link)
 	before = conn->unsent;
 	conn->unsent = unsent;
 	return unsent < before;
+}
+
+bool peer_link_has_large(const struct peer_link *link)
+{
+	return !STAILQ_EMPTY(&link->large);
 }
 
 bool peer_link_is_up(const struct peer_link *link)
@@ -520,6 +525,14 @@ struct peer_link *peer_link_new(uv_loop_t *loop, const struct member *to,
 	link->timer.data = link;
 	peer_dial_start(link->dial, 0);
 	return link;
+}
+
+struct peer_link *peer_link_clone(const struct peer_link *link)
+{
+	struct peer_link_events events = link->events;
+
+	events.log = NULL;
+	return peer_link_new(link->loop, &link->to, &events);
 }
 
 void peer_link_hurry(struct peer_link *link)

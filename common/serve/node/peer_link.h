@@ -50,6 +50,8 @@ struct peer_link_events {
 /* Begins to dial. NULL: out of memory. */
 struct peer_link *peer_link_new(uv_loop_t *loop, const struct member *to,
 				const struct peer_link_events *events);
+/* Another link to the same peer, which logs nothing. */
+struct peer_link *peer_link_clone(const struct peer_link *link);
 
 const struct member *peer_link_member(const struct peer_link *link);
 size_t peer_link_queued(const struct peer_link *link); /* unsent bytes */
@@ -61,9 +63,11 @@ bool peer_link_send(struct peer_link *link, struct slice head,
 
 /* Sends a frame without copying it whole: `body` is read a part at a time, and
  * a reference to its owner is held until then. The link need not be up yet. It
- * must not be used for other frames. False: too large, or out of memory. */
+ * must not be used for other frames meanwhile. False: too large, or out of
+ * memory. */
 bool peer_link_send_large(struct peer_link *link, struct slice head,
 			  struct slice body, struct request_owner *owner);
+bool peer_link_has_large(const struct peer_link *link);
 
 /* Whether the kernel has taken more of what waits since the last call: then the
  * other side reads. */

@@ -427,6 +427,11 @@ static enum feed_result feed_frame(struct peer_session *p, struct feed *feed)
 	feed->used = feed->input.len - input.len;
 	if (node_is_cut(p->node, p->shake.other.name))
 		return FEED_NOTHING;
+	buf_clear(&p->out);
+	if (node_measure(p->node, p->shake.other.name, bytes, &p->out)) {
+		feed->reply = buf_slice(&p->out);
+		return feed->reply.len != 0 ? FEED_REPLY : FEED_NOTHING;
+	}
 	/* It dials again, and the refusal tells it. */
 	if (bytes.data[0] == FRAME_RAFT &&
 	    node_has_removed(p->node, p->shake.other.name))

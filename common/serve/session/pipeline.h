@@ -27,7 +27,15 @@ enum stall {
 	STALL_QUEUE, /* holds UNORDERED_MAX replies */
 	STALL_ROOM,  /* for its reply */
 	STALL_STORE, /* is busy */
+	STALL_LINKS, /* see coord.congested */
 	STALL_POLL,  /* a blocked client goes first; until the hub wakes */
+};
+
+/* Of a request in SESSIONS_PATIENT; see interim.h. */
+struct interim {
+	uint64_t answered; /* reply_queue.answered when it came */
+	uint64_t due_ms;
+	uint64_t count; /* that was reported last */
 };
 
 struct pipeline {
@@ -37,6 +45,7 @@ struct pipeline {
 	struct progress progress; /* of runs in place; inside the gate */
 	bool scanned;		  /* a snapshot may be kept for it */
 	struct reply_queue queue;
+	struct interim interim;
 	uint64_t group; /* the last that it waited for; see commit_delay.h */
 	uint64_t put_off_ns; /* since when the next request waits: slow log */
 	bool pumping;	     /* handling input: the end of it sends */

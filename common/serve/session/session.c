@@ -27,6 +27,7 @@
 #include "serve/session/blocked.h"
 #include "serve/session/excess.h"
 #include "serve/session/follower.h"
+#include "serve/session/interim.h"
 #include "serve/session/large.h"
 #include "serve/session/pubsub.h"
 #include "serve/session/request_log.h"
@@ -194,19 +195,6 @@ static const struct reply *keep_arrival(const struct session *s,
 	return refusal;
 }
 
-/* An interim reply is dropped if it would overtake a reply or pile up. */
-static void send_progress(struct session *s, struct reply_slot *slot,
-			  const struct reply *reply)
-{
-	if (s == NULL || session_is_closing(s) ||
-	    s->pipeline.protocol->framed || !reply_slot_is_first(slot) ||
-	    s->transport.out.len != 0)
-		return;
-	write_reply(s, &s->transport.out, reply, reply_slot_tag(slot));
-	if (!s->pipeline.pumping)
-		session_enlist(s, SESSIONS_DIRTY);
-}
-
 static void await(struct session *s, struct reply_slot *slot, enum stall why)
 {
 	assert(s->pipeline.stall == STALL_NONE);
@@ -253,7 +241,7 @@ static void on_reply(void *arg, const struct request *req,
 	if (hub->published->len != 0)
 		reply = pubsub_post(hub, reply, &raised);
 	if (reply->stage == REPLY_INTERIM) {
-		send_progress(s, slot, reply);
+		interim_send(s, slot, reply);
 		return;
 	}
 	if (s == NULL ||
@@ -384,7 +372,7 @@ static void reply_now(struct session *s, const struct feed *feed)
 	struct hub *hub = s->hub;
 	struct reply_slot *slot;
 
-	hub->counts.requests++;
+	hub->counts.requests += !pipeline_is_peer(&s->pipeline);
 	if (s->pipeline.queue.count == 0) {
 		buf_append_slice(&s->transport.out, feed->reply);
 		if (feed->kinds != NULL)
@@ -449,6 +437,8 @@ static void submit(struct session *s, struct feed *feed)
 	}
 	if (hub->slow.limit_ns != 0)
 		slow_begin(s);
+	if (req->op != OP_COMMAND)
+		interim_begin(s, feed);
 	if (session_puts_off(s, req, &claim))
 		return;
 
@@ -463,6 +453,7 @@ static void submit(struct session *s, struct feed *feed)
 	req->joined = feed->joined_writes;
 	req->progress = &p->progress;
 	req->source.presence = reply_slot_presence(slot);
+	req->source.claim = claim.is_queued ? reply_slot_claimed(slot) : NULL;
 	req->source.stream =
 		session_stream(s) | req->source.stream % (1u << STREAM_BITS);
 	if (request_traits(req)->reads_only && !request_traits(req)->looks_up &&
@@ -610,6 +601,8 @@ static bool is_stalled(const struct session *s)
 		return !session_may_reply(s);
 	case STALL_STORE:
 		return hub_is_busy(s->hub);
+	case STALL_LINKS:
+		return s->hub->coord->congested;
 	default:
 		return true;
 	}

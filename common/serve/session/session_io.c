@@ -17,6 +17,7 @@
 #include "serve/session/blocked.h"
 #include "serve/session/excess.h"
 #include "serve/session/follower.h"
+#include "serve/session/vanished.h"
 #include "tls/tls.h"
 
 #include <assert.h>
@@ -235,6 +236,8 @@ void session_send(struct session *s)
 	count_bytes(&s->hub->sent, t->given - given);
 	buffers_return(t->buffers, &t->out);
 	session_count_unsent(s);
+	if (t->origin == TRANSPORT_REMOTE)
+		vanished_watch(s);
 	s->hub->subscribers.due |= s->follower != NULL;
 	if (s->pipeline.queue.count == 1 && s->pipeline.awaited != NULL) {
 		session_delist(s, SESSIONS_OWED);

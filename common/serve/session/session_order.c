@@ -35,7 +35,7 @@ static bool has_to_wait_for_blocked(const struct session *s,
 static enum claim_mode mode_of(const struct hub *hub)
 {
 	if (hub->coord->unordered)
-		return CLAIMS_UNORDERED;
+		return hub->node != NULL ? CLAIMS_QUEUED : CLAIMS_UNORDERED;
 	return hub->node != NULL ? CLAIMS_FORWARDED : CLAIMS_LOCAL;
 }
 
@@ -62,6 +62,10 @@ bool session_puts_off(struct session *s, const struct request *req,
 	} else if (has_to_wait_for_blocked(s, req)) {
 		p->stall = STALL_POLL;
 		hub_poll(s->hub);
+	} else if (s->hub->coord->congested &&
+		   !request_traits(req)->reads_only && req->op != OP_LOCK &&
+		   req->op != OP_UNLOCK && req->op != OP_CLUSTER) {
+		p->stall = STALL_LINKS;
 	} else if (s->hub->coord->unordered &&
 		   p->queue.count >= UNORDERED_MAX) {
 		p->stall = STALL_QUEUE;

@@ -1,0 +1,104 @@
+/*
+ * primary_links.c - see primary_links.h.
+ */
+#include "coord/primary/primary_impl.h"
+
+#include "raft/raft_wire.h"
+
+#include <sys/param.h>
+
+/* A lost packet holds up heartbeats for more than a round trip. */
+#define ELECTION_TRIPS 2u
+#define ELECTION_SLACK_MS 100u
+/* A pre-vote, a vote, the first entry, and the request itself. */
+#define PATIENCE_TRIPS 4u
+
+struct link_meter *primary_meter(const struct primary *p, uint64_t id)
+{
+	return p->events.meter(p->events.arg, id);
+}
+
+/* A follower depends only on its leader, and a candidate on the nearest
+ * majority. So a distant member does not delay a failover among the others. */
+static unsigned relevant_rtt_ms(const struct primary *p)
+{
+	const struct members *all = primary_peers(p);
+	unsigned sorted[MEMBERS_MAX] = {0};
+
+	if (all->n == 0 || (!p->core.leads && p->core.leader != 0))
+		return link_rtt_ms(primary_meter(p, p->core.leader));
+	for (unsigned i = 0, k; i < all->n; i++) {
+		unsigned ms = link_rtt_ms(primary_meter(p, all->list[i].id));
+
+		for (k = i; k > 0 && sorted[k - 1] > ms; k--)
+			sorted[k] = sorted[k - 1];
+		sorted[k] = ms;
+	}
+	return sorted[p->core.leads ? all->n - 1 : all->n / 2];
+}
+
+unsigned primary_election_ms(const struct primary *p)
+{
+	unsigned ms = p->options.election_ms != 0 ? p->options.election_ms
+						  : RAFT_ELECTION_MS;
+
+	return MAX(ms, ELECTION_TRIPS * p->rtt_ms +
+			       MIN(p->rtt_ms, ELECTION_SLACK_MS));
+}
+
+uint64_t primary_patience_ms(const struct primary *p)
+{
+	return p->options.patience_ms + (uint64_t)PATIENCE_TRIPS * p->rtt_ms;
+}
+
+/* Entries that are not committed here yet may be moving on a congested link. */
+static bool awaits_link(const struct primary *p)
+{
+	const struct members *all = primary_peers(p);
+	unsigned congested = 0;
+
+	if (!p->core.leads)
+		return link_is_congested(primary_meter(p, p->core.leader),
+					 p->now);
+	for (unsigned i = 0; i < all->n; i++)
+		congested += link_is_congested(
+			primary_meter(p, all->list[i].id), p->now);
+	return congested != 0 &&
+	       store_log_committed(p->store) < store_appended(p->store);
+}
+
+void primary_mind_links(struct primary *p)
+{
+	if (!primary_takes_part(p) || p->measured_ms == p->now)
+		return;
+	p->measured_ms = p->now;
+	p->rtt_ms = relevant_rtt_ms(p);
+	raft_set_election_ms(p->core.raft, primary_election_ms(p));
+	if (awaits_link(p))
+		p->steps.moved_ms = p->now;
+}
+
+void primary_expedite(struct primary *p, const struct member *to,
+		      const struct raft_message *m)
+{
+	const struct link_meter *meter = primary_meter(p, to->id);
+	struct buf *wire = &p->messages.wire;
+	struct raft_message copy;
+
+	if (m->count != 0 || !link_is_alive(meter, p->now) ||
+	    (!link_is_congested(meter, p->now) &&
+	     raft_silence_ms(p->core.raft, to->id) <
+		     primary_election_ms(p) / 4))
+		return;
+	copy = *m;
+	/* It would be refused for the entries that it overtakes. Every log
+	 * matches at index 0, and nothing is committed by that. */
+	if (m->kind == RAFT_APPEND)
+		copy.index = copy.index_term = 0;
+	buf_clear(wire);
+	buf_append_char(wire, FRAME_RAFT);
+	raft_wire_put(wire, &copy);
+	if (!buf_failed(wire))
+		p->events.send_control(p->events.arg, to, buf_slice(wire),
+				       slice_of(NULL, 0));
+}

@@ -1,0 +1,60 @@
+/*
+ * link_meter.h - the round-trip time and progress of the link to one peer.
+ * Coordinators derive their deadlines from it.
+ *
+ * A probe carries the time at which it was sent, and the peer echoes it.
+ * Connections keep order, so an echo proves that all earlier frames have
+ * arrived. Each probe is also sent on a connection without data, which tells a
+ * congested link from a dead peer. Probes are frequent only while much data
+ * flows or somebody waits for the result.
+ *
+ * A peer before protocol 9 sends no echoes. Nothing is ever in transit to it,
+ * so its deadlines are fixed. The same holds for a NULL meter.
+ */
+#ifndef PEER_LINK_METER_H
+#define PEER_LINK_METER_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/* The path of an echo; these numbers are part of the protocol. */
+enum lane {
+	LANE_CONTROL,
+	LANE_DATA,
+	LANE_RETURN, /* out on this node's data connection, back on the peer's
+		      */
+	LANE_BULK,
+	LANES
+};
+
+#define LINK_SAMPLES 3u
+
+/* Starts as zeros. Times are monotonic. */
+struct link_meter {
+	uint64_t probed_ms;
+	uint64_t echoed_ms[LANES]; /* when the last echoed probes were sent */
+	uint64_t silent_ms; /* since when an echo is awaited; 0: none is */
+	uint64_t behind_ms; /* since when data lags behind control; or 0 */
+	uint64_t sampled_ms;
+	unsigned samples[LINK_SAMPLES], nsamples;
+	size_t bytes; /* sent or received since the last probe */
+	bool is_awaited;
+};
+
+uint64_t link_next_probe_ms(const struct link_meter *m, uint64_t now);
+void link_note_probe(struct link_meter *m, uint64_t now);
+void link_note_echo(struct link_meter *m, uint64_t now, enum lane lane,
+		    uint64_t probed_ms);
+
+/* Without the time behind data; 0 until it is known. */
+unsigned link_rtt_ms(const struct link_meter *m);
+/* The peer echoes probes in time. */
+bool link_is_alive(const struct link_meter *m, uint64_t now);
+/* It is alive, but frames queue behind data in either direction. */
+bool link_is_congested(const struct link_meter *m, uint64_t now);
+/* It is alive, but a frame of that time or its immediate answer may still be
+ * on the way. */
+bool link_in_transit(struct link_meter *m, uint64_t now, uint64_t sent_ms);
+
+#endif
