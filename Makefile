@@ -25,6 +25,7 @@
 #	make bench-search   words and filters against SQLite and Lucene
 #	make bench-near     vector search against Redis 8 and hnswlib
 #	make bench-cluster  a cluster of three against three etcd; BENCH="write read"
+#	make bench-network  the same on links of 100 ms; needs root
 #	make bench-directory  a get and a set without a server against sqlite3
 #	make bench-rados    front ends against librados itself
 #	make bench-rados-changes  their change log, subscribers and locks
@@ -425,6 +426,11 @@ bench-replace:
 	$(SUB) $(SILENT) all
 	@BUILD=$(BUILD) t/bench/replace $(BENCH)
 
+bench-network:
+	@t/deps build network bench-cluster
+	$(SUB) $(SILENT) all $(BUILD)/t/wire
+	@BUILD=$(BUILD) t/bench/network $(BENCH)
+
 bench-cluster:
 	@t/deps build bench bench-cluster
 	$(SUB) $(SILENT) all $(BUILD)/t/etcd_load $(BUILD)/t/follow_load
@@ -700,7 +706,7 @@ clean:
 -include $(OBJ:.o=.d)
 
 .PHONY: image check-image static-libraries all unit deps deb demo check check-build check-full sanitize tsan \
-	sanitize-build tsan-build fuzz-build rados-build bench bench-compaction bench-search bench-directory bench-cluster mutants coverage install uninstall \
+	sanitize-build tsan-build fuzz-build rados-build bench bench-compaction bench-search bench-directory bench-cluster bench-network mutants coverage install uninstall \
 	libraries precheck check-systemd check-network lint-source lint-build \
 	check-long check-releases check-rados bench-replace bench-rados bench-rados-changes bench-growth bench-disk bench-backup bench-limits bench-loops bench-near fuzz lint $(LINTS:%=lint-%) clean FORCE
 .SECONDARY:

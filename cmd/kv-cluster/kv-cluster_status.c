@@ -163,6 +163,7 @@ int cluster_show(struct cluster_job *job, struct out *out)
 			       "certificate has expired",
 			       status.expired->address);
 	return job->address != NULL
-		       ? status_check_addresses(job->address, CLUSTER_ASK_MS)
+		       ? status_check_addresses(&status, job->address,
+						CLUSTER_ASK_MS)
 		       : 0;
 }

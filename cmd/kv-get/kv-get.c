@@ -356,6 +356,7 @@ static int run(struct job *job)
 		out_write_ahead(&p->out, DUMP_BEGIN);
 	for (size_t i = 0; r == 0 && i < job->nkeys; i++)
 		r = client_check_key(slice_str(job->keys[i]));
+	p->opens_lazily = job->nkeys != 0 && !job->dump;
 	if (r == 0 && !job->reads_keys)
 		r = print_open(p, &job->where);
 	/* kv-set accepts empty input, but refuses a dump that is cut off. */

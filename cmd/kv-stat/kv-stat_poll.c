@@ -4,6 +4,7 @@
 #include "kv-stat_parts.h"
 
 #include "base/clock.h"
+#include "base/parallel.h"
 #include "client/identity.h"
 #include "client/open.h"
 #include "cluster/status.h"
@@ -16,8 +17,9 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-/* For each of several nodes, unless the user has chosen one. */
-#define NODE_TIMEOUT_MS 1000u
+/* For each of several nodes, unless the user has chosen one. TCP repeats a lost
+ * SYN after a second. */
+#define NODE_TIMEOUT_MS 1400u
 
 struct slice line_text(const struct reply *reply, const char *name)
 {
@@ -111,6 +113,7 @@ static bool is_entry(const struct nodes *nodes, const struct node *node)
 static int connect_to(const struct nodes *nodes, struct node *node)
 {
 	struct kv_options where = nodes->where;
+	int r;
 
 	if (node->address[0] != '\0') {
 		where.address =
@@ -119,7 +122,10 @@ static int connect_to(const struct nodes *nodes, struct node *node)
 		if (where.timeout_ms == 0)
 			where.timeout_ms = NODE_TIMEOUT_MS;
 	}
-	return node->db != NULL ? 0 : kv_open(&node->db, &where);
+	r = node->db != NULL ? 0 : client_open_lazily(&node->db, &where);
+	if (r == 0 && nodes->where.timeout_ms == 0)
+		client_be_patient(node->db);
+	return r;
 }
 
 static int poll_once(const struct nodes *nodes, struct node *node)
@@ -137,8 +143,10 @@ static int poll_once(const struct nodes *nodes, struct node *node)
 			  line_number(&now->info, "search_disk_bytes");
 	if (r == 0 && client_is_embedded(node->db))
 		r = measure_directory(now);
-	/* An older release refuses that. */
-	if (r == 0 && !client_is_embedded(node->db))
+	/* An older release refuses that. A member is polled again by name. */
+	if (r == 0 && !client_is_embedded(node->db) &&
+	    (node->name[0] != '\0' ||
+	     line_text(&now->info, "members").len == 0))
 		(void)ask(node, true, &now->timings);
 	if (r != 0 || client_is_embedded(node->db)) {
 		kv_close(node->db);
@@ -157,28 +165,56 @@ static int poll_once(const struct nodes *nodes, struct node *node)
 	return r;
 }
 
-static int poll_node(struct nodes *nodes, struct node *node)
-{
-	int r = poll_once(nodes, node);
-	struct slice name = line_text(&node->now.info, "node");
+/* The nodes from `first` on, which are polled at the same time. */
+struct round {
+	struct nodes *nodes;
+	size_t first;
+	char errors[NODES_MAX][ERR_TEXT_MAX];
+};
 
-	if (node->name[0] == '\0' && nodes->entry != NULL)
-		snprintf(nodes->entry_name, sizeof(nodes->entry_name), "%.*s",
-			 (int)name.len, name.data);
-	/* A proxy may lead to another node each time. */
-	if (r == 0 && is_entry(nodes, node) &&
-	    !slice_eq(name, slice_str(node->name))) {
-		nodes->entry_name[0] = '\0';
-		node_release(node);
-		node->db = NULL;
-		r = poll_once(nodes, node);
-	}
+static void poll_node(void *arg, size_t i)
+{
+	struct round *round = arg;
+	struct node *node = &round->nodes->list[round->first + i];
+	int r = poll_once(round->nodes, node);
+
 	if (node->name[0] != '\0' &&
 	    status_switch_to_tls(r, node->address, sizeof(node->address)))
-		r = poll_once(nodes, node);
+		r = poll_once(round->nodes, node);
 	node->code = r;
 	node->refuses = r != 0 && status_is_refusal(r);
-	return r;
+	snprintf(round->errors[i], ERR_TEXT_MAX, "%s", err_text());
+}
+
+/* The last error, where KV_EPERM goes before others; or 0. */
+static int poll_nodes(struct nodes *nodes, size_t first)
+{
+	struct round round = {nodes, .first = first};
+	size_t worst = 0;
+	int r = 0;
+
+	parallel_for(nodes->n - first, poll_node, &round);
+	for (size_t i = 0; first + i < nodes->n; i++) {
+		struct node *node = &nodes->list[first + i];
+		struct slice name = line_text(&node->now.info, "node");
+
+		if (node->name[0] == '\0' && nodes->entry != NULL)
+			snprintf(nodes->entry_name, sizeof(nodes->entry_name),
+				 "%.*s", (int)name.len, name.data);
+		/* A proxy may lead to another node each time. */
+		if (node->code == 0 && is_entry(nodes, node) &&
+		    !slice_eq(name, slice_str(node->name))) {
+			nodes->entry_name[0] = '\0';
+			node_release(node);
+			node->db = NULL;
+			poll_node(&round, i);
+		}
+		if (node->code != 0 && r != KV_EPERM) {
+			r = node->code;
+			worst = i;
+		}
+	}
+	return r != 0 ? err_set(r, "%s", round.errors[worst]) : 0;
 }
 
 static struct node *add_node(struct nodes *nodes, const char *address)
@@ -269,10 +305,9 @@ static int follow_members(struct nodes *nodes)
 			continue;
 		node = add_node(nodes, m->address);
 		memcpy(node->name, m->name, sizeof(node->name));
-		if (poll_node(nodes, node) == KV_EPERM && !has_witness)
-			return KV_EPERM;
 	}
-	return 0;
+	return poll_nodes(nodes, kept) == KV_EPERM && !has_witness ? KV_EPERM
+								   : 0;
 }
 
 static int check_one_cluster(const struct nodes *nodes)
@@ -298,10 +333,9 @@ int nodes_poll(struct nodes *nodes)
 
 	if (r != 0)
 		return r;
-	for (size_t i = 0; i < nodes->n; i++) {
-		r = poll_node(nodes, &nodes->list[i]);
-		any |= r == 0;
-	}
+	r = poll_nodes(nodes, 0);
+	for (size_t i = 0; i < nodes->n; i++)
+		any |= nodes->list[i].code == 0;
 	if (any)
 		r = check_one_cluster(nodes);
 	if (r == 0)

@@ -24,7 +24,9 @@
 
 int print_open(struct printer *p, const struct kv_options *where)
 {
-	int r = kv_open(&p->db, where);
+	int r = p->opens_lazily && p->format < RECORD_CSV
+			? client_open_lazily(&p->db, where)
+			: kv_open(&p->db, where);
 
 	if (r == 0 && client_is_embedded(p->db))
 		out_hold(&p->out);

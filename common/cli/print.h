@@ -22,6 +22,7 @@ struct printer {
 	bool keys_only, values_only;
 	bool counts_only;    /* with keys_only: nothing is printed */
 	bool hides_database; /* lines show keys by their names in it */
+	bool opens_lazily;   /* a read comes before any output */
 	bool in_record;	     /* the last part had `more` */
 	uint64_t printed;    /* records */
 	struct progress_line progress;

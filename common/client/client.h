@@ -8,6 +8,10 @@
 #include "kv.h"
 #include "txn/request.h"
 
+/* As kv_open(), but a TCP connection is made by the first request. That saves a
+ * round trip if it is a read. */
+int client_open_lazily(kv **out, const struct kv_options *options);
+
 /*
  * Asks for one request and waits for its reply until the kv's timeout. An
  * error in the reply is returned like any other: 0 means that *reply is the
@@ -114,6 +118,8 @@ int client_search(kv *db, const struct client_search *what, kv_hit_fn *fn,
 /* How long it waits for an answer. */
 unsigned client_timeout_ms(const kv *db);
 void client_set_timeout(kv *db, unsigned timeout_ms);
+/* The timeout yields to distance and load, as the default one does. */
+void client_be_patient(kv *db);
 
 /* KV_EDAMAGED, with the key in the text. */
 int client_damaged(const struct item *item);

@@ -40,15 +40,15 @@ enum stage {
 	STAGE_LOOKUP,
 	STAGE_CONNECT,
 	STAGE_TLS,
-	STAGE_TOKEN,
-	STAGE_PING,
+	STAGE_GREETING,
 	STAGE_READY,
 };
 
 struct attempt {
 	struct socket socket; /* not connected: the attempt has failed */
 	enum stage stage;
-	short events; /* that it waits for */
+	short events;			/* that it waits for */
+	bool awaits_token, awaits_ping; /* their replies */
 	struct buf in;
 };
 
@@ -74,6 +74,7 @@ struct race {
 	struct watch *watches; /* one for each of fds */
 	uint64_t next_ms;      /* when the next lookup or attempt starts */
 	uint64_t retry_ms, retry_delay_ms;
+	uint64_t deadline_ms;
 	bool over;
 	struct attempt *winner;
 	/* The winner's, or the one whose error is reported. */
@@ -165,31 +166,6 @@ static void attempt_close(struct attempt *a)
 
 /* ---- the stages of an attempt ---- */
 
-static int ask(const struct race *r, const struct candidate *c,
-	       struct attempt *a, struct slice request)
-{
-	size_t sent;
-	/* The send buffer is empty, so this does not wait. */
-	int e = socket_send(&a->socket, request, r->o->deadline_ms, &sent);
-
-	buf_clear(&a->in);
-	a->events = POLLIN;
-	return e == 0 ? 0 : lost(c, e);
-}
-
-static int send_token(const struct race *r, const struct candidate *c,
-		      struct attempt *a)
-{
-	struct buf request = {0};
-	int code = token_request(&a->socket, c->address->text,
-				 r->o->protocol == DIAL_RESP, &request);
-
-	if (code == 0 && request.len != 0)
-		code = ask(r, c, a, buf_slice(&request));
-	secret_release(&request);
-	return code;
-}
-
 /* Whether a server that accepts but does not answer could be passed over. The
  * addresses of localhost are one machine. */
 static bool has_alternative(const struct race *r, const struct candidate *c)
@@ -199,11 +175,42 @@ static bool has_alternative(const struct race *r, const struct candidate *c)
 		strcasecmp(c->address->host, "localhost") != 0);
 }
 
+static const char *ping_of(const struct race *r, const struct candidate *c)
+{
+	if (r->o->cluster != NULL)
+		return "{\"op\":\"ping\",\"info\":true}\n";
+	if (!has_alternative(r, c))
+		return "";
+	return r->o->protocol == DIAL_RESP ? "*1\r\n$4\r\nPING\r\n"
+					   : "{\"op\":\"ping\"}\n";
+}
+
+/* The token, a ping and the first request share a round trip. */
+static int greet(const struct race *r, const struct candidate *c,
+		 struct attempt *a)
+{
+	struct buf out = {0};
+	int code = token_request(&a->socket, c->address->text,
+				 r->o->protocol == DIAL_RESP, &out);
+	const struct slice parts[] = {buf_slice(&out), slice_str(ping_of(r, c)),
+				      r->o->request};
+	size_t sent;
+	int e = 0;
+
+	a->awaits_token = parts[0].len != 0;
+	a->awaits_ping = parts[1].len != 0;
+	a->events = a->awaits_token || a->awaits_ping ? POLLIN : 0;
+	/* The send buffer is empty, so this does not wait. */
+	for (size_t i = 0; i < 3 && code == 0 && e == 0; i++)
+		e = socket_send(&a->socket, parts[i], r->deadline_ms, &sent);
+	secret_release(&out);
+	/* A server that closes the connection may have said why. */
+	return e == 0 || e == EPIPE || e == ECONNRESET ? code : lost(c, e);
+}
+
 static int begin_stage(const struct race *r, const struct candidate *c,
 		       struct attempt *a)
 {
-	enum dial_protocol protocol = r->o->protocol;
-
 	if (a->stage == STAGE_TLS && c->address->encrypted) {
 		int code = socket_encrypt(&a->socket, c->address->host,
 					  r->o->certificate, r->o->key);
@@ -211,17 +218,8 @@ static int begin_stage(const struct race *r, const struct candidate *c,
 		a->events = POLLOUT;
 		return code == 0 ? 0 : tls_failed(c, code);
 	}
-	if (a->stage == STAGE_TOKEN && protocol != DIAL_RAW)
-		return send_token(r, c, a);
-	if (a->stage == STAGE_PING && r->o->cluster != NULL)
-		return ask(r, c, a,
-			   slice_str("{\"op\":\"ping\",\"info\":true}\n"));
-	if (a->stage == STAGE_PING && protocol != DIAL_RAW &&
-	    has_alternative(r, c))
-		return ask(r, c, a,
-			   slice_str(protocol == DIAL_RESP
-					     ? "*1\r\n$4\r\nPING\r\n"
-					     : "{\"op\":\"ping\"}\n"));
+	if (a->stage == STAGE_GREETING && r->o->protocol != DIAL_RAW)
+		return greet(r, c, a);
 	return 0;
 }
 
@@ -250,6 +248,21 @@ static int take_identity(struct cluster_identity *known,
 		       c->address->text);
 }
 
+/* `line` has its line end. */
+static int take_answer(const struct race *r, const struct candidate *c,
+		       struct attempt *a, struct slice line)
+{
+	if (a->awaits_token) {
+		a->awaits_token = false;
+		return token_check(c->address->text,
+				   r->o->protocol == DIAL_RESP, line);
+	}
+	a->awaits_ping = false;
+	line.len--;
+	return r->o->cluster != NULL ? take_identity(r->o->cluster, c, line)
+				     : 0;
+}
+
 static int read_answer(const struct race *r, const struct candidate *c,
 		       struct attempt *a)
 {
@@ -259,16 +272,21 @@ static int read_answer(const struct race *r, const struct candidate *c,
 		return errno == EAGAIN ? 0 : lost(c, errno);
 	if (n == 0)
 		return lost(c, ECONNRESET);
-	if (a->in.data[a->in.len - 1] != '\n')
-		return a->in.len < ANSWER_MAX ? 0 : lost(c, EPROTO);
+	while (a->awaits_token || a->awaits_ping) {
+		const char *end = memchr(a->in.data, '\n', a->in.len);
+		size_t len;
+		int code;
+
+		if (end == NULL)
+			return a->in.len < ANSWER_MAX ? 0 : lost(c, EPROTO);
+		len = (size_t)(end + 1 - a->in.data);
+		code = take_answer(r, c, a, slice_of(a->in.data, len));
+		if (code != 0)
+			return code;
+		buf_consume(&a->in, len);
+	}
 	a->events = 0;
-	if (a->stage == STAGE_PING && r->o->cluster != NULL)
-		return take_identity(r->o->cluster, c,
-				     slice_of(a->in.data, a->in.len - 1));
-	if (a->stage == STAGE_PING)
-		return 0;
-	return token_check(c->address->text, r->o->protocol == DIAL_RESP,
-			   buf_slice(&a->in));
+	return 0;
 }
 
 static int end_connect(const struct candidate *c, struct attempt *a)
@@ -315,7 +333,7 @@ static uint64_t share_ms(const struct race *r, uint64_t now)
 
 	for (size_t i = 0; i < r->o->count; i++)
 		n += unstarted(&r->candidates[i]);
-	return (MAX(r->o->deadline_ms, now) - now) / n;
+	return (MAX(r->deadline_ms, now) - now) / n;
 }
 
 static void give_head_start(struct race *r, uint64_t delay_ms)
@@ -343,6 +361,12 @@ static void advance(struct race *r, struct candidate *c, struct attempt *a,
 		r->winner = a;
 		r->chosen = c;
 	} else if (has_connected) {
+		uint64_t more_ms =
+			(uint64_t)DIAL_TRIPS * socket_rtt_ms(&a->socket);
+
+		if (r->o->allows_distance)
+			r->deadline_ms = MAX(r->deadline_ms,
+					     r->o->deadline_ms + more_ms);
 		give_head_start(r, ANSWER_DELAY_MS);
 	}
 }
@@ -521,7 +545,7 @@ static void time_out(struct race *r, size_t n)
 
 static void race_step(struct race *r)
 {
-	uint64_t now = clock_monotonic_ms(), deadline = r->o->deadline_ms;
+	uint64_t now = clock_monotonic_ms(), deadline = r->deadline_ms;
 	struct candidate *next = next_candidate(r);
 	uint64_t due = next != NULL ? r->next_ms : r->retry_ms;
 	size_t n = watch_pending(r);
@@ -560,6 +584,9 @@ static int race_end(struct race *r, struct socket *s, size_t *at)
 	if (r->winner != NULL) {
 		*s = r->winner->socket;
 		r->winner->socket = SOCKET_NONE;
+		if (r->o->request.len != 0)
+			buf_append_slice(r->o->reply,
+					 buf_slice(&r->winner->in));
 	}
 	for (size_t i = 0; i < r->o->count; i++) {
 		struct candidate *c = &r->candidates[i];
@@ -581,6 +608,7 @@ int dial(const struct dial_options *o, struct socket *s, size_t *at)
 {
 	struct race r = {
 		.o = o,
+		.deadline_ms = o->deadline_ms,
 		.candidates = calloc(o->count, sizeof(*r.candidates)),
 		.fds = calloc(o->count, INET_LIST_MAX * sizeof(*r.fds)),
 		.watches = calloc(o->count, INET_LIST_MAX * sizeof(*r.watches)),

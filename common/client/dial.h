@@ -35,7 +35,16 @@ struct dial_options {
 	 * one. If this names a cluster already, servers of others are passed
 	 * over. */
 	struct cluster_identity *cluster;
+	/* The deadline moves by DIAL_TRIPS round trips, once one is known. */
+	bool allows_distance;
+	/* A short read that is sent with the token, perhaps to several servers.
+	 * What has come of its reply is appended to `reply`. */
+	struct slice request;
+	struct buf *reply;
 };
+
+/* TCP, TLS, the first request, and two for a lost packet. */
+#define DIAL_TRIPS 5u
 
 /*
  * 0, a close-on-exec connection in *s, and the server's index in *at. On

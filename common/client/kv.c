@@ -31,6 +31,7 @@ struct kv {
 	char *dir;		     /* where.dir, also if it is from $KV_DIR */
 	struct failover failover;
 	uint64_t opened_ms;
+	bool is_patient; /* see struct transport */
 	struct client_lag lag;
 	struct slice lock; /* of every write: see client_fence() */
 	uint64_t token;
@@ -50,21 +51,20 @@ static kv *handle_new(const struct kv_options *options)
 	db->where.address = NULL;
 	db->where.dir = db->dir;
 	db->where.timeout_ms = open_timeout_ms(options);
+	db->is_patient = options->timeout_ms == 0;
 	return db;
 }
 
-int kv_open(kv **out, const struct kv_options *options)
+static int open_with(kv **out, const struct kv_options *options,
+		     int (*open)(struct transport **,
+				 const struct kv_options *))
 {
-	static const struct kv_options none;
-	kv *db;
+	kv *db = handle_new(options);
 	int r;
 
-	if (options == NULL)
-		options = &none;
-	db = handle_new(options);
 	if (db == NULL)
 		return err_sys(ENOMEM, "cannot open a store");
-	r = open_transport(&db->transport, options);
+	r = open(&db->transport, options);
 	if (r != 0) {
 		kv_close(db);
 		return r;
@@ -72,6 +72,19 @@ int kv_open(kv **out, const struct kv_options *options)
 	db->opened_ms = clock_monotonic_ms();
 	*out = db;
 	return 0;
+}
+
+int kv_open(kv **out, const struct kv_options *options)
+{
+	static const struct kv_options none;
+
+	return open_with(out, options != NULL ? options : &none,
+			 open_transport);
+}
+
+int client_open_lazily(kv **out, const struct kv_options *options)
+{
+	return open_with(out, options, open_transport_lazily);
 }
 
 kv *client_bypass(kv *db)
@@ -184,6 +197,11 @@ void client_set_timeout(kv *db, unsigned timeout_ms)
 	db->where.timeout_ms = timeout_ms;
 }
 
+void client_be_patient(kv *db)
+{
+	db->is_patient = true;
+}
+
 bool client_is_embedded(kv *db)
 {
 	return transport_is_embedded(db->transport);
@@ -218,6 +236,7 @@ int client_ask(kv *db, const struct request *req, struct reply *reply)
 		asked.token = db->token;
 	}
 	*reply = (struct reply){0};
+	db->transport->is_patient = db->is_patient;
 	r = db->transport->on_demand
 		    ? failover_ask(&db->failover, db->transport, &db->where,
 				   &asked, reply)

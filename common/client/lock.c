@@ -172,6 +172,9 @@ int lock_take(kv *db, struct client_lock *lock, uint64_t wait_ms,
 		    lock->queue->before_wait != NULL)
 			lock->queue->before_wait();
 		now = lock_clock_ms();
+		/* Perhaps only the connection has died during the wait. */
+		if (step != 0)
+			heard = now;
 		step = passes(r) ? 0 : longest;
 		if (!passes(r) || client_server_is_delayed(db))
 			heard = now;
@@ -189,6 +192,17 @@ int lock_take(kv *db, struct client_lock *lock, uint64_t wait_ms,
 int lock_renew(kv *db, struct client_lock *lock)
 {
 	return ask(db, lock, 0);
+}
+
+int lock_keep(kv *db, struct client_lock *lock)
+{
+	unsigned timeout_ms = client_timeout_ms(db);
+	int r;
+
+	client_set_timeout(db, (unsigned)(lock->ttl_ms / 6));
+	r = lock_renew(db, lock);
+	client_set_timeout(db, timeout_ms);
+	return r;
 }
 
 /* What an unlock reports, and its result. */
@@ -255,11 +269,12 @@ static int insist(kv *db, const struct client_lock *lock, struct release *how)
 {
 	unsigned patience_ms = client_timeout_ms(db);
 	unsigned sixth = (unsigned)(lock->ttl_ms / 6);
-	uint64_t until = lock_clock_ms() + patience_ms;
+	uint64_t until;
 	int r;
 
 	client_set_timeout(db, sixth < patience_ms ? sixth : patience_ms);
 	r = unlock(db, lock, how);
+	until = lock_clock_ms() + patience_ms;
 	while (passes(r) &&
 	       lock_clock_ms() < until + (client_server_is_delayed(db)
 						  ? DELAY_MAX_MS

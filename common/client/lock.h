@@ -58,6 +58,8 @@ int lock_take(kv *db, struct client_lock *lock, uint64_t wait_ms,
 
 /* The holder has its full time again. KV_ECONDITION: it has lost the lock. */
 int lock_renew(kv *db, struct client_lock *lock);
+/* The same, but it leaves a server that hangs in time to ask another. */
+int lock_keep(kv *db, struct client_lock *lock);
 
 /* Gives the lock back, or the place among those who wait. Of a queue: all that
  * this holder has of it. */

@@ -237,6 +237,17 @@ int open_transport(struct transport **out, const struct kv_options *o)
 		       : r;
 }
 
+int open_transport_lazily(struct transport **out, const struct kv_options *o)
+{
+	const char *address, *dir;
+
+	if (named_place(o, &address, &dir) != 0 || dir != NULL ||
+	    o->server_only || address == default_address ||
+	    strstr(address, ADDRESS_UNIX) != NULL)
+		return open_transport(out, o);
+	return remote_open(out, address, 0);
+}
+
 int open_snapshot(struct transport **out, const char *dir)
 {
 	const struct embedded_options eo = {.read_only = true,

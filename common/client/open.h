@@ -12,6 +12,9 @@
  */
 int open_transport(struct transport **out, const struct kv_options *o);
 
+/* See client_open_lazily(). */
+int open_transport_lazily(struct transport **out, const struct kv_options *o);
+
 /* A snapshot of the directory, past its server. It does not wait for one that
  * admits no readers: that is KV_ELOCKED. */
 int open_snapshot(struct transport **out, const char *dir);

@@ -19,8 +19,8 @@
  *
  * Time-outs count silence, not length. While a request or a reply is moving,
  * the deadline moves along; and the more a server has been given, the longer it
- * may take to carry it out. A request that goes through a range asks for
- * interim replies, each of which restarts the timeout.
+ * may take to carry it out. Interim replies restart the timeout; see
+ * follows_progress().
  *
  * A page of a scan is a read too. But if it continues a snapshot, which lives
  * in the server that began it, it is never asked for on another connection.
@@ -65,6 +65,9 @@ static const struct backoff pauses = {.next_ms = 10, .max_ms = 160};
 /* How often whoever watches is told how things stand. */
 #define WATCH_MS 100u
 
+/* A shorter request leaves at once, and is replicated at once. */
+#define SHORT_BYTES 8192u
+
 #define CLIENT_BYTES 16u
 
 struct remote {
@@ -75,9 +78,14 @@ struct remote {
 	struct cluster_identity cluster; /* with several addresses */
 	struct buf out;
 	struct buf in;
-	size_t used;	     /* of `in`: interim replies that were handled */
-	uint64_t timeout_ms; /* of the request, on all nodes together */
-	bool lacks_progress; /* a server has refused request.wants_progress */
+	size_t used;	      /* of `in`: interim replies that were handled */
+	uint64_t timeout_ms;  /* of the request, on all nodes together */
+	bool lacks_progress;  /* a server has refused request.wants_progress */
+	bool limits_progress; /* it accepts that only if may_take_long() */
+	bool is_unopened;     /* it has not tried to connect yet */
+	bool is_sent;	      /* the request, while connecting */
+	bool is_cut_off;      /* the last request was never acknowledged */
+	unsigned rtt_ms;      /* of the last connection */
 	struct arena *arena;
 	/* Who writes, and how many writes there were; with several addresses.
 	 */
@@ -111,10 +119,16 @@ static int connect_any(struct remote *r, uint64_t deadline_ms)
 		.protocol = DIAL_JSON,
 		.deadline_ms = deadline_ms,
 		.cluster = remote_cluster((struct transport *)r),
+		.allows_distance = r->transport.is_patient && r->is_unopened,
+		.request = slice_of(r->out.data, r->is_sent ? r->out.len : 0),
+		.reply = &r->in,
 	};
 	bool checks = o.cluster != NULL && r->cluster.id == 0;
 	int code = dial(&o, &r->socket, &r->at);
 
+	r->limits_progress = r->is_unopened = false;
+	if (code == 0)
+		r->rtt_ms = socket_rtt_ms(&r->socket);
 	if (code != 0 || !checks)
 		return code;
 	code = dial_check_others(&o, r->at);
@@ -152,39 +166,62 @@ static bool may_repeat(const struct request *req)
 	return !request_is_write(req) || req->once.client.len != 0;
 }
 
-/* Waits for events on the socket: 0, or ETIMEDOUT, or another errno. `sent` is
- * for whoever watches. */
-static int await(struct remote *r, short events, uint64_t deadline_ms,
+/* Its time grows with the store, not with its own size. */
+static bool may_take_long(const struct request *req)
+{
+	if (req->op == OP_DELETE || req->op == OP_BULK_SET)
+		return req->has_range || req->per_tag;
+	return req->op == OP_COUNT || req->op == OP_SCAN ||
+	       op_searches(req->op);
+}
+
+/* For locks, a timeout only says when a server counts as unreachable. */
+static bool is_patient(const struct remote *r, const struct request *req)
+{
+	return r->transport.is_patient || op_may_wait(req->op) ||
+	       req->op == OP_UNLOCK;
+}
+
+/* A timeout that the user has set yields only to the request's own work. */
+static bool follows_progress(const struct remote *r, const struct request *req)
+{
+	return is_patient(r, req) || may_take_long(req) ||
+	       r->out.len >= SHORT_BYTES;
+}
+
+/* Waits for events on the socket: 0, or ETIMEDOUT, or another errno. The time
+ * until a request or reply moves on is added to *deadline_ms. `sent` is for
+ * whoever watches. */
+static int await(struct remote *r, short events, uint64_t *deadline_ms,
 		 size_t sent)
 {
 	const struct transport *t = &r->transport;
 	struct pollfd p = {.fd = r->socket.fd, .events = events};
-	uint64_t longest = t->watch != NULL ? WATCH_MS : INT32_MAX, now;
+	size_t queued =
+		sent >= SHORT_BYTES ? socket_undelivered(&r->socket) : 0;
+	uint64_t now = clock_monotonic_ms(), moved = now;
+	int n = 0;
 
-	while ((now = clock_monotonic_ms()) < deadline_ms) {
-		uint64_t left = deadline_ms - now;
-		int n = poll(&p, 1, (int)(left < longest ? left : longest));
+	while (n <= 0 && now < *deadline_ms) {
+		uint64_t longest =
+			t->watch != NULL || queued != 0 ? WATCH_MS : INT32_MAX;
+		size_t before = queued;
 
-		if (t->watch != NULL)
-			t->watch(t->watch_arg, sent, r->out.len);
-		if (n > 0)
-			return 0;
+		n = poll(&p, 1, (int)MIN(*deadline_ms - now, longest));
 		if (n < 0 && errno != EINTR)
 			return errno;
+		if (t->watch != NULL)
+			t->watch(t->watch_arg, sent, r->out.len);
+		if (queued != 0)
+			queued = socket_undelivered(&r->socket);
+		now = clock_monotonic_ms();
+		if (queued < before ||
+		    (n > 0 && (events == POLLOUT || r->in.len != 0))) {
+			*deadline_ms += now - moved;
+			moved = now;
+		}
 	}
-	return ETIMEDOUT;
-}
-
-/* The same where things are moving: until they do again is no silence. */
-static int await_more(struct remote *r, short events, uint64_t *deadline_ms,
-		      size_t sent)
-{
-	uint64_t began = clock_monotonic_ms();
-	int e = await(r, events, *deadline_ms, sent);
-
-	if (e == 0)
-		*deadline_ms += clock_monotonic_ms() - began;
-	return e;
+	return n > 0 ? 0 : ETIMEDOUT;
 }
 
 /* Sends the request line; *sent says how much of it left. 0 or errno. */
@@ -199,7 +236,7 @@ static int send_line(struct remote *r, uint64_t *deadline_ms, size_t *sent)
 		if (n >= 0)
 			*sent += (size_t)n;
 		else if (errno == EAGAIN)
-			e = await_more(r, POLLOUT, deadline_ms, *sent);
+			e = await(r, POLLOUT, deadline_ms, *sent);
 		else
 			e = errno;
 	}
@@ -221,10 +258,7 @@ static int receive_line(struct remote *r, uint64_t *deadline_ms,
 	while (seen == r->in.len || (end = memchr(r->in.data + seen, '\n',
 						  r->in.len - seen)) == NULL) {
 		/* The reply is never there at once: look only when it is. */
-		int e = r->in.len == 0
-				? await(r, POLLIN, *deadline_ms, r->out.len)
-				: await_more(r, POLLIN, deadline_ms,
-					     r->out.len);
+		int e = await(r, POLLIN, deadline_ms, r->out.len);
 		ssize_t n;
 
 		if (e != 0)
@@ -259,16 +293,15 @@ static int receive_reply(struct remote *r, const struct request *req,
 	struct slice line;
 	int e;
 
-	buf_clear(&r->in);
-	r->used = 0;
 	while ((e = receive_line(r, deadline_ms, &line)) == 0) {
 		*code = json_reply_parse(r->arena, line, req->op, now_for(req),
 					 reply);
 		if (*code != 0 || reply->stage == REPLY_FINAL)
 			break;
-		*deadline_ms =
-			MAX(*deadline_ms, clock_monotonic_ms() + silence_ms);
-		if (t->progress != NULL)
+		if (follows_progress(r, req))
+			*deadline_ms = MAX(*deadline_ms,
+					   clock_monotonic_ms() + silence_ms);
+		if (t->progress != NULL && reply->count != 0)
 			t->progress(t->progress_arg, reply->count);
 	}
 	return e;
@@ -306,9 +339,13 @@ static int no_reply(struct remote *r, const struct request *req, int e,
 static int round_trip(struct remote *r, const struct request *req,
 		      uint64_t *deadline_ms, struct reply *reply, bool *again)
 {
-	size_t sent = 0;
+	size_t sent = r->is_sent ? r->out.len : 0;
 	int e = send_line(r, deadline_ms, &sent), code = 0;
 
+	if (!r->is_sent)
+		buf_clear(&r->in);
+	r->used = 0;
+	r->is_sent = false;
 	/* A server that refuses a request half-way says why before it goes. */
 	if (e == 0 || e == EPIPE || e == ECONNRESET) {
 		int received = receive_reply(r, req, deadline_ms, reply, &code);
@@ -316,9 +353,13 @@ static int round_trip(struct remote *r, const struct request *req,
 		e = received == 0 || e == 0 ? received : e;
 	}
 	if (e != 0) {
+		r->is_cut_off = e == ETIMEDOUT && r->transport.is_patient &&
+				r->addresses.items[r->at].host != NULL &&
+				socket_undelivered(&r->socket) >= sent;
 		*again = e != ENOMEM && !request_needs_connection(req) &&
 			 (sent == 0 || may_repeat(req)) &&
-			 (e != ETIMEDOUT || r->addresses.count > 1);
+			 (e != ETIMEDOUT || r->addresses.count > 1 ||
+			  r->is_cut_off);
 		if (e == ETIMEDOUT && sent == r->out.len)
 			r->transport.hung = server_name(r);
 		r->transport.was_reset = e == ECONNRESET || e == EPIPE;
@@ -339,7 +380,8 @@ static int round_trip(struct remote *r, const struct request *req,
 /* An older server has done nothing, because it does not know that field. */
 static bool refuses(const struct reply *reply, const char *message)
 {
-	return reply->code == KV_EDATA && strcmp(reply->message, message) == 0;
+	return reply->code == KV_EDATA &&
+	       slice_has_prefix(slice_str(reply->message), slice_str(message));
 }
 
 /* The same, and again without interim replies if the server has none. */
@@ -348,10 +390,16 @@ static int exchange(struct remote *r, const struct request *req,
 {
 	int code = round_trip(r, req, deadline_ms, reply, again);
 
-	if (code != 0 || !refuses(reply, "unknown field 'progress'") ||
-	    r->socket.fd < 0 || !json_request_drop_progress(&r->out))
+	if (code != 0)
 		return code;
-	r->lacks_progress = true;
+	if (refuses(reply, "unknown field 'progress'"))
+		r->lacks_progress = true;
+	else if (refuses(reply, "'progress' is not allowed"))
+		r->limits_progress = true;
+	else
+		return 0;
+	if (r->socket.fd < 0 || !json_request_drop_progress(&r->out))
+		return 0;
 	*deadline_ms += req->per_tag ? req->nchanges : 0;
 	return round_trip(r, req, deadline_ms, reply, again);
 }
@@ -405,6 +453,11 @@ static int exchange_marked(struct remote *r, const struct request *req,
 	return code;
 }
 
+static uint64_t distance_ms(const struct remote *r, const struct request *req)
+{
+	return is_patient(r, req) ? (uint64_t)DIAL_TRIPS * r->rtt_ms : 0;
+}
+
 /* How much longer than others it may take. */
 static uint64_t extra_ms(const struct remote *r, const struct request *req)
 {
@@ -412,7 +465,8 @@ static uint64_t extra_ms(const struct remote *r, const struct request *req)
 
 	for (size_t i = 0; i < req->nchanges; i++)
 		elements += change_elements(&req->changes[i]);
-	return r->out.len / BYTES_PER_MS + elements / ELEMENTS_PER_MS +
+	return distance_ms(r, req) + r->out.len / BYTES_PER_MS +
+	       elements / ELEMENTS_PER_MS +
 	       (req->op == OP_DELETE ? req->nchanges / DELETES_PER_MS : 0) +
 	       (op_may_wait(req->op) ? req->wait_ms : 0) +
 	       (req->wants_progress ? MIN(tags, FIRST_TAGS) : tags);
@@ -447,6 +501,10 @@ static int ask_once(struct remote *r, const struct request *req,
 
 	for (int i = 0; i <= 1 && again && code != KV_EUNKNOWN; i++) {
 		again = false;
+		/* A firewall may have forgotten only that connection. */
+		if (i != 0 && r->is_cut_off)
+			deadline_ms = clock_monotonic_ms() + ANSWER_MS +
+				      distance_ms(r, req);
 		if (r->socket.fd < 0) {
 			code = connect_any(r, deadline_ms);
 			if (r->transport.on_demand) /* we may have started it */
@@ -540,13 +598,27 @@ static int ask_any(struct remote *r, const struct request *req,
 	}
 }
 
-/* Its time grows with the store, not with its own size. */
-static bool may_take_long(const struct request *req)
+/* Of a handle that was opened lazily. *deadline_ms moves by the time taken. */
+static int connect_first(struct remote *r, const struct request *req,
+			 uint64_t *deadline_ms)
 {
-	if (req->op == OP_DELETE || req->op == OP_BULK_SET)
-		return req->has_range || req->per_tag;
-	return req->op == OP_COUNT || req->op == OP_SCAN ||
-	       op_searches(req->op);
+	uint64_t began = clock_monotonic_ms();
+	int code;
+
+	r->is_sent =
+		request_traits(req)->reads_only && r->out.len < SHORT_BYTES;
+	code = connect_any(r, *deadline_ms);
+	r->is_sent &= code == 0;
+	*deadline_ms += clock_monotonic_ms() - began;
+	return code;
+}
+
+static bool asks_for_progress(const struct remote *r, const struct request *req)
+{
+	if (r->lacks_progress || request_traits(req)->local ||
+	    req->op == OP_CLUSTER)
+		return false;
+	return !r->limits_progress || may_take_long(req);
 }
 
 static int remote_ask(struct transport *t, const struct request *req,
@@ -563,7 +635,7 @@ static int remote_ask(struct transport *t, const struct request *req,
 	}
 	t->hung = NULL;
 	t->was_reset = false;
-	named.wants_progress = may_take_long(req) && !r->lacks_progress;
+	named.wants_progress = asks_for_progress(r, req);
 	buf_clear(&r->in); /* the reply before lived in it until now */
 	buf_trim(&r->in, BUFFER_KEPT);
 	buf_clear(&r->out);
@@ -573,6 +645,8 @@ static int remote_ask(struct transport *t, const struct request *req,
 	/* Between requests a server says nothing. */
 	if (r->socket.fd >= 0 && socket_is_stale(&r->socket))
 		disconnect(r);
+	if (r->is_unopened && (code = connect_first(r, req, &deadline_ms)) != 0)
+		return code;
 	deadline_ms += extra_ms(r, &named);
 	r->timeout_ms = time_left(deadline_ms);
 	if (r->socket.fd < 0 && request_needs_connection(req))
@@ -649,11 +723,12 @@ int remote_open_list(struct transport **out, struct address_list *list,
 		code = err_sys(ENOMEM, "cannot open '%s'", server_name(r));
 		goto fail;
 	}
-	code = connect_any(r, deadline_ms);
+	r->is_unopened = true;
+	code = deadline_ms != 0 ? connect_any(r, deadline_ms) : 0;
 	if (code != 0)
 		goto fail;
 	r->transport.on_demand =
-		r->addresses.count == 1 &&
+		r->addresses.count == 1 && !r->is_unopened &&
 		autostart_adopt(&r->addresses.items[r->at], r->socket.fd);
 	*out = &r->transport;
 	return 0;

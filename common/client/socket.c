@@ -9,8 +9,11 @@
 #include "tls/tls.h"
 
 #include <errno.h>
+#include <linux/sockios.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -215,6 +218,23 @@ bool socket_is_stale(struct socket *s)
 		n = recv(s->fd, &c, 1, MSG_PEEK | MSG_DONTWAIT);
 	buf_release(&said);
 	return n >= 0 || (errno != EAGAIN && errno != EINTR);
+}
+
+unsigned socket_rtt_ms(const struct socket *s)
+{
+	struct tcp_info info;
+	socklen_t len = sizeof(info);
+
+	return getsockopt(s->fd, IPPROTO_TCP, TCP_INFO, &info, &len) == 0
+		       ? info.tcpi_rtt / 1000
+		       : 0;
+}
+
+size_t socket_undelivered(const struct socket *s)
+{
+	int n;
+
+	return ioctl(s->fd, SIOCOUTQ, &n) == 0 ? (size_t)n : 0;
 }
 
 /* The host's number, of either family; its length is 0 for a Unix socket. */

@@ -52,6 +52,11 @@ int socket_receive(struct socket *s, struct buf *in, uint64_t deadline_ms);
 /* Whether anything can be read, or the other side has gone. */
 bool socket_is_stale(struct socket *s);
 
+/* The kernel's estimate; 0 for a Unix socket. */
+unsigned socket_rtt_ms(const struct socket *s);
+/* Bytes in the send queue. */
+size_t socket_undelivered(const struct socket *s);
+
 /* Whether what is said can be read on the way to another machine. */
 bool socket_is_exposed(const struct socket *s);
 

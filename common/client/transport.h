@@ -50,6 +50,8 @@ struct transport {
 	const char *hung;
 	/* Prepares this or another transport for searches; see search.c. */
 	int (*add_index)(struct transport *t);
+	/* The timeout is not the user's, and yields to distance and load. */
+	bool is_patient;
 	bool on_demand; /* it has met such a server; see failover.h */
 	bool was_reset; /* the last request's connection, by the server */
 	bool search_was_stale; /* the last one */
@@ -66,7 +68,8 @@ bool request_is_write(const struct request *req);
 /* Whether it continues a snapshot, which only one server has. */
 bool request_needs_connection(const struct request *req);
 
-/* A connection to the first server of the list ("a:1,b:2") that answers. */
+/* A connection to the first server of the list ("a:1,b:2") that answers. With
+ * a deadline of 0, the first request connects. */
 int remote_open(struct transport **out, const char *address,
 		uint64_t deadline_ms);
 

@@ -4,6 +4,7 @@
 #include "cluster/status.h"
 
 #include "base/err.h"
+#include "base/parallel.h"
 #include "client/address.h"
 #include "client/client.h"
 #include "client/dial.h"
@@ -122,9 +123,12 @@ static int ask_info(const char *address, unsigned timeout_ms, kv **db,
 {
 	struct kv_options o = {.address = address, .timeout_ms = timeout_ms};
 	struct request req = {.op = OP_INFO};
-	int r = kv_open(db, &o);
+	int r = client_open_lazily(db, &o);
 
-	return r != 0 ? r : client_ask(*db, &req, reply);
+	if (r != 0)
+		return r;
+	client_be_patient(*db);
+	return client_ask(*db, &req, reply);
 }
 
 bool status_is_refusal(int code)
@@ -175,36 +179,56 @@ static void take_reply(struct cluster_status *status, struct node_status *node,
 			      : NODE_OTHER;
 }
 
-/* Also which members it knows; none if it does not say. */
-static void ask_node(struct cluster_status *status, struct node_status *node,
-		     struct cluster_identity *known, unsigned timeout_ms)
-{
+/* The question to one node. */
+struct inquiry {
+	struct node_status *node;
+	unsigned timeout_ms; /* 0: it is over */
+	kv *db;
 	struct reply reply;
-	kv *db = NULL;
-	int r;
+	int code;
+	char error[ERR_TEXT_MAX];
+};
 
-	*known = (struct cluster_identity){0};
+static void inquire(void *arg, size_t i)
+{
+	struct inquiry *q = (struct inquiry *)arg + i;
+	struct node_status *node = q->node;
+
+	if (q->timeout_ms == 0)
+		return;
 	strlcpy(node->via, node->address, sizeof(node->via));
 	do {
-		kv_close(db);
-		db = NULL;
-		r = ask_info(node->via, timeout_ms, &db, &reply);
-	} while (status_switch_to_tls(r, node->via, sizeof(node->via)));
-	if (r == 0) {
-		take_reply(status, node, known, &reply);
+		kv_close(q->db);
+		q->db = NULL;
+		q->code = ask_info(node->via, q->timeout_ms, &q->db, &q->reply);
+	} while (status_switch_to_tls(q->code, node->via, sizeof(node->via)));
+	node->refuses = q->code != 0 && status_is_refusal(q->code);
+	strlcpy(q->error, err_text(), sizeof(q->error));
+	q->timeout_ms = 0;
+}
+
+/* Also which members it knows; none if it does not say. */
+static void end_inquiry(struct cluster_status *status, struct inquiry *q,
+			struct cluster_identity *known)
+{
+	struct node_status *node = q->node;
+
+	*known = (struct cluster_identity){0};
+	if (q->code == 0) {
+		take_reply(status, node, known, &q->reply);
 	} else {
+		err_set(q->code, "%s", q->error);
 		node->via[0] = '\0';
-		if (tls_error_is_expiry(err_text()))
+		if (tls_error_is_expiry(q->error))
 			status->expired = node;
-		node->refuses = status_is_refusal(r);
-		node->state = r == KV_EUNREACHABLE && !node->refuses
+		node->state = q->code == KV_EUNREACHABLE && !node->refuses
 				      ? NODE_DOWN
 				      : NODE_SILENT;
 		if (node->refuses || status->refusal[0] == '\0')
-			strlcpy(status->refusal, err_text(),
+			strlcpy(status->refusal, q->error,
 				sizeof(status->refusal));
 	}
-	kv_close(db);
+	kv_close(q->db);
 }
 
 /* In "n1=ok|n2=unreachable"; empty if the name is missing. */
@@ -253,6 +277,27 @@ bool status_take_report(struct node_status *node, const struct reply *witness)
 	node->committed = take_number(find_line(witness, "commit_index"));
 	node->applied = node->quorum ? node->committed : 0;
 	return true;
+}
+
+/* A lost packet must not make a node seem down. So one that the others report
+ * to be up is asked once more. */
+static void inquire_all(struct inquiry *all, unsigned n, unsigned timeout_ms)
+{
+	bool again = false;
+
+	parallel_for(n, inquire, all);
+	for (unsigned i = 0; i < n; i++) {
+		struct node_status seen = *all[i].node;
+
+		for (unsigned k = 0; k < n && all[i].code != 0; k++)
+			if (!seen.refuses && all[k].code == 0 &&
+			    status_take_report(&seen, &all[k].reply)) {
+				all[i].timeout_ms = timeout_ms;
+				again = true;
+			}
+	}
+	if (again)
+		parallel_for(n, inquire, all);
 }
 
 /* One that accepts a connection and then says nothing probably hangs, which the
@@ -407,6 +452,7 @@ void status_gather_via(struct cluster_status *status,
 		       const char *entry, unsigned timeout_ms)
 {
 	struct cluster_identity known[MEMBERS_MAX];
+	struct inquiry inquiries[MEMBERS_MAX];
 	bool tls = false;
 
 	*status = (struct cluster_status){
@@ -424,7 +470,13 @@ void status_gather_via(struct cluster_status *status,
 		strlcpy(node->name, members->list[i].name, sizeof(node->name));
 		strlcpy(node->address, members->list[i].address,
 			sizeof(node->address));
-		ask_node(status, node, &known[i], timeout_ms);
+		inquiries[i] = (struct inquiry){node, .timeout_ms = timeout_ms};
+	}
+	inquire_all(inquiries, status->n, timeout_ms);
+	for (unsigned i = 0; i < status->n; i++) {
+		struct node_status *node = &status->nodes[i];
+
+		end_inquiry(status, &inquiries[i], &known[i]);
 		if (node->state == NODE_UP && local != NULL &&
 		    local_pid(local, &members->list[i]) != (pid_t)node->pid)
 			node->state = NODE_OTHER;
@@ -494,16 +546,32 @@ int status_members(const char *addresses, unsigned timeout_ms,
 	return r;
 }
 
-int status_check_addresses(const char *addresses, unsigned timeout_ms)
+static bool were_all_asked(const struct cluster_status *status,
+			   const struct address_list *list)
+{
+	size_t asked = 0;
+
+	for (size_t i = 0; i < list->count; i++)
+		for (unsigned k = 0; k < status->n; k++)
+			asked += status->nodes[k].state != NODE_OTHER &&
+				 strcmp(status->nodes[k].address,
+					list->items[i].text) == 0;
+	return asked == list->count;
+}
+
+int status_check_addresses(const struct cluster_status *status,
+			   const char *addresses, unsigned timeout_ms)
 {
 	struct cluster_identity first = {0}, other = {0};
 	struct address_list list;
 	const char *first_at = NULL, *solo_at = NULL;
 	int r = address_list_parse(&list, addresses);
+	bool asks;
 
 	if (r != 0)
 		return r;
-	for (size_t i = 0; r == 0 && list.count > 1 && i < list.count; i++) {
+	asks = list.count > 1 && !were_all_asked(status, &list);
+	for (size_t i = 0; r == 0 && asks && i < list.count; i++) {
 		if (ask_identity(list.items[i].text, timeout_ms, &other) != 0)
 			continue;
 		if (other.node[0] == '\0')

@@ -124,7 +124,8 @@ int status_members(const char *addresses, unsigned timeout_ms,
 
 /* KV_EUNAVAILABLE if the servers at these addresses serve two clusters, or if
  * only some of them are cluster nodes. */
-int status_check_addresses(const char *addresses, unsigned timeout_ms);
+int status_check_addresses(const struct cluster_status *status,
+			   const char *addresses, unsigned timeout_ms);
 
 /* NULL: there is none of that name. */
 const struct node_status *status_find(const struct cluster_status *status,

@@ -34,3 +34,29 @@ setup() {
 	shape 4 100 0
 	eventually kv-get -a unix:n3/kv.sock --stale-ok colour
 }
+
+@test "a waiting worker connects again when a firewall forgets it" {
+	start_nodes 1
+	on 1 kv-queue add mail: first
+	nsenter --net="${namespaces[3]:?}" kv-queue work -t 2 --wait mail: cat >sent 3>&- &
+	servers+=($!)
+	is_done() { [ "$(on 1 kv-get --count --prefix mail:)" = 0 ]; }
+	eventually is_done
+	forget 4
+	on 1 kv-queue add mail: second
+	eventually grep -q second sent
+}
+
+# bats test_tags=full
+@test "a server closes the connection of a watcher that has vanished" {
+	start_nodes 1
+	nsenter --net="${namespaces[3]:?}" kv-watch start >seen 3>&- &
+	servers+=($!)
+	eventually grep -q started seen
+	shape 0 100 100 4
+	for _ in $(seq 100); do
+		[ -n "$(on 1 ss -Htn state established)" ] || return 0
+		sleep 1
+	done
+	false
+}

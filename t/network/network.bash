@@ -62,6 +62,27 @@ packets_dropped() {
 	each_link "${1:-}" count | awk '{ n += $2 } END { printf "%.0f\n", n }'
 }
 
+# start_member N [OPTION...] - its process ID is then member_pids[N].
+start_member() {
+	setpriv --pdeathsig KILL nsenter --net="${namespaces[$1 - 1]}" \
+		kv-serve -d "n$1" --node "n$1" --members "$members" \
+		--secret-file conf/secret --users conf/users \
+		--tls-cert "conf/n$1/server.pem" --tls-key "conf/n$1/server.key" \
+		"${@:2}" 2>>"n$1.log" 3>&- &
+	servers+=($!)
+	# shellcheck disable=SC2034 # for the caller
+	member_pids[$1]=$!
+}
+
+# forget HOST - as a firewall may, drops the packets of its open connections.
+forget() {
+	local port
+
+	for port in $(on "$1" ss -Htn state established | awk '{ sub(/.*:/, "", $3); print $3 }'); do
+		each_link "$1" forget "$port" >/dev/null
+	done
+}
+
 # start_nodes N [OPTION...] - with TLS and users, as in a deployment. Clients
 # reach the cluster through KV_ADDR, on any host.
 start_nodes() {
@@ -73,12 +94,7 @@ start_nodes() {
 	export KV_ADDR=${members//n?=/tls:} KV_CA=$PWD/conf/ca.pem \
 		KV_TOKEN_FILE=$PWD/conf/admin.token
 	for n in $(seq "$1"); do
-		setpriv --pdeathsig KILL nsenter --net="${namespaces[n - 1]}" \
-			kv-serve -d "n$n" --node "n$n" --members "$members" \
-			--secret-file conf/secret --users conf/users \
-			--tls-cert "conf/n$n/server.pem" --tls-key "conf/n$n/server.key" \
-			"${@:2}" 2>>"n$n.log" 3>&- &
-		servers+=($!)
+		start_member "$n" "${@:2}"
 	done
 	eventually on 1 kv-set started yes
 	for n in $(seq "$1"); do

@@ -9,6 +9,7 @@
  * in N. Each line of input is a command, and is answered by one line:
  *
  *	link FROM TO DELAY MBIT LOSS	sets one direction; ms, Mbit/s, percent
+ *	forget FROM TO PORT		drops all packets from or to that port
  *	count FROM TO			prints bytes carried and packets dropped
  *
  * It exits at the end of its input.
@@ -21,6 +22,7 @@
 #include <poll.h>
 #include <sched.h>
 #include <stdbool.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -47,6 +49,7 @@ struct direction {
 	STAILQ_HEAD(, packet) packets;
 	double delay_ms, mbit, loss, busy_until_ms;
 	unsigned long long bytes, dropped;
+	bool forgotten[UINT16_MAX + 1];
 };
 
 static struct direction links[HOSTS_MAX + 1][HOSTS_MAX + 1];
@@ -89,12 +92,20 @@ static void create_host(int n)
 	printf("/proc/%d/fd/%d%c", getpid(), space, n == hosts ? '\n' : ' ');
 }
 
+static bool is_forgotten(const struct direction *l, const struct iphdr *ip)
+{
+	uint16_t ports[2];
+
+	memcpy(ports, (const char *)ip + (size_t)4 * ip->ihl, sizeof(ports));
+	return l->forgotten[ntohs(ports[0])] || l->forgotten[ntohs(ports[1])];
+}
+
 static void enqueue(struct direction *l, const void *data, size_t len)
 {
 	double now = now_ms();
 	struct packet *p;
 
-	if (drand48() < l->loss ||
+	if (drand48() < l->loss || is_forgotten(l, data) ||
 	    l->busy_until_ms > now + MAX(2 * l->delay_ms, QUEUE_MIN_MS)) {
 		l->dropped++;
 		return;
@@ -152,6 +163,9 @@ static void run_command(char *line)
 		l->delay_ms = take_number(&rest, 0, 1e4);
 		l->mbit = take_number(&rest, 0.001, 1e5);
 		l->loss = take_number(&rest, 0, 100) / 100;
+		puts("ok");
+	} else if (strncmp(line, "forget ", 7) == 0) {
+		l->forgotten[(int)take_number(&rest, 1, UINT16_MAX)] = true;
 		puts("ok");
 	} else if (strncmp(line, "count ", 6) == 0) {
 		printf("%llu %llu\n", l->bytes, l->dropped);

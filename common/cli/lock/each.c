@@ -147,7 +147,8 @@ static bool work(const struct each *each, kv *db, const struct guard *guard,
 		return false;
 	}
 	if (run_set_environment(each->lock) == 0) {
-		*status = run_command(command, each->where, each->lock, guard);
+		*status = run_command(command, db, each->where, each->lock,
+				      guard);
 	} else {
 		program_complain();
 		*status = STATUS_CANNOT;

@@ -208,7 +208,7 @@ static int run_one(struct holder *h, kv *db, struct client_lock *lock,
 	}
 	if (h->hold_ms != 0)
 		guard->board->hold_ms = lock_clock_ms() + h->hold_ms;
-	status = run_command(command, &h->where, lock, guard);
+	status = run_command(command, db, &h->where, lock, guard);
 	if (command->never_ran)
 		guard->board->hold_ms = 0;
 	return status;
@@ -273,7 +273,7 @@ static int run(void *arg)
 	struct command command = {.argv = h->argv, .input = -1};
 	struct guard guard;
 	struct buf holder = {0};
-	kv *db = NULL;
+	static kv *db; /* it outlives this call if the lock is lost */
 	int r = open_store(h, &db), status;
 
 	if (r == 0)
@@ -303,8 +303,8 @@ static int run(void *arg)
 			program_complain();
 			status = err_exit_status(r);
 		}
+		kv_close(db);
 	}
-	kv_close(db);
 	buf_release(&holder);
 	buf_release(&h->queue.key);
 	buf_release(&h->queue.value);

@@ -72,8 +72,9 @@ void run_signals(sigset_t *set);
 int run_set_environment(const struct client_lock *lock);
 
 /* Runs the command while the lock is held, and renews it. Returns the exit
- * status for kv-lock. Signals are blocked from then on. */
-int run_command(struct command *command, const struct kv_options *where,
+ * status for kv-lock. Signals are blocked from then on. After command.lost, a
+ * renewal may still be using `db`. */
+int run_command(struct command *command, kv *db, const struct kv_options *where,
 		const struct client_lock *lock, const struct guard *guard);
 
 /* ---- each.c ---- */

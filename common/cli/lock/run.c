@@ -33,7 +33,7 @@
 struct renewal {
 	pthread_mutex_t mutex;	  /* held while it asks */
 	bool over;		  /* of the two, one has ended */
-	struct kv_options where;  /* the thread's, as the lock */
+	kv *db;			  /* the thread's until `over` */
 	struct client_lock lock;  /* with a holder of its own */
 	_Atomic uint64_t from_ms; /* when the last good renewal was sent */
 	_Atomic bool lost;	  /* another may have the lock */
@@ -44,6 +44,7 @@ struct renewal {
 
 struct run {
 	struct command *command;
+	kv *db;
 	const struct kv_options *where;
 	const struct client_lock *lock;
 	const struct guard *guard;
@@ -105,17 +106,15 @@ static void end_renewal(struct renewal *r)
 }
 
 /* False: nobody wants that any more. */
-static bool renew_once(struct renewal *n, kv **db, int *r)
+static bool renew_once(struct renewal *n, int *r)
 {
 	bool wanted;
 
 	pthread_mutex_lock(&n->mutex);
 	wanted = !n->over;
 	*r = wanted && !n->stopped ? 0 : KV_ETIMEOUT;
-	if (*r == 0 && *db == NULL)
-		*r = kv_open(db, &n->where);
 	if (*r == 0)
-		*r = lock_renew(*db, &n->lock);
+		*r = lock_keep(n->db, &n->lock);
 	if (*r == 0)
 		extend(n, n->lock.from_ms);
 	pthread_mutex_unlock(&n->mutex);
@@ -127,20 +126,18 @@ static void *renew(void *arg)
 	struct renewal *n = arg;
 	uint64_t third = n->lock.ttl_ms / 3;
 	bool wanted = true;
-	kv *db = NULL;
 	int r = 0;
 
 	while (wanted && r != KV_ECONDITION) {
 		/* After a failure at once, almost. */
 		sleep_until(r == 0 ? n->lock.from_ms + third
 				   : lock_clock_ms() + third / 10);
-		wanted = renew_once(n, &db, &r);
+		wanted = renew_once(n, &r);
 	}
 	if (wanted) {
 		n->lost = true;
 		kill(getpid(), SIGCHLD); /* so that the other looks */
 	}
-	kv_close(db);
 	end_renewal(n);
 	return NULL;
 }
@@ -158,9 +155,7 @@ static int try_to_renew(struct run *run)
 	pthread_mutex_init(&n->mutex, NULL);
 	memcpy(n->names, lock->name.data, len);
 	memcpy(n->names + len, lock->holder.data, lock->holder.len);
-	n->where = *run->where;
-	/* One that hangs is left in time to ask another. */
-	n->where.timeout_ms = (unsigned)(lock->ttl_ms / 6);
+	n->db = run->db;
 	n->lock = *lock;
 	n->lock.name = slice_of(n->names, len);
 	n->lock.holder = slice_of(n->names + len, lock->holder.len);
@@ -412,11 +407,12 @@ int run_set_environment(const struct client_lock *lock)
 		      : 0;
 }
 
-int run_command(struct command *command, const struct kv_options *where,
+int run_command(struct command *command, kv *db, const struct kv_options *where,
 		const struct client_lock *lock, const struct guard *guard)
 {
 	struct run run = {
 		.command = command,
+		.db = db,
 		.where = where,
 		.lock = lock,
 		.guard = guard,

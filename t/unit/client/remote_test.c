@@ -240,7 +240,8 @@ static void a_value_comes_with_its_version(void)
 	CHECK_INT(version, 7);
 	kv_free(value);
 	CHECK_INT(server_stop(db), 1);
-	CHECK_STR(server.last, "{\"op\":\"get\",\"key\":\"foo\"}");
+	CHECK_STR(server.last,
+		  "{\"op\":\"get\",\"key\":\"foo\",\"progress\":true}");
 }
 
 static void a_missing_key_is_not_found(void)
@@ -387,7 +388,7 @@ static void the_first_release_gets_a_retry_without_the_mark(void)
 	       STORED);
 	db = cluster_client();
 	CHECK_INT(set(db), 0);
-	CHECK(strstr(server.last, "\"number\":1}") != NULL);
+	CHECK(strstr(server.last, "\"number\":1,\"progress\":true}") != NULL);
 	CHECK_INT(server_stop(db), 3);
 }
 
@@ -644,6 +645,22 @@ static void an_older_server_is_asked_for_progress_once(void)
 	CHECK_STR(server.last, "{\"op\":\"count\"}");
 }
 
+static void release_0_5_is_asked_for_the_progress_of_ranges_only(void)
+{
+	kv *db;
+
+	SERVER("{\"ok\":false,\"error\":\"BADREQUEST\",\"message\":"
+	       "\"'progress' is not allowed in set\"}\n",
+	       STORED, STORED, COUNTED);
+	db = client(5000);
+	CHECK_INT(set(db), 0);
+	CHECK_INT(set(db), 0);
+	CHECK(strstr(server.last, "progress") == NULL);
+	CHECK_INT(count(db), 7);
+	CHECK(strstr(server.last, "progress") != NULL);
+	CHECK_INT(server_stop(db), 4);
+}
+
 static void a_scan_goes_on_after_an_empty_page(void)
 {
 	struct kv_range two = {.limit = 2};
@@ -663,6 +680,7 @@ TEST_MAIN(T(interim_replies_restart_the_timeout),
 	  T(interim_replies_may_come_with_the_final_one),
 	  T(silence_after_an_interim_reply_times_out),
 	  T(an_older_server_is_asked_for_progress_once),
+	  T(release_0_5_is_asked_for_the_progress_of_ranges_only),
 	  T(a_scan_goes_on_after_an_empty_page),
 	  T(what_moves_may_take_longer_than_the_timeout),
 	  T(many_elements_may_take_longer_than_the_timeout),
