@@ -257,7 +257,9 @@ static bool is_urgent(const struct quorum *q)
 
 static size_t range_keys(const struct quorum *q)
 {
-	return is_urgent(q) ? BACKLOG_RANGE_KEYS : RANGE_KEYS;
+	bool catches_up = q->sweep.differs && q->sweep.brought;
+
+	return is_urgent(q) || catches_up ? BACKLOG_RANGE_KEYS : RANGE_KEYS;
 }
 
 /* Puts the question of what is in s->after..s->to, which becomes shorter if
