@@ -453,6 +453,7 @@ static int exchange_marked(struct remote *r, const struct request *req,
 	return code;
 }
 
+/* The shortest timeout that can work at this distance. */
 static uint64_t distance_ms(const struct remote *r, const struct request *req)
 {
 	return is_patient(r, req) ? (uint64_t)DIAL_TRIPS * r->rtt_ms : 0;
@@ -465,8 +466,7 @@ static uint64_t extra_ms(const struct remote *r, const struct request *req)
 
 	for (size_t i = 0; i < req->nchanges; i++)
 		elements += change_elements(&req->changes[i]);
-	return distance_ms(r, req) + r->out.len / BYTES_PER_MS +
-	       elements / ELEMENTS_PER_MS +
+	return r->out.len / BYTES_PER_MS + elements / ELEMENTS_PER_MS +
 	       (req->op == OP_DELETE ? req->nchanges / DELETES_PER_MS : 0) +
 	       (op_may_wait(req->op) ? req->wait_ms : 0) +
 	       (req->wants_progress ? MIN(tags, FIRST_TAGS) : tags);
@@ -647,6 +647,8 @@ static int remote_ask(struct transport *t, const struct request *req,
 		disconnect(r);
 	if (r->is_unopened && (code = connect_first(r, req, &deadline_ms)) != 0)
 		return code;
+	deadline_ms =
+		MAX(deadline_ms, clock_monotonic_ms() + distance_ms(r, req));
 	deadline_ms += extra_ms(r, &named);
 	r->timeout_ms = time_left(deadline_ms);
 	if (r->socket.fd < 0 && request_needs_connection(req))

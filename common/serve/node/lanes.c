@@ -100,6 +100,9 @@ void lanes_echo(struct lanes *l, const struct frame *probe, bool busy,
 	struct frame echo = {FRAME_ECHO, .probe = probe->probe};
 	char room[FRAME_HEAD_MAX];
 
+	/* A link that works in one direction only is not merely congested. */
+	if (!peer_link_is_up(l->data))
+		return;
 	echo.probe.busy = busy;
 	peer_frame_write(reply, frame_head(&echo, room), echo.body);
 	if (probe->probe.lane != LANE_DATA || l->bulk_arrived != l->bulk_sent)
