@@ -47,6 +47,7 @@ enum stage {
 struct attempt {
 	struct socket socket; /* not connected: the attempt has failed */
 	enum stage stage;
+	uint64_t stage_ms;		/* when it began */
 	short events;			/* that it waits for */
 	bool awaits_token, awaits_ping; /* their replies */
 	struct buf in;
@@ -343,6 +344,20 @@ static void give_head_start(struct race *r, uint64_t delay_ms)
 	r->next_ms = now + MIN(delay_ms, share);
 }
 
+/* At the end of each stage. */
+static void note_distance(struct race *r, struct attempt *a)
+{
+	uint64_t more_ms;
+
+	if (a->stage == STAGE_TLS && a->socket.tls != NULL)
+		a->socket.handshake_ms =
+			(unsigned)(clock_monotonic_ms() - a->stage_ms);
+	if (!r->o->allows_distance)
+		return;
+	more_ms = (uint64_t)DIAL_TRIPS * socket_rtt_ms(&a->socket);
+	r->deadline_ms = MAX(r->deadline_ms, r->o->deadline_ms + more_ms);
+}
+
 /* Takes the result of a step, and goes on until the attempt has to wait. */
 static void advance(struct race *r, struct candidate *c, struct attempt *a,
 		    int code)
@@ -350,8 +365,10 @@ static void advance(struct race *r, struct candidate *c, struct attempt *a,
 	bool has_connected = a->stage == STAGE_CONNECT && a->events == 0;
 
 	while (code == 0 && a->events == 0 && a->stage != STAGE_READY) {
+		note_distance(r, a);
 		a->stage++;
 		code = begin_stage(r, c, a);
+		a->stage_ms = clock_monotonic_ms();
 	}
 	if (code != 0) {
 		note_failure(r, c, a->stage, code);
@@ -361,12 +378,6 @@ static void advance(struct race *r, struct candidate *c, struct attempt *a,
 		r->winner = a;
 		r->chosen = c;
 	} else if (has_connected) {
-		uint64_t more_ms =
-			(uint64_t)DIAL_TRIPS * socket_rtt_ms(&a->socket);
-
-		if (r->o->allows_distance)
-			r->deadline_ms = MAX(r->deadline_ms,
-					     r->o->deadline_ms + more_ms);
 		give_head_start(r, ANSWER_DELAY_MS);
 	}
 }

@@ -17,6 +17,7 @@
 
 /* Between two tries while no server answers. */
 #define PAUSE_MS 50
+#define REDIAL_MS 1000u
 
 /* A report waits this much longer for a server that cannot start yet. */
 #define DELAY_MAX_MS 60000u
@@ -140,6 +141,18 @@ static int take_fresh(kv *db, struct client_lock *lock, uint64_t wait_ms)
 	return r;
 }
 
+/* Perhaps only the connection has died during a wait. */
+static int take_anew(kv *db, struct client_lock *lock)
+{
+	unsigned timeout_ms = client_timeout_ms(db);
+	int r;
+
+	client_set_timeout(db, timeout_ms < REDIAL_MS ? timeout_ms : REDIAL_MS);
+	r = take_fresh(db, lock, 0);
+	client_set_timeout(db, timeout_ms);
+	return r;
+}
+
 /* Whether asking again can have another result. */
 static bool may_change(const struct client_lock *lock, int r)
 {
@@ -164,6 +177,9 @@ int lock_take(kv *db, struct client_lock *lock, uint64_t wait_ms,
 		uint64_t left = until - now;
 
 		r = take_fresh(db, lock, left < step ? left : step);
+		if ((r == KV_ETIMEOUT || r == KV_EUNREACHABLE) && step != 0 &&
+		    lock_clock_ms() < until)
+			r = take_anew(db, lock);
 		if (r == KV_ECONDITION && notify) {
 			notify = false;
 			lock->on_held();
@@ -172,9 +188,6 @@ int lock_take(kv *db, struct client_lock *lock, uint64_t wait_ms,
 		    lock->queue->before_wait != NULL)
 			lock->queue->before_wait();
 		now = lock_clock_ms();
-		/* Perhaps only the connection has died during the wait. */
-		if (step != 0)
-			heard = now;
 		step = passes(r) ? 0 : longest;
 		if (!passes(r) || client_server_is_delayed(db))
 			heard = now;

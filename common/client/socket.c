@@ -14,6 +14,7 @@
 #include <netinet/tcp.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -22,6 +23,9 @@
 
 /* So much is encrypted before it is sent; and so much is read of what is. */
 #define PIECE ((size_t)64 << 10)
+
+/* A longer TLS handshake is not due to distance. */
+#define HANDSHAKE_MAX_MS 300u
 
 int socket_connect_unix(const char *path, uint64_t deadline_ms, int *fd)
 {
@@ -225,9 +229,10 @@ unsigned socket_rtt_ms(const struct socket *s)
 	struct tcp_info info;
 	socklen_t len = sizeof(info);
 
-	return getsockopt(s->fd, IPPROTO_TCP, TCP_INFO, &info, &len) == 0
-		       ? info.tcpi_rtt / 1000
-		       : 0;
+	if (getsockopt(s->fd, IPPROTO_TCP, TCP_INFO, &info, &len) != 0)
+		return 0;
+	return MAX(info.tcpi_rtt / 1000,
+		   MIN(s->handshake_ms, HANDSHAKE_MAX_MS));
 }
 
 size_t socket_undelivered(const struct socket *s)

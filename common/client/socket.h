@@ -17,9 +17,10 @@
 struct tls;
 
 struct socket {
-	int fd;		  /* -1: not connected */
-	struct tls *tls;  /* NULL: not encrypted */
-	size_t encrypted; /* bytes of which the kernel has not taken all */
+	int fd;		       /* -1: not connected */
+	struct tls *tls;       /* NULL: not encrypted */
+	size_t encrypted;      /* bytes of which the kernel has not taken all */
+	unsigned handshake_ms; /* that TLS took */
 };
 
 #define SOCKET_NONE ((struct socket){.fd = -1})
@@ -52,7 +53,7 @@ int socket_receive(struct socket *s, struct buf *in, uint64_t deadline_ms);
 /* Whether anything can be read, or the other side has gone. */
 bool socket_is_stale(struct socket *s);
 
-/* The kernel's estimate; 0 for a Unix socket. */
+/* The kernel's estimate ends at a proxy, so the TLS handshake counts too. */
 unsigned socket_rtt_ms(const struct socket *s);
 /* Bytes in the send queue. */
 size_t socket_undelivered(const struct socket *s);

@@ -84,6 +84,7 @@ static bool appears(struct key_wait *w, struct kv_options where)
 
 	where.server_only = true;
 	where.create = true;
+	where.timeout_ms = w->timeout_ms; /* the default may be extended */
 	w->has_begun = false;
 	if (w->db == NULL)
 		r = kv_open(&w->db, &where);
