@@ -121,6 +121,15 @@ void claim_add(struct claims *all, struct claim *claim)
 		LIST_INSERT_HEAD(&all->keyed, claim, next);
 }
 
+void claim_move(struct claim *claim, struct claims *to)
+{
+	if (claim->of == NULL)
+		return;
+	claim_end(claim);
+	if (claim->key != 0 && claim->kind == CLAIM_PLAIN)
+		claim_add(to, claim);
+}
+
 void claim_end_slow(struct claim *claim)
 {
 	assert(claim->of->counts[claim->kind] != 0);

@@ -63,6 +63,8 @@ static inline bool claims_admit(const struct claims *all, enum claim_mode mode,
 bool claim_is_blocked(const struct claim *claim);
 
 void claim_add(struct claims *all, struct claim *claim);
+/* Ends it, unless a queued claim may be waiting for it. */
+void claim_move(struct claim *claim, struct claims *to);
 void claim_end_slow(struct claim *claim);
 
 static inline void claim_end(struct claim *claim)

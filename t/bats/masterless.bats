@@ -549,3 +549,15 @@ has_copy() {
 		assert client.makefile('rb').read().decode() == expected
 	END
 }
+
+@test "a disconnect leaves no gap in a pipeline" {
+	start_local_cluster --mode masterless
+	/usr/bin/python3 - "$port" <<-'END'
+		import socket, sys
+		client = socket.create_connection(('127.0.0.1', sys.argv[1]), 60)
+		client.sendall(b''.join(b'SET k %d\r\n' % n for n in range(20)) + b'SET last 1\r\n')
+		client.close()
+	END
+	has_all() { [ "$(redis-cli -p "$port" mget k last | xargs)" = '19 1' ]; }
+	eventually has_all
+}

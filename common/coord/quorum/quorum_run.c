@@ -435,11 +435,7 @@ void quorum_start_queued(struct quorum *q)
 			continue;
 		quorum_move(q, op, OP_STATES);
 		op->began_ms = q->now;
-		/* Its connection's claims have ended, but not its requests. */
-		if (request_presence(req) == CLIENT_GONE)
-			quorum_fail(q, op, KV_EUNAVAILABLE,
-				    "the client has disconnected");
-		else if (reads_first(req))
+		if (reads_first(req))
 			read_keys(q, op, req, false);
 		else
 			advance(q, op, NULL);

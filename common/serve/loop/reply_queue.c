@@ -37,6 +37,7 @@ void reply_pool_init(struct reply_pool *pool)
 {
 	TAILQ_INIT(&pool->free);
 	pool->nfree = 0;
+	pool->orphans = (struct claims){0};
 	pool->timings = NULL;
 }
 
@@ -125,7 +126,7 @@ void reply_queue_release(struct reply_queue *q)
 		}
 		TAILQ_REMOVE(&q->slots, slot, link);
 		q->count--;
-		claim_end(&slot->claim);
+		claim_move(&slot->claim, &q->pool->orphans);
 		slot->queue = NULL;
 		slot->presence = CLIENT_GONE;
 	}

@@ -36,6 +36,7 @@ TAILQ_HEAD(reply_slots, reply_slot);
 struct reply_pool {
 	struct reply_slots free;
 	size_t nfree;
+	struct claims orphans;	 /* keep their order after a disconnect */
 	struct timings *timings; /* of replies that are taken; NULL: none */
 };
 
