@@ -13,6 +13,11 @@
 /* A pre-vote, a vote, the first entry, and the request itself. */
 #define PATIENCE_TRIPS 4u
 
+/* The copy of a heartbeat names an index that no log has. Its refusal confirms
+ * the leader and is otherwise ignored. An acknowledgement that overtook earlier
+ * replies would make the leader send entries again. */
+#define BEYOND_LOG (UINT64_C(1) << 60)
+
 struct link_meter *primary_meter(const struct primary *p, uint64_t id)
 {
 	return p->events.meter(p->events.arg, id);
@@ -78,6 +83,13 @@ void primary_mind_links(struct primary *p)
 		p->steps.moved_ms = p->now;
 }
 
+static bool may_overtake(const struct raft_message *m)
+{
+	if (m->kind == RAFT_APPEND_REPLY)
+		return m->asked == BEYOND_LOG;
+	return m->count == 0 && !m->learner;
+}
+
 void primary_expedite(struct primary *p, const struct member *to,
 		      const struct raft_message *m)
 {
@@ -85,16 +97,19 @@ void primary_expedite(struct primary *p, const struct member *to,
 	struct buf *wire = &p->messages.wire;
 	struct raft_message copy;
 
-	if (m->count != 0 || !link_is_alive(meter, p->now) ||
-	    (!link_is_congested(meter, p->now) &&
+	if (!may_overtake(m) || !link_is_alive(meter, p->now) ||
+	    (m->kind != RAFT_APPEND_REPLY &&
+	     !link_is_congested(meter, p->now) &&
 	     raft_silence_ms(p->core.raft, to->id) <
 		     primary_election_ms(p) / 4))
 		return;
 	copy = *m;
-	/* It would be refused for the entries that it overtakes. Every log
-	 * matches at index 0, and nothing is committed by that. */
-	if (m->kind == RAFT_APPEND)
-		copy.index = copy.index_term = 0;
+	if (m->kind == RAFT_APPEND || m->kind == RAFT_SNAPSHOT) {
+		copy.kind = RAFT_APPEND;
+		copy.index = BEYOND_LOG;
+		copy.index_term = m->term;
+		copy.nchanges = 0;
+	}
 	buf_clear(wire);
 	buf_append_char(wire, FRAME_RAFT);
 	raft_wire_put(wire, &copy);

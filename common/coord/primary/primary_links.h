@@ -15,8 +15,8 @@ unsigned primary_election_ms(const struct primary *p);
 /* How long a request waits for a leader. */
 uint64_t primary_patience_ms(const struct primary *p);
 
-/* Sends a copy on the control connection, if the message has no entries and may
- * be held up. */
+/* Sends a copy on the control connection, if it is a heartbeat or a vote that
+ * may be held up. */
 void primary_expedite(struct primary *p, const struct member *to,
 		      const struct raft_message *m);
 
