@@ -247,6 +247,7 @@ void quorum_adopt_members(struct quorum *q)
 		primary_committed_members(g->primary, &index);
 	uint64_t id = primary_id(g->primary, &dir_id);
 	bool usable = may_use(g, index);
+	struct peer_disks known;
 
 	if ((index == g->list || !usable) && id == g->id && dir_id == g->dir_id)
 		return;
@@ -254,6 +255,7 @@ void quorum_adopt_members(struct quorum *q)
 		index = 0;
 	if (index == 0) /* those that the node was started with */
 		list = &none;
+	known = quorum_peer_disks(q);
 	quorum_job_cancel(q);
 	quorum_inbox_clear(&q->inbox);
 	quorum_forget_peers(&q->links);
@@ -272,7 +274,7 @@ void quorum_adopt_members(struct quorum *q)
 	g->started_ms = q->now;
 	q->requests.last_tag = 0; /* it may write under another number */
 	quorum_mind_purged(q);
-	quorum_recall_peers(q);
+	quorum_recall_peers(q, &known);
 	quorum_sweep_restart(q);
 	quorum_restart_rounds(q);
 	quorum_restart_stores(q);

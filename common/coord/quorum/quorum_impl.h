@@ -603,8 +603,13 @@ void quorum_tags_stored(struct tag_clock *tags, struct store *store);
 MUST_CHECK int quorum_remember(struct quorum *q);
 /* The disk has got further: how far, in writes that were ever made here. */
 void quorum_count_durable(struct durability *disk, struct store *store);
-/* What was written down of the other members. */
-void quorum_recall_peers(struct quorum *q);
+/* What the members have reported of their disks; not all of it is saved yet. */
+struct peer_disks {
+	uint64_t disk[MEMBERS_MAX], durable[MEMBERS_MAX];
+};
+struct peer_disks quorum_peer_disks(const struct quorum *q);
+/* For a new list of members: from that, and from what was saved. */
+void quorum_recall_peers(struct quorum *q, const struct peer_disks *known);
 /* Some member may not get so many items. */
 void quorum_note_missed(struct quorum *q, uint64_t items);
 /* Items that somebody lacks, as far as this node knows: its damaged ones, too.

@@ -97,22 +97,37 @@ int quorum_remember(struct quorum *q)
 	return store_register_put(q->store, &c, 1);
 }
 
-void quorum_recall_peers(struct quorum *q)
+struct peer_disks quorum_peer_disks(const struct quorum *q)
 {
-	const struct members *m = &q->group.members;
-	struct register_item item;
-	size_t at = 8 * STATE_NUMBERS;
+	struct peer_disks known = {0};
 
+	for (unsigned i = 0; i < q->group.members.n; i++) {
+		known.disk[i] = disk_of(&q->group.members.list[i]);
+		known.durable[i] = q->links.peers[i].durable;
+	}
+	return known;
+}
+
+static void recall_peer(struct quorum *q, uint64_t disk, uint64_t durable)
+{
+	for (unsigned i = 0; i < q->group.members.n && disk != 0; i++)
+		if (disk_of(&q->group.members.list[i]) == disk &&
+		    durable > q->links.peers[i].durable)
+			q->links.peers[i].durable = durable;
+}
+
+void quorum_recall_peers(struct quorum *q, const struct peer_disks *known)
+{
+	struct register_item item;
+
+	for (unsigned i = 0; i < MEMBERS_MAX; i++)
+		recall_peer(q, known->disk[i], known->durable[i]);
 	if (store_register_get(q->store, slice_str(QUORUM_STATE_KEY), &item) !=
 	    0)
 		return;
-	for (; at + 16 <= item.value.len; at += 16)
-		for (unsigned i = 0; i < m->n; i++)
-			if (disk_of(&m->list[i]) != 0 &&
-			    disk_of(&m->list[i]) ==
-				    get_le64(item.value.data + at))
-				q->links.peers[i].durable =
-					get_le64(item.value.data + at + 8);
+	for (size_t at = 8 * STATE_NUMBERS; at + 16 <= item.value.len; at += 16)
+		recall_peer(q, get_le64(item.value.data + at),
+			    get_le64(item.value.data + at + 8));
 }
 
 int quorum_open_tags(struct quorum *q)

@@ -400,7 +400,35 @@ static void large_values_are_read_in_steps_but_as_of_one_time(void)
 	finish();
 }
 
-TEST_MAIN(T(large_values_are_replaced_in_a_job),
+static void a_new_member_list_keeps_what_peers_have_confirmed(void)
+{
+	struct quorum *q;
+	unsigned down, here;
+	uint64_t list, durable;
+
+	begin_masterless(3);
+	sim_run_ms(net, 5000);
+	here = leader();
+	down = here % 3 + 1;
+	q = sim_quorum(net, here);
+	q->links.told_ms = q->now; /* nothing saves it meanwhile */
+	q->sweep.next_ms = q->now + 500;
+	CHECK_INT(outcome(begin_batch(here, OP_BULK_SET, 2)), 0);
+	sim_run_ms(net, 20);
+	sim_crash(net, down, SIM_KILL);
+	while (sim_now_us(net) % 3 == 0) /* or the address would be the same */
+		sim_run_ms(net, 1);
+	list = q->group.list;
+	durable = q->links.peers[down - 1].durable;
+	CHECK_INT(outcome(sim_order(net, here, CLUSTER_UPDATE, down)), 0);
+	sim_run_ms(net, 20);
+	CHECK(q->group.list != list && durable != 0);
+	CHECK_INT(q->links.peers[down - 1].durable, durable);
+	finish();
+}
+
+TEST_MAIN(T(a_new_member_list_keeps_what_peers_have_confirmed),
+	  T(large_values_are_replaced_in_a_job),
 	  T(large_values_are_read_in_steps_but_as_of_one_time),
 	  T(a_retried_prefix_deletion_repairs_the_tombstones_it_skips),
 	  T(info_overtakes_a_large_batch_on_every_node),
