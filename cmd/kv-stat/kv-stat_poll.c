@@ -4,9 +4,9 @@
 #include "kv-stat_parts.h"
 
 #include "base/clock.h"
-#include "base/parallel.h"
 #include "client/identity.h"
 #include "client/open.h"
+#include "cluster/parallel.h"
 #include "cluster/status.h"
 #include "fs/ballast.h"
 

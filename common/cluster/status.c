@@ -4,11 +4,11 @@
 #include "cluster/status.h"
 
 #include "base/err.h"
-#include "base/parallel.h"
 #include "client/address.h"
 #include "client/client.h"
 #include "client/dial.h"
 #include "client/identity.h"
+#include "cluster/parallel.h"
 
 #include <bsd/string.h>
 #include <limits.h>

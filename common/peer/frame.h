@@ -34,7 +34,7 @@
  *		draws half of the cluster ID at random (peer/members.h); nodes
  *		report their state (FRAME_HEALTH); a node's syncs may overlap
  *	9	the member list, kv.raft and hellos have the founding
- *		(coord/primary/primary_founding.h); nodes echo probes
+ *		(coord/primary/primary_founding.c); nodes echo probes
  *		(peer/link_meter.h) and announce writes (QUORUM_WRITING)
  */
 #ifndef BASE_FRAME_H

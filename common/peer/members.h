@@ -37,7 +37,7 @@ struct member {
 	char address[MEMBER_ADDRESS_MAX + 1];
 };
 
-/* See coord/primary/primary_founding.h. Either field is 0 if it is unknown. */
+/* See coord/primary/primary_founding.c. Either field is 0 if it is unknown. */
 struct founding {
 	uint64_t id;
 	uint64_t time_ms; /* by the wall clock, or FOUNDED_LONG_AGO */

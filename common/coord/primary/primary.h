@@ -41,7 +41,7 @@
  * never votes, says so in its log and in info, and waits for repair.
  *
  * If all first members return empty, they found a second cluster; see
- * primary_founding.h.
+ * primary_founding.c.
  *
  * An old copy of a directory has the directory id of the original, but not its
  * files' identity, or else not what others remember (primary_state.h,

@@ -1,5 +1,25 @@
 /*
- * primary_founding.c - see primary_founding.h.
+ * primary_founding.c - keeps two foundings of a cluster apart.
+ *
+ * Nodes that all start without their volumes cannot know that their cluster
+ * exists, so they found it again. The two logs then have the same node IDs,
+ * terms and indexes, and Raft would take them for one.
+ *
+ * So the first leader draws an identity, and writes it into the member list
+ * with the time. A cluster that began before PROTOCOL_FOUNDING draws one when
+ * it reaches that protocol. Each node copies the committed identity to kv.raft
+ * and sends it in its hello, and nodes of different foundings get no link. If
+ * either has no identity yet, their directory IDs separate them.
+ *
+ * If the other founding counts on this node too, one of the two is wrong.
+ * Unless its own is known to be older, the node is contested: it refuses
+ * requests and links while the other keeps connecting. If the other is known to
+ * be older, that lasts until the same peer returns without a conflict, or until
+ * a restart. Nothing is saved, because clocks can be wrong.
+ *
+ * A founder that is dialled by a node which it had added earlier needs no
+ * clock. It is superseded: it keeps its store, but from then on is a member of
+ * that cluster that has lost its data.
  */
 #include "coord/primary/primary_impl.h"
 

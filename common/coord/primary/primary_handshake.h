@@ -52,4 +52,26 @@ void primary_remember(struct primary *p, const struct raft_message *m);
  * may not have had the time: until then it votes for nobody. */
 bool primary_hears_out(const struct primary *p);
 
+/* ---- primary_founding.c ---- */
+
+struct rivalry {
+	uint64_t contested_ms; /* until then */
+	char elder[MEMBER_NAME_MAX +
+		   1];	     /* a peer of an older founding, or "" */
+	uint64_t created_ms; /* of this node's store; 0: unknown */
+	unsigned link_epoch; /* see primary_link_epoch() */
+};
+
+/* For a cluster that begins now; zeros if a member's release has none. */
+struct founding primary_draw_founding(const struct primary *p);
+/* As much of this node's as it knows. */
+struct founding primary_founding(const struct primary *p);
+/* Saves a committed identity. A leader proposes one if there is none. */
+void primary_record_founding(struct primary *p);
+/* Whether a log of its founding lists this directory as a voter. */
+bool primary_is_logged_voter(const struct primary *p);
+/* KV_ECONDITION if the peer is of another founding, unless that has now
+ * superseded this node. KV_EUNAVAILABLE if this node is contested. */
+int primary_check_founding(struct primary *p, const struct peer_hello *hello);
+
 #endif

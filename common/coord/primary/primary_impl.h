@@ -10,7 +10,7 @@
  *	primary_steps.h		long work on the store, in steps
  *	primary_members.h	who takes part, by name; who may vote
  *	primary_handshake.h	who was met, and what was promised
- *	primary_founding.h	two foundings of one cluster
+ *	primary_founding.c	two foundings of one cluster
  *	primary_requests.h	requests: carried out here, elsewhere, or later
  *	primary_snapshot.h	snapshots, in and out
  *	primary_admin.h		admin commands, and what a leader does by itself
@@ -33,10 +33,8 @@
 #include "coord/locks.h"
 #include "coord/primary/primary_admin.h"
 #include "coord/primary/primary_core.h"
-#include "coord/primary/primary_founding.h"
 #include "coord/primary/primary_handshake.h"
 #include "coord/primary/primary_heal.h"
-#include "coord/primary/primary_links.h"
 #include "coord/primary/primary_members.h"
 #include "coord/primary/primary_messages.h"
 #include "coord/primary/primary_pieces.h"
@@ -90,7 +88,7 @@ struct primary {
 	struct store *store; /* NULL while another one takes its place */
 	struct primary_state state;
 	uint64_t now;
-	unsigned rtt_ms; /* see primary_links.h */
+	unsigned rtt_ms; /* see primary_links.c */
 	uint64_t measured_ms;
 	uint64_t started_ms;
 	uint64_t founding_ms; /* until when: see primary_is_founding() */

@@ -1,5 +1,6 @@
 /*
- * primary_links.c - see primary_links.h.
+ * primary_links.c - adapts a Raft node to its links (peer/link_meter.h):
+ * timeouts follow the round-trip time, and heartbeats and votes overtake data.
  */
 #include "coord/primary/primary_impl.h"
 

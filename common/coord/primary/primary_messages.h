@@ -56,4 +56,19 @@ static inline void messages_forget(struct messages *m)
 }
 void messages_release(struct messages *m);
 
+/* ---- primary_links.c ---- */
+
+struct link_meter *primary_meter(const struct primary *p, uint64_t id);
+/* With each tick. */
+void primary_mind_links(struct primary *p);
+
+unsigned primary_election_ms(const struct primary *p);
+/* How long a request waits for a leader. */
+uint64_t primary_patience_ms(const struct primary *p);
+
+/* Sends a copy on the control connection, if it is a heartbeat or a vote that
+ * may be held up. */
+void primary_expedite(struct primary *p, const struct member *to,
+		      const struct raft_message *m);
+
 #endif

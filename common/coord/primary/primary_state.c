@@ -25,13 +25,13 @@
  * The directory and the file are named by what no copy of them has: inode
  * number and time of making. The file is a new one each time, so that an older
  * text of it, put back in whatever way, names a file that is gone. Where a copy
- * can have both, primary_stamp.h detects it.
+ * can have both, stamp.h detects it.
  */
 #include "coord/primary/primary_state.h"
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "coord/primary/primary_stamp.h"
+#include "fs/stamp.h"
 #include "store/directory.h"
 
 #include <endian.h>
@@ -316,9 +316,9 @@ static uint64_t state_version(const struct primary_state *state)
 /* The stamp comes first, for an old one may be a copy and match the text. */
 static bool stamp_pulse(struct fs *fs, const char *path, const char *text)
 {
-	if (primary_stamp_prepare(fs, path, pulse_version(text), false) != 0)
+	if (stamp_prepare(fs, path, pulse_version(text), false) != 0)
 		return false;
-	primary_stamp_commit(fs, path);
+	stamp_commit(fs, path);
 	return true;
 }
 
@@ -375,7 +375,7 @@ static bool check_pulse(struct fs *fs, const char *dir,
 	       sscanf(text, PULSE_TEXT, &inode, &made, &node, &origin, &version,
 		      &sum) >= 2 &&
 	       fs_identify(fs, path, &itself) == 0;
-	copied = told && primary_stamp_is_copy(fs, path, pulse_version(text));
+	copied = told && stamp_is_copy(fs, path, pulse_version(text));
 	free(path);
 	*held = (struct primary_holdings){node, origin, version};
 	if (sum != sum_of(held))
@@ -398,7 +398,7 @@ static int check_place(struct primary_state *state, struct fs *fs,
 	state->on_disk = state_version(state);
 	if (!(check_pulse(fs, dir, &state->held) &&
 	      fs_same(&there, &state->dir) && fs_same(&itself, &state->file) &&
-	      !primary_stamp_is_copy(fs, path, state->on_disk)) &&
+	      !stamp_is_copy(fs, path, state->on_disk)) &&
 	    state->loss == PRIMARY_SOUND)
 		state->loss = PRIMARY_COPIED;
 	return 0;
@@ -462,8 +462,8 @@ static int replace(struct primary_state *state, struct fs *fs, const char *dir,
 	stamped = needs_generation(fs, dir, &state->file) ||
 		  fs_inode(fs, dir).subvolume != 0;
 	if (r == 0 && stamped) {
-		primary_stamp_recover(fs, path, state->on_disk);
-		r = primary_stamp_prepare(fs, path, state_version(state), true);
+		stamp_recover(fs, path, state->on_disk);
+		r = stamp_prepare(fs, path, state_version(state), true);
 	}
 	buf_init(&text);
 	write_twice(state, &text);
@@ -476,7 +476,7 @@ static int replace(struct primary_state *state, struct fs *fs, const char *dir,
 	if (r == 0)
 		state->on_disk = state_version(state);
 	if (r == 0 && stamped)
-		primary_stamp_commit(fs, path);
+		stamp_commit(fs, path);
 	buf_release(&text);
 	return r;
 }

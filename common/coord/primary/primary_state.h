@@ -50,7 +50,7 @@ struct primary_state {
 	/* The directory and kv.raft itself, as they were when it was written.
 	 */
 	struct fs_identity dir, file;
-	uint64_t on_disk; /* the version of kv.raft, for primary_stamp.h */
+	uint64_t on_disk;	      /* the version of kv.raft, for stamp.h */
 	struct primary_holdings held; /* as kv.pulse has it */
 	/* One of its two texts was not as it was written, first at this offset;
 	 * the next save puts that right. */
@@ -76,7 +76,7 @@ bool primary_state_has_pulse(struct fs *fs, const char *dir);
 
 /* A founder begins as soon as it knows the directories of all founders, and
  * only being superseded undoes that. Its store is intact, but belongs to the
- * second cluster; see primary_founding.h. */
+ * second cluster; see primary_founding.c. */
 static inline bool primary_state_is_superseded(
 	const struct primary_state *state)
 {

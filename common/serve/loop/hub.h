@@ -123,7 +123,7 @@ enum session_list_id {
 	SESSIONS_WATCHED, /* wait for their clients */
 	SESSIONS_EXCESS,  /* past max_clients, oldest first */
 	SESSIONS_PATIENT, /* may get interim replies */
-	SESSIONS_UNACKED, /* see vanished.h */
+	SESSIONS_UNACKED, /* see vanished.c */
 	SESSION_LISTS
 };
 

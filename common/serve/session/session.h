@@ -198,4 +198,9 @@ static inline bool session_may_reply(const struct session *s)
  * connections. */
 void clients_init(struct hub *hub);
 
+/* ---- vanished.c ---- */
+
+/* Something is sent to a client on another machine. */
+void vanished_watch(struct session *s);
+
 #endif

@@ -17,7 +17,6 @@
 #include "serve/session/blocked.h"
 #include "serve/session/excess.h"
 #include "serve/session/follower.h"
-#include "serve/session/vanished.h"
 #include "tls/tls.h"
 
 #include <assert.h>

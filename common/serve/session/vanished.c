@@ -1,7 +1,10 @@
 /*
- * vanished.c - see vanished.h.
+ * vanished.c - closes the connections of clients that acknowledge nothing.
+ *
+ * TCP keepalive finds only idle ones. TCP_USER_TIMEOUT would also disconnect a
+ * client that is alive and does not read.
  */
-#include "serve/session/vanished.h"
+#include "serve/session/session.h"
 
 #include <linux/sockios.h>
 #include <netinet/tcp.h>

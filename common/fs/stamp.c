@@ -1,11 +1,11 @@
 /*
- * primary_stamp.c - see primary_stamp.h. A stamp is one line:
+ * stamp.c - see stamp.h. A stamp is one line:
  *
  *	kv-stamp 1 VERSION GENERATION SUBVOLUME SUM
  *
  * Each field has 16 hexadecimal digits; SUM is the XXH64 of all before it.
  */
-#include "coord/primary/primary_stamp.h"
+#include "fs/stamp.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -37,8 +37,8 @@ static void encode(char text[STAMP_LEN + 1], uint64_t version,
 		 (uint64_t)XXH64(text, FIELD_AT(3), 0));
 }
 
-int primary_stamp_prepare(struct fs *fs, const char *path, uint64_t version,
-			  bool durable)
+int stamp_prepare(struct fs *fs, const char *path, uint64_t version,
+		  bool durable)
 {
 	char name[PATH_MAX], text[STAMP_LEN + 1];
 	struct file *f;
@@ -59,7 +59,7 @@ int primary_stamp_prepare(struct fs *fs, const char *path, uint64_t version,
 	return r;
 }
 
-void primary_stamp_commit(struct fs *fs, const char *path)
+void stamp_commit(struct fs *fs, const char *path)
 {
 	char from[PATH_MAX], to[PATH_MAX];
 
@@ -81,14 +81,14 @@ static bool read_stamp(struct fs *fs, const char *name, uint64_t version,
 	return strcmp(text, expected) == 0;
 }
 
-void primary_stamp_recover(struct fs *fs, const char *path, uint64_t version)
+void stamp_recover(struct fs *fs, const char *path, uint64_t version)
 {
 	struct fs_inode inode;
 	char name[PATH_MAX];
 
 	if (make_name(name, path, PREPARED) &&
 	    read_stamp(fs, name, version, &inode))
-		primary_stamp_commit(fs, path);
+		stamp_commit(fs, path);
 }
 
 /* An attribute counts only if it was available both then and now. */
@@ -112,7 +112,7 @@ static bool was_copied(struct fs *fs, const char *path, const char *suffix,
 		differs(then.subvolume, now.subvolume));
 }
 
-bool primary_stamp_is_copy(struct fs *fs, const char *path, uint64_t version)
+bool stamp_is_copy(struct fs *fs, const char *path, uint64_t version)
 {
 	return was_copied(fs, path, COMMITTED, version) ||
 	       was_copied(fs, path, PREPARED, version);

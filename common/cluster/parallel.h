@@ -1,8 +1,8 @@
 /*
  * parallel.h - runs a few calls that mostly wait at the same time.
  */
-#ifndef BASE_PARALLEL_H
-#define BASE_PARALLEL_H
+#ifndef CLUSTER_PARALLEL_H
+#define CLUSTER_PARALLEL_H
 
 #include <stddef.h>
 

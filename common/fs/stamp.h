@@ -1,5 +1,5 @@
 /*
- * primary_stamp.h - detects copies of kv.raft and kv.pulse that have the
+ * stamp.h - detects copies of kv.raft and kv.pulse that have the
  * original's fs_identity: btrfs snapshots, and restores into a reused inode on
  * a file system without birth times.
  *
@@ -12,23 +12,23 @@
  * To replace FILE: prepare the stamp, replace FILE, commit the stamp. At every
  * point in between, the version on disk has a stamp.
  */
-#ifndef REPLICA_PRIMARY_STAMP_H
-#define REPLICA_PRIMARY_STAMP_H
+#ifndef FS_STAMP_H
+#define FS_STAMP_H
 
 #include "fs/fs.h"
 
 /* Writes PATH.stamp.tmp, and syncs it if `durable`. 0 or -errno. */
-MUST_CHECK int primary_stamp_prepare(struct fs *fs, const char *path,
-				     uint64_t version, bool durable);
+MUST_CHECK int stamp_prepare(struct fs *fs, const char *path, uint64_t version,
+			     bool durable);
 
 /* Makes it PATH.stamp. If that fails, the prepared stamp remains in effect. */
-void primary_stamp_commit(struct fs *fs, const char *path);
+void stamp_commit(struct fs *fs, const char *path);
 
 /* Completes a commit that a crash interrupted; `version` is the one on disk.
  * Without it, the next prepare would delete that version's only stamp. */
-void primary_stamp_recover(struct fs *fs, const char *path, uint64_t version);
+void stamp_recover(struct fs *fs, const char *path, uint64_t version);
 
 /* Whether a stamp proves that this version of the file is a copy. */
-bool primary_stamp_is_copy(struct fs *fs, const char *path, uint64_t version);
+bool stamp_is_copy(struct fs *fs, const char *path, uint64_t version);
 
 #endif

@@ -1,7 +1,7 @@
 /*
  * parallel.c - see parallel.h.
  */
-#include "base/parallel.h"
+#include "cluster/parallel.h"
 
 #include "base/thread.h"
 
