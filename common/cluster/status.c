@@ -289,6 +289,7 @@ static void inquire_all(struct inquiry *all, unsigned n, unsigned timeout_ms)
 	for (unsigned i = 0; i < n; i++) {
 		struct node_status seen = *all[i].node;
 
+		again |= all[i].code == KV_ETIMEOUT;
 		for (unsigned k = 0; k < n && all[i].code != 0; k++)
 			if (!seen.refuses && all[k].code == 0 &&
 			    status_take_report(&seen, &all[k].reply)) {
@@ -296,8 +297,13 @@ static void inquire_all(struct inquiry *all, unsigned n, unsigned timeout_ms)
 				again = true;
 			}
 	}
-	if (again)
-		parallel_for(n, inquire, all);
+	if (!again)
+		return;
+	parallel_for(n, inquire, all);
+	/* By now the others may have noticed that it is gone. */
+	for (unsigned i = 0; i < n; i++)
+		all[i].timeout_ms = all[i].code == 0 ? timeout_ms : 0;
+	parallel_for(n, inquire, all);
 }
 
 /* One that accepts a connection and then says nothing probably hangs, which the
