@@ -1,5 +1,6 @@
 /*
- * node_impl.h - the state of a node, shared by node.c and node_facts.c.
+ * node_impl.h - the state of a node, shared by node.c, node_links.c and
+ * node_facts.c.
  */
 #ifndef SERVE_NODE_IMPL_H
 #define SERVE_NODE_IMPL_H
@@ -56,6 +57,28 @@ struct node {
 	char cut[MEMBERS_MAX * (MEMBER_NAME_MAX + 1) + 2];
 };
 
+#define node_say(node, ...) \
+	log_printf((node)->host.log, (node)->host.log_arg, __VA_ARGS__)
+
+void node_log(void *node, const char *line);
+
+/* ---- node_links.c ---- */
+
+/* Sets the callbacks that concern links. Their argument is the node. */
+void node_link_events(struct replica_events *events);
+/* After a turn: redials if the coordinator wants that, and reports losses. */
+void node_renew_links(struct node *node);
+/* Returns when the next probe is due. */
+uint64_t node_probe_links(struct node *node, uint64_t now);
+/* A peer that reads what is sent to it counts as heard. */
+void node_hear_links(struct node *node);
+void node_flush_links(struct node *node);
+void node_close_links(struct node *node);
+/* To one member, or with 0 to all. */
+void node_send_notice(void *node, uint64_t to, const struct frame *frame);
+
+struct lanes *node_find_lanes(struct node *node,
+			      const char *name); /* or NULL */
 /* The link that this node dials to that member, or NULL. */
 struct peer_link *node_find_link(struct node *node, const char *name);
 
