@@ -17,9 +17,8 @@
 #include <string.h>
 #include <sys/param.h>
 
-/* How long after its start a node listens before it votes. Links are made
- * within some milliseconds; where one cannot be, an election takes longer than
- * this. */
+/* After its first handshake, a node waits this long for the others before it
+ * votes. However distant they are, their links come up at about that time. */
 #define HEAR_OUT_MS 300u
 
 /* A leader repeats its protocol this often, because frames may be lost. */
@@ -146,7 +145,7 @@ bool primary_hears_out(const struct primary *p)
 {
 	const struct members *list = primary_members(p);
 
-	if (p->now >= p->started_ms + HEAR_OUT_MS)
+	if (p->now >= p->handshakes.first_ms + HEAR_OUT_MS)
 		return false;
 	for (unsigned i = 0; i < list->n; i++)
 		if (list->list[i].voter && list->list[i].id != p->state.id &&
@@ -161,6 +160,8 @@ static void note_handshake(struct primary *p, const struct peer_hello *hello)
 {
 	struct handshake *m = find_handshake(p, hello->name);
 
+	if (p->handshakes.first_ms == 0)
+		p->handshakes.first_ms = p->now;
 	if (m == NULL)
 		m = add_handshake(p, hello->name);
 	/* What a former bearer of the directory said does not count. */

@@ -21,6 +21,7 @@ struct handshake {
 struct handshakes {
 	struct handshake list[MEMBERS_MAX];
 	unsigned n;
+	uint64_t first_ms;    /* 0: there was none */
 	unsigned announced;   /* the highest protocol that a leader has */
 	uint64_t announce_ms; /* when this node, if it leads, announces its own
 			       */
