@@ -6,6 +6,8 @@
 #include "cli/database.h"
 #include "cli/options.h"
 #include "cli/program.h"
+#include "client/client.h"
+#include "client/transport.h"
 
 #define USAGE                                                              \
 	"usage: kv-ls [options] [PREFIX]\n"                                \
@@ -17,6 +19,8 @@
 struct job {
 	struct kv_options where;
 	struct database database;
+	const char *separators;
+	kv *db, *snapshot; /* see client_bypass() */
 	struct level level;
 	struct listing listing;
 };
@@ -32,7 +36,7 @@ static void add_options(struct options *o, struct job *job)
 		{"limit", 'n', "N", "at most N names", .number = &l->limit,
 		 .min = 1},
 		{"separators", 's', "CHARS", "split keys at these (:/)",
-		 .text = &job->level.separators},
+		 .text = &job->separators},
 		{"exact", 0, NULL, "read every key instead of a sample",
 		 .given = &job->level.exact},
 		{"json", 'j', NULL, "print one JSON object per line",
@@ -66,23 +70,42 @@ static int check_options(struct job *job, const struct options *o)
 			       "--json and --null are mutually exclusive");
 	r = database_range(&job->database, &range);
 	job->level.prefix = range.prefix;
+	job->level.separators = slice_str(job->separators);
 	job->level.database_0 = database_is_0(&job->database);
 	job->listing.hidden = range.prefix.len - prefix.len;
 	return r;
 }
 
+static int ask(void *source, const struct request *req, struct reply *reply)
+{
+	struct job *job = source;
+
+	if (job->snapshot == NULL) {
+		int r = client_ask(job->db, req, reply);
+
+		if (r != 0 || req->op != OP_SCAN || req->samples ||
+		    !client_page_begins_snapshot(req, reply))
+			return r;
+		job->snapshot = client_bypass(job->db);
+	}
+	return job->snapshot != NULL ? client_ask(job->snapshot, req, reply)
+				     : 0;
+}
+
 static int list(struct job *job)
 {
 	struct listing *l = &job->listing;
-	kv *db = NULL;
-	int r = kv_open(&db, &job->where);
+	int r = client_open_lazily(&job->db, &job->where);
 
 	/* A slow reader must not keep the directory locked. */
-	if (r == 0 && client_is_embedded(db))
+	if (r == 0 && client_is_embedded(job->db))
 		out_hold(l->out);
+	else if (r == 0)
+		job->level.delegates = !client_transport(job->db)->on_demand;
 	if (r == 0)
-		r = level_read(db, &job->level);
-	kv_close(db);
+		r = level_read(&job->level);
+	kv_close(job->snapshot);
+	kv_close(job->db);
 	if (r == KV_EDATA && strstr(err_text(), "'sizes'") != NULL)
 		r = err_set(KV_EPROTO, "the server is too old: upgrade it");
 	r = listing_end(l, r);
@@ -99,7 +122,9 @@ int main(int argc, char **argv)
 	struct out out;
 	struct job job = {
 		.where.read_only = true,
-		.level = {.separators = ":/",
+		.separators = ":/",
+		.level = {.ask = ask,
+			  .source = &job,
 			  .fn = listing_add,
 			  .arg = &job.listing},
 		.listing.out = &out,

@@ -23,7 +23,7 @@ static const struct {
 } columns[COLUMNS] = {{"TYPE", -7},    {"KEYS", 9}, {"BYTES", 6},
 		      {"ELEMENTS", 8}, {"TTL", 7},  {"VERSION", 9}};
 
-static const char *type_of(const struct entry *e)
+static const char *type_of(const struct level_entry *e)
 {
 	if (e->is_folder)
 		return "folder";
@@ -31,14 +31,14 @@ static const char *type_of(const struct entry *e)
 }
 
 /* Rounded up, as long as the key is listed. */
-static uint64_t seconds_left(const struct entry *e)
+static uint64_t seconds_left(const struct level_entry *e)
 {
 	uint64_t now = clock_wall_ms();
 
 	return e->expires_ms > now ? (e->expires_ms - now + 999) / 1000 : 1;
 }
 
-static void print_json(struct buf *out, const struct entry *e,
+static void print_json(struct buf *out, const struct level_entry *e,
 		       struct slice name)
 {
 	size_t start = out->len;
@@ -81,7 +81,7 @@ static void print_number(const struct listing *l, enum column c, uint64_t n)
 	print_cell(l, c, n != 0 ? text : "-");
 }
 
-static void print_line(const struct listing *l, const struct entry *e,
+static void print_line(const struct listing *l, const struct level_entry *e,
 		       struct slice name)
 {
 	char bytes[1 + HUMAN_MAX] = "~";
@@ -108,7 +108,7 @@ static void print_line(const struct listing *l, const struct entry *e,
 	buf_append_char(out, l->null ? '\0' : '\n');
 }
 
-static int print(struct listing *l, const struct entry *e)
+static int print(struct listing *l, const struct level_entry *e)
 {
 	struct slice name = slice_from(e->name, l->hidden);
 	char text[KEY_TEXT_MAX];
@@ -129,7 +129,7 @@ static int print(struct listing *l, const struct entry *e)
 
 static int compare(const void *left, const void *right)
 {
-	const struct entry *a = left, *b = right;
+	const struct level_entry *a = left, *b = right;
 
 	if (a->summary.bytes != b->summary.bytes)
 		return a->summary.bytes > b->summary.bytes ? -1 : 1;
@@ -148,7 +148,7 @@ static void keep_largest(struct listing *l, size_t n)
 	}
 }
 
-static int keep(struct listing *l, const struct entry *e)
+static int keep(struct listing *l, const struct level_entry *e)
 {
 	char *name;
 
@@ -176,7 +176,7 @@ static int keep(struct listing *l, const struct entry *e)
 	return 0;
 }
 
-int listing_add(void *listing, const struct entry *e)
+int listing_add(void *listing, const struct level_entry *e)
 {
 	struct listing *l = listing;
 

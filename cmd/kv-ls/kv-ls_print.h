@@ -4,7 +4,7 @@
 #ifndef CMD_KV_LS_PRINT_H
 #define CMD_KV_LS_PRINT_H
 
-#include "kv-ls_level.h"
+#include "ops/level.h"
 
 #include "cli/out.h"
 
@@ -21,14 +21,14 @@ struct listing {
 	uint64_t printed;
 	bool has_damage;
 	struct kept {
-		struct entry entry;
+		struct level_entry entry;
 		char *name;
 	} * kept; /* to be sorted */
 	size_t nkept, cap, kept_bytes;
 };
 
 /* For struct level. */
-int listing_add(void *listing, const struct entry *e);
+int listing_add(void *listing, const struct level_entry *e);
 
 /* Frees what is kept, and prints it if `result` is 0. */
 int listing_end(struct listing *l, int result);

@@ -113,8 +113,8 @@ int retry_jobs(kv *db, const struct client_queue *queue, char *const *keys,
 	int r = 0;
 
 	if (keys[0] == NULL)
-		r = client_scan(db, &all, SCAN_DAMAGED, note_key, retry_page,
-				&t);
+		r = client_scan(db, &all, SCAN_DAMAGED | SCAN_INTERLEAVED,
+				note_key, retry_page, &t);
 	for (; r == 0 && *keys != NULL; keys++)
 		r = retry_one(&t, slice_str(*keys));
 	buf_release(&t.name);

@@ -69,13 +69,14 @@ bool client_server_is_delayed(const kv *db);
  * of fn other than 0 ends it and is returned. fn must not use the kv. Items
  * that are damaged are left out, and the scan is KV_EDAMAGED in the end.
  * A collection comes as its parts (types/part.h), one item each.
- * `after_page`, unless NULL, is called after the items of each page; it may use
- * the kv, and ends the scan like fn.
+ * `after_page`, unless NULL, is called after the items of each page, and ends
+ * the scan like fn. After the first page, it may use the kv.
  */
 enum scan_flag {
 	SCAN_EXACT = 1,	     /* see request.exact_deadlines */
 	SCAN_DATABASE_0 = 2, /* items of the other databases are left out */
 	SCAN_DAMAGED = 4,    /* damaged items are passed on, and are no error */
+	SCAN_INTERLEAVED = 8, /* `after_page` may use the kv after any page */
 };
 typedef int client_item_fn(void *arg, const struct item *item);
 int client_scan(kv *db, const struct range *range, unsigned flags,

@@ -178,6 +178,8 @@ static int scan(kv *db, const struct range *range, const struct scan *s,
 	while (r == 0 && more) {
 		req.cursor = buf_slice(&cursor);
 		req.range.limit = sends_limit ? left : 0;
+		req.reads_ahead = cursor.len != 0 && !sends_limit &&
+				  (s->flags & SCAN_INTERLEAVED) == 0;
 		r = s->strings_only ? client_ask(db, &req, &reply)
 				    : client_ask_any_type(db, &req, &reply);
 		if (r == 0 && snapshot == NULL && cursor.len == 0 &&

@@ -23,7 +23,8 @@
  * follows_progress().
  *
  * A page of a scan is a read too. But if it continues a snapshot, which lives
- * in the server that began it, it is never asked for on another connection.
+ * in the server that began it, it is never asked for on another connection. A
+ * distant server is asked for the following pages in advance.
  */
 #include "client/transport.h"
 
@@ -62,11 +63,16 @@ static const struct backoff pauses = {.next_ms = 10, .max_ms = 160};
  * interim replies needs that only until the first. */
 #define FIRST_TAGS 2000u
 
-/* How often whoever watches is told how things stand. */
+/* Between two calls of transport.watch. */
 #define WATCH_MS 100u
 
 /* A shorter request leaves at once, and is replicated at once. */
 #define SHORT_BYTES 8192u
+
+/* Pages that are requested in advance, from this round-trip time on. They fill
+ * the largest default TCP window. */
+#define AHEAD_PAGES 8u
+#define AHEAD_RTT_MS 5u
 
 #define CLIENT_BYTES 16u
 
@@ -78,14 +84,17 @@ struct remote {
 	struct cluster_identity cluster; /* with several addresses */
 	struct buf out;
 	struct buf in;
-	size_t used;	      /* of `in`: interim replies that were handled */
+	size_t used;	      /* of `in`: replies that were handled */
 	uint64_t timeout_ms;  /* of the request, on all nodes together */
 	bool lacks_progress;  /* a server has refused request.wants_progress */
 	bool limits_progress; /* it accepts that only if may_take_long() */
 	bool is_unopened;     /* it has not tried to connect yet */
-	bool is_sent;	      /* the request, while connecting */
+	bool is_sent;	      /* the request, in advance or while connecting */
 	bool is_cut_off;      /* the last request was never acknowledged */
 	unsigned rtt_ms;      /* of the last connection */
+	unsigned ahead;	      /* unread replies to requests for CURSOR_NEXT */
+	bool has_next_page;   /* the first of them continues the last reply */
+	bool lacks_next;      /* a server has refused CURSOR_NEXT */
 	struct arena *arena;
 	/* Who writes, and how many writes there were; with several addresses.
 	 */
@@ -96,6 +105,7 @@ struct remote {
 static void disconnect(struct remote *r)
 {
 	socket_close(&r->socket);
+	r->ahead = 0;
 }
 
 static const char *server_name(const struct remote *r)
@@ -191,7 +201,7 @@ static bool follows_progress(const struct remote *r, const struct request *req)
 
 /* Waits for events on the socket: 0, or ETIMEDOUT, or another errno. The time
  * until a request or reply moves on is added to *deadline_ms. `sent` is for
- * whoever watches. */
+ * transport.watch. */
 static int await(struct remote *r, short events, uint64_t *deadline_ms,
 		 size_t sent)
 {
@@ -307,6 +317,43 @@ static int receive_reply(struct remote *r, const struct request *req,
 	return e;
 }
 
+/* Keeps AHEAD_PAGES requests for further pages under way. 0 or errno. */
+static int ask_ahead(struct remote *r, const struct request *req,
+		     uint64_t deadline_ms)
+{
+	struct request next = *req;
+	struct buf lines = {0};
+	size_t sent;
+	int e;
+
+	if (r->rtt_ms < AHEAD_RTT_MS || r->lacks_next || r->lacks_progress ||
+	    r->out.len >= SHORT_BYTES)
+		return 0;
+	next.cursor = slice_str(CURSOR_NEXT);
+	for (; r->ahead < AHEAD_PAGES; r->ahead++)
+		json_request_write(&lines, &next, now_for(req));
+	e = buf_failed(&lines) ? ENOMEM
+			       : socket_send(&r->socket, buf_slice(&lines),
+					     deadline_ms, &sent);
+	buf_release(&lines);
+	return e;
+}
+
+/* Empties the input, with the pages that nobody wants any more. 0 or errno. */
+static int discard_replies(struct remote *r, uint64_t *deadline_ms)
+{
+	static const struct request scan = {.op = OP_SCAN};
+	struct reply reply;
+	int e = 0, code;
+
+	for (; r->ahead != 0 && e == 0; r->ahead--)
+		e = receive_reply(r, &scan, deadline_ms, &reply, &code);
+	buf_clear(&r->in);
+	buf_trim(&r->in, BUFFER_KEPT);
+	r->used = 0;
+	return e;
+}
+
 /* Says what an exchange that failed with `e` means to the one who asked. */
 static int no_reply(struct remote *r, const struct request *req, int e,
 		    bool sent)
@@ -340,11 +387,12 @@ static int round_trip(struct remote *r, const struct request *req,
 		      uint64_t *deadline_ms, struct reply *reply, bool *again)
 {
 	size_t sent = r->is_sent ? r->out.len : 0;
-	int e = send_line(r, deadline_ms, &sent), code = 0;
+	int e = r->is_sent ? 0 : discard_replies(r, deadline_ms), code = 0;
 
-	if (!r->is_sent)
-		buf_clear(&r->in);
-	r->used = 0;
+	if (e == 0)
+		e = send_line(r, deadline_ms, &sent);
+	if (e == 0 && req->reads_ahead)
+		e = ask_ahead(r, req, *deadline_ms);
 	r->is_sent = false;
 	/* A server that refuses a request half-way says why before it goes. */
 	if (e == 0 || e == EPIPE || e == ECONNRESET) {
@@ -367,6 +415,8 @@ static int round_trip(struct remote *r, const struct request *req,
 		leave_node(r);
 		return code;
 	}
+	r->has_next_page = code == 0 && req->reads_ahead && reply->code == 0 &&
+			   reply->cursor.len != 0;
 	if (sent < r->out.len || code != 0)
 		disconnect(r);
 	if (code != 0 && request_is_write(req))
@@ -384,7 +434,7 @@ static bool refuses(const struct reply *reply, const char *message)
 	       slice_has_prefix(slice_str(reply->message), slice_str(message));
 }
 
-/* The same, and again without interim replies if the server has none. */
+/* The same, and again without what an older server lacks. */
 static int exchange(struct remote *r, const struct request *req,
 		    uint64_t *deadline_ms, struct reply *reply, bool *again)
 {
@@ -392,6 +442,10 @@ static int exchange(struct remote *r, const struct request *req,
 
 	if (code != 0)
 		return code;
+	if (r->ahead != 0 && refuses(reply, "invalid scan cursor")) {
+		r->lacks_next = true;
+		return round_trip(r, req, deadline_ms, reply, again);
+	}
 	if (refuses(reply, "unknown field 'progress'"))
 		r->lacks_progress = true;
 	else if (refuses(reply, "'progress' is not allowed"))
@@ -636,14 +690,15 @@ static int remote_ask(struct transport *t, const struct request *req,
 	t->hung = NULL;
 	t->was_reset = false;
 	named.wants_progress = asks_for_progress(r, req);
-	buf_clear(&r->in); /* the reply before lived in it until now */
-	buf_trim(&r->in, BUFFER_KEPT);
 	buf_clear(&r->out);
 	json_request_write(&r->out, &named, now_for(req));
 	if (buf_failed(&r->out))
 		return err_sys(ENOMEM, "cannot build the request");
-	/* Between requests a server says nothing. */
-	if (r->socket.fd >= 0 && socket_is_stale(&r->socket))
+	r->is_sent = r->ahead != 0 && r->has_next_page && req->reads_ahead;
+	if (r->is_sent)
+		r->ahead--;
+	else if (discard_replies(r, &deadline_ms) != 0 ||
+		 (r->socket.fd >= 0 && socket_is_stale(&r->socket)))
 		disconnect(r);
 	if (r->is_unopened && (code = connect_first(r, req, &deadline_ms)) != 0)
 		return code;

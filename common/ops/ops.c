@@ -361,6 +361,16 @@ static int command(struct txn *t, const struct request *req,
 	return r;
 }
 
+/* Folders are added up only where that needs no scan of all their values. */
+static int op_any_scan(struct txn *t, const struct request *req,
+		       struct reply *reply)
+{
+	return req->separators.len != 0 &&
+			       (t->ops->nth != NULL || t->lists_sizes)
+		       ? op_scan_level(t, req, reply)
+		       : op_scan(t, req, reply);
+}
+
 #define WRITES_BLINDLY                                    \
 	{                                                 \
 		.tells_nothing = true, .writes_all = true \
@@ -377,7 +387,7 @@ const struct operation operations[] = {
 	[OP_APPEND] = {append, REACH_KEYS, WRITES_BLINDLY},
 	[OP_PUSH] = {op_push, REACH_ALL, {0}},
 	[OP_TOUCH] = {touch, REACH_KEYS, WRITES_BLINDLY},
-	[OP_SCAN] = {op_scan, REACH_RANGE, {.reads_only = true}},
+	[OP_SCAN] = {op_any_scan, REACH_RANGE, {.reads_only = true}},
 	[OP_COUNT] = {count, REACH_RANGE, {.reads_only = true}},
 	[OP_LOCK] = {op_lock, REACH_KEYS, {.repeats = true}},
 	[OP_UNLOCK] = {op_unlock, REACH_KEYS, {.repeats = true}},

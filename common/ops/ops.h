@@ -136,6 +136,8 @@ struct slice push_key(struct slice made, size_t i, size_t n, char *key);
 /* reply.made is the key, or what the keys of several jobs begin with. */
 int op_push(struct txn *t, const struct request *req, struct reply *reply);
 int op_scan(struct txn *t, const struct request *req, struct reply *reply);
+int op_scan_level(struct txn *t, const struct request *req,
+		  struct reply *reply);
 int op_search(struct txn *t, const struct request *req, struct reply *reply);
 int op_info(struct txn *t, const struct request *req, struct reply *reply);
 

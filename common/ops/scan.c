@@ -239,6 +239,8 @@ static bool add_summary(struct page *p, struct item *item)
 	struct exporter x;
 	struct part part;
 
+	if (item->summary)
+		return admit(p);
 	if (item->typed && item_part(item, &part)) {
 		m.summary = (struct value_summary){part.type,
 						   .elements = part.count};

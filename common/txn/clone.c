@@ -65,6 +65,8 @@ static void copy_slices(struct copier *c, struct clone *clone)
 		copy_bytes(c, &req->changes[i].value);
 		copy_bytes(c, &req->changes[i].vector);
 	}
+	if (req->op == OP_SCAN)
+		copy_bytes(c, &req->separators);
 	if (req->op == OP_TAKE)
 		copy_bytes(c, &req->job.dead);
 	if (req->op == OP_CLUSTER) {

@@ -181,6 +181,9 @@ struct range {
 #define REQUEST_PAGE_MAX ((size_t)1 << 20)
 #define REQUEST_REPLY_MAX ((size_t)256 << 20)
 
+/* Stands for the cursor that the connection's previous scan has returned. */
+#define CURSOR_NEXT "next"
+
 /* The state of the connection that a request came on. */
 enum presence {
 	CLIENT_CONNECTED,
@@ -312,8 +315,9 @@ struct request {
 
 	/* The other arguments. Only those of `op` may be read. */
 	union {
-		int64_t by;			   /* OP_ADD */
-		uint64_t floor;			   /* OP_RAISE_FLOOR */
+		int64_t by;		 /* OP_ADD */
+		struct slice separators; /* OP_SCAN: see ops/level.h */
+		uint64_t floor;		 /* OP_RAISE_FLOOR */
 		const struct search_query *search; /* OP_SEARCH_...: query.h */
 		struct cluster_order order;	   /* OP_CLUSTER */
 		struct {			   /* OP_PING */
@@ -365,6 +369,9 @@ struct request {
 	/* A scan returns items with `summary`; and spreads its limit evenly
 	 * over the range, where keys can be found by rank. */
 	bool wants_sizes, samples;
+	/* It continues the client's last scan, with the cursor of its
+	 * reply. More such pages will follow, and may be fetched in advance. */
+	bool reads_ahead;
 	/* Info returns histograms and the slow log instead. */
 	bool wants_timings;
 	/* The client accepts interim replies: see task_progress(). */

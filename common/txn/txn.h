@@ -155,6 +155,7 @@ struct txn {
 	bool wrong_type;  /* see txn_refuse_type() */
 	bool indivisible; /* it has several operations */
 	bool keys_only;	  /* txn_here() may leave the value out */
+	bool lists_sizes; /* txn_here() may return a summary instead */
 	bool existence_only; /* a lookup may leave all but `found` out */
 	/* A scan of subkeys would show a record that lookups do not. */
 	bool must_not_scan;

@@ -53,6 +53,7 @@ struct value_summary {
 	bool estimated;	   /* `bytes`, from the first part of a collection */
 	uint64_t bytes;	   /* of the value and its vector, or of the elements */
 	uint64_t elements; /* of a collection */
+	uint64_t keys;	   /* if it is a folder's: see ops/level.h */
 };
 
 /* Zeros for any other item. */

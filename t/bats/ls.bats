@@ -46,6 +46,46 @@ check_top_level() {
 	done
 }
 
+# Folders of many sizes, with plain keys between them.
+mixed_records() {
+	awk 'BEGIN { for (f = 1; f <= 150; f++) {
+		printf "f%d\tplain\n", f
+		for (k = 0; k <= f * f * 37 % 400; k++) printf "f%d/%d\tabc\n", f, k
+	} }'
+}
+
+@test "servers add up folders to the same totals as a client" {
+	mixed_records | kv-set --bulk
+	kv-ls --exact >expected
+	unset KV_DIR
+	for mode in raft masterless; do
+		mixed_records | kv-cluster run --mode $mode -- sh -ec '
+			kv-set --bulk
+			for a in $(echo "$KV_ADDR" | tr , " "); do
+				kv-ls -a "$a"
+			done' 3>&- >listed
+		tr -d '~' <listed | diff - <(cat expected expected expected)
+	done
+}
+
+@test "a scan with separators returns folders, and pages can be pipelined" {
+	unset KV_DIR
+	start_server
+	records | kv-set --bulk
+	scan='{"op":"scan","sizes":true,"separators":":/","limit":200'
+	next=$scan',"cursor":"next"}'
+	seq -f $'c%g\t1' 500 | kv-set --bulk
+	send_lines "$KV_ADDR" "$scan}" "$next" "$next" "$next" "$next" "$next" >replies
+	assert_equal "$(jq -r '.items[]?.key' replies | grep -c ^c)" 500
+	assert_equal "$(jq -sc '[.[].items[]? | select(.key[:1] != "c")] | group_by(.key) |
+		map([.[0].key, .[0].type, (map(.keys) | add)])' replies)" \
+		'[["a/","folder",2],["b","string",null],["user:","folder",10000],["zz:","folder",1]]'
+	run -0 tail -n 1 replies
+	assert_output --partial 'no scan of this connection has a next page'
+	run -0 send_lines "$KV_ADDR" "$scan"',"reverse":true}' "$scan"',"cursor":"s1.0"}'
+	refute_output --partial '"ok":true'
+}
+
 @test "the sample covers the whole folder" {
 	seq 10000 29999 |
 		awk '{ printf "k:%d\t%0*d\n", $1, $1 < 20000 ? 1 : 199, 0 }' |
@@ -93,10 +133,15 @@ check_top_level() {
 	kv-set a 'the first value'
 	kv-set b 2
 	kv-set c 3
+	kv-set d:1 'the second value'
+	kv-set d:2 5
 	unset KV_DIR
 	start_server
 	flip_text s 'the first value'
 	run -65 kv-ls -l
 	assert_line --regexp $'^damaged\t.*\ta$'
 	assert_line --regexp $'^string\t.*\tc$'
+	flip_text s 'the second value'
+	run -65 kv-ls d
+	assert_line $'2\t1\td:'
 }

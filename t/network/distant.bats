@@ -36,3 +36,47 @@ use_from_afar() {
 	shape 250 100 0 4
 	on 4 kv-lock --ttl 3 deploy sleep 4
 }
+
+# Each node is asked for pages in advance.
+read_pages_from_afar() {
+	local node
+
+	seq -f 'k%06g' 12000 | awk '{ printf "%s\t%0300d\n", $1, NR }' | on 1 kv-set --bulk
+	on 1 kv-get -d n1 --prefix '' --json | jq -c 'del(.version)' >near
+	on 1 kv-ls -d n1 >listed
+	shape 20 1000 0 4
+	for node in ${KV_ADDR//,/ }; do
+		on 4 kv-get -a "$node" --prefix '' --json | jq -c 'del(.version)' | cmp - near
+		on 4 kv-ls -a "$node" | cmp - listed
+	done
+}
+
+@test "a distant client gets each page once, also when it meets a collection" {
+	start_nodes 3
+	echo '{"key":"k009000h","type":"hash","value":{"f":"1"}}' | on 1 kv-set -b -j
+	read_pages_from_afar
+}
+
+@test "a distant client gets each page of a masterless cluster once" {
+	start_nodes 3 --mode masterless
+	read_pages_from_afar
+}
+
+# start_proxy HOST TARGET - on port 7401.
+start_proxy() {
+	setpriv --pdeathsig KILL nsenter --net="${namespaces[$1 - 1]:?}" \
+		socat TCP-LISTEN:7401,fork,nodelay "TCP:$2,nodelay" 3>&- &
+	servers+=($!)
+}
+
+# bats test_tags=full
+@test "a client behind a local proxy notices that the server is distant" {
+	start_nodes 1
+	start_proxy 1 192.0.2.4:7401
+	start_proxy 4 192.0.2.1:7400
+	KV_ADDR=tls:192.0.2.1:7401
+	eventually on 1 kv-get started
+	shape 150 10 0
+	on 1 kv-cluster status
+	on 1 kv-lock --ttl 4 deploy sleep 5
+}

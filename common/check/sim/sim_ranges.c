@@ -17,7 +17,8 @@
 static const struct quorum_limits limits = {.page_bytes = 64,
 					    .parcel_bytes = 256,
 					    .delete_keys = 5,
-					    .expiry_keys = 1};
+					    .expiry_keys = 1,
+					    .range_keys = 8};
 
 /* Prefixes that are left behind make every scan longer. */
 #define GENERATIONS 12u

@@ -718,7 +718,7 @@ static void release(struct quorum *q)
 	quorum_drop_tails(&q->requests);
 	quorum_group_close(&q->group);
 	quorum_fail_lock_replies(q);
-	quorum_sweep_release(&q->sweep);
+	quorum_ranges_release(&q->sweep.ranges);
 	buf_release(&q->expiry.cursor);
 	buf_release(&q->stored.unsynced);
 	driver_release(&q->requests.driver);
@@ -829,7 +829,7 @@ int quorum_new(struct quorum **out, struct store *store,
 		q->options.patience_ms = PATIENCE_MS;
 	q->limits = (struct quorum_limits){
 		QUORUM_PAGE_BYTES, .parcel_bytes = QUORUM_PARCEL_BYTES,
-		QUORUM_DELETE_KEYS, QUORUM_EXPIRY_KEYS};
+		QUORUM_DELETE_KEYS, QUORUM_EXPIRY_KEYS, QUORUM_RANGE_KEYS};
 	q->events = *events;
 	q->store = store;
 	q->disk.written = q->disk.half = q->disk.on_disk =

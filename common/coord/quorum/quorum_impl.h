@@ -16,6 +16,7 @@
  *	quorum_pages.c	 ranges
  *	quorum_search.c	 searches, on a node that has all acknowledged writes
  *	quorum_sweep.h	 nodes are compared, and deletions forgotten
+ *	quorum_ranges.h	 the ranges of one such pass
  *	quorum_expiry.c	 expired keys are deleted
  *	quorum_cold.c	 items that are not in the page cache are fetched first
  *	quorum_info.c	 what a node says of itself
@@ -31,7 +32,6 @@
 #ifndef REPLICA_QUORUM_IMPL_H
 #define REPLICA_QUORUM_IMPL_H
 
-#include "base/algo/hash_index.h"
 #include "base/arena.h"
 #include "base/err.h"
 #include "coord/quorum/quorum.h"
@@ -51,7 +51,7 @@
 #define QUORUM_PING_MS 250u
 /* While members are busy (QUORUM_BUSY), timeouts are so much longer. */
 #define QUORUM_BUSY_MS 15000u
-/* A large write may take so much longer. */
+/* A member gets this much longer to apply and sync a large write. */
 static inline uint64_t quorum_takes_ms(size_t bytes)
 {
 	return bytes / 4096;
@@ -369,6 +369,7 @@ struct quorum_limits {
 	size_t parcel_bytes; /* a longer message is sent without a copy */
 	uint64_t delete_keys;
 	size_t expiry_keys; /* of one operation, if nothing is written */
+	size_t range_keys;  /* that anti-entropy compares at once */
 };
 
 struct quorum {
@@ -563,17 +564,6 @@ int quorum_open_tags(struct quorum *q);
  * with the tag that everything was purged up to. KV_EDAMAGED, with the tag. */
 MUST_CHECK int quorum_look(struct quorum *q, struct slice key,
 			   struct register_item *item);
-/* The batches that a message has already. Begins as zeros. */
-struct packed {
-	uint64_t *batches; /* tags, in the order in which they were found */
-	size_t n, cap;
-	struct hash_index index; /* may name places that were given up */
-	uint64_t damaged; /* the last that could not be read: not tried again */
-	size_t key_bytes; /* of their lists */
-	size_t value_bytes;
-	bool by_sweep; /* which does not wait for batch_job.fresh */
-};
-void packed_release(struct packed *packed);
 /* Appends the key's item to `out`, if there is any, and all that must not be
  * seen apart from it and is not in the same message. Nobody may be told of it
  * before *seq is durable, which is raised. KV_EDAMAGED, KV_ENOMEM; KV_ETOOBIG:

@@ -336,7 +336,7 @@ static uint32_t hash_of(const struct packed *p, uint64_t tag)
 	return hash_index_hash(&p->index, slice_of(&tag, sizeof(tag)));
 }
 
-static bool has_batch(const struct packed *p, uint64_t tag)
+bool packed_has(const struct packed *p, uint64_t tag)
 {
 	size_t probe = 0, place;
 
@@ -369,6 +369,7 @@ void packed_release(struct packed *packed)
 {
 	free(packed->batches);
 	hash_index_release(&packed->index);
+	*packed = (struct packed){0};
 }
 
 /* Queues the batch with that tag, if it is one and the message lacks it. */
@@ -380,7 +381,7 @@ static int find_batch(struct packing *p, uint64_t tag)
 	int r;
 
 	tag &= ~(uint64_t)QUORUM_ENDED;
-	if (tag == 0 || has_batch(packed, tag))
+	if (tag == 0 || packed_has(packed, tag))
 		return 0;
 	if (tag == packed->damaged)
 		return KV_EDAMAGED;
@@ -448,14 +449,13 @@ int quorum_pack(struct quorum *q, struct slice key, struct packed *packed,
 {
 	struct packing p = {.q = q, .out = out, .seq = seq, .packed = packed};
 	size_t before = out->len, batches = packed->n;
-	uint64_t tag;
-	int r;
+	/* It may come with its batch. An answer needs it in its own place. */
+	uint64_t tag =
+		packed->by_sweep ? store_register_peek(q->store, key) : 0;
+	int r = pack_batch(&p, tag);
 
-	/* It has come with its batch. An answer needs it in its own place. */
-	if (packed->by_sweep &&
-	    has_batch(packed, store_register_peek(q->store, key)))
-		return 0;
-	r = pack_key(&p, key, &tag);
+	if (r == 0 && !packed_has(packed, tag))
+		r = pack_key(&p, key, &tag);
 	if (r == 0)
 		r = pack_batch(&p, tag);
 	if (r == 0 && buf_failed(out))

@@ -32,7 +32,12 @@
 /* No scan of values starts while those under way may hold this much. */
 #define SCAN_BYTES_MAX ((size_t)8 << 20)
 
-enum page_flags { PAGE_REVERSE = 1, PAGE_VALUES = 2, PAGE_DAMAGED = 4 };
+enum page_flags {
+	PAGE_REVERSE = 1,
+	PAGE_VALUES = 2,
+	PAGE_DAMAGED = 4,
+	PAGE_SIZES = 8,
+};
 
 /* ---- what is wanted ---- */
 
@@ -181,6 +186,7 @@ struct part {
 static bool add_item(void *arg, const struct register_item *item)
 {
 	struct part *part = arg;
+	char size[8];
 	struct change c = {
 		.key = item->key,
 		.expires_ms = item->expires_ms,
@@ -195,6 +201,9 @@ static bool add_item(void *arg, const struct register_item *item)
 	if (part->flags & PAGE_VALUES) {
 		c.value = item->value;
 		c.vector = item->vector;
+	} else if (part->flags & PAGE_SIZES && !item->deleted) {
+		put_le64(size, item->value.len + item->vector.len);
+		c.value = slice_of(size, sizeof(size));
 	}
 	quorum_put_change(part->out, &c);
 	part->read += item->value.len + item->vector.len;
@@ -445,6 +454,7 @@ static unsigned flags_of(const struct quorum_op *op)
 {
 	return (op->pages->range.reverse ? PAGE_REVERSE : 0u) |
 	       (op->pages->goal.values ? PAGE_VALUES : 0u) |
+	       (op->pages->goal.sizes ? PAGE_SIZES : 0u) |
 	       (op->sent_ms >= op->began_ms + QUORUM_STORE_MS ? PAGE_DAMAGED
 							      : 0u);
 }

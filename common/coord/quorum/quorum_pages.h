@@ -28,6 +28,7 @@ struct page_goal {
 	unsigned pages; /* or this many; the range then ends early. 0: any */
 	bool counts;	/* how many keys, and not which */
 	bool values;
+	bool sizes;    /* each value is replaced by its size (8) */
 	bool is_local; /* a stale read: this node alone decides */
 	bool deletes;  /* it fails if the goal is reached before the end */
 	bool repairs; /* a key is omitted only once a majority has its tombstone

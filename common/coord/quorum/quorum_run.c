@@ -256,9 +256,10 @@ static struct page_goal goal_of(const struct quorum *q,
 		goal.keys = q->limits.delete_keys + 1;
 		goal.bytes = QUORUM_DELETE_BYTES + 1;
 	} else if (req->op == OP_SCAN) {
-		goal.values = !req->range.keys_only;
-		goal.repairs =
-			req->range.whole && !goal.values && !goal.is_local;
+		goal.sizes = x->run.txn.lists_sizes;
+		goal.values = !req->range.keys_only && !goal.sizes;
+		goal.repairs = req->range.whole && req->range.keys_only &&
+			       !goal.is_local;
 		goal.bytes = REQUEST_PAGE_MAX + 1;
 		/* With rights, other parts of the range may follow. */
 		goal.pages = req->rights == NULL ? SCAN_PAGES : 0;

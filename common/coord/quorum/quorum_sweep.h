@@ -20,7 +20,7 @@
  *   pass, after which all had the same) these are not accepted any more, as no
  *   reader needs it;
  * - the sweep itself: what it brings comes with the question that it belongs
- * to, and each question is taken once, in the order of their numbers.
+ *   to, and a range's questions are taken once, in the order of their numbers.
  *
  * If all members have the same in each range of such a pass, all deletions up
  * to `sealed` are forgotten: `purged`. From then on a node that has nothing for
@@ -29,12 +29,7 @@
 #ifndef REPLICA_QUORUM_SWEEP_H
 #define REPLICA_QUORUM_SWEEP_H
 
-#include "base/buf.h"
-#include "coord/quorum/quorum_transit.h"
-#include "peer/members.h"
-#include "txn/progress.h"
-
-struct quorum;
+#include "coord/quorum/quorum_ranges.h"
 
 enum sweep_phase { SWEEP_RESTS, SWEEP_CLOSES, SWEEP_COMPARES, SWEEP_ENDS };
 
@@ -43,8 +38,6 @@ struct sweep {
 	enum sweep_phase phase;
 	bool wanted;	   /* somebody may lack something, */
 	uint64_t up_to;	   /* with such a tag; 0: any that is known by then */
-	bool differs;	   /* the last range did: more will */
-	bool brought;	   /* somebody lacked something in this pass */
 	uint64_t next_ms;  /* no step before */
 	uint64_t began_ms; /* the pass */
 	uint64_t rest_ms;  /* when it can begin again */
@@ -60,20 +53,16 @@ struct sweep {
 	uint64_t sealed;
 	unsigned members; /* that take part */
 	unsigned odd;	  /* of these: could not be made the same */
-	struct buf after; /* the range: behind this key, */
-	struct buf to;	  /* up to this one; empty: all that follow */
-	struct buf pushes[MEMBERS_MAX]; /* for each of them, with the next */
-	uint64_t id, sent_ms;		/* question */
+	uint64_t id;	  /* of the QUORUM_CLOSE */
 	struct transit transit;
-	unsigned answered, same; /* members */
-	unsigned tries;
-	struct progress cold; /* the fetch of the next range */
+	unsigned answered; /* members */
+	struct sweep_ranges ranges;
 	unsigned
 		filled; /* had all that there was, and the list is that still */
 	/* Of each that is compared */
-	uint64_t joined;   /* the pass that it has heard of, since it started */
-	uint64_t own_seq;  /* what must be on this disk before it goes on */
-	uint64_t compared; /* the last question */
+	uint64_t joined;  /* the pass that it has heard of, since it started */
+	uint64_t own_seq; /* what must be on this disk before it goes on */
+	uint64_t compared[SWEEP_SLOTS]; /* the last questions */
 };
 
 /* After each turn's input. */
@@ -87,32 +76,13 @@ void quorum_sweep_want(struct sweep *s);
 void quorum_sweep_link_lost(struct quorum *q, unsigned member);
 /* The members have changed. */
 void quorum_sweep_restart(struct quorum *q);
-void quorum_sweep_release(struct sweep *s);
+/* Then passes take longer ranges, and do not pause. */
+bool quorum_sweep_is_urgent(const struct quorum *q);
 /* For primary_options.may_change. */
 bool quorum_sweep_may_change(void *arg, uint64_t id);
 
 void quorum_close_asked(struct quorum *q, unsigned from, uint64_t id,
 			struct slice payload);
 void quorum_closed(struct sweep *s, unsigned from, uint64_t id);
-void quorum_compared(struct quorum *q, unsigned from, uint64_t id,
-		     struct slice payload);
-
-/* ---- one range ---- */
-
-enum compared {
-	RANGE_IS_SAME,
-	RANGE_DIFFERS,	   /* the keys are needed */
-	RANGE_IS_TOO_LONG, /* a key: up to there it would not be */
-	/* Length (4) and keys that are to be sent; and a pack of what is newer
-	 * here. */
-	RANGE_LACKS,
-};
-
-/* For primary_options.empty. What a node has from before it was repaired may be
- * another cluster's, or newer than the copy that the cluster went back to. */
-bool quorum_empty(void *arg);
-
-void quorum_compare_asked(struct quorum *q, unsigned from, uint64_t id,
-			  struct slice payload);
 
 #endif

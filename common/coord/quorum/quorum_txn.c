@@ -8,6 +8,7 @@
 #include "store/access/dimension.h"
 #include "store/memory.h"
 #include "txn/value_pool.h"
+#include "types/part.h"
 
 #define NO_CONDITIONS(instead)                                           \
 	"a masterless cluster does not support writes that depend on a " \
@@ -328,12 +329,18 @@ static void do_next(struct txn *t)
 static void do_item(struct txn *t, struct item *item)
 {
 	const struct change *c = &txn_of(t)->here;
+	struct slice size = c->value;
+	struct value_summary s = {0};
 
-	if (c->tag == STORE_TAG_LOST)
+	if (c->tag == STORE_TAG_LOST) {
 		*item = (struct item){
 			.key = c->key, .found = true, .damaged = true};
-	else
-		(void)item_of_change(c, item);
+	} else if (item_of_change(c, item) &&
+		   txn_of(t)->op->pages->goal.sizes &&
+		   quorum_take_u64(&size, &s.bytes)) {
+		item->value = txn_copy(t, slice_of(&s, sizeof(s)));
+		item->summary = item->value.len != 0;
+	}
 }
 
 /* NULL: the transaction pauses until they are fetched. */
@@ -409,6 +416,9 @@ bool quorum_txn_begin(struct txn_run *run)
 	if (q->store != NULL && run->memory.newest == NULL)
 		run->memory.budget = store_memory_budget(q->store);
 	txn_begin(&run->txn, &ops, &run->memory, q->group.dir_id, 0);
+	run->txn.lists_sizes =
+		run->req->wants_sizes &&
+		primary_protocol(q->group.primary) >= QUORUM_PROTOCOL_SIZES;
 	if (request_traits(run->req)->reads_only)
 		run->may_detach =
 			may_read_in_steps(op, run->req) ||

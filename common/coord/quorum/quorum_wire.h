@@ -12,6 +12,7 @@
 #ifndef REPLICA_QUORUM_WIRE_H
 #define REPLICA_QUORUM_WIRE_H
 
+#include "base/algo/hash_index.h"
 #include "base/buf.h"
 #include "txn/request.h"
 
@@ -51,6 +52,8 @@ enum quorum_message {
 
 #define QUORUM_PROTOCOL_BUSY 7u
 #define QUORUM_PROTOCOL_WRITING 9u
+#define QUORUM_PROTOCOL_SIZES 9u  /* see page_goal.sizes */
+#define QUORUM_PROTOCOL_WINDOW 9u /* see quorum_ranges.h */
 
 enum quorum_answer {
 	QUORUM_SAME,	/* the tag that the asker has */
@@ -85,6 +88,19 @@ struct quorum_head {
 	uint64_t told;	  /* how many the receiver once said that it has */
 };
 #define QUORUM_HEAD 64u
+
+/* The batches that a message has already. Begins as zeros. */
+struct packed {
+	uint64_t *batches; /* tags, in the order in which they were found */
+	size_t n, cap;
+	struct hash_index index; /* may name places that were given up */
+	uint64_t damaged; /* the last that could not be read: not tried again */
+	size_t key_bytes; /* of their lists */
+	size_t value_bytes;
+	bool by_sweep; /* which does not wait for batch_job.fresh */
+};
+void packed_release(struct packed *packed);
+bool packed_has(const struct packed *packed, uint64_t tag);
 
 void quorum_head_put(char *to, const struct quorum_head *h);
 

@@ -49,6 +49,8 @@ int json_request_parse(struct arena *a, struct slice line, uint64_t now_ms,
  */
 void json_reply_write(struct buf *out, const struct reply *reply,
 		      struct slice id, uint64_t now_ms);
+/* The cursor in what that has written for a scan; empty if there is none. */
+struct slice json_reply_cursor(struct slice line);
 
 /* Appends the members of a change, which is a reply to OP_FOLLOW: "at",
  * "change", and what else it has. A collection that was written is a change

@@ -178,6 +178,8 @@ static void write_range(struct buf *out, const struct request *req)
 		LITERAL(out, ",\"sizes\":true");
 	if (req->samples)
 		LITERAL(out, ",\"sample\":true");
+	if (req->op == OP_SCAN && req->separators.len != 0)
+		write_member(out, "separators", req->separators);
 	if (req->cursor.len != 0) {
 		LITERAL(out, ",\"cursor\":");
 		json_write_string(out, req->cursor);

@@ -74,6 +74,10 @@ static int read_summary(const struct json_fields *f, struct item *item)
 		return json_no_memory();
 	code = json_field_bytes(f, FIELD_TYPE, SIZE_MAX, &type);
 	*s = (struct value_summary){.type = type_from_name(type)};
+	if (code == 0 && slice_eq(type, slice_str("folder"))) {
+		s->type = TYPE_STRING;
+		code = json_field_count(f, FIELD_KEYS, &s->keys);
+	}
 	if (code == 0 && s->type == VALUE_TYPES)
 		code = err_set(KV_EDATA, "'type' is unknown");
 	if (code == 0)
@@ -114,6 +118,8 @@ static int read_item(struct answer *a, const struct json_fields *f,
 		code = json_field_bool(f, FIELD_FOUND, &item->found);
 	if (code == 0)
 		code = json_field_bool(f, FIELD_DAMAGED, &item->damaged);
+	if (code == 0 && scan && json_field_given(f, FIELD_KEYS))
+		return read_summary(f, item);
 	if (code != 0 || !item->found || item->damaged)
 		return code;
 	code = demand(f, FIELD_BIT(FIELD_VERSION) |

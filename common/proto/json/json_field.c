@@ -96,6 +96,7 @@ static const char *const names[FIELDS] = {
 	[FIELD_JOBS] = "jobs",
 	[FIELD_SIZES] = "sizes",
 	[FIELD_SAMPLE] = "sample",
+	[FIELD_SEPARATORS] = "separators",
 	[FIELD_TIMINGS] = "timings",
 	[FIELD_WHERE] = "where",
 	[FIELD_SORT] = "sort",

@@ -20,6 +20,7 @@ enum json_field {
 	FIELD_UNMARK,
 	FIELD_SNIPPET, /* of replies */
 	FIELD_DEAD,
+	FIELD_SEPARATORS,
 	FIELD_TO,
 	FIELD_ID,
 	FIELD_VERSION,

@@ -24,7 +24,9 @@ static void write_part(struct buf *out, const struct part *p)
 static void write_summary(struct buf *out, struct value_summary s)
 {
 	buf_printf(out, ",\"type\":\"%s\",\"bytes\":%" PRIu64,
-		   type_name(s.type), s.bytes);
+		   s.keys != 0 ? "folder" : type_name(s.type), s.bytes);
+	if (s.keys != 0)
+		buf_printf(out, ",\"keys\":%" PRIu64, s.keys);
 	if (s.type != TYPE_STRING)
 		buf_printf(out, ",\"count\":%" PRIu64, s.elements);
 	if (s.estimated)
@@ -37,14 +39,14 @@ static void write_found(struct buf *out, const struct item *item,
 {
 	struct part part;
 
-	if (item->damaged) {
-		LITERAL(out, ",\"damaged\":true");
-		return;
-	}
 	if (item->summary)
 		write_summary(out, item_summary(item));
-	else if (!keys_only && (item->part || item->typed) &&
-		 item_part(item, &part))
+	if (item->damaged)
+		LITERAL(out, ",\"damaged\":true");
+	if (item->damaged || item_summary(item).keys != 0)
+		return;
+	keys_only |= item->summary;
+	if (!keys_only && (item->part || item->typed) && item_part(item, &part))
 		write_part(out, &part);
 	else if (!keys_only)
 		json_write_value(out, item->value, item->vector);
@@ -299,4 +301,18 @@ void json_reply_write(struct buf *out, const struct reply *reply,
 		write_error(out, reply);
 	}
 	LITERAL(out, "}\n");
+}
+
+struct slice json_reply_cursor(struct slice line)
+{
+	static const char mark[] = "],\"cursor\":\"";
+	const char *at = memrchr(line.data, ']', line.len);
+	const char *end = line.data + line.len;
+
+	if (at == NULL || !slice_has_prefix(slice_of(at, (size_t)(end - at)),
+					    slice_str(mark)))
+		return slice_of(NULL, 0);
+	at += strlen(mark);
+	end = memchr(at, '"', (size_t)(end - at));
+	return slice_of(at, end != NULL ? (size_t)(end - at) : 0);
 }

@@ -425,6 +425,15 @@ static int read_scan(struct parse *p)
 		code = err_set(
 			KV_EDATA,
 			"'sample' requires 'sizes', and has no 'cursor'");
+	if (code == 0)
+		code = json_field_bytes(&p->f, FIELD_SEPARATORS, 256,
+					&req->separators);
+	if (code == 0 && req->separators.len != 0 &&
+	    (!req->wants_sizes || req->samples || req->range.reverse ||
+	     req->range.whole || req->range.to.len != 0))
+		code = err_set(KV_EDATA,
+			       "'separators' requires 'sizes', and excludes "
+			       "'sample', 'reverse', 'whole' and 'to'");
 	return code;
 }
 
@@ -524,7 +533,7 @@ static const struct op_rule {
 	 ITEMS, read_items, OP_BULK_SET, 0},
 	{OP("scan"),
 	 RANGE | PAGE | STALE | COLLECTIONS | FIELD_BIT(FIELD_SIZES) |
-		 FIELD_BIT(FIELD_SAMPLE),
+		 FIELD_BIT(FIELD_SAMPLE) | FIELD_BIT(FIELD_SEPARATORS),
 	 0, read_scan, OP_SCAN, 0},
 	{OP("count"), RANGE | STALE, 0, read_range, OP_COUNT, 0},
 	{OP("follow"),

@@ -44,6 +44,8 @@ struct pipeline {
 	struct large *large;	  /* what stood before the input; or NULL */
 	struct progress progress; /* of runs in place; inside the gate */
 	bool scanned;		  /* a snapshot may be kept for it */
+	const struct reply_slot *scan; /* the last OP_SCAN, until its reply */
+	struct buf cursor;	       /* of that reply: see CURSOR_NEXT */
 	struct reply_queue queue;
 	struct interim interim;
 	uint64_t group; /* the last that it waited for; see commit_delay.h */

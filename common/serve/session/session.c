@@ -15,6 +15,7 @@
 #include "coord/coord.h"
 #include "exec/reader.h"
 #include "ops/ops.h"
+#include "proto/json/json.h"
 #include "proto/resp/channels.h"
 #include "serve/loop/committer.h"
 #include "serve/loop/late.h"
@@ -173,6 +174,8 @@ static bool has_to_repeat(struct session *s, const struct request *req,
 		p->stall = STALL_ROOM;
 	else
 		return false;
+	if (p->scan == p->submitted)
+		p->scan = NULL;
 	p->submitted = NULL;
 	return true;
 }
@@ -224,6 +227,17 @@ bool session_closes_for(const struct session *s, int code)
 	       s->pipeline.own != NULL && !resp_is_readonly(s->pipeline.own);
 }
 
+static void end_scan(struct pipeline *p, const struct reply *reply)
+{
+	p->scan = NULL;
+	buf_release(&p->cursor);
+	if (reply->code == 0)
+		buf_append_slice(&p->cursor,
+				 reply->encoded.len != 0
+					 ? json_reply_cursor(reply->encoded)
+					 : reply->cursor);
+}
+
 static void on_reply(void *arg, const struct request *req,
 		     const struct reply *reply)
 {
@@ -258,6 +272,8 @@ static void on_reply(void *arg, const struct request *req,
 	else
 		reply = keep_arrival(s, req, reply, &refusal);
 	reply = note_arrival(s, req, reply, reply_slot_tag(slot), &seen);
+	if (s->pipeline.scan == slot)
+		end_scan(&s->pipeline, reply);
 	if (reply->code != 0 && reply_slot_timed(slot)->kinds[0] == OP_CLUSTER)
 		admin_log_failed(s, reply);
 	if (reply->code != 0 && session_closes_for(s, reply->code) &&
@@ -415,6 +431,29 @@ static void answer_timings(struct session *s, const struct feed *feed)
 	arena_release(&memory);
 }
 
+/* Replaces CURSOR_NEXT. False: the scan waits for that, or is answered. */
+static bool resolve_cursor(struct session *s, struct feed *feed)
+{
+	struct pipeline *p = &s->pipeline;
+
+	/* The clone of a request with an owner would not copy the cursor. */
+	if (p->protocol->framed || feed->request.source.owner != NULL ||
+	    !slice_eq(feed->request.cursor, slice_str(CURSOR_NEXT)))
+		return true;
+	if (p->scan != NULL) {
+		p->stall = STALL_REPLY;
+	} else if (p->cursor.len == 0) {
+		feed->code =
+			err_set(KV_EDATA, "invalid scan cursor: no scan of "
+					  "this connection has a next page");
+		refuse(s, feed);
+	} else {
+		feed->request.cursor = buf_slice(&p->cursor);
+		return true;
+	}
+	return false;
+}
+
 static void submit(struct session *s, struct feed *feed)
 {
 	struct hub *hub = s->hub;
@@ -439,7 +478,8 @@ static void submit(struct session *s, struct feed *feed)
 		slow_begin(s);
 	if (req->op != OP_COMMAND)
 		interim_begin(s, feed);
-	if (session_puts_off(s, req, &claim))
+	if ((req->op == OP_SCAN && !resolve_cursor(s, feed)) ||
+	    session_puts_off(s, req, &claim))
 		return;
 
 	hub_limit_reply(hub, req, hub->tight);
@@ -461,6 +501,8 @@ static void submit(struct session *s, struct feed *feed)
 		p->scanned = true;
 	if (req->op == OP_CLUSTER)
 		admin_log_note(s, req);
+	if (req->op == OP_SCAN && !p->protocol->framed)
+		p->scan = slot;
 
 	p->submitted = slot;
 	p->feed = feed;

@@ -158,6 +158,7 @@ void session_close(struct session *s)
 		return;
 	s->state = SESSION_CLOSING;
 	reply_queue_release(&s->pipeline.queue);
+	buf_release(&s->pipeline.cursor);
 	for (unsigned i = 0; i < SESSION_LISTS; i++)
 		session_delist(s, i);
 	follower_end(s);

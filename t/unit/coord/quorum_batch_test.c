@@ -4,6 +4,7 @@
  */
 #include "primary_cluster.h"
 
+#include "check/sim/sim_impl.h"
 #include "coord/quorum/quorum_impl.h"
 
 #define STEP 20u
@@ -140,6 +141,55 @@ static void many_readers_on_a_lagging_node_share_one_transfer(void)
 	}
 	CHECK(packs.count <= 2); /* each of the others may have been asked */
 	finish();
+}
+
+static bool has_all_keys(struct sim_net *n, void *node)
+{
+	return store_register_live(sim_store(n, *(unsigned *)node)) == KEYS;
+}
+
+/* The keys fill 63 ranges. Each batch has one from every `stride`. */
+static void catch_up_from_afar(unsigned batch, unsigned stride)
+{
+	static const char value[1000];
+	const unsigned rtt_ms = 200;
+	struct sim_weather far;
+	uint64_t sent;
+	unsigned away;
+
+	begin_masterless(3);
+	away = leader() % 3 + 1;
+	sim_crash(net, away, SIM_KILL);
+	for (unsigned i = 0; i < KEYS; i++) {
+		changes[i % batch] = (struct change){
+			.key = slice_str(names[i * stride % KEYS]),
+			.value = slice_of(value, sizeof(value))};
+		if (i % batch == batch - 1)
+			CHECK_INT(outcome(begin_batch(leader(), OP_BULK_SET,
+						      batch)),
+				  0);
+	}
+	far = net->weather;
+	far.delay_min = far.delay_max = rtt_ms * 500;
+	sim_weather(net, &far);
+	sim_run_ms(net, 5000);
+	sim_quorum(net, leader())->limits.range_keys = 2;
+	sent = net->data_sent;
+	CHECK_INT(sim_start(net, away), 0);
+	CHECK(sim_run_until(net, has_all_keys, &away, 63 * rtt_ms));
+	sim_run_ms(net, 5000);
+	CHECK(net->data_sent - sent < KEYS * sizeof(value) * 6 / 5);
+	finish();
+}
+
+static void a_distant_node_catches_up_on_several_ranges_at_once(void)
+{
+	catch_up_from_afar(4, 1);
+}
+
+static void a_batch_that_spans_those_ranges_is_sent_once(void)
+{
+	catch_up_from_afar(5, 17);
 }
 
 /* They are no batch, and the node cannot know their size. */
@@ -435,6 +485,8 @@ TEST_MAIN(T(a_new_member_list_keeps_what_peers_have_confirmed),
 	  T(a_read_during_a_large_batch_sees_all_of_it),
 	  T(a_few_large_values_are_a_large_batch),
 	  T(one_pass_brings_a_large_batch_to_two_nodes),
+	  T(a_distant_node_catches_up_on_several_ranges_at_once),
+	  T(a_batch_that_spans_those_ranges_is_sent_once),
 	  T(many_readers_on_a_lagging_node_share_one_transfer),
 	  T(anti_entropy_does_not_fence_a_large_write_in_transit),
 	  T(a_long_list_of_keys_is_deleted_a_window_at_a_time),

@@ -345,7 +345,7 @@ static bool compares(struct sim_net *n, void *arg)
 	const struct sweep *s = &sim_quorum(n, sim_leader(n))->sweep;
 
 	(void)arg;
-	return s->phase == SWEEP_COMPARES && s->sent_ms != 0;
+	return s->phase == SWEEP_COMPARES && s->ranges.slots[0].id != 0;
 }
 
 static void a_range_of_anti_entropy_is_bounded_in_bytes(void)
@@ -360,7 +360,7 @@ static void a_range_of_anti_entropy_is_bounded_in_bytes(void)
 	s = &sim_quorum(net, leader())->sweep;
 	quorum_sweep_want(s);
 	CHECK(sim_run_until(net, compares, NULL, 10000));
-	CHECK(slice_eq(buf_slice(&s->to), slice_str("k00007")));
+	CHECK(slice_eq(buf_slice(&s->ranges.slots[0].to), slice_str("k00007")));
 	finish();
 }
 
@@ -491,7 +491,8 @@ static bool is_mid_pass(struct sim_net *n, void *arg)
 {
 	const struct quorum *q = sim_quorum(n, *(unsigned *)arg);
 
-	return q->sweep.phase == SWEEP_COMPARES && q->sweep.after.len != 0 &&
+	return q->sweep.phase == SWEEP_COMPARES &&
+	       q->sweep.ranges.last.len != 0 &&
 	       (q->sweep.members & ~q->group.voters) != 0;
 }
 

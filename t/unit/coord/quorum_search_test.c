@@ -148,7 +148,7 @@ static void no_fault_brings_an_overwritten_value_back(void)
 static bool found_difference(struct sim_net *n, void *q)
 {
 	(void)n;
-	return ((struct quorum *)q)->sweep.differs;
+	return ((struct quorum *)q)->sweep.ranges.differs;
 }
 
 static bool has_filled_all(struct sim_net *n, void *q)
