@@ -63,7 +63,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: Some keys are unreadable. See "Data is damaged" in kv-admin(7).
+          summary: Some keys are unreadable. See "Data is damaged" in kv-troubleshooting(7).
       - alert: KvDiskCorrupts
         expr: increase(kv_healed_items_total[1h]) > 0
         labels: {severity: warning}

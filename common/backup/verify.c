@@ -148,7 +148,7 @@ int verify_archive(struct archive *a)
 			KV_EDAMAGED,
 			"'%s' is intact, but lacks values in some states; once "
 			"a backup succeeds, --keep can remove those states: "
-			"see DAMAGED VALUES in kv-backup(1)",
+			"see kv-troubleshooting(7)",
 			a->dir);
 	return err_set(
 		KV_EDAMAGED,

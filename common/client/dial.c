@@ -245,7 +245,7 @@ static int take_identity(struct cluster_identity *known,
 	return err_set(KV_EUNAVAILABLE,
 		       "'%s' belongs to a different cluster than the one that "
 		       "this client has used: correct the address list, or see "
-		       "FAILURES in kv-admin(7)",
+		       "kv-troubleshooting(7)",
 		       c->address->text);
 }
 

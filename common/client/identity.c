@@ -60,6 +60,6 @@ int identity_error(const char *a, const char *b)
 	return err_set(
 		KV_EUNAVAILABLE,
 		"'%s' and '%s' belong to two different clusters: correct the "
-		"address list, or see FAILURES in kv-admin(7)",
+		"address list, or see kv-troubleshooting(7)",
 		a, b);
 }

@@ -639,7 +639,7 @@ const char *status_advice(const struct cluster_status *status)
 			       "a second cluster: stop them, mount the volumes "
 			       "and "
 			       "start them. See \"There are two clusters\" in "
-			       "kv-admin(7)";
+			       "kv-troubleshooting(7)";
 		copied += says(node, "was copied");
 		lost += says(node, "to be repaired");
 		/* Members of a new cluster wait too, but all are empty. */
@@ -654,14 +654,14 @@ const char *status_advice(const struct cluster_status *status)
 		       "after the nodes last ran, stop all nodes and run "
 		       "'kv-serve --moved -d DIR' for each. Otherwise "
 		       "'kv-serve --survivor -d DIR' continues with one node's "
-		       "data. Read FAILURES in kv-admin(7) first";
+		       "data. Read kv-troubleshooting(7) first";
 	if (has_entries && lost + waiting > status->n / 2)
 		return "a majority has lost its data, so no node can become "
 		       "leader or be repaired. If volumes are not mounted, "
 		       "stop those nodes, mount the volumes and start them. "
 		       "Otherwise 'kv-serve --survivor -d DIR' "
 		       "continues with one node's data, and 'kv-serve "
-		       "--last-write' shows whose is newest. Read FAILURES in "
-		       "kv-admin(7) first";
+		       "--last-write' shows whose is newest. Read "
+		       "kv-troubleshooting(7) first";
 	return NULL;
 }

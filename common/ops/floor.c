@@ -92,7 +92,7 @@ static int state_read(struct txn *t, struct state *s)
 	if (damaged && !s->copies_differ)
 		return err_set(KV_EDAMAGED,
 			       "the token floor is damaged: load a dump or "
-			       "send raise_floor; see kv-upgrade(7)");
+			       "send raise_floor; see kv-troubleshooting(7)");
 	return 0;
 }
 

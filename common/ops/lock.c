@@ -184,7 +184,7 @@ static int refuse_damaged_lock(struct slice key)
 	return err_set(
 		KV_EDAMAGED,
 		"the lock '%s' is damaged: once its holder has stopped, "
-		"release it as kv-lock(1) describes",
+		"release it as kv-troubleshooting(7) describes",
 		key_text(slice_of(key.data + PREFIX_LEN, key.len - PREFIX_LEN),
 			 text));
 }

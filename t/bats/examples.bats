@@ -37,6 +37,7 @@ shown() {
 @test "the sessions of kv-set(1)" { shown kv-set.1; }
 @test "the sessions of kv-stat(1)" { shown kv-stat.1; }
 @test "the sessions of kv-store(5)" { shown kv-store.5; }
+@test "the sessions of kv-troubleshooting(7)" { shown kv-troubleshooting.7; }
 @test "the sessions of kv-watch(1)" { shown kv-watch.1; }
 @test "the sessions of kv(7)" { shown kv.7; }
 
@@ -47,6 +48,15 @@ shown() {
 		grep -q '^\$ ' "$page" || continue
 		grep -qE "(shown |transcript.*/)${page##*/}" "$BATS_TEST_DIRNAME"/*.bats
 	done
+}
+
+@test "each message that kv-troubleshooting(7) quotes is in the source" {
+	find "$source_dir"/{cmd,common} -name '*.[ch]' -exec grep -h '"' {} + |
+		tr -d '\t\n' | LC_ALL=C sed 's/" *"//g' >literals
+	"$source_dir/t/example" kv-troubleshooting.7 message >messages
+	while IFS= read -r part; do
+		grep -qF -- "$part" literals || fail "no message has: $part"
+	done < <(sed 's/\.\.\./\n/g' messages)
 }
 
 @test "a session that prints something else fails" {

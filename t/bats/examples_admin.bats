@@ -96,7 +96,7 @@ net=${KV_TEST_NET:-127.0.0}
 example() {
 	awk -v name="$1" '/^\.\\" example: / { here = $3 == name }
 		/^\.Ed/ { on = here = 0 } on { print }
-		here && /^\.Bd -literal/ { on = 1 }' "$source_dir"/man/kv-{admin,upgrade}.7 |
+		here && /^\.Bd -literal/ { on = 1 }' "$source_dir"/man/kv-{admin,troubleshooting,upgrade}.7 |
 		unescape | sed "s/10\.0\.0\./$net./g; s/65432/$port/g"
 }
 
@@ -440,7 +440,7 @@ move() {
 	[ "$(kv-get app:colour)" = blue ]
 }
 
-@test "kv-admin(7): a cluster is rebuilt from one survivor" {
+@test "kv-troubleshooting(7): a cluster is rebuilt from one survivor" {
 	deploy primary
 	eventually kv-get -a "tls:127.0.0.1:$port" --stale-ok app:colour
 	destroy 2 3
@@ -456,7 +456,7 @@ move() {
 	[ "$(kv-get app:colour)" = blue ]
 }
 
-@test "kv-admin(7): a store is salvaged" {
+@test "kv-troubleshooting(7): a store is salvaged" {
 	port=0
 	fake_system
 	kv-set -d "$(store_of 1)" colour blue

@@ -79,9 +79,10 @@ at_switch() {
 	nsenter --net --target "$switch" "$@"
 }
 
-# example NAME - from kv-admin(7).
+# example NAME - from kv-admin(7) or kv-troubleshooting(7).
 example() {
-	"$BATS_TEST_DIRNAME/../example" kv-admin.7 "$1"
+	"$BATS_TEST_DIRNAME/../example" kv-admin.7 "$1" ||
+		"$BATS_TEST_DIRNAME/../example" kv-troubleshooting.7 "$1"
 }
 
 clean_up() {

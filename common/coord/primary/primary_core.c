@@ -380,7 +380,7 @@ static void disagree(struct primary *p, uint64_t index, uint64_t with)
 	primary_say(p,
 		    "leader '%s' lacks entry %llu, which is committed on '%s': "
 		    "acknowledged writes are missing because a majority of the "
-		    "disks were rolled back; see FAILURES in kv-admin(7)",
+		    "disks were rolled back; see kv-troubleshooting(7)",
 		    p->core.leads ? p->options.node : other,
 		    (unsigned long long)index,
 		    p->core.leads ? other : p->options.node);

@@ -33,7 +33,7 @@
 
 #define ADVICE                                                              \
 	"check that each node has its own volume mounted, and see \"There " \
-	"are two clusters\" in kv-admin(7)"
+	"are two clusters\" in kv-troubleshooting(7)"
 
 /* ---- this node's founding ---- */
 
