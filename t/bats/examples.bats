@@ -24,6 +24,7 @@ shown() {
 @test "the sessions of kv-env(1)" { shown kv-env.1; }
 @test "the sessions of kv-formats(5)" { shown kv-formats.5; }
 @test "the sessions of kv-get(1)" { shown kv-get.1; }
+@test "the sessions of kv-import(7)" { shown kv-import.7; }
 @test "the sessions of kv-lock(1)" { shown kv-lock.1; }
 @test "the sessions of kv-ls(1)" { shown kv-ls.1; }
 @test "the sessions of kv-lua(7)" { need_lua; shown kv-lua.7; }

@@ -41,7 +41,7 @@ int restore_raise_floor(struct restore *r, uint64_t floor)
 		err_set(0, "warning: cannot raise the token floor: a server "
 			   "runs an older release, so fencing tokens and "
 			   "--unique keys may repeat; upgrade every node, then "
-			   "see \"Restoring a dump\" in kv-set(1)");
+			   "see kv-upgrade(7)");
 		r->warn();
 		return 0;
 	}
