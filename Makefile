@@ -543,6 +543,7 @@ INSTALLED = $(PROGRAMS:%=bin/%) include/kv.h $(LIBDIR)/libkv.a \
 	$(EXAMPLES:cmd/install/%=share/kv/%) \
 	$(foreach program,$(PROGRAMS),$(call bash_completion,$(program)) \
 		$(call zsh_completion,$(program)) $(call fish_completion,$(program))) \
+	$(API:%=share/man/man3/%.3) \
 	$(foreach page,$(notdir $(PAGES)),share/man/man$(subst .,,$(suffix $(page)))/$(page))
 
 libraries: $(BUILD)/public/libkv.a $(BUILD)/public/$(SHARED)
@@ -561,6 +562,8 @@ install: all libraries
 			>$(DESTDIR)$(PREFIX)/$(LIBDIR)/pkgconfig/$$pc || exit; done
 	for page in $(PAGES); do install -m 644 $$page \
 		$(DESTDIR)$(PREFIX)/share/man/man$${page##*.}/; done
+	for name in $(API); do \
+		ln -sf libkv.3 $(DESTDIR)$(PREFIX)/share/man/man3/$$name.3 || exit; done
 	for program in $(PROGRAMS); do \
 		cmd/install/completion bash $(BUILD)/$$program \
 			>$(DESTDIR)$(PREFIX)/$(call bash_completion,$$program) && \

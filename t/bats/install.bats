@@ -30,6 +30,14 @@ setup() {
 	[ -z "$(find "$root" -type f ! -perm -444)" ]
 }
 
+@test "each function of the library leads to libkv(3)" {
+	sed -n 's/^\.Nm \(kv_[a-z_]*\).*/\1/p' "$tree/man/libkv.3" >names
+	grep -qx kv_open names
+	while read -r name; do
+		cmp "$tree/man/libkv.3" "$root/opt/kv/share/man/man3/$name.3"
+	done <names
+}
+
 @test "bats loads the installed library" {
 	export BATS_LIB_PATH=$root/opt/kv/lib/bats
 	unset -f kv_assert_value
