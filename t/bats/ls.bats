@@ -86,6 +86,20 @@ mixed_records() {
 	refute_output --partial '"ok":true'
 }
 
+@test "pages can be pipelined at every node of a cluster" {
+	unset KV_DIR
+	printf '{"op":"scan","limit":1%s}\n' '' ',"cursor":"next","id":'{1,2} >scans
+	for mode in raft masterless; do
+		records | head -n 3 | kv-cluster run --mode $mode -- sh -ec '
+			kv-set --bulk
+			for a in $(echo "$KV_ADDR" | tr , " "); do
+				nc -N "${a%:*}" "${a#*:}" <scans
+			done' 3>&- >replies
+		assert_equal "$(jq -r '.id, .items[].key' replies | xargs -n 6 | uniq)" \
+			'null a/x 1 a/y:z 2 b'
+	done
+}
+
 @test "the sample covers the whole folder" {
 	seq 10000 29999 |
 		awk '{ printf "k:%d\t%0*d\n", $1, $1 < 20000 ? 1 : 199, 0 }' |

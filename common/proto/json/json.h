@@ -41,6 +41,9 @@
  */
 int json_request_parse(struct arena *a, struct slice line, uint64_t now_ms,
 		       struct request *req, struct slice *id);
+/* Replaces its cursor, also in the line that a follower would forward. */
+int json_request_set_cursor(struct arena *a, struct request *req,
+			    struct slice cursor);
 
 /*
  * Appends the reply as a line with its LF, `id` first if it is not empty.

@@ -725,6 +725,27 @@ int json_request_parse(struct arena *a, struct slice line, uint64_t now_ms,
 	return code != 0 || rule->read == NULL ? code : rule->read(&p);
 }
 
+int json_request_set_cursor(struct arena *a, struct request *req,
+			    struct slice cursor)
+{
+	struct slice old = req->source.raw;
+	size_t at = (uintptr_t)req->cursor.data - (uintptr_t)old.data;
+	size_t len = old.len - req->cursor.len + cursor.len;
+	char *line;
+
+	if (at > old.len || req->source.owner != NULL)
+		return err_set(KV_EDATA, "invalid scan cursor: it has escapes, "
+					 "or its line is too long");
+	line = arena_alloc(a, 1, len);
+	if (line == NULL)
+		return json_no_memory();
+	memcpy(mempcpy(mempcpy(line, old.data, at), cursor.data, cursor.len),
+	       req->cursor.data + req->cursor.len, len - at - cursor.len);
+	req->source.raw = slice_of(line, len);
+	req->cursor = slice_of(line + at, cursor.len);
+	return 0;
+}
+
 int json_record_parse(struct arena *a, struct slice line, uint64_t now_ms,
 		      struct change *out)
 {

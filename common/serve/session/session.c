@@ -436,22 +436,23 @@ static bool resolve_cursor(struct session *s, struct feed *feed)
 {
 	struct pipeline *p = &s->pipeline;
 
-	/* The clone of a request with an owner would not copy the cursor. */
-	if (p->protocol->framed || feed->request.source.owner != NULL ||
+	if (p->protocol->framed ||
 	    !slice_eq(feed->request.cursor, slice_str(CURSOR_NEXT)))
 		return true;
 	if (p->scan != NULL) {
 		p->stall = STALL_REPLY;
-	} else if (p->cursor.len == 0) {
-		feed->code =
-			err_set(KV_EDATA, "invalid scan cursor: no scan of "
-					  "this connection has a next page");
-		refuse(s, feed);
-	} else {
-		feed->request.cursor = buf_slice(&p->cursor);
-		return true;
+		return false;
 	}
-	return false;
+	feed->code =
+		p->cursor.len != 0
+			? json_request_set_cursor(s->hub->parser->json,
+						  &feed->request,
+						  buf_slice(&p->cursor))
+			: err_set(KV_EDATA, "invalid scan cursor: no scan of "
+					    "this connection has a next page");
+	if (feed->code != 0)
+		refuse(s, feed);
+	return feed->code == 0;
 }
 
 static void submit(struct session *s, struct feed *feed)
