@@ -262,6 +262,8 @@ static int ask_txn(void *source, const struct request *req, struct reply *reply)
 
 	*reply = (struct reply){.op = req->op};
 	part.reply_max = p->req->reply_max;
+	/* A back end that pauses fetches the range after the walk has ended. */
+	part.range.from = txn_copy(p->txn, req->range.from);
 	if (req->op == OP_COUNT)
 		reply->count = txn_count(p->txn, &req->range);
 	else

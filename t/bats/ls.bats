@@ -88,7 +88,8 @@ mixed_records() {
 
 @test "pages can be pipelined at every node of a cluster" {
 	unset KV_DIR
-	printf '{"op":"scan","limit":1%s}\n' '' ',"cursor":"next","id":'{1,2} >scans
+	printf '{"op":"scan","from":"a","sizes":true,"separators":"-","limit":1%s}\n' \
+		'' ',"cursor":"next","id":'{1,2} >scans
 	for mode in raft masterless; do
 		records | head -n 3 | kv-cluster run --mode $mode -- sh -ec '
 			kv-set --bulk
