@@ -434,7 +434,7 @@ static bool refuses(const struct reply *reply, const char *message)
 	       slice_has_prefix(slice_str(reply->message), slice_str(message));
 }
 
-/* The same, and again without what an older server lacks. */
+/* The same, and again without what the server cannot do. */
 static int exchange(struct remote *r, const struct request *req,
 		    uint64_t *deadline_ms, struct reply *reply, bool *again)
 {

@@ -187,7 +187,8 @@ static int read_page(struct walk *w)
 	struct reply reply;
 	int r = ask(w, &req, &reply);
 
-	if (r == KV_EDATA && w->delegates) { /* an older server */
+	/* An older server, or too many separators. */
+	if ((r == KV_EDATA || r == KV_ETOOBIG) && w->delegates) {
 		w->delegates = false;
 		return 0;
 	}

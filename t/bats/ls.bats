@@ -84,6 +84,8 @@ mixed_records() {
 	assert_output --partial 'no scan of this connection has a next page'
 	run -0 send_lines "$KV_ADDR" "$scan"',"reverse":true}' "$scan"',"cursor":"s1.0"}'
 	refute_output --partial '"ok":true'
+	run -0 send_lines "$KV_ADDR" "$scan}" '{"op":"scan","limit":-1}' "$next"
+	assert_line -n 2 --partial 'no scan of this connection'
 }
 
 @test "pages can be pipelined at every node of a cluster" {

@@ -57,6 +57,15 @@ read_pages_from_afar() {
 	read_pages_from_afar
 }
 
+# bats test_tags=full
+@test "a server with small buffers makes no pages in advance" {
+	start_nodes 3 --max-buffers 8M --max-line 6M
+	read_pages_from_afar
+	run -0 send_lines unix:n1/kv.sock "{\"op\":\"auth\",\"token\":\"$(<conf/admin.token)\"}" \
+		'{"op":"scan","limit":1}' '{"op":"scan","cursor":"next"}'
+	assert_line -n 2 --partial 'buffers are too short'
+}
+
 @test "a distant client gets each page of a masterless cluster once" {
 	start_nodes 3 --mode masterless
 	read_pages_from_afar

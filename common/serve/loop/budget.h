@@ -28,6 +28,7 @@
 #include <sys/queue.h>
 
 #define BUDGET_FREE ((size_t)64 << 10)
+#define BUDGET_SPARE ((size_t)16 << 20)
 #define BUDGET_REPLY_SMALL ((size_t)256 << 10)
 #define BUDGET_REPLY_TINY ((size_t)16 << 10)
 
@@ -73,6 +74,14 @@ void budget_hold_replies(struct budget *b, struct budget_claim *claim,
 static inline bool budget_has_room(const struct budget *b)
 {
 	return atomic_load_explicit(&b->replies, memory_order_relaxed) < b->max;
+}
+
+/* Whether there is room for replies that their clients do not await yet. */
+static inline bool budget_is_ample(const struct budget *b)
+{
+	return atomic_load_explicit(&b->replies, memory_order_relaxed) +
+		       BUDGET_SPARE <
+	       b->max / 2;
 }
 
 /* The longest reply that may be made while there is no room. */

@@ -331,6 +331,7 @@ static void refuse(struct session *s, const struct feed *feed)
 {
 	struct reply reply = {.code = feed->code, .message = err_text()};
 
+	end_scan(&s->pipeline, &reply); /* it may have been one */
 	answer(s, feed, &reply);
 }
 
@@ -382,14 +383,15 @@ void session_push(struct session *s)
 	buf_clear(pushed);
 }
 
-/* A reply that did not need the store keeps its place all the same. */
+/* A reply that did not need the store keeps its place all the same, except for
+ * a peer: an echo that waited for a commit would look like congestion. */
 static void reply_now(struct session *s, const struct feed *feed)
 {
 	struct hub *hub = s->hub;
 	struct reply_slot *slot;
 
 	hub->counts.requests += !pipeline_is_peer(&s->pipeline);
-	if (s->pipeline.queue.count == 0) {
+	if (s->pipeline.queue.count == 0 || s->pipeline.queue.unordered) {
 		buf_append_slice(&s->transport.out, feed->reply);
 		if (feed->kinds != NULL)
 			timings_note(&hub->timings, feed);
@@ -443,13 +445,19 @@ static bool resolve_cursor(struct session *s, struct feed *feed)
 		p->stall = STALL_REPLY;
 		return false;
 	}
-	feed->code =
-		p->cursor.len != 0
-			? json_request_set_cursor(s->hub->parser->json,
-						  &feed->request,
-						  buf_slice(&p->cursor))
-			: err_set(KV_EDATA, "invalid scan cursor: no scan of "
-					    "this connection has a next page");
+	if (p->cursor.len == 0)
+		feed->code =
+			err_set(KV_EDATA, "invalid scan cursor: no scan of "
+					  "this connection has a next page");
+	else if (!budget_is_ample(s->hub->budget))
+		feed->code =
+			err_set(KV_EDATA, "invalid scan cursor: buffers are "
+					  "too short for pipelined pages; use "
+					  "the cursor from the previous reply");
+	else
+		feed->code = json_request_set_cursor(s->hub->parser->json,
+						     &feed->request,
+						     buf_slice(&p->cursor));
 	if (feed->code != 0)
 		refuse(s, feed);
 	return feed->code == 0;
