@@ -1,11 +1,13 @@
 /*
- * kv-queue - add, run, list and retry jobs.
+ * kv-queue - add, run, list, await and retry jobs.
  */
 #include "kv-queue_add.h"
 #include "kv-queue_retry.h"
 
+#include "base/clock.h"
 #include "cli/lock/holder.h"
 #include "cli/program.h"
+#include "cli/watch/watch.h"
 #include "client/client.h"
 #include "ops/job.h"
 
@@ -14,6 +16,7 @@
 	"       kv-queue add --lines [options] PREFIX\n"                      \
 	"       kv-queue work [options] PREFIX COMMAND [ARGUMENT...]\n"       \
 	"       kv-queue list [options] PREFIX\n"                             \
+	"       kv-queue wait [options] PREFIX\n"                             \
 	"       kv-queue retry --dead PREFIX [options] PREFIX [KEY...]\n"     \
 	"\n"                                                                  \
 	"A queue is the keys that begin with PREFIX. add stores VALUE, or "   \
@@ -22,13 +25,14 @@
 	"input,\n"                                                            \
 	"and deletes the job if that succeeds. retry moves dead letters "     \
 	"back.\n"                                                             \
+	"wait returns when the queue is empty.\n"                             \
 	"Options come before PREFIX. It works on a plain directory, too.\n"
 
 struct job {
 	struct holder holder;
 	struct add_options add;
 	char **rest; /* the operands after PREFIX */
-	bool json;
+	bool json, values;
 };
 
 static int add(const struct job *job, struct out *out)
@@ -59,10 +63,35 @@ static int list(const struct job *job, struct out *out)
 	if (r == 0)
 		r = refuse_masterless(db);
 	if (r == 0)
-		r = lock_list_jobs(db, job->holder.queue.prefix, job->json,
+		r = lock_list_jobs(db, job->holder.queue.prefix,
+				   (job->json ? LIST_JSON : 0) |
+					   (job->values ? LIST_VALUES : 0),
 				   out);
 	kv_close(db);
 	return r;
+}
+
+/* Only a store that has answered once is waited for. */
+static int await(const struct job *job, struct out *out)
+{
+	const struct holder *h = &job->holder;
+	uint64_t deadline_ms = h->no_wait ? 0 : h->wait_ms;
+	struct kv_options where = h->where;
+	kv *db = NULL;
+	int r;
+
+	(void)out;
+	if (deadline_ms != UINT64_MAX)
+		deadline_ms += clock_monotonic_ms();
+	where.server_only = false;
+	where.read_only = true;
+	r = kv_open(&db, &where);
+	if (r == 0 && !client_is_embedded(db))
+		r = refuse_masterless(db);
+	kv_close(db);
+	return r != 0 ? r
+		      : wait_for_no_strings(&where, h->queue.prefix,
+					    deadline_ms);
 }
 
 static int retry(const struct job *job, struct out *out)
@@ -89,9 +118,8 @@ static const struct subcommand {
 	const char *needs; /* after PREFIX; or NULL */
 	size_t operands_max;
 } commands[] = {
-	{"add", add, "VALUE", 2},
-	{"work", NULL, "COMMAND", SIZE_MAX},
-	{"list", list, NULL, 1},
+	{"add", add, "VALUE", 2},	  {"work", NULL, "COMMAND", SIZE_MAX},
+	{"list", list, NULL, 1},	  {"wait", await, NULL, 1},
 	{"retry", retry, NULL, SIZE_MAX},
 };
 
@@ -118,6 +146,9 @@ static void add_options(struct options *o, struct job *job)
 		{"lines", 0, NULL,
 		 "add: each line of standard input is a job; all or none",
 		 .given = &job->add.lines, .commands = "add"},
+		{"raw", 0, NULL,
+		 "add --lines: lines have no escapes, as for JSON",
+		 .given = &job->add.raw, .commands = "add"},
 		{"null", '0', NULL,
 		 "add --lines: jobs end with NUL and have no escapes",
 		 .given = &job->add.nul, .commands = "add"},
@@ -129,7 +160,12 @@ static void add_options(struct options *o, struct job *job)
 		 .commands = "add"},
 		{"json", 'j', NULL, "list: print one JSON object per line",
 		 .given = &job->json, .commands = "list"},
-		{.help = "\nwork:"},
+		{"values", 'v', NULL, "list: also print the jobs' values",
+		 .given = &job->values, .commands = "list"},
+		{.help = "\nwork (wait has -n and -w):"},
+		{"replace", 'I', "STRING",
+		 "replace STRING in the ARGUMENTs by the job",
+		 .text = &h->each.placeholder, .commands = "work"},
 		{"lease", 0, "SECONDS",
 		 "a job is free this long after its worker's last renewal (10)",
 		 .number = &h->lock.ttl_ms, .unit = OPTION_SECONDS, .min = 1000,
@@ -151,6 +187,33 @@ static void add_options(struct options *o, struct job *job)
 			   "store directory; a server starts on demand");
 }
 
+/* A command that never sees its jobs would still consume them. */
+static int check_placeholder(const char *placeholder, char *const *argv)
+{
+	while (*++argv != NULL) {
+		if (placeholder != NULL) {
+			if (*placeholder != '\0' &&
+			    strstr(*argv, placeholder) != NULL)
+				return 0;
+		} else if (strncmp(*argv, "-I", 2) == 0 ||
+			   strncmp(*argv, "-exec", 5) == 0) {
+			break; /* it is for xargs or find */
+		} else if (strstr(*argv, "{}") != NULL &&
+			   strpbrk(*argv, " \n\"") == NULL) {
+			err_set(0, "warning: {} is passed on as it is, and the "
+				   "job is on standard input; use -I {} to "
+				   "replace it");
+			program_complain();
+			break;
+		}
+	}
+	return placeholder == NULL
+		       ? 0
+		       : err_set(KV_EUSAGE,
+				 "-I: no argument of the command contains '%s'",
+				 placeholder);
+}
+
 static int check_options(struct job *job, const struct subcommand *command,
 			 const struct options *o)
 {
@@ -158,6 +221,8 @@ static int check_options(struct job *job, const struct subcommand *command,
 		return err_set(KV_EUSAGE, "missing PREFIX");
 	if (job->add.nul && !job->add.lines)
 		return err_set(KV_EUSAGE, "--null requires --lines");
+	if (job->add.raw && !job->add.lines)
+		return err_set(KV_EUSAGE, "--raw requires --lines");
 	if (job->add.lines && o->noperands > 1 &&
 	    strcmp(o->operands[1], "-") != 0)
 		return err_set(KV_EUSAGE,
@@ -185,6 +250,8 @@ static int check_options(struct job *job, const struct subcommand *command,
 			KV_EUSAGE,
 			"'%s' is not a command: options come before PREFIX",
 			job->rest[0]);
+	if (check_placeholder(job->holder.each.placeholder, job->rest) != 0)
+		return KV_EUSAGE;
 	return holder_check_options(&job->holder);
 }
 
@@ -204,7 +271,7 @@ int main(int argc, char **argv)
 	options_parse(&o, argc, argv);
 	if (command == NULL)
 		return program_fail(err_set(
-			KV_EUSAGE, "expected add, work, list or retry"));
+			KV_EUSAGE, "expected add, work, list, wait or retry"));
 	r = check_options(&job, command, &o);
 	if (r != 0)
 		return program_fail(r);

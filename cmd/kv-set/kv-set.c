@@ -4,6 +4,7 @@
 #include "cli/program.h"
 
 #include "base/input.h"
+#include "base/text.h"
 #include "cli/database.h"
 #include "cli/load/bulk.h"
 #include "cli/options.h"
@@ -273,7 +274,8 @@ static void add_bulk_options(struct job *job)
 		 "a key for each member of a nested JSON object",
 		 .given = &in->flattens, .take = take_flatten},
 		{"key", 0, "COLUMN",
-		 "csv, json: the key's column; the value is the row as JSON",
+		 "csv, json: the key's column, several such as city,day, or "
+		 "@row to number the rows; the value is the row as JSON",
 		 .take = take_key_column},
 		{"value", 0, "COLUMN", "csv, json: the value's column instead",
 		 .take = take_value_column},
@@ -281,6 +283,14 @@ static void add_bulk_options(struct job *job)
 		 "of csv, or between the names of --flatten (:); a character, "
 		 "or 'tab'",
 		 .take = take_delimiter},
+		{"header", 0, "NAME,...",
+		 "csv without a header: the names of its columns",
+		 .text = &in->header},
+		{"ragged", 0, NULL, "csv: fill short rows with empty cells",
+		 .given = &in->ragged},
+		{"encoding", 0, "NAME",
+		 "of the input, such as windows-1252 or latin1",
+		 .text = &in->encoding},
 		{"no-quotes", 0, NULL, "csv: quotes are ordinary characters",
 		 .given = &in->unquoted},
 		{"numbers", 0, NULL,
@@ -305,7 +315,7 @@ static void add_bulk_options(struct job *job)
 		 .text = &in->prefix, .selects = true},
 		{"replace", 0, "P", "delete other keys that begin with P",
 		 .given = &in->must_be_whole, .text = &job->replace,
-		 .selects = true},
+		 .abbreviation = 1, .selects = true},
 		{"force", 'f', NULL, "with --replace: allow an empty P or dump",
 		 .given = &job->force},
 		{"chunk", 'c', "N", "write N records at a time",
@@ -350,6 +360,17 @@ static int check_input(const struct job *job)
 	    o->format != INPUT_CSV)
 		return err_set(KV_EUSAGE, "--skip-lines and --skip-row require "
 					  "--bulk --format csv");
+	if (o->ragged && o->format != INPUT_CSV)
+		return err_set(KV_EUSAGE,
+			       "--ragged requires --bulk --format csv");
+	if (o->header != NULL &&
+	    (o->format != INPUT_CSV || o->key_column == NULL))
+		return err_set(KV_EUSAGE,
+			       "--header requires --format csv and --key");
+	if (o->encoding != NULL && (mode_of(job) != BULK || o->redis != NULL ||
+				    o->format >= INPUT_NUL))
+		return err_set(KV_EUSAGE,
+			       "--encoding requires --bulk and a text format");
 	if (o->types.n != 0 && !o->numbers)
 		return err_set(KV_EUSAGE, "--type requires --numbers");
 	if (o->redis != NULL &&
@@ -378,7 +399,7 @@ static int check_input(const struct job *job)
 			   o->value_column != NULL))
 		return err_set(KV_EUSAGE, "--numbers requires --format csv and "
 					  "--key, without --value");
-	return 0;
+	return o->encoding != NULL ? text_check_encoding(o->encoding) : 0;
 }
 
 static int check_options(const struct job *job)
@@ -562,6 +583,7 @@ static int set_bulk(const struct job *job, struct out *out)
 
 	if (o.input.redis != NULL)
 		o.input.format = INPUT_REDIS;
+	o.input.warns_of_all = job->check_only;
 	o.input.redis_keys = &keys;
 	o.input.timeout_ms = open_timeout_ms(&job->where);
 	r = bulk_load(&job->where, job->operands[0], &o, &count);

@@ -120,7 +120,7 @@ static int open_converter(struct text_input *t, const char *encoding)
 /* Moves the complete characters of t->raw to t->data. */
 static int convert(struct text_input *t)
 {
-	size_t left = t->raw.len, size = 2 * left, space = size;
+	size_t left = t->raw.len, size = 4 * (left + 2), space = size;
 	char *from = t->raw.data, *to = buf_reserve(&t->data, size + 1);
 
 	if (to == NULL)
@@ -131,6 +131,8 @@ static int convert(struct text_input *t)
 			       "%s is not valid %s at byte %" PRIu64 "%s",
 			       t->name, t->encoding, t->read - left + 1,
 			       errno == EINVAL ? ": it is truncated" : "");
+	if (t->ended) /* a letter may be waiting for its accent */
+		iconv(t->converter, NULL, NULL, &to, &space);
 	buf_advance(&t->data, size - space);
 	buf_consume(&t->raw, t->raw.len - left);
 	return 0;
@@ -141,6 +143,8 @@ static int start(struct text_input *t)
 	const char *encoding = wide_encoding(buf_slice(&t->data));
 	int r = refuse_packed(t, buf_slice(&t->data));
 
+	if (encoding == NULL && !STARTS(buf_slice(&t->data), TEXT_BOM))
+		encoding = t->declared;
 	if (r == 0 && encoding != NULL)
 		r = open_converter(t, encoding);
 	if (r == 0 && encoding != NULL)
@@ -259,6 +263,19 @@ static int read_more(struct text_input *t)
 	t->read += (size_t)n;
 	buf_advance(b, (size_t)n);
 	return 0;
+}
+
+int text_check_encoding(const char *name)
+{
+	iconv_t converter = iconv_open("UTF-8", name);
+
+	if ((intptr_t)converter != -1 && iconv_close(converter) == 0 &&
+	    *name != '\0' && strchr(name, '/') == NULL)
+		return 0;
+	return err_set(KV_EUSAGE,
+		       "unknown encoding '%s': use windows-1252, latin1 or "
+		       "another name from 'iconv -l'",
+		       name);
 }
 
 void text_init(struct text_input *t, int fd, const char *name)

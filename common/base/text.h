@@ -25,10 +25,12 @@ enum text_state {
 	TEXT_CR,
 };
 
-/* A buffered stream. Only `consumer` is for the caller. */
+/* A buffered stream. The first four members are for the caller. */
 struct text_input {
 	/* The command to name after the pipe for compressed input; or NULL. */
 	const char *consumer;
+	/* The encoding, unless the text shows that it is Unicode; or NULL. */
+	const char *declared;
 	/* Called before each read, which may block; or NULL. */
 	void (*before_read)(void *arg, int fd);
 	void *arg;
@@ -46,6 +48,9 @@ struct text_input {
 	iconv_t converter;
 	struct buf raw; /* not converted yet */
 };
+
+/* For text_input.declared. */
+int text_check_encoding(const char *name);
 
 /* Starts with exact bytes. `fd` stays the caller's; `name` is for messages. */
 void text_init(struct text_input *t, int fd, const char *name);

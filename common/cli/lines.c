@@ -6,11 +6,84 @@
 #include "base/err.h"
 #include "cli/records.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 
 /* A key and a value, each byte escaped. */
 #define LINE_MAX_BYTES (4 * ((size_t)KV_KEY_MAX + KV_VALUE_MAX) + 1024)
+
+#define INVALID_ESCAPE \
+	"invalid escape: write a backslash as \\\\, or use --null"
+
+/* ---- escapes that were not meant ---- */
+
+static bool is_octal(char c)
+{
+	return c >= '0' && c <= '7';
+}
+
+/* `p` is at a backslash: the length of the escape if kv-get writes it, or 0. */
+static size_t own_escape(const char *p, const char *end)
+{
+	if (end - p >= 2 &&
+	    (p[1] == '\\' || p[1] == 't' || p[1] == 'n' || p[1] == 'r'))
+		return 2;
+	return end - p >= 4 && p[1] >= '0' && p[1] <= '3' && is_octal(p[2]) &&
+			       is_octal(p[3])
+		       ? 4
+		       : 0;
+}
+
+/* As in C:\temp, but not in the YAML "a:\n  b". */
+static bool follows_drive(struct slice text, const char *p)
+{
+	size_t at = (size_t)(p - text.data);
+
+	return at >= 2 && p[-1] == ':' &&
+	       (isupper((unsigned char)p[-2]) ||
+		(p[-2] >= 'c' && p[-2] <= 'e')) &&
+	       (at == 2 ||
+		((signed char)p[-3] > 0 && !isalnum((unsigned char)p[-3]) &&
+		 p[-3] != '\\' && p[-3] != '_')) &&
+	       (at < 4 || p[-4] != '\\') && at + 2 < text.len && p[1] != '\\' &&
+	       (isalnum((unsigned char)p[2]) || (signed char)p[2] < 0);
+}
+
+const char *line_find_unescaped(struct slice text)
+{
+	const char *p = text.data, *end = p + text.len;
+
+	while ((p = memchr(p, '\\', (size_t)(end - p))) != NULL) {
+		size_t len = own_escape(p, end);
+
+		if (len == 0 || follows_drive(text, p))
+			return p;
+		p += len;
+	}
+	return NULL;
+}
+
+/* JSON has no control characters in strings, so unescaping has broken it. */
+bool line_is_broken_json(struct slice text)
+{
+	bool in_string = false;
+
+	if (text.len < 2 || (text.data[0] != '{' && text.data[0] != '[') ||
+	    text.data[text.len - 1] != text.data[0] + 2)
+		return false;
+	for (size_t i = 0; i < text.len; i++) {
+		char c = text.data[i];
+
+		if (in_string && (c == '\n' || c == '\t' || c == '\r'))
+			return true;
+		i += c == '\\';
+		in_string ^= c == '"';
+	}
+	return false;
+}
+
+/* ---- reading ---- */
 
 void lines_init(struct lines *l, int fd, const char *name, unsigned flags)
 {
@@ -35,7 +108,23 @@ int lines_fail(const struct lines *l, int code, const char *what)
 		       l->in.name, text);
 }
 
-static int decode_line(const struct lines *l, struct slice *line)
+static int unescape(struct lines *l, struct slice *line)
+{
+	bool has_raw = l->flags & LINES_OFFERS_RAW;
+	bool is_odd = has_raw && line_find_unescaped(*line) != NULL;
+	size_t len = line->len;
+
+	if (!record_unescape(text_writable(line->data), &line->len))
+		return lines_fail(l, KV_EDATA,
+				  has_raw ? INVALID_ESCAPE " or --raw"
+					  : INVALID_ESCAPE);
+	if (has_raw && l->spoilt == 0 && line->len != len &&
+	    (is_odd || line_is_broken_json(*line)))
+		l->spoilt = l->number;
+	return 0;
+}
+
+static int decode_line(struct lines *l, struct slice *line)
 {
 	const char *tab = memchr(line->data, '\t', line->len);
 
@@ -49,11 +138,7 @@ static int decode_line(const struct lines *l, struct slice *line)
 		line->len = (size_t)(tab - line->data);
 	if (l->flags & LINES_STRICT)
 		*line = text_without_bom(*line);
-	if (!record_unescape(text_writable(line->data), &line->len))
-		return lines_fail(l, KV_EDATA,
-				  "invalid escape: write a backslash as \\\\, "
-				  "or use --null");
-	return 0;
+	return l->flags & LINES_RAW ? 0 : unescape(l, line);
 }
 
 /* One-letter items that end with NUL look like UTF-16 without a byte order

@@ -16,12 +16,15 @@ enum lines_flag {
 	/* For a list that changes the store: refuse a NUL in a line, and a last
 	 * item without its NUL. Skip the byte order marks of joined files. */
 	LINES_STRICT = 4,
+	LINES_RAW = 8,	       /* lines have no escapes */
+	LINES_OFFERS_RAW = 16, /* the program has --raw; sets lines.spoilt */
 };
 
 struct lines {
 	struct text_input in;
 	unsigned flags;
 	uint64_t number; /* of the last line or item */
+	uint64_t spoilt; /* the first whose escapes seem unintended; or 0 */
 };
 
 /* `fd` stays the caller's; `name` is for messages. */
@@ -34,5 +37,10 @@ int lines_next(struct lines *l, struct slice *item);
 /* Sets err_text() to `what`, which may be err_text(), at the last line. Returns
  * `code`. */
 int lines_fail(const struct lines *l, int code, const char *what);
+
+/* Before unescaping: the first backslash that seems literal, or NULL. */
+const char *line_find_unescaped(struct slice text);
+/* After it: whether the text was JSON, and no longer is. */
+bool line_is_broken_json(struct slice text);
 
 #endif

@@ -4,6 +4,7 @@
  */
 #include "cli/load/csv_layout.h"
 
+#include "cli/load/csv_header.h"
 #include "cli/sheet/cell.h"
 #include "cli/sheet/column.h"
 #include "proto/json/json.h"
@@ -11,20 +12,21 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <strings.h>
-
-#define WHOLE_ROW SIZE_MAX
+#include <sys/param.h>
 
 /* A smaller sheet is read twice from memory, and needs no temporary file. */
 #define BUFFERED_MAX (4u << 20)
 
+/* Lines about the types of columns. */
+#define WARNINGS_MAX 4u
+
 struct csv {
 	struct csv_dialect dialect;
 	struct csv_rows rows;
-	struct csv_row header; /* without cells: there is none */
-	size_t key, value;     /* columns; the value may be WHOLE_ROW */
-	size_t columns;
-	struct buf object;
+	struct csv_header header;
+	struct csv_row members; /* the names as JSON, with their colons */
+	struct buf made_key, object;
+	uint64_t skipped_line;	    /* the last that --skip-row has named */
 	struct sheet_column *types; /* with --numbers; or NULL */
 };
 
@@ -69,84 +71,23 @@ static int next_filled_row(struct source *s, struct csv_rows *rows)
 	do
 		r = next_row(s, rows);
 	while (r == 1 && is_blank(&rows->row));
-	for (size_t i = 0; r == 1 && i < rows->row.n; i++)
+	for (size_t i = 0; r == 1 && !rows->is_plain && i < rows->row.n; i++)
 		if (source_require_text(s, csv_cell(&rows->row, i)) != 0)
 			return KV_EDATA;
 	return r;
 }
 
-/* ---- the header ---- */
-
-static int check_names(struct source *s, const struct csv *c)
-{
-	const struct csv_row *header = &c->header;
-	char shown[EXCERPT_MAX];
-
-	for (size_t i = 0; i < header->n; i++) {
-		struct slice name = csv_cell(header, i);
-
-		for (size_t j = 0; j < i && name.len != 0; j++)
-			if ((c->value == WHOLE_ROW || j == c->key ||
-			     j == c->value) &&
-			    slice_eq(name, csv_cell(header, j)))
-				return source_fail(s, KV_EDATA,
-						   "columns %zu and %zu are "
-						   "both named '%s'",
-						   j + 1, i + 1,
-						   excerpt(name, shown));
-	}
-	return 0;
-}
-
-static int refuse_column(struct source *s, const struct csv_row *header,
-			 const char *name)
-{
-	char shown[EXCERPT_MAX];
-	struct buf names = {0};
-	int r;
-
-	for (size_t i = 0; i < header->n && names.len < ERR_TEXT_MAX / 2; i++)
-		buf_printf(&names, "%s'%s'", i != 0 ? ", " : "",
-			   excerpt(csv_cell(header, i), shown));
-	r = source_fail(s, KV_EDATA, "the header has no column '%s', only %.*s",
-			name, (int)names.len, names.len != 0 ? names.data : "");
-	buf_release(&names);
-	return r;
-}
-
-static int choose_columns(struct source *s, struct csv *c)
-{
-	const struct reader_options *o = s->options;
-	const char *value = o->key_column != NULL ? o->value_column : "value";
-	size_t named = 0;
-
-	c->columns = c->header.n;
-	c->key = csv_column(&c->header,
-			    o->key_column != NULL ? o->key_column : "key");
-	c->value = value != NULL ? csv_column(&c->header, value) : WHOLE_ROW;
-	if (c->key == c->columns || c->value == c->columns)
-		return refuse_column(s, &c->header,
-				     c->value == c->columns ? value : "key");
-	for (size_t i = 0; i < c->columns; i++)
-		named += csv_cell(&c->header, i).len != 0;
-	if (o->key_column == NULL && named > 2)
-		return source_fail(
-			s, KV_EDATA,
-			"the header has %zu columns: --key key stores "
-			"each row as JSON, and with --value value only "
-			"that column",
-			named);
-	return check_names(s, c);
-}
-
 static int begin(struct source *s, struct csv *c)
 {
-	const struct csv_row *row = &c->rows.row;
 	struct csv_layout layout;
-	int r = csv_layout_find(s, &layout);
+	int r = 0;
 
-	c->value = 1;
-	c->columns = 2;
+	c->header.value = 1;
+	c->header.columns = 2;
+	if (s->options->header != NULL)
+		r = csv_header_parse(s, &c->header);
+	if (r == 0)
+		r = csv_layout_find(s, c->header.names.n, &layout);
 	if (r != 0)
 		return r;
 	c->dialect = layout.dialect;
@@ -156,24 +97,10 @@ static int begin(struct source *s, struct csv *c)
 	r = next_filled_row(s, &c->rows);
 	if (r != 1)
 		return r;
-	for (size_t i = 0; i < csv_width(row); i++)
-		csv_row_add(&c->header, slice_trim(csv_cell(row, i)));
-	return csv_row_failed(&c->header) ? source_no_memory(s)
-					  : choose_columns(s, c);
-}
-
-/* Files that were concatenated repeat it. */
-static bool repeats_header(const struct csv *c)
-{
-	for (size_t i = 0; i < c->header.n; i++) {
-		struct slice cell = slice_trim(csv_cell(&c->rows.row, i));
-		struct slice name = csv_cell(&c->header, i);
-
-		if (cell.len != name.len ||
-		    strncasecmp(cell.data, name.data, name.len) != 0)
-			return false;
-	}
-	return c->header.n != 0;
+	r = csv_header_take(s, &c->header, &c->rows.row);
+	if (r == 0 && layout.is_guess)
+		csv_header_doubt(s, &c->header);
+	return r;
 }
 
 /* ---- records ---- */
@@ -181,43 +108,49 @@ static bool repeats_header(const struct csv *c)
 /* Data frames are written with their index in an unnamed first column. */
 static bool has_place(const struct source *s, const struct csv *c, size_t i)
 {
-	return c->header.n == 0 || csv_cell(&c->header, i).len != 0 ||
+	return c->header.names.n == 0 ||
+	       csv_cell(&c->header.names, i).len != 0 ||
 	       s->options->value_column != NULL ||
-	       (i == 0 && c->value == WHOLE_ROW);
+	       (i == 0 && c->header.value == CSV_WHOLE_ROW);
 }
 
 static int check_shape(struct source *s, const struct csv *c)
 {
 	const struct csv_row *row = &c->rows.row;
-	size_t n = row->n < c->columns ? row->n : csv_width(row);
+	size_t n = row->n < c->header.columns ? row->n : csv_width(row);
 
 	/* The lines that were searched for it were all blank. */
-	if (c->header.n == 0 && s->options->key_column != NULL)
+	if (c->header.names.n == 0 && s->options->key_column != NULL)
 		return source_fail(s, KV_EDATA,
 				   "no header with a column '%s' at the start "
 				   "of the input: remove the blank lines",
 				   s->options->key_column);
-	if (c->header.n == 0 && n > c->columns)
+	if (c->header.names.n == 0 && n > c->header.columns)
 		return source_fail(s, KV_EDATA,
 				   "%zu columns instead of a key and a value: "
 				   "name the key's column with --key, or quote "
 				   "cells that contain the delimiter",
 				   n);
-	if (row->n < c->columns || n > c->columns)
+	if ((row->n < c->header.columns && !s->options->ragged) ||
+	    n > c->header.columns)
 		return source_fail(
 			s, KV_EDATA, "%zu column%s instead of %zu%s", n,
-			n == 1 ? "" : "s", c->columns,
-			n > c->columns ? ": quote cells that contain "
-					 "the delimiter, or set --delimiter"
+			n == 1 ? "" : "s", c->header.columns,
+			n > c->header.columns
+				? ": quote cells that contain "
+				  "the delimiter, or set --delimiter"
 			: s->records == 0
 				? ": set the delimiter with --delimiter, "
-				  "or name a header's key with --key"
-				: "");
+				  "or name a header's key with --key; --ragged "
+				  "allows short rows"
+				: ": --ragged allows short rows");
 	for (size_t i = 0; i < n; i++)
 		if (csv_cell(row, i).len != 0 && !has_place(s, c, i))
 			return source_fail(
 				s, KV_EDATA,
-				"column %zu has no name in the header", i + 1);
+				"column %zu has no name in the header; replace "
+				"that with --skip-lines and --header",
+				i + 1);
 	return 0;
 }
 
@@ -248,27 +181,44 @@ static void warn_of_totals(struct source *s, struct slice label)
 		    quotable(label, shown));
 }
 
-/* A row goes by its key, and by its first cell that is not empty. */
-static bool skips_row(struct source *s, const struct csv *c)
+static struct slice first_label(const struct csv *c)
 {
-	const struct reader_words *skip = &s->options->skip_rows;
-	struct slice key, first = {0};
+	struct slice first = slice_str("");
 
-	if (repeats_header(c)) {
-		source_warn(s, WARN_HEADER, "skipping a repeated header");
-		return true;
-	}
-	if (skip->n == 0 && c->value != WHOLE_ROW)
-		return false;
-	key = cell_trim(csv_cell(&c->rows.row, c->key));
 	for (size_t i = 0; i < c->rows.row.n && first.len == 0; i++)
 		first = cell_trim(csv_cell(&c->rows.row, i));
+	return first;
+}
+
+static struct slice key_label(const struct csv *c)
+{
+	return c->header.key == CSV_ROW_NUMBER
+		       ? first_label(c)
+		       : cell_trim(csv_cell(&c->rows.row, c->header.key));
+}
+
+/* A row goes by its key, and by its first cell that is not empty. */
+static bool skips_row(struct source *s, struct csv *c)
+{
+	const struct reader_words *skip = &s->options->skip_rows;
+	struct slice key, first;
+
+	if (csv_header_repeats(s, &c->header, &c->rows.row))
+		return true;
+	if (skip->n == 0 && c->header.value != CSV_WHOLE_ROW)
+		return false;
+	key = key_label(c);
+	first = first_label(c);
 	for (size_t i = 0; i < skip->n; i++)
 		if (slice_eq(key, slice_str(skip->words[i])) ||
-		    slice_eq(first, slice_str(skip->words[i])))
+		    slice_eq(first, slice_str(skip->words[i]))) {
+			c->skipped_line = s->line;
 			return true;
-	if (cell_is_total(key) || cell_is_total(first))
-		warn_of_totals(s, cell_is_total(key) ? key : first);
+		}
+	if (cell_is_total(key))
+		warn_of_totals(s, key);
+	else if (first.data != key.data && cell_is_total(first))
+		warn_of_totals(s, first);
 	return false;
 }
 
@@ -282,11 +232,13 @@ static int next_record_row(struct source *s, struct csv *c)
 	if (r != 1)
 		return r;
 	r = check_shape(s, c);
-	if (r == 0 && c->value == WHOLE_ROW &&
-	    csv_cell(&c->rows.row, c->key).len == 0)
+	if (r == 0 && c->header.value == CSV_WHOLE_ROW &&
+	    c->header.parts.len == 0 &&
+	    csv_cell(&c->rows.row, c->header.key).len == 0)
 		return source_fail(s, KV_EDATA,
 				   "the key is empty; leave out such rows, "
-				   "as of totals, with --skip-row ''");
+				   "as of totals, with --skip-row '', or "
+				   "number the rows with --key @row");
 	return r != 0 ? r : 1;
 }
 
@@ -296,61 +248,113 @@ static int declare_types(struct source *s, struct csv *c)
 {
 	int r = 0;
 
-	c->types = calloc(c->columns, sizeof(*c->types));
+	c->types = calloc(c->header.columns, sizeof(*c->types));
 	if (c->types == NULL)
 		return source_no_memory(s);
 	for (size_t i = 0; r == 0 && i < s->options->types.n; i++) {
 		enum sheet_type type;
 		struct slice given;
 		size_t column;
-		char *name;
 
 		r = sheet_type_parse(s->options->types.words[i], &given, &type);
-		if (r != 0)
-			return r;
-		name = strndup(given.data, given.len);
-		if (name == NULL)
-			return source_no_memory(s);
-		column = csv_column(&c->header, name);
-		if (column == c->columns)
-			r = refuse_column(s, &c->header, name);
-		else
+		if (r == 0)
+			r = csv_header_find(s, &c->header, given, &column);
+		if (r == 0)
 			c->types[column].declared = type;
-		free(name);
 	}
 	return r;
 }
 
-struct csv_survey {
-	struct source *source;
-	const struct csv_row *header;
-};
-
-static void warn_of_type(void *arg, const struct sheet_doubt *d)
+static void warn_of_type(struct source *s, const struct csv *c,
+			 const struct sheet_doubt *d)
 {
-	const struct csv_survey *survey = arg;
-	struct slice name = csv_cell(survey->header, d->column);
+	struct slice name = csv_cell(&c->header.names, d->column);
 	char column[EXCERPT_MAX], cell[EXCERPT_MAX], word[EXCERPT_MAX];
 	char more[48] = "";
 
 	if (d->cells->count > 1)
 		snprintf(more, sizeof(more), " (and %" PRIu64 " more)",
 			 d->cells->count - 1);
-	survey->source->line = d->cells->line;
-	source_warn(survey->source, WARN_TYPE,
+	s->line = d->cells->line;
+	source_warn(s, WARN_TYPE,
 		    "column '%s': '%s'%s %s; decide with --type '%s=%s' or =%s",
 		    excerpt(name, column),
 		    excerpt(slice_str(d->cells->cell), cell), more, d->what,
 		    quotable(name, word), d->type, d->other_type);
 }
 
+static void note_doubt(void *doubts, const struct sheet_doubt *d)
+{
+	buf_append(doubts, d, sizeof(*d));
+}
+
+/* Of many, it shows a few of different kinds. The last ones matter most,
+ * because they are about the values of numbers. */
+static void warn_of_types(struct source *s, const struct csv *c,
+			  const struct buf *doubts)
+{
+	const struct sheet_doubt *all = (const void *)doubts->data;
+	size_t n = doubts->len / sizeof(*all), shown = 0;
+	const char *kinds[WARNINGS_MAX - 1];
+
+	if (n <= WARNINGS_MAX || s->options->warns_of_all) {
+		for (size_t i = 0; i < n; i++)
+			warn_of_type(s, c, &all[i]);
+		return;
+	}
+	for (size_t i = n; i-- > 0 && shown < WARNINGS_MAX - 1;) {
+		size_t k = 0;
+
+		while (k < shown && strcmp(kinds[k], all[i].what) != 0)
+			k++;
+		if (k == shown) {
+			kinds[shown++] = all[i].what;
+			warn_of_type(s, c, &all[i]);
+		}
+	}
+	err_set(0,
+		"warning: %zu more warnings about columns; --check-only lists "
+		"them",
+		n - shown);
+	if (s->options->warn != NULL)
+		s->options->warn();
+}
+
+struct subtotals {
+	uint64_t count, line; /* of the first */
+	char advice[ERR_TEXT_MAX / 2];
+};
+
+/* A label alone proves nothing: "Total Recall" is a film. */
+static void check_subtotal(const struct csv *c, const struct sheet *sheet,
+			   uint64_t line, struct subtotals *found)
+{
+	size_t used = strlen(found->advice);
+	char shown[EXCERPT_MAX];
+	struct slice label;
+
+	if (!sheet_has_subtotals(sheet, line))
+		return;
+	label = cell_names_total(key_label(c)) ? key_label(c) : first_label(c);
+	if (!cell_names_total(label))
+		return;
+	sheet_begin_group(sheet);
+	if (found->count++ == 0)
+		found->line = line;
+	if (used + strlen(quotable(label, shown)) + sizeof(" --skip-row ''") <=
+	    sizeof(found->advice))
+		snprintf(found->advice + used, sizeof(found->advice) - used,
+			 " --skip-row '%s'", shown);
+}
+
 /* An invalid row only ends this pass. The second reports it, after the chunks
  * before it have been stored. */
 static int infer_types(struct source *s, struct csv *c)
 {
-	struct csv_survey survey = {s, &c->header};
-	const struct sheet sheet = {c->types, c->columns, c->rows.delimiter,
-				    warn_of_type, &survey};
+	struct buf doubts = {0};
+	const struct sheet sheet = {c->types, c->header.columns,
+				    c->rows.delimiter, note_doubt, &doubts};
+	struct subtotals subtotals = {0};
 	struct buf keys[2] = {0}; /* of the first row and the last */
 	uint64_t lines[2] = {0};
 	int r;
@@ -358,22 +362,39 @@ static int infer_types(struct source *s, struct csv *c)
 	while ((r = next_record_row(s, c)) == 1) {
 		size_t end = lines[0] != 0;
 
-		for (size_t i = 0; i < c->columns; i++)
+		if (c->skipped_line > MAX(lines[0], lines[1]))
+			sheet_begin_group(&sheet);
+		for (size_t i = 0; i < c->header.columns; i++)
 			sheet_column_observe(&c->types[i],
 					     csv_cell(&c->rows.row, i),
 					     s->line);
+		check_subtotal(c, &sheet, s->line, &subtotals);
 		lines[end] = s->line;
 		buf_clear(&keys[end]);
-		buf_append_slice(&keys[end], csv_cell(&c->rows.row, c->key));
+		buf_append_slice(&keys[end], key_label(c));
 	}
 	if (r == KV_EDATA || r == KV_ETOOBIG)
 		r = 0;
 	if (r == 0)
 		sheet_decide(&sheet);
+	if (buf_failed(&doubts))
+		r = source_no_memory(s);
+	if (r != 0)
+		doubts.len = subtotals.count = 0;
+	warn_of_types(s, c, &doubts);
+	buf_release(&doubts);
+	s->line = subtotals.line;
+	if (subtotals.count != 0)
+		source_warn(
+			s, WARN_SUBTOTALS,
+			"totals rows like this one (%" PRIu64
+			" in all) are read as records; leave them out with%s",
+			subtotals.count, subtotals.advice);
 	for (size_t end = 0; end < 2; end++) {
 		s->line = lines[end];
-		if (r == 0 && sheet_has_sums(&sheet, s->line))
-			warn_of_totals(s, cell_trim(buf_slice(&keys[end])));
+		if (r == 0 && s->line != subtotals.line &&
+		    sheet_has_sums(&sheet, s->line))
+			warn_of_totals(s, buf_slice(&keys[end]));
 		buf_release(&keys[end]);
 	}
 	return r;
@@ -390,7 +411,7 @@ static int begin_typed(struct source *s, struct csv *c)
 		r = source_keep(s, "the sheet", true);
 	if (r == 0)
 		r = begin(s, c);
-	if (r != 0 || c->header.n == 0)
+	if (r != 0 || c->header.names.n == 0)
 		return r;
 	offset = text_offset(&s->in);
 	lines = s->lines;
@@ -414,12 +435,22 @@ static int begin_typed(struct source *s, struct csv *c)
 
 /* ---- values ---- */
 
+static void quote_names(struct csv *c)
+{
+	for (size_t i = c->members.n; i < c->header.columns; i++) {
+		json_write_string(&c->members.bytes,
+				  csv_cell(&c->header.names, i));
+		csv_row_add(&c->members, slice_str(":"));
+	}
+}
+
 static void write_object(struct csv *c)
 {
+	quote_names(c);
 	buf_clear(&c->object);
 	buf_append_char(&c->object, '{');
-	for (size_t i = 0; i < c->columns; i++) {
-		struct slice name = csv_cell(&c->header, i);
+	for (size_t i = 0; i < c->header.columns; i++) {
+		struct slice name = csv_cell(&c->header.names, i);
 		struct slice cell = csv_cell(&c->rows.row, i);
 		enum cell_result result = CELL_IS_TEXT;
 		size_t before = c->object.len;
@@ -428,8 +459,7 @@ static void write_object(struct csv *c)
 			continue;
 		if (before > 1)
 			buf_append_char(&c->object, ',');
-		json_write_string(&c->object, name);
-		buf_append_char(&c->object, ':');
+		buf_append_slice(&c->object, csv_cell(&c->members, i));
 		if (c->types != NULL)
 			result = sheet_column_convert(&c->types[i], cell,
 						      &c->object);
@@ -463,18 +493,24 @@ static int next_csv(struct source *s, void *state, struct change *out)
 		r = next_record_row(s, c);
 	if (r != 1)
 		return r;
-	*out = (struct change){.kind = CHANGE_SET,
-			       .key = csv_cell(&c->rows.row, c->key),
-			       .value = csv_cell(&c->rows.row, c->value)};
-	if (c->header.n == 0 && s->records == 0)
+	*out = (struct change){
+		.kind = CHANGE_SET,
+		.key = csv_header_key(&c->header, &c->rows.row, s->records + 1,
+				      &c->made_key),
+		.value = csv_cell(&c->rows.row, c->header.value)};
+	if (buf_failed(&c->made_key))
+		return source_no_memory(s);
+	if (c->header.names.n == 0 && s->records == 0)
 		inspect_first(s, out);
 	if (slice_trim(out->key).len != out->key.len)
 		source_warn(s, WARN_SPACES, "spaces around the key are stored");
-	if (c->value != WHOLE_ROW)
+	if (c->header.value != CSV_WHOLE_ROW)
 		return 1;
 	write_object(c);
 	out->value = buf_slice(&c->object);
-	return buf_failed(&c->object) ? source_no_memory(s) : 1;
+	return buf_failed(&c->object) || csv_row_failed(&c->members)
+		       ? source_no_memory(s)
+		       : 1;
 }
 
 static void release(void *state)
@@ -482,7 +518,9 @@ static void release(void *state)
 	struct csv *c = state;
 
 	csv_rows_close(&c->rows);
-	csv_row_release(&c->header);
+	csv_header_release(&c->header);
+	csv_row_release(&c->members);
+	buf_release(&c->made_key);
 	buf_release(&c->object);
 	free(c->types);
 }

@@ -3,6 +3,8 @@
  * header decides; without one, the delimiter must give two columns in each row.
  */
 #include "cli/load/csv_layout.h"
+#include "cli/load/csv_header.h"
+#include "cli/sheet/row_key.h"
 
 #include <inttypes.h>
 
@@ -16,6 +18,7 @@ struct sample {
 	struct slice text;
 	bool is_whole;	    /* the input ends with it */
 	bool unquoted;	    /* see struct csv_dialect */
+	bool splits_key;    /* --key is a list of names */
 	size_t min_columns; /* of a header with the --key column */
 };
 
@@ -27,20 +30,12 @@ struct trial {
 	size_t widest, columns; /* filled cells of a row; of the header */
 	bool has_stray_quotes;
 	unsigned rows, pairs, split; /* all; with two columns; with several */
+	/* The first rows, for a header that no name identifies. */
+	struct row_shape {
+		size_t at, cells, width;
+	} shapes[SAMPLE_LINES];
+	unsigned nshapes;
 };
-
-size_t csv_column(const struct csv_row *row, const char *name)
-{
-	size_t similar = row->n;
-
-	for (size_t i = 0; i < row->n; i++) {
-		if (slice_eq(slice_trim(csv_cell(row, i)), slice_str(name)))
-			return i;
-		if (similar == row->n && slice_is_word(csv_cell(row, i), name))
-			similar = i;
-	}
-	return similar;
-}
 
 static int take_sample(struct source *s, struct sample *out)
 {
@@ -84,14 +79,31 @@ static size_t count_filled(const struct csv_row *row)
 	return n;
 }
 
-static bool is_header(const struct csv_row *row, const char *key_column,
-		      size_t min_columns)
+/* Whether it has all columns of that list, which names at least one. */
+static bool has_columns(const struct csv_row *row, struct slice list)
 {
-	if (key_column != NULL)
-		return count_filled(row) >= min_columns &&
-		       csv_column(row, key_column) != row->n;
-	return csv_column(row, "key") != row->n &&
-	       csv_column(row, "value") != row->n;
+	bool any = false;
+
+	while (list.data != NULL) {
+		struct slice name = row_key_next_name(&list);
+
+		if (csv_column(row, name) != row->n)
+			any = true;
+		else if (!slice_eq(name, slice_str(ROW_KEY_NUMBER)))
+			return false;
+	}
+	return any;
+}
+
+static bool is_header(const struct csv_row *row, const char *key_column,
+		      const struct sample *sample)
+{
+	if (key_column == NULL)
+		return has_columns(row, slice_str("key,value"));
+	return count_filled(row) >= sample->min_columns &&
+	       (sample->splits_key
+			? has_columns(row, slice_str(key_column))
+			: csv_column(row, slice_str(key_column)) != row->n);
 }
 
 static void count_row(struct trial *t, const struct csv_row *row, size_t at)
@@ -100,6 +112,9 @@ static void count_row(struct trial *t, const struct csv_row *row, size_t at)
 
 	if (filled == 0)
 		return;
+	if (t->nshapes < SAMPLE_LINES)
+		t->shapes[t->nshapes++] =
+			(struct row_shape){at, row->n, csv_width(row)};
 	t->rows++;
 	t->split += row->n >= 2;
 	t->pairs += row->n >= 2 && csv_width(row) <= 2;
@@ -128,8 +143,7 @@ static int try_delimiter(struct trial *t, const struct sample *sample,
 		size_t start = at;
 		int found = sample_row(&rows, sample, &at);
 
-		if (found == 1 &&
-		    is_header(&rows.row, key_column, sample->min_columns)) {
+		if (found == 1 && is_header(&rows.row, key_column, sample)) {
 			t->header = start;
 			t->columns = count_filled(&rows.row);
 			break;
@@ -201,7 +215,7 @@ static int choose(struct source *s, const struct sample *sample,
 			best = &trials[i];
 	}
 	*out = *best;
-	for (size_t i = 0; i < n; i++)
+	for (size_t i = 0; i < n && s->options->key_column == NULL; i++)
 		if (rivals(&trials[i], best))
 			return source_fail(s, KV_EDATA,
 					   "the delimiter may be %s or %s: "
@@ -209,6 +223,71 @@ static int choose(struct source *s, const struct sample *sample,
 					   delimiter_name(best->delimiter),
 					   delimiter_name(trials[i].delimiter));
 	return 0;
+}
+
+/* Tries the meanings of --key, from the most specific on. A lone cell is a
+ * title if a wider header follows. */
+static int choose_by_names(struct source *s, struct sample *sample,
+			   const char *delimiters, struct trial *out)
+{
+	unsigned meanings = s->options->key_column != NULL ? 4 : 1;
+	int r = 0;
+
+	for (unsigned i = 0; i < meanings && r == 0 && out->header == NOWHERE;
+	     i++) {
+		sample->splits_key = i % 2 != 0;
+		sample->min_columns = 2 - i / 2;
+		r = choose(s, sample, delimiters, out);
+	}
+	return r;
+}
+
+/* Takes the first row that is more than half as wide as most for the header.
+ * Returns a score for the rows that fit it, or fit `cells` unless that is 0. */
+static unsigned guess_header(struct trial *t, size_t cells)
+{
+	const struct row_shape *header = t->shapes, *end = header + t->nshapes;
+	unsigned fitting = 0, wider;
+
+	for (; header < end; header++) {
+		wider = 0;
+		for (const struct row_shape *row = header; row < end; row++)
+			wider += row->width >= 2 * header->width;
+		if (2 * wider <= end - header - 1 || wider < 2)
+			break;
+	}
+	if (header == end)
+		return 0;
+	t->header = header->at;
+	t->columns = cells != 0 ? cells : header->cells;
+	t->widest = 0;
+	for (const struct row_shape *row = header; row < end; row++)
+		fitting += row->cells > 1 && row->width <= t->columns
+				   ? 1u + (row->cells >= t->columns)
+				   : 0;
+	return fitting;
+}
+
+static int choose_by_shape(struct sample *sample, const char *delimiters,
+			   size_t cells, struct trial *out)
+{
+	unsigned most = 0;
+	int r = 0;
+
+	sample->min_columns = SIZE_MAX; /* no row is recognised by its names */
+	for (size_t i = 0; r == 0 && delimiters[i] != '\0'; i++) {
+		struct trial t = {.delimiter = delimiters[i]};
+		unsigned fitting;
+
+		r = try_delimiter(&t, sample, "");
+		fitting = guess_header(&t, cells);
+		if (i == 0 || fitting > most ||
+		    (fitting == most && t.columns > out->columns)) {
+			most = fitting;
+			*out = t;
+		}
+	}
+	return r;
 }
 
 /* A header with a space after each delimiter shows that spaces are padding. */
@@ -267,7 +346,8 @@ static int refuse_key(struct source *s, const struct sample *sample,
 		s, KV_EDATA,
 		"no header with a column '%s' in the "
 		"first %u lines; check the name against '%s', or set "
-		"--delimiter",
+		"--delimiter; name the columns of a sheet without a header "
+		"with --header",
 		s->options->key_column, SAMPLE_LINES, excerpt(line, shown));
 }
 
@@ -282,12 +362,14 @@ static void warn_of_title(struct source *s, struct slice text)
 		    excerpt(text, shown), s->lines + 1, s->lines);
 }
 
-int csv_layout_find(struct source *s, struct csv_layout *out)
+int csv_layout_find(struct source *s, size_t named, struct csv_layout *out)
 {
 	const char *key_column = s->options->key_column;
-	struct trial best = {0};
-	struct sample sample = {.min_columns = 2};
+	struct trial best = {.header = NOWHERE};
+	struct sample sample = {0};
 	char given[2] = "";
+	const char *delimiters;
+	bool guesses;
 	int r = take_sample(s, &sample);
 
 	s->line = s->lines + 1;
@@ -296,18 +378,22 @@ int csv_layout_find(struct source *s, struct csv_layout *out)
 	given[0] = take_declaration(s, &sample);
 	if (s->options->delimiter != '\0')
 		given[0] = s->options->delimiter;
-	r = choose(s, &sample, given[0] != '\0' ? given : DELIMITERS, &best);
-	/* A lone cell is a title if a wider header follows. */
-	if (r == 0 && key_column != NULL && best.header == NOWHERE) {
-		sample.min_columns = 1;
-		r = choose(s, &sample, given[0] != '\0' ? given : DELIMITERS,
-			   &best);
-	}
+	delimiters = given[0] != '\0' ? given : DELIMITERS;
+	if (named == 0)
+		r = choose_by_names(s, &sample, delimiters, &best);
+	guesses = best.header == NOWHERE && key_column != NULL &&
+		  (named != 0 || strcmp(key_column, ROW_KEY_NUMBER) == 0);
+	if (r == 0 && guesses)
+		r = choose_by_shape(&sample, delimiters, named, &best);
 	if (r != 0)
 		return r;
 	*out = (struct csv_layout){.dialect.delimiter = best.delimiter,
 				   .dialect.unquoted = sample.unquoted,
-				   .has_header = best.header != NOWHERE};
+				   .has_header =
+					   named == 0 && best.header != NOWHERE,
+				   .is_guess = guesses};
+	if (named != 0)
+		return 0;
 	if (!out->has_header && key_column != NULL && best.rows != 0)
 		return refuse_key(s, &sample, &best);
 	if (!out->has_header)
@@ -316,7 +402,9 @@ int csv_layout_find(struct source *s, struct csv_layout *out)
 		return refuse_record(s, &best);
 	out->dialect.padded = is_padded(&sample, &best);
 	source_skip(s, best.header);
-	if (s->options->numbers && best.rows != 0 && best.widest < best.columns)
+	if (guesses ? best.header != 0
+		    : s->options->numbers && best.rows != 0 &&
+			      best.widest < best.columns)
 		warn_of_title(s, sample.text);
 	s->line = s->lines + 1;
 	if (best.widest >= best.columns)

@@ -5,6 +5,7 @@
 #include "cli/load/source.h"
 
 #include "base/clock.h"
+#include "cli/sheet/row_key.h"
 #include "proto/json/json_import.h"
 
 #include <inttypes.h>
@@ -25,7 +26,8 @@ struct document {
 	struct container kvs;	    /* etcd's */
 	bool seen;		    /* an outer container */
 	bool has_header, has_value; /* etcd's */
-	struct buf name;	    /* of the current member */
+	struct buf name;     /* of the current member; the key of a row */
+	bool has_key_member; /* the first row has, so all must */
 	/* With --flatten: the objects that are open within `outer`. */
 	struct {
 		struct container object;
@@ -236,6 +238,47 @@ static int find_record(struct source *s, struct document *d)
 	}
 }
 
+/* A member that has the whole name goes before a list and before @row. */
+static int make_key(struct source *s, struct document *d, struct slice row)
+{
+	struct slice list = slice_str(s->options->key_column), cell = {0};
+	int r = 0;
+
+	buf_clear(&d->name);
+	if (s->records == 0)
+		d->has_key_member = json_import_key(&s->arena, row, list,
+						    &cell) != KV_ENOTFOUND;
+	while (r == 0 && list.data != NULL) {
+		struct slice name =
+			d->has_key_member ? list : row_key_next_name(&list);
+
+		if (d->has_key_member)
+			list.data = NULL;
+		r = json_import_key(&s->arena, row, name, &cell);
+		if ((r == 0 || r == KV_ENOTFOUND) && !d->has_key_member &&
+		    slice_eq(name, slice_str(ROW_KEY_NUMBER))) {
+			row_key_add_number(&d->name, s->records + 1,
+					   list.data == NULL);
+			r = 0;
+		} else if (r == 0) {
+			row_key_add(&d->name, cell, list.data == NULL);
+		}
+	}
+	return buf_failed(&d->name) ? source_no_memory(s) : r;
+}
+
+static int parse_row(struct source *s, struct document *d, struct slice row,
+		     struct change *out)
+{
+	int r = make_key(s, d, row);
+
+	*out = (struct change){.kind = CHANGE_SET, .key = buf_slice(&d->name)};
+	if (r == 0)
+		r = json_import_row(&s->arena, row, s->options->value_column,
+				    &out->value);
+	return r == KV_ENOTFOUND ? KV_EDATA : r;
+}
+
 static int next_json(struct source *s, void *state, struct change *out)
 {
 	const struct reader_options *o = s->options;
@@ -254,8 +297,7 @@ static int next_json(struct source *s, void *state, struct change *out)
 				   "and \"value\"");
 	now_ms = clock_wall_ms();
 	r = o->key_column != NULL
-		    ? json_import_row(&s->arena, text, o->key_column,
-				      o->value_column, out)
+		    ? parse_row(s, state, text, out)
 		    : json_import_record(&s->arena, text, now_ms, out);
 	r = blame(s, text, r);
 	if (r != 0)

@@ -13,12 +13,13 @@
 #include "types/part.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 #include <xxhash.h>
 
-/* Duplicates are looked for among so many records at a time. */
+/* Duplicates are looked for among so many keys at a time. */
 #define SEEN_MAX 500000u
 
 /* A change stream is read through reader_changes(). */
@@ -63,6 +64,11 @@ struct reader {
 	enum input_format format;
 	void *state;		/* of the parser */
 	struct hash_index seen; /* the halves of the hashes of recent keys */
+	struct {
+		uint64_t count, line;
+		char key[KEY_TEXT_MAX]; /* the first, on that line */
+		bool may_be_more;
+	} duplicates;
 };
 
 int input_format_parse(const char *name, enum input_format *out)
@@ -98,6 +104,7 @@ static int recognise(struct reader *r)
 	int is_dump;
 
 	s->in.consumer = "kv-set --bulk ...";
+	s->in.declared = s->options->encoding;
 	text_decode(&s->in);
 	is_dump = dumped_recognise(s);
 	if (is_dump < 0)
@@ -202,22 +209,42 @@ static void check_duplicate(struct reader *r, const struct change *c)
 {
 	uint64_t hash = XXH3_64bits(c->key.data, c->key.len);
 	size_t probe = 0, place, rest = (size_t)(hash >> 33);
-	char key[KEY_TEXT_MAX];
 
 	if (reader_is_dump(r) || r->format == INPUT_REDIS ||
-	    c->kind != CHANGE_SET || change_is_continued(c) ||
-	    source_has_warned(&r->source, WARN_DUPLICATE))
+	    c->kind != CHANGE_SET || change_is_continued(c))
 		return;
-	while (hash_index_next(&r->seen, (uint32_t)hash, &probe, &place))
-		if (place == rest)
-			source_warn(&r->source, WARN_DUPLICATE,
-				    "duplicate key '%s': the last record of a "
-				    "key wins",
-				    key_text(c->key, key));
-	if (r->seen.used == SEEN_MAX)
+	while (hash_index_next(&r->seen, (uint32_t)hash, &probe, &place)) {
+		if (place != rest)
+			continue;
+		if (r->duplicates.count++ == 0) {
+			r->duplicates.line = r->source.line;
+			key_text(c->key, r->duplicates.key);
+		}
+		return;
+	}
+	if (r->seen.used == SEEN_MAX) {
 		hash_index_release(&r->seen);
+		r->duplicates.may_be_more = true;
+	}
 	if (hash_index_reserve(&r->seen, 1, NULL) == 0)
 		hash_index_add(&r->seen, (uint32_t)hash, rest);
+}
+
+static void warn_of_duplicates(struct reader *r)
+{
+	struct source *s = &r->source;
+
+	s->line = r->duplicates.line;
+	source_warn(s, WARN_DUPLICATE,
+		    "duplicate key '%s': the last record of a key wins, which "
+		    "replaces %s%" PRIu64 " of %" PRIu64 " records%s",
+		    r->duplicates.key,
+		    r->duplicates.may_be_more ? "at least " : "",
+		    r->duplicates.count, s->records,
+		    s->options->key_column != NULL
+			    ? "; keep all with --key @row, or join columns "
+			      "with --key A,B"
+			    : "");
 }
 
 int reader_next(struct reader *r, struct change *out)
@@ -227,6 +254,8 @@ int reader_next(struct reader *r, struct change *out)
 
 	if (code == 1 && out->key.len == 0)
 		code = source_fail(s, KV_EDATA, "the key is empty");
+	if (code == 0 && r->duplicates.count != 0)
+		warn_of_duplicates(r);
 	if (code != 1)
 		return add_hint(r, code);
 	code = source_place_key(s, &out->key);

@@ -39,7 +39,11 @@ struct reader_options {
 	const char *prefix; /* for each key; or NULL */
 	const char *strip;  /* taken off each key first; or NULL */
 	const char *key_column, *value_column; /* of CSV and JSON; or NULL */
-	char delimiter;			       /* of CSV or `flattens`; or 0 */
+	const char *header;   /* the names for CSV that has none; or NULL */
+	const char *encoding; /* see text_input.declared */
+	bool ragged;	      /* rows of CSV may be short */
+	bool warns_of_all;    /* columns, instead of a few */
+	char delimiter;	      /* of CSV or `flattens`; or 0 */
 	bool unquoted;	      /* quotes in CSV are ordinary characters */
 	bool numbers;	      /* cells of CSV may become JSON numbers */
 	bool flattens;	      /* members of nested objects become keys */

@@ -103,8 +103,9 @@ int source_require_text(const struct source *s, struct slice text)
 			"the text contains a NUL byte; if the file is UTF-16, "
 			"convert it with 'iconv -f UTF-16LE -t UTF-8'");
 	return source_fail(s, KV_EDATA,
-			   "not UTF-8 text: convert the file, for example with "
-			   "'iconv -f WINDOWS-1252 -t UTF-8'");
+			   "not UTF-8 text: name its encoding, as in "
+			   "--encoding windows-1252, or convert it with 'iconv "
+			   "-f WINDOWS-1252 -t UTF-8'");
 }
 
 /* ---- reading twice ---- */
@@ -178,6 +179,7 @@ int source_rewind(struct source *s)
 		return err_sys(errno, "cannot read %s again", s->in.name);
 	text_release(&s->in);
 	text_init(&s->in, s->in.fd, s->in.name);
+	s->in.declared = s->options->encoding;
 	if (!s->is_spooled)
 		text_decode(&s->in);
 	s->lines = s->lines_before;

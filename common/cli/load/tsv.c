@@ -4,6 +4,7 @@
  */
 #include "cli/load/source.h"
 
+#include "cli/lines.h"
 #include "proto/json/json.h"
 
 #define LIBBSD_OPENBSD_VIS /* no call here differs; the header insists */
@@ -23,72 +24,6 @@ struct tsv {
 };
 
 /* ---- escapes ---- */
-
-static bool is_octal(char c)
-{
-	return c >= '0' && c <= '7';
-}
-
-/* `p` is at a backslash: the length of the escape if kv-get writes it, or 0. */
-static size_t own_escape(const char *p, const char *end)
-{
-	if (end - p >= 2 &&
-	    (p[1] == '\\' || p[1] == 't' || p[1] == 'n' || p[1] == 'r'))
-		return 2;
-	return end - p >= 4 && p[1] >= '0' && p[1] <= '3' && is_octal(p[2]) &&
-			       is_octal(p[3])
-		       ? 4
-		       : 0;
-}
-
-/* As in C:\temp, but not in the YAML "a:\n  b". */
-static bool follows_drive(struct slice text, const char *p)
-{
-	size_t at = (size_t)(p - text.data);
-
-	return at >= 2 && p[-1] == ':' &&
-	       (isupper((unsigned char)p[-2]) ||
-		(p[-2] >= 'c' && p[-2] <= 'e')) &&
-	       (at == 2 ||
-		((signed char)p[-3] > 0 && !isalnum((unsigned char)p[-3]) &&
-		 p[-3] != '\\' && p[-3] != '_')) &&
-	       (at < 4 || p[-4] != '\\') && at + 2 < text.len && p[1] != '\\' &&
-	       (isalnum((unsigned char)p[2]) || (signed char)p[2] < 0);
-}
-
-/* The first backslash that was probably meant literally, or NULL. */
-static const char *find_unescaped(struct slice text)
-{
-	const char *p = text.data, *end = p + text.len;
-
-	while ((p = memchr(p, '\\', (size_t)(end - p))) != NULL) {
-		size_t len = own_escape(p, end);
-
-		if (len == 0 || follows_drive(text, p))
-			return p;
-		p += len;
-	}
-	return NULL;
-}
-
-/* JSON has no control characters in strings, so unescaping has broken it. */
-static bool is_broken_json(struct slice text)
-{
-	bool in_string = false;
-
-	if (text.len < 2 || (text.data[0] != '{' && text.data[0] != '[') ||
-	    text.data[text.len - 1] != text.data[0] + 2)
-		return false;
-	for (size_t i = 0; i < text.len; i++) {
-		char c = text.data[i];
-
-		if (in_string && (c == '\n' || c == '\t' || c == '\r'))
-			return true;
-		i += c == '\\';
-		in_string ^= c == '"';
-	}
-	return false;
-}
 
 /* The escape at `p` for a message, as it was typed. */
 static const char *show_escape(const char *p, const char *end, char room[3])
@@ -143,7 +78,7 @@ static int decode(struct source *s, struct slice *text)
 
 	if (first == NULL)
 		return 0;
-	if (watches && (odd = find_unescaped(*text)) != NULL)
+	if (watches && (odd = line_find_unescaped(*text)) != NULL)
 		show_escape(odd, text->data + text->len, suspect);
 	if (slice_eq(*text, slice_str("\\N")))
 		return source_fail(s, KV_EDATA,
@@ -161,7 +96,7 @@ static int decode(struct source *s, struct slice *text)
 			    "'%s' is decoded as an escape, but the input looks "
 			    "unescaped; " USE_RAW,
 			    suspect);
-	else if (watches && is_broken_json(*text))
+	else if (watches && line_is_broken_json(*text))
 		source_warn(s, WARN_UNESCAPED,
 			    "decoding its escapes makes this value invalid "
 			    "JSON; " USE_RAW);
@@ -219,9 +154,10 @@ static void inspect(struct source *s, struct tsv *t, struct slice line,
 	if (source_has_warned(s, WARN_NOT_TEXT))
 		return;
 	if (!json_is_text(line))
-		source_warn(s, WARN_NOT_TEXT,
-			    "not UTF-8 text; the bytes are stored as they are. "
-			    "Convert other encodings with iconv(1)");
+		source_warn(
+			s, WARN_NOT_TEXT,
+			"not UTF-8 text; the bytes are stored as they are. "
+			"Convert other encodings with iconv(1) or --encoding");
 	else if (memchr(line.data, '\r', line.len) != NULL)
 		source_warn(s, WARN_NOT_TEXT,
 			    "a carriage return inside the line is stored as "

@@ -85,6 +85,69 @@ static int open_value(const struct client_queue *q)
 	return -1;
 }
 
+/* For all arguments together. Linux allows 128 KiB for one. */
+#define ARGUMENTS_MAX (120u << 10)
+
+/* Like $(cat), it drops a final newline. *out is in `memory`. */
+static int fill_arguments(const struct each *each, char **argv,
+			  struct buf *memory, char ***out)
+{
+	struct slice job = buf_slice(&each->lock->queue->value);
+	size_t n = 1, table;
+	char *text;
+
+	job.len -= 1u + (job.len > 1 && job.data[job.len - 2] == '\n');
+	if (memchr(job.data, '\0', job.len) != NULL)
+		return err_set(KV_EDATA, "-I: the job contains a NUL byte");
+	while (argv[n] != NULL)
+		n++;
+	table = (n + 1) * sizeof(*argv);
+	buf_append(memory, (const void *)argv, table);
+	for (size_t i = 1; i < n; i++) {
+		const char *from = argv[i], *at;
+
+		for (; (at = strstr(from, each->placeholder)) != NULL;
+		     from = at + strlen(each->placeholder)) {
+			if (memory->len + strlen(from) + job.len >
+			    ARGUMENTS_MAX)
+				return err_set(KV_ETOOBIG,
+					       "-I: the job is too long for "
+					       "the arguments; read it from "
+					       "standard input");
+			buf_append(memory, from, (size_t)(at - from));
+			buf_append_slice(memory, job);
+		}
+		buf_append(memory, from, strlen(from) + 1);
+	}
+	if (buf_failed(memory))
+		return err_no_memory("the arguments");
+	*out = (char **)(void *)memory->data;
+	text = memory->data + table;
+	for (size_t i = 1; i < n; i++, text += strlen(text) + 1)
+		(*out)[i] = text;
+	return 0;
+}
+
+/* Returns its status. A job that cannot be passed to the command has failed. */
+static int run_job(const struct each *each, kv *db, const struct guard *guard,
+		   struct command *command)
+{
+	char **argv = command->argv;
+	struct buf memory = {0};
+	int status = STATUS_CANNOT, r = run_set_environment(each->lock);
+
+	if (r == 0 && each->placeholder != NULL)
+		r = fill_arguments(each, argv, &memory, &command->argv);
+	if (r == 0)
+		status = run_command(command, db, each->where, each->lock,
+				     guard);
+	else
+		program_complain();
+	command->argv = argv;
+	buf_release(&memory);
+	return status;
+}
+
 static int put_off(const struct each *each, kv *db, int status)
 {
 	uint64_t attempt = each->lock->queue->tries + 1;
@@ -146,13 +209,7 @@ static bool work(const struct each *each, kv *db, const struct guard *guard,
 		*status = STATUS_CANNOT;
 		return false;
 	}
-	if (run_set_environment(each->lock) == 0) {
-		*status = run_command(command, db, each->where, each->lock,
-				      guard);
-	} else {
-		program_complain();
-		*status = STATUS_CANNOT;
-	}
+	*status = run_job(each, db, guard, command);
 	close(command->input);
 	if (command->lost)
 		return false;

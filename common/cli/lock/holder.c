@@ -108,7 +108,8 @@ void holder_add_options(struct options *o, struct holder *h)
 	struct option_row rows[] = {
 		{"no-wait", 'n', NULL,
 		 "exit 1 at once if no lock or job is available",
-		 .given = &h->no_wait, .abbreviation = 1},
+		 .given = &h->no_wait, .abbreviation = 1,
+		 .commands = "work wait"},
 		{"nonblock", 0, NULL, "the same as --no-wait",
 		 .given = &h->no_wait},
 		{"keep-env", 0, NULL,
@@ -118,7 +119,7 @@ void holder_add_options(struct options *o, struct holder *h)
 		 "wait at most this long; a worker without SECONDS waits for "
 		 "new jobs indefinitely",
 		 .given = &h->queue.endless, .take = take_wait,
-		 .optional = true},
+		 .optional = true, .commands = "work wait"},
 		{"status", 'E', "N", "exit with N if no command was run (1)",
 		 .small = &h->refused, .max = 255},
 		{"parallel", 'P', "N", "run up to N jobs at once (1)",

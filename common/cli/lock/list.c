@@ -13,9 +13,11 @@
 #include "proto/json/json.h"
 
 #include <inttypes.h>
+#include <sys/param.h>
 
 /* Locks in one reply; a request for all would delay other clients. */
 #define PAGE 1000u
+#define VALUES_AT_ONCE 256u
 
 /* The host and the process ID. A client of the protocol may send any bytes, so
  * only the first tab separates columns. */
@@ -190,7 +192,8 @@ static void print_json_holder(struct buf *out, const struct item *item,
 	print_time(out, "since", lock.since_ms);
 }
 
-static void print_line(struct buf *out, const struct item *item)
+static void print_line(struct buf *out, const struct item *item,
+		       const struct item *value)
 {
 	struct slice rest = item->value, columns[4];
 	char text[TIME_TEXT_MAX];
@@ -203,8 +206,13 @@ static void print_line(struct buf *out, const struct item *item)
 		buf_append_char(out, '\t');
 		record_escape(out, columns[i]);
 	}
-	buf_printf(out, "\t%s\n",
+	buf_printf(out, "\t%s",
 		   time_text(text, next_try_ms(rest)) ? text : "-");
+	if (value != NULL) {
+		buf_append_char(out, '\t');
+		record_escape(out, value->value);
+	}
+	buf_append_char(out, '\n');
 }
 
 /* Jobs that were never taken, such as dead letters, need a prefix. */
@@ -215,7 +223,8 @@ static bool is_shown(const struct item *item, bool has_prefix)
 		!slice_has_prefix(item->value, slice_str("ready\t0\t")));
 }
 
-static void print_json(struct buf *out, const struct item *item)
+static void print_json(struct buf *out, const struct item *item,
+		       const struct item *value)
 {
 	struct slice rest = item->value, state = next_column(&rest), last;
 	struct lock_facts lock;
@@ -235,62 +244,106 @@ static void print_json(struct buf *out, const struct item *item)
 	print_time(out, "next_try", next_try_ms(rest));
 	if (lock.holder.len != 0)
 		print_json_holder(out, item, lock);
+	if (value != NULL) {
+		buf_append_char(out, ',');
+		json_write_bytes(out, "value", value->value);
+	}
 	buf_append_str(out, "}\n");
 	record_escape_json(out, from);
 }
 
 struct job_listing {
-	void (*print)(struct buf *out, const struct item *item);
+	kv *db;
+	struct out *out;
+	unsigned flags;
 	bool has_prefix;
 	int result; /* becomes 0 with the first line, or the damage */
 };
 
-/* As print_page(). */
-static size_t print_jobs(const struct reply *reply, struct buf *last,
-			 struct buf *out, struct job_listing *l)
+static void print_job(struct job_listing *l, const struct item *item,
+		      const struct item *value)
 {
-	size_t n = 0;
-
-	for (size_t i = 0; i < reply->nitems; i++) {
-		const struct item *item = &reply->items[i];
-
-		if (slice_cmp(item->key, buf_slice(last)) <= 0)
-			continue;
-		if (item->damaged) {
-			l->result = client_damaged(item);
-		} else if (is_shown(item, l->has_prefix)) {
-			l->print(out, item);
-			l->result = l->result == KV_ENOTFOUND ? 0 : l->result;
-		}
-		buf_clear(last);
-		buf_append_slice(last, item->key);
-		n++;
+	if (item->damaged || (value != NULL && value->damaged)) {
+		l->result = client_damaged(item);
+	} else if (is_shown(item, l->has_prefix)) {
+		(l->flags & LIST_JSON ? print_json : print_line)(&l->out->buf,
+								 item, value);
+		l->result = l->result == KV_ENOTFOUND ? 0 : l->result;
 	}
-	return n;
 }
 
-int lock_list_jobs(kv *db, struct slice prefix, bool json, struct out *out)
+/* A job that is done by now, or a plain lock, has no value and is left out. */
+static int print_with_values(struct job_listing *l, const struct item *items,
+			     size_t n)
+{
+	struct slice keys[VALUES_AT_ONCE];
+	struct request req = {
+		.op = OP_MGET, .keys = keys, .nkeys = VALUES_AT_ONCE};
+	struct reply reply;
+	int r = 0;
+
+	while (r == 0 && n != 0) {
+		req.nkeys = MIN(req.nkeys, n);
+		for (size_t i = 0; i < req.nkeys; i++)
+			keys[i] = items[i].key;
+		r = client_ask_any_type(l->db, &req, &reply);
+		if (r == KV_ETOOBIG && req.nkeys > 1) {
+			req.nkeys /= 2;
+			r = 0;
+			continue;
+		}
+		for (size_t i = 0; r == 0 && i < MIN(reply.nitems, req.nkeys);
+		     i++) {
+			const struct item *value = &reply.items[i];
+
+			if (value->found && !value->part && !value->typed)
+				print_job(l, &items[i], value);
+			r = out_step(l->out);
+		}
+		items += req.nkeys;
+		n -= req.nkeys;
+	}
+	return r;
+}
+
+static int print_jobs(struct job_listing *l, const struct item *items, size_t n)
+{
+	if (l->flags & LIST_VALUES)
+		return print_with_values(l, items, n);
+	for (size_t i = 0; i < n; i++)
+		print_job(l, &items[i], NULL);
+	return out_step(l->out);
+}
+
+int lock_list_jobs(kv *db, struct slice prefix, unsigned flags, struct out *out)
 {
 	struct request req = {
 		.op = OP_LOCKS,
 		.range.prefix = prefix,
 		.job.action = JOB_LIST,
 	};
-	struct job_listing l = {json ? print_json : print_line, prefix.len != 0,
-				KV_ENOTFOUND};
-	struct reply reply;
-	struct buf last;
-	int r;
+	struct job_listing l = {db, out, flags, prefix.len != 0, KV_ENOTFOUND};
+	struct arena memory = {0};
+	struct reply reply, page;
+	int r = 0;
 
-	buf_init(&last);
-	while ((r = client_ask(db, &req, &reply)) == 0 &&
-	       print_jobs(&reply, &last, &out->buf, &l) != 0) {
-		req.range.from = buf_slice(&last);
-		r = buf_failed(&last) ? txn_no_memory() : out_step(out);
-		if (r != 0)
+	while (r == 0 && (r = client_ask(db, &req, &reply)) == 0) {
+		size_t seen = 0; /* on the last page */
+
+		while (seen < reply.nitems &&
+		       slice_cmp(reply.items[seen].key, req.range.from) <= 0)
+			seen++;
+		if (seen == reply.nitems)
 			break;
+		arena_empty(&memory);
+		if (!reply_clone(&page, &reply, &memory)) {
+			r = txn_no_memory();
+			break;
+		}
+		req.range.from = page.items[page.nitems - 1].key;
+		r = print_jobs(&l, page.items + seen, page.nitems - seen);
 	}
-	buf_release(&last);
+	arena_release(&memory);
 	if (r == KV_EDATA)
 		return lock_refuse_old_server("list the states of jobs");
 	return r != 0 ? r : l.result;

@@ -97,6 +97,7 @@ struct tally {
 struct each {
 	const struct kv_options *where;
 	struct client_lock *lock; /* of a queue */
+	const char *placeholder;  /* for the job, in the arguments; or NULL */
 	uint64_t wait_ms;
 	int idle;    /* the exit status if there was nothing to do */
 	bool strict; /* exit 1 if a job was given up */
@@ -129,9 +130,12 @@ int lock_list_open(kv **db, const struct kv_options *where);
  * host, process and since when, with tabs between. KV_ENOTFOUND: none. */
 int lock_list(kv *db, struct slice prefix, struct buf *out);
 
+enum list_flag { LIST_JSON = 1, LIST_VALUES = 2 };
+
 /* Writes a JSON object for each such lock and job; or a line with its key,
  * state, attempts and last exit status. Errors as above. */
 struct out;
-int lock_list_jobs(kv *db, struct slice prefix, bool json, struct out *out);
+int lock_list_jobs(kv *db, struct slice prefix, unsigned flags,
+		   struct out *out);
 
 #endif

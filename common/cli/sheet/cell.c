@@ -4,7 +4,6 @@
  */
 #include "cli/sheet/cell.h"
 
-#include <ctype.h>
 #include <math.h>
 #include <strings.h>
 #include <time.h>
@@ -21,9 +20,9 @@ static const char *const units[] = {
 	"AUD", "SEK", "NOK", "DKK", "PLN", NULL};
 
 /* Consumes and returns the first of the words that *s begins with; or NULL. */
-static const char *take_word(struct slice *s, const char *const *words)
+static inline const char *take_word(struct slice *s, const char *const *words)
 {
-	if (s->len == 0 || isdigit((unsigned char)*s->data))
+	if (s->len == 0 || cell_is_digit(*s->data))
 		return NULL;
 	for (; *words != NULL; words++)
 		if (**words == *s->data &&
@@ -42,12 +41,11 @@ static bool take_char(struct slice *s, char c)
 	return true;
 }
 
-static struct slice take_digits(struct slice *s)
+static inline struct slice take_digits(struct slice *s)
 {
 	struct slice digits = slice_of(s->data, 0);
 
-	while (digits.len < s->len &&
-	       isdigit((unsigned char)s->data[digits.len]))
+	while (digits.len < s->len && cell_is_digit(s->data[digits.len]))
 		digits.len++;
 	*s = slice_from(*s, digits.len);
 	return digits;
@@ -55,6 +53,9 @@ static struct slice take_digits(struct slice *s)
 
 struct slice cell_trim(struct slice cell)
 {
+	if (cell.len != 0 && (signed char)cell.data[0] > ' ' &&
+	    (signed char)cell.data[cell.len - 1] > ' ')
+		return cell;
 	while (take_word(&cell, spaces) != NULL)
 		;
 	for (size_t n = 1; n <= 3 && n <= cell.len; n++) {
@@ -70,10 +71,11 @@ struct slice cell_trim(struct slice cell)
 
 static bool is_one_of(struct slice cell, const char *const *words)
 {
-	if (cell.len == 0 || isdigit((unsigned char)*cell.data))
+	if (cell.len == 0 || cell_is_digit(*cell.data))
 		return false;
 	for (; *words != NULL; words++)
-		if (strlen(*words) == cell.len &&
+		if ((**words | 0x20) == (*cell.data | 0x20) &&
+		    strlen(*words) == cell.len &&
 		    strncasecmp(cell.data, *words, cell.len) == 0)
 			return true;
 	return false;
@@ -86,6 +88,8 @@ bool cell_is_placeholder(struct slice cell)
 		"..",	"...",	"…",   "?",	 "n/a",	   "#n/a",   "na",
 		"n.a.", "(na)", "nan", "null",	 "none",   "\\N",    NULL};
 
+	if (cell.len != 0 && cell_is_digit(cell.data[cell.len - 1]))
+		return false;
 	take_word(&cell, units); /* accounting formats write "$ -" */
 	return is_one_of(cell_trim(cell), words);
 }
@@ -114,6 +118,26 @@ bool cell_is_total(struct slice cell)
 	return is_one_of(cell, words);
 }
 
+bool cell_names_total(struct slice cell)
+{
+	static const char *const others[] = {"ergebnis",   "zwischensumme",
+					     "result",	   "sub-total",
+					     "sous-total", NULL};
+
+	if (cell_is_total(cell))
+		return false;
+	for (size_t from = 0, to = 0; to <= cell.len; to++) {
+		struct slice word = slice_of(cell.data + from, to - from);
+
+		if (to < cell.len && strchr(" (),", cell.data[to]) == NULL)
+			continue;
+		if (cell_is_total(word) || is_one_of(word, others))
+			return true;
+		from = to + 1;
+	}
+	return false;
+}
+
 /* ---- numbers ---- */
 
 /* The sign and the unit may be on either side of the digits, in any order. */
@@ -121,6 +145,8 @@ static void take_affixes(struct slice *s, struct cell_number *n, bool leading)
 {
 	size_t before;
 
+	if (s->len == 0 || cell_is_digit(*s->data))
+		return;
 	do {
 		before = s->len;
 		if (n->sign == 0 && take_word(s, dashes) != NULL)
@@ -227,7 +253,7 @@ double cell_number_value(const struct cell_number *n)
 	if (n->exponent.len != 0)
 		return (double)NAN;
 	for (size_t i = 0; i < n->integer.len; i++)
-		if (isdigit((unsigned char)n->integer.data[i]))
+		if (cell_is_digit(n->integer.data[i]))
 			integer = 10 * integer + (n->integer.data[i] - '0');
 	for (size_t i = n->fraction.len; i != 0; i--)
 		fraction = (fraction + (n->fraction.data[i - 1] - '0')) / 10;
@@ -241,10 +267,33 @@ struct date_field {
 	size_t digits; /* 0: the name of a month */
 };
 
+bool cell_is_iso_date(struct slice cell)
+{
+	static const char pattern[] = "0000-00-00";
+
+	for (size_t i = 0; i < cell.len && pattern[i] != '\0'; i++)
+		if (pattern[i] !=
+		    (cell_is_digit(cell.data[i]) ? '0' : cell.data[i]))
+			return false;
+	return cell.len == strlen("0000-00") || cell.len >= strlen(pattern);
+}
+
+/* strptime() takes long to find that out. */
+static bool begins_with_month(const char *text)
+{
+	static const char names[] = "janfebmaraprmayjunjulaugsepoctnovdec";
+
+	for (const char *name = names; *name != '\0'; name += 3)
+		if (*name == (*text | 0x20) && strncasecmp(name, text, 3) == 0)
+			return true;
+	return false;
+}
+
 /* Consumes a field and the punctuation before it. *s ends with a NUL. */
 static bool take_field(struct slice *s, struct date_field *out)
 {
-	struct slice rest = slice_from(*s, strspn(s->data, "-/., "));
+	struct slice rest =
+		slice_from(*s, *s->data < '0' ? strspn(s->data, "-/., ") : 0);
 	struct slice digits = take_digits(&rest);
 
 	*out = (struct date_field){.digits = digits.len};
@@ -254,7 +303,9 @@ static bool take_field(struct slice *s, struct date_field *out)
 		out->value = 10 * out->value + (digits.data[i] - '0');
 	if (digits.len == 0) {
 		struct tm tm = {0};
-		const char *end = strptime(rest.data, "%b", &tm);
+		const char *end = begins_with_month(rest.data)
+					  ? strptime(rest.data, "%b", &tm)
+					  : NULL;
 
 		if (end == NULL)
 			return false;
@@ -293,8 +344,6 @@ bool cell_date_parse(struct slice cell, bool day_first, char iso[CELL_DATE_MAX])
 	if (cell.len < 6 || cell.len >= sizeof(text))
 		return false;
 	cell.data = memcpy(text, cell.data, cell.len);
-	if (strpbrk(text, "0123456789") == NULL)
-		return false;
 	while (n < 3 && take_field(&cell, &f[n]))
 		n++;
 	if (n < 2)

@@ -7,6 +7,11 @@
 
 #include "base/buf.h"
 
+static inline bool cell_is_digit(char c)
+{
+	return c >= '0' && c <= '9';
+}
+
 /* Without spaces, tabs and no-break spaces at both ends. */
 struct slice cell_trim(struct slice cell);
 
@@ -14,6 +19,8 @@ struct slice cell_trim(struct slice cell);
 bool cell_is_placeholder(struct slice cell);
 /* Whether it is a usual label of a totals row. */
 bool cell_is_total(struct slice cell);
+/* Whether it is none, but has such a word, like "North Total". */
+bool cell_names_total(struct slice cell);
 
 /* The slices point into the cell. */
 struct cell_number {
@@ -32,6 +39,9 @@ bool cell_number_parse(struct slice cell, char mark, struct cell_number *out);
 void cell_number_write(struct buf *out, const struct cell_number *n);
 /* An approximation, or NaN if it has an exponent. */
 double cell_number_value(const struct cell_number *n);
+
+/* Whether it begins like 2026-12-31, or is like 2026-12. */
+bool cell_is_iso_date(struct slice cell);
 
 /* Converts a date or a month, and an optional time, to ISO 8601. `day_first`
  * matters only if the year is last and the month is a number. */

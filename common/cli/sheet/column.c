@@ -9,7 +9,6 @@
 #include "kv.h"
 
 #include <arpa/inet.h>
-#include <ctype.h>
 #include <math.h>
 #include <sys/param.h>
 
@@ -20,8 +19,13 @@
 #define SERIAL_DIGITS 9u
 /* A longer cell is a bit string or an identifier. */
 #define NUMBER_LENGTH_MAX 63u
+#define NUMBER_LETTERS_MAX 4u /* as in 1e3 USD */
 /* A decimal comma may be a typo among more than this many cells like 1.200. */
 #define OUTLIER_RATIO 4u
+/* Among this many times as much text, a number is just a name, like 1984. */
+#define NAMES_RATIO 4u
+/* How far a displayed subtotal may be from the sum of the displayed cells. */
+#define ROUNDING 0.002
 
 _Static_assert(CELL_TRAITS <= 32, "a cell's traits are bits of an unsigned");
 
@@ -77,36 +81,34 @@ static bool is_address(struct slice cell)
 			 &address) == 1;
 }
 
-static bool is_iso_date(struct slice cell)
-{
-	static const char pattern[] = "0000-00-00";
+/* How many of a cell's bytes are of each kind. */
+struct cell_census {
+	size_t digits, upper, lower, dots, commas, joiners;
+};
 
-	for (size_t i = 0; i < cell.len && pattern[i] != '\0'; i++)
-		if (pattern[i] !=
-		    (isdigit((unsigned char)cell.data[i]) ? '0' : cell.data[i]))
-			return false;
-	return cell.len == strlen("0000-00") || cell.len >= strlen(pattern);
+static struct cell_census census_of(struct slice cell)
+{
+	struct cell_census n = {0};
+
+	for (const char *at = cell.data; at < cell.data + cell.len; at++) {
+		n.digits += cell_is_digit(*at);
+		n.upper += *at >= 'A' && *at <= 'Z';
+		n.lower += *at >= 'a' && *at <= 'z';
+		n.dots += *at == '.';
+		n.commas += *at == ',';
+		n.joiners += *at == '-' || *at == '_';
+	}
+	return n;
 }
 
-static unsigned text_traits(struct slice cell)
+static unsigned text_traits(struct slice cell, struct cell_census n)
 {
-	size_t digits = 0, upper = 0, lower = 0, dots = 0, joiners = 0;
-	size_t commas = 0;
 	char iso[CELL_DATE_MAX];
 	bool dmy, mdy;
 
-	if (cell_is_placeholder(cell))
-		return 1u << TRAIT_PLACEHOLDER;
-	for (size_t i = 0; i < cell.len; i++) {
-		digits += isdigit((unsigned char)cell.data[i]) != 0;
-		upper += isupper((unsigned char)cell.data[i]) != 0;
-		lower += islower((unsigned char)cell.data[i]) != 0;
-		dots += cell.data[i] == '.';
-		commas += cell.data[i] == ',';
-		joiners += cell.data[i] == '-' || cell.data[i] == '_';
-	}
-	if (digits == 0 || is_iso_date(cell))
-		return 1u << TRAIT_TEXT;
+	if (n.digits == 0)
+		return 1u << (cell_is_placeholder(cell) ? TRAIT_PLACEHOLDER
+							: TRAIT_TEXT);
 	dmy = cell_date_parse(cell, true, iso);
 	mdy = cell_date_parse(cell, false, iso);
 	if (dmy || mdy)
@@ -114,10 +116,13 @@ static unsigned text_traits(struct slice cell)
 		       TRAIT_IF(!mdy, TRAIT_DAY_FIRST) |
 		       TRAIT_IF(!dmy, TRAIT_MONTH_FIRST);
 	return 1u << TRAIT_TEXT |
-	       TRAIT_IF(commas > 1 && digits + commas == cell.len, TRAIT_LIST) |
-	       TRAIT_IF(dots > 1 && digits + dots == cell.len, TRAIT_CODE) |
-	       TRAIT_IF(digits + upper + lower + joiners == cell.len ||
-				(upper != 0 && lower == 0 && *cell.data != '#'),
+	       TRAIT_IF(n.commas > 1 && n.digits + n.commas == cell.len,
+			TRAIT_LIST) |
+	       TRAIT_IF(n.dots > 1 && n.digits + n.dots == cell.len,
+			TRAIT_CODE) |
+	       TRAIT_IF(n.digits + n.upper + n.lower + n.joiners == cell.len ||
+				(n.upper != 0 && n.lower == 0 &&
+				 *cell.data != '#'),
 			TRAIT_ARTICLE);
 }
 
@@ -136,6 +141,22 @@ static unsigned fraction_traits(const struct cell_number *n)
 	       TRAIT_IF(f.len == 2 && f.data[1] == '0', TRAIT_VERSION);
 }
 
+/* A list of rooms or codes of three digits reads as one number. */
+static unsigned list_traits(const struct cell_number *n, struct slice cell)
+{
+	bool ascends = n->separator == ',';
+
+	if (n->integer.len != cell.len || n->digits % 3 != 0 ||
+	    (!ascends && n->digits != 3))
+		return 0;
+	for (size_t i = 4; i < cell.len; i += 4) {
+		if (cell.data[i] == '0' || cell.data[i - 1] != ',')
+			return 0;
+		ascends &= memcmp(cell.data + i - 4, cell.data + i, 3) < 0;
+	}
+	return 1u << TRAIT_TRIPLES | TRAIT_IF(ascends, TRAIT_SERIES);
+}
+
 static unsigned number_traits(const struct cell_number *n, struct slice cell)
 {
 	bool is_whole = n->fraction.len == 0 && n->unit == NULL;
@@ -144,7 +165,7 @@ static unsigned number_traits(const struct cell_number *n, struct slice cell)
 	bool is_phone = (is_plain || is_spaced) && n->sign == '+' &&
 			n->digits >= PHONE_DIGITS;
 	bool has_letter = is_plain && n->sign == 0 && n->exponent.len != 0 &&
-			  isdigit((unsigned char)n->exponent.data[1]);
+			  cell_is_digit(n->exponent.data[1]);
 
 	return 1u << TRAIT_NUMBER | TRAIT_IF(!is_plain, TRAIT_AMOUNT) |
 	       TRAIT_IF(n->unit != NULL, TRAIT_UNIT) |
@@ -167,19 +188,25 @@ static unsigned number_traits(const struct cell_number *n, struct slice cell)
 
 /* Returns its traits, or 0 if it is no number. */
 static unsigned observe_number(struct sheet_column *c, struct slice cell,
-			       uint64_t line)
+			       bool has_marks, uint64_t line)
 {
 	struct cell_number as[2];
-	const bool fits[2] = {cell_number_parse(cell, '.', &as[0]),
-			      cell_number_parse(cell, ',', &as[1])};
-	const struct cell_number *n = &as[!fits[0]];
-	bool is_ambiguous = fits[0] && fits[1] && as[0].digits != as[1].digits;
+	const struct cell_number *n;
+	bool fits[2], is_ambiguous;
 
+	fits[0] = fits[1] = cell_number_parse(cell, '.', &as[0]);
+	if (has_marks)
+		fits[1] = cell_number_parse(cell, ',', &as[1]);
+	else
+		as[1] = as[0];
 	if (!fits[0] && !fits[1])
 		return 0;
+	n = &as[!fits[0]];
+	is_ambiguous = fits[0] && fits[1] && as[0].digits != as[1].digits;
 	for (size_t i = 0; i < 2; i++) {
 		c->sums[i].last = fits[i] ? cell_number_value(&as[i]) : 0;
 		c->sums[i].all += c->sums[i].last;
+		c->sums[i].group += c->sums[i].last;
 		if (count(c, TRAIT_NUMBER) == 0)
 			c->sums[i].first = c->sums[i].last;
 	}
@@ -189,7 +216,7 @@ static unsigned observe_number(struct sheet_column *c, struct slice cell,
 	if (c->unit == NULL)
 		c->unit = n->unit;
 	return number_traits(n, cell) | fraction_traits(n) |
-	       TRAIT_IF(!fits[1], TRAIT_POINT) |
+	       list_traits(n, cell) | TRAIT_IF(!fits[1], TRAIT_POINT) |
 	       TRAIT_IF(!fits[0], TRAIT_COMMA) |
 	       TRAIT_IF(is_ambiguous, TRAIT_AMBIGUOUS) |
 	       TRAIT_IF(is_ambiguous && n->separator == 0,
@@ -197,6 +224,23 @@ static unsigned observe_number(struct sheet_column *c, struct slice cell,
 	       TRAIT_IF(n->unit != NULL && n->unit != c->unit,
 			TRAIT_OTHER_UNIT) |
 	       TRAIT_IF(cell.len != c->width, TRAIT_OTHER_WIDTH);
+}
+
+static unsigned observe_cell(struct sheet_column *c, struct slice cell,
+			     uint64_t line)
+{
+	struct cell_census n;
+	unsigned traits = 0;
+
+	if (cell_is_iso_date(cell)) /* but 1234-56 is a code */
+		return 1u << TRAIT_TEXT |
+		       TRAIT_IF(*cell.data <= '2' &&
+					memcmp(cell.data + 5, "12", 2) <= 0,
+				TRAIT_ISO_DATE);
+	n = census_of(cell);
+	if (n.digits != 0 && n.upper + n.lower <= NUMBER_LETTERS_MAX)
+		traits = observe_number(c, cell, n.dots + n.commas != 0, line);
+	return traits != 0 ? traits : text_traits(cell, n);
 }
 
 void sheet_column_observe(struct sheet_column *c, struct slice cell,
@@ -211,20 +255,42 @@ void sheet_column_observe(struct sheet_column *c, struct slice cell,
 		return;
 	if (has_dates(c))
 		traits = TRAIT_IF(
-			!is_iso_date(cell) && !cell_is_placeholder(cell) &&
+			!cell_is_iso_date(cell) && !cell_is_placeholder(cell) &&
 				!cell_date_parse(cell, c->declared == SHEET_DMY,
 						 iso),
 			TRAIT_NOT_DATE);
-	else if ((traits = observe_number(c, cell, line)) == 0)
-		traits = text_traits(cell);
 	else
+		traits = observe_cell(c, cell, line);
+	if (traits & 1u << TRAIT_NUMBER)
 		traits |= TRAIT_IF(cell.len != len, TRAIT_PADDED);
-	for (struct cell_tally *t = c->seen; traits != 0; t++, traits >>= 1)
-		if ((traits & 1) != 0 && t->count++ == 0) {
+	for (; traits != 0; traits &= traits - 1) {
+		struct cell_tally *t = &c->seen[__builtin_ctz(traits)];
+
+		if (t->count++ == 0) {
 			t->line = line;
 			memcpy(t->cell, cell.data,
 			       MIN(cell.len, sizeof(t->cell) - 1));
 		}
+	}
+}
+
+bool sheet_has_subtotals(const struct sheet *s, uint64_t line)
+{
+	for (size_t i = 0; i < 2 * s->n; i++) {
+		const struct column_sum *sum = &s->columns[i / 2].sums[i % 2];
+
+		if (s->columns[i / 2].last_line == line &&
+		    fabs(sum->group - 2 * sum->last) <
+			    ROUNDING * fabs(sum->last))
+			return true;
+	}
+	return false;
+}
+
+void sheet_begin_group(const struct sheet *s)
+{
+	for (size_t i = 0; i < 2 * s->n; i++)
+		s->columns[i / 2].sums[i % 2].group = 0;
 }
 
 /* ---- deciding ---- */
@@ -263,6 +329,8 @@ static bool infer_numbers(const struct sheet *s, const struct sheet_column *c)
 		doubt(s, c, TRAIT_DATE,
 		      "is a date that will not compare or sort unless it is "
 		      "converted to YYYY-MM-DD");
+	if (NAMES_RATIO * numbers < texts)
+		return false;
 	if (numbers == count(c, TRAIT_ADDRESS) &&
 	    (numbers == 0 || count(c, TRAIT_CODE) != 0))
 		return false;
@@ -368,6 +436,13 @@ static void report_numbers(const struct sheet *s, const struct sheet_column *c,
 	if (c->declared != SHEET_INFERRED &&
 	    (c->declared != SHEET_NUMBER || count(c, TRAIT_NUMBER) == 0))
 		doubt(s, c, TRAIT_TEXT, "is not a number, and is left out");
+	if (c->declared == SHEET_INFERRED && c->mark == '.' &&
+	    (is_sure || count(c, TRAIT_AMBIGUOUS) == 0) &&
+	    (count(c, TRAIT_SERIES) == count(c, TRAIT_AMOUNT) ||
+	     (count(c, TRAIT_TRIPLES) == count(c, TRAIT_NUMBER) &&
+	      count(c, TRAIT_OTHER_WIDTH) != 0)))
+		doubt(s, c, TRAIT_AMOUNT,
+		      "is read as one number, but may be a list");
 	if (c->declared != SHEET_INFERRED || count(c, TRAIT_QUANTITY) != 0)
 		return;
 	if (c->mark == '.' && count(c, TRAIT_TENTHS) != 0)
@@ -423,6 +498,12 @@ bool sheet_has_sums(const struct sheet *s, uint64_t line)
 
 /* ---- converting ---- */
 
+static bool has_mostly_dates(const struct sheet_column *c)
+{
+	return 2 * (count(c, TRAIT_ISO_DATE) + count(c, TRAIT_DATE)) >
+	       count(c, TRAIT_TEXT) + count(c, TRAIT_NUMBER);
+}
+
 enum cell_result sheet_column_convert(const struct sheet_column *c,
 				      struct slice cell, struct buf *json)
 {
@@ -430,7 +511,7 @@ enum cell_result sheet_column_convert(const struct sheet_column *c,
 	struct cell_number n;
 	struct slice text;
 
-	if (c->mark == 0 && !has_dates(c))
+	if (c->mark == 0 && !has_dates(c) && !has_mostly_dates(c))
 		return CELL_IS_TEXT;
 	text = cell_trim(cell);
 	if (text.len == 0 || cell_is_placeholder(text))
@@ -441,6 +522,8 @@ enum cell_result sheet_column_convert(const struct sheet_column *c,
 		buf_printf(json, "\"%s\"", iso);
 		return CELL_CONVERTED;
 	}
+	if (c->mark == 0)
+		return CELL_IS_TEXT;
 	if (!cell_number_parse(text, c->mark, &n))
 		return c->declared == SHEET_INFERRED ||
 				       cell_number_parse(

@@ -37,6 +37,8 @@ enum cell_trait {
 	TRAIT_VERSION,	       /* 1.10 */
 	TRAIT_QUANTITY, /* -1.5, 1.05 or 1,75: unlike a version or a list */
 	TRAIT_LIST,	/* 1,2,3 */
+	TRAIT_TRIPLES,	/* 306 or 305,101 */
+	TRAIT_SERIES,	/* 203,204,205 */
 	TRAIT_PLUS,	/* +44 */
 	TRAIT_AMOUNT,	/* has a fraction, digit groups or a unit */
 	TRAIT_EXPONENT, /* 1E3 or 12e3 */
@@ -48,9 +50,10 @@ enum cell_trait {
 	TRAIT_OTHER_UNIT,  /* than the column's first */
 	TRAIT_OTHER_WIDTH, /* than its first number */
 	TRAIT_PLACEHOLDER,
-	TRAIT_TEXT,	   /* neither a number, a placeholder nor empty */
-	TRAIT_CODE,	   /* 007, +4930123456 or 1.2.3 */
-	TRAIT_ARTICLE,	   /* B200 or 12E3: a code, except among amounts */
+	TRAIT_TEXT,    /* neither a number, a placeholder nor empty */
+	TRAIT_CODE,    /* 007, +4930123456 or 1.2.3 */
+	TRAIT_ARTICLE, /* B200 or 12E3: a code, except among amounts */
+	TRAIT_ISO_DATE,
 	TRAIT_DATE,	   /* other than ISO 8601 */
 	TRAIT_MONTH_FIRST, /* 12/31/2026 */
 	TRAIT_DAY_FIRST,
@@ -71,7 +74,7 @@ struct sheet_column {
 	const char *unit;
 	size_t width;
 	struct column_sum {
-		double first, last, all;
+		double first, last, all, group;
 	} sums[2];	    /* with a decimal point, and with a comma */
 	uint64_t last_line; /* with a number */
 	char mark; /* the decision: the decimal mark, or 0 for no numbers */
@@ -99,6 +102,11 @@ void sheet_decide(const struct sheet *s);
 
 /* Whether the first or last row, on `line`, has the sums of the others. */
 bool sheet_has_sums(const struct sheet *s, uint64_t line);
+
+/* While observing: whether the row on `line` has a sum of the rows before it in
+ * its group. The caller says where groups begin. */
+bool sheet_has_subtotals(const struct sheet *s, uint64_t line);
+void sheet_begin_group(const struct sheet *s);
 
 enum cell_result { CELL_IS_TEXT, CELL_IS_MISSING, CELL_CONVERTED };
 

@@ -1,5 +1,5 @@
 /*
- * wait.c - waits until a key exists; see watch.h.
+ * wait.c - waits until a key exists, or a queue is empty; see watch.h.
  *
  * The change stream only says when to look. A read decides, because the node
  * that serves the stream may lag. The key is also read once the stream has
@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "client/follow.h"
 #include "client/open.h"
+#include "types/part.h"
 
 #include <poll.h>
 #include <sys/param.h>
@@ -19,11 +20,15 @@
 /* A read just before the deadline still gets this long. */
 #define LAST_READ_MS 1000u
 
-#define EXISTS 1
+#define SCAN_KEYS_MAX 1024u
+
+#define IS_MET 1
 
 struct key_wait {
 	kv *db;
 	struct slice key;
+	bool drains;	  /* `key` is a prefix, which is to have no strings */
+	bool has_changed; /* since the last read */
 	uint64_t deadline_ms;
 	unsigned timeout_ms;
 	bool has_begun; /* the stream */
@@ -44,7 +49,33 @@ static unsigned request_timeout_ms(const struct key_wait *w)
 	return (unsigned)MIN(w->timeout_ms, MAX(left, LAST_READ_MS));
 }
 
-/* EXISTS, 0 or KV_E... */
+static int look_for_strings(const struct key_wait *w)
+{
+	struct request req = {.op = OP_SCAN,
+			      .range = {w->key, .limit = 1},
+			      .has_range = true,
+			      .wants_sizes = true};
+	struct buf cursor = {0};
+	struct reply reply;
+	bool found = false;
+	int r;
+
+	while ((r = client_ask(w->db, &req, &reply)) == 0) {
+		for (size_t i = 0; i < reply.nitems; i++)
+			found |= item_summary(&reply.items[i]).type ==
+				 TYPE_STRING;
+		if (found || reply.cursor.len == 0)
+			break;
+		buf_clear(&cursor);
+		buf_append_slice(&cursor, reply.cursor);
+		req.cursor = buf_slice(&cursor);
+		req.range.limit = MIN(2 * req.range.limit, SCAN_KEYS_MAX);
+	}
+	buf_release(&cursor);
+	return r == 0 && !found ? IS_MET : r;
+}
+
+/* IS_MET, 0 or KV_E... */
 static int look(struct key_wait *w)
 {
 	struct request req = {.op = OP_GET, .keys = &w->key, .nkeys = 1};
@@ -52,20 +83,24 @@ static int look(struct key_wait *w)
 	int r;
 
 	client_set_timeout(w->db, request_timeout_ms(w));
+	if (w->drains)
+		return look_for_strings(w);
 	r = client_ask_any_type(w->db, &req, &reply);
-	return r == 0 && reply.nitems == 1 && reply.items->found ? EXISTS : r;
+	return r == 0 && reply.nitems == 1 && reply.items->found ? IS_MET : r;
 }
 
 static int on_change(void *arg, const struct reply *change, bool last)
 {
 	struct key_wait *w = arg;
 
-	(void)last;
-	if (change == NULL ||
-	    (w->has_begun &&
-	     (change->nitems == 0 || !slice_eq(change->items->key, w->key))))
+	if (change != NULL)
+		w->has_changed |= w->drains || !w->has_begun ||
+				  (change->nitems != 0 &&
+				   slice_eq(change->items->key, w->key));
+	if (!w->has_changed || (w->drains && change != NULL && !last))
 		return 0;
 	w->has_begun = true;
+	w->has_changed = false;
 	return look(w);
 }
 
@@ -91,20 +126,16 @@ static bool appears(struct key_wait *w, struct kv_options where)
 	if (r == 0)
 		r = client_follow(w->db, &what, &options, on_change, w);
 	w->polls = !client_is_transient(r);
-	return r == EXISTS;
+	return r == IS_MET;
 }
 
-int wait_for_key(const struct kv_options *where, struct slice key,
-		 uint64_t deadline_ms)
+/* IS_MET; 0 at the deadline; or KV_E... */
+static int await(const struct kv_options *where, struct key_wait w)
 {
 	struct kv_options o = *where;
-	struct key_wait w = {
-		.key = key,
-		.deadline_ms = deadline_ms,
-		.timeout_ms = open_timeout_ms(where),
-	};
-	int r = client_check_key(key);
+	int r = client_check_key(w.key);
 
+	w.timeout_ms = open_timeout_ms(where);
 	while (r == 0) {
 		uint64_t left;
 
@@ -119,7 +150,7 @@ int wait_for_key(const struct kv_options *where, struct slice key,
 		/* A directory that stayed open would keep the writer out. */
 		if (r != 0 || client_is_embedded(w.db))
 			disconnect(&w);
-		r = !w.polls && appears(&w, o) ? EXISTS : 0;
+		r = !w.polls && appears(&w, o) ? IS_MET : 0;
 		if (!w.polls)
 			disconnect(&w);
 		left = left_ms(&w);
@@ -127,5 +158,26 @@ int wait_for_key(const struct kv_options *where, struct slice key,
 			poll(NULL, 0, (int)MIN(left, POLL_MS));
 	}
 	disconnect(&w);
-	return r == EXISTS ? 0 : r;
+	return r;
+}
+
+int wait_for_key(const struct kv_options *where, struct slice key,
+		 uint64_t deadline_ms)
+{
+	int r = await(where, (struct key_wait){.key = key,
+					       .deadline_ms = deadline_ms});
+
+	return r == IS_MET ? 0 : r;
+}
+
+int wait_for_no_strings(const struct kv_options *where, struct slice prefix,
+			uint64_t deadline_ms)
+{
+	int r = await(where, (struct key_wait){.key = prefix,
+					       .drains = true,
+					       .deadline_ms = deadline_ms});
+
+	if (r == 0)
+		return err_set(KV_ECONDITION, "the queue is not empty");
+	return r == IS_MET ? 0 : r;
 }

@@ -167,7 +167,7 @@ int json_import_record(struct arena *a, struct slice text, uint64_t now_ms,
 	return code != 0 ? code : json_record_read(&f, now_ms, out);
 }
 
-static int find_member(struct arena *a, struct slice text, const char *name,
+static int find_member(struct arena *a, struct slice text, struct slice name,
 		       struct json_value *out)
 {
 	struct json_reader r;
@@ -182,34 +182,42 @@ static int find_member(struct arena *a, struct slice text, const char *name,
 
 		if (code != 0)
 			return code;
-		if (slice_eq(plain, slice_str(name))) {
+		if (slice_eq(plain, name)) {
 			*out = m.value;
 			found++;
 		}
 	}
 	if (r.code != 0 || found == 1)
 		return r.code;
-	return err_set(KV_EDATA, "the object has %s member '%s'",
-		       found == 0 ? "no" : "more than one", name);
+	return err_set(found == 0 ? KV_ENOTFOUND : KV_EDATA,
+		       "the object has %s member '%.*s'",
+		       found == 0 ? "no" : "more than one", (int)name.len,
+		       name.data);
 }
 
-int json_import_row(struct arena *a, struct slice text, const char *key,
-		    const char *value, struct change *out)
+int json_import_key(struct arena *a, struct slice text, struct slice name,
+		    struct slice *out)
 {
-	struct json_value k = {0}, v = {.text = text, .type = '{'};
+	struct json_value k = {0};
 	int code;
 
-	*out = (struct change){.kind = CHANGE_SET};
 	arena_empty(a);
-	code = find_member(a, text, key, &k);
+	code = find_member(a, text, name, &k);
 	if (code == 0 && k.type != '"' && k.type != '0')
-		return err_set(KV_EDATA, "'%s' must be a string or a number",
-			       key);
-	if (code == 0 && value != NULL)
-		code = find_member(a, text, value, &v);
-	if (code == 0)
-		code = value_text(a, &k, &out->key);
-	return code != 0 ? code : value_text(a, &v, &out->value);
+		return err_set(KV_EDATA, "'%.*s' must be a string or a number",
+			       (int)name.len, name.data);
+	return code != 0 ? code : value_text(a, &k, out);
+}
+
+int json_import_row(struct arena *a, struct slice text, const char *name,
+		    struct slice *out)
+{
+	struct json_value v = {.text = text, .type = '{'};
+	int code;
+
+	arena_empty(a);
+	code = name != NULL ? find_member(a, text, slice_str(name), &v) : 0;
+	return code != 0 ? code : value_text(a, &v, out);
 }
 
 /* ---- exports ---- */

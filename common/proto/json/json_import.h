@@ -32,10 +32,13 @@ int json_import_value(struct arena *a, struct slice text, struct slice *out);
 int json_import_record(struct arena *a, struct slice text, uint64_t now_ms,
 		       struct change *out);
 
-/* Any object. The member named `key`, a string or a number, is the key. The
- * value is the member named `value`, or with NULL the whole object. */
-int json_import_row(struct arena *a, struct slice text, const char *key,
-		    const char *value, struct change *out);
+/* Checks any object, and finds its member of that name, which must be a string
+ * or a number. KV_ENOTFOUND: it has none. */
+int json_import_key(struct arena *a, struct slice text, struct slice name,
+		    struct slice *out);
+/* After that: any member as a value, or with NULL the whole object. */
+int json_import_row(struct arena *a, struct slice text, const char *name,
+		    struct slice *out);
 
 /* An object with "key" and a base64 "value", which may be null or missing. */
 struct json_entry {

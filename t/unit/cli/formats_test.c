@@ -399,7 +399,8 @@ static void csv_rows_become_objects(void)
 	FAILS(BY("id", "z"), "id,x\na,1\n",
 	      "line 1 of f: the header has no column 'z'");
 	FAILS(BY("uid", NULL), "id,x\na,1\n", "no header with a column 'uid'");
-	FAILS(BY("id", NULL), "id,x,x\n", "columns 2 and 3 are both named 'x'");
+	WARNS(BY("id", "x_2"), "id,x,x\na,1,2\n", "a=2|",
+	      "column 3, 'x', becomes 'x_2'");
 	FAILS(BY("id", NULL), "id,,x\na,1,2\n",
 	      "line 2 of f: column 2 has no name");
 	FAILS(BY("id", NULL), "id,x\n,1\n", "line 2 of f: the key is empty");

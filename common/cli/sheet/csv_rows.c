@@ -3,13 +3,14 @@
  * swallow the following rows, so it runs in strict mode. The one exception is a
  * quote inside an unquoted cell, as in 5" nail, which can only be literal.
  */
-#include "cli/load/csv_rows.h"
+#include "cli/sheet/csv_rows.h"
 
 #include "base/err.h"
 #include "base/library.h"
 #include "kv.h"
 
 #include <errno.h>
+#include <sys/param.h>
 
 #define STRICT (CSV_STRICT | CSV_STRICT_FINI | CSV_REPALL_NL)
 
@@ -41,24 +42,6 @@ static struct library library = {
 	.file = "libcsv.so.3", .symbols = symbols, .table = &lib};
 
 /* ---- rows ---- */
-
-static size_t cell_end(const struct csv_row *row, size_t i)
-{
-	size_t end;
-
-	memcpy(&end, row->ends.data + i * sizeof(end), sizeof(end));
-	return end;
-}
-
-struct slice csv_cell(const struct csv_row *row, size_t i)
-{
-	size_t from = i != 0 && i < row->n ? cell_end(row, i - 1) : 0;
-
-	return i < row->n && row->bytes.len != 0
-		       ? slice_of(row->bytes.data + from,
-				  cell_end(row, i) - from)
-		       : slice_str("");
-}
 
 size_t csv_width(const struct csv_row *row)
 {
@@ -117,7 +100,8 @@ int csv_rows_open(struct csv_rows *r, struct csv_dialect dialect)
 	const char *failure = library_load(&library);
 
 	*r = (struct csv_rows){.delimiter = dialect.delimiter,
-			       .complete = true};
+			       .complete = true,
+			       .padded = dialect.padded};
 	if (failure != NULL)
 		return err_set(KV_EUNAVAILABLE,
 			       "cannot load libcsv: %s; install libcsv3",
@@ -149,7 +133,7 @@ static void begin_row(struct csv_rows *r)
 	buf_clear(&r->row.ends);
 	r->row.n = r->fed = r->stray_quotes = 0;
 	r->last = r->delimiter;
-	r->complete = false;
+	r->complete = r->is_plain = false;
 }
 
 static int row_result(const struct csv_rows *r)
@@ -201,11 +185,41 @@ static int pass_quote(struct csv_rows *r, const char *p)
 	return done == 1 ? 0 : err_no_memory("a row");
 }
 
+/* A line without quotes needs no parser. Returns its length, or 0. */
+static size_t split_line(struct csv_rows *r, struct slice text)
+{
+	static const bool is_special[256] = {
+		['\0'] = 1, ['\r'] = 1, ['"'] = 1, [0xff] = 1};
+	const char *at = text.data, *next,
+		   *end = memchr(at, '\n', MIN(text.len, CSV_COLUMNS_MAX));
+	unsigned special = 0, bits = 0;
+
+	if (end == NULL || end == at || r->padded || r->fed != 0)
+		return 0;
+	for (; at < end; at++) {
+		special |= is_special[(unsigned char)*at];
+		bits |= (unsigned char)*at;
+	}
+	if (special != 0)
+		return 0;
+	for (at = text.data; at <= end; at = next + 1) {
+		next = memchr(at, r->delimiter, (size_t)(end - at));
+		next = next != NULL ? next : end;
+		csv_row_add(&r->row, slice_of(at, (size_t)(next - at)));
+	}
+	r->is_plain = bits < 0x80;
+	r->complete = true;
+	return (size_t)(at - text.data);
+}
+
 int csv_rows_feed(struct csv_rows *r, struct slice text, size_t *used)
 {
 	size_t len = 0;
 
 	begin_row(r);
+	*used = split_line(r, text);
+	if (*used != 0)
+		return row_result(r);
 	while (len < text.len && text.data[len] != '\n' &&
 	       text.data[len] != '\r')
 		len++;

@@ -4,8 +4,8 @@
  *
  * Errors have a text, but no position.
  */
-#ifndef LOAD_CSV_ROWS_H
-#define LOAD_CSV_ROWS_H
+#ifndef SHEET_CSV_ROWS_H
+#define SHEET_CSV_ROWS_H
 
 #include "base/buf.h"
 
@@ -30,7 +30,8 @@ struct csv_rows {
 	struct csv_parser parser;
 	bool is_open;
 	struct csv_row row;
-	bool complete;
+	bool complete, padded;
+	bool is_plain;	     /* the row is known to be ASCII, without NUL */
 	size_t stray_quotes; /* in unquoted cells of the row */
 	size_t fed;	     /* bytes of the row */
 	/* The last byte of it that is no space; at first the delimiter. */
@@ -50,7 +51,17 @@ int csv_rows_feed(struct csv_rows *r, struct slice text, size_t *used);
 int csv_rows_end(struct csv_rows *r);
 
 /* Empty if i is not below row->n. */
-struct slice csv_cell(const struct csv_row *row, size_t i);
+static inline struct slice csv_cell(const struct csv_row *row, size_t i)
+{
+	const size_t *ends = (const void *)row->ends.data;
+	size_t from;
+
+	if (i >= row->n || row->bytes.len == 0)
+		return slice_str("");
+	from = i != 0 ? ends[i - 1] : 0;
+	return slice_of(row->bytes.data + from, ends[i] - from);
+}
+
 /* The number of cells up to the last that is not empty. */
 size_t csv_width(const struct csv_row *row);
 

@@ -1,0 +1,88 @@
+#!/usr/bin/env bats
+# kv-queue in place of xargs: --raw, -I, list --values and wait.
+# shellcheck disable=SC2016,SC2154 # jobs for no shell; the helper sets $store
+
+setup() {
+	load helper
+	load waits
+	load cluster
+	cd "$BATS_TEST_TMPDIR" || exit
+}
+
+values() { kv-queue list --json --values "$1" | jq -r .value; }
+is_followed() { grep -q "subscribe.*'jobs:'" "$store.log"; }
+
+@test "--lines warns about backslashes that --raw would keep" {
+	export KV_DIR=s
+	for line in '{"text":"a\nb"}' '{"text":"a \"b\""}' 'C:\temp\new'; do
+		run kv-queue add --lines spoilt: <<<"$line"
+		assert_output --partial --raw
+		kv-queue add --lines --raw q: <<<"$line"
+		assert_equal "$(values q: | tail -n 1)" "$line"
+	done
+	kv-queue add --lines meant: <<<'a\tb' 2>err
+	assert_equal "$(values meant:)$(cat err)" $'a\tb'
+}
+
+@test "-I puts the job into the arguments, without a shell" {
+	export KV_DIR=s
+	printf '%s\n' 'a b' '$(touch x); *' '{}' | kv-queue add --lines q:
+	echo line | kv-queue add q: -
+	run -0 kv-queue work -n -I {} q: printf '[%s][%s]' {} {}.{}
+	assert_output '[a b][a b.a b][$(touch x); *][$(touch x); *.$(touch x); *][{}][{}.{}][line][line.line]'
+	run -1 kv-queue list q:
+}
+
+@test "a job that cannot be an argument fails, and the others run" {
+	export KV_DIR=s
+	printf 'a\0b' | kv-queue add q: -
+	head -c 200000 /dev/zero | tr '\0' x | kv-queue add q: -
+	kv-queue add q: fine
+	run kv-queue work -n -P 2 --tries 1 --dead dead: -I % q: echo %
+	assert_line fine
+	assert_equal "$(kv-queue list dead: | wc -l)" 2
+}
+
+@test "a placeholder without -I warns, and -I without one is refused" {
+	export KV_DIR=s
+	kv-queue add q: job
+	run -2 kv-queue work -n -I {} q: echo
+	run -0 kv-queue work -n q: xargs -I {} echo {}
+	assert_output job
+	run kv-queue work -n q: echo {}
+	assert_output --partial 'use -I {}'
+}
+
+@test "list --values prints every job of a long queue, escaped" {
+	start_server
+	seq -f 'a\t%g' 3000 | tee jobs | kv-queue add --lines q: >keys
+	kv-queue list --values q: >list
+	cut -f1 list | cmp - keys
+	cut -f6 list | cmp - jobs
+}
+
+@test "wait returns when the last job is done, and exits 1 at its deadline" {
+	start_server
+	kv-queue wait jobs:
+	seq 3 | kv-queue add --lines jobs:
+	kv-queue add --delay 600 later: job
+	run -1 kv-queue wait -n later:
+	run -1 kv-queue wait -w 0.1 later:
+	kv-queue wait jobs: 3>&- &
+	servers+=($!)
+	eventually is_followed
+	kv-queue work -n jobs: true
+	ended 0 $!
+}
+
+@test "wait works on a directory, and a wrong one is an error" {
+	run kv-queue wait -d missing q:
+	[ "$status" -gt 1 ]
+	export KV_DIR=s
+	seq 20 | kv-queue add --lines q:
+	(kv-queue wait q: && wc -l <ran >seen) 3>&- &
+	servers+=($!)
+	kv-queue work -n -P 2 -I {} q: echo {} >>ran
+	ended 0 $!
+	assert_equal "$(cat seen)" 20
+}
