@@ -27,6 +27,7 @@
 #	make bench-cluster  a cluster of three against three etcd; BENCH="write read"
 #	make bench-network  the same on links of 100 ms; needs root
 #	make bench-directory  a get and a set without a server against sqlite3
+#	make bench-shell    a sheet of a million rows, likewise
 #	make bench-rados    front ends against librados itself
 #	make bench-rados-changes  their change log, subscribers and locks
 #	make bench-growth   each command on large stores; see t/bench/growth
@@ -401,10 +402,10 @@ bench-compaction:
 	$(SUB) $(SILENT) all
 	@BUILD=$(BUILD) t/bench/compaction $(ROUNDS)
 
-bench-directory:
+bench-directory bench-shell:
 	@t/deps build bench-directory
 	$(SUB) $(SILENT) all
-	@BUILD=$(BUILD) t/bench/directory
+	@BUILD=$(BUILD) t/bench/$(@:bench-%=%)
 
 bench-growth:
 	@t/deps build bench-growth
@@ -709,7 +710,7 @@ clean:
 -include $(OBJ:.o=.d)
 
 .PHONY: image check-image static-libraries all unit deps deb demo check check-build check-full sanitize tsan \
-	sanitize-build tsan-build fuzz-build rados-build bench bench-compaction bench-search bench-directory bench-cluster bench-network mutants coverage install uninstall \
+	sanitize-build tsan-build fuzz-build rados-build bench bench-compaction bench-search bench-directory bench-shell bench-cluster bench-network mutants coverage install uninstall \
 	libraries precheck check-systemd check-network lint-source lint-build \
 	check-long check-releases check-rados bench-replace bench-rados bench-rados-changes bench-growth bench-disk bench-backup bench-limits bench-loops bench-near fuzz lint $(LINTS:%=lint-%) clean FORCE
 .SECONDARY:

@@ -32,6 +32,9 @@ static int print_sum(void *arg, const struct kv_sum *sum)
 	struct search_command *job = arg;
 
 	progress_erase(&job->progress);
+	if (job->printer.printed < SAMPLE_GROUPS)
+		sample_group(&job->answer.groups, &sum->group);
+	job->answer.grouped += sum->group.count;
 	job->answer.summed += sum->summed;
 	job->answer.skipped += sum->skipped;
 	return table_print_group(&job->table, sum);
@@ -108,9 +111,13 @@ static int run(struct search_command *job)
 		buf_printf(&p->out.buf, "%" PRIu64 "\n", total);
 	else if (r == 0 && p->printed == 0)
 		r = KV_ENOTFOUND;
-	if ((r == 0 || r == KV_ENOTFOUND) && isatty(STDERR_FILENO)) {
-		hint_at_where(&job->what);
-		if (p->printed == 0 && total == 0 && job->answer.nwarnings == 0)
+	if (r == 0 || r == KV_ENOTFOUND) {
+		bool is_watched = isatty(STDERR_FILENO);
+
+		if (is_watched || job->what.field.len != 0)
+			hint_at_where(&job->what);
+		if (is_watched && p->printed == 0 && total == 0 &&
+		    job->answer.nwarnings == 0)
 			hint_at_miss(db, &job->what);
 	}
 	kv_close(db);

@@ -19,11 +19,14 @@ void members_unescape(struct buf *out, struct slice text)
 	char room[4];
 
 	while (at < end) {
-		if (*at == '\\')
-			buf_append_slice(out,
-					 json_scan_unescape(&at, end, room));
-		else
-			buf_append_char(out, *at++);
+		const char *escape = memchr(at, '\\', (size_t)(end - at));
+
+		buf_append(out, at,
+			   (size_t)((escape != NULL ? escape : end) - at));
+		if (escape == NULL)
+			break;
+		at = escape;
+		buf_append_slice(out, json_scan_unescape(&at, end, room));
 	}
 }
 

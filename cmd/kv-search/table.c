@@ -131,10 +131,8 @@ static void collect_members(struct table *t, struct slice value)
 	struct json_values v;
 
 	for (c = t->columns; c < end; c++)
-		c->json.len = c->count = 0;
-	if (value.len == 0 || !json_scan_valid(value))
-		return;
-	for (json_values_begin(&v, value); json_values_next(&v);) {
+		c->json.len = c->first.len = c->count = 0;
+	for (json_values_open(&v, value); json_values_next(&v);) {
 		const char *at = v.text.data;
 
 		for (c = t->columns; c < end; c++) {
@@ -142,8 +140,14 @@ static void collect_members(struct table *t, struct slice value)
 			if (c->hash != v.path || (c->count != 0 && at < c->end))
 				continue;
 			c->seen = true;
-			c->end = json_scan_skip(at, v.end);
-			buf_append(&c->json, ",", c->count++ != 0);
+			c->end = json_is_container(v.text)
+					 ? json_scan_skip(at, v.end)
+					 : at + v.text.len;
+			if (c->count++ == 0) {
+				c->first = slice_of(at, (size_t)(c->end - at));
+				continue;
+			}
+			buf_append_char(&c->json, ',');
 			append_compact(&c->json,
 				       slice_of(at, (size_t)(c->end - at)));
 		}
@@ -153,6 +157,7 @@ static void collect_members(struct table *t, struct slice value)
 static void append_member(struct buf *out, const struct table_column *c)
 {
 	buf_append_str(out, c->count == 0 ? "null" : c->count > 1 ? "[" : "");
+	append_compact(out, c->first);
 	buf_append_slice(out, buf_slice(&c->json));
 	buf_append(out, "]", c->count > 1);
 }
@@ -160,7 +165,8 @@ static void append_member(struct buf *out, const struct table_column *c)
 static void put_member(struct table *t, const struct table_column *c)
 {
 	enum record_format format = t->printer->format;
-	struct slice json = buf_slice(&c->json);
+	struct slice json = c->first;
+	struct decimal number;
 
 	t->text.len = 0;
 	if (buf_failed(&c->json)) {
@@ -171,13 +177,14 @@ static void put_member(struct table *t, const struct table_column *c)
 		json_write_string(out, name_of(t, c->path));
 		buf_append_char(out, ':');
 		append_member(out, c);
-	} else if (c->count == 0 || slice_eq(json, slice_str("null"))) {
+	} else if (c->count == 0 ||
+		   (c->count == 1 && slice_eq(json, slice_str("null")))) {
 		/* Readers of CSV skip an empty line, so that one gets "". */
 		if (format >= RECORD_CSV && t->ncolumns > 1)
 			begin_cell(t);
 		else
 			put_cell(t, slice_str(""), false);
-	} else if (c->count > 1) {
+	} else if (c->count > 1 || json_is_container(json)) {
 		append_member(&t->text, c);
 		put_cell(t, buf_slice(&t->text), false);
 	} else if (json.data[0] == '"') {
@@ -185,7 +192,9 @@ static void put_member(struct table *t, const struct table_column *c)
 				 slice_of(json.data + 1, json.len - 2));
 		put_cell(t, buf_slice(&t->text), false);
 	} else {
-		put_cell(t, json, scalar_of_number(&t->text, json));
+		put_cell(t, json,
+			 format != RECORD_LINES &&
+				 scalar_parse_decimal(json, &number));
 	}
 }
 

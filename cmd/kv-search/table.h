@@ -17,7 +17,9 @@ struct table_column {
 	bool is_key;
 	bool seen; /* some row had the member */
 
-	/* What the current row has at the path: JSON values, between commas. */
+	/* What the current row has at the path: JSON values. Those after the
+	 * first are compact, each with a comma before it. */
+	struct slice first;
 	struct buf json;
 	size_t count;
 	const char *end; /* of the last one, in the row's value */

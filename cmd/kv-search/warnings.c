@@ -19,16 +19,13 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #define SAMPLE_VALUES 8u
-#define SAMPLE_GROUPS 1000u
 /* So many matches can be grouped in a few milliseconds. */
 #define FEW_MATCHES 20000u
 /* So many keys take that long to compare with a prefix. */
 #define MANY_MATCHES 250000u
-
-#define IMPORT_ADVICE "import CSV with kv-set --numbers"
-#define DATE_ADVICE "use YYYY-MM-DD; kv-set --type converts CSV columns to it"
 
 /* The member under examination. */
 struct suspect {
@@ -42,6 +39,7 @@ struct suspect {
 	struct client_search everything; /* under the prefix */
 	struct client_search matches;
 	bool failed; /* a probe did */
+	char advice[4 * KEY_TEXT_MAX];
 };
 
 static void suspect_init(struct suspect *s, struct answered_search *a,
@@ -146,107 +144,89 @@ static bool any_has_number(struct suspect *s, struct client_search among)
 
 /* ---- what a sample has at the path ---- */
 
-struct member_sample {
-	uint64_t path;
-	bool has_scalar, has_number;
-	char text[KEY_TEXT_MAX]; /* the first string that is not empty */
-	size_t numerals, words;	 /* strings that look like numbers; others */
-	/* Of the numerals: */
-	char numeral[KEY_TEXT_MAX]; /* the first */
-	size_t width;		    /* its digits before the point */
-	bool misordered;	    /* text order is not numeric order */
-};
-
 static struct member_sample sample_of(const struct suspect *s)
 {
 	return (struct member_sample){
 		.path = path_extend(PATH_ROOT, buf_slice(&s->name), false)};
 }
 
-/* Whether it begins like 31.12.2026 or 12/31/26; 1.2.26 may be a version. */
-static bool is_year_last_date(const char *text)
-{
-	char first[2], second[2], year[6];
-
-	if (sscanf(text, "%*2[0-9]%1[./-]%*2[0-9]%1[./-]%5[0-9./]", first,
-		   second, year) != 3 ||
-	    *first != *second || strpbrk(year, "./") != NULL)
-		return false;
-	if (strlen(year) == 2)
-		return *first == '/';
-	return strlen(year) == 4 &&
-	       (strncmp(year, "19", 2) == 0 || strncmp(year, "20", 2) == 0);
-}
-
-static void sample_string(struct member_sample *m, struct slice string)
-{
-	char text[KEY_TEXT_MAX];
-	const char *digits, *rest;
-	size_t width;
-
-	key_text(string, text);
-	if (m->text[0] == '\0')
-		key_text(string, m->text);
-	/* Such as -5, $1,200.00 or 1.200,5; but no date or IP address. */
-	digits = text + strspn(text, " +-$");
-	rest = digits + strspn(digits, "0123456789.,");
-	if (!isdigit((unsigned char)*digits) ||
-	    rest[strspn(rest, " %")] != '\0' ||
-	    strchr(digits, '.') != strrchr(digits, '.')) {
-		m->words += string.len != 0;
-		return;
-	}
-	m->numerals++;
-	width = strcspn(digits, strchr(digits, '.') != NULL ? "." : ", %");
-	if (m->width == 0) {
-		m->width = width;
-		key_text(string, m->numeral);
-	}
-	/* Codes of one width, such as postcodes, sort correctly. */
-	m->misordered |= width != m->width || strchr(text, '-') != NULL;
-}
-
-static int sample_hit(void *arg, const struct kv_hit *hit)
-{
-	struct slice value = slice_of(hit->value, hit->value_len);
-	struct member_sample *m = arg;
-	struct json_values v;
-
-	if (value.len == 0 || !json_scan_valid(value))
-		return 0;
-	for (json_values_begin(&v, value); json_values_next(&v);) {
-		if (v.path != m->path || json_is_container(v.text))
-			continue;
-		m->has_scalar = true;
-		m->has_number |=
-			isdigit((unsigned char)v.text.data[v.text.len - 1]) !=
-			0;
-		if (*v.text.data == '"')
-			sample_string(
-				m, slice_of(v.text.data + 1, v.text.len - 2));
-	}
-	return 0;
-}
-
-static int sample_group(void *arg, const struct kv_group *group)
-{
-	if (group->is_string)
-		sample_string(arg, slice_of(group->value, group->value_len));
-	return 0;
-}
-
 /* Samples the values that come first in a sort by the member. */
-static void sample_end(struct suspect *s, struct client_search among,
-		       bool descending, struct member_sample *m)
+static uint64_t sample_end(struct suspect *s, struct client_search among,
+			   bool descending, struct member_sample *m)
 {
 	struct buf order = {0};
+	uint64_t total;
 
 	buf_append(&order, "-", descending);
 	buf_append_slice(&order, buf_slice(&s->path));
 	s->failed |= buf_failed(&order);
 	among.sort = buf_slice(&order);
-	probe(s, among, sample_hit, m);
+	total = probe(s, among, sample_hit, m);
 	buf_release(&order);
+	return total;
+}
+
+/* Both ends can have one width, as in 1, 10, 9. Grouping is cheap if there are
+ * few values, or short numerals and so few distinct ones. */
+static void sample_groups(struct suspect *s, uint64_t values,
+			  struct member_sample *m)
+{
+	struct client_search groups = s->matches;
+
+	if (values > FEW_MATCHES &&
+	    (m->is_misordered || m->numerals == 0 || strlen(m->shape) > 3))
+		return;
+	groups.count_by = buf_slice(&s->path);
+	groups.on_group = sample_group;
+	probe(s, groups, NULL, m);
+}
+
+/* The import is suggested only if it converts all of the sample. */
+static const char *advice(struct suspect *s, const struct member_sample *m)
+{
+	const char *type = sample_type(m);
+	char quote = strchr(s->shown, '\'') != NULL ? '"' : '\'';
+
+	if (m->numerals != 0 && m->iso_dates == m->numerals)
+		return "write dates like 2026-01-01";
+	if (type == NULL)
+		return "store numbers in one unit, or text of one width like "
+		       "08:30 and 2026-01";
+	snprintf(s->advice, sizeof(s->advice),
+		 "%simport CSV with kv-set --numbers --type %c%s=%s%c%s",
+		 *type != 'n' ? "use YYYY-MM-DD; " : "", quote, s->shown, type,
+		 quote,
+		 *type == 'd' && m->dates[0] == m->dates[1] ? " or =mdy" : "");
+	return s->advice;
+}
+
+/* The rule for sorts and ranges of text. */
+static void check_order(struct suspect *s, const struct member_sample *m)
+{
+	const char *type = sample_type(m);
+
+	if (!sample_has_numerals(m) || !m->is_misordered)
+		return;
+	if (type != NULL && *type != 'n')
+		report(s,
+		       "'%s' holds dates such as \"%s\", which sort as text; "
+		       "%s",
+		       s->shown, m->numeral, advice(s, m));
+	else
+		report(s,
+		       "'%s' holds numbers as text, such as \"%s\", which do "
+		       "not sort by size; %s",
+		       s->shown, m->numeral, advice(s, m));
+}
+
+static void report_no_date(const struct suspect *s, const char *text)
+{
+	report(s,
+	       "'%s' holds dates, and text such as \"%s\" that is none; leave "
+	       "that out with --where '%.*s>=0000-01' --where "
+	       "'%.*s<=9999-12-31'",
+	       s->shown, text, (int)s->path.len, s->path.data, (int)s->path.len,
+	       s->path.data);
 }
 
 /* ---- unknown members ---- */
@@ -376,7 +356,100 @@ static void widen_matches(struct suspect *s, struct where_word path,
 	}
 }
 
-static void check_types(struct suspect *s, const struct where *w)
+/* A count under a prefix looks at each key, which a lookup that merely misses
+ * should not pay for. Without the prefix, it only counts bits. */
+static bool is_widespread(const struct suspect *s)
+{
+	struct suspect trial = *s; /* a server may index only some prefixes */
+	const struct kv_search anywhere = {0};
+
+	/* In a directory, such a probe could index all values. */
+	if (client_is_embedded(s->a->db))
+		return false;
+	return s->options.prefix_len != 0 &&
+	       probe_member(&trial,
+			    (struct client_search){.options = &anywhere}, "",
+			    NULL, NULL) > MANY_MATCHES;
+}
+
+/* A range whose bound is a numeral. */
+static void check_numerals(struct suspect *s, struct slice operand)
+{
+	struct member_sample m = sample_of(s), bound = {0}, found = m;
+	struct client_search matches = s->matches;
+	unsigned before = s->a->nwarnings;
+
+	sample_string(&bound, operand);
+	sample_end(s, s->matches, true, &m);
+	sample_groups(s, sample_end(s, s->matches, false, &m), &m);
+	if (bound.is_misordered && bound.dates[0] + bound.dates[1] != 0)
+		report(s, "\"%s\" is compared as text, not as a date; %s",
+		       bound.text, advice(s, m.numerals != 0 ? &m : &bound));
+	else
+		check_order(s, &m);
+	if (s->a->nwarnings != before || m.numerals == 0)
+		return;
+	if (sample_has_numerals(&m) &&
+	    strncmp(bound.shape, m.shape, strlen(bound.shape)) != 0) {
+		report(s, "\"%s\" is compared as text; write it like \"%s\"",
+		       bound.text, m.numeral);
+	} else if (m.iso_dates != 0 && m.word[0] != '\0') {
+		matches.where = s->a->what->where;
+		matches.nwhere = s->a->what->nwhere;
+		matches.alternatives = s->a->what->alternatives;
+		sample_end(s, matches, true, &found);
+		sample_end(s, matches, false, &found);
+		if (found.word[0] != '\0')
+			report_no_date(s, found.word);
+	}
+}
+
+/* An equality with a number misses other spellings of it. The usual ones are
+ * looked up; without a match, a sample shows the rest. */
+static void check_spellings(struct suspect *s, const char *number)
+{
+	static const char *const affixes[][2] = {
+		{"", ""},	 {"\"0", "\""},	   {"\"00", "\""},
+		{"\"000", "\""}, {"\"0000", "\""}, {"\"", ".0\""},
+		{"\"", ".00\""}};
+	enum { N = sizeof(affixes) / sizeof(*affixes) };
+	struct client_search any = s->everything;
+	struct member_sample m = sample_of(s);
+	char conditions[N][2 * KEY_TEXT_MAX];
+	const char *where[N];
+	size_t zeros = 0;
+
+	while (number[zeros] == '0' &&
+	       isdigit((unsigned char)number[zeros + 1]))
+		zeros++;
+	for (size_t i = 0; i < N; i++) {
+		snprintf(conditions[i], sizeof(*conditions), "%.*s=%s%s%s",
+			 (int)s->path.len, s->path.data, affixes[i][0],
+			 number + zeros, affixes[i][1]);
+		if (i != zeros)
+			where[any.nwhere++] = conditions[i];
+	}
+	any.where = where;
+	any.alternatives = (1u << any.nwhere) - 2;
+	if (probe(s, any, sample_hit, &m) == 0) {
+		if (s->a->matches != 0 || is_widespread(s))
+			return;
+		sample_end(s, s->everything, false, &m);
+		if (!sample_has_numerals(&m) ||
+		    m.numeral[strspn(m.numeral, "0123456789")] == '\0')
+			return;
+	}
+	if (m.numerals == 0)
+		report(s, "%s is text, but '%s' holds numbers; write %s",
+		       number, s->shown, number + zeros);
+	else
+		report(s,
+		       "%s does not equal text such as \"%s\" at '%s'; write "
+		       "it in that way, or %s",
+		       number, m.numeral, s->shown, advice(s, &m));
+}
+
+static void check_types(struct suspect *s, const struct where *w, bool was_met)
 {
 	struct member_sample m = sample_of(s);
 	struct slice operand = w->operand.text;
@@ -398,36 +471,26 @@ static void check_types(struct suspect *s, const struct where *w)
 			       "%s is a number, but '%s' is text in %" PRIu64
 			       " value%s, such as \"%s\"; %s",
 			       shown, s->shown, n, n == 1 ? "" : "s", m.text,
-			       m.width != 0 ? IMPORT_ADVICE
-					    : "to compare text, put the number "
-					      "in double quotes");
-	} else if (is_range && is_year_last_date(shown)) {
-		report(s,
-		       "\"%s\" is compared as text, not as a "
-		       "date; " DATE_ADVICE,
-		       shown);
-	} else if (!is_number && (is_range || !is_name) && operand.len != 0 &&
-		   any_has_number(s, s->everything) &&
+			       m.numerals > m.iso_dates ||
+					       any_has_number(s, s->matches)
+				       ? advice(s, &m)
+				       : "to compare text, put the number "
+					 "in double quotes");
+	} else if (is_number && !is_range) {
+		check_spellings(s, shown);
+	} else if (!is_number && !was_met && (is_range || !is_name) &&
+		   operand.len != 0 && any_has_number(s, s->everything) &&
 		   (is_range ? any_has_number(s, s->matches)
 			     : !any_has(s, s->everything, HAS_TEXT))) {
 		report(s,
 		       "\"%s\" is text, but '%s' holds numbers; write a number "
 		       "without quotes, units or commas",
 		       shown, s->shown);
+	} else if (!is_number && is_range) {
+		sample_string(&m, operand);
+		if (m.numerals != 0)
+			check_numerals(s, operand);
 	}
-}
-
-/* A count under a prefix looks at each key, which a lookup that merely misses
- * should not pay for. Without the prefix, it only counts bits. */
-static bool is_widespread(const struct suspect *s)
-{
-	struct suspect trial = *s; /* a server may index only some prefixes */
-	const struct kv_search anywhere = {0};
-
-	return s->options.prefix_len != 0 &&
-	       probe_member(&trial,
-			    (struct client_search){.options = &anywhere}, "",
-			    NULL, NULL) > MANY_MATCHES;
 }
 
 static void check_conditions(struct answered_search *a)
@@ -444,8 +507,7 @@ static void check_conditions(struct answered_search *a)
 		struct where w;
 
 		if (where_parse(slice_str(what->where[i]), &w) != 0 ||
-		    slice_eq(w.path.text, reported) ||
-		    (was_met && w.op == WHERE_EQ))
+		    slice_eq(w.path.text, reported))
 			continue;
 		suspect_init(&s, a,
 			     is_alternative(what, i) ? "--or" : "--where",
@@ -456,7 +518,7 @@ static void check_conditions(struct answered_search *a)
 		else if ((was_met || (w.op == WHERE_EQ && is_widespread(&s)) ||
 			  check_exists(&s, USE_REQUIRED)) &&
 			 w.op >= WHERE_EQ)
-			check_types(&s, &w);
+			check_types(&s, &w, was_met && w.op == WHERE_EQ);
 		if (a->nwarnings != before)
 			reported = w.path.text;
 		suspect_release(&s);
@@ -468,37 +530,63 @@ static void check_conditions(struct answered_search *a)
 static void check_sort(struct suspect *s)
 {
 	struct member_sample m = sample_of(s);
-	struct client_search groups = s->matches;
 
 	/* Strings sort last, so this finds one if there is any. */
 	sample_end(s, s->matches, true, &m);
 	if (!m.has_scalar)
 		check_scalar(s);
-	if (m.text[0] == '\0')
+	if (m.text[0] == '\0' && !m.has_empty)
 		return;
 	sample_end(s, s->matches, false, &m);
-	/* Both ends can have one width, as in 1, 10, 9. Grouping is cheap if
-	 * there are few matches, or short numbers and so few distinct ones. */
-	groups.count_by = buf_slice(&s->path);
-	groups.on_group = sample_group;
-	if (s->a->matches <= FEW_MATCHES ||
-	    (!m.misordered && m.width != 0 && m.width <= 3))
-		probe(s, groups, NULL, &m);
+	sample_groups(s, s->a->matches, &m);
 	if (m.has_number)
 		report(s,
 		       "'%s' holds both numbers and text; text such as \"%s\" "
-		       "sorts as greater than every number",
-		       s->shown, m.text);
-	else if (is_year_last_date(m.text))
+		       "sorts as greater than every number; %s",
+		       s->shown, m.text, advice(s, &m));
+	else if (!m.is_misordered && m.iso_dates > m.others &&
+		 (m.has_empty || m.word[0] != '\0'))
+		report_no_date(s, m.word);
+	else
+		check_order(s, &m);
+}
+
+static void check_groups(struct suspect *s)
+{
+	const struct member_sample *m = &s->a->groups;
+	const struct kv_search *asked = s->a->what->options;
+	uint64_t having,
+		lacking = s->a->matches - MIN(s->a->grouped, s->a->matches);
+
+	if (s->a->grouped == 0) {
+		unsigned before = s->a->nwarnings;
+
+		check_scalar(s);
+		if (s->a->nwarnings != before)
+			return;
+	}
+	having = probe_member(s, s->matches, "", NULL, NULL);
+	/* Some groups were not printed, or arrays put a match into several. */
+	if (asked->limit != 0 || asked->offset != 0)
+		lacking = 0;
+	lacking = MAX(lacking, s->a->matches - MIN(s->a->matches, having));
+	if (lacking != 0)
 		report(s,
-		       "'%s' holds dates such as \"%s\", which sort as "
-		       "text; " DATE_ADVICE,
-		       s->shown, m.text);
-	else if (m.misordered && m.numerals > m.words)
+		       "%" PRIu64 " of %" PRIu64
+		       " matches %s in no group, for lack of a value at '%s'",
+		       lacking, s->a->matches, lacking == 1 ? "is" : "are",
+		       s->shown);
+	if (m->has_number && m->text[0] != '\0')
 		report(s,
-		       "'%s' holds numbers as text, such as \"%s\", which do "
-		       "not sort by size; " IMPORT_ADVICE,
-		       s->shown, m.numeral);
+		       "'%s' holds both numbers and text such as \"%s\", which "
+		       "never share a group; %s",
+		       s->shown, m->text, advice(s, m));
+	else if (sample_has_numerals(m) && m->has_leading_zero &&
+		 m->is_misordered)
+		report(s,
+		       "'%s' holds numbers as text of different widths, and "
+		       "\"09\" is not in the group of \"9\"; %s",
+		       s->shown, advice(s, m));
 }
 
 static void check_sum(struct suspect *s)
@@ -508,9 +596,9 @@ static void check_sum(struct suspect *s)
 	/* Null and the empty string are skipped too, but mean no value. */
 	if (s->a->skipped != 0 &&
 	    probe_member(s, s->matches, HAS_TEXT, sample_hit, &m) != 0)
-		report(s, "text at '%s', such as \"%s\", was not added%s",
-		       s->shown, m.text,
-		       m.width != 0 ? "; " IMPORT_ADVICE : "");
+		report(s, "text at '%s', such as \"%s\", was not added%s%s",
+		       s->shown, m.text, m.numerals > m.iso_dates ? "; " : "",
+		       m.numerals > m.iso_dates ? advice(s, &m) : "");
 	else if (s->a->summed == 0 && check_exists(s, USE_REQUIRED) &&
 		 s->a->skipped != 0 && !any_has_number(s, s->everything))
 		report(s, "'%s' holds no numbers", s->shown);
@@ -549,8 +637,8 @@ void warn_about_query(struct answered_search *a)
 		for (size_t i = 0; i < order.n; i++)
 			examine(a, i == 0 ? "--sort" : "--then",
 				order.keys[i].path, check_sort);
-	if (what->count_by.data != NULL && t->printer->printed == 0)
-		examine(a, "--count-by", t->count_by, check_scalar);
+	if (what->count_by.data != NULL)
+		examine(a, "--count-by", t->count_by, check_groups);
 	if (what->sum.data != NULL && where_parse_path(what->sum, &path) == 0)
 		examine(a, "--sum", path, check_sum);
 	for (size_t i = 0; i < t->ncolumns; i++)

@@ -1,13 +1,16 @@
 /*
  * warnings.h - reports on standard error the parts of a query that cannot work:
- * a member that no value has, a number compared with text, and numbers sorted
- * as text.
+ * a member that no value has, one with mixed types, and numerals (sample.h)
+ * that do not order or match as a person expects.
  */
 #ifndef KV_SEARCH_WARNINGS_H
 #define KV_SEARCH_WARNINGS_H
 
 #include "client/client.h"
+#include "sample.h"
 #include "table.h"
+
+#define SAMPLE_GROUPS 1000u
 
 /* A search that has been answered. */
 struct answered_search {
@@ -15,7 +18,9 @@ struct answered_search {
 	const struct client_search *what;
 	const struct table *table;
 	uint64_t matches;
-	uint64_t summed, skipped; /* over the groups that were printed */
+	/* Of the groups that were printed: */
+	uint64_t grouped, summed, skipped;
+	struct member_sample groups;
 	unsigned nwarnings;
 };
 

@@ -3,6 +3,7 @@
  * not search carry nothing of the search engine.
  */
 #include "search/search.h"
+#include "base/algo/prefetch.h"
 #include "base/err.h"
 #include "client/client.h"
 #include "client/transport.h"
@@ -14,6 +15,10 @@
 
 /* "No limit" as a number that JSON can carry. */
 #define NO_LIMIT (UINT64_C(1) << 53)
+
+/* A store in this process leaves the values where they are, all over its log.
+ */
+#define HITS_AHEAD 4u
 
 static void report_progress(void *arg, uint64_t done, uint64_t total)
 {
@@ -91,6 +96,9 @@ static int tell_all(const struct reply *reply, kv_hit_fn *fn, void *arg)
 	for (size_t i = 0; r == 0 && i < reply->nhits; i++) {
 		const struct search_hit *hit = &reply->hits[i];
 
+		if (i + HITS_AHEAD < reply->nhits &&
+		    hit[HITS_AHEAD].text != NULL)
+			slice_prefetch(hit[HITS_AHEAD].text->value);
 		if (hit->text != NULL && hit->text->damaged)
 			damaged = hit;
 		else

@@ -8,6 +8,11 @@
 #include "ops/ops.h"
 #include "store/live/liveness.h"
 
+/* A filter reads the values under its prefix if they are this few; or, to avoid
+ * loading all keys, the second number. */
+#define NARROW_KEYS 128u
+#define NARROW_KEYS_MAX 4096u
+
 struct bringing {
 	struct store *s;
 	int result;
@@ -24,7 +29,12 @@ static void bring_named(void *arg, struct slice key)
 static enum reach bring_for_search(struct bringing *b,
 				   const struct search_query *query)
 {
-	if (!liveness_restore(b->s))
+	struct slice prefix =
+		search_only_filters(query) ? query->prefix : slice_of(NULL, 0);
+
+	if (!liveness_narrow(b->s, prefix, NARROW_KEYS) &&
+	    !liveness_restore(b->s) &&
+	    !liveness_narrow(b->s, prefix, NARROW_KEYS_MAX))
 		return REACH_ALL;
 	bring_named(b, query->like);
 	if (query->near.len != 0 || query->like.len != 0)

@@ -475,11 +475,12 @@ int txn_do_search(struct txn *t, const struct search_query *query,
 			KV_EUSAGE,
 			"cannot search after a write in the same transaction; "
 			"search before or after the transaction");
-	if (search_filters(query))
-		index->ops->expect_filter(index);
 	if (store_searches(x->s) != NULL && t->progress != NULL &&
-	    !t->indivisible)
+	    !t->indivisible) {
+		if (search_filters(query))
+			index->ops->expect_filter(index);
 		return search_paused(x, query, result);
+	}
 	/* What is not among the hits may be missing for any write. */
 	txn_depends_on_all(x);
 	return store_search(x->s, query, result);

@@ -5,6 +5,7 @@
  *	catalog.c   which parts there are, and what they do not cover
  *	load.c	    the files that an earlier process left
  *	indexer.c   reads gaps of the log into new parts
+ *	draft.c	    a temporary index for the first filters on a directory
  *	plan.c	    which parts to merge
  *	jobs.c	    background work
  *	verify.c    finds damage in the files
@@ -23,11 +24,20 @@
 #define SEARCH_ENGINE_H
 
 #include "search/catalog.h"
+#include "search/index/builder.h"
 #include "search/index/merge.h"
 #include "search/search.h"
 #include "search/vector/embeddings.h"
 
 struct merge_job;
+
+/* See draft.c. */
+struct draft {
+	struct catalog catalog;
+	struct path_set paths;
+	uint64_t changes; /* store_live_changes() when it was begun */
+	unsigned count;	  /* of this process */
+};
 
 struct engine {
 	struct secondary secondary;
@@ -52,7 +62,8 @@ struct engine {
 	_Atomic uint64_t
 		read; /* bytes of the log, since the store was opened */
 
-	struct catalog catalog;	     /* its store is NULL while detached */
+	struct catalog catalog; /* its store is NULL while detached */
+	struct draft draft;
 	struct merge_job *merges[2]; /* of parts in memory, and of files */
 	bool working;		     /* a job is under way */
 	unsigned turn;
@@ -136,6 +147,7 @@ struct indexer {
 	struct buf gaps; /* from catalog_gaps(), at the time of the view */
 	size_t next;
 	uint64_t order;
+	const struct path_set *only; /* of a draft; or NULL */
 	bool wants_values;
 	bool skips_dead;
 	uint64_t read;
@@ -152,6 +164,15 @@ MUST_CHECK int indexer_next(struct indexer *x, struct part **out);
  * marked as damaged, to be built again. Any thread. */
 MUST_CHECK int indexer_check_holes(const struct engine *e,
 				   const struct scope *s, struct part *p);
+
+/* ---- draft.c ---- */
+
+/* Whether the query is to use e->draft.catalog, which is then ready for it. */
+bool draft_serves(struct engine *e, const struct search_query *q);
+/* As indexer_init(), for what the draft lacks. */
+MUST_CHECK int draft_indexer(struct indexer *x, struct engine *e,
+			     const struct log_view *view);
+void draft_release(struct draft *d);
 
 /* ---- plan.c ---- */
 

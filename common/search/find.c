@@ -154,17 +154,11 @@ static size_t wanted(const struct search_query *q)
 	return __builtin_add_overflow(q->offset, q->limit, &n) ? SIZE_MAX : n;
 }
 
-/* Filters alone find all that they select. */
-static bool lacks_text(const struct search_query *q)
-{
-	return search_filters(q) &&
-	       (q->text.len == 0 || slice_eq(q->text, slice_str("*")));
-}
-
 static bool is_unranked(const struct search_query *q)
 {
 	return q->kind == SEARCH_WORDS &&
-	       (lacks_text(q) || q->sort.data != NULL || search_groups(q));
+	       (search_only_filters(q) || q->sort.data != NULL ||
+		search_groups(q));
 }
 
 /* Leaves only the results in the selection. */
@@ -173,7 +167,7 @@ static int find_unranked(struct finding *f)
 	const struct scope *s = f->scope;
 	int r;
 
-	if (lacks_text(s->query)) {
+	if (search_only_filters(s->query)) {
 		select_results(s);
 		f->total = select_count(s);
 		return 0;

@@ -139,7 +139,9 @@ int indexer_next(struct indexer *x, struct part **out)
 	if (next_gap(x) == NULL)
 		return 0;
 	r = builder_new(&b, &x->engine->setup, x->view);
-	if (r == 0 && x->wants_values)
+	if (r == 0 && x->only != NULL)
+		builder_want_only(b, x->only);
+	else if (r == 0 && x->wants_values)
 		builder_want_values(b);
 	while (r == 0 && room != 0 && !builder_is_full(b) &&
 	       (gap = next_gap(x)) != NULL)

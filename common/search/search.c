@@ -81,6 +81,7 @@ static void detach(struct secondary *x)
 	struct engine *e = engine_of(x);
 	bool needs_values = e->catalog.needs_values;
 
+	draft_release(&e->draft);
 	jobs_wind_up(e);
 	catalog_release(&e->catalog);
 	e->catalog.needs_values = needs_values;

@@ -22,6 +22,7 @@
 struct secondary_search {
 	struct job job; /* only its result */
 	struct engine *engine;
+	struct catalog *catalog; /* the engine's, or its draft's */
 	struct log_view *view;
 	struct scope scope;
 	struct like like;
@@ -40,6 +41,11 @@ struct secondary_search {
 	bool learns_alive;
 	bool ended;
 };
+
+static bool uses_draft(const struct secondary_search *s)
+{
+	return s->catalog != &s->engine->catalog;
+}
 
 /* Until then, the index is spared the size and the time of the values. */
 void searching_expect_filter(struct secondary *x)
@@ -110,11 +116,11 @@ static void add_part(struct secondary_search *s, struct part *p,
 static int share_parts(struct secondary_search *s)
 {
 	struct engine *e = s->engine;
-	const struct catalog *c = &e->catalog;
+	const struct catalog *c = s->catalog;
 	uint64_t docs = 0;
 	int r = reserve_parts(s, c->n + 1);
 
-	s->to_copy = verify_update_copies(e);
+	s->to_copy = uses_draft(s) ? NULL : verify_update_copies(e);
 	if (s->to_copy != NULL)
 		s->to_copy->copied = true;
 	if (e->changes != s->view->changes)
@@ -169,14 +175,21 @@ static int take_store(struct secondary_search *s)
 	if (r == 0 && like.len != 0)
 		r = store_locate(e->catalog.store, like, &s->like.slot,
 				 &s->like.offset);
-	if (r == 0)
-		r = share_parts(s);
+	if (r != 0)
+		return r;
+	if (draft_serves(e, s->scope.query))
+		s->catalog = &e->draft.catalog;
+	else if (search_filters(s->scope.query))
+		searching_expect_filter(&e->secondary);
+	r = share_parts(s);
 	if (r != 0)
 		return r;
 	s->scope.view = s->view;
-	s->backlog = catalog_backlog(&e->catalog).bytes;
+	s->backlog = catalog_backlog(s->catalog).bytes;
 	s->catches_up = s->backlog > BACKLOG_LAG * e->backlog;
 	e->catching_up += s->catches_up;
+	if (uses_draft(s))
+		return draft_indexer(&s->indexer, e, s->view);
 	return s->backlog != 0 ? indexer_init(&s->indexer, e, s->view) : 0;
 }
 
@@ -194,12 +207,11 @@ int searching_begin(struct secondary *x, const struct search_query *query,
 	r = prepare(e);
 	if (r != 0)
 		return r;
-	if (search_filters(query))
-		searching_expect_filter(x);
 	s = calloc(1, sizeof(*s));
 	if (s == NULL)
 		return no_memory();
 	s->engine = e;
+	s->catalog = &e->catalog;
 	s->scope.query = query;
 	s->scope.budget = e->setup.budget;
 	s->lost_pages = e->lost_pages;
@@ -289,7 +301,7 @@ static int catch_up(struct secondary_search *s)
 
 	while (s->indexer.read < s->backlog) {
 		struct part *p = NULL;
-		int r = check_room(s);
+		int r = uses_draft(s) ? 0 : check_room(s);
 
 		if (r == 0)
 			r = reserve_parts(s, s->scope.nparts + 1);
@@ -298,6 +310,8 @@ static int catch_up(struct secondary_search *s)
 		if (r != 0 || p == NULL)
 			return r;
 		add_part(s, p, NULL);
+		if (uses_draft(s))
+			continue;
 		spill(s);
 		if (e->progress != NULL && s->catches_up)
 			e->progress(e->progress_arg, s->indexer.read,
@@ -383,8 +397,8 @@ static void hand_over(struct secondary_search *s)
 
 		if (i >= s->shared &&
 		    (p->id != 0 || s->catches_up ||
-		     count_in_memory(&e->catalog) < MEMORY_PARTS_MAX))
-			(void)catalog_add(&e->catalog, p);
+		     count_in_memory(s->catalog) < MEMORY_PARTS_MAX))
+			(void)catalog_add(s->catalog, p);
 		if (p->alive == NULL && s->scope.alive[i] != NULL) {
 			p->alive = s->scope.alive[i];
 			p->alive->refs++;
@@ -408,7 +422,7 @@ int searching_end(struct secondary_search *s, struct search_result *result)
 
 	hand_over(s);
 	if (met_damage(s)) {
-		catalog_prune(&e->catalog);
+		catalog_prune(s->catalog);
 		if (++e->repeats <= REPEATS_MAX)
 			return SECONDARY_AGAIN;
 		e->repeats = 0;
@@ -449,7 +463,7 @@ void searching_free(struct secondary_search *s)
 		hand_over(s);
 	for (unsigned i = 0; i < s->scope.nparts; i++) {
 		alive_release(s->scope.alive[i]);
-		catalog_put(&s->engine->catalog, s->scope.parts[i]);
+		catalog_put(s->catalog, s->scope.parts[i]);
 	}
 	answer_release(&s->answer);
 	indexer_release(&s->indexer);

@@ -45,6 +45,10 @@ struct liveness {
 	uint64_t changes; /* of the bits */
 
 	struct live_snapshot snapshot;
+	/* See liveness_narrow(): only the items at these locations have bits.
+	 */
+	bool is_narrow;
+	struct buf narrowed;
 
 	/* Searches wait for this sequence number to be durable, and have seen
 	 * that happen `rounds` times; see views_lag(). */

@@ -104,6 +104,16 @@ MUST_CHECK int store_know_live(struct store *s);
  * sees to it. */
 bool store_prepare_live(struct store *s);
 
+/* Bytes of the log whose indexing is worth avoiding. */
+#define SECONDARY_LARGE ((uint64_t)8 << 20)
+
+/* Whether only a few items count as live, because the search can find no
+ * others. It must then use those alone, and keep nothing. */
+bool store_is_narrowed(const struct store *s);
+/* Where they are. False: there are only `i`. */
+bool store_narrowed_item(const struct store *s, size_t i, unsigned *slot,
+			 uint64_t *offset);
+
 /* Changes whenever an item has become live or dead. */
 uint64_t store_live_changes(const struct store *s);
 

@@ -55,7 +55,8 @@ void liveness_forget(struct store *s)
 		seg->live_bits = NULL;
 	}
 	v->tracked = v->learning = v->sweeping = v->snapshot.valid = false;
-	v->learns_system = false;
+	v->learns_system = v->is_narrow = false;
+	buf_release(&v->narrowed);
 	v->to_ms = 0;
 	v->changes++;
 	buf_release(&v->cursor);

@@ -123,6 +123,13 @@ static inline bool search_filters(const struct search_query *q)
 	return q->nwhere != 0 || q->sort.data != NULL || search_groups(q);
 }
 
+/* It finds all that its filters select, and ranks nothing. */
+static inline bool search_only_filters(const struct search_query *q)
+{
+	return q->kind == SEARCH_WORDS && search_filters(q) &&
+	       (q->text.len == 0 || slice_eq(q->text, slice_str("*")));
+}
+
 /* Checks the conditions, and `field`, `near` and the paths where their data are
  * not NULL. 0, KV_EUSAGE, KV_EDATA or KV_ETOOBIG, with err_text(). */
 int search_check_query(const struct search_query *q);

@@ -71,7 +71,7 @@ def parse(name, cell):
     return Decimal(cell) * scale if cell else None
 
 
-def compare(db, sql, args):
+def compare(db, sql, args, ungrouped=0):
     done = run("kv-search", "--csv", *args)
     header, *rows = csv.reader(io.StringIO(done.stdout))
     got = [tuple(map(parse, header, row)) for row in rows]
@@ -79,7 +79,12 @@ def compare(db, sql, args):
     expected = cursor.fetchall()
     assert header == [column[0] for column in cursor.description], done
     assert got == expected, (args, sql, got, expected)
-    assert (done.returncode, done.stderr) == (0 if rows else 1, ""), done
+    assert done.returncode == (0 if rows else 1), done
+    # The codes are text with digits, of several shapes.
+    warnings = [line for line in done.stderr.splitlines()
+                if "'code'" not in line and "compared as text" not in line]
+    assert len(warnings) == (ungrouped != 0), done
+    assert all(f"--count-by: {ungrouped} of" in w for w in warnings), done
 
 
 def ask(rng, db, prefix):
@@ -99,9 +104,11 @@ def ask(rng, db, prefix):
     total = "coalesce(sum(total), 0) AS sum"
     compare(db, f"SELECT {total} {source}", [*args, "--sum", "total"])
     by = rng.choice(COLUMNS[1:4])
+    ungrouped, = db.execute(
+        f"SELECT count(*) {source} AND {by} IS NULL").fetchone()
     compare(db, f"SELECT {by}, count(*) AS count, {total} {source} "
             f"AND {by} NOT NULL GROUP BY 1 ORDER BY 2 DESC, 1",
-            [*args, "--count-by", by, "--sum", "total"])
+            [*args, "--count-by", by, "--sum", "total"], ungrouped)
 
 
 def main():

@@ -82,6 +82,42 @@ silent() {
 	warns 0 'numbers as text' --sort n
 }
 
+# texts TEXT... - the member x of a value each.
+texts() {
+	printf '%s\n' "$@" | jq -Rc '{x: .}' |
+		kv-set --bulk --format json --key @row --prefix o: --replace o:
+}
+
+@test "text with digits warns if it will not sort as a person expects" {
+	for pair in '4 kg|12 kg' '€56.7M|€7M' '8:30|10:15' 'Jan-26|Feb-26' 'Q4 2025|Q1 2026' 'row 9|row 10'; do
+		texts "${pair%|*}" "${pair#*|}"
+		warns 0 "--sort: 'x' holds" --sort x
+		warns 0 '--where: ' -w "x>=${pair%|*}"
+	done
+	for pair in '08:30|10:15' '2026-01|2025-12' 'A-017|A-200' 'York|Area 51'; do
+		texts "${pair%|*}" "${pair#*|}"
+		silent -p o: --sort x -w "x>=${pair%|*}"
+	done
+}
+
+@test "other spellings of a number are reported, and the advice works" {
+	printf '%s\n' id,x 1,09 2,9 3,10 >in.csv
+	kv-set --bulk --format csv --key id --prefix o: in.csv
+	warns 0 'not in the group of "9"' --count-by x
+	warns 0 "--numbers --type 'x=number'" -w x=9
+	kv-set --bulk --format csv --key id --prefix o: --numbers --type x=number in.csv
+	silent -w x=9
+	assert_equal "$(cat out)" $'o:1\no:2'
+}
+
+@test "--count-by counts the matches in no group" {
+	warns 0 '2 of 3 matches are in no group' --count-by user.e-mail
+}
+
+@test "a comparison after --field warns without a terminal" {
+	warns 1 --where --field total '>70'
+}
+
 @test "a sound query is silent, with or without matches" {
 	silent --field total 121
 	silent --field user.e-mail b
@@ -95,6 +131,6 @@ silent() {
 	silent -w 'tip>1'
 	silent --sum tip
 	silent -w total=80 --sort kind --columns kind
-	silent -w total=80 --count-by kind
+	silent -p o: --count-by zip
 	silent -p empty: -w 'total>1' --sort total
 }

@@ -89,34 +89,34 @@ int member_resolve_field(const struct scope *s, struct slice *field,
 	return 0;
 }
 
-int member_json(const struct scope *s, uint64_t hit, struct slice *json)
+int member_json(const struct scope *s, uint64_t hit, struct json_values *json)
 {
 	char shown[KEY_TEXT_MAX];
 	struct stored_item item;
 	int r = scope_check(s);
 
-	*json = slice_str("");
 	if (r == 0)
 		r = hit_item(s, hit, &item);
 	if (r == KV_EDAMAGED)
 		return err_set(KV_EDAMAGED, "the value of '%s' is damaged",
 			       key_text(hit_key(s, hit), shown));
-	if (r == 0 && json_scan_valid(item.value) && text_is_utf8(item.value))
-		*json = item.value;
+	if (r == 0)
+		(void)json_values_open(json, text_is_utf8(item.value)
+						     ? item.value
+						     : slice_str(""));
 	return r;
 }
 
-int member_visit(struct slice json, uint64_t path, struct buf *room,
+int member_visit(struct json_values *v, uint64_t path, struct buf *room,
 		 member_key_fn *fn, void *arg)
 {
-	struct json_values v;
 	int r = 0;
 
-	for (json_values_begin(&v, json); r == 0 && json_values_next(&v);) {
-		if (v.path != path || json_is_container(v.text))
+	for (json_values_rewind(v); r == 0 && json_values_next(v);) {
+		if (v->path != path || json_is_container(v->text))
 			continue;
 		room->len = 0;
-		scalar_of_json(room, v.text);
+		scalar_of_json(room, v->text);
 		r = buf_failed(room) ? no_memory() : fn(arg, buf_slice(room));
 	}
 	return r;
@@ -125,10 +125,10 @@ int member_visit(struct slice json, uint64_t path, struct buf *room,
 int member_read(const struct scope *s, uint64_t hit, uint64_t path,
 		struct buf *room, member_key_fn *fn, void *arg)
 {
-	struct slice json;
+	struct json_values json;
 	int r = member_json(s, hit, &json);
 
-	return r != 0 ? r : member_visit(json, path, room, fn, arg);
+	return r != 0 ? r : member_visit(&json, path, room, fn, arg);
 }
 
 /* A block of the dictionary can only be decoded forwards. */

@@ -46,12 +46,12 @@ typedef int member_key_fn(void *arg, struct slice key);
 MUST_CHECK int member_read(const struct scope *s, uint64_t hit, uint64_t path,
 			   struct buf *room, member_key_fn *fn, void *arg);
 
-/* The two steps of member_read(). The first gives the document, or an empty
- * text if it fails or the document is not JSON. */
+/* The two steps of member_read(). A document that is not JSON has no
+ * members. */
 MUST_CHECK int member_json(const struct scope *s, uint64_t hit,
-			   struct slice *json);
-MUST_CHECK int member_visit(struct slice json, uint64_t path, struct buf *room,
-			    member_key_fn *fn, void *arg);
+			   struct json_values *json);
+MUST_CHECK int member_visit(struct json_values *v, uint64_t path,
+			    struct buf *room, member_key_fn *fn, void *arg);
 
 /* The key is that of the term, so a long one is cut. */
 typedef int member_term_fn(void *arg, struct slice key, struct term term);

@@ -19,6 +19,10 @@
 /* Offers beyond twice the wanted ones, before the list is cut. */
 #define SPARE_OFFERS 256u
 
+#define INSERTED_MAX 48u /* more offers get a radix sort */
+#define DIGITS_DEPTH 70u /* bytes; offers that share more are compared */
+#define AHEAD 16u
+
 /* Ends a walk. */
 #define ENOUGH 1
 
@@ -40,7 +44,7 @@ struct ordering {
 	struct where_order by;
 	uint64_t paths[WHERE_ORDER_MAX];
 	size_t wanted;
-	struct buf offers, values;
+	struct buf offers, values, ranks;
 	struct offer worst; /* at the last cut; its hit is HIT_NONE before */
 	struct buf room, tiebreak;
 	struct best_value first, further;
@@ -49,8 +53,6 @@ struct ordering {
 	unsigned part;
 	struct doc_set *set; /* what it has not offered */
 	uint64_t left, offered;
-	struct columns columns;
-	uint32_t chunk;	  /* of those */
 	struct slice key; /* of the current term, in `term` */
 	char term[WORD_MAX];
 };
@@ -95,66 +97,117 @@ static int compare_offers(const void *x, const void *y, void *arg)
 	return order != 0 ? order : slice_cmp(a->key, b->key);
 }
 
-static uint64_t digits_at(const void *offer)
+/* The parts of an offer that decide, in this order. */
+enum criterion { BY_VALUE, BY_TIEBREAK, BY_KEY, CRITERIA };
+
+/* Stands for an offer while they are sorted. */
+struct rank {
+	uint64_t digits;
+	const struct offer *offer;
+};
+
+static uint64_t digits_of_rank(const void *rank)
 {
-	return ((const struct offer *)offer)->at;
+	return ((const struct rank *)rank)->digits;
 }
 
-/* Without values, `at` is free for the first bytes in which keys differ. */
-static void presort_by_key(struct offer *list, struct offer *spare, size_t n)
+static int compare_ranks(const void *a, const void *b, void *ordering)
 {
-	size_t shared = list[0].key.len;
+	return compare_offers(((const struct rank *)a)->offer,
+			      ((const struct rank *)b)->offer, ordering);
+}
 
-	for (size_t i = 1; i < n; i++)
-		while (!slice_has_prefix(list[i].key,
-					 slice_of(list[0].key.data, shared)))
-			shared--;
+/* Seven bytes from `at` on, and how many there are, up to 8 for more. */
+static uint64_t digits_at(const struct ordering *o, const struct offer *x,
+			  enum criterion by, size_t at)
+{
+	struct slice text = by == BY_KEY     ? x->key
+			    : by == BY_VALUE ? value_of(o, x)
+					     : tiebreak_of(o, x);
+	uint64_t digits;
+
+	if (text.len == 0)
+		return by == BY_VALUE ? UINT64_MAX << 8 : 0;
+	digits = term_key(slice_from(text, at)) >> 8 << 8 |
+		 MIN(text.len - at, 8);
+	return by == BY_VALUE && o->first.descending ? ~digits : digits;
+}
+
+static void sort_by_digits(struct rank *list, struct rank *spare, size_t n)
+{
+	if (n > INSERTED_MAX) {
+		radix_sort(list, spare, n, sizeof(*list), digits_of_rank);
+		return;
+	}
+	for (size_t i = 1, k; i < n; i++) {
+		const struct rank x = list[i];
+
+		for (k = i; k > 0 && list[k - 1].digits > x.digits; k--)
+			list[k] = list[k - 1];
+		list[k] = x;
+	}
+}
+
+/* The offers are equal up to byte `at` of that criterion. Comparing them would
+ * miss the cache each time; this reads each once for seven bytes. */
+/* NOLINTNEXTLINE(misc-no-recursion): DIGITS_DEPTH bounds it */
+static void sort_ranks(struct ordering *o, struct rank *list,
+		       struct rank *spare, size_t n, enum criterion by,
+		       size_t at)
+{
+	if (by == CRITERIA || at >= DIGITS_DEPTH) {
+		qsort_r(list, n, sizeof(*list), compare_ranks, o);
+		return;
+	}
 	for (size_t i = 0; i < n; i++)
-		list[i].at =
-			(size_t)(term_key(slice_from(list[i].key, shared)) >>
-				 (64 - 8 * sizeof(size_t)));
-	radix_sort(list, spare, n, sizeof(*list), digits_at);
-}
-
-static int sort_offers(struct ordering *o)
-{
-	size_t n, sorted = 1;
-	struct offer *list = offers_of(o, &n);
-	bool by_key = o->by.n == 0 && n > SPARE_OFFERS;
-
-	while (sorted < n &&
-	       compare_offers(&list[sorted - 1], &list[sorted], o) < 0)
-		sorted++;
-	if (sorted >= n)
-		return 0;
-	if (by_key) {
-		if (scope_reserve(o->scope, &o->offers, o->offers.len) == NULL)
-			return KV_ENOMEM;
-		list = offers_of(o, &n);
-		presort_by_key(list, list + n, n);
-	}
+		list[i].digits = digits_at(o, list[i].offer, by, at);
+	sort_by_digits(list, spare, n);
 	for (size_t from = 0, to; from < n; from = to) {
+		uint8_t left = (uint8_t)list[from].digits;
+		bool has_more = left == 8 || left == (uint8_t)~8u;
+
 		for (to = from + 1;
-		     to < n && (!by_key || list[to].at == list[from].at);)
-			to++;
+		     to < n && list[to].digits == list[from].digits; to++)
+			__builtin_prefetch(list[MIN(to + AHEAD, n - 1)].offer);
 		if (to - from > 1)
-			qsort_r(list + from, to - from, sizeof(*list),
-				compare_offers, o);
+			sort_ranks(o, list + from, spare, to - from,
+				   has_more ? by : by + 1,
+				   has_more ? at + 7 : 0);
 	}
-	return scope_check(o->scope);
 }
 
+/* Fills ordering.ranks. NULL: out of memory. */
+static const struct rank *rank_offers(struct ordering *o)
+{
+	size_t n;
+	const struct offer *offers = offers_of(o, &n);
+	struct rank *list =
+		scope_reserve(o->scope, &o->ranks, (2 * n + 1) * sizeof(*list));
+
+	if (list == NULL)
+		return NULL;
+	for (size_t i = 0; i < n; i++)
+		list[i].offer = &offers[i];
+	sort_ranks(o, list, list + n, n, o->values.len != 0 ? BY_VALUE : BY_KEY,
+		   0);
+	return list;
+}
+
+/* Keeps the wanted offers. */
 static int cut(struct ordering *o)
 {
-	int r = sort_offers(o);
-	size_t n;
-	const struct offer *list = offers_of(o, &n);
+	const struct rank *ranks = rank_offers(o);
+	size_t n, kept = 0;
+	struct offer *list = offers_of(o, &n);
 
-	if (r == 0 && n >= o->wanted) {
-		o->worst = list[o->wanted - 1];
-		o->offers.len = o->wanted * sizeof(*list);
-	}
-	return r;
+	if (ranks == NULL)
+		return KV_ENOMEM;
+	o->worst = *ranks[o->wanted - 1].offer;
+	for (size_t i = 0; i < n; i++)
+		if (compare_offers(&list[i], &o->worst, o) <= 0)
+			list[kept++] = list[i];
+	o->offers.len = kept * sizeof(*list);
+	return scope_check(o->scope);
 }
 
 static int keep_best(void *arg, struct slice key)
@@ -173,7 +226,7 @@ static int keep_best(void *arg, struct slice key)
 static int read_tiebreak(struct ordering *o, uint64_t hit)
 {
 	struct buf *out = &o->tiebreak, *key = &o->further.key;
-	struct slice json;
+	struct json_values json;
 	int r = member_json(o->scope, hit, &json);
 
 	out->len = 0;
@@ -182,7 +235,7 @@ static int read_tiebreak(struct ordering *o, uint64_t hit)
 
 		key->len = 0;
 		o->further.descending = o->by.keys[k].descending;
-		r = member_visit(json, o->paths[k], &o->room, keep_best,
+		r = member_visit(&json, o->paths[k], &o->room, keep_best,
 				 &o->further);
 		if (scope_reserve(o->scope, out, 2 * key->len + 3) == NULL)
 			return KV_ENOMEM;
@@ -217,11 +270,7 @@ static int offer(struct ordering *o, uint32_t doc, struct slice value)
 	if (r != 0)
 		return 0;
 	o->offered++;
-	if (doc >> 16 != o->chunk &&
-	    !columns_open(&o->columns, o->set->part, doc >> 16))
-		return KV_EDAMAGED;
-	o->chunk = doc >> 16;
-	x.key = columns_key(&o->columns, doc & 0xffff);
+	x.key = hit_key(o->scope, x.hit);
 	x.tiebreak_len = o->tiebreak.len;
 	if (order == 0 && o->by.n > 1)
 		order = slice_cmp(buf_slice(&o->tiebreak),
@@ -297,7 +346,6 @@ static int offer_part(struct ordering *o)
 	o->set = &o->scope->selected[o->part];
 	o->left = doc_set_count(o->set);
 	o->offered = 0;
-	o->chunk = UINT32_MAX;
 	if (r == 0 && o->by.n != 0 && o->left != 0)
 		r = offer_by_value(o);
 	o->key = slice_str("");
@@ -308,17 +356,17 @@ static int offer_part(struct ordering *o)
 
 static int take_offers(struct ordering *o, struct top *top)
 {
-	int r = cut(o);
-	size_t n;
-	const struct offer *list = offers_of(o, &n);
+	const struct rank *ranks = rank_offers(o);
+	size_t n = MIN(o->offers.len / sizeof(struct offer), o->wanted);
 
-	top->list = r == 0 ? scope_reserve(o->scope, &top->memory,
-					   (n + 1) * sizeof(*top->list))
-			   : NULL;
+	top->list = ranks != NULL ? scope_reserve(o->scope, &top->memory,
+						  (n + 1) * sizeof(*top->list))
+				  : NULL;
 	if (top->list == NULL)
-		return r != 0 ? r : KV_ENOMEM;
+		return KV_ENOMEM;
 	for (top->n = 0; top->n < n; top->n++)
-		top->list[top->n] = (struct ranked){.hit = list[top->n].hit};
+		top->list[top->n] =
+			(struct ranked){.hit = ranks[top->n].offer->hit};
 	top->is_ordered = true;
 	return 0;
 }
@@ -344,6 +392,7 @@ int order_selected(struct top *top)
 		r = take_offers(&o, top);
 	buf_release(&o.offers);
 	buf_release(&o.values);
+	buf_release(&o.ranks);
 	buf_release(&o.room);
 	buf_release(&o.tiebreak);
 	buf_release(&o.first.key);

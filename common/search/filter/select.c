@@ -10,6 +10,7 @@
 #include "search/filter/member.h"
 #include "search/text/scalar.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 
 /* Terms between two calls of scope_check(). */
@@ -62,7 +63,17 @@ static void make_equality(struct buf *keys, struct where_word operand)
 		(void)scalar_of_name(&keys[1], operand.text);
 }
 
-/* The other end is that of the operand's type. */
+static bool is_date(struct slice text)
+{
+	for (size_t i = 0; i < strlen("2026-12"); i++)
+		if (i == text.len ||
+		    (i == 4 ? text.data[i] != '-'
+			    : !isdigit((unsigned char)text.data[i])))
+			return false;
+	return true;
+}
+
+/* The other end is that of the operand's type. The empty string is no date. */
 static void make_range(struct buf *keys, const struct where *w)
 {
 	bool is_upper = w->op == WHERE_LT || w->op == WHERE_LE;
@@ -81,6 +92,8 @@ static void make_range(struct buf *keys, const struct where *w)
 	else
 		buf_append_char(&keys[1],
 				is_number ? SCALAR_STRING : SCALAR_END);
+	if (is_upper && is_date(w->operand.text))
+		buf_append_char(&keys[0], '\0');
 }
 
 static int add_test(struct selecting *x, struct slice condition)

@@ -176,18 +176,17 @@ static int add_doc(void *arg, uint32_t doc)
 {
 	struct totalling *t = arg;
 	struct json_values v;
-	struct slice json;
 	struct decimal d;
 	int r;
 
 	t->hit = hit_of(t->part, 0, doc);
-	r = member_json(t->scope, t->hit, &json);
+	r = member_json(t->scope, t->hit, &v);
 	if (r == KV_EDAMAGED)
 		return scope_cannot_read(t->scope, hit_key(t->scope, t->hit));
 	t->sum.summed = t->sum.skipped = 0;
 	for (int i = t->sum.from; i < t->sum.to; i++)
 		*limb(t, &t->sum, i) = 0;
-	for (json_values_begin(&v, json); r == 0 && json_values_next(&v);) {
+	while (r == 0 && json_values_next(&v)) {
 		if (v.path != t->path || *v.text.data == '[')
 			continue;
 		if (scalar_parse_decimal(v.text, &d))
@@ -198,7 +197,7 @@ static int add_doc(void *arg, uint32_t doc)
 	if (r != 0)
 		return r;
 	return t->is_grouped
-		       ? member_visit(json, t->by, &t->room, add_to_group, t)
+		       ? member_visit(&v, t->by, &t->room, add_to_group, t)
 		       : add_to_group(t, t->groups->key);
 }
 

@@ -42,8 +42,9 @@ struct builder {
 	struct buf extents, docs, holes; /* arrays of the structs */
 	uint32_t ndocs, extent_first;
 	uint64_t weight, left_out;
-	unsigned flags; /* of the part */
-	struct buf key; /* of a JSON scalar */
+	unsigned flags;		     /* of the part */
+	struct buf key;		     /* of a JSON scalar */
+	const struct path_set *only; /* or NULL */
 
 	struct hash_index index; /* of `words` */
 	struct word *words;
@@ -91,6 +92,12 @@ void builder_free(struct builder *b)
 void builder_want_values(struct builder *b)
 {
 	b->flags |= PART_HAS_VALUES;
+}
+
+void builder_want_only(struct builder *b, const struct path_set *paths)
+{
+	builder_want_values(b);
+	b->only = paths;
 }
 
 bool builder_is_full(const struct builder *b)
@@ -241,7 +248,13 @@ static bool add_values(struct builder *b, struct slice json)
 {
 	struct json_values v;
 
-	for (json_values_begin(&v, json); json_values_next(&v);) {
+	if (b->only != NULL)
+		(void)json_values_open(&v, json);
+	else
+		json_values_begin(&v, json);
+	while (json_values_next(&v)) {
+		if (b->only != NULL && !path_set_has(b->only, v.path))
+			continue;
 		if (!(b->flags & PART_HAS_VALUES)) {
 			b->flags |= PART_LACKS_VALUES;
 			break;
@@ -305,6 +318,7 @@ int builder_add(struct builder *b, const struct stored_item *item,
 	uint32_t first_token = b->ntokens;
 	struct slice text = item->value;
 	struct words w;
+	bool ok;
 
 	if (!text_is_utf8(text)) {
 		b->left_out++;
@@ -312,9 +326,16 @@ int builder_add(struct builder *b, const struct stored_item *item,
 			return 0;
 		text.len = 0;
 	}
-	words_begin_value(&w, text, b->stemmer);
-	if (!add_words(b, &w, &doc.words) ||
-	    (w.escaped && !add_values(b, text)))
+	if (b->only != NULL) {
+		doc.words =
+			(uint32_t)(text.len / 8); /* for member_read_cost() */
+		ok = add_values(b, text);
+	} else {
+		words_begin_value(&w, text, b->stemmer);
+		ok = add_words(b, &w, &doc.words) &&
+		     (!w.escaped || add_values(b, text));
+	}
+	if (!ok)
 		return cannot_index(b, item);
 	doc.scale = end_doc(b, first_token);
 	buf_append(&b->docs, &doc, sizeof(doc));
@@ -365,6 +386,30 @@ static uint64_t key_of(const void *sorted)
 	return ((const struct sorted *)sorted)->key;
 }
 
+/* The words share their first `at` bytes, as the values of one path do. */
+/* NOLINTNEXTLINE(misc-no-recursion): WORD_MAX bounds it */
+static void sort_from(struct builder *b, struct sorted *list,
+		      struct sorted *spare, uint32_t n, size_t at)
+{
+	for (uint32_t i = 0; i < n; i++) {
+		struct slice text = text_of(b, list[i].word);
+
+		list[i].key = term_key(slice_from(text, MIN(at, text.len)));
+	}
+	if (n < RADIX_MIN || at >= WORD_MAX) {
+		qsort_r(list, n, sizeof(*list), compare_words, b);
+		return;
+	}
+	radix_sort(list, spare, n, sizeof(*list), key_of);
+	for (uint32_t from = 0, to; from < n; from = to) {
+		for (to = from + 1; to < n && list[to].key == list[from].key;)
+			to++;
+		if (to - from > 1)
+			sort_from(b, list + from, spare, to - from,
+				  at + sizeof(list->key));
+	}
+}
+
 /* NULL: out of memory. */
 static struct sorted *sort_words(struct builder *b)
 {
@@ -374,19 +419,8 @@ static struct sorted *sort_words(struct builder *b)
 	if (list == NULL)
 		return NULL;
 	for (uint32_t i = 0; i < n; i++)
-		list[i] = (struct sorted){term_key(text_of(b, i)), i};
-	if (n < RADIX_MIN) {
-		qsort_r(list, n, sizeof(*list), compare_words, b);
-		return list;
-	}
-	radix_sort(list, list + n, n, sizeof(*list), key_of);
-	for (uint32_t from = 0, to; from < n; from = to) {
-		for (to = from + 1; to < n && list[to].key == list[from].key;)
-			to++;
-		if (to - from > 1)
-			qsort_r(list + from, to - from, sizeof(*list),
-				compare_words, b);
-	}
+		list[i].word = i;
+	sort_from(b, list, list + n, n, 0);
 	return list;
 }
 

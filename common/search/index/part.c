@@ -361,22 +361,9 @@ void part_prefetch(struct part *p, uint64_t at, uint64_t size)
 
 bool columns_open(struct columns *c, struct part *p, uint32_t chunk)
 {
-	uint32_t docs = p->chunks[chunk].docs,
-		 begin = p->chunks[chunk].columns.at;
-	uint32_t at = begin + columns_padded(docs);
-
-	*c = (struct columns){
-		.part = p,
-		.docs = docs,
-		.lengths = (const uint8_t *)p->bytes + begin,
-		.at = at,
-		.words = at + 4 * docs,
-		.scales = at + 8 * docs,
-		.flags = at + 12 * docs,
-		.key_ends = at + 13 * docs,
-		.keys = at + 17 * docs,
-	};
-	return part_need(p, begin, at - begin);
+	columns_locate(c, p, chunk);
+	return part_need(p, p->chunks[chunk].columns.at,
+			 columns_padded(c->docs));
 }
 
 void columns_verify_keys(struct columns *c, uint32_t chunk)

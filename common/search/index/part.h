@@ -211,7 +211,28 @@ static inline uint32_t columns_padded(uint32_t docs)
 	return (docs + 63) / 64 * 64;
 }
 
-/* False: it is damaged. In the following, `doc` is below c->docs. */
+/* For all but `lengths`. In the following, `doc` is below c->docs. */
+static inline void columns_locate(struct columns *c, struct part *p,
+				  uint32_t chunk)
+{
+	uint32_t docs = p->chunks[chunk].docs,
+		 begin = p->chunks[chunk].columns.at;
+	uint32_t at = begin + columns_padded(docs);
+
+	*c = (struct columns){
+		.part = p,
+		.docs = docs,
+		.lengths = (const uint8_t *)p->bytes + begin,
+		.at = at,
+		.words = at + 4 * docs,
+		.scales = at + 8 * docs,
+		.flags = at + 12 * docs,
+		.key_ends = at + 13 * docs,
+		.keys = at + 17 * docs,
+	};
+}
+
+/* Also verifies `lengths`. False: it is damaged. */
 MUST_CHECK bool columns_open(struct columns *c, struct part *p, uint32_t chunk);
 
 static inline uint32_t columns_at(const struct columns *c, uint32_t doc)

@@ -36,8 +36,11 @@ static inline uint64_t term_key(struct slice text)
 {
 	uint64_t key = 0;
 
-	memcpy(&key, text.data, text.len < 8 ? text.len : 8);
-	return be64toh(key);
+	if (text.len >= 8)
+		return __builtin_bswap64(get_le64(text.data));
+	for (size_t i = 0; i < text.len; i++)
+		key |= (uint64_t)(unsigned char)text.data[i] << (56 - 8 * i);
+	return key;
 }
 
 struct term_cursor {

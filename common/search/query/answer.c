@@ -3,6 +3,7 @@
  */
 #include "search/query/answer.h"
 
+#include "base/algo/prefetch.h"
 #include "search/text/snippet.h"
 
 /* With more results than this, the disk reads this many values ahead. */
@@ -38,6 +39,8 @@ static int copy_keys(struct answer *a, const struct scope *s)
 	if (to == NULL)
 		return KV_ENOMEM;
 	for (struct search_hit *hit = hits; hit < end; hit++) {
+		if (end - hit > AHEAD)
+			__builtin_prefetch(hit[AHEAD].key.data);
 		hit->key.data = memcpy(to, hit->key.data, hit->key.len);
 		to += hit->key.len;
 	}
@@ -57,21 +60,34 @@ static bool announce(const struct scope *s, uint64_t hit)
 	return true;
 }
 
+/* Sorted results lie all over the log, so each would wait for memory. */
+static void prefetch_item(const struct scope *s, uint64_t hit)
+{
+	uint64_t offset = 0;
+	const struct view_segment *vs = hit_place(s, hit, &offset);
+
+	if (vs != NULL && offset < vs->durable)
+		slice_prefetch(
+			slice_of(vs->base + offset, vs->durable - offset));
+}
+
 /* A snippet gets its address when all are there. */
 static int read_text(struct answer *a, const struct scope *s, uint64_t hit,
-		     const struct expr *shown, struct search_text *text)
+		     struct slice key, const struct expr *shown,
+		     struct search_text *text)
 {
 	size_t before = a->snippets.len;
-	uint64_t offset;
+	uint64_t offset = 0;
+	const struct view_segment *vs = hit_place(s, hit, &offset);
 	struct stored_item item;
-	int r = hit_item(s, hit, &item);
+	int r = place_item(vs, offset, key, &item);
 
 	*text = (struct search_text){.damaged = r == KV_EDAMAGED};
 	if (r != 0)
 		return text->damaged ? 0 : r;
 	if (s->query->values) {
 		text->value = item.value;
-		r = view_keep_value(hit_place(s, hit, &offset), &text->value);
+		r = view_keep_value(vs, &text->value);
 	}
 	if (s->query->snippets)
 		snippet(&a->snippets, item.value, shown, s->query);
@@ -106,7 +122,12 @@ static int read_texts(struct answer *a, const struct scope *s,
 		if (i % AHEAD == 0 && n > 1 && announce(s, list[i].hit))
 			for (size_t j = i + 1; j < n && j < i + AHEAD; j++)
 				announce(s, list[j].hit);
-		r = read_text(a, s, list[i].hit, shown, &texts[i]);
+		if (i + AHEAD / 2 < n) {
+			hit_prefetch(s, list[i + AHEAD / 2].hit);
+			prefetch_item(s, list[i + AHEAD / 4].hit);
+		}
+		r = read_text(a, s, list[i].hit, a->result.hits[i].key, shown,
+			      &texts[i]);
 		if (r != 0)
 			return r;
 		bytes += texts[i].value.len + texts[i].snippet.len;
@@ -132,11 +153,14 @@ int answer_best(struct answer *a, struct top *top, const struct expr *shown)
 		return r;
 	top_sort(top);
 	list = top->list + (top->n - n);
-	for (size_t i = 0; i < n; i++)
+	for (size_t i = 0; i < n; i++) {
+		if (i + AHEAD < n)
+			hit_prefetch(s, list[i + AHEAD].hit);
 		a->result.hits[i] = (struct search_hit){
 			.key = hit_key(s, list[i].hit),
 			.score = list[i].score,
 		};
+	}
 	r = copy_keys(a, s);
 	if (r == 0 && (s->query->values || s->query->snippets))
 		r = read_texts(a, s, list, shown);

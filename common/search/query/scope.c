@@ -68,9 +68,10 @@ int scope_cannot_read(const struct scope *s, struct slice key)
 		       key_text(key, shown));
 }
 
-static bool hit_columns(const struct scope *s, uint64_t hit, struct columns *c)
+static inline void hit_columns(const struct scope *s, uint64_t hit,
+			       struct columns *c)
 {
-	return columns_open(c, s->parts[hit >> 32], (uint32_t)hit >> 16);
+	columns_locate(c, s->parts[hit >> 32], (uint32_t)hit >> 16);
 }
 
 const struct view_segment *hit_place(const struct scope *s, uint64_t hit,
@@ -78,8 +79,7 @@ const struct view_segment *hit_place(const struct scope *s, uint64_t hit,
 {
 	struct columns c;
 
-	if (!hit_columns(s, hit, &c))
-		return NULL;
+	hit_columns(s, hit, &c);
 	*offset = 8ull * columns_at(&c, hit & 0xffff);
 	return extent_segment(s->view, part_extent(c.part, (uint32_t)hit));
 }
@@ -88,8 +88,17 @@ struct slice hit_key(const struct scope *s, uint64_t hit)
 {
 	struct columns c;
 
-	return hit_columns(s, hit, &c) ? columns_key(&c, hit & 0xffff)
-				       : slice_of("", 0);
+	hit_columns(s, hit, &c);
+	return columns_key(&c, hit & 0xffff);
+}
+
+int place_item(const struct view_segment *vs, uint64_t offset, struct slice key,
+	       struct stored_item *item)
+{
+	return vs != NULL && view_item(vs, offset, item) &&
+			       slice_eq(item->key, key)
+		       ? view_value(vs, item)
+		       : KV_EDAMAGED;
 }
 
 int hit_item(const struct scope *s, uint64_t hit, struct stored_item *item)
@@ -97,10 +106,16 @@ int hit_item(const struct scope *s, uint64_t hit, struct stored_item *item)
 	uint64_t offset = 0;
 	const struct view_segment *vs = hit_place(s, hit, &offset);
 
-	return vs != NULL && view_item(vs, offset, item) &&
-			       slice_eq(item->key, hit_key(s, hit))
-		       ? view_value(vs, item)
-		       : KV_EDAMAGED;
+	return place_item(vs, offset, hit_key(s, hit), item);
+}
+
+void hit_prefetch(const struct scope *s, uint64_t hit)
+{
+	struct columns c;
+
+	hit_columns(s, hit, &c);
+	__builtin_prefetch(c.part->bytes + c.at + 4 * (hit & 0xffff));
+	__builtin_prefetch(c.part->bytes + c.key_ends + 4 * (hit & 0xffff));
 }
 
 /* The documents of an extent are in the order of their offsets. */

@@ -107,6 +107,11 @@ struct slice hit_key(const struct scope *s, uint64_t hit);
 /* Errors as view_value(). */
 MUST_CHECK int hit_item(const struct scope *s, uint64_t hit,
 			struct stored_item *item);
+/* The same if its place and key are known. */
+MUST_CHECK int place_item(const struct view_segment *vs, uint64_t offset,
+			  struct slice key, struct stored_item *item);
+/* Its place and key will be needed soon. */
+void hit_prefetch(const struct scope *s, uint64_t hit);
 /* The hit of the item at that place; HIT_NONE: it is not indexed. */
 uint64_t hit_at(const struct scope *s, unsigned slot, uint64_t offset);
 

@@ -24,12 +24,28 @@ uint64_t path_extend(uint64_t parent, struct slice name, bool escaped)
 	return hash;
 }
 
-void json_values_begin(struct json_values *v, struct slice value)
+void json_values_rewind(struct json_values *v)
 {
 	v->path = PATH_ROOT;
-	v->at = value.data;
+	v->at = v->start;
+	v->next = v->depth = 0;
+}
+
+void json_values_begin(struct json_values *v, struct slice value)
+{
+	v->start = value.data;
 	v->end = value.data + value.len;
-	v->depth = 0;
+	v->nflat = json_scan_flat(value, v->flat);
+	json_values_rewind(v);
+}
+
+bool json_values_open(struct json_values *v, struct slice value)
+{
+	json_values_begin(v, value.len != 0 ? value : slice_str(""));
+	if (v->nflat != 0 || (value.len != 0 && json_scan_valid(value)))
+		return true;
+	v->end = v->start;
+	return false;
 }
 
 /* Also true for the bytes of a byte order mark. */
@@ -51,7 +67,7 @@ static void read_token(struct json_values *v)
 		v->at++;
 }
 
-bool json_values_next(struct json_values *v)
+bool json_values_read(struct json_values *v)
 {
 	while (v->at < v->end) {
 		if (*v->at == '}' || *v->at == ']')

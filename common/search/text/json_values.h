@@ -23,12 +23,30 @@ struct json_values {
 	const char *at, *end;
 	uint32_t depth;
 	uint64_t outer[JSON_SCAN_DEPTH_MAX]; /* paths of the open containers */
+	const char *start;
+	size_t nflat, next;
+	struct json_flat_member flat[JSON_FLAT_MAX];
 };
 
 /* The value must pass json_scan_valid(). */
 void json_values_begin(struct json_values *v, struct slice value);
+/* The same for any text. False: it is not JSON, and has no members. */
+bool json_values_open(struct json_values *v, struct slice value);
+void json_values_rewind(struct json_values *v);
+
+bool json_values_read(struct json_values *v);
+
 /* To the next member or element, at any depth, that has a path. */
-bool json_values_next(struct json_values *v);
+static inline bool json_values_next(struct json_values *v)
+{
+	if (v->next == v->nflat)
+		return v->nflat == 0 && json_values_read(v);
+	v->path = v->flat[v->next].path;
+	v->text = v->flat[v->next++].text;
+	v->at = v->text.data + v->text.len + (v->next != v->nflat);
+	return true;
+}
+
 /* All of the current one. What it contains is then skipped. */
 struct slice json_values_take(struct json_values *v);
 

@@ -7,6 +7,7 @@
  * merge. Scans need no snapshot, because they are streamed only from a store
  * that is open for reading, which nobody can change.
  */
+#include "base/algo/prefetch.h"
 #include "store/demand/demand.h"
 #include "txn/typed.h"
 
@@ -15,6 +16,7 @@
 #define BATCH 256u
 #define BATCH_BYTES (4u << 20)
 #define SAMPLES 8u /* per batch */
+#define ITEMS_AHEAD 8u
 #define COLD_BATCHES 64u
 
 struct stream_item {
@@ -136,10 +138,21 @@ static void settle(struct store *s, struct txn_cursor *c, struct slice after)
 	st->passed = slice_of(NULL, 0);
 }
 
+static void prefetch_item(const struct store *s, const struct stream_item *item)
+{
+	const char *base = store_segment(s, item->at)->base;
+
+	if (base != NULL)
+		slice_prefetch(
+			slice_of(base + location_offset(item->at), item->size));
+}
+
 void demand_scan_next(struct store *s, struct txn_cursor *c)
 {
 	struct stream *st = s->demand->stream;
 
+	if (st->reads_values && st->next + ITEMS_AHEAD < st->count)
+		prefetch_item(s, &st->batch[st->next + ITEMS_AHEAD]);
 	st->passed = index_key_keep(st->batch[st->next++].key, st->passed_key);
 	settle(s, c, slice_of(NULL, 0));
 }

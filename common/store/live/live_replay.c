@@ -12,6 +12,7 @@
 #include "segment/walk.h"
 #include "store/demand/demand.h"
 #include "store/live/liveness.h"
+#include "store/secondary.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -211,4 +212,50 @@ bool liveness_restore(struct store *s)
 	if (!ok)
 		liveness_forget(s);
 	return ok;
+}
+
+/* Appends their locations. Chunks would need bits too. */
+static bool list_few(struct store *s, struct slice prefix, size_t most,
+		     struct buf *list)
+{
+	const struct range range = {prefix, .limit = most};
+	struct txn_cursor c = {0};
+	uint64_t bytes = 0;
+
+	if (demand_scan_prepare(s, false) != 0)
+		return false;
+	for (demand_scan_seek(s, &c, &range, slice_of(NULL, 0)); c.valid;
+	     demand_scan_next(s, &c)) {
+		location at = demand_scan_here(s);
+
+		bytes += location_size(at);
+		if (most-- == 0 || bytes > SECONDARY_LARGE / 4 ||
+		    location_is_typed(at))
+			return false;
+		buf_append(list, &at, sizeof(at));
+	}
+	return c.failed == 0 && demand_scan_end(s) == 0 && !buf_failed(list);
+}
+
+bool liveness_narrow(struct store *s, struct slice prefix, size_t most)
+{
+	struct liveness *v = &s->segs.live;
+	struct buf list = {0};
+	const location *all;
+
+	if (prefix.len == 0 || v->snapshot.valid ||
+	    !demand_can_scan(s, OP_SCAN) ||
+	    segments_used_bytes(&s->segs) < SECONDARY_LARGE ||
+	    !list_few(s, prefix, most, &list)) {
+		buf_release(&list);
+		return false;
+	}
+	liveness_forget(s);
+	v->narrowed = list;
+	v->is_narrow = true;
+	all = (const void *)list.data;
+	for (size_t i = 0; i < list.len / sizeof(*all); i++)
+		v->is_narrow &= segment_set_live(store_segment(s, all[i]),
+						 location_offset(all[i]), true);
+	return v->is_narrow;
 }

@@ -29,6 +29,10 @@ void liveness_save(struct store *s);
 /* For a store opened on demand: brings the bitmaps up to date without loading
  * the keys. False: the keys have to be loaded. */
 bool liveness_restore(struct store *s);
+/* Instead, for one search in a large store that is open for reading: sets only
+ * the bits of the keys with that prefix. False: they are more than `most`, or
+ * cannot be listed. */
+bool liveness_narrow(struct store *s, struct slice prefix, size_t most);
 
 static inline struct live_extent *live_extents(const struct store *s, size_t *n)
 {

@@ -173,7 +173,7 @@ int log_view_open(struct log_view **out, struct store *s, enum view_kind kind)
 		if (r == 0 && seg->state != SEGMENT_FORMING)
 			r = add_segment(v, seg, kind,
 					keeps || !may_roll_back(s));
-	if (r == 0 && kind != VIEW_LOG && !live->tracked &&
+	if (r == 0 && kind != VIEW_LOG && !live->tracked && !live->is_narrow &&
 	    !live->snapshot.valid)
 		r = err_no_memory("a search");
 	if (keeps)

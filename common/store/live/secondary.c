@@ -16,6 +16,23 @@ uint64_t store_live_changes(const struct store *s)
 	return s->segs.live.changes;
 }
 
+bool store_is_narrowed(const struct store *s)
+{
+	return s->segs.live.is_narrow;
+}
+
+bool store_narrowed_item(const struct store *s, size_t i, unsigned *slot,
+			 uint64_t *offset)
+{
+	const location *all = (const void *)s->segs.live.narrowed.data;
+
+	if (i >= s->segs.live.narrowed.len / sizeof(*all))
+		return false;
+	*slot = location_slot(all[i]);
+	*offset = location_offset(all[i]);
+	return true;
+}
+
 bool store_awaits_items(const struct store *s, const struct segment *seg)
 {
 	return seg->has_copies ||
