@@ -22,6 +22,7 @@
 #include <sys/param.h>
 
 #define SAMPLE_VALUES 8u
+#define LOCAL_SAMPLE_VALUES 1000u
 /* So many matches can be grouped in a few milliseconds. */
 #define FEW_MATCHES 20000u
 /* So many keys take that long to compare with a prefix. */
@@ -102,7 +103,8 @@ static uint64_t probe(struct suspect *s, struct client_search what,
 	uint64_t total = 0;
 
 	options.values = fn != NULL;
-	options.limit = fn != NULL ? SAMPLE_VALUES : SAMPLE_GROUPS;
+	if (options.limit == 0)
+		options.limit = fn != NULL ? SAMPLE_VALUES : SAMPLE_GROUPS;
 	what.options = &options;
 	s->failed = s->failed || buf_failed(&s->path) ||
 		    client_search(s->a->db, &what, fn, arg, &total) != 0;
@@ -260,6 +262,18 @@ static uint64_t sample_names(struct suspect *s, bool fuzzy,
 	return total;
 }
 
+/* Returns whether these were all values under the prefix. */
+static bool sample_first(struct suspect *s, size_t limit,
+			 struct nearest_member *n)
+{
+	struct kv_search options = s->options;
+	const struct client_search first = {.options = &options,
+					    .sort = buf_slice(&s->path)};
+
+	options.limit = limit;
+	return probe(s, first, members_compare, n) <= limit;
+}
+
 enum member_use {
 	USE_REQUIRED,
 	USE_ABSENT,    /* !PATH is sound if no value has it, unless misspelt */
@@ -270,7 +284,8 @@ enum member_use {
 static bool check_exists(struct suspect *s, enum member_use use)
 {
 	struct nearest_member n = {.wanted = buf_slice(&s->name)};
-	struct client_search first = s->everything;
+	/* There, a word search may have to build the whole index. */
+	bool is_local = client_is_embedded(s->a->db) && use != USE_UNFILTERED;
 	const char *none = s->options.prefix_len != 0
 				   ? "no value under the prefix"
 				   : "no value";
@@ -282,12 +297,12 @@ static bool check_exists(struct suspect *s, enum member_use use)
 			     isalnum((unsigned char)s->shown[0]);
 	else
 		n.found = any_has(s, s->everything, "");
-	if (!n.found)
+	if (!n.found &&
+	    (!is_local ||
+	     (!sample_first(s, LOCAL_SAMPLE_VALUES, &n) && n.best.len == 0)))
 		sample_names(s, true, &n);
-	if (!n.found && n.best.len == 0 && use == USE_REQUIRED) {
-		first.sort = buf_slice(&s->path);
-		probe(s, first, members_compare, &n);
-	}
+	if (!n.found && n.best.len == 0 && use == USE_REQUIRED && !is_local)
+		sample_first(s, SAMPLE_VALUES, &n);
 	/* The quotes that were written may be part of a member's name. */
 	if (n.found || slice_eq(buf_slice(&n.best), s->written) ||
 	    (use == USE_ABSENT && n.distance > MEMBERS_TYPO))
@@ -391,8 +406,10 @@ static void check_numerals(struct suspect *s, struct slice operand)
 		return;
 	if (sample_has_numerals(&m) &&
 	    strncmp(bound.shape, m.shape, strlen(bound.shape)) != 0) {
-		report(s, "\"%s\" is compared as text; write it like \"%s\"",
-		       bound.text, m.numeral);
+		report(s,
+		       "\"%s\" is compared as text; write it like \"%s\", or "
+		       "%s",
+		       bound.text, m.numeral, advice(s, &m));
 	} else if (m.iso_dates != 0 && m.word[0] != '\0') {
 		matches.where = s->a->what->where;
 		matches.nwhere = s->a->what->nwhere;

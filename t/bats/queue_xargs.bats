@@ -75,6 +75,14 @@ is_followed() { grep -q "subscribe.*'jobs:'" "$store.log"; }
 	ended 0 $!
 }
 
+@test "wait fails if the user cannot see all jobs" {
+	(umask 77 && echo secret-of-the-reader >token &&
+		echo "reader $(kv-serve --hash-token <token) r:q:x" >users)
+	start_server --users users
+	KV_TOKEN_FILE=token run -77 kv-queue wait -a "127.0.0.1:$port" q:
+	KV_TOKEN_FILE=token kv-queue wait -a "127.0.0.1:$port" q:x
+}
+
 @test "wait works on a directory, and a wrong one is an error" {
 	run kv-queue wait -d missing q:
 	[ "$status" -gt 1 ]

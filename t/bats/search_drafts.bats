@@ -49,6 +49,8 @@ questions() {
 	for _ in 1 2 3 4; do
 		assert_equal "$(kv-search -p few: -w n=96)" few:1
 	done
+	run -1 kv-search -p few: -w other=1
+	run -1 kv-search -p none: -w n=1
 	run ! has_index
 	assert_equal "$(kv-search row7)" o:7
 }

@@ -86,6 +86,8 @@ keys() { kv-get -p '' | cut -f1 | paste -sd ' '; }
 	assert_equal "$(kv-search -w 'closed<2020-01-01')" 1
 	assert_equal "$(kv-search -w 'closed>2020-01-01')" 4
 	assert_equal "$(kv-search -w '!closed')" $'2\n3'
+	printf '%s\n' id,closed 1,- 2,0000-00-00 3,#N/A | import --key id
+	run -1 kv-search -w 'closed<=2020-01-01'
 }
 
 @test "subtotals and lists are reported, but not a title with that word" {

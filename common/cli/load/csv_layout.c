@@ -351,15 +351,17 @@ static int refuse_key(struct source *s, const struct sample *sample,
 		s->options->key_column, SAMPLE_LINES, excerpt(line, shown));
 }
 
-static void warn_of_title(struct source *s, struct slice text)
+static void warn_of_title(struct source *s, struct slice text, bool is_guess)
 {
 	char shown[EXCERPT_MAX];
 
 	text.len = next_line(text, 0) - 1;
 	source_warn(s, WARN_DROPPED,
 		    "skipping the title '%s' above the header on line %" PRIu64
-		    "; confirm with --skip-lines %" PRIu64,
-		    excerpt(text, shown), s->lines + 1, s->lines);
+		    "; confirm with --skip-lines %" PRIu64 "%s",
+		    excerpt(text, shown), s->lines + 1, s->lines,
+		    is_guess ? ", and add --header if that line is a record"
+			     : "");
 }
 
 int csv_layout_find(struct source *s, size_t named, struct csv_layout *out)
@@ -405,7 +407,7 @@ int csv_layout_find(struct source *s, size_t named, struct csv_layout *out)
 	if (guesses ? best.header != 0
 		    : s->options->numbers && best.rows != 0 &&
 			      best.widest < best.columns)
-		warn_of_title(s, sample.text);
+		warn_of_title(s, sample.text, guesses);
 	s->line = s->lines + 1;
 	if (best.widest >= best.columns)
 		source_warn(s, WARN_DROPPED,

@@ -86,17 +86,27 @@ struct cell_census {
 	size_t digits, upper, lower, dots, commas, joiners;
 };
 
+/* Each kind is counted in one byte of a word, for up to 255 bytes at a time. */
 static struct cell_census census_of(struct slice cell)
 {
+	static const uint64_t ones[256] = {
+		['0' ... '9'] = 1,	 ['A' ... 'Z'] = 1 << 8,
+		['a' ... 'z'] = 1 << 16, ['.'] = 1 << 24,
+		[','] = 1ull << 32,	 ['-'] = 1ull << 40,
+		['_'] = 1ull << 40};
 	struct cell_census n = {0};
 
-	for (const char *at = cell.data; at < cell.data + cell.len; at++) {
-		n.digits += cell_is_digit(*at);
-		n.upper += *at >= 'A' && *at <= 'Z';
-		n.lower += *at >= 'a' && *at <= 'z';
-		n.dots += *at == '.';
-		n.commas += *at == ',';
-		n.joiners += *at == '-' || *at == '_';
+	for (size_t i = 0; i < cell.len;) {
+		uint64_t sum = 0;
+
+		for (size_t end = MIN(i + 255, cell.len); i < end; i++)
+			sum += ones[(unsigned char)cell.data[i]];
+		n.digits += sum & 255;
+		n.upper += sum >> 8 & 255;
+		n.lower += sum >> 16 & 255;
+		n.dots += sum >> 24 & 255;
+		n.commas += sum >> 32 & 255;
+		n.joiners += sum >> 40;
 	}
 	return n;
 }
@@ -110,7 +120,7 @@ static unsigned text_traits(struct slice cell, struct cell_census n)
 		return 1u << (cell_is_placeholder(cell) ? TRAIT_PLACEHOLDER
 							: TRAIT_TEXT);
 	dmy = cell_date_parse(cell, true, iso);
-	mdy = cell_date_parse(cell, false, iso);
+	mdy = *cell.data > '9' ? dmy : cell_date_parse(cell, false, iso);
 	if (dmy || mdy)
 		return 1u << TRAIT_TEXT | 1u << TRAIT_DATE |
 		       TRAIT_IF(!mdy, TRAIT_DAY_FIRST) |

@@ -83,9 +83,11 @@ static int look(struct key_wait *w)
 	int r;
 
 	client_set_timeout(w->db, request_timeout_ms(w));
-	if (w->drains)
-		return look_for_strings(w);
+	/* Unlike a scan, this fails unless the user may read the whole prefix.
+	 */
 	r = client_ask_any_type(w->db, &req, &reply);
+	if (r == 0 && w->drains)
+		return look_for_strings(w);
 	return r == 0 && reply.nitems == 1 && reply.items->found ? IS_MET : r;
 }
 

@@ -70,10 +70,11 @@ static bool is_date(struct slice text)
 		    (i == 4 ? text.data[i] != '-'
 			    : !isdigit((unsigned char)text.data[i])))
 			return false;
-	return true;
+	return *text.data != '0' && memcmp(text.data + 5, "12", 2) <= 0;
 }
 
-/* The other end is that of the operand's type. The empty string is no date. */
+/* The other end is that of the operand's type. Dates begin with the year 1, so
+ * "", "-" and "0000-00-00" are before none. */
 static void make_range(struct buf *keys, const struct where *w)
 {
 	bool is_upper = w->op == WHERE_LT || w->op == WHERE_LE;
@@ -93,7 +94,7 @@ static void make_range(struct buf *keys, const struct where *w)
 		buf_append_char(&keys[1],
 				is_number ? SCALAR_STRING : SCALAR_END);
 	if (is_upper && is_date(w->operand.text))
-		buf_append_char(&keys[0], '\0');
+		buf_append_str(&keys[0], "0001");
 }
 
 static int add_test(struct selecting *x, struct slice condition)

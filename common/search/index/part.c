@@ -3,6 +3,8 @@
  */
 #include "search/index/part.h"
 
+#include "search/index/hash_avx2.h"
+
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -262,7 +264,13 @@ void part_unlink(const struct secondary_home *home, uint64_t id)
 uint32_t part_block_checksum(const char *bytes, size_t size, uint64_t id,
 			     uint64_t block)
 {
-	return (uint32_t)XXH3_64bits_withSeed(bytes, size, id << 20 ^ block);
+	uint64_t seed = id << 20 ^ block;
+
+#ifdef HAS_HASH_AVX2
+	if (__builtin_cpu_supports("avx2"))
+		return (uint32_t)hash_avx2(bytes, size, seed);
+#endif
+	return (uint32_t)XXH3_64bits_withSeed(bytes, size, seed);
 }
 
 uint64_t part_directory_checksum(const char *bytes, size_t size, uint64_t id)
