@@ -166,7 +166,7 @@ REDIS_TESTS := $(filter %_test,$(REDIS)) t/redis/page t/redis/differential \
 	t/redis/long_commands t/redis/notifications t/redis/databases \
 	t/redis/revocation t/redis/write_only t/redis/joined t/redis/groups \
 	t/redis/strings t/redis/compression t/redis/proxy t/redis/cluster_mode \
-	t/redis/sidecar
+	t/redis/sidecar t/redis/tracking t/redis/failover_options
 # Suites whose servers are to have two event loops as well.
 THREADED := $(addsuffix @--threads=2,$(addprefix t/bats/,serve.bats concurrent.bats \
 	resp.bats budget.bats lock.bats each.bats follow.bats search.bats users.bats \

@@ -29,6 +29,7 @@
 #define BACKGROUND_RESOLVE_MS 30000u
 
 struct job {
+	struct hosts sentinel_hosts; /* with the address of a passed socket */
 	struct serve_options options;
 	struct daemon daemon;
 	char *pid_file_default, *log_file;
@@ -155,11 +156,15 @@ static int find_addresses(struct job *job, bool *stopped)
 	/* The other nodes cannot reach a socket on loopback. */
 	o->only_given = o->given_tcp != 0 &&
 			(o->node == NULL || !inet_is_loopback(given));
-	if (o->no_port || o->only_given)
+	if (o->no_port || (o->only_given && o->sentinel_port == 0))
 		return 0;
 	r = hosts_resolve(&options->hosts, &wait, stopped);
 	if (r == 0 && *stopped && options->background)
 		return err_set(KV_EUNREACHABLE, "stopped before it was ready");
+	job->sentinel_hosts = options->hosts;
+	o->sentinel_hosts = &job->sentinel_hosts;
+	if (o->only_given)
+		return r;
 	options->node.options.loopback_only =
 		options->node.own_host && hosts_are_loopback(&options->hosts);
 	if (r == 0 && !*stopped && o->given_tcp != 0 &&

@@ -93,7 +93,10 @@ static void add_node_options(struct options *options, struct node_choice *c)
 		 .min = ELECTION_MIN_MS, .max = ELECTION_MAX_MS},
 		{"redis-cluster", 0, NULL,
 		 "present a Raft cluster as a Redis Cluster of one shard",
-		 .given = &o->redis_cluster},
+		 .given = &o->redis_cluster, .abbreviation = 3},
+		{"redirect", 0, NULL,
+		 "with that, followers answer Redis clients with MOVED",
+		 .given = &o->redirect},
 		{"allow-faults", 0, NULL,
 		 "accept admin commands that cut links, for tests",
 		 .given = &o->allow_faults, .take = note_node,
@@ -204,6 +207,12 @@ static int node_options_apply(struct node_choice *c,
 		return err_set(
 			KV_EUSAGE,
 			"--mode solo cannot be combined with cluster options");
+	if (c->options.redirect && !c->options.redis_cluster)
+		return err_set(KV_EUSAGE,
+			       "--redirect requires --redis-cluster");
+	if (server->sentinel_port != 0 && server->no_port)
+		return err_set(KV_EUSAGE,
+			       "--sentinel-port requires a TCP port for data");
 	if (c->options.redis_cluster && (solo || c->options.masterless))
 		return err_set(
 			KV_EUSAGE,
@@ -442,6 +451,9 @@ static void add_server_options(struct options *options, struct serve_options *o)
 		{"socket", 0, "PATH",
 		 "listen on this Unix socket (DIR/kv.sock)",
 		 .text = &s->socket},
+		{"sentinel-port", 0, "PORT",
+		 "also listen on this port, as a Redis Sentinel",
+		 .small = &s->sentinel_port, .min = 1, .max = UINT16_MAX},
 		{"master-name", 0, "NAME",
 		 "the name for Redis Sentinel clients (mymaster)",
 		 .text = &s->master_name, .take = check_master_name},

@@ -48,6 +48,7 @@
 #define PROTOCOL_SHARED_SCRIPTS 7u
 #define PROTOCOL_OVERLAP 8u
 #define PROTOCOL_FOUNDING 9u
+#define PROTOCOL_WAIT 9u
 
 enum frame_kind {
 	FRAME_RAFT = 1,	 /* body: a message (raft_wire.h), entries */
@@ -85,6 +86,7 @@ enum frame_kind {
 	FRAME_HEALTH = 25,   /* body: the sender's state; see coord/health.h */
 	FRAME_PROBE = 26,    /* see peer/link_meter.h */
 	FRAME_ECHO = 27,
+	FRAME_SENTINEL_PORT = 28, /* a notice: the sender has one */
 	/* Of the handshake */
 	FRAME_HELLO = 64,   /* body: struct peer_hello */
 	FRAME_PROOF = 65,   /* body: a keyed hash */
@@ -167,6 +169,9 @@ struct frame {
 			uint64_t mark; /* the time; on LANE_BULK, a count */
 			uint64_t busy; /* of an echo: see node_is_slow() */
 		} probe;
+		struct {
+			uint64_t node, port;
+		} sentinel;
 		uint64_t ticket, protocol;
 		struct {
 			uint64_t sender, number;

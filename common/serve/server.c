@@ -79,7 +79,7 @@ struct server {
 	struct committer *committer;
 	struct threads threads;
 	struct hub *hub; /* the first */
-	struct listener tcp[INET_LIST_MAX + 1], local;
+	struct listener tcp[2 * INET_LIST_MAX + 1], local;
 	size_t ntcp;
 	struct holders holders;
 	struct on_demand demand; /* in use if it has a hub */
@@ -430,7 +430,8 @@ static int open_cluster_node(struct server *server)
 	server->hub->parser->node = server->node;
 	resp_shared_set_clustered(server->hub->parser->resp, true);
 	resp_shared_set_redis_cluster(server->hub->parser->resp,
-				      server->options.node->redis_cluster);
+				      server->options.node->redis_cluster,
+				      server->options.node->redirect);
 	return 0;
 }
 
@@ -542,17 +543,18 @@ static void open_handles(struct server *server)
 		uv_timer_start(&server->daily, on_day, DAY_MS, DAY_MS);
 }
 
-static int open_tcp(struct server *server)
+/* `given` is a further socket that listens already, or 0. */
+static int open_tcp(struct server *server, const struct hosts *hosts,
+		    uint16_t port, int given)
 {
 	const struct server_options *o = &server->options;
 	struct host_sockets sockets = {0};
 	int r = 0;
 
-	if (!o->only_given)
-		r = hosts_listen(o->hosts, o->port, o->log, o->log_arg,
-				 &sockets);
-	if (o->given_tcp != 0)
-		sockets.fds[sockets.count++] = o->given_tcp;
+	if (given == 0 || !o->only_given)
+		r = hosts_listen(hosts, port, o->log, o->log_arg, &sockets);
+	if (given != 0)
+		sockets.fds[sockets.count++] = given;
 	for (size_t i = 0; i < sockets.count; i++) {
 		if (r == 0)
 			r = listener_open_tcp(&server->tcp[server->ntcp++],
@@ -609,9 +611,12 @@ static int open_listeners(struct server *server)
 				       server->socket, make_room, on_connection,
 				       server);
 	if (r == 0 && !o->no_port)
-		r = open_tcp(server);
+		r = open_tcp(server, o->hosts, o->port, o->given_tcp);
 	if (r == 0)
 		r = describe_listeners(server);
+	if (r == 0 && o->sentinel_port != 0)
+		r = open_tcp(server, o->sentinel_hosts,
+			     (uint16_t)o->sentinel_port, 0);
 	if (r != 0)
 		return r;
 	if ((o->socket == NULL && o->dir != NULL) || o->demand_fd != 0)
@@ -627,6 +632,7 @@ static int open_listeners(struct server *server)
 			.dir = o->dir,
 			.announce = o->announce,
 			.port = o->no_port ? 0 : listener_port(server->tcp),
+			.sentinel_port = o->sentinel_port,
 			.started_ms = server->info.started_ms,
 		};
 	return 0;

@@ -33,7 +33,9 @@ struct server_options {
 	/* To listen on; resolved, unless no_port or only_given. */
 	const struct hosts *hosts;
 	uint16_t port; /* 0: a free one */
-	bool no_port;  /* there is no TCP listener */
+	const struct hosts *sentinel_hosts;
+	unsigned sentinel_port; /* 0: none */
+	bool no_port;		/* there is no TCP listener */
 	/* Who may do what: see users.h; read again on SIGHUP. NULL: everybody
 	 * everything, but only from this machine unless allow_anyone. */
 	const char *users_file;

@@ -139,6 +139,9 @@ static inline bool follow_is_between_records(const struct follow *f)
 /* Puts `f` where `to` is, which is between records, and has no prefix. */
 void follow_move(struct follow *f, const struct follow *to);
 
+/* That of the last record that was appended, committed or not. */
+uint64_t follow_last_position(const struct store *s);
+
 /* Reads a cursor, or a position alone: *history is then 0. KV_EUSAGE. */
 MUST_CHECK int follow_parse_cursor(struct slice after, uint64_t *position,
 				   uint64_t *history);

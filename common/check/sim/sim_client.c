@@ -137,6 +137,13 @@ static bool take_reply(struct sim_socket *s)
 		end = memchr(in.data, '\n', in.len);
 		n = end != NULL ? end + 1 - in.data : 0;
 	}
+	if (n >= 0 && *in.data == '>' && s->net->on_push != NULL) {
+		if (n != 0)
+			s->net->on_push(s->net->push_arg,
+					slice_of(in.data, (size_t)n));
+		buf_consume(&s->input, (size_t)n);
+		return n != 0;
+	}
 	if (n < 0 || c == NULL)
 		sim_break(s->net, "n%u sent a malformed or unrequested reply",
 			  conn->node);

@@ -146,6 +146,8 @@ struct sim_question {
 };
 
 struct sim_net {
+	void (*on_push)(void *arg, struct slice push); /* of RESP3; or NULL */
+	void *push_arg;
 	struct sim_options options;
 	struct sim_weather weather;
 	uint64_t now_us, random, serial;

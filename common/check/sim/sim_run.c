@@ -40,6 +40,12 @@ static bool somebody_leads(struct sim_net *net, void *arg)
 	return status.can_read;
 }
 
+static bool cache_is_current(struct sim_net *net, void *arg)
+{
+	(void)net;
+	return sim_cache_finish(arg);
+}
+
 static bool nothing_is_to_be_repaired(struct sim_net *net, void *arg)
 {
 	(void)net;
@@ -264,6 +270,7 @@ static void storm(struct sim_run *run, uint64_t steps)
 		sim_ranges_step(run);
 		sim_collections_step(run);
 		sim_groups_step(run);
+		sim_cache_step(run);
 		sim_documents_step(run);
 		sim_run_ms(run->net, 1);
 		if (sim_steps(run->net) >= audit) {
@@ -309,6 +316,7 @@ static int come_to_rest(struct sim_run *run)
 	if (!run->solo)
 		recover_cluster(run);
 	sim_await(run, pipelines_are_answered, "a request was not answered");
+	sim_await(run, cache_is_current, "a cached value was not invalidated");
 	sim_await(run, locks_are_free, "locks and jobs were not all released");
 	sim_await(run, subkeys_are_collected, "subkeys were not deleted");
 	sim_await(run, backup_is_current, "the change stream did not catch up");

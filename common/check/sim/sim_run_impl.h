@@ -152,6 +152,18 @@ struct sim_faults {
 	bool has_damaged_data; /* ever; an index is not data */
 };
 
+#define SIM_CACHED 4u
+
+struct sim_cache {
+	unsigned node, key, checked;
+	struct sim_op *read; /* of that key, under way; or NULL */
+	bool is_tracked;
+	struct sim_cached {
+		const struct sim_op *read; /* NULL: it is not cached */
+		bool is_stale;
+	} values[SIM_CACHED];
+};
+
 /* Sets of entries have a bit for each ID. */
 struct sim_groups {
 	struct sim_op *op; /* under way, or NULL */
@@ -172,6 +184,7 @@ struct sim_run {
 	struct sim_ranges ranges;
 	struct sim_op *hash_op; /* the last one of sim_collections.c */
 	struct sim_groups groups;
+	struct sim_cache cache;
 	struct sim_backup backup;
 	struct sim_progress progress;
 	struct sim_faults faults;
@@ -249,6 +262,10 @@ bool sim_collections_finish(struct sim_run *run);
 /* sim_groups.c; sim_collections_finish() deletes the stream too. */
 #define SIM_STREAM "hash:stream"
 void sim_groups_step(struct sim_run *run);
+
+/* sim_cache.c; the second is to be called until it is true. */
+void sim_cache_step(struct sim_run *run);
+bool sim_cache_finish(struct sim_run *run);
 
 /* sim_faults.c */
 void sim_fill_disk(struct sim_run *run, unsigned node, enum simfs_cow cow,

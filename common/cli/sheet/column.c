@@ -445,7 +445,9 @@ static void report_numbers(const struct sheet *s, const struct sheet_column *c,
 	/* Only SHEET_NUMBER asks for stray text to be dropped. */
 	if (c->declared != SHEET_INFERRED &&
 	    (c->declared != SHEET_NUMBER || count(c, TRAIT_NUMBER) == 0))
-		doubt(s, c, TRAIT_TEXT, "is not a number, and is left out");
+		doubt(s, c, TRAIT_TEXT,
+		      "is not a number, and is left out (remove any unit "
+		      "first)");
 	if (c->declared == SHEET_INFERRED && c->mark == '.' &&
 	    (is_sure || count(c, TRAIT_AMBIGUOUS) == 0) &&
 	    (count(c, TRAIT_SERIES) == count(c, TRAIT_AMOUNT) ||

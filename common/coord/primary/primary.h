@@ -176,6 +176,8 @@ bool primary_is_lost(const struct primary *p);
  * applied the entry that made it a voter, and knows of no removal. Otherwise
  * KV_EUNAVAILABLE with err_text(). */
 int primary_check_copy(const struct primary *p);
+/* The cluster's commit index. False: the leader has not been heard lately. */
+bool primary_knows_commit(const struct primary *p, uint64_t *index);
 /* It leads, and the committed members do not include that node. */
 bool primary_has_removed(const struct primary *p, const char *name);
 /* A leader has refused it as no member. That holds until it follows one. */

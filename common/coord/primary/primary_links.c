@@ -84,6 +84,15 @@ void primary_mind_links(struct primary *p)
 		p->steps.moved_ms = p->now;
 }
 
+bool primary_knows_commit(const struct primary *p, uint64_t *index)
+{
+	*index = MAX(p->core.commit_to, p->core.heard_commit);
+	return primary_takes_part(p) && primary_check_copy(p) == 0 &&
+	       (p->core.leads ||
+		(p->core.heard_ms != 0 &&
+		 p->now < p->core.heard_ms + primary_election_ms(p)));
+}
+
 static bool may_overtake(const struct raft_message *m)
 {
 	if (m->kind == RAFT_APPEND_REPLY)

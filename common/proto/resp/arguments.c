@@ -33,17 +33,21 @@ bool call_scan_options(struct call *c, size_t i, bool takes_type,
 	int64_t count = SCAN_COUNT;
 
 	*o = (struct scan_options){0};
-	for (; i + 1 < c->argc && count > 0; i += 2) {
-		struct slice argument = c->argv[i + 1];
+	for (; i < c->argc && count > 0; i++) {
+		bool has_argument = i + 1 < c->argc;
 
-		if (word_is(c->argv[i], "count")) {
-			if (!call_int(c, i + 1, &count))
+		if (c->command->group == GROUP_HASH &&
+		    word_is(c->argv[i], "novalues")) {
+			o->no_values = true;
+		} else if (has_argument && word_is(c->argv[i], "count")) {
+			if (!call_int(c, ++i, &count))
 				return false;
-		} else if (word_is(c->argv[i], "match")) {
-			o->pattern = argument;
-			o->has_pattern = !slice_eq(argument, slice_str("*"));
-		} else if (takes_type && word_is(c->argv[i], "type")) {
-			o->type = argument;
+		} else if (has_argument && word_is(c->argv[i], "match")) {
+			o->pattern = c->argv[++i];
+			o->has_pattern = !slice_eq(o->pattern, slice_str("*"));
+		} else if (has_argument && takes_type &&
+			   word_is(c->argv[i], "type")) {
+			o->type = c->argv[++i];
 			o->has_type = true;
 		} else {
 			break;

@@ -299,6 +299,7 @@ void resp_run(struct call *c)
 
 	c->mark = c->out->len;
 	c->wait.nkeys = 0;
+	c->wait.polls = false;
 	shared->counts.calls++;
 	if (t != NULL)
 		t->instead = NULL;

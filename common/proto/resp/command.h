@@ -190,11 +190,12 @@ static inline bool command_publishes(const struct command *command)
 /* What a blocking command has found empty. */
 struct call_wait {
 	const struct slice *keys;
-	size_t nkeys;	     /* 0: it does not wait */
+	size_t nkeys;	     /* 0: it does not wait for keys */
 	uint64_t timeout_ms; /* 0: none */
 	/* As many words to run instead from now on, in the transaction's
 	 * memory; NULL: the same. */
 	const struct slice *argv;
+	bool polls; /* it waits for something else */
 };
 
 /* One execution of one command. */
@@ -277,12 +278,12 @@ void resp_key(struct buf *out, struct slice key);
 struct scan_options {
 	uint64_t count;
 	struct slice pattern, type;
-	bool has_pattern, has_type;
+	bool has_pattern, has_type, no_values;
 };
 
 bool call_cursor(struct call *c, size_t i, uint64_t *cursor);
 
-/* MATCH, COUNT and perhaps TYPE, from word i on. */
+/* MATCH, COUNT, HSCAN's NOVALUES and perhaps TYPE, from word i on. */
 bool call_scan_options(struct call *c, size_t i, bool takes_type,
 		       struct scan_options *o);
 
@@ -443,9 +444,18 @@ command_fn cmd_subscribe, cmd_psubscribe, cmd_unsubscribe, cmd_punsubscribe;
 /* cmd_client.c */
 command_fn cmd_client_id, cmd_client_getname, cmd_client_setname,
 	cmd_client_setinfo, cmd_client_list, cmd_client_info,
-	cmd_client_no_evict, cmd_client_reply, cmd_client_kill;
+	cmd_client_no_evict, cmd_client_no_touch, cmd_client_reply,
+	cmd_client_kill;
 /* cmd_server.c */
-command_fn cmd_time, cmd_wait, cmd_function_flush;
+command_fn cmd_time, cmd_function_flush;
+/* cmd_wait.c */
+command_fn cmd_wait;
+bool wait_prepare(struct call *c);
+extern const struct command blocking_wait;
+/* cmd_tracking.c */
+command_fn cmd_client_tracking, cmd_client_trackinginfo, cmd_client_getredir;
+bool tracking_prepare(struct call *c);
+bool caching_prepare(struct call *c);
 /* cmd_config.c */
 command_fn cmd_config_get, cmd_config_set, cmd_config_resetstat;
 bool config_prepare_get(struct call *c);

@@ -44,6 +44,7 @@ struct resp_cluster_facts {
 	/* Where the leader is, if it is known and another: "" if not. */
 	char leader[MEMBER_ADDRESS_MAX + 1];
 	uint64_t offset;   /* last entry that has taken effect here */
+	uint64_t appended; /* last entry in the log of a Raft leader */
 	unsigned majority; /* of the members that vote */
 	uint64_t term;
 	unsigned protocol; /* that all members of a Raft cluster speak; or 0 */
@@ -51,7 +52,8 @@ struct resp_cluster_facts {
 	unsigned nothers;		   /* the other members */
 	struct {
 		char address[MEMBER_ADDRESS_MAX + 1];
-		uint64_t offset; /* on its disk, as a leader knows */
+		uint64_t offset;	/* on its disk, as a leader knows */
+		unsigned sentinel_port; /* 0: none is known */
 		/* A leader has heard it lately; else as `linked`. */
 		bool online;
 		bool linked;
@@ -113,6 +115,8 @@ struct resp_host_ops {
 	void (*local_address)(void *host, uint64_t id, char *text, size_t size);
 	/* A client has asked a cluster's node where the master is. */
 	void (*note_sentinel)(void *host);
+	/* A connection turns CLIENT TRACKING on. 0 or KV_E... */
+	int (*prepare_tracking)(void *host);
 	/* The connection's user from now on, and what that one may do. An empty
 	 * name is anybody's; without a token (NULL) it is nobody. */
 	enum login_result (*login)(void *host, struct login *login,
@@ -130,8 +134,10 @@ void resp_shared_join(struct resp_shared *shared, struct resp_shared *first);
 /* The server is a node of a cluster: what changes how replies are written
  * cannot be part of a transaction, which another node may have to run. */
 void resp_shared_set_clustered(struct resp_shared *shared, bool on);
-/* The server answers CLUSTER, and reports that it is in cluster mode. */
-void resp_shared_set_redis_cluster(struct resp_shared *shared, bool on);
+/* The server answers CLUSTER, and reports that it is in cluster mode. With
+ * `redirect`, a follower answers every client with MOVED. */
+void resp_shared_set_redis_cluster(struct resp_shared *shared, bool on,
+				   bool redirect);
 /* What the coordinator supports; NULL: everything. */
 void resp_shared_set_capabilities(struct resp_shared *shared,
 				  const struct capabilities *capabilities);
@@ -173,6 +179,9 @@ bool resp_notify(struct notifier *n, const struct reply *change,
  * the connection's OP_FOLLOW. */
 void resp_write_notification(struct buf *out, struct slice list,
 			     struct slice channel, struct slice message);
+
+/* The connection sees a Sentinel, which has no data. */
+void resp_set_sentinel(struct resp_conn *conn);
 
 /* Whether the connection has asked for stale reads, with READONLY. */
 bool resp_is_readonly(const struct resp_conn *conn);

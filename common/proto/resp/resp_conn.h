@@ -12,9 +12,10 @@
 #include "proto/resp/resp.h"
 #include "proto/resp/resp_parse.h"
 #include "proto/resp/resp_wait.h"
+#include "proto/resp/tracking.h"
 
 /* What we are like, as far as clients care. */
-#define REDIS_VERSION "7.0.15"
+#define REDIS_VERSION "7.2.4"
 
 /*
  * Commands that were read ahead of the one under way, for one connection at a
@@ -63,13 +64,14 @@ struct resp_shared {
 	struct command_lookup *lookup;
 	struct scan_cursors *cursors;
 	struct scripts *scripts; /* only in `first`; NULL until it is needed */
-	struct channels *channels; /* the first one's serves all */
+	struct idle_consumer *idle; /* likewise; see types/cmd_group.c */
+	struct channels *channels;  /* the first one's serves all */
 	struct inbox_list inboxes;
 	struct buf published; /* by the transaction that runs, or ran last */
 	enum notify_state notify; /* only in `first` */
 	const char *master_name;  /* for SENTINEL */
 	struct ahead ahead;
-	bool clustered, redis_cluster;
+	bool clustered, redis_cluster, redirects_all;
 	bool redirects; /* redis_cluster, and this node does not lead */
 	bool stranded;	/* see resp_strand_all() */
 	const struct capabilities *can; /* of the coordinator; may be NULL */
@@ -139,7 +141,8 @@ struct resp_conn {
 	bool resp3;
 	bool greeted; /* has sent a command */
 	bool closing; /* close it when the reply is sent */
-	bool no_evict;
+	bool no_evict, no_touch;
+	bool is_sentinel;   /* see resp_set_sentinel() */
 	bool asks_sentinel; /* it has sent SENTINEL */
 	bool is_clone; /* see resp_clone(): EXEC leaves its state, to run again
 			*/
@@ -177,6 +180,7 @@ struct resp_conn {
 	/* Its subscriptions to keyspace notifications: see cmd_subscribe.c. */
 	struct buf subscribed;
 	bool subscribes; /* that has changed, and the session is to know */
+	struct resp_tracking tracking;
 	struct wait_attempt attempt; /* of a clone, or a forwarded command */
 	struct resp_request request; /* under way */
 };
@@ -296,6 +300,10 @@ void conn_unsubscribe(struct resp_conn *conn);
 	"NOPERM this user has no permissions to access one of the channels " \
 	"used as arguments"
 
+/* cmd_tracking.c */
+void tracking_begin_command(const struct call *c);
+void conn_stop_tracking(struct resp_conn *conn);
+
 /* cmd_client.c */
 command_fn cmd_client_unblock;
 /* False: the error has been written. */
@@ -306,6 +314,17 @@ bool call_is_redirected(struct call *c);
 
 /* cmd_sentinel.c: whether a Sentinel publishes its events there. */
 bool sentinel_owns_channel(struct slice channel);
+bool sentinel_has_command(const struct command *command);
+/* Appends the lines of INFO's section "sentinel". */
+void sentinel_write_info(struct call *c, struct buf *out);
+
+/* For INFO and HELLO. */
+static inline const char *conn_server_mode(const struct resp_conn *conn)
+{
+	if (conn->is_sentinel)
+		return "sentinel";
+	return conn->shared->redis_cluster ? "cluster" : "standalone";
+}
 
 /* cmd_info.c: the host in "host:port" or "[::1]:port". */
 struct slice resp_address_host(const char *address);

@@ -62,7 +62,7 @@ struct hub_options {
 /* Where the server is to be found; what is not known is NULL or 0. */
 struct hub_place {
 	const char *host, *socket, *dir;
-	unsigned port;
+	unsigned port, sentinel_port;
 	const char *announce; /* see server_options */
 	uint64_t started_ms;  /* of the monotonic clock */
 };
@@ -143,7 +143,7 @@ struct session_lists {
 struct subscribers {
 	struct follower_list list, parked;
 	size_t nparked;
-	struct scout *scout;	/* see session/scout.h; or NULL */
+	struct scout *scout;	/* see scout.h; or NULL */
 	uint64_t users_reading; /* at its last step */
 	_Atomic size_t count;	/* for any thread; a word of its own */
 	uint64_t reached;	/* up to where they were looked after */
@@ -215,6 +215,7 @@ struct hub {
 	struct buffers buffers;
 	struct session_lists sessions;
 	struct subscribers subscribers;
+	_Atomic(struct tracker *) tracker; /* see session/tracking.h; or NULL */
 	bool draining;
 	bool tight;	 /* the request at hand may have a small reply only */
 	uv_timer_t poll; /* see hub_poll() */

@@ -296,7 +296,7 @@ void threads_committed(struct threads *threads, struct hub *hub)
 		struct hub *other = threads_hub(threads, i);
 
 		if (other != hub &&
-		    (other->mailbox.awaits != 0 ||
+		    (other->mailbox.awaits != 0 || other->tracker != NULL ||
 		     atomic_load(&other->subscribers.count) != 0))
 			uv_async_send(&other->mailbox.wake);
 	}

@@ -34,7 +34,7 @@ struct node_options {
 	const struct members *members; /* the first ones; NULL: it joins */
 	const char *secret_file;       /* NULL: "secret" in the directory */
 	bool allow_faults;	       /* CLUSTER_CUT is obeyed */
-	bool redis_cluster;	       /* see resp_shared_set_redis_cluster() */
+	bool redis_cluster, redirect;  /* see resp_shared_set_redis_cluster() */
 	bool masterless; /* coord/quorum/quorum.h, not primary.h, decides */
 	/* It listens on the host of `address`, which is only loopback. */
 	bool loopback_only;
@@ -107,6 +107,8 @@ bool node_is_led(const struct node *node);
 bool node_is_lost(const struct node *node);
 bool node_is_healing(const struct node *node);
 int node_check_copy(const struct node *node);
+/* See primary_knows_commit(). */
+bool node_knows_commit(const struct node *node, uint64_t *index);
 
 /* How long it took a majority to have what was written while this node led. */
 const struct histogram *node_replication(const struct node *node);

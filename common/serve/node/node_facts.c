@@ -41,6 +41,8 @@ static void list_others(struct node *node, const struct members *members,
 		facts->others[facts->nothers].offset = peer->match;
 		facts->others[facts->nothers].online = peer->active;
 		facts->others[facts->nothers].linked = is_linked(node, m);
+		facts->others[facts->nothers].sentinel_port =
+			notices_sentinel_port(&node->notices, m->id);
 		facts->nothers++;
 	}
 }
@@ -57,6 +59,8 @@ static void list_linked(struct node *node, const struct members *members,
 		snprintf(facts->others[facts->nothers].address,
 			 sizeof(facts->others[0].address), "%s", m->address);
 		facts->others[facts->nothers].linked = is_linked(node, m);
+		facts->others[facts->nothers].sentinel_port =
+			notices_sentinel_port(&node->notices, m->id);
 		facts->others[facts->nothers].silent =
 			node_is_cut(node, m->name) ||
 			!node_has_heard(node, m->name,
@@ -88,6 +92,8 @@ void node_facts(struct node *node, struct resp_cluster_facts *facts)
 	}
 	facts->protocol = MAX(primary_protocol(node->primary), PROTOCOL_LOWEST);
 	if (facts->leads) {
+		if (node->host.hub->store != NULL)
+			facts->appended = store_appended(node->host.hub->store);
 		list_others(node, members, &status, facts);
 		return;
 	}
@@ -140,6 +146,11 @@ bool node_is_lost(const struct node *node)
 int node_check_copy(const struct node *node)
 {
 	return primary_check_copy(node->primary);
+}
+
+bool node_knows_commit(const struct node *node, uint64_t *index)
+{
+	return primary_knows_commit(node->primary, index);
 }
 
 bool node_has_removed(const struct node *node, const char *name)

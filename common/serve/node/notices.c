@@ -16,6 +16,7 @@
 #define ISOLATED_MS 400u
 /* Well below the time after which an idle store drops its history. */
 #define READERS_MS 500u
+#define PORT_MS 200u
 
 void notices_init(struct notices *n, struct hub *hub, notices_send_fn *send,
 		  void *arg)
@@ -70,6 +71,39 @@ static void announce_readers(struct notices *n)
 	n->send(n->arg, 0, &(struct frame){.kind = FRAME_READERS});
 }
 
+static void announce_port(struct notices *n, uint64_t self)
+{
+	unsigned port = n->hub->place.sentinel_port;
+
+	if (port == 0 || clock_monotonic_ms() < n->port_ms)
+		return;
+	n->port_ms = clock_monotonic_ms() + PORT_MS;
+	n->send(n->arg, 0,
+		&(struct frame){FRAME_SENTINEL_PORT, .sentinel = {self, port}});
+}
+
+/* A new member takes the place of the one that has been silent longest. */
+static void note_port(struct notices *n, const struct frame *f)
+{
+	struct sentinel_port *slot = n->ports;
+
+	for (unsigned i = 1;
+	     i < MEMBERS_MAX && slot->member != f->sentinel.node; i++)
+		if (n->ports[i].member == f->sentinel.node ||
+		    n->ports[i].heard_ms < slot->heard_ms)
+			slot = &n->ports[i];
+	*slot = (struct sentinel_port){f->sentinel.node, clock_monotonic_ms(),
+				       (unsigned)f->sentinel.port};
+}
+
+unsigned notices_sentinel_port(const struct notices *n, uint64_t member)
+{
+	for (unsigned i = 0; i < MEMBERS_MAX; i++)
+		if (n->ports[i].member == member)
+			return n->ports[i].port;
+	return 0;
+}
+
 void notices_turn(struct notices *n, const struct replica *replica)
 {
 	struct raft_status status;
@@ -80,6 +114,7 @@ void notices_turn(struct notices *n, const struct replica *replica)
 	if (leader != n->leader || status.term != n->term) {
 		n->leader = leader;
 		n->term = status.term;
+		n->port_ms = 0;
 		n->hub->ops->leader_changed(n->hub);
 		announce(n, members_find(members, leader));
 	}
@@ -88,6 +123,7 @@ void notices_turn(struct notices *n, const struct replica *replica)
 	else
 		n->sweep_ms = 0;
 	announce_readers(n);
+	announce_port(n, status.id);
 }
 
 void notices_link_lost(struct notices *n, uint64_t member)
@@ -126,6 +162,8 @@ bool notices_receive(struct notices *n, uint64_t connection, struct slice frame)
 				 f.publish.sender, f.publish.number, f.body);
 	else if (f.kind == FRAME_SENTINEL)
 		n->has_sentinels = true;
+	else if (f.kind == FRAME_SENTINEL_PORT)
+		note_port(n, &f);
 	else if (f.kind == FRAME_READERS && n->hub->store != NULL)
 		store_note_reader(n->hub->store);
 	else

@@ -29,6 +29,11 @@ struct notices {
 	char master[MEMBER_ADDRESS_MAX + 1]; /* the last leader; "": none yet */
 	uint64_t sweep_ms;   /* when the hub hears of the isolation; 0: led */
 	uint64_t readers_ms; /* when FRAME_READERS is due again */
+	uint64_t port_ms;    /* and FRAME_SENTINEL_PORT */
+	struct sentinel_port {
+		uint64_t member, heard_ms;
+		unsigned port;
+	} ports[MEMBERS_MAX];
 	bool has_swept;
 	bool has_sentinels;    /* clients that use Sentinel, at any node */
 	uint64_t sender, sent; /* see channels_receive() */
@@ -36,6 +41,9 @@ struct notices {
 
 void notices_init(struct notices *n, struct hub *hub, notices_send_fn *send,
 		  void *arg);
+
+/* The last that this member has announced; or 0. */
+unsigned notices_sentinel_port(const struct notices *n, uint64_t member);
 
 /* Once per iteration, in a Raft cluster. */
 void notices_turn(struct notices *n, const struct replica *replica);

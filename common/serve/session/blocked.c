@@ -20,6 +20,9 @@
  * still has its place. */
 #define CHECK_MS 5000u
 
+/* A wait without keys polls, at intervals that grow to this. */
+#define POLL_MS 50u
+
 /* Bytes of a command that waits, which no budget counts. */
 #define COMMAND_MAX ((size_t)1 << 20)
 
@@ -220,6 +223,18 @@ static bool block(struct wait *w, const struct wait_report *report)
 	       (report->nwords == 0 || resp_call_set_words(call, report));
 }
 
+/* Its reply for a timeout is that of the last attempt. */
+static bool poll_again(struct wait *w, const struct wait_report *report)
+{
+	w->poll_ms = MIN(w->poll_ms + 1 + w->poll_ms / 4, POLL_MS);
+	if (w->session != NULL)
+		wait_arm(w->session,
+			 MIN(w->until_ms, clock_monotonic_ms() + w->poll_ms));
+	buf_clear(&w->timeout_reply);
+	buf_append_slice(&w->timeout_reply, report->timeout_reply);
+	return !buf_failed(&w->timeout_reply);
+}
+
 /* An attempt has found nothing. False: out of memory. */
 static bool go_on_waiting(struct wait *w, const struct wait_report *report)
 {
@@ -227,6 +242,8 @@ static bool go_on_waiting(struct wait *w, const struct wait_report *report)
 
 	assert(had_places || w->nplaces == 0);
 	if (w->connection == 0 && !w->has_blocked && !block(w, report))
+		return false;
+	if (w->connection == 0 && report->nkeys == 0 && !poll_again(w, report))
 		return false;
 	w->is_remote = w->connection == 0 && report->remote;
 	if (w->is_remote)

@@ -170,7 +170,8 @@ static void check_client(struct wait *w)
 		wait_end(w, UNBLOCK_TIMEOUT);
 		return;
 	}
-	if (w->is_remote && w->until_ms - clock_monotonic_ms() > TURN_MS)
+	if (w->poll_ms != 0 ||
+	    (w->is_remote && w->until_ms - clock_monotonic_ms() > TURN_MS))
 		wait_retry(w);
 	wait_arm(w->session, w->until_ms);
 }

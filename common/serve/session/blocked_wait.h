@@ -40,6 +40,7 @@ struct wait {
 	uint64_t until_ms; /* of its timeout or its turn; UINT64_MAX: never */
 	uint64_t group;	   /* see resp_call_group() */
 	struct buf timeout_reply;
+	unsigned poll_ms; /* 0: it waits for keys */
 	struct place *places;
 	size_t nplaces;
 };

@@ -8,6 +8,7 @@
 #include "serve/loop/users.h"
 #include "serve/node/node.h"
 #include "serve/session/blocked.h"
+#include "serve/session/tracking.h"
 
 #include <stdatomic.h>
 #include <stdio.h>
@@ -205,10 +206,22 @@ static void local_address(void *host, uint64_t id, char *text, size_t size)
 	TAILQ_FOREACH (s, &hub->sessions.all, all) {
 		const char *ends = s->transport.ends;
 
-		if (s->id == id && ends != NULL &&
-		    s->transport.origin != TRANSPORT_UNIX)
-			snprintf(text, size, "%s", ends + strlen(ends) + 1);
+		if (s->id != id || ends == NULL ||
+		    s->transport.origin == TRANSPORT_UNIX)
+			continue;
+		ends += strlen(ends) + 1;
+		if (hub->place.sentinel_port == 0)
+			snprintf(text, size, "%s", ends);
+		else
+			snprintf(text, size, "%.*s:%u",
+				 (int)(strrchr(ends, ':') - ends), ends,
+				 hub->place.port);
 	}
+}
+
+static int prepare_tracking(void *host)
+{
+	return tracking_open(host);
 }
 
 static void note_sentinel(void *host)
@@ -242,6 +255,7 @@ void clients_init(struct hub *hub)
 		.clear_slow = clear_slow,
 		.local_address = local_address,
 		.note_sentinel = note_sentinel,
+		.prepare_tracking = prepare_tracking,
 		.login = login,
 	};
 

@@ -16,6 +16,7 @@
 #include "serve/session/request_log.h"
 #include "serve/session/revocation.h"
 #include "serve/session/session.h"
+#include "serve/session/tracking.h"
 #include "store/store.h"
 
 #include <stdio.h>
@@ -35,6 +36,8 @@ static void fail_waiting(struct hub *hub, struct reply_gate reached,
 					 other,
 					 s->pipeline.protocol->write_error);
 		follower_cut(s->follower);
+		if (s->cache != NULL)
+			tracking_forget_writes(s);
 	}
 }
 
@@ -186,6 +189,8 @@ bool hub_turn(struct hub *hub)
 	work = blocked_turn(hub) || hub->sessions.progress ||
 	       !TAILQ_EMPTY(&hub->sessions.lists[SESSIONS_DIRTY]);
 	pubsub_turn(hub);
+	if (hub->tracker != NULL)
+		tracking_turn(hub);
 	send_dirty(hub);
 	if (hub->timings.nwhich != 0)
 		timings_tick(&hub->timings);

@@ -32,6 +32,7 @@
 #include "serve/session/large.h"
 #include "serve/session/pubsub.h"
 #include "serve/session/request_log.h"
+#include "serve/session/tracking.h"
 
 #include <assert.h>
 
@@ -247,6 +248,8 @@ static void on_reply(void *arg, const struct request *req,
 	struct reply refusal, seen, raised;
 	size_t mark;
 
+	if (s != NULL && s->cache != NULL && reply->wrote && reply->code == 0)
+		tracking_note_write(s, reply);
 	if (reply->op == OP_COMMAND && reply->code == 0 &&
 	    reply->messages.len != 0) {
 		buf_clear(hub->published);
@@ -487,6 +490,8 @@ static void submit(struct session *s, struct feed *feed)
 		slow_begin(s);
 	if (req->op != OP_COMMAND)
 		interim_begin(s, feed);
+	else if (s->cache != NULL)
+		tracking_note_request(s, req);
 	if ((req->op == OP_SCAN && !resolve_cursor(s, feed)) ||
 	    session_puts_off(s, req, &claim))
 		return;
@@ -584,11 +589,25 @@ const struct protocol *session_sniff(struct slice input)
 	return protocols[i];
 }
 
+static bool is_on_sentinel_port(const struct session *s)
+{
+	const char *ends = s->transport.ends, *port;
+
+	if (s->hub->place.sentinel_port == 0 || ends == NULL)
+		return false;
+	port = strrchr(ends + strlen(ends) + 1, ':');
+	return port != NULL &&
+	       strtoul(port + 1, NULL, 10) == s->hub->place.sentinel_port;
+}
+
 static bool open_protocol(struct session *s)
 {
 	s->pipeline.own = s->pipeline.protocol->open(s->hub->parser, s->id);
 	if (s->pipeline.own == NULL) /* out of memory */
 		session_close(s);
+	else if (s->pipeline.protocol == &protocol_resp &&
+		 is_on_sentinel_port(s))
+		resp_set_sentinel(s->pipeline.own);
 	return s->pipeline.own != NULL;
 }
 
@@ -610,7 +629,8 @@ static bool choose_protocol(struct session *s, struct slice *input)
 		excess_answer(s, *input);
 		return false;
 	}
-	p->protocol = session_sniff(*input);
+	p->protocol =
+		is_on_sentinel_port(s) ? &protocol_resp : session_sniff(*input);
 	p->queue.unordered = p->protocol->framed;
 	/* Nodes prove themselves. */
 	if (s->transport.origin == TRANSPORT_REMOTE && !p->protocol->framed)
@@ -777,8 +797,9 @@ static bool may_read_ahead(const struct session *s)
 
 	return hub_is_solo(s->hub) && p->protocol != NULL &&
 	       p->protocol->read_ahead != NULL && p->large == NULL &&
-	       s->follower == NULL && !s->quota.is_stranger &&
-	       s->state == SESSION_OPEN && !session_is_full(s);
+	       s->follower == NULL && s->cache == NULL &&
+	       !s->quota.is_stranger && s->state == SESSION_OPEN &&
+	       !session_is_full(s);
 }
 
 /* `only_ahead`: it ends with the requests that were read ahead. */
@@ -790,6 +811,8 @@ static bool handle(struct session *s, struct feed *feed, struct slice *input,
 	s->hub->tight = !session_may_reply(s);
 	feed->joins_writes = !s->hub->coord->unordered && !s->hub->tight &&
 			     !s->hub->draining;
+	if (s->cache != NULL)
+		tracking_catch_up(s);
 	while (input->len != 0 && s->state == SESSION_OPEN) {
 		if (session_is_full(s))
 			return false;
@@ -839,6 +862,8 @@ static bool handle(struct session *s, struct feed *feed, struct slice *input,
 			coord_hint(s->hub->coord, feed->hints, feed->nhints,
 				   feed->hint_values);
 		act(s, feed, result);
+		if (s->hub->tracker != NULL)
+			tracking_update(s);
 		if (is_fed_again(&s->pipeline)) {
 			if (s->pipeline.protocol->repeat != NULL)
 				s->pipeline.protocol->repeat(s->pipeline.own);

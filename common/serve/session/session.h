@@ -58,6 +58,7 @@ struct session {
 	bool doomed;		   /* somebody wants it closed */
 	struct follower *follower; /* it follows; or NULL */
 	struct inbox *inbox; /* the protocol's; NULL: it has never subscribed */
+	struct client_cache *cache;  /* see tracking.h; or NULL */
 	struct session_waits *waits; /* see blocked.h; inside the gate */
 	struct session_seen seen;
 	struct login login; /* inside the gate */

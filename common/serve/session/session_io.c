@@ -17,6 +17,7 @@
 #include "serve/session/blocked.h"
 #include "serve/session/excess.h"
 #include "serve/session/follower.h"
+#include "serve/session/tracking.h"
 #include "tls/tls.h"
 
 #include <assert.h>
@@ -136,6 +137,8 @@ static void on_closed(uv_handle_t *handle)
 	/* Others may be looking at it. */
 	hub_enter(hub);
 	TAILQ_REMOVE(&hub->sessions.all, s, all);
+	if (TAILQ_EMPTY(&hub->sessions.all))
+		tracking_close(hub);
 	hub->counts.sessions--;
 	hub->counts.excess -= s->seen.is_excess;
 	hang_up(s);
@@ -162,6 +165,7 @@ void session_close(struct session *s)
 	for (unsigned i = 0; i < SESSION_LISTS; i++)
 		session_delist(s, i);
 	follower_end(s);
+	tracking_end(s);
 	uv_close(&s->transport.io.handle, on_closed);
 }
 

@@ -129,6 +129,11 @@ static uint64_t end_version(const struct store *s)
 						    : s->commit.durable;
 }
 
+uint64_t follow_last_position(const struct store *s)
+{
+	return store_version(s);
+}
+
 /* In front of the last entry, which is then passed by. */
 static void to_last_entry(const struct store *s, struct follow *f)
 {

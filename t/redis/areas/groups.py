@@ -96,13 +96,18 @@ def consumer_groups_in_transactions(rng):
             ['exec'], *commands[-2:]]
 
 
+SINCE_7_2 = b'inactive', b'active-time'
+
+
 def without_times(reply,
                   names=(b'idle', b'seen-time', b'entries-read', b'lag')):
     if isinstance(reply, tuple):
         return reply[0], without_times(reply[1])
     if isinstance(reply, list):
         return [0 if i and reply[i - 1] in names else without_times(part)
-                for i, part in enumerate(reply)]
+                for i, part in enumerate(reply)
+                if part not in SINCE_7_2 and
+                not (i and reply[i - 1] in SINCE_7_2)]
     return 0 if isinstance(reply, int) and reply > LONG else reply
 
 

@@ -206,11 +206,11 @@ bool resp_run_attempt(struct call *c)
 	size_t mark = c->out->len;
 	bool waits, absent = false;
 
-	if (c->conn->attempt.again) {
+	if (c->conn->attempt.again && next_source(c, 0) != 0) {
 		waits = run_again(c, &absent);
 	} else {
 		resp_run(c);
-		waits = c->wait.nkeys != 0;
+		waits = c->wait.nkeys != 0 || c->wait.polls;
 	}
 	if (!waits || c->failed != 0)
 		return false;

@@ -71,7 +71,7 @@ void cmd_client_setinfo(struct call *c)
 			 value);
 }
 
-void cmd_client_no_evict(struct call *c)
+static void set_switch(struct call *c, bool *flag)
 {
 	bool on = word_is(c->argv[2], "on");
 
@@ -79,8 +79,18 @@ void cmd_client_no_evict(struct call *c)
 		call_syntax_error(c);
 		return;
 	}
-	c->conn->no_evict = on;
+	*flag = on;
 	call_ok(c);
+}
+
+void cmd_client_no_evict(struct call *c)
+{
+	set_switch(c, &c->conn->no_evict);
+}
+
+void cmd_client_no_touch(struct call *c)
+{
+	set_switch(c, &c->conn->no_touch);
 }
 
 void cmd_client_reply(struct call *c)
@@ -122,10 +132,16 @@ static void write_flags(struct buf *out, const struct resp_client *cl)
 		buf_append_char(out, 'x');
 	if (cl->is_blocked)
 		buf_append_char(out, 'b');
+	if (cl->conn != NULL && cl->conn->tracking.mode != TRACKING_OFF)
+		buf_append_str(out, cl->conn->tracking.mode == TRACKING_BCAST
+					    ? "tB"
+					    : "t");
 	if (cl->is_unix)
 		buf_append_char(out, 'U');
 	if (cl->conn != NULL && cl->conn->no_evict)
 		buf_append_char(out, 'e');
+	if (cl->conn != NULL && cl->conn->no_touch)
+		buf_append_char(out, 'T');
 	if (out->len == mark)
 		buf_append_char(out, 'N');
 }

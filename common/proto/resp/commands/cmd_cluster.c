@@ -43,6 +43,13 @@ void cmd_role(struct call *c)
 {
 	struct resp_cluster_facts f;
 
+	if (c->conn->is_sentinel) {
+		resp_array(c->out, 2);
+		resp_bulk_str(c->out, "sentinel");
+		resp_array(c->out, 1);
+		resp_bulk_str(c->out, c->conn->shared->master_name);
+		return;
+	}
 	call_cluster(c, &f);
 	if (!f.clustered || f.leads) {
 		write_master(c, &f);

@@ -221,6 +221,10 @@ static bool hello_version(struct call *c, int64_t *version)
 		resp_error(c->out, "NOPROTO unsupported protocol version");
 		return false;
 	}
+	if (*version == 2 && c->conn->tracking.mode != TRACKING_OFF) {
+		resp_error(c->out, "ERR client tracking requires RESP3");
+		return false;
+	}
 	return true;
 }
 
@@ -260,8 +264,7 @@ void cmd_hello(struct call *c)
 	resp_bulk_str(c->out, "id");
 	resp_integer(c->out, (int64_t)conn->id);
 	resp_bulk_str(c->out, "mode");
-	resp_bulk_str(c->out, c->conn->shared->redis_cluster ? "cluster"
-							     : "standalone");
+	resp_bulk_str(c->out, conn_server_mode(conn));
 	resp_bulk_str(c->out, "role");
 	resp_bulk_str(c->out, cluster.clustered && !cluster.leads ? "replica"
 								  : "master");
@@ -276,11 +279,13 @@ void cmd_reset(struct call *c)
 	multi_discard(conn);
 	watch_forget(conn);
 	conn_unsubscribe(conn);
+	conn_stop_tracking(conn);
 	(void)login(c, slice_of(NULL, 0), slice_of(NULL, 0));
 	conn_set_text(&conn->name, slice_of(NULL, 0));
 	conn->resp3 = false;
 	conn->db = 0;
 	conn->replies_off = conn->skip_reply = false;
-	conn->no_evict = conn->readonly = conn->no_database = false;
+	conn->no_evict = conn->no_touch = conn->readonly = conn->no_database =
+		false;
 	resp_status(c->out, "RESET");
 }

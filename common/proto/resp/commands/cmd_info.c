@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 struct info {
+	struct call *call;
 	struct buf *out;
 	const struct resp_shared *shared;
 	struct resp_server_facts facts;
@@ -65,8 +66,7 @@ static void write_server(struct info *i)
 		line(i, "kv_user_restricted", 1);
 	if (i->store.in_ceph)
 		text(i, "kv_mode", "rados");
-	text(i, "redis_mode",
-	     i->shared->redis_cluster ? "cluster" : "standalone");
+	text(i, "redis_mode", conn_server_mode(i->call->conn));
 	if (uname(&os) == 0)
 		buf_printf(i->out, "os:%s %s %s\r\n", os.sysname, os.release,
 			   os.machine);
@@ -341,28 +341,37 @@ static void write_keyspace(struct info *i)
 	}
 }
 
+static void write_sentinel(struct info *i)
+{
+	sentinel_write_info(i->call, i->out);
+}
+
 static const struct section {
 	const char *name, *title;
 	void (*write)(struct info *i);
 	bool by_default;
+	enum { OF_DATA = 1, OF_SENTINEL = 2, OF_BOTH = 3 } ports;
 } sections[] = {
-	{"server", "Server", write_server, true},
-	{"clients", "Clients", write_clients, true},
-	{"memory", "Memory", write_memory, true},
-	{"persistence", "Persistence", write_persistence, true},
-	{"stats", "Stats", write_stats, true},
-	{"replication", "Replication", write_replication, true},
-	{"cpu", "CPU", write_cpu, true},
-	{"modules", "Modules", write_nothing, true},
-	{"commandstats", "Commandstats", write_commands, false},
-	{"errorstats", "Errorstats", write_errors, true},
-	{"latencystats", "Latencystats", write_nothing, false},
-	{"cluster", "Cluster", write_cluster, true},
-	{"keyspace", "Keyspace", write_keyspace, true},
+	{"server", "Server", write_server, true, OF_BOTH},
+	{"clients", "Clients", write_clients, true, OF_BOTH},
+	{"memory", "Memory", write_memory, true, OF_DATA},
+	{"persistence", "Persistence", write_persistence, true, OF_DATA},
+	{"stats", "Stats", write_stats, true, OF_BOTH},
+	{"replication", "Replication", write_replication, true, OF_DATA},
+	{"cpu", "CPU", write_cpu, true, OF_BOTH},
+	{"modules", "Modules", write_nothing, true, OF_DATA},
+	{"commandstats", "Commandstats", write_commands, false, OF_DATA},
+	{"errorstats", "Errorstats", write_errors, true, OF_DATA},
+	{"latencystats", "Latencystats", write_nothing, false, OF_DATA},
+	{"cluster", "Cluster", write_cluster, true, OF_DATA},
+	{"keyspace", "Keyspace", write_keyspace, true, OF_DATA},
+	{"sentinel", "Sentinel", write_sentinel, true, OF_SENTINEL},
 };
 
 static bool is_asked(const struct call *c, const struct section *s)
 {
+	if (!(s->ports & (c->conn->is_sentinel ? OF_SENTINEL : OF_DATA)))
+		return false;
 	if (c->argc == 1)
 		return s->by_default;
 	for (size_t i = 1; i < c->argc; i++) {
@@ -379,7 +388,10 @@ static bool is_asked(const struct call *c, const struct section *s)
 void cmd_info(struct call *c)
 {
 	struct buf all = {0};
-	struct info i = {.out = &all, .txn = c->txn, .shared = c->conn->shared};
+	struct info i = {.call = c,
+			 .out = &all,
+			 .txn = c->txn,
+			 .shared = c->conn->shared};
 
 	txn_stats(c->txn, &i.store);
 	if (i.shared->host_ops != NULL)

@@ -151,22 +151,63 @@ static void cmd_sentinel_address(struct call *c)
 	resp_bulk_str(c->out, port_of(v.master));
 }
 
+/* A Sentinel port lists only the other Sentinel ports. */
 static void cmd_sentinel_sentinels(struct call *c)
 {
+	char other[MEMBER_ADDRESS_MAX + 8];
+	unsigned n = 0;
 	struct view v;
 
 	if (!look_by_name(c, &v))
 		return;
-	resp_array(c->out, v.cluster.nothers);
 	for (unsigned i = 0; i < v.cluster.nothers; i++) {
 		const char *address = v.cluster.others[i].address;
+		unsigned port = v.cluster.others[i].sentinel_port;
 
+		if (c->conn->is_sentinel && port == 0)
+			continue;
+		if (c->conn->is_sentinel) {
+			snprintf(other, sizeof(other), "%.*s%u",
+				 (int)(strlen(address) -
+				       strlen(port_of(address))),
+				 address, port);
+			address = other;
+		}
 		write_instance(c, address, address,
 			       v.cluster.others[i].online
 				       ? "sentinel"
 				       : "s_down,sentinel,disconnected",
 			       0);
+		n++;
 	}
+	call_insert_array(c, c->mark, n);
+}
+
+void sentinel_write_info(struct call *c, struct buf *out)
+{
+	struct view v;
+
+	look(c, &v);
+	buf_printf(out,
+		   "sentinel_masters:1\r\n"
+		   "master0:name=%s,status=%s,address=%s,slaves=%u,sentinels=%"
+		   "u\r\n",
+		   c->conn->shared->master_name,
+		   v.master != NULL ? "ok" : "odown",
+		   v.master != NULL ? v.master : v.cluster.self,
+		   v.cluster.nothers, v.cluster.nothers + 1);
+}
+
+bool sentinel_has_command(const struct command *command)
+{
+	static const char *const names[] = {"auth",  "client", "command",
+					    "hello", "info",   "ping",
+					    "quit",  "role",   "sentinel"};
+
+	for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)
+		if (strcmp(command->name, names[i]) == 0)
+			return true;
+	return command_subscribes(command);
 }
 
 static void write_replica(const struct view *v, const char *address,

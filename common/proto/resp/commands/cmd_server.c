@@ -18,37 +18,6 @@ void cmd_time(struct call *c)
 		  slice_of(text, int_to_text(text, now.tv_nsec / 1000)));
 }
 
-/* Every reply has waited for the disks already: in a cluster, for those of a
- * majority. This one comes behind those to the writes before it. */
-static unsigned replicas_that_have_it(const struct call *c)
-{
-	struct resp_cluster_facts cluster;
-	unsigned n = 0;
-
-	call_cluster(c, &cluster);
-	if (!cluster.clustered)
-		return 0;
-	for (unsigned i = 0; i < cluster.nothers; i++)
-		if (cluster.others[i].offset >= cluster.offset)
-			n++;
-	return n > cluster.majority - 1 ? n : cluster.majority - 1;
-}
-
-void cmd_wait(struct call *c)
-{
-	int64_t replicas, timeout;
-
-	if (!call_int(c, 1, &replicas))
-		return;
-	if (!int_from_text(c->argv[2], &timeout))
-		resp_error(c->out,
-			   "ERR timeout is not an integer or out of range");
-	else if (timeout < 0)
-		resp_error(c->out, "ERR timeout is negative");
-	else
-		resp_integer(c->out, replicas_that_have_it(c));
-}
-
 /* There are no functions, so that none have to go. */
 void cmd_function_flush(struct call *c)
 {

@@ -29,6 +29,7 @@ void cmd_mget(struct call *c)
 struct options {
 	bool nx, xx, get, keep_ttl, persist;
 	enum time_unit unit; /* TIME_NONE: no expiry */
+	size_t expected;     /* the word after IFEQ; or 0 */
 	size_t when;	     /* the word that says it */
 };
 
@@ -60,10 +61,13 @@ static bool read_option(struct call *c, size_t *i, bool is_set,
 		o->when = ++*i;
 		return true;
 	}
-	if (is_set && word_is(word, "nx") && !o->xx)
+	if (is_set && word_is(word, "nx") && !o->xx && o->expected == 0)
 		o->nx = true;
-	else if (is_set && word_is(word, "xx") && !o->nx)
+	else if (is_set && word_is(word, "xx") && !o->nx && o->expected == 0)
 		o->xx = true;
+	else if (is_set && word_is(word, "ifeq") && !o->nx && !o->xx &&
+		 o->expected == 0 && *i + 1 < c->argc)
+		o->expected = ++*i;
 	else if (is_set && word_is(word, "get"))
 		o->get = true;
 	else if (is_set && word_is(word, "keepttl") && !o->persist &&
@@ -116,23 +120,26 @@ static void set_with_options(struct call *c)
 	struct item old = {0};
 	struct options o;
 	uint64_t expires = 0;
-	bool found;
+	bool found, reads;
 
 	if (!read_options(c, 3, true, &o))
 		return;
 	if (o.unit != TIME_NONE && !call_expiry(c, o.when, o.unit, &expires))
 		return;
-	c->txn->tells_nothing = !o.get;
-	if (o.keep_ttl && !o.get && !o.nx && !o.xx)
+	reads = o.get || o.expected != 0;
+	c->txn->tells_nothing = !reads;
+	if (o.keep_ttl && !reads && !o.nx && !o.xx)
 		call_renews(c);
-	found = (o.get || o.nx || o.xx || o.keep_ttl) &&
-		(o.get ? txn_get(c->txn, key, &old)
+	found = (reads || o.nx || o.xx || o.keep_ttl) &&
+		(reads ? txn_get(c->txn, key, &old)
 		       : txn_get_any(c->txn, key, &old));
 	if (o.get && found)
 		resp_bulk(c->out, old.value);
 	else if (o.get)
 		call_null(c);
-	if ((o.nx && found) || (o.xx && !found)) {
+	if ((o.nx && found) || (o.xx && !found) ||
+	    (o.expected != 0 &&
+	     !(found && slice_eq(old.value, c->argv[o.expected])))) {
 		if (!o.get)
 			call_null(c);
 		return;

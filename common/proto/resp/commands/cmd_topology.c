@@ -1,6 +1,6 @@
 /*
  * cmd_topology.c - CLUSTER: a Raft cluster as a Redis Cluster of one shard,
- * whose master is the leader. Followers forward commands as usual.
+ * whose master is the leader. By default, followers still forward commands.
  *
  * The leader answers SLOTS and SHARDS, by which clients route. So they wait for
  * an election like any other command. Clients take an error or a map without a
@@ -252,18 +252,20 @@ static const struct shard_node *guess_master(const struct shard *s)
 /* Once its master is gone, Valkey GLIDE sends each command to a random node
  * until one replies MOVED. If they forwarded instead, WATCH and EXEC would use
  * different connections. Other clients ask for the new map, and may be
- * standalone ones, which cannot follow a redirection. They get one only if the
- * command would fail here. */
+ * standalone ones, which cannot follow a redirection. Without --redirect, they
+ * get one only if the command would fail here. */
 bool call_is_redirected(struct call *c)
 {
 	const char *library = c->conn->lib_name;
-	bool glide = library != NULL && strncasecmp(library, "glide", 5) == 0;
+	bool follows =
+		c->conn->shared->redirects_all ||
+		(library != NULL && strncasecmp(library, "glide", 5) == 0);
 	bool stranded = c->conn->stranded || c->conn->shared->stranded;
 	const struct shard_node *to = NULL;
 	struct shard s;
 	size_t key;
 
-	if (!(glide || stranded) ||
+	if (!(follows || stranded) ||
 	    (c->conn->readonly && c->command->flags & CMD_READ))
 		return false;
 	key = call_next_key(c, 0);
@@ -272,12 +274,12 @@ bool call_is_redirected(struct call *c)
 		return false;
 	if (s.master == NULL && stranded)
 		to = guess_master(&s);
-	else if (glide && s.master != NULL && s.master->online)
+	else if (follows && s.master != NULL && s.master->online)
 		to = s.master;
 	if (to != NULL)
 		resp_error(c->out, "MOVED %u %.*s:%ld", key_slot(c->argv[key]),
 			   (int)to->host.len, to->host.data, to->port);
-	else if (glide && c->command->flags & CMD_WATCH)
+	else if (follows && c->command->flags & CMD_WATCH)
 		resp_error(c->out, "CLUSTERDOWN this node cannot reach a "
 				   "leader; try again");
 	else

@@ -19,10 +19,19 @@
 	KEYLESS(name, cmd_help, 2, ALWAYS_LOCAL | (flags), group, since, "", \
 		"List the subcommands", "the wording differs from Redis")
 
+#define CACHING "see Client-side caching"
+#define WAITS "see Waiting for replicas"
+
 static const struct command client_commands[] = {
+	KEYLESS("client|caching", call_ok, 3, OF_CLIENT, GROUP_CONNECTION,
+		"6.0.0", "", "Choose whether the next command is tracked",
+		CACHING, .prepare = caching_prepare),
 	KEYLESS("client|getname", cmd_client_getname, 2, OF_CLIENT,
 		GROUP_CONNECTION, "2.6.9", "", "Return the connection's name",
 		NULL),
+	KEYLESS("client|getredir", cmd_client_getredir, 2, OF_CLIENT,
+		GROUP_CONNECTION, "6.0.0", "",
+		"Return 0 if tracking is on, or -1", NULL),
 	HELP("client|help", CMD_CONNECTION, GROUP_CONNECTION, "5.0.0"),
 	KEYLESS("client|id", cmd_client_id, 2, OF_CLIENT, GROUP_CONNECTION,
 		"5.0.0", "", "Return the connection's ID", NULL),
@@ -42,6 +51,10 @@ static const struct command client_commands[] = {
 		OF_CLIENT | CMD_ADMIN, GROUP_CONNECTION, "7.0.0", "",
 		"Set the connection's eviction mode",
 		"has no effect: connections are never evicted"),
+	KEYLESS("client|no-touch", cmd_client_no_touch, 3, OF_CLIENT,
+		GROUP_CONNECTION, "7.2.0", "",
+		"Set whether reads update access times",
+		"has no effect: keys have no access time"),
 	KEYLESS("client|reply", cmd_client_reply, 3,
 		OF_CLIENT | CMD_SETS_REPLIES, GROUP_CONNECTION, "3.2.0", "",
 		"Turn replies on or off", NULL),
@@ -51,6 +64,13 @@ static const struct command client_commands[] = {
 	KEYLESS("client|setname", cmd_client_setname, 3, OF_CLIENT,
 		GROUP_CONNECTION, "2.6.9", "", "Set the connection's name",
 		NULL),
+	KEYLESS("client|tracking", cmd_client_tracking, -3, OF_CLIENT,
+		GROUP_CONNECTION, "6.0.0", "",
+		"Turn client-side caching on or off", CACHING,
+		.prepare = tracking_prepare),
+	KEYLESS("client|trackinginfo", cmd_client_trackinginfo, 2, OF_CLIENT,
+		GROUP_CONNECTION, "6.2.0", "",
+		"Describe the connection's tracking", NULL),
 	KEYLESS("client|unblock", cmd_client_unblock, -3, OF_CLIENT | CMD_ADMIN,
 		GROUP_CONNECTION, "5.0.0", "",
 		"End the wait of a blocked client", NULL),
@@ -145,9 +165,7 @@ static const struct command core_commands[] = {
 		"the password is a token from --users; without that option, "
 		"only the user 'default' exists, and any password is accepted"),
 	CONTAINER("client", -2, GROUP_CONNECTION, "2.4.0", "Connections",
-		  client_commands,
-		  "caching getredir no-touch pause tracking trackinginfo "
-		  "unpause"),
+		  client_commands, "pause unpause"),
 	KEYLESS("command", cmd_command, -1, ALWAYS_LOCAL | CMD_CONNECTION,
 		GROUP_SERVER, "2.8.13", "nondeterministic_output_order",
 		"Return details of all commands", "see COMMAND INFO",
@@ -419,10 +437,13 @@ static const struct command core_commands[] = {
 	KEYLESS("wait", cmd_wait, 3, CMD_NOSCRIPT | CMD_CONNECTION | CMD_LOCAL,
 		GROUP_GENERIC, "3.0.0",
 		"request_policy:all_shards response_policy:agg_min",
-		"Count the replicas that have the preceding writes",
-		"returns at once, because acknowledged writes are already "
-		"durable: 0, or in a cluster the number of other nodes that "
-		"have the writes, at least a majority minus one"),
+		"Count the replicas that have the preceding writes", WAITS,
+		.prepare = wait_prepare),
+	KEYLESS("waitaof", cmd_wait, 4,
+		CMD_NOSCRIPT | CMD_CONNECTION | CMD_LOCAL, GROUP_GENERIC,
+		"7.2.0", "request_policy:all_shards response_policy:agg_min",
+		"Count the disks that have the preceding writes", WAITS,
+		.prepare = wait_prepare),
 	COMMAND("watch", cmd_watch, -2,
 		CMD_NOSCRIPT | CMD_LOADING | CMD_STALE | CMD_FAST | CMD_BUSY |
 			CMD_IN_MULTI | CMD_WATCH,

@@ -54,6 +54,7 @@ static void repeat(void *own)
 
 	conn->skip_reply = conn->request.silent && !conn->replies_off;
 	conn->executes = false;
+	conn->tracking.opts_next = conn->tracking.opts;
 }
 
 static void close_conn(void *own)
@@ -64,6 +65,7 @@ static void close_conn(void *own)
 	multi_discard(conn);
 	watch_forget(conn);
 	conn_unsubscribe(conn);
+	conn_stop_tracking(conn);
 	free(conn->inbox);
 	buf_release(&conn->subscribed);
 	resp_parser_release(&conn->parser);
@@ -296,7 +298,8 @@ static bool check_command(struct call *c)
 {
 	const struct command *command = c->command;
 
-	if (command == NULL) {
+	if (command == NULL ||
+	    (c->conn->is_sentinel && !sentinel_has_command(command))) {
 		unknown_command(c);
 		return false;
 	}
@@ -414,6 +417,8 @@ enum feed_result resp_start(struct resp_conn *conn, struct feed *feed,
 	conn->login = feed->login;
 	if (!feed->follows && conn->subscribed.len != 0)
 		conn_stop_following(conn);
+	if (conn->tracking.mode != TRACKING_OFF)
+		tracking_begin_command(c);
 	if (!check_command(c) || !conn_may_run(c) || !conn_has_database(c) ||
 	    !conn_takes(c) ||
 	    (conn->shared->redirects && call_is_redirected(c)) ||
@@ -621,7 +626,8 @@ static enum ahead_kind next_ahead(const void *own)
 		return AHEAD_NONE;
 	return join_is_quick_read(&a->list[a->next]) && !conn->multi &&
 			       conn->nqueued == 0 && !conn->skip_reply &&
-			       !conn->replies_off && !conn->no_database
+			       !conn->replies_off && !conn->no_database &&
+			       !conn->is_sentinel
 		       ? AHEAD_LOOKUP
 		       : AHEAD_OTHER;
 }
@@ -687,6 +693,7 @@ void resp_shared_free(struct resp_shared *shared)
 	channels_free(shared->channels);
 	buf_release(&shared->published);
 	scripts_free(shared->scripts);
+	free(shared->idle);
 	buf_release(&shared->reply);
 	buf_release(&shared->prepared);
 	buf_release(&shared->words);
@@ -698,9 +705,11 @@ void resp_shared_set_clustered(struct resp_shared *shared, bool on)
 	shared->clustered = on;
 }
 
-void resp_shared_set_redis_cluster(struct resp_shared *shared, bool on)
+void resp_shared_set_redis_cluster(struct resp_shared *shared, bool on,
+				   bool redirect)
 {
 	shared->redis_cluster = shared->redirects = on;
+	shared->redirects_all = redirect;
 }
 
 void resp_shared_set_capabilities(struct resp_shared *shared,
@@ -722,6 +731,11 @@ struct inbox_list *resp_inboxes(struct resp_shared *shared)
 struct buf *resp_published(struct resp_shared *shared)
 {
 	return &shared->published;
+}
+
+void resp_set_sentinel(struct resp_conn *conn)
+{
+	conn->is_sentinel = conn->asks_sentinel = true;
 }
 
 bool resp_is_readonly(const struct resp_conn *conn)

@@ -453,6 +453,7 @@ struct txn_call *resp_clone(struct txn_call *base, size_t *size)
 	clone->conn.shared = c->conn->shared;
 	clone->conn.resp3 = c->resp3;
 	clone->conn.readonly = c->conn->readonly;
+	clone->conn.is_sentinel = c->conn->is_sentinel;
 	clone->conn.is_clone = true;
 	clone->conn.shares_scripts = may_share_scripts(c);
 	clone->conn.attempt = c->conn->attempt;
@@ -759,6 +760,7 @@ enum feed_result resp_feed_forwarded(struct resp_conn *conn,
 				     struct slice command, struct feed *feed)
 {
 	struct resp_parser *p = &conn->parser;
+	const struct command *found;
 	const struct slice *words;
 	size_t used, nwords;
 
@@ -787,7 +789,10 @@ enum feed_result resp_feed_forwarded(struct resp_conn *conn,
 	nwords = p->nwords;
 	conn->attempt = take_attempt(&words, &nwords);
 	conn->db = resp_take_database(&words, &nwords);
-	return resp_dispatch(conn, feed,
-			     command_find(conn->shared->lookup, words[0]),
-			     words, nwords);
+	found = command_find(conn->shared->lookup, words[0]);
+	if (conn->attempt.ticket == 0 || found == NULL ||
+	    found->run != cmd_wait)
+		return resp_dispatch(conn, feed, found, words, nwords);
+	resp_set_kind(conn, feed, found);
+	return resp_start(conn, feed, &blocking_wait, words, nwords);
 }

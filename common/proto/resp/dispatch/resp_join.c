@@ -214,7 +214,10 @@ void join_ahead(struct resp_conn *conn, struct feed *feed)
 	const struct ahead_command *c = &a->list[a->next - 1];
 	bool reads = feed->at_once && join_is_quick_read(c);
 
-	if (reads ? request->silent || conn->db != 0
+	/* Only a request's first command is tracked. */
+	if (reads ? request->silent || conn->db != 0 ||
+			    (conn->tracking.mode != TRACKING_OFF &&
+			     conn->tracking.mode != TRACKING_OPTIN)
 		  : !resp_begin_writes(conn, feed))
 		return;
 	for (c++; a->next < a->n; c++) {

@@ -10,7 +10,7 @@
 #include <math.h>
 #include <sys/param.h>
 
-#define REDIS_VERSION_NUM 0x07000f
+#define REDIS_VERSION_NUM 0x070204
 #define LOG_LINES_PER_SECOND 100U
 #define LOG_PARTS_MAX 16
 

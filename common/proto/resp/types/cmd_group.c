@@ -4,7 +4,10 @@
 #include "proto/resp/types/cmd_group.h"
 
 #include "proto/resp/families.h"
+#include "proto/resp/resp_conn.h"
 #include "txn/database.h"
+
+#include <xxhash.h>
 
 #include <sys/param.h>
 
@@ -51,13 +54,61 @@ bool group_open_existing(struct group_call *g, struct call *c)
 	return found;
 }
 
-void group_see(struct group_call *g, struct slice consumer)
+/* A record has only the time when its consumer was last seen. For consumers
+ * that got nothing then, a table in memory has their last delivery. Without an
+ * entry, as after a restart, the two times count as equal. */
+#define IDLE_CONSUMERS 16384u
+
+struct idle_consumer {
+	uint64_t hash, seen_ms;
+	int64_t active_ms;
+};
+
+static uint64_t consumer_hash(const struct group_call *g,
+			      const struct group_record *r)
+{
+	uint64_t hash = XXH64(g->stream.key.data, g->stream.key.len, 0);
+
+	hash = XXH64(r->group.data, r->group.len, hash);
+	return XXH64(r->consumer.data, r->consumer.len, hash);
+}
+
+int64_t group_active_ms(const struct group_call *g,
+			const struct group_record *r)
+{
+	const struct idle_consumer *table = g->call->conn->shared->first->idle;
+	uint64_t hash = consumer_hash(g, r), i = hash % IDLE_CONSUMERS;
+
+	return table != NULL && table[i].hash == hash &&
+			       table[i].seen_ms == r->time_ms
+		       ? table[i].active_ms
+		       : (int64_t)r->time_ms;
+}
+
+static void note_active(const struct group_call *g,
+			const struct group_record *r, int64_t active_ms)
+{
+	struct resp_shared *server = g->call->conn->shared->first;
+	uint64_t hash = consumer_hash(g, r);
+
+	if (active_ms == group_active_ms(g, r))
+		return;
+	if (server->idle == NULL)
+		server->idle = calloc(IDLE_CONSUMERS, sizeof(*server->idle));
+	if (server->idle != NULL)
+		server->idle[hash % IDLE_CONSUMERS] =
+			(struct idle_consumer){hash, r->time_ms, active_ms};
+}
+
+void group_see(struct group_call *g, struct slice consumer, bool is_active)
 {
 	struct group_record r =
 		group_item(g, KIND_CONSUMER, consumer, STREAM_ID_MIN);
 	bool is_new = !group_get(&g->stream, &r);
+	int64_t active_ms = is_new ? -1 : group_active_ms(g, &r);
 
 	r.time_ms = txn_now(g->call->txn);
+	note_active(g, &r, is_active ? (int64_t)r.time_ms : active_ms);
 	group_put(&g->stream, &r);
 	if (is_new && g->call->txn->failed == 0)
 		call_event(g->call, EVENT_STREAM, "xgroup-createconsumer",
@@ -189,7 +240,7 @@ static void cmd_xgroup_createconsumer(struct call *c)
 	r = group_item(&g, KIND_CONSUMER, c->argv[4], STREAM_ID_MIN);
 	is_new = !group_get(&g.stream, &r);
 	if (is_new)
-		group_see(&g, r.consumer);
+		group_see(&g, r.consumer, false);
 	if (group_save(&g))
 		resp_integer(c->out, is_new);
 }

@@ -27,7 +27,10 @@ void group_refuse_key_or_name(const struct group_call *g, const char *suffix);
 void group_refuse_name(const struct group_call *g);
 
 /* Notes that the consumer was seen now, and creates it if need be. */
-void group_see(struct group_call *g, struct slice consumer);
+void group_see(struct group_call *g, struct slice consumer, bool is_active);
+/* When a consumer last got a new or claimed entry; -1: never. */
+int64_t group_active_ms(const struct group_call *g,
+			const struct group_record *r);
 
 /* Saves a change for which Redis has no event. */
 static inline bool group_save(struct group_call *g)

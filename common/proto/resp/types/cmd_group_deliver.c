@@ -43,7 +43,7 @@ static void see_idle(struct group_call *g, struct slice consumer)
 		return;
 	txn_stats(g->call->txn, &stats);
 	if (stats.full_reason == NULL && stats.read_only_reason == NULL)
-		group_see(g, consumer);
+		group_see(g, consumer, false);
 }
 
 /* ---- XREADGROUP ---- */
@@ -168,7 +168,7 @@ static bool read_source(struct call *c, const struct stream_reading *r,
 	if (!c->resp3)
 		resp_array(c->out, 2);
 	resp_key(c->out, g.stream.key);
-	group_see(&g, r->consumer);
+	group_see(&g, r->consumer, is_new);
 	if (is_new)
 		deliver_new(&g, r, MIN(n, r->count));
 	else
@@ -272,7 +272,7 @@ static bool claim(struct claim *x, struct group_record *p, bool is_pending)
 		return true;
 	p->consumer = c->argv[3];
 	if (x->claimed++ == 0)
-		group_see(&x->g, p->consumer);
+		group_see(&x->g, p->consumer, true);
 	p->time_ms = x->time_ms < 0 ? now : MIN((uint64_t)x->time_ms, now);
 	if (x->deliveries >= 0)
 		p->count = x->deliveries;

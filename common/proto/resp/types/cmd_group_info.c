@@ -204,11 +204,16 @@ void cmd_xinfo_consumers(struct call *c)
 		return;
 	resp_array(c->out, count(&g, KIND_CONSUMER, anyone));
 	for (seek(&cursor, &g, KIND_CONSUMER, anyone); next(&cursor, c, &r);) {
-		write_name(c, 3, r.consumer);
+		int64_t active_ms = group_active_ms(&g, &r);
+
+		write_name(c, 4, r.consumer);
 		resp_named_number(c->out, "pending",
 				  count(&g, KIND_OWNED, r.consumer));
 		resp_named_number(c->out, "idle",
 				  (uint64_t)group_idle_ms(&g, &r));
+		r.time_ms = (uint64_t)active_ms;
+		write_optional(c, "inactive", true,
+			       active_ms < 0 ? -1 : group_idle_ms(&g, &r));
 	}
 }
 
@@ -250,8 +255,10 @@ void group_write_all(struct call *c, struct slice key, uint64_t max)
 		resp_array(c->out, count(&g, KIND_CONSUMER, anyone));
 		seek(&consumers, &g, KIND_CONSUMER, anyone);
 		while (next(&consumers, c, &r)) {
-			write_name(c, 4, r.consumer);
+			write_name(c, 5, r.consumer);
 			resp_named_number(c->out, "seen-time", r.time_ms);
+			write_optional(c, "active-time", true,
+				       group_active_ms(&g, &r));
 			write_pending(&g, KIND_OWNED, r.consumer, max);
 		}
 	}

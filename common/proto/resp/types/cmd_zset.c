@@ -200,16 +200,26 @@ static void cmd_zmscore(struct call *c)
 
 static void write_rank(struct call *c, bool reverse)
 {
+	bool with_score = c->argc == 4;
 	struct collection z;
 	uint64_t rank;
 
-	if (!open_zset(c, &z))
+	if (c->argc > 4) {
+		call_arity_error(c);
+	} else if (with_score && !word_is(c->argv[3], "withscore")) {
+		call_syntax_error(c);
+	} else if (!open_zset(c, &z)) {
 		return;
-	if (zset_rank(&z, c->argv[2], &rank))
+	} else if (!zset_rank(&z, c->argv[2], &rank)) {
+		(with_score ? resp_null_array : resp_null)(c->out, c->resp3);
+	} else {
+		if (with_score)
+			resp_array(c->out, 2);
 		resp_integer(c->out,
 			     (int64_t)(reverse ? z.count - 1 - rank : rank));
-	else
-		call_null(c);
+		if (with_score)
+			write_score_of(c, &z, c->argv[2]);
+	}
 }
 
 static void cmd_zrank(struct call *c)
@@ -317,7 +327,8 @@ const struct command zset_commands[] = {
 	     "Return a range by score"),
 	KEYS(zrangestore, -5, STORES, 2, KEY_SPECS(OW_UPDATE, RO_ACCESS),
 	     "6.2.0", "Store a range of members"),
-	ZSET(zrank, 3, READS, RO_ACCESS, "2.0.0", "", "Return a member's rank"),
+	ZSET(zrank, -3, READS, RO_ACCESS, "2.0.0", "",
+	     "Return a member's rank"),
 	ZSET(zrem, -3, REMOVES, RW_DELETE, "1.2.0", "", "Delete members"),
 	ZSET(zremrangebylex, 4, CMD_WRITE, RW_DELETE, "2.8.9", "",
 	     "Delete a lexicographic range"),
@@ -331,7 +342,7 @@ const struct command zset_commands[] = {
 	     "Return a lexicographic range, highest first"),
 	ZSET(zrevrangebyscore, -4, CMD_READ, RO_ACCESS, "2.2.0", "",
 	     "Return a range by score, highest first"),
-	ZSET(zrevrank, 3, READS, RO_ACCESS, "2.0.0", "",
+	ZSET(zrevrank, -3, READS, RO_ACCESS, "2.0.0", "",
 	     "Return a member's rank from the highest"),
 	ZSET(zscan, -3, CMD_READ, RO_ACCESS, "2.8.0", "nondeterministic_output",
 	     "Iterate over members and scores"),

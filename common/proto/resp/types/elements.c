@@ -122,6 +122,7 @@ static bool add_to_page(void *arg, struct slice member, struct slice value)
 void elements_scan(struct call *c, enum value_type type,
 		   const struct map_reply *how)
 {
+	static const struct map_reply names_only;
 	struct scan_options o = {0};
 	struct page p = {c, how, &o, 0};
 	struct buf head = {0};
@@ -133,8 +134,10 @@ void elements_scan(struct call *c, enum value_type type,
 	    !call_open(c, &coll, c->argv[1], type) ||
 	    (coll.exists && !call_scan_options(c, 3, false, &o)))
 		return;
+	if (o.no_values)
+		p.how = &names_only;
 	cursor = map_scan(&coll, cursor, MIN(o.count, PROGRESS_TURN),
-			  how->value != NULL, add_to_page, &p);
+			  p.how->value != NULL, add_to_page, &p);
 	resp_array(&head, 2);
 	resp_bulk(&head, u64_digits(cursor, digits));
 	resp_array(&head, p.count);

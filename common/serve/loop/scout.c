@@ -1,7 +1,7 @@
 /*
  * scout.c - see scout.h.
  */
-#include "serve/session/scout.h"
+#include "serve/loop/scout.h"
 
 /* Of one step, in patterns and subscribers visited. */
 #define WORK_MAX 16384u
