@@ -61,8 +61,8 @@ static int refuse_packed(const struct text_input *t, struct slice s)
 			t->name, program, program,
 			t->consumer != NULL ? "| " : "> ",
 			t->consumer != NULL ? t->consumer : "NEW");
-	if ((STARTS(s, "REDIS00") || STARTS(s, "VALKEY0")) && s.len > 9 &&
-	    (unsigned char)s.data[9] >= 0xfa)
+	if (s.data != NULL && (STARTS(s, "REDIS00") || STARTS(s, "VALKEY0")) &&
+	    s.len > 9 && (unsigned char)s.data[9] >= 0xfa)
 		return err_set(
 			KV_EDATA,
 			"%s is an RDB file: start redis-server on it, and "

@@ -142,6 +142,9 @@ void follow_move(struct follow *f, const struct follow *to);
 /* That of the last record that was appended, committed or not. */
 uint64_t follow_last_position(const struct store *s);
 
+/* Whether a key may have expired so long ago, and the log lacks that. */
+bool follow_lacks_expiry(const struct store *s, uint64_t ms);
+
 /* Reads a cursor, or a position alone: *history is then 0. KV_EUSAGE. */
 MUST_CHECK int follow_parse_cursor(struct slice after, uint64_t *position,
 				   uint64_t *history);

@@ -56,9 +56,9 @@ is_followed() { grep -q "subscribe.*'jobs:'" "$store.log"; }
 @test "list --values prints every job of a long queue, escaped" {
 	start_server
 	seq -f 'a\t%g' 3000 | tee jobs | kv-queue add --lines q: >keys
-	kv-queue list --values q: >list
-	cut -f1 list | cmp - keys
-	cut -f6 list | cmp - jobs
+	kv-queue list --values q: >out
+	cut -f1 out | cmp - keys
+	cut -f6 out | cmp - jobs
 }
 
 @test "wait returns when the last job is done, and exits 1 at its deadline" {

@@ -11,7 +11,8 @@ import() { kv-set --bulk --format "${format:-csv}" --replace '' -f "$@"; }
 keys() { kv-get -p '' | cut -f1 | paste -sd ' '; }
 
 @test "--key @row keeps every row, in input order, also in chunks" {
-	{ echo city,n && seq -f York,%g 120; } >in.csv
+	echo city,n >in.csv
+	seq -f York,%g 120 >>in.csv
 	run -0 import --key city in.csv
 	assert_output --regexp '119 .*@row'
 	kv-set --bulk --format csv --key @row --value n --chunk 7 -p c: in.csv
@@ -59,7 +60,8 @@ keys() { kv-get -p '' | cut -f1 | paste -sd ' '; }
 }
 
 @test "a large sheet is decoded in both passes, from a file or a pipe" {
-	{ echo id,city && seq -f $'%.0f,Z\xfcrich an der Limmat und am See' 120000; } >in.csv
+	echo id,city >in.csv
+	seq -f $'%.0f,Z\xfcrich an der Limmat und am See' 120000 >>in.csv
 	import --key id --numbers --encoding latin1 in.csv
 	kv-get -p '' >file
 	import --key id --numbers --encoding latin1 < <(cat in.csv)
@@ -101,7 +103,8 @@ keys() { kv-get -p '' | cut -f1 | paste -sd ' '; }
 }
 
 @test "a sheet gets a few warnings, and --check-only lists all" {
-	{ seq -s, -f c%g 30 && seq -s, -f %g%% 30; } >in.csv
+	seq -s, -f c%g 30 >in.csv
+	seq -s, -f %g%% 30 >>in.csv
 	run -0 import --key @row --numbers in.csv
 	assert_line --index 1 --partial '29 more warnings'
 	run -0 import --key @row --numbers --check-only in.csv

@@ -35,4 +35,8 @@ bool tracking_has_prefix(const struct resp_tracking *t, struct slice name);
 void resp_each_cached_key(const struct resp_conn *conn, reach_fn *fn,
 			  void *arg);
 
+/* Whether that request has a FLUSHALL or FLUSHDB, which NOLOOP must not hide.
+ */
+bool resp_flushes_keys(const struct resp_conn *conn);
+
 #endif

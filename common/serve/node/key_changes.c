@@ -8,6 +8,7 @@
 #include "serve/node/node.h"
 
 #define BEHIND_MS 1000u
+#define EXPIRY_MS 300u /* after which a missing tombstone is late */
 
 static void on_news(void *arg)
 {
@@ -68,7 +69,9 @@ static bool has_live_log(const struct hub *hub, uint64_t *committed)
 
 static bool keeps_up(struct key_changes *k, uint64_t committed)
 {
-	if (!k->is_due && k->follow.version >= k->goal) {
+	if (!k->is_due && k->follow.version >= k->goal &&
+	    (k->source != NULL ||
+	     !follow_lacks_expiry(k->hub->store, EXPIRY_MS))) {
 		k->goal = committed;
 		k->behind_ms = 0;
 		return true;

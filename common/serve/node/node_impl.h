@@ -75,7 +75,7 @@ void node_hear_links(struct node *node);
 void node_flush_links(struct node *node);
 void node_close_links(struct node *node);
 /* To one member, or with 0 to all. */
-void node_send_notice(void *node, uint64_t to, const struct frame *frame);
+void node_send_notice(void *arg, uint64_t to, const struct frame *frame);
 
 struct lanes *node_find_lanes(struct node *node,
 			      const char *name); /* or NULL */

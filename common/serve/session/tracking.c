@@ -40,7 +40,7 @@ struct client_cache {
 	TAILQ_ENTRY(client_cache) link, due_link;
 	bool broadcasts, is_due;
 	bool is_filled; /* it has read something since its last flush */
-	bool flushes;
+	bool flushes, has_flushed_ahead;
 	struct buf unsent; /* invalidations */
 	struct buf own; /* for NOLOOP: the versions of its writes, in order */
 	size_t noted;	/* keys of the current request */
@@ -78,7 +78,6 @@ static void flush(struct client_cache *c)
 {
 	if (!c->is_filled && !c->broadcasts)
 		return;
-	buf_release(&c->unsent);
 	c->flushes = true;
 	set_due(c, true);
 }
@@ -110,6 +109,7 @@ static void invalidate(struct client_cache *c, struct slice key)
 	resp_bulk(&c->unsent, key);
 	set_due(c, true);
 	if (c->unsent.len > UNSENT_MAX || buf_failed(&c->unsent)) {
+		buf_release(&c->unsent);
 		c->is_filled = true;
 		flush(c);
 	}
@@ -121,21 +121,24 @@ static void deliver(struct client_cache *c)
 {
 	struct session *s = c->session;
 	const struct reply_queue *owed = &s->pipeline.queue;
-	struct slice bytes =
-		c->flushes ? slice_str(FLUSH) : buf_slice(&c->unsent);
 	bool blocks = s->pipeline.stall == STALL_BLOCK;
+	struct buf *out = blocks ? &s->transport.out : &s->hub->buffers.scratch;
 
-	if (transport_unsent(&s->transport) >= UNSENT_MAX ||
-	    owed->bytes >= SESSION_HELD_MAX ||
+	if (transport_unsent(&s->transport) >= UNSENT_MAX)
+		return;
+	if (c->flushes && owed->count != 0 && !c->has_flushed_ahead) {
+		c->has_flushed_ahead = true;
+		buf_append_str(&s->transport.out, FLUSH);
+		session_enlist(s, SESSIONS_DIRTY);
+	}
+	if (owed->bytes >= SESSION_HELD_MAX ||
 	    owed->count >= SESSION_SLOTS_MAX ||
 	    (blocks && (owed->count != 1 || !blocked_is_waiting(s))))
 		return;
-	if (blocks || (c->flushes && owed->count != 0))
-		buf_append_slice(&s->transport.out, bytes);
-	if (!blocks)
-		buf_append_slice(&s->hub->buffers.scratch, bytes);
+	buf_append_slice(out, buf_slice(&c->unsent));
+	buf_append_str(out, c->flushes ? FLUSH : "");
 	c->is_filled &= !c->flushes;
-	c->flushes = false;
+	c->flushes = c->has_flushed_ahead = false;
 	buf_release(&c->unsent);
 	set_due(c, false);
 	session_enlist(s, SESSIONS_DIRTY);
@@ -185,9 +188,9 @@ static size_t on_change(void *arg, const struct reply *change)
 {
 	struct slice key = change->items->key, name;
 	struct tracker *t = arg;
-	size_t work = tell_holders(t, key, change) +
-		      tell_holders(t, slice_str(""), change);
+	size_t work = tell_holders(t, key, change);
 
+	work += tell_holders(t, slice_str(""), change);
 	(void)key_database(key, &name);
 	for (struct client_cache *c = TAILQ_FIRST(&t->clients);
 	     c != NULL && c->broadcasts; c = TAILQ_NEXT(c, link)) {
@@ -281,6 +284,8 @@ static void note_key(void *arg, struct slice key)
 
 void tracking_note_request(struct session *s, struct request *req)
 {
+	if (s->cache->wants->noloop && resp_flushes_keys(s->pipeline.own))
+		flush(s->cache);
 	s->cache->noted = 0;
 	resp_each_cached_key(s->pipeline.own, note_key, s->cache);
 	req->stale_ok &= s->cache->noted == 0;

@@ -134,6 +134,12 @@ uint64_t follow_last_position(const struct store *s)
 	return store_version(s);
 }
 
+bool follow_lacks_expiry(const struct store *s, uint64_t ms)
+{
+	return s->keys.next_expiry_ms != UINT64_MAX &&
+	       s->keys.next_expiry_ms + ms < store_expiry_clock(s);
+}
+
 /* In front of the last entry, which is then passed by. */
 static void to_last_entry(const struct store *s, struct follow *f)
 {

@@ -223,7 +223,7 @@ static void each_key(const struct command *command, const struct slice *argv,
 		     size_t argc, reach_fn *fn, void *arg)
 {
 	size_t i = command_next_key(command, argv, argc, 0);
-	bool hides_keys = i == 0 && command_is_eval(command);
+	bool hides_keys = command_is_eval(command);
 
 	if (!(command->flags & CMD_READ) && !command_is_eval(command))
 		return;
@@ -247,4 +247,18 @@ void resp_each_cached_key(const struct resp_conn *conn, reach_fn *fn, void *arg)
 	     i++)
 		each_key(conn->queue[i]->command, conn->queue[i]->argv,
 			 conn->queue[i]->argc, fn, arg);
+}
+
+static bool is_flush(const struct command *command)
+{
+	return command->run == cmd_flushall || command->run == cmd_flushdb;
+}
+
+bool resp_flushes_keys(const struct resp_conn *conn)
+{
+	bool found = is_flush(conn->request.call.command);
+
+	for (size_t i = 0; i < conn->nqueued; i++)
+		found |= is_flush(conn->queue[i]->command);
+	return found;
 }

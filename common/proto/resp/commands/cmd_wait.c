@@ -102,7 +102,7 @@ const struct command blocking_wait = {
 	.name = "wait",
 	.run = wait_on_leader,
 	.arity = -3,
-	.flags = CMD_MAY_WRITE | CMD_NO_DATA | CMD_BLOCKING,
+	.flags = CMD_READ | CMD_BLOCKING,
 	.group = GROUP_GENERIC,
 };
 
