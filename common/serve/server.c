@@ -52,6 +52,7 @@
 
 /* How long peers may take to fetch their last replies. */
 #define GRACE_MS 5000u
+#define REDIRECT_MS 1000u
 
 /* A server that was killed or told to stop may not be quite gone yet. */
 #define LOCK_TIMEOUT_MS 1000u
@@ -88,7 +89,7 @@ struct server {
 	struct users *users;	/* NULL: everybody may do everything */
 	struct tls_server *tls; /* NULL: connections are not encrypted */
 	bool has_handles;
-	bool stopping;
+	bool resigns, stopping;
 	uint64_t complained_ms, complained_task_ms;
 	char *socket;	    /* absolute; NULL: none */
 	struct buf hosts;   /* their names, separated by spaces */
@@ -207,6 +208,31 @@ static void stop(void *arg)
 	uv_timer_start(&server->grace, on_grace, GRACE_MS, 0);
 }
 
+/* The time for redirects counts from the end of the handover. */
+static void on_redirected(uv_timer_t *timer)
+{
+	struct server *server = timer->data;
+	bool was_resigning = server->resigns;
+
+	server->resigns = replica_resigns(node_replica(server->node));
+	if (was_resigning)
+		uv_timer_start(timer, on_redirected,
+			       server->resigns ? REDIRECT_MS / 20 : REDIRECT_MS,
+			       0);
+	else
+		stop(server);
+}
+
+/* Cluster clients learn of the next leader only from this node's MOVED. */
+static void redirect_and_stop(struct server *server)
+{
+	hub_enter(server->hub);
+	replica_resign(node_replica(server->node));
+	hub_leave(server->hub);
+	server->resigns = true;
+	on_redirected(&server->grace);
+}
+
 static void on_signal(uv_signal_t *handle, int signum)
 {
 	struct server *server = handle->data;
@@ -218,7 +244,11 @@ static void on_signal(uv_signal_t *handle, int signum)
 		return;
 	}
 	say(server, "stopping on %s", signum == SIGTERM ? "SIGTERM" : "SIGINT");
-	stop(server);
+	if (server->node != NULL && server->options.node->redirect &&
+	    !uv_is_active((uv_handle_t *)&server->grace))
+		redirect_and_stop(server);
+	else
+		stop(server);
 }
 
 static void reload_users(struct server *server)

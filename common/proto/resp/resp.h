@@ -182,6 +182,7 @@ void resp_write_notification(struct buf *out, struct slice list,
 
 /* The connection sees a Sentinel, which has no data. */
 void resp_set_sentinel(struct resp_conn *conn);
+bool resp_is_sentinel(const struct resp_conn *conn);
 
 /* Whether the connection has asked for stale reads, with READONLY. */
 bool resp_is_readonly(const struct resp_conn *conn);

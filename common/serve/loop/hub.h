@@ -217,6 +217,7 @@ struct hub {
 	struct subscribers subscribers;
 	_Atomic(struct tracker *) tracker; /* see session/tracking.h; or NULL */
 	bool draining;
+	bool leads;	 /* as of the last hub_ops.leader_changed */
 	bool tight;	 /* the request at hand may have a small reply only */
 	uv_timer_t poll; /* see hub_poll() */
 	TAILQ_HEAD(, large) larges; /* see large.h */

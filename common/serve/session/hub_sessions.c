@@ -257,15 +257,26 @@ static void isolated(struct hub *hub, enum isolation whom)
 		resp_strand_all(hub->parser->resp);
 }
 
+/* A Sentinel disconnects the clients of a server whose role has changed.
+ * StackExchange.Redis relies on that to learn the new roles. */
 static void leader_changed(struct hub *hub)
 {
+	bool leads = node_is_leader(hub->node);
+	bool disconnects = leads != hub->leads &&
+			   hub->place.sentinel_port != 0 &&
+			   node_has_sentinels(hub->node);
 	struct session *s;
 
-	TAILQ_FOREACH (s, &hub->sessions.all, all)
-		if (speaks_resp(s))
-			resp_set_stranded(s->pipeline.own, false);
+	hub->leads = leads;
+	TAILQ_FOREACH (s, &hub->sessions.all, all) {
+		if (!speaks_resp(s))
+			continue;
+		resp_set_stranded(s->pipeline.own, false);
+		if (disconnects && !resp_is_sentinel(s->pipeline.own))
+			session_finish(s);
+	}
 	blocked_start_over(hub);
-	resp_leader_changed(hub->parser->resp, node_is_leader(hub->node));
+	resp_leader_changed(hub->parser->resp, leads);
 }
 
 static void init(struct hub *hub)

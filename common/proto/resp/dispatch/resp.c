@@ -738,6 +738,11 @@ void resp_set_sentinel(struct resp_conn *conn)
 	conn->is_sentinel = conn->asks_sentinel = true;
 }
 
+bool resp_is_sentinel(const struct resp_conn *conn)
+{
+	return conn->is_sentinel;
+}
+
 bool resp_is_readonly(const struct resp_conn *conn)
 {
 	return conn->readonly;
