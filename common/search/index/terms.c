@@ -88,7 +88,7 @@ void terms_seek_block(struct term_cursor *c, struct part *p, uint32_t block)
 	c->part = p;
 	c->block = block;
 	c->at = c->end = p->bytes;
-	c->prefetched = 0;
+	c->prefetched = c->shared = 0;
 	terms_next(c);
 }
 
