@@ -6,13 +6,11 @@
  * to find a position is at most one segment, and is read in steps like all
  * else.
  */
-#include "store/follow.h"
+#include "store/stream/follow_impl.h"
+
 #include "base/number.h"
 #include "segment/prefix_tombstone.h"
-#include "store/access/access.h"
 #include "store/log/chain.h"
-#include "txn/chunks.h"
-#include "txn/rights.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -27,19 +25,6 @@
 
 /* So often the log is tried anew before it counts as damaged. */
 #define FAILURES_MAX 8u
-
-/* What a step may cost, in bytes that are looked at: a millisecond or two. An
- * item or a record costs at least this. */
-#define FOLLOW_WORK (1u << 20)
-#define FOLLOW_ITEM_WORK 128u
-
-struct follow_event {
-	enum kv_change_kind kind;
-	uint64_t at, term; /* the position */
-	uint64_t time;	   /* as in struct record */
-	const struct stored_item *item;
-	bool more;
-};
 
 /* ---- positions ---- */
 
@@ -64,8 +49,8 @@ static struct slice write_cursor(struct follow *f, uint64_t version,
 	return slice_of(f->cursor, (size_t)(p - f->cursor));
 }
 
-static void follow_tell(struct follow *f, struct follow_step *step,
-			const struct follow_event *e)
+void follow_tell(struct follow *f, struct follow_step *step,
+		 const struct follow_event *e)
 {
 	const struct stored_item *from = e->item;
 	struct item item;
@@ -96,18 +81,6 @@ static void follow_tell(struct follow *f, struct follow_step *step,
 		f->moved = false;
 	}
 	step->told += step->fn(step->arg, &reply);
-}
-
-/* Whether the follower is shown that key. */
-static bool follow_sees(const struct follow *f, const struct follow_step *step,
-			struct slice key)
-{
-	if (key_is_system(key))
-		return f->system_prefix.len != 0 &&
-		       slice_has_prefix(key, f->system_prefix);
-	return slice_has_prefix(key, f->prefix) &&
-	       (step->rights == NULL ||
-		rights_allow(step->rights, RIGHT_READ, key));
 }
 
 /* ---- places ---- */
@@ -386,14 +359,7 @@ static enum found pass(struct follow *f, const struct record *rec)
 	return FOUND;
 }
 
-static bool needs_value(const struct follow *f, const struct stored_item *item)
-{
-	return f->system_prefix.len == 0 &&
-	       (item->flags & ITEM_TYPED ? head_is_chunked(item->value)
-					 : item->flags & ITEM_COMPRESSED);
-}
-
-static int read_value(struct store *s, const struct stored_item *item,
+int follow_read_value(struct store *s, const struct stored_item *item,
 		      struct buf *out)
 {
 	struct stored_item plain = *item;
@@ -406,25 +372,6 @@ static int read_value(struct store *s, const struct stored_item *item,
 	r = store_decompress(s, &plain, out->data);
 	buf_advance(out, r == 0 ? plain.value.len : 0);
 	return r;
-}
-
-static size_t reported_bytes(const struct follow *f,
-			     const struct stored_item *item)
-{
-	if (!needs_value(f, item))
-		return item_payload(item);
-	return item->flags & ITEM_TYPED
-		       ? chunked_length(item->value)
-		       : item_plain_length(item) + item->vector.len;
-}
-
-/* Gives the item the value that was read for it, if any. */
-static void use_value(struct stored_item *item, const struct buf *value)
-{
-	if (value->len != 0) {
-		item->value = buf_slice(value);
-		item->flags &= ~(unsigned)ITEM_TYPED;
-	}
 }
 
 /* False: the item has been damaged since an earlier step verified it. */
@@ -546,14 +493,6 @@ static bool has_sound_keys(const struct follow *f, const struct segment *seg,
 			     true, &checked);
 }
 
-/* Ends the step before a damaged value that may yet be repaired. */
-static bool awaits_repair(struct follow_step *step)
-{
-	step->heals = step->may_heal != NULL && step->may_heal(step->arg);
-	step->waits = step->heals;
-	return step->heals;
-}
-
 /* Holds the item at f->item, in place of the one before it. */
 static enum found hold(struct store *s, struct follow *f,
 		       struct follow_step *step, const struct segment *seg,
@@ -576,7 +515,7 @@ static enum found hold(struct store *s, struct follow *f,
 
 		if ((lags || item->flags & ITEM_TYPED) && store_is_in_steps(s))
 			return NOT_YET;
-		r = lags ? KV_EUNAVAILABLE : read_value(s, item, &value);
+		r = lags ? KV_EUNAVAILABLE : follow_read_value(s, item, &value);
 	}
 	if (r == KV_ENOTFOUND && f->phase == FOLLOW_TAILS) {
 		r = chunk_log_advance(&f->chunks, s, seg, f->at);
@@ -704,183 +643,6 @@ static enum found read_record(struct store *s, struct follow *f,
 	f->item = 0;
 	f->at += RECORD_HEADER + rec.length;
 	return r;
-}
-
-/*
- * ---- the listing that a follower begins with, in pieces ----
- *
- * Whether something is the last of the listing shows when the next is looked
- * for. So each is told one later than it is found.
- */
-
-struct listing {
-	struct store *store;
-	struct follow *follow;
-	struct follow_step *step;
-	struct stored_item item; /* found, and not told yet */
-	bool found;
-	bool damaged;	/* its value is: the item has only a key, */
-	struct buf key; /* which is here */
-	struct buf value, next_value; /* if the log lacks them as they are */
-};
-
-/* Tells what was found last. */
-static void tell_found(struct listing *l, bool more)
-{
-	struct follow *f = l->follow;
-	bool resets = f->phase == FOLLOW_RESETS;
-	struct follow_event e = {
-		.kind = resets	     ? KV_CHANGE_RESET
-			: l->damaged ? KV_CHANGE_DAMAGED
-				     : KV_CHANGE_SET,
-		.at = f->version,
-		.term = f->term,
-		.item = resets ? NULL : &l->item,
-		.more = more,
-	};
-
-	if (!resets && !l->found)
-		return;
-	follow_tell(f, l->step, &e);
-	f->phase = FOLLOW_LISTS;
-	l->found = false;
-}
-
-/* Whether there is something there to be told. KV_EDAMAGED. */
-static int look(struct listing *l, struct slice key, location at,
-		struct stored_item *item)
-{
-	uint64_t seq;
-	int r = 0;
-
-	if (location_is_deleted(at) || !follow_sees(l->follow, l->step, key))
-		return 0;
-	if (store_item_of(l->store, key, at, item, &seq) != 0)
-		return damage_note(l->store, key, at);
-	if (item->expires_ms != 0 &&
-	    item->expires_ms <= store_expired_to(l->store))
-		return 0;
-	buf_release(&l->next_value);
-	if (needs_value(l->follow, item) &&
-	    reported_bytes(l->follow, item) <= l->step->value_max)
-		r = read_value(l->store, item, &l->next_value);
-	if (r == KV_ENOTFOUND)
-		return err_set(KV_EDAMAGED, "a value lacks its owner record");
-	use_value(item, &l->next_value);
-	return r != 0 ? r : 1;
-}
-
-/* Tells what was found before, and keeps this in its place. NULL: only the key
- * is known. */
-static void hold_found(struct listing *l, struct slice key,
-		       const struct stored_item *item)
-{
-	tell_found(l, true);
-	l->damaged = item == NULL;
-	if (l->damaged) {
-		buf_clear(&l->key);
-		buf_append_slice(&l->key, key);
-		l->item = (struct stored_item){.key = buf_slice(&l->key)};
-	} else {
-		l->item = *item;
-		buf_release(&l->value);
-		l->value = l->next_value;
-		buf_init(&l->next_value);
-	}
-	l->found = !buf_failed(&l->key);
-}
-
-/* The sequence number up to which the log can be read. The other nodes may
- * commit an entry before it is on this one's disk. */
-static uint64_t readable_to(const struct store *s)
-{
-	return s->commit.revealed < s->commit.durable ? s->commit.revealed
-						      : s->commit.durable;
-}
-
-/* There is no more. It is the state at this position if all that the index has
- * can be told; else when that is so, and was read in the log. */
-static void end_listing(struct listing *l)
-{
-	struct store *s = l->store;
-	struct follow *f = l->follow;
-	bool settles = s->commit.applied > readable_to(s);
-
-	f->whole = s->commit.applied;
-	tell_found(l, settles);
-	f->phase = settles ? FOLLOW_SETTLES : FOLLOW_TAILS;
-	buf_release(&f->listed);
-}
-
-/* The walk ends for now behind this key; none: where it began. */
-static void pause_listing(struct listing *l, struct slice key)
-{
-	tell_found(l, true);
-	l->step->more = !l->step->waits;
-	if (key.len == 0)
-		return;
-	buf_clear(&l->follow->listed);
-	buf_append_slice(&l->follow->listed, key);
-}
-
-/* The next piece of the listing. The log was read to its end. */
-static int follow_list(struct store *s, struct follow *f,
-		       struct follow_step *step)
-{
-	const struct range range = {.prefix = f->prefix};
-	struct listing l = {.store = s, .follow = f, .step = step};
-	struct range_walk w;
-	uint64_t work = 0;
-	int r = s->demand != NULL ? demand_all(s) : 0;
-
-	if (r == 0)
-		r = log_settle(s);
-	if (r != 0)
-		return r;
-	step->after = s->commit.applied;
-	/* A piece without keys is not held back, but it too depends on these
-	 * writes. */
-	if (s->commit.applied > s->commit.revealed) {
-		f->superseded = s->commit.applied;
-		f->rollbacks = s->rollbacks;
-	}
-	range_first(s->keys.index, &w, &range, buf_slice(&f->listed));
-	for (; w.inside && r >= 0 && !step->more; range_next(&w)) {
-		struct stored_item item = {0};
-
-		r = look(&l, buf_slice(&w.key),
-			 index_cursor_location(&w.cursor), &item);
-		if (r == KV_EDAMAGED && awaits_repair(step)) {
-			pause_listing(&l, l.item.key);
-			r = 0;
-			break;
-		}
-		if (r == KV_EDAMAGED && f->past_damage) {
-			hold_found(&l, buf_slice(&w.key), NULL);
-			/* Its checksum was computed all the same. */
-			work += location_size(index_cursor_location(&w.cursor));
-			r = buf_failed(&l.key) ? KV_ENOMEM : 0;
-		}
-		if (r == 1 && reported_bytes(f, &item) > step->value_max) {
-			step->waits = true;
-			pause_listing(&l, l.item.key);
-			break;
-		}
-		if (r == 1)
-			hold_found(&l, item.key, &item);
-		work += FOLLOW_ITEM_WORK + item.key.len + item_payload(&item);
-		if (step->told >= step->max || work >= FOLLOW_WORK)
-			pause_listing(&l, buf_slice(&w.key));
-	}
-	if (r >= 0 && !step->more && !step->waits && !w.failed)
-		end_listing(&l);
-	if (w.failed || buf_failed(&f->listed) || buf_failed(&l.key))
-		r = err_set(KV_ENOMEM, "cannot list the keys: out of memory");
-	range_end(&w);
-	buf_release(&l.key);
-	buf_release(&l.value);
-	buf_release(&l.next_value);
-	return r < 0 ? r : 0;
 }
 
 /* ---- steps ---- */

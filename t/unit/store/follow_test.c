@@ -252,6 +252,8 @@ static void expire(void)
 			if (next == KEYS || ends[i] < ends[next])
 				next = i;
 		}
+		CHECK(next == KEYS || ends[next] == now ||
+		      follow_lacks_expiry(s, 0));
 		CHECK_INT(store_expire(s, 1), next != KEYS);
 		if (next == KEYS)
 			return;
