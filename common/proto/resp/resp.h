@@ -74,7 +74,7 @@ struct resp_server_facts {
 	/* The longest event-loop iteration: ever, and in the last minute */
 	uint64_t loop_max_ms, loop_recent_ms;
 	unsigned threads;
-	unsigned port;
+	unsigned port, sentinel_port;
 	const char *host, *socket, *dir; /* NULL: not known */
 };
 

@@ -128,6 +128,7 @@ static void facts(void *host, struct resp_server_facts *out)
 		.requests = counts.requests,
 		.threads = hub->threads->n,
 		.port = place->port,
+		.sentinel_port = place->sentinel_port,
 		.host = place->host,
 		.socket = place->socket,
 		.dir = place->dir,

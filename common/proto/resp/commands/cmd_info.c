@@ -73,7 +73,9 @@ static void write_server(struct info *i)
 	line(i, "arch_bits", 8 * sizeof(void *));
 	line(i, "process_id", (uint64_t)getpid());
 	line(i, "io_threads_active", i->facts.threads > 1);
-	line(i, "tcp_port", i->facts.port);
+	line(i, "tcp_port",
+	     i->call->conn->is_sentinel ? i->facts.sentinel_port
+					: i->facts.port);
 	line(i, "uptime_in_seconds", i->facts.up_ms / 1000);
 	line(i, "uptime_in_days", i->facts.up_ms / 1000 / 86400);
 }
