@@ -37,6 +37,30 @@ use_from_afar() {
 	on 4 kv-lock --ttl 3 deploy sleep 4
 }
 
+# Skips the lines from the coprocess up to that one.
+receive_line() {
+	local line=
+
+	while [ "$line" != "$1"$'\r' ]; do
+		read -r -t 60 -u "${COPROC[0]}" line
+	done
+}
+
+@test "WAIT and client tracking work through a follower at 300 ms" {
+	local follower=1
+
+	start_nodes 3
+	[ "$(on 1 kv-cluster status --json | jq -r .leader)" != n1 ] || follower=2
+	shape 300 10 0
+	coproc socat - "UNIX:n$follower/kv.sock" 3>&-
+	printf '%s\r\n' "auth $(<conf/admin.token)" 'set colour red' 'wait 2 0' >&"${COPROC[1]}"
+	receive_line :2
+	printf '%s\r\n' 'hello 3' 'client tracking on' 'get colour' >&"${COPROC[1]}"
+	receive_line red
+	on 4 kv-set colour blue
+	receive_line colour
+}
+
 # Each node is asked for pages in advance.
 read_pages_from_afar() {
 	local node
