@@ -99,7 +99,8 @@ static int tell_all(const struct reply *reply, kv_hit_fn *fn, void *arg)
 		if (i + HITS_AHEAD < reply->nhits &&
 		    hit[HITS_AHEAD].text != NULL)
 			slice_prefetch(hit[HITS_AHEAD].text->value);
-		if (hit->text != NULL && hit->text->damaged)
+		if ((hit->text != NULL && hit->text->damaged) ||
+		    search_text_has_changed(hit->text))
 			damaged = hit;
 		else
 			r = tell(hit, fn, arg);

@@ -147,7 +147,8 @@ static void encode(struct search_job *job)
 		bytes += search_hit_size(hit);
 		if (job->cancelled || buf_failed(&job->encoded) ||
 		    (q->reply_max != 0 && bytes > q->reply_max) ||
-		    (hit->text != NULL && hit->text->damaged)) {
+		    (hit->text != NULL && hit->text->damaged) ||
+		    search_text_has_changed(hit->text)) {
 			buf_release(&job->encoded);
 			return;
 		}
@@ -409,6 +410,19 @@ static bool may_have_healed(struct search_job *job)
 	return job->retried;
 }
 
+/* Whether the reply would be made from a value that is no longer intact. */
+static bool has_new_damage(const struct search_job *job,
+			   const struct search_query *query)
+{
+	if (job->result.encoded != NULL && job->encoded.len != 0 &&
+	    query->reply_max == job->query.reply_max)
+		return false;
+	for (size_t i = 0; job->code == 0 && i < job->result.nhits; i++)
+		if (search_text_has_changed(job->result.hits[i].text))
+			return true;
+	return false;
+}
+
 static int search_paused(struct store_txn *x, const struct search_query *query,
 			 struct search_result *result)
 {
@@ -421,7 +435,8 @@ static int search_paused(struct store_txn *x, const struct search_query *query,
 	if (job == NULL)
 		return txn_no_memory();
 	if (job->state == JOB_DONE &&
-	    (is_outdated(job, query) || may_have_healed(job))) {
+	    (is_outdated(job, query) || may_have_healed(job) ||
+	     has_new_damage(job, query))) {
 		drop_search(job);
 		move(job, JOB_IDLE);
 	}

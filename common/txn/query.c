@@ -6,6 +6,19 @@
 #include "txn/vector.h"
 #include "txn/where.h"
 
+#include <xxhash.h>
+
+void search_text_seal(struct search_text *text)
+{
+	text->checksum = XXH3_64bits(text->value.data, text->value.len);
+}
+
+bool search_text_has_changed(const struct search_text *text)
+{
+	return text != NULL && text->checksum != 0 &&
+	       text->checksum != XXH3_64bits(text->value.data, text->value.len);
+}
+
 static int check_field(const struct search_query *q)
 {
 	if (q->kind != SEARCH_WORDS)

@@ -172,7 +172,13 @@ struct search_text {
 	bool damaged;
 	enum search_group group;
 	uint64_t summed, skipped; /* as in struct kv_sum */
+	uint64_t checksum;	  /* of the value; or 0 */
 };
+
+/* Values stay in the mapped log, where damage can reach them after a search has
+ * verified them. So they are checked again when they are passed on. */
+void search_text_seal(struct search_text *text);
+bool search_text_has_changed(const struct search_text *text); /* or NULL */
 
 struct search_hit {
 	struct slice key;

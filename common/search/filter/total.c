@@ -211,15 +211,15 @@ static int write_totals(struct totalling *t, struct answer *a)
 		return KV_ENOMEM;
 	for (size_t i = 0; i < t->n; i++) {
 		const struct group_total *g = &t->groups[i];
-		size_t before = a->copies.len;
-		int r = write_sum(t, &g->sum, &a->copies);
+		size_t before = a->snippets.len;
+		int r = write_sum(t, &g->sum, &a->snippets);
 
 		if (r != 0)
 			return r;
-		if (max != 0 && a->copies.len > max)
+		if (max != 0 && a->snippets.len > max)
 			return search_refuse_reply(max);
 		texts[i] = (struct search_text){
-			.value.len = a->copies.len - before,
+			.value.len = a->snippets.len - before,
 			.group = g->hit->text->group,
 			.summed = g->sum.summed,
 			.skipped = g->sum.skipped,
@@ -227,7 +227,7 @@ static int write_totals(struct totalling *t, struct answer *a)
 		g->hit->text = &texts[i];
 	}
 	for (size_t i = 0, at = 0; i < t->n; at += texts[i++].value.len)
-		texts[i].value.data = a->copies.data + at;
+		texts[i].value.data = a->snippets.data + at;
 	return 0;
 }
 

@@ -14,7 +14,7 @@ void answer_release(struct answer *a)
 	buf_release(&a->hits);
 	buf_release(&a->keys);
 	buf_release(&a->texts);
-	buf_release(&a->copies);
+	buf_release(&a->snippets);
 }
 
 int answer_reserve(struct answer *a, const struct scope *s, size_t n)
@@ -71,16 +71,12 @@ static void prefetch_item(const struct scope *s, uint64_t hit)
 			slice_of(vs->base + offset, vs->durable - offset));
 }
 
-/* Mapped values could change between their verification and the reply, so they
- * are copied. A server encodes a larger result at once instead. */
-#define COPIED_MAX ((size_t)1 << 20)
-
-/* Snippets and copies get their addresses when all are there. */
+/* A snippet gets its address when all are there. */
 static int read_text(struct answer *a, const struct scope *s, uint64_t hit,
 		     struct slice key, const struct expr *shown,
 		     struct search_text *text)
 {
-	size_t before = a->copies.len;
+	size_t before = a->snippets.len;
 	uint64_t offset = 0;
 	const struct view_segment *vs = hit_place(s, hit, &offset);
 	struct stored_item item;
@@ -89,34 +85,26 @@ static int read_text(struct answer *a, const struct scope *s, uint64_t hit,
 	*text = (struct search_text){.damaged = r == KV_EDAMAGED};
 	if (r != 0)
 		return text->damaged ? 0 : r;
+	if (s->query->values) {
+		text->value = item.value;
+		search_text_seal(text);
+		r = view_keep_value(vs, &text->value);
+	}
 	if (s->query->snippets)
-		snippet(&a->copies, item.value, shown, s->query);
-	text->snippet.len = a->copies.len - before;
-	if (!s->query->values)
-		return 0;
-	text->value = item.value;
-	if (item.value.len == 0 || a->copies.len + item.value.len > COPIED_MAX)
-		return view_keep_value(vs, &text->value);
-	buf_append_slice(&a->copies, item.value);
-	text->value.data = NULL;
-	return 0;
+		snippet(&a->snippets, item.value, shown, s->query);
+	text->snippet.len = a->snippets.len - before;
+	return r;
 }
 
-static void place_texts(struct answer *a, const struct scope *s,
-			struct search_text *texts)
+static void place_snippets(struct answer *a, struct search_text *texts)
 {
-	const char *at = a->copies.data;
+	size_t at = 0;
 
 	for (size_t i = 0; i < a->result.nhits; i++) {
 		if (texts[i].damaged)
 			continue;
-		if (s->query->snippets)
-			texts[i].snippet.data = at;
+		texts[i].snippet.data = a->snippets.data + at;
 		at += texts[i].snippet.len;
-		if (s->query->values && texts[i].value.data == NULL) {
-			texts[i].value.data = at;
-			at += texts[i].value.len;
-		}
 	}
 }
 
@@ -127,7 +115,7 @@ static int read_texts(struct answer *a, const struct scope *s,
 	size_t n = a->result.nhits, bytes = 0, max = s->query->reply_max;
 	struct search_text *texts =
 		scope_reserve(s, &a->texts, (n + 1) * sizeof(*texts));
-	int r = texts != NULL && scope_reserve(s, &a->copies, 1) != NULL
+	int r = texts != NULL && scope_reserve(s, &a->snippets, 1) != NULL
 			? 0
 			: KV_ENOMEM;
 
@@ -148,10 +136,10 @@ static int read_texts(struct answer *a, const struct scope *s,
 		r = max != 0 && bytes > max ? search_refuse_reply(max)
 					    : scope_check(s);
 	}
-	if (r == 0 && buf_failed(&a->copies))
+	if (r == 0 && buf_failed(&a->snippets))
 		r = no_memory();
-	if (r == 0)
-		place_texts(a, s, texts);
+	if (r == 0 && s->query->snippets)
+		place_snippets(a, texts);
 	return r;
 }
 

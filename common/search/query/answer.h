@@ -8,11 +8,10 @@
 #include "search/query/top.h"
 #include "search/text/expr.h"
 
-/* Zeroed at first. Its values may point into the scope's view. */
+/* Zeroed at first. Its values point into the scope's view. */
 struct answer {
 	struct search_result result;
-	struct buf hits, keys, texts;
-	struct buf copies; /* snippets, sums and values */
+	struct buf hits, keys, texts, snippets;
 };
 
 /* Sorts the top, and takes it from the query's offset on. Snippets mark the

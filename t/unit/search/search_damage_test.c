@@ -2,8 +2,6 @@
  * search_damage_test.c - whatever is damaged, and whenever, a search gives the
  * right answer or an error. It gives the right one once the damage is gone.
  */
-#include "store/access/access.h"
-
 #include "base/random.h"
 #include "segment/segment.h"
 #include "txn/strings.h"
@@ -325,26 +323,7 @@ static void a_busy_index_is_read_from_a_verified_copy(void)
 	end();
 }
 
-static void damage_after_a_search_does_not_reach_its_reply(void)
-{
-	const struct search_query q = {
-		.text = slice_str("java"), .limit = 1, .values = true};
-	struct search_result result;
-	struct slice value;
-
-	begin();
-	three_documents();
-	reopen();
-	CHECK_INT(store_search(s, &q, &result), 0);
-	CHECK_INT(result.nhits, 1);
-	flip(place_of(".log", "java", 0));
-	value = result.hits[0].text->value;
-	CHECK(memmem(value.data, value.len, "java", 4) != NULL);
-	end();
-}
-
-TEST_MAIN(T(damage_after_a_search_does_not_reach_its_reply),
-	  T(damage_in_the_log_changes_no_answer),
+TEST_MAIN(T(damage_in_the_log_changes_no_answer),
 	  T(a_damaged_segment_index_hides_no_chunk),
 	  T(a_chunk_with_a_damaged_key_is_not_replaced_by_an_older_one),
 	  T(a_damaged_value_fails_only_searches_that_could_find_it),

@@ -363,7 +363,46 @@ static void damage_that_is_gone_before_the_reply_fails_no_search(void)
 	finish();
 }
 
-TEST_MAIN(T(a_search_sees_the_instant_when_it_began),
+static void write_value(struct buf *out, const struct search_hit *hit,
+			bool first, unsigned flags)
+{
+	(void)first;
+	(void)flags;
+	buf_append_slice(out, hit->text->value);
+}
+
+static void damage_after_a_search_does_not_reach_its_reply(void)
+{
+	static char value[8000];
+
+	memset(value, ' ', sizeof(value) - 1);
+	value[0] = 'x';
+	for (unsigned encodes = 0; encodes < 2; encodes++) {
+		struct client c = client_for("x");
+		unsigned damaged = 0;
+
+		begin_indexed();
+		CHECK_INT(set("z", "x, fragile"), 0);
+		for (char key[] = "a"; *key < 'j'; (*key)++)
+			CHECK_INT(set(key, value), 0);
+		CHECK_INT(store_sync(s), 0);
+		c.query.values = true;
+		c.query.encoder.write = encodes ? write_value : NULL;
+		CHECK(pauses(&c));
+		run_job();
+		damage_text("fragile");
+		while (pauses(&c))
+			run_job();
+		for (size_t i = 0; i < c.reply.nhits; i++)
+			damaged += c.reply.hits[i].text->damaged;
+		CHECK(c.reply.code == KV_EDAMAGED || damaged == 1);
+		progress_release(&c.progress);
+		finish();
+	}
+}
+
+TEST_MAIN(T(damage_after_a_search_does_not_reach_its_reply),
+	  T(a_search_sees_the_instant_when_it_began),
 	  T(a_search_waits_for_the_index_and_reports_progress),
 	  T(further_searches_wait_in_order_without_a_view),
 	  T(a_request_that_does_not_return_loses_its_slot),
