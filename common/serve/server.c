@@ -90,6 +90,7 @@ struct server {
 	struct tls_server *tls; /* NULL: connections are not encrypted */
 	bool has_handles;
 	bool resigns, stopping;
+	uint64_t handover_ms; /* when one was last under way; or 0 */
 	uint64_t complained_ms, complained_task_ms;
 	char *socket;	    /* absolute; NULL: none */
 	struct buf hosts;   /* their names, separated by spaces */
@@ -206,6 +207,17 @@ static void stop(void *arg)
 	committer_wind_down(server->committer);
 	threads_order(&server->threads, HUB_DRAIN);
 	uv_timer_start(&server->grace, on_grace, GRACE_MS, 0);
+}
+
+/* Writes that were forwarded to this node have to be refused, not dropped: only
+ * then can their nodes send them to the next leader. */
+static bool is_handing_over(struct server *server)
+{
+	if (!replica_resigns(node_replica(server->node)))
+		return server->handover_ms != 0 &&
+		       node_awaits_frames(server->node, server->handover_ms);
+	server->handover_ms = clock_monotonic_ms();
+	return true;
 }
 
 /* The time for redirects counts from the end of the handover. */
@@ -393,8 +405,7 @@ static void turn_ended(void *arg, struct hub *hub)
 	} while (again);
 	if (!is_first || !server->stopping)
 		return;
-	/* The other nodes' sessions are there until then. */
-	if (server->node != NULL && replica_resigns(node_replica(server->node)))
+	if (server->node != NULL && is_handing_over(server))
 		return;
 	if (server->node != NULL && hub_is_drained(hub))
 		hub_close_all(hub);

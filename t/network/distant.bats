@@ -8,6 +8,10 @@ setup() {
 	start_network 4
 }
 
+clean_up() {
+	touch enough
+}
+
 use_from_afar() {
 	shape 300 10 0
 	on 4 kv-set colour blue
@@ -35,6 +39,25 @@ use_from_afar() {
 	start_nodes 3
 	shape 250 100 0 4
 	on 4 kv-lock --ttl 3 deploy sleep 4
+}
+
+@test "no write through a distant follower fails when the leader is stopped" {
+	start_nodes 3
+	on 1 kv-cluster transfer n1
+	shape 200 100 0 3
+	{
+		echo "auth $(<conf/admin.token)"
+		until [ -e enough ]; do
+			echo "set k$((++i)) 1"
+			sleep 0.02
+		done
+	} 3>&- | socat -t 60 - UNIX:n3/kv.sock >replies 3>&- &
+	eventually kv-get -d n2 k50
+	kill "${member_pids[1]:?}"
+	reap "${member_pids[1]}"
+	touch enough
+	wait $!
+	run -1 grep -v '^+OK' replies
 }
 
 # Skips the lines from the coprocess up to that one.

@@ -117,6 +117,9 @@ const struct histogram *node_replication(const struct node *node);
  * a request has waited so long. */
 bool node_is_slow(struct node *node, uint64_t now, uint64_t waited_ms);
 
+/* Whether frames that a live peer had sent by that time may still arrive. */
+bool node_awaits_frames(struct node *node, uint64_t sent_ms);
+
 /* ---- for peer_session.c ---- */
 
 bool node_has_removed(const struct node *node, const char *name);

@@ -49,6 +49,16 @@ bool node_is_slow(struct node *node, uint64_t now, uint64_t waited_ms)
 	return slow;
 }
 
+bool node_awaits_frames(struct node *node, uint64_t sent_ms)
+{
+	bool awaits = false;
+
+	for (unsigned i = 0; i < node->nlinks; i++)
+		awaits |= link_in_transit(&node->links[i].meter,
+					  clock_monotonic_ms(), sent_ms);
+	return awaits;
+}
+
 bool node_measure(struct node *node, const char *name, struct slice bytes,
 		  struct buf *reply)
 {
