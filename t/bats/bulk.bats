@@ -232,7 +232,7 @@ numbers() {
 
 # bats test_tags=full
 @test "endless input for one request is refused at the server's limit" {
-	start_server
+	[ -n "${KV_TEST_POOL:-}" ] || start_server
 	for command in 'kv-set --bulk' 'kv-del --keys-from -'; do
 		run -65 sh -c "yes 'k	v' | timeout 100 $command -a 127.0.0.1:$port"
 		assert_output --partial 'the limit is 4000000 (use --chunk)'
@@ -241,6 +241,7 @@ numbers() {
 
 # bats test_tags=full
 @test "on a terminal, a very large load into a server suggests --chunk" {
+	[ -z "${KV_TEST_POOL:-}" ] || skip 'the keys have several hash tags'
 	start_server
 	seq -f $'k%.0f\tv' 500000 >input
 	run -0 script -qec "kv-set -a 127.0.0.1:$port --bulk input" /dev/null
