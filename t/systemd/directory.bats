@@ -75,13 +75,17 @@ restart_worker() {
 
 @test "a server that starts while its unit stops does not keep it from stopping" {
 	put m1 /srv/late <<-'END'
-		trap 'kv-lock a sh -c "touch late.held; until [ -e watching ]; do sleep 0.1; done"; exit' TERM
+		trap : TERM
 		touch ready
-		while :; do sleep 0.1; done
+		until [ -e signalled ]; do sleep 0.1; done
+		kv-lock a sh -c 'touch late.held; until [ -e watching ]; do sleep 0.1; done'
 	END
 	unit late sh late
 	eventually inside 'test -e ready'
 	on m1 systemctl stop --no-block late
+	# Until then, systemd also signals the unit's new processes.
+	eventually inside 'systemctl show -P SubState late | grep -x stop-sigterm'
+	inside 'touch signalled'
 	eventually inside 'test -e late.held'
 	unit other kv-lock b sh -c 'touch watching; exec sleep 600'
 	on m1 systemctl stop late
