@@ -9,15 +9,24 @@ setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
 }
 
-@test "a page of sizes holds few large values, and kv-ls still lists all" {
+# received NODE - the bytes that its open TCP connections have received.
+received() {
+	ss -HOtinp | grep "pid=${pids[$1]}," | grep -o 'bytes_received:[0-9]*' |
+		awk -F : '{ sum += $2 } END { print sum + 0 }'
+}
+
+@test "a page of sizes fetches no values from other nodes" {
 	start_cluster 3 --mode masterless
 	export KV_ADDR=127.0.0.1:${ports[n1]}
 	for i in {10..29}; do
 		head -c 1000000 /dev/zero | kv-set "k$i" -
 	done
 	ask n1 '{"op":"scan","prefix":"k","sizes":true}' >page
-	[ "$(grep -o '"key"' page | wc -l)" = 3 ]
+	[ "$(grep -o '"bytes":1000000,' page | wc -l)" = 20 ]
 	[ "$(kv-ls | grep -o 'k[0-9][0-9]')" = "$(seq -f k%g 10 29)" ]
+	(($(received n1) < 10000000))
+	kv-get --prefix k >/dev/null
+	(($(received n1) > 20000000))
 }
 
 @test "many scans of large values take turns" {
