@@ -139,6 +139,6 @@ void buf_printf(struct buf *b, const char *fmt, ...)
 void buf_consume(struct buf *b, size_t n)
 {
 	b->len -= n;
-	if (b->len != 0)
+	if (n != 0 && b->len != 0)
 		memmove(b->data, b->data + n, b->len);
 }
