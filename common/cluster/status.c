@@ -632,6 +632,7 @@ const char *status_advice(const struct cluster_status *status)
 
 	for (unsigned i = 0; i < status->n; i++) {
 		const struct node_status *node = &status->nodes[i];
+		bool is_empty = node->last == 0 && node->keys == 0;
 
 		if (says(node, "two clusters"))
 			return "nodes have started without their data and "
@@ -643,8 +644,9 @@ const char *status_advice(const struct cluster_status *status)
 		copied += says(node, "was copied");
 		lost += says(node, "to be repaired");
 		/* Members of a new cluster wait too, but all are empty. */
-		waiting += says(node, "waiting for the other members");
-		has_entries = has_entries || node->last != 0 || node->keys != 0;
+		waiting +=
+			is_empty && says(node, "waiting for the other members");
+		has_entries = has_entries || !is_empty;
 	}
 	if (status->leader != NULL || status->quorum)
 		return NULL;
