@@ -741,17 +741,29 @@ static int posix_list(struct fs *fs, const char *path, fs_list_fn *fn,
 	return r;
 }
 
-static uint64_t posix_room(struct fs *fs, const char *path)
+static bool stat_volume(struct fs *fs, const char *path, struct statfs *st)
 {
 	struct place at;
-	struct statfs st;
 	int r = find(fs, path, &at);
 
 	if (r == 0)
-		r = at.dir != AT_FDCWD ? fstatfs(at.dir, &st)
-				       : statfs(path, &st);
+		r = at.dir != AT_FDCWD ? fstatfs(at.dir, st) : statfs(path, st);
 	leave(&at);
-	return r == 0 ? fs_volume_room(&st) : UINT64_MAX;
+	return r == 0;
+}
+
+static uint64_t posix_room(struct fs *fs, const char *path)
+{
+	struct statfs st;
+
+	return stat_volume(fs, path, &st) ? fs_volume_room(&st) : UINT64_MAX;
+}
+
+static bool posix_lacks_inodes(struct fs *fs, const char *dir)
+{
+	struct statfs st;
+
+	return stat_volume(fs, dir, &st) && fs_volume_lacks_inodes(&st);
 }
 
 static int posix_identify(struct fs *fs, const char *path,
@@ -906,6 +918,7 @@ static int posix_lock(struct fs *fs, const char *path, const char *owner,
 		.sync_dir = posix_sync_dir,
 		.list = posix_list,
 		.room = posix_room,
+		.lacks_inodes = posix_lacks_inodes,
 		.identify = posix_identify,
 		.inode = posix_inode,
 		.sync_parent = posix_sync_parent,
@@ -953,6 +966,7 @@ struct fs *fs_posix(void)
 		.sync_dir = posix_sync_dir,
 		.list = posix_list,
 		.room = posix_room,
+		.lacks_inodes = posix_lacks_inodes,
 		.identify = posix_identify,
 		.inode = posix_inode,
 		.sync_parent = posix_sync_parent,

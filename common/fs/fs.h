@@ -92,6 +92,7 @@ struct fs_ops {
 	/* See the functions of these names. Each may be NULL. */
 	int (*sync_parent)(struct fs *fs, const char *dir);
 	void (*disable_cow)(struct fs *fs, const char *dir);
+	bool (*lacks_inodes)(struct fs *fs, const char *dir);
 	bool (*needs_reserve)(struct fs *fs, const char *dir);
 	int (*reserve)(struct fs *fs, const char *dir, uint64_t size,
 		       struct file **out);
@@ -224,6 +225,12 @@ static inline MUST_CHECK int fs_reserve(struct fs *fs, const char *dir,
 static inline uint64_t fs_room(struct fs *fs, const char *path)
 {
 	return fs->ops->room(fs, path);
+}
+
+/* Whether the file system has no free inode. */
+static inline bool fs_lacks_inodes(struct fs *fs, const char *dir)
+{
+	return fs->ops->lacks_inodes != NULL && fs->ops->lacks_inodes(fs, dir);
 }
 
 static inline MUST_CHECK int fs_list(struct fs *fs, const char *path,

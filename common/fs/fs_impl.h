@@ -35,6 +35,7 @@ struct fs_inode fs_inode_of(int fd);
 
 /* fs_volume.c: see fs_room(), fs_disable_cow() and fs_needs_reserve(). */
 uint64_t fs_volume_room(const struct statfs *st);
+bool fs_volume_lacks_inodes(const struct statfs *st);
 void fs_volume_disable_cow(int dir);
 bool fs_volume_needs_reserve(int dir);
 /* Whether all its users share this kernel's locks and page cache. */

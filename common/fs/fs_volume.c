@@ -54,6 +54,12 @@ bool fs_is_volume_entry(const char *name)
 	return false;
 }
 
+/* Some file systems do not count inodes. */
+bool fs_volume_lacks_inodes(const struct statfs *st)
+{
+	return st->f_files != 0 && st->f_ffree == 0;
+}
+
 /* ext4's reserved blocks are left to the system while others are available.
  * Once they are in use, whatever a store frees goes to them, so root has to
  * count them or could never write again. */
@@ -64,10 +70,9 @@ uint64_t fs_volume_room(const struct statfs *st)
 	uint64_t unit = (uint64_t)st->f_frsize;
 	struct stat ns;
 
-	/* Some file systems do not count inodes, or blocks. */
-	if (st->f_files != 0 && st->f_ffree == 0)
+	if (fs_volume_lacks_inodes(st))
 		return 0;
-	if (st->f_blocks == 0)
+	if (st->f_blocks == 0) /* they are not counted */
 		return UINT64_MAX;
 	if (st->f_bavail == 0 && st->f_bfree > internal &&
 	    st->f_type == EXT4_SUPER_MAGIC && geteuid() == 0 &&

@@ -139,6 +139,8 @@ bool space_is_short(int r)
 static void look(struct store *s)
 {
 	s->space.free = fs_room(s->fs, s->dir);
+	s->space.lacks_inodes =
+		s->space.free == 0 && fs_lacks_inodes(s->fs, s->dir);
 	s->space.checked_ms = store_now(s);
 	/* Of a quota the file system may say nothing. */
 	s->space.tight =

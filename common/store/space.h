@@ -32,6 +32,7 @@ struct space {
 
 	uint64_t free;	     /* bytes free on the disk, when last asked */
 	uint64_t checked_ms; /* when that was; 0: ask now */
+	bool lacks_inodes;   /* that is why `free` is 0 */
 	bool tight;	     /* there is little: some spares are kept back */
 	bool lent;	     /* one of them is with compaction */
 	/* A file for the next segment could not be made, and why. */

@@ -138,6 +138,19 @@ cluster_recovers() {
 	cluster_recovers inodes masterless
 }
 
+@test "small segments are merged when inodes run out" {
+	large_disks s
+	start_server
+	put a 700
+	eventually has_reserve 8
+	mount -o "remount,nr_inodes=$(($(used s iused) + 10))" s
+	for i in {1..40}; do
+		eventually put "kept$i:" 10
+		eventually put a 700
+	done
+	[ "$(kv-get --count --prefix kept)" = 400 ]
+}
+
 @test "a small cluster elects one leader after another on full disks" {
 	large_disks n1 n2 n3
 	start_cluster 3

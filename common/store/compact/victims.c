@@ -22,6 +22,7 @@
  *
  * Small segments (left by short runs, failed syncs and earlier compactions)
  * are merged when there are many, so that their number stays in proportion.
+ * When inodes run out, any two that fit in one are merged.
  */
 #include "store/compact/compact.h"
 
@@ -224,6 +225,22 @@ bool compact_wants_merge(const struct store *s)
 	return n >= SMALL_MANY;
 }
 
+static size_t take_small(struct store *s, struct candidate *list, size_t n,
+			 struct segment **victims, size_t max)
+{
+	bool is_urgent = s->space.lacks_inodes && space_is_wanted(s);
+	uint64_t small = is_urgent ? UINT64_MAX : small_size(s);
+	size_t nsmall = 0, taken;
+
+	for (size_t i = 0; i < n; i++)
+		nsmall += list[i].used < small;
+	if (nsmall < SMALL_MANY && !is_urgent)
+		return 0;
+	qsort(list, n, sizeof(*list), smallest_first);
+	taken = take(s, list, n, 0.0, small, victims, max);
+	return taken >= (is_urgent ? 2 : SMALL_MANY / 2) ? taken : 0;
+}
+
 uint64_t compact_backlog(const struct store *s)
 {
 	uint64_t used = segments_used_bytes(&s->segs);
@@ -310,10 +327,9 @@ static size_t choose_indexed(struct store *s, struct segment **victims,
 			     size_t max)
 {
 	struct candidate *list = malloc((s->segs.nslots + 1) * sizeof(*list));
-	uint64_t small = small_size(s);
 	uint64_t keep_from = retention_keep_from(s);
 	double used = 0, garbage = 0;
-	size_t n = 0, nsmall = 0, taken = 0;
+	size_t n = 0, taken = 0;
 	double waste = space_waste(s);
 	bool failed = false;
 
@@ -330,7 +346,6 @@ static size_t choose_indexed(struct store *s, struct segment **victims,
 			judge_file(&list[n]);
 		used += (double)list[n].used;
 		garbage += list[n].garbage * (double)list[n].used;
-		nsmall += list[n].used < small;
 		failed = failed || seg->failed || seg->spoiled;
 		n++;
 	}
@@ -344,12 +359,8 @@ static size_t choose_indexed(struct store *s, struct segment **victims,
 			     waste != 0 ? waste : GARBAGE_PART, UINT64_MAX,
 			     victims, max);
 	}
-	if (taken == 0 && nsmall >= SMALL_MANY) {
-		qsort(list, n, sizeof(*list), smallest_first);
-		taken = take(s, list, n, 0.0, small, victims, max);
-		if (taken < SMALL_MANY / 2)
-			taken = 0; /* there is no room for more than that */
-	}
+	if (taken == 0)
+		taken = take_small(s, list, n, victims, max);
 	if (taken == 0)
 		taken = take_pinning(s, list, n, victims, max);
 	if (taken == 0)
