@@ -80,7 +80,8 @@ scrape() {
 }
 
 @test "servers export every metric that the rules name" {
-	openssl req -x509 -nodes -subj /CN=kv -newkey ed25519 -keyout key -out cert
+	openssl req -x509 -nodes -subj /CN=ca -newkey ed25519 -keyout ca.key -out ca.pem
+	openssl req -CA ca.pem -CAkey ca.key -nodes -subj /CN=kv -newkey ed25519 -keyout key -out cert
 	make_secret token
 	echo "monitor $(kv-serve --hash-token <token)" >users
 	plan_cluster 1

@@ -220,13 +220,13 @@ static void an_entry_that_cannot_be_true_is_not_believed(void)
 		size_t field; /* offset in the entry */
 		char change;
 	} forged[] = {
-		{0, 1},	     /* the key's length */
-		{7, 0x40},   /* the item's size */
-		{11, 0x40},  /* its place: behind the end */
-		{19, 0x40},  /* its version */
-		{20, 0x40},  /* the key: behind all others */
-		{20, 0x10},  /* in front of them */
-		{20, -0x80}, /* no digit */
+		{0, 1},	      /* the key's length */
+		{7, 0x40},    /* the item's size */
+		{11, 0x40},   /* its place: behind the end */
+		{19, 0x40},   /* its version */
+		{20, 0x40},   /* the key: behind all others */
+		{20, 0x10},   /* in front of them */
+		{20, '\x80'}, /* no digit */
 	};
 	char *path = segment_path(DIR, 1, SEGMENT_INDEX);
 	struct store_check_report report = {0};
