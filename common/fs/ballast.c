@@ -11,6 +11,13 @@
 #define NAME "kv.ballast."
 #define FILES 10u
 
+/* For higher priorities. Compaction needs two: a segment and its index. */
+static const unsigned inodes_left[] = {
+	[BALLAST_STATE] = 0,
+	[BALLAST_COMPACTION] = 1,
+	[BALLAST_LOG] = 3,
+};
+
 bool ballast_owns_file(const char *name)
 {
 	return fnmatch(NAME "[0-9]", name, 0) == 0;
@@ -87,6 +94,16 @@ uint64_t ballast_available(struct fs *fs, const char *dir,
 	return size - MIN(size, priority * BALLAST_SHARE);
 }
 
+bool ballast_is_low(struct fs *fs, const char *dir)
+{
+	char path[PATH_MAX];
+	struct file *f = NULL;
+	int r = fs_open(fs, path_of(path, dir, FILES / 2), FS_READ, &f);
+
+	file_close(f);
+	return r == -ENOENT;
+}
+
 bool ballast_free(struct fs *fs, const char *dir, uint64_t bytes,
 		  enum ballast_priority priority)
 {
@@ -99,7 +116,7 @@ bool ballast_free(struct fs *fs, const char *dir, uint64_t bytes,
 		     file_release(f, left + priority * BALLAST_SHARE);
 
 	file_close(f);
-	for (unsigned i = FILES - 1; i > priority; i--)
+	for (unsigned i = FILES - 1; i > inodes_left[priority]; i--)
 		if (fs_unlink(fs, path_of(path, dir, i)) == 0)
 			return true;
 	return freed;

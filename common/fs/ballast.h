@@ -10,7 +10,7 @@
 
 #include "fs/fs.h"
 
-/* A caller of lower priority leaves this much, and one inode, for each higher
+/* A caller of lower priority leaves this much, and inodes, for each higher
  * one. */
 #define BALLAST_SHARE ((uint64_t)32 << 10)
 
@@ -29,6 +29,9 @@ MUST_CHECK int ballast_fill(struct fs *fs, const char *dir, uint64_t size);
 /* The bytes that ballast_free() could free. */
 uint64_t ballast_available(struct fs *fs, const char *dir,
 			   enum ballast_priority priority);
+
+/* Whether half of its inodes are gone. */
+bool ballast_is_low(struct fs *fs, const char *dir);
 
 /* Frees up to `bytes` and one inode, since ENOSPC does not say which is
  * lacking. False: nothing is left at this priority. */

@@ -305,10 +305,19 @@ bool space_free(struct store *s, uint64_t bytes, enum ballast_priority priority)
 bool space_rescue(struct store *s, uint64_t bytes,
 		  enum ballast_priority priority)
 {
+	bool freed;
+
 	if (!fs_is_shared(s->fs))
 		return false;
 	look(s);
-	return s->space.tight && space_free(s, bytes, priority);
+	freed = s->space.tight && space_free(s, bytes, priority);
+	/* Otherwise new segments take the inodes that compaction gives back,
+	 * until the ballast has none left for it. */
+	if (s->space.lacks_inodes && ballast_is_low(s->fs, s->dir)) {
+		(void)no_room(s, MAX(bytes, SLACK));
+		space_starve(s, err_text());
+	}
+	return freed;
 }
 
 uint64_t space_wants_ballast(const struct store *s)
@@ -678,6 +687,8 @@ double space_waste(const struct store *s)
 uint64_t space_for_copy(const struct store *s)
 {
 	uint64_t size = s->options.segment_max;
+	/* The ballast has an inode for the output. */
+	uint64_t free = s->space.lacks_inodes ? ROOM_LOW : s->space.free;
 
 	if (s->space.tight)
 		size = s->space.nspares != 0 ? largest_spare(&s->space)
@@ -685,8 +696,7 @@ uint64_t space_for_copy(const struct store *s)
 	if (s->space.tight && fs_is_shared(s->fs))
 		size = MIN(MAX(size, largest_segment(s)),
 			   largest_spare(&s->space) + s->space.reserve_size +
-				   s->space.ballast_left +
-				   MIN(s->space.free, ROOM_LOW));
+				   s->space.ballast_left + MIN(free, ROOM_LOW));
 	return size < s->options.segment_max ? size : s->options.segment_max;
 }
 

@@ -39,7 +39,7 @@ struct space {
 	bool full;
 	uint64_t full_ms; /* when one was tried last */
 	char full_why[ERR_TEXT_MAX];
-	/* An overwrite found no space, and when; full_why says where. */
+	/* An overwrite found no space, or a task no inode; see full_why. */
 	bool starved;
 	uint64_t starved_ms;
 	uint64_t group_bytes;  /* decaying mean of what one sync covers */

@@ -561,6 +561,9 @@ int store_task_end(struct store *s, struct store_task *task)
 			compact_end(s);
 		else
 			compact_abandon(s);
+		/* A seal may have waited for the space that is free now. */
+		if (r == 0 && s->work.compaction == NULL)
+			s->work.task_failed_ms[TASK_SEAL] = 0;
 		break;
 	}
 	if (r == KV_EFULL && rescue(s, task))
