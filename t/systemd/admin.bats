@@ -39,8 +39,10 @@ as_admin() {
 	eval "$(cat prod/env)"
 }
 
+# Without "input", jq 1.6 succeeds on empty input.
 is_healthy() {
-	at_switch kv-cluster status --json | jq -e '.quorum and [.nodes[].state] == ["ok", "ok", "ok"]'
+	at_switch kv-cluster status --json |
+		jq -en 'input | .quorum and [.nodes[].state] == ["ok", "ok", "ok"]'
 }
 
 check() {
