@@ -35,7 +35,7 @@ take() {
 }
 
 raise_floor() {
-	talk "{\"op\":\"raise_floor\",\"value\":\"$1\"}" | jq -e .ok
+	talk "{\"op\":\"raise_floor\",\"value\":\"$1\"}" | jq -en input.ok
 }
 
 work() {

@@ -96,7 +96,7 @@ setup() {
 }
 
 @test "kv-get --json shows how long a record lives, and kv-set reads it" {
-	kv-get -d s --json c | jq -e '.ttl > 900 and .ttl <= 1000'
+	kv-get -d s --json c | jq -en 'input | .ttl > 900 and .ttl <= 1000'
 	kv-get -d s --json --prefix '' | kv-set -d t --bulk --json
 	[ "$(kv-get -d t --print-ttl c)" -gt 900 ]
 	[ "$(kv-get -d t --print-ttl a)" = -1 ]

@@ -162,8 +162,8 @@ deploy() {
 }
 
 has_healthy() {
-	kv-cluster status --json | jq -e --argjson n "$1" \
-		'.quorum and ([.nodes[].state] == [range($n) | "ok"])' >/dev/null
+	kv-cluster status --json | jq -en --argjson n "$1" \
+		'input | .quorum and ([.nodes[].state] == [range($n) | "ok"])' >/dev/null
 }
 
 store_of() { echo "$net.$1/var/lib/kv-serve"; }

@@ -58,7 +58,7 @@ holds_less_than() {
 	is buffers_max 12582912
 	[ "$(server_info memory_keys_bytes)" -gt 2000000 ]
 	[ "$(server_info memory_expiries_bytes)" -gt 20000 ]
-	talk '{"op":"info"}' | jq -e '.info | .memory_bytes == ([to_entries[] |
+	talk '{"op":"info"}' | jq -en 'input | .info | .memory_bytes == ([to_entries[] |
 		select(.key | test("^memory_.+_bytes$")).value] | add)'
 	[ "$(cli config get maxmemory | tail -n 1)" = 67108864 ]
 	# The 2 MB above have kept the loop busy for a millisecond at least.

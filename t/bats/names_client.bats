@@ -19,7 +19,7 @@ setup() {
 	assert_output v
 	kv-lock job true
 	kv-del k
-	kv-cluster status -a "$KV_ADDR" --json | jq -e '.mode == "solo"'
+	kv-cluster status -a "$KV_ADDR" --json | jq -en 'input | .mode == "solo"'
 }
 
 @test "a client gets past an address of a name that accepts but does not answer" {

@@ -55,7 +55,7 @@ backs_off() {
 	seq 3 | kv-queue add -d s --lines --delay 1h --ttl 2h late:
 	start_server
 	[ "$(kv-queue list late: | grep -c delayed)" = 3 ]
-	talk '{"op":"scan","prefix":"late:"}' | jq -e '.items | all(.ttl > 3600)'
+	talk '{"op":"scan","prefix":"late:"}' | jq -en 'input | .items | all(.ttl > 3600)'
 	seq 3 | kv-queue add --lines --delay 10ms soon:
 	[ "$(kv-queue work soon: cat)" = 123 ]
 }
@@ -67,7 +67,7 @@ backs_off() {
 	first=$(talk "$request")
 	[ "$(talk "$request")" = "$first" ]
 	for bad in '[]' '["a",1]' '"a"' '["a"],"value":"b"'; do
-		talk '{"op":"push","prefix":"q:","values":'"$bad}" | jq -e '.ok == false'
+		talk '{"op":"push","prefix":"q:","values":'"$bad}" | jq -en 'input | .ok == false'
 	done
 	[ "$(values q:)" = $'a\nb' ]
 }

@@ -103,7 +103,7 @@ answers() {
 	[ "$(redis get from-json)" = 2 ]
 	redis set both 1 >/dev/null
 	redis pexpire both 100000000 >/dev/null
-	talk '{"op":"get","key":"both"}' | jq -e '.ttl > 99000'
+	talk '{"op":"get","key":"both"}' | jq -en 'input | .ttl > 99000'
 	kv-set --ttl 1000 both 2
 	[ "$(redis ttl both)" -gt 990 ]
 }

@@ -17,7 +17,7 @@ slow_request() {
 	kv-set -d s a 1
 	run -0 kv-stat -d s
 	assert_line --partial 'healthy: no server is running'
-	kv-stat -d s --json | jq -e '.nodes[0] | .keys == 1 and .disk_free_bytes > 0'
+	kv-stat -d s --json | jq -en 'input | .nodes[0] | .keys == 1 and .disk_free_bytes > 0'
 	run -69 kv-stat -d nothing
 }
 
@@ -58,7 +58,7 @@ is_unhealthy() {
 	start_server
 	redis-cli -p "$port" blpop list 0.1
 	kv-lock l sh -c '! kv-lock -w 0.1 l true'
-	kv-stat --json | jq -e 'all(.slowest[]; .op | test("blpop| lock") | not)'
+	kv-stat --json | jq -en 'input | all(.slowest[]; .op | test("blpop| lock") | not)'
 }
 
 @test "a user sees only readable keys in the slow log, and no clients" {
@@ -73,7 +73,7 @@ is_unhealthy() {
 	export KV_TOKEN_FILE=root.token
 	slow_request app:
 	slow_request secret:
-	kv-stat --json | jq -e 'any(.slowest[]; .key == "secret:1")'
+	kv-stat --json | jq -en 'input | any(.slowest[]; .key == "secret:1")'
 	KV_TOKEN_FILE=app.token kv-stat --json >report
 	jq -e 'any(.slowest[]; .key == "app:1") and all(.slowest[]; .client == null)' report
 	run ! grep secret report
