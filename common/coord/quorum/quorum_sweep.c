@@ -57,15 +57,13 @@ bool quorum_sweep_is_urgent(const struct quorum *q)
 static void take_mark(struct quorum *q)
 {
 	struct sweep *s = &q->sweep;
-	unsigned heard = 1u << q->group.self;
+	unsigned heard = quorum_who_is_up(q);
 
 	/* The fence waits for slow writes, or it would never be behind all. */
 	if (quorum_is_writing(q, s->marks[1]))
 		s->marked_ms = MAX(s->marked_ms, q->now);
 	if (q->now < s->marked_ms + MARK_MS)
 		return;
-	for (unsigned i = 0; i < q->group.members.n; i++)
-		heard |= (unsigned)(q->links.peers[i].heard_ms != 0) << i;
 	/* The reports of earlier writes need time to arrive. */
 	s->marked_ms = q->now + 2 * quorum_rtt_ms(q, heard);
 	s->marks[1] = s->marks[0];
@@ -157,7 +155,8 @@ static void begin_pass(struct quorum *q)
 	struct sweep *s = &q->sweep;
 	struct raft_status core;
 
-	s->members = quorum_who_is_up(q) & s->heard[1];
+	s->members = quorum_who_is_up(q);
+	assert((s->members & ~s->heard[1]) == 0);
 	if (!quorum_is_majority(&q->group, s->members)) {
 		rest(q, MARK_MS);
 		return;
@@ -172,8 +171,7 @@ static void begin_pass(struct quorum *q)
 	s->sealed = q->marks.equal;
 	if (s->wanted && s->up_to == 0)
 		s->up_to = q->tags.highest;
-	/* Of those who are left out, too, if they have just come. */
-	s->wanted = (quorum_who_is_up(q) & ~s->members) != 0;
+	s->wanted = false;
 	s->began_ms = q->now;
 	s->odd = s->answered = 0;
 	s->id = quorum_new_id(&q->requests);
@@ -257,13 +255,17 @@ void quorum_sweep_link_lost(struct quorum *q, unsigned member)
 		give_up(q);
 }
 
-/* The fence of a pass would refuse a write that is still in transit. */
 static bool is_due(struct quorum *q)
 {
 	const struct sweep *s = &q->sweep;
+	unsigned up = quorum_who_is_up(q);
+	bool is_needed = is_awaited(q) || (up & ~s->members) != 0;
 
-	if (q->now < (is_awaited(q) ? s->soonest_ms : s->rest_ms) ||
-	    quorum_is_writing(q, s->marks[1]))
+	if (q->now < (is_needed ? s->soonest_ms : s->rest_ms))
+		return false;
+	/* The fence must cover all that a returning member has missed, and no
+	 * write in transit, which it would refuse. */
+	if ((up & ~s->heard[1]) != 0 || quorum_is_writing(q, s->marks[1]))
 		return false;
 	return s->wanted || has_work(q) || q->now > s->rest_ms + IDLE_MS;
 }

@@ -36,16 +36,15 @@ enum sweep_phase { SWEEP_RESTS, SWEEP_CLOSES, SWEEP_COMPARES, SWEEP_ENDS };
 struct sweep {
 	/* Of the node that leads it */
 	enum sweep_phase phase;
-	bool wanted;	   /* somebody may lack something, */
-	uint64_t up_to;	   /* with such a tag; 0: any that is known by then */
-	uint64_t next_ms;  /* no step before */
-	uint64_t began_ms; /* the pass */
-	uint64_t rest_ms;  /* when it can begin again */
-	uint64_t
-		soonest_ms; /* the same, if a membership change waits for it, */
-	uint64_t awaited_ms; /* as one does until then */
+	bool wanted;	     /* somebody may lack something, */
+	uint64_t up_to;	     /* with such a tag; 0: any that is known by then */
+	uint64_t next_ms;    /* no step before */
+	uint64_t began_ms;   /* the pass */
+	uint64_t rest_ms;    /* when it can begin again */
+	uint64_t soonest_ms; /* the same, if a member needs it */
+	uint64_t awaited_ms; /* a membership change waits until then */
 	uint64_t marks[2];   /* the highest tag lately, and some time ago */
-	unsigned heard[2];   /* members that had been heard then */
+	unsigned heard[2];   /* members that were up then */
 	uint64_t marked_ms;
 	uint64_t last_pass;
 	uint64_t passes; /* that were ended */

@@ -518,7 +518,59 @@ static void a_repair_goes_on_after_a_member_has_stalled(void)
 	finish();
 }
 
+static bool is_filled(struct sim_net *n, void *arg)
+{
+	const struct quorum *q = arg;
+
+	(void)n;
+	return q->sweep.filled == quorum_everyone(&q->group);
+}
+
+/* Returns the leader, whose last pass has left that node out. */
+static struct quorum *sweep_without(unsigned node)
+{
+	struct quorum *q = sim_quorum(net, leader());
+
+	sim_crash(net, node, SIM_KILL);
+	sim_run_ms(net, 5000);
+	quorum_sweep_want(&q->sweep);
+	sim_run_ms(net, 5000);
+	CHECK(!is_filled(net, q));
+	return q;
+}
+
+static void one_pass_brings_a_returning_member_the_latest_writes(void)
+{
+	struct quorum *q;
+	unsigned node;
+
+	begin_masterless(3);
+	node = follower();
+	q = sweep_without(node);
+	plant(0, 100, live);
+	sim_start(net, node);
+	CHECK(sim_run_until(net, is_filled, q, 5000));
+	CHECK_INT(store_register_live(sim_store(net, node)), 100);
+	finish();
+}
+
+static void a_returning_member_ends_the_pause_after_a_long_pass(void)
+{
+	struct quorum *q;
+	unsigned node;
+
+	begin_masterless(3);
+	node = follower();
+	q = sweep_without(node);
+	q->sweep.rest_ms = q->now + 60000;
+	sim_start(net, node);
+	CHECK(sim_run_until(net, is_filled, q, 5000));
+	finish();
+}
+
 TEST_MAIN(T(a_repair_goes_on_after_a_member_has_stalled),
+	  T(one_pass_brings_a_returning_member_the_latest_writes),
+	  T(a_returning_member_ends_the_pause_after_a_long_pass),
 	  T(a_stale_count_crosses_tombstones_a_page_at_a_time),
 	  T(a_scan_over_very_many_tombstones_replies_with_a_cursor),
 	  T(a_cold_key_holds_up_no_other),
