@@ -410,14 +410,19 @@ static void check_numerals(struct suspect *s, struct slice operand)
 		       "\"%s\" is compared as text; write it like \"%s\", or "
 		       "%s",
 		       bound.text, m.numeral, advice(s, &m));
-	} else if (m.iso_dates != 0 && m.word[0] != '\0') {
+	} else if (m.has_empty || (m.iso_dates != 0 && m.word[0] != '\0')) {
 		matches.where = s->a->what->where;
 		matches.nwhere = s->a->what->nwhere;
 		matches.alternatives = s->a->what->alternatives;
 		sample_end(s, matches, true, &found);
 		sample_end(s, matches, false, &found);
-		if (found.word[0] != '\0')
+		if (m.iso_dates != 0 && found.word[0] != '\0')
 			report_no_date(s, found.word);
+		else if (found.has_empty && matches.alternatives == 0)
+			report(s,
+			       "'%s' is empty in some matches; leave those out "
+			       "with --where '%.*s" HAS_TEXT "'",
+			       s->shown, (int)s->path.len, s->path.data);
 	}
 }
 

@@ -90,6 +90,38 @@ keys() { kv-get -p '' | cut -f1 | paste -sd ' '; }
 	assert_equal "$(kv-search -w '!closed')" $'2\n3'
 	printf '%s\n' id,closed 1,- 2,0000-00-00 3,#N/A | import --key id
 	run -1 kv-search -w 'closed<=2020-01-01'
+	printf '%s\n' id,closed 1,2019/05/01 2, | import --key id
+	run -0 kv-search -w 'closed<2020/01/01'
+	assert_output 1
+}
+
+@test "a range of numerals that matches empty cells warns, with working advice" {
+	printf '%s\n' id,a,b,c 1,2019-05-01,08:30,2019.05.01 2,,, | import --key id
+	for condition in 'a<"2020"' 'b<09:00' 'c<=2020.01.01'; do
+		advice="\"${condition:0:1}\">\"\""
+		run -0 kv-search -w "$condition"
+		assert_output --partial "with --where '$advice'"
+		run -0 kv-search -w "$condition" -w "$advice"
+		assert_output 1
+	done
+}
+
+@test "without a column's name to go by, two delimiters that fit are an error" {
+	run -65 import --key @row --header name,price <<<$'tea;1,50\nmilk;2,10'
+	assert_output --partial --delimiter
+	run -65 import --key @row <<<$'name;price,EUR\ntea;1,50'
+	assert_output --partial --delimiter
+	import --key name --header name,price <<<'tea;"1,50"'
+	assert_equal "$(kv-get tea)" '{"name":"tea","price":"1,50"}'
+	import --key name --header name,price <<<'tea,"1;50"'
+	assert_equal "$(kv-get tea)" '{"name":"tea","price":"1;50"}'
+}
+
+@test "a header above short rows is not taken for a title" {
+	printf '%s\n' 'name;price;note' {tea,milk,rye}';1,50' >in.csv
+	run -65 import --key @row in.csv
+	import --key @row --ragged --value name in.csv
+	assert_equal "$(kv-get -p '' | cut -f2)" $'tea\nmilk\nrye'
 }
 
 @test "subtotals and lists are reported, but not a title with that word" {

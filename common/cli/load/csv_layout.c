@@ -197,6 +197,14 @@ static const char *delimiter_name(char c)
 	return c == '\t' ? "tab" : c == ',' ? "','" : "';'";
 }
 
+static int refuse_delimiters(struct source *s, char a, char b)
+{
+	return source_fail(s, KV_EDATA,
+			   "the delimiter may be %s or %s: choose one with "
+			   "--delimiter",
+			   delimiter_name(a), delimiter_name(b));
+}
+
 static int choose(struct source *s, const struct sample *sample,
 		  const char *delimiters, struct trial *out)
 {
@@ -217,11 +225,8 @@ static int choose(struct source *s, const struct sample *sample,
 	*out = *best;
 	for (size_t i = 0; i < n && s->options->key_column == NULL; i++)
 		if (rivals(&trials[i], best))
-			return source_fail(s, KV_EDATA,
-					   "the delimiter may be %s or %s: "
-					   "choose one with --delimiter",
-					   delimiter_name(best->delimiter),
-					   delimiter_name(trials[i].delimiter));
+			return refuse_delimiters(s, best->delimiter,
+						 trials[i].delimiter);
 	return 0;
 }
 
@@ -243,7 +248,8 @@ static int choose_by_names(struct source *s, struct sample *sample,
 }
 
 /* Takes the first row that is more than half as wide as most for the header.
- * Returns a score for the rows that fit it, or fit `cells` unless that is 0. */
+ * Returns a score for the rows that fit it, or fit `cells` unless that is 0.
+ * Whether they also fill it only breaks a tie. */
 static unsigned guess_header(struct trial *t, size_t cells)
 {
 	const struct row_shape *header = t->shapes, *end = header + t->nshapes;
@@ -263,30 +269,41 @@ static unsigned guess_header(struct trial *t, size_t cells)
 	t->widest = 0;
 	for (const struct row_shape *row = header; row < end; row++)
 		fitting += row->cells > 1 && row->width <= t->columns
-				   ? 1u + (row->cells >= t->columns)
+				   ? SAMPLE_LINES + (row->cells >= t->columns)
 				   : 0;
 	return fitting;
 }
 
-static int choose_by_shape(struct sample *sample, const char *delimiters,
-			   size_t cells, struct trial *out)
+static int choose_by_shape(struct source *s, struct sample *sample,
+			   const char *delimiters, size_t cells,
+			   struct trial *out)
 {
 	unsigned most = 0;
+	char rival = '\0';
 	int r = 0;
 
 	sample->min_columns = SIZE_MAX; /* no row is recognised by its names */
 	for (size_t i = 0; r == 0 && delimiters[i] != '\0'; i++) {
 		struct trial t = {.delimiter = delimiters[i]};
 		unsigned fitting;
+		bool ties;
 
 		r = try_delimiter(&t, sample, "");
 		fitting = guess_header(&t, cells);
-		if (i == 0 || fitting > most ||
-		    (fitting == most && t.columns > out->columns)) {
+		ties = most != 0 && fitting == most &&
+		       t.columns == out->columns;
+		if (ties && t.has_stray_quotes == out->has_stray_quotes) {
+			rival = t.delimiter;
+		} else if (i == 0 || fitting > most ||
+			   (ties && out->has_stray_quotes) ||
+			   (fitting == most && t.columns > out->columns)) {
 			most = fitting;
 			*out = t;
+			rival = '\0';
 		}
 	}
+	if (r == 0 && rival != '\0')
+		return refuse_delimiters(s, out->delimiter, rival);
 	return r;
 }
 
@@ -386,7 +403,7 @@ int csv_layout_find(struct source *s, size_t named, struct csv_layout *out)
 	guesses = best.header == NOWHERE && key_column != NULL &&
 		  (named != 0 || strcmp(key_column, ROW_KEY_NUMBER) == 0);
 	if (r == 0 && guesses)
-		r = choose_by_shape(&sample, delimiters, named, &best);
+		r = choose_by_shape(s, &sample, delimiters, named, &best);
 	if (r != 0)
 		return r;
 	*out = (struct csv_layout){.dialect.delimiter = best.delimiter,

@@ -67,7 +67,7 @@ static bool is_date(struct slice text)
 {
 	for (size_t i = 0; i < strlen("2026-12"); i++)
 		if (i == text.len ||
-		    (i == 4 ? text.data[i] != '-'
+		    (i == 4 ? text.data[i] != '-' && text.data[i] != '/'
 			    : !isdigit((unsigned char)text.data[i])))
 			return false;
 	return *text.data != '0' && memcmp(text.data + 5, "12", 2) <= 0;
