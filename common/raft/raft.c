@@ -196,9 +196,10 @@ uint64_t raft_silence_ms(struct raft *r, uint64_t id)
 	return r->role == RAFT_LEADER && p != NULL ? r->now - p->heard_ms : 0;
 }
 
-void raft_set_election_ms(struct raft *r, unsigned ms)
+void raft_set_timing(struct raft *r, unsigned election_ms, unsigned rtt_ms)
 {
-	r->options.election_ms = ms;
+	r->options.election_ms = election_ms;
+	r->rtt_ms = rtt_ms;
 }
 
 uint64_t raft_deadline(const struct raft *r)

@@ -228,8 +228,8 @@ void raft_hear(struct raft *r, uint64_t now_ms, uint64_t id);
 /* For how long a leader has not heard that node; else 0. */
 uint64_t raft_silence_ms(struct raft *r, uint64_t id);
 
-/* Changes the option, for the timeouts that begin from now on. */
-void raft_set_election_ms(struct raft *r, unsigned ms);
+/* Sets that option and the round-trip time, for later timeouts. */
+void raft_set_timing(struct raft *r, unsigned election_ms, unsigned rtt_ms);
 
 /* That member's process has ended, as far as this node can tell. If it led, the
  * election starts now and not after the timeout. A false report is harmless:

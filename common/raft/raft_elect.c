@@ -254,12 +254,14 @@ void on_prevote(struct raft *r, const struct raft_message *m)
 	 * vote would cost a whole timeout. So let the other go first; if two
 	 * pre-votes cross, the lower ID goes on. */
 	if (granted && r->now < r->hurry_ms) {
+		uint64_t vote_ms = r->now + r->rtt_ms + r->options.heartbeat_ms;
+
 		if (r->prevoting && m->from < r->options.id) {
 			r->role = RAFT_FOLLOWER;
 			r->prevoting = false;
 		}
-		if (r->election_ms < r->now + r->options.heartbeat_ms)
-			r->election_ms = r->now + r->options.heartbeat_ms;
+		if (r->election_ms < vote_ms)
+			r->election_ms = vote_ms;
 	}
 	answer_vote(r, RAFT_PREVOTE_REPLY, m->from, granted,
 		    granted ? m->term : r->term);

@@ -162,6 +162,7 @@ struct raft {
 	/* Follower and candidate. */
 	uint64_t election_ms; /* when to campaign */
 	uint64_t hurry_ms;    /* until when pre-votes are repeated quickly */
+	unsigned rtt_ms;      /* to the other voters */
 	uint64_t created_ms;
 	uint64_t leader_ms;  /* when the leader was heard */
 	bool prevoting;	     /* a candidate that only asks whether */

@@ -25,22 +25,28 @@ struct link_meter *primary_meter(const struct primary *p, uint64_t id)
 }
 
 /* A follower depends only on its leader, and a candidate on the nearest
- * majority. So a distant member does not delay a failover among the others. */
+ * majority that is alive. So a distant member does not delay a failover among
+ * the others. */
 static unsigned relevant_rtt_ms(const struct primary *p)
 {
 	const struct members *all = primary_peers(p);
-	unsigned sorted[MEMBERS_MAX] = {0};
+	unsigned sorted[MEMBERS_MAX] = {0}, alive = 0, longest = 0;
 
 	if (all->n == 0 || (!p->core.leads && p->core.leader != 0))
 		return link_rtt_ms(primary_meter(p, p->core.leader));
 	for (unsigned i = 0, k; i < all->n; i++) {
-		unsigned ms = link_rtt_ms(primary_meter(p, all->list[i].id));
+		const struct link_meter *m = primary_meter(p, all->list[i].id);
+		unsigned ms = link_rtt_ms(m);
 
-		for (k = i; k > 0 && sorted[k - 1] > ms; k--)
+		longest = MAX(longest, ms);
+		if (all->list[i].id != p->state.id && !link_is_alive(m, p->now))
+			continue;
+		for (k = alive++; k > 0 && sorted[k - 1] > ms; k--)
 			sorted[k] = sorted[k - 1];
 		sorted[k] = ms;
 	}
-	return sorted[p->core.leads ? all->n - 1 : all->n / 2];
+	return p->core.leads || alive <= all->n / 2 ? longest
+						    : sorted[all->n / 2];
 }
 
 unsigned primary_election_ms(const struct primary *p)
@@ -79,7 +85,7 @@ void primary_mind_links(struct primary *p)
 		return;
 	p->measured_ms = p->now;
 	p->rtt_ms = relevant_rtt_ms(p);
-	raft_set_election_ms(p->core.raft, primary_election_ms(p));
+	raft_set_timing(p->core.raft, primary_election_ms(p), p->rtt_ms);
 	if (awaits_link(p))
 		p->steps.moved_ms = p->now;
 }
