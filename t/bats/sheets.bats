@@ -79,6 +79,7 @@ reads() {
 @test "--type reports text that it drops unasked" {
 	reads '1,5|2|3,O' '1.5|2|' "'3,O' is not a number" --type n=decimal-comma
 	reads 'a|b' '|' 'left out' --type n=number
+	reads '4 kg|500 g|7' '||7' 'left out' --type n=number
 }
 
 # bats test_tags=full

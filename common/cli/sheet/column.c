@@ -444,7 +444,8 @@ static void report_numbers(const struct sheet *s, const struct sheet_column *c,
 	      "does not fit the column's decimal mark, and is stored as text");
 	/* Only SHEET_NUMBER asks for stray text to be dropped. */
 	if (c->declared != SHEET_INFERRED &&
-	    (c->declared != SHEET_NUMBER || count(c, TRAIT_NUMBER) == 0))
+	    (c->declared != SHEET_NUMBER ||
+	     count(c, TRAIT_NUMBER) < count(c, TRAIT_TEXT)))
 		doubt(s, c, TRAIT_TEXT,
 		      "is not a number, and is left out (remove any unit "
 		      "first)");
