@@ -510,10 +510,23 @@ static bool went_back(struct sim_run *run, unsigned node)
 			     p->state.loss == PRIMARY_LOST);
 }
 
+/* Its request for a snapshot may have been in flight when it healed itself. */
+static bool is_resynchronised(struct sim_run *run, unsigned node)
+{
+	unsigned leader = sim_leader(run->net);
+	const struct member *m =
+		leader != 0 ? sim_member(run->net, leader, node) : NULL;
+
+	return m != NULL && !m->voter;
+}
+
 bool sim_damage_is_gone(struct sim_run *run)
 {
 	struct sim_faults *f = &run->faults;
 
+	if (f->hurt == 0 && f->wiped == 0 && f->healed != 0 &&
+	    is_resynchronised(run, f->healed))
+		f->hurt = f->healed;
 	if (f->hurt != 0 && f->wiped == 0 && went_back(run, f->hurt)) {
 		f->wiped = f->hurt;
 		f->hurt = 0;
@@ -527,6 +540,7 @@ bool sim_damage_is_gone(struct sim_run *run)
 		return false;
 	sim_log(run->net, "n%u is whole", f->hurt);
 	sim_trust(run->net, f->hurt, !(f->touched & 1u << f->hurt));
+	f->healed = f->hurt <= run->members ? f->hurt : 0;
 	f->hurt = 0;
 	return true;
 }

@@ -147,6 +147,7 @@ struct sim_faults {
 	struct sim_op *repair;
 	unsigned hurt;	  /* the node whose disk has damaged something; or 0 */
 	uint64_t look_us; /* whether it still lacks that: not before */
+	unsigned healed;  /* the founding member that was hurt last; or 0 */
 	unsigned hung;	  /* the leader whose disk hangs at the end; or 0 */
 	unsigned touched; /* bits of nodes that may have damage of old */
 	bool has_damaged_data; /* ever; an index is not data */
