@@ -265,11 +265,28 @@ static struct slice find_members(const struct nodes *nodes)
 	return members;
 }
 
+/* Moves the connection that a member's address already has out of the list. */
+static kv *take_connection(struct nodes *nodes, const struct member *m)
+{
+	for (struct node *n = nodes->list; n < nodes->list + nodes->n; n++) {
+		kv *db = n->db;
+
+		if (n->name[0] == '\0' && n->address[0] != '\0' &&
+		    strcmp(n->address + (nodes->tls ? 4 : 0), m->address) ==
+			    0) {
+			n->db = NULL;
+			return db;
+		}
+	}
+	return NULL;
+}
+
 /* KV_EPERM: a new member has refused the user, and no node can report on it. */
 static int follow_members(struct nodes *nodes)
 {
 	struct slice text = find_members(nodes);
 	struct members members;
+	kv *connections[MEMBERS_MAX] = {0};
 	size_t kept = 0;
 	bool has_witness = false;
 
@@ -288,6 +305,8 @@ static int follow_members(struct nodes *nodes)
 		has_witness |=
 			line_text(&nodes->list[i].now.info, "member_states")
 				.len != 0;
+	for (unsigned i = 0; i < members.n; i++)
+		connections[i] = take_connection(nodes, &members.list[i]);
 	for (size_t i = 0; i < nodes->n; i++)
 		if (members_find_name(&members, nodes->list[i].name) != NULL)
 			nodes->list[kept++] = nodes->list[i];
@@ -304,6 +323,7 @@ static int follow_members(struct nodes *nodes)
 		if (at < kept)
 			continue;
 		node = add_node(nodes, m->address);
+		node->db = connections[i];
 		memcpy(node->name, m->name, sizeof(node->name));
 	}
 	return poll_nodes(nodes, kept) == KV_EPERM && !has_witness ? KV_EPERM

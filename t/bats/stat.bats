@@ -79,6 +79,14 @@ is_unhealthy() {
 	run ! grep secret report
 }
 
+@test "it connects once to each node of a list" {
+	sanitized && skip 'a sanitizer does not go with strace'
+	strace -o /dev/null true || skip 'strace cannot trace here'
+	run kv-cluster run -- strace -f -o trace -e trace=connect kv-stat -t 60 3>&-
+	assert_output --partial n3
+	assert_equal "$(grep -c 'connect(.*AF_INET' trace)" 3
+}
+
 @test "it finds all nodes of a cluster, and names one that is down" {
 	for mode in raft masterless; do
 		kv-cluster run --mode $mode -- sh -ec '
