@@ -24,6 +24,7 @@
 #include "base/err.h"
 #include "client/client.h"
 #include "client/feed.h"
+#include "segment/format.h"
 
 #include <inttypes.h>
 #include <poll.h>
@@ -123,6 +124,22 @@ static int read_store_clock(struct capture *c)
 	return r;
 }
 
+static bool is_replicated(const struct capture *c)
+{
+	return c->barrier.version != 0 && !c->streams;
+}
+
+/* Such a base is known to be current only at the time of its last commit. That
+ * does not hold for a store that was rolled back. */
+static bool is_lagging_base(const struct capture *c)
+{
+	const struct recorder *r = &c->recorder;
+	uint64_t version = r->volume.summary.to.version;
+
+	return r->in_base && is_replicated(c) && version < c->barrier.version &&
+	       version >= r->last.to.version;
+}
+
 static int seal(struct capture *c, uint64_t until_ms)
 {
 	struct recorder *r = &c->recorder;
@@ -135,6 +152,8 @@ static int seal(struct capture *c, uint64_t until_ms)
 		return code;
 	if (r->in_base)
 		progress_say(c->options->progress, "compressing the base");
+	if (is_lagging_base(c))
+		until_ms = stamp_time(r->volume.summary.to.stamp) * 1000;
 	code = recorder_seal(r, until_ms, c->floor);
 	c->archive_failed = code != 0;
 	c->wants_base = c->wants_base && !(news && code == 0);
@@ -167,11 +186,6 @@ static void warn_because(const struct capture *c, const char *consequence)
 	snprintf(why, sizeof(why), "%s", err_text());
 	err_set(0, "warning: %s; %s", why, consequence);
 	warn(c);
-}
-
-static bool is_replicated(const struct capture *c)
-{
-	return c->barrier.version != 0 && !c->streams;
 }
 
 static int report_lost(uint64_t count)

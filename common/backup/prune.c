@@ -93,6 +93,7 @@ static int write_base(struct archive *a, const struct point *p,
 
 	s.kind = VOLUME_BASE;
 	s.from = s.from_stamp = s.repairs = 0;
+	s.until_ms = timeline_member(p->timeline, p->last)->until_ms;
 	s.first = s.until_ms / 1000;
 	s.floor = p->timeline->floor;
 	if (r == 0)

@@ -242,7 +242,6 @@ int recorder_seal(struct recorder *r, uint64_t until_ms, uint64_t floor)
 	if (!r->has_position)
 		return 0;
 	spans = volume_spans(&r->volume, &n);
-	/* Not the maximum with earlier files: a wrong clock is corrected. */
 	if (n != 0)
 		s->until_ms = MAX(until_ms, spans[n - 1].time * 1000);
 	else if (until_ms != 0)
@@ -254,6 +253,7 @@ int recorder_seal(struct recorder *r, uint64_t until_ms, uint64_t floor)
 	damaged = s->lost;
 	s->lost += r->in_base ? 0 : r->last.lost;
 	recorder_read_clocks(r, s);
+	s->until_ms = timeline_until(s, &r->last);
 	sealed = *s;
 	if (code == 0)
 		code = archive_commit(r->archive, &r->volume);

@@ -77,6 +77,16 @@ static bool same_position(const struct summary *a, const struct summary *b)
 	return a->to.version == b->to.version && a->to.stamp == b->to.stamp;
 }
 
+uint64_t timeline_until(const struct summary *s, const struct summary *before)
+{
+	bool continues = s->kind == VOLUME_CHANGES ||
+			 (s->kind == VOLUME_BASE && same_position(s, before));
+
+	return continues && s->written.store_ms >= before->until_ms
+		       ? MAX(s->until_ms, before->until_ms)
+		       : s->until_ms;
+}
+
 uint64_t timeline_base_start(const struct summary *base,
 			     const struct summary *before)
 {
@@ -206,6 +216,7 @@ static int read_member(struct reading *r, size_t i)
 	r->number = m.number;
 	code = archive_open(a, m, &v);
 	if (code == 0 && place(r, i, &v)) {
+		v.summary.until_ms = timeline_until(&v.summary, &r->last);
 		info = extend_period(r, i, &v);
 	} else if (code == KV_EDAMAGED || code == KV_EIO) {
 		note_break(r);

@@ -51,6 +51,10 @@ struct member_info {
 
 const struct member_info *timeline_member(const struct timeline *t, size_t i);
 
+/* The end of a file that follows `before`. Its own until_ms is a lower bound:
+ * it ends earlier than `before` only if the store or its clock went back. */
+uint64_t timeline_until(const struct summary *s, const struct summary *before);
+
 /* The first second of a base that follows the file `before`. It is later than
  * base->first if the store was rolled back, at some unknown time. */
 uint64_t timeline_base_start(const struct summary *base,

@@ -269,6 +269,26 @@ undo_a_mistake() {
 	[ "$(kv-backup --list archive | wc -l)" -eq 1 ]
 }
 
+@test "a base from a lagging follower does not hide the writes that it lacks" {
+	local follower others moment
+
+	kv_setup
+	kv-set k old
+	follower=$(kv_follower)
+	others=$(printf '%s\n' n1 n2 n3 | grep -vx "$follower" | paste -s -d ,)
+	# The follower answers once it has applied the write.
+	kv-search -t 60 -a "$(kv_address "$follower")" old
+	kv-cluster partition "$follower/$others"
+	kv-set -t 60 k new
+	moment=$(date +%s)
+	eventually is_after "$moment"
+	follow -t 60 -a "$(kv_address "$follower"),$KV_ADDR"
+	assert_equal "$(records)" k=old
+	kv-cluster heal
+	eventually is_current
+	assert_equal "$(records --at "@$moment" 2>&1)" k=new
+}
+
 @test "a backup that cannot be written fails and leaves nothing" {
 	head -c 300000 /dev/urandom | kv-set -d s k -
 	run -74 prlimit --fsize=100000 kv-backup -d s archive

@@ -170,6 +170,50 @@ static void a_base_without_a_stamp_is_no_second_history(void)
 	model_end();
 }
 
+/* Adds an empty file that ends `lag_ms` ago. A cluster's archive from 0.5.0
+ * can have one after its base. */
+static void add_lagging_file(uint64_t lag_ms)
+{
+	struct recorder rec;
+	struct summary next;
+	struct volume v = {0};
+
+	CHECK_INT(archive_list(&archive), 0);
+	CHECK_INT(recorder_init(&rec, &archive), 0);
+	next = rec.last;
+	next.kind = VOLUME_CHANGES;
+	next.number++;
+	next.from = next.to.version;
+	next.from_stamp = next.to.stamp;
+	next.first = next.entries = 0;
+	next.until_ms = now_ms - lag_ms;
+	CHECK_INT(archive_begin(&archive, &next, &v), 0);
+	CHECK_INT(archive_commit(&archive, &v), 0);
+	archive_abort(&archive, &v);
+	recorder_drop(&rec);
+}
+
+static void a_lagging_file_hides_no_write_and_is_no_clock_change(void)
+{
+	for (uint64_t lag_ms = 1; lag_ms <= 10000; lag_ms *= 100) {
+		model_begin(1, MUCH);
+		write_length(1);
+		now_ms = START_MS + 20000;
+		CHECK_INT(back_up(0, ALL), 0);
+		add_lagging_file(lag_ms);
+		write_length(2);
+		now_ms += 1000;
+		write_length(3);
+		CHECK_INT(back_up(0, ALL), 0);
+
+		CHECK_INT(at_time(START_MS + 15000), 1);
+		CHECK_INT(at_time(START_MS + 20000), 2);
+		CHECK_INT(at_time(START_MS + 21000), 3);
+		CHECK_INT(warnings, 0);
+		model_end();
+	}
+}
+
 /* A write and a pruned backup each day. From day 10 up to day `end` the clocks
  * are off by these many days. */
 static void keep_a_week(int64_t store_off, int64_t host_off, uint64_t end)
@@ -251,6 +295,7 @@ static void a_jump_of_a_shared_clock_without_a_write_is_not_counted(void)
 TEST_MAIN(T(a_past_time_keeps_its_state_whatever_goes_back),
 	  T(a_rolled_back_store_claims_no_time_before_its_backup),
 	  T(a_base_without_a_stamp_is_no_second_history),
+	  T(a_lagging_file_hides_no_write_and_is_no_clock_change),
 	  T(one_wrong_clock_removes_nothing_young_and_pruning_goes_on),
 	  T(a_shared_clock_that_was_set_back_removes_nothing_young),
 	  T(a_store_whose_clock_began_behind_keeps_its_history),
