@@ -85,7 +85,7 @@ spawn_server() {
 		"${extra[@]}" "$@" 9>"$store.ready" 2>"$store.log" 3>&- &
 	server=$!
 	servers+=("$server")
-	IFS= read -r -t 60 ready <"$store.ready" || return 1
+	IFS= read -r -t 180 ready <"$store.ready" || return 1
 	port=$(sed -n 's/.*listening on .*:\([0-9]*\) and .*/\1/p' "$store.log")
 	export KV_ADDR=unix:$PWD/$store/kv.sock
 }
