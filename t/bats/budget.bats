@@ -38,7 +38,7 @@ small_server() {
 	done
 	for i in 1 2 3 4 5 6; do
 		reap "${setters[i]}"
-		[ "$(kv-get --timeout 60 "key$i" | tr -cd "$i" | wc -c)" -eq 20000000 ]
+		[ "$(kv-get "key$i" | tr -cd "$i" | wc -c)" -eq 20000000 ]
 	done
 }
 
@@ -49,7 +49,7 @@ small_server() {
 		head -c 10000000 /dev/zero | tr '\0' v
 		printf '"}\n'
 	} | "$tests/socket" drip "$KV_ADDR" 5 | grep -q '"ok":true'
-	[ "$(kv-get --timeout 60 slow | wc -c)" -eq 10000000 ]
+	[ "$(kv-get slow | wc -c)" -eq 10000000 ]
 }
 
 @test "a connection that has nothing begun may be silent for ever" {

@@ -245,7 +245,7 @@ clean_up() {
 	start_server
 	follow
 	expect $'0\treset'
-	numbers 100000 | kv-set --bulk --timeout 60
+	numbers 100000 | kv-set --bulk
 	timeout 60 head -n 100000 <&8 >lines
 	[ "$(grep -c '^1+' lines)" -eq 99999 ]
 	[ "$(tail -n 1 lines | cut -f 1,2)" = $'1\tset' ]
@@ -335,7 +335,7 @@ clean_up() {
 	IFS= read -r -t 60 line <&"${COPROC[0]}"
 	# More than the socket takes, and then more than the log keeps.
 	kill -STOP "$COPROC_PID"
-	numbers 50000 | kv-set --bulk --timeout 60
+	numbers 50000 | kv-set --bulk
 	head -c 100000 /dev/zero | tr '\0' x >large
 	for ((i = 0; i < 2000; i++)); do
 		kv-set k - <large

@@ -11,11 +11,9 @@ setup() {
 
 at() { echo "127.0.0.1:${ports[$1]}"; }
 
-# set_many_values [OPTION...] - 20 MB, of which a search does not index all by
-# itself. Under TSan, the write can take longer than the default timeout.
-set_many_values() {
-	seq 2000 | sed "s/.*/k&\t$(printf 'word %.0s' {1..2000})/" |
-		kv-set --bulk --timeout 60 "$@"
+# 20 MB, of which a search does not index all by itself.
+many_values() {
+	seq 2000 | sed "s/.*/k&\t$(printf 'word %.0s' {1..2000})/"
 }
 
 has_index() {
@@ -33,7 +31,7 @@ in_order() {
 # bats test_tags=full
 @test "only a search or a search option makes an index" {
 	start_server
-	set_many_values
+	many_values | kv-set --bulk
 	stop_server
 	[ -z "$(find "$store" -name '*search*')" ]
 	start_server
@@ -52,7 +50,7 @@ in_order() {
 # bats test_tags=full
 @test "the first searches of many clients wait for the index, and keep their order" {
 	if in_ceph; then start_server; else start_server --threads 2; fi
-	set_many_values
+	many_values | kv-set --bulk
 	for i in 1 2 3 4 5 6; do
 		kv-search -c word >"count$i" 3>&- &
 		searches+=($!)
@@ -64,7 +62,7 @@ in_order() {
 
 @test "a first search inside MULTI runs once, with the rest of the transaction" {
 	start_server
-	set_many_values
+	many_values | kv-set --bulk
 	run -0 redis-cli -p "$port" <<<$'multi\nkv.search word total\nincr n\nexec\nget n'
 	assert_output $'OK\nQUEUED\nQUEUED\n2000\n1\n1'
 }
@@ -81,7 +79,7 @@ in_order() {
 # bats test_tags=full
 @test "the server stops while searches wait, and clients may leave before" {
 	start_server
-	set_many_values
+	many_values | kv-set --bulk
 	for i in 1 2 3; do
 		yes $'kv.search word\r' | head -n 1000 |
 			"$tests/socket" hold "$KV_ADDR" >"held$i" 3>&- &
@@ -96,7 +94,7 @@ in_order() {
 # bats test_tags=full
 @test "each Raft node builds its index at its first search, in order" {
 	start_cluster 3 --election-timeout 2000
-	set_many_values -a "$(at n1)"
+	many_values | kv-set -a "$(at n1)" --bulk
 	for name in n1 n2 n3; do
 		assert_equal "$(node_info $name search_parts)" 0
 		in_order "$(at $name)"
@@ -106,7 +104,7 @@ in_order() {
 # bats test_tags=full
 @test "so does a masterless node, also for a stale read" {
 	start_cluster 3 --mode masterless
-	set_many_values -a "$(at n1)"
+	many_values | kv-set -a "$(at n1)" --bulk
 	in_order "$(at n1)"
 	assert_equal "$(kv-search -a "$(at n1)" -c word)" 2000
 	finds_all() { [ "$(kv-search -a "$(at n2)" --stale-ok -c word)" = 2000 ]; }

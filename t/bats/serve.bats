@@ -35,7 +35,7 @@ setup() {
 
 @test "SIGTERM answers what was taken" {
 	start_server
-	numbers 50000 | kv-set --bulk --timeout 60 3>&- &
+	numbers 50000 | kv-set --bulk 3>&- &
 	loader=$!
 	set_deadline
 	until [ "$(server_info connections)" -gt 1 ]; do
