@@ -394,11 +394,13 @@ redis() {
 	start_server
 	kv-search --timeout 100 -c value >found 3>&- &
 	search=$!
-	kv-set new "a value, too"
+	# A search need not see a concurrent write, so this one must not match.
+	kv-set new latecomer
 	[ "$(kv-get key7)" = 'value 7' ]
 	[ ! -s found ]
 	reap "$search"
-	[ "$(cat found)" -eq 700001 ]
+	assert_equal "$(cat found)" 700000
+	assert_equal "$(found latecomer)" new
 }
 
 # ---- clusters ----
