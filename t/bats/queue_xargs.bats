@@ -75,6 +75,14 @@ is_followed() { grep -q "subscribe.*'jobs:'" "$store.log"; }
 	ended 0 $!
 }
 
+@test "wait finds a job behind many keys that are no jobs" {
+	start_server
+	seq -f 'sadd q:!%g member' 3000 | redis-cli -p "$port" >/dev/null
+	kv-queue wait -n q:
+	kv-queue add q: job
+	run -1 kv-queue wait -n q:
+}
+
 @test "wait fails if the user cannot see all jobs" {
 	(umask 77 && echo secret-of-the-reader >token &&
 		echo "reader $(kv-serve --hash-token <token) r:q:x" >users)

@@ -122,6 +122,16 @@ END
 	assert_equal "$(kv-search -d s -w "n=${numbers[3]}")" k3
 }
 
+@test "values with a long common prefix sort in both directions" {
+	for n in 20 300; do
+		seq $n | awk '{ printf "%d\t2026-01-01T00:%s%03d\n", $1,
+			$1 % 2 ? "" : "00:00.", $1 * 37 % 307 }' >days
+		sed 's/\t\(.*\)/\t{"day":"\1"}/' days | kv-set -d "s$n" --bulk
+		kv-search -d "s$n" -w day --sort day -n $n | cmp - <(sort -k 2 days | cut -f 1)
+		kv-search -d "s$n" -w day --sort -day -n $n | cmp - <(sort -rk 2 days | cut -f 1)
+	done
+}
+
 @test "CSV imported with --numbers compares and sorts" {
 	printf 'id,age\n007,36\nb,9.50\nc,100\nd,\ne,1 \nf,2026-01\n' >people.csv
 	kv-set -d s --bulk --format csv --key id --numbers people.csv

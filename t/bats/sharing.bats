@@ -163,6 +163,16 @@ setup() {
 	kv-lock -d rebooted -n b true
 }
 
+@test "a lock whose holder lives is not free in a copy of the directory" {
+	hold true
+	kill -STOP "$(owner)"
+	cp -r s copy
+	kill -CONT "$(owner)"
+	run -1 kv-lock -d copy -n a true
+	kv-serve --stop -d copy
+	release
+}
+
 # A holder that has no flag, like those of 0.5.0.
 lock_by_protocol() {
 	kv-lock other sh -c 'echo "$1" | nc -NU s/kv.sock' sh \
@@ -223,6 +233,39 @@ is_free_for_one_server() {
 	ended 0 "${pids[@]}"
 	assert_equal "$(sort -n sums)" "$(seq "$(kv-get n)")"
 	kill -0 $worker
+}
+
+# Takes the server's place, passes one request on, and kills the server once it
+# has replied. The server would exit if it saw that its socket is gone.
+lose_next_reply() {
+	servers+=("$(owner)")
+	kill -STOP "$(owner)"
+	mv s/kv.sock server.sock
+	/usr/bin/python3 -IS - "$(owner)" <<-'END' 3>&- &
+		import os, signal, socket, sys
+		listener, server = socket.socket(socket.AF_UNIX), socket.socket(socket.AF_UNIX)
+		listener.bind("s/kv.sock")
+		listener.listen()
+		print(file=open("held", "w"), flush=True)
+		client = listener.accept()[0]
+		os.rename("server.sock", "s/kv.sock")
+		os.kill(int(sys.argv[1]), signal.SIGCONT)
+		server.connect("s/kv.sock")
+		server.sendall(client.makefile("rb").readline())
+		open("reply", "wb").write(server.makefile("rb").readline())
+		os.kill(int(sys.argv[1]), signal.SIGKILL)
+	END
+	servers+=($!)
+	await_fifo held
+}
+
+@test "a write that the server applied is not applied again on the directory" {
+	lock_by_protocol 600
+	lose_next_reply
+	run -0 kv-set -t 60 --add 1 n
+	assert_output 1
+	grep '"ok":true' reply
+	assert_equal "$(kv-get n)" 1
 }
 
 @test "a write whose retry fails has an unknown outcome" {

@@ -149,6 +149,11 @@ static bool take_reply(struct sim_socket *s)
 			  conn->node);
 	if (n <= 0 || c == NULL)
 		return false;
+	if (slice_has_prefix(in, slice_str("{\"progress\":"))) {
+		c->op.interims++;
+		buf_consume(&s->input, (size_t)n);
+		return true;
+	}
 	STAILQ_REMOVE_HEAD(&conn->waiting, next);
 	buf_append(&c->op.text, in.data, (size_t)n);
 	buf_append_char(&c->op.text, '\0');

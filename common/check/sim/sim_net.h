@@ -115,8 +115,9 @@ struct sim_op {
 	bool found_2;
 	float vector_first; /* get: the first number of its vector; or 0 */
 	uint64_t version, count;
-	struct buf key; /* push, take: of the job */
-	uint64_t token; /* take: it is held under this one */
+	unsigned interims; /* replies that came before the final one */
+	struct buf key;	   /* push, take: of the job */
+	uint64_t token;	   /* take: it is held under this one */
 	/* The reply as it came, with a NUL. Of follow, which is done when its
 	 * connection ends: the stream so far, without one. */
 	struct buf text;

@@ -568,7 +568,40 @@ static void a_returning_member_ends_the_pause_after_a_long_pass(void)
 	finish();
 }
 
+static bool rests(struct sim_net *n, void *arg)
+{
+	(void)n;
+	return ((const struct quorum *)arg)->sweep.phase == SWEEP_RESTS;
+}
+
+/* The leader has no keys, so its first range is all of them. The keys that it
+ * gets then shorten that range. */
+static void a_pass_covers_the_rest_of_a_shortened_range(void)
+{
+	struct change c = {.kind = CHANGE_SET};
+	struct buf pack = {0};
+	struct quorum *q;
+
+	begin_masterless(3);
+	q = sim_quorum(net, leader());
+	CHECK(sim_run_until(net, is_filled, q, 5000));
+	q->limits.range_keys = 2;
+	for (unsigned i = 0; i < 100; i++) {
+		c.tag = ++counter << QUORUM_COUNTER_SHIFT;
+		put_key(&pack, i, c);
+	}
+	plant_pack(follower(), &pack);
+	buf_release(&pack);
+	quorum_sweep_want(&q->sweep);
+	CHECK(sim_run_until(net, compares, NULL, 10000));
+	CHECK(sim_run_until(net, rests, q, 10000));
+	for (unsigned node = 1; node <= 3; node++)
+		CHECK_INT(store_register_live(sim_store(net, node)), 100);
+	finish();
+}
+
 TEST_MAIN(T(a_repair_goes_on_after_a_member_has_stalled),
+	  T(a_pass_covers_the_rest_of_a_shortened_range),
 	  T(one_pass_brings_a_returning_member_the_latest_writes),
 	  T(a_returning_member_ends_the_pause_after_a_long_pass),
 	  T(a_stale_count_crosses_tombstones_a_page_at_a_time),
