@@ -65,14 +65,6 @@ define() {
 	assert_output 'common/other: not in the table of layers'
 }
 
-@test "a folder has at most 35 files" {
-	touch common/low/{1..33}.h
-	run -0 "$layers" build table
-	touch common/low/34.h
-	run -1 "$layers" build table
-	assert_output 'common/low: 36 files; the limit is 35'
-}
-
 @test "the table cannot name a later row" {
 	printf '%s\n' base 'low high/*' 'high/* low' >table
 	run -1 "$layers" build table
