@@ -169,7 +169,7 @@ facts=(server durability CPU kernel 'file system' seed)
 	run -74 quick -a unix:redis.sock --no-fill --mix get:50,set:50 --json
 	assert_output --partial 'requests failed'
 	json=$(grep '^{' <<<"$output")
-	jq -e '.results[0] | .operations + .errors == 2000 and
+	jq -en 'input | .results[0] | .operations + .errors == 2000 and
 		.errors == .set.errors and .errors > 800 and
 		.error_replies[0].error == "OOM"' <<<"$json"
 }
@@ -200,7 +200,7 @@ facts=(server durability CPU kernel 'file system' seed)
 	start_stall 100 0.4
 	run -0 kv-bench load -a unix:stall.sock --no-fill --mix get \
 		--rate 1000 -n 1000 --clients 1 --json
-	jq -e '.results[0].get |
+	jq -en 'input | .results[0].get |
 		.service_us.p90 < 100000 and .service_us.max >= 400000 and
 		.response_us.p90 >= 200000 and .response_us.max >= 400000' \
 		<<<"$output"
@@ -211,7 +211,7 @@ facts=(server durability CPU kernel 'file system' seed)
 	start_stall 1 3
 	run -0 kv-bench load -a unix:stall.sock --no-fill --mix get \
 		--rate 100 --warmup 0 --duration 2 --clients 1 --json
-	jq -e '.results[0] | .unsent >= 150 and .all.service_us.count == 1 and
+	jq -en 'input | .results[0] | .unsent >= 150 and .all.service_us.count == 1 and
 		.all.response_us.count == .unsent + 1' <<<"$output"
 }
 
@@ -228,7 +228,7 @@ facts=(server durability CPU kernel 'file system' seed)
 	start_server
 	run -0 kv-bench load --mix get --rate 2000 --warmup 0 --duration 0.5 \
 		--json
-	jq -e '.results[0] | .operations + .unsent == 1000' <<<"$output"
+	jq -en 'input | .results[0] | .operations + .unsent == 1000' <<<"$output"
 }
 
 @test "a seed repeats a run" {
@@ -249,7 +249,7 @@ facts=(server durability CPU kernel 'file system' seed)
 @test "JSON and CSV have all that was measured" {
 	start_server
 	quick --json --runs 2 --clients 1,4 >report
-	jq -e '.durability and .cpu and .kernel and .file_system and .seed and
+	jq -en 'input | .durability and .cpu and .kernel and .file_system and .seed and
 		(.results | length) == 4 and .results[3].step == "4 clients" and
 		(.results | all(.operations == 2000 and .errors == 0 and
 			.all.service_us["p99.99"] > 0))' report
@@ -321,9 +321,9 @@ facts=(server durability CPU kernel 'file system' seed)
 @test "threads share the clients and the requests" {
 	start_server
 	run -0 kv-bench load --keys 100 -n 1001 --clients 5 -T 3 --mix get --json
-	jq -e '.results[0].operations == 1001 and .threads == 3' <<<"$output"
+	jq -en 'input | .results[0].operations == 1001 and .threads == 3' <<<"$output"
 	run -0 kv-bench load --keys 100 -n 1001 --clients 5 -T 3 --rate 50000 --json
-	jq -e '.results[0].operations == 1001' <<<"$output"
+	jq -en 'input | .results[0].operations == 1001' <<<"$output"
 }
 
 # bats test_tags=full

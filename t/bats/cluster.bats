@@ -367,7 +367,7 @@ status_has() {
 	run -69 kv-cluster status
 	assert_line --partial 'no quorum; 1 of 3 nodes up'
 	run -69 --separate-stderr kv-cluster status --json
-	jq -e '.quorum == false and .up == 1' <<<"$output"
+	jq -en 'input | .quorum == false and .up == 1' <<<"$output"
 }
 
 @test "another cluster on the ports is not taken for one's own" {

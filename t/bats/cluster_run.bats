@@ -50,7 +50,7 @@ in_background() {
 
 @test "all nodes have joined when the command starts" {
 	run -0 kv-cluster run -n 5 kv-cluster status --json
-	jq -e '.quorum and .up == 5 and .term == 1 and
+	jq -en 'input | .quorum and .up == 5 and .term == 1 and
 		all(.nodes[]; .state == "ok" and .lag == 0)' <<<"$output"
 }
 

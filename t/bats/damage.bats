@@ -160,7 +160,7 @@ three_records() {
 	assert_output $'first\tthe first [value]\nthird\tthe third [value]'
 	[ "$(kv-search value | wc -l)" -eq 3 ]
 	talk '{"op":"search_full_text","query":"second","values":true}' |
-		jq -e '.results[0] | .key == "second" and .damaged and .value == null'
+		jq -en 'input | .results[0] | .key == "second" and .damaged and .value == null'
 	run redis-cli -p "$port" KV.SEARCH second WITHVALUES
 	assert_output --partial "the value of 'second' is damaged"
 }

@@ -290,7 +290,7 @@ transact() {
 		printf '%s\n' "${lines[@]:1}" >>resp
 	done
 	set_deadline
-	while next=$(jq -er .cursor reply); do
+	while next=$(jq -enr input.cursor reply); do
 		check_deadline
 		ask "$far" "{$page,\"cursor\":\"$next\"}" >reply
 		jq -r '.items[].key' reply >>json

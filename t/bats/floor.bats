@@ -38,7 +38,7 @@ raise() {
 # hold NAME [MEMBERS] - takes or renews a lock, and prints its token.
 hold() {
 	talk "{\"op\":\"lock\",\"key\":\"$1\",\"value\":\"me\",\"ttl\":600${2:-}}" |
-		jq -er .version
+		jq -enr input.version
 }
 
 @test "tokens and keys increase through a chain of empty dumps" {

@@ -149,7 +149,7 @@ rises() {
 @test "a lease that is not renewed expires, also under the next leader" {
 	start_masterless
 	last=$(ask n1 '{"op":"lock","key":"name","value":"gone","ttl":2}' |
-		jq -er .version)
+		jq -enr input.version)
 	kill_node "$leader"
 	rises --wait 60
 }

@@ -31,7 +31,10 @@ print(*sorted({f.type for f in text_string_to_metric_families(sys.stdin.read())}
 ' <classic >types
 	assert_equal "$(<types)" 'counter gauge histogram'
 	grep -qx '# TYPE kv_requests_total counter' classic
-	command -v promtool >/dev/null || return 0
+}
+
+check_with_promtool() {
+	scrape 'Accept: text/plain;version=0.0.4' >classic
 	# Its linter dislikes milliseconds in a name, which scrapers rely on.
 	run promtool check metrics <classic
 	run -1 grep -v -e '^$' -e '_ms metric names should not contain abbreviated units' <<<"$output"
@@ -43,15 +46,29 @@ print(*sorted({f.type for f in text_string_to_metric_families(sys.stdin.read())}
 	check_formats
 }
 
-# bats test_tags=full
-@test "so it has on a Raft node and on a masterless one" {
+# on_each_node COMMAND - runs it for a Raft node and for a masterless one.
+on_each_node() {
 	for mode in primary masterless; do
 		start_cluster 1 --mode $mode
 		port=${ports[n1]}
-		check_formats
+		"$1"
 		kill_node n1
 		rm -r n1
 	done
+}
+
+# bats test_tags=full
+@test "so it has on a Raft node and on a masterless one" {
+	on_each_node check_formats
+}
+
+# bats test_tags=full
+@test "promtool accepts the metrics of each mode" {
+	command -v promtool >/dev/null || skip 'promtool is not installed'
+	start_server
+	kv-set a 1
+	check_with_promtool
+	on_each_node check_with_promtool
 }
 
 @test "each request chooses its format, from all of its Accept lines" {

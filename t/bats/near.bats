@@ -148,7 +148,7 @@ circle() {
 	kv-set a:json '{"x":"caf\u00e9"}'
 	kv-set a:other 'tea'
 	run -0 kv-search --similar -j -n 1 'x cafe'
-	jq -e '.key == "a:json" and .score > 0.99' <<<"$output"
+	jq -en 'input | .key == "a:json" and .score > 0.99' <<<"$output"
 }
 
 @test "the index is rebuilt when the word vectors change" {

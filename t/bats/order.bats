@@ -53,7 +53,7 @@ expect_reply() {
 	local reply
 
 	read -r -t 60 reply <&7
-	jq -e "$1" <<<"$reply" >/dev/null || fail "not $1: $reply"
+	jq -en "input | $1" <<<"$reply" >/dev/null || fail "not $1: $reply"
 }
 
 # use_lock PORT - pipelines a lock, a listing and an unlock while another

@@ -43,10 +43,10 @@ is_unhealthy() {
 	redis-cli -p "$port" -r 50 get a >/dev/null
 	slow_request "$(printf '%090d' 0)"
 	kv-stat --json >report
-	jq -e '.healthy and .nodes[0].syncs.count > 0' report
-	jq -e '.operations[0] | .op == "resp get" and .count == 50 and
+	jq -en 'input | .healthy and .nodes[0].syncs.count > 0' report
+	jq -en 'input | .operations[0] | .op == "resp get" and .count == 50 and
 		.p50_ms <= .p99_ms' report
-	jq -e 'any(.slowest[]; .op == "json bulk_set" and .ms >= 10 and
+	jq -en 'input | any(.slowest[]; .op == "json bulk_set" and .ms >= 10 and
 		.client != null and .key == "0" * 60 + "...")' report
 	run -0 kv-stat
 	assert_line --regexp ' bulk_set .* 0000'
@@ -75,7 +75,7 @@ is_unhealthy() {
 	slow_request secret:
 	kv-stat --json | jq -en 'input | any(.slowest[]; .key == "secret:1")'
 	KV_TOKEN_FILE=app.token kv-stat --json >report
-	jq -e 'any(.slowest[]; .key == "app:1") and all(.slowest[]; .client == null)' report
+	jq -en 'input | any(.slowest[]; .key == "app:1") and all(.slowest[]; .client == null)' report
 	run ! grep secret report
 }
 

@@ -30,7 +30,7 @@ s = socket.socket(socket.AF_UNIX)
 s.connect(sys.argv[1])
 s.sendall(sys.stdin.buffer.read())
 sys.stdout.buffer.write(s.makefile("rb").read()[4:])' "client.$1.asok" |
-		jq -e ".$2 | tonumber == $3"
+		jq -en "input | .$2 | tonumber == $3"
 }
 
 # with_dns PORT|none|fail - starts a front end that has only DNS to go by.

@@ -216,5 +216,5 @@ tagged() { seq "$1" "$2" | sed 's/.*/{t}&\tv/'; }
 	kv-lock --hold 1h nightly true
 	run -1 kv-lock -n nightly true
 	kv-stat -t 60 -a "127.0.0.1:$port,127.0.0.1:$port" --json >report
-	jq -e '.healthy and .mode == "rados" and (.nodes | length) == 2' report
+	jq -en 'input | .healthy and .mode == "rados" and (.nodes | length) == 2' report
 }

@@ -56,7 +56,7 @@ rebuilds() {
 	eventually finds
 	eventually info_is search_lag_ms 0
 	run -0 talk '{"op":"search_full_text","query":"word","stale":true}'
-	jq -e '.stale and .lag == 0 and .lag_ms == 0 and .total == 1' <<<"$output"
+	jq -en 'input | .stale and .lag == 0 and .lag_ms == 0 and .total == 1' <<<"$output"
 	run -0 talk '{"op":"search_full_text","query":"word"}'
 	refute_output --partial stale
 	run -0 http_get /metrics
