@@ -1,11 +1,11 @@
 #!/usr/bin/env bats
-# A cluster of 0.5.0 is upgraded on slow links, under clients of both releases.
+# A cluster of 0.6.0 is upgraded on slow links, under clients of both releases.
 # bats file_tags=full
 # shellcheck disable=SC2154 # network.bash sets variables
 
 setup_file() {
 	load ../releases/older
-	build_older c8bf3ac1
+	build_older c6c0417a
 }
 
 setup() {

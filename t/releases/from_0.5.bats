@@ -2,6 +2,8 @@
 # Release 0.5.0 and this one in one cluster.
 # shellcheck disable=SC2034 # shared with the files that are loaded
 
+# bats file_tags=full
+
 older_version=0.5.0
 older_protocol=8
 bulk=yes
@@ -87,18 +89,15 @@ two_old_foundings() {
 	two_old_foundings true
 }
 
-# bats test_tags=full
 @test "nor does either in masterless mode" {
 	mode=masterless
 	two_old_foundings true
 }
 
-# bats test_tags=full
 @test "nor does either if both have been upgraded" {
 	two_old_foundings upgrade_all
 }
 
-# bats test_tags=full
 @test "a second founding by that release does not pass for the older one" {
 	found_as first
 	unmount n1 n2 n3
@@ -121,22 +120,7 @@ two_old_foundings() {
 }
 
 @test "programs of both releases share a directory" {
-	export KV_DIR=s
-	kv-set n 0
-	for bin in "$BUILD" "$OLDER/build"; do
-		# shellcheck disable=SC2016 # for that shell
-		PATH=$bin:$PATH sh -ec 'for i in $(seq 30); do
-			n=$(kv-set -t 60 --add 1 n)
-			printf "pair:%s\t%0100000d\n" a "$n" b "$n" | kv-set -t 60 --bulk
-			[ "$(kv-get -t 60 n)" -ge "$n" ]
-			[ "$(kv-get -t 60 --values --prefix pair: | uniq -d | wc -l)" = 1 ]
-			[ "$i" != 25 ] || kv-lock -t 60 a true
-		done' 3>&- &
-		servers+=($!)
-	done
-	reap "${servers[@]}"
-	assert_equal "$(kv-get n)" 60
-	kv-serve --check -d s
+	share_directory
 	run -0 kv-lock a "$OLDER/build/kv-lock" --list
 	assert_equal "$(awk -F '\t' '{ print NF }' <<<"$output")" 5
 }
