@@ -57,9 +57,9 @@ ifeq ($(origin CC),default)
 CC := gcc
 endif
 
-VERSION := 0.6.0
+VERSION := 0.7.0
 # Its suites must still pass; see t/releases.
-LAST_RELEASE := c8bf3ac1
+LAST_RELEASE := c6c0417a
 # Changes only if kv.h breaks programs that are already linked.
 SONAME := libkv.so.0
 SHARED := libkv.so.$(VERSION)
@@ -176,9 +176,9 @@ FULL_ONLY := $(filter-out t/bats/serve.bats@%,$(THREADED)) \
 	t/redis/long_commands t/redis/compression t/redis/notifications \
 	$(BUILD)/t/search_fts_test $(BUILD)/t/where_sqlite_test $(filter %_memory_test,$(UNIT))
 # A first run starts these first; later ones know the times.
-LONGEST := $(addprefix $(BUILD)/t/,sim_test power_log_test sim_masterless_test) \
+LONGEST := $(addprefix $(BUILD)/t/,sim_test sim_masterless_test sim_solo_test power_log_test) \
 	$(addprefix t/bats/,crashtest.bats examples_admin.bats bench.bats cluster.bats \
-	masterless.bats lock_masterless.bats replace.bats steer.bats node.bats)
+	masterless.bats split_brain.bats replace.bats steer.bats node.bats)
 ifdef TESTS
 TIER ?= full
 endif
@@ -189,6 +189,14 @@ endif
 ALL_TESTS = $(SUITES) $(THREADED) $(REDIS_TESTS) $(UNIT)
 TESTS ?= $(filter-out $(if $(filter quick,$(TIER)),$(FULL_ONLY)), \
 	$(filter $(ALL_TESTS),$(LONGEST)) $(filter-out $(LONGEST),$(ALL_TESTS)))
+
+# Builds use every processor; a -j on the command line wins. Other goals, as in
+# "make clean all", must run in order.
+ifeq ($(MAKELEVEL)$(filter -j% --jobs%,$(MAKEFLAGS) $(shell echo "$$MAKEFLAGS")),0)
+ifeq ($(filter-out all deps install libraries unit $(BUILD)/%,$(MAKECMDGOALS)),)
+MAKEFLAGS += -j$(shell nproc)
+endif
+endif
 
 # A make below this one: after the packages are there, or with other flags.
 # It uses every processor unless the caller gave -j.
@@ -294,14 +302,10 @@ check: check-build
 check-full:
 	$(SUB) check TIER=full
 
-# The files that differ from BASE, committed or not.
 BASE ?= $(shell git merge-base HEAD '@{upstream}' 2>/dev/null || echo $(LAST_RELEASE))
-CHANGED = $(filter $(shell git diff --name-only $(BASE) --; \
-	git ls-files --others --exclude-standard),$(FILES))
 
 precheck:
-	@git cat-file -e '$(BASE)^{commit}'
-	$(SUB) lint FILES='$(CHANGED)'
+	$(SUB) lint SINCE='$(BASE)'
 	$(SUB) sanitize
 
 # The suites in t/$(1), or those that TESTS names.
@@ -344,9 +348,10 @@ $(BUILD)/t/races_test $(BUILD)/t/journal_test: $(BUILD)/t/%: $(BUILD)/t/rados/%.
 
 # $(call asan,BUILD,FLAGS). Clang does not define the macro by itself, and its
 # pointer-overflow check rejects NULL + 0, which empty slices rely on.
-asan = BUILD=$(1) CC=clang CFLAGS='-O1 -g1 -fno-omit-frame-pointer \
-	-D__SANITIZE_ADDRESS__' CFLAGS_EXTRA='-fno-sanitize-recover=all \
-	-fsanitize=address,undefined -fno-sanitize=pointer-overflow $(2)'
+asan = BUILD=$(1) CC=clang LDFLAGS='$(LDFLAGS) -fuse-ld=lld' \
+	CFLAGS='-O1 -g1 -fno-omit-frame-pointer -D__SANITIZE_ADDRESS__' \
+	CFLAGS_EXTRA='-fno-sanitize-recover=all -fsanitize=address,undefined \
+	-fno-sanitize=pointer-overflow $(2)'
 
 sanitize sanitize-build:
 	@t/deps build sanitize
@@ -472,8 +477,8 @@ check-long:
 
 # Bugs planted one by one, each of which the tests must notice.
 mutants:
-	@t/deps build librados
-	@t/mutants
+	@t/deps build librados check rados
+	@$$(command -v ceph-osd >/dev/null && echo t/ceph run) t/mutants
 
 # The tests that are about the store; with fewer crash states, for each passes
 # through the same code.
@@ -610,9 +615,11 @@ check-image:
 	@BUILD=$(BUILD) t/run t/image/image.bats t/image/apiserver.bats t/image/cluster
 
 # The linters. Each is a target of its own: "make lint-cppcheck". Those that
-# take one file at a time check only FILES.
+# take one file at a time check only FILES. With SINCE=COMMIT, those are the
+# files that differ from it, and their includers.
 
-FILES = $(shell find .ci cmd common t -name corpus -prune -o -name '*.gz' -o -type f -print)
+FILES = $(eval FILES := $(shell t/lint/files $(SINCE)))$(if \
+	$(filter 0,$(.SHELLSTATUS)),$(FILES),$(error cannot list the files to lint))
 SOURCE_LINTS = python pages length mutants tree format assertions scripts clang cppcheck tidy
 BUILD_LINTS = gcc layers linkage options
 LINTS = $(SOURCE_LINTS) $(BUILD_LINTS)
@@ -679,6 +686,7 @@ lint-assertions:
 	@echo "lint: assertions"
 	@t/lint/assertions $(filter-out t/bench/%,$(shell find cmd t -name '*.bash') \
 		$(filter %.bats,$(FILES)))
+	@t/lint/jq $(SHELL_SRC)
 
 lint-pages:
 	@echo "lint: mandoc"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# harness.bats - t/run, and the linter for checks that cannot fail.
+# harness.bats - t/run, and the linters.
 
 setup() {
 	load helper
@@ -110,6 +110,38 @@ program() {
 	END
 	run -1 "$tests/../lint/assertions" a.bats
 	assert_equal "$(cut -d : -f 2 <<<"$output" | xargs)" '2 7 8 13 14'
+}
+
+@test "jq -e is refused unless its filter runs without input" {
+	sed 's/JQ/jq/' >script <<-'END'
+		JQ -e .ok
+		JQ -en 'input | .ok'; JQ -se '.[0]' file
+		x=$(a | JQ -r --arg b "c d" '.a | .b' \
+			-e)
+		[ "$(JQ .n)" -eq 1 ] && JQ '-e' | grep -e x
+		sh -c 'JQ --exit-status .ok'
+	END
+	run -1 "$tests/../lint/jq" script
+	assert_equal "$(cut -d : -f 2 <<<"$output" | xargs)" '1 3 6'
+}
+
+# bats test_tags=full
+@test "lint takes the files that differ from a commit, and their includers" {
+	command -v git >/dev/null || skip 'git is not installed'
+	mkdir -p common/a t/unit
+	touch common/a/{low,other,gone}.h
+	echo '#include "a/low.h"' >common/a/high.h
+	echo '#include "a/high.h"' >t/unit/user.c
+	echo '#include "a/other.h"' >common/a/other.c
+	git init -q
+	git add common t
+	git -c user.name=test -c user.email=test@example.org commit -qm first
+	echo 'int low;' | tee common/a/low.h >t/new.c
+	rm common/a/gone.h
+	run -0 "$tests/../lint/files" HEAD
+	assert_equal "${lines[*]}" 'common/a/high.h common/a/low.h t/new.c t/unit/user.c'
+	run -0 "$tests/../lint/files" 0123abcd
+	assert_line common/a/other.c
 }
 
 @test "no two tests of a run are given the same port" {

@@ -200,6 +200,25 @@ flags_of() {
 	assert_output --partial -Wall
 }
 
+# jobs_of ARGUMENT... - the -j that make would run its commands with.
+jobs_of() {
+	# shellcheck disable=SC2016 # for make
+	printf '%s\n' 'all install clean: | jobs' \
+		'jobs: ; $(error jobs=$(filter -j%,$(MAKEFLAGS)))' >jobs.mk
+	env -u MAKELEVEL make -C "$tree" -f Makefile -f "$PWD/jobs.mk" -n \
+		BUILD="$PWD/objects" "$@" 2>&1 | sed -n 's/.* jobs=\([-j0-9]*\).*/\1/p'
+}
+
+# bats test_tags=full
+@test "make and make install use every processor, unless -j is given" {
+	export MAKEFLAGS='' OMP_NUM_THREADS=7 # which nproc prints
+	assert_equal "$(jobs_of all)" -j7
+	assert_equal "$(jobs_of install)" -j7
+	assert_equal "$(jobs_of -j3 install)" -j3
+	assert_equal "$(MAKEFLAGS=-j1 jobs_of all)" -j1
+	assert_equal "$(jobs_of clean all)" ''
+}
+
 # bats test_tags=full
 @test "uninstall leaves nothing behind" {
 	cp -r "$root" again
