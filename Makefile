@@ -4,7 +4,7 @@
 #	make check      install what is missing, build, and run the quick tests
 #
 #	make deps       install what the build, the demo and the quick tests need
-#	make            build the programs into build/; V=1 shows the commands
+#	make            build into build/, on all processors; V=1 shows the commands
 #	make install    PREFIX=/usr/local, DESTDIR for packagers; uninstall undoes
 #	make deb        a Debian package in build/, for apt
 #	make image      a container image; check-image tests it
@@ -192,7 +192,7 @@ TESTS ?= $(filter-out $(if $(filter quick,$(TIER)),$(FULL_ONLY)), \
 
 # Builds use every processor; a -j on the command line wins. Other goals, as in
 # "make clean all", must run in order.
-ifeq ($(MAKELEVEL)$(filter -j% --jobs%,$(MAKEFLAGS) $(shell echo "$$MAKEFLAGS")),0)
+ifeq ($(MAKELEVEL)$(findstring j,$(shell echo "$$MAKEFLAGS")),0)
 ifeq ($(filter-out all deps install libraries unit $(BUILD)/%,$(MAKECMDGOALS)),)
 MAKEFLAGS += -j$(shell nproc)
 endif
@@ -265,7 +265,7 @@ $(BUILD)/flags $(BUILD)/members $(BUILD)/lua: FORCE | $(BUILD)/has-libraries
 	@echo "$$FLAGS" | cmp -s - $@ || echo "$$FLAGS" >$@
 
 $(BUILD)/has-libraries: export FLAGS = $(TOOLCHAIN) $(FOUND) $(LUA_FOUND)
-$(BUILD)/has-libraries: FORCE
+$(BUILD)/has-libraries: FORCE | $(filter deps,$(MAKECMDGOALS))
 	@echo "$$FLAGS" | cmp -s - $@ || \
 		{ $(LIBRARIES) check && mkdir -p $(@D) && echo "$$FLAGS" >$@; }
 
@@ -305,6 +305,7 @@ check-full:
 BASE ?= $(shell git merge-base HEAD '@{upstream}' 2>/dev/null || echo $(LAST_RELEASE))
 
 precheck:
+	@git cat-file -e '$(BASE)^{commit}'
 	$(SUB) lint SINCE='$(BASE)'
 	$(SUB) sanitize
 
@@ -618,7 +619,7 @@ check-image:
 # take one file at a time check only FILES. With SINCE=COMMIT, those are the
 # files that differ from it, and their includers.
 
-FILES = $(eval FILES := $(shell t/lint/files $(SINCE)))$(if \
+FILES = $(eval FILES := $$(shell t/lint/files $(SINCE)))$(if \
 	$(filter 0,$(.SHELLSTATUS)),$(FILES),$(error cannot list the files to lint))
 SOURCE_LINTS = python pages length mutants tree format assertions scripts clang cppcheck tidy
 BUILD_LINTS = gcc layers linkage options

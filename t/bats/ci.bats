@@ -61,7 +61,7 @@ ci() {
 @test "a stage that is skipped as a whole is reported, and fails a release" {
 	stub_make '*check-rados*) printf "SKIPPED 9: no Ceph\n0 passed, 0 failed, 9 skipped\n" ;;'
 	run -0 ci
-	assert_line 'rados: SKIPPED as a whole:'
+	assert_line 'rados: SKIPPED, because it cannot run here:'
 	assert_line '9 skipped'
 	run -1 ci release rados network
 	assert_line '1 passed, 1 failed'

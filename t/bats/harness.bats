@@ -112,11 +112,11 @@ program() {
 	assert_equal "$(cut -d : -f 2 <<<"$output" | xargs)" '2 7 8 13 14'
 }
 
-@test "jq -e is refused unless its filter runs without input" {
+@test "lint refuses a check by jq that passes without input" {
 	sed 's/JQ/jq/' >script <<-'END'
 		JQ -e .ok
 		JQ -en 'input | .ok'; JQ -se '.[0]' file
-		x=$(a | JQ -r --arg b "c d" '.a | .b' \
+		x=$(a | JQ -r --arg b "c d" --arg e $(f g) '.a | .b' \
 			-e)
 		[ "$(JQ .n)" -eq 1 ] && JQ '-e' | grep -e x
 		sh -c 'JQ --exit-status .ok'
@@ -129,18 +129,23 @@ program() {
 @test "lint takes the files that differ from a commit, and their includers" {
 	command -v git >/dev/null || skip 'git is not installed'
 	mkdir -p common/a t/unit
-	touch common/a/{low,other,gone}.h
+	touch common/a/{low,other}.h
 	echo '#include "a/low.h"' >common/a/high.h
 	echo '#include "a/high.h"' >t/unit/user.c
 	echo '#include "a/other.h"' >common/a/other.c
+	echo '#include "../a/gone.h"' >common/a/left.c
+	echo 'int moved;' >common/a/gone.h
 	git init -q
 	git add common t
 	git -c user.name=test -c user.email=test@example.org commit -qm first
 	echo 'int low;' | tee common/a/low.h >t/new.c
-	rm common/a/gone.h
+	git mv common/a/gone.h t/moved.h
 	run -0 "$tests/../lint/files" HEAD
-	assert_equal "${lines[*]}" 'common/a/high.h common/a/low.h t/new.c t/unit/user.c'
+	assert_equal "${lines[*]}" "$(echo common/a/{high.h,left.c,low.h} t/{moved.h,new.c,unit/user.c})"
 	run -0 "$tests/../lint/files" 0123abcd
+	assert_line common/a/other.c
+	touch .clang-tidy
+	run -0 "$tests/../lint/files" HEAD
 	assert_line common/a/other.c
 }
 
