@@ -18,7 +18,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-/* A commit is durable, and reaches a backup, this many seconds late at most. */
+/* Readings of clocks that nobody has set differ by at most so many seconds. */
 #define LAG_MAX 2u
 
 /* A higher position is probably a time. */
@@ -166,12 +166,39 @@ static struct member_info extend_period(struct reading *r, size_t i,
 		.committed = stamp_time(s->to.stamp),
 		.since = p->first,
 		.written = s->written,
+		.boot = s->boot,
+		.uptime_ms = s->uptime_ms,
 		.steady_ms = steady_ms(r, s),
 		.peak = r->peak,
 		.has_repairs = s->repairs != 0,
 	};
 	p->last = MAX(p->last, settled_until(&info));
 	return info;
+}
+
+/* Whether the host's uptime shows that the store's clock was not set back
+ * between the two files. */
+static bool clock_ran_on(const struct member_info *m, const struct summary *s)
+{
+	return s->boot != 0 && s->boot == m->boot && s->first >= m->committed &&
+	       s->written.store_ms + LAG_MAX * 1000 + m->uptime_ms >=
+		       m->written.store_ms + s->uptime_ms;
+}
+
+/* The state before changes ends with their first commit, whatever earlier files
+ * claim. That commit may have been on its way to the disk when they were
+ * written, and 0.6.0 claimed the time at which it had read its snapshot. */
+static void end_claims(struct reading *r, size_t i, const struct summary *s)
+{
+	struct member_info *list = (void *)r->timeline->summaries.data;
+
+	if (s->kind != VOLUME_CHANGES || s->first == 0 ||
+	    buf_failed(&r->timeline->summaries))
+		return;
+	while (i-- > 0 && list[i].to == s->from &&
+	       list[i].stamp == s->from_stamp &&
+	       list[i].until_ms / 1000 > s->first && clock_ran_on(&list[i], s))
+		list[i].until_ms = s->first * 1000;
 }
 
 /* Whether the file belongs to a period. */
@@ -217,6 +244,7 @@ static int read_member(struct reading *r, size_t i)
 	code = archive_open(a, m, &v);
 	if (code == 0 && place(r, i, &v)) {
 		v.summary.until_ms = timeline_until(&v.summary, &r->last);
+		end_claims(r, i, &v.summary);
 		info = extend_period(r, i, &v);
 	} else if (code == KV_EDAMAGED || code == KV_EIO) {
 		note_break(r);

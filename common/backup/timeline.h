@@ -44,6 +44,7 @@ struct member_info {
 	uint64_t committed; /* the second of position `to`, if that is known */
 	uint64_t since;	    /* the period's first second, as of this member */
 	struct clocks written;
+	uint64_t boot, uptime_ms; /* as in the summary */
 	uint64_t steady_ms; /* written.host_ms without the jumps of this boot */
 	struct clocks peak; /* the highest readings up to this member */
 	bool has_repairs;

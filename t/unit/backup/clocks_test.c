@@ -214,6 +214,40 @@ static void a_lagging_file_hides_no_write_and_is_no_clock_change(void)
 	}
 }
 
+/* Its stamp is older than two backups that lack it. */
+static void a_slow_commit_is_restored_from_its_own_time_on(void)
+{
+	model_begin(1, MUCH);
+	archive.boot = 1;
+	write_length(1);
+	for (int i = 0; i < 3; i++, now_ms += 10000)
+		CHECK_INT(back_up(0, ALL), 0);
+	now_ms = START_MS + 5000;
+	write_length(2);
+	now_ms = START_MS + 30000;
+	CHECK_INT(back_up(0, ALL), 0);
+
+	CHECK_INT(at_time(START_MS + 4000), 1);
+	for (uint64_t ms = 5000; ms <= 30000; ms += 1000)
+		CHECK_INT(at_time(START_MS + ms), 2);
+	CHECK_INT(warnings, 0);
+	model_end();
+}
+
+static void a_commit_after_the_clock_went_back_changes_no_earlier_time(void)
+{
+	model_begin(1, MUCH);
+	archive.boot = 1;
+	write_length(1);
+	now_ms = START_MS + 100000;
+	CHECK_INT(back_up(0, ALL), 0);
+	now_ms = START_MS + 5000;
+	write_length(2);
+	CHECK_INT(back_up(0, ALL), 0);
+	CHECK_INT(at_time(START_MS + 50000), 1);
+	model_end();
+}
+
 /* A write and a pruned backup each day. From day 10 up to day `end` the clocks
  * are off by these many days. */
 static void keep_a_week(int64_t store_off, int64_t host_off, uint64_t end)
@@ -296,6 +330,8 @@ TEST_MAIN(T(a_past_time_keeps_its_state_whatever_goes_back),
 	  T(a_rolled_back_store_claims_no_time_before_its_backup),
 	  T(a_base_without_a_stamp_is_no_second_history),
 	  T(a_lagging_file_hides_no_write_and_is_no_clock_change),
+	  T(a_slow_commit_is_restored_from_its_own_time_on),
+	  T(a_commit_after_the_clock_went_back_changes_no_earlier_time),
 	  T(one_wrong_clock_removes_nothing_young_and_pruning_goes_on),
 	  T(a_shared_clock_that_was_set_back_removes_nothing_young),
 	  T(a_store_whose_clock_began_behind_keeps_its_history),
