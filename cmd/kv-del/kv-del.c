@@ -176,23 +176,44 @@ static int ask_server(kv *db, const struct request *req, uint64_t *count)
 	return r;
 }
 
-/* Asks the person at the terminal; 0 to go on, KV_ENOTFOUND to leave it. */
-static int ask_person(struct job *job, kv *db)
+static int count_prefix(const struct job *job, uint64_t *count)
 {
-	struct slice prefix = job->req.range.prefix;
-	struct request req = {
-		.op = OP_COUNT, .range.prefix = prefix, .has_range = true};
-	char answer[16] = "";
-	struct buf shown;
-	uint64_t count, others = 0;
-	int r = ask_server(db, &req, &count);
+	struct request req = {.op = OP_COUNT,
+			      .range.prefix = job->req.range.prefix,
+			      .has_range = true};
+	struct kv_options where = job->where;
+	uint64_t others = 0;
+	kv *db;
+	int r;
 
+	where.read_only = !job->fenced;
+	r = kv_open(&db, &where);
+	if (r != 0)
+		return r;
+	if (job->fenced)
+		r = client_fence(db);
+	if (r == 0)
+		r = ask_server(db, &req, count);
 	req.range.prefix = slice_str(DATABASE_PREFIX);
 	if (r == 0 && empties_database_0(job))
 		r = ask_server(db, &req, &others);
+	*count -= others < *count ? others : *count;
+	kv_close(db);
+	return r;
+}
+
+/* Asks the person at the terminal, while the store is free for others; 0 to go
+ * on, KV_ENOTFOUND to leave it. */
+static int ask_person(struct job *job)
+{
+	struct slice prefix = job->req.range.prefix;
+	char answer[16] = "";
+	struct buf shown;
+	uint64_t count;
+	int r = count_prefix(job, &count);
+
 	if (r != 0)
 		return r;
-	count -= others < count ? others : count;
 	if (count == 0)
 		return KV_ENOTFOUND;
 	job->total = count;
@@ -242,12 +263,10 @@ static int preview(struct job *job, kv *db, uint64_t *count)
 
 static int delete_keys(struct job *job, kv *db, uint64_t *count)
 {
-	int r = 0;
+	int r;
 
-	if (job->req.has_range && !job->force && isatty(STDIN_FILENO))
-		r = ask_person(job, db);
-	if (r != 0 || (!job->req.has_range && job->keys.count == 0))
-		return r;
+	if (!job->req.has_range && job->keys.count == 0)
+		return 0;
 	if (job->chunk != 0) {
 		const struct delete_options options = {
 			.prefix = job->req.range.prefix,
@@ -274,14 +293,16 @@ static int delete_keys(struct job *job, kv *db, uint64_t *count)
 static int run(struct job *job, struct out *out)
 {
 	uint64_t count = 0;
-	kv *db;
-	int r;
+	kv *db = NULL;
+	int r = 0;
 
 	job->where.read_only = job->dry_run;
-	r = kv_open(&db, &job->where);
-	if (r != 0)
-		return r;
-	if (job->fenced)
+	if (job->req.has_range && !job->force && !job->dry_run &&
+	    isatty(STDIN_FILENO))
+		r = ask_person(job);
+	if (r == 0)
+		r = kv_open(&db, &job->where);
+	if (r == 0 && job->fenced)
 		r = client_fence(db);
 	if (r == 0)
 		r = job->dry_run ? preview(job, db, &count)
