@@ -107,11 +107,11 @@ bool draft_serves(struct engine *e, const struct search_query *q)
 	    !(e->standalone || store_is_narrowed(store)))
 		return false;
 	list_paths(&wanted, q);
-	if (is_current(d, &wanted))
+	if (!d->is_too_large && is_current(d, &wanted))
 		return true;
 	draft_release(d);
 	if (!store_is_narrowed(store) &&
-	    (!is_cheaper(e) || d->count++ >= DRAFTS_MAX ||
+	    (d->is_too_large || !is_cheaper(e) || d->count++ >= DRAFTS_MAX ||
 	     !count_draft(&e->setup.home)))
 		return false;
 	d->catalog.store = store;

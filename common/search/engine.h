@@ -35,8 +35,9 @@ struct merge_job;
 struct draft {
 	struct catalog catalog;
 	struct path_set paths;
-	uint64_t changes; /* store_live_changes() when it was begun */
-	unsigned count;	  /* of this process */
+	uint64_t changes;  /* store_live_changes() when it was begun */
+	unsigned count;	   /* of this process */
+	bool is_too_large; /* for memory, unlike the real index's files */
 };
 
 struct engine {

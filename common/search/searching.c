@@ -439,6 +439,11 @@ int searching_end(struct secondary_search *s, struct search_result *result)
 		return r;
 	if (r != 0 && incomplete)
 		return SECONDARY_AGAIN;
+	if (s->out_of_memory && uses_draft(s)) {
+		e->draft.is_too_large = true;
+		return store_is_narrowed(e->catalog.store) ? job_result(&s->job)
+							   : SECONDARY_AGAIN;
+	}
 	if (s->out_of_memory && !s->indexer.skips_dead) {
 		e->skips_dead = true;
 		return SECONDARY_AGAIN;

@@ -64,3 +64,13 @@ questions() {
 		assert_line --regexp '^status [0-9]{2}$'
 	done
 }
+
+# bats test_tags=full
+@test "a first filter that does not fit in memory ends" {
+	! sanitized || skip 'a sanitizer needs more memory'
+	seq 700000 | awk '{ printf "o:%d\t{\"id\":%d,\"mail\":\"user%d.%d@example.org\"}\n",
+		$1, $1, $1 * 7919 % 1000003, $1 }' | kv-set -d large --bulk
+	run prlimit --data=$((40 << 20)) --cpu=100 \
+		kv-search -d large --count -w 'mail>a' -w 'id>5'
+	[[ $status = 74 || $status$output = 0699995 ]]
+}
