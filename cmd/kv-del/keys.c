@@ -96,7 +96,7 @@ int keys_preview(struct printer *p, const struct request *req)
 
 	p->keys_only = true;
 	p->scan_flags |= SCAN_DAMAGED;
-	if (client_is_embedded(p->db))
+	if (client_blocks_writers(p->db))
 		out_hold(&p->out);
 	if (req->has_range)
 		return print_range(p, &range);

@@ -7,7 +7,6 @@
 #include "cli/options.h"
 #include "cli/program.h"
 #include "client/client.h"
-#include "client/transport.h"
 
 #define USAGE                                                              \
 	"usage: kv-ls [options] [PREFIX]\n"                                \
@@ -20,7 +19,7 @@ struct job {
 	struct kv_options where;
 	struct database database;
 	const char *separators;
-	kv *db, *snapshot; /* see client_bypass() */
+	kv *db;
 	struct level level;
 	struct listing listing;
 };
@@ -78,18 +77,7 @@ static int check_options(struct job *job, const struct options *o)
 
 static int ask(void *source, const struct request *req, struct reply *reply)
 {
-	struct job *job = source;
-
-	if (job->snapshot == NULL) {
-		int r = client_ask(job->db, req, reply);
-
-		if (r != 0 || req->op != OP_SCAN || req->samples ||
-		    !client_page_begins_snapshot(req, reply))
-			return r;
-		job->snapshot = client_bypass(job->db);
-	}
-	return job->snapshot != NULL ? client_ask(job->snapshot, req, reply)
-				     : 0;
+	return client_ask(((struct job *)source)->db, req, reply);
 }
 
 static int list(struct job *job)
@@ -98,13 +86,11 @@ static int list(struct job *job)
 	int r = client_open_lazily(&job->db, &job->where);
 
 	/* A slow reader must not keep the directory locked. */
-	if (r == 0 && client_is_embedded(job->db))
+	if (r == 0 && client_blocks_writers(job->db))
 		out_hold(l->out);
-	else if (r == 0)
-		job->level.delegates = !client_transport(job->db)->on_demand;
+	job->level.delegates = r == 0 && !client_is_embedded(job->db);
 	if (r == 0)
 		r = level_read(&job->level);
-	kv_close(job->snapshot);
 	kv_close(job->db);
 	if (r == KV_EDATA && strstr(err_text(), "'sizes'") != NULL)
 		r = err_set(KV_EPROTO, "the server is too old: upgrade it");

@@ -93,7 +93,7 @@ static int run(struct search_command *job)
 
 	if (r != 0)
 		return r;
-	if (client_is_embedded(db))
+	if (client_blocks_writers(db))
 		out_hold(&p->out);
 	if (s->snippets && p->format == RECORD_LINES && isatty(p->out.fd)) {
 		s->mark = HIT_MARK;

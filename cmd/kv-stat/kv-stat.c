@@ -6,6 +6,7 @@
 #include "cli/options.h"
 #include "cli/program.h"
 #include "cli/screen.h"
+#include "client/open.h"
 
 #include <poll.h>
 
@@ -126,6 +127,7 @@ int main(int argc, char **argv)
 	int r;
 
 	program_begin();
+	open_prefer_servers(); /* it reports on them */
 	job.nodes.where.read_only = true;
 	job.interval_ms = 1000;
 	add_options(&o, &job);

@@ -48,8 +48,9 @@ enum { DONE = 1, STOPPED, TRY_NEXT_NODE };
 #define SCAN_PAUSE_MAX_MS 3600000u
 
 struct barrier {
-	uint64_t sent_ms; /* monotonic; 0: there is none */
+	uint64_t sent_ms; /* monotonic */
 	uint64_t version; /* 0: the server is alone */
+	bool is_passed;	  /* the next file needs another */
 };
 
 struct capture {
@@ -57,6 +58,7 @@ struct capture {
 	struct recorder recorder;
 	kv *db;
 	struct barrier barrier;
+	uint64_t base_ms; /* barrier_time() when the base began */
 	uint64_t floor;
 	bool streams; /* this connection reads a change stream */
 	bool follows; /* cleared for the last increment after a stop */
@@ -99,7 +101,7 @@ static int ask_barrier(struct capture *c)
 
 	if (r != 0)
 		return r;
-	c->barrier = (struct barrier){now, reply.version};
+	c->barrier = (struct barrier){now, reply.version, false};
 	return profile_floor(c->db, &c->floor);
 }
 
@@ -129,15 +131,28 @@ static bool is_replicated(const struct capture *c)
 	return c->barrier.version != 0 && !c->streams;
 }
 
-/* Such a base is known to be current only at the time of its last commit. That
- * does not hold for a store that was rolled back. */
-static bool is_lagging_base(const struct capture *c)
+/* When the barrier was sent, by the store's clock. A server that is alone has
+ * sent all that it had acknowledged at the header's time. */
+static uint64_t barrier_time(const struct capture *c,
+			     const struct feed_header *h)
+{
+	uint64_t age = clock_monotonic_ms() - c->barrier.sent_ms;
+
+	return h->now_ms -
+	       (c->barrier.version != 0 ? MIN(h->now_ms - 1, age) : 0);
+}
+
+/* A node's base is known to be current at the barrier, or if it lags, at its
+ * last commit. The latter does not hold for a store that was rolled back. */
+static uint64_t base_time(const struct capture *c)
 {
 	const struct recorder *r = &c->recorder;
-	uint64_t version = r->volume.summary.to.version;
+	const struct feed_position *to = &r->volume.summary.to;
 
-	return r->in_base && is_replicated(c) && version < c->barrier.version &&
-	       version >= r->last.to.version;
+	return to->version < c->barrier.version &&
+			       to->version >= r->last.to.version
+		       ? stamp_time(to->stamp) * 1000
+		       : c->base_ms;
 }
 
 static int seal(struct capture *c, uint64_t until_ms)
@@ -152,8 +167,8 @@ static int seal(struct capture *c, uint64_t until_ms)
 		return code;
 	if (r->in_base)
 		progress_say(c->options->progress, "compressing the base");
-	if (is_lagging_base(c))
-		until_ms = stamp_time(r->volume.summary.to.stamp) * 1000;
+	if (r->in_base && is_replicated(c))
+		until_ms = base_time(c);
 	code = recorder_seal(r, until_ms, c->floor);
 	c->archive_failed = code != 0;
 	c->wants_base = c->wants_base && !(news && code == 0);
@@ -241,18 +256,16 @@ static int repair(struct capture *c)
 static int on_current(struct capture *c, const struct feed_header *h)
 {
 	struct barrier *b = &c->barrier;
-	uint64_t now = clock_monotonic_ms(), until_ms = h->now_ms;
+	uint64_t until_ms = b->is_passed ? h->now_ms : barrier_time(c, h);
 	int r = 0;
 
 	if (!file_is_due(c))
 		return 0;
-	if (b->sent_ms == 0)
+	if (b->is_passed)
 		r = ask_barrier(c);
 	if (r != 0 || h->at.version < b->version)
 		return r;
-	if (b->version != 0 && b->sent_ms < now)
-		until_ms -= MIN(until_ms - 1, now - b->sent_ms);
-	b->sent_ms = 0;
+	b->is_passed = true;
 	if (recorder_has_news(&c->recorder) ||
 	    until_ms / 1000 != c->recorder.last.until_ms / 1000)
 		r = seal(c, until_ms);
@@ -282,15 +295,20 @@ static int on_base(struct capture *c)
 }
 
 /* A node that has not received the archive's position answers with a base,
- * which would turn the archive's latest state back. */
+ * which would turn the archive's latest state back. And a base that lags has no
+ * known time if compaction has removed its last commit. */
 static bool is_stale_base(const struct capture *c, const struct feed_header *h)
 {
 	uint64_t archived = c->recorder.last.to.version;
+	bool ends = (h->flags & FEED_BASE_ENDS) != 0;
 
-	return ((h->flags & FEED_BASE_ENDS) ||
+	if (!is_replicated(c) || h->at.version >= c->barrier.version)
+		return false;
+	if (ends && stamp_time(h->at.stamp) == 0)
+		return true;
+	return (ends ||
 		((h->flags & FEED_BASE_BEGINS) && h->at.version != 0)) &&
-	       is_replicated(c) && h->at.version < archived &&
-	       archived <= c->barrier.version;
+	       h->at.version < archived && archived <= c->barrier.version;
 }
 
 static void show_progress(struct capture *c, size_t bytes)
@@ -327,8 +345,13 @@ static int take_step(struct capture *c, const struct recorder_step *step)
 	    rec->continues && !c->wants_base &&
 	    ++c->short_histories < client_feed_sources(c->db))
 		return TRY_NEXT_NODE;
+	/* A snapshot's clock stands still. */
 	if (!c->streams)
-		rec->store_ms = h->now_ms;
+		rec->store_ms = client_is_embedded(c->db)
+					? MAX(h->now_ms, clock_wall_ms())
+					: h->now_ms;
+	if (h->flags & FEED_BASE_BEGINS)
+		c->base_ms = barrier_time(c, h);
 	c->may_detour = is_replicated(c) &&
 			c->detours < client_feed_sources(c->db) + DETOURS_EXTRA;
 	rec->is_strict = c->may_detour;
@@ -377,16 +400,7 @@ static int on_change(void *arg, struct recorder_step *step)
 static int connect_store(struct capture *c)
 {
 	int r = kv_open(&c->db, c->options->where);
-	/* A base begins again with each server, and the next may not last
-	 * either. */
-	kv *snapshot = r == 0 && c->connected && !c->follows
-			       ? client_bypass(c->db)
-			       : NULL;
 
-	if (snapshot != NULL) {
-		kv_close(c->db);
-		c->db = snapshot;
-	}
 	c->connected |= r == 0;
 	if (r == 0)
 		r = ask_barrier(c);

@@ -216,6 +216,9 @@ static int finish_base(struct recorder *r)
 		r->base_ms != 0 ? r->base_ms / 1000 : stamp_time(s->to.stamp);
 
 	s->until_ms = MAX(s->until_ms, r->base_ms);
+	/* It may have been made after the caller's time. */
+	if (time * 1000 <= r->store_ms)
+		s->until_ms = MAX(s->until_ms, time * 1000);
 	s->first =
 		time != 0 ? MIN(time, s->until_ms / 1000) : s->until_ms / 1000;
 	s->first = timeline_base_start(s, &r->last);

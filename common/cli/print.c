@@ -28,7 +28,7 @@ int print_open(struct printer *p, const struct kv_options *where)
 			? client_open_lazily(&p->db, where)
 			: kv_open(&p->db, where);
 
-	if (r == 0 && client_is_embedded(p->db))
+	if (r == 0 && client_blocks_writers(p->db))
 		out_hold(&p->out);
 	if (r == 0 && p->format >= RECORD_CSV)
 		buf_append_str(&p->out.buf,

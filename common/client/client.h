@@ -39,19 +39,20 @@ int client_fence(kv *db);
 struct transport;
 struct transport *client_transport(kv *db);
 
-/* Whether the store is open in this process: then others have to wait for
- * kv_close(), which itself should wait for nobody. */
+/* Whether the store is open in this process. */
 bool client_is_embedded(kv *db);
+
+/* Whether it is, and not as a snapshot. Then writers have to wait for
+ * kv_close(), which itself should wait for nobody. */
+bool client_blocks_writers(kv *db);
+
+/* Whether a lock that a snapshot shows belongs to a process that has died. */
+bool client_holder_is_dead(kv *db, struct slice holder);
 
 /* A snapshot of the directory, to be closed, for a long read that would end
  * with its on-demand server. NULL: go on with `db`, whose last reply is still
  * valid. */
 kv *client_bypass(kv *db);
-
-/* Whether the scan's next page has to come from the same snapshot as this one,
- * and no earlier page did. */
-bool client_page_begins_snapshot(const struct request *req,
-				 const struct reply *page);
 
 /* Call it between the writes of a long job, with no scan open. If other writers
  * wait for the directory, it lets them in. After an error, only close the kv.

@@ -40,24 +40,13 @@ static void keep_up(struct store *s)
 	(void)!store_task_end(s, task);
 }
 
-static int embedded_ask(struct transport *t, const struct request *req,
-			uint64_t deadline_ms, struct reply *reply)
+static int run_request(struct embedded *e, const struct request *req,
+		       struct reply *reply)
 {
-	struct embedded *e = (struct embedded *)t;
-	struct request paged = *req;
 	const char *why;
 	int r;
 
-	(void)deadline_ms; /* nothing here waits for anybody else */
-	if (req->op == OP_SCAN)
-		paged.reply_max = PAGE_BYTES;
-	store_execute(e->store, &paged, reply);
-	if (reply->code == KV_EFULL) {
-		/* There may be garbage. What was refused has changed nothing.
-		 */
-		(void)!store_maintain(e->store);
-		store_execute(e->store, &paged, reply);
-	}
+	store_execute(e->store, req, reply);
 	if (reply->code != 0 || request_traits(req)->reads_only) {
 		/* Only tombstones of expired keys can be waiting. If they are
 		 * rolled back, the floor covers those keys. */
@@ -78,6 +67,24 @@ static int embedded_ask(struct transport *t, const struct request *req,
 			    "the write may or may not have been applied: %s",
 			    why);
 	return r;
+}
+
+static int embedded_ask(struct transport *t, const struct request *req,
+			uint64_t deadline_ms, struct reply *reply)
+{
+	struct embedded *e = (struct embedded *)t;
+	struct request paged = *req;
+	int r;
+
+	(void)deadline_ms; /* nothing here waits for anybody else */
+	if (req->op == OP_SCAN)
+		paged.reply_max = PAGE_BYTES;
+	r = run_request(e, &paged, reply);
+	if (r != KV_EFULL && reply->code != KV_EFULL)
+		return r;
+	/* There may be garbage. What was refused has changed nothing. */
+	store_make_room(e->store);
+	return run_request(e, &paged, reply);
 }
 
 static void embedded_attach(struct transport *t, struct secondary *index,
@@ -132,6 +139,7 @@ int embedded_open(struct transport **out, const char *dir,
 		free(e);
 		return r;
 	}
+	e->transport.is_snapshot = store_is_snapshot(e->store);
 	*out = &e->transport;
 	return 0;
 }

@@ -13,6 +13,7 @@
 #include "client/failover.h"
 #include "client/open.h"
 #include "fs/flags.h"
+#include "fs/holders.h"
 #include "fs/turn.h"
 #include "ops/ops.h"
 
@@ -205,6 +206,19 @@ void client_be_patient(kv *db)
 bool client_is_embedded(kv *db)
 {
 	return transport_is_embedded(db->transport);
+}
+
+bool client_blocks_writers(kv *db)
+{
+	return client_is_embedded(db) && !db->transport->is_snapshot;
+}
+
+/* A server ends such a lease by itself. */
+bool client_holder_is_dead(kv *db, struct slice holder)
+{
+	return client_is_embedded(db) &&
+	       !dir_has_flag(db->dir, DIR_ON_DEMAND) &&
+	       holders_has_died(db->dir, holder);
 }
 
 bool client_server_is_delayed(const kv *db)

@@ -8,6 +8,8 @@
  * over. One in which kv-cluster runs a cluster belongs to its nodes, and any of
  * them is the way in. Nodes are reached through their directories: another
  * cluster may have their ports.
+ *
+ * A program that only reads takes a snapshot beside an on-demand server too.
  */
 #include "client/open.h"
 
@@ -32,6 +34,7 @@
 #include <unistd.h>
 
 static const char default_address[] = "127.0.0.1:65432";
+static bool prefers_servers;
 
 #ifdef __SANITIZE_THREAD__
 #define DEFAULT_TIMEOUT_MS 60000 /* TSan slows large requests about 15-fold */
@@ -141,11 +144,39 @@ static int open_files(struct transport **out, const char *dir,
 	return embedded_open(out, dir, &eo);
 }
 
+void open_prefer_servers(void)
+{
+	prefers_servers = true;
+}
+
+/* An on-demand server must change no result and no wait. So a program that only
+ * reads asks it only if the files cannot be read. */
+static bool bypass_server(struct transport **out, const char *dir,
+			  const struct kv_options *o)
+{
+	return o->read_only && !o->server_only && !prefers_servers &&
+	       autostart_is_enabled() && open_snapshot(out, dir) == 0;
+}
+
 static int open_dir(struct transport **out, const char *dir,
 		    const struct kv_options *o, struct turn *turn)
 {
-	int r = open_server(out, dir, o, turn->deadline_ms);
+	bool has_server = dir_has_flag(dir, DIR_ON_DEMAND);
+	struct transport *snapshot;
+	int r;
 
+	/* Its socket would work there. */
+	if (has_server && !o->read_only && access(dir, W_OK) != 0 &&
+	    errno == EROFS)
+		return err_sys(EROFS, "cannot write to '%s'", dir);
+	if (has_server && bypass_server(out, dir, o))
+		return 0;
+	r = open_server(out, dir, o, turn->deadline_ms);
+	if (r == 0 && !has_server && (*out)->on_demand &&
+	    bypass_server(&snapshot, dir, o)) {
+		(*out)->ops->close(*out); /* it has just started */
+		*out = snapshot;
+	}
 	if (r != 0 && r != KV_ENOMEM && !o->server_only)
 		r = turn_has_come(turn) ? open_files(out, dir, o) : KV_ELOCKED;
 	return r == KV_EUNREACHABLE

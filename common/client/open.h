@@ -12,6 +12,9 @@
  */
 int open_transport(struct transport **out, const struct kv_options *o);
 
+/* From now on this process also reads through an on-demand server. */
+void open_prefer_servers(void);
+
 /* See client_open_lazily(). */
 int open_transport_lazily(struct transport **out, const struct kv_options *o);
 

@@ -144,8 +144,9 @@ static int each_item(const struct reply *reply, const struct scan *s,
 	return r;
 }
 
-bool client_page_begins_snapshot(const struct request *req,
-				 const struct reply *page)
+/* Whether the scan's next page has to come from the same snapshot as this one,
+ * and no earlier page did. */
+static bool begins_snapshot(const struct request *req, const struct reply *page)
 {
 	const struct request next = {.op = OP_SCAN, .cursor = page->cursor};
 
@@ -183,7 +184,7 @@ static int scan(kv *db, const struct range *range, const struct scan *s,
 		r = s->strings_only ? client_ask(db, &req, &reply)
 				    : client_ask_any_type(db, &req, &reply);
 		if (r == 0 && snapshot == NULL && cursor.len == 0 &&
-		    client_page_begins_snapshot(&req, &reply) &&
+		    begins_snapshot(&req, &reply) &&
 		    (snapshot = client_bypass(db)) != NULL) {
 			db = snapshot;
 			continue;

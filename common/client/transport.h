@@ -55,6 +55,7 @@ struct transport {
 	bool on_demand; /* it has met such a server; see failover.h */
 	bool was_reset; /* the last request's connection, by the server */
 	bool search_was_stale; /* the last one */
+	bool is_snapshot;      /* of a directory, beside its writers */
 	bool attached;	       /* the store has an index */
 };
 

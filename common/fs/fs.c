@@ -857,10 +857,11 @@ static int lock_to_read(struct posix_fs *p, enum fs_company company)
 	struct fs_locks *l = &p->locks;
 
 	l->file = open_file(l->dir, "lock", O_RDONLY);
-	l->beside = company == FS_BESIDE && allows_company(l) &&
-		    take_lock(p, LOCK_SH) == 0 && sharing_begin_reader(l);
+	l->beside = company == FS_BESIDE && allows_company(l);
 	if (l->beside)
-		return 0;
+		return take_lock(p, LOCK_SH) == 0 && sharing_begin_reader(l)
+			       ? 0
+			       : -EWOULDBLOCK;
 	if (is_busy(l->dir, LOCK_SH))
 		return -EWOULDBLOCK;
 	if (l->file < 0)

@@ -123,6 +123,20 @@ bool holders_is_dead(const struct holders *h, off_t flag)
 	return flag != 0 && dir_flags_find(h->dir, flag, 1) == 0;
 }
 
+bool holders_has_died(const char *dir, struct slice holder)
+{
+	int fd = dir_flags_open(dir);
+	struct holders h;
+	bool is_dead;
+
+	if (fd < 0)
+		return false;
+	identify(&h, fd);
+	is_dead = holders_is_dead(&h, holders_flag(&h, holder));
+	close(fd);
+	return is_dead;
+}
+
 /* An outdated note must not stay. Truncating it needs no disk space. */
 void holders_note_renewal(struct holders *h)
 {

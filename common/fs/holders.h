@@ -19,6 +19,9 @@
  * keeps it up, or -1 if the directory has no reliable flags. */
 int holders_announce(const char *dir, struct buf *holder);
 
+/* Whether the holder had such a flag there, and it is down. */
+bool holders_has_died(const char *dir, struct slice holder);
+
 /* A server's view. */
 struct holders {
 	int dir; /* for the flags; -1: they are not reliable */

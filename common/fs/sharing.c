@@ -67,6 +67,11 @@ bool fs_has_readers(struct fs *fs)
 	return fs_flags(fs) >= 0 && dir_flag_is_up(fs_flags(fs), DIR_READER);
 }
 
+bool fs_has_writer(struct fs *fs)
+{
+	return fs_is_beside(fs) && sharing_has_writer(locks_of(fs));
+}
+
 /* If that fails, readers must not go by the old position. They wait instead. */
 void fs_publish(struct fs *fs, uint64_t position)
 {

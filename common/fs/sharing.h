@@ -33,7 +33,9 @@ int fs_flags(struct fs *fs);
 bool fs_has_readers(struct fs *fs);
 void fs_publish(struct fs *fs, uint64_t position);
 
-/* For a reader. 0: there is no writer, or it has written nothing yet. */
+/* For a reader. */
+bool fs_has_writer(struct fs *fs);
+/* 0: there is no writer, or it has written nothing yet. */
 uint64_t fs_published(struct fs *fs);
 
 #endif

@@ -555,7 +555,13 @@ int salvage_scan(struct salvage *v)
 				       from->dir, seg->format);
 		settle(from, seg);
 	}
-	r = store_find_missing(from, say_missing, v); /* sets least_end */
+	r = store_drop_obsolete(from);
+	if (r == KV_EFORMAT)
+		salvage_say(v,
+			    "the files are from two copies that have diverged: "
+			    "deleted keys may return");
+	if (r == 0 || r == KV_EFORMAT) /* This sets least_end. */
+		r = store_find_missing(from, say_missing, v);
 	if (r != 0)
 		return r;
 	scan_copies(v);

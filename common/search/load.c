@@ -190,30 +190,25 @@ static bool is_usable(const struct load_job *j, const struct part *p)
 		slice_eq(p->attached_with, buf_slice(&e->attached_with)));
 }
 
-/* Whether it covers records that were written after the view. */
-static bool is_ahead(const struct log_view *view, const struct part *p)
+/* See store/open/reader.h. A deleted file's name may have been used again. */
+static bool may_be_newer(const struct secondary_home *home, uint64_t id,
+			 const char *path)
 {
-	for (const struct extent *x = p->extents; x < p->extents + p->nextents;
-	     x++) {
-		bool is_newer = true;
+	struct fs_identity now;
 
-		for (unsigned slot = 0; slot < view->n; slot++) {
-			const struct view_segment *vs = &view->segments[slot];
+	for (size_t i = 0; i < home->nfiles; i++) {
+		const struct search_file *then = &home->files[i];
 
-			if (vs->seg == NULL || vs->number < x->number)
-				continue;
-			if (vs->number == x->number && x->to > vs->durable)
-				return true;
-			is_newer = false;
-		}
-		if (is_newer)
-			return true;
+		if (then->id == id)
+			return fs_identify(home->fs, path, &now) != 0 ||
+			       now.inode != then->identity.inode ||
+			       now.made_ns != then->identity.made_ns;
 	}
-	return false;
+	return home->is_snapshot;
 }
 
-/* Adds the part to the list, or deletes it. One that cannot be opened now
- * stays. */
+/* Adds the part to the list, or deletes it. One that cannot be opened now, or
+ * is newer than a snapshot, stays. */
 static void open_part(struct load_job *j, uint64_t id, const char *path)
 {
 	struct part *p = NULL;
@@ -223,6 +218,10 @@ static void open_part(struct load_job *j, uint64_t id, const char *path)
 
 	if (fs_open(j->home.fs, path, FS_READ, &file) != 0)
 		return;
+	if (may_be_newer(&j->home, id, path)) {
+		file_close(file);
+		return;
+	}
 	r = part_of_file(&p, file, id);
 	if (r == 0 && is_usable(j, p)) {
 		p->next = j->parts;
@@ -231,8 +230,6 @@ static void open_part(struct load_job *j, uint64_t id, const char *path)
 			bound += bind_extent(j, &p->extents[i]);
 		if (bound == 0)
 			j->parts = p->next;
-		if (j->home.is_snapshot && is_ahead(j->view, p))
-			r = KV_EUNAVAILABLE;
 	}
 	if (bound != 0) {
 		file_unpin(file, path);

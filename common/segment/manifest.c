@@ -83,8 +83,11 @@ bool manifest_decode(const char *at, uint64_t seed, struct manifest *m,
 
 	*m = (struct manifest){.number = get_le64(at + 8),
 			       .settled = get_le64(at + 16)};
-	return get_le64(at) ==
-		       XXH3_64bits_withSeed(at + 8, MANIFEST_SIZE - 8, seed) &&
-	       get_numbers(&in, get_le32(at + 24), replaced) &&
-	       get_numbers(&in, get_le32(at + 28), others);
+	if (get_le64(at) !=
+		    XXH3_64bits_withSeed(at + 8, MANIFEST_SIZE - 8, seed) ||
+	    !get_numbers(&in, get_le32(at + 24), replaced) ||
+	    !get_numbers(&in, get_le32(at + 28), others))
+		return false;
+	m->may_omit = in.len < VARINT_MAX;
+	return true;
 }

@@ -13,8 +13,8 @@
  *    before it names it, or kv.format knows of a higher number.
  *
  * What the newest manifest does not list had been removed by then: it came back
- * with files of an older copy, and with it what was deleted since. Such a store
- * is not opened either.
+ * with files of an older copy, and with it what was deleted since. It is
+ * obsolete, and opening leaves it out.
  */
 #ifndef STORE_MANIFEST_H
 #define STORE_MANIFEST_H
@@ -33,6 +33,7 @@ struct manifest {
 	 * many (over about 1,500), the oldest are left out. */
 	uint64_t *others, *replaced;
 	size_t nothers, nreplaced;
+	bool may_omit; /* after decoding: the lists have filled its space */
 };
 
 /* Fills MANIFEST_SIZE bytes. */

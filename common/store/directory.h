@@ -83,9 +83,18 @@ void store_infer_readers(struct store *s, bool is_new);
 /* The marker of history.backed_up. */
 #define BACKUP_PREFIX "backup."
 
-/* marker.c: a marker is an empty file with such a name. Moving one creates it
+/* Markers of the times at which many keys expire; see compact/survey.c. */
+#define SURVEY_PREFIX "survey."
+
+/* Whether the name is that of a reader's marker, which then takes effect. */
+bool store_note_marker(struct store *s, const char *name);
+/* Looks for the markers that snapshots have left since the store was opened. */
+bool store_finds_new_readers(struct store *s);
+
+/* marker.c: a marker is an empty file with such a name. Moving one adds it
  * durably, and then removes those with the prefix and a lower number. False: it
  * could not be created. */
+bool directory_add_marker(struct store *s, const char *prefix, uint64_t n);
 bool directory_move_marker(struct store *s, const char *prefix, uint64_t n);
 MUST_CHECK int directory_remove_markers(struct store *s, const char *prefix,
 					uint64_t below);

@@ -56,6 +56,7 @@ bool expiry_read(const struct store *s, const struct index_cursor *cur,
 		return false;
 	memcpy(words, key->data, EXPIRY_KEY_BYTES);
 	e->ms = be64toh(words[0]);
+	e->of_system = (value & OF_SYSTEM) != 0;
 	e->at = be64toh(words[1]) | (value & REST_MASK);
 	e->seg = location_slot(e->at) < s->segs.nslots ? store_segment(s, e->at)
 						       : NULL;

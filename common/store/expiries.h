@@ -17,6 +17,7 @@ struct expiry_entry {
 	uint64_t ms;
 	location at;
 	struct segment *seg; /* NULL: it is gone, and `at` means nothing */
+	bool of_system;	     /* key */
 };
 
 /* `key` only says which kind it is. 0 or KV_ENOMEM. */

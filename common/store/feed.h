@@ -48,9 +48,9 @@ enum feed_flags {
  * segment; a long record spans several chunks. */
 struct feed_header {
 	uint64_t flags;
-	uint64_t id;   /* of the store, or its cluster */
-	uint64_t seed; /* of the segment */
-	uint64_t now_ms;
+	uint64_t id;	 /* of the store, or its cluster */
+	uint64_t seed;	 /* of the segment */
+	uint64_t now_ms; /* of a snapshot: when it was taken */
 	struct feed_position at;
 };
 

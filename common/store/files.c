@@ -103,24 +103,136 @@ static bool contains(const struct buf *numbers, uint64_t number)
 	return false;
 }
 
-static int check_listed(struct store *s, const struct segment *newest,
-			store_missing_fn *fn, void *arg)
+static const struct segment *find_newest(const struct store *s)
 {
-	struct buf others = {0}, replaced = {0};
-	struct manifest m = {0};
-	int r = read_manifest(newest, &m, &others, NULL);
+	const struct segment *newest = NULL;
 
-	if (r == 0)
-		r = collect_replaced(s, m.settled, &replaced);
-	for (size_t at = 0; at < others.len && r == 0; at += 8) {
-		uint64_t number = get_le64(others.data + at);
+	SEGMENTS_FOREACH (seg, &s->segs)
+		if (seg->manifest > (newest != NULL ? newest->manifest : 0))
+			newest = seg;
+	return newest;
+}
+
+/* What the newest manifest says, and the compactions that it does not know. */
+struct segment_lists {
+	struct manifest newest;
+	struct buf others, replaced;
+};
+
+static int read_lists(const struct store *s, struct segment_lists *l)
+{
+	const struct segment *newest = find_newest(s);
+	int r;
+
+	*l = (struct segment_lists){0};
+	if (newest == NULL)
+		return 0;
+	r = read_manifest(newest, &l->newest, &l->others, NULL);
+	return r == 0 ? collect_replaced(s, l->newest.settled, &l->replaced)
+		      : r;
+}
+
+static void release_lists(struct segment_lists *l)
+{
+	buf_release(&l->others);
+	buf_release(&l->replaced);
+}
+
+static int check_listed(struct store *s, store_missing_fn *fn, void *arg)
+{
+	struct segment_lists l;
+	int r = read_lists(s, &l);
+
+	for (size_t at = 0; at < l.others.len && r == 0; at += 8) {
+		uint64_t number = get_le64(l.others.data + at);
 
 		if (segments_numbered(&s->segs, number) == NULL &&
-		    !contains(&replaced, number))
+		    !contains(&l.replaced, number))
 			r = fn(arg, number);
 	}
-	buf_release(&others);
-	buf_release(&replaced);
+	release_lists(&l);
+	return r;
+}
+
+/* A manifest omits the empty segments, and the last one of the log may have got
+ * its records since. */
+static bool may_have_been_empty(const struct store *s,
+				const struct segment *seg)
+{
+	bool is_last = true;
+
+	if (segment_sealed(seg))
+		return seg->tail == SEGMENT_RECORDS_AT;
+	SEGMENTS_FOREACH (next, &s->segs) {
+		if (next->header.compacted || next->header.size == 0 ||
+		    next->header.number <= seg->header.number)
+			continue;
+		if (next->header.prev_number == seg->header.number &&
+		    next->header.prev_end == SEGMENT_RECORDS_AT)
+			return true;
+		is_last = false;
+	}
+	return is_last;
+}
+
+/* A sealed segment that is being replaced may have been left by a crash, and is
+ * complete. An unsealed one may be a copy from before its last deletions. */
+static bool is_obsolete(const struct store *s, const struct segment_lists *l,
+			const struct segment *seg)
+{
+	bool is_unlisted = seg->manifest != 0 && !l->newest.may_omit &&
+			   seg->manifest <= l->newest.settled &&
+			   !contains(&l->others, seg->header.number);
+
+	return (is_unlisted || (!segment_sealed(seg) &&
+				contains(&l->replaced, seg->header.number))) &&
+	       !may_have_been_empty(s, seg);
+}
+
+/* What a manifest's history has removed is older than that manifest. */
+static int check_one_history(const struct store *s,
+			     const struct segment_lists *l)
+{
+	const struct segment *newest = find_newest(s);
+
+	SEGMENTS_FOREACH (seg, &s->segs)
+		if (is_obsolete(s, l, seg) &&
+		    seg->header.started_ms > newest->header.started_ms)
+			return err_set(KV_EFORMAT,
+				       "'%s' mixes two copies of a store that "
+				       "were both written to; restore one into "
+				       "an empty directory, or merge them with "
+				       "'kv-serve --salvage'",
+				       s->dir);
+	return 0;
+}
+
+int store_drop_obsolete(struct store *s)
+{
+	struct segment_lists l;
+	int r;
+
+	if (s->ident.replicated)
+		return 0;
+	r = read_lists(s, &l);
+	if (r == 0)
+		r = check_one_history(s, &l);
+	for (unsigned slot = 0; slot < s->segs.nslots && r == 0; slot++) {
+		struct segment *seg = s->segs.slots[slot];
+
+		if (seg == NULL || !is_obsolete(s, &l, seg))
+			continue;
+		if (!s->options.read_only)
+			r = segment_unlink(s->fs, s->dir, seg->header.number);
+		if (r != 0)
+			r = err_sys(-r,
+				    "cannot remove an obsolete segment of '%s'",
+				    s->dir);
+		if (s->segs.active == seg)
+			s->segs.active = NULL;
+		segments_drop(&s->segs, seg);
+	}
+	release_lists(&l);
 	return r;
 }
 
@@ -150,15 +262,12 @@ static int expect_marked(struct store *s, store_missing_fn *fn, void *arg)
 
 int store_find_missing(struct store *s, store_missing_fn *fn, void *arg)
 {
-	const struct segment *newest = NULL;
+	const struct segment *newest = find_newest(s);
 	bool all_read = true;
 	int r;
 
-	SEGMENTS_FOREACH (seg, &s->segs) {
-		if (newest == NULL || seg->manifest > newest->manifest)
-			newest = seg;
+	SEGMENTS_FOREACH (seg, &s->segs)
 		all_read = all_read && seg->manifest != 0;
-	}
 	s->segs.manifest = newest != NULL ? newest->manifest : 0;
 	r = expect_marked(s, fn, arg);
 	SEGMENTS_FOREACH (seg, &s->segs)
@@ -166,8 +275,8 @@ int store_find_missing(struct store *s, store_missing_fn *fn, void *arg)
 			r = expect(s, seg->next, seg->next_manifest, fn, arg);
 	if (r == 0 && s->segs.manifest < s->ident.least_manifest && all_read)
 		r = fn(arg, 0);
-	if (r == 0 && newest != NULL && newest->manifest != 0)
-		r = check_listed(s, newest, fn, arg);
+	if (r == 0)
+		r = check_listed(s, fn, arg);
 	if (s->segs.manifest < s->ident.least_manifest)
 		s->segs.manifest = s->ident.least_manifest;
 	/* What was being replaced and is still there stays for good. */

@@ -29,11 +29,12 @@ static void read_owner(struct fs *fs, const char *dir, char *text)
 static bool has_writer(struct fs *fs, const char *dir)
 {
 	struct fs *locked;
-	int r = fs_lock(fs, dir, NULL, FS_ALONE, &locked);
+	int r = fs_lock(fs, dir, NULL, FS_BESIDE, &locked);
+	bool found = r == 0 ? fs_has_writer(locked) : r == -EWOULDBLOCK;
 
 	if (r == 0)
 		fs_unlock(locked);
-	return r == -EWOULDBLOCK;
+	return found;
 }
 
 /* The second line of what the owner says. */

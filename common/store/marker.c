@@ -7,6 +7,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 int directory_remove_markers(struct store *s, const char *prefix,
 			     uint64_t below)
@@ -27,7 +28,7 @@ int directory_remove_markers(struct store *s, const char *prefix,
 	return r;
 }
 
-bool directory_move_marker(struct store *s, const char *prefix, uint64_t n)
+bool directory_add_marker(struct store *s, const char *prefix, uint64_t n)
 {
 	struct file *f = NULL;
 	char *path;
@@ -38,7 +39,13 @@ bool directory_move_marker(struct store *s, const char *prefix, uint64_t n)
 	r = fs_open(s->fs, path, FS_WRITE | FS_CREATE, &f);
 	file_close(f);
 	free(path);
-	if ((r != 0 && r != -EEXIST) || fs_sync_dir(s->fs, s->dir) != 0)
+	return r == 0 || r == -EEXIST;
+}
+
+bool directory_move_marker(struct store *s, const char *prefix, uint64_t n)
+{
+	if (!directory_add_marker(s, prefix, n) ||
+	    fs_sync_dir(s->fs, s->dir) != 0)
 		return false;
 	(void)!directory_remove_markers(s, prefix, n);
 	return true;
@@ -46,11 +53,45 @@ bool directory_move_marker(struct store *s, const char *prefix, uint64_t n)
 
 void store_note_reader(struct store *s)
 {
-	if (!s->history.has_readers && !s->options.on_demand &&
-	    !s->options.read_only)
+	if (!s->history.has_readers &&
+	    (store_is_snapshot(s) ||
+	     (!s->options.on_demand && !s->options.read_only)))
 		(void)directory_move_marker(s, READERS_PREFIX, 0);
 	s->history.has_readers = true;
 	s->work.tidy.is_on = false;
+}
+
+bool store_note_marker(struct store *s, const char *name)
+{
+	uint64_t n;
+
+	if (numbered_name_parse(name, BACKUP_PREFIX, &n))
+		s->history.backed_up = MAX(s->history.backed_up, n);
+	else if (numbered_name_parse(name, READERS_PREFIX, &n))
+		s->history.has_readers = true;
+	else
+		return false;
+	return true;
+}
+
+static void note_marker(void *s, const char *name)
+{
+	(void)store_note_marker(s, name);
+}
+
+bool store_finds_new_readers(struct store *s)
+{
+	uint64_t backed_up = s->history.backed_up;
+	bool had_readers = s->history.has_readers;
+
+	/* After a failure they find a gap, and report it. */
+	if (!fs_is_beside(s->fs) || fs_list(s->fs, s->dir, note_marker, s) != 0)
+		return false;
+	if (s->history.backed_up == backed_up &&
+	    s->history.has_readers == had_readers)
+		return false;
+	s->work.tidy.is_on = false;
+	return true;
 }
 
 bool store_has_readers(const struct store *s)

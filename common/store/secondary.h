@@ -75,6 +75,11 @@ struct segment *const *store_segments(const struct store *s, unsigned *n);
 
 uint64_t store_id(const struct store *s);
 
+struct search_file {
+	uint64_t id; /* the number in its name */
+	struct fs_identity identity;
+};
+
 /* Where the index may keep files. Any thread may use a copy of this while the
  * index is attached. */
 struct secondary_home {
@@ -83,7 +88,9 @@ struct secondary_home {
 	uint64_t store_id;
 	uint64_t reserve; /* disk space that it must leave to the store */
 	bool writable;	  /* false: it must not even try */
-	bool is_snapshot; /* other processes may have indexed more of the log */
+	bool is_snapshot; /* then it may use only these files: */
+	const struct search_file *files;
+	size_t nfiles;
 };
 
 struct secondary_home store_secondary_home(const struct store *s);

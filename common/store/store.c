@@ -4,8 +4,15 @@
 #include "base/clock.h"
 #include "store/store_internal.h"
 
+bool store_is_snapshot(const struct store *s)
+{
+	return s->options.read_only && fs_is_beside(s->fs);
+}
+
 uint64_t store_now(const struct store *s)
 {
+	if (s->snapshot_ms != 0)
+		return s->snapshot_ms;
 	return s->options.now_ms != NULL ? s->options.now_ms(s->options.now_arg)
 					 : clock_wall_ms();
 }

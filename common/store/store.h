@@ -119,6 +119,9 @@ MUST_CHECK int store_lock(struct fs **out, const char *dir,
 MUST_CHECK int store_open(struct store **out, const char *dir,
 			  const struct store_options *options);
 
+/* Whether another process may be writing; see open/reader.h. */
+bool store_is_snapshot(const struct store *s);
+
 /* What options.secondary does, for a store that is open and has none. */
 void store_attach(struct store *s, struct secondary *index);
 /* Whether a search would have to read so much first that it should be put off
@@ -262,6 +265,9 @@ bool store_reclaim_beside_task(struct store *s);
 
 /* All background work that there is, in place. */
 MUST_CHECK int store_maintain(struct store *s);
+/* The same after KV_EFULL: it looks for garbage even if little is expected. The
+ * next write tells whether that has helped. */
+int store_make_room(struct store *s);
 
 /* Removes what has expired, at most max keys; returns how many. Call it now
  * and then: a tick of 100 ms is fine. */
@@ -340,8 +346,8 @@ MUST_CHECK int store_destroy(struct fs *fs, const char *dir);
 MUST_CHECK int store_find_server(const char *dir, char **address);
 
 /* Verification: reads every byte and reports. Also of a store that somebody has
- * open for writing; then `live` is not known, and what was written last may not
- * be looked at. */
+ * open for writing; then what was written last may not be looked at. `in_use`:
+ * the writer admits no snapshot, so `live` is not known. */
 struct store_check_report {
 	bool in_use;
 	uint64_t segments, records, items, live, bytes;

@@ -78,6 +78,7 @@ enum task_kind {
 	TASK_SECONDARY,
 	TASK_COPY,
 	TASK_TRAIN,
+	TASK_FRONT,
 	TASK_COMPACT,
 };
 
@@ -113,7 +114,10 @@ struct background {
 	/* How much is written; see is_busy() in task.c. */
 	uint64_t pace_ms, pace_bytes;
 	bool busy;
-	unsigned reclaims; /* steps since compaction had a turn */
+	unsigned reclaims;  /* steps since compaction had a turn */
+	bool indexes_front; /* see write/front.h */
+	uint64_t front_ms;  /* monotonic: no TASK_FRONT before */
+	uint64_t survey_ms; /* of the earliest marker; see compact/survey.c */
 	struct compaction *compaction;
 	struct copy_state copies[COPY_KINDS];
 	struct training_state training;
@@ -164,6 +168,11 @@ struct store {
 	bool owns_lock;	  /* fs is from store_lock(), and not the caller's */
 	bool either_kind; /* opened to be looked at, whichever kind it is */
 
+	/* Of a snapshot: when it was taken, which stays its clock's reading;
+	 * and the search files that are older, as struct search_file. */
+	uint64_t snapshot_ms;
+	struct buf search_files;
+
 	struct store_log *log; /* NULL: not replicated */
 	struct snapshots *snapshots;
 	struct demand *demand;	     /* the index has only what was asked for */
@@ -174,12 +183,6 @@ struct store {
 	struct arena memory; /* of the last request and its reply */
 };
 
-/* Whether another process may be writing; see open/reader.h. */
-static inline bool store_is_snapshot(const struct store *s)
-{
-	return s->options.read_only && fs_is_beside(s->fs);
-}
-
 /* An offset in a segment, as one number for fs_publish(). */
 static inline uint64_t log_position(uint64_t number, uint64_t offset)
 {
@@ -187,7 +190,7 @@ static inline uint64_t log_position(uint64_t number, uint64_t offset)
 				    : FS_POSITION_MAX;
 }
 
-/* Wall clock. */
+/* Wall clock; in a snapshot it stands still. */
 uint64_t store_now(const struct store *s);
 
 /* The same, but not before the expiry floor. */

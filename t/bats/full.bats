@@ -110,6 +110,29 @@ check_values() {
 	run -0 kv-serve --check -d disk/s
 }
 
+@test "a disk that is full of expired keys takes the next write" {
+	! sanitized || skip 'libfaketime cannot be loaded before a sanitizer'
+	command -v faketime >/dev/null || skip 'faketime is not installed'
+	small_disk 8m disk
+	head -c 20000 /dev/urandom >value
+	fill a -d disk/s --ttl 1h
+	[ $set -gt 150 ]
+	rm -f disk/s/survey.* # as after 0.6.0
+	faketime -f +2h kv-set -d disk/s first - <value
+	fill b -d disk/s
+	[ $set -gt 150 ]
+	kv-get -d disk/s first | cmp - value
+}
+
+@test "so does one whose newest segment is an expired import" {
+	small_disk 60m disk
+	for round in 1 2 3; do
+		awk -v r=$round 'BEGIN { for (i = 0; i < 15000; i++) printf "%d:%d\t%02000d\n", r, i, 0 }' |
+			kv-set -d disk/s --bulk --ttl 0.001
+	done
+	assert_equal "$(kv-get -d disk/s --count)" 0
+}
+
 @test "a prefix of many keys is deleted on a full disk, and its space returns" {
 	small_disk 32m disk
 	store=disk/s start_server --search none

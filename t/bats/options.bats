@@ -191,12 +191,10 @@ without_o_tmpfile() {
 @test "pipes are buffered in a directory without O_TMPFILE" {
 	strace -o /dev/null true || skip "strace may not trace here"
 	mkdir spool
-	numbers 20000 | kv-set -d s --bulk
-	without_o_tmpfile kv-get -d s --dump | cat >dump
+	without_o_tmpfile kv-set -d new -b --format csv --key id --numbers \
+		< <(echo id; seq -f 'k%0200.0f' 25000)
 	grep -q 'O_TMPFILE.*INJECTED' trace
-	without_o_tmpfile kv-set -d new --bulk < <(cat dump)
-	grep -q 'O_TMPFILE.*INJECTED' trace
-	[ "$(kv-get -d new --count)" = 20000 ]
+	[ "$(kv-get -d new --count)" = 25000 ]
 	[ -z "$(ls -A spool)" ]
 }
 

@@ -226,3 +226,38 @@ failing_disk() {
 	kv-get k20 | cmp - value
 	[ "$(kv-get --count)" -eq 23 ]
 }
+
+# churn DIR N - overwrites a large value, so that segments come and go.
+churn() {
+	head -c 900000 /dev/urandom >bytes
+	for _ in $(seq "$2"); do
+		kv-set -d "$1" report - <bytes
+	done
+}
+
+@test "a copy over an older one shows no deleted key, nor does its salvage" {
+	kv-set -d original user admin
+	churn original 2
+	cp -a original copy
+	kv-del -d original user
+	churn original 30
+	cp -a original/. copy
+	run -1 kv-get -d copy user
+	kv-serve -d copy --salvage --to salvaged
+	run -1 kv-get -d salvaged user
+	kv-get -d salvaged report | cmp - bytes
+}
+
+@test "two copies that were both written to are refused, and lose nothing" {
+	churn mixed 2
+	cp -a mixed other
+	churn other 30
+	churn mixed 2
+	kv-set -d mixed precious 1
+	cp -an other/. mixed || true # newer versions of cp fail if they skip a file
+	run -65 kv-set -d mixed k v
+	assert_output --partial 'mixes two copies'
+	run kv-serve -d mixed --salvage --to salvaged
+	assert_output --partial diverged
+	assert_equal "$(kv-get -d salvaged precious)" 1
+}

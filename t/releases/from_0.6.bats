@@ -14,6 +14,7 @@ setup_file() {
 setup() {
 	load ../bats/helper
 	load ../bats/cluster
+	load ../bats/pause
 	load older
 	load rolling
 	cd "$BATS_TEST_TMPDIR" || exit
@@ -32,4 +33,15 @@ setup() {
 
 @test "programs of both releases share a directory" {
 	share_directory
+}
+
+@test "the next backup corrects the time that one by 0.6.0 claims" {
+	export KV_DIR=s
+	"$OLDER/build/kv-set" colour blue
+	pause_at archive/000000000001.base.tmp "$OLDER/build/kv-backup" archive
+	write_during_pause
+	# shellcheck disable=SC2154 # write_during_pause sets it
+	kv-backup --dump --at "@$written" archive | grep '"value":"blue"'
+	kv-backup archive
+	kv-backup --dump --at "@$written" archive | grep '"value":"green"'
 }

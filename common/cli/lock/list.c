@@ -58,9 +58,9 @@ static void print_lock(struct buf *out, const struct item *item)
 	buf_printf(out, "\t%s\n", text);
 }
 
-/* Prints the locks after `last`, which becomes the last name printed. Returns
+/* Prints the locks after `last`, which becomes the last name seen. Returns
  * how many there were. */
-static size_t print_page(const struct reply *reply, struct buf *last,
+static size_t print_page(kv *db, const struct reply *reply, struct buf *last,
 			 struct buf *out, int *damage)
 {
 	size_t n = 0;
@@ -72,7 +72,8 @@ static size_t print_page(const struct reply *reply, struct buf *last,
 			continue;
 		if (item->damaged)
 			*damage = client_damaged(item);
-		else
+		else if (!client_holder_is_dead(db,
+						lock_read(item->value).holder))
 			print_lock(out, item);
 		buf_clear(last);
 		buf_append_slice(last, item->key);
@@ -103,6 +104,7 @@ int lock_list(kv *db, struct slice prefix, struct buf *out)
 		.range = {.prefix = prefix, .limit = PAGE},
 	};
 	struct reply reply;
+	size_t before = out->len;
 	struct buf last;
 	int damage = 0, r = client_ask(db, &req, &reply);
 
@@ -110,16 +112,16 @@ int lock_list(kv *db, struct slice prefix, struct buf *out)
 		req.range.limit = 0;
 		r = client_ask(db, &req, &reply);
 	}
-	if (r == 0 && reply.nitems == 0)
-		return KV_ENOTFOUND;
 	buf_init(&last);
-	while (r == 0 && print_page(&reply, &last, out, &damage) != 0 &&
+	while (r == 0 && print_page(db, &reply, &last, out, &damage) != 0 &&
 	       reply.nitems == req.range.limit) {
 		req.range.from = buf_slice(&last);
 		r = buf_failed(&last) ? txn_no_memory()
 				      : client_ask(db, &req, &reply);
 	}
 	buf_release(&last);
+	if (r == 0 && damage == 0 && out->len == before && !buf_failed(out))
+		return KV_ENOTFOUND;
 	return r != 0 ? r : damage;
 }
 
@@ -260,9 +262,34 @@ struct job_listing {
 	int result; /* becomes 0 with the first line, or the damage */
 };
 
-static void print_job(struct job_listing *l, const struct item *item,
+#define FACTS_MAX 64u
+
+/* Describes a dead holder's job as it is after the next server has counted the
+ * failure. False: it is a plain lock, which is gone. */
+static bool forget_dead_holder(kv *db, struct item *item, char facts[FACTS_MAX])
+{
+	struct slice rest = item->value, state = next_column(&rest);
+	struct slice attempts = next_column(&rest);
+	int64_t failures = 0;
+
+	(void)int_from_text(next_column(&rest), &failures);
+	(void)next_column(&rest);
+	if (item->damaged || !client_holder_is_dead(db, lock_read(rest).holder))
+		return true;
+	snprintf(facts, FACTS_MAX, "ready\t%.*s\t%" PRId64 "\tdied\t",
+		 (int)attempts.len, attempts.data, failures + 1);
+	item->value = slice_str(facts);
+	return slice_eq(state, slice_str("running"));
+}
+
+static void print_job(struct job_listing *l, struct item job,
 		      const struct item *value)
 {
+	const struct item *item = &job;
+	char facts[FACTS_MAX];
+
+	if (!forget_dead_holder(l->db, &job, facts))
+		return;
 	if (item->damaged || (value != NULL && value->damaged)) {
 		l->result = client_damaged(item);
 	} else if (is_shown(item, l->has_prefix)) {
@@ -297,7 +324,7 @@ static int print_with_values(struct job_listing *l, const struct item *items,
 			const struct item *value = &reply.items[i];
 
 			if (value->found && !value->part && !value->typed)
-				print_job(l, &items[i], value);
+				print_job(l, items[i], value);
 			r = out_step(l->out);
 		}
 		items += req.nkeys;
@@ -311,7 +338,7 @@ static int print_jobs(struct job_listing *l, const struct item *items, size_t n)
 	if (l->flags & LIST_VALUES)
 		return print_with_values(l, items, n);
 	for (size_t i = 0; i < n; i++)
-		print_job(l, &items[i], NULL);
+		print_job(l, items[i], NULL);
 	return out_step(l->out);
 }
 

@@ -385,7 +385,7 @@ int follow_changes(const struct kv_options *where, const struct follow_job *job,
 	if (r == 0 && job->one_key)
 		r = check_readable(
 			db, slice_of(job->what.prefix, job->what.prefix_len));
-	if (r == 0 && client_is_embedded(db))
+	if (r == 0 && client_blocks_writers(db))
 		out_hold(out);
 	if (r == 0 && job->command != NULL)
 		r = open_tell_others(&o);

@@ -39,6 +39,24 @@ static void measure(const struct store *s, struct txn_stats *stats)
 	stats->disk_free_bytes = fs_room(s->fs, s->dir);
 }
 
+/* A store that is only read cannot remove its expired keys. */
+static void omit_expired(const struct store *s, struct txn_stats *stats)
+{
+	uint64_t now = store_expiry_clock(s);
+	struct index_cursor cur;
+	struct expiry_entry e;
+	struct buf key = {0};
+
+	for (index_seek(s->keys.expiries, slice_of(NULL, 0), &cur);
+	     cur.valid && expiry_read(s, &cur, &key, &e) && e.ms <= now;
+	     index_next(&cur)) {
+		stats->keys -= !e.of_system;
+		stats->keys_with_ttl -= !e.of_system;
+		stats->live_bytes -= location_size(e.at);
+	}
+	buf_release(&key);
+}
+
 void store_report(struct store *s, struct txn_stats *stats)
 {
 	const char *full;
@@ -77,6 +95,8 @@ void store_report(struct store *s, struct txn_stats *stats)
 							   : NULL,
 		.full_reason = store_is_full(s, &full) ? full : NULL,
 	};
+	if (s->options.read_only && commit_is_local(s) && !s->ident.registers)
+		omit_expired(s, stats);
 	/* The entries of a deleted range are removed in the background. */
 	if (stats->keys_with_ttl > stats->keys)
 		stats->keys_with_ttl = stats->keys;

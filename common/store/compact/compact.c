@@ -102,7 +102,8 @@ void compact_abandon(struct store *s)
 		c->victims[c->victim]->bad_index = true;
 	merge_end(&c->merge);
 	for (size_t i = 0; i < c->nvictims && c->phase == RELEASE; i++)
-		c->victims[i]->released = true;
+		c->victims[i]->released =
+			!c->victims[i]->revived && c->victims[i]->live == 0;
 	if (c->phase == CLOSE)
 		close_victims(c);
 	if (c->out != NULL && c->phase <= FINISH) {
@@ -191,6 +192,8 @@ static bool compaction_start(struct store *s)
 	size_t n = compact_choose(s, victims, VICTIMS_MAX);
 	struct compaction *c;
 
+	if (n != 0 && store_finds_new_readers(s))
+		n = compact_choose(s, victims, VICTIMS_MAX);
 	/* Nearly always: this is asked after every group, and a struct
 	 * compaction is large. */
 	if (n == 0)

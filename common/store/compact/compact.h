@@ -27,5 +27,7 @@ uint64_t compact_backlog(const struct store *s);
  * is due, until survey_end(). No request may come in between. */
 MUST_CHECK int survey_begin(struct store *s);
 void survey_end(struct store *s);
+/* When a writer closes: arranges surveys for the times when keys expire. */
+void survey_schedule(struct store *s);
 
 #endif

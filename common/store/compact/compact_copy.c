@@ -8,6 +8,7 @@
 #include "store/compact/compaction.h"
 
 #include "segment/prefix_tombstone.h"
+#include "store/demand/demand.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -86,7 +87,7 @@ static void load_victim(struct compaction *c)
 }
 
 /* All of a chunk is of one victim. */
-static int read_chunk(struct compaction *c)
+static int read_chunk(const struct store *s, struct compaction *c)
 {
 	const struct segment *seg = c->victims[c->victim];
 	uint64_t bytes = 0;
@@ -104,6 +105,8 @@ static int read_chunk(struct compaction *c)
 		r = segment_index_next(&c->reader, &ci->entry);
 		if (r != 1)
 			break;
+		if (s->demand != NULL)
+			demand_expire_entry(s, &ci->entry);
 		if (ci->entry.flags & ITEM_TOMBSTONE
 			    ? !tombstone_needed(c, &ci->entry)
 			    : c->dead[c->victim])
@@ -176,8 +179,8 @@ static void compact_find_live(struct store *s, struct compaction *c)
 
 /* ---- writing ---- */
 
-/* The index has all there is to a tombstone: a damaged one is made anew. NULL:
- * it is none, or there is no memory. */
+/* The index has all there is to a tombstone: it is made again if it is damaged,
+ * or stands for an expired item. NULL: it is none, or there is no memory. */
 static char *remake_tombstone(const struct index_entry *e,
 			      struct stored_item *item)
 {
@@ -333,7 +336,7 @@ static int compact_copy(struct store *s, struct compaction *c)
 	c->nchunk = 0;
 	if (c->source != ALL_READ)
 		load_victim(c);
-	r = c->source == VICTIM_INDEX ? read_chunk(c) : 0;
+	r = c->source == VICTIM_INDEX ? read_chunk(s, c) : 0;
 	return r == 0 && s->demand != NULL ? judge_chunk(c) : r;
 }
 

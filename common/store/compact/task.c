@@ -8,11 +8,13 @@
  *	secondary  work for an index of the values; see secondary.h
  *	copy	 a file with copies of system keys; see store/copies.h
  *	train	 a dictionary for compression; see train.c
+ *	front	 an index of the active segment; see write/front.h
  *	compact	 see compact.c
  *
  * A piece that fails is left as it was and tried again after a while; other
  * kinds go on, for they may make what it lacks.
  */
+#include "base/clock.h"
 #include "base/memory_budget.h"
 #include "segment/segment_writer.h"
 #include "store/compact/compact.h"
@@ -23,6 +25,8 @@
 #include "store/live/liveness.h"
 #include "store/secondary.h"
 #include "store/write/collect.h"
+#include "store/write/front.h"
+#include "store/write/tidy.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -59,6 +63,7 @@ struct store_task {
 	int short_of;	 /* TASK_SPARE: -errno of what may pass */
 	bool allocates;	 /* TASK_SPARE: see space_allocates() */
 	bool is_ballast; /* TASK_RESERVE */
+	struct front_job front;
 	uint64_t now_ms;
 	int result;
 	char why[ERR_TEXT_MAX];
@@ -401,6 +406,29 @@ static bool compaction_begin(struct store *s, struct store_task *task)
 	       (s->demand == NULL || s->demand->compacting) && compact_begin(s);
 }
 
+/* Indexing the active segment takes at most this part of the time. */
+#define FRONT_TIME_PART 8u
+
+static bool front_task_begin(struct store *s, struct store_task *task)
+{
+	task->kind = TASK_FRONT;
+	if (s->options.on_demand || !fs_is_beside(s->fs) || !front_is_due(s) ||
+	    clock_monotonic_ms() < s->work.front_ms)
+		return false;
+	s->work.front_ms = clock_monotonic_ms();
+	return front_begin(s, &task->front, s->segs.active,
+			   s->segs.active->durable);
+}
+
+static void front_task_end(struct store *s, struct store_task *task)
+{
+	uint64_t took_ms = clock_monotonic_ms() - s->work.front_ms;
+
+	s->work.front_ms += FRONT_TIME_PART * took_ms +
+			    (task->front.made == NULL ? RETRY_MS : 0);
+	front_end(s, &task->front);
+}
+
 static bool choose(struct store *s, struct store_task *task)
 {
 	/* Sizing visits every segment, so it is not done after each group. */
@@ -439,6 +467,8 @@ static bool choose(struct store *s, struct store_task *task)
 		task->seg->sealing = true;
 		return true;
 	}
+	if (front_task_begin(s, task))
+		return true;
 	task->kind = TASK_COPY;
 	task->job = copy_job_begin(s, task->now_ms);
 	if (task->job != NULL)
@@ -504,6 +534,9 @@ void store_task_run(struct store_task *task)
 	case TASK_TRAIN:
 		training_run(task->job);
 		break;
+	case TASK_FRONT:
+		front_run(task->store, &task->front);
+		break;
 	case TASK_COMPACT:
 		task->result = compact_run(task->store);
 		break;
@@ -556,6 +589,9 @@ int store_task_end(struct store *s, struct store_task *task)
 	case TASK_TRAIN:
 		training_end(s, task->job);
 		break;
+	case TASK_FRONT:
+		front_task_end(s, task);
+		break;
 	case TASK_COMPACT:
 		if (r == 0)
 			compact_end(s);
@@ -604,6 +640,13 @@ static bool collect_in_place(struct store *s)
 	       (collect_step(s) || s->commit.appended != before);
 }
 
+/* The same. Without all keys, a survey finds the expired ones. */
+static bool expire_in_place(struct store *s)
+{
+	return s->options.on_demand && s->demand == NULL &&
+	       commit_is_local(s) && store_expire(s, STORE_STEP) != 0;
+}
+
 static int run_tasks(struct store *s)
 {
 	struct store_task *task;
@@ -613,7 +656,7 @@ static int run_tasks(struct store *s)
 		r = store_sync(s); /* some work waits for what it replaces */
 		if (r != 0 && !space_is_awaited(s))
 			return r;
-		if (r == 0 && collect_in_place(s))
+		if (r == 0 && (expire_in_place(s) || collect_in_place(s)))
 			continue;
 		task = store_task_begin(s);
 		if (task == NULL)
@@ -622,6 +665,18 @@ static int run_tasks(struct store *s)
 		r = store_task_end(s, task);
 	}
 	return r;
+}
+
+int store_make_room(struct store *s)
+{
+	int r;
+
+	s->work.survey_ms = 0;
+	r = store_maintain(s);
+	if (!tidy_end_wasted(s))
+		return r;
+	s->work.survey_ms = 0;
+	return store_maintain(s);
 }
 
 int store_maintain(struct store *s)

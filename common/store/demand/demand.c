@@ -221,9 +221,22 @@ int demand_restart(struct store *s)
 	return r == 0 ? begin_merge(s) : r;
 }
 
+void demand_expire_entry(const struct store *s, struct index_entry *e)
+{
+	struct stored_item tombstone = {.key = e->key,
+					.flags = ITEM_TOMBSTONE | ITEM_EXPIRED};
+
+	if (!demand_has_expired(s, e) || (e->flags & ITEM_TYPED))
+		return;
+	e->flags = tombstone.flags;
+	e->size = (uint32_t)item_size(&tombstone);
+	e->expires_ms = 0;
+}
+
 int demand_account(struct store *s, bool exact)
 {
 	struct demand *d = s->demand;
+	bool has_expired_heads = false;
 	struct segment *seg;
 	struct index_entry e;
 	int r = demand_restart(s);
@@ -232,9 +245,12 @@ int demand_account(struct store *s, bool exact)
 		return r;
 	r = merge_seek(&d->merge, slice_of(NULL, 0));
 	while (r == 0 && exact && (r = merge_next(&d->merge, &seg, &e)) == 1) {
-		uint64_t size = location_size(item_location(
-			seg, e.offset, e.flags, e.expires_ms, e.size));
+		uint64_t size;
 
+		demand_expire_entry(s, &e);
+		has_expired_heads |= demand_has_expired(s, &e);
+		size = location_size(item_location(seg, e.offset, e.flags,
+						   e.expires_ms, e.size));
 		if (e.flags & ITEM_TOMBSTONE)
 			segment_add_tombstone(seg, size, e.version);
 		else
@@ -248,6 +264,7 @@ int demand_account(struct store *s, bool exact)
 			one->live = one->tail - SEGMENT_RECORDS_AT;
 	}
 	demand_release(d);
+	d->has_expired_heads = has_expired_heads;
 	return r;
 }
 

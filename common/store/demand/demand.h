@@ -32,6 +32,7 @@ struct demand {
 	uint64_t learned, written, garbage;
 	bool stale;	 /* the next request has to call demand_restart() */
 	bool compacting; /* the accounts are those of demand_account() */
+	bool has_expired_heads; /* it found collections that have expired */
 };
 
 /* Loads what the segments' indexes tell of into an empty key directory. */
@@ -98,13 +99,29 @@ void demand_trim_subkeys(struct store *s, uint64_t keep);
  * has removed, and syncs. */
 MUST_CHECK int demand_collect(struct store *s);
 
+/* The same for those that have expired, after logging their tombstones. */
+MUST_CHECK int demand_expire_heads(struct store *s);
+
+static inline bool demand_has_expired(const struct store *s,
+				      const struct index_entry *e)
+{
+	return (e->flags & (ITEM_TTL | ITEM_TAG)) == ITEM_TTL &&
+	       e->expires_ms <= store_expiry_clock(s);
+}
+
+/* Turns the entry of an expired string into a tombstone of the same version.
+ * Compaction then frees the item without a write to the log, which a full disk
+ * would refuse. */
+void demand_expire_entry(const struct store *s, struct index_entry *e);
+
 /* About how many bytes this process has turned into garbage. */
 uint64_t demand_garbage(const struct store *s);
 
 /*
  * Prepares for compaction: maps all segments and indexes, and sets their
- * accounts. If `exact`, one pass over all indexes counts what is live;
- * otherwise everything counts as live. The key directory is left empty.
+ * accounts. If `exact`, one pass over all indexes counts what is live and has
+ * not expired; otherwise everything counts as live. The key directory is left
+ * empty.
  */
 MUST_CHECK int demand_account(struct store *s, bool exact);
 

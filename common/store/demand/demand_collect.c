@@ -101,3 +101,26 @@ int demand_collect(struct store *s)
 	buf_release(&list);
 	return r;
 }
+
+int demand_expire_heads(struct store *s)
+{
+	struct merge *m = &s->demand->merge;
+	struct segment *seg;
+	struct index_entry e;
+	int r = demand_restart(s);
+
+	if (r == 0)
+		r = merge_seek(m, slice_of(NULL, 0));
+	s->demand->stale = true;
+	while (r == 0 && (r = merge_next(m, &seg, &e)) == 1) {
+		const struct change c = {.key = e.key, .kind = CHANGE_EXPIRE};
+
+		r = (e.flags & ITEM_TYPED) && demand_has_expired(s, &e)
+			    ? store_append(s, &c, 1)
+			    : 0;
+		if (r == 0 && store_waiting(s) >= s->options.segment_min / 4)
+			r = store_sync(s);
+	}
+	collect_request_sweep(s);
+	return r == 0 ? demand_collect(s) : r;
+}

@@ -83,6 +83,8 @@ struct secondary_home store_secondary_home(const struct store *s)
 		.store_id = s->ident.id,
 		.reserve = 2 * s->options.segment_max,
 		.is_snapshot = store_is_snapshot(s),
+		.files = (const void *)s->search_files.data,
+		.nfiles = s->search_files.len / sizeof(struct search_file),
 		.writable =
 			!codec_is_old(s->ident.format) && !s->options.unlocked,
 	};

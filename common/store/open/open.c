@@ -17,7 +17,6 @@
  * that never reached the disk.
  */
 #include "store/open/open.h"
-#include "base/memory_budget.h"
 #include "segment/segment_writer.h"
 #include "segment/walk.h"
 #include "store/compact/reclaim.h"
@@ -26,20 +25,19 @@
 #include "store/replica/replica.h"
 #include "store/secondary.h"
 #include "store/write/compression.h"
-#include "store/write/flush.h"
+#include "store/write/front.h"
 
 #include <bsd/stdlib.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #define SEGMENT_MIN_DEFAULT (1u << 20)
 #define SEGMENT_MAX_DEFAULT (64u << 20)
 
-/* Bytes of records that the next owner may have to sort for want of an index.
+/* Bytes of room after the last record that the next owner may have to search.
  */
-#define UNINDEXED_MAX (1u << 20)
-/* And of room behind them, which it may have to search. */
 #define ROOM_MAX (4u << 20)
 
 struct found {
@@ -52,6 +50,7 @@ struct found {
 	struct buf indexes;
 	bool incoming, marker, unfinished;
 	bool was_closed; /* by its last owner: no name is in memory only */
+	bool confirms;	 /* an earlier listing, and changes nothing */
 };
 
 static void found_name(void *arg, const char *name)
@@ -66,6 +65,8 @@ static void found_name(void *arg, const char *name)
 			buf_append(&f->segments, &n, sizeof(n));
 		else
 			buf_append(&f->indexes, name, len + 1);
+	} else if (f->confirms) {
+		return;
 	} else if (len > 4 && strcmp(name + len - 4, ".tmp") == 0) {
 		if (!reader_may_write(name) || !fs_has_readers(f->store->fs))
 			buf_append(&f->leftovers, name, len + 1);
@@ -78,14 +79,15 @@ static void found_name(void *arg, const char *name)
 	} else if (expiry_floor_parse(name, &n)) {
 		if (n > f->store->keys.expiry_floor)
 			f->store->keys.expiry_floor = n;
-	} else if (numbered_name_parse(name, BACKUP_PREFIX, &n)) {
-		f->store->history.backed_up = n;
-	} else if (numbered_name_parse(name, READERS_PREFIX, &n)) {
-		f->store->history.has_readers = true;
+	} else if (numbered_name_parse(name, SURVEY_PREFIX, &n)) {
+		f->store->work.survey_ms = MIN(f->store->work.survey_ms, n);
 	} else if (spare_name_parse(name, &n)) {
 		buf_append(&f->spares, name, len + 1);
 		if (n >= f->store->segs.next_number)
 			f->store->segs.next_number = n + 1;
+	} else if (!store_note_marker(f->store, name) &&
+		   store_is_snapshot(f->store)) {
+		reader_note_search_file(f->store, name);
 	}
 }
 
@@ -355,6 +357,8 @@ static int recover_found(struct store *s, struct found *found)
 				 : FORMAT_DEFAULT;
 	r = open_segments(s, found);
 	if (r == 0)
+		r = store_drop_obsolete(s);
+	if (r == 0)
 		r = store_check_files(s);
 	if (r == 0 && retention_replays(s))
 		r = log_drop_replaced(s);
@@ -398,11 +402,11 @@ static void found_release(struct found *found)
 	buf_release(&found->indexes);
 }
 
-static int look(struct store *s, struct found *found)
+static int look(struct store *s, struct found *found, bool confirms)
 {
 	int r;
 
-	*found = (struct found){.store = s};
+	*found = (struct found){.store = s, .confirms = confirms};
 	r = fs_list(s->fs, s->dir, found_name, found);
 	if (r != 0)
 		return err_sys(-r, "cannot read '%s'", s->dir);
@@ -424,7 +428,7 @@ static int confirm_listing(struct store *s, const struct found *found,
 			   int result)
 {
 	struct found again;
-	int r = look(s, &again);
+	int r = look(s, &again, true);
 
 	if (r == 0 &&
 	    !slice_eq(buf_slice(&again.segments), buf_slice(&found->segments)))
@@ -451,7 +455,7 @@ static int settle_import(struct store *s, struct found *found)
 			return r;
 		found_release(found);
 		s->segs.next_number = 1;
-		return look(s, found);
+		return look(s, found, false);
 	}
 	r = found->incoming && !s->options.read_only
 		    ? import_clear(s->fs, s->dir)
@@ -472,8 +476,10 @@ int store_refuse_unfinished(const char *dir)
 static int try_recover(struct store *s, bool *outdated)
 {
 	struct found found;
-	int r = look(s, &found);
+	int r = look(s, &found, false);
 
+	if (store_is_snapshot(s))
+		reader_note_time(s);
 	if (r == 0 && found.unfinished && !s->options.salvaging)
 		r = store_refuse_unfinished(s->dir);
 	if (r == 0 && (found.marker || found.incoming))
@@ -543,6 +549,7 @@ static void store_free(struct store *s)
 	compression_release(&s->compression);
 	buf_release(&s->collector.suspects);
 	buf_release(&s->derivation.after);
+	buf_release(&s->search_files);
 	log_free(s->log);
 	if (s->owns_lock)
 		fs_unlock(s->fs);
@@ -578,7 +585,7 @@ static struct store *store_new(const char *dir,
 	s->space.free = UINT64_MAX;
 	s->dir = strdup(dir);
 	s->commit.agreed = UINT64_MAX;
-	s->keys.next_expiry_ms = UINT64_MAX;
+	s->keys.next_expiry_ms = s->work.survey_ms = UINT64_MAX;
 	if (s->dir == NULL || !keydir_clear(&s->keys)) {
 		store_free(s);
 		return NULL;
@@ -635,23 +642,26 @@ static int recover(struct store **s, bool *freed)
 	return 0;
 }
 
-/* An upgrade must wait for the readers of format 1. And an error may be due to
- * a writer that came and went, or to the descriptors and maps that a snapshot
- * takes, so the reader tries again with writers locked out. */
+/* An error may be due to a writer that came and went. One that repeats may be
+ * due to the descriptors and maps that a snapshot takes, so the last attempt
+ * locks writers out. An upgrade must wait for the readers of format 1, too. */
 static int recover_snapshot(struct store **s, const char *dir)
 {
-	struct store_options alone = (*s)->options;
+	struct store_options options = (*s)->options;
 	char why[ERR_TEXT_MAX];
 	bool freed;
 	int r = recover(s, &freed);
 
+	if (r != 0 && r != KV_ELOCKED &&
+	    (r = store_open_unread(s, dir, &options)) == 0)
+		r = recover(s, &freed);
 	if (r == KV_ELOCKED || (r == 0 && !codec_is_old((*s)->ident.format)))
 		return r;
 	snprintf(why, sizeof(why), "%s", r != 0 ? err_text() : "");
 	if (r == 0)
 		store_free(*s);
-	alone.company = FS_ALONE;
-	r = store_open_unread(s, dir, &alone);
+	options.company = FS_ALONE;
+	r = store_open_unread(s, dir, &options);
 	if (r == KV_ELOCKED && why[0] != '\0')
 		return err_set(r, "cannot read beside the writer: %s", why);
 	return r == 0 ? recover(s, &freed) : r;
@@ -724,19 +734,15 @@ static int vouch(struct store *s)
 	return 0;
 }
 
-/* The next one to open it is to read little of the segment that was written to
- * last. Without that, it is slower and no more. */
 static void index_active(struct store *s)
 {
-	const struct segment *seg = s->segs.active;
+	struct front_job job;
 
-	if (seg == NULL || retention_replays(s) || seg->failed ||
-	    seg->durable != seg->tail || seg->index != NULL ||
-	    seg->tail - (seg->front != NULL ? segment_index_end(seg->front)
-					    : SEGMENT_RECORDS_AT) <
-		    UNINDEXED_MAX)
+	if (!front_is_due(s) ||
+	    !front_begin(s, &job, s->segs.active, s->segs.active->durable))
 		return;
-	segment_index_close(store_index_front(s, seg));
+	front_run(s, &job);
+	front_end(s, &job);
 }
 
 int store_close(struct store *s)
@@ -744,8 +750,10 @@ int store_close(struct store *s)
 	bool writes = !s->options.read_only;
 	int r = writes ? store_sync(s) : 0;
 
-	if (r == 0 && writes)
+	if (r == 0 && writes) {
 		index_active(s);
+		survey_schedule(s);
+	}
 	if (r == 0)
 		liveness_save(s);
 	if (r == 0 && writes) {

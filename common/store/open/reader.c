@@ -63,12 +63,29 @@ static bool is_growing(const struct segment *seg, uint64_t published)
 	       published < log_position(seg->header.number + 1, 0);
 }
 
+void reader_note_time(struct store *s)
+{
+	s->snapshot_ms = 0;
+	s->snapshot_ms = store_now(s);
+}
+
+void reader_note_search_file(struct store *s, const char *name)
+{
+	struct search_file file;
+
+	if (numbered_name_parse(name, STORE_SEARCH_PREFIX, &file.id) &&
+	    directory_stat(s->fs, s->dir, name, &file.identity) == 0)
+		buf_append(&s->search_files, &file, sizeof(file));
+}
+
 int reader_find_tail(struct store *s, const struct segment *seg, uint64_t from,
 		     struct tail *tail)
 {
-	uint64_t published = fs_published(s->fs);
+	uint64_t published;
 	int r = 0;
 
+	reader_note_time(s);
+	published = fs_published(s->fs);
 	*tail = (struct tail){0};
 	if (!is_growing(seg, published)) {
 		r = tail_find(seg, from, false, tail);

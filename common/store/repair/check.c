@@ -8,6 +8,7 @@
  * index against the segment it was made from.
  */
 #include "segment/walk.h"
+#include "store/demand/demand.h"
 #include "store/open/open.h"
 #include "txn/typed.h"
 
@@ -239,10 +240,12 @@ static bool is_gone(struct store *s, uint64_t number)
 	return gone;
 }
 
-/* What looks damaged may just be written to, or have been removed. */
+/* What looks damaged may just be written to, or have been removed. A snapshot
+ * has the segment open already. */
 static int check_changing(struct store *s, uint64_t number,
 			  struct store_check_report *report, struct buf *all)
 {
+	struct segment *seg = segments_numbered(&s->segs, number);
 	struct store_check_report before = *report;
 	size_t len = all->len;
 	int r = 0;
@@ -250,7 +253,8 @@ static int check_changing(struct store *s, uint64_t number,
 	for (unsigned i = 0; i < TRIES; i++) {
 		*report = before;
 		all->len = len;
-		r = note(all, check_once(s, number, report, all));
+		r = note(all, seg != NULL ? check_segment(s, seg, report, all)
+					  : check_once(s, number, report, all));
 		if ((r == 0 && all->len == len) || r == KV_ENOMEM)
 			return r;
 		if (is_gone(s, number)) {
@@ -311,6 +315,44 @@ static int check_copy(const char *dir, struct fs *fs, enum copy_kind kind)
 	return r;
 }
 
+/* A node's store, or one that does not open, is not read beside a writer. */
+static int open_to_check(struct store **s, const char *dir, struct fs *fs)
+{
+	const struct store_options beside = {
+		.read_only = true, .on_demand = true, .company = FS_BESIDE};
+	int r = KV_ELOCKED;
+
+	if (fs != NULL)
+		return store_open_either(s, dir, fs);
+	for (unsigned i = 0; i < TRIES && r == KV_ELOCKED; i++)
+		r = store_open(s, dir, &beside);
+	if (r != 0)
+		return r == KV_ELOCKED ? r : store_open_either(s, dir, fs);
+	r = demand_all(*s);
+	if (r != 0)
+		(void)store_close(*s);
+	return r;
+}
+
+static int check_open(struct store *s, struct store_check_report *report,
+		      struct buf *all)
+{
+	struct txn_stats stats;
+	int r = 0;
+
+	store_report(s, &stats);
+	report->live = stats.keys;
+	SEGMENTS_FOREACH (seg, &s->segs) {
+		if (r == 0)
+			r = segment_need_map(seg);
+		if (r == 0 && store_is_snapshot(s))
+			r = check_changing(s, seg->header.number, report, all);
+		else if (r == 0)
+			r = note(all, check_segment(s, seg, report, all));
+	}
+	return r;
+}
+
 int store_check_all(const char *dir, struct fs *fs,
 		    struct store_check_report *report, struct buf *all)
 {
@@ -318,13 +360,9 @@ int store_check_all(const char *dir, struct fs *fs,
 	int r;
 
 	*report = (struct store_check_report){0};
-	r = store_open_either(&s, dir, fs);
+	r = open_to_check(&s, dir, fs);
 	if (r == 0) {
-		report->live = keydir_count(&s->keys);
-		SEGMENTS_FOREACH (seg, &s->segs)
-			if (r == 0)
-				r = note(all,
-					 check_segment(s, seg, report, all));
+		r = check_open(s, report, all);
 		(void)store_close(s);
 	} else if (r == KV_ELOCKED) {
 		r = check_in_use(dir, fs, report, all);

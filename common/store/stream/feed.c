@@ -710,7 +710,7 @@ int feed_step(struct store_feed *f, struct store *s, struct buf *out,
 		h.at.version = f->version;
 	feed_header_encode(chunk, &h);
 	buf_advance(out, FEED_HEADER + w.used);
-	if ((h.flags & FEED_CURRENT) && s->demand != NULL)
+	if ((h.flags & FEED_CURRENT) && s->options.on_demand)
 		note_backup(s, f->at.version);
 	*more = !(h.flags & (FEED_CURRENT | FEED_ITEM_ENDS)) &&
 		!(phase == AWAITS && f->phase == AWAITS) &&

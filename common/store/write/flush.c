@@ -32,8 +32,8 @@
  * then, which makes the next owner sync the directory too.
  */
 #include "store/write/flush.h"
-#include "base/memory_budget.h"
 #include "segment/segment_writer.h"
+#include "store/write/front.h"
 #include "store/write/write.h"
 
 #include <assert.h>
@@ -62,6 +62,7 @@ struct store_flush {
 	char *temporary;	      /* its name while it is no segment */
 	uint64_t *doomed; /* segments that it replaces: see log_cut.c */
 	size_t ndoomed;
+	struct front_job front;
 	int result;
 	int short_of;	  /* -errno of what may pass; nothing was written */
 	bool allocates;	  /* see space_allocates() */
@@ -81,12 +82,20 @@ size_t store_waiting(const struct store *s)
 							     : 0;
 }
 
+/* An import is indexed before it is published, or each reader would have to go
+ * through all of it. */
+static bool is_import(const struct store *s, const struct group *g)
+{
+	return g->nundo >= UNINDEXED_ITEMS && s->demand == NULL &&
+	       (s->options.on_demand || fs_is_beside(s->fs));
+}
+
 /* Whether its flush is a first try that only writes and syncs records. */
 static bool is_plain(const struct store *s, const struct group *g)
 {
 	return !g->opens && !g->unsynced && !g->landed && !g->refused &&
 	       g->attempts == 0 && g->bytes.len != 0 &&
-	       commit_counts(s, g->nundo);
+	       commit_counts(s, g->nundo) && !is_import(s, g);
 }
 
 struct store_flush *store_flush_begin(struct store *s)
@@ -135,6 +144,8 @@ struct store_flush *store_flush_begin(struct store *s)
 		g->spare = (struct spare){0};
 		log_take_doomed(s->log, &job->doomed, &job->ndoomed);
 	}
+	if (is_import(s, g))
+		(void)front_begin(s, &job->front, g->seg, group_end(g));
 	s->commit.flush = job;
 	s->commit.flushing = g;
 	s->commit.drains = false;
@@ -379,34 +390,6 @@ static void mark_synced(struct store *s, const struct group *g)
 	pthread_mutex_unlock(&x->lock);
 }
 
-struct segment_index *store_index_front(const struct store *s,
-					const struct segment *seg)
-{
-	struct segment_index *ix;
-	uint64_t records;
-
-	return segment_make_index_within(
-		       s->fs, s->dir, seg,
-		       memory_background_max(s->options.memory), &records,
-		       &ix) == 0
-		       ? ix
-		       : NULL;
-}
-
-/* An import is indexed before it is published, or each reader would have to go
- * through all of it. Only a store without threads can do that in its flush. */
-static void index_for_readers(struct store *s, const struct group *g)
-{
-	struct segment *seg = g->seg;
-
-	if (!s->options.on_demand || s->demand != NULL ||
-	    g->nundo < UNINDEXED_ITEMS || group_end(g) != seg->tail)
-		return;
-	segment_index_close(seg->front);
-	seg->front = store_index_front(s, seg);
-	seg->saved = 0;
-}
-
 void store_flush_run(struct store_flush *job)
 {
 	struct group *g = job->group;
@@ -429,7 +412,8 @@ void store_flush_run(struct store_flush *job)
 			r = remove_doomed(job);
 	}
 	if (r == 0) {
-		index_for_readers(job->store, g);
+		if (job->front.seg != NULL)
+			front_run(job->store, &job->front);
 		/* The next owner writes over a record without changes. */
 		if (commit_counts(job->store, g->nundo))
 			mark_synced(job->store, g);
@@ -648,6 +632,7 @@ int store_flush_end(struct store *s, struct store_flush *job)
 
 	assert(!job->has_ended);
 	job->has_ended = true;
+	front_end(s, &job->front);
 	while (s->commit.flush->has_ended && s->commit.flush->result == 0) {
 		job = take_oldest(s);
 		assert(job->group == TAILQ_FIRST(&s->commit.groups));

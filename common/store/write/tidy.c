@@ -99,6 +99,16 @@ static bool is_wasted(const struct store *s, const struct segment *seg)
 	       kept < space_for_copy(s);
 }
 
+bool tidy_end_wasted(struct store *s)
+{
+	if (s->segs.active == NULL || !is_wasted(s, s->segs.active))
+		return false;
+	s->segs.active->unwanted = true;
+	take_half(s, 0);
+	take_half(s, 1);
+	return true;
+}
+
 static void purge_step(struct store *s, uint64_t now)
 {
 	struct purge_state *p = &s->work.purge;
@@ -150,7 +160,7 @@ void tidy_step(struct store *s)
 	    s->options.read_only || store_is_in_steps(s))
 		return;
 	t->since_ms = now;
-	if (t->halves == 0 && is_worth_it(s))
+	if (t->halves == 0 && is_worth_it(s) && !store_finds_new_readers(s))
 		begin(s);
 	if (t->is_on)
 		take_half(s, t->halves);

@@ -21,4 +21,7 @@
 /* For the tick. It may append an empty record. */
 void tidy_step(struct store *s);
 
+/* Ends the active segment at once, if a full disk gains from compacting it. */
+bool tidy_end_wasted(struct store *s);
+
 #endif

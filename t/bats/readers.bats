@@ -1,0 +1,178 @@
+#!/usr/bin/env bats
+# A program that only reads a plain directory has a snapshot, whether or not an
+# on-demand server runs. It uses nothing newer, and stops no writer.
+# shellcheck disable=SC2016,SC2154 # for the shells that it starts; the helper
+
+setup() {
+	load helper
+	load waits
+	load sharing
+	load pause
+	cd "$BATS_TEST_TMPDIR" || exit
+	mkfifo go held pipe
+	export KV_DIR=s
+	kv-set colour blue
+}
+
+clean_up() {
+	[ ! -e c/nodes ] || kv-cluster stop -d c
+}
+
+# orders N STATUS
+orders() {
+	seq -f "order:%g	{\"city\":\"York\",\"status\":\"$2\"}" "$1"
+}
+
+# ---- nothing newer than the snapshot ----
+
+# bats test_tags=full
+@test "a backup does not claim the seconds in which it ran" {
+	pause_at archive/000000000001.base.tmp kv-backup archive
+	write_during_pause
+	run ! kv-backup --dump --at "@$written" archive
+	kv-backup archive
+	kv-backup --dump --at "@$written" archive | grep '"value":"green"'
+}
+
+# bats test_tags=full
+@test "nor does a base from a follower that is cut off after the barrier" {
+	kv-cluster start -d c --port 0 3>&-
+	kv-set -d c -t 60 colour blue
+	read -r node address < <(kv-cluster status -d c --json |
+		jq -ern 'first(input.nodes[] | select(.role == "follower")) |
+			"\(.node) \(.address)"')
+	kv-search -a "$address" -t 60 blue
+	pause -e inject=connect:signal=STOP:when=2 kv-backup -a "$address" -t 60 archive
+	kv-cluster partition -d c "$node/$(printf 'n%d\n' 1 2 3 | grep -vx "$node" | paste -sd ,)"
+	write_during_pause -d c -t 60
+	kv-cluster heal -d c
+	kv-backup -d c -t 60 archive
+	kv-backup --dump --at "@$written" archive | grep '"value":"green"'
+}
+
+# bats test_tags=full
+@test "a search ignores an index that a later one has saved" {
+	orders 30000 open | kv-set --bulk
+	pause_at kv.search kv-search --count york
+	orders 10000 paid | kv-set --bulk
+	assert_equal "$(kv-search --count york)" 30000
+	resume
+	assert_equal "$(cat paused)" 30000
+}
+
+# bats test_tags=full
+@test "a key that was renewed does not expire in an older snapshot" {
+	kv-set --ttl 2 session york
+	pause_at kv.search kv-search york
+	kv-set --ttl 600 session york
+	eventually has_passed $((EPOCHSECONDS + 3))
+	resume
+	assert_equal "$(cat paused)" session
+}
+
+@test "kv-stat and --check count no expired key" {
+	kv-set --ttl 0.001 gone x
+	eventually sh -c '! kv-get gone'
+	kv-stat --json | grep '"keys":1,'
+	kv-serve --check | grep -x 'live 1'
+}
+
+# ---- beside an on-demand server ----
+
+@test "readers do not wait for an on-demand server" {
+	hold true
+	servers+=("$(owner)")
+	kv-set size 7
+	kill -STOP "$(owner)"
+	assert_equal "$(timeout 50 kv-get -t 60 --prefix s -n 1)" $'size\t7'
+	assert_equal "$(timeout 50 kv-search -t 60 blue)" colour
+	timeout 50 kv-ls -t 60 | grep size
+	timeout 50 kv-backup -t 60 archive
+	kv-serve --check | grep -x 'live 2'
+	kill -CONT "$(owner)"
+	release
+}
+
+# bats test_tags=full
+@test "a backup under a lock leaves no gap, whoever writes next" {
+	head -c 200000 /dev/urandom >report
+	for writer in env 'kv-lock a'; do
+		kv-lock nightly kv-backup archive
+		kv-serve --stop
+		kv-set price "$writer"
+		$writer sh -ec 'for _ in $(seq 40); do kv-set report - <report; done'
+		kv-set price mistake
+	done
+	run -0 kv-lock nightly kv-backup archive
+	assert_output ''
+	assert_equal "$(kv-backup --log price archive | cut -f 4 | grep . | xargs)" \
+		'env mistake kv-lock a mistake'
+}
+
+@test "a read-only mount refuses writes beside an on-demand server" {
+	unshare -m true 2>/dev/null || skip 'needs root, to mount'
+	mkdir view
+	hold true
+	run -77 unshare -m sh -c 'mount --bind -o ro s view &&
+		kv-get -d view colour && kv-set -d view colour red'
+	assert_output --regexp '^blue.*Read-only'
+	assert_equal "$(kv-get colour)" blue
+	release
+}
+
+@test "a user who may only read sees dead holders as gone, and others not" {
+	need_other_users
+	need_containers
+	kv-queue add job: one
+	chmod -R a+rX s
+	contained kv-lock --ttl 600 b kv-queue work --lease 600 --backoff 0 job: \
+		sh -c 'echo >held; exec sleep 600'
+	await_fifo held
+	as 7001 kv-lock --list b
+	assert_equal "$(as 7001 kv-queue list job: | cut -f 2)" running
+	end_container
+	run -1 as 7001 kv-lock --list
+	assert_equal "$(as 7001 kv-queue list job: | cut -f 2)" ready
+}
+
+# ---- writers go on ----
+
+@test "a dump into a pipe needs no temporary file, and stops no writer" {
+	numbers 20000 | kv-set --bulk
+	TMPDIR=missing kv-get --keys --prefix '' >pipe 3>&- &
+	exec 8<pipe
+	read -r _ <&8
+	kv-del --force --prefix ''
+	assert_equal "$(wc -l <&8)" 20000
+	ended 0 $!
+}
+
+@test "writers go on while kv-del waits for an answer" {
+	kv-set old:1 x
+	script -qefc 'kv-del --prefix old:' /dev/null <pipe >asked 3>&- &
+	servers+=($!)
+	exec 8>pipe
+	eventually grep -q y/N asked
+	kv-set colour green
+	kv-lock -n a true
+	echo y >&8
+	ended 0 $!
+	run -1 kv-get old:1
+}
+
+# bats test_tags=full
+@test "writers go on beside --check" {
+	pause_at kv.mark kv-serve --check
+	kv-set colour green
+	resume
+	grep -x sound paused
+}
+
+# bats test_tags=full
+@test "writers go on beside a reader that first found the directory locked" {
+	pause -e inject=flock:error=EAGAIN:when=2 \
+		-e inject=getdents64:signal=STOP:when=1 kv-get colour
+	grep INJECTED trace
+	kv-set colour green
+	resume
+}

@@ -1,0 +1,290 @@
+/*
+ * What a store without a server must get rid of: expired keys, and segments
+ * that came back with an older copy.
+ */
+#include "base/random.h"
+#include "check/simfs/simfs.h"
+#include "store/access/access.h"
+#include "store/store_internal.h"
+#include "store_ask.h"
+#include "test.h"
+
+#include <errno.h>
+#include <sys/param.h>
+
+#define SEGMENT_MIN 8192u
+#define SEGMENT_MAX ((uint64_t)64 * SEGMENT_MIN)
+#define LARGE 9000u /* does not fit in the smallest segment */
+#define START_MS UINT64_C(1800000000000)
+#define HOUR_MS UINT64_C(3600000)
+
+static struct simfs *sim;
+static uint64_t now_ms;
+
+enum role { SERVER, WRITER, READER };
+
+static uint64_t read_clock(void *arg)
+{
+	(void)arg;
+	return now_ms;
+}
+
+static void open_as(enum role role)
+{
+	struct store_options options = {
+		.fs = simfs_fs(sim),
+		.now_ms = read_clock,
+		.segment_min = SEGMENT_MIN,
+		.segment_max = SEGMENT_MAX,
+		.create = role != READER,
+		.read_only = role == READER,
+		.on_demand = role != SERVER,
+	};
+
+	CHECK_INT(store_open(&s, "db", &options), 0);
+}
+
+static void begin(void)
+{
+	simfs_free(sim);
+	sim = simfs_new(0);
+	now_ms = START_MS;
+}
+
+/* Returns the bytes that the segments' records take. */
+static uint64_t leave(void)
+{
+	uint64_t used;
+
+	CHECK_INT(store_maintain(s), 0);
+	used = segments_used_bytes(&s->segs);
+	CHECK_INT(store_close(s), 0);
+	return used;
+}
+
+static const char *name_of(unsigned i)
+{
+	static char name[16];
+
+	snprintf(name, sizeof(name), "key%07u", i);
+	return name;
+}
+
+static const char *value_of(unsigned i, unsigned len)
+{
+	static char value[LARGE + 1];
+
+	snprintf(value, sizeof(value), "%*u", (int)len, i);
+	return value;
+}
+
+/* What one kv-set does. */
+static uint64_t visit(unsigned key, unsigned len, uint64_t ttl_ms)
+{
+	open_as(WRITER);
+	CHECK_INT(set_ttl(name_of(key), slice_str(value_of(key, len)),
+			  ttl_ms != 0 ? now_ms + ttl_ms : 0),
+		  0);
+	return leave();
+}
+
+/* The peak size of a store that always has 20 live keys. */
+static uint64_t run_cache(unsigned len, bool expires)
+{
+	uint64_t peak = 0;
+
+	begin();
+	for (unsigned i = 0; i < 1200; i++, now_ms += 1000) {
+		uint64_t used =
+			expires ? visit(i, len, 20000) : visit(i % 20, len, 0);
+
+		peak = MAX(peak, used);
+	}
+	open_as(READER);
+	CHECK_INT(count_all(), 20 - expires);
+	for (unsigned i = 1181; expires && i < 1200; i++)
+		CHECK(has(name_of(i), value_of(i, len)));
+	CHECK_INT(store_close(s), 0);
+	return peak;
+}
+
+static void a_cache_is_as_small_as_a_store_that_is_overwritten(void)
+{
+	CHECK(run_cache(LARGE, true) <= 2 * run_cache(LARGE, false));
+	CHECK(run_cache(1000, true) <= 2 * run_cache(1000, false));
+}
+
+static void one_small_write_frees_what_expired_together(void)
+{
+	uint64_t used = 0;
+
+	begin();
+	for (unsigned i = 0; i < 200; i++)
+		used = visit(i, LARGE, HOUR_MS);
+	CHECK(used >= (uint64_t)200 * LARGE);
+	now_ms += HOUR_MS - 1;
+	CHECK(visit(1000, 1, 0) >= (uint64_t)200 * LARGE);
+	now_ms += HOUR_MS / 4;
+	CHECK(visit(1000, 1, 0) <= used / 10);
+	open_as(READER);
+	CHECK_INT(s->work.survey_ms, UINT64_MAX);
+	CHECK_INT(count_all(), 1);
+	CHECK_INT(store_close(s), 0);
+}
+
+/* Even keys have an older value among live keys, and a newer one that expires.
+ */
+static void leave_expired_keys(void)
+{
+	begin();
+	open_as(WRITER);
+	for (unsigned i = 0; i < 24; i++)
+		CHECK_INT(set(name_of(i), value_of(i, i % 2 ? 600 : 1)), 0);
+	for (unsigned i = 0; i < 24; i += 2)
+		CHECK_INT(set_ttl(name_of(i), slice_str(value_of(i, LARGE)),
+				  now_ms + 1),
+			  0);
+	CHECK_INT(store_close(s), 0);
+	now_ms += 1000;
+}
+
+static void check_odd_keys(enum role role)
+{
+	open_as(role);
+	for (unsigned i = 0; i < 24; i++)
+		CHECK(i % 2 ? has(name_of(i), value_of(i, 600))
+			    : missing(name_of(i)));
+	CHECK_INT(store_close(s), 0);
+}
+
+static unsigned choose_at_random(void *state, const struct simfs_piece *piece)
+{
+	return (unsigned)random_below(state, piece->versions);
+}
+
+static void freeing_an_expired_key_never_revives_its_older_value(void)
+{
+	struct simfs_fault cut = {.kind = SIMFS_CUT, .only = SIMFS_CHANGES};
+	struct simfs *start;
+
+	leave_expired_keys();
+	start = sim;
+	for (bool fired = true; fired;) {
+		struct simfs *used = sim = simfs_clone(start);
+		uint64_t state = ++cut.nth;
+
+		open_as(WRITER);
+		simfs_inject(sim, &cut);
+		(void)store_make_room(s);
+		fired = simfs_fired(sim) != 0;
+		CHECK(fired || segments_used_bytes(&s->segs) < 4 * LARGE);
+		simfs_clear_faults(sim);
+		(void)store_close(s);
+		sim = simfs_power_cycle(used, choose_at_random, &state);
+		check_odd_keys(READER);
+		check_odd_keys(SERVER);
+		simfs_free(sim);
+		simfs_free(used);
+	}
+	sim = start;
+}
+
+static void a_reader_reports_no_expired_key(void)
+{
+	struct txn_stats stats;
+
+	leave_expired_keys();
+	CHECK_INT(store_open(&s, "db",
+			     &(struct store_options){.fs = simfs_fs(sim),
+						     .now_ms = read_clock,
+						     .read_only = true}),
+		  0);
+	store_report(s, &stats);
+	CHECK_INT(stats.keys, 12);
+	CHECK_INT(stats.keys_with_ttl, 0);
+	CHECK(stats.live_bytes < LARGE);
+	CHECK_INT(store_close(s), 0);
+}
+
+#define KEYS 16u
+
+/* lens[i] is the length of key i's value, or 0 if it is deleted. */
+static void change_at_random(uint64_t *seed, unsigned lens[KEYS])
+{
+	unsigned key = (unsigned)random_below(seed, KEYS);
+
+	open_as(random_below(seed, 8) == 0 ? SERVER : WRITER);
+	lens[key] = random_below(seed, 3) == 0
+			    ? 0
+			    : 10 + (unsigned)random_below(seed, LARGE - 10);
+	if (lens[key] == 0)
+		(void)del(name_of(key));
+	else
+		CHECK_INT(set(name_of(key), value_of(key, lens[key])), 0);
+	(void)leave();
+}
+
+static void check_keys(enum role role, const unsigned lens[KEYS])
+{
+	open_as(role);
+	for (unsigned i = 0; i < KEYS; i++)
+		CHECK(lens[i] != 0 ? has(name_of(i), value_of(i, lens[i]))
+				   : missing(name_of(i)));
+	CHECK_INT(store_close(s), 0);
+}
+
+/* Copies that file of the older disk, unless `sim` has a newer one. */
+static void keep_file(void *older, const char *name)
+{
+	static char bytes[2 * SEGMENT_MAX];
+	struct file *from, *to;
+	char path[64];
+	uint64_t size;
+
+	snprintf(path, sizeof(path), "db/%s", name);
+	if (fs_open(simfs_fs(sim), path, FS_WRITE | FS_CREATE, &to) == -EEXIST)
+		return;
+	CHECK_INT(fs_open(simfs_fs(older), path, FS_READ, &from), 0);
+	CHECK_INT(file_size(from, &size), 0);
+	CHECK(size <= sizeof(bytes));
+	CHECK_INT(file_pread(from, bytes, size, 0), size);
+	CHECK_INT(file_pwrite(to, bytes, size, 0), 0);
+	file_close(from);
+	file_close(to);
+}
+
+static void a_copy_over_older_copies_is_the_newer_store(void)
+{
+	for (uint64_t round = 1; round <= 12; round++) {
+		struct simfs *copy = NULL, *original;
+		unsigned lens[KEYS] = {0};
+		uint64_t seed = round;
+
+		begin();
+		original = sim;
+		for (unsigned i = 0; i < 10; i++) {
+			for (uint64_t n = random_below(&seed, 5 * round) + 1;
+			     n != 0; n--)
+				change_at_random(&seed, lens);
+			sim = simfs_copy(original, NULL);
+			if (copy != NULL)
+				CHECK_INT(fs_list(simfs_fs(copy), "db",
+						  keep_file, copy),
+					  0);
+			simfs_free(copy);
+			copy = simfs_clone(sim);
+			check_keys(READER, lens);
+			check_keys(i % 2 ? WRITER : SERVER, lens);
+			check_keys(READER, lens);
+			simfs_free(sim);
+			sim = original;
+		}
+		simfs_free(copy);
+	}
+}
+
+TEST_MAIN(T(a_cache_is_as_small_as_a_store_that_is_overwritten),
+	  T(one_small_write_frees_what_expired_together),
+	  T(freeing_an_expired_key_never_revives_its_older_value),
+	  T(a_reader_reports_no_expired_key),
+	  T(a_copy_over_older_copies_is_the_newer_store))
