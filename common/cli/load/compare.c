@@ -322,7 +322,7 @@ int comparison_end_piece(struct comparison *c, bool is_last)
 	where.create = false;
 	where.read_only = true;
 	if (c->db == NULL && !is_new_store(&where) &&
-	    (r = kv_open(&c->db, &where)) == 0 && client_is_embedded(c->db))
+	    (r = kv_open(&c->db, &where)) == 0 && client_blocks_writers(c->db))
 		out_hold(c->out);
 	for (size_t i = 0; i < c->n && r == 0; i += KEYS_AT_ONCE)
 		r = judge_some(c, records_of(c) + i,
