@@ -52,7 +52,7 @@ orders() {
 
 # bats test_tags=full
 @test "a search ignores an index that a later one has saved" {
-	orders 30000 open | kv-set --bulk
+	orders 30000 open | kv-set --bulk --chunk 20000
 	pause_at kv.search kv-search --count york
 	orders 10000 paid | kv-set --bulk
 	assert_equal "$(kv-search --count york)" 30000
