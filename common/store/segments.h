@@ -111,8 +111,8 @@ MUST_CHECK int segments_make_manifest(struct segment_table *t,
 
 /* After the segments have been opened: takes out those that compaction had
  * removed, and deletes their files unless the store is read-only. A Raft node
- * detects a copy by itself. KV_EFORMAT: some are from a copy that has diverged,
- * and all stay. */
+ * detects a copy by itself. KV_EFORMAT: some may have data that is nowhere
+ * else, and all stay. */
 MUST_CHECK int store_drop_obsolete(struct store *s);
 
 /* Called with the number of a segment that is missing; 0: the newest ones are,

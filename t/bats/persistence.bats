@@ -256,8 +256,8 @@ churn() {
 	kv-set -d mixed precious 1
 	cp -an other/. mixed || true # newer versions of cp fail if they skip a file
 	run -65 kv-set -d mixed k v
-	assert_output --partial 'mixes two copies'
+	assert_output --partial 'mixes files of two copies'
 	run kv-serve -d mixed --salvage --to salvaged
-	assert_output --partial diverged
+	assert_output --partial 'two copies'
 	assert_equal "$(kv-get -d salvaged precious)" 1
 }
