@@ -62,10 +62,11 @@ orders() {
 
 # bats test_tags=full
 @test "a key that was renewed does not expire in an older snapshot" {
-	kv-set --ttl 2 session york
+	kv-set --ttl 15 session york
+	expired=$((EPOCHSECONDS + 15))
 	pause_at kv.search kv-search york
 	kv-set --ttl 600 session york
-	eventually has_passed $((EPOCHSECONDS + 3))
+	eventually has_passed $expired
 	resume
 	assert_equal "$(cat paused)" session
 }
