@@ -1,7 +1,6 @@
 /*
  * files.c - writes a store's manifests, and checks its files against them.
  */
-#include "segment/walk.h"
 #include "store/store_internal.h"
 
 #include <stdlib.h>
@@ -176,71 +175,32 @@ static bool may_have_been_empty(const struct store *s,
 	return is_last;
 }
 
-/* Whether it was copied before its last records were written. An unsealed
- * segment keeps its successor, whose header tells where it ends. */
-static bool is_early_copy(const struct store *s, const struct segment *seg)
-{
-	struct tail tail = {0};
-	bool is_early = true;
-
-	if (segment_sealed(seg) || seg->base == NULL)
-		return false;
-	SEGMENTS_FOREACH (next, &s->segs)
-		if (next->header.prev_number == seg->header.number) {
-			is_early = tail_find(seg, SEGMENT_RECORDS_AT, false,
-					     &tail) == 0 &&
-				   tail.end + RECORD_HEADER <
-					   next->header.prev_end;
-			tail_release(&tail);
-			break;
-		}
-	return is_early;
-}
-
-/* A victim of the latest compaction is harmless if it is complete. */
+/* A victim of a compaction that is not settled is never obsolete: it may hold
+ * the only durable item of a key. */
 static bool is_obsolete(const struct store *s, const struct segment_lists *l,
 			const struct segment *seg)
 {
-	bool is_unlisted = seg->manifest != 0 && !l->newest.may_omit &&
-			   seg->manifest <= l->newest.settled &&
-			   !contains(&l->others, seg->header.number);
-
-	return (is_unlisted || (contains(&l->replaced, seg->header.number) &&
-				is_early_copy(s, seg))) &&
+	return seg->manifest != 0 && !l->newest.may_omit &&
+	       seg->manifest <= l->newest.settled &&
+	       !contains(&l->others, seg->header.number) &&
 	       !may_have_been_empty(s, seg);
 }
 
-static bool has_all(const struct store *s, const struct buf *replaced)
-{
-	for (size_t at = 0; at < replaced->len; at += 8)
-		if (segments_numbered(&s->segs,
-				      get_le64(replaced->data + at)) == NULL)
-			return false;
-	return true;
-}
-
-/* Refuses if an obsolete segment may have data that is nowhere else. Until
- * compaction has begun to remove its victims, one may hold the only durable
- * item of a key, and look like an early copy because of damage. And a segment
- * that is younger than the manifest is from a copy that has diverged. */
-static int check_obsolete(const struct store *s, const struct segment_lists *l)
+/* What a manifest's own history has removed is older than that manifest. */
+static int check_one_history(const struct store *s,
+			     const struct segment_lists *l)
 {
 	const struct segment *newest = find_newest(s);
 
-	SEGMENTS_FOREACH (seg, &s->segs) {
-		if (!is_obsolete(s, l, seg))
-			continue;
-		if (contains(&l->replaced, seg->header.number)
-			    ? has_all(s, &l->replaced)
-			    : seg->header.started_ms >
-				      newest->header.started_ms)
+	SEGMENTS_FOREACH (seg, &s->segs)
+		if (is_obsolete(s, l, seg) &&
+		    seg->header.started_ms > newest->header.started_ms)
 			return err_set(
 				KV_EFORMAT,
 				"'%s' mixes files of two copies of a store; "
 				"restore one into an empty directory, or "
 				"merge them with 'kv-serve --salvage'",
 				s->dir);
-	}
 	return 0;
 }
 
@@ -253,7 +213,7 @@ int store_drop_obsolete(struct store *s)
 		return 0;
 	r = read_lists(s, &l);
 	if (r == 0)
-		r = check_obsolete(s, &l);
+		r = check_one_history(s, &l);
 	for (unsigned slot = 0; slot < s->segs.nslots && r == 0; slot++) {
 		struct segment *seg = s->segs.slots[slot];
 

@@ -253,25 +253,18 @@ static void keep_file(void *older, const char *name)
 	file_close(to);
 }
 
-/* False: it does not open. */
-static bool check_copy(enum role writer, const unsigned lens[KEYS])
+/* Starts a segment, whose manifest knows the outcome of every compaction. */
+static void settle(void)
 {
-	const struct store_options options = {.fs = simfs_fs(sim),
-					      .read_only = true};
-
-	if (store_open(&s, "db", &options) == KV_EFORMAT)
-		return false;
+	open_as(WRITER);
+	if (s->segs.active != NULL)
+		segment_set_full(s->segs.active);
+	CHECK_INT(set("settled", "yes"), 0);
 	CHECK_INT(store_close(s), 0);
-	check_keys(READER, lens);
-	check_keys(writer, lens);
-	check_keys(READER, lens);
-	return true;
 }
 
 static void a_copy_over_older_copies_is_the_newer_store(void)
 {
-	unsigned refused = 0;
-
 	for (uint64_t round = 1; round <= 40; round++) {
 		struct simfs *copy = NULL, *original;
 		unsigned lens[KEYS] = {0};
@@ -283,6 +276,7 @@ static void a_copy_over_older_copies_is_the_newer_store(void)
 			for (uint64_t n = random_below(&seed, 1 + round) + 1;
 			     n != 0; n--)
 				change_at_random(&seed, lens);
+			settle();
 			sim = simfs_copy(original, NULL);
 			if (copy != NULL)
 				CHECK_INT(fs_list(simfs_fs(copy), "db",
@@ -290,18 +284,18 @@ static void a_copy_over_older_copies_is_the_newer_store(void)
 					  0);
 			simfs_free(copy);
 			copy = simfs_clone(sim);
-			refused += !check_copy(i % 2 ? WRITER : SERVER, lens);
+			check_keys(READER, lens);
+			check_keys(i % 2 ? WRITER : SERVER, lens);
+			check_keys(READER, lens);
 			simfs_free(sim);
 			sim = original;
 		}
 		simfs_free(copy);
 	}
-	printf("# %u of 400 copies were refused\n", refused);
-	CHECK(refused <= 20);
 }
 
 /* Its seal can be lost, while the write that made an item garbage is not yet
- * durable. So only a victim that is incomplete may be left out. */
+ * durable. */
 static void a_victim_without_a_seal_is_kept_after_a_crash(void)
 {
 	static const char zeros[SEGMENT_BLOCK];
