@@ -557,9 +557,8 @@ int salvage_scan(struct salvage *v)
 	}
 	r = store_drop_obsolete(from);
 	if (r == KV_EFORMAT)
-		salvage_say(v,
-			    "the files are from two copies of a store: "
-			    "deleted keys may return");
+		salvage_say(v, "the files are from two copies of a store: "
+			       "deleted keys may return");
 	if (r == 0 || r == KV_EFORMAT) /* This sets least_end. */
 		r = store_find_missing(from, say_missing, v);
 	if (r != 0)
