@@ -95,6 +95,23 @@ orders() {
 }
 
 # bats test_tags=full
+@test "--check finds a missing segment beside any server" {
+	for i in 1 2 3; do head -c 900000 /dev/urandom | kv-set "report$i" -; done
+	segments=(s/*.log)
+	hold true
+	mv "${segments[0]}" aside
+	run -65 kv-serve --check
+	assert_output --partial 'is missing the file'
+	mv aside "${segments[0]}"
+	release
+	kv-serve -b --port 0 3>&-
+	servers+=("$(owner)")
+	kv-serve --check
+	rm "${segments[0]}"
+	run -65 kv-serve --check
+}
+
+# bats test_tags=full
 @test "a backup under a lock leaves no gap, whoever writes next" {
 	head -c 200000 /dev/urandom >report
 	for writer in env 'kv-lock a'; do

@@ -439,6 +439,23 @@ static int confirm_listing(struct store *s, const struct found *found,
 	return r != 0 ? r : result;
 }
 
+int store_check_listing(struct store *s)
+{
+	struct found found;
+	int r = look(s, &found, true);
+
+	if (r == 0)
+		r = open_segments(s, &found);
+	/* The caller reads each segment, and reports one that does not open. */
+	r = confirm_listing(s, &found, r == 0 ? store_check_files(s) : 0);
+	s->segs.active = NULL;
+	for (unsigned slot = 0; slot < s->segs.nslots; slot++)
+		if (s->segs.slots[slot] != NULL)
+			segments_drop(&s->segs, s->segs.slots[slot]);
+	found_release(&found);
+	return r;
+}
+
 /* Imports: one that was to be put in place is, the others go. */
 static int settle_import(struct store *s, struct found *found)
 {

@@ -13,6 +13,10 @@ MUST_CHECK int store_open_unread(struct store **out, const char *dir,
 MUST_CHECK int store_open_either(struct store **out, const char *dir,
 				 struct fs *fs);
 
+/* Looks for missing segments in a store that is in use, and was opened unread.
+ * KV_ELOCKED: a segment came or went meanwhile. */
+MUST_CHECK int store_check_listing(struct store *s);
+
 /* The error for a directory with SALVAGE_MARKER. */
 int store_refuse_unfinished(const char *dir);
 

@@ -266,6 +266,15 @@ static int check_changing(struct store *s, uint64_t number,
 	return r;
 }
 
+static int check_none_missing(struct store *s)
+{
+	int r = KV_ELOCKED;
+
+	for (unsigned i = 0; i < TRIES && r != 0; i++)
+		r = store_check_listing(s);
+	return r == KV_ELOCKED ? 0 : r;
+}
+
 static int check_in_use(const char *dir, struct fs *fs,
 			struct store_check_report *report, struct buf *all)
 {
@@ -281,6 +290,9 @@ static int check_in_use(const char *dir, struct fs *fs,
 		return r;
 	report->in_use = s->either_kind = true;
 	r = directory_identify(s, true);
+	/* A Raft node may be replacing its files with a snapshot. */
+	if (r == 0 && !s->ident.replicated)
+		r = note(all, check_none_missing(s));
 	if (r == 0 && directory_list(s->fs, dir, &names) != 0)
 		r = err_set(KV_EIO, "cannot read '%s'", dir);
 	NAMES_FOREACH (name, &names)
