@@ -145,6 +145,7 @@ bool store_owns_file(const char *name)
 	       expiry_floor_parse(whole, &n) ||
 	       numbered_name_parse(whole, BACKUP_PREFIX, &n) ||
 	       numbered_name_parse(whole, READERS_PREFIX, &n) ||
+	       numbered_name_parse(whole, COMPACTED_PREFIX, &n) ||
 	       numbered_name_parse(whole, SURVEY_PREFIX, &n) ||
 	       numbered_name_parse(whole, STORE_SEARCH_PREFIX, &n);
 }

@@ -86,6 +86,10 @@ void store_infer_readers(struct store *s, bool is_new);
 /* Markers of the times at which many keys expire; see compact/survey.c. */
 #define SURVEY_PREFIX "survey."
 
+/* The last compaction has removed all its victims. The number is the seed of
+ * the segment that it wrote. */
+#define COMPACTED_PREFIX "compacted."
+
 /* Whether the name is that of a reader's marker, which then takes effect. */
 bool store_note_marker(struct store *s, const char *name);
 /* Looks for the markers that snapshots have left since the store was opened. */
@@ -95,6 +99,8 @@ bool store_finds_new_readers(struct store *s);
  * durably, and then removes those with the prefix and a lower number. False: it
  * could not be created. */
 bool directory_add_marker(struct store *s, const char *prefix, uint64_t n);
+bool directory_has_marker(const struct store *s, const char *prefix,
+			  uint64_t n);
 bool directory_move_marker(struct store *s, const char *prefix, uint64_t n);
 MUST_CHECK int directory_remove_markers(struct store *s, const char *prefix,
 					uint64_t below);

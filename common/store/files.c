@@ -175,11 +175,24 @@ static bool may_have_been_empty(const struct store *s,
 	return is_last;
 }
 
-/* A victim of a compaction that is not settled is never obsolete: it may hold
- * the only durable item of a key. */
+/* Whether the compactions that no manifest has settled are complete. Until
+ * then, a victim may hold the only durable item of a key. */
+static bool victims_were_removed(const struct store *s, uint64_t settled)
+{
+	SEGMENTS_FOREACH (seg, &s->segs)
+		if (seg->manifest > settled &&
+		    (seg->header.compacted || seg->header.size == 0) &&
+		    !directory_has_marker(s, COMPACTED_PREFIX, seg->seed))
+			return false;
+	return true;
+}
+
 static bool is_obsolete(const struct store *s, const struct segment_lists *l,
 			const struct segment *seg)
 {
+	if (contains(&l->replaced, seg->header.number) &&
+	    victims_were_removed(s, l->newest.settled))
+		return true;
 	return seg->manifest != 0 && !l->newest.may_omit &&
 	       seg->manifest <= l->newest.settled &&
 	       !contains(&l->others, seg->header.number) &&

@@ -42,6 +42,15 @@ bool directory_add_marker(struct store *s, const char *prefix, uint64_t n)
 	return r == 0 || r == -EEXIST;
 }
 
+bool directory_has_marker(const struct store *s, const char *prefix, uint64_t n)
+{
+	struct fs_identity identity;
+	char name[NAME_MAX];
+
+	snprintf(name, sizeof(name), "%s%016" PRIx64, prefix, n);
+	return directory_stat(s->fs, s->dir, name, &identity) == 0;
+}
+
 bool directory_move_marker(struct store *s, const char *prefix, uint64_t n)
 {
 	if (!directory_add_marker(s, prefix, n) ||

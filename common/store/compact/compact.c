@@ -541,6 +541,9 @@ static int release_run(struct store *s, struct compaction *c)
 	}
 	if (r == 0)
 		r = fs_sync_dir(s->fs, s->dir);
+	if (r == 0 && !c->spared && !s->ident.replicated &&
+	    directory_remove_markers(s, COMPACTED_PREFIX, UINT64_MAX) == 0)
+		(void)directory_add_marker(s, COMPACTED_PREFIX, c->out->seed);
 	/* Without it there is one spare less. */
 	for (unsigned i = 0; i < c->nspares && r == 0; i++) {
 		struct spare *spare = &c->spares[i];

@@ -253,16 +253,6 @@ static void keep_file(void *older, const char *name)
 	file_close(to);
 }
 
-/* Starts a segment, whose manifest knows the outcome of every compaction. */
-static void settle(void)
-{
-	open_as(WRITER);
-	if (s->segs.active != NULL)
-		segment_set_full(s->segs.active);
-	CHECK_INT(set("settled", "yes"), 0);
-	CHECK_INT(store_close(s), 0);
-}
-
 static void a_copy_over_older_copies_is_the_newer_store(void)
 {
 	for (uint64_t round = 1; round <= 40; round++) {
@@ -276,7 +266,6 @@ static void a_copy_over_older_copies_is_the_newer_store(void)
 			for (uint64_t n = random_below(&seed, 1 + round) + 1;
 			     n != 0; n--)
 				change_at_random(&seed, lens);
-			settle();
 			sim = simfs_copy(original, NULL);
 			if (copy != NULL)
 				CHECK_INT(fs_list(simfs_fs(copy), "db",
