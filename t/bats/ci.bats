@@ -71,6 +71,11 @@ ci() {
 	assert_line '1 passed, 1 failed'
 }
 
+@test "a full tier without a test fails the run" {
+	stub_make '*TIER=rest) echo "0 passed, 0 failed" ;;'
+	run -1 ci
+}
+
 @test "a stage that fails without a count fails the run" {
 	stub_make '*lint-source*) exit 2 ;;'
 	run -1 ci

@@ -114,7 +114,7 @@ program() {
 
 @test "lint refuses a check by jq that passes without input" {
 	sed 's/JQ/jq/' >script <<-'END'
-		JQ -e .ok
+		JQ -e .ok # -n
 		JQ -en 'input | .ok'; JQ -se '.[0]' file
 		x=$(a | JQ -r --arg b "c d" --arg e $(f g) '.a | .b' \
 			-e)
