@@ -9,6 +9,7 @@
 #include "cluster/parallel.h"
 #include "cluster/status.h"
 #include "fs/ballast.h"
+#include "fs/flags.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -76,16 +77,13 @@ static int ask(struct node *node, bool timings, struct reply *kept)
 
 /* A store that is opened for reading knows neither its search index nor its
  * spare files. */
-static int measure_directory(struct sample *s)
+static int measure_directory(struct sample *s, const char *path)
 {
-	struct slice name = line_text(&s->info, "dir");
 	const struct dirent *entry;
-	char path[PATH_MAX];
 	struct stat st;
 	DIR *dir;
 	int error;
 
-	snprintf(path, sizeof(path), "%.*s", (int)name.len, name.data);
 	dir = opendir(path);
 	if (dir == NULL)
 		return err_sys(errno, "cannot read '%s'", path);
@@ -131,6 +129,7 @@ static int connect_to(const struct nodes *nodes, struct node *node)
 static int poll_once(const struct nodes *nodes, struct node *node)
 {
 	struct sample *now = &node->now, *before = &node->before;
+	const char *dir = open_named_dir(&nodes->where);
 	int r = connect_to(nodes, node);
 	char *advice;
 
@@ -141,8 +140,10 @@ static int poll_once(const struct nodes *nodes, struct node *node)
 		r = ask(node, false, &now->info);
 	now->disk_bytes = line_number(&now->info, "disk_bytes") +
 			  line_number(&now->info, "search_disk_bytes");
-	if (r == 0 && client_is_embedded(node->db))
-		r = measure_directory(now);
+	/* Readers make search files that an on-demand server does not know. */
+	if (r == 0 && dir != NULL &&
+	    (client_is_embedded(node->db) || dir_has_flag(dir, DIR_ON_DEMAND)))
+		r = measure_directory(now, dir);
 	/* An older release refuses that. A member is polled again by name. */
 	if (r == 0 && !client_is_embedded(node->db) &&
 	    (node->name[0] != '\0' ||

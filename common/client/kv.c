@@ -33,6 +33,7 @@ struct kv {
 	struct failover failover;
 	uint64_t opened_ms;
 	bool is_patient; /* see struct transport */
+	bool has_asked;
 	struct client_lag lag;
 	struct slice lock; /* of every write: see client_fence() */
 	uint64_t token;
@@ -238,7 +239,7 @@ void client_on_progress(kv *db, client_progress_fn *fn, void *arg)
 	db->transport->progress_arg = arg;
 }
 
-int client_ask(kv *db, const struct request *req, struct reply *reply)
+static int ask_transport(kv *db, const struct request *req, struct reply *reply)
 {
 	uint64_t deadline_ms = clock_monotonic_ms() + db->where.timeout_ms;
 	struct request asked = *req;
@@ -266,6 +267,38 @@ int client_ask(kv *db, const struct request *req, struct reply *reply)
 	}
 	if (r == 0)
 		note_lag(&db->lag, reply);
+	return r;
+}
+
+/* An on-demand server may have the memory that a snapshot lacks. */
+static bool switch_to_server(kv *db)
+{
+	struct transport *server;
+
+	if (!db->transport->is_snapshot ||
+	    !dir_has_flag(db->dir, DIR_ON_DEMAND))
+		return false;
+	open_prefer_servers();
+	if (open_transport(&server, &db->where) != 0)
+		return false;
+	if (transport_is_embedded(server)) {
+		server->ops->close(server);
+		return false;
+	}
+	server->add_index = db->transport->add_index;
+	close_transport(db);
+	db->transport = server;
+	return true;
+}
+
+int client_ask(kv *db, const struct request *req, struct reply *reply)
+{
+	int r = ask_transport(db, req, reply);
+
+	/* A later request may depend on the snapshot. */
+	if (r == KV_ENOMEM && !db->has_asked && switch_to_server(db))
+		r = ask_transport(db, req, reply);
+	db->has_asked = true;
 	return r;
 }
 

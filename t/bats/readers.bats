@@ -95,6 +95,26 @@ orders() {
 }
 
 # bats test_tags=full
+@test "kv-stat counts a reader's search index beside an on-demand server" {
+	orders 30000 new | kv-set --bulk
+	hold true
+	before=$(kv-stat --json | jq -en 'input.nodes[0].disk_bytes')
+	kv-search -c York
+	kv-stat --json | jq -en "input.nodes[0].disk_bytes >= $before + $(cat s/search.0* | wc -c)"
+	release
+}
+
+# bats test_tags=full
+@test "a reader that lacks memory asks the on-demand server" {
+	prlimit --data=4000000 kv-get colour || skip 'a sanitizer needs more memory'
+	seq -f 'key:%.0f	v' 900000 | kv-set --bulk --chunk 100000
+	hold true
+	run -0 prlimit --data=4000000 kv-get --prefix key: -r -n 1
+	assert_output $'key:99999\tv'
+	release
+}
+
+# bats test_tags=full
 @test "--check finds a missing segment beside any server" {
 	for i in 1 2 3; do head -c 900000 /dev/urandom | kv-set "report$i" -; done
 	segments=(s/*.log)
