@@ -581,21 +581,31 @@ static X509 *find_issuer(const struct openssl *o, X509 *x, SSL_CTX *from)
 	return best;
 }
 
-/* Goes from `x` up through the issuers that `from` has, and returns the last.
- */
-static X509 *note_issuers(struct tls_server *server, X509 *x, SSL_CTX *from)
+/* When the first CA expires on the path from the server's certificate to a root
+ * in `trusted`. As clients do, it prefers a trusted issuer to a
+ * cross-certificate in the chain. Without such a root it cannot tell those from
+ * intermediate CAs, so only the direct issuer counts. */
+static uint64_t path_ends(const struct openssl *o, SSL_CTX *chain,
+			  SSL_CTX *trusted)
 {
-	const struct openssl *o = server->openssl;
-	uint64_t *ends = &server->expiry.ca;
-	X509 *next;
+	X509 *x = o->SSL_CTX_get0_certificate(chain);
+	uint64_t direct = 0, ends = UINT64_MAX;
 
-	for (int i = 0; i < CHAIN_MAX && (next = find_issuer(o, x, from));
-	     i++) {
-		x = next;
-		if (*ends == 0 || end_of(o, x) < *ends)
-			*ends = end_of(o, x);
+	for (int i = 0; i < CHAIN_MAX; i++) {
+		X509 *known =
+			trusted != NULL ? find_issuer(o, x, trusted) : NULL;
+
+		x = known != NULL ? known : find_issuer(o, x, chain);
+		if (x == NULL)
+			break;
+		if (end_of(o, x) < ends)
+			ends = end_of(o, x);
+		if (i == 0)
+			direct = ends;
+		if (known != NULL && o->X509_check_issued(x, x) == X509_V_OK)
+			return ends;
 	}
-	return x;
+	return direct;
 }
 
 static void find_expiry(struct tls_server *server, const char *certificate)
@@ -606,15 +616,15 @@ static void find_expiry(struct tls_server *server, const char *certificate)
 	SSL_CTX *ca = o->SSL_CTX_new(o->TLS_server_method());
 	char path[PATH_MAX];
 	struct stat st;
+	bool has_ca;
 
 	server->expiry.own = end_of(o, x);
-	x = note_issuers(server, x, server->context);
 	snprintf(path, sizeof(path), "%.*sca.pem",
 		 slash != NULL ? (int)(slash + 1 - certificate) : 0,
 		 certificate);
-	if (ca != NULL && stat(path, &st) == 0 && S_ISREG(st.st_mode) &&
-	    o->SSL_CTX_use_certificate_chain_file(ca, path) == 1)
-		(void)note_issuers(server, x, ca);
+	has_ca = ca != NULL && stat(path, &st) == 0 && S_ISREG(st.st_mode) &&
+		 o->SSL_CTX_use_certificate_chain_file(ca, path) == 1;
+	server->expiry.ca = path_ends(o, server->context, has_ca ? ca : NULL);
 	o->SSL_CTX_free(ca);
 	o->ERR_clear_error();
 }

@@ -84,3 +84,22 @@ all_warn() {
 	KV_CA=root.pem kv-set -a "tls:127.0.0.1:$port" colour blue
 	all_warn 'the CA certificate expires on'
 }
+
+@test "a cross-certificate that clients do not need gets no warning" {
+	new_ca old 10
+	new_ca root 900
+	openssl req -x509 -key root.key -subj /CN=root -days 10 -CA old.pem -CAkey old.key >cross.pem
+	new_ca prod/ca 900 root
+	cat root.pem >>prod/ca.pem
+	init
+	{ openssl x509 <prod/n1/server.pem && openssl x509 <prod/ca.pem; } >chain.pem
+	cat chain.pem cross.pem >prod/n1/server.pem
+	cp root.pem prod/n1/ca.pem
+	for store in with-root without-root; do
+		serve
+		KV_CA=root.pem kv-set -a "tls:127.0.0.1:$port" colour blue
+		run -0 kv-stat -d "$store"
+		refute_output --partial 'certificate expires'
+		rm -f prod/n1/ca.pem
+	done
+}
