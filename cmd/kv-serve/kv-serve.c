@@ -163,14 +163,20 @@ static int find_addresses(struct job *job, bool *stopped)
 		return err_set(KV_EUNREACHABLE, "stopped before it was ready");
 	job->sentinel_hosts = options->hosts;
 	o->sentinel_hosts = &job->sentinel_hosts;
-	if (o->only_given)
+	if (r != 0 || *stopped)
 		return r;
-	options->node.options.loopback_only =
-		options->node.own_host && hosts_are_loopback(&options->hosts);
-	if (r == 0 && !*stopped && o->given_tcp != 0 &&
-	    inet_port(given) == o->port)
-		r = hosts_leave_out(&options->hosts, given);
-	return r;
+	if (!o->only_given) {
+		options->node.options.loopback_only =
+			options->node.own_host &&
+			hosts_are_loopback(&options->hosts);
+		if (o->given_tcp != 0 && inet_port(given) == o->port)
+			r = hosts_leave_out(&options->hosts, given);
+	}
+	if (r != 0 || options->background || !supervisor_is_there())
+		return r;
+	return hosts_await(&options->hosts,
+			   o->only_given ? (uint16_t)o->sentinel_port : o->port,
+			   &wait, stopped);
 }
 
 static int open_server(struct job *job, struct server **server)

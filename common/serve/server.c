@@ -84,7 +84,7 @@ struct server {
 	size_t ntcp;
 	struct holders holders;
 	struct on_demand demand; /* in use if it has a hub */
-	uv_timer_t grace, daily;
+	uv_timer_t grace, daily, interfaces;
 	uv_signal_t on_term, on_int, on_hup;
 	struct users *users;	/* NULL: everybody may do everything */
 	struct tls_server *tls; /* NULL: connections are not encrypted */
@@ -186,6 +186,7 @@ static void close_listeners(struct server *server)
 	for (size_t i = 0; i < server->ntcp; i++)
 		listener_close(&server->tcp[i]);
 	listener_close(&server->local);
+	uv_timer_stop(&server->interfaces);
 }
 
 static void stop(void *arg)
@@ -570,10 +571,12 @@ static void open_handles(struct server *server)
 	memory_guard_start(&server->guard, server->hub, on_news, server);
 	uv_timer_init(loop, &server->grace);
 	uv_timer_init(loop, &server->daily);
+	uv_timer_init(loop, &server->interfaces);
 	uv_signal_init(loop, &server->on_term);
 	uv_signal_init(loop, &server->on_int);
 	uv_signal_init(loop, &server->on_hup);
-	server->grace.data = server->daily.data = server;
+	server->grace.data = server->daily.data = server->interfaces.data =
+		server;
 	server->on_term.data = server;
 	server->on_int.data = server;
 	server->on_hup.data = server;
@@ -582,6 +585,38 @@ static void open_handles(struct server *server)
 	uv_signal_start(&server->on_hup, on_hangup, SIGHUP);
 	if (server->options.tls_certificate != NULL)
 		uv_timer_start(&server->daily, on_day, DAY_MS, DAY_MS);
+}
+
+static int adopt_sockets(struct server *server, const struct host_sockets *s)
+{
+	const size_t max = sizeof(server->tcp) / sizeof(*server->tcp);
+	int r = 0;
+
+	for (size_t i = 0; i < s->count; i++) {
+		if (r == 0 && server->ntcp == max)
+			r = err_set(KV_ETOOBIG, "too many addresses");
+		if (r == 0)
+			r = listener_open_tcp(&server->tcp[server->ntcp++],
+					      server->hub->loop, s->fds[i],
+					      on_connection, server);
+		else
+			close(s->fds[i]);
+	}
+	return r;
+}
+
+/* A wildcard would have covered the addresses that come later. */
+static void on_interfaces(uv_timer_t *timer)
+{
+	struct server *server = timer->data;
+	struct host_sockets sockets;
+
+	hosts_listen_late(server->options.hosts, server->options.port,
+			  &sockets);
+	if (adopt_sockets(server, &sockets) == 0)
+		return;
+	say(server, "warning: not listening on new addresses: %s", err_text());
+	uv_timer_stop(timer);
 }
 
 /* `given` is a further socket that listens already, or 0. */
@@ -594,17 +629,13 @@ static int open_tcp(struct server *server, const struct hosts *hosts,
 
 	if (given == 0 || !o->only_given)
 		r = hosts_listen(hosts, port, o->log, o->log_arg, &sockets);
+	if (r != 0)
+		return r;
 	if (given != 0)
 		sockets.fds[sockets.count++] = given;
-	for (size_t i = 0; i < sockets.count; i++) {
-		if (r == 0)
-			r = listener_open_tcp(&server->tcp[server->ntcp++],
-					      server->hub->loop, sockets.fds[i],
-					      on_connection, server);
-		else
-			close(sockets.fds[i]);
-	}
-	return r;
+	if (hosts->split_family != 0)
+		uv_timer_start(&server->interfaces, on_interfaces, 1000, 1000);
+	return adopt_sockets(server, &sockets);
 }
 
 /* Fills server->address, and warns if it invites clients that are refused. */
@@ -941,6 +972,7 @@ static void close_handles(struct server *server)
 		uv_close((uv_handle_t *)&server->demand.timer, NULL);
 	uv_close((uv_handle_t *)&server->grace, NULL);
 	uv_close((uv_handle_t *)&server->daily, NULL);
+	uv_close((uv_handle_t *)&server->interfaces, NULL);
 	uv_close((uv_handle_t *)&server->on_term, NULL);
 	uv_close((uv_handle_t *)&server->on_int, NULL);
 	uv_close((uv_handle_t *)&server->on_hup, NULL);

@@ -79,10 +79,6 @@ check_two() {
 	check_two
 }
 
-has_restarted() {
-	[ "$(on m1 systemctl show --value -p NRestarts kv-serve)" -ge "$1" ]
-}
-
 has_logged() {
 	on m1 journalctl -u kv-serve | grep -F "$1"
 }
@@ -105,9 +101,18 @@ check_node() {
 
 @test "a node waits for its address, and listens there beside the socket unit" {
 	make_node 10.0.0.1
-	eventually has_restarted 6
+	eventually has_logged "waiting for '10.0.0.1'"
 	connect m1 10.0.0.1
 	check_node
+	assert_equal "$(on m1 systemctl show --value -p NRestarts kv-serve)" 0
+}
+
+@test "a service whose port is taken becomes failed" {
+	on m1 systemd-run -p Type=notify kv-serve -d /srv/other
+	run ! on m1 systemctl start kv-serve
+	eventually has_logged 'Start request repeated too quickly'
+	on m1 systemctl is-failed kv-serve
+	has_logged 'Address already in use'
 }
 
 @test "a node waits for its name, and its wildcard makes room for the socket unit" {
@@ -116,7 +121,7 @@ check_node() {
 	make_node db.example
 	eventually has_logged "waiting for 'db.example'"
 	put m1 /etc/hosts <<<'127.0.1.1 db.example'
-	eventually has_logged 'no network address yet'
+	eventually has_logged 'listening on'
 	connect m1 10.0.0.1
 	check_node
 }

@@ -47,13 +47,12 @@ static bool lists_ipv4(const struct hosts *h)
 		for (size_t k = 0; k < h->addresses[i].count; k++)
 			if (h->addresses[i].items[k].any.sa_family == AF_INET)
 				return true;
-	return false;
+	return h->split_family == AF_INET;
 }
 
 static int add_interfaces(struct inet_list *list, int family)
 {
 	struct ifaddrs *all;
-	bool has_any = false;
 
 	if (getifaddrs(&all) != 0)
 		return err_sys(errno, "cannot list this machine's addresses");
@@ -68,14 +67,11 @@ static int add_interfaces(struct inet_list *list, int family)
 		    (kind == AF_INET6 &&
 		     IN6_IS_ADDR_LINKLOCAL(&a.v6.sin6_addr)))
 			continue;
-		has_any = true;
 		if (kind == family && list->count < INET_LIST_MAX)
 			list->items[list->count++] = a;
 	}
 	freeifaddrs(all);
-	return has_any ? 0
-		       : err_set(KV_EUNAVAILABLE,
-				 "this machine has no network address yet");
+	return 0;
 }
 
 int hosts_leave_out(struct hosts *h, const union inet_address *taken)
@@ -98,8 +94,10 @@ int hosts_leave_out(struct hosts *h, const union inet_address *taken)
 				list->items[kept++] = a;
 		}
 		list->count = kept;
-		if (covers)
+		if (covers) {
+			h->split_family = family;
 			r = add_interfaces(list, family);
+		}
 	}
 	return r;
 }
@@ -214,9 +212,23 @@ int hosts_listen(const struct hosts *h, uint16_t port, hosts_log_fn *log,
 	do
 		e = listen_on_all(&b, &host);
 	while (e == EADDRINUSE && port == 0 && ++tries < PORT_TRIES);
+	out->absent = e == EADDRNOTAVAIL ? h->names[host] : NULL;
 	if (e != 0)
 		return err_sys(e, "cannot listen on '%s' port %u",
 			       h->names[host], port);
-	warn_of_skipped(&b, log, log_arg);
+	if (log != NULL)
+		warn_of_skipped(&b, log, log_arg);
 	return 0;
+}
+
+void hosts_listen_late(const struct hosts *h, uint16_t port,
+		       struct host_sockets *out)
+{
+	struct binding b = {.hosts = h, .port = port, .sockets = out};
+	struct inet_list list = {0};
+
+	out->count = 0;
+	if (add_interfaces(&list, h->split_family) == 0)
+		for (size_t i = 0; i < list.count; i++)
+			(void)listen_on(&b, &list.items[i]);
 }

@@ -26,6 +26,9 @@
 /* A lookup that takes this long is reported. */
 #define SLOW_MS 1000u
 
+/* Between two looks for an address. */
+#define ADDRESS_MS 250u
+
 /* An unchanged reason for waiting is logged again after this long. */
 #define REPEAT_MS 60000u
 
@@ -34,8 +37,9 @@ struct waiter {
 	uint64_t deadline_ms;
 	int signals;
 	bool stopped;
-	const char *name; /* that is being resolved */
-	const char *why;  /* it was last reported to wait; NULL: it was not */
+	sigset_t mask;		 /* to be restored */
+	const char *name, *goal; /* what it waits for */
+	const char *why; /* it was last reported to wait; NULL: it was not */
 	uint64_t reported_ms;
 };
 
@@ -55,8 +59,8 @@ static void report(struct waiter *w, const char *why)
 		return;
 	w->why = why;
 	w->reported_ms = now;
-	snprintf(line, sizeof(line), "%swaiting for '%s' to resolve: %s",
-		 status, w->name, why);
+	snprintf(line, sizeof(line), "%swaiting for '%s' to %s: %s", status,
+		 w->name, w->goal, why);
 	supervisor_tell(line);
 	say(w, line + strlen(status));
 }
@@ -154,30 +158,70 @@ static int resolve(struct waiter *w, struct inet_list *addresses)
 		w->name, w->why);
 }
 
-int hosts_resolve(struct hosts *h, const struct hosts_wait *wait, bool *stopped)
+static int begin_wait(struct waiter *w, const struct hosts_wait *wait,
+		      const char *goal)
 {
-	struct waiter w = {.options = wait, .deadline_ms = UINT64_MAX};
-	sigset_t stop, before;
-	int r = 0;
+	sigset_t stop;
 
+	*w = (struct waiter){
+		.options = wait, .deadline_ms = UINT64_MAX, .goal = goal};
 	if (wait->limit_ms != 0)
-		w.deadline_ms = clock_monotonic_ms() + wait->limit_ms;
+		w->deadline_ms = clock_monotonic_ms() + wait->limit_ms;
 	sigemptyset(&stop);
 	sigaddset(&stop, SIGTERM);
 	sigaddset(&stop, SIGINT);
-	w.signals = signalfd(-1, &stop, SFD_CLOEXEC | SFD_NONBLOCK);
-	if (w.signals < 0)
+	w->signals = signalfd(-1, &stop, SFD_CLOEXEC | SFD_NONBLOCK);
+	if (w->signals < 0)
 		return err_sys(errno, "cannot watch for signals");
-	pthread_sigmask(SIG_BLOCK, &stop, &before);
+	pthread_sigmask(SIG_BLOCK, &stop, &w->mask);
+	return 0;
+}
+
+/* True: a signal has ended it. */
+static bool end_wait(struct waiter *w)
+{
+	pthread_sigmask(SIG_SETMASK, &w->mask, NULL);
+	close(w->signals);
+	return w->stopped;
+}
+
+int hosts_resolve(struct hosts *h, const struct hosts_wait *wait, bool *stopped)
+{
+	struct waiter w;
+	int r = begin_wait(&w, wait, "resolve");
+
+	if (r != 0)
+		return r;
 	for (size_t i = 0; i < h->count && r == 0 && !w.stopped; i++) {
 		w.name = h->names[i];
 		w.why = NULL;
 		r = resolve(&w, &h->addresses[i]);
 	}
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
-	close(w.signals);
-	*stopped = w.stopped;
+	*stopped = end_wait(&w);
 	return r;
+}
+
+int hosts_await(const struct hosts *h, uint16_t port,
+		const struct hosts_wait *wait, bool *stopped)
+{
+	struct host_sockets trial;
+	struct waiter w;
+	int r = begin_wait(&w, wait, "appear");
+
+	if (r != 0)
+		return r;
+	while ((r = hosts_listen(h, port, NULL, NULL, &trial)) != 0 &&
+	       trial.absent != NULL && !is_over(&w)) {
+		w.name = trial.absent;
+		report(&w, "this machine does not have that address");
+		(void)await(&w, -1, ADDRESS_MS);
+	}
+	while (trial.count != 0)
+		close(trial.fds[--trial.count]);
+	if (w.why != NULL)
+		supervisor_tell("STATUS=");
+	*stopped = end_wait(&w);
+	return *stopped ? 0 : r;
 }
 
 bool hosts_are_loopback(const struct hosts *h)
