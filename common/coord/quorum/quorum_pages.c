@@ -7,6 +7,8 @@
  * deletion would skip because of a tombstone that a majority may lack: without
  * read repair, their values could return after it was acknowledged.
  *
+ * Peers send only keys and tags, until this node turns out to lack a value.
+ *
  * A node that meets damage sends nothing at first: others answer, or it heals.
  * When it is asked again, it sends such a key with STORE_TAG_LOST, and does not
  * count for that key. Where no majority is left, the page shows it as damaged.
@@ -178,6 +180,7 @@ void pages_free(struct pages *p)
 struct part {
 	struct buf *out;
 	size_t max, read;
+	size_t bare; /* its length without values */
 	unsigned flags;
 	bool more, damaged;
 	uint64_t seq;
@@ -199,6 +202,11 @@ static bool add_item(void *arg, const struct register_item *item)
 	if (part->more || part->damaged)
 		return false;
 	if (part->flags & PAGE_VALUES) {
+		size_t len = part->out->len;
+
+		quorum_put_change(part->out, &c);
+		part->bare += part->out->len - len;
+		part->out->len = len;
 		c.value = item->value;
 		c.vector = item->vector;
 	} else if (part->flags & PAGE_SIZES && !item->deleted) {
@@ -371,6 +379,8 @@ static bool next_key(struct merging *m, struct change *newest)
 			m->agreed = 1u << i;
 		} else if (c->at.tag == newest->tag) {
 			m->agreed |= 1u << i;
+			if (i == m->q->group.self)
+				*newest = c->at; /* it has the value */
 		}
 		advance(c);
 	}
@@ -402,8 +412,18 @@ static void note_omitted(const struct merging *m, struct quorum_op *op,
 	m->p->is_repairing = true;
 }
 
-/* False: the parts of other nodes may decide about a damaged key. */
-static bool merge(struct quorum *q, struct quorum_op *op)
+static bool uses_own_values(const struct pages *p)
+{
+	return p->goal.values && !p->lacks_values;
+}
+
+enum merge_result {
+	MERGED,
+	NEEDS_PARTS, /* other nodes may decide about a damaged key */
+	NEEDS_VALUES,
+};
+
+static enum merge_result merge(struct quorum *q, struct quorum_op *op)
 {
 	struct pages *p = op->pages;
 	struct merging m = {.q = q, .p = p, .n = q->group.members.n};
@@ -423,13 +443,18 @@ static bool merge(struct quorum *q, struct quorum_op *op)
 			break;
 		if (c.tag == STORE_TAG_LOST && can_decide(q, p, ~m.damaged)) {
 			p->items.len = before;
-			return false;
+			return NEEDS_PARTS;
 		}
 		/* Who lacks what is that old has seen it deleted. */
 		if (c.kind != CHANGE_SET || is_past(&m, c.expires_ms) ||
 		    (c.tag <= q->marks.purged && m.lacking != 0)) {
 			note_omitted(&m, op, &c);
 			continue;
+		}
+		if (uses_own_values(p) && c.tag != STORE_TAG_LOST &&
+		    !(m.agreed >> q->group.self & 1)) {
+			p->items.len = before;
+			return NEEDS_VALUES;
 		}
 		count++;
 		bytes += change_bytes(&c);
@@ -445,7 +470,7 @@ static bool merge(struct quorum *q, struct quorum_op *op)
 	op->listed += count;
 	p->complete = !more;
 	clear_parts(p);
-	return true;
+	return MERGED;
 }
 
 /* ---- fetching ---- */
@@ -464,8 +489,9 @@ static void put_page(const struct quorum_op *op, struct buf *out)
 	const struct pages *p = op->pages;
 	size_t begun = quorum_begin_message(out, QUORUM_PAGE, op->id);
 
-	quorum_put_u8(out, flags_of(op));
-	quorum_put_u32(out, (uint32_t)p->size);
+	quorum_put_u8(out,
+		      flags_of(op) & ~(uses_own_values(p) ? PAGE_VALUES : 0u));
+	quorum_put_u32(out, (uint32_t)p->peer_size);
 	quorum_put_text(out, p->range.prefix);
 	quorum_put_text(out, p->range.from);
 	quorum_put_text(out, p->range.to);
@@ -514,11 +540,16 @@ static void end_page(struct quorum *q, struct quorum_op *op)
 
 static void check_page(struct quorum *q, struct quorum_op *op)
 {
-	const struct pages *p = op->pages;
+	struct pages *p = op->pages;
+	enum merge_result result =
+		can_decide(q, p, p->from) ? merge(q, op) : NEEDS_PARTS;
 
-	if (!can_decide(q, p, p->from) || !merge(q, op))
+	if (result == NEEDS_PARTS)
 		return;
-	if (p->is_repairing && !buf_failed(&p->items)) {
+	if (result == NEEDS_VALUES) {
+		p->lacks_values = true;
+		quorum_move(q, op, OP_NEXT_PAGE);
+	} else if (p->is_repairing && !buf_failed(&p->items)) {
 		op->began_ms = q->now;
 		op->ask_all = true; /* any node may be the one that has it */
 		quorum_move(q, op, OP_IS_NEW);
@@ -573,6 +604,10 @@ static void ask_for_page(struct quorum *q, struct quorum_op *op)
 		if (read_part(q, &p->range, buf_slice(&p->last), &part) == 0)
 			take_part(p, q->group.self,
 				  q->events.wall_ms(q->events.arg), part.more);
+		else
+			p->lacks_values = true;
+		p->peer_size =
+			uses_own_values(p) && part.more ? part.bare : p->size;
 		p->own_is_durable = part.seq <= store_durable(q->store);
 		/* The parts of the others will be about as large. */
 		if (p->goal.values)
@@ -616,7 +651,7 @@ static bool is_cold(struct quorum *q, struct quorum_op *op)
 static bool must_wait(const struct quorum *q, const struct pages *p)
 {
 	return q->requests.scan_bytes >= SCAN_BYTES_MAX && p->goal.values &&
-	       p->fetched == 0 && p->next == NULL;
+	       p->fetched == 0 && p->held == 0 && p->next == NULL;
 }
 
 void quorum_turn_pages(struct quorum *q)

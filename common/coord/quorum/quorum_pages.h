@@ -50,8 +50,9 @@ struct pages {
 	size_t bytes;
 	unsigned fetched; /* pages */
 	bool complete;
+	bool lacks_values; /* this node does, so the peers send theirs */
 	/* The page that is being fetched */
-	size_t size; /* bytes asked for */
+	size_t size, peer_size; /* bytes asked for: here, and of peers */
 	unsigned from;
 	bool own_is_durable; /* this node's part was, when it was read */
 	bool is_repairing;   /* op.readings are keys that it omits */
