@@ -4,7 +4,9 @@
 #include "base/inet.h"
 
 #include <arpa/inet.h>
+#include <netinet/tcp.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 static bool is_v4(const union inet_address *a)
@@ -90,4 +92,35 @@ bool inet_is_local(const union inet_address *a)
 		inet_same_host(a, &source);
 	close(fd);
 	return local;
+}
+
+static bool is_queued(int fd)
+{
+	int n;
+
+	return ioctl(fd, TIOCOUTQ, &n) == 0 && n != 0;
+}
+
+/* Of tcpi_snd_wnd, which Linux has since 5.4 and libc's header may lack. */
+#define SEND_WINDOW_WORD 57
+
+enum inet_flow inet_flow(int fd)
+{
+	union {
+		uint32_t words[SEND_WINDOW_WORD + 1];
+		struct tcp_info info;
+	} u = {0};
+	socklen_t len = sizeof(u);
+
+	if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &u, &len) != 0)
+		return INET_IDLE;
+	if (u.info.tcpi_unacked != 0)
+		return u.info.tcpi_retransmits == 0 ? INET_MOVING
+						    : INET_STALLED;
+	/* What a local firewall drops is never in flight. TCP then backs off as
+	 * it does for a receiver whose window is closed. */
+	return u.info.tcpi_backoff != 0 && is_queued(fd) &&
+			       u.words[SEND_WINDOW_WORD] >= u.info.tcpi_snd_mss
+		       ? INET_STALLED
+		       : INET_IDLE;
 }

@@ -43,4 +43,12 @@ bool inet_is_wildcard(const union inet_address *a);
 /* Whether the address is one of this machine's. Sends nothing. */
 bool inet_is_local(const union inet_address *a);
 
+enum inet_flow {
+	INET_IDLE,    /* no data is in flight, or it is no TCP socket */
+	INET_MOVING,  /* data is in flight, and no acknowledgement is overdue */
+	INET_STALLED, /* none has come since a retransmission timeout */
+};
+
+enum inet_flow inet_flow(int fd);
+
 #endif

@@ -36,11 +36,7 @@
 static const char default_address[] = "127.0.0.1:65432";
 static bool prefers_servers;
 
-#ifdef __SANITIZE_THREAD__
-#define DEFAULT_TIMEOUT_MS 60000 /* TSan slows large requests about 15-fold */
-#else
 #define DEFAULT_TIMEOUT_MS 5000
-#endif
 
 /* A snapshot starts over if a segment comes or goes meanwhile. */
 #define SNAPSHOT_TRIES 10

@@ -20,7 +20,8 @@
  * Time-outs count silence, not length. While a request or a reply is moving,
  * the deadline moves along; and the more a server has been given, the longer it
  * may take to carry it out. Interim replies restart the timeout; see
- * follows_progress().
+ * follows_progress(). A retry is no progress: of all attempts, only the one
+ * that advanced longest extends the deadline.
  *
  * A page of a scan is a read too. But if it continues a snapshot, which lives
  * in the server that began it, it is never asked for on another connection. A
@@ -31,6 +32,7 @@
 #include "base/algo/backoff.h"
 #include "base/clock.h"
 #include "base/err.h"
+#include "base/inet.h"
 #include "client/autostart.h"
 #include "client/dial.h"
 #include "ops/ops.h"
@@ -40,6 +42,7 @@
 #include <bsd/stdlib.h>
 #include <errno.h>
 #include <poll.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -52,6 +55,8 @@ static const struct backoff pauses = {.next_ms = 10, .max_ms = 160};
 /* A node of several is given this long to answer, or its share of the time;
  * longer than it keeps a request that waits for a leader. */
 #define ANSWER_MS 1000u
+/* A write that stops advancing leaves this much time for another node. */
+#define RETRY_MS 1300u
 
 /* A server that is slow and busy carries out so much of a request in a
  * millisecond: 8 MB a second. */
@@ -86,6 +91,9 @@ struct remote {
 	struct buf in;
 	size_t used;	      /* of `in`: replies that were handled */
 	uint64_t timeout_ms;  /* of the request, on all nodes together */
+	uint64_t moved_ms;    /* when this attempt last advanced */
+	uint64_t silence_ms;  /* that a write gets after an interim reply */
+	bool is_selective;    /* a read does not wait for a node that lags */
 	bool lacks_progress;  /* a server has refused request.wants_progress */
 	bool limits_progress; /* it accepts that only if may_take_long() */
 	bool is_unopened;     /* it has not tried to connect yet */
@@ -226,9 +234,10 @@ static int await(struct remote *r, short events, uint64_t *deadline_ms,
 			queued = socket_undelivered(&r->socket);
 		now = clock_monotonic_ms();
 		if (queued < before ||
+		    (queued != 0 && inet_flow(p.fd) == INET_MOVING) ||
 		    (n > 0 && (events == POLLOUT || r->in.len != 0))) {
 			*deadline_ms += now - moved;
-			moved = now;
+			r->moved_ms = moved = now;
 		}
 	}
 	return n > 0 ? 0 : ETIMEDOUT;
@@ -299,7 +308,7 @@ static int receive_reply(struct remote *r, const struct request *req,
 	const struct transport *t = &r->transport;
 	/* A write that has advanced on one node is of no use on the next. */
 	uint64_t silence_ms =
-		request_is_write(req) ? r->timeout_ms : time_left(*deadline_ms);
+		request_is_write(req) ? r->silence_ms : time_left(*deadline_ms);
 	struct slice line;
 	int e;
 
@@ -308,9 +317,12 @@ static int receive_reply(struct remote *r, const struct request *req,
 					 reply);
 		if (*code != 0 || reply->stage == REPLY_FINAL)
 			break;
-		if (follows_progress(r, req))
-			*deadline_ms = MAX(*deadline_ms,
-					   clock_monotonic_ms() + silence_ms);
+		if (follows_progress(r, req) &&
+		    !(reply->stale && r->is_selective)) {
+			r->moved_ms = clock_monotonic_ms();
+			*deadline_ms =
+				MAX(*deadline_ms, r->moved_ms + silence_ms);
+		}
 		if (t->progress != NULL && reply->count != 0)
 			t->progress(t->progress_arg, reply->count);
 	}
@@ -526,14 +538,18 @@ static uint64_t extra_ms(const struct remote *r, const struct request *req)
 	       (req->wants_progress ? MIN(tags, FIRST_TAGS) : tags);
 }
 
+static uint64_t answer_ms(const struct remote *r)
+{
+	return ANSWER_MS + 2 * (uint64_t)r->rtt_ms;
+}
+
 static uint64_t share_of(const struct remote *r, uint64_t deadline_ms)
 {
 	uint64_t now = clock_monotonic_ms();
 	uint64_t left = deadline_ms > now ? deadline_ms - now : 0;
 	uint64_t share = left / r->addresses.count;
 
-	if (share < ANSWER_MS)
-		share = ANSWER_MS;
+	share = MAX(share, answer_ms(r));
 	return now + (share < left ? share : left);
 }
 
@@ -584,7 +600,7 @@ static int ask_one(struct remote *r, const struct request *req,
 		if (code != 0 || reply->code != KV_EUNAVAILABLE ||
 		    reply->final || request_needs_connection(req) ||
 		    req->op == OP_CLUSTER ||
-		    clock_monotonic_ms() + pause.next_ms + ANSWER_MS >
+		    clock_monotonic_ms() + pause.next_ms + answer_ms(r) >
 			    deadline_ms)
 			return code;
 		disconnect(r); /* it may have been refused as a whole */
@@ -593,13 +609,23 @@ static int ask_one(struct remote *r, const struct request *req,
 }
 
 /* An earlier try may have been carried out: a later one that got nowhere must
- * not make it look as if nothing had happened. */
-static int still_unknown(const struct remote *r)
+ * not make it look as if nothing had happened. Nor does it hide why a node has
+ * refused the request. */
+static int give_up(const struct remote *r, int code, bool unsure,
+		   const char *refusal)
 {
-	return err_set(KV_EUNKNOWN,
-		       "none of %zu nodes confirmed the write in time; it may "
-		       "or may not have been applied: check before retrying",
-		       r->addresses.count);
+	if (unsure)
+		return err_set(
+			KV_EUNKNOWN,
+			"none of %zu nodes confirmed the write in time; it may "
+			"or may not have been applied: check before "
+			"retrying%s%s",
+			r->addresses.count, refusal[0] != '\0' ? "; " : "",
+			refusal);
+	return refusal[0] != '\0' &&
+			       (code == KV_ETIMEOUT || code == KV_EUNREACHABLE)
+		       ? err_set(code, "%s", refusal)
+		       : code;
 }
 
 /* Of the nodes of a cluster, round and round while there is time. */
@@ -607,24 +633,37 @@ static int ask_any(struct remote *r, const struct request *req,
 		   uint64_t deadline_ms, struct reply *reply)
 {
 	struct backoff pause = pauses;
+	const uint64_t first_deadline_ms = deadline_ms;
+	char refusal[ERR_TEXT_MAX / 2] = "";
 	bool unsure = false;
 	int code;
 
 	for (size_t tries = 1;; tries++) {
 		bool again = false, passing;
-		uint64_t share, until, extra = extra_ms(r, req);
+		uint64_t began, until;
 
 		code = 0;
 		if (r->socket.fd < 0)
 			code = connect_any(r, connect_by(r, deadline_ms));
 		if (r->socket.fd < 0)
-			return unsure ? still_unknown(r) : code;
-		until = share = may_repeat(req) ? share_of(r, deadline_ms)
-						: deadline_ms;
-		until += extra;
+			return give_up(r, code, unsure, refusal);
+		began = r->moved_ms = clock_monotonic_ms();
+		until = may_repeat(req) ? share_of(r, deadline_ms)
+					: deadline_ms;
+		until += extra_ms(r, req);
+		r->silence_ms = MAX(
+			time_left(until),
+			time_left(deadline_ms - MIN(deadline_ms, RETRY_MS)));
+		r->is_selective = request_traits(req)->reads_only &&
+				  may_repeat(req) &&
+				  tries <= r->addresses.count / 2;
 		code = unsure ? exchange_marked(r, req, &until, reply, &again)
 			      : exchange(r, req, &until, reply, &again);
-		deadline_ms += until - share - extra;
+		deadline_ms = MAX(deadline_ms,
+				  first_deadline_ms + r->moved_ms - began);
+		if (code == 0 && reply->code == KV_EUNAVAILABLE)
+			snprintf(refusal, sizeof(refusal), "%s",
+				 reply->message);
 		passing = code == 0 && is_passing(reply);
 		if (passing && is_last_word(reply, tries >= r->addresses.count))
 			return code;
@@ -641,9 +680,9 @@ static int ask_any(struct remote *r, const struct request *req,
 		if (!again || buf_failed(&r->out) ||
 		    clock_monotonic_ms() + pause.next_ms + ANSWER_MS >
 			    deadline_ms)
-			return unsure && (code != 0 || passing)
-				       ? still_unknown(r)
-				       : code;
+			return give_up(r, code,
+				       unsure && (code != 0 || passing),
+				       refusal);
 		if (passing)
 			leave_node(r);
 		if (tries % r->addresses.count != 0)
@@ -705,7 +744,7 @@ static int remote_ask(struct transport *t, const struct request *req,
 	deadline_ms =
 		MAX(deadline_ms, clock_monotonic_ms() + distance_ms(r, req));
 	deadline_ms += extra_ms(r, &named);
-	r->timeout_ms = time_left(deadline_ms);
+	r->silence_ms = r->timeout_ms = time_left(deadline_ms);
 	if (r->socket.fd < 0 && request_needs_connection(req))
 		return no_reply(r, req, ECONNRESET, false);
 	code = cluster ? ask_any(r, &named, deadline_ms, reply)

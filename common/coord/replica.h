@@ -68,6 +68,9 @@ struct replica_events {
 struct replica {
 	struct coord coord;
 	const struct replica_ops *ops;
+	/* Set by the owner: this node reaches a majority only over congested
+	 * links, while the other nodes have one without it. */
+	bool is_bypassed;
 };
 
 /* See the functions below. All times are monotonic ms. */

@@ -200,6 +200,8 @@ bool frame_take_rights(struct slice *bytes, uint64_t *protocol,
 
 /* What a node says of itself when a link begins. */
 #define PEER_NONCE_LEN 32u
+/* As created_ms: it does not claim to be older than any other founding. */
+#define HELLO_NOT_OLDER UINT64_MAX
 
 struct peer_hello {
 	unsigned char nonce[PEER_NONCE_LEN];

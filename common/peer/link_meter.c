@@ -19,17 +19,32 @@ static uint64_t delivered_ms(const struct link_meter *m)
 	return MIN(m->echoed_ms[LANE_DATA], m->echoed_ms[LANE_RETURN]);
 }
 
-uint64_t link_next_probe_ms(const struct link_meter *m, uint64_t now)
+static bool is_overdue(const struct link_meter *m, uint64_t since_ms,
+		       uint64_t now)
 {
-	bool active =
-		m->is_awaited || m->behind_ms != 0 || m->bytes >= PROBE_BYTES;
-
-	return m->probed_ms +
-	       (active && link_is_alive(m, now) ? PROBE_MS : PROBE_IDLE_MS);
+	return since_ms != 0 &&
+	       now >= since_ms + SILENCE_MS +
+			       (uint64_t)SILENCE_TRIPS * link_rtt_ms(m);
 }
 
-void link_note_probe(struct link_meter *m, uint64_t now)
+static bool echoes(const struct link_meter *m, uint64_t now)
 {
+	return m->sampled_ms != 0 && !is_overdue(m, m->silent_ms, now);
+}
+
+uint64_t link_next_probe_ms(const struct link_meter *m, uint64_t now)
+{
+	bool active = m->is_awaited || m->behind_ms != 0 ||
+		      m->stalled_ms != 0 || m->bytes >= PROBE_BYTES;
+
+	return m->probed_ms +
+	       (active && echoes(m, now) ? PROBE_MS : PROBE_IDLE_MS);
+}
+
+void link_note_probe(struct link_meter *m, uint64_t now, bool stalled)
+{
+	if (!stalled || m->stalled_ms == 0)
+		m->stalled_ms = stalled ? now : 0;
 	m->probed_ms = now;
 	m->bytes = 0;
 	m->is_awaited = false;
@@ -74,12 +89,14 @@ unsigned link_rtt_ms(const struct link_meter *m)
 	return least;
 }
 
+bool link_is_stalled(const struct link_meter *m)
+{
+	return m != NULL && is_overdue(m, m->stalled_ms, m->probed_ms);
+}
+
 bool link_is_alive(const struct link_meter *m, uint64_t now)
 {
-	return m != NULL && m->sampled_ms != 0 &&
-	       (m->silent_ms == 0 ||
-		now < m->silent_ms + SILENCE_MS +
-				(uint64_t)SILENCE_TRIPS * link_rtt_ms(m));
+	return m != NULL && echoes(m, now) && !link_is_stalled(m);
 }
 
 bool link_is_congested(const struct link_meter *m, uint64_t now)

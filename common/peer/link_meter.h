@@ -8,6 +8,10 @@
  * congested link from a dead peer. Probes are frequent only while much data
  * flows or somebody waits for the result.
  *
+ * A link is congested only while its data is being acknowledged. If a
+ * connection stalls, as when all large packets are lost, the link is dead even
+ * though the probes get through.
+ *
  * A peer before protocol 9 sends no echoes. Nothing is ever in transit to it,
  * so its deadlines are fixed. The same holds for a NULL meter.
  */
@@ -34,8 +38,9 @@ enum lane {
 struct link_meter {
 	uint64_t probed_ms;
 	uint64_t echoed_ms[LANES]; /* when the last echoed probes were sent */
-	uint64_t silent_ms; /* since when an echo is awaited; 0: none is */
-	uint64_t behind_ms; /* since when data lags behind control; or 0 */
+	uint64_t silent_ms;  /* since when an echo is awaited; 0: none is */
+	uint64_t behind_ms;  /* since when data lags behind control; or 0 */
+	uint64_t stalled_ms; /* since when a connection is stalled; or 0 */
 	uint64_t sampled_ms;
 	unsigned samples[LINK_SAMPLES], nsamples;
 	size_t bytes; /* sent or received since the last probe */
@@ -43,13 +48,16 @@ struct link_meter {
 };
 
 uint64_t link_next_probe_ms(const struct link_meter *m, uint64_t now);
-void link_note_probe(struct link_meter *m, uint64_t now);
+/* `stalled`: a connection to the peer is INET_STALLED. */
+void link_note_probe(struct link_meter *m, uint64_t now, bool stalled);
 void link_note_echo(struct link_meter *m, uint64_t now, enum lane lane,
 		    uint64_t probed_ms);
 
 /* Without the time behind data; 0 until it is known. */
 unsigned link_rtt_ms(const struct link_meter *m);
-/* The peer echoes probes in time. */
+/* For longer than random loss explains. */
+bool link_is_stalled(const struct link_meter *m);
+/* It is not stalled, and the peer echoes probes in time. */
 bool link_is_alive(const struct link_meter *m, uint64_t now);
 /* It is alive, but frames queue behind data in either direction. */
 bool link_is_congested(const struct link_meter *m, uint64_t now);

@@ -146,6 +146,8 @@ bool store_owns_file(const char *name)
 	       numbered_name_parse(whole, BACKUP_PREFIX, &n) ||
 	       numbered_name_parse(whole, READERS_PREFIX, &n) ||
 	       numbered_name_parse(whole, COMPACTED_PREFIX, &n) ||
+	       numbered_name_parse(whole, COMMITTED_PREFIX, &n) ||
+	       numbered_name_parse(whole, REMOVED_PREFIX, &n) ||
 	       numbered_name_parse(whole, SURVEY_PREFIX, &n) ||
 	       numbered_name_parse(whole, STORE_SEARCH_PREFIX, &n);
 }

@@ -90,6 +90,10 @@ void store_infer_readers(struct store *s, bool is_new);
  * the segment that it wrote. */
 #define COMPACTED_PREFIX "compacted."
 
+/* What a node knows of the members; see coord/primary/primary_members.c. */
+#define COMMITTED_PREFIX "committed."
+#define REMOVED_PREFIX "removed."
+
 /* Whether the name is that of a reader's marker, which then takes effect. */
 bool store_note_marker(struct store *s, const char *name);
 /* Looks for the markers that snapshots have left since the store was opened. */

@@ -470,7 +470,7 @@ struct info_line {
 
 enum reply_stage {
 	REPLY_FINAL,
-	REPLY_INTERIM, /* only `count` is set: see task_progress() */
+	REPLY_INTERIM, /* only `count` and `stale`: see session/interim.h */
 	/* The run had no effect. These reach no session. */
 	REPLY_PAUSED, /* see txn_pause() and progress.h */
 	REPLY_LONG,   /* see exec/long_txn.h */

@@ -53,6 +53,21 @@ shape() {
 	each_link "${4:-}" link "$(($1 * 5))e-1" "$2" "$3" >/dev/null
 }
 
+# lose_large_packets HOST - of those that it sends, as in an MTU black hole.
+lose_large_packets() {
+	local to
+
+	for to in $hosts; do
+		echo "mtu $1 $to 1400" >&"$wire_in"
+		read -r -u "$wire_out"
+	done
+}
+
+# text BYTES - that do not compress.
+text() {
+	head -c "$1" /dev/urandom | base64 -w 0 | head -c "$1"
+}
+
 # bytes_carried [HOST], packets_dropped [HOST] - so far, in both directions.
 bytes_carried() {
 	each_link "${1:-}" count | awk '{ n += $1 } END { printf "%.0f\n", n }'

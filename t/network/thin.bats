@@ -8,10 +8,6 @@ setup() {
 	start_network 4
 }
 
-text() {
-	head -c "$1" /dev/urandom | base64 -w 0 | head -c "$1"
-}
-
 # The command writes through one node, while a lock is held through each.
 write_under_locks() {
 	text 7000000 >value
@@ -48,4 +44,22 @@ write_under_locks() {
 	run -75 kv-set -a "unix:$leader/kv.sock" -t 0.5 small 1
 	kv-set -a "unix:$leader/kv.sock" small 2
 	wait $!
+}
+
+@test "an upload that moves through a deep buffer is sent once" {
+	start_nodes 3
+	text 1500000 >value
+	shape 60 1 0 4
+	each_link 4 buffer 2000 >/dev/null
+	on 4 kv-set large - <value
+	assert [ "$(bytes_carried 4)" -lt 2000000 ]
+}
+
+@test "a masterless dump takes the values from the node's own copy" {
+	start_nodes 3 --mode masterless
+	for i in $(seq 8); do text 1000000 | kv-set -a unix:n1/kv.sock "key$i" -; done
+	for n in 2 3; do eventually kv-get -a unix:n$n/kv.sock --stale-ok key8 >/dev/null; done
+	before=$(bytes_carried)
+	assert [ "$(kv-get -a unix:n1/kv.sock --dump | wc -c)" -gt 8000000 ]
+	assert [ "$(bytes_carried)" -lt $((before + 4000000)) ]
 }

@@ -10,6 +10,8 @@
  *
  *	link FROM TO DELAY MBIT LOSS	sets one direction; ms, Mbit/s, percent
  *	forget FROM TO PORT		drops all packets from or to that port
+ *	mtu FROM TO BYTES		drops larger packets; 0: none
+ *	buffer FROM TO MS		queues at least that much
  *	count FROM TO			prints bytes carried and packets dropped
  *
  * It exits at the end of its input.
@@ -47,7 +49,7 @@ struct packet {
 
 struct direction {
 	STAILQ_HEAD(, packet) packets;
-	double delay_ms, mbit, loss, busy_until_ms;
+	double delay_ms, mbit, loss, mtu, buffer_ms, busy_until_ms;
 	unsigned long long bytes, dropped;
 	bool forgotten[UINT16_MAX + 1];
 };
@@ -88,6 +90,7 @@ static void create_host(int n)
 	for (int to = 1; to <= hosts; to++) {
 		STAILQ_INIT(&links[n][to].packets);
 		links[n][to].mbit = 1000;
+		links[n][to].buffer_ms = QUEUE_MIN_MS;
 	}
 	printf("/proc/%d/fd/%d%c", getpid(), space, n == hosts ? '\n' : ' ');
 }
@@ -106,7 +109,8 @@ static void enqueue(struct direction *l, const void *data, size_t len)
 	struct packet *p;
 
 	if (drand48() < l->loss || is_forgotten(l, data) ||
-	    l->busy_until_ms > now + MAX(2 * l->delay_ms, QUEUE_MIN_MS)) {
+	    l->busy_until_ms > now + MAX(2 * l->delay_ms, l->buffer_ms) ||
+	    (l->mtu != 0 && (double)len > l->mtu)) {
 		l->dropped++;
 		return;
 	}
@@ -166,6 +170,12 @@ static void run_command(char *line)
 		puts("ok");
 	} else if (strncmp(line, "forget ", 7) == 0) {
 		l->forgotten[(int)take_number(&rest, 1, UINT16_MAX)] = true;
+		puts("ok");
+	} else if (strncmp(line, "mtu ", 4) == 0) {
+		l->mtu = take_number(&rest, 0, IP_MAXPACKET);
+		puts("ok");
+	} else if (strncmp(line, "buffer ", 7) == 0) {
+		l->buffer_ms = take_number(&rest, 0, 1e4);
 		puts("ok");
 	} else if (strncmp(line, "count ", 6) == 0) {
 		printf("%llu %llu\n", l->bytes, l->dropped);

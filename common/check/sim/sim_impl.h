@@ -38,6 +38,7 @@ struct sim_socket {
 	uint64_t last_us, handshake_us;
 	uint64_t sent_us; /* when its last byte leaves, at a limited rate */
 	bool closed, is_ready, is_bulk;
+	uint64_t stalled_us; /* it has sent more than sim_link.mtu; or 0 */
 	TAILQ_ENTRY(sim_socket) open, ready;
 };
 
@@ -121,6 +122,7 @@ struct sim_node {
 struct sim_link {
 	bool cut;
 	uint64_t cut_us;
+	size_t mtu; /* 0: any frame passes */
 };
 
 /* A committed entry, as the first node had it that committed it. */

@@ -12,12 +12,14 @@
 #include "serve/loop/threads.h"
 #include "serve/node/peer_dial.h"
 #include "serve/node/peer_link.h"
+#include "serve/node/peer_socket.h"
 #include "serve/session/session.h"
 
 #include <assert.h>
 
 /* A cut link breaks after this long. */
 #define CUT_BREAKS_US 1500000u
+#define STALL_BREAKS_US 5000000u /* see peer_socket_set_timeout() */
 #define PACKET_BYTES 16384u
 
 struct peer_dial {
@@ -170,7 +172,12 @@ static void transmit(struct sim_socket *s, struct slice bytes, bool in_order)
 	struct sim_net *net = s->net;
 	uint64_t at_us = net->now_us + sim_between(net, net->weather.delay_min,
 						   net->weather.delay_max);
+	size_t mtu = net->links[s->node][other_end(s)->node].mtu;
 
+	if (s->stalled_us == 0 && mtu != 0 && bytes.len > mtu)
+		s->stalled_us = net->now_us;
+	if (s->stalled_us != 0 && bytes.len != 0)
+		return;
 	if (net->weather.bytes_per_ms != 0) {
 		transmit_at_rate(s, bytes);
 		return;
@@ -339,6 +346,18 @@ WRAP(int, uv_fileno, const uv_handle_t *handle, uv_os_fd_t *fd)
 	return UV_EBADF;
 }
 
+WRAP(bool, peer_socket_is_stalled, const uv_handle_t *socket)
+{
+	struct sim_socket *s = socket_of((const uv_stream_t *)socket);
+
+	if (s->stalled_us != 0 &&
+	    s->net->now_us >= s->stalled_us + STALL_BREAKS_US) {
+		reset(s);
+		reset(other_end(s));
+	}
+	return s->stalled_us != 0;
+}
+
 WRAP(int, uv_read_start, uv_stream_t *stream, uv_alloc_cb alloc, uv_read_cb fn)
 {
 	struct sim_socket *s = socket_of(stream);
@@ -441,8 +460,12 @@ WRAP(void, peer_dial_close, struct peer_dial *d)
 
 static bool gets_answer(const struct sim_net *net, const struct peer_dial *d)
 {
+	uint64_t trip_us = 2 * (uint64_t)net->weather.delay_min;
+
 	return d->at_us <= net->now_us && d->to != NULL &&
-	       (d->to->up ? !d->to->paused : d->may_be_refused) &&
+	       (d->to->up ? !d->to->paused
+			  : d->may_be_refused &&
+				    d->at_us + trip_us <= net->now_us) &&
 	       !d->from->paused &&
 	       !net->links[d->from->number][d->to->number].cut &&
 	       !net->links[d->to->number][d->from->number].cut;

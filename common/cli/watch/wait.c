@@ -13,6 +13,7 @@
 #include "types/part.h"
 
 #include <poll.h>
+#include <stdio.h>
 #include <sys/param.h>
 
 /* Between reads where there is no change stream, and after a failure. */
@@ -135,6 +136,7 @@ static bool appears(struct key_wait *w, struct kv_options where)
 static int await(const struct kv_options *where, struct key_wait w)
 {
 	struct kv_options o = *where;
+	char refusal[ERR_TEXT_MAX] = "";
 	int r = client_check_key(w.key);
 
 	w.timeout_ms = open_timeout_ms(where);
@@ -146,6 +148,12 @@ static int await(const struct kv_options *where, struct key_wait w)
 			r = kv_open(&w.db, &o);
 		if (r == 0)
 			r = look(&w);
+		/* The last read may have too little time to learn the cause. */
+		if (r == KV_ETIMEOUT && refusal[0] != '\0')
+			err_set(r, "%s", refusal);
+		snprintf(refusal, sizeof(refusal), "%s",
+			 r == KV_EUNAVAILABLE || r == KV_ETIMEOUT ? err_text()
+								  : "");
 		if (left_ms(&w) == 0 ||
 		    (r != 0 && r != KV_ELOCKED && !client_is_transient(r)))
 			break;

@@ -371,7 +371,6 @@ static int start_from_log(struct primary *p)
 	struct raft_state state = {
 		.first = store_log_first(p->store),
 		.last = store_appended(p->store),
-		.commit = store_log_committed(p->store),
 	};
 	int r;
 
@@ -391,6 +390,8 @@ static int start_from_log(struct primary *p)
 		primary_state_damaged(&p->state);
 		r = primary_save(p);
 	}
+	primary_read_markers(p);
+	state.commit = store_log_committed(p->store);
 	if (r == 0 && p->state.alone)
 		be_alone(p, &state);
 	if (r == 0)
@@ -582,8 +583,7 @@ static uint64_t deadline(const struct replica *r)
 	if (primary_has_pending(p, PENDING_WAITS) ||
 	    primary_has_pending(p, PENDING_ORPHANED))
 		take_earlier(&at, p->now + PRIMARY_RETRY_MS);
-	if (p->fetch.phase != FETCH_NONE ||
-	    p->admin.command.phase != ADMIN_IDLE ||
+	if (p->fetch.phase != FETCH_NONE || admin_is_busy(&p->admin) ||
 	    p->phase == PRIMARY_SILENT || p->core.held)
 		take_earlier(&at, p->now + PRIMARY_RETRY_MS);
 	if (p->heal.busy && primary_takes_part(p) && !p->store_failed)
@@ -915,7 +915,8 @@ int primary_new(struct primary **out, struct store *store,
 
 	if (p == NULL)
 		return err_set(KV_ENOMEM, "out of memory");
-	p->replica = (struct replica){{.ops = &coord_ops}, &replica_ops};
+	p->replica =
+		(struct replica){.coord.ops = &coord_ops, .ops = &replica_ops};
 	p->events = *events;
 	p->fs = options->fs != NULL ? options->fs : fs_posix();
 	p->store = store;

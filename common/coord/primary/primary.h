@@ -180,8 +180,12 @@ int primary_check_copy(const struct primary *p);
 bool primary_knows_commit(const struct primary *p, uint64_t *index);
 /* It leads, and the committed members do not include that node. */
 bool primary_has_removed(const struct primary *p, const char *name);
-/* A leader has refused it as no member. That holds until it follows one. */
-void primary_note_removal(struct primary *p);
+/* It has been without a leader for longer than an election takes. */
+bool primary_lacks_quorum(const struct primary *p);
+/* The leader of that term has refused it as no member. */
+void primary_note_removal(struct primary *p, uint64_t term);
+/* Saves that the member list at that index is committed; best effort. */
+void primary_save_commit(struct primary *p, uint64_t index);
 /* See raft_peer_gone(). */
 void primary_note_gone(struct primary *p, uint64_t now_ms, uint64_t id);
 bool primary_is_removed(const struct primary *p);

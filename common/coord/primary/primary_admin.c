@@ -3,13 +3,15 @@
  *
  * A node is added as a learner. Turning a learner into a voter once it has
  * caught up is not part of the command. Every leader does it, so that a change
- * of leaders in between leaves nothing half done.
+ * of leaders in between leaves nothing half done. The command only waits for
+ * that, in admin.joins, where it holds up no other.
  */
 #include "coord/primary/primary_impl.h"
 
 #include "base/bytes.h"
 #include "base/err.h"
 
+#include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -32,14 +34,16 @@
 /* How often the leader looks whether a learner can be promoted. */
 #define PROMOTE_MS 50u
 
-static void answer(struct primary *p, int code, const char *message)
+static void answer(struct primary *p, struct admin_command *c, int code,
+		   const char *message)
 {
-	const struct admin_command *c = &p->admin.command;
 	struct reply reply = {
 		.op = OP_CLUSTER, .code = code, .message = message};
 
-	p->admin.command.phase = ADMIN_IDLE;
-	if (p->store != NULL)
+	c->phase = ADMIN_IDLE;
+	if (c != &p->admin.command)
+		p->admin.njoins--;
+	else if (p->store != NULL)
 		store_log_hold(p->store, false);
 	c->fn(c->arg, NULL, &reply);
 }
@@ -54,7 +58,7 @@ __attribute__((format(printf, 3, 4))) static void fail(struct primary *p,
 	va_start(ap, fmt);
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
-	answer(p, code, text);
+	answer(p, &p->admin.command, code, text);
 }
 
 /* ---- changes of the members ---- */
@@ -107,7 +111,6 @@ static int add_learner(struct primary *p)
 	struct members list = *primary_members(p);
 	int r = name_learner(p, m);
 
-	p->admin.command.deadline_ms = p->now + JOIN_MS;
 	if (r == 0)
 		r = members_add(&list, m);
 	if (r == 0)
@@ -259,7 +262,7 @@ static void step_remove(struct primary *p)
 	int r = 0;
 
 	if (gone && primary_list_is_committed(p))
-		answer(p, 0, NULL);
+		answer(p, &p->admin.command, 0, NULL);
 	else if (!gone && others_can_do_without(p))
 		r = drop_member(p);
 	if (r != 0 && r != KV_EUNAVAILABLE)
@@ -284,7 +287,7 @@ static void step_update(struct primary *p)
 		return;
 	if (strcmp(members_find_name(&list, moved->name)->address,
 		   moved->address) == 0) {
-		answer(p, 0, NULL);
+		answer(p, &p->admin.command, 0, NULL);
 		return;
 	}
 	primary_to_raft(&list, 0, &same);
@@ -296,43 +299,74 @@ static void step_update(struct primary *p)
 		     err_text());
 }
 
-/* The node that is to be filled waits for something that cannot be read. */
-static void fail_for_damage(struct primary *p)
+/* Ends the commands that wait for that learner, or for any if `name` is NULL.
+ */
+static void end_joins(struct primary *p, const char *name, const char *why)
 {
-	char text[KEY_TEXT_MAX];
+	for (unsigned i = 0; i < MEMBERS_MAX; i++) {
+		struct admin_command *c = &p->admin.joins[i];
 
-	fail(p, KV_EDAMAGED,
-	     "cannot resynchronise '%s': the value of '%s' is damaged on every "
-	     "reachable node; set or delete that key, and resynchronisation "
-	     "will resume",
-	     p->admin.command.member.name,
-	     key_text(store_damaged_key(p->store, 0), text));
+		if (c->phase != ADMIN_IDLE &&
+		    (name == NULL || strcmp(name, c->member.name) == 0))
+			answer(p, c, KV_EUNKNOWN, why);
+	}
 }
 
-/* An addition, or the second half of a repair. */
-static void step_add(struct primary *p)
+static void begin_join(struct primary *p)
 {
-	struct admin_command *c = &p->admin.command;
+	struct admin_command *c = p->admin.joins;
+
+	/* Each is about another member. */
+	assert(p->admin.njoins < MEMBERS_MAX);
+	while (c->phase != ADMIN_IDLE)
+		c++;
+	*c = p->admin.command;
+	c->deadline_ms = p->now + JOIN_MS;
+	p->admin.njoins++;
+	p->admin.command.phase = ADMIN_IDLE;
+}
+
+static void step_join(struct primary *p, struct admin_command *c)
+{
 	const struct member *m =
 		members_find_name(primary_members(p), c->member.name);
+	char key[KEY_TEXT_MAX];
 	int r = 0;
 
-	if (m == NULL)
-		r = add_learner(p);
-	else if (m->voter && primary_list_is_committed(p))
-		answer(p, 0, NULL);
+	assert(m != NULL); /* see cancel_join() */
+	if (m->voter && primary_list_is_committed(p))
+		answer(p, c, 0, NULL);
 	else if (snapshots_out_lack(&p->snapshots, m->id) &&
 		 primary_lacks_values(p) && primary_heals_in_vain(p))
-		fail_for_damage(p);
+		r = err_set(KV_EDAMAGED,
+			    "cannot resynchronise '%s': the value of '%s' is "
+			    "damaged on every "
+			    "reachable node; set or delete that key, and "
+			    "resynchronisation "
+			    "will resume",
+			    m->name,
+			    key_text(store_damaged_key(p->store, 0), key));
 	else if (primary_handshake(p, m->name) == NULL &&
 		 p->now >= c->deadline_ms)
-		fail(p, KV_ETIMEOUT,
-		     "'%s' at %s has not connected or was refused (see the "
-		     "logs); it will be synchronised once it connects, "
-		     "otherwise remove it",
-		     m->name, m->address);
-	if (r != 0 && r != KV_EUNAVAILABLE)
-		fail(p, r, "'%s' cannot be added: %s", c->member.name,
+		r = err_set(
+			KV_ETIMEOUT,
+			"'%s' at %s has not connected or was refused (see the "
+			"logs); it will be synchronised once it connects, "
+			"otherwise remove it",
+			m->name, m->address);
+	if (r != 0)
+		answer(p, c, r, err_text());
+}
+
+static void step_add(struct primary *p)
+{
+	int r = add_learner(p);
+
+	if (r == 0)
+		begin_join(p);
+	else if (r != KV_EUNAVAILABLE)
+		fail(p, r, "'%s' cannot be added: %s",
+		     p->admin.command.member.name,
 		     r == KV_ETOOBIG ? "too many nodes" : err_text());
 }
 
@@ -341,16 +375,11 @@ static void step_repair(struct primary *p)
 	struct admin_command *c = &p->admin.command;
 	int r;
 
-	if (c->phase == ADMIN_HALF_DONE) {
-		step_add(p);
-		return;
-	}
 	if (!others_can_do_without(p))
 		return;
-	c->deadline_ms = p->now + JOIN_MS;
 	r = primary_replace(p, &c->member, 0);
 	if (r == 0)
-		c->phase = ADMIN_HALF_DONE;
+		begin_join(p);
 	else if (r != KV_EUNAVAILABLE)
 		fail(p, r, "'%s' cannot be repaired: %s", c->member.name,
 		     err_text());
@@ -412,7 +441,7 @@ static void step_transfer(struct primary *p)
 	if (p->store != NULL)
 		store_log_hold(p->store, true);
 	if (p->core.leader == c->member.id)
-		answer(p, 0, NULL);
+		answer(p, &p->admin.command, 0, NULL);
 	else if (p->core.leads && c->phase == ADMIN_BEGUN)
 		hand_over(p);
 	else if (c->resigns && p->now >= c->deadline_ms)
@@ -438,7 +467,12 @@ void primary_admin_step(struct primary *p)
 {
 	struct admin_command *c = &p->admin.command;
 
-	if (c->phase == ADMIN_IDLE || !primary_takes_part(p))
+	if (!admin_is_busy(&p->admin) || !primary_takes_part(p))
+		return;
+	for (unsigned i = 0; i < MEMBERS_MAX; i++)
+		if (p->admin.joins[i].phase != ADMIN_IDLE)
+			step_join(p, &p->admin.joins[i]);
+	if (c->phase == ADMIN_IDLE)
 		return;
 	if (c->kind == CLUSTER_TRANSFER)
 		step_transfer(p);
@@ -457,15 +491,19 @@ void primary_admin_step(struct primary *p)
 
 void primary_admin_lost(struct primary *p)
 {
-	if (p->admin.command.phase != ADMIN_IDLE &&
-	    p->admin.command.kind != CLUSTER_TRANSFER)
-		fail(p, KV_EUNKNOWN,
-		     "the leader changed during the command: check 'kv-cluster "
-		     "status' and repeat the command if necessary");
+	static const char why[] =
+		"the leader changed during the command: check 'kv-cluster "
+		"status' and repeat the command if necessary";
+
+	if (admin_hands_over(&p->admin))
+		end_joins(p, NULL, why);
+	else
+		primary_admin_end(p, why);
 }
 
 void primary_admin_end(struct primary *p, const char *why)
 {
+	end_joins(p, NULL, why);
 	if (p->admin.command.phase != ADMIN_IDLE)
 		fail(p, KV_EUNKNOWN, "%s", why);
 }
@@ -520,8 +558,11 @@ void primary_yield(struct primary *p, const char *trouble)
 	const struct member *heir =
 		members_find(primary_members(p), primary_heir(p, true));
 
-	if (heir == NULL || p->admin.command.phase != ADMIN_IDLE)
+	if (heir == NULL || admin_hands_over(&p->admin))
 		return;
+	primary_admin_end(p,
+			  "the leader's disk became full or stalled during the "
+			  "command: repeat the command if necessary");
 	primary_say(p,
 		    "this node's disk is %s: transferring leadership to '%s'",
 		    trouble, heir->name);
@@ -629,21 +670,18 @@ static int step_aside(struct primary *p, const struct admin_command *c)
 /* A node that is being added may have lost its disk meanwhile, or never come;
  * one that is being added or repaired may have moved. It would be waited for in
  * vain. */
-static void end_addition(struct primary *p, const struct cluster_order *order)
+static void cancel_join(struct primary *p, const struct admin_command *next)
 {
-	const struct admin_command *c = &p->admin.command;
-	const char *instead = order->kind == CLUSTER_REPAIR   ? "repaired"
-			      : order->kind == CLUSTER_REMOVE ? "removed"
-			      : order->kind == CLUSTER_UPDATE ? "moved"
-							      : NULL;
+	char why[ERR_TEXT_MAX];
 
-	if (c->phase != ADMIN_IDLE && instead != NULL &&
-	    (c->kind == CLUSTER_ADD ||
-	     (c->kind == CLUSTER_REPAIR && order->kind == CLUSTER_UPDATE)) &&
-	    slice_eq(order->node, slice_str(c->member.name)))
-		fail(p, KV_EUNKNOWN,
-		     "command cancelled: '%s' is being %s instead",
-		     c->member.name, instead);
+	snprintf(why, sizeof(why),
+		 "command cancelled: '%s' is being %s instead",
+		 next->member.name,
+		 next->kind == CLUSTER_REPAIR	? "repaired"
+		 : next->kind == CLUSTER_REMOVE ? "removed"
+						: "moved");
+	if (next->kind != CLUSTER_TRANSFER)
+		end_joins(p, next->member.name, why);
 }
 
 void primary_admin(struct primary *p, const struct request *req,
@@ -659,13 +697,21 @@ void primary_admin(struct primary *p, const struct request *req,
 	};
 	int r;
 
-	end_addition(p, &req->order);
+	/* In masterless mode, a change may wait long for anti-entropy. */
+	if (p->admin.command.phase == ADMIN_BEGUN &&
+	    !admin_hands_over(&p->admin) &&
+	    p->now >= p->admin.command.deadline_ms)
+		fail(p, KV_EUNKNOWN,
+		     "command cancelled by another one: check "
+		     "'kv-cluster status' and repeat it if necessary");
 	r = check(p, &req->order, &command.member);
 	if (r == 0 && command.member.id == p->state.id &&
 	    (command.kind == CLUSTER_REMOVE || command.kind == CLUSTER_REPAIR))
 		r = step_aside(p, &command);
-	if (r != 0)
+	if (r != 0) {
 		request_refuse(req, fn, arg, r, "%s", err_text());
-	else
-		p->admin.command = command;
+		return;
+	}
+	cancel_join(p, &command);
+	p->admin.command = command;
 }

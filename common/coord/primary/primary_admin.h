@@ -14,9 +14,7 @@ struct admin_command {
 	enum {
 		ADMIN_IDLE, /* there is none */
 		ADMIN_BEGUN,
-		/* repair: the member is replaced and has to be filled;
-		 * transfer: the core has been told */
-		ADMIN_HALF_DONE,
+		ADMIN_HALF_DONE, /* transfer: the core has been told */
 	} phase;
 	enum cluster_order_kind kind;
 	bool resigns; /* transfer: of a node that is to end */
@@ -29,6 +27,9 @@ struct admin_command {
 
 struct admin {
 	struct admin_command command;
+	/* Additions and repairs that wait for their learner to catch up. */
+	struct admin_command joins[MEMBERS_MAX];
+	unsigned njoins;
 	uint64_t naming_term; /* in which it has named so many new members */
 	uint64_t named;
 	uint64_t
@@ -45,6 +46,12 @@ void primary_admin_step(struct primary *p);
 void primary_admin_end(struct primary *p, const char *why);
 void primary_admin_lost(struct primary *p);
 void primary_admin_link_lost(struct primary *p, uint64_t id);
+
+static inline bool admin_is_busy(const struct admin *a)
+{
+	return a->command.phase != ADMIN_IDLE || a->njoins != 0;
+}
+
 /* Nothing is carried out while leadership is handed over. */
 static inline bool admin_hands_over(const struct admin *a)
 {

@@ -207,7 +207,7 @@ static void change_role(struct primary *p, const struct raft_action *action)
 	p->core.term = action->term;
 	p->core.leader = action->leader;
 	if (action->leader != 0)
-		p->members.removed = false;
+		p->members.removed = p->members.expelled;
 	if (action->role == RAFT_LEADER && !p->core.leads && !p->store_failed)
 		step_up(p);
 	if (p->core.leader != before) {
@@ -466,7 +466,7 @@ void primary_receive_message(struct primary *p, struct slice frame)
 		return;
 	}
 	if (!messages_parse(&p->messages, frame, &p->pieces.stage) ||
-	    !primary_is_addressed(p, m))
+	    !primary_is_addressed(p, m) || p->members.expelled)
 		return;
 	/* The leader sends them again. */
 	if (m->count != 0 && has_to_unwind(p))

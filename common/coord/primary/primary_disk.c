@@ -81,11 +81,6 @@ static void seek_faster_leader(struct primary *p)
 					  MAX(STALL_MS, SLOWER_FACTOR * took);
 	} else if (p->now >= probe->yield_ms) {
 		*probe = (struct disk_probe){0};
-		if (primary_heir(p, true) == 0)
-			return;
-		primary_admin_end(p,
-				  "the leader's disk stalled during the "
-				  "command: repeat the command if necessary");
 		primary_yield(p, "stalled");
 	}
 }

@@ -17,6 +17,9 @@
  * be older, that lasts until the same peer returns without a conflict, or until
  * a restart. Nothing is saved, because clocks can be wrong.
  *
+ * A node does not claim to be older if its cluster was never written to, or if
+ * the other founding lies in its clock's future.
+ *
  * A founder that is dialled by a node which it had added earlier needs no
  * clock. It is superseded: it keeps its store, but from then on is a member of
  * that cluster that has lost its data.
@@ -30,6 +33,8 @@
 
 /* A node that is refused dials again within a second. */
 #define CONTESTED_MS 4000u
+/* Clocks that differ by more are wrong. */
+#define SKEW_MS 60000u
 
 #define ADVICE                                                              \
 	"check that each node has its own volume mounted, and see \"There " \
@@ -198,13 +203,38 @@ static void be_superseded(struct primary *p, const struct peer_hello *hello)
 	primary_pump(p);
 }
 
+static void count_term(void *terms, uint64_t first, uint64_t term)
+{
+	(void)first;
+	(void)term;
+	++*(uint64_t *)terms;
+}
+
+/* Whether the log has only the entries with which leaders begin their terms. */
+static bool is_unused(const struct primary *p)
+{
+	const struct primary_options *o = &p->options;
+	uint64_t terms = 0;
+
+	if (p->store == NULL || !primary_is_logged_voter(p) ||
+	    (o->has_keys != NULL && o->has_keys(o->arg)))
+		return false;
+	(void)store_log_spans(p->store, count_term, &terms);
+	return store_appended(p->store) <= terms;
+}
+
+uint64_t primary_created_ms(const struct primary *p)
+{
+	return is_unused(p) ? HELLO_NOT_OLDER : p->rivalry.created_ms;
+}
+
 /* A founding without a time is at least as old as a member's store. */
 static bool is_older(struct founding a, uint64_t a_created_ms,
 		     struct founding b)
 {
 	uint64_t ms = a.time_ms == FOUNDED_LONG_AGO ? a_created_ms : a.time_ms;
 
-	return ms != 0 && ms < b.time_ms;
+	return a_created_ms != HELLO_NOT_OLDER && ms != 0 && ms < b.time_ms;
 }
 
 /* An unrelated cluster may have the same secret, and a wrong address. */
@@ -220,9 +250,14 @@ int primary_check_founding(struct primary *p, const struct peer_hello *hello)
 {
 	struct founding own = primary_founding(p), other = hello->founding;
 	struct rivalry *r = &p->rivalry;
-	bool is_first = is_older(own, r->created_ms, other);
-	bool is_second = is_older(other, hello->created_ms, own);
+	bool is_first, is_second = is_older(other, hello->created_ms, own);
 
+	if (differ(own, other) && hello->created_ms != HELLO_NOT_OLDER &&
+	    other.time_ms > p->events.wall_ms(p->events.arg) + SKEW_MS)
+		r->created_ms = HELLO_NOT_OLDER;
+	is_first = is_older(own, primary_created_ms(p), other);
+	if (strcmp(r->elder, hello->name) == 0 && !is_second)
+		r->elder[0] = '\0';
 	if (!is_first && has_only_founders(p) && joined_before(p, hello)) {
 		be_superseded(p, hello);
 		return 0;

@@ -45,7 +45,7 @@ void primary_hello(const struct replica *r, const char *to,
 			p->state.term != 0 || p->state.stored ||
 			(p->store != NULL && store_appended(p->store) != 0),
 		.founding = primary_founding(p),
-		.created_ms = p->rivalry.created_ms,
+		.created_ms = primary_created_ms(p),
 		.is_voter = primary_is_logged_voter(p),
 	};
 	snprintf(hello->name, sizeof(hello->name), "%s", p->options.node);

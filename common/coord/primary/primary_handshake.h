@@ -67,6 +67,8 @@ struct rivalry {
 struct founding primary_draw_founding(const struct primary *p);
 /* As much of this node's as it knows. */
 struct founding primary_founding(const struct primary *p);
+/* For peer_hello.created_ms. */
+uint64_t primary_created_ms(const struct primary *p);
 /* Saves a committed identity. A leader proposes one if there is none. */
 void primary_record_founding(struct primary *p);
 /* Whether a log of its founding lists this directory as a voter. */

@@ -58,9 +58,39 @@ unsigned primary_election_ms(const struct primary *p)
 			       MIN(p->rtt_ms, ELECTION_SLACK_MS));
 }
 
-uint64_t primary_patience_ms(const struct primary *p)
+static uint64_t failover_ms(const struct primary *p)
 {
 	return p->options.patience_ms + (uint64_t)PATIENCE_TRIPS * p->rtt_ms;
+}
+
+bool primary_lacks_quorum(const struct primary *p)
+{
+	return p->core.leader == 0 && p->now > p->led_ms + failover_ms(p);
+}
+
+uint64_t primary_patience_ms(const struct primary *p)
+{
+	return primary_lacks_quorum(p) ? p->options.patience_ms
+				       : failover_ms(p);
+}
+
+/* Heartbeats are small, and may get through where entries and replies do not.
+ */
+static bool reaches_majority(const struct primary *p)
+{
+	const struct members *all = primary_members(p);
+	unsigned voters = 0, reached = 0;
+
+	for (const struct member *m = all->list; m < all->list + all->n; m++) {
+		const struct link_meter *meter = primary_meter(p, m->id);
+
+		voters += m->voter;
+		reached +=
+			m->voter &&
+			(!link_is_stalled(meter) ||
+			 p->now < meter->stalled_ms + primary_election_ms(p));
+	}
+	return reached > voters / 2;
 }
 
 /* Entries that are not committed here yet may be moving on a congested link. */
@@ -88,6 +118,15 @@ void primary_mind_links(struct primary *p)
 	raft_set_timing(p->core.raft, primary_election_ms(p), p->rtt_ms);
 	if (awaits_link(p))
 		p->steps.moved_ms = p->now;
+	if (p->core.leader != 0)
+		p->led_ms = p->now;
+	if (p->core.leads && !reaches_majority(p)) {
+		primary_say(
+			p, "stepping down as leader: its data does not reach a "
+			   "majority; check the network's MTU");
+		primary_fall_silent(p);
+		primary_pump(p);
+	}
 }
 
 bool primary_knows_commit(const struct primary *p, uint64_t *index)

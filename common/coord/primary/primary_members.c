@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/err.h"
+#include "store/directory.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -140,7 +141,8 @@ bool primary_list_is_logged(const struct primary *p)
 
 bool primary_may_stand(const struct primary *p)
 {
-	if (p->state.loss != 0 || p->state.id == 0 || primary_lacks_entries(p))
+	if (p->state.loss != 0 || p->state.id == 0 ||
+	    primary_lacks_entries(p) || p->members.expelled)
 		return false;
 	return primary_list_is_logged(p) || p->state.began;
 }
@@ -179,7 +181,6 @@ int primary_check_copy(const struct primary *p)
 	return 0;
 }
 
-/* A repair removes its node for a moment. */
 bool primary_has_removed(const struct primary *p, const char *name)
 {
 	return p->core.leads && p->admin.command.phase == ADMIN_IDLE &&
@@ -192,15 +193,81 @@ bool primary_is_removed(const struct primary *p)
 	return p->members.removed;
 }
 
-/* A deposed leader may not know a new member, which then has another leader. */
-void primary_note_removal(struct primary *p)
+/* Markers are named by a hash, so that none applies to a later identity of this
+ * node, or to another entry at the same index. */
+static uint64_t identity_hash(const struct primary *p)
 {
-	if (p->members.removed || p->core.leader != 0 ||
-	    !primary_list_is_logged(p))
+	return primary_mix(primary_mix(p->state.id) + p->state.dir_id);
+}
+
+static uint64_t entry_hash(const struct primary *p, uint64_t index)
+{
+	uint64_t term;
+
+	if (store_log_term(p->store, index, &term) != 0)
+		term = 0; /* it is sealed, and so known to be committed */
+	return primary_mix(primary_mix(identity_hash(p) + index) + term);
+}
+
+static void save_marker(struct primary *p, const char *prefix, uint64_t hash)
+{
+	if (p->store == NULL || directory_has_marker(p->store, prefix, hash))
 		return;
-	p->members.removed = true;
-	primary_say(p, "this node was removed from the cluster: stop it, or "
-		       "add it again with 'kv-cluster add'");
+	if (directory_remove_markers(p->store, prefix, UINT64_MAX) != 0 ||
+	    !directory_move_marker(p->store, prefix, hash))
+		primary_say(p, "warning: cannot create '%s/%s*'",
+			    p->options.dir, prefix);
+}
+
+void primary_save_commit(struct primary *p, uint64_t index)
+{
+	save_marker(p, COMMITTED_PREFIX, entry_hash(p, index));
+}
+
+void primary_read_markers(struct primary *p)
+{
+	struct membership *m = &p->members;
+
+	m->expelled = directory_has_marker(p->store, REMOVED_PREFIX,
+					   identity_hash(p));
+	m->removed |= m->expelled;
+	for (unsigned i = 0; i < m->nknown; i++) {
+		uint64_t index = m->known[i].index;
+
+		if (index > store_log_committed(p->store) &&
+		    directory_has_marker(p->store, COMMITTED_PREFIX,
+					 entry_hash(p, index)) &&
+		    store_log_commit(p->store, index) == 0) {
+			membership_commit(m, index);
+			break;
+		}
+	}
+}
+
+/* A deposed leader may not know a new member, so a removal lasts only until the
+ * node follows a leader. But the leader of a later term is right. It may be a
+ * survivor, whose former peers still have a majority by their own list. */
+void primary_note_removal(struct primary *p, uint64_t term)
+{
+	struct membership *m = &p->members;
+	bool expels = term > p->state.term && primary_is_logged_voter(p) &&
+		      primary_takes_part(p);
+
+	if (m->expelled || !primary_list_is_logged(p) ||
+	    (!expels && p->core.leader != 0))
+		return;
+	if (!m->removed)
+		primary_say(
+			p,
+			"this node was removed from the cluster: stop it, or "
+			"add it again with 'kv-cluster add'");
+	m->removed = true;
+	if (!expels)
+		return;
+	m->expelled = true;
+	save_marker(p, REMOVED_PREFIX, identity_hash(p));
+	primary_fall_silent(p);
+	primary_pump(p);
 }
 
 void primary_say_loss(struct primary *p, const char *why)

@@ -44,6 +44,7 @@ struct membership {
 	struct peer_search searches[MEMBERS_MAX]; /* in the order of `peers` */
 	uint64_t probe_ms; /* when primary_probe_peers() is due */
 	bool removed;	   /* see primary_note_removal() */
+	bool expelled;	   /* and it ignores the Raft messages for its ID */
 	bool moved;	   /* the owner is to be told them */
 };
 
@@ -54,6 +55,9 @@ int members_at_decode(struct slice value, struct members_at *at);
 
 void primary_to_raft(const struct members *list, uint64_t index,
 		     struct raft_members *out);
+/* After the lists have been loaded: restores what primary_save_commit() and
+ * primary_note_removal() have saved. */
+void primary_read_markers(struct primary *p);
 /* Knows none. */
 void membership_begin(struct membership *m);
 /* The list is in force from that entry on; 0: from the beginning. */

@@ -37,6 +37,7 @@ struct route {
 	/* It is_done_once(), and was asked for before, so that nothing but an
 	 * answer to it says what became of it. */
 	bool repeated;
+	bool has_lost_link;	/* while it was sent */
 	bool leader_was_silent; /* PENDING_ORPHANED: it did not hand over */
 	bool resumes;		/* when it is due it runs here, */
 	uint64_t term;		/* if this is still the term */
@@ -613,7 +614,7 @@ static bool is_leader_silent(const struct primary *p)
 	return primary_lag_ms(p) >= primary_election_ms(p) / 2;
 }
 
-static void orphan(struct primary *p, struct pending *w)
+static void orphan(struct primary *p, struct pending *w, bool link_lost)
 {
 	route(w)->deadline_ms = p->now + primary_patience_ms(p);
 	route(w)->repeated = is_done_once(w->task.req);
@@ -626,6 +627,13 @@ static void orphan(struct primary *p, struct pending *w)
 	/* It is retried without an answer, so it may have been applied. */
 	if (w->order.writes && !continues_client(w))
 		order_note_effect(&w->order);
+	/* It may be this request that the link cannot carry. */
+	if (link_lost && route(w)->has_lost_link) {
+		fail(w, KV_EUNAVAILABLE,
+		     "the link to the leader keeps failing: use another node");
+		return;
+	}
+	route(w)->has_lost_link = link_lost && !op_may_wait(w->task.req->op);
 	put_back(w);
 }
 
@@ -637,7 +645,7 @@ void primary_orphan(struct primary *p, uint64_t leader, bool link_lost)
 	for (w = first_in(p, PENDING_SENT); w != NULL; w = after) {
 		after = TAILQ_NEXT(w, next);
 		if (route(w)->leader == leader)
-			orphan(p, w);
+			orphan(p, w, link_lost);
 	}
 	for (w = first_in(p, PENDING_ORPHANED); w != NULL && link_lost;
 	     w = after) {

@@ -224,8 +224,8 @@ static unsigned voters_of(const struct members *m)
 }
 
 /* A node must never go back to an older list. So it uses a list only once that
- * is on its disk. And after a start it knows only how far its log is sealed, so
- * it uses none until it has learnt what became of the newest one. */
+ * is on its disk. And it may crash before primary_save_commit(), so after a
+ * start it uses none until it knows what became of the newest one. */
 static bool may_use(struct quorum_group *g, uint64_t index)
 {
 	g->caught_up = g->caught_up || primary_list_is_committed(g->primary);
@@ -255,6 +255,8 @@ void quorum_adopt_members(struct quorum *q)
 		index = 0;
 	if (index == 0) /* those that the node was started with */
 		list = &none;
+	else
+		primary_save_commit(g->primary, index);
 	known = quorum_peer_disks(q);
 	quorum_job_cancel(q);
 	quorum_inbox_clear(&q->inbox);
@@ -338,7 +340,10 @@ static uint64_t patience(const struct quorum *q, const struct quorum_op *op,
 bool quorum_has_timed_out(const struct quorum *q, const struct quorum_op *op,
 			  const struct transit *t)
 {
-	return !t->is_delayed &&
+	bool moves_on =
+		q->replica.is_bypassed && op->state == OP_ASKS && op->may_move;
+
+	return (!t->is_delayed || moves_on) &&
 	       q->now >= op->began_ms + t->took_ms +
 				 patience(q, op, op->flags & QUORUM_FIRST_HAND);
 }
@@ -809,8 +814,9 @@ int quorum_new(struct quorum **out, struct store *store,
 		free(q);
 		return err_set(KV_ENOMEM, "out of memory");
 	}
-	q->replica = (struct replica){{.ops = &coord_ops, .unordered = true},
-				      &replica_ops};
+	q->replica = (struct replica){
+		.coord = {.ops = &coord_ops, .unordered = true},
+		.ops = &replica_ops};
 	executor_init(&q->replica.coord.exec, &executor_ops);
 	q->options = *options;
 	q->options.dir = dir;

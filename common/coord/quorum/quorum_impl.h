@@ -140,6 +140,7 @@ struct quorum_op {
 	struct buf kept;
 	struct progress progress; /* in OP_FETCHES */
 	bool is_fetched; /* its keys, or its next page, were checked for that */
+	bool may_move;	 /* a numbered write: its client knows other nodes */
 	bool ask_all;	 /* a majority could not tell */
 	bool is_read;	 /* op.pack has all values: a majority has them, too */
 	bool is_outdated; /* they were packed later than they were judged */

@@ -453,6 +453,7 @@ static void start(struct quorum *q, const struct request *req,
 		return;
 	}
 	op->task = (struct task){.fn = fn, .arg = arg};
+	op->may_move = req->once.client.len != 0;
 	if (req->source.claim != NULL)
 		enqueue(q, op, req);
 	else if (reads_first(req))

@@ -77,6 +77,10 @@ int json_change_parse(struct arena *a, struct slice line, uint64_t now_ms,
 void json_request_write(struct buf *out, const struct request *req,
 			uint64_t now_ms);
 
+/* Whether such a line asks for interim replies without an ID; parses nothing.
+ */
+bool json_request_wants_progress(struct slice line);
+
 /* Removes "progress" from such a line. False: it has none. */
 bool json_request_drop_progress(struct buf *line);
 

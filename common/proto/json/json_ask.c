@@ -386,15 +386,32 @@ void json_request_write(struct buf *out, const struct request *req,
 	LITERAL(out, "}\n");
 }
 
+static const char progress_end[] = LAST_MEMBER "}\n";
+
+static bool ends_with_progress(struct slice line)
+{
+	const struct slice end = slice_str(progress_end);
+
+	return line.len >= end.len &&
+	       slice_eq(slice_from(line, line.len - end.len), end);
+}
+
+/* The middle of a long line is its data. */
+bool json_request_wants_progress(struct slice line)
+{
+	static const char id[] = "\"id\":";
+	size_t n = line.len < 65536 ? line.len : 65536;
+
+	return ends_with_progress(line) &&
+	       memmem(line.data, n, id, strlen(id)) == NULL &&
+	       memmem(line.data + line.len - n, n, id, strlen(id)) == NULL;
+}
+
 bool json_request_drop_progress(struct buf *line)
 {
-	static const char end[] = LAST_MEMBER "}\n";
-	const size_t len = sizeof(end) - 1;
-
-	if (line->len < len ||
-	    memcmp(line->data + line->len - len, end, len) != 0)
+	if (!ends_with_progress(buf_slice(line)))
 		return false;
-	line->len -= len;
+	line->len -= strlen(progress_end);
 	LITERAL(line, "}\n");
 	return true;
 }

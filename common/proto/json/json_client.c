@@ -450,7 +450,8 @@ static int read_reply(struct answer *a)
 	if (!json_field_given(&a->f, FIELD_OK) &&
 	    json_field_given(&a->f, FIELD_PROGRESS)) {
 		a->reply->stage = REPLY_INTERIM;
-		return read_number(a, FIELD_PROGRESS);
+		code = read_number(a, FIELD_PROGRESS);
+		return code ? code : read_stale(&a->f, a->reply);
 	}
 	code = demand(&a->f, FIELD_BIT(FIELD_OK));
 	if (code == 0)

@@ -272,8 +272,13 @@ static enum feed_result feed_line(struct json_lines *lines, struct feed *feed,
 		return FEED_CLOSE;
 	if (feed->follows)
 		return refuse_more(feed);
-	if (line.len > AT_ONCE_MAX)
+	if (line.len > AT_ONCE_MAX) {
+		feed->tag = slice_of(NULL, 0);
+		feed->request = (struct request){
+			.wants_progress = json_request_wants_progress(
+				slice_of(feed->input.data, feed->used))};
 		return FEED_LARGE;
+	}
 	if (read_line(lines->arena, feed, line) == FEED_ERROR)
 		return FEED_ERROR;
 	lines->looks_up =

@@ -294,6 +294,8 @@ void json_reply_write(struct buf *out, const struct reply *reply,
 	if (reply->stage == REPLY_INTERIM) {
 		LITERAL(out, "\"progress\":");
 		buf_append_u64(out, reply->count);
+		if (reply->stale)
+			LITERAL(out, ",\"stale\":true");
 	} else if (reply->code == 0) {
 		write_done(out, reply, now_ms);
 		write_stale(out, reply);

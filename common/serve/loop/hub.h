@@ -221,6 +221,7 @@ struct hub {
 	bool tight;	 /* the request at hand may have a small reply only */
 	uv_timer_t poll; /* see hub_poll() */
 	TAILQ_HEAD(, large) larges; /* see large.h */
+	bool is_parsing;	    /* the first of them */
 };
 
 /* Its connections that count towards max_clients. Inside the gate. */

@@ -77,21 +77,25 @@ static void send_probe(struct peer_link *link, enum lane lane, uint64_t mark)
 		(void)peer_link_send(link, frame_head(&f, room), f.body);
 }
 
-uint64_t lanes_probe(struct lanes *l, uint64_t now)
+uint64_t lanes_next_probe_ms(const struct lanes *l, uint64_t now)
 {
-	if (!peer_link_is_up(l->data))
-		return UINT64_MAX;
-	if (now >= link_next_probe_ms(&l->meter, now)) {
-		if (l->control == NULL)
-			l->control = peer_link_clone(l->data);
-		send_probe(l->control, LANE_CONTROL, now);
-		if (l->bulk_arrived == l->bulk_sent)
-			send_probe(l->data, LANE_DATA, now);
-		else
-			send_probe(l->bulk, LANE_BULK, l->bulk_sent);
-		link_note_probe(&l->meter, now);
-	}
-	return link_next_probe_ms(&l->meter, now);
+	return peer_link_is_up(l->data) ? link_next_probe_ms(&l->meter, now)
+					: UINT64_MAX;
+}
+
+void lanes_probe(struct lanes *l, uint64_t now, bool replies_stall)
+{
+	if (l->control == NULL)
+		l->control = peer_link_clone(l->data);
+	send_probe(l->control, LANE_CONTROL, now);
+	if (l->bulk_arrived == l->bulk_sent)
+		send_probe(l->data, LANE_DATA, now);
+	else
+		send_probe(l->bulk, LANE_BULK, l->bulk_sent);
+	link_note_probe(
+		&l->meter, now,
+		replies_stall || peer_link_is_stalled(l->data) ||
+			(l->bulk != NULL && peer_link_is_stalled(l->bulk)));
 }
 
 void lanes_echo(struct lanes *l, const struct frame *probe, bool busy,
@@ -101,7 +105,7 @@ void lanes_echo(struct lanes *l, const struct frame *probe, bool busy,
 	char room[FRAME_HEAD_MAX];
 
 	/* A link that works in one direction only is not merely congested. */
-	if (!peer_link_is_up(l->data))
+	if (!peer_link_is_up(l->data) || link_is_stalled(&l->meter))
 		return;
 	echo.probe.busy = busy;
 	peer_frame_write(reply, frame_head(&echo, room), echo.body);

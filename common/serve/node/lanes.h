@@ -33,8 +33,9 @@ bool lanes_send_large(struct lanes *l, struct slice head, struct slice body,
 		      struct request_owner *owner);
 void lanes_flush(struct lanes *l);
 
-/* Sends probes if they are due. Returns when to call it again. */
-uint64_t lanes_probe(struct lanes *l, uint64_t now);
+uint64_t lanes_next_probe_ms(const struct lanes *l, uint64_t now);
+/* `replies_stall`: on a connection that the peer has dialled. */
+void lanes_probe(struct lanes *l, uint64_t now, bool replies_stall);
 /* Appends the echo of the peer's probe to `reply`. */
 void lanes_echo(struct lanes *l, const struct frame *probe, bool busy,
 		struct buf *reply);

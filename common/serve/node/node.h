@@ -140,6 +140,7 @@ void node_end_handshake(struct node *node, struct node_handshake *h);
 struct node_inbound {
 	LIST_ENTRY(node_inbound) next;
 	const char *name; /* of the peer; NULL: it is not listed */
+	const uv_handle_t *socket;
 	uint64_t connection, heard_ms;
 };
 void node_add_inbound(struct node *node, struct node_inbound *in,

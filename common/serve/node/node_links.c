@@ -7,11 +7,14 @@
 #include "base/clock.h"
 #include "coord/replica.h"
 #include "exec/executor.h"
+#include "serve/node/peer_socket.h"
 
 #include <sys/param.h>
 
 /* A request takes at most so many round trips between nodes. */
 #define REQUEST_TRIPS 6u
+/* A shorter wait behind data is no reason to use another node. */
+#define BYPASS_MS 700u
 
 static const struct member *peer_of(const struct lanes *l)
 {
@@ -26,18 +29,63 @@ struct lanes *node_find_lanes(struct node *node, const char *name)
 	return NULL;
 }
 
-static bool is_busy(const struct node *node, uint64_t now)
+static bool has_congestion(const struct node *node, uint64_t now)
 {
 	for (unsigned i = 0; i < node->nlinks; i++)
 		if (link_is_congested(&node->links[i].meter, now))
 			return true;
-	return executor_advances(&node->replica->coord.exec, now);
+	return false;
+}
+
+/* Whether it cannot reach a majority without a congested link. */
+static bool is_congested(struct node *node, uint64_t now)
+{
+	const struct members *all = replica_peers(node->replica);
+	unsigned voters = 0, clear = 0;
+
+	if (!has_congestion(node, now))
+		return false;
+	for (const struct member *m = all->list; m < all->list + all->n; m++) {
+		const struct lanes *l = node_find_lanes(node, m->name);
+
+		voters += m->voter;
+		clear += m->voter &&
+			 (l == NULL || (link_is_alive(&l->meter, now) &&
+					!link_is_congested(&l->meter, now)));
+	}
+	return clear <= voters / 2;
+}
+
+/* What it tells its peers: their requests may wait behind work that advances.
+ */
+static bool is_busy(struct node *node, uint64_t now)
+{
+	return is_congested(node, now) || node->host.hub->is_parsing ||
+	       executor_advances(&node->replica->coord.exec, now);
+}
+
+/* A peer that is not busy in spite of the congested link does not need it. */
+static bool is_bypassed(struct node *node, uint64_t now)
+{
+	if (!is_congested(node, now) ||
+	    (!node->masterless && node_is_leader(node)))
+		return false;
+	for (unsigned i = 0; i < node->nlinks; i++) {
+		const struct lanes *l = &node->links[i];
+
+		if (link_is_congested(&l->meter, now) &&
+		    now >= MAX(l->meter.behind_ms, l->busy_ms) + BYPASS_MS)
+			return true;
+	}
+	return false;
 }
 
 bool node_is_slow(struct node *node, uint64_t now, uint64_t waited_ms)
 {
-	bool slow = is_busy(node, now);
+	bool slow = has_congestion(node, now);
 
+	if (!node->masterless && primary_lacks_quorum(node->primary))
+		return false;
 	for (unsigned i = 0; i < node->nlinks; i++) {
 		struct lanes *l = &node->links[i];
 		uint64_t rtt_ms = link_rtt_ms(&l->meter);
@@ -117,6 +165,7 @@ void node_add_inbound(struct node *node, struct node_inbound *in,
 {
 	in->connection = connection;
 	in->name = name;
+	peer_socket_set_timeout(in->socket);
 	LIST_INSERT_HEAD(&node->inbound, in, next);
 }
 
@@ -156,9 +205,9 @@ static void on_link_refused(void *arg, struct peer_link *link)
 				  peer->id);
 }
 
-static void on_removed(void *arg)
+static void on_removed(void *arg, uint64_t term)
 {
-	primary_note_removal(((struct node *)arg)->primary);
+	primary_note_removal(((struct node *)arg)->primary, term);
 }
 
 struct peer_link *node_find_link(struct node *node, const char *name)
@@ -316,15 +365,33 @@ void node_close_links(struct node *node)
 	buf_release(&node->dropped);
 }
 
+static bool replies_stall(const struct node *node, const char *name)
+{
+	const struct node_inbound *in;
+
+	LIST_FOREACH (in, &node->inbound, next)
+		if (strcmp(in->name, name) == 0 &&
+		    peer_socket_is_stalled(in->socket))
+			return true;
+	return false;
+}
+
 uint64_t node_probe_links(struct node *node, uint64_t now)
 {
 	uint64_t first = UINT64_MAX;
 
 	for (unsigned i = 0; i < node->nlinks; i++) {
-		uint64_t at = lanes_probe(&node->links[i], now);
+		struct lanes *l = &node->links[i];
+		uint64_t at = lanes_next_probe_ms(l, now);
 
+		if (now >= at) {
+			lanes_probe(l, now,
+				    replies_stall(node, peer_of(l)->name));
+			at = lanes_next_probe_ms(l, now);
+		}
 		first = MIN(first, at);
 	}
+	node->replica->is_bypassed = is_bypassed(node, now);
 	return first;
 }
 

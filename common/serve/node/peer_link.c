@@ -11,12 +11,11 @@
 #include "base/bytes.h"
 #include "base/err.h"
 #include "serve/node/peer_dial.h"
+#include "serve/node/peer_socket.h"
 #include "tls/tls.h"
 #include "txn/request.h"
 
 #include <bsd/stdlib.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/queue.h>
@@ -28,13 +27,12 @@
 #define BACKOFF_MIN_MS 50u
 #define BACKOFF_MAX_MS 1000u
 /* A lost link is dialled again at once, to see whether the peer has died, but
- * only once in this time. Refusals within it are reported. */
+ * only once in this time. Refusals of the attempts that begin within it are
+ * reported, however long they take to arrive. */
 #define PROBE_MS 250u
 
-/* From connecting to the end of the handshake; and how long what was sent may
- * stay unacknowledged until the connection counts as lost. */
+/* From connecting to the end of the handshake. */
 #define SHAKE_TIMEOUT_MS 5000u
-#define SILENCE_MS 5000u
 
 #define READ_MIN ((size_t)256 << 10)
 #define BUFFER_KEEP ((size_t)1 << 20)
@@ -71,7 +69,7 @@ struct peer_link {
 	struct conn *conn; /* NULL: none now */
 	STAILQ_HEAD(, large_frame) large;
 	struct backoff backoff;
-	uint64_t probe_ends_ms;
+	uint64_t dial_ms, probe_ends_ms;
 	char complaint[ERR_TEXT_MAX]; /* the last one */
 };
 
@@ -123,9 +121,11 @@ static void drop_large(struct peer_link *link)
 static void dial_later(struct peer_link *link)
 {
 	unsigned half = backoff_next(&link->backoff) / 2;
+	unsigned pause_ms = half + arc4random_uniform(half + 1);
 
 	uv_timer_stop(&link->timer);
-	peer_dial_start(link->dial, half + arc4random_uniform(half + 1));
+	link->dial_ms = uv_now(link->loop) + pause_ms;
+	peer_dial_start(link->dial, pause_ms);
 }
 
 /* The attempt, or what was up, has come to an end. */
@@ -331,6 +331,7 @@ bool peer_link_send_large(struct peer_link *link, struct slice head,
 static void handshake(struct peer_link *link, struct slice *input)
 {
 	struct conn *conn = link->conn;
+	uint64_t term;
 	bool removed;
 
 	switch (peer_shake_feed(&conn->shake, input, &conn->out)) {
@@ -338,9 +339,10 @@ static void handshake(struct peer_link *link, struct slice *input)
 		break;
 	case SHAKE_FAILED:
 		removed = conn->shake.removed;
+		term = conn->shake.other.term;
 		give_up(link, err_text());
 		if (removed)
-			link->events.removed(link->events.arg);
+			link->events.removed(link->events.arg, term);
 		return;
 	case SHAKE_DONE:
 		conn->shaking = false;
@@ -421,22 +423,12 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 
 /* ---- dialling ---- */
 
-static void set_options(struct conn *conn)
-{
-	unsigned silence = SILENCE_MS;
-	uv_os_fd_t fd;
-
-	uv_tcp_nodelay(&conn->tcp, 1);
-	if (uv_fileno((uv_handle_t *)&conn->tcp, &fd) == 0)
-		(void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &silence,
-				 sizeof(silence));
-}
-
 static void begin_handshake(struct peer_link *link, bool encrypted)
 {
 	struct conn *conn = link->conn;
 
-	set_options(conn);
+	uv_tcp_nodelay(&conn->tcp, 1);
+	peer_socket_set_timeout((uv_handle_t *)&conn->tcp);
 	if (encrypted &&
 	    tls_connect_shared(&conn->tls, link->events.secret) != 0) {
 		give_up(link, err_text());
@@ -486,7 +478,7 @@ static void on_dial_failed(void *arg, const char *why, bool refused)
 {
 	struct peer_link *link = arg;
 
-	if (refused && uv_now(link->loop) < link->probe_ends_ms)
+	if (refused && link->dial_ms < link->probe_ends_ms)
 		link->events.refused(link->events.arg, link);
 	give_up(link, why);
 }
@@ -535,17 +527,17 @@ struct peer_link *peer_link_clone(const struct peer_link *link)
 	return peer_link_new(link->loop, &link->to, &events);
 }
 
+bool peer_link_is_stalled(const struct peer_link *link)
+{
+	return link->conn != NULL &&
+	       peer_socket_is_stalled((uv_handle_t *)&link->conn->tcp);
+}
+
 void peer_link_hurry(struct peer_link *link)
 {
-	struct tcp_info info;
-	socklen_t len = sizeof(info);
-	uv_os_fd_t fd;
-
 	if (link->conn == NULL)
 		peer_dial_start(link->dial, BACKOFF_FIRST_MS);
-	else if (uv_fileno((uv_handle_t *)&link->conn->tcp, &fd) == 0 &&
-		 getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) == 0 &&
-		 info.tcpi_retransmits != 0)
+	else if (peer_link_is_stalled(link))
 		uv_timer_start(&link->timer, on_timeout, 0, 0);
 }
 

@@ -37,8 +37,8 @@ struct peer_link_events {
 	/* Soon after that, its port has refused a connection; called for each.
 	 */
 	void (*refused)(void *arg, struct peer_link *link);
-	/* The peer leads, and has refused this node as no member. */
-	void (*removed)(void *arg);
+	/* The peer leads in that term, and refuses this node as no member. */
+	void (*removed)(void *arg, uint64_t term);
 	/* The peer's host was resolved; this happens at each dial. */
 	void (*resolved)(void *arg, struct peer_link *link,
 			 const struct inet_list *addresses);
@@ -56,6 +56,7 @@ struct peer_link *peer_link_clone(const struct peer_link *link);
 const struct member *peer_link_member(const struct peer_link *link);
 size_t peer_link_queued(const struct peer_link *link); /* unsent bytes */
 bool peer_link_is_up(const struct peer_link *link);
+bool peer_link_is_stalled(const struct peer_link *link);
 
 /* False: it is not up, or has too much to send. */
 bool peer_link_send(struct peer_link *link, struct slice head,

@@ -55,6 +55,11 @@ static void *open_session(struct parser *parser, uint64_t id)
 	return p;
 }
 
+void peer_session_set_socket(void *own, const uv_handle_t *socket)
+{
+	((struct peer_session *)own)->inbound.socket = socket;
+}
+
 static size_t pause_session(void *own)
 {
 	struct peer_session *p = own;

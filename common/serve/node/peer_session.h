@@ -15,9 +15,14 @@
 #include "peer/frame.h"
 #include "proto/protocol.h"
 
+#include <uv.h>
+
 /* Its `own` is a struct peer_session. Where the parser has no node, whoever
  * dials is told that this server is in no cluster. */
 extern const struct protocol protocol_peer;
+
+/* Call it after open(). */
+void peer_session_set_socket(void *own, const uv_handle_t *socket);
 
 /* Appends the frame that gives a follower's blocked client its turn. */
 void peer_session_write_ticket(struct buf *out, uint64_t ticket);

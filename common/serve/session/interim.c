@@ -4,14 +4,15 @@
 #include "serve/session/interim.h"
 
 #include "base/clock.h"
-#include "coord/coord.h"
+#include "coord/replica.h"
 #include "serve/node/node.h"
 
 #define TICK_MS 100u
 
-static void put(struct session *s, struct slice tag)
+static void put(struct session *s, struct slice tag, bool lags)
 {
 	const struct reply reply = {.stage = REPLY_INTERIM,
+				    .stale = lags,
 				    .count = s->pipeline.interim.count};
 
 	if (session_is_closing(s) || transport_unsent(&s->transport) != 0)
@@ -28,17 +29,22 @@ void interim_send(struct session *s, const struct reply_slot *slot,
 	    !reply_slot_is_first(slot))
 		return;
 	s->pipeline.interim.count = reply->count;
-	put(s, reply_slot_tag(slot));
+	put(s, reply_slot_tag(slot), false);
 }
 
 static bool is_unanswered(const struct pipeline *p)
 {
 	return p->queue.answered == p->interim.answered &&
-	       (p->queue.count != 0 || p->stall >= STALL_REPLY);
+	       (p->queue.count != 0 || p->stall == STALL_PARSE ||
+		p->stall >= STALL_REPLY);
 }
 
-static bool advances(struct hub *hub, uint64_t now, uint64_t waited_ms)
+static bool advances(const struct session *s, uint64_t now, uint64_t waited_ms)
 {
+	const struct hub *hub = s->hub;
+
+	if (s->pipeline.stall == STALL_PARSE && hub->is_parsing)
+		return true;
 	return executor_advances(&hub->coord->exec, now) ||
 	       (hub->node != NULL && node_is_slow(hub->node, now, waited_ms));
 }
@@ -57,8 +63,10 @@ static void on_tick(uv_timer_t *timer)
 		next = TAILQ_NEXT(s, links[SESSIONS_PATIENT]);
 		if (!is_unanswered(&s->pipeline))
 			session_delist(s, SESSIONS_PATIENT);
-		else if (now >= due_ms && advances(hub, now, now - due_ms))
-			put(s, slice_of(NULL, 0));
+		else if (now >= due_ms && advances(s, now, now - due_ms))
+			put(s, slice_of(NULL, 0),
+			    hub->node != NULL &&
+				    node_replica(hub->node)->is_bypassed);
 	}
 	hub_leave(hub);
 	if (!TAILQ_EMPTY(list))

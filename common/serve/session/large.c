@@ -48,6 +48,7 @@ static void on_read(uv_work_t *work, int status)
 
 	(void)status; /* nobody cancels it */
 	l->state = READ;
+	l->hub->is_parsing = false;
 	if (s == NULL) {
 		large_end(l);
 		return;
@@ -64,6 +65,7 @@ static void read_next(struct hub *hub)
 	if (l == NULL || l->state != WAITING)
 		return;
 	l->state = READING;
+	hub->is_parsing = true;
 	l->work.data = l;
 	uv_queue_work(hub->loop, &l->work, on_work, on_read);
 }

@@ -608,6 +608,9 @@ static bool open_protocol(struct session *s)
 	else if (s->pipeline.protocol == &protocol_resp &&
 		 is_on_sentinel_port(s))
 		resp_set_sentinel(s->pipeline.own);
+	else if (s->pipeline.protocol == &protocol_peer)
+		peer_session_set_socket(s->pipeline.own,
+					&s->transport.io.handle);
 	return s->pipeline.own != NULL;
 }
 
@@ -854,6 +857,7 @@ static bool handle(struct session *s, struct feed *feed, struct slice *input,
 			continue;
 		}
 		if (result == FEED_LARGE) {
+			interim_begin(s, feed);
 			if (!large_begin(s, feed, input))
 				session_close(s);
 			return false;

@@ -676,7 +676,29 @@ static void a_scan_goes_on_after_an_empty_page(void)
 	CHECK_INT(server_stop(db), 3);
 }
 
-TEST_MAIN(T(interim_replies_restart_the_timeout),
+#define NO_QUORUM                                                          \
+	SLOWLY "{\"progress\":0}\n{\"progress\":0}\n{\"progress\":0}\n{"   \
+	       "\"progress\":0}\n"                                         \
+	       "{\"ok\":false,\"error\":\"UNAVAILABLE\",\"message\":\"no " \
+	       "quorum\"}\n"
+
+/* Each attempt takes 250 ms, and none begins in the last second. */
+static void the_interim_replies_of_retries_do_not_add_up(void)
+{
+	kv *db;
+
+	SERVER(NO_QUORUM, NO_QUORUM, NO_QUORUM, NO_QUORUM, NO_QUORUM, NO_QUORUM,
+	       STORED);
+	db = cluster_client();
+	client_set_timeout(db, 2000);
+	client_be_patient(db);
+	CHECK(set(db) != 0);
+	CHECK(strstr(err_text(), "no quorum") != NULL);
+	CHECK(server_stop(db) <= 6);
+}
+
+TEST_MAIN(T(the_interim_replies_of_retries_do_not_add_up),
+	  T(interim_replies_restart_the_timeout),
 	  T(interim_replies_may_come_with_the_final_one),
 	  T(silence_after_an_interim_reply_times_out),
 	  T(an_older_server_is_asked_for_progress_once),

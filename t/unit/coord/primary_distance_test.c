@@ -25,15 +25,19 @@ static void kill_leaders(unsigned members, unsigned rtt_ms)
 	sim_weather(net, &far);
 	for (unsigned round = 0; round < 4; round++) {
 		unsigned dead, asked;
-		uint64_t term;
+		uint64_t term, killed_us;
 
 		sim_run_ms(net, 10000);
 		term = leader_term();
 		dead = leader();
 		asked = follower();
 		sim_crash(net, dead, SIM_KILL);
+		killed_us = sim_now_us(net);
 		sim_run_ms(net, rtt_ms * 3 / 4);
 		set(asked, "key", "new");
+		/* 4.5 round trips, and those of a forwarded write */
+		CHECK(sim_now_us(net) - killed_us <=
+		      (7 * rtt_ms + 50) * UINT64_C(1000));
 		CHECK_INT(leader_term(), term + 1);
 		CHECK_INT(sim_start(net, dead), 0);
 	}

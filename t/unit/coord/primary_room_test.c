@@ -126,7 +126,33 @@ static void a_sync_that_finds_no_space_fails_no_node(void)
 	copy_on_write_fails_no_node(SIMFS_COW_AT_SYNC);
 }
 
-TEST_MAIN(T(a_full_copy_on_write_disk_fails_no_node),
+static void a_full_leader_hands_over_while_an_addition_waits(void)
+{
+	const struct request add = {
+		.op = OP_CLUSTER,
+		.order = {.kind = CLUSTER_ADD,
+			  .node = slice_str("absent"),
+			  .address = slice_str("127.0.0.1:9")}};
+	struct sim_op *adding;
+	unsigned lead;
+
+	begin(3);
+	lead = leader();
+	fill(lead, 512u << 20);
+	set_many("before", 2000);
+	adding = sim_submit(net, lead, &add);
+	sim_run_ms(net, 1000);
+	CHECK(!adding->done);
+	fill(lead, 0);
+	for (unsigned i = 0; i < 40; i++)
+		CHECK_INT(write_at(lead, i), 0);
+	CHECK(leader() != lead);
+	CHECK_INT(outcome(adding), KV_EUNKNOWN);
+	finish();
+}
+
+TEST_MAIN(T(a_full_leader_hands_over_while_an_addition_waits),
+	  T(a_full_copy_on_write_disk_fails_no_node),
 	  T(a_sync_that_finds_no_space_fails_no_node),
 	  T(a_full_leader_refuses_nothing_that_others_have_room_for),
 	  T(without_room_on_a_majority_it_is_refused_at_once),

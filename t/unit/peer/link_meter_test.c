@@ -12,7 +12,7 @@ static uint64_t probe(unsigned rtt_ms, enum lane last)
 {
 	uint64_t sent = now += 100;
 
-	link_note_probe(&meter, sent);
+	link_note_probe(&meter, sent, false);
 	now += rtt_ms;
 	for (enum lane l = LANE_CONTROL; l <= last; l++)
 		link_note_echo(&meter, now, l, sent);
@@ -52,7 +52,7 @@ static void a_congested_link_is_alive_until_its_data_arrives(void)
 static void nothing_is_in_transit_to_a_silent_peer(void)
 {
 	begin(0);
-	link_note_probe(&meter, ++now);
+	link_note_probe(&meter, ++now, false);
 	CHECK(link_in_transit(&meter, now + 100, now));
 	CHECK(!link_in_transit(&meter, now + 800, now));
 	CHECK(!link_in_transit(&(struct link_meter){0}, now, now));

@@ -89,5 +89,30 @@ static void a_write_on_a_hung_disk_gets_none(void)
 	finish();
 }
 
-TEST_MAIN(T(a_write_behind_a_bulk_write_gets_interim_replies),
+static void a_request_gets_them_while_it_is_parsed(void)
+{
+	static char value[2u << 20];
+	struct change c = {.key = slice_str("a"),
+			   .value = slice_of(value, sizeof(value))};
+
+	memset(value, 'x', sizeof(value));
+	for (unsigned wants = 0; wants <= 1; wants++) {
+		struct sim_op *write;
+
+		begin_solo();
+		/* This holds up every job on another thread. */
+		sim_hang_disk(net, 1, sim_now_us(net) + 1000000);
+		write = sim_submit(net, 1,
+				   &(struct request){.op = OP_SET,
+						     .changes = &c,
+						     .nchanges = 1,
+						     .wants_progress = wants});
+		CHECK_INT(outcome(write), 0);
+		CHECK(wants ? write->interims >= 5 : write->interims == 0);
+		finish();
+	}
+}
+
+TEST_MAIN(T(a_request_gets_them_while_it_is_parsed),
+	  T(a_write_behind_a_bulk_write_gets_interim_replies),
 	  T(a_write_on_a_hung_disk_gets_none))

@@ -1,0 +1,71 @@
+#!/usr/bin/env bats
+# Administration that was left half done blocks nothing, and splits nothing.
+# bats file_tags=full
+# shellcheck disable=SC2154 # cluster.bash sets variables
+
+setup() {
+	load helper
+	load cluster
+	load founding
+	cd "$BATS_TEST_TMPDIR" || exit
+}
+
+abandon_an_addition() {
+	plan_cluster 4
+	members=${members%,*}
+	found_as first
+	[ "$mode" != raft ] || eventually kv-cluster transfer n1
+	run -75 kv-cluster add -t 1 "n4=127.0.0.1:${ports[n4]}"
+}
+
+@test "an abandoned addition blocks no transfer or repair, and still completes" {
+	mode=raft
+	abandon_an_addition
+	kv-cluster repair n3
+	kv-cluster transfer n2
+	spawn_node n4 --join --port "${ports[n4]}" --secret-file secret
+	eventually kv-get -a "127.0.0.1:${ports[n4]}" --stale first
+}
+
+@test "nor a repair or removal in masterless mode" {
+	mode=masterless
+	abandon_an_addition
+	kv-cluster repair n3
+	kv-cluster remove n4
+	check_first
+}
+
+old_majority_is_stopped() {
+	for node in n2 n3; do
+		await_info $node state removed
+		run -69 kv-set -a "127.0.0.1:${ports[$node]}" -t 1 refused 1
+		assert_output --partial 'removed from the cluster'
+	done
+}
+
+survive() {
+	found_as first
+	kill_node n1
+	kv-serve --survivor -d n1
+	up n1
+	old_majority_is_stopped
+	for node in n1 n2 n3; do kill_node $node; done
+	up n2 n3
+	old_majority_is_stopped
+	up n1
+	eventually kv-set -a "127.0.0.1:${ports[n1]}" first 1
+	for node in n2 n3; do
+		kv-cluster add -a "127.0.0.1:${ports[n1]}" "$node=127.0.0.1:${ports[$node]}"
+	done
+	check_first
+}
+
+@test "a majority that a survivor has told of its removal serves nothing until it is added" {
+	mode=raft
+	survive
+}
+
+@test "so it is in masterless mode" {
+	mode=masterless
+	survive
+}
