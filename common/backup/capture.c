@@ -533,6 +533,7 @@ static int run(struct capture *c)
 	uint64_t deadline_ms = clock_monotonic_ms() + patience_ms;
 
 	for (size_t nth = 0;; nth++) {
+		uint64_t began_ms = clock_monotonic_ms(), retry_ms = 0;
 		int r = attempt(c, nth);
 		bool in_log = c->recorder.continues && !c->wants_base &&
 			      !c->recorder.in_base && c->bases == 0;
@@ -540,6 +541,8 @@ static int run(struct capture *c)
 		r = end_attempt(c, r);
 		if (c->heard)
 			deadline_ms = clock_monotonic_ms() + patience_ms;
+		else if (r == KV_EUNAVAILABLE) /* the next would take as long */
+			retry_ms = clock_monotonic_ms() - began_ms;
 		if (r == TRY_NEXT_NODE)
 			continue;
 		if (r == DONE && !c->follows)
@@ -566,7 +569,7 @@ static int run(struct capture *c)
 		} else if (!is_transient(c, r) || !c->connected ||
 			   is_stopped(c) ||
 			   (!(c->follows && c->has_run) &&
-			    clock_monotonic_ms() >= deadline_ms)) {
+			    clock_monotonic_ms() + retry_ms >= deadline_ms)) {
 			return r;
 		} else {
 			if (c->follows && c->has_run && !c->is_lost &&

@@ -174,7 +174,7 @@ int lock_take(kv *db, struct client_lock *lock, uint64_t wait_ms,
 
 	lock->token = 0;
 	do {
-		uint64_t left = until - now;
+		uint64_t left = until - now, asked = now, retry_ms;
 
 		r = take_fresh(db, lock, left < step ? left : step);
 		if ((r == KV_ETIMEOUT || r == KV_EUNREACHABLE) && step != 0 &&
@@ -188,10 +188,12 @@ int lock_take(kv *db, struct client_lock *lock, uint64_t wait_ms,
 		    lock->queue->before_wait != NULL)
 			lock->queue->before_wait();
 		now = lock_clock_ms();
+		/* Without a quorum, the next attempt would take as long. */
+		retry_ms = r == KV_EUNAVAILABLE && step == 0 ? now - asked : 0;
 		step = passes(r) ? 0 : longest;
 		if (!passes(r) || client_server_is_delayed(db))
 			heard = now;
-		else if (now - heard < patience_ms)
+		else if (now + retry_ms - heard < patience_ms)
 			poll(NULL, 0, PAUSE_MS);
 		else
 			break;

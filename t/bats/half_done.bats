@@ -52,6 +52,7 @@ survive() {
 	for node in n1 n2 n3; do kill_node $node; done
 	up n2 n3
 	old_majority_is_stopped
+	run -69 kv-cluster status
 	up n1
 	eventually kv-set -a "127.0.0.1:${ports[n1]}" first 1
 	for node in n2 n3; do

@@ -26,7 +26,7 @@ found() {
 }
 
 start_joiner() {
-	spawn_node "$1" --join --port "${ports[$1]}" --mode "$mode" \
+	spawn_node "$1" --join --allow-faults --port "${ports[$1]}" --mode "$mode" \
 		--secret-file secret
 }
 
@@ -50,7 +50,7 @@ wipe() {
 
 # cut_links NAMES - n1 refuses those nodes.
 cut_links() {
-	ask n1 '{"op":"cluster_cut","nodes":"'"$1"'"}' | grep '"ok":true'
+	ask "${2:-n1}" '{"op":"cluster_cut","nodes":"'"$1"'"}' | grep '"ok":true'
 }
 
 # n1 founds a second cluster, which the first cannot reach.
@@ -200,6 +200,7 @@ two_founders_are_superseded() {
 	run -0 kv-serve --last-write -d n1
 	assert_output --partial 'belongs to a second cluster'
 	kv-serve --survivor -d n1
+	for node in n2 n3; do cut_links n1 $node; done
 	found n1
 	run -0 kv-get -a "$(at n1)" -t 60 owner
 	assert_output second
@@ -208,6 +209,11 @@ two_founders_are_superseded() {
 	assert_output --partial 'two different clusters'
 	run -69 kv-cluster status -a "$(at n2)"
 	assert_output --partial 'split brain'
+	for node in n2 n3; do cut_links '' $node; done
+	await_info n2 state removed
+	await_info n3 state removed
+	run -0 kv-get -a "$(at n2 n3 n1)" owner
+	assert_output second
 }
 
 @test "a founder that has lost only kv.raft is repaired" {

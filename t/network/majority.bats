@@ -79,7 +79,17 @@ is_served_beside_a_backlog() {
 	is_served_beside_a_backlog
 }
 
-@test "nor does a Raft follower" {
+@test "but it serves a client that can reach no other" {
+	start_nodes 3 --mode masterless
+	shape 40 4 0 1
+	for node in n2 n3; do
+		text 4000000 | fold -w 50000 | sed "=" | sed "N; s/\n/$node\t/" |
+			kv-set -a unix:$node/kv.sock --bulk --chunk 10
+	done
+	on 1 timeout 100 kv-set -a tls:192.0.2.1:7400,tls:192.0.2.1:1 colour blue
+}
+
+@test "a Raft follower behind a thin link does not hold its clients" {
 	start_raft n2
 	is_served_beside_a_backlog
 }

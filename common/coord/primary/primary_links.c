@@ -123,7 +123,7 @@ void primary_mind_links(struct primary *p)
 	if (p->core.leads && !reaches_majority(p)) {
 		primary_say(
 			p, "stepping down as leader: its data does not reach a "
-			   "majority; check the network's MTU");
+			   "majority: a link is down or loses large packets");
 		primary_fall_silent(p);
 		primary_pump(p);
 	}

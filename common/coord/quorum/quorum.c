@@ -340,8 +340,8 @@ static uint64_t patience(const struct quorum *q, const struct quorum_op *op,
 bool quorum_has_timed_out(const struct quorum *q, const struct quorum_op *op,
 			  const struct transit *t)
 {
-	bool moves_on =
-		q->replica.is_bypassed && op->state == OP_ASKS && op->may_move;
+	bool moves_on = q->replica.is_bypassed && op->state == OP_ASKS &&
+			op->client != 0;
 
 	return (!t->is_delayed || moves_on) &&
 	       q->now >= op->began_ms + t->took_ms +

@@ -140,9 +140,11 @@ struct quorum_op {
 	struct buf kept;
 	struct progress progress; /* in OP_FETCHES */
 	bool is_fetched; /* its keys, or its next page, were checked for that */
-	bool may_move;	 /* a numbered write: its client knows other nodes */
-	bool ask_all;	 /* a majority could not tell */
-	bool is_read;	 /* op.pack has all values: a majority has them, too */
+	/* A hash of a client that numbers its writes, and so knows other nodes.
+	 * 0 if it has come back after being sent to them. */
+	uint64_t client;
+	bool ask_all;	  /* a majority could not tell */
+	bool is_read;	  /* op.pack has all values: a majority has them, too */
 	bool is_outdated; /* they were packed later than they were judged */
 	TAILQ_ENTRY(quorum_op) next_read; /* in requests.reads, ... */
 	uint64_t stream;		  /* ... unless this is 0 */
@@ -336,6 +338,8 @@ struct quorum_health {
 	uint64_t refused_tag, refused_ms; /* see quorum_note_refused() */
 };
 
+#define SENT_AWAY 64u
+
 /* Operations in flight. */
 struct quorum_requests {
 	uint64_t last_id;
@@ -345,8 +349,9 @@ struct quorum_requests {
 	struct round_list rounds;
 	struct tail_list tails;
 	struct driver driver;
-	size_t write_bytes; /* of unanswered writes */
-	size_t scan_bytes;  /* that scans of values hold or await */
+	size_t write_bytes;	       /* of unanswered writes */
+	size_t scan_bytes;	       /* that scans of values hold or await */
+	uint64_t sent_away[SENT_AWAY]; /* see quorum_op.client */
 };
 
 /* Deletion of expired keys, on the node that leads; see quorum_expiry.c. */

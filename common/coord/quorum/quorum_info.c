@@ -132,6 +132,7 @@ void quorum_reply_info(struct quorum *q, const struct request *req,
 	info_add_number(&l, "majority", s.majority);
 	info_add_number(&l, "quorum",
 			s.reached >= s.majority &&
+				!primary_is_removed(q->group.primary) &&
 				!primary_is_contested(q->group.primary));
 	info_add_number(&l, "keys_to_repair", s.to_repair);
 	info_add_number(&l, "deleted_keys", s.deleted);

@@ -428,7 +428,7 @@ static enum merge_result merge(struct quorum *q, struct quorum_op *op)
 	struct pages *p = op->pages;
 	struct merging m = {.q = q, .p = p, .n = q->group.members.n};
 	struct slice end = {0};
-	bool more = find_end(p, &end);
+	bool more = find_end(p, &end), lacks_keys = false;
 	size_t before = p->items.len, bytes = 0;
 	uint64_t count = 0;
 	struct change c;
@@ -445,6 +445,7 @@ static enum merge_result merge(struct quorum *q, struct quorum_op *op)
 			p->items.len = before;
 			return NEEDS_PARTS;
 		}
+		lacks_keys |= m.lacking >> q->group.self & 1;
 		/* Who lacks what is that old has seen it deleted. */
 		if (c.kind != CHANGE_SET || is_past(&m, c.expires_ms) ||
 		    (c.tag <= q->marks.purged && m.lacking != 0)) {
@@ -469,6 +470,8 @@ static enum merge_result merge(struct quorum *q, struct quorum_op *op)
 	p->bytes += bytes;
 	op->listed += count;
 	p->complete = !more;
+	/* Then its own part does not tell how much to ask the peers for. */
+	p->lacks_values |= lacks_keys;
 	clear_parts(p);
 	return MERGED;
 }

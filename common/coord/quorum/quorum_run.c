@@ -20,6 +20,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
+#include <xxhash.h>
 
 /* ---- operations on their way ---- */
 
@@ -131,6 +132,8 @@ void quorum_fail_reach(struct quorum *q, struct quorum_op *op)
 {
 	unsigned reached = quorum_reached(q);
 
+	if (op->client != 0 && q->replica.is_bypassed)
+		q->requests.sent_away[op->client % SENT_AWAY] = op->client;
 	if (q->group.voters == 0)
 		quorum_fail(q, op, KV_EUNAVAILABLE,
 			    "the cluster has not formed yet: waiting for a "
@@ -453,7 +456,11 @@ static void start(struct quorum *q, const struct request *req,
 		return;
 	}
 	op->task = (struct task){.fn = fn, .arg = arg};
-	op->may_move = req->once.client.len != 0;
+	if (req->once.client.len != 0)
+		op->client = XXH3_64bits(req->once.client.data,
+					 req->once.client.len);
+	if (q->requests.sent_away[op->client % SENT_AWAY] == op->client)
+		op->client = 0;
 	if (req->source.claim != NULL)
 		enqueue(q, op, req);
 	else if (reads_first(req))

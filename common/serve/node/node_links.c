@@ -205,9 +205,10 @@ static void on_link_refused(void *arg, struct peer_link *link)
 				  peer->id);
 }
 
-static void on_removed(void *arg, uint64_t term)
+static void on_removed(void *arg, struct peer_link *link, uint64_t term)
 {
-	primary_note_removal(((struct node *)arg)->primary, term);
+	if (!node_is_cut(arg, peer_link_member(link)->name))
+		primary_note_removal(((struct node *)arg)->primary, term);
 }
 
 struct peer_link *node_find_link(struct node *node, const char *name)

@@ -342,7 +342,7 @@ static void handshake(struct peer_link *link, struct slice *input)
 		term = conn->shake.other.term;
 		give_up(link, err_text());
 		if (removed)
-			link->events.removed(link->events.arg, term);
+			link->events.removed(link->events.arg, link, term);
 		return;
 	case SHAKE_DONE:
 		conn->shaking = false;

@@ -38,7 +38,7 @@ struct peer_link_events {
 	 */
 	void (*refused)(void *arg, struct peer_link *link);
 	/* The peer leads in that term, and refuses this node as no member. */
-	void (*removed)(void *arg, uint64_t term);
+	void (*removed)(void *arg, struct peer_link *link, uint64_t term);
 	/* The peer's host was resolved; this happens at each dial. */
 	void (*resolved)(void *arg, struct peer_link *link,
 			 const struct inet_list *addresses);

@@ -600,7 +600,41 @@ static void a_pass_covers_the_rest_of_a_shortened_range(void)
 	finish();
 }
 
-TEST_MAIN(T(a_repair_goes_on_after_a_member_has_stalled),
+/* Peers are first asked for as many keys as fit in this node's page: one. */
+static void a_scan_of_large_values_crosses_the_tombstones_of_peers(void)
+{
+	static char large[20000];
+	struct change c = {.kind = CHANGE_DELETE};
+	struct buf pack = {0};
+	struct sim_op *scan;
+	struct quorum *q;
+	uint64_t first_id;
+
+	begin_masterless(3);
+	memset(large, 'x', sizeof(large) - 1);
+	set(1, "~1", large);
+	set(1, "~2", large);
+	sim_run_ms(net, 1000);
+	for (unsigned i = 0; i < 1000; i++) {
+		c.tag = (counter += 1u << 20) << QUORUM_COUNTER_SHIFT;
+		put_key(&pack, i, c);
+	}
+	plant_pack(2, &pack);
+	plant_pack(3, &pack);
+	buf_release(&pack);
+	q = sim_quorum(net, 1);
+	q->limits.page_bytes = sizeof(large);
+	first_id = quorum_new_id(&q->requests);
+	scan = sim_submit(net, 1,
+			  &(struct request){.op = OP_SCAN, .has_range = true});
+	CHECK_INT(outcome(scan), 0);
+	CHECK(strstr(scan->text.data, "~2") != NULL);
+	CHECK(quorum_new_id(&q->requests) - first_id < 30); /* pages */
+	finish();
+}
+
+TEST_MAIN(T(a_scan_of_large_values_crosses_the_tombstones_of_peers),
+	  T(a_repair_goes_on_after_a_member_has_stalled),
 	  T(a_pass_covers_the_rest_of_a_shortened_range),
 	  T(one_pass_brings_a_returning_member_the_latest_writes),
 	  T(a_returning_member_ends_the_pause_after_a_long_pass),
