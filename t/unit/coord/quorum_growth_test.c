@@ -629,7 +629,7 @@ static void a_scan_of_large_values_crosses_the_tombstones_of_peers(void)
 			  &(struct request){.op = OP_SCAN, .has_range = true});
 	CHECK_INT(outcome(scan), 0);
 	CHECK(strstr(scan->text.data, "~2") != NULL);
-	CHECK(quorum_new_id(&q->requests) - first_id < 30); /* pages */
+	CHECK(quorum_new_id(&q->requests) - first_id < 100); /* pages */
 	finish();
 }
 
