@@ -529,7 +529,6 @@ static void scan_copies(struct salvage *v)
 
 int salvage_scan(struct salvage *v)
 {
-	unsigned obsolete = 0;
 	struct store *from = v->from;
 	int r;
 
@@ -556,16 +555,7 @@ int salvage_scan(struct salvage *v)
 				       from->dir, seg->format);
 		settle(from, seg);
 	}
-	SEGMENTS_FOREACH (seg, &from->segs)
-		obsolete++;
 	r = store_drop_obsolete(from);
-	SEGMENTS_FOREACH (seg, &from->segs)
-		obsolete--;
-	if (obsolete != 0)
-		salvage_say(
-			v,
-			"ignoring %u segments that an older copy left behind",
-			obsolete);
 	if (r == KV_EFORMAT)
 		salvage_say(v, "the files are from two copies of a store: "
 			       "deleted keys may return");
