@@ -26,7 +26,7 @@ received() {
 	[ "$(kv-ls | grep -o 'k[0-9][0-9]')" = "$(seq -f k%g 10 29)" ]
 	(($(received n1) < 10000000))
 	kv-get --prefix k >/dev/null
-	(($(received n1) > 20000000))
+	(($(received n1) < 10000000 && $(received n2) + $(received n3) > 20000000))
 }
 
 @test "many scans of large values take turns" {
