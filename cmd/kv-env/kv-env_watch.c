@@ -167,6 +167,10 @@ int supervise(const struct supervision *s)
 		program_complain();
 		return STATUS_CANNOT;
 	}
+	if (WIFSIGNALED(v.reaper.status) &&
+	    (WTERMSIG(v.reaper.status) == SIGINT ||
+	     WTERMSIG(v.reaper.status) == SIGQUIT))
+		return reaper_exit_status(v.reaper.status);
 	return WIFEXITED(v.reaper.status) ? WEXITSTATUS(v.reaper.status)
 					  : 128 + WTERMSIG(v.reaper.status);
 }

@@ -5,6 +5,7 @@
 #include "kv-queue_retry.h"
 
 #include "base/clock.h"
+#include "base/parse.h"
 #include "cli/lock/holder.h"
 #include "cli/program.h"
 #include "cli/watch/watch.h"
@@ -17,7 +18,7 @@
 	"       kv-queue work [options] PREFIX COMMAND [ARGUMENT...]\n"       \
 	"       kv-queue list [options] PREFIX\n"                             \
 	"       kv-queue wait [options] PREFIX\n"                             \
-	"       kv-queue retry --dead PREFIX [options] PREFIX [KEY...]\n"     \
+	"       kv-queue retry [options] PREFIX [KEY...]\n"                   \
 	"\n"                                                                  \
 	"A queue is the keys that begin with PREFIX. add stores VALUE, or "   \
 	"standard\n"                                                          \
@@ -28,11 +29,14 @@
 	"wait returns when the queue is empty.\n"                             \
 	"Options come before PREFIX. It works on a plain directory, too.\n"
 
+#define DEAD "dead:"
+
 struct job {
 	struct holder holder;
 	struct add_options add;
-	char **rest; /* the operands after PREFIX */
-	bool json, values;
+	char **rest;			      /* the operands after PREFIX */
+	char dead[KV_KEY_MAX + sizeof(DEAD)]; /* the default of --dead */
+	bool json, values, gives_up;
 };
 
 static int add(const struct job *job, struct out *out)
@@ -100,9 +104,7 @@ static int retry(const struct job *job, struct out *out)
 	const struct request take = {.range.prefix = q->prefix,
 				     .job = {.tries = 1, .dead = q->dead}};
 	kv *db = NULL;
-	int r = q->dead.len != 0
-			? job_check_limit(&take)
-			: err_set(KV_EUSAGE, "retry requires --dead PREFIX");
+	int r = job_check_limit(&take);
 
 	if (r == 0)
 		r = kv_open(&db, &job->holder.where);
@@ -139,6 +141,17 @@ static int take_backoff(void *context, const char *text)
 	return holder_set_backoff(&job->holder, text);
 }
 
+static int take_status(void *context, const char *text)
+{
+	struct job *job = context;
+	uint64_t status;
+	int r = parse_number("--give-up-on", text, 1, UINT8_MAX, &status);
+
+	if (r == 0)
+		job->holder.each.gives_up_on[status] = true;
+	return r;
+}
+
 static void add_options(struct options *o, struct job *job)
 {
 	struct holder *h = &job->holder;
@@ -163,8 +176,20 @@ static void add_options(struct options *o, struct job *job)
 		{"values", 'v', NULL, "list: also print the jobs' values",
 		 .given = &job->values, .commands = "list"},
 		{.help = "\nwork (wait has -n and -w):"},
+		{"arg", 0, NULL,
+		 "pass the job as the last ARGUMENT, or for {}; {.} has no "
+		 "extension, {/} no directory",
+		 .given = &h->each.as_argument, .commands = "work"},
+		{"progress", 0, NULL,
+		 "show progress on a terminal, and print a summary",
+		 .given = &h->each.shows_progress, .commands = "work"},
+		{"give-up-on", 0, "STATUS",
+		 "do not retry a job that exits with STATUS; may be repeated",
+		 .given = &job->gives_up, .take = take_status,
+		 .commands = "work"},
 		{"replace", 'I', "STRING",
-		 "replace STRING in the ARGUMENTs by the job",
+		 "replace STRING in the ARGUMENTs by the job, which is also "
+		 "the input",
 		 .text = &h->each.placeholder, .commands = "work"},
 		{"lease", 0, "SECONDS",
 		 "a job is free this long after its worker's last renewal (10)",
@@ -187,31 +212,16 @@ static void add_options(struct options *o, struct job *job)
 			   "store directory; a server starts on demand");
 }
 
-/* A command that never sees its jobs would still consume them. */
-static int check_placeholder(const char *placeholder, char *const *argv)
+static void choose_dead_letters(struct job *job, const char *prefix,
+				bool retries)
 {
-	while (*++argv != NULL) {
-		if (placeholder != NULL) {
-			if (*placeholder != '\0' &&
-			    strstr(*argv, placeholder) != NULL)
-				return 0;
-		} else if (strncmp(*argv, "-I", 2) == 0 ||
-			   strncmp(*argv, "-exec", 5) == 0) {
-			break; /* it is for xargs or find */
-		} else if (strstr(*argv, "{}") != NULL &&
-			   strpbrk(*argv, " \n\"") == NULL) {
-			err_set(0, "warning: {} is passed on as it is, and the "
-				   "job is on standard input; use -I {} to "
-				   "replace it");
-			program_complain();
-			break;
-		}
-	}
-	return placeholder == NULL
-		       ? 0
-		       : err_set(KV_EUSAGE,
-				 "-I: no argument of the command contains '%s'",
-				 placeholder);
+	struct client_queue *q = &job->holder.queue;
+
+	if (job->gives_up && q->limit == 0)
+		q->limit = JOB_TRIES_MAX;
+	snprintf(job->dead, sizeof(job->dead), DEAD "%s", prefix);
+	if (q->dead.len == 0 && (q->limit != 0 || retries))
+		q->dead = slice_str(job->dead);
 }
 
 static int check_options(struct job *job, const struct subcommand *command,
@@ -242,6 +252,7 @@ static int check_options(struct job *job, const struct subcommand *command,
 			       "expires before it can run");
 	job->holder.queue.prefix = slice_str(o->operands[0]);
 	job->rest = o->operands + 1;
+	choose_dead_letters(job, o->operands[0], command->run == retry);
 	if (command->run != NULL)
 		return 0;
 	job->rest += strcmp(job->rest[0], "--") == 0 && job->rest[1] != NULL;
@@ -250,7 +261,7 @@ static int check_options(struct job *job, const struct subcommand *command,
 			KV_EUSAGE,
 			"'%s' is not a command: options come before PREFIX",
 			job->rest[0]);
-	if (check_placeholder(job->holder.each.placeholder, job->rest) != 0)
+	if (arguments_check(&job->holder.each, job->rest) != 0)
 		return KV_EUSAGE;
 	return holder_check_options(&job->holder);
 }

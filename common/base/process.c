@@ -107,6 +107,13 @@ static bool is_descendant(struct process p, const struct process *oldest)
 	return false;
 }
 
+bool process_is_descendant(pid_t pid)
+{
+	struct process p;
+
+	return read_process(pid, &p) && is_descendant(p, NULL);
+}
+
 bool process_group_is_alive(pid_t group)
 {
 	DIR *proc = open_proc();

@@ -11,6 +11,9 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
+/* Of the caller. */
+bool process_is_descendant(pid_t pid);
+
 /* Unlike kill(2) with signal 0, this does not count zombies. */
 bool process_group_is_alive(pid_t group);
 

@@ -41,6 +41,7 @@ struct reaper_shared {
 	_Atomic enum goal goal;
 	_Atomic unsigned signals; /* to forward, one bit each */
 	_Atomic bool interrupted; /* also from the witness */
+	_Atomic int typed;	  /* only from the witness */
 	/* From the reaper: */
 	_Atomic pid_t command;
 	_Atomic int status; /* the latest, until the caller takes it */
@@ -104,8 +105,10 @@ static _Noreturn void witness(struct reaper_shared *shared)
 
 	sigfillset(&all);
 	while ((sig = sigwaitinfo(&all, &info)) != SIGRTMIN)
-		if (interrupts(sig) && info.si_code == SI_KERNEL)
+		if (interrupts(sig) && info.si_code == SI_KERNEL) {
 			shared->interrupted = true;
+			shared->typed = sig != SIGHUP ? sig : 0;
+		}
 	_exit(0);
 }
 
@@ -398,6 +401,7 @@ static enum reaper_event finish(struct reaper *rp)
 		rp->status = W_EXITCODE(0, SIGKILL);
 	waitpid(rp->pid, NULL, 0);
 	rp->expired = rp->shared->expired;
+	rp->typed = rp->shared->typed;
 	error = rp->shared->error;
 	release(rp);
 	if (error == 0)

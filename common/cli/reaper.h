@@ -50,6 +50,7 @@ struct reaper {
 	/* Set by reaper_poll(): */
 	pid_t command;
 	int status;   /* of the command, as from waitpid() */
+	int typed;    /* the signal of ^C or ^\, if its own group got one */
 	bool expired; /* the deadline passed */
 	bool killed;  /* the reaper was killed; status says SIGKILL */
 };

@@ -245,6 +245,9 @@ static int unlock(kv *db, const struct client_lock *lock, struct release *how)
 	if (how->change.key.len == 0)
 		req.range.prefix = lock->queue->prefix;
 	r = client_ask(db, &req, &reply);
+	if (r == KV_EDATA && req.job.tries != 0)
+		return err_set(r, "the server is too old to give up on a job "
+				  "at once: upgrade it");
 	if (r == KV_EDATA && req.job.end != JOB_RELEASED) {
 		req.job.end = JOB_RELEASED; /* all that an older server knows */
 		r = client_ask(db, &req, &reply);
@@ -350,12 +353,12 @@ int lock_end_job(kv *db, const struct client_lock *lock)
 }
 
 int lock_fail_job(kv *db, const struct client_lock *lock, uint8_t status,
-		  uint64_t pause_ms, struct slice *dead)
+		  bool gives_up, uint64_t pause_ms, struct slice *dead)
 {
 	struct release how = {
 		.change.key = lock->name,
 		.pause_ms = pause_ms,
-		.job = {.end = JOB_EXITED, .status = status},
+		.job = {.end = JOB_EXITED, .status = status, .tries = gives_up},
 	};
 	int r = insist(db, lock, &how);
 

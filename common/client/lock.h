@@ -83,7 +83,7 @@ int lock_end_job(kv *db, const struct client_lock *lock);
  * or has been moved to the key *dead, which is valid until the next call on the
  * kv. Errors as above. */
 int lock_fail_job(kv *db, const struct client_lock *lock, uint8_t status,
-		  uint64_t pause_ms, struct slice *dead);
+		  bool gives_up, uint64_t pause_ms, struct slice *dead);
 
 struct change;
 

@@ -294,6 +294,8 @@ static int end_attempt(struct txn *t, const struct request *req,
 	s.failures += s.failures != UINT32_MAX;
 	s.last = req->job.end;
 	s.status = req->job.status;
+	if (req->job.tries != 0 && s.tries != 0)
+		s.tries = req->job.tries;
 	if (job_is_spent(&s) && match == JOB_SAME && !req->job.stays) {
 		int r;
 

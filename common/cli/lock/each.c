@@ -67,9 +67,10 @@ static void catch_drain(const struct each *each)
 /* ---- one job ---- */
 
 /* A file in memory: unlike a pipe it takes any value at once. */
-static int open_value(const struct client_queue *q)
+static int open_value(const struct each *each)
 {
-	size_t len = q->value.len - 1, at = 0;
+	const struct client_queue *q = each->lock->queue;
+	size_t len = each->as_argument ? 0 : q->value.len - 1, at = 0;
 	int fd = memfd_create("job", MFD_CLOEXEC);
 	ssize_t n = 0;
 
@@ -85,47 +86,13 @@ static int open_value(const struct client_queue *q)
 	return -1;
 }
 
-/* For all arguments together. Linux allows 128 KiB for one. */
-#define ARGUMENTS_MAX (120u << 10)
-
-/* Like $(cat), it drops a final newline. *out is in `memory`. */
-static int fill_arguments(const struct each *each, char **argv,
-			  struct buf *memory, char ***out)
+/* Like $(cat), it drops a final newline. */
+static struct slice job_text(const struct each *each)
 {
 	struct slice job = buf_slice(&each->lock->queue->value);
-	size_t n = 1, table;
-	char *text;
 
 	job.len -= 1u + (job.len > 1 && job.data[job.len - 2] == '\n');
-	if (memchr(job.data, '\0', job.len) != NULL)
-		return err_set(KV_EDATA, "-I: the job contains a NUL byte");
-	while (argv[n] != NULL)
-		n++;
-	table = (n + 1) * sizeof(*argv);
-	buf_append(memory, (const void *)argv, table);
-	for (size_t i = 1; i < n; i++) {
-		const char *from = argv[i], *at;
-
-		for (; (at = strstr(from, each->placeholder)) != NULL;
-		     from = at + strlen(each->placeholder)) {
-			if (memory->len + strlen(from) + job.len >
-			    ARGUMENTS_MAX)
-				return err_set(KV_ETOOBIG,
-					       "-I: the job is too long for "
-					       "the arguments; read it from "
-					       "standard input");
-			buf_append(memory, from, (size_t)(at - from));
-			buf_append_slice(memory, job);
-		}
-		buf_append(memory, from, strlen(from) + 1);
-	}
-	if (buf_failed(memory))
-		return err_no_memory("the arguments");
-	*out = (char **)(void *)memory->data;
-	text = memory->data + table;
-	for (size_t i = 1; i < n; i++, text += strlen(text) + 1)
-		(*out)[i] = text;
-	return 0;
+	return job;
 }
 
 /* Returns its status. A job that cannot be passed to the command has failed. */
@@ -136,13 +103,22 @@ static int run_job(const struct each *each, kv *db, const struct guard *guard,
 	struct buf memory = {0};
 	int status = STATUS_CANNOT, r = run_set_environment(each->lock);
 
-	if (r == 0 && each->placeholder != NULL)
-		r = fill_arguments(each, argv, &memory, &command->argv);
+	if (r == 0 && (each->placeholder != NULL || each->as_argument))
+		r = arguments_fill(each, job_text(each), &memory,
+				   &command->argv);
 	if (r == 0)
 		status = run_command(command, db, each->where, each->lock,
 				     guard);
 	else
 		program_complain();
+	if (each->placeholder != NULL &&
+	    lseek(command->input, 0, SEEK_CUR) > 0 &&
+	    !atomic_exchange(&each->tally->has_warned, true)) {
+		err_set(0, "warning: the command has also read the job from "
+			   "standard input; use --arg in place of -I to "
+			   "prevent that");
+		program_complain();
+	}
 	command->argv = argv;
 	buf_release(&memory);
 	return status;
@@ -153,11 +129,18 @@ static int put_off(const struct each *each, kv *db, int status)
 	uint64_t attempt = each->lock->queue->tries + 1;
 	uint64_t pause_ms = job_backoff_ms(each->lock->holder, attempt);
 	char job[KEY_TEXT_MAX], key[KEY_TEXT_MAX], next[KEY_TEXT_MAX + 64] = "";
+	char value[KEY_TEXT_MAX + 8] = "";
+	bool gives_up = each->gives_up_on[(uint8_t)status],
+	     is_watched = isatty(STDERR_FILENO);
 	struct slice dead = {0};
-	int r = lock_fail_job(db, each->lock, (uint8_t)status, pause_ms, &dead);
+	int r = lock_fail_job(db, each->lock, (uint8_t)status, gives_up,
+			      pause_ms, &dead);
 
-	if (dead.len != 0)
-		each->tally->gave_up = true;
+	each->tally->failures++;
+	each->tally->given_up += dead.len != 0;
+	if (each->as_argument || is_watched)
+		snprintf(value, sizeof(value), " (%s)",
+			 key_text(job_text(each), key));
 	if (dead.len != 0)
 		snprintf(next, sizeof(next),
 			 ": moved to '%s' after attempt %" PRIu64,
@@ -165,9 +148,10 @@ static int put_off(const struct each *each, kv *db, int status)
 	else if (r == 0)
 		snprintf(next, sizeof(next), ": retrying in %.11g s",
 			 (double)pause_ms / 1000);
-	fprintf(stderr, "%s: job '%s' failed with status %d%s\n",
+	fprintf(stderr, "%s%s: job '%s'%s failed with status %d%s\n",
+		each->shows_progress && is_watched ? "\r\x1b[K" : "",
 		program_invocation_short_name, key_text(each->lock->name, job),
-		status, next);
+		value, status, next);
 	return r;
 }
 
@@ -184,6 +168,7 @@ static int report(const struct each *each, kv *db, struct command *command,
 		r = lock_end_job(db, each->lock);
 	else if (!stopped)
 		r = put_off(each, db, status);
+	each->tally->done += r == 0 && status == 0;
 	command->silent = r == KV_EUNREACHABLE;
 	if (r != 0 && status == 0)
 		fprintf(stderr,
@@ -203,7 +188,7 @@ static bool work(const struct each *each, kv *db, const struct guard *guard,
 {
 	int r;
 
-	command->input = open_value(each->lock->queue);
+	command->input = open_value(each);
 	if (command->input < 0) {
 		program_complain();
 		*status = STATUS_CANNOT;
@@ -281,7 +266,7 @@ int each_run(const struct each *each, kv *db, const struct guard *guard,
 	int status;
 
 	command->drain_signal = each->drain_signal;
-	command->background = each->workers > 1;
+	command->background = each_is_supervised(each);
 	catch_drain(each);
 	pthread_sigmask(SIG_SETMASK, NULL, &mask);
 	while (!tally->draining) {
@@ -307,7 +292,7 @@ int each_status(const struct each *each)
 {
 	const struct tally *tally = each->tally;
 
-	if (tally->gave_up && each->strict)
+	if (tally->given_up != 0 && each->strict)
 		return 1;
 	if (tally->draining)
 		return 0;

@@ -4,6 +4,7 @@
 #include "cli/lock/holder.h"
 
 #include "base/parse.h"
+#include "cli/lock/terminal.h"
 #include "cli/program.h"
 #include "client/autostart.h"
 #include "client/open.h"
@@ -124,9 +125,9 @@ void holder_add_options(struct options *o, struct holder *h)
 		 .small = &h->refused, .max = 255},
 		{"parallel", 'P', "N", "run up to N jobs at once (1)",
 		 .given = for_worker, .small = &h->each.workers, .min = 1,
-		 .max = WORKERS_MAX},
+		 .max = WORKERS_MAX, .abbreviation = 1},
 		{"tries", 0, "N",
-		 "with --dead: give up on a job after N failures",
+		 "give up on a job after N failures; see --dead",
 		 .given = for_worker, .small = &h->queue.limit, .min = 1,
 		 .max = JOB_TRIES_MAX},
 		{"drain", 0, "SIGNAL",
@@ -311,6 +312,8 @@ static int run(void *arg)
 	buf_release(&h->queue.value);
 	if (command.signal != 0)
 		die_of(command.signal);
+	if (status == 128 + command.asked)
+		terminal_die_of(command.asked);
 	return status;
 }
 
@@ -325,7 +328,7 @@ static int run_queue(struct holder *h)
 	each->wait_ms = h->wait_ms;
 	each->quiet = h->quiet;
 	each->idle = (int)h->refused;
-	if (each->workers > 1)
+	if (each_is_supervised(each))
 		return pool_run(each, run, h);
 	each->tally = &alone;
 	status = run(h);

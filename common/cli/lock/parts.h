@@ -6,6 +6,7 @@
 #define CLI_LOCK_PARTS_H
 
 #include "base/err.h"
+#include "cli/progress.h"
 #include "client/lock.h"
 
 #include <signal.h>
@@ -86,8 +87,9 @@ struct tally {
 	_Atomic bool draining; /* no more jobs are to start */
 	_Atomic bool ran;      /* a job has */
 	_Atomic int failed;    /* the status of the last one that failed */
-	_Atomic bool gave_up;  /* a job was moved to the dead letters */
-	_Atomic bool remain;   /* jobs, when the last worker gave up waiting */
+	_Atomic uint64_t done, failures, given_up;
+	_Atomic bool has_warned; /* that -I also passes the job as input */
+	_Atomic bool remain; /* jobs, when the last worker gave up waiting */
 	_Atomic bool complained; /* about an error that each of them gets */
 	_Atomic bool told;	 /* `why` is set */
 	char why[ERR_TEXT_MAX];	 /* those jobs are not available */
@@ -98,6 +100,9 @@ struct each {
 	const struct kv_options *where;
 	struct client_lock *lock; /* of a queue */
 	const char *placeholder;  /* for the job, in the arguments; or NULL */
+	bool as_argument;	  /* --arg */
+	bool shows_progress;
+	bool gives_up_on[UINT8_MAX + 1]; /* by exit status */
 	uint64_t wait_ms;
 	int idle;    /* the exit status if there was nothing to do */
 	bool strict; /* exit 1 if a job was given up */
@@ -107,6 +112,11 @@ struct each {
 	struct tally *tally;
 };
 
+static inline bool each_is_supervised(const struct each *each)
+{
+	return each->workers > 1 || each->shows_progress;
+}
+
 /* Runs the command for one job after the other. Returns 0 if it has run out of
  * jobs or was drained, else the exit status. */
 int each_run(const struct each *each, kv *db, const struct guard *guard,
@@ -114,6 +124,28 @@ int each_run(const struct each *each, kv *db, const struct guard *guard,
 
 /* The exit status when all workers have returned 0. */
 int each_status(const struct each *each);
+
+/* ---- arguments.c ---- */
+
+/* Refuses, or warns of, a command that would not get its jobs safely. */
+int arguments_check(const struct each *each, char *const *argv);
+/* Replaces *argv by the words for that job, which are in `memory`. */
+int arguments_fill(const struct each *each, struct slice job,
+		   struct buf *memory, char ***argv);
+
+/* ---- meter.c ---- */
+
+/* Starts as zeros, and with progress_begin(). */
+struct queue_meter {
+	struct progress_line line;
+	uint64_t total; /* jobs in the queue, and those that we have ended */
+	bool has_total;
+	uint64_t count_ms; /* when to count them again */
+};
+
+void meter_update(struct queue_meter *m, const struct each *each);
+/* Prints the summary. */
+void meter_end(struct queue_meter *m, const struct each *each);
 
 /* ---- pool.c ---- */
 

@@ -9,6 +9,7 @@
 #include "cli/program.h"
 
 #include "cli/lock/parts.h"
+#include "cli/lock/terminal.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -112,6 +113,7 @@ static void on_exit_of(struct pool *p, unsigned number, int status)
 			"starting another\n",
 			program_invocation_short_name, WTERMSIG(status));
 		tally->failed = code;
+		tally->failures++;
 		start(p, number);
 	} else if (code != 0 || tally->draining) {
 		drain(p, code);
@@ -132,6 +134,9 @@ static void reap(struct pool *p)
 int pool_run(struct each *each, int (*work)(void *arg), void *arg)
 {
 	struct pool p = {.each = each, .work = work, .arg = arg};
+	const struct timespec tick = {.tv_nsec = 200000000};
+	struct queue_meter meter = {0};
+	int forwarded = 0;
 
 	each->tally = mmap(NULL, sizeof(*each->tally), PROT_READ | PROT_WRITE,
 			   MAP_SHARED | MAP_ANONYMOUS, -1, 0);
@@ -143,15 +148,26 @@ int pool_run(struct each *each, int (*work)(void *arg), void *arg)
 	sigprocmask(SIG_BLOCK, &p.handled, &p.mask);
 	for (unsigned i = 0; i < each->workers && !each->tally->draining; i++)
 		start(&p, i);
+	progress_begin(&meter.line, each->shows_progress ? STDERR_FILENO : -1,
+		       0);
 	while (p.alive != 0) {
-		int sig = sigwaitinfo(&p.handled, NULL);
+		siginfo_t info;
+		int sig = sigtimedwait(&p.handled, &info,
+				       meter.line.fd >= 0 ? &tick : NULL);
 
-		if (sig == SIGCHLD)
+		if (sig == SIGCHLD) {
 			reap(&p);
-		else if (sig == each->drain_signal)
+		} else if (sig == each->drain_signal) {
 			drain(&p, 0);
-		else if (sig > 0)
+		} else if (sig > 0 && !terminal_is_ignored(&info)) {
 			signal_workers(&p, sig);
+			forwarded = sig;
+		} else {
+			meter_update(&meter, each);
+		}
 	}
+	if (each->shows_progress)
+		meter_end(&meter, each);
+	terminal_die_of(forwarded);
 	return p.status != 0 ? p.status : each_status(each);
 }

@@ -1,8 +1,8 @@
 /*
  * run.c - the command that runs while the lock is held.
  *
- * It runs below a reaper (cli/reaper.h), in its own process group, and gets
- * the terminal if kv-lock has it. One thread renews the lease, since a server
+ * It runs below a reaper (cli/reaper.h), in its own process group, and shares
+ * the terminal (terminal.h). One thread renews the lease, since a server
  * may be slow to answer. The main thread waits for the reaper, a signal to
  * forward, or the time when the command has to end.
  *
@@ -13,6 +13,7 @@
 
 #include "base/thread.h"
 #include "cli/lock/parts.h"
+#include "cli/lock/terminal.h"
 #include "cli/reaper.h"
 #include "client/autostart.h"
 #include "client/open.h"
@@ -51,8 +52,7 @@ struct run {
 	struct renewal *renewal; /* NULL: short commands need none */
 	struct reaper reaper;
 	sigset_t mask; /* for the command */
-	int terminal;  /* a descriptor of it; -1: kv-lock has none */
-	bool has_terminal;
+	struct terminal terminal;
 	bool is_local;	   /* an on-demand server has granted the lock */
 	bool renews;	   /* it was tried to begin with that */
 	bool stopped;	   /* the command is */
@@ -186,32 +186,6 @@ static void begin_to_renew(struct run *run)
 
 /* ---- the command ---- */
 
-static void give_terminal(const struct run *run, pid_t group)
-{
-	sigset_t set, old;
-
-	/* Who is in the background would be stopped for it. */
-	sigemptyset(&set);
-	sigaddset(&set, SIGTTOU);
-	pthread_sigmask(SIG_BLOCK, &set, &old);
-	tcsetpgrp(run->terminal, group);
-	pthread_sigmask(SIG_SETMASK, &old, NULL);
-}
-
-static bool is_foreground(const struct run *run)
-{
-	return run->terminal >= 0 && tcgetpgrp(run->terminal) == getpgrp();
-}
-
-static int find_terminal(void)
-{
-	int fd = STDIN_FILENO;
-
-	while (fd <= STDERR_FILENO && !isatty(fd))
-		fd++;
-	return fd <= STDERR_FILENO ? fd : -1;
-}
-
 /* In the new process. */
 static int become(void *arg)
 {
@@ -219,8 +193,7 @@ static int become(void *arg)
 	pid_t self = getpid();
 	int status;
 
-	if (run->has_terminal)
-		give_terminal(run, self);
+	terminal_enter(&run->terminal);
 	/* From here on the guard knows whom to end. */
 	guard_tell(run->guard, self);
 	status = program_become(run->command->argv, run->command->input,
@@ -236,25 +209,11 @@ static int start(struct run *run)
 		.exec = become,
 		.arg = run,
 		.own_group = true,
+		.on_terminal = run->terminal.fd >= 0,
 		.deadline_ms = &run->guard->board->kill_ms,
 	};
 
-	run->terminal = run->command->background ? -1 : find_terminal();
-	run->has_terminal = is_foreground(run);
-	command.on_terminal = run->terminal >= 0;
 	return reaper_start(&run->reaper, &command);
-}
-
-/* ^Z: stops as the command did, for the shell to see, and goes on with it. */
-static void stop_too(struct run *run)
-{
-	if (run->has_terminal)
-		give_terminal(run, getpgrp());
-	kill(getpid(), SIGSTOP);
-	run->has_terminal = is_foreground(run);
-	if (run->has_terminal)
-		give_terminal(run, run->reaper.command);
-	reaper_forward_signal(&run->reaper, SIGCONT);
 }
 
 static enum reaper_event poll_command(struct run *run)
@@ -265,10 +224,8 @@ static enum reaper_event poll_command(struct run *run)
 		run->stopped = WIFSTOPPED(run->reaper.status);
 		if (run->renewal != NULL)
 			run->renewal->stopped = run->stopped;
-		/* Not by somebody who will only continue the command. */
-		if (run->stopped && run->terminal >= 0 &&
-		    WSTOPSIG(run->reaper.status) != SIGSTOP)
-			stop_too(run);
+		terminal_on_status(&run->terminal, run->reaper.command,
+				   run->reaper.status);
 	}
 	return event;
 }
@@ -346,10 +303,13 @@ static bool await(struct run *run, const sigset_t *set)
 			.tv_sec = (time_t)(left / 1000),
 			.tv_nsec = (long)(left % 1000) * 1000000,
 		};
-		int sig = sigtimedwait(set, NULL, &t);
+		siginfo_t info;
+		int sig = sigtimedwait(set, &info, &t);
 
 		extend_if_paused(run);
-		if (sig <= 0 || sig == SIGCHLD)
+		if (sig <= 0 || sig == SIGCHLD ||
+		    terminal_on_signal(&run->terminal, run->guard->board->group,
+				       &info))
 			continue;
 		reaper_forward_signal(&run->reaper, sig);
 		if (sig != SIGUSR1 && sig != SIGUSR2)
@@ -369,8 +329,11 @@ static int status_of(const struct run *run)
 
 	if (run->told)
 		return STATUS_LOST;
-	if (run->has_terminal && (sig == SIGINT || sig == SIGQUIT))
+	if (run->terminal.is_lent && (sig == SIGINT || sig == SIGQUIT))
 		run->command->signal = sig;
+	else if (run->lock->queue != NULL &&
+		 run->reaper.typed != run->command->drain_signal)
+		run->command->signal = run->reaper.typed; /* as xargs ends */
 	return sig != 0 ? 128 + sig : WEXITSTATUS(run->reaper.status);
 }
 
@@ -419,8 +382,11 @@ int run_command(struct command *command, kv *db, const struct kv_options *where,
 	};
 	sigset_t set;
 	bool started;
+	int status;
 
 	run_signals(&set);
+	terminal_begin(&run.terminal,
+		       command->background ? -1 : terminal_find(), &set);
 	if (command->drain_signal != 0)
 		sigdelset(&set, command->drain_signal);
 	pthread_sigmask(SIG_BLOCK, &set, &run.mask);
@@ -437,9 +403,9 @@ int run_command(struct command *command, kv *db, const struct kv_options *where,
 	if (run.renewal != NULL && !run.told)
 		end_renewal(run.renewal);
 	guard_until(guard, 0);
-	if (run.has_terminal)
-		give_terminal(&run, getpgrp());
+	status = started ? status_of(&run) : STATUS_CANNOT;
+	terminal_reclaim(&run.terminal, run.reaper.command);
 	if (run.reaper.killed)
 		raise(SIGKILL); /* "kill -9 $PPID" is meant for kv-lock */
-	return started ? status_of(&run) : STATUS_CANNOT;
+	return status;
 }

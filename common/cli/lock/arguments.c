@@ -1,0 +1,180 @@
+/*
+ * arguments.c - puts a job into its command's arguments, for --arg and -I.
+ */
+#include "cli/program.h"
+
+#include "cli/lock/parts.h"
+
+/* For all arguments together. Linux allows 128 KiB for one. */
+#define ARGUMENTS_MAX (120u << 10)
+
+#define SHELL_ADVICE                                                        \
+	"in a shell's script, a job's text would run as code; write sh -c " \
+	"'... \"$1\"' sh"
+
+/* The length of the placeholder that `text` begins with, or 0. *job becomes the
+ * part that it stands for. */
+static size_t match(const struct each *each, const char *text,
+		    struct slice *job)
+{
+	const char *whole = each->as_argument ? "{}" : each->placeholder;
+	const char *slash, *dot;
+	struct slice name;
+
+	if (strncmp(text, whole, strlen(whole)) == 0)
+		return strlen(whole);
+	if (!each->as_argument ||
+	    (strncmp(text, "{.}", 3) != 0 && strncmp(text, "{/}", 3) != 0))
+		return 0;
+	slash = memrchr(job->data, '/', job->len);
+	name = slice_from(*job,
+			  slash != NULL ? (size_t)(slash + 1 - job->data) : 0);
+	dot = memrchr(name.data, '.', name.len);
+	if (text[1] == '/')
+		*job = name;
+	else if (dot != NULL)
+		job->len = (size_t)(dot - job->data);
+	return 3;
+}
+
+static bool has_placeholder(const struct each *each, const char *word)
+{
+	struct slice job = slice_str("");
+
+	while (*word != '\0' && match(each, word, &job) == 0)
+		word++;
+	return *word != '\0';
+}
+
+static bool any_has_placeholder(const struct each *each, char *const *argv)
+{
+	while (*++argv != NULL)
+		if (has_placeholder(each, *argv))
+			return true;
+	return false;
+}
+
+static bool is_shell(const char *word)
+{
+	static const char *const names[] = {"sh",   "ash",  "bash", "csh",
+					    "dash", "fish", "ksh",  "mksh",
+					    "tcsh", "zsh"};
+
+	for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)
+		if (strcmp(basename(word), names[i]) == 0)
+			return true;
+	return false;
+}
+
+/* The shell may come after a wrapper, such as env or timeout. */
+static bool runs_job_as_code(const struct each *each, char *const *argv)
+{
+	for (; *argv != NULL; argv++) {
+		char *const *word = argv + 1;
+		bool has_script = false;
+
+		if (!is_shell(*argv))
+			continue;
+		for (; *word != NULL && (**word == '-' || **word == '+');
+		     word++) {
+			if ((*word)[1] == '-')
+				continue;
+			has_script |= strchr(*word, 'c') != NULL;
+			word += strpbrk(*word, "oO") != NULL && word[1] != NULL;
+		}
+		if (has_script &&
+		    (*word == NULL || has_placeholder(each, *word)))
+			return true;
+	}
+	return false;
+}
+
+static void warn_of_braces(char *const *argv)
+{
+	/* After these options, they are for xargs or find. */
+	while (*++argv != NULL && strncmp(*argv, "-I", 2) != 0 &&
+	       strncmp(*argv, "-exec", 5) != 0)
+		if (strstr(*argv, "{}") != NULL &&
+		    strpbrk(*argv, " \n\"") == NULL) {
+			err_set(0, "warning: {} is passed on as it is, and the "
+				   "job is on standard input; add --arg to "
+				   "replace it, or use -I {}");
+			program_complain();
+			return;
+		}
+}
+
+int arguments_check(const struct each *each, char *const *argv)
+{
+	if (each->as_argument && each->placeholder != NULL)
+		return err_set(KV_EUSAGE,
+			       "--arg and -I are mutually exclusive");
+	if (each->as_argument)
+		return runs_job_as_code(each, argv)
+			       ? err_set(KV_EUSAGE, SHELL_ADVICE " {}")
+			       : 0;
+	if (each->placeholder == NULL) {
+		warn_of_braces(argv);
+		return 0;
+	}
+	/* A command that never sees its jobs would still consume them. */
+	if (!any_has_placeholder(each, argv))
+		return err_set(KV_EUSAGE,
+			       "-I: no argument of the command contains '%s'",
+			       each->placeholder);
+	if (runs_job_as_code(each, argv)) {
+		err_set(0, "warning: " SHELL_ADVICE " %s", each->placeholder);
+		program_complain();
+	}
+	return 0;
+}
+
+/* False: the arguments would be too long. */
+static bool expand(const struct each *each, const char *word, struct slice job,
+		   struct buf *out)
+{
+	while (*word != '\0') {
+		struct slice part = job;
+		size_t len = match(each, word, &part);
+
+		if (len != 0 &&
+		    out->len + strlen(word) + part.len > ARGUMENTS_MAX)
+			return false;
+		buf_append_slice(out, len != 0 ? part : slice_of(word, 1));
+		word += len != 0 ? len : 1;
+	}
+	buf_append_char(out, '\0');
+	return true;
+}
+
+int arguments_fill(const struct each *each, struct slice job,
+		   struct buf *memory, char ***argv)
+{
+	const char *option = each->as_argument ? "--arg" : "-I";
+	char **given = *argv, *text;
+	size_t n = 1, table;
+
+	if (memchr(job.data, '\0', job.len) != NULL)
+		return err_set(KV_EDATA, "%s: the job contains a NUL byte",
+			       option);
+	while (given[n] != NULL)
+		n++;
+	buf_append(memory, (const void *)given, (n + 1) * sizeof(*given));
+	if (!any_has_placeholder(each, given))
+		buf_append(memory, (const void *)&given[n++], sizeof(*given));
+	table = memory->len;
+	for (size_t i = 1; i < n; i++)
+		if (!expand(each, given[i] != NULL ? given[i] : "{}", job,
+			    memory))
+			return err_set(KV_ETOOBIG,
+				       "%s: the job is too long for the "
+				       "arguments; read it from standard input",
+				       option);
+	if (buf_failed(memory))
+		return err_no_memory("the arguments");
+	*argv = (char **)(void *)memory->data;
+	text = memory->data + table;
+	for (size_t i = 1; i < n; i++, text += strlen(text) + 1)
+		(*argv)[i] = text;
+	return 0;
+}

@@ -1,0 +1,104 @@
+/*
+ * meter.c - kv-queue work --progress, in the supervisor of the workers.
+ */
+#include "cli/program.h"
+
+#include "base/clock.h"
+#include "cli/human.h"
+#include "cli/lock/parts.h"
+#include "client/client.h"
+
+#include <inttypes.h>
+#include <sys/param.h>
+
+/* The queue is counted this often, for at most this part of the time. */
+#define COUNT_MS 1000u
+#define COUNT_PART 10u
+
+static uint64_t count_ended(const struct tally *tally)
+{
+	return tally->done + tally->given_up;
+}
+
+/* Others may add jobs and run them. Signals wait meanwhile, hence the timeout.
+ */
+static void count_jobs(struct queue_meter *m, const struct each *each)
+{
+	const struct request req = {.op = OP_COUNT,
+				    .range.prefix = each->lock->queue->prefix,
+				    .has_range = true};
+	struct kv_options where = *each->where;
+	uint64_t began_ms = clock_monotonic_ms(),
+		 ended = count_ended(each->tally), took_ms;
+	struct reply reply;
+	kv *db = NULL;
+
+	where.server_only = where.create = false;
+	where.read_only = true;
+	where.timeout_ms = 2 * COUNT_MS;
+	m->has_total =
+		kv_open(&db, &where) == 0 && client_ask(db, &req, &reply) == 0;
+	if (m->has_total)
+		m->total = ended + reply.count;
+	kv_close(db);
+	took_ms = clock_monotonic_ms() - began_ms;
+	m->count_ms = began_ms + MAX(COUNT_MS, COUNT_PART * took_ms);
+}
+
+/* Appends the line, with a NUL. */
+static void describe(const struct queue_meter *m, const struct each *each,
+		     bool is_last, struct buf *out)
+{
+	const struct tally *t = each->tally;
+	uint64_t elapsed_ms = clock_monotonic_ms() - m->line.started_ms;
+	uint64_t ended = count_ended(t), running = 0,
+		 left = m->total - MIN(m->total, ended);
+	char text[HUMAN_MAX];
+
+	for (unsigned i = 0; i < each->workers; i++)
+		running += t->busy[i];
+	buf_printf(out, "%" PRIu64 " done, %" PRIu64 " failed",
+		   (uint64_t)t->done, (uint64_t)t->failures);
+	if (t->given_up != 0)
+		buf_printf(out, " (%" PRIu64 " given up)",
+			   (uint64_t)t->given_up);
+	if (!is_last)
+		buf_printf(out, ", %" PRIu64 " running", running);
+	if (m->has_total)
+		buf_printf(out, ", %" PRIu64 " left",
+			   left - MIN(left, running));
+	if (is_last)
+		buf_printf(out, ", in %s",
+			   human_seconds(text, elapsed_ms / 1000));
+	else if (m->has_total && ended != 0 && left != 0)
+		buf_printf(out, ", %s remaining",
+			   human_seconds(text, (elapsed_ms * left / ended +
+						999) / 1000));
+	buf_append_char(out, '\0');
+}
+
+void meter_update(struct queue_meter *m, const struct each *each)
+{
+	struct buf text = {0};
+
+	if (m->line.fd < 0 || tcgetpgrp(m->line.fd) != getpgrp())
+		return;
+	if (clock_monotonic_ms() >= m->count_ms)
+		count_jobs(m, each);
+	describe(m, each, false, &text);
+	if (!buf_failed(&text))
+		progress_say(&m->line, text.data);
+	buf_release(&text);
+}
+
+void meter_end(struct queue_meter *m, const struct each *each)
+{
+	struct buf text = {0};
+
+	count_jobs(m, each);
+	describe(m, each, true, &text);
+	progress_erase(&m->line);
+	if (!buf_failed(&text))
+		program_log("", program_invocation_short_name, text.data);
+	buf_release(&text);
+}

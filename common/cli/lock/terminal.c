@@ -1,0 +1,165 @@
+/*
+ * terminal.c - see terminal.h.
+ */
+#include "cli/lock/terminal.h"
+
+#include "base/process.h"
+#include "cli/reaper.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+int terminal_find(void)
+{
+	static int own = -1;
+
+	for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
+		if (isatty(fd))
+			return fd;
+	if (own < 0)
+		own = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	return own;
+}
+
+static bool is_ignored(int sig)
+{
+	struct sigaction action;
+
+	return sigaction(sig, NULL, &action) == 0 &&
+	       action.sa_handler == SIG_IGN;
+}
+
+/* A script's "&" redirects standard input, and ignores SIGINT. */
+static bool has_neighbours(void)
+{
+	struct stat st;
+
+	for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
+		if (fstat(fd, &st) == 0 &&
+		    (S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode)))
+			return true;
+	return getpgrp() != getpid() &&
+	       (!isatty(STDIN_FILENO) || is_ignored(SIGINT));
+}
+
+static bool is_foreground(const struct terminal *t)
+{
+	return tcgetpgrp(t->fd) == getpgrp();
+}
+
+static bool is_stop(int sig)
+{
+	return sig == SIGTSTP || sig == SIGTTIN || sig == SIGTTOU;
+}
+
+void terminal_begin(struct terminal *t, int fd, sigset_t *set)
+{
+	*t = (struct terminal){.fd = fd};
+	if (fd < 0)
+		return;
+	/* In "$(...)", an interactive shell has commands ignore SIGTTIN. They
+	 * would get an error instead of the terminal. */
+	t->is_shared = has_neighbours() && !is_ignored(SIGTTIN);
+	t->is_lent = !t->is_shared && is_foreground(t);
+	sigaddset(set, SIGTSTP);
+	sigaddset(set, SIGTTIN);
+	sigaddset(set, SIGTTOU); /* which also allows tcsetpgrp() */
+	sigaddset(set, SIGCONT);
+	sigaddset(set, SIGWINCH);
+}
+
+void terminal_enter(const struct terminal *t)
+{
+	if (t->is_lent)
+		tcsetpgrp(t->fd, getpid());
+}
+
+/* The command may have passed it on, and our shell may have taken it. */
+void terminal_reclaim(struct terminal *t, pid_t command)
+{
+	pid_t group = t->is_lent ? tcgetpgrp(t->fd) : 0;
+
+	if (group > 0 && (group == command || process_is_descendant(group) ||
+			  !process_group_is_alive(group)))
+		tcsetpgrp(t->fd, getpgrp());
+	t->is_lent = false;
+}
+
+static void resume(struct terminal *t, pid_t command, bool lends)
+{
+	t->is_lent =
+		lends && is_foreground(t) && tcsetpgrp(t->fd, command) == 0;
+	kill(-command, SIGCONT);
+}
+
+/* Stops this process, or with a `target` of 0 its group, until it is continued.
+ * False: the kernel has discarded the signal, as in an orphaned group. */
+static bool stop(pid_t target, int sig)
+{
+	sigset_t set;
+
+	sigemptyset(&set);
+	sigaddset(&set, sig);
+	kill(target, sig);
+	pthread_sigmask(SIG_UNBLOCK, &set, NULL);
+	pthread_sigmask(SIG_BLOCK, &set, NULL);
+	return sigpending(&set) == 0 && sigismember(&set, SIGCONT) == 1;
+}
+
+void terminal_on_status(struct terminal *t, pid_t command, int status)
+{
+	int sig = WIFSTOPPED(status) ? WSTOPSIG(status) : 0;
+	bool is_ours = t->passed_stop && sig == SIGTSTP, was_lent = t->is_lent;
+
+	t->passed_stop = false;
+	if (t->fd < 0 || !is_stop(sig) || is_ours)
+		return;
+	terminal_reclaim(t, command);
+	if (sig == SIGTSTP)
+		(void)stop(was_lent ? 0 : getpid(), sig);
+	else if (!is_foreground(t) && !stop(0, sig))
+		return; /* it will never get the terminal */
+	resume(t, command, sig != SIGTSTP || was_lent || !t->is_shared);
+}
+
+bool terminal_on_signal(struct terminal *t, pid_t command,
+			const siginfo_t *info)
+{
+	int sig = info->si_signo;
+
+	if (sig == SIGWINCH && command > 0)
+		kill(-command, sig);
+	if (!is_stop(sig))
+		return sig == SIGWINCH || sig == SIGCONT ||
+		       terminal_is_ignored(info);
+	terminal_reclaim(t, command);
+	if (sig != SIGTSTP && is_foreground(t)) {
+		t->is_shared = true;
+		kill(0, SIGCONT);
+		return true;
+	}
+	t->passed_stop = command > 0 && kill(-command, SIGTSTP) == 0;
+	(void)stop(getpid(), sig);
+	if (t->passed_stop)
+		resume(t, command, !t->is_shared);
+	return true;
+}
+
+static bool is_key(int sig)
+{
+	return sig == SIGINT || sig == SIGQUIT;
+}
+
+bool terminal_is_ignored(const siginfo_t *info)
+{
+	return is_key(info->si_signo) && info->si_code == SI_KERNEL &&
+	       is_ignored(info->si_signo);
+}
+
+void terminal_die_of(int sig)
+{
+	if (is_key(sig) && terminal_find() >= 0)
+		(void)reaper_exit_status(W_EXITCODE(0, sig));
+}

@@ -1,0 +1,46 @@
+/*
+ * terminal.h - job control for a command in its own process group.
+ *
+ * Only one group can have the terminal, and ours may include a pager or a
+ * script that goes on. Then the command gets the terminal only when it is
+ * stopped for using it, and returns it when one of them is. Stops pass from
+ * either group to the other, so that the shell sees one job.
+ */
+#ifndef CLI_LOCK_TERMINAL_H
+#define CLI_LOCK_TERMINAL_H
+
+#include <signal.h>
+#include <stdbool.h>
+
+struct terminal {
+	int fd;		  /* -1: there is none */
+	bool is_shared;	  /* other processes of our group may use it */
+	bool is_lent;	  /* to the command */
+	bool passed_stop; /* the command's next stop is our doing */
+};
+
+/* A descriptor of the terminal that stays open, or -1. */
+int terminal_find(void);
+
+/* Adds the signals for terminal_on_signal() to `set`; the caller blocks them.
+ */
+void terminal_begin(struct terminal *t, int fd, sigset_t *set);
+/* In the command's process, before it is executed. */
+void terminal_enter(const struct terminal *t);
+void terminal_reclaim(struct terminal *t, pid_t command);
+
+/* The command has stopped, continued or exited, with that status of waitpid().
+ */
+void terminal_on_status(struct terminal *t, pid_t command, int status);
+/* We have received a signal. False: it is for the caller to forward. */
+bool terminal_on_signal(struct terminal *t, pid_t command,
+			const siginfo_t *info);
+
+/* Whether it is a ^C or ^\ that we were started to ignore, as after "&". */
+bool terminal_is_ignored(const siginfo_t *info);
+
+/* Dies of `sig` if it may have come from the keyboard. Only then does a shell
+ * end its script. */
+void terminal_die_of(int sig);
+
+#endif
