@@ -14,6 +14,16 @@ static bool is_named(struct slice cell, struct slice name)
 	       strncasecmp(cell.data, name.data, name.len) == 0;
 }
 
+static uint32_t hash_name(struct slice name)
+{
+	uint32_t hash = 2166136261u; /* FNV-1a, without the bit for case */
+
+	for (size_t i = 0; i < name.len; i++)
+		hash = (hash ^ ((unsigned char)name.data[i] | 0x20u)) *
+		       16777619u;
+	return hash;
+}
+
 size_t csv_column(const struct csv_row *row, struct slice name)
 {
 	size_t similar = row->n;
@@ -140,8 +150,11 @@ int csv_header_take(struct source *s, struct csv_header *h,
 		csv_row_add(&h->cells, slice_trim(csv_cell(row, i)));
 	for (size_t i = 0; i < h->columns; i++)
 		add_name(h, i);
-	if (csv_row_failed(&h->cells) || csv_row_failed(&h->names))
+	if (csv_row_failed(&h->cells) || csv_row_failed(&h->names) ||
+	    hash_index_reserve(&h->index, h->columns, NULL) != 0)
 		return source_no_memory(s);
+	for (size_t i = 0; i < h->columns; i++)
+		hash_index_add(&h->index, hash_name(csv_cell(&h->cells, i)), i);
 	named = h->columns - count_named(&h->cells, h->columns, slice_str(""));
 	h->value = CSV_WHOLE_ROW;
 	if (value != NULL)
@@ -184,6 +197,7 @@ void csv_header_release(struct csv_header *h)
 {
 	csv_row_release(&h->cells);
 	csv_row_release(&h->names);
+	hash_index_release(&h->index);
 	buf_release(&h->parts);
 }
 
@@ -210,8 +224,10 @@ void csv_header_doubt(struct source *s, const struct csv_header *h)
 
 static bool has_name(const struct csv_header *h, struct slice cell)
 {
-	cell = slice_trim(cell);
-	for (size_t i = 0; i < h->cells.n && cell.len != 0; i++)
+	uint32_t hash = hash_name(cell);
+	size_t probe = 0, i;
+
+	while (cell.len != 0 && hash_index_next(&h->index, hash, &probe, &i))
 		if (is_named(cell, csv_cell(&h->cells, i)))
 			return true;
 	return false;
@@ -233,7 +249,8 @@ bool csv_header_repeats(struct source *s, const struct csv_header *h,
 		return false;
 	/* One of its columns may be new, or unnamed. */
 	for (size_t i = 0; i < row->n && other <= 1; i++)
-		*(has_name(h, csv_cell(row, i)) ? &known : &other) += 1;
+		*(has_name(h, slice_trim(csv_cell(row, i))) ? &known
+							    : &other) += 1;
 	if (known >= 2 && known + 1 >= h->columns)
 		source_warn(s, WARN_COLUMNS,
 			    "this looks like a header with other columns or "

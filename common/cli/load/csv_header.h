@@ -5,6 +5,7 @@
 #ifndef LOAD_CSV_HEADER_H
 #define LOAD_CSV_HEADER_H
 
+#include "base/algo/hash_index.h"
 #include "cli/load/source.h"
 #include "cli/sheet/csv_rows.h"
 
@@ -13,8 +14,9 @@
 #define CSV_ROW_NUMBER SIZE_MAX
 
 struct csv_header {
-	struct csv_row cells; /* as written; none if there is no header */
-	struct csv_row names; /* with suffixes where they repeat */
+	struct csv_row cells;	 /* as written; none if there is no header */
+	struct csv_row names;	 /* with suffixes where they repeat */
+	struct hash_index index; /* of `cells`, ignoring case */
 	size_t columns, value;
 	size_t key;	  /* the first of its parts */
 	struct buf parts; /* a size_t each, unless the key is one column */
