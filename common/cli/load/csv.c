@@ -21,7 +21,7 @@
 #define WARNINGS_MAX 4u
 
 struct csv {
-	struct csv_dialect dialect;
+	struct csv_layout layout;
 	struct csv_rows rows;
 	struct csv_header header;
 	struct csv_row members; /* the names as JSON, with their colons */
@@ -79,7 +79,6 @@ static int next_filled_row(struct source *s, struct csv_rows *rows)
 
 static int begin(struct source *s, struct csv *c)
 {
-	struct csv_layout layout;
 	int r = 0;
 
 	c->header.value = 1;
@@ -87,19 +86,18 @@ static int begin(struct source *s, struct csv *c)
 	if (s->options->header != NULL)
 		r = csv_header_parse(s, &c->header);
 	if (r == 0)
-		r = csv_layout_find(s, c->header.names.n, &layout);
+		r = csv_layout_find(s, &c->header.names, &c->layout);
 	if (r != 0)
 		return r;
-	c->dialect = layout.dialect;
-	r = csv_rows_open(&c->rows, c->dialect);
-	if (r != 0 || !layout.has_header)
+	r = csv_rows_open(&c->rows, c->layout.dialect);
+	if (r != 0 || !c->layout.has_header)
 		return r;
 	r = next_filled_row(s, &c->rows);
 	if (r != 1)
 		return r;
 	r = csv_header_take(s, &c->header, &c->rows.row);
-	if (r == 0 && layout.is_guess)
-		csv_header_doubt(s, &c->header);
+	if (r == 0 && c->layout.is_guess)
+		csv_header_doubt(s, &c->header, c->layout.header_has_data);
 	return r;
 }
 
@@ -231,6 +229,11 @@ static int next_record_row(struct source *s, struct csv *c)
 	while (r == 1 && skips_row(s, c));
 	if (r != 1)
 		return r;
+	if (text_offset(&s->in) == c->layout.own_header_end)
+		source_warn(s, WARN_HEADER,
+			    "this looks like a header, but is stored as a "
+			    "record; leave it out with --skip-lines %" PRIu64,
+			    MAX(s->line, s->lines));
 	r = check_shape(s, c);
 	if (r == 0 && c->header.value == CSV_WHOLE_ROW &&
 	    c->header.parts.len == 0 &&
@@ -430,7 +433,7 @@ static int begin_typed(struct source *s, struct csv *c)
 	}
 	s->lines = lines;
 	csv_rows_close(&c->rows);
-	return r != 0 ? r : csv_rows_open(&c->rows, c->dialect);
+	return r != 0 ? r : csv_rows_open(&c->rows, c->layout.dialect);
 }
 
 /* ---- values ---- */

@@ -202,22 +202,24 @@ void csv_header_release(struct csv_header *h)
 }
 
 /* Years are common names, except for the first column. */
-void csv_header_doubt(struct source *s, const struct csv_header *h)
+void csv_header_doubt(struct source *s, const struct csv_header *h,
+		      bool has_data)
 {
 	struct cell_number n;
 
 	for (size_t i = 0; i < h->columns; i++) {
 		struct slice cell = csv_cell(&h->cells, i);
 
-		if ((cell_number_parse(cell, '.', &n) ||
-		     cell_number_parse(cell, ',', &n)) &&
-		    (i == 0 || cell.len != 4 || n.digits != 4 ||
-		     *cell.data > '2'))
-			source_warn(s, WARN_HEADER,
-				    "this row is taken as the header, but "
-				    "looks like a record; name the columns "
-				    "with --header");
+		has_data |= (cell_number_parse(cell, '.', &n) ||
+			     cell_number_parse(cell, ',', &n)) &&
+			    (i == 0 || cell.len != 4 || n.digits != 4 ||
+			     *cell.data > '2');
 	}
+	if (has_data)
+		source_warn(s, WARN_HEADER,
+			    "this row is taken as the header, but "
+			    "looks like a record; name the columns "
+			    "with --header");
 }
 
 /* ---- rows ---- */

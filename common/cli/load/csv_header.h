@@ -35,8 +35,9 @@ void csv_header_release(struct csv_header *h);
 int csv_header_find(struct source *s, const struct csv_header *h,
 		    struct slice name, size_t *column);
 
-/* Warns if a header that was only guessed looks like a record. */
-void csv_header_doubt(struct source *s, const struct csv_header *h);
+/* Warns if a header that was only guessed `has_data`, or has numbers. */
+void csv_header_doubt(struct source *s, const struct csv_header *h,
+		      bool has_data);
 /* Files that were concatenated repeat it. Warns of that, and of a different
  * header. True: the row is to be skipped. */
 bool csv_header_repeats(struct source *s, const struct csv_header *h,

@@ -4,6 +4,7 @@
  */
 #include "cli/load/csv_layout.h"
 #include "cli/load/csv_header.h"
+#include "cli/sheet/cell.h"
 #include "cli/sheet/row_key.h"
 
 #include <inttypes.h>
@@ -308,10 +309,10 @@ static int choose_by_shape(struct source *s, struct sample *sample,
 }
 
 /* A header with a space after each delimiter shows that spaces are padding. */
-static bool is_padded(const struct sample *sample, const struct trial *t)
+static bool is_padded(const struct sample *sample, const struct trial *t,
+		      size_t at)
 {
 	struct csv_rows rows;
-	size_t at = t->header;
 	bool padded = t->columns > 1;
 
 	if (csv_rows_open(&rows, (struct csv_dialect){t->delimiter, false,
@@ -322,6 +323,106 @@ static bool is_padded(const struct sample *sample, const struct trial *t)
 						   slice_str(" "));
 	csv_rows_close(&rows);
 	return padded;
+}
+
+/* One record is weaker evidence than a header, so the majority decides. */
+static bool has_padded_records(struct source *s, const struct sample *sample,
+			       const struct trial *t)
+{
+	unsigned split = 0, padded = 0;
+
+	for (unsigned i = 0; i < t->nshapes; i++)
+		if (t->shapes[i].width > 1) {
+			split++;
+			padded += is_padded(sample, t, t->shapes[i].at);
+		}
+	if (padded != 0 && 2 * padded <= split &&
+	    is_padded(sample, t, t->header))
+		source_warn(s, WARN_SPACES,
+			    "spaces after the delimiter are stored");
+	return 2 * padded > split;
+}
+
+enum { KIND_TEXT = 1, KIND_NUMBER = 2, KIND_DATE = 4 };
+
+/* 0 for a missing value. */
+static unsigned char kind_of(struct slice cell)
+{
+	char iso[CELL_DATE_MAX];
+	struct cell_number n;
+
+	cell = cell_trim(cell);
+	if (cell.len == 0 || cell_is_placeholder(cell))
+		return 0;
+	if (cell_number_parse(cell, '.', &n) ||
+	    cell_number_parse(cell, ',', &n))
+		return KIND_NUMBER;
+	if (cell_is_iso_date(cell) || cell_date_parse(cell, true, iso) ||
+	    cell_date_parse(cell, false, iso))
+		return KIND_DATE;
+	return KIND_TEXT;
+}
+
+/* Each cell of the first row votes: for a header if it is a name, or text above
+ * numbers or dates, which counts double; for a record if it is a number or date
+ * like those below. */
+static int classify_first_row(const struct source *s,
+			      const struct sample *sample,
+			      const struct trial *t,
+			      const struct csv_row *names,
+			      struct csv_layout *out)
+{
+	unsigned char below[CSV_COLUMNS_MAX] = {0};
+	struct csv_rows rows;
+	size_t at = 0;
+	int votes = 0;
+	int r = csv_rows_open(&rows, (struct csv_dialect){t->delimiter, true,
+							  sample->unquoted});
+
+	/* Backwards, so that it ends with the first row parsed. */
+	for (unsigned n = t->nshapes; r == 0 && n-- > 0;) {
+		at = t->shapes[n].at;
+		if (sample_row(&rows, sample, &at) != 1 ||
+		    t->shapes[n].at == t->header)
+			break;
+		for (size_t i = 0; i < rows.row.n; i++)
+			below[i] |= kind_of(csv_cell(&rows.row, i));
+	}
+	for (size_t i = 0; i < rows.row.n; i++) {
+		struct slice cell = csv_cell(&rows.row, i);
+		unsigned kind = kind_of(cell);
+
+		out->header_has_data |= (kind & below[i]) == KIND_DATE;
+		if (kind != KIND_TEXT)
+			votes -= (kind & below[i]) != 0;
+		else if (below[i] != 0 && (below[i] & KIND_TEXT) == 0)
+			votes += 2;
+		else
+			votes += is_column_name(cell) ||
+				 csv_column(names, cell) != names->n;
+	}
+	if (votes >= 2)
+		out->own_header_end = text_offset(&s->in) + at;
+	csv_rows_close(&rows);
+	return r;
+}
+
+/* No column name has confirmed the delimiter. */
+static int check_delimiter(struct source *s, const struct sample *sample,
+			   const struct trial *best)
+{
+	struct trial pipes = {.delimiter = '|'};
+	int r = try_delimiter(&pipes, sample, "");
+
+	if (r == 0 && pipes.split == pipes.rows && pipes.split > best->split)
+		source_warn(s, WARN_DELIMITER,
+			    "every row contains '|'; if it separates the "
+			    "columns, add --delimiter '|'");
+	else if (s->options->ragged && best->columns > 1 && best->split == 0)
+		source_warn(s, WARN_DELIMITER,
+			    "the first rows have only one column; set the "
+			    "delimiter with --delimiter");
+	return r;
 }
 
 /* Excel's first line "sep=;". */
@@ -381,8 +482,10 @@ static void warn_of_title(struct source *s, struct slice text, bool is_guess)
 			     : "");
 }
 
-int csv_layout_find(struct source *s, size_t named, struct csv_layout *out)
+int csv_layout_find(struct source *s, const struct csv_row *names,
+		    struct csv_layout *out)
 {
+	size_t named = names->n;
 	const char *key_column = s->options->key_column;
 	struct trial best = {.header = NOWHERE};
 	struct sample sample = {0};
@@ -404,6 +507,8 @@ int csv_layout_find(struct source *s, size_t named, struct csv_layout *out)
 		  (named != 0 || strcmp(key_column, ROW_KEY_NUMBER) == 0);
 	if (r == 0 && guesses)
 		r = choose_by_shape(s, &sample, delimiters, named, &best);
+	if (r == 0 && guesses && given[0] == '\0' && named != 1)
+		r = check_delimiter(s, &sample, &best);
 	if (r != 0)
 		return r;
 	*out = (struct csv_layout){.dialect.delimiter = best.delimiter,
@@ -411,15 +516,19 @@ int csv_layout_find(struct source *s, size_t named, struct csv_layout *out)
 				   .has_header =
 					   named == 0 && best.header != NOWHERE,
 				   .is_guess = guesses};
+	if (guesses)
+		r = classify_first_row(s, &sample, &best, names, out);
 	if (named != 0)
-		return 0;
+		out->dialect.padded = has_padded_records(s, &sample, &best);
+	if (r != 0 || named != 0)
+		return r;
 	if (!out->has_header && key_column != NULL && best.rows != 0)
 		return refuse_key(s, &sample, &best);
 	if (!out->has_header)
 		return 0;
 	if (key_column == NULL && best.record != NOWHERE)
 		return refuse_record(s, &best);
-	out->dialect.padded = is_padded(&sample, &best);
+	out->dialect.padded = is_padded(&sample, &best, best.header);
 	source_skip(s, best.header);
 	if (guesses ? best.header != 0
 		    : s->options->numbers && best.rows != 0 &&

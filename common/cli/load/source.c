@@ -251,7 +251,7 @@ bool slice_is_word(struct slice s, const char *word)
 	       (s.len == 0 || strncasecmp(s.data, word, s.len) == 0);
 }
 
-static bool is_column_name(struct slice s)
+bool is_column_name(struct slice s)
 {
 	static const char *const names[] = {
 		"key",	   "value",	  "id",	     "uuid", "name",

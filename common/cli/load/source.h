@@ -30,6 +30,7 @@ enum warning {
 	WARN_TOTALS,
 	WARN_SUBTOTALS,
 	WARN_NAMES,
+	WARN_DELIMITER,
 	WARN_TYPE,
 };
 
@@ -102,7 +103,9 @@ int source_require_text(const struct source *s, struct slice text);
 #define EXCERPT_MAX 168u
 const char *excerpt(struct slice text, char room[EXCERPT_MAX]);
 
-/* Whether a first record consists of words that usually name columns. */
+/* Whether it is a word that usually names a column. */
+bool is_column_name(struct slice s);
+/* Whether a first record consists of such words. */
 bool looks_like_header(const struct change *c);
 
 /* Without spaces and tabs at both ends. */
