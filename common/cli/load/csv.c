@@ -20,6 +20,9 @@
 /* Lines about the types of columns. */
 #define WARNINGS_MAX 4u
 
+/* Rows at the start that may be titles and notes instead of the table. */
+#define PREAMBLE_MAX 32u
+
 struct csv {
 	struct csv_layout layout;
 	struct csv_rows rows;
@@ -49,7 +52,11 @@ static int next_row(struct source *s, struct csv_rows *rows)
 			    ? csv_rows_feed(rows, text_unread(&s->in), &used)
 			    : csv_rows_end(rows);
 		if (r < 0)
-			return source_fail(s, r, "%s", err_text());
+			return source_fail(
+				s, r, "%s%s", err_text(),
+				r == KV_EDATA
+					? "; --no-quotes reads quotes as text"
+					: "");
 		s->lines += r == 1 && used != 0 &&
 			    text_unread(&s->in).data[used - 1] == '\r';
 		source_skip(s, used);
@@ -132,7 +139,7 @@ static int check_shape(struct source *s, const struct csv *c)
 	if ((row->n < c->header.columns && !s->options->ragged) ||
 	    n > c->header.columns)
 		return source_fail(
-			s, KV_EDATA, "%zu column%s instead of %zu%s", n,
+			s, KV_EDATA, "%zu column%s instead of %zu%s%s", n,
 			n == 1 ? "" : "s", c->header.columns,
 			n > c->header.columns
 				? ": quote cells that contain "
@@ -141,7 +148,10 @@ static int check_shape(struct source *s, const struct csv *c)
 				? ": set the delimiter with --delimiter, "
 				  "or name a header's key with --key; --ragged "
 				  "allows short rows"
-				: ": --ragged allows short rows");
+				: ": --ragged allows short rows",
+			s->records < PREAMBLE_MAX
+				? "; --skip-lines skips lines above the table"
+				: "");
 	for (size_t i = 0; i < n; i++)
 		if (csv_cell(row, i).len != 0 && !has_place(s, c, i))
 			return source_fail(

@@ -465,7 +465,7 @@ static int refuse_key(struct source *s, const struct sample *sample,
 		"no header with a column '%s' in the "
 		"first %u lines; check the name against '%s', or set "
 		"--delimiter; name the columns of a sheet without a header "
-		"with --header",
+		"with --header, or reach a later header with --skip-lines",
 		s->options->key_column, SAMPLE_LINES, excerpt(line, shown));
 }
 
