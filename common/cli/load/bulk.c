@@ -19,6 +19,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 struct load {
@@ -61,6 +62,9 @@ struct load {
 #define LARGE_RECORDS 500000u
 
 #define COMPARED_AT_ONCE 10000u
+
+/* Enough rows to distinguish two files. */
+#define SAMPLED_ROWS 64u
 
 /* A larger dump replaces its prefix in pieces, which bounds the memory. */
 #define REPLACE_BYTES (16u << 20)
@@ -242,6 +246,37 @@ static void suggest_chunks(struct load *l)
 	l->options->input.warn();
 }
 
+/* Every import numbers its rows from 1. The same file may be loaded again, and
+ * a user who cannot read the old rows may still write. */
+static int warn_of_overwrite(struct load *l)
+{
+	const struct change *rows = l->batch.changes;
+	struct slice keys[SAMPLED_ROWS];
+	struct request req = {.op = OP_MGET,
+			      .keys = keys,
+			      .nkeys = MIN(l->batch.count, SAMPLED_ROWS)};
+	struct reply reply;
+	int r;
+
+	for (size_t i = 0; i < req.nkeys; i++)
+		keys[i] = rows[i].key;
+	r = client_ask(l->db, &req, &reply);
+	for (size_t i = 0; r == 0 && i < MIN(req.nkeys, reply.nitems); i++) {
+		if (!reply.items[i].found ||
+		    slice_eq(reply.items[i].value, rows[i].value))
+			continue;
+		progress_erase(&l->progress);
+		err_set(0,
+			"warning: overwriting rows of an earlier import, such "
+			"as '%s'; give each file its own --prefix, or delete "
+			"all old rows with --replace",
+			key_text(keys[i], (char[KEY_TEXT_MAX]){0}));
+		l->options->input.warn();
+		break;
+	}
+	return r == KV_ETIMEOUT || r == KV_EUNREACHABLE ? r : 0;
+}
+
 static int store_batch(struct load *l)
 {
 	struct request req = {
@@ -265,6 +300,9 @@ static int store_batch(struct load *l)
 		r = open_store(l);
 	if (r == 0 && is_dump(l))
 		r = restore_report_conflicts(&l->restore, &l->batch);
+	if (r == 0 && l->stored == 0 && l->batch.count != 0 && !req.has_range &&
+	    reader_numbers_rows(l->reader))
+		r = warn_of_overwrite(l);
 	if (l->options->chunk == 0 && l->stored == 0 && !is_redis(l) &&
 	    reader_input_bytes(l->reader) < SHOWN_FROM)
 		l->progress.fd = -1;

@@ -128,6 +128,7 @@ static int choose_key(struct source *s, struct csv_header *h, struct slice list)
 		r = csv_header_find(s, h, name, &column);
 		if (r != 0 && slice_eq(name, slice_str(ROW_KEY_NUMBER))) {
 			column = CSV_ROW_NUMBER;
+			s->numbers_rows = true;
 			r = 0;
 		}
 		if (h->parts.len == 0)

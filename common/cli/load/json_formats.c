@@ -28,6 +28,7 @@ struct document {
 	bool has_header, has_value; /* etcd's */
 	struct buf name;     /* of the current member; the key of a row */
 	bool has_key_member; /* the first row has, so all must */
+	bool may_be_wrapper; /* the only row so far has an array of objects */
 	/* With --flatten: the objects that are open within `outer`. */
 	struct {
 		struct container object;
@@ -257,6 +258,7 @@ static int make_key(struct source *s, struct document *d, struct slice row)
 		r = json_import_key(&s->arena, row, name, &cell);
 		if ((r == 0 || r == KV_ENOTFOUND) && !d->has_key_member &&
 		    slice_eq(name, slice_str(ROW_KEY_NUMBER))) {
+			s->numbers_rows = true;
 			row_key_add_number(&d->name, s->records + 1,
 					   list.data == NULL);
 			r = 0;
@@ -276,6 +278,10 @@ static int parse_row(struct source *s, struct document *d, struct slice row,
 	if (r == 0)
 		r = json_import_row(&s->arena, row, s->options->value_column,
 				    &out->value);
+	d->may_be_wrapper =
+		r == 0 && s->numbers_rows && s->records == 0 &&
+		!d->outer.begun &&
+		memmem(out->value.data, out->value.len, "\":[{", 4) != NULL;
 	return r == KV_ENOTFOUND ? KV_EDATA : r;
 }
 
@@ -284,8 +290,16 @@ static int next_json(struct source *s, void *state, struct change *out)
 	const struct reader_options *o = s->options;
 	struct slice text = {0};
 	uint64_t now_ms;
-	int r = find_record(s, state);
+	struct document *d = state;
+	int r = find_record(s, d);
 
+	if (r == 0 && d->may_be_wrapper) {
+		s->line = 1;
+		source_warn(
+			s, WARN_WRAPPED,
+			"the whole input is stored as one record; if a member "
+			"holds the records, extract it with 'jq .NAME'");
+	}
 	if (r != 1)
 		return r;
 	r = take_value(s, &text);
@@ -297,7 +311,7 @@ static int next_json(struct source *s, void *state, struct change *out)
 				   "and \"value\"");
 	now_ms = clock_wall_ms();
 	r = o->key_column != NULL
-		    ? parse_row(s, state, text, out)
+		    ? parse_row(s, d, text, out)
 		    : json_import_record(&s->arena, text, now_ms, out);
 	r = blame(s, text, r);
 	if (r != 0)

@@ -280,6 +280,11 @@ struct source *reader_changes(struct reader *r)
 	return r->format == INPUT_CHANGES ? &r->source : NULL;
 }
 
+bool reader_numbers_rows(const struct reader *r)
+{
+	return r->source.numbers_rows;
+}
+
 bool reader_is_dump(const struct reader *r)
 {
 	return r->format == INPUT_DUMP;

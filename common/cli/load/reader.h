@@ -80,6 +80,9 @@ int reader_result(const struct reader *r);
  * records, so that reader_next() must not be called; otherwise NULL. */
 struct source *reader_changes(struct reader *r);
 
+/* Whether keys contain @row, after the first reader_next(). */
+bool reader_numbers_rows(const struct reader *r);
+
 bool reader_is_dump(const struct reader *r);
 /* A dump's token floor, after the first reader_next(). */
 uint64_t reader_floor(const struct reader *r);

@@ -31,6 +31,7 @@ enum warning {
 	WARN_SUBTOTALS,
 	WARN_NAMES,
 	WARN_DELIMITER,
+	WARN_WRAPPED,
 	WARN_TYPE,
 };
 
@@ -44,6 +45,7 @@ struct source {
 	uint64_t records;   /* returned */
 	unsigned database;  /* of the last one in the input */
 	unsigned warned;
+	bool numbers_rows; /* keys contain the number of their record */
 
 	off_t start;	 /* of the input in its file; negative for a pipe */
 	bool is_spooled; /* `in` reads a copy, which the reader closes */
