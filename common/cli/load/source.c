@@ -14,6 +14,7 @@
 #include <stdio.h>
 #include <strings.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/sendfile.h>
 #include <unistd.h>
 
@@ -187,6 +188,67 @@ int source_rewind(struct source *s)
 	return 0;
 }
 
+/* ---- a wrong --encoding ---- */
+
+static size_t ascii_length(struct slice text)
+{
+	size_t n = 0;
+
+	while (n < text.len && (unsigned char)text.data[n] < 0x80)
+		n++;
+	return n;
+}
+
+/* Converts a sample back to the bytes of the file. Other encodings rarely form
+ * valid UTF-8 by chance. */
+static void detect_utf8(struct source *s, struct slice text)
+{
+	char bytes[4096], *to = bytes, *from = text_writable(text.data);
+	size_t left = MIN(text.len, sizeof(bytes)), space = sizeof(bytes);
+	iconv_t converter = iconv_open(s->options->encoding, "UTF-8");
+	struct slice raw;
+
+	s->decoded = DECODED_OTHER;
+	if ((intptr_t)converter == -1)
+		return;
+	/* End the sample between two characters of the file. */
+	while (left != 0 && left < text.len &&
+	       (unsigned char)from[left] >= 0x80)
+		left--;
+	iconv(converter, &from, &left, &to, &space);
+	iconv_close(converter);
+	raw = slice_of(bytes, sizeof(bytes) - space);
+	if (ascii_length(raw) == raw.len || !json_is_text(raw))
+		return;
+	s->decoded = DECODED_UTF8;
+	if (!slice_has_prefix(text, raw))
+		source_warn(s, WARN_ENCODING,
+			    "the text looks like UTF-8, but is read as %s; "
+			    "leave out --encoding",
+			    s->options->encoding);
+}
+
+/* Checks the next n unread bytes. */
+static void check_encoding(struct source *s, size_t n)
+{
+	struct slice text = text_unread(&s->in);
+	size_t i;
+
+	if (s->options->encoding == NULL)
+		return;
+	i = ascii_length(slice_of(text.data, n));
+	if (i < n && s->decoded == DECODED_ASCII)
+		detect_utf8(s, slice_from(text, i));
+	for (; i + 1 < n && s->decoded == DECODED_OTHER; i++)
+		if (text.data[i] == '\xc2' &&
+		    (unsigned char)text.data[i + 1] < 0xa0)
+			source_warn(s, WARN_ENCODING,
+				    "the text has the control character "
+				    "U+%04X; try a Windows code page, as in "
+				    "--encoding windows-1252",
+				    (unsigned char)text.data[i + 1]);
+}
+
 /* ---- lines ---- */
 
 int source_line(struct source *s, struct slice *line)
@@ -200,6 +262,7 @@ int source_line(struct source *s, struct slice *line)
 	if (len > RECORD_MAX)
 		return source_too_long(s);
 	*line = text_without_bom(slice_of(text_unread(&s->in).data, len));
+	check_encoding(s, len);
 	text_skip(&s->in, len + (size_t)found);
 	s->lines += (uint64_t)found;
 	return 1;
@@ -229,6 +292,7 @@ void source_skip(struct source *s, size_t n)
 {
 	const char *at = text_unread(&s->in).data, *end = at + n;
 
+	check_encoding(s, n);
 	for (; (at = memchr(at, '\n', (size_t)(end - at))) != NULL; at++)
 		s->lines++;
 	text_skip(&s->in, n);

@@ -32,6 +32,7 @@ enum warning {
 	WARN_NAMES,
 	WARN_DELIMITER,
 	WARN_WRAPPED,
+	WARN_ENCODING,
 	WARN_TYPE,
 };
 
@@ -45,6 +46,11 @@ struct source {
 	uint64_t records;   /* returned */
 	unsigned database;  /* of the last one in the input */
 	unsigned warned;
+	enum {
+		DECODED_ASCII,
+		DECODED_OTHER,
+		DECODED_UTF8
+	} decoded;	   /* the input so far, under --encoding */
 	bool numbers_rows; /* keys contain the number of their record */
 
 	off_t start;	 /* of the input in its file; negative for a pipe */
