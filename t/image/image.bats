@@ -75,8 +75,9 @@ serve() {
 		find "$root" -name "$library*" | grep .
 	done <wanted
 	serve --compress
-	for encoding in UTF-16 UTF-32; do
-		printf 'key,value\n%s,grün\n' $encoding | iconv -t $encoding | inside kv-set --bulk --format csv
+	for encoding in UTF-16 UTF-32 windows-1252 latin1; do
+		printf 'key,value\n%s,grün\n' $encoding | iconv -t $encoding |
+			inside kv-set --bulk --format csv --encoding $encoding
 		assert_equal "$(inside kv-get $encoding)" grün
 	done
 }
