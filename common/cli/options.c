@@ -333,20 +333,76 @@ static struct option_entry *find_letter(struct options *o, int letter)
 		if (e->row.letter == letter &&
 		    (found == NULL || is_allowed(o, &e->row)))
 			found = e;
-	assert(found != NULL);
 	return found;
+}
+
+static bool abbreviates(const char *word, const struct option_row *row)
+{
+	size_t len = strcspn(word, "=");
+
+	return row->name != NULL && row->help != NULL && len > 2 &&
+	       strncmp(word, "--", 2) == 0 &&
+	       strncmp(word + 2, row->name, len - 2) == 0;
+}
+
+bool options_recognize(const struct options *o, const char *word)
+{
+	for (size_t i = 0; i < o->n; i++)
+		if (abbreviates(word, &o->entries[i].row))
+			return true;
+	return false;
+}
+
+static int refuse_long_option(const struct options *o, const char *word)
+{
+	bool means_dir =
+		slice_has_prefix(slice_str(word), slice_str("--data")) &&
+		options_recognize(o, "--dir");
+	struct buf names = {0};
+
+	for (size_t i = 0; i < o->n; i++)
+		if (abbreviates(word, &o->entries[i].row))
+			buf_printf(&names, " '--%s'", o->entries[i].row.name);
+	if (names.len != 0)
+		err_set(0, "option '%s' is ambiguous; possibilities:%.*s", word,
+			(int)names.len, names.data);
+	else
+		err_set(0, "unrecognized option '%s'%s", word,
+			means_dir ? ": a store is a directory; use -d DIR"
+				  : "");
+	buf_release(&names);
+	return KV_EUSAGE;
+}
+
+/* Replaces the messages of getopt_long(), which does not escape controls. */
+static int refuse_option(struct options *o)
+{
+	const struct option_row *row;
+
+	if (optopt == 0)
+		return refuse_long_option(o, o->argv[optind - 1]);
+	if (optopt < FIRST_LONG)
+		return err_set(KV_EUSAGE, "%s -- '%c'",
+			       find_letter(o, optopt) != NULL
+				       ? "option requires an argument"
+				       : "invalid option",
+			       optopt);
+	row = &o->entries[optopt - FIRST_LONG].row;
+	return err_set(KV_EUSAGE, "option '--%s' %s an argument", row->name,
+		       row->arg != NULL ? "requires" : "doesn't allow");
 }
 
 static int take(struct options *o, int code)
 {
 	struct option_entry *e;
 
-	if (code == '?') /* getopt_long() has printed the error */
-		return err_set(KV_EUSAGE, "%s", "");
+	if (code == '?')
+		return refuse_option(o);
 	if (code == IN_ORDER)
 		return o->operand(o->entries[0].context, optarg);
 	e = code >= FIRST_LONG ? &o->entries[code - FIRST_LONG]
 			       : find_letter(o, code);
+	assert(e != NULL);
 	if (is_allowed(o, &e->row))
 		return apply(o, e, e->row.arg != NULL ? optarg : NULL);
 	if (code >= FIRST_LONG)
@@ -452,6 +508,7 @@ int options_apply(struct options *o, int argc, char **argv)
 	describe(&s, o);
 	o->argc = argc;
 	o->argv = argv;
+	opterr = 0;
 	optind = o->has_command ? 2 : 1;
 	while (r == 0 && (code = getopt_long(o->argc, argv, s.shorts, s.longs,
 					     NULL)) != -1)

@@ -119,4 +119,7 @@ static inline void options_parse(struct options *o, int argc, char **argv)
  */
 char *options_next_word(struct options *o);
 
+/* Whether the word is a long option, or an abbreviation of any. */
+bool options_recognize(const struct options *o, const char *word);
+
 #endif
