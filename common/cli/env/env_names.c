@@ -89,10 +89,10 @@ const char *env_name_append(struct buf *out, struct slice key, bool keeps_case)
 	return NULL;
 }
 
-bool env_name_is_valid(const char *name)
+bool env_pattern_is_valid(const char *name)
 {
 	for (const char *c = name; *c != '\0'; c++)
-		if (name_byte(*c) != *c)
+		if (name_byte(*c) != *c && *c != '*' && *c != '?')
 			return false;
 	return name[0] != '\0' && !is_digit(name[0]);
 }

@@ -11,8 +11,8 @@
  * appended nothing, why there is no such name. */
 const char *env_name_append(struct buf *out, struct slice key, bool keeps_case);
 
-/* Whether env_name_append() can produce this name. */
-bool env_name_is_valid(const char *name);
+/* Whether env_name_append() can produce this name, apart from * and ?. */
+bool env_pattern_is_valid(const char *name);
 
 /* Whether the variable controls a shell, the dynamic linker, the C library, an
  * interpreter, a common tool or kv. kv-env(1) lists them. */

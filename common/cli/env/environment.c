@@ -15,6 +15,7 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -63,11 +64,12 @@ void environment_release(struct environment *e)
 
 int environment_allow(struct environment *e, const char *name)
 {
-	if (!env_name_is_valid(name))
-		return err_set(KV_EUSAGE,
-			       "--allow requires one variable name in upper "
-			       "case, such as PATH, not '%s'",
-			       name);
+	if (!env_pattern_is_valid(name))
+		return err_set(
+			KV_EUSAGE,
+			"--allow requires one variable name or pattern in "
+			"upper case, such as PATH or 'GIT_*', not '%s'",
+			name);
 	buf_append(&e->allowed, name, strlen(name) + 1);
 	return buf_failed(&e->allowed) ? err_no_memory("the environment") : 0;
 }
@@ -116,7 +118,7 @@ static bool is_allowed(const struct environment *e, const char *name)
 	const struct buf *names = &e->allowed;
 
 	for (size_t at = 0; at < names->len; at += strlen(names->data + at) + 1)
-		if (strcmp(names->data + at, name) == 0)
+		if (fnmatch(names->data + at, name, 0) == 0)
 			return true;
 	return !env_name_is_protected(name);
 }

@@ -19,7 +19,7 @@ struct variable;
 /* Starts as {0}. */
 struct environment {
 	bool keeps_case, skips_folders;
-	struct buf allowed;	     /* names, each followed by a NUL */
+	struct buf allowed;	     /* patterns, each followed by a NUL */
 	struct variable **variables; /* sorted by name, once they are read */
 	size_t count, cap;
 	/* After environment_read(): this process's environment with the
@@ -31,7 +31,7 @@ struct environment {
 
 void environment_release(struct environment *e);
 
-/* Lets a key set this protected variable. KV_EUSAGE: it is not a name. */
+/* Lets a key set the protected variables that match. KV_EUSAGE, KV_ENOMEM. */
 int environment_allow(struct environment *e, const char *name);
 
 /*
