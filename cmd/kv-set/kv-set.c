@@ -13,6 +13,7 @@
 #include "client/client.h"
 #include "client/lock.h"
 #include "client/open.h"
+#include "fs/fs.h"
 #include "txn/vector.h"
 
 #include <inttypes.h>
@@ -26,13 +27,14 @@
 	"       kv-set [options] --touch KEY\n"                                \
 	"       kv-set [options] --unique PREFIX VALUE\n"                      \
 	"       kv-set [options] --bulk [FILE | --from-redis ADDR]\n"          \
+	"       kv-set [options] --create\n"                                   \
 	"\n"                                                                   \
 	"Stores VALUE, or standard input (-), under KEY. The argument after\n" \
 	"KEY is always VALUE, even if it begins with a dash.\n"
 
 /* What is done, and how many operands it takes. */
-enum mode { SET, ADD, APPEND, TOUCH, UNIQUE, BULK };
-static const int operands_of[] = {2, 1, 2, 1, 2, 1};
+enum mode { SET, ADD, APPEND, TOUCH, UNIQUE, CREATE, BULK };
+static const int operands_of[] = {2, 1, 2, 1, 2, 0, 1};
 
 struct job {
 	struct options options;
@@ -80,6 +82,14 @@ static int take_operand(void *context, char *word)
 		word = job->noperands < operands_of[mode]
 			       ? options_next_word(&job->options)
 			       : NULL;
+		if (word != NULL && !job->options.has_dashes &&
+		    options_recognize(&job->options, word)) {
+			err_set(0,
+				"warning: taking '%s' as the value: move it "
+				"before KEY, or use 'kv-set -- KEY VALUE'",
+				word);
+			program_complain();
+		}
 	}
 	return 0;
 }
@@ -228,6 +238,9 @@ static void add_write_options(struct job *job)
 		 "append a serial number to PREFIX, store under that key, and "
 		 "print it",
 		 .given = &job->modes[UNIQUE]},
+		{"create", 0, NULL,
+		 "only create the store and its parents, if missing",
+		 .given = &job->modes[CREATE]},
 		{"delay", 0, "SECONDS",
 		 "with --unique: no worker gets the job earlier",
 		 .given = &job->delayed, .number = &job->delay_ms,
@@ -341,9 +354,10 @@ static int check_input(const struct job *job)
 
 	for (enum mode mode = ADD; mode < mode_of(job); mode++)
 		if (job->modes[mode])
-			return err_set(KV_EUSAGE,
-				       "--add, --append, --touch, --unique and "
-				       "--bulk are mutually exclusive");
+			return err_set(
+				KV_EUSAGE,
+				"--add, --append, --touch, --unique, --create "
+				"and --bulk are mutually exclusive");
 	if (mode_of(job) != BULK && o->prefix != NULL)
 		return err_set(KV_EUSAGE, "--prefix requires --bulk");
 	if (mode_of(job) != BULK && (o->strip != NULL || job->dry_run))
@@ -437,6 +451,14 @@ static int check_options(const struct job *job)
 	if (mode_of(job) == UNIQUE && (job->conditional || job->print_version))
 		return err_set(KV_EUSAGE, "--unique cannot be combined with a "
 					  "condition or --print-version");
+	if (mode_of(job) == CREATE)
+		return job->noperands != 0 || job->conditional || job->fenced ||
+				       job->print_version ||
+				       job->vector != NULL ||
+				       job->write.ttl_ms != 0
+			       ? err_set(KV_EUSAGE, "--create takes no KEY and "
+						    "no options of a write")
+			       : 0;
 	if (job->vector != NULL && mode_of(job) != SET)
 		return err_set(KV_EUSAGE,
 			       "--vector cannot be combined with --add, "
@@ -462,7 +484,7 @@ static int select_database(struct job *job)
 
 	job->input.has_database = job->database.chosen;
 	job->input.database = job->database.number;
-	if (mode_of(job) != BULK)
+	if (mode_of(job) != BULK && mode_of(job) != CREATE)
 		return database_key(&job->database, &job->operands[0]);
 	if (job->replace == NULL)
 		return 0;
@@ -601,6 +623,38 @@ static int set_bulk(const struct job *job, struct out *out)
 	return r;
 }
 
+/* Like mkdir -p, but each new directory is durable. */
+static int create_parents(const char *dir)
+{
+	char path[PATH_MAX];
+
+	for (int len = 1; len < PATH_MAX && dir[len] != '\0'; len++) {
+		int r;
+
+		if (dir[len] != '/')
+			continue;
+		snprintf(path, sizeof(path), "%.*s", len, dir);
+		r = fs_mkdir(fs_posix(), path);
+		if (r == 0)
+			r = fs_sync_parent(fs_posix(), path);
+		if (r != 0 && r != -EEXIST)
+			return err_sys(-r, "cannot create '%s'", path);
+	}
+	return 0;
+}
+
+static int create_store(const struct kv_options *where)
+{
+	const char *dir = open_named_dir(where);
+	kv *db = NULL;
+	int r = dir != NULL ? create_parents(dir) : 0;
+
+	if (r == 0)
+		r = kv_open(&db, where);
+	kv_close(db);
+	return r;
+}
+
 static void release_job(struct job *job)
 {
 	arena_release(&job->database.memory);
@@ -632,7 +686,12 @@ int main(int argc, char **argv)
 		return program_fail(r);
 	}
 	out_init(&out, STDOUT_FILENO, "standard output");
-	r = mode_of(&job) == BULK ? set_bulk(&job, &out) : set_one(&job, &out);
+	if (mode_of(&job) == CREATE)
+		r = create_store(&job.where);
+	else if (mode_of(&job) == BULK)
+		r = set_bulk(&job, &out);
+	else
+		r = set_one(&job, &out);
 	release_job(&job);
 	/* Which of the records it was, the status does not tell. */
 	if (mode_of(&job) == BULK && r == KV_ECONDITION)

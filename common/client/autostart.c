@@ -246,8 +246,9 @@ int autostart_connect(const struct address *a, uint64_t deadline_ms, int *fd)
 		return r;
 	if (r != 0 && a->creates && state == UNCONNECTED &&
 	    mkdir(a->dir, 0700) != 0 && errno != EEXIST)
-		return err_set(r, "cannot create '%s': %s", a->dir,
-			       strerror(errno));
+		return err_set(
+			r, "cannot create '%s': %s%s", a->dir, strerror(errno),
+			errno == ENOENT ? STORE_HOW_TO_CREATE_PARENTS : "");
 	dir = dir_flags_open(a->dir);
 	if (dir < 0)
 		return r == 0 ? 0

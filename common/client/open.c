@@ -218,11 +218,24 @@ const char *open_named_dir(const struct kv_options *o)
 		       : from_environment("KV_DIR");
 }
 
+static bool is_missing(const char *dir)
+{
+	struct stat st;
+
+	return stat(dir, &st) == 0 ? !S_ISDIR(st.st_mode)
+				   : errno == ENOENT || errno == ENOTDIR;
+}
+
 static bool tries_again(const struct kv_options *o, int r, struct turn *turn)
 {
+	const char *dir = open_named_dir(o);
+
 	if (!o->server_only)
 		return r == KV_ELOCKED && turn_wait(turn);
 	if (r != KV_EUNREACHABLE && r != KV_ETIMEOUT)
+		return false;
+	/* Only libkv waits for a server to create the directory. */
+	if (dir != NULL && autostart_is_enabled() && is_missing(dir))
 		return false;
 	poll(NULL, 0, PAUSE_MS);
 	return turn_wait(turn) && clock_monotonic_ms() + 1 < turn->deadline_ms;

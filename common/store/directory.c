@@ -209,6 +209,11 @@ int directory_prepare(struct fs *fs, const char *dir,
 	if (r == 0) /* as nearly always */
 		return 0;
 	r = options->create && !options->read_only ? fs_mkdir(fs, dir) : 0;
+	if (r == -ENOENT)
+		return err_set(
+			KV_EIO,
+			"cannot create '%s': %s" STORE_HOW_TO_CREATE_PARENTS,
+			dir, strerror(-r));
 	if (r != 0 && r != -EEXIST)
 		return err_sys(-r, "cannot create '%s'", dir);
 	r = fs_list(fs, dir, look_at, &c);

@@ -248,6 +248,10 @@ void store_flush_run(struct store_flush *job);
  */
 int store_flush_end(struct store *s, struct store_flush *job);
 
+/* Before store_flush_end(): whether the sync failed, other than for lack of
+ * disk space. err_text() says why. */
+bool store_flush_sync_failed(const struct store_flush *job);
+
 /* Flushes in place until all is durable. */
 MUST_CHECK int store_sync(struct store *s);
 
@@ -306,8 +310,11 @@ bool store_give_room(struct store *s);
  * would; for tests of the failed-sync procedure. */
 void store_inject_sync_failure(struct store *s);
 
-#define STORE_HOW_TO_CREATE \
-	"; create it with a write, such as 'kv-set KEY VALUE'"
+#define STORE_HOW_TO_CREATE                                              \
+	"; create it with a write, such as 'kv-set KEY VALUE', or with " \
+	"'kv-set --create'"
+#define STORE_HOW_TO_CREATE_PARENTS \
+	"; 'kv-set --create' creates its parents too"
 
 /* The usual name of a server's socket, in the store's directory. */
 #define STORE_SOCKET "kv.sock"

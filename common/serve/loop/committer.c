@@ -217,6 +217,8 @@ static void end_flush(struct syncer *s, struct hub *hub)
 	int r, failed;
 
 	gate_enter(c->gate);
+	if (store_flush_sync_failed(s->flush))
+		c->events.news(c->events.arg, err_text());
 	r = store_flush_end(c->store, s->flush);
 	s->flush = NULL;
 	c->syncing--;

@@ -626,6 +626,16 @@ static void flush_free(struct store_flush *job)
 	free(job);
 }
 
+bool store_flush_sync_failed(const struct store_flush *job)
+{
+	if (!job->sync_failed || job->result == KV_EFULL)
+		return false;
+	err_set(0, "sync failure%s: %s",
+		job->group->inject ? " injected by --debug-unreliable" : "",
+		job->why);
+	return true;
+}
+
 int store_flush_end(struct store *s, struct store_flush *job)
 {
 	int r;
