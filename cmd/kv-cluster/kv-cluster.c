@@ -156,18 +156,39 @@ static const char *variable(const char *name)
 	return value != NULL && value[0] != '\0' ? value : NULL;
 }
 
+static bool names_node_of(const char *addresses, const char *dir)
+{
+	struct address_list nodes;
+	bool found = false;
+
+	if (open_list_servers(&(struct kv_options){.dir = dir}, &nodes) != 0)
+		return false;
+	for (size_t i = 0; i < nodes.count; i++)
+		found |= strstr(addresses, nodes.items[i].text) != NULL;
+	address_list_release(&nodes);
+	return found;
+}
+
 /* Neither -a nor -d says which cluster. KV_ADDR is for clients of a local one,
  * too; so a directory that is there comes first. */
 static void look_around(struct cluster_job *job, const struct command *command)
 {
+	const char *address = variable("KV_ADDR");
+
 	job->dir = variable("KV_DIR");
 	if (job->dir == NULL)
 		job->dir = variable("KV_CLUSTER");
 	if (job->dir != NULL)
 		return;
 	job->dir = "cluster_data";
-	if (!command->local && access(job->dir, F_OK) != 0)
-		job->address = variable("KV_ADDR");
+	if (command->local || address == NULL)
+		return;
+	if (access(job->dir, F_OK) != 0)
+		job->address = address;
+	else if (!names_node_of(address, job->dir))
+		program_log("", program_invocation_short_name,
+			    "warning: using ./cluster_data and ignoring "
+			    "KV_ADDR: choose with -a or -d");
 }
 
 static int take_command(struct cluster_job *job, char **words)

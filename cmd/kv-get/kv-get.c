@@ -345,6 +345,21 @@ static bool shows_progress(const struct job *job)
 	return fstat(STDOUT_FILENO, &st) == 0 && S_ISREG(st.st_mode);
 }
 
+/* Nothing was found. A script may expect that, and silence. */
+static void hint_at_pattern(const struct job *job)
+{
+	struct slice prefix = job->range.prefix;
+	bool has_star =
+		prefix.len != 0 && memchr(prefix.data, '*', prefix.len) != NULL;
+
+	for (size_t i = 0; i < job->nkeys; i++)
+		has_star |= strchr(job->keys[i], '*') != NULL;
+	if (has_star && isatty(STDOUT_FILENO))
+		program_log("", program_invocation_short_name,
+			    "no such key, and '*' is not a wildcard: use "
+			    "--prefix P for all keys that begin with P");
+}
+
 static int run(struct job *job)
 {
 	struct printer *p = &job->printer;
@@ -388,6 +403,8 @@ static int run(struct job *job)
 	else
 		r = print_keys(p, job->keys, job->nkeys);
 	progress_erase(&p->progress);
+	if (r == KV_ENOTFOUND && p->printed == 0)
+		hint_at_pattern(job);
 	if (p->db != NULL && (job->print_lag || client_lag(p->db).unknown) &&
 	    (r == 0 || r == KV_ENOTFOUND))
 		print_lag(client_lag(p->db));

@@ -76,12 +76,14 @@ static inline int program_fail(int code)
  * The end of a program that did its job with result `code` and printed to
  * `out`. A missing key or an unmet condition is an answer, not a failure: the
  * status tells it and nothing is printed. A reader that has gone is no news
- * either. Where a server refused the request, --help would not help.
+ * either. Where a server refused the request, --help would not help. A fenced
+ * write without its lock is a failure, which only the text distinguishes.
  */
 static inline int program_end(struct out *out, int code)
 {
-	bool answered =
-		code == 0 || code == KV_ENOTFOUND || code == KV_ECONDITION;
+	bool answered = code == 0 || code == KV_ENOTFOUND ||
+			(code == KV_ECONDITION &&
+			 strstr(err_text(), "under fencing token") == NULL);
 
 	if (!answered && out->failed == 0)
 		program_complain();

@@ -774,6 +774,6 @@ int op_check_lock(struct txn *t, struct slice name, uint64_t token)
 	return holds ? 0
 		     : err_set(KV_ECONDITION,
 			       "the lock '%s' is no longer held under fencing "
-			       "token %" PRIu64,
+			       "token %" PRIu64 ", or is in another store",
 			       key_text(name, text), token);
 }
