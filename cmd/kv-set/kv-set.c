@@ -13,7 +13,6 @@
 #include "client/client.h"
 #include "client/lock.h"
 #include "client/open.h"
-#include "fs/fs.h"
 #include "txn/vector.h"
 
 #include <inttypes.h>
@@ -623,31 +622,10 @@ static int set_bulk(const struct job *job, struct out *out)
 	return r;
 }
 
-/* Like mkdir -p, but each new directory is durable. */
-static int create_parents(const char *dir)
-{
-	char path[PATH_MAX];
-
-	for (int len = 1; len < PATH_MAX && dir[len] != '\0'; len++) {
-		int r;
-
-		if (dir[len] != '/')
-			continue;
-		snprintf(path, sizeof(path), "%.*s", len, dir);
-		r = fs_mkdir(fs_posix(), path);
-		if (r == 0)
-			r = fs_sync_parent(fs_posix(), path);
-		if (r != 0 && r != -EEXIST)
-			return err_sys(-r, "cannot create '%s'", path);
-	}
-	return 0;
-}
-
 static int create_store(const struct kv_options *where)
 {
-	const char *dir = open_named_dir(where);
 	kv *db = NULL;
-	int r = dir != NULL ? create_parents(dir) : 0;
+	int r = open_create_parents(where);
 
 	if (r == 0)
 		r = kv_open(&db, where);

@@ -18,6 +18,7 @@
 #include "client/address.h"
 #include "client/autostart.h"
 #include "fs/flags.h"
+#include "fs/fs.h"
 #include "fs/turn.h"
 #include "peer/members.h"
 #include "proto/json/json.h"
@@ -216,6 +217,27 @@ const char *open_named_dir(const struct kv_options *o)
 	return o->dir != NULL || o->address != NULL
 		       ? o->dir
 		       : from_environment("KV_DIR");
+}
+
+int open_create_parents(const struct kv_options *o)
+{
+	const char *address, *dir;
+	char path[PATH_MAX];
+	int r = named_place(o, &address, &dir);
+
+	if (r != 0 || dir == NULL)
+		return r;
+	for (int len = 0; len < PATH_MAX && dir[len] != '\0'; len++) {
+		if (len == 0 || dir[len] != '/')
+			continue;
+		snprintf(path, sizeof(path), "%.*s", len, dir);
+		r = fs_mkdir(fs_posix(), path);
+		if (r == 0)
+			r = fs_sync_parent(fs_posix(), path);
+		if (r != 0 && r != -EEXIST)
+			return err_sys(-r, "cannot create '%s'", path);
+	}
+	return 0;
 }
 
 static bool is_missing(const char *dir)

@@ -25,6 +25,9 @@ int open_snapshot(struct transport **out, const char *dir);
 /* The directory that *o or the environment names; or NULL. */
 const char *open_named_dir(const struct kv_options *o);
 
+/* Durably creates the missing parents of that directory, if there is one. */
+int open_create_parents(const struct kv_options *o);
+
 /* Where the server is that *o names, as text for address_list_parse(), to be
  * freed; NULL if it is a directory that no server holds. KV_EUSAGE,
  * KV_ENOMEM or as embedded_find_server(). */
