@@ -13,6 +13,7 @@
 #include "cli/progress.h"
 #include "client/client.h"
 #include "client/open.h"
+#include "proto/json/json.h"
 #include "types/part.h"
 
 #include <errno.h>
@@ -33,6 +34,7 @@ struct load {
 	struct restore restore;
 	uint64_t stored, checked, expired;
 	size_t bytes;	       /* of the batch */
+	bool is_too_large;     /* according to probe_size() */
 	size_t elements;       /* of its collections; after a check, of all */
 	struct buf collection; /* the key of the first in a dump */
 	/* With a chunk, a large collection takes several writes: */
@@ -60,6 +62,9 @@ struct load {
 
 /* A write of so many records keeps other writers waiting for a second. */
 #define LARGE_RECORDS 500000u
+
+/* The default --max-line of a server. */
+#define PROBE_BYTES (256u << 20)
 
 #define COMPARED_AT_ONCE 10000u
 
@@ -156,12 +161,42 @@ static int next_change(struct load *l, struct change *c)
 	return next_piece(l, c);
 }
 
+/* KV_ETOOBIG if the batch is too large already. Only the server knows its
+ * limit, so this sends it the batch with a condition that fails: no key has
+ * version 0. */
+static int probe_size(struct load *l)
+{
+	struct change *first = l->batch.changes, saved = *first;
+	struct request req = {.op = OP_BULK_SET,
+			      .changes = first,
+			      .nchanges = l->batch.count};
+	struct reply reply;
+	kv *db;
+	int r;
+
+	/* A store that limits no number of keys limits no request size. */
+	if (l->options->chunk != 0 || l->options->per_tag ||
+	    open_admit_item(l->where, JSON_LIST_MAX) == 0)
+		return 0;
+	if (kv_open(&db, l->where) != 0)
+		return 0;
+	*first = (struct change){.kind = CHANGE_SET,
+				 .key = saved.key,
+				 .condition = KV_IF_VERSION};
+	r = client_ask(db, &req, &reply);
+	*first = saved;
+	kv_close(db);
+	l->is_too_large = r == KV_ETOOBIG;
+	return l->is_too_large ? r : 0;
+}
+
 /* Gathers the records of the next write: 1 if more may follow, 0 at the end,
  * or a code. */
 static int gather(struct load *l)
 {
 	uint64_t expires_ms = client_expiry(l->options->ttl_ms);
 	uint64_t began = reader_text_bytes(l->reader);
+	uint64_t payload = 0, probe_at = PROBE_BYTES;
 
 	batch_clear(&l->batch);
 	l->bytes = l->elements = 0;
@@ -178,6 +213,11 @@ static int gather(struct load *l)
 		r = check_record(l, &change);
 		if (r == 0)
 			r = open_admit_item(l->where, l->batch.count);
+		if (r == 0 && payload > probe_at) {
+			r = probe_size(l);
+			probe_at *= 2;
+		}
+		payload += change_bytes(&change);
 		if (r == 0)
 			r = batch_add(&l->batch, &change);
 		if (r != 0)
@@ -342,7 +382,8 @@ static int explain(int code, const struct load *l)
 				? ": correct the input and run the command "
 				  "again"
 				: ": run the command again to store the rest");
-	if (code == KV_ETOOBIG && l->db != NULL && l->options->replace == NULL)
+	if (code == KV_ETOOBIG && (l->db != NULL || l->is_too_large) &&
+	    l->options->replace == NULL)
 		return err_set(code, "%s (use --chunk)", text);
 	return code;
 }
