@@ -240,10 +240,11 @@ static int next_record_row(struct source *s, struct csv *c)
 	if (r != 1)
 		return r;
 	if (text_offset(&s->in) == c->layout.own_header_end)
-		source_warn(s, WARN_HEADER,
-			    "this looks like a header, but is stored as a "
-			    "record; leave it out with --skip-lines %" PRIu64,
-			    MAX(s->line, s->lines));
+		source_warn(
+			s, WARN_HEADER,
+			"this looks like a header or title, but is stored "
+			"as a record; leave it out with --skip-lines %" PRIu64,
+			MAX(s->line, s->lines));
 	r = check_shape(s, c);
 	if (r == 0 && c->header.value == CSV_WHOLE_ROW &&
 	    c->header.parts.len == 0 &&

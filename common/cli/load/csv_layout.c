@@ -520,6 +520,12 @@ int csv_layout_find(struct source *s, const struct csv_row *names,
 		r = classify_first_row(s, &sample, &best, names, out);
 	if (named != 0)
 		out->dialect.padded = has_padded_records(s, &sample, &best);
+	/* Titles are not skipped under --header. */
+	if (r == 0 && named != 0 && out->own_header_end == 0 &&
+	    best.header != best.shapes[0].at) {
+		best.header = best.shapes[0].at;
+		r = classify_first_row(s, &sample, &best, names, out);
+	}
 	if (r != 0 || named != 0)
 		return r;
 	if (!out->has_header && key_column != NULL && best.rows != 0)
