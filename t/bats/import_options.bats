@@ -116,10 +116,10 @@ megabytes() {
 @test "input is read only up to the server's size limit" {
 	unset KV_DIR
 	store=small start_server --max-line 1M
-	run -65 kv-set --bulk < <(megabytes 260)
+	run -65 kv-set --bulk < <(megabytes 70)
 	assert_output --regexp 'max-line.*--chunk'
-	store=large start_server --max-line 300M
-	run -65 kv-set --bulk < <(megabytes 260)
-	assert_output --partial 'line 261 '
+	store=large start_server --max-line 80M
+	run -65 kv-set --bulk < <(megabytes 70)
+	assert_output --partial 'line 71 '
 	run -1 kv-get 100
 }

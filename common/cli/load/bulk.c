@@ -4,6 +4,7 @@
 #include "cli/load/bulk.h"
 
 #include "base/clock.h"
+#include "base/number.h"
 #include "base/err.h"
 #include "base/input.h"
 #include "cli/batch.h"
@@ -34,7 +35,7 @@ struct load {
 	struct restore restore;
 	uint64_t stored, checked, expired;
 	size_t bytes;	       /* of the batch */
-	bool is_too_large;     /* according to probe_size() */
+	uint64_t line_max;     /* of the server; 0: not asked yet */
 	size_t elements;       /* of its collections; after a check, of all */
 	struct buf collection; /* the key of the first in a dump */
 	/* With a chunk, a large collection takes several writes: */
@@ -63,8 +64,8 @@ struct load {
 /* A write of so many records keeps other writers waiting for a second. */
 #define LARGE_RECORDS 500000u
 
-/* The default --max-line of a server. */
-#define PROBE_BYTES (256u << 20)
+/* A smaller batch is not worth a round trip to learn the limit. */
+#define UNCHECKED_BYTES (64u << 20)
 
 #define COMPARED_AT_ONCE 10000u
 
@@ -161,33 +162,39 @@ static int next_change(struct load *l, struct change *c)
 	return next_piece(l, c);
 }
 
-/* KV_ETOOBIG if the batch is too large already. Only the server knows its
- * limit, so this sends it the batch with a condition that fails: no key has
- * version 0. */
-static int probe_size(struct load *l)
+/* UINT64_MAX if there is none, or it is not known: then the write decides. */
+static uint64_t ask_line_max(const struct kv_options *where)
 {
-	struct change *first = l->batch.changes, saved = *first;
-	struct request req = {.op = OP_BULK_SET,
-			      .changes = first,
-			      .nchanges = l->batch.count};
 	struct reply reply;
-	kv *db;
-	int r;
+	int64_t max = -1;
+	kv *db = NULL;
 
 	/* A store that limits no number of keys limits no request size. */
-	if (l->options->chunk != 0 || l->options->per_tag ||
-	    open_admit_item(l->where, JSON_LIST_MAX) == 0)
-		return 0;
-	if (kv_open(&db, l->where) != 0)
-		return 0;
-	*first = (struct change){.kind = CHANGE_SET,
-				 .key = saved.key,
-				 .condition = KV_IF_VERSION};
-	r = client_ask(db, &req, &reply);
-	*first = saved;
+	if (open_admit_item(where, JSON_LIST_MAX) != 0 &&
+	    kv_open(&db, where) == 0 &&
+	    client_ask(db, &(struct request){.op = OP_INFO}, &reply) == 0)
+		for (size_t i = 0; i < reply.ninfo; i++)
+			if (strcmp(reply.info[i].name, "line_max") == 0)
+				(void)int_from_text(reply.info[i].text, &max);
 	kv_close(db);
-	l->is_too_large = r == KV_ETOOBIG;
-	return l->is_too_large ? r : 0;
+	return max > 0 ? (uint64_t)max : UINT64_MAX;
+}
+
+static int admit_bytes(struct load *l, uint64_t bytes)
+{
+	if (bytes <= UNCHECKED_BYTES || l->options->chunk != 0 ||
+	    l->options->per_tag)
+		return 0;
+	if (l->line_max == 0)
+		l->line_max = ask_line_max(l->where);
+	return bytes <= l->line_max
+		       ? 0
+		       : err_set(KV_ETOOBIG,
+				 "the input is over the limit of %" PRIu64
+				 " bytes, the server's --max-line%s",
+				 l->line_max,
+				 l->options->replace == NULL ? " (use --chunk)"
+							     : "");
 }
 
 /* Gathers the records of the next write: 1 if more may follow, 0 at the end,
@@ -196,7 +203,7 @@ static int gather(struct load *l)
 {
 	uint64_t expires_ms = client_expiry(l->options->ttl_ms);
 	uint64_t began = reader_text_bytes(l->reader);
-	uint64_t payload = 0, probe_at = PROBE_BYTES;
+	uint64_t payload = 0;
 
 	batch_clear(&l->batch);
 	l->bytes = l->elements = 0;
@@ -213,11 +220,9 @@ static int gather(struct load *l)
 		r = check_record(l, &change);
 		if (r == 0)
 			r = open_admit_item(l->where, l->batch.count);
-		if (r == 0 && payload > probe_at) {
-			r = probe_size(l);
-			probe_at *= 2;
-		}
-		payload += change_bytes(&change);
+		payload += change.key.len + change.value.len;
+		if (r == 0)
+			r = admit_bytes(l, payload);
 		if (r == 0)
 			r = batch_add(&l->batch, &change);
 		if (r != 0)
@@ -382,8 +387,7 @@ static int explain(int code, const struct load *l)
 				? ": correct the input and run the command "
 				  "again"
 				: ": run the command again to store the rest");
-	if (code == KV_ETOOBIG && (l->db != NULL || l->is_too_large) &&
-	    l->options->replace == NULL)
+	if (code == KV_ETOOBIG && l->db != NULL && l->options->replace == NULL)
 		return err_set(code, "%s (use --chunk)", text);
 	return code;
 }

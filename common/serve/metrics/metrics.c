@@ -156,6 +156,7 @@ void server_info_extend(const struct hub *hub, struct info_line **lines,
 	at = add_number(info, at, "unfinished_bytes", budget_requests(budget));
 	at = add_number(info, at, "unread_bytes", budget_replies(budget));
 	at = add_number(info, at, "buffers_max", budget->max);
+	at = add_number(info, at, "line_max", hub->options.max_line);
 	at = add_search(info, at);
 	at = add_memory(hub, at);
 	at = add_loop(hub, at);

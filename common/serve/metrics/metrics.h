@@ -17,7 +17,7 @@
 
 struct hub;
 
-#define SERVER_INFO_LINES_MAX 128u
+#define SERVER_INFO_LINES_MAX 129u
 #define SERVER_INFO_TEXT_MAX 24u
 
 /* What info says about the server besides what the store and the coordinator
@@ -30,7 +30,7 @@ struct server_info {
 	struct disk_watch disk;
 	/* Where the lines of one reply are put together. */
 	struct info_line lines[SERVER_INFO_LINES_MAX];
-	char texts[47][SERVER_INFO_TEXT_MAX];
+	char texts[48][SERVER_INFO_TEXT_MAX];
 	char spread[512]; /* connections of each loop */
 };
 

@@ -38,6 +38,7 @@ static const struct {
 	{"unfinished_bytes", "Memory for incomplete requests."},
 	{"unread_bytes", "Memory for replies that clients have not read."},
 	{"buffers_max", "The limit of --max-buffers."},
+	{"line_max", "The limit of --max-line."},
 	{"lock_waiters", "Clients that wait for a lock or a job."},
 	{"long_transactions", "Long commands that run or wait."},
 	/* Memory */
