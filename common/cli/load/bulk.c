@@ -4,9 +4,9 @@
 #include "cli/load/bulk.h"
 
 #include "base/clock.h"
-#include "base/number.h"
 #include "base/err.h"
 #include "base/input.h"
+#include "base/number.h"
 #include "cli/batch.h"
 #include "cli/load/compare.h"
 #include "cli/load/replay.h"

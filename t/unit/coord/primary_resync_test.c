@@ -188,6 +188,7 @@ static void data_without_raft_state_waits_for_repair(void)
 		struct fs *fs;
 
 		begin_in(masterless, 3);
+		set(3, "k", "here"); /* a write through n1 may miss n3 */
 		sim_run_ms(net, 100);
 		sim_crash(net, 3, SIM_STOP);
 		sim_back_up(net, 3);

@@ -5,6 +5,7 @@
 #include "primary_cluster.h"
 
 #include "coord/quorum/quorum_impl.h"
+#include "store/directory.h"
 
 #define LOG_BYTES 8192U
 #define TTL_MS 600000U
@@ -207,6 +208,14 @@ static void a_restarted_node_does_not_go_back_to_an_older_member_list(void)
 	list = sim_quorum(net, 2)->group.list;
 	sim_crash(net, 2, SIM_KILL);
 	sim_partition(net, 1U << 1);
+	CHECK_INT(sim_start(net, 2), 0);
+	sim_run_ms(net, 500);
+	CHECK_INT(sim_quorum(net, 2)->group.list, list);
+	/* As after a crash before it had saved that the list is committed. */
+	CHECK_INT(directory_remove_markers(sim_log_store(net, 2),
+					   COMMITTED_PREFIX, UINT64_MAX),
+		  0);
+	sim_crash(net, 2, SIM_KILL);
 	CHECK_INT(sim_start(net, 2), 0);
 	sim_run_ms(net, 500);
 	CHECK(store_log_committed(sim_log_store(net, 2)) != 0);
