@@ -39,9 +39,9 @@ enum goal { RUN, RELEASE, TERMINATE, KILL };
 struct reaper_shared {
 	/* From the caller: */
 	_Atomic enum goal goal;
-	_Atomic unsigned signals; /* to forward, one bit each */
-	_Atomic bool interrupted; /* also from the witness */
-	_Atomic int typed;	  /* only from the witness */
+	_Atomic unsigned signals;  /* to forward, one bit each */
+	_Atomic bool interrupted;  /* also from the witness */
+	_Atomic int typed, denied; /* only from the witness */
 	/* From the reaper: */
 	_Atomic pid_t command;
 	_Atomic int status; /* the latest, until the caller takes it */
@@ -97,7 +97,7 @@ static pid_t fork_gated(const int gate[2])
 /* A terminal signals only its foreground group, and a command may catch ^C and
  * then exit. The witness is a member of that group which reports the signal.
  * SIGRTMIN ends it: Linux delivers pending standard signals first. */
-static _Noreturn void witness(struct reaper_shared *shared)
+static _Noreturn void witness(struct reaper_shared *shared, pid_t caller)
 {
 	siginfo_t info;
 	sigset_t all;
@@ -108,6 +108,9 @@ static _Noreturn void witness(struct reaper_shared *shared)
 		if (interrupts(sig) && info.si_code == SI_KERNEL) {
 			shared->interrupted = true;
 			shared->typed = sig != SIGHUP ? sig : 0;
+		} else if (sig == SIGTTIN || sig == SIGTTOU) {
+			shared->denied = sig;
+			kill(caller, SIGCHLD);
 		}
 	_exit(0);
 }
@@ -138,7 +141,7 @@ static bool arrange_groups(struct tree *t, const int gate[2])
 		return true;
 	t->witness = fork_gated(gate);
 	if (t->witness == 0)
-		witness(t->shared);
+		witness(t->shared, t->caller);
 	return t->witness > 0 && setpgid(t->witness, t->command) == 0;
 }
 
@@ -365,6 +368,11 @@ void reaper_forward_signal(struct reaper *rp, int sig)
 	reaper_note_signal(rp, sig);
 	rp->shared->signals |= 1u << sig;
 	request(rp, RUN);
+}
+
+int reaper_take_denial(struct reaper *rp)
+{
+	return rp->command > 0 ? atomic_exchange(&rp->shared->denied, 0) : 0;
 }
 
 void reaper_terminate(struct reaper *rp)

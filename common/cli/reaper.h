@@ -73,6 +73,10 @@ void reaper_note_signal(struct reaper *rp, int sig);
 /* Also sends it to the command, or to its group if it has its own. */
 void reaper_forward_signal(struct reaper *rp, int sig);
 
+/* SIGTTIN or SIGTTOU, if any process in the command's own group has been denied
+ * the terminal since the last call; else 0. */
+int reaper_take_denial(struct reaper *rp);
+
 /* Send SIGTERM, or SIGKILL, to the command and all its descendants now. */
 void reaper_terminate(struct reaper *rp);
 void reaper_kill(struct reaper *rp);

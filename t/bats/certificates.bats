@@ -92,7 +92,7 @@ all_warn() {
 	new_ca prod/ca 900 root
 	cat root.pem >>prod/ca.pem
 	init
-	{ openssl x509 <prod/n1/server.pem && openssl x509 <prod/ca.pem; } >chain.pem
+	for file in n1/server ca; do openssl x509 <prod/$file.pem; done >chain.pem
 	cat chain.pem cross.pem >prod/n1/server.pem
 	cp root.pem prod/n1/ca.pem
 	for store in with-root without-root; do

@@ -13,13 +13,19 @@ setup() {
 # same_as REFERENCE PREFIX [KEY...]
 same_as() {
 	"$tests/job_control" "$1" "${@:3}" >expected 3>&-
-	grep -x 'script ^C: ' expected
+	run ! grep 'script ^C: .' expected
 	grep -x 'background key: other-gottwo finished next' expected
 	run "$tests/job_control" "${@:2}" 3>&-
 	assert_output "$(<expected)"
 }
 
 @test "kv-lock" { same_as 'flock file' 'kv-lock --ttl 100 name'; }
+@test "kv-lock: a command that catches SIGTTIN, and kill %1" {
+	same_as 'flock file' 'kv-lock --ttl 100 name' key ^C top kill
+}
+@test "kv-lock: a wrapper that ignores SIGTTIN" {
+	same_as 'flock file timeout --foreground 99' 'kv-lock --ttl 100 name timeout --foreground 99' key answer
+}
 @test "kv-lock in kv-lock" { same_as 'flock file' 'kv-lock --ttl 100 a kv-lock --ttl 100 b'; }
 @test "kv-queue work" { same_as 'xargs -a ../prepare' 'kv-queue work --lease 100 --backoff 0 q:'; }
 @test "kv-queue work -P" { same_as 'xargs -P 2 -a ../prepare' 'kv-queue work -P 2 --backoff 0 q:' key ^C; }
@@ -40,4 +46,11 @@ same_as() {
 	run -254 env --default-signal "$tests/terminal" 24 80 ready $'\3' kv-queue work --tries 1 q: \
 		sh -c 'trap "exit 255" INT; echo ready ready; read -r _ </dev/tty' 3>&-
 	kv-get q:job
+}
+
+@test "a parallel job that needs the terminal says so, and ^C ends it" {
+	kv-set q:a 1
+	kv-set q:b 1
+	run -254 env --default-signal "$tests/terminal" 24 80 'cannot use the terminal' $'\3' \
+		kv-queue work -P 2 --lease 600 q: sh -c 'read -r _ </dev/tty' 3>&-
 }

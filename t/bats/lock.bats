@@ -196,7 +196,7 @@ occupy() {
 		kv-lock --ttl 10 a flock -n work sh -c "kill -TSTP 0; touch never"
 		echo "stopped: $?"; kv-lock a flock -n work echo next'
 	assert_output --regexp \
-		'stopped: 147.*goes on.*ended: 0.*stopped: 147.*next'
+		'stopped: 148.*goes on.*ended: 0.*stopped: 148.*next'
 	[ ! -e never ]
 }
 

@@ -18,6 +18,8 @@ add() { printf '%s\n' "$@" | kv-queue add --lines --raw q: >/dev/null; }
 		d.e/f|d.e/f.mp3|f
 		{.}$(x).y|{.}$(x).mp3|{.}$(x).y
 	END
+	add a/b.c
+	assert_equal "$(kv-queue work --arg q: echo {/.} {..})" 'b {..}'
 	add 'a b'
 	run -0 kv-queue work --arg q: sh -c 'echo "$#:$1:$(cat)"' sh
 	assert_output '1:a b:'
@@ -79,4 +81,12 @@ add() { printf '%s\n' "$@" | kv-queue add --lines --raw q: >/dev/null; }
 		kv-queue work -P 2 --progress --arg q: sleep 3>&-
 	assert_output --partial 's remaining'
 	assert_output --partial 'kv-queue: 1 done, 0 failed, 3 left'
+}
+
+# bats test_tags=full
+@test "--progress passes on all output, and draws its line only between lines" {
+	add 20000
+	run -0 "$tests/terminal" 24 80 never x kv-queue work --progress --arg q: seq 3>&-
+	assert_equal "$(grep -o '[0-9]\\r\\n' <<<"$output" | wc -l)" 20000
+	refute_output --regexp 'left.x1b.K[0-9]|[0-9].r[0-9] done'
 }

@@ -20,11 +20,13 @@ static size_t match(const struct each *each, const char *text,
 	const char *whole = each->as_argument ? "{}" : each->placeholder;
 	const char *slash, *dot;
 	struct slice name;
+	size_t len;
 
 	if (strncmp(text, whole, strlen(whole)) == 0)
 		return strlen(whole);
-	if (!each->as_argument ||
-	    (strncmp(text, "{.}", 3) != 0 && strncmp(text, "{/}", 3) != 0))
+	len = *text == '{' ? strspn(text + 1, "./") : 0;
+	if (!each->as_argument || len == 0 || text[len + 1] != '}' ||
+	    (len > 1 && strncmp(text, "{/.}", 4) != 0))
 		return 0;
 	slash = memrchr(job->data, '/', job->len);
 	name = slice_from(*job,
@@ -32,9 +34,9 @@ static size_t match(const struct each *each, const char *text,
 	dot = memrchr(name.data, '.', name.len);
 	if (text[1] == '/')
 		*job = name;
-	else if (dot != NULL)
+	if (text[len] == '.' && dot != NULL)
 		job->len = (size_t)(dot - job->data);
-	return 3;
+	return len + 2;
 }
 
 static bool has_placeholder(const struct each *each, const char *word)

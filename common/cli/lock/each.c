@@ -130,15 +130,14 @@ static int put_off(const struct each *each, kv *db, int status)
 	uint64_t pause_ms = job_backoff_ms(each->lock->holder, attempt);
 	char job[KEY_TEXT_MAX], key[KEY_TEXT_MAX], next[KEY_TEXT_MAX + 64] = "";
 	char value[KEY_TEXT_MAX + 8] = "";
-	bool gives_up = each->gives_up_on[(uint8_t)status],
-	     is_watched = isatty(STDERR_FILENO);
+	bool gives_up = each->gives_up_on[(uint8_t)status];
 	struct slice dead = {0};
 	int r = lock_fail_job(db, each->lock, (uint8_t)status, gives_up,
 			      pause_ms, &dead);
 
 	each->tally->failures++;
 	each->tally->given_up += dead.len != 0;
-	if (each->as_argument || is_watched)
+	if (each->as_argument || each->is_watched)
 		snprintf(value, sizeof(value), " (%s)",
 			 key_text(job_text(each), key));
 	if (dead.len != 0)
@@ -148,8 +147,7 @@ static int put_off(const struct each *each, kv *db, int status)
 	else if (r == 0)
 		snprintf(next, sizeof(next), ": retrying in %.11g s",
 			 (double)pause_ms / 1000);
-	fprintf(stderr, "%s%s: job '%s'%s failed with status %d%s\n",
-		each->shows_progress && is_watched ? "\r\x1b[K" : "",
+	fprintf(stderr, "%s: job '%s'%s failed with status %d%s\n",
 		program_invocation_short_name, key_text(each->lock->name, job),
 		value, status, next);
 	return r;

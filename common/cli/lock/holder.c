@@ -327,6 +327,7 @@ static int run_queue(struct holder *h)
 	each->lock = &h->lock;
 	each->wait_ms = h->wait_ms;
 	each->quiet = h->quiet;
+	each->is_watched = isatty(STDERR_FILENO);
 	each->idle = (int)h->refused;
 	if (each_is_supervised(each))
 		return pool_run(each, run, h);

@@ -1,5 +1,8 @@
 /*
  * meter.c - kv-queue work --progress, in the supervisor of the workers.
+ *
+ * On a terminal, their output passes through a pipe, so that it does not mix
+ * with the progress line.
  */
 #include "cli/program.h"
 
@@ -77,11 +80,46 @@ static void describe(const struct queue_meter *m, const struct each *each,
 	buf_append_char(out, '\0');
 }
 
+int meter_begin(struct queue_meter *m, const struct each *each)
+{
+	*m = (struct queue_meter){0};
+	progress_begin(&m->line, each->shows_progress ? STDERR_FILENO : -1, 0);
+	if (m->line.fd >= 0 &&
+	    (pipe2(m->output, O_CLOEXEC) != 0 ||
+	     fcntl(m->output[0], F_SETOWN, getpid()) != 0 ||
+	     fcntl(m->output[0], F_SETSIG, SIGCHLD) != 0 ||
+	     fcntl(m->output[0], F_SETFL, O_NONBLOCK | O_ASYNC) != 0))
+		return err_sys(errno, "cannot start the workers");
+	return 0;
+}
+
+void meter_redirect(const struct queue_meter *m)
+{
+	for (int fd = STDOUT_FILENO; fd <= STDERR_FILENO; fd++)
+		if (m->line.fd >= 0 && isatty(fd))
+			dup2(m->output[1], fd);
+}
+
+static void copy_output(struct queue_meter *m)
+{
+	char bytes[65536]; /* all that a pipe holds */
+	ssize_t n =
+		m->line.fd >= 0 ? read(m->output[0], bytes, sizeof(bytes)) : 0;
+
+	if (n <= 0)
+		return;
+	progress_erase(&m->line);
+	(void)fwrite(bytes, 1, (size_t)n, stderr);
+	m->is_in_line = bytes[n - 1] != '\n' && bytes[n - 1] != '\r';
+}
+
 void meter_update(struct queue_meter *m, const struct each *each)
 {
 	struct buf text = {0};
 
-	if (m->line.fd < 0 || tcgetpgrp(m->line.fd) != getpgrp())
+	copy_output(m);
+	if (m->line.fd < 0 || m->is_in_line ||
+	    tcgetpgrp(m->line.fd) != getpgrp())
 		return;
 	if (clock_monotonic_ms() >= m->count_ms)
 		count_jobs(m, each);
@@ -95,6 +133,9 @@ void meter_end(struct queue_meter *m, const struct each *each)
 {
 	struct buf text = {0};
 
+	copy_output(m);
+	if (m->is_in_line)
+		(void)fputc('\n', stderr);
 	count_jobs(m, each);
 	describe(m, each, true, &text);
 	progress_erase(&m->line);

@@ -102,6 +102,7 @@ struct each {
 	const char *placeholder;  /* for the job, in the arguments; or NULL */
 	bool as_argument;	  /* --arg */
 	bool shows_progress;
+	bool is_watched;		 /* its messages end up on a terminal */
 	bool gives_up_on[UINT8_MAX + 1]; /* by exit status */
 	uint64_t wait_ms;
 	int idle;    /* the exit status if there was nothing to do */
@@ -135,14 +136,18 @@ int arguments_fill(const struct each *each, struct slice job,
 
 /* ---- meter.c ---- */
 
-/* Starts as zeros, and with progress_begin(). */
 struct queue_meter {
 	struct progress_line line;
 	uint64_t total; /* jobs in the queue, and those that we have ended */
 	bool has_total;
+	int output[2];	   /* a pipe, if the line is shown; it raises SIGCHLD */
+	bool is_in_line;   /* that output has not ended its line */
 	uint64_t count_ms; /* when to count them again */
 };
 
+int meter_begin(struct queue_meter *m, const struct each *each);
+/* In a worker. */
+void meter_redirect(const struct queue_meter *m);
 void meter_update(struct queue_meter *m, const struct each *each);
 /* Prints the summary. */
 void meter_end(struct queue_meter *m, const struct each *each);

@@ -26,6 +26,7 @@ struct pool {
 	bool drained;		 /* they have been signalled */
 	pid_t pids[WORKERS_MAX]; /* 0: it has ended */
 	unsigned alive;
+	struct queue_meter meter;
 	int status; /* of the first worker that ended with an error */
 };
 
@@ -53,6 +54,7 @@ static int become_worker(struct pool *p, unsigned number, pid_t supervisor)
 	if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != supervisor)
 		return EXIT_FAILURE;
 	setpgid(0, 0);
+	meter_redirect(&p->meter);
 	survive(SIGUSR1);
 	survive(SIGUSR2);
 	sigaddset(&p->mask, p->each->drain_signal); /* until it is caught */
@@ -135,9 +137,10 @@ int pool_run(struct each *each, int (*work)(void *arg), void *arg)
 {
 	struct pool p = {.each = each, .work = work, .arg = arg};
 	const struct timespec tick = {.tv_nsec = 200000000};
-	struct queue_meter meter = {0};
-	int forwarded = 0;
+	int forwarded = 0, r = meter_begin(&p.meter, each);
 
+	if (r != 0)
+		return program_fail(r);
 	each->tally = mmap(NULL, sizeof(*each->tally), PROT_READ | PROT_WRITE,
 			   MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	if (each->tally == MAP_FAILED)
@@ -148,12 +151,10 @@ int pool_run(struct each *each, int (*work)(void *arg), void *arg)
 	sigprocmask(SIG_BLOCK, &p.handled, &p.mask);
 	for (unsigned i = 0; i < each->workers && !each->tally->draining; i++)
 		start(&p, i);
-	progress_begin(&meter.line, each->shows_progress ? STDERR_FILENO : -1,
-		       0);
 	while (p.alive != 0) {
 		siginfo_t info;
 		int sig = sigtimedwait(&p.handled, &info,
-				       meter.line.fd >= 0 ? &tick : NULL);
+				       p.meter.line.fd >= 0 ? &tick : NULL);
 
 		if (sig == SIGCHLD) {
 			reap(&p);
@@ -162,12 +163,11 @@ int pool_run(struct each *each, int (*work)(void *arg), void *arg)
 		} else if (sig > 0 && !terminal_is_ignored(&info)) {
 			signal_workers(&p, sig);
 			forwarded = sig;
-		} else {
-			meter_update(&meter, each);
 		}
+		meter_update(&p.meter, each);
 	}
 	if (each->shows_progress)
-		meter_end(&meter, each);
+		meter_end(&p.meter, each);
 	terminal_die_of(forwarded);
 	return p.status != 0 ? p.status : each_status(each);
 }

@@ -226,7 +226,16 @@ static enum reaper_event poll_command(struct run *run)
 			run->renewal->stopped = run->stopped;
 		terminal_on_status(&run->terminal, run->reaper.command,
 				   run->reaper.status);
+		if (run->stopped && run->command->background &&
+		    (WSTOPSIG(run->reaper.status) == SIGTTIN ||
+		     WSTOPSIG(run->reaper.status) == SIGTTOU))
+			program_log("", program_invocation_short_name,
+				    "a job has stopped: it cannot use the "
+				    "terminal with -P or --progress");
 	}
+	if (event == REAPER_IDLE)
+		terminal_on_denial(&run->terminal, run->reaper.command,
+				   reaper_take_denial(&run->reaper));
 	return event;
 }
 
@@ -312,8 +321,12 @@ static bool await(struct run *run, const sigset_t *set)
 				       &info))
 			continue;
 		reaper_forward_signal(&run->reaper, sig);
-		if (sig != SIGUSR1 && sig != SIGUSR2)
-			run->command->asked = sig;
+		if (sig == SIGUSR1 || sig == SIGUSR2)
+			continue;
+		run->command->asked = sig;
+		if (run->stopped || run->terminal.is_held)
+			reaper_forward_signal(&run->reaper, SIGCONT);
+		run->terminal.is_held = false;
 	}
 	if (run->reaper.expired && !run->told)
 		report_loss(run, false);

@@ -3,6 +3,7 @@
  */
 #include "cli/lock/terminal.h"
 
+#include "base/clock.h"
 #include "base/process.h"
 #include "cli/reaper.h"
 
@@ -10,6 +11,9 @@
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+/* A command that catches SIGTTOU may stop itself this long after it. */
+#define SELF_STOP_MS 5000u
 
 int terminal_find(void)
 {
@@ -77,21 +81,33 @@ void terminal_enter(const struct terminal *t)
 }
 
 /* The command may have passed it on, and our shell may have taken it. */
+static bool is_with_command(const struct terminal *t, pid_t command)
+{
+	pid_t group = tcgetpgrp(t->fd);
+
+	return group > 0 && (group == command || process_is_descendant(group) ||
+			     !process_group_is_alive(group));
+}
+
 void terminal_reclaim(struct terminal *t, pid_t command)
 {
-	pid_t group = t->is_lent ? tcgetpgrp(t->fd) : 0;
-
-	if (group > 0 && (group == command || process_is_descendant(group) ||
-			  !process_group_is_alive(group)))
+	if (t->is_lent && is_with_command(t, command))
 		tcsetpgrp(t->fd, getpgrp());
 	t->is_lent = false;
 }
 
+/* After "kill %1", the command must not get to stop again first. */
 static void resume(struct terminal *t, pid_t command, bool lends)
 {
-	t->is_lent =
+	sigset_t set;
+
+	sigpending(&set);
+	t->is_held = sigismember(&set, SIGTERM) == 1 ||
+		     sigismember(&set, SIGHUP) == 1;
+	t->is_lent |=
 		lends && is_foreground(t) && tcsetpgrp(t->fd, command) == 0;
-	kill(-command, SIGCONT);
+	if (!t->is_held)
+		kill(-command, SIGCONT);
 }
 
 /* Stops this process, or with a `target` of 0 its group, until it is continued.
@@ -114,14 +130,25 @@ void terminal_on_status(struct terminal *t, pid_t command, int status)
 	bool is_ours = t->passed_stop && sig == SIGTSTP, was_lent = t->is_lent;
 
 	t->passed_stop = false;
-	if (t->fd < 0 || !is_stop(sig) || is_ours)
+	if (sig == SIGSTOP && was_lent &&
+	    clock_monotonic_ms() < t->denied_ms + SELF_STOP_MS)
+		resume(t, command, true);
+	if (t->fd < 0 || sig != SIGTSTP || is_ours)
 		return;
 	terminal_reclaim(t, command);
-	if (sig == SIGTSTP)
-		(void)stop(was_lent ? 0 : getpid(), sig);
-	else if (!is_foreground(t) && !stop(0, sig))
+	(void)stop(was_lent ? 0 : getpid(), sig);
+	resume(t, command, was_lent || !t->is_shared);
+}
+
+void terminal_on_denial(struct terminal *t, pid_t command, int sig)
+{
+	if (sig == 0 || t->is_held)
+		return;
+	t->is_lent = t->is_lent && is_with_command(t, command);
+	if (!t->is_lent && !is_foreground(t) && !stop(0, sig))
 		return; /* it will never get the terminal */
-	resume(t, command, sig != SIGTSTP || was_lent || !t->is_shared);
+	t->denied_ms = clock_monotonic_ms();
+	resume(t, command, true);
 }
 
 bool terminal_on_signal(struct terminal *t, pid_t command,

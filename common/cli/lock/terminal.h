@@ -11,12 +11,15 @@
 
 #include <signal.h>
 #include <stdbool.h>
+#include <stdint.h>
 
 struct terminal {
 	int fd;		  /* -1: there is none */
 	bool is_shared;	  /* other processes of our group may use it */
 	bool is_lent;	  /* to the command */
 	bool passed_stop; /* the command's next stop is our doing */
+	bool is_held; /* it stays stopped until a pending signal is forwarded */
+	uint64_t denied_ms; /* when it last asked for the terminal */
 };
 
 /* A descriptor of the terminal that stays open, or -1. */
@@ -32,6 +35,8 @@ void terminal_reclaim(struct terminal *t, pid_t command);
 /* The command has stopped, continued or exited, with that status of waitpid().
  */
 void terminal_on_status(struct terminal *t, pid_t command, int status);
+/* See reaper_take_denial(). */
+void terminal_on_denial(struct terminal *t, pid_t command, int sig);
 /* We have received a signal. False: it is for the caller to forward. */
 bool terminal_on_signal(struct terminal *t, pid_t command,
 			const siginfo_t *info);

@@ -4,6 +4,8 @@
  */
 #include "primary_cluster.h"
 
+#include "store/directory.h"
+
 #define LOST "lost its data: to be repaired"
 
 static bool is_voter(struct sim_net *n, void *node)
@@ -174,12 +176,16 @@ static void a_disk_that_returns_during_resynchronisation_is_kept(void)
 	}
 }
 
-static void unlink_member_file(void *fs, const char *name)
+/* A listing may skip files if they are removed meanwhile. */
+static int unlink_member_files(struct fs *fs)
 {
-	char path[128];
+	struct buf names = {0};
+	int r = directory_list(fs, "/d/members", &names);
 
-	snprintf(path, sizeof(path), "/d/members/%s", name);
-	CHECK_INT(fs_unlink(fs, path), 0);
+	NAMES_FOREACH (name, &names)
+		CHECK_INT(directory_unlink(fs, "/d/members", name), 0);
+	buf_release(&names);
+	return r;
 }
 
 static void data_without_raft_state_waits_for_repair(void)
@@ -188,14 +194,12 @@ static void data_without_raft_state_waits_for_repair(void)
 		struct fs *fs;
 
 		begin_in(masterless, 3);
-		set(3, "k", "here"); /* a write through n1 may miss n3 */
 		sim_run_ms(net, 100);
 		sim_crash(net, 3, SIM_STOP);
 		sim_back_up(net, 3);
 		sim_restore(net, 3, SIM_DISK); /* it may forget its term */
 		fs = simfs_fs(sim_disk(net, 3));
-		CHECK_INT(masterless ? fs_list(fs, "/d/members",
-					       unlink_member_file, fs)
+		CHECK_INT(masterless ? unlink_member_files(fs)
 				     : fs_unlink(fs, "/d/kv.raft"),
 			  0);
 		CHECK_INT(sim_start(net, 3), 0);
