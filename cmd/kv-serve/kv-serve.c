@@ -28,6 +28,10 @@
 /* How long -b keeps its caller waiting for DNS. */
 #define BACKGROUND_RESOLVE_MS 30000u
 
+/* The boot waits for a service that is starting, so it exits and is restarted.
+ * At this pace it never reaches systemd's start limit. */
+#define ADDRESS_WAIT_MS 20000u
+
 struct job {
 	struct hosts sentinel_hosts; /* with the address of a passed socket */
 	struct serve_options options;
@@ -174,6 +178,7 @@ static int find_addresses(struct job *job, bool *stopped)
 	}
 	if (r != 0 || options->background || !supervisor_is_there())
 		return r;
+	wait.limit_ms = ADDRESS_WAIT_MS;
 	return hosts_await(&options->hosts,
 			   o->only_given ? (uint16_t)o->sentinel_port : o->port,
 			   &wait, stopped);

@@ -107,6 +107,13 @@ check_node() {
 	assert_equal "$(on m1 systemctl show --value -p NRestarts kv-serve)" 0
 }
 
+@test "a start fails if the address is much later, and the service tries again" {
+	make_node 10.0.0.1
+	eventually has_logged 'Cannot assign requested address'
+	connect m1 10.0.0.1
+	check_node
+}
+
 @test "a service whose port is taken becomes failed" {
 	on m1 systemd-run -p Type=notify kv-serve -d /srv/other
 	run ! on m1 systemctl start kv-serve
