@@ -633,7 +633,28 @@ static void a_scan_of_large_values_crosses_the_tombstones_of_peers(void)
 	finish();
 }
 
-TEST_MAIN(T(a_scan_of_large_values_crosses_the_tombstones_of_peers),
+static void a_scan_fetches_a_value_that_is_newer_on_the_peers(void)
+{
+	struct sim_op *scan;
+
+	begin_masterless(3);
+	set(1, "a", "older");
+	set(1, "b", "older");
+	sim_run_ms(net, 1000);
+	sim_crash(net, 1, SIM_KILL);
+	set(2, "b", "newer");
+	CHECK_INT(sim_start(net, 1), 0);
+	CHECK(has(1, "a", "older"));
+	scan = sim_submit(net, 1,
+			  &(struct request){.op = OP_SCAN, .has_range = true});
+	CHECK_INT(outcome(scan), 0);
+	CHECK(strstr(scan->text.data, "older") != NULL);
+	CHECK(strstr(scan->text.data, "newer") != NULL);
+	finish();
+}
+
+TEST_MAIN(T(a_scan_fetches_a_value_that_is_newer_on_the_peers),
+	  T(a_scan_of_large_values_crosses_the_tombstones_of_peers),
 	  T(a_repair_goes_on_after_a_member_has_stalled),
 	  T(a_pass_covers_the_rest_of_a_shortened_range),
 	  T(one_pass_brings_a_returning_member_the_latest_writes),

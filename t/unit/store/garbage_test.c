@@ -317,7 +317,37 @@ static void a_victim_without_a_seal_is_kept_after_a_crash(void)
 	CHECK_INT(store_close(s), 0);
 }
 
-TEST_MAIN(T(a_cache_is_as_small_as_a_store_that_is_overwritten),
+static void a_victim_is_not_obsolete_before_its_compaction_has_removed_it(void)
+{
+	struct simfs *used;
+	uint64_t number;
+
+	begin();
+	open_as(SERVER);
+	CHECK_INT(set("churn", "1"), 0);
+	number = s->segs.active->header.number;
+	for (unsigned i = 0; i < 40; i++)
+		CHECK_INT(set("churn", value_of(i, 4000)), 0);
+	CHECK_INT(store_sync(s), 0);
+	while (!segments_numbered(&s->segs, number)->victim ||
+	       !segment_sealed(s->segs.output)) {
+		struct store_task *task = store_task_begin(s);
+
+		CHECK(task != NULL);
+		store_task_run(task);
+		CHECK_INT(store_task_end(s, task), 0);
+	}
+	used = sim;
+	sim = simfs_copy(used, NULL);
+	CHECK_INT(store_close(s), 0);
+	simfs_free(used);
+	open_as(SERVER);
+	CHECK(segments_numbered(&s->segs, number) != NULL);
+	CHECK_INT(store_close(s), 0);
+}
+
+TEST_MAIN(T(a_victim_is_not_obsolete_before_its_compaction_has_removed_it),
+	  T(a_cache_is_as_small_as_a_store_that_is_overwritten),
 	  T(one_small_write_frees_what_expired_together),
 	  T(freeing_an_expired_key_never_revives_its_older_value),
 	  T(a_reader_reports_no_expired_key),
