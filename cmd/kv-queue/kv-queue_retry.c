@@ -45,7 +45,8 @@ static int move(struct retry *t, struct slice key)
 
 	if (!slice_has_prefix(key, dead))
 		return err_set(KV_ENOTFOUND,
-			       "it does not begin with the --dead prefix");
+			       "it does not begin with the --dead prefix '%s'",
+			       key_text(dead, (char[KEY_TEXT_MAX]){0}));
 	buf_clear(&t->name);
 	buf_append_slice(&t->name, t->queue->prefix);
 	buf_append(&t->name, key.data + dead.len, key.len - dead.len);

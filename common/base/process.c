@@ -30,7 +30,7 @@ enum { FIELD_PARENT = 4, FIELD_GROUP = 5, FIELD_START = 22 };
 struct process {
 	pid_t pid, parent, group;
 	long long start; /* in clock ticks since boot */
-	bool alive, stopped;
+	bool alive, stopped, busy;
 };
 
 /* The start of a file, with a NUL; empty if it cannot be read. */
@@ -56,6 +56,7 @@ static bool read_process(pid_t pid, struct process *p)
 		return false;
 	p->alive = at[2] != 'Z' && at[2] != 'X';
 	p->stopped = process_is_stopped(at[2]);
+	p->busy = at[2] == 'R' || at[2] == 'D';
 	at += 3;
 	for (int i = FIELD_PARENT; i <= FIELD_START; i++)
 		fields[i] = strtoll(at, &at, 10);
@@ -114,7 +115,7 @@ bool process_is_descendant(pid_t pid)
 	return read_process(pid, &p) && is_descendant(p, NULL);
 }
 
-bool process_group_is_alive(pid_t group)
+static bool group_has_member(pid_t group, bool busy)
 {
 	DIR *proc = open_proc();
 	struct process p;
@@ -123,9 +124,19 @@ bool process_group_is_alive(pid_t group)
 	if (proc == NULL)
 		return false;
 	while (!found && next_process(proc, &p))
-		found = p.group == group && p.alive;
+		found = p.group == group && (busy ? p.busy : p.alive);
 	closedir(proc);
 	return found;
+}
+
+bool process_group_is_alive(pid_t group)
+{
+	return group_has_member(group, false);
+}
+
+bool process_group_is_busy(pid_t group)
+{
+	return group_has_member(group, true);
 }
 
 void process_terminate_descendants(pid_t spared_group)

@@ -16,6 +16,8 @@ bool process_is_descendant(pid_t pid);
 
 /* Unlike kill(2) with signal 0, this does not count zombies. */
 bool process_group_is_alive(pid_t group);
+/* Whether a member is running, or waiting for the disk. */
+bool process_group_is_busy(pid_t group);
 
 /* Of a state in /proc/PID/stat. Only such a process is to be sent SIGCONT,
  * which also discards the SIGSTOP of a tracer that is attaching. LeakSanitizer

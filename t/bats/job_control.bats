@@ -54,3 +54,8 @@ same_as() {
 	run -254 env --default-signal "$tests/terminal" 24 80 'cannot use the terminal' $'\3' \
 		kv-queue work -P 2 --lease 600 q: sh -c 'read -r _ </dev/tty' 3>&-
 }
+
+@test "a command in a pipeline can set the terminal's modes" {
+	TERM=vt100 run -0 "$tests/terminal" 24 80 never x sh -c 'kv-lock name top -n 1 | cat'
+	assert_output --partial 'load average'
+}

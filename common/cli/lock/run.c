@@ -27,7 +27,7 @@
 #include <sys/wait.h>
 #include <time.h>
 
-/* Between two looks at a plain directory. */
+/* Between two looks at a plain directory, or at a stopping command. */
 #define LOOK_MS 100u
 
 /* What the thread shares with the other, of which the last one frees it. */
@@ -189,11 +189,11 @@ static void begin_to_renew(struct run *run)
 /* In the new process. */
 static int become(void *arg)
 {
-	const struct run *run = arg;
+	struct run *run = arg;
 	pid_t self = getpid();
 	int status;
 
-	terminal_enter(&run->terminal);
+	terminal_enter(&run->terminal, &run->mask);
 	/* From here on the guard knows whom to end. */
 	guard_tell(run->guard, self);
 	status = program_become(run->command->argv, run->command->input,
@@ -306,8 +306,9 @@ static bool await(struct run *run, const sigset_t *set)
 
 	while ((event = poll_command(run)) == REAPER_IDLE) {
 		uint64_t next = mind_time(run), now = lock_clock_ms();
+		bool polls = run->is_local || run->terminal.denial != 0;
 		uint64_t left = MIN(next > now ? next - now : 0,
-				    run->is_local ? LOOK_MS : UINT64_MAX);
+				    polls ? LOOK_MS : UINT64_MAX);
 		const struct timespec t = {
 			.tv_sec = (time_t)(left / 1000),
 			.tv_nsec = (long)(left % 1000) * 1000000,

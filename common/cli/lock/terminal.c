@@ -12,8 +12,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-/* A command that catches SIGTTOU may stop itself this long after it. */
-#define SELF_STOP_MS 5000u
+/* Programs such as ssh catch SIGTTIN and then stop themselves. SIGCONT must
+ * come after that, so it waits until their group is idle, for at most this
+ * long. */
+#define SELF_STOP_MS 2000u
 
 int terminal_find(void)
 {
@@ -66,7 +68,8 @@ void terminal_begin(struct terminal *t, int fd, sigset_t *set)
 	/* In "$(...)", an interactive shell has commands ignore SIGTTIN. They
 	 * would get an error instead of the terminal. */
 	t->is_shared = has_neighbours() && !is_ignored(SIGTTIN);
-	t->is_lent = !t->is_shared && is_foreground(t);
+	t->began_in_foreground = is_foreground(t);
+	t->is_lent = !t->is_shared && t->began_in_foreground;
 	sigaddset(set, SIGTSTP);
 	sigaddset(set, SIGTTIN);
 	sigaddset(set, SIGTTOU); /* which also allows tcsetpgrp() */
@@ -74,10 +77,12 @@ void terminal_begin(struct terminal *t, int fd, sigset_t *set)
 	sigaddset(set, SIGWINCH);
 }
 
-void terminal_enter(const struct terminal *t)
+void terminal_enter(const struct terminal *t, sigset_t *mask)
 {
 	if (t->is_lent)
 		tcsetpgrp(t->fd, getpid());
+	else if (t->began_in_foreground)
+		sigaddset(mask, SIGTTOU); /* it may set the terminal's modes */
 }
 
 /* The command may have passed it on, and our shell may have taken it. */
@@ -130,9 +135,6 @@ void terminal_on_status(struct terminal *t, pid_t command, int status)
 	bool is_ours = t->passed_stop && sig == SIGTSTP, was_lent = t->is_lent;
 
 	t->passed_stop = false;
-	if (sig == SIGSTOP && was_lent &&
-	    clock_monotonic_ms() < t->denied_ms + SELF_STOP_MS)
-		resume(t, command, true);
 	if (t->fd < 0 || sig != SIGTSTP || is_ours)
 		return;
 	terminal_reclaim(t, command);
@@ -142,12 +144,22 @@ void terminal_on_status(struct terminal *t, pid_t command, int status)
 
 void terminal_on_denial(struct terminal *t, pid_t command, int sig)
 {
-	if (sig == 0 || t->is_held)
+	uint64_t now = clock_monotonic_ms();
+
+	if (t->denial == 0) {
+		t->denial = sig;
+		t->denied_ms = now;
+	}
+	if (t->denial == 0 || (now < t->denied_ms + SELF_STOP_MS &&
+			       process_group_is_busy(command)))
+		return;
+	sig = t->denial;
+	t->denial = 0;
+	if (t->is_held)
 		return;
 	t->is_lent = t->is_lent && is_with_command(t, command);
 	if (!t->is_lent && !is_foreground(t) && !stop(0, sig))
 		return; /* it will never get the terminal */
-	t->denied_ms = clock_monotonic_ms();
 	resume(t, command, true);
 }
 

@@ -19,7 +19,9 @@ struct terminal {
 	bool is_lent;	  /* to the command */
 	bool passed_stop; /* the command's next stop is our doing */
 	bool is_held; /* it stays stopped until a pending signal is forwarded */
-	uint64_t denied_ms; /* when it last asked for the terminal */
+	bool began_in_foreground;
+	int denial; /* a SIGTTIN or SIGTTOU that is not yet handled, or 0 */
+	uint64_t denied_ms;
 };
 
 /* A descriptor of the terminal that stays open, or -1. */
@@ -28,14 +30,14 @@ int terminal_find(void);
 /* Adds the signals for terminal_on_signal() to `set`; the caller blocks them.
  */
 void terminal_begin(struct terminal *t, int fd, sigset_t *set);
-/* In the command's process, before it is executed. */
-void terminal_enter(const struct terminal *t);
+/* In the command's process, before it is executed with that signal mask. */
+void terminal_enter(const struct terminal *t, sigset_t *mask);
 void terminal_reclaim(struct terminal *t, pid_t command);
 
 /* The command has stopped, continued or exited, with that status of waitpid().
  */
 void terminal_on_status(struct terminal *t, pid_t command, int status);
-/* See reaper_take_denial(). */
+/* See reaper_take_denial(). Call it again soon while `denial` is set. */
 void terminal_on_denial(struct terminal *t, pid_t command, int sig);
 /* We have received a signal. False: it is for the caller to forward. */
 bool terminal_on_signal(struct terminal *t, pid_t command,
