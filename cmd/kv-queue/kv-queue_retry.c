@@ -118,6 +118,11 @@ int retry_jobs(kv *db, const struct client_queue *queue, char *const *keys,
 				note_key, retry_page, &t);
 	for (; r == 0 && *keys != NULL; keys++)
 		r = retry_one(&t, slice_str(*keys));
+	if (r == 0 && !t.moved &&
+	    slice_has_prefix(queue->prefix, slice_str("dead:"))) {
+		err_set(0, "name the queue's own prefix, without 'dead:'");
+		program_complain();
+	}
 	buf_release(&t.name);
 	buf_release(&t.page);
 	return r == 0 && (t.missed || !t.moved) ? KV_ENOTFOUND : r;

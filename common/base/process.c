@@ -21,7 +21,8 @@
 #include <unistd.h>
 
 /* Field numbers of /proc/PID/stat in proc(5). */
-enum { FIELD_PARENT = 4, FIELD_GROUP = 5, FIELD_START = 22 };
+enum { FIELD_PARENT = 4, FIELD_GROUP = 5, FIELD_FLAGS = 9, FIELD_START = 22 };
+#define FLAG_NO_EXEC 0x40 /* it has forked, and executed nothing */
 
 /* Bounds the walk up the tree. Deeper processes are found by a later scan, once
  * their ancestors have exited. */
@@ -30,7 +31,7 @@ enum { FIELD_PARENT = 4, FIELD_GROUP = 5, FIELD_START = 22 };
 struct process {
 	pid_t pid, parent, group;
 	long long start; /* in clock ticks since boot */
-	bool alive, stopped, busy;
+	bool alive, stopped, busy, has_executed;
 };
 
 /* The start of a file, with a NUL; empty if it cannot be read. */
@@ -63,6 +64,7 @@ static bool read_process(pid_t pid, struct process *p)
 	p->pid = pid;
 	p->parent = (pid_t)fields[FIELD_PARENT];
 	p->group = (pid_t)fields[FIELD_GROUP];
+	p->has_executed = !(fields[FIELD_FLAGS] & FLAG_NO_EXEC);
 	p->start = fields[FIELD_START];
 	return true;
 }
@@ -137,6 +139,44 @@ bool process_group_is_alive(pid_t group)
 bool process_group_is_busy(pid_t group)
 {
 	return group_has_member(group, true);
+}
+
+static bool is_ancestor_or_self(pid_t pid)
+{
+	struct process p = {.parent = getpid()};
+
+	for (int depth = 0; depth < DEPTH_MAX && p.parent != pid; depth++)
+		if (!read_process(p.parent, &p))
+			break;
+	return p.parent == pid;
+}
+
+static bool has_name_in(pid_t pid, const char *const *names)
+{
+	while (*names != NULL && !process_is_named(pid, *names))
+		names++;
+	return *names != NULL;
+}
+
+enum job_members process_job_members(const char *const *names)
+{
+	enum job_members found = JOB_ONLY_NAMED;
+	struct process p;
+	DIR *proc;
+
+	if (read_process(getppid(), &p) && p.busy)
+		return JOB_STARTING;
+	proc = open_proc();
+	if (proc == NULL)
+		return JOB_OTHERS;
+	while (found != JOB_OTHERS && next_process(proc, &p))
+		if (p.group == getpgrp() && p.alive &&
+		    !is_ancestor_or_self(p.pid) && !is_descendant(p, NULL) &&
+		    !has_name_in(p.pid, names))
+			found = p.busy && !p.has_executed ? JOB_STARTING
+							  : JOB_OTHERS;
+	closedir(proc);
+	return found;
 }
 
 void process_terminate_descendants(pid_t spared_group)

@@ -56,6 +56,12 @@ same_as() {
 }
 
 @test "a command in a pipeline can set the terminal's modes" {
-	TERM=vt100 run -0 "$tests/terminal" 24 80 never x sh -c 'kv-lock name top -n 1 | cat'
+	cat >script <<-'END'
+		{
+			until pgrep -g 0 -x cat && pgrep -F pid -r S; do :; done >/dev/null
+			exec kv-lock name sh -c 'top -n 1; true'
+		} | cat
+	END
+	TERM=vt100 run -0 env --default-signal "$tests/terminal" 24 80 never x sh -c 'echo $$ >pid; . ./script'
 	assert_output --partial 'load average'
 }

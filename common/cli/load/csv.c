@@ -131,11 +131,13 @@ static int check_shape(struct source *s, const struct csv *c)
 				   "of the input: remove the blank lines",
 				   s->options->key_column);
 	if (c->header.names.n == 0 && n > c->header.columns)
-		return source_fail(s, KV_EDATA,
-				   "%zu columns instead of a key and a value: "
-				   "name the key's column with --key, or quote "
-				   "cells that contain the delimiter",
-				   n);
+		return source_fail(
+			s, KV_EDATA,
+			"%zu columns instead of a key and a value: "
+			"name the key's column with --key (and the columns "
+			"with --header, if the first row is data), or quote "
+			"cells that contain the delimiter",
+			n);
 	if ((row->n < c->header.columns && !s->options->ragged) ||
 	    n > c->header.columns)
 		return source_fail(

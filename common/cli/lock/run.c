@@ -189,11 +189,11 @@ static void begin_to_renew(struct run *run)
 /* In the new process. */
 static int become(void *arg)
 {
-	struct run *run = arg;
+	const struct run *run = arg;
 	pid_t self = getpid();
 	int status;
 
-	terminal_enter(&run->terminal, &run->mask);
+	terminal_enter(&run->terminal);
 	/* From here on the guard knows whom to end. */
 	guard_tell(run->guard, self);
 	status = program_become(run->command->argv, run->command->input,

@@ -16,6 +16,8 @@
  * come after that, so it waits until their group is idle, for at most this
  * long. */
 #define SELF_STOP_MS 2000u
+/* For the shell to start the rest of our pipeline. */
+#define JOB_START_MS 100u
 
 int terminal_find(void)
 {
@@ -37,17 +39,42 @@ static bool is_ignored(int sig)
 	       action.sa_handler == SIG_IGN;
 }
 
-/* A script's "&" redirects standard input, and ignores SIGINT. */
+/* They never read the terminal. */
+static bool has_only_filters(void)
+{
+	static const char *const filters[] = {
+		"awk",	"cat",	  "cut",       "grep",	 "gzip",   "head",
+		"jq",	"kv-get", "kv-reaper", "kv-set", "logger", "sed",
+		"sort", "tail",	  "tee",       "tr",	 "ts",	   "uniq",
+		"wc",	"xz",	  "zstd",      NULL};
+	static enum job_members members = JOB_STARTING;
+	uint64_t end = clock_monotonic_ms() + JOB_START_MS;
+
+	while (members == JOB_STARTING) {
+		members = clock_monotonic_ms() < end
+				  ? process_job_members(filters)
+				  : JOB_OTHERS;
+		if (members == JOB_STARTING)
+			usleep(1000);
+	}
+	return members == JOB_ONLY_NAMED;
+}
+
 static bool has_neighbours(void)
 {
 	struct stat st;
 
+	/* A script's "&" ignores SIGINT, and reads from /dev/null. */
+	if (getpgrp() != getpid() &&
+	    (is_ignored(SIGINT) ||
+	     (fstat(STDIN_FILENO, &st) == 0 && S_ISCHR(st.st_mode) &&
+	      !isatty(STDIN_FILENO))))
+		return true;
 	for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
 		if (fstat(fd, &st) == 0 &&
 		    (S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode)))
-			return true;
-	return getpgrp() != getpid() &&
-	       (!isatty(STDIN_FILENO) || is_ignored(SIGINT));
+			return !has_only_filters();
+	return false;
 }
 
 static bool is_foreground(const struct terminal *t)
@@ -67,9 +94,8 @@ void terminal_begin(struct terminal *t, int fd, sigset_t *set)
 		return;
 	/* In "$(...)", an interactive shell has commands ignore SIGTTIN. They
 	 * would get an error instead of the terminal. */
-	t->is_shared = has_neighbours() && !is_ignored(SIGTTIN);
-	t->began_in_foreground = is_foreground(t);
-	t->is_lent = !t->is_shared && t->began_in_foreground;
+	t->is_shared = !is_ignored(SIGTTIN) && has_neighbours();
+	t->is_lent = !t->is_shared && is_foreground(t);
 	sigaddset(set, SIGTSTP);
 	sigaddset(set, SIGTTIN);
 	sigaddset(set, SIGTTOU); /* which also allows tcsetpgrp() */
@@ -77,12 +103,10 @@ void terminal_begin(struct terminal *t, int fd, sigset_t *set)
 	sigaddset(set, SIGWINCH);
 }
 
-void terminal_enter(const struct terminal *t, sigset_t *mask)
+void terminal_enter(const struct terminal *t)
 {
 	if (t->is_lent)
 		tcsetpgrp(t->fd, getpid());
-	else if (t->began_in_foreground)
-		sigaddset(mask, SIGTTOU); /* it may set the terminal's modes */
 }
 
 /* The command may have passed it on, and our shell may have taken it. */

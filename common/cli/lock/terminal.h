@@ -5,6 +5,9 @@
  * script that goes on. Then the command gets the terminal only when it is
  * stopped for using it, and returns it when one of them is. Stops pass from
  * either group to the other, so that the shell sees one job.
+ *
+ * Otherwise it has the terminal from the start, because some programs fail when
+ * they get SIGTTOU.
  */
 #ifndef CLI_LOCK_TERMINAL_H
 #define CLI_LOCK_TERMINAL_H
@@ -19,8 +22,7 @@ struct terminal {
 	bool is_lent;	  /* to the command */
 	bool passed_stop; /* the command's next stop is our doing */
 	bool is_held; /* it stays stopped until a pending signal is forwarded */
-	bool began_in_foreground;
-	int denial; /* a SIGTTIN or SIGTTOU that is not yet handled, or 0 */
+	int denial;   /* a SIGTTIN or SIGTTOU that is not yet handled, or 0 */
 	uint64_t denied_ms;
 };
 
@@ -30,8 +32,8 @@ int terminal_find(void);
 /* Adds the signals for terminal_on_signal() to `set`; the caller blocks them.
  */
 void terminal_begin(struct terminal *t, int fd, sigset_t *set);
-/* In the command's process, before it is executed with that signal mask. */
-void terminal_enter(const struct terminal *t, sigset_t *mask);
+/* In the command's process, before it is executed. */
+void terminal_enter(const struct terminal *t);
 void terminal_reclaim(struct terminal *t, pid_t command);
 
 /* The command has stopped, continued or exited, with that status of waitpid().

@@ -51,6 +51,7 @@ static void check_row(const char *name, enum capability capability)
 	fclose(page);
 	if (!found)
 		test_fail(__FILE__, __LINE__, "no row '%s'", name);
+	cell = strstr(cell, " Ta ") + 1; /* a directory has no coordinator */
 	for (size_t i = 0; i < 4; i++) {
 		const char *said = capability_check(columns[i], capability) == 0
 					   ? "yes"
