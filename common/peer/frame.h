@@ -43,12 +43,13 @@
 #include "peer/members.h"
 
 #define PROTOCOL_LOWEST 6u
-#define PROTOCOL_HIGHEST 9u
+#define PROTOCOL_HIGHEST 10u
 #define PROTOCOL_GROUPS 7u /* also bitmaps, HyperLogLogs and SLOWLOG */
 #define PROTOCOL_SHARED_SCRIPTS 7u
 #define PROTOCOL_OVERLAP 8u
 #define PROTOCOL_FOUNDING 9u
 #define PROTOCOL_WAIT 9u
+#define PROTOCOL_RECEIPTS 10u /* see proto/resp/receipt.h */
 
 enum frame_kind {
 	FRAME_RAFT = 1,	 /* body: a message (raft_wire.h), entries */

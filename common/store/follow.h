@@ -139,9 +139,6 @@ static inline bool follow_is_between_records(const struct follow *f)
 /* Puts `f` where `to` is, which is between records, and has no prefix. */
 void follow_move(struct follow *f, const struct follow *to);
 
-/* That of the last record that was appended, committed or not. */
-uint64_t follow_last_position(const struct store *s);
-
 /* Whether a key may have expired so long ago, and the log lacks that. */
 bool follow_lacks_expiry(const struct store *s, uint64_t ms);
 

@@ -99,6 +99,8 @@ static inline const char *change_name(enum kv_change_kind kind)
  * count them. The exception is DATABASE_PREFIX; see database.h. */
 #define KEY_SYSTEM_PREFIX "\xff\xffkv:"
 #define DATABASE_PREFIX KEY_SYSTEM_PREFIX "db"
+/* Never stored. Its tombstone marks a record as that of FLUSHALL or FLUSHDB. */
+#define FLUSH_KEY KEY_SYSTEM_PREFIX "notify:flush"
 
 static inline bool key_has_database(struct slice key)
 {

@@ -46,7 +46,7 @@ check_clients() {
 
 has_protocol() {
 	send_lines "unix:n$1/kv.sock" "{\"op\":\"auth\",\"token\":\"$(<conf/admin.token)\"}" \
-		'{"op":"info"}' | grep -q "\"protocol\":9"
+		'{"op":"info"}' | grep -q "\"protocol\":10"
 }
 
 upgrade() {

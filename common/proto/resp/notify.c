@@ -110,6 +110,20 @@ int notify_setting_set(struct txn *t, const unsigned *classes)
 
 /* ---- recording ---- */
 
+int notify_flush(struct txn *t)
+{
+	const struct change mark = {.key = slice_str(FLUSH_KEY),
+				    .kind = CHANGE_DELETE};
+	const struct range no_client_keys = {.prefix = mark.key};
+
+	for (size_t i = 0; i < t->writes.n; i++)
+		if (slice_eq(t->writes.list[i].key, mark.key))
+			return 0;
+	if (t->clears) /* prefix tombstones must come first */
+		return write_set_put(&t->writes, &mark);
+	return write_set_replace_range(&t->writes, &no_client_keys, &mark, 1);
+}
+
 struct recorded {
 	struct recorded *next;
 	struct event event;

@@ -57,6 +57,9 @@ bool notify_setting_get(struct txn *t, unsigned *classes);
 /* NULL removes it. It applies from the next transaction on. */
 int notify_setting_set(struct txn *t, const unsigned *classes);
 
+/* Adds FLUSH_KEY to the changes, if possible as the first. */
+int notify_flush(struct txn *t);
+
 /* The name of one that only keeps the default event from being reported. */
 #define EVENT_SILENT ""
 

@@ -49,17 +49,26 @@ struct resp_cluster_facts {
 	uint64_t term;
 	unsigned protocol; /* that all members of a Raft cluster speak; or 0 */
 	char self[MEMBER_ADDRESS_MAX + 1]; /* this node's address */
-	unsigned nothers;		   /* the other members */
+	/* Other members that a leader is connected to. A follower knows only
+	 * that its leader has a majority. */
+	unsigned connected;
+	unsigned nothers; /* the other members */
 	struct {
 		char address[MEMBER_ADDRESS_MAX + 1];
 		uint64_t offset;	/* on its disk, as a leader knows */
 		unsigned sentinel_port; /* 0: none is known */
-		/* A leader has heard it lately; else as `linked`. */
+		/* As `linked`, but a leader has also heard it lately. */
 		bool online;
 		bool linked;
 		bool silent; /* has sent nothing lately; not set on a leader */
 	} others[MEMBERS_MAX];
 };
+
+/* Those that a master lists. A masterless node lists none. */
+static inline unsigned resp_replicas(const struct resp_cluster_facts *f)
+{
+	return f->nothers != 0 ? f->connected : 0;
+}
 
 /* And of itself. */
 struct memory_budget;
@@ -69,6 +78,7 @@ struct resp_server_facts {
 	uint64_t up_ms;
 	uint64_t clients, clients_max, blocked;
 	uint64_t accepted, refused, requests;
+	uint64_t tracked_keys, tracked_items;
 	uint64_t received, sent;	    /* bytes */
 	const struct memory_budget *memory; /* NULL: not known */
 	/* The longest event-loop iteration: ever, and in the last minute */

@@ -66,6 +66,7 @@ struct resp_shared {
 	struct scripts *scripts; /* only in `first`; NULL until it is needed */
 	struct idle_consumer *idle; /* likewise; see types/cmd_group.c */
 	struct channels *channels;  /* the first one's serves all */
+	struct channels *sentinel_channels; /* likewise, of the Sentinel port */
 	struct inbox_list inboxes;
 	struct buf published; /* by the transaction that runs, or ran last */
 	enum notify_state notify; /* only in `first` */
@@ -168,6 +169,7 @@ struct resp_conn {
 	size_t nqueued, queue_cap, queue_bytes;
 	size_t last_owner;   /* see struct queued */
 	bool shares_scripts; /* the leader understands KV.SCRIPT */
+	bool asks_receipt;   /* and KV.RECEIPT */
 	/* WATCH */
 	struct watched *watched;
 	size_t nwatched, watched_cap, watched_bytes;
@@ -303,6 +305,12 @@ void conn_unsubscribe(struct resp_conn *conn);
 /* cmd_tracking.c */
 void tracking_begin_command(const struct call *c);
 void conn_stop_tracking(struct resp_conn *conn);
+/* See resp_each_cached_key(). */
+void command_each_read_key(const struct command *command,
+			   const struct slice *argv, size_t argc, reach_fn *fn,
+			   void *arg);
+/* Whether every node that may run it writes receipts. */
+bool call_gets_receipt(const struct call *c);
 
 /* cmd_client.c */
 command_fn cmd_client_unblock;

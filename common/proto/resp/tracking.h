@@ -5,7 +5,7 @@
 #ifndef PROTO_RESP_TRACKING_H
 #define PROTO_RESP_TRACKING_H
 
-#include "txn/txn.h"
+#include "proto/resp/receipt.h"
 
 struct resp_conn;
 
@@ -24,19 +24,19 @@ struct resp_tracking {
 	 */
 	bool opts_next, opts;
 	struct buf prefixes; /* each after its length, in 4 bytes */
+	struct receipt_draft receipt;
 };
 
-const struct resp_tracking *resp_tracking(const struct resp_conn *conn);
+struct resp_tracking *resp_tracking(struct resp_conn *conn);
 
 bool tracking_has_prefix(const struct resp_tracking *t, struct slice name);
 
-/* Visits the keys that the client may cache of the reply to its current
- * request. An empty key stands for any that the command does not name. */
-void resp_each_cached_key(const struct resp_conn *conn, reach_fn *fn,
-			  void *arg);
+size_t tracking_count_prefixes(const struct resp_tracking *t);
 
-/* Whether that request has a FLUSHALL or FLUSHDB, which NOLOOP must not hide.
- */
-bool resp_flushes_keys(const struct resp_conn *conn);
+/* Visits the keys that the client may cache of the reply to its current
+ * request. An empty key stands for any that the command does not name. True:
+ * it may also cache those that the receipt reports as read. */
+bool resp_each_cached_key(const struct resp_conn *conn, reach_fn *fn,
+			  void *arg);
 
 #endif

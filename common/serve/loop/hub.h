@@ -20,6 +20,7 @@
 #include "serve/loop/buffers.h"
 #include "serve/loop/reply_queue.h"
 #include "serve/loop/timings.h"
+#include "serve/loop/tracked_keys.h"
 #include "serve/os/gate.h"
 #include "txn/request.h"
 #include "txn/txn.h"
@@ -216,6 +217,7 @@ struct hub {
 	struct session_lists sessions;
 	struct subscribers subscribers;
 	_Atomic(struct tracker *) tracker; /* see session/tracking.h; or NULL */
+	struct tracked_keys tracked;
 	bool draining;
 	bool leads;	 /* as of the last hub_ops.leader_changed */
 	bool tight;	 /* the request at hand may have a small reply only */

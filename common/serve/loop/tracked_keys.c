@@ -18,6 +18,15 @@ static int compare(const struct tracked_key *a, const struct tracked_key *b)
 RB_GENERATE_INTERNAL(tracked_tree, tracked_key, node, compare,
 		     __attribute__((unused)) static)
 
+static bool is_only_entry(struct tracked_key *k)
+{
+	const struct tracked_key *a = RB_PREV(tracked_tree, NULL, k);
+	const struct tracked_key *b = RB_NEXT(tracked_tree, NULL, k);
+
+	return (a == NULL || !slice_eq(a->key, k->key)) &&
+	       (b == NULL || !slice_eq(b->key, k->key));
+}
+
 bool tracked_add(struct tracked_keys *t, struct key_holder *h, struct slice key)
 {
 	struct tracked_key *k = malloc(sizeof(*k) + key.len), *old;
@@ -34,6 +43,8 @@ bool tracked_add(struct tracked_keys *t, struct key_holder *h, struct slice key)
 	} else {
 		h->bytes += sizeof(*k) + key.len;
 		t->bytes += sizeof(*k) + key.len;
+		t->nkeys += is_only_entry(k);
+		t->nentries++;
 	}
 	TAILQ_INSERT_TAIL(&h->keys, k, link);
 	return true;
@@ -48,8 +59,18 @@ struct tracked_key *tracked_find(struct tracked_keys *t, struct slice key)
 	return k != NULL && slice_eq(k->key, key) ? k : NULL;
 }
 
+struct tracked_key *tracked_find_of(struct tracked_keys *t,
+				    struct key_holder *h, struct slice key)
+{
+	struct tracked_key wanted = {.holder = h, .key = key};
+
+	return RB_FIND(tracked_tree, &t->tree, &wanted);
+}
+
 void tracked_remove(struct tracked_keys *t, struct tracked_key *k)
 {
+	t->nkeys -= is_only_entry(k);
+	t->nentries--;
 	RB_REMOVE(tracked_tree, &t->tree, k);
 	TAILQ_REMOVE(&k->holder->keys, k, link);
 	k->holder->bytes -= sizeof(*k) + k->key.len;

@@ -27,6 +27,7 @@ struct tracked_key {
 struct tracked_keys {
 	RB_HEAD(tracked_tree, tracked_key) tree;
 	size_t bytes;
+	_Atomic size_t nkeys, nentries; /* for any thread */
 };
 
 /* False: out of memory. */
@@ -34,6 +35,9 @@ bool tracked_add(struct tracked_keys *t, struct key_holder *h,
 		 struct slice key);
 /* One of the entries for that key; or NULL. */
 struct tracked_key *tracked_find(struct tracked_keys *t, struct slice key);
+/* That of this holder; or NULL. */
+struct tracked_key *tracked_find_of(struct tracked_keys *t,
+				    struct key_holder *h, struct slice key);
 void tracked_remove(struct tracked_keys *t, struct tracked_key *k);
 
 #endif

@@ -53,7 +53,8 @@ static size_t on_change(void *arg, const struct reply *change)
 	k->state = CHANGES_CURRENT;
 	k->has_gap |= change->change == KV_CHANGE_RESET;
 	if (k->has_gap || change->nitems == 0 ||
-	    key_is_system(change->items->key))
+	    (key_is_system(change->items->key) &&
+	     !slice_eq(change->items->key, slice_str(FLUSH_KEY))))
 		return 0;
 	return k->fn(k->arg, change);
 }

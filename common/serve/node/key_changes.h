@@ -16,7 +16,7 @@
 /* The caller sets the first three members, and the rest to zeros. */
 struct key_changes {
 	struct hub *hub;
-	follow_fn *fn; /* gets the changes of clients' keys */
+	follow_fn *fn; /* gets the changes of clients' keys, and FLUSH_KEY */
 	void *arg;
 	enum key_changes_state {
 		CHANGES_CLOSED,

@@ -39,7 +39,9 @@ static void list_others(struct node *node, const struct members *members,
 		snprintf(facts->others[facts->nothers].address,
 			 sizeof(facts->others[0].address), "%s", m->address);
 		facts->others[facts->nothers].offset = peer->match;
-		facts->others[facts->nothers].online = peer->active;
+		facts->others[facts->nothers].online =
+			peer->active && is_linked(node, m);
+		facts->connected += facts->others[facts->nothers].online;
 		facts->others[facts->nothers].linked = is_linked(node, m);
 		facts->others[facts->nothers].sentinel_port =
 			notices_sentinel_port(&node->notices, m->id);
@@ -88,6 +90,8 @@ void node_facts(struct node *node, struct resp_cluster_facts *facts)
 		/* Who looks for a master may take any node. */
 		facts->leads = true;
 		facts->offset = store_appended(node->host.hub->store);
+		for (unsigned i = 0; i < members->n; i++)
+			facts->connected += is_linked(node, &members->list[i]);
 		return;
 	}
 	facts->protocol = MAX(primary_protocol(node->primary), PROTOCOL_LOWEST);
@@ -103,6 +107,7 @@ void node_facts(struct node *node, struct resp_cluster_facts *facts)
 		return;
 	snprintf(facts->leader, sizeof(facts->leader), "%s", leader->address);
 	facts->linked = is_linked(node, leader);
+	facts->connected = facts->linked ? facts->majority - 1 : 0;
 	facts->synced = facts->linked && node_check_copy(node) == 0;
 }
 

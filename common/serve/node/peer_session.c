@@ -12,6 +12,7 @@
 #include "coord/primary/primary_requests.h"
 #include "peer/peer.h"
 #include "proto/json/json.h"
+#include "proto/resp/receipt.h"
 #include "proto/resp/resp.h"
 #include "proto/resp/resp_reply.h"
 #include "serve/node/node.h"
@@ -143,6 +144,8 @@ static void write_message(struct buf *out, const struct reply *reply)
 static void write_payload(struct buf *out, const struct reply *reply,
 			  const struct frame *asked, uint64_t now_ms)
 {
+	size_t mark = out->len;
+
 	if (reply->code != 0)
 		write_message(out, reply);
 	else if (reply->encoded.data != NULL)
@@ -153,6 +156,8 @@ static void write_payload(struct buf *out, const struct reply *reply,
 		json_reply_write(out, reply, asked->body, now_ms);
 	else
 		buf_append_slice(out, reply->raw);
+	if (reply->op == OP_COMMAND && reply->code == 0 && reply->wrote)
+		receipt_set_version(out, mark, reply->version);
 }
 
 /* False: it is too large, and nothing was written. */

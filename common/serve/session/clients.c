@@ -137,6 +137,10 @@ static void facts(void *host, struct resp_server_facts *out)
 	for (unsigned i = 0; i < hub->threads->n; i++) {
 		out->received += threads_hub(hub->threads, i)->received;
 		out->sent += threads_hub(hub->threads, i)->sent;
+		out->tracked_keys +=
+			threads_hub(hub->threads, i)->tracked.nkeys;
+		out->tracked_items +=
+			threads_hub(hub->threads, i)->tracked.nentries;
 	}
 	threads_longest(hub->threads, &out->loop_max_ms, &out->loop_recent_ms);
 	if (hub->node != NULL)

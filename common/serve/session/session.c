@@ -84,6 +84,8 @@ static void put_reply(struct session *s, struct buf *out,
 		out->failed |= req->out->failed; /* all after it would shift */
 		req->out->len -= reply->raw.len;
 	}
+	if (s->cache != NULL)
+		tracking_follow_reply(s, out);
 }
 
 /* Keeps a reply until it may leave; empties `encoded`. */
@@ -245,11 +247,11 @@ static void on_reply(void *arg, const struct request *req,
 	struct reply_slot *slot = arg;
 	struct session *s = reply_slot_owner(slot);
 	struct hub *hub = s != NULL ? s->hub : hub_of_slot(slot);
-	struct reply refusal, seen, raised;
+	struct reply refusal, seen, raised, bare;
 	size_t mark;
 
-	if (s != NULL && s->cache != NULL && reply->wrote && reply->code == 0)
-		tracking_note_write(s, reply);
+	if (s != NULL && s->has_tracked && reply->code == 0)
+		reply = tracking_take_receipt(s, req, reply, &bare);
 	if (reply->op == OP_COMMAND && reply->code == 0 &&
 	    reply->messages.len != 0) {
 		buf_clear(hub->published);

@@ -59,6 +59,7 @@ struct session {
 	struct follower *follower; /* it follows; or NULL */
 	struct inbox *inbox; /* the protocol's; NULL: it has never subscribed */
 	struct client_cache *cache;  /* see tracking.h; or NULL */
+	bool has_tracked;	     /* its replies may have receipts */
 	struct session_waits *waits; /* see blocked.h; inside the gate */
 	struct session_seen seen;
 	struct login login; /* inside the gate */

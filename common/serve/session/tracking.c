@@ -3,6 +3,9 @@
  */
 #include "serve/session/tracking.h"
 
+#include "base/bytes.h"
+#include "ops/ops.h"
+#include "proto/resp/resp.h"
 #include "proto/resp/resp_write.h"
 #include "proto/resp/tracking.h"
 #include "serve/loop/threads.h"
@@ -14,6 +17,7 @@
 
 #include <stdlib.h>
 #include <sys/param.h>
+#include <xxhash.h>
 
 #define TABLE_MAX ((size_t)64 << 20) /* bytes, of all loops together */
 #define EVICTED_KEYS 64u	     /* at a time */
@@ -22,6 +26,7 @@
 /* Keys that are noted for one request, or freed in one iteration. */
 #define KEYS_AT_ONCE 10000u
 #define OWN_WRITES_MAX 1024u
+#define STAMPS 4096u
 
 /* The coordinator's ticks wake the loop for these. */
 #define CHECK_MS 50u
@@ -29,6 +34,17 @@
 
 #define INVALIDATE ">2\r\n$10\r\ninvalidate\r\n"
 #define FLUSH INVALIDATE "_\r\n"
+
+struct invalidation {
+	uint64_t version; /* of the change; or 0 */
+	uint64_t awaited; /* that of its client, when it came */
+	size_t key_len;
+};
+
+/* The last change to any key with that hash. */
+struct change_stamp {
+	uint64_t number, version;
+};
 
 /* Those of one client. */
 struct client_cache {
@@ -41,21 +57,26 @@ struct client_cache {
 	bool broadcasts, is_due;
 	bool is_filled; /* it has read something since its last flush */
 	bool flushes, has_flushed_ahead;
-	struct buf unsent; /* invalidations */
-	struct buf own; /* for NOLOOP: the versions of its writes, in order */
-	size_t noted;	/* keys of the current request */
+	struct buf unsent;     /* invalidations, each followed by its key */
+	struct buf with_reply; /* messages that the current reply takes along */
+	struct buf own;	       /* the versions of its writes, in order */
+	uint64_t awaited; /* reply_queue.answered once all receipts have come */
+	size_t noted;	  /* keys of the current request */
 };
 
 TAILQ_HEAD(cache_list, client_cache);
 
 struct tracker {
 	struct key_changes changes;
-	struct tracked_keys table;
+	struct tracked_keys *table;
 	struct cache_list clients; /* those that broadcast come first */
 	struct cache_list due, ended;
 	uint64_t last_id, users_reading;
 	uint64_t reached, checked_ms; /* at the last step */
 	uint64_t flushed_ms;	      /* when step() last flushed all clients */
+	uint64_t nchanges;
+	uint64_t flush_version; /* of the last FLUSHALL or FLUSHDB */
+	struct change_stamp stamps[STAMPS];
 };
 
 static const struct rights *rights_of(const struct client_cache *c)
@@ -91,28 +112,77 @@ static void flush_all(struct tracker *t)
 }
 
 /* A user who may only write a key can still cache whether it exists. */
-static void invalidate(struct client_cache *c, struct slice key)
+static bool may_name(const struct client_cache *c, struct slice key)
 {
-	const struct rights *rights;
+	const struct rights *rights = rights_of(c);
 
-	if (c->session == NULL || c->flushes)
-		return;
-	rights = rights_of(c);
-	if (key.len == 0 ||
-	    (rights != NULL && !rights_allow(rights, RIGHT_READ, key))) {
-		if (!c->broadcasts)
-			flush(c);
+	return key.len != 0 &&
+	       (rights == NULL || rights_allow(rights, RIGHT_READ, key));
+}
+
+static void write_invalidation(struct buf *out, struct slice key)
+{
+	if (key.len == 0) {
+		buf_append_str(out, FLUSH);
 		return;
 	}
 	(void)key_database(key, &key);
-	buf_append_str(&c->unsent, INVALIDATE "*1\r\n");
-	resp_bulk(&c->unsent, key);
+	buf_append_str(out, INVALIDATE "*1\r\n");
+	resp_bulk(out, key);
+}
+
+static void enqueue(struct client_cache *c, struct invalidation v,
+		    struct slice key)
+{
+	v.key_len = key.len;
+	buf_append(&c->unsent, &v, sizeof(v));
+	buf_append_slice(&c->unsent, key);
 	set_due(c, true);
 	if (c->unsent.len > UNSENT_MAX || buf_failed(&c->unsent)) {
 		buf_release(&c->unsent);
 		c->is_filled = true;
 		flush(c);
 	}
+}
+
+static bool next_unsent(struct slice *list, struct invalidation *v,
+			struct slice *key)
+{
+	if (!bytes_take(list, sizeof(*v), key))
+		return false;
+	memcpy(v, key->data, sizeof(*v));
+	return bytes_take(list, v->key_len, key);
+}
+
+static void invalidate(struct client_cache *c, struct slice key,
+		       uint64_t version)
+{
+	if (c->session == NULL || c->flushes)
+		return;
+	if (may_name(c, key))
+		enqueue(c,
+			(struct invalidation){version, .awaited = c->awaited},
+			key);
+	else if (!c->broadcasts)
+		flush(c);
+}
+
+/* Those that wait for no more than so many replies. */
+static void write_unsent(struct client_cache *c, uint64_t answered,
+			 struct buf *out)
+{
+	struct slice list = buf_slice(&c->unsent), key;
+	struct invalidation v;
+	size_t done = 0;
+
+	while (next_unsent(&list, &v, &key) && v.awaited <= answered) {
+		write_invalidation(out, key);
+		done = c->unsent.len - list.len;
+	}
+	if (done == c->unsent.len)
+		buf_release(&c->unsent);
+	else if (done != 0)
+		buf_consume(&c->unsent, done);
 }
 
 /* Nothing waits behind a blocked command. A flush goes both before and after
@@ -135,12 +205,16 @@ static void deliver(struct client_cache *c)
 	    owed->count >= SESSION_SLOTS_MAX ||
 	    (blocks && (owed->count != 1 || !blocked_is_waiting(s))))
 		return;
-	buf_append_slice(out, buf_slice(&c->unsent));
+	write_unsent(c,
+		     blocks || c->flushes || owed->count == 0 ? UINT64_MAX
+							      : owed->answered,
+		     out);
 	buf_append_str(out, c->flushes ? FLUSH : "");
 	c->is_filled &= !c->flushes;
 	c->flushes = c->has_flushed_ahead = false;
-	buf_release(&c->unsent);
-	set_due(c, false);
+	set_due(c, c->unsent.len != 0);
+	if (out->len == 0 && !buf_failed(out))
+		return;
 	session_enlist(s, SESSIONS_DIRTY);
 	if (!blocks)
 		session_push(s);
@@ -162,7 +236,20 @@ static bool is_own(struct client_cache *c, const struct reply *change)
 	return found && change->change != KV_CHANGE_EXPIRE;
 }
 
-/* With NOLOOP the writer caches what it wrote, so its key stays tracked. */
+static struct change_stamp *stamp_of(struct tracker *t, struct slice key)
+{
+	return &t->stamps[key.len != 0 ? XXH3_64bits(key.data, key.len) % STAMPS
+				       : 0];
+}
+
+static bool is_broadcast(const struct client_cache *c, struct slice key)
+{
+	(void)key_database(key, &key);
+	return tracking_has_prefix(c->wants, key);
+}
+
+/* The writer has read the key since, or caches what it wrote under NOLOOP. So
+ * its key stays tracked. */
 static size_t tell_holders(struct tracker *t, struct slice key,
 			   const struct reply *change)
 {
@@ -170,32 +257,65 @@ static size_t tell_holders(struct tracker *t, struct slice key,
 	struct tracked_key *k;
 	size_t n = 0;
 
-	for (; (k = tracked_find(&t->table, key)) != NULL; n++) {
+	*stamp_of(t, key) = (struct change_stamp){t->nchanges, change->version};
+	for (; (k = tracked_find(t->table, key)) != NULL; n++) {
 		struct client_cache *c = (struct client_cache *)k->holder;
 
 		if (writer == NULL && is_own(c, change))
 			writer = c;
 		else
-			invalidate(c, key);
-		tracked_remove(&t->table, k);
+			invalidate(c, key, change->version);
+		tracked_remove(t->table, k);
 	}
-	if (writer != NULL && !tracked_add(&t->table, &writer->holder, key))
-		invalidate(writer, key);
+	if (writer != NULL && !tracked_add(t->table, &writer->holder, key))
+		invalidate(writer, key, 0);
 	return n;
+}
+
+/* At most n. Returns what is left of n. */
+static size_t forget_keys(struct client_cache *c, size_t n)
+{
+	for (; n != 0 && !TAILQ_EMPTY(&c->holder.keys); n--)
+		tracked_remove(c->tracker->table, TAILQ_FIRST(&c->holder.keys));
+	return n;
+}
+
+static size_t tell_flush(struct tracker *t, const struct reply *change)
+{
+	struct invalidation all = {.version = change->version};
+	size_t left = KEYS_AT_ONCE;
+	struct client_cache *c;
+
+	t->flush_version = change->version;
+	TAILQ_FOREACH (c, &t->clients, link) {
+		if (is_own(c, change))
+			continue;
+		all.awaited = c->awaited;
+		enqueue(c, all, slice_str(""));
+		if (c->session->pipeline.queue.count == 0)
+			left = forget_keys(c, left);
+	}
+	return sizeof(FLUSH) + KEYS_AT_ONCE - left;
 }
 
 static size_t on_change(void *arg, const struct reply *change)
 {
-	struct slice key = change->items->key, name;
+	struct slice key = change->items->key;
 	struct tracker *t = arg;
-	size_t work = tell_holders(t, key, change);
+	size_t work;
 
+	if (key_is_system(key))
+		return tell_flush(t, change);
+	/* Its null has covered every earlier read. */
+	if (t->flush_version != 0 && change->version == t->flush_version)
+		return 0;
+	t->nchanges++;
+	work = tell_holders(t, key, change);
 	work += tell_holders(t, slice_str(""), change);
-	(void)key_database(key, &name);
 	for (struct client_cache *c = TAILQ_FIRST(&t->clients);
 	     c != NULL && c->broadcasts; c = TAILQ_NEXT(c, link)) {
-		if (tracking_has_prefix(c->wants, name) && !is_own(c, change))
-			invalidate(c, key);
+		if (is_broadcast(c, key) && !is_own(c, change))
+			invalidate(c, key, change->version);
 		work += 1 + c->wants->prefixes.len / 64;
 	}
 	return work != 0 ? work + sizeof(INVALIDATE) + key.len : 0;
@@ -255,8 +375,8 @@ static void evict(struct tracker *t)
 	for (unsigned n = 0;
 	     n < EVICTED_KEYS && (k = TAILQ_FIRST(&most->holder.keys)) != NULL;
 	     n++) {
-		invalidate(most, k->key);
-		tracked_remove(&t->table, k);
+		invalidate(most, k->key, 0);
+		tracked_remove(t->table, k);
 	}
 }
 
@@ -275,41 +395,153 @@ static void note_key(void *arg, struct slice key)
 	c->noted++;
 	if (t->changes.state != CHANGES_CURRENT ||
 	    (!c->broadcasts && (c->noted > KEYS_AT_ONCE ||
-				!tracked_add(&t->table, &c->holder, key))))
+				!tracked_add(t->table, &c->holder, key))))
 		flush(c);
-	while (t->table.bytes >
+	while (t->table->bytes >
 	       MIN(TABLE_MAX, hub->options.max_reply / 2) / hub->threads->n)
 		evict(t);
 }
 
+/* A ticket is tracker.nchanges, and below it one bit: a script is tracked. */
 void tracking_note_request(struct session *s, struct request *req)
 {
-	if (s->cache->wants->noloop && resp_flushes_keys(s->pipeline.own))
-		flush(s->cache);
-	s->cache->noted = 0;
-	resp_each_cached_key(s->pipeline.own, note_key, s->cache);
-	req->stale_ok &= s->cache->noted == 0;
-}
-
-/* The version is known only of a write that has just run on this node. */
-void tracking_note_write(struct session *s, const struct reply *reply)
-{
+	const struct reply_queue *owed = &s->pipeline.queue;
 	struct client_cache *c = s->cache;
-	const struct hub *hub = s->hub;
-	uint64_t version;
+	bool has_script, writes;
 
-	if (!c->wants->noloop || hub->coord->unordered || hub->store == NULL ||
-	    reply->after == 0 || reply->after != store_appended(hub->store))
-		return;
-	if (c->own.len == OWN_WRITES_MAX * sizeof(version))
-		buf_consume(&c->own, c->own.len / 2);
-	c->is_filled = true;
-	version = follow_last_position(hub->store);
-	buf_append(&c->own, &version, sizeof(version));
+	c->noted = 0;
+	has_script = resp_each_cached_key(s->pipeline.own, note_key, c);
+	req->stale_ok &= c->noted == 0 && !has_script;
+	writes = !request_traits(req)->reads_only;
+	c->is_filled |= has_script || (writes && c->wants->noloop);
+	writes &= c->is_filled || c->broadcasts || c->holder.bytes != 0;
+	resp_tracking(s->pipeline.own)->receipt.ticket =
+		writes || has_script ? c->tracker->nchanges << 1 | has_script
+				     : 0;
+	if (writes)
+		c->awaited = owed->answered + owed->count + 1;
 }
 
+/* ---- receipts ---- */
+
+/* The stream may have passed a later change while the request was under way. */
+static void note_late(struct client_cache *c, struct slice key,
+		      const struct receipt *r)
+{
+	const struct change_stamp *last = stamp_of(c->tracker, key);
+
+	if (c->broadcasts || last->number <= r->ticket >> 1 ||
+	    (r->version != 0 && last->version <= r->version))
+		note_key(c, key);
+	else
+		invalidate(c, key, 0);
+}
+
+/* Also takes back what the stream has already made of the write. */
+static void claim_write(struct client_cache *c, const struct receipt *r)
+{
+	struct buf unsent = c->unsent;
+	struct slice list = buf_slice(&unsent), key;
+	struct invalidation v;
+
+	if (c->own.len == OWN_WRITES_MAX * sizeof(r->version))
+		buf_consume(&c->own, c->own.len / 2);
+	buf_append(&c->own, &r->version, sizeof(r->version));
+	buf_init(&c->unsent);
+	while (next_unsent(&list, &v, &key))
+		if (v.version != r->version)
+			enqueue(c, v, key);
+		else if (key.len != 0)
+			note_late(c, key, r);
+	buf_release(&unsent);
+}
+
+/* Unless the request is the last one, a later one may have noted the key again.
+ */
+static void invalidate_own(struct client_cache *c, struct slice key,
+			   bool is_last)
+{
+	struct tracked_keys *table = c->tracker->table;
+	struct tracked_key *k = tracked_find_of(table, &c->holder, key);
+	struct tracked_key *any =
+		tracked_find_of(table, &c->holder, slice_str(""));
+
+	/* The key of an unsent invalidation is cached, but no longer tracked.
+	 */
+	if (key.len != 0 &&
+	    (c->broadcasts ? !is_broadcast(c, key) || !may_name(c, key)
+			   : k == NULL && any == NULL && c->unsent.len == 0 &&
+				     !c->flushes))
+		return;
+	if (any != NULL || !may_name(c, key))
+		key.len = 0;
+	write_invalidation(&c->with_reply, key);
+	if (is_last && key.len == 0)
+		(void)forget_keys(c, KEYS_AT_ONCE);
+	else if (is_last && k != NULL)
+		tracked_remove(table, k);
+}
+
+static void apply_receipt(struct client_cache *c, const struct receipt *r,
+			  bool is_last)
+{
+	struct slice uses = r->uses, key;
+	enum receipt_use use;
+
+	c->noted = 0;
+	if (is_last)
+		c->awaited = 0;
+	if (r->version != 0)
+		claim_write(c, r);
+	while (receipt_next(&uses, &use, &key))
+		if (use == RECEIPT_READ && r->ticket & 1)
+			note_late(c, key, r);
+		else if (use == RECEIPT_FLUSH ||
+			 (use == RECEIPT_WRITE && !c->wants->noloop))
+			invalidate_own(c, key, is_last);
+}
+
+const struct reply *tracking_take_receipt(struct session *s,
+					  const struct request *req,
+					  const struct reply *reply,
+					  struct reply *bare)
+{
+	bool is_in_place = req != NULL && req->op == OP_COMMAND;
+	struct slice *text = is_in_place || reply->encoded.data == NULL
+				     ? &bare->raw
+				     : &bare->encoded;
+	struct receipt r;
+
+	*bare = *reply;
+	if (!receipt_read(*text, &r))
+		return reply;
+	if (reply->wrote && !s->hub->coord->unordered && r.version == 0)
+		r.version = reply->version;
+	if (s->cache != NULL)
+		apply_receipt(s->cache, &r,
+			      s->pipeline.queue.count == 1 ||
+				      (s->pipeline.submitted != NULL &&
+				       req == &s->pipeline.feed->request));
+	text->len -= r.size;
+	if (is_in_place)
+		req->out->len -= r.size;
+	return bare;
+}
+
+void tracking_follow_reply(struct session *s, struct buf *out)
+{
+	struct buf *messages = &s->cache->with_reply;
+
+	buf_append_slice(out, buf_slice(messages));
+	out->failed |= buf_failed(messages);
+	buf_release(messages);
+}
+
+/* Their replies become errors, without the invalidations. */
 void tracking_forget_writes(struct session *s)
 {
+	if (s->cache->own.len != 0)
+		flush(s->cache);
 	buf_release(&s->cache->own);
 }
 
@@ -333,6 +565,8 @@ int tracking_open(struct hub *hub)
 		if (t == NULL)
 			return err_no_memory("client tracking");
 		*t = (struct tracker){.changes = {hub, on_change, .arg = t},
+				      .table = &hub->tracked,
+				      .nchanges = 1,
 				      .flushed_ms = uv_now(hub->loop)};
 		TAILQ_INIT(&t->clients);
 		TAILQ_INIT(&t->due);
@@ -368,6 +602,7 @@ static void begin(struct session *s, const struct resp_tracking *wants)
 	else
 		TAILQ_INSERT_TAIL(&t->clients, c, link);
 	s->cache = c;
+	s->has_tracked = true;
 }
 
 void tracking_update(struct session *s)
@@ -377,7 +612,7 @@ void tracking_update(struct session *s)
 	if (s->pipeline.protocol != &protocol_resp || session_is_closing(s))
 		return;
 	wants = resp_tracking(s->pipeline.own);
-	if (wants->mode == TRACKING_OFF) {
+	if (wants->mode == TRACKING_OFF || resp_is_sentinel(s->pipeline.own)) {
 		tracking_end(s);
 	} else if (s->cache == NULL) {
 		begin(s, wants);
@@ -398,6 +633,7 @@ void tracking_end(struct session *s)
 	set_due(c, false);
 	buf_release(&c->unsent);
 	buf_release(&c->own);
+	buf_release(&c->with_reply);
 	TAILQ_REMOVE(&c->tracker->clients, c, link);
 	TAILQ_INSERT_TAIL(&c->tracker->ended, c, link);
 }
@@ -409,11 +645,8 @@ static void reap(struct hub *hub, size_t keys)
 	struct tracker *t = hub->tracker;
 	struct client_cache *c;
 
-	for (; keys != 0 && (c = TAILQ_FIRST(&t->ended)) != NULL; keys--) {
-		if (!TAILQ_EMPTY(&c->holder.keys)) {
-			tracked_remove(&t->table, TAILQ_FIRST(&c->holder.keys));
-			continue;
-		}
+	while ((c = TAILQ_FIRST(&t->ended)) != NULL &&
+	       (keys = forget_keys(c, keys)) != 0) {
 		TAILQ_REMOVE(&t->ended, c, link);
 		free(c);
 	}

@@ -6,6 +6,10 @@
  * invalidation then follows all replies that are owed. Whenever a change may
  * have been missed, the client is told to flush its cache.
  *
+ * Scripts and a client's own writes are handled when their reply comes, from
+ * its receipt (proto/resp/receipt.h). The stream then skips that write for the
+ * writer. If the stream is first, its invalidations wait for the receipt.
+ *
  * hub.tracker exists only while a connection of that loop tracks keys.
  *
  * Threads: the hub's; inside the gate, except for tracking_end() and
@@ -24,10 +28,16 @@ int tracking_open(struct hub *hub);
 void tracking_update(struct session *s);
 
 /* For a session with a cache: before a batch of requests, before it submits a
- * command, and when one has written. */
+ * command, and after each reply that it appends to `out`. */
 void tracking_catch_up(struct session *s);
 void tracking_note_request(struct session *s, struct request *req);
-void tracking_note_write(struct session *s, const struct reply *reply);
+void tracking_follow_reply(struct session *s, struct buf *out);
+/* For a session that has ever had a cache. Returns `reply`, or in *bare a copy
+ * without its receipt. */
+const struct reply *tracking_take_receipt(struct session *s,
+					  const struct request *req,
+					  const struct reply *reply,
+					  struct reply *bare);
 /* Writes were rolled back, and others will get their versions. */
 void tracking_forget_writes(struct session *s);
 

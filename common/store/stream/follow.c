@@ -102,11 +102,6 @@ static uint64_t end_version(const struct store *s)
 						    : s->commit.durable;
 }
 
-uint64_t follow_last_position(const struct store *s)
-{
-	return store_version(s);
-}
-
 bool follow_lacks_expiry(const struct store *s, uint64_t ms)
 {
 	return s->keys.next_expiry_ms != UINT64_MAX &&

@@ -149,7 +149,8 @@ bool change_is_idle(const struct store *s, const struct change *c)
 
 	return c->kind != CHANGE_SET &&
 	       !index_get_near(keydir_index(&s->keys, c->key), c->key, &l) &&
-	       !is_prefix_tombstone(c->key);
+	       !is_prefix_tombstone(c->key) &&
+	       !slice_eq(c->key, slice_str(FLUSH_KEY));
 }
 
 static int refuse_size(void)

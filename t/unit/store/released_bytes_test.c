@@ -56,6 +56,10 @@ static const struct {
 	{"messages", 9, 0x2594b9a3ff062109},
 	{"kv.raft", 9, 0xe84912bdfe53e5ec},
 	{"founding", 9, 0xf1096d839267f5b9},
+	{"vector change", 10, 0x1aba7fc9cedcfc00},
+	{"messages", 10, 0x2594b9a3ff062109},
+	{"kv.raft", 10, 0xc950b60260f43181},
+	{"founding", 10, 0xf1096d839267f5b9},
 	{"raft log", 3, 0x0ae76b556be1ab02},
 };
 

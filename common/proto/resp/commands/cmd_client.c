@@ -242,6 +242,8 @@ static bool matches(const struct filter *f, const struct resp_client *cl)
 		return false;
 	if (f->has_address && !slice_eq(slice_str(cl->address), f->address))
 		return false;
+	if (f->me->is_sentinel && (cl->conn == NULL || !cl->conn->is_sentinel))
+		return false;
 	return !f->has_local || slice_eq(slice_str(cl->local), f->local);
 }
 
@@ -344,6 +346,7 @@ void cmd_client_unblock(struct call *c)
 				   "TIMEOUT or ERROR");
 	else if (call_int(c, 2, &id))
 		resp_integer(c->out, shared->host_ops != NULL &&
+					     !c->conn->is_sentinel &&
 					     shared->host_ops->unblock(
 						     shared->host, (uint64_t)id,
 						     with_error));

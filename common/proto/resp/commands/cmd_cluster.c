@@ -29,8 +29,10 @@ static void write_master(struct call *c, const struct resp_cluster_facts *f)
 	resp_array(c->out, 3);
 	resp_bulk_str(c->out, "master");
 	resp_integer(c->out, (int64_t)f->offset);
-	resp_array(c->out, f->nothers);
+	resp_array(c->out, resp_replicas(f));
 	for (unsigned i = 0; i < f->nothers; i++) {
+		if (!f->others[i].online)
+			continue;
 		snprintf(offset, sizeof(offset), "%llu",
 			 (unsigned long long)f->others[i].offset);
 		resp_array(c->out, 3);

@@ -80,11 +80,35 @@ static void write_server(struct info *i)
 	line(i, "uptime_in_days", i->facts.up_ms / 1000 / 86400);
 }
 
+struct tracking_counts {
+	uint64_t clients, prefixes;
+};
+
+static void count_tracking(void *arg, const struct resp_client *client)
+{
+	struct tracking_counts *n = arg;
+
+	if (client->conn == NULL || client->conn->tracking.mode == TRACKING_OFF)
+		return;
+	n->clients++;
+	n->prefixes += tracking_count_prefixes(&client->conn->tracking);
+}
+
+static struct tracking_counts tracking_counts(const struct resp_shared *shared)
+{
+	struct tracking_counts n = {0};
+
+	if (shared->host_ops != NULL)
+		shared->host_ops->clients(shared->host, count_tracking, &n);
+	return n;
+}
+
 static void write_clients(struct info *i)
 {
 	line(i, "connected_clients", i->facts.clients);
 	line(i, "maxclients", i->facts.clients_max);
 	line(i, "blocked_clients", i->facts.blocked);
+	line(i, "tracking_clients", tracking_counts(i->shared).clients);
 }
 
 /* Resident memory, in bytes; 0 if the system does not say. */
@@ -182,6 +206,9 @@ static void write_stats(struct info *i)
 	     channels_count(resp_channels(i->shared), TOPIC_CHANNEL));
 	line(i, "pubsub_patterns",
 	     channels_count(resp_channels(i->shared), TOPIC_PATTERN));
+	line(i, "tracking_total_keys", i->facts.tracked_keys);
+	line(i, "tracking_total_items", i->facts.tracked_items);
+	line(i, "tracking_total_prefixes", tracking_counts(i->shared).prefixes);
 	line(i, "total_error_replies", counts.errors);
 	line(i, "written_bytes", i->store.written_bytes);
 	line(i, "loop_longest_ms", i->facts.loop_max_ms);
@@ -198,20 +225,22 @@ struct slice resp_address_host(const char *address)
 	return slice_of(address, len);
 }
 
-static void write_replica(struct info *i, unsigned n, uint64_t offset)
+static void write_replica(struct info *i, unsigned number, unsigned n,
+			  uint64_t offset)
 {
 	const struct resp_cluster_facts *f = &i->facts.cluster;
 	struct slice host = resp_address_host(f->others[n].address);
 
-	buf_printf(i->out,
-		   "slave%u:ip=%.*s,port=%s,state=%s,offset=%llu,lag=%llu\r\n",
-		   n, (int)host.len, host.data,
-		   strrchr(f->others[n].address, ':') + 1,
-		   f->others[n].online ? "online" : "offline",
-		   (ull)f->others[n].offset,
-		   (ull)(offset > f->others[n].offset
-				 ? offset - f->others[n].offset
-				 : 0));
+	buf_printf(
+		i->out,
+		"slave%u:ip=%.*s,port=%s,state=online,offset=%llu,lag=%llu\r\n",
+		number, (int)host.len, host.data,
+		strrchr(f->others[n].address, ':') + 1,
+
+		(ull)f->others[n].offset,
+		(ull)(offset > f->others[n].offset
+			      ? offset - f->others[n].offset
+			      : 0));
 }
 
 static void write_slave(struct info *i)
@@ -240,9 +269,10 @@ static void write_replication(struct info *i)
 		return;
 	}
 	text(i, "role", "master");
-	line(i, "connected_slaves", f->nothers);
-	for (unsigned n = 0; n < f->nothers; n++)
-		write_replica(i, n, offset);
+	line(i, "connected_slaves", resp_replicas(f));
+	for (unsigned n = 0, listed = 0; n < f->nothers; n++)
+		if (f->others[n].online)
+			write_replica(i, listed++, n, offset);
 	line(i, "master_repl_offset", offset);
 }
 

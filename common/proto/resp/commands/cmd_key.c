@@ -5,6 +5,7 @@
 #include "ops/ops.h"
 #include "proto/resp/commands/cmd_lookup.h"
 #include "proto/resp/events.h"
+#include "proto/resp/resp_conn.h"
 #include "txn/database.h"
 #include "txn/typed.h"
 #include "types/collection.h"
@@ -250,7 +251,9 @@ static void flush(struct call *c, const struct selected *s)
 		if (!call_done(c, op_delete_range(c->txn, &s->ranges[i],
 						  &deleted)))
 			return;
-	call_ok(c);
+	if (!capability_has(c->conn->shared->can, CAN_NOTIFY) ||
+	    call_done(c, notify_flush(c->txn)))
+		call_ok(c);
 }
 
 void cmd_flushall(struct call *c)

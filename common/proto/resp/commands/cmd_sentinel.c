@@ -273,6 +273,16 @@ bool sentinel_owns_channel(struct slice channel)
 	return false;
 }
 
+static void announce(const struct resp_shared *shared, const char *channel,
+		     const struct buf *text)
+{
+	if (buf_failed(text))
+		return;
+	channels_announce(resp_channels(shared), channel, buf_slice(text));
+	channels_announce(shared->first->sentinel_channels, channel,
+			  buf_slice(text));
+}
+
 /* node-redis does not listen to +switch-master, but to the +slave after it. */
 void resp_announce_master(struct resp_shared *shared, const char *from,
 			  const char *to)
@@ -282,17 +292,13 @@ void resp_announce_master(struct resp_shared *shared, const char *from,
 	buf_append_str(&text, shared->master_name);
 	append_address(&text, from);
 	append_address(&text, to);
-	if (!buf_failed(&text))
-		channels_announce(resp_channels(shared), "+switch-master",
-				  buf_slice(&text));
+	announce(shared, "+switch-master", &text);
 	buf_clear(&text);
 	buf_printf(&text, "slave %s", from);
 	append_address(&text, from);
 	buf_printf(&text, " @ %s", shared->master_name);
 	append_address(&text, to);
-	if (!buf_failed(&text))
-		channels_announce(resp_channels(shared), "+slave",
-				  buf_slice(&text));
+	announce(shared, "+slave", &text);
 	buf_release(&text);
 }
 

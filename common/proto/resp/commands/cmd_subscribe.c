@@ -104,6 +104,12 @@ void conn_unsubscribe(struct resp_conn *conn)
 
 /* ---- commands ---- */
 
+static struct channels *channels_of(const struct resp_conn *conn)
+{
+	return conn->is_sentinel ? conn->shared->first->sentinel_channels
+				 : resp_channels(conn->shared);
+}
+
 /* Whether a keyspace notification could match it. In a mode without them, a
  * pattern such as * is an ordinary one; so it is for a Sentinel client. */
 static bool may_notify(const struct call *c, enum topic_kind kind,
@@ -116,7 +122,9 @@ static bool may_notify(const struct call *c, enum topic_kind kind,
 	struct slice begin =
 		kind == TOPIC_PATTERN ? glob_prefix(name, &exact) : name;
 
-	for (size_t i = 0; i < 2 && kind != TOPIC_SHARD; i++) {
+	if (kind == TOPIC_SHARD || c->conn->is_sentinel)
+		return false;
+	for (size_t i = 0; i < 2; i++) {
 		struct slice known = slice_str(all[i]);
 
 		if (slice_has_prefix(begin, known) ||
@@ -164,7 +172,7 @@ static bool check_names(struct call *c, enum topic_kind kind)
 	struct slice list = buf_slice(&c->conn->subscribed);
 	size_t listed = list.len, bytes = c->conn->inbox->name_bytes;
 	size_t patterns = count_of(list, TOPIC_PATTERN);
-	size_t all = channels_count(resp_channels(shared), TOPIC_PATTERN);
+	size_t all = channels_count(channels_of(c->conn), TOPIC_PATTERN);
 	size_t max = shared->max != 0 && shared->max < SUBSCRIBED_MAX
 			     ? shared->max
 			     : SUBSCRIBED_MAX;
@@ -238,8 +246,8 @@ static void subscribe(struct call *c, enum topic_kind kind)
 		return;
 	}
 	if (conn->inbox == NULL)
-		conn->inbox = inbox_new(resp_channels(conn->shared),
-					&conn->shared->inboxes);
+		conn->inbox =
+			inbox_new(channels_of(conn), &conn->shared->inboxes);
 	if (conn->inbox == NULL) {
 		resp_error(c->out, NO_MEMORY);
 		return;

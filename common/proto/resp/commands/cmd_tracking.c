@@ -11,7 +11,7 @@ static const char *const mode_names[] = {[TRACKING_OPTIN] = "optin",
 					 [TRACKING_OPTOUT] = "optout",
 					 [TRACKING_BCAST] = "bcast"};
 
-const struct resp_tracking *resp_tracking(const struct resp_conn *conn)
+struct resp_tracking *resp_tracking(struct resp_conn *conn)
 {
 	return &conn->tracking;
 }
@@ -19,6 +19,7 @@ const struct resp_tracking *resp_tracking(const struct resp_conn *conn)
 void conn_stop_tracking(struct resp_conn *conn)
 {
 	buf_release(&conn->tracking.prefixes);
+	buf_release(&conn->tracking.receipt.reads);
 	conn->tracking = (struct resp_tracking){0};
 }
 
@@ -40,6 +41,16 @@ bool tracking_has_prefix(const struct resp_tracking *t, struct slice name)
 		if (slice_has_prefix(name, prefix))
 			return true;
 	return false;
+}
+
+size_t tracking_count_prefixes(const struct resp_tracking *t)
+{
+	struct slice list = buf_slice(&t->prefixes), prefix;
+	size_t n = 0;
+
+	while (next_prefix(&list, &prefix))
+		n++;
+	return n;
 }
 
 /* Unlike in Redis, prefixes may overlap. False: there is no room. */
@@ -107,6 +118,8 @@ static const char *check_start(const struct call *c, enum tracking_mode mode)
 		return "turn tracking off before you switch its mode";
 	if (!c->resp3)
 		return "client tracking requires RESP3: send HELLO 3 first";
+	if (c->conn->is_sentinel) /* it has no keys to report */
+		return NULL;
 	if (shared->host_ops == NULL)
 		return "client tracking requires a server";
 	return shared->host_ops->prepare_tracking(shared->host) != 0
@@ -194,7 +207,7 @@ void cmd_client_trackinginfo(struct call *c)
 	const struct resp_tracking *t = &c->conn->tracking;
 	const char *flags[4] = {t->mode != TRACKING_OFF ? "on" : "off"};
 	struct slice list = buf_slice(&t->prefixes), prefix;
-	size_t n = 1, at;
+	size_t n = 1;
 
 	if (mode_names[t->mode] != NULL)
 		flags[n++] = mode_names[t->mode];
@@ -211,21 +224,21 @@ void cmd_client_trackinginfo(struct call *c)
 	resp_bulk_str(c->out, "redirect");
 	cmd_client_getredir(c);
 	resp_bulk_str(c->out, "prefixes");
-	at = c->out->len;
-	for (n = 0; next_prefix(&list, &prefix); n++)
+	resp_array(c->out, tracking_count_prefixes(t));
+	while (next_prefix(&list, &prefix))
 		resp_bulk(c->out, prefix);
-	call_insert_array(c, at, n);
 }
 
 /* ---- the keys of a request ---- */
 
-static void each_key(const struct command *command, const struct slice *argv,
-		     size_t argc, reach_fn *fn, void *arg)
+void command_each_read_key(const struct command *command,
+			   const struct slice *argv, size_t argc, reach_fn *fn,
+			   void *arg)
 {
 	size_t i = command_next_key(command, argv, argc, 0);
-	bool hides_keys = command_is_eval(command);
+	bool hides_keys = false;
 
-	if (!(command->flags & CMD_READ) && !command_is_eval(command))
+	if (!(command->flags & CMD_READ) || command_is_eval(command))
 		return;
 	for (; i != 0; i = command_next_key(command, argv, argc, i))
 		if (key_can_exist(argv[i]))
@@ -236,29 +249,30 @@ static void each_key(const struct command *command, const struct slice *argv,
 		fn(arg, slice_str(""));
 }
 
-void resp_each_cached_key(const struct resp_conn *conn, reach_fn *fn, void *arg)
+bool call_gets_receipt(const struct call *c)
+{
+	struct resp_cluster_facts f;
+
+	call_cluster(c, &f);
+	return !f.clustered || f.protocol >= PROTOCOL_RECEIPTS;
+}
+
+bool resp_each_cached_key(const struct resp_conn *conn, reach_fn *fn, void *arg)
 {
 	const struct call *c = &conn->request.call;
+	bool has_script = command_is_eval(c->command);
 
 	if (conn->tracking.opts != (conn->tracking.mode == TRACKING_OPTIN))
-		return;
-	each_key(c->command, c->argv, c->argc, fn, arg);
+		return false;
+	command_each_read_key(c->command, c->argv, c->argc, fn, arg);
 	for (size_t i = 0; c->command->flags & CMD_EXEC && i < conn->nqueued;
-	     i++)
-		each_key(conn->queue[i]->command, conn->queue[i]->argv,
-			 conn->queue[i]->argc, fn, arg);
-}
+	     i++) {
+		const struct queued *q = conn->queue[i];
 
-static bool is_flush(const struct command *command)
-{
-	return command->run == cmd_flushall || command->run == cmd_flushdb;
-}
-
-bool resp_flushes_keys(const struct resp_conn *conn)
-{
-	bool found = is_flush(conn->request.call.command);
-
-	for (size_t i = 0; i < conn->nqueued; i++)
-		found |= is_flush(conn->queue[i]->command);
-	return found;
+		command_each_read_key(q->command, q->argv, q->argc, fn, arg);
+		has_script |= command_is_eval(q->command);
+	}
+	if (has_script && !call_gets_receipt(c))
+		fn(arg, slice_str(""));
+	return has_script;
 }

@@ -39,15 +39,20 @@ static bool read_arguments(struct call *c, int64_t *replicas, int64_t *timeout)
 	return false;
 }
 
+/* The replicas that have every acknowledged write, as far as they are there. */
+static unsigned assured(const struct resp_cluster_facts *f)
+{
+	return f->clustered ? MIN(f->majority - 1, f->connected) : 0;
+}
+
 static unsigned write_count(struct call *c, const struct resp_cluster_facts *f,
 			    uint64_t position)
 {
 	unsigned n = 0;
 
 	for (unsigned i = 0; f->leads && i < f->nothers; i++)
-		n += f->others[i].offset >= position;
-	if (f->clustered)
-		n = MAX(n, f->majority - 1);
+		n += f->others[i].online && f->others[i].offset >= position;
+	n = MAX(n, assured(f));
 	if (is_aof(c)) {
 		resp_array(c->out, 2);
 		resp_integer(c->out, 1);
@@ -114,7 +119,7 @@ bool wait_prepare(struct call *c)
 	call_cluster(c, &f);
 	if (f.protocol >= PROTOCOL_WAIT && !c->conn->multi &&
 	    int_from_text(c->argv[c->argc - 2], &replicas) &&
-	    replicas >= f.majority)
+	    replicas > assured(&f))
 		c->command = &blocking_wait;
 	return true;
 }

@@ -125,13 +125,13 @@ void resp_leader_changed(struct resp_shared *shared, bool leads)
 		shared->first->notify = NOTIFY_UNKNOWN;
 }
 
-int resp_run_request(struct txn_call *base, struct txn *t, struct buf *out)
+static int run_request(struct txn_call *base, struct txn *t, struct buf *out,
+		       bool *waits)
 {
 	struct resp_request *request = (struct resp_request *)base;
 	struct call *c = &request->call;
 	struct resp_counts before = c->conn->shared->counts;
 	size_t mark = out->len;
-	bool waits = false;
 
 	t->indivisible = c->command->flags & CMD_EXEC;
 	c->txn = t;
@@ -148,7 +148,7 @@ int resp_run_request(struct txn_call *base, struct txn *t, struct buf *out)
 	if (c->conn->attempt.ticket == 0)
 		resp_run(c);
 	else
-		waits = resp_run_attempt(c);
+		*waits = resp_run_attempt(c);
 	if (t->paused) { /* the run that finishes is counted */
 		c->conn->shared->counts = before;
 		forget_published(c->conn->shared);
@@ -156,7 +156,7 @@ int resp_run_request(struct txn_call *base, struct txn *t, struct buf *out)
 	}
 	if (c->events != NULL && c->failed == 0)
 		call_done(c, events_end(c->events, t));
-	if (request->silent && !waits)
+	if (request->silent && !*waits)
 		out->len = mark;
 	else if (request->count > 1 && c->failed == 0)
 		join_run_reads(request, mark);
@@ -164,6 +164,20 @@ int resp_run_request(struct txn_call *base, struct txn *t, struct buf *out)
 	    (request->crowded || out->len - mark > base->reply_max))
 		return refuse_long(base);
 	return c->failed;
+}
+
+int resp_run_request(struct txn_call *base, struct txn *t, struct buf *out)
+{
+	const struct call *c = &((struct resp_request *)base)->call;
+	struct receipt_draft *receipt = &c->conn->tracking.receipt;
+	bool waits = false;
+	int r;
+
+	receipt->reads.len = 0;
+	r = run_request(base, t, out, &waits);
+	if (receipt->ticket != 0 && r == 0 && !waits)
+		receipt_write(c);
+	return r;
 }
 
 static bool settle(void *own, struct feed *feed)
@@ -673,10 +687,11 @@ struct resp_shared *resp_shared_new(void)
 	shared->lookup = command_lookup_new(command_table());
 	shared->cursors = scan_cursors_new();
 	shared->channels = channels_new();
+	shared->sentinel_channels = channels_new();
 	shared->master_name = RESP_MASTER_NAME;
 	TAILQ_INIT(&shared->inboxes.ready);
-	if (shared->channels == NULL || shared->lookup == NULL ||
-	    shared->cursors == NULL) {
+	if (shared->channels == NULL || shared->sentinel_channels == NULL ||
+	    shared->lookup == NULL || shared->cursors == NULL) {
 		resp_shared_free(shared);
 		return NULL;
 	}
@@ -691,6 +706,7 @@ void resp_shared_free(struct resp_shared *shared)
 	if (shared->first == shared)
 		scan_cursors_free(shared->cursors);
 	channels_free(shared->channels);
+	channels_free(shared->sentinel_channels);
 	buf_release(&shared->published);
 	scripts_free(shared->scripts);
 	free(shared->idle);

@@ -17,6 +17,7 @@
  * keys have their prefix already. An attempt of a blocking command begins with
  * KV.WAIT ticket again; see resp_wait.h. In a transaction, a script with the
  * text of the nth command follows KV.SCRIPT n, and has an empty text itself.
+ * Before all of these, KV.RECEIPT ticket asks for one; see receipt.h.
  */
 #include "base/number.h"
 #include "proto/resp/dispatch/resp_join.h"
@@ -32,6 +33,7 @@
 #define DB_WORD "KV.DB"
 #define WAIT_WORD "KV.WAIT"
 #define SCRIPT_WORD "KV.SCRIPT"
+#define RECEIPT_WORD "KV.RECEIPT"
 
 /* Tags: a letter each for what is to be known of a request when its reply is
  * there. */
@@ -228,6 +230,15 @@ static void write_queued(struct buf *out, const struct resp_conn *conn,
 	write_words(out, q->db, q->argv, q->argc, shares_script(conn, q));
 }
 
+static void begin_words(struct buf *out, const struct resp_conn *conn, size_t n)
+{
+	resp_array(out, conn->asks_receipt ? n + 2 : n);
+	if (conn->asks_receipt) {
+		resp_bulk_str(out, RECEIPT_WORD);
+		write_number(out, conn->tracking.receipt.ticket);
+	}
+}
+
 static void encode(const struct txn_call *base, struct buf *out)
 {
 	const struct call *c = &((const struct resp_request *)base)->call;
@@ -237,7 +248,8 @@ static void encode(const struct txn_call *base, struct buf *out)
 	if (!(c->command->flags & CMD_EXEC)) {
 		bool waits = conn->attempt.ticket != 0;
 
-		resp_array(out, count_words(c->db, c->argc) + (waits ? 3 : 0));
+		begin_words(out, conn,
+			    count_words(c->db, c->argc) + (waits ? 3 : 0));
 		if (waits) {
 			resp_bulk_str(out, WAIT_WORD);
 			write_number(out, conn->attempt.ticket);
@@ -248,7 +260,7 @@ static void encode(const struct txn_call *base, struct buf *out)
 	}
 	for (size_t i = 0; i < conn->nqueued; i++)
 		words += 1 + count_queued(conn, conn->queue[i]);
-	resp_array(out, words);
+	begin_words(out, conn, words);
 	resp_bulk_str(out, EXEC_WORD);
 	write_number(out, conn->nwatched);
 	for (size_t i = 0; i < conn->nwatched; i++) {
@@ -408,6 +420,7 @@ static void free_clone(struct txn_call *base)
 	clone->conn.is_clone = false;
 	multi_discard(&clone->conn);
 	watch_forget(&clone->conn);
+	conn_stop_tracking(&clone->conn);
 	free(clone->words);
 	free(clone);
 }
@@ -457,6 +470,9 @@ struct txn_call *resp_clone(struct txn_call *base, size_t *size)
 	clone->conn.is_clone = true;
 	clone->conn.shares_scripts = may_share_scripts(c);
 	clone->conn.attempt = c->conn->attempt;
+	clone->conn.tracking.receipt.ticket = c->conn->tracking.receipt.ticket;
+	clone->conn.asks_receipt =
+		c->conn->tracking.receipt.ticket != 0 && call_gets_receipt(c);
 	to = &clone->conn.request;
 	to->base = (struct txn_call){
 		.run = run_clone,
@@ -671,6 +687,20 @@ static bool take_number(struct resp_parser *p, size_t *at, uint64_t max,
 	return true;
 }
 
+/* Removes the words that ask for a receipt, and returns its ticket; or 0. */
+static uint64_t take_ticket(struct resp_parser *p)
+{
+	uint64_t ticket;
+	size_t at = 1;
+
+	if (p->nwords < 3 || !slice_eq(p->words[0], slice_str(RECEIPT_WORD)) ||
+	    !take_number(p, &at, INT64_MAX, &ticket))
+		return 0;
+	p->nwords -= at;
+	memmove(p->words, p->words + at, p->nwords * sizeof(*p->words));
+	return ticket;
+}
+
 static bool take_watched(struct resp_conn *conn, size_t *at)
 {
 	struct resp_parser *p = &conn->parser;
@@ -776,6 +806,7 @@ enum feed_result resp_feed_forwarded(struct resp_conn *conn,
 		*p = (struct resp_parser){0};
 		return FEED_CLOSE;
 	}
+	conn->tracking.receipt.ticket = take_ticket(p);
 	if (slice_eq(p->words[0], slice_str(EXEC_WORD)))
 		return begin_exec(conn, feed);
 	if (slice_eq(p->words[0], slice_str(WATCH_WORD))) {

@@ -154,6 +154,7 @@ bool resp_begin_writes(struct resp_conn *conn, const struct feed *feed)
 		return false;
 	}
 	if (!feed->joins_writes || request->silent ||
+	    (conn->forwards && conn->tracking.receipt.ticket != 0) ||
 	    !is_quick_write(c->command, c->argc, feed) ||
 	    !may_join_key(c, c->argv[1]))
 		return false;

@@ -189,6 +189,7 @@ static void run_nested(const struct eval *e, struct call *c)
 	if (holds)
 		coroutine_hold(true);
 	resp_run_nested(c);
+	receipt_note_reads(c);
 	if (holds)
 		coroutine_hold(false);
 	if (e->may_be_long && c->failed == 0 && txn_pace(c->txn, 1))

@@ -1,0 +1,125 @@
+/*
+ * receipt.c - see receipt.h.
+ */
+#include "proto/resp/receipt.h"
+
+#include "base/bytes.h"
+#include "proto/resp/resp_conn.h"
+
+#define USE_HEAD 5u
+enum { AT_TICKET = 4, AT_VERSION = 12, FOOTER = 21 };
+
+/* Of the reads, and of the writes. More is reported as any key. */
+#define USES_BYTES_MAX ((size_t)64 << 10)
+#define CHANGES_MAX 65536u
+
+static void put_use(struct buf *out, enum receipt_use use, struct slice key)
+{
+	char head[USE_HEAD] = {(char)use};
+
+	put_le32(head + 1, (uint32_t)key.len);
+	buf_append(out, head, sizeof(head));
+	buf_append_slice(out, key);
+}
+
+static void note_read(void *arg, struct slice key)
+{
+	struct buf *reads = arg;
+
+	if (reads->len <= USES_BYTES_MAX)
+		put_use(reads, RECEIPT_READ, key);
+}
+
+static struct receipt_draft *update_draft(const struct call *c)
+{
+	struct receipt_draft *d = &c->conn->tracking.receipt;
+
+	if (d->puts != c->txn->writes.puts || d->reads.len == 0)
+		d->early_bytes = d->reads.len;
+	d->puts = c->txn->writes.puts;
+	return d;
+}
+
+void receipt_note_reads(const struct call *c)
+{
+	if (c->conn->tracking.receipt.ticket != 0)
+		command_each_read_key(c->command, c->argv, c->argc, note_read,
+				      &update_draft(c)->reads);
+}
+
+static void put_writes(struct buf *out, const struct txn *t)
+{
+	const struct write_set *w = &t->writes;
+	size_t mark = out->len;
+
+	for (size_t i = 0; i < w->n; i++) {
+		struct slice key = w->list[i].key;
+		bool flushes = t->clears || slice_eq(key, slice_str(FLUSH_KEY));
+
+		if (flushes || i == CHANGES_MAX ||
+		    out->len - mark > USES_BYTES_MAX) {
+			out->len = mark;
+			put_use(out, flushes ? RECEIPT_FLUSH : RECEIPT_WRITE,
+				slice_str(""));
+			return;
+		}
+		if (!key_is_system(key))
+			put_use(out, RECEIPT_WRITE, key);
+	}
+}
+
+void receipt_write(const struct call *c)
+{
+	struct receipt_draft *d = update_draft(c);
+	size_t mark = c->out->len;
+	char footer[FOOTER] = {0};
+
+	if (d->reads.len > USES_BYTES_MAX || buf_failed(&d->reads))
+		put_use(c->out, RECEIPT_READ, slice_str(""));
+	if (buf_failed(&d->reads))
+		d->early_bytes = d->reads.len = 0;
+	buf_append(c->out, d->reads.data, d->early_bytes);
+	put_writes(c->out, c->txn);
+	if (d->early_bytes < d->reads.len)
+		buf_append_slice(c->out, slice_from(buf_slice(&d->reads),
+						    d->early_bytes));
+	put_le32(footer, (uint32_t)(c->out->len - mark));
+	put_le64(footer + AT_TICKET, d->ticket);
+	buf_append(c->out, footer, sizeof(footer));
+	buf_release(&d->reads);
+}
+
+bool receipt_read(struct slice reply, struct receipt *r)
+{
+	const char *footer;
+	size_t len;
+
+	if (reply.len < FOOTER || reply.data[reply.len - 1] != '\0' ||
+	    wait_report_read(reply, &(struct wait_report){0}))
+		return false;
+	footer = reply.data + reply.len - FOOTER;
+	len = get_le32(footer);
+	if (len > reply.len - FOOTER)
+		return false;
+	*r = (struct receipt){slice_of(footer - len, len), len + FOOTER,
+			      get_le64(footer + AT_TICKET),
+			      get_le64(footer + AT_VERSION)};
+	return true;
+}
+
+bool receipt_next(struct slice *uses, enum receipt_use *use, struct slice *key)
+{
+	struct slice head;
+
+	if (!bytes_take(uses, USE_HEAD, &head))
+		return false;
+	*use = (enum receipt_use)head.data[0];
+	return bytes_take(uses, get_le32(head.data + 1), key);
+}
+
+void receipt_set_version(struct buf *out, size_t mark, uint64_t version)
+{
+	if (receipt_read(slice_from(buf_slice(out), mark),
+			 &(struct receipt){0}))
+		put_le64(out->data + out->len - FOOTER + AT_VERSION, version);
+}
