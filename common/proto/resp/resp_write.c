@@ -3,7 +3,7 @@
  */
 #include "proto/resp/resp_write.h"
 
-#include "base/number.h"
+#include "base/shortest.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -88,7 +88,7 @@ void resp_integer(struct buf *out, int64_t value)
 void resp_double(struct buf *out, double value, bool resp3)
 {
 	char room[DOUBLE_TEXT_MAX];
-	struct slice text = slice_of(room, double_to_text(room, value));
+	struct slice text = slice_of(room, shortest_text(room, value));
 
 	if (!resp3) {
 		resp_bulk(out, text);
