@@ -127,7 +127,7 @@ static bool has_wanted_type(const struct call *c, const struct item *item)
 
 /* What has become of the keys since the command blocked. */
 struct survey {
-	size_t nkeys, nwrong, nright;
+	size_t nkeys, nwrong;
 	bool *wrong;  /* by word: the key has another type */
 	size_t ready; /* a word whose key has the right one; 0: none */
 };
@@ -145,7 +145,6 @@ static bool survey_keys(struct call *c, struct survey *s)
 			continue;
 		s->wrong[i] = !has_wanted_type(c, &item);
 		s->nwrong += s->wrong[i];
-		s->nright += !s->wrong[i];
 		if (!s->wrong[i] && s->ready == 0)
 			s->ready = i;
 	}
@@ -176,7 +175,8 @@ static bool hide_wrong_keys(struct call *c, struct survey *s)
 	return true;
 }
 
-/* A key of another type is no error for a command that is already blocked. */
+/* A key of another type is no error for a command that is already blocked,
+ * except for XREADGROUP. */
 static bool run_again(struct call *c, bool *absent)
 {
 	const struct slice *argv = c->argv;
@@ -185,11 +185,6 @@ static bool run_again(struct call *c, bool *absent)
 
 	if (!survey_keys(c, &s))
 		return false;
-	if (c->command->keys_counted_at == KEYS_AFTER_GROUP &&
-	    s.nright != s.nkeys) {
-		resp_error(c->out, "UNBLOCKED the stream key no longer exists");
-		return false;
-	}
 	*absent = s.ready == 0 && s.nwrong == 0;
 	if (s.ready == 0)
 		return true;
@@ -206,7 +201,8 @@ bool resp_run_attempt(struct call *c)
 	size_t mark = c->out->len;
 	bool waits, absent = false;
 
-	if (c->conn->attempt.again && next_source(c, 0) != 0) {
+	if (c->conn->attempt.again && next_source(c, 0) != 0 &&
+	    c->command->keys_counted_at != KEYS_AFTER_GROUP) {
 		waits = run_again(c, &absent);
 	} else {
 		resp_run(c);

@@ -122,10 +122,7 @@ static bool check_source(struct call *c, const struct stream_reading *r,
 
 	if (!group_open(&g, c, r->wait.keys[i], r->group, &found))
 		return false;
-	if (!found && c->conn->attempt.again)
-		resp_error(c->out, "NOGROUP the consumer group this client was "
-				   "blocked on no longer exists");
-	else if (!found)
+	if (!found)
 		group_refuse_key_or_name(&g,
 					 " in XREADGROUP with GROUP option");
 	else if (word_is(word, "$"))

@@ -192,7 +192,7 @@ static void cmd_linsert(struct call *c)
 }
 
 #define ADDS (CMD_WRITE | CMD_GROWS)
-#define WAITS (CMD_WRITE | CMD_BLOCKING | CMD_NOSCRIPT)
+#define WAITS (CMD_WRITE | CMD_BLOCKING)
 #define POPS RW_ACCESS_DELETE
 #define MOVES KEY_SPECS(POPS, RW_INSERT)
 
@@ -204,8 +204,8 @@ static void cmd_linsert(struct call *c)
 const struct command list_commands[] = {
 	LIST("blmove", cmd_blmove, 6, WAITS | CMD_GROWS, 2, MOVES, "6.2.0",
 	     "Wait for an element and move it to another list"),
-	COMMAND("blmpop", cmd_blmpop, -5, CMD_WRITE | CMD_BLOCKING, 0, 0, 0,
-		POPS, GROUP_LIST, "7.0.0", "",
+	COMMAND("blmpop", cmd_blmpop, -5, WAITS, 0, 0, 0, POPS, GROUP_LIST,
+		"7.0.0", "",
 		"Wait for elements in any of several lists and pop them", NULL,
 		.keys_counted_at = 2),
 	LIST("blpop", cmd_blpop, -3, WAITS, -2, POPS, "2.0.0",

@@ -287,6 +287,9 @@ static bool check_state(struct call *c, struct collection *s,
 {
 	struct pair top;
 
+	if (stream_id_cmp(n->last, stream_state(s).max_deleted) < 0)
+		return refuse(c, "The ID specified in XSETID is smaller than "
+				 "current max_deleted_entry_id");
 	if (stream_end(s, true, &top) &&
 	    stream_id_cmp(n->last, stream_entry_id(top.name)) < 0)
 		return refuse(c, "The ID specified in XSETID is smaller than "

@@ -182,9 +182,13 @@ bool call_stream_reading(struct call *c, struct stream_reading *r)
 		return false;
 	}
 	if ((c->argc - i) % 2 != 0) {
-		resp_error(c->out, "ERR Unbalanced XREAD list of streams: for "
-				   "each stream key an ID or '$' must be "
-				   "specified.");
+		resp_error(c->out,
+			   "ERR Unbalanced '%s' list of streams: for each "
+			   "stream key an ID or '%c' must be specified.",
+			   c->command->name,
+			   c->command->keys_counted_at == KEYS_AFTER_GROUP
+				   ? '>'
+				   : '$');
 		return false;
 	}
 	r->wait.keys = c->argv + i;

@@ -263,7 +263,7 @@ static void cmd_zrandmember(struct call *c)
 #define ADDS (CMD_WRITE | CMD_GROWS | CMD_FAST)
 #define REMOVES (CMD_WRITE | CMD_FAST)
 #define STORES (CMD_WRITE | CMD_GROWS)
-#define WAITS (REMOVES | CMD_BLOCKING | CMD_NOSCRIPT)
+#define WAITS (REMOVES | CMD_BLOCKING)
 
 #define ZSET(name, arity, flags, key_flags, since, tips, summary)    \
 	COMMAND(#name, cmd_##name, arity, flags, 1, 1, 1, key_flags, \
