@@ -116,3 +116,14 @@ fill_set() {
 	[ "$(redis zrevrank z 90)" = 10 ]
 	[ "$(redis exists u s)" = 0 ]
 }
+
+@test "a script's blocking pop returns at once, with the score in its shortest form" {
+	need_lua
+	start_server
+	pop='redis.call("wait", 1, 0) return redis.call("bzpopmin", KEYS[1], 0)'
+	for score in 19.99 -0.000001 1e-7 1e+30 5e-324 1000000000000000000; do
+		redis zadd z "$score" m
+		[ "$(redis eval "$pop" 1 z | tail -n 1)" = "$score" ]
+	done
+	[ "$(redis --no-raw eval "$pop" 1 z)" = '(nil)' ]
+}

@@ -31,7 +31,11 @@ COMMANDS = [
     '"blpop", "l", 0', '"echo", 0.1', '"echo", 1e17', '"echo", 2^53', '"ping"',
     '"select", 1', '"select", 99', '"select", "x"', '"none"', '"get"', '',
     '"get", {}', '"multi"', '"eval", "return 1", 0', '"config", "none"',
-    '"publish", "channel", 1',
+    '"publish", "channel", 1', '"brpop", "none", "l", 0', '"bzpopmin", "z", 0',
+    '"bzpopmax", "z", 0', '"blmove", "l", "m", "left", "right", 0',
+    '"brpoplpush", "m", "l", 0', '"blmpop", 0, 1, "l", "left"',
+    '"bzmpop", 0, 1, "z", "min"', '"wait", 0, 0', '"wait", 1, 0',
+    '"waitaof", 0, 1, 0',
 ]
 
 SHEBANGS = [''] * 12 + [
