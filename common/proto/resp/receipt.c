@@ -9,9 +9,9 @@
 #define USE_HEAD 5u
 enum { AT_TICKET = 4, AT_VERSION = 12, FOOTER = 21 };
 
-/* Of the reads, and of the writes. More is reported as any key. */
-#define USES_BYTES_MAX ((size_t)64 << 10)
-#define CHANGES_MAX 65536u
+/* Bytes. More is reported as any key. */
+#define READS_MAX ((size_t)64 << 10)
+#define WRITES_MAX ((size_t)4 << 20)
 
 static void put_use(struct buf *out, enum receipt_use use, struct slice key)
 {
@@ -26,7 +26,7 @@ static void note_read(void *arg, struct slice key)
 {
 	struct buf *reads = arg;
 
-	if (reads->len <= USES_BYTES_MAX)
+	if (reads->len <= READS_MAX)
 		put_use(reads, RECEIPT_READ, key);
 }
 
@@ -56,8 +56,7 @@ static void put_writes(struct buf *out, const struct txn *t)
 		struct slice key = w->list[i].key;
 		bool flushes = t->clears || slice_eq(key, slice_str(FLUSH_KEY));
 
-		if (flushes || i == CHANGES_MAX ||
-		    out->len - mark > USES_BYTES_MAX) {
+		if (flushes || out->len - mark > WRITES_MAX) {
 			out->len = mark;
 			put_use(out, flushes ? RECEIPT_FLUSH : RECEIPT_WRITE,
 				slice_str(""));
@@ -74,7 +73,7 @@ void receipt_write(const struct call *c)
 	size_t mark = c->out->len;
 	char footer[FOOTER] = {0};
 
-	if (d->reads.len > USES_BYTES_MAX || buf_failed(&d->reads))
+	if (d->reads.len > READS_MAX || buf_failed(&d->reads))
 		put_use(c->out, RECEIPT_READ, slice_str(""));
 	if (buf_failed(&d->reads))
 		d->early_bytes = d->reads.len = 0;

@@ -27,7 +27,8 @@ static bool is_only_entry(struct tracked_key *k)
 	       (b == NULL || !slice_eq(b->key, k->key));
 }
 
-bool tracked_add(struct tracked_keys *t, struct key_holder *h, struct slice key)
+bool tracked_add(struct tracked_keys *t, struct key_holder *h, struct slice key,
+		 uint64_t read_at)
 {
 	struct tracked_key *k = malloc(sizeof(*k) + key.len), *old;
 
@@ -46,6 +47,8 @@ bool tracked_add(struct tracked_keys *t, struct key_holder *h, struct slice key)
 		t->nkeys += is_only_entry(k);
 		t->nentries++;
 	}
+	if (old == NULL || read_at > k->read_at)
+		k->read_at = read_at;
 	TAILQ_INSERT_TAIL(&h->keys, k, link);
 	return true;
 }

@@ -21,6 +21,7 @@ struct tracked_key {
 	TAILQ_ENTRY(tracked_key) link;
 	struct key_holder *holder;
 	struct slice key;
+	uint64_t read_at; /* the highest that it was added with */
 };
 
 /* Starts as zeros. */
@@ -31,8 +32,8 @@ struct tracked_keys {
 };
 
 /* False: out of memory. */
-bool tracked_add(struct tracked_keys *t, struct key_holder *h,
-		 struct slice key);
+bool tracked_add(struct tracked_keys *t, struct key_holder *h, struct slice key,
+		 uint64_t read_at);
 /* One of the entries for that key; or NULL. */
 struct tracked_key *tracked_find(struct tracked_keys *t, struct slice key);
 /* That of this holder; or NULL. */

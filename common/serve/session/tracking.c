@@ -38,6 +38,7 @@
 struct invalidation {
 	uint64_t version; /* of the change; or 0 */
 	uint64_t awaited; /* that of its client, when it came */
+	uint64_t read_at; /* of its tracked key */
 	size_t key_len;
 };
 
@@ -74,8 +75,8 @@ struct tracker {
 	uint64_t last_id, users_reading;
 	uint64_t reached, checked_ms; /* at the last step */
 	uint64_t flushed_ms;	      /* when step() last flushed all clients */
-	uint64_t nchanges;
-	uint64_t flush_version; /* of the last FLUSHALL or FLUSHDB */
+	uint64_t clock;		      /* counts changes and tickets */
+	uint64_t flush_version;	      /* of the last FLUSHALL or FLUSHDB */
 	struct change_stamp stamps[STAMPS];
 };
 
@@ -155,14 +156,13 @@ static bool next_unsent(struct slice *list, struct invalidation *v,
 }
 
 static void invalidate(struct client_cache *c, struct slice key,
-		       uint64_t version)
+		       struct invalidation v)
 {
+	v.awaited = c->awaited;
 	if (c->session == NULL || c->flushes)
 		return;
 	if (may_name(c, key))
-		enqueue(c,
-			(struct invalidation){version, .awaited = c->awaited},
-			key);
+		enqueue(c, v, key);
 	else if (!c->broadcasts)
 		flush(c);
 }
@@ -255,20 +255,27 @@ static size_t tell_holders(struct tracker *t, struct slice key,
 {
 	struct client_cache *writer = NULL;
 	struct tracked_key *k;
+	uint64_t read_at = 0;
 	size_t n = 0;
 
-	*stamp_of(t, key) = (struct change_stamp){t->nchanges, change->version};
+	*stamp_of(t, key) = (struct change_stamp){t->clock, change->version};
 	for (; (k = tracked_find(t->table, key)) != NULL; n++) {
 		struct client_cache *c = (struct client_cache *)k->holder;
 
-		if (writer == NULL && is_own(c, change))
+		if (writer == NULL && is_own(c, change)) {
 			writer = c;
-		else
-			invalidate(c, key, change->version);
+			read_at = k->read_at;
+		} else {
+			invalidate(
+				c, key,
+				(struct invalidation){change->version,
+						      .read_at = k->read_at});
+		}
 		tracked_remove(t->table, k);
 	}
-	if (writer != NULL && !tracked_add(t->table, &writer->holder, key))
-		invalidate(writer, key, 0);
+	if (writer != NULL &&
+	    !tracked_add(t->table, &writer->holder, key, read_at))
+		invalidate(writer, key, (struct invalidation){0});
 	return n;
 }
 
@@ -309,13 +316,15 @@ static size_t on_change(void *arg, const struct reply *change)
 	/* Its null has covered every earlier read. */
 	if (t->flush_version != 0 && change->version == t->flush_version)
 		return 0;
-	t->nchanges++;
+	t->clock++;
 	work = tell_holders(t, key, change);
 	work += tell_holders(t, slice_str(""), change);
 	for (struct client_cache *c = TAILQ_FIRST(&t->clients);
 	     c != NULL && c->broadcasts; c = TAILQ_NEXT(c, link)) {
 		if (is_broadcast(c, key) && !is_own(c, change))
-			invalidate(c, key, change->version);
+			invalidate(c, key,
+				   (struct invalidation){
+					   .version = change->version});
 		work += 1 + c->wants->prefixes.len / 64;
 	}
 	return work != 0 ? work + sizeof(INVALIDATE) + key.len : 0;
@@ -375,14 +384,14 @@ static void evict(struct tracker *t)
 	for (unsigned n = 0;
 	     n < EVICTED_KEYS && (k = TAILQ_FIRST(&most->holder.keys)) != NULL;
 	     n++) {
-		invalidate(most, k->key, 0);
+		invalidate(most, k->key, (struct invalidation){0});
 		tracked_remove(t->table, k);
 	}
 }
 
-static void note_key(void *arg, struct slice key)
+static void note_read(struct client_cache *c, struct slice key,
+		      uint64_t read_at)
 {
-	struct client_cache *c = arg;
 	struct tracker *t = c->tracker;
 	const struct hub *hub = c->session->hub;
 	const struct rights *rights = rights_of(c);
@@ -394,15 +403,23 @@ static void note_key(void *arg, struct slice key)
 	c->is_filled = true;
 	c->noted++;
 	if (t->changes.state != CHANGES_CURRENT ||
-	    (!c->broadcasts && (c->noted > KEYS_AT_ONCE ||
-				!tracked_add(t->table, &c->holder, key))))
+	    (!c->broadcasts &&
+	     (c->noted > KEYS_AT_ONCE ||
+	      !tracked_add(t->table, &c->holder, key, read_at))))
 		flush(c);
 	while (t->table->bytes >
 	       MIN(TABLE_MAX, hub->options.max_reply / 2) / hub->threads->n)
 		evict(t);
 }
 
-/* A ticket is tracker.nchanges, and below it one bit: a script is tracked. */
+static void note_key(void *arg, struct slice key)
+{
+	struct client_cache *c = arg;
+
+	note_read(c, key, c->tracker->clock);
+}
+
+/* A ticket is tracker.clock, and below it one bit: a script is tracked. */
 void tracking_note_request(struct session *s, struct request *req)
 {
 	const struct reply_queue *owed = &s->pipeline.queue;
@@ -416,7 +433,7 @@ void tracking_note_request(struct session *s, struct request *req)
 	c->is_filled |= has_script || (writes && c->wants->noloop);
 	writes &= c->is_filled || c->broadcasts || c->holder.bytes != 0;
 	resp_tracking(s->pipeline.own)->receipt.ticket =
-		writes || has_script ? c->tracker->nchanges << 1 | has_script
+		writes || has_script ? c->tracker->clock++ << 1 | has_script
 				     : 0;
 	if (writes)
 		c->awaited = owed->answered + owed->count + 1;
@@ -426,40 +443,63 @@ void tracking_note_request(struct session *s, struct request *req)
 
 /* The stream may have passed a later change while the request was under way. */
 static void note_late(struct client_cache *c, struct slice key,
-		      const struct receipt *r)
+		      uint64_t read_at, const struct receipt *r)
 {
 	const struct change_stamp *last = stamp_of(c->tracker, key);
 
 	if (c->broadcasts || last->number <= r->ticket >> 1 ||
 	    (r->version != 0 && last->version <= r->version))
-		note_key(c, key);
+		note_read(c, key, read_at);
 	else
-		invalidate(c, key, 0);
+		invalidate(c, key, (struct invalidation){0});
 }
 
-/* Also takes back what the stream has already made of the write. */
+/* Moves the unsent invalidations of that version to `taken`. */
+static void take_unsent(struct client_cache *c, uint64_t version,
+			struct buf *taken)
+{
+	struct slice list = buf_slice(&c->unsent), key;
+	size_t from = 0, to = 0;
+	struct invalidation v;
+
+	while (next_unsent(&list, &v, &key) &&
+	       (v.version == version || (v.version < version && from == to))) {
+		to = c->unsent.len - list.len;
+		from = v.version == version ? from : to;
+	}
+	if (from == to || buf_reserve(taken, to - from) == NULL)
+		return;
+	buf_append(taken, c->unsent.data + from, to - from);
+	memmove(c->unsent.data + from, c->unsent.data + to, c->unsent.len - to);
+	c->unsent.len -= to - from;
+}
+
+/* If the stream has passed the write already, its keys are tracked again. */
 static void claim_write(struct client_cache *c, const struct receipt *r)
 {
-	struct buf unsent = c->unsent;
-	struct slice list = buf_slice(&unsent), key;
+	struct buf taken = {0};
 	struct invalidation v;
+	struct slice key;
 
 	if (c->own.len == OWN_WRITES_MAX * sizeof(r->version))
 		buf_consume(&c->own, c->own.len / 2);
 	buf_append(&c->own, &r->version, sizeof(r->version));
-	buf_init(&c->unsent);
-	while (next_unsent(&list, &v, &key))
-		if (v.version != r->version)
-			enqueue(c, v, key);
-		else if (key.len != 0)
-			note_late(c, key, r);
-	buf_release(&unsent);
+	take_unsent(c, r->version, &taken);
+	for (struct slice list = buf_slice(&taken);
+	     next_unsent(&list, &v, &key);) {
+		if (key.len == 0)
+			continue;
+		if (c->wants->noloop || v.read_at > r->ticket >> 1)
+			note_late(c, key, v.read_at, r);
+		else /* for invalidate_own() */
+			note_read(c, key, v.read_at);
+	}
+	buf_release(&taken);
 }
 
-/* Unless the request is the last one, a later one may have noted the key again.
- */
+/* A key stays tracked if a later request has read it. */
 static void invalidate_own(struct client_cache *c, struct slice key,
-			   bool is_last)
+			   const struct receipt *r, bool is_last)
 {
 	struct tracked_keys *table = c->tracker->table;
 	struct tracked_key *k = tracked_find_of(table, &c->holder, key);
@@ -478,7 +518,7 @@ static void invalidate_own(struct client_cache *c, struct slice key,
 	write_invalidation(&c->with_reply, key);
 	if (is_last && key.len == 0)
 		(void)forget_keys(c, KEYS_AT_ONCE);
-	else if (is_last && k != NULL)
+	else if (k != NULL && k->read_at <= r->ticket >> 1)
 		tracked_remove(table, k);
 }
 
@@ -495,10 +535,14 @@ static void apply_receipt(struct client_cache *c, const struct receipt *r,
 		claim_write(c, r);
 	while (receipt_next(&uses, &use, &key))
 		if (use == RECEIPT_READ && r->ticket & 1)
-			note_late(c, key, r);
+			note_late(c, key, r->ticket >> 1, r);
 		else if (use == RECEIPT_FLUSH ||
 			 (use == RECEIPT_WRITE && !c->wants->noloop))
-			invalidate_own(c, key, is_last);
+			invalidate_own(c, key, r, is_last);
+	if (c->with_reply.len > UNSENT_MAX) {
+		buf_release(&c->with_reply);
+		buf_append_str(&c->with_reply, FLUSH);
+	}
 }
 
 const struct reply *tracking_take_receipt(struct session *s,
@@ -566,7 +610,7 @@ int tracking_open(struct hub *hub)
 			return err_no_memory("client tracking");
 		*t = (struct tracker){.changes = {hub, on_change, .arg = t},
 				      .table = &hub->tracked,
-				      .nchanges = 1,
+				      .clock = 1,
 				      .flushed_ms = uv_now(hub->loop)};
 		TAILQ_INIT(&t->clients);
 		TAILQ_INIT(&t->due);

@@ -287,7 +287,7 @@ bool call_is_redirected(struct call *c)
 	return true;
 }
 
-#define AT_LEADER (CMD_MAY_WRITE | CMD_NO_DATA)
+#define AT_LEADER (CMD_LOADING | CMD_MAY_WRITE | CMD_NO_DATA)
 #define VARIES "nondeterministic_output"
 #define OPTION "needs --redis-cluster"
 #define CLUSTER(name, run, arity, flags, since, tips, summary)    \

@@ -2,7 +2,7 @@
  * redis_api.c - the table "redis" of a script. Errors have Redis's wording.
  */
 #include "base/clock.h"
-#include "base/number.h"
+#include "base/shortest.h"
 #include "proto/resp/script/eval.h"
 #include "txn/database.h"
 #include "txn/pace.h"
@@ -55,7 +55,7 @@ static const char *check_arguments(lua_State *lua)
 			return "ERR Lua redis lib command arguments must be "
 			       "strings or integers";
 		lua_pushlstring(lua, text,
-				double_to_text(text, lua_tonumber(lua, i)));
+				shortest_text(text, lua_tonumber(lua, i)));
 		lua_replace(lua, i);
 	}
 	return NULL;
@@ -425,7 +425,7 @@ static int redis_set_repl(lua_State *lua)
 
 	if (lua_gettop(lua) != 1)
 		return raise_error(
-			lua, "ERR redis.set_repl() requires two arguments.");
+			lua, "ERR redis.set_repl() requires one argument.");
 	flags = trunc(lua_tonumber(lua, 1));
 	if (!(flags >= (int)REPL_NONE && flags <= (int)REPL_ALL))
 		return raise_error(
