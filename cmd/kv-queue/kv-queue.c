@@ -9,6 +9,7 @@
 #include "cli/lock/holder.h"
 #include "cli/program.h"
 #include "cli/watch/watch.h"
+#include "client/autostart.h"
 #include "client/client.h"
 #include "ops/job.h"
 
@@ -64,7 +65,7 @@ static int list(const struct job *job, struct out *out)
 	kv *db = NULL;
 	int r = lock_list_open(&db, &job->holder.where);
 
-	if (r == 0)
+	if (r == 0 && !autostart_is_used())
 		r = refuse_masterless(db);
 	if (r == 0)
 		r = lock_list_jobs(db, job->holder.queue.prefix,

@@ -36,7 +36,7 @@ static int ask(struct call *c, struct transport *t)
 	struct request req = c->req;
 	int r;
 
-	/* In this process, a number would make the store load all its keys. */
+	/* In this process, only a retry needs its number. */
 	if (transport_is_embedded(t) && !c->may_be_done)
 		req.once.client.len = 0;
 	*c->reply = (struct reply){0};

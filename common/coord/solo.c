@@ -135,6 +135,16 @@ static bool blocks(const struct solo *solo, const struct request *req)
 	       store_postpones_expiry(solo->store, req);
 }
 
+static void pause_for_keys(struct executor *e, const struct request *req,
+			   coord_reply_fn *fn, void *arg)
+{
+	struct pending *w = executor_keep(e, req, PENDING_PAUSED, fn, arg);
+
+	if (w != NULL)
+		w->progress.done++;
+	e->due = true;
+}
+
 static void solo_submit(struct coord *c, const struct request *req,
 			coord_reply_fn *fn, void *arg)
 {
@@ -143,6 +153,8 @@ static void solo_submit(struct coord *c, const struct request *req,
 
 	if (blocks(solo, req)) {
 		(void)executor_keep(&c->exec, req, PENDING_BLOCKED, fn, arg);
+	} else if (store_loads_for(solo->store, req)) {
+		pause_for_keys(&c->exec, req, fn, arg);
 	} else if (locks_take(req)) {
 		locks_submit(&solo->locks, clock_monotonic_ms(), req, fn, arg);
 	} else if (executor_run(&c->exec, solo->store, req, &reply, fn, arg)) {

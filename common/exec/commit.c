@@ -94,15 +94,19 @@ static int dimension_admit_writes(struct store_txn *x,
 	return r != 0 || use.dims == 0 ? r : dimension_admit(x, req, use);
 }
 
-/* drop_idle() and the accounts need the subkeys that are replaced. */
+/* drop_idle(), the accounts and a rollback need the keys that are replaced. */
 static int bring_written(struct store *s, const struct write_set *w)
 {
 	int r = 0;
 
-	for (size_t i = 0; i < w->n && r == 0; i++)
-		if (key_generation(w->list[i].key) != 0)
-			r = demand_generation(s,
-					      key_generation(w->list[i].key));
+	for (size_t i = 0; i < w->n && r == 0; i++) {
+		const struct change *c = &w->list[i];
+
+		if (key_generation(c->key) != 0)
+			r = demand_generation(s, key_generation(c->key));
+		else if (c->kind != CHANGE_SET || !s->demand->overwrites)
+			r = demand_key(s, c->key);
+	}
 	return r;
 }
 

@@ -49,7 +49,7 @@ int dedup_answered(struct store_txn *x, const struct request *req,
 		return err_set(r, "the record of this client's last write is "
 				  "damaged: continue with a new client ID");
 	if (r != 0 || item.value.len < VALUE_LEN)
-		return 0;
+		return r == KV_ENOTFOUND ? 0 : r;
 	number = get_le64(item.value.data);
 	if (req->once.number > number)
 		return 0;

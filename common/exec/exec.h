@@ -24,4 +24,8 @@ bool store_holds_up(const struct store *s, const struct request *req);
  * key whose expiry that write is postponing. */
 bool store_postpones_expiry(const struct store *s, const struct request *req);
 
+/* Loads some of the keys that the request needs; see store_serve(). True: more
+ * are left, which store_execute() would load in one go. */
+bool store_loads_for(struct store *s, const struct request *req);
+
 #endif

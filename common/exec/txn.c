@@ -73,6 +73,7 @@ static int look_up(struct store_txn *x, struct slice key,
 {
 	struct store *s = x->s;
 	location l;
+	int r;
 
 	if (store_find_hinted(s, key, &l)) {
 		if (cold_pauses(x, l))
@@ -80,6 +81,8 @@ static int look_up(struct store_txn *x, struct slice key,
 		if (store_item_of(s, key, l, item, seq) == 0)
 			return 0;
 	}
+	if (store_is_on_demand(s) && (r = demand_key(s, key)) != 0)
+		return r;
 	if (!steps_find(s, key, &l))
 		return KV_ENOTFOUND;
 	if (cold_pauses(x, l))

@@ -134,10 +134,18 @@ void txn_seek_in(struct store_txn *x, struct view_walk *w, const struct view *v,
 	settle(x);
 }
 
+static void load_range(struct store_txn *x, const struct range *range)
+{
+	if (store_is_on_demand(x->s) && x->txn.failed == 0 &&
+	    (x->txn.own || !x->s->demand->has_range))
+		x->txn.failed = demand_range(x->s, range);
+}
+
 void txn_do_seek(struct txn *t, const struct range *range, struct slice after)
 {
 	struct store_txn *x = txn_of(t);
 
+	load_range(x, range);
 	txn_depends_on_all(x);
 	x->any_expired = store_has_expired(x->s);
 	txn_seek_in(x, &x->keys, t->own ? &live_system : &live_keys, range,
@@ -151,6 +159,7 @@ uint64_t txn_do_count(struct txn *t, const struct range *range)
 	struct store_txn *x = txn_of(t);
 	uint64_t n;
 
+	load_range(x, range);
 	txn_depends_on_all(x);
 	if (t->own || !view_count(x->s, &live_keys, range, &n))
 		return txn_count_by_scan(t, range);

@@ -20,10 +20,13 @@ struct run {
 	uint64_t from; /* the records that it is of, if it has none */
 	struct index_reader reader;
 	struct refs refs; /* used if the segment has no (sound) index */
-	bool by_refs;
+	bool by_refs, distrusts_index;
 	bool walked;	 /* by merge_find() */
 	bool saw_prefix; /* a prefix tombstone, on that walk */
 	size_t next;
+	bool reverse;
+	struct buf
+		stack; /* then the rest of the block: each key, and its entry */
 	struct index_entry head; /* the current entry */
 };
 
@@ -33,12 +36,13 @@ static int read_segment(struct run *run)
 {
 	int r = segment_need_map(run->seg);
 
-	run->by_refs = true;
+	run->distrusts_index = true;
 	run->seg->bad_index = run->seg->bad_index || run->index != NULL;
 	if (r == 0)
 		r = refs_collect(&run->refs, run->seg, run->from);
 	if (r == 0 && run->index == NULL)
 		run->seg->saved = run->refs.saved;
+	run->by_refs = r == 0;
 	return r;
 }
 
@@ -49,7 +53,7 @@ static int run_need(struct run *run)
 
 	if (run->by_refs)
 		return 0;
-	if (run->index == NULL)
+	if (run->index == NULL || run->distrusts_index)
 		return read_segment(run);
 	r = segment_need_map(run->seg);
 	if (r == 0)
@@ -91,11 +95,57 @@ static void load_item(struct run *run, const struct stored_item *item,
 
 static void load_ref(struct run *run)
 {
-	const struct ref *ref = &run->refs.list[run->next++];
+	const struct ref *ref =
+		&run->refs.list[run->reverse ? --run->next : run->next++];
 	struct stored_item item;
 
 	ref_item(&run->refs, ref, &item);
 	load_item(run, &item, (uint64_t)(ref->at - run->seg->base));
+}
+
+/* Pushes the entries of the reader's block that are before `end`, if not empty.
+ */
+static int push_block(struct run *run, struct slice end)
+{
+	struct index_entry e;
+	int r;
+
+	while ((r = segment_index_next(&run->reader, &e)) == 1 &&
+	       (end.len == 0 || slice_cmp(e.key, end) < 0)) {
+		if (e.key.len <= INDEX_SHARED_MAX) /* see index_key_keep() */
+			buf_append_slice(&run->stack, e.key);
+		buf_append(&run->stack, &e, sizeof(e));
+		if (run->reader.left == 0)
+			break;
+	}
+	if (buf_failed(&run->stack))
+		return err_no_memory("the index");
+	return r < 0 ? r : 0;
+}
+
+static int run_load_previous(struct run *run)
+{
+	struct buf *stack = &run->stack;
+	int r = 0;
+
+	if (!run->by_refs && stack->len == 0 &&
+	    segment_index_back(&run->reader))
+		r = push_block(run, slice_of(NULL, 0));
+	if (r == KV_EDAMAGED && (r = read_segment(run)) == 0)
+		seek_ref(run, run->head.key);
+	if (r != 0 || (run->by_refs ? run->next : stack->len) == 0)
+		return r;
+	if (run->by_refs) {
+		load_ref(run);
+		return 1;
+	}
+	stack->len -= sizeof(run->head);
+	memcpy(&run->head, stack->data + stack->len, sizeof(run->head));
+	if (run->head.key.len <= INDEX_SHARED_MAX) {
+		stack->len -= run->head.key.len;
+		run->head.key.data = stack->data + stack->len;
+	}
+	return 1;
 }
 
 /* The next entry into run->head: 1; 0: there is none; KV_E... */
@@ -103,6 +153,8 @@ static int run_load(struct run *run)
 {
 	int r;
 
+	if (run->reverse)
+		return run_load_previous(run);
 	if (!run->by_refs) {
 		struct slice last = run->head.key;
 
@@ -129,11 +181,33 @@ static int run_seek(struct run *run, struct slice key)
 	int r = run_need(run);
 
 	run->head.key = slice_of(NULL, 0);
+	run->reverse = false;
 	if (r == 0 && !run->by_refs &&
 	    segment_index_seek(&run->reader, run->index, key) != 0)
 		r = read_segment(run);
 	if (run->by_refs)
 		seek_ref(run, key);
+	return r;
+}
+
+static int run_seek_before(struct run *run, struct slice key)
+{
+	int r = run_seek(run, key);
+
+	run->reverse = true;
+	run->head.key = key;
+	buf_clear(&run->stack);
+	if (r == 0 && !run->by_refs) {
+		segment_index_resume(
+			&run->reader, run->index,
+			key.len != 0 ? run->reader.begun
+				     : segment_index_blocks(run->index) - 1);
+		r = push_block(run, key);
+		if (r == KV_EDAMAGED && (r = read_segment(run)) == 0)
+			seek_ref(run, key);
+	}
+	if (key.len == 0)
+		run->next = run->refs.count;
 	return r;
 }
 
@@ -143,10 +217,10 @@ static int run_order(const struct run *a, const struct run *b)
 	int c;
 
 	if (a->head.prefix != b->head.prefix)
-		return a->head.prefix < b->head.prefix ? -1 : 1;
+		return (a->head.prefix < b->head.prefix) != a->reverse ? -1 : 1;
 	c = slice_cmp(a->head.key, b->head.key);
 	if (c != 0)
-		return c;
+		return a->reverse ? -c : c;
 	if (a->head.version != b->head.version)
 		return a->head.version > b->head.version ? -1 : 1;
 	/* Copies of one item: either will do, but always the same one. */
@@ -177,7 +251,7 @@ static int add_run(struct merge *m, struct segment *seg,
 	struct run *run = &m->runs[m->nruns++];
 
 	run->seg = seg;
-	run->index = index;
+	run->index = index != NULL ? segment_index_hold(index) : NULL;
 	run->from = from;
 	/* Of one that is not sealed, opening knows the highest version. */
 	return index == NULL && segment_sealed(seg) ? read_segment(run) : 0;
@@ -230,7 +304,9 @@ void merge_end(struct merge *m)
 		struct segment *seg = m->runs[i].seg;
 
 		refs_release(&m->runs[i].refs);
-		if (seg->bad_index) {
+		buf_release(&m->runs[i].stack);
+		segment_index_close(m->runs[i].index);
+		if (seg->bad_index && !seg->sealing) {
 			segment_index_close(seg->index);
 			segment_index_close(seg->front);
 			seg->index = seg->front = NULL;
@@ -283,17 +359,18 @@ static bool is_deleted(const struct merge *m, const struct index_entry *e)
 	       e->version < prefix_set_version(&m->prefixes, e->key);
 }
 
-int merge_seek(struct merge *m, struct slice key)
+static int seek(struct merge *m, struct slice key, bool reverse)
 {
 	int r = load_prefixes(m);
 
 	m->nheap = 0;
+	m->reverse = reverse;
 	if (r != 0)
 		return r;
 	for (size_t i = 0; i < m->nruns; i++) {
 		struct run *run = &m->runs[i];
 
-		r = run_seek(run, key);
+		r = reverse ? run_seek_before(run, key) : run_seek(run, key);
 		if (run->reader.window > AHEAD_BLOCKS / m->nruns + AHEAD_MIN)
 			run->reader.window =
 				AHEAD_BLOCKS / m->nruns + AHEAD_MIN;
@@ -307,6 +384,16 @@ int merge_seek(struct merge *m, struct slice key)
 	heap_build(m->heap, m->nheap, sizeof(struct run *), comes_first);
 	m->mapped = true;
 	return 0;
+}
+
+int merge_seek(struct merge *m, struct slice key)
+{
+	return seek(m, key, false);
+}
+
+int merge_seek_before(struct merge *m, struct slice key)
+{
+	return seek(m, key, true);
 }
 
 struct wanted {
@@ -355,7 +442,7 @@ static int run_find(struct run *run, struct slice key, bool mapped)
 
 	if (!run->by_refs && run->index == NULL && !run->walked)
 		return run_walk(run, key);
-	if (!run->by_refs && run->index != NULL) {
+	if (!run->distrusts_index && run->index != NULL) {
 		r = mapped ? segment_index_find(run->index, key, &run->head)
 			   : segment_index_look_up(run->index, run->seg, key,
 						   &run->head);

@@ -22,14 +22,15 @@ struct merge {
 	size_t nheap;
 	struct prefix_set prefixes; /* loaded when first needed */
 	bool prefixes_known;
+	bool reverse;
 	bool mapped; /* all runs are, since merge_seek() */
 	char key[INDEX_SHARED_MAX];
 };
 
-/* The ends of the segments must be known, and they must stay as they are. Reads
- * those without an index record by record: 0, KV_EDAMAGED or KV_ENOMEM. In any
- * case merge_end() is due, which also lets go of indexes that were found to be
- * damaged. */
+/* The ends of the segments must be known, and they may grow only after
+ * merge_seek(). Reads those without an index record by record: 0, KV_EDAMAGED
+ * or KV_ENOMEM. In any case merge_end() is due, which also lets go of indexes
+ * that were found to be damaged. */
 MUST_CHECK int merge_begin(struct merge *m, struct segment **segs, size_t n);
 void merge_end(struct merge *m);
 
@@ -48,6 +49,10 @@ int merge_is_newest(struct merge *m, struct segment *seg,
 
 /* Goes to the first key that is not before this one; any number of times. */
 MUST_CHECK int merge_seek(struct merge *m, struct slice key);
+
+/* Goes to the last key before this one (empty: the last of all), from where
+ * merge_next() goes backwards. */
+MUST_CHECK int merge_seek_before(struct merge *m, struct slice key);
 
 /* The newest item of the next key, tombstones and the expired too: 1; 0 at the
  * end; KV_E... The key's bytes live until the next call. */

@@ -26,6 +26,7 @@
 #include <xxhash.h>
 
 #define WINDOW_BLOCKS 256u /* of readahead */
+#define BACKWARD_BLOCKS 32u
 
 struct segment_index {
 	struct file *file;
@@ -215,6 +216,11 @@ size_t segment_index_count(const struct segment_index *ix)
 	return ix->count;
 }
 
+size_t segment_index_blocks(const struct segment_index *ix)
+{
+	return ix->nblocks;
+}
+
 uint64_t segment_index_bytes(const struct segment_index *ix)
 {
 	return ix->size;
@@ -339,6 +345,21 @@ void segment_index_resume(struct index_reader *r,
 	segment_index_read(r, ix);
 	if (block < ix->nblocks)
 		r->block = r->begun = r->ahead = block;
+}
+
+bool segment_index_back(struct index_reader *r)
+{
+	if (r->begun == 0)
+		return false;
+	if (r->begun % BACKWARD_BLOCKS == 0) {
+		const char *from = block_at(r->ix, r->begun - BACKWARD_BLOCKS);
+		const char *to = block_at(r->ix, r->begun);
+
+		if (from < to && to <= r->ix->rows)
+			file_prefetch(r->ix->file, from, (size_t)(to - from));
+	}
+	segment_index_resume(r, r->ix, r->begun - 1);
+	return true;
 }
 
 /* Before the next block is entered. A lookup enters at most two. */

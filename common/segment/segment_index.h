@@ -51,6 +51,7 @@ void segment_prepare_delete(const struct segment *seg);
 void segment_index_close(struct segment_index *ix); /* NULL is allowed */
 
 size_t segment_index_count(const struct segment_index *ix);
+size_t segment_index_blocks(const struct segment_index *ix);
 uint64_t segment_index_bytes(const struct segment_index *ix);
 uint64_t segment_index_end(const struct segment_index *ix); /* an offset */
 /* The offset of the last record before that; 0: there is none. */
@@ -86,6 +87,9 @@ void segment_index_read(struct index_reader *r, const struct segment_index *ix);
 /* Continues where a reader with that `block` had no entries `left`. */
 void segment_index_resume(struct index_reader *r,
 			  const struct segment_index *ix, size_t block);
+/* Resumes with the block before the one that it began with. False: there is
+ * none. */
+bool segment_index_back(struct index_reader *r);
 /* Begins with the first entry that is not before the key. KV_EDAMAGED: a block
  * that would tell is. */
 MUST_CHECK int segment_index_seek(struct index_reader *r,

@@ -788,6 +788,7 @@ static int open_store(struct server *server)
 				 server->options.history != 0,
 		.memory = &server->memory,
 		.must_fit = true,
+		.for_server = server->options.demand_fd != 0,
 	};
 	if (!server->store_options.registers)
 		server->store_options.log_keep = server->options.history;
@@ -811,9 +812,8 @@ static int open_store(struct server *server)
 		       &server->store_options);
 	/* A node reopens its store after a snapshot, which it cannot refuse. */
 	server->store_options.must_fit = false;
-	/* Creates the ballast now, not during an "rm -r" after the client. */
 	if (r == 0 && server->options.demand_fd != 0)
-		r = store_maintain(server->store);
+		r = store_serve(server->store);
 	return r == KV_EDAMAGED ? open_without(server) : r;
 }
 

@@ -97,6 +97,8 @@ struct follow {
 	struct buf deleted, held_key;
 	struct buf held_value; /* if the log does not have it as it is */
 	struct chunk_log chunks;
+	struct buf expiring; /* see demand_expiring_step() */
+	bool has_expiring;
 	/* A change may be left out because of writes up to this sequence
 	 * number, which are not committed; 0: none. And store.rollbacks then.
 	 */

@@ -18,6 +18,7 @@ static void free_indexes(struct keydir *k)
 	index_free(k->index);
 	index_free(k->system);
 	index_free(k->expiries);
+	index_free(k->removed);
 	buf_release(&k->deferred);
 }
 

@@ -22,6 +22,7 @@ struct hints {
 };
 
 struct keydir {
+	struct index *removed;	  /* see demand/demand_keys.c; or NULL */
 	struct index *index;	  /* key -> location */
 	struct index *system;	  /* the same of system keys */
 	struct index *expiries;	  /* see expiries.h */

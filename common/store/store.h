@@ -79,6 +79,8 @@ struct store_options {
 	/* For a few requests, each on disk before the next one: opening does
 	 * not read what is stored. Only store_maintain() compacts then. */
 	bool on_demand;
+	bool for_server; /* opening does not read it either: see store_serve()
+			  */
 	/* The log is replicated: see store_log.h. Which of the two a store is
 	 * never changes. */
 	bool replicated;
@@ -284,6 +286,12 @@ bool store_expire_step(struct store *s, size_t max);
 
 /* Whether the next call of that, and of the scrub, can wait so long. */
 bool store_may_rest(const struct store *s, unsigned ms);
+
+/* Prepares a store that was opened for_server. If it is large, requests load
+ * the keys that they need, and it compacts when it is closed. If that cannot
+ * wait, store_load_step() loads the other keys; true: call it again soon. */
+MUST_CHECK int store_serve(struct store *s);
+bool store_load_step(struct store *s);
 
 /* For a store opened on_demand, before a reply is revealed: keys that have
  * expired without a tombstone stay expired, whatever the clock does. Where the

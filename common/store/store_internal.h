@@ -175,8 +175,9 @@ struct store {
 
 	struct store_log *log; /* NULL: not replicated */
 	struct snapshots *snapshots;
-	struct demand *demand;	     /* the index has only what was asked for */
-	struct secondary *secondary; /* attached; or NULL */
+	struct demand *demand; /* the index has only what was asked for */
+	bool serves; /* since store_serve(): nothing may sync in place */
+	struct secondary *secondary;	 /* attached; or NULL */
 	struct secondary_search *search; /* holds the last results; or NULL */
 	struct search_queue *searches;	 /* NULL: searches run in place */
 	uint64_t rollbacks;  /* changes when uncommitted writes may be lost */

@@ -573,6 +573,7 @@ static void on_tick(uv_timer_t *timer)
 	if (!c->winding_down && !c->held) {
 		more = store_reclaim_beside_task(c->store);
 		more = store_expire_step(c->store, EXPIRE_MAX) || more;
+		more = store_load_step(c->store) || more;
 	}
 	if (!c->winding_down && c->home->coord != NULL) {
 		coord_tick(c->home->coord, clock_monotonic_ms());

@@ -17,6 +17,8 @@ static int find_head(struct store *s, uint64_t generation,
 				  &seq);
 
 	if (r == 0)
+		r = demand_key(s, owner.value);
+	if (r == 0)
 		r = store_look_up(s, owner.value, &l, head, &seq);
 	return r != 0 || (stored_is_chunked(head) &&
 			  head_generation(head->value) == generation)
@@ -31,7 +33,7 @@ int store_chunked_value(struct store *s, struct slice head, struct buf *out)
 	struct stored_item now, chunk;
 	char room[CHUNK_KEY_BYTES];
 	location l;
-	int r = s->demand != NULL ? demand_all(s) : 0;
+	int r = s->demand != NULL ? demand_generation(s, generation) : 0;
 
 	if (r == 0)
 		r = find_head(s, generation, &now);

@@ -127,7 +127,11 @@ static bool is_live(struct store *s, const struct stored_item *item)
 int store_find_system(struct store *s, struct slice key, location *l,
 		      struct stored_item *item, uint64_t *seq)
 {
+	int r = demand_key(s, key);
+
 	*seq = s->commit.last_delete; /* which it may be missing for */
+	if (r != 0)
+		return r;
 	if (key.len == 0 || !index_get(s->keys.system, key, l))
 		return KV_ENOTFOUND;
 	if (store_item_of(s, key, *l, item, seq) != 0)

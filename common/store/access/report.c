@@ -57,6 +57,25 @@ static void omit_expired(const struct store *s, struct txn_stats *stats)
 	buf_release(&key);
 }
 
+static void add_census(const struct store *s, struct census *c,
+		       struct txn_stats *stats)
+{
+	uint64_t saved = 0;
+
+	stats->keys += c->keys;
+	stats->keys_with_ttl += c->ttls;
+	stats->live_bytes += c->live_bytes;
+	stats->tombstone_bytes += c->tombstone_bytes;
+	SEGMENTS_FOREACH (seg, &s->segs)
+		saved += segment_saved_bytes(seg);
+	if (stats->used_bytes != 0)
+		stats->compress_saved_bytes +=
+			(uint64_t)((double)saved * (double)c->live_bytes /
+				   (double)stats->used_bytes);
+	if (c->ttls != 0) /* it goes out of date */
+		census_reset(c);
+}
+
 void store_report(struct store *s, struct txn_stats *stats)
 {
 	const char *full;
@@ -103,4 +122,6 @@ void store_report(struct store *s, struct txn_stats *stats)
 	stats->compress_dictionaries = (unsigned)__builtin_popcountll(
 		s->compression.dictionaries.used);
 	measure(s, stats);
+	if (s->demand != NULL && s->demand->census.is_done)
+		add_census(s, &s->demand->census, stats);
 }

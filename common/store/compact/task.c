@@ -686,6 +686,7 @@ int store_maintain(struct store *s)
 	if (s->demand == NULL || s->options.read_only ||
 	    s->health.failed != 0 || (r != 0 && r != KV_EFULL))
 		return r;
+	survey_schedule(s); /* before the keys are forgotten */
 	begun = demand_collect(s);
 	if (begun != 0 && begun != KV_EFULL)
 		return begun;

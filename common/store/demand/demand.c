@@ -12,21 +12,25 @@
  * The subkeys of a collection are brought in together, at their first use.
  * Who asks for much else, or for what cannot be named, gets the whole index.
  * So does a search, unless the saved liveness bitmaps serve (live_replay.c).
- * All that was written must be on disk when the next request comes.
+ *
+ * A program syncs each write before its next request, and so may start over
+ * with a new merge at any time. A server (store_serve()) keeps its first merge.
  */
 #include "store/demand/demand.h"
-#include "txn/typed.h"
+#include "store/write/collect.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 static void demand_release(struct demand *d)
 {
 	merge_end(&d->merge);
-	buf_release(&d->known);
-	index_free(d->generations);
+	index_free(d->ranges);
+	census_reset(&d->census);
 	free(d->stream);
 	free(d->segs);
-	*d = (struct demand){.garbage = d->garbage, .stale = true};
+	*d = (struct demand){
+		.garbage = d->garbage, .named = d->named, .stale = true};
 }
 
 void demand_end(struct store *s)
@@ -36,39 +40,12 @@ void demand_end(struct store *s)
 	demand_release(s->demand);
 	free(s->demand);
 	s->demand = NULL;
+	index_free(s->keys.removed);
+	s->keys.removed = NULL;
 }
 
-static bool is_known(const struct demand *d, struct slice key)
-{
-	const char *at = d->known.data;
-
-	for (size_t i = 0; i < d->nknown; i++) {
-		uint64_t len = get_le64(at);
-
-		if (slice_eq(slice_of(at + 8, len), key))
-			return true;
-		at += 8 + len;
-	}
-	return false;
-}
-
-static int note_known(struct store *s, struct slice key)
-{
-	struct demand *d = s->demand;
-	char len[8];
-
-	put_le64(len, key.len);
-	if (buf_reserve(&d->known, sizeof(len) + key.len) == NULL)
-		return err_no_memory("the index");
-	buf_append(&d->known, len, sizeof(len));
-	buf_append_slice(&d->known, key);
-	d->nknown++;
-	return 0;
-}
-
-/* An item that the segments' indexes tell of, in key order or not. */
-static int store_learn(struct store *s, struct segment *seg,
-		       const struct index_entry *e, bool in_order)
+int store_learn(struct store *s, struct segment *seg,
+		const struct index_entry *e, bool in_order)
 {
 	location l =
 		item_location(seg, e->offset, e->flags, e->expires_ms, e->size);
@@ -85,13 +62,18 @@ static int store_learn(struct store *s, struct segment *seg,
 				 &existed, &old);
 	if (r != 0)
 		return err_set(r, "out of memory for the index");
+	if (!in_order && location_has_ttl(l) &&
+	    (r = expiry_put(s, e->key, l, e->expires_ms)) != 0) {
+		(void)index_delete(keydir_index(&s->keys, e->key), e->key,
+				   &old);
+		return r;
+	}
 	store_account(s, l, true);
 	if (s->demand != NULL)
 		s->demand->learned += location_size(l);
-	if (!location_has_ttl(l))
-		return 0;
-	return in_order ? store_load_expiry(s, e->key, l, e->expires_ms)
-			: expiry_put(s, e->key, l, e->expires_ms);
+	return in_order && location_has_ttl(l)
+		       ? store_load_expiry(s, e->key, l, e->expires_ms)
+		       : 0;
 }
 
 int store_build_index(struct store *s)
@@ -137,7 +119,9 @@ static int begin_merge(struct store *s)
 	int r;
 
 	d->segs = calloc(s->segs.nslots + 1, sizeof(struct segment *));
-	if (d->segs == NULL)
+	d->ranges = index_new();
+	s->keys.removed = index_new();
+	if (d->segs == NULL || d->ranges == NULL || s->keys.removed == NULL)
 		return err_no_memory("the index");
 	SEGMENTS_FOREACH (seg, &s->segs) {
 		if (seg->file != NULL)
@@ -154,8 +138,6 @@ static int begin_merge(struct store *s)
 	return r;
 }
 
-static int bring_prefix(struct store *s, struct slice prefix);
-
 /* Once, because the key directory is emptied now and then. */
 static int load_compression(struct store *s)
 {
@@ -168,7 +150,9 @@ static int load_compression(struct store *s)
 				     dictionary_key(room, 0, 0), &seg, &e);
 
 	if (r == 1)
-		r = bring_prefix(s, slice_str(DICTIONARY_PREFIX));
+		r = demand_range(
+			s, &(struct range){
+				   .prefix = slice_str(DICTIONARY_PREFIX)});
 	compression_load(s);
 	s->compression.is_current = true;
 	return r;
@@ -200,6 +184,7 @@ static int forget_keys(struct store *s)
 	 * is taken back. */
 	int r = TAILQ_EMPTY(&s->commit.groups) ? 0 : store_sync(s);
 
+	assert(!s->serves);
 	if (r != 0 && !TAILQ_EMPTY(&s->commit.groups))
 		return r;
 	s->demand->garbage = demand_garbage(s);
@@ -268,15 +253,6 @@ int demand_account(struct store *s, bool exact)
 	return r;
 }
 
-static int look_up(struct store *s, struct slice key)
-{
-	struct segment *seg;
-	struct index_entry e;
-	int r = merge_find(&s->demand->merge, key, &seg, &e);
-
-	return r == 1 ? store_learn(s, seg, &e, false) : r;
-}
-
 int demand_prepare(struct store *s)
 {
 	int r = s->demand->stale ? demand_restart(s) : 0;
@@ -285,136 +261,72 @@ int demand_prepare(struct store *s)
 	return r;
 }
 
-int demand_get(struct store *s, struct slice key)
+static struct slice lower_end(struct slice a, struct slice b)
 {
-	int r;
-
-	if (s->demand == NULL)
-		return 0;
-	r = demand_prepare(s);
-	if (r != 0 || key.len == 0 || key_generation(key) != 0 ||
-	    is_known(s->demand, key))
-		return r;
-	if (s->demand->nknown >= DEMAND_KEYS_MAX)
-		return demand_all(s);
-	r = look_up(s, key);
-	/* Where there is none, there is none next time. */
-	return r == 0 ? note_known(s, key) : r;
+	return a.len == 0 || (b.len != 0 && slice_cmp(b, a) < 0) ? b : a;
 }
 
-/* Passes all items with the prefix to the key directory. */
-static int bring_prefix(struct store *s, struct slice prefix)
+int demand_seek(struct store *s, const struct range *range, struct slice after)
 {
 	struct merge *m = &s->demand->merge;
-	struct segment *seg;
-	struct index_entry e;
-	int r = merge_seek(m, prefix);
-
-	while (r == 0 && (r = merge_next(m, &seg, &e)) == 1)
-		r = slice_has_prefix(e.key, prefix)
-			    ? store_learn(s, seg, &e, false)
-			    : 1;
-	return r < 0 ? r : 0;
-}
-
-int demand_generation(struct store *s, uint64_t generation)
-{
-	struct demand *d = s->demand;
-	char prefix[SUBKEY_HEAD], room[OWNER_KEY_BYTES];
-	struct slice owner = owner_key(room, generation);
-	uint64_t old;
-	bool existed;
+	struct slice at = range_start(range);
+	struct buf end = {0};
 	int r;
 
-	if (d->generations == NULL)
-		d->generations = index_new();
-	if (d->generations == NULL ||
-	    index_put(d->generations, owner, 0, &existed, &old) != 0)
-		return err_no_memory("the index");
-	if (existed)
-		return 0;
-	d->interrupted = true;
-	r = bring_prefix(s, subkey_prefix(prefix, generation));
-	if (r == 0 && !s->options.read_only)
-		r = bring_prefix(s, owner);
-	d->stale = d->stale || r != 0;
+	if (!range->reverse)
+		return merge_seek(m, slice_cmp(after, at) > 0 ? after : at);
+	at = lower_end(range->to, after);
+	if (prefix_end(range->prefix, &end))
+		at = lower_end(at, buf_slice(&end));
+	r = buf_failed(&end) ? err_no_memory("the index")
+			     : merge_seek_before(m, at);
+	buf_release(&end);
 	return r;
 }
 
-void demand_trim_subkeys(struct store *s, uint64_t keep)
+/* A program has nobody to answer meanwhile, and builds a denser index at once.
+ */
+int demand_all_step(struct store *s)
 {
-	struct demand *d = s->demand;
-	char room[OWNER_KEY_BYTES];
-	struct index *subkeys;
-	uint64_t value;
-
-	if (!s->options.read_only || d->generations == NULL ||
-	    index_count(s->keys.system) <= DEMAND_LOAD_MAX ||
-	    index_get(d->generations, owner_key(room, keep), &value) ||
-	    index_cut(s->keys.system, slice_str(SUBKEY_PREFIX),
-		      slice_str(SUBKEYS_END), &subkeys) != 0)
-		return;
-	index_free(subkeys);
-	index_free(d->generations);
-	d->generations = NULL;
-}
-
-bool demand_prunes(const struct store *s, size_t n)
-{
-	return s->demand->entries > DEMAND_LOAD_MAX &&
-	       s->demand->nknown + n > DEMAND_KEYS_MAX;
-}
-
-int demand_only(struct store *s, const struct change *changes, size_t n)
-{
-	location at;
-	int r = s->demand->nknown != 0 ? demand_restart(s) : 0;
-
-	if (r == 0)
-		r = merge_seek(&s->demand->merge, slice_of(NULL, 0));
-	s->demand->stale = true; /* they are not noted as known */
-	for (size_t i = 0; i < n && r == 0; i++)
-		if (changes[i].key.len != 0 &&
-		    !keydir_get(&s->keys, changes[i].key, &at))
-			r = look_up(s, changes[i].key);
-	return r;
-}
-
-int demand_range(struct store *s, const struct range *range)
-{
-	struct demand *d = s->demand;
-	uint64_t living = 0, n = 0;
-	struct segment *seg;
-	struct index_entry e;
-	location at;
-	int r = merge_seek(&d->merge, range_start(range));
-
-	while (r == 0 && (range->limit == 0 || living <= range->limit) &&
-	       (r = merge_next(&d->merge, &seg, &e)) == 1 &&
-	       range_contains(range, e.key)) {
-		if (++n == DEMAND_KEYS_MAX || d->nknown >= DEMAND_KEYS_MAX)
-			return demand_all(s);
-		r = 0;
-		if (key_generation(e.key) != 0) /* see demand_generation() */
-			continue;
-		if (!is_known(d, e.key) &&
-		    (r = store_learn(s, seg, &e, false)) == 0)
-			r = note_known(s, e.key);
-		living += keydir_get(&s->keys, e.key, &at) &&
-			  (e.expires_ms == 0 ||
-			   e.expires_ms > store_expiry_clock(s));
-	}
-	return r < 0 ? r : 0;
-}
-
-/* Everything, as any other store has it. */
-int demand_all(struct store *s)
-{
-	int r = forget_keys(s);
+	int r = s->serves ? demand_range_step(s, &(struct range){0})
+			  : forget_keys(s);
 
 	if (r != 0)
 		return r;
 	demand_end(s);
 	liveness_forget(s);
-	return store_build_index(s);
+	if (s->options.for_server)
+		collect_request_sweep(s);
+	return s->serves ? 0 : store_build_index(s);
+}
+
+int demand_all(struct store *s)
+{
+	int r;
+
+	do
+		r = demand_all_step(s);
+	while (r == 1);
+	return r;
+}
+
+bool demand_needs_all(const struct store *s)
+{
+	return demand_has_written_much(s) ||
+	       demand_garbage(s) > s->options.segment_max ||
+	       s->work.survey_ms <= store_now(s) || space_waste(s) != 0 ||
+	       s->health.ndamaged != 0;
+}
+
+bool store_load_step(struct store *s)
+{
+	int r;
+
+	if (s->demand == NULL || s->demand->cannot_load_all ||
+	    !demand_needs_all(s))
+		return false;
+	r = demand_all_step(s);
+	if (r < 0)
+		s->demand->cannot_load_all = true;
+	return r == 1;
 }

@@ -8,12 +8,20 @@
 #include "segment/merge.h"
 #include "store/write/write.h"
 
-/* From so many keys on it is cheaper to read all. */
+/* So many keys are loaded one by one, however small the store is. */
 #define DEMAND_KEYS_MAX 1000u
 
-/* But deleting keys never loads more than this, so that a store whose keys do
+/* Deleting keys never loads more than this, so that a store whose keys do
  * not fit in memory can be pruned. */
 #define DEMAND_LOAD_MAX 100000u
+
+/* The statistics of the keys that are not loaded. */
+struct census {
+	struct buf next; /* the keys before it were counted */
+	bool is_done;
+	uint64_t clock_ms;
+	uint64_t keys, ttls, live_bytes, tombstone_bytes;
+};
 
 struct demand {
 	struct segment **segs; /* those that there were when the merge began */
@@ -22,11 +30,13 @@ struct demand {
 	uint64_t entries;      /* in their indexes */
 	struct stream *stream; /* where the last scan ended, or NULL */
 	bool interrupted;      /* the merge has moved since */
-	/* Keys that were brought in, there or not: length (8), key. So few that
-	 * looking at all is less than to make an index. */
-	struct buf known;
-	size_t nknown;
-	struct index *generations; /* that were brought in, by owner key */
+	struct index *ranges;  /* the bounds of the loaded ones */
+	struct census census;
+	uint64_t named; /* keys of all requests so far */
+	/* Of the current request: */
+	bool has_range;	 /* what it scans is loaded */
+	bool overwrites; /* the keys that it sets need no lookup */
+	bool cannot_load_all;
 	/* Bytes of items that were brought in, and of records that were written
 	 * before that; garbage that was made before the merge began. */
 	uint64_t learned, written, garbage;
@@ -37,6 +47,9 @@ struct demand {
 
 /* Loads what the segments' indexes tell of into an empty key directory. */
 MUST_CHECK int store_build_index(struct store *s);
+/* The same for one entry; `in_order` is for that function. */
+MUST_CHECK int store_learn(struct store *s, struct segment *seg,
+			   const struct index_entry *e, bool in_order);
 
 static inline bool store_is_on_demand(const struct store *s)
 {
@@ -44,7 +57,11 @@ static inline bool store_is_on_demand(const struct store *s)
 }
 
 MUST_CHECK int demand_begin(struct store *s);
+/* Each demand_..._step() does a bounded part of its work: 1 if more is left. */
+MUST_CHECK int demand_all_step(struct store *s);
 MUST_CHECK int demand_all(struct store *s);
+/* Whether a server needs all keys, to compact or to repair. */
+bool demand_needs_all(const struct store *s);
 void demand_end(struct store *s);
 
 /* expiry_floor.c: replaces the floor by tombstones, syncing in place. */
@@ -56,14 +73,10 @@ MUST_CHECK int demand_restart(struct store *s);
 /* The same if that is due, before a request that does not scan. */
 MUST_CHECK int demand_prepare(struct store *s);
 
-/* Brings in a key, or all if there have been many. Any store may be asked. */
-MUST_CHECK int demand_get(struct store *s, struct slice key);
-
-/* Whether deleting n keys would load too many. Then demand_only() replaces the
- * key directory by the keys of the changes. */
-bool demand_prunes(const struct store *s, size_t n);
-MUST_CHECK int demand_only(struct store *s, const struct change *changes,
-			   size_t n);
+/* Moves the merge to the start of the range, in its direction. A forward range
+ * begins at `after`, a reverse one before it, unless that is empty. */
+MUST_CHECK int demand_seek(struct store *s, const struct range *range,
+			   struct slice after);
 
 /* A program that keeps writing needs compaction, and so all keys. */
 static inline bool demand_has_written_much(const struct store *s)
@@ -71,11 +84,21 @@ static inline bool demand_has_written_much(const struct store *s)
 	return s->stats.written_bytes > s->options.segment_max;
 }
 
-/* Brings in a range from its beginning, up to one live key more than its limit;
- * or all keys, if that would be too many. */
+/* demand_keys.c: these load keys, also within a transaction. Any store may be
+ * asked. They ignore the range's limit. */
+MUST_CHECK int demand_key(struct store *s, struct slice key);
 MUST_CHECK int demand_range(struct store *s, const struct range *range);
+MUST_CHECK int demand_range_step(struct store *s, const struct range *range);
 
-/* demand_scan.c: a cursor over a forward range that brings nothing in. Prepare
+/* Loads one live key more than the range's limit. 1: that takes too long. */
+MUST_CHECK int demand_first_keys(struct store *s, const struct range *range);
+/* Loads the keys with a TTL. `next` is the caller's, and empty at first. */
+MUST_CHECK int demand_expiring_step(struct store *s, struct slice prefix,
+				    struct buf *next);
+MUST_CHECK int demand_census_step(struct store *s);
+void census_reset(struct census *c);
+
+/* demand_scan.c: a cursor over a range that brings nothing in. Prepare
  * it once per request. */
 bool demand_can_scan(const struct store *s, enum op op);
 MUST_CHECK int demand_scan_prepare(struct store *s, bool reads_values);

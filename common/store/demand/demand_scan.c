@@ -75,8 +75,9 @@ static int fill(struct store *s, struct stream *st)
 	/* Moves the merge back to where the last batch ended. */
 	if (s->demand->interrupted) {
 		s->demand->interrupted = false;
-		r = merge_seek(m, st->batch[st->count - 1].key);
-		if (r != 0 || (r = merge_next(m, &seg, &e)) < 0)
+		r = demand_seek(s, st->range, st->batch[st->count - 1].key);
+		if (r != 0 ||
+		    (!st->range->reverse && (r = merge_next(m, &seg, &e)) < 0))
 			return r;
 	}
 	r = 1;
@@ -92,7 +93,10 @@ static int fill(struct store *s, struct stream *st)
 		}
 		/* Else every page near the end would pass all subkeys. */
 		if (key_is_subkey(e.key)) {
-			r = merge_seek(m, slice_str(SUBKEYS_END));
+			r = demand_seek(s, st->range,
+					slice_str(st->range->reverse
+							  ? SUBKEY_PREFIX
+							  : SUBKEYS_END));
 			if (r != 0)
 				break;
 			continue;
@@ -176,19 +180,18 @@ void demand_scan_seek(struct store *s, struct txn_cursor *c,
 		      const struct range *range, struct slice after)
 {
 	struct stream *st = s->demand->stream;
-	struct slice from = range_start(range);
 
 	st->expired.expires_ms = 0;
 	st->range = range;
 	st->bytes = 0;
 	if (after.len == 0 || st->clock_ms == 0)
 		st->clock_ms = store_expiry_clock(s);
-	if (s->demand->interrupted || !continues(st, range, after)) {
+	if (s->demand->interrupted ||
+	    s->demand->merge.reverse != range->reverse ||
+	    !continues(st, range, after)) {
 		st->next = st->count = st->passed.len = 0;
 		st->ended = s->demand->interrupted = false;
-		c->failed =
-			merge_seek(&s->demand->merge,
-				   slice_cmp(after, from) > 0 ? after : from);
+		c->failed = demand_seek(s, range, after);
 	}
 	settle(s, c, after);
 }
@@ -216,6 +219,8 @@ int demand_scan_delete(struct store *s, const struct change *changes, size_t n)
 
 bool demand_can_scan(const struct store *s, enum op op)
 {
+	if (s->serves)
+		return false;
 	/* An open snapshot needs the keys that are deleted. */
 	if (op == OP_DELETE)
 		return !s->ident.registers && LIST_EMPTY(&s->history.views);

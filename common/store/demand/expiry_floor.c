@@ -37,7 +37,7 @@ int expiry_floor_apply(struct store *s)
 		return r;
 	/* If there is no space for the tombstones, the floor goes all the same:
 	 * a key that lives too long is better than a write that is lost. */
-	while (store_expire(s, BATCH) != 0 && store_sync(s) == 0)
+	while (store_expire(s, BATCH) != 0 && (s->serves || store_sync(s) == 0))
 		continue;
 	r = directory_remove_markers(s, FLOOR_PREFIX, UINT64_MAX);
 	if (r != 0)

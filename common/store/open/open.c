@@ -40,6 +40,9 @@
  */
 #define ROOM_MAX (4u << 20)
 
+/* A server loads the keys of a store with at most so many steps of them. */
+#define SERVED_WHOLE_STEPS ((uint64_t)4)
+
 struct found {
 	struct store *store;
 	struct buf segments; /* their numbers */
@@ -116,7 +119,8 @@ static void orphans_to_leftovers(struct found *f)
 
 static bool on_demand(const struct store *s)
 {
-	return s->options.on_demand && !retention_replays(s);
+	return (s->options.on_demand || s->options.for_server) &&
+	       !retention_replays(s);
 }
 
 static int open_segments(struct store *s, const struct found *found)
@@ -645,7 +649,8 @@ static int recover(struct store **s, bool *freed)
 	(*s)->commit.found_version = (*s)->commit.version;
 	/* A server cannot sync in place later, when the clock steps back. */
 	if (r == 0 && (*s)->keys.expiry_floor != 0 &&
-	    !(*s)->options.read_only && !(*s)->options.on_demand)
+	    !(*s)->options.read_only && !(*s)->options.on_demand &&
+	    !(*s)->options.for_server)
 		r = expiry_floor_apply(*s);
 	if (r != 0) {
 		store_free(*s);
@@ -700,6 +705,27 @@ int store_open(struct store **out, const char *dir,
 	}
 	if (r == 0 && options->secondary != NULL)
 		store_attach(*out, options->secondary);
+	return r;
+}
+
+int store_serve(struct store *s)
+{
+	int r = s->demand->entries <= SERVED_WHOLE_STEPS * s->options.step
+			? demand_all(s)
+			: 0;
+
+	if (r == 0 &&
+	    s->keys.expiry_floor > (s->demand != NULL ? store_now(s) : 0))
+		r = expiry_floor_apply(s);
+	/* Creates the ballast now, not during an "rm -r" after the client. */
+	if (r == 0)
+		r = store_maintain(s);
+	if (r == 0 && s->demand != NULL)
+		r = demand_needs_all(s) ? demand_all(s) : demand_restart(s);
+	/* Sorts the end of the log before it grows. */
+	if (r == 0 && s->demand != NULL)
+		r = merge_seek(&s->demand->merge, slice_of(NULL, 0));
+	s->serves = r == 0;
 	return r;
 }
 
@@ -767,6 +793,10 @@ int store_close(struct store *s)
 	bool writes = !s->options.read_only;
 	int r = writes ? store_sync(s) : 0;
 
+	if (r == 0 && s->serves && s->demand != NULL) {
+		s->serves = false;
+		(void)!store_maintain(s);
+	}
 	if (r == 0 && writes) {
 		index_active(s);
 		survey_schedule(s);

@@ -172,7 +172,7 @@ struct store_scrub *store_scrub_begin(struct store *s)
 	const struct segment *seg;
 	struct store_scrub *job;
 
-	if (s->scrub.running || s->health.failed != 0)
+	if (s->scrub.running || s->health.failed != 0 || s->demand != NULL)
 		return NULL;
 	piece = scrub_piece_due(s);
 	if (piece == 0)

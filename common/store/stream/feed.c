@@ -497,10 +497,8 @@ static int find_item(struct store_feed *f, struct store *s, struct slice key)
 	struct stored_item item;
 	uint64_t seq;
 	location at;
-	int r = demand_get(s, key);
+	int r = demand_key(s, key);
 
-	if (r == 0 && s->demand != NULL && key_is_subkey(key))
-		r = demand_generation(s, key_generation(key));
 	if (r != 0 || !keydir_get(&s->keys, key, &at))
 		return r;
 	/* The bytes are sent from the file, which a substitute is not in yet.

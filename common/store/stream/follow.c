@@ -244,6 +244,7 @@ void follow_set_goal(const struct store *s, struct follow *f, uint64_t position)
 void follow_end(struct follow *f)
 {
 	buf_release(&f->listed);
+	buf_release(&f->expiring);
 	buf_release(&f->deleted);
 	buf_release(&f->held_key);
 	buf_release(&f->held_value);
@@ -718,7 +719,7 @@ static bool is_awaited(const struct store *s, const struct follow *f)
 	return !commit_is_local(s) && store_now(s) < f->patience_ms;
 }
 
-int follow_step(struct store *s, struct follow *f, struct follow_step *step)
+static int read_on(struct store *s, struct follow *f, struct follow_step *step)
 {
 	const struct segment *seg;
 	enum found r = FOUND;
@@ -760,4 +761,17 @@ int follow_step(struct store *s, struct follow *f, struct follow_step *step)
 	}
 	step->more = code == 0 && !step->waits;
 	return code;
+}
+
+/* A server logs the expiry only of keys that it has loaded. */
+int follow_step(struct store *s, struct follow *f, struct follow_step *step)
+{
+	int r = read_on(s, f, step);
+
+	if (r != 0 || s->demand == NULL || !s->serves || f->has_expiring)
+		return r;
+	r = demand_expiring_step(s, f->prefix, &f->expiring);
+	f->has_expiring = r == 0;
+	step->more |= r == 1;
+	return r < 0 ? r : 0;
 }

@@ -114,8 +114,12 @@ int follow_list(struct store *s, struct follow *f, struct follow_step *step)
 	struct listing l = {.store = s, .follow = f, .step = step};
 	struct range_walk w;
 	uint64_t work = 0;
-	int r = s->demand != NULL ? demand_all(s) : 0;
+	int r = demand_range_step(s, &range);
 
+	if (r == 1) {
+		step->more = true;
+		return 0;
+	}
 	if (r == 0)
 		r = log_settle(s);
 	if (r != 0)

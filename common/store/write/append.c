@@ -291,6 +291,18 @@ static int apply_set(struct store *s, const struct stored_item *item,
 	return 0;
 }
 
+/* A rollback puts the key back into the key directory, which takes precedence.
+ */
+static int note_removed(struct store *s, struct slice key)
+{
+	uint64_t old;
+	bool existed;
+
+	return index_put(s->keys.removed, key, 0, &existed, &old) != 0
+		       ? err_no_memory("the index")
+		       : 0;
+}
+
 static void apply_delete(struct store *s, const struct stored_item *item,
 			 location l, struct undo *u)
 {
@@ -364,6 +376,8 @@ int store_apply(struct store *s, const struct segment *seg, const char *items,
 		if (item.flags & ITEM_TOMBSTONE) {
 			if (is_prefix_tombstone(item.key))
 				r = apply_prefix(s, &item, seq);
+			else if (s->keys.removed != NULL)
+				r = note_removed(s, item.key);
 			if (r == 0)
 				apply_delete(s, &item, u->now, u);
 			if (!key_is_subkey(item.key))

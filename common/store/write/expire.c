@@ -244,7 +244,8 @@ bool store_expire_step(struct store *s, size_t max)
 		more = true;
 	compression_step(s);
 	damage_rewrite_step(s);
-	tidy_step(s);
+	if (s->demand == NULL)
+		tidy_step(s);
 	if (steps != NULL) {
 		steps[0] = steps[1];
 		steps[1] = more ? s->commit.appended : 0;

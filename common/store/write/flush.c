@@ -86,7 +86,7 @@ size_t store_waiting(const struct store *s)
  * through all of it. */
 static bool is_import(const struct store *s, const struct group *g)
 {
-	return g->nundo >= UNINDEXED_ITEMS && s->demand == NULL &&
+	return g->nundo >= UNINDEXED_ITEMS &&
 	       (s->options.on_demand || fs_is_beside(s->fs));
 }
 
