@@ -23,3 +23,7 @@ run_model() {
 @test "they also do while on-demand servers come and go" {
 	run_model --servers
 }
+
+@test "and if those load only some of the keys" {
+	KV_MODEL_WRITES=${KV_MODEL_WRITES:-50} run_model --servers --filler 12000 --rows 8800
+}

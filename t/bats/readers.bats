@@ -108,10 +108,12 @@ orders() {
 @test "a reader that lacks memory asks the on-demand server" {
 	prlimit --data=12000000 kv-get colour || skip 'a sanitizer needs more memory'
 	seq -f 'key:%.0f	v' 900000 | kv-set --bulk --chunk 100000
-	run -74 prlimit --data=12000000 kv-get --prefix key: -r -n 1
-	hold true
 	run -0 prlimit --data=12000000 kv-get --prefix key: -r -n 1
 	assert_output $'key:99999\tv'
+	run -74 prlimit --data=12000000 kv-search blue
+	hold true
+	run -0 prlimit --data=12000000 kv-search blue
+	assert_output --partial colour
 	release
 }
 

@@ -128,6 +128,8 @@ static int begin_merge(struct store *s)
 			d->segs[n++] = seg;
 		if (seg->index != NULL)
 			d->entries += segment_index_count(seg->index);
+		else if (seg->front != NULL)
+			d->entries += segment_index_count(seg->front);
 	}
 	r = merge_begin(&d->merge, d->segs, n);
 	if (r == 0 && merge_newest(&d->merge) > s->commit.version)

@@ -33,12 +33,17 @@ static bool is_in_loaded_range(const struct demand *d, struct slice key)
 	return cur.valid && index_cursor_location(&cur) == RANGE_BEGINS;
 }
 
+static bool has_key(struct index *ix, struct slice key)
+{
+	uint64_t value;
+
+	return index_count(ix) != 0 && index_get_near(ix, key, &value);
+}
+
 static bool is_known(const struct store *s, struct slice key)
 {
-	location at;
-
-	return index_get_near(keydir_index(&s->keys, key), key, &at) ||
-	       index_get(s->keys.removed, key, &at) ||
+	return has_key(keydir_index(&s->keys, key), key) ||
+	       has_key(s->keys.removed, key) ||
 	       is_in_loaded_range(s->demand, key);
 }
 

@@ -1,0 +1,193 @@
+/*
+ * partial_keys_test.c - two stores get the same random requests. One has all
+ * keys in memory, and the other loads them as a program or an on-demand server.
+ */
+#include "base/random.h"
+#include "check/simfs/simfs.h"
+#include "exec/exec.h"
+#include "store/access/access.h"
+#include "store/compact/reclaim.h"
+#include "test.h"
+
+#define KEYS 24000u
+#define BATCH_MAX 1100u
+#define NAME_BYTES 320u
+
+enum use { READER, WRITER, SERVER, USES };
+
+static struct store *whole, *part;
+static uint64_t seed = 1, now_ms = 1700000000000;
+
+static unsigned lot(unsigned n)
+{
+	return (unsigned)random_below(&seed, n);
+}
+
+static uint64_t read_clock(void *arg)
+{
+	(void)arg;
+	return now_ms;
+}
+
+static struct store *open_store(struct simfs *disk, struct store_options o)
+{
+	struct store *s;
+
+	o.fs = simfs_fs(disk);
+	o.now_ms = read_clock;
+	o.create = !o.read_only;
+	o.segment_min = 32768;
+	o.step = 8;
+	CHECK_INT(store_open(&s, "s", &o), 0);
+	return s;
+}
+
+/* Some are too long for an index to share their prefixes. */
+static struct slice key_of(unsigned n, char name[NAME_BYTES])
+{
+	int len =
+		snprintf(name, NAME_BYTES, "%05u%*s", n, n % 97 ? 0 : 300, "");
+
+	return slice_of(name, (size_t)len);
+}
+
+static void compare(const struct request *req)
+{
+	struct reply a, b;
+
+	/* Another client's request may have been left half loaded. */
+	if (part->serves && lot(4) == 0 && store_loads_for(part, req))
+		return;
+	store_execute(whole, req, &a);
+	store_execute(part, req, &b);
+	CHECK_INT(b.code, a.code);
+	CHECK_INT(b.count, a.count);
+	CHECK_INT(b.nitems, a.nitems);
+	for (size_t i = 0; i < a.nitems; i++) {
+		CHECK_INT(b.items[i].found, a.items[i].found);
+		CHECK(slice_eq(b.items[i].key, a.items[i].key));
+		CHECK(slice_eq(b.items[i].value, a.items[i].value));
+	}
+	if (!part->serves || lot(10) == 0)
+		CHECK_INT(store_sync(part), 0);
+}
+
+static void write_keys(unsigned first, unsigned span, unsigned n)
+{
+	static char names[BATCH_MAX][NAME_BYTES];
+	static struct change changes[BATCH_MAX];
+
+	for (unsigned i = 0; i < n; i++)
+		changes[i] = (struct change){
+			.key = key_of(first + lot(span), names[i]),
+			.value = slice_of("123456789", 1 + lot(9)),
+			.kind = lot(5) == 0 ? CHANGE_DELETE : CHANGE_SET,
+			.expires_ms = lot(9) == 0 ? now_ms + 1 + lot(500) : 0,
+		};
+	compare(&(struct request){
+		.op = OP_BULK_SET, .changes = changes, .nchanges = n});
+}
+
+static void report(struct store *s, struct txn_stats *stats)
+{
+	CHECK_INT(store_sync(s), 0);
+	CHECK_INT(reclaim_all(s), 0);
+	(void)store_expire(s, SIZE_MAX);
+	store_report(s, stats);
+}
+
+static void compare_statistics(void)
+{
+	struct txn_stats a, b;
+	int r = 1;
+
+	while (part->demand != NULL && r == 1)
+		r = demand_census_step(part);
+	CHECK(r >= 0);
+	report(whole, &a);
+	report(part, &b);
+	CHECK_INT(b.keys, a.keys);
+	CHECK_INT(b.keys_with_ttl, a.keys_with_ttl);
+	CHECK_INT(b.live_bytes, a.live_bytes);
+}
+
+/* Within 300 keys, so that requests overlap. */
+static void request_near(unsigned first, enum use use)
+{
+	char name[NAME_BYTES], other[NAME_BYTES];
+	struct slice key = key_of(first + lot(300), name);
+	struct request req = {.op = OP_SCAN, .has_range = true};
+
+	req.range.prefix = slice_of(name, 3 + lot(2));
+	switch (lot(use == READER ? 4 : 7)) {
+	case 0:
+		req = (struct request){.op = OP_GET, .keys = &key, .nkeys = 1};
+		break;
+	case 1:
+		req.range =
+			(struct range){.from = key,
+				       .to = key_of(first + lot(600), other),
+				       .reverse = lot(2)};
+		break;
+	case 2:
+		req.range.prefix.len = lot(4);
+		req.range.limit = 1 + lot(30);
+		req.range.reverse = lot(2);
+		break;
+	case 3:
+		req.op = OP_COUNT;
+		break;
+	case 4:
+		req.op = OP_DELETE;
+		break;
+	default:
+		write_keys(first, 300, 1 + lot(40));
+		return;
+	}
+	compare(&req);
+}
+
+static void both_answer_alike(void)
+{
+	struct simfs *disks[] = {simfs_new(0), simfs_new(0)};
+
+	whole = open_store(disks[0], (struct store_options){0});
+	part = open_store(disks[1], (struct store_options){0});
+	for (unsigned i = 0; i < 20; i++)
+		write_keys(0, KEYS, BATCH_MAX);
+	for (unsigned round = 0; round < test_rounds(60); round++) {
+		unsigned first = lot(KEYS);
+		enum use use = round % USES;
+
+		if (!part->serves)
+			CHECK_INT(store_maintain(part), 0);
+		CHECK_INT(store_close(part), 0);
+		now_ms += 50;
+		part = open_store(
+			disks[1],
+			(struct store_options){.read_only = use == READER,
+					       .on_demand = use != SERVER,
+					       .for_server = use == SERVER});
+		if (use == SERVER)
+			CHECK_INT(store_serve(part), 0);
+		if (use == WRITER)
+			write_keys(0, KEYS, BATCH_MAX);
+		CHECK(store_is_on_demand(part));
+		while (use == SERVER && lot(200) != 0)
+			CHECK(demand_census_step(part) >= 0);
+		for (unsigned i = 0; i < 40; i++)
+			request_near(first, use);
+		if (use == SERVER) {
+			compare_statistics();
+			if (lot(2) == 0)
+				CHECK_INT(demand_all(part), 0);
+			compare_statistics();
+		}
+	}
+	CHECK_INT(store_close(whole), 0);
+	CHECK_INT(store_close(part), 0);
+	simfs_free(disks[0]);
+	simfs_free(disks[1]);
+}
+
+TEST_MAIN(T(both_answer_alike))
