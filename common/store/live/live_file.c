@@ -155,11 +155,9 @@ static bool expiry_at(const struct index_cursor *cur, uint64_t none,
 	return ok;
 }
 
-static bool take_snapshot(struct store *s)
+bool liveness_list_extents(struct store *s)
 {
 	struct live_snapshot *snap = &s->segs.live.snapshot;
-	uint64_t be = htobe64(s->segs.live.to_ms + 1);
-	struct index_cursor last, next;
 
 	SEGMENTS_FOREACH (seg, &s->segs) {
 		struct live_extent x = {.number = seg->header.number,
@@ -175,11 +173,20 @@ static bool take_snapshot(struct store *s)
 			return false;
 		buf_append(&snap->extents, &x, sizeof(x));
 	}
+	return !buf_failed(&snap->extents);
+}
+
+static bool take_snapshot(struct store *s)
+{
+	struct live_snapshot *snap = &s->segs.live.snapshot;
+	uint64_t be = htobe64(s->segs.live.to_ms + 1);
+	struct index_cursor last, next;
+
 	index_seek_before(s->keys.expiries, slice_of(&be, sizeof(be)), &last);
 	index_seek(s->keys.expiries, slice_of(&be, sizeof(be)), &next);
 	return expiry_at(&last, 0, &snap->last_expiry_ms) &&
 	       expiry_at(&next, UINT64_MAX, &snap->next_expiry_ms) &&
-	       !buf_failed(&snap->extents);
+	       liveness_list_extents(s);
 }
 
 /* ---- saving ---- */

@@ -5,8 +5,8 @@
  * The records after the saved extents are newer than all in them. Of each key
  * there, the last item is live unless it is a tombstone, and every older item
  * is dead. Those are found in the segments' indexes, or by reading what no
- * index covers. Anything else that has happened takes the keys: a compaction, a
- * prefix tombstone, an expiry, damage or many writes.
+ * index covers. Anything else that has happened takes a pass over all keys: a
+ * compaction, a prefix tombstone, an expiry, damage or many writes.
  */
 #include "segment/prefix_tombstone.h"
 #include "segment/walk.h"
@@ -212,6 +212,73 @@ bool liveness_restore(struct store *s)
 	if (!ok)
 		liveness_forget(s);
 	return ok;
+}
+
+/* Whether a key's newest item is live at that time. Keeps *expired at the item
+ * of last_expiry_ms. */
+static bool lives(struct live_snapshot *snap, const struct index_entry *e,
+		  location at, uint64_t now, location *expired)
+{
+	if (e->flags & ITEM_TOMBSTONE || location_is_deleted(at))
+		return false;
+	if (!location_has_ttl(at) || key_is_system(e->key))
+		return true;
+	if (e->expires_ms > now) {
+		snap->next_expiry_ms = MIN(snap->next_expiry_ms, e->expires_ms);
+	} else if (e->expires_ms > snap->last_expiry_ms) {
+		snap->last_expiry_ms = e->expires_ms;
+		*expired = at;
+	}
+	return e->expires_ms > now;
+}
+
+/* Sets the bits of the next keys together, so that their cache misses overlap.
+ * Returns as merge_next(). */
+static int mark_batch(struct store *s, uint64_t now, location *expired)
+{
+	location batch[256];
+	struct segment *seg;
+	struct index_entry e;
+	size_t n = 0;
+	int r = 1;
+
+	while (n < sizeof(batch) / sizeof(*batch) &&
+	       (r = merge_next(&s->demand->merge, &seg, &e)) == 1) {
+		uint64_t word = live_bit(seg->format, e.offset) / 64;
+
+		if (seg->live_bits != NULL && word < seg->live_bits->nwords)
+			__builtin_prefetch(&seg->live_bits->words[word]);
+		batch[n] = item_location(seg, e.offset, e.flags, e.expires_ms,
+					 e.size);
+		n += lives(&s->segs.live.snapshot, &e, batch[n], now, expired);
+	}
+	while (n-- > 0)
+		if (!segment_set_live(store_segment(s, batch[n]),
+				      location_offset(batch[n]), true))
+			return KV_ENOMEM;
+	return r;
+}
+
+bool liveness_rebuild(struct store *s)
+{
+	struct live_snapshot *snap = &s->segs.live.snapshot;
+	uint64_t now = store_expiry_clock(s);
+	location expired = 0;
+	int r;
+
+	if (!s->options.read_only || demand_prepare(s) != 0)
+		return false;
+	liveness_forget(s);
+	*snap = (struct live_snapshot){.next_expiry_ms = UINT64_MAX};
+	r = merge_seek(&s->demand->merge, slice_of(NULL, 0));
+	while (r == 0 && (r = mark_batch(s, now, &expired)) == 1)
+		r = 0;
+	/* For store_raise_expiry_floor(). */
+	if (r == 0 && snap->last_expiry_ms > s->keys.expiry_floor)
+		r = expiry_put(s, slice_of(NULL, 0), expired,
+			       snap->last_expiry_ms);
+	snap->valid = r == 0 && liveness_list_extents(s);
+	return snap->valid;
 }
 
 /* Appends their locations. Chunks would need bits too. */

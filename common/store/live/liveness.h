@@ -21,7 +21,9 @@ bool liveness_keep_returning(struct store *s, bool keep);
 /* Replaces the bitmaps by the saved ones. False: there are none, or they do not
  * describe a prefix of this log. */
 MUST_CHECK bool liveness_load(struct store *s);
-/* Saves them if they are known, all is durable and the file can be written. */
+/* Makes the extents of the snapshot those of the whole log, if it can. */
+MUST_CHECK bool liveness_list_extents(struct store *s);
+/* Saves the bitmaps if they are known, durable and can be written. */
 void liveness_save(struct store *s);
 
 /* ---- live_replay.c ---- */
@@ -33,6 +35,9 @@ bool liveness_restore(struct store *s);
  * the bits of the keys with that prefix. False: they are more than `most`, or
  * cannot be listed. */
 bool liveness_narrow(struct store *s, struct slice prefix, size_t most);
+/* Or, in a store that is open for reading: builds the bitmaps in one pass over
+ * the segments' indexes. False: the keys have to be loaded. */
+bool liveness_rebuild(struct store *s);
 
 static inline struct live_extent *live_extents(const struct store *s, size_t *n)
 {
