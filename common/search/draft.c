@@ -1,16 +1,15 @@
 /*
- * draft.c - a temporary index, for filters in a process without a server.
+ * draft.c - filters without an index, in a process without a server.
  *
- * Indexing a large sheet takes several times as long as reading it, and many
- * get only a question or two. So the first filters index just the members that
- * they name, in parts that are never saved. An attribute of the directory
- * counts such drafts, and the third filter builds the real index.
+ * Indexing a large sheet takes many times as long as reading it, and many get
+ * only a question or two. So the first processes that filter it just read the
+ * log (query/log_scan.h). An attribute of the directory counts such drafts, and
+ * the third process builds the index.
  *
- * A filter under a prefix with few keys always gets a draft of only those.
+ * A filter under a prefix with few keys always reads only those.
  */
 #include "fs/attribute.h"
 #include "search/engine.h"
-#include "search/filter/member.h"
 
 #include <fcntl.h>
 #include <unistd.h>
@@ -18,51 +17,15 @@
 #define DRAFTS_ATTRIBUTE "user.kv.drafts"
 #define DRAFTS_MAX 2u
 
-/* A draft takes about a quarter of the log's size in memory, and of the real
- * index's time. */
+/* Passes over the log that cost about as much as indexing it. */
+#define PASSES_MAX 32u
+
+/* An index is completed if it lacks at most this fraction of the log. */
 #define DRAFT_SHARE 4u
-#define LOG_MAX ((uint64_t)1 << 30)
-
-static void add_path(struct path_set *set, struct where_word path)
-{
-	set->paths[set->n++] = member_path(path);
-	if (path.has_quoted_names) /* see member_resolve() */
-		set->paths[set->n++] = path_extend(PATH_ROOT, path.text, false);
-}
-
-/* The search itself refuses what is invalid. */
-static void list_paths(struct path_set *set, const struct search_query *q)
-{
-	struct where_order order;
-	struct where w;
-
-	set->n = 0;
-	for (size_t i = 0; i < q->nwhere; i++)
-		if (where_parse(q->where[i], &w) == 0)
-			add_path(set, w.path);
-	if (q->sort.data != NULL && where_parse_order(q->sort, &order) == 0)
-		for (size_t i = 0; i < order.n; i++)
-			add_path(set, order.keys[i].path);
-	if (q->count_by.data != NULL &&
-	    where_parse_path(q->count_by, &w.path) == 0)
-		add_path(set, w.path);
-	if (q->sum.data != NULL && where_parse_path(q->sum, &w.path) == 0)
-		add_path(set, w.path);
-}
-
-static bool is_current(const struct draft *d, const struct path_set *wanted)
-{
-	for (size_t i = 0; i < wanted->n; i++)
-		if (!path_set_has(&d->paths, wanted->paths[i]))
-			return false;
-	return d->catalog.n != 0 &&
-	       d->changes == store_live_changes(d->catalog.store);
-}
 
 static bool is_cheaper(const struct engine *e)
 {
 	const struct catalog *c = &e->catalog;
-	const struct memory_budget *m = e->setup.budget;
 	uint64_t all =
 		catalog_backlog(&(struct catalog){.store = c->store}).bytes;
 	uint64_t lacking = catalog_backlog(c).bytes;
@@ -70,8 +33,7 @@ static bool is_cheaper(const struct engine *e)
 	for (unsigned i = 0; i < c->n; i++)
 		if (c->parts[i]->flags & PART_LACKS_VALUES)
 			lacking = all;
-	return lacking >= SECONDARY_LARGE && lacking > all / DRAFT_SHARE &&
-	       all <= LOG_MAX && (m == NULL || all <= m->limit / 2);
+	return lacking >= SECONDARY_LARGE && lacking > all / DRAFT_SHARE;
 }
 
 /* False: enough were made, or they cannot be counted. Where no index can be
@@ -99,46 +61,69 @@ static bool count_draft(const struct secondary_home *home)
 
 bool draft_serves(struct engine *e, const struct search_query *q)
 {
-	struct store *store = e->catalog.store;
 	struct draft *d = &e->draft;
-	struct path_set wanted;
 
-	if (!search_only_filters(q) ||
-	    !(e->standalone || store_is_narrowed(store)))
+	if (!search_only_filters(q))
 		return false;
-	list_paths(&wanted, q);
-	if (!d->is_too_large && is_current(d, &wanted))
+	if (store_is_narrowed(e->catalog.store))
 		return true;
-	draft_release(d);
-	if (!store_is_narrowed(store) &&
-	    (d->is_too_large || !is_cheaper(e) || d->count++ >= DRAFTS_MAX ||
-	     !count_draft(&e->setup.home)))
+	if (!e->standalone || !is_cheaper(e) || d->scan.passes >= PASSES_MAX)
 		return false;
-	d->catalog.store = store;
-	d->paths = wanted;
-	d->changes = store_live_changes(store);
-	return true;
+	d->is_counted = d->is_counted || count_draft(&e->setup.home);
+	return d->is_counted;
 }
 
-int draft_indexer(struct indexer *x, struct engine *e,
-		  const struct log_view *view)
+static int list_ranges(struct store *store, struct buf *ranges)
 {
-	struct catalog *c = &e->draft.catalog;
-	struct gap gap = {0};
+	struct scan_range range;
+	struct buf gaps = {0};
+	int r = store_is_narrowed(store)
+			? 0
+			: catalog_gaps(&(struct catalog){.store = store},
+				       &gaps);
+	const struct gap *all = (const void *)gaps.data;
 
-	*x = (struct indexer){e, view, .order = c->next_order++,
-			      .only = &e->draft.paths};
-	if (!store_is_narrowed(c->store))
-		return catalog_gaps(c, &x->gaps);
-	for (size_t i = 0;
-	     store_narrowed_item(c->store, i, &gap.slot, &gap.from); i++) {
-		gap.to = gap.from + 1;
-		buf_append(&x->gaps, &gap, sizeof(gap));
+	buf_release(ranges);
+	for (size_t i = 0; i < gaps.len / sizeof(*all); i++) {
+		range = (struct scan_range){all[i].slot, all[i].from,
+					    all[i].to};
+		buf_append(ranges, &range, sizeof(range));
 	}
-	return buf_failed(&x->gaps) ? no_memory() : 0;
+	for (size_t i = 0;
+	     store_narrowed_item(store, i, &range.slot, &range.from); i++) {
+		range.to = range.from + 1;
+		buf_append(ranges, &range, sizeof(range));
+	}
+	buf_release(&gaps);
+	return buf_failed(ranges) ? no_memory() : r;
+}
+
+int draft_begin(struct engine *e, struct scope *s)
+{
+	struct draft *d = &e->draft;
+
+	if (d->changes != s->view->changes || s->query->rights != NULL ||
+	    buf_failed(&d->prefix) ||
+	    !slice_eq(buf_slice(&d->prefix), s->query->prefix)) {
+		draft_release(d);
+		buf_append_slice(&d->prefix, s->query->prefix);
+	}
+	/* What one user may see says nothing about the next query. */
+	d->changes = s->query->rights == NULL ? s->view->changes : UINT64_MAX;
+	if (!d->is_counted) /* they were under small prefixes */
+		d->scan.passes = 0;
+	d->scan.prefixes = buf_slice(&e->prefixes);
+	d->scan.is_counted = false;
+	s->scan = &d->scan;
+	s->docs = SIZE_MAX / 4; /* unknown */
+	return list_ranges(e->catalog.store, &d->scan.ranges);
 }
 
 void draft_release(struct draft *d)
 {
-	catalog_release(&d->catalog);
+	buf_release(&d->prefix);
+	buf_release(&d->scan.ranges);
+	buf_release(&d->scan.types);
+	buf_release(&d->scan.conditions);
+	buf_release(&d->scan.hits);
 }

@@ -5,7 +5,7 @@
  *	catalog.c   which parts there are, and what they do not cover
  *	load.c	    the files that an earlier process left
  *	indexer.c   reads gaps of the log into new parts
- *	draft.c	    a temporary index for the first filters on a directory
+ *	draft.c	    the first filters on a directory do without an index
  *	plan.c	    which parts to merge
  *	jobs.c	    background work
  *	verify.c    finds damage in the files
@@ -26,6 +26,7 @@
 #include "search/catalog.h"
 #include "search/index/builder.h"
 #include "search/index/merge.h"
+#include "search/query/log_scan.h"
 #include "search/search.h"
 #include "search/vector/embeddings.h"
 
@@ -33,11 +34,10 @@ struct merge_job;
 
 /* See draft.c. */
 struct draft {
-	struct catalog catalog;
-	struct path_set paths;
+	struct log_scan scan;
+	struct buf prefix; /* of its queries */
 	uint64_t changes;  /* store_live_changes() when it was begun */
-	unsigned count;	   /* of this process */
-	bool is_too_large; /* for memory, unlike the real index's files */
+	bool is_counted;   /* in the directory's attribute */
 };
 
 struct engine {
@@ -148,7 +148,6 @@ struct indexer {
 	struct buf gaps; /* from catalog_gaps(), at the time of the view */
 	size_t next;
 	uint64_t order;
-	const struct path_set *only; /* of a draft; or NULL */
 	bool wants_values;
 	bool skips_dead;
 	uint64_t read;
@@ -168,11 +167,10 @@ MUST_CHECK int indexer_check_holes(const struct engine *e,
 
 /* ---- draft.c ---- */
 
-/* Whether the query is to use e->draft.catalog, which is then ready for it. */
+/* Whether the query is to read the log instead of an index. */
 bool draft_serves(struct engine *e, const struct search_query *q);
-/* As indexer_init(), for what the draft lacks. */
-MUST_CHECK int draft_indexer(struct indexer *x, struct engine *e,
-			     const struct log_view *view);
+/* Sets s->scan for that. KV_ENOMEM. */
+MUST_CHECK int draft_begin(struct engine *e, struct scope *s);
 void draft_release(struct draft *d);
 
 /* ---- plan.c ---- */

@@ -240,7 +240,9 @@ int find_answer(const struct scope *s, const struct embedder *embedder,
 		: wants_every	 ? find_every(&f, a)
 				 : find_best(&f, a);
 
-	a->result.total = f.total;
+	if (r == 0 && s->scan != NULL && !s->scan->is_counted)
+		r = select_scan(s, NULL, NULL, NULL);
+	a->result.total = s->scan != NULL ? s->scan->count : f.total;
 	expr_release(&f.expr);
 	return r;
 }

@@ -12,8 +12,7 @@
  */
 #include "search/engine.h"
 #include "search/index/builder.h"
-#include "search/query/scope.h"
-#include "txn/typed.h"
+#include "search/query/log_scan.h"
 
 #include <sys/param.h>
 
@@ -32,29 +31,6 @@ int indexer_init(struct indexer *x, struct engine *e,
 void indexer_release(struct indexer *x)
 {
 	buf_release(&x->gaps);
-}
-
-static bool wants_key(const struct engine *e, struct slice key)
-{
-	if (key_is_system(key))
-		return false;
-	for (size_t at = 0; at < e->prefixes.len;) {
-		struct slice prefix = slice_of(e->prefixes.data + at + 8,
-					       get_le64(e->prefixes.data + at));
-
-		if (slice_has_prefix(key, prefix))
-			return true;
-		at += 8 + prefix.len;
-	}
-	return e->prefixes.len == 0;
-}
-
-static bool is_wanted(const struct engine *e, const struct stored_item *item)
-{
-	return !(item->flags & ITEM_TOMBSTONE) &&
-	       (!(item->flags & ITEM_TYPED) || head_is_chunked(item->value)) &&
-	       !item_is_deletion(item->flags, item->expires_ms) &&
-	       wants_key(e, item->key);
 }
 
 /* A dead item is indexed as long as it could become live again. Once memory has
@@ -100,7 +76,8 @@ static int read_gap(struct indexer *x, struct builder *b, struct gap *gap,
 		if (reader.skipped_to != 0)
 			builder_add_hole(b, reader.skipped_from,
 					 reader.skipped_to);
-		if (found && is_wanted(x->engine, &item) &&
+		if (found &&
+		    index_wants_item(buf_slice(&x->engine->prefixes), &item) &&
 		    !live_is_over(vs, offset, (item.flags & ITEM_TTL) != 0))
 			r = add(x, b, vs, &item, offset);
 	}
@@ -139,9 +116,7 @@ int indexer_next(struct indexer *x, struct part **out)
 	if (next_gap(x) == NULL)
 		return 0;
 	r = builder_new(&b, &x->engine->setup, x->view);
-	if (r == 0 && x->only != NULL)
-		builder_want_only(b, x->only);
-	else if (r == 0 && x->wants_values)
+	if (r == 0 && x->wants_values)
 		builder_want_values(b);
 	while (r == 0 && room != 0 && !builder_is_full(b) &&
 	       (gap = next_gap(x)) != NULL)
@@ -161,15 +136,18 @@ static int check_item(const struct engine *e, const struct scope *s,
 		      unsigned slot, uint64_t offset, bool *recovered)
 {
 	const struct view_segment *vs = &s->view->segments[slot];
+	struct slice prefixes = buf_slice(&e->prefixes);
 	struct stored_item item;
 	int r;
 
 	if (!view_live_item(vs, &offset, &item))
-		return item.key.len == 0 || (wants_key(e, item.key) &&
-					     query_has_key(s->query, item.key))
+		return item.key.len == 0 ||
+				       (index_wants_key(prefixes, item.key) &&
+					query_has_key(s->query, item.key))
 			       ? scope_cannot_read(s, item.key)
 			       : 0;
-	if (!is_wanted(e, &item) || !query_has_key(s->query, item.key) ||
+	if (!index_wants_item(prefixes, &item) ||
+	    !query_has_key(s->query, item.key) ||
 	    hit_at(s, slot, offset) != HIT_NONE)
 		return 0;
 	r = view_value(vs, &item);

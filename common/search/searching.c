@@ -22,7 +22,6 @@
 struct secondary_search {
 	struct job job; /* only its result */
 	struct engine *engine;
-	struct catalog *catalog; /* the engine's, or its draft's */
 	struct log_view *view;
 	struct scope scope;
 	struct like like;
@@ -41,11 +40,6 @@ struct secondary_search {
 	bool learns_alive;
 	bool ended;
 };
-
-static bool uses_draft(const struct secondary_search *s)
-{
-	return s->catalog != &s->engine->catalog;
-}
 
 /* Until then, the index is spared the size and the time of the values. */
 void searching_expect_filter(struct secondary *x)
@@ -116,11 +110,11 @@ static void add_part(struct secondary_search *s, struct part *p,
 static int share_parts(struct secondary_search *s)
 {
 	struct engine *e = s->engine;
-	const struct catalog *c = s->catalog;
+	const struct catalog *c = &e->catalog;
 	uint64_t docs = 0;
 	int r = reserve_parts(s, c->n + 1);
 
-	s->to_copy = uses_draft(s) ? NULL : verify_update_copies(e);
+	s->to_copy = verify_update_copies(e);
 	if (s->to_copy != NULL)
 		s->to_copy->copied = true;
 	if (e->changes != s->view->changes)
@@ -177,19 +171,17 @@ static int take_store(struct secondary_search *s)
 				 &s->like.offset);
 	if (r != 0)
 		return r;
+	s->scope.view = s->view;
 	if (draft_serves(e, s->scope.query))
-		s->catalog = &e->draft.catalog;
-	else if (search_filters(s->scope.query))
+		return draft_begin(e, &s->scope);
+	if (search_filters(s->scope.query))
 		searching_expect_filter(&e->secondary);
 	r = share_parts(s);
 	if (r != 0)
 		return r;
-	s->scope.view = s->view;
-	s->backlog = catalog_backlog(s->catalog).bytes;
+	s->backlog = catalog_backlog(&e->catalog).bytes;
 	s->catches_up = s->backlog > BACKLOG_LAG * e->backlog;
 	e->catching_up += s->catches_up;
-	if (uses_draft(s))
-		return draft_indexer(&s->indexer, e, s->view);
 	return s->backlog != 0 ? indexer_init(&s->indexer, e, s->view) : 0;
 }
 
@@ -211,7 +203,6 @@ int searching_begin(struct secondary *x, const struct search_query *query,
 	if (s == NULL)
 		return no_memory();
 	s->engine = e;
-	s->catalog = &e->catalog;
 	s->scope.query = query;
 	s->scope.budget = e->setup.budget;
 	s->lost_pages = e->lost_pages;
@@ -301,7 +292,7 @@ static int catch_up(struct secondary_search *s)
 
 	while (s->indexer.read < s->backlog) {
 		struct part *p = NULL;
-		int r = uses_draft(s) ? 0 : check_room(s);
+		int r = check_room(s);
 
 		if (r == 0)
 			r = reserve_parts(s, s->scope.nparts + 1);
@@ -310,8 +301,6 @@ static int catch_up(struct secondary_search *s)
 		if (r != 0 || p == NULL)
 			return r;
 		add_part(s, p, NULL);
-		if (uses_draft(s))
-			continue;
 		spill(s);
 		if (e->progress != NULL && s->catches_up)
 			e->progress(e->progress_arg, s->indexer.read,
@@ -329,7 +318,7 @@ static int run_query(struct secondary_search *s)
 	int r = member_resolve_field(scope, &query.field, &field);
 
 	scope->query = &query;
-	if (r == 0 && search_filters(&query))
+	if (r == 0 && search_filters(&query) && scope->scan == NULL)
 		r = select_documents(scope);
 	if (r == 0)
 		r = find_answer(scope, &s->engine->embedder, s->like,
@@ -397,8 +386,8 @@ static void hand_over(struct secondary_search *s)
 
 		if (i >= s->shared &&
 		    (p->id != 0 || s->catches_up ||
-		     count_in_memory(s->catalog) < MEMORY_PARTS_MAX))
-			(void)catalog_add(s->catalog, p);
+		     count_in_memory(&e->catalog) < MEMORY_PARTS_MAX))
+			(void)catalog_add(&e->catalog, p);
 		if (p->alive == NULL && s->scope.alive[i] != NULL) {
 			p->alive = s->scope.alive[i];
 			p->alive->refs++;
@@ -422,7 +411,7 @@ int searching_end(struct secondary_search *s, struct search_result *result)
 
 	hand_over(s);
 	if (met_damage(s)) {
-		catalog_prune(s->catalog);
+		catalog_prune(&e->catalog);
 		if (++e->repeats <= REPEATS_MAX)
 			return SECONDARY_AGAIN;
 		e->repeats = 0;
@@ -439,11 +428,6 @@ int searching_end(struct secondary_search *s, struct search_result *result)
 		return r;
 	if (r != 0 && incomplete)
 		return SECONDARY_AGAIN;
-	if (s->out_of_memory && uses_draft(s)) {
-		e->draft.is_too_large = true;
-		return store_is_narrowed(e->catalog.store) ? job_result(&s->job)
-							   : SECONDARY_AGAIN;
-	}
 	if (s->out_of_memory && !s->indexer.skips_dead) {
 		e->skips_dead = true;
 		return SECONDARY_AGAIN;
@@ -468,7 +452,7 @@ void searching_free(struct secondary_search *s)
 		hand_over(s);
 	for (unsigned i = 0; i < s->scope.nparts; i++) {
 		alive_release(s->scope.alive[i]);
-		catalog_put(s->catalog, s->scope.parts[i]);
+		catalog_put(&s->engine->catalog, s->scope.parts[i]);
 	}
 	answer_release(&s->answer);
 	indexer_release(&s->indexer);

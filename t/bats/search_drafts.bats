@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
-# The first filters on a large directory use a temporary index, and give the
-# same answers as the real one.
+# The first filters on a large directory read the log, and give the same answers
+# as the index.
 
 setup() {
 	load helper
@@ -12,6 +12,10 @@ setup() {
 		printf "o:%d\t{\"n\":%d,\"a.b\":%d,\"u\":{\"c\":[\"c%d\"]},\"x\":\"row%d.%3000s\"}\n",
 			i, i % 97, i % 3, i % 5, i, "" }' | kv-set --bulk
 	kv-del o:96
+	kv-del --prefix o:11
+	kv-set o:110 '{"n":"96 kg","u":{"c":["c1","c1",null]}}'
+	kv-set o:111 $'{"n":96,"x":"\xff"}'
+	kv-set --ttl 9000 o:112 '{"n":96}'
 	kv-set o:193 'not JSON'
 	kv-set --ttl 0.001 o:290 '{"n":96}'
 	kv-set few:1 '{"n":96}'
@@ -31,6 +35,10 @@ questions() {
 	first_filter -w '!n' --values
 	first_filter -p o: --count-by u.c --sum n
 	first_filter -p o:29 --columns n,u.c --sort n
+	first_filter -w 'n>95' -w 'u.c!=c1' --sum n
+	first_filter -w 'u."c"=c1' --count
+	first_filter -w N=1
+	first_filter --sort -x --offset 5 -n 3
 	first_filter -p long: -w 'n>1'
 	first_filter -p few: -w 'n>96'
 }
@@ -40,9 +48,19 @@ questions() {
 	first_filter -w n=1
 	kv-search -c -w n=2
 	run ! has_index
-	kv-search -c -w n=3
+	run -0 script -qec 'kv-search -c -w n=3' /dev/null </dev/null
+	assert_output --partial 'building the search index'
 	has_index
 	questions | diff drafted -
+}
+
+@test "a process that keeps reading the log builds the index" {
+	# The warnings take passes for each member, and 32 are allowed.
+	kv-set wide "{$(printf '"m%d":"a",' {1..20})\"n\":1}"
+	run -1 kv-search --where=m{1..5}\>1
+	run ! has_index
+	run -1 kv-search --where=m{1..20}\>1
+	has_index
 }
 
 @test "a filter under a small prefix never builds the index" {
@@ -66,11 +84,19 @@ questions() {
 }
 
 # bats test_tags=full
-@test "a first filter that does not fit in memory ends" {
+@test "a first filter holds neither the keys nor the matches in memory" {
 	! sanitized || skip 'a sanitizer needs more memory'
-	seq 700000 | awk '{ printf "o:%d\t{\"id\":%d,\"mail\":\"user%d.%d@example.org\"}\n",
-		$1, $1, $1 * 7919 % 1000003, $1 }' | kv-set -d large --bulk
-	run prlimit --data=$((40 << 20)) --cpu=100 \
-		kv-search -d large --count -w 'mail>a' -w 'id>5'
-	[[ $status = 74 || $status$output = 0699995 ]]
+	export KV_DIR=large
+	seq 270000 | awk '{ printf "o:%d\t{\"id\":%d,\"g\":1}\n", $1, $1 }' |
+		kv-set --bulk
+	limited() {
+		set_attribute large user.kv.drafts 0
+		prlimit --data=$((12 << 20)) kv-search "$@"
+	}
+	assert_equal "$(limited --sort -id -n 1)" o:270000
+	# A pass remembers 262,144 matches, which the sums are then read from.
+	for n in 262144 262145; do
+		run -0 limited -w "id<=$n" --count-by g --sum g
+		assert_output "$(printf '1\t%d\t%d' $n $n)"
+	done
 }

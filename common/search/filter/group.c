@@ -6,6 +6,7 @@
  */
 #include "search/filter/group.h"
 
+#include "base/algo/hash_index.h"
 #include "search/filter/member.h"
 #include "search/filter/select.h"
 #include "search/filter/total.h"
@@ -27,6 +28,7 @@ struct grouping {
 	const struct scope *scope;
 	uint64_t path;
 	struct buf tallies, keys, room;
+	struct hash_index index; /* of the tallies, in a scan */
 
 	/* The current part, and the current term or document. */
 	unsigned part;
@@ -49,13 +51,33 @@ static int add_tally(void *arg, struct slice key)
 	return 0;
 }
 
+/* A scan has too many documents to keep a tally for each. */
+static int raise_tally(void *arg, struct slice key)
+{
+	struct grouping *g = arg;
+	struct tally *list = (void *)g->tallies.data;
+	uint32_t hash = hash_index_hash(&g->index, key);
+
+	for (size_t probe = 0, i; hash_index_next(&g->index, hash, &probe, &i);)
+		if (slice_eq(key, slice_of(g->keys.data + list[i].at,
+					   list[i].len))) {
+			list[i].count += list[i].hit != g->tally.hit;
+			list[i].hit = g->tally.hit;
+			return 0;
+		}
+	if (hash_index_reserve(&g->index, 1, NULL) != 0)
+		return no_memory();
+	hash_index_add(&g->index, hash, g->tallies.len / sizeof(*list));
+	return add_tally(g, key);
+}
+
 static int add_doc(void *arg, uint32_t doc)
 {
 	struct grouping *g = arg;
 
 	g->tally = (struct tally){.count = 1, .hit = hit_of(g->part, 0, doc)};
-	return member_read(g->scope, g->tally.hit, g->path, &g->room, add_tally,
-			   g);
+	return member_read(g->scope, g->tally.hit, g->path, &g->room,
+			   g->scope->scan != NULL ? raise_tally : add_tally, g);
 }
 
 static int count_doc(void *arg, uint32_t doc)
@@ -227,9 +249,10 @@ static int answer_one_group(const struct scope *s, struct answer *a)
 
 	if (r != 0 || a->result.nhits == 0)
 		return r;
-	*a->result.hits = (struct search_hit){slice_str(""),
-					      (double)select_count(s), &all};
-	return total_selected(s, PATH_ROOT, NULL, a);
+	*a->result.hits = (struct search_hit){slice_str(""), 0, &all};
+	r = total_selected(s, PATH_ROOT, NULL, a);
+	a->result.hits->score = (double)select_count(s);
+	return r;
 }
 
 int group_selected(const struct scope *s, struct answer *a)
@@ -245,6 +268,9 @@ int group_selected(const struct scope *s, struct answer *a)
 	r = where_parse_path(s->query->count_by, &path);
 	if (r == 0)
 		r = member_resolve(s, path, &g.path);
+	if (r == 0 && s->scan != NULL)
+		r = select_scan(s, &g.part, add_doc, &g);
+	hash_index_release(&g.index);
 	for (; g.part < s->nparts && r == 0; g.part++)
 		r = add_part(&g);
 	if (r == 0)

@@ -3,6 +3,7 @@
  */
 #include "search/filter/member.h"
 
+#include "search/query/log_scan.h"
 #include "search/text/scalar.h"
 
 #include <sys/param.h>
@@ -51,15 +52,34 @@ static int sees_term(const struct scope *s, struct slice term)
 	return r;
 }
 
+struct sought_member {
+	struct json_values *json;
+	uint64_t path;
+};
+
+static int has_member(void *arg)
+{
+	const struct sought_member *m = arg;
+
+	while (json_values_next(m->json))
+		if (m->json->path == m->path)
+			return 1;
+	return 0;
+}
+
 int member_resolve(const struct scope *s, struct where_word path,
 		   uint64_t *hash)
 {
 	uint64_t literal = path_extend(PATH_ROOT, path.text, false);
 	char room[WORD_MAX];
-	int r = path.has_quoted_names
-			? sees_term(s, value_term(literal, slice_str(""), room))
-			: 0;
+	int r = 0;
 
+	if (path.has_quoted_names && s->scan != NULL)
+		r = scan_documents(
+			s, NULL, has_member,
+			&(struct sought_member){&s->scan->json, literal});
+	else if (path.has_quoted_names)
+		r = sees_term(s, value_term(literal, slice_str(""), room));
 	*hash = r > 0 ? literal : member_path(path);
 	return MIN(r, 0);
 }
@@ -95,6 +115,10 @@ int member_json(const struct scope *s, uint64_t hit, struct json_values *json)
 	struct stored_item item;
 	int r = scope_check(s);
 
+	if (s->scan != NULL && hit == s->scan->hit) {
+		json_values_copy(json, &s->scan->json);
+		return r;
+	}
 	if (r == 0)
 		r = hit_item(s, hit, &item);
 	if (r == KV_EDAMAGED)

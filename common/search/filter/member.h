@@ -25,7 +25,8 @@ static inline uint64_t member_path(struct where_word path)
 }
 
 /* As member_path(), but the quotes around names are part of those names if a
- * value that the query may see has such a member. KV_ENOMEM. */
+ * value that the query may see has such a member. Errors as scan_documents().
+ */
 MUST_CHECK int member_resolve(const struct scope *s, struct where_word path,
 			      uint64_t *hash);
 /* The same for search_query.field, whose unquoted form goes to an empty `room`.

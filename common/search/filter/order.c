@@ -12,6 +12,7 @@
 
 #include "base/algo/radix_sort.h"
 #include "search/filter/member.h"
+#include "search/filter/select.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -51,7 +52,7 @@ struct ordering {
 
 	/* The current part. */
 	unsigned part;
-	struct doc_set *set; /* what it has not offered */
+	struct doc_set *set; /* what it has not offered; NULL in a scan */
 	uint64_t left, offered;
 	struct slice key; /* of the current term, in `term` */
 	char term[WORD_MAX];
@@ -207,6 +208,15 @@ static int cut(struct ordering *o)
 		if (compare_offers(&list[i], &o->worst, o) <= 0)
 			list[kept++] = list[i];
 	o->offers.len = kept * sizeof(*list);
+	o->values.len = 0;
+	for (struct offer *x = list; x < list + kept; x++) {
+		memmove(o->values.data + o->values.len, o->values.data + x->at,
+			x->len + x->tiebreak_len);
+		x->at = o->values.len;
+		o->values.len += x->len + x->tiebreak_len;
+		if (x->hit == o->worst.hit)
+			o->worst = *x;
+	}
 	return scope_check(o->scope);
 }
 
@@ -265,7 +275,8 @@ static int offer(struct ordering *o, uint32_t doc, struct slice value)
 
 	if (r != 0 && (r != KV_EDAMAGED || !o->scope->query->skip_damaged))
 		return r;
-	doc_set_remove(o->set, doc);
+	if (o->set != NULL)
+		doc_set_remove(o->set, doc);
 	o->left--;
 	if (r != 0)
 		return 0;
@@ -386,6 +397,9 @@ int order_selected(struct top *top)
 	for (size_t i = 0; i < o.by.n && r == 0; i++)
 		r = member_resolve(s, o.by.keys[i].path, &o.paths[i]);
 	o.first.descending = o.by.keys[0].descending;
+	if (r == 0 && s->scan != NULL)
+		r = select_scan(s, &o.part,
+				o.by.n != 0 ? offer_read : offer_with_key, &o);
 	for (; o.part < s->nparts && r == 0; o.part++)
 		r = offer_part(&o);
 	if (r == 0)

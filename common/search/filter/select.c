@@ -4,6 +4,11 @@
  * In each part the conditions narrow a set, the cheapest first. Once few
  * documents are left, reading them beats walking the terms of a wide range.
  * Documents are also read where the head of a long key does not decide.
+ *
+ * Without an index, every document is read and tested. kv-search follows a
+ * query with related ones for its warnings. Most of those need no further pass:
+ * they ask for a type that the member never has, or only narrow the last
+ * matches.
  */
 #include "search/filter/select.h"
 
@@ -15,6 +20,9 @@
 
 /* Terms between two calls of scope_check(). */
 #define TERMS_PER_CHECK 1024u
+
+/* Matches that a pass remembers. */
+#define KEPT_HITS_MAX (1u << 18)
 
 enum test_kind {
 	TEST_EQUAL,
@@ -129,6 +137,28 @@ static int add_test(struct selecting *x, struct slice condition)
 	return buf_failed(&keys[0]) || buf_failed(&keys[1]) ? no_memory() : 0;
 }
 
+/* Release it in any case. */
+static int selecting_init(struct selecting *x, const struct scope *s)
+{
+	int r = 0;
+
+	x->scope = s;
+	x->n = 0;
+	buf_init(&x->room);
+	while (r == 0 && x->n < s->query->nwhere)
+		r = add_test(x, s->query->where[x->n]);
+	return r;
+}
+
+static void selecting_release(struct selecting *x)
+{
+	for (size_t i = 0; i < x->n; i++) {
+		buf_release(&x->keys[i][0]);
+		buf_release(&x->keys[i][1]);
+	}
+	buf_release(&x->room);
+}
+
 /* ---- reading documents ---- */
 
 #define PASSES 1
@@ -139,7 +169,8 @@ static int test_key(void *arg, struct slice key)
 
 	if (t->kind == TEST_RANGE)
 		return slice_cmp(key, t->a) >= 0 && slice_cmp(key, t->b) < 0;
-	return !slice_eq(key, t->a) && !slice_eq(key, t->b);
+	return (slice_eq(key, t->a) || slice_eq(key, t->b)) ==
+	       (t->kind == TEST_EQUAL);
 }
 
 /* PASSES, 0 or an error. */
@@ -390,24 +421,16 @@ int select_documents(struct scope *s)
 {
 	struct doc_set *sets = calloc(s->nparts + 1ull, sizeof(*sets));
 	struct selecting x;
-	int r = 0;
+	int r;
 
 	if (sets == NULL)
 		return no_memory();
-	x.scope = s;
-	x.n = 0;
-	buf_init(&x.room);
-	while (r == 0 && x.n < s->query->nwhere)
-		r = add_test(&x, s->query->where[x.n]);
+	r = selecting_init(&x, s);
 	for (x.part = 0; x.part < s->nparts && r == 0; x.part++) {
 		sets[x.part].part = s->parts[x.part];
 		r = select_part(&x, &sets[x.part]);
 	}
-	for (size_t i = 0; i < x.n; i++) {
-		buf_release(&x.keys[i][0]);
-		buf_release(&x.keys[i][1]);
-	}
-	buf_release(&x.room);
+	selecting_release(&x);
 	s->selected = sets;
 	return r;
 }
@@ -441,9 +464,185 @@ void select_results(const struct scope *s)
 
 uint64_t select_count(const struct scope *s)
 {
-	uint64_t n = 0;
+	uint64_t n = s->scan != NULL ? s->scan->count : 0;
 
 	for (unsigned i = 0; i < s->nparts; i++)
 		n += doc_set_count(&s->selected[i]);
 	return n;
+}
+
+/* ---- without an index ---- */
+
+enum { HAS_STRING = 1, HAS_NUMBER = 2, HAS_OTHER = 4 };
+
+struct path_types {
+	uint64_t path;
+	unsigned types;
+};
+
+struct scan_filter {
+	struct selecting x;
+	struct path_types seen[SEARCH_WHERE_MAX]; /* for each test */
+	uint64_t paths;				  /* a Bloom filter of those */
+	struct buf hits;
+	unsigned *part;
+	int (*fn)(void *arg, uint32_t doc);
+	void *arg;
+};
+
+/* Of a JSON value with that first byte. */
+static unsigned type_of(char first)
+{
+	if (first == '"')
+		return HAS_STRING;
+	return first <= '9' ? HAS_NUMBER : HAS_OTHER;
+}
+
+static bool may_pass(const struct log_scan *scan, const struct test *t)
+{
+	const struct path_types *known = (const void *)scan->types.data;
+	unsigned wanted = ~0u;
+
+	if (t->kind == TEST_RANGE || (t->kind == TEST_EQUAL && t->b.len == 0))
+		wanted = *t->a.data == SCALAR_STRING ? HAS_STRING : HAS_NUMBER;
+	for (size_t i = 0; i < scan->types.len / sizeof(*known); i++)
+		if (known[i].path == t->path && t->kind != TEST_MISSING)
+			return (known[i].types & wanted) != 0;
+	return true;
+}
+
+static bool may_match(const struct selecting *x)
+{
+	bool any = false;
+
+	for (const struct test *t = x->tests; t < x->tests + x->n; t++) {
+		any |= may_pass(x->scope->scan, t);
+		if (!any && t->alternative == NULL)
+			return false;
+		any &= t->alternative != NULL;
+	}
+	return true;
+}
+
+/* Whether a string fails an equality by its first character. */
+static bool begins_otherwise(const struct test *t, const char *json)
+{
+	return t->kind == TEST_EQUAL && t->a.len > 1 && json[0] == '"' &&
+	       json[1] != t->a.data[1] && json[1] != '\\';
+}
+
+/* Notes the type of a value. Returns a bit for each test that has to see it. */
+static inline uint64_t note_value(struct scan_filter *f, uint64_t path,
+				  const char *json)
+{
+	uint64_t tests = 0;
+
+	if (!(f->paths >> path % 64 & 1))
+		return 0;
+	for (size_t i = 0; i < f->x.n; i++)
+		if (path == f->seen[i].path) {
+			f->seen[i].types |= type_of(*json);
+			tests |= (uint64_t)!begins_otherwise(&f->x.tests[i],
+							     json)
+				 << i;
+		}
+	return tests;
+}
+
+static int filter_document(void *arg)
+{
+	struct scan_filter *f = arg;
+	struct selecting *x = &f->x;
+	struct log_scan *scan = x->scope->scan;
+	struct json_values *v = &scan->json;
+	uint64_t present = 0;
+	int r = 0;
+
+	for (size_t i = 0; i < v->nflat; i++)
+		present |= note_value(f, v->flat[i].path, v->flat[i].text.data);
+	while (v->nflat == 0 && x->n != 0 && json_values_next(v))
+		present |= note_value(f, v->path, v->text.data);
+	for (size_t i = 0; i < x->n; i++) {
+		const struct test *t = x->test = &x->tests[i];
+
+		if (t->kind == TEST_EXISTS || t->kind == TEST_MISSING)
+			r |= (present >> i & 1) == (t->kind == TEST_EXISTS);
+		else if (r == 0 && present >> i & 1)
+			r = member_visit(v, t->path, &x->room, test_key, x);
+		if (r < 0 || (r == 0 && t->alternative == NULL))
+			return r;
+		if (t->alternative == NULL)
+			r = 0;
+	}
+	if (++scan->count <= KEPT_HITS_MAX)
+		buf_append(&f->hits, &(uint64_t){htole64(scan->hit)}, 8);
+	if (f->fn == NULL)
+		return 0;
+	*f->part = (unsigned)(scan->hit >> 32);
+	return f->fn(f->arg, (uint32_t)scan->hit);
+}
+
+/* Further conditions extend this text, but further alternatives change it. */
+static void describe_conditions(const struct selecting *x, struct buf *out)
+{
+	const struct slice *where = x->scope->query->where;
+
+	for (size_t i = 0; i < x->n; i++) {
+		buf_append(out, &where[i].len, sizeof(where[i].len));
+		buf_append_slice(out, where[i]);
+		buf_append_char(out,
+				x->tests[i].alternative != NULL ? '|' : '&');
+	}
+}
+
+static int filter_all(struct scan_filter *f)
+{
+	const struct scope *s = f->x.scope;
+	struct log_scan *scan = s->scan;
+	int r = scan_documents(s, NULL, filter_document, f);
+
+	/* The next search must meet the damage too. */
+	if (r != 0 || s->query->skip_damaged)
+		return r;
+	buf_append(&scan->types, f->seen, f->x.n * sizeof(*f->seen));
+	if (scan->count > KEPT_HITS_MAX || buf_failed(&f->hits))
+		return 0;
+	buf_release(&scan->hits);
+	scan->hits = f->hits;
+	buf_init(&f->hits);
+	buf_release(&scan->conditions);
+	describe_conditions(&f->x, &scan->conditions);
+	if (buf_failed(&scan->conditions))
+		buf_release(&scan->conditions);
+	return 0;
+}
+
+int select_scan(const struct scope *s, unsigned *part,
+		int (*fn)(void *arg, uint32_t doc), void *arg)
+{
+	struct scan_filter f = {.fn = fn, .arg = arg};
+	struct log_scan *scan = s->scan;
+	struct buf asked = {0};
+	int r = selecting_init(&f.x, s);
+
+	f.part = part;
+	for (size_t i = 0; i < f.x.n; i++) {
+		f.seen[i].path = f.x.tests[i].path;
+		f.paths |= 1ull << f.seen[i].path % 64;
+	}
+	describe_conditions(&f.x, &asked);
+	scan->count = 0;
+	scan->is_counted = true;
+	if (r == 0 && may_match(&f.x))
+		r = scan->conditions.len != 0 &&
+				    slice_has_prefix(
+					    buf_slice(&asked),
+					    buf_slice(&scan->conditions))
+			    ? scan_documents(s, &scan->hits, filter_document,
+					     &f)
+			    : filter_all(&f);
+	buf_release(&asked);
+	buf_release(&f.hits);
+	selecting_release(&f.x);
+	return r;
 }

@@ -8,6 +8,7 @@
 #include "search/filter/total.h"
 
 #include "search/filter/member.h"
+#include "search/filter/select.h"
 #include "search/text/scalar.h"
 
 #include <assert.h>
@@ -257,6 +258,8 @@ int total_selected(const struct scope *s, uint64_t by, const struct slice *keys,
 			.last = HIT_NONE,
 		};
 	qsort(t.groups, t.n, sizeof(*t.groups), by_key);
+	if (s->scan != NULL)
+		r = select_scan(s, &t.part, add_doc, &t);
 	for (; t.part < s->nparts && r == 0; t.part++)
 		r = doc_set_visit(&s->selected[t.part], add_doc, &t);
 	if (r == 0)

@@ -42,9 +42,8 @@ struct builder {
 	struct buf extents, docs, holes; /* arrays of the structs */
 	uint32_t ndocs, extent_first;
 	uint64_t weight, left_out;
-	unsigned flags;		     /* of the part */
-	struct buf key;		     /* of a JSON scalar */
-	const struct path_set *only; /* or NULL */
+	unsigned flags; /* of the part */
+	struct buf key; /* of a JSON scalar */
 
 	struct hash_index index; /* of `words` */
 	struct word *words;
@@ -92,12 +91,6 @@ void builder_free(struct builder *b)
 void builder_want_values(struct builder *b)
 {
 	b->flags |= PART_HAS_VALUES;
-}
-
-void builder_want_only(struct builder *b, const struct path_set *paths)
-{
-	builder_want_values(b);
-	b->only = paths;
 }
 
 bool builder_is_full(const struct builder *b)
@@ -248,13 +241,8 @@ static bool add_values(struct builder *b, struct slice json)
 {
 	struct json_values v;
 
-	if (b->only != NULL)
-		(void)json_values_open(&v, json);
-	else
-		json_values_begin(&v, json);
+	json_values_begin(&v, json);
 	while (json_values_next(&v)) {
-		if (b->only != NULL && !path_set_has(b->only, v.path))
-			continue;
 		if (!(b->flags & PART_HAS_VALUES)) {
 			b->flags |= PART_LACKS_VALUES;
 			break;
@@ -326,15 +314,9 @@ int builder_add(struct builder *b, const struct stored_item *item,
 			return 0;
 		text.len = 0;
 	}
-	if (b->only != NULL) {
-		doc.words =
-			(uint32_t)(text.len / 8); /* for member_read_cost() */
-		ok = add_values(b, text);
-	} else {
-		words_begin_value(&w, text, b->stemmer);
-		ok = add_words(b, &w, &doc.words) &&
-		     (!w.escaped || add_values(b, text));
-	}
+	words_begin_value(&w, text, b->stemmer);
+	ok = add_words(b, &w, &doc.words) &&
+	     (!w.escaped || add_values(b, text));
 	if (!ok)
 		return cannot_index(b, item);
 	doc.scale = end_doc(b, first_token);

@@ -7,7 +7,6 @@
 #define SEARCH_BUILDER_H
 
 #include "search/index/writer.h"
-#include "txn/where.h"
 
 struct builder;
 
@@ -18,23 +17,6 @@ void builder_free(struct builder *b); /* NULL is allowed */
 
 /* Before the first item: also index what filters need. */
 void builder_want_values(struct builder *b);
-
-/* Hashes of paths: those of one query, in both readings of their quotes. */
-struct path_set {
-	uint64_t paths[2 * (SEARCH_WHERE_MAX + WHERE_ORDER_MAX + 2)];
-	size_t n;
-};
-
-static inline bool path_set_has(const struct path_set *set, uint64_t path)
-{
-	for (size_t i = 0; i < set->n; i++)
-		if (set->paths[i] == path)
-			return true;
-	return false;
-}
-
-/* Or only that, for these paths, and no words. The set must outlive `b`. */
-void builder_want_only(struct builder *b, const struct path_set *paths);
 
 bool builder_is_full(const struct builder *b);
 

@@ -3,6 +3,7 @@
  */
 #include "search/query/scope.h"
 
+#include "search/query/log_scan.h"
 #include "txn/rights.h"
 
 void *scope_reserve(const struct scope *s, struct buf *b, size_t more)
@@ -79,15 +80,33 @@ const struct view_segment *hit_place(const struct scope *s, uint64_t hit,
 {
 	struct columns c;
 
+	if (s->scan != NULL) {
+		*offset = 8ull * (uint32_t)hit;
+		return &s->view->segments[hit >> 32];
+	}
 	hit_columns(s, hit, &c);
 	*offset = 8ull * columns_at(&c, hit & 0xffff);
 	return extent_segment(s->view, part_extent(c.part, (uint32_t)hit));
+}
+
+static struct slice scanned_key(const struct scope *s, uint64_t hit)
+{
+	uint64_t offset;
+	const struct view_segment *vs = hit_place(s, hit, &offset);
+	struct stored_item item;
+
+	if (hit == s->scan->hit)
+		return s->scan->key;
+	/* It was verified before, and searching_end() notices a lost page. */
+	return view_item(vs, offset, &item) ? item.key : slice_str("");
 }
 
 struct slice hit_key(const struct scope *s, uint64_t hit)
 {
 	struct columns c;
 
+	if (s->scan != NULL)
+		return scanned_key(s, hit);
 	hit_columns(s, hit, &c);
 	return columns_key(&c, hit & 0xffff);
 }
@@ -113,6 +132,8 @@ void hit_prefetch(const struct scope *s, uint64_t hit)
 {
 	struct columns c;
 
+	if (s->scan != NULL)
+		return;
 	hit_columns(s, hit, &c);
 	__builtin_prefetch(c.part->bytes + c.at + 4 * (hit & 0xffff));
 	__builtin_prefetch(c.part->bytes + c.key_ends + 4 * (hit & 0xffff));

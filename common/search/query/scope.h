@@ -9,6 +9,7 @@
 #include "search/query/doc_set.h"
 #include "txn/query.h"
 
+struct log_scan;
 struct stemmer;
 
 struct scope {
@@ -18,7 +19,8 @@ struct scope {
 	struct alive **alive;	  /* for each part; or NULL there */
 	struct doc_set *selected; /* for each part; NULL: all (select.h) */
 	unsigned nparts;
-	uint64_t docs, words; /* in all parts, dead documents included */
+	struct log_scan *scan; /* instead of parts (log_scan.h); or NULL */
+	uint64_t docs, words;  /* in all parts, dead documents included */
 	struct stemmer *stemmer;
 	struct memory_budget *budget; /* or NULL */
 	atomic_bool cancelled;

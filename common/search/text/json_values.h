@@ -33,6 +33,8 @@ void json_values_begin(struct json_values *v, struct slice value);
 /* The same for any text. False: it is not JSON, and has no members. */
 bool json_values_open(struct json_values *v, struct slice value);
 void json_values_rewind(struct json_values *v);
+/* Opens the same value, without validating it again. */
+void json_values_copy(struct json_values *v, const struct json_values *from);
 
 bool json_values_read(struct json_values *v);
 

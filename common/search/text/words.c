@@ -104,6 +104,8 @@ static size_t ascii_front(const char *at, size_t len)
 		 get_le64(at + n + 16) | get_le64(at + n + 24)) &
 		0x8080808080808080u) == 0)
 		n += 32;
+	while (len - n >= 8 && (get_le64(at + n) & 0x8080808080808080u) == 0)
+		n += 8;
 	while (n < len && !((unsigned char)at[n] & 0x80))
 		n++;
 	return n;

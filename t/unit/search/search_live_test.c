@@ -168,6 +168,19 @@ static bool finds_the_model(void)
 	return s->demand != NULL;
 }
 
+/* The next search uses the bitmaps that this one has built. */
+static void filter_without_keys(void)
+{
+	const struct search_query query = {.sort = slice_str("n")};
+	const struct request req = {.op = OP_SEARCH_FULL_TEXT,
+				    .search = &query};
+
+	reopen(READER);
+	CHECK_INT(execute(&req).code, 0);
+	store_raise_expiry_floor(s);
+	CHECK(finds_the_model());
+}
+
 static bool next_reader_loads_no_keys(void)
 {
 	reopen(READER);
@@ -358,6 +371,8 @@ static void searches_match_a_model_across_reopening(void)
 			released += s->stats.released_segments != 0;
 			if (lot(2) == 0)
 				restored += next_reader_loads_no_keys();
+			else if (round % 4 == 0)
+				filter_without_keys();
 		}
 		end();
 	}

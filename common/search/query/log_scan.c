@@ -1,0 +1,136 @@
+/*
+ * log_scan.c - see log_scan.h.
+ */
+#include "search/query/log_scan.h"
+
+#include "base/algo/prefetch.h"
+#include "search/text/words.h"
+#include "txn/typed.h"
+
+/* Bytes. The processor's own prefetching stops at the end of each page. */
+#define AHEAD 2048u
+
+bool index_wants_key(struct slice prefixes, struct slice key)
+{
+	if (key_is_system(key))
+		return false;
+	for (size_t at = 0; at < prefixes.len;) {
+		struct slice prefix = slice_of(prefixes.data + at + 8,
+					       get_le64(prefixes.data + at));
+
+		if (slice_has_prefix(key, prefix))
+			return true;
+		at += 8 + prefix.len;
+	}
+	return prefixes.len == 0;
+}
+
+bool index_wants_item(struct slice prefixes, const struct stored_item *item)
+{
+	return !(item->flags & ITEM_TOMBSTONE) &&
+	       (!(item->flags & ITEM_TYPED) || head_is_chunked(item->value)) &&
+	       !item_is_deletion(item->flags, item->expires_ms) &&
+	       index_wants_key(prefixes, item->key);
+}
+
+#define FOUND 1
+
+/* Makes a live item the current document: FOUND, 0 if it is none, or an error.
+ */
+static int open_document(const struct scope *s, unsigned slot, uint64_t offset,
+			 struct stored_item *item)
+{
+	struct log_scan *scan = s->scan;
+	int r = scope_check(s);
+
+	if (r != 0 || !index_wants_item(scan->prefixes, item) ||
+	    !query_has_key(s->query, item->key))
+		return r;
+	r = view_value(&s->view->segments[slot], item);
+	if (r != 0)
+		return r == KV_EDAMAGED ? scope_cannot_read(s, item->key) : r;
+	if (!text_is_utf8(item->value)) {
+		if (item->vector.len == 0)
+			return 0;
+		item->value.len = 0;
+	}
+	scan->hit = hit_of(slot, 0, (uint32_t)(offset / 8));
+	scan->key = item->key;
+	(void)json_values_open(&scan->json, item->value);
+	return FOUND;
+}
+
+/* Fails if the reader has skipped a live item that the search could find. */
+static int check_skipped(const struct scope *s,
+			 const struct view_reader *reader)
+{
+	const struct view_segment *vs = reader->segment;
+	uint64_t span = live_span(vs->format);
+	struct stored_item item;
+
+	for (uint64_t at = reader->skipped_from / span * span;
+	     at < reader->skipped_to; at += span)
+		if (view_is_live(vs, at) &&
+		    !view_live_item(vs, &(uint64_t){at}, &item) &&
+		    (item.key.len == 0 ||
+		     (index_wants_key(s->scan->prefixes, item.key) &&
+		      query_has_key(s->query, item.key))))
+			return scope_cannot_read(s, item.key);
+	return 0;
+}
+
+static int read_range(const struct scope *s, struct scan_range range,
+		      int (*fn)(void *arg), void *arg)
+{
+	const struct view_segment *vs = &s->view->segments[range.slot];
+	struct view_reader reader;
+	struct stored_item item;
+	uint64_t offset;
+	int r = 0;
+
+	view_reader_begin(&reader, vs, range.from, 0, range.to);
+	while (r == 0 && reader.at < reader.to) {
+		bool found = view_reader_next(&reader, &item, &offset);
+
+		if (found && reader.at + AHEAD < vs->durable)
+			slice_prefetch(
+				slice_of(vs->base + offset + AHEAD, item.size));
+		if (reader.skipped_to != 0)
+			r = check_skipped(s, &reader);
+		if (r == 0 && found && view_is_live(vs, offset))
+			r = open_document(s, range.slot, offset, &item);
+		if (r == FOUND)
+			r = fn(arg);
+	}
+	return r;
+}
+
+static int read_hit(const struct scope *s, uint64_t hit, int (*fn)(void *arg),
+		    void *arg)
+{
+	uint64_t offset;
+	const struct view_segment *vs = hit_place(s, hit, &offset);
+	struct stored_item item;
+	int r = view_item(vs, offset, &item)
+			? open_document(s, (unsigned)(hit >> 32), offset, &item)
+			: scope_cannot_read(s, item.key);
+
+	return r == FOUND ? fn(arg) : r;
+}
+
+int scan_documents(const struct scope *s, const struct buf *hits,
+		   int (*fn)(void *arg), void *arg)
+{
+	const struct scan_range *ranges = (const void *)s->scan->ranges.data;
+	size_t n = hits != NULL ? hits->len / 8
+				: s->scan->ranges.len / sizeof(*ranges);
+	int r = 0;
+
+	s->scan->passes += hits == NULL;
+	for (size_t i = 0; i < n && r == 0; i++)
+		r = hits != NULL
+			    ? read_hit(s, get_le64(hits->data + 8 * i), fn, arg)
+			    : read_range(s, ranges[i], fn, arg);
+	s->scan->hit = HIT_NONE;
+	return r;
+}
