@@ -71,7 +71,6 @@ static int search(struct search_command *job, kv *db, uint64_t *total)
 	progress_begin(&job->progress, STDERR_FILENO, 0);
 	client_on_progress(db, show_progress, &job->progress);
 	r = client_search(db, what, job->count ? NULL : print_hit, job, total);
-	client_on_progress(db, NULL, NULL);
 	progress_erase(&job->progress);
 	if (kv_search_was_stale(db))
 		fprintf(stderr, "kv-search: stale answer: the node may lack "
@@ -105,8 +104,10 @@ static int run(struct search_command *job)
 		job->answer.matches =
 			total != 0 || job->table.sums ? total : p->printed;
 		job->answer.db = db;
+		job->answer.progress = &job->progress;
 		warn_about_query(&job->answer);
 	}
+	client_on_progress(db, NULL, NULL);
 	if (r == 0 && job->count)
 		buf_printf(&p->out.buf, "%" PRIu64 "\n", total);
 	else if (r == 0 && p->printed == 0)

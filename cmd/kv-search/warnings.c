@@ -9,6 +9,7 @@
  */
 #include "warnings.h"
 
+#include "cli/progress.h"
 #include "members.h"
 #include "proto/json/json.h"
 #include "search/text/json_values.h"
@@ -108,6 +109,7 @@ static uint64_t probe(struct suspect *s, struct client_search what,
 	what.options = &options;
 	s->failed = s->failed || buf_failed(&s->path) ||
 		    client_search(s->a->db, &what, fn, arg, &total) != 0;
+	progress_erase(s->a->progress);
 	return total;
 }
 
@@ -224,8 +226,8 @@ static void check_order(struct suspect *s, const struct member_sample *m)
 static void report_no_date(const struct suspect *s, const char *text)
 {
 	report(s,
-	       "'%s' holds dates, and text such as \"%s\" that is none; leave "
-	       "that out with --where '%.*s>=0000-01' --where "
+	       "'%s' holds dates, but \"%s\" is not a date; exclude such "
+	       "values with --where '%.*s>=0000-01' --where "
 	       "'%.*s<=9999-12-31'",
 	       s->shown, text, (int)s->path.len, s->path.data, (int)s->path.len,
 	       s->path.data);

@@ -15,6 +15,7 @@
 /* A search that has been answered. */
 struct answered_search {
 	kv *db;
+	struct progress_line *progress; /* a probe may build the index */
 	const struct client_search *what;
 	const struct table *table;
 	uint64_t matches;
