@@ -54,6 +54,7 @@ questions() {
 	questions | diff drafted -
 }
 
+# bats test_tags=full
 @test "a process that keeps reading the log builds the index" {
 	# The warnings take passes for each member, and 32 are allowed.
 	kv-set wide "{$(printf '"m%d":"a",' {1..20})\"n\":1}"
