@@ -94,22 +94,6 @@ static int dimension_admit_writes(struct store_txn *x,
 	return r != 0 || use.dims == 0 ? r : dimension_admit(x, req, use);
 }
 
-/* drop_idle(), the accounts and a rollback need the keys that are replaced. */
-static int bring_written(struct store *s, const struct write_set *w)
-{
-	int r = 0;
-
-	for (size_t i = 0; i < w->n && r == 0; i++) {
-		const struct change *c = &w->list[i];
-
-		if (key_generation(c->key) != 0)
-			r = demand_generation(s, key_generation(c->key));
-		else if (c->kind != CHANGE_SET || !s->demand->overwrites)
-			r = demand_key(s, c->key);
-	}
-	return r;
-}
-
 int txn_do_commit(struct txn *t, const struct request *req, struct reply *reply)
 {
 	struct write_set *w = &t->writes;
@@ -125,7 +109,7 @@ int txn_do_commit(struct txn *t, const struct request *req, struct reply *reply)
 		return KV_EUNAVAILABLE;
 	r = t->uses_groups ? store_admit_groups(s) : 0;
 	if (r == 0 && store_is_on_demand(s))
-		r = bring_written(s, w);
+		r = demand_written(s, w);
 	if (r == 0)
 		r = drop_idle(x);
 	if (r != 0 || w->n == 0)

@@ -7,23 +7,11 @@
 #include "exec/txn_internal.h"
 #include "ops/ops.h"
 #include "store/live/liveness.h"
-#include "txn/typed.h"
-
-#include <sys/param.h>
 
 /* A filter reads the values under its prefix if they are this few; or, to avoid
  * loading all keys, the second number. */
 #define NARROW_KEYS 128u
 #define NARROW_KEYS_MAX 4096u
-
-/* Looking up this part of all keys costs as much as loading them. */
-#define NAMED_PART 8u
-/* A server runs a request of up to so many steps in place. */
-#define SERVED_STEPS 8u
-/* From so many keys on, lookups are faster in mapped indexes. */
-#define MAPPED_KEYS 100u
-/* An overwrite looks up one key in so many, to estimate its garbage. */
-#define SAMPLE_KEYS 64u
 
 struct bringing {
 	struct store *s;
@@ -61,64 +49,15 @@ static void skip_named(void *arg, struct slice key)
 	(void)key;
 }
 
-static bool is_much(const struct store *s, uint64_t keys)
-{
-	return keys > DEMAND_KEYS_MAX && keys > s->demand->entries / NAMED_PART;
-}
-
-/* Deleting must work in a store whose keys do not fit in memory. */
-static bool prunes(const struct store *s, const struct request *req)
-{
-	return !s->serves && req->op == OP_DELETE && !req->has_range &&
-	       s->demand->entries > DEMAND_LOAD_MAX &&
-	       LIST_EMPTY(&s->history.views);
-}
-
-static bool wants_all(const struct store *s, const struct request *req)
-{
-	size_t n = req->nkeys + req->nchanges;
-
-	/* Long transactions need all keys. */
-	if (s->serves)
-		return req->op == OP_COMMAND || op_searches(req->op) ||
-		       n > SERVED_STEPS * store_step_size(s) ||
-		       req->source.raw.len > s->options.segment_max;
-	if (req->op == OP_INFO)
-		return s->demand->entries <= DEMAND_LOAD_MAX ||
-		       s->ident.registers;
-	if (req->op == OP_COMMAND &&
-	    request_reach(req, skip_named, NULL) == REACH_ALL)
-		return true;
-	return !prunes(s, req) && !op_searches(req->op) &&
-	       (is_much(s, MAX(s->demand->named + n, keydir_count(&s->keys))) ||
-		(req->op != OP_DELETE && demand_has_written_much(s)));
-}
-
 /* The part of a request's needs that can take long. 1: more is left. */
 static int load_step(struct store *s, const struct request *req)
 {
-	const struct range *range = &req->range;
-	int r = demand_prepare(s);
-
-	if (r == 0 && request_has_vectors(req))
-		r = demand_key(s, slice_str(DIMENSION_KEY));
-	if (r != 0)
-		return r;
-	if (wants_all(s, req) ||
+	if ((req->op == OP_COMMAND &&
+	     request_reach(req, skip_named, NULL) == REACH_ALL) ||
 	    (request_has_vectors(req) &&
 	     dimension_differs(s, req->changes, req->nchanges)))
 		return demand_all_step(s);
-	if (req->op == OP_INFO)
-		return demand_census_step(s);
-	s->demand->has_range = req->op == OP_SCAN;
-	if (req->op == OP_SCAN && range->limit != 0 && req->cursor.len == 0 &&
-	    req->separators.len == 0 && !req->samples &&
-	    (r = demand_first_keys(s, range)) != 1)
-		return r;
-	return req->has_range || req->op == OP_SCAN || req->op == OP_COUNT ||
-			       req->op == OP_TAKE
-		       ? demand_range_step(s, range)
-		       : 0;
+	return demand_plan_step(s, req);
 }
 
 bool store_loads_for(struct store *s, const struct request *req)
@@ -129,54 +68,22 @@ bool store_loads_for(struct store *s, const struct request *req)
 	       load_step(s, req) == 1;
 }
 
-/* A set looks its key up only to account for the old item. That must be exact
- * for collections, snapshots and the search index. */
-static int plan_overwrite(struct store *s, const struct request *req)
-{
-	const struct range owners = {.prefix = slice_str(OWNER_PREFIX)};
-	struct demand *d = s->demand;
-	uint64_t learned = d->learned;
-	struct index_entry e;
-	struct segment *seg;
-	int r = demand_seek(s, &owners, slice_of(NULL, 0));
-
-	if (r == 0)
-		r = merge_next(&d->merge, &seg, &e);
-	if (r < 0 || (r == 1 && range_contains(&owners, e.key)) ||
-	    req->op != OP_BULK_SET || req->nchanges <= DEMAND_KEYS_MAX ||
-	    s->serves || s->segs.live.tracked || !LIST_EMPTY(&s->history.views))
-		return MIN(r, 0);
-	d->overwrites = true;
-	r = 0;
-	for (size_t i = 0; i < req->nchanges && r == 0; i += SAMPLE_KEYS)
-		r = demand_key(s, req->changes[i].key);
-	d->garbage += (SAMPLE_KEYS - 1) * (d->learned - learned);
-	return r;
-}
-
 int demand_request(struct store *s, const struct request *req)
 {
-	size_t n = req->nkeys + req->nchanges;
 	struct bringing b = {s, 0};
-	struct demand *d = s->demand;
+	bool looks_up = true;
 
-	if (prunes(s, req) && !d->stale &&
-	    index_count(s->keys.removed) > DEMAND_KEYS_MAX)
-		d->stale = true;
 	do
 		b.result = load_step(s, req);
 	while (b.result == 1);
 	if (b.result != 0 || !store_is_on_demand(s))
 		return b.result;
-	d->named += prunes(s, req) ? 0 : n;
-	d->overwrites = false;
 	if (op_searches(req->op))
 		return bring_for_search(&b, req->search) == REACH_ALL
 			       ? demand_all(s)
 			       : b.result;
-	if (n >= MAPPED_KEYS)
-		b.result = plan_overwrite(s, req);
-	if (!d->overwrites)
+	b.result = demand_plan_keys(s, req, &looks_up);
+	if (looks_up)
 		(void)request_reach(req, bring_named, &b);
 	return b.result;
 }

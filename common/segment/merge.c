@@ -211,6 +211,16 @@ static int run_seek_before(struct run *run, struct slice key)
 	return r;
 }
 
+/* Of keys whose first 8 bytes are equal, as those of one table often are. */
+static int compare_rest(struct slice a, struct slice b)
+{
+	if (a.len < 16 || b.len < 16 ||
+	    get_le64(a.data + 8) == get_le64(b.data + 8))
+		return slice_cmp(a, b);
+	return key_prefix(slice_from(a, 8)) < key_prefix(slice_from(b, 8)) ? -1
+									   : 1;
+}
+
 /* Order of two heads: key, then newest first. */
 static int run_order(const struct run *a, const struct run *b)
 {
@@ -218,7 +228,7 @@ static int run_order(const struct run *a, const struct run *b)
 
 	if (a->head.prefix != b->head.prefix)
 		return (a->head.prefix < b->head.prefix) != a->reverse ? -1 : 1;
-	c = slice_cmp(a->head.key, b->head.key);
+	c = compare_rest(a->head.key, b->head.key);
 	if (c != 0)
 		return a->reverse ? -c : c;
 	if (a->head.version != b->head.version)
@@ -515,17 +525,18 @@ int merge_is_newest(struct merge *m, struct segment *seg,
 static int next_key(struct merge *m, struct segment **seg,
 		    struct index_entry *e)
 {
-	int r = 0;
+	int r;
 
 	if (m->nheap == 0)
 		return 0;
 	*seg = m->heap[0]->seg;
 	*e = m->heap[0]->head;
 	e->key = index_key_keep(e->key, m->key);
+	r = heap_advance(m);
 	/* Older ones of the same key are passed over. */
 	while (r == 0 && m->nheap != 0 &&
 	       m->heap[0]->head.prefix == e->prefix &&
-	       slice_eq(m->heap[0]->head.key, e->key))
+	       compare_rest(m->heap[0]->head.key, e->key) == 0)
 		r = heap_advance(m);
 	return r == 0 ? 1 : r;
 }

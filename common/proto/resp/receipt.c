@@ -22,6 +22,24 @@ static void put_use(struct buf *out, enum receipt_use use, struct slice key)
 	buf_append_slice(out, key);
 }
 
+void command_each_read_key(const struct command *command,
+			   const struct slice *argv, size_t argc, reach_fn *fn,
+			   void *arg)
+{
+	size_t i = command_next_key(command, argv, argc, 0);
+	bool hides_keys = false;
+
+	if (!(command->flags & CMD_READ) || command_is_eval(command))
+		return;
+	for (; i != 0; i = command_next_key(command, argv, argc, i))
+		if (key_can_exist(argv[i]))
+			fn(arg, argv[i]);
+	for (i = 2; command->keys_counted_at == KEYS_OF_SORT && i < argc; i++)
+		hides_keys |= memchr(argv[i].data, '*', argv[i].len) != NULL;
+	if (hides_keys)
+		fn(arg, slice_str(""));
+}
+
 static void note_read(void *arg, struct slice key)
 {
 	struct buf *reads = arg;
@@ -93,8 +111,7 @@ bool receipt_read(struct slice reply, struct receipt *r)
 	const char *footer;
 	size_t len;
 
-	if (reply.len < FOOTER || reply.data[reply.len - 1] != '\0' ||
-	    wait_report_read(reply, &(struct wait_report){0}))
+	if (reply.len < FOOTER || reply.data[reply.len - 1] != '\0')
 		return false;
 	footer = reply.data + reply.len - FOOTER;
 	len = get_le32(footer);

@@ -8,7 +8,8 @@
  *	{use (1), key length (4), key}...  their size (4)  ticket (8)
  *	version (8)  NUL
  *
- * An empty key stands for any key. No RESP reply ends in a NUL.
+ * An empty key stands for any key. No RESP reply ends in a NUL, though a wait
+ *report (resp_wait.h) may.
  */
 #ifndef PROTO_RESP_RECEIPT_H
 #define PROTO_RESP_RECEIPT_H
@@ -16,6 +17,7 @@
 #include "txn/txn.h"
 
 struct call;
+struct command;
 
 enum receipt_use { RECEIPT_READ, RECEIPT_WRITE, RECEIPT_FLUSH };
 
@@ -26,6 +28,11 @@ struct receipt_draft {
 	size_t puts;	    /* write_set.puts at the last read */
 	size_t early_bytes; /* of the reads that a write has followed */
 };
+
+/* Visits the keys that the command reads, unless it is a script. */
+void command_each_read_key(const struct command *command,
+			   const struct slice *argv, size_t argc, reach_fn *fn,
+			   void *arg);
 
 /* After each command of a script. */
 void receipt_note_reads(const struct call *c);

@@ -305,10 +305,6 @@ void conn_unsubscribe(struct resp_conn *conn);
 /* cmd_tracking.c */
 void tracking_begin_command(const struct call *c);
 void conn_stop_tracking(struct resp_conn *conn);
-/* See resp_each_cached_key(). */
-void command_each_read_key(const struct command *command,
-			   const struct slice *argv, size_t argc, reach_fn *fn,
-			   void *arg);
 /* Whether every node that may run it writes receipts. */
 bool call_gets_receipt(const struct call *c);
 

@@ -15,6 +15,7 @@
 #include "proto/resp/receipt.h"
 #include "proto/resp/resp.h"
 #include "proto/resp/resp_reply.h"
+#include "proto/resp/resp_wait.h"
 #include "serve/node/node.h"
 #include "txn/rights.h"
 
@@ -156,7 +157,9 @@ static void write_payload(struct buf *out, const struct reply *reply,
 		json_reply_write(out, reply, asked->body, now_ms);
 	else
 		buf_append_slice(out, reply->raw);
-	if (reply->op == OP_COMMAND && reply->code == 0 && reply->wrote)
+	if (reply->op == OP_COMMAND && reply->code == 0 && reply->wrote &&
+	    !wait_report_read(slice_from(buf_slice(out), mark),
+			      &(struct wait_report){0}))
 		receipt_set_version(out, mark, reply->version);
 }
 

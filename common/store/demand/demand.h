@@ -98,6 +98,16 @@ MUST_CHECK int demand_expiring_step(struct store *s, struct slice prefix,
 MUST_CHECK int demand_census_step(struct store *s);
 void census_reset(struct census *c);
 
+/* demand_plan.c, in this order: loads what can take long; says whether the keys
+ * that the request names are to be looked up; loads the range of a cursor; and
+ * loads the keys that a commit replaces. */
+MUST_CHECK int demand_plan_step(struct store *s, const struct request *req);
+MUST_CHECK int demand_plan_keys(struct store *s, const struct request *req,
+				bool *looks_up);
+MUST_CHECK int demand_scanned(struct store *s, const struct range *range,
+			      bool of_system);
+MUST_CHECK int demand_written(struct store *s, const struct write_set *w);
+
 /* demand_scan.c: a cursor over a range that brings nothing in. Prepare
  * it once per request. */
 bool demand_can_scan(const struct store *s, enum op op);

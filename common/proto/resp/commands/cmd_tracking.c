@@ -231,24 +231,6 @@ void cmd_client_trackinginfo(struct call *c)
 
 /* ---- the keys of a request ---- */
 
-void command_each_read_key(const struct command *command,
-			   const struct slice *argv, size_t argc, reach_fn *fn,
-			   void *arg)
-{
-	size_t i = command_next_key(command, argv, argc, 0);
-	bool hides_keys = false;
-
-	if (!(command->flags & CMD_READ) || command_is_eval(command))
-		return;
-	for (; i != 0; i = command_next_key(command, argv, argc, i))
-		if (key_can_exist(argv[i]))
-			fn(arg, argv[i]);
-	for (i = 2; command->keys_counted_at == KEYS_OF_SORT && i < argc; i++)
-		hides_keys |= memchr(argv[i].data, '*', argv[i].len) != NULL;
-	if (hides_keys)
-		fn(arg, slice_str(""));
-}
-
 bool call_gets_receipt(const struct call *c)
 {
 	struct resp_cluster_facts f;
