@@ -9,6 +9,7 @@
 #include "fs/fs.h"
 
 #include "fs/ballast.h"
+#include "fs/blocks.h"
 #include "fs/fs_impl.h"
 #include "fs/io_wait.h"
 
@@ -157,6 +158,19 @@ static int posix_punch(struct file *f, uint64_t off, uint64_t len)
 	r = fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
 		      (off_t)off, (off_t)len);
 	return done(f, r == 0 ? 0 : -errno);
+}
+
+bool file_is_sparse(struct file *f)
+{
+	struct stat st;
+	int fd;
+
+	if (f->ops->punch != posix_punch)
+		return false;
+	fd = take(f);
+	if (fd < 0 || done(f, fstat(fd, &st) == 0 ? 0 : -errno) != 0)
+		return true;
+	return st.st_blocks * S_BLKSIZE < st.st_size;
 }
 
 static int posix_allocate(struct file *f, uint64_t off, uint64_t len)

@@ -79,6 +79,15 @@
 /* The unit of segment sizes when the reserve is nearly used up. */
 #define SEGMENT_LAST_RESORT ((uint64_t)32 << 10)
 
+/* A segment for large records has this part more, for small ones between them.
+ */
+#define MARGIN_PART 64
+
+static uint64_t with_margin(uint64_t bytes)
+{
+	return roundup(bytes + bytes / MARGIN_PART, FS_DIRECT_ALIGN);
+}
+
 uint64_t store_segment_size(const struct store *s, uint64_t need)
 {
 	uint64_t size = s->options.segment_min;
@@ -97,8 +106,11 @@ uint64_t store_segment_size(const struct store *s, uint64_t need)
 	    s->space.free < MAX(size, need) &&
 	    s->space.reserve_size < 4 * MAX(size, need))
 		return roundup(need, SEGMENT_LAST_RESORT);
-	while (size < need)
-		size *= 2;
+	if (need > size)
+		return with_margin(need);
+	/* A large record is mostly followed by others of its size. */
+	if (need > s->options.segment_min && !s->space.tight)
+		return MIN(size, with_margin(size - size % need));
 	return size;
 }
 
@@ -320,6 +332,15 @@ bool space_rescue(struct store *s, uint64_t bytes,
 	return freed;
 }
 
+/* A server goes on writing, and so has to replace the active segment's index.
+ */
+static bool is_indexed(const struct store *s, const struct segment *seg)
+{
+	return seg->index != NULL || seg->header.compacted ||
+	       (s->options.on_demand && seg->front != NULL &&
+		segment_index_end(seg->front) == seg->tail);
+}
+
 uint64_t space_wants_ballast(const struct store *s)
 {
 	const struct space *sp = &s->space;
@@ -332,9 +353,8 @@ uint64_t space_wants_ballast(const struct store *s)
 		return 0;
 	/* A segment is compacted only after it was indexed. */
 	SEGMENTS_FOREACH (seg, &s->segs)
-		size += seg->index != NULL || seg->header.compacted
-				? seg->durable / BALLAST_PART
-				: seg->durable / BESIDE_PART;
+		size += is_indexed(s, seg) ? seg->durable / BALLAST_PART
+					   : seg->durable / BESIDE_PART;
 	/* Registers have no prefix tombstones: each key needs its own. */
 	if (s->ident.registers)
 		size += MIN(segments_used_bytes(&s->segs) / TOMBSTONES_PART,

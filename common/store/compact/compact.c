@@ -37,6 +37,7 @@
 #include "store/compact/compaction.h"
 
 #include "base/memory_budget.h"
+#include "store/trim.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -511,7 +512,8 @@ static int recycle(struct store *s, struct compaction *c,
 
 	if (c->nspares >= c->spares_wanted || seg->failed || seg->spoiled ||
 	    seg->cut || seg->damaged || atomic_load(&seg->holds) != 0 ||
-	    seg->mapped < c->spare_min || seg->mapped > c->spare_max)
+	    seg->mapped < c->spare_min || seg->mapped > c->spare_max ||
+	    trim_disk_bytes(seg) < seg->mapped)
 		return 0;
 	path = segment_path(s->dir, seg->header.number, SEGMENT_LOG);
 	spare_name(name, seg->header.number);

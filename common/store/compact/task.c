@@ -24,6 +24,7 @@
 #include "store/demand/demand.h"
 #include "store/live/liveness.h"
 #include "store/secondary.h"
+#include "store/trim.h"
 #include "store/write/collect.h"
 #include "store/write/front.h"
 #include "store/write/tidy.h"
@@ -55,6 +56,7 @@ struct store_task {
 	struct segment_index *index; /* TASK_SEAL: the outcome */
 	uint64_t records;	     /* TASK_SEAL: the outcome */
 	bool sealed;		     /* TASK_SEAL: the seal is on disk */
+	bool trims;		     /* TASK_SEAL: see trim.h */
 	struct file *copy;	     /* TASK_SEAL: see segment_seal_copy() */
 	bool needs_copy;    /* TASK_SEAL: the next try is to make one */
 	struct spare spare; /* TASK_SPARE; TASK_RESERVE: it has no path */
@@ -254,6 +256,8 @@ static int seal_run(struct store_task *task)
 		return err_sys(-r, "cannot seal segment %llu of '%s'",
 			       (unsigned long long)seg->header.number, s->dir);
 	task->sealed = true;
+	if (task->trims)
+		trim_segment(seg);
 	return 0;
 }
 
@@ -465,6 +469,7 @@ static bool choose(struct store *s, struct store_task *task)
 	if (task->seg != NULL) {
 		task->kind = TASK_SEAL;
 		task->seg->sealing = true;
+		task->trims = !s->space.tight;
 		return true;
 	}
 	if (front_task_begin(s, task))

@@ -27,6 +27,7 @@
 #include "store/compact/compact.h"
 
 #include "base/memory_budget.h"
+#include "store/trim.h"
 #include "store/write/compression.h"
 
 #include <stdlib.h>
@@ -85,11 +86,9 @@ uint64_t compact_output_size(struct segment *const *victims, size_t n)
 /* What would be free of the file, where that is what counts. */
 static void judge_file(struct candidate *c)
 {
-	uint64_t left = copied(c->kept);
+	uint64_t left = copied(c->kept), size = trim_disk_bytes(c->seg);
 
-	c->garbage = left < c->seg->mapped
-			     ? 1.0 - (double)left / (double)c->seg->mapped
-			     : 0.0;
+	c->garbage = left < size ? 1.0 - (double)left / (double)size : 0.0;
 }
 
 static void judge(struct candidate *c, struct segment *seg)
