@@ -17,6 +17,7 @@
  * that never reached the disk.
  */
 #include "store/open/open.h"
+#include "fs/blocks.h"
 #include "segment/segment_writer.h"
 #include "segment/walk.h"
 #include "store/compact/reclaim.h"
@@ -24,6 +25,7 @@
 #include "store/open/reader.h"
 #include "store/replica/replica.h"
 #include "store/secondary.h"
+#include "store/trim.h"
 #include "store/write/compression.h"
 #include "store/write/front.h"
 
@@ -298,6 +300,9 @@ static int adopt_spares(struct store *s, const struct buf *names)
 			r = learn_number(s, spare.file);
 		if (r == 0 && s->space.nspares < STORE_SPARES &&
 		    spare.size >= s->options.segment_min) {
+			/* Release 0.6.0 also recycles trimmed segments. */
+			if (file_is_sparse(spare.file))
+				(void)!file_allocate(spare.file, 0, spare.size);
 			s->space.spares[s->space.nspares++] = spare;
 			continue;
 		}
@@ -723,8 +728,8 @@ int store_open_either(struct store **out, const char *dir, struct fs *fs)
 
 /* A record that says that all before it is on disk, so that a bad one there is
  * damage and not a torn write. (In a replicated log it would be an entry.) The
- * next owner writes over it, or, where there is much room left to be searched
- * for what may lie behind, begins a new segment. */
+ * next owner writes over it, or, rather than search the rest of a large segment
+ * and index it again, begins a new segment. */
 static int vouch(struct store *s)
 {
 	struct segment *seg = s->segs.active;
@@ -744,11 +749,16 @@ static int vouch(struct store *s)
 	g = TAILQ_LAST(&s->commit.groups, group_queue);
 	/* Who came for one write does not wait for the disk twice. Without this
 	 * record the next one does. */
-	g->unsynced = s->options.on_demand;
-	if (room > ROOM_MAX)
-		record_set_term(g->bytes.data + g->bytes.len - RECORD_HEADER,
-				RECORD_FINAL);
-	return 0;
+	if ((s->space.tight ? room : seg->header.size) <= ROOM_MAX) {
+		g->unsynced = s->options.on_demand;
+		return 0;
+	}
+	record_set_term(g->bytes.data + g->bytes.len - RECORD_HEADER,
+			RECORD_FINAL);
+	r = store_sync(s);
+	if (r == 0 && !seg->failed && !s->space.tight)
+		trim_segment(seg);
+	return r;
 }
 
 static void index_active(struct store *s)
@@ -770,6 +780,7 @@ int store_close(struct store *s)
 	if (r == 0 && writes) {
 		index_active(s);
 		survey_schedule(s);
+		trim_before_close(s);
 	}
 	if (r == 0)
 		liveness_save(s);
