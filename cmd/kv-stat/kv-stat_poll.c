@@ -16,6 +16,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 
 /* For each of several nodes, unless the user has chosen one. TCP repeats a lost
@@ -93,7 +94,11 @@ static int measure_directory(struct sample *s, const char *path)
 			continue;
 		if (fstatat(dirfd(dir), entry->d_name, &st, 0) == 0)
 			s->disk_bytes +=
-				S_ISREG(st.st_mode) ? (uint64_t)st.st_size : 0;
+				S_ISREG(st.st_mode)
+					? (uint64_t)MIN(st.st_size,
+							st.st_blocks *
+								S_BLKSIZE)
+					: 0;
 		else if (errno != ENOENT)
 			break;
 	}

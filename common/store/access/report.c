@@ -2,6 +2,7 @@
  * report.c - the statistics of a store.
  */
 #include "store/access/access.h"
+#include "store/trim.h"
 
 /* An estimate. */
 static uint64_t saved_of_live(const struct segment *seg)
@@ -25,7 +26,7 @@ static void measure(const struct store *s, struct txn_stats *stats)
 			continue;
 		stats->segments++;
 		if (seg->durable != SEGMENT_RECORDS_AT) /* it has a file */
-			stats->disk_bytes += seg->mapped;
+			stats->disk_bytes += trim_disk_bytes(seg);
 		stats->tombstone_bytes += seg->tombstones;
 		if (seg->live != 0)
 			stats->compress_saved_bytes += saved_of_live(seg);
