@@ -659,8 +659,12 @@ uint64_t space_wants_spare(struct store *s, uint64_t now_ms)
 	if (is_shut(s) || drew_just_now(s))
 		return 0;
 	large = keeps ? largest_segment(s) : 0;
-	if (largest_spare(&s->space) < large && has_room_for(&s->space, large))
-		return large;
+	if (largest_spare(&s->space) < large &&
+	    has_room_for(&s->space, large)) {
+		look(s); /* that segment may have been made since */
+		if (has_room_for(&s->space, large))
+			return large;
+	}
 	size = store_segment_size(s, 0);
 	if (s->space.nspares >= want || has_room_for(&s->space, size))
 		return s->space.nspares < want ? size : 0;
