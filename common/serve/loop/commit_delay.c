@@ -40,15 +40,20 @@ bool commit_delay_waits(struct commit_delay *g, uint64_t now_ns,
 {
 	if (!commit_delay_hopes(g))
 		return false;
-	if (g->since_ns == 0)
+	if (g->since_ns == 0) {
 		g->since_ns = now_ns;
+		g->awaited = missing(g);
+	}
 	return now_ns - g->since_ns < sync_ns / 2;
 }
 
 void commit_delay_next(struct commit_delay *g)
 {
 	if (g->since_ns != 0)
-		g->in_vain = missing(g) <= g->joined / 4 ? 0 : g->in_vain + 1;
+		g->in_vain =
+			missing(g) < g->awaited || missing(g) <= g->joined / 4
+				? 0
+				: g->in_vain + 1;
 	g->missing[1] = g->missing[0];
 	g->missing[0] = g->joined;
 	g->joined = 0;

@@ -8,10 +8,8 @@
  * one of the last two groups and are missing, half as long as a sync takes.
  * (PostgreSQL's commit_delay, adaptive.)
  *
- * Where that does not bring most of them, it is left alone for a while. If the
- * requests take as long as the sync, clients are better served in halves: those
- * of one half are handled while the other half makes new ones. And clients that
- * think between their writes are none to wait for.
+ * Where that brings none of them, it is left alone for a while: clients that
+ * think between their writes are not worth waiting for.
  *
  * Pure bookkeeping: times are given. Threads: inside the gate.
  */
@@ -27,7 +25,8 @@ struct commit_delay {
 	size_t joined;	   /* clients in this group */
 	size_t missing[2]; /* not in it, but in the last one; the one before */
 	uint64_t since_ns; /* when first asked; 0: not yet */
-	unsigned in_vain;  /* groups in a row that many still missed */
+	size_t awaited;	   /* missing then */
+	unsigned in_vain;  /* groups in a row that none of many came to */
 };
 
 void commit_delay_init(struct commit_delay *g);

@@ -141,7 +141,20 @@ static void waiting_in_vain_is_given_up_for_a_while(void)
 	CHECK(waits());
 }
 
-TEST_MAIN(T(a_lone_client_waits_for_nobody),
+static void waiting_goes_on_while_it_brings_some(void)
+{
+	begin();
+	join(0, 8);
+	for (unsigned i = 0; i < 20; i++) {
+		commit_delay_next(&g);
+		join(i % 2 * 4, i % 2 * 4 + 3);
+		CHECK(waits());
+		join(i % 2 * 4, i % 2 * 4 + 4);
+	}
+}
+
+TEST_MAIN(T(waiting_goes_on_while_it_brings_some),
+	  T(a_lone_client_waits_for_nobody),
 	  T(a_group_that_nobody_waits_for_begins_at_once),
 	  T(two_halves_become_one_group), T(a_client_counts_once),
 	  T(it_waits_half_as_long_as_a_sync_takes),
