@@ -6,6 +6,8 @@
 #	make deps       install what the build, the demo and the quick tests need
 #	make            build into build/, on all processors; V=1 shows the commands
 #	make install    PREFIX=/usr/local, DESTDIR for packagers; uninstall undoes
+#	make install-strip  the same without debug information
+#	make dist       an archive for any Linux, in build/; DIST_PREFIX=/opt/kv
 #	make deb        a Debian package in build/, for apt
 #	make image      a container image; check-image tests it
 #	make precheck   lint what changed, and run the quick tests under ASan
@@ -18,6 +20,7 @@
 #	make check-releases  mixed clusters, and the last release's own suites
 #	make check-rados  front ends over a throw-away Ceph cluster
 #	make check-systemd  the package in a booted Debian, as root
+#	make check-dist  the archive in a root that has only busybox
 #	make check-network  clusters over slow and lossy links, as root
 #	make bench      speed against Redis and Valkey; BENCH="get set" for a part
 #	make bench-limits   against a server that does nothing, and the disk
@@ -135,7 +138,7 @@ LOOPS_BENCH := t/bench/loops.c
 REDIS_SRC := $(wildcard t/redis/*.c)
 FUZZ_SRC := $(wildcard t/fuzz/*_fuzz.c)
 SRC := $(COMMON_SRC) $(CMD_SRC) $(UNIT_SRC) $(BENCH_SRC) $(ETCD_LOAD) $(SEARCH_BENCH) $(REDIS_SRC) \
-	$(RADOS_SRC) $(FUZZ_SRC) $(LOOPS_BENCH) t/network/wire.c
+	$(RADOS_SRC) $(FUZZ_SRC) $(LOOPS_BENCH) t/network/wire.c cmd/install/dist_iconv.c
 PAGES := $(wildcard man/*.[1-8])
 SUITES := $(wildcard t/bats/*.bats)
 
@@ -193,7 +196,7 @@ TESTS ?= $(filter-out $(if $(filter quick,$(TIER)),$(FULL_ONLY)), \
 # Builds use every processor; a -j on the command line wins. Other goals, as in
 # "make clean all", must run in order.
 ifeq ($(MAKELEVEL)$(findstring j,$(shell echo "$$MAKEFLAGS")),0)
-ifeq ($(filter-out all deps install libraries unit $(BUILD)/%,$(MAKECMDGOALS)),)
+ifeq ($(filter-out all deps install install-strip libraries unit $(BUILD)/%,$(MAKECMDGOALS)),)
 MAKEFLAGS += -j$(shell nproc)
 endif
 endif
@@ -241,7 +244,8 @@ $(BUILD)/t/%_memory_test: private LDFLAGS_WRAP = $(MEMORY_WRAPPED:%=-Wl,--wrap=%
 
 # Programs with simulated servers; see common/check/sim/sim_wrap.h.
 SIM_WRAPPED = $(shell sed -n 's/^WRAP([^,]*, \([a-z0-9_]*\),.*)*/\1/p' common/check/sim/*.c)
-$(BUILD)/kv-crashtest $(filter $(addprefix $(BUILD)/t/,sim_% primary_% quorum_%),$(UNIT)): \
+$(BUILD)/kv-crashtest $(BUILD)/dist/kv-crashtest \
+		$(filter $(addprefix $(BUILD)/t/,sim_% primary_% quorum_%),$(UNIT)): \
 	private LDFLAGS_WRAP = $(SIM_WRAPPED:%=-Wl,--wrap=%)
 
 # It stops a reader or a writer before each of these system calls.
@@ -594,6 +598,12 @@ install: all libraries
 		cmd/install/kv-serve.service.in \
 		>$(DESTDIR)$(PREFIX)/lib/systemd/system/kv-serve@.service
 
+STRIP ?= strip
+
+install-strip: install
+	$(STRIP) $(PROGRAMS:%=$(DESTDIR)$(PREFIX)/bin/%) $(DESTDIR)$(PREFIX)/$(LIBDIR)/$(SHARED)
+	$(STRIP) --strip-debug $(DESTDIR)$(PREFIX)/$(LIBDIR)/libkv.a
+
 uninstall:
 	rm -f $(INSTALLED:%=$(DESTDIR)$(PREFIX)/%)
 
@@ -604,6 +614,31 @@ deb:
 	lintian --fail-on error,warning build/deb/*.changes
 	t/deb-contents build/deb/kv_*.deb
 	@mv build/deb/kv_*.deb build
+
+DIST_PREFIX ?= /opt/kv
+DIST = $(BUILD)/kv-$(VERSION)-$(shell uname -m).tar.gz
+DIST_LIB = $(abspath $(DIST_PREFIX))/lib
+
+# Unlike DT_RUNPATH, DT_RPATH also finds the libraries of libraries.
+$(PROGRAMS:%=$(BUILD)/dist/%): $(BUILD)/dist/%: $$(call parts,$$*) \
+		$(BUILD)/cmd/install/dist_iconv.o $(LIB) FORCE
+	@mkdir -p $(@D)
+	$(LINK) $(LDFLAGS_WRAP) -s -Wl,--wrap=iconv_open,--disable-new-dtags \
+		-Wl,-rpath,$(DIST_LIB),--dynamic-linker,$(DIST_LIB)/ld.so \
+		$(filter-out FORCE,$^) $(LDLIBS_ALL) -o $@
+
+dist:
+	@echo $(call quote,$(DIST_PREFIX)) | grep -qx '/[^/ ,:][^ ,:]*' || { echo >&2 \
+		'DIST_PREFIX must be an absolute path below /, without space, comma or colon'; exit 2; }
+	@t/deps build dist
+	$(SUB) $(SILENT) all $(PROGRAMS:%=$(BUILD)/dist/%)
+	@cmd/install/dist $(BUILD) $(abspath $(DIST_PREFIX)) $(DIST)
+
+check-dist: DIST = $(BUILD)/dist/archive.tar.gz
+check-dist: dist
+	@t/deps check check-dist
+	@KV_TEST_DIST=$(abspath $(DIST)) KV_TEST_DIST_PREFIX=$(DIST_PREFIX) BUILD=$(BUILD) \
+		t/run t/dist/dist.bats
 
 IMAGE ?= kv:$(VERSION)
 
@@ -720,7 +755,8 @@ clean:
 
 -include $(OBJ:.o=.d)
 
-.PHONY: image check-image static-libraries all unit deps deb demo check check-build check-full sanitize tsan \
+.PHONY: dist check-dist install-strip \
+	image check-image static-libraries all unit deps deb demo check check-build check-full sanitize tsan \
 	sanitize-build tsan-build fuzz-build rados-build bench bench-compaction bench-search bench-directory bench-shell bench-cluster bench-network mutants coverage install uninstall \
 	libraries precheck check-systemd check-network lint-source lint-build \
 	check-long check-releases check-rados bench-replace bench-rados bench-rados-changes bench-growth bench-disk bench-backup bench-limits bench-loops bench-near fuzz lint $(LINTS:%=lint-%) clean FORCE

@@ -141,14 +141,10 @@ static uint64_t boot_id(void)
 
 struct archive job_archive(const struct job *job)
 {
-	const char *spool_dir = getenv("TMPDIR");
-
 	return (struct archive){
 		.fs = fs_posix(),
 		.dir = job->archive,
-		.spool_dir = spool_dir != NULL && spool_dir[0] != '\0'
-				     ? spool_dir
-				     : "/var/tmp",
+		.spool_dir = spool_directory(),
 		.sort_bytes = SORTER_BYTES,
 		.fan_in = MERGER_FAN_IN,
 		.now_ms = clock_wall_ms,

@@ -392,8 +392,9 @@ int main(int argc, char **argv)
 	struct bench b;
 	const struct command *command;
 	/* /tmp is often in memory, where a sync costs nothing. */
-	struct workdir w = {
-		.fallback = "/var/tmp", .run = run_in_workdir, .arg = &b};
+	struct workdir w = {.fallback = spool_directory(),
+			    .run = run_in_workdir,
+			    .arg = &b};
 	struct options o = {.usage = USAGE};
 	int r;
 

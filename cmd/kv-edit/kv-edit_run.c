@@ -184,7 +184,7 @@ static int edit_file(struct editing *e, struct slice text, struct buf *result,
 int run_editor(struct slice key, struct slice text, struct buf *result,
 	       char path[PATH_MAX])
 {
-	const char *dir = getenv("TMPDIR");
+	const char *dir = spool_directory();
 	const char *extension = format_extension(key, text);
 	struct editing e = {.path = path};
 	bool is_new = false;
@@ -197,8 +197,6 @@ int run_editor(struct slice key, struct slice text, struct buf *result,
 	sigaddset(&ending, SIGQUIT);
 	sigaddset(&ending, SIGTERM);
 	sigprocmask(SIG_BLOCK, &ending, &e.mask);
-	if (dir == NULL || dir[0] == '\0')
-		dir = "/var/tmp";
 	snprintf(path, PATH_MAX, "%s/kv-edit.XXXXXX%s", dir, extension);
 	fd = mkostemps(path, (int)strlen(extension), O_CLOEXEC);
 	if (fd < 0) {

@@ -31,14 +31,20 @@ void out_hold(struct out *o)
 		    (S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode)));
 }
 
-int spool_open(const char *what)
+const char *spool_directory(void)
 {
 	const char *dir = getenv("TMPDIR");
-	int fd;
 
-	if (dir == NULL || dir[0] == '\0')
-		dir = "/var/tmp";
-	fd = tmpfile_open(AT_FDCWD, dir, 0);
+	if (dir != NULL && dir[0] != '\0')
+		return dir;
+	return access("/var/tmp", F_OK) == 0 ? "/var/tmp" : "/tmp";
+}
+
+int spool_open(const char *what)
+{
+	const char *dir = spool_directory();
+	int fd = tmpfile_open(AT_FDCWD, dir, 0);
+
 	return fd >= 0 ? fd
 		       : err_sys(-fd,
 				 "cannot buffer %s in '%s'; set TMPDIR to "

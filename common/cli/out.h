@@ -45,6 +45,8 @@ void out_unhold(struct out *o);
 /* A nameless file in $TMPDIR or /var/tmp for `what`: a descriptor, to be
  * closed, or KV_E... */
 int spool_open(const char *what);
+/* TMPDIR, else /var/tmp, or /tmp in a container that lacks it. */
+const char *spool_directory(void);
 
 /* Writes all that is waiting. */
 int out_flush(struct out *o);

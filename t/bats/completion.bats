@@ -133,7 +133,7 @@ offers() {
 }
 
 @test "every program has a completion that its shell can read" {
-	for program in "$BUILD"/kv-*; do
+	for program in "$BUILD"/kv-[a-z]*; do
 		for shell in bash zsh fish; do
 			"$make" $shell "$program" >script
 			$shell -n script

@@ -225,3 +225,11 @@ jobs_of() {
 	make -C "$tree" -j1 -s uninstall PREFIX=/opt/kv DESTDIR="$PWD/again"
 	[ -z "$(find again ! -type d)" ]
 }
+
+# bats test_tags=full
+@test "install-strip installs smaller programs" {
+	make -C "$tree" -j1 -s install-strip BUILD="$(realpath --relative-to="$tree" "$BUILD")" \
+		PREFIX=/opt/kv DESTDIR="$PWD"
+	opt/kv/bin/kv-get --version
+	[ "$(wc -c <opt/kv/bin/kv-get)" -lt "$(wc -c <"$root/opt/kv/bin/kv-get")" ]
+}

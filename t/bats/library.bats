@@ -104,3 +104,19 @@ example() {
 	run -1 kv_status .up
 	assert_output --partial 'no cluster'
 }
+
+@test "kv_setup --directory makes a store, and kv_teardown stops its server" {
+	export KV_ADDR=unix:other
+	run -1 kv_setup --directory --nodes 3
+	kv_setup --directory
+	dir=$KV_DIR
+	kv_assert_missing k
+	kv-lock name kv-set k v
+	kv_assert_value k v
+	kv-serve -b --port 0 3>&- # unlike one on demand, it never ends by itself
+	exec {lock}<"$dir"
+	kv_teardown
+	flock -n "$lock"
+	[ ! -e "$dir" ]
+	[ -z "${KV_DIR-}" ]
+}

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The bats library of kv: temporary clusters, and assertions on keys.
+# The bats library of kv: temporary stores, and assertions on keys.
 #
 #	bats_load_library kv
 #	setup() { kv_setup; }
@@ -15,6 +15,22 @@ _kv_fail() {
 
 # ---- setup and teardown ----
 
+_kv_template() {
+	echo "${BATS_TEST_TMPDIR:-${BATS_FILE_TMPDIR:-$BATS_SUITE_TMPDIR}}/kv.XXXXXX"
+}
+
+_kv_setup_directory() {
+	local dir
+
+	[ $# -eq 1 ] || _kv_fail 'kv_setup --directory takes no other option' || return
+	dir=$(mktemp -d "$(_kv_template)") || return
+	_kv_directories+=("$dir")
+	export KV_DIR=$dir
+	unset KV_ADDR KV_CLUSTER KV_TOKEN_FILE
+	kv-set --create
+}
+
+# kv_setup --directory - creates a plain directory.
 # kv_setup [OPTION...] - starts a cluster with the options of "kv-cluster run".
 #
 # Its command prints the environment and then waits for this shell to exit, so
@@ -23,12 +39,15 @@ _kv_fail() {
 kv_setup() {
 	local fifo fd pid address dir
 
-	fifo=$(mktemp -u "${BATS_TEST_TMPDIR:-${BATS_FILE_TMPDIR:-$BATS_SUITE_TMPDIR}}/kv.XXXXXX") &&
-		mkfifo "$fifo" || return
+	if [ "${1-}" = --directory ]; then
+		_kv_setup_directory "$@"
+		return $?
+	fi
+	fifo=$(mktemp -u "$(_kv_template)") && mkfifo "$fifo" || return
 	(
 		# shellcheck disable=SC2016 # sh expands them
 		kv-cluster run "$@" -- sh -c 'echo "$$ $KV_ADDR $KV_CLUSTER"
-			exec tail --pid="$1" -f /dev/null' sh "$$" \
+			while kill -0 "$1"; do sleep 1 >/dev/null; done' sh "$$" \
 			>"$fifo" 2>"$fifo.err" </dev/null 3>&- 4>&- &
 	)
 	exec {fd}<"$fifo"
@@ -44,10 +63,10 @@ kv_setup() {
 	unset KV_DIR KV_TOKEN_FILE
 }
 
-# kv_teardown - ends the clusters of kv_setup and waits until they are gone.
+# kv_teardown - removes the stores of kv_setup and waits until they are gone.
 # After a failed test it first prints the end of each node's log.
 kv_teardown() {
-	local cluster fd pid dir
+	local cluster fd pid dir why
 
 	for cluster in ${_kv_clusters[@]+"${_kv_clusters[@]}"}; do
 		read -r fd pid dir <<<"$cluster"
@@ -62,6 +81,13 @@ kv_teardown() {
 		[ "${KV_CLUSTER:-}" != "$dir" ] || unset KV_ADDR KV_CLUSTER
 	done
 	_kv_clusters=()
+	for dir in ${_kv_directories[@]+"${_kv_directories[@]}"}; do
+		[ ! -d "$dir" ] || why=$(kv-serve --stop -d "$dir" 2>&1) ||
+			_kv_fail "cannot stop the server: $why" || return 1
+		rm -rf "$dir" || return 1
+		[ "${KV_DIR:-}" != "$dir" ] || unset KV_DIR
+	done
+	_kv_directories=()
 }
 
 # ---- assertions ----
@@ -152,6 +178,17 @@ kv_eventually() {
 
 # ---- the state of the cluster ----
 
+# The archive of "make dist" has a jq of its own, beside this file.
+_kv_jq() {
+	local here=${BASH_SOURCE[0]%/*}
+
+	if command -v jq >/dev/null || [ ! -e "$here/jq" ]; then
+		jq "$@"
+	else
+		"$here/../../ld.so" --library-path "$here/../.." "$here/jq" "$@"
+	fi
+}
+
 # kv_status FILTER [JQ-OPTION...] - applies a jq filter to the cluster's status,
 # with or without a quorum.
 kv_status() {
@@ -159,7 +196,7 @@ kv_status() {
 
 	json=$(kv-cluster status --json 2>/dev/null) || [ -n "$json" ] ||
 		json=$(kv-cluster status --json) || return
-	jq -r "${@:2}" "$1" <<<"$json"
+	_kv_jq -r "${@:2}" "$1" <<<"$json"
 }
 
 _kv_holds() {
