@@ -50,7 +50,7 @@ static void add_options(struct options *o, struct job *job)
 	};
 
 	options_add(o, rows, job);
-	holder_add_options(o, h);
+	holder_add_options(o, h, false);
 	options_add_client(o, &h->where,
 			   "store directory; a server starts on demand");
 	options_supersede(o, "each parallel tries dead drain", "kv-queue");

@@ -206,7 +206,7 @@ static void add_options(struct options *o, struct job *job)
 	const struct option_row gap[] = {{.help = ""}, {0}};
 
 	options_add(o, rows, job);
-	holder_add_options(o, h);
+	holder_add_options(o, h, true);
 	options_add(o, gap, job);
 	options_add_client(o, &h->where,
 			   "store directory; a server starts on demand");

@@ -95,7 +95,7 @@ static void add_node_options(struct options *options, struct node_choice *c)
 		 "present a Raft cluster as a Redis Cluster of one shard",
 		 .given = &o->redis_cluster, .abbreviation = 3},
 		{"redirect", 0, NULL,
-		 "with that, followers answer Redis clients with MOVED",
+		 "with --redis-cluster, followers answer with MOVED",
 		 .given = &o->redirect},
 		{"allow-faults", 0, NULL,
 		 "accept admin commands that cut links, for tests",

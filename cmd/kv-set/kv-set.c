@@ -518,6 +518,18 @@ static int set_vector(const struct job *job, kv *db, struct slice value,
 			     version);
 }
 
+static int explain_add(struct slice key)
+{
+	char why[ERR_TEXT_MAX], text[KEY_TEXT_MAX];
+
+	snprintf(why, sizeof(why), "%s", err_text());
+	return err_set(KV_EDATA, "cannot add to '%s': %s%s",
+		       key_text(key, text), why,
+		       strstr(why, "integer") != NULL
+			       ? "; it must have no space or final newline"
+			       : "");
+}
+
 /* The new number, the new key, or the version if it is wanted, goes to `out`.
  */
 static int write_one(const struct job *job, kv *db, struct slice value,
@@ -533,7 +545,7 @@ static int write_one(const struct job *job, kv *db, struct slice value,
 			   &sum);
 		if (r == 0)
 			buf_printf(&out->buf, "%" PRId64 "\n", sum);
-		return r;
+		return r == KV_EDATA ? explain_add(key) : r;
 	}
 	if (mode_of(job) == UNIQUE)
 		return push(job, db, value, out);

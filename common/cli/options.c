@@ -405,6 +405,9 @@ static int take(struct options *o, int code)
 	assert(e != NULL);
 	if (is_allowed(o, &e->row))
 		return apply(o, e, e->row.arg != NULL ? optarg : NULL);
+	if (!o->has_command)
+		return err_set(KV_EUSAGE, "--%s needs a command first: %s",
+			       e->row.name, e->row.commands);
 	if (code >= FIRST_LONG)
 		return err_set(KV_EUSAGE, "'%s' has no such option: --%s",
 			       o->command, e->row.name);

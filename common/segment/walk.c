@@ -190,7 +190,9 @@ int tail_find(const struct segment *seg, uint64_t from, bool entries,
 		tail_check_values(seg, tail);
 		r = tail->end < seg->least_end
 			    ? segment_damaged(seg, tail->end,
-					      "synced records are missing")
+					      "synced records are missing (if "
+					      "the store was copied while in "
+					      "use, copy it again)")
 			    : tail_look_behind(seg, tail);
 		if (r != 0)
 			tail_release(tail);

@@ -125,3 +125,11 @@ setup() {
 	assert_output --partial 'injected by --debug-unreliable: cannot'
 	[ "${#lines[@]}" -eq 1 ]
 }
+
+@test "a failed --add names the key, and a misplaced option its command" {
+	echo 5 | kv-set -d s n -
+	run -65 kv-set -d s --add 1 n
+	assert_output --regexp "'n'.*final newline"
+	run -2 kv-bench --prepopulate 1
+	assert_output --partial 'needs a command first: throughput'
+}

@@ -103,12 +103,11 @@ int holder_set_backoff(struct holder *h, const char *text)
 	return 0;
 }
 
-void holder_add_options(struct options *o, struct holder *h)
+void holder_add_options(struct options *o, struct holder *h, bool is_queue)
 {
 	bool *for_worker = &h->has_worker_option;
 	struct option_row rows[] = {
-		{"no-wait", 'n', NULL,
-		 "exit 1 at once if no lock or job is available",
+		{"no-wait", 'n', NULL, "exit 1 instead of waiting",
 		 .given = &h->no_wait, .abbreviation = 1,
 		 .commands = "work wait"},
 		{"nonblock", 0, NULL, "the same as --no-wait",
@@ -117,8 +116,9 @@ void holder_add_options(struct options *o, struct holder *h)
 		 "do not pass -d or -a on to COMMAND in KV_DIR or KV_ADDR",
 		 .given = &h->keeps_env},
 		{"wait", 'w', "SECONDS",
-		 "wait at most this long; a worker without SECONDS waits for "
-		 "new jobs indefinitely",
+		 is_queue ? "wait at most this long; a worker without SECONDS "
+			    "waits for new jobs indefinitely"
+			  : "wait at most this long",
 		 .given = &h->queue.endless, .take = take_wait,
 		 .optional = true, .commands = "work wait"},
 		{"status", 'E', "N", "exit with N if no command was run (1)",

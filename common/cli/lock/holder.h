@@ -28,7 +28,7 @@ void holder_init(struct holder *h);
 
 /* Adds the options of a lock and of a worker. In kv-queue they are for "work".
  */
-void holder_add_options(struct options *o, struct holder *h);
+void holder_add_options(struct options *o, struct holder *h, bool is_queue);
 
 /* 0 or KV_E... with err_text(). */
 int holder_check_options(struct holder *h);
