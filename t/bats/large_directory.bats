@@ -59,3 +59,23 @@ info() {
 	run -0 timeout 60 kv-watch --prefix row: --after 4 -n 2
 	assert_line -n 1 --regexp 'expire.*row:soon'
 }
+
+@test "the server's scrub finds damage in a key that nobody has read" {
+	logs=(s/*.log)
+	at=$(grep -abo -m 1 row:000500 "${logs[0]}")
+	printf X | dd of="${logs[0]}" bs=1 seek=$((${at%%:*} + 10)) conv=notrunc
+	hold true
+	has_damage() { [ "$(info damaged_items)" = 1 ]; }
+	eventually has_damage
+	release
+}
+
+@test "the server frees the space of a large deletion while it runs" {
+	head -c 20000000 /dev/zero | kv-set large -
+	before=$(du -sm s | cut -f 1)
+	hold true
+	kv-del large
+	has_shrunk() { [ "$(du -sm s | cut -f 1)" -lt $((before - 10)) ]; }
+	eventually has_shrunk
+	release
+}

@@ -9,7 +9,7 @@
  *	version (8)  NUL
  *
  * An empty key stands for any key. No RESP reply ends in a NUL, though a wait
- *report (resp_wait.h) may.
+ * report (resp_wait.h) may.
  */
 #ifndef PROTO_RESP_RECEIPT_H
 #define PROTO_RESP_RECEIPT_H

@@ -687,10 +687,11 @@ void tracking_end(struct session *s)
 static void reap(struct hub *hub, size_t keys)
 {
 	struct tracker *t = hub->tracker;
-	struct client_cache *c;
+	struct client_cache *c, *next;
 
-	while ((c = TAILQ_FIRST(&t->ended)) != NULL &&
-	       (keys = forget_keys(c, keys)) != 0) {
+	for (c = TAILQ_FIRST(&t->ended);
+	     c != NULL && (keys = forget_keys(c, keys)) != 0; c = next) {
+		next = TAILQ_NEXT(c, link);
 		TAILQ_REMOVE(&t->ended, c, link);
 		free(c);
 	}

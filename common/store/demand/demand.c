@@ -18,6 +18,7 @@
  */
 #include "store/demand/demand.h"
 #include "store/write/collect.h"
+#include "store/write/tidy.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -315,9 +316,10 @@ int demand_all(struct store *s)
 bool demand_needs_all(const struct store *s)
 {
 	return demand_has_written_much(s) ||
-	       demand_garbage(s) > s->options.segment_max ||
+	       tidy_is_worth(s, demand_garbage(s),
+			     segments_used_bytes(&s->segs)) ||
 	       s->work.survey_ms <= store_now(s) || space_waste(s) != 0 ||
-	       s->health.ndamaged != 0;
+	       s->health.ndamaged != 0 || s->scrub.hurries;
 }
 
 bool store_load_step(struct store *s)

@@ -105,7 +105,7 @@ static int pass(struct store *s, const struct range *range, struct buf *next,
 {
 	size_t left = (size_t)STEP_FACTOR * s->options.step;
 	struct merge *m = &s->demand->merge;
-	struct index_entry e;
+	struct index_entry e = {0};
 	struct segment *seg;
 	int r = buf_failed(next) ? err_no_memory("the index")
 				 : merge_seek(m, buf_slice(next));

@@ -78,7 +78,7 @@ static int plan_overwrite(struct store *s, const struct request *req)
 	const struct range owners = {.prefix = slice_str(OWNER_PREFIX)};
 	struct demand *d = s->demand;
 	uint64_t learned = d->learned;
-	struct index_entry e;
+	struct index_entry e = {0};
 	struct segment *seg;
 	int r = demand_seek(s, &owners, slice_of(NULL, 0));
 

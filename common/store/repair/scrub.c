@@ -172,14 +172,15 @@ struct store_scrub *store_scrub_begin(struct store *s)
 	const struct segment *seg;
 	struct store_scrub *job;
 
-	if (s->scrub.running || s->health.failed != 0 || s->demand != NULL)
+	if (s->scrub.running || s->health.failed != 0 ||
+	    (s->demand != NULL && s->scrub.hurries))
 		return NULL;
 	piece = scrub_piece_due(s);
 	if (piece == 0)
 		return s->scrub.is_unsaved ? begin_saving(s) : begin_probe(s);
 	seg = s->scrub.has_read_log ? NULL : next_segment(s, s->scrub.number);
 	if (seg == NULL) {
-		job = begin_index(s);
+		job = s->demand == NULL ? begin_index(s) : NULL;
 		if (job != NULL)
 			return job;
 		if (!s->scrub.any) /* there is nothing to read yet */
@@ -479,6 +480,11 @@ static bool end_piece(struct store *s, struct store_scrub *job)
 
 	if (job->exhausted) {
 		s->scrub.next_ms = clock_monotonic_ms() + EMPTY_MS;
+		return false;
+	}
+	/* The piece is read again once all keys are loaded. */
+	if (s->demand != NULL && (job->bad_to != 0 || job->gone || job->cut)) {
+		s->scrub.hurries = true;
 		return false;
 	}
 	s->scrub.any = true;

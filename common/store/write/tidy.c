@@ -35,6 +35,13 @@ static uint64_t spare_bytes(const struct store *s)
 	return bytes;
 }
 
+bool tidy_is_worth(const struct store *s, uint64_t gain, uint64_t live)
+{
+	/* A node that is down will need a snapshot. */
+	return gain >= GAIN_MIN * s->options.segment_min &&
+	       gain >= (commit_is_local(s) ? live / GAIN_PART : live);
+}
+
 static bool is_worth_it(struct store *s)
 {
 	uint64_t live = segments_live_bytes(&s->segs);
@@ -58,9 +65,7 @@ static bool is_worth_it(struct store *s)
 	/* The next writes have to make those files again. */
 	if (unused > live || unused <= s->work.tidy.bytes)
 		gain += unused;
-	/* A node that is down will need a snapshot. */
-	return gain >= GAIN_MIN * s->options.segment_min &&
-	       gain >= (commit_is_local(s) ? live / GAIN_PART : live);
+	return tidy_is_worth(s, gain, live);
 }
 
 static void begin(struct store *s)

@@ -24,4 +24,7 @@ void tidy_step(struct store *s);
 /* Ends the active segment at once, if a full disk gains from compacting it. */
 bool tidy_end_wasted(struct store *s);
 
+/* Whether `gain` bytes are worth freeing beside so many live ones. */
+bool tidy_is_worth(const struct store *s, uint64_t gain, uint64_t live);
+
 #endif
