@@ -708,7 +708,10 @@ static int connect_first(struct remote *r, const struct request *req,
 
 static bool asks_for_progress(const struct remote *r, const struct request *req)
 {
-	if (r->lacks_progress || request_traits(req)->local ||
+	/* Such a server may have to count the keys. */
+	bool counts = req->op == OP_INFO && r->transport.on_demand;
+
+	if (r->lacks_progress || (request_traits(req)->local && !counts) ||
 	    req->op == OP_CLUSTER)
 		return false;
 	return !r->limits_progress || may_take_long(req);
