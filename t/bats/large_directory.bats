@@ -79,3 +79,8 @@ info() {
 	eventually has_shrunk
 	release
 }
+
+@test "a listing goes on across steps that load no live key" {
+	seq -f 'row:%06.0f' 5 40000 | kv-del --keys-from -
+	kv-watch row: --once | tail -n +2 | cut -f 3- | cmp - <(kv-get --prefix row:)
+}

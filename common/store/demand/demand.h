@@ -89,6 +89,10 @@ static inline bool demand_has_written_much(const struct store *s)
 MUST_CHECK int demand_key(struct store *s, struct slice key);
 MUST_CHECK int demand_range(struct store *s, const struct range *range);
 MUST_CHECK int demand_range_step(struct store *s, const struct range *range);
+/* The same step. After a 1, the range is loaded up to `next`, which was empty.
+ */
+MUST_CHECK int demand_range_until(struct store *s, const struct range *range,
+				  struct buf *next);
 
 /* Loads one live key more than the range's limit. 1: that takes too long. */
 MUST_CHECK int demand_first_keys(struct store *s, const struct range *range);

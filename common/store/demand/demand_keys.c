@@ -173,9 +173,10 @@ static int mark_loaded(struct index *ranges, struct slice from, struct slice to)
 	return 0;
 }
 
-int demand_range_step(struct store *s, const struct range *range)
+int demand_range_until(struct store *s, const struct range *range,
+		       struct buf *next)
 {
-	struct buf from = {0}, to = {0}, next = {0};
+	struct buf from = {0}, to = {0};
 	struct range wide = *range;
 	struct slice start;
 	int r = s->demand != NULL ? demand_prepare(s) : 0;
@@ -192,16 +193,24 @@ int demand_range_step(struct store *s, const struct range *range)
 	else if (buf_failed(&from) || buf_failed(&to))
 		r = err_no_memory("the index");
 	else if (range_contains(&wide, buf_slice(&from))) {
-		buf_append_slice(&next, buf_slice(&from));
-		r = pass(s, &wide, &next, buf_slice(&to), load_entry);
+		buf_append_slice(next, buf_slice(&from));
+		r = pass(s, &wide, next, buf_slice(&to), load_entry);
 		if (r >= 0 && mark_loaded(s->demand->ranges, buf_slice(&from),
-					  buf_slice(&next)) != 0)
+					  buf_slice(next)) != 0)
 			r = KV_ENOMEM;
 	}
 	buf_release(&from);
 	buf_release(&to);
-	buf_release(&next);
 	return r == 1 && store_refuses_keys(s) ? err_no_memory("the index") : r;
+}
+
+int demand_range_step(struct store *s, const struct range *range)
+{
+	struct buf next = {0};
+	int r = demand_range_until(s, range, &next);
+
+	buf_release(&next);
+	return r;
 }
 
 int demand_range(struct store *s, const struct range *range)

@@ -108,20 +108,16 @@ static void pause_listing(struct listing *l, struct slice key)
 	buf_append_slice(&l->follow->listed, key);
 }
 
-int follow_list(struct store *s, struct follow *f, struct follow_step *step)
+/* Only the keys before `end` are loaded, unless that is empty. */
+static int list_piece(struct store *s, struct follow *f,
+		      struct follow_step *step, struct slice end)
 {
-	const struct range range = {.prefix = f->prefix};
+	const struct range range = {.prefix = f->prefix, .to = end};
 	struct listing l = {.store = s, .follow = f, .step = step};
 	struct range_walk w;
 	uint64_t work = 0;
-	int r = demand_range_step(s, &range);
+	int r = log_settle(s);
 
-	if (r == 1) {
-		step->more = true;
-		return 0;
-	}
-	if (r == 0)
-		r = log_settle(s);
 	if (r != 0)
 		return r;
 	step->after = s->commit.applied;
@@ -159,6 +155,8 @@ int follow_list(struct store *s, struct follow *f, struct follow_step *step)
 		if (step->told >= step->max || work >= FOLLOW_WORK)
 			pause_listing(&l, buf_slice(&w.key));
 	}
+	if (r >= 0 && !step->more && !step->waits && end.len != 0)
+		pause_listing(&l, l.item.key);
 	if (r >= 0 && !step->more && !step->waits && !w.failed)
 		end_listing(&l);
 	if (w.failed || buf_failed(&f->listed) || buf_failed(&l.key))
@@ -168,4 +166,17 @@ int follow_list(struct store *s, struct follow *f, struct follow_step *step)
 	buf_release(&l.value);
 	buf_release(&l.next_value);
 	return r < 0 ? r : 0;
+}
+
+int follow_list(struct store *s, struct follow *f, struct follow_step *step)
+{
+	struct buf end = {0};
+	int r = demand_range_until(s, &(struct range){.prefix = f->prefix},
+				   &end);
+
+	if (r >= 0)
+		r = list_piece(s, f, step,
+			       slice_of(end.data, r == 1 ? end.len : 0));
+	buf_release(&end);
+	return r;
 }
