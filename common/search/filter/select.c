@@ -576,8 +576,12 @@ static int filter_document(void *arg)
 		if (t->alternative == NULL)
 			r = 0;
 	}
-	if (++scan->count <= KEPT_HITS_MAX)
-		buf_append(&f->hits, &(uint64_t){htole64(scan->hit)}, 8);
+	if (++scan->count <= KEPT_HITS_MAX) {
+		char hit[8];
+
+		put_le64(hit, scan->hit);
+		buf_append(&f->hits, hit, sizeof(hit));
+	}
 	if (f->fn == NULL)
 		return 0;
 	*f->part = (unsigned)(scan->hit >> 32);

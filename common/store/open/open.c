@@ -715,10 +715,11 @@ int store_open(struct store **out, const char *dir,
 
 int store_serve(struct store *s)
 {
-	int r = s->demand->entries <= SERVED_WHOLE_STEPS * s->options.step
-			? demand_all(s)
-			: 0;
+	int r = 0;
 
+	if (s->demand != NULL &&
+	    s->demand->entries <= SERVED_WHOLE_STEPS * s->options.step)
+		r = demand_all(s);
 	if (r == 0 &&
 	    s->keys.expiry_floor > (s->demand != NULL ? store_now(s) : 0))
 		r = expiry_floor_apply(s);
