@@ -195,7 +195,7 @@ static inline int back_up(unsigned writes, unsigned steps)
 	struct recorder rec = {0};
 	struct feed_header h = {0};
 	struct buf chunk = {0};
-	bool more = true;
+	bool more = true, overtaken = false;
 	int r = archive_create(&archive);
 
 	if (r == 0)
@@ -207,7 +207,14 @@ static inline int back_up(unsigned writes, unsigned steps)
 	CHECK_INT(feed_open(&feed, s, 0, slice_str(cursor)), 0);
 	for (; r == 0 && more && steps != 0; steps--) {
 		buf_clear(&chunk);
-		CHECK_INT(feed_step(feed, s, &chunk, &more), 0);
+		r = feed_step(feed, s, &chunk, &more);
+		/* A short history may lose a record that is half sent. */
+		overtaken = r == KV_EUNAVAILABLE && !rec.in_base &&
+			    !(h.flags & FEED_POSITION) &&
+			    history_bytes < FEED_BYTES;
+		if (overtaken)
+			break;
+		CHECK_INT(r, 0);
 		feed_header_decode(chunk.data, &h);
 		rec.store_ms = h.now_ms;
 		r = recorder_take(
@@ -223,12 +230,12 @@ static inline int back_up(unsigned writes, unsigned steps)
 			live_on();
 		}
 	}
-	if (r == 0)
-		r = recorder_seal(&rec, more ? 0 : h.now_ms, 0);
+	if (r == 0 || overtaken)
+		r = recorder_seal(&rec, more || overtaken ? 0 : h.now_ms, 0);
 	recorder_drop(&rec);
 	feed_close(feed, s);
 	buf_release(&chunk);
-	return r;
+	return r == 0 && overtaken ? back_up(writes, steps) : r;
 }
 
 struct comparison {

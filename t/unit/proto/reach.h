@@ -138,7 +138,12 @@ static int run_checked(struct txn_call *call, struct txn *t, struct buf *out)
 		struct change *change = &c->txn.writes.list[i];
 
 		CHECK(!c->inner->traits.reads_only);
-		r = txn_change(real_for_key(&c->txn, change->key), change, 1);
+		if (slice_eq(change->key, slice_str(FLUSH_KEY)))
+			r = write_set_put(&real_for_all(&c->txn)->writes,
+					  change);
+		else
+			r = txn_change(real_for_key(&c->txn, change->key),
+				       change, 1);
 	}
 	return r;
 }

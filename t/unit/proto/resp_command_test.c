@@ -231,8 +231,9 @@ static void everything_goes_in_one_write(void)
 	CHECK_STR(say("FLUSHALL"), "+OK");
 	CHECK_INT(store_appended(s), before + 1);
 	CHECK_STR(say("DBSIZE"), ":0");
+	/* Tracking clients hear of this one too, from the log. */
 	CHECK_STR(say("FLUSHALL"), "+OK");
-	CHECK_INT(store_appended(s), before + 1);
+	CHECK_INT(store_appended(s), before + 2);
 	reopen();
 	CHECK_STR(say("DBSIZE"), ":0");
 	finish();
