@@ -130,8 +130,13 @@ orders() {
 	kv-serve -b --port 0 3>&-
 	servers+=("$(owner)")
 	kv-serve --check
+	# A running server may copy the open file, and then the store is sound.
+	kill -STOP "${servers[-1]}"
 	rm "${segments[0]}"
-	run -65 kv-serve --check
+	run kv-serve --check
+	kill -CONT "${servers[-1]}"
+	assert_failure 65
+	assert_output --partial 'is missing the file'
 }
 
 # bats test_tags=full
