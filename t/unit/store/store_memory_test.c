@@ -840,7 +840,7 @@ static struct simfs *make_damaged(void)
 		r = simfs_damage(base, path, 1, 0);
 		snprintf(path, sizeof(path), "/db/%016x.log", n);
 		if (r == 0)
-			r = simfs_damage(base, path, 12000, 1);
+			r = simfs_damage(base, path, 6000, 1);
 	} while (r != 0 && --n > 0);
 	CHECK(n > 0);
 	return base;
