@@ -39,6 +39,14 @@ int segments_make_manifest(struct segment_table *t, const struct segment *seg,
 	return 0;
 }
 
+uint64_t segments_start_time(const struct segment_table *t, uint64_t now_ms)
+{
+	SEGMENTS_FOREACH (seg, t)
+		if (seg->header.started_ms > now_ms)
+			now_ms = seg->header.started_ms;
+	return now_ms;
+}
+
 static int missing(void *arg, uint64_t number)
 {
 	const struct store *s = arg;
