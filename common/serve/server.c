@@ -27,10 +27,9 @@
 #include "serve/metrics/metrics.h"
 #include "serve/node/node.h"
 #include "serve/on_demand.h"
-#include "serve/os/hosts.h"
-#include "serve/os/listener.h"
 #include "serve/os/memory.h"
 #include "serve/os/supervisor.h"
+#include "serve/os/tcp_listeners.h"
 #include "serve/session/blocked.h"
 #include "serve/session/hub_sessions.h"
 #include "serve/session/session.h"
@@ -80,11 +79,11 @@ struct server {
 	struct committer *committer;
 	struct threads threads;
 	struct hub *hub; /* the first */
-	struct listener tcp[2 * INET_LIST_MAX + 1], local;
-	size_t ntcp;
+	struct tcp_listeners tcp;
+	struct listener local;
 	struct holders holders;
 	struct on_demand demand; /* in use if it has a hub */
-	uv_timer_t grace, daily, interfaces;
+	uv_timer_t grace, daily;
 	uv_signal_t on_term, on_int, on_hup;
 	struct users *users;	/* NULL: everybody may do everything */
 	struct tls_server *tls; /* NULL: connections are not encrypted */
@@ -183,10 +182,8 @@ static void on_grace(uv_timer_t *timer)
 
 static void close_listeners(struct server *server)
 {
-	for (size_t i = 0; i < server->ntcp; i++)
-		listener_close(&server->tcp[i]);
+	tcp_listeners_close(&server->tcp);
 	listener_close(&server->local);
-	uv_timer_stop(&server->interfaces);
 }
 
 static void stop(void *arg)
@@ -571,12 +568,10 @@ static void open_handles(struct server *server)
 	memory_guard_start(&server->guard, server->hub, on_news, server);
 	uv_timer_init(loop, &server->grace);
 	uv_timer_init(loop, &server->daily);
-	uv_timer_init(loop, &server->interfaces);
 	uv_signal_init(loop, &server->on_term);
 	uv_signal_init(loop, &server->on_int);
 	uv_signal_init(loop, &server->on_hup);
-	server->grace.data = server->daily.data = server->interfaces.data =
-		server;
+	server->grace.data = server->daily.data = server;
 	server->on_term.data = server;
 	server->on_int.data = server;
 	server->on_hup.data = server;
@@ -587,57 +582,6 @@ static void open_handles(struct server *server)
 		uv_timer_start(&server->daily, on_day, DAY_MS, DAY_MS);
 }
 
-static int adopt_sockets(struct server *server, const struct host_sockets *s)
-{
-	const size_t max = sizeof(server->tcp) / sizeof(*server->tcp);
-	int r = 0;
-
-	for (size_t i = 0; i < s->count; i++) {
-		if (r == 0 && server->ntcp == max)
-			r = err_set(KV_ETOOBIG, "too many addresses");
-		if (r == 0)
-			r = listener_open_tcp(&server->tcp[server->ntcp++],
-					      server->hub->loop, s->fds[i],
-					      on_connection, server);
-		else
-			close(s->fds[i]);
-	}
-	return r;
-}
-
-/* A wildcard would have covered the addresses that come later. */
-static void on_interfaces(uv_timer_t *timer)
-{
-	struct server *server = timer->data;
-	struct host_sockets sockets;
-
-	hosts_listen_late(server->options.hosts, server->options.port,
-			  &sockets);
-	if (adopt_sockets(server, &sockets) == 0)
-		return;
-	say(server, "warning: not listening on new addresses: %s", err_text());
-	uv_timer_stop(timer);
-}
-
-/* `given` is a further socket that listens already, or 0. */
-static int open_tcp(struct server *server, const struct hosts *hosts,
-		    uint16_t port, int given)
-{
-	const struct server_options *o = &server->options;
-	struct host_sockets sockets = {0};
-	int r = 0;
-
-	if (given == 0 || !o->only_given)
-		r = hosts_listen(hosts, port, o->log, o->log_arg, &sockets);
-	if (r != 0)
-		return r;
-	if (given != 0)
-		sockets.fds[sockets.count++] = given;
-	if (hosts->split_family != 0)
-		uv_timer_start(&server->interfaces, on_interfaces, 1000, 1000);
-	return adopt_sockets(server, &sockets);
-}
-
 /* Fills server->address, and warns if it invites clients that are refused. */
 static int describe_listeners(struct server *server)
 {
@@ -646,13 +590,13 @@ static int describe_listeners(struct server *server)
 	bool loopback = true;
 	char one[128];
 
-	for (size_t i = 0; i < server->ntcp; i++) {
-		listener_address(&server->tcp[i], one, sizeof(one));
+	for (size_t i = 0; i < server->tcp.count; i++) {
+		listener_address(&server->tcp.list[i], one, sizeof(one));
 		buf_printf(text, "%s%s", i != 0 ? ", " : "", one);
 		loopback = loopback && address_is_loopback(one);
 	}
 	if (server->socket != NULL)
-		buf_printf(text, "%s%s", server->ntcp != 0 ? " and " : "",
+		buf_printf(text, "%s%s", server->tcp.count != 0 ? " and " : "",
 			   server->socket);
 	buf_append(text, "", 1);
 	if (why != NULL && !loopback)
@@ -678,23 +622,27 @@ static int open_listeners(struct server *server)
 	const char *socket = server->socket != NULL ? server->socket : "";
 	int r = 0;
 
+	server->tcp = (struct tcp_listeners){loop, on_connection, server,
+					     o->log, .log_arg = o->log_arg};
 	if (server->socket != NULL)
 		r = listener_open_unix(&server->local, loop, o->given_socket,
 				       server->socket, make_room, on_connection,
 				       server);
 	if (r == 0 && !o->no_port)
-		r = open_tcp(server, o->hosts, o->port, o->given_tcp);
+		r = tcp_listeners_add(&server->tcp,
+				      o->only_given ? NULL : o->hosts, o->port,
+				      o->given_tcp);
 	if (r == 0)
 		r = describe_listeners(server);
 	if (r == 0 && o->sentinel_port != 0)
-		r = open_tcp(server, o->sentinel_hosts,
-			     (uint16_t)o->sentinel_port, 0);
+		r = tcp_listeners_add(&server->tcp, o->sentinel_hosts,
+				      (uint16_t)o->sentinel_port, 0);
 	if (r != 0)
 		return r;
 	if ((o->socket == NULL && o->dir != NULL) || o->demand_fd != 0)
 		fs_adopt(server->socket);
 	if (!o->no_port)
-		listener_address(server->tcp, tcp, sizeof(tcp));
+		listener_address(server->tcp.list, tcp, sizeof(tcp));
 	server_info_init(&server->info, tcp, socket,
 			 server->store_options.secondary);
 	for (unsigned i = 0; i < server->threads.n; i++)
@@ -703,7 +651,8 @@ static int open_listeners(struct server *server)
 			.socket = server->socket,
 			.dir = o->dir,
 			.announce = o->announce,
-			.port = o->no_port ? 0 : listener_port(server->tcp),
+			.port = o->no_port ? 0
+					   : listener_port(server->tcp.list),
 			.sentinel_port = o->sentinel_port,
 			.started_ms = server->info.started_ms,
 		};
@@ -972,7 +921,6 @@ static void close_handles(struct server *server)
 		uv_close((uv_handle_t *)&server->demand.timer, NULL);
 	uv_close((uv_handle_t *)&server->grace, NULL);
 	uv_close((uv_handle_t *)&server->daily, NULL);
-	uv_close((uv_handle_t *)&server->interfaces, NULL);
 	uv_close((uv_handle_t *)&server->on_term, NULL);
 	uv_close((uv_handle_t *)&server->on_int, NULL);
 	uv_close((uv_handle_t *)&server->on_hup, NULL);
