@@ -25,8 +25,8 @@ struct run {
 	bool saw_prefix; /* a prefix tombstone, on that walk */
 	size_t next;
 	bool reverse;
-	struct buf
-		stack; /* then the rest of the block: each key, and its entry */
+	/* In reverse, the rest of the block: each key, and its entry. */
+	struct buf stack;
 	struct index_entry head; /* the current entry */
 };
 

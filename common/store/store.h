@@ -79,8 +79,8 @@ struct store_options {
 	/* For a few requests, each on disk before the next one: opening does
 	 * not read what is stored. Only store_maintain() compacts then. */
 	bool on_demand;
-	bool for_server; /* opening does not read it either: see store_serve()
-			  */
+	/* Opening does not read it either: see store_serve(). */
+	bool for_server;
 	/* The log is replicated: see store_log.h. Which of the two a store is
 	 * never changes. */
 	bool replicated;

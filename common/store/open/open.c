@@ -304,7 +304,8 @@ static int adopt_spares(struct store *s, const struct buf *names)
 			r = learn_number(s, spare.file);
 		if (r == 0 && s->space.nspares < STORE_SPARES &&
 		    spare.size >= s->options.segment_min) {
-			/* Release 0.6.0 also recycles trimmed segments. */
+			/* Release 0.6.0 also recycles trimmed segments. If a
+			 * hole stays, a write to it finds the disk full. */
 			if (file_is_sparse(spare.file))
 				(void)!file_allocate(spare.file, 0, spare.size);
 			s->space.spares[s->space.nspares++] = spare;
@@ -804,6 +805,7 @@ int store_close(struct store *s)
 	bool writes = !s->options.read_only;
 	int r = writes ? store_sync(s) : 0;
 
+	/* All writes are durable, and the next owner repeats failed upkeep. */
 	if (r == 0 && s->serves && s->demand != NULL) {
 		s->serves = false;
 		(void)!store_maintain(s);

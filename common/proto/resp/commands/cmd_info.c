@@ -236,7 +236,6 @@ static void write_replica(struct info *i, unsigned number, unsigned n,
 		"slave%u:ip=%.*s,port=%s,state=online,offset=%llu,lag=%llu\r\n",
 		number, (int)host.len, host.data,
 		strrchr(f->others[n].address, ':') + 1,
-
 		(ull)f->others[n].offset,
 		(ull)(offset > f->others[n].offset
 			      ? offset - f->others[n].offset
