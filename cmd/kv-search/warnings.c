@@ -397,8 +397,14 @@ static void check_numerals(struct suspect *s, struct slice operand)
 	unsigned before = s->a->nwarnings;
 
 	sample_string(&bound, operand);
-	sample_end(s, s->matches, true, &m);
-	sample_groups(s, sample_end(s, s->matches, false, &m), &m);
+	if (s->a->ends.path != m.path) {
+		sample_end(s, s->matches, true, &m);
+		sample_groups(s, sample_end(s, s->matches, false, &m), &m);
+		if (s->failed)
+			return;
+		s->a->ends = m;
+	}
+	m = s->a->ends;
 	if (bound.is_misordered && bound.dates[0] + bound.dates[1] != 0)
 		report(s, "\"%s\" is compared as text, not as a date; %s",
 		       bound.text, advice(s, m.numerals != 0 ? &m : &bound));

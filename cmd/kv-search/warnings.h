@@ -23,6 +23,8 @@ struct answered_search {
 	uint64_t grouped, summed, skipped;
 	struct member_sample groups;
 	unsigned nwarnings;
+	/* Both bounds of a range share this sample of their member. */
+	struct member_sample ends;
 };
 
 static inline bool has_filter(const struct client_search *what)

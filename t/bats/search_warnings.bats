@@ -134,3 +134,9 @@ texts() {
 	silent -p o: --count-by zip
 	silent -p empty: -w 'total>1' --sort total
 }
+
+@test "each bound of a range is checked against its own member" {
+	silent -p o: -w 'day>=2025-01-01' -w 'day<2027-01-01'
+	warns 0 '"2027-1-1" is compared as text' -w 'day>=2025-01-01' -w 'day<2027-1-1'
+	warns 0 "'price' holds numbers as text" -w 'day>=2025-01-01' -w 'price>"1"'
+}
