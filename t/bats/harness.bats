@@ -126,7 +126,7 @@ program() {
 }
 
 # bats test_tags=full
-@test "lint takes the files that differ from a commit, and their includers" {
+@test "lint takes the files that differ from a commit, and their direct includers" {
 	command -v git >/dev/null || skip 'git is not installed'
 	mkdir -p common/a t/unit
 	touch common/a/{low,other}.h
@@ -141,7 +141,7 @@ program() {
 	echo 'int low;' | tee common/a/low.h >t/new.c
 	git mv common/a/gone.h t/moved.h
 	run -0 "$tests/../lint/files" HEAD
-	assert_equal "${lines[*]}" "$(echo common/a/{high.h,left.c,low.h} t/{moved.h,new.c,unit/user.c})"
+	assert_equal "${lines[*]}" "$(echo common/a/{high.h,left.c,low.h} t/{moved.h,new.c})"
 	run -0 "$tests/../lint/files" 0123abcd
 	assert_line common/a/other.c
 	touch .clang-tidy
