@@ -70,7 +70,7 @@ add() { printf '%s\n' "$@" | kv-queue add --lines --raw q: >/dev/null; }
 @test "--progress ends with a summary" {
 	add 0 0 3 4
 	run -4 kv-queue work -n --progress --give-up-on 3 --backoff 1h --arg q: sh -c 'exit "$1"' sh
-	assert_line --regexp '^kv-queue: 2 done, 2 failed \(1 given up\), 1 left, in [0-9]'
+	assert_line --regexp '^kv-queue: 2 done, 2 failed attempts \(1 given up\), 1 left, in [0-9]'
 	refute_output --partial $'\r'
 }
 

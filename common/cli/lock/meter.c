@@ -62,6 +62,9 @@ static void describe(const struct queue_meter *m, const struct each *each,
 		running += t->busy[i];
 	buf_printf(out, "%" PRIu64 " done, %" PRIu64 " failed",
 		   (uint64_t)t->done, (uint64_t)t->failures);
+	if (is_last && t->failures != 0)
+		buf_append_str(out,
+			       t->failures == 1 ? " attempt" : " attempts");
 	if (t->given_up != 0)
 		buf_printf(out, " (%" PRIu64 " given up)",
 			   (uint64_t)t->given_up);
