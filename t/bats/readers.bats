@@ -222,3 +222,31 @@ orders() {
 	kv-set colour green
 	resume
 }
+
+# ask_after COMMAND... - runs it while kv-get has answered some keys, and then
+# asks for "colour" again. The keys exceed a pipe, and kv-get's own buffer.
+ask_after() {
+	{
+		yes colour | head -n 100000
+		"$@" >&2
+		echo colour
+	} | kv-get - | tail -n 1
+	return "${PIPESTATUS[1]}"
+}
+
+@test "a key from a pipe shows the writes that came before it" {
+	run -0 ask_after kv-set colour green
+	assert_output $'colour\tgreen'
+	hold true
+	run -0 ask_after kv-set colour red
+	assert_output $'colour\tred'
+	release
+}
+
+colour_is_gone() { ! kv-get colour; }
+
+# bats test_tags=full
+@test "a key from a pipe is missing if it has expired by then" {
+	kv-set --ttl 1 colour green
+	run -1 ask_after eventually colour_is_gone
+}
