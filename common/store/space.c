@@ -208,9 +208,13 @@ static int no_room(const struct store *s, uint64_t wanted)
 	size_text(have, s->space.free);
 	return err_set(KV_EFULL,
 		       "the disk is full: %s needed in '%s', %s free; free "
-		       "some disk space or delete keys%s",
+		       "some disk space or delete keys%s%s",
 		       want, s->dir, have,
-		       s->space.free == 0 ? " (see 'df' and 'df -i')" : "");
+		       s->space.free == 0 ? " (see 'df' and 'df -i')" : "",
+		       fs_has_readers(s->fs)
+			       ? "; a running reader keeps the space of "
+				 "deleted keys until it exits"
+			       : "");
 }
 
 /* ---- reserve and ballast ---- */

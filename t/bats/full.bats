@@ -284,3 +284,16 @@ server_sockets() {
 	done
 	[ "$(kv-get k)" = v ]
 }
+
+@test "a full disk names the reader that keeps deleted keys" {
+	small_disk 12m d
+	export KV_DIR=d/s
+	head -c 200000 /dev/urandom >value
+	fill a
+	run ! grep reader err
+	exec {records}< <(exec kv-get --prefix a 3>&-)
+	read -r -n 1 -u "$records"
+	fill b
+	exec {records}<&-
+	grep 'a running reader keeps the space' err
+}
