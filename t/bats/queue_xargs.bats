@@ -102,3 +102,16 @@ is_followed() { grep -q "subscribe.*'jobs:'" "$store.log"; }
 	ended 0 $!
 	assert_equal "$(cat seen)" 20
 }
+
+# bats test_tags=full
+@test "wait without a limit says once that there is no quorum, and goes on" {
+	run -0 kv-cluster run -- sh -ec '
+		kv-cluster down n2; kv-cluster down n3
+		timeout 120 kv-queue wait q: 2>err & waiter=$!
+		until grep -s "still waiting: .*\(majority\|quorum\)" err; do
+			kill -0 $waiter; sleep 0.05
+		done
+		kv-cluster up n2
+		wait $waiter' 3>&-
+	assert_equal "$(wc -l <err)" 1
+}

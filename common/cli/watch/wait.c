@@ -8,6 +8,7 @@
 #include "cli/watch/watch.h"
 
 #include "base/clock.h"
+#include "cli/program.h"
 #include "client/follow.h"
 #include "client/open.h"
 #include "types/part.h"
@@ -137,6 +138,7 @@ static int await(const struct kv_options *where, struct key_wait w)
 {
 	struct kv_options o = *where;
 	char refusal[ERR_TEXT_MAX] = "";
+	bool has_warned = false;
 	int r = client_check_key(w.key);
 
 	w.timeout_ms = open_timeout_ms(where);
@@ -157,6 +159,12 @@ static int await(const struct kv_options *where, struct key_wait w)
 		if (left_ms(&w) == 0 ||
 		    (r != 0 && r != KV_ELOCKED && !client_is_transient(r)))
 			break;
+		if (r == KV_EUNAVAILABLE && !has_warned &&
+		    w.deadline_ms == UINT64_MAX) {
+			err_set(r, "still waiting: %s", refusal);
+			program_complain();
+			has_warned = true;
+		}
 		/* A directory that stayed open would keep the writer out. */
 		if (r != 0 || client_is_embedded(w.db))
 			disconnect(&w);
