@@ -9,6 +9,7 @@
 #include "cli/database.h"
 #include "cli/lines.h"
 #include "client/client.h"
+#include "client/open.h"
 #include "proto/json/json_part.h"
 #include "txn/database.h"
 
@@ -328,24 +329,22 @@ int print_listed(struct printer *p, const struct kv_options *where,
 {
 	struct database db = {.number = database};
 	struct slice keys[KEYS_AT_ONCE];
-	/* Its producer may write a key, and then ask for it. */
-	bool is_stream = lseek(STDIN_FILENO, 0, SEEK_CUR) < 0;
 	struct lines in;
 	int more = 1, r = 0, missed = 0;
 	size_t n;
 
+	/* Under a lock, a pipe's producer may write a key and then ask for it.
+	 */
+	if (lseek(STDIN_FILENO, 0, SEEK_CUR) < 0)
+		open_prefer_servers();
 	lines_init(&in, STDIN_FILENO, "standard input",
 		   p->format == RECORD_NUL ? LINES_NUL : LINES_FIRST_COLUMN);
 	while (r == 0 && more == 1) {
-		uint64_t had_read = in.in.read;
-
 		arena_empty(&db.memory);
 		more = read_keys(&in, &db, keys, &n);
 		r = more < 0 ? more : 0;
 		if (r == 0 && p->db == NULL)
 			r = print_open(p, where);
-		else if (r == 0 && is_stream && in.in.read != had_read)
-			r = client_renew_snapshot(p->db);
 		if (r == 0 && n != 0)
 			r = print_some(p, keys, n, &missed);
 	}

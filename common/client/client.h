@@ -46,10 +46,6 @@ bool client_is_embedded(kv *db);
  * kv_close(), which itself should wait for nobody. */
 bool client_blocks_writers(kv *db);
 
-/* If it is a snapshot, makes it show all writes that were acknowledged so far.
- */
-int client_renew_snapshot(kv *db);
-
 /* Whether a lock that a snapshot shows belongs to a process that has died. */
 bool client_holder_is_dead(kv *db, struct slice holder);
 

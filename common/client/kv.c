@@ -16,7 +16,6 @@
 #include "fs/holders.h"
 #include "fs/turn.h"
 #include "ops/ops.h"
-#include "store/store.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -213,23 +212,6 @@ bool client_is_embedded(kv *db)
 bool client_blocks_writers(kv *db)
 {
 	return client_is_embedded(db) && !db->transport->is_snapshot;
-}
-
-/* The old one stays if it can, because it has loaded keys. */
-int client_renew_snapshot(kv *db)
-{
-	struct transport *t, *old = db->transport;
-	int r = old->is_snapshot ? open_transport(&t, &db->where) : 0;
-
-	if (r != 0 || !old->is_snapshot)
-		return r;
-	if (t->is_snapshot &&
-	    store_extend_snapshot(embedded_store(old), embedded_store(t)))
-		old = t;
-	else
-		db->transport = t;
-	old->ops->close(old);
-	return 0;
 }
 
 /* A server ends such a lease by itself. */

@@ -9,16 +9,6 @@ bool store_is_snapshot(const struct store *s)
 	return s->options.read_only && fs_is_beside(s->fs);
 }
 
-bool store_extend_snapshot(struct store *s, const struct store *later)
-{
-	if (s->ident.id != later->ident.id ||
-	    s->commit.version != later->commit.version)
-		return false;
-	s->snapshot_ms = later->snapshot_ms;
-	s->keys.expiry_floor = later->keys.expiry_floor;
-	return true;
-}
-
 uint64_t store_now(const struct store *s)
 {
 	if (s->snapshot_ms != 0)

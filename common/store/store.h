@@ -123,8 +123,6 @@ MUST_CHECK int store_open(struct store **out, const char *dir,
 
 /* Whether another process may be writing; see open/reader.h. */
 bool store_is_snapshot(const struct store *s);
-/* Moves a snapshot to the time of a later one. False: their data differs. */
-bool store_extend_snapshot(struct store *s, const struct store *later);
 
 /* What options.secondary does, for a store that is open and has none. */
 void store_attach(struct store *s, struct secondary *index);

@@ -223,30 +223,12 @@ orders() {
 	resume
 }
 
-# ask_after COMMAND... - runs it while kv-get has answered some keys, and then
-# asks for "colour" again. The keys exceed a pipe, and kv-get's own buffer.
-ask_after() {
-	{
+@test "under a lock, a key from a pipe shows the write that came before it" {
+	# The first keys exceed the pipe, so kv-get has answered some by then.
+	run -0 kv-lock a sh -c '{
 		yes colour | head -n 100000
-		"$@" >&2
+		kv-set colour green
 		echo colour
-	} | kv-get - | tail -n 1
-	return "${PIPESTATUS[1]}"
-}
-
-@test "a key from a pipe shows the writes that came before it" {
-	run -0 ask_after kv-set colour green
+	} 2>/dev/null | kv-get - | tail -n 1' 3>&-
 	assert_output $'colour\tgreen'
-	hold true
-	run -0 ask_after kv-set colour red
-	assert_output $'colour\tred'
-	release
-}
-
-colour_is_gone() { ! kv-get colour; }
-
-# bats test_tags=full
-@test "a key from a pipe is missing if it has expired by then" {
-	kv-set --ttl 1 colour green
-	run -1 ask_after eventually colour_is_gone
 }
