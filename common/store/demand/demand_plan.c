@@ -7,8 +7,10 @@
 
 #include <sys/param.h>
 
-/* Looking up this part of all keys costs as much as loading them. */
-#define NAMED_PART 8u
+/* Looking up or overwriting this part of all keys costs as much as loading
+ * them. */
+#define NAMED_PART 32u
+#define WRITTEN_PART 8u
 /* A server runs a request of up to so many steps in place. */
 #define SERVED_STEPS 8u
 /* From so many keys on, lookups are faster in mapped indexes. */
@@ -16,9 +18,11 @@
 /* An overwrite looks up one key in so many, to estimate its garbage. */
 #define SAMPLE_KEYS 64u
 
-static bool is_much(const struct store *s, uint64_t keys)
+static bool is_much(const struct store *s, enum op op, uint64_t keys)
 {
-	return keys > DEMAND_KEYS_MAX && keys > s->demand->entries / NAMED_PART;
+	unsigned part = op == OP_BULK_SET ? WRITTEN_PART : NAMED_PART;
+
+	return keys > DEMAND_KEYS_MAX && keys > s->demand->entries / part;
 }
 
 /* Deleting must work in a store whose keys do not fit in memory. */
@@ -42,7 +46,8 @@ static bool wants_all(const struct store *s, const struct request *req)
 		return s->demand->entries <= DEMAND_LOAD_MAX ||
 		       s->ident.registers;
 	return !prunes(s, req) && !op_searches(req->op) &&
-	       (is_much(s, MAX(s->demand->named + n, keydir_count(&s->keys))) ||
+	       (is_much(s, req->op,
+			MAX(s->demand->named + n, keydir_count(&s->keys))) ||
 		(req->op != OP_DELETE && demand_has_written_much(s)));
 }
 
