@@ -18,9 +18,15 @@
 /* An overwrite looks up one key in so many, to estimate its garbage. */
 #define SAMPLE_KEYS 64u
 
-static bool is_much(const struct store *s, enum op op, uint64_t keys)
+static bool is_large_set(const struct request *req)
 {
-	unsigned part = op == OP_BULK_SET ? WRITTEN_PART : NAMED_PART;
+	return req->op == OP_BULK_SET && req->nchanges > DEMAND_KEYS_MAX;
+}
+
+static bool is_much(const struct store *s, const struct request *req,
+		    uint64_t keys)
+{
+	unsigned part = is_large_set(req) ? WRITTEN_PART : NAMED_PART;
 
 	return keys > DEMAND_KEYS_MAX && keys > s->demand->entries / part;
 }
@@ -46,7 +52,7 @@ static bool wants_all(const struct store *s, const struct request *req)
 		return s->demand->entries <= DEMAND_LOAD_MAX ||
 		       s->ident.registers;
 	return !prunes(s, req) && !op_searches(req->op) &&
-	       (is_much(s, req->op,
+	       (is_much(s, req,
 			MAX(s->demand->named + n, keydir_count(&s->keys))) ||
 		(req->op != OP_DELETE && demand_has_written_much(s)));
 }
@@ -90,8 +96,8 @@ static int plan_overwrite(struct store *s, const struct request *req)
 	if (r == 0)
 		r = merge_next(&d->merge, &seg, &e);
 	if (r < 0 || (r == 1 && range_contains(&owners, e.key)) ||
-	    req->op != OP_BULK_SET || req->nchanges <= DEMAND_KEYS_MAX ||
-	    s->serves || s->segs.live.tracked || !LIST_EMPTY(&s->history.views))
+	    !is_large_set(req) || s->serves || s->segs.live.tracked ||
+	    !LIST_EMPTY(&s->history.views))
 		return MIN(r, 0);
 	d->overwrites = true;
 	r = 0;
