@@ -39,14 +39,6 @@ int segments_make_manifest(struct segment_table *t, const struct segment *seg,
 	return 0;
 }
 
-uint64_t segments_start_time(const struct segment_table *t, uint64_t now_ms)
-{
-	SEGMENTS_FOREACH (seg, t)
-		if (seg->header.started_ms > now_ms)
-			now_ms = seg->header.started_ms;
-	return now_ms;
-}
-
 static int missing(void *arg, uint64_t number)
 {
 	const struct store *s = arg;
@@ -207,14 +199,18 @@ static bool is_obsolete(const struct store *s, const struct segment_lists *l,
 	       !may_have_been_empty(s, seg);
 }
 
-/* What a manifest's own history has removed is older than that manifest. */
+/* What a manifest's own history has removed is older than that manifest. The
+ * victims of an unfinished compaction are expected, whatever the clock did. */
 static int check_one_history(const struct store *s,
 			     const struct segment_lists *l)
 {
 	const struct segment *newest = find_newest(s);
+	bool is_finished = victims_were_removed(s, l->newest.settled);
 
 	SEGMENTS_FOREACH (seg, &s->segs)
 		if (is_obsolete(s, l, seg) &&
+		    (is_finished ||
+		     !contains(&l->replaced, seg->header.number)) &&
 		    seg->header.started_ms > newest->header.started_ms)
 			return err_set(
 				KV_EFORMAT,

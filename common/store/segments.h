@@ -109,10 +109,6 @@ MUST_CHECK int segments_make_manifest(struct segment_table *t,
 				      const struct segment *seg, char *at,
 				      uint64_t *number);
 
-/* For a new segment's header. It never goes back, even if the clock does, so
- * that store_drop_obsolete() can tell a store's own past from another copy. */
-uint64_t segments_start_time(const struct segment_table *t, uint64_t now_ms);
-
 /* After the segments have been opened: takes out those that compaction had
  * removed, and deletes their files unless the store is read-only. A Raft node
  * detects a copy by itself. KV_EFORMAT: some may have data that is nowhere

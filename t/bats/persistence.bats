@@ -261,3 +261,17 @@ churn() {
 	assert_output --partial 'two copies'
 	assert_equal "$(kv-get -d salvaged precious)" 1
 }
+
+# bats test_tags=full
+@test "two copies are also refused if the clock once was far ahead" {
+	! sanitized || skip 'libfaketime cannot be loaded before a sanitizer'
+	faketime -f +2d kv-set -d early x 1
+	churn early 2
+	cp -a early fork
+	churn fork 30
+	churn early 2
+	kv-set -d early precious 1
+	cp -an fork/. early || true
+	run -65 kv-set -d early k v
+	grep -q precious early/*.log
+}

@@ -129,7 +129,7 @@ static int plan_output(struct store *s, struct compaction *c)
 		/* Deletions behind it may hide what is copied: in a log that
 		 * follows, those too that have no effect yet. */
 		.base_version = retention_base_version(s),
-		.started_ms = segments_start_time(&s->segs, store_now(s)),
+		.started_ms = store_now(s),
 		.format = s->segs.format,
 		.compacted = true,
 	};

@@ -33,7 +33,7 @@ __attribute__((noinline)) static int roll(struct store *s, uint64_t need,
 					? s->commit.relocating - 1
 					: s->commit.version,
 		.base_term = commit_base_term(s),
-		.started_ms = segments_start_time(&s->segs, store_now(s)),
+		.started_ms = store_now(s),
 		.format = s->segs.format,
 	};
 	struct segment *seg;

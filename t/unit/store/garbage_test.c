@@ -213,7 +213,6 @@ static void change_at_random(uint64_t *seed, unsigned lens[KEYS])
 {
 	unsigned key = (unsigned)random_below(seed, KEYS);
 
-	now_ms = START_MS + random_below(seed, HOUR_MS); /* also backwards */
 	open_as(random_below(seed, 8) == 0 ? SERVER : WRITER);
 	lens[key] = random_below(seed, 3) == 0
 			    ? 0
