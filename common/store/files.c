@@ -199,26 +199,29 @@ static bool is_obsolete(const struct store *s, const struct segment_lists *l,
 	       !may_have_been_empty(s, seg);
 }
 
-/* What a manifest's own history has removed is older than that manifest. The
- * victims of an unfinished compaction are expected, whatever the clock did. */
-static int check_one_history(const struct store *s,
-			     const struct segment_lists *l)
+/* A store removes only what is older than its newest manifest. So a younger
+ * segment is from a copy that has diverged, unless the clock stepped back. */
+static bool may_have_diverged(const struct store *s,
+			      const struct segment_lists *l)
 {
 	const struct segment *newest = find_newest(s);
-	bool is_finished = victims_were_removed(s, l->newest.settled);
 
 	SEGMENTS_FOREACH (seg, &s->segs)
 		if (is_obsolete(s, l, seg) &&
-		    (is_finished ||
-		     !contains(&l->replaced, seg->header.number)) &&
 		    seg->header.started_ms > newest->header.started_ms)
-			return err_set(
-				KV_EFORMAT,
-				"'%s' mixes files of two copies of a store; "
-				"restore one into an empty directory, or "
-				"merge them with 'kv-serve --salvage'",
-				s->dir);
-	return 0;
+			return true;
+	return false;
+}
+
+/* Whether the store itself may have left obsolete segments behind. */
+static bool last_compaction_is_unfinished(const struct store *s)
+{
+	uint64_t last = 0;
+
+	SEGMENTS_FOREACH (seg, &s->segs)
+		if (seg->header.compacted && seg->manifest > last)
+			last = seg->manifest;
+	return last != 0 && !victims_were_removed(s, last - 1);
 }
 
 int store_drop_obsolete(struct store *s)
@@ -229,8 +232,16 @@ int store_drop_obsolete(struct store *s)
 	if (s->ident.replicated)
 		return 0;
 	r = read_lists(s, &l);
-	if (r == 0)
-		r = check_one_history(s, &l);
+	if (r == 0 && may_have_diverged(s, &l)) {
+		release_lists(&l);
+		if (last_compaction_is_unfinished(s))
+			return 0;
+		return err_set(KV_EFORMAT,
+			       "'%s' mixes files of two copies of a store; "
+			       "restore one into an empty directory, or "
+			       "merge them with 'kv-serve --salvage'",
+			       s->dir);
+	}
 	for (unsigned slot = 0; slot < s->segs.nslots && r == 0; slot++) {
 		struct segment *seg = s->segs.slots[slot];
 

@@ -284,6 +284,10 @@ bool compact_begin(struct store *s)
 	    retention_holds_all(s))
 		return false;
 	spare_revived(c);
+	c->leaves_victims = c->spared;
+	SEGMENTS_FOREACH (seg, &s->segs)
+		if (seg->released && !seg->victim)
+			c->leaves_victims = true;
 	c->spares_wanted = space_recycles(s);
 	/* A spare would keep the fragments of values in a dictionary. */
 	for (size_t i = 0; i < c->nvictims; i++)
@@ -543,7 +547,7 @@ static int release_run(struct store *s, struct compaction *c)
 	}
 	if (r == 0)
 		r = fs_sync_dir(s->fs, s->dir);
-	if (r == 0 && !c->spared && !s->ident.replicated &&
+	if (r == 0 && !c->leaves_victims && !s->ident.replicated &&
 	    directory_remove_markers(s, COMPACTED_PREFIX, UINT64_MAX) == 0)
 		(void)directory_add_marker(s, COMPACTED_PREFIX, c->out->seed);
 	/* Without it there is one spare less. */

@@ -76,6 +76,7 @@ struct compaction {
 	char manifest[MANIFEST_SIZE];
 	bool stray;  /* it has its name and could not be removed again */
 	bool spared; /* a victim stays */
+	bool leaves_victims; /* its own, or those of one that failed */
 	uint64_t out_tombstones, out_tombstone_newest;
 	bool out_tombstones_due; /* some hide items of victims only */
 	struct buf moves;	 /* of struct move */

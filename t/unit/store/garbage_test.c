@@ -5,6 +5,7 @@
 #include "base/random.h"
 #include "check/simfs/simfs.h"
 #include "store/access/access.h"
+#include "store/compact/compaction.h"
 #include "store/store_internal.h"
 #include "store_ask.h"
 #include "test.h"
@@ -209,11 +210,10 @@ static void a_reader_reports_no_expired_key(void)
 #define KEYS 16u
 
 /* lens[i] is the length of key i's value, or 0 if it is deleted. */
-static void change_at_random(uint64_t *seed, unsigned lens[KEYS])
+static void write_at_random(uint64_t *seed, unsigned lens[KEYS])
 {
 	unsigned key = (unsigned)random_below(seed, KEYS);
 
-	open_as(random_below(seed, 8) == 0 ? SERVER : WRITER);
 	lens[key] = random_below(seed, 3) == 0
 			    ? 0
 			    : 10 + (unsigned)random_below(seed, LARGE - 10);
@@ -221,6 +221,12 @@ static void change_at_random(uint64_t *seed, unsigned lens[KEYS])
 		(void)del(name_of(key));
 	else
 		CHECK_INT(set(name_of(key), value_of(key, lens[key])), 0);
+}
+
+static void change_at_random(uint64_t *seed, unsigned lens[KEYS])
+{
+	open_as(random_below(seed, 8) == 0 ? SERVER : WRITER);
+	write_at_random(seed, lens);
 	(void)leave();
 }
 
@@ -346,7 +352,65 @@ static void a_victim_is_not_obsolete_before_its_compaction_has_removed_it(void)
 	CHECK_INT(store_close(s), 0);
 }
 
-TEST_MAIN(T(a_victim_is_not_obsolete_before_its_compaction_has_removed_it),
+static void check_keys_after_a_kill(const unsigned lens[KEYS])
+{
+	struct simfs *used = sim;
+	struct store *server = s;
+
+	sim = simfs_copy(used, NULL);
+	check_keys(WRITER, lens);
+	simfs_free(sim);
+	sim = used;
+	s = server;
+}
+
+/* Every other compaction cannot remove its victims. */
+static void maintain_with_faults(uint64_t *seed)
+{
+	const struct simfs_fault fault = {
+		.kind = SIMFS_FAIL,
+		.only = SIMFS_ONLY(SIMFS_UNLINK) | SIMFS_ONLY(SIMFS_RENAME),
+		.error = EIO,
+		.nth = 1,
+		.sticky = true,
+	};
+	struct store_task *task;
+
+	while ((task = store_task_begin(s)) != NULL) {
+		bool fails = s->work.compaction != NULL &&
+			     s->work.compaction->phase == RELEASE &&
+			     random_below(seed, 2) == 0;
+
+		if (fails)
+			simfs_inject(sim, &fault);
+		store_task_run(task);
+		simfs_clear_faults(sim);
+		CHECK(store_task_end(s, task) == 0 || fails);
+	}
+}
+
+static void failed_removals_and_a_backward_clock_are_no_second_copy(void)
+{
+	for (uint64_t round = 1; round <= test_rounds(100); round++) {
+		unsigned lens[KEYS] = {0};
+		uint64_t seed = round;
+
+		begin();
+		open_as(SERVER);
+		for (unsigned i = 0; i < 200; i++) {
+			now_ms -= HOUR_MS;
+			write_at_random(&seed, lens);
+			CHECK_INT(store_sync(s), 0);
+			maintain_with_faults(&seed);
+			check_keys_after_a_kill(lens);
+		}
+		CHECK(simfs_fired(sim) != 0);
+		CHECK_INT(store_close(s), 0);
+	}
+}
+
+TEST_MAIN(T(failed_removals_and_a_backward_clock_are_no_second_copy),
+	  T(a_victim_is_not_obsolete_before_its_compaction_has_removed_it),
 	  T(a_cache_is_as_small_as_a_store_that_is_overwritten),
 	  T(one_small_write_frees_what_expired_together),
 	  T(freeing_an_expired_key_never_revives_its_older_value),
