@@ -33,7 +33,7 @@ ci() {
 @test "a change gets make check, the rest of the full tier, and lint since the release" {
 	run -0 ci
 	grep 'bare root .* make check ' calls
-	grep ' check TIER=rest$' calls
+	grep ' KV_SIM_SEEDS=400 .* check TIER=rest$' calls
 	grep ' lint-source SINCE=0123abcd$' calls
 	run -1 grep -E 'mutants|fuzz|trixie' calls
 }
@@ -46,6 +46,7 @@ ci() {
 	run -0 ci release
 	grep ' lint-source SINCE=$' calls
 	grep ' mutants$' calls
+	run -1 grep KV_SIM_SEEDS calls
 	grep 'bare new .* trixie$' calls
 }
 
