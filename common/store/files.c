@@ -199,8 +199,22 @@ static bool is_obsolete(const struct store *s, const struct segment_lists *l,
 	       !may_have_been_empty(s, seg);
 }
 
-/* A store removes only what is older than its newest manifest. So a younger
- * segment is from a copy that has diverged, unless the clock stepped back. */
+/* Then a copy that is behind was written over one that is ahead. */
+static bool mark_is_behind(const struct store *s)
+{
+	struct segment_seal mark;
+
+	store_read_mark(s, &mark);
+	SEGMENTS_FOREACH (seg, &s->segs)
+		if (mark.next != 0 && seg->header.size != 0 &&
+		    !seg->header.compacted &&
+		    seg->manifest > mark.next_manifest)
+			return true;
+	return false;
+}
+
+/* Whether an obsolete segment may have writes that the newest copy never had.
+ * Unless the clock stepped back, that copy has removed only older segments. */
 static bool may_have_diverged(const struct store *s,
 			      const struct segment_lists *l)
 {
@@ -208,7 +222,8 @@ static bool may_have_diverged(const struct store *s,
 
 	SEGMENTS_FOREACH (seg, &s->segs)
 		if (is_obsolete(s, l, seg) &&
-		    seg->header.started_ms > newest->header.started_ms)
+		    (seg->header.started_ms > newest->header.started_ms ||
+		     mark_is_behind(s)))
 			return true;
 	return false;
 }
@@ -224,7 +239,7 @@ static bool last_compaction_is_unfinished(const struct store *s)
 	return last != 0 && !victims_were_removed(s, last - 1);
 }
 
-int store_drop_obsolete(struct store *s)
+int store_drop_obsolete(struct store *s, struct buf *dropped)
 {
 	struct segment_lists l;
 	int r;
@@ -247,18 +262,27 @@ int store_drop_obsolete(struct store *s)
 
 		if (seg == NULL || !is_obsolete(s, &l, seg))
 			continue;
-		if (!s->options.read_only)
-			r = segment_unlink(s->fs, s->dir, seg->header.number);
-		if (r != 0)
-			r = err_sys(-r,
-				    "cannot remove an obsolete segment of '%s'",
-				    s->dir);
+		if (dropped != NULL)
+			buf_append(dropped, &seg->header.number,
+				   sizeof(uint64_t));
 		if (s->segs.active == seg)
 			s->segs.active = NULL;
 		segments_drop(&s->segs, seg);
 	}
 	release_lists(&l);
 	return r;
+}
+
+int store_remove_obsolete(struct store *s, const struct buf *dropped)
+{
+	const uint64_t *numbers = (const void *)dropped->data;
+	int r = buf_failed(dropped) ? -ENOMEM : 0;
+
+	for (size_t i = 0; i < dropped->len / sizeof(*numbers) && r == 0; i++)
+		r = segment_unlink(s->fs, s->dir, numbers[i]);
+	return r == 0 ? 0
+		      : err_sys(-r, "cannot remove an obsolete segment of '%s'",
+				s->dir);
 }
 
 /* The segment of that manifest got its name: it is there, or missing. */

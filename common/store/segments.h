@@ -109,11 +109,14 @@ MUST_CHECK int segments_make_manifest(struct segment_table *t,
 				      const struct segment *seg, char *at,
 				      uint64_t *number);
 
-/* After the segments have been opened: takes out those that compaction had
- * removed, and deletes their files unless the store is read-only. A Raft node
+/* Only if no segment is missing: takes out those that compaction had removed,
+ * and appends their numbers to `dropped`, unless that is NULL. A Raft node
  * detects a copy by itself. KV_EFORMAT: some may have data that is nowhere
  * else, and all stay. */
-MUST_CHECK int store_drop_obsolete(struct store *s);
+MUST_CHECK int store_drop_obsolete(struct store *s, struct buf *dropped);
+/* Deletes their files, once the store has opened without them. */
+MUST_CHECK int store_remove_obsolete(struct store *s,
+				     const struct buf *dropped);
 
 /* Called with the number of a segment that is missing; 0: the newest ones are,
  * whichever they were. What it returns ends the search if it is not 0. */

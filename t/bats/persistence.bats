@@ -246,6 +246,9 @@ churn() {
 	kv-serve -d copy --salvage --to salvaged
 	run -1 kv-get -d salvaged user
 	kv-get -d salvaged report | cmp - bytes
+	grep -q admin copy/*.log
+	kv-set -d copy k v
+	run -1 grep -q admin copy/*.log
 }
 
 @test "two copies that were both written to are refused, and lose nothing" {
@@ -274,4 +277,33 @@ churn() {
 	cp -an fork/. early || true
 	run -65 kv-set -d early k v
 	grep -q precious early/*.log
+}
+
+@test "a copy that only appended is refused on top of one that compacted" {
+	kv-set -d ahead k v
+	cp -a ahead behind
+	churn ahead 30
+	kv-set -d behind precious 1
+	cp -a behind/. ahead
+	run -65 kv-set -d ahead k v
+	assert_output --partial 'mixes files of two copies'
+	run -65 kv-serve -d ahead --salvage --to salvaged
+	assert_equal "$(kv-get -d salvaged precious)" 1
+}
+
+# bats test_tags=full
+@test "an interrupted copy over an older one loses nothing, whichever file is absent" {
+	kv-set -d source precious 1
+	churn source 2
+	cp -a source older
+	churn source 30
+	for file in source/*.log source/kv.mark; do
+		rm -rf partial salvaged
+		cp -a older partial
+		tar -C source -c --exclude "${file#*/}" . | tar -C partial -x
+		before=$(ls partial/*.log)
+		kv-set -d partial k v || assert_equal "$(ls partial/*.log)" "$before"
+		run kv-serve -d partial --salvage --to salvaged
+		assert_equal "$(kv-get -d salvaged precious)" 1
+	done
 }

@@ -53,6 +53,7 @@ struct found {
 	struct buf leftovers; /* names to remove, each with its NUL */
 	struct buf spares;
 	struct buf indexes;
+	struct buf obsolete; /* numbers of segments to remove */
 	bool incoming, marker, unfinished;
 	bool was_closed; /* by its last owner: no name is in memory only */
 	bool confirms;	 /* an earlier listing, and changes nothing */
@@ -367,9 +368,9 @@ static int recover_found(struct store *s, struct found *found)
 				 : FORMAT_DEFAULT;
 	r = open_segments(s, found);
 	if (r == 0)
-		r = store_drop_obsolete(s);
-	if (r == 0)
 		r = store_check_files(s);
+	if (r == 0)
+		r = store_drop_obsolete(s, &found->obsolete);
 	if (r == 0 && retention_replays(s))
 		r = log_drop_replaced(s);
 	if (r == 0)
@@ -387,6 +388,8 @@ static int recover_found(struct store *s, struct found *found)
 		r = err_set(KV_EDAMAGED,
 			    "'%s' is damaged: version %llu is out of range",
 			    s->dir, (unsigned long long)s->commit.version);
+	if (r == 0 && !s->options.read_only)
+		r = store_remove_obsolete(s, &found->obsolete);
 	if (r == 0 && !s->options.read_only)
 		r = adopt_spares(s, &found->spares);
 	if (r == 0 && !s->options.read_only &&
@@ -409,6 +412,7 @@ static void found_release(struct found *found)
 	buf_release(&found->segments);
 	buf_release(&found->leftovers);
 	buf_release(&found->spares);
+	buf_release(&found->obsolete);
 	buf_release(&found->indexes);
 }
 
