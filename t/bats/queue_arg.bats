@@ -27,7 +27,8 @@ add() { printf '%s\n' "$@" | kv-queue add --lines --raw q: >/dev/null; }
 
 @test "a placeholder in a shell's script is refused with --arg, and -I warns of it" {
 	add a
-	for shell in 'sh -c' '/bin/bash -euo pipefail -c' 'timeout 9 env A=1 dash -ec --'; do
+	for shell in 'sh -c' '/bin/bash -euo pipefail -c' 'timeout 9 env A=1 dash -ec --' \
+		'kv-lock name -c' 'flock -w 9 file --command'; do
 		# shellcheck disable=SC2086 # several words
 		run -2 kv-queue work --arg q: $shell 'echo "{/}"'
 		assert_output --partial "sh -c '... \"\$1\"' sh {}"
@@ -89,4 +90,11 @@ add() { printf '%s\n' "$@" | kv-queue add --lines --raw q: >/dev/null; }
 	run -0 "$tests/terminal" 24 80 never x kv-queue work --progress --arg q: seq 3>&-
 	assert_equal "$(grep -o '[0-9]\\r\\n' <<<"$output" | wc -l)" 20000
 	refute_output --regexp 'left.x1b.K[0-9]|[0-9].r[0-9] done'
+}
+
+@test "the -c of a command under a lock is not taken for a script" {
+	echo abc >'a file'
+	add 'a file'
+	run -0 kv-queue work --arg q: flock file wc -c {}
+	assert_output '4 a file'
 }

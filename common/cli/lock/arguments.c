@@ -68,6 +68,20 @@ static bool is_shell(const char *word)
 	return false;
 }
 
+/* As in "flock FILE -c SCRIPT". In "flock FILE gzip -c {}" it is one word. */
+static bool locks_around_script(const struct each *each, char *const *argv)
+{
+	if (strcmp(basename(*argv), "kv-lock") != 0 &&
+	    strcmp(basename(*argv), "flock") != 0)
+		return false;
+	while (*argv != NULL && strcmp(*argv, "-c") != 0 &&
+	       strcmp(*argv, "--command") != 0)
+		argv++;
+	return *argv != NULL && argv[1] != NULL &&
+	       strpbrk(argv[1], " \t\n") != NULL &&
+	       has_placeholder(each, argv[1]);
+}
+
 /* The shell may come after a wrapper, such as env or timeout. */
 static bool runs_job_as_code(const struct each *each, char *const *argv)
 {
@@ -75,6 +89,8 @@ static bool runs_job_as_code(const struct each *each, char *const *argv)
 		char *const *word = argv + 1;
 		bool has_script = false;
 
+		if (locks_around_script(each, argv))
+			return true;
 		if (!is_shell(*argv))
 			continue;
 		for (; *word != NULL && (**word == '-' || **word == '+');
