@@ -555,8 +555,7 @@ int salvage_scan(struct salvage *v)
 				       from->dir, seg->format);
 		settle(from, seg);
 	}
-	/* After an interrupted copy, an obsolete segment may be all there is.
-	 */
+	/* After an interrupted copy, obsolete segments may be needed. */
 	r = store_check_files(from) == 0 ? store_drop_obsolete(from, NULL) : 0;
 	if (r == KV_EFORMAT)
 		salvage_say(v, "the files are from two copies of a store: "

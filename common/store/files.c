@@ -199,16 +199,22 @@ static bool is_obsolete(const struct store *s, const struct segment_lists *l,
 	       !may_have_been_empty(s, seg);
 }
 
-/* Then a copy that is behind was written over one that is ahead. */
-static bool mark_is_behind(const struct store *s)
+/* Then a copy that is behind was written over one that is ahead. A crash alone
+ * leaves the mark on the segment before the last, which is still in use. */
+static bool mark_is_behind(const struct store *s, const struct segment_lists *l)
 {
+	const struct segment *marked;
 	struct segment_seal mark;
+	bool is_in_use;
 
 	store_read_mark(s, &mark);
+	marked = segments_numbered(&s->segs, mark.next);
+	is_in_use = marked != NULL && !is_obsolete(s, l, marked);
 	SEGMENTS_FOREACH (seg, &s->segs)
 		if (mark.next != 0 && seg->header.size != 0 &&
 		    !seg->header.compacted &&
-		    seg->manifest > mark.next_manifest)
+		    seg->manifest > mark.next_manifest &&
+		    (!is_in_use || seg->header.prev_number != mark.next))
 			return true;
 	return false;
 }
@@ -223,7 +229,7 @@ static bool may_have_diverged(const struct store *s,
 	SEGMENTS_FOREACH (seg, &s->segs)
 		if (is_obsolete(s, l, seg) &&
 		    (seg->header.started_ms > newest->header.started_ms ||
-		     mark_is_behind(s)))
+		     mark_is_behind(s, l)))
 			return true;
 	return false;
 }

@@ -289,6 +289,39 @@ static void a_copy_over_older_copies_is_the_newer_store(void)
 	}
 }
 
+static void a_copy_of_a_killed_writer_opens_over_an_older_copy(void)
+{
+	bool was_killed = true;
+
+	for (uint64_t nth = 1; was_killed; nth++) {
+		struct simfs *older, *original;
+		unsigned lens[KEYS] = {0};
+		uint64_t seed = 1;
+
+		begin();
+		original = sim;
+		change_at_random(&seed, lens);
+		change_at_random(&seed, lens);
+		older = simfs_copy(sim, NULL);
+		for (unsigned i = 0; i < 100; i++)
+			change_at_random(&seed, lens);
+		open_as(WRITER);
+		simfs_inject(sim, &(struct simfs_fault){.kind = SIMFS_CUT,
+							.only = SIMFS_CHANGES,
+							.nth = nth});
+		for (unsigned i = 0;
+		     i < 8 && set("churn", value_of(i, LARGE)) == 0; i++)
+			(void)!store_sync(s);
+		(void)!store_close(s);
+		was_killed = simfs_fired(sim) != 0;
+		sim = simfs_copy(original, NULL);
+		CHECK_INT(fs_list(simfs_fs(older), "db", keep_file, older), 0);
+		check_keys(WRITER, lens);
+		simfs_free(older);
+		simfs_free(original);
+	}
+}
+
 /* Its seal can be lost, while the write that made an item garbage is not yet
  * durable. */
 static void a_victim_without_a_seal_is_kept_after_a_crash(void)
@@ -416,4 +449,5 @@ TEST_MAIN(T(failed_removals_and_a_backward_clock_are_no_second_copy),
 	  T(freeing_an_expired_key_never_revives_its_older_value),
 	  T(a_reader_reports_no_expired_key),
 	  T(a_copy_over_older_copies_is_the_newer_store),
+	  T(a_copy_of_a_killed_writer_opens_over_an_older_copy),
 	  T(a_victim_without_a_seal_is_kept_after_a_crash))
