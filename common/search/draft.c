@@ -126,4 +126,7 @@ void draft_release(struct draft *d)
 	buf_release(&d->scan.types);
 	buf_release(&d->scan.conditions);
 	buf_release(&d->scan.hits);
+	buf_release(&d->scan.sorted);
+	buf_release(&d->scan.ends[0]);
+	buf_release(&d->scan.ends[1]);
 }

@@ -7,6 +7,9 @@
  *
  * Further sort keys are read from the documents that the first does not rule
  * out. They are joined into a tiebreak: bytes that sort as those keys do.
+ *
+ * Without an index, a sort reads the whole log. It remembers the hits at both
+ * ends of the order, which kv-search samples next for its warnings.
  */
 #include "search/filter/order.h"
 
@@ -23,6 +26,7 @@
 #define INSERTED_MAX 48u /* more offers get a radix sort */
 #define DIGITS_DEPTH 70u /* bytes; offers that share more are compared */
 #define AHEAD 16u
+#define END_HITS 16u
 
 /* Ends a walk. */
 #define ENOUGH 1
@@ -62,6 +66,17 @@ static struct offer *offers_of(const struct ordering *o, size_t *n)
 {
 	*n = o->offers.len / sizeof(struct offer);
 	return (struct offer *)(void *)o->offers.data;
+}
+
+static void ordering_release(struct ordering *o)
+{
+	buf_release(&o->offers);
+	buf_release(&o->values);
+	buf_release(&o->ranks);
+	buf_release(&o->room);
+	buf_release(&o->tiebreak);
+	buf_release(&o->first.key);
+	buf_release(&o->further.key);
 }
 
 /* ---- the list ---- */
@@ -365,6 +380,107 @@ static int offer_part(struct ordering *o)
 	return r != ENOUGH ? r : 0;
 }
 
+/* ---- without an index ---- */
+
+struct scanned_sort {
+	struct ordering *asked, ends[2];
+};
+
+static int keep_ends(void *arg, struct slice key)
+{
+	struct ordering *ends = arg;
+	int r = keep_best(&ends[0].first, key);
+
+	return r != 0 ? r : keep_best(&ends[1].first, key);
+}
+
+static int offer_to_all(void *arg, uint32_t doc)
+{
+	struct scanned_sort *x = arg;
+	struct ordering *o = x->asked, *ends = x->ends;
+	int r;
+
+	ends[0].first.key.len = ends[1].first.key.len = 0;
+	r = member_read(o->scope, hit_of(o->part, 0, doc), o->paths[0],
+			&o->room, keep_ends, ends);
+	for (struct ordering *e = ends; e < ends + 2 && r == 0; e++) {
+		e->part = o->part;
+		r = offer(e, doc, buf_slice(&e->first.key));
+	}
+	return r != 0 ? r
+		      : offer(o, doc,
+			      buf_slice(&ends[o->first.descending].first.key));
+}
+
+/* Fills log_scan.ends too. */
+static int offer_whole_log(struct ordering *o)
+{
+	struct log_scan *scan = o->scope->scan;
+	struct scanned_sort x = {.asked = o};
+	int r;
+
+	for (size_t i = 0; i < 2; i++)
+		x.ends[i] = (struct ordering){.scope = o->scope,
+					      .wanted = END_HITS,
+					      .worst.hit = HIT_NONE,
+					      .first.descending = i == 1};
+	r = select_scan(o->scope, &o->part, offer_to_all, &x);
+	scan->nsorted = scan->count;
+	for (size_t i = 0, n; i < 2; i++) {
+		const struct offer *list = offers_of(&x.ends[i], &n);
+
+		buf_release(&scan->ends[i]);
+		while (n-- > 0)
+			scan_add_hit(&scan->ends[i], list[n].hit);
+		if (r == 0 && buf_failed(&scan->ends[i]))
+			r = no_memory();
+		ordering_release(&x.ends[i]);
+	}
+	return r;
+}
+
+static int offer_again(void *arg)
+{
+	struct ordering *o = arg;
+	uint64_t hit = o->scope->scan->hit;
+
+	o->part = (unsigned)(hit >> 32);
+	return offer_read(o, (uint32_t)hit);
+}
+
+static int offer_scanned(struct ordering *o)
+{
+	const struct scope *s = o->scope;
+	struct log_scan *scan = s->scan;
+	struct buf asked = {0};
+	int r;
+
+	if (o->by.n == 0)
+		return select_scan(s, &o->part, offer_with_key, o);
+	buf_append(&asked, &o->paths[0], sizeof(o->paths[0]));
+	select_describe(s->query, &asked);
+	if (buf_failed(&asked)) {
+		r = no_memory();
+	} else if (o->by.n == 1 && o->wanted <= END_HITS &&
+		   slice_eq(buf_slice(&asked), buf_slice(&scan->sorted))) {
+		scan->count = scan->nsorted;
+		scan->is_counted = true;
+		r = scan_documents(s, &scan->ends[o->first.descending],
+				   offer_again, o);
+	} else {
+		r = offer_whole_log(o);
+	}
+	buf_release(&scan->sorted);
+	/* The next search must meet the damage too. */
+	if (r == 0 && !s->query->skip_damaged)
+		scan->sorted = asked;
+	else
+		buf_release(&asked);
+	return r;
+}
+
+/* ---- the result ---- */
+
 static int take_offers(struct ordering *o, struct top *top)
 {
 	const struct rank *ranks = rank_offers(o);
@@ -398,18 +514,11 @@ int order_selected(struct top *top)
 		r = member_resolve(s, o.by.keys[i].path, &o.paths[i]);
 	o.first.descending = o.by.keys[0].descending;
 	if (r == 0 && s->scan != NULL)
-		r = select_scan(s, &o.part,
-				o.by.n != 0 ? offer_read : offer_with_key, &o);
+		r = offer_scanned(&o);
 	for (; o.part < s->nparts && r == 0; o.part++)
 		r = offer_part(&o);
 	if (r == 0)
 		r = take_offers(&o, top);
-	buf_release(&o.offers);
-	buf_release(&o.values);
-	buf_release(&o.ranks);
-	buf_release(&o.room);
-	buf_release(&o.tiebreak);
-	buf_release(&o.first.key);
-	buf_release(&o.further.key);
+	ordering_release(&o);
 	return r;
 }

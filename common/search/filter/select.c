@@ -576,28 +576,21 @@ static int filter_document(void *arg)
 		if (t->alternative == NULL)
 			r = 0;
 	}
-	if (++scan->count <= KEPT_HITS_MAX) {
-		char hit[8];
-
-		put_le64(hit, scan->hit);
-		buf_append(&f->hits, hit, sizeof(hit));
-	}
+	if (++scan->count <= KEPT_HITS_MAX)
+		scan_add_hit(&f->hits, scan->hit);
 	if (f->fn == NULL)
 		return 0;
 	*f->part = (unsigned)(scan->hit >> 32);
 	return f->fn(f->arg, (uint32_t)scan->hit);
 }
 
-/* Further conditions extend this text, but further alternatives change it. */
-static void describe_conditions(const struct selecting *x, struct buf *out)
+void select_describe(const struct search_query *q, struct buf *out)
 {
-	const struct slice *where = x->scope->query->where;
-
-	for (size_t i = 0; i < x->n; i++) {
-		buf_append(out, &where[i].len, sizeof(where[i].len));
-		buf_append_slice(out, where[i]);
+	for (size_t i = 0; i < q->nwhere; i++) {
+		buf_append(out, &q->where[i].len, sizeof(q->where[i].len));
+		buf_append_slice(out, q->where[i]);
 		buf_append_char(out,
-				x->tests[i].alternative != NULL ? '|' : '&');
+				search_is_alternative(q, i + 1) ? '|' : '&');
 	}
 }
 
@@ -617,7 +610,7 @@ static int filter_all(struct scan_filter *f)
 	scan->hits = f->hits;
 	buf_init(&f->hits);
 	buf_release(&scan->conditions);
-	describe_conditions(&f->x, &scan->conditions);
+	select_describe(s->query, &scan->conditions);
 	if (buf_failed(&scan->conditions))
 		buf_release(&scan->conditions);
 	return 0;
@@ -636,7 +629,7 @@ int select_scan(const struct scope *s, unsigned *part,
 		f.seen[i].path = f.x.tests[i].path;
 		f.paths |= 1ull << f.seen[i].path % 64;
 	}
-	describe_conditions(&f.x, &asked);
+	select_describe(s->query, &asked);
 	scan->count = 0;
 	scan->is_counted = true;
 	if (r == 0 && may_match(&f.x))

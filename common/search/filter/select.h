@@ -16,6 +16,10 @@ void select_release(struct scope *s);
 void select_results(const struct scope *s);
 uint64_t select_count(const struct scope *s);
 
+/* Appends a text that identifies the query's conditions. Further conditions
+ * extend it, but further alternatives change it. */
+void select_describe(const struct search_query *q, struct buf *out);
+
 /* Instead of a selection, where s->scan is set: counts the results, and passes
  * each to `fn` after setting *part. Both may be NULL. Errors as
  * scan_documents(). */

@@ -32,11 +32,24 @@ struct log_scan {
 	struct buf types;      /* that occur at the paths tested so far */
 	struct buf conditions; /* that `hits` have met; empty: unknown */
 	struct buf hits;
+
+	/* What the last sort has found. */
+	struct buf sorted; /* its path and conditions; empty: unknown */
+	uint64_t nsorted;
+	struct buf ends[2]; /* the first hits, ascending and descending */
 };
 
 /* `prefixes` are those of search_options, each after its length (8). */
 bool index_wants_key(struct slice prefixes, struct slice key);
 bool index_wants_item(struct slice prefixes, const struct stored_item *item);
+
+static inline void scan_add_hit(struct buf *hits, uint64_t hit)
+{
+	char bytes[8];
+
+	put_le64(bytes, hit);
+	buf_append(hits, bytes, sizeof(bytes));
+}
 
 /* Calls `fn` for each document that the query may see, or only for `hits`
  * unless that is NULL. Returns its first result other than 0, KV_ENOMEM, or the

@@ -1,0 +1,172 @@
+/*
+ * log_scan_test.c - a filter without an index reuses what earlier ones found.
+ * Whatever came before, it must give the answer of the index.
+ */
+#include "base/random.h"
+#include "check/simfs/simfs.h"
+#include "search/engine.h"
+#include "store_ask.h"
+#include "test.h"
+
+#define KEYS 1500u
+#define PICK(list) ((list)[draw(sizeof(list) / sizeof(*(list)))])
+
+struct searched_store {
+	struct simfs *sim;
+	struct secondary *engine;
+	struct store *store;
+};
+
+static struct searched_store indexed, scanned;
+static uint64_t seed = 1;
+
+static unsigned draw(unsigned n)
+{
+	return (unsigned)random_below(&seed, n);
+}
+
+static struct draft *draft(void)
+{
+	return &((struct engine *)scanned.engine)->draft;
+}
+
+static void open_store(struct searched_store *x, bool standalone)
+{
+	const struct search_options search = {.standalone = standalone};
+	struct store_options options = {.create = true};
+
+	x->sim = simfs_new(256 << 20);
+	CHECK(x->sim != NULL);
+	CHECK_INT(search_new(&x->engine, &search), 0);
+	options.fs = simfs_fs(x->sim);
+	options.secondary = x->engine;
+	CHECK_INT(store_open(&x->store, "/db", &options), 0);
+}
+
+static void close_store(struct searched_store *x)
+{
+	CHECK_INT(store_close(x->store), 0);
+	search_free(x->engine);
+	simfs_free(x->sim);
+}
+
+static void put_both(const char *key, struct slice value)
+{
+	s = indexed.store;
+	CHECK_INT(set_ttl(key, value, 0), 0);
+	CHECK_INT(store_sync(s), 0);
+	s = scanned.store;
+	CHECK_INT(set_ttl(key, value, 0), 0);
+	CHECK_INT(store_sync(s), 0);
+}
+
+/* Member n has ties, an array or text, or is missing. */
+static void put_row(unsigned row)
+{
+	static const char *const shapes[][2] = {{"\"n\":", ""},
+						{"\"n\":[500,", "]"},
+						{"\"n\":\"", "\""},
+						{"\"other\":", ""}};
+	const char *const *shape = PICK(shapes);
+	char key[16], value[96];
+
+	snprintf(key, sizeof(key), "%c:%u", "ab"[row % 2], row);
+	snprintf(value, sizeof(value), "{\"g\":%u,%s%u%s,\"id\":%u}", draw(3),
+		 shape[0], draw(1000), shape[1], draw(1000));
+	put_both(key, slice_str(value));
+}
+
+static void begin(void)
+{
+	static char binary[SECONDARY_LARGE / 8] = "\xff";
+
+	open_store(&indexed, false);
+	open_store(&scanned, true);
+	draft()->is_counted = true;
+	for (unsigned row = 0; row < KEYS; row++)
+		put_row(row);
+	/* A small log would be indexed. */
+	for (unsigned i = 0; i < 9; i++)
+		put_both("filler", slice_of(binary, sizeof(binary)));
+}
+
+static void end(void)
+{
+	close_store(&indexed);
+	close_store(&scanned);
+}
+
+/* Returns the passes over the log that the query took. */
+static unsigned compare(const struct search_query *query)
+{
+	const struct request req = {.op = OP_SEARCH_FULL_TEXT, .search = query};
+	struct reply want, got;
+
+	draft()->scan.passes = 0;
+	s = indexed.store;
+	want = execute(&req);
+	s = scanned.store;
+	got = execute(&req);
+	CHECK_INT(want.code, 0);
+	CHECK_INT(got.code, 0);
+	CHECK_INT(got.count, want.count);
+	CHECK_INT(got.nhits, want.nhits);
+	for (size_t i = 0; i < want.nhits; i++)
+		CHECK(slice_eq(got.hits[i].key, want.hits[i].key));
+	return draft()->scan.passes;
+}
+
+static void the_ends_of_a_sort_take_no_further_pass(void)
+{
+	struct search_query query = {.sort = slice_str("n"), .limit = 100};
+
+	begin();
+	CHECK_INT(compare(&query), 1);
+	query.limit = 8;
+	CHECK_INT(compare(&query), 0);
+	query.sort = slice_str("-\"n\"");
+	CHECK_INT(compare(&query), 0);
+	end();
+}
+
+/* Each query differs from the last in one respect. */
+static void any_sequence_of_queries_agrees_with_the_index(void)
+{
+	static const char *const sorts[] = {"n", "-n",	 "id",	  "-id",
+					    "g", "g,id", "-g,-n", "-g"};
+	static const char *const conditions[] = {"g=1",	  "g!=0", "n>900",
+						 "id<20", "!n",	  "n>\"5\""};
+	static const char *const prefixes[] = {"", "a:", "b:1"};
+	static const uint64_t limits[] = {0, 1, 8, 16, 17, 300};
+	struct slice where[2] = {slice_str("g=1"), slice_str("id<20")};
+	struct search_query query = {
+		.sort = slice_str("n"), .where = where, .limit = 8};
+	unsigned rounds = 800, passes = 0;
+
+	begin();
+	for (unsigned round = 0; round < rounds; round++) {
+		unsigned what = draw(12);
+
+		if (what == 0)
+			put_row(draw(KEYS));
+		else if (what == 1)
+			query.prefix = slice_str(PICK(prefixes));
+		else if (what == 2)
+			query.offset = draw(2) != 0 ? PICK(limits) : 0;
+		else if (what == 3)
+			query.nwhere = draw(3);
+		else if (what == 4)
+			where[draw(2)] = slice_str(PICK(conditions));
+		else if (what < 8)
+			query.limit = PICK(limits);
+		else if (what < 11)
+			query.sort = slice_str(PICK(sorts));
+		query.alternatives = query.nwhere == 2 ? 2 * draw(2) : 0;
+		passes += compare(&query);
+	}
+	CHECK(passes > 0 && passes < rounds);
+	end();
+}
+
+TEST_MAIN(T(the_ends_of_a_sort_take_no_further_pass),
+	  T_FULL(any_sequence_of_queries_agrees_with_the_index))
