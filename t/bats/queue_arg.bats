@@ -97,4 +97,7 @@ add() { printf '%s\n' "$@" | kv-queue add --lines --raw q: >/dev/null; }
 	add 'a file'
 	run -0 kv-queue work --arg q: flock file wc -c {}
 	assert_output '4 a file'
+	add c
+	run -0 kv-queue work --arg q: flock file grep -c '[a ]b{}' 'a file'
+	assert_output 1
 }

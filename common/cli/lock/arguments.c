@@ -68,7 +68,8 @@ static bool is_shell(const char *word)
 	return false;
 }
 
-/* As in "flock FILE -c SCRIPT". In "flock FILE gzip -c {}" it is one word. */
+/* As in "flock FILE -c SCRIPT", which takes no further argument. In
+ * "flock FILE gzip -c {}" it is one word. */
 static bool locks_around_script(const struct each *each, char *const *argv)
 {
 	if (strcmp(basename(*argv), "kv-lock") != 0 &&
@@ -77,7 +78,7 @@ static bool locks_around_script(const struct each *each, char *const *argv)
 	while (*argv != NULL && strcmp(*argv, "-c") != 0 &&
 	       strcmp(*argv, "--command") != 0)
 		argv++;
-	return *argv != NULL && argv[1] != NULL &&
+	return *argv != NULL && argv[1] != NULL && argv[2] == NULL &&
 	       strpbrk(argv[1], " \t\n") != NULL &&
 	       has_placeholder(each, argv[1]);
 }
