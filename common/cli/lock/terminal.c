@@ -43,10 +43,13 @@ static bool is_ignored(int sig)
 static bool has_only_filters(void)
 {
 	static const char *const filters[] = {
-		"awk",	"cat",	  "cut",       "grep",	 "gzip",   "head",
-		"jq",	"kv-get", "kv-reaper", "kv-set", "logger", "sed",
-		"sort", "tail",	  "tee",       "tr",	 "ts",	   "uniq",
-		"wc",	"xz",	  "zstd",      NULL};
+		"awk",	  "base64", "bzip2",	 "cat",	   "column",
+		"cut",	  "dd",	    "grep",	 "gzip",   "head",
+		"jq",	  "kv-get", "kv-reaper", "kv-set", "logger",
+		"md5sum", "od",	    "paste",	 "sed",	   "sha256sum",
+		"sort",	  "tail",   "tar",	 "tee",	   "tr",
+		"ts",	  "uniq",   "wc",	 "xxd",	   "xz",
+		"zstd",	  NULL};
 	static enum job_members members = JOB_STARTING;
 	uint64_t end = clock_monotonic_ms() + JOB_START_MS;
 
