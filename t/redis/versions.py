@@ -5,6 +5,7 @@ import re
 from peers import Error
 
 REFERENCE = (7, 2)
+KNOWN = (7, 0), REFERENCE, (8, 0)
 
 # Errors that the others word differently: the reference's text and theirs.
 REWORDED = [
