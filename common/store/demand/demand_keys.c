@@ -47,6 +47,14 @@ static bool is_known(const struct store *s, struct slice key)
 	       is_in_loaded_range(s->demand, key);
 }
 
+static bool knows_any_key(const struct store *s)
+{
+	return index_count(s->keys.index) != 0 ||
+	       index_count(s->keys.system) != 0 ||
+	       index_count(s->keys.removed) != 0 ||
+	       index_count(s->demand->ranges) != 0;
+}
+
 /* `n` is 1, or -1 to take the entry out again. */
 static void count(struct census *c, const struct segment *seg,
 		  const struct index_entry *e, uint64_t n)
@@ -107,6 +115,8 @@ static int pass(struct store *s, const struct range *range, struct buf *next,
 	struct merge *m = &s->demand->merge;
 	struct index_entry e = {0};
 	struct segment *seg;
+	/* It passes each key once, so those that it loads do not count. */
+	bool knows_any = knows_any_key(s);
 	int r = buf_failed(next) ? err_no_memory("the index")
 				 : merge_seek(m, buf_slice(next));
 
@@ -118,7 +128,7 @@ static int pass(struct store *s, const struct range *range, struct buf *next,
 		}
 		if (left-- == 0 || !range_contains(range, e.key))
 			break;
-		r = is_known(s, e.key) ? 0 : fn(s, seg, &e);
+		r = knows_any && is_known(s, e.key) ? 0 : fn(s, seg, &e);
 	}
 	if (r < 0)
 		return r;
