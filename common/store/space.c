@@ -188,6 +188,15 @@ void space_made(struct space *sp)
 	sp->full_ms = 0;
 }
 
+bool space_has_grown(struct store *s, uint64_t before)
+{
+	if (fs_room(s->fs, s->dir) < before + s->options.segment_min)
+		return false;
+	space_made(&s->space);
+	s->space.starved_ms = s->space.drawn_ms = 0;
+	return true;
+}
+
 /* A file could not be made just now. */
 static bool is_shut(const struct store *s)
 {

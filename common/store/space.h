@@ -101,6 +101,8 @@ void space_trim_reserve(struct store *s);
 bool space_renews_reserve(struct store *s, struct spare *renewal);
 /* There may be more than there was: nothing stands against a try. */
 void space_made(struct space *sp);
+/* Whether a segment more is free than `before`. That ends all delays. */
+bool space_has_grown(struct store *s, uint64_t before);
 /* 0, or KV_EFULL: what grows the store has to wait although it would fit. */
 MUST_CHECK int space_for_growth(const struct store *s);
 /* The size of a new segment for a record of so many bytes; or KV_EFULL. */

@@ -133,6 +133,19 @@ check_values() {
 	assert_equal "$(kv-get -d disk/s --count)" 0
 }
 
+@test "a program frees deleted keys before it reports a disk that another has filled" {
+	export KV_DIR=disk/s
+	small_disk 32m disk
+	seq 120000 | awk '{ printf "%c:%06d\t%060d\n", 97 + $1 % 4, $1, $1 }' |
+		kv-set --bulk --chunk 10000
+	run ! dd if=/dev/zero of=disk/other bs=64k
+	kv-del --prefix a:
+	kv-del --prefix b:
+	kv-del --chunk 2000 --prefix c:
+	seq 1000 | awk '{ printf "new:%d\t%01000d\n", $1, $1 }' | kv-set --bulk
+	assert_equal "$(kv-get --count)" 31000
+}
+
 @test "a prefix of many keys is deleted on a full disk, and its space returns" {
 	small_disk 32m disk
 	store=disk/s start_server --search none

@@ -672,16 +672,24 @@ static int run_tasks(struct store *s)
 	return r;
 }
 
+/* A round ends at a task that finds the disk full. The next one skips that task
+ * and compacts, and one more puts the freed space to use. */
+#define MAKE_ROOM_ROUNDS 4u
+
 int store_make_room(struct store *s)
 {
-	int r;
+	bool again = true;
+	int r = 0;
 
-	s->work.survey_ms = 0;
-	r = store_maintain(s);
-	if (!tidy_end_wasted(s))
-		return r;
-	s->work.survey_ms = 0;
-	return store_maintain(s);
+	for (unsigned i = 0; i < MAKE_ROOM_ROUNDS && again; i++) {
+		uint64_t before = fs_room(s->fs, s->dir);
+
+		s->work.survey_ms = 0;
+		r = store_maintain(s);
+		again = space_has_grown(s, before) || r == KV_EFULL;
+		again = tidy_end_wasted(s) || again;
+	}
+	return r;
 }
 
 int store_maintain(struct store *s)
