@@ -190,4 +190,66 @@ static void both_answer_alike(void)
 	simfs_free(disks[1]);
 }
 
-TEST_MAIN(T(both_answer_alike))
+static void serve_again(struct simfs *disk)
+{
+	CHECK_INT(store_close(part), 0);
+	part = open_store(disk, (struct store_options){.for_server = true});
+	CHECK_INT(store_serve(part), 0);
+	CHECK(store_is_on_demand(part));
+}
+
+static struct txn_stats count_keys(void)
+{
+	struct txn_stats stats;
+	int r;
+
+	do
+		r = demand_census_step(part);
+	while (r == 1);
+	CHECK_INT(r, 0);
+	report(part, &stats);
+	return stats;
+}
+
+/* The first thing that it knows is a system key, a tombstone, or a deletion. */
+static void a_server_counts_its_only_known_key_once(void)
+{
+	struct simfs *disk = simfs_new(0);
+	struct change system = {.key = slice_str(KEY_SYSTEM_PREFIX "x")};
+	struct change key = {0};
+	struct txn_stats before;
+	char name[NAME_BYTES];
+	struct reply reply;
+
+	part = open_store(disk, (struct store_options){0});
+	CHECK_INT(store_append(part, &system, 1), 0);
+	for (unsigned i = 0; i <= KEYS; i++) {
+		key.key = key_of(i % KEYS, name);
+		key.kind = i < KEYS ? CHANGE_SET : CHANGE_DELETE;
+		CHECK_INT(store_append(part, &key, 1), 0);
+	}
+	CHECK_INT(store_maintain(part), 0);
+	serve_again(disk);
+	before = count_keys();
+	CHECK_INT(before.keys, KEYS - 1);
+
+	serve_again(disk);
+	CHECK_INT(demand_key(part, system.key), 0);
+	CHECK_INT(count_keys().live_bytes, before.live_bytes);
+
+	serve_again(disk);
+	CHECK_INT(demand_range(part, &(struct range){.prefix = key.key}), 0);
+	CHECK_INT(count_keys().tombstone_bytes, before.tombstone_bytes);
+
+	serve_again(disk);
+	key.key = key_of(1, name);
+	store_execute(part,
+		      &(struct request){
+			      .op = OP_DELETE, .changes = &key, .nchanges = 1},
+		      &reply);
+	CHECK_INT(count_keys().keys, KEYS - 2);
+	CHECK_INT(store_close(part), 0);
+	simfs_free(disk);
+}
+
+TEST_MAIN(T(both_answer_alike), T(a_server_counts_its_only_known_key_once))
