@@ -133,7 +133,8 @@ check_values() {
 	assert_equal "$(kv-get -d disk/s --count)" 0
 }
 
-@test "a program frees deleted keys before it reports a disk that another has filled" {
+# write_after_deletes [WRAPPER...] - on a disk that another program has filled.
+write_after_deletes() {
 	export KV_DIR=disk/s
 	small_disk 32m disk
 	seq 120000 | awk '{ printf "%c:%06d\t%060d\n", 97 + $1 % 4, $1, $1 }' |
@@ -142,8 +143,18 @@ check_values() {
 	kv-del --prefix a:
 	kv-del --prefix b:
 	kv-del --chunk 2000 --prefix c:
-	seq 1000 | awk '{ printf "new:%d\t%01000d\n", $1, $1 }' | kv-set --bulk
+	seq 1000 | awk '{ printf "new:%d\t%01000d\n", $1, $1 }' | "$@" kv-set --bulk
 	assert_equal "$(kv-get --count)" 31000
+}
+
+@test "a program frees deleted keys before it reports a disk that another has filled" {
+	write_after_deletes
+}
+
+@test "it does so even if each step takes longer than the delay after a failure" {
+	! sanitized || skip 'libfaketime cannot be loaded before a sanitizer'
+	command -v faketime >/dev/null || skip 'faketime is not installed'
+	write_after_deletes faketime -f '+0 x3000'
 }
 
 @test "a prefix of many keys is deleted on a full disk, and its space returns" {

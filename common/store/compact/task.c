@@ -35,6 +35,8 @@
 #include <sys/param.h>
 
 #define RETRY_MS 1000u
+/* As the time of a failure: the kind waits however much time passes. */
+#define SUSPENDED UINT64_MAX
 #define SIZING_MS 10u
 #define SIZING_BYTES (64u << 10)
 
@@ -341,7 +343,8 @@ static bool is_due(struct store *s, const struct store_task *task,
 {
 	uint64_t failed = s->work.task_failed_ms[kind];
 
-	if (failed != 0 && task->now_ms - failed < RETRY_MS)
+	if (failed == SUSPENDED ||
+	    (failed != 0 && task->now_ms - failed < RETRY_MS))
 		return false;
 	s->work.task_failed_ms[kind] = 0;
 	return true;
@@ -672,6 +675,13 @@ static int run_tasks(struct store *s)
 	return r;
 }
 
+static void date_failures(struct store *s, uint64_t ms)
+{
+	for (unsigned kind = 0; kind <= TASK_COMPACT; kind++)
+		if (s->work.task_failed_ms[kind] != 0)
+			s->work.task_failed_ms[kind] = ms;
+}
+
 /* A round ends at a task that finds the disk full. The next one skips that task
  * and compacts, and one more puts the freed space to use. */
 #define MAKE_ROOM_ROUNDS 4u
@@ -688,7 +698,9 @@ int store_make_room(struct store *s)
 		r = store_maintain(s);
 		again = space_has_grown(s, before) || r == KV_EFULL;
 		again = tidy_end_wasted(s) || again;
+		date_failures(s, SUSPENDED);
 	}
+	date_failures(s, store_now(s));
 	return r;
 }
 
