@@ -45,6 +45,16 @@ example() {
 	image=registry.example.com/kv:1 bash -e -o pipefail "$1.sh"
 }
 
+uid_of() { kubectl -n kv get "$1" -o 'jsonpath={.metadata.uid}'; }
+
+# is_replaced OBJECT OLD_UID
+is_replaced() {
+	local uid
+
+	uid=$(uid_of "$1") || return
+	[ "$uid" != "$2" ]
+}
+
 @test "the manifest yields restricted pods, their volumes and disruption budgets" {
 	start_control_plane
 	kubectl create namespace kv
@@ -59,8 +69,11 @@ example() {
 	run -0 kubectl -n kv get pod kv-2 -o 'jsonpath={..hostname}.{..subdomain} {..secret.defaultMode} {..image}'
 	assert_output "kv-2.kv-nodes $((0440)) registry.example.com/kv:1"
 
+	pod=$(uid_of pod/kv-1)
+	volume=$(uid_of pvc/data-kv-1)
 	example replace
-	eventually kubectl -n kv get pod/kv-1 pvc/data-kv-1
+	eventually is_replaced pod/kv-1 "$pod"
+	eventually is_replaced pvc/data-kv-1 "$volume"
 
 	kv-cluster init -d prod --renew
 	example secret
