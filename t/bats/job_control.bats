@@ -58,10 +58,13 @@ same_as() {
 @test "a command in a pipeline can set the terminal's modes" {
 	cat >script <<-'END'
 		{
-			until pgrep -g 0 -x cat && pgrep -F pid -r S; do :; done >/dev/null
+			until pgrep -g 0 -x "$filter" && pgrep -F pid -r S; do :; done >/dev/null
 			exec kv-lock name sh -c 'top -n 1; true'
-		} | cat
+		} | "$filter"
 	END
-	TERM=vt100 run -0 env --default-signal "$tests/terminal" 24 80 never x sh -c 'echo $$ >pid; . ./script'
-	assert_output --partial 'load average'
+	for filter in cat dd; do
+		TERM=vt100 run -0 env --default-signal filter=$filter "$tests/terminal" 24 80 never x \
+			sh -c 'echo $$ >pid; . ./script'
+		assert_output --partial 'load average'
+	done
 }

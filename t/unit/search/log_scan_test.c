@@ -5,8 +5,11 @@
 #include "base/random.h"
 #include "check/simfs/simfs.h"
 #include "search/engine.h"
+#include "store/store_internal.h"
 #include "store_ask.h"
 #include "test.h"
+
+#include <inttypes.h>
 
 #define KEYS 1500u
 #define PICK(list) ((list)[draw(sizeof(list) / sizeof(*(list)))])
@@ -129,6 +132,32 @@ static void the_ends_of_a_sort_take_no_further_pass(void)
 	end();
 }
 
+static void a_sort_that_skipped_damage_does_not_hide_it_from_the_next(void)
+{
+	struct search_query query = {
+		.sort = slice_str("n"), .limit = 8, .skip_damaged = true};
+	const struct request req = {.op = OP_SEARCH_FULL_TEXT,
+				    .search = &query};
+	const struct segment *seg;
+	const char *at;
+	char path[32];
+
+	begin();
+	put_both("a:damaged", slice_str("{\"n\":-1}"));
+	seg = scanned.store->segs.active;
+	at = memmem(seg->base, seg->durable, ":-1}", 4);
+	CHECK(at != NULL);
+	snprintf(path, sizeof(path), "/db/%016" PRIx64 ".log",
+		 seg->header.number);
+	CHECK_INT(
+		simfs_damage(scanned.sim, path, (uint64_t)(at - seg->base), 1),
+		0);
+	CHECK_INT(execute(&req).nhits, 8);
+	query.skip_damaged = false;
+	CHECK_INT(execute(&req).code, KV_EDAMAGED);
+	end();
+}
+
 /* Each query differs from the last in one respect. */
 static void any_sequence_of_queries_agrees_with_the_index(void)
 {
@@ -169,4 +198,5 @@ static void any_sequence_of_queries_agrees_with_the_index(void)
 }
 
 TEST_MAIN(T(the_ends_of_a_sort_take_no_further_pass),
+	  T(a_sort_that_skipped_damage_does_not_hide_it_from_the_next),
 	  T_FULL(any_sequence_of_queries_agrees_with_the_index))
