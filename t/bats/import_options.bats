@@ -59,6 +59,18 @@ warns() {
 	silent 'city,2026-01-03,2026-01-04\nYork,4,0\n'
 }
 
+@test "a record that matches a numeric --key is reported" {
+	run -0 kv-set --bulk --format csv --key 1 <<<$'1,York\n2,Hull'
+	assert_output --partial 'looks like a record'
+	run -0 kv-set --bulk --format csv --key id <<<$'id,1\n2,Hull'
+	assert_output ''
+}
+
+@test "a blank line is no title" {
+	silent 'Staff\n\nid,n\n1,2\n' --skip-lines 1
+	warns "title 'Staff'" '\nStaff\nid,n,m\n1,2,3\n4,5,6\n'
+}
+
 @test "a JSON object that wraps the records is reported" {
 	format=json
 	warns 'one record' '{"items": [\n {"n": 1}, {"n": 2}]}'

@@ -7,6 +7,7 @@
 #include "cli/sheet/cell.h"
 #include "cli/sheet/row_key.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 
 #define SAMPLE_LINES 32u
@@ -473,6 +474,10 @@ static void warn_of_title(struct source *s, struct slice text, bool is_guess)
 {
 	char shown[EXCERPT_MAX];
 
+	while (text.len != 0 && isspace((unsigned char)text.data[0]))
+		text = slice_from(text, 1);
+	if (text.len == 0)
+		return;
 	text.len = next_line(text, 0) - 1;
 	source_warn(s, WARN_DROPPED,
 		    "skipping the title '%s' above the header on line %" PRIu64
@@ -516,6 +521,9 @@ int csv_layout_find(struct source *s, const struct csv_row *names,
 				   .has_header =
 					   named == 0 && best.header != NOWHERE,
 				   .is_guess = guesses};
+	/* "--key 1" may mean the first column, and match a record by chance. */
+	out->is_guess |= key_column != NULL &&
+			 kind_of(slice_str(key_column)) == KIND_NUMBER;
 	if (guesses)
 		r = classify_first_row(s, &sample, &best, names, out);
 	if (named != 0)
@@ -536,10 +544,10 @@ int csv_layout_find(struct source *s, const struct csv_row *names,
 		return refuse_record(s, &best);
 	out->dialect.padded = is_padded(&sample, &best, best.header);
 	source_skip(s, best.header);
-	if (guesses ? best.header != 0
-		    : s->options->numbers && best.rows != 0 &&
-			      best.widest < best.columns)
-		warn_of_title(s, sample.text, guesses);
+	if (guesses || (s->options->numbers && best.rows != 0 &&
+			best.widest < best.columns))
+		warn_of_title(s, slice_of(sample.text.data, best.header),
+			      guesses);
 	s->line = s->lines + 1;
 	if (best.widest >= best.columns)
 		source_warn(s, WARN_DROPPED,
