@@ -34,7 +34,12 @@ void part_begin(struct buf *out, const struct part *p)
 	put_le64(head + 2, p->count);
 	put_le64(state, p->stream.added);
 	put_id(state + 8, p->stream.last);
-	put_id(state + 8 + ID_BYTES, p->stream.max_deleted);
+	/* XSETID in 0.6.0 and Redis 7.0 could go below a deleted ID. Neither
+	 * would load such a stream. */
+	put_id(state + 8 + ID_BYTES,
+	       stream_id_cmp(p->stream.max_deleted, p->stream.last) <= 0
+		       ? p->stream.max_deleted
+		       : p->stream.last);
 	buf_append(out, head,
 		   p->type == TYPE_STREAM ? sizeof(head) : HEAD_BYTES);
 }

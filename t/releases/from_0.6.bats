@@ -35,6 +35,20 @@ setup() {
 	share_directory
 }
 
+@test "a stream that 0.6.0 set below a deleted ID is dumped and loaded" {
+	PATH=$OLDER/build:$PATH start_server
+	printf '%s\n' 'xadd x 1-1 a b' 'xadd x 5-1 c d' 'xdel x 5-1' 'xsetid x 2-1' |
+		redis-cli -s s/kv.sock
+	stop_server
+	"$OLDER/build/kv-get" -d s --dump >old.dump
+	grep '"last_id":"2-1","max_deleted_id":"5-1"' old.dump
+	kv-set -d upgraded --bulk old.dump
+	kv-get -d s --dump | "$OLDER/build/kv-set" -d downgraded --bulk
+	for copy in upgraded downgraded; do
+		assert_equal "$(kv-get -d $copy x)" '[["1-1",["a","b"]]]'
+	done
+}
+
 @test "the next backup corrects the time that one by 0.6.0 claims" {
 	export KV_DIR=s
 	"$OLDER/build/kv-set" colour blue

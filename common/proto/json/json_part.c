@@ -437,9 +437,7 @@ static int read_stream_state(struct reading *r)
 	if (code == 0)
 		code = json_field_version(f, FIELD_ENTRIES_ADDED,
 					  &p->stream.added);
-	if (code == 0 &&
-	    (stream_id_cmp(p->stream.last, r->id) < 0 ||
-	     stream_id_cmp(p->stream.last, p->stream.max_deleted) < 0))
+	if (code == 0 && stream_id_cmp(p->stream.last, r->id) < 0)
 		code = json_refuse(&f->place, KV_EDATA,
 				   "'last_id' is below another ID of the "
 				   "stream");
