@@ -62,8 +62,10 @@ warns() {
 @test "a record that matches a numeric --key is reported" {
 	run -0 kv-set --bulk --format csv --key 1 <<<$'1,York\n2,Hull'
 	assert_output --partial 'looks like a record'
-	run -0 kv-set --bulk --format csv --key id <<<$'id,1\n2,Hull'
-	assert_output ''
+	for header in id,1 0,1; do
+		run -0 kv-set --bulk --format csv --key ${header%,*} <<<"$header"$'\n2,Hull'
+		assert_output ''
+	done
 }
 
 @test "a blank line is no title" {

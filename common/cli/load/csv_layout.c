@@ -521,9 +521,6 @@ int csv_layout_find(struct source *s, const struct csv_row *names,
 				   .has_header =
 					   named == 0 && best.header != NOWHERE,
 				   .is_guess = guesses};
-	/* "--key 1" may mean the first column, and match a record by chance. */
-	out->is_guess |= key_column != NULL &&
-			 kind_of(slice_str(key_column)) == KIND_NUMBER;
 	if (guesses)
 		r = classify_first_row(s, &sample, &best, names, out);
 	if (named != 0)
