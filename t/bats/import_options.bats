@@ -62,8 +62,8 @@ warns() {
 @test "a record that matches a numeric --key is reported" {
 	run -0 kv-set --bulk --format csv --key 1 <<<$'1,York\n2,Hull'
 	assert_output --partial 'looks like a record'
-	for header in id,1 0,1; do
-		run -0 kv-set --bulk --format csv --key ${header%,*} <<<"$header"$'\n2,Hull'
+	for header in 1,2,id 1,2,0 ,1,0; do
+		run -0 kv-set --bulk --format csv --key ${header##*,} <<<"$header"$'\n2,Hull,3'
 		assert_output ''
 	done
 }

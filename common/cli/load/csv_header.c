@@ -211,7 +211,8 @@ bool csv_header_is_chance(const struct csv_header *h)
 	    !cell_number_parse(csv_cell(&h->cells, h->key), '.', &n))
 		return false;
 	while (i < h->columns &&
-	       cell_number_parse(csv_cell(&h->cells, i), '.', &n))
+	       (csv_cell(&h->cells, i).len == 0 ||
+		cell_number_parse(csv_cell(&h->cells, i), '.', &n)))
 		i++;
 	return i < h->columns;
 }
