@@ -477,7 +477,6 @@ check-long:
 		t/run $(BUILD)/t/store_damage_test $(BUILD)/t/primary_heal_test
 	@KV_MODEL_SEEDS=20 KV_MODEL_WRITES=300 TEST_TIMEOUT=7200 BUILD=$(BUILD) \
 		t/run t/bats/directory_model.bats
-	$(BUILD)/kv-crashtest power
 	$(BUILD)/kv-crashtest kill --rounds 200
 	$(BUILD)/kv-crashtest sim --seed 1 --seeds 100000
 	$(BUILD)/kv-crashtest sim --mode masterless --seed 1 --seeds 100000

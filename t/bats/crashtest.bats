@@ -63,14 +63,24 @@ line() {
 	assert_output --partial 'kv-serve.log'
 }
 
-# power_test and power_log_test verify many more states.
-# bats test_tags=full
-@test "power cuts leave the store whole, in a sample of about the size asked for" {
-	run -0 kv-crashtest power --seed 3 --states 1000
-	assert_line --index 0 --regexp '^store=alone seed=3 states=[0-9]{4,5} cuts=.* hash_writes=[1-9]'
+# power_cuts [OPTION...]
+power_cuts() {
+	run -0 kv-crashtest power --seed 3 "$@"
+	assert_line --index 0 --regexp '^store=alone seed=3 states=[0-9]{4,} cuts=.* hash_writes=[1-9]'
 	assert_line --index 1 \
-		--regexp '^store=replicated seed=3 states=[0-9]{4,5} cuts=.* hash_writes=[1-9]'
+		--regexp '^store=replicated seed=3 states=[0-9]{4,} cuts=.* hash_writes=[1-9]'
 	assert_line --index 2 'Result: PASS'
+}
+
+# bats test_tags=full
+@test "power cuts leave the store whole" {
+	power_cuts
+}
+
+# bats test_tags=full
+@test "a small number of crash states is a sample of about that size" {
+	power_cuts --states 1000
+	refute_output --regexp 'states=[0-9]{6}'
 }
 
 @test "a sound history is linearizable" {
