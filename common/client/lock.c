@@ -188,8 +188,11 @@ int lock_take(kv *db, struct client_lock *lock, uint64_t wait_ms,
 		    lock->queue->before_wait != NULL)
 			lock->queue->before_wait();
 		now = lock_clock_ms();
-		/* Without a quorum, the next attempt would take as long. */
-		retry_ms = r == KV_EUNAVAILABLE && step == 0 ? now - asked : 0;
+		/* Without a quorum, the next attempt would take as long. It may
+		 * outlast the timeout only if the wait has its own limit. */
+		retry_ms = r == KV_EUNAVAILABLE && step == 0 && until == FOREVER
+				   ? now - asked
+				   : 0;
 		step = passes(r) ? 0 : longest;
 		if (!passes(r) || client_server_is_delayed(db))
 			heard = now;

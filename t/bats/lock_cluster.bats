@@ -125,3 +125,27 @@ leader_has_waiters() {
 	assert_output --partial 'a majority of the nodes are unreachable'
 	[ ! -e never ]
 }
+
+# regain_quorum - a mock that takes over half of "-t 10" to refuse a lock, and
+# grants the next request.
+regain_quorum() {
+	FIRST_DELAY=5.1 "$BATS_TEST_DIRNAME/scripted_server" sock \
+		'{"ok":false,"error":"UNAVAILABLE","message":"no quorum","final":true}' \
+		'{"ok":true,"version":"7"}' >requests 3>&- &
+	servers+=($!)
+	eventually test -S sock
+}
+
+# bats test_tags=full
+@test "without a quorum, no retry begins that would outlast the timeout" {
+	regain_quorum
+	run -69 kv-lock -a unix:sock -t 10 a true
+	assert_output --partial 'no quorum'
+}
+
+# bats test_tags=full
+@test "with --wait, a retry may outlast the timeout" {
+	regain_quorum
+	run -0 kv-lock -a unix:sock -t 10 -w 60 a printenv KV_LOCK_TOKEN
+	assert_output 7
+}
