@@ -119,12 +119,21 @@ static void refuse(struct collection *c, const char *why)
 			type_name(c->type), key_text(c->key, text), why);
 }
 
-/* Between parts, the stream's last ID is already that of its end. */
-static void reopen_stream(struct collection *c)
+static void raise_id(struct stream_id *id, struct stream_id floor)
+{
+	if (stream_id_cmp(*id, floor) < 0)
+		*id = floor;
+}
+
+/* Between parts, the stream's last ID is already that of its end. A further
+ * part lowers no ID, or XADD could issue one twice. */
+static void reopen_stream(struct collection *c, struct stream_state *given)
 {
 	struct stream_state state = stream_state(c);
 	struct pair newest;
 
+	raise_id(&given->last, state.last);
+	raise_id(&given->max_deleted, state.max_deleted);
 	state.last = stream_end(c, true, &newest) ? stream_entry_id(newest.name)
 						  : STREAM_ID_MIN;
 	stream_set_state(c, state);
@@ -132,8 +141,9 @@ static void reopen_stream(struct collection *c)
 
 static void close_stream(struct collection *c, struct stream_state given)
 {
-	if (stream_id_cmp(given.last, stream_state(c).last) < 0)
-		given.last = stream_state(c).last;
+	raise_id(&given.last, stream_state(c).last);
+	if (given.added == 0)
+		given.added = stream_state(c).added;
 	if (given.added < c->count)
 		given.added = c->count;
 	stream_set_state(c, given);
@@ -208,7 +218,7 @@ int import_part(struct txn *t, const struct change *change)
 	c.expires_ms = change->expires_ms;
 	collection_touch(&c);
 	if (p.type == TYPE_STREAM)
-		reopen_stream(&c);
+		reopen_stream(&c, &p.stream);
 	while (t->failed == 0 && part_next(&p, &e))
 		add_element(&c, &e);
 	if (p.elements.len != 0)

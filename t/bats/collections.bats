@@ -168,6 +168,18 @@ check_printing() {
 	[ "$(kv-get --count)" = 0 ]
 }
 
+@test "a continued stream keeps its IDs and its count, and a replaced one does not" {
+	redis xadd x 1-0 f v
+	redis xadd x 9-0 f v
+	redis xdel x 9-0
+	kv-set --bulk --json <<<'{"key":"x","type":"stream","continued":true,"value":[["2-0",["f","v"]]]}'
+	run -0 kv-get --dump
+	assert_output --regexp '"last_id":"9-0","max_deleted_id":"9-0","entries_added":"?3'
+	kv-set --bulk --json <<<'{"key":"x","type":"stream","value":[["2-0",["f","v"]]]}'
+	run -0 kv-get --dump
+	assert_output --regexp '"last_id":"2-0","max_deleted_id":"0-0","entries_added":"?1'
+}
+
 @test "TTLs, conditions and kv-del work on collections" {
 	local version
 
