@@ -17,6 +17,7 @@ import traceback
 PR_SET_PDEATHSIG = 1
 MAX_MEMORY = str(8 << 30)  # the same for both, so that CONFIG GET agrees
 LUA = os.environ.get('KV_TEST_LUA', 'static')  # see t/run
+QUICK = os.environ.get('KV_TEST_TIER') == 'quick'
 
 
 def die_with_parent():
