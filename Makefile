@@ -114,6 +114,8 @@ HARDENING = -fstack-protector-strong -fstack-clash-protection -fno-common \
 # One set of objects serves the programs and the installed libraries. Only kv.h
 # is exported, so internal calls stay direct and can be inlined.
 PIC = -fPIC -fvisibility=hidden
+# Optimizing the unit tests' own code takes longer than running it.
+UNIT_OPT = $(if $(filter -O2,$(CFLAGS)),-Og)
 CFLAGS_ALL = $(CPPFLAGS_ALL) $(CFLAGS) $(WARNINGS) $(HARDENING) $(CFLAGS_EXTRA)
 LDFLAGS_ALL = -Wl,--as-needed -Wl,--gc-sections $(LDFLAGS) $(LIBRARY_DIRS) $(CFLAGS_EXTRA)
 # -lc comes first, because libbsd's archive has functions that libc has as well.
@@ -178,6 +180,10 @@ THREADED := $(addsuffix @--threads=2,$(addprefix t/bats/,serve.bats concurrent.b
 FULL_ONLY := $(filter-out t/bats/serve.bats@%,$(THREADED)) \
 	t/redis/long_commands t/redis/compression t/redis/notifications \
 	$(BUILD)/t/search_fts_test $(BUILD)/t/where_sqlite_test $(filter %_memory_test,$(UNIT))
+# What each tier leaves out. The quick tier runs the whole of a Redis test that
+# does not read peers.QUICK.
+NOT_IN_quick = $(FULL_ONLY)
+NOT_IN_rest = $(shell grep -L peers.QUICK $(filter-out $(FULL_ONLY) $(REDIS),$(REDIS_TESTS)))
 # A first run starts these first; later ones know the times.
 LONGEST := $(addprefix $(BUILD)/t/,sim_test sim_masterless_test sim_solo_test power_log_test) \
 	$(addprefix t/bats/,crashtest.bats examples_admin.bats bench.bats cluster.bats \
@@ -190,7 +196,7 @@ ifeq ($(filter quick full rest,$(TIER)),)
 $(error TIER must be quick, full or rest, not '$(TIER)')
 endif
 ALL_TESTS = $(SUITES) $(THREADED) $(REDIS_TESTS) $(UNIT)
-TESTS ?= $(filter-out $(if $(filter quick,$(TIER)),$(FULL_ONLY)), \
+TESTS ?= $(filter-out $(NOT_IN_$(TIER)), \
 	$(filter $(ALL_TESTS),$(LONGEST)) $(filter-out $(LONGEST),$(ALL_TESTS)))
 
 # Builds use every processor; a -j on the command line wins. Other goals, as in
@@ -220,7 +226,8 @@ $(LIB): $(LIB_OBJ) $(BUILD)/members
 $(BUILD)/%.o: %.c $(BUILD)/flags
 	@mkdir -p $(@D)
 	$(call brief,CC,$<)$(CC) $(INCLUDES) $(CFLAGS_ALL) \
-		$(if $(filter common/%,$<),$(PIC)) -MMD -MP -c $< -o $@
+		$(if $(filter common/%,$<),$(PIC)) $(if $(filter t/unit/%,$<),$(UNIT_OPT)) \
+		-MMD -MP -c $< -o $@
 
 SCRIPT_OBJ := $(foreach s,$(SRC),$(if $(findstring script,$(s)),$(BUILD)/$(s:.c=.o)))
 INCLUDES =
@@ -353,7 +360,7 @@ $(BUILD)/t/races_test $(BUILD)/t/journal_test: $(BUILD)/t/%: $(BUILD)/t/rados/%.
 
 # $(call asan,BUILD,FLAGS). Clang does not define the macro by itself, and its
 # pointer-overflow check rejects NULL + 0, which empty slices rely on.
-asan = BUILD=$(1) CC=clang LDFLAGS='$(LDFLAGS) -fuse-ld=lld' \
+asan = BUILD=$(1) CC=clang LDFLAGS='$(LDFLAGS) -fuse-ld=lld' UNIT_OPT=-O0 \
 	CFLAGS='-O1 -g1 -fno-omit-frame-pointer -D__SANITIZE_ADDRESS__' \
 	CFLAGS_EXTRA='-fno-sanitize-recover=all -fsanitize=address,undefined \
 	-fno-sanitize=pointer-overflow $(2)'

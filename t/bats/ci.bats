@@ -46,7 +46,7 @@ ci() {
 	run -0 ci release
 	grep ' lint-source SINCE=$' calls
 	grep ' mutants$' calls
-	run -1 grep KV_SIM_SEEDS calls
+	run -1 grep -E 'KV_SIM_SEEDS|KV_CRASHTEST_STATES' calls
 	grep 'bare new .* trixie$' calls
 }
 

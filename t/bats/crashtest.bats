@@ -74,7 +74,7 @@ power_cuts() {
 
 # bats test_tags=full
 @test "power cuts leave the store whole" {
-	power_cuts
+	power_cuts ${KV_CRASHTEST_STATES:+--states "$KV_CRASHTEST_STATES"}
 }
 
 # bats test_tags=full

@@ -43,6 +43,21 @@ program() {
 	assert_line '3 passed, 0 failed'
 }
 
+files_of_tier() {
+	# shellcheck disable=SC2016 # make expands it
+	env -i PATH="$PATH" make -s TIER="$1" --eval 'list: ; @printf "%s\n" $(TESTS)' list
+}
+
+# bats test_tags=full
+@test "the rest leaves out only files that the quick tier runs whole" {
+	cd "$tests/../.."
+	assert_equal "$({ files_of_tier quick && files_of_tier rest; } | sort -u)" \
+		"$(files_of_tier full | sort)"
+	run -0 files_of_tier rest
+	while read -r file; do assert_line "$file"; done < <(grep -rIl 'peers.*QUICK' t/redis)
+	assert_equal "$(grep -rIl KV_TEST_TIER t/redis)" t/redis/peers.py
+}
+
 @test "the file that took longest starts first, and a skip has its reason" {
 	mkdir t
 	program t/short 'ok 1 a'

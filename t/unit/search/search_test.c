@@ -229,7 +229,7 @@ static void check_all(const char *query)
  * texts are long. */
 static void write_texts(unsigned from, unsigned to)
 {
-	char key[8], text[2048];
+	char key[12], text[2048];
 
 	for (unsigned i = from; i < to; i++) {
 		unsigned words = random_u64() % 100 == 0 ? 300 : 12;
