@@ -169,6 +169,8 @@ int lock_take(kv *db, struct client_lock *lock, uint64_t wait_ms,
 	 * that has just answered is asked to. */
 	uint64_t step = 0, now = lock_clock_ms(), heard = now;
 	uint64_t until = wait_ms < FOREVER - now ? now + wait_ms : FOREVER;
+	bool has_wait = until != FOREVER ||
+			(lock->queue != NULL && lock->queue->endless);
 	bool notify = lock->on_held != NULL && wait_ms != 0;
 	int r;
 
@@ -189,8 +191,8 @@ int lock_take(kv *db, struct client_lock *lock, uint64_t wait_ms,
 			lock->queue->before_wait();
 		now = lock_clock_ms();
 		/* Without a quorum, the next attempt would take as long. It may
-		 * outlast the timeout only if the wait has its own limit. */
-		retry_ms = r == KV_EUNAVAILABLE && step == 0 && until == FOREVER
+		 * outlast the timeout only if the user has asked to wait. */
+		retry_ms = r == KV_EUNAVAILABLE && step == 0 && !has_wait
 				   ? now - asked
 				   : 0;
 		step = passes(r) ? 0 : longest;

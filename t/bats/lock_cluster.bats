@@ -126,12 +126,14 @@ leader_has_waiters() {
 	[ ! -e never ]
 }
 
-# regain_quorum - a mock that takes over half of "-t 10" to refuse a lock, and
-# grants the next request.
+# regain_quorum [REPLY] - a mock that takes over half of "-t 10" to refuse a
+# request. It answers the next with REPLY, or grants it.
 regain_quorum() {
+	local grant='{"ok":true,"version":"7"}'
+
 	FIRST_DELAY=5.1 "$BATS_TEST_DIRNAME/scripted_server" sock \
 		'{"ok":false,"error":"UNAVAILABLE","message":"no quorum","final":true}' \
-		'{"ok":true,"version":"7"}' >requests 3>&- &
+		"${1:-$grant}" >requests 3>&- &
 	servers+=($!)
 	eventually test -S sock
 }
@@ -148,4 +150,11 @@ regain_quorum() {
 	regain_quorum
 	run -0 kv-lock -a unix:sock -t 10 -w 60 a printenv KV_LOCK_TOKEN
 	assert_output 7
+}
+
+# bats test_tags=full
+@test "the retry of a worker with an endless --wait may outlast the timeout too" {
+	regain_quorum '{"ok":false,"error":"BADREQUEST","message":"second attempt"}'
+	run -65 kv-queue work -a unix:sock -t 10 --wait q: true
+	assert_output --partial 'second attempt'
 }
