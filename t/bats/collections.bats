@@ -180,6 +180,12 @@ check_printing() {
 	assert_output --regexp '"last_id":"2-0","max_deleted_id":"0-0","entries_added":"?1'
 }
 
+@test "a stream's last ID is by default its highest, also if that is deleted" {
+	kv-set --bulk --json <<<'{"key":"x","type":"stream","max_deleted_id":"8-0","value":[["5-0",["f","v"]]]}'
+	run -0 kv-get --dump
+	assert_output --partial '"last_id":"8-0","max_deleted_id":"8-0"'
+}
+
 @test "TTLs, conditions and kv-del work on collections" {
 	local version
 

@@ -428,12 +428,14 @@ static int read_stream_state(struct reading *r)
 	if (p->type != TYPE_STREAM)
 		return json_fields_only(f, ~FIELD_STREAM, 0,
 					"a collection other than a stream");
-	p->stream.last = r->id;
-	code = read_id(f, FIELD_LAST_ID, &p->stream.last);
+	code = read_id(f, FIELD_MAX_DELETED_ID, &p->stream.max_deleted);
+	p->stream.last = stream_id_cmp(r->id, p->stream.max_deleted) > 0
+				 ? r->id
+				 : p->stream.max_deleted;
+	if (code == 0)
+		code = read_id(f, FIELD_LAST_ID, &p->stream.last);
 	if (code == 0 && json_field_given(f, FIELD_GROUPS))
 		code = read_groups(r, &f->at[FIELD_GROUPS]);
-	if (code == 0)
-		code = read_id(f, FIELD_MAX_DELETED_ID, &p->stream.max_deleted);
 	if (code == 0)
 		code = json_field_version(f, FIELD_ENTRIES_ADDED,
 					  &p->stream.added);
