@@ -114,8 +114,9 @@ HARDENING = -fstack-protector-strong -fstack-clash-protection -fno-common \
 # One set of objects serves the programs and the installed libraries. Only kv.h
 # is exported, so internal calls stay direct and can be inlined.
 PIC = -fPIC -fvisibility=hidden
-# Optimizing the unit tests' own code takes longer than running it.
-UNIT_OPT = $(if $(filter -O2,$(CFLAGS)),-Og)
+# Optimizing the unit tests' own code takes longer than running it. xxhash.h
+# does not compile with -Og unless it stops forcing functions inline.
+UNIT_OPT = $(if $(filter -O2,$(CFLAGS)),-Og -DXXH_NO_INLINE_HINTS=1)
 CFLAGS_ALL = $(CPPFLAGS_ALL) $(CFLAGS) $(WARNINGS) $(HARDENING) $(CFLAGS_EXTRA)
 LDFLAGS_ALL = -Wl,--as-needed -Wl,--gc-sections $(LDFLAGS) $(LIBRARY_DIRS) $(CFLAGS_EXTRA)
 # -lc comes first, because libbsd's archive has functions that libc has as well.
