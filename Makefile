@@ -60,9 +60,11 @@ ifeq ($(origin CC),default)
 CC := gcc
 endif
 
-VERSION := 0.7.0
+VERSION := 0.8.0
 # Its suites must still pass; see t/releases.
-LAST_RELEASE := c6c0417a
+LAST_RELEASE := 1de3ffd6
+# How much of the full tier CI runs for each change.
+CI_SAMPLES := KV_SIM_SEEDS=400 KV_CRASHTEST_STATES=10000
 # Changes only if kv.h breaks programs that are already linked.
 SONAME := libkv.so.0
 SHARED := libkv.so.$(VERSION)

@@ -8,6 +8,7 @@ setup() {
 	mkdir .ci t bin
 	cp "$tests/../../.ci/run" .ci
 	echo 'LAST_RELEASE := 0123abcd' >Makefile
+	grep '^CI_SAMPLES := ' "$tests/../../Makefile" >>Makefile
 	for command in t/deps t/deb .ci/tools; do
 		stub $command true
 	done

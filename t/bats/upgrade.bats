@@ -8,6 +8,7 @@ format3=6b95993c
 format4=9cd5e455
 protocol8=c8bf3ac1
 protocol9=c6c0417a
+protocol10=1de3ffd6
 
 setup() {
 	load helper
@@ -353,6 +354,7 @@ check_compressed() {
 	serve_cluster masterless
 }
 
+# bats test_tags=full
 @test "the stores, the dump and the archive of 0.6.0 are whole" {
 	unpack $protocol9
 	check_store_dump_and_archive
@@ -370,6 +372,27 @@ check_compressed() {
 # bats test_tags=full
 @test "a masterless cluster of 0.6.0 starts with all its data" {
 	unpack $protocol9
+	declare_moved masterless
+	serve_cluster masterless
+}
+
+@test "the stores, the dump and the archive of 0.7.0 are whole" {
+	unpack $protocol10
+	check_store_dump_and_archive
+	check_compressed
+}
+
+# bats test_tags=full
+@test "a Raft cluster of 0.7.0 starts with all its data" {
+	unpack $protocol10
+	declare_moved primary
+	serve_cluster primary
+	has_types primary primary/n1/kv.sock
+}
+
+# bats test_tags=full
+@test "a masterless cluster of 0.7.0 starts with all its data" {
+	unpack $protocol10
 	declare_moved masterless
 	serve_cluster masterless
 }
