@@ -116,10 +116,11 @@ HARDENING = -fstack-protector-strong -fstack-clash-protection -fno-common \
 # One set of objects serves the programs and the installed libraries. Only kv.h
 # is exported, so internal calls stay direct and can be inlined.
 PIC = -fPIC -fvisibility=hidden
-# Optimizing the unit tests' own code takes longer than running it. xxhash.h
-# does not compile with -Og unless it stops forcing functions inline.
-UNIT_OPT = $(if $(filter -O2,$(CFLAGS)),-Og -DXXH_NO_INLINE_HINTS=1)
-CFLAGS_ALL = $(CPPFLAGS_ALL) $(CFLAGS) $(WARNINGS) $(HARDENING) $(CFLAGS_EXTRA)
+# xxhash.h does not compile with -Og unless it stops forcing functions inline.
+with_og = $(patsubst -Og,-Og -DXXH_NO_INLINE_HINTS=1,$(1))
+# Optimizing the unit tests' own code takes longer than running it.
+UNIT_OPT = $(call with_og,$(if $(filter -O2,$(CFLAGS)),-Og))
+CFLAGS_ALL = $(CPPFLAGS_ALL) $(call with_og,$(CFLAGS)) $(WARNINGS) $(HARDENING) $(CFLAGS_EXTRA)
 LDFLAGS_ALL = -Wl,--as-needed -Wl,--gc-sections $(LDFLAGS) $(LIBRARY_DIRS) $(CFLAGS_EXTRA)
 # -lc comes first, because libbsd's archive has functions that libc has as well.
 LDLIBS_ALL = $(filter -l% %.a,$(FOUND)) $(LUA_LIBS) -lpthread -ldl -lm $(LDLIBS)
