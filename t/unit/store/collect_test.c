@@ -423,6 +423,24 @@ static void a_store_opened_on_demand_collects_what_it_deletes(void)
 	}
 }
 
+static void a_store_opened_on_demand_collects_what_has_expired(void)
+{
+	begin_two((struct store_options){0}, LARGE);
+	options.on_demand = true;
+	reopen();
+	CHECK_INT(run(expire_soon), 0);
+	CHECK_INT(store_maintain(s), 0);
+	now += 2;
+	reopen();
+	CHECK_INT(set("other", "v"), 0);
+	CHECK_INT(store_maintain(s), 0);
+	CHECK(s->demand != NULL);
+	options.on_demand = false;
+	reopen();
+	only_kept_remains();
+	end();
+}
+
 static void remove_a_member(struct txn *t)
 {
 	struct collection c;
@@ -562,6 +580,7 @@ TEST_MAIN(T(every_removal_of_a_head_frees_its_subkeys),
 	  T(a_clients_prefix_never_covers_subkeys),
 	  T(flushing_database_0_spares_the_others),
 	  T(a_store_opened_on_demand_collects_what_it_deletes),
+	  T(a_store_opened_on_demand_collects_what_has_expired),
 	  T(a_full_disk_refuses_elements_but_not_their_removal),
 	  T(the_collector_looks_again_as_soon_as_damage_heals),
 	  T(a_damaged_head_keeps_its_subkeys_until_it_is_deleted),

@@ -8,15 +8,18 @@
 #include "store/access/access.h"
 #include "store/compact/reclaim.h"
 #include "test.h"
+#include "types/part.h"
 
 #define KEYS 24000u
 #define BATCH_MAX 1100u
 #define NAME_BYTES 320u
+#define HOUR_MS 3600000u
 
 enum use { READER, WRITER, SERVER, USES };
 
 static struct store *whole, *part;
 static uint64_t seed = 1, now_ms = 1700000000000;
+static bool has_subkeys;
 
 static unsigned lot(unsigned n)
 {
@@ -51,25 +54,56 @@ static struct slice key_of(unsigned n, char name[NAME_BYTES])
 	return slice_of(name, (size_t)len);
 }
 
+static void compare_replies(const struct reply *a, const struct reply *b)
+{
+	CHECK_INT(b->code, a->code);
+	CHECK_INT(b->count, a->count);
+	CHECK_INT(b->nitems, a->nitems);
+	for (size_t i = 0; i < a->nitems; i++) {
+		CHECK_INT(b->items[i].found, a->items[i].found);
+		CHECK_INT(b->items[i].part, a->items[i].part);
+		CHECK(slice_eq(b->items[i].key, a->items[i].key));
+		CHECK(slice_eq(b->items[i].value, a->items[i].value));
+	}
+}
+
+/* Each store continues a scan with its own cursor, for up to three pages. */
 static void compare(const struct request *req)
 {
-	struct reply a, b;
+	struct request next[] = {*req, *req};
+	struct buf cursors[2] = {0};
+	struct reply replies[2];
 
 	/* Another client's request may have been left half loaded. */
 	if (part->serves && lot(4) == 0 && store_loads_for(part, req))
 		return;
-	store_execute(whole, req, &a);
-	store_execute(part, req, &b);
-	CHECK_INT(b.code, a.code);
-	CHECK_INT(b.count, a.count);
-	CHECK_INT(b.nitems, a.nitems);
-	for (size_t i = 0; i < a.nitems; i++) {
-		CHECK_INT(b.items[i].found, a.items[i].found);
-		CHECK(slice_eq(b.items[i].key, a.items[i].key));
-		CHECK(slice_eq(b.items[i].value, a.items[i].value));
+	for (unsigned page = 0; page < 3; page++) {
+		store_execute(whole, &next[0], &replies[0]);
+		store_execute(part, &next[1], &replies[1]);
+		compare_replies(&replies[0], &replies[1]);
+		if (req->op != OP_SCAN)
+			break;
+		CHECK_INT(replies[1].cursor.len != 0,
+			  replies[0].cursor.len != 0);
+		if (replies[0].cursor.len == 0)
+			break;
+		for (size_t i = 0; i < 2; i++) {
+			buf_clear(&cursors[i]);
+			buf_append_slice(&cursors[i], replies[i].cursor);
+			next[i].cursor = buf_slice(&cursors[i]);
+		}
 	}
+	buf_release(&cursors[0]);
+	buf_release(&cursors[1]);
 	if (!part->serves || lot(10) == 0)
 		CHECK_INT(store_sync(part), 0);
+}
+
+static uint64_t draw_expiry(void)
+{
+	if (lot(9) != 0)
+		return 0;
+	return now_ms + (lot(4) != 0 ? 1 + lot(500) : HOUR_MS);
 }
 
 static void write_keys(unsigned first, unsigned span, unsigned n)
@@ -82,10 +116,30 @@ static void write_keys(unsigned first, unsigned span, unsigned n)
 			.key = key_of(first + lot(span), names[i]),
 			.value = slice_of("123456789", 1 + lot(9)),
 			.kind = lot(5) == 0 ? CHANGE_DELETE : CHANGE_SET,
-			.expires_ms = lot(9) == 0 ? now_ms + 1 + lot(500) : 0,
+			.expires_ms = draw_expiry(),
 		};
 	compare(&(struct request){
 		.op = OP_BULK_SET, .changes = changes, .nchanges = n});
+}
+
+/* Small hashes are packed into one value, and large ones have subkeys. */
+static void write_hash(struct slice key)
+{
+	struct change c = {
+		.key = key, .part = true, .expires_ms = draw_expiry()};
+	struct buf hash = {0};
+
+	part_begin(&hash, &(struct part){.type = TYPE_HASH});
+	for (unsigned n = has_subkeys && lot(2) != 0 ? 150 : 3; n > 0; n--) {
+		struct slice field = slice_of((char *)&n, sizeof(n));
+
+		part_add(&hash, TYPE_HASH,
+			 &(struct element){.name = field, .value = field});
+	}
+	c.value = buf_slice(&hash);
+	compare(&(struct request){
+		.op = OP_BULK_SET, .changes = &c, .nchanges = 1});
+	buf_release(&hash);
 }
 
 static void report(struct store *s, struct txn_stats *stats)
@@ -108,38 +162,59 @@ static void compare_statistics(void)
 	report(part, &b);
 	CHECK_INT(b.keys, a.keys);
 	CHECK_INT(b.keys_with_ttl, a.keys_with_ttl);
-	CHECK_INT(b.live_bytes, a.live_bytes);
+	/* Subkeys are live until collected, which each does in its own time. */
+	if (!has_subkeys)
+		CHECK_INT(b.live_bytes, a.live_bytes);
+}
+
+/* Any combination of a prefix, bounds, a limit and a direction. */
+static struct range draw_range(unsigned first, char names[3][NAME_BYTES])
+{
+	struct range range = {.reverse = lot(2), .keys_only = lot(4) == 0};
+
+	if (lot(2) != 0)
+		range.limit = 1 + lot(lot(2) != 0 ? 3 : 30);
+	range.prefix = key_of(first + lot(300), names[0]);
+	range.prefix.len = range.limit != 0 ? lot(5) : 3 + lot(2);
+	if (lot(2) != 0)
+		range.from = key_of(first + lot(300), names[1]);
+	if (lot(2) != 0)
+		range.to = key_of(first + lot(600), names[2]);
+	if (range.from.len != 0 && range.to.len != 0 && lot(2) != 0)
+		range.prefix.len = 0;
+	return range;
 }
 
 /* Within 300 keys, so that requests overlap. */
 static void request_near(unsigned first, enum use use)
 {
-	char name[NAME_BYTES], other[NAME_BYTES];
-	struct slice key = key_of(first + lot(300), name);
-	struct request req = {.op = OP_SCAN, .has_range = true};
+	char names[3][NAME_BYTES];
+	struct request req = {.op = OP_SCAN,
+			      .has_range = true,
+			      .range = draw_range(first, names)};
+	struct slice key;
 
-	req.range.prefix = slice_of(name, 3 + lot(2));
-	switch (lot(use == READER ? 4 : 7)) {
+	switch (lot(use == READER ? 5 : 9)) {
 	case 0:
+		key = key_of(first + lot(300), names[0]);
 		req = (struct request){.op = OP_GET, .keys = &key, .nkeys = 1};
 		break;
 	case 1:
-		req.range =
-			(struct range){.from = key,
-				       .to = key_of(first + lot(600), other),
-				       .reverse = lot(2)};
-		break;
 	case 2:
-		req.range.prefix.len = lot(4);
-		req.range.limit = 1 + lot(30);
-		req.range.reverse = lot(2);
-		break;
 	case 3:
-		req.op = OP_COUNT;
 		break;
 	case 4:
-		req.op = OP_DELETE;
+		req.op = OP_COUNT;
+		req.range.limit = 0;
 		break;
+	case 5:
+		req.op = OP_DELETE;
+		req.range = (struct range){
+			.prefix = slice_of(names[0], 3 + lot(2))};
+		break;
+	case 6:
+		write_hash(key_of(first + lot(300), names[0]));
+		return;
 	default:
 		write_keys(first, 300, 1 + lot(40));
 		return;
@@ -179,6 +254,8 @@ static void both_answer_alike(void)
 			request_near(first, use);
 		if (use == SERVER) {
 			compare_statistics();
+			now_ms += 50;
+			compare_statistics();
 			if (lot(2) == 0)
 				CHECK_INT(demand_all(part), 0);
 			compare_statistics();
@@ -188,6 +265,13 @@ static void both_answer_alike(void)
 	CHECK_INT(store_close(part), 0);
 	simfs_free(disks[0]);
 	simfs_free(disks[1]);
+}
+
+static void both_answer_alike_with_large_hashes(void)
+{
+	has_subkeys = true;
+	both_answer_alike();
+	has_subkeys = false;
 }
 
 static void serve_again(struct simfs *disk)
@@ -252,4 +336,5 @@ static void a_server_counts_its_only_known_key_once(void)
 	simfs_free(disk);
 }
 
-TEST_MAIN(T(both_answer_alike), T(a_server_counts_its_only_known_key_once))
+TEST_MAIN(T(both_answer_alike), T(both_answer_alike_with_large_hashes),
+	  T(a_server_counts_its_only_known_key_once))
