@@ -68,6 +68,14 @@ add() { printf '%s\n' "$@" | kv-queue add --lines --raw q: >/dev/null; }
 	run -2 kv-queue work --give-up-on 0 q: true
 }
 
+@test "--tries still counts beside --give-up-on" {
+	add 3 4
+	kv-queue work --give-up-on 3 --tries 2 --backoff 0 --arg q: \
+		sh -c 'echo "$1" >>ran; [ "$KV_ATTEMPT" = 3 ] || exit "$1"' sh
+	assert_equal "$(sort ran | xargs)" '3 4 4'
+	assert_equal "$(kv-get --values --prefix dead:q: | xargs)" '3 4'
+}
+
 @test "--progress ends with a summary" {
 	add 0 0 3 4
 	run -4 kv-queue work -n --progress --give-up-on 3 --backoff 1h --arg q: sh -c 'exit "$1"' sh

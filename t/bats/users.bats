@@ -40,6 +40,16 @@ start_guarded() {
 	[ "$(as root kv-get config:x)" = 1 ]
 }
 
+@test "only an admin may inject sync failures" {
+	start_guarded
+	as deploy kv-set app:x 1
+	run -77 as deploy kv-set --debug-unreliable app:x 2
+	run -77 as deploy kv-del --debug-unreliable app:x
+	assert_equal "$(kv-get app:x)" 1
+	as root kv-set --debug-unreliable app:x 3
+	assert_equal "$(kv-get app:x)" 3
+}
+
 # bats test_tags=full
 @test "a filter that runs out of memory names no key, and spares other searches" {
 	! sanitized || skip 'a sanitizer has its own allocator'

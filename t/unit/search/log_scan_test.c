@@ -158,6 +158,46 @@ static void a_sort_that_skipped_damage_does_not_hide_it_from_the_next(void)
 	end();
 }
 
+/* A string's first byte decides most equalities, unless it begins an escape. */
+static void an_equality_finds_every_spelling_of_its_string(void)
+{
+	static const char *const cities[] = {"\"Évry\"",
+					     "\"\\u00c9vry\"",
+					     "[\"York\",\"\\u00c9vry\"]",
+					     "\"Evry\"",
+					     "\"\\u0045vry\"",
+					     "\"\\\"Evry\"",
+					     "\"\"",
+					     "7",
+					     "\"7\""};
+	static const struct {
+		const char *condition;
+		uint64_t count;
+	} asked[] = {{"city=Évry", 3},
+		     {"city=Evry", 2},
+		     {"city=\"\"", 1},
+		     {"city=\"7\"", 1},
+		     {"city=7", 2}};
+	struct slice where;
+	const struct search_query query = {.where = &where, .nwhere = 1};
+	const struct request req = {.op = OP_SEARCH_FULL_TEXT,
+				    .search = &query};
+	char key[16], value[64];
+
+	begin();
+	for (size_t i = 0; i < sizeof(cities) / sizeof(*cities); i++) {
+		snprintf(key, sizeof(key), "c:%zu", i);
+		snprintf(value, sizeof(value), "{\"city\":%s}", cities[i]);
+		put_both(key, slice_str(value));
+	}
+	for (size_t i = 0; i < sizeof(asked) / sizeof(*asked); i++) {
+		where = slice_str(asked[i].condition);
+		CHECK_INT(compare(&query), 1);
+		CHECK_INT(execute(&req).count, asked[i].count);
+	}
+	end();
+}
+
 /* Each query differs from the last in one respect. */
 static void any_sequence_of_queries_agrees_with_the_index(void)
 {
@@ -199,4 +239,5 @@ static void any_sequence_of_queries_agrees_with_the_index(void)
 
 TEST_MAIN(T(the_ends_of_a_sort_take_no_further_pass),
 	  T(a_sort_that_skipped_damage_does_not_hide_it_from_the_next),
+	  T(an_equality_finds_every_spelling_of_its_string),
 	  T_FULL(any_sequence_of_queries_agrees_with_the_index))
