@@ -38,7 +38,8 @@
 #	make bench-backup   kv-backup on a large store; see t/bench/backup
 #	make bench-replace  replacing a node of a cluster, idle and under load
 #	make mutants    bugs planted on purpose, which the tests must notice
-#	make coverage   the tests' line and branch coverage of the store
+#	make coverage   the tests' line and branch coverage of the store; with
+#	                SINCE=COMMIT, the changed branches that no test of CI takes
 #	make clean
 #
 # Everything built lies below build/, so that the flavours (plain, sanitized,
@@ -498,22 +499,38 @@ mutants:
 	@t/deps build librados check rados
 	@$$(command -v ceph-osd >/dev/null && echo t/ceph run) t/mutants
 
-# The tests that are about the store; with fewer crash states, for each passes
-# through the same code.
+# Without SINCE, the tests that are about the store.
 COVERED = store*_test index*_test key_map_test power*_test background_test dedup_test \
 	register_test room_test steps_test segment_index_test search_*test primary_*test
-COVERAGE_TESTS ?= $(patsubst %.c,build/coverage/t/%,$(notdir $(wildcard \
+STORE_TESTS = $(patsubst %.c,build/coverage/t/%,$(notdir $(wildcard \
 	$(COVERED:%=t/unit/*/%.c)))) $(addsuffix .bats,$(addprefix t/bats/,\
 	atomic bulk crud damage del full heal isolation persistence restored salvage))
 
+# Each program maps its counters from a file (%c), so they survive SIGKILL. Clang
+# would ignore conditions such as TAILQ_EMPTY() if they came from system headers.
+covered = BUILD=build/coverage CC=clang LDFLAGS='$(LDFLAGS) -fuse-ld=lld' UNIT_OPT=-O0 \
+	CFLAGS='-O2 -fcoverage-mapping -fprofile-list=$(CURDIR)/build/coverage/sources \
+	-fprofile-update=atomic -mllvm -runtime-counter-relocation \
+	--no-system-header-prefix=sys/' \
+	CFLAGS_EXTRA=-fprofile-instr-generate=$(CURDIR)/build/coverage/counts/%m%c.profraw
+ifneq ($(origin TESTS),file)
+COVERED_RUNS = 'check TIER=full'
+else ifdef SINCE
+COVERED_RUNS = 'check TIER=full $(CI_SAMPLES)' check-releases check-rados check-network
+else
+COVERED_RUNS = 'check TIER=full KV_POWER_STATES=20000 TESTS=$$(STORE_TESTS)'
+endif
+
+# A run of TESTS adds to the counts of the previous runs. Tests run programs as
+# other users too, so everybody may write their counters.
 coverage:
-	@rm -rf build/coverage
-	+@KV_POWER_STATES=20000 $(MAKE) --no-print-directory check \
-		BUILD=build/coverage CFLAGS='-O0 -g' \
-		CFLAGS_EXTRA='--coverage -fprofile-update=atomic' \
-		TESTS='$(COVERAGE_TESTS)'
-	@t/coverage build/coverage common/btree common/exec common/salvage \
-		$(shell find common/segment common/store -type d)
+	@t/deps build librados check check-full coverage
+	@t/coverage prepare $(if $(filter file,$(origin TESTS)),,--add) build/coverage $(SINCE)
+	$(SUB) $(SILENT) all $(covered)
+	@umask 0 && for p in $(PROGRAMS); do build/coverage/$$p --version >/dev/null || exit; done
+	+@status=0; for run in $(COVERED_RUNS); do \
+		$(MAKE) --no-print-directory $$run $(covered) || status=1; done; \
+		t/coverage report build/coverage $(SINCE) && exit $$status
 
 # Each t/fuzz/x_fuzz.c begins with what t/fuzz/corpus/x has; what it learns
 # stays in build/fuzz/corpus, and an input that fails in build/fuzz.

@@ -73,7 +73,6 @@ shown() {
 	# What the library was instrumented with has to come along.
 	! grep -q __asan_init "$BUILD/libkv.a" ||
 		echo -fsanitize=address,undefined >>libs
-	! grep -q __gcov_init "$BUILD/libkv.a" || echo --coverage >>libs
 	# shellcheck disable=SC2046,SC2086 # several words each
 	${CC:-cc} -Wall -Wextra -Werror -I"$source_dir/common" example.c \
 		"$BUILD/libkv.a" $(cat libs) -o example

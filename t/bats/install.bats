@@ -82,18 +82,16 @@ setup() {
 	[ "$(wc -l <api)" -ge 14 ]
 	nm -j --defined-only --extern-only "$root/opt/kv/lib/libkv.a" |
 		grep -v '^kv__' | sort | diff api -
-	# Some linkers export the bounds of the fuzzers' coverage sections.
+	# Some linkers export the bounds of the fuzzers' coverage sections, and
+	# "make coverage" links a runtime in.
 	nm -j --defined-only --dynamic "$root/opt/kv/lib/libkv.so.0" |
-		grep -Ev '^__(start|stop)___sancov_' | sort | diff api -
+		grep -Ev '^__(start|stop)___sancov_|__llvm_profile|^lprof' | sort | diff api -
 }
 
-# instrumentation - what a sanitized or covered library drags along.
+# instrumentation - what a sanitized library drags along.
 instrumentation() {
 	if grep -q __asan_init "$root/opt/kv/lib/libkv.a"; then
 		echo -fsanitize=address,undefined
-	fi
-	if grep -q __gcov_init "$root/opt/kv/lib/libkv.a"; then
-		echo --coverage
 	fi
 }
 
