@@ -23,6 +23,7 @@
 #	make check-dist  the archive in a root that has only busybox
 #	make check-network  clusters over slow and lossy links, as root
 #	make bench      speed against Redis and Valkey; BENCH="get set" for a part
+#	make bench-compare  everyday jobs against the last release, or BASE=COMMIT
 #	make bench-limits   against a server that does nothing, and the disk
 #	make bench-loops    reads on two event loops against one, without sockets
 #	make bench-search   words and filters against SQLite and Lucene
@@ -429,6 +430,18 @@ bench-directory bench-shell:
 	$(SUB) $(SILENT) all
 	@BUILD=$(BUILD) t/bench/$(@:bench-%=%)
 
+# BASE is built once, with this build's compiler and flags.
+bench-compare: BASE_COMMIT = $(if $(filter file,$(origin BASE)),$(LAST_RELEASE),$(BASE))
+bench-compare:
+	@t/deps build bench-compare
+	$(SUB) $(SILENT) all
+	@commit=$$(git rev-parse --short --verify '$(BASE_COMMIT)^{commit}') && \
+		tree=build/release/$$commit-bench && mkdir -p $$tree && \
+		git archive $$commit Makefile cmd common t | tar -x -C $$tree && \
+		env -u MAKEFLAGS -u MAKELEVEL make -s -j$$(nproc) -C $$tree BUILD=build \
+			$(foreach v,CC CFLAGS CFLAGS_EXTRA,$(v)=$(call quote,$($(v)))) all && \
+		BUILD=$(BUILD) t/bench/compare $$tree/build $(BENCH)
+
 bench-growth:
 	@t/deps build bench-growth
 	$(SUB) $(SILENT) all $(BUILD)/t/growth_load
@@ -785,7 +798,7 @@ clean:
 
 .PHONY: dist check-dist install-strip \
 	image check-image static-libraries all unit deps deb demo check check-build check-full sanitize tsan \
-	sanitize-build tsan-build fuzz-build rados-build bench bench-compaction bench-search bench-directory bench-shell bench-cluster bench-network mutants coverage install uninstall \
+	sanitize-build tsan-build fuzz-build rados-build bench bench-compare bench-compaction bench-search bench-directory bench-shell bench-cluster bench-network mutants coverage install uninstall \
 	libraries precheck check-systemd check-network lint-source lint-build \
 	check-long check-releases check-rados bench-replace bench-rados bench-rados-changes bench-growth bench-disk bench-backup bench-limits bench-loops bench-near fuzz lint $(LINTS:%=lint-%) clean FORCE
 .SECONDARY:
