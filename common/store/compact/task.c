@@ -652,7 +652,7 @@ static bool collect_in_place(struct store *s)
 static bool expire_in_place(struct store *s)
 {
 	return s->options.on_demand && s->demand == NULL &&
-	       commit_is_local(s) && store_expire(s, STORE_STEP) != 0;
+	       store_expire(s, STORE_STEP) != 0;
 }
 
 static int run_tasks(struct store *s)

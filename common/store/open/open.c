@@ -122,8 +122,7 @@ static void orphans_to_leftovers(struct found *f)
 
 static bool on_demand(const struct store *s)
 {
-	return (s->options.on_demand || s->options.for_server) &&
-	       !retention_replays(s);
+	return s->options.on_demand || s->options.for_server;
 }
 
 static int open_segments(struct store *s, const struct found *found)
