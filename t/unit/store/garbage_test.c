@@ -6,6 +6,7 @@
 #include "check/simfs/simfs.h"
 #include "store/access/access.h"
 #include "store/compact/compaction.h"
+#include "store/repair/scrub.h"
 #include "store/store_internal.h"
 #include "store_ask.h"
 #include "test.h"
@@ -279,6 +280,10 @@ static void a_copy_over_older_copies_is_the_newer_store(void)
 					  0);
 			simfs_free(copy);
 			copy = simfs_clone(sim);
+			if (i % 3 == 2)
+				CHECK_INT(
+					store_forget_mark("db", simfs_fs(sim)),
+					0);
 			check_keys(READER, lens);
 			check_keys(i % 2 ? WRITER : SERVER, lens);
 			check_keys(READER, lens);
@@ -442,7 +447,184 @@ static void failed_removals_and_a_backward_clock_are_no_second_copy(void)
 	}
 }
 
-TEST_MAIN(T(failed_removals_and_a_backward_clock_are_no_second_copy),
+static int try_to_open(void)
+{
+	return store_open(&s, "db",
+			  &(struct store_options){.fs = simfs_fs(sim),
+						  .now_ms = read_clock});
+}
+
+/* Writes a segment that has only this key, and returns its number. */
+static uint64_t write_segment(unsigned key)
+{
+	CHECK_INT(set(name_of(key), value_of(key, 4000)), 0);
+	CHECK_INT(store_sync(s), 0);
+	segment_set_full(s->segs.active);
+	return s->segs.active->header.number;
+}
+
+/* A crash can leave the mark one segment behind. Any more means that an older
+ * copy has overwritten it. */
+static void a_mark_two_segments_behind_reveals_a_second_copy(void)
+{
+	for (unsigned behind = 1; behind <= 2; behind++) {
+		struct simfs *older;
+		uint64_t garbage;
+
+		begin();
+		open_as(SERVER);
+		garbage = write_segment(0);
+		(void)write_segment(1);
+		older = simfs_copy(sim, NULL);
+		for (unsigned i = 0; i < behind; i++)
+			(void)write_segment(0);
+		segments_numbered(&s->segs, garbage)->outdated = true;
+		CHECK_INT(store_maintain(s), 0);
+		CHECK(segments_numbered(&s->segs, garbage) == NULL);
+		CHECK_INT(store_close(s), 0);
+		CHECK_INT(store_forget_mark("db", simfs_fs(sim)), 0);
+		CHECK_INT(fs_list(simfs_fs(older), "db", keep_file, older), 0);
+		simfs_free(older);
+		CHECK_INT(try_to_open(), behind == 1 ? 0 : KV_EFORMAT);
+		CHECK(s == NULL || store_close(s) == 0);
+	}
+}
+
+/* The gaps between the numbers make 700 of them too many for a manifest. */
+static void segments_that_a_full_manifest_omits_are_kept(void)
+{
+	begin();
+	open_as(SERVER);
+	for (unsigned i = 0; i < 700; i++) {
+		s->segs.next_number += 1u << 28;
+		(void)write_segment(i);
+	}
+	CHECK_INT(store_close(s), 0);
+	open_as(WRITER);
+	CHECK_INT(count_all(), 700);
+	CHECK_INT(store_close(s), 0);
+}
+
+/* What an on-demand server does before its first request. */
+static int start_to_serve(unsigned step)
+{
+	const struct store_options options = {
+		.fs = simfs_fs(sim),
+		.now_ms = read_clock,
+		.segment_min = SEGMENT_MIN,
+		.segment_max = SEGMENT_MAX,
+		.scrub_rate = UINT64_MAX,
+		.step = step,
+		.for_server = true,
+	};
+	int r;
+
+	s = NULL;
+	r = store_open(&s, "db", &options);
+	return r == 0 ? store_serve(s) : r;
+}
+
+/* It has obsolete segments to remove and expired keys to compact. */
+static void a_server_that_meets_an_error_while_it_starts_loses_nothing(void)
+{
+	struct simfs *older, *start;
+
+	leave_expired_keys();
+	older = simfs_copy(sim, NULL);
+	open_as(SERVER);
+	CHECK_INT(store_expire(s, 100), 12);
+	CHECK_INT(store_maintain(s), 0);
+	for (unsigned i = 0; i < 24; i += 2)
+		CHECK_INT(set_ttl(name_of(i), slice_str(value_of(i, LARGE)),
+				  now_ms + 1),
+			  0);
+	CHECK_INT(store_close(s), 0);
+	open_as(WRITER);
+	CHECK(directory_add_marker(s, SURVEY_PREFIX, now_ms += 1000));
+	CHECK_INT(store_close(s), 0);
+	CHECK_INT(fs_list(simfs_fs(older), "db", keep_file, older), 0);
+	start = sim;
+	for (unsigned step = 0; step <= 1; step++) { /* all keys, or none */
+		struct simfs_fault fault = {.kind = SIMFS_FAIL, .error = EIO};
+
+		for (bool fired = true; fired;) {
+			int r;
+
+			sim = simfs_clone(start);
+			fault.nth++;
+			simfs_inject(sim, &fault);
+			r = start_to_serve(step);
+			CHECK(s == NULL || s->serves == (r == 0));
+			fired = simfs_fired(sim) != 0;
+			simfs_clear_faults(sim);
+			CHECK(r == 0 || fired);
+			CHECK(r != 0 || has(name_of(1), value_of(1, 600)));
+			CHECK(s == NULL || store_close(s) == 0 || fired);
+			CHECK_INT(simfs_in_use(sim), 0);
+			check_odd_keys(SERVER);
+			simfs_free(sim);
+		}
+	}
+	sim = start;
+	simfs_free(older);
+}
+
+static void scrub_a_pass(void)
+{
+	struct store_scrub *job;
+
+	s->scrub.next_ms = 0;
+	while ((job = store_scrub_begin(s)) != NULL) {
+		store_scrub_run(job);
+		(void)store_scrub_end(s, job);
+	}
+}
+
+/* Only with all keys does it know what is to be saved from that file. */
+static void a_server_loads_all_keys_if_a_file_is_removed_or_cut(void)
+{
+	const char *path = "db/0000000000000001.log";
+
+	for (int is_cut = 0; is_cut <= 1; is_cut++) {
+		begin();
+		open_as(SERVER);
+		for (unsigned i = 0; i < 8; i++)
+			CHECK_INT(set(name_of(i), value_of(i, 3000)), 0);
+		(void)leave();
+		CHECK_INT(start_to_serve(1), 0);
+		scrub_a_pass();
+		CHECK(s->scrub.passes == 1 && !store_load_step(s));
+		CHECK(s->demand != NULL && has(name_of(0), value_of(0, 3000)));
+		CHECK_INT(is_cut ? simfs_cut_short(sim, path, SEGMENT_MIN - 1)
+				 : fs_unlink(s->fs, path),
+			  0);
+		scrub_a_pass();
+		while (store_load_step(s))
+			continue;
+		CHECK(s->demand == NULL);
+		scrub_a_pass();
+		(void)leave();
+		open_as(READER);
+		for (unsigned i = 0; i < 8; i++)
+			CHECK(has(name_of(i), value_of(i, 3000)));
+		CHECK_INT(store_close(s), 0);
+	}
+}
+
+/* Salvage and quarantine would leave them behind. */
+static void markers_are_files_of_the_store(void)
+{
+	CHECK(store_owns_file(SURVEY_PREFIX "00000000000000ff"));
+	CHECK(store_owns_file(REMOVED_PREFIX "00000000000000ff"));
+	CHECK(!store_owns_file(SURVEY_PREFIX "txt"));
+}
+
+TEST_MAIN(T(a_mark_two_segments_behind_reveals_a_second_copy),
+	  T(segments_that_a_full_manifest_omits_are_kept),
+	  T(a_server_that_meets_an_error_while_it_starts_loses_nothing),
+	  T(a_server_loads_all_keys_if_a_file_is_removed_or_cut),
+	  T(markers_are_files_of_the_store),
+	  T(failed_removals_and_a_backward_clock_are_no_second_copy),
 	  T(a_victim_is_not_obsolete_before_its_compaction_has_removed_it),
 	  T(a_cache_is_as_small_as_a_store_that_is_overwritten),
 	  T(one_small_write_frees_what_expired_together),

@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "check/simfs/simfs.h"
 #include "store/repair/scrub.h"
+#include "store/store_internal.h"
 #include "store_ask.h"
 #include "test.h"
 
@@ -359,7 +360,32 @@ static void a_full_segment_that_is_lost_is_replaced_on_a_small_disk(void)
 	end();
 }
 
-TEST_MAIN(T(a_full_segment_that_is_lost_is_replaced_on_a_small_disk),
+/* Compaction takes no active segment, so the log has to go on in another. */
+static void a_program_frees_the_garbage_of_the_active_segment(void)
+{
+	static const char large[2 << 20];
+	const uint64_t disk = 8 << 20;
+	struct store_options o = {.now_ms = read_now, .on_demand = true};
+
+	begin(disk);
+	CHECK_INT(store_close(s), 0);
+	simfs_share(sim);
+	o.fs = simfs_fs(sim);
+	CHECK_INT(store_open(&s, "/db", &o), 0);
+	for (unsigned i = 0; i < 40; i++)
+		CHECK_INT(put(1, SEGMENT), 0);
+	simfs_limit(sim, disk - fs_room(o.fs, "/db") + 4 * SEGMENT);
+	now_ms += 10 * SECOND;
+	CHECK_INT(set_ttl("large", slice_of(large, sizeof(large)), 0),
+		  KV_EFULL);
+	(void)store_make_room(s);
+	CHECK(segments_used_bytes(&s->segs) < 4 * SEGMENT);
+	CHECK(is_whole(1, SEGMENT));
+	end();
+}
+
+TEST_MAIN(T(a_program_frees_the_garbage_of_the_active_segment),
+	  T(a_full_segment_that_is_lost_is_replaced_on_a_small_disk),
 	  T(a_full_disk_refuses_what_grows_and_nothing_else),
 	  T(room_can_be_made_where_none_is_left),
 	  T(room_that_others_make_is_noticed),
