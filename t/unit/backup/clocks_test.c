@@ -248,6 +248,62 @@ static void a_commit_after_the_clock_went_back_changes_no_earlier_time(void)
 	model_end();
 }
 
+static void back_up_at(uint64_t ms)
+{
+	now_ms = START_MS + ms;
+	CHECK_INT(back_up(0, ALL), 0);
+}
+
+static void write_at(uint64_t ms, size_t len)
+{
+	now_ms = START_MS + ms;
+	write_length(len);
+}
+
+/* It is not slow if it is older than the commit before it; and after a reboot,
+ * the uptime says nothing about the clock. */
+static void a_commit_that_may_not_be_slow_changes_no_earlier_time(void)
+{
+	for (unsigned reboots = 0; reboots <= 1; reboots++) {
+		model_begin(1, MUCH);
+		archive.boot = 1;
+		write_at(10000, 1);
+		back_up_at(20000);
+		archive.boot += reboots;
+		write_at(reboots ? 12000 : 5000, 2);
+		back_up_at(30000);
+		CHECK_INT(at_time(START_MS + 15000), 1);
+		model_end();
+	}
+}
+
+/* The abandoned history ends at the same version as the copy, or a later one.
+ */
+static void a_slow_commit_changes_no_time_of_an_abandoned_history(void)
+{
+	for (int same_version = 0; same_version <= 1; same_version++) {
+		struct simfs *copy;
+
+		model_begin(1, MUCH);
+		archive.boot = 1;
+		write_at(0, 1);
+		CHECK_INT(store_close(s), 0);
+		copy = simfs_clone(store_disk);
+		open_store();
+		write_at(1000, 2);
+		back_up_at(20000);
+		roll_back_to(copy);
+		if (same_version)
+			write_at(2000, 3);
+		back_up_at(30000);
+		write_at(10000, 4);
+		back_up_at(40000);
+		CHECK_INT(at_time(START_MS + 15000), 2);
+		simfs_free(copy);
+		model_end();
+	}
+}
+
 /* A write and a pruned backup each day. From day 10 up to day `end` the clocks
  * are off by these many days. */
 static void keep_a_week(int64_t store_off, int64_t host_off, uint64_t end)
@@ -332,6 +388,8 @@ TEST_MAIN(T(a_past_time_keeps_its_state_whatever_goes_back),
 	  T(a_lagging_file_hides_no_write_and_is_no_clock_change),
 	  T(a_slow_commit_is_restored_from_its_own_time_on),
 	  T(a_commit_after_the_clock_went_back_changes_no_earlier_time),
+	  T(a_commit_that_may_not_be_slow_changes_no_earlier_time),
+	  T(a_slow_commit_changes_no_time_of_an_abandoned_history),
 	  T(one_wrong_clock_removes_nothing_young_and_pruning_goes_on),
 	  T(a_shared_clock_that_was_set_back_removes_nothing_young),
 	  T(a_store_whose_clock_began_behind_keeps_its_history),
