@@ -251,6 +251,25 @@ churn() {
 	run -1 grep -q admin copy/*.log
 }
 
+# bats test_tags=full
+@test "a copy over an older one is salvaged whichever segment header is damaged" {
+	kv-set -d source precious 1
+	churn source 2
+	cp -a source copy
+	churn source 12
+	kv-set -d source precious 2
+	cp -a source/. copy
+	for file in copy/*.log; do
+		flip "$file" 20
+		run kv-serve -d copy --salvage --to salvaged
+		refute_output --partial 'two copies'
+		assert_equal "$(kv-get -d salvaged precious)" 2
+		kv-get -d salvaged report | cmp - bytes
+		flip "$file" 20
+		rm -r salvaged
+	done
+}
+
 @test "two copies that were both written to are refused, and lose nothing" {
 	churn mixed 2
 	cp -a mixed other

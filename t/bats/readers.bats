@@ -139,6 +139,22 @@ orders() {
 	assert_output --partial 'is missing the file'
 }
 
+@test "damage beside a server is named by --check, and a reader asks the server" {
+	hold true
+	flip s/0000000000000001.log 20
+	assert_equal "$(kv-get colour)" blue
+	release
+	flip s/0000000000000001.log 20
+	store=s start_server
+	kill -STOP "$server"
+	for file in 0000000000000001.log kv.format; do
+		flip "s/$file" 20
+		run -65 kv-serve --check -d s
+		assert_output --partial "$file"
+	done
+	kill -CONT "$server"
+}
+
 # bats test_tags=full
 @test "a backup under a lock leaves no gap, whoever writes next" {
 	head -c 200000 /dev/urandom >report
@@ -191,6 +207,23 @@ orders() {
 	kv-del --force --prefix ''
 	assert_equal "$(wc -l <&8)" 20000
 	ended 0 $!
+}
+
+# Without the lock file it gets no snapshot, and has to lock the directory.
+@test "a reader without a snapshot does not wait for its pipe while it locks" {
+	numbers 30000 >rows
+	kv-set --bulk rows
+	sed 's/$/0/' rows >changed
+	for reader in kv-ls 'kv-del --dry-run --prefix key' \
+		'kv-set --bulk --dry-run changed' 'kv-get --follow --once --prefix key'; do
+		rm s/lock
+		$reader >pipe 3>&- &
+		exec 8<pipe
+		read -r _ <&8
+		kv-set colour green
+		(($(wc -l <&8) >= 29999))
+		reap $! || [ $? = 1 ] # kv-set found differences
+	done
 }
 
 @test "writers go on while kv-del waits for an answer" {

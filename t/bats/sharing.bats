@@ -427,3 +427,14 @@ clean_up() {
 	KV_DIR='' run -69 unshare "$own_network" kv-get colour
 	assert_output --partial 'export KV_DIR='
 }
+
+@test "a directory that cannot be created is refused with the reason" {
+	touch file
+	run -74 kv-set -d file/a/s --create
+	assert_output --partial "cannot create 'file/a': Not a directory"
+	run -69 kv-lock -d file/s -t 600 a true
+	assert_output --regexp "cannot create '.*file/s': Not a directory$"
+	KV_DIR=new/s KV_ADDR=unix:none run -2 kv-set --create
+	[ ! -e new ]
+	run -74 kv-set -d "$(printf './%.0s' {1..2100})s" --create
+}
