@@ -497,6 +497,7 @@ static void segments_that_a_full_manifest_omits_are_kept(void)
 	open_as(SERVER);
 	for (unsigned i = 0; i < 700; i++) {
 		s->segs.next_number += 1u << 28;
+		s->segs.settled = s->segs.manifest; /* as compaction does */
 		(void)write_segment(i);
 	}
 	CHECK_INT(store_close(s), 0);
