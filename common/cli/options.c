@@ -355,9 +355,7 @@ bool options_recognize(const struct options *o, const char *word)
 
 static int refuse_long_option(const struct options *o, const char *word)
 {
-	bool means_dir =
-		slice_has_prefix(slice_str(word), slice_str("--data")) &&
-		options_recognize(o, "--dir");
+	bool means_dir = slice_has_prefix(slice_str(word), slice_str("--data"));
 	struct buf names = {0};
 
 	for (size_t i = 0; i < o->n; i++)
