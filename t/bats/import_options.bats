@@ -51,12 +51,37 @@ warns() {
 	silent 'tags\na|b\n'
 	silent 'a|b\n' --header tags
 	silent '1,a|b\n2,c|d\n' --header id,tags
+	silent 'tags\na\nb\n' --ragged
 }
 
 @test "a date is a column name, except above dates" {
 	warns --header 'Ada,2026-01-03\nBo,2026-01-04\n'
 	warns --header 'Ada,12/31/2026\nBo,1/4/2026\n'
 	silent 'city,2026-01-03,2026-01-04\nYork,4,0\n'
+}
+
+@test "a year is a column name, but no other number is" {
+	silent 'city,1999,2026\nYork,4,0\n'
+	for row in '2026;York' 'York;26' 'York;3000' 'York;1.25' 'York;12.25' 'York;1,5'; do
+		warns 'looks like a record' "$row\nHull;4\n"
+	done
+}
+
+@test "input without rows stores nothing" {
+	kv-set --create
+	for text in '' '\n\n'; do
+		run -0 import "$text"
+		assert_output ''
+		run -0 import "$text" --header id,city
+		assert_output ''
+	done
+	assert_equal "$(kv-get --count)" 0
+}
+
+@test "a row as wide as the header is no title" {
+	run -0 kv-set --bulk --format csv --key id --numbers <<<$'Staff,2026\nid,n\n1,2'
+	assert_output --partial 'may be records'
+	refute_output --partial title
 }
 
 @test "a record that matches a numeric --key is reported" {
@@ -92,6 +117,25 @@ warns() {
 	silent 'n\n7\n'
 }
 
+@test "a user who may not read such rows can still import" {
+	unset KV_DIR
+	umask 077
+	head -c 32 /dev/urandom | base64 >token
+	echo "writer $(kv-serve --hash-token <token) w:0" >users
+	start_server --users users
+	KV_TOKEN_FILE=token KV_ADDR=127.0.0.1:$port import 'n\n1\n'
+	assert_equal "$(first)" '{"n":"1"}'
+}
+
+@test "nothing is sent to a server that does not answer the check for such rows" {
+	unset KV_DIR
+	start_server
+	kill -STOP "$server"
+	run -75 import 'n\n1\n' -t 0.1
+	kill -CONT "$server"
+	run -1 first
+}
+
 @test "an --encoding that does not fit is reported, and still applies" {
 	warns 'leave out --encoding' 'city\nZürich\n' --encoding windows-1252
 	assert_equal "$(first)" '{"city":"ZÃ¼rich"}'
@@ -101,6 +145,11 @@ warns() {
 	assert_output --partial 'leave out --encoding'
 	silent 'text\nCAF\xc9\x94\n\xa312\n' --encoding windows-1252
 	silent 'city\nZürich\n' --encoding utf-8
+	silent 'city\n\e\x24BEl5~\e(B\n' --encoding iso-2022-jp
+	assert_equal "$(first)" '{"city":"東京"}'
+	# The sample of 4 KiB ends inside a character, or has no ASCII to end at.
+	warns 'leave out --encoding' "text\n$(printf '€ each%.0s' {1..400})\n" --encoding latin1
+	silent "text\n$(printf '\\xfc%.0s' {1..2100})\n" --encoding latin1
 	silent '\xef\xbb\xbfcity\nZürich\n' --encoding latin1
 }
 
@@ -112,6 +161,19 @@ warns() {
 		assert_output --partial --no-quotes
 		silent "id\ttext\n1\t$text\n" --no-quotes
 	done
+}
+
+@test "errors do not name them where they would not help" {
+	run -65 import "id,n\n$(seq -f %g,x 32)\n33\n"
+	assert_output --regexp 'allows short rows$'
+	run -65 kv-set --bulk --format csv < <(seq -s , 16385)
+	assert_output --regexp 'more than 16384 columns$'
+}
+
+@test "without libcsv, an import names the package" {
+	touch libcsv.so.3
+	LD_LIBRARY_PATH=$PWD:${LD_LIBRARY_PATH:-} run -69 import 'n\n1\n'
+	assert_output --partial 'install libcsv3'
 }
 
 @test "a second header is recognised in any case" {
@@ -130,10 +192,23 @@ megabytes() {
 @test "input is read only up to the server's size limit" {
 	unset KV_DIR
 	store=small start_server --max-line 1M
-	run -65 kv-set --bulk < <(megabytes 70)
+	megabytes 70 >input
+	run -65 kv-set --bulk input
 	assert_output --regexp 'max-line.*--chunk'
+	run -65 kv-set --bulk --replace '' -f input
+	assert_output --regexp 'max-line$'
+	for option in --chunk=100 --per-tag; do
+		run -65 kv-set --bulk "$option" input
+		assert_output --partial 'line 71 '
+	done
+	# The limit is not known without an answer.
+	kill -STOP "$server"
+	for address in "$KV_ADDR" unix:absent; do
+		run -65 kv-set --bulk -t 0.1 -a "$address" input
+		assert_output --partial 'line 71 '
+	done
 	store=large start_server --max-line 80M
-	run -65 kv-set --bulk < <(megabytes 70)
+	run -65 kv-set --bulk input
 	assert_output --partial 'line 71 '
 	run -1 kv-get 100
 }

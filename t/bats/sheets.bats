@@ -88,6 +88,8 @@ reads() {
 		echo id,n,note
 		seq -f "%.0f,1.5,$(printf 'x%.0s' {1..200})" 25000
 	} >in.csv
+	TMPDIR='' run -0 import < <(cat in.csv)
+	assert_output ''
 	TMPDIR=missing run -0 import < <(cat in.csv)
 	assert_output --partial 'in memory'
 	import --dry-run in.csv
