@@ -82,6 +82,15 @@ start_gated() {
 	assert_output $'1\n1'
 }
 
+@test "an unlock cannot give up on a job that was taken without a limit" {
+	start_server
+	kv-set job:1 x
+	talk '{"op":"take","prefix":"job:","value":"me","ttl":600}' \
+		'{"op":"unlock","key":"job:1","value":"me","status":3,"tries":1,"ttl":600}'
+	assert_equal "$(kv-get --keys)" job:1
+	assert_equal "$(states job:)" 'job:1 backoff 1 1 3 false'
+}
+
 # bats test_tags=full
 @test "attempts and delays survive a restart, and are listed" {
 	start_server
@@ -197,6 +206,19 @@ $late ready 0 0 null false"
 		kill -URG $!
 		ended 0 $!
 		eventually has_waiters 0
+	done
+}
+
+@test "SIGUSR1 and SIGUSR2 go to the job, and the worker goes on" {
+	start_server
+	for signal in USR1 USR2; do
+		kv-set job:1 "$signal"
+		kv-set job:2 "$signal"
+		run -0 --separate-stderr timeout 60 sh -c 'WORKER=$$ exec "$@"' sh kv-queue work job: sh -c '
+			read -r signal; trap "echo $KV_KEY; exit 0" "$signal"
+			kill -"$signal" "$WORKER"
+			while :; do sleep 0.01 & wait; done'
+		assert_output $'job:1\njob:2'
 	done
 }
 

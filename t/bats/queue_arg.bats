@@ -19,7 +19,7 @@ add() { printf '%s\n' "$@" | kv-queue add --lines --raw q: >/dev/null; }
 		{.}$(x).y|{.}$(x).mp3|{.}$(x).y
 	END
 	add a/b.c
-	assert_equal "$(kv-queue work --arg q: echo {/.} {..})" 'b {..}'
+	assert_equal "$(kv-queue work --arg q: echo {/.} {..} {.c})" 'b {..} {.c}'
 	add 'a b'
 	run -0 kv-queue work --arg q: sh -c 'echo "$#:$1:$(cat)"' sh
 	assert_output '1:a b:'
@@ -28,12 +28,13 @@ add() { printf '%s\n' "$@" | kv-queue add --lines --raw q: >/dev/null; }
 @test "a placeholder in a shell's script is refused with --arg, and -I warns of it" {
 	add a
 	for shell in 'sh -c' '/bin/bash -euo pipefail -c' 'timeout 9 env A=1 dash -ec --' \
-		'kv-lock name -c' 'flock -w 9 file --command'; do
+		'sh +e -c' 'kv-lock name -c' 'flock -w 9 file --command'; do
 		# shellcheck disable=SC2086 # several words
 		run -2 kv-queue work --arg q: $shell 'echo "{/}"'
 		assert_output --partial "sh -c '... \"\$1\"' sh {}"
 	done
 	run -2 kv-queue work --arg q: sh -c
+	run -2 kv-queue work --arg q: sh -co
 	run -2 kv-queue work --arg -I % q: echo %
 	run -0 kv-queue work -I % q: sh -c 'echo %'
 	assert_line --partial 'would run as code'
@@ -60,6 +61,33 @@ add() { printf '%s\n' "$@" | kv-queue add --lines --raw q: >/dev/null; }
 	refute_output --partial 2J
 }
 
+@test "on a terminal, a failure shows the job also without --arg" {
+	add text
+	run -0 script -qec 'kv-queue work --tries 1 q: false' /dev/null </dev/null
+	assert_output --partial '(text) failed'
+}
+
+@test "retry explains a key or a prefix that is not the right one" {
+	kv-set dead:q:1 job
+	kv-set other:q:1 job
+	run -1 kv-queue retry q: other:q:1
+	assert_output --partial "does not begin with the --dead prefix 'dead:q:'"
+	run -1 kv-queue retry dead:q:
+	assert_output --partial "without 'dead:'"
+	run -1 kv-queue retry none:
+	assert_output ''
+	kill -STOP "$server"
+	run -75 kv-queue retry -t 0.1 dead:q:
+	refute_output --partial "without 'dead:'"
+}
+
+@test "a job whose key has a NUL fails, and the command does not run" {
+	printf '{"key64":"%s","value":"job"}\n' "$(printf 'q:a\0b' | base64)" | kv-set --bulk --json
+	run -0 kv-queue work --tries 1 --arg q: touch
+	assert_line --partial 'cannot pass a key that contains a NUL'
+	[ ! -e job ]
+}
+
 @test "--give-up-on ends only the jobs with that status" {
 	add 3 4 5
 	run -1 kv-queue work --give-up-on 3 --give-up-on 5 --strict --backoff 0 --arg q: \
@@ -81,6 +109,40 @@ add() { printf '%s\n' "$@" | kv-queue add --lines --raw q: >/dev/null; }
 	run -4 kv-queue work -n --progress --give-up-on 3 --backoff 1h --arg q: sh -c 'exit "$1"' sh
 	assert_line --regexp '^kv-queue: 2 done, 2 failed attempts \(1 given up\), 1 left, in [0-9]'
 	refute_output --partial $'\r'
+	kv-set one:1 job
+	run -0 kv-queue work --progress --tries 1 one: false
+	assert_line --partial '0 done, 1 failed attempt (1 given up), 0 left'
+}
+
+# on_terminal SCRIPT
+on_terminal() { "$tests/terminal" 24 80 never x bash -c "$1" 3>&-; }
+
+# bats test_tags=full
+@test "--progress leaves out the jobs that it cannot count" {
+	run -69 on_terminal 'kv-queue work --progress -t 0.3 -a unix:absent q: true'
+	assert_output --partial 'kv-queue: 0 done, 0 failed, in '
+	refute_output --partial left
+	kill -STOP "$server"
+	run kv-queue work --progress -t 0.1 q: true
+	assert_line --partial 'kv-queue: 0 done, 0 failed, in '
+}
+
+@test "--progress leaves redirected output alone, and ends an open line" {
+	add a
+	run -0 on_terminal 'kv-queue work --progress q: sh -c "cat; printf open >&2" >out'
+	assert_equal "$(cat out)" a
+	assert_output --regexp 'open.r.n(.r|.x1b.K)*kv-queue: 1 done'
+	add a
+	run -0 on_terminal 'kv-queue work --progress q: printf "50%%\r"'
+	assert_output --partial '50%\r'
+	refute_output --partial '50%\r\r\n'
+}
+
+@test "--progress draws no line from the background" {
+	add 0.3
+	run -0 on_terminal 'set -m; kv-queue work --progress --arg q: sleep & wait $!'
+	assert_output --partial 'kv-queue: 1 done'
+	refute_output --partial running
 }
 
 # bats test_tags=full
@@ -108,4 +170,14 @@ add() { printf '%s\n' "$@" | kv-queue add --lines --raw q: >/dev/null; }
 	add c
 	run -0 kv-queue work --arg q: flock file grep -c '[a ]b{}' 'a file'
 	assert_output 1
+}
+
+@test "a command under a lock is accepted unless its script has a placeholder" {
+	echo 'a b' >text
+	add text
+	assert_equal "$(kv-queue work --arg q: flock file echo 'a {}')" 'a text'
+	add text
+	assert_equal "$(kv-queue work --arg q: flock file wc -c)" '4 text'
+	add text
+	assert_equal "$(kv-queue work --arg q: flock file grep -c 'a b')" 1
 }

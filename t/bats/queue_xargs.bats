@@ -49,6 +49,9 @@ is_followed() { grep -q "subscribe.*'jobs:'" "$store.log"; }
 	run -2 kv-queue work -n -I {} q: echo
 	run -0 kv-queue work -n q: xargs -I {} echo {}
 	assert_output job
+	kv-queue add q: job
+	run -0 kv-queue work -n q: true 'a {}' '"{}"' $'a\n{}' -exec {}
+	assert_output ''
 	run kv-queue work -n q: echo {}
 	assert_output --partial 'use -I {}'
 }
@@ -107,11 +110,13 @@ is_followed() { grep -q "subscribe.*'jobs:'" "$store.log"; }
 @test "wait without a limit says once that there is no quorum, and goes on" {
 	run -0 kv-cluster run -- sh -ec '
 		kv-cluster down n2; kv-cluster down n3
-		timeout 120 kv-queue wait q: 2>err & waiter=$!
+		timeout 120 kv-queue wait -t 2 q: 2>err & waiter=$!
 		until grep -s "still waiting: .*\(majority\|quorum\)" err; do
 			kill -0 $waiter; sleep 0.05
 		done
+		if kv-queue wait -t 2 -w 3 q: 2>limited; then exit 1; fi
 		kv-cluster up n2
 		wait $waiter' 3>&-
+	run -1 grep 'still waiting' limited
 	assert_equal "$(wc -l <err)" 1
 }
