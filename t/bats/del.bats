@@ -69,6 +69,16 @@ left() {
 	[ "$(left)" = 'a b tmp:1 tmp:2 ' ]
 }
 
+@test "--prefix on a terminal does not ask if nothing would be deleted" {
+	run -69 script -qec "kv-del -d nowhere --prefix tmp:" /dev/null </dev/null
+	refute_output --partial y/N
+	run -2 script -qec "kv-del -d s --fenced --prefix tmp:" /dev/null </dev/null
+	refute_output --partial y/N
+	kv-set -d other --db 1 a 1
+	run -1 script -qec "kv-del -d other --db 0 --chunk 5 --prefix ''" /dev/null </dev/null
+	refute_output --partial y/N
+}
+
 @test "--force on a terminal does not ask" {
 	run -0 script -qec "kv-del -d s --force --prefix tmp:" /dev/null
 	refute_output --partial delete

@@ -258,3 +258,13 @@ export LOG_LEVEL_2='it'\\''s'"
 	refute_output --partial 'job control'
 	cmp modes1 modes2
 }
+
+# A shell ends its script only if the program died of the key's signal.
+@test "kv-env --watch dies of its command's SIGINT or SIGQUIT, but of no other" {
+	kv-set app:n 1
+	ulimit -c 0
+	for row in INT:254 QUIT:253 TERM:143; do
+		run "-${row#*:}" env --default-signal "$tests/terminal" 24 80 never x \
+			kv-env -w -p app: sh -c "kill -${row%:*} \$\$" 3>&-
+	done
+}

@@ -54,6 +54,14 @@ fill() {
 	assert_output $'a\t1\nc\t3'
 }
 
+@test "a dash reads the keys from a file" {
+	kv-set -d s a 1
+	kv-set -d s b 2
+	printf '%s\n' b a >list
+	run -0 kv-get -d s - <list
+	assert_output $'b\t2\na\t1'
+}
+
 @test "more keys than one request takes all come" {
 	seq 1 2500 | sed 's/.*/&\t&/' | kv-set -d s --bulk
 	kv-get -d s $(seq 2500 -1 1) >out

@@ -122,3 +122,13 @@ has_waiter() { [ "$(server_info lock_waiters)" = 1 ]; }
 			done' 3>&-
 	done
 }
+
+@test "a list reports a damaged lock, and does not look empty" {
+	start_server
+	talk '{"op":"lock","key":"name","value":"the holder","ttl":600}'
+	flip_text s 'the holder'
+	run -65 kv-lock --list
+	assert_output --partial damaged
+	run -65 kv-lock --list --json
+	assert_output --partial damaged
+}

@@ -162,3 +162,8 @@ mixed_records() {
 	run -65 kv-ls d
 	assert_line $'2\t1\td:'
 }
+
+@test "a store that does not exist is an error, not an empty list" {
+	run -69 kv-ls
+	assert_output --partial "'s'"
+}

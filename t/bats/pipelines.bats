@@ -163,6 +163,14 @@ start_waiter() {
 	run -2 kv-get --wait 1 -p ready
 }
 
+@test "a wait for a server that hangs ends with a timeout, not as a missing key" {
+	start_server
+	unset KV_DIR
+	kill -STOP "$server"
+	run -75 kv-get --wait 0.4 -t 0.1 --default no ready
+	assert_output --partial 'timed out'
+}
+
 @test "a wait for several keys survives a restart of the server" {
 	start_server
 	unset KV_DIR

@@ -106,6 +106,10 @@ value_of() {
 	run -2 kv-set -d s --ttl 0 k v
 	run -2 kv-set -d s --ttl -1 k v
 	run -2 kv-set -d s --bulk --if-absent
+	for option in --fenced --print-version --vector=-; do
+		run -2 kv-set -d s --create "$option"
+		assert_output --partial 'no options of a write'
+	done
 	run -2 kv-set -d s --nonsense k v
 	[ ! -e s ]
 }
@@ -115,6 +119,12 @@ value_of() {
 	mkdir -m 555 locked
 	run -77 kv-set -d locked/s k v
 	assert_output --partial locked
+}
+
+@test "--create names the parent that it cannot create" {
+	touch file
+	run -74 kv-set -d file/a/s --create
+	assert_output --partial "cannot create 'file/a':"
 }
 
 @test "--debug-unreliable loses nothing" {
