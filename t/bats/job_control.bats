@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # On a terminal, the programs that run commands behave like flock, xargs and env.
 # bats file_tags=full
-# shellcheck disable=SC2154 # the helper sets variables
+# shellcheck disable=SC2016,SC2154 # for its shells; the helper sets variables
 
 setup() {
 	load helper
@@ -51,8 +51,10 @@ same_as() {
 @test "a parallel job that needs the terminal says so, and ^C ends it" {
 	kv-set q:a 1
 	kv-set q:b 1
-	run -254 env --default-signal "$tests/terminal" 24 80 'cannot use the terminal' $'\3' \
-		kv-queue work -P 2 --lease 600 q: sh -c 'read -r _ </dev/tty' 3>&-
+	for job in 'read -r _' 'stty sane'; do
+		run -254 env --default-signal "$tests/terminal" 24 80 'cannot use the terminal' $'\3' \
+			kv-queue work -P 2 --lease 600 q: sh -c "$job </dev/tty" 3>&-
+	done
 }
 
 @test "a command in a pipeline can set the terminal's modes" {
@@ -67,4 +69,42 @@ same_as() {
 			sh -c 'echo $$ >pid; . ./script'
 		assert_output --partial 'load average'
 	done
+}
+
+# like_flock STATUS TEXT KEYS COMMAND... - with flock and with kv-lock as $lock,
+# COMMAND ends so and prints TEXT. KEYS are typed after "ready ready".
+like_flock() {
+	for lock in 'flock file' 'kv-lock name'; do
+		run "-$1" env --default-signal lock="$lock" HISTFILE= \
+			"$tests/terminal" 24 80 ready "${@:3}" 3>&-
+		assert_output --partial "$2"
+	done
+}
+
+@test "the quit key ends kv-lock with its command" {
+	ulimit -c 0
+	like_flock 253 ready $'\34' sh -c 'exec $lock sh -c "echo ready ready; read -r _"'
+}
+
+@test "a command reads the terminal in a substitution, with its input redirected, and after ^Z" {
+	echo 'echo ready ready >&2; read -r line </dev/tty; echo "got $line"' >ask
+	like_flock 0 'got yes' $'yes\n' bash --norc -ic 'echo "$($lock sh ask)"'
+	like_flock 0 'got yes' $'yes\n' sh -c '$lock sh ask </dev/null; exit'
+	like_flock 0 'got yes' $'yes\n' sh -c '$lock sh ask <ask; exit'
+	# No shell could continue an orphaned group, so the kernel does not stop it.
+	like_flock 0 'got yes' $'\32yes\n' sh -c 'exec $lock sh ask'
+}
+
+@test "a command learns of a new window size while a pager has the terminal" {
+	echo 'trap "echo resized; exit" WINCH; echo; while :; do sleep 0.01; done' >job
+	echo ': >paging; read -r _; stty rows 30 </dev/tty; cat' >pager
+	like_flock 0 resized x sh -c 'rm -f paging
+		{ until [ -e paging ]; do :; done; exec $lock sh job; } | sh pager'
+}
+
+@test "a command and its pager can both set the terminal's modes" {
+	mkfifo go
+	echo 'stty sane </dev/tty && echo && read -r _ <go && echo both' >job
+	echo 'read -r _ && stty sane </dev/tty && echo >go && cat' >pager
+	like_flock 0 both x bash --norc -ic '$lock sh job | sh pager'
 }
