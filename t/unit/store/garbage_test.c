@@ -6,6 +6,7 @@
 #include "check/simfs/simfs.h"
 #include "store/access/access.h"
 #include "store/compact/compaction.h"
+#include "store/demand/demand.h"
 #include "store/repair/scrub.h"
 #include "store/store_internal.h"
 #include "store_ask.h"
@@ -189,6 +190,15 @@ static void freeing_an_expired_key_never_revives_its_older_value(void)
 		simfs_free(used);
 	}
 	sim = start;
+}
+
+static void a_writer_that_has_loaded_all_keys_frees_the_expired_ones(void)
+{
+	leave_expired_keys();
+	open_as(WRITER);
+	CHECK_INT(demand_all(s), 0);
+	CHECK(leave() < (uint64_t)4 * LARGE);
+	check_odd_keys(READER);
 }
 
 static void a_reader_reports_no_expired_key(void)
@@ -630,6 +640,7 @@ TEST_MAIN(T(a_mark_two_segments_behind_reveals_a_second_copy),
 	  T(a_cache_is_as_small_as_a_store_that_is_overwritten),
 	  T(one_small_write_frees_what_expired_together),
 	  T(freeing_an_expired_key_never_revives_its_older_value),
+	  T(a_writer_that_has_loaded_all_keys_frees_the_expired_ones),
 	  T(a_reader_reports_no_expired_key),
 	  T(a_copy_over_older_copies_is_the_newer_store),
 	  T(a_copy_of_a_killed_writer_opens_over_an_older_copy),
