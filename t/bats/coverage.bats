@@ -57,7 +57,7 @@ coverage() {
 	assert_output - <<-'END'
 		11:1: never run: return 9
 		15:18: never true: argv[1][0] == 'k'
-		17:8: never false: MIN
+		17:8: never false: MIN(argc, 5);
 	END
 	run -0 coverage 'kv-toy k 2'
 	refute_line --partial 15:
