@@ -241,3 +241,17 @@ answers() {
 	run redis config set notify-keyspace-events m
 	assert_output --partial "can't set immutable config"
 }
+
+# bats test_tags=full
+@test "a caching client whose write fails to sync flushes its cache" {
+	load faulty_disk
+	build_faulty_disk
+	stop_server
+	on_disk disk start_server
+	redis set k 1
+	touch disk.broken
+	exec 7<>"/dev/tcp/127.0.0.1/$port"
+	printf '%s\r\n' 'hello 3' 'client tracking on' 'get k' 'set k 2' >&7
+	run -0 timeout 60 sed -n '/^-UNKNOWN/,/^_/ { p; /^_/q; }' <&7
+	assert_line $'invalidate\r'
+}
