@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "client/client.h"
+#include "client/lock.h"
 #include "kv.h"
 #include "test.h"
 #include "types/part.h"
@@ -661,6 +662,27 @@ static void release_0_5_is_asked_for_the_progress_of_ranges_only(void)
 	CHECK_INT(server_stop(db), 4);
 }
 
+#define UNKNOWN_FIELD                                                   \
+	"{\"ok\":false,\"error\":\"BADREQUEST\",\"message\":\"unknown " \
+	"field\"}\n"
+
+/* Releasing a job that is given up would have it run again. */
+static void an_older_server_releases_a_job_but_cannot_give_it_up(void)
+{
+	const struct client_lock job = {.name = slice_str("job"),
+					.holder = slice_str("me"),
+					.ttl_ms = 60000};
+	struct slice dead;
+	kv *db;
+
+	SERVER(UNKNOWN_FIELD, "{\"ok\":true,\"deleted\":1}\n", UNKNOWN_FIELD);
+	db = client(5000);
+	CHECK_INT(lock_fail_job(db, &job, 1, false, 0, &dead), 0);
+	CHECK_INT(lock_fail_job(db, &job, 1, true, 0, &dead), KV_EDATA);
+	CHECK(strstr(err_text(), "too old to give up") != NULL);
+	CHECK_INT(server_stop(db), 3);
+}
+
 static void a_scan_goes_on_after_an_empty_page(void)
 {
 	struct kv_range two = {.limit = 2};
@@ -703,6 +725,7 @@ TEST_MAIN(T(the_interim_replies_of_retries_do_not_add_up),
 	  T(silence_after_an_interim_reply_times_out),
 	  T(an_older_server_is_asked_for_progress_once),
 	  T(release_0_5_is_asked_for_the_progress_of_ranges_only),
+	  T(an_older_server_releases_a_job_but_cannot_give_it_up),
 	  T(a_scan_goes_on_after_an_empty_page),
 	  T(what_moves_may_take_longer_than_the_timeout),
 	  T(many_elements_may_take_longer_than_the_timeout),

@@ -237,6 +237,42 @@ static void unknown_fields_of_a_reply_are_ignored(void)
 	arena_free(a);
 }
 
+static void an_interim_reply_says_whether_the_node_lags(void)
+{
+	struct reply r = {.stage = REPLY_INTERIM, .count = 5}, back;
+	struct arena *a = arena_new();
+
+	CHECK_STR(written(&r, ""), "{\"progress\":5}\n");
+	r.stale = true;
+	CHECK_STR(written(&r, ""), "{\"progress\":5,\"stale\":true}\n");
+	CHECK_INT(read_reply(a, written(&r, ""), OP_GET, &back), 0);
+	CHECK(back.stage == REPLY_INTERIM && back.count == 5 && back.stale);
+	arena_free(a);
+}
+
+/* An interim reply could not carry the ID of a line that is not parsed yet. */
+static void an_unparsed_line_gets_progress_only_without_an_id(void)
+{
+	static const struct {
+		const char *before, *after;
+		bool wants;
+	} table[] = {
+		{"", ",\"progress\":true", true},
+		{"", "", false},
+		{"\"id\":1,", ",\"progress\":true", false},
+		{"", ",\"id\":1,\"progress\":true", false},
+	};
+	static char line[1 << 18];
+
+	for (size_t i = 0; i < sizeof(table) / sizeof(*table); i++)
+		for (int size = 1; size <= 100000; size *= 10) {
+			snprintf(line, sizeof(line), "{%s\"key\":\"%*s\"%s}\n",
+				 table[i].before, size, "", table[i].after);
+			CHECK_INT(json_request_wants_progress(slice_str(line)),
+				  table[i].wants);
+		}
+}
+
 static void what_is_no_reply_is_a_protocol_error(void)
 {
 	static const struct {
@@ -252,6 +288,7 @@ static void what_is_no_reply_is_a_protocol_error(void)
 		{OP_PING, "{\"ok\":false,\"error\":\"IO\"}", "'message' is"},
 		{OP_PING, "{\"ok\":false,\"error\":\"OK\",\"message\":\"\"}",
 		 "'error' must be an error code"},
+		{OP_PING, "{\"progress\":-1}", "'progress' must be"},
 		{OP_GET, "{\"ok\":true}", "'found' is missing"},
 		{OP_GET, "{\"ok\":true,\"found\":true,\"version\":\"1\"}",
 		 "'value' is missing"},
@@ -351,5 +388,7 @@ TEST_MAIN(T(replies_are_written_to_the_letter),
 	  T(requests_are_written_to_the_letter),
 	  T(an_error_reply_is_understood),
 	  T(unknown_fields_of_a_reply_are_ignored),
+	  T(an_interim_reply_says_whether_the_node_lags),
+	  T(an_unparsed_line_gets_progress_only_without_an_id),
 	  T(what_is_no_reply_is_a_protocol_error), T(text_is_utf8_without_nul),
 	  T(info_survives_writing_and_reading))

@@ -389,6 +389,11 @@ static void a_bad_member_of_a_list_is_named_by_its_number(void)
 		 "keys[0]: 'value' is not allowed in a key"},
 		{"{\"op\":\"bulk_set\",\"items\":[[\"a\",\"1\"],7]}", KV_EDATA,
 		 "items[1]: must be a pair, [key, value], or an object"},
+		{"{\"op\":\"bulk_set\",\"items\":[{\"key\":\"a\",\"type\":"
+		 "\"stream\",\"value\":[[\"2-0\",[\"f\",\"v\"]]],"
+		 "\"max_deleted_id\":\"x\",\"last_id\":\"1-0\"}]}",
+		 KV_EDATA,
+		 "items[0]: a stream ID must be a string such as \"17-0\""},
 		{"{\"op\":\"bulk_set\",\"items\":[[]]}", KV_EDATA,
 		 "items[0]: a pair must be two strings, key and value"},
 		{"{\"op\":\"bulk_set\",\"items\":[[\"a\"]]}", KV_EDATA,
