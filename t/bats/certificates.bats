@@ -57,6 +57,16 @@ all_warn() {
 	refute_output --partial certificate
 }
 
+# bats test_tags=full
+@test "the issuer in the chain is watched even if ca.pem is invalid" {
+	new_ca prod/ca 10
+	init
+	cat prod/ca.pem >>prod/n1/server.pem
+	echo nonsense >prod/n1/ca.pem
+	serve
+	all_warn 'the CA certificate expires on'
+}
+
 @test "an expired certificate is a problem" {
 	init
 	"$tests/certificate" prod/n1/server prod/ca IP:127.0.0.1 0

@@ -239,6 +239,9 @@ status_has() {
 	KV_ADDR='' run -1 env -C elsewhere kv-cluster restart
 	assert_output --partial "create one with 'kv-cluster start'"
 	KV_ADDR=127.0.0.1:1 run -0 kv-cluster status
+	mkdir elsewhere/cluster_data
+	run ! env -C elsewhere kv-cluster status
+	assert_output --partial 'using ./cluster_data and ignoring KV_ADDR'
 }
 
 # bats test_tags=full

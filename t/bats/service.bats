@@ -70,6 +70,27 @@ hears() {
 	[ "$(cat first second)" = 11 ]
 }
 
+# bats test_tags=full
+@test "beside a passed socket, only the Sentinel port is opened" {
+	read -r port sentinel < <("$tests/socket" free 2 | xargs)
+	supervise "127.0.0.1:$port" - --port "$port" --sentinel-port "$sentinel"
+	hears EXTEND_TIMEOUT_USEC=60000000
+	hears READY=1
+	run -0 nc -N 127.0.0.1 "$sentinel" <<<'sentinel get-master-addr-by-name mymaster'
+	assert_line "$port"$'\r'
+}
+
+# bats test_tags=full
+@test "SIGTERM ends the wait for an address with status 0" {
+	supervise - - --host 192.0.2.1 --port 0
+	read -r -t 60 line <&8
+	assert_regex "$line" "^STATUS=waiting for '192.0.2.1' to appear"
+	kill "$server"
+	hears STOPPING=1
+	hears STATUS=
+	hears 'ended 0'
+}
+
 @test "sockets that cannot be served are wrong usage" {
 	mkfifo pipe
 	run -2 bash -c 'LISTEN_PID=$$ LISTEN_FDS=1 exec kv-serve -d s 3<>pipe'
