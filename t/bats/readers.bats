@@ -194,6 +194,7 @@ orders() {
 	assert_equal "$(as 7001 kv-queue list job: | cut -f 2)" running
 	end_container
 	run -1 as 7001 kv-lock --list
+	run -1 as 7001 kv-lock --list --json b
 	assert_equal "$(as 7001 kv-queue list job: | cut -f 2)" ready
 }
 

@@ -82,9 +82,9 @@ hears() {
 
 # bats test_tags=full
 @test "SIGTERM ends the wait for an address with status 0" {
-	supervise - - --host 192.0.2.1 --port 0
+	supervise - - --host 203.0.113.9 --port 0
 	read -r -t 60 line <&8
-	assert_regex "$line" "^STATUS=waiting for '192.0.2.1' to appear"
+	assert_regex "$line" "^STATUS=waiting for '203.0.113.9' to appear"
 	kill "$server"
 	hears STOPPING=1
 	hears STATUS=

@@ -190,7 +190,8 @@ static void an_idle_server_keeps_the_log_for_a_subscriber(void)
 			CHECK(!followed || !s->work.tidy.is_on);
 			CHECK_INT(store_maintain(s), 0);
 		}
-		CHECK_INT(has_all_history(), followed);
+		/* A server does not tidy up in a container's small /dev/shm. */
+		CHECK_INT(has_all_history(), followed || s->space.tight);
 		end_with_keys(1);
 	}
 }
