@@ -296,11 +296,16 @@ int demand_all_step(struct store *s)
 
 	if (r != 0)
 		return r;
-	demand_end(s);
 	liveness_forget(s);
+	if (!s->serves && (r = store_build_index(s)) != 0) {
+		/* It stays on demand: missing keys would count as deleted. */
+		(void)forget_keys(s);
+		return r;
+	}
+	demand_end(s);
 	if (s->options.for_server)
 		collect_request_sweep(s);
-	return s->serves ? 0 : store_build_index(s);
+	return 0;
 }
 
 int demand_all(struct store *s)
