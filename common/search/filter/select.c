@@ -504,9 +504,7 @@ static bool may_pass(const struct log_scan *scan, const struct test *t)
 	unsigned wanted = ~0u;
 
 	if (t->kind == TEST_RANGE || (t->kind == TEST_EQUAL && t->b.len == 0))
-		wanted = t->a.len != 0 && *t->a.data == SCALAR_STRING
-				 ? HAS_STRING
-				 : HAS_NUMBER;
+		wanted = *t->a.data == SCALAR_STRING ? HAS_STRING : HAS_NUMBER;
 	for (size_t i = 0; i < scan->types.len / sizeof(*known); i++)
 		if (known[i].path == t->path && t->kind != TEST_MISSING)
 			return (known[i].types & wanted) != 0;
