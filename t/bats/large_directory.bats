@@ -60,6 +60,14 @@ info() {
 	assert_line -n 1 --regexp 'expire.*row:soon'
 }
 
+@test "a subscriber gets a chunked string that nobody has read" {
+	start_server
+	redis-cli -p "$port" SETRANGE chunked 20000 end
+	stop_server
+	run -0 timeout 60 kv-watch -d s --prefix chunked --after 4 -n 1
+	assert_output --regexp 'set.*chunked.*end$'
+}
+
 @test "the server's scrub finds damage in a key that nobody has read" {
 	logs=(s/*.log)
 	at=$(grep -abo -m 1 row:000500 "${logs[0]}")

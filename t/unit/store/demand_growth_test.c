@@ -303,6 +303,31 @@ static void deleting_many_keys_loads_only_those(void)
 	leave();
 }
 
+static void a_scan_keeps_its_snapshot_across_large_writes(void)
+{
+	struct request req = {.op = OP_SCAN,
+			      .range.prefix = slice_str("key0001"),
+			      .reply_max = 1000};
+	struct buf cursor = {0};
+	struct reply reply;
+	size_t seen;
+
+	fill();
+	open_as(WRITER);
+	reply = execute(&req);
+	seen = reply.nitems;
+	buf_append_slice(&cursor, reply.cursor);
+	CHECK_INT(change_batch(OP_DELETE, 10, 1), BATCH);
+	CHECK_INT(del("key0050000"), 1);
+	change_batch(OP_BULK_SET, 1500, 1);
+	CHECK(s->demand != NULL);
+	req.cursor = buf_slice(&cursor);
+	req.reply_max = 0;
+	CHECK_INT(seen + execute(&req).nitems, 1000);
+	buf_release(&cursor);
+	leave();
+}
+
 static uint64_t delete_prefix(const char *prefix)
 {
 	struct reply reply = execute(&(struct request){
@@ -343,4 +368,5 @@ TEST_MAIN(T(overwriting_a_large_value_leaves_little_garbage),
 	  T(compaction_survives_a_power_cut_or_failure_at_any_operation),
 	  T(a_dump_loads_no_keys_and_prefetches_its_values),
 	  T(deleting_many_keys_loads_only_those),
+	  T(a_scan_keeps_its_snapshot_across_large_writes),
 	  T(deleting_a_prefix_loads_no_keys_and_frees_the_space))

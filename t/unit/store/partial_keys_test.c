@@ -185,6 +185,18 @@ static struct range draw_range(unsigned first, char names[3][NAME_BYTES])
 	return range;
 }
 
+static void ask_for_an_overlong_key(unsigned first)
+{
+	static char name[KV_KEY_MAX + 1];
+	struct slice key = slice_of(name, sizeof(name));
+
+	key_of(first, name);
+	compare(&(struct request){.op = OP_GET, .keys = &key, .nkeys = 1});
+	compare(&(struct request){.op = OP_SCAN, .range.prefix = key});
+	compare(&(struct request){.op = OP_SCAN,
+				  .range = {slice_of(name, 4), .from = key}});
+}
+
 /* Within 300 keys, so that requests overlap. */
 static void request_near(unsigned first, enum use use)
 {
@@ -194,7 +206,7 @@ static void request_near(unsigned first, enum use use)
 			      .range = draw_range(first, names)};
 	struct slice key;
 
-	switch (lot(use == READER ? 5 : 9)) {
+	switch (lot(use == READER ? 5 : 10)) {
 	case 0:
 		key = key_of(first + lot(300), names[0]);
 		req = (struct request){.op = OP_GET, .keys = &key, .nkeys = 1};
@@ -215,6 +227,12 @@ static void request_near(unsigned first, enum use use)
 	case 6:
 		write_hash(key_of(first + lot(300), names[0]));
 		return;
+	case 7: /* a listing of folders, which a reader leaves to its client */
+		req.wants_sizes = true;
+		req.separators = slice_str("5");
+		req.range = (struct range){slice_of(names[0], 3),
+					   .limit = 1 + lot(9)};
+		break;
 	default:
 		write_keys(first, 300, 1 + lot(40));
 		return;
@@ -250,6 +268,7 @@ static void both_answer_alike(void)
 		CHECK(store_is_on_demand(part));
 		while (use == SERVER && lot(200) != 0)
 			CHECK(demand_census_step(part) >= 0);
+		ask_for_an_overlong_key(lot(KEYS));
 		for (unsigned i = 0; i < 40; i++)
 			request_near(first, use);
 		if (use == SERVER) {
@@ -299,7 +318,8 @@ static struct txn_stats count_keys(void)
 static void a_server_counts_its_only_known_key_once(void)
 {
 	struct simfs *disk = simfs_new(0);
-	struct change system = {.key = slice_str(KEY_SYSTEM_PREFIX "x")};
+	struct change system = {.key = slice_str(KEY_SYSTEM_PREFIX "x"),
+				.expires_ms = now_ms + HOUR_MS};
 	struct change key = {0};
 	struct txn_stats before;
 	char name[NAME_BYTES];
@@ -316,6 +336,7 @@ static void a_server_counts_its_only_known_key_once(void)
 	serve_again(disk);
 	before = count_keys();
 	CHECK_INT(before.keys, KEYS - 1);
+	CHECK_INT(before.keys_with_ttl, 0);
 
 	serve_again(disk);
 	CHECK_INT(demand_key(part, system.key), 0);

@@ -2,6 +2,7 @@
  * subkeys_test.c - reads of subkeys: under a transaction's own changes, in
  * snapshots, without a server, and what has to hold before they are written.
  */
+#include "store/demand/demand.h"
 #include "types/map.h"
 
 #include "subkeys_ask.h"
@@ -397,6 +398,68 @@ static void a_store_opened_on_demand_reads_and_extends_collections(void)
 	end();
 }
 
+static void expire_soon(struct txn *t)
+{
+	struct collection c;
+
+	CHECK(collection_open(&c, t, slice_str(subject), TYPE_HASH));
+	c.expires_ms = now + 1000;
+	collection_touch(&c);
+	(void)collection_save(&c);
+}
+
+static void a_store_opened_on_demand_frees_expired_collections(void)
+{
+	uint64_t before;
+	char key[8];
+
+	begin((struct store_options){.segment_min = 8192, .on_demand = true});
+	CHECK_INT(fill("expired", 0, 3000), 0);
+	CHECK_INT(run(expire_soon), 0);
+	/* Their tombstones take more than one sync. */
+	for (unsigned i = 0; i < 100; i++) {
+		snprintf(key, sizeof(key), "%u", i);
+		CHECK_INT(fill(key, 0, 1), 0);
+		CHECK_INT(run(expire_soon), 0);
+	}
+	now += 600;
+	CHECK_INT(fill("expiring", 0, 200), 0);
+	CHECK_INT(run(expire_soon), 0);
+	CHECK_INT(fill("lasting", 0, 200), 0);
+	CHECK_INT(store_maintain(s), 0);
+	now += 600;
+	reopen();
+	before = segments_used_bytes(&s->segs);
+	CHECK_INT(store_maintain(s), 0);
+	CHECK(s->demand != NULL);
+	CHECK(segments_used_bytes(&s->segs) < before / 4);
+	options.on_demand = false;
+	reopen();
+	CHECK_INT(index_count(s->keys.index), 2);
+	CHECK_INT(index_count(s->keys.system), 2 * (200 + 1));
+	CHECK_INT(members("expiring"), 200);
+	CHECK_INT(members("lasting"), 200);
+	end();
+}
+
+static void a_reader_keeps_a_large_collection_until_it_reads_another(void)
+{
+	uint64_t learned;
+
+	begin((struct store_options){0});
+	CHECK_INT(fill("large", 0, DEMAND_LOAD_MAX + 1), 0);
+	CHECK_INT(fill("small", 0, 200), 0);
+	options.on_demand = options.read_only = true;
+	reopen();
+	CHECK_INT(members("large"), DEMAND_LOAD_MAX + 1);
+	learned = s->demand->learned;
+	CHECK_INT(members("large"), DEMAND_LOAD_MAX + 1);
+	CHECK_INT(s->demand->learned, learned);
+	CHECK_INT(members("small"), 200);
+	CHECK_INT(index_count(s->keys.system), 200);
+	end();
+}
+
 /* ---- older releases ---- */
 
 static int set_in_steps(const char *last_key)
@@ -454,5 +517,7 @@ TEST_MAIN(T(ranges_include_the_transactions_own_changes),
 	  T(a_long_read_goes_on_in_its_snapshot),
 	  T(subkeys_can_be_scanned_within_a_scan_of_keys),
 	  T(a_store_opened_on_demand_reads_and_extends_collections),
+	  T(a_store_opened_on_demand_frees_expired_collections),
+	  T_FULL(a_reader_keeps_a_large_collection_until_it_reads_another),
 	  T(types_and_databases_need_format_3),
 	  T(a_long_write_refuses_a_malformed_database_key))
