@@ -68,6 +68,11 @@ questions() {
 	for _ in 1 2 3 4; do
 		assert_equal "$(kv-search -p few: -w n=96)" few:1
 	done
+	# More keys are read this way if all would have to be loaded otherwise.
+	seq -f 'some:%g	{"n":1}' 200 | kv-set --bulk
+	for _ in 1 2 3; do
+		assert_equal "$(kv-search -p some: -c -w n=1)" 200
+	done
 	run -1 kv-search -p few: -w other=1
 	run -1 kv-search -p none: -w n=1
 	run ! has_index

@@ -77,6 +77,15 @@ silent() {
 	done
 }
 
+@test "text among dates is reported, and the advice works" {
+	kv-set o:4 '{"day":"unknown"}'
+	warns 0 '"unknown" is not a date' --sort day
+	from='"day">=0000-01' to='"day"<=9999-12-31'
+	warns 0 "--where '$from' --where '$to'" -w 'day>=2026-01-01'
+	silent -w "$from" -w "$to" --sort day
+	assert_equal "$(cat out)" $'o:2\no:1\no:3'
+}
+
 @test "numbers as text are found between ends of one width" {
 	seq 300 | awk '{ printf "o:x%d\t{\"n\":\"%d\"}\n", $1, $1 % 12 }' | kv-set --bulk
 	warns 0 'numbers as text' --sort n

@@ -8,6 +8,7 @@
 #include "store/store_internal.h"
 #include "store_ask.h"
 #include "test.h"
+#include "txn/rights.h"
 
 #include <inttypes.h>
 
@@ -22,6 +23,7 @@ struct searched_store {
 
 static struct searched_store indexed, scanned;
 static uint64_t seed = 1;
+static const struct rights *user; /* of compare() */
 
 static unsigned draw(unsigned n)
 {
@@ -79,18 +81,23 @@ static void put_row(unsigned row)
 	put_both(key, slice_str(value));
 }
 
-static void begin(void)
+/* Nine of these values are a large log; a small one would be indexed. */
+static void put_filler(unsigned n)
 {
 	static char binary[SECONDARY_LARGE / 8] = "\xff";
 
+	while (n-- > 0)
+		put_both("filler", slice_of(binary, sizeof(binary)));
+}
+
+static void begin(void)
+{
 	open_store(&indexed, false);
 	open_store(&scanned, true);
 	draft()->is_counted = true;
 	for (unsigned row = 0; row < KEYS; row++)
 		put_row(row);
-	/* A small log would be indexed. */
-	for (unsigned i = 0; i < 9; i++)
-		put_both("filler", slice_of(binary, sizeof(binary)));
+	put_filler(9);
 }
 
 static void end(void)
@@ -102,7 +109,8 @@ static void end(void)
 /* Returns the passes over the log that the query took. */
 static unsigned compare(const struct search_query *query)
 {
-	const struct request req = {.op = OP_SEARCH_FULL_TEXT, .search = query};
+	const struct request req = {
+		.op = OP_SEARCH_FULL_TEXT, .search = query, .rights = user};
 	struct reply want, got;
 
 	draft()->scan.passes = 0;
@@ -132,29 +140,129 @@ static void the_ends_of_a_sort_take_no_further_pass(void)
 	end();
 }
 
-static void a_sort_that_skipped_damage_does_not_hide_it_from_the_next(void)
+/* Changes a byte of that text in the store without an index. */
+static void damage(const char *text)
 {
-	struct search_query query = {
-		.sort = slice_str("n"), .limit = 8, .skip_damaged = true};
-	const struct request req = {.op = OP_SEARCH_FULL_TEXT,
-				    .search = &query};
-	const struct segment *seg;
-	const char *at;
+	const struct segment *seg = scanned.store->segs.active;
+	const char *at = memmem(seg->base, seg->durable, text, strlen(text));
 	char path[32];
 
-	begin();
-	put_both("a:damaged", slice_str("{\"n\":-1}"));
-	seg = scanned.store->segs.active;
-	at = memmem(seg->base, seg->durable, ":-1}", 4);
 	CHECK(at != NULL);
 	snprintf(path, sizeof(path), "/db/%016" PRIx64 ".log",
 		 seg->header.number);
 	CHECK_INT(
 		simfs_damage(scanned.sim, path, (uint64_t)(at - seg->base), 1),
 		0);
+}
+
+static int search_code(struct search_query query)
+{
+	return execute(&(struct request){.op = OP_SEARCH_FULL_TEXT,
+					 .search = &query})
+		.code;
+}
+
+static void a_sort_that_skipped_damage_does_not_hide_it_from_the_next(void)
+{
+	struct search_query query = {
+		.sort = slice_str("n"), .limit = 8, .skip_damaged = true};
+	const struct request req = {.op = OP_SEARCH_FULL_TEXT,
+				    .search = &query};
+
+	begin();
+	put_both("a:damaged", slice_str("{\"n\":-1}"));
+	damage(":-1}");
 	CHECK_INT(execute(&req).nhits, 8);
 	query.skip_damaged = false;
 	CHECK_INT(execute(&req).code, KV_EDAMAGED);
+	end();
+}
+
+static void damage_fails_only_the_queries_that_could_find_it(void)
+{
+	struct slice where = slice_str("n<0"), quoted = slice_str("\"n\".m<0");
+	struct search_query query = {.where = &where, .nwhere = 1, .limit = 8};
+
+	begin();
+	put_both("a:old", slice_str("{\"n\":-1}"));
+	put_both("a:old", slice_str("{\"n\":-2}"));
+	put_both("a:hit", slice_str("{\"n\":-3}"));
+	damage(":-1}");
+	CHECK_INT(compare(&query), 1);
+	/* The next query reads only the hits of that one. */
+	damage(":-3}");
+	query.sum = slice_str("n");
+	query.skip_damaged = true;
+	CHECK_INT(search_code(query), 0);
+	query.skip_damaged = false;
+	CHECK_INT(search_code(query), KV_EDAMAGED);
+	/* A name in quotes takes a pass of its own. */
+	CHECK_INT(search_code(
+			  (struct search_query){.where = &quoted, .nwhere = 1}),
+		  KV_EDAMAGED);
+	quoted.len -= strlen("<0");
+	CHECK_INT(
+		search_code((struct search_query){.sort = quoted, .limit = 1}),
+		KV_EDAMAGED);
+	CHECK_INT(search_code((struct search_query){.count_by = quoted,
+						    .limit = 1}),
+		  KV_EDAMAGED);
+	query.prefix = slice_str("b:");
+	CHECK(compare(&query) != 0);
+	end();
+}
+
+static void a_scan_finds_the_documents_of_the_index(void)
+{
+	static const float vector[] = {1};
+	struct change binary = {.key = slice_str("binary"),
+				.value = slice_str("{\"n\":\"\xff\"}"),
+				.vector = slice_of(vector, sizeof(vector))};
+	/* A vector also creates a system key, which is no document. */
+	const struct request req = {
+		.op = OP_SET, .changes = &binary, .nchanges = 1};
+	struct slice where = slice_str("!g");
+	const struct search_query query = {
+		.where = &where, .nwhere = 1, .limit = 8};
+
+	begin();
+	s = indexed.store;
+	CHECK_INT(execute(&req).code, 0);
+	s = scanned.store;
+	CHECK_INT(execute(&req).code, 0);
+	put_both("quotes", slice_str("{\"\\\"a\\\"\":{\"b\":1}}"));
+	CHECK_INT(compare(&query), 1);
+	where = slice_str("\"a\".b=1");
+	CHECK_INT(compare(&query), 2);
+	end();
+}
+
+static void groups_with_one_hash_stay_apart(void)
+{
+	const struct search_query query = {.count_by = slice_str("c"),
+					   .limit = 8};
+
+	begin();
+	/* As scalars, these two collide in hash_index_hash(). */
+	put_both("c:1", slice_str("{\"c\":\"c142651\"}"));
+	put_both("c:2", slice_str("{\"c\":\"c36889\"}"));
+	CHECK_INT(compare(&query), 1);
+	end();
+}
+
+static void an_index_that_lacks_little_is_completed(void)
+{
+	const struct search_query words = {.text = slice_str("other"),
+					   .sort = slice_str("id")};
+	const struct search_query sort = {.sort = slice_str("n"), .limit = 8};
+
+	begin();
+	CHECK_INT(compare(&words), 0);
+	put_filler(20);
+	CHECK_INT(compare(&sort), 1);
+	CHECK_INT(compare(&words), 0);
+	put_filler(9);
+	CHECK_INT(compare(&sort), 0);
 	end();
 }
 
@@ -211,7 +319,9 @@ static void any_sequence_of_queries_agrees_with_the_index(void)
 	struct search_query query = {
 		.sort = slice_str("n"), .where = where, .limit = 8};
 	unsigned rounds = 800, passes = 0;
+	struct rights *limited;
 
+	CHECK_INT(rights_new(&limited, slice_str("user r:a:1 r:b:")), 0);
 	begin();
 	for (unsigned round = 0; round < rounds; round++) {
 		unsigned what = draw(12);
@@ -231,13 +341,20 @@ static void any_sequence_of_queries_agrees_with_the_index(void)
 		else if (what < 11)
 			query.sort = slice_str(PICK(sorts));
 		query.alternatives = query.nwhere == 2 ? 2 * draw(2) : 0;
+		user = draw(8) == 0 ? limited : NULL;
 		passes += compare(&query);
 	}
+	user = NULL;
+	rights_free(limited);
 	CHECK(passes > 0 && passes < rounds);
 	end();
 }
 
 TEST_MAIN(T(the_ends_of_a_sort_take_no_further_pass),
 	  T(a_sort_that_skipped_damage_does_not_hide_it_from_the_next),
+	  T(damage_fails_only_the_queries_that_could_find_it),
+	  T(a_scan_finds_the_documents_of_the_index),
+	  T(groups_with_one_hash_stay_apart),
+	  T_FULL(an_index_that_lacks_little_is_completed),
 	  T(an_equality_finds_every_spelling_of_its_string),
 	  T_FULL(any_sequence_of_queries_agrees_with_the_index))
