@@ -462,7 +462,7 @@ static void a_program_removes_the_floor_on_a_full_disk_too(void)
 
 TEST_MAIN(T(a_request_can_be_repeated_after_any_map_fails),
 	  T(keys_that_failed_to_load_survive_compaction),
-	  T(a_damaged_index_fails_a_request_only_with_a_damaged_log),
+	  T_FULL(a_damaged_index_fails_a_request_only_with_a_damaged_log),
 	  T(a_server_loads_all_keys_to_compact_or_repair),
 	  T(a_server_that_cannot_load_all_keys_stops_trying),
 	  T(a_server_loads_in_steps_for_what_may_take_long),
