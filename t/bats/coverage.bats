@@ -59,6 +59,7 @@ coverage() {
 		15:18: never true: argv[1][0] == 'k'
 		17:8: never false: MIN(argc, 5);
 	END
+	# It adds to the first run, and counts a process that is killed.
 	run -0 coverage 'kv-toy k 2'
 	refute_line --partial 15:
 }
