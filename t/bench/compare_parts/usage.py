@@ -15,7 +15,8 @@ from typing import NamedTuple
 
 PR_SET_CHILD_SUBREAPER = 36
 # Servers are idle when they have used less than IDLE_SHARE of IDLE_S seconds.
-IDLE_S = 0.03
+# That is longer than their tick, at which background work begins.
+IDLE_S = 0.11
 IDLE_SHARE = 0.02
 SETTLE_S = 120
 # Runs a command as our adopted child, once its input is closed. The peak
