@@ -19,10 +19,10 @@ setup() {
 
 # coverage COMMAND - that is the test. Prints the report.
 coverage() {
-	printf '#!/bin/sh\n%s\necho ok 1; echo 1..1\n' "$1" >t/toy
-	chmod +x t/toy
+	printf '#!/bin/sh\n%s\necho ok 1; echo 1..1\n' "$1" >t/toy || return
+	chmod +x t/toy || return
 	env -i PATH="$PATH" DEPS=no make -s coverage SINCE=HEAD TESTS=t/toy LIB= >log 2>&1 ||
-		fail "$(cat log)"
+		fail "$(cat log)" || return
 	sed -n 's|^cmd/kv-toy/toy.c:||p' log
 }
 
