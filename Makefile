@@ -537,7 +537,7 @@ endif
 # A run of TESTS adds to the counts of the previous runs. Tests run programs as
 # other users too, so everybody may write their counters.
 coverage:
-	@t/deps build librados check check-full coverage
+	@t/deps build coverage $(if $(SINCE),librados)
 	@t/coverage prepare $(if $(filter file,$(origin TESTS)),,--add) build/coverage $(SINCE)
 	$(SUB) $(SILENT) all $(covered)
 	@umask 0 && for p in $(PROGRAMS); do build/coverage/$$p --version >/dev/null || exit; done

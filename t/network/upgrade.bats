@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # A cluster of 0.6.0 is upgraded on slow links, under clients of both releases.
+# That is the last release with an older node protocol.
 # bats file_tags=full
 # shellcheck disable=SC2154 # network.bash sets variables
 
