@@ -10,7 +10,7 @@ setup() {
 	[ "$(wc -l <found)" = 4 ] || skip 'git, clang, lld or llvm is not installed'
 	clang -fprofile-instr-generate -x c - <<<'int main(void) { return 0; }' ||
 		skip 'libclang-rt-dev is not installed'
-	mkdir -p tree/{cmd/kv-toy,common/base,t/bats}
+	mkdir -p tree/{cmd/kv-{toy,same},common/base,t/bats}
 	cd "$tests/../.." || exit
 	cp --parents Makefile cmd/install/libraries common/base/banned.h t/{coverage,deps,run} \
 		"$BATS_TEST_TMPDIR/tree"
@@ -23,7 +23,7 @@ coverage() {
 	chmod +x t/toy || return
 	env -i PATH="$PATH" DEPS=no make -s coverage SINCE=HEAD TESTS=t/toy LIB= >log 2>&1 ||
 		fail "$(cat log)" || return
-	sed -n 's|^cmd/kv-toy/toy.c:||p' log
+	sed -n 's|^cmd/kv-toy/toy.c:||p; /LLVM/p' log
 }
 
 @test "each half of a changed condition is listed until a test takes it" {
@@ -42,6 +42,7 @@ coverage() {
 		return argv == NULL;
 		}
 	END
+	echo 'int main(void) { return 0; }' >cmd/kv-same/same.c
 	git init -q .
 	git add .
 	git -c user.name=kv -c user.email=kv@example.org commit -qm old
@@ -62,4 +63,7 @@ coverage() {
 	# It adds to the first run, and counts a process that is killed.
 	run -0 coverage 'kv-toy k 2'
 	refute_line --partial 15:
+	sed -i "s/'k'/'j'/" cmd/kv-toy/toy.c
+	run -0 coverage 'kv-toy k 2'
+	assert_line "15:18: never true: argv[1][0] == 'j'"
 }
