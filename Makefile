@@ -435,7 +435,7 @@ bench-compare: BASE_COMMIT = $(if $(filter file,$(origin BASE)),$(LAST_RELEASE),
 bench-compare:
 	@t/deps build bench-compare
 	$(SUB) $(SILENT) all
-	@commit=$$(git rev-parse --short --verify '$(BASE_COMMIT)^{commit}') && \
+	@commit=$$(git log -1 --format=%h '$(BASE_COMMIT)' --) && \
 		tree=build/release/$$commit-bench && mkdir -p $$tree && \
 		git archive $$commit Makefile cmd common t | tar -x -C $$tree && \
 		env -u MAKEFLAGS -u MAKELEVEL make -s -j$$(nproc) -C $$tree BUILD=build \
