@@ -159,7 +159,7 @@ static bool compare_key(void *arg, const struct register_item *other)
  */
 static bool is_behind(struct store *own, const char *dir, bool masterless)
 {
-	const struct store_options options = {.read_only = true,
+	const struct store_options options = {.role = STORE_INSPECTOR,
 					      .registers = masterless,
 					      .replicated = !masterless};
 	struct key_comparison c = {own, false};
@@ -261,7 +261,7 @@ static int describe_last_write(struct store *store, bool masterless,
 
 int offline_last_write(const char *dir)
 {
-	struct store_options options = {.read_only = true,
+	struct store_options options = {.role = STORE_INSPECTOR,
 					.lock_timeout_ms = LOCK_TIMEOUT_MS};
 	struct store *store = NULL;
 	char *members = NULL;

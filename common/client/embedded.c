@@ -122,9 +122,8 @@ int embedded_open(struct transport **out, const char *dir,
 	};
 	struct store_options so = {
 		.lock_timeout_ms = options->lock_timeout_ms,
-		.read_only = options->read_only,
+		.role = options->read_only ? STORE_READER : STORE_WRITER,
 		.create = options->create && !options->read_only,
-		.on_demand = true,
 		.company = options->read_only && !options->snapshot ? FS_ALONE
 								    : FS_BESIDE,
 	};

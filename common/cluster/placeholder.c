@@ -43,11 +43,11 @@ static bool is_unused(int fd, const char *dir, struct store_options options)
 	struct store *store;
 	bool unused;
 
-	options.read_only = options.on_demand = !is_recent(fd);
+	options.role = is_recent(fd) ? STORE_SERVER : STORE_READER;
 	if (store_open(&store, dir, &options) != 0)
 		return false;
 	unused = store_register_version(store) == 0;
-	if (!unused && !options.read_only) {
+	if (!unused && options.role == STORE_SERVER) {
 		store_execute(store, &(struct request){.op = OP_COUNT}, &reply);
 		unused = reply.code == 0 && reply.count == 0 &&
 			 !store_has_readers(store);

@@ -108,7 +108,7 @@ int txn_do_commit(struct txn *t, const struct request *req, struct reply *reply)
 	if (store_has_ttls(s) && t->progress != NULL && cold_check_writes(x))
 		return KV_EUNAVAILABLE;
 	r = t->uses_groups ? store_admit_groups(s) : 0;
-	if (r == 0 && store_is_on_demand(s))
+	if (r == 0 && store_is_partial(s))
 		r = demand_written(s, w);
 	if (r == 0)
 		r = drop_idle(x);

@@ -62,7 +62,7 @@ static int load_step(struct store *s, const struct request *req)
 
 bool store_loads_for(struct store *s, const struct request *req)
 {
-	return store_is_on_demand(s) &&
+	return store_is_partial(s) &&
 	       (req->op != OP_COMMAND ||
 		!(req->call->traits.local || req->call->traits.never_pauses)) &&
 	       load_step(s, req) == 1;
@@ -76,7 +76,7 @@ int demand_request(struct store *s, const struct request *req)
 	do
 		b.result = load_step(s, req);
 	while (b.result == 1);
-	if (b.result != 0 || !store_is_on_demand(s))
+	if (b.result != 0 || !store_is_partial(s))
 		return b.result;
 	if (op_searches(req->op))
 		return bring_for_search(&b, req->search) == REACH_ALL

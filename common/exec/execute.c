@@ -73,7 +73,7 @@ static int prepare(struct store *s, const struct request *req)
 		steps_finish(s);
 	r = store_prepare(s, request_traits(req),
 			  req->spreads && !req->stale_ok);
-	if (r == 0 && store_is_on_demand(s))
+	if (r == 0 && store_is_partial(s))
 		r = demand_request(s, req);
 	return r;
 }
@@ -128,8 +128,7 @@ static bool may_detach(const struct store_txn *x)
 {
 	const struct request *req = x->detachable;
 
-	if (req == NULL || store_is_on_demand(x->s) ||
-	    request_traits(req)->local)
+	if (req == NULL || store_is_partial(x->s) || request_traits(req)->local)
 		return false;
 	/* A follower cannot hold the leader's writes up for a search. */
 	if (req->stale_ok && request_traits(req)->queues_search)
@@ -191,7 +190,7 @@ static void detach(const struct request *req, struct reply *reply)
 static void execute(struct store *s, const struct request *req,
 		    struct reply *reply, bool may_be_long)
 {
-	bool streams = store_is_on_demand(s) && demand_streams(s, req);
+	bool streams = store_is_partial(s) && demand_streams(s, req);
 	struct store_txn x;
 	uint64_t before;
 	bool answered = false;

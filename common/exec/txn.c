@@ -81,7 +81,7 @@ static int look_up(struct store_txn *x, struct slice key,
 		if (store_item_of(s, key, l, item, seq) == 0)
 			return 0;
 	}
-	if (store_is_on_demand(s) && (r = demand_key(s, key)) != 0)
+	if (store_is_partial(s) && (r = demand_key(s, key)) != 0)
 		return r;
 	if (!steps_find(s, key, &l))
 		return KV_ENOTFOUND;

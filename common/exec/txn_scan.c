@@ -136,7 +136,7 @@ void txn_seek_in(struct store_txn *x, struct view_walk *w, const struct view *v,
 
 static void load_range(struct store_txn *x, const struct range *range)
 {
-	if (store_is_on_demand(x->s) && x->txn.failed == 0)
+	if (store_is_partial(x->s) && x->txn.failed == 0)
 		x->txn.failed = demand_scanned(x->s, range, x->txn.own);
 }
 

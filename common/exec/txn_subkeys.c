@@ -22,7 +22,7 @@ static bool prepare(struct store_txn *x, struct slice key)
 {
 	if (view_of(x)->failed)
 		x->txn.failed = txn_no_memory();
-	else if (store_is_on_demand(x->s) && x->txn.failed == 0)
+	else if (store_is_partial(x->s) && x->txn.failed == 0)
 		x->txn.failed = demand_generation(x->s, key_generation(key));
 	return x->txn.failed == 0;
 }
@@ -62,7 +62,7 @@ static void do_seek(struct txn *t, const struct range *range,
 {
 	struct store_txn *x = txn_of(t);
 
-	if (store_is_on_demand(x->s))
+	if (store_is_partial(x->s))
 		demand_trim_subkeys(x->s, key_generation(range->prefix));
 	(void)prepare(x, range->prefix);
 	txn_seek_in(x, &x->subkeys, view_of(x), range, after);

@@ -443,7 +443,7 @@ int store_salvage(const char *dir, const char *to_dir, struct fs *fs,
 		  store_lost_fn *lost, void *arg,
 		  struct store_salvage_report *report)
 {
-	struct store_options from = {.fs = fs, .read_only = true};
+	struct store_options from = {.fs = fs, .role = STORE_INSPECTOR};
 	struct store_options create = {.fs = fs, .create = true};
 	struct salvage v = {.lost = lost, .arg = arg, .report = report};
 	struct store *target;

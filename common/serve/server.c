@@ -737,7 +737,8 @@ static int open_store(struct server *server)
 				 server->options.history != 0,
 		.memory = &server->memory,
 		.must_fit = true,
-		.for_server = server->options.demand_fd != 0,
+		.role = server->options.demand_fd != 0 ? STORE_DEMAND_SERVER
+						       : STORE_SERVER,
 	};
 	if (!server->store_options.registers)
 		server->store_options.log_keep = server->options.history;

@@ -208,7 +208,9 @@ int directory_prepare(struct fs *fs, const char *dir,
 			       dir);
 	if (r == 0) /* as nearly always */
 		return 0;
-	r = options->create && !options->read_only ? fs_mkdir(fs, dir) : 0;
+	r = options->create && role_duties(options->role)->writes
+		    ? fs_mkdir(fs, dir)
+		    : 0;
 	if (r == -ENOENT)
 		return err_set(
 			KV_EIO,
@@ -390,7 +392,7 @@ int directory_identify(struct store *s, bool has_segments)
 	} else if (has_segments) {
 		r = err_set(KV_EDAMAGED,
 			    "'%s' contains segments but no kv.format", s->dir);
-	} else if (!s->options.create || s->options.read_only) {
+	} else if (!s->options.create || !s->duties.writes) {
 		r = err_set(KV_EUNREACHABLE,
 			    "'%s' is not a store" STORE_HOW_TO_CREATE, s->dir);
 	} else {

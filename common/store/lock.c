@@ -100,6 +100,7 @@ int store_lock(struct fs **out, const char *dir,
 {
 	struct fs *fs = options->fs != NULL ? options->fs : fs_posix();
 	uint64_t end = clock_monotonic_ms() + options->lock_timeout_ms;
+	bool writes = role_duties(options->role)->writes;
 	char owner[FS_OWNER_MAX];
 	int r = directory_prepare(fs, dir, options);
 
@@ -110,8 +111,8 @@ int store_lock(struct fs **out, const char *dir,
 		return 0;
 	snprintf(owner, sizeof(owner), "%ld\n%s\n", (long)getpid(),
 		 options->address != NULL ? options->address : "");
-	while ((r = fs_lock(fs, dir, options->read_only ? NULL : owner,
-			    options->company, out)) == -EWOULDBLOCK ||
+	while ((r = fs_lock(fs, dir, writes ? owner : NULL, options->company,
+			    out)) == -EWOULDBLOCK ||
 	       r == -ETXTBSY) {
 		struct timespec pause = {.tv_nsec = LOCK_RETRY_MS * 1000000L};
 
@@ -123,7 +124,7 @@ int store_lock(struct fs **out, const char *dir,
 	if (r != 0)
 		return err_sys(-r, "cannot lock '%s' through its 'lock' file",
 			       dir);
-	if (!options->read_only && fs_is_beside(*out))
+	if (writes && fs_is_beside(*out))
 		(void)dir_flag_raise(fs_flags(*out), options->address != NULL
 							     ? DIR_OPENING
 							     : DIR_EMBEDDED);

@@ -63,8 +63,7 @@ bool directory_move_marker(struct store *s, const char *prefix, uint64_t n)
 void store_note_reader(struct store *s)
 {
 	if (!s->history.has_readers &&
-	    (store_is_snapshot(s) ||
-	     (!s->options.on_demand && !s->options.read_only)))
+	    (store_is_snapshot(s) || s->duties.keeps_history))
 		(void)directory_move_marker(s, READERS_PREFIX, 0);
 	s->history.has_readers = true;
 	s->work.tidy.is_on = false;
@@ -114,7 +113,7 @@ void store_infer_readers(struct store *s, bool is_new)
 {
 	struct file *f = NULL;
 
-	if (s->ident.registers || (s->options.on_demand && !is_new))
+	if (s->ident.registers || (!s->duties.keeps_history && !is_new))
 		return;
 	if (directory_open(s->fs, s->dir, STORE_SCRUB_FILE,
 			   is_new ? FS_WRITE | FS_CREATE : FS_READ, &f) != 0 &&

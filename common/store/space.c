@@ -95,7 +95,7 @@ uint64_t store_segment_size(const struct store *s, uint64_t need)
 	bool troubled = s->segs.active != NULL && s->segs.active->failed;
 
 	/* Each program that opens the store on demand reads the active one. */
-	if (s->demand != NULL || s->work.tidy.is_on)
+	if (store_is_partial(s) || s->work.tidy.is_on)
 		want = 0;
 	if (want > s->space.free / SEGMENT_ROOM_PART)
 		want = s->space.free / SEGMENT_ROOM_PART;
@@ -280,7 +280,7 @@ static uint64_t whole_reserve(const struct store *s)
 	uint64_t least = sp->needs_reserve ? reserve_for_deletions(s) : 0;
 	uint64_t size;
 
-	if (!fs_is_shared(s->fs) || s->options.on_demand ||
+	if (!fs_is_shared(s->fs) || !s->duties.holds_reserve ||
 	    segments_used_bytes(&s->segs) < s->options.segment_min / 2)
 		return least;
 	size = largest_segment(s);
@@ -350,7 +350,7 @@ bool space_rescue(struct store *s, uint64_t bytes,
 static bool is_indexed(const struct store *s, const struct segment *seg)
 {
 	return seg->index != NULL || seg->header.compacted ||
-	       (s->options.on_demand && seg->front != NULL &&
+	       (s->duties.is_program && seg->front != NULL &&
 		segment_index_end(seg->front) == seg->tail);
 }
 
@@ -361,7 +361,7 @@ uint64_t space_wants_ballast(const struct store *s)
 
 	/* Most programs that come for one write do not look at it. */
 	if (!fs_is_shared(s->fs) || drew_just_now(s) ||
-	    (s->options.on_demand && !sp->has_sealed) ||
+	    (s->duties.is_program && !sp->has_sealed) ||
 	    (sp->tight && s->work.compaction != NULL))
 		return 0;
 	/* A segment is compacted only after it was indexed. */

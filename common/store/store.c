@@ -6,7 +6,7 @@
 
 bool store_is_snapshot(const struct store *s)
 {
-	return s->options.read_only && fs_is_beside(s->fs);
+	return !s->duties.writes && fs_is_beside(s->fs);
 }
 
 uint64_t store_now(const struct store *s)

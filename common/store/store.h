@@ -41,7 +41,17 @@ enum store_compress {
 	STORE_COMPRESS_OFF,
 };
 
+/* Who has the store open; role.c lists what each does. */
+enum store_role {
+	STORE_SERVER,	     /* also a tool that rewrites the store */
+	STORE_DEMAND_SERVER, /* an on-demand server: see store_serve() */
+	STORE_WRITER,	     /* a program without a server */
+	STORE_READER,	     /* the same, which shares the lock */
+	STORE_INSPECTOR,     /* loads all keys, and changes nothing */
+};
+
 struct store_options {
+	enum store_role role;
 	struct fs *fs; /* NULL: fs_posix() */
 	/* Wall clock in ms; NULL: the real one. */
 	uint64_t (*now_ms)(void *arg);
@@ -69,18 +79,12 @@ struct store_options {
 	 * preallocated instead of zero-filled; 0: 64 KiB. */
 	unsigned group_large;
 	unsigned lock_timeout_ms; /* wait this long for another owner */
-	bool read_only;		  /* shares the lock with other readers */
-	/* With FS_BESIDE, a read_only store is a snapshot (open/reader.h), and
+	/* With FS_BESIDE, a reader's store is a snapshot (open/reader.h), and
 	 * KV_ELOCKED may also mean that it has to be opened again. */
 	enum fs_company company;
-	bool unlocked;	/* read_only, beside a writer: store_check() only */
+	bool unlocked;	/* an inspector beside a writer: store_check() only */
 	bool create;	/* make the directory and an empty store */
 	bool salvaging; /* it may have SALVAGE_MARKER */
-	/* For a few requests, each on disk before the next one: opening does
-	 * not read what is stored. Only store_maintain() compacts then. */
-	bool on_demand;
-	/* Opening does not read it either: see store_serve(). */
-	bool for_server;
 	/* The log is replicated: see store_log.h. Which of the two a store is
 	 * never changes. */
 	bool replicated;
@@ -287,13 +291,13 @@ bool store_expire_step(struct store *s, size_t max);
 /* Whether the next call of that, and of the scrub, can wait so long. */
 bool store_may_rest(const struct store *s, unsigned ms);
 
-/* Prepares a store that was opened for_server. If it is large, requests load
+/* Prepares the store of a STORE_DEMAND_SERVER. If it is large, requests load
  * the keys that they need, and it compacts when it is closed. If that cannot
  * wait, store_load_step() loads the other keys; true: call it again soon. */
 MUST_CHECK int store_serve(struct store *s);
 bool store_load_step(struct store *s);
 
-/* For a store opened on_demand, before a reply is revealed: keys that have
+/* For a program, before a reply is revealed: keys that have
  * expired without a tombstone stay expired, whatever the clock does. Where the
  * directory cannot be written, that holds only until the store is closed. */
 void store_raise_expiry_floor(struct store *s);

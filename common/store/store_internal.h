@@ -33,6 +33,7 @@
 #include "store/load.h"
 #include "store/memory.h"
 #include "store/pipeline.h"
+#include "store/role.h"
 #include "store/segments.h"
 #include "store/space.h"
 
@@ -165,6 +166,7 @@ struct store {
 	struct fs *fs;
 	char *dir;
 	struct store_options options;
+	struct duties duties; /* of options.role */
 	bool owns_lock;	  /* fs is from store_lock(), and not the caller's */
 	bool either_kind; /* opened to be looked at, whichever kind it is */
 
@@ -183,6 +185,18 @@ struct store {
 	uint64_t rollbacks;  /* changes when uncommitted writes may be lost */
 	struct arena memory; /* of the last request and its reply */
 };
+
+/* Whether the key directory holds only the keys that were asked for. */
+static inline bool store_is_partial(const struct store *s)
+{
+	return s->demand != NULL;
+}
+
+/* Whether programs open the files themselves, beside this owner or after it. */
+static inline bool store_is_plain_directory(const struct store *s)
+{
+	return s->duties.is_program || fs_is_beside(s->fs);
+}
 
 /* An offset in a segment, as one number for fs_publish(). */
 static inline uint64_t log_position(uint64_t number, uint64_t offset)

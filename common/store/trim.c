@@ -43,7 +43,7 @@ void trim_before_close(struct store *s)
 {
 	uint64_t ballast;
 
-	if (!s->options.on_demand || s->space.tight)
+	if (!s->duties.is_program || s->space.tight)
 		return;
 	for (unsigned i = 0; i < s->space.nspares; i++)
 		if (s->space.spares[i].size > s->options.segment_min)

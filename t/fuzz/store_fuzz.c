@@ -246,7 +246,8 @@ static int open_store(struct simfs *sim, bool on_demand, struct store **s)
 	struct store_options o = {.fs = simfs_fs(sim),
 				  .segment_min = 8192,
 				  .segment_max = 8192,
-				  .on_demand = on_demand};
+				  .role = on_demand ? STORE_WRITER
+						    : STORE_SERVER};
 
 	return store_open(s, DIR, &o);
 }

@@ -267,7 +267,7 @@ static bool do_visits(struct workload *w)
 	struct store_options options = workload_options(w->kind, w->sim);
 	bool ok = true;
 
-	options.on_demand = true;
+	options.role = STORE_WRITER;
 	for (unsigned n = 1 + workload_lot(w, 3); ok && n > 0; n--) {
 		if (store_close(w->store) != 0)
 			return workload_fail(w, "closing failed");

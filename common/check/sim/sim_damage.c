@@ -361,7 +361,7 @@ static int read_disk(struct sim_run *run, unsigned node)
 	struct store_options o = {
 		.replicated = !run->masterless,
 		.registers = run->masterless,
-		.read_only = true,
+		.role = STORE_INSPECTOR,
 	};
 	struct slice value;
 	struct store *s;

@@ -42,7 +42,8 @@ static void note_line(void *arg, const char *line)
 
 static int read_copy(struct sim_run *run, struct fs *fs, struct sim_copy *copy)
 {
-	const struct store_options options = {.fs = fs, .read_only = true};
+	const struct store_options options = {.fs = fs,
+					      .role = STORE_INSPECTOR};
 	const struct request scan = {
 		.op = OP_SCAN, .range.prefix = slice_str(SIM_DOCUMENT_PREFIX)};
 	struct reply reply;

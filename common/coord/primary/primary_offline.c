@@ -101,7 +101,7 @@ static int take_members(void *known, uint64_t index, struct slice value)
 bool primary_was_unsynced(const char *dir, struct fs *fs)
 {
 	const struct store_options options = {
-		.fs = fs, .read_only = true, .replicated = true};
+		.fs = fs, .role = STORE_INSPECTOR, .replicated = true};
 	const struct member *self;
 	struct primary_state state;
 	struct members_at known = {0};

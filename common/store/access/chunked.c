@@ -33,7 +33,7 @@ int store_chunked_value(struct store *s, struct slice head, struct buf *out)
 	struct stored_item now, chunk;
 	char room[CHUNK_KEY_BYTES];
 	location l;
-	int r = s->demand != NULL ? demand_generation(s, generation) : 0;
+	int r = store_is_partial(s) ? demand_generation(s, generation) : 0;
 
 	if (r == 0)
 		r = find_head(s, generation, &now);

@@ -97,7 +97,7 @@ static bool may_have_vectors(struct store *s, struct slice prefix)
 /* Without a server no background work follows, and nobody else is waiting. */
 static int recover_state(struct store *s, struct vector_use *state)
 {
-	size_t max = s->options.on_demand ? SIZE_MAX : EXAMINED_MAX;
+	size_t max = s->duties.is_program ? SIZE_MAX : EXAMINED_MAX;
 
 	state->prefix = slice_str("");
 	if (derived_find_dims(s, max, &state->dims))

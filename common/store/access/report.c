@@ -110,12 +110,13 @@ void store_report(struct store *s, struct txn_stats *stats)
 		.scrub_last_ms = s->scrub.ended_ms,
 		.scrub_last_found = s->scrub.found,
 		.scrub_mended = s->scrub.mended,
-		.read_only_reason = s->health.failed != 0  ? s->health.why
-				    : s->options.read_only ? "opened read-only"
-							   : NULL,
+		.read_only_reason = s->health.failed != 0 ? s->health.why
+				    : !s->duties.writes	  ? "opened read-only"
+							  : NULL,
 		.full_reason = store_is_full(s, &full) ? full : NULL,
 	};
-	if (s->options.read_only && commit_is_local(s) && !s->ident.registers)
+	if (s->duties.logs_expiry == UPKEEP_NONE && commit_is_local(s) &&
+	    !s->ident.registers)
 		omit_expired(s, stats);
 	/* The entries of a deleted range are removed in the background. */
 	if (stats->keys_with_ttl > stats->keys)
@@ -123,6 +124,6 @@ void store_report(struct store *s, struct txn_stats *stats)
 	stats->compress_dictionaries = (unsigned)__builtin_popcountll(
 		s->compression.dictionaries.used);
 	measure(s, stats);
-	if (s->demand != NULL && s->demand->census.is_done)
+	if (store_is_partial(s) && s->demand->census.is_done)
 		add_census(s, &s->demand->census, stats);
 }

@@ -13,7 +13,7 @@
 static inline bool store_is_quiet(const struct store *s)
 {
 	return commit_is_local(s) && s->commit.steps == NULL &&
-	       s->demand == NULL && !s->health.incomplete &&
+	       !store_is_partial(s) && !s->health.incomplete &&
 	       s->keys.expiry_floor == 0;
 }
 
@@ -54,7 +54,8 @@ static inline int store_prepare(struct store *s, const struct traits *traits,
 	}
 	if (r == 0)
 		r = store_admit_request(s, traits);
-	if (s->keys.expiry_floor != 0 && r == 0 && !s->options.read_only &&
+	if (s->keys.expiry_floor != 0 && r == 0 &&
+	    s->duties.logs_expiry != UPKEEP_NONE &&
 	    s->keys.expiry_floor > store_now(s))
 		r = expiry_floor_apply(s);
 	return r;

@@ -39,6 +39,7 @@
 #include "base/memory_budget.h"
 #include "store/trim.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -223,7 +224,7 @@ static bool compaction_start(struct store *s)
 		c->victims[i]->victim = true;
 		c->victims[i]->revived = false;
 		c->dense[i] = victims[i]->live >= victims[i]->tail / DENSE_PART;
-		c->dead[i] = victims[i]->live == 0 && s->demand == NULL;
+		c->dead[i] = victims[i]->live == 0 && !store_is_partial(s);
 		log_chain_trim(s->log, c->victims[i]);
 	}
 	if (!retention_heals(s) && n == 1 && segment_is_opaque(victims[0]))
@@ -271,6 +272,7 @@ bool compact_begin(struct store *s)
 {
 	struct compaction *c = s->work.compaction;
 
+	assert(s->duties.compacts != UPKEEP_NONE);
 	if (c == NULL)
 		return compaction_start(s);
 	c->now_ms = store_now(s);
@@ -386,7 +388,7 @@ static void finish_end(struct store *s, struct compaction *c)
 	for (size_t i = 0; i < c->nvictims; i++)
 		if (c->damaged[i])
 			damage_find_anew(s, c->victims[i]);
-	if (s->demand != NULL)
+	if (store_is_partial(s))
 		switch_accounts(c);
 }
 

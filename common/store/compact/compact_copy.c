@@ -105,7 +105,7 @@ static int read_chunk(const struct store *s, struct compaction *c)
 		r = segment_index_next(&c->reader, &ci->entry);
 		if (r != 1)
 			break;
-		if (s->demand != NULL)
+		if (store_is_partial(s))
 			demand_expire_entry(s, &ci->entry);
 		if (ci->entry.flags & ITEM_TOMBSTONE
 			    ? !tombstone_needed(c, &ci->entry)
@@ -337,7 +337,7 @@ static int compact_copy(struct store *s, struct compaction *c)
 	if (c->source != ALL_READ)
 		load_victim(c);
 	r = c->source == VICTIM_INDEX ? read_chunk(s, c) : 0;
-	return r == 0 && s->demand != NULL ? judge_chunk(c) : r;
+	return r == 0 && store_is_partial(s) ? judge_chunk(c) : r;
 }
 
 /* Asks the key directory which of at most CHUNK_ITEMS items are live. */
@@ -363,7 +363,8 @@ void compact_copy_end(struct store *s, struct compaction *c)
 {
 	if (c->source == SEARCH_INDEX || c->source == SEARCH_SYSTEM)
 		compact_find_live(s, c);
-	for (size_t i = 0; i < c->nchunk && s->demand == NULL; i += CHUNK_ITEMS)
+	for (size_t i = 0; i < c->nchunk && !store_is_partial(s);
+	     i += CHUNK_ITEMS)
 		judge_items(s, c->chunk + i, MIN(c->nchunk - i, CHUNK_ITEMS));
 	if (c->source != ALL_READ || c->nchunk != 0)
 		return;

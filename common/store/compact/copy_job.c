@@ -94,7 +94,7 @@ int copy_job_run(struct copy_job *job)
 	const char *name = copy_names[job->kind];
 	struct slice wanted = buf_slice(&job->wanted);
 	int r = copy_read(s->fs, s->dir, job->kind,
-			  s->options.on_demand ? 0 : FS_DIRECT, &job->found);
+			  s->duties.is_program ? 0 : FS_DIRECT, &job->found);
 
 	if (buf_failed(&job->wanted))
 		r = -ENOMEM;

@@ -104,9 +104,9 @@ void survey_schedule(struct store *s)
 	struct expiry_entry e;
 	struct buf key = {0};
 
-	if (!s->options.on_demand && !fs_is_beside(s->fs))
+	if (!store_is_plain_directory(s))
 		return;
-	if (s->demand == NULL && !store_has_expired(s))
+	if (!store_is_partial(s) && !store_has_expired(s))
 		remove_due_markers(s);
 	period = survey_period(s);
 	left = random_below(&seed, period);

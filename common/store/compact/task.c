@@ -29,6 +29,7 @@
 #include "store/write/front.h"
 #include "store/write/tidy.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -80,6 +81,7 @@ static bool spare_prepare(struct store *s, struct store_task *task)
 	task->spare.size = space_wants_spare(s, task->now_ms);
 	if (task->spare.size == 0)
 		return false;
+	assert(s->duties.makes_spares);
 	task->allocates = space_allocates(s);
 	spare_name(name, s->segs.next_number++);
 	task->spare.path = directory_path(s->dir, name);
@@ -170,7 +172,7 @@ static bool lacks_index(const struct store *s, const struct segment *seg)
 {
 	return seg->index == NULL ||
 	       (seg->bad_index && s->work.compaction == NULL &&
-		s->demand == NULL);
+		!store_is_partial(s));
 }
 
 /* A full segment, all of it on disk, that lacks its seal or its index. The seal
@@ -377,7 +379,7 @@ static bool secondary_begin(struct store *s, struct store_task *task)
 	task->seg = views_take_orphan(s);
 	if (task->seg != NULL)
 		return true;
-	if (x == NULL || s->demand != NULL ||
+	if (x == NULL || store_is_partial(s) ||
 	    history_is_unsettled(&s->history) ||
 	    !is_due(s, task, TASK_SECONDARY))
 		return false;
@@ -410,7 +412,8 @@ static bool compaction_begin(struct store *s, struct store_task *task)
 	s->work.reclaims = 0;
 	task->kind = TASK_COMPACT;
 	return is_due(s, task, TASK_COMPACT) &&
-	       (s->demand == NULL || s->demand->compacting) && compact_begin(s);
+	       (!store_is_partial(s) || s->demand->compacting) &&
+	       compact_begin(s);
 }
 
 /* Indexing the active segment takes at most this part of the time. */
@@ -419,7 +422,7 @@ static bool compaction_begin(struct store *s, struct store_task *task)
 static bool front_task_begin(struct store *s, struct store_task *task)
 {
 	task->kind = TASK_FRONT;
-	if (s->options.on_demand || !fs_is_beside(s->fs) || !front_is_due(s) ||
+	if (s->duties.is_program || !fs_is_beside(s->fs) || !front_is_due(s) ||
 	    clock_monotonic_ms() < s->work.front_ms)
 		return false;
 	s->work.front_ms = clock_monotonic_ms();
@@ -440,7 +443,7 @@ static bool choose(struct store *s, struct store_task *task)
 {
 	/* Sizing visits every segment, so it is not done after each group. */
 	bool resizes =
-		!fs_is_shared(s->fs) || s->options.on_demand ||
+		!fs_is_shared(s->fs) || s->duties.is_program ||
 		task->now_ms - s->space.sized_ms >= SIZING_MS ||
 		s->stats.written_bytes - s->space.sized_bytes >= SIZING_BYTES;
 
@@ -504,7 +507,7 @@ struct store_task *store_task_begin(struct store *s)
 
 	store_forget_search(s);
 	if (s->work.task != NULL || s->commit.steps != NULL ||
-	    s->health.failed != 0 || s->options.read_only)
+	    s->health.failed != 0 || !s->duties.writes)
 		return NULL;
 	task = calloc(1, sizeof(*task));
 	if (task == NULL)
@@ -651,8 +654,8 @@ static bool collect_in_place(struct store *s)
 /* The same. Without all keys, a survey finds the expired ones. */
 static bool expire_in_place(struct store *s)
 {
-	return s->options.on_demand && s->demand == NULL &&
-	       store_expire(s, STORE_STEP) != 0;
+	return s->duties.logs_expiry == UPKEEP_IN_PLACE &&
+	       !store_is_partial(s) && store_expire(s, STORE_STEP) != 0;
 }
 
 static int run_tasks(struct store *s)
@@ -708,7 +711,7 @@ int store_maintain(struct store *s)
 {
 	int r = run_tasks(s), begun;
 
-	if (s->demand == NULL || s->options.read_only ||
+	if (!store_is_partial(s) || s->duties.compacts == UPKEEP_NONE ||
 	    s->health.failed != 0 || (r != 0 && r != KV_EFULL))
 		return r;
 	survey_schedule(s); /* before the keys are forgotten */

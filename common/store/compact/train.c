@@ -89,7 +89,7 @@ static bool is_due(struct store *s)
 	struct training_state *t = &s->work.training;
 
 	if (!c->setting.on || c->has_proposal || !commit_leads(s) ||
-	    s->demand != NULL || !compression_is_settled(s) ||
+	    store_is_partial(s) || !compression_is_settled(s) ||
 	    __builtin_popcountll(c->dictionaries.used) >= DICTIONARIES_MAX)
 		return false;
 	if (c->setting.id == 0 && t->tried_version != c->setting.version)

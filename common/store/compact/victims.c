@@ -185,7 +185,7 @@ static bool hides_nothing(struct store *s, const struct segment *opaque)
 /* Of a replicated log other nodes make it whole, or fill this one anew. */
 static struct segment *choose_opaque(struct store *s)
 {
-	if (retention_heals(s) || s->demand != NULL)
+	if (retention_heals(s) || store_is_partial(s))
 		return NULL;
 	SEGMENTS_FOREACH (seg, &s->segs)
 		if (segment_is_opaque(seg) && may_go(seg) &&
@@ -206,7 +206,7 @@ static uint64_t small_size(const struct store *s)
 {
 	uint64_t size, most = space_for_copy(s) / 4;
 
-	if (s->demand == NULL)
+	if (!store_is_partial(s))
 		return store_segment_size(s, 0) / 4;
 	size = segments_used_bytes(&s->segs) / 8 + 4 * s->options.segment_min;
 	return size < most ? size : most;
@@ -260,7 +260,7 @@ static size_t take_pinning(struct store *s, struct candidate *list, size_t n,
 
 	for (size_t i = 0; i < n; i++)
 		tombstones += list[i].kept - list[i].seg->live;
-	if (s->demand != NULL || tombstones < s->options.segment_min ||
+	if (store_is_partial(s) || tombstones < s->options.segment_min ||
 	    tombstones <= segments_live_bytes(&s->segs))
 		return 0;
 	for (size_t i = 0; i < n; i++) {

@@ -303,7 +303,7 @@ int demand_all_step(struct store *s)
 		return r;
 	}
 	demand_end(s);
-	if (s->options.for_server)
+	if (!s->duties.is_program)
 		collect_request_sweep(s);
 	return 0;
 }

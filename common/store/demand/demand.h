@@ -1,5 +1,5 @@
 /*
- * demand.h - a store opened with store_options.on_demand, whose key directory
+ * demand.h - a store that loads its keys lazily (role.h): its key directory
  * holds only the keys that requests have named. See demand.c.
  */
 #ifndef STORE_DEMAND_H
@@ -50,11 +50,6 @@ MUST_CHECK int store_build_index(struct store *s);
 /* The same for one entry; `in_order` is for that function. */
 MUST_CHECK int store_learn(struct store *s, struct segment *seg,
 			   const struct index_entry *e, bool in_order);
-
-static inline bool store_is_on_demand(const struct store *s)
-{
-	return s->demand != NULL;
-}
 
 MUST_CHECK int demand_begin(struct store *s);
 /* Each demand_..._step() does a bounded part of its work: 1 if more is left. */

@@ -312,7 +312,7 @@ int demand_generation(struct store *s, uint64_t generation)
 	int r = demand_range(s, &(struct range){.prefix = subkey_prefix(
 							prefix, generation)});
 
-	return r != 0 || s->options.read_only
+	return r != 0 || !s->duties.writes
 		       ? r
 		       : demand_key(s, owner_key(owner, generation));
 }
@@ -324,7 +324,7 @@ void demand_trim_subkeys(struct store *s, uint64_t keep)
 	struct index *cut;
 	bool failed = false;
 
-	if (!s->options.read_only ||
+	if (s->duties.writes ||
 	    index_count(s->keys.system) <= DEMAND_LOAD_MAX ||
 	    range_count(s->keys.system,
 			&(struct range){.prefix = subkey_prefix(prefix, keep)},

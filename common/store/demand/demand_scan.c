@@ -224,7 +224,7 @@ bool demand_can_scan(const struct store *s, enum op op)
 	/* An open snapshot needs the keys that are deleted. */
 	if (op == OP_DELETE)
 		return !s->ident.registers && LIST_EMPTY(&s->history.views);
-	return op == OP_COUNT || (op == OP_SCAN && s->options.read_only);
+	return op == OP_COUNT || (op == OP_SCAN && !s->duties.writes);
 }
 
 int demand_scan_prepare(struct store *s, bool reads_values)

@@ -15,6 +15,8 @@
  */
 #include "store/demand/demand.h"
 
+#include <assert.h>
+
 /* Tombstones between two syncs, which bounds the memory that they take. */
 #define BATCH 65536u
 
@@ -33,6 +35,7 @@ int expiry_floor_apply(struct store *s)
 {
 	int r = s->demand != NULL ? demand_all(s) : 0;
 
+	assert(s->duties.logs_expiry != UPKEEP_NONE);
 	if (r != 0)
 		return r;
 	/* If there is no space for the tombstones, the floor goes all the same:

@@ -266,7 +266,7 @@ bool liveness_rebuild(struct store *s)
 	location expired = 0;
 	int r;
 
-	if (!s->options.read_only || demand_prepare(s) != 0)
+	if (s->duties.writes || demand_prepare(s) != 0)
 		return false;
 	liveness_forget(s);
 	*snap = (struct live_snapshot){.next_expiry_ms = UINT64_MAX};

@@ -205,7 +205,7 @@ int store_know_live(struct store *s)
 	uint64_t to = store_expired_to(s);
 	int r;
 
-	if (s->demand != NULL) /* demand_request() has restored them */
+	if (store_is_partial(s)) /* demand_request() has restored them */
 		return 0;
 	if (v->tracked)
 		hide_deleted_ranges(s);

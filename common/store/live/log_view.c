@@ -127,7 +127,7 @@ static int add_segment(struct log_view *v, struct segment *seg,
 /* Without a key directory, the segments' indexes would have to be searched. */
 static bool may_have_databases(const struct store *s)
 {
-	return s->demand != NULL ||
+	return store_is_partial(s) ||
 	       index_count_range(s->keys.index, slice_str(DATABASE_PREFIX),
 				 slice_str(DATABASES_END)) != 0;
 }
@@ -195,7 +195,7 @@ int log_view_report(struct log_view *v, bool load_keys)
 	struct store *s = v->store;
 	uint64_t found = store_damage_found(s);
 
-	if (s->demand != NULL) {
+	if (store_is_partial(s)) {
 		int r = load_keys ? demand_all(s) : 0;
 
 		return r != 0 ? r : load_keys;
@@ -222,7 +222,7 @@ static void put_segment(struct store *s, struct segment *seg)
 	if (atomic_fetch_sub(&seg->holds, 1) != 0)
 		return;
 	atomic_store(&seg->holds, 0);
-	if (s->options.on_demand || s->health.failed != 0 ||
+	if (s->duties.is_program || s->health.failed != 0 ||
 	    buf_reserve(orphans, sizeof(struct segment *)) == NULL)
 		segment_free(seg);
 	else

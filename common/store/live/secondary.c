@@ -43,8 +43,8 @@ bool store_search_lags(struct store *s)
 {
 	struct secondary *x = s->secondary;
 
-	return x != NULL && s->demand == NULL && s->health.failed == 0 &&
-	       !s->options.read_only &&
+	return x != NULL && !store_is_partial(s) && s->health.failed == 0 &&
+	       s->duties.writes &&
 	       s->work.task_failed_ms[TASK_SECONDARY] == 0 &&
 	       (history_is_unsettled(&s->history) || x->ops->lags(x) ||
 		!store_prepare_live(s) || views_lag(s));
@@ -86,7 +86,7 @@ struct secondary_home store_secondary_home(const struct store *s)
 		.files = (const void *)s->search_files.data,
 		.nfiles = s->search_files.len / sizeof(struct search_file),
 		.writable =
-			!codec_is_old(s->ident.format) && !s->options.unlocked,
+			s->duties.saves_index && !codec_is_old(s->ident.format),
 	};
 }
 

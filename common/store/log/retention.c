@@ -95,8 +95,8 @@ bool retention_keeps(const struct store *s, const struct segment *seg)
 
 	if (seg->header.compacted || seg->unwanted || s->work.tidy.is_on)
 		return false;
-	if ((s->options.on_demand || fs_is_beside(s->fs)) &&
-	    keep < KEEP_DEFAULT && awaits_backup(s, seg))
+	if (store_is_plain_directory(s) && keep < KEEP_DEFAULT &&
+	    awaits_backup(s, seg))
 		keep = KEEP_DEFAULT;
 	return end < seg->log_at + seg->tail + keep && !seg->failed &&
 	       !seg->spoiled && space_waste(s) == 0;

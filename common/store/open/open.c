@@ -29,6 +29,7 @@
 #include "store/write/compression.h"
 #include "store/write/front.h"
 
+#include <assert.h>
 #include <bsd/stdlib.h>
 #include <errno.h>
 #include <stdio.h>
@@ -120,18 +121,12 @@ static void orphans_to_leftovers(struct found *f)
 
 /* Segments: opened in the order of their numbers. */
 
-static bool on_demand(const struct store *s)
-{
-	return s->options.on_demand || s->options.for_server;
-}
-
 static int open_segments(struct store *s, const struct found *found)
 {
 	for (size_t i = 0; i < found->count; i++) {
 		struct segment *seg;
 		int r = segment_open_head(s->fs, s->dir, found->numbers[i],
-					  s->ident.id, !s->options.read_only,
-					  &seg);
+					  s->ident.id, s->duties.writes, &seg);
 
 		if (r != 0)
 			return r;
@@ -143,7 +138,7 @@ static int open_segments(struct store *s, const struct found *found)
 				    (unsigned long long)seg->header.number,
 				    s->dir);
 		/* Of a sealed one, most requests need no more. */
-		if (r == 0 && (!segment_sealed(seg) || !on_demand(s)))
+		if (r == 0 && (!segment_sealed(seg) || !s->duties.loads_lazily))
 			r = segment_need_map(seg);
 		if (r == 0)
 			r = segments_add(&s->segs, seg, s->dir);
@@ -222,7 +217,7 @@ static int find_end(struct store *s, struct segment *seg, bool *was_closed)
 	/* The name of a segment is durable before its second record is written.
 	 */
 	*was_closed = tail.closed && tail.end != SEGMENT_RECORDS_AT;
-	if (!s->options.read_only && (tail.nstale != 0 || !tail.closed))
+	if (s->duties.writes && (tail.nstale != 0 || !tail.closed))
 		r = repair_tail(s, seg, &tail);
 	tail_release(&tail);
 	return r;
@@ -361,6 +356,8 @@ static int recover_found(struct store *s, struct found *found)
 {
 	int r;
 
+	/* Replaying a replicated log needs all keys. */
+	assert(!s->duties.loads_lazily || !retention_replays(s));
 	/* A node may yet be downgraded: see store_log_allow_format3(). */
 	s->segs.format = s->ident.replicated || s->ident.registers
 				 ? s->ident.format
@@ -374,10 +371,11 @@ static int recover_found(struct store *s, struct found *found)
 		r = log_drop_replaced(s);
 	if (r == 0)
 		r = settle_ends(s, &found->was_closed);
-	if (r == 0 && !s->options.read_only)
+	if (r == 0 && s->duties.writes)
 		r = pin_active(s);
 	if (r == 0)
-		r = on_demand(s) ? demand_begin(s) : store_build_index(s);
+		r = s->duties.loads_lazily ? demand_begin(s)
+					   : store_build_index(s);
 	if (r == 0 && retention_replays(s))
 		r = log_recover(s);
 	/* Compaction may have left these ranges incomplete. */
@@ -387,19 +385,19 @@ static int recover_found(struct store *s, struct found *found)
 		r = err_set(KV_EDAMAGED,
 			    "'%s' is damaged: version %llu is out of range",
 			    s->dir, (unsigned long long)s->commit.version);
-	if (r == 0 && !s->options.read_only)
+	if (r == 0 && s->duties.writes)
 		r = store_remove_obsolete(s, &found->obsolete);
-	if (r == 0 && !s->options.read_only)
+	if (r == 0 && s->duties.writes)
 		r = adopt_spares(s, &found->spares);
-	if (r == 0 && !s->options.read_only &&
+	if (r == 0 && s->duties.writes &&
 	    (!found->was_closed || found->leftovers.len != 0)) {
 		r = fs_sync_dir(s->fs, s->dir);
 		if (r != 0)
 			r = err_sys(-r, "cannot sync '%s'", s->dir);
 	}
-	if (r == 0 && !s->options.read_only)
+	if (r == 0 && s->duties.writes)
 		r = update_format_file(s);
-	if (r != 0 || s->options.read_only)
+	if (r != 0 || !s->duties.writes)
 		return r;
 	store_infer_readers(s, found->count == 0);
 	publish_end(s);
@@ -474,7 +472,7 @@ static int settle_import(struct store *s, struct found *found)
 {
 	int r;
 
-	if (found->marker && s->options.read_only)
+	if (found->marker && !s->duties.writes)
 		return err_set(KV_EFORMAT,
 			       "'%s' has a pending snapshot import; open it "
 			       "for writing first",
@@ -487,9 +485,8 @@ static int settle_import(struct store *s, struct found *found)
 		s->segs.next_number = 1;
 		return look(s, found, false);
 	}
-	r = found->incoming && !s->options.read_only
-		    ? import_clear(s->fs, s->dir)
-		    : 0;
+	r = found->incoming && s->duties.writes ? import_clear(s->fs, s->dir)
+						: 0;
 	return r == 0 ? 0
 		      : err_sys(-r, "cannot clear '%s/%s'", s->dir, IMPORT_DIR);
 }
@@ -520,10 +517,9 @@ static int try_recover(struct store *s, bool *outdated)
 	}
 	if (r == 0 && s->ident.replicated)
 		r = log_new(s);
-	if (r == 0 && !s->options.read_only)
+	if (r == 0 && s->duties.writes)
 		r = directory_remove(s, &found.leftovers);
-	*outdated = r == 0 && !s->options.read_only &&
-		    codec_is_old(s->ident.format);
+	*outdated = r == 0 && s->duties.writes && codec_is_old(s->ident.format);
 	if (r == 0 && !*outdated)
 		r = recover_found(s, &found);
 	if (store_is_snapshot(s))
@@ -599,6 +595,7 @@ static struct store *store_new(const char *dir,
 	TAILQ_INIT(&s->commit.groups);
 	TAILQ_INIT(&s->history.ranges);
 	s->options = *options;
+	s->duties = *role_duties(options->role);
 	s->memory.budget = options->memory;
 	s->fs = options->fs != NULL ? options->fs : fs_posix();
 	pthread_mutex_init(&s->commit.synced.lock, NULL);
@@ -651,15 +648,14 @@ static int recover(struct store **s, bool *freed)
 {
 	int r = store_recover(*s);
 
-	*freed = r == KV_EFULL && !(*s)->options.read_only &&
+	*freed = r == KV_EFULL && (*s)->duties.writes &&
 		 !codec_is_old((*s)->ident.format) &&
 		 store_free_unused((*s)->fs, (*s)->dir, false);
 
 	(*s)->commit.found_version = (*s)->commit.version;
 	/* A server cannot sync in place later, when the clock steps back. */
 	if (r == 0 && (*s)->keys.expiry_floor != 0 &&
-	    !(*s)->options.read_only && !(*s)->options.on_demand &&
-	    !(*s)->options.for_server)
+	    (*s)->options.role == STORE_SERVER)
 		r = expiry_floor_apply(*s);
 	if (r != 0) {
 		store_free(*s);
@@ -667,8 +663,7 @@ static int recover(struct store **s, bool *freed)
 		return r;
 	}
 	/* A reserve lasts only as long as its process. */
-	(*s)->space.needs_reserve = !(*s)->options.read_only &&
-				    !(*s)->options.on_demand &&
+	(*s)->space.needs_reserve = (*s)->duties.holds_reserve &&
 				    fs_needs_reserve((*s)->fs, (*s)->dir);
 	return 0;
 }
@@ -721,19 +716,20 @@ int store_serve(struct store *s)
 {
 	int r = 0;
 
-	if (s->demand != NULL &&
+	assert(s->options.role == STORE_DEMAND_SERVER && !s->serves);
+	if (store_is_partial(s) &&
 	    s->demand->entries <= SERVED_WHOLE_STEPS * s->options.step)
 		r = demand_all(s);
 	if (r == 0 &&
-	    s->keys.expiry_floor > (s->demand != NULL ? store_now(s) : 0))
+	    s->keys.expiry_floor > (store_is_partial(s) ? store_now(s) : 0))
 		r = expiry_floor_apply(s);
 	/* Creates the ballast now, not during an "rm -r" after the client. */
 	if (r == 0)
 		r = store_maintain(s);
-	if (r == 0 && s->demand != NULL)
+	if (r == 0 && store_is_partial(s))
 		r = demand_needs_all(s) ? demand_all(s) : demand_restart(s);
 	/* Sorts the end of the log before it grows. */
-	if (r == 0 && s->demand != NULL)
+	if (r == 0 && store_is_partial(s))
 		r = merge_seek(&s->demand->merge, slice_of(NULL, 0));
 	s->serves = r == 0;
 	return r;
@@ -747,7 +743,7 @@ void store_attach(struct store *s, struct secondary *index)
 
 int store_open_either(struct store **out, const char *dir, struct fs *fs)
 {
-	struct store_options options = {.fs = fs, .read_only = true};
+	struct store_options options = {.fs = fs, .role = STORE_INSPECTOR};
 	int r = store_open_unread(out, dir, &options);
 	bool freed;
 
@@ -781,7 +777,7 @@ static int vouch(struct store *s)
 	/* Who came for one write does not wait for the disk twice. Without this
 	 * record the next one does. */
 	if ((s->space.tight ? room : seg->header.size) <= ROOM_MAX) {
-		g->unsynced = s->options.on_demand;
+		g->unsynced = s->duties.is_program;
 		return 0;
 	}
 	record_set_term(g->bytes.data + g->bytes.len - RECORD_HEADER,
@@ -805,11 +801,11 @@ static void index_active(struct store *s)
 
 int store_close(struct store *s)
 {
-	bool writes = !s->options.read_only;
+	bool writes = s->duties.writes;
 	int r = writes ? store_sync(s) : 0;
 
 	/* All writes are durable, and the next owner repeats failed upkeep. */
-	if (r == 0 && s->serves && s->demand != NULL) {
+	if (r == 0 && s->serves && store_is_partial(s)) {
 		s->serves = false;
 		(void)!store_maintain(s);
 	}

@@ -75,7 +75,7 @@ static void forget(struct store *s, size_t i)
 	unsigned slot = location_slot(s->health.damaged[i].at);
 
 	/* On demand, the key directory may no longer have the dictionaries. */
-	if (s->demand == NULL)
+	if (!store_is_partial(s))
 		compression_note(&s->compression, s->health.damaged[i].key);
 	free((char *)(uintptr_t)s->health.damaged[i].key.data);
 	memmove(&s->health.damaged[i], &s->health.damaged[i + 1],

@@ -255,7 +255,7 @@ int store_heal(struct store *s, struct slice bytes)
 	    item.size != bytes.len || !item_sound(bytes.data, &item))
 		return err_set(KV_EDATA, "cannot repair a value: the "
 					 "replacement is also damaged");
-	if (s->options.read_only || !keydir_get(&s->keys, item.key, &at) ||
+	if (!s->duties.writes || !keydir_get(&s->keys, item.key, &at) ||
 	    !damage_is_listed(s, at))
 		return KV_ENOTFOUND;
 	r = mend(s, at, bytes, item);

@@ -279,7 +279,7 @@ static int check_in_use(const char *dir, struct fs *fs,
 			struct store_check_report *report, struct buf *all)
 {
 	struct store_options options = {
-		.fs = fs, .read_only = true, .unlocked = true};
+		.fs = fs, .role = STORE_INSPECTOR, .unlocked = true};
 	struct buf names = {0};
 	enum segment_file kind;
 	uint64_t number;
@@ -330,8 +330,8 @@ static int check_copy(const char *dir, struct fs *fs, enum copy_kind kind)
 /* A node's store, or one that does not open, is not read beside a writer. */
 static int open_to_check(struct store **s, const char *dir, struct fs *fs)
 {
-	const struct store_options beside = {
-		.read_only = true, .on_demand = true, .company = FS_BESIDE};
+	const struct store_options beside = {.role = STORE_READER,
+					     .company = FS_BESIDE};
 	int r = KV_ELOCKED;
 
 	if (fs != NULL)

@@ -173,14 +173,14 @@ struct store_scrub *store_scrub_begin(struct store *s)
 	struct store_scrub *job;
 
 	if (s->scrub.running || s->health.failed != 0 ||
-	    (s->demand != NULL && s->scrub.hurries))
+	    (store_is_partial(s) && s->scrub.hurries))
 		return NULL;
 	piece = scrub_piece_due(s);
 	if (piece == 0)
 		return s->scrub.is_unsaved ? begin_saving(s) : begin_probe(s);
 	seg = s->scrub.has_read_log ? NULL : next_segment(s, s->scrub.number);
 	if (seg == NULL) {
-		job = s->demand == NULL ? begin_index(s) : NULL;
+		job = !store_is_partial(s) ? begin_index(s) : NULL;
 		if (job != NULL)
 			return job;
 		if (!s->scrub.any) /* there is nothing to read yet */
@@ -483,7 +483,8 @@ static bool end_piece(struct store *s, struct store_scrub *job)
 		return false;
 	}
 	/* The piece is read again once all keys are loaded. */
-	if (s->demand != NULL && (job->bad_to != 0 || job->gone || job->cut)) {
+	if (store_is_partial(s) &&
+	    (job->bad_to != 0 || job->gone || job->cut)) {
 		s->scrub.hurries = true;
 		return false;
 	}

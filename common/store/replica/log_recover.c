@@ -33,7 +33,7 @@ static int drop_replaced(struct store *s, unsigned slot)
 	if (segment_sealed(seg))
 		return damaged(seg, "a later segment replaces committed "
 				    "entries");
-	if (!s->options.read_only)
+	if (s->duties.writes)
 		r = segment_unlink(s->fs, s->dir, seg->header.number);
 	if (r != 0)
 		return err_sys(-r, "cannot remove a segment of '%s'", s->dir);
@@ -107,7 +107,7 @@ static int repeat_newest_seal(struct store *s, const struct list *list)
 {
 	int r;
 
-	if (s->options.read_only || list->sealed == 0)
+	if (!s->duties.writes || list->sealed == 0)
 		return 0;
 	r = segment_repeat_seal(list->segs[list->sealed - 1]);
 	return r == 0 ? 0

@@ -105,7 +105,7 @@ static int read_window(const struct store *s, const struct store_feed *f,
 	ssize_t n;
 
 	w->len = rest < FEED_BYTES ? rest : FEED_BYTES;
-	if (rest > FEED_BYTES && w->seg->base != NULL && !s->options.read_only)
+	if (rest > FEED_BYTES && w->seg->base != NULL && s->duties.writes)
 		segment_prefetch_window(w->seg, f->offset, w->len);
 	n = file_pread(w->seg->file, w->bytes, w->len, f->offset);
 	/* Compaction is removing the file. Its map outlasts that task. */
@@ -708,7 +708,7 @@ int feed_step(struct store_feed *f, struct store *s, struct buf *out,
 		h.at.version = f->version;
 	feed_header_encode(chunk, &h);
 	buf_advance(out, FEED_HEADER + w.used);
-	if ((h.flags & FEED_CURRENT) && s->options.on_demand)
+	if ((h.flags & FEED_CURRENT) && s->duties.is_program)
 		note_backup(s, f->at.version);
 	*more = !(h.flags & (FEED_CURRENT | FEED_ITEM_ENDS)) &&
 		!(phase == AWAITS && f->phase == AWAITS) &&

@@ -768,7 +768,7 @@ int follow_step(struct store *s, struct follow *f, struct follow_step *step)
 {
 	int r = read_on(s, f, step);
 
-	if (r != 0 || s->demand == NULL || !s->serves || f->has_expiring)
+	if (r != 0 || !store_is_partial(s) || !s->serves || f->has_expiring)
 		return r;
 	r = demand_expiring_step(s, f->prefix, &f->expiring);
 	f->has_expiring = r == 0;

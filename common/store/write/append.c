@@ -338,7 +338,7 @@ __attribute__((noinline)) static int apply_prefix(
 	range->version = item->version;
 	range->made_ms = store_now(s);
 	/* Otherwise reclaim.c finds out whether it had heads. */
-	if (s->demand != NULL && !range->subkeys)
+	if (store_is_partial(s) && !range->subkeys)
 		collect_request_sweep(s);
 	if (s->history.subscribed)
 		range->lease_ms = range->made_ms + RANGE_FIRST_LEASE_MS;
@@ -478,7 +478,7 @@ int store_writable(const struct store *s)
 	if (s->health.failed != 0)
 		return err_set(KV_EREADONLY, "the store is read-only: %s",
 			       s->health.why);
-	if (s->options.read_only)
+	if (!s->duties.writes)
 		return err_set(KV_EREADONLY, "'%s' is open for reading only",
 			       s->dir);
 	return 0;

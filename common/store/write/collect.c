@@ -268,7 +268,7 @@ static bool sweep_is_due(const struct store *s)
 bool collect_may_write(const struct store *s)
 {
 	return commit_leads(s) && s->health.failed == 0 &&
-	       !s->health.incomplete && !s->options.read_only &&
+	       !s->health.incomplete && s->duties.writes &&
 	       s->commit.steps == NULL && !commit_is_held(s);
 }
 
@@ -282,7 +282,7 @@ bool collect_is_due(const struct store *s)
 bool collect_step(struct store *s)
 {
 	size_t work = 0;
-	bool ok = s->demand == NULL;
+	bool ok = !store_is_partial(s);
 
 	while (ok && work < s->options.step && collect_is_due(s)) {
 		if (s->collector.suspects.len != 0)

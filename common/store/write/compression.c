@@ -73,7 +73,7 @@ bool segment_needs_converting(struct store *s, const struct segment *seg)
 	const struct compression_setting *setting = &s->compression.setting;
 
 	if (!compression_is_settled(s) || setting->version == 0 ||
-	    s->demand != NULL || seg->tail == SEGMENT_RECORDS_AT)
+	    store_is_partial(s) || seg->tail == SEGMENT_RECORDS_AT)
 		return false;
 	if (setting->on)
 		return seg->header.base_version < setting->since;
@@ -226,8 +226,8 @@ static void drop_unused(struct store *s)
 
 void compression_step(struct store *s)
 {
-	if (s->options.read_only || s->health.failed != 0 ||
-	    s->demand != NULL || !compression_refresh(s)->is_current)
+	if (!s->duties.writes || s->health.failed != 0 || store_is_partial(s) ||
+	    !compression_refresh(s)->is_current)
 		return;
 	if (!store_is_flushing(s))
 		heal_copies(s);

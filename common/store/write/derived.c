@@ -137,7 +137,7 @@ bool derived_step(struct store *s)
 	int r = KV_ENOMEM;
 
 	if (s->health.ndamaged == 0 || !commit_is_local(s) ||
-	    s->demand != NULL || !collect_may_write(s) ||
+	    store_is_partial(s) || !collect_may_write(s) ||
 	    !(is_valid(s, d) || begin(s, d)))
 		return false;
 	result = search(s, d, s->options.step, &item);

@@ -202,9 +202,9 @@ size_t store_expire(struct store *s, size_t max)
 
 	if (!commit_leads(s))
 		follow_expiry(s);
-	if (!store_has_ttls(s) || s->health.failed || s->options.read_only ||
-	    s->commit.steps != NULL || !commit_leads(s) || commit_is_held(s) ||
-	    s->ident.registers)
+	if (!store_has_ttls(s) || s->health.failed ||
+	    s->duties.logs_expiry == UPKEEP_NONE || s->commit.steps != NULL ||
+	    !commit_leads(s) || commit_is_held(s) || s->ident.registers)
 		return 0;
 	now = to = store_expiry_clock(s);
 	if (now < s->keys.next_expiry_ms) {
@@ -244,7 +244,7 @@ bool store_expire_step(struct store *s, size_t max)
 		more = true;
 	compression_step(s);
 	damage_rewrite_step(s);
-	if (s->demand == NULL)
+	if (!store_is_partial(s))
 		tidy_step(s);
 	if (steps != NULL) {
 		steps[0] = steps[1];

@@ -86,8 +86,7 @@ size_t store_waiting(const struct store *s)
  * through all of it. */
 static bool is_import(const struct store *s, const struct group *g)
 {
-	return g->nundo >= UNINDEXED_ITEMS &&
-	       (s->options.on_demand || fs_is_beside(s->fs));
+	return g->nundo >= UNINDEXED_ITEMS && store_is_plain_directory(s);
 }
 
 /* Whether its flush is a first try that only writes and syncs records. */

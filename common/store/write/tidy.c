@@ -127,7 +127,7 @@ static void purge_step(struct store *s, uint64_t now)
 	p->was_tight = s->space.tight;
 	if ((!decompresses && !s->space.tight && p->halves_left == 0) ||
 	    now - p->since_ms < HALF_MS || s->segs.active == NULL ||
-	    s->options.read_only || store_is_in_steps(s))
+	    !s->duties.writes || store_is_in_steps(s))
 		return;
 	p->since_ms = now;
 	SEGMENTS_FOREACH (seg, &s->segs) {
@@ -157,12 +157,12 @@ void tidy_step(struct store *s)
 					 .is_busy = t->was_written};
 	if (now - t->since_ms >= HALF_MS)
 		t->is_busy = false;
-	if (!t->is_busy && !s->space.tight && !s->options.read_only)
+	if (!t->is_busy && !s->space.tight && s->duties.writes)
 		space_shed_spares(s, 1);
 	if (t->halves == HALVES || now - t->since_ms < HALF_MS ||
 	    s->segs.active == NULL || s->history.has_readers ||
-	    s->history.backed_up != 0 || s->space.tight ||
-	    s->options.read_only || store_is_in_steps(s))
+	    s->history.backed_up != 0 || s->space.tight || !s->duties.writes ||
+	    store_is_in_steps(s))
 		return;
 	t->since_ms = now;
 	if (t->halves == 0 && is_worth_it(s) && !store_finds_new_readers(s))

@@ -848,7 +848,7 @@ static void a_damaged_node_with_a_higher_term_is_filled_anew(void)
 static int read_as_next_owner(unsigned node, const char *key)
 {
 	struct simfs *copy = simfs_clone(sim_disk(net, node));
-	struct store_options o = {.replicated = true, .read_only = true};
+	struct store_options o = {.replicated = true, .role = STORE_INSPECTOR};
 	struct slice value;
 	struct store *s;
 	int r;

@@ -52,8 +52,9 @@ static void open_store(enum mode mode)
 		.segment_max = segment_size,
 		.step = STEP,
 		.create = true,
-		.read_only = mode == READER,
-		.on_demand = mode != SERVER,
+		.role = mode == READER	 ? STORE_READER
+			: mode == SERVER ? STORE_SERVER
+					 : STORE_WRITER,
 	};
 
 	CHECK_INT(search_new(&engine, &search), 0);
@@ -161,7 +162,7 @@ static bool finds_the_model(void)
 	}
 	for (unsigned key = 0; key < KEYS; key++)
 		CHECK_INT(seen[key], model[key].end > now);
-	if (s->options.on_demand) {
+	if (s->duties.is_program) {
 		CHECK_INT(store_sync(s), 0);
 		store_raise_expiry_floor(s);
 	}

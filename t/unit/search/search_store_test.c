@@ -35,7 +35,7 @@ static void what_has_expired_is_not_found_in_a_store_to_be_read(void)
 {
 	struct store_options o = {
 		.now_ms = read_now,
-		.read_only = true,
+		.role = STORE_INSPECTOR,
 	};
 
 	begin();

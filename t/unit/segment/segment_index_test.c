@@ -191,8 +191,8 @@ static void forge(const char *path, size_t field, char change)
 static size_t count_items(bool on_demand)
 {
 	struct store_options o = {.fs = simfs_fs(sim),
-				  .on_demand = on_demand,
-				  .read_only = on_demand};
+				  .role = on_demand ? STORE_READER
+						    : STORE_SERVER};
 	struct request req = {.op = OP_SCAN, .has_range = true};
 	struct reply r;
 	size_t n;

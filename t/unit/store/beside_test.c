@@ -40,8 +40,8 @@ static void begin(uint64_t segment, uint64_t log_keep)
 
 static struct store *snapshot(void)
 {
-	const struct store_options o = {
-		.read_only = true, .on_demand = true, .company = FS_BESIDE};
+	const struct store_options o = {.role = STORE_READER,
+					.company = FS_BESIDE};
 	struct store *reader;
 
 	CHECK_INT(store_open(&reader, dir, &o), 0);

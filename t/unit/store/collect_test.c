@@ -408,7 +408,7 @@ static void a_store_opened_on_demand_collects_what_it_deletes(void)
 	for (unsigned i = 0; i < 2; i++) {
 		begin_two((struct store_options){0}, LARGE);
 		set_many("d", STEP);
-		options.on_demand = true;
+		options.role = STORE_WRITER;
 		reopen();
 		if (i == 0)
 			by_delete();
@@ -416,7 +416,7 @@ static void a_store_opened_on_demand_collects_what_it_deletes(void)
 			delete_range((struct range){.prefix = slice_str("d")});
 		CHECK_INT(store_maintain(s), 0);
 		CHECK(s->demand != NULL);
-		options.on_demand = false;
+		options.role = STORE_SERVER;
 		reopen();
 		only_kept_remains();
 		end();
@@ -426,7 +426,7 @@ static void a_store_opened_on_demand_collects_what_it_deletes(void)
 static void a_store_opened_on_demand_collects_what_has_expired(void)
 {
 	begin_two((struct store_options){0}, LARGE);
-	options.on_demand = true;
+	options.role = STORE_WRITER;
 	reopen();
 	CHECK_INT(run(expire_soon), 0);
 	CHECK_INT(store_maintain(s), 0);
@@ -435,7 +435,7 @@ static void a_store_opened_on_demand_collects_what_has_expired(void)
 	CHECK_INT(set("other", "v"), 0);
 	CHECK_INT(store_maintain(s), 0);
 	CHECK(s->demand != NULL);
-	options.on_demand = false;
+	options.role = STORE_SERVER;
 	reopen();
 	only_kept_remains();
 	end();

@@ -31,7 +31,7 @@ static void open_store(struct simfs *disk)
 		.segment_min = SEGMENT,
 		.segment_max = SEGMENT,
 		.create = true,
-		.on_demand = on_demand,
+		.role = on_demand ? STORE_WRITER : STORE_SERVER,
 	};
 
 	CHECK_INT(store_open(&s, "/db", &o), 0);

@@ -58,9 +58,9 @@ static void open_copy(enum role role)
 	sim = simfs_clone(image);
 	options.fs = simfs_fs(sim);
 	options.step = 8;
-	options.read_only = role == READER;
-	options.on_demand = role != SERVER;
-	options.for_server = role == SERVER;
+	options.role = role == READER	? STORE_READER
+		       : role == WRITER ? STORE_WRITER
+					: STORE_DEMAND_SERVER;
 	CHECK_INT(search_new(&engine,
 			     &(struct search_options){.standalone = true}),
 		  0);
@@ -68,7 +68,7 @@ static void open_copy(enum role role)
 	store_attach(s, engine);
 	if (role == SERVER)
 		CHECK_INT(store_serve(s), 0);
-	CHECK(store_is_on_demand(s));
+	CHECK(store_is_partial(s));
 }
 
 static void close_copy(void)
@@ -294,7 +294,7 @@ static bool loads_all(void)
 {
 	while (store_load_step(s))
 		continue;
-	return !store_is_on_demand(s);
+	return !store_is_partial(s);
 }
 
 static void write_a_segment(void)
@@ -424,7 +424,7 @@ static void step_back(enum role role)
 	make_image();
 	open_store();
 	CHECK_INT(set_ttl("brief", slice_str("v"), NOW + 10), 0);
-	options.read_only = true;
+	options.role = STORE_INSPECTOR;
 	reopen();
 	now = NOW + 10;
 	CHECK(missing("brief"));

@@ -27,8 +27,9 @@ static void open_as(enum role role)
 		.segment_min = SEGMENT_MIN,
 		.segment_max = SEGMENT_MAX,
 		.create = role != READER,
-		.read_only = role == READER,
-		.on_demand = role != SERVER,
+		.role = role == READER	 ? STORE_READER
+			: role == SERVER ? STORE_SERVER
+					 : STORE_WRITER,
 	};
 
 	CHECK_INT(store_open(&s, "db", &options), 0);

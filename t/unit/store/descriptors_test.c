@@ -74,7 +74,8 @@ static int ask(struct store *s, enum op op, unsigned i)
 static int open_db(struct store **s, bool on_demand)
 {
 	struct store_options options = {.create = true,
-					.on_demand = on_demand,
+					.role = on_demand ? STORE_WRITER
+							  : STORE_SERVER,
 					.segment_min = SEGMENT,
 					.segment_max = SEGMENT};
 

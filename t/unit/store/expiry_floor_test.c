@@ -28,8 +28,9 @@ static void reopen(enum role role, uint64_t at)
 		.fs = simfs_fs(next),
 		.now_ms = read_clock,
 		.create = true,
-		.read_only = role == READER,
-		.on_demand = role != SERVER,
+		.role = role == READER	 ? STORE_READER
+			: role == SERVER ? STORE_SERVER
+					 : STORE_WRITER,
 	};
 
 	if (s != NULL)

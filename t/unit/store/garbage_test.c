@@ -40,8 +40,9 @@ static void open_as(enum role role)
 		.segment_min = SEGMENT_MIN,
 		.segment_max = SEGMENT_MAX,
 		.create = role != READER,
-		.read_only = role == READER,
-		.on_demand = role != SERVER,
+		.role = role == READER	 ? STORE_READER
+			: role == SERVER ? STORE_SERVER
+					 : STORE_WRITER,
 	};
 
 	CHECK_INT(store_open(&s, "db", &options), 0);
@@ -209,7 +210,7 @@ static void a_reader_reports_no_expired_key(void)
 	CHECK_INT(store_open(&s, "db",
 			     &(struct store_options){.fs = simfs_fs(sim),
 						     .now_ms = read_clock,
-						     .read_only = true}),
+						     .role = STORE_INSPECTOR}),
 		  0);
 	store_report(s, &stats);
 	CHECK_INT(stats.keys, 12);
@@ -526,7 +527,7 @@ static int start_to_serve(unsigned step)
 		.segment_max = SEGMENT_MAX,
 		.scrub_rate = UINT64_MAX,
 		.step = step,
-		.for_server = true,
+		.role = STORE_DEMAND_SERVER,
 	};
 	int r;
 

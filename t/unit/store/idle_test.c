@@ -137,7 +137,7 @@ static void old_values_are_converted_both_ways(void)
 	idle(30);
 	CHECK(segments_live_bytes(&s->segs) < plain / 3 * 2);
 	CHECK_INT(get(key_of(1)).items->version, version);
-	reopen((struct store_options){.on_demand = true});
+	reopen((struct store_options){.role = STORE_WRITER});
 	check_values(0, 50);
 	reopen((struct store_options){0});
 	idle(30);
@@ -224,7 +224,7 @@ static void values_outlive_both_dictionaries_of_the_log(void)
 		damage(dictionary_key(room, copy, id));
 		damage(dictionary_key(room, copy, 0));
 	}
-	reopen((struct store_options){.on_demand = true});
+	reopen((struct store_options){.role = STORE_WRITER});
 	check_values(0, KEYS);
 	CHECK_INT(store_maintain(s), 0);
 	check_values(0, 50);
@@ -245,7 +245,7 @@ static void the_copy_file_is_restored(void)
 	CHECK_INT(fs_unlink(s->fs, DIR "/kv.zstd"), 0);
 	idle(2);
 	CHECK_INT(fs_unlink(s->fs, DIR "/kv.zstd"), 0);
-	reopen((struct store_options){.on_demand = true});
+	reopen((struct store_options){.role = STORE_WRITER});
 	CHECK_INT(store_maintain(s), 0);
 	CHECK_INT(simfs_damage(sim, DIR "/kv.zstd", 4500, 1), 0);
 	CHECK_INT(store_check(DIR, simfs_fs(sim), &report), KV_EDAMAGED);

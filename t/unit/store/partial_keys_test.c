@@ -38,7 +38,7 @@ static struct store *open_store(struct simfs *disk, struct store_options o)
 
 	o.fs = simfs_fs(disk);
 	o.now_ms = read_clock;
-	o.create = !o.read_only;
+	o.create = o.role != STORE_READER;
 	o.segment_min = 32768;
 	o.step = 8;
 	CHECK_INT(store_open(&s, "s", &o), 0);
@@ -258,14 +258,15 @@ static void both_answer_alike(void)
 		now_ms += 50;
 		part = open_store(
 			disks[1],
-			(struct store_options){.read_only = use == READER,
-					       .on_demand = use != SERVER,
-					       .for_server = use == SERVER});
+			(struct store_options){
+				.role = use == READER	? STORE_READER
+					: use == WRITER ? STORE_WRITER
+							: STORE_DEMAND_SERVER});
 		if (use == SERVER)
 			CHECK_INT(store_serve(part), 0);
 		if (use == WRITER)
 			write_keys(0, KEYS, BATCH_MAX);
-		CHECK(store_is_on_demand(part));
+		CHECK(store_is_partial(part));
 		while (use == SERVER && lot(200) != 0)
 			CHECK(demand_census_step(part) >= 0);
 		ask_for_an_overlong_key(lot(KEYS));
@@ -296,9 +297,10 @@ static void both_answer_alike_with_large_hashes(void)
 static void serve_again(struct simfs *disk)
 {
 	CHECK_INT(store_close(part), 0);
-	part = open_store(disk, (struct store_options){.for_server = true});
+	part = open_store(disk,
+			  (struct store_options){.role = STORE_DEMAND_SERVER});
 	CHECK_INT(store_serve(part), 0);
-	CHECK(store_is_on_demand(part));
+	CHECK(store_is_partial(part));
 }
 
 static struct txn_stats count_keys(void)

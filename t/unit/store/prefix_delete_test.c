@@ -342,11 +342,11 @@ static void reopen(void)
 	CHECK(index_verify(s->keys.index) == NULL);
 	CHECK_INT(store_close(s), 0);
 	if (!options.replicated) {
-		options.on_demand = true;
+		options.role = STORE_WRITER;
 		open_store();
 		check_keys();
 		CHECK_INT(store_close(s), 0);
-		options.on_demand = false;
+		options.role = STORE_SERVER;
 	}
 	open_store();
 	check_keys();
@@ -603,7 +603,7 @@ static void a_count_leaves_out_expired_keys_that_are_not_removed(void)
 	load("b:", 20, NOW + 5);
 	load("b:x", 100, NOW + 50);
 	CHECK_INT(store_close(s), 0);
-	options.read_only = true;
+	options.role = STORE_INSPECTOR;
 	open_store();
 	now += 10;
 	CHECK_INT(count_prefix(slice_str("a:")), 0);

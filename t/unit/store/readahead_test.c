@@ -21,8 +21,7 @@ static struct store *open_store(struct simfs *sim, bool on_demand)
 	struct store_options options = {
 		.fs = simfs_fs(sim),
 		.create = !on_demand,
-		.read_only = on_demand,
-		.on_demand = on_demand,
+		.role = on_demand ? STORE_READER : STORE_SERVER,
 		.scrub_rate = UINT64_MAX,
 		.segment_min = SEGMENT,
 		.segment_max = SEGMENT,

@@ -365,7 +365,7 @@ static void a_program_frees_the_garbage_of_the_active_segment(void)
 {
 	static const char large[2 << 20];
 	const uint64_t disk = 8 << 20;
-	struct store_options o = {.now_ms = read_now, .on_demand = true};
+	struct store_options o = {.now_ms = read_now, .role = STORE_WRITER};
 
 	begin(disk);
 	CHECK_INT(store_close(s), 0);

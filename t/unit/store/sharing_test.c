@@ -161,8 +161,7 @@ static int open_db(struct store **s, bool reads, enum fs_company company)
 		.segment_min = SEGMENT,
 		.segment_max = SEGMENT,
 		.create = true,
-		.read_only = reads,
-		.on_demand = reads,
+		.role = reads ? STORE_READER : STORE_SERVER,
 		.company = company,
 	};
 

@@ -37,7 +37,7 @@ static int open_in(struct simfs *where, bool read_only, struct store **out)
 		.segment_min = 8192,
 		.segment_max = 16384,
 		.create = true,
-		.read_only = read_only,
+		.role = read_only ? STORE_INSPECTOR : STORE_SERVER,
 		.scrub_rate = UINT64_MAX, /* as fast as it can */
 	};
 

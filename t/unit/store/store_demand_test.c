@@ -31,8 +31,9 @@ static void open_store(bool on_demand, bool read_only)
 		.segment_min = 8192,
 		.segment_max = 8192,
 		.create = true,
-		.read_only = read_only,
-		.on_demand = on_demand,
+		.role = on_demand
+				? (read_only ? STORE_READER : STORE_WRITER)
+				: (read_only ? STORE_INSPECTOR : STORE_SERVER),
 	};
 
 	CHECK_INT(store_open(&s, DIR, &o), 0);

@@ -24,7 +24,7 @@ static int open_in(const char *path, bool read_only, struct store **out)
 {
 	struct store_options o = {
 		.create = true,
-		.read_only = read_only,
+		.role = read_only ? STORE_INSPECTOR : STORE_SERVER,
 		.segment_min = 1 << 16,
 		.segment_max = 1 << 16,
 		.scrub_rate = UINT64_MAX,

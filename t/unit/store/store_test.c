@@ -656,7 +656,7 @@ static void a_second_owner_is_told_who_is_first(void)
 
 static void readers_share_and_may_not_write(void)
 {
-	struct store_options o = {.read_only = true};
+	struct store_options o = {.role = STORE_INSPECTOR};
 	struct store *a, *b;
 	struct change c = {.key = slice_str("x")};
 	struct request req = {.op = OP_SET, .changes = &c, .nchanges = 1};

@@ -384,14 +384,14 @@ static void a_store_opened_on_demand_reads_and_extends_collections(void)
 	begin((struct store_options){0});
 	CHECK_INT(fill("a", 0, 100), 0);
 	CHECK_INT(fill("b", 0, 200), 0);
-	options.on_demand = true;
+	options.role = STORE_WRITER;
 	reopen();
 	CHECK_INT(fill("a", 50, 150), 0);
 	commit();
 	CHECK_INT(members("a"), 150);
 	CHECK(s->demand != NULL);
 	CHECK_INT(index_count(s->keys.system), 151);
-	options.read_only = true;
+	options.role = STORE_READER;
 	reopen();
 	CHECK_INT(members("b"), 200);
 	CHECK_INT(members("a"), 150);
@@ -413,7 +413,8 @@ static void a_store_opened_on_demand_frees_expired_collections(void)
 	uint64_t before;
 	char key[8];
 
-	begin((struct store_options){.segment_min = 8192, .on_demand = true});
+	begin((struct store_options){.segment_min = 8192,
+				     .role = STORE_WRITER});
 	CHECK_INT(fill("expired", 0, 3000), 0);
 	CHECK_INT(run(expire_soon), 0);
 	/* Their tombstones take more than one sync. */
@@ -433,7 +434,7 @@ static void a_store_opened_on_demand_frees_expired_collections(void)
 	CHECK_INT(store_maintain(s), 0);
 	CHECK(s->demand != NULL);
 	CHECK(segments_used_bytes(&s->segs) < before / 4);
-	options.on_demand = false;
+	options.role = STORE_SERVER;
 	reopen();
 	CHECK_INT(index_count(s->keys.index), 2);
 	CHECK_INT(index_count(s->keys.system), 2 * (200 + 1));
@@ -449,7 +450,7 @@ static void a_reader_keeps_a_large_collection_until_it_reads_another(void)
 	begin((struct store_options){0});
 	CHECK_INT(fill("large", 0, DEMAND_LOAD_MAX + 1), 0);
 	CHECK_INT(fill("small", 0, 200), 0);
-	options.on_demand = options.read_only = true;
+	options.role = STORE_READER;
 	reopen();
 	CHECK_INT(members("large"), DEMAND_LOAD_MAX + 1);
 	learned = s->demand->learned;

@@ -64,7 +64,7 @@ static int open_store(struct store **s, struct simfs *disk, bool read_only)
 {
 	const struct store_options options = {
 		.fs = simfs_fs(disk),
-		.read_only = read_only,
+		.role = read_only ? STORE_INSPECTOR : STORE_SERVER,
 		.replicated = fixture.replicated,
 	};
 
