@@ -1,8 +1,18 @@
 /*
  * files.c - writes a store's manifests, and checks its files against them.
+ *
+ * Opening also removes obsolete segments, which came back with an older copy.
+ * That destroys data if it is wrong, so these hold whatever the files say:
+ *
+ *  - Nothing is obsolete in a store without a manifest, or in a replicated one.
+ *  - A segment that the newest manifest lists, or that is newer than what that
+ *    has settled, is obsolete only if a compaction has replaced it.
+ *  - Nothing is removed if the files may be those of two diverged copies.
+ *  - Only a writer removes files, and only those that it does not use.
  */
 #include "store/store_internal.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 /* Has a file with its name, as far as a later owner can tell. */
@@ -22,6 +32,7 @@ int segments_make_manifest(struct segment_table *t, const struct segment *seg,
 		.others = list,
 	};
 
+	assert(t->settled <= t->manifest);
 	if (list == NULL)
 		return err_set(KV_ENOMEM, "out of memory for a new segment");
 	SEGMENTS_FOREACH (other, t)
@@ -268,6 +279,10 @@ int store_drop_obsolete(struct store *s, struct buf *dropped)
 
 		if (seg == NULL || !is_obsolete(s, &l, seg))
 			continue;
+		assert(l.newest.number != 0);
+		assert(contains(&l.replaced, seg->header.number) ||
+		       (seg->manifest <= l.newest.settled &&
+			!contains(&l.others, seg->header.number)));
 		if (dropped != NULL)
 			buf_append(dropped, &seg->header.number,
 				   sizeof(uint64_t));
@@ -284,8 +299,11 @@ int store_remove_obsolete(struct store *s, const struct buf *dropped)
 	const uint64_t *numbers = (const void *)dropped->data;
 	int r = buf_failed(dropped) ? -ENOMEM : 0;
 
-	for (size_t i = 0; i < dropped->len / sizeof(*numbers) && r == 0; i++)
+	assert(s->duties.writes && (dropped->len == 0 || !s->ident.replicated));
+	for (size_t i = 0; i < dropped->len / sizeof(*numbers) && r == 0; i++) {
+		assert(segments_numbered(&s->segs, numbers[i]) == NULL);
 		r = segment_unlink(s->fs, s->dir, numbers[i]);
+	}
 	return r == 0 ? 0
 		      : err_sys(-r, "cannot remove an obsolete segment of '%s'",
 				s->dir);
