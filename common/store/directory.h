@@ -72,8 +72,11 @@ MUST_CHECK int directory_note_manifest(struct store *s, uint64_t manifest,
 /* Whether the name is the prefix and 16 hexadecimal digits, and their value. */
 bool numbered_name_parse(const char *name, const char *prefix, uint64_t *n);
 
-/* Of history.has_readers. */
+/* Of history.has_readers; with the number 1, of has_ttl_readers too. */
 #define READERS_PREFIX "followed."
+
+/* Before a subscriber is given a key with a TTL. */
+void store_note_ttl_reader(struct store *s);
 
 /* After opening: assumes readers if the store is too old to have noted them. */
 void store_infer_readers(struct store *s, bool is_new);

@@ -167,6 +167,7 @@ struct follow_step {
 	/* Whether other nodes may yet repair the known damage; NULL: no. */
 	bool (*may_heal)(void *arg);
 	void *arg;
+	struct store *store; /* follow_step() sets it */
 	/* out */
 	size_t told;	/* bytes */
 	uint64_t after; /* what was told must wait until this is revealed */

@@ -54,8 +54,9 @@ struct history {
 	struct deleted_ranges ranges; /* oldest first */
 	size_t bytes; /* of them; part of the key directory's memory */
 	LIST_HEAD(, view) views;
-	bool has_readers; /* ever: see store_note_reader() */
-	bool subscribed;  /* the store has had a subscriber since it opened */
+	bool has_readers;     /* ever: see store_note_reader() */
+	bool has_ttl_readers; /* a subscriber was given a key with a TTL */
+	bool subscribed; /* the store has had a subscriber since it opened */
 	/* Feeds (feed.h) that copy the segments, and until when they may. */
 	atomic_uint bases; /* a feed may end on any thread */
 	uint64_t base_lease_ms;

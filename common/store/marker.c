@@ -60,25 +60,37 @@ bool directory_move_marker(struct store *s, const char *prefix, uint64_t n)
 	return true;
 }
 
+static void mark_readers(struct store *s, bool *noted, uint64_t n)
+{
+	if (!*noted && (store_is_snapshot(s) || s->duties.keeps_history))
+		(void)directory_move_marker(s, READERS_PREFIX, n);
+	*noted = true;
+}
+
 void store_note_reader(struct store *s)
 {
-	if (!s->history.has_readers &&
-	    (store_is_snapshot(s) || s->duties.keeps_history))
-		(void)directory_move_marker(s, READERS_PREFIX, 0);
-	s->history.has_readers = true;
+	mark_readers(s, &s->history.has_readers, 0);
 	s->work.tidy.is_on = false;
+}
+
+void store_note_ttl_reader(struct store *s)
+{
+	if (!s->ident.replicated) /* only programs would read it */
+		mark_readers(s, &s->history.has_ttl_readers, 1);
 }
 
 bool store_note_marker(struct store *s, const char *name)
 {
 	uint64_t n;
 
-	if (numbered_name_parse(name, BACKUP_PREFIX, &n))
+	if (numbered_name_parse(name, BACKUP_PREFIX, &n)) {
 		s->history.backed_up = MAX(s->history.backed_up, n);
-	else if (numbered_name_parse(name, READERS_PREFIX, &n))
-		s->history.has_readers = true;
-	else
+		return true;
+	}
+	if (!numbered_name_parse(name, READERS_PREFIX, &n))
 		return false;
+	s->history.has_readers = true;
+	s->history.has_ttl_readers |= n != 0;
 	return true;
 }
 

@@ -119,6 +119,9 @@ struct background {
 	bool indexes_front; /* see write/front.h */
 	uint64_t front_ms;  /* monotonic: no TASK_FRONT before */
 	uint64_t survey_ms; /* of the earliest marker; see compact/survey.c */
+	/* A survey frees strings that had expired by then without logging it.
+	 */
+	uint64_t drops_until_ms;
 	struct compaction *compaction;
 	struct copy_state copies[COPY_KINDS];
 	struct training_state training;

@@ -214,7 +214,8 @@ void demand_expire_entry(const struct store *s, struct index_entry *e)
 	struct stored_item tombstone = {.key = e->key,
 					.flags = ITEM_TOMBSTONE | ITEM_EXPIRED};
 
-	if (!demand_has_expired(s, e) || (e->flags & ITEM_TYPED))
+	if (!demand_has_expired(s, e) || (e->flags & ITEM_TYPED) ||
+	    e->expires_ms > s->work.drops_until_ms)
 		return;
 	e->flags = tombstone.flags;
 	e->size = (uint32_t)item_size(&tombstone);
@@ -224,7 +225,7 @@ void demand_expire_entry(const struct store *s, struct index_entry *e)
 int demand_account(struct store *s, bool exact)
 {
 	struct demand *d = s->demand;
-	bool has_expired_heads = false;
+	bool has_unlogged = false;
 	struct segment *seg;
 	struct index_entry e;
 	int r = demand_restart(s);
@@ -236,7 +237,7 @@ int demand_account(struct store *s, bool exact)
 		uint64_t size;
 
 		demand_expire_entry(s, &e);
-		has_expired_heads |= demand_has_expired(s, &e);
+		has_unlogged |= demand_must_log(s, &e);
 		size = location_size(item_location(seg, e.offset, e.flags,
 						   e.expires_ms, e.size));
 		if (e.flags & ITEM_TOMBSTONE)
@@ -252,7 +253,7 @@ int demand_account(struct store *s, bool exact)
 			one->live = one->tail - SEGMENT_RECORDS_AT;
 	}
 	demand_release(d);
-	d->has_expired_heads = has_expired_heads;
+	d->has_unlogged = has_unlogged;
 	return r;
 }
 

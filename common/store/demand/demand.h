@@ -40,9 +40,9 @@ struct demand {
 	/* Bytes of items that were brought in, and of records that were written
 	 * before that; garbage that was made before the merge began. */
 	uint64_t learned, written, garbage;
-	bool stale;	 /* the next request has to call demand_restart() */
-	bool compacting; /* the accounts are those of demand_account() */
-	bool has_expired_heads; /* it found collections that have expired */
+	bool stale;	   /* the next request has to call demand_restart() */
+	bool compacting;   /* the accounts are those of demand_account() */
+	bool has_unlogged; /* it found keys for demand_log_expired() */
 };
 
 /* Loads what the segments' indexes tell of into an empty key directory. */
@@ -131,8 +131,8 @@ void demand_trim_subkeys(struct store *s, uint64_t keep);
  * has removed, and syncs. */
 MUST_CHECK int demand_collect(struct store *s);
 
-/* The same for those that have expired, after logging their tombstones. */
-MUST_CHECK int demand_expire_heads(struct store *s);
+/* Logs the tombstones of expired keys that need one, and then collects. */
+MUST_CHECK int demand_log_expired(struct store *s);
 
 static inline bool demand_has_expired(const struct store *s,
 				      const struct index_entry *e)
@@ -141,9 +141,16 @@ static inline bool demand_has_expired(const struct store *s,
 	       e->expires_ms <= store_expiry_clock(s);
 }
 
-/* Turns the entry of an expired string into a tombstone of the same version.
- * Compaction then frees the item without a write to the log, which a full disk
- * would refuse. */
+/* A collection has subkeys to delete, and a subscriber must be notified. */
+static inline bool demand_must_log(const struct store *s,
+				   const struct index_entry *e)
+{
+	return demand_has_expired(s, e) &&
+	       ((e->flags & ITEM_TYPED) || s->work.drops_until_ms == 0);
+}
+
+/* Turns the entry of any other expired key into a tombstone of the same
+ * version. Compaction then frees the item without a write to the log. */
 void demand_expire_entry(const struct store *s, struct index_entry *e);
 
 /* About how many bytes this process has turned into garbage. */

@@ -102,7 +102,7 @@ int demand_collect(struct store *s)
 	return r;
 }
 
-int demand_expire_heads(struct store *s)
+int demand_log_expired(struct store *s)
 {
 	struct merge *m = &s->demand->merge;
 	struct segment *seg;
@@ -115,9 +115,7 @@ int demand_expire_heads(struct store *s)
 	while (r == 0 && (r = merge_next(m, &seg, &e)) == 1) {
 		const struct change c = {.key = e.key, .kind = CHANGE_EXPIRE};
 
-		r = (e.flags & ITEM_TYPED) && demand_has_expired(s, &e)
-			    ? store_append(s, &c, 1)
-			    : 0;
+		r = demand_must_log(s, &e) ? store_append(s, &c, 1) : 0;
 		if (r == 0 && store_waiting(s) >= s->options.segment_min / 4)
 			r = store_sync(s);
 	}

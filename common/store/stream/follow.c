@@ -73,6 +73,8 @@ void follow_tell(struct follow *f, struct follow_step *step,
 		};
 		reply.items = &item;
 		reply.nitems = 1;
+		if (from->expires_ms != 0 && f->system_prefix.len == 0)
+			store_note_ttl_reader(step->store);
 	}
 	f->open = e->more;
 	f->failures = 0;
@@ -726,6 +728,7 @@ static int read_on(struct store *s, struct follow *f, struct follow_step *step)
 	uint64_t work = 0;
 	int code = 0;
 
+	step->store = s;
 	step->told = 0;
 	step->after = 0;
 	step->more = step->waits = step->heals = false;

@@ -92,12 +92,23 @@ static uint64_t visit(unsigned key, unsigned len, uint64_t ttl_ms)
 	return leave();
 }
 
+static void begin_with_ttl_reader(void)
+{
+	begin();
+	open_as(SERVER);
+	store_note_ttl_reader(s);
+	CHECK_INT(store_close(s), 0);
+}
+
 /* The peak size of a store that always has 20 live keys. */
-static uint64_t run_cache(unsigned len, bool expires)
+static uint64_t run_cache(unsigned len, bool expires, bool is_followed)
 {
 	uint64_t peak = 0;
 
-	begin();
+	if (is_followed)
+		begin_with_ttl_reader();
+	else
+		begin();
 	for (unsigned i = 0; i < 1200; i++, now_ms += 1000) {
 		uint64_t used =
 			expires ? visit(i, len, 20000) : visit(i % 20, len, 0);
@@ -114,8 +125,14 @@ static uint64_t run_cache(unsigned len, bool expires)
 
 static void a_cache_is_as_small_as_a_store_that_is_overwritten(void)
 {
-	CHECK(run_cache(LARGE, true) <= 2 * run_cache(LARGE, false));
-	CHECK(run_cache(1000, true) <= 2 * run_cache(1000, false));
+	for (unsigned len = 1000; len <= LARGE; len += LARGE - 1000) {
+		uint64_t bound = 2 * run_cache(len, false, false);
+
+		CHECK(run_cache(len, true, false) <= bound);
+		/* Segments this small make a survey dearer than a merge, so
+		 * only some merges get one. */
+		CHECK(run_cache(len, true, true) <= 2 * bound);
+	}
 }
 
 static void one_small_write_frees_what_expired_together(void)
@@ -191,6 +208,31 @@ static void freeing_an_expired_key_never_revives_its_older_value(void)
 		simfs_free(used);
 	}
 	sim = start;
+}
+
+/* Each tombstone takes a version. Without space for them, it frees all the
+ * same. */
+static void a_writer_logs_what_it_frees_if_a_subscriber_may_have_it(void)
+{
+	const struct simfs_fault full = {
+		.only = SIMFS_ONLY(SIMFS_PWRITE), .nth = 1, .error = ENOSPC};
+	enum { UNFOLLOWED, FOLLOWED, FULL };
+
+	for (int how = UNFOLLOWED; how <= FULL; how++) {
+		uint64_t before;
+
+		leave_expired_keys();
+		open_as(WRITER);
+		before = store_version(s);
+		s->history.has_ttl_readers = how != UNFOLLOWED;
+		if (how == FULL)
+			simfs_inject(sim, &full);
+		(void)store_make_room(s);
+		CHECK(how == FULL ||
+		      store_version(s) == before + (how == FOLLOWED ? 12 : 0));
+		CHECK(leave() < (uint64_t)4 * LARGE);
+		check_odd_keys(READER);
+	}
 }
 
 static void a_writer_that_has_loaded_all_keys_frees_the_expired_ones(void)
@@ -642,6 +684,7 @@ TEST_MAIN(T(a_mark_two_segments_behind_reveals_a_second_copy),
 	  T(one_small_write_frees_what_expired_together),
 	  T(freeing_an_expired_key_never_revives_its_older_value),
 	  T(a_writer_that_has_loaded_all_keys_frees_the_expired_ones),
+	  T(a_writer_logs_what_it_frees_if_a_subscriber_may_have_it),
 	  T(a_reader_reports_no_expired_key),
 	  T(a_copy_over_older_copies_is_the_newer_store),
 	  T(a_copy_of_a_killed_writer_opens_over_an_older_copy),
