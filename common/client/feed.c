@@ -8,6 +8,7 @@
 #include "base/err.h"
 #include "client/client.h"
 #include "client/dial.h"
+#include "client/subscriber.h"
 #include "client/transport.h"
 #include "proto/json/json.h"
 
@@ -176,11 +177,13 @@ int client_feed(kv *db, struct slice cursor, size_t first, client_chunk_fn *fn,
 		void *arg)
 {
 	struct reader r = {.fn = fn, .arg = arg};
-	int code =
-		client_is_embedded(db)
-			? read_store(&r, embedded_store(client_transport(db)),
-				     cursor)
-			: read_server(&r, db, first, cursor);
+	int code;
+
+	subscriber_request_history(db);
+	code = client_is_embedded(db)
+		       ? read_store(&r, embedded_store(client_transport(db)),
+				    cursor)
+		       : read_server(&r, db, first, cursor);
 
 	buf_release(&r.in);
 	return code;

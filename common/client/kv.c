@@ -111,6 +111,17 @@ static void close_transport(kv *db)
 	db->transport = NULL;
 }
 
+int client_reopen(kv *db)
+{
+	close_transport(db);
+	return open_transport(&db->transport, &db->where);
+}
+
+const char *client_directory(const kv *db)
+{
+	return db->dir;
+}
+
 /* Opening a large store again for each turn would take far longer than the
  * writes. A server keeps it open for everybody. */
 int client_take_turns(kv *db)

@@ -12,7 +12,7 @@ run_model() {
 	for seed in $(seq "${KV_MODEL_SEEDS:-1}"); do
 		"$tests/directory_model" --seed "$seed" \
 			--writes "${KV_MODEL_WRITES:-100}" "$@" "$PWD/s" 3>&-
-		rm -r s s.archive
+		rm -r s s.*
 	done
 }
 

@@ -171,6 +171,29 @@ orders() {
 		'env mistake kv-lock a mistake'
 }
 
+# on_view COMMAND... - runs it with s mounted read-only on view.
+on_view() {
+	unshare -m sh -c 'mount --bind -o ro s view && KV_DIR=view exec "$@"' sh "$@"
+}
+
+@test "a reader on a read-only mount has an on-demand server keep its history" {
+	unshare -m true 2>/dev/null || skip 'needs root, to mount'
+	mkdir view
+	for reader in 'kv-backup archive' 'kv-watch --once'; do
+		hold true
+		kill -STOP "$(owner)"
+		# shellcheck disable=SC2086 # several words
+		on_view $reader -t 600
+		kill -CONT "$(owner)"
+		# shellcheck disable=SC2086
+		on_view $reader
+		eventually test -e s/followed.0000000000000000
+		release
+		kv-serve --stop
+		rm s/followed.*
+	done
+}
+
 @test "a read-only mount refuses writes beside an on-demand server" {
 	unshare -m true 2>/dev/null || skip 'needs root, to mount'
 	mkdir view
