@@ -1,8 +1,8 @@
 /*
- * err.c - see err.h. The table in kv.h is the only list of codes; names, exit
- * statuses and texts are expanded from it.
+ * err.c - see err.h and cause.h. The table in kv.h is the only list of codes;
+ * names, exit statuses and texts are expanded from it.
  */
-#include "base/err.h"
+#include "base/cause.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -10,6 +10,7 @@
 #include <string.h>
 
 static _Thread_local char err_kept[ERR_TEXT_MAX];
+static _Thread_local enum cause cause_kept;
 
 static const struct {
 	int code;
@@ -40,7 +41,29 @@ int err_set(int code, const char *fmt, ...)
 	va_start(ap, fmt);
 	vsnprintf(err_kept, sizeof(err_kept), fmt, ap);
 	va_end(ap);
+	return err_because(CAUSE_NONE, code);
+}
+
+int err_because(enum cause cause, int code)
+{
+	cause_kept = cause;
 	return code;
+}
+
+enum cause err_cause(void)
+{
+	return cause_kept;
+}
+
+void err_save(struct err_saved *e)
+{
+	e->cause = cause_kept;
+	memcpy(e->text, err_kept, sizeof(e->text));
+}
+
+int err_restore(int code, const struct err_saved *e)
+{
+	return err_because(e->cause, err_set(code, "%s", e->text));
 }
 
 int err_no_memory(const char *what)
@@ -108,6 +131,7 @@ int err_sys(int errno_value, const char *fmt, ...)
 	if (n >= 0 && (size_t)n < sizeof(err_kept))
 		snprintf(err_kept + n, sizeof(err_kept) - (size_t)n, ": %s",
 			 reason(errno_value));
+	cause_kept = errno_value == EROFS ? CAUSE_READ_ONLY_FS : CAUSE_NONE;
 	return code_from_errno(errno_value);
 }
 
