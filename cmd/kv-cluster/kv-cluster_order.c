@@ -3,8 +3,8 @@
  */
 #include "kv-cluster_order.h"
 
+#include "base/cause.h"
 #include "base/clock.h"
-#include "base/err.h"
 #include "client/address.h"
 #include "cluster/order.h"
 
@@ -131,8 +131,7 @@ bool cluster_majority_is_up(const struct cluster_status *status,
 static bool may_pass(int refusal)
 {
 	return refusal == KV_EUNAVAILABLE ||
-	       (refusal == KV_ECONDITION &&
-		strstr(err_text(), "bring the others back first") != NULL);
+	       (refusal == KV_ECONDITION && err_cause() == CAUSE_NODES_DOWN);
 }
 
 int cluster_look_for_majority(const struct cluster_job *job, int refusal)

@@ -4,8 +4,8 @@
  */
 #include "kv-cluster_parts.h"
 
+#include "base/cause.h"
 #include "base/clock.h"
-#include "base/err.h"
 #include "base/thread.h"
 #include "client/address.h"
 #include "cluster/order.h"
@@ -148,7 +148,7 @@ struct sending {
 	unsigned timeout_ms;
 	const struct cluster_order *order;
 	int result;
-	char why[ERR_TEXT_MAX];
+	struct err_saved why;
 };
 
 static void *send_it(void *arg)
@@ -156,7 +156,7 @@ static void *send_it(void *arg)
 	struct sending *s = arg;
 
 	s->result = order_send(s->addresses, s->timeout_ms, s->order);
-	snprintf(s->why, sizeof(s->why), "%s", err_text());
+	err_save(&s->why);
 	return NULL;
 }
 
@@ -164,7 +164,7 @@ int cluster_send_order(const struct cluster_job *job, const char *addresses,
 		       const struct cluster_order *order,
 		       const struct member *filled)
 {
-	struct sending s = {addresses, job->timeout_ms, order, 0, ""};
+	struct sending s = {addresses, job->timeout_ms, order, 0, {0}};
 	struct members members = job->members;
 	struct cluster_status status;
 	bool shown = false;
@@ -183,7 +183,7 @@ int cluster_send_order(const struct cluster_job *job, const char *addresses,
 		poll(NULL, 0, AWAIT_MS);
 	}
 	hide_lag(shown);
-	return s.result == 0 ? 0 : err_set(s.result, "%s", s.why);
+	return s.result == 0 ? 0 : err_restore(s.result, &s.why);
 }
 
 static bool is_complete(const struct cluster_job *job, struct lag_goal *goal)

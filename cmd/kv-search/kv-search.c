@@ -76,8 +76,7 @@ static int search(struct search_command *job, kv *db, uint64_t *total)
 		fprintf(stderr, "kv-search: stale answer: the node may lack "
 				"recent writes\n");
 	if (r == KV_ETOOBIG && job->search.values && !job->table.values &&
-	    job->table.ncolumns != 0 &&
-	    strstr(err_text(), "reply limit") != NULL)
+	    job->table.ncolumns != 0 && err_cause() == CAUSE_REPLY_LIMIT)
 		return explain_reply_limit();
 	return r;
 }

@@ -193,7 +193,7 @@ static int open_server(struct job *job, struct server **server)
 	r = demand_take_over(server, &job->options.server);
 	supervisor_wait_end(&wait);
 	if (r != 0 && supervisor_is_there() &&
-	    strstr(err_text(), strerror(EROFS)) != NULL)
+	    err_cause() == CAUSE_READ_ONLY_FS)
 		print_log(job, "the unit may write only to its own directory: "
 			       "see \"A store on its own volume\" in "
 			       "kv-admin(7)");

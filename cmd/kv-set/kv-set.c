@@ -520,12 +520,13 @@ static int set_vector(const struct job *job, kv *db, struct slice value,
 
 static int explain_add(struct slice key)
 {
-	char why[ERR_TEXT_MAX], text[KEY_TEXT_MAX];
+	char text[KEY_TEXT_MAX];
+	struct err_saved why;
 
-	snprintf(why, sizeof(why), "%s", err_text());
+	err_save(&why);
 	return err_set(KV_EDATA, "cannot add to '%s': %s%s",
-		       key_text(key, text), why,
-		       strstr(why, "integer") != NULL
+		       key_text(key, text), why.text,
+		       why.cause == CAUSE_NOT_INTEGER
 			       ? "; it must have no space or final newline"
 			       : "");
 }

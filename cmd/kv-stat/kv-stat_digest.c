@@ -244,14 +244,14 @@ static void add_unasked(struct digest *d, struct node_digest *nd,
 	}
 	if (nd->reported_by == NULL) {
 		add_problem(d, nd, nd->refuses ? "state unknown" : "",
-			    slice_str(node->error));
+			    slice_str(node->error.text));
 		return;
 	}
 	message_escape(nd->role, sizeof(nd->role), seen.role);
-	message_escape(d->unasked, sizeof(d->unasked), node->error);
+	message_escape(d->unasked, sizeof(d->unasked), node->error.text);
 	d->has_quorum |= seen.quorum;
-	if (tls_error_is_expiry(node->error))
-		add_problem(d, nd, "", slice_str(node->error));
+	if (node->error.cause == CAUSE_CERT_EXPIRED)
+		add_problem(d, nd, "", slice_str(node->error.text));
 	if (strcmp(seen.condition, "ok") != 0)
 		add_problem(d, nd, "", slice_str(seen.condition));
 }

@@ -7,7 +7,7 @@
 
 #include "base/arena.h"
 #include "base/buf.h"
-#include "base/err.h"
+#include "base/cause.h"
 #include "client/client.h"
 #include "peer/members.h"
 
@@ -29,7 +29,7 @@ struct node {
 	struct sample now, before; /* the latter is of the same process */
 	int code;		   /* of the last poll */
 	bool refuses;		   /* see status_is_refusal() */
-	char error[ERR_TEXT_MAX];
+	struct err_saved error;
 };
 
 struct nodes {

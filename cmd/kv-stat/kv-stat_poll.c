@@ -4,6 +4,7 @@
 #include "kv-stat_parts.h"
 
 #include "base/clock.h"
+#include "client/dial.h"
 #include "client/identity.h"
 #include "client/open.h"
 #include "cluster/parallel.h"
@@ -136,7 +137,6 @@ static int poll_once(const struct nodes *nodes, struct node *node)
 	struct sample *now = &node->now, *before = &node->before;
 	const char *dir = open_named_dir(&nodes->where);
 	int r = connect_to(nodes, node);
-	char *advice;
 
 	sample_release(before);
 	*before = *now;
@@ -158,11 +158,12 @@ static int poll_once(const struct nodes *nodes, struct node *node)
 		kv_close(node->db);
 		node->db = NULL;
 	}
-	snprintf(node->error, sizeof(node->error), "%s", r ? err_text() : "");
+	node->error = (struct err_saved){0};
+	if (r != 0)
+		err_save(&node->error);
 	/* The address of a member was not the user's choice. */
-	advice = strstr(node->error, " (use -a ");
-	if (advice != NULL && node->name[0] != '\0')
-		*advice = '\0';
+	if (node->name[0] != '\0')
+		dial_drop_advice(&node->error);
 	if (line_number(&now->info, "pid") !=
 		    line_number(&before->info, "pid") ||
 	    line_number(&now->info, "uptime_seconds") <

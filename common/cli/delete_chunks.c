@@ -3,7 +3,7 @@
  */
 #include "cli/delete_chunks.h"
 
-#include "base/err.h"
+#include "base/cause.h"
 #include "cli/batch.h"
 #include "cli/progress.h"
 #include "client/client.h"
@@ -65,7 +65,7 @@ static int gather(struct deletion *d)
 	batch_clear(&d->batch);
 	d->bytes = d->seen = 0;
 	r = client_scan_keys(d->db, &range, add_key, d);
-	if (r < 0 && strstr(err_text(), "unknown field 'whole'") != NULL) {
+	if (r == KV_EDATA && err_cause() == CAUSE_LACKS_WHOLE) {
 		d->lacks_whole = true;
 		range.whole = false;
 		r = client_scan_keys(d->db, &range, add_key, d);
@@ -131,13 +131,15 @@ static int delete_chunk(struct deletion *d)
 
 static int explain(int code, uint64_t deleted)
 {
+	enum cause cause = err_cause();
 	char text[ERR_TEXT_MAX - 96];
 
 	snprintf(text, sizeof(text), "%s", err_text());
-	return err_set(code,
-		       "%s; %" PRIu64 " keys were deleted before that: run the "
-		       "command again to delete the rest",
-		       text, deleted);
+	err_set(code,
+		"%s; %" PRIu64 " keys were deleted before that: run the "
+		"command again to delete the rest",
+		text, deleted);
+	return err_because(cause, code);
 }
 
 int delete_chunks(kv *db, const struct delete_options *options,

@@ -5,7 +5,7 @@
 #ifndef CLI_PROGRAM_H
 #define CLI_PROGRAM_H
 
-#include "base/err.h"
+#include "base/cause.h"
 #include "cli/init.h"
 #include "cli/out.h"
 #include "cli/records.h"
@@ -77,13 +77,13 @@ static inline int program_fail(int code)
  * `out`. A missing key or an unmet condition is an answer, not a failure: the
  * status tells it and nothing is printed. A reader that has gone is no news
  * either. Where a server refused the request, --help would not help. A fenced
- * write without its lock is a failure, which only the text distinguishes.
+ * write without its lock is a failure, which only its cause distinguishes.
  */
 static inline int program_end(struct out *out, int code)
 {
-	bool answered = code == 0 || code == KV_ENOTFOUND ||
-			(code == KV_ECONDITION &&
-			 strstr(err_text(), "under fencing token") == NULL);
+	bool answered =
+		code == 0 || code == KV_ENOTFOUND ||
+		(code == KV_ECONDITION && err_cause() != CAUSE_LOCK_LOST);
 
 	if (!answered && out->failed == 0)
 		program_complain();

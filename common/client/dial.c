@@ -82,7 +82,7 @@ struct race {
 	struct candidate *chosen;
 	enum stage failed_in;
 	int code;
-	char error[ERR_TEXT_MAX];
+	struct err_saved error;
 };
 
 /* ---- failures ---- */
@@ -97,24 +97,30 @@ bool dial_take_tls_rejection(void)
 	return was;
 }
 
+#define ADVICE " (use -a for another server, or -d for a store directory)"
+
 static int unreachable(const struct candidate *c, const char *why)
 {
-	return err_set(KV_EUNREACHABLE, "cannot connect to '%s': %s; %s",
-		       c->address->text, why,
-		       c->hint != NULL
-			       ? c->hint
-			       : "is kv-serve running there? (use -a for "
-				 "another server, or -d for a store "
-				 "directory)");
+	err_set(0, "cannot connect to '%s': %s; %s", c->address->text, why,
+		c->hint != NULL ? c->hint
+				: "is kv-serve running there?" ADVICE);
+	return err_because(c->hint != NULL ? CAUSE_NONE : CAUSE_NO_SERVER,
+			   KV_EUNREACHABLE);
+}
+
+void dial_drop_advice(struct err_saved *e)
+{
+	if (e->cause == CAUSE_NO_SERVER)
+		e->text[strlen(e->text) - strlen(ADVICE)] = '\0';
 }
 
 static int tls_failed(const struct candidate *c, int code)
 {
-	char why[ERR_TEXT_MAX];
+	struct err_saved why;
 
-	snprintf(why, sizeof(why), "%s", err_text());
-	return err_set(code, "cannot connect to '%s': %s", c->address->text,
-		       why);
+	err_save(&why);
+	err_set(0, "cannot connect to '%s': %s", c->address->text, why.text);
+	return err_because(why.cause, code);
 }
 
 static int lost(const struct candidate *c, int e)
@@ -156,7 +162,7 @@ static void note_failure(struct race *r, struct candidate *c, enum stage stage,
 	r->chosen = c;
 	r->failed_in = stage;
 	r->code = code;
-	snprintf(r->error, sizeof(r->error), "%s", err_text());
+	err_save(&r->error);
 }
 
 static void attempt_close(struct attempt *a)
@@ -527,7 +533,7 @@ static void handle_events(struct race *r, size_t n, uint64_t wait_ms)
 	if (poll(r->fds, n, (int)MIN(wait_ms, INT32_MAX)) < 0 &&
 	    errno != EINTR) {
 		r->code = err_sys(errno, "cannot wait for a connection");
-		snprintf(r->error, sizeof(r->error), "%s", err_text());
+		err_save(&r->error);
 		r->over = true;
 	}
 	for (size_t i = 0; i < n && !r->over; i++) {
@@ -612,7 +618,7 @@ static int race_end(struct race *r, struct socket *s, size_t *at)
 		       r->code == KV_EPROTO;
 	if (tls_rejected)
 		r->code = KV_EUNREACHABLE;
-	return r->winner != NULL ? 0 : err_set(r->code, "%s", r->error);
+	return r->winner != NULL ? 0 : err_restore(r->code, &r->error);
 }
 
 int dial(const struct dial_options *o, struct socket *s, size_t *at)

@@ -7,6 +7,7 @@
 #ifndef CLIENT_DIAL_H
 #define CLIENT_DIAL_H
 
+#include "base/cause.h"
 #include "base/inet.h"
 #include "client/address.h"
 #include "client/identity.h"
@@ -57,6 +58,9 @@ int dial(const struct dial_options *o, struct socket *s, size_t *at);
 /* True, once, if this thread's last dial() reached a server, but either side
  * rejected the TLS handshake. kv.h has only KV_EUNREACHABLE for that. */
 bool dial_take_tls_rejection(void);
+
+/* With CAUSE_NO_SERVER, cuts the advice to use -a or -d off the text. */
+void dial_drop_advice(struct err_saved *e);
 
 /* After the first dial() with o->cluster: asks the servers after `at` that may
  * be no members, briefly. KV_EUNAVAILABLE if one serves another cluster. */

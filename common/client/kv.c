@@ -12,6 +12,7 @@
 #include "client/client.h"
 #include "client/failover.h"
 #include "client/open.h"
+#include "client/refusal.h"
 #include "fs/flags.h"
 #include "fs/holders.h"
 #include "fs/turn.h"
@@ -156,15 +157,15 @@ void client_await_input(kv **db, int fd, int idle_ms)
 
 void kv_close(kv *db)
 {
-	char text[ERR_TEXT_MAX];
+	struct err_saved error;
 
 	if (db == NULL)
 		return;
 	/* Its caller may still have to say why the last call failed. */
-	snprintf(text, sizeof(text), "%s", err_text());
+	err_save(&error);
 	if (db->transport != NULL)
 		db->transport->ops->close(db->transport);
-	err_set(0, "%s", text);
+	err_restore(0, &error);
 	failover_release(&db->failover);
 	free(db->dir);
 	free(db);
@@ -275,6 +276,7 @@ static int ask_transport(kv *db, const struct request *req, struct reply *reply)
 			err_set(r, "%s",
 				reply->message != NULL ? reply->message
 						       : kv_strerror(r));
+		err_because(refusal_of(reply)->cause, r);
 	}
 	if (r == 0)
 		note_lag(&db->lag, reply);

@@ -17,6 +17,7 @@
 #include "base/err.h"
 #include "client/address.h"
 #include "client/autostart.h"
+#include "client/dial.h"
 #include "fs/flags.h"
 #include "fs/fs.h"
 #include "fs/turn.h"
@@ -265,17 +266,14 @@ static bool tries_again(const struct kv_options *o, int r, struct turn *turn)
 
 static int suggest_directory(void)
 {
-	const char *advice = strstr(err_text(), " (use -a ");
-	char why[ERR_TEXT_MAX / 2];
+	struct err_saved why;
 
-	if (advice == NULL)
-		return KV_EUNREACHABLE;
-	snprintf(why, sizeof(why), "%.*s", (int)(advice - err_text()),
-		 err_text());
+	err_save(&why);
+	dial_drop_advice(&why);
 	return err_set(KV_EUNREACHABLE,
 		       "%s (use -a for another server, or -d for a store "
 		       "directory, or: export KV_DIR=~/data.kv)",
-		       why);
+		       why.text);
 }
 
 int open_transport(struct transport **out, const struct kv_options *o)
@@ -298,7 +296,8 @@ int open_transport(struct transport **out, const struct kv_options *o)
 	turn_end(&turn);
 	if (r == KV_ETIMEOUT && o->server_only)
 		r = KV_EUNREACHABLE; /* err_text() says more */
-	return r == KV_EUNREACHABLE && address == default_address
+	return r == KV_EUNREACHABLE && address == default_address &&
+			       err_cause() == CAUSE_NO_SERVER
 		       ? suggest_directory()
 		       : r;
 }

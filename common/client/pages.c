@@ -4,7 +4,7 @@
  * them show one moment.
  */
 #include "base/buf.h"
-#include "base/err.h"
+#include "base/cause.h"
 #include "client/client.h"
 #include "client/transport.h"
 #include "types/part.h"
@@ -55,7 +55,7 @@ int client_ask_any_type(kv *db, struct request *req, struct reply *reply)
 	int r = client_ask(db, req, reply);
 
 	if (r != KV_EDATA || req->wants_parts ||
-	    strstr(err_text(), "' holds ") == NULL)
+	    err_cause() != CAUSE_WRONG_TYPE)
 		return r;
 	req->wants_parts = true;
 	return client_ask(db, req, reply);
@@ -72,7 +72,7 @@ int client_get_string(kv *db, struct slice key, struct arena *memory,
 	struct reply reply, kept;
 	int r = client_ask(db, &req, &reply);
 
-	if (r == KV_EDATA && strstr(err_text(), "' holds ") != NULL)
+	if (r == KV_EDATA && err_cause() == CAUSE_WRONG_TYPE)
 		return err_set(r, "'%s' holds a collection, not a string",
 			       key_text(key, text));
 	if (r != 0)

@@ -35,6 +35,7 @@
 #include "base/inet.h"
 #include "client/autostart.h"
 #include "client/dial.h"
+#include "client/refusal.h"
 #include "ops/ops.h"
 #include "proto/json/json.h"
 #include "types/part.h"
@@ -439,28 +440,23 @@ static int round_trip(struct remote *r, const struct request *req,
 	return code;
 }
 
-/* An older server has done nothing, because it does not know that field. */
-static bool refuses(const struct reply *reply, const char *message)
-{
-	return reply->code == KV_EDATA &&
-	       slice_has_prefix(slice_str(reply->message), slice_str(message));
-}
-
-/* The same, and again without what the server cannot do. */
+/* The same, and again without what an older server has refused. */
 static int exchange(struct remote *r, const struct request *req,
 		    uint64_t *deadline_ms, struct reply *reply, bool *again)
 {
 	int code = round_trip(r, req, deadline_ms, reply, again);
+	enum cause cause;
 
-	if (code != 0)
+	if (code != 0 || reply->code == 0)
 		return code;
-	if (r->ahead != 0 && refuses(reply, "invalid scan cursor")) {
+	cause = refusal_of(reply)->cause;
+	if (r->ahead != 0 && cause == CAUSE_BAD_CURSOR) {
 		r->lacks_next = true;
 		return round_trip(r, req, deadline_ms, reply, again);
 	}
-	if (refuses(reply, "unknown field 'progress'"))
+	if (cause == CAUSE_LACKS_PROGRESS)
 		r->lacks_progress = true;
-	else if (refuses(reply, "'progress' is not allowed"))
+	else if (cause == CAUSE_LIMITS_PROGRESS)
 		r->limits_progress = true;
 	else
 		return 0;
@@ -510,7 +506,7 @@ static int exchange_marked(struct remote *r, const struct request *req,
 {
 	int code = exchange(r, req, deadline_ms, reply, again);
 
-	if (code != 0 || !refuses(reply, "unknown field 'again'"))
+	if (code != 0 || refusal_of(reply)->cause != CAUSE_LACKS_AGAIN)
 		return code;
 	buf_clear(&r->out);
 	json_request_write(&r->out, req, now_for(req));

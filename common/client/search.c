@@ -6,6 +6,7 @@
 #include "base/algo/prefetch.h"
 #include "base/err.h"
 #include "client/client.h"
+#include "client/refusal.h"
 #include "client/transport.h"
 #include "proto/json/json.h"
 #include "txn/query.h"
@@ -135,30 +136,14 @@ static int tell_groups(const struct reply *reply,
 
 /* A released server refuses a member or a syntax that it does not know.
  * The query has passed search_check_query(). */
-static int explain_refusal(int r)
+static int explain_refusal(int r, const struct reply *reply)
 {
-	static const char *const refusals[][2] = {
-		{"unknown field 'field'", "search by field"},
-		{"unknown field 'vector'", "search by vector"},
-		{"unknown field 'where'", "filter"},
-		{"unknown field 'sort'", "sort"},
-		{"unknown field 'count_by'", "count by a member"},
-		{"unknown field 'sum'", "sum"},
-		{"unknown field 'quoted_names'", "read quoted names in a path"},
-		{"a condition must be a string", "filter with alternatives"},
-		{"invalid path", "sort by several members"},
-		{"'offset' is not allowed in 'search_embedding'",
-		 "skip similar results"},
-	};
+	const char *what = refusal_of(reply)->too_old_to;
 
-	for (size_t i = 0; i < sizeof(refusals) / sizeof(*refusals); i++)
-		if ((r == KV_EDATA || r == KV_EUSAGE) &&
-		    strstr(err_text(), refusals[i][0]) != NULL)
-			return err_set(
-				KV_EUSAGE,
-				"the server is too old to %s; upgrade it",
-				refusals[i][1]);
-	return r;
+	if (what == NULL || r != reply->code)
+		return r;
+	return err_set(KV_EUSAGE, "the server is too old to %s; upgrade it",
+		       what);
 }
 
 static int ask(kv *db, const struct search_query *query, struct reply *reply)
@@ -169,13 +154,13 @@ static int ask(kv *db, const struct search_query *query, struct reply *reply)
 			      .search = query};
 	int r = search_check_query(query);
 
+	if (r == 0)
+		r = attach(client_transport(db));
 	if (r != 0)
 		return r;
-	r = attach(client_transport(db));
-	if (r == 0)
-		r = client_ask(db, &req, reply);
+	r = client_ask(db, &req, reply);
 	if (r != 0)
-		return explain_refusal(r);
+		return explain_refusal(r, reply);
 	client_transport(db)->search_was_stale = reply->stale;
 	return 0;
 }

@@ -5,6 +5,7 @@
 
 #include "base/err.h"
 #include "base/secret.h"
+#include "client/refusal.h"
 #include "proto/json/json.h"
 
 #include <stdlib.h>
@@ -56,7 +57,8 @@ static int read_json(const char *server, struct slice text)
 	text.len--; /* the end of the line */
 	r = json_reply_parse(arena, text, OP_AUTH, 0, &reply);
 	if (r == 0 && reply.code != 0)
-		r = refused(server, reply.code, reply.message);
+		r = err_because(refusal_of(&reply)->cause,
+				refused(server, reply.code, reply.message));
 	arena_free(arena);
 	return r;
 }
@@ -71,10 +73,12 @@ int token_request(const struct socket *s, const char *server, bool resp,
 	if (path == NULL || path[0] == '\0')
 		return 0;
 	if (socket_is_exposed(s))
-		return err_set(KV_EPERM,
-			       "refusing to send the token unencrypted to "
-			       "remote server '%s': use tls:HOST:PORT",
-			       server);
+		return err_because(
+			CAUSE_NEEDS_TLS,
+			err_set(KV_EPERM,
+				"refusing to send the token unencrypted to "
+				"remote server '%s': use tls:HOST:PORT",
+				server));
 	r = secret_read_text(&token, "the token", path, 1, TOKEN_MAX);
 	if (r == 0)
 		r = write_request(request, buf_slice(&token), resp);

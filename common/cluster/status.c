@@ -3,7 +3,7 @@
  */
 #include "cluster/status.h"
 
-#include "base/err.h"
+#include "base/cause.h"
 #include "client/address.h"
 #include "client/client.h"
 #include "client/dial.h"
@@ -148,9 +148,8 @@ bool status_switch_to_tls(int code, char *address, size_t size)
 {
 	size_t prefix = strlen(ADDRESS_TLS), len = strlen(address);
 
-	if (code != KV_EPERM ||
-	    strstr(err_text(), ADDRESS_TLS "HOST") == NULL || is_tls(address) ||
-	    len + prefix >= size)
+	if (code != KV_EPERM || err_cause() != CAUSE_NEEDS_TLS ||
+	    is_tls(address) || len + prefix >= size)
 		return false;
 	memmove(address + prefix, address, len + 1);
 	memcpy(address, ADDRESS_TLS, prefix);
@@ -186,7 +185,7 @@ struct inquiry {
 	kv *db;
 	struct reply reply;
 	int code;
-	char error[ERR_TEXT_MAX];
+	struct err_saved error;
 };
 
 static void inquire(void *arg, size_t i)
@@ -203,7 +202,7 @@ static void inquire(void *arg, size_t i)
 		q->code = ask_info(node->via, q->timeout_ms, &q->db, &q->reply);
 	} while (status_switch_to_tls(q->code, node->via, sizeof(node->via)));
 	node->refuses = q->code != 0 && status_is_refusal(q->code);
-	strlcpy(q->error, err_text(), sizeof(q->error));
+	err_save(&q->error);
 	q->timeout_ms = 0;
 }
 
@@ -217,15 +216,15 @@ static void end_inquiry(struct cluster_status *status, struct inquiry *q,
 	if (q->code == 0) {
 		take_reply(status, node, known, &q->reply);
 	} else {
-		err_set(q->code, "%s", q->error);
+		err_restore(q->code, &q->error);
 		node->via[0] = '\0';
-		if (tls_error_is_expiry(q->error))
+		if (q->error.cause == CAUSE_CERT_EXPIRED)
 			status->expired = node;
 		node->state = q->code == KV_EUNREACHABLE && !node->refuses
 				      ? NODE_DOWN
 				      : NODE_SILENT;
 		if (node->refuses || status->refusal[0] == '\0')
-			strlcpy(status->refusal, q->error,
+			strlcpy(status->refusal, q->error.text,
 				sizeof(status->refusal));
 	}
 	kv_close(q->db);

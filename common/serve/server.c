@@ -7,8 +7,8 @@
 #include "serve/server.h"
 
 #include "base/arena.h"
+#include "base/cause.h"
 #include "base/clock.h"
-#include "base/err.h"
 #include "base/memory_budget.h"
 #include "coord/mirror/mirror.h"
 #include "coord/quorum/quorum.h"
@@ -849,12 +849,12 @@ static struct server *server_new(const struct server_options *options)
 /* Closes the server if `r` is an error. */
 static int finish_open(struct server **out, struct server *server, int r)
 {
-	char text[ERR_TEXT_MAX];
+	struct err_saved error;
 
 	if (r != 0) {
-		snprintf(text, sizeof(text), "%s", err_text());
+		err_save(&error);
 		server_close(server);
-		return err_set(r, "%s", text);
+		return err_restore(r, &error);
 	}
 	*out = server;
 	return 0;

@@ -6,7 +6,6 @@
 #include "base/clock.h"
 
 #include <stdio.h>
-#include <string.h>
 #include <time.h>
 
 #define DAY UINT64_C(86400)
@@ -28,10 +27,4 @@ enum tls_validity tls_check_expiry(struct tls_expiry e,
 		 is_ca ? "CA" : "TLS", ends <= now ? "expired" : "expires",
 		 date);
 	return ends <= now ? TLS_EXPIRED : TLS_EXPIRES_SOON;
-}
-
-/* OpenSSL's text for X509_V_ERR_CERT_HAS_EXPIRED. */
-bool tls_error_is_expiry(const char *message)
-{
-	return strstr(message, "certificate has expired") != NULL;
 }

@@ -22,7 +22,4 @@ struct tls_expiry {
 enum tls_validity tls_check_expiry(struct tls_expiry e,
 				   char text[TLS_EXPIRY_TEXT_MAX]);
 
-/* Whether that is why a connection failed with this message. */
-bool tls_error_is_expiry(const char *message);
-
 #endif

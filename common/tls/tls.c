@@ -7,7 +7,7 @@
  */
 #include "tls/tls.h"
 
-#include "base/err.h"
+#include "base/cause.h"
 #include "base/secret.h"
 #include "tls/openssl.h"
 
@@ -164,8 +164,9 @@ static int explain_certificate(const struct tls *t, long why)
 {
 	switch (why) {
 	case X509_V_ERR_CERT_HAS_EXPIRED:
-		return err_set(KV_EPROTO, "the server's certificate or its CA "
-					  "certificate has expired; renew it");
+		err_set(0, "the server's certificate or its CA certificate has "
+			   "expired; renew it");
+		return err_because(CAUSE_CERT_EXPIRED, KV_EPROTO);
 	case X509_V_ERR_CERT_NOT_YET_VALID:
 		return err_set(KV_EPROTO,
 			       "the server's certificate is not valid yet; "
