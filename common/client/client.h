@@ -49,9 +49,11 @@ bool client_blocks_writers(kv *db);
 /* Whether a lock that a snapshot shows belongs to a process that has died. */
 bool client_holder_is_dead(kv *db, struct slice holder);
 
-/* A snapshot of the directory, to be closed, for a long read that would end
- * with its on-demand server. NULL: go on with `db`, whose last reply is still
- * valid. */
+/* A new snapshot of its directory, to be closed; NULL if that fails at once. */
+kv *client_snapshot(const kv *db);
+
+/* The same for a long read that would end with its on-demand server. NULL: go
+ * on with `db`, whose last reply is still valid. */
 kv *client_bypass(kv *db);
 
 /* Of a handle that was opened by its directory. After a failure to open that

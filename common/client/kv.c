@@ -90,19 +90,23 @@ int client_open_lazily(kv **out, const struct kv_options *options)
 	return open_with(out, options, open_transport_lazily);
 }
 
+kv *client_snapshot(const kv *db)
+{
+	kv *snapshot = handle_new(&db->where);
+
+	if (snapshot != NULL &&
+	    open_snapshot(&snapshot->transport, db->dir) == 0)
+		return snapshot;
+	kv_close(snapshot);
+	return NULL;
+}
+
 kv *client_bypass(kv *db)
 {
-	kv *snapshot;
+	kv *snapshot = db->transport->on_demand ? client_snapshot(db) : NULL;
 
-	if (!db->transport->on_demand)
-		return NULL;
-	snapshot = handle_new(&db->where);
-	if (snapshot == NULL ||
-	    open_snapshot(&snapshot->transport, db->dir) != 0) {
-		kv_close(snapshot);
-		return NULL;
-	}
-	remote_hang_up(db->transport); /* which ends the server's snapshot */
+	if (snapshot != NULL)
+		remote_hang_up(db->transport); /* ends the server's snapshot */
 	return snapshot;
 }
 
