@@ -640,7 +640,7 @@ static int create_store(const struct kv_options *where)
 	kv *db = NULL;
 	int r = open_create_parents(where);
 
-	if (r == 0)
+	if (r == 0 && !open_finds_store(where))
 		r = kv_open(&db, where);
 	kv_close(db);
 	return r;

@@ -324,6 +324,29 @@ int open_snapshot(struct transport **out, const char *dir)
 	return r;
 }
 
+bool open_finds_store(const struct kv_options *o)
+{
+	const char *dir = open_named_dir(o);
+	char path[PATH_MAX];
+	struct transport *t;
+	int r;
+
+	if (dir == NULL || (store_needs_upgrade(dir) && access(dir, W_OK) == 0))
+		return false;
+	r = open_snapshot(&t, dir);
+	snprintf(path, sizeof(path), "%s/kv.format", dir);
+	/* Its owner admits no readers. Only a server can refuse the caller. */
+	if (r == KV_ELOCKED && access(path, F_OK) == 0) {
+		r = open_server(&t, dir, o,
+				clock_monotonic_ms() + open_timeout_ms(o));
+		if (r == KV_EUNREACHABLE)
+			return true;
+	}
+	if (r == 0)
+		t->ops->close(t);
+	return r == 0;
+}
+
 int open_find_server(const struct kv_options *o, char **address)
 {
 	const char *named, *dir;

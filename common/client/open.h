@@ -28,6 +28,10 @@ const char *open_named_dir(const struct kv_options *o);
 /* Durably creates the missing parents of that directory, if there is one. */
 int open_create_parents(const struct kv_options *o);
 
+/* Whether that directory has a store that needs neither creation nor upgrade.
+ * Does not wait for its lock. False also for errors: kv_open() reports them. */
+bool open_finds_store(const struct kv_options *o);
+
 /* Where the server is that *o names, as text for address_list_parse(), to be
  * freed; NULL if it is a directory that no server holds. KV_EUSAGE,
  * KV_ENOMEM or as embedded_find_server(). */
