@@ -22,6 +22,8 @@
 #define KEYS_AT_ONCE 1000
 /* Records between two looks at the clock. */
 #define SHOWN_EACH 64u
+/* Opening later snapshots takes at most one part in this many of the time. */
+#define RENEWAL_SHARE 5u
 
 int print_open(struct printer *p, const struct kv_options *where)
 {
@@ -245,6 +247,52 @@ static int print_found(struct printer *p, const struct item *item, int *missed)
 	return r == KV_ENOTFOUND ? 0 : r;
 }
 
+static bool has_expired(const struct item *item)
+{
+	return item->found && item->expires_ms != 0 &&
+	       item->expires_ms <= clock_wall_ms();
+}
+
+static int ask_later(struct printer *p, struct item *item)
+{
+	struct slice key = item->key;
+	struct request req = {.op = OP_MGET, .keys = &key, .nkeys = 1};
+	struct reply reply;
+	int r = client_ask_any_type(p->later, &req, &reply);
+
+	if (r == 0)
+		*item = reply.items[0];
+	item->key = key;
+	return r;
+}
+
+/* A key has passed its expiry time since the snapshot was taken. Only a later
+ * one shows whether a writer has renewed it. Without one, the old answer stays.
+ */
+static int print_expired(struct printer *p, struct item *item, int *missed)
+{
+	int r = p->later != NULL ? ask_later(p, item) : 0;
+	uint64_t began = clock_monotonic_ms();
+	kv *first = p->db;
+
+	if (r == 0 && has_expired(item) && began >= p->renew_ms) {
+		kv *fresh = client_snapshot(first);
+
+		if (fresh != NULL) {
+			kv_close(p->later);
+			p->later = fresh;
+			r = ask_later(p, item);
+		}
+		p->renew_ms = began + RENEWAL_SHARE * (clock_monotonic_ms() -
+						       began + 1);
+	}
+	p->db = p->later != NULL ? p->later : first;
+	if (r == 0)
+		r = print_found(p, item, missed);
+	p->db = first;
+	return r;
+}
+
 /* Asks for all at once; in halves if their values do not fit one reply. */
 static int print_some(struct printer *p, struct slice *keys, size_t count,
 		      int *missed)
@@ -271,7 +319,11 @@ static int print_some(struct printer *p, struct slice *keys, size_t count,
 		r = err_sys(ENOMEM, "cannot read a collection");
 	for (size_t i = 0; r == 0 && i < count; i++) {
 		reply.items[i].key = keys[i];
-		r = print_found(p, &reply.items[i], missed);
+		if (p->reads_pipe && client_transport(p->db)->is_snapshot &&
+		    has_expired(&reply.items[i]))
+			r = print_expired(p, &reply.items[i], missed);
+		else
+			r = print_found(p, &reply.items[i], missed);
 	}
 	arena_release(&kept);
 	return r;
@@ -335,7 +387,8 @@ int print_listed(struct printer *p, const struct kv_options *where,
 
 	/* Under a lock, a pipe's producer may write a key and then ask for it.
 	 */
-	if (lseek(STDIN_FILENO, 0, SEEK_CUR) < 0)
+	p->reads_pipe = lseek(STDIN_FILENO, 0, SEEK_CUR) < 0;
+	if (p->reads_pipe)
 		open_prefer_servers();
 	lines_init(&in, STDIN_FILENO, "standard input",
 		   p->format == RECORD_NUL ? LINES_NUL : LINES_FIRST_COLUMN);
@@ -348,6 +401,8 @@ int print_listed(struct printer *p, const struct kv_options *where,
 		if (r == 0 && n != 0)
 			r = print_some(p, keys, n, &missed);
 	}
+	kv_close(p->later);
+	p->later = NULL;
 	arena_release(&db.memory);
 	lines_release(&in);
 	if (r == 0 && missed == 0 && p->printed == 0)

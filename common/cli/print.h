@@ -16,6 +16,8 @@
 
 struct printer {
 	kv *db;
+	kv *later; /* a snapshot, for keys that expire while a pipe is read */
+	uint64_t renew_ms; /* monotonic: no newer one is opened before */
 	struct out out;
 	enum record_format format;
 	unsigned scan_flags; /* SCAN_DATABASE_0; with keys_only, SCAN_DAMAGED */
@@ -23,6 +25,7 @@ struct printer {
 	bool counts_only;    /* with keys_only: nothing is printed */
 	bool hides_database; /* lines show keys by their names in it */
 	bool opens_lazily;   /* a read comes before any output */
+	bool reads_pipe;     /* for its keys */
 	bool in_record;	     /* the last part had `more` */
 	uint64_t printed;    /* records */
 	struct progress_line progress;

@@ -1,0 +1,46 @@
+# get_pipe.bats - keys that expire while "kv-get -" reads a pipe.
+
+setup() {
+	load helper
+	cd "$BATS_TEST_TMPDIR" || exit
+	export KV_DIR=s
+	kv-set colour blue
+}
+
+is_missing() { ! kv-get "$1"; }
+
+# More than a pipe holds, so kv-get has answered the earlier keys by the end.
+padding() { yes "$(printf 'x%.0s' {1..100})" | head -n 4000; }
+
+# bats test_tags=full
+@test "a key that expires meanwhile is missing, unless it was renewed" {
+	kv-set --ttl 1 renewed old
+	kv-set --ttl 1 ended old
+	{
+		echo renewed
+		padding
+		kv-set --ttl 600 renewed new
+		kv-set colour green
+		eventually is_missing ended >/dev/null
+		printf '%s\n' ended renewed colour
+	} | kv-get - >got || [ $? = 1 ]
+	[ "$(head -n 1 got)" = $'renewed\told' ] || skip 'the keys expired before kv-get began'
+	# Other keys still come from the first snapshot.
+	assert_equal "$(tail -n +2 got)" $'renewed\tnew\ncolour\tblue'
+}
+
+# bats test_tags=full
+@test "a renewed key is missing once it has expired again" {
+	kv-set --ttl 1 session old
+	kv-set --ttl 1 clock 1
+	{
+		padding
+		kv-set --ttl 2.5 session new
+		eventually is_missing clock >/dev/null
+		echo session
+		padding
+		eventually is_missing session >/dev/null
+		printf '%s\n' colour session
+	} | kv-get - >got || [ $? = 1 ]
+	assert_equal "$(tail -n 1 got)" $'colour\tblue'
+}
