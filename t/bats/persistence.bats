@@ -326,3 +326,16 @@ churn() {
 		assert_equal "$(kv-get -d salvaged precious)" 1
 	done
 }
+
+# bats test_tags=full
+@test "the rsync command of kv-store(5) copies a write that changes no size or time" {
+	command -v rsync || skip 'needs rsync'
+	recipe=$(sed -n 's/^\.Dl \(.*rsync .*\)/\1/p' "$tests/../../man/kv-store.5")
+	for release in 41 42; do
+		kv-set -d mystore release $release
+		touch -d 2020-01-01 mystore/*
+		sh -c "$recipe"
+		assert_equal "$(kv-get -d copy release)" $release
+	done
+	kv-serve --check -d copy
+}
