@@ -34,6 +34,30 @@ setup() {
 	assert_equal "$(dump -d restored)" "$(dump)"
 }
 
+# bats test_tags=full
+@test "a writing libkv handle keeps writers out, and their error says what to do" {
+	cat >holder.c <<-'EOT'
+		#include <kv.h>
+		#include <stdlib.h>
+		int main(void)
+		{
+			kv *db;
+			if (kv_open(&db, NULL) != 0)
+				return 1;
+			(void)!system("echo $PPID; kv-set -t 0.1 colour red; echo $?");
+			kv_close(db);
+			return 0;
+		}
+	EOT
+	sed -n 's/^Libs: -L[^ ]* -lkv//p' "$tests/../../cmd/install/kv.pc.in" >libs
+	! grep -q __asan_init "$BUILD/libkv.a" || echo -fsanitize=address,undefined >>libs
+	# shellcheck disable=SC2046,SC2086 # several words each
+	${CC:-cc} -I"$tests/../../common" holder.c "$BUILD/libkv.a" $(cat libs) -o holder
+	run -0 ./holder
+	assert_line --index 2 75
+	assert_line --index 1 --regexp "process ${lines[0]}, .*libkv handle.*kv-serve"
+}
+
 @test "flock on the directory keeps readers out" {
 	run -75 flock s kv-get -t 0.1 colour
 	assert_output --partial 'find it with lslocks'
