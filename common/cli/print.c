@@ -253,42 +253,41 @@ static bool has_expired(const struct item *item)
 	       item->expires_ms <= clock_wall_ms();
 }
 
-static int ask_later(struct printer *p, struct item *item)
+/* The key in p->later. If that fails, as for lack of memory, it stays `old`. */
+static struct item ask_later(struct printer *p, const struct item *old)
 {
-	struct slice key = item->key;
+	struct slice key = old->key;
 	struct request req = {.op = OP_MGET, .keys = &key, .nkeys = 1};
 	struct reply reply;
-	int r = client_ask_any_type(p->later, &req, &reply);
 
-	if (r == 0)
-		*item = reply.items[0];
-	item->key = key;
-	return r;
+	if (p->later != NULL &&
+	    client_ask_any_type(p->later, &req, &reply) == 0) {
+		reply.items[0].key = key;
+		return reply.items[0];
+	}
+	kv_close(p->later);
+	p->later = NULL;
+	return *old;
 }
 
 /* A key has passed its expiry time since the snapshot was taken. Only a later
- * one shows whether a writer has renewed it. Without one, the old answer stays.
- */
-static int print_expired(struct printer *p, struct item *item, int *missed)
+ * one shows whether a writer has renewed it. */
+static int print_expired(struct printer *p, const struct item *old, int *missed)
 {
-	int r = p->later != NULL ? ask_later(p, item) : 0;
+	struct item item = ask_later(p, old);
 	uint64_t began = clock_monotonic_ms();
 	kv *first = p->db;
+	int r;
 
-	if (r == 0 && has_expired(item) && began >= p->renew_ms) {
-		kv *fresh = client_snapshot(first);
-
-		if (fresh != NULL) {
-			kv_close(p->later);
-			p->later = fresh;
-			r = ask_later(p, item);
-		}
+	if (has_expired(&item) && began >= p->renew_ms) {
+		kv_close(p->later);
+		p->later = client_snapshot(first);
+		item = ask_later(p, old);
 		p->renew_ms = began + RENEWAL_SHARE * (clock_monotonic_ms() -
 						       began + 1);
 	}
 	p->db = p->later != NULL ? p->later : first;
-	if (r == 0)
-		r = print_found(p, item, missed);
+	r = print_found(p, &item, missed);
 	p->db = first;
 	return r;
 }
