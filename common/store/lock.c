@@ -58,8 +58,7 @@ static const char *advise(const char *dir, char *owner)
 	if (dir_has_flag(dir, DIR_EMBEDDED))
 		return ", which is writing to it; try again, or wait longer "
 		       "with -t. If it keeps a libkv handle open, close that, "
-		       "or "
-		       "start kv-serve before it";
+		       "or start kv-serve before it";
 	if (path != NULL && access(path + 1, W_OK) != 0 && errno == EACCES)
 		return ", and you have no permission to use its socket";
 	if (path == NULL && (pid <= 0 || (kill(pid, 0) != 0 && errno == ESRCH)))

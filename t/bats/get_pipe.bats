@@ -23,7 +23,7 @@ padding() { yes "$(printf 'x%.0s' {1..100})" | head -n 4000; }
 		kv-set colour green
 		eventually is_missing ended >/dev/null
 		printf '%s\n' ended renewed colour
-	} | kv-get - >got || [ $? = 1 ]
+	} | kv-get - | cat >got
 	[ "$(head -n 1 got)" = $'renewed\told' ] || skip 'the keys expired before kv-get began'
 	# Other keys still come from the first snapshot.
 	assert_equal "$(tail -n +2 got)" $'renewed\tnew\ncolour\tblue'
@@ -41,6 +41,6 @@ padding() { yes "$(printf 'x%.0s' {1..100})" | head -n 4000; }
 		padding
 		eventually is_missing session >/dev/null
 		printf '%s\n' colour session
-	} | kv-get - >got || [ $? = 1 ]
+	} | kv-get - | cat >got
 	assert_equal "$(tail -n 1 got)" $'colour\tblue'
 }
