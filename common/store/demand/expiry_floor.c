@@ -22,8 +22,12 @@
 
 void store_raise_expiry_floor(struct store *s)
 {
+	const struct live_snapshot *bitmaps = &s->segs.live.snapshot;
 	uint64_t ms = store_last_expired(s);
 
+	/* A search hides expired keys without loading them. */
+	if (bitmaps->valid && bitmaps->last_expiry_ms > ms)
+		ms = bitmaps->last_expiry_ms;
 	if (ms <= s->keys.expiry_floor)
 		return;
 	s->keys.expiry_floor = ms;
