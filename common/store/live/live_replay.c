@@ -3,10 +3,11 @@
  * on demand.
  *
  * The records after the saved extents are newer than all in them. Of each key
- * there, the last item is live unless it is a tombstone, and every older item
- * is dead. Those are found in the segments' indexes, or by reading what no
- * index covers. Anything else that has happened takes a pass over all keys: a
- * compaction, a prefix tombstone, an expiry, damage or many writes.
+ * there, the last item is live unless it is a tombstone or has expired, and
+ * every older item is dead. Those are found in the segments' indexes, or by
+ * reading what no index covers. Anything else that has happened takes a pass
+ * over all keys: a compaction, a prefix tombstone, the expiry of an item whose
+ * bit was saved, damage or many writes.
  */
 #include "segment/prefix_tombstone.h"
 #include "segment/walk.h"
@@ -20,6 +21,9 @@
 /* New items that are replayed at once, times options.step. */
 #define NEW_ITEMS_MAX 5u
 
+/* Passes over the indexes that cost about as much as loading the keys. */
+#define PASSES_PER_LOAD 4u
+
 #define DELETED UINT64_MAX /* in place of a location */
 
 struct replay {
@@ -28,6 +32,17 @@ struct replay {
 	struct index *keys;  /* of the new items -> location of the last one */
 	uint64_t items;
 };
+
+/* Whether an item with that expiry time is live. Narrows the period in which
+ * the bitmaps hold. */
+static bool note_expiry(struct live_snapshot *snap, uint64_t ms, uint64_t now)
+{
+	if (ms > now)
+		snap->next_expiry_ms = MIN(snap->next_expiry_ms, ms);
+	else
+		snap->last_expiry_ms = MAX(snap->last_expiry_ms, ms);
+	return ms > now;
+}
 
 static int note_new(void *arg, const struct stored_item *item, uint64_t offset)
 {
@@ -44,12 +59,11 @@ static int note_new(void *arg, const struct stored_item *item, uint64_t offset)
 		return KV_EUNAVAILABLE;
 	if (key_is_system(item->key))
 		return 0;
-	if (item->flags & ITEM_TTL)
-		snap->next_expiry_ms =
-			MIN(snap->next_expiry_ms, item->expires_ms);
-	return index_put(p->keys, item->key,
-			 item->flags & ITEM_TOMBSTONE ? DELETED : l, &existed,
-			 &old);
+	if (item->flags & ITEM_TOMBSTONE ||
+	    (item->flags & ITEM_TTL &&
+	     !note_expiry(snap, item->expires_ms, store_expiry_clock(p->s))))
+		l = DELETED;
+	return index_put(p->keys, item->key, l, &existed, &old);
 }
 
 static int hide_old(void *arg, const struct stored_item *item, uint64_t offset)
@@ -168,17 +182,20 @@ static bool apply(struct replay *p, const struct live_extent *old)
 	return ok;
 }
 
-/* Whether the bitmaps hold at this time. The floor must cover what they hide,
- * because only the keys can raise it. */
+/* Whether the bitmaps hold at this time. What they hide must stay hidden if the
+ * clock steps back: a reader raises the floor, but a writer needs the keys. */
 static bool is_current(const struct store *s)
 {
 	const struct live_snapshot *snap = &s->segs.live.snapshot;
+	uint64_t now = store_expiry_clock(s);
 
-	return snap->last_expiry_ms <= s->keys.expiry_floor &&
-	       store_expiry_clock(s) < snap->next_expiry_ms;
+	return snap->last_expiry_ms <=
+		       (s->duties.writes ? s->keys.expiry_floor : now) &&
+	       now < snap->next_expiry_ms;
 }
 
-/* Whether replaying has not yet cost this handle what loading the keys does. */
+/* Whether replays and passes have not yet cost this handle what loading the
+ * keys does. */
 static bool is_cheaper(const struct store *s)
 {
 	return s->segs.live.snapshot.replayed <=
@@ -214,27 +231,19 @@ bool liveness_restore(struct store *s)
 	return ok;
 }
 
-/* Whether a key's newest item is live at that time. Keeps *expired at the item
- * of last_expiry_ms. */
+/* Whether a key's newest item is live at that time. */
 static bool lives(struct live_snapshot *snap, const struct index_entry *e,
-		  location at, uint64_t now, location *expired)
+		  location at, uint64_t now)
 {
 	if (e->flags & ITEM_TOMBSTONE || location_is_deleted(at))
 		return false;
-	if (!location_has_ttl(at) || key_is_system(e->key))
-		return true;
-	if (e->expires_ms > now) {
-		snap->next_expiry_ms = MIN(snap->next_expiry_ms, e->expires_ms);
-	} else if (e->expires_ms > snap->last_expiry_ms) {
-		snap->last_expiry_ms = e->expires_ms;
-		*expired = at;
-	}
-	return e->expires_ms > now;
+	return !location_has_ttl(at) || key_is_system(e->key) ||
+	       note_expiry(snap, e->expires_ms, now);
 }
 
 /* Sets the bits of the next keys together, so that their cache misses overlap.
  * Returns as merge_next(). */
-static int mark_batch(struct store *s, uint64_t now, location *expired)
+static int mark_batch(struct store *s, uint64_t now)
 {
 	location batch[256];
 	struct segment *seg;
@@ -250,7 +259,7 @@ static int mark_batch(struct store *s, uint64_t now, location *expired)
 			__builtin_prefetch(&seg->live_bits->words[word]);
 		batch[n] = item_location(seg, e.offset, e.flags, e.expires_ms,
 					 e.size);
-		n += lives(&s->segs.live.snapshot, &e, batch[n], now, expired);
+		n += lives(&s->segs.live.snapshot, &e, batch[n], now);
 	}
 	while (n-- > 0)
 		if (!segment_set_live(store_segment(s, batch[n]),
@@ -263,20 +272,19 @@ bool liveness_rebuild(struct store *s)
 {
 	struct live_snapshot *snap = &s->segs.live.snapshot;
 	uint64_t now = store_expiry_clock(s);
-	location expired = 0;
 	int r;
 
-	if (s->duties.writes || demand_prepare(s) != 0)
+	if (s->duties.writes || demand_prepare(s) != 0 || !is_cheaper(s))
 		return false;
 	liveness_forget(s);
-	*snap = (struct live_snapshot){.next_expiry_ms = UINT64_MAX};
+	*snap = (struct live_snapshot){
+		.next_expiry_ms = UINT64_MAX,
+		.replayed =
+			snap->replayed + s->demand->entries / PASSES_PER_LOAD,
+	};
 	r = merge_seek(&s->demand->merge, slice_of(NULL, 0));
-	while (r == 0 && (r = mark_batch(s, now, &expired)) == 1)
+	while (r == 0 && (r = mark_batch(s, now)) == 1)
 		r = 0;
-	/* For store_raise_expiry_floor(). */
-	if (r == 0 && snap->last_expiry_ms > s->keys.expiry_floor)
-		r = expiry_put(s, slice_of(NULL, 0), expired,
-			       snap->last_expiry_ms);
 	snap->valid = r == 0 && liveness_list_extents(s);
 	return snap->valid;
 }

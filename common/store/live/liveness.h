@@ -36,7 +36,8 @@ bool liveness_restore(struct store *s);
  * cannot be listed. */
 bool liveness_narrow(struct store *s, struct slice prefix, size_t most);
 /* Or, in a store that is open for reading: builds the bitmaps in one pass over
- * the segments' indexes. False: the keys have to be loaded. */
+ * the segments' indexes. False: the keys have to be loaded, or that is cheaper
+ * than further passes. */
 bool liveness_rebuild(struct store *s);
 
 static inline struct live_extent *live_extents(const struct store *s, size_t *n)

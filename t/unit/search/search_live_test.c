@@ -182,10 +182,19 @@ static void filter_without_keys(void)
 	CHECK(finds_the_model());
 }
 
-static bool next_reader_loads_no_keys(void)
+/* Whether a reader can use the saved bitmaps. It never loads the keys. */
+static bool makes_no_pass(void)
+{
+	bool restored = liveness_restore(s);
+
+	CHECK(finds_the_model());
+	return restored;
+}
+
+static bool next_reader_makes_no_pass(void)
 {
 	reopen(READER);
-	return finds_the_model();
+	return makes_no_pass();
 }
 
 static struct file *open_saved(void)
@@ -210,16 +219,16 @@ static void a_store_that_was_never_searched_saves_nothing(void)
 	end();
 }
 
-static void a_second_search_loads_no_keys(void)
+static void a_second_search_makes_no_pass(void)
 {
 	begin(16384, NEVER);
-	CHECK(!next_reader_loads_no_keys());
-	CHECK(next_reader_loads_no_keys());
+	CHECK(!next_reader_makes_no_pass());
+	CHECK(next_reader_makes_no_pass());
 	reopen(SERVER);
 	for (unsigned key = 0; key < KEYS; key += 2)
 		put(key, NEVER);
 	(void)finds_the_model();
-	CHECK(next_reader_loads_no_keys());
+	CHECK(next_reader_makes_no_pass());
 	end();
 }
 
@@ -237,14 +246,61 @@ static void a_few_writes_are_replayed(void)
 	put(1, NEVER);
 	CHECK(finds_the_model());
 	put(2, NEVER);
-	CHECK(next_reader_loads_no_keys());
+	CHECK(next_reader_makes_no_pass());
 	now += 10;
-	CHECK(!finds_the_model());
-	CHECK(next_reader_loads_no_keys());
+	CHECK(!makes_no_pass());
+	CHECK(next_reader_makes_no_pass());
 	reopen(WRITER);
 	drop_ten(20);
-	CHECK(!next_reader_loads_no_keys());
-	CHECK(next_reader_loads_no_keys());
+	CHECK(!next_reader_makes_no_pass());
+	CHECK(next_reader_makes_no_pass());
+	end();
+}
+
+static void a_new_key_that_has_expired_is_replayed_and_stays_expired(void)
+{
+	begin(16384, NEVER);
+	(void)finds_the_model();
+	reopen(WRITER);
+	put(1, now + 10);
+	close_store();
+	now += 10;
+	open_store(READER);
+	CHECK(makes_no_pass());
+	model[1].end = 0;
+	now -= 5;
+	reopen(READER);
+	CHECK_INT(store_expiry_clock(s), now + 5);
+	CHECK(makes_no_pass());
+	end();
+}
+
+/* Beside a writer, a reader saves the bitmaps but no floor. */
+static void saved_bitmaps_hide_no_key_before_its_expiry(void)
+{
+	begin(16384, NEVER);
+	put(1, now + 10);
+	reopen(READER);
+	now += 10;
+	CHECK(liveness_rebuild(s));
+	reopen(READER);
+	CHECK(liveness_restore(s));
+	now -= 1;
+	CHECK(!next_reader_makes_no_pass());
+	end();
+}
+
+static void a_reader_that_keeps_making_passes_loads_the_keys(void)
+{
+	unsigned passes = 0;
+
+	begin(16384, NEVER);
+	for (unsigned key = 0; key < 20; key++)
+		put(key, now + 1 + key);
+	reopen(READER);
+	for (; passes < 20 && finds_the_model(); passes++)
+		now++;
+	CHECK(passes > 1 && passes < 20);
 	end();
 }
 
@@ -282,9 +338,9 @@ static void damage_to_any_byte_of_the_file_is_noticed(void)
 		byte ^= 4;
 		CHECK_INT(file_pwrite(f, &byte, 1, at), 0);
 		file_close(f);
-		CHECK(!finds_the_model());
+		CHECK(!makes_no_pass());
 	}
-	CHECK(next_reader_loads_no_keys());
+	CHECK(next_reader_makes_no_pass());
 	end();
 }
 
@@ -318,7 +374,7 @@ static void the_file_of_another_history_is_not_used(void)
 	model[1].end = NEVER;
 	open_store(WRITER);
 	drop(2);
-	CHECK(!next_reader_loads_no_keys());
+	CHECK(!next_reader_makes_no_pass());
 	end();
 }
 
@@ -371,7 +427,7 @@ static void searches_match_a_model_across_reopening(void)
 				act(mode);
 			released += s->stats.released_segments != 0;
 			if (lot(2) == 0)
-				restored += next_reader_loads_no_keys();
+				restored += next_reader_makes_no_pass();
 			else if (round % 4 == 0)
 				filter_without_keys();
 		}
@@ -499,7 +555,7 @@ static void a_rollback_during_compaction_loses_no_hit(void)
 		CHECK(run_task());
 	CHECK(store_awaits_items(s, output));
 	(void)finds_the_model();
-	(void)next_reader_loads_no_keys();
+	(void)next_reader_makes_no_pass();
 	reopen(SERVER);
 	(void)finds_the_model();
 	end();
@@ -613,7 +669,10 @@ static void endless_indexing_does_not_starve_compaction(void)
 }
 
 TEST_MAIN(T(a_store_that_was_never_searched_saves_nothing),
-	  T(a_second_search_loads_no_keys), T(a_few_writes_are_replayed),
+	  T(a_second_search_makes_no_pass), T(a_few_writes_are_replayed),
+	  T(a_new_key_that_has_expired_is_replayed_and_stays_expired),
+	  T(saved_bitmaps_hide_no_key_before_its_expiry),
+	  T(a_reader_that_keeps_making_passes_loads_the_keys),
 	  T(a_search_by_key_loads_only_that_key),
 	  T(damage_to_any_byte_of_the_file_is_noticed),
 	  T(the_file_of_another_history_is_not_used),
