@@ -308,10 +308,40 @@ static bool switch_to_server(kv *db)
 	return true;
 }
 
+/* A search that has waited for an index needs a snapshot that is as new. */
+static bool renew_snapshot(kv *db)
+{
+	struct transport *t;
+
+	if (open_snapshot(&t, db->dir) != 0)
+		return false;
+	if (db->transport->add_index(t) != 0) {
+		t->ops->close(t);
+		return false;
+	}
+	t->progress = db->transport->progress;
+	t->progress_arg = db->transport->progress_arg;
+	close_transport(db);
+	db->transport = t;
+	return true;
+}
+
 int client_ask(kv *db, const struct request *req, struct reply *reply)
 {
-	int r = ask_transport(db, req, reply);
+	/* The first builder of an index may be killed. If the second fails too,
+	 * more waits would make the searches run one after another. */
+	int waits = db->transport->is_snapshot && !db->has_asked &&
+				    op_searches(req->op)
+			    ? 2
+			    : 0;
+	int r;
 
+	for (;; waits = renew_snapshot(db) ? waits - 1 : 0) {
+		db->transport->is_renewable = waits != 0;
+		r = ask_transport(db, req, reply);
+		if (r != KV_ELOCKED || waits == 0)
+			break;
+	}
 	/* A later request may depend on the snapshot. */
 	if (r == KV_ENOMEM && !db->has_asked && switch_to_server(db))
 		r = ask_transport(db, req, reply);

@@ -56,6 +56,7 @@ struct transport {
 	bool was_reset; /* the last request's connection, by the server */
 	bool search_was_stale; /* the last one */
 	bool is_snapshot;      /* of a directory, beside its writers */
+	bool is_renewable;     /* that snapshot, after KV_ELOCKED */
 	bool attached;	       /* the store has an index */
 };
 
