@@ -36,6 +36,7 @@ static int attach(struct transport *t)
 	const struct search_options everything = {
 		.keeps_stem = true,
 		.standalone = true,
+		.may_wait = &t->is_renewable,
 		.progress = report_progress,
 		.progress_arg = t,
 	};

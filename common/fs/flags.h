@@ -22,8 +22,9 @@ enum dir_flag {
 };
 
 /* Ranges of flags. Each ends at twice its start. */
-#define DIR_HOLDERS ((off_t)1 << 48) /* see holders.h */
-#define DIR_TICKETS ((off_t)1 << 56) /* see turn.c */
+#define DIR_INDEXERS ((off_t)1 << 46) /* see search/build_flag.c */
+#define DIR_HOLDERS ((off_t)1 << 48)  /* see holders.h */
+#define DIR_TICKETS ((off_t)1 << 56)  /* see turn.c */
 
 /* A descriptor for the calls below, or -1. Closing it lowers its flags. */
 static inline int dir_flags_open(const char *dir)

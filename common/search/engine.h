@@ -6,6 +6,7 @@
  *	load.c	    the files that an earlier process left
  *	indexer.c   reads gaps of the log into new parts
  *	draft.c	    the first filters on a directory do without an index
+ *	build_flag.c one of a directory's readers builds it
  *	plan.c	    which parts to merge
  *	jobs.c	    background work
  *	verify.c    finds damage in the files
@@ -49,6 +50,7 @@ struct engine {
 	char *language; /* NULL: words are not stemmed */
 	bool keeps_stem, standalone;
 	bool lazy;
+	const bool *may_wait;
 	uint64_t backlog;
 	void (*progress)(void *arg, uint64_t done, uint64_t total);
 	void *progress_arg;
@@ -67,6 +69,7 @@ struct engine {
 	struct draft draft;
 	struct merge_job *merges[2]; /* of parts in memory, and of files */
 	bool working;		     /* a job is under way */
+	bool has_build_flag;
 	unsigned turn;
 	bool stalled;	  /* background indexing has run out of memory */
 	bool skips_dead;  /* since a search ran out of it: see indexer.c */
@@ -172,6 +175,16 @@ bool draft_serves(struct engine *e, const struct search_query *q);
 /* Sets s->scan for that. KV_ENOMEM. */
 MUST_CHECK int draft_begin(struct engine *e, struct scope *s);
 void draft_release(struct draft *d);
+
+/* ---- build_flag.c ---- */
+
+/* By another process. Any thread. */
+bool build_flag_is_up(const struct engine *e, bool values);
+/* Before a search indexes much. KV_ELOCKED: see may_wait. */
+MUST_CHECK int build_flag_take(struct engine *e, const struct search_query *q);
+void build_flag_renew(const struct engine *e);
+/* Saves the index, so that nobody waits while the results are read. */
+void build_flag_end(struct engine *e);
 
 /* ---- plan.c ---- */
 

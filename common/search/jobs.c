@@ -295,6 +295,7 @@ static bool run_in_place(struct engine *e, struct job *job)
 {
 	if (job == NULL)
 		return false;
+	build_flag_renew(e);
 	job->run(job);
 	if (job->end(e, job) != 0)
 		return false;
@@ -350,6 +351,7 @@ void jobs_wind_up(struct engine *e)
 	    store_failed(e->catalog.store, &why) == 0) {
 		if (!e->noted)
 			load_note_settings(e);
+		e->noted = true;
 		engine_distrust(e);
 		catalog_prune(&e->catalog);
 		while (save_some(e))

@@ -180,6 +180,9 @@ static int take_store(struct secondary_search *s)
 	if (r != 0)
 		return r;
 	s->backlog = catalog_backlog(&e->catalog).bytes;
+	if (s->backlog > e->backlog &&
+	    (r = build_flag_take(e, s->scope.query)) != 0)
+		return r;
 	s->catches_up = s->backlog > BACKLOG_LAG * e->backlog;
 	e->catching_up += s->catches_up;
 	return s->backlog != 0 ? indexer_init(&s->indexer, e, s->view) : 0;
@@ -235,6 +238,7 @@ static int merge_to_file(struct secondary_search *s, unsigned n,
 	if (r == 0)
 		r = part_merge_to_file(m);
 	while (r == 0 && *out == NULL) {
+		build_flag_renew(s->engine);
 		r = scope_check(&s->scope);
 		if (r == 0)
 			r = part_merge_step(m, out);
@@ -302,6 +306,8 @@ static int catch_up(struct secondary_search *s)
 			return r;
 		add_part(s, p, NULL);
 		spill(s);
+		if (!s->spill_failed) /* or nobody gains by waiting */
+			build_flag_renew(e);
 		if (e->progress != NULL && s->catches_up)
 			e->progress(e->progress_arg, s->indexer.read,
 				    s->backlog);
@@ -410,6 +416,7 @@ int searching_end(struct secondary_search *s, struct search_result *result)
 	int r;
 
 	hand_over(s);
+	build_flag_end(e);
 	if (met_damage(s)) {
 		catalog_prune(&e->catalog);
 		if (++e->repeats <= REPEATS_MAX)
