@@ -105,6 +105,15 @@ bool load_settings_are_damaged(const struct secondary_home *home)
 	return fetch_settings(home, bytes) == SETTINGS_DAMAGED;
 }
 
+void search_save_settings(struct secondary *engine)
+{
+	const struct engine *e = engine_of(engine);
+
+	if (e != NULL && e->catalog.store != NULL && e->wanted &&
+	    !e->keeps_stem)
+		load_note_settings(e);
+}
+
 static void read_settings(struct load_job *j)
 {
 	char bytes[SETTINGS_MAX] = {0};

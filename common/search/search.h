@@ -77,6 +77,9 @@ struct search_options {
 int search_new(struct secondary **out, const struct search_options *options);
 void search_free(struct secondary *engine); /* NULL is allowed */
 
+/* Saves options.stem now instead of in the background, if it can. */
+void search_save_settings(struct secondary *engine);
+
 /* What the engine knows of the store, as far as it has read it. */
 struct search_stats {
 	uint64_t values;       /* that can be found */

@@ -779,6 +779,22 @@ static int join_hosts(struct server *server)
 					  : 0;
 }
 
+/* The server may be stopped as soon as it is ready. What cannot be saved now,
+ * on a full disk or by a node that does not lead, is left to background work.
+ */
+static void save_settings(struct server *server)
+{
+	hub_enter(server->hub);
+	search_save_settings(server->store_options.secondary);
+	if (server->store != NULL && !server->store_options.replicated &&
+	    server->store_options.compress != STORE_COMPRESS_KEEP) {
+		/* This logs the setting. */
+		(void)store_expire_step(server->store, 1);
+		(void)!store_sync(server->store);
+	}
+	hub_leave(server->hub);
+}
+
 static int open_all(struct server *server)
 {
 	uint64_t began_ms = clock_monotonic_ms();
@@ -816,6 +832,8 @@ static int open_all(struct server *server)
 	if (r == 0)
 		r = disk_watch_start(&server->info.disk, server->options.log,
 				     server->options.log_arg);
+	if (r == 0)
+		save_settings(server);
 	return r == 0 ? threads_start(&server->threads) : r;
 }
 
