@@ -12,7 +12,7 @@ setup() {
 		kv-set --bulk
 }
 
-index_files() { find "${1:-s}" -name 'search.*' -printf '%f %i\n' | sort; }
+index_files() { find s -name 'search.*' -printf '%f %i\n' | sort; }
 
 # other_builder busy|stopped - $builder has the flag of a word index: for any
 # time, or only for now.
