@@ -22,8 +22,6 @@
 #define KEYS_AT_ONCE 1000
 /* Records between two looks at the clock. */
 #define SHOWN_EACH 64u
-/* Opening later snapshots takes at most one part in this many of the time. */
-#define RENEWAL_SHARE 5u
 
 int print_open(struct printer *p, const struct kv_options *where)
 {
@@ -275,16 +273,13 @@ static struct item ask_later(struct printer *p, const struct item *old)
 static int print_expired(struct printer *p, const struct item *old, int *missed)
 {
 	struct item item = ask_later(p, old);
-	uint64_t began = clock_monotonic_ms();
 	kv *first = p->db;
 	int r;
 
-	if (has_expired(&item) && began >= p->renew_ms) {
+	if (has_expired(&item)) {
 		kv_close(p->later);
 		p->later = client_snapshot(first);
 		item = ask_later(p, old);
-		p->renew_ms = began + RENEWAL_SHARE * (clock_monotonic_ms() -
-						       began + 1);
 	}
 	p->db = p->later != NULL ? p->later : first;
 	r = print_found(p, &item, missed);

@@ -17,7 +17,6 @@
 struct printer {
 	kv *db;
 	kv *later; /* a snapshot, for keys that expire while a pipe is read */
-	uint64_t renew_ms; /* monotonic: no newer one is opened before */
 	struct out out;
 	enum record_format format;
 	unsigned scan_flags; /* SCAN_DATABASE_0; with keys_only, SCAN_DAMAGED */
