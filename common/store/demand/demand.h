@@ -89,6 +89,9 @@ MUST_CHECK int demand_range_step(struct store *s, const struct range *range);
 MUST_CHECK int demand_range_until(struct store *s, const struct range *range,
 				  struct buf *next);
 
+/* Loads them in one pass, and about 1% of the others. */
+MUST_CHECK int demand_listed(struct store *s, const struct change *list,
+			     size_t n);
 /* Loads one live key more than the range's limit. 1: that takes too long. */
 MUST_CHECK int demand_first_keys(struct store *s, const struct range *range);
 /* Loads the keys with a TTL. `next` is the caller's, and empty at first. */

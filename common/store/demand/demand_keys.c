@@ -5,11 +5,13 @@
  * a loaded range. Every write makes its key known. For any other key the merge
  * is therefore right, however old it is, and loading needs no sync.
  */
+#include "segment/key_filter.h"
 #include "store/demand/demand.h"
 #include "store/memory.h"
 #include "txn/typed.h"
 
 #include <assert.h>
+#include <stdlib.h>
 #include <sys/param.h>
 
 /* Entries of one step, in those of store_options.step. */
@@ -258,6 +260,33 @@ int demand_first_keys(struct store *s, const struct range *range)
 			   e.expires_ms > store_expiry_clock(s) + REQUEST_MS);
 	}
 	return MIN(r, 0);
+}
+
+int demand_listed(struct store *s, const struct change *list, size_t n)
+{
+	size_t lines = key_filter_lines(n);
+	char *filter = calloc(lines, KEY_FILTER_LINE);
+	struct index_entry e;
+	struct segment *seg;
+	int r;
+
+	if (filter == NULL)
+		return err_no_memory("the index");
+	for (size_t i = 0; i < n; i++)
+		key_filter_add(filter, lines, list[i].key, 0);
+	key_filter_seal(filter, lines, 0);
+	r = merge_seek(&s->demand->merge, slice_of(NULL, 0));
+	while (r == 0 && (r = merge_next(&s->demand->merge, &seg, &e)) == 1) {
+		size_t i = key_filter_place(lines, e.key, 0);
+		const char *line = filter + i * KEY_FILTER_LINE;
+
+		r = 0;
+		if (key_filter_may_have(line, i, e.key, 0) &&
+		    !(e.flags & ITEM_TOMBSTONE) && !is_known(s, e.key))
+			r = load_entry(s, seg, &e);
+	}
+	free(filter);
+	return r;
 }
 
 static int load_if_expiring(struct store *s, struct segment *seg,

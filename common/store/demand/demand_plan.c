@@ -7,8 +7,8 @@
 
 #include <sys/param.h>
 
-/* Looking up or overwriting this part of all keys costs as much as loading
- * them. */
+/* Looking up, or overwriting or deleting, this part of all keys costs as much
+ * as a pass over them. */
 #define NAMED_PART 32u
 #define WRITTEN_PART 8u
 /* A server runs a request of up to so many steps in place. */
@@ -115,6 +115,9 @@ int demand_plan_keys(struct store *s, const struct request *req, bool *looks_up)
 	s->demand->named += prunes(s, req) ? 0 : n;
 	s->demand->overwrites = false;
 	r = n >= MAPPED_KEYS ? plan_overwrite(s, req) : 0;
+	if (r == 0 && prunes(s, req) &&
+	    req->nchanges > s->demand->entries / WRITTEN_PART)
+		r = demand_listed(s, req->changes, req->nchanges);
 	*looks_up = !s->demand->overwrites;
 	return r;
 }
