@@ -323,6 +323,7 @@ void merge_end(struct merge *m)
 		}
 	}
 	prefix_set_release(&m->prefixes);
+	buf_release(&m->missing);
 	free(m->runs);
 	free(m->heap);
 	*m = (struct merge){0};
@@ -505,7 +506,15 @@ int merge_find(struct merge *m, struct slice key, struct segment **seg,
 
 	*seg = NULL;
 	*e = (struct index_entry){0};
+	/* A write of a new key asks twice, and a second lookup sorts the
+	 * records that have no index. */
+	if (slice_eq(key, buf_slice(&m->missing)))
+		return 0;
 	r = find(m, key, seg, e);
+	if (r == 0) {
+		buf_clear(&m->missing);
+		buf_append_slice(&m->missing, key);
+	}
 	if (r != 1)
 		return r;
 	r = segment_need_map(*seg);

@@ -23,7 +23,8 @@ struct merge {
 	struct prefix_set prefixes; /* loaded when first needed */
 	bool prefixes_known;
 	bool reverse;
-	bool mapped; /* all runs are, since merge_seek() */
+	bool mapped;	    /* all runs are, since merge_seek() */
+	struct buf missing; /* the last key that merge_find() did not find */
 	char key[INDEX_SHARED_MAX];
 };
 
