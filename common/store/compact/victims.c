@@ -212,9 +212,20 @@ static uint64_t small_size(const struct store *s)
 	return size < most ? size : most;
 }
 
+/* Only shorter ones make a merge due. A store with all keys writes segments of
+ * an eighth of its size, and merges those below a quarter of that. The next
+ * program must not copy them all. */
+static uint64_t short_size(const struct store *s)
+{
+	uint64_t size = MAX(segments_used_bytes(&s->segs) / 32,
+			    4 * s->options.segment_min);
+
+	return store_is_partial(s) ? MIN(size, small_size(s)) : small_size(s);
+}
+
 bool compact_wants_merge(const struct store *s)
 {
-	uint64_t small = small_size(s);
+	uint64_t small = short_size(s);
 	unsigned n = 0;
 
 	SEGMENTS_FOREACH (seg, &s->segs)
@@ -229,10 +240,11 @@ static size_t take_small(struct store *s, struct candidate *list, size_t n,
 {
 	bool is_urgent = s->space.lacks_inodes && space_is_wanted(s);
 	uint64_t small = is_urgent ? UINT64_MAX : small_size(s);
+	uint64_t due = short_size(s);
 	size_t nsmall = 0, taken;
 
 	for (size_t i = 0; i < n; i++)
-		nsmall += list[i].used < small;
+		nsmall += list[i].used < due;
 	if (nsmall < SMALL_MANY && !is_urgent)
 		return 0;
 	qsort(list, n, sizeof(*list), smallest_first);
