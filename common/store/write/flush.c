@@ -431,6 +431,9 @@ static void flush_succeeded(struct store *s, const struct store_flush *job)
 	struct group *g = job->group;
 
 	s->stats.syncs++;
+	/* A program's first group may be its only one. */
+	if (s->space.group_bytes == 0 && s->duties.is_program)
+		s->space.group_bytes = g->bytes.len;
 	s->space.group_bytes += g->bytes.len / 8 - s->space.group_bytes / 8;
 	/* The map may have lost a page before this was written to it. */
 	if (fs_lost_pages() != 0)
