@@ -265,6 +265,9 @@ $(BUILD)/kv-crashtest $(BUILD)/dist/kv-crashtest \
 SHARING_WRAPPED = $(shell sed -n 's/^WRAP([^,]*, \([a-z]*\),.*)/\1/p' t/unit/store/sharing_test.c)
 $(BUILD)/t/sharing_test: private LDFLAGS_WRAP = $(SHARING_WRAPPED:%=-Wl,--wrap=%)
 
+# It counts the calls of these functions.
+$(BUILD)/t/job_cost_test: private LDFLAGS_WRAP = -Wl,--wrap=index_entry_take,--wrap=refs_collect
+
 # These compare with SQLite.
 $(BUILD)/t/search_fts_test $(BUILD)/t/where_sqlite_test: private LDLIBS = $(SQLITE)
 

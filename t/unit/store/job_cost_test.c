@@ -1,0 +1,231 @@
+/*
+ * job_cost_test.c - the work of a program on a plain directory: the index
+ * entries that it decodes, the records that it sorts, the bytes that it writes.
+ */
+#include "check/simfs/simfs.h"
+#include "segment/refs.h"
+#include "store/demand/demand.h"
+#include "store_ask.h"
+#include "test.h"
+
+#define SEGMENT_MIN ((uint64_t)8 << 10)
+#define KEYS 20000u
+#define VALUE_MAX (300u << 10)
+
+static struct simfs *sim;
+static uint64_t decoded, sorts, written;
+
+#define WRAP(type, name, ...)                          \
+	__typeof__(name) __real_##name, __wrap_##name; \
+	type __wrap_##name(__VA_ARGS__)
+
+WRAP(bool, index_entry_take, struct index_coder *c, struct slice *in)
+{
+	decoded++;
+	return __real_index_entry_take(c, in);
+}
+
+WRAP(int, refs_collect, struct refs *refs, const struct segment *seg,
+     uint64_t from)
+{
+	sorts++;
+	return __real_refs_collect(refs, seg, from);
+}
+
+static void count_write(void *arg, const struct simfs *fs,
+			const struct simfs_step *step)
+{
+	(void)arg;
+	(void)fs;
+	written += step->op == SIMFS_PWRITE ? step->len : 0;
+}
+
+static void begin(void)
+{
+	simfs_free(sim);
+	sim = simfs_new(0);
+	simfs_watch(sim, count_write, NULL);
+}
+
+/* 0: segments of the default size. */
+static void open_as(enum store_role role, uint64_t segment_min)
+{
+	struct store_options options = {.fs = simfs_fs(sim),
+					.segment_min = segment_min,
+					.create = role != STORE_READER,
+					.role = role};
+
+	CHECK_INT(store_open(&s, "db", &options), 0);
+	decoded = sorts = written = 0;
+}
+
+/* Returns the bytes that it has compacted. */
+static uint64_t leave(void)
+{
+	uint64_t compacted;
+
+	CHECK_INT(store_maintain(s), 0);
+	compacted = s->stats.compacted_bytes;
+	CHECK_INT(store_close(s), 0);
+	return compacted;
+}
+
+static char *name_of(unsigned i, char name[16])
+{
+	snprintf(name, 16, "key%07u", i);
+	return name;
+}
+
+static void set_sized(unsigned key, size_t len)
+{
+	static const char value[VALUE_MAX];
+	char name[16];
+
+	CHECK_INT(set_ttl(name_of(key, name), slice_of(value, len), 0), 0);
+	CHECK_INT(store_sync(s), 0);
+}
+
+static void fill(unsigned keys)
+{
+	char name[16];
+
+	begin();
+	open_as(STORE_SERVER, 0);
+	for (unsigned i = 0; i < keys; i++)
+		CHECK_INT(set(name_of(i, name), "v"), 0);
+	(void)leave();
+}
+
+/* A block has about 130 entries, and a lookup passes half of them. */
+static void lookups_check_the_entries_of_a_block_once(void)
+{
+	char name[16];
+
+	fill(KEYS);
+	open_as(STORE_READER, 0);
+	CHECK_INT(count_all(), KEYS);
+	decoded = 0;
+	for (unsigned i = 0; i < 500; i++)
+		CHECK(has(name_of(i * 7919 % KEYS, name), "v"));
+	CHECK(decoded > 500 && decoded < (uint64_t)500 * 100);
+	CHECK_INT(store_close(s), 0);
+}
+
+#define MANY_KEYS (DEMAND_LOAD_MAX + 10000)
+#define LISTED (MANY_KEYS / 5)
+
+static void deleting_a_fifth_takes_one_pass_and_loads_few_others(void)
+{
+	static struct change list[LISTED];
+	static char names[LISTED][16];
+	struct request req = {
+		.op = OP_DELETE, .changes = list, .nchanges = LISTED};
+
+	fill(MANY_KEYS);
+	for (unsigned i = 0; i < LISTED; i++)
+		list[i] = (struct change){
+			.kind = CHANGE_DELETE,
+			.key = slice_str(
+				name_of(i * 7919 % LISTED * 5, names[i]))};
+	open_as(STORE_WRITER, 0);
+	CHECK_INT(del("key0000005"), 1);
+	(void)leave();
+	/* The pass must not undo the writes of its own program. */
+	open_as(STORE_WRITER, 0);
+	CHECK_INT(del("key0000010"), 1);
+	CHECK_INT(store_sync(s), 0);
+	CHECK_INT(set("key0000015", "new"), 0);
+	CHECK_INT(store_sync(s), 0);
+	CHECK_INT(execute(&req).count, LISTED - 2);
+	CHECK(decoded < (uint64_t)3 * MANY_KEYS);
+	CHECK(store_is_partial(s) && keydir_count(&s->keys) < LISTED / 10);
+	CHECK_INT(store_sync(s), 0);
+	CHECK(missing("key0000015") && has("key0000016", "v"));
+	CHECK_INT(count_all(), MANY_KEYS - LISTED);
+	(void)leave();
+}
+
+static void writing_a_new_key_sorts_nothing(void)
+{
+	begin();
+	open_as(STORE_WRITER, 0);
+	CHECK_INT(set("old", "1"), 0);
+	(void)leave();
+	open_as(STORE_WRITER, 0);
+	CHECK_INT(set("new", "2"), 0);
+	CHECK_INT(sorts, 0);
+	CHECK_INT(store_sync(s), 0);
+	CHECK(has("new", "2") && has("old", "1") && missing("ne"));
+	(void)leave();
+}
+
+/* What so many programs write, for each byte of their values. */
+static double write_each(unsigned programs, size_t len)
+{
+	uint64_t all = 0;
+
+	begin();
+	for (unsigned i = 0; i < programs; i++) {
+		open_as(STORE_WRITER, 0);
+		set_sized(i, len);
+		(void)leave();
+		all += i != 0 ? written : 0;
+	}
+	return (double)all / (double)((programs - 1) * len);
+}
+
+static void only_small_writes_get_zero_filled_segments(void)
+{
+	CHECK(write_each(10, 300 << 10) < 1.2);
+	CHECK(write_each(60, 30 << 10) > 1.8);
+}
+
+static unsigned count_segments(void)
+{
+	unsigned n = 0;
+
+	open_as(STORE_READER, SEGMENT_MIN);
+	SEGMENTS_FOREACH (seg, &s->segs)
+		n++;
+	CHECK_INT(store_close(s), 0);
+	return n;
+}
+
+static void a_small_write_does_not_copy_an_import(void)
+{
+	begin();
+	open_as(STORE_SERVER, SEGMENT_MIN);
+	for (unsigned i = 0; i < 12; i++)
+		set_sized(i, 6 * SEGMENT_MIN);
+	CHECK_INT(leave(), 0);
+	CHECK(count_segments() >= 10);
+	open_as(STORE_WRITER, SEGMENT_MIN);
+	CHECK_INT(set("a", "1"), 0);
+	CHECK_INT(leave(), 0);
+}
+
+/* Every program opens each segment. */
+static void programs_leave_few_segments(void)
+{
+	static const struct {
+		size_t len;
+		unsigned most;
+	} cases[] = {{SEGMENT_MIN, 16}, {6 * SEGMENT_MIN, 33}};
+
+	for (size_t c = 0; c < sizeof(cases) / sizeof(*cases); c++) {
+		begin();
+		for (unsigned i = 0; i < 200; i++) {
+			open_as(STORE_WRITER, SEGMENT_MIN);
+			set_sized(i, cases[c].len);
+			(void)leave();
+			CHECK(count_segments() <= cases[c].most);
+		}
+	}
+}
+
+TEST_MAIN(T(lookups_check_the_entries_of_a_block_once),
+	  T(deleting_a_fifth_takes_one_pass_and_loads_few_others),
+	  T(writing_a_new_key_sorts_nothing),
+	  T(only_small_writes_get_zero_filled_segments),
+	  T(a_small_write_does_not_copy_an_import),
+	  T(programs_leave_few_segments))
