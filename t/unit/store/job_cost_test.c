@@ -132,9 +132,9 @@ static void deleting_a_fifth_takes_one_pass_and_loads_few_others(void)
 	(void)leave();
 	/* The pass must not undo the writes of its own program. */
 	open_as(STORE_WRITER, 0);
-	CHECK_INT(del("key0000010"), 1);
-	CHECK_INT(store_sync(s), 0);
 	CHECK_INT(set("key0000015", "new"), 0);
+	CHECK_INT(store_sync(s), 0);
+	CHECK_INT(del("key0000010"), 1);
 	CHECK_INT(store_sync(s), 0);
 	CHECK_INT(execute(&req).count, LISTED - 2);
 	CHECK(decoded < (uint64_t)3 * MANY_KEYS);
