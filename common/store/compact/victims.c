@@ -212,15 +212,15 @@ static uint64_t small_size(const struct store *s)
 	return size < most ? size : most;
 }
 
-/* Only shorter ones make a merge due. A store with all keys writes segments of
- * an eighth of its size, and merges those below a quarter of that. The next
- * program must not copy them all. */
+/* Only shorter ones make a merge due. A program that wrote little counts only
+ * such segments as it leaves itself, or it would copy a whole import. */
 static uint64_t short_size(const struct store *s)
 {
-	uint64_t size = MAX(segments_used_bytes(&s->segs) / 32,
-			    4 * s->options.segment_min);
+	uint64_t least = 4 * s->options.segment_min;
 
-	return store_is_partial(s) ? MIN(size, small_size(s)) : small_size(s);
+	return store_is_partial(s) && s->stats.written_bytes < least
+		       ? MIN(least, small_size(s))
+		       : small_size(s);
 }
 
 bool compact_wants_merge(const struct store *s)

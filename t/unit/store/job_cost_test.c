@@ -207,18 +207,14 @@ static void a_small_write_does_not_copy_an_import(void)
 /* Every program opens each segment. */
 static void programs_leave_few_segments(void)
 {
-	static const struct {
-		size_t len;
-		unsigned most;
-	} cases[] = {{SEGMENT_MIN, 16}, {6 * SEGMENT_MIN, 33}};
-
-	for (size_t c = 0; c < sizeof(cases) / sizeof(*cases); c++) {
+	for (size_t len = SEGMENT_MIN; len < 8 * SEGMENT_MIN;
+	     len += 2 * SEGMENT_MIN) {
 		begin();
-		for (unsigned i = 0; i < 200; i++) {
+		for (unsigned i = 0; i < 100; i++) {
 			open_as(STORE_WRITER, SEGMENT_MIN);
-			set_sized(i, cases[c].len);
+			set_sized(i, len);
 			(void)leave();
-			CHECK(count_segments() <= cases[c].most);
+			CHECK(count_segments() <= 16);
 		}
 	}
 }
