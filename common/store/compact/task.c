@@ -658,35 +658,39 @@ static bool expire_in_place(struct store *s)
 	       !store_is_partial(s) && store_expire(s, STORE_STEP) != 0;
 }
 
+/* A kind of task that finds the disk full waits for all others, however long
+ * they take: they may free what it lacks. */
 static int run_tasks(struct store *s)
 {
-	struct store_task *task;
-	int r = 0;
+	int r, full = 0;
 
-	while (r == 0) {
+	do {
+		struct store_task *task;
+		enum task_kind kind;
+
 		r = store_sync(s); /* some work waits for what it replaces */
 		if (r != 0 && !space_is_awaited(s))
-			return r;
+			break;
 		if (r == 0 && (expire_in_place(s) || collect_in_place(s)))
 			continue;
 		task = store_task_begin(s);
 		if (task == NULL)
-			return r;
+			break;
+		kind = task->kind;
 		store_task_run(task);
 		r = store_task_end(s, task);
-	}
-	return r;
-}
-
-static void date_failures(struct store *s, uint64_t ms)
-{
+		if (r == KV_EFULL) {
+			s->work.task_failed_ms[kind] = SUSPENDED;
+			full = r;
+		}
+	} while (r == 0 || r == KV_EFULL);
 	for (unsigned kind = 0; kind <= TASK_COMPACT; kind++)
-		if (s->work.task_failed_ms[kind] != 0)
-			s->work.task_failed_ms[kind] = ms;
+		if (s->work.task_failed_ms[kind] == SUSPENDED)
+			s->work.task_failed_ms[kind] = store_now(s);
+	return r != 0 ? r : full;
 }
 
-/* A round ends at a task that finds the disk full. The next one skips that task
- * and compacts, and one more puts the freed space to use. */
+/* Each round puts to use the space that the one before it has freed. */
 #define MAKE_ROOM_ROUNDS 4u
 
 int store_make_room(struct store *s)
@@ -698,12 +702,12 @@ int store_make_room(struct store *s)
 		uint64_t before = fs_room(s->fs, s->dir);
 
 		s->work.survey_ms = 0;
+		memset(s->work.task_failed_ms, 0,
+		       sizeof(s->work.task_failed_ms));
 		r = store_maintain(s);
-		again = space_has_grown(s, before) || r == KV_EFULL;
+		again = space_has_grown(s, before);
 		again = tidy_end_wasted(s) || again;
-		date_failures(s, SUSPENDED);
 	}
-	date_failures(s, store_now(s));
 	return r;
 }
 
