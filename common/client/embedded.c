@@ -28,18 +28,6 @@ struct embedded {
 	bool wrote;
 };
 
-/* One piece of upkeep after each write keeps pace with any writer; it is
- * tried again later if it fails, and the write is safe either way. */
-static void keep_up(struct store *s)
-{
-	struct store_task *task = store_task_begin(s);
-
-	if (task == NULL)
-		return;
-	store_task_run(task);
-	(void)!store_task_end(s, task);
-}
-
 static int run_request(struct embedded *e, const struct request *req,
 		       struct reply *reply)
 {
@@ -61,7 +49,7 @@ static int run_request(struct embedded *e, const struct request *req,
 		store_inject_sync_failure(e->store);
 	r = store_sync(e->store);
 	if (r == 0)
-		keep_up(e->store);
+		store_keep_up(e->store, req->op == OP_DELETE);
 	else if (store_failed(e->store, &why) != 0)
 		r = err_set(KV_EUNKNOWN,
 			    "the write may or may not have been applied: %s",

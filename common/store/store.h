@@ -278,6 +278,9 @@ MUST_CHECK int store_maintain(struct store *s);
 /* The same after KV_EFULL: it looks for garbage even if little is expected. The
  * next write tells whether that has helped. */
 int store_make_room(struct store *s);
+/* What a program does of that work after each write. What fails is tried again
+ * later, and the write is safe either way. */
+void store_keep_up(struct store *s, bool has_deleted);
 
 /* Removes what has expired, at most max keys; returns how many. Call it now
  * and then: a tick of 100 ms is fine. */

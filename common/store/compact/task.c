@@ -470,6 +470,9 @@ static bool choose(struct store *s, struct store_task *task)
 	if (resizes && is_due(s, task, TASK_RESERVE) &&
 	    space_renews_reserve(s, &task->spare))
 		return true;
+	/* An index would take the space that compaction needs to free any. */
+	if (space_is_wanted(s) && compaction_begin(s, task))
+		return true;
 	if (is_due(s, task, TASK_SEAL))
 		task->seg = seal_wanted(s, &task->seal);
 	if (task->seg != NULL) {
@@ -665,16 +668,19 @@ static int run_tasks(struct store *s)
 	int r, full = 0;
 
 	do {
-		struct store_task *task;
+		struct store_task *task = NULL;
 		enum task_kind kind;
 
 		r = store_sync(s); /* some work waits for what it replaces */
 		if (r != 0 && !space_is_awaited(s))
 			break;
-		if (r == 0 && (expire_in_place(s) || collect_in_place(s)))
+		/* Expiry spares compaction copies, but takes space first. */
+		if (space_is_wanted(s))
+			task = store_task_begin(s);
+		if (task == NULL && r == 0 &&
+		    (expire_in_place(s) || collect_in_place(s)))
 			continue;
-		task = store_task_begin(s);
-		if (task == NULL)
+		if (task == NULL && (task = store_task_begin(s)) == NULL)
 			break;
 		kind = task->kind;
 		store_task_run(task);
@@ -709,6 +715,23 @@ int store_make_room(struct store *s)
 		again = tidy_end_wasted(s) || again;
 	}
 	return r;
+}
+
+/* One task for each write keeps pace with any writer. */
+void store_keep_up(struct store *s, bool has_deleted)
+{
+	struct store_task *task = store_task_begin(s);
+
+	if (task != NULL) {
+		store_task_run(task);
+		(void)!store_task_end(s, task);
+	}
+	/* Tombstones have begun a segment. More of them would use up the space
+	 * that compaction needs. */
+	if (has_deleted && space_is_wanted(s) &&
+	    s->space.free < s->options.segment_max && s->segs.active != NULL &&
+	    s->segs.active->records == 1)
+		(void)store_make_room(s);
 }
 
 int store_maintain(struct store *s)
