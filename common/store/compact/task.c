@@ -175,6 +175,13 @@ static bool lacks_index(const struct store *s, const struct segment *seg)
 		!store_is_partial(s));
 }
 
+/* Without all keys, only a survey can tell. */
+static bool is_mostly_dead(const struct store *s, const struct segment *seg)
+{
+	return (!store_is_partial(s) || s->demand->compacting) &&
+	       seg->live + seg->tombstones < seg->tail / 2;
+}
+
 /* A full segment, all of it on disk, that lacks its seal or its index. The seal
  * names the segment that follows. */
 static struct segment *seal_wanted(struct store *s, struct segment_seal *seal)
@@ -475,6 +482,10 @@ static bool choose(struct store *s, struct store_task *task)
 		return true;
 	if (is_due(s, task, TASK_SEAL))
 		task->seg = seal_wanted(s, &task->seal);
+	/* A program's last space goes only to an index that leads to more. */
+	if (task->seg != NULL && s->duties.is_program && s->space.starved &&
+	    !is_mostly_dead(s, task->seg))
+		task->seg = NULL;
 	if (task->seg != NULL) {
 		task->kind = TASK_SEAL;
 		task->seg->sealing = true;
@@ -564,8 +575,17 @@ static bool rescue(struct store *s, const struct store_task *task)
 {
 	if (task->kind == TASK_COMPACT)
 		return space_rescue(s, 0, BALLAST_COMPACTION);
-	return task->kind == TASK_SEAL && s->work.compaction == NULL &&
-	       space_rescue(s, task->seg->tail / INDEX_STEP_PART, BALLAST_LOG);
+	if (task->kind != TASK_SEAL || s->work.compaction != NULL)
+		return false;
+	if (space_rescue(s, task->seg->tail / INDEX_STEP_PART, BALLAST_LOG))
+		return true;
+	/* With an index the segment can go, and needs no spare for a copy. */
+	if (!s->space.tight || s->space.nspares == 0 || !commit_is_local(s) ||
+	    task->seg->live != 0 || !is_mostly_dead(s, task->seg))
+		return false;
+	space_shed_spares(s, s->space.nspares - 1);
+	s->space.drawn_ms = store_now(s);
+	return true;
 }
 
 int store_task_end(struct store *s, struct store_task *task)
@@ -748,6 +768,7 @@ int store_maintain(struct store *s)
 	begun = survey_begin(s);
 	if (!s->demand->compacting)
 		return begun != 0 ? begun : r;
+	s->work.task_failed_ms[TASK_SEAL] = 0; /* see is_mostly_dead() */
 	r = run_tasks(s);
 	survey_end(s);
 	return r;
