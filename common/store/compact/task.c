@@ -184,7 +184,8 @@ static bool is_mostly_dead(const struct store *s, const struct segment *seg)
 
 /* A full segment, all of it on disk, that lacks its seal or its index. The seal
  * names the segment that follows. */
-static struct segment *seal_wanted(struct store *s, struct segment_seal *seal)
+static struct segment *seal_wanted(struct store *s, struct segment_seal *seal,
+				   bool only_dead)
 {
 	SEGMENTS_FOREACH (seg, &s->segs) {
 		const struct segment *next;
@@ -192,7 +193,8 @@ static struct segment *seal_wanted(struct store *s, struct segment_seal *seal)
 		if (!segment_full(seg) || seg->victim ||
 		    seg->durable != seg->tail || !lacks_index(s, seg) ||
 		    seg->base == NULL || seg->broken ||
-		    !retention_may_seal(s, seg))
+		    !retention_may_seal(s, seg) ||
+		    (only_dead && !is_mostly_dead(s, seg)))
 			continue;
 		next = segments_successor(&s->segs, seg);
 		if (next != NULL)
@@ -480,12 +482,13 @@ static bool choose(struct store *s, struct store_task *task)
 	/* An index would take the space that compaction needs to free any. */
 	if (space_is_wanted(s) && compaction_begin(s, task))
 		return true;
-	if (is_due(s, task, TASK_SEAL))
-		task->seg = seal_wanted(s, &task->seal);
-	/* A program's last space goes only to an index that leads to more. */
-	if (task->seg != NULL && s->duties.is_program && s->space.starved &&
-	    !is_mostly_dead(s, task->seg))
-		task->seg = NULL;
+	/* There may be space for only one index, so it must lead to more. */
+	if (is_due(s, task, TASK_SEAL) && space_is_wanted(s))
+		task->seg = seal_wanted(s, &task->seal, true);
+	if (is_due(s, task, TASK_SEAL) && task->seg == NULL)
+		task->seg =
+			seal_wanted(s, &task->seal,
+				    s->duties.is_program && s->space.starved);
 	if (task->seg != NULL) {
 		task->kind = TASK_SEAL;
 		task->seg->sealing = true;
