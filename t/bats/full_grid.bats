@@ -28,8 +28,8 @@ grid() {
 	local mb shape part company failed=0
 
 	[ -n "${KV_DISK_GRID:-}" ] || skip 'KV_DISK_GRID is not set'
-	# After such chunks there may be no space for a tombstone for each key.
-	[ "$way" != prefix ] || shapes+=('50000 100' '100000 20')
+	# Such chunks may leave no space for tombstones, or to copy a segment.
+	[ "$*" != 'prefix all' ] || shapes+=('50000 100' '100000 20')
 	for mb in 20 42 100 190 400; do
 		for shape in "${shapes[@]}"; do
 			for part in "${@:2}"; do
@@ -71,8 +71,12 @@ grid() {
 	cell 20 1000 1000 prefix spread server
 }
 
+@test "the grid: all keys at once" {
+	grid prefix all
+}
+
 @test "the grid: a prefix" {
-	grid prefix all spread
+	grid prefix spread
 }
 
 @test "the grid: a prefix in chunks" {
