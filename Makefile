@@ -505,6 +505,8 @@ check-long:
 		t/run $(BUILD)/t/store_damage_test $(BUILD)/t/primary_heal_test
 	@KV_MODEL_SEEDS=20 KV_MODEL_WRITES=300 TEST_TIMEOUT=7200 BUILD=$(BUILD) \
 		t/run t/bats/directory_model.bats
+	@KV_DISK_GRID=1 TEST_TIMEOUT=7200 BATS_TEST_TIMEOUT= BUILD=$(BUILD) \
+		t/run t/bats/full_grid.bats
 	$(BUILD)/kv-crashtest kill --rounds 200
 	$(BUILD)/kv-crashtest sim --seed 1 --seeds 100000
 	$(BUILD)/kv-crashtest sim --mode masterless --seed 1 --seeds 100000
