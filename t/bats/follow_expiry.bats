@@ -61,3 +61,13 @@ reports_expiry() {
 	end_import
 	reports_expiry
 }
+
+# More than a writer logs by itself in one request.
+@test "one poll reports thousands of expiries" {
+	kv-set --ttl 1h ban:0 spam
+	poll
+	kv-del ban:0
+	seq -f 'ban:%g	spam' 3000 | kv-set --bulk --ttl 0.3
+	eventually has_only_orders
+	assert_equal "$(poll | grep -c '^expire')" 3000
+}

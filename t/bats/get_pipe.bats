@@ -44,3 +44,24 @@ padding() { yes "$(printf 'x%.0s' {1..100})" | head -n 4000; }
 	} | kv-get - | cat >got
 	assert_equal "$(tail -n 1 got)" $'colour\tblue'
 }
+
+# set_list TTL FIRST - a list that takes more than one part.
+set_list() {
+	printf '{"key":"list","type":"list","ttl":%s,"value":[%s]}\n' "$1" \
+		"$(seq -s , -f '"%g"' "$2" 2500)" | kv-set --bulk --json
+}
+
+# bats test_tags=full
+@test "all of a large collection that was renewed comes from the later snapshot" {
+	set_list 1 1
+	kv-set --ttl 1 clock 1
+	{
+		echo list
+		padding
+		set_list 600 2
+		eventually is_missing clock >/dev/null
+		echo list
+	} | kv-get - | cat >got
+	[ "$(wc -l <got)" = 2 ] || skip 'the list expired before kv-get began'
+	assert_equal "$(tail -n 1 got)" "$(kv-get --with-key list)"
+}
