@@ -245,10 +245,9 @@ static int print_found(struct printer *p, const struct item *item, int *missed)
 	return r == KV_ENOTFOUND ? 0 : r;
 }
 
-static bool has_expired(const struct item *item)
+static bool has_expired(const struct item *item, uint64_t now)
 {
-	return item->found && item->expires_ms != 0 &&
-	       item->expires_ms <= clock_wall_ms();
+	return item->found && item->expires_ms != 0 && item->expires_ms <= now;
 }
 
 /* The key in p->later. If that fails, as for lack of memory, it stays `old`. */
@@ -270,13 +269,14 @@ static struct item ask_later(struct printer *p, const struct item *old)
 
 /* A key has passed its expiry time since the snapshot was taken. Only a later
  * one shows whether a writer has renewed it. */
-static int print_expired(struct printer *p, const struct item *old, int *missed)
+static int print_expired(struct printer *p, const struct item *old,
+			 uint64_t now, int *missed)
 {
 	struct item item = ask_later(p, old);
 	kv *first = p->db;
 	int r;
 
-	if (has_expired(&item)) {
+	if (has_expired(&item, now)) {
 		kv_close(p->later);
 		p->later = client_snapshot(first);
 		item = ask_later(p, old);
@@ -295,6 +295,8 @@ static int print_some(struct printer *p, struct slice *keys, size_t count,
 	struct arena kept = {0};
 	struct reply reply, first;
 	size_t half = count / 2;
+	/* Once, or it could chase keys that expire as fast as it asks. */
+	uint64_t now = clock_wall_ms();
 	int r = client_ask_any_type(p->db, &req, &first);
 
 	if (r == KV_ETOOBIG && half > 0) {
@@ -314,8 +316,8 @@ static int print_some(struct printer *p, struct slice *keys, size_t count,
 	for (size_t i = 0; r == 0 && i < count; i++) {
 		reply.items[i].key = keys[i];
 		if (p->reads_pipe && client_transport(p->db)->is_snapshot &&
-		    has_expired(&reply.items[i]))
-			r = print_expired(p, &reply.items[i], missed);
+		    has_expired(&reply.items[i], now))
+			r = print_expired(p, &reply.items[i], now, missed);
 		else
 			r = print_found(p, &reply.items[i], missed);
 	}

@@ -65,3 +65,17 @@ set_list() {
 	[ "$(wc -l <got)" = 2 ] || skip 'the list expired before kv-get began'
 	assert_equal "$(tail -n 1 got)" "$(kv-get --with-key list)"
 }
+
+# bats test_tags=full
+@test "a batch of keys that expire one after another takes one later snapshot" {
+	strace -o trace true || skip 'cannot trace here'
+	! sanitized || skip 'a sanitizer does not work under strace'
+	seq 900 | awk '{ printf "{\"key\":\"k%d\",\"value\":\"v\",\"ttl\":%.3f}\n", $1, 1 + $1 / 1000 }' |
+		kv-set --bulk --json
+	{
+		padding
+		eventually is_missing k1 >/dev/null
+		seq -f k%g 900
+	} | strace -o trace -e openat kv-get - | cat >got
+	[ "$(grep -c kv.format trace)" -le 2 ]
+}
