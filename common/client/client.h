@@ -56,10 +56,8 @@ kv *client_snapshot(const kv *db);
  * on with `db`, whose last reply is still valid. */
 kv *client_bypass(kv *db);
 
-/* Of a handle that was opened by its directory. After a failure to open that
- * again, the handle can only be closed. */
+/* NULL if it was opened by an address. */
 const char *client_directory(const kv *db);
-int client_reopen(kv *db);
 
 /* Call it between the writes of a long job, with no scan open. If other writers
  * wait for the directory, it lets them in. After an error, only close the kv.

@@ -39,7 +39,7 @@ static int run_request(struct embedded *e, const struct request *req,
 		/* Only tombstones of expired keys can be waiting. If they are
 		 * rolled back, the floor covers those keys. */
 		if (store_waiting(e->store) != 0)
-			e->wrote |= store_sync(e->store) == 0;
+			(void)!store_sync(e->store);
 		store_raise_expiry_floor(e->store);
 		return 0;
 	}

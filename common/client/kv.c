@@ -116,12 +116,6 @@ static void close_transport(kv *db)
 	db->transport = NULL;
 }
 
-int client_reopen(kv *db)
-{
-	close_transport(db);
-	return open_transport(&db->transport, &db->where);
-}
-
 const char *client_directory(const kv *db)
 {
 	return db->dir;

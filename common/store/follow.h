@@ -185,11 +185,4 @@ struct follow_step {
 MUST_CHECK int follow_step(struct store *s, struct follow *f,
 			   struct follow_step *step);
 
-/* For a snapshot that has run no request: calls `fn` for the keys that a
- * subscriber may have, and that have expired without a tombstone. Returns the
- * first result other than 0. */
-MUST_CHECK int follow_each_unlogged(struct store *s, struct slice prefix,
-				    int (*fn)(void *arg, struct slice key),
-				    void *arg);
-
 #endif

@@ -18,12 +18,11 @@ poll() {
 	kv-watch ban: --once --state seen "$@" | cut -f 2,3
 }
 
-# give_and_expire N - the watcher gets so many keys, which then expire unread.
+# The watcher gets 600 keys, which then expire unread.
 give_and_expire() {
 	poll
-	seq -f 'ban:%g	spam' "$1" | kv-set --bulk --ttl 0.3
+	seq -f 'ban:%g	spam' 600 | kv-set --bulk --ttl 0.1
 	poll >given
-	assert_equal "$(grep -c '^set' given)" "$1"
 	eventually has_only_orders
 }
 
@@ -31,43 +30,32 @@ has_only_orders() {
 	[ "$(kv-get --count)" = 12000 ]
 }
 
-@test "a poll reports each expiry once, without a reset" {
-	give_and_expire 600
-	poll | cat given - >all
-	assert_equal "$(grep -c '^expire' all)" 600
-	run -1 grep reset all
-	assert_equal "$(poll)" at
+reports_all() {
+	poll >>given
+	[ "$(grep -c '^expire' given)" = 600 ]
 }
 
-@test "so it does beside an on-demand server, and does not wait for that" {
-	give_and_expire 1
+@test "an on-demand server logs the expiries that a poll needs" {
+	give_and_expire
 	hold true
-	kill -STOP "$(owner)"
-	poll -t 600 >>given
-	kill -CONT "$(owner)"
-	eventually reports_expiry
+	eventually reports_all
 	release
 }
 
-reports_expiry() {
-	poll >>given
-	grep -q '^expire.ban:1' given
-}
-
-@test "a poll does not wait for a writer" {
-	give_and_expire 1
-	begin_import
-	poll -t 600 >>given
-	end_import
-	reports_expiry
-}
-
-# More than a writer logs by itself in one request.
-@test "one poll reports thousands of expiries" {
-	kv-set --ttl 1h ban:0 spam
+@test "so does one that started before the first poll, which does not wait for it" {
 	poll
-	kv-del ban:0
-	seq -f 'ban:%g	spam' 3000 | kv-set --bulk --ttl 0.3
-	eventually has_only_orders
-	assert_equal "$(poll | grep -c '^expire')" 3000
+	seq -f 'ban:%g	spam' 600 | kv-set --bulk --ttl 0.1
+	hold true
+	kill -STOP "$(owner)"
+	poll -t 600 >given
+	kill -CONT "$(owner)"
+	eventually reports_all
+	release
+}
+
+@test "a poll leaves the log alone" {
+	give_and_expire
+	before=$(cksum s/*.log)
+	assert_equal "$(poll)" at
+	assert_equal "$(cksum s/*.log)" "$before"
 }

@@ -281,13 +281,8 @@ static void report_history(const struct following *f)
 /* The command may need the store, and a slow reader must not block writers. */
 static int catch_up(kv **db, const struct kv_follow *what, struct following *f)
 {
-	int r = what->after != NULL
-			? subscriber_log_expiries(
-				  *db, slice_of(what->prefix, what->prefix_len))
-			: 0;
+	int r;
 
-	if (r != 0)
-		return r;
 	subscriber_request_history(*db);
 	f->embedded = client_is_embedded(*db);
 	f->is_history = f->job->one_key && what->after != NULL &&

@@ -32,7 +32,10 @@ struct demand {
 	bool interrupted;      /* the merge has moved since */
 	struct index *ranges;  /* the bounds of the loaded ones */
 	struct census census;
-	uint64_t named; /* keys of all requests so far */
+	/* A server's pass over the keys with a TTL: see store_load_step(). */
+	struct buf expiring;
+	uint64_t expiring_ms; /* when it may begin; UINT64_MAX: it is over */
+	uint64_t named;	      /* keys of all requests so far */
 	/* Of the current request: */
 	bool has_range;	 /* what it scans is loaded */
 	bool overwrites; /* the keys that it sets need no lookup */

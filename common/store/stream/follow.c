@@ -778,27 +778,3 @@ int follow_step(struct store *s, struct follow *f, struct follow_step *step)
 	step->more |= r == 1;
 	return r < 0 ? r : 0;
 }
-
-int follow_each_unlogged(struct store *s, struct slice prefix,
-			 int (*fn)(void *arg, struct slice key), void *arg)
-{
-	const struct range range = {.prefix = prefix};
-	struct index_entry e;
-	struct segment *seg;
-	int r;
-
-	assert(store_is_snapshot(s) && store_is_partial(s));
-	if (!s->history.has_ttl_readers)
-		return 0;
-	r = demand_prepare(s);
-	if (r == 0)
-		r = demand_seek(s, &range, slice_of(NULL, 0));
-	while (r == 0 && (r = merge_next(&s->demand->merge, &seg, &e)) == 1) {
-		if (!range_contains(&range, e.key))
-			return 0;
-		r = demand_has_expired(s, &e) && key_can_exist(e.key)
-			    ? fn(arg, e.key)
-			    : 0;
-	}
-	return r;
-}
