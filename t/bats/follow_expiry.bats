@@ -59,3 +59,19 @@ reports_all() {
 	assert_equal "$(poll)" at
 	assert_equal "$(cksum s/*.log)" "$before"
 }
+
+# bats test_tags=full
+@test "a writer that frees many expired keys resets no poll that had caught up" {
+	seq -f "ban:%0500g	spam" 20000 | kv-set --bulk --chunk 2000 --ttl 2
+	[ "$(poll | grep -c '^set')" = 20000 ] || skip 'the keys expired before the poll'
+	eventually has_only_orders
+	eventually is_freed
+	poll | cut -f 1 | sort -u >events
+	run -1 grep reset events
+	grep expire events
+}
+
+is_freed() {
+	kv-set order:1 3 || return
+	! compgen -G 's/survey.*'
+}

@@ -86,11 +86,16 @@ static bool awaits_backup(const struct store *s, const struct segment *seg)
 	       next->header.base_version + 1 >= s->history.backed_up;
 }
 
+uint64_t retention_log_end(const struct store *s)
+{
+	return s->segs.active != NULL
+		       ? s->segs.active->log_at + s->segs.active->tail
+		       : s->segs.log_end;
+}
+
 bool retention_keeps(const struct store *s, const struct segment *seg)
 {
-	uint64_t end = s->segs.active != NULL
-			       ? s->segs.active->log_at + s->segs.active->tail
-			       : s->segs.log_end;
+	uint64_t end = retention_log_end(s);
 	uint64_t keep = s->options.log_keep;
 
 	if (seg->header.compacted || seg->unwanted || s->work.tidy.is_on)
