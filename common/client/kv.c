@@ -328,10 +328,13 @@ int client_ask(kv *db, const struct request *req, struct reply *reply)
 				    op_searches(req->op)
 			    ? 2
 			    : 0;
+	uint64_t until = db->is_patient || waits == 0
+				 ? UINT64_MAX
+				 : clock_monotonic_ms() + db->where.timeout_ms;
 	int r;
 
 	for (;; waits = renew_snapshot(db) ? waits - 1 : 0) {
-		db->transport->is_renewable = waits != 0;
+		db->transport->wait_until_ms = waits != 0 ? until : 0;
 		r = ask_transport(db, req, reply);
 		if (r != KV_ELOCKED || waits == 0)
 			break;

@@ -36,7 +36,7 @@ static int attach(struct transport *t)
 	const struct search_options everything = {
 		.keeps_stem = true,
 		.standalone = true,
-		.may_wait = &t->is_renewable,
+		.wait_until_ms = &t->wait_until_ms,
 		.progress = report_progress,
 		.progress_arg = t,
 	};

@@ -54,10 +54,10 @@ struct transport {
 	bool is_patient;
 	bool on_demand; /* it has met such a server; see failover.h */
 	bool was_reset; /* the last request's connection, by the server */
-	bool search_was_stale; /* the last one */
-	bool is_snapshot;      /* of a directory, beside its writers */
-	bool is_renewable;     /* that snapshot, after KV_ELOCKED */
-	bool attached;	       /* the store has an index */
+	bool search_was_stale;	/* the last one */
+	uint64_t wait_until_ms; /* see search_options */
+	bool is_snapshot;	/* of a directory, beside its writers */
+	bool attached;		/* the store has an index */
 };
 
 static inline bool transport_is_embedded(const struct transport *t)

@@ -47,14 +47,19 @@ void build_flag_renew(const struct engine *e)
 	}
 }
 
+static bool waits(const struct engine *e, const struct search_query *q)
+{
+	return e->wait_until_ms != NULL &&
+	       clock_monotonic_ms() < *e->wait_until_ms &&
+	       build_flag_is_up(e, search_filters(q));
+}
+
 int build_flag_take(struct engine *e, const struct search_query *q)
 {
 	const struct secondary_home *home = &e->setup.home;
 
-	if (e->may_wait != NULL && *e->may_wait &&
-	    build_flag_is_up(e, search_filters(q))) {
-		while (build_flag_is_up(e, search_filters(q)) &&
-		       poll(NULL, 0, POLL_MS) == 0)
+	if (waits(e, q)) {
+		while (waits(e, q) && poll(NULL, 0, POLL_MS) == 0)
 			if (e->progress != NULL)
 				e->progress(e->progress_arg, 0, 0);
 		e->wanted = false; /* or closing would merge old files */

@@ -50,7 +50,7 @@ struct engine {
 	char *language; /* NULL: words are not stemmed */
 	bool keeps_stem, standalone;
 	bool lazy;
-	const bool *may_wait;
+	const uint64_t *wait_until_ms;
 	uint64_t backlog;
 	void (*progress)(void *arg, uint64_t done, uint64_t total);
 	void *progress_arg;
@@ -180,7 +180,7 @@ void draft_release(struct draft *d);
 
 /* By another process. Any thread. */
 bool build_flag_is_up(const struct engine *e, bool values);
-/* Before a search indexes much. KV_ELOCKED: see may_wait. */
+/* Before a search indexes much. KV_ELOCKED: see wait_until_ms. */
 MUST_CHECK int build_flag_take(struct engine *e, const struct search_query *q);
 void build_flag_renew(const struct engine *e);
 /* Saves the index, so that nobody waits while the results are read. */

@@ -181,7 +181,7 @@ static int set_options(struct engine *e, const struct search_options *o)
 		r = no_memory();
 	e->keeps_stem = o->keeps_stem;
 	e->lazy = o->lazy;
-	e->may_wait = o->may_wait;
+	e->wait_until_ms = o->wait_until_ms;
 	e->standalone = o->standalone;
 	e->backlog = o->backlog != 0 ? o->backlog : BACKLOG;
 	e->progress = o->progress;

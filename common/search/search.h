@@ -60,9 +60,9 @@ struct search_options {
 	/* For a process without a server: merges parts in place instead of
 	 * relying on background work. */
 	bool standalone;
-	/* While this is true, a search waits for another process that builds
-	 * the index, and then fails with KV_ELOCKED. May be NULL. */
-	const bool *may_wait;
+	/* Up to this monotonic time, a search waits for another process that
+	 * builds the index, and then fails with KV_ELOCKED. May be NULL. */
+	const uint64_t *wait_until_ms;
 	/* Called during a search that has much to index first, on its thread,
 	 * with bytes of the log. May be NULL. */
 	void (*progress)(void *arg, uint64_t done, uint64_t total);

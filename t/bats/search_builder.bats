@@ -47,7 +47,7 @@ begin_waiting_search() {
 	cp -a s copy
 	kv-search -d copy -c row
 	other_builder busy
-	begin_waiting_search -t 0.05 -c row
+	begin_waiting_search -c row
 	kv-del o:1
 	cp copy/search.* s
 	before=$(index_files)
@@ -71,6 +71,12 @@ begin_waiting_search() {
 
 @test "a search does not depend on a builder that is stopped" {
 	other_builder stopped
+	run -0 timeout 120 kv-search -c row
+	assert_output 1500
+}
+
+@test "a search builds the index itself after its timeout" {
+	other_builder busy
 	run -0 timeout 120 kv-search -t 0.05 -c row
 	assert_output 1500
 }
