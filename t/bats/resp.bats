@@ -244,6 +244,7 @@ answers() {
 
 # bats test_tags=full
 @test "a caching client whose write fails to sync flushes its cache" {
+	[ -z "${KV_TEST_POOL:-}" ] || skip 'a front end has no disk'
 	load faulty_disk
 	build_faulty_disk
 	stop_server
