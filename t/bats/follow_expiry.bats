@@ -11,7 +11,7 @@ setup() {
 	mkfifo go held
 	export KV_DIR=s
 	# With this many keys, an on-demand server loads only those that it needs.
-	seq -f 'order:%g	1' 12000 | kv-set --bulk
+	seq -f 'order:%g	1' 60000 | kv-set --bulk
 }
 
 poll() {
@@ -27,7 +27,7 @@ give_and_expire() {
 }
 
 has_only_orders() {
-	[ "$(kv-get --count)" = 12000 ]
+	[ "$(kv-get --count)" = 60000 ]
 }
 
 reports_all() {
