@@ -34,17 +34,19 @@ bool build_flag_is_up(const struct engine *e, bool values)
 			      2 * (off_t)LEASE_MS) > 0;
 }
 
+static void move_flag(int dir, off_t flag)
+{
+	if (dir_flag_raise(dir, flag) && flag % TIMES != 0)
+		dir_flags_lower(dir, flag - flag % TIMES, flag % TIMES);
+}
+
 void build_flag_renew(const struct engine *e)
 {
-	int dir = fs_flags(e->setup.home.fs);
-
-	for (int i = 0;
-	     e->has_build_flag && i <= catalog_wants_values(&e->catalog); i++) {
-		off_t flag = flag_now(i != 0);
-
-		if (dir_flag_raise(dir, flag) && flag % TIMES != 0)
-			dir_flags_lower(dir, flag - flag % TIMES, flag % TIMES);
-	}
+	if (!e->has_build_flag)
+		return;
+	move_flag(fs_flags(e->setup.home.fs), flag_now(false));
+	if (catalog_wants_values(&e->catalog))
+		move_flag(fs_flags(e->setup.home.fs), flag_now(true));
 }
 
 static bool waits(const struct engine *e, const struct search_query *q)
