@@ -41,7 +41,6 @@ struct segment_index {
 	unsigned format;
 	bool prefixes;
 	const char *rows;
-	_Atomic uint64_t *plausible; /* by block: its checksum, once checked */
 	atomic_uint holds;
 };
 
@@ -119,9 +118,7 @@ int segment_index_map(struct segment_index *ix, const struct segment *seg)
 
 	if (ix->base != NULL)
 		return 0;
-	if (ix->plausible == NULL)
-		ix->plausible = calloc(ix->nblocks + 1, sizeof(*ix->plausible));
-	r = ix->plausible ? file_map(ix->file, ix->size, &base) : -ENOMEM;
+	r = file_map(ix->file, ix->size, &base);
 	if (r == -ENOMEM)
 		return err_set(KV_ENOMEM,
 			       "cannot map the index of a segment: out of "
@@ -211,7 +208,6 @@ void segment_index_close(struct segment_index *ix)
 	if (ix->base != NULL)
 		file_unmap(ix->file, ix->base, ix->size);
 	file_close(ix->file);
-	free(ix->plausible);
 	free(ix);
 }
 
@@ -325,12 +321,9 @@ static bool enter(struct index_reader *r, size_t i)
 						 INDEX_BLOCK_HEAD - 8 + len,
 						 ix->seed))
 		return false;
-	/* The same checksum means the same entries, so one check is enough. */
-	if (ix->plausible[i] != get_le64(at) &&
-	    !is_plausible(ix, i, slice_of(at + INDEX_BLOCK_HEAD, len),
+	if (!is_plausible(ix, i, slice_of(at + INDEX_BLOCK_HEAD, len),
 			  get_le32(at + 12)))
 		return false;
-	ix->plausible[i] = get_le64(at);
 	r->block = i + 1;
 	r->left = get_le32(at + 12);
 	r->entries = slice_of(at + INDEX_BLOCK_HEAD, len);

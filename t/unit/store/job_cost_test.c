@@ -9,7 +9,6 @@
 #include "test.h"
 
 #define SEGMENT_MIN ((uint64_t)8 << 10)
-#define KEYS 20000u
 #define VALUE_MAX (300u << 10)
 
 static struct simfs *sim;
@@ -94,21 +93,6 @@ static void fill(unsigned keys)
 	for (unsigned i = 0; i < keys; i++)
 		CHECK_INT(set(name_of(i, name), "v"), 0);
 	(void)leave();
-}
-
-/* A block has about 130 entries, and a lookup passes half of them. */
-static void lookups_check_the_entries_of_a_block_once(void)
-{
-	char name[16];
-
-	fill(KEYS);
-	open_as(STORE_READER, 0);
-	CHECK_INT(count_all(), KEYS);
-	decoded = 0;
-	for (unsigned i = 0; i < 500; i++)
-		CHECK(has(name_of(i * 7919 % KEYS, name), "v"));
-	CHECK(decoded > 500 && decoded < (uint64_t)500 * 100);
-	CHECK_INT(store_close(s), 0);
 }
 
 #define MANY_KEYS (DEMAND_LOAD_MAX + 10000)
@@ -219,8 +203,7 @@ static void programs_leave_few_segments(void)
 	}
 }
 
-TEST_MAIN(T(lookups_check_the_entries_of_a_block_once),
-	  T(deleting_a_fifth_takes_one_pass_and_loads_few_others),
+TEST_MAIN(T(deleting_a_fifth_takes_one_pass_and_loads_few_others),
 	  T(writing_a_new_key_sorts_nothing),
 	  T(only_small_writes_get_zero_filled_segments),
 	  T(a_small_write_does_not_copy_an_import),
