@@ -16,6 +16,18 @@ run_model() {
 	done
 }
 
+fill_model() {
+	mkdir s
+	unshare -rm mount -t tmpfs none s 2>/dev/null ||
+		skip 'cannot mount a disk in a namespace'
+	for seed in $(seq "${KV_MODEL_SEEDS:-1}"); do
+		unshare -rm sh -c 'mount -t tmpfs -o size=20M none s && exec "$@"' sh \
+			"$tests/directory_model" --seed "$seed" --writes 5 --fill \
+			"$@" "$PWD/s" 3>&-
+		rm -r s.*
+	done
+}
+
 @test "programs that share a directory answer as the model does" {
 	run_model
 }
@@ -26,4 +38,12 @@ run_model() {
 
 @test "and if those load only some of the keys" {
 	KV_MODEL_WRITES=${KV_MODEL_WRITES:-50} run_model --servers --filler 12000 --rows 8800
+}
+
+@test "a full disk refuses writes, changes no answer, and is freed by deleting" {
+	fill_model
+}
+
+@test "so it does beside a server that loads only some of the keys" {
+	fill_model --servers --filler 12000 --rows 8800
 }
