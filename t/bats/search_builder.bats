@@ -113,3 +113,14 @@ begin_waiting_search() {
 	strace -o trace -e fcntl kv-search -c row
 	grep -E "$raised" trace
 }
+
+@test "a builder raises the flag for filters only if it indexes values" {
+	strace -o trace true || skip 'cannot trace here'
+	export ASAN_OPTIONS=${ASAN_OPTIONS:-}:detect_leaks=0
+	raised='F_OFD_SETLK.*F_RDLCK.*l_start=1[0-9]{14},'
+	cp -a s copy
+	strace -o trace -e fcntl kv-search -d copy -c row
+	run ! grep -E "$raised" trace
+	strace -o trace -e fcntl kv-search -w n=7 row
+	grep -E "$raised" trace
+}

@@ -665,6 +665,30 @@ static void a_server_loads_all_keys_if_a_file_is_removed_or_cut(void)
 	}
 }
 
+/* Their expiries are logged only once they are loaded. A step passes 8 keys. */
+static void a_server_loads_every_key_with_a_ttl_only_for_a_subscriber(void)
+{
+	for (int is_followed = 0; is_followed <= 1; is_followed++) {
+		begin();
+		open_as(SERVER);
+		for (unsigned i = 0; i < 60; i++)
+			CHECK_INT(set_ttl(name_of(i), slice_str("v"),
+					  i % 2 ? now_ms + HOUR_MS : 0),
+				  0);
+		store_note_reader(s);
+		if (is_followed)
+			store_note_ttl_reader(s);
+		(void)leave();
+		CHECK_INT(start_to_serve(1), 0);
+		CHECK(store_is_partial(s));
+		s->demand->expiring_ms = 1; /* it is due */
+		while (store_load_step(s))
+			continue;
+		CHECK_INT(index_count(s->keys.index), is_followed ? 30 : 0);
+		CHECK_INT(store_close(s), 0);
+	}
+}
+
 /* Salvage and quarantine would leave them behind. */
 static void markers_are_files_of_the_store(void)
 {
@@ -677,6 +701,7 @@ TEST_MAIN(T(a_mark_two_segments_behind_reveals_a_second_copy),
 	  T(segments_that_a_full_manifest_omits_are_kept),
 	  T(a_server_that_meets_an_error_while_it_starts_loses_nothing),
 	  T(a_server_loads_all_keys_if_a_file_is_removed_or_cut),
+	  T(a_server_loads_every_key_with_a_ttl_only_for_a_subscriber),
 	  T(markers_are_files_of_the_store),
 	  T(failed_removals_and_a_backward_clock_are_no_second_copy),
 	  T(a_victim_is_not_obsolete_before_its_compaction_has_removed_it),
