@@ -51,6 +51,12 @@ leave_spare() {
 	kv-serve --check -d s
 }
 
+@test "an import leaves the ballast that its indexed segments need" {
+	records 90 | kv-set -d s --bulk --chunk 45
+	(($(kib s/kv.ballast.*) > 256))
+	(($(kib s/kv.ballast.*) < 1000))
+}
+
 @test "a program without a server leaves no large spare" {
 	kv-set -d s a b
 	leave_spare

@@ -3,8 +3,10 @@
  * entries that it decodes, the records that it sorts, the bytes that it writes.
  */
 #include "check/simfs/simfs.h"
+#include "fs/ballast.h"
 #include "segment/refs.h"
 #include "store/demand/demand.h"
+#include "store/write/front.h"
 #include "store_ask.h"
 #include "test.h"
 
@@ -129,6 +131,22 @@ static void deleting_a_fifth_takes_one_pass_and_loads_few_others(void)
 	(void)leave();
 }
 
+/* A range that ends in a numbered database cannot be streamed. */
+static void deleting_a_large_range_loads_all_keys_in_one_pass(void)
+{
+	const struct request req = {
+		.op = OP_DELETE,
+		.range = {.prefix = slice_str("key00"),
+			  .to = slice_str(DATABASE_PREFIX "01:")},
+		.has_range = true};
+
+	fill(MANY_KEYS);
+	open_as(STORE_WRITER, 0);
+	CHECK_INT(execute(&req).count, 100000);
+	CHECK(!store_is_partial(s));
+	(void)leave();
+}
+
 static void writing_a_new_key_sorts_nothing(void)
 {
 	begin();
@@ -203,8 +221,83 @@ static void programs_leave_few_segments(void)
 	}
 }
 
+static void a_segment_fits_large_records_unless_space_is_tight(void)
+{
+	uint64_t size, need;
+
+	begin();
+	open_as(STORE_SERVER, SEGMENT_MIN);
+	set_sized(0, VALUE_MAX);
+	size = store_segment_size(s, 0);
+	need = size / 8 * 3;
+	CHECK(need > SEGMENT_MIN && !s->space.tight);
+	CHECK(store_segment_size(s, need) >= 2 * need);
+	CHECK(store_segment_size(s, need) < size);
+	CHECK_INT(store_segment_size(s, SEGMENT_MIN / 10 * 9), size);
+	s->space.tight = true;
+	CHECK_INT(store_segment_size(s, need), size);
+	(void)leave();
+}
+
+/* Leaves the store open, with 3 MB in an active segment that has no index. */
+static void write_unindexed(enum store_role role)
+{
+	begin();
+	simfs_share(sim);
+	open_as(role, 4 << 20);
+	for (unsigned i = 0; i < 10; i++)
+		set_sized(i, VALUE_MAX);
+	s->space.has_sealed = true;
+}
+
+static void a_front_index_saves_ballast_until_the_next_write(void)
+{
+	for (unsigned is_program = 0; is_program < 2; is_program++) {
+		struct front_job job;
+		uint64_t unindexed;
+
+		write_unindexed(is_program ? STORE_WRITER : STORE_SERVER);
+		unindexed = space_wants_ballast(s);
+		CHECK(front_begin(s, &job, s->segs.active,
+				  s->segs.active->durable));
+		front_run(s, &job);
+		front_end(s, &job);
+		CHECK_INT(space_wants_ballast(s) < unindexed / 2, is_program);
+		set_sized(0, 1);
+		CHECK(space_wants_ballast(s) >= unindexed);
+		(void)leave();
+	}
+}
+
+static void closing_does_not_enlarge_the_ballast(void)
+{
+	uint64_t before;
+
+	write_unindexed(STORE_WRITER);
+	before = ballast_available(simfs_fs(sim), "db", BALLAST_COMPACTION);
+	CHECK_INT(store_close(s), 0);
+	CHECK_INT(ballast_available(simfs_fs(sim), "db", BALLAST_COMPACTION),
+		  before);
+}
+
+static void closing_keeps_a_ballast_of_the_right_size(void)
+{
+	begin();
+	simfs_share(sim);
+	open_as(STORE_WRITER, 0);
+	set_sized(0, 1);
+	s->space.has_sealed = true;
+	(void)leave();
+	CHECK(ballast_available(simfs_fs(sim), "db", BALLAST_COMPACTION) > 0);
+}
+
 TEST_MAIN(T(deleting_a_fifth_takes_one_pass_and_loads_few_others),
+	  T(deleting_a_large_range_loads_all_keys_in_one_pass),
 	  T(writing_a_new_key_sorts_nothing),
 	  T(only_small_writes_get_zero_filled_segments),
 	  T(a_small_write_does_not_copy_an_import),
-	  T(programs_leave_few_segments))
+	  T(programs_leave_few_segments),
+	  T(a_segment_fits_large_records_unless_space_is_tight),
+	  T(a_front_index_saves_ballast_until_the_next_write),
+	  T(closing_does_not_enlarge_the_ballast),
+	  T(closing_keeps_a_ballast_of_the_right_size))
