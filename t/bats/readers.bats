@@ -194,6 +194,22 @@ on_view() {
 	done
 }
 
+# bats test_tags=full
+@test "it gets all data although that server does not answer" {
+	unshare -m true 2>/dev/null || skip 'needs root, to mount'
+	mkdir view
+	hold true
+	servers+=("$(owner)")
+	kill -STOP "$(owner)"
+	run -0 on_view timeout 60 kv-watch -t 600 --once colour
+	assert_output --partial $'set\tcolour\tblue'
+	run -0 on_view timeout 60 kv-backup -t 600 archive
+	assert_output ''
+	kill -CONT "$(owner)"
+	kv-backup --dump archive | grep '"value":"blue"'
+	release
+}
+
 @test "a read-only mount refuses writes beside an on-demand server" {
 	unshare -m true 2>/dev/null || skip 'needs root, to mount'
 	mkdir view
