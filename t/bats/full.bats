@@ -124,6 +124,23 @@ check_values() {
 	kv-get -d disk/s first | cmp - value
 }
 
+@test "so does one that has no space for the tombstones that a watcher needs" {
+	! sanitized || skip 'libfaketime cannot be loaded before a sanitizer'
+	command -v faketime >/dev/null || skip 'faketime is not installed'
+	export KV_DIR=disk/s
+	small_disk 16m disk
+	kv-set --ttl 1h ban:first x
+	kv-watch --once --state seen ban: >events
+	run -74 kv-set --bulk --chunk 500 --ttl 1h < <(seq -f $'ban:%0500g\tx' 99999)
+	run ! dd if=/dev/zero of=disk/other bs=64k
+	head -c 20000 /dev/urandom >value
+	faketime -f +2h kv-set new - <value
+	(($(du -sk disk/s | cut -f 1) < 6000))
+	assert_equal "$(faketime -f +2h kv-get --count)" 1
+	faketime -f +2h kv-watch --once --state seen ban: | cut -f 2 >events
+	grep -x reset events
+}
+
 @test "so does one whose newest segment is an expired import" {
 	small_disk 60m disk
 	for round in 1 2 3; do
@@ -202,6 +219,24 @@ write_after_deletes() {
 	until_set c 1
 	fill d
 	[ $set -gt 200 ]
+}
+
+@test "a server starts on a disk too full for its settings, and saves --compress later" {
+	small_disk 8m disk
+	kv-set -d disk/s list 'tomatoes and eggs'
+	run ! dd if=/dev/zero of=disk/other bs=64k
+	for bytes in 20000 500 1; do
+		head -c $bytes /dev/urandom >value
+		fill "$bytes:" -d disk/s
+	done
+	store=disk/s start_server --compress --stem english
+	assert_equal "$(kv-search tomato)" list
+	run -74 kv-set refused 1
+	rm disk/other
+	until_set a 1
+	stop_server
+	store=disk/s start_server
+	assert_equal "$(kv-stat --json | jq -r '.. | .compress? // empty')" 1
 }
 
 server_sockets() {
