@@ -56,6 +56,8 @@ struct history {
 	LIST_HEAD(, view) views;
 	bool has_readers;     /* ever: see store_note_reader() */
 	bool has_ttl_readers; /* a subscriber was given a key with a TTL */
+	/* The last survey logged so many tombstones after that version. */
+	uint64_t expiries, expiries_after;
 	bool subscribed; /* the store has had a subscriber since it opened */
 	/* Feeds (feed.h) that copy the segments, and until when they may. */
 	atomic_uint bases; /* a feed may end on any thread */

@@ -66,9 +66,28 @@ reports_all() {
 	[ "$(poll | grep -c '^set')" = 20000 ] || skip 'the keys expired before the poll'
 	eventually has_only_orders
 	eventually is_freed
+	for n in 1 2 3; do kv-set order:$n 4; done
 	poll | cut -f 1 | sort -u >events
 	run -1 grep reset events
 	grep expire events
+}
+
+# bats test_tags=full
+@test "nor does it leave a gap in a backup, and its tombstones go later" {
+	kv-set --ttl 1h ban:first x
+	poll
+	seq -f "page:%04000g	v" 18000 | kv-set --bulk --chunk 6000 --ttl 0.1
+	kv-del ban:first
+	kv-backup archive
+	eventually is_freed
+	for n in 1 2 3; do kv-set order:$n 4; done
+	run -0 kv-backup archive
+	assert_output ''
+	for n in 1 2 3 4 5 6; do
+		head -c 3000000 /dev/urandom | kv-set order:1 -
+		kv-backup archive
+	done
+	(($(du -sm s | cut -f 1) < 40))
 }
 
 is_freed() {

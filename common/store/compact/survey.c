@@ -19,10 +19,7 @@
 #include "base/random.h"
 #include "store/compact/compact.h"
 #include "store/demand/demand.h"
-#include "store/log/retention.h"
 #include "store/write/expire.h"
-
-#include <sys/param.h>
 
 /* A survey reads this many bytes of indexes per byte of garbage. Mapping a
  * segment counts as so many bytes of index. */
@@ -85,15 +82,10 @@ int survey_begin(struct store *s)
 		exact = survey_is_due(s, PERIOD_MIN * s->options.segment_min);
 	r = demand_account(s, exact);
 	if (r == 0 && s->demand->has_unlogged) {
-		uint64_t end = retention_log_end(s);
+		uint64_t before = s->commit.version;
 
 		exact = demand_log_expired(s) == 0;
-		/* A subscriber that was at the end is to find the tombstones.
-		 */
-		if (s->history.has_ttl_readers && retention_log_end(s) > end)
-			s->options.log_keep =
-				MAX(s->options.log_keep,
-				    retention_log_end(s) - end + 1);
+		store_note_expiries(s, before);
 		/* A full disk must be freed all the same. That may make room
 		 * for the collections' tombstones in the next try. */
 		if (!exact)

@@ -74,35 +74,50 @@ bool retention_needs(const struct store *s, const struct segment *seg)
 	return !seg->header.compacted;
 }
 
-/* It has the last record that was backed up, or a later one. */
-static bool awaits_backup(const struct store *s, const struct segment *seg)
+/* It has the record of that version, or a later one. 0 is no version. */
+static bool reaches(const struct store *s, const struct segment *seg,
+		    uint64_t version)
 {
 	const struct segment *next;
 
-	if (s->history.backed_up == 0)
+	if (version == 0)
 		return false;
 	next = chain_next(s, seg->header.number);
-	return next == NULL ||
-	       next->header.base_version + 1 >= s->history.backed_up;
+	return next == NULL || next->header.base_version + 1 >= version;
 }
 
-uint64_t retention_log_end(const struct store *s)
+/* Of later segments that a survey has begun for the tombstones of expired keys.
+ * Those must not push a subscriber or backup that had caught up out of the log.
+ */
+static uint64_t expiry_bytes(const struct store *s, const struct segment *seg)
 {
-	return s->segs.active != NULL
-		       ? s->segs.active->log_at + s->segs.active->tail
-		       : s->segs.log_end;
+	uint64_t sum = 0;
+
+	SEGMENTS_FOREACH (later, &s->segs)
+		if (!later->header.compacted && later->log_at > seg->log_at &&
+		    later->header.base_version - s->history.expiries_after <
+			    s->history.expiries)
+			sum += later->tail;
+	return sum;
 }
 
 bool retention_keeps(const struct store *s, const struct segment *seg)
 {
-	uint64_t end = retention_log_end(s);
+	uint64_t end = s->segs.active != NULL
+			       ? s->segs.active->log_at + s->segs.active->tail
+			       : s->segs.log_end;
 	uint64_t keep = s->options.log_keep;
+	bool is_plain = store_is_plain_directory(s);
 
 	if (seg->header.compacted || seg->unwanted || s->work.tidy.is_on)
 		return false;
-	if (store_is_plain_directory(s) && keep < KEEP_DEFAULT &&
-	    awaits_backup(s, seg))
+	if (is_plain && keep < KEEP_DEFAULT &&
+	    reaches(s, seg, s->history.backed_up))
 		keep = KEEP_DEFAULT;
+	if (is_plain && keep == 0 && reaches(s, seg, s->history.expiries_after))
+		keep = s->options.segment_min;
+	if (is_plain && keep != 0 && s->history.expiries != 0)
+		keep += expiry_bytes(s, seg);
 	return end < seg->log_at + seg->tail + keep && !seg->failed &&
 	       !seg->spoiled && space_waste(s) == 0;
 }

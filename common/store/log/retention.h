@@ -24,9 +24,6 @@ static inline bool retention_heals(const struct store *s)
 	return s->log != NULL;
 }
 
-/* Of a standalone store, in the unit of segment.log_at. */
-uint64_t retention_log_end(const struct store *s);
-
 /* Whether a segment of a standalone store stays for readers of the log. */
 bool retention_keeps(const struct store *s, const struct segment *seg);
 
