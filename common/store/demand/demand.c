@@ -345,11 +345,20 @@ static bool load_expiring(struct store *s)
 		d->expiring_ms = now + SUBSCRIBERS_MS;
 	if (now < d->expiring_ms)
 		return false;
-	if (d->expiring.len == 0 && !directory_has_marker(s, READERS_PREFIX, 1))
+	if (d->expiring.len == 0) {
 		d->expiring_ms = now + SUBSCRIBERS_MS;
-	else if (demand_expiring_step(s, slice_of(NULL, 0), &d->expiring) != 1)
-		d->expiring_ms = UINT64_MAX;
-	return d->expiring_ms <= now;
+		if (!s->history.has_ttl_readers)
+			(void)store_finds_new_readers(s);
+		if (!s->history.has_ttl_readers ||
+		    store_now(s) + DEMAND_DUE_MS / 2 < d->next_due_ms)
+			return false;
+		d->next_due_ms = UINT64_MAX;
+	}
+	if (demand_due_step(s) == 1)
+		d->expiring_ms = now;
+	else
+		buf_clear(&d->expiring);
+	return d->expiring.len != 0;
 }
 
 bool store_load_step(struct store *s)

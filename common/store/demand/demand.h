@@ -34,7 +34,8 @@ struct demand {
 	struct census census;
 	/* A server's pass over the keys with a TTL: see store_load_step(). */
 	struct buf expiring;
-	uint64_t expiring_ms; /* when it may begin; UINT64_MAX: it is over */
+	uint64_t expiring_ms; /* monotonic: no step before */
+	uint64_t next_due_ms; /* the earliest expiry that it has passed over */
 	uint64_t named;	      /* keys of all requests so far */
 	/* Of the current request: */
 	bool has_range;	 /* what it scans is loaded */
@@ -97,6 +98,9 @@ MUST_CHECK int demand_listed(struct store *s, const struct change *list,
 			     size_t n);
 /* Loads one live key more than the range's limit. 1: that takes too long. */
 MUST_CHECK int demand_first_keys(struct store *s, const struct range *range);
+/* Loads those that expire within DEMAND_DUE_MS; see demand.expiring. */
+#define DEMAND_DUE_MS 60000u
+MUST_CHECK int demand_due_step(struct store *s);
 /* Loads the keys with a TTL. `next` is the caller's, and empty at first. */
 MUST_CHECK int demand_expiring_step(struct store *s, struct slice prefix,
 				    struct buf *next);

@@ -665,15 +665,25 @@ static void a_server_loads_all_keys_if_a_file_is_removed_or_cut(void)
 	}
 }
 
+static size_t load_due_keys(void)
+{
+	s->demand->expiring_ms = 1; /* it is time to look */
+	while (store_load_step(s))
+		continue;
+	return index_count(s->keys.index);
+}
+
 /* Their expiries are logged only once they are loaded. A step passes 8 keys. */
-static void a_server_loads_every_key_with_a_ttl_only_for_a_subscriber(void)
+static void a_server_loads_keys_that_expire_soon_only_for_a_subscriber(void)
 {
 	for (int is_followed = 0; is_followed <= 1; is_followed++) {
+		const uint64_t ttls[] = {0, DEMAND_DUE_MS / 2, HOUR_MS};
+
 		begin();
 		open_as(SERVER);
-		for (unsigned i = 0; i < 60; i++)
+		for (unsigned i = 0; i < 90; i++)
 			CHECK_INT(set_ttl(name_of(i), slice_str("v"),
-					  i % 2 ? now_ms + HOUR_MS : 0),
+					  i % 3 ? now_ms + ttls[i % 3] : 0),
 				  0);
 		store_note_reader(s);
 		if (is_followed)
@@ -681,10 +691,11 @@ static void a_server_loads_every_key_with_a_ttl_only_for_a_subscriber(void)
 		(void)leave();
 		CHECK_INT(start_to_serve(1), 0);
 		CHECK(store_is_partial(s));
-		s->demand->expiring_ms = 1; /* it is due */
-		while (store_load_step(s))
-			continue;
-		CHECK_INT(index_count(s->keys.index), is_followed ? 30 : 0);
+		CHECK_INT(load_due_keys(), is_followed ? 30 : 0);
+		now_ms += HOUR_MS - DEMAND_DUE_MS;
+		CHECK_INT(load_due_keys(), is_followed ? 30 : 0);
+		now_ms += DEMAND_DUE_MS / 2;
+		CHECK_INT(load_due_keys(), is_followed ? 60 : 0);
 		CHECK_INT(store_close(s), 0);
 	}
 }
@@ -701,7 +712,7 @@ TEST_MAIN(T(a_mark_two_segments_behind_reveals_a_second_copy),
 	  T(segments_that_a_full_manifest_omits_are_kept),
 	  T(a_server_that_meets_an_error_while_it_starts_loses_nothing),
 	  T(a_server_loads_all_keys_if_a_file_is_removed_or_cut),
-	  T(a_server_loads_every_key_with_a_ttl_only_for_a_subscriber),
+	  T(a_server_loads_keys_that_expire_soon_only_for_a_subscriber),
 	  T(markers_are_files_of_the_store),
 	  T(failed_removals_and_a_backward_clock_are_no_second_copy),
 	  T(a_victim_is_not_obsolete_before_its_compaction_has_removed_it),
