@@ -349,7 +349,8 @@ void jobs_wind_up(struct engine *e)
 			merge_free(e, e->merges[i]);
 	if (e->loaded && e->wanted &&
 	    store_failed(e->catalog.store, &why) == 0) {
-		if (!e->noted)
+		/* A full disk may have refused a server's settings. */
+		if (!e->noted || !e->keeps_stem)
 			load_note_settings(e);
 		e->noted = true;
 		engine_distrust(e);

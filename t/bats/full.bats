@@ -221,7 +221,7 @@ write_after_deletes() {
 	[ $set -gt 200 ]
 }
 
-@test "a server starts on a disk too full for its settings, and saves --compress later" {
+@test "a server starts on a disk too full for its settings, and saves them later" {
 	small_disk 8m disk
 	kv-set -d disk/s list 'tomatoes and eggs'
 	run ! dd if=/dev/zero of=disk/other bs=64k
@@ -237,6 +237,7 @@ write_after_deletes() {
 	stop_server
 	store=disk/s start_server
 	assert_equal "$(kv-stat --json | jq -r '.. | .compress? // empty')" 1
+	assert_equal "$(kv-search tomato)" list
 }
 
 server_sockets() {
