@@ -328,9 +328,9 @@ churn() {
 }
 
 # bats test_tags=full
-@test "the rsync command of kv-store(5) copies a write that changes no size or time" {
+@test "the rsync command of kv(7) copies a write that changes no size or time" {
 	command -v rsync || skip 'needs rsync'
-	recipe=$(sed -n 's/^\.Dl \(.*rsync .*\)/\1/p' "$tests/../../man/kv-store.5")
+	recipe=$(sed -n 's/^\.Dl \(.*rsync .*\)/\1/p' "$tests/../../man/kv.7")
 	for release in 41 42; do
 		kv-set -d mystore release $release
 		touch -d 2020-01-01 mystore/*

@@ -1,5 +1,5 @@
-# scripts.bats - the scripts of kv-scripts(7) do what they are for, in a shell
-# that has nothing but what POSIX says.
+# scripts.bats - the scripts of kv-scripts(7) and kv-protocol(7) do what they
+# are for, in a shell that has nothing but what POSIX says.
 
 setup() {
 	load helper
@@ -26,18 +26,12 @@ clean_up() {
 
 # script TITLE - the block below that heading, as a reader would paste it.
 script() {
-	awk -v title=".Ss $1" '/^\.Ss/ { here = $0 == title }
+	awk -v title=".Ss $1" '/^\.S[hs]/ { here = $0 == title }
 		/^\.Ed/ { on = 0 } on { print }
 		/^\.Bd -literal/ && here { on = 1 }' \
-		"$source_dir/man/kv-scripts.7" | sed 's/\\e/\\/g; s/\\&//g' >script
+		"$source_dir"/man/kv-{scripts,protocol}.7 |
+		sed 's/\\e/\\/g; s/\\&//g' >script
 	[ -s script ]
-}
-
-@test "a JSON member is updated, and the others are kept" {
-	script 'Updating a JSON member'
-	run -0 timeout 60 sh script
-	assert_output '{"name":"Ada","city":"Paris"}'
-	assert_equal "$(kv-get user:1)" "$output"
 }
 
 @test "a renamed key keeps its TTL, and other keys stay" {
@@ -65,15 +59,6 @@ script() {
 	run -0 timeout 60 sh script
 	[ "${#output}" -eq 18 ]
 	[ "${output:0:9}" = "${output:9}" ]
-}
-
-@test "two workers do the jobs of the queue, each once" {
-	serve
-	script 'A queue'
-	run -0 timeout 60 sh script
-	assert_output --partial $'job:0000000000000001\njob:0000000000000002'
-	grep '^now: ' <<<"$output" | sort >done.txt
-	cmp done.txt <(printf 'now: %s\n' 'feed the cat' 'paint the fence')
 }
 
 @test "the cart has what was put in, and is emptied" {
@@ -120,26 +105,11 @@ script() {
 	assert_line 'bill 2'
 }
 
-@test "the backup is restored" {
-	script 'A backup'
-	run -0 timeout 60 sh script
-	assert_output $'kv-set: 1 record checked\nprice\t12'
-	[ ! -e shop.new ]
-}
-
 @test "the session is shared with Python" {
 	serve
-	script 'Sessions in Python'
+	script 'A client in Python'
 	run -0 timeout 60 sh script 3>&-
 	assert_line --partial 'ada, renewed'
-}
-
-@test "the supervised cluster goes on without a node" {
-	script 'A supervised cluster'
-	read -r first second third <<<"$("$tests/socket" free 3)"
-	sed -i "s/65431/$first/g; s/65432/$second/g; s/65433/$third/g" script
-	run -0 timeout 120 sh script 3>&-
-	assert_output --partial $'key\tvalue'
 }
 
 awkward=('' - -n ' a  b ' '%s 100%' 'C:\new\c\001' $'a\tb\nc\r' $'\0017\377é'
@@ -150,7 +120,7 @@ not_numbers=('' - abc 010 '1 + 1' 'x[$(touch injected)]' 9223372036854775807)
 # unseeded TITLE - the recipe without the commands that store its sample data.
 unseeded() {
 	script "$1"
-	sed -i -E '/shop\.| (records|deletions)$|a\.dump/!{/^(printf .*\| )?kv-(set|queue add) /d}' script
+	sed -i -E '/ records$|a\.dump/!{/^(printf .*\| )?kv-set /d}' script
 }
 
 # store DIR KEY VALUE
@@ -173,21 +143,19 @@ cut_off() {
 
 # bats test_tags=full
 @test "without a server each recipe fails and prints no result" {
-	for title in 'A cache' 'A queue' 'Lists, hashes and sets' \
+	for title in 'A cache' 'Lists, hashes and sets' \
 		'A configuration' 'Reacting to changes' 'A counter' \
-		'A lock' 'A backup' 'Updating a JSON member' \
-		'Renaming a prefix' 'Deleting what a search finds' \
-		'Waiting for a key' 'Undoing a change'; do
+		'A lock' 'Renaming a prefix' 'Deleting what a search finds' \
+		'Undoing a change'; do
 		for variant in script unseeded; do
 			$variant "$title"
 			sed -i -E '1i unset KV_DIR; export KV_ADDR=unix:absent
-				s/--wait 30s/--wait 0.1/
 				s/^kv-(lock|get)/& -t 0.1/' script
 			run -69 --separate-stderr recipe
 			assert_output ''
 		done
 	done
-	unseeded 'Sessions in Python'
+	unseeded 'A client in Python'
 	run -69 --separate-stderr recipe
 	assert_output ''
 }
@@ -195,9 +163,9 @@ cut_off() {
 @test "the recipes run under kv_setup" {
 	kv_setup
 	sed -n 's/^\.Ss //p' "$source_dir/man/kv-scripts.7" |
-		grep -v -e cron -e supervised >titles
+		grep -v cron >titles
 	mapfile -t titles <titles
-	[ "${#titles[@]}" -gt 10 ]
+	[ "${#titles[@]}" -ge 10 ]
 	for title in "${titles[@]}"; do
 		script "$title"
 		if [[ $title == Comparing* ]]; then
@@ -206,14 +174,9 @@ cut_off() {
 			run -0 recipe
 		fi
 	done
-	kv_assert_value session:42 'ada, renewed'
-}
-
-@test "a sheet replaces its earlier rows, and is queried" {
-	script 'A spreadsheet'
-	kv-set order:9 '{"city":"Hull","total":900}'
+	script 'A client in Python'
 	run -0 recipe
-	assert_output $'order:3\norder:1\nYork\t2\nLeeds\t1'
+	kv_assert_value session:42 'ada, renewed'
 }
 
 @test "exactly what a search finds is deleted, whatever its key" {
@@ -225,16 +188,6 @@ cut_off() {
 	unseeded 'Deleting what a search finds'
 	run -0 recipe
 	assert_equal "$(kv-get --keys)" bill:2
-}
-
-@test "the wait for a key ends when it appears, or at the deadline" {
-	unseeded 'Waiting for a key'
-	kv-set other 1
-	sed -i 's/30s/0.1/' script
-	run -1 recipe
-	kv-set db:ready late
-	run -0 recipe
-	assert_output late
 }
 
 @test "a write or deletion is undone, whatever the value" {
@@ -250,21 +203,6 @@ cut_off() {
 	kv-del app:config
 	run -0 recipe
 	assert_equal "$(kv-get app:config)" "$value"
-}
-
-@test "queued files may have any name, and one that fails is set aside" {
-	script 'A queue of files'
-	sed -i 's/--tries/--backoff 0 &/' script
-	mkdir -p logs/bad.log.gz
-	for name in "${awkward[@]}" bad; do
-		echo text >"logs/$name.log"
-	done
-	run -1 recipe
-	for name in "${awkward[@]}"; do
-		[ -s "logs/$name.log.gz" ]
-	done
-	assert_equal "$(kv-get --values -p failed:)" logs/bad.log
-	kv_assert_count gzip: 0
 }
 
 @test "the crontab without a server skips a run that would overlap" {
@@ -287,20 +225,6 @@ cut_off() {
 	run -0 recipe
 	run -0 recipe
 	assert_equal "$(cat reports)" sent
-}
-
-@test "the supervised cluster gives up if no node starts" {
-	script 'A supervised cluster'
-	sed -i 's/kv-serve/false/; s/^tries=.*/tries=2/' script
-	cut_off kv-set
-	run -69 recipe
-}
-
-@test "a value that is not JSON is not updated" {
-	unseeded 'Updating a JSON member'
-	store s user:1 '{"name":'
-	run ! recipe
-	assert_equal "$(kv-get user:1)" '{"name":'
 }
 
 @test "renaming keeps awkward values, types and vectors, and deletes nothing if the copy fails" {
@@ -348,18 +272,6 @@ cut_off() {
 		recipe >out </dev/null
 		printf %s "$value$value" | cmp - out
 	done
-}
-
-@test "the queue may be empty or hold awkward values" {
-	serve
-	unseeded 'A queue'
-	run -0 --separate-stderr recipe
-	assert_output ''
-	for i in "${!awkward[@]}"; do
-		store s "job:$i" "${awkward[i]}"
-	done
-	recipe | sort >out
-	printf 'now: %s\n' "${awkward[@]}" | sort | cmp - out
 }
 
 @test "the cart may be empty or hold awkward values" {
@@ -431,23 +343,10 @@ cut_off() {
 	assert_equal "$(kv-get bill:last)" 41
 }
 
-@test "the backup holds awkward values, and survives a failed dump" {
-	unseeded 'A backup'
-	for value in "${awkward[@]}"; do
-		store s "k$value" "$value"
-	done
-	run -1 recipe # its last command reads a missing key
-	cmp <(dump) <(dump -d restored.kv)
-	cp shop.dump before
-	cut_off kv-get
-	run -69 recipe
-	cmp before shop.dump
-}
-
 # bats test_tags=full
 @test "the session may be missing or hold awkward values" {
 	serve
-	unseeded 'Sessions in Python'
+	unseeded 'A client in Python'
 	run -1 recipe
 	assert_line 'no such session'
 	for value in "${awkward[@]}"; do

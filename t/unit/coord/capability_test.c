@@ -39,7 +39,7 @@ static const struct {
 
 static void check_row(const char *name, enum capability capability)
 {
-	FILE *page = fopen("man/kv.7", "re");
+	FILE *page = fopen("man/kv-consistency.7", "re");
 	char line[256] = "", start[64];
 	const char *cell = line;
 	bool found = false;
