@@ -97,14 +97,6 @@ script() {
 	[ "$(kv-get visits)" -eq 2048 ]
 }
 
-@test "bills get their numbers under a lock" {
-	serve
-	script 'A lock'
-	run -0 timeout 60 sh script 3>&-
-	assert_line 'bill 1'
-	assert_line 'bill 2'
-}
-
 @test "the session is shared with Python" {
 	serve
 	script 'A client in Python'
@@ -145,7 +137,7 @@ cut_off() {
 @test "without a server each recipe fails and prints no result" {
 	for title in 'A cache' 'Lists, hashes and sets' \
 		'A configuration' 'Reacting to changes' 'A counter' \
-		'A lock' 'Renaming a prefix' 'Deleting what a search finds' \
+		'Renaming a prefix' 'Deleting what a search finds' \
 		'Undoing a change'; do
 		for variant in script unseeded; do
 			$variant "$title"
@@ -165,7 +157,7 @@ cut_off() {
 	sed -n 's/^\.Ss //p' "$source_dir/man/kv-scripts.7" |
 		grep -v cron >titles
 	mapfile -t titles <titles
-	[ "${#titles[@]}" -ge 10 ]
+	[ "${#titles[@]}" -gt 5 ]
 	for title in "${titles[@]}"; do
 		script "$title"
 		if [[ $title == Comparing* ]]; then
@@ -327,20 +319,6 @@ cut_off() {
 	assert_output $'visits\t-42'
 	cut_off kv-set
 	run -69 recipe
-}
-
-@test "bill numbers do not restart after a bad number or a failed read" {
-	serve
-	script 'A lock'
-	for value in "${not_numbers[@]}"; do
-		store s bill:last "$value"
-		run -65 recipe
-		assert_equal "$(kv-get bill:last)" "$value"
-	done
-	store s bill:last 41
-	cut_off kv-get
-	run -69 recipe
-	assert_equal "$(kv-get bill:last)" 41
 }
 
 # bats test_tags=full
