@@ -46,6 +46,8 @@ static void check_row(const char *name, enum capability capability)
 
 	CHECK(page != NULL);
 	snprintf(start, sizeof(start), ".It %s Ta ", name);
+	while (strcmp(line, ".Sh FEATURES BY MODE\n") != 0)
+		CHECK(fgets(line, sizeof(line), page) != NULL);
 	while (!found && fgets(line, sizeof(line), page) != NULL)
 		found = strncmp(line, start, strlen(start)) == 0;
 	fclose(page);
