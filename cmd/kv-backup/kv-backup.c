@@ -24,8 +24,11 @@
 	"\n"                                                                \
 	"Backs a store up into the directory ARCHIVE: all of it the first " \
 	"time,\n"                                                           \
-	"then only the changes. Restore with 'kv-backup --dump | kv-set "   \
-	"--bulk'.\n"
+	"then only the changes. The second example restores the latest "    \
+	"state.\n"                                                          \
+	"\nExamples:\n"                                                     \
+	"  $ kv-backup archive\n"                                           \
+	"  $ kv-backup --dump archive | kv-set -d copy --bulk\n"
 
 /* A plain number could be meant as days. */
 static int take_keep(void *context, const char *text)

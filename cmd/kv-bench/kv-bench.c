@@ -21,7 +21,7 @@
 #include <unistd.h>
 
 #define USAGE                                                               \
-	"usage: kv-bench [options]                run a short tour of "     \
+	"usage: kv-bench [options]                run a short suite of "    \
 	"workloads\n"                                                       \
 	"       kv-bench load [options]           measure one workload in " \
 	"detail\n"                                                          \
@@ -29,7 +29,10 @@
 	"                                         measure writes against "  \
 	"store size\n"                                                      \
 	"\n"                                                                \
-	"If no store is named, it starts a temporary server.\n"
+	"If no store is named, it loads the server at 127.0.0.1:65432.\n"   \
+	"If none runs, or with no arguments, it starts a temporary one.\n"  \
+	"\nExample:\n"                                                      \
+	"  $ kv-bench load -d bench.kv --keys 1000 -n 500\n"
 
 /* ---- options ---- */
 
@@ -164,7 +167,7 @@ static void add_common_options(struct options *o, struct bench *b)
 		 .bytes = &b->values.size, .unit = OPTION_SIZE, .min = 1,
 		 .max = KV_VALUE_MAX},
 		{"duration", 0, "SECONDS",
-		 "how long to measure (load 10, tour 1)",
+		 "how long to measure (load 10, suite 1)",
 		 .number = &plan->duration_ms, .unit = OPTION_SECONDS, .min = 1,
 		 .commands = "load tour"},
 		{"seed", 's', "N", "random seed, to repeat a run",

@@ -37,7 +37,9 @@
 	"faults; transfer makes NODE the leader; repair erases NODE and\n"    \
 	"resynchronises it from the others. run runs COMMAND against a\n"     \
 	"temporary cluster, which KV_ADDR and KV_CLUSTER name. init writes\n" \
-	"the credentials and options for a cluster on other machines.\n"
+	"the credentials and options for a cluster on other machines.\n"      \
+	"\nExample:\n"                                                        \
+	"  $ kv-cluster run -- kv-set colour blue\n"
 
 enum operand {
 	OPERAND_NONE,

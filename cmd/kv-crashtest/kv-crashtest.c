@@ -29,7 +29,9 @@
 	"disk     measures how long this disk takes to sync a small write\n"   \
 	"verify   checks a recorded history ('-': standard input); exits 0 "   \
 	"if it\n"                                                              \
-	"         is linearizable, 1 if not, 2 if undecided\n"
+	"         is linearizable, 1 if not, 2 if undecided\n"                 \
+	"\nExample:\n"                                                         \
+	"  $ kv-crashtest kill --rounds 1\n"
 
 static const struct command {
 	const char *name;

@@ -16,12 +16,15 @@
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 
-#define USAGE                                                   \
-	"usage: kv-del [options] KEY...\n"                      \
-	"       kv-del [options] [-f] --prefix P [--chunk N]\n" \
-	"       ... | kv-del [options] --keys-from -\n"         \
-	"\n"                                                    \
-	"Deletes the KEYs atomically. Exits 1 if none of them existed.\n"
+#define USAGE                                                             \
+	"usage: kv-del [options] KEY...\n"                                \
+	"       kv-del [options] [-f] --prefix P [--chunk N]\n"           \
+	"       ... | kv-del [options] --keys-from -\n"                   \
+	"\n"                                                              \
+	"Deletes the KEYs atomically. Exits 1 if none of them existed.\n" \
+	"\nExamples:\n"                                                   \
+	"  $ kv-del colour\n"                                             \
+	"  $ kv-del --force --prefix user:\n"
 
 struct job {
 	struct kv_options where;

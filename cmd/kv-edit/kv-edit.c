@@ -20,7 +20,9 @@
 	"Passes the value through COMMAND, or opens it in $EDITOR, and "    \
 	"stores the\n"                                                      \
 	"result unless the key has changed meanwhile. COMMAND is then run " \
-	"again.\n"
+	"again.\n"                                                          \
+	"\nExample:\n"                                                      \
+	"  $ kv-edit user:1 jq -c '.visits += 1'\n"
 
 #define PAUSE_MAX_MS 500u
 

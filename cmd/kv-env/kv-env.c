@@ -13,7 +13,9 @@
 	"Runs COMMAND with a variable for each key under the prefixes: with\n" \
 	"-p app:, the key app:db:host becomes DB_HOST. Without a COMMAND, "    \
 	"it\n"                                                                 \
-	"prints them for a shell to evaluate.\n"
+	"prints them for a shell to evaluate.\n"                               \
+	"\nExample:\n"                                                         \
+	"  $ kv-env -p app: printenv PORT\n"
 
 #define PREFIXES_MAX 64u
 

@@ -25,7 +25,10 @@
 	"Prints the exact value of one KEY, or one record per line for "  \
 	"several.\n"                                                      \
 	"'-' reads keys from a pipe or file. A collection is printed as " \
-	"JSON.\n"
+	"JSON.\n"                                                         \
+	"\nExamples:\n"                                                   \
+	"  $ kv-get colour\n"                                             \
+	"  $ kv-get --prefix user:\n"
 
 struct job {
 	struct kv_options where;

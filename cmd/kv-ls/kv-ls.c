@@ -13,7 +13,9 @@
 	"\n"                                                               \
 	"Lists the keys that begin with PREFIX, up to their next : or /, " \
 	"with the\n"                                                       \
-	"number of keys and bytes under each name. ~ marks an estimate.\n"
+	"number of keys and bytes under each name. ~ marks an estimate.\n" \
+	"\nExample:\n"                                                     \
+	"  $ kv-ls --long user:\n"
 
 struct job {
 	struct kv_options where;

@@ -27,8 +27,12 @@
 	"input,\n"                                                            \
 	"and deletes the job if that succeeds. retry moves dead letters "     \
 	"back.\n"                                                             \
-	"wait returns when the queue is empty.\n"                             \
-	"Options come before PREFIX. It works on a plain directory, too.\n"
+	"wait returns when the queue is empty. -t limits only the wait for\n" \
+	"a reply. With -n, a worker that has run its jobs exits 0.\n"         \
+	"Options come before PREFIX. It works on a plain directory, too.\n"   \
+	"\nExamples:\n"                                                       \
+	"  $ kv-queue add mail: 'to ada'\n"                                   \
+	"  $ kv-queue work --tries 3 mail: cat\n"
 
 #define DEAD "dead:"
 
@@ -179,7 +183,7 @@ static void add_options(struct options *o, struct job *job)
 		{.help = "\nwork (wait has -n and -w):"},
 		{"arg", 0, NULL,
 		 "pass the job as the last ARGUMENT, or for {}; {.} has no "
-		 "extension, {/} no directory",
+		 "extension, {/} no directory, {/.} neither",
 		 .given = &h->each.as_argument, .commands = "work"},
 		{"progress", 0, NULL,
 		 "show progress on a terminal, and print a summary",
@@ -204,7 +208,8 @@ static void add_options(struct options *o, struct job *job)
 		 .given = &h->each.strict, .commands = "work"},
 		{0},
 	};
-	const struct option_row gap[] = {{.help = ""}, {0}};
+	const struct option_row gap[] = {
+		{.help = "                         (dead:PREFIX)\n"}, {0}};
 
 	options_add(o, rows, job);
 	holder_add_options(o, h, true);

@@ -23,7 +23,10 @@
 	"\n"                                                                   \
 	"A CONDITION tests a member of JSON values:\n"                         \
 	"\n"                                                                   \
-	"  city=York, 'total>100', user.email, '!paid'; also != < <= >=\n"
+	"  city=York, 'total>100', user.email, '!paid'; also != < <= >=\n"     \
+	"\nExamples:\n"                                                        \
+	"  $ kv-search --values ada\n"                                         \
+	"  $ kv-search -p user: --where city=York\n"
 
 /* By likeness something is always found: the best are wanted. */
 #define LIKE_LIMIT 10u

@@ -248,7 +248,10 @@ static int node_options_apply(struct node_choice *c,
 	"       kv-serve --check-users FILE\n"                           \
 	"       kv-serve --moved | --last-write | --survivor [-d DIR]\n" \
 	"\n"                                                             \
-	"Serves the store in DIR over TCP and a Unix socket.\n"
+	"Serves the store in DIR over TCP and a Unix socket.\n"          \
+	"\nExamples:\n"                                                  \
+	"  $ kv-serve -b -d shop --port 0\n"                             \
+	"  $ kv-serve --stop -d shop\n"
 
 #define MIN_LINE 1024
 #define MAX_LINE (INT64_C(1) << 32)

@@ -29,7 +29,10 @@
 	"       kv-set [options] --create\n"                                   \
 	"\n"                                                                   \
 	"Stores VALUE, or standard input (-), under KEY. The argument after\n" \
-	"KEY is always VALUE, even if it begins with a dash.\n"
+	"KEY is always VALUE, even if it begins with a dash.\n"                \
+	"\nExamples:\n"                                                        \
+	"  $ kv-set --ttl 1h session:1 ada\n"                                  \
+	"  $ kv-set --add 1 visits\n"
 
 /* What is done, and how many operands it takes. */
 enum mode { SET, ADD, APPEND, TOUCH, UNIQUE, CREATE, BULK };

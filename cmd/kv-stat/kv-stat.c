@@ -15,7 +15,9 @@
 	"\n"                                                          \
 	"Shows the health, load and slowest requests of a server, a " \
 	"cluster or a\n"                                              \
-	"directory. The exit status is 1 if there is a problem.\n"
+	"directory. The exit status is 1 if there is a problem.\n"    \
+	"\nExample:\n"                                                \
+	"  $ kv-stat --json | jq .healthy\n"
 
 struct job {
 	struct nodes nodes;

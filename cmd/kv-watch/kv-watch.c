@@ -10,7 +10,9 @@
 	"usage: kv-watch [options] [PREFIX] [--exec COMMAND...]\n"        \
 	"\n"                                                              \
 	"Prints the records whose keys begin with PREFIX, and then each " \
-	"change.\n"
+	"change.\n"                                                       \
+	"\nExample:\n"                                                    \
+	"  $ kv-watch --once --state seen.pos user:\n"
 
 struct job {
 	struct kv_options where;
