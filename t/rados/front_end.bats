@@ -20,6 +20,17 @@ tagged() { seq "$1" "$2" | sed 's/.*/{t}&\tv/'; }
 	[ "$(kv-get -d copy --count)" -eq 1003 ]
 }
 
+@test "the commands of kv-ceph(7) list a store, and delete it" {
+	start_server
+	kv-set colour blue
+	stop_server
+	sed -n "s/^\(rados -p kv .*\)/\1/p" "$tests/../../man/kv-ceph.7" |
+		sed "s/\\\\e/\\\\/g; s/demo/$namespace-s/g" >script
+	run -0 bash -euo pipefail script
+	assert_line "$pool-s"
+	assert_equal "$(objects ls)" ''
+}
+
 @test "a write across tags is refused, and the way is named" {
 	start_server
 	run -2 kv-set --bulk < <(numbers 2)

@@ -122,6 +122,17 @@ check_node() {
 	has_logged 'Address already in use'
 }
 
+# bats test_tags=full
+@test "six quick starts fail the socket too, until both units are reset" {
+	on m1 systemctl start kv-serve.socket kv-serve
+	run ! on m1 sh -ec 'for i in 1 2 3 4 5 6; do systemctl restart kv-serve; done'
+	on m1 systemctl is-failed kv-serve
+	eventually on m1 systemctl is-failed kv-serve.socket
+	on m1 systemctl reset-failed
+	on m1 systemctl start kv-serve.socket kv-serve
+	on m1 kv-set colour blue
+}
+
 @test "a node waits for its name, and its wildcard makes room for the socket unit" {
 	put m1 /etc/nsswitch.conf <<<$'passwd: files\ngroup: files\nhosts: files'
 	put m1 /etc/hosts <<<'127.0.0.1 localhost'
