@@ -2,7 +2,7 @@
  * capability.h - what a coordinator supports. Each declares a table, and
  * everything that a mode lacks is refused here, with KV_EUSAGE.
  *
- * A test compares the tables with FEATURES BY MODE in kv(7).
+ * A test compares the tables with FEATURES BY MODE in kv-consistency(7).
  */
 #ifndef TXN_CAPABILITY_H
 #define TXN_CAPABILITY_H
