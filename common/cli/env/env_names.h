@@ -15,7 +15,7 @@ const char *env_name_append(struct buf *out, struct slice key, bool keeps_case);
 bool env_pattern_is_valid(const char *name);
 
 /* Whether the variable controls a shell, the dynamic linker, the C library, an
- * interpreter, a common tool or kv. kv-env(1) lists them. */
+ * interpreter, a common tool or kv. kv-security(7) lists them. */
 bool env_name_is_protected(const char *name);
 
 #endif
