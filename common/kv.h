@@ -2,8 +2,9 @@
  * kv.h - client library of the kv toolkit.
  *
  * A `kv` is a connection to a server, or a store directory opened in this
- * process; the calls are the same. libkv(3) has a worked example. kv(7) lists
- * the features of each server mode; an unsupported call returns KV_EUSAGE.
+ * process; the calls are the same. libkv(3) has a worked example.
+ * kv-consistency(7) lists the features of each server mode; an unsupported call
+ * returns KV_EUSAGE.
  *
  * Writes: each is atomic, and durable once it has returned 0. After KV_EUNKNOWN
  * it may or may not have been applied. In Ceph, all keys of one write must have
