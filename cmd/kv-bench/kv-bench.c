@@ -316,7 +316,7 @@ static int find_command(int argc, char **argv, const struct command **command)
 	}
 	return err_set(KV_EUSAGE,
 		       "unknown command '%s': expected load or throughput, or "
-		       "none for a tour",
+		       "none for the suite",
 		       argv[1]);
 }
 
